@@ -43,6 +43,15 @@ func TestTransactionsAreReadWholeOrNotAtAll(t *testing.T) {
 	}
 }
 
+// TestANodeThatGaveUpItsDiskIsCalledAgain: in this seed a call tells a node that its disk is an older copy. Unless the
+// caller tries again, the node's new copy stays empty.
+func TestANodeThatGaveUpItsDiskIsCalledAgain(t *testing.T) {
+	t.Parallel()
+	if r := RunTransactions(39, nil, ""); len(r.Broken) > 0 {
+		t.Errorf("%d broken, first: %s", len(r.Broken), r.Broken[0])
+	}
+}
+
 // TestBugsInTransactionsAreCaught plants each of them, and wants it noticed by the harm that it does.
 func TestBugsInTransactionsAreCaught(t *testing.T) {
 	t.Parallel()

@@ -77,6 +77,7 @@ func (l *wire) dial(from *Node) {
 		return
 	}
 	if l.a.reminded(l.b) || l.b.reminded(l.a) {
+		from.redial(l, 5*core.Millisecond) // the node that has just ended will be back
 		return
 	}
 	l.up = true
