@@ -145,6 +145,7 @@ const (
 	FindStamp                    // the first record at or after Stamp
 	FindLastest                  // the record with the greatest stamp
 	FindEpochEnd                 // where Epoch, or the greatest below it, ends
+	FindCertain                  // as FindEnd, but only while no other node can have taken over; it needs Here
 )
 
 // Find asks where something is.

@@ -265,7 +265,7 @@ func (b *Broker) find(f *core.Find) (core.Found, error) {
 	switch f.Kind {
 	case core.FindStart:
 		out.Offset = l.start
-	case core.FindEnd:
+	case core.FindEnd, core.FindCertain:
 		out.Offset = l.next
 	case core.FindStable:
 		out.Offset = l.stable()

@@ -141,3 +141,33 @@ func TestQuestionsReachOnlyWhoLeads(t *testing.T) {
 		}
 	}
 }
+
+func TestAReplacedLeaderIsNeverCertain(t *testing.T) {
+	t.Parallel()
+	for _, p := range []core.Policy{core.Majority(3), core.InSync(3, 2, core.FlushEach)} {
+		w := start(t, 1, 3)
+		st := define(t, w, w.Nodes[0], core.Definition{Name: "s", Policy: p, At: []core.NodeID{2, 3, 1}})
+		ledEverywhere(w, "s")
+		w.Run(20 * core.Second) // the stream is quiesced
+		old := leaderOf(t, w, st.ID)
+		certain := func() bool {
+			var outcomes []error
+			old.Ask(&shard.Ask{Find: &core.Find{Stream: st.ID, Kind: core.FindCertain, Here: true},
+				FindDone: func(_ core.Found, err error) { outcomes = append(outcomes, err) }})
+			if !w.Until(2*core.Second, func() bool { return len(outcomes) > 0 }) {
+				t.Fatalf("%s: no answer", p.Mode())
+			}
+			return outcomes[0] == nil
+		}
+		if !certain() {
+			t.Errorf("%s: the leader is not certain", p.Mode())
+		}
+		silence(w, old.ID, true)
+		if !w.Until(5*core.Second, func() bool { return w.Nodes[0].leads(st.ID)+w.Nodes[2].leads(st.ID) != 0 }) {
+			t.Fatalf("%s: nobody takes over", p.Mode())
+		}
+		if certain() {
+			t.Errorf("%s: the replaced leader is certain", p.Mode())
+		}
+	}
+}

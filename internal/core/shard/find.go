@@ -91,7 +91,7 @@ func told[B any](done func(B, error), none B) func(*core.Response) {
 
 func (s *Shard) findHere(f *core.Find, done func(core.Found, error)) bool {
 	c := s.copies[f.Stream]
-	if c == nil || !c.leads || !c.rep.Status().Caught {
+	if c == nil || !c.leads || !c.rep.Status().Caught || f.Kind == core.FindCertain && !s.certain(c) {
 		return false
 	}
 	st := c.rep.Status()
@@ -107,7 +107,7 @@ func (s *Shard) findHere(f *core.Find, done func(core.Found, error)) bool {
 		return true
 	case f.Kind == core.FindStart:
 		out.Offset = c.start
-	case f.Kind == core.FindEnd:
+	case f.Kind == core.FindEnd, f.Kind == core.FindCertain:
 		out.Offset = c.readable()
 	case f.Kind == core.FindStable:
 		out.Offset = c.stable()

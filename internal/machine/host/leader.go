@@ -34,6 +34,7 @@ type Leader struct {
 	asleep  bool // suspended: nobody leads
 	wakeAt  core.Time
 	waiting core.Time // since when it cannot load
+	proof   proof
 
 	// Only a run, or the loading before it, uses these (running).
 	runner *machine.Runner
@@ -64,6 +65,7 @@ type outgoing struct {
 	token uint64
 	batch *machine.Batch
 	until core.Time // how long it is tried
+	after uint64    // the last question that came before it
 }
 
 func newLeader(cfg *Config, part int32, s *core.Stream) *Leader {
@@ -229,7 +231,8 @@ func (c *Leader) carryOut(now core.Now) {
 		c.mu.Lock()
 		for _, b := range t.Batches {
 			c.token++
-			c.unsent = append(c.unsent, &outgoing{c: c, round: c.round, token: c.token, batch: b, until: now.Mono + patience})
+			c.unsent = append(c.unsent, &outgoing{c: c, round: c.round, token: c.token, batch: b,
+				until: now.Mono + patience, after: c.lastID})
 		}
 		c.send()
 		c.mu.Unlock()
@@ -247,7 +250,7 @@ func (c *Leader) carryOut(now core.Now) {
 func (c *Leader) answer(t *machine.Turn) {
 	for _, r := range t.Replies {
 		if q, ok := c.called(r.ID); ok {
-			q.answer(r.What)
+			c.reply(r, q)
 		}
 	}
 	for _, r := range t.Refused {
@@ -343,6 +346,9 @@ func (o *outgoing) Appended(_ uint64, a core.Appended, err error) {
 			c.send()
 		})
 		return
+	}
+	if err == nil {
+		c.proof.through = max(c.proof.through, o.after)
 	}
 	if core.KindOf(err) == core.NotBegun {
 		err = &machine.NotBegun{Marker: a.Base, Err: err}

@@ -1,0 +1,63 @@
+package host
+
+import (
+	"trine/internal/core"
+	"trine/internal/machine"
+)
+
+// proof keeps a leader that was replaced, and does not know it, from answering out of its memory. A reply leaves
+// only if this node still led after the question came. A write that was sent later and is committed proves that;
+// without one, the core is asked.
+type proof struct {
+	through uint64 // it is proved for questions up to this id
+	asking  bool
+	waiting []unproved
+}
+
+// unproved is a reply that waits for the proof.
+type unproved struct {
+	machine.Reply
+	call
+}
+
+// reply answers a question, now or once it is proved that this node leads.
+func (c *Leader) reply(r machine.Reply, q call) {
+	c.mu.Lock()
+	proved := r.ID <= c.proof.through
+	if !proved {
+		c.proof.waiting = append(c.proof.waiting, unproved{r, q})
+		c.prove()
+	}
+	c.mu.Unlock()
+	if proved {
+		q.answer(r.What)
+	}
+}
+
+// prove asks the core for all replies that wait, unless it is being asked. Lock held.
+func (c *Leader) prove() {
+	if c.proof.asking || len(c.proof.waiting) == 0 {
+		return
+	}
+	replies := c.proof.waiting
+	c.proof.asking, c.proof.waiting = true, nil
+	find := core.Find{Stream: c.stream, Kind: core.FindCertain, Here: true}
+	c.cfg.Log().Find(find, func(found core.Found, err error) {
+		c.cfg.Later(0, func() { c.release(replies, found.Epoch, err) })
+	})
+}
+
+// release sends replies if this node leads in an epoch that continues this leadership, and refusals if not.
+func (c *Leader) release(replies []unproved, epoch core.Epoch, err error) {
+	c.mu.Lock()
+	leads := err == nil && epoch <= c.epoch+1 // see resume
+	c.proof.asking = false
+	c.prove()
+	c.mu.Unlock()
+	for _, r := range replies {
+		if !leads {
+			r.What = c.cfg.Refuse(r.question, ErrElsewhere)
+		}
+		r.answer(r.What)
+	}
+}
