@@ -65,7 +65,7 @@ func TestConsumerGroupsGoOnInSingleTopicsThatAreRestored(t *testing.T) {
 	if err := pc.Shutdown(); err != nil { // it says how far it came
 		t.Fatal(err)
 	}
-	nodes.RocketSend(t, p, nodes.RocketMessages("trades", "trade 2")...)
+	nodes.RocketSend(t, p, nodes.RocketMessages("trades", "trade 2")[0].WithTag("buy"))
 	file := filepath.Join(t.TempDir(), "two.trinebackup")
 	if out, err := nodes.Trine("backup", "create", file, "--topic", "clicks", "--topic", "trades", "--http", http); err != nil {
 		t.Fatal(out, err)
@@ -108,6 +108,9 @@ func TestConsumerGroupsGoOnInSingleTopicsThatAreRestored(t *testing.T) {
 	var old nodes.Inbox
 	reader := c.RocketConsumer(t, "watchers", "old", everyTag, &old, nil)
 	old.Await(t, "trade 2")
+	if m := old.Messages()[0]; m.GetTags() != "buy" {
+		t.Errorf("the restored message lacks its tag: %v", m)
+	}
 	if err := errors.Join(reader.Shutdown(), p.Shutdown()); err != nil {
 		t.Error(err)
 	}

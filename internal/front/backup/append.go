@@ -9,6 +9,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
+	"trine/internal/front/plain"
 )
 
 // batches appends batches to a stream, each at its old offset.
@@ -21,12 +22,7 @@ func (r *restoring) batches(ctx context.Context, st *staged, data []byte) error 
 		return r.gather(st.Name, all)
 	}
 	var out []core.Append
-	add := func(b []byte, span int32) {
-		record.SetProducer(b, r.producer, 0, st.seq, false)
-		st.seq = int32((int64(st.seq) + int64(span)) & math.MaxInt32)
-		st.next += core.Offset(span)
-		out = append(out, core.Append{Stream: st.id, Ack: core.AckCommit, Batch: b, WaitMax: appendWait})
-	}
+	var last int64
 	for _, b := range all {
 		h, err := record.Parse(b)
 		if err != nil {
@@ -35,27 +31,45 @@ func (r *restoring) batches(ctx context.Context, st *staged, data []byte) error 
 		if b, err = r.convert(st, b); err != nil {
 			return err
 		}
-		for st.next < h.Base { // as compaction leaves it
-			span := int32(min(h.Base-st.next, spanMost))
-			add(record.Blank(span, h.Max), span)
+		producer := plain.RestoredPlain + r.producer
+		if plain.Gathered(&h) {
+			producer = plain.RestoredGathered + r.producer
 		}
-		add(b, h.Span())
+		if producer != last { // sequences keep the order of one producer only
+			if err := r.append(ctx, st.to, out); err != nil {
+				return err
+			}
+			out, last = nil, producer
+		}
+		out = st.skip(out, producer, h.Base, h.Max)
+		out = append(out, st.numbered(b, producer, h.Span()))
 	}
 	return r.append(ctx, st.to, out)
 }
 
 // passTo has a stream end at an offset.
 func (r *restoring) passTo(ctx context.Context, st *staged, end core.Offset) error {
-	var out []core.Append
-	for st.next < end {
-		span := int32(min(end-st.next, spanMost))
-		b := record.Blank(span, stamp())
-		record.SetProducer(b, r.producer, 0, st.seq, false)
-		st.seq = int32((int64(st.seq) + int64(span)) & math.MaxInt32)
-		st.next += core.Offset(span)
-		out = append(out, core.Append{Stream: st.id, Ack: core.AckCommit, Batch: b, WaitMax: appendWait})
+	return r.append(ctx, st.to, st.skip(nil, plain.RestoredPlain+r.producer, end, stamp()))
+}
+
+// skip adds empty batches up to an offset, as compaction leaves them.
+func (st *staged) skip(out []core.Append, producer int64, to core.Offset, at core.Stamp) []core.Append {
+	for st.next < to {
+		span := int32(min(to-st.next, spanMost))
+		out = append(out, st.numbered(record.Blank(span, at), producer, span))
 	}
-	return r.append(ctx, st.to, out)
+	return out
+}
+
+// numbered makes a batch the producer's next one.
+func (st *staged) numbered(b []byte, producer int64, span int32) core.Append {
+	if st.seqs == nil {
+		st.seqs = map[int64]int32{}
+	}
+	record.SetProducer(b, producer, 0, st.seqs[producer], false)
+	st.seqs[producer] = int32((int64(st.seqs[producer]) + int64(span)) & math.MaxInt32)
+	st.next += core.Offset(span)
+	return core.Append{Stream: st.id, Ack: core.AckCommit, Batch: b, WaitMax: appendWait}
 }
 
 // append appends batches of one stream, in order. They bear a producer's sequence, so that what is

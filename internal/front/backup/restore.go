@@ -12,6 +12,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/front/backup/archive"
+	"trine/internal/front/plain"
 	"trine/internal/front/survey"
 )
 
@@ -33,11 +34,11 @@ type Restored struct {
 // staged is a stream that is being restored.
 type staged struct {
 	archive.Stream
-	to     string        // its name at the end
-	id     core.StreamID // 0: not made yet
-	next   core.Offset   // its end
-	seq    int32
-	merged bool // its records are added to those that are there
+	to     string          // its name at the end
+	id     core.StreamID   // 0: not made yet
+	next   core.Offset     // its end
+	seqs   map[int64]int32 // the next sequence of each producer
+	merged bool            // its records are added to those that are there
 }
 
 // restoring is one restore under way.
@@ -47,7 +48,7 @@ type restoring struct {
 	here     []core.NodeID // who may have copies
 	bare     bool          // no client has made anything yet
 	run      string        // what the names of staged streams begin with
-	producer int64         // who writes them
+	producer int64         // who writes them, within each range of ids: see plain.Gathered
 	streams  map[uint32]*staged
 	order    []*staged
 	fresh    []*staged // to be defined
@@ -69,7 +70,7 @@ func (s *Server) Restore(ctx context.Context, wish Wish, in io.Reader) (*Restore
 		return nil, err
 	}
 	r := &restoring{s: s, wish: wish, run: fmt.Sprintf("%s%016x/", staging, rand.Uint64()),
-		producer: 1<<61 + rand.Int64N(1<<61), streams: map[uint32]*staged{}, checked: map[thing]bool{},
+		producer: rand.Int64N(plain.RestoredPlain), streams: map[uint32]*staged{}, checked: map[thing]bool{},
 		at: gathered{rocket: map[string][]byte{}, kafka: map[string]map[kafkaPart]survey.Progress{},
 			shares: map[string]map[sharePart]core.Offset{}, restored: map[thing]bool{}},
 		back: map[string]core.NodeID{}, bare: len(s.things()) == 0}

@@ -91,7 +91,16 @@ func Weight(batches [][]byte) (n int) {
 }
 
 // Gathered says whether a batch was made here, of records that clients sent one by one.
-func Gathered(h *record.Header) bool { return h.Producer < -1 && !h.Control() }
+func Gathered(h *record.Header) bool {
+	return (h.Producer < -1 || h.Producer/RestoredGathered == 1) && !h.Control()
+}
+
+// A restore writes batches under producer ids of its own: from RestoredGathered up to twice that for those that
+// were gathered, and likewise from RestoredPlain for those that clients sent.
+const (
+	RestoredPlain    = 1 << 60
+	RestoredGathered = 1 << 61
+)
 
 // Keyed gives a record the key that its writer gave it in his protocol's words, and no value
 // where he deletes that key: what compaction goes by.

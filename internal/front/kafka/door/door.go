@@ -9,6 +9,7 @@ import (
 	"trine/internal/core/record"
 	"trine/internal/front/kafka/convert"
 	"trine/internal/front/kafka/settings"
+	"trine/internal/front/plain"
 )
 
 // The error codes of Kafka's protocol that are given here.
@@ -95,7 +96,7 @@ func (b *Batch) check(coder *record.Coder, s *settings.Topic, now core.Stamp) (h
 		return h, invalidRecord, "clients do not say when deletions may go"
 	case h.Count == 0 || h.Span() != h.Count:
 		return h, invalidRecord, "the count of records does not match the last offset delta"
-	case h.Producer < -1, h.Producer >= 0 && (h.ProducerEpoch < 0 || h.Sequence < 0):
+	case h.Producer < -1, plain.Gathered(&h), h.Producer >= 0 && (h.ProducerEpoch < 0 || h.Sequence < 0):
 		return h, invalidRecord, "the producer's id, epoch or sequence is invalid"
 	case h.Transactional() && !b.Txn:
 		return h, transactionDenied, ""
