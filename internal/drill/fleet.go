@@ -35,10 +35,13 @@ func table(runs int) []fleet {
 		return ms
 	}
 	judged := named(judgedModes...)
+	transactions := named("kafka-transactions", "kafka-transactions-majority")
 	loses := named("kafka-acks0", "kafka-acks1", "rocket-async")
 	return []fleet{
 		{modes: judged, faults: judgedFaults, runs: runs},
 		{modes: judged, faults: []string{"none", "kill-all", "power", "power-one"}, runs: fewer(runs, 4)},
+		{modes: transactions, faults: judgedFaults, runs: runs},
+		{modes: transactions, faults: []string{"none", "kill-all", "power", "power-one"}, runs: fewer(runs, 4)},
 		{modes: named("kafka-insync", "amqp-classic"), faults: []string{"alter"}, runs: fewer(runs, 4)},
 		{modes: loses, runs: fewer(runs, 7), hold: holdAll,
 			faults: []string{"kill", "term", "pause", "cut", "reset", "kill-all", "power", "power-one"}},
