@@ -116,7 +116,8 @@ func may(from, to string) bool {
 
 // isPure says that a package must give the same outputs for the same inputs.
 func isPure(pkg string) bool {
-	if within(pkg, "core") || within(pkg, "link") || pkg == "front/rocket/ledger" || pkg == "machine" {
+	if within(pkg, "core") || within(pkg, "link") || pkg == "front/rocket/ledger" || pkg == "front/rocket/lite/dispatch" ||
+		pkg == "machine" {
 		return true
 	}
 	parts := strings.Split(pkg, "/")
