@@ -14,13 +14,17 @@ import (
 
 // TestRocketmqsClientOfRelease5GoesOnInOrderThroughANodesDeath that it is connected to, and that led a queue of its topic.
 func TestRocketmqsClientOfRelease5GoesOnInOrderThroughANodesDeath(t *testing.T) {
-	const topic = "ordered"
+	t.Run("message groups", func(t *testing.T) { inOrderThroughADeath(t, "fifo", nil) })
+	t.Run("lite topics", func(t *testing.T) { inOrderThroughADeath(t, "lite", map[string]string{"+lite.bind.topic": "lite"}) })
+}
+
+func inOrderThroughADeath(t *testing.T, topic string, attributes map[string]string) {
 	c := dev(t, 3)
 	for node := 1; node <= 3; node++ {
 		c.SetBroker(t, node, "enableDLegerCommitLog=true")
 	}
-	c.RocketTyped(t, topic, "FIFO", 1, 1, 2, 3)
-	c.RocketGroup(t, map[string]any{"groupName": topic, "consumeMessageOrderly": true})
+	c.RocketTyped(t, topic, strings.ToUpper(topic), 1, 1, 2, 3)
+	c.RocketGroup(t, map[string]any{"groupName": topic, "consumeMessageOrderly": true, "attributes": attributes})
 	leads(t, c, topic, "broker-1", 1)
 	c.Until(t, 1, c.Whole)
 	client := exec.Command("java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Duser.home="+t.TempDir(),
@@ -44,6 +48,9 @@ func TestRocketmqsClientOfRelease5GoesOnInOrderThroughANodesDeath(t *testing.T) 
 	lines := bufio.NewScanner(out)
 	if !lines.Scan() || lines.Text() != "ready" {
 		t.Fatalf("it says %q: %s", lines.Text(), said.String())
+	}
+	if attributes != nil {
+		leadsStream(t, c, "rocket/lite.state/"+topic, 1)
 	}
 	c.Do(t, "kill", 1)
 	time.Sleep(4 * time.Second)

@@ -86,7 +86,11 @@ func TestBrokerGroupsKeepWhatTheirModesPromise(t *testing.T) {
 // leads moves the leadership of a queue.
 func leads(t *testing.T, c *nodes.Cluster, topic, group string, node int) {
 	t.Helper()
-	name := "rocket/" + topic + "/" + group + "/0"
+	leadsStream(t, c, "rocket/"+topic+"/"+group+"/0", node)
+}
+
+func leadsStream(t *testing.T, c *nodes.Cluster, name string, node int) {
+	t.Helper()
 	c.Until(t, 1, func(s *nodes.Status) error {
 		for _, st := range s.Streams {
 			if st.Name == name && st.Leader != node {

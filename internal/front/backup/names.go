@@ -87,6 +87,11 @@ func thingOf(o share.Object) thing {
 
 // owner gives the thing that a stream is of.
 func owner(stream string) thing {
+	for _, i := range spoken.All() {
+		if name, is := strings.CutPrefix(stream, i.Backup.Companions); is && i.Backup.Companions != "" {
+			return thing{i.Protocol, "topic", "", name}
+		}
+	}
 	return thingOf(share.ObjectOf(&core.Stream{Definition: core.Definition{Name: stream}}))
 }
 
@@ -109,10 +114,21 @@ func (t thing) prefix() string {
 	return i.Logs + t.name + "/"
 }
 
+// companion returns the name of the stream that a topic may have beside its logs, or "".
+func (t thing) companion() string {
+	if i := spoken.Find(t.protocol); i != nil && i.Backup.Companions != "" {
+		return i.Backup.Companions + t.name
+	}
+	return ""
+}
+
 // renamed gives the name of one of its streams if the thing had another.
 func (t thing) renamed(stream, name string) string {
 	next := t
 	next.name = name
+	if stream == t.companion() {
+		return next.companion()
+	}
 	return next.prefix() + strings.TrimPrefix(stream, t.prefix())
 }
 

@@ -190,7 +190,11 @@ func (r *restoring) gathers() bool { return !r.bare || !r.wish.All() }
 
 // streamsOf gives the streams that a thing has.
 func (s *Server) streamsOf(t thing) []*core.Stream {
-	return slices.DeleteFunc(s.c.Streams().List(t.prefix()), func(st *core.Stream) bool { return owner(st.Name) != t })
+	all := slices.DeleteFunc(s.c.Streams().List(t.prefix()), func(st *core.Stream) bool { return owner(st.Name) != t })
+	if st := s.c.Streams().Lookup(t.companion()); st != nil {
+		all = append(all, st)
+	}
+	return all
 }
 
 // definesMost is how many streams one change of the catalog makes.

@@ -26,7 +26,7 @@ func Summarize(c *archive.Contents) []Summary {
 	for i := range c.Streams {
 		h := &c.Streams[i]
 		t := owner(h.Name)
-		if t.internal() || h.Gone {
+		if t.internal() || h.Gone || h.Name == t.companion() {
 			continue
 		}
 		k, known := at[t]

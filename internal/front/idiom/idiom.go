@@ -74,6 +74,9 @@ type Backup struct {
 	Local   []string // what means something only to the cluster that has it: streams and documents
 	Settled []string // streams that tell which messages are done with: they are read after these
 
+	// Companions, followed by a topic's name, is a stream without messages that is backed up, renamed and replaced with it.
+	Companions string
+
 	// Internal reports whether operators do not choose an object by its name; nil: if the name is the broker's own.
 	Internal func(o Object) bool
 	// Describes returns the object that a document is about; nil: those below Topics are about topics.

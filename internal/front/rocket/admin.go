@@ -69,7 +69,13 @@ func (h adminHost) Forget(group string, done func(err error)) {
 			done(err)
 			return
 		}
-		h.f.pops.Forget(group, done)
+		h.f.pops.Forget(group, func(err error) {
+			if err != nil {
+				done(err)
+				return
+			}
+			h.f.lite.Forget(group, done)
+		})
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 	"trine/internal/front/rocket/acl"
 	"trine/internal/front/rocket/admin"
 	"trine/internal/front/rocket/ahead"
+	"trine/internal/front/rocket/lite"
 	"trine/internal/front/rocket/nameserver"
 	"trine/internal/front/rocket/pop"
 	"trine/internal/front/rocket/remoting"
@@ -128,6 +129,9 @@ func init() {
 	handlers[wire.SystemTopicsBroker] = handlers[wire.SystemTopics]
 	for code, h := range pop.Handlers {
 		handlers[code] = func(c *Conn, now core.Now) { h(c.f.pops, &c.Conn, c.group, now) }
+	}
+	for code, h := range lite.Handlers {
+		handlers[code] = func(c *Conn, _ core.Now) { h(c.f.lite, &c.Conn, c.group) }
 	}
 	for code, h := range admin.Handlers {
 		handlers[code] = func(c *Conn, now core.Now) { h(c.f.admin, &c.Conn, c.group, now) }

@@ -14,6 +14,7 @@ import (
 	"trine/internal/front/rocket/admin"
 	"trine/internal/front/rocket/ahead"
 	"trine/internal/front/rocket/figures"
+	"trine/internal/front/rocket/lite"
 	"trine/internal/front/rocket/nameserver"
 	"trine/internal/front/rocket/pop"
 	"trine/internal/front/rocket/route"
@@ -64,6 +65,7 @@ type Front struct {
 	back    schedule
 	trans   transactions
 	pops    *pop.Service
+	lite    *lite.Service
 	admin   *admin.Service
 	watchers
 	figures *figures.Figures
@@ -128,10 +130,15 @@ func New(c front.Core, o Options) *Front {
 	f.admin = admin.New(c, f.view, f.groups, f.figures, adminHost{popHost{f}}, admin.Options{Cluster: o.Cluster,
 		NoAuto: o.NoAuto, Disk: o.Disk, Unflushed: o.Unflushed})
 	f.watch()
+	f.lite = lite.New(c, lite.Options{View: f.view, Groups: f.groups, Host: popHost{f}, Orphaned: f.orphaned,
+		Bytes: o.PullBytes, Log: o.Log})
 	f.after(0, f.startSettings)
 	f.after(retainEvery, f.retain)
 	return f
 }
+
+// Close ends what the front end runs by itself.
+func (f *Front) Close() { f.lite.Close() }
 
 // sign makes the properties by which clients see where a message was: they report (trace)
 // only what has a region, and find the way back of an answer by the cluster's name.

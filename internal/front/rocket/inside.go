@@ -15,13 +15,26 @@ func (f *Front) Topic(ctx context.Context, name string) *topology.Topic {
 	if t := f.view.Topic([]byte(name)); t != nil {
 		return t
 	}
+	f.sync(ctx)
+	return f.view.Topic([]byte(name))
+}
+
+// LiteParent returns the topic that a group is bound to, or "". If it is not the expected one, what is not known on this
+// node yet is waited for.
+func (f *Front) LiteParent(ctx context.Context, group, expected string) string {
+	if f.groups.Of(group).LiteParent() != expected {
+		f.sync(ctx)
+	}
+	return f.groups.Of(group).LiteParent()
+}
+
+func (f *Front) sync(ctx context.Context) {
 	synced := make(chan struct{})
 	f.core.Cluster().Sync(func(error) { close(synced) })
 	select {
 	case <-synced:
 	case <-ctx.Done():
 	}
-	return f.view.Topic([]byte(name))
 }
 
 // Route returns where a topic's queues are at present.

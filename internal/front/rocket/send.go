@@ -130,6 +130,10 @@ func (c *Conn) send(now core.Now) {
 		return
 	}
 	h.prioritize(p)
+	if why := h.keepTogether(t, p); why != "" {
+		c.Fail(wire.MessageIllegal, why)
+		return
+	}
 	id := int(h.queue)
 	if id < 0 {
 		id = int(c.f.pick() % uint32(p.Write))

@@ -156,5 +156,6 @@ func (s *Service) Shutdown(ctx context.Context) error {
 		wait.Go(func() { errs[i] = one.Shutdown(ctx) }) // waited for below
 	}
 	wait.Wait()
+	s.Close()
 	return errors.Join(errs...)
 }

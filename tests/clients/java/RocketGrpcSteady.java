@@ -9,7 +9,8 @@ import org.apache.rocketmq.client.apis.producer.Producer;
 
 /**
  * Sends in several message groups at the same time and consumes them in order, with RocketMQ's client of release 5:
- * RocketGrpcSteady ENDPOINTS TOPIC, whose consumer group has the topic's name. What is not acknowledged is sent again.
+ * RocketGrpcSteady ENDPOINTS TOPIC, whose consumer group has the topic's name. In the topic "lite", lite topics take the
+ * place of message groups. What is not acknowledged is sent again.
  * It says "ready" once messages flow, and what became of them once it reads a line:
  *
  *   sent N, again N, longest gap N ms, missing N, out of order N, twice N, all read after N ms
@@ -21,26 +22,36 @@ public class RocketGrpcSteady {
         Map<String, Integer> sent = new ConcurrentHashMap<>(), came = new ConcurrentHashMap<>();
         AtomicInteger again = new AtomicInteger(), disorder = new AtomicInteger(), twice = new AtomicInteger();
         AtomicLong gap = new AtomicLong();
-        PushConsumer c = provider.newPushConsumerBuilder().setClientConfiguration(conf).setConsumerGroup(args[1])
-            .setSubscriptionExpressions(Map.of(args[1], FilterExpression.SUB_ALL)).setMessageListener(m -> {
-                int n = Integer.parseInt(StandardCharsets.UTF_8.decode(m.getBody()).toString());
-                came.compute(m.getMessageGroup().get(), (group, next) -> {
-                    if (next == null) next = 0;
-                    if (n < next) twice.incrementAndGet();
-                    if (n > next) disorder.incrementAndGet();
-                    return Math.max(next, n + 1);
-                });
-                return ConsumeResult.SUCCESS;
-            }).build();
+        List<String> groups = List.of("a", "b", "c", "d", "e", "f");
+        boolean lite = args[1].equals("lite");
+        MessageListener listener = m -> {
+            int n = Integer.parseInt(StandardCharsets.UTF_8.decode(m.getBody()).toString());
+            came.compute(m.getMessageGroup().or(m::getLiteTopic).get(), (group, next) -> {
+                if (next == null) next = 0;
+                if (n < next) twice.incrementAndGet();
+                if (n > next) disorder.incrementAndGet();
+                return Math.max(next, n + 1);
+            });
+            return ConsumeResult.SUCCESS;
+        };
+        if (lite) {
+            LitePushConsumer c = provider.newLitePushConsumerBuilder().setClientConfiguration(conf).setConsumerGroup(args[1])
+                .bindTopic(args[1]).setMessageListener(listener).build();
+            for (String group : groups) c.subscribeLite(group);
+        } else {
+            provider.newPushConsumerBuilder().setClientConfiguration(conf).setConsumerGroup(args[1])
+                .setSubscriptionExpressions(Map.of(args[1], FilterExpression.SUB_ALL)).setMessageListener(listener).build();
+        }
         Producer p = provider.newProducerBuilder().setClientConfiguration(conf).setTopics(args[1]).build();
         CompletableFuture<String> end = CompletableFuture.supplyAsync(() -> new Scanner(System.in).nextLine());
         List<Thread> threads = new ArrayList<>();
-        for (String group : List.of("a", "b", "c", "d", "e", "f")) {
+        for (String group : groups) {
             Thread t = new Thread(() -> {
                 long last = System.currentTimeMillis();
                 for (int n = 0; !end.isDone(); ) {
                     try {
-                        p.send(provider.newMessageBuilder().setTopic(args[1]).setMessageGroup(group).setBody(("" + n).getBytes()).build());
+                        var m = provider.newMessageBuilder().setTopic(args[1]).setBody(("" + n).getBytes());
+                        p.send((lite ? m.setLiteTopic(group) : m.setMessageGroup(group)).build());
                         sent.put(group, ++n);
                         long now = System.currentTimeMillis(), since = now - last;
                         if (n > 1) gap.accumulateAndGet(since, Math::max);

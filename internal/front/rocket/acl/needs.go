@@ -43,6 +43,14 @@ var needsOf = map[int][]need{
 	wire.QueryConsumerOffset:  both("topic", "consumerGroup", gate.Describe),
 	wire.ConsumerList:         one("consumerGroup", gate.Group, gate.Describe),
 
+	wire.PopLite:         both("topic", "consumerGroup", gate.Read),
+	wire.AckLite:         both("topic", "consumerGroup", gate.Read),
+	wire.SubscribeLite:   both("topic", "consumerGroup", gate.Read),
+	wire.ParentTopicInfo: one("topic", gate.Queue, gate.Describe),
+	wire.LiteTopicInfo:   one("parentTopic", gate.Queue, gate.Describe),
+	wire.LiteClientInfo:  both("parentTopic", "group", gate.Describe),
+	wire.LiteGroupInfo:   one("group", gate.Group, gate.Describe),
+
 	wire.QueryMessage:  one("topic", gate.Queue, gate.Describe),
 	wire.SearchOffset:  one("topic", gate.Queue, gate.Describe),
 	wire.MaxOffset:     one("topic", gate.Queue, gate.Describe),

@@ -4,8 +4,12 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
+
+	"trine/internal/front/rocket/lite/dispatch"
+	"trine/internal/front/rocket/topology"
 )
 
 // alterAttributes returns attributes after a change of them: "+name" or "name" sets one, "-name" takes it away.
@@ -25,31 +29,57 @@ func alterAttributes(now, change map[string]string) map[string]string {
 	return now
 }
 
+// attribute says which values one can have: a number within bounds, one of some words, or else anything.
+type attribute struct {
+	least, most, usual int64
+	words              []string
+}
+
 // The attributes of consumer groups that have an effect here.
-const priorityFactor = "priority.factor"
+const (
+	priorityFactor     = "priority.factor"
+	liteParent         = "lite.bind.topic"
+	liteModel          = "lite.sub.model"
+	liteWildcard       = "lite.sub.wildcard"
+	liteQuota          = "lite.sub.client.quota"
+	resetOnEviction    = "lite.sub.reset.offset.exclusive"
+	resetOnUnsubscribe = "lite.sub.reset.offset.unsubscribe"
+)
 
-// span is from where to where an attribute's number lies.
-type span struct{ least, most, usual int64 }
+// LiteQuotaMax is the highest quota that takes effect: a client's whole list must fit into one core.Question.
+const LiteQuotaMax = 15_000
 
-var groupNumbers = map[string]span{priorityFactor: {0, 100, 100}}
+var groupAttributes = map[string]attribute{
+	priorityFactor:                  {most: 100, usual: 100},
+	liteParent:                      {},
+	liteModel:                       {words: []string{"Shared", "Exclusive"}},
+	liteWildcard:                    {},
+	liteQuota:                       {least: -1, most: math.MaxInt64, usual: 2000},
+	resetOnEviction:                 {words: []string{"true", "false"}},
+	resetOnUnsubscribe:              {words: []string{"true", "false"}},
+	"lite.sub.client.max.event.cnt": {least: 10, most: math.MaxInt64},
+}
 
-// checkGroupAttributes refuses those that consumer groups do not have, and values that they cannot have.
-func checkGroupAttributes(change map[string]string) error {
+var topicAttributes = map[string]attribute{"queue.type": {}, "cleanup.policy": {}, "message.type": {}, "reserve.time": {},
+	topology.LiteExpiration: {least: -1, most: 30 * 24 * 60}}
+
+// checkAttributes refuses a change of attributes that are not known, or to values that they cannot have.
+func checkAttributes(known map[string]attribute, change map[string]string) error {
 	for k, v := range change {
 		name := strings.TrimLeft(k, "+-")
-		numbers, known := groupNumbers[name]
-		if !known {
+		a, is := known[name]
+		n, err := strconv.ParseInt(v, 10, 64)
+		switch {
+		case !is:
 			return fmt.Errorf("unsupported key: %s", name)
-		}
-		if strings.HasPrefix(k, "-") {
-			continue
-		}
-		if n, err := strconv.ParseInt(v, 10, 64); err != nil || n < numbers.least || n > numbers.most {
-			most := " to " + strconv.FormatInt(numbers.most, 10)
-			if numbers.most == math.MaxInt64 {
-				most = " on"
-			}
-			return fmt.Errorf("%s=%s: it is a number from %d%s", name, v, numbers.least, most)
+		case strings.HasPrefix(k, "-"):
+		case a.words != nil && !slices.ContainsFunc(a.words, func(w string) bool { return strings.EqualFold(w, v) }):
+			return fmt.Errorf("%s=%s: it is %s", name, v, strings.Join(a.words, " or "))
+		case a.most == 0 || err == nil && n >= a.least && n <= a.most:
+		case a.most == math.MaxInt64:
+			return fmt.Errorf("%s=%s: it is a number from %d on", name, v, a.least)
+		default:
+			return fmt.Errorf("%s=%s: it is a number from %d to %d", name, v, a.least, a.most)
 		}
 	}
 	return nil
@@ -60,8 +90,33 @@ func (g *Group) number(name string) int64 {
 	if n, err := strconv.ParseInt(g.Attributes[name], 10, 64); err == nil {
 		return n
 	}
-	return groupNumbers[name].usual
+	return groupAttributes[name].usual
 }
 
 // PriorityFactor returns which percentage of the group's requests for messages goes by priority.
 func (g *Group) PriorityFactor() int { return int(g.number(priorityFactor)) }
+
+// LiteParent returns the topic whose lite topics the group reads, or "".
+func (g *Group) LiteParent() string { return g.Attributes[liteParent] }
+
+// LiteRules returns how it reads them.
+func (g *Group) LiteRules() dispatch.Rules {
+	is := func(name, word string) bool { return strings.EqualFold(g.Attributes[name], word) }
+	r := dispatch.Rules{Exclusive: is(liteModel, "Exclusive"), ResetOnEviction: is(resetOnEviction, "true"),
+		ResetOnUnsubscribe: is(resetOnUnsubscribe, "true"), Quota: int(min(g.number(liteQuota), LiteQuotaMax))}
+	_, r.Wildcard = g.Attributes[liteWildcard]
+	return r
+}
+
+// BoundTo returns the groups that read a topic's lite topics, in order.
+func (gs *Groups) BoundTo(topic string) (names []string) {
+	gs.mu.RLock()
+	defer gs.mu.RUnlock()
+	for name, g := range gs.at {
+		if g.LiteParent() == topic {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}

@@ -101,7 +101,7 @@ func (s *Service) groupAsked(b []byte) (core.Change, error) {
 	if err == nil && g.Name == "" {
 		err = errors.New("a group has no name")
 	}
-	err = errors.Join(err, topology.CheckName(topology.RetryPrefix+g.Name), checkGroupAttributes(g.Attributes))
+	err = errors.Join(err, topology.CheckName(topology.RetryPrefix+g.Name), checkAttributes(groupAttributes, g.Attributes))
 	g.Attributes = alterAttributes(s.groups.Of(g.Name).Attributes, g.Attributes)
 	return core.Change{Key: groupPrefix + url.PathEscape(g.Name), Value: wire.Encode(g)}, err
 }

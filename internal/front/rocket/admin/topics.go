@@ -63,10 +63,6 @@ func (s *Service) createTopics(c *remoting.Conn, group string, _ core.Now) {
 	s.create(c, c.Ask(), brokerName(c, group), ts)
 }
 
-// attributes are those that topics have.
-var attributes = map[string]bool{"queue.type": true, "cleanup.policy": true, "message.type": true,
-	"reserve.time": true}
-
 // check refuses what is no topic's. Lock held, and it has answered where it gives false.
 func check(c *remoting.Conn, a remoting.Ask, t *settings) bool {
 	why := topology.WrongName(t.Name)
@@ -77,11 +73,9 @@ func check(c *remoting.Conn, a remoting.Ask, t *settings) bool {
 		c.FailTo(a, wire.InvalidParameter, why)
 		return false
 	}
-	for k := range t.Attributes {
-		if name := strings.TrimLeft(k, "+-"); !attributes[name] {
-			c.FailTo(a, wire.SystemError, "unsupported key: "+name)
-			return false
-		}
+	if err := checkAttributes(topicAttributes, t.Attributes); err != nil {
+		c.FailTo(a, wire.SystemError, err.Error())
+		return false
 	}
 	return true
 }

@@ -13,6 +13,9 @@ import (
 	"trine/internal/front/rocket/wire"
 )
 
+// LiteState, followed by a topic's name, is the stream with the state of its lite topics. No topic has a dot in its name.
+const LiteState = "rocket/lite.state/"
+
 // RocketMQ is the same for remoting and gRPC.
 var RocketMQ = idiom.Idiom{
 	Protocol: "rocketmq",
@@ -28,9 +31,10 @@ var RocketMQ = idiom.Idiom{
 	Numbers:  "rocket/numbers",
 	Object:   object,
 	Backup: idiom.Backup{
-		Local:    []string{"rocket/pop", "rocket/lock/", "rocket/member/"}, // who takes what at present
-		Settled:  []string{"rocket/offsets", "rocket/RMQ_SYS_TRANS_OP_HALF_TOPIC/"},
-		Internal: notChosen,
+		Local:      []string{"rocket/pop", "rocket/lock/", "rocket/member/"}, // who takes what at present
+		Settled:    []string{"rocket/offsets", "rocket/RMQ_SYS_TRANS_OP_HALF_TOPIC/", LiteState},
+		Companions: LiteState,
+		Internal:   notChosen,
 	},
 	Header: SentHeader,
 	Plain:  plain,
@@ -39,9 +43,9 @@ var RocketMQ = idiom.Idiom{
 
 var own = regexp.MustCompile(`^(?i:rmq_sys_.*|SCHEDULE_TOPIC_XXXX|TBW102|TRANS_CHECK_MAX_TIME_TOPIC)$`)
 
-func object(_ *core.Stream, rest string) idiom.Object {
+func object(s *core.Stream, rest string) idiom.Object {
 	name, part, found := strings.Cut(rest, "/")
-	if !found {
+	if !found || strings.HasPrefix(s.Name, LiteState) {
 		return idiom.Object{Name: rest, Internal: true}
 	}
 	return idiom.Object{Kind: "topic", Name: name, Part: part,

@@ -90,7 +90,7 @@ func (p *pop) collectAgain(coder *record.Coder, t *part, a *core.ReadAnswer, mos
 		}
 	}
 	var scratch []byte
-	next, epoch, _ := visible(coder, a, t.from, func(b *record.Header, at core.Offset, r *core.Record) bool {
+	next, epoch, _ := Visible(coder, a, t.from, func(b *record.Header, at core.Offset, r *core.Record) bool {
 		if missing(at); len(left) == 0 {
 			return p.order && (at < t.next || p.takeNew(t, b, at, r, most-len(t.take.Again), &scratch))
 		}
@@ -147,7 +147,7 @@ func (t *part) add(m *wire.Message, count int64) {
 // collectNew finds what nobody had yet and the filter wants.
 func (p *pop) collectNew(coder *record.Coder, t *part, a *core.ReadAnswer, most int) {
 	var scratch []byte
-	next, epoch, err := visible(coder, a, t.from, func(b *record.Header, at core.Offset, r *core.Record) bool {
+	next, epoch, err := Visible(coder, a, t.from, func(b *record.Header, at core.Offset, r *core.Record) bool {
 		return p.takeNew(t, b, at, r, most, &scratch)
 	})
 	if err != nil {
@@ -158,9 +158,9 @@ func (p *pop) collectNew(coder *record.Coder, t *part, a *core.ReadAnswer, most 
 	}
 }
 
-// visible calls fn for the records of a read that consumers may see, from an offset on,
+// Visible calls fn for the records of a read that consumers may see, from an offset on,
 // until it gives false. next is behind the last that was looked at, epoch that one's.
-func visible(coder *record.Coder, a *core.ReadAnswer, from core.Offset,
+func Visible(coder *record.Coder, a *core.ReadAnswer, from core.Offset,
 	fn func(b *record.Header, at core.Offset, r *core.Record) bool) (next core.Offset, epoch core.Epoch, err error) {
 	next = from
 	aborted := plain.Aborted(a.Aborted)

@@ -124,11 +124,10 @@ func (s *Service) try(p *pop) {
 
 // look decides what is to be read at each counter.
 func (p *pop) look(l *ledger.Ledger) {
+	first := int(p.at) % len(p.parts) // not always the same
+	p.parts = append(p.parts[first:len(p.parts):len(p.parts)], p.parts[:first]...)
 	if p.ranked {
-		slices.Reverse(p.parts)
-	} else {
-		first := int(p.at) % len(p.parts) // not always the same
-		p.parts = append(p.parts[first:len(p.parts):len(p.parts)], p.parts[:first]...)
+		slices.SortStableFunc(p.parts, func(a, b *part) int { return b.d.q.Load().ID - a.d.q.Load().ID })
 	}
 	for _, t := range p.parts {
 		d := t.d

@@ -84,3 +84,12 @@ func TestOlderConsumersGetWhatProducersByGRPCSay(t *testing.T) {
 		t.Errorf("the body is %q", got.Body)
 	}
 }
+
+func TestAPropertyThatIsNoTextDoesNotBlockItsMessage(t *testing.T) {
+	s := serve(t, Options{})
+	s.makeTopic("topic", "NORMAL", 1)
+	s.sendOld("topic", "body", 0, map[string]string{"colour": "gr\xfcn"})
+	if st, ms := s.dial("client").receive("group", "topic", nil); len(ms) != 1 || ms[0].UserProperties["colour"] != "gr\uFFFDn" {
+		t.Errorf("%v %v", st, ms)
+	}
+}

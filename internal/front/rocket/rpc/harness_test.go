@@ -75,6 +75,7 @@ func serveOn(t *testing.T, b *seamtest.Broker, o Options) *served {
 		}
 		close(stop)
 		ticking.Wait()
+		f.Close()
 		b.Close()
 	})
 	return &served{s, t, b}
@@ -88,17 +89,19 @@ type calls struct {
 	id  string
 }
 
-func (s *served) dial(id string) *calls {
+func (s *served) dial(id string) *calls { return s.dialAt(s.Addr().String(), id) }
+
+func (s *served) dialAt(address, id string) *calls {
 	s.t.Helper()
-	cc, err := grpc.NewClient(s.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))
+	cc, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		s.t.Fatal(err)
 	}
 	s.t.Cleanup(func() { cc.Close() })
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	s.t.Cleanup(cancel)
 	return &calls{v2.NewMessagingServiceClient(cc), s, metadata.AppendToOutgoingContext(ctx, keyClient, id,
-		keyLanguage, "GOLANG"), id}
+		keyLanguage, "GO"), id}
 }
 
 // remoting sends a request of the other protocol, as a client of its own.

@@ -26,8 +26,8 @@ type kept struct {
 
 // delivery names one, whichever of its receipts is shown.
 type delivery struct {
-	group, topic, broker string
-	queue, offset        int64
+	group, topic, broker, lite string
+	queue, offset              int64
 }
 
 type keeping struct {
@@ -36,7 +36,7 @@ type keeping struct {
 }
 
 func deliveryOf(group, topic string, r *receipt) delivery {
-	return delivery{group, topic, r.Broker, r.Queue, r.Offset}
+	return delivery{group, topic, r.Broker, r.Lite, r.Queue, r.Offset}
 }
 
 func (k *kept) add(group, topic string, rs []receipt) {

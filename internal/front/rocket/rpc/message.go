@@ -25,7 +25,7 @@ const (
 	propDeadTopic   = "DLQ_ORIGIN_TOPIC"
 	propDeadMessage = "DLQ_ORIGIN_MESSAGE_ID"
 	propPriority    = wire.PropPriority
-	propLite        = "__LITE_TOPIC"
+	propLite        = wire.PropLiteTopic
 )
 
 // ofSystem are the names of properties that are no user's: clients may not send them, nor are they shown
@@ -64,12 +64,13 @@ func shown(m *wire.Message) *v2.Message {
 	sys.BodyDigest = &v2.Digest{Type: v2.DigestType_MD5, Checksum: strings.ToUpper(hex.EncodeToString(sum[:]))}
 	all := &v2.Message{Topic: resource(string(m.Topic)), SystemProperties: sys, Body: body}
 	var dead v2.DeadLetterQueue
-	wire.EachProp(m.Props, func(key, value []byte) bool {
-		if !property(sys, &dead, string(key), string(value)) && !ofSystem[string(key)] {
+	wire.EachProp(m.Props, func(k, v []byte) bool {
+		key, value := validText(k), validText(v)
+		if property(sys, &dead, key, value); !ofSystem[key] {
 			if all.UserProperties == nil {
 				all.UserProperties = map[string]string{}
 			}
-			all.UserProperties[string(key)] = string(value)
+			all.UserProperties[key] = value
 		}
 		return true
 	})
@@ -82,8 +83,11 @@ func shown(m *wire.Message) *v2.Message {
 	return all
 }
 
-// property sets the field that a property stands for; false: it stands for none.
-func property(sys *v2.SystemProperties, dead *v2.DeadLetterQueue, key, value string) bool {
+// validText replaces what is not UTF-8, as Java does: protobuf would refuse the whole message.
+func validText(b []byte) string { return strings.ToValidUTF8(string(b), "\uFFFD") }
+
+// property sets the field that a property stands for, if any.
+func property(sys *v2.SystemProperties, dead *v2.DeadLetterQueue, key, value string) {
 	switch key {
 	case wire.PropTags:
 		sys.Tag = &value
@@ -121,10 +125,7 @@ func property(sys *v2.SystemProperties, dead *v2.DeadLetterQueue, key, value str
 	case propLite:
 		typed(sys, v2.MessageType_LITE)
 		sys.LiteTopic = &value
-	default:
-		return false
 	}
-	return true
 }
 
 // typed sets the type of a message that has several: a transaction's counts most, then a delay.

@@ -25,7 +25,7 @@ func TestAMessageArrivesWithAllThatWasSentWithIt(t *testing.T) {
 		t.Fatalf("%v and %d messages", st, len(got))
 	}
 	sys := got[0].SystemProperties
-	if string(got[0].Body) != "body" || got[0].UserProperties["colour"] != "blue" || len(got[0].UserProperties) != 2 ||
+	if string(got[0].Body) != "body" || got[0].UserProperties["colour"] != "blue" || len(got[0].UserProperties) != 3 ||
 		sys.GetTag() != "tag" || len(sys.Keys) != 2 || sys.MessageId != "id" || sys.GetDeliveryAttempt() != 1 ||
 		sys.GetTraceContext() != "trace" || sys.BodyDigest.GetChecksum() != "841A2D689AD86BD1611447453C22C6FC" {
 		t.Errorf("what arrived: %v", got[0])

@@ -14,11 +14,12 @@ import (
 type receipt struct {
 	PopMs     int64 // when it was taken
 	Invisible int64 // ms
-	Revive    int64
+	Revive    int64 // with Lite: the round of the delivery
 	Broker    string
 	Queue     int64
 	Offset    int64
 	Physical  int64
+	Lite      string // its lite topic, if it was delivered as a message of that
 }
 
 func (r *receipt) String() string {
@@ -32,12 +33,17 @@ func (r *receipt) String() string {
 	b = append(append(append(b, ' '), r.Broker...), ' ')
 	b = append(strconv.AppendInt(b, r.Queue, 10), ' ')
 	b = append(strconv.AppendInt(b, r.Offset, 10), ' ')
-	return string(strconv.AppendInt(b, r.Physical, 10))
+	if b = strconv.AppendInt(b, r.Physical, 10); r.Lite != "" {
+		b = append(append(b, ' '), r.Lite...)
+	}
+	return string(b)
 }
 
 func parseReceipt(text string) (r receipt, ok bool) {
-	f := strings.Split(text, " ")
-	if len(f) != 9 {
+	f := strings.SplitN(text, " ", 11)
+	if len(f) == 10 {
+		r.Lite = f[9]
+	} else if len(f) != 9 {
 		return r, false
 	}
 	for i, to := range []*int64{nil, &r.PopMs, &r.Invisible, &r.Revive, nil, nil, &r.Queue, &r.Offset, &r.Physical} {
@@ -57,20 +63,28 @@ func parseReceipt(text string) (r receipt, ok bool) {
 // expired says whether a message is others' by now.
 func (r *receipt) expired(now int64) bool { return r.PopMs+r.Invisible <= now }
 
-// settles writes what all requests have that show a receipt.
-func (r *request) settles(group, topic string, of *receipt) {
+// settle opens a request that shows a receipt.
+func (s *session) settle(code int, group, topic string, of *receipt) *request {
+	if of.Lite != "" {
+		r := s.lite(wire.AckLite, group, topic)
+		r.w.Str("liteTopic", of.Lite)
+		r.w.Int("offset", of.Offset)
+		r.w.Int("round", of.Revive)
+		return r
+	}
+	r := s.request(code)
 	r.w.Str("consumerGroup", group)
 	r.w.Str("topic", topic)
 	r.w.Int("queueId", of.Queue)
 	r.w.Str("extraInfo", of.String())
 	r.w.Int("offset", of.Offset)
 	r.w.Str("bname", of.Broker)
+	return r
 }
 
 // change opens a request that a message comes again at another time.
 func (s *session) change(group, topic string, of *receipt, in time.Duration) *request {
-	r := s.request(wire.ChangeInvisible)
-	r.settles(group, topic, of)
+	r := s.settle(wire.ChangeInvisible, group, topic, of)
 	r.w.Int("invisibleTime", in.Milliseconds())
 	return r
 }
@@ -118,8 +132,7 @@ func (s *Server) AckMessage(ctx context.Context, ask *v2.AckMessageRequest) (*v2
 			answer.Entries[i].Status = wrong
 			continue
 		}
-		r := session.request(wire.AckMessage)
-		r.settles(group, topic, &newest)
+		r := session.settle(wire.AckMessage, group, topic, &newest)
 		rs, of, receipts = append(rs, r), append(of, i), append(receipts, newest)
 	}
 	if err := session.ask(ctx, rs...); err != nil {
@@ -163,6 +176,7 @@ func (s *Server) ChangeInvisibleDuration(ctx context.Context, ask *v2.ChangeInvi
 	}
 	session := c.remote()
 	r := session.change(group, topic, &of, in)
+	r.w.Bool("suspend", ask.GetSuspend())
 	if err := session.ask(ctx, r); err != nil {
 		return refuse(failed(err))
 	}
@@ -206,8 +220,7 @@ func (s *Server) ForwardMessageToDeadLetterQueue(ctx context.Context, ask *v2.Fo
 	if back.free(); st.Code != v2.Code_OK {
 		return refuse(st)
 	}
-	ack := session.request(wire.AckMessage)
-	ack.settles(group, topic, &of)
+	ack := session.settle(wire.AckMessage, group, topic, &of)
 	if err := session.ask(ctx, ack); err != nil {
 		return refuse(failed(err))
 	}

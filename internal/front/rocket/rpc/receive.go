@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"bytes"
 	"context"
 	"time"
 
@@ -48,13 +49,21 @@ func (s *Server) ReceiveMessage(ask *v2.ReceiveMessageRequest, stream receiving)
 		}
 	}
 	group, topic := nameOf(ask.Group), nameOf(ask.GetMessageQueue().GetTopic())
-	t := &taking{ask: ask, group: group, topic: topic, invisible: invisible, orderly: s.front.ConsumerGroup(group).Orderly}
+	known, wrong := s.consumed(ctx, group, topic)
+	if wrong != nil {
+		return nothing(stream, wrong)
+	}
+	settings := s.front.ConsumerGroup(group)
+	t := &taking{ask: ask, group: group, topic: topic, invisible: invisible, orderly: settings.Orderly,
+		lite: settings.LiteParent() != ""}
 	var r *request
 	st := status(v2.Code_MESSAGE_NOT_FOUND, "no new message")
-	if !ask.AutoRenew { // it names each broker in turn, and must not wait at one of them for what another has
+	// A simple consumer names each broker in turn. It must not wait at one of them for what another has, nor get less
+	// urgent messages there.
+	if !ask.AutoRenew && !t.lite && len(known.Parts) > 1 && known.MessageType() != "PRIORITY" {
 		r, st = c.take(ctx, t, 0)
-		t.everywhere = true
 	}
+	t.everywhere = !ask.AutoRenew
 	if r == nil && st.Code == v2.Code_MESSAGE_NOT_FOUND {
 		r, st = c.take(ctx, t, wait)
 	}
@@ -70,14 +79,14 @@ type taking struct {
 	group, topic string
 	invisible    time.Duration
 	orderly      bool
+	lite         bool
 	everywhere   bool // not only at the broker that it names
 }
 
 // take takes messages, for which it waits that long. Without a request there are none, as the status says.
 func (c *client) take(ctx context.Context, t *taking, wait time.Duration) (*request, *v2.Status) {
 	session := c.remote()
-	r := session.request(wire.PopMessage)
-	r.pop(t, wait)
+	r := session.pop(t, wait)
 	r.late = func(r *request) { c.giveBack(t.group, t.topic, r) }
 	if err := session.askUntil(ctx, c.s.stopping, r); err != nil {
 		return nil, failed(err)
@@ -108,9 +117,12 @@ func nothing(stream receiving, st *v2.Status) error {
 	return sendTime(stream)
 }
 
-// pop writes what is asked for.
-func (r *request) pop(t *taking, wait time.Duration) {
-	ask := t.ask
+// pop opens a request for messages.
+func (s *session) pop(t *taking, wait time.Duration) *request {
+	if t.lite {
+		return s.popLite(t, wait)
+	}
+	r, ask := s.request(wire.PopMessage), t.ask
 	exp, kind := filterOf(ask.FilterExpression)
 	queue := int64(-1)
 	if t.orderly && ask.AutoRenew { // a push consumer asks for all queues at the same time
@@ -133,21 +145,27 @@ func (r *request) pop(t *taking, wait time.Duration) {
 	if ask.GetAttemptId() != "" {
 		r.w.Str("attemptId", *ask.AttemptId)
 	}
+	return r
 }
 
 // taken returns the messages of an answer, each with the receipt of its delivery.
 func (s *Server) taken(r *request) (ms []wire.Message, receipts []receipt, err error) {
 	at, invisible := r.answer.Int("popTime", 0), r.answer.Int("invisibleTime", 0)
 	revive := r.answer.Int("reviveQid", 0)
+	positions := bytes.Fields(r.answer.Get("positions"))
 	for b := r.answer.Body; len(b) > 0; {
 		m, n, err := wire.ParseMessage(b)
 		if err != nil {
 			return ms, receipts, err
 		}
 		b = b[n:]
-		ms = append(ms, m)
-		receipts = append(receipts, receipt{PopMs: at, Invisible: invisible, Revive: revive, Broker: s.front.BrokerOf(m.Physical),
-			Queue: int64(m.Queue), Offset: m.QueueOffset, Physical: m.Physical})
+		of := receipt{PopMs: at, Invisible: invisible, Revive: revive, Broker: s.front.BrokerOf(m.Physical), Physical: m.Physical}
+		if len(ms) < len(positions) { // a lite topic is a queue of its own
+			m.QueueOffset, _ = wire.ParseInt(positions[len(ms)])
+			of.Lite, of.Revive = string(wire.Prop(m.Props, propLite)), r.answer.Int("round", 0)
+		}
+		of.Queue, of.Offset = int64(m.Queue), m.QueueOffset
+		ms, receipts = append(ms, m), append(receipts, of)
 	}
 	return ms, receipts, nil
 }
@@ -204,6 +222,7 @@ func (c *client) release(group, topic string, receipts []receipt) {
 	rs := make([]*request, len(receipts))
 	for i := range receipts {
 		rs[i] = session.change(group, topic, &receipts[i], releaseIn)
+		rs[i].w.Bool("suspend", true)
 	}
 	if err := session.ask(ctx, rs...); err != nil {
 		return // they come again when their time is over

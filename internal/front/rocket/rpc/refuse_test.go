@@ -50,6 +50,8 @@ func TestWrongMessagesAreRefusedWithTheirReason(t *testing.T) {
 		{v2.Code_TOPIC_NOT_FOUND, func(m *v2.Message) { m.Topic.Name = "other" }},
 		{v2.Code_ILLEGAL_TOPIC, func(m *v2.Message) { m.Topic.Name = "a topic" }},
 		{v2.Code_ILLEGAL_MESSAGE_ID, func(m *v2.Message) { m.SystemProperties = nil }},
+		{v2.Code_ILLEGAL_MESSAGE_ID, func(m *v2.Message) { m.SystemProperties.MessageId = "id\x02DELAY\x019" }},
+		{v2.Code_BAD_REQUEST, func(m *v2.Message) { m.SystemProperties.TraceContext = proto.String("x\x02DELAY\x019") }},
 		{v2.Code_MESSAGE_BODY_EMPTY, func(m *v2.Message) { m.Body = nil }},
 		{v2.Code_MESSAGE_BODY_TOO_LARGE, func(m *v2.Message) { m.Body = make([]byte, 4<<20+1) }},
 		{v2.Code_ILLEGAL_MESSAGE_TAG, func(m *v2.Message) { m.SystemProperties.Tag = proto.String("a|b") }},
@@ -150,4 +152,11 @@ func TestAUserByGRPCDoesWhatHisRulesSay(t *testing.T) {
 	}
 	st, _ := ann.receive("other", "topic", nil)
 	s.is("in another group", st, nil, v2.Code_FORBIDDEN)
+	s.makeTopic("topic", "LITE", 1)
+	s.bind()
+	ann.subscribe(v2.Code_OK, "a")
+	s.makeTopic("secret", "LITE", 1)
+	s.remoting(wire.UpdateGroup, func(*wire.Writer) {}, []byte(`{"groupName":"group","attributes":{"+lite.bind.topic":"secret"}}`))
+	st, _ = ann.receive("group", "secret", nil)
+	s.is("lite topics of another topic", st, nil, v2.Code_FORBIDDEN)
 }

@@ -88,6 +88,16 @@ func (s *Server) topic(ctx context.Context, name string) (*topology.Topic, *v2.S
 	return nil, status(v2.Code_TOPIC_NOT_FOUND, "No topic route info in name server for the topic: "+name)
 }
 
+// consumed is topic for a consumer of a group.
+func (s *Server) consumed(ctx context.Context, group, topic string) (*topology.Topic, *v2.Status) {
+	if !topology.NamesGroup([]byte(group)) {
+		return nil, errGroup
+	}
+	return s.topic(ctx, topic)
+}
+
+var errGroup = status(v2.Code_ILLEGAL_CONSUMER_GROUP, "the group's name is empty, too long, or has a control character")
+
 // endpoints returns those that a client says it has, else the address that it called.
 func endpoints(asked *v2.Endpoints, c *client) *v2.Endpoints {
 	if len(asked.GetAddresses()) > 0 {
@@ -109,7 +119,11 @@ func (s *Server) QueryAssignment(ctx context.Context, ask *v2.QueryAssignmentReq
 	if err != nil || route.Status.Code != v2.Code_OK {
 		return &v2.QueryAssignmentResponse{Status: route.GetStatus()}, err
 	}
-	orderly := s.front.ConsumerGroup(nameOf(ask.GetGroup())).Orderly
+	if !topology.NamesGroup([]byte(nameOf(ask.GetGroup()))) {
+		return &v2.QueryAssignmentResponse{Status: errGroup}, nil
+	}
+	group := s.front.ConsumerGroup(nameOf(ask.GetGroup()))
+	orderly := group.Orderly && group.LiteParent() == ""
 	seen := map[string]bool{}
 	var all []*v2.Assignment
 	for _, q := range route.MessageQueues {

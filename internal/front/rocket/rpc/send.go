@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strconv"
@@ -46,7 +47,7 @@ func (s *Server) SendMessage(ctx context.Context, ask *v2.SendMessageRequest) (*
 		if nameOf(m.Topic) != topic {
 			return refuse(status(v2.Code_MESSAGE_CORRUPTED, "topic in message is not same"))
 		}
-		group := m.GetSystemProperties().GetMessageGroup()
+		group := cmp.Or(m.GetSystemProperties().GetMessageGroup(), m.GetSystemProperties().GetLiteTopic())
 		t, at, wrong := s.writable(ctx, topic, group)
 		if wrong == nil {
 			wrong = check(m, t, s.front.BrokerGroup(at.broker).Settings)
@@ -88,16 +89,22 @@ func (l *link) owe(n int) {
 func check(m *v2.Message, t *topology.Topic, limits *topology.Settings) *v2.Status {
 	sys := m.GetSystemProperties()
 	switch {
-	case sys.GetMessageId() == "":
-		return status(v2.Code_ILLEGAL_MESSAGE_ID, "message id cannot be null or blank")
 	case len(m.Body) == 0:
 		return status(v2.Code_MESSAGE_BODY_EMPTY, "message body cannot be empty")
+	case sys.GetMessageId() == "" || !wire.PropSafe([]byte(sys.MessageId)):
+		return status(v2.Code_ILLEGAL_MESSAGE_ID, "message id cannot be empty, nor contain a control character")
+	case !wire.PropSafe([]byte(sys.GetTraceContext())):
+		return status(v2.Code_BAD_REQUEST, "trace context cannot contain a control character")
 	case len(m.Body) > limits.MessageBytes:
 		return status(v2.Code_MESSAGE_BODY_TOO_LARGE, fmt.Sprintf("message body cannot exceed the max %d", limits.MessageBytes))
 	case sys.Tag != nil && (strings.TrimSpace(*sys.Tag) == "" || strings.Contains(*sys.Tag, "|") || !printable(*sys.Tag)):
 		return status(v2.Code_ILLEGAL_MESSAGE_TAG, "tag cannot be blank, nor contain | or a control character")
 	case sys.MessageGroup != nil && (strings.TrimSpace(*sys.MessageGroup) == "" || !printable(*sys.MessageGroup)):
 		return status(v2.Code_ILLEGAL_MESSAGE_GROUP, "message group cannot be blank, nor contain a control character")
+	case sys.GetLiteTopic() != "" && topology.WrongLiteName(*sys.LiteTopic) != "":
+		return status(v2.Code_ILLEGAL_LITE_TOPIC, topology.WrongLiteName(*sys.LiteTopic))
+	case sys.GetLiteTopic() == "" && sys.MessageType == v2.MessageType_LITE:
+		return status(v2.Code_MESSAGE_PROPERTY_CONFLICT_WITH_TYPE, "a message of type LITE needs a lite topic")
 	case sys.GetPriority() < 0:
 		return status(v2.Code_BAD_REQUEST, "the priority must be greater than or equal to 0")
 	case len(sys.GetMessageGroup()) >= groupBytesMax:

@@ -152,7 +152,7 @@ const (
 	pollMax      = 20 * time.Second
 )
 
-// settle notes a client's settings and returns those that count; nil: they are of no kind of client.
+// settle notes a client's settings and returns those that count; nil: they are refused.
 func (c *client) settle(ctx context.Context, asked *v2.Settings) (*v2.Settings, *v2.Status) {
 	settings := proto.Clone(asked).(*v2.Settings)
 	settings.Metric = &v2.Metric{}
@@ -168,10 +168,14 @@ func (c *client) settle(ctx context.Context, asked *v2.Settings) (*v2.Settings, 
 			ExponentialBackoff: &v2.ExponentialBackoff{Initial: durationpb.New(firstRetry),
 				Max: durationpb.New(lastRetry), Multiplier: 2}}}
 	case settings.GetSubscription() != nil:
+		if wrong := c.s.checkLiteMode(ctx, settings); wrong != nil {
+			return nil, wrong
+		}
 		sub := settings.GetSubscription()
 		group := c.s.front.ConsumerGroup(nameOf(sub.GetGroup()))
 		sub.Fifo, sub.ReceiveBatchSize = &group.Orderly, proto.Int32(receiveBatch)
 		sub.LongPollingTimeout = durationpb.New(pollMax)
+		sub.LiteSubscriptionQuota, sub.MaxLiteTopicSize = proto.Int32(int32(group.LiteRules().Quota)), proto.Int32(topology.LiteNameMax)
 		settings.BackoffPolicy = c.backoff(group.RetryMax+1, home.Delays)
 	default:
 		return nil, status(v2.Code_UNRECOGNIZED_CLIENT_TYPE, "the settings are neither a producer's nor a consumer's")
@@ -252,7 +256,7 @@ func (c *client) beat(ctx context.Context) *v2.Status {
 		sub := settings.GetSubscription()
 		one := consumer{Group: nameOf(sub.Group), Type: "CONSUME_PASSIVELY", Model: "CLUSTERING",
 			From: "CONSUME_FROM_LAST_OFFSET"}
-		if settings.GetClientType() == v2.ClientType_SIMPLE_CONSUMER {
+		if t := settings.GetClientType(); t == v2.ClientType_SIMPLE_CONSUMER || t == v2.ClientType_LITE_SIMPLE_CONSUMER {
 			one.Type = "CONSUME_ACTIVELY"
 		}
 		for _, s := range sub.Subscriptions {
@@ -298,6 +302,7 @@ func (s *Server) NotifyClientTermination(ctx context.Context, _ *v2.NotifyClient
 	if refused != nil {
 		return &v2.NotifyClientTerminationResponse{Status: refused}, nil
 	}
+	c.leaveLite(ctx)
 	c.kept.look(s.o.Clock(), true)
 	s.forget(c)
 	return &v2.NotifyClientTerminationResponse{Status: ok()}, nil

@@ -65,6 +65,9 @@ func (c *client) pass(ask *wire.Command) {
 		c.command(&v2.TelemetryCommand{Status: ok(), Command: &v2.TelemetryCommand_RecoverOrphanedTransactionCommand{
 			RecoverOrphanedTransactionCommand: &v2.RecoverOrphanedTransactionCommand{Message: shown(&m),
 				TransactionId: ask.Str("offsetMsgId")}}})
+	case wire.UnsubscribedLite:
+		c.command(&v2.TelemetryCommand{Command: &v2.TelemetryCommand_NotifyUnsubscribeLiteCommand{
+			NotifyUnsubscribeLiteCommand: &v2.NotifyUnsubscribeLiteCommand{LiteTopic: ask.Str("liteTopic")}}})
 	case wire.ConsumerRunningInfo:
 		c.question(ask, &v2.TelemetryCommand{Command: &v2.TelemetryCommand_PrintThreadStackTraceCommand{
 			PrintThreadStackTraceCommand: &v2.PrintThreadStackTraceCommand{Nonce: itoa(int64(ask.Opaque))}}})

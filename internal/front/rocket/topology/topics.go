@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/front/rocket/idiom"
 	"trine/internal/front/rocket/wire"
 	"trine/internal/front/share"
 )
@@ -446,6 +447,8 @@ func (v *View) RemovePart(name, group string, done func(error)) {
 	put := core.Change{Key: d.Key, Expect: d.Revision}
 	if doc.Parts = kept; len(kept) > 0 {
 		put.Value = wire.Encode(&doc)
+	} else if state := v.core.Streams().Lookup(idiom.LiteState + name); state != nil {
+		puts = append(puts, core.Change{Stream: state.Name})
 	}
 	v.core.Cluster().Put(append(puts, put), func(_ core.Revision, err error) {
 		if core.KindOf(err) == core.Conflict {

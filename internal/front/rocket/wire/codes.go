@@ -194,6 +194,7 @@ const (
 	PropUniqueKey      = "UNIQ_KEY"
 	PropShardingKey    = "__SHARDINGKEY"
 	PropPriority       = "_SYS_MSG_PRIORITY_"
+	PropLiteTopic      = "__LITE_TOPIC"
 	PropCluster        = "CLUSTER"
 	PropTransactionID  = "__transactionId__"
 	PropCheckTimes     = "TRANSACTION_CHECK_TIMES"

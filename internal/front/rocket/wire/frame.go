@@ -133,7 +133,7 @@ func (c *Command) parseBinary(h []byte) error {
 // around 200050.
 func binaryCode(code int16) int {
 	const truncated = 200050 - 1<<16*3
-	if code >= truncated && code <= truncated+6 || code == truncated+101 {
+	if code >= truncated && code <= truncated+6 || code >= truncated+20 && code <= truncated+29 || code == truncated+101 {
 		return int(code) + 1<<16*3
 	}
 	return int(code)

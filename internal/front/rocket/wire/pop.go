@@ -20,12 +20,25 @@ const (
 	BatchAckMessage = 200151
 )
 
+// Codes about lite topics. The first four pass between the gRPC front end and the broker, with fields of their own.
+const (
+	PopLite          = 200070
+	SubscribeLite    = 200071
+	AckLite          = 200072
+	UnsubscribedLite = 200073
+	ParentTopicInfo  = 200075
+	LiteTopicInfo    = 200076
+	LiteClientInfo   = 200077
+	LiteGroupInfo    = 200078
+)
+
 // Codes of their answers.
 const (
-	NoMessage        = 208
-	PollingFull      = 209
-	PollingTimeout   = 210
-	IllegalOperation = 604
+	NoMessage         = 208
+	PollingFull       = 209
+	PollingTimeout    = 210
+	IllegalOperation  = 604
+	LiteQuotaExceeded = 2018
 )
 
 // PopOrderQueue stands in a receipt where messages were taken in order.

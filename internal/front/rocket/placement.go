@@ -27,3 +27,17 @@ func (h *sendHeader) prioritize(p *topology.Part) {
 	}
 	h.queue = min(n, int64(p.Write-1))
 }
+
+// keepTogether puts all messages of a lite topic into one queue of the broker, which keeps their order. It returns what
+// is wrong with the lite topic's name, or "".
+func (h *sendHeader) keepTogether(t *topology.Topic, p *topology.Part) (wrong string) {
+	if t.MessageType() != topology.TypeLite {
+		return ""
+	}
+	name := wire.Prop(h.props, wire.PropLiteTopic)
+	if len(name) == 0 {
+		return ""
+	}
+	h.queue = int64(uint32(wire.TagHash(name))) % int64(max(p.Write, 1))
+	return topology.WrongLiteName(string(name))
+}

@@ -1,0 +1,233 @@
+package lite
+
+import (
+	"bytes"
+	"crypto/rand"
+	"slices"
+	"strconv"
+
+	"trine/internal/core"
+	"trine/internal/front/rocket/lite/dispatch"
+	"trine/internal/front/rocket/remoting"
+	"trine/internal/front/rocket/topology"
+	"trine/internal/front/rocket/wire"
+)
+
+const (
+	batchMax = 32
+	pollMax  = 60 * core.Second
+	// waitMax is how long one question waits at the leader. A notice that went to a client that is gone delays the others
+	// of its group by that at most.
+	waitMax = core.Second
+	// unreadablePause is how many milliseconds a lite topic waits whose queue cannot be read.
+	unreadablePause = 1000
+)
+
+// poll is a consumer's request for messages. One step runs at a time: ask, read each message, answer.
+type poll struct {
+	s     *Service
+	c     *remoting.Conn
+	ask   remoting.Ask
+	topic string
+	take  dispatch.Request
+	until core.Time
+
+	round     int64
+	taken     core.Stamp
+	left      []dispatch.Message // to be read
+	delivered []dispatch.Message // in body
+	body      []byte
+}
+
+// pop takes code 200070. The answer names its delivery in the field round, and has each message's position within its
+// lite topic in positions.
+func (s *Service) pop(c *remoting.Conn, _ string) {
+	t, q := s.consumer(c)
+	if t == nil || c.Cmd.IsOneway() || !s.mayConsume(c, q.Group) {
+		return
+	}
+	if !slices.ContainsFunc(t.Parts, func(p *topology.Part) bool { return p.Perm&wire.PermRead != 0 }) {
+		c.Fail(wire.NoPermission, "topic "+t.Name+" is not readable")
+		return
+	}
+	q.Op, q.Max = dispatch.Take, int(min(max(c.Cmd.Int("maxMsgNum", batchMax), 1), batchMax))
+	q.Invisible, q.Attempt, q.Repeat = invisibleTime(c), c.Cmd.Str("attemptId"), true
+	if q.Attempt == "" {
+		q.Attempt = rand.Text()
+	}
+	wait := min(core.Time(c.Cmd.Int("pollTime", 0))*core.Millisecond, pollMax)
+	(&poll{s: s, c: c, ask: c.Patient(), topic: t.Name, take: *q, until: s.now().Mono + wait}).next()
+}
+
+// invisibleTime reads that field, up to a day.
+func invisibleTime(c *remoting.Conn) core.Stamp {
+	return core.Stamp(min(max(c.Cmd.Int("invisibleTime", 0), 0), 24*3600*1000))
+}
+
+func (s *Service) mayConsume(c *remoting.Conn, group string) bool {
+	may := s.o.Groups.Of(group).Consume
+	if !may {
+		c.Fail(wire.NoPermission, "group "+group+" is not allowed to consume")
+	}
+	return may
+}
+
+// next asks the machine for messages.
+func (p *poll) next() {
+	p.take.Wait = min(max(p.until-p.s.now().Mono, 0), waitMax)
+	p.s.ask(p.topic, p.take, func(a *dispatch.Answer, err error) {
+		p.c.Locked(func(now core.Now) {
+			if p.taken = now.Wall; err != nil {
+				p.c.Outcome(p.ask, err)
+				return
+			}
+			notify(p.c, p.take.Client, a.Evicted)
+		})
+		if err == nil {
+			p.take.Repeat, p.round, p.left = false, a.Round, a.Messages
+			p.read()
+		}
+	})
+}
+
+// read reads the next message, or answers.
+func (p *poll) read() {
+	if len(p.left) == 0 || len(p.body) >= p.s.o.Bytes {
+		p.answer()
+		return
+	}
+	var r core.Read
+	q, readable := p.s.queue(p.topic, p.left[0].Queue), false
+	if q != nil {
+		r, readable = p.s.reading(q, p.left[0].Offset, 1)
+	}
+	if !readable {
+		p.postpone()
+		return
+	}
+	p.s.core.Log().Read(r, func(as []core.ReadAnswer) { p.s.after(0, func() { p.found(q, &as[0]) }) })
+}
+
+// found takes the next message out of what was read. One that is no longer there is settled.
+func (p *poll) found(q *topology.Queue, a *core.ReadAnswer) {
+	want, there := p.left[0], false
+	if len(a.Batches) == 0 && want.Offset >= a.Start {
+		p.postpone()
+		return
+	}
+	p.s.each(q, a, want.Offset, p.c.Local, func(m *wire.Message) bool {
+		if there = m.QueueOffset == int64(want.Offset) && string(wire.Prop(m.Props, wire.PropLiteTopic)) == want.Topic; there {
+			p.add(q, m, want)
+		}
+		return false
+	})
+	if !there {
+		if want.Offset >= a.Start {
+			p.s.o.Log.Warn("a message of a lite topic is skipped: its queue has another one there", "stream", q.Name,
+				"offset", want.Offset, "lite_topic", want.Topic)
+		}
+		p.tell(dispatch.Ack, p.round, 0, want)
+	}
+	p.left = p.left[1:]
+	p.read()
+}
+
+// add puts a message into the answer, or among the group's dead letters if it was delivered too often.
+func (p *poll) add(q *topology.Queue, m *wire.Message, as dispatch.Message) {
+	m.Reconsumed += as.Deliveries - 1
+	if round := p.round; int(as.Deliveries-1) > p.s.o.Groups.Of(p.take.Group).RetryMax {
+		m.Body = bytes.Clone(m.Body)
+		p.s.o.Host.Bury(p.take.Group, q, m, func(err error) {
+			if err == nil { // else it comes again
+				p.tell(dispatch.Ack, round, 0, as)
+			}
+		})
+		return
+	}
+	before := len(p.body)
+	p.body, p.delivered = wire.AppendMessage(p.body, m), append(p.delivered, as)
+	p.s.o.Host.Got(p.take.Group, q, 1, len(p.body)-before)
+}
+
+// postpone returns the next message, which cannot be read, and those behind it in its lite topic.
+func (p *poll) postpone() {
+	n := 1
+	for n < len(p.left) && p.left[n].Topic == p.left[0].Topic {
+		n++
+	}
+	p.tell(dispatch.Return, p.round, unreadablePause, p.left[:n]...)
+	p.left = p.left[n:]
+	p.read()
+}
+
+// tell settles messages that the consumer does not get. If that fails, they come again in their time.
+func (p *poll) tell(op dispatch.Op, round int64, pause core.Stamp, ms ...dispatch.Message) {
+	if len(ms) > 0 {
+		p.s.ask(p.topic, dispatch.Request{Op: op, Client: p.take.Client, Round: round, Invisible: pause, Messages: ms},
+			func(*dispatch.Answer, error) {})
+	}
+}
+
+// answer sends what was read. Without any message it asks again while there is time.
+func (p *poll) answer() {
+	unsent, again := slices.Concat(p.delivered, p.left), false
+	p.c.Locked(func(core.Now) {
+		switch unsent = p.left; {
+		case len(p.delivered) > 0:
+			var positions []byte
+			for _, m := range p.delivered {
+				positions = append(strconv.AppendInt(positions, m.Position, 10), ' ')
+			}
+			w := p.c.AnswerTo(p.ask, wire.Success, "FOUND")
+			w.Int("popTime", int64(p.taken))
+			w.Int("invisibleTime", int64(p.take.Invisible))
+			w.Int("round", p.round)
+			w.Bytes("positions", positions)
+			p.c.EndBody(p.body)
+		case p.s.now().Mono >= p.until:
+			p.c.FailTo(p.ask, wire.PollingTimeout, "no new message")
+		default:
+			again = true
+		}
+	})
+	p.tell(dispatch.Return, p.round, 0, unsent...)
+	if again {
+		p.next()
+	}
+}
+
+// settle takes code 200072: an acknowledgement or, with invisibleTime, when the message is to come again.
+func (s *Service) settle(c *remoting.Conn, _ string) {
+	t, q := s.consumer(c)
+	if t == nil {
+		return
+	}
+	name := c.Cmd.Str("liteTopic")
+	if why := topology.WrongLiteName(name); why != "" {
+		c.Fail(wire.NoMessage, why)
+		return
+	}
+	q.Op, q.Round, q.Invisible = dispatch.Ack, c.Cmd.Int("round", 0), invisibleTime(c)
+	q.Messages = []dispatch.Message{{Topic: name, Position: c.Cmd.Int("offset", -1)}}
+	if c.Cmd.Bool("suspend") {
+		q.Op = dispatch.Suspend
+	} else if c.Cmd.Get("invisibleTime") != nil {
+		q.Op = dispatch.Extend
+	}
+	ask, asked := c.Ask(), c.W.Now().Wall
+	s.ask(t.Name, *q, func(a *dispatch.Answer, err error) {
+		c.Locked(func(core.Now) {
+			switch {
+			case err != nil || ask.Oneway:
+				c.Outcome(ask, err)
+			case a.Code == dispatch.Expired:
+				c.FailTo(ask, wire.NoMessage, "receipt handle is expired")
+			default:
+				w := c.AnswerTo(ask, wire.Success, "")
+				w.Int("popTime", int64(asked))
+				w.Int("invisibleTime", int64(q.Invisible))
+				c.End()
+			}
+		})
+	})
+}

@@ -1,0 +1,180 @@
+// Package lite serves the consumers of lite topics (RocketMQ 5.5): any number of ordered channels inside one parent
+// topic, each of which exists as soon as a message names it.
+//
+// Their messages are ordinary messages of the parent topic. Everything else is in the parent's state stream, whose
+// leader runs a dispatch.Machine. Any node serves any consumer:
+//
+//	consumer ──▶ its node ──Log.Ask──▶ leader: which messages? ──▶ its node reads them from the parent topic
+package lite
+
+import (
+	"fmt"
+	"log/slog"
+	"sync"
+
+	"trine/internal/core"
+	codec "trine/internal/core/wire"
+	"trine/internal/front"
+	"trine/internal/front/rocket/admin"
+	"trine/internal/front/rocket/idiom"
+	"trine/internal/front/rocket/lite/dispatch"
+	"trine/internal/front/rocket/pop"
+	"trine/internal/front/rocket/remoting"
+	"trine/internal/front/rocket/topology"
+	"trine/internal/front/rocket/wire"
+	"trine/internal/machine/host"
+)
+
+// clusterVersion is the first one in which every node can lead a state stream.
+const clusterVersion = 4
+
+// Options are what a Service needs of the broker around it.
+type Options struct {
+	View     *topology.View
+	Groups   *admin.Groups
+	Host     pop.Host
+	Orphaned func(*core.Stream) bool // only slaves can be asked about it
+	Bytes    int                     // of an answer's messages, about
+	Log      *slog.Logger
+}
+
+// Service serves one node. Safe for any goroutine.
+type Service struct {
+	core   front.Core
+	o      Options
+	now    func() core.Now
+	timers front.Timers
+
+	mu    sync.Mutex
+	hosts map[core.StreamID]*host.Hosts
+}
+
+// New starts to run the state streams that this node leads. Close ends that.
+func New(c front.Core, o Options) *Service {
+	s := &Service{core: c, o: o, now: front.SystemClock(), hosts: map[core.StreamID]*host.Hosts{}}
+	c.OnAsk(idiom.LiteState, s.answer)
+	c.Streams().Watch(idiom.LiteState, s.streamChanged)
+	return s
+}
+
+// Close waits until nothing runs any more.
+func (s *Service) Close() {
+	s.mu.Lock()
+	for _, h := range s.hosts {
+		h.Close()
+	}
+	s.mu.Unlock()
+	s.timers.Close()
+}
+
+// Handlers are the requests that it serves. broker is the broker name of the port by which the client came.
+var Handlers = map[int]func(s *Service, c *remoting.Conn, broker string){
+	wire.PopLite:         (*Service).pop,
+	wire.AckLite:         (*Service).settle,
+	wire.SubscribeLite:   (*Service).subscribe,
+	wire.ParentTopicInfo: (*Service).parentInfo,
+	wire.LiteTopicInfo:   (*Service).topicInfo,
+	wire.LiteClientInfo:  (*Service).clientInfo,
+	wire.LiteGroupInfo:   (*Service).groupInfo,
+}
+
+// after calls do off the node's loop, with no connection locked.
+func (s *Service) after(d core.Time, do func()) {
+	now := s.now().Mono
+	s.timers.At(now, now+d, do)
+}
+
+// parent returns a topic of type LITE. With nil, the request was answered or will be served again.
+func (s *Service) parent(c *remoting.Conn, name string) *topology.Topic {
+	t := s.o.View.Topic([]byte(name))
+	switch {
+	case s.core.Cluster().Version() < clusterVersion:
+		c.Fail(wire.NotSupported, core.NeedsVersion("read lite topics", clusterVersion).Error())
+	case t != nil && t.MessageType() == topology.TypeLite:
+		return t
+	case c.AfterSync():
+	case t == nil:
+		c.Fail(wire.TopicNotExist, fmt.Sprintf("topic %.255s does not exist", name))
+	default:
+		c.Fail(wire.InvalidParameter, "topic "+name+" has no lite topics: its message.type is not LITE")
+	}
+	return nil
+}
+
+// idMax bounds the ids of clients and attempts, which are stored.
+const idMax = 512
+
+// consumer reads what all requests of consumers have. With nil, the request was answered or will be served again.
+func (s *Service) consumer(c *remoting.Conn) (*topology.Topic, *dispatch.Request) {
+	t := s.parent(c, c.Cmd.Str("topic"))
+	if t == nil {
+		return nil, nil
+	}
+	g, id := s.o.Groups.Of(c.Cmd.Str("consumerGroup")), c.Cmd.Str("clientId")
+	switch {
+	case g.LiteParent() != t.Name:
+		if !c.AfterSync() {
+			c.Fail(wire.InvalidParameter, fmt.Sprintf("group %.255s needs the attribute lite.bind.topic=%s", g.Name, t.Name))
+		}
+	case id == "" || max(len(id), len(c.Cmd.Get("attemptId"))) > idMax:
+		c.Fail(wire.InvalidParameter, fmt.Sprintf("the ids of a client and an attempt have 1 to %d bytes", idMax))
+	default:
+		return t, &dispatch.Request{Client: dispatch.Client{Group: g.Name, ID: id}, Rules: g.LiteRules()}
+	}
+	return nil, nil
+}
+
+const (
+	// patience is how long a question is repeated while its machine has no leader. Clients wait for 3 s.
+	patience   = 2500 * core.Millisecond
+	retryEvery = 20 * core.Millisecond
+)
+
+// ask puts a request to a topic's machine, wherever it runs. Every request can be repeated without harm. done is called
+// once, with no connection locked.
+func (s *Service) ask(topic string, q dispatch.Request, done func(*dispatch.Answer, error)) {
+	until := s.now().Mono + q.Wait + patience
+	var try func()
+	retry := func(err error) {
+		if s.now().Mono > until {
+			done(nil, core.Fail("ask about lite topics", core.Unavailable, "%v", err))
+			return
+		}
+		q.Repeat, q.Wait = true, 0
+		s.after(retryEvery, try)
+	}
+	try = func() {
+		state := s.core.Streams().Lookup(idiom.LiteState + topic)
+		if state == nil {
+			s.o.View.EnsureLiteState(topic, retry)
+			return
+		}
+		question := core.Question{Stream: state.ID, Body: codec.Append(nil, q.Fields), WaitMax: q.Wait + patience}
+		s.core.Log().Ask(question, func(body []byte, err error) {
+			a := &dispatch.Answer{}
+			if err == nil {
+				err = codec.Decode(body, a.Fields)
+			}
+			if err == nil && (a.Code == dispatch.Again || a.Code == dispatch.Unknown) {
+				err = core.Fail("dispatch", core.Unavailable, "the leader of %s is not ready", state.Name)
+			}
+			if err != nil {
+				retry(err)
+				return
+			}
+			done(a, nil)
+		})
+	}
+	try()
+}
+
+// Forget drops a group's positions in the lite topics that it is bound to.
+func (s *Service) Forget(group string, done func(error)) {
+	topic := s.o.Groups.Of(group).LiteParent()
+	if s.core.Streams().Lookup(idiom.LiteState+topic) == nil {
+		done(nil)
+		return
+	}
+	s.ask(topic, dispatch.Request{Op: dispatch.Forget, Client: dispatch.Client{Group: group}},
+		func(_ *dispatch.Answer, err error) { done(err) })
+}

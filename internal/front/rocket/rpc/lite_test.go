@@ -1,0 +1,148 @@
+package rpc
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"trine/internal/core"
+	"trine/internal/front/rocket/rpc/v2"
+	"trine/internal/front/rocket/wire"
+)
+
+// serveLite has a topic "topic" with two queues, and a group "group" that retries once.
+func serveLite(t *testing.T) *calls {
+	s := serve(t, Options{})
+	s.makeTopic("topic", "LITE", 2)
+	s.bind()
+	return s.dial("client")
+}
+
+func (s *served) bind() {
+	s.remoting(wire.UpdateGroup, func(*wire.Writer) {},
+		[]byte(`{"groupName":"group","retryMaxTimes":1,"attributes":{"+lite.bind.topic":"topic"}}`))
+}
+
+func (c *calls) subscribe(want v2.Code, names ...string) {
+	c.t.Helper()
+	a, err := c.SyncLiteSubscription(c.ctx, &v2.SyncLiteSubscriptionRequest{Topic: &v2.Resource{Name: "topic"},
+		Group: &v2.Resource{Name: "group"}, LiteTopicSet: names})
+	c.is("subscribe", a.GetStatus(), err, want)
+}
+
+func (c *calls) sendLite(name, body string) {
+	c.t.Helper()
+	m := message("topic", "id", body)
+	m.SystemProperties.MessageType, m.SystemProperties.LiteTopic = v2.MessageType_LITE, &name
+	c.send(m)
+}
+
+// await receives until there are messages.
+func (c *calls) await(group, topic string) []*v2.Message {
+	c.t.Helper()
+	for range 50 {
+		if _, ms := c.receive(group, topic, nil); len(ms) > 0 {
+			return ms
+		}
+	}
+	c.t.Fatalf("%s gets nothing of %s", group, topic)
+	return nil
+}
+
+func TestLiteTopicsNeedTheirClusterVersion(t *testing.T) {
+	c := serveLite(t)
+	c.broker.SetVersion(3)
+	c.sendLite("a", "early")
+	c.subscribe(v2.Code_NOT_IMPLEMENTED, "a")
+	c.broker.SetVersion(4)
+	c.subscribe(v2.Code_OK, "a")
+	c.await("group", "topic")
+}
+
+func TestALiteMessageThatFailsTooOftenBecomesADeadLetter(t *testing.T) {
+	c := serveLite(t)
+	c.subscribe(v2.Code_OK, "a")
+	c.sendLite("a", "poison")
+	for range 2 {
+		m := c.await("group", "topic")[0]
+		a, err := c.ChangeInvisibleDuration(c.ctx, &v2.ChangeInvisibleDurationRequest{Group: &v2.Resource{Name: "group"},
+			Topic: m.Topic, ReceiptHandle: m.SystemProperties.GetReceiptHandle(), InvisibleDuration: durationpb.New(0)})
+		c.is("retry", a.GetStatus(), err, v2.Code_OK)
+	}
+	for _, body := range []string{"next", "last"} { // the last one comes only once the dead letter is settled
+		c.sendLite("a", body)
+		ms := c.await("group", "topic")
+		if c.ack("group", ms...); len(ms) != 1 || string(ms[0].Body) != body {
+			t.Fatalf("instead of %s: %v", body, ms)
+		}
+	}
+	if ms := c.await("other", "%DLQ%group"); len(ms) != 1 || string(ms[0].Body) != "poison" {
+		t.Errorf("dead letters: %v", ms)
+	}
+}
+
+func TestLargeLiteMessagesOfRemotingProducersComeOneByOneInOrder(t *testing.T) {
+	c := serveLite(t)
+	for i := range 4 {
+		c.sendOld("topic", fmt.Sprint(i)+strings.Repeat("x", 300<<10), 0, map[string]string{wire.PropLiteTopic: "a"})
+	}
+	c.subscribe(v2.Code_OK, "a")
+	for i := range 4 {
+		ms := c.await("group", "topic")
+		if sys := ms[0].SystemProperties; len(ms) != 1 || ms[0].Body[0] != byte('0'+i) || sys.GetDeliveryAttempt() != 1 || sys.QueueId != 1 {
+			t.Fatalf("%d messages, the first is %.1s: %v", len(ms), ms[0].Body, sys)
+		}
+		c.ack("group", ms...)
+	}
+}
+
+func TestAQueueThatCannotBeReadDelaysOnlyItsLiteTopics(t *testing.T) {
+	c := serveLite(t)
+	c.sendLite("a", "in queue 1")
+	c.sendLite("b", "in queue 0")
+	a, err := c.SyncLiteSubscription(c.ctx, &v2.SyncLiteSubscriptionRequest{Topic: &v2.Resource{Name: "topic"},
+		Group: &v2.Resource{Name: "group"}, LiteTopicSet: []string{"a", "b"},
+		OffsetOption: &v2.OffsetOption{OffsetType: &v2.OffsetOption_Offset{}}}) // answered once both are in the index
+	c.is("subscribe", a.GetStatus(), err, v2.Code_OK)
+	c.broker.Fail(func(verb, name string) error {
+		if verb == "read" && name == "rocket/topic/broker-1/1" {
+			return core.Fail(verb, core.NoLeader, "its node is down")
+		}
+		return nil
+	})
+	for _, want := range []string{"b", "a"} {
+		if ms := c.await("group", "topic"); len(ms) != 1 || ms[0].SystemProperties.GetLiteTopic() != want ||
+			ms[0].SystemProperties.GetDeliveryAttempt() != 1 {
+			t.Fatalf("instead of %s: %v", want, ms)
+		}
+		c.broker.Fail(nil)
+	}
+}
+
+func TestOperatorsSeeLiteTopicsAndDeleteAGroupsPositions(t *testing.T) {
+	c := serveLite(t)
+	c.subscribe(v2.Code_OK, "a")
+	c.sendLite("a", "one")
+	c.ack("group", c.await("group", "topic")...)
+	c.sendLite("a", "two")
+	c.await("group", "topic")
+	fields := func(w *wire.Writer) {
+		for k, v := range map[string]string{"topic": "topic", "parentTopic": "topic", "group": "group", "groupName": "group",
+			"clientId": "client", "liteTopic": "a", "cleanOffset": "true"} {
+			w.Str(k, v)
+		}
+	}
+	for code, want := range map[int]string{wire.ParentTopicInfo: `"groups":["group"],"liteTopicCount":1`,
+		wire.LiteTopicInfo: `"maxOffset":2`, wire.LiteClientInfo: `"liteTopicSet":["a"]`, wire.LiteGroupInfo: `"totalLagCount":1`} {
+		if a := c.remoting(code, fields, nil); !strings.Contains(string(a.Body), want) {
+			t.Errorf("%d: %s%s", code, a.Remark, a.Body)
+		}
+	}
+	c.remoting(wire.DeleteGroup, fields, nil)
+	c.bind()
+	if ms := c.await("group", "topic"); len(ms) != 2 {
+		t.Errorf("the new group gets %v", ms)
+	}
+}
