@@ -145,7 +145,11 @@ func TestTheNextCoordinatorEndsTransactions(t *testing.T) {
 		if i%2 == 0 {
 			on = elsewhere{n.b}
 		}
-		if code := n.end(n.desk(on)); code != errNone || n.producer().Open != -1 {
+		coordinator := n.desk(on)
+		if i > 0 && (n.end(coordinator) != errConcurrent || n.producer().Open == -1) { // the machine asks again, not the desk
+			t.Fatalf("transaction %d has ended without the place of the last marker", i)
+		}
+		if code := n.end(coordinator); code != errNone || n.producer().Open != -1 {
 			t.Fatalf("transaction %d: code %d, %+v", i, code, n.producer())
 		}
 	}

@@ -60,28 +60,11 @@ func (g *gathered) set(i int, code int16) {
 //
 // All transactions of a client of version 1 may have the same epoch. So each of their markers says behind which one
 // the transaction began: else it would end the next one if it came late. Where this coordinator does not know that,
-// the first answer tells.
+// the first answer tells. Only the machine may ask again then: it alone knows that the transaction has not ended.
 func (d *Desk) end(q *txn.Markers, coordinator int32, done func([]int16)) {
 	strict := q.Version >= 2
 	m := &Marker{q.Producer, q.Epoch, q.Commit, coordinator, core.TxnAppend{Strict: strict, Begin: !strict}}
-	d.endAll(m, q.Partitions, func(codes []int16) {
-		var again []int
-		for i, code := range codes {
-			if code == errConcurrent {
-				again = append(again, i)
-			}
-		}
-		if len(again) == 0 {
-			done(codes)
-			return
-		}
-		d.endAll(m, pick(q.Partitions, again), func(now []int16) {
-			for k, i := range again {
-				codes[i] = now[k]
-			}
-			done(codes)
-		})
-	})
+	d.endAll(m, q.Partitions, done)
 }
 
 // endAll asks one question of each node that leads some of the partitions.

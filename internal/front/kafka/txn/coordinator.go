@@ -321,7 +321,9 @@ func (c *Coordinator) mark(id string, t *transaction, out *machine.Effects) {
 				}
 				t.left = append(t.left, p)
 			}
-			if len(t.left) > 0 {
+			if t.pause == 0 && slices.Contains(codes, errConcurrent) {
+				t.pause = againFirst // once without waiting: the refusal told where the last marker is
+			} else if len(t.left) > 0 {
 				t.later(now)
 			}
 			c.settle(now, id, out)
