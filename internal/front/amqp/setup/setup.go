@@ -91,8 +91,8 @@ func (c *Settings) Listeners(*service.Node) []service.Listener {
 		{Flag: "amqps", At: &c.ListenTLS, Secured: true}}
 }
 
-// Off turns all listeners off.
-func (c *Settings) Off() { c.Listen, c.ListenTLS = service.Off, service.Off }
+// Off turns all listeners off, and imports no definitions.
+func (c *Settings) Off() { c.Listen, c.ListenTLS, c.Definitions = service.Off, service.Off, "" }
 
 // LoopbackUsers are those who may come from this machine only, under every protocol.
 func (c *Settings) LoopbackUsers() []string {
