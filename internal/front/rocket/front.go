@@ -115,6 +115,8 @@ func New(c front.Core, o Options) *Front {
 	f.names = nameserver.New(f.own, o.Names)
 	f.acl = acl.New(c.Cluster(), acl.Options{Gate: o.Gate, Cluster: o.Cluster, Aside: func(do func(core.Now)) {
 		f.after(0, do)
+	}, LiteParent: func(group string) string {
+		return f.groups.Of(group).LiteParent()
 	}, TopicOf: func(physical int64) string {
 		number, _ := wire.PhysicalParts(physical)
 		if q := f.view.Queue(number); q != nil {

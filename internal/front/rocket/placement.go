@@ -30,10 +30,7 @@ func (h *sendHeader) prioritize(p *topology.Part) {
 
 // keepTogether puts all messages of a lite topic into one queue of the broker, which keeps their order. It returns what
 // is wrong with the lite topic's name, or "".
-func (h *sendHeader) keepTogether(t *topology.Topic, p *topology.Part) (wrong string) {
-	if t.MessageType() != topology.TypeLite {
-		return ""
-	}
+func (h *sendHeader) keepTogether(p *topology.Part) (wrong string) {
 	name := wire.Prop(h.props, wire.PropLiteTopic)
 	if len(name) == 0 {
 		return ""

@@ -130,9 +130,12 @@ func (c *Conn) send(now core.Now) {
 		return
 	}
 	h.prioritize(p)
-	if why := h.keepTogether(t, p); why != "" {
-		c.Fail(wire.MessageIllegal, why)
-		return
+	if t.MessageType() == topology.TypeLite {
+		if why := h.keepTogether(p); why != "" {
+			c.Fail(wire.MessageIllegal, why)
+			return
+		}
+		c.f.lite.Sent(t.Name)
 	}
 	id := int(h.queue)
 	if id < 0 {

@@ -14,10 +14,11 @@ import (
 
 // Options are what a Server needs to know.
 type Options struct {
-	Gate    *gate.Gate                  // nil: everybody may do everything
-	Cluster string                      // its name towards clients
-	TopicOf func(physical int64) string // of a message, as this node knows
-	Aside   func(do func(now core.Now)) // calls do soon, and not on the node's loop
+	Gate       *gate.Gate                  // nil: everybody may do everything
+	Cluster    string                      // its name towards clients
+	TopicOf    func(physical int64) string // of a message, as this node knows
+	LiteParent func(group string) string   // the topic that it is bound to, or ""
+	Aside      func(do func(now core.Now)) // calls do soon, and not on the node's loop
 }
 
 // Server judges requests, and answers those about users and rules.

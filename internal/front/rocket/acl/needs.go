@@ -49,7 +49,6 @@ var needsOf = map[int][]need{
 	wire.ParentTopicInfo: one("topic", gate.Queue, gate.Describe),
 	wire.LiteTopicInfo:   one("parentTopic", gate.Queue, gate.Describe),
 	wire.LiteClientInfo:  both("parentTopic", "group", gate.Describe),
-	wire.LiteGroupInfo:   one("group", gate.Group, gate.Describe),
 
 	wire.QueryMessage:  one("topic", gate.Queue, gate.Describe),
 	wire.SearchOffset:  one("topic", gate.Queue, gate.Describe),
@@ -149,6 +148,9 @@ func (s *Server) needs(ns []gate.Need, c *wire.Command, who gate.Principal) ([]g
 	case wire.SendMessageBack: // a copy of the message comes to the group
 		ns = s.named(ns, need{"group", gate.Group, gate.Read}, c)
 		return s.message(ns, c.Int("offset", -1)), true
+	case wire.LiteGroupInfo: // it tells of the topic that the group is bound to
+		ns = s.named(ns, need{"group", gate.Group, gate.Describe}, c)
+		return append(ns, resource(gate.Queue, s.o.LiteParent(c.Str("group")), gate.Describe)...), true
 	case wire.ViewMessage:
 		return s.message(ns, c.Int("offset", -1)), true
 	case wire.ConsumeDirectly: // the message goes to a client

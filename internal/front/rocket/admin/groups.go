@@ -153,7 +153,7 @@ func (s *Service) groupConfig(c *remoting.Conn, _ string, _ core.Now) {
 	c.Reply(s.groups.Of(c.Cmd.Str("group")))
 }
 
-// deleteGroup takes code 207: the settings, and the offsets where that is asked.
+// deleteGroup takes code 207: the settings, and the offsets where that is asked or the group reads lite topics.
 func (s *Service) deleteGroup(c *remoting.Conn, _ string, _ core.Now) {
 	name := c.Cmd.Str("groupName")
 	if !topology.NamesGroup([]byte(name)) { // else all groups' offsets would go
@@ -161,7 +161,7 @@ func (s *Service) deleteGroup(c *remoting.Conn, _ string, _ core.Now) {
 		return
 	}
 	gone := core.Change{Key: groupPrefix + url.PathEscape(name)}
-	if !c.Cmd.Bool("cleanOffset") && !c.Cmd.Bool("removeOffset") {
+	if !c.Cmd.Bool("cleanOffset") && !c.Cmd.Bool("removeOffset") && s.groups.Of(name).LiteParent() == "" {
 		s.put(c, gone)
 		return
 	}

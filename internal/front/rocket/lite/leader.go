@@ -83,16 +83,16 @@ func (s *Service) describe(topic string) (p dispatch.Parent) {
 // queueName stays the same when the topic is restored, under whichever name.
 func queueName(q *topology.Queue) string { return q.Group + "/" + strconv.Itoa(q.ID) }
 
-// queue undoes queueName; nil if this node knows no such queue.
-func (s *Service) queue(topic, name string) *topology.Queue {
+// queue undoes queueName, and reports whether consumers may read the queue; nil if this node knows no such queue.
+func (s *Service) queue(topic, name string) (q *topology.Queue, readable bool) {
 	slash := strings.LastIndexByte(name, '/')
 	id, err := strconv.Atoi(name[slash+1:])
 	if t := s.o.View.Topic([]byte(topic)); t != nil && err == nil && slash >= 0 {
 		if p := t.Part(name[:slash]); p != nil && id < len(p.Queues) {
-			return p.Queues[id]
+			return p.Queues[id], p.Perm&wire.PermRead != 0
 		}
 	}
-	return nil
+	return nil, false
 }
 
 // reading returns how a queue is read: at a slave while its master is away. It reports false if no node can answer.
@@ -114,10 +114,11 @@ const (
 
 // scan answers the machine's question for a queue's next messages.
 func (s *Service) scan(topic string, ask dispatch.Scan, done func(any)) {
-	q := s.queue(topic, ask.Queue)
+	q, _ := s.queue(topic, ask.Queue)
 	if q == nil {
 		s.core.Cluster().Sync(func(err error) {
-			removed := err == nil && s.o.View.Topic([]byte(topic)) != nil && s.queue(topic, ask.Queue) == nil
+			q, _ := s.queue(topic, ask.Queue)
+			removed := err == nil && q == nil && s.o.View.Topic([]byte(topic)) != nil
 			done(&dispatch.Scanned{Removed: removed, Failed: !removed})
 		})
 		return
@@ -127,6 +128,9 @@ func (s *Service) scan(topic string, ask dispatch.Scan, done func(any)) {
 		done(&dispatch.Scanned{Failed: true})
 		return
 	}
+	if id := r.Parts[0].Stream; id != ask.Stream {
+		ask.Origin = dispatch.Origin{Stream: id}
+	}
 	r.Parts[0].LastEpoch, r.BytesMin, r.Wait = ask.Epoch, 1, scanWait
 	s.core.Log().Read(r, func(as []core.ReadAnswer) {
 		s.after(0, func() { done(s.scanned(q, ask, &as[0], r.Copy)) })
@@ -135,7 +139,7 @@ func (s *Service) scan(topic string, ask dispatch.Scan, done func(any)) {
 
 // scanned finds the lite topics in what was read. A slave may lack messages that its master still has.
 func (s *Service) scanned(q *topology.Queue, ask dispatch.Scan, a *core.ReadAnswer, slave bool) *dispatch.Scanned {
-	found := &dispatch.Scanned{Start: a.Start, End: a.Stable, Next: ask.Offset}
+	found := &dispatch.Scanned{Start: a.Start, End: a.Stable, Next: ask.Offset, Origin: dispatch.Origin{Stream: ask.Stream}}
 	outside := core.KindOf(a.Err) == core.OutOfRange
 	switch {
 	case outside && ask.Offset < a.Start:

@@ -16,6 +16,9 @@ import (
 const (
 	batchMax = 32
 	pollMax  = 60 * core.Second
+	// pollsMax bounds the open polls of a node, connPollsMax those of one connection.
+	pollsMax     = 100_000
+	connPollsMax = 1024
 	// waitMax is how long one question waits at the leader. A notice that went to a client that is gone delays the others
 	// of its group by that at most.
 	waitMax = core.Second
@@ -50,6 +53,10 @@ func (s *Service) pop(c *remoting.Conn, _ string) {
 		c.Fail(wire.NoPermission, "topic "+t.Name+" is not readable")
 		return
 	}
+	if !s.admit(c) {
+		c.Fail(wire.PollingFull, "too many requests wait for messages")
+		return
+	}
 	q.Op, q.Max = dispatch.Take, int(min(max(c.Cmd.Int("maxMsgNum", batchMax), 1), batchMax))
 	q.Invisible, q.Attempt, q.Repeat = invisibleTime(c), c.Cmd.Str("attemptId"), true
 	if q.Attempt == "" {
@@ -59,9 +66,30 @@ func (s *Service) pop(c *remoting.Conn, _ string) {
 	(&poll{s: s, c: c, ask: c.Patient(), topic: t.Name, take: *q, until: s.now().Mono + wait}).next()
 }
 
+// admit counts a poll, if there is room for it, until its end.
+func (s *Service) admit(c *remoting.Conn) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.polls >= pollsMax || s.pollsOf[c] >= connPollsMax {
+		return false
+	}
+	s.polls++
+	s.pollsOf[c]++
+	return true
+}
+
+func (p *poll) end() {
+	p.s.mu.Lock()
+	defer p.s.mu.Unlock()
+	p.s.polls--
+	if p.s.pollsOf[p.c]--; p.s.pollsOf[p.c] == 0 {
+		delete(p.s.pollsOf, p.c)
+	}
+}
+
 // invisibleTime reads that field, up to a day.
 func invisibleTime(c *remoting.Conn) core.Stamp {
-	return core.Stamp(min(max(c.Cmd.Int("invisibleTime", 0), 0), 24*3600*1000))
+	return core.Stamp(min(max(c.Cmd.Int("invisibleTime", 60_000), 0), 24*3600*1000))
 }
 
 func (s *Service) mayConsume(c *remoting.Conn, group string) bool {
@@ -76,17 +104,17 @@ func (s *Service) mayConsume(c *remoting.Conn, group string) bool {
 func (p *poll) next() {
 	p.take.Wait = min(max(p.until-p.s.now().Mono, 0), waitMax)
 	p.s.ask(p.topic, p.take, func(a *dispatch.Answer, err error) {
+		if err != nil {
+			p.c.Locked(func(core.Now) { p.c.Outcome(p.ask, err) })
+			p.end()
+			return
+		}
 		p.c.Locked(func(now core.Now) {
-			if p.taken = now.Wall; err != nil {
-				p.c.Outcome(p.ask, err)
-				return
-			}
+			p.taken = now.Wall
 			notify(p.c, p.take.Client, a.Evicted)
 		})
-		if err == nil {
-			p.take.Repeat, p.round, p.left = false, a.Round, a.Messages
-			p.read()
-		}
+		p.take.Repeat, p.round, p.left = false, a.Round, a.Messages
+		p.read()
 	})
 }
 
@@ -97,8 +125,8 @@ func (p *poll) read() {
 		return
 	}
 	var r core.Read
-	q, readable := p.s.queue(p.topic, p.left[0].Queue), false
-	if q != nil {
+	q, readable := p.s.queue(p.topic, p.left[0].Queue)
+	if readable {
 		r, readable = p.s.reading(q, p.left[0].Offset, 1)
 	}
 	if !readable {
@@ -193,6 +221,8 @@ func (p *poll) answer() {
 	p.tell(dispatch.Return, p.round, 0, unsent...)
 	if again {
 		p.next()
+	} else {
+		p.end()
 	}
 }
 

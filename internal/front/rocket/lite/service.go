@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 
 	"trine/internal/core"
 	codec "trine/internal/core/wire"
@@ -40,18 +41,22 @@ type Options struct {
 
 // Service serves one node. Safe for any goroutine.
 type Service struct {
-	core   front.Core
-	o      Options
-	now    func() core.Now
-	timers front.Timers
+	core     front.Core
+	o        Options
+	now      func() core.Now
+	timers   front.Timers
+	creating atomic.Bool // a state stream, for Sent
 
-	mu    sync.Mutex
-	hosts map[core.StreamID]*host.Hosts
+	mu      sync.Mutex
+	hosts   map[core.StreamID]*host.Hosts
+	polls   int
+	pollsOf map[*remoting.Conn]int
 }
 
 // New starts to run the state streams that this node leads. Close ends that.
 func New(c front.Core, o Options) *Service {
-	s := &Service{core: c, o: o, now: front.SystemClock(), hosts: map[core.StreamID]*host.Hosts{}}
+	s := &Service{core: c, o: o, now: front.SystemClock(), hosts: map[core.StreamID]*host.Hosts{},
+		pollsOf: map[*remoting.Conn]int{}}
 	c.OnAsk(idiom.LiteState, s.answer)
 	c.Streams().Watch(idiom.LiteState, s.streamChanged)
 	return s
@@ -166,6 +171,14 @@ func (s *Service) ask(topic string, q dispatch.Request, done func(*dispatch.Answ
 		})
 	}
 	try()
+}
+
+// Sent is told of messages to a topic of type LITE. Its index starts with the first one: queues that are scanned late are
+// scanned side by side, which would reorder a lite topic that has changed its queue.
+func (s *Service) Sent(topic string) {
+	if s.core.Streams().Lookup(idiom.LiteState+topic) == nil && s.core.Cluster().Version() >= clusterVersion && !s.creating.Swap(true) {
+		s.o.View.EnsureLiteState(topic, func(error) { s.creating.Store(false) }) // if it fails, the next message tries again
+	}
 }
 
 // Forget drops a group's positions in the lite topics that it is bound to.

@@ -91,7 +91,7 @@ func (s *Service) request(c *remoting.Conn, home string, kind purpose) *pop {
 		}
 		return nil
 	}
-	part, everywhere := partOf(t, cmd.Str("bname"), home), cmd.Bool(Everywhere)
+	part, everywhere := partOf(t, cmd.Str("bname"), home), cmd.Bool(Everywhere) && p.queue < 0
 	if part == nil && everywhere && len(t.Parts) > 0 {
 		part = t.Parts[0]
 	}

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/front/rocket/rpc/v2"
 	"trine/internal/front/rocket/wire"
 )
@@ -130,7 +131,7 @@ func TestOperatorsSeeLiteTopicsAndDeleteAGroupsPositions(t *testing.T) {
 	c.await("group", "topic")
 	fields := func(w *wire.Writer) {
 		for k, v := range map[string]string{"topic": "topic", "parentTopic": "topic", "group": "group", "groupName": "group",
-			"clientId": "client", "liteTopic": "a", "cleanOffset": "true"} {
+			"clientId": "client", "liteTopic": "a"} {
 			w.Str(k, v)
 		}
 	}
@@ -144,5 +145,23 @@ func TestOperatorsSeeLiteTopicsAndDeleteAGroupsPositions(t *testing.T) {
 	c.bind()
 	if ms := c.await("group", "topic"); len(ms) != 2 {
 		t.Errorf("the new group gets %v", ms)
+	}
+}
+
+func TestAClientsOpenPollsAreLimited(t *testing.T) {
+	c := serveLite(t)
+	c.subscribe(v2.Code_OK, "a")
+	session := c.client(identity{id: c.id, from: c.clientFrom()}, front.Info{}, "").remote()
+	for range 2 { // those that have ended leave room
+		var polls []*request
+		for range 1025 {
+			polls = append(polls, session.popLite(&taking{ask: &v2.ReceiveMessageRequest{}, group: "group", topic: "topic"}, pollFor))
+		}
+		if err := session.ask(c.ctx, polls...); err != nil {
+			t.Fatal(err)
+		}
+		if first, last := polls[0].answer.Code, polls[1024].answer.Code; first != wire.PollingTimeout || last != wire.PollingFull {
+			t.Fatalf("the first is answered with %d, the last with %d", first, last)
+		}
 	}
 }

@@ -7,8 +7,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"trine/internal/core"
+	"trine/internal/front/rocket/pop"
 	"trine/internal/front/rocket/rpc/v2"
 	"trine/internal/front/rocket/topology"
+	"trine/internal/front/rocket/wire"
 	"trine/internal/seamtest"
 )
 
@@ -53,5 +55,19 @@ func TestASimpleConsumerIsGivenMessagesOfEveryBroker(t *testing.T) {
 				t.Errorf("after all: %v %v", st, ms)
 			}
 		})
+	}
+}
+
+func TestAPopOfOneQueueStaysAtItsBroker(t *testing.T) {
+	s := serveOn(t, seamtest.New(seamtest.RealTime(), seamtest.Nodes(2)), Options{})
+	s.makeTopicAt("broker-1", "topic", "NORMAL", 8)
+	s.makeTopicAt("broker-2", "topic", "NORMAL", 1)
+	if a := s.remoting(wire.PopMessage, func(w *wire.Writer) {
+		w.Str("consumerGroup", "group")
+		w.Str("topic", "topic")
+		w.Int("queueId", 7)
+		w.Bool(pop.Everywhere, true)
+	}, nil); a.Code != wire.PollingTimeout {
+		t.Errorf("%d %s", a.Code, a.Remark)
 	}
 }

@@ -75,7 +75,7 @@ func (m *Machine) deliver(c *cursor, q *Request, a *Answer, repeated bool) {
 		if !d.uncounted {
 			d.count++
 		}
-		d.until, d.uncounted = m.now.Wall+q.Invisible, false
+		d.until, d.uncounted = m.now.Wall+max(q.Invisible, 1), false
 		a.Messages = append(a.Messages, Message{c.topic.name, d.position, Place{m.queues[e.queue].name, e.offset}, d.count})
 		return d
 	}

@@ -27,7 +27,7 @@ type Report struct {
 type Progress struct {
 	Topic           string
 	First, Low, End int64
-	Waiting, Last   core.Stamp // of the messages at Low and before End
+	Waiting, Last   core.Stamp // of the message at Low, and of the newest
 }
 
 // Lag counts the messages from the first unacknowledged one on.
@@ -64,7 +64,7 @@ func (m *Machine) describe(q *Request) *Report {
 		}
 		first, _ := m.next(t, t.first)
 		low, e := m.next(t, t.low(q.Group))
-		if p := (Progress{t.name, first, low, t.end, e.stamp, t.last.stamp}); p.Lag() > 0 || len(q.Names) > 0 {
+		if p := (Progress{t.name, first, low, t.end, e.stamp, t.newest}); p.Lag() > 0 || len(q.Names) > 0 {
 			r.Lag += p.Lag()
 			r.Longest = ranked(r.Longest, p, q.Max, func(a, b Progress) int { return cmp.Compare(b.Lag(), a.Lag()) })
 			r.Oldest = ranked(r.Oldest, p, q.Max, func(a, b Progress) int { return cmp.Compare(a.Waiting, b.Waiting) })

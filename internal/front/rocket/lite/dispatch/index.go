@@ -14,6 +14,7 @@ type topic struct {
 	first, end int64
 	pages      []page // from first on; all but the last are full
 	last       entry
+	newest     core.Stamp // queues are scanned side by side, so the last message need not be the newest
 	cursors    []*cursor
 }
 
@@ -100,7 +101,7 @@ func (m *Machine) add(t *topic, e entry) {
 	}
 	i := len(t.pages) - 1
 	t.pages[i], t.last = t.pages[i].with(t.last, e), e
-	t.end++
+	t.end, t.newest = t.end+1, max(t.newest, e.stamp)
 	m.savePage(t, i)
 }
 
@@ -146,7 +147,7 @@ func (m *Machine) expire(ttl core.Stamp) {
 		t := m.sweep[0]
 		m.sweep[0], m.sweep = nil, m.sweep[1:]
 		keep, _ := m.next(t, t.first)
-		if ttl > 0 && m.now.Wall-t.last.stamp > ttl {
+		if ttl > 0 && m.now.Wall-t.newest > ttl {
 			keep = t.end
 		}
 		for len(t.pages) > 0 && min(t.first+pageSize, t.end) <= keep && !m.full() {

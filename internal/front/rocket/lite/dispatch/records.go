@@ -13,7 +13,7 @@ import (
 // The stream is compacted. A key is its kind, then its parts with a zero byte between them; numbers in keys have 8 bytes,
 // big-endian. Values have the fields of core/wire. In the order of the keys, a record comes after those that it refers to.
 const (
-	kindQueue        = "1" // number: name, next offset, epoch
+	kindQueue        = "1" // number: name, next offset, epoch, stream
 	kindPage         = "2" // lite topic, first position: the page
 	kindCursor       = "3" // lite topic, group: next position, deliveries, round, attempt
 	kindSubscription = "4" // lite topic, group, client: whether it is active
@@ -36,7 +36,8 @@ func (s *subscriber) key(name string) string {
 func (q *queue) fields(c *wire.Coder) {
 	c.Text(1, &q.name)
 	wire.Int(c, 2, &q.next)
-	wire.Int(c, 3, &q.epoch)
+	wire.Int(c, 3, &q.origin.Epoch)
+	wire.Uint(c, 4, &q.origin.Stream)
 }
 
 func (p *page) fields(c *wire.Coder) { c.Bytes(1, (*[]byte)(p)) }
@@ -134,6 +135,9 @@ func (m *Machine) restorePage(name, position string, value []byte) error {
 	t, first := m.topic(name), int64(binary.BigEndian.Uint64([]byte(position)))
 	if first != t.end { // the pages before it have expired
 		t.first, t.pages = first, nil
+	}
+	for _, e := range entries {
+		t.newest = max(t.newest, e.stamp)
 	}
 	t.pages, t.end, t.last = append(t.pages, slices.Clip(p)), first+int64(len(entries)), entries[len(entries)-1]
 	return nil

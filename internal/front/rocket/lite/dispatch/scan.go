@@ -12,7 +12,7 @@ type queue struct {
 	number int64
 	name   string
 	next   core.Offset // messages below it are in the index
-	epoch  core.Epoch  // of the last of them; 0: not known
+	origin Origin      // of the last of them
 
 	start    core.Offset // messages below it are deleted
 	current  bool        // the last scan reached its end
@@ -20,21 +20,28 @@ type queue struct {
 	removed  bool
 }
 
+// Origin says under which leader a message was stored, so that its loss is noticed. A restored queue is another stream,
+// whose epochs count anew.
+type Origin struct {
+	Stream core.StreamID
+	Epoch  core.Epoch // 0: not known
+}
+
 // Scan is the machine's question for the next messages of a queue. It is answered with a *Scanned, once there are
 // any or some time has passed.
 type Scan struct {
 	Place
-	Epoch core.Epoch
+	Origin
 }
 
 // Scanned is what a Scan found.
 type Scanned struct {
-	Failed   bool // the queue cannot be read at present
-	Removed  bool // the topic no longer has it
-	Start    core.Offset
-	Next     core.Offset // below the Scan's offset if the queue has lost its last messages
-	End      core.Offset
-	Epoch    core.Epoch
+	Failed  bool // the queue cannot be read at present
+	Removed bool // the topic no longer has it
+	Start   core.Offset
+	Next    core.Offset // below the Scan's offset if the queue has lost its last messages
+	End     core.Offset
+	Origin
 	Messages []Arrival
 }
 
@@ -80,7 +87,7 @@ func (m *Machine) scan(q *queue) {
 		return
 	}
 	q.scanning = true
-	m.out.Ask(machine.Ask{What: Scan{Place{q.name, q.next}, q.epoch}, Then: func(now core.Now, answer any, out *machine.Effects) {
+	m.out.Ask(machine.Ask{What: Scan{Place{q.name, q.next}, q.origin}, Then: func(now core.Now, answer any, out *machine.Effects) {
 		m.turn(now, out, func() { m.scanned(q, answer.(*Scanned)) })
 	}})
 }
@@ -101,8 +108,8 @@ func (m *Machine) scanned(q *queue, s *Scanned) {
 		m.announce(t)
 	}
 	q.start, q.current, q.removed = s.Start, s.Next >= s.End, s.Removed
-	if s.Next != q.next || s.Epoch != q.epoch {
-		q.next, q.epoch = s.Next, s.Epoch
+	if s.Next != q.next || s.Origin != q.origin {
+		q.next, q.origin = s.Next, s.Origin
 		m.saveQueue(q)
 	}
 	resume()

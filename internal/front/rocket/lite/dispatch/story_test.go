@@ -192,3 +192,20 @@ func TestMoreLiteTopicsThanFitIntoOneWriteAreIndexedAndDropped(t *testing.T) {
 		t.Errorf("%d are left", r.Topics)
 	}
 }
+
+func TestAnOldMessageThatIsScannedLastDoesNotExpireNewOnes(t *testing.T) {
+	s := newStory(t, Rules{Wildcard: true})
+	s.parent.TTL = 900_000
+	s.send("a")
+	s.run()
+	s.queues["b/0"] = []Arrival{{"a", 0, s.Now.Wall - 3_600_000}}
+	s.expect("ann", "a0 a1")
+}
+
+func TestOneRequestTakesAMessageOnceHoweverBriefly(t *testing.T) {
+	s := newStory(t, Rules{Wildcard: true})
+	s.send("a")
+	if a := s.do("ann", Request{Op: Take, Max: 32}); len(a.Messages) != 1 {
+		t.Error(a.Messages)
+	}
+}

@@ -116,6 +116,7 @@ func (s *subscriber) active() []string {
 
 // replace takes a client's whole list. It evicts nobody: a client that missed its own eviction is told again.
 func (m *Machine) replace(s *subscriber, q *Request) {
+	s.evicted = nil
 	listed := make(map[string]bool, len(q.Names))
 	for _, name := range q.Names {
 		listed[name] = true

@@ -42,8 +42,12 @@ func (m *Machine) take(id uint64, q *Request) *Answer {
 		name := s.ready[0]
 		s.ready = s.ready[1:]
 		delete(s.queued, name)
-		if t := m.topics[name]; t != nil && (q.Wildcard || s.names[name]) && m.available(t, q.Group) {
+		switch t := m.topics[name]; {
+		case t == nil || !q.Wildcard && !s.names[name]:
+		case m.available(t, q.Group):
 			m.deliver(t.cursor(q.Group), q, a, false)
+		case t.cursor(q.Group).blocked() > m.now.Wall: // its timer is gone if the clock was set back
+			m.watch(t.cursor(q.Group))
 		}
 	}
 	if len(a.Messages) > 0 {
@@ -68,7 +72,11 @@ func (m *Machine) wake(s *subscriber) {
 }
 
 func (m *Machine) release(s *subscriber, id uint64) {
-	s.waiting = without(s.waiting, id)
+	if s.waiting[0] == id { // nearly always
+		s.waiting = s.waiting[1:]
+	} else {
+		s.waiting = without(s.waiting, id)
+	}
 	m.cancel(waitKey(id))
 	m.out.Reply(id, &Answer{})
 }
