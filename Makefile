@@ -1,4 +1,4 @@
-# The words: build, install, dist, test, race, lint, fuzz, sim, drill, rust, suites, bench, scale, calm, year.
+# The words: build, install, dist, test, race, lint, fuzz, sim, drill, suites, bench, scale, calm, year.
 GO ?= go
 export CGO_ENABLED = 0
 
@@ -7,7 +7,7 @@ VERSION ?= $(patsubst v%,%,$(shell git describe --tags --abbrev=0 2>/dev/null ||
 SOURCE = -X main.version=$(VERSION) -X main.commit=$(shell git rev-parse HEAD 2>/dev/null) \
 	-X main.date=$(shell git log -1 --format=%cI 2>/dev/null)
 
-.PHONY: install dist build test race lint fuzz sim drill drill-short rust suites bench scale calm year
+.PHONY: install dist build test race lint fuzz sim drill drill-short suites bench scale calm year
 build: ## one static binary: bin/trine
 	$(GO) build -trimpath -ldflags '-w $(SOURCE)' -o bin/trine ./cmd/trine
 
@@ -36,16 +36,12 @@ fuzz: ## a minute for each codec
 sim: ## many more seeds than the tests run
 	SIM_SEEDS=10000 $(GO) test -timeout 0 -run 'Seeds|TransactionsAreRead' ./internal/sim
 
-drill: build ## the whole table, real processes, about half an hour, and upgrades from every earlier release
+drill: build ## the whole table, real processes, about an hour, and upgrades from every earlier release
 	bin/trine drill run --all --runs 20
 	UPGRADES=all $(GO) test -count=1 -run Upgraded ./internal/drill
 
 drill-short: ## what every change passes, real processes, about a minute
 	$(GO) test -count=1 ./internal/drill
-
-rust: ## RocketMQ's Rust client, which takes minutes to build
-	RUST=1 ./tests/install
-	RUST=1 $(GO) test -count=1 -run RustClient ./tests/clients
 
 suites: ## what the authors of RabbitMQ's clients test with; SUITES, PIKA, TUTORIALS: see tests/suites/run
 	./tests/suites/run

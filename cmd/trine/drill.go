@@ -33,7 +33,7 @@ func drillCommand() *cobra.Command {
 			"or a run does not count because the cluster was not healthy; with --judge-gaps also where a\n" +
 			"median gap misses its goal.\n\n" +
 			"--all is the whole table: --runs injections of each fault whose gap has a goal, a quarter and\n" +
-			"a seventh as many of the others. With --runs 20 it takes about half an hour.\n\n" +
+			"a seventh as many of the others. With --runs 20 it takes about an hour.\n\n" +
 			"--peer drills other people's broker in the same way, in Kafka's modes or in RocketMQ's. Programs for\n" +
 			"the real ones are in internal/drill/peers. Such a program has two words:\n" + drill.PeerHelp + "\n" +
 			"The modes rocket-java-* need java, and what tests/install installs.\n\n" +

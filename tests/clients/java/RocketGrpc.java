@@ -16,6 +16,9 @@ import org.apache.rocketmq.client.apis.ClientServiceProvider;
 import org.apache.rocketmq.client.apis.consumer.ConsumeResult;
 import org.apache.rocketmq.client.apis.consumer.FilterExpression;
 import org.apache.rocketmq.client.apis.consumer.FilterExpressionType;
+import org.apache.rocketmq.client.apis.consumer.LitePushConsumer;
+import org.apache.rocketmq.client.apis.consumer.LiteSimpleConsumer;
+import org.apache.rocketmq.client.apis.consumer.OffsetOption;
 import org.apache.rocketmq.client.apis.consumer.PushConsumer;
 import org.apache.rocketmq.client.apis.consumer.SimpleConsumer;
 import org.apache.rocketmq.client.apis.message.Message;
@@ -39,7 +42,8 @@ public class RocketGrpc {
 
     static final Map<String, Step> steps = Map.of("normal", RocketGrpc::normal, "filters", RocketGrpc::filters,
         "delayed", RocketGrpc::delayed, "transaction", RocketGrpc::transaction, "push", RocketGrpc::push,
-        "dead", RocketGrpc::dead, "ordered", RocketGrpc::ordered);
+        "dead", RocketGrpc::dead, "ordered", RocketGrpc::ordered, "priority", RocketGrpc::priority, "lite", RocketGrpc::lite,
+        "exclusive", RocketGrpc::exclusive);
 
     public static void main(String[] args) throws Exception {
         conf = ClientConfiguration.newBuilder().setEndpoints(args[0]).setRequestTimeout(Duration.ofSeconds(10)).build();
@@ -238,6 +242,59 @@ public class RocketGrpc {
                         throw e;
                     }
                 }
+            }
+        }
+    }
+
+    static void priority(String topic) throws Exception {
+        try (Producer p = producer(topic); SimpleConsumer c = simple(topic, topic, FilterExpression.SUB_ALL)) {
+            for (int n : List.of(1, 3, 2, 1, 2, 3)) {
+                p.send(message(topic, "" + n).setPriority(n).build());
+            }
+            same(take(c, 6, 0).stream().map(m -> m.getPriority().get()).toList(), List.of(3, 3, 2, 2, 1, 1));
+        }
+    }
+
+    /** Only subscribed lite topics are read, each in order, also where a message fails at first. */
+    static void lite(String topic) throws Exception {
+        Set<String> failed = new HashSet<>();
+        Listener listener = new Listener(m -> text(m).endsWith("3") && failed.add(text(m)));
+        try (Producer p = producer(topic); LitePushConsumer c = provider.newLitePushConsumerBuilder().setClientConfiguration(conf)
+            .setConsumerGroup(topic).bindTopic(topic).setMessageListener(listener).build()) {
+            c.subscribeLite("x");
+            for (int i = 0; i < 5; i++) {
+                for (String name : List.of("z", "y", "x")) {
+                    p.send(message(topic, name + i).setLiteTopic(name).build());
+                }
+            }
+            listener.await(5);
+            c.subscribeLite("y", OffsetOption.ofOffset(2));
+            same(listener.await(8).stream().map(RocketGrpc::text).collect(Collectors.joining()), "x0x1x2x3x4y2y3y4");
+        }
+    }
+
+    static LiteSimpleConsumer liteSimple(String topic) throws Exception {
+        return provider.newLiteSimpleConsumerBuilder().setClientConfiguration(conf).setConsumerGroup(topic).bindTopic(topic)
+            .setAwaitDuration(Duration.ofSeconds(5)).build();
+    }
+
+    /** A lite topic's second subscriber goes on where the first one was, which is told so. */
+    static void exclusive(String topic) throws Exception {
+        try (Producer p = producer(topic); LiteSimpleConsumer first = liteSimple(topic); LiteSimpleConsumer second = liteSimple(topic)) {
+            for (LiteSimpleConsumer c : List.of(first, second)) {
+                String body = c == first ? "one" : "two";
+                c.subscribeLite("x");
+                p.send(message(topic, body).setLiteTopic("x").build());
+                if (c == second) {
+                    same(first.receive(32, Duration.ofSeconds(20)), List.of());
+                    same(first.getLiteTopicSet(), Set.of());
+                }
+                List<MessageView> got = List.of();
+                for (long end = System.currentTimeMillis() + PATIENCE; got.isEmpty() && System.currentTimeMillis() < end; ) {
+                    got = c.receive(32, Duration.ofSeconds(20));
+                }
+                same(texts(got), Set.of(body));
+                c.ack(got.get(0));
             }
         }
     }

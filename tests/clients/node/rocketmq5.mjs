@@ -3,7 +3,7 @@
 import { createRequire } from 'node:module';
 
 const from = createRequire(process.env.CLIENT_MODULES + '/from.js');
-const { Producer, SimpleConsumer, PushConsumer, FilterExpression, ConsumeResult } = from('rocketmq-client-nodejs');
+const { Producer, SimpleConsumer, PushConsumer, LitePushConsumerImpl, FilterExpression, ConsumeResult } = from('rocketmq-client-nodejs');
 const { TransactionResolution, FilterType } = from('rocketmq-client-nodejs/proto/apache/rocketmq/v2/definition_pb');
 
 const [all, run, ...names] = process.argv.slice(2);
@@ -36,6 +36,11 @@ const simple = (group, topic, filter = FilterExpression.SUB_ALL) => new SimpleCo
   subscriptions: new Map([[topic, filter]]), awaitDuration: 5000 });
 const pushing = (topic, consume) => new PushConsumer({ ...options, consumerGroup: topic,
   subscriptions: new Map([[topic, FilterExpression.SUB_ALL]]), messageListener: { consume } });
+const litePushing = (topic, got) => new LitePushConsumerImpl({ ...options, consumerGroup: topic, bindTopic: topic,
+  messageListener: { consume(m) {
+    got.push(m.body.toString());
+    return ConsumeResult.SUCCESS;
+  } } });
 const message = (topic, text, more) => ({ topic, body: Buffer.from(text), ...more });
 
 // take gives n messages, acknowledged; none may come for silent ms after them.
@@ -127,6 +132,31 @@ const steps = {
       } catch (e) { // there is no such topic yet
         if (Date.now() > end) throw e;
       }
+    }
+  }),
+
+  priority: topic => using([producer(topic), simple(topic, topic)], async (p, c) => {
+    for (const priority of [1, 3, 2, 1, 2, 3]) await p.send(message(topic, `${priority}`, { priority }));
+    same((await take(c, 6)).map(m => m.priority), [3, 3, 2, 2, 1, 1]);
+  }),
+
+  lite: (topic, got = []) => using([producer(topic), litePushing(topic, got)], async (p, c) => {
+    await c.subscribeLite('x');
+    for (let i = 0; i < 5; i++) {
+      for (const liteTopic of 'zyx') await p.send(message(topic, liteTopic + i, { liteTopic }));
+    }
+    await until(() => `5 messages: ${got}`, () => got.length >= 5);
+    await c.subscribeLite('y');
+    await until(() => `10 messages: ${got}`, () => got.length >= 10);
+    same(got.join(''), 'x0x1x2x3x4y0y1y2y3y4');
+  }),
+
+  exclusive: (topic, got = []) => using([producer(topic), litePushing(topic, []), litePushing(topic, got)], async (p, first, second) => {
+    await first.subscribeLite('x');
+    await second.subscribeLite('x');
+    for (let i = 1; i <= 10; i++) { // the first one goes on asking: this client ignores that it is evicted
+      await p.send(message(topic, `${i}`, { liteTopic: 'x' }));
+      await until(() => `message ${i}: ${got}`, () => got.length === i);
     }
   }),
 

@@ -9,7 +9,7 @@ import traceback
 
 from rocketmq.grpc_protocol import FilterType
 from rocketmq.v5.client import ClientConfiguration, Credentials
-from rocketmq.v5.consumer import PushConsumer, SimpleConsumer
+from rocketmq.v5.consumer import LitePushConsumer, LiteSimpleConsumer, PushConsumer, SimpleConsumer
 from rocketmq.v5.consumer.push.message_listener import ConsumeResult, MessageListener
 from rocketmq.v5.model import FilterExpression, Message
 from rocketmq.v5.producer import Producer, TransactionChecker
@@ -185,6 +185,39 @@ def ordered(topic):
         got = listener.wait(30)
         for g in "xyz":
             same([m.body for m in got if m.message_group == g], [f"{g}{i}".encode() for i in range(10)])
+
+
+def priority(topic):
+    with started(Producer(conf, (topic,))) as p, simple(topic, topic) as c:
+        for n in 1, 3, 2, 1, 2, 3:
+            p.send(message(topic, str(n), priority=n))
+        same(b"".join(m.body for m in take(c, 6)), b"332211")
+
+
+def lite(topic):
+    """Only subscribed lite topics are read, each in order."""
+    listener = Listener()
+    with started(Producer(conf, (topic,))) as p, started(LitePushConsumer(conf, topic, topic, listener)) as c:
+        c.subscribe_lite("x")
+        for i in range(5):
+            for name in "zyx":
+                p.send(message(topic, f"{name}{i}", lite_topic=name))
+        listener.wait(5)
+        c.subscribe_lite("y")
+        same(b"".join(m.body for m in listener.wait(10)), b"x0x1x2x3x4y0y1y2y3y4")
+
+
+def exclusive(topic):
+    """A lite topic's second subscriber goes on where the first one was."""
+    with started(Producer(conf, (topic,))) as p, started(LiteSimpleConsumer(topic, conf, topic, 5)) as first, \
+            started(LiteSimpleConsumer(topic, conf, topic, 5)) as second:
+        first.subscribe_lite("x")
+        p.send(message(topic, "one", lite_topic="x"))
+        same(take(first, 1)[0].body, b"one")
+        second.subscribe_lite("x")
+        p.send(message(topic, "two", lite_topic="x"))
+        same(first.receive(32, 20), [])
+        same(take(second, 1)[0].body, b"two")
 
 
 def step(name):

@@ -1,6 +1,7 @@
 //! RocketMQ's Rust client of release 5: rocketmq5 ENDPOINTS RUN STEP... prints "ok   STEP " or "FAIL STEP: why".
 //!
-//! Each step has the topic and the consumer group STEP-RUN, which are there already. This client has no push consumer.
+//! Each step has the topic and the consumer group STEP-RUN, which are there already. This client has no push consumer,
+//! no priorities and no lite topics.
 use std::collections::HashMap;
 use std::error::Error;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -160,6 +161,22 @@ async fn ordered(at: &str, topic: &str) -> Outcome {
     Ok(())
 }
 
+/// A message that is never acknowledged becomes a dead letter.
+async fn dead(at: &str, topic: &str) -> Outcome {
+    let (p, c) = (producer(at, topic).await?, consumer(at, topic, topic).await?);
+    p.send(MessageBuilder::builder().set_topic(topic).set_body(b"poison".to_vec()).build()?).await?;
+    let (letters, mut attempts, began) = (format!("%DLQ%{topic}"), vec![], Instant::now());
+    while began.elapsed() < PATIENCE {
+        let got = c.receive_with(topic, &all(), 1, Duration::from_secs(10)).await?;
+        attempts.extend(got.iter().map(|m| m.delivery_attempt()));
+        if let Ok(d) = consumer(at, &format!("{topic}-letters"), &letters).await {
+            same(attempts, vec![1, 2])?;
+            return same(sorted(&take(&d, &letters, all(), 1).await?), vec!["poison".to_string()]);
+        }
+    }
+    Err(format!("no dead letter after the attempts {attempts:?}").into())
+}
+
 async fn step(name: String, at: String, run: String) {
     let topic = format!("{name}-{run}");
     let outcome = match name.as_str() {
@@ -168,6 +185,7 @@ async fn step(name: String, at: String, run: String) {
         "delayed" => delayed(&at, &topic).await,
         "transaction" => transaction(&at, &topic).await,
         "ordered" => ordered(&at, &topic).await,
+        "dead" => dead(&at, &topic).await,
         _ => Err("this client cannot do that".into()),
     };
     match outcome {
