@@ -43,12 +43,15 @@ func TestTransactionsAreReadWholeOrNotAtAll(t *testing.T) {
 	}
 }
 
-// TestANodeThatGaveUpItsDiskIsCalledAgain: in this seed a call tells a node that its disk is an older copy. Unless the
-// caller tries again, the node's new copy stays empty.
-func TestANodeThatGaveUpItsDiskIsCalledAgain(t *testing.T) {
+func TestSeedsWithRareFaultsKeepTransactions(t *testing.T) {
 	t.Parallel()
-	if r := RunTransactions(39, nil, ""); len(r.Broken) > 0 {
-		t.Errorf("%d broken, first: %s", len(r.Broken), r.Broken[0])
+	for seed, what := range map[uint64]string{
+		39:  "a call tells a node that its disk is an older copy, and must be repeated",
+		799: "all nodes restart with a catalog that still has a deleted stream, which must elect nobody",
+	} {
+		if r := RunTransactions(seed, nil, ""); len(r.Broken) > 0 {
+			t.Errorf("seed %d, in which %s: %s", seed, what, r.Broken[0])
+		}
 	}
 }
 

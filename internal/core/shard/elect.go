@@ -151,3 +151,9 @@ func (s *Shard) rank(c *copyOf) (int, bool) {
 	}
 	return rank, self && alive > len(members)/2
 }
+
+// abstains reports whether a request for a vote is ignored. Until this node is a member, its catalog may be older than
+// its disk: a copy of which the disk has nothing may be one that was deleted, together with its votes.
+func (s *Shard) abstains(c *copyOf, m *core.Replicate) bool {
+	return (m.Type == core.RepVote || m.Type == core.RepPreVote) && c.unwritten && !s.member
+}

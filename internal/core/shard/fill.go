@@ -102,7 +102,7 @@ func (s *Shard) replicate(p *peer, m *core.Replicate) {
 		s.early(p, m)
 		return
 	}
-	if c.alone {
+	if c.alone || s.abstains(c, m) {
 		return
 	}
 	if !s.forgets(c, m) && !s.asksRelease(c, m) {
