@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"trine/internal/core"
 	"trine/internal/core/wire"
 )
 
@@ -127,18 +128,22 @@ func (m *Machine) restorePage(name, position string, value []byte) error {
 	if err := wire.Decode(value, p.fields); err != nil {
 		return err
 	}
-	entries := slices.Collect(p.entries)
-	if len(position) != 8 || len(entries) == 0 ||
-		slices.ContainsFunc(entries, func(e entry) bool { return e.queue < 0 || e.queue >= int64(len(m.queues)) }) {
+	var last entry
+	var count int64
+	var newest core.Stamp
+	for e := range p.entries {
+		if e.queue < 0 || e.queue >= int64(len(m.queues)) {
+			return errOrphan
+		}
+		last, count, newest = e, count+1, max(newest, e.stamp)
+	}
+	if len(position) != 8 || count == 0 {
 		return errOrphan
 	}
 	t, first := m.topic(name), int64(binary.BigEndian.Uint64([]byte(position)))
 	if first != t.end { // the pages before it have expired
 		t.first, t.pages = first, nil
 	}
-	for _, e := range entries {
-		t.newest = max(t.newest, e.stamp)
-	}
-	t.pages, t.end, t.last = append(t.pages, slices.Clip(p)), first+int64(len(entries)), entries[len(entries)-1]
+	t.pages, t.end, t.last, t.newest = append(t.pages, slices.Clip(p)), first+count, last, max(t.newest, newest)
 	return nil
 }
