@@ -372,6 +372,12 @@ func (r *runner) transact(faults core.Time) {
 		}
 	}
 	w.After(core.Second, crash)
+	if w.lies.is(EarlyAck) { // it does harm only when all nodes lose power, which many seeds never draw
+		w.Run(500 * core.Millisecond)
+		for _, n := range w.Nodes {
+			r.powerCut(n, core.Second)
+		}
+	}
 	w.After(w.between(100*core.Millisecond, core.Second), r.fault)
 	w.Run(faults)
 	r.heal()
