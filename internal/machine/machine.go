@@ -9,6 +9,9 @@
 //   - One write for each key at a time: events about a key wait while a write about it is under way.
 //   - An unknown outcome ends the leadership: the machine is loaded again, up to a new barrier.
 //
+// A machine whose requests concern many keys may run ahead of its records instead, if its replies wait for them
+// (docs/decisions/028).
+//
 // A Machine is pure, and so is the Runner, which keeps order, timers and unfinished writes. Package host
 // connects a Runner with a stream, and machinetest breaks it.
 package machine

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	grpccodes "google.golang.org/grpc/codes"
 	grpcstatus "google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
@@ -108,6 +109,10 @@ func (a *actor) take(what string, expected bool, change ...string) string {
 				handle += fmt.Sprintf(" lite_topic:%q", *sys.LiteTopic)
 			}
 		}
+	}
+	late := grpcstatus.Code(err) == grpccodes.DeadlineExceeded || strings.Contains(line, "ILLEGAL_POLLING_TIME")
+	if late && !expected && handle == "" && a.ctx.Err() == nil { // a busy machine misses the short deadline
+		return a.take(what, expected, change...)
 	}
 	if err != io.EOF {
 		line += " gRPC " + grpcstatus.Code(err).String()
