@@ -161,6 +161,9 @@ func (c *Settings) serveGRPC(f *rocket.Front, h *service.Host) error {
 		l.Close()
 		return err
 	}
+	if !asked { // the node's list of addresses leaves out optional ones
+		h.Log.Info("listening for RocketMQ's gRPC clients", "address", at)
+	}
 	h.Serving(s)
 	return nil
 }
