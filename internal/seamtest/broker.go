@@ -48,6 +48,7 @@ type Broker struct {
 	forwards []forwarder
 	answers  []answerer
 	fail     func(verb, name string) error
+	garbled  string
 }
 
 type forwarder struct {
@@ -224,6 +225,13 @@ func (b *Broker) Fail(judge func(verb, name string) error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.fail = judge
+}
+
+// Garble has reads of a stream return batches whose records cannot be decoded. An empty name ends that.
+func (b *Broker) Garble(name string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.garbled = name
 }
 
 func (b *Broker) judge(verb, name string) error {

@@ -240,7 +240,12 @@ func (b *Broker) part(r *core.Read, p *core.ReadPart, left int, first bool) (cor
 		if e.Base >= limit || (whole > left || whole > p.BytesMax) && !(first && n == 0) {
 			break
 		}
-		a.Batches, n = append(a.Batches, e.Data), whole
+		data := e.Data
+		if s.Name == b.garbled {
+			data = make([]byte, len(data))
+			copy(data, e.Data[:record.HeaderSize])
+		}
+		a.Batches, n = append(a.Batches, data), whole
 		if r.Stable {
 			a.Aborted = l.memory.Aborted(p.From, e.Next())
 		}

@@ -154,8 +154,8 @@ func (s *Service) scanned(q *topology.Queue, ask dispatch.Scan, a *core.ReadAnsw
 		found.Failed = true
 	case len(a.Batches) == 0:
 		found.Epoch = ask.Epoch
-	default:
-		found.Next, found.Epoch = s.each(q, a, ask.Offset, wire.Host{}, func(m *wire.Message) bool {
+	default: // a batch that cannot be decoded is logged and skipped, as for regular groups
+		found.Next, found.Epoch, _ = s.each(q, a, ask.Offset, wire.Host{}, func(m *wire.Message) bool {
 			if len(found.Messages) == scanMessages {
 				return false
 			}
@@ -171,7 +171,7 @@ func (s *Service) scanned(q *topology.Queue, ask dispatch.Scan, a *core.ReadAnsw
 
 // each is pop.Visible for messages.
 func (s *Service) each(q *topology.Queue, a *core.ReadAnswer, from core.Offset, store wire.Host,
-	do func(m *wire.Message) bool) (core.Offset, core.Epoch) {
+	do func(m *wire.Message) bool) (core.Offset, core.Epoch, error) {
 	var coder record.Coder
 	defer coder.Close()
 	var m wire.Message
@@ -183,5 +183,5 @@ func (s *Service) each(q *topology.Queue, a *core.ReadAnswer, from core.Offset, 
 	if err != nil {
 		s.o.Log.Error("messages of lite topics cannot be read", "stream", q.Name, "from", from, "err", err)
 	}
-	return next, epoch
+	return next, epoch, err
 }

@@ -143,12 +143,16 @@ func (p *poll) found(q *topology.Queue, a *core.ReadAnswer) {
 		p.postpone()
 		return
 	}
-	p.s.each(q, a, want.Offset, p.c.Local, func(m *wire.Message) bool {
+	_, _, err := p.s.each(q, a, want.Offset, p.c.Local, func(m *wire.Message) bool {
 		if there = m.QueueOffset == int64(want.Offset) && string(wire.Prop(m.Props, wire.PropLiteTopic)) == want.Topic; there {
 			p.add(q, m, want)
 		}
 		return false
 	})
+	if err != nil {
+		p.postpone()
+		return
+	}
 	if !there {
 		if want.Offset >= a.Start {
 			p.s.o.Log.Warn("a message of a lite topic is skipped: its queue has another one there", "stream", q.Name,

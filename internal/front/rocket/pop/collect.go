@@ -90,7 +90,7 @@ func (p *pop) collectAgain(coder *record.Coder, t *part, a *core.ReadAnswer, mos
 		}
 	}
 	var scratch []byte
-	next, epoch, _ := Visible(coder, a, t.from, func(b *record.Header, at core.Offset, r *core.Record) bool {
+	next, epoch, err := Visible(coder, a, t.from, func(b *record.Header, at core.Offset, r *core.Record) bool {
 		if missing(at); len(left) == 0 {
 			return p.order && (at < t.next || p.takeNew(t, b, at, r, most-len(t.take.Again), &scratch))
 		}
@@ -118,7 +118,11 @@ func (p *pop) collectAgain(coder *record.Coder, t *part, a *core.ReadAnswer, mos
 		t.add(&m, int64(count))
 		return true
 	})
-	missing(next)
+	if err != nil { // they were read once, so they stay held
+		p.s.o.Log.Error("messages cannot be read for redelivery", "stream", t.d.q.Load().Name, "from", t.from, "err", err)
+	} else {
+		missing(next)
+	}
 	if len(left) == 0 && next > t.next {
 		t.take.Next, t.take.Epoch = next, epoch
 	}

@@ -165,3 +165,30 @@ func TestAClientsOpenPollsAreLimited(t *testing.T) {
 		}
 	}
 }
+
+func TestAMessageThatCannotBeDecodedIsNotSettled(t *testing.T) {
+	for _, kind := range []string{"NORMAL", "LITE"} {
+		t.Run(kind, func(t *testing.T) {
+			c := serve(t, Options{}).dial("client")
+			if c.makeTopic("topic", kind, 1); kind == "LITE" {
+				c.bind()
+				c.subscribe(v2.Code_OK, "a")
+				c.sendLite("a", "kept")
+			} else {
+				c.send(message("topic", "id", "kept"))
+			}
+			m := c.await("group", "topic")[0]
+			c.broker.Garble("rocket/topic/broker-1/0")
+			a, err := c.ChangeInvisibleDuration(c.ctx, &v2.ChangeInvisibleDurationRequest{Group: &v2.Resource{Name: "group"},
+				Topic: m.Topic, ReceiptHandle: m.SystemProperties.GetReceiptHandle(), InvisibleDuration: durationpb.New(0)})
+			c.is("retry", a.GetStatus(), err, v2.Code_OK)
+			if _, ms := c.receive("group", "topic", nil); len(ms) > 0 {
+				t.Fatalf("from a garbled batch: %v", ms)
+			}
+			c.broker.Garble("")
+			if m = c.await("group", "topic")[0]; string(m.Body) != "kept" || m.SystemProperties.GetDeliveryAttempt() != 2 {
+				t.Errorf("afterwards: %v", m)
+			}
+		})
+	}
+}
