@@ -26,11 +26,14 @@ const (
 )
 
 // Files gives the machine's files. done counts what the node did so far, from any goroutine.
-func Files(done func() int64) journal.FS { return &files{FS: journal.OSFS(), done: done} }
+func Files(done func() int64) journal.FS {
+	return &files{FS: journal.OSFS(), done: done, now: time.Now}
+}
 
 type files struct {
 	journal.FS
 	done   func() int64
+	now    func() time.Time
 	writes lateness
 	calm   atomic.Bool  // as the last flush found it
 	under  atomic.Int32 // flushes under way
@@ -83,7 +86,7 @@ func (f *file) WriteAt(b []byte, at int64) (int, error) {
 	if len(b) > writeMax {
 		return f.File.WriteAt(b, at)
 	}
-	began := time.Now()
+	began := f.fs.now()
 	n := 0
 	if !f.fs.writes.lately(began) {
 		n = f.quickly(b, at)
@@ -94,7 +97,7 @@ func (f *file) WriteAt(b []byte, at int64) (int, error) {
 		k, err = f.File.WriteAt(b[n:], at+int64(n))
 		n += k
 	}
-	now := time.Now()
+	now := f.fs.now()
 	f.fs.writes.took(now.Sub(began), now)
 	return n, err
 }
@@ -113,7 +116,7 @@ func (f *file) quickly(b []byte, at int64) int {
 // is well, though what the first was to flush is gone.
 func (f *file) Sync() error {
 	fs := f.fs
-	began, before := time.Now(), fs.done()
+	began, before := fs.now(), fs.done()
 	var err error
 	others := fs.under.Add(1) > 1
 	defer fs.under.Add(-1)
@@ -122,7 +125,7 @@ func (f *file) Sync() error {
 	} else {
 		err = f.File.Sync()
 	}
-	fs.calm.Store(time.Since(began) <= flushLate && fs.done()-before <= littleElse)
+	fs.calm.Store(fs.now().Sub(began) <= flushLate && fs.done()-before <= littleElse)
 	return err
 }
 

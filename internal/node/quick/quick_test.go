@@ -153,24 +153,28 @@ func TestALateWriteIsRememberedForAWhile(t *testing.T) {
 	}
 }
 
-// TestOnlyWhoDoesLittleElseKeepsAProcessorForAFlush: the next flush goes by what was done during the last.
+// TestOnlyWhoDoesLittleElseKeepsAProcessorForAFlush: the next flush goes by how long the last took, and by what was
+// done meanwhile.
 func TestOnlyWhoDoesLittleElseKeepsAProcessorForAFlush(t *testing.T) {
 	done, each := int64(0), int64(0)
 	fs := Files(func() int64 { done += each; return done }).(*files)
+	now, takes := time.Now(), time.Duration(0)
+	fs.now = func() time.Time { now = now.Add(takes); return now }
 	f, err := fs.Create(filepath.Join(t.TempDir(), "a"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, one := range []struct {
-		each int64
-		calm bool
-	}{{littleElse, true}, {littleElse + 1, false}, {0, true}} {
-		each = one.each
+		each  int64
+		takes time.Duration
+		calm  bool
+	}{{littleElse, flushLate, true}, {littleElse + 1, 0, false}, {0, 0, true}, {0, flushLate + 1, false}} {
+		each, takes = one.each, one.takes
 		if _, err := f.WriteAt([]byte("x"), 0); err != nil {
 			t.Fatal(err)
 		}
 		if err := f.Sync(); err != nil || fs.calm.Load() != one.calm {
-			t.Errorf("%d things done meanwhile: %v, calm %t", one.each, err, fs.calm.Load())
+			t.Errorf("%d things done in %s: %v, calm %t", one.each, one.takes, err, fs.calm.Load())
 		}
 	}
 	f.Close()
