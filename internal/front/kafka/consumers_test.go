@@ -97,6 +97,23 @@ func TestConsumerGroupsFollowTopicsAndSettings(t *testing.T) {
 	}
 }
 
+func TestAMemberThatWaitsForPartitionsAsksAgainSoon(t *testing.T) {
+	p := newPeer(t, Config{})
+	p.make("t", 2, nil)
+	find := kmsg.NewPtrFindCoordinatorRequest()
+	find.CoordinatorKeys = []string{"g"}
+	ask[*kmsg.FindCoordinatorResponse](p, find, 6)
+	p.beat("a", 0, "t")
+	r := p.beat("b", 0, "t")
+	if count(r) != 0 || r.HeartbeatIntervalMillis != 200 {
+		t.Fatalf("while another member has its partition: %+v", r)
+	}
+	p.beat("a", -1)
+	if r = p.beat("b", r.MemberEpoch); count(r) != 2 || r.HeartbeatIntervalMillis != 5000 {
+		t.Errorf("once they are free: %+v", r)
+	}
+}
+
 // TestPatternsFindOnlyTopicsThatTheirUserMaySee also shows which rights a member needs.
 func TestPatternsFindOnlyTopicsThatTheirUserMaySee(t *testing.T) {
 	s := guardedServer(t, Config{}, gate.Options{})

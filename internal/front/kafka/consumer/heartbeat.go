@@ -190,6 +190,9 @@ func (c *Change) heartbeat(q *kmsg.ConsumerGroupHeartbeatRequest, who Client,
 	now := c.Reconcile(id, owned, changed)
 	c.base.heard(c.w, id, c.w.SessionMs)
 	r.MemberID, r.MemberEpoch, r.HeartbeatIntervalMillis = &id, now.Epoch, c.w.HeartbeatMs
+	if now.State == Waiting {
+		r.HeartbeatIntervalMillis = min(c.w.HeartbeatMs, soonMs)
+	}
 	// Who sends everything has missed an answer, and so has who lacks what it was assigned.
 	full := q.RebalanceTimeoutMillis != -1 && said != nil && (q.SubscribedTopicNames != nil || q.SubscribedTopicRegex != nil)
 	if join || full || !now.Assigned.Equal(before.Assigned) || said != nil && len(now.Assigned.Without(*said)) > 0 {
@@ -197,6 +200,9 @@ func (c *Change) heartbeat(q *kmsg.ConsumerGroupHeartbeatRequest, who Client,
 	}
 	return nil
 }
+
+// soonMs is the heartbeat interval of a member that is about to get partitions. Nobody reads them until it asks.
+const soonMs = 200
 
 func ownedSet(ts []kmsg.ConsumerGroupHeartbeatRequestTopic) assign.Set {
 	parts := make([]assign.TopicPartitions, len(ts))

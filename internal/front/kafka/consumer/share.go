@@ -83,7 +83,7 @@ func (c *Change) shareHeartbeat(q *kmsg.ShareGroupHeartbeatRequest, who Client, 
 	c.base.heard(c.w, id, c.w.SessionMs)
 	r.MemberEpoch, r.HeartbeatIntervalMillis = now.Epoch, c.w.HeartbeatMs
 	if len(c.g.Unread(c.w)) > 0 {
-		r.HeartbeatIntervalMillis = min(c.w.HeartbeatMs, unreadMs)
+		r.HeartbeatIntervalMillis = min(c.w.HeartbeatMs, soonMs)
 	}
 	if join || q.SubscribedTopicNames != nil || !now.Assigned.Equal(had) {
 		r.Assignment = &kmsg.ShareGroupHeartbeatResponseAssignment{
@@ -95,10 +95,6 @@ func (c *Change) shareHeartbeat(q *kmsg.ShareGroupHeartbeatRequest, who Client, 
 	}
 	return nil
 }
-
-// unreadMs is when a member shall come again whose partitions the group is about to read: it need not wait for as long
-// as with Kafka.
-const unreadMs = 200
 
 // inShareEpoch refuses a member that comes in another epoch than its own, or the one before.
 func (m *Member) inShareEpoch(epoch int32) *Fault {
