@@ -66,6 +66,7 @@ type measured struct {
 	P99      float64 `json:"p99_ms,omitempty"`
 	Most     float64 `json:"most_ms,omitempty"`
 	Acked99  float64 `json:"acknowledged_p99_ms,omitempty"` // from when it was due, too
+	Unowned  float64 `json:"unowned_ms,omitempty"`          // in a rebalance: the mean time in which a revoked partition has no consumer
 }
 
 // measure runs a row's load against a broker: warm-up, then the measured span.

@@ -68,6 +68,8 @@ func rows() []*row {
 			version: "4.2.0", run: kafkaTransactions, cpu: true},
 		{name: "kafka-txn-3", what: "Kafka transactions of 100 records, three nodes, p99", peer: "kafka", nodes: 3,
 			version: "4.2.0", run: kafkaTransactions, cpu: true},
+		{name: "kafka-rebalance-1", what: "Kafka consumer group of ten (KIP-848), until a rebalance has ended", peer: "kafka",
+			nodes: 1, version: "4.2.0", run: kafkaRebalance},
 		{name: "amqp-classic-1", what: "AMQP 100 B persistent, confirms and acks, classic, one node",
 			peer: "rabbitmq", nodes: 1, load: amqpLoad("classic")},
 		{name: "amqp-quorum-3", what: "AMQP 100 B persistent, confirms and acks, quorum, three nodes",

@@ -131,6 +131,8 @@ func (o *outcome) line() string {
 				s += fmt.Sprintf(" (%.0f/s)", m.Rate)
 			} else if m.CPU > 0 {
 				s += fmt.Sprintf(" (p50 %.3g ms, CPU %.3g us)", m.P50, m.CPU)
+			} else if m.Unowned > 0 {
+				s += fmt.Sprintf(" (longest %.0f ms, a partition without consumer for %.0f ms)", m.Most, m.Unowned)
 			}
 		}
 	}
