@@ -7,7 +7,8 @@ package core
 //	2  catalog commands and link messages with numbered fields, and what builds on them
 //	3  questions between the front ends of different nodes, and what needs them: transactions, consumer
 //	   groups with assignments by the server, share groups
-//	4  lite topics: every node can lead the streams with their state
+//	4  lite topics: every node can lead the streams with their state. Transactions that begin without a record:
+//	   every coordinator looks for them
 const ClusterVersion = 4
 
 // NeedsVersion is the error of an operation that the cluster's version does not allow yet.

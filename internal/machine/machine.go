@@ -58,6 +58,8 @@ type Event struct {
 type Reply struct {
 	ID   uint64
 	What any
+	// Unproved lets it leave without a proof that this node still leads: it does no harm if it does not.
+	Unproved bool
 }
 
 // Write is what is appended as one: all of it, or nothing.
@@ -128,7 +130,7 @@ type Effects struct {
 // Reply answers a question; of nobody's it does nothing.
 func (out *Effects) Reply(id uint64, what any) {
 	if id != 0 {
-		out.Replies = append(out.Replies, Reply{id, what})
+		out.Replies = append(out.Replies, Reply{ID: id, What: what})
 	}
 }
 

@@ -54,7 +54,7 @@ func (p *producing) join() {
 	p.begins = nil
 	p.rounds++
 	first := &p.parts[begins[0]].transacts
-	add := &txn.Add{Producer: first.producer, Epoch: first.epoch}
+	add := &txn.Add{Producer: first.producer, Epoch: first.epoch, Behind: p.rounds == 1}
 	if first.as.Strict {
 		add.Version = 2
 	}
@@ -90,7 +90,9 @@ func (p *producing) joined(asked []int, a *txn.Answer) {
 			p.refuse(part, code)
 			continue
 		}
-		part.transacts.as.Begin = true
+		if part.transacts.as.Begin = true; a.Behind != nil {
+			part.transacts.as.Marker = a.Behind[k]
+		}
 		as = append(as, p.append(i, core.AckCommit))
 	}
 	if p.open = len(as); p.open == 0 {

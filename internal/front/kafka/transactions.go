@@ -88,13 +88,13 @@ func (f *Front) partitionOf(s *core.Stream) (p txn.Partition, named bool) {
 }
 
 // endForGroups ends what a producer committed for groups in a transaction.
-func (f *Front) endForGroups(p txn.Partition, m *transact.Marker, done func(transact.Marked)) bool {
+func (f *Front) endForGroups(p txn.Partition, m *transact.Marker, done func(txn.Marked)) bool {
 	if p.Topic != offsetsTopic {
 		return false
 	}
 	co := f.groups.Get(p.Index)
 	if co == nil {
-		f.cfg.Later(0, func() { done(transact.Marked{Code: errNotLeader, Last: -1}) })
+		f.cfg.Later(0, func() { done(txn.Marked{Code: errNotLeader, Last: -1}) })
 		return true
 	}
 	co.Ask(machine.Event{What: &group.Ending{Producer: m.Producer, Epoch: m.Epoch, As: m.Kind(),

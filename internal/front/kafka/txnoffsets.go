@@ -92,7 +92,8 @@ func (s *sending) join(as core.TxnAppend) {
 		s.end(errCoordinatorUnavailable)
 		return
 	}
-	add := &txn.Add{Producer: s.q.ProducerID, Epoch: s.q.ProducerEpoch, Partitions: []txn.Partition{groupPartition(t, s.q.Group)}}
+	add := &txn.Add{Producer: s.q.ProducerID, Epoch: s.q.ProducerEpoch, Behind: s.tries == 1,
+		Partitions: []txn.Partition{groupPartition(t, s.q.Group)}}
 	if as.Strict {
 		add.Version = 2
 	}
@@ -100,6 +101,9 @@ func (s *sending) join(as core.TxnAppend) {
 		s.c.later(func() {
 			switch code := a.Of(0); code {
 			case errNone:
+				if a.Behind != nil {
+					as.Marker = a.Behind[0]
+				}
 				s.commit(as)
 			case errCoordinatorLoading, errCoordinatorUnavailable, errNotCoordinator:
 				s.end(errCoordinatorLoading) // the client's own coordinator is here

@@ -23,7 +23,7 @@ type unproved struct {
 // reply answers a question, now or once it is proved that this node leads.
 func (c *Leader) reply(r machine.Reply, q call) {
 	c.mu.Lock()
-	proved := r.ID <= c.proof.through
+	proved := r.Unproved || r.ID <= c.proof.through
 	if !proved {
 		c.proof.waiting = append(c.proof.waiting, unproved{r, q})
 		c.prove()

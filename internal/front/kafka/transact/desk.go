@@ -46,7 +46,7 @@ type Config struct {
 	Find func(p txn.Partition) (s *core.Stream, there bool)
 	// Groups ends what a producer committed for groups, in the order of their coordinator; false: the partition
 	// belongs to no groups.
-	Groups func(p txn.Partition, m *Marker, done func(Marked)) bool
+	Groups func(p txn.Partition, m *Marker, done func(txn.Marked)) bool
 	// Name returns which partition a stream is; named is false where Kafka's clients know none.
 	Name func(s *core.Stream) (p txn.Partition, named bool)
 	Draw func(then func(int64, error)) (int64, bool) // a new producer id
@@ -139,7 +139,7 @@ func (d *Desk) asked(_ int32, epoch core.Epoch, question any, done func(any)) {
 			d.cfg.Later(0, func() { done(id) })
 		}
 	case txn.Markers:
-		d.end(&q, int32(epoch), func(codes []int16) { done(codes) })
+		d.end(&q, int32(epoch), func(all []txn.Marked) { done(all) })
 	default:
 		core.Assert(false, "a coordinator asks for %T", q)
 	}

@@ -216,12 +216,12 @@ func (d *Desk) rollBack(s *core.Stream, p *core.ProducerState) {
 		"epoch", p.Epoch, "offset", p.Open)
 	m := &Marker{Producer: p.Producer, Epoch: int16(p.Epoch), Coordinator: max(p.Coordinator, 0),
 		Append: core.TxnAppend{Begin: true, Marker: p.Marker}}
-	told := func(what Marked) {
+	told := func(what txn.Marked) {
 		if what.Code != errNone && what.Code != errConcurrent {
 			d.cfg.Logger.Warn("a transaction could not be rolled back", "stream", s.Name, "producer", p.Producer, "code", what.Code)
 		}
 	}
 	if at, named := d.cfg.Name(s); !named || !d.cfg.Groups(at, m, told) {
-		d.cfg.Core.Log().Append([]core.Append{d.marker(s, m, marking(func(_ int, what Marked) { told(what) }), 0)})
+		d.cfg.Core.Log().Append([]core.Append{d.marker(s, m, marking(func(_ int, what txn.Marked) { told(what) }), 0)})
 	}
 }

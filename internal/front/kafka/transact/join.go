@@ -11,10 +11,14 @@ import (
 	"trine/internal/front/kafka/txn"
 )
 
+// behindFrom is the cluster version from which on every coordinator looks for transactions that began without a record.
+const behindFrom = 4
+
 // Join asks the coordinator of a transactional id, wherever it is, whether a producer may write to partitions: with
 // version 2 of transactions they join now, before they must have. done is called once, under no lock, with a code
 // for all of them, or one for each.
 func (d *Desk) Join(id string, q *txn.Add, done func(txn.Answer)) {
+	q.Behind = q.Behind && d.cfg.Core.Cluster().Version() >= behindFrom
 	var what any = q
 	if q.Version < 2 {
 		what = (*txn.Verify)(q)
@@ -40,11 +44,15 @@ func (d *Desk) Join(id string, q *txn.Add, done func(txn.Answer)) {
 		one.Topics = append(one.Topics, kmsg.AddPartitionsToTxnRequestTransactionTopic{Topic: p.Topic,
 			Partitions: []int32{p.Index}})
 	}
+	if q.Behind {
+		one.UnknownTags.Set(lastMarkerTag, nil)
+	}
 	r.Transactions = []kmsg.AddPartitionsToTxnRequestTransaction{one}
 	ask(d, s, r, func(a *kmsg.AddPartitionsToTxnResponse) {
 		out := txn.Answer{Code: errNotAvailable}
 		if a != nil && len(a.Transactions) == 1 {
 			out.Code, out.Codes = a.ErrorCode, codesOf(a.Transactions[0].Topics, q.Partitions)
+			out.Behind = placesIn(&a.Transactions[0].UnknownTags, len(q.Partitions))
 		}
 		done(out)
 	})
@@ -74,7 +82,8 @@ func (d *Desk) AddPartitions(q *kmsg.AddPartitionsToTxnRequest, done func(*kmsg.
 	var mu sync.Mutex
 	for i := range q.Transactions {
 		in, out := &q.Transactions[i], &a.Transactions[i]
-		add := &txn.Add{Producer: in.ProducerID, Epoch: in.ProducerEpoch, Version: 2}
+		add := &txn.Add{Producer: in.ProducerID, Epoch: in.ProducerEpoch, Version: 2,
+			Behind: placesIn(&in.UnknownTags, 0) != nil}
 		for _, t := range in.Topics {
 			for _, p := range t.Partitions {
 				add.Partitions = append(add.Partitions, txn.Partition{Topic: t.Topic, Index: p})
@@ -86,7 +95,10 @@ func (d *Desk) AddPartitions(q *kmsg.AddPartitionsToTxnRequest, done func(*kmsg.
 		}
 		out.TransactionalID = in.TransactionalID
 		told := func(answer any) {
-			out.Topics = topicsOf(add.Partitions, answer.(txn.Answer))
+			result := answer.(txn.Answer)
+			if out.Topics = topicsOf(add.Partitions, result); result.Behind != nil {
+				out.UnknownTags.Set(lastMarkerTag, placesToTag(result.Behind))
+			}
 			mu.Lock()
 			open--
 			last := open == 0

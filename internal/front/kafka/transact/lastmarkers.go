@@ -9,8 +9,9 @@ import (
 	"trine/internal/front/kafka/txn"
 )
 
-// lastMarkerTag is the field of WriteTxnMarkers and of its response, in each marker, by which nodes tell each other
-// where a producer's last markers are: eight bytes for each partition. It is none of Kafka's.
+// lastMarkerTag is the field by which nodes tell each other where a producer's last markers are: eight bytes for each
+// partition. It is none of Kafka's. WriteTxnMarkers and its response have it in each marker. The response to
+// AddPartitionsToTxn has it as txn.Answer.Behind, if the request's transaction has it empty.
 const lastMarkerTag = 7400
 
 // unmarked says that a producer has no marker in a stream, or none that is known.
@@ -59,7 +60,7 @@ func (d *Desk) lastMarkers(m *Marker, ps []txn.Partition) []core.Offset {
 }
 
 // marked notes where a producer's last marker is.
-func (d *Desk) marked(m *Marker, p txn.Partition, what Marked) {
+func (d *Desk) marked(m *Marker, p txn.Partition, what txn.Marked) {
 	s, _ := d.cfg.Find(p)
 	if s == nil || !m.Append.Begin || what.Code != errNone && what.Code != errConcurrent {
 		return

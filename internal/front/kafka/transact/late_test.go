@@ -49,7 +49,7 @@ func newNodes(t *testing.T) *nodes {
 func (n *nodes) desk(on front.Core) *Desk {
 	return New(Config{Core: on, Now: n.b.Now, Logger: slog.New(slog.DiscardHandler),
 		Find:   func(txn.Partition) (*core.Stream, bool) { return n.b.Streams().Lookup("t/0"), true },
-		Groups: func(txn.Partition, *Marker, func(Marked)) bool { return false },
+		Groups: func(txn.Partition, *Marker, func(txn.Marked)) bool { return false },
 		Later:  func(at core.Time, do func()) { n.ts.At(n.b.Now().Mono, at, do) }})
 }
 
@@ -91,14 +91,14 @@ func (n *nodes) producer() core.ProducerState {
 
 func (n *nodes) end(coordinator *Desk) int16 {
 	n.t.Helper()
-	codes, err := front.Await(n.ctx, func(done func([]int16, error)) {
+	all, err := front.Await(n.ctx, func(done func([]txn.Marked, error)) {
 		coordinator.end(&txn.Markers{Producer: 7, Commit: true, Partitions: []txn.Partition{{Topic: "t"}}}, 1,
-			func(codes []int16) { done(codes, nil) })
+			func(all []txn.Marked) { done(all, nil) })
 	})
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	return codes[0]
+	return all[0].Code
 }
 
 // TestALateMarkerDoesNotEndTheNextTransactionOfItsEpoch has a coordinator's first question arrive after the second one,

@@ -1,7 +1,7 @@
 package transact
 
 import (
-	"slices"
+	"errors"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -31,28 +31,22 @@ func (m *Marker) Kind() record.Marker {
 	return record.Abort
 }
 
-// Marked is what became of a marker in one partition.
-type Marked struct {
-	Code int16
-	Last core.Offset // where the producer's last marker is: this one, or one that came before it; -1: not known
-}
-
 // gathered counts answers, and hands them on once they are all there.
 type gathered struct {
-	mu    sync.Mutex
-	codes []int16
-	open  int
-	done  func([]int16)
+	mu   sync.Mutex
+	all  []txn.Marked
+	open int
+	done func([]txn.Marked)
 }
 
-func (g *gathered) set(i int, code int16) {
+func (g *gathered) set(i int, what txn.Marked) {
 	g.mu.Lock()
-	g.codes[i] = code
+	g.all[i] = what
 	g.open--
 	last := g.open == 0
 	g.mu.Unlock()
 	if last {
-		g.done(g.codes)
+		g.done(g.all)
 	}
 }
 
@@ -61,16 +55,16 @@ func (g *gathered) set(i int, code int16) {
 // All transactions of a client of version 1 may have the same epoch. So each of their markers says behind which one
 // the transaction began: else it would end the next one if it came late. Where this coordinator does not know that,
 // the first answer tells. Only the machine may ask again then: it alone knows that the transaction has not ended.
-func (d *Desk) end(q *txn.Markers, coordinator int32, done func([]int16)) {
+func (d *Desk) end(q *txn.Markers, coordinator int32, done func([]txn.Marked)) {
 	strict := q.Version >= 2
 	m := &Marker{q.Producer, q.Epoch, q.Commit, coordinator, core.TxnAppend{Strict: strict, Begin: !strict}}
 	d.endAll(m, q.Partitions, done)
 }
 
 // endAll asks one question of each node that leads some of the partitions.
-func (d *Desk) endAll(m *Marker, ps []txn.Partition, done func([]int16)) {
+func (d *Desk) endAll(m *Marker, ps []txn.Partition, done func([]txn.Marked)) {
 	self := d.cfg.Core.Self().Node
-	g := &gathered{codes: make([]int16, len(ps)), open: len(ps), done: done}
+	g := &gathered{all: make([]txn.Marked, len(ps)), open: len(ps), done: done}
 	var here []int
 	byNode := map[core.NodeID][]int{}
 	var nodes []core.NodeID
@@ -90,9 +84,9 @@ func (d *Desk) endAll(m *Marker, ps []txn.Partition, done func([]int16)) {
 	}
 	if len(here) > 0 {
 		mine := pick(ps, here)
-		d.write(m, mine, d.lastMarkers(m, mine), func(k int, what Marked) {
+		d.write(m, mine, d.lastMarkers(m, mine), func(k int, what txn.Marked) {
 			d.marked(m, mine[k], what)
-			g.set(here[k], what.Code)
+			g.set(here[k], what)
 		})
 	}
 }
@@ -131,24 +125,24 @@ func (d *Desk) endAt(m *Marker, all []txn.Partition, which []int, g *gathered) {
 		for k, i := range which {
 			what, answered := all[ps[k]]
 			if !answered {
-				what.Code = errTimedOut
+				what = txn.Marked{Code: errTimedOut, Last: unmarked}
 			}
 			d.marked(m, ps[k], what)
-			g.set(i, what.Code)
+			g.set(i, what)
 		}
 	})
 }
 
 // answersOf reads what became of so many markers.
-func answersOf(a *kmsg.WriteTxnMarkersResponse, partitions int) map[txn.Partition]Marked {
-	all := map[txn.Partition]Marked{}
+func answersOf(a *kmsg.WriteTxnMarkersResponse, partitions int) map[txn.Partition]txn.Marked {
+	all := map[txn.Partition]txn.Marked{}
 	if a == nil || len(a.Markers) != 1 {
 		return all
 	}
 	last := placesIn(&a.Markers[0].UnknownTags, partitions)
 	for _, t := range a.Markers[0].Topics {
 		for _, p := range t.Partitions {
-			what := Marked{p.ErrorCode, unmarked}
+			what := txn.Marked{Code: p.ErrorCode, Last: unmarked}
 			if i := len(all); i < len(last) {
 				what.Last = last[i]
 			}
@@ -173,8 +167,8 @@ func (d *Desk) write(m *Marker, ps []txn.Partition, after []core.Offset, told ma
 		case !there:
 			unknown = append(unknown, i)
 		case s == nil:
-			d.cfg.Later(0, func() { told(i, Marked{errNotLeader, unmarked}) })
-		case d.cfg.Groups(p, &one, func(what Marked) { told(i, what) }):
+			d.cfg.Later(0, func() { told(i, txn.Marked{Code: errNotLeader, Last: unmarked}) })
+		case d.cfg.Groups(p, &one, func(what txn.Marked) { told(i, what) }):
 		default:
 			d.ended(s.ID, m.Producer)
 			as = append(as, d.marker(s, &one, told, i))
@@ -190,7 +184,7 @@ func (d *Desk) write(m *Marker, ps []txn.Partition, after []core.Offset, told ma
 				if _, there := d.cfg.Find(ps[i]); there || err != nil {
 					code = errNotLeader
 				}
-				told(i, Marked{code, unmarked})
+				told(i, txn.Marked{Code: code, Last: unmarked})
 			}
 		})
 	}
@@ -204,7 +198,7 @@ func (d *Desk) marker(s *core.Stream, m *Marker, told marking, i int) core.Appen
 }
 
 // marking is told what became of markers.
-type marking func(i int, what Marked)
+type marking func(i int, what txn.Marked)
 
 // Appended is called by the node's loop.
 func (told marking) Appended(token uint64, a core.Appended, err error) {
@@ -212,16 +206,19 @@ func (told marking) Appended(token uint64, a core.Appended, err error) {
 }
 
 // MarkedBy returns what became of a marker that was appended, or refused with an error.
-func MarkedBy(last core.Offset, err error) Marked {
+func MarkedBy(last core.Offset, err error) txn.Marked {
 	if err != nil && core.KindOf(err) != core.NotBegun {
 		last = unmarked
 	}
-	return Marked{markerCode(err), last}
+	return txn.Marked{Code: markerCode(err), Last: last}
 }
 
 // markerCode returns the code for what became of a marker. Fenced means an epoch that is over, or that the last
 // marker had: a repetition. Conflict means that a later coordinator was there, and NotBegun another marker.
 func markerCode(err error) int16 {
+	if e := (*core.Error)(nil); errors.As(err, &e) && e.Kind == core.Fenced && e.Epoch != 0 {
+		return errNotLeader // the epoch is the stream's, not the producer's
+	}
 	switch core.KindOf(err) {
 	case core.OK, core.Duplicate:
 		return errNone
@@ -283,9 +280,11 @@ func (d *Desk) WriteMarkers(q *kmsg.WriteTxnMarkersRequest, done func(*kmsg.Writ
 		m := &Marker{in.ProducerID, in.ProducerEpoch, in.Committed, in.CoordinatorEpoch,
 			core.TxnAppend{Strict: in.TransactionVersion >= 2}}
 		after := placesIn(&in.UnknownTags, len(ps))
-		lasts[i] = slices.Clone(after)
-		d.write(m, ps, after, func(j int, what Marked) {
-			if *at[j] = what.Code; after != nil {
+		if after != nil || m.Append.Strict {
+			lasts[i] = make([]core.Offset, len(ps))
+		}
+		d.write(m, ps, after, func(j int, what txn.Marked) {
+			if *at[j] = what.Code; lasts[i] != nil {
 				lasts[i][j] = what.Last
 			}
 			end()

@@ -64,6 +64,9 @@ func (c *client) send(deliver func(answer func(Answer)), then func(Answer)) {
 		})
 	}
 	c.question()
+	if c.ready && c.w.rng.IntN(10) == 0 { // it arrives again, long after its answer
+		c.w.repeated = append(c.w.repeated, c.w.mail[len(c.w.mail)-1])
+	}
 }
 
 func (c *client) act() {
@@ -145,7 +148,7 @@ func (c *client) produce() {
 		}
 	}
 	partition := []Partition{{"t", int32(to)}}
-	write := func(answer func(Answer)) { c.w.write(c, to, e, epoch, sequence, answer) }
+	write := func(answer func(Answer)) { c.w.write(c, to, e, epoch, sequence, true, answer) }
 	if c.version >= versionBumps {
 		c.send(write, then)
 		return
@@ -163,7 +166,8 @@ func (c *client) produce() {
 }
 
 // write is a batch at its partition's leader, who asks the coordinator where it does not know of the transaction.
-func (w *world) write(c *client, to int, e *entry, epoch int16, sequence int, answer func(Answer)) {
+// The first time it accepts a permission behind a marker.
+func (w *world) write(c *client, to int, e *entry, epoch int16, sequence int, first bool, answer func(Answer)) {
 	at := w.places[to]
 	code := w.append(at, e, epoch, sequence, -1)
 	if code != notBegun {
@@ -171,7 +175,8 @@ func (w *world) write(c *client, to int, e *entry, epoch int16, sequence int, an
 		return
 	}
 	guard := at.producers[e.producer].markers
-	q := &Add{Producer: e.producer, Epoch: epoch, Version: c.version, Partitions: []Partition{{"t", int32(to)}}}
+	q := &Add{Producer: e.producer, Epoch: epoch, Version: c.version, Partitions: []Partition{{"t", int32(to)}},
+		Behind: first}
 	var what any = q
 	if c.version < versionBumps {
 		what = (*Verify)(q)
@@ -181,10 +186,17 @@ func (w *world) write(c *client, to int, e *entry, epoch int16, sequence int, an
 			a.Code = a.Codes[0]
 		}
 		if a.Code == errNone {
+			if a.Behind != nil && w.bug != "a permission's marker is ignored" {
+				guard = int(a.Behind[0])
+			}
 			if w.bug == "the guard is forgotten" {
 				guard = at.producers[e.producer].markers
 			}
 			a.Code = w.append(at, e, epoch, sequence, guard)
+		}
+		if a.Code == notBegun && first {
+			w.write(c, to, e, epoch, sequence, false, answer)
+			return
 		}
 		answer(a)
 	})

@@ -18,69 +18,6 @@ const (
 	againMost  = 2 * core.Second
 )
 
-// The codes of WriteTxnMarkers after which a marker is not sent again.
-const (
-	errNoPartition       int16 = 3  // it was deleted
-	errOldEpoch          int16 = 47 // the producer went on, so its transaction has ended there
-	errCoordinatorFenced int16 = 52 // another coordinator has ended it
-)
-
-// What a Coordinator is asked, with the transactional id as the event's key. Answer answers.
-type (
-	// Init is InitProducerId. Without a producer id, -1, it is a new client's.
-	Init struct {
-		TimeoutMs int32
-		Producer  int64
-		Epoch     int16
-	}
-	// Add makes partitions part of the transaction.
-	Add struct {
-		Producer   int64
-		Epoch      int16
-		Version    int16 // of transactions
-		Partitions []Partition
-	}
-	// Verify asks whether they are: Codes answers.
-	Verify Add
-	// End is EndTxn.
-	End struct {
-		Producer int64
-		Epoch    int16
-		Version  int16 // of transactions
-		Commit   bool
-	}
-)
-
-// Answer is the answer to these.
-type Answer struct {
-	Code     int16
-	Codes    []int16 // of each partition, where a Verify has no other Code
-	Producer int64
-	Epoch    int16
-}
-
-// Of returns the code for one of the partitions that were asked about.
-func (a *Answer) Of(partition int) int16 {
-	if a.Code == errNone && a.Codes != nil {
-		return a.Codes[partition]
-	}
-	return a.Code
-}
-
-// What a Coordinator asks others.
-type (
-	// Draw asks for a new producer id: an int64, negative if there is none now.
-	Draw struct{}
-	// Markers asks for a transaction's end to be written to its partitions: []int16, each one's code.
-	Markers struct {
-		Producer   int64
-		Epoch      int16
-		Commit     bool
-		Version    int16 // of transactions
-		Partitions []Partition
-	}
-)
-
 // Coordinator is the transactional ids of one partition.
 type Coordinator struct {
 	cfg Config
@@ -91,12 +28,13 @@ var _ machine.Machine = (*Coordinator)(nil)
 
 // transaction is an id's status, and what follows from it and is under way.
 type transaction struct {
-	status
-	left    []Partition // in Prepare*: those whose markers are not known to be there
-	marking bool        // they are being written
-	again   core.Time   // not before then
-	pause   core.Time   // the last time between two tries
-	waiting []waiting   // for the markers
+	status              // as committed
+	ending              // in Prepare*
+	postponed []status  // what followed it
+	writeAt   core.Time // when these are appended at the latest
+	again     core.Time // nothing is tried again before then
+	pause     core.Time // the last time between two tries
+	waiting   []waiting // for the markers
 }
 
 // waiting is an Add that came before the last transaction was complete.
@@ -141,7 +79,7 @@ func (c *Coordinator) Apply(b *record.Header, _ core.Offset, r *core.Record) {
 		return
 	}
 	c.ids[id] = t
-	t.left, t.again, t.pause = nil, 0, 0
+	t.ending, t.postponed, t.again, t.pause = ending{}, nil, 0, 0
 	if t.state.prepared() {
 		t.left = t.partitions
 	}
@@ -153,6 +91,7 @@ func (c *Coordinator) End(machine.Ending) {}
 // Lead writes all markers again that may be missing, and begins the timers.
 func (c *Coordinator) Lead(now core.Now, out *machine.Effects) {
 	for _, id := range slices.Sorted(maps.Keys(c.ids)) {
+		c.ids[id].loaded = true
 		c.settle(now, id, out)
 	}
 }
@@ -172,7 +111,11 @@ func (c *Coordinator) Step(now core.Now, e *machine.Event, out *machine.Effects)
 	case *Init, *Add, *End:
 		c.decide(now, *e, noProducer, out)
 	case *Verify:
-		out.Reply(e.ID, c.status(e.Key).verify((*Add)(q)))
+		s := c.status(e.Key)
+		if s != nil && s.state == Ongoing {
+			s = &c.ids[e.Key].status // only a committed record permits without a condition
+		}
+		out.Reply(e.ID, s.verify((*Add)(q)))
 	case *Describe:
 		out.Reply(e.ID, c.describe(e.Key))
 	case *List:
@@ -182,7 +125,7 @@ func (c *Coordinator) Step(now core.Now, e *machine.Event, out *machine.Effects)
 
 func (c *Coordinator) status(id string) *status {
 	if t := c.ids[id]; t != nil {
-		return &t.status
+		return t.current()
 	}
 	return nil
 }
@@ -204,10 +147,18 @@ func (c *Coordinator) decide(now core.Now, e machine.Event, drawn int64, out *ma
 	case *End:
 		ch = s.finish(q, now.Wall, drawn)
 	case *Add:
-		if ch = s.join(q, now.Wall); ch.code == errConcurrent {
-			t := c.ids[e.Key]
+		t := c.ids[e.Key]
+		switch ch = s.join(q, now.Wall); {
+		case ch.code == errConcurrent:
 			t.waiting = append(t.waiting, waiting{e.ID, q, now.Mono + joinWait})
 			c.settle(now, e.Key, out)
+			return
+		case ch.code != errNone:
+		case t.joinBehind(now, e.ID, q, out):
+			c.settle(now, e.Key, out)
+			return
+		case !ch.write && len(t.postponed) > 0:
+			c.write(now, e.Key, nil, []machine.Reply{{ID: e.ID, What: coded(errNone)}}, out)
 			return
 		}
 	}
@@ -215,7 +166,7 @@ func (c *Coordinator) decide(now core.Now, e machine.Event, drawn int64, out *ma
 	case ch.draw:
 		c.draw(e.Key, out, func(now core.Now, id int64, out *machine.Effects) {
 			if id < 0 {
-				out.Reply(e.ID, Answer{Code: errLoading, Producer: -1, Epoch: -1})
+				out.Reply(e.ID, coded(errLoading))
 				return
 			}
 			c.decide(now, e, id, out)
@@ -238,9 +189,12 @@ func (c *Coordinator) draw(key string, out *machine.Effects,
 	}})
 }
 
-// write appends what an id comes to, step by step, and answers once that is committed.
+// write appends an id's postponed records and what it comes to, step by step, and answers once that is committed.
 func (c *Coordinator) write(now core.Now, id string, to []status, replies []machine.Reply,
 	out *machine.Effects) {
+	if t := c.ids[id]; t != nil {
+		to = slices.Concat(t.postponed, to)
+	}
 	if last := &to[len(to)-1]; last.state.prepared() && len(last.partitions) == 0 {
 		to = append(to, last.completed(now.Wall)) // nothing is to be marked
 	}
@@ -268,15 +222,14 @@ func (c *Coordinator) settle(now core.Now, id string, out *machine.Effects) {
 		out.Wake(id, 0)
 		return
 	}
-	switch {
-	case t.state == Ongoing:
-		out.Wake(id, max(t.again, after(now, t.started+core.Stamp(t.timeoutMs))))
-		return
-	case !t.state.prepared():
-		out.Wake(id, max(t.again, after(now, t.updated+core.Stamp(c.cfg.ExpirationMs))))
+	var wake core.Time
+	if s := t.current(); !s.state.prepared() {
+		if wake = after(now, c.deadline(s)); len(t.postponed) > 0 {
+			wake = min(wake, t.writeAt)
+		}
+		out.Wake(id, max(t.again, wake))
 		return
 	}
-	var wake core.Time
 	switch {
 	case t.marking:
 	case t.again > now.Mono:
@@ -293,69 +246,23 @@ func (c *Coordinator) settle(now core.Now, id string, out *machine.Effects) {
 	out.Wake(id, wake)
 }
 
+// deadline returns when an open transaction is aborted, or an id without one is forgotten.
+func (c *Coordinator) deadline(s *status) core.Stamp {
+	if s.state == Ongoing {
+		return s.started + core.Stamp(s.timeoutMs)
+	}
+	return s.updated + core.Stamp(c.cfg.ExpirationMs)
+}
+
 // after is when the clock shows a time that lies ahead.
 func after(now core.Now, at core.Stamp) core.Time {
 	return now.Mono + core.Time(max(at-now.Wall, 1))*core.Millisecond
-}
-
-// mark asks for the markers that are missing.
-func (c *Coordinator) mark(id string, t *transaction, out *machine.Effects) {
-	t.marking = true
-	asked := t.left
-	out.Ask(machine.Ask{Key: id, What: Markers{Producer: t.producer, Epoch: t.epoch,
-		Commit: t.state == PrepareCommit, Version: t.version, Partitions: asked},
-		Then: func(now core.Now, answer any, out *machine.Effects) {
-			t := c.ids[id]
-			if t == nil || !t.marking {
-				return
-			}
-			t.marking, t.left = false, nil
-			codes, _ := answer.([]int16)
-			for i, p := range asked {
-				if i < len(codes) && done(codes[i]) {
-					if codes[i] != errNone {
-						out.Note("a partition of a transaction needs no marker any more", "id", id, "topic", p.Topic,
-							"partition", p.Index, "code", codes[i])
-					}
-					continue
-				}
-				t.left = append(t.left, p)
-			}
-			if t.pause == 0 && slices.Contains(codes, errConcurrent) {
-				t.pause = againFirst // once without waiting: the refusal told where the last marker is
-			} else if len(t.left) > 0 {
-				t.later(now)
-			}
-			c.settle(now, id, out)
-		}})
 }
 
 // later sets when it is tried again.
 func (t *transaction) later(now core.Now) {
 	t.pause = min(max(2*t.pause, againFirst), againMost)
 	t.again = now.Mono + t.pause
-}
-
-func done(code int16) bool {
-	return code == errNone || code == errNoPartition || code == errOldEpoch || code == errCoordinatorFenced
-}
-
-// complete ends a transaction whose markers are all there. Partitions that wait for that begin the next one in
-// the same write.
-func (c *Coordinator) complete(now core.Now, id string, t *transaction, out *machine.Effects) {
-	to := []status{t.completed(now.Wall)}
-	var replies []machine.Reply
-	for _, w := range t.waiting {
-		ch := to[len(to)-1].join(w.q, now.Wall)
-		if ch.write && len(to) == 1 {
-			to = append(to, ch.to)
-		} else if ch.write {
-			to[1] = ch.to
-		}
-		replies = append(replies, machine.Reply{ID: w.id, What: Answer{Code: ch.code, Producer: -1, Epoch: -1}})
-	}
-	t.waiting = nil
-	c.write(now, id, to, replies, out)
 }
 
 // due does what time has brought.
@@ -365,16 +272,19 @@ func (c *Coordinator) due(now core.Now, id string, out *machine.Effects) {
 		return
 	}
 	for len(t.waiting) > 0 && t.waiting[0].until <= now.Mono {
-		out.Reply(t.waiting[0].id, Answer{Code: errConcurrent, Producer: -1, Epoch: -1})
+		out.Reply(t.waiting[0].id, coded(errConcurrent))
 		t.waiting = t.waiting[1:]
 	}
-	switch {
-	case t.state == Ongoing && t.started+core.Stamp(t.timeoutMs) <= now.Wall:
-		c.abort(now, id, noProducer, out)
-	case !t.state.prepared() && t.state != Ongoing && t.updated+core.Stamp(c.cfg.ExpirationMs) <= now.Wall:
-		c.put(id, []core.Record{{Stamp: now.Wall, Key: keyOf(id)}}, nil, out)
-	default:
+	s := t.current()
+	switch late := !s.state.prepared() && c.deadline(s) <= now.Wall; {
+	case len(t.postponed) > 0 && (late || t.writeAt <= now.Mono):
+		c.write(now, id, nil, nil, out)
+	case !late:
 		c.settle(now, id, out)
+	case s.state == Ongoing:
+		c.abort(now, id, noProducer, out)
+	default:
+		c.put(id, []core.Record{{Stamp: now.Wall, Key: keyOf(id)}}, nil, out)
 	}
 }
 

@@ -35,9 +35,10 @@ func (c *Coordinator) describe(id string) Description {
 	if t == nil {
 		return Description{}
 	}
-	d := Description{ID: id, State: t.state, Producer: t.producer, Epoch: t.epoch, TimeoutMs: t.timeoutMs,
-		Started: t.started, Partitions: t.partitions}
-	if t.state.prepared() && !t.marking {
+	s := t.current()
+	d := Description{ID: id, State: s.state, Producer: s.producer, Epoch: s.epoch, TimeoutMs: s.timeoutMs,
+		Started: s.started, Partitions: s.partitions}
+	if s.state.prepared() && !t.marking {
 		d.Partitions = t.left
 	}
 	return d
@@ -46,7 +47,7 @@ func (c *Coordinator) describe(id string) Description {
 func (c *Coordinator) list(now core.Now, q *List) []Description {
 	out := []Description{}
 	for _, id := range slices.Sorted(maps.Keys(c.ids)) {
-		t := c.ids[id]
+		t := c.status(id)
 		switch {
 		case q.Producers != nil && !slices.Contains(q.Producers, t.producer),
 			q.States != nil && !slices.Contains(q.States, t.state),

@@ -138,7 +138,7 @@ func (b *bench) markers(code int16) bool {
 		b.drawn++
 		b.answer(b.drawn)
 	case Markers:
-		b.answer(slices.Repeat([]int16{code}, len(q.Partitions)))
+		b.answer(slices.Repeat([]Marked{{code, core.Offset(len(b.log))}}, len(q.Partitions)))
 	}
 	return true
 }

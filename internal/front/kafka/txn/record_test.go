@@ -127,7 +127,7 @@ func TestMarkersAreSentUntilTheyAreThere(t *testing.T) {
 		16: true, 19: true, 20: true, 56: true, -1: true} {
 		b := newBench(Config{})
 		b.play(t, []step{{begin(), "269/0"}, {add(269, 0, 2, 1, 2), "0"}, {end(269, 0, 2, true), "269/1"}, {written, ""}})
-		b.answer([]int16{0, code})
+		b.answer([]Marked{{Code: 0}, {Code: code}})
 		b.pass(core.Second)
 		b.write()
 		if d := b.c.describe("x"); d.State.prepared() != again {

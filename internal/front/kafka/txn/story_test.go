@@ -104,7 +104,9 @@ func (b *bench) play(t *testing.T, story []step) {
 			b.calm()
 		}
 		if b.restless {
-			b.load(Config{})
+			if b.load(Config{}); !held {
+				b.calm()
+			}
 		}
 		id := b.ask("x", s.what)
 		b.write()

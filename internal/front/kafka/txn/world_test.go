@@ -3,28 +3,32 @@ package txn
 import (
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/machine"
 )
 
 const worldPlaces = 3 // partitions that all write to
 
 // world is some transactional ids and all that they meet: a coordinator that dies at any time and loads what its
 // stream has, after compaction, too; writes that fail; partitions without a leader; markers of dead coordinators
-// that arrive late; and clients that ask again, of whom older instances go on.
+// that arrive late; a replaced coordinator that still answers; and clients that ask again, of whom older instances go on.
 type world struct {
 	fail     func(format string, args ...any)
 	rng      *rand.Rand
 	bug      string // planted
 	calm     bool   // nothing goes wrong any more
 	b        *bench
+	replaced *bench   // the coordinator before, which does not know that
 	epoch    int32    // of the coordinator
 	places   []*place // partitions
 	mail     []func() // requests on their way, in any order
 	late     []func() // markers of dead coordinators on their way
+	repeated []func() // requests that arrive once more
 	pending  map[uint64]func(Answer)
 	clients  []*client
 	begins   map[string]*begins
@@ -160,6 +164,9 @@ func (w *world) step() {
 		w.b.wrote(w.calm || w.rng.IntN(20) > 0)
 	case x < 85 && len(w.b.asks) > 0:
 		w.asked()
+	case x < 87 && len(w.repeated) > 0:
+		w.repeated[0]()
+		w.repeated = w.repeated[1:]
 	case x < 95:
 		w.b.pass(core.Time(w.rng.IntN(40)) * core.Millisecond)
 	case w.calm:
@@ -189,6 +196,17 @@ func (w *world) deliver() {
 }
 
 func (w *world) coordinator(id string, what any, then func(Answer)) {
+	if q, is := what.(*Add); is && w.replaced != nil && !w.calm && w.rng.IntN(3) == 0 {
+		e, out := About(id, q), &machine.Effects{}
+		e.ID = math.MaxUint64
+		if !w.replaced.busy(id) {
+			w.replaced.c.Step(w.b.now, &e, out)
+		}
+		if len(out.Replies) > 0 && out.Replies[0].Unproved { // the host keeps all others back
+			then(out.Replies[0].What.(Answer))
+			return
+		}
+	}
 	w.pending[w.b.ask(id, what)] = then
 }
 
@@ -199,22 +217,27 @@ func (w *world) asked() {
 		w.b.markers(errNone)
 		return
 	}
-	codes := make([]int16, len(q.Partitions))
+	results := make([]Marked, len(q.Partitions))
 	for i, p := range q.Partitions {
 		switch {
 		case w.bug == "a marker is taken for written" && w.rng.IntN(10) == 0:
 		case !w.calm && w.rng.IntN(5) == 0:
-			codes[i] = 6 // nobody leads
+			results[i].Code = 6 // nobody leads
 		default:
-			codes[i] = w.mark(w.places[p.Index], &q, w.epoch)
+			at := w.places[p.Index]
+			results[i] = Marked{w.mark(at, &q, w.epoch), core.Offset(at.producers[q.Producer].markers)}
+			if w.bug == "a refused marker tells nothing" && results[i].Code == errOldEpoch {
+				results[i].Code = errNoPartition
+			}
 		}
 	}
-	w.b.answer(codes)
+	w.b.answer(results)
 }
 
 // die ends the coordinator. What was under way may be there or not, from some on not. Some of its markers
 // arrive later.
 func (w *world) die() {
+	unfinished := w.b.writes
 	for range w.rng.IntN(len(w.b.writes) + 1) {
 		w.b.log = append(w.b.log, w.b.writes[0].Records...)
 		w.b.writes = w.b.writes[1:]
@@ -232,6 +255,7 @@ func (w *world) die() {
 	clear(w.b.answers)
 	pending := w.pending
 	w.pending = map[uint64]func(Answer){}
+	w.replaced = &bench{c: w.b.c, writes: slices.Clone(unfinished)}
 	w.takeOver()
 	for _, id := range slices.Sorted(maps.Keys(pending)) {
 		pending[id](Answer{Code: 16})
@@ -266,7 +290,7 @@ func (w *world) compact() {
 // judge compares what clients were told with what the partitions have.
 func (w *world) judge() {
 	for id, t := range w.b.c.ids {
-		if t.state == Ongoing || t.state.prepared() {
+		if t.state == Ongoing || t.state.prepared() || len(t.postponed) > 0 {
 			w.fail("%s is still %s", id, t.state)
 		}
 	}
@@ -300,7 +324,7 @@ func (w *world) judge() {
 }
 
 func TestTransactionsAreWholeWhateverDies(t *testing.T) {
-	for seed := range uint64(100) {
+	for seed := range uint64(300) {
 		torment(func(f string, args ...any) { t.Fatalf("seed %d: "+f, append([]any{seed}, args...)...) }, seed, "")
 	}
 }
@@ -320,7 +344,8 @@ func TestPlantedBugsAreCaught(t *testing.T) {
 	}
 	for _, bug := range []string{"markers of dead coordinators count", "a marker is taken for written",
 		"markers are not sent again", "compaction keeps the first", "late requests of version 1",
-		"the guard is forgotten", "it answers before it writes"} {
+		"the guard is forgotten", "it answers before it writes", "a refused marker tells nothing",
+		"a permission's marker is ignored"} {
 		t.Run(bug, func(t *testing.T) {
 			for seed := range uint64(300) {
 				if why := catch(seed, bug); why != "" {

@@ -1,0 +1,110 @@
+package txn
+
+import (
+	"slices"
+
+	"trine/internal/core"
+	"trine/internal/machine"
+)
+
+// The codes of WriteTxnMarkers after which a marker is not sent again.
+const (
+	errNoPartition       int16 = 3  // it was deleted
+	errOldEpoch          int16 = 47 // the producer went on, so its transaction has ended there
+	errCoordinatorFenced int16 = 52 // another coordinator has ended it
+)
+
+// ending is how far the markers of a decided transaction have come.
+type ending struct {
+	left    []Partition               // their markers are not known to be there
+	marking bool                      // they are being written
+	markers map[Partition]core.Offset // those that this coordinator wrote
+	loaded  bool                      // an earlier coordinator decided it, and may have let the next one begin
+	begun   []Partition               // where it did
+}
+
+// mark asks for the markers that are missing.
+func (c *Coordinator) mark(id string, t *transaction, out *machine.Effects) {
+	t.marking = true
+	asked := t.left
+	out.Ask(machine.Ask{Key: id, What: Markers{Producer: t.producer, Epoch: t.epoch,
+		Commit: t.state == PrepareCommit, Version: t.version, Partitions: asked},
+		Then: func(now core.Now, answer any, out *machine.Effects) {
+			if t := c.ids[id]; t != nil && t.marking {
+				results, _ := answer.([]Marked)
+				t.marked(now, id, asked, results, out)
+				c.settle(now, id, out)
+			}
+		}})
+}
+
+// marked takes in what became of markers.
+func (t *transaction) marked(now core.Now, id string, asked []Partition, results []Marked, out *machine.Effects) {
+	t.marking, t.left = false, nil
+	if t.markers == nil {
+		t.markers = make(map[Partition]core.Offset, len(asked))
+	}
+	for i, p := range asked {
+		switch {
+		case i >= len(results) || !done(results[i].Code):
+			t.left = append(t.left, p)
+		case results[i].Code == errNone:
+			if at := results[i].Last; at >= 0 {
+				t.markers[p] = at
+			}
+		case results[i].Code == errOldEpoch && t.loaded && t.chains():
+			t.begun = append(t.begun, p)
+		default:
+			out.Note("a partition of a transaction needs no marker any more", "id", id, "topic", p.Topic,
+				"partition", p.Index, "code", results[i].Code)
+		}
+	}
+	if len(t.begun) > 0 && t.pause == againMost {
+		// That the next transaction has begun proves that this one is complete. It must be able to end, or time out,
+		// while partitions are down: so it includes them.
+		t.begun, t.left = append(t.begun, t.left...), nil
+	}
+	if t.pause == 0 && slices.ContainsFunc(results, func(m Marked) bool { return m.Code == errConcurrent }) {
+		t.pause = againFirst // once without waiting: the refusal told where the last marker is
+	} else if len(t.left) > 0 {
+		t.later(now)
+	}
+}
+
+func done(code int16) bool {
+	return code == errNone || code == errNoPartition || code == errOldEpoch || code == errCoordinatorFenced
+}
+
+// complete ends a transaction whose markers are all there, and lets the partitions join that wait for that.
+func (c *Coordinator) complete(now core.Now, id string, t *transaction, out *machine.Effects) {
+	t.postpone(now, t.completed(now.Wall))
+	if len(t.begun) > 0 {
+		found := &Add{Producer: t.producer, Epoch: t.epoch, Version: t.version, Partitions: t.begun}
+		t.postpone(now, t.current().join(found, now.Wall).to)
+	}
+	waiting := t.waiting[:0]
+	for _, w := range t.waiting {
+		if !t.joinBehind(now, w.id, w.q, out) {
+			waiting = append(waiting, w)
+		}
+	}
+	t.waiting = nil
+	if len(waiting) == 0 && !t.loaded {
+		c.settle(now, id, out)
+		return
+	}
+	to, changed := *t.current(), false
+	var replies []machine.Reply
+	for _, w := range waiting {
+		ch := to.join(w.q, now.Wall)
+		if ch.write {
+			to, changed = ch.to, true
+		}
+		replies = append(replies, machine.Reply{ID: w.id, What: coded(ch.code)})
+	}
+	if changed {
+		c.write(now, id, []status{to}, replies, out)
+	} else {
+		c.write(now, id, nil, replies, out)
+	}
+}

@@ -1,0 +1,76 @@
+package faults
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// TestAnOpenTransactionOutlivesItsCoordinator kills the coordinator right after a producer's next transaction has
+// begun, which is before it has a record. Then one producer commits, and the next is replaced without a word.
+func TestAnOpenTransactionOutlivesItsCoordinator(t *testing.T) {
+	b := threeBrokers(t)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	admin := kadm.NewClient(kafka(t, b.seeds))
+	if _, err := admin.CreateTopic(ctx, 3, 3, nil, "orders"); err != nil {
+		t.Fatal(err)
+	}
+	producer := func() *kgo.Client {
+		return kafka(t, b.seeds, kgo.TransactionalID("x"), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.RequestRetries(1000))
+	}
+	var want []string
+	begin := func(cl *kgo.Client, name string) (texts []string) {
+		t.Helper()
+		var rs []*kgo.Record
+		for p := range int32(3) {
+			texts = append(texts, fmt.Sprint(name, " ", p))
+			rs = append(rs, &kgo.Record{Topic: "orders", Partition: p, Value: []byte(texts[p])})
+		}
+		if err := cl.BeginTransaction(); err != nil {
+			t.Fatal(err)
+		}
+		if err := cl.ProduceSync(ctx, rs...).FirstErr(); err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		return texts
+	}
+	commit := func(cl *kgo.Client, texts []string) {
+		t.Helper()
+		if err := cl.EndTransaction(ctx, kgo.TryCommit); err != nil {
+			t.Fatalf("%s: %v", texts[0], err)
+		}
+		want = append(want, texts...)
+	}
+	cl := producer()
+	for _, commits := range []bool{true, false} {
+		commit(cl, begin(cl, fmt.Sprint("first ", commits)))
+		coordinator := admin.FindTxnCoordinators(ctx, "x")["x"]
+		if coordinator.Err != nil {
+			t.Fatal(coordinator.Err)
+		}
+		commit(cl, begin(cl, fmt.Sprint("second ", commits)))
+		open := begin(cl, fmt.Sprint("open ", commits))
+		if b.do("kill", int(coordinator.NodeID)); commits {
+			commit(cl, open)
+			b.do("start", int(coordinator.NodeID))
+		}
+	}
+	cl = producer()
+	commit(cl, begin(cl, "last"))
+
+	reader := kafka(t, b.seeds, kgo.ConsumeTopics("orders"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	var got []string
+	for len(got) < len(want) && ctx.Err() == nil {
+		reader.PollFetches(ctx).EachRecord(func(r *kgo.Record) { got = append(got, string(r.Value)) })
+	}
+	slices.Sort(got)
+	if slices.Sort(want); !slices.Equal(got, want) {
+		t.Errorf("read %q, committed %q", got, want)
+	}
+}
