@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"fmt"
 	"io"
 	"slices"
 
@@ -12,7 +11,8 @@ import (
 
 // coordinator decides about transactions in the plainest way. What it decided is never lost. What it only
 // heard is, when it crashes: its successor ends again whatever may not have ended, while markers of the one
-// before are still on their way.
+// before are still on their way. That includes streams where a transaction began directly behind the last one's
+// markers: the successor finds these by sending those markers again.
 //
 //	producer: batch ──▶ stream: not begun ──▶ coordinator: yes, unless the last one has not ended
 //	          batch ──▶ stream: begun, behind the marker that was there when it asked
@@ -24,6 +24,7 @@ type coordinator struct {
 	all     []*transactor
 	txns    map[string]*txn // by value
 	stop    bool
+	chains  bool // else it stores each stream that joins, as below cluster version 4
 	found   func(c Class, format string, args ...any)
 }
 
@@ -34,6 +35,7 @@ type txn struct {
 	ended  bool
 	commit bool
 	parts  []*txnPart
+	stored bool // its parts survive a crash
 	values []txnValue
 }
 
@@ -48,6 +50,7 @@ type txnPart struct {
 	known bool        // since the coordinator's last crash
 	after core.Offset // the producer's last marker before the transaction
 	done  bool
+	at    core.Offset // of its marker, if done
 }
 
 func (t *txn) complete() bool {
@@ -57,20 +60,44 @@ func (t *txn) complete() bool {
 // unasked is the place of a producer's last marker where its stream was not asked.
 const unasked core.Offset = -2
 
-// join has a stream take part, if its producer's transaction is open and the last one has ended everywhere.
-func (c *coordinator) join(p *transactor, t *txn, s *subject, after core.Offset) bool {
+// part returns a stream's part of the transaction, nil if it has none.
+func (t *txn) part(s *subject) *txnPart {
+	if i := slices.IndexFunc(t.parts, func(x *txnPart) bool { return x.s == s }); i >= 0 {
+		return t.parts[i]
+	}
+	return nil
+}
+
+// join has a stream take part, if its producer's transaction is open and the last one has ended everywhere. It returns
+// behind which marker the transaction may begin there.
+func (c *coordinator) join(p *transactor, t *txn, s *subject, after core.Offset) (behind core.Offset, ok bool) {
 	if t.ended || p.last != nil && !p.last.complete() {
-		return false
+		return 0, false
 	}
-	i := slices.IndexFunc(t.parts, func(x *txnPart) bool { return x.s == s })
-	if i < 0 {
-		i, t.parts = len(t.parts), append(t.parts, &txnPart{s: s, after: -1})
+	x := t.part(s)
+	if x == nil {
+		x = &txnPart{s: s, after: -1}
+		t.parts = append(t.parts, x)
 	}
-	if x := t.parts[i]; after != unasked {
+	if after != unasked {
 		x.known, x.after = true, max(x.after, after)
 	}
-	return true
+	if p.chained(t) {
+		if last := p.last.part(s); last != nil && after <= last.at {
+			return last.at, true
+		}
+	}
+	t.stored = true
+	return after, true
 }
+
+// chained reports whether a crash forgets where a transaction has begun. Those streams refuse the last one's markers.
+func (p *transactor) chained(t *txn) bool {
+	return p.c.chains && p.strict && t != nil && !t.stored && p.last != nil && p.last.marker == t.epoch
+}
+
+// seeking reports whether a successor does not know yet where a producer's transaction has begun.
+func (p *transactor) seeking() bool { return p.chained(p.now) && !p.last.complete() }
 
 // end decides, and tells all streams.
 func (c *coordinator) end(p *transactor, t *txn, commit bool) {
@@ -89,6 +116,12 @@ func (c *coordinator) crash() {
 	c.w.trace("coordinator %d", c.epoch)
 	c.w.fired("coordinator crashed")
 	for _, p := range c.all {
+		if p.chained(p.now) {
+			p.now.parts = nil
+			for _, x := range p.last.parts {
+				x.done = false
+			}
+		}
 		for _, t := range []*txn{p.last, p.now} {
 			if t == nil {
 				continue
@@ -133,7 +166,12 @@ func (c *coordinator) mark(p *transactor, t *txn, x *txnPart) {
 			return
 		}
 		switch k := core.KindOf(err); {
-		case err != nil && k == core.Fenced || k == core.Conflict || k == core.Invalid:
+		case k == core.Fenced && p.chained(p.now):
+			if x.done, x.at = true, unasked; !c.w.lies.overlooks() {
+				c.w.fired(rediscovered)
+				p.now.parts = append(p.now.parts, &txnPart{s: x.s, after: -1})
+			}
+		case k == core.Fenced || k == core.Conflict || k == core.Invalid:
 			c.found(Refused, "%s: the marker of %d, epoch %d: %v", x.s.name, p.id, t.marker, err)
 			again(core.Second)
 		case k == core.NotBegun:
@@ -142,7 +180,7 @@ func (c *coordinator) mark(p *transactor, t *txn, x *txnPart) {
 		case err != nil && k != core.Duplicate:
 			again(20 * core.Millisecond)
 		default:
-			x.done = true
+			x.done, x.at = true, a.Base
 		}
 	})
 }
@@ -200,135 +238,8 @@ func (w *World) leaderOf(s *subject) *Node {
 	return nil
 }
 
-// transactor is a producer with one transaction after the other.
-type transactor struct {
-	c      *coordinator
-	id     int64
-	epoch  int16
-	strict bool // each transaction has its own epoch
-	seq    map[*subject]int32
-	count  int
-	now    *txn // nil: between two
-	last   *txn
-	since  core.Time // its present batch is on the way
-}
-
-func (c *coordinator) produce(id int64, strict bool) {
-	p := &transactor{c: c, id: id, strict: strict, seq: map[*subject]int32{}}
-	c.all = append(c.all, p)
-	c.w.After(c.w.between(0, 100*core.Millisecond), p.begin)
-}
-
-// patience is how long a producer tries to write a batch before it gives its transaction up.
-const patience = 3 * core.Second
-
-func (p *transactor) begin() {
-	if p.c.stop {
-		return
-	}
-	p.now = &txn{epoch: p.epoch, marker: p.epoch}
-	if p.strict {
-		p.now.marker++
-	}
-	p.write(p.now, 1+p.c.w.rng.IntN(6))
-}
-
-func valueOf(producer int64, i int) string { return fmt.Sprintf("t%d.%08d", producer, i) }
-
-// write appends so many more batches, and ends the transaction.
-func (p *transactor) write(t *txn, left int) {
-	w := p.c.w
-	if left == 0 {
-		p.end(t, w.chance(75), false)
-		return
-	}
-	s := p.c.streams[w.rng.IntN(len(p.c.streams))]
-	var m record.Builder
-	m.Reset(0, 0, core.Stamp(1_700_000_000_000+int64(w.now/core.Millisecond)))
-	for range 1 + w.rng.IntN(3) {
-		p.count++
-		v := valueOf(p.id, p.count)
-		t.values = append(t.values, txnValue{s, v})
-		p.c.txns[v], s.sent[v] = t, true
-		m.Add(&core.Record{Stamp: -1, Value: []byte(v)})
-	}
-	count := int32(m.Len())
-	data := m.Finish()
-	record.SetProducer(data, p.id, p.epoch, p.seq[s], true)
-	p.since = w.now
-	p.send(t, s, data, core.TxnAppend{Marker: -1, Strict: p.strict}, func() {
-		p.seq[s] += count
-		w.After(w.between(0, 30*core.Millisecond), func() { p.write(t, left-1) })
-	})
-}
-
-// send tries until a batch is written, or nobody waits for it any more.
-func (p *transactor) send(t *txn, s *subject, data []byte, as core.TxnAppend, done func()) {
-	c, w := p.c, p.c.w
-	if t.ended {
-		return
-	}
-	if w.now-p.since > patience {
-		p.end(t, false, true)
-		return
-	}
-	if !p.strict && !c.join(p, t, s, unasked) { // else its batch could join the last transaction, of the same epoch
-		w.After(20*core.Millisecond, func() { p.send(t, s, data, as, done) })
-		return
-	}
-	c.append(s, data, &as, func(a core.Appended, err error) {
-		switch k := core.KindOf(err); {
-		case t.ended:
-		case err == nil || k == core.Duplicate:
-			done()
-		case k == core.NotBegun:
-			p.ask(t, s, data, a.Base, done)
-		case k == core.Fenced || k == core.Invalid:
-			c.found(Refused, "%s: a batch of %d, epoch %d: %v", s.name, p.id, t.epoch, err)
-			p.end(t, false, true)
-		default:
-			w.After(20*core.Millisecond, func() { p.send(t, s, data, as, done) })
-		}
-	})
-}
-
-// ask is what a front end does where a transaction would begin. Some answers come late: it writes all the same.
-func (p *transactor) ask(t *txn, s *subject, data []byte, after core.Offset, done func()) {
-	w := p.c.w
-	d := w.between(0, 5*core.Millisecond)
-	if w.chance(10) {
-		d = w.between(0, lateMax)
-	}
-	if !p.c.join(p, t, s, after) {
-		w.After(20*core.Millisecond, func() { p.send(t, s, data, core.TxnAppend{Marker: -1, Strict: p.strict}, done) })
-		return
-	}
-	as := core.TxnAppend{Begin: true, Marker: after, Strict: p.strict}
-	w.After(d, func() {
-		if t.ended {
-			p.c.append(s, data, &as, func(core.Appended, error) {})
-			return
-		}
-		p.send(t, s, data, as, done)
-	})
-}
-
-// end ends a transaction. Who does not know what became of a batch goes on in another epoch.
-func (p *transactor) end(t *txn, commit, anew bool) {
-	if t.ended {
-		return
-	}
-	if anew {
-		t.marker = t.epoch + 1
-	}
-	if t.marker != p.epoch {
-		p.epoch, p.seq = t.marker, map[*subject]int32{}
-	}
-	p.now = nil
-	p.c.w.trace("producer %d, epoch %d: commit %v, %d values", p.id, t.epoch, commit, len(t.values))
-	p.c.end(p, t, commit)
-	p.c.w.After(p.c.w.between(0, 50*core.Millisecond), p.begin)
-}
+// rediscovered counts, among the faults, when a successor found a transaction by a refused marker.
+const rediscovered = "open transaction rediscovered"
 
 // forgotten counts, among the faults, when copies were told to forget aborted transactions.
 const forgotten = "aborted transactions forgotten"
@@ -347,7 +258,7 @@ func (r *runner) transact(faults core.Time) {
 	if !r.begin() {
 		return
 	}
-	c := &coordinator{w: w, txns: map[string]*txn{}, found: r.fail}
+	c := &coordinator{w: w, txns: map[string]*txn{}, found: r.fail, chains: w.Seed%4 != 3}
 	for i, p := range []core.Policy{core.Majority(3), core.Mirror(3, core.FlushEach), core.InSync(3, 2, core.FlushEach)} {
 		s := r.subject("log-"+p.Mode(), p, false)
 		if s.changes = w.chance(30); w.tiny && i != int(w.Seed%3) {

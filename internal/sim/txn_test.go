@@ -36,7 +36,7 @@ func TestTransactionsAreReadWholeOrNotAtAll(t *testing.T) {
 		}
 	}
 	t.Logf("%d seeds: %v", n, fired)
-	for _, f := range []string{forgotten, "coordinator crashed", "kill"} {
+	for _, f := range []string{forgotten, rediscovered, "coordinator crashed", "kill"} {
 		if fired[f] == 0 && n >= 16 {
 			t.Errorf("%s: never", f)
 		}

@@ -13,6 +13,7 @@ const (
 	HalfVerdict  = "one stream hears another verdict"
 	UntoldAborts = "readers are not told what was aborted"
 	WrittenTwice = "a late batch is written again"
+	Overlooked   = "a successor overlooks an open transaction"
 )
 
 // TransactionBugs gives them with the harm that each must do: one of the classes. EarlyAck is one that other
@@ -23,6 +24,7 @@ func TransactionBugs() map[string][]Class {
 		HalfVerdict:  {Torn, Lost},
 		UntoldAborts: {Uncommitted},
 		WrittenTwice: {Repeated},
+		Overlooked:   {Torn, Lost, Uncommitted, Stuck},
 		EarlyAck:     {Torn, Lost},
 	}
 }
@@ -45,6 +47,15 @@ func (p *Plant) late(c *coordinator, data []byte, as *core.TxnAppend) ([]byte, *
 // flips says whether a stream is told that a transaction was aborted.
 func (p *Plant) flips(x *txnPart) bool {
 	if !p.is(HalfVerdict) || x.s.policy.Raft() {
+		return false
+	}
+	p.Times++
+	return true
+}
+
+// overlooks reports whether a successor ignores that a marker was refused.
+func (p *Plant) overlooks() bool {
+	if !p.is(Overlooked) {
 		return false
 	}
 	p.Times++
