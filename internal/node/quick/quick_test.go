@@ -168,7 +168,7 @@ func TestOnlyWhoDoesLittleElseKeepsAProcessorForAFlush(t *testing.T) {
 		each  int64
 		takes time.Duration
 		calm  bool
-	}{{littleElse, flushLate, true}, {littleElse + 1, 0, false}, {0, 0, true}, {0, flushLate + 1, false}} {
+	}{{littleElse, flushLate, true}, {littleElse + 1, 0, false}, {0, flushLate + 1, false}, {0, 0, true}} {
 		each, takes = one.each, one.takes
 		if _, err := f.WriteAt([]byte("x"), 0); err != nil {
 			t.Fatal(err)
