@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// frameFirst is the memory that a frame in pieces begins with, and frameStep what it gets
+	// frameFirst is the least memory that a frame in pieces begins with, and frameStep what it gets
 	// once that is full: nobody gets memory for bytes that he only announces.
 	frameFirst = 64 << 10
 	frameStep  = 1 << 20
@@ -143,7 +143,7 @@ func (c *Conn) cut(now core.Time, b []byte) error {
 			continue
 		}
 		if c.frame == nil {
-			c.frame = make([]byte, 0, min(c.size, frameFirst))
+			c.frame = make([]byte, 0, min(c.size, max(frameFirst, 4*len(b))))
 		}
 		n := min(len(b), c.size-len(c.frame))
 		if free := cap(c.frame) - len(c.frame); free < n {
