@@ -10,7 +10,7 @@
 //   - An unknown outcome ends the leadership: the machine is loaded again, up to a new barrier.
 //
 // A machine whose requests concern many keys may run ahead of its records instead, if its replies wait for them
-// (docs/decisions/028).
+// (docs/decisions/028). So may one whose successor can find out what they would have said (docs/decisions/027).
 //
 // A Machine is pure, and so is the Runner, which keeps order, timers and unfinished writes. Package host
 // connects a Runner with a stream, and machinetest breaks it.

@@ -2,6 +2,7 @@ package node
 
 import (
 	"sync"
+	"sync/atomic"
 
 	"trine/internal/core"
 )
@@ -68,13 +69,30 @@ func (a *afterwards) add(do func()) bool {
 	return true
 }
 
-func (a *afterwards) take() []func() {
+// take returns the calls that wait. The helper will look once more if there are any and it may.
+func (a *afterwards) take(mayStay bool) (calls []func(), stays bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.helpers--
-	calls := a.calls
-	a.calls = nil
-	return calls
+	calls, a.calls = a.calls, nil
+	if stays = mayStay && len(calls) > 0; !stays {
+		a.helpers--
+	}
+	return calls, stays
+}
+
+// run makes the calls that wait, and those that these add: a coordinator's step adds the sending of its answer.
+func (a *afterwards) run(coming *atomic.Int32) {
+	for first, stays := true, true; stays; first = false {
+		var calls []func()
+		if calls, stays = a.take(first); len(calls) == 0 {
+			return
+		}
+		coming.Add(1) // what they ask for is looked after by the caller, with his next turn
+		for _, do := range calls {
+			do()
+		}
+		coming.Add(-1)
+	}
 }
 
 // help has the caller, who holds no lock, carry out what waits.
@@ -113,13 +131,7 @@ func (l *loop) help(reads bool) bool {
 	if own != nil {
 		l.n.loads.help(*own)
 	}
-	if calls := l.n.after.take(); len(calls) > 0 {
-		l.n.inbox.coming.Add(1) // what they ask for is looked after by the caller, with his next turn
-		for _, do := range calls {
-			do()
-		}
-		l.n.inbox.coming.Add(-1)
-	}
+	l.n.after.run(&l.n.inbox.coming)
 	return true
 }
 

@@ -109,3 +109,19 @@ func TestWhoAsksReadsTheDiskHimself(t *testing.T) {
 		t.Error("it waits for somebody else")
 	}
 }
+
+func TestAHelperMakesTheCallsThatItsCallsAddOnce(t *testing.T) {
+	var a afterwards
+	var coming atomic.Int32
+	made := 0
+	var again func()
+	again = func() {
+		made++
+		a.add(again)
+	}
+	a.begin()
+	a.add(again)
+	if a.run(&coming); made != 2 || len(a.calls) > 0 || a.helpers != 0 || coming.Load() != 0 {
+		t.Errorf("%d calls were made, %d are left, for %d helpers", made, len(a.calls), a.helpers)
+	}
+}

@@ -58,6 +58,7 @@ type Config struct {
 	Topics        settings.TopicDefaults // for topics without settings of their own
 	Copying       func(core.Copying)     // told how fast copies of partitions may be filled; nil: nobody is
 	Traffic       *tally.Tally           // nil: nobody counts it
+	Work          front.Work             // the node's; nil: coordinators take no part in it
 	Log           *slog.Logger
 
 	// What the outside gives; tests and simulations give their own.

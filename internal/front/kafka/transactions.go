@@ -72,7 +72,8 @@ func newTransactions(f *Front) *transact.Desk {
 			}
 			return nil
 		},
-		Name: f.partitionOf, HangingAfter: f.cfg.HangingAfter, Groups: f.endForGroups, Draw: f.ids.Take, Now: f.cfg.Now, Later: f.cfg.Later, Logger: f.log})
+		Name: f.partitionOf, HangingAfter: f.cfg.HangingAfter, Groups: f.endForGroups, Draw: f.ids.Take,
+		Now: f.cfg.Now, Later: f.cfg.Later, Work: f.cfg.Work, Logger: f.log})
 }
 
 // partitionOf returns the partition whose stream it is, under the name that Kafka's clients know.

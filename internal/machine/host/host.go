@@ -46,6 +46,9 @@ type Config struct {
 	Now    func() core.Now
 	Later  func(at core.Time, do func()) // calls do at that time, or soon; never at once
 	Logger *slog.Logger
+	// Work, if set, lets the goroutine that brings a request or an outcome run the machine, so that none is woken for it.
+	// It is for machines whose steps are short, except those for timers and Early events.
+	Work front.Work
 }
 
 // Hosts are the partitions of one topic that this node leads.

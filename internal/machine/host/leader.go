@@ -102,7 +102,9 @@ func (c *Leader) post(h happening) {
 func (c *Leader) wake() {
 	if !c.running && (c.loaded || c.ended) {
 		c.running = true
-		c.cfg.Later(0, c.run)
+		if c.cfg.Work == nil || !c.cfg.Work.Later(c.runBriefly) {
+			c.cfg.Later(0, c.run)
+		}
 	}
 }
 
@@ -114,17 +116,31 @@ func (c *Leader) end() {
 }
 
 // run takes what waits in the inbox until nothing does.
-func (c *Leader) run() {
-	for {
+func (c *Leader) run() { c.work(false) }
+
+// runBriefly is run for a goroutine that has other work to do. It leaves to another one what may take long.
+func (c *Leader) runBriefly() { c.work(true) }
+
+// briefMax is how many things a brief run takes from the inbox.
+const briefMax = 16
+
+func (h happening) takesLong() bool { return h.tick || h.event.Early }
+
+func (c *Leader) work(brief bool) {
+	for taken := 0; ; {
 		c.mu.Lock()
 		all, ended := c.inbox, c.ended
-		c.inbox = nil
 		if len(all) == 0 && (!ended || c.over) || !c.loaded && !ended {
-			c.inbox = all
 			c.running = false
 			c.mu.Unlock()
 			return
 		}
+		if taken += len(all); brief && (taken > briefMax || ended || slices.ContainsFunc(all, happening.takesLong)) {
+			c.mu.Unlock()
+			c.cfg.Later(0, c.run)
+			return
+		}
+		c.inbox = nil
 		c.mu.Unlock()
 		if ended {
 			c.finish()

@@ -147,7 +147,7 @@ func (c *Settings) Serve(h *service.Host) error {
 		Dir: h.Data, Disk: h.Disk, Listeners: listeners, Advertised: advertised, NearestCopy: c.NearestCopy,
 		RequestBytesMax: h.RequestMax, LoginMax: core.Time(c.LoginMaxMs) * core.Millisecond,
 		Groups: rules.groups, Transactions: rules.transactions, Balance: rules.balance, Topics: rules.topics,
-		Copying: h.Copying, Traffic: h.Traffic})
+		Copying: h.Copying, Traffic: h.Traffic, Work: h.Work})
 	h.Closing(k.Close)
 	h.HTTP.Tell(k)
 	h.HTTP.Expose("/metrics/kafka", k.Exporter(h.HTTP.Survey))

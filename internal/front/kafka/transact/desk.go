@@ -54,6 +54,7 @@ type Config struct {
 
 	HangingAfter core.Time // for so long a transaction is open until coordinators are asked whether they know it
 	Later        func(at core.Time, do func())
+	Work         front.Work // nil: coordinators run on goroutines of their own
 	Logger       *slog.Logger
 }
 
@@ -72,7 +73,7 @@ func New(cfg Config) *Desk {
 		Self:    func() core.NodeID { return cfg.Core.Self().Node },
 		Machine: func(int32) machine.Machine { return txn.New(cfg.Txn) },
 		Refuse:  func(_ any, why error) any { return txn.Answer{Code: Code(why), Producer: -1, Epoch: -1} },
-		Ask:     d.asked, Now: cfg.Now, Later: cfg.Later, Logger: cfg.Logger})
+		Ask:     d.asked, Now: cfg.Now, Later: cfg.Later, Logger: cfg.Logger, Work: cfg.Work})
 	return d
 }
 

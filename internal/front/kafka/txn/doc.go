@@ -10,6 +10,7 @@
 // A transaction is decided once its Prepare record is committed: then the client is answered, and the
 // markers go to the partitions. Only Complete ends a Prepare state. Which markers are missing follows from
 // the record, so a coordinator that takes over writes all of them again, which changes nothing where they are.
+// Complete, and often the next Ongoing, are therefore written later: see postponed.go.
 //
 // Clients of transaction version 1 keep one epoch for many transactions. Those of version 2 get the next epoch
 // with each answer, so that nothing that arrives late can belong to the next transaction. Both are served at once.
