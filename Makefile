@@ -2,6 +2,7 @@
 GO ?= go
 export CGO_ENABLED = 0
 
+COMPILE = -trimpath -gcflags=all=-dwarf=false
 PREFIX ?= /usr/local
 VERSION ?= $(patsubst v%,%,$(shell git describe --tags --abbrev=0 2>/dev/null || echo 0.0.0-dev))
 SOURCE = -X main.version=$(VERSION) -X main.commit=$(shell git rev-parse HEAD 2>/dev/null) \
@@ -9,16 +10,16 @@ SOURCE = -X main.version=$(VERSION) -X main.commit=$(shell git rev-parse HEAD 2>
 
 .PHONY: install dist build test race lint fuzz sim drill drill-short suites bench scale calm year
 build: ## one static binary: bin/trine
-	$(GO) build -trimpath -ldflags '-w $(SOURCE)' -o bin/trine ./cmd/trine
+	$(GO) build $(COMPILE) -ldflags '-w $(SOURCE)' -o bin/trine ./cmd/trine
 
 install: build ## into PREFIX, /usr/local: the program, its man pages, and what shells complete its commands by
 	install -D bin/trine $(DESTDIR)$(PREFIX)/bin/trine
-	$(GO) run -tags documents -ldflags '$(SOURCE)' ./cmd/trine documents $(DESTDIR)$(PREFIX)
+	$(GO) run $(COMPILE) -tags documents -ldflags '$(SOURCE)' ./cmd/trine documents $(DESTDIR)$(PREFIX)
 
 dist: ## archives, deb, rpm, container images and checksums: dist/
 	cd release && $(GO) run . -out ../dist
 
-test: build ## everything that a change must pass, under 20 minutes on two cores
+test: ## everything that a change must pass, under 20 minutes on two cores
 	./tests/run
 
 race:
