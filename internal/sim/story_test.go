@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"os"
 	"testing"
 
 	"trine/internal/core"
@@ -35,7 +36,7 @@ func start(t *testing.T, seed uint64, n int) *World {
 
 // startAll starts the nodes of a world and waits until they are a cluster.
 func startAll(t *testing.T, w *World) {
-	if testing.Verbose() {
+	if os.Getenv("SIM_TRACE") != "" {
 		w.Trace = t.Output()
 	}
 	for _, n := range w.Nodes {
