@@ -16,7 +16,6 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -33,21 +32,15 @@ import (
 type prey struct {
 	at   map[string]string // its listeners' addresses, by flag
 	cmd  *exec.Cmd
-	mu   sync.Mutex
-	said bytes.Buffer // its log
-}
-
-// Write takes what it says.
-func (p *prey) Write(b []byte) (int, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.said.Write(b)
+	said string // the file of its log: unlike a pipe's reader, it has a line as soon as that is written
 }
 
 func (p *prey) log() string {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.said.String()
+	b, err := os.ReadFile(p.said)
+	if err != nil {
+		return err.Error()
+	}
+	return string(b)
 }
 
 func startPrey(t *testing.T) *prey {
@@ -64,7 +57,7 @@ func startOn(t *testing.T, host string, more ...string) *prey {
 // startIn is startOn by a command that runs others.
 func startIn(t *testing.T, wrap []string, host string, more ...string) *prey {
 	t.Helper()
-	p := &prey{at: map[string]string{}}
+	p := &prey{at: map[string]string{}, said: filepath.Join(t.TempDir(), "log")}
 	args := []string{"serve", "--node", "5", "--data", filepath.Join(t.TempDir(), "data")}
 	for flag, port := range map[string]string{"listen": "7400", "amqp": "5672", "kafka": "9092",
 		"nameserver": "9876", "broker": "10911", "http": "15672"} {
@@ -82,7 +75,12 @@ func startIn(t *testing.T, wrap []string, host string, more ...string) *prey {
 	}
 	all := append(append(append([]string(nil), wrap...), name), args...)
 	p.cmd = exec.Command(all[0], all[1:]...)
-	p.cmd.Stdout, p.cmd.Stderr = p, p
+	log, err := os.Create(p.said)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer log.Close()
+	p.cmd.Stdout, p.cmd.Stderr = log, log
 	p.cmd.SysProcAttr = childAttributes()
 	if err := p.cmd.Start(); err != nil {
 		t.Fatal(err)

@@ -1,7 +1,6 @@
 package drill
 
 import (
-	"bytes"
 	"fmt"
 	"net/http"
 	"os"
@@ -21,7 +20,6 @@ type trio struct {
 	dir     string
 	address string // 127.X.Y.
 	procs   [4]*exec.Cmd
-	logs    [4]*bytes.Buffer
 }
 
 func newTrio(t *testing.T) *trio {
@@ -32,7 +30,7 @@ func newTrio(t *testing.T) *trio {
 				c.stop(n)
 			}
 			if t.Failed() {
-				t.Logf("node %d:\n%s", n, c.logs[n])
+				t.Logf("node %d:\n%s", n, c.log(n))
 			}
 		}
 	})
@@ -43,6 +41,15 @@ func (c *trio) at(n int, port int) string { return fmt.Sprintf("%s%d:%d", c.addr
 
 func (c *trio) data(n int) string { return filepath.Join(c.dir, fmt.Sprint("n", n)) }
 
+// log returns what a node's last run has logged.
+func (c *trio) log(n int) string {
+	b, err := os.ReadFile(c.data(n) + ".log")
+	if err != nil {
+		return err.Error()
+	}
+	return string(b)
+}
+
 // start starts a node and does not wait for it.
 func (c *trio) start(program string, n int, more ...string) {
 	c.t.Helper()
@@ -50,8 +57,12 @@ func (c *trio) start(program string, n int, more ...string) {
 		"--peers", fmt.Sprintf("1=%s,2=%s,3=%s", c.at(1, 7400), c.at(2, 7400), c.at(3, 7400)),
 		"--amqp", c.at(n, 5672), "--kafka", "off", "--nameserver", "off", "--broker", "off", "--http", c.at(n, 15672))
 	p.Args = append(p.Args, more...)
-	c.logs[n] = new(bytes.Buffer)
-	p.Stderr = c.logs[n]
+	log, err := os.Create(c.data(n) + ".log")
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	defer log.Close()
+	p.Stderr = log
 	if err := p.Start(); err != nil {
 		c.t.Fatal(err)
 	}
@@ -93,7 +104,7 @@ func (c *trio) ends(n int) string {
 		c.t.Errorf("node %d ended without an error", n)
 	}
 	c.procs[n] = nil
-	return c.logs[n].String()
+	return c.log(n)
 }
 
 // refusedOnceRaised upgrades a cluster, raises its version, and starts the release before on data that
