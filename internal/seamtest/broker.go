@@ -49,6 +49,7 @@ type Broker struct {
 	answers  []answerer
 	fail     func(verb, name string) error
 	garbled  string
+	diverged map[string]string
 }
 
 type forwarder struct {
@@ -232,6 +233,13 @@ func (b *Broker) Garble(name string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.garbled = name
+}
+
+// Diverge has reads from a follower's copy of a stream return the batches of another stream.
+func (b *Broker) Diverge(name, other string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.diverged = map[string]string{name: other}
 }
 
 func (b *Broker) judge(verb, name string) error {

@@ -218,6 +218,9 @@ func (b *Broker) part(r *core.Read, p *core.ReadPart, left int, first bool) (cor
 		return core.ReadAnswer{Err: err}, 0
 	}
 	s := l.stream
+	if other := b.streams[b.diverged[s.Name]]; other != nil && r.Copy {
+		l = other
+	}
 	a := core.ReadAnswer{Start: l.start, Committed: l.next, Stable: l.stable(),
 		Epoch: s.Epoch, Leader: s.Leader}
 	if p.From < l.start || p.From > l.next {

@@ -133,11 +133,12 @@ func (p *poll) read() {
 		p.postpone()
 		return
 	}
-	p.s.core.Log().Read(r, func(as []core.ReadAnswer) { p.s.after(0, func() { p.found(q, &as[0]) }) })
+	p.s.core.Log().Read(r, func(as []core.ReadAnswer) { p.s.after(0, func() { p.found(q, &as[0], r.Copy) }) })
 }
 
-// found takes the next message out of what was read. One that is no longer there is settled.
-func (p *poll) found(q *topology.Queue, a *core.ReadAnswer) {
+// found takes the next message out of what was read. One that is no longer there is settled, unless only a slave lacks
+// it: its master may have it.
+func (p *poll) found(q *topology.Queue, a *core.ReadAnswer, slave bool) {
 	want, there := p.left[0], false
 	if len(a.Batches) == 0 && want.Offset >= a.Start {
 		p.postpone()
@@ -149,7 +150,7 @@ func (p *poll) found(q *topology.Queue, a *core.ReadAnswer) {
 		}
 		return false
 	})
-	if err != nil {
+	if err != nil || !there && slave && want.Offset >= a.Start {
 		p.postpone()
 		return
 	}

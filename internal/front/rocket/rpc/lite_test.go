@@ -2,8 +2,10 @@ package rpc
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
@@ -11,6 +13,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/rocket/rpc/v2"
 	"trine/internal/front/rocket/wire"
+	"trine/internal/seamtest"
 )
 
 // serveLite has a topic "topic" with two queues, and a group "group" that retries once.
@@ -190,5 +193,44 @@ func TestAMessageThatCannotBeDecodedIsNotSettled(t *testing.T) {
 				t.Errorf("afterwards: %v", m)
 			}
 		})
+	}
+}
+
+func TestALiteMessageThatOnlyAnAbsentMasterHasIsNotSettled(t *testing.T) {
+	c := serveOn(t, seamtest.New(seamtest.RealTime(), seamtest.Nodes(2)), Options{}).dial("client")
+	c.remoting(wire.UpdateBrokerConfig, func(*wire.Writer) {}, []byte("brokerRole=SYNC_MASTER"))
+	c.makeTopic("topic", "LITE", 1)
+	c.makeTopic("other", "NORMAL", 1)
+	c.bind()
+	c.subscribe(v2.Code_OK, "a")
+	c.sendLite("a", "kept")
+	c.send(message("other", "id", "what the slave has there"))
+	c.broker.Diverge("rocket/topic/broker-1/0", "rocket/other/broker-1/0")
+	m := c.await("group", "topic")[0]
+	a, err := c.ChangeInvisibleDuration(c.ctx, &v2.ChangeInvisibleDurationRequest{Group: &v2.Resource{Name: "group"},
+		Topic: m.Topic, ReceiptHandle: m.SystemProperties.GetReceiptHandle(), InvisibleDuration: durationpb.New(0)})
+	c.is("retry", a.GetStatus(), err, v2.Code_OK)
+	master := func(alive bool) {
+		nodes := slices.Clone(c.broker.Cluster().Nodes())
+		nodes[0].Alive = alive
+		c.broker.SetNodes(nodes)
+		for { // until the front end knows
+			a, err := c.SendMessage(c.ctx, &v2.SendMessageRequest{Messages: []*v2.Message{message("other", "id", "probe")}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if alive == (a.GetStatus().GetCode() == v2.Code_OK) {
+				return
+			}
+			time.Sleep(10 * time.Millisecond)
+		}
+	}
+	master(false)
+	if _, ms := c.receive("group", "topic", nil); len(ms) > 0 {
+		t.Fatalf("from the slave: %v", ms)
+	}
+	master(true)
+	if m = c.await("group", "topic")[0]; string(m.Body) != "kept" {
+		t.Errorf("afterwards: %v", m)
 	}
 }
