@@ -22,7 +22,7 @@ import (
 //	feeder ─▶ in ─▶ a group's members, each batch and its offsets in one transaction ─▶ out ─▶ reader
 //
 // Some transactions are aborted, and some producers leave without a word: the next one with the same
-// transactional id has to abort what they began.
+// transactional id has to abort what they began. Some requests arrive a second time.
 type txnLoad struct {
 	kafkaLoad // its client feeds the input
 	admin     *kadm.Client
@@ -32,6 +32,7 @@ type txnLoad struct {
 	copying   context.Context
 	stop      context.CancelFunc // ends the group's members and the reader
 	running   sync.WaitGroup     // these
+	replays   replayer
 	mu        sync.Mutex
 	began     []transaction
 	input     []Got
@@ -102,7 +103,7 @@ func (k *txnLoad) streams() (all []Want) {
 // patient is a producer whose client goes on asking while no node is there: begun anew, it would leave a member
 // behind that the group waits for.
 func (k *txnLoad) patient() []kgo.Opt {
-	return append(k.producer(), kgo.RequestRetries(int(txnEndMax/backOffMax)))
+	return append(k.producer(), kgo.RequestRetries(int(txnEndMax/backOffMax)), kgo.Dialer(k.replays.dial))
 }
 
 func (k *txnLoad) wants() []Want {
@@ -140,7 +141,7 @@ func (k *txnLoad) at(ctx context.Context, name string, kind int8, node int) (str
 
 func (k *txnLoad) load(ctx, within context.Context) {
 	k.copying, k.stop = context.WithCancel(context.WithoutCancel(ctx)) // drain ends it, or close
-	k.fed.start = k.p.ledger.start
+	k.fed.start, k.replays.ctx = k.p.ledger.start, k.copying
 	for n := range txnMembers { // all end with k.copying, and are waited for by halt
 		k.running.Go(func() { k.member(n) })
 	}
@@ -410,15 +411,17 @@ func (k *txnLoad) check(v *Verdict) {
 	own := CheckLog(copies)
 	own.Stalled = len(left)
 	own.Torn, own.Hanging, own.Skipped, own.Early = torn(k.began, e.Gots), k.hanging, skipped, early
+	own.Replayed = int(k.replays.answered.Load())
 	v.add(&own)
 }
 
-// halt ends the group and the reader.
+// halt ends the group, the reader, and requests that would be sent again.
 func (k *txnLoad) halt() {
 	if k.stop != nil {
 		k.stop()
 	}
 	k.running.Wait()
+	k.replays.running.Wait()
 }
 
 func (k *txnLoad) close() {

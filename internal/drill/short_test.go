@@ -54,6 +54,11 @@ func TestShortSelectionKeepsItsPromises(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		for _, r := range rs {
+			if modeNamed(r.Mode).Transacts && r.Replayed == 0 {
+				t.Errorf("%s %s: no request came a second time", r.Mode, r.Fault)
+			}
+		}
 		for _, r := range Rows(rs) {
 			if !Kept([]Row{r}) {
 				t.Errorf("%s %s: %s %v", r.Mode, r.Fault, r.word(), r.Why)

@@ -55,6 +55,8 @@ type Transactional struct {
 	Skipped int `json:"offsets_without_records,omitempty"` // messages whose offset was committed, and that have no copy
 	Early   int `json:"records_without_offsets,omitempty"` // the other way round
 	Hanging int `json:"hanging,omitempty"`                 // partitions whose last transaction nobody ended
+
+	Replayed int `json:"replayed_requests,omitempty"` // no fault: requests that a node got a second time, and answered
 }
 
 func (t *Transactional) add(o Transactional) {
@@ -62,6 +64,7 @@ func (t *Transactional) add(o Transactional) {
 	t.Skipped += o.Skipped
 	t.Early += o.Early
 	t.Hanging += o.Hanging
+	t.Replayed += o.Replayed
 }
 
 // broken names what is wrong in any case, and what only where nothing may be lost.

@@ -55,7 +55,7 @@ func About(id string, what any) machine.Event {
 	e := machine.Event{Key: id, What: what}
 	switch what.(type) {
 	case *Verify, *Describe, *List:
-		e.Early = true // they ask what is committed
+		e.Early = true // they need not see what is being written
 	}
 	return e
 }
