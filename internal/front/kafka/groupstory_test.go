@@ -73,6 +73,7 @@ func (s *clients) prepare() {
 type rawClient struct {
 	net.Conn
 	asked kmsg.Request // and not answered
+	waits bool         // its last assignment in a consumer group was empty
 }
 
 func (s *clients) play(t *testing.T, d *datadriven.TestData) string {
@@ -337,8 +338,13 @@ func (s *clients) answer(who string) string {
 	if j, ok := r.(*kmsg.JoinGroupResponse); ok && (j.ErrorCode == 0 || j.ErrorCode == kerr.MemberIDRequired.Code) {
 		s.ids[who] = j.MemberID
 	}
-	if h, ok := r.(*kmsg.ConsumerGroupHeartbeatResponse); ok && h.HeartbeatIntervalMillis == 200 {
-		h.HeartbeatIntervalMillis = 5000 // it differs on purpose: TestAMemberThatWaitsForPartitionsAsksAgainSoon
+	if h, ok := r.(*kmsg.ConsumerGroupHeartbeatResponse); ok {
+		if h.Assignment != nil {
+			c.waits = count(h) == 0
+		}
+		if c.waits && h.HeartbeatIntervalMillis == 200 {
+			h.HeartbeatIntervalMillis = 5000 // it differs on purpose: TestAMemberThatWaitsForPartitionsAsksAgainSoon
+		}
 	}
 	return s.show(reflect.ValueOf(r))
 }
