@@ -146,6 +146,10 @@ type NodeInfo struct {
 	Release   string   // of its program; "": the first, which does not say
 	Former    []DiskID // of it, that were removed from the cluster and never come back
 	DiskRun   DiskRun  // the last run of its disk; 0: not known
+
+	// Health is the node's latest report, or the zero value if this node has no recent one. The view
+	// is renewed when a verdict changes, and at least once per second while Stats show trouble.
+	Health Health
 }
 
 // Reachable reports whether a node lives as far as the asked one knows: the cluster holds it alive,

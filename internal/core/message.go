@@ -14,14 +14,14 @@ const (
 	LaneBulk                // batches, lends, copying
 )
 
-// Beat is a node's heartbeat, for all that it leads and follows. It leaves only
-// while the node's loop turns and its disk answers.
+// Beat is a node's heartbeat, for all that it leads and follows.
 type Beat struct {
 	Seq     uint64
 	Sent    Time // the sender's clock, returned in the answer: leases count from it
 	Wall    Stamp
 	Applied Index // of the catalog
 	Cramped bool  // its disk has hardly room for more
+	Health  Health
 }
 
 // BeatAnswer answers a Beat. A voter of the catalog that answers supports no

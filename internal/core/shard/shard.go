@@ -18,6 +18,7 @@ const (
 	Began                // the disk let go what stream ID had below Start
 	Harmed               // the disk found that it lacks something of stream ID: Err
 	Room                 // the disk has hardly room for more (Gone), or room again
+	Measured             // the node measured its disk: Disk. It does so at least once per heartbeat
 )
 
 // Event is one thing that happened. It is a value: logged, counted, replayed.
@@ -31,6 +32,7 @@ type Event struct {
 	Found []core.Entry
 	Start core.Offset
 	Err   error
+	Disk  *core.DiskStats
 }
 
 // Ask is what a front end asks, one of its groups of fields set, with whom to tell.
@@ -182,6 +184,10 @@ type Turn struct {
 	Questions []Question // on the leader, in order; the answer comes back as Answered
 
 	Undecodable []Undecodable
+
+	// ProbeDisk asks for a small write and a flush, so that the next DiskStats are fresh although
+	// the node is idle. It is ignored while an earlier probe is pending, and has no answer.
+	ProbeDisk bool
 
 	Dials  []core.NodeID // call these nodes at once, and again every few ms
 	Log    []Note        // what an operator should read

@@ -1,0 +1,65 @@
+package core
+
+// DiskStats is what a node measures of its own disk.
+type DiskStats struct {
+	Pending Time  // age of the oldest write or flush that has not finished; 0 if there is none
+	Latency Time  // duration of the last flush that finished
+	Idle    Time  // time since that flush finished
+	Free    int64 // bytes available to the node; negative if unknown
+	Full    bool  // the disk refuses even the small writes of metadata and acknowledgements
+}
+
+// DiskState is the failure detector's verdict on a node's disk. The values are sent between nodes.
+type DiskState uint8
+
+// The values of DiskState, in order of severity.
+const (
+	DiskHealthy DiskState = iota
+	DiskSlow              // much slower than the disks of the other nodes, for several seconds
+	DiskFull              // see DiskStats.Full
+	DiskStalled           // a flush has been pending for over a second
+)
+
+// String returns the name that the API and metrics use for the state.
+func (d DiskState) String() string {
+	switch d {
+	case DiskHealthy:
+		return "healthy"
+	case DiskSlow:
+		return "slow"
+	case DiskFull:
+		return "full"
+	case DiskStalled:
+		return "stalled"
+	}
+	return "unknown"
+}
+
+// Health is a node's own report on its disk and its connections, sent with every heartbeat.
+// A node of an earlier release sends none, and appears as the zero value.
+type Health struct {
+	Reported bool // the fields below are valid
+
+	Stats     DiskStats
+	Disk      DiskState
+	DiskSince Stamp // when the disk's trouble began; 0 while it is healthy
+
+	// Unheard lists the nodes from which it has received nothing lately, sorted.
+	Unheard []NodeID
+	// Unreachable lists the running nodes with which it lacks two-way contact while other nodes
+	// have it, sorted. The node is partially connected if the list is not empty.
+	Unreachable []NodeID
+	// Isolated is set while it lacks two-way contact with a majority of the metadata voters.
+	Isolated bool
+
+	// Demoted is set while it gives up its leaderships because of its disk, and stays out of
+	// in-sync sets. It remains set for a probation period after the disk has recovered.
+	Demoted bool
+	// Penalty orders the nodes as leaders: 0 is best. A leader transfers its leadership to an
+	// in-sync replica with a lower penalty. Demotion and partial connectivity raise it.
+	Penalty int
+	// ProbationEnds is when the penalty of a recovered node returns to 0; otherwise 0.
+	ProbationEnds Stamp
+	// Moved counts the leaderships that it has given up since its penalty rose above 0.
+	Moved int
+}
