@@ -10,7 +10,8 @@ package core
 //	4  lite topics: every node can lead the streams with their state. Transactions that begin without a record:
 //	   every coordinator looks for them
 //	5  the partitions of a new topic are spread over the nodes, whatever else those hold
-const ClusterVersion = 5
+//	6  placement by zones, followers that vary, and a minimum number of zones for a write
+const ClusterVersion = 6
 
 // NeedsVersion is the error of an operation that the cluster's version does not allow yet.
 func NeedsVersion(op string, version int) *Error {
