@@ -10,7 +10,8 @@ import (
 
 // Node is one simulated node: its process comes and goes, its disk stays.
 type Node struct {
-	ID core.NodeID
+	ID   core.NodeID
+	Rack string // takes effect at the next start
 
 	w         *World
 	fs        *journal.MemFS
@@ -46,6 +47,9 @@ type Node struct {
 	device *device // to which it flushes; nil: flushes take what the seed draws
 	flight map[core.StreamID]flight
 	sums   sums
+
+	diskFaults diskFaults
+	monitor    diskMonitor
 
 	Streams map[string]*core.Stream
 	Docs    map[string]core.Document
@@ -97,6 +101,10 @@ func (n *Node) Start() error {
 	if err != nil {
 		return fmt.Errorf("open node %d: %w", n.ID, err)
 	}
+	if n.diskFaults.filled {
+		n.faults.SetRoom(n.diskFaults.free)
+	}
+	n.monitor = diskMonitor{flushed: n.w.now}
 	n.run++
 	n.j, n.up, n.paused, n.in, n.due, n.stopped = j, true, false, nil, false, nil
 	n.lanes, n.flight, n.sums = [3]lane{}, map[core.StreamID]flight{}, sums{}
@@ -124,7 +132,7 @@ func (n *Node) Start() error {
 	}
 	born, knows := n.release()
 	n.sh, err = shard.New(shard.Config{Self: n.self, Peers: peers, Disk: *rep, Cluster: n.w.cluster(), Voters: n.w.voters(),
-		Born: born, Knows: knows, Witness: n.ID == n.w.witness || n.ID == n.w.spare,
+		Rack: n.Rack, Born: born, Knows: knows, Witness: n.ID == n.w.witness || n.ID == n.w.spare,
 		Seed: n.w.rng.Uint64(), Options: opt})
 	if err != nil {
 		return fmt.Errorf("start node %d: %w", n.ID, err)
@@ -149,9 +157,12 @@ func (n *Node) Start() error {
 // tailsLittle is what the tails of a node may have together in every other world.
 const tailsLittle = 16 << 10
 
+// reserveBytes is the space that the journal keeps for small writes.
+const reserveBytes = 64 << 10
+
 func (n *Node) options() journal.Options {
 	o := journal.Options{NewDiskID: func() core.DiskID { return n.disk }, LogBytes: 1 << 20,
-		SegmentBytes: 256 << 10, ReserveBytes: 64 << 10, Began: n.began, Damaged: n.harmed,
+		SegmentBytes: 256 << 10, ReserveBytes: reserveBytes, Began: n.began, Damaged: n.harmed,
 		DrawRun: n.w.rng.Uint64}
 	if n.w.tiny {
 		o.LogBytes, o.SegmentBytes, o.SmallBytes, o.ReserveBytes = 8<<10, 2<<10, 2<<10, 4<<10
@@ -236,7 +247,7 @@ func (n *Node) step() {
 	if !n.runs() {
 		return
 	}
-	in := n.in
+	in := n.measure(n.in)
 	n.in = nil
 	n.turn.Reset()
 	n.sh.Step(n.now(), in, &n.turn)
@@ -261,6 +272,9 @@ func (n *Node) step() {
 	}
 	for i := range t.Loads {
 		n.load(t.Loads[i])
+	}
+	if t.ProbeDisk {
+		n.probeDisk()
 	}
 	slow := n.flushAge() > flushAgeMax
 	for _, s := range t.Sends {
@@ -302,17 +316,6 @@ func (n *Node) step() {
 
 // flushAgeMax is how old an unfinished write may be for a heartbeat to leave.
 const flushAgeMax = core.Second
-
-// flushAge gives how long the oldest unfinished write has run.
-func (n *Node) flushAge() core.Time {
-	var age core.Time
-	for i := range n.lanes {
-		if l := &n.lanes[i]; l.busy {
-			age = max(age, n.w.now-l.begun)
-		}
-	}
-	return age
-}
 
 func (n *Node) write(wr core.Write) {
 	n.w.lies.write(n, &wr)
@@ -390,10 +393,12 @@ func (n *Node) drain(by core.Flush) {
 	if n.device != nil && by != core.FlushLazy {
 		delay = n.device.flush(n.w.now, ws)
 	}
-	delay = max(delay, n.stall-n.w.now)
-	n.w.After(delay, func() {
-		if n.run != run {
-			return
+	if by != core.FlushLazy {
+		delay = max(delay, n.diskFaults.flush)
+	}
+	n.afterDisk(max(delay, n.stall-n.w.now), func() {
+		if by == core.FlushEach {
+			n.recordFlush(l.begun)
 		}
 		n.sums.written(ws)
 		write := [3]func([]core.Write) ([]journal.Refusal, error){n.j.WriteLazy, n.j.WriteEach, n.j.WriteFill}[by]
@@ -430,10 +435,7 @@ func (n *Node) drain(by core.Flush) {
 
 func (n *Node) load(l core.Load) {
 	run := n.run
-	n.w.After(n.w.between(20*core.Microsecond, core.Millisecond), func() {
-		if n.run != run {
-			return
-		}
+	n.afterDisk(n.w.between(20*core.Microsecond, core.Millisecond), func() {
 		es, err := n.j.Load(l)
 		if err != nil {
 			n.complaints = append(n.complaints, err.Error())

@@ -18,7 +18,8 @@ type wire struct {
 	// Cuts are silent: what is sent waits, as it does in a TCP connection, until the
 	// cut ends or the connection is given up.
 	cutAB, cutBA bool
-	refuse       bool // a cut that resets and refuses
+	refuse       bool    // a cut that resets and refuses
+	dropped      [2]bool // by direction: a cut that lasts until World.Reconnect
 	held         []parcel
 	sent         int             // counts parcels
 	late         core.Time       // every batch takes so much longer
@@ -41,11 +42,19 @@ func (l *wire) other(n *Node) *Node {
 	return l.a
 }
 
+// direction returns the index of what from sends: 0 for a, 1 for b.
+func (l *wire) direction(from *Node) int {
+	if from == l.a {
+		return 0
+	}
+	return 1
+}
+
 func (l *wire) cut(from *Node) bool {
 	if from == l.a {
-		return l.cutAB
+		return l.cutAB || l.dropped[0]
 	}
-	return l.cutBA
+	return l.cutBA || l.dropped[1]
 }
 
 // dial tries to set the connections up.
@@ -56,6 +65,10 @@ func (l *wire) dial(from *Node) {
 	}
 	if from.paused {
 		from.redial(l, 10*core.Millisecond)
+		return
+	}
+	if l.dropped != [2]bool{} { // not even a refusal gets through
+		from.redial(l, 100*core.Millisecond)
 		return
 	}
 	if l.refuse || !to.up {
@@ -140,10 +153,7 @@ func (l *wire) send(from *Node, lane core.Lane, m core.Message) {
 }
 
 func (l *wire) carry(p parcel) {
-	dir := 0
-	if p.from == l.b {
-		dir = 1
-	}
+	dir := l.direction(p.from)
 	at := l.w.now + l.w.between(30*core.Microsecond, 200*core.Microsecond) + core.Time(len(p.data))
 	if p.lane == core.LaneBulk {
 		at += l.late

@@ -1,0 +1,59 @@
+package sim
+
+import "trine/internal/core"
+
+// Drop silently withholds everything that one node sends to another, until Reconnect. Their
+// connections stay up and the other direction works, but no new connection can be established.
+func (w *World) Drop(from, to core.NodeID) {
+	l := w.wire(from, to)
+	l.dropped[l.direction(w.Nodes[from-1])] = true
+}
+
+// Disconnect breaks the connections between two nodes, and lets attempts to connect time out until
+// Reconnect. Packet loss in either direction has this effect once TCP gives up.
+func (w *World) Disconnect(a, b core.NodeID) {
+	w.Drop(a, b)
+	w.Drop(b, a)
+	w.wire(a, b).end("disconnected")
+}
+
+// Isolate calls Drop for both directions between a node and every other node.
+func (w *World) Isolate(id core.NodeID) {
+	for _, n := range w.Nodes {
+		if n.ID != id {
+			w.Drop(id, n.ID)
+			w.Drop(n.ID, id)
+		}
+	}
+}
+
+// Reconnect ends the effects of Drop and Disconnect between two nodes. What was withheld on
+// connections that are still up arrives now.
+func (w *World) Reconnect(a, b core.NodeID) {
+	l := w.wire(a, b)
+	l.dropped = [2]bool{}
+	l.heal()
+}
+
+// Repair ends the lasting faults of all disks and links.
+func (w *World) Repair() {
+	for i, n := range w.Nodes {
+		n.RepairDisk()
+		for _, o := range w.Nodes[i+1:] {
+			w.Reconnect(n.ID, o.ID)
+		}
+	}
+}
+
+// SetRacks assigns racks to the nodes, in the order of their ids. A node's rack takes effect at its next start.
+func (w *World) SetRacks(racks ...string) {
+	for i, rack := range racks {
+		w.Nodes[i].Rack = rack
+	}
+}
+
+// SetLatency adds a one-way delay to everything that two nodes send to each other.
+func (w *World) SetLatency(a, b core.NodeID, d core.Time) {
+	l := w.wire(a, b)
+	l.late, l.slow = d, d
+}
