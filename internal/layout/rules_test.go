@@ -19,8 +19,8 @@ var rules = map[string]rule{
 
 // order is the layout, from what everybody may import downwards.
 var order = []string{"core", "core/wire", "core/record", "core/stream", "core/queue", "core/replica",
-	"core/catalog", "core/pace", "core/code", "core/recovery", "core/shard", "link", "journal", "node", "front",
-	"front/idiom", "front/*/idiom", "front/spoken", "machine", "front/gate", "front/share",
+	"core/catalog", "core/pace", "core/code", "core/recovery", "core/lease", "core/election", "core/health",
+	"core/shard", "link", "journal", "node", "front", "front/idiom", "front/*/idiom", "front/spoken", "machine", "front/gate", "front/share",
 	"front/tally", "front/expose", "front/plain", "front/survey", "front/service", "front/*",
 	"seamtest", "sim", "drill"}
 

@@ -99,11 +99,8 @@ func (s *Shard) catalogLeader() core.NodeID {
 
 func (s *Shard) appendCommand(data []byte) error {
 	e := []core.Entry{{Kind: core.EntryCatalog, Data: data}}
-	if id, ok := catalog.Fences(&e[0]); ok {
-		if p := s.peers[id.Node]; p != nil && p.id == id && s.supports(p) { // an operator ends a run that lives
-			p.suspected = s.now.Mono
-			return core.Fail("change the catalog", core.Unavailable, "node %d may have a lease yet", id.Node)
-		}
+	if id, ok := catalog.Fences(&e[0]); ok && !s.grantor.MayFence(s.now.Mono, id) { // an operator ends a run that lives
+		return core.Fail("change the catalog", core.Unavailable, "node %d may have a lease yet", id.Node)
 	}
 	err := s.agreed.rep.Propose(s.now.Mono, e)
 	s.mark(s.agreed)

@@ -163,7 +163,7 @@ func leaseOver(c *copyOf, k core.Kind) *core.Error {
 // deposed says whether another may lead by now what c led: its node's lease is over.
 // Before a run's first lease it leads by an election that came after its start.
 func (s *Shard) deposed(c *copyOf) bool {
-	return s.hadLease && c.def.Policy.Election != core.ElectNone && !s.leased()
+	return c.def.Policy.Election != core.ElectNone && s.leaseExpired()
 }
 
 // closed says why a copy takes no new batch now, nil where it does.

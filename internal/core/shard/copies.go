@@ -394,7 +394,7 @@ func (s *Shard) led(c *copyOf) {
 	}
 	if st.Leads && !c.leads {
 		c.leads, c.ready, c.epoch, c.leadFrom = true, false, st.Epoch, st.Last
-		c.ahead, c.electedIn, c.sealing = nil, s.leaseNumber, sealed(c)
+		c.ahead, c.electedIn, c.sealing = nil, s.lease.Number(), sealed(c)
 		if c.raft && st.Last == 0 {
 			c.electedIn = 0 // it leads by rule, and since its making another may have been elected
 		}

@@ -28,7 +28,7 @@ func (s *Shard) forgiveLateness() {
 // showDoubts shows the nodes anew where one is doubted or unheard that was not, or no longer.
 func (s *Shard) showDoubts() {
 	hears := s.hearsMajority()
-	alone := !hears || s.hadLease && !s.leased()
+	alone := !hears || s.leaseExpired()
 	changed := alone != s.doubtsSelf
 	s.doubtsSelf = alone
 	for _, p := range s.order {
@@ -52,4 +52,17 @@ func (s *Shard) doubts(p *peer) bool {
 // hearsMajority says whether a majority of the catalog's voters was heard of lately.
 func (s *Shard) hearsMajority() bool {
 	return s.majority(func(p *peer) bool { return s.now.Mono-p.heard <= doubtAfter })
+}
+
+// majority says whether this node and those to which ok applies, of the nodes linked with
+// it, are more than half of the catalog's voters.
+func (s *Shard) majority(ok func(p *peer) bool) bool {
+	voters, n := s.machine.Voters(), 0
+	for _, v := range voters {
+		p := s.peers[v.Node]
+		if v.Disk == s.cfg.Self.Disk || p != nil && p.up && ok(p) {
+			n++
+		}
+	}
+	return n > len(voters)/2
 }

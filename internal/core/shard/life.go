@@ -14,15 +14,12 @@ type peer struct {
 	id   core.Peer // of the last handshake
 	up   bool
 
-	heard     core.Time // when its last message came
-	lost      core.Time // when its link ended last
-	answered  core.Time // our clock, when the last beat it answered was sent
-	supported core.Time // when this node last answered a beat of its run
-	gap       gap
-	beats     uint64
+	heard core.Time // when its last message came
+	lost  core.Time // when its link ended last
+	gap   gap
+	beats uint64
 
 	silent, gone bool                         // what this node holds of it
-	suspected    core.Time                    // when it last said that, or took it back
 	told         map[core.NodeID]core.Suspect // what others hold of it
 	dead         bool                         // a majority of the voters hold it dead
 	fencing      bool                         // its fence is being proposed
@@ -90,13 +87,13 @@ func (s *Shard) linkUp(id core.Peer) {
 		s.linkDown(p.id, false)
 	}
 	again := p.id
-	p.id, p.up, p.heard, p.answered = id, true, s.now.Mono, 0
+	p.id, p.up, p.heard = id, true, s.now.Mono
 	if p.gone || p.silent {
 		p.gone, p.silent = false, false
 		s.tell(p)
 	}
 	if again.Incarnation != id.Incarnation { // what was held of the run before is not held of this one
-		p.supported, p.suspected = 0, 0
+		s.grantor.Forget(p.node)
 	}
 	for _, q := range s.order { // what either holds of others is said anew
 		delete(q.told, p.node)
@@ -121,6 +118,7 @@ func (s *Shard) linkDown(id core.Peer, gone bool) {
 	}
 	if p.up {
 		p.up, p.lost = false, s.now.Mono
+		s.lease.Drop(p.node)
 		s.dropRequests(p, true)
 		s.lane.Lost(p.node)
 		s.runLane()
@@ -184,7 +182,7 @@ func (s *Shard) meet() {
 			continue
 		}
 		before := p.id.Incarnation
-		p.id, p.gone, p.silent, p.heard, p.answered = n.Peer, false, false, s.now.Mono, 0
+		p.id, p.gone, p.silent, p.heard = n.Peer, false, false, s.now.Mono
 		if before != 0 {
 			s.detachNode(before, (*queue.Queue).Over)
 		}
@@ -192,20 +190,14 @@ func (s *Shard) meet() {
 	}
 }
 
-// forgive is how long after a suspicion a node is given no lease: its fence may be on
-// its way, and a lease would let it go on beside who took over.
-const forgive = 500 * core.Millisecond
-
 func (s *Shard) beaten(p *peer, b *core.Beat) {
 	p.gap.heard(s.now, b.Wall)
 	if p.cramped != b.Cramped {
 		p.cramped = b.Cramped
 		s.showNodes()
 	}
-	if !p.silent && !p.gone && s.aliveInCatalog(p.id) && !s.condemned(p.id) &&
-		(p.suspected == 0 || s.now.Mono-p.suspected > forgive) {
-		p.supported = s.now.Mono
-		s.send(p.node, &core.BeatAnswer{Seq: b.Seq, Sent: b.Sent})
+	if !p.silent && !p.gone {
+		s.answerBeat(p, b)
 	}
 	if p.silent {
 		p.silent = false
@@ -215,19 +207,9 @@ func (s *Shard) beaten(p *peer, b *core.Beat) {
 	}
 }
 
-func (s *Shard) beatAnswered(p *peer, b *core.BeatAnswer) {
-	had := s.leased()
-	if b.Sent > p.answered && b.Sent <= s.now.Mono && !s.condemned(s.cfg.Self) {
-		p.answered = b.Sent
-	}
-	if !had && s.leased() {
-		s.regained()
-	}
-}
-
 // tell says to every node what this one holds of p.
 func (s *Shard) tell(p *peer) {
-	p.suspected = s.now.Mono // also where it is back: not every node has heard that yet
+	s.grantor.HoldOff(s.now.Mono, p.node) // also where it is back: not every node has heard that yet
 	m := core.Suspect{Peer: p.id, Evidence: p.gone, Silent: p.silent, Back: !p.gone && !p.silent}
 	for _, q := range s.order {
 		if q != p {

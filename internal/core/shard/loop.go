@@ -5,6 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/catalog"
+	"trine/internal/core/lease"
 	"trine/internal/core/pace"
 	"trine/internal/core/queue"
 	"trine/internal/core/record"
@@ -96,13 +97,10 @@ type Shard struct {
 	leaving            *leaving
 	doubtsSelf         bool // as it was shown: this node doubts itself
 	cramped            bool // its disk has hardly room for more
-	hadLease           bool // this run has had a lease
 	beganAt            core.Time
-	found              []core.Peer // whose lease may rest on what an earlier run of this node answered
 
-	leaseNumber uint64 // counts how often the lease was regained
-	sureOf      uint64 // the number of the lease for which all that was agreed is applied
-	sureAsked   uint64 // and for which that was asked
+	lease   lease.Holder
+	grantor lease.Grantor
 
 	lane       pace.Lane  // what this node fetches of streams' bodies
 	laneAt     core.Time  // when it is looked at next; 0: not by time
@@ -140,6 +138,7 @@ func New(cfg Config) (*Shard, error) {
 		requests: map[uint64]*request{}, targets: map[core.StreamID]*target{},
 		holdings: map[core.ConsumerID]*holding{}, votes: map[core.StreamID]core.HardState{},
 	}
+	s.lease, s.grantor = lease.NewHolder(cfg.Self.Disk), lease.NewGrantor(cfg.Self, leasePeers{s})
 	if cfg.Witness {
 		s.opt.TailBytes = min(s.opt.TailBytes, witnessTail)
 	}
@@ -191,7 +190,7 @@ func (s *Shard) begin() {
 	now := s.now
 	s.out.Writes, s.anews = append(s.out.Writes, s.anews...), nil
 	s.beatAt, s.beganAt = now.Mono, now.Mono
-	s.found = s.machine.LastRuns(s.agreed.rep.Tail())
+	s.beginLease()
 	for _, n := range s.cfg.Peers {
 		s.peer(n).heard = now.Mono
 	}
