@@ -49,6 +49,7 @@ type config struct {
 	unused    []string      // keys of settings without an effect in this role
 	emptyFile bool          // the configuration file contains no settings
 	volatile  bool          // the drill's: what is not flushed is lost with the process
+	faultFile string        // for drills: the file that stalls or slows the disk
 }
 
 // The roles that a process may have.
@@ -143,6 +144,8 @@ func (c *config) flags(f *pflag.FlagSet) {
 	f.BoolVar(&c.volatile, "unsafe-volatile-writes", c.volatile,
 		"keep writes in memory until they are flushed: the process's end is a power cut")
 	_ = f.MarkHidden("unsafe-volatile-writes") // it is there
+	f.StringVar(&c.faultFile, "unsafe-disk-faults", c.faultFile, "file whose content stalls or slows the node's disk")
+	_ = f.MarkHidden("unsafe-disk-faults") // defined above
 }
 
 // load reads a file into c; the flags that were given stand above it.

@@ -163,10 +163,9 @@ func (s *server) start(ctx context.Context, l *live) error {
 		return err
 	}
 	memory := c.limitMemory(s.log)
-	var disk journal.FS // nil: the machine's
-	if c.volatile {
-		s.log.Warn("writes are kept in memory until they are flushed: for drills only")
-		disk = journal.VolatileFS(journal.OSFS())
+	disk, err := c.fileSystem(s.log)
+	if err != nil {
+		return err
 	}
 	err = s.startNode(ctx, node.Config{FS: disk, Journal: journal.Options{FilesMax: files.idle},
 		Node: core.NodeID(c.Node), Witness: c.witness(), Dir: c.Data, Listen: c.Listen,
@@ -197,6 +196,20 @@ func (s *server) start(ctx context.Context, l *live) error {
 	s.http = append(s.http, serveNodes(s.node.Queries(), s.admin.ForNodes(), s.log))
 	c.logServing(s.log)
 	return nil
+}
+
+// fileSystem returns the node's disk, with the faults that a drill has requested.
+func (c *config) fileSystem(log *slog.Logger) (journal.FS, error) {
+	disk := journal.OSFS()
+	if c.volatile {
+		log.Warn("writes are kept in memory until they are flushed: for drills only")
+		disk = journal.VolatileFS(disk)
+	}
+	if c.faultFile == "" {
+		return disk, nil
+	}
+	log.Warn("disk fault injection is enabled; use it only for drills", "file", c.faultFile)
+	return journal.ControlledFS(disk, c.faultFile)
 }
 
 // logServing says where the node serves.
