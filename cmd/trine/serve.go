@@ -198,8 +198,12 @@ func (s *server) start(ctx context.Context, l *live) error {
 	return nil
 }
 
-// fileSystem returns the node's disk, with the faults that a drill has requested.
+// fileSystem returns a disk with the faults that a drill has requested. Without any it returns nil,
+// which selects the node's own, faster file system.
 func (c *config) fileSystem(log *slog.Logger) (journal.FS, error) {
+	if !c.volatile && c.faultFile == "" {
+		return nil, nil
+	}
 	disk := journal.OSFS()
 	if c.volatile {
 		log.Warn("writes are kept in memory until they are flushed: for drills only")
