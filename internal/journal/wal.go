@@ -9,6 +9,9 @@ import (
 	"trine/internal/core"
 )
 
+// IsLogFile reports whether name is the path of a file of the write-ahead log.
+func IsLogFile(name string) bool { return path.Ext(name) == ".wal" }
+
 // logFile is one file of the log. Fields below the line are guarded by journal.mu.
 type logFile struct {
 	name string

@@ -16,6 +16,9 @@ import (
 // turnEventsMax bounds the events of one Step, so that a turn ends soon.
 const turnEventsMax = 1024
 
+// measureGap is the shortest time between two measurements of the disk.
+const measureGap = 10 * core.Millisecond
+
 // flushAgeMax is how old the oldest unfinished write may be for a heartbeat to
 // leave: a node whose disk does not answer must not look alive.
 const flushAgeMax = core.Second
@@ -31,17 +34,18 @@ type loop struct {
 	n *Node
 
 	sync.Mutex
-	shard   stepper
-	turn    shard.Turn
-	batch   batch                 // emptied, for the inbox
-	links   map[core.NodeID]*link // as the shard knows them
-	touched []*lane               // lanes that were given something this turn
-	wakeAt  core.Time
-	sleeps  core.Time // when its goroutine wakes by itself; 0: it is awake
-	held    bool      // heartbeats are being held back
-	ended   bool
-	reads   bool       // who helps may wait for the disk
-	own     *core.Load // what he is to read
+	shard     stepper
+	turn      shard.Turn
+	batch     batch                 // emptied, for the inbox
+	links     map[core.NodeID]*link // as the shard knows them
+	touched   []*lane               // lanes that were given something this turn
+	wakeAt    core.Time
+	sleeps    core.Time // when its goroutine wakes by itself; 0: it is awake
+	held      bool      // heartbeats are being held back
+	ended     bool
+	measureAt core.Time  // the earliest time for the next Measured event
+	reads     bool       // who helps may wait for the disk
+	own       *core.Load // what he is to read
 }
 
 // never is later than any time.
@@ -88,7 +92,7 @@ func (l *loop) serve() (wait time.Duration, busy bool) {
 		wait, l.sleeps = time.Duration(l.wakeAt-l.n.now().Mono), l.wakeAt
 	}
 	if wait <= 0 {
-		l.step([]shard.Event{{Kind: shard.Tick}})
+		l.step(nil)
 		return 0, true
 	}
 	return wait, false
@@ -145,18 +149,34 @@ func (l *loop) follow(es []shard.Event, links []*link) []*link {
 	return links
 }
 
-// step adds a Tick where one is due, calls the shard, and carries out its turn.
+// step adds the events that are due, calls the shard, and carries out its turn.
 func (l *loop) step(es []shard.Event) {
 	l.n.done.Add(1)
 	now := l.n.now()
-	if l.wakeAt != 0 && now.Mono >= l.wakeAt && (len(es) == 0 || es[len(es)-1].Kind != shard.Tick) {
-		es = append(es[:len(es):len(es)], shard.Event{Kind: shard.Tick})
+	due := l.wakeAt != 0 && now.Mono >= l.wakeAt
+	if due {
+		es = l.addTimerEvents(now.Mono, es)
 	}
 	l.turn.Reset()
 	l.shard.Step(now, es, &l.turn)
-	l.wakeAt = l.turn.WakeAt
+	if due || l.wakeAt != l.turn.WakeAt {
+		l.wakeAt = l.turn.WakeAt
+		l.n.monitor.ExpectTurn(l.wakeAt)
+	}
 	l.n.memory.held.Store(int64(l.turn.Held))
 	l.carryOut(now.Mono, &l.turn)
+}
+
+// addTimerEvents returns es with a measurement of the disk and a Tick. The shard asks to be woken for
+// every heartbeat, so measuring needs no timer of its own.
+func (l *loop) addTimerEvents(now core.Time, es []shard.Event) []shard.Event {
+	all := append(make([]shard.Event, 0, len(es)+2), es...)
+	if now >= l.measureAt {
+		l.measureAt = now + measureGap
+		stats := l.n.monitor.Measure()
+		all = append(all, shard.Event{Kind: shard.Measured, Disk: &stats})
+	}
+	return append(all, shard.Event{Kind: shard.Tick})
 }
 
 func (l *loop) carryOut(now core.Time, t *shard.Turn) {
@@ -181,6 +201,9 @@ func (l *loop) carryOut(now core.Time, t *shard.Turn) {
 	}
 	l.touched = l.touched[:0]
 	l.n.disks.submit(t.Writes)
+	if t.ProbeDisk {
+		l.n.monitor.Probe()
+	}
 	if l.reads && l.own == nil && len(t.Loads) == 1 {
 		own := t.Loads[0]
 		l.own = &own

@@ -18,7 +18,7 @@ import (
 	"trine/internal/core/recovery"
 	"trine/internal/core/shard"
 	"trine/internal/journal"
-	"trine/internal/node/quick"
+	"trine/internal/node/diskmon"
 )
 
 // Config is what a node starts with.
@@ -70,6 +70,7 @@ type Node struct {
 	self core.Peer
 
 	disk     disk
+	monitor  *diskmon.Monitor
 	listener net.Listener
 	resolver *resolver
 	began    time.Time
@@ -123,9 +124,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	if n.log == nil {
 		n.log = slog.New(slog.DiscardHandler)
 	}
-	if n.cfg.FS == nil {
-		n.cfg.FS = &roomy{FS: quick.Files(n.done.Load)}
-	}
+	n.monitorDisk()
 	n.inbox.wake = make(chan struct{}, 1)
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	n.resolver = &resolver{ctx: n.ctx, log: n.log, lookup: cfg.lookup, hosts: map[string]*resolvedHost{}}
@@ -293,6 +292,7 @@ func (n *Node) run(f found, s stepper) {
 		go n.loads.run()
 	}
 	go n.clean()
+	n.diskWait.Go(n.probeDisk)
 	n.loopDone = make(chan struct{})
 	n.loop = &loop{n: n, shard: s, links: map[core.NodeID]*link{}}
 	go n.loop.run() // Close waits for loopDone
@@ -314,9 +314,10 @@ func (n *Node) Damage(id core.StreamID) string { return n.disk.Damage(id) }
 
 // now reads both clocks. The monotonic one begins at a second, so that 0 is no time.
 func (n *Node) now() core.Now {
-	return core.Now{Mono: core.Time(time.Since(n.began)) + core.Second,
-		Wall: core.Stamp(time.Now().UnixMilli())}
+	return core.Now{Mono: n.mono(), Wall: core.Stamp(time.Now().UnixMilli())}
 }
+
+func (n *Node) mono() core.Time { return core.Time(time.Since(n.began)) + core.Second }
 
 // HandOver gives up what the node leads and waits until others lead it, or ctx ends.
 func (n *Node) HandOver(ctx context.Context) error {

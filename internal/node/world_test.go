@@ -67,6 +67,8 @@ func describe(e shard.Event) string {
 		return fmt.Sprintf("loaded %d", e.ID)
 	case shard.Asked:
 		return "asked"
+	case shard.Measured:
+		return "measured"
 	}
 	return "tick"
 }
@@ -206,6 +208,7 @@ type setup struct {
 	cluster uint64
 	empty   bool
 	listen  string
+	fs      journal.FS // has the directory "test"
 	peers   map[core.NodeID]string
 	ctx     context.Context
 	lookup  func(ctx context.Context, network, host string) ([]netip.Addr, error)
@@ -239,9 +242,11 @@ func startLogged(t *testing.T, m *member, s setup) (*member, error) {
 			m.disk.report.Node = s.id
 		}
 	}
-	memory := journal.NewMemFS()
-	memory.MkdirAll("test")
-	cfg := Config{Node: s.id, Dir: "test", FS: memory, Listen: s.listen, Peers: s.peers, lookup: s.lookup,
+	if s.fs == nil {
+		s.fs = journal.NewMemFS()
+		s.fs.MkdirAll("test")
+	}
+	cfg := Config{Node: s.id, Dir: "test", FS: s.fs, Listen: s.listen, Peers: s.peers, lookup: s.lookup,
 		Log:      slog.New(slog.NewTextHandler(m.logged, nil)),
 		openDisk: func() (disk, *core.DiskReport, error) { return m.disk, &m.disk.report, nil },
 		newShard: func(c shard.Config) (stepper, error) { m.script.cfg = c; return m.script, nil }}
