@@ -81,6 +81,7 @@ type Stream struct {
 	Changing bool     // its kind of replication is being changed
 	From     []NodeID // while its copies move: where they were before, the preferred leader first
 	To       []NodeID // and where they shall be
+	Manual   bool     // an operator's move set At, so a front end must not replace it on its own
 }
 
 // InSyncCount gives how many copies count for commit.

@@ -40,26 +40,38 @@ type Policy struct {
 	Commit    Commit
 	Election  Election
 	Flush     Flush
+
+	// MinZones is the number of zones whose replicas must have a write before it is acknowledged
+	// with AckCommit. It is 0 for no minimum, or from 2 to Copies. Set it with WithMinZones.
+	MinZones int
+}
+
+// WithMinZones returns p with a minimum number of zones. A value below 2 means no minimum.
+func (p Policy) WithMinZones(n int) Policy {
+	if p.MinZones = n; n < 2 {
+		p.MinZones = 0
+	}
+	return p
 }
 
 // Single is one copy that nobody replaces. On which node it lives (a classic
 // queue's home) is Definition.At, not the policy's business.
-func Single(f Flush) Policy { return Policy{1, 1, CommitLeader, ElectNone, f} }
+func Single(f Flush) Policy { return Policy{1, 1, CommitLeader, ElectNone, f, 0} }
 
 // Mirror is n copies of which every one in sync holds what was acknowledged.
-func Mirror(n int, f Flush) Policy { return Policy{n, 1, CommitInSync, ElectInSync, f} }
+func Mirror(n int, f Flush) Policy { return Policy{n, 1, CommitInSync, ElectInSync, f, 0} }
 
 // Majority is n copies under Raft.
-func Majority(n int) Policy { return Policy{n, 0, CommitMajority, ElectMajority, FlushEach} }
+func Majority(n int) Policy { return Policy{n, 0, CommitMajority, ElectMajority, FlushEach, 0} }
 
 // InSync is n copies, of which min must be in sync for anything to commit.
-func InSync(n, min int, f Flush) Policy { return Policy{n, min, CommitInSync, ElectInSync, f} }
+func InSync(n, min int, f Flush) Policy { return Policy{n, min, CommitInSync, ElectInSync, f, 0} }
 
 // Primary is a copy that acknowledges alone and n-1 that follow; nobody replaces it.
-func Primary(n int, f Flush) Policy { return Policy{n, 1, CommitLeader, ElectNone, f} }
+func Primary(n int, f Flush) Policy { return Policy{n, 1, CommitLeader, ElectNone, f, 0} }
 
 // Pair is n copies that acknowledge together and elect nobody.
-func Pair(n, min int, f Flush) Policy { return Policy{n, min, CommitInSync, ElectNone, f} }
+func Pair(n, min int, f Flush) Policy { return Policy{n, min, CommitInSync, ElectNone, f, 0} }
 
 // Raft says whether the stream is replicated by majority.
 func (p Policy) Raft() bool { return p.Commit == CommitMajority }
@@ -69,7 +81,7 @@ func (p Policy) Raft() bool { return p.Commit == CommitMajority }
 func (p Policy) Mode() string {
 	elects := p.Election == ElectInSync || p.Election == ElectAny
 	switch {
-	case p.Copies < 1 || p.Copies > 7 || p.MinInSync < 0 || p.MinInSync > 7:
+	case p.Copies < 1 || p.Copies > 7 || p.MinInSync < 0 || p.MinInSync > 7 || p.minZonesProblem() != "":
 		return ""
 	case p.Commit == CommitMajority && p.Election == ElectMajority && p.Flush == FlushEach:
 		return "majority"
@@ -87,8 +99,27 @@ func (p Policy) Mode() string {
 	return ""
 }
 
+// minZonesProblem returns why p cannot have its minimum number of zones, or "".
+func (p Policy) minZonesProblem() string {
+	switch {
+	case p.MinZones == 0:
+		return ""
+	case p.MinZones < 2:
+		return fmt.Sprintf("invalid minimum of %d zones", p.MinZones)
+	case p.MinZones > p.Copies:
+		return fmt.Sprintf("a minimum of %d zones requires at least %[1]d replicas, not %d", p.MinZones, p.Copies)
+	case p.Commit == CommitLeader:
+		return fmt.Sprintf("a minimum of %d zones requires synchronous replication, but in this mode the leader "+
+			"acknowledges alone", p.MinZones)
+	}
+	return ""
+}
+
 // Check refuses a policy that is no accepted point.
 func (p Policy) Check() error {
+	if problem := p.minZonesProblem(); problem != "" {
+		return &Error{Op: "check policy", Kind: Invalid, Detail: problem}
+	}
 	if p.Mode() == "" {
 		return &Error{Op: "check policy", Kind: Invalid,
 			Detail: fmt.Sprintf("%+v is none of the accepted modes", p)}

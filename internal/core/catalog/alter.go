@@ -20,6 +20,9 @@ func (c *Catalog) alter(st *stream, a *core.Alteration) {
 	if a.Labels != nil {
 		s.Labels = a.Labels
 	}
+	if a.At != nil {
+		s.Manual = false
+	}
 	p := a.Policy
 	if p != nil && p.Raft() != s.Policy.Raft() {
 		s.Changing, st.want, p = true, *p, nil

@@ -87,10 +87,13 @@ func (d *draft) define(def *core.Definition) Result {
 		res.IDs = []core.StreamID{s.id}
 		return res
 	}
-	if def.Policy.Mode() == "" {
-		return refused(core.Invalid, def.Name, "%+v is none of the accepted modes", def.Policy)
+	if res := d.c.checkPolicy(def.Name, def.Policy, true); res.Kind != core.OK {
+		return res
 	}
 	if res := d.c.checkNodes(def.Name, def.At); res.Kind != core.OK {
+		return res
+	}
+	if res := d.c.checkZones(def.Name, def.Policy, def.At, def.Policy.Copies); res.Kind != core.OK {
 		return res
 	}
 	if !d.c.canPlace(def) {
@@ -119,10 +122,11 @@ func (d *draft) stands(ch *core.Change) Result {
 		}
 		name = ch.To
 	}
+	if res := d.c.checkAlteration(ch, s.policy); res.Kind != core.OK {
+		return res
+	}
 	if p := ch.Alter.Policy; p != nil {
 		switch {
-		case p.Mode() == "":
-			return refused(core.Invalid, ch.Stream, "%+v is none of the accepted modes", *p)
 		case s.changing && p.Raft() == s.policy.Raft():
 			return refused(core.Conflict, ch.Stream, "its kind of replication is being changed")
 		case p.Raft() != s.policy.Raft():

@@ -28,6 +28,7 @@ import (
 //	20 to 29  recovery without a majority
 //	30 to 39  witnesses
 //	40 to 49  backups
+//	50 to 59  zones
 //
 // Equal catalogs must give equal bytes: a map is written in the order of its keys. What stands here
 // belongs also into without (preview.go), where it decides how streams are placed.
@@ -38,6 +39,7 @@ func (c *Catalog) fields(w *wire.Coder) {
 	w.Flag(11, &c.uneven)
 	wire.Uints(w, 30, &c.witnesses)
 	c.votesOfWitnesses(w, 31)
+	c.manualPlacements(w, 50)
 }
 
 // later gives a command of which all fields have numbers.

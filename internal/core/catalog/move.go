@@ -55,7 +55,11 @@ func (c *Catalog) applyMove(name string, to []core.NodeID) Result {
 	if res := c.checkMove(name, to); res.Kind != core.OK {
 		return res
 	}
+	if res := c.checkZones(name, st.Policy, to, len(to)); res.Kind != core.OK {
+		return res
+	}
 	c.move(st, to)
+	c.edit(st).Manual = c.zoned()
 	return Result{IDs: []core.StreamID{st.ID}}
 }
 

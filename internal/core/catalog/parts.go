@@ -29,18 +29,32 @@ func (r *reader) owner() core.Owner {
 		Conn: r.uint()}
 }
 
+// hasMinZones is a bit in a policy's flush byte. It announces a varint with the minimum number of
+// zones, which is never written before core.ZonesVersion.
+const hasMinZones = 0x80
+
 func (w *writer) policy(p core.Policy) {
 	w.int(int64(p.Copies))
 	w.int(int64(p.MinInSync))
 	w.byte(byte(p.Commit))
 	w.byte(byte(p.Election))
-	w.byte(byte(p.Flush))
+	if p.MinZones == 0 {
+		w.byte(byte(p.Flush))
+		return
+	}
+	w.byte(byte(p.Flush) | hasMinZones)
+	w.int(int64(p.MinZones))
 }
 
 func (r *reader) policy() core.Policy {
-	return core.Policy{Copies: int(r.int32()), MinInSync: int(r.int32()),
+	p := core.Policy{Copies: int(r.int32()), MinInSync: int(r.int32()),
 		Commit: core.Commit(r.byte()), Election: core.Election(r.byte()),
 		Flush: core.Flush(r.byte())}
+	if p.Flush&hasMinZones != 0 {
+		p.Flush &^= hasMinZones
+		p.MinZones = int(r.int32())
+	}
+	return p
 }
 
 func (w *writer) keep(k core.Keep) {

@@ -94,6 +94,8 @@ type Assignment struct {
 	Learners []core.DiskID
 	// Witnesses are the disks of nodes that vote and keep no messages (witness.go).
 	Witnesses []core.DiskID
+	// Zone returns the zone of a node. It is required if Policy.MinZones is set.
+	Zone func(core.NodeID) string
 }
 
 // Ready is what a copy wants done. The slices are reused by the next Ready call,
@@ -139,7 +141,11 @@ type Status struct {
 	Level     bool      // follower: it has all that held when its leader last spoke; Raft: it is not in doubt
 	Removed   bool      // Raft: this disk is no member any more, as a leader said or the log does
 	Confirmed uint64    // Raft, leader: the last number under which its epoch was confirmed
-	Lone      bool      // leader with a witness: too few other copies have everything to do without this one
+	// FewZones is set on a leader while the replicas that count are in fewer zones than Policy.MinZones.
+	FewZones bool
+	// Zoned is the leader's last committed index that replicas in Policy.MinZones zones have.
+	Zoned core.Index
+	Lone  bool // leader with a witness: too few other copies have everything to do without this one
 }
 
 // Due says whether a Tick is to be given now.

@@ -319,6 +319,10 @@ func (c *following) Status() Status {
 		Last: c.tail.Last(), Persisted: c.disk.persisted, Committed: c.committed,
 		LogEnd: c.tail.Next(), InSync: c.inSync(), Quiet: c.quiet()}
 	s.MinOK = s.InSync >= c.minInSync()
+	// Every in-sync replica has all that is committed.
+	if s.FewZones = c.asg.Policy.MinZones > 0 && c.fewZones(); !s.FewZones {
+		s.Zoned = c.committed
+	}
 	s.Level = c.level
 	s.Caught = c.leads && c.committed >= c.start
 	return s

@@ -158,7 +158,10 @@ func (c *group) Status() Status {
 	}
 	if c.leads {
 		s.InSync, s.MinOK, s.Caught = c.voters, true, c.committed >= c.start
-		s.Confirmed, s.Lone = c.confirmed, c.fed.lone
+		s.Confirmed, s.Lone, s.Zoned = c.confirmed, c.fed.lone, c.committed
+		if c.asg.Policy.MinZones > 0 {
+			s.FewZones, s.Zoned = c.fewZones(), c.zoned()
+		}
 	}
 	return s
 }

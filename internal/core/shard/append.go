@@ -1,8 +1,11 @@
 package shard
 
 import (
+	"fmt"
+
 	"trine/internal/core"
 	"trine/internal/core/record"
+	"trine/internal/core/replica"
 	"trine/internal/core/stream"
 )
 
@@ -79,7 +82,7 @@ func (s *Shard) enter(m *core.Enter, wait core.Time, who asker) {
 		s.refuse(who, s.refusal(c, verdict, m, &h))
 		return
 	}
-	if err := s.closed(c, m, &h, st.MinOK); err != nil {
+	if err := s.closed(c, m, &h, &st); err != nil {
 		s.refuse(who, err)
 		return
 	}
@@ -107,7 +110,8 @@ func (s *Shard) refusal(c *copyOf, v stream.Verdict, m *core.Enter, h *record.He
 	case stream.Gap:
 		// A stream that accepts nothing refused the batch before this one too, and so caused the gap. A producer
 		// that gets a sequence error starts a new epoch, in which it resends what is already stored.
-		if err := s.closed(c, m, h, c.rep.Status().MinOK); err != nil && h.Producer >= 0 {
+		st := c.rep.Status()
+		if err := s.closed(c, m, h, &st); err != nil && h.Producer >= 0 {
 			return err
 		}
 		e.Kind, e.Detail = core.OutOfOrder, ""
@@ -167,7 +171,7 @@ func (s *Shard) deposed(c *copyOf) bool {
 }
 
 // closed says why a copy takes no new batch now, nil where it does.
-func (s *Shard) closed(c *copyOf, m *core.Enter, h *record.Header, minOK bool) *core.Error {
+func (s *Shard) closed(c *copyOf, m *core.Enter, h *record.Header, st *replica.Status) *core.Error {
 	switch {
 	case h.Producer >= -1 && s.deposed(c):
 		// A client's own batch is sent once: the client is told at once to look for who
@@ -181,8 +185,11 @@ func (s *Shard) closed(c *copyOf, m *core.Enter, h *record.Header, minOK bool) *
 		// behind a refused write, a queue's notes among it, waits too.
 		return &core.Error{Op: "append", Name: c.def.Name, Kind: core.Full,
 			Detail: "the disk of its leader is full"}
-	case m.Ack == core.AckCommit && !minOK && !c.raft: // under Raft it waits for a majority
+	case m.Ack == core.AckCommit && !st.MinOK && !c.raft: // under Raft it waits for a majority
 		return &core.Error{Op: "append", Name: c.def.Name, Kind: core.Refused, Epoch: c.epoch}
+	case m.Ack == core.AckCommit && st.FewZones:
+		return &core.Error{Op: "append", Name: c.def.Name, Kind: core.Refused, Epoch: c.epoch,
+			Detail: fmt.Sprintf("its in-sync replicas are in fewer than %d zones", c.def.Policy.MinZones)}
 	case c.q != nil && c.ready && c.q.Full(int64(h.Count)+int64(c.rep.Status().LogEnd-c.next), int64(len(m.Batch))-record.HeaderSize):
 		return &core.Error{Op: "append", Name: c.def.Name, Kind: core.Full, Detail: core.LimitReached}
 	}
@@ -218,9 +225,10 @@ func (s *Shard) acknowledge(c *copyOf) {
 	free := c.def == nil || c.raft || // under Raft it waits for the majority
 		s.certain(c) && (!s.doubtsSelf || c.def.Policy.Election == core.ElectNone)
 	keep, held := c.acks[:0], c.held()
+	zoned := c.def != nil && c.def.Policy.MinZones > 0
 	for i := range c.acks {
 		a := &c.acks[i]
-		holds := a.index <= held
+		holds := a.index <= held && (!zoned || a.level != core.AckCommit || a.index <= st.Zoned)
 		if a.level == core.AckLeader && !c.raft {
 			holds = a.index <= st.Persisted
 		}

@@ -118,6 +118,10 @@ func (s *Shard) put(cs []core.Change, done func(catalog.Result, error)) {
 		done(catalog.Result{}, core.NeedsVersion("rename stream", 2))
 		return
 	}
+	if s.machine.Version() < core.ZonesVersion && catalog.SetsMinZones(cs) {
+		done(catalog.Result{}, core.NeedsVersion("set minimum zones", core.ZonesVersion))
+		return
+	}
 	if err := s.machine.Strands(cs, s.counts); err != nil {
 		done(catalog.Result{}, err)
 		return

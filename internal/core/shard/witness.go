@@ -76,6 +76,9 @@ func (s *Shard) assignment(d *core.Stream) replica.Assignment {
 	if d.Policy.Raft() {
 		a.Witnesses = s.machine.Witnesses()
 	}
+	if d.Policy.MinZones > 0 {
+		a.Zone = func(n core.NodeID) string { return s.machine.Zone(n) } // a checkpoint replaces s.machine
+	}
 	if d.Witness.Disk != 0 {
 		a.Members = append(slices.Clone(d.Members), d.Witness)
 	}

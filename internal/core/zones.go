@@ -1,0 +1,92 @@
+package core
+
+import "slices"
+
+// ZonesVersion is the cluster version that adds Policy.MinZones and the placement rules of docs/ZONES.md.
+const ZonesVersion = 6
+
+// CountZones returns the number of zones among the members for which counts reports true. A zone is
+// a value of NodeInfo.Rack, so all nodes without a rack form one zone. A witness stores no
+// messages, so callers do not count it toward Policy.MinZones.
+func CountZones(members []Member, zoneOf func(NodeID) string, counts func(Member) bool) int {
+	var buffer [8]string
+	zones := buffer[:0]
+	for _, m := range members {
+		if !counts(m) {
+			continue
+		}
+		if zone := zoneOf(m.Node); !slices.Contains(zones, zone) {
+			zones = append(zones, zone)
+		}
+	}
+	return len(zones)
+}
+
+// Layout describes how a cluster's members are distributed over zones, whether they are up or down.
+// The zero value is a cluster without nodes.
+type Layout struct {
+	zones     []zoneSize // of the nodes that store messages
+	witnesses []string   // their zones
+}
+
+type zoneSize struct {
+	name  string
+	nodes int
+}
+
+// LayoutOf returns the layout of nodes. It skips those that were removed or have never started.
+func LayoutOf(nodes []NodeInfo) Layout {
+	var l Layout
+	for i := range nodes {
+		if n := &nodes[i]; !n.Removed && (n.Alive || n.Incarnation != 0) {
+			l.Add(n.Rack, n.Witness)
+		}
+	}
+	return l
+}
+
+// Add counts one node.
+func (l *Layout) Add(zone string, witness bool) {
+	switch i := l.index(zone); {
+	case witness:
+		l.witnesses = append(l.witnesses, zone)
+	case i < 0:
+		l.zones = append(l.zones, zoneSize{zone, 1})
+	default:
+		l.zones[i].nodes++
+	}
+}
+
+func (l Layout) index(zone string) int {
+	return slices.IndexFunc(l.zones, func(z zoneSize) bool { return z.name == zone })
+}
+
+// Zones returns the number of zones that can store messages.
+func (l Layout) Zones() int { return len(l.zones) }
+
+// Replicas returns how many replicas a stream with policy p gets. That is p.Copies, except in two
+// sites with a witness at a third. There, an odd Raft group would have its majority in one site, so
+// it gets one more replica, and with it the witness's vote.
+func (l Layout) Replicas(p Policy) int {
+	even := p.Copies + 1
+	if !p.Raft() || p.Copies != 3 && p.Copies != 5 || len(l.zones) != 2 ||
+		min(l.zones[0].nodes, l.zones[1].nodes) < even/2 ||
+		!slices.ContainsFunc(l.witnesses, func(zone string) bool { return l.index(zone) < 0 }) {
+		return p.Copies
+	}
+	return even
+}
+
+// CheckMinZones returns an error if a cluster with this layout and version can never acknowledge a
+// write in minZones zones.
+func (l Layout) CheckMinZones(minZones, version int) *Error {
+	const op = "set minimum zones"
+	switch {
+	case version < ZonesVersion:
+		return NeedsVersion(op, ZonesVersion)
+	case minZones > max(1, l.Zones()):
+		return Fail(op, Invalid, "a minimum of %d zones is required, but the nodes that store messages are in %d; "+
+			"start the nodes with --rack, or lower the minimum", minZones, l.Zones())
+	}
+	return nil
+}
