@@ -88,7 +88,6 @@ type copyOf struct {
 	known      core.Index // what held when it was put there last
 	toldAt     core.Time
 	withheld   bool // in Shard.withheld
-	seeking    seeking
 
 	electedIn uint64    // Raft: the number of the lease in which it began to lead
 	confirmAt core.Time // not asked again before

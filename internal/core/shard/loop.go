@@ -5,6 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/catalog"
+	"trine/internal/core/election"
 	"trine/internal/core/lease"
 	"trine/internal/core/pace"
 	"trine/internal/core/queue"
@@ -72,8 +73,6 @@ type Shard struct {
 	awake          []*copyOf // whom every beat looks at
 	untold         []*copyOf // whose other copies may not know yet what holds: see tell.go
 	tellAt         core.Time // when they are looked at next; 0: there are none
-	seekers        []*copyOf // groups that look for a leader, the catalog first
-	seekAt         core.Time // when they are looked at next; 0: nobody seeks
 	withheld       []*copyOf // would answer or lend, and wait for this node's lease
 	announce       []core.Lead
 
@@ -101,6 +100,9 @@ type Shard struct {
 
 	lease   lease.Holder
 	grantor lease.Grantor
+
+	elections   election.Scheduler[*copyOf]
+	electionsAt core.Time // when they run next; 0: no group is leaderless
 
 	lane       pace.Lane  // what this node fetches of streams' bodies
 	laneAt     core.Time  // when it is looked at next; 0: not by time
