@@ -1,7 +1,5 @@
 package core
 
-import "slices"
-
 // ZonesVersion is the cluster version that adds Policy.MinZones and the placement rules of docs/ZONES.md.
 const ZonesVersion = 6
 
@@ -9,17 +7,17 @@ const ZonesVersion = 6
 // a value of NodeInfo.Rack, so all nodes without a rack form one zone. A witness stores no
 // messages, so callers do not count it toward Policy.MinZones.
 func CountZones(members []Member, zoneOf func(NodeID) string, counts func(Member) bool) int {
-	var buffer [8]string
-	zones := buffer[:0]
-	for _, m := range members {
-		if !counts(m) {
-			continue
+	zones := 0
+	for i, m := range members {
+		first := counts(m)
+		for _, earlier := range members[:i] {
+			first = first && !(counts(earlier) && zoneOf(earlier.Node) == zoneOf(m.Node))
 		}
-		if zone := zoneOf(m.Node); !slices.Contains(zones, zone) {
-			zones = append(zones, zone)
+		if first {
+			zones++
 		}
 	}
-	return len(zones)
+	return zones
 }
 
 // Layout describes how a cluster's members are distributed over zones, whether they are up or down.
@@ -58,7 +56,12 @@ func (l *Layout) Add(zone string, witness bool) {
 }
 
 func (l Layout) index(zone string) int {
-	return slices.IndexFunc(l.zones, func(z zoneSize) bool { return z.name == zone })
+	for i := range l.zones {
+		if l.zones[i].name == zone {
+			return i
+		}
+	}
+	return -1
 }
 
 // Zones returns the number of zones that can store messages.
@@ -69,12 +72,15 @@ func (l Layout) Zones() int { return len(l.zones) }
 // it gets one more replica, and with it the witness's vote.
 func (l Layout) Replicas(p Policy) int {
 	even := p.Copies + 1
-	if !p.Raft() || p.Copies != 3 && p.Copies != 5 || len(l.zones) != 2 ||
-		min(l.zones[0].nodes, l.zones[1].nodes) < even/2 ||
-		!slices.ContainsFunc(l.witnesses, func(zone string) bool { return l.index(zone) < 0 }) {
+	if !p.Raft() || p.Copies != 3 && p.Copies != 5 || len(l.zones) != 2 || min(l.zones[0].nodes, l.zones[1].nodes) < even/2 {
 		return p.Copies
 	}
-	return even
+	for _, zone := range l.witnesses {
+		if l.index(zone) < 0 {
+			return even
+		}
+	}
+	return p.Copies
 }
 
 // CheckMinZones returns an error if a cluster with this layout and version can never acknowledge a
