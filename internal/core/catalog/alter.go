@@ -23,6 +23,9 @@ func (c *Catalog) alter(st *stream, a *core.Alteration) {
 	if a.At != nil {
 		s.Manual = false
 	}
+	if a.At != nil || a.Policy != nil {
+		c.reviewZones()
+	}
 	p := a.Policy
 	if p != nil && p.Raft() != s.Policy.Raft() {
 		s.Changing, st.want, p = true, *p, nil
@@ -30,7 +33,7 @@ func (c *Catalog) alter(st *stream, a *core.Alteration) {
 	switch {
 	case p != nil:
 		same := s.Policy.Copies == p.Copies
-		s.Policy = *p
+		c.setPolicy(st, *p)
 		c.policyChanged(st, a.At, same)
 	case a.At != nil:
 		c.move(st, a.At)
@@ -44,9 +47,9 @@ func (c *Catalog) policyChanged(st *stream, at []core.NodeID, same bool) {
 	case at != nil:
 		c.moveTo(st, at, c.complete(st, at))
 	case st.to != nil && same:
-	case len(st.Members) > st.Policy.Copies:
+	case len(st.Members) > c.replicas(st.Policy, st.At):
 		c.heads(st, nil)
-		c.shrink(st, st.Policy.Copies)
+		c.shrink(st, c.replicas(st.Policy, st.At))
 	case st.to == nil:
 		c.growStream(st)
 	}
@@ -119,7 +122,8 @@ func (c *Catalog) checkMembers(name string, ms []core.Member) Result {
 // changeKind begins the next generation.
 func (c *Catalog) changeKind(st *stream, k *KindChange) {
 	s := c.edit(st)
-	s.Policy, s.Changing, st.want = st.want, false, core.Policy{}
+	c.setPolicy(st, st.want)
+	s.Changing, st.want = false, core.Policy{}
 	s.Gen++
 	s.Epoch = min(max(s.Epoch, k.Floor), epochMax-1) + 1
 	s.Leader = 0
@@ -141,8 +145,8 @@ func (c *Catalog) changeKind(st *stream, k *KindChange) {
 	switch {
 	case st.to != nil:
 		c.moveTo(st, st.to, c.complete(st, st.to))
-	case len(s.Members) > s.Policy.Copies:
-		c.shrink(st, s.Policy.Copies)
+	case len(s.Members) > c.replicas(s.Policy, s.At):
+		c.shrink(st, c.replicas(s.Policy, s.At))
 	default:
 		c.growStream(st)
 	}

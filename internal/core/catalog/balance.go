@@ -10,7 +10,8 @@ import (
 // balance plans steps that each make two nodes more alike. An even spread of each topic takes
 // precedence over even totals. Balancing ends, because every step lowers one of these sums of
 // squares and raises none before it: replicas by topic and node, replicas by node, preferred
-// leaders by topic and node, preferred leaders by node.
+// leaders by topic and node, preferred leaders by node, successors by leader and node. No step
+// raises the sum that repairZones lowers: each stream's replicas by zone.
 func (p *planner) balance() {
 	var ids []core.NodeID
 	for _, id := range p.nodeIDs {
@@ -20,7 +21,8 @@ func (p *planner) balance() {
 	}
 	for len(p.moves) < p.Most &&
 		(p.evenTopics(ids, replicasOf, p.moveReplica) || p.evenTotals(ids, p.copies, replicasOf, p.moveReplica) ||
-			p.evenTopics(ids, leadersOf, p.moveLeader) || p.evenTotals(ids, p.firsts, leadersOf, p.moveLeader)) {
+			p.evenTopics(ids, leadersOf, p.moveLeader) || p.evenTotals(ids, p.firsts, leadersOf, p.moveLeader) ||
+			p.evenSuccessors(ids)) {
 	}
 }
 
@@ -84,17 +86,28 @@ func (p *planner) evenTotals(ids []core.NodeID, totals map[core.NodeID]int, coun
 
 // moveReplica is the mover for a replica.
 func (p *planner) moveReplica(st *stream, from, to core.NodeID) bool {
-	if slices.Contains(st.At, from) || st.memberOn(to) >= 0 || !p.settled(st) {
+	if !p.replaceable(st, from, to) {
+		return false
+	}
+	p.replace(st, from, to)
+	return true
+}
+
+// replaceable reports whether a replica may move between two nodes for the sake of balance.
+func (p *planner) replaceable(st *stream, from, to core.NodeID) bool {
+	if slices.Contains(st.At, from) || st.memberOn(to) >= 0 {
 		return false
 	}
 	at, i := nodesOf(st.Members), st.memberOn(from)
-	others := slices.Delete(slices.Clone(at), i, i+1)
-	if p.inRack(others, to) > p.inRack(others, from) {
-		return false
-	}
-	at[i] = to
+	others := slices.Delete(at, i, i+1)
+	return p.settled(st) && p.inZone(others, to) <= p.inZone(others, from)
+}
+
+// replace plans to move a replica, which keeps its position among the members.
+func (p *planner) replace(st *stream, from, to core.NodeID) {
+	at := nodesOf(st.Members)
+	at[st.memberOn(from)] = to
 	p.move(st, at)
-	return true
 }
 
 // moveLeader is the mover for the preferred leadership.

@@ -51,6 +51,10 @@ type node struct {
 
 	leads  idSet // leader-follower streams that it leads, or that wait for it
 	firsts int   // streams whose preferred leader it is
+
+	// successors counts the electing streams among firsts by their second member, which takes over
+	// when this node fails.
+	successors map[core.NodeID]int
 }
 
 // stream is a stream with what its snapshot does not show.

@@ -111,9 +111,27 @@ func (st *stream) untell(d core.DiskID) {
 }
 
 func (c *Catalog) countFirst(st *stream, by int) {
-	if len(st.Members) > 0 && st.ID != core.CatalogStream {
-		c.nodes[st.Members[0].Node].firsts += by
+	if len(st.Members) == 0 || st.ID == core.CatalogStream {
+		return
 	}
+	n := c.nodes[st.Members[0].Node]
+	n.firsts += by
+	if len(st.Members) > 1 && st.elects() {
+		if n.successors == nil {
+			n.successors = map[core.NodeID]int{}
+		}
+		n.successors[st.Members[1].Node] += by
+	}
+}
+
+// elects reports whether another replica takes over when the leader fails.
+func (st *stream) elects() bool { return st.Policy.Election != core.ElectNone }
+
+// setPolicy changes a stream's policy, and the counts that depend on it.
+func (c *Catalog) setPolicy(st *stream, p core.Policy) {
+	c.countFirst(st, -1)
+	c.edit(st).Policy = p
+	c.countFirst(st, 1)
 }
 
 func (c *Catalog) indexShort(st *stream) {

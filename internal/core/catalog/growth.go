@@ -13,18 +13,23 @@ const growMax = 1000
 // choose gives the members of a stream to be: At first, as many as are asked for,
 // then the least loaded living nodes, other racks before the same. Nodes that are drained get none.
 func (c *Catalog) choose(d *core.Definition, topic spread) []core.Member {
-	ms := make([]core.Member, 0, d.Policy.Copies)
+	want := c.replicas(d.Policy, d.At)
+	ms := make([]core.Member, 0, want)
 	for _, id := range d.At {
-		if len(ms) < d.Policy.Copies && !c.nodes[id].draining {
+		if len(ms) < want && !c.nodes[id].draining {
 			ms = append(ms, core.Member{Node: id, Disk: c.nodes[id].Disk})
 		}
 	}
-	for len(ms) < d.Policy.Copies {
+	pinned := len(ms)
+	for len(ms) < want {
 		n := c.pickFor(ms, topic)
 		if n == nil {
 			break
 		}
 		ms = append(ms, core.Member{Node: n.Node, Disk: n.Disk})
+	}
+	if c.zoned() && pinned < 2 {
+		c.chooseSuccessor(ms)
 	}
 	for _, id := range c.nodeIDs { // better than nowhere
 		if n := c.nodes[id]; len(ms) == 0 && n.alive && n.draining && !c.IsWitness(n.Disk) {
@@ -36,6 +41,9 @@ func (c *Catalog) choose(d *core.Definition, topic spread) []core.Member {
 
 // canPlace says whether one of the copies that choose would make could lead.
 func (c *Catalog) canPlace(d *core.Definition) bool {
+	if len(d.At) == 0 && slices.ContainsFunc(c.nodeIDs, c.takes) {
+		return true
+	}
 	return slices.ContainsFunc(c.choose(d, spread{}), func(m core.Member) bool { return c.standing(m.Disk) })
 }
 
@@ -46,28 +54,38 @@ func (c *Catalog) pick(ms []core.Member) *node { return c.pickFor(ms, spread{}) 
 // order: the rack with the fewest of ms; the fewest preferred leaders of the topic (*); the fewest
 // replicas of the topic; the fewest preferred leaders (*); the fewest replicas; the lowest id.
 // The criteria with (*) apply only to the first replica, which is the preferred leader.
+//
+// From core.ZonesVersion on, followers vary (successors.go). In a topic with other partitions, a follower
+// goes to the node with the fewest of its followers, then to the one that least often succeeds the leader.
 func (c *Catalog) pickFor(ms []core.Member, topic spread) *node {
+	var buffer [copiesMax]*node
+	chosen := buffer[:0]
+	for _, m := range ms {
+		chosen = append(chosen, c.nodes[m.Node])
+	}
 	var best *node
 	var bestLoad [6]int
 	for _, id := range c.nodeIDs {
 		n := c.nodes[id]
-		if !c.takes(id) {
+		if slices.Contains(chosen, n) || !c.takes(id) {
 			continue
 		}
 		var load [6]int
-		taken := false
-		for _, m := range ms {
-			taken = taken || m.Node == id
-			if c.nodes[m.Node].rack == n.rack {
+		for _, other := range chosen {
+			if other.rack == n.rack {
 				load[0]++
 			}
 		}
-		if taken {
-			continue
-		}
 		load[2], load[4], load[5] = topic.replicas[id], c.on[n.Disk].size(), n.firsts
-		if len(ms) == 0 {
+		switch {
+		case len(ms) == 0:
 			load[1], load[3] = topic.leaders[id], n.firsts
+		case !c.zoned():
+		case len(topic.replicas) > 0:
+			load[2] -= topic.leaders[id]
+			load[3] = chosen[0].successors[id]
+		case len(ms) == 1:
+			load[4] += successorWeight * chosen[0].successors[id]
 		}
 		if best == nil || slices.Compare(load[:], bestLoad[:]) < 0 {
 			best, bestLoad = n, load
@@ -109,7 +127,7 @@ func (c *Catalog) growStream(st *stream) int {
 		return 0
 	}
 	ms := slices.Clone(st.Members)
-	for len(ms) < st.Policy.Copies {
+	for want := c.replicas(st.Policy, st.At); len(ms) < want; {
 		n := c.pick(ms)
 		if n == nil {
 			break

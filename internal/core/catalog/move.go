@@ -122,7 +122,7 @@ func nodesOf(ms []core.Member) []core.NodeID {
 // complete gives the nodes where as many copies as the policy asks for shall be: at
 // first, then those that there are, the ones in sync first, then others.
 func (c *Catalog) complete(st *stream, at []core.NodeID) []core.NodeID {
-	n := st.Policy.Copies
+	n := c.replicas(st.Policy, at)
 	to := slices.Clone(at[:min(n, len(at))])
 	for _, inSync := range []bool{true, false} {
 		for _, m := range st.Members {
@@ -217,10 +217,13 @@ func (c *Catalog) dropTo(st *stream, keep []core.Member) bool {
 	return true
 }
 
-// shrink drops copies beyond n: those that are not in sync first, then the last in
-// order, never the one that leads.
+// shrink drops copies beyond n: those that are not in sync first, then those in the
+// most crowded zone, then the last in order, never the one that leads.
 func (c *Catalog) shrink(st *stream, n int) {
 	ms := slices.Clone(st.Members)
+	if c.zoned() {
+		ms = c.dropCrowded(st, ms, n)
+	}
 	for _, inSync := range []bool{false, true} {
 		for i := len(ms) - 1; i >= 0 && len(ms) > n; i-- {
 			d := ms[i].Disk

@@ -74,6 +74,7 @@ func (c *Catalog) register(p core.Peer, reg *Registration) Result {
 		delete(c.diskRuns, p.Disk) // of a disk that was removed
 	}
 	n.Peer, n.alive, n.rack, n.addresses = p, true, reg.Rack, reg.Addresses
+	c.reviewZones()
 	n.revision = c.revision()
 	c.disks[p.Disk] = p.Node
 	c.changedNodes()

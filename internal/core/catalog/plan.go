@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -10,10 +9,11 @@ import (
 
 // The leader of the catalog plans, one small step after the other, where copies and votes shall be:
 //
-//	votes    on 1, 3 or 5 nodes, an odd number, with the members that there are
+//	votes    on 1, 3 or 5 nodes, spread over zones (voters.go)
 //	drains   every copy leaves a node that is drained, if another can take it
-//	balance  after nodes came or left: copies, then preferred leaders, until no step makes the
-//	         fullest and the emptiest node more alike. What is placed by name stays (Stream.At)
+//	repair   after nodes came, returned or left: each stream's replicas are spread over zones (repair.go)
+//	balance  then replicas, preferred leaders and their successors, until no step makes the fullest
+//	         and the emptiest node more alike. What is placed by name stays (Stream.At)
 //
 // A step is taken only where the copies of its stream are in sync, and few are under way at a time.
 
@@ -30,8 +30,10 @@ type Planning struct {
 type planner struct {
 	*Catalog
 	Planning
-	copies, firsts map[core.NodeID]int // with what is planned
-	topics         spreads             // likewise
+	copies, firsts map[core.NodeID]int    // with what is planned
+	topics         spreads                // likewise
+	takeovers      map[[2]core.NodeID]int // what the planned moves add to node.successors, by leader and successor
+	zones          int                    // that can store messages
 	moves          []Relocation
 	waits          bool // some copies are not in sync yet
 }
@@ -52,6 +54,7 @@ func (c *Catalog) Plan(with Planning) (Arrangement, bool) {
 		}
 	}
 	if c.uneven && with.Even && !draining && len(p.moves) == 0 {
+		p.repairZones()
 		p.balance()
 		a.Even = len(p.moves) == 0 && !p.waits && c.moving.size() == 0 && a.Voters == nil
 	}
@@ -61,11 +64,19 @@ func (c *Catalog) Plan(with Planning) (Arrangement, bool) {
 
 func (c *Catalog) planner(with Planning) *planner {
 	p := planner{Catalog: c, Planning: with, copies: map[core.NodeID]int{}, firsts: map[core.NodeID]int{},
-		topics: spreads{}}
+		topics: spreads{}, takeovers: map[[2]core.NodeID]int{}, zones: c.layout().Zones()}
 	for _, id := range c.nodeIDs {
 		p.copies[id], p.firsts[id] = c.on[c.nodes[id].Disk].size(), c.nodes[id].firsts
 		if c.streams[core.CatalogStream].memberOn(id) >= 0 {
 			p.copies[id]-- // the catalog's own, which every node has
+		}
+	}
+	for _, id := range c.moving.list() {
+		st := c.streams[id]
+		for _, m := range st.Members {
+			if id != core.CatalogStream && !slices.Contains(st.to, m.Node) {
+				p.copies[m.Node]-- // it is about to be dropped
+			}
 		}
 	}
 	return &p
@@ -77,80 +88,6 @@ func (p *planner) usable(id core.NodeID) bool { return p.takes(id) && p.Living(i
 // takesAnother says whether copies on a drained node are on their way.
 func (c *Catalog) takesAnother(id core.NodeID) bool {
 	return slices.ContainsFunc(c.moving.list(), func(s core.StreamID) bool { return c.streams[s].memberOn(id) >= 0 })
-}
-
-// voters gives who shall vote in the catalog, nil where it is so or changing already. Who votes now
-// goes on, if he is there.
-func (p *planner) voters() []core.NodeID {
-	st := p.streams[core.CatalogStream]
-	if st.to != nil && !slices.ContainsFunc(st.to, func(id core.NodeID) bool { return !p.stays(id) }) {
-		return nil
-	}
-	var now, spare, dead []core.NodeID
-	members := 0
-	for _, id := range p.votersFirst(st) {
-		n := p.nodes[id]
-		if !p.stays(id) || n.Incarnation == 0 && st.memberOn(id) < 0 {
-			continue
-		}
-		members++
-		switch {
-		case st.memberOn(id) >= 0 && (n.alive || !p.Absent(id)):
-			now = append(now, id)
-		case p.mayVote(id) && p.Living(id):
-			spare = append(spare, id)
-		case st.memberOn(id) >= 0:
-			dead = append(dead, id)
-		}
-	}
-	to := slices.Concat(now, spare, dead)
-	to = to[:min(len(to), votersFor(members))]
-	if len(to) == 0 || len(to)%2 == 0 && len(to) < len(st.Members) {
-		return nil // nobody is there who could make the number odd
-	}
-	if len(to) < len(st.Members) && slices.ContainsFunc(p.nodeIDs, p.holdsOn) {
-		return nil // fewer votes only when somebody is about to leave for good
-	}
-	was := nodesOf(st.Members)
-	slices.Sort(was)
-	if slices.Equal(was, slices.Sorted(slices.Values(to))) {
-		return nil
-	}
-	return to
-}
-
-// holdsOn says whether a drained node that lives has copies yet.
-func (p *planner) holdsOn(id core.NodeID) bool {
-	n := p.nodes[id]
-	return n.draining && n.alive && len(p.copiesOn(id)) > 0
-}
-
-// votersFor gives how many of so many nodes vote: an even number would be worse than one less.
-func votersFor(members int) int {
-	switch {
-	case members < 3:
-		return 1
-	case members < 5:
-		return 3
-	}
-	return 5
-}
-
-// stays says whether a node is a member and not about to leave.
-func (p *planner) stays(id core.NodeID) bool { return !p.nodes[id].removed && !p.nodes[id].draining }
-
-// votersFirst gives all nodes, those that vote in their order before the others, other racks first.
-func (p *planner) votersFirst(st *stream) []core.NodeID {
-	ids := nodesOf(st.Members)
-	racks := map[string]int{}
-	for _, id := range ids {
-		racks[p.nodes[id].rack]++
-	}
-	others := slices.DeleteFunc(slices.Clone(p.nodeIDs), func(id core.NodeID) bool { return slices.Contains(ids, id) })
-	slices.SortStableFunc(others, func(a, b core.NodeID) int {
-		return cmp.Compare(racks[p.nodes[a].rack], racks[p.nodes[b].rack])
-	})
-	return append(ids, others...)
 }
 
 // drain has copies leave a node.
@@ -192,6 +129,8 @@ func (p *planner) move(st *stream, to []core.NodeID) {
 	}
 	p.firsts[st.Members[0].Node]--
 	p.firsts[to[0]]++
+	p.countTakeover(st, nodesOf(st.Members), -1)
+	p.countTakeover(st, to, 1)
 	topic := p.topics.of(p.Catalog, &st.Definition)
 	topic.add(nodesOf(st.Members), -1)
 	topic.add(to, 1)
@@ -216,10 +155,16 @@ func (p *planner) leave(st *stream, id core.NodeID) (to []core.NodeID, why strin
 		return nil, "too few of its copies are there"
 	}
 	others := slices.Delete(slices.Clone(at), i, i+1)
-	if next := p.next(others); next != 0 && len(others) < st.Policy.Copies {
-		return append(others, next), ""
+	if next := p.next(st, others, p.usable); next != 0 && len(others) < p.replicas(st.Policy, st.At) {
+		to = append(others, next)
+	} else if to, why = p.leaveFewer(st, others, p.nodes[id].fewer); why != "" {
+		return nil, why
 	}
-	return p.leaveFewer(st, others, p.nodes[id].fewer)
+	if zones := p.countZones(to); zones < min(st.Policy.MinZones, p.countZones(at)) {
+		return nil, fmt.Sprintf("it requires replicas in %d zones and would have %d; add a node in zone %q, or lower the minimum",
+			st.Policy.MinZones, zones, p.Zone(id))
+	}
+	return to, ""
 }
 
 // leaveFewer is leave where no node can take the copy.
@@ -230,7 +175,7 @@ func (p *planner) leaveFewer(st *stream, others []core.NodeID, fewer bool) ([]co
 			ms = append(ms, m)
 		}
 	}
-	n, asks := len(others), st.Policy.Copies
+	n, asks := len(others), p.replicas(st.Policy, st.At)
 	switch {
 	case n == 0:
 		return nil, "it has no other copy, and no other node can take one"
@@ -242,28 +187,20 @@ func (p *planner) leaveFewer(st *stream, others []core.NodeID, fewer bool) ([]co
 	return nil, fmt.Sprintf("it asks for %d copies and would have %d: no other node can take one", asks, n)
 }
 
-// next gives the node for one more copy beside those on the nodes at, 0 where there is none.
-func (p *planner) next(at []core.NodeID) (best core.NodeID) {
-	var load [2]int
+// next returns the eligible node for one more replica of st in addition to those on the nodes at, or 0.
+// It prefers the zone with the fewest of them, then the fewest replicas of the topic, then of all streams.
+func (p *planner) next(st *stream, at []core.NodeID, eligible func(core.NodeID) bool) (best core.NodeID) {
+	var load [3]int
+	topic := p.topics.of(p.Catalog, &st.Definition)
 	for _, id := range p.nodeIDs {
-		if !p.usable(id) || slices.Contains(at, id) {
+		if slices.Contains(at, id) || !eligible(id) {
 			continue
 		}
-		if l := [2]int{p.inRack(at, id), p.copies[id]}; best == 0 || slices.Compare(l[:], load[:]) < 0 {
+		if l := [3]int{p.inZone(at, id), topic.replicas[id], p.copies[id]}; best == 0 || slices.Compare(l[:], load[:]) < 0 {
 			best, load = id, l
 		}
 	}
 	return best
-}
-
-// inRack counts the nodes at that are in the rack of node id.
-func (p *planner) inRack(at []core.NodeID, id core.NodeID) (n int) {
-	for _, o := range at {
-		if p.nodes[o].rack == p.nodes[id].rack {
-			n++
-		}
-	}
-	return n
 }
 
 // Leaving gives what is left on a node, and what of it cannot leave.

@@ -142,7 +142,13 @@ func TestPlansEnd(t *testing.T) {
 			}
 		}
 		members := slices.DeleteFunc(slices.Clone(s.c.nodeIDs), func(id core.NodeID) bool { return s.c.nodes[id].draining })
-		if voters != votersFor(len(members)) {
+		want := votersFor(len(members))
+		if len(members) == 5 && s.c.countZones(members) == 3 && slices.ContainsFunc(members, func(id core.NodeID) bool {
+			return s.c.inZone(members, id) == 3
+		}) {
+			want = 3 // one zone would have three votes of five
+		}
+		if voters != want {
 			t.Errorf("seed %d: %d vote of %d members:\n%s", seed, voters, len(members), s.c.Describe())
 		}
 		do(removeNow(s.c, leaves, false))

@@ -64,6 +64,9 @@ func (c *Catalog) applyRaise(in *reader) Result {
 	if against := c.Against(core.Raise(r)); len(against) > 0 {
 		return refused(core.Unavailable, "", "not every node can take version %d: %s", r.To, Stand(against))
 	}
+	if c.version < core.ZonesVersion && r.To >= core.ZonesVersion {
+		c.uneven = true // existing streams get the new placement
+	}
 	c.version = r.To
 	c.changedNodes()
 	return Result{}

@@ -212,6 +212,9 @@ func sameIndexes(t fataler, a, b *Catalog) {
 			t.Fatalf("node %d leads %v and is first of %d, should be %v and %d", id,
 				x.leads.list(), x.firsts, y.leads.list(), y.firsts)
 		}
+		if slices.ContainsFunc(a.nodeIDs, func(o core.NodeID) bool { return x.successors[o] != y.successors[o] }) {
+			t.Fatalf("node %d has successors %v, want %v", id, x.successors, y.successors)
+		}
 	}
 	for d := range a.disks {
 		if !slices.Equal(a.on[d].list(), b.on[d].list()) {

@@ -70,7 +70,9 @@ func (c *Catalog) witness(st *stream) bool {
 	}
 	m := core.Member{}
 	if st.Policy.Raft() && len(st.Members)%2 == 0 && len(c.witnesses) > 0 {
-		m = c.pickWitness(st.Witness)
+		if m = c.pickWitness(st.Witness); c.zoned() && len(c.witnesses) > 1 {
+			m = c.remoteWitness(st, m)
+		}
 	}
 	if m.Disk == st.Witness.Disk {
 		return false
@@ -90,6 +92,19 @@ func (c *Catalog) pickWitness(now core.Member) core.Member {
 		}
 	}
 	return core.Member{}
+}
+
+// remoteWitness returns the running witness whose zone has the fewest of the stream's replicas. It
+// returns now unless another is better.
+func (c *Catalog) remoteWitness(st *stream, now core.Member) core.Member {
+	at := nodesOf(st.Members)
+	for _, id := range c.nodeIDs {
+		n := c.nodes[id]
+		if now.Disk != 0 && c.mayVote(id) && c.IsWitness(n.Disk) && c.inZone(at, id) < c.inZone(at, now.Node) {
+			now = core.Member{Node: id, Disk: n.Disk}
+		}
+	}
+	return now
 }
 
 // pickVoter gives the node for one more vote in the catalog beside ms: a witness where no other is left.

@@ -50,6 +50,53 @@ func (c *Catalog) countZones(at []core.NodeID) (n int) {
 	return n
 }
 
+// replicas returns how many replicas a stream gets whose first ones are placed on the nodes at.
+// It is p.Copies except in two sites; see core.Layout.Replicas. A complete placement is kept as given.
+func (c *Catalog) replicas(p core.Policy, at []core.NodeID) int {
+	if len(c.witnesses) == 0 || !p.Raft() || !c.zoned() || len(at) == p.Copies {
+		return p.Copies
+	}
+	return c.layout().Replicas(p)
+}
+
+// reviewZones makes the planner check the spread of all streams, if the cluster has several zones.
+// Streams that were created during an outage, for example, can be repaired when a node returns.
+func (c *Catalog) reviewZones() {
+	if c.zoned() && !c.uneven && c.layout().Zones() > 1 {
+		c.uneven = true
+	}
+}
+
+// mostCrowded returns the index of the node that shares its zone with the most other nodes of at,
+// the last among equals. It considers only the indexes that eligible accepts, and returns -1 for none.
+func (c *Catalog) mostCrowded(at []core.NodeID, eligible func(i int) bool) int {
+	best, most := -1, 0
+	for i, id := range at {
+		if n := c.inZone(at, id); n >= most && eligible(i) {
+			best, most = i, n
+		}
+	}
+	return best
+}
+
+// dropCrowded removes members until n are left, so that those remain spread over zones. It removes
+// out-of-sync replicas first, and never the leader, an in-sync preferred leader or a replica in doubt.
+func (c *Catalog) dropCrowded(st *stream, ms []core.Member, n int) []core.Member {
+	for _, inSync := range []bool{false, true} {
+		for len(ms) > n {
+			i := c.mostCrowded(nodesOf(ms), func(i int) bool {
+				m := ms[i]
+				return (i > 0 || !inSync) && m.InSync == inSync && m.Disk != st.lead && !slices.Contains(st.doubt, m.Disk)
+			})
+			if i < 0 {
+				break
+			}
+			ms = slices.Delete(ms, i, i+1)
+		}
+	}
+	return ms
+}
+
 // SetsMinZones reports whether one of the changes has a policy with a minimum number of zones.
 func SetsMinZones(cs []core.Change) bool {
 	return slices.ContainsFunc(cs, func(ch core.Change) bool {
@@ -87,12 +134,13 @@ func (c *Catalog) checkZones(name string, p core.Policy, at []core.NodeID, repli
 }
 
 // checkAlteration checks the policy and the zones that a stream with the policy was has after ch.
-// A restore, which renames its streams, may keep a minimum that the cluster does not meet yet.
+// A restore, which renames its streams, and the end of a forced election may put back a minimum
+// that the cluster does not meet yet.
 func (c *Catalog) checkAlteration(ch *core.Change, was core.Policy) Result {
 	p, at, replicas := was, ch.Alter.At, len(ch.Alter.At)
 	if ch.Alter.Policy != nil {
 		p, replicas = *ch.Alter.Policy, ch.Alter.Policy.Copies
-		raised := p.MinZones > was.MinZones && ch.To == ""
+		raised := p.MinZones > was.MinZones && ch.To == "" && !c.forcedElection(ch.IfID)
 		if res := c.checkPolicy(ch.Stream, p, raised); res.Kind != core.OK {
 			return res
 		}
@@ -104,6 +152,12 @@ func (c *Catalog) checkAlteration(ch *core.Change, was core.Policy) Result {
 		return Result{}
 	}
 	return c.checkZones(ch.Stream, p, at, replicas)
+}
+
+// forcedElection reports whether a stream has one replica until its policy is restored; see GoesAlone.
+func (c *Catalog) forcedElection(id core.StreamID) bool {
+	_, ok := c.documents.get(fmt.Sprint(alonePrefix, id))
+	return ok
 }
 
 // manualPlacements writes or reads which streams have core.Stream.Manual set.

@@ -1,0 +1,131 @@
+package catalog
+
+import (
+	"slices"
+
+	"trine/internal/core"
+)
+
+// A stream's second member is the successor: it takes over when the preferred leader fails. If the
+// streams of each leader have different successors, all survivors share the load of a failed node.
+
+// successorWeight is how many replicas one stream with the same leader and successor counts for when
+// a stream is placed. Totals alone would repeat the same few pairs.
+const successorWeight = 4
+
+// chooseSuccessor moves the follower that least often succeeds ms[0] to the second position.
+func (c *Catalog) chooseSuccessor(ms []core.Member) {
+	for i := 2; i < len(ms); i++ {
+		if counts := c.nodes[ms[0].Node].successors; counts[ms[i].Node] < counts[ms[1].Node] {
+			ms[1], ms[i] = ms[i], ms[1]
+		}
+	}
+}
+
+// succeeds returns how many of a leader's streams another node takes over, including planned moves.
+func (p *planner) succeeds(leader, successor core.NodeID) int {
+	return p.nodes[leader].successors[successor] + p.takeovers[[2]core.NodeID{leader, successor}]
+}
+
+// countTakeover adds n to the count for a stream on the nodes at.
+func (p *planner) countTakeover(st *stream, at []core.NodeID, n int) {
+	if len(at) > 1 && st.elects() {
+		p.takeovers[[2]core.NodeID{at[0], at[1]}] += n
+	}
+}
+
+// evenSuccessors plans one step that gives a stream a successor that its leader uses less. It reorders
+// members where that helps. Only a larger difference is worth copying data.
+func (p *planner) evenSuccessors(ids []core.NodeID) bool {
+	partners := map[[2]core.NodeID]map[string]*stream{}
+	reorder := func(st *stream, _, to core.NodeID) bool { return p.reorder(st, to) }
+	exchange := func(st *stream, from, to core.NodeID) bool { return p.exchange(st, from, to, partners) }
+	return p.moveSuccessor(ids, func(int) int { return 2 }, reorder) ||
+		p.moveSuccessor(ids, func(most int) int { return 2 + most/4 }, exchange)
+}
+
+// moveSuccessor calls move for streams and pairs of successors whose counts differ by at least
+// the margin of the higher count, until it returns true.
+func (p *planner) moveSuccessor(ids []core.NodeID, margin func(most int) int, move mover) bool {
+	for _, leader := range ids {
+		led, counts := map[core.NodeID][]*stream{}, map[core.NodeID]int{}
+		for _, id := range p.on[p.nodes[leader].Disk].list() {
+			if st := p.streams[id]; len(st.Members) > 1 && st.Members[0].Node == leader && st.elects() && len(st.At) < 2 {
+				led[st.Members[1].Node] = append(led[st.Members[1].Node], st)
+			}
+		}
+		others := slices.DeleteFunc(slices.Clone(ids), func(id core.NodeID) bool { return id == leader })
+		for _, id := range others {
+			counts[id] = p.succeeds(leader, id)
+		}
+		if pairs(others, counts, func(from, to core.NodeID) bool {
+			return counts[from]-counts[to] >= margin(counts[from]) &&
+				slices.ContainsFunc(led[from], func(st *stream) bool { return move(st, from, to) })
+		}) {
+			return true
+		}
+	}
+	return false
+}
+
+// reorder plans to make another member the successor.
+func (p *planner) reorder(st *stream, to core.NodeID) bool {
+	i := st.memberOn(to)
+	if i < 2 || !p.settled(st) {
+		return false
+	}
+	at := nodesOf(st.Members)
+	at[1], at[i] = at[i], at[1]
+	p.move(st, at)
+	return true
+}
+
+// exchange plans to move a stream's successor to another node, and a follower of a second stream in the
+// opposite direction, so that both nodes keep their number of replicas. It caches its search in partners.
+func (p *planner) exchange(st *stream, from, to core.NodeID, partners map[[2]core.NodeID]map[string]*stream) bool {
+	if p.Most-len(p.moves) < 2 {
+		p.waits = true
+		return false
+	}
+	if !p.replaceable(st, from, to) {
+		return false
+	}
+	key := [2]core.NodeID{to, from}
+	if partners[key] == nil {
+		partners[key] = p.partners(to, from)
+	}
+	partner := partners[key][topicOf(&st.Definition)]
+	if partner == nil && p.keepsTopicEven(st, from, to) {
+		partner = partners[key][""]
+	}
+	if partner == nil {
+		return false
+	}
+	p.replace(st, from, to)
+	p.replace(partner, to, from)
+	return true
+}
+
+// partners returns, by topic, a stream whose follower can move between two nodes without making
+// successors less even. The one under "" does not make its topic less even either.
+func (p *planner) partners(from, to core.NodeID) map[string]*stream {
+	found := map[string]*stream{}
+	for _, id := range p.on[p.nodes[from].Disk].list() {
+		st := p.streams[id]
+		i, leader := st.memberOn(from), st.Members[0].Node
+		if i == 0 || i == 1 && st.elects() && p.succeeds(leader, from) <= p.succeeds(leader, to) || !p.replaceable(st, from, to) {
+			continue
+		}
+		found[topicOf(&st.Definition)] = st
+		if p.keepsTopicEven(st, from, to) {
+			found[""] = st
+		}
+	}
+	return found
+}
+
+// keepsTopicEven reports whether moving a replica leaves the stream's topic at least as evenly spread.
+func (p *planner) keepsTopicEven(st *stream, from, to core.NodeID) bool {
+	has := p.topics.of(p.Catalog, &st.Definition).replicas
+	return has == nil || has[from] > has[to]
+}

@@ -1,0 +1,125 @@
+package catalog
+
+import (
+	"slices"
+
+	"trine/internal/core"
+)
+
+// voters returns the nodes that shall vote in the catalog, or nil if they do already or a change is
+// in progress. It spreads the votes over zones, and within that keeps the present voters.
+func (p *planner) voters() []core.NodeID {
+	st := p.streams[core.CatalogStream]
+	if st.to != nil && !slices.ContainsFunc(st.to, func(id core.NodeID) bool { return !p.stays(id) }) {
+		return nil
+	}
+	members := p.votersFirst(st)
+	var running, down, spare, absent []core.NodeID
+	for _, id := range members {
+		n, votes := p.nodes[id], st.memberOn(id) >= 0
+		switch {
+		case votes && n.alive && p.Living(id):
+			running = append(running, id)
+		case votes && (n.alive || !p.Absent(id)):
+			down = append(down, id)
+		case p.mayVote(id) && p.Living(id):
+			spare = append(spare, id)
+		case votes:
+			absent = append(absent, id)
+		}
+	}
+	want := p.voterCount(members)
+	to := p.addVoters(p.addVoters(nil, slices.Concat(running, down, spare), want), absent, want)
+	switch {
+	case len(to) == 0 || len(to)%2 == 0 && len(to) < len(st.Members):
+		return nil // no node is available to make the number odd
+	case len(to) < len(st.Members) && slices.ContainsFunc(p.nodeIDs, p.holdsOn):
+		return nil // a drain reduces the number of voters only when it is about to end
+	case p.running(to) <= len(to)/2:
+		return nil // the new voters would have no majority
+	case len(to) == len(st.Members) && !slices.ContainsFunc(to, func(id core.NodeID) bool { return st.memberOn(id) < 0 }):
+		return nil
+	}
+	return slices.DeleteFunc(members, func(id core.NodeID) bool { return !slices.Contains(to, id) })
+}
+
+// addVoters adds candidates to chosen until it has want nodes. Each is the first candidate among those
+// whose zone has the fewest votes. A node that has never started has no known zone, and comes last.
+func (p *planner) addVoters(chosen, candidates []core.NodeID, want int) []core.NodeID {
+	votes := func(id core.NodeID) int {
+		if p.nodes[id].Incarnation == 0 {
+			return want
+		}
+		return p.inZone(chosen, id)
+	}
+	for len(chosen) < want && len(candidates) > 0 {
+		best := 0
+		for i, id := range candidates {
+			if votes(id) < votes(candidates[best]) {
+				best = i
+			}
+		}
+		chosen = append(chosen, candidates[best])
+		candidates = slices.Delete(candidates, best, best+1)
+	}
+	return chosen
+}
+
+// voterCount returns how many of the members vote. Three are better than five where only three survive
+// the loss of any zone, as with four nodes in one zone and one in each of two others.
+func (p *planner) voterCount(members []core.NodeID) int {
+	want, spread := votersFor(len(members)), 0
+	for i, id := range members {
+		if p.nodes[id].Incarnation == 0 {
+			return want
+		}
+		if p.inZone(members[:i], id) <= want/2-1 {
+			spread++
+		}
+	}
+	if spread < want && p.countZones(members) >= 3 {
+		return 3
+	}
+	return want
+}
+
+// votersFor returns how many of so many nodes vote: an even number would be worse than one less.
+func votersFor(members int) int {
+	switch {
+	case members < 3:
+		return 1
+	case members < 5:
+		return 3
+	}
+	return 5
+}
+
+// running counts the nodes that respond.
+func (p *planner) running(ids []core.NodeID) (n int) {
+	for _, id := range ids {
+		if p.Living(id) {
+			n++
+		}
+	}
+	return n
+}
+
+// holdsOn reports whether a running node is being drained and still has replicas.
+func (p *planner) holdsOn(id core.NodeID) bool {
+	n := p.nodes[id]
+	return n.draining && n.alive && len(p.copiesOn(id)) > 0
+}
+
+// stays reports whether a node is a member and not about to leave.
+func (p *planner) stays(id core.NodeID) bool { return !p.nodes[id].removed && !p.nodes[id].draining }
+
+// votersFirst returns the nodes that stay in the cluster: the voters in their order, then the others.
+func (p *planner) votersFirst(st *stream) []core.NodeID {
+	ids := nodesOf(st.Members)
+	for _, id := range p.nodeIDs {
+		if st.memberOn(id) < 0 && p.nodes[id].Incarnation != 0 {
+			ids = append(ids, id)
+		}
+	}
+	return slices.DeleteFunc(ids, func(id core.NodeID) bool { return !p.stays(id) })
+}
