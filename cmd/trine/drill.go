@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"trine/cmd/trine/term"
 	"trine/internal/drill"
@@ -27,20 +28,8 @@ func drillCommand() *cobra.Command {
 	run := &cobra.Command{
 		Use:   "run",
 		Short: "Start three nodes, load and break them, read everything back",
-		Long: "Start three nodes of this program and load them with the protocols' standard Go clients, all\n" +
-			"modes that were asked for at the same time. Break one node, measure how long each mode's\n" +
-			"clients went without an acknowledgement, repair it, wait until all copies are in sync, and\n" +
-			"again, --runs times for each fault. Then read everything back, and say what was lost, written\n" +
-			"twice, out of order or delivered again. The exit code is 1 where a mode's promise was broken,\n" +
-			"or a run does not count because the cluster was not healthy; with --judge-gaps also where a\n" +
-			"median gap misses its goal.\n\n" +
-			"--all is the whole table: --runs injections of each fault whose gap has a goal, a quarter and\n" +
-			"a seventh as many of the others. With --runs 20 it takes about an hour.\n\n" +
-			"--peer drills other people's broker in the same way, in Kafka's modes or in RocketMQ's. Programs for\n" +
-			"the real ones are in internal/drill/peers. Such a program has two words:\n" + drill.PeerHelp + "\n" +
-			"The modes rocket-java-* need java, and what tests/install installs.\n\n" +
-			"Modes:\n" + modesHelp() + "\nFaults:\n" + faultsHelp(),
-		Args: cobra.NoArgs,
+		Long:  drillRunHelp(),
+		Args:  cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			var results []drill.Result
 			var err error
@@ -78,6 +67,7 @@ func drillCommand() *cobra.Command {
 	f.IntVar(&o.Runs, "runs", 1, "injections of each fault")
 	f.DurationVar(&o.Hold, "hold-followers", 0, "delay what the broken node sends to the others, until the fault")
 	f.DurationVar(&o.Silence, "silence", 5*time.Second, "how long pauses, cuts and resets last")
+	partialFaultFlags(f, &o)
 	f.StringVar(&o.Older, "upgrade-from", "", "a program of an earlier release, which the nodes run first: for faults\nupgrade and downgrade")
 	f.StringVar(&o.Peer, "peer", "", "drill the broker that this program starts, in place of Trine")
 	f.StringVar(&o.Keep, "keep", "", "keep data and logs in this directory")
@@ -88,6 +78,37 @@ func drillCommand() *cobra.Command {
 	f.StringVar(&from, "from", "", "report on runs that --json wrote earlier: files, separated by commas")
 	cmd.AddCommand(run, rowsCommand())
 	return cmd
+}
+
+func drillRunHelp() string {
+	return "Start three nodes of this program and load them with the protocols' standard Go clients, all\n" +
+		"modes that were asked for at the same time. Break one node, measure how long each mode's\n" +
+		"clients went without an acknowledgement, repair it, wait until all copies are in sync, and\n" +
+		"again, --runs times for each fault. Then read everything back, and say what was lost, written\n" +
+		"twice, out of order or delivered again. The exit code is 1 where a mode's promise was broken,\n" +
+		"or a run does not count because the cluster was not healthy; with --judge-gaps also where a\n" +
+		"median gap misses its goal.\n\n" +
+		"--all is the whole table: --runs injections of each fault whose gap has a goal, a quarter and\n" +
+		"a seventh as many of the others. With --runs 20 it takes about an hour.\n\n" + partialFaultsHelp +
+		"--peer drills other people's broker in the same way, in the modes of one protocol. Programs for\n" +
+		"the real ones are in internal/drill/peers. Such a program has two words:\n" + drill.PeerHelp + "\n" +
+		"The modes rocket-java-* need java, and what tests/install installs.\n\n" +
+		"Modes:\n" + modesHelp() + "\nFaults:\n" + faultsHelp()
+}
+
+const partialFaultsHelp = "The partial faults (disk-*, cut-* and zone-*) stay in place for --duration. The drill then also\n" +
+	"measures consumers, and checks that clients continue during the fault, that status names the cause,\n" +
+	"and that the cluster recovers by itself. Each run uses a new cluster. If zones have several nodes,\n" +
+	"each zone is lost --runs times; without --zones, each node is its own zone.\n\n"
+
+func partialFaultFlags(f *pflag.FlagSet, o *drill.Options) {
+	f.DurationVar(&o.Duration, "duration", 0, "how long a partial fault stays in place (default 10s)")
+	f.BoolVar(&o.MetadataLeader, "metadata-leader", false, "inject partial faults into the node that also leads the metadata")
+	f.IntVar(&o.Topology.Nodes, "nodes", 0, "cluster size for partial faults, 3 to 9 (default 3)")
+	f.IntVar(&o.Topology.Zones, "zones", 0, "number of zones over which the nodes are spread")
+	f.BoolVar(&o.Topology.Witness, "witness", false, "run the last node as a witness, alone in the last zone")
+	f.BoolVar(&o.Topology.Grow, "grow", false, "start with three nodes in one zone; add the others after creating queues and topics")
+	f.DurationVar(&o.Topology.Latency, "zone-latency", 0, "network delay between zones, in each direction")
 }
 
 // defaultAddress differs between drills that run at once.

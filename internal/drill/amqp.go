@@ -1,6 +1,7 @@
 package drill
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -84,12 +85,15 @@ func (a *amqpLoad) dial(node int) (*amqp.Connection, *amqp.Channel, error) {
 func (a *amqpLoad) prepare(ctx context.Context, p *plan) error {
 	a.p, a.queue = p, "drill-"+p.id
 	if a.mirrored {
-		err := p.cluster.Policy(ctx, a.queue, "^"+a.queue+"$", map[string]any{"ha-mode": "all"})
-		if err != nil {
+		definition := map[string]any{"ha-mode": "all"}
+		if p.replicas < p.topology.dataNodes() && p.topology.size() > nodes {
+			definition = map[string]any{"ha-mode": "exactly", "ha-params": p.replicas}
+		}
+		if err := p.cluster.Policy(ctx, a.queue, "^"+a.queue+"$", definition); err != nil {
 			return err
 		}
 	}
-	c, ch, err := a.dial(p.leader)
+	c, ch, err := a.dial(cmp.Or(p.leader, p.at[0]))
 	if err != nil {
 		return err
 	}
@@ -111,7 +115,7 @@ func (a *amqpLoad) prepare(ctx context.Context, p *plan) error {
 }
 
 func (a *amqpLoad) wants() []Want {
-	copies := nodes
+	copies := a.p.replicas
 	if a.kind == "classic" && !a.mirrored {
 		copies = 1
 	}
@@ -205,6 +209,7 @@ func (a *amqpLoad) consume(ctx context.Context) {
 					return errors.New("consumer was cancelled")
 				}
 				at, ours := a.p.ledger.Read(d.Body, a.queue, -1, d.Redelivered)
+				a.p.ledger.Came(liveConsumer, d.Body)
 				if err := d.Ack(false); err != nil {
 					return fmt.Errorf("ack: %w", err)
 				}

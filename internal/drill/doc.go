@@ -13,9 +13,14 @@
 // outcome may be there or not; what was refused may not. Nothing in a verdict rests on
 // the broker's own word.
 //
-// Other people's brokers are drilled in the same way (peer.go, rocketpeer.go): three processes
-// of a program that the user names, behind the same proxies, under the same clients. RocketMQ's
-// Java client has a process of its own (rocketjava.go), told by lines what to send; its
+// Partial faults (partial.go) break a disk, a link or a zone, and stay in place while clients are
+// expected to continue. For them a consumer reads during the load (consumers.go), the ledger measures
+// what clients experienced until the repair (impact.go), and status is polled for the cause
+// (observer.go). They also run on larger clusters with zones (topology.go).
+//
+// Other people's brokers are drilled in the same way (peer.go, rabbitpeer.go, rocketpeer.go):
+// three processes of a program that the user names, behind the same proxies, under the same
+// clients. RocketMQ's Java client has a process of its own (rocketjava.go), told by lines what to send; its
 // consumers read during the load, and how long acknowledged messages took to them is
 // measured too (readers.go).
 //

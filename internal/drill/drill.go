@@ -28,6 +28,10 @@ type Options struct {
 	Address string        // nodes listen on the three that follow
 	Said    func(line string)
 
+	Duration       time.Duration // how long partial faults last; 0: 10 s
+	Topology       Topology      // for partial faults
+	MetadataLeader bool          // partial faults break the node that leads the metadata
+
 	broker string // the peer's name
 }
 
@@ -59,7 +63,7 @@ func Run(ctx context.Context, o Options) ([]Result, error) {
 				if faultNamed(fault).Power != power {
 					continue
 				}
-				for _, fit := range o.parts(f.only(fault)) {
+				for _, fit := range o.parts(f.only(fault), fault) {
 					all = append(all, d.series(ctx, fit, fault)...)
 				}
 				if ctx.Err() != nil {
@@ -105,7 +109,7 @@ func (o *Options) check() error {
 	if o.Rate < 1 || o.Runs < 1 {
 		return errors.New("rate and runs are 1 or more")
 	}
-	return nil
+	return o.checkPartial()
 }
 
 func alterable() string {
@@ -124,7 +128,8 @@ type driller struct {
 	dir   string
 	keep  bool // dir stays
 	c     Cluster
-	power bool
+	setup setup  // of c
+	used  bool   // c has had a partial fault, so a node of Trine may be on probation
 	at    string // where the cluster's data is
 	count int
 	made  int
@@ -135,14 +140,16 @@ const seriesMax = 12
 
 // series carries one out, in the cluster that is there if it fits.
 func (d *driller) series(ctx context.Context, f fleet, fault string) []Result {
-	power := faultNamed(fault).Power
-	if d.c != nil && (d.power != power || d.count%seriesMax == 0) {
+	kind := faultNamed(fault)
+	need := setup{topology: d.o.Topology, volatile: kind.Power, diskFaults: kind.Disk}
+	if d.c != nil && (d.setup != need || d.used || d.count%seriesMax == 0) {
 		d.drop()
 	}
 	d.count++
+	d.used = kind.Partial && d.o.Peer == ""
 	began := time.Now()
-	d.o.Said(fmt.Sprintf("%s, %d times: %s; %s", fault, f.runs, faultNamed(fault).Says, f.layout(d.o)))
-	if err := d.ready(ctx, f, power); err != nil {
+	d.o.Said(fmt.Sprintf("%s, %d times: %s; %s", fault, f.runs, kind.Says, f.layout(d.o, fault)))
+	if err := d.ready(ctx, f, need); err != nil {
 		var all []Result
 		for _, m := range f.modes {
 			all = append(all, Result{Broker: d.o.broker, Mode: m.Name, Fault: fault, Why: err.Error()})
@@ -170,7 +177,7 @@ func (d *driller) series(ctx context.Context, f fleet, fault string) []Result {
 }
 
 // ready makes a cluster where there is none.
-func (d *driller) ready(ctx context.Context, f fleet, power bool) error {
+func (d *driller) ready(ctx context.Context, f fleet, need setup) error {
 	if d.c != nil {
 		return nil
 	}
@@ -181,11 +188,11 @@ func (d *driller) ready(ctx context.Context, f fleet, power bool) error {
 	}
 	var err error
 	if d.o.Peer != "" {
-		d.c, err = startPeer(ctx, d.o.Peer, d.at, d.o.Address, f)
+		d.c, err = startPeer(ctx, d.o.Peer, d.at, d.o.Address, f, need)
 	} else {
-		d.c, err = StartLocal(ctx, cmp.Or(d.o.Older, d.o.Program), d.at, d.o.Address, power)
+		d.c, err = startLocal(ctx, cmp.Or(d.o.Older, d.o.Program), d.at, d.o.Address, need)
 	}
-	d.power = power
+	d.setup = need
 	return err
 }
 

@@ -12,6 +12,7 @@ type fleet struct {
 	faults []string
 	runs   int
 	hold   time.Duration // the broken node's followers are so far behind it
+	turn   int           // of this series among those of one fault; selects the zone that is lost
 }
 
 // The fleets of the whole table. What is judged gets all runs, the rest fewer.
@@ -88,7 +89,7 @@ func (f fleet) only(fault string) fleet {
 }
 
 // groups shares the nodes' broker groups out: to each mode those that it asks for.
-func (f *fleet) groups(m *Mode, s seats) []int {
+func (f *fleet) groups(m *Mode, s seats, t Topology) []int {
 	switch m.groups {
 	case noGroups:
 		return nil
@@ -97,7 +98,7 @@ func (f *fleet) groups(m *Mode, s seats) []int {
 	case victimGroup:
 		return []int{s.target}
 	}
-	all := []int{1, 2, 3}
+	all := firstNodes(t.dataNodes())
 	if slices.ContainsFunc(f.modes, func(o *Mode) bool { return o.groups == clientGroup }) {
 		all = slices.DeleteFunc(all, func(n int) bool { return n == s.client })
 	}
@@ -105,12 +106,17 @@ func (f *fleet) groups(m *Mode, s seats) []int {
 }
 
 // layout says what a series was measured with.
-func (f *fleet) layout(o *Options) string {
+func (f *fleet) layout(o *Options, fault string) string {
 	how := fmt.Sprintf("%d messages a second", o.Rate)
 	if n := len(f.modes); n > 1 {
 		how = fmt.Sprintf("%d modes together, %d messages a second each", n, o.Rate/n)
 	}
-	if o.Silence != brokenFor {
+	if faultNamed(fault).Partial {
+		how += fmt.Sprintf(", %v, faults of %v", o.Topology, o.duration())
+		if o.MetadataLeader {
+			how += " on the metadata leader"
+		}
+	} else if o.Silence != brokenFor {
 		how += fmt.Sprintf(", pauses and cuts of %v", o.Silence)
 	}
 	if f.hold > 0 {

@@ -21,13 +21,40 @@ var goals = map[string]Goal{
 	"cut":          {Most: 2 * time.Second, Wanted: 1500 * time.Millisecond},
 	"reset":        {Most: 2 * time.Second, Wanted: 1500 * time.Millisecond},
 	"term":         {Most: 100 * time.Millisecond, Wanted: 50 * time.Millisecond, NoError: true},
+	"disk-stall":   partialGoal,
+	"disk-slow":    {Most: 5 * time.Second, Wanted: 5 * time.Second},
+	"disk-flap":    partialGoal,
+	"cut-one-way":  partialGoal,
+	"cut-inbound":  partialGoal,
+	"cut-pair":     partialGoal,
+	"zone-loss":    partialGoal,
+	"zone-cut":     partialGoal,
+}
+
+var partialGoal = Goal{Most: 3 * time.Second, Wanted: 3 * time.Second}
+
+// maxInterruptions is how often an alternating disk may interrupt clients in one run.
+const maxInterruptions = 5
+
+// judgedGap returns the median that is compared with the row's goal. A slow disk causes no long
+// gap, so there it includes the time in which messages were delayed.
+func (r *Row) judgedGap() time.Duration {
+	if r.Impact == nil {
+		return r.Gap
+	}
+	gap := max(r.Gap, r.Impact.ConsumerGap.Median)
+	if r.Fault == "disk-slow" {
+		gap = max(gap, r.Impact.Delayed.Median)
+	}
+	return gap
 }
 
 // goal gives what a row is held to; ok false: its gap is only printed. A stream that
 // waits for its leader has none where the leader is what breaks.
 func (r *Row) goal() (g Goal, ok bool) {
 	m := modeNamed(r.Mode)
-	if g, ok = goals[r.Fault]; !ok || r.Broker != "" || !m.Judged || m.Waits && leads(r.Fault) {
+	if g, ok = goals[r.Fault]; !ok || r.Broker != "" || !m.Judged || m.Waits && leads(r.Fault) ||
+		faultNamed(r.Fault).Partial && !m.failsOver() {
 		return Goal{}, false
 	}
 	return g, true
@@ -39,8 +66,10 @@ func (r *Row) missed() string {
 	switch {
 	case !ok || r.Valid == 0:
 		return ""
-	case r.Gap > g.Most:
+	case r.judgedGap() > g.Most:
 		return fmt.Sprintf("p50 above %v", g.Most)
+	case r.Fault == "disk-flap" && r.Impact.Interruptions > maxInterruptions:
+		return fmt.Sprintf("%d interruptions", r.Impact.Interruptions)
 	case g.NoError && r.Failed > 0:
 		return fmt.Sprintf("%d client errors", r.Failed)
 	}
@@ -55,7 +84,7 @@ func (r *Row) goalWord() string {
 		return "-"
 	case why != "":
 		return "MISSED: " + why
-	case r.Gap > g.Wanted:
+	case r.judgedGap() > g.Wanted:
 		return fmt.Sprintf("met: within %v, not %v", g.Most, g.Wanted)
 	default:
 		return fmt.Sprintf("met: within %v", g.Wanted)

@@ -34,6 +34,9 @@ func (s *series) seat(ctx context.Context) (seats, error) {
 	if err != nil {
 		return seats{}, err
 	}
+	if faultNamed(s.fault).Partial {
+		return s.seatPartial(catalog), nil
+	}
 	next := func(n int) int { return n%nodes + 1 }
 	if faultNamed(s.fault).Swaps {
 		for n := 1; n <= nodes; n++ {
@@ -92,13 +95,18 @@ func (s *series) inject(ctx context.Context) error {
 			return ctx.Err()
 		}
 		one, err := s.one(ctx, i)
-		if err != nil {
+		if err != nil && one.Heal == 0 {
 			return fmt.Errorf("injection %d of %d: %w", i+1, n, err)
+		}
+		if err != nil { // keep the window: it excuses redeliveries, and shows what clients saw
+			one.End, one.Why = s.now(), fmt.Sprintf("injection %d of %d: %v", i+1, n, err)
 		}
 		for _, t := range s.track {
 			t.noted(one)
 		}
-		s.tell(i+1, n)
+		if s.tell(i+1, n); err != nil {
+			return errors.New(one.Why)
+		}
 	}
 	return nil
 }
@@ -119,14 +127,18 @@ func (s *series) one(ctx context.Context, i int) (in Injection, err error) {
 	}
 	in.Quiet = s.now()
 	sleep(ctx, quietFor)
+	observed := s.observe(ctx)
 	in.Fault = s.now()
 	if s.fault == "alter" {
 		in.Note, err = s.alter(ctx, i)
 	}
 	heal := s.damage()
-	s.c.Hold(s.seats.target, 0)
+	if s.f.hold > 0 {
+		s.c.Hold(s.seats.target, 0)
+	}
 	in.Away = s.away(ctx, in.Fault)
 	s.stay(ctx, in.Fault)
+	in.Observation = observed()
 	in.Heal = s.now()
 	if err = errors.Join(err, heal()); err != nil {
 		return in, err
@@ -152,7 +164,7 @@ func (s *series) arrange(ctx context.Context) error {
 		wait.Go(func() { // ends with ctx at the latest; waited for below
 			for _, w := range t.w.wants() {
 				if w.Leader > 0 && errs[i] == nil {
-					errs[i] = s.c.Lead(ctx, w.Part, w.Leader)
+					errs[i] = s.lead(ctx, w)
 				}
 			}
 			errs[i] = errors.Join(errs[i], t.w.home(ctx))
@@ -162,7 +174,23 @@ func (s *series) arrange(ctx context.Context) error {
 	if err := errors.Join(errs...); err != nil {
 		return err
 	}
+	if faultNamed(s.fault).Partial {
+		if err := s.awaitStatusOK(ctx); err != nil {
+			return err
+		}
+	}
 	return s.c.Healthy(ctx, s.wants(true))
+}
+
+// lead moves a stream's leadership. In a large cluster without shared zones it first moves the
+// replicas to the three seats, so that a cut between two of them separates replicas.
+func (s *series) lead(ctx context.Context, w Want) error {
+	if t := s.o.Topology; t.size() > nodes && !t.sharedZones() && w.Copies == nodes && w.Leader == s.seats.target {
+		if err := s.c.Place(ctx, w.Part, s.seats.at(true)); err != nil {
+			return err
+		}
+	}
+	return s.c.Lead(ctx, w.Part, w.Leader)
 }
 
 // catalog sees to it that the catalog is led from where the fault needs it: a node
@@ -172,6 +200,12 @@ func (s *series) catalog(ctx context.Context) error {
 		n, err := s.c.CatalogLeader(ctx)
 		if err != nil {
 			return err
+		}
+		if s.o.MetadataLeader && n != s.seats.target {
+			return fmt.Errorf("the metadata leader moved from node %d to node %d", s.seats.target, n)
+		}
+		if s.o.MetadataLeader || s.o.Topology.sharedZones() {
+			return nil
 		}
 		if s.fault == "kill-catalog" && n != s.seats.client {
 			s.seats = s.seats.forCatalog(n)
@@ -193,6 +227,9 @@ func (s *series) catalog(ctx context.Context) error {
 
 // damage breaks what the fault says, and gives how to repair it.
 func (s *series) damage() (heal func() error) {
+	if faultNamed(s.fault).Partial {
+		return s.damagePartial()
+	}
 	c, target := s.c, s.seats.target
 	all := []int{target}
 	switch s.fault {
@@ -250,6 +287,10 @@ func (s *series) away(ctx context.Context, fault time.Duration) time.Duration {
 
 // stay lasts as long as the fault does.
 func (s *series) stay(ctx context.Context, fault time.Duration) {
+	if faultNamed(s.fault).Partial {
+		sleep(ctx, s.o.duration())
+		return
+	}
 	switch s.fault {
 	case "kill-all", "power":
 		return
@@ -293,12 +334,22 @@ func (s *series) recovered(ctx context.Context, heal time.Duration) error {
 // whole waits until all nodes serve and all streams are as they are wanted.
 func (s *series) whole(ctx context.Context) error {
 	most := s.o.patience(healthyMax)
+	if faultNamed(s.fault).Partial {
+		most += healthyMax // for the probation
+	}
+	if s.fault == "disk-flap" {
+		most += min(2*s.o.duration(), probationMax)
+	}
 	ctx, cancel := context.WithTimeout(ctx, most)
 	defer cancel()
 	if s.fault == "alter" {
 		s.altered(ctx)
 	}
-	if err := s.c.Healthy(ctx, s.wants(false)); err != nil {
+	err := s.c.Healthy(ctx, s.wants(false))
+	if err == nil && faultNamed(s.fault).Partial {
+		err = s.awaitStatusOK(ctx)
+	}
+	if err != nil {
 		return fmt.Errorf("%v after the repair: %w", most, err)
 	}
 	return nil
@@ -307,12 +358,17 @@ func (s *series) whole(ctx context.Context) error {
 // noted keeps an injection as this mode saw it.
 func (t *track) noted(in Injection) {
 	in.Gaps, in.Waited = t.p.ledger.Measured(in.Window), t.p.ledger.Waited(in.Window)
+	if t.p.consumers {
+		in.Impact = t.p.ledger.Impact(in.Window)
+	}
 	quiet := (in.Fault - in.Quiet).Seconds()
 	enough := int(float64(t.p.rate) * quiet / 4)
 	if t.m.Transacts {
 		enough /= 3 // half of the messages are in transactions, and some of these are aborted
 	}
 	switch in.Valid = true; {
+	case in.Why != "":
+		in.Valid = false
 	case in.Before < enough:
 		in.Valid, in.Why = false, fmt.Sprintf("%d acknowledged in %.1f s before the fault, of %d that make a run",
 			in.Before, quiet, enough)

@@ -19,7 +19,6 @@ type kafkaLoad struct {
 	idempotent bool
 	majority   bool
 	minimum    int  // of copies in sync; 0: 2
-	copies     int  // 0: one on each node
 	unclean    bool // a copy that is not in sync may lead
 	once       bool // without retries
 	defaults   bool // the client's own
@@ -27,6 +26,8 @@ type kafkaLoad struct {
 	p     *plan
 	topic string
 	c     *kgo.Client
+
+	stopConsumer func() // nil unless a consumer reads during the load
 }
 
 func (k *kafkaLoad) options() []kgo.Opt {
@@ -81,19 +82,25 @@ func (k *kafkaLoad) prepare(ctx context.Context, p *plan) error {
 	if err := p.cluster.Healthy(ctx, k.wants()); err != nil {
 		return err
 	}
-	return c.ProduceSync(ctx, &kgo.Record{Value: []byte("warm up")}).FirstErr()
+	if err := c.ProduceSync(ctx, &kgo.Record{Value: []byte("warm up")}).FirstErr(); err != nil || !p.consumers {
+		return err
+	}
+	return k.startConsumer(ctx)
 }
 
 func (k *kafkaLoad) create(ctx context.Context, topic string, leader int) error {
 	t := kmsg.NewCreateTopicsRequestTopic()
-	// The preferred leader stands first among a partition's nodes.
-	at := kmsg.NewCreateTopicsRequestTopicReplicaAssignment()
-	copies := cmp.Or(k.copies, nodes)
-	for i := range copies {
-		at.Replicas = append(at.Replicas, int32((leader-1+i)%copies+1))
+	replicas := k.p.replicas
+	t.Topic, t.NumPartitions, t.ReplicationFactor = topic, 1, int16(replicas)
+	if k.p.topology.size() == nodes { // in a larger cluster the broker chooses the nodes
+		// The preferred leader stands first among a partition's nodes.
+		at := kmsg.NewCreateTopicsRequestTopicReplicaAssignment()
+		for i := range replicas {
+			at.Replicas = append(at.Replicas, int32((leader-1+i)%replicas+1))
+		}
+		t.NumPartitions, t.ReplicationFactor = -1, -1
+		t.ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{at}
 	}
-	t.Topic, t.NumPartitions, t.ReplicationFactor = topic, -1, -1
-	t.ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{at}
 	settings := map[string]string{"min.insync.replicas": fmt.Sprint(cmp.Or(k.minimum, 2)),
 		"unclean.leader.election.enable": fmt.Sprint(k.unclean)}
 	if k.majority {
@@ -108,13 +115,15 @@ func (k *kafkaLoad) create(ctx context.Context, topic string, leader int) error 
 	if err != nil {
 		return fmt.Errorf("create topic: %w", err)
 	}
-	if e := resp.Topics[0]; e.ErrorCode != 0 {
+	if e := resp.Topics[0]; e.ErrorCode != 0 && !(k.p.topology.Grow && e.ErrorCode == kerr.TopicAlreadyExists.Code) {
 		return fmt.Errorf("create topic: error %d", e.ErrorCode)
 	}
 	return nil
 }
 
-func (k *kafkaLoad) wants() []Want { return []Want{{Part: k.topic, Copies: nodes, Leader: k.p.leader}} }
+func (k *kafkaLoad) wants() []Want {
+	return []Want{{Part: k.topic, Copies: k.p.replicas, Leader: k.p.leader}}
+}
 
 // home does nothing: these clients follow the leader.
 func (k *kafkaLoad) home(context.Context) error { return nil }
@@ -174,6 +183,9 @@ func (k *kafkaLoad) drain(ctx context.Context) error {
 }
 
 func (k *kafkaLoad) close() {
+	if k.stopConsumer != nil {
+		k.stopConsumer()
+	}
 	if k.c != nil {
 		k.c.Close()
 	}

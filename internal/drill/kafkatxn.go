@@ -95,9 +95,14 @@ func (k *txnLoad) prepare(ctx context.Context, p *plan) error {
 // that is broken, the rest by the others.
 func (k *txnLoad) streams() (all []Want) {
 	for i, t := range k.topics {
-		all = append(all, Want{Part: t, Copies: nodes, Leader: (k.p.leader-1+i)%nodes + 1})
+		w := Want{Part: t, Copies: k.p.replicas}
+		if k.p.leader > 0 {
+			w.Leader = (k.p.leader-1+i)%k.p.topology.dataNodes() + 1
+		}
+		all = append(all, w)
 	}
-	return append(all, Want{Part: k.in, Copies: nodes, Leader: k.p.leader}, Want{Part: k.out, Copies: nodes, Leader: k.p.leader})
+	return append(all, Want{Part: k.in, Copies: k.p.replicas, Leader: k.p.leader},
+		Want{Part: k.out, Copies: k.p.replicas, Leader: k.p.leader})
 }
 
 // patient is a producer whose client goes on asking while no node is there: begun anew, it would leave a member
@@ -107,12 +112,13 @@ func (k *txnLoad) patient() []kgo.Opt {
 }
 
 func (k *txnLoad) wants() []Want {
-	return append(k.streams(), Want{Part: "__transaction_state", Copies: nodes}, Want{Part: "__consumer_offsets", Copies: nodes})
+	return append(k.streams(), Want{Part: "__transaction_state", Copies: k.p.replicas},
+		Want{Part: "__consumer_offsets", Copies: k.p.replicas})
 }
 
 // at gives a group's name (kind 0) or a transactional id (1) whose coordinator is a node, if that leads any.
 // Coordinators' topics are made by the first that asks.
-func (k *txnLoad) at(ctx context.Context, name string, kind int8, node int) (string, error) {
+func (k *kafkaLoad) at(ctx context.Context, name string, kind int8, node int) (string, error) {
 	const tries = 200
 	q := kmsg.NewPtrFindCoordinatorRequest()
 	q.CoordinatorType = kind
@@ -335,6 +341,7 @@ func (k *txnLoad) read(ctx context.Context) {
 				k.fed.Read(r.Value, r.Topic, r.Offset, false)
 			default:
 				k.p.ledger.Read(r.Value, r.Topic, r.Offset, false)
+				k.p.ledger.Came(liveConsumer, r.Value)
 			}
 		})
 	}

@@ -28,7 +28,8 @@ type Send struct {
 	Seq      int64 // from 1, without gaps
 	Outcome  Outcome
 	At       time.Duration // of the outcome
-	got      bool          // it was read back
+	sent     time.Duration
+	got      bool // it was read back
 }
 
 // Got is one message read back, or one delivery from a queue.
@@ -72,7 +73,7 @@ func (l *Ledger) Next(producer int) (int64, []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	seq := int64(len(l.sends[producer])) + 1
-	l.sends[producer] = append(l.sends[producer], Send{Producer: producer, Seq: seq})
+	l.sends[producer] = append(l.sends[producer], Send{Producer: producer, Seq: seq, sent: l.Now()})
 	return seq, fmt.Appendf(nil, "%s %d %d", l.run, producer, seq)
 }
 

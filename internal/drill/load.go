@@ -7,14 +7,17 @@ import (
 
 // plan is who is who for one mode's clients.
 type plan struct {
-	id      string // names of topics and queues hold it
-	leader  int    // of the streams
-	target  int    // the node that is broken, or the first of them
-	at      []int  // the nodes that clients call, the first while it can be had
-	groups  []int  // nodes whose RocketMQ broker groups are this mode's
-	rate    int
-	cluster Cluster
-	ledger  *Ledger
+	id        string // names of topics and queues hold it
+	leader    int    // of the streams
+	target    int    // the node that is broken, or the first of them
+	at        []int  // the nodes that clients call, the first while it can be had
+	groups    []int  // nodes whose RocketMQ broker groups are this mode's
+	rate      int
+	replicas  int // of replicated queues and topics
+	topology  Topology
+	consumers bool // a consumer reads during the load, as the ledger's reader liveConsumer
+	cluster   Cluster
+	ledger    *Ledger
 }
 
 // workload is one mode's clients. load runs while wants and home are called; the

@@ -34,25 +34,38 @@ const (
 // endMax is how long a node may take to stop in order.
 const endMax = 12 * time.Second
 
-// local is three processes of this program, with a proxy for each ordered pair.
+// local is a cluster of processes of this program, with a proxy for each ordered pair.
 type local struct {
-	base    net.IP
-	apart   int // how far the ports between nodes are from one node to the next
-	witness int // the node that votes and keeps no messages; 0: none
-	procs   [nodes + 1]*process
-	proxies [nodes + 1][nodes + 1][]*Proxy // from, to, of each port
+	base  net.IP
+	apart int // how far the ports between nodes are from one node to the next
+	setup
+	dir     string
+	joined  int // nodes 1 to joined have been started
+	procs   [maxNodes + 1]*process
+	proxies [maxNodes + 1][maxNodes + 1][]*Proxy // from, to, of each port
 	client  http.Client
+}
+
+// setup is what must be known about a cluster before it starts.
+type setup struct {
+	topology   Topology
+	volatile   bool // the end of a node's process is a power cut
+	diskFaults bool // nodes obey SetDisk
 }
 
 // StartLocal starts three nodes on base+1 .. base+3, the proxies on base+10*from+to,
 // with data and logs below dir, and waits until all serve. volatile makes the end
 // of a node's process a power cut.
 func StartLocal(ctx context.Context, program, dir, base string, volatile bool) (Cluster, error) {
-	own := []string{"--kafka-copies", "3", "--kafka-min-in-sync", "2"}
-	if volatile {
+	return startLocal(ctx, program, dir, base, setup{volatile: volatile})
+}
+
+func startLocal(ctx context.Context, program, dir, base string, s setup) (Cluster, error) {
+	own := []string{"--kafka-copies", fmt.Sprint(s.topology.replicas()), "--kafka-min-in-sync", "2"}
+	if s.volatile {
 		own = append(own, "--unsafe-volatile-writes")
 	}
-	c, err := newLocal(base)
+	c, err := newLocal(base, s)
 	if err != nil {
 		return nil, err
 	}
@@ -80,9 +93,9 @@ func serving(ctx context.Context, c Cluster, within time.Duration) (Cluster, err
 	return c, nil
 }
 
-func newLocal(base string) (*local, error) {
-	c := &local{base: net.ParseIP(base).To4(), client: http.Client{Timeout: 3 * time.Second}}
-	if c.base == nil || c.base[3] > 200 {
+func newLocal(base string, s setup) (*local, error) {
+	c := &local{setup: s, base: net.ParseIP(base).To4(), client: http.Client{Timeout: 3 * time.Second}}
+	if c.base == nil || int(c.base[3])+11*max(s.topology.size(), 5) > 255 {
 		return nil, fmt.Errorf("address %q is no IPv4 address with room for nodes and proxies", base)
 	}
 	return c, nil
@@ -91,9 +104,20 @@ func newLocal(base string) (*local, error) {
 // launch starts the processes, with proxies for as many ports as they need between them, and
 // with more arguments of their own. Where that fails, nothing runs.
 func (c *local) launch(program, dir string, between int, own ...string) error {
-	for from := 1; from <= nodes; from++ {
+	t := c.topology
+	c.dir, c.joined = dir, t.size()
+	if t.Grow {
+		c.joined = nodes
+	}
+	for from := 1; from <= t.size(); from++ {
+		if c.diskFaults {
+			if err := c.SetDisk(from, ""); err != nil {
+				c.Close()
+				return err
+			}
+		}
 		peers := []string{}
-		for to := 1; to <= nodes; to++ {
+		for to := 1; to <= c.joined; to++ {
 			if to == from {
 				continue
 			}
@@ -104,13 +128,16 @@ func (c *local) launch(program, dir string, between int, own ...string) error {
 					c.Close()
 					return err
 				}
+				if t.zone(from) != t.zone(to) {
+					p.Delay(t.Latency, t.Latency)
+				}
 				c.proxies[from][to] = append(c.proxies[from][to], p)
 			}
 			peers = append(peers, fmt.Sprintf("%d=%s", to, c.proxies[from][to][0].Addr()))
 		}
 		c.procs[from] = c.process(program, dir, from, peers, own)
 	}
-	for n := 1; n <= nodes; n++ {
+	for n := 1; n <= c.joined; n++ {
 		if err := c.Start(n); err != nil {
 			c.Close()
 			return err
@@ -127,8 +154,14 @@ func (c *local) process(program, dir string, node int, peers, own []string) *pro
 	for _, s := range []string{AMQP, Kafka, NameServer, Broker, HTTP} {
 		args = append(args, "--"+s, c.Address(node, s))
 	}
-	if node == c.witness {
+	if node > c.topology.dataNodes() {
 		args = append(args, "--roles", "witness")
+	}
+	if c.topology.Zones > 0 {
+		args = append(args, "--rack", zoneName(c.topology.zone(node)))
+	}
+	if c.diskFaults {
+		args = append(args, "--unsafe-disk-faults", faultFile(dir, node))
 	}
 	return &process{program: program, args: append(args, own...),
 		log: filepath.Join(dir, fmt.Sprintf("node-%d.log", node))}
@@ -159,7 +192,7 @@ func (c *local) Use(node int, program string) { c.procs[node].program = program 
 
 func (c *local) Link(node int, s State) error {
 	var errs []error
-	for o := 1; o <= nodes; o++ {
+	for o := 1; o <= c.joined; o++ {
 		for _, p := range slices.Concat(c.proxies[node][o], c.proxies[o][node]) {
 			errs = append(errs, p.Set(s))
 		}
@@ -168,7 +201,7 @@ func (c *local) Link(node int, s State) error {
 }
 
 func (c *local) Hold(node int, d time.Duration) {
-	for o := 1; o <= nodes; o++ {
+	for o := 1; o <= c.joined; o++ {
 		for _, p := range c.proxies[node][o] {
 			p.Delay(d, 0)
 		}
@@ -179,7 +212,7 @@ func (c *local) Hold(node int, d time.Duration) {
 }
 
 func (c *local) Close() {
-	for n := 1; n <= nodes; n++ {
+	for n := 1; n <= c.joined; n++ {
 		if p := c.procs[n]; p != nil {
 			p.signal(syscall.SIGCONT)
 			p.signal(syscall.SIGKILL)
@@ -198,7 +231,7 @@ func (c *local) Close() {
 }
 
 func (c *local) Crashed() (all []int) {
-	for n := 1; n <= nodes; n++ {
+	for n := 1; n <= c.joined; n++ {
 		if c.procs[n].crashed() {
 			all = append(all, n)
 		}
@@ -242,7 +275,7 @@ func (c *local) call(ctx context.Context, node int, method, path string, q url.V
 
 // ask asks the first node that answers.
 func (c *local) ask(ctx context.Context, method, path string, q url.Values, body, answer any) (err error) {
-	for n := 1; n <= nodes; n++ {
+	for n := 1; n <= c.joined; n++ {
 		if err = c.call(ctx, n, method, path, q, body, answer); err == nil {
 			return nil
 		}
@@ -254,7 +287,7 @@ func (c *local) ask(ctx context.Context, method, path string, q url.Values, body
 func (c *local) CatalogLeader(ctx context.Context) (int, error) {
 	end := time.Now().Add(healthyMax)
 	for time.Now().Before(end) && ctx.Err() == nil {
-		for n := 1; n <= nodes; n++ {
+		for n := 1; n <= c.joined; n++ {
 			var all []admin.Node
 			if c.call(ctx, n, "GET", "/api/trine/v1/nodes", nil, nil, &all) != nil {
 				continue
@@ -304,9 +337,13 @@ func (c *local) streams(ctx context.Context, node int, part string) (found []Str
 
 // Lead asks for another order of the stream's nodes. A Raft group hands over when
 // its first node changes, so one that prefers the node already is turned away first.
+// Node 0 means any leader.
 func (c *local) Lead(ctx context.Context, part string, node int) error {
-	for {
+	for near := node; near != 0; {
 		s, err := c.Find(ctx, part)
+		if err == nil {
+			node, err = c.replicaNear(&s, near)
+		}
 		if err == nil && s.Leader == node {
 			return nil
 		}
@@ -323,10 +360,11 @@ func (c *local) Lead(ctx context.Context, part string, node int) error {
 			}
 		}
 		if sleep(ctx, 20*time.Millisecond); ctx.Err() != nil {
-			return fmt.Errorf("lead stream %q at node %d: it is at %d: %w", part, node, s.Leader,
+			return fmt.Errorf("lead stream %q at node %d: it is at %d: %w", part, near, s.Leader,
 				errors.Join(err, ctx.Err()))
 		}
 	}
+	return nil
 }
 
 // leadAgain is when a leadership that did not move is asked for again.
@@ -340,10 +378,11 @@ func (c *local) prefer(ctx context.Context, s *Stream, first int) error {
 			to = append(to, n)
 		}
 	}
-	if len(s.Nodes) == 1 {
-		to = to[:1]
-	}
-	return c.ask(ctx, "POST", "/api/trine/v1/move", url.Values{"name": {s.Name}}, map[string]any{"nodes": to}, nil)
+	return c.move(ctx, s.Name, to[:max(1, len(s.Nodes))])
+}
+
+func (c *local) move(ctx context.Context, stream string, to []int) error {
+	return c.ask(ctx, "POST", "/api/trine/v1/move", url.Values{"name": {stream}}, map[string]any{"nodes": to}, nil)
 }
 
 // Policy puts a policy and waits until every node knows it.
@@ -351,8 +390,8 @@ func (c *local) Policy(ctx context.Context, name, pattern string, definition map
 	path := "/api/policies/%2F/" + name
 	err := c.ask(ctx, "PUT", path, nil,
 		map[string]any{"pattern": pattern, "definition": definition, "apply-to": "all"}, nil)
-	for n := 1; n <= nodes && err == nil; n++ {
-		for n != c.witness && c.call(ctx, n, "GET", path, nil, nil, nil) != nil {
+	for n := 1; n <= c.joined && err == nil; n++ {
+		for n <= c.topology.dataNodes() && c.call(ctx, n, "GET", path, nil, nil, nil) != nil {
 			if sleep(ctx, 10*time.Millisecond); ctx.Err() != nil {
 				return fmt.Errorf("policy %q is not known to node %d: %w", name, n, ctx.Err())
 			}
@@ -381,7 +420,7 @@ func (c *local) Healthy(ctx context.Context, wants []Want) error {
 }
 
 func (c *local) healthy(ctx context.Context, wants []Want) error {
-	for n := 1; n <= nodes; n++ {
+	for n := 1; n <= c.joined; n++ {
 		if err := c.call(ctx, n, "GET", "/readyz", nil, nil, nil); err != nil {
 			return fmt.Errorf("node %d is not healthy: %w", n, err)
 		}
@@ -393,7 +432,7 @@ func (c *local) healthy(ctx context.Context, wants []Want) error {
 			return err
 		}
 		for _, w := range wants {
-			if err := w.met(all); err != nil {
+			if err := c.checkStreams(all, w); err != nil {
 				return fmt.Errorf("node %d sees %w", n, err)
 			}
 		}
@@ -401,21 +440,22 @@ func (c *local) healthy(ctx context.Context, wants []Want) error {
 	return nil
 }
 
+// matching returns the streams that w refers to.
+func (w *Want) matching(all []Stream) []Stream {
+	return slices.DeleteFunc(slices.Clone(all), func(s Stream) bool { return !strings.Contains(s.Name, w.Part) })
+}
+
 // met says what of the wanted streams is not as it shall be.
 func (w *Want) met(all []Stream) error {
-	found := false
-	for _, s := range all {
-		if !strings.Contains(s.Name, w.Part) {
-			continue
-		}
-		found = true
+	found := w.matching(all)
+	for _, s := range found {
 		if s.Leader == 0 || s.InSync < w.Copies || w.Leader != 0 && s.Leader != w.Leader ||
 			w.Mode != "" && (s.Mode != w.Mode || s.Changing) {
 			return fmt.Errorf("stream %q: mode %s, leader %d, %d of %d copies in sync, changing %v", s.Name,
 				s.Mode, s.Leader, s.InSync, w.Copies, s.Changing)
 		}
 	}
-	if !found {
+	if len(found) == 0 {
 		return fmt.Errorf("no stream called like %q", w.Part)
 	}
 	return nil

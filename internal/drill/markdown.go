@@ -64,6 +64,7 @@ func Markdown(w io.Writer, rows []Row) error {
 		b.WriteString(peersHead)
 		measured(&b, rows, func(r *Row) bool { return peers[r.Mode+r.Fault] })
 	}
+	impactMarkdown(&b, rows)
 	readers(&b, rows)
 	_, err := io.WriteString(w, b.String())
 	return err
@@ -115,7 +116,7 @@ func readers(b *strings.Builder, rows []Row) {
 		for _, w := range r.Waited {
 			waits = append(waits, fmt.Sprintf("%s: %s, worst %s", w.Reader, ms(w.Median), ms(w.Most)))
 		}
-		if len(waits) == 0 {
+		if len(waits) < len(javaReaders) {
 			continue
 		}
 		b.WriteString(head)

@@ -3,6 +3,7 @@ package drill
 import (
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // Fault is one way to break a cluster.
@@ -11,6 +12,10 @@ type Fault struct {
 	Says  string
 	Power bool // nodes run so that their processes' end is a power cut
 	Swaps bool // the node comes back as another release
+
+	Partial bool // it stays for Options.Duration, and clients are expected to continue meanwhile
+	Disk    bool // it needs Cluster.SetDisk
+	Zone    bool // it breaks all nodes of a zone
 }
 
 // Faults are all, in the order of reports.
@@ -29,6 +34,31 @@ var Faults = []Fault{
 	{Name: "upgrade", Says: "SIGTERM to the next node that is of the older release, started as this one", Swaps: true},
 	{Name: "downgrade", Says: "the way back, of a node that was upgraded", Swaps: true},
 	{Name: "alter", Says: "the live stream's mode is changed, and its leader killed 0 to 120 ms later"},
+	{Name: "disk-stall", Says: "writes and flushes block on the leader's disk", Partial: true, Disk: true},
+	{Name: "disk-slow", Says: "each flush takes 300 ms on the leader's disk", Partial: true, Disk: true},
+	{Name: "disk-flap", Says: "the leader's disk alternates between stalled and healthy every 5 s", Partial: true, Disk: true},
+	{Name: "disk-slow-all", Says: "each flush takes 300 ms on every node", Partial: true, Disk: true},
+	{Name: "cut-one-way", Says: "the leader receives nothing from one other node, which still hears it", Partial: true},
+	{Name: "cut-inbound", Says: "the leader receives nothing from any other node, but they all hear it", Partial: true},
+	{Name: "cut-pair", Says: "the leader and one other node cannot reach each other", Partial: true},
+	{Name: "zone-loss", Says: "the nodes of the leader's zone stop without closing their connections, and restart",
+		Partial: true, Zone: true},
+	{Name: "zone-cut", Says: "the leader's zone is cut off from the other zones", Partial: true, Zone: true},
+}
+
+func partialFaultNames() string {
+	var names []string
+	for _, f := range Faults {
+		if f.Partial {
+			names = append(names, f.Name)
+		}
+	}
+	return strings.Join(names, ", ")
+}
+
+// withFailovers adds the partial faults that can replace a leader before its followers have caught up.
+func withFailovers(faults ...string) []string {
+	return append(faults, "disk-stall", "disk-flap", "cut-one-way", "cut-inbound", "cut-pair", "zone-loss", "zone-cut")
 }
 
 // Mode is one way to keep a stream, with what it promises.
@@ -102,15 +132,15 @@ var Modes = []Mode{
 	{Name: "kafka-transactions-majority", Says: "the same, with trine.mode=majority", Copies: 3, Transacts: true,
 		open: func() workload { return &txnLoad{kafkaLoad: kafkaLoad{majority: true}} }},
 	{Name: "kafka-acks1", Says: "Kafka, rf 3, acks=1", Copies: 3, MayRepeat: true,
-		MayLose: []string{"kill", "pause", "cut", "reset", "kill-all", "power", "power-one"},
+		MayLose: withFailovers("kill", "pause", "cut", "reset", "kill-all", "power", "power-one"),
 		open:    func() workload { return &kafkaLoad{acks: "1"} }},
 	{Name: "kafka-acks0", Says: "Kafka, rf 3, acks=0", Copies: 3, MayRepeat: true,
-		MayLose: []string{"kill", "pause", "term", "cut", "reset", "kill-all", "power", "power-one"},
+		MayLose: withFailovers("kill", "pause", "term", "cut", "reset", "kill-all", "power", "power-one"),
 		open:    func() workload { return &kafkaLoad{acks: "0"} }},
 	{Name: "kafka-min1", Says: "Kafka, rf 3, min.insync.replicas 1, acks=all, idempotent", Copies: 3,
 		MayLose: []string{"power"}, open: func() workload { return &kafkaLoad{acks: "all", idempotent: true, minimum: 1} }},
 	{Name: "kafka-unclean", Says: "kafka-min1, with unclean leader election", Copies: 3,
-		MayLose: []string{"pause", "cut", "reset", "kill-all", "power", "power-one"},
+		MayLose: withFailovers("pause", "cut", "reset", "kill-all", "power", "power-one"),
 		open:    func() workload { return &kafkaLoad{acks: "all", idempotent: true, minimum: 1, unclean: true} }},
 	{Name: "rocket-async", Says: "RocketMQ, ASYNC_MASTER and slave, two or three groups", Copies: 2,
 		MayLose: []string{"power", "power-one"}, MayRepeat: true, MayReorder: true, groups: otherGroups,

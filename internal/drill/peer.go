@@ -26,6 +26,9 @@ const PeerHelp = `  PROGRAM about
       --listen and the two that follow. Started again with the same arguments, it goes on with its data.
       In RocketMQ's modes there are also --nameservers, those of all nodes, and --layout: how broker
       groups are kept (dledger, sync, async, single). NameServers are called directly.
+      In the AMQP modes, node N is named rabbitN@HOST and serves RabbitMQ's management API at --http.
+      For disk faults there is also --unsafe-disk-faults FILE. While FILE contains "stalled", writes and
+      flushes in DIR must block; while it contains a duration such as "300ms", each flush takes that long.
 `
 
 // peer is a cluster of other people's brokers. What the drill knows of it, it knows by
@@ -60,9 +63,15 @@ func (o *Options) checkPeer(ctx context.Context) error {
 	for _, m := range o.Modes {
 		of, _, _ := strings.Cut(m, "-")
 		first, _, _ := strings.Cut(o.Modes[0], "-")
-		if o.All || of != first || of == "amqp" || strings.HasSuffix(m, "-majority") {
+		if o.All || of != first || strings.HasSuffix(m, "-majority") {
 			return fmt.Errorf("mode %q is Trine's own or of another protocol: a peer cannot be drilled in it", m)
 		}
+		if o.MetadataLeader && of != "kafka" {
+			return fmt.Errorf("a peer cannot be drilled with --metadata-leader in mode %q: only Kafka names that node", m)
+		}
+	}
+	if o.Topology != (Topology{}) {
+		return errors.New("a peer cannot be drilled with topology options: it has three nodes, each its own zone")
 	}
 	for _, f := range o.Faults {
 		if faultNamed(f).Power || f == "alter" {
@@ -72,27 +81,40 @@ func (o *Options) checkPeer(ctx context.Context) error {
 	return nil
 }
 
-// parts are the series that a fleet's injections of one fault are: one, but where a peer's
-// leadership does not come back, and who leads then is who is broken next.
-func (o *Options) parts(f fleet) []fleet {
+// parts divides a fleet's injections of one fault into series. Each injection is its own series
+// if it affects the next one: a partial fault puts a node on probation, and the leader of a peer's
+// queue or DLedger group cannot be moved back.
+func (o *Options) parts(f fleet, fault string) []fleet {
 	if len(f.modes) == 0 {
 		return nil
 	}
-	if m := f.modes[0]; o.Peer == "" || m.groups == noGroups || m.Copies < nodes {
+	m := f.modes[0]
+	leaderStays := o.Peer != "" && (m.Queue || m.groups != noGroups && m.Copies == nodes)
+	if !faultNamed(fault).Partial && !leaderStays {
 		return []fleet{f}
 	}
 	n := f.runs
+	if o.Topology.sharedZones() {
+		n *= o.Topology.Zones
+	}
 	f.runs = 1
-	return slices.Repeat([]fleet{f}, n)
+	all := slices.Repeat([]fleet{f}, n)
+	for i := range all {
+		all[i].turn = i
+	}
+	return all
 }
 
 // startPeer starts three nodes as StartLocal does, of the program that the user named, for a
 // fleet's modes.
-func startPeer(ctx context.Context, program, dir, base string, f fleet) (Cluster, error) {
+func startPeer(ctx context.Context, program, dir, base string, f fleet, s setup) (Cluster, error) {
 	if r, ok := f.modes[0].open().(interface{ layout() string }); ok {
-		return startRocketPeer(ctx, program, dir, base, r.layout())
+		return startRocketPeer(ctx, program, dir, base, r.layout(), s)
 	}
-	l, err := newLocal(base)
+	if f.modes[0].Queue {
+		return startRabbitPeer(ctx, program, dir, base, s)
+	}
+	l, err := newLocal(base, s)
 	if err != nil {
 		return nil, err
 	}

@@ -46,7 +46,7 @@ func TestABrokerIsDrilledThroughItsProgram(t *testing.T) {
 			t.Errorf("%v: %+v\n%s", err, rows, page.String())
 		}
 	}
-	for _, c := range []struct{ modes, fault string }{{"amqp-quorum", "kill"}, {"kafka-majority", "kill"},
+	for _, c := range []struct{ modes, fault string }{{"amqp-quorum,kafka-insync", "kill"}, {"kafka-majority", "kill"},
 		{"kafka-insync", "power"}, {"kafka-insync,rocket-masters", "kill"}} {
 		o.Modes, o.Faults = strings.Split(c.modes, ","), []string{c.fault}
 		if _, err := Run(t.Context(), o); err == nil || !strings.Contains(err.Error(), "peer cannot be drilled") {

@@ -19,6 +19,16 @@ const (
 	Reset        // resets what is there and refuses what comes
 )
 
+// direction is one of the two ways in which bytes cross a Proxy.
+type direction uint8
+
+const (
+	toTarget direction = iota
+	fromTarget
+)
+
+func (d direction) reverse() direction { return 1 - d }
+
 // Proxy leads one node's connections to another. It is owned by the drill.
 type Proxy struct {
 	listen, target string
@@ -26,6 +36,7 @@ type Proxy struct {
 	mu                 sync.Mutex
 	changed            *sync.Cond
 	state              State
+	blocked            [2]bool       // by direction
 	toDelay, fromDelay time.Duration // towards the target, and back
 	l                  net.Listener  // nil while it refuses
 	conns              map[net.Conn]bool
@@ -89,6 +100,18 @@ func (p *Proxy) Set(s State) error {
 	return nil
 }
 
+// Block drops the bytes of one direction, and hides the end of a connection in that direction.
+// Unblocking resets the existing connections, because they have lost bytes.
+func (p *Proxy) Block(d direction, blocked bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.blocked[d] && !blocked {
+		p.resetAll()
+	}
+	p.blocked[d] = blocked
+	p.changed.Broadcast()
+}
+
 // Delay holds what passes back for so long: to the target, and from it.
 func (p *Proxy) Delay(to, from time.Duration) {
 	p.mu.Lock()
@@ -147,7 +170,7 @@ func (p *Proxy) serve(c net.Conn) {
 		return
 	}
 	defer p.drop(c)
-	p.awaitSpeech()
+	p.awaitSpeech(toTarget)
 	up, err := net.DialTimeout("tcp", p.target, time.Second)
 	if errors.Is(err, syscall.ECONNREFUSED) {
 		p.refuse()
@@ -157,8 +180,8 @@ func (p *Proxy) serve(c net.Conn) {
 	}
 	defer p.drop(up)
 	both := make(chan struct{}, 2)
-	go func() { p.pass(up, c, true); both <- struct{}{} }()  // ends with either
-	go func() { p.pass(c, up, false); both <- struct{}{} }() // connection: waited for below
+	go func() { p.pass(up, c, toTarget); both <- struct{}{} }()   // ends with either
+	go func() { p.pass(c, up, fromTarget); both <- struct{}{} }() // connection: waited for below
 	<-both
 	reset(c)
 	reset(up)
@@ -200,10 +223,10 @@ func (p *Proxy) refuse() {
 const refusedPoll = 5 * time.Millisecond
 
 // awaitSpeech waits while the proxy is silent: nothing is heard of what happens.
-func (p *Proxy) awaitSpeech() {
+func (p *Proxy) awaitSpeech(d direction) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for p.state == Silent && !p.closed {
+	for (p.state == Silent || p.blocked[d]) && !p.closed {
 		p.changed.Wait()
 	}
 }
@@ -218,7 +241,7 @@ type chunk struct {
 const chunksMax = 4096
 
 // pass carries bytes one way, each as late as the delay says, and the end as they.
-func (p *Proxy) pass(to, from net.Conn, forth bool) {
+func (p *Proxy) pass(to, from net.Conn, dir direction) {
 	line := make(chan chunk, chunksMax)
 	done := make(chan struct{})
 	go func() { // ends with the chunk that says so; waited for below
@@ -228,19 +251,19 @@ func (p *Proxy) pass(to, from net.Conn, forth bool) {
 			if d := time.Until(c.due); d > 0 && err == nil {
 				time.Sleep(d)
 			}
-			if c.b != nil && err == nil && p.open() {
-				if _, err = to.Write(c.b); err != nil {
+			if c.b != nil && err == nil && p.open(dir) {
+				if _, err = to.Write(c.b); err != nil && p.open(dir.reverse()) {
 					reset(from)
 				}
 			}
 		}
-		p.awaitSpeech()
+		p.awaitSpeech(dir)
 		reset(to)
 	}()
 	buf := make([]byte, 64<<10)
 	for {
 		n, err := from.Read(buf)
-		due := time.Now().Add(p.delay(forth))
+		due := time.Now().Add(p.delay(dir))
 		if n > 0 {
 			line <- chunk{append([]byte(nil), buf[:n]...), due}
 		}
@@ -254,16 +277,16 @@ func (p *Proxy) pass(to, from net.Conn, forth bool) {
 }
 
 // open says whether bytes pass; while the proxy is silent they are swallowed.
-func (p *Proxy) open() bool {
+func (p *Proxy) open(d direction) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.state == Open
+	return p.state == Open && !p.blocked[d]
 }
 
-func (p *Proxy) delay(forth bool) time.Duration {
+func (p *Proxy) delay(d direction) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if forth {
+	if d == toTarget {
 		return p.toDelay
 	}
 	return p.fromDelay

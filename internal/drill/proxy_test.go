@@ -160,3 +160,41 @@ func TestAProxyRefusesForADeadTarget(t *testing.T) {
 		time.Sleep(time.Millisecond)
 	}
 }
+
+func TestProxyBlocksOneDirectionOnly(t *testing.T) {
+	for _, blocked := range []direction{toTarget, fromTarget} {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer l.Close()
+		p := proxied(t, l.Addr().String())
+		caller := call(t, p)
+		target, err := l.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer target.Close()
+		senders := map[direction]net.Conn{toTarget: caller, fromTarget: target}
+		send := func(d direction, wait time.Duration) error {
+			if _, err := senders[d].Write([]byte{7}); err != nil {
+				return err
+			}
+			receiver := senders[d.reverse()]
+			receiver.SetReadDeadline(time.Now().Add(wait))
+			_, err := receiver.Read(make([]byte, 1))
+			return err
+		}
+		p.Block(blocked, true)
+		if err := send(blocked, 100*time.Millisecond); !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("blocked direction %d: %v", blocked, err)
+		}
+		if err := send(blocked.reverse(), 30*time.Second); err != nil {
+			t.Errorf("open direction %d: %v", blocked.reverse(), err)
+		}
+		p.Block(blocked, false)
+		if err := send(blocked, 30*time.Second); err == nil {
+			t.Error("a connection that lost bytes was not reset")
+		}
+	}
+}

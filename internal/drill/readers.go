@@ -8,6 +8,8 @@ type reader struct {
 	came  map[message]bool
 	owed  map[message]time.Duration // since when
 	waits []wait
+
+	deliveries []time.Duration // when it received a message for the first time
 }
 
 // wait is how long an acknowledged message was on its way to a reader.
@@ -36,6 +38,9 @@ func (l *Ledger) Came(name string, body []byte) {
 	if since, owed := r.owed[m]; owed {
 		r.waits = append(r.waits, wait{l.Now(), l.Now() - since})
 		delete(r.owed, m)
+	}
+	if !r.came[m] {
+		r.deliveries = append(r.deliveries, l.Now())
 	}
 	r.came[m] = true
 }

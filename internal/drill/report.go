@@ -13,21 +13,22 @@ import (
 
 // Row sums up the runs of one mode under one fault.
 type Row struct {
-	Broker  string        `json:"broker,omitempty"` // "": Trine
-	Mode    string        `json:"mode"`
-	Fault   string        `json:"fault"`
-	Layouts []string      `json:"layouts"`
-	Rate    int           `json:"rate"` // of this mode, messages a second
-	Runs    int           `json:"runs"`
-	Valid   int           `json:"valid"`
-	Gap     time.Duration `json:"gap_p50_ns"` // of the runs' longest gaps
-	GapMax  time.Duration `json:"gap_max_ns"`
-	Back    time.Duration `json:"back_p50_ns"` // of the longest after the repair
-	Noise   time.Duration `json:"noise_p50_ns"`
-	Worst   time.Duration `json:"noise_max_ns"`
-	Failed  int           `json:"client_errors"` // from faults to the ends of their windows
-	Waited  []Waited      `json:"waited,omitempty"`
-	Goal    string        `json:"goal"`
+	Broker  string         `json:"broker,omitempty"` // "": Trine
+	Mode    string         `json:"mode"`
+	Fault   string         `json:"fault"`
+	Layouts []string       `json:"layouts"`
+	Rate    int            `json:"rate"` // of this mode, messages a second
+	Runs    int            `json:"runs"`
+	Valid   int            `json:"valid"`
+	Gap     time.Duration  `json:"gap_p50_ns"` // of the runs' longest gaps
+	GapMax  time.Duration  `json:"gap_max_ns"`
+	Back    time.Duration  `json:"back_p50_ns"` // of the longest after the repair
+	Noise   time.Duration  `json:"noise_p50_ns"`
+	Worst   time.Duration  `json:"noise_max_ns"`
+	Failed  int            `json:"client_errors"` // from faults to the ends of their windows
+	Waited  []Waited       `json:"waited,omitempty"`
+	Impact  *ImpactSummary `json:"impact,omitempty"` // of a partial fault
+	Goal    string         `json:"goal"`
 	Verdict
 	Errors map[string]int `json:"errors"`
 	Broken []string       `json:"broken"`
@@ -68,6 +69,7 @@ func Rows(rs []Result) []Row {
 func row(broker, mode, fault string, rs []Result) (r Row, any bool) {
 	r = Row{Broker: broker, Mode: mode, Fault: fault, Errors: map[string]int{}, Broken: []string{}, Why: []string{}}
 	var gaps, backs, noises []time.Duration
+	var valid []Injection
 	waits := map[string][]time.Duration{}
 	for _, one := range rs {
 		if one.Broker != broker || one.Mode != mode || one.Fault != fault {
@@ -83,6 +85,7 @@ func row(broker, mode, fault string, rs []Result) (r Row, any bool) {
 				continue
 			}
 			r.Valid++
+			valid = append(valid, in)
 			gaps, backs, noises = append(gaps, in.Gap), append(backs, in.Back), append(noises, in.Noise)
 			for name, long := range in.Waited {
 				waits[name] = append(waits[name], long)
@@ -97,6 +100,7 @@ func row(broker, mode, fault string, rs []Result) (r Row, any bool) {
 		w.Median, w.Most = middle(waits[name])
 		r.Waited = append(r.Waited, w)
 	}
+	r.Impact = summarizeImpact(valid)
 	r.Goal = r.goalWord()
 	return r, any
 }
@@ -192,6 +196,12 @@ func Print(w io.Writer, rows []Row) error {
 			r.name(), r.Fault, r.Runs, r.Rate, r.Acked, r.Lost, r.Duplicated, r.Reordered, r.Returned, r.Unknown,
 			r.Refused, ms(r.Gap), ms(r.GapMax), ms(r.Back), ms(r.Noise), r.Failed, r.word(), r.Goal)
 	}
+	if table := impactTable(rows); table != nil {
+		fmt.Fprintln(t, "\n"+impactLegend+strings.ToUpper(strings.Join(table[0], "\t")))
+		for _, cells := range table[1:] {
+			fmt.Fprintln(t, strings.Join(cells, "\t"))
+		}
+	}
 	if err := t.Flush(); err != nil {
 		return err
 	}
@@ -227,6 +237,9 @@ func notes(w io.Writer, rows []Row) error {
 		}
 		if e := r.errors(); e != "none" {
 			say("told by the clients' API: %s", e)
+		}
+		if r.Impact != nil && r.Impact.Cause != "" {
+			say("status: %s", r.Impact.Cause)
 		}
 		for _, w := range r.Waited {
 			say("consumer %q waited for an acknowledged message for %s, worst %s", w.Reader, ms(w.Median), ms(w.Most))
@@ -280,6 +293,9 @@ func (s *series) tell(i, n int) {
 	note := ""
 	for _, t := range s.track {
 		gap := ms(t.last.Gap)
+		if im := t.last.Impact; im != nil {
+			gap = fmt.Sprintf("%s (consumer %s, delayed %s)", ms(im.PublisherGap), ms(im.ConsumerGap), ms(im.Delayed))
+		}
 		if !t.last.Valid {
 			gap += " (does not count: " + t.last.Why + ")"
 		}

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	rocketmq "github.com/apache/rocketmq-client-go/v2"
-	"github.com/apache/rocketmq-client-go/v2/consumer"
 	"github.com/apache/rocketmq-client-go/v2/primitive"
 	"github.com/apache/rocketmq-client-go/v2/producer"
 	"github.com/apache/rocketmq-client-go/v2/rlog"
@@ -26,8 +25,9 @@ type rocketLoad struct {
 	mode     string
 	defaults bool // the client's own
 
-	p     *plan
-	topic string
+	p        *plan
+	topic    string
+	consumer rocketmq.PushConsumer // nil unless one reads during the load
 
 	mu       sync.RWMutex
 	producer rocketmq.Producer
@@ -64,7 +64,10 @@ func (r *rocketLoad) prepare(ctx context.Context, p *plan) error {
 	if err := r.arrange(ctx, p); err != nil {
 		return err
 	}
-	return r.connect(ctx)
+	if err := r.connect(ctx); err != nil || !p.consumers {
+		return err
+	}
+	return r.startConsumer(ctx)
 }
 
 // arrange makes the topic in the mode's broker groups.
@@ -137,7 +140,7 @@ func (r *rocketLoad) connect(ctx context.Context) error {
 func (r *rocketLoad) wants() []Want {
 	switch r.mode {
 	case "dledger":
-		return []Want{{Part: r.topic, Copies: nodes, Leader: r.p.leader}}
+		return []Want{{Part: r.topic, Copies: r.p.replicas, Leader: r.p.leader}}
 	case "single":
 		return []Want{{Part: r.topic, Copies: 1}}
 	}
@@ -211,23 +214,10 @@ var statuses = map[primitive.SendStatus]string{primitive.SendFlushDiskTimeout: "
 	primitive.SendFlushSlaveTimeout: "FLUSH_SLAVE_TIMEOUT", primitive.SendSlaveNotAvailable: "SLAVE_NOT_AVAILABLE"}
 
 func (r *rocketLoad) drain(ctx context.Context) error {
-	c, err := rocketmq.NewPushConsumer(consumer.WithNameServer(r.servers()),
-		consumer.WithGroupName("c"+r.p.id), consumer.WithInstance("c"+r.p.id),
-		consumer.WithConsumeFromWhere(consumer.ConsumeFromFirstOffset))
+	c, err := r.subscribe("c"+r.p.id, func(m *primitive.MessageExt) {
+		r.p.ledger.Read(m.Body, fmt.Sprint(m.Queue.BrokerName, "/", m.Queue.QueueId), m.QueueOffset, false)
+	})
 	if err != nil {
-		return err
-	}
-	read := func(_ context.Context, ms ...*primitive.MessageExt) (consumer.ConsumeResult, error) {
-		for _, m := range ms {
-			part := fmt.Sprint(m.Queue.BrokerName, "/", m.Queue.QueueId)
-			r.p.ledger.Read(m.Body, part, m.QueueOffset, false)
-		}
-		return consumer.ConsumeSuccess, nil
-	}
-	if err := c.Subscribe(r.topic, consumer.MessageSelector{}, read); err != nil {
-		return err
-	}
-	if err := c.Start(); err != nil {
 		return err
 	}
 	quiet(ctx, r.p.ledger, 1500*time.Millisecond)
@@ -235,6 +225,9 @@ func (r *rocketLoad) drain(ctx context.Context) error {
 }
 
 func (r *rocketLoad) close() {
+	if r.consumer != nil {
+		_ = r.consumer.Shutdown() // it is not used again
+	}
 	if r.producer != nil {
 		_ = r.producer.Shutdown() // it is not used again
 	}

@@ -22,7 +22,7 @@ var rocketLoader []byte
 
 // javaReaders are the loader's consumers: one with the client's defaults, one that asks
 // the NameServers for routes every second instead of every 30 s.
-var javaReaders = []string{"default", "quick"}
+var javaReaders = []string{liveConsumer, "quick"}
 
 // javaLoad is RocketMQ's Java client as it is, in a process of its own that does what it is
 // told by lines: see java/RocketLoader.java. Topics and groups are made as rocketLoad does.

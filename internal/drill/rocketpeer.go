@@ -25,8 +25,8 @@ type rocketPeer struct {
 const portsApart = 10
 
 // startRocketPeer starts three nodes of the program that the user named.
-func startRocketPeer(ctx context.Context, program, dir, base, layout string) (Cluster, error) {
-	l, err := newLocal(base)
+func startRocketPeer(ctx context.Context, program, dir, base, layout string, s setup) (Cluster, error) {
+	l, err := newLocal(base, s)
 	if err != nil {
 		return nil, err
 	}

@@ -39,6 +39,9 @@ type Injection struct {
 	Window
 	Gaps
 	Waited map[string]time.Duration `json:"waited_ns,omitempty"` // by consumers that read during the load
+
+	Impact      *Impact      `json:"impact,omitempty"`      // of a partial fault
+	Observation *Observation `json:"observation,omitempty"` // of a partial fault in Trine
 }
 
 // series owns the clients of one cluster while one fault is injected.
@@ -108,27 +111,37 @@ func (s *series) prepare(ctx context.Context, id string) error {
 		err = fmt.Errorf("seat the clients: %w", err)
 	}
 	errs := make([]error, len(s.f.modes))
-	ready, cancel := context.WithTimeout(ctx, s.o.patience(readyMax))
-	defer cancel()
-	var wait sync.WaitGroup
 	rate := max(1, s.o.Rate/len(s.f.modes))
 	for i, m := range s.f.modes {
 		t := &track{m: m, w: m.open(), res: Result{Broker: s.o.broker, Mode: m.Name, Fault: s.fault,
-			Rate: rate, Layout: s.f.layout(s.o)}}
+			Rate: rate, Layout: s.f.layout(s.o, s.fault)}}
 		t.p = &plan{id: fmt.Sprintf("%s-%02d", id, i+1), leader: s.seats.leader, target: s.seats.target,
-			at: s.seats.at(m.Dead), groups: s.f.groups(m, s.seats), rate: rate, cluster: s.c}
+			at: s.seats.at(m.Dead), groups: s.f.groups(m, s.seats, s.o.Topology), rate: rate, cluster: s.c,
+			topology: s.o.Topology, replicas: s.o.Topology.replicas(), consumers: faultNamed(s.fault).Partial}
 		t.p.ledger = NewLedger(t.p.id)
-		s.track = append(s.track, t)
-		if err == nil {
-			wait.Go(func() { // ends with ready at the latest; waited for below
-				if e := t.w.prepare(ready, t.p); e != nil {
-					errs[i] = fmt.Errorf("prepare %s: %w", m.Name, e)
-				}
-			})
+		if t.p.consumers {
+			t.p.ledger.Readers(liveConsumer)
 		}
+		s.track = append(s.track, t)
+	}
+	if err == nil && s.o.Topology.Grow {
+		err = s.grow(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	ready, cancel := context.WithTimeout(ctx, s.o.patience(readyMax))
+	defer cancel()
+	var wait sync.WaitGroup
+	for i, t := range s.track {
+		wait.Go(func() { // ends with ready at the latest; waited for below
+			if err := t.w.prepare(ready, t.p); err != nil {
+				errs[i] = fmt.Errorf("prepare %s: %w", t.m.Name, err)
+			}
+		})
 	}
 	wait.Wait()
-	return errors.Join(append(errs, err)...)
+	return errors.Join(errs...)
 }
 
 // load runs all clients, injects the faults, and reads everything back.
@@ -211,13 +224,19 @@ func (t *track) judge(err error, crashed []int) Result {
 	if len(crashed) > 0 {
 		r.Broken = append(r.Broken, fmt.Sprintf("node %v ended by itself", crashed))
 	}
-	if t.m.Refuses && below(e, ws) > 0 {
+	for i := range r.Runs {
+		r.Broken = append(r.Broken, t.m.brokenDuring(r.Fault, &r.Runs[i])...)
+	}
+	// A replica with a bad disk or link still counts toward min.insync.replicas.
+	kind := faultNamed(r.Fault)
+	refuses := t.m.Refuses && (!kind.Partial || kind.Zone)
+	if refuses && below(e, ws) > 0 {
 		r.Broken = append(r.Broken, "acknowledged with a copy away")
 	}
 	if r.Valid = err == nil; !r.Valid {
 		r.Why = strings.ReplaceAll(err.Error(), "\n", "; ")
 	}
-	if r.Valid && t.m.Refuses && r.Fault != "none" && r.Refused == 0 {
+	if r.Valid && refuses && r.Fault != "none" && r.Refused == 0 {
 		r.Valid, r.Why = false, "nothing was refused, so nothing was shown"
 	}
 	return r

@@ -61,11 +61,11 @@ func (p pair) memory(t *testing.T, node int) int {
 func TestTwoNodesAndAWitnessGoOnWithoutAnyOne(t *testing.T) {
 	program := broker(t)
 	alone(t)
-	l, err := newLocal(fmt.Sprintf("127.%d.%d.0", 100+os.Getpid()/250%100, 1+os.Getpid()%250))
+	l, err := newLocal(fmt.Sprintf("127.%d.%d.0", 100+os.Getpid()/250%100, 1+os.Getpid()%250),
+		setup{topology: Topology{Witness: true}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	l.witness = 3
 	if err := l.launch(program, t.TempDir(), 1, "--kafka-copies", "2"); err != nil {
 		t.Fatal(err)
 	}
@@ -75,13 +75,14 @@ func TestTwoNodesAndAWitnessGoOnWithoutAnyOne(t *testing.T) {
 	}
 	defer c.Close()
 	modes := map[string]workload{
-		"kafka-majority": &kafkaLoad{acks: "all", idempotent: true, majority: true, minimum: 1, copies: 2},
+		"kafka-majority": &kafkaLoad{acks: "all", idempotent: true, majority: true, minimum: 1},
 		"amqp-quorum":    &amqpLoad{kind: "quorum"}, "amqp-mirrored": &amqpLoad{kind: "classic", mirrored: true},
 		"rocket-dledger": &rocketLoad{mode: "dledger"}}
 	plans := map[string]*plan{}
 	for name, w := range modes {
 		id := fmt.Sprintf("%s-%d", name, os.Getpid())
-		p := &plan{id: id, leader: 1, target: 1, at: []int{2, 1}, groups: []int{1, 2}, rate: 150, cluster: c, ledger: NewLedger(id)}
+		p := &plan{id: id, leader: 1, target: 1, at: []int{2, 1}, groups: []int{1, 2}, rate: 150,
+			replicas: 2, cluster: c, ledger: NewLedger(id)}
 		plans[name] = p
 		ready, cancel := context.WithTimeout(t.Context(), readyMax)
 		if err := w.prepare(ready, p); err != nil {
