@@ -27,7 +27,8 @@ func (s *Shard) Digests() []Digest {
 	var ds []Digest
 	for _, c := range s.list {
 		if s.bare(c) {
-			ds = append(ds, Digest{Stream: c.id, Name: s.nameOf(c), Bare: true, Done: c.done, Tail: c.rep.Tail().Bytes()})
+			ds = append(ds, Digest{Stream: c.id, Name: s.nameOf(c), Bare: true, Last: c.rep.Status().Last,
+				Done: c.done, Tail: c.rep.Tail().Bytes()})
 			continue
 		}
 		h := fnv.New64a()
@@ -44,3 +45,6 @@ func (s *Shard) Digests() []Digest {
 	}
 	return ds
 }
+
+// LeaseValid reports whether this node would consider its lease valid at the given time. It is for tests.
+func (s *Shard) LeaseValid(now core.Time) bool { return s.lease.Valid(now, s.machine.Voters()) }
