@@ -16,14 +16,8 @@ import (
 	wire "trine/internal/link"
 )
 
-// The longest that a call and the Hellos after it may take.
-const (
-	dialMax  = 500 * time.Millisecond
-	helloMax = time.Second
-)
-
-// heardMax is how long a connected run may have been silent for another run of the
-// same node or disk to take its place; within it, the other is a clone.
+// heardMax is how long after the last message of a connected run another run of the same node or disk
+// counts as a clone. The other run may take its place once the failure timeout has passed.
 const heardMax = core.Second
 
 var errReplaced = errors.New("replaced by a newer connection")
@@ -257,17 +251,17 @@ func (n *Node) accept() {
 			continue
 		}
 		n.acceptWait.Add(1)
-		go n.greet(c) // ends within helloMax, or with its join
+		go n.greet(c) // ends within handshakeTimeout, or with its join
 	}
 }
 
 // greet answers one call.
 func (n *Node) greet(c net.Conn) {
 	defer n.acceptWait.Done()
-	tune(c)
+	tune(c, n.failureTimeout())
 	raw := c
 	defer context.AfterFunc(n.ctx, func() { raw.Close() })()
-	c.SetDeadline(time.Now().Add(helloMax))
+	c.SetDeadline(time.Now().Add(n.handshakeTimeout()))
 	c, h, secured, err := n.hear(c)
 	n.greeting.Add(-1)
 	if err != nil {
@@ -349,9 +343,13 @@ func (n *Node) judge(h wire.Hello) (wire.Refusal, string) {
 			"or a configuration copied?", n.self)
 	}
 	if k := n.peers.holder(h.Peer); k != nil {
-		if n.now().Mono-core.Time(k.heard.Load()) < heardMax {
+		silence := n.now().Mono - core.Time(k.heard.Load())
+		if silence < heardMax {
 			return wire.Cloned, fmt.Sprintf("%v is connected to node %d as another process",
 				k.peer, n.self.Node)
+		}
+		if time.Duration(silence) < n.failureTimeout() {
+			return wire.NotReady, fmt.Sprintf("the previous process of %v may still have its lease", k.peer)
 		}
 		k.end(errReplaced)
 	}

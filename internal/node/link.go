@@ -57,6 +57,7 @@ func newLink(n *Node, of *peer, p core.Peer, version uint8, told int, conns [2]n
 // start begins to read and write; the peer's wait group knows the four goroutines,
 // and Node.Close waits for it.
 func (k *link) start() {
+	k.tune() // The failure timeout may have changed since the handshake.
 	k.of.wait.Add(4)
 	for _, l := range k.lanes {
 		go l.read()

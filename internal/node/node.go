@@ -73,6 +73,7 @@ type Node struct {
 	monitor  *diskmon.Monitor
 	listener net.Listener
 	resolver *resolver
+	timeout  atomic.Int64 // see failureTimeout
 	began    time.Time
 
 	inbox  inbox
@@ -132,6 +133,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 		n.resolver.lookup = net.DefaultResolver.LookupNetIP
 	}
 	n.peers = &peers{n: n, all: map[core.NodeID]*peer{}}
+	n.view.watchDocuments(documentWatcher{core.FailureTimeoutKey, n.followTimeout})
 	n.queries = &queries{n: n, conns: make(chan net.Conn), closed: make(chan struct{})}
 	report, err := n.open()
 	if err == nil {

@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -138,21 +139,28 @@ func (s *peers) dial(id core.NodeID) {
 // holder gives the run, other than p, that holds p's disk or node in a link that
 // was heard of lately.
 func (s *peers) holder(p core.Peer) *link {
-	s.mu.Lock()
-	all := make([]*peer, 0, len(s.all))
-	for _, q := range s.all {
-		all = append(all, q)
-	}
-	s.mu.Unlock()
-	for _, q := range all {
-		q.mu.Lock()
-		k := q.link
-		q.mu.Unlock()
-		if k != nil && k.peer != p && (k.peer.Node == p.Node || k.peer.Disk == p.Disk) {
+	for _, k := range s.links() {
+		if k.peer != p && (k.peer.Node == p.Node || k.peer.Disk == p.Disk) {
 			return k
 		}
 	}
 	return nil
+}
+
+// links returns the links that are up.
+func (s *peers) links() []*link {
+	s.mu.Lock()
+	all := slices.Collect(maps.Values(s.all))
+	s.mu.Unlock()
+	var links []*link
+	for _, p := range all {
+		p.mu.Lock()
+		if p.link != nil {
+			links = append(links, p.link)
+		}
+		p.mu.Unlock()
+	}
+	return links
 }
 
 // close ends all links and waits for the callers and the links' goroutines. The

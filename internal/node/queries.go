@@ -52,7 +52,7 @@ func (q *queries) Addr() net.Addr { return q.n.listener.Addr() }
 // offer hands a connection to whoever listens, or closes it.
 func (q *queries) offer(c net.Conn) {
 	c.SetDeadline(time.Time{})
-	late := time.NewTimer(helloMax)
+	late := time.NewTimer(q.n.handshakeTimeout())
 	defer late.Stop()
 	select {
 	case q.conns <- c:

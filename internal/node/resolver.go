@@ -12,6 +12,9 @@ import (
 	"time"
 )
 
+// lookupWait is how long a connection attempt waits for a lookup.
+const lookupWait = 500 * time.Millisecond
+
 // lookupInterval is the minimum time between two lookups of one host name.
 const lookupInterval = time.Second
 
@@ -39,8 +42,8 @@ type resolvedHost struct {
 }
 
 // dial connects to host:port. It returns the error of the first address if none accepts the connection.
-func (r *resolver) dial(address string) (net.Conn, error) {
-	dialer := net.Dialer{Timeout: dialMax}
+func (r *resolver) dial(address string, timeout time.Duration) (net.Conn, error) {
+	dialer := net.Dialer{Timeout: timeout}
 	host, port, named := splitHostName(address)
 	if !named {
 		return dialer.DialContext(r.ctx, "tcp", address)
@@ -71,7 +74,7 @@ func splitHostName(address string) (host, port string, named bool) {
 }
 
 // resolve returns at least one address of a host, or an error. current is false if the addresses are from
-// before a lookup that failed or is still running. It waits for a lookup for dialMax at most, and only if it
+// before a lookup that failed or is still running. It waits for a lookup for lookupWait at most, and only if it
 // started the lookup or knows no address.
 func (r *resolver) resolve(host string) (addresses []netip.Addr, current bool, err error) {
 	r.mu.Lock()
@@ -90,7 +93,7 @@ func (r *resolver) resolve(host string) (addresses []netip.Addr, current bool, e
 		r.mu.Unlock()
 		select {
 		case <-running:
-		case <-time.After(dialMax):
+		case <-time.After(lookupWait):
 		}
 		r.mu.Lock()
 	}
@@ -123,7 +126,7 @@ func (r *resolver) refresh(host string, h *resolvedHost) {
 	case err != nil:
 		h.logged = h.finished
 		r.log.Warn("failed to resolve a peer's host name", "host", host, "err", err, "last_addresses", h.addresses)
-	case took > dialMax:
+	case took > lookupWait:
 		h.logged = h.finished
 		r.log.Warn("slow name lookup; check the name servers in /etc/resolv.conf", "host", host, "took", took)
 	}

@@ -20,7 +20,7 @@ func TestPeersLinkThroughASlowNameServerAndKeepTheLastAddress(t *testing.T) {
 			return nil, errors.New("name server is down")
 		}
 		select {
-		case <-time.After(dialMax + 200*time.Millisecond):
+		case <-time.After(lookupWait + 200*time.Millisecond):
 			return []netip.Addr{netip.MustParseAddr(ownHost)}, nil
 		case <-ctx.Done():
 			return nil, ctx.Err()
@@ -38,7 +38,7 @@ func TestPeersLinkThroughASlowNameServerAndKeepTheLastAddress(t *testing.T) {
 		defer a.resolver.mu.Unlock()
 		return a.resolver.hosts["peer.test"].err != nil
 	}, a)
-	if _, err := a.resolver.dial(byName(free[1])); err == nil || errors.Is(err, syscall.ECONNREFUSED) {
+	if _, err := a.resolver.dial(byName(free[1]), time.Second); err == nil || errors.Is(err, syscall.ECONNREFUSED) {
 		t.Errorf("a refusal at an unconfirmed address counts as evidence: %v", err)
 	}
 	mustStart(t, second)

@@ -41,6 +41,9 @@ type begun struct {
 	first []byte
 }
 
+// NetConn returns the underlying connection, as tls.Conn does.
+func (b *begun) NetConn() net.Conn { return b.Conn }
+
 func (b *begun) Read(p []byte) (int, error) {
 	if len(b.first) == 0 {
 		return b.Conn.Read(p)
@@ -89,12 +92,12 @@ func (n *Node) unproved(h wire.Hello) wire.Hello {
 // reach opens a connection to an address, over TLS where cfg is not nil. Its deadline is
 // set.
 func (n *Node) reach(address string, id core.NodeID, cfg *tls.Config) (net.Conn, error) {
-	c, err := n.resolver.dial(address)
+	c, err := n.resolver.dial(address, n.handshakeTimeout()/2)
 	if err != nil {
 		return nil, err
 	}
-	tune(c)
-	c.SetDeadline(time.Now().Add(helloMax))
+	tune(c, n.failureTimeout())
+	c.SetDeadline(time.Now().Add(n.handshakeTimeout()))
 	if cfg == nil {
 		return c, nil
 	}

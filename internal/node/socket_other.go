@@ -7,9 +7,4 @@ import (
 	"time"
 )
 
-func tune(c net.Conn) {
-	if t, ok := c.(*net.TCPConn); ok {
-		t.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second,
-			Interval: time.Second, Count: 3})
-	}
-}
+func setUserTimeout(*net.TCPConn, time.Duration) {}
