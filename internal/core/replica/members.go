@@ -71,9 +71,7 @@ func (c *group) look() {
 	last := c.tail.Last()
 	c.eachPeer(func(p peerView) {
 		a := c.account(p.disk)
-		if p.match >= last {
-			a.caughtAt = c.now
-		}
+		a.advance(c.now, p.match, last)
 		if p.active || p.disk == c.cfg.Self {
 			a.heardAt = c.now
 		}
@@ -115,8 +113,29 @@ func (c *group) account(d core.DiskID) *account {
 			return &c.accounts[i]
 		}
 	}
-	c.accounts = append(c.accounts, account{d, c.now, c.now})
+	c.accounts = append(c.accounts, account{disk: d, caughtAt: c.now, heardAt: c.now})
 	return &c.accounts[len(c.accounts)-1]
+}
+
+// advance records that a member has the log up to match, while the leader has it up to last.
+func (a *account) advance(now core.Time, match, last core.Index) {
+	switch {
+	case match >= last:
+		a.caughtAt, a.mark = now, 0
+	case match >= a.mark:
+		a.caughtAt, a.mark, a.markAt = now-a.lag(now, match), last, now
+	}
+}
+
+// lag returns for how long at most a member has lacked the entry after match.
+func (a *account) lag(now core.Time, match core.Index) core.Time {
+	switch {
+	case a.mark == 0: // it lacked nothing at the last look, which may be long ago if the group was quiesced
+		return min(now-a.caughtAt, beatTicks*TickEvery)
+	case match >= a.mark:
+		return now - a.markAt
+	}
+	return now - a.caughtAt
 }
 
 func (c *group) Votes(d core.DiskID) bool {
@@ -316,7 +335,7 @@ func (c *group) Progress(now core.Time) []Progress {
 	c.eachPeer(func(p peerView) {
 		out := Progress{Disk: p.disk, Match: p.match, InSync: !p.learner, Late: slices.Contains(c.fed.lagging, p.disk)}
 		if p.match < last {
-			out.Lag = c.now - c.account(p.disk).caughtAt
+			out.Lag = c.account(p.disk).lag(c.now, p.match)
 		}
 		ps = append(ps, out)
 	})

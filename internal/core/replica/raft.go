@@ -78,6 +78,11 @@ type wait struct {
 type account struct {
 	disk              core.DiskID
 	caughtAt, heardAt core.Time
+
+	// A busy member rarely has the very last entry. Once it has mark, which was the
+	// last one at markAt, it has everything up to that time. mark is 0 while it lacks nothing.
+	mark   core.Index
+	markAt core.Time
 }
 
 // NewRaft makes a copy under Raft from what its disk has; rec is nil for a new
