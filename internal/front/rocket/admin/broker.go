@@ -89,7 +89,7 @@ func (s *Service) haStatus(c *remoting.Conn, group string, _ core.Now) {
 		if host, _, err := net.SplitHostPort(c.W.Info().Local.String()); err == nil && strings.HasPrefix(addr, ":") {
 			addr = host + addr
 		}
-		slaves[n.Node] = &copyState{Addr: addr, InSync: n.Reachable()}
+		slaves[n.Node] = &copyState{Addr: addr, InSync: n.Reachable() && n.Health.Disk < core.DiskFull}
 	}
 	sts := streamsOf(s.queuesOf(group))
 	left := len(sts) + 1 // counted on the node's loop alone
@@ -141,9 +141,15 @@ func follow(st *core.Stream, about *core.Survey, slaves map[core.NodeID]*copySta
 			at = about.Copies[i]
 		}
 		one.copies++
+		one.InSync = one.InSync && at.InSync && at.Lag < core.LagLimit
+		if at.Last == 0 && about.Held > 0 {
+			// A leader learns positions only from answers, so it has none for a slave that has been
+			// down since the election. Counting that as 0 would report the whole log as missing.
+			one.InSync = false
+			continue
+		}
 		one.Ack += int64(at.Last)
 		one.Diff += int64(end - at.Last)
-		one.InSync = one.InSync && at.InSync
 	}
 	return int64(end)
 }
