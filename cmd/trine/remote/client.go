@@ -214,38 +214,65 @@ func (c *Client) Base() (url.URL, error) {
 	return u, nil
 }
 
-// chooseMax is how long one of several nodes is waited for.
-const chooseMax = 2 * time.Second
+// chooseMax is how long one of several nodes is waited for, and chooseNext how long until the next is tried too.
+const (
+	chooseMax  = 2 * time.Second
+	chooseNext = 250 * time.Millisecond
+)
+
+// probe is the answer of one of several nodes to GET /readyz.
+type probe struct {
+	client *Client
+	ready  bool
+	err    error
+}
 
 // choose finds among several addresses the first whose node serves, else the first whose node answers:
-// that one knows at least how the cluster was.
+// that one knows at least how the cluster was. A node that hangs does not delay those after it for long.
 func (c *Client) choose() error {
 	c.any = c.At
-	answers, problems := "", []error(nil)
-	for at := range strings.SplitSeq(c.any, ",") {
-		one := Client{At: strings.TrimSpace(at), tls: c.tls}
-		u, err := one.Base()
-		if err != nil {
-			return err
+	addresses := strings.Split(c.any, ",")
+	probes, results := make([]probe, len(addresses)), make(chan *probe, len(addresses))
+	for started, ended := 0, 0; ended < len(probes); {
+		var next <-chan time.Time
+		if started < len(probes) {
+			p := &probes[started]
+			p.client = &Client{At: strings.TrimSpace(addresses[started]), tls: c.tls, HTTP: http.Client{Timeout: chooseMax}}
+			u, err := p.client.Base()
+			if err != nil {
+				return err
+			}
+			go func() { p.run(u); results <- p }() // ends within chooseMax
+			started, next = started+1, time.After(chooseNext)
 		}
-		one.HTTP.Timeout = chooseMax
-		r, err := one.HTTP.Get(u.String() + "/readyz")
-		if err != nil {
-			problems = append(problems, fmt.Errorf("%w%s", err, advice(err)))
-			continue
+		select {
+		case <-next:
+		case p := <-results:
+			if ended++; p.ready {
+				c.At, c.HTTP.Transport = p.client.At, p.client.HTTP.Transport
+				return nil
+			}
 		}
-		r.Body.Close()
-		if r.StatusCode == http.StatusOK {
-			c.At, c.HTTP.Transport = one.At, one.HTTP.Transport
+	}
+	var problems []error
+	for _, p := range probes {
+		if p.err == nil {
+			c.At = p.client.At
 			return nil
 		}
-		answers = cmp.Or(answers, one.At)
+		problems = append(problems, p.err)
 	}
-	if answers == "" {
-		return fmt.Errorf("no node answers: %w", errors.Join(problems...))
+	return fmt.Errorf("no node answers: %w", errors.Join(problems...))
+}
+
+func (p *probe) run(u url.URL) {
+	r, err := p.client.HTTP.Get(u.String() + "/readyz")
+	if err != nil {
+		p.err = fmt.Errorf("%w%s", err, advice(err))
+		return
 	}
-	c.At = answers
-	return nil
+	r.Body.Close()
+	p.ready = r.StatusCode == http.StatusOK
 }
 
 // Anew has the next call choose again.
