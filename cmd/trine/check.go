@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -69,6 +70,10 @@ func checkCommand() *cobra.Command {
 func (s *clusterStatus) line() string {
 	var why []string
 	for _, r := range s.Reasons {
+		if slices.ContainsFunc(s.Causes, func(c admin.Cause) bool { return c.Text == r.Because }) {
+			why = append(why, r.Because)
+			continue
+		}
 		why = append(why, fmt.Sprintf("%s %d (%s)", strings.ReplaceAll(r.Kind, "_", " "), r.Count, r.Because))
 	}
 	if len(why) == 0 {
@@ -76,6 +81,9 @@ func (s *clusterStatus) line() string {
 	}
 	if len(why) == 0 {
 		why = []string{count(len(s.Nodes), "node") + ", " + count(s.Counts.All, "queue or topic", "queues and topics")}
+	}
+	if n := len(s.Warnings); n > 0 {
+		why = append(slices.Clip(why), count(n, "warning")+" about zones, see trine status")
 	}
 	return strings.ToUpper(s.Verdict) + "  " + strings.Join(why, "; ")
 }

@@ -59,11 +59,19 @@ func nodeListCommand() *cobra.Command {
 				if n.Since > 0 && state == "dead" {
 					state += " since " + time.UnixMilli(int64(n.Since)).Format("15:04:05")
 				}
+				state += conditions(&n)
 				if n.DiskShort {
 					disk += " (hardly room)"
 				}
 				fmt.Fprintf(t, "%d\t%s\t%s\t%d\t%d\t%s\t%s\t%s\t%s\n", n.Node, state, cmp.Or(n.Release, "-"),
 					*n.Streams, *n.Copies, votes, cmp.Or(n.Rack, "-"), cmp.Or(n.Addresses[admin.Name], "-"), disk)
+			}
+			for i := range all {
+				for _, cause := range all[i].Causes {
+					if cause.Node == all[i].Node { // a broken link is listed at both of its ends
+						fmt.Fprintln(t, term.Text(cause.Text))
+					}
+				}
 			}
 			return t.Flush()
 		},

@@ -5,11 +5,13 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
 
 	"trine/cmd/trine/term"
+	"trine/internal/core"
 	"trine/internal/front/admin"
 )
 
@@ -20,11 +22,7 @@ func (s *clusterStatus) screen(o *statusOptions) []byte {
 	if s.Warning != "" {
 		fmt.Fprintf(&b, "WARNING: %s.\n", s.Warning)
 	}
-	for _, r := range s.Reasons {
-		if r.Kind == "one_copy" {
-			fmt.Fprintf(&b, "In %s %s.\n", count(r.Count, "stream"), r.Because)
-		}
-	}
+	s.causes(&b)
 	t := tabwriter.NewWriter(&b, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(t, "\nNODE\tSTATE\tCATALOG\tRACK\tLEADS\tCOPIES\tCATCHING UP\tADDRESS")
 	for i := range s.Nodes {
@@ -32,6 +30,7 @@ func (s *clusterStatus) screen(o *statusOptions) []byte {
 	}
 	t.Flush()
 	s.looks(&b, o)
+	s.zones(&b)
 	s.growing(&b)
 	if len(s.Next) > 0 {
 		fmt.Fprintf(&b, "\nNext: %s.\n", term.Text(strings.Join(s.Next, "; ")))
@@ -40,6 +39,88 @@ func (s *clusterStatus) screen(o *statusOptions) []byte {
 		s.streams(&b)
 	}
 	return b.Bytes()
+}
+
+// causes prints the faults of running nodes, their consequences, and what is missing from the answer.
+func (s *clusterStatus) causes(w io.Writer) {
+	for _, c := range s.Causes {
+		fmt.Fprintln(w, term.Text(c.Text))
+	}
+	for _, r := range s.Reasons {
+		switch r.Kind {
+		case "one_copy":
+			fmt.Fprintf(w, "In %s %s.\n", count(r.Count, "stream"), r.Because)
+		case "one_zone":
+			fmt.Fprintf(w, "The in-sync replicas of %s are all in one zone.\n", count(r.Count, "queue or partition", "queues and partitions"))
+		case "metadata_stalled":
+			fmt.Fprintf(w, "The cluster metadata cannot change: %s.\n", r.Because)
+		}
+	}
+	if n := len(s.Unanswered); n > 0 {
+		fmt.Fprintf(w, "Missing from this answer: the replicas on %s %s, which did not answer in time.\n", plural(n, "node", "nodes"), nodeList(s.Unanswered))
+	}
+	if s.NoConsumers {
+		fmt.Fprintln(w, "Missing from this answer: consumer lag and refused clients, which were not reported in time.")
+	}
+}
+
+func nodeList(ns []core.NodeID) string {
+	return strings.ReplaceAll(strings.Trim(fmt.Sprint(ns), "[]"), " ", ", ")
+}
+
+// conditions returns what is wrong with a running node, to follow its state: ", disk stalled".
+func conditions(n *admin.Node) string {
+	var all []string
+	for _, c := range n.Causes {
+		text := strings.ReplaceAll(c.Kind, "_", " ")
+		if c.Peer != 0 {
+			text = "partially connected"
+		}
+		if !slices.Contains(all, ", "+text) {
+			all = append(all, ", "+text)
+		}
+	}
+	return strings.Join(all, "")
+}
+
+// zones prints what the failure of each zone would do, and the warnings about the layout.
+func (s *clusterStatus) zones(b *bytes.Buffer) {
+	names := func(n int, list []admin.AtRisk) string {
+		if n == 0 {
+			return "nothing"
+		}
+		var all []string
+		for i := range list {
+			all = append(all, list[i].Name)
+		}
+		if n > len(all) {
+			return fmt.Sprintf("%s and %d more", term.List(all), n-len(all))
+		}
+		return term.List(all)
+	}
+	t := tabwriter.NewWriter(b, 0, 4, 2, ' ', 0)
+	for i := range s.Zones {
+		z := &s.Zones[i]
+		if i == 0 {
+			fmt.Fprintln(t, "\nIF THIS ZONE FAILS\tNODES\tSTOPS\tLOSES MESSAGES")
+		}
+		stops, loses := names(z.StopsCount, z.Stops), names(z.LosesCount, z.Loses)
+		if z.UnknownCount > 0 {
+			unknown := "unknown for " + names(z.UnknownCount, z.Unknown)
+			stops, loses = strings.TrimPrefix(stops+"; "+unknown, "nothing; "), strings.TrimPrefix(loses+"; "+unknown, "nothing; ")
+		}
+		if z.MetadataStops {
+			stops = strings.TrimSuffix("the cluster metadata; "+stops, "; nothing")
+		}
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", term.Text(z.Zone), nodeList(z.Nodes), stops, loses)
+	}
+	t.Flush()
+	for i, w := range s.Warnings {
+		if i == 0 {
+			b.WriteByte('\n')
+		}
+		fmt.Fprintf(b, "WARNING: %s.\n", term.Text(w.Text))
+	}
 }
 
 // headline says all in a line.
@@ -60,7 +141,7 @@ func (s *clusterStatus) headline(w io.Writer) {
 		fmt.Fprint(w, ".")
 	case c.All == 0:
 		fmt.Fprint(w, ". No queues or topics yet.")
-	case bad+c.AtRisk+c.Damaged == 0:
+	case bad+c.AtRisk+c.Damaged+c.Unknown == 0:
 		fmt.Fprintf(w, ", %s.", count(c.All, "queue or topic", "queues and topics"))
 		if c.Survive > 0 {
 			fmt.Fprintf(w, " %d %s the failure of any node.", c.Survive, plural(c.Survive, "survives", "survive"))
@@ -79,6 +160,7 @@ func (s *clusterStatus) headline(w io.Writer) {
 		add(c.ReadOnly, "can only be read", "can only be read")
 		add(c.Damaged, "has lost something", "have lost something")
 		add(c.AtRisk, "would not survive another node", "would not survive another node")
+		add(c.Unknown, "has an unknown risk", "have an unknown risk")
 		fmt.Fprintf(w, ". Of %s %s.", count(c.All, "queue or topic", "queues and topics"), strings.Join(parts, ", "))
 	}
 	fmt.Fprintf(w, "  (node %d, %s)\n", s.Asked, time.UnixMilli(int64(s.At)).Format(time.TimeOnly))
@@ -109,9 +191,9 @@ func (s *clusterStatus) node(w io.Writer, n *admin.NodeHealth) {
 		role += ", witness"
 	}
 	if since := time.Duration(s.At-n.Since) * time.Millisecond; n.Since > 0 && n.State != "alive" && since >= time.Second {
-		state += " for " + lasting(since)
+		state += " for " + admin.Lasting(since)
 	}
-	if n.DiskShort {
+	if state += conditions(&n.Node); n.DiskShort && !strings.Contains(state, "disk full") {
 		state += ", disk full"
 	}
 	if n.Behind > 0 {
@@ -120,29 +202,16 @@ func (s *clusterStatus) node(w io.Writer, n *admin.NodeHealth) {
 			late += ", " + count(int(n.BehindRecords), "record")
 		}
 		if n.BehindMs > 0 {
-			late += ", " + lasting(time.Duration(n.BehindMs)*time.Millisecond)
+			late += ", " + admin.Lasting(time.Duration(n.BehindMs)*time.Millisecond)
 		}
 	}
 	fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%d\t%d\t%s\t%s\n", n.Node.Node, state, role, cmp.Or(n.Rack, "-"), n.Led,
 		n.Copies, late, cmp.Or(n.Addresses[admin.Name], "-"))
 }
 
-// lasting writes a duration in its largest unit.
-func lasting(d time.Duration) string {
-	switch {
-	case d < time.Minute:
-		return fmt.Sprintf("%d s", d/time.Second)
-	case d < 2*time.Hour:
-		return fmt.Sprintf("%d min", d/time.Minute)
-	case d < 48*time.Hour:
-		return fmt.Sprintf("%d h", d/time.Hour)
-	}
-	return fmt.Sprintf("%d days", d/(24*time.Hour))
-}
-
 // headings are those of the lines about queues and topics, by their state.
 var headings = map[string]string{"down": "DOWN", "read_only": "READ ONLY", "electing": "NO LEADER YET",
-	"damaged": "DAMAGED", "at_risk": "AT RISK", "single": "ON ONE NODE"}
+	"damaged": "DAMAGED", "at_risk": "AT RISK", "unknown": "RISK UNKNOWN", "single": "ON ONE NODE"}
 
 // looks prints the queues and topics that need a look.
 func (s *clusterStatus) looks(b *bytes.Buffer, o *statusOptions) {

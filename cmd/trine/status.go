@@ -30,6 +30,8 @@ type clusterStatus struct {
 	Warning string         `json:"warning,omitempty"` // why this may not be how it is now
 	Growing []survey.Look  `json:"falling_behind"`
 	Refused *int           `json:"refused_10m,omitempty"` // clients, within ten minutes
+	// NoConsumers is set if Growing and Refused are incomplete, because nodes did not answer in time.
+	NoConsumers bool `json:"consumers_missing,omitempty"`
 
 	inferred bool // the verdict is this program's, and there are no counts
 }
@@ -60,8 +62,10 @@ func statusCommand() *cobra.Command {
 		Short: "Show what is wrong and where, what one more failure would stop, and what to do next",
 		Long: "Show what is wrong and where, what one more failure would stop or lose, and what to do next.\n" +
 			"The first word says it: OK, DEGRADED (clients are served, but less is safe, or what has one copy\n" +
-			"waits for its node) or CRITICAL (what is to survive a failure is down). Only copies count whose\n" +
-			"nodes live and are heard.\n\n" +
+			"waits for its node) or CRITICAL (what is to survive a failure is down). A replica counts only if\n" +
+			"it is up to date and its node can write to its disk. Faults of running nodes come first: a stalled,\n" +
+			"slow or full disk, or nodes that cannot reach each other. With several zones (--rack), a table shows\n" +
+			"what the failure of each would stop or lose.\n\n" +
 			"  CATALOG       what the node does for what the cluster agrees on: leads, votes, or neither (-)\n" +
 			"  LEADS, COPIES of how many streams it is the leader, and has a copy\n" +
 			"  CATCHING UP   its copies that have lacked something for 2 s or more, and how far they are behind\n" +
@@ -82,11 +86,10 @@ func statusCommand() *cobra.Command {
 				return c.awaitOK(&o)
 			}
 			show := func() error {
-				s, err := c.status(&o)
+				s, err := c.statusWithConsumers(&o)
 				if err != nil {
 					return err
 				}
-				c.consumers(s)
 				return s.show(term.Stdout, &o)
 			}
 			if !o.watch {
@@ -165,6 +168,9 @@ func (c *client) status(o *statusOptions) (*clusterStatus, error) {
 	if o.asJSON || o.all || o.prefix != "" {
 		q.Set("streams", o.prefix)
 	}
+	if o.fits > 0 {
+		q.Set("streams_up_to", strconv.Itoa(o.fits))
+	}
 	if o.atRisk {
 		q.Set("names", strconv.Itoa(1_000_000))
 	}
@@ -172,8 +178,8 @@ func (c *client) status(o *statusOptions) (*clusterStatus, error) {
 	err := c.call(http.MethodGet, "health", q, nil, &s.Health)
 	if older := (*remote.Refusal)(nil); errors.As(err, &older) && older.Code == http.StatusNotFound {
 		err = c.olderStatus(o.prefix, s)
-	} else if err == nil && o.fits > 0 && !q.Has("streams") && s.Counts.Streams <= o.fits {
-		q.Set("streams", "")
+	} else if err == nil && !q.Has("streams") && len(s.Health.Streams) < s.Counts.Streams && s.Counts.Streams <= o.fits {
+		q.Set("streams", "") // earlier releases ignore streams_up_to
 		s.Health = admin.Health{}
 		err = c.call(http.MethodGet, "health", q, nil, &s.Health)
 	}
@@ -190,13 +196,26 @@ func (c *client) status(o *statusOptions) (*clusterStatus, error) {
 	return s, nil
 }
 
-// consumers adds who falls behind, and how many clients were refused. A node that does not say it says the rest.
-func (c *client) consumers(s *clusterStatus) {
-	var all admin.Overview
-	if s.Verdict != unknown && c.call(http.MethodGet, "overview", nil, nil, &all) == nil {
-		s.Refused = all.Refused
-		s.Growing = slices.DeleteFunc(all.Look, func(l survey.Look) bool { return l.Kind == "node" }) // they stand above
+// statusWithConsumers is status with the consumers that fall behind, and the number of refused clients.
+// It sends both requests at once, because each may have to wait for a node that hangs.
+func (c *client) statusWithConsumers(o *statusOptions) (*clusterStatus, error) {
+	if _, err := c.Base(); err != nil { // selects the node for both
+		return nil, err
 	}
+	var all admin.Overview
+	second, asked := *c, make(chan error, 1)
+	go func() { asked <- second.call(http.MethodGet, "overview", nil, nil, &all) }() // ends with the client's timeout
+	s, err := c.status(o)
+	if err != nil || s.Verdict == unknown {
+		return s, err
+	}
+	if err := <-asked; err != nil {
+		s.NoConsumers = os.IsTimeout(errors.Unwrap(err)) // a user who may not see them is not told each time
+		return s, nil
+	}
+	s.Refused, s.NoConsumers = all.Refused, slices.Contains(all.Missing, "look") || slices.Contains(all.Missing, "refused_10m")
+	s.Growing = slices.DeleteFunc(all.Look, func(l survey.Look) bool { return l.Kind == "node" }) // they stand above
+	return s, nil
 }
 
 // olderStatus asks a node whose release says nothing of the cluster's health.

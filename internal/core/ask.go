@@ -198,6 +198,11 @@ type Survey struct {
 	Known     Offset
 	Lent      []OffsetRange // of them, where it leads: those that consumers have
 	Cleaned   Offset        // if wanted: this copy has no records of transactions that were rolled back before it
+
+	// These are not sent between nodes, so they need SurveyAsk.Here.
+	Leads   bool     // this replica is the leader; a quiesced one lists no Copies, because all are complete
+	Lone    bool     // too few other replicas have every entry, so that commits depend on a witness's vote
+	Damaged []DiskID // replicas that lost entries to a disk error; added by callers that have asked their nodes
 }
 
 // Figures are what the leader of a stream says of it in short.

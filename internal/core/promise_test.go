@@ -49,6 +49,9 @@ func kept(p Policy, nodes []NodeInfo, first int) *Stream {
 	return s
 }
 
+// quiesced is the survey of a leader whose replicas have everything.
+var quiesced = &Survey{Leads: true}
+
 // TestEveryModeSaysWhatItPromises is the table of docs/MODES.md: what a stream of each mode does on nodes 1 to 3 of four
 // while some are dead, what one more death means, and for whom it waits.
 func TestEveryModeSaysWhatItPromises(t *testing.T) {
@@ -77,7 +80,7 @@ func TestEveryModeSaysWhatItPromises(t *testing.T) {
 	}
 	none, waits1 := "[]", "[1]"
 	single := []want{{Serving, Stopped, LosesAll, 0, 0, none}, {Stopped, Stopped, LosesAll, 0, 1, waits1}, {Serving, Stopped, LosesAll, 0, 0, none}}
-	majority := []want{{Serving, Serving, LosesNothing, 1, 0, none}, {Serving, Stopped, LosesNothing, 0, 1, none}, {Stopped, Stopped, LosesNothing, 0, 2, "[1 2]"}}
+	majority := []want{{Serving, Serving, LosesNothing, 1, 0, none}, {Serving, Stopped, LosesNothing, 0, 1, none}, {Stopped, Stopped, LosesUnknown, 0, 2, "[1 2]"}}
 	for name, w := range map[string][]want{ // all alive; node 1 dead; nodes 1 and 2 dead, or of two copies the second
 		"classic queue":                       single,
 		"RocketMQ master":                     single,
@@ -104,7 +107,7 @@ func TestEveryModeSaysWhatItPromises(t *testing.T) {
 		}
 		for i, dead := range away {
 			ns := cluster(4, 4, dead...)
-			got := NewOutlook(ns).Promise(kept(p, ns, 0), nil)
+			got := NewOutlook(ns).Promise(kept(p, ns, 0), quiesced)
 			is := want{got.Now, got.Next, got.Loses, got.Survives, got.Short, fmt.Sprint(got.WaitsFor)}
 			if is != w[i] {
 				t.Errorf("%s without %v: %+v, should be %+v", name, dead, is, w[i])
@@ -116,7 +119,7 @@ func TestEveryModeSaysWhatItPromises(t *testing.T) {
 // TestACopyThatIsFarBehindCannotStandIn: a quorum queue whose third copy lacks much does not survive a node.
 func TestACopyThatIsFarBehindCannotStandIn(t *testing.T) {
 	ns := cluster(3, 1)
-	behind := func(m *Member) bool { return m.Node == 3 }
+	behind := progress(voter(1), voter(2), lagging(3))
 	for _, p := range []Policy{Majority(3), InSync(3, 2, FlushLazy)} {
 		got := NewOutlook(ns).Promise(kept(p, ns, 0), behind)
 		if got.Now != Serving || got.Next == Serving || got.Survives != 0 || got.Short != 1 {

@@ -1,66 +1,228 @@
 package core
 
-// Without gives the nodes as they are once more of them have failed, for NewOutlook.
-func Without(nodes []NodeInfo, failed []NodeID) []NodeInfo {
-	left := append([]NodeInfo(nil), nodes...)
-	for i := range left {
-		if has(failed, left[i].Node) {
-			left[i].Alive = false
-		}
-	}
-	return left
+// Service is what clients can do with a stream.
+type Service uint8
+
+// The values of Service, the worst first.
+const (
+	Stopped  Service = iota // nothing, until nodes come back
+	ReadOnly                // read it; writes that need its replicas are refused
+	Electing                // nothing yet: enough replicas are there, and one of them is about to lead
+	Serving
+)
+
+// Loss is how much acknowledged data is lost.
+type Loss uint8
+
+// The values of Loss, the best first.
+const (
+	LosesNothing Loss = iota
+	LosesUnknown      // the asked node lacks the information to rule out a loss
+	LosesLatest       // what the other replicas do not have yet
+	LosesAll
+)
+
+// Forecast is what becomes of a stream if some nodes fail now.
+type Forecast struct {
+	Service  Service  // after any election, so never Electing
+	Unknown  bool     // Service is an estimate from the metadata alone
+	Loses    Loss     // if the nodes never come back, at worst; disks that are merely down still count
+	WaitsFor []NodeID // not serving: the nodes that have what it needs
 }
 
-// Loses tells what is lost of what was acknowledged to a stream's clients where nodes never come back, at
-// the worst.
-func (o *Outlook) Loses(s *Stream, gone []NodeID) Loss {
-	lost, up, inSync := 0, 0, 0
+// Forecast predicts the result of the simultaneous failure of some nodes. leader is the survey of the stream
+// on its leader's node, or nil if that could not be asked. Every verdict on further failures comes from here.
+func (o *Outlook) Forecast(s *Stream, leader *Survey, failed []NodeID) Forecast {
+	var buf [8]replicaView
+	set, c := o.replicaSet(s, leader, buf[:0]), o.after(failed)
+	f := Forecast{Service: c.settled(&set), Unknown: o.unknown(&set), Loses: c.loses(&set)}
+	if f.Service < Serving {
+		f.WaitsFor, _ = c.waitsFor(&set, f.Service)
+	}
+	return f
+}
+
+// unknown reports whether the asked node lacks information on which the stream's prospects depend.
+func (o *Outlook) unknown(s *replicaSet) bool {
+	hidden := s.count(func(r *replicaView) bool { return r.hidden && !r.heard }) > 0
+	return hidden || !o.Majority() || len(s.Members) > 1 && (!s.reported || s.Changing)
+}
+
+// settled returns the service after any election.
+func (c scenario) settled(s *replicaSet) Service {
+	if is := c.service(s); is != Electing {
+		return is
+	}
+	return Serving
+}
+
+// stores reports whether a replica or witness can take part in a commit.
+func (c scenario) stores(r *replicaView) bool {
+	return c.writes(r.nodeView) && !(c.future() && (r.lagging || r.damaged || r.cramped && !r.witness))
+}
+
+// service returns what clients can do with a stream.
+func (c scenario) service(s *replicaSet) Service {
+	var leader *replicaView
 	for i := range s.Members {
-		m := &s.Members[i]
-		if has(gone, m.Node) {
-			lost++
+		if r := &s.replicas[i]; r.id == s.Leader && c.runs(r.nodeView) && !r.stalled {
+			leader = r
+		}
+	}
+	if !s.Policy.elects() {
+		return c.serviceWithoutElections(s, leader)
+	}
+	commits := c.metadataCommits()
+	if !commits && (c.future() || leader == nil) || s.witnessed && c.future() && c.raftLoss(s) == LosesLatest {
+		return Stopped // in the second case the witness rightly refuses its vote to a replica that lacks entries
+	}
+	best := Stopped
+	if leader != nil && c.leased(leader.nodeView) {
+		if best = c.ledBy(s, leader, commits); best == Serving {
+			return best
+		}
+	}
+	for i := range s.Members {
+		r := &s.replicas[i]
+		if r == leader || !commits || !c.stores(r) || !r.inSync && s.Policy.Election != ElectAny || !c.leased(r.nodeView) {
 			continue
 		}
-		if o.alive[m.Disk] {
-			up++
-		}
-		if m.InSync {
-			inSync++
+		if best = max(best, c.ledBy(s, r, commits)); best == Serving {
+			return Electing
 		}
 	}
-	latest := false
+	return best
+}
+
+// ledBy returns the service of a stream under a leader. Removing a replica from the in-sync set needs the metadata.
+func (c scenario) ledBy(s *replicaSet, leader *replicaView, metadataCommits bool) Service {
+	follows := func(r *replicaView) bool {
+		return r == leader && (r.inSync || !s.Policy.Raft()) || r.inSync && c.stores(r) && c.connected(leader.nodeView, r.nodeView)
+	}
+	// A full disk refuses messages and keeps delivering. So does a nearly full one that has the only replica.
+	refuses := leader.full || leader.cramped && (len(s.Members) == 1 || c.future())
+	switch enough := s.count(follows) >= s.quorum; {
+	case s.Policy.Raft() && !enough:
+		return Stopped
+	case refuses || !enough || s.Policy.MinZones > 1 && s.zones(follows) < s.Policy.MinZones:
+		return ReadOnly
+	case s.Policy.Commit == CommitInSync && !metadataCommits && s.count(func(r *replicaView) bool { return r.inSync && !follows(r) }) > 0:
+		return ReadOnly
+	}
+	return Serving
+}
+
+// serviceWithoutElections is service for a stream that waits for its leader's node. Meanwhile its other
+// replicas can be read, but a queue delivers nothing.
+func (c scenario) serviceWithoutElections(s *replicaSet, leader *replicaView) Service {
+	readable := func(r *replicaView) bool { return c.runs(r.nodeView) && !r.stalled }
 	switch {
-	case lost == 0:
-	case lost == len(s.Members):
-		return LosesAll
-	case s.Witness.Disk != 0:
-		latest = up == 0
-	case s.Policy.Raft():
-		latest = lost >= s.needed() // these may be all that have it
-	case s.Policy.Commit == CommitInSync:
-		latest = inSync == 0
-	default:
-		latest = has(gone, s.led())
+	case leader != nil:
+		return c.ledBy(s, leader, s.Policy.Commit != CommitInSync || c.metadataCommits())
+	case s.count(readable) == 0:
+		return Stopped
+	case s.Leader == 0 && readable(&s.replicas[0]):
+		return Electing
+	case s.Queue != nil:
+		return Stopped
 	}
-	if latest {
+	return ReadOnly
+}
+
+// keeps reports whether a replica's messages outlast the scenario, even if its node is down.
+func (c scenario) keeps(r *replicaView) bool {
+	return r.nodeView != replacedDisk && !r.witness && !c.fails(r.nodeView)
+}
+
+// loses returns what is lost if the failed nodes never come back.
+func (c scenario) loses(s *replicaSet) Loss {
+	loss := LosesNothing
+	switch {
+	case s.count(func(r *replicaView) bool { return c.fails(r.nodeView) && !r.witness }) == 0:
+	case s.count(c.keeps) == 0:
+		return LosesAll
+	case s.Policy.Raft():
+		loss = c.raftLoss(s)
+	default:
+		loss = c.inSyncLoss(s)
+	}
+	if !c.Majority() || s.Changing {
+		return max(loss, LosesUnknown) // the replicas or the rule may have changed without this node's knowledge
+	}
+	return loss
+}
+
+// spansMinZones reports whether the failed replicas alone satisfy the stream's minimum of zones.
+func (c scenario) spansMinZones(s *replicaSet) bool {
+	return s.zones(func(r *replicaView) bool { return c.fails(r.nodeView) }) >= s.Policy.MinZones
+}
+
+// raftLoss is loses under Raft, where a committed entry is on a quorum, of which a witness may be one.
+func (c scenario) raftLoss(s *replicaSet) Loss {
+	voter := func(r *replicaView) bool { return r.inSync && !r.witness }
+	holders := s.quorum
+	if s.witnessed && (s.lone || s.count(func(r *replicaView) bool { return voter(r) && r.current() }) < s.quorum) {
+		holders--
+	}
+	// The next entries may be committed by the failed nodes alone.
+	if s.count(func(r *replicaView) bool { return voter(r) && c.fails(r.nodeView) && !r.fenced && !r.lagging }) >= holders &&
+		c.spansMinZones(s) {
 		return LosesLatest
+	}
+	intact := func(r *replicaView) bool { return c.keeps(r) && !r.damaged }
+	if s.witnessed {
+		holders = s.quorum - 1 // earlier entries may have been committed with the witness
+	}
+	switch {
+	case s.count(func(r *replicaView) bool { return voter(r) && intact(r) }) > s.dataVoters-holders:
+		return LosesNothing // every quorum includes one of them
+	case s.count(func(r *replicaView) bool { return intact(r) && r.complete }) > 0 && s.reported:
+		return LosesNothing
+	case s.count(func(r *replicaView) bool { return intact(r) && r.current() && (r.unplaced || !s.reported) }) > 0:
+		return LosesUnknown
+	}
+	return LosesLatest
+}
+
+// inSyncLoss is loses for the other modes, where every in-sync replica has all that was committed.
+func (c scenario) inSyncLoss(s *replicaSet) Loss {
+	whole := func(r *replicaView) bool { return r.inSync && c.keeps(r) && !r.damaged }
+	follows := func(r *replicaView) bool { return whole(r) && r.up && !r.stalled && !r.full && !r.lagging }
+	failing := s.count(func(r *replicaView) bool { return r.inSync && r.up && c.fails(r.nodeView) })
+	switch {
+	case s.count(whole) == 0, s.Policy.Commit == CommitLeader && has(c.failed, s.home()):
+		return LosesLatest
+	case s.Policy.Commit == CommitLeader || s.count(follows) > 0:
+		return LosesNothing
+	case failing >= s.quorum && c.spansMinZones(s) && (s.Policy.elects() || has(c.failed, s.home())):
+		return LosesLatest // the others are about to leave the in-sync set
+	case s.Policy.Election == ElectAny && s.count(func(r *replicaView) bool { return !r.inSync && c.keeps(r) }) > 0:
+		return LosesLatest // a replica that is not in sync may be elected
 	}
 	return LosesNothing
 }
 
-// led gives the node that leads a stream or, where none does, that led it.
-func (s *Stream) led() NodeID {
-	if s.Leader == 0 && len(s.Members) > 0 {
-		return s.Members[0].Node
+// waitsFor returns the nodes that a stream lacks, and how many of them it needs.
+func (c scenario) waitsFor(s *replicaSet, is Service) (nodes []NodeID, needs int) {
+	if s.Policy.elects() && !c.metadataCommits() {
+		for _, v := range c.voters {
+			if !c.writes(v) {
+				nodes = append(nodes, v.id)
+			}
+		}
+		return nodes, min(len(nodes), max(1, len(c.voters)/2+1-(len(c.voters)-len(nodes))))
 	}
-	return s.Leader
-}
-
-func has(ns []NodeID, n NodeID) bool {
-	for _, one := range ns {
-		if one == n {
-			return true
+	home := s.home()
+	led := s.count(func(r *replicaView) bool { return r.id == home && c.stores(r) }) > 0
+	for i, m := range s.Members {
+		helps := m.InSync || is == ReadOnly
+		if !s.Policy.elects() {
+			helps = led || m.Node == home
+		}
+		if helps && !c.stores(&s.replicas[i]) {
+			nodes = append(nodes, m.Node)
 		}
 	}
-	return false
+	have := s.count(func(r *replicaView) bool { return r.inSync && c.stores(r) })
+	return nodes, min(len(nodes), max(1, s.quorum-have))
 }

@@ -2,56 +2,150 @@ package core
 
 import "testing"
 
-// TestFurtherFailuresMeanWhatThePromiseSays: of all nodes that may fail next, the worst is what Promise tells.
-func TestFurtherFailuresMeanWhatThePromiseSays(t *testing.T) {
-	for _, p := range []Policy{Single(FlushEach), Mirror(3, FlushEach), Majority(3), Majority(5), InSync(3, 2, FlushLazy),
-		InSync(3, 3, FlushLazy), Primary(3, FlushLazy), Pair(2, 1, FlushLazy), Pair(2, 2, FlushLazy)} {
-		for _, away := range [][]NodeID{nil, {2}, {3}} {
-			ns := cluster(5, 5, away...)
-			s, o := kept(p, ns, 0), NewOutlook(ns)
-			said := o.Promise(s, nil)
-			next, loses := said.Now, LosesNothing
-			for _, m := range s.Members {
-				if !o.Alive(m.Disk) {
-					continue
-				}
-				now := NewOutlook(Without(ns, []NodeID{m.Node})).Promise(s, nil).Now
-				if now == Electing {
-					now = Serving
-				}
-				next, loses = min(next, now), max(loses, o.Loses(s, []NodeID{m.Node}))
-			}
-			if spare := NewOutlook(Without(ns, []NodeID{1})).Promise(s, nil); spare.Now == Stopped {
-				next = min(next, Stopped) // without its vote
-			}
-			if said.Now == Serving && (next != said.Next || loses != said.Loses) {
-				t.Errorf("%s %d without %v: next %d, loses %d; promised %+v", p.Mode(), p.Copies, away, next, loses, said)
+// progress returns the survey of a leader that has committed 100 entries.
+func progress(replicas ...CopyState) *Survey {
+	return &Survey{Leads: true, Held: 100, Copies: replicas}
+}
+
+func voter(d DiskID) CopyState   { return CopyState{Disk: d, Last: 100, InSync: true} }
+func lagging(d DiskID) CopyState { return CopyState{Disk: d, Last: 10, InSync: true, Lag: LagLimit} }
+func inFlight(d DiskID) CopyState {
+	return CopyState{Disk: d, Last: 95, InSync: true, Lag: 350 * Millisecond}
+}
+func learner(d DiskID) CopyState { return CopyState{Disk: d, Last: 10, Lag: LagLimit} }
+
+// world is a cluster and a stream that the cases of TestForecast change.
+type world struct {
+	nodes []NodeInfo
+	s     *Stream
+}
+
+func disk(n NodeID, state DiskState) func(*world) {
+	return func(w *world) { w.nodes[n-1].Health = Health{Reported: true, Disk: state} }
+}
+
+func cut(a, b NodeID) func(*world) {
+	return func(w *world) { w.nodes[a-1].Health = Health{Reported: true, Unreachable: []NodeID{b}} }
+}
+
+func dead(n NodeID) func(*world)      { return func(w *world) { w.nodes[n-1].Alive = false } }
+func outOfSync(n NodeID) func(*world) { return func(w *world) { w.s.Members[n-1].InSync = false } }
+
+func racks(names string) func(*world) {
+	return func(w *world) {
+		for i := range w.nodes {
+			w.nodes[i].Rack = names[i : i+1]
+		}
+	}
+}
+
+// witnessed makes the last node a witness of the metadata and of the stream.
+func witnessed(w *world) {
+	for i := range w.nodes {
+		w.nodes[i].Voter = true
+	}
+	n := &w.nodes[len(w.nodes)-1]
+	n.Witness, w.s.Witness = true, Member{Node: n.Node, Disk: n.Disk, InSync: true}
+}
+
+func TestForecast(t *testing.T) {
+	type changes = []func(*world)
+	type ids = []NodeID
+	quorum, mirror, kafka := Majority(3), Mirror(3, FlushEach), InSync(3, 2, FlushLazy)
+	unclean := Mirror(2, FlushLazy)
+	unclean.Election = ElectAny
+	zonal := Majority(3)
+	zonal.MinZones = 2
+	lone := progress(voter(1), inFlight(2), voter(3))
+	lone.Lone = true
+	damaged := &Survey{Leads: true, Damaged: []DiskID{2}}
+	for _, c := range []struct {
+		name    string
+		nodes   int
+		policy  Policy
+		changes changes
+		leader  *Survey
+		failed  ids
+		service Service
+		loses   Loss
+		unknown bool
+	}{
+		{"healthy", 3, quorum, nil, quiesced, ids{1}, Serving, LosesNothing, false},
+		{"distant voter", 3, quorum, nil, progress(voter(1), voter(2), inFlight(3)), ids{1}, Serving, LosesNothing, false},
+		{"lagging voter", 3, quorum, nil, progress(voter(1), voter(2), lagging(3)), ids{1}, Stopped, LosesNothing, false},
+		{"lagging voter fails", 3, quorum, nil, progress(voter(1), voter(2), lagging(3)), ids{3}, Serving, LosesNothing, false},
+		{"quorum fails", 5, quorum, nil, quiesced, ids{1, 2}, Stopped, LosesLatest, false},
+		{"all replicas fail", 5, quorum, nil, quiesced, ids{1, 2, 3}, Stopped, LosesAll, false},
+		{"other nodes fail", 5, quorum, nil, quiesced, ids{4, 5}, Serving, LosesNothing, false},
+		{"stalled voter", 3, quorum, changes{disk(3, DiskStalled)}, quiesced, ids{2}, Stopped, LosesNothing, false},
+		{"slow voter", 3, quorum, changes{disk(3, DiskSlow)}, quiesced, ids{2}, Serving, LosesNothing, false},
+		{"full metadata voter", 3, Mirror(2, FlushEach), changes{disk(3, DiskFull)}, quiesced, ids{1}, Stopped, LosesNothing, false},
+		{"full disk, one replica", 3, Single(FlushEach), changes{disk(1, DiskFull)}, nil, nil, ReadOnly, LosesNothing, false},
+		{"stalled disk, one replica", 3, Single(FlushEach), changes{disk(1, DiskStalled)}, nil, nil, Stopped, LosesNothing, false},
+		{"survivors are cut", 3, quorum, changes{cut(3, 2)}, quiesced, ids{1}, Stopped, LosesNothing, false},
+		{"end of a cut fails", 3, kafka, changes{cut(3, 2)}, quiesced, ids{2}, Serving, LosesNothing, false},
+		{"learners do not vote", 5, Majority(5), changes{outOfSync(4), outOfSync(5)},
+			progress(voter(1), voter(2), voter(3), learner(4), learner(5)), ids{1}, Serving, LosesNothing, false},
+		{"only voter fails", 3, quorum, changes{outOfSync(2), outOfSync(3)},
+			progress(voter(1), learner(2), learner(3)), ids{1}, Stopped, LosesLatest, false},
+		{"replaced disk still votes", 5, quorum, changes{outOfSync(3)},
+			progress(voter(1), voter(2), learner(3), lagging(77)), ids{2}, Stopped, LosesNothing, false},
+		{"leader does not answer", 3, quorum, nil, nil, ids{2}, Serving, LosesNothing, true},
+		{"asked node is isolated", 3, quorum, changes{func(w *world) { w.nodes[0].Health.Isolated = true }},
+			quiesced, ids{2}, Stopped, LosesUnknown, true},
+
+		{"witness", 3, Majority(2), changes{witnessed}, progress(voter(1), voter(2), voter(3)), ids{1}, Serving, LosesNothing, false},
+		{"witness, other disk stalled", 3, Majority(2), changes{witnessed, disk(2, DiskStalled)}, quiesced, ids{1}, Stopped, LosesLatest, false},
+		{"witness, other node dead", 3, Majority(2), changes{witnessed, dead(2)}, quiesced, ids{1}, Stopped, LosesLatest, false},
+		{"witness, other lags", 3, Majority(2), changes{witnessed}, progress(voter(1), lagging(2), voter(3)), ids{1}, Stopped, LosesLatest, false},
+		{"witness has voted", 3, Majority(2), changes{witnessed}, lone, ids{1}, Stopped, LosesLatest, false},
+		{"witness, leader does not answer", 3, Majority(2), changes{witnessed}, nil, ids{1}, Serving, LosesUnknown, true},
+		{"two sites", 5, Majority(4), changes{witnessed}, progress(voter(1), voter(2), voter(3), inFlight(4), voter(5)),
+			ids{1, 2}, Serving, LosesNothing, false},
+		{"two sites, one lags", 5, Majority(4), changes{witnessed}, progress(voter(1), voter(2), lagging(3), lagging(4), voter(5)),
+			ids{1, 2}, Stopped, LosesLatest, false},
+		{"minimum of zones", 3, zonal, changes{racks("aab")}, quiesced, ids{3}, ReadOnly, LosesNothing, false},
+		{"a quorum in one zone", 5, quorum, changes{racks("aabcc")}, progress(voter(1), voter(2), inFlight(3)), ids{1, 2}, Stopped, LosesLatest, false},
+
+		{"in-sync set of two", 3, kafka, changes{outOfSync(3)}, quiesced, ids{1}, ReadOnly, LosesNothing, false},
+		{"in-sync set of one", 3, mirror, changes{outOfSync(2), outOfSync(3)}, quiesced, ids{1}, Stopped, LosesLatest, false},
+		{"mirror about to be removed", 5, Mirror(2, FlushEach), nil, progress(voter(1), lagging(2)), ids{1}, Stopped, LosesLatest, false},
+		{"damaged mirror", 3, Mirror(2, FlushEach), nil, damaged, ids{1}, Stopped, LosesLatest, false},
+		{"unclean election", 3, unclean, changes{outOfSync(2)}, quiesced, ids{1}, Serving, LosesLatest, false},
+		{"asynchronous master", 3, Primary(3, FlushLazy), nil, quiesced, ids{1}, ReadOnly, LosesLatest, false},
+		{"asynchronous slaves", 5, Primary(3, FlushLazy), nil, quiesced, ids{2, 3}, Serving, LosesNothing, false},
+	} {
+		w := world{nodes: cluster(c.nodes, 1)}
+		w.s = kept(c.policy, w.nodes, 0)
+		for _, change := range c.changes {
+			change(&w)
+		}
+		o := NewOutlook(w.nodes)
+		f := o.Forecast(w.s, c.leader, c.failed)
+		if f.Service != c.service || f.Loses != c.loses || f.Unknown != c.unknown {
+			t.Errorf("%s: got %+v, want service %d, loses %d, unknown %v", c.name, f, c.service, c.loses, c.unknown)
+		}
+		p := o.Promise(w.s, c.leader)
+		for _, n := range w.nodes {
+			f := o.Forecast(w.s, c.leader, ids{n.Node})
+			if f.Loses > p.Loses || f.Service < p.Next || f.Service < Serving && p.Survives > 0 {
+				t.Errorf("%s: %+v promises more than the forecast for node %d: %+v", c.name, p, n.Node, f)
 			}
 		}
 	}
 }
 
-func TestSeveralFailuresTogetherLoseMore(t *testing.T) {
-	ns := cluster(5, 5)
-	o := NewOutlook(ns)
-	for _, c := range []struct {
-		p     Policy
-		gone  []NodeID
-		loses Loss
-	}{
-		{Majority(3), []NodeID{1}, LosesNothing}, {Majority(3), []NodeID{1, 2}, LosesLatest},
-		{Majority(3), []NodeID{1, 2, 3}, LosesAll}, {Majority(3), []NodeID{4, 5}, LosesNothing},
-		{Majority(5), []NodeID{1, 2}, LosesNothing}, {InSync(3, 2, FlushLazy), []NodeID{1, 2}, LosesNothing},
-		{Primary(3, FlushLazy), []NodeID{2, 3}, LosesNothing}, {Primary(3, FlushLazy), []NodeID{1}, LosesLatest},
-		{Single(FlushEach), []NodeID{1, 5}, LosesAll},
-	} {
-		if got := o.Loses(kept(c.p, ns, 0), c.gone); got != c.loses {
-			t.Errorf("%s %d without %v: %d", c.p.Mode(), c.p.Copies, c.gone, got)
-		}
+// TestLearnersDoNotStopAGrowingGroup also covers the opposite: without a leader they may stand for replaced voters.
+func TestLearnersDoNotStopAGrowingGroup(t *testing.T) {
+	w := world{nodes: cluster(3, 1)}
+	w.s = kept(Majority(3), w.nodes, 0)
+	outOfSync(2)(&w)
+	outOfSync(3)(&w)
+	o := NewOutlook(w.nodes)
+	if got := o.Service(w.s); got != Serving {
+		t.Errorf("with a leader: %d", got)
 	}
-	s := kept(Majority(2), ns, 0)
-	s.Witness = Member{Node: 3, Disk: 3}
-	if a, b := o.Loses(s, []NodeID{1}), NewOutlook(cluster(5, 5, 2)).Loses(s, []NodeID{1}); a != LosesNothing || b != LosesLatest {
-		t.Errorf("with a witness: %d, and %d while the other copy is away", a, b)
+	if got := o.Promise(w.s, &Survey{}); got.Now != Stopped {
+		t.Errorf("after the leader stepped down: %+v", got)
 	}
 }

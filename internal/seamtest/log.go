@@ -360,7 +360,7 @@ func (l logs) Survey(a core.SurveyAsk, done func(core.Survey, error)) {
 		out := core.Survey{}
 		if err == nil {
 			out = core.Survey{Start: l.start, Committed: l.next, End: l.next, Epoch: l.stream.Epoch,
-				Leader: b.self.Disk, Held: l.index, Producers: l.memory.Clients(a.Producers)}
+				Leader: b.self.Disk, Leads: true, Held: l.index, Producers: l.memory.Clients(a.Producers)}
 			for i := range l.entries {
 				out.Bytes += int64(len(l.entries[i].Data))
 			}

@@ -222,9 +222,6 @@ func (s *Shard) inspect(m *core.InspectAsk, done func(core.QueueInfo, error)) {
 		done: told(done, core.QueueInfo{})})
 }
 
-// lateLag is what a copy is said to lag at least while a witness votes in its place.
-const lateLag = 2 * core.Second
-
 // survey says how this node's copy is; of the catalog, how its leader's is.
 func (s *Shard) survey(a *core.SurveyAsk, done func(core.Survey, error)) {
 	c := s.copies[a.Stream]
@@ -246,10 +243,10 @@ func (s *Shard) survey(a *core.SurveyAsk, done func(core.Survey, error)) {
 	}
 	st := c.rep.Status()
 	out := core.Survey{Start: c.start, Committed: c.readable(), End: st.LogEnd, Epoch: st.Epoch, Leader: st.Leader,
-		Held: st.Committed, Producers: c.mem.Clients(a.Producers)}
+		Held: st.Committed, Producers: c.mem.Clients(a.Producers), Leads: c.leads, Lone: c.leads && st.Lone}
 	for _, p := range c.rep.Progress(s.now.Mono) {
 		if p.Late {
-			p.Lag = max(p.Lag, lateLag)
+			p.Lag = max(p.Lag, core.LagLimit) // a witness votes in its place
 		}
 		out.Copies = append(out.Copies, core.CopyState{Disk: p.Disk, Last: p.Match, InSync: p.InSync, Lag: p.Lag})
 	}

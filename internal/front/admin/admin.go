@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
+	"net/url"
 	"sync/atomic"
 	"time"
 
@@ -102,10 +103,22 @@ func (a *Admin) Begin(c front.Core, g *gate.Gate, call gate.Call) {
 	s := &side{Core: c, gate: g, nodes: nodes, shared: share.Open(c, a.log), survey: survey.New(c, nodes,
 		append(a.sources, &survey.Connected{Node: c.Self().Node, Roster: a.roster}), a.traffic), drills: drills.New(c)}
 	s.initialSync = &initialSync{started: time.Now(), synced: map[core.StreamID]bool{}}
-	s.judged.Ask = func(ctx context.Context) (*Health, error) {
-		h, _, err := s.judge(ctx, 1)
-		return h, err
+	s.progress.For, s.progress.Ask = progressAge, func(ctx context.Context) (*told, error) {
+		// The result is shared, so it must not depend on the patience of one caller.
+		return s.gather(context.WithoutCancel(ctx), url.Values{"progress": {"1"}}, c.Streams().List("")), nil
 	}
+	s.judged.For, s.judged.Ask = progressAge, func(ctx context.Context) (*Health, error) {
+		h, _ := s.judge(s.leaders(ctx), 1)
+		return h, ctx.Err()
+	}
+	s.survey.JudgeBy(func(ctx context.Context) func(*core.Stream) *core.Survey { return s.leaders(ctx).leader })
+	ctx, cancel := context.WithCancel(context.Background())
+	s.cancel = cancel
+	go func() { // ends with the metadata's answer, or with End
+		if err := nodes.Prepare(ctx); err != nil && ctx.Err() == nil {
+			a.log.Debug("failed to create the secret for requests between nodes; the first request will retry", "err", err)
+		}
+	}()
 	a.side.Store(s)
 	a.watcher.Store(watch(c, a.events))
 }
@@ -117,6 +130,7 @@ func (a *Admin) End() {
 		w.close()
 	}
 	if s := a.side.Load(); s != nil {
+		s.cancel()
 		s.drills.Close()
 		s.survey.Close()
 		s.nodes.Close()

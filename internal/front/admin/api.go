@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"time"
 
 	"trine/internal/core"
 	"trine/internal/front"
@@ -31,6 +32,8 @@ type Node struct {
 	Addresses map[string]string `json:"addresses"`
 	Streams   *int              `json:"streams_led,omitempty"`
 	Copies    *int              `json:"copies,omitempty"`
+	Health    *SelfReport       `json:"health,omitempty"` // omitted without a recent report
+	Causes    []Cause           `json:"causes,omitempty"`
 	NodeDetails
 }
 
@@ -57,6 +60,9 @@ type Stream struct {
 	Promise   Promise       `json:"promise"`
 	Local     *Ends         `json:"local,omitempty"` // what this node's copy holds
 	Lent      *QueueState   `json:"queue_state,omitempty"`
+
+	leader  *core.Survey // nil if it did not answer
+	verdict core.Promise
 }
 
 // Member is one copy of a stream.
@@ -99,6 +105,7 @@ type Move struct {
 }
 
 func (a *Admin) nodes(c *side, r *http.Request) (any, error) {
+	details := a.startDetails(r.Context())
 	front.Agreed(r.Context(), c.Cluster()) // else what it knew last
 	nodes := c.Cluster().Nodes()
 	if ms, err := c.members(); err == nil && r.URL.Query().Get("all") != "" {
@@ -106,17 +113,18 @@ func (a *Admin) nodes(c *side, r *http.Request) (any, error) {
 	}
 	all := describeNodes(nodes)
 	c.count(all)
-	a.detail(r.Context(), all)
+	detail(all, details())
 	return all, nil
 }
 
 func describeNodes(ns []core.NodeInfo) []Node {
-	all := []Node{}
+	all, causes := []Node{}, causesOf(ns, time.Now())
 	for i := range ns {
 		n := &ns[i]
 		all = append(all, Node{Node: n.Node, Disk: hex(n.Disk), Run: hex(n.Incarnation), Alive: n.Reachable(),
 			State: nodeState(n), Since: n.Since, DiskShort: n.Cramped, Release: n.Release,
-			Self: n.Self, Voter: n.Voter, Witness: n.Witness, Leads: n.Leads, Rack: n.Rack, Addresses: n.Addresses})
+			Self: n.Self, Voter: n.Voter, Witness: n.Witness, Leads: n.Leads, Rack: n.Rack, Addresses: n.Addresses,
+			Health: selfReport(&n.Health), Causes: causesAt(causes, n.Node)})
 	}
 	return all
 }
@@ -172,13 +180,12 @@ func (a *Admin) streams(c *side, r *http.Request) (any, error) {
 		found = []*core.Stream{s}
 	}
 	if q.Has("brief") {
-		return c.reports(r.Context(), found)
+		return c.reports(r.Context(), found, !q.Has("progress"))
 	}
-	said, err := c.said(r.Context(), q, found)
+	all, err := c.withOffsets(r.Context(), q, found)
 	if err != nil {
 		return nil, err
 	}
-	all := c.describe(found, c.heard(said), said)
 	if q.Get("name") != "" && all[0].Queue && all[0].Promise.State != stateDown {
 		i, err := front.Await(r.Context(), func(done func(core.QueueInfo, error)) {
 			c.Queue().Inspect(all[0].ID, done)
@@ -190,18 +197,32 @@ func (a *Admin) streams(c *side, r *http.Request) (any, error) {
 	return all, nil
 }
 
-// said gives what copies hold, as far as a request asks for it.
-func (s *side) said(ctx context.Context, q url.Values, found []*core.Stream) (*told, error) {
-	switch q.Get("ends") {
-	case "":
-		return nil, nil
-	case "all":
-		return s.gather(ctx, q, found)
+// withOffsets describes streams with the offsets that the parameter ends selects: of no replicas, of all,
+// or of this node's.
+func (s *side) withOffsets(ctx context.Context, q url.Values, found []*core.Stream) ([]Stream, error) {
+	if q.Get("ends") == "all" {
+		said := s.gather(ctx, url.Values{"prefix": q["prefix"], "name": q["name"]}, found)
+		return s.describe(found, s.heard(said), said), nil
 	}
-	all := &told{by: map[core.StreamID][]from{}}
-	own, err := s.reports(ctx, found)
-	all.add(s.Self().Node, own)
+	said := s.leaders(ctx)
+	all := s.describe(found, s.heard(said), said)
+	if q.Get("ends") == "" {
+		return all, nil
+	}
+	reports, err := s.reports(ctx, found, true)
+	own := &told{by: map[core.StreamID][]from{}}
+	own.add(s.Self().Node, reports)
+	for i := range all {
+		all[i].take(own, s.Self().Node)
+	}
 	return all, err
+}
+
+// describeOne describes a stream that a request has just changed.
+func (s *side) describeOne(ctx context.Context, st *core.Stream) Stream {
+	found := []*core.Stream{st}
+	said := s.gather(ctx, url.Values{"name": {st.Name}, "progress": {"1"}}, found)
+	return s.describe(found, s.heard(said), said)[0]
 }
 
 // heard gives the nodes as they are now. One that was just asked in vain, and says nothing else either,
@@ -220,10 +241,9 @@ func (s *side) heard(said *told) []core.NodeInfo {
 func (s *side) describe(found []*core.Stream, nodes []core.NodeInfo, said *told) []Stream {
 	o, all := core.NewOutlook(nodes), make([]Stream, len(found))
 	for i, st := range found {
-		all[i] = describe(st, o)
+		all[i] = describe(st, o, said.leader(st))
 		if said != nil {
 			all[i].take(said, s.Self().Node)
-			all[i].Promise = promise(all[i].judge(o, st))
 		}
 	}
 	return all
@@ -251,7 +271,7 @@ func synced(ctx context.Context, c front.Cluster) error {
 }
 
 // describe tells of a stream what the catalog and who lives say of it: what counts is alive.
-func describe(s *core.Stream, o *core.Outlook) Stream {
+func describe(s *core.Stream, o *core.Outlook, leader *core.Survey) Stream {
 	d := Stream{Name: s.Name, ID: s.ID, Mode: s.Policy.Mode(), Copies: s.Policy.Copies,
 		MinInSync: s.Policy.MinInSync, Flush: flushName(s.Policy.Flush), Queue: s.Queue != nil,
 		Epoch: s.Epoch, Kind: int(s.Gen), Changing: s.Changing}
@@ -271,7 +291,8 @@ func describe(s *core.Stream, o *core.Outlook) Stream {
 	if is.Part != "" {
 		d.Display += "/" + is.Part
 	}
-	d.Promise = promise(o.Promise(s, nil))
+	d.leader, d.verdict = leader, o.Promise(s, leader)
+	d.Promise = promise(d.verdict)
 	return d
 }
 
@@ -301,7 +322,7 @@ func (a *Admin) alter(c *side, r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return describe(s, core.NewOutlook(c.Cluster().Nodes())), nil
+	return c.describeOne(r.Context(), s), nil
 }
 
 func decode(r *http.Request, v any) error {
@@ -383,5 +404,5 @@ func (a *Admin) move(c *side, r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return describe(s, core.NewOutlook(c.Cluster().Nodes())), nil
+	return c.describeOne(r.Context(), s), nil
 }

@@ -3,10 +3,8 @@ package admin
 import (
 	"context"
 	"encoding/json"
-	"net/http"
 	"net/url"
 	"slices"
-	"sync"
 	"time"
 
 	"trine/internal/core"
@@ -50,9 +48,8 @@ func (s *side) ends(ctx context.Context, found []*core.Stream) (map[core.StreamI
 	return all, nil
 }
 
-// behindFrom is how long a copy must have lacked something to be called behind: what is under
-// way at any moment is no fault.
-const behindFrom = 2 * time.Second
+// behindFrom is how long a replica must have lacked entries to be called behind.
+const behindFrom = time.Duration(core.LagLimit/core.Millisecond) * time.Millisecond
 
 // copyReport is what a node tells another of one stream: what its own copy holds and, where it leads,
 // which others lack something. Nodes of older releases tell the first within a whole Stream.
@@ -60,6 +57,9 @@ type copyReport struct {
 	ID     core.StreamID `json:"id"`
 	Local  *Ends         `json:"local,omitempty"`
 	Behind []behind      `json:"behind,omitempty"`
+
+	Progress  *progress `json:"progress,omitempty"`
+	NotLeader bool      `json:"not_leader,omitempty"` // it knows of no leader, or does not lead although the metadata says so
 }
 
 type behind struct {
@@ -68,33 +68,11 @@ type behind struct {
 	Entries int64  `json:"entries,omitempty"` // that it lacks; 0: not known
 }
 
-// behinds asks this node, for the streams that it leads, which copies lack something, and for how long.
-func behinds(ctx context.Context, c front.Core, found []*core.Stream) map[core.StreamID][]behind {
-	type outcome struct {
-		id core.StreamID
-		core.Survey
-	}
-	told, asked := make(chan outcome, len(found)), 0
-	for _, s := range found {
-		if s.Leader != c.Self().Node || len(s.Members) < 2 {
-			continue
-		}
-		asked++
-		c.Log().Survey(core.SurveyAsk{Stream: s.ID, Here: true}, func(about core.Survey, _ error) {
-			told <- outcome{s.ID, about}
-		})
-	}
-	all := map[core.StreamID][]behind{}
-	for range asked {
-		select {
-		case o := <-told:
-			for _, copied := range o.Copies {
-				if copied.Lag > 0 {
-					all[o.id] = append(all[o.id], behind{hex(copied.Disk), int64(copied.Lag / core.Millisecond), lacking(o.Held, copied)})
-				}
-			}
-		case <-ctx.Done():
-			return all
+// behinds returns the replicas that lack entries according to their leader's survey, and for how long.
+func behinds(about *core.Survey) (all []behind) {
+	for _, copied := range about.Copies {
+		if copied.Lag > 0 {
+			all = append(all, behind{hex(copied.Disk), int64(copied.Lag / core.Millisecond), lacking(about.Held, copied)})
 		}
 	}
 	return all
@@ -109,16 +87,30 @@ func lacking(committed core.Index, replica core.CopyState) int64 {
 	return max(0, int64(committed)-int64(replica.Last))
 }
 
-// reports is what this node can say of streams' copies.
-func (s *side) reports(ctx context.Context, found []*core.Stream) ([]copyReport, error) {
-	local, err := s.ends(ctx, found)
+// reports returns what this node knows of the replicas of streams. Without offsets, it includes the offsets
+// of damaged replicas only, so that the answer of a healthy node is nearly empty.
+func (s *side) reports(ctx context.Context, found []*core.Stream, offsets bool) ([]copyReport, error) {
+	wanted := found
+	if !offsets {
+		disk, knows := s.Core.(interface{ Damage(core.StreamID) string })
+		wanted = slices.DeleteFunc(slices.Clone(found), func(st *core.Stream) bool { return !knows || disk.Damage(st.ID) == "" })
+	}
+	local, err := s.ends(ctx, wanted)
 	if err != nil {
 		return nil, err
 	}
-	late, rs := behinds(ctx, s, found), []copyReport{}
+	led, err := surveyLed(ctx, s, found)
+	if err != nil {
+		return nil, err
+	}
+	rs := []copyReport{}
 	for _, st := range found {
-		if local[st.ID] != nil || late[st.ID] != nil {
-			rs = append(rs, copyReport{st.ID, local[st.ID], late[st.ID]})
+		r := copyReport{ID: st.ID, Local: local[st.ID], NotLeader: st.Leader == 0 && len(st.Members) > 1}
+		if about := led[st.ID]; about != nil {
+			r.Behind, r.Progress, r.NotLeader = behinds(about), progressOf(st, about), !about.Leads
+		}
+		if r.Local != nil || r.Progress != nil || r.NotLeader {
+			rs = append(rs, r)
 		}
 	}
 	return rs, nil
@@ -126,8 +118,17 @@ func (s *side) reports(ctx context.Context, found []*core.Stream) ([]copyReport,
 
 // told is what nodes said of streams' copies, and which of them did not answer.
 type told struct {
-	by   map[core.StreamID][]from
-	mute []core.NodeID
+	by       map[core.StreamID][]from
+	answered []core.NodeID
+	mute     []core.NodeID // they seemed to run
+}
+
+// unanswered returns the nodes that seemed to run and did not answer. The receiver may be nil.
+func (t *told) unanswered() []core.NodeID {
+	if t == nil {
+		return nil
+	}
+	return t.mute
 }
 
 type from struct {
@@ -141,35 +142,46 @@ func (t *told) add(n core.NodeID, rs []copyReport) {
 	}
 }
 
-// gather asks every node what its copies hold. Of a node that does not answer in time nothing is
-// said, and one that is not heard is not asked.
-func (s *side) gather(ctx context.Context, asked url.Values, found []*core.Stream) (*told, error) {
-	all := &told{by: make(map[core.StreamID][]from, len(found))}
-	q := url.Values{"prefix": asked["prefix"], "name": asked["name"], "ends": {"1"}, "brief": {"1"}}
-	var mu sync.Mutex
-	var wait sync.WaitGroup
-	for _, n := range s.Cluster().Nodes() {
-		if n.Self || !n.Reachable() {
-			continue
-		}
-		wait.Go(func() { // ends with the answer or its timeout; waited for below
-			var theirs []copyReport
-			b, err := s.nodes.Ask(ctx, n, http.MethodGet, "/api/trine/v1/streams?"+q.Encode())
+// statusWait returns how long a status request waits for other nodes. It leaves time to answer within two
+// seconds, and grows with the number of streams, whose reports take time to produce.
+func statusWait(streams int) time.Duration {
+	return 1200*time.Millisecond + time.Duration(streams)*20*time.Microsecond
+}
+
+// gather asks all nodes, this one included, about their replicas of the streams found, which the parameters
+// prefix and name select. With the parameter progress it omits their offsets. A node that does not answer
+// within statusWait is listed as mute.
+func (s *side) gather(ctx context.Context, asked url.Values, found []*core.Stream) *told {
+	ctx, cancel := context.WithTimeout(ctx, statusWait(len(found)))
+	defer cancel()
+	q := url.Values{"prefix": asked["prefix"], "name": asked["name"], "progress": asked["progress"], "ends": {"1"}, "brief": {"1"}}
+	nodes := slices.DeleteFunc(slices.Clone(s.Cluster().Nodes()), func(n core.NodeInfo) bool { return !n.Self && !n.Reachable() })
+	answers := make([]*pending[[]copyReport], len(nodes))
+	for i, n := range nodes {
+		answers[i] = start(ctx, func(ctx context.Context) (theirs []copyReport, err error) {
+			if n.Self {
+				return s.reports(ctx, found, !asked.Has("progress"))
+			}
+			b, err := s.nodes.Poll(ctx, n, "/api/trine/v1/streams?"+q.Encode())
 			if err == nil {
 				err = json.Unmarshal(b, &theirs)
 			}
-			mu.Lock()
-			defer mu.Unlock()
-			if err != nil {
-				all.mute = append(all.mute, n.Node)
-			}
-			all.add(n.Node, theirs)
+			return theirs, err
 		})
 	}
-	own, err := s.reports(ctx, found)
-	wait.Wait()
-	all.add(s.Self().Node, own)
-	return all, err
+	all := &told{by: map[core.StreamID][]from{}}
+	for i, n := range nodes {
+		theirs, err := answers[i].await(ctx)
+		if all.add(n.Node, theirs); err != nil {
+			all.mute = append(all.mute, n.Node)
+		}
+		// The first release answers only on its HTTP port, which may be closed; the metadata has to do then.
+		if err == nil || !n.Self && n.Release == "" {
+			all.answered = append(all.answered, n.Node)
+		}
+	}
+	slices.Sort(all.mute)
+	return all
 }
 
 // take notes what nodes said of a stream: of their own copies, and of those that they lead.
@@ -189,9 +201,6 @@ func (s *Stream) take(all *told, self core.NodeID) {
 		}
 	}
 }
-
-// lacks reports whether a copy that lives still lacks much, or something for good.
-func (m *Member) lacks() bool { return m.Damage != "" || m.late() }
 
 // late reports whether a copy that lives still has to catch up.
 func (m *Member) late() bool {

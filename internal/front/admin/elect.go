@@ -70,7 +70,7 @@ func (a *Admin) elect(c *side, r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	out.Stream = describe(s, core.NewOutlook(c.Cluster().Nodes()))
+	out.Stream = c.describeOne(r.Context(), s)
 	return out, nil
 }
 

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"cmp"
+	"context"
 	"net/http"
 	"net/url"
 	"slices"
@@ -50,11 +51,11 @@ func (a *Admin) recent(c *side, r *http.Request) (any, error) {
 }
 
 // refusals counts the clients that were refused since a time, on all nodes that answer.
-func (a *Admin) refusals(c *side, r *http.Request, since time.Time) (n int) {
+func (a *Admin) refusals(ctx context.Context, c *side, since time.Time) (n int) {
 	at := core.Stamp(since.UnixMilli())
 	own := a.events.Since(at, front.EventRefused)
 	ask := url.Values{"here": {"1"}, "since": {strconv.FormatInt(int64(at), 10)}, "kind": {front.EventRefused}}
-	theirs, _ := survey.Gather[Events](r.Context(), c.Cluster(), c.nodes, "/api/trine/v1/events?"+ask.Encode())
+	theirs, _ := survey.Gather[Events](ctx, c.Cluster(), c.nodes, "/api/trine/v1/events?"+ask.Encode())
 	for _, t := range theirs {
 		own = append(own, t.V.Items...)
 	}

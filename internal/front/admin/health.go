@@ -3,7 +3,6 @@ package admin
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
@@ -31,7 +30,17 @@ type Health struct {
 
 	Stranded []Stranded `json:"stranded,omitempty"` // need trine stream elect
 
-	lone int // streams that shall have more copies, and of which one is there
+	Causes     []Cause       `json:"causes"`               // faults of nodes that are still running
+	Zones      []ZoneRisk    `json:"zones,omitempty"`      // if there are several
+	Warnings   []Warning     `json:"warnings,omitempty"`   // about the layout
+	Unanswered []core.NodeID `json:"unanswered,omitempty"` // running nodes whose replicas are missing from this answer
+
+	// Numbers of streams.
+	lone       int // that should have more replicas, and have their latest messages on one
+	oneZone    int // see core.Promise.OneZone
+	unknown    int // in stateUnknown
+	damaged    int
+	outOfSpace int // read-only for that reason
 
 	pendingVoters []core.NodeID // running, and not metadata voters yet
 	pendingVotes  int           // streams whose witness is running and does not vote yet
@@ -47,7 +56,7 @@ const (
 
 // Reason is one thing that is wrong.
 type Reason struct {
-	Kind    string `json:"kind"` // no_majority, no_leader, no_vote, dead, silent, down, read_only, electing, one_copy, at_risk, behind, damaged, disk_short
+	Kind    string `json:"kind"` // see docs/API.md
 	Count   int    `json:"count"`
 	Because string `json:"because"`
 }
@@ -71,80 +80,89 @@ type Counts struct {
 	ReadOnly int `json:"read_only"`
 	Down     int `json:"down"`
 	Damaged  int `json:"damaged"` // serve, and have lost something
+	Unknown  int `json:"unknown"` // serve, and it is not known what they survive
 	Streams  int `json:"streams"` // all parts, and the broker's own
 }
 
-// health answers how the cluster is. ?names= says how many names each line of Look may have, and with
-// ?streams= those are listed whose names begin so.
+// syncWait is how long a status request waits for the latest metadata before it asks the other nodes.
+const syncWait = 200 * time.Millisecond
+
+// syncMetadata starts to fetch the latest metadata, and gives that a head start. With a healthy quorum, the
+// answer to a request thus reflects all earlier changes.
+func (s *side) syncMetadata(ctx context.Context) *pending[struct{}] {
+	synced := start(ctx, func(ctx context.Context) (struct{}, error) { return struct{}{}, front.Agreed(ctx, s.Cluster()) })
+	headStart, cancel := context.WithTimeout(ctx, syncWait)
+	defer cancel()
+	_, _ = synced.await(headStart) // the caller looks at the result
+	return synced
+}
+
+// health answers GET /health. ?names= limits the names in each list. ?streams= adds the streams with that
+// prefix, and ?streams_up_to=N adds all of them if there are at most N.
 func (a *Admin) health(c *side, r *http.Request) (any, error) {
-	agreed := front.Agreed(r.Context(), c.Cluster()) == nil // else what it knew last
-	names, err := strconv.Atoi(cmp.Or(r.URL.Query().Get("names"), "5"))
+	ctx, q := r.Context(), r.URL.Query()
+	names, err := strconv.Atoi(cmp.Or(q.Get("names"), "5"))
 	if err != nil || names < 1 {
 		return nil, &core.Error{Op: "ask for health", Kind: core.Invalid, Detail: "names is no number above 0"}
 	}
-	h, all, err := c.judge(r.Context(), names)
-	if q := r.URL.Query(); err == nil && q.Has("streams") {
+	few, err := number(q, "streams_up_to", 0)
+	if err != nil {
+		return nil, err
+	}
+	details := a.startDetails(ctx)
+	synced := c.syncMetadata(ctx)
+	said := c.gather(ctx, url.Values{}, c.Streams().List(""))
+	_, syncErr := synced.await(ctx)
+	h, all := c.judge(said, names)
+	if q.Has("streams") || len(all) <= int(few) {
 		h.Streams = slices.DeleteFunc(all, func(s Stream) bool { return !strings.HasPrefix(s.Name, q.Get("streams")) })
 	}
-	if err == nil && !agreed && !h.Old && !slices.ContainsFunc(h.Nodes, func(n NodeHealth) bool { return n.Leads && n.Alive }) {
+	if syncErr != nil && !h.Old && !slices.ContainsFunc(h.Nodes, func(n NodeHealth) bool { return n.Leads && n.Alive }) {
 		h.noMetadataLeader()
 	}
-	if err == nil {
-		a.roomOf(r.Context(), h.Nodes)
+	parts := details()
+	for i := range h.Nodes {
+		h.Nodes[i].takeRoom(parts)
 	}
-	return h, err
+	return h, nil
 }
 
-// roomOf adds how much room the nodes' disks have, as far as it is known in time.
-func (a *Admin) roomOf(ctx context.Context, ns []NodeHealth) {
-	all := make([]Node, len(ns))
-	for i := range ns {
-		all[i] = ns[i].Node
-	}
-	a.detail(ctx, all)
-	for i := range ns {
-		ns[i].DiskFree, ns[i].DiskTotal = all[i].DiskFree, all[i].DiskTotal
-	}
-}
-
-// judge asks all nodes that are heard for their copies, and sums up by who is heard then.
-func (s *side) judge(ctx context.Context, names int) (*Health, []Stream, error) {
-	said, err := s.gather(ctx, url.Values{}, s.Streams().List(""))
-	if err != nil {
-		return nil, nil, err
-	}
+// judge sums up the cluster as it is now, with what the nodes said of their replicas.
+func (s *side) judge(said *told, names int) (*Health, []Stream) {
 	found, nodes := s.Streams().List(""), s.heard(said)
 	all := s.describe(found, nodes, said)
-	h := sum(nodes, found, all, names)
-	h.Asked, h.At = s.Self().Node, core.Stamp(time.Now().UnixMilli())
-	return h, all, nil
+	h := sum(nodes, found, all, said, names)
+	h.Asked = s.Self().Node
+	return h, all
 }
 
-// sum judges from what was gathered. It is pure.
-func sum(nodes []core.NodeInfo, found []*core.Stream, all []Stream, names int) *Health {
-	o := core.NewOutlook(nodes)
-	h := &Health{Verdict: OK, Reasons: []Reason{}, Old: !o.Majority(), Look: []Look{}, Next: []string{}}
+// sum judges from what was gathered. said may be nil.
+func sum(nodes []core.NodeInfo, found []*core.Stream, all []Stream, said *told, names int) *Health {
+	o, now := core.NewOutlook(nodes), time.Now()
+	h := &Health{Verdict: OK, Reasons: []Reason{}, At: core.Stamp(now.UnixMilli()), Old: !o.Majority(), Look: []Look{},
+		Next: []string{}, Causes: causesOf(nodes, now), Unanswered: said.unanswered()}
 	for _, n := range describeNodes(nodes) {
 		h.Nodes = append(h.Nodes, NodeHealth{Node: n})
 	}
-	l := newLooks(o)
-	damaged := 0
+	l := newLooks(o, nodes)
 	for i, st := range found {
-		h.count(&all[i])
-		l.add(st, &all[i])
-		if w := st.Witness; o.Alive(w.Disk) && !w.InSync {
-			h.pendingVotes++
-		}
-		if all[i].damage() != "" {
-			damaged++
-		}
+		is := &all[i]
+		h.count(is)
+		l.add(st, is)
+		h.pendingVotes += one(o.Alive(st.Witness.Disk) && !st.Witness.InSync)
+		h.damaged += one(is.damage() != "")
+		h.unknown += one(is.Promise.State == stateUnknown)
+		h.oneZone += one(is.verdict.OneZone && is.verdict.Now != core.Stopped)
+		h.outOfSpace += one(is.verdict.Now == core.ReadOnly && o.OutOfSpace(st))
 	}
-	h.Counts, h.Look = l.counts, l.lines(names)
+	h.Look = l.lines(names)
+	h.Counts = l.counts
 	h.Counts.Streams = len(found)
+	h.Zones, h.Warnings = zoneRisks(o, found, said, names), layoutWarnings(nodes, found)
 	h.pendingVoters = pendingVoters(nodes)
-	h.reasons(o, l, damaged)
+	h.reasons(l)
 	h.findStranded(nodes, found, all)
-	h.steps(l)
+	h.steps(o)
 	return h
 }
 
@@ -160,7 +178,8 @@ func (h *Health) count(s *Stream) {
 			alive++
 		}
 	}
-	if len(s.Members) > 1 && alive == 1 && s.Promise.State != stateDown {
+	alone := alive == 1 || s.verdict.Current == 1 && s.verdict.Loses == core.LosesLatest
+	if len(s.Members) > 1 && alone && s.Promise.State != stateDown {
 		h.lone++
 	}
 	for i := range h.Nodes {
@@ -182,51 +201,6 @@ func (h *Health) count(s *Stream) {
 			}
 		}
 	}
-}
-
-// reasons lists what is wrong, and what that comes to.
-func (h *Health) reasons(o *core.Outlook, l *looks, damaged int) {
-	add := func(verdict, kind string, count int, format string, args ...any) {
-		if count == 0 {
-			return
-		}
-		h.Reasons = append(h.Reasons, Reason{kind, count, fmt.Sprintf(format, args...)})
-		if h.Verdict != Critical {
-			h.Verdict = verdict
-		}
-	}
-	away := h.away("dead", "silent")
-	because := "nodes are away"
-	if len(away) > 0 {
-		because = listed("node", away) + " " + isAre(len(away)) + " away"
-	}
-	if !o.Majority() {
-		add(Critical, "no_majority", 1, "node %d hears no majority of the nodes that vote", h.self())
-	}
-	if l.broken {
-		add(Critical, "down", h.Counts.Down, "%s", because)
-	} else {
-		add(Degraded, "down", h.Counts.Down, "%s", because)
-	}
-	add(Degraded, "read_only", h.Counts.ReadOnly, "too few copies are in sync")
-	for _, kind := range []string{"dead", "silent"} {
-		if ns := h.away(kind); len(ns) > 0 {
-			add(Degraded, kind, len(ns), "%s %s %s", listed("node", ns), isAre(len(ns)), kind)
-		}
-	}
-	add(Degraded, "one_copy", h.lone, "new messages have one copy, as long as %s", because)
-	add(Degraded, "at_risk", h.Counts.AtRisk, "another failure would stop them")
-	add(Degraded, "no_vote", len(h.pendingVoters)+h.pendingVotes, "a new node or witness does not vote yet")
-	behind, short := 0, 0
-	for _, n := range h.Nodes {
-		behind += n.Behind
-		if n.DiskShort {
-			short++
-		}
-	}
-	add(Degraded, "behind", behind, "copies catch up")
-	add(Degraded, "damaged", damaged, "disks have lost a part of what they had")
-	add(Degraded, "disk_short", short, "disks have hardly room: what is published is refused there")
 }
 
 func (h *Health) self() core.NodeID {
@@ -266,26 +240,4 @@ func listed(what string, ns []core.NodeID) string {
 	}
 	last := len(texts) - 1
 	return what + "s " + strings.Join(texts[:last], ", ") + " and " + texts[last]
-}
-
-// steps says what to do next.
-func (h *Health) steps(l *looks) {
-	if dead := h.away("dead", "silent"); len(dead) > 0 {
-		step := "bring back " + listed("node", dead)
-		needs := l.o.Missing()
-		if needs > 0 && needs < len(dead) {
-			step += fmt.Sprintf(", %d of them %s enough for a majority", needs, isAre(needs))
-		}
-		if h.Next = append(h.Next, step); needs > 0 {
-			h.Next = append(h.Next, "if they are lost for good, see trine node recover --help")
-		}
-	}
-	for _, n := range h.Nodes {
-		if n.DiskShort {
-			h.Next = append(h.Next, fmt.Sprintf("make room on the disk of node %d", n.Node.Node))
-		}
-	}
-	if len(h.Next) == 0 && h.Verdict != OK && h.Counts.Damaged == 0 {
-		h.Next = append(h.Next, "wait until all copies have caught up")
-	}
 }

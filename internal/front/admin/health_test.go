@@ -3,6 +3,7 @@ package admin
 import (
 	"encoding/json"
 	"fmt"
+	"hash/crc32"
 	"slices"
 	"strings"
 	"testing"
@@ -28,7 +29,7 @@ func three(states ...string) []core.NodeInfo {
 }
 
 func on(name string, p core.Policy, queue bool, at ...core.NodeID) *core.Stream {
-	s := &core.Stream{ID: core.StreamID(len(name)), Leader: at[0], Definition: core.Definition{Name: name, Policy: p}}
+	s := &core.Stream{ID: core.StreamID(crc32.ChecksumIEEE([]byte(name))), Leader: at[0], Definition: core.Definition{Name: name, Policy: p}}
 	if queue {
 		s.Queue = &core.QueueSettings{}
 	}
@@ -38,16 +39,40 @@ func on(name string, p core.Policy, queue bool, at ...core.NodeID) *core.Stream 
 	return s
 }
 
-// looked judges streams of which said changes what their copies have said.
-func looked(ns []core.NodeInfo, found []*core.Stream, said func(all []Stream)) *Health {
+// answering returns the reports of nodes that all answer.
+func answering(ns []core.NodeInfo, reports ...from) *told {
+	said := &told{by: map[core.StreamID][]from{}}
+	for _, n := range ns {
+		said.answered = append(said.answered, n.Node)
+	}
+	for _, r := range reports {
+		said.add(r.node, []copyReport{r.copyReport})
+	}
+	return said
+}
+
+// looked judges streams with what their nodes said.
+func looked(ns []core.NodeInfo, found []*core.Stream, said *told) *Health {
 	o, all := core.NewOutlook(ns), make([]Stream, len(found))
 	for i, s := range found {
-		all[i] = describe(s, o)
+		all[i] = describe(s, o, said.leader(s))
+		if said != nil {
+			all[i].take(said, 1)
+		}
 	}
-	if said != nil {
-		said(all)
+	return sum(ns, found, all, said, 3)
+}
+
+// lags returns the report of a stream's leader that a replica has lacked entries for some time.
+func lags(st *core.Stream, disk core.DiskID, lag core.Time) []from {
+	about := &core.Survey{Leads: true, Held: 100}
+	for _, m := range st.Members {
+		about.Copies = append(about.Copies, core.CopyState{Disk: m.Disk, Last: 100, InSync: true})
+		if c := &about.Copies[len(about.Copies)-1]; m.Disk == disk {
+			c.Last, c.Lag = 90, lag
+		}
 	}
-	return sum(ns, found, all, 3)
+	return []from{{st.Leader, copyReport{ID: st.ID, Behind: behinds(about), Progress: progressOf(st, about)}}}
 }
 
 // TestEachFailureIsToldInAnOperatorsWords: the verdict, the reasons, and which queues and topics are concerned.
@@ -77,7 +102,7 @@ func TestEachFailureIsToldInAnOperatorsWords(t *testing.T) {
 		what    string
 		nodes   []core.NodeInfo
 		found   []*core.Stream
-		said    func([]Stream)
+		said    []from
 		verdict string
 		reasons string
 		look    string
@@ -88,14 +113,14 @@ func TestEachFailureIsToldInAnOperatorsWords(t *testing.T) {
 			"down mails: the only copy is on node 2; at_risk orders: without node 2; at_risk clicks (2 partitions): without node 2; single carts", "bring back node 2"},
 		{"no majority", three("alive", "dead", "silent"), found, nil, Critical, "no_majority 1, down 3, dead 1, silent 1",
 			"down orders: no majority", "1 of them is enough"},
-		{"a copy far behind", three("alive", "alive", "alive"), found, func(all []Stream) { all[0].Members[2].BehindMs = 60_000 },
+		{"a copy far behind", three("alive", "alive", "alive"), found, lags(found[0], 3, 60*core.Second),
 			Degraded, "at_risk 1, behind 1", "at_risk orders: the copy on node 3 is behind", "caught up"},
-		{"a copy a moment behind", three("alive", "alive", "alive"), found, func(all []Stream) { all[0].Members[2].BehindMs = 300 },
+		{"a copy a moment behind", three("alive", "alive", "alive"), found, lags(found[0], 3, 300*core.Millisecond),
 			OK, "", "", ""},
-		{"a damaged only copy", three("alive", "alive", "alive"), found, func(all []Stream) { all[1].Members[0].Damage = "12 entries" },
+		{"a damaged only copy", three("alive", "alive", "alive"), found, []from{{2, copyReport{ID: found[1].ID, Local: &Ends{Damage: "12 entries"}}}},
 			Degraded, "damaged 1", "damaged mails: node 2: 12 entries", ""},
 	} {
-		h := looked(c.nodes, c.found, c.said)
+		h := looked(c.nodes, c.found, answering(c.nodes, c.said...))
 		var reasons, look []string
 		for _, r := range h.Reasons {
 			reasons = append(reasons, fmt.Sprint(r.Kind, " ", r.Count))

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"net/http"
 
 	"trine/internal/core"
@@ -20,6 +21,9 @@ type side struct {
 	survey *survey.Survey
 	judged survey.Kept[*Health] // without names
 	drills *drills.Drills
+
+	progress survey.Kept[*told] // of all replicas, without offsets
+	cancel   context.CancelFunc // ends what Begin started
 
 	initialSync *initialSync
 }

@@ -13,7 +13,7 @@ import (
 
 // Look is a line about queues or topics of one kind that are alike.
 type Look struct {
-	State    string   `json:"state"` // down, read_only, electing, at_risk, single or damaged
+	State    string   `json:"state"` // down, read_only, electing, at_risk, unknown, single or damaged
 	Protocol string   `json:"protocol"`
 	Kind     string   `json:"kind"`
 	VHost    string   `json:"vhost,omitempty"`
@@ -30,7 +30,7 @@ const (
 )
 
 // order is that of the lines.
-var order = []string{stateDown, stateReadOnly, stateElecting, stateDamaged, stateAtRisk, stateSingle, stateOK}
+var order = []string{stateDown, stateReadOnly, stateElecting, stateDamaged, stateAtRisk, stateUnknown, stateSingle, stateOK}
 
 // looks gathers streams into queues and topics.
 type looks struct {
@@ -39,6 +39,10 @@ type looks struct {
 	list    []*object
 	broken  bool // something is down that is to survive a failure
 	counts  Counts
+
+	unable   map[core.NodeID]string // running nodes that cannot store messages, and why
+	awaited  map[core.NodeID]bool   // by streams that are down
+	replaced map[core.NodeID]bool   // these lack a replica that was on their former disk
 }
 
 // object is a queue or topic, as its worst part is.
@@ -48,27 +52,49 @@ type object struct {
 	parts, worst     int
 }
 
-func newLooks(o *core.Outlook) *looks { return &looks{o: o, objects: map[share.Object]*object{}} }
+func newLooks(o *core.Outlook, nodes []core.NodeInfo) *looks {
+	l := &looks{o: o, objects: map[share.Object]*object{}, unable: map[core.NodeID]string{},
+		awaited: map[core.NodeID]bool{}, replaced: map[core.NodeID]bool{}}
+	for i := range nodes {
+		switch n := &nodes[i]; {
+		case n.Health.Disk == core.DiskStalled:
+			l.unable[n.Node] = fmt.Sprintf("the disk of node %d is stalled", n.Node)
+		case n.Health.Disk == core.DiskFull || n.Cramped:
+			l.unable[n.Node] = fmt.Sprintf("the disk of node %d is full", n.Node)
+		case n.Health.Isolated:
+			l.unable[n.Node] = fmt.Sprintf("node %d is isolated", n.Node)
+		}
+	}
+	return l
+}
 
 // add takes one stream.
 func (l *looks) add(st *core.Stream, is *Stream) {
-	p := is.judge(l.o, st)
-	state, why, then := promise(p).State, "", ""
+	p := is.verdict
+	state, why, then := is.Promise.State, "", ""
 	switch {
 	case is.damage() != "" && p.Now == core.Serving:
 		state, why = stateDamaged, is.damage()
-	case state == stateAtRisk && p.Short == 0:
+	case state == stateAtRisk && p.Short == 0 && p.Full == 0:
 		state, why = stateSingle, "as declared"
-		if st.Policy.Copies > 1 && st.Policy.Election != core.ElectNone {
+		if failsOver(st) {
 			why = "too few nodes for its mode to survive one"
 		}
 	case state == stateAtRisk:
-		why = is.short(&p)
+		why = l.short(is)
+	case state == stateUnknown:
+		why = fmt.Sprintf("its leader, node %d, did not report on the replicas", st.Leader)
+		if st.Changing {
+			why = "its mode is being changed"
+		}
 	case state != stateOK:
 		why = l.why(st, &p)
 	}
 	if state == stateAtRisk || state == stateSingle {
 		then = after(&p)
+	}
+	if state == stateDown {
+		l.await(st, &p)
 	}
 	l.broken = l.broken || state == stateDown && p.Full > 0
 	key := share.ObjectOf(st)
@@ -88,18 +114,33 @@ func (l *looks) add(st *core.Stream, is *Stream) {
 	}
 }
 
-// short says which copies do not count, and why.
-func (s *Stream) short(p *core.Promise) string {
+// await records the nodes that a stream waits for.
+func (l *looks) await(st *core.Stream, p *core.Promise) {
+	for _, n := range p.WaitsFor {
+		l.awaited[n] = true
+	}
+	for _, m := range st.Members {
+		if l.o.Replaced(m.Disk) || st.Policy.Raft() && !m.InSync && l.o.Alive(m.Disk) && len(p.WaitsFor) == 0 {
+			l.awaited[m.Node], l.replaced[m.Node] = true, true
+		}
+	}
+}
+
+// short says which replicas do not count, and why.
+func (l *looks) short(s *Stream) string {
 	var away, behind []core.NodeID
+	var all []string
 	for i := range s.Members {
 		switch m := &s.Members[i]; {
 		case !m.Alive:
 			away = append(away, m.Node)
-		case !m.InSync || m.lacks():
+		case l.unable[m.Node] != "":
+			all = append(all, l.unable[m.Node])
+		case m.Damage != "" || m.late():
 			behind = append(behind, m.Node)
 		}
 	}
-	var all []string
+	missing := s.verdict.Short - len(away) - len(behind) - len(all)
 	if len(away) > 0 {
 		all = append(all, "without "+listed("node", away))
 	}
@@ -110,8 +151,14 @@ func (s *Stream) short(p *core.Promise) string {
 		}
 		all = append(all, fmt.Sprintf(is, listed("node", behind)))
 	}
-	if n := p.Short - len(away) - len(behind); n > 0 {
-		all = append(all, fmt.Sprintf("%d more to be made", n))
+	if missing > 0 {
+		all = append(all, fmt.Sprintf("%d more to be made", missing))
+	}
+	if s.verdict.OneZone {
+		all = append(all, "in sync in one zone only")
+	}
+	if len(all) == 0 {
+		return "its replicas are healthy, but a metadata voter, a witness or a network link is not"
 	}
 	return strings.Join(all, ", ")
 }
@@ -133,8 +180,16 @@ func (l *looks) why(s *core.Stream, p *core.Promise) string {
 		return "a leader is being elected"
 	case s.Policy.Election != core.ElectNone && !l.o.Majority():
 		return "no majority of the nodes answers"
+	case p.Now == core.ReadOnly && l.o.OutOfSpace(s):
+		return l.unable[s.Leader]
+	case p.Now == core.ReadOnly && p.OneZone && s.Policy.MinZones > 1:
+		return fmt.Sprintf("in sync in one zone, and writes need %d", s.Policy.MinZones)
 	case len(p.WaitsFor) == 0:
 		return "too few copies"
+	case len(s.Members) == 1 && l.o.Replaced(s.Members[0].Disk):
+		return fmt.Sprintf("its only replica was on the replaced disk of node %d", s.Members[0].Node)
+	case len(p.WaitsFor) == 1 && l.unable[p.WaitsFor[0]] != "":
+		return l.unable[p.WaitsFor[0]]
 	case len(s.Members) == 1:
 		return fmt.Sprintf("the only copy is on node %d", p.WaitsFor[0])
 	case len(p.WaitsFor) > p.Needs:
@@ -154,8 +209,9 @@ func after(p *core.Promise) string {
 		does = "can be read, refuses what is to be replicated"
 	}
 	return does + [...]string{core.LosesNothing: ", loses nothing",
-		core.LosesLatest: "; that disk alone has the latest messages",
-		core.LosesAll:    "; that disk has the only copy"}[p.Loses]
+		core.LosesUnknown: "; whether messages are lost is unknown",
+		core.LosesLatest:  "; that disk alone has the latest messages",
+		core.LosesAll:     "; that disk has the only copy"}[p.Loses]
 }
 
 // lines gives one for all that are alike, with so many names at the most.
@@ -219,5 +275,7 @@ func (c *Counts) take(o *object) {
 		c.Down++
 	case stateDamaged:
 		c.Damaged++
+	case stateUnknown:
+		c.Unknown++
 	}
 }

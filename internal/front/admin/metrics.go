@@ -1,6 +1,12 @@
 package admin
 
 import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
@@ -16,11 +22,12 @@ type collector struct {
 	process prometheus.Collector
 
 	ready, alive, nodes, streams, led, leaderless, below, down, risk, short, states *prometheus.Desc
+	unknown, oneZone, zoneRisk, zoneMetadata, condition, unreachable                *prometheus.Desc
 }
 
 func newCollector(a *Admin) *collector {
-	d := func(name, help string) *prometheus.Desc {
-		return prometheus.NewDesc("trine_"+name, help, nil, nil)
+	d := func(name, help string, labels ...string) *prometheus.Desc {
+		return prometheus.NewDesc("trine_"+name, help, labels, nil)
 	}
 	return &collector{a: a,
 		runtime:    collectors.NewGoCollector(),
@@ -33,45 +40,74 @@ func newCollector(a *Admin) *collector {
 		leaderless: d("streams_without_leader", "Streams of which nobody is known to lead."),
 		below:      d("streams_below_minimum", "Streams with fewer copies in sync than their minimum."),
 		down:       d("streams_down", "Streams that do not serve all that clients may ask of them."),
-		risk:       d("streams_at_risk", "Streams that serve, lack copies, and would not survive another node's failure."),
+		risk:       d("streams_at_risk", "Streams that serve, and would not survive another node's failure although their mode should."),
 		short:      d("copies_missing", "Copies that streams should have, and that are away, behind or not made."),
-		states: prometheus.NewDesc("trine_streams_by_state", "Streams by protocol, and by what they do: ok, at_risk or down.",
+		states: prometheus.NewDesc("trine_streams_by_state", "Streams by protocol, and by what they do: ok, at_risk, down or unknown.",
 			[]string{"protocol", "state"}, nil),
+		unknown: d("streams_risk_unknown", "Streams that serve, and whose leaders did not report on their replicas."),
+		oneZone: d("streams_in_one_zone", "Streams that have replicas in several zones, and in-sync replicas in only one."),
+		zoneRisk: d("zone_streams_at_risk",
+			"Streams with automatic failover that would stop or lose messages if the zone failed now.", "rack"),
+		zoneMetadata: d("zone_metadata_at_risk", "1 if the cluster metadata would have no quorum without the zone.", "rack"),
+		condition:    d("node_condition", "1 while a running node reports the condition, as this node knows it.", "node_id", "condition"),
+		unreachable:  d("node_unreachable", "1 for each pair of running nodes of which the first cannot reach the second.", "node_id", "peer_id"),
 	}
 }
 
 // Describe gives nothing: what is collected is not the same at all times.
 func (m *collector) Describe(chan<- *prometheus.Desc) {}
 
+// sample adds one gauge to a scrape.
+type sample func(d *prometheus.Desc, v int, labels ...string)
+
 // Collect counts.
 func (m *collector) Collect(out chan<- prometheus.Metric) {
 	m.runtime.Collect(out)
 	m.process.Collect(out)
-	gauge := func(d *prometheus.Desc, v int) {
-		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(v))
+	gauge := func(d *prometheus.Desc, v int, labels ...string) {
+		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(v), labels...)
 	}
 	c, err := m.a.seam()
 	if err != nil {
 		gauge(m.ready, 0)
 		return
 	}
-	nodes := c.Cluster().Nodes()
-	o, alive := core.NewOutlook(nodes), 0
-	for i := range nodes {
-		alive += one(nodes[i].Reachable())
-	}
+	said := c.leaders(context.Background()) // ends within statusWait
+	nodes, streams := c.heard(said), c.Streams().List("")
+	o := core.NewOutlook(nodes)
 	gauge(m.ready, one(o.Majority()))
+	m.collectNodes(gauge, nodes)
+	m.collectLeaders(gauge, o, streams, c.Self().Node)
+	m.collectPromises(gauge, o, streams, said)
+	m.collectZones(gauge, o, streams, said)
+}
+
+func (m *collector) collectNodes(gauge sample, nodes []core.NodeInfo) {
+	causes, alive := causesOf(nodes, time.Now()), 0
+	for i := range nodes {
+		n := &nodes[i]
+		alive += one(n.Reachable())
+		if !n.Health.Reported {
+			continue
+		}
+		own := causesAt(causes, n.Node)
+		for _, kind := range causeKinds {
+			gauge(m.condition, one(slices.ContainsFunc(own, func(c Cause) bool { return c.Kind == kind })), fmt.Sprint(n.Node), kind)
+		}
+	}
+	for _, c := range causes {
+		if c.Kind == causeUnreachable {
+			gauge(m.unreachable, 1, fmt.Sprint(c.Node), fmt.Sprint(c.Peer))
+		}
+	}
 	gauge(m.nodes, len(nodes))
 	gauge(m.alive, alive)
-	led, leaderless, below, short := 0, 0, 0, 0
-	states := map[share.Protocol]*[3]int{}
-	for _, p := range spoken.All() {
-		states[p.Protocol] = &[3]int{}
-	}
-	var all [3]int // by state, as states
-	streams := c.Streams().List("")
+}
+
+func (m *collector) collectLeaders(gauge sample, o *core.Outlook, streams []*core.Stream, self core.NodeID) {
+	led, leaderless, below := 0, 0, 0
 	for _, s := range streams {
-		led += one(s.Leader == c.Self().Node)
+		led += one(s.Leader == self)
 		inSync, leads := 0, false
 		for _, copied := range s.Members {
 			if o.Alive(copied.Disk) {
@@ -81,8 +117,23 @@ func (m *collector) Collect(out chan<- prometheus.Metric) {
 		}
 		leaderless += one(!leads)
 		below += one(inSync < s.Policy.MinInSync)
-		p := o.Promise(s, nil)
-		short += p.Short
+	}
+	gauge(m.streams, len(streams))
+	gauge(m.led, led)
+	gauge(m.leaderless, leaderless)
+	gauge(m.below, below)
+}
+
+func (m *collector) collectPromises(gauge sample, o *core.Outlook, streams []*core.Stream, said *told) {
+	states := map[share.Protocol]*[len(stateNames)]int{}
+	for _, p := range spoken.All() {
+		states[p.Protocol] = new([len(stateNames)]int)
+	}
+	var all [len(stateNames)]int
+	short, oneZone := 0, 0
+	for _, s := range streams {
+		p := o.Promise(s, said.leader(s))
+		short, oneZone = short+p.Short, oneZone+one(p.OneZone && p.Now != core.Stopped)
 		state := standing(&p)
 		all[state]++
 		if of := states[share.ObjectOf(s).Protocol]; of != nil {
@@ -91,16 +142,29 @@ func (m *collector) Collect(out chan<- prometheus.Metric) {
 	}
 	for protocol, of := range states {
 		for state, n := range of {
-			out <- prometheus.MustNewConstMetric(m.states, prometheus.GaugeValue, float64(n), string(protocol), stateNames[state])
+			gauge(m.states, n, string(protocol), stateNames[state])
 		}
 	}
-	gauge(m.streams, len(streams))
-	gauge(m.led, led)
-	gauge(m.leaderless, leaderless)
-	gauge(m.below, below)
 	gauge(m.down, all[down])
 	gauge(m.risk, all[atRisk])
+	gauge(m.unknown, all[notKnown])
 	gauge(m.short, short)
+	gauge(m.oneZone, oneZone)
+}
+
+func (m *collector) collectZones(gauge sample, o *core.Outlook, streams []*core.Stream, said *told) {
+	for _, z := range failureZones(o) {
+		n := 0
+		for _, s := range streams {
+			if failsOver(s) {
+				f := o.Forecast(s, said.leader(s), z.Nodes)
+				n += one(f.Service < core.Serving || f.Loses >= core.LosesLatest)
+			}
+		}
+		name := strings.ToValidUTF8(z.Name, "?")
+		gauge(m.zoneRisk, n, name)
+		gauge(m.zoneMetadata, one(!o.MetadataCommits(z.Nodes)), name)
+	}
 }
 
 // The states of streams that are counted.
@@ -108,17 +172,20 @@ const (
 	fine = iota
 	atRisk
 	down
+	notKnown
 )
 
-var stateNames = [3]string{"ok", "at_risk", "down"}
+var stateNames = [...]string{stateOK, stateAtRisk, stateDown, stateUnknown}
 
-// standing tells how a stream is. One that has all its copies is at no risk, however few it is to have.
+// standing tells how a stream is. One that is as safe as its mode allows is at no risk.
 func standing(p *core.Promise) int {
 	switch {
 	case p.Now != core.Serving:
 		return down
-	case p.Survives == 0 && p.Short > 0:
+	case p.Survives == 0 && (p.Short > 0 || p.Full > 0):
 		return atRisk
+	case p.Survives > 0 && uncertain(p):
+		return notKnown
 	}
 	return fine
 }

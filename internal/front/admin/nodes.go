@@ -87,9 +87,12 @@ func (a *Admin) ownPart(ctx context.Context, c *side) nodePart {
 // lagging sums up what copies lack of streams that this node leads.
 func lagging(ctx context.Context, c front.Core) map[string]CatchingUp {
 	all, found := map[string]CatchingUp{}, c.Streams().List("")
-	late := behinds(ctx, c, found)
+	led, _ := surveyLed(ctx, c, found) // without it, no replica is listed
 	for _, s := range found {
-		for _, b := range late[s.ID] {
+		if led[s.ID] == nil {
+			continue
+		}
+		for _, b := range behinds(led[s.ID]) {
 			if b.Ms < behindFrom.Milliseconds() {
 				continue
 			}
@@ -115,29 +118,37 @@ func (a *Admin) askDetails(ctx context.Context) (map[core.NodeID]nodePart, error
 	return all, nil
 }
 
-// detail adds to nodes what they know themselves, as far as it is known in time.
-func (a *Admin) detail(ctx context.Context, all []Node) {
-	told := make(chan map[core.NodeID]nodePart, 1)
-	go func() { // ends with the answers or their timeout
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), answerMax)
+// startDetails starts to ask all nodes for their parts. The result waits until detailsWait after the start,
+// and returns nil if they have not arrived.
+func (a *Admin) startDetails(ctx context.Context) func() map[core.NodeID]nodePart {
+	deadline := time.Now().Add(detailsWait)
+	parts := detached(func(ctx context.Context) (map[core.NodeID]nodePart, error) {
+		parts, _, err := a.parts.Get(ctx)
+		return parts, err
+	})
+	return func() map[core.NodeID]nodePart {
+		ctx, cancel := context.WithDeadline(ctx, deadline)
 		defer cancel()
-		parts, _, _ := a.parts.Get(ctx)
-		told <- parts
-	}()
-	var parts map[core.NodeID]nodePart
-	select {
-	case parts = <-told:
-	case <-time.After(detailsWait):
-	case <-ctx.Done():
+		all, _ := parts.await(ctx)
+		return all
 	}
+}
+
+// takeRoom sets the size of the node's disk, if the node has reported it.
+func (n *Node) takeRoom(parts map[core.NodeID]nodePart) {
+	if p, known := parts[n.Node]; known && p.DiskTotal > 0 {
+		n.DiskFree, n.DiskTotal = &p.DiskFree, &p.DiskTotal
+	}
+}
+
+// detail adds to nodes what they know themselves.
+func detail(all []Node, parts map[core.NodeID]nodePart) {
 	if parts == nil {
 		return
 	}
 	for i := range all {
 		n := &all[i]
-		if p, known := parts[n.Node]; known && p.DiskTotal > 0 {
-			n.DiskFree, n.DiskTotal = &p.DiskFree, &p.DiskTotal
-		}
+		n.takeRoom(parts)
 		if n.State == "removed" {
 			continue
 		}

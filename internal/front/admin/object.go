@@ -41,9 +41,7 @@ func (a *Admin) object(c *side, v *survey.Viewer, r *http.Request) (any, error) 
 		return nil, err
 	}
 	d := c.survey.Describe(r.Context(), o, a.queues)
-	if err := c.copies(r.Context(), d, c.survey.Parts(o)); err != nil {
-		return nil, err
-	}
+	c.copies(r.Context(), d, c.survey.Parts(o))
 	for _, view := range c.shared.All() {
 		if view.Owner == o.Protocol && view.Of == o.Name {
 			d.SharedWith = append(d.SharedWith, string(view.With)+"/"+view.Name)
@@ -53,9 +51,9 @@ func (a *Admin) object(c *side, v *survey.Viewer, r *http.Request) (any, error) 
 }
 
 // copies asks all nodes for their copies of an object's streams.
-func (s *side) copies(ctx context.Context, d *survey.Detail, parts []*core.Stream) error {
+func (s *side) copies(ctx context.Context, d *survey.Detail, parts []*core.Stream) {
 	if len(parts) == 0 { // it was removed meanwhile
-		return nil
+		return
 	}
 	asked := url.Values{"name": {parts[0].Name}}
 	if d.Kind == "topic" {
@@ -63,10 +61,7 @@ func (s *side) copies(ctx context.Context, d *survey.Detail, parts []*core.Strea
 		topic, _, _ := strings.Cut(rest, "/")
 		asked = url.Values{"prefix": {protocol + "/" + topic + "/"}}
 	}
-	said, err := s.gather(ctx, asked, parts)
-	if err != nil {
-		return err
-	}
+	said := s.gather(ctx, asked, parts)
 	all := s.describe(parts, s.heard(said), said)
 	for i := range all {
 		st := &all[i]
@@ -94,7 +89,6 @@ func (s *side) copies(ctx context.Context, d *survey.Detail, parts []*core.Strea
 	if len(all) == 1 {
 		d.Copies = d.Parts[0].Copies
 	}
-	return nil
 }
 
 // copiesOf says how each copy is.

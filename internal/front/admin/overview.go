@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/front/share"
 	"trine/internal/front/spoken"
 	"trine/internal/front/survey"
@@ -32,6 +31,12 @@ type Overview struct {
 	History []survey.Moment              `json:"history,omitempty"`
 	Look    []survey.Look                `json:"look"`
 	Refused *int                         `json:"refused_10m,omitempty"` // clients, within ten minutes
+
+	Causes     []Cause       `json:"causes,omitempty"`
+	Zones      []string      `json:"zones,omitempty"` // if there are several
+	Warnings   []Warning     `json:"warnings,omitempty"`
+	Unanswered []core.NodeID `json:"unanswered,omitempty"` // running nodes whose figures are missing
+	Missing    []string      `json:"missing,omitempty"`    // parts that were not ready in time: objects, clients, look, history, refused_10m
 }
 
 // NodeState is one node in short.
@@ -56,47 +61,69 @@ const (
 	unsure     = "unknown"
 )
 
+// overviewGrace is the time that the overview has after statusWait, to sum up what arrived.
+const overviewGrace = 400 * time.Millisecond
+
+// overview answers GET /overview. Its parts are gathered concurrently; one that is late is named in Missing,
+// and continues in the background so that the next request finds it cached.
 func (a *Admin) overview(c *side, v *survey.Viewer, r *http.Request) (any, error) {
-	ctx := r.Context()
-	alone := front.Agreed(ctx, c.Cluster()) // else what it knew last
-	all, err := c.survey.Objects(ctx)
-	if err != nil {
-		return nil, err
+	ctx, cancel := context.WithTimeout(r.Context(), statusWait(len(c.Streams().List("")))+overviewGrace)
+	defer cancel()
+	synced := c.syncMetadata(ctx)
+	objects, clients, health := detached(c.survey.Objects), detached(c.survey.Clients), detached(c.currentHealth)
+	looks := detached(func(ctx context.Context) ([]survey.Look, error) { return c.survey.Look(ctx, v, a.queues) })
+	said := detached(func(ctx context.Context) (*told, error) { return c.leaders(ctx), nil })
+	var history *pending[[]survey.Moment]
+	var refused *pending[int]
+	if v.Monitors() {
+		history = detached(c.survey.History)
+		refused = detached(func(ctx context.Context) (int, error) { return a.refusals(ctx, c, time.Now().Add(-refusedFor)), nil })
 	}
-	o := &Overview{Version: c.Cluster().Version(), Node: c.Self().Node, At: time.Now().UnixMilli(), Verdict: OK, Reasons: []Reason{},
-		Counts: map[string]int{"ok": 0, "single": 0, "at_risk": 0, "down": 0}, Totals: map[share.Protocol]*OneTotal{}, Look: []survey.Look{}}
+	o := &Overview{Version: c.Cluster().Version(), Node: c.Self().Node, At: time.Now().UnixMilli(), Reasons: []Reason{},
+		Counts: map[string]int{"ok": 0, "single": 0, "at_risk": 0, "down": 0, "unknown": 0}, Totals: map[share.Protocol]*OneTotal{}}
 	if a.queues != nil {
 		o.Cluster = a.queues.ClusterName()
 	}
-	o.total(all, v)
-	if err := o.clients(ctx, c, v); err != nil {
-		return nil, err
+	o.total(part(ctx, o, "objects", objects), v)
+	o.clients(part(ctx, o, "clients", clients).Items, v)
+	o.Look = append([]survey.Look{}, part(ctx, o, "look", looks)...)
+	_, alone := synced.await(ctx)
+	h, err := health.await(ctx)
+	if err != nil || h.Old != (alone != nil) { // the majority was lost or regained since the cached verdict
+		known, _ := said.await(ctx) // nil if it is late: the risks are then unknown
+		h, _ = c.judge(known, 1)
 	}
-	if o.Look, err = c.survey.Look(ctx, v, a.queues); err != nil {
-		return nil, err
-	}
-	health, _, err := c.judged.Get(ctx)
-	if err == nil && health.Old != (alone != nil) { // the majority was lost or regained since the cached verdict
-		c.judged.Forget()
-		health, _, err = c.judged.Get(ctx)
-	}
-	if err != nil {
-		return nil, err
-	}
-	if o.Verdict, o.Old = health.Verdict, alone != nil; o.Old && o.Verdict != Critical {
+	if o.Verdict, o.Old = h.Verdict, alone != nil; o.Old && o.Verdict != Critical {
 		o.Verdict = unsure
 	}
 	o.nodes(c.Cluster().Nodes())
-	if !v.Monitors() {
+	for i := range h.Zones {
+		o.Zones = append(o.Zones, h.Zones[i].Zone)
+	}
+	if o.Unanswered = h.Unanswered; !v.Monitors() {
 		return o, nil
 	}
-	o.Reasons = health.Reasons
-	if o.History, err = c.survey.History(ctx); err != nil {
-		return nil, err
+	o.Reasons, o.Causes, o.Warnings = h.Reasons, h.Causes, h.Warnings
+	o.History = part(ctx, o, "history", history)
+	if n := part(ctx, o, "refused_10m", refused); !slices.Contains(o.Missing, "refused_10m") {
+		o.Refused = &n
 	}
-	refused := a.refusals(c, r, time.Now().Add(-refusedFor))
-	o.Refused = &refused
 	return o, nil
+}
+
+// part returns one part of the overview, or its zero value after adding its name to Missing.
+func part[T any](ctx context.Context, o *Overview, name string, p *pending[T]) T {
+	v, err := p.await(ctx)
+	if err != nil {
+		o.Missing = append(o.Missing, name)
+	}
+	return v
+}
+
+// currentHealth returns the shared verdict, which names one object per line.
+func (s *side) currentHealth(ctx context.Context) (*Health, error) {
+	h, _, err := s.judged.Get(ctx)
+	return h, err
 }
 
 // total counts the objects that a user sees.
@@ -137,10 +164,9 @@ func plus[N int64 | float64](to **N, n *N) {
 }
 
 // clients counts the connections that a user sees.
-func (o *Overview) clients(ctx context.Context, c *side, v *survey.Viewer) error {
-	all, err := c.survey.Clients(ctx)
-	for i := range all.Items {
-		if one := &all.Items[i]; v.SeesClient(one.User) {
+func (o *Overview) clients(all []survey.Client, v *survey.Viewer) {
+	for i := range all {
+		if one := &all[i]; v.SeesClient(one.User) {
 			if t := o.Totals[one.Protocol]; t != nil {
 				n := 1
 				if t.Clients != nil {
@@ -150,7 +176,6 @@ func (o *Overview) clients(ctx context.Context, c *side, v *survey.Viewer) error
 			}
 		}
 	}
-	return err
 }
 
 // nodes lists them, and those that need a look.

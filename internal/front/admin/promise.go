@@ -19,13 +19,18 @@ const (
 	stateElecting = "electing"  // it serves as soon as one of its copies leads
 	stateReadOnly = "read_only" // it can be read, and refuses what is to be replicated
 	stateDown     = "down"
+	stateUnknown  = "unknown" // it seems to survive, but the asked node lacks the information to be sure
 )
 
 func promise(p core.Promise) Promise {
 	j := Promise{State: stateOf(p.Now), Survives: p.Survives, Next: stateOf(p.Next), LosesNothing: p.Loses == core.LosesNothing,
 		Short: p.Short, WaitsFor: p.WaitsFor}
-	if p.Now == core.Serving && p.Survives == 0 {
+	switch {
+	case p.Now != core.Serving:
+	case p.Survives == 0:
 		j.State = stateAtRisk
+	case uncertain(&p):
+		j.State, j.Next, j.Survives = stateUnknown, stateUnknown, 0
 	}
 	return j
 }
@@ -35,14 +40,5 @@ func stateOf(s core.Service) string {
 		core.Serving: stateOK}[s]
 }
 
-// judge works out what a stream promises from what its copies have said too.
-func (s *Stream) judge(o *core.Outlook, from *core.Stream) core.Promise {
-	return o.Promise(from, func(m *core.Member) bool {
-		for i := range s.Members {
-			if s.Members[i].Node == m.Node {
-				return s.Members[i].lacks()
-			}
-		}
-		return false
-	})
-}
+// uncertain reports whether a promise rests on information that the asked node does not have.
+func uncertain(p *core.Promise) bool { return p.Unknown || p.Loses == core.LosesUnknown }

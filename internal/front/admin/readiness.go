@@ -104,10 +104,7 @@ func (y *initialSync) check(ctx context.Context, s *side) error {
 	if len(pending) == 0 {
 		return nil
 	}
-	reports, err := s.gather(ctx, url.Values{}, nil)
-	if err != nil {
-		return err
-	}
+	reports := s.gather(ctx, url.Values{}, s.Streams().List(""))
 	for deadline := time.Now().Add(catchUpWait); ; time.Sleep(catchUpPoll) {
 		local, err := s.ends(ctx, pending)
 		if err != nil {
@@ -143,7 +140,7 @@ func mustCatchUp(st *core.Stream, self core.Peer, nodes []core.NodeInfo, awaitEl
 	if slices.ContainsFunc(nodes, func(n core.NodeInfo) bool { return n.Node == st.Leader && n.Reachable() }) {
 		return true
 	}
-	return awaitElection && core.NewOutlook(nodes).Promise(st, nil).Now == core.Electing
+	return awaitElection && core.NewOutlook(nodes).Service(st) == core.Electing
 }
 
 // caughtUp reports whether the local replica is in sync and has everything that its leader reported as committed.

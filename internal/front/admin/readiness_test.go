@@ -71,8 +71,10 @@ func TestHealthNamesTheRemedyForAReplacedDisk(t *testing.T) {
 	single.Leader, lastInSync.Leader, lastInSync.Members[1].InSync = 0, 0, false
 	quorumOfOne.Members[0] = core.Member{Node: 3, Disk: 33}
 	found := []*core.Stream{single, lastInSync, quorumOfOne, on("kafka/fine/0", core.Majority(3), false, 1, 2)}
-	end := core.Offset(5)
-	h := looked(nodes, found, func(all []Stream) { all[1].Members[1].Committed = &end })
+	h := looked(nodes, found, answering(nodes, from{2, copyReport{ID: lastInSync.ID, Local: &Ends{Committed: 5}}}))
+	if why := h.Reasons[0].Because; !strings.Contains(why, "replaced disk of node 3") {
+		t.Errorf("with all nodes alive, queues are down because %q", why)
+	}
 	want := [3]Stranded{{single.Name, 3}, {lastInSync.Name, 2}, {quorumOfOne.Name, 0}}
 	if len(h.Stranded) != 3 || [3]Stranded(h.Stranded) != want || !strings.Contains(h.Next[0], "trine stream elect --replaced-disks") {
 		t.Errorf("got %v, next %q", h.Stranded, h.Next)

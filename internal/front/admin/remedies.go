@@ -19,7 +19,7 @@ type Stranded struct {
 
 // stranded reports whether a stream is down for lack of disks that running nodes no longer have.
 func stranded(st *core.Stream, is *Stream, nodes []core.NodeInfo) (Stranded, bool) {
-	if is.Promise.State == stateOK || is.Promise.State == stateAtRisk || st.To != nil ||
+	if is.verdict.Now == core.Serving || st.To != nil ||
 		slices.ContainsFunc(is.Members, func(m Member) bool { return m.Node == st.Leader && m.InSync }) {
 		return Stranded{}, false
 	}

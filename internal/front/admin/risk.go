@@ -18,6 +18,11 @@ type Risk struct {
 	StopsCount int      `json:"stops_count"`
 	Loses      []AtRisk `json:"loses"` // what loses acknowledged messages if these nodes never come back
 	LosesCount int      `json:"loses_count"`
+
+	Unknown       []AtRisk      `json:"unknown"` // what may stop or lose messages: the asked node cannot tell
+	UnknownCount  int           `json:"unknown_count"`
+	MetadataStops bool          `json:"metadata_stops,omitempty"` // no majority of the metadata voters would remain
+	Unanswered    []core.NodeID `json:"unanswered,omitempty"`     // running nodes that did not report on their replicas
 }
 
 // AtRisk is a queue or topic, as its worst part is.
@@ -35,22 +40,48 @@ type AtRisk struct {
 // riskNames is how many queues and topics each list has unless max= says another number.
 const riskNames = 100
 
-// risk answers what the failure of ?without=N,M would mean.
+// risk answers what the failure of the nodes ?without=N,M and of the zones ?zone=A would mean.
 func (a *Admin) risk(c *side, v *survey.Viewer, r *http.Request) (any, error) {
 	q := r.URL.Query()
 	most, err := number(q, "max", riskNames)
 	if err != nil {
 		return nil, err
 	}
-	nodes := c.Cluster().Nodes()
-	failed, err := named(nodes, q.Get("without"))
+	failed, err := inZones(c.Cluster().Nodes(), q["zone"])
+	if err == nil && (q.Has("without") || failed == nil) {
+		var more []core.NodeID
+		more, err = named(c.Cluster().Nodes(), q.Get("without"))
+		failed = append(failed, more...)
+	}
 	if err != nil {
 		return nil, err
 	}
-	risk := riskOf(nodes, failed, c.Streams().List(""), v.Sees)
-	risk.Stops = risk.Stops[:min(len(risk.Stops), int(max(most, 0)))]
-	risk.Loses = risk.Loses[:min(len(risk.Loses), int(max(most, 0)))]
+	said := c.leaders(r.Context())
+	risk := riskOf(core.NewOutlook(c.heard(said)), failed, c.Streams().List(""), said, v.Sees)
+	risk.truncate(int(max(most, 0)))
+	risk.Unanswered = said.unanswered()
 	return risk, nil
+}
+
+// truncate shortens each list to most names. The counts stay.
+func (r *Risk) truncate(most int) {
+	for _, list := range []*[]AtRisk{&r.Stops, &r.Loses, &r.Unknown} {
+		*list = (*list)[:min(len(*list), most)]
+	}
+}
+
+// inZones returns the nodes of some zones.
+func inZones(nodes []core.NodeInfo, names []string) (ns []core.NodeID, err error) {
+	zones := core.NewOutlook(nodes).Zones()
+	for _, name := range names {
+		i := slices.IndexFunc(zones, func(z core.Zone) bool { return z.Name == name })
+		if i < 0 {
+			return nil, &core.Error{Op: "read request", Name: "zone", Kind: core.Invalid,
+				Detail: "no node is in zone " + strconv.Quote(name) + "; trine node list shows each node's zone as RACK"}
+		}
+		ns = append(ns, zones[i].Nodes...)
+	}
+	return ns, nil
 }
 
 // named reads a list of nodes that are there.
@@ -66,33 +97,37 @@ func named(nodes []core.NodeInfo, text string) (ns []core.NodeID, err error) {
 	return ns, nil
 }
 
-// riskOf compares what streams do with what they would do. It is pure.
-func riskOf(nodes []core.NodeInfo, failed []core.NodeID, found []*core.Stream,
+// riskOf compares what streams do now with their forecast. said may be nil.
+func riskOf(o *core.Outlook, failed []core.NodeID, found []*core.Stream, said *told,
 	sees func(share.Protocol, string, string) bool) *Risk {
-	now, then := core.NewOutlook(nodes), core.NewOutlook(core.Without(nodes, failed))
-	stops, loses := map[share.Object]*AtRisk{}, map[share.Object]*AtRisk{}
+	stops, loses, unknown := map[share.Object]*AtRisk{}, map[share.Object]*AtRisk{}, map[share.Object]*AtRisk{}
 	for _, s := range found {
 		is := share.ObjectOf(s)
 		if is.Internal || is.Kind == "exchange" || !sees(is.Protocol, is.VHost, is.Name) {
 			continue
 		}
 		is.Part = ""
-		if p := then.Promise(s, nil); p.Now <= core.ReadOnly && now.Promise(s, nil).Now > p.Now {
-			one := worst(stops, is, stateOf(p.Now) == stateDown && stops[is] != nil && stops[is].State != stateDown)
+		leader := said.leader(s)
+		f := o.Forecast(s, leader, failed)
+		stopped := f.Service < core.Serving && o.Forecast(s, leader, nil).Service > f.Service
+		if stopped {
+			one := worst(stops, is, f.Service == core.Stopped && stops[is] != nil && stops[is].State != stateDown)
 			if one.State == "" {
-				one.State, one.WaitsFor = stateOf(p.Now), p.WaitsFor
+				one.State, one.WaitsFor = stateOf(f.Service), f.WaitsFor
 			}
 		}
-		if l := then.Loses(s, failed); l != core.LosesNothing {
-			one := worst(loses, is, l == core.LosesAll && loses[is] != nil && loses[is].What != "all")
+		if f.Loses >= core.LosesLatest {
+			one := worst(loses, is, f.Loses == core.LosesAll && loses[is] != nil && loses[is].What != "all")
 			if one.What == "" {
-				one.What = [...]string{core.LosesLatest: "latest", core.LosesAll: "all"}[l]
+				one.What = [...]string{core.LosesLatest: "latest", core.LosesAll: "all"}[f.Loses]
 			}
+		}
+		if f.Unknown && !stopped || f.Loses == core.LosesUnknown {
+			worst(unknown, is, false)
 		}
 	}
-	r := &Risk{Stops: listedAtRisk(stops), Loses: listedAtRisk(loses)}
-	r.StopsCount, r.LosesCount = len(r.Stops), len(r.Loses)
-	return r
+	return &Risk{Stops: listedAtRisk(stops), StopsCount: len(stops), Loses: listedAtRisk(loses), LosesCount: len(loses),
+		Unknown: listedAtRisk(unknown), UnknownCount: len(unknown), MetadataStops: !o.MetadataCommits(failed)}
 }
 
 // worst gives the line of an object, counts one more part of it, and empties it where this part is worse.

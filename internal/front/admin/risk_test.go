@@ -23,7 +23,8 @@ func TestFurtherFailuresNameWhatStopsAndWhatIsLost(t *testing.T) {
 		{[]string{"alive", "dead", "alive"}, []core.NodeID{3},
 			"stops [{amqp queue / orders down [2 3]  0} {kafka topic  clicks down [2 3]  2}] loses [{kafka topic  clicks  [] all 1}]"},
 	} {
-		r := riskOf(three(c.nodes...), c.failed, found, sees)
+		nodes := three(c.nodes...)
+		r := riskOf(core.NewOutlook(nodes), c.failed, found, answering(nodes), sees)
 		if got := fmt.Sprintf("stops %v loses %v", r.Stops, r.Loses); got != c.want || r.StopsCount != len(r.Stops) {
 			t.Errorf("%v without %v:\n%s\nwant\n%s", c.nodes, c.failed, got, c.want)
 		}

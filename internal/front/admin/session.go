@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"encoding/json"
 	"net/http"
 	"slices"
@@ -55,7 +56,9 @@ func (a *Admin) logIn(w http.ResponseWriter, r *http.Request) {
 	}
 	var value string
 	if err == nil {
-		value, err = s.gate.NewSession(r.Context(), p.User, time.Now())
+		ctx, cancel := context.WithTimeout(r.Context(), statusWait(0))
+		defer cancel()
+		value, err = s.gate.NewSession(ctx, p.User, time.Now())
 	}
 	if err != nil {
 		notLoggedIn(w, err)

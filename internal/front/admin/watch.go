@@ -2,6 +2,7 @@ package admin
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -136,6 +137,7 @@ func (w *watcher) compare(was, is *core.NodeInfo) {
 	case was.Incarnation != is.Incarnation:
 		w.add(id, front.EventNode, "node %d was started again", id)
 	}
+	w.compareHealth(id, &was.Health, &is.Health)
 	if was.Cramped != is.Cramped {
 		text := "node %d has room on its disk again"
 		if is.Cramped {
@@ -148,6 +150,21 @@ func (w *watcher) compare(was, is *core.NodeInfo) {
 	}
 	if is.Leads && !was.Leads {
 		w.add(id, front.EventElection, "node %d leads the catalog", id)
+	}
+}
+
+// compareHealth records changes in what a node reports about itself.
+func (w *watcher) compareHealth(id core.NodeID, was, is *core.Health) {
+	if !is.Reported {
+		return
+	}
+	if was.Disk != is.Disk {
+		w.add(id, front.EventNode, "the disk of node %d is %s", id, is.Disk)
+	}
+	for _, peer := range is.Unreachable {
+		if !slices.Contains(was.Unreachable, peer) {
+			w.add(min(id, peer), front.EventNode, "nodes %d and %d lost two-way contact", min(id, peer), max(id, peer))
+		}
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"time"
 
 	"trine/internal/core"
 	"trine/internal/front"
@@ -71,10 +72,12 @@ func LogIn(r *http.Request, user, password string, g logins, c front.Cluster) (P
 	return Principal{User: user, Addr: Addr(i)}, err
 }
 
-// synced waits until this node knows all that was agreed, as long as another would be
-// waited for.
+// loginSyncMax is how long a failed login waits for newer metadata, which may have its user.
+const loginSyncMax = time.Second
+
+// synced waits until this node knows all that was agreed, but for loginSyncMax at most.
 func synced(ctx context.Context, c front.Cluster) bool {
-	ctx, cancel := context.WithTimeout(ctx, nodeAnswerMax)
+	ctx, cancel := context.WithTimeout(ctx, loginSyncMax)
 	defer cancel()
 	told := make(chan error, 1)
 	c.Sync(func(err error) { told <- err })

@@ -110,7 +110,7 @@ func (s *Survey) tellQueue(ctx context.Context, q url.Values) (any, error) {
 // read reads what a stream has from an offset on, wherever it is led.
 func (s *Survey) read(ctx context.Context, st *core.Stream, from core.Offset) (core.ReadAnswer, error) {
 	servesHere := st.Leader == s.core.Self().Node && !st.Policy.Raft() // such a leader still serves reads without a majority
-	if !servesHere && core.NewOutlook(s.core.Cluster().Nodes()).Promise(st, nil).Now == core.Stopped {
+	if !servesHere && core.NewOutlook(s.core.Cluster().Nodes()).Service(st) == core.Stopped {
 		return core.ReadAnswer{}, &core.Error{Op: "read", Name: st.Name, Kind: core.NoLeader, Detail: "too many of its nodes are down"}
 	}
 	r := core.Read{Parts: []core.ReadPart{{Stream: st.ID, From: from, BytesMax: readBytes}}, BytesMax: readBytes, Stable: true}

@@ -1,9 +1,9 @@
 package survey
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
-	"net/http"
 	"sync"
 	"time"
 
@@ -18,10 +18,12 @@ const KeptFor = 5 * time.Second
 // Kept is one answer for all who ask within KeptFor.
 type Kept[T any] struct {
 	Ask func(ctx context.Context) (T, error)
+	For time.Duration // overrides KeptFor
 
 	turn chan struct{} // has a token while nobody asks
 	once sync.Once
 	at   time.Time
+	done time.Time // when v arrived
 	v    T
 }
 
@@ -29,17 +31,18 @@ type Kept[T any] struct {
 // answer. An error is not kept.
 func (k *Kept[T]) Get(ctx context.Context) (v T, at time.Time, err error) {
 	k.once.Do(k.begin)
+	came := time.Now()
 	select {
 	case <-k.turn:
 	case <-ctx.Done():
 		return v, at, ctx.Err()
 	}
 	defer func() { k.turn <- struct{}{} }()
-	if now := time.Now(); k.at.IsZero() || now.Sub(k.at) >= KeptFor {
+	if now := time.Now(); k.at.IsZero() || now.Sub(k.at) >= cmp.Or(k.For, KeptFor) && k.done.Before(came) {
 		if v, err = k.Ask(ctx); err != nil {
 			return v, now, err
 		}
-		k.v, k.at = v, now
+		k.v, k.at, k.done = v, now, time.Now()
 	}
 	return k.v, k.at, nil
 }
@@ -67,7 +70,7 @@ func Gather[T any](ctx context.Context, c front.Cluster, nodes *gate.Nodes, path
 		}
 		wait.Go(func() { // ends with the answer or its timeout; waited for below
 			p := Part[T]{Node: n.Node}
-			b, err := nodes.Ask(ctx, n, http.MethodGet, path)
+			b, err := nodes.Poll(ctx, n, path)
 			if err == nil {
 				err = json.Unmarshal(b, &p.V)
 			}

@@ -40,16 +40,22 @@ func (s *Survey) Objects(ctx context.Context) ([]*Object, error) {
 	seen := sight(nodes)
 	s.mu.Lock()
 	o := &s.objects
-	old, readers := o.of != of, o.readers
+	s.follow()
+	old, readers, current := o.of != of, o.readers, o.list
+	stale := old || o.seen != seen
 	s.mu.Unlock()
+	if !stale {
+		return current, nil
+	}
 	if old {
 		readers = s.readers(ctx)
 	}
+	leader := s.Leaders(ctx)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.follow()
 	if o.of != of || o.seen != seen {
-		o.list, o.of, o.readers, o.seen = list(o.shapes, of, readers, core.NewOutlook(nodes)), of, readers, seen
+		o.list, o.of, o.readers, o.seen = list(o.shapes, of, readers, core.NewOutlook(nodes), leader), of, readers, seen
 	}
 	return o.list, nil
 }
@@ -83,9 +89,10 @@ func sight(nodes []core.NodeInfo) string {
 	for i := range nodes {
 		n := &nodes[i]
 		b = binary.BigEndian.AppendUint64(b, uint64(n.Disk))
-		for _, is := range [...]bool{n.Reachable(), n.Voter, n.Witness, n.Self && n.Doubted} {
+		for _, is := range [...]bool{n.Reachable(), n.Voter, n.Witness, n.Self && n.Doubted, n.Cramped, n.Health.Isolated} {
 			b = strconv.AppendBool(b, is)
 		}
+		b = fmt.Append(b, n.Health.Disk, n.Health.Unreachable)
 	}
 	return string(b)
 }
@@ -169,16 +176,20 @@ func (s *Survey) readers(ctx context.Context) map[topic]int {
 }
 
 // list gives the objects with what their leaders say and what they promise.
-func list(shapes []shape, of *figures, readers map[topic]int, seen *core.Outlook) []*Object {
+func list(shapes []shape, of *figures, readers map[topic]int, seen *core.Outlook,
+	leader func(*core.Stream) *core.Survey) []*Object {
 	all, found := make([]counted, len(shapes)), make([]*Object, len(shapes))
 	for i := range shapes {
 		from, o := &shapes[i], &all[i]
 		o.Object, found[i] = from.Object, &o.Object
 		whole := true
 		for k, st := range from.streams {
-			if p := promiseOf(st, seen); k == 0 || worse(&p, &o.Promise) {
+			p := promiseOf(st, seen, leader(st))
+			losesNothing := p.LosesNothing && (k == 0 || o.Promise.LosesNothing)
+			if k == 0 || worse(&p, &o.Promise) {
 				o.Promise, o.Promise.Text = p, from.Promise.Text
 			}
+			o.Promise.LosesNothing = losesNothing
 			f := of.of[st.ID]
 			if whole = whole && f != nil; whole {
 				o.add(f)
@@ -246,23 +257,28 @@ func typeOf(kind string, p core.Policy) string {
 
 // The states of a Promise.
 const (
-	ok     = "ok"
-	single = "single"  // by its mode it does not survive the failure of some node
-	atRisk = "at_risk" // it could, and does not now
-	down   = "down"
+	ok      = "ok"
+	single  = "single"  // by its mode it does not survive the failure of some node
+	atRisk  = "at_risk" // it could, and does not now
+	down    = "down"
+	unknown = "unknown" // it seems to survive, but its leader did not report on its replicas
 )
 
-func promiseOf(s *core.Stream, seen *core.Outlook) Promise {
-	is := seen.Promise(s, nil)
+func promiseOf(s *core.Stream, seen *core.Outlook, leader *core.Survey) Promise {
+	is := seen.Promise(s, leader)
 	p := Promise{State: ok, Survives: is.Survives, LosesNothing: is.Loses == core.LosesNothing,
 		WaitsFor: is.WaitsFor}
 	switch {
+	case is.Now == core.ReadOnly && seen.OutOfSpace(s): // operators need its figures to make room
+		p.State = atRisk
 	case is.Now != core.Serving:
 		p.State = down
-	case is.Survives == 0 && is.Short == 0:
+	case is.Survives == 0 && is.Short == 0 && is.Full == 0:
 		p.State = single
 	case is.Survives == 0:
 		p.State = atRisk
+	case is.Unknown || is.Loses == core.LosesUnknown:
+		p.State, p.Survives = unknown, 0
 	}
 	return p
 }
@@ -271,7 +287,9 @@ func worse(a, b *Promise) bool {
 	return cmp.Or(cmp.Compare(a.rank(), b.rank()), cmp.Compare(b.Survives, a.Survives)) > 0
 }
 
-func (p *Promise) rank() int { return slices.Index([]string{ok, single, atRisk, down}, p.State) }
+func (p *Promise) rank() int {
+	return slices.Index([]string{ok, single, unknown, atRisk, down}, p.State)
+}
 
 // wording says what a policy promises.
 func wording(p core.Policy) string {

@@ -41,6 +41,7 @@ type Survey struct {
 	nodes   *gate.Nodes
 	sources []Source
 	traffic *tally.Tally
+	leaders Leaders
 	sampler *sampler
 	changes atomic.Uint64 // of streams
 	figures Kept[*figures]
@@ -80,6 +81,22 @@ func New(c front.Core, nodes *gate.Nodes, sources []Source, traffic *tally.Tally
 		s.done.Go(func() { s.sampleCommits(ctx) }) // waited for by Close
 	}
 	return s
+}
+
+// Leaders asks the leaders of all streams about their replicas. The result returns one leader's survey
+// for core.Outlook.Promise.
+type Leaders func(ctx context.Context) func(*core.Stream) *core.Survey
+
+// JudgeBy sets the source of replica progress, without which the promises of replicated objects are unknown.
+// Call it before the first request.
+func (s *Survey) JudgeBy(leaders Leaders) { s.leaders = leaders }
+
+// Leaders calls the function that was passed to JudgeBy.
+func (s *Survey) Leaders(ctx context.Context) func(*core.Stream) *core.Survey {
+	if s.leaders == nil {
+		return func(*core.Stream) *core.Survey { return nil }
+	}
+	return s.leaders(ctx)
 }
 
 // Close ends the samples.

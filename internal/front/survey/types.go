@@ -33,7 +33,7 @@ type Object struct {
 
 // Promise is what an object does now, and what one more failure means for it: the worst of its parts.
 type Promise struct {
-	State        string        `json:"state"` // ok, single, at_risk or down
+	State        string        `json:"state"` // ok, single, unknown, at_risk or down
 	Text         string        `json:"text"`  // 3 copies, a majority on disk
 	Survives     int           `json:"survives"`
 	LosesNothing bool          `json:"loses_nothing"`

@@ -23,6 +23,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front/amqp"
 	"trine/internal/front/gate"
+	"trine/internal/front/survey"
 )
 
 // answerMax is how long a request waits for the cluster.
@@ -42,6 +43,8 @@ type Options struct {
 	Short func() bool                // reports whether memory is short, so that clients are slowed down; nil: never
 	Log   *slog.Logger
 	Call  gate.Call // how other nodes are asked; nil: at their HTTP listeners
+
+	Survey func() (*survey.Survey, error) // for the progress of replicas; nil: they are judged by the metadata alone
 }
 
 // Server answers requests, and takes samples of what is counted until it is closed.

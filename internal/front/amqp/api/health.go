@@ -176,22 +176,20 @@ func (s *server) protocolListener(c *call) (any, error) {
 	return object{"status": "ok", "protocol": c.arg(3)}, nil
 }
 
-// critical gives the queues that one copy less would stop: those of a kind that have
-// a copy here, and no more of them than just enough.
-func (s *server) critical(kind string, enough func(*topology.QueueInfo, int) bool) []object {
-	self, seen := s.f.Core().Self().Node, s.outlook()
+// critical returns the queues of some kinds that have a replica here, and for which the forecast
+// without this node is bad.
+func (s *server) critical(c *call, bad func(core.Forecast) bool, kinds ...string) []object {
+	leader := func(*core.Stream) *core.Survey { return &core.Survey{Leads: true} }
+	if s.o.Survey != nil {
+		if all, err := s.o.Survey(); err == nil {
+			leader = all.Leaders(c.Context())
+		}
+	}
+	self, seen := []core.NodeID{s.f.Core().Self().Node}, s.outlook()
 	all := []object{}
 	for _, q := range s.f.View().Queues("") {
-		here, others := false, 0
-		for _, m := range q.Stream.Members {
-			switch {
-			case m.Node == self:
-				here = true
-			case seen.Alive(m.Disk) && m.InSync:
-				others++
-			}
-		}
-		if q.Kind == kind && here && !enough(&q, others) {
+		here := slices.ContainsFunc(q.Stream.Members, func(m core.Member) bool { return m.Node == self[0] })
+		if here && slices.Contains(kinds, q.Kind) && bad(seen.Forecast(q.Stream, leader(q.Stream), self)) {
 			all = append(all, object{"name": q.Name, "virtual_host": q.VHost, "type": q.Declared,
 				"readable_name": "queue '" + q.Name + "' in vhost '" + q.VHost + "'"})
 		}
@@ -199,21 +197,11 @@ func (s *server) critical(kind string, enough func(*topology.QueueInfo, int) boo
 	return all
 }
 
-func (s *server) quorumCritical(*call) (any, error) {
+func (s *server) quorumCritical(c *call) (any, error) {
 	if len(s.f.Core().Cluster().Nodes()) == 1 {
 		return object{"status": "ok", "reason": "single node cluster"}, nil
 	}
-	keepsQuorum := func(q *topology.QueueInfo, others int) bool {
-		voters := len(q.Stream.Members)
-		if w := q.Stream.Witness.Disk; w != 0 {
-			voters++
-			if others > 0 && s.outlook().Alive(w) {
-				others++
-			}
-		}
-		return others > voters/2
-	}
-	qs := append(s.critical(topology.Quorum, keepsQuorum), s.critical(topology.Stream, keepsQuorum)...)
+	qs := s.critical(c, func(f core.Forecast) bool { return f.Service < core.Serving || f.Unknown }, topology.Quorum, topology.Stream)
 	if s.criticalForMetadata() {
 		qs = append(qs, object{"name": "rabbitmq_metadata", "virtual_host": "(not applicable)", "type": "process",
 			"readable_name": "cluster metadata"})
@@ -227,26 +215,19 @@ func (s *server) quorumCritical(*call) (any, error) {
 
 // criticalForMetadata reports whether the cluster metadata would have no majority without this node.
 func (s *server) criticalForMetadata() bool {
-	voters, others, votes := 0, 0, false
 	for _, n := range s.f.Core().Cluster().Nodes() {
-		if !n.Voter {
-			continue
-		}
-		voters++
 		if n.Self {
-			votes = true
-		} else if n.Reachable() {
-			others++
+			return n.Voter && !s.outlook().MetadataCommits([]core.NodeID{n.Node})
 		}
 	}
-	return votes && others <= voters/2
+	return false
 }
 
-func (s *server) mirrorCritical(*call) (any, error) {
+func (s *server) mirrorCritical(c *call) (any, error) {
 	if len(s.f.Core().Cluster().Nodes()) == 1 {
 		return object{"status": "ok", "reason": "single node cluster"}, nil
 	}
-	qs := s.critical("mirrored", func(_ *topology.QueueInfo, others int) bool { return others > 0 })
+	qs := s.critical(c, func(f core.Forecast) bool { return f.Loses > core.LosesNothing }, "mirrored")
 	if len(qs) == 0 {
 		return well()
 	}
@@ -302,7 +283,7 @@ func (s *server) leaderless(c *call) (any, error) {
 	}
 	seen, qs := s.outlook(), []object{}
 	for _, q := range s.f.View().Queues(host) {
-		if q.Kind == topology.Quorum && re.MatchString(q.Name) && seen.Promise(q.Stream, nil).Now != core.Serving {
+		if q.Kind == topology.Quorum && re.MatchString(q.Name) && seen.Service(q.Stream) != core.Serving {
 			qs = append(qs, object{"name": q.Name, "virtual_host": q.VHost, "type": "quorum",
 				"readable_name": "queue '" + q.Name + "' in vhost '" + q.VHost + "'"})
 		}

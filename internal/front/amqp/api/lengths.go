@@ -88,7 +88,7 @@ func (s *server) totals(c *call, host *string) object {
 		of := map[core.StreamID]string{}
 		seen := s.outlook()
 		for _, q := range s.f.View().Queues("") {
-			if seen.Promise(q.Stream, nil).Now == core.Stopped { // it would not answer
+			if seen.Service(q.Stream) == core.Stopped { // it would not answer
 				continue
 			}
 			all = append(all, q.Stream)

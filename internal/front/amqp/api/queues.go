@@ -75,10 +75,10 @@ func (s *server) basic(q *topology.QueueInfo, seen *core.Outlook) object {
 
 // stateOf says how a queue is, in RabbitMQ's words.
 func stateOf(s *core.Stream, seen *core.Outlook) string {
-	switch p := seen.Promise(s, nil); {
-	case p.Now == core.Stopped && s.Policy.Raft():
+	switch is := seen.Service(s); {
+	case is == core.Stopped && s.Policy.Raft():
 		return "minority"
-	case p.Now != core.Serving:
+	case is != core.Serving && !(is == core.ReadOnly && seen.OutOfSpace(s)): // a disk alarm leaves queues running
 		return "down"
 	case s.Changing:
 		return "syncing"

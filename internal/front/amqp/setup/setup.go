@@ -162,7 +162,8 @@ func (c *Settings) front(h *service.Host, o amqp.Options) (*amqp.Front, error) {
 	for i, l := range h.Secured {
 		all[i] = api.Secured(l)
 	}
-	tools := api.New(a, api.Options{Dir: h.Data, TLS: all, Log: h.Log, Call: h.Call, Disk: h.Room, Short: h.Budget.Short})
+	tools := api.New(a, api.Options{Dir: h.Data, TLS: all, Log: h.Log, Call: h.Call, Disk: h.Room, Short: h.Budget.Short,
+		Survey: h.HTTP.Survey})
 	h.Closing(tools.Close)
 	if c.Listen == service.Off && c.ListenTLS == service.Off {
 		h.HTTP.Handle("GET /api/whoami", h.HTTP.WhoAmI())

@@ -1,0 +1,154 @@
+package admin
+
+import (
+	"encoding/json"
+	"log/slog"
+	"net"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"trine/internal/core"
+	"trine/internal/front"
+	"trine/internal/front/gate"
+	"trine/internal/seamtest"
+)
+
+func TestCausesAreNamed(t *testing.T) {
+	now := time.Date(2030, 1, 1, 10, 0, 0, 0, time.UTC)
+	at := func(seconds int64) core.Stamp { return core.Stamp(now.UnixMilli() + 1000*seconds) }
+	type reports = map[int]core.Health
+	ids := func(ns ...core.NodeID) []core.NodeID { return ns }
+	for want, health := range map[string]reports{
+		"": {1: {}, 2: {Stats: core.DiskStats{Latency: core.Second}}},
+		"node 2: disk stalled for 14 s; its 31 leaderships moved": {2: {Disk: core.DiskStalled, DiskSince: at(-14), Moved: 31}},
+		"node 2: disk stalled for 3 s": { // its clock is ahead
+			2: {Disk: core.DiskStalled, DiskSince: at(60), Stats: core.DiskStats{Pending: 3 * core.Second}}},
+		"node 3: disk slow for 5 s, a flush takes 240 ms": {
+			3: {Disk: core.DiskSlow, DiskSince: at(-5), Stats: core.DiskStats{Latency: 240 * core.Millisecond}}},
+		"node 1: disk full for 2 min":                               {1: {Disk: core.DiskFull, DiskSince: at(-130)}},
+		"node 1: isolated from the majority of the metadata voters": {1: {Isolated: true}},
+		"node 2: recovered, on probation for another 20 s (until 10:00:20 UTC); its leadership moved": {
+			2: {ProbationEnds: at(20), Moved: 1}},
+		"node 1 cannot reach node 3": {1: {Unreachable: ids(3)}, 3: {Unreachable: ids(1), Unheard: ids(1)}},
+		"node 3 cannot reach node 1": {1: {Unreachable: ids(3), Unheard: ids(3)}},
+		"node 1 cannot reach node 3|node 3 cannot reach node 1": {
+			1: {Unreachable: ids(3), Unheard: ids(3)}, 3: {Unreachable: ids(1), Unheard: ids(1)}},
+	} {
+		nodes := three("alive", "alive", "alive")
+		for n, h := range health {
+			h.Reported = true
+			nodes[n-1].Health = h
+		}
+		var got []string
+		for _, c := range causesOf(nodes, now) {
+			got = append(got, c.Text)
+		}
+		if strings.Join(got, "|") != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+		if h := looked(nodes, nil, nil); (h.Verdict == OK) != (want == "" || strings.Contains(want, "probation")) {
+			t.Errorf("%q: verdict %s", want, h.Verdict)
+		}
+	}
+}
+
+func TestStalledReplicaBesideAWitnessLeavesOneCopy(t *testing.T) {
+	nodes := three("alive", "alive", "alive")
+	nodes[1].Health, nodes[2].Witness = core.Health{Reported: true, Disk: core.DiskStalled}, true
+	st := on("amqp/q/%2F/orders", core.Majority(3), true, 1, 2)
+	st.Witness = core.Member{Node: 3, Disk: 3, InSync: true}
+	h := looked(nodes, []*core.Stream{st}, answering(nodes))
+	if len(h.Look) != 1 || h.Look[0].Why != "the disk of node 2 is stalled" || !strings.Contains(h.Look[0].Then, "alone has the latest") {
+		t.Errorf("got %+v", h.Look)
+	}
+	if !slices.ContainsFunc(h.Reasons, func(r Reason) bool { return r.Kind == "one_copy" }) || h.Next[0] != "check or replace the disk of node 2" {
+		t.Errorf("got reasons %v, next %q", h.Reasons, h.Next)
+	}
+}
+
+// TestStatusAnswersWhileOtherNodesHang asks a node whose peers accept requests and never answer.
+func TestStatusAnswersWhileOtherNodesHang(t *testing.T) {
+	t.Parallel()
+	b := seamtest.New(seamtest.Nodes(3))
+	defer b.Close()
+	b.Streams().Define(core.Definition{Name: "kafka/t/0", Policy: core.Majority(3), At: []core.NodeID{2, 1, 3}}, func(*core.Stream, error) {})
+	b.Idle()
+	nodes := b.Cluster().Nodes()
+	for i := range nodes {
+		nodes[i].Release, nodes[i].Health = "1", core.Health{Reported: true}
+	}
+	b.SetNodes(nodes)
+	g, err := gate.New(b.Cluster(), gate.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	a := New(slog.New(slog.DiscardHandler))
+	a.Begin(ledBy{b, 2}, g, func(core.NodeID) (net.Conn, error) { return net.Dial("tcp", silent.Addr().String()) })
+	defer a.End()
+	server := httptest.NewServer(a)
+	defer server.Close()
+
+	// A request that waits for its peers takes two seconds or more.
+	get := func(path string) string {
+		began := time.Now()
+		_, text := ask(t, server.URL, "GET", path, "")
+		if took := time.Since(began); took >= 2*time.Second {
+			t.Errorf("%s took %v", path, took)
+		}
+		return text
+	}
+	var h Health
+	var r Risk
+	var o Overview
+	for path, answer := range map[string]any{"overview": &o, "health": &h, "streams/risk?without=3": &r} {
+		if err := json.Unmarshal([]byte(get("/api/trine/v1/"+path)), answer); err != nil {
+			t.Fatalf("%s: %v", path, err)
+		}
+	}
+	both := []core.NodeID{2, 3}
+	if h.Verdict != Degraded || h.Counts.Unknown != 1 || h.Counts.Survive != 0 || !slices.Equal(h.Unanswered, both) {
+		t.Errorf("health: %+v", h)
+	}
+	if r.UnknownCount != 1 || !slices.Equal(r.Unanswered, both) {
+		t.Errorf("risk: %+v", r)
+	}
+	if o.Verdict != Degraded || !slices.Equal(o.Unanswered, both) {
+		t.Errorf("overview: %+v", o)
+	}
+	metrics := get("/metrics")
+	for _, m := range []string{"trine_streams_risk_unknown 1", `trine_node_condition{condition="disk_stalled",node_id="2"} 0`} {
+		if !strings.Contains(metrics, m+"\n") {
+			t.Errorf("metrics lack %q", m)
+		}
+	}
+}
+
+// ledBy is a broker whose streams all have one leader.
+type ledBy struct {
+	*seamtest.Broker
+	leader core.NodeID
+}
+
+func (b ledBy) Streams() front.Streams { return ledStreams{b.Broker.Streams(), b.leader} }
+
+type ledStreams struct {
+	front.Streams
+	leader core.NodeID
+}
+
+func (s ledStreams) List(prefix string) (all []*core.Stream) {
+	for _, st := range s.Streams.List(prefix) {
+		led := *st
+		led.Leader = s.leader
+		all = append(all, &led)
+	}
+	return all
+}

@@ -1,0 +1,150 @@
+package admin
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"trine/internal/core"
+	"trine/internal/front"
+)
+
+// progress is what a leader reports on its replicas. To keep answers small, it is sent only if it adds
+// something to the metadata: a replica lacks entries, or the voters differ.
+type progress struct {
+	Committed core.Index        `json:"committed"`
+	Lone      bool              `json:"lone,omitempty"`
+	Replicas  []replicaProgress `json:"replicas"`
+}
+
+type replicaProgress struct {
+	Disk   core.DiskID `json:"disk"`
+	Last   core.Index  `json:"last"`
+	InSync bool        `json:"in_sync"`
+	Lag    core.Time   `json:"lag,omitempty"`
+}
+
+// progressOf returns the report on a stream that this node leads, or nil if the metadata says it all.
+func progressOf(st *core.Stream, about *core.Survey) *progress {
+	p, regular, voters := &progress{Committed: about.Held, Lone: about.Lone}, !about.Lone, st.InSyncCount()
+	if st.Witness.InSync {
+		voters++
+	}
+	for _, c := range about.Copies {
+		p.Replicas = append(p.Replicas, replicaProgress{c.Disk, c.Last, c.InSync, c.Lag})
+		m, known := roleIn(st, c.Disk)
+		regular = regular && known && m.InSync == c.InSync && c.Lag == 0 && c.Last >= about.Held
+		if c.InSync {
+			voters--
+		}
+	}
+	if len(about.Copies) == 0 || regular && voters == 0 {
+		return nil
+	}
+	return p
+}
+
+func (p *progress) survey() *core.Survey {
+	s := &core.Survey{Leads: true, Held: p.Committed, Lone: p.Lone}
+	for _, r := range p.Replicas {
+		s.Copies = append(s.Copies, core.CopyState{Disk: r.Disk, Last: r.Last, InSync: r.InSync, Lag: r.Lag})
+	}
+	return s
+}
+
+// wakeWait is how long a quiesced Raft leader may take to be confirmed again after it wakes.
+const wakeWait = 150 * time.Millisecond
+
+// surveyLed surveys the replicated streams that this node leads according to the metadata.
+func surveyLed(ctx context.Context, c front.Core, found []*core.Stream) (map[core.StreamID]*core.Survey, error) {
+	var led []core.StreamID
+	for _, s := range found {
+		if s.Leader == c.Self().Node && len(s.Members) > 1 {
+			led = append(led, s.ID)
+		}
+	}
+	all := make(map[core.StreamID]*core.Survey, len(led))
+	if err := surveyInto(ctx, c, led, all); err != nil {
+		return nil, err
+	}
+	if led = slices.DeleteFunc(led, func(id core.StreamID) bool { return all[id].Leads }); len(led) == 0 {
+		return all, nil
+	}
+	time.Sleep(wakeWait)
+	return all, surveyInto(ctx, c, led, all)
+}
+
+func surveyInto(ctx context.Context, c front.Core, ids []core.StreamID, all map[core.StreamID]*core.Survey) error {
+	type outcome struct {
+		id core.StreamID
+		*core.Survey
+	}
+	told := make(chan outcome, len(ids))
+	for _, id := range ids {
+		c.Log().Survey(core.SurveyAsk{Stream: id, Here: true}, func(about core.Survey, _ error) {
+			told <- outcome{id, &about} // after an error, Leads is false
+		})
+	}
+	for range ids {
+		select {
+		case o := <-told:
+			all[o.id] = o.Survey
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// leader returns the survey of a stream's leader for core.Outlook, or nil if the leader did not answer.
+// The receiver may be nil.
+func (t *told) leader(st *core.Stream) *core.Survey {
+	if t == nil || !slices.Contains(t.answered, st.Leader) {
+		return nil
+	}
+	about := &core.Survey{Leads: true}
+	var damaged []core.DiskID
+	for _, r := range t.by[st.ID] {
+		switch {
+		case r.Progress != nil && (r.node == st.Leader || about.Leads && about.Copies == nil):
+			about = r.Progress.survey() // of another node, if the leadership moved meanwhile
+		case r.node == st.Leader && r.NotLeader:
+			about = &core.Survey{}
+		case r.node == st.Leader && r.Behind != nil:
+			about = surveyFromLags(st, r.Behind)
+		}
+		for _, m := range st.Members {
+			if m.Node == r.node && r.Local != nil && r.Local.Damage != "" {
+				damaged = append(damaged, m.Disk)
+			}
+		}
+	}
+	about.Damaged = damaged
+	return about
+}
+
+// surveyFromLags returns the survey of a leader of an earlier release, which reports only how long replicas lag.
+func surveyFromLags(st *core.Stream, lags []behind) *core.Survey {
+	about := &core.Survey{Leads: true, Held: 2} // 0 is an unknown position, 1 is behind
+	for _, m := range append(slices.Clone(st.Members), st.Witness) {
+		c := core.CopyState{Disk: m.Disk, Last: about.Held, InSync: m.InSync}
+		if i := slices.IndexFunc(lags, func(b behind) bool { return b.Disk == hex(m.Disk) }); i >= 0 {
+			if c.Lag = core.Time(lags[i].Ms) * core.Millisecond; c.Lag >= core.LagLimit {
+				c.Last = 1
+			}
+		}
+		if m.Disk != 0 {
+			about.Copies = append(about.Copies, c)
+		}
+	}
+	return about
+}
+
+// progressAge is how old the shared report on all replicas may be.
+const progressAge = 500 * time.Millisecond
+
+// leaders returns the recent progress of all replicas, or nil if ctx ends first.
+func (s *side) leaders(ctx context.Context) *told {
+	all, _, _ := s.progress.Get(ctx)
+	return all
+}

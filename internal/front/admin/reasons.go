@@ -1,0 +1,129 @@
+package admin
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"trine/internal/core"
+)
+
+// addReason records one thing that is wrong, unless count is 0, and worsens the verdict.
+func (h *Health) addReason(verdict, kind string, count int, format string, args ...any) {
+	if count == 0 {
+		return
+	}
+	h.Reasons = append(h.Reasons, Reason{kind, count, fmt.Sprintf(format, args...)})
+	if h.Verdict != Critical {
+		h.Verdict = verdict
+	}
+}
+
+// reasons lists what is wrong, the worst first.
+func (h *Health) reasons(l *looks) {
+	switch {
+	case !l.o.Majority():
+		h.addReason(Critical, "no_majority", 1, "node %d hears no majority of the nodes that vote", h.self())
+	case !l.o.MetadataCommits(nil):
+		h.addReason(Critical, "metadata_stalled", 1, "too few metadata voters can write to their disks and reach each other")
+	}
+	verdict := Degraded
+	if l.broken {
+		verdict = Critical
+	}
+	h.addReason(verdict, "down", h.Counts.Down, "%s", h.whyDown(l))
+	for _, c := range h.Causes {
+		h.addReason(Degraded, c.Kind, one(c.Kind != causeProbation), "%s", c.Text)
+	}
+	if h.outOfSpace > 0 {
+		h.addReason(Degraded, "read_only", h.Counts.ReadOnly, "disks are full, or too few replicas are in sync")
+	} else {
+		h.addReason(Degraded, "read_only", h.Counts.ReadOnly, "too few copies are in sync")
+	}
+	for _, kind := range []string{"dead", "silent"} {
+		if ns := h.away(kind); len(ns) > 0 {
+			h.addReason(Degraded, kind, len(ns), "%s %s %s", listed("node", ns), isAre(len(ns)), kind)
+		}
+	}
+	until := "until the other replicas are in sync"
+	if away := h.away("dead", "silent"); len(away) > 0 {
+		until = "as long as " + listed("node", away) + " " + isAre(len(away)) + " away"
+	}
+	h.addReason(Degraded, "one_copy", h.lone, "new messages have one copy, %s", until)
+	h.addReason(Degraded, "one_zone", h.oneZone, "their in-sync replicas are all in one zone")
+	h.addReason(Degraded, "at_risk", h.Counts.AtRisk, "another failure would stop them")
+	h.addReason(Degraded, "unknown", h.unknown, "their leaders did not report on their replicas")
+	h.addReason(Degraded, "no_vote", len(h.pendingVoters)+h.pendingVotes, "a new node or witness does not vote yet")
+	behind, short := 0, 0
+	for i := range h.Nodes {
+		behind, short = behind+h.Nodes[i].Behind, short+one(h.Nodes[i].DiskShort)
+	}
+	h.addReason(Degraded, "behind", behind, "copies catch up")
+	h.addReason(Degraded, "damaged", h.damaged, "disks have lost a part of what they had")
+	h.addReason(Degraded, "disk_short", short, "disks have hardly room: what is published is refused there")
+}
+
+// whyDown names what the queues and topics that are down wait for.
+func (h *Health) whyDown(l *looks) string {
+	var away, sick, replaced []core.NodeID
+	for i := range h.Nodes {
+		switch n := &h.Nodes[i]; {
+		case !l.awaited[n.Node.Node]:
+		case !n.Alive:
+			away = append(away, n.Node.Node)
+		case l.replaced[n.Node.Node]:
+			replaced = append(replaced, n.Node.Node)
+		case n.Health != nil && (n.Health.Disk == core.DiskStalled.String() || n.Health.Disk == core.DiskFull.String()):
+			sick = append(sick, n.Node.Node)
+		}
+	}
+	var why []string
+	if len(away) > 0 {
+		why = append(why, listed("node", away)+" "+isAre(len(away))+" away")
+	}
+	if len(sick) > 0 {
+		why = append(why, listed("node", sick)+" cannot write to disk")
+	}
+	if len(replaced) > 0 {
+		why = append(why, "replicas were lost with a replaced disk of "+listed("node", replaced))
+	}
+	if len(why) == 0 {
+		return "they have no leader"
+	}
+	return strings.Join(why, ", ")
+}
+
+// steps lists what to do next.
+func (h *Health) steps(o *core.Outlook) {
+	add := func(step string) {
+		if step != "" && !slices.Contains(h.Next, step) {
+			h.Next = append(h.Next, step)
+		}
+	}
+	for i := range h.Causes {
+		add(h.Causes[i].remedy())
+	}
+	down := slices.DeleteFunc(h.away("dead", "silent"), func(n core.NodeID) bool {
+		return len(causesAt(h.Causes, n)) > 0 // it runs
+	})
+	if len(down) > 0 {
+		step, needs := "bring back "+listed("node", down), o.Missing()
+		if needs > 0 && needs < len(down) {
+			step += fmt.Sprintf(", %d of them %s enough for a majority", needs, isAre(needs))
+		}
+		if add(step); needs > 0 {
+			add("if they are lost for good, see trine node recover --help")
+		}
+	}
+	for i := range h.Nodes {
+		if n := &h.Nodes[i]; n.DiskShort {
+			add((&Cause{Node: n.Node.Node, Kind: causeFull}).remedy())
+		}
+	}
+	if len(h.Next) == 0 && h.unknown > 0 && len(h.Unanswered) > 0 {
+		add("ask again, or run trine status on " + listed("node", h.Unanswered))
+	}
+	if len(h.Next) == 0 && h.Verdict != OK && h.Counts.Damaged == 0 {
+		add("wait until all copies have caught up")
+	}
+}
