@@ -17,7 +17,7 @@ const (
 	DiskHealthy DiskState = iota
 	DiskSlow              // much slower than the disks of the other nodes, for several seconds
 	DiskFull              // see DiskStats.Full
-	DiskStalled           // a flush has been pending for over a second
+	DiskStalled           // a flush has been pending for longer than the failure timeout
 )
 
 // String returns the name that the API and metrics use for the state.

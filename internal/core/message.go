@@ -22,6 +22,9 @@ type Beat struct {
 	Applied Index // of the catalog
 	Cramped bool  // its disk has hardly room for more
 	Health  Health
+
+	OffersRelay bool // the sender reaches the metadata leader, and can relay the metadata
+	WantsRelay  bool // the sender asks the receiver to do so
 }
 
 // BeatAnswer answers a Beat. A voter of the catalog that answers supports no

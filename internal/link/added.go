@@ -7,6 +7,9 @@ import (
 
 // appendAdded appends the fields of a message that were added since version 6, where one is set.
 func appendAdded(dst []byte, m core.Message) []byte {
+	if b, ok := m.(*core.Beat); ok {
+		return wire.Append(dst, func(c *wire.Coder) { beatFields(b, c) })
+	}
 	switch b := bodyOf(m).(type) {
 	case *core.Enter:
 		if b.Tried == 0 {
@@ -30,6 +33,9 @@ func appendAdded(dst []byte, m core.Message) []byte {
 // added walks over those fields, by their numbers. Bodies that came later have no others.
 func added(m core.Message) func(*wire.Coder) {
 	return func(c *wire.Coder) {
+		if b, ok := m.(*core.Beat); ok {
+			beatFields(b, c)
+		}
 		switch b := bodyOf(m).(type) {
 		case *core.Enter:
 			wire.Int(c, 1, &b.Tried)

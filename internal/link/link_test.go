@@ -355,7 +355,7 @@ func TestVersionsMeetOrDoNot(t *testing.T) {
 func TestAddedFieldsOfNewerProgramsAreSkipped(t *testing.T) {
 	m := &core.Beat{Seq: 3, Sent: 4}
 	number := uint64(5)
-	b := wire.Append(Append(nil, m), func(c *wire.Coder) { wire.Uint(c, 9, &number) })
+	b := wire.Append(Append(nil, m), func(c *wire.Coder) { wire.Uint(c, 99, &number) })
 	if got, err := Decode(b, Version); err != nil || !reflect.DeepEqual(got, m) {
 		t.Errorf("got %#v, %v", got, err)
 	}

@@ -120,7 +120,7 @@ var faultList = []fault{
 
 // faultNames gives what must have fired once all seeds have run.
 func faultNames() []string {
-	names := []string{"heartbeat held back", "clock drift", "witness", "node removed", "copies moved by themselves"}
+	names := []string{"clock drift", "witness", "node removed", "copies moved by themselves"}
 	for _, f := range faultList {
 		names = append(names, f.name)
 	}

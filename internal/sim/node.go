@@ -276,12 +276,7 @@ func (n *Node) step() {
 	if t.ProbeDisk {
 		n.probeDisk()
 	}
-	slow := n.flushAge() > flushAgeMax
 	for _, s := range t.Sends {
-		if _, beat := s.Msg.(*core.Beat); beat && slow {
-			n.w.fired("heartbeat held back")
-			continue
-		}
 		n.w.wire(n.ID, s.To).send(n, s.Lane, s.Msg)
 	}
 	for _, d := range t.Dials {
@@ -313,9 +308,6 @@ func (n *Node) step() {
 		n.w.stopped(n)
 	}
 }
-
-// flushAgeMax is how old an unfinished write may be for a heartbeat to leave.
-const flushAgeMax = core.Second
 
 func (n *Node) write(wr core.Write) {
 	n.w.lies.write(n, &wr)

@@ -160,6 +160,16 @@ type Progress struct {
 	Lag    core.Time  // how long ago it last had everything
 }
 
+// Exclusion is how a leader treats a follower on an unhealthy node.
+type Exclusion uint8
+
+// The values of Exclusion.
+const (
+	Included  Exclusion = iota
+	Excluded            // it is wished out of the in-sync set, and not wished in
+	Suspended           // as Excluded; and once it is out, it is sent nothing that it could not store
+)
+
 // Config is what a copy starts with. Zero fields take the defaults.
 type Config struct {
 	Stream core.StreamID
@@ -183,6 +193,10 @@ type Config struct {
 	Witness bool
 	// Failed says whether a disk's node is declared failed; nil: none is.
 	Failed func(core.DiskID) bool
+	// Exclusion says whether a leader-follower leader should do without a follower; nil: never.
+	// After its answer has changed the caller asks for Ready, and calls Reconnected for a
+	// follower that is no longer suspended.
+	Exclusion func(core.StreamID, core.DiskID) Exclusion
 	// Doubtful: flushed entries may be missing. A Raft copy then votes for nobody
 	// until it has caught up with a leader.
 	Doubtful bool

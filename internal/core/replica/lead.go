@@ -132,6 +132,10 @@ func (c *following) feed(p *peer) {
 	if p.down || p.waiting {
 		return
 	}
+	if !p.counts() && c.exclusion(p) == Suspended {
+		p.down = true
+		return
+	}
 	if p.force || p.next <= c.tail.base {
 		c.sendCheckpoint(p)
 		return
@@ -260,6 +264,16 @@ func (c *following) lag(p *peer) core.Time {
 	return c.now - p.caughtAt
 }
 
+func (c *following) exclusion(p *peer) Exclusion {
+	if c.cfg.Exclusion == nil {
+		return Included
+	}
+	return c.cfg.Exclusion(c.cfg.Stream, p.disk)
+}
+
+// unwanted reports whether a follower should be out of the in-sync set even if it has caught up.
+func (c *following) unwanted(p *peer) bool { return p.hurt || c.exclusion(p) != Included }
+
 // wish asks the catalog to count a copy, or to count it no longer.
 func (c *following) wish(p *peer) {
 	patience := wishAfter
@@ -270,10 +284,10 @@ func (c *following) wish(p *peer) {
 		return
 	}
 	switch {
-	case p.inSync && (p.hurt || c.lag(p) > c.cfg.LagMax):
+	case p.inSync && (c.unwanted(p) || c.lag(p) > c.cfg.LagMax):
 		c.wishes = append(c.wishes, InSyncChange{Epoch: c.asg.Epoch, Disk: p.disk})
 		p.wishAt = c.now
-	case !p.inSync && !p.hurt && (p.adding || c.caughtUp(p)):
+	case !p.inSync && !p.hurt && (p.adding || c.caughtUp(p) && !c.unwanted(p)):
 		c.wishes = append(c.wishes, InSyncChange{Epoch: c.asg.Epoch, Disk: p.disk, Add: true})
 		p.adding, p.wishAt = true, c.now
 		p.asked++
@@ -358,7 +372,7 @@ func (c *following) quiet() bool {
 	for i := range c.peers {
 		p := &c.peers[i]
 		done := p.state == flow && p.match == c.tail.Last() && p.told == c.committed
-		waits := p.inSync == p.hurt && !p.down && p.denied < deniedMax // to be in sync
+		waits := p.inSync == c.unwanted(p) && !p.down && p.denied < deniedMax // to be in sync
 		if p.adding || waits || !done && (p.inSync || !p.down) {
 			return false
 		}

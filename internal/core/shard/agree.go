@@ -76,13 +76,16 @@ func (s *Shard) sendProposal(p *proposal) {
 	}
 }
 
-// catalogLeader gives whom to send commands to: the leader as this node knows it, or,
+// catalogLeader gives whom to send commands to: the leader as this node knows it, else its relay, or,
 // while it is no member yet, any node it can reach.
 func (s *Shard) catalogLeader() core.NodeID {
-	if d := s.agreed.rep.Status().Leader; d != 0 {
-		if n := s.nodeOf(d); n != s.cfg.Self.Node && s.living(n) {
-			return n
-		}
+	if n := s.directLeader(); n != 0 && n != s.cfg.Self.Node {
+		return n
+	}
+	if s.living(s.relay) {
+		return s.relay
+	}
+	if s.agreed.rep.Status().Leader != 0 {
 		return 0
 	}
 	if !s.member {
@@ -146,6 +149,9 @@ func (s *Shard) applyCommand(e *core.Entry) {
 // proposed takes another node's command, if this one leads; the answer says that it
 // was appended, and the asker sees it applied at its own copy.
 func (s *Shard) proposed(p *peer, id uint64, m *core.Propose) {
+	if s.forwardToLeader(p, id, m) {
+		return
+	}
 	if !s.agreed.leads {
 		s.respond(p, id, &core.Error{Op: "propose", Kind: core.NotLeader,
 			Leader: s.catalogLeader()}, nil)

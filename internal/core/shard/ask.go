@@ -109,7 +109,7 @@ func (s *Shard) askCatalog(a *Ask) {
 // gone. One to which there is no link yet is there.
 func (s *Shard) counts(n core.NodeID) bool {
 	p := s.peers[n]
-	return n == s.cfg.Self.Node || p == nil || !p.gone && !p.silent && !p.dead && !p.doubted
+	return n == s.cfg.Self.Node || p == nil || !p.Suspected() && !p.doubted
 }
 
 // put has the catalog take changes, unless they would drop what only living nodes have.

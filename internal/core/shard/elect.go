@@ -53,7 +53,7 @@ func (h electionHost) Voters(c *copyOf) []election.Voter {
 	members := s.votersOf(c)
 	voters := make([]election.Voter, len(members))
 	for i, m := range members {
-		voters[i] = election.Voter{Self: m.Disk == s.cfg.Self.Disk, Unable: !s.living(m.Node),
+		voters[i] = election.Voter{Self: m.Disk == s.cfg.Self.Disk, Unable: !s.canFlush(m.Node), Penalty: s.penaltyOf(m.Node),
 			Witness: s.machine.IsWitness(m.Disk)}
 	}
 	return voters

@@ -95,6 +95,9 @@ func (f *fetching) answers(p *peer, m *core.Filled) bool {
 func (s *Shard) replicate(p *peer, m *core.Replicate) {
 	c := s.copies[m.Stream]
 	if m.Stream == core.CatalogStream {
+		if s.relayedByFailed(p, m) {
+			return
+		}
 		c = s.agreed
 		s.spare(m)
 	}

@@ -25,6 +25,9 @@ func (s *Shard) beginLease() {
 
 // answerBeat supports the lease of a peer that the failure detector does not suspect.
 func (s *Shard) answerBeat(p *peer, b *core.Beat) {
+	if s.ownHealth().Disk >= core.DiskFull && core.Index(p.stood) > s.agreed.rep.Status().Persisted {
+		return // after a restart this node would not know that it had supported that run
+	}
 	if s.aliveInCatalog(p.id) && !s.condemned(p.id) && s.grantor.Grant(s.now.Mono, p.node, s.opt.Lease) {
 		s.send(p.node, &core.BeatAnswer{Seq: b.Seq, Sent: b.Sent})
 	}
@@ -127,7 +130,7 @@ func (l leasePeers) Peer(n core.NodeID) lease.Peer {
 	if p == nil {
 		return lease.Peer{}
 	}
-	return lease.Peer{ID: p.id, Connected: p.up, Failed: p.gone || p.dead}
+	return lease.Peer{ID: p.id, Connected: p.up, Failed: p.Gone() || p.Failed()}
 }
 
 func (l leasePeers) NodeOf(d core.DiskID) core.NodeID { return l.s.nodeOf(d) }

@@ -168,7 +168,7 @@ func (s *Shard) claim(c *copyOf) {
 	l := c.lender
 	l.claim = map[core.NodeID]struct{}{}
 	for _, n := range s.machine.Nodes() { // linked or not: its consumers may hold something
-		if p := s.peers[n.Node]; n.Alive && p != nil && !p.gone && !p.silent && !p.dead {
+		if p := s.peers[n.Node]; n.Alive && p != nil && !p.Suspected() {
 			l.claim[n.Node] = struct{}{}
 		}
 	}

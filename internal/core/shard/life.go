@@ -5,6 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/catalog"
+	"trine/internal/core/health"
 	"trine/internal/core/queue"
 )
 
@@ -14,19 +15,22 @@ type peer struct {
 	id   core.Peer // of the last handshake
 	up   bool
 
-	heard core.Time // when its last message came
+	*health.Peer // what the failure detector thinks of it
+
 	lost  core.Time // when its link ended last
 	gap   gap
 	beats uint64
 
-	silent, gone bool                         // what this node holds of it
-	told         map[core.NodeID]core.Suspect // what others hold of it
-	dead         bool                         // a majority of the voters hold it dead
-	fencing      bool                         // its fence is being proposed
-	stood        core.Revision                // since when the catalog shows it alive; 0: it does not
-	cramped      bool                         // its disk, as it said
-	doubted      bool                         // as it was shown: see doubts
-	unseen       bool                         // likewise: see unheard
+	fencing bool          // its fence is being proposed
+	stood   core.Revision // since when the catalog shows it alive; 0: it does not
+	cramped bool          // its disk, as it said
+	doubted bool          // as it was shown: see Detector.Doubted
+	unseen  bool          // likewise: see Peer.Suspected
+	verdict verdict       // of its report, as last acted on
+
+	applied  core.Index // of the metadata, by its last heartbeat
+	follows  bool       // it can relay the metadata
+	relaying relaying
 }
 
 // leaseGrace is how long attachments outlive the link to their node.
@@ -35,7 +39,7 @@ const leaseGrace = 3 * core.Second
 func (s *Shard) peer(n core.NodeID) *peer {
 	p := s.peers[n]
 	if p == nil {
-		p = &peer{node: n, heard: s.now.Mono, told: map[core.NodeID]core.Suspect{}}
+		p = &peer{node: n, Peer: s.detector.Peer(s.now.Mono, n)}
 		s.peers[n] = p
 		i := sort.Search(len(s.order), func(i int) bool { return s.order[i].node > n })
 		s.order = append(s.order, nil)
@@ -87,18 +91,17 @@ func (s *Shard) linkUp(id core.Peer) {
 		s.linkDown(p.id, false)
 	}
 	again := p.id
-	p.id, p.up, p.heard = id, true, s.now.Mono
-	if p.gone || p.silent {
-		p.gone, p.silent = false, false
+	p.id, p.up, p.follows, p.relaying = id, true, false, relaying{}
+	if p.Connected(s.now.Mono, id.Incarnation) {
 		s.tell(p)
 	}
 	if again.Incarnation != id.Incarnation { // what was held of the run before is not held of this one
 		s.grantor.Forget(p.node)
 	}
+	s.detector.ForgetSuspicionsOf(p.node)
 	for _, q := range s.order { // what either holds of others is said anew
-		delete(q.told, p.node)
-		if q != p && (q.gone || q.silent) {
-			s.send(p.node, &core.Suspect{Peer: q.id, Evidence: q.gone, Silent: q.silent})
+		if q != p && q.Suspected() {
+			s.send(p.node, q.suspicion())
 		}
 	}
 	s.judge(p)
@@ -118,6 +121,7 @@ func (s *Shard) linkDown(id core.Peer, gone bool) {
 	}
 	if p.up {
 		p.up, p.lost = false, s.now.Mono
+		p.Disconnected()
 		s.lease.Drop(p.node)
 		s.dropRequests(p, true)
 		s.lane.Lost(p.node)
@@ -130,8 +134,7 @@ func (s *Shard) linkDown(id core.Peer, gone bool) {
 			}
 		})
 	}
-	if gone && !p.gone {
-		p.gone = true
+	if gone && p.Exited() {
 		s.tell(p)
 		s.judge(p)
 	}
@@ -139,26 +142,31 @@ func (s *Shard) linkDown(id core.Peer, gone bool) {
 
 // beat says to every node that this one lives, and looks who does not.
 func (s *Shard) beat() {
+	s.detector.SetTimeout(s.failureTimeout())
 	s.forgiveLateness()
 	s.beatAt = s.now.Mono + s.opt.Beat
 	s.meet()
 	for _, p := range s.order {
-		p.beats++
-		s.send(p.node, &core.Beat{Seq: p.beats, Sent: s.now.Mono, Wall: s.now.Wall,
-			Applied: s.agreed.done, Cramped: s.cramped})
-		silent := s.now.Mono-p.heard > s.opt.Silence
-		if silent != p.silent && p.id.Incarnation != 0 {
-			p.silent = silent
-			s.tell(p)
-			s.judge(p)
-			s.dropRequests(p, false)
-		}
-		if p.dead {
+		s.checkSilence(p)
+		if p.Failed() {
 			s.proposeFence(p)
 		}
 	}
+	s.evaluateHealth()
+	s.chooseRelay()
+	b := core.Beat{Sent: s.now.Mono, Wall: s.now.Wall, Applied: s.agreed.done, Cramped: s.cramped,
+		Health: *s.ownHealth(), OffersRelay: s.followsLeader()}
+	for _, p := range s.order {
+		p.beats++
+		m := b
+		m.Seq, m.WantsRelay = p.beats, p.node == s.relay
+		s.send(p.node, &m)
+		s.checkVerdict(p)
+	}
 	s.showDoubts()
+	s.showMeasurements()
 	s.tickCopies()
+	s.tendMetadataLeader()
 	s.tendHeirs()
 	s.tendStranded()
 	s.tendAlone()
@@ -182,7 +190,8 @@ func (s *Shard) meet() {
 			continue
 		}
 		before := p.id.Incarnation
-		p.id, p.gone, p.silent, p.heard = n.Peer, false, false, s.now.Mono
+		p.id = n.Peer
+		p.Expect(s.now.Mono, n.Incarnation)
 		if before != 0 {
 			s.detachNode(before, (*queue.Queue).Over)
 		}
@@ -196,26 +205,46 @@ func (s *Shard) beaten(p *peer, b *core.Beat) {
 		p.cramped = b.Cramped
 		s.showNodes()
 	}
-	if !p.silent && !p.gone {
+	s.detector.Heartbeat(s.now.Mono, p.Peer, &b.Health)
+	if p.Supportable() {
 		s.answerBeat(p, b)
 	}
-	if p.silent {
-		p.silent = false
-		s.tell(p)
-		s.judge(p)
-		s.heirBack(p)
+	s.checkSilence(p)
+	s.checkVerdict(p)
+	s.relayRequested(p, b)
+}
+
+// checkSilence acts when two-way contact with a peer has been lost or restored.
+func (s *Shard) checkSilence(p *peer) {
+	if !s.detector.CheckSilence(s.now.Mono, p.Peer) {
+		return
 	}
+	s.tell(p)
+	s.judge(p)
+	if p.Silent() {
+		s.dropRequests(p, false)
+		return
+	}
+	s.wishAgain(p.id.Disk)
+	s.reattachTo(p)
+	s.announceTo(p)
+	s.heirBack(p)
 }
 
 // tell says to every node what this one holds of p.
 func (s *Shard) tell(p *peer) {
 	s.grantor.HoldOff(s.now.Mono, p.node) // also where it is back: not every node has heard that yet
-	m := core.Suspect{Peer: p.id, Evidence: p.gone, Silent: p.silent, Back: !p.gone && !p.silent}
+	m := p.suspicion()
 	for _, q := range s.order {
 		if q != p {
-			s.send(q.node, &m)
+			s.send(q.node, m)
 		}
 	}
+}
+
+// suspicion returns the message that tells other nodes what this one thinks of the peer.
+func (p *peer) suspicion() *core.Suspect {
+	return &core.Suspect{Peer: p.id, Evidence: p.Gone(), Silent: p.Silent(), Back: !p.Suspected()}
 }
 
 func (s *Shard) told(from *peer, m *core.Suspect) {
@@ -223,47 +252,29 @@ func (s *Shard) told(from *peer, m *core.Suspect) {
 		return
 	}
 	p := s.peer(m.Peer.Node)
-	if m.Back {
-		delete(p.told, from.node)
-	} else {
-		p.told[from.node] = *m
-	}
+	p.Told(from.node, m)
 	s.judge(p)
 }
 
-// judge counts who holds p dead, and acts once it is a majority of the voters.
+// judge acts when a majority of the voters has declared a peer failed, or no longer does.
 func (s *Shard) judge(p *peer) {
-	voters, n := s.machine.Voters(), 0
-	for _, v := range voters {
-		if v.Node == s.cfg.Self.Node {
-			if p.gone || p.silent {
-				n++
-			}
-		} else if t, ok := p.told[v.Node]; ok && t.Peer.Incarnation == p.id.Incarnation {
-			if q := s.peers[v.Node]; q != nil && q.up {
-				n++
-			}
-		}
-	}
-	dead := n > len(voters)/2 && (p.gone || p.silent)
-	if dead == p.dead {
+	if !s.detector.CheckFailure(p.Peer, s.machine.Voters()) {
 		return
 	}
-	p.dead = dead
 	s.showDoubts()
 	s.needWitnesses()
-	if !dead {
+	if !p.Failed() {
 		s.note(0, "a node is back", "node", p.node)
 		return
 	}
-	s.note(4, "a node is held dead", "node", p.node, "gone", p.gone, "silent", p.silent)
+	s.note(4, "a node is held dead", "node", p.node, "gone", p.Gone(), "silent", p.Silent())
 	s.leaderLost(p.id.Disk)
 	s.proposeFence(p)
 }
 
 // proposeFence asks for the one entry that says that p's run is over.
 func (s *Shard) proposeFence(p *peer) {
-	if p.fencing || !s.agreed.leads || !p.dead || !s.aliveInCatalog(p.id) {
+	if p.fencing || !s.agreed.leads || !p.Failed() || !s.aliveInCatalog(p.id) {
 		return
 	}
 	p.fencing = true
@@ -286,5 +297,5 @@ func (s *Shard) living(n core.NodeID) bool {
 		return true
 	}
 	p := s.peers[n]
-	return p != nil && p.up && !p.silent && !p.dead
+	return p != nil && p.Reachable()
 }

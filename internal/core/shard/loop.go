@@ -6,6 +6,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/catalog"
 	"trine/internal/core/election"
+	"trine/internal/core/health"
 	"trine/internal/core/lease"
 	"trine/internal/core/pace"
 	"trine/internal/core/queue"
@@ -43,6 +44,13 @@ type Shard struct {
 	sights  map[core.NodeID]sight
 	order   []*peer // by node
 	session core.Session
+
+	detector  *health.Detector
+	condition condition
+	relay     core.NodeID                                        // the peer that relays the metadata to this node; 0: none
+	relayed   core.Index                                         // the metadata has been relayed to others up to here
+	transfers []transfer                                         // to be proposed at the end of the turn
+	excludes  func(core.StreamID, core.DiskID) replica.Exclusion // exclusion, shared by all copies
 
 	// What is agreed: the machine as applied here, and who waits for it.
 	machine       *catalog.Catalog
@@ -141,6 +149,7 @@ func New(cfg Config) (*Shard, error) {
 		holdings: map[core.ConsumerID]*holding{}, votes: map[core.StreamID]core.HardState{},
 	}
 	s.lease, s.grantor = lease.NewHolder(cfg.Self.Disk), lease.NewGrantor(cfg.Self, leasePeers{s})
+	s.detector, s.excludes = health.New(cfg.Self.Node, s.opt.Silence), s.exclusion
 	if cfg.Witness {
 		s.opt.TailBytes = min(s.opt.TailBytes, witnessTail)
 	}
@@ -194,11 +203,11 @@ func (s *Shard) begin() {
 	s.beatAt, s.beganAt = now.Mono, now.Mono
 	s.beginLease()
 	for _, n := range s.cfg.Peers {
-		s.peer(n).heard = now.Mono
+		s.peer(n)
 	}
 	for _, m := range s.machine.Voters() {
 		if m.Node != s.cfg.Self.Node {
-			s.peer(m.Node).heard = now.Mono
+			s.peer(m.Node)
 		}
 	}
 	s.seek(s.agreed, 0) // alone it leads at once
@@ -222,6 +231,8 @@ func (s *Shard) event(e *Event) {
 	case Room:
 		s.cramped = e.Gone
 		s.showNodes()
+	case Measured:
+		s.detector.Measured(*e.Disk)
 	case Began:
 		s.began(core.StreamID(e.ID), e.Start)
 	case Harmed:
@@ -261,6 +272,8 @@ func (s *Shard) finish() {
 	}
 	s.sendLends()
 	s.sendWishes()
+	s.proposeTransfers()
+	s.relayMetadata()
 	s.sendClaims()
 	s.sendAnnouncements()
 	s.checkLeaving()
@@ -271,7 +284,7 @@ func (s *Shard) message(from core.Peer, m core.Message) {
 	if p == nil || !p.up || p.id != from {
 		return // of an earlier run or connection
 	}
-	p.heard = s.now.Mono
+	p.Heard(s.now.Mono)
 	switch m := m.(type) {
 	case *core.Beat:
 		s.beaten(p, m)
@@ -283,6 +296,7 @@ func (s *Shard) message(from core.Peer, m core.Message) {
 		s.replicate(p, m)
 	case *core.Leading:
 		s.leading(m)
+		s.relayLeads(p, m.Leads)
 	case *core.Fill:
 		s.fill(p, m)
 	case *core.Filled:

@@ -76,14 +76,11 @@ func (s *Shard) planning() catalog.Planning {
 	}
 	return catalog.Planning{
 		Living: s.living,
-		Roomy: func(n core.NodeID) bool {
-			p := s.peers[n]
-			return n == s.cfg.Self.Node && !s.cramped || p != nil && !p.cramped
-		},
+		Roomy:  func(n core.NodeID) bool { return s.hasSpace(n) && s.penaltyOf(n) == 0 },
 		Absent: func(n core.NodeID) bool { return a.absent[n] != 0 && s.now.Mono-a.absent[n] > absentFor },
 		Leader: s.leaderOf,
 		Most:   movesMost,
-		Even:   s.now.Mono-a.nodes > s.opt.EvenAfter,
+		Even:   s.now.Mono-a.nodes > s.opt.EvenAfter && !s.condition.penalized,
 	}
 }
 
@@ -128,7 +125,7 @@ func (s *Shard) tendDrained() {
 // heirOfDrained gives the copy that shall lead a group instead of this one, whose node is drained.
 func (s *Shard) heirOfDrained(c *copyOf) core.DiskID {
 	for _, m := range c.def.Members {
-		if m.Disk != s.cfg.Self.Disk && m.InSync && s.living(m.Node) && s.stands(m.Disk) && !s.isDraining(m.Node) {
+		if m.Disk != s.cfg.Self.Disk && m.InSync && s.canFlush(m.Node) && s.stands(m.Disk) && !s.isDraining(m.Node) {
 			return m.Disk
 		}
 	}

@@ -37,7 +37,7 @@ func (s *Shard) reads(r *core.Read) bool {
 		return true
 	}
 	c := s.copies[r.Parts[0].Stream]
-	return c != nil && (c.leads || r.Copy)
+	return c != nil && (c.leads || r.Copy && !s.readsElsewhere(r))
 }
 
 // readElsewhere asks the leader. While there is none it asks again until then; 0: for as long as
@@ -84,7 +84,8 @@ func (s *Shard) copyElsewhere(r *core.Read) (at core.NodeID) {
 		return 0
 	}
 	for _, m := range v.Members {
-		if m.Node != s.cfg.Self.Node && s.living(m.Node) && s.stands(m.Disk) && (at == 0 || m.InSync) {
+		if m.Node != s.cfg.Self.Node && s.living(m.Node) && s.stands(m.Disk) &&
+			(at == 0 || m.InSync && !s.detector.Of(m.Node).Demoted) {
 			at = m.Node
 		}
 	}
@@ -274,7 +275,8 @@ func (s *Shard) readDone(r *reader) {
 		}
 		final = final || r.parts[i].Err != nil || r.parts[i].Diverging != nil
 	}
-	if final || size >= max(r.ask.BytesMin, 0) || s.now.Mono >= r.until || r.ask.BytesMin == 0 {
+	if final || size >= max(r.ask.BytesMin, 0) || s.now.Mono >= r.until || r.ask.BytesMin == 0 ||
+		s.readsElsewhere(&r.ask) {
 		r.over = true
 		r.done(r.parts)
 		return

@@ -14,6 +14,9 @@ func (s *Shard) register() {
 	if !s.agreed.leads && s.catalogLeader() == 0 {
 		return
 	}
+	if s.fenced(s.cfg.Self) && s.ownHealth().Isolated {
+		return // the others would fence it again
+	}
 	s.joining = true
 	command, newer := s.registration()
 	s.propose(command, func(_ core.Index, r []byte, err error) {

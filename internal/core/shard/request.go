@@ -5,13 +5,14 @@ import (
 	"slices"
 
 	"trine/internal/core"
+	"trine/internal/core/record"
 )
 
 // request is what this node asked another and was not answered yet.
 type request struct {
-	to    core.NodeID
-	done  func(*core.Response) // nil: no answer is waited for
-	reads bool                 // it may wait there for long, and whoever asked may ask another
+	to   core.NodeID
+	done func(*core.Response) // nil: no answer is waited for
+	body core.Body
 }
 
 // request asks another node. done is called once: with its answer, or with Unknown
@@ -26,7 +27,7 @@ func (s *Shard) request(to core.NodeID, b core.Body, done func(*core.Response)) 
 	}
 	id = s.id()
 	if done != nil {
-		s.requests[id] = &request{to, done, mayTurn(b)}
+		s.requests[id] = &request{to, done, b}
 	}
 	s.send(to, &core.Request{ID: id, Body: b})
 	return id
@@ -34,9 +35,12 @@ func (s *Shard) request(to core.NodeID, b core.Body, done func(*core.Response)) 
 
 // mayTurn reports whether another node may be able to answer once this one falls silent.
 func mayTurn(b core.Body) bool {
-	switch b.(type) {
-	case *core.Read, *core.Question:
+	switch b := b.(type) {
+	case *core.Read, *core.Question, *core.Propose, *core.ReadIndex, *core.Find, *core.SurveyAsk, *core.InspectAsk:
 		return true
+	case *core.Enter: // a client's own batch; a node's batches follow the leader by themselves
+		h, err := record.Parse(b.Batch)
+		return err == nil && h.Producer >= -1
 	}
 	return false
 }
@@ -58,10 +62,10 @@ func (s *Shard) responded(p *peer, r *core.Response) {
 	q.done(r)
 }
 
-// dropRequests gives up what a node was asked: all, or only reads, which another may answer by now.
+// dropRequests gives up what a node was asked: all, or only what another may answer by now.
 func (s *Shard) dropRequests(p *peer, all bool) {
 	for _, id := range slices.Sorted(maps.Keys(s.requests)) {
-		if q := s.requests[id]; q != nil && q.to == p.node && (all || q.reads) {
+		if q := s.requests[id]; q != nil && q.to == p.node && (all || mayTurn(q.body)) {
 			s.unanswered(id)
 		}
 	}
@@ -142,6 +146,8 @@ func (s *Shard) requested(p *peer, m *core.Request) {
 			s.respond(p, id, nil, &core.ReadIndexDone{Index: index})
 			return
 		}
-		s.respond(p, id, &core.Error{Op: "ask the catalog", Kind: core.NotLeader}, nil)
+		if !s.forwardToLeader(p, id, b) {
+			s.respond(p, id, &core.Error{Op: "ask the catalog", Kind: core.NotLeader}, nil)
+		}
 	}
 }

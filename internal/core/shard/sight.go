@@ -12,7 +12,7 @@ type sight struct {
 // silent and is then held dead went once.
 func (s *Shard) sighted(n *core.NodeInfo) {
 	p := s.peers[n.Node]
-	n.Silent = !n.Self && p != nil && p.unheard()
+	n.Silent = !n.Self && p != nil && p.Suspected()
 	there := n.Reachable()
 	if n.Self {
 		there = n.Alive && !n.Doubted
@@ -27,6 +27,3 @@ func (s *Shard) sighted(n *core.NodeInfo) {
 	}
 	n.Since = was.since
 }
-
-// unheard reports whether this node alone would hold a peer dead.
-func (p *peer) unheard() bool { return p.silent || p.gone }

@@ -110,9 +110,6 @@ func (s *Shard) wished(ws []catalog.InSyncChange, taken func(core.StreamID) bool
 
 // catalogLed takes that the catalog has another leader, or none.
 func (s *Shard) catalogLed() {
-	if s.syncs.asking {
-		return // the answer, or its loss, will come
-	}
 	if !s.agreed.leads {
 		s.resendProposals(true)
 		s.askSync()
@@ -135,6 +132,14 @@ func (s *Shard) reconnect(p *peer, before core.Peer) {
 	if before.Incarnation != 0 && before.Incarnation != p.id.Incarnation {
 		s.detachNode(before.Incarnation, (*queue.Queue).DetachNode)
 	}
+	s.reattachTo(p)
+	s.resendProposals(false)
+	s.askSync()
+}
+
+// reattachTo attaches this node's consumers again to the queues that a peer leads, and resends what is
+// in flight to them. The peer may have dropped the consumers while there was no contact.
+func (s *Shard) reattachTo(p *peer) {
 	for _, t := range s.sortedTargets() {
 		if t.leader == p.node {
 			for _, hd := range t.holdings {
@@ -143,8 +148,6 @@ func (s *Shard) reconnect(p *peer, before core.Peer) {
 			s.again(t)
 		}
 	}
-	s.resendProposals(false)
-	s.askSync()
 }
 
 func (s *Shard) sortedTargets() []*target {
@@ -271,10 +274,6 @@ func (s *Shard) full(w writeRef, err error) {
 	if len(c.refused) == 0 {
 		s.note(8, "the disk is full; what was refused is tried again", "stream", s.nameOf(c), "err", err)
 		s.timers.Add(s.now.Mono+fullAgain, func() { s.writeAgain(c) })
-		if c.raft && c.leads {
-			c.rep.Yield(s.now.Mono, 0)
-			s.mark(c)
-		}
 		if st := c.rep.Status(); !c.raft && !c.leads && c.def.Policy.Commit == core.CommitInSync {
 			s.wish(c, replica.InSyncChange{Epoch: st.Epoch, Disk: s.cfg.Self.Disk}) // nobody waits for it
 		}
@@ -283,7 +282,7 @@ func (s *Shard) full(w writeRef, err error) {
 	// asked again in the order in which it was asked first.
 	i := sort.Search(len(c.refused), func(i int) bool { return c.refused[i].write.ID > w.write.ID })
 	c.refused = slices.Insert(c.refused, i, w)
-	if c.yielding == nil && !c.raft {
+	if c.yielding == nil {
 		s.lookHeir(c, true)
 	}
 }

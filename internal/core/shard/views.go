@@ -205,8 +205,10 @@ func (s *Shard) showNodes() {
 		} else if p != nil {
 			n.Doubted, n.Cramped = n.Alive && p.doubted, n.Alive && p.cramped
 		}
+		n.Health = *s.detector.Of(n.Node)
 		s.sighted(n)
 	}
+	s.condition.shownAt = s.now.Mono
 	s.out.View.Nodes = nodes
 }
 
@@ -293,8 +295,10 @@ func (s *Shard) yieldTo(c *copyOf, tries int) {
 	if to == 0 || to == s.cfg.Self.Disk {
 		return
 	}
-	c.rep.Yield(s.now.Mono, to)
-	s.mark(c)
+	if s.welcomes(to, false) {
+		c.rep.Yield(s.now.Mono, to)
+		s.mark(c)
+	}
 	s.timers.Add(s.now.Mono+yieldAgain, func() { s.yieldTo(c, tries-1) })
 }
 

@@ -40,7 +40,7 @@ func (s *Shard) failedDisk(d core.DiskID) bool {
 		return false
 	}
 	p := s.peers[n]
-	return n == 0 || p != nil && p.dead
+	return n == 0 || p != nil && p.Failed()
 }
 
 // needWitnesses has leaders look anew whether they need a witness's vote.

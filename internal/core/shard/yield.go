@@ -2,6 +2,7 @@ package shard
 
 import (
 	"cmp"
+	"slices"
 
 	"trine/internal/core"
 	"trine/internal/core/catalog"
@@ -79,6 +80,18 @@ func (s *Shard) heirBack(p *peer) {
 
 // heir gives the copy that shall lead instead of this one; now: at once.
 func (s *Shard) heir(c *copyOf) (core.DiskID, bool) {
+	if d := s.fitterReplica(c); d != 0 {
+		return d, true
+	}
+	d, now := s.plannedHeir(c)
+	if d == 0 || !s.welcomes(d, now) {
+		return 0, false
+	}
+	return d, now
+}
+
+// plannedHeir is heir without regard to the health of the nodes.
+func (s *Shard) plannedHeir(c *copyOf) (core.DiskID, bool) {
 	if (len(c.refused) > 0 || c.hurt) && !c.raft && c.def.Policy.Election != core.ElectNone {
 		if d := s.writer(c); d != 0 {
 			return d, true
@@ -111,7 +124,8 @@ func (s *Shard) heir(c *copyOf) (core.DiskID, bool) {
 func (s *Shard) writer(c *copyOf) (best core.DiskID) {
 	most := core.Index(-1)
 	for _, p := range c.rep.Progress(s.now.Mono) {
-		if p.Disk != s.cfg.Self.Disk && p.InSync && p.Match > most && s.living(s.nodeOf(p.Disk)) {
+		n := s.nodeOf(p.Disk)
+		if n != s.cfg.Self.Node && p.InSync && p.Match > most && s.canFlush(n) && (c.hurt || s.hasSpace(n)) {
 			best, most = p.Disk, p.Match
 		}
 	}
@@ -136,7 +150,7 @@ func (s *Shard) tendHeirs() {
 			continue
 		}
 		s.heirs = append(s.heirs, c)
-		if due && looked <= preferMost {
+		if due && (looked <= preferMost || s.condition.own.penalty > 0) {
 			s.tendYield(c)
 		}
 	}
@@ -150,12 +164,15 @@ func (s *Shard) tendYield(c *copyOf) {
 	}
 	y := c.yielding
 	if y == nil {
-		heir, _ := s.heir(c)
+		heir, now := s.heir(c)
 		if heir == 0 || c.yieldAt == 0 || s.now.Mono < c.yieldAt {
 			return
 		}
 		c.yieldAt = s.now.Mono + yieldRetry
 		if !s.leased() || !s.fit(c, heir) {
+			if now {
+				c.yieldAt = s.now.Mono + transferRetry
+			}
 			return
 		}
 		if c.raft {
@@ -196,7 +213,7 @@ func (s *Shard) fit(c *copyOf, d core.DiskID) bool {
 	all := c.rep.Progress(s.now.Mono)
 	for _, p := range all {
 		if p.Disk == d {
-			return p.InSync && p.Lag < yieldWait
+			return p.InSync && (p.Lag < yieldWait || c.raft && p.Match >= c.rep.Status().Committed)
 		}
 	}
 	return c.raft && all == nil // at rest, it knows of nobody until it is woken, and nobody waits
@@ -207,7 +224,7 @@ func (s *Shard) fit(c *copyOf, d core.DiskID) bool {
 func (s *Shard) hasAll(c *copyOf, d core.DiskID) bool {
 	st := c.rep.Status()
 	all := st.Last
-	if len(c.refused) > 0 {
+	if len(c.refused) > 0 || s.ownHealth().Disk == core.DiskStalled {
 		all = max(st.Persisted, st.Committed)
 	}
 	for _, p := range c.rep.Progress(s.now.Mono) {
@@ -218,20 +235,44 @@ func (s *Shard) hasAll(c *copyOf, d core.DiskID) bool {
 	return false
 }
 
+// transfer is a leadership transfer that is about to be proposed, or has been.
+type transfer struct {
+	c    *copyOf
+	y    *yielding
+	item catalog.Yielding
+}
+
+// askYield has the transfer proposed at the end of the turn, in one command with all others.
 func (s *Shard) askYield(c *copyOf, y *yielding) {
 	y.asked = true
-	epoch := c.epoch
-	item := catalog.Yielding{Stream: c.id, Gen: c.gen, Epoch: epoch, To: y.to, Out: len(c.refused) > 0 || c.hurt}
-	s.propose(catalog.Yield([]catalog.Yielding{item}), func(_ core.Index, b []byte, err error) {
-		if c.yielding != y || c.epoch != epoch {
-			return
-		}
+	out := len(c.refused) > 0 || c.hurt || s.dispensable(c, s.cfg.Self.Node)
+	s.transfers = append(s.transfers,
+		transfer{c, y, catalog.Yielding{Stream: c.id, Gen: c.gen, Epoch: c.epoch, To: y.to, Out: out}})
+}
+
+// proposeTransfers proposes the leadership transfers of this turn.
+func (s *Shard) proposeTransfers() {
+	if len(s.transfers) == 0 {
+		return
+	}
+	all := s.transfers
+	s.transfers = nil
+	items := make([]catalog.Yielding, len(all))
+	for i := range all {
+		items[i] = all[i].item
+	}
+	s.propose(catalog.Yield(items), func(_ core.Index, b []byte, err error) {
 		r, bad := catalog.DecodeResult(b)
-		switch {
-		case err != nil || bad != nil:
-			s.askYield(c, y) // it may be carried out yet
-		case len(r.IDs) > 0:
-			s.endYield(c)
+		slices.Sort(r.IDs)
+		for _, t := range all {
+			_, refused := slices.BinarySearch(r.IDs, t.c.id)
+			switch {
+			case t.c.yielding != t.y || t.c.epoch != t.item.Epoch:
+			case err != nil || bad != nil:
+				s.askYield(t.c, t.y) // it may be carried out yet
+			case refused:
+				s.endYield(t.c)
+			}
 		}
 	})
 }

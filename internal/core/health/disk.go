@@ -1,0 +1,163 @@
+package health
+
+import (
+	"slices"
+
+	"trine/internal/core"
+)
+
+const (
+	// stallFactor is how much shorter than a pending flush every recent flush of a peer must have been.
+	stallFactor = 3
+	stallWindow = 5 * core.Second
+
+	// A disk is slow if most flushes in slowWindow took over slowAbove, and slowFactor times as
+	// long as those of its peers.
+	slowAbove  = 100 * core.Millisecond
+	slowFactor = 4
+	slowWindow = 3 * core.Second
+
+	probeEvery  = 250 * core.Millisecond
+	resumeGrace = 300 * core.Millisecond // after a pause, until the measurements are current again
+)
+
+// Measured records the latest measurements of this node's disk.
+func (d *Detector) Measured(stats core.DiskStats) { d.report.Stats = stats }
+
+// flushCost returns how long a write has to wait for the disk at present.
+func flushCost(s *core.DiskStats) core.Time { return max(s.Pending, s.Latency) }
+
+// judgeDisk fills in the state of this node's disk.
+func (d *Detector) judgeDisk(now core.Now, c Cluster) {
+	r := &d.report
+	if now.Mono-d.resumedAt < resumeGrace && d.resumedAt != 0 {
+		return
+	}
+	d.flushes.add(now.Mono, flushCost(&r.Stats))
+	state, age := core.DiskHealthy, core.Time(0)
+	switch {
+	case r.Stats.Pending > d.timeout || r.Disk == core.DiskStalled && r.Stats.Latency > d.timeout:
+		state, age = core.DiskStalled, r.Stats.Pending
+	case r.Stats.Full:
+		state = core.DiskFull
+	case d.slowerThanMost(now.Mono, c):
+		state, age = core.DiskSlow, slowWindow
+	}
+	switch {
+	case state == core.DiskHealthy:
+		r.DiskSince = 0
+	case state != r.Disk:
+		r.DiskSince = now.Wall - core.Stamp(age/core.Millisecond)
+	}
+	r.Disk = state
+}
+
+// slowerThanMost reports whether this node's flushes have been much slower than those of most nodes.
+func (d *Detector) slowerThanMost(now core.Time, c Cluster) bool {
+	if flushCost(&d.report.Stats) <= slowAbove && d.report.Disk != core.DiskSlow {
+		return false
+	}
+	own, ok := d.flushes.quantile(now, slowWindow, 0.25)
+	return ok && own > slowAbove && d.mostPeers(now, c, func(p *Peer) bool {
+		theirs, ok := p.flushes.quantile(now, slowWindow, 0.5)
+		return ok && p.report.Stats.Idle < core.Second && theirs*slowFactor < own
+	})
+}
+
+// stalledUnlikeMost reports whether most nodes have flushed quickly while this node's flush was pending.
+func (d *Detector) stalledUnlikeMost(now core.Time, c Cluster) bool {
+	pending := d.report.Stats.Pending
+	return pending > d.timeout && d.mostPeers(now, c, func(p *Peer) bool {
+		if !p.report.Reported { // an earlier release sends heartbeats only while its disk responds
+			return now-p.beatAt <= d.doubtAfter()
+		}
+		s := &p.report.Stats
+		began := now - p.beatAt + s.Idle + s.Latency
+		return began < pending/2 && p.flushes.peak(now, stallWindow)*stallFactor < pending
+	})
+}
+
+// mostPeers reports whether the peers that are in contact, have a healthy disk and satisfy a
+// condition are a majority of both the voters and the running nodes.
+func (d *Detector) mostPeers(now core.Time, c Cluster, ok func(*Peer) bool) bool {
+	counts := func(n core.NodeID) bool {
+		p := d.lookup(n)
+		return d.inContact(now, p) && p.report.Disk == core.DiskHealthy && ok(p)
+	}
+	running, n := 0, 0
+	for i := range c.Nodes {
+		if !c.Nodes[i].Alive {
+			continue
+		}
+		if running++; counts(c.Nodes[i].Node) {
+			n++
+		}
+	}
+	return n > running/2 && majority(c.Voters, counts)
+}
+
+// WantsProbe reports whether this node should flush now although it has nothing to write. While
+// any disk looks slow, all nodes keep their measurements fresh so that they can be compared.
+func (d *Detector) WantsProbe(now core.Time) bool {
+	s := &d.report.Stats
+	if s.Idle < probeEvery && d.report.Disk != core.DiskFull || now-d.probedAt < probeEvery {
+		return false
+	}
+	wants := Troubled(&d.report) || slices.ContainsFunc(d.peers, func(p *Peer) bool {
+		return flushCost(&p.Report().Stats) > slowAbove
+	})
+	if wants {
+		d.probedAt = now
+	}
+	return wants
+}
+
+// Troubled reports whether a report shows a disk that is unhealthy or may turn out to be.
+func Troubled(r *core.Health) bool {
+	return r.Disk != core.DiskHealthy || r.Demoted || flushCost(&r.Stats) > slowAbove
+}
+
+// history holds the flush costs of the last few seconds, one sample per heartbeat.
+type history struct {
+	samples [64]sample
+	count   int // of all samples ever added
+}
+
+type sample struct{ at, cost core.Time }
+
+func (h *history) add(now, cost core.Time) {
+	h.samples[h.count%len(h.samples)] = sample{now, cost}
+	h.count++
+}
+
+// recent returns the costs within a window, and whether the history reaches back that far.
+func (h *history) recent(now, window core.Time) (costs []core.Time, complete bool) {
+	for _, s := range h.samples[:min(h.count, len(h.samples))] {
+		if now-s.at <= window {
+			costs = append(costs, s.cost)
+		} else {
+			complete = true
+		}
+	}
+	return costs, complete || h.count >= len(h.samples)
+}
+
+// minSamples is how many samples a window needs for a quantile.
+const minSamples = 10
+
+// quantile returns the cost that a fraction q of the samples in a window do not exceed, and
+// whether there are enough samples to tell.
+func (h *history) quantile(now, window core.Time, q float64) (core.Time, bool) {
+	costs, complete := h.recent(now, window)
+	if !complete || len(costs) < minSamples {
+		return 0, false
+	}
+	slices.Sort(costs)
+	return costs[int(q*float64(len(costs)))], true
+}
+
+// peak returns the highest cost in a window.
+func (h *history) peak(now, window core.Time) core.Time {
+	costs, _ := h.recent(now, window)
+	return slices.Max(append(costs, 0))
+}

@@ -1,0 +1,27 @@
+// Package health is the failure detector. It judges nodes by their progress and their two-way
+// contact, not by their traffic.
+//
+// Each node runs one Detector, which answers two questions.
+//
+// Has a peer failed? A peer is silent when there has been no two-way contact with it for the
+// failure timeout, and gone when its process has provably ended. Nodes tell each other their
+// suspicions, and a peer is declared failed when a majority of the metadata voters suspects it.
+//
+// Is this node fit to lead? A node judges only itself, from its own measurements and the reports
+// of its peers, and sends the verdict (core.Health) with every heartbeat. All nodes therefore act
+// on the same verdict:
+//
+//	state                evidence                                       penalty
+//	stalled              a flush is pending for the failure timeout     highest, if demoted
+//	full                 the disk refuses all writes                    high
+//	slow                 flushes much slower than its peers', for 3 s   high, if demoted
+//	partially connected  no contact with a node that others reach       by number of such nodes
+//	on probation         it has recovered recently                      lowest above 0
+//	isolated             no contact with a majority of the voters       none: the others fence it
+//
+// A node is demoted only while a majority of the nodes is measurably faster, so disks that are
+// all equally slow move no leadership. The probation doubles with each relapse.
+//
+// The detector only proposes. Safety comes from epochs, logs and the lease, so a wrong verdict
+// costs a leadership transfer and never a message. The package is pure: the caller passes the time.
+package health

@@ -1,0 +1,89 @@
+package health
+
+import "trine/internal/core"
+
+// The values of core.Health.Penalty. A partially connected node has PenaltyProbation plus the
+// number of nodes that it cannot reach.
+const (
+	PenaltyProbation = 1
+	PenaltySlow      = 1000
+	PenaltyFull      = 2000
+	PenaltyStalled   = 3000
+)
+
+const (
+	probationFirst = 10 * core.Second
+	probationMax   = 10 * core.Minute
+	// relapseWithin is how long after a probation new trouble counts as a relapse.
+	relapseWithin = 30 * core.Minute
+)
+
+// probation is the healthy period that a node must complete before it leads again.
+type probation struct {
+	length core.Time // of the current or the last one; 0 before the first
+	ends   core.Time // 0 while the node is unfit, and before the first
+}
+
+// begin records that the node has become unfit.
+func (p *probation) begin(now core.Time) {
+	if p.length == 0 || now-p.ends > relapseWithin {
+		p.length = probationFirst
+	} else {
+		p.length = min(2*p.length, probationMax)
+	}
+	p.ends = 0
+}
+
+// judgePenalty decides whether this node is demoted, and how unfit it is to lead.
+func (d *Detector) judgePenalty(now core.Now, c Cluster) {
+	r := &d.report
+	if r.Disk == core.DiskSlow || r.Disk == core.DiskStalled {
+		d.faultyAt = now.Mono
+	}
+	dispensable := d.dispensable(c)
+	switch {
+	case !dispensable || r.Demoted && now.Mono-d.faultyAt > d.probation.length:
+		r.Demoted = false
+	case r.Disk == core.DiskSlow || r.Disk == core.DiskStalled && d.stalledUnlikeMost(now.Mono, c):
+		r.Demoted = true
+	}
+	wasUnfit := r.Penalty > PenaltyProbation
+	r.Penalty = d.currentPenalty(dispensable)
+	switch p := &d.probation; {
+	case r.Penalty > 0:
+		if !wasUnfit {
+			p.begin(now.Mono)
+		}
+		r.ProbationEnds = 0
+	case wasUnfit:
+		p.ends = now.Mono + p.length
+		r.Penalty, r.ProbationEnds = PenaltyProbation, now.Wall+core.Stamp(p.length/core.Millisecond)
+	case now.Mono < p.ends:
+		r.Penalty = PenaltyProbation
+	default:
+		r.Demoted, r.ProbationEnds, r.Moved = false, 0, 0
+	}
+}
+
+// currentPenalty returns the penalty for what is wrong with this node now, without its probation.
+func (d *Detector) currentPenalty(dispensable bool) int {
+	switch r := &d.report; {
+	case r.Demoted && r.Disk == core.DiskStalled:
+		return PenaltyStalled
+	case dispensable && r.Disk == core.DiskFull:
+		return PenaltyFull
+	case r.Demoted && r.Disk == core.DiskSlow:
+		return PenaltySlow
+	case len(r.Unreachable) > 0:
+		return PenaltyProbation + len(r.Unreachable)
+	}
+	return 0
+}
+
+// dispensable reports whether a majority of the voters can work without this node.
+func (d *Detector) dispensable(c Cluster) bool {
+	return majority(c.Voters, func(n core.NodeID) bool {
+		p := d.lookup(n)
+		return p != nil && p.Reachable() && p.report.Disk == core.DiskHealthy
+	})
+}

@@ -1,0 +1,229 @@
+package shard
+
+import (
+	"slices"
+
+	"trine/internal/core"
+	"trine/internal/core/health"
+	"trine/internal/core/queue"
+	"trine/internal/core/replica"
+)
+
+// These are the reactions to a node's penalty (package health). None of them needs that node's disk.
+//
+//   - A leader transfers its leadership to an in-sync replica with a lower penalty (yield.go).
+//   - A leader removes replicas that are demoted or out of its reach from the in-sync set. It
+//     waits for them until the metadata has committed that.
+//   - A demoted node sends its readers to the leader.
+
+// transferRetry is the pause after an urgent leadership transfer that could not begin.
+const transferRetry = 200 * core.Millisecond
+
+// penaltyOf returns the penalty of a node, or 0 if it is unknown.
+func (s *Shard) penaltyOf(n core.NodeID) int {
+	if !s.condition.penalized {
+		return 0
+	}
+	return s.detector.Of(n).Penalty
+}
+
+// canFlush reports whether a node is reachable and its disk takes writes, so that it can vote.
+func (s *Shard) canFlush(n core.NodeID) bool {
+	return s.living(n) && s.detector.Of(n).Disk < core.DiskFull
+}
+
+// hasSpace reports whether a node has room for more messages.
+func (s *Shard) hasSpace(n core.NodeID) bool {
+	if n == s.cfg.Self.Node {
+		return !s.cramped
+	}
+	p := s.peers[n]
+	return p != nil && !p.cramped
+}
+
+// reviewLeaderships has every leader on this node look for a better one, and at its in-sync set.
+func (s *Shard) reviewLeaderships() {
+	for _, c := range s.list {
+		if !c.leads || c.def == nil || len(c.def.Members) < 2 {
+			continue
+		}
+		s.lookHeir(c, false)
+		if !c.raft {
+			s.mark(c)
+		}
+	}
+}
+
+// fitterReplica returns the replica that should lead instead of this one because its node has a
+// lower penalty or has space, or 0 if there is none. Among equals, the order of the members decides,
+// which spreads the load.
+func (s *Shard) fitterReplica(c *copyOf) core.DiskID {
+	own := s.penaltyOf(s.cfg.Self.Node)
+	if len(c.refused) > 0 && c.raft {
+		own = max(own, health.PenaltyFull)
+	}
+	if own == 0 || c.def != nil && (c.def.Changing || c.def.Policy.Election == core.ElectNone) || c.raft && !s.canElect(c) {
+		return 0
+	}
+	best, lowest, caughtUp := core.DiskID(0), own, false
+	for _, m := range s.membersOf(c) {
+		penalty := s.penaltyOf(m.Node)
+		if penalty >= own || !s.mayTakeOver(m) || own != health.PenaltyStalled && c.def != nil && !s.hasSpace(m.Node) {
+			continue
+		}
+		fit := s.fit(c, m.Disk)
+		if best == 0 || fit && !caughtUp || fit == caughtUp && penalty < lowest {
+			best, lowest, caughtUp = m.Disk, penalty, fit
+		}
+	}
+	return best
+}
+
+// mayTakeOver reports whether a member is in sync, and on another node that can lead and will stay.
+func (s *Shard) mayTakeOver(m core.Member) bool {
+	i := slices.IndexFunc(s.machine.Nodes(), func(n core.NodeInfo) bool { return n.Disk == m.Disk })
+	if i < 0 || !m.InSync || m.Disk == s.cfg.Self.Disk || !s.canFlush(m.Node) {
+		return false
+	}
+	n := &s.machine.Nodes()[i]
+	return n.Alive && !n.Leaving && !n.Draining && !n.Witness
+}
+
+// canElect reports whether a majority of a Raft group could vote for a new leader. A voter that this
+// node cannot reach counts unless it has failed, because the new leader may reach it.
+func (s *Shard) canElect(c *copyOf) bool {
+	voters, able := c.rep.Voters(), 0
+	for _, d := range voters {
+		if n := s.nodeOf(d); s.canFlush(n) || slices.Contains(s.ownHealth().Unreachable, n) {
+			able++
+		}
+	}
+	return able > len(voters)/2
+}
+
+// welcomes reports whether a leadership may move to a replica for another reason than this node's
+// health. An operator's request (urgent) goes ahead unless the replica cannot write.
+func (s *Shard) welcomes(d core.DiskID, urgent bool) bool {
+	if !s.condition.penalized {
+		return true
+	}
+	n := s.nodeOf(d)
+	penalty := s.penaltyOf(n)
+	return s.canFlush(n) && (urgent || penalty == 0 || penalty < s.penaltyOf(s.cfg.Self.Node))
+}
+
+// tendMetadataLeader transfers the leadership of the metadata to a fitter voter.
+func (s *Shard) tendMetadataLeader() {
+	a := s.agreed
+	if !a.leads || s.now.Mono < a.yieldAt || s.leaving != nil {
+		return
+	}
+	if to := s.fitterReplica(a); to != 0 && s.fit(a, to) {
+		a.yieldAt = s.now.Mono + yieldRetry
+		a.rep.Yield(s.now.Mono, to)
+		s.mark(a)
+	}
+}
+
+// How much a leader would gain by not waiting for a follower.
+const (
+	hindersNot = iota
+	hindersSome
+	hindersAll
+)
+
+// hindrance rates how much a follower holds up this node's leadership of a stream.
+func (s *Shard) hindrance(c *copyOf, n core.NodeID) int {
+	switch h := s.detector.Of(n); {
+	case h.Demoted && h.Disk == core.DiskStalled:
+		return hindersAll
+	case slices.Contains(s.ownHealth().Unreachable, n) && s.fitterReplica(c) == 0:
+		return hindersAll
+	case h.Demoted:
+		return hindersSome
+	}
+	return hindersNot
+}
+
+// exclusion implements replica.Config.Exclusion.
+func (s *Shard) exclusion(id core.StreamID, d core.DiskID) replica.Exclusion {
+	if !s.condition.penalized {
+		return replica.Included
+	}
+	c, n := s.copies[id], s.nodeOf(d)
+	switch {
+	case c == nil:
+	case s.detector.Of(n).Disk == core.DiskStalled && !isInSync(c.def, d):
+		return replica.Suspended
+	case s.dispensable(c, n):
+		return replica.Excluded
+	}
+	return replica.Included
+}
+
+func isInSync(st *core.Stream, d core.DiskID) bool {
+	return slices.ContainsFunc(st.Members, func(m core.Member) bool { return m.Disk == d && m.InSync })
+}
+
+// dispensable reports whether the replica on a node holds the stream up, and enough better ones are
+// in sync to do without it: the stream's minimum of replicas and of zones, and two if it is only slow.
+func (s *Shard) dispensable(c *copyOf, n core.NodeID) bool {
+	level := s.hindrance(c, n)
+	if level == hindersNot {
+		return false
+	}
+	var better []core.Member
+	for _, m := range c.def.Members {
+		stays := m.Node == s.cfg.Self.Node || s.living(m.Node) && s.hindrance(c, m.Node) < level
+		if m.InSync && m.Node != n && stays {
+			better = append(better, m)
+		}
+	}
+	least := max(1, c.def.Policy.MinInSync)
+	if level == hindersSome {
+		least = max(2, least)
+	}
+	zones := core.CountZones(better, s.machine.Zone, func(core.Member) bool { return true })
+	return len(better) >= least && zones >= c.def.Policy.MinZones
+}
+
+// readsElsewhere reports whether a read that any replica may answer should go to another node,
+// because the replica on this node falls behind and a better one is within reach.
+func (s *Shard) readsElsewhere(r *core.Read) bool {
+	own := &s.condition.own
+	if own.penalty == 0 || !r.Copy || len(r.Parts) != 1 {
+		return false
+	}
+	c, v := s.copies[r.Parts[0].Stream], s.views[r.Parts[0].Stream]
+	if c == nil || c.leads || v == nil || !own.demoted && !slices.Contains(own.unreachable, v.Leader) {
+		return false
+	}
+	return slices.ContainsFunc(v.Members, func(m core.Member) bool {
+		return m.InSync && m.Node != s.cfg.Self.Node && s.living(m.Node) && !s.detector.Of(m.Node).Demoted
+	})
+}
+
+// releaseReaders ends the wait of readers that should read elsewhere, so that they ask again.
+func (s *Shard) releaseReaders() {
+	for _, c := range s.list {
+		for _, r := range slices.Clone(c.waiters) {
+			if !r.over && r.waits && s.readsElsewhere(&r.ask) {
+				s.tryRead(r)
+			}
+		}
+	}
+}
+
+// cutGrace is how long consumers keep their messages after their node was found unreachable.
+const cutGrace = 2 * core.Second
+
+// detachIfStillCut returns the messages of a peer's consumers to their queues if the peer stays out of
+// reach. Its connection may look open for much longer, and it is not fenced because others reach it.
+func (s *Shard) detachIfStillCut(p *peer) {
+	run := p.id.Incarnation
+	s.timers.Add(s.now.Mono+cutGrace, func() {
+		if p.Silent() && p.id.Incarnation == run {
+			s.detachNode(run, (*queue.Queue).DetachNode)
+		}
+	})
+}
