@@ -46,6 +46,8 @@ type Health struct {
 
 	// Unheard lists the nodes from which it has received nothing lately, sorted.
 	Unheard []NodeID
+	// OneWay lists the nodes that it hears, but that do not hear it or are isolated, sorted.
+	OneWay []NodeID
 	// Unreachable lists the running nodes with which it lacks two-way contact while other nodes
 	// have it, sorted. The node is partially connected if the list is not empty.
 	Unreachable []NodeID

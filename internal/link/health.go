@@ -25,6 +25,7 @@ func beatFields(b *core.Beat, c *wire.Coder) {
 	wire.Int(c, 15, &h.Moved)
 	c.Flag(16, &b.OffersRelay)
 	c.Flag(17, &b.WantsRelay)
+	wire.List(c, 18, &h.OneWay, nodeField)
 }
 
 func nodeField(n *core.NodeID, c *wire.Coder) { wire.Int(c, 1, n) }

@@ -17,11 +17,13 @@ func (d *Detector) judgeConnections(now core.Time, c Cluster) {
 	r.Isolated = len(c.Voters) > 0 && !majority(c.Voters, func(n core.NodeID) bool {
 		return n == d.self || d.inContact(now, d.lookup(n))
 	})
-	r.Unheard, r.Unreachable = nil, nil
+	r.Unheard, r.OneWay, r.Unreachable = nil, nil, nil
 	for _, p := range d.peers {
 		i := slices.IndexFunc(c.Nodes, func(n core.NodeInfo) bool { return n.Node == p.node })
 		if !d.audible(now, p) && (i < 0 || !c.Nodes[i].Removed) {
 			r.Unheard = append(r.Unheard, p.node)
+		} else if p.oneWayAt != 0 {
+			r.OneWay = append(r.OneWay, p.node)
 		}
 		switch {
 		case r.Isolated || i < 0 || !c.Nodes[i].Alive || !d.cutOff(now, p):
@@ -47,12 +49,12 @@ func (d *Detector) inContact(now core.Time, p *Peer) bool {
 // cutOff reports whether the link to a peer is at fault and not the peer: this node has had no
 // contact with it for the failure timeout, while a third node still has.
 func (d *Detector) cutOff(now core.Time, p *Peer) bool {
-	if !p.Suspected() || p.failed || p.up && p.report.Isolated && d.audible(now, p) {
+	if !p.Suspected() || p.failed || p.report.Isolated && d.audible(now, p) {
 		return false
 	}
 	for _, q := range d.peers {
 		_, suspects := p.suspicion[q.node]
-		if q != p && !suspects && d.inContact(now, q) && q.report.Reported && q.hears(p.node) {
+		if q != p && !suspects && d.inContact(now, q) && q.report.Reported && q.reaches(p.node) {
 			return true
 		}
 	}

@@ -103,3 +103,6 @@ func (p *Peer) Told(by core.NodeID, m *core.Suspect) {
 
 // hears reports whether the peer, by its latest report, receives messages from a node.
 func (p *Peer) hears(n core.NodeID) bool { return !slices.Contains(p.report.Unheard, n) }
+
+// reaches reports whether the peer, by its latest report, has two-way contact with a node.
+func (p *Peer) reaches(n core.NodeID) bool { return p.hears(n) && !slices.Contains(p.report.OneWay, n) }
