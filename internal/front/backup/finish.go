@@ -94,7 +94,7 @@ func (r *restoring) adopt() (cs []core.Change) {
 			continue
 		}
 		a := core.Alteration{Keep: &st.Keep, Queue: st.Queue, Labels: r.labels(st.Labels)}
-		if !st.Policy.Raft() && st.Policy.MinInSync > 1 {
+		if !st.Policy.Raft() && st.Policy.MinInSync > 1 || st.Policy.MinZones > 0 {
 			a.Policy = &st.Policy
 		}
 		if n := r.back[groupOf(st.Name)]; n != 0 {
@@ -107,8 +107,13 @@ func (r *restoring) adopt() (cs []core.Change) {
 
 // notes says what will not work as it did in the cluster that was backed up.
 func (r *restoring) notes(done *Restored) {
-	short := map[string]bool{}
+	short, zones := map[string]bool{}, core.LayoutOf(r.s.c.Cluster().Nodes()).Zones()
 	for _, st := range r.order {
+		if n := st.Policy.MinZones; n > zones && !short[owner(st.to).String()] {
+			short[owner(st.to).String()] = true
+			done.Notes = append(done.Notes, fmt.Sprintf("%s requires %d zones, and this cluster has %d: it refuses "+
+				"acknowledged writes until you add zones or lower its minimum", owner(st.to), n, zones))
+		}
 		if n := st.Policy.MinInSync; !st.Policy.Raft() && n > len(r.here) && !short[owner(st.to).String()] {
 			short[owner(st.to).String()] = true
 			done.Notes = append(done.Notes, fmt.Sprintf("%s wants %d copies in sync, and this cluster has %s: until it has "+

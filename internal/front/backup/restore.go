@@ -222,7 +222,10 @@ func (r *restoring) define(ctx context.Context) error {
 			d.Owner = r.s.self()
 			d.At = r.places(d.At)
 			d.Keep = core.Keep{SegmentBytes: d.Keep.SegmentBytes}
-			if !d.Policy.Raft() {
+			if d.Policy.MinZones > 0 && r.s.c.Cluster().Version() < core.ZonesVersion {
+				return core.NeedsVersion("restore the minimum zones of "+owner(st.to).String(), core.ZonesVersion)
+			}
+			if d.Policy.MinZones = 0; !d.Policy.Raft() {
 				d.Policy.MinInSync = min(d.Policy.MinInSync, 1)
 			}
 			if d.Queue != nil { // nothing is dropped, and nothing goes on from there yet

@@ -94,6 +94,11 @@ func (f *Front) planTopicAlteration(a *alteration, unsure error) ([]core.Change,
 	case t.unchangeable() != nil:
 		return nil, t.unchangeable()
 	}
+	if first := t.parts[0].stream.Load(); first != nil {
+		if err := f.checkMinZones(&s, t.settings.Written, first.Policy.Copies); err != nil {
+			return nil, err
+		}
+	}
 	return append([]core.Change{{Key: topicKey(t.name), Value: encodeTopic(t.id, len(t.parts), written),
 		Expect: t.revision}}, t.conform(&s)...), nil
 }

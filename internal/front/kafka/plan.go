@@ -60,6 +60,30 @@ const copiesMax = 7
 
 // planTopic checks what is asked, as this node's catalog stands.
 func (f *Front) planTopic(n newTopic) (*topicPlan, error) {
+	p, err := f.planNewTopic(n)
+	if err != nil {
+		return p, err
+	}
+	return p, f.checkMinZones(&p.settings, nil, p.copies)
+}
+
+// checkMinZones rejects a minimum number of zones that a topic with so many replicas could never reach.
+// old holds the topic's present settings, if it exists.
+func (f *Front) checkMinZones(s *settings.Topic, old map[string]string, copies int) error {
+	value, set := s.Written[settings.MinZones]
+	if !set || value == old[settings.MinZones] {
+		return nil
+	}
+	policy, cluster := s.Policy(copies), f.core.Cluster()
+	problem := core.LayoutOf(cluster.Nodes()).CheckMinZones(policy.MinZones, cluster.Version())
+	if problem == nil && !errors.As(policy.Check(), &problem) {
+		return nil
+	}
+	return faultf(errInvalidConfig, "Invalid value %s for configuration %s: %s", value, settings.MinZones, problem.Detail)
+}
+
+// planNewTopic checks a new topic's name and settings, and decides on its partitions and replicas.
+func (f *Front) planNewTopic(n newTopic) (*topicPlan, error) {
 	p := &topicPlan{newTopic: n}
 	if why := settings.WrongName(n.name); why != "" {
 		return nil, faultf(errInvalidTopic, "Topic name is invalid: %s", why)

@@ -137,6 +137,7 @@ func New(c front.Core, o Options) *Front {
 		Bytes: o.PullBytes, IndexBytes: o.LiteBytes, Log: o.Log})
 	f.after(0, f.startSettings)
 	f.after(retainEvery, f.retain)
+	f.after(repairIdle, f.repairZones)
 	return f
 }
 

@@ -270,6 +270,7 @@ func settingsOf(parts []*core.Stream) map[string]any {
 		}
 	}
 	set("min_in_sync", int64(d.Policy.MinInSync))
+	set("min_zones", int64(d.Policy.MinZones))
 	set("retention_ms", d.Keep.MsMax)
 	set("retention_bytes", d.Keep.BytesMax)
 	if d.Keep.Compact {

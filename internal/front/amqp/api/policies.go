@@ -143,8 +143,8 @@ func among(names ...string) func(any) bool {
 
 var age = regexp.MustCompile(`^[0-9]+[YMDhms]$`)
 
-// settings are all keys. Those of mirrored queues are RabbitMQ 3.13's; trine-kind and
-// trine-copies are Trine's own.
+// settings are all keys. Those of mirrored queues are RabbitMQ 3.13's; those that begin
+// with trine- are Trine's own.
 var settings = map[string]setting{
 	"alternate-exchange":            {"alternate exchange name", false, isText},
 	"consumer-timeout":              {"consumer timeout", false, atLeast(0)},
@@ -181,6 +181,7 @@ var settings = map[string]setting{
 	"ha-promote-on-shutdown": {"ha-promote-on-shutdown value", false, among("always", "when-synced")},
 	"trine-kind":             {"kind of queue", false, among("classic", "quorum")},
 	"trine-copies":           {"number of copies", false, atLeast(1)},
+	"trine-min-zones":        {"number of zones", false, func(v any) bool { return atLeast(1)(v) && !atLeast(8)(v) }},
 }
 
 // targets are what a policy may apply to.

@@ -34,7 +34,8 @@ var probes = map[string]probe{
 	"delivery-limit":          {"quorum", 5, nil}, "quorum-initial-group-size": {"quorum", 1, nil},
 	"target-group-size": {"quorum", 5, nil}, "quorum-target-group-size": {"quorum", 5, nil},
 	"trine-copies": {"quorum", 5, nil}, "trine-kind": {"classic", "quorum", nil},
-	"max-age": {"stream", "7D", nil}, "stream-max-segment-size-bytes": {"stream", 5000, nil}, "initial-cluster-size": {"stream", 1, nil},
+	"trine-min-zones": {"classic", 2, object{"ha-mode": "all"}},
+	"max-age":         {"stream", "7D", nil}, "stream-max-segment-size-bytes": {"stream", 5000, nil}, "initial-cluster-size": {"stream", 1, nil},
 	"ha-mode": {"classic", "all", nil}, "ha-params": {"classic", []string{"rabbit@a", "rabbit@b"}, object{"ha-mode": "nodes"}},
 	"ha-promote-on-failure": {"classic", "always", object{"ha-mode": "all"}},
 	"queue-leader-locator":  {"classic", "random", nil}, "queue-master-locator": {"classic", "random", nil},
@@ -47,7 +48,7 @@ var testedWithClients = []string{"alternate-exchange", "x-priority", "x-stream-o
 // behavior declares a queue under a policy and an operator policy, and describes how it is stored.
 func behavior(t *testing.T, kind string, args, policy, operator object) string {
 	t.Helper()
-	s := newStage(t, seamtest.Nodes(3))
+	s := inThreeZones(t)
 	for path, definition := range map[string]object{"policies/%2F/p": policy, "operator-policies/%2F/p": operator} {
 		if len(definition) > 0 {
 			s.want(201, "PUT", path, object{"pattern": "", "definition": definition})

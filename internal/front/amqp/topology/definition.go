@@ -34,6 +34,7 @@ type PolicyDefinition struct {
 	TargetSize    *int64          `json:"target-group-size,omitempty"` // minimum number of a quorum queue's replicas
 	TrineKind     string          `json:"trine-kind,omitempty"`        // classic or quorum: the kind in force
 	TrineCopies   int             `json:"trine-copies,omitempty"`      // of a quorum queue
+	TrineMinZones int             `json:"trine-min-zones,omitempty"`   // zones that must have a message before it is confirmed
 	Alternate     *string         `json:"alternate-exchange,omitempty"`
 	AckTimeout    *int64          `json:"consumer-timeout,omitempty"`
 
@@ -166,6 +167,10 @@ func SetPolicy(c front.Core, p Policy, done func(error)) {
 	if _, err := regexp.Compile(p.Pattern); err != nil {
 		done(&core.Error{Op: "set policy", Name: p.Name, Kind: core.Invalid,
 			Detail: "the pattern is no regular expression", Err: err})
+		return
+	}
+	if problem := p.minZonesProblem(c.Cluster()); problem != "" {
+		done(&core.Error{Op: "set policy", Name: p.Name, Kind: core.Invalid, Detail: "trine-min-zones: " + problem})
 		return
 	}
 	value, err := json.Marshal(p)

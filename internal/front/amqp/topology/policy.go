@@ -97,7 +97,7 @@ func (e *Effective) Copies(l Label) (core.Policy, []core.NodeID) {
 		if e.TrineCopies > 0 {
 			n = e.TrineCopies
 		}
-		return core.Majority(min(max(n, 1), copiesMax)), home
+		return e.majority(n), home
 	}
 	flush := core.FlushLazy
 	if l.Durable {
@@ -122,7 +122,7 @@ func (e *Effective) Copies(l Label) (core.Policy, []core.NodeID) {
 	if n = min(n, copiesMax); n <= 1 {
 		return core.Single(flush), home
 	}
-	p := core.Mirror(n, flush)
+	p := core.Mirror(n, flush).WithMinZones(e.TrineMinZones)
 	if e.HaPromote == "always" {
 		p.Election = core.ElectAny
 	}

@@ -58,7 +58,7 @@ func (e *Effective) streamPolicy(l Label) core.Policy {
 	if e.TrineCopies > 0 {
 		n = int64(e.TrineCopies)
 	}
-	return core.Majority(int(min(max(n, 1), copiesMax)))
+	return e.majority(int(min(n, copiesMax)))
 }
 
 // alterStream gives what has to change for a stream to be what is in force.

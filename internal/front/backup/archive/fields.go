@@ -54,6 +54,7 @@ func (s *Stream) Fields(c *wire.Coder) {
 	wire.Value(c, 17, &s.Queue, queueFields)
 	wire.List(c, 18, &s.At, func(n *core.NodeID, c *wire.Coder) { wire.Int(c, 1, n) })
 	c.Bytes(19, &s.Labels)
+	wire.Int(c, 20, &p.MinZones)
 }
 
 func queueFields(q *core.QueueSettings, c *wire.Coder) {

@@ -20,8 +20,12 @@ func Shared(v *share.View) map[string]string {
 	}
 	for i := range v.Logs {
 		if s := v.Logs[i].Stream; s != nil {
-			return map[string]string{"retention.ms": limit(s.Keep.MsMax), "retention.bytes": limit(s.Keep.BytesMax),
+			written := map[string]string{"retention.ms": limit(s.Keep.MsMax), "retention.bytes": limit(s.Keep.BytesMax),
 				"min.insync.replicas": strconv.Itoa(max(s.Policy.MinInSync, 1))}
+			if s.Policy.MinZones > 0 {
+				written[MinZones] = strconv.Itoa(s.Policy.MinZones)
+			}
+			return written
 		}
 	}
 	return nil

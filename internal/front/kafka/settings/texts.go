@@ -61,6 +61,8 @@ var texts = map[string]string{
 	"segment.index.bytes": "Size of a segment's offset index." + shownOnly,
 	"segment.jitter.ms":   "By how much the closing of segments is spread." + shownOnly,
 	"segment.ms":          "Age at which a segment is closed though it is not full, in milliseconds.",
+	MinZones: "The number of zones (racks) whose replicas must have a record before a write with acks=all is " +
+		"acknowledged. With fewer, producers get NOT_ENOUGH_REPLICAS.",
 	"trine.mode": "How the partitions are replicated: in-sync, as Kafka does, or majority, by Raft with a flush " +
 		"on each replica.",
 	"unclean.leader.election.enable": "Whether a replica that is not in sync may become the leader when no other " +

@@ -26,6 +26,7 @@ type Topic struct {
 
 	majority  bool
 	minInSync int
+	minZones  int
 	unclean   bool
 	flushMs   int64
 
@@ -45,6 +46,9 @@ type Setting struct {
 
 // Kind says what values it takes.
 func (s *Setting) Kind() Kind { return s.kind }
+
+// MinZones is the topic setting for the number of zones that must have a record with acks=all.
+const MinZones = "trine.min.zones"
 
 const hourMs = 3600 * 1000
 
@@ -119,6 +123,8 @@ var Topics = []Setting{
 	{"segment.jitter.ms", "log.roll.jitter.ms", "0", anyLong, nil},
 	{"segment.ms", "log.roll.ms", "604800000", someLong,
 		func(t *Topic, _ string, n float64) { t.Keep.SegmentMs = long(n) }},
+	{MinZones, "", "1", rule{kind: Int, low: 1, high: 7},
+		func(t *Topic, _ string, n float64) { t.minZones = int(n) }},
 	{"trine.mode", "", "in-sync", rule{kind: String, oneOf: []string{"in-sync", "majority"}},
 		func(t *Topic, v string, _ float64) { t.majority = v == "majority" }},
 	{"unclean.leader.election.enable", "unclean.leader.election.enable", "false", anyBool,
@@ -204,13 +210,13 @@ func (b *Broker) Topic(written map[string]string) (Topic, error) {
 // never above the copies, as in Kafka.
 func (t *Topic) Policy(copies int) core.Policy {
 	if t.majority {
-		return core.Majority(copies)
+		return core.Majority(copies).WithMinZones(t.minZones)
 	}
 	flush := core.FlushLazy
 	if t.Local.FlushRecords == 1 {
 		flush = core.FlushEach
 	}
-	p := core.InSync(copies, min(t.minInSync, copies), flush)
+	p := core.InSync(copies, min(t.minInSync, copies), flush).WithMinZones(t.minZones)
 	if t.unclean {
 		p.Election = core.ElectAny
 	}

@@ -20,8 +20,9 @@ const (
 	confFlush   = "flushDiskType"         // ASYNC_FLUSH, SYNC_FLUSH
 	confDLedger = "enableDLegerCommitLog" // as RocketMQ spells it
 	confCopies  = "totalReplicas"
-	confMode    = "trineMode"    // single, async, sync, strict, dledger
-	confPromote = "trinePromote" // a slave of sync or strict takes over
+	confMode    = "trineMode"     // single, async, sync, strict, dledger
+	confPromote = "trinePromote"  // a slave of sync or strict takes over
+	confZones   = "trineMinZones" // zones that must have a message before it is acknowledged
 )
 
 // changes are what an administrator wants of a broker.
@@ -39,7 +40,7 @@ func (x *changes) read(key, value string, now []string) error {
 		x.conf.Mode, x.conf.Copies = m, x.replicas
 		x.conf.Promote = x.conf.Promote && (m == topology.ModeSync || m == topology.ModeStrict)
 	}
-	x.moded = x.moded || slices.Contains([]string{confRole, confFlush, confDLedger, confCopies, confMode, confPromote}, key)
+	x.moded = x.moded || slices.Contains([]string{confRole, confFlush, confDLedger, confCopies, confMode, confPromote, confZones}, key)
 	switch {
 	case topology.IsSetting(key):
 		x.settings[key] = value
@@ -62,10 +63,16 @@ func (x *changes) read(key, value string, now []string) error {
 			return fmt.Errorf("%s=%s: must be a number", key, value)
 		}
 		x.conf.Copies, x.replicas = n, n
+	case key == confZones:
+		n, err := strconv.Atoi(value)
+		if err != nil || n < 1 {
+			return fmt.Errorf("%s=%s: must be a positive number", key, value)
+		}
+		x.conf.MinZones = core.Policy{}.WithMinZones(n).MinZones
 	case slices.Contains(now, key+"="+value):
 	default:
 		return fmt.Errorf("%s=%s cannot be set: known are %s", key, value, strings.Join(append([]string{confRole, confFlush,
-			confDLedger, confCopies, confMode, confPromote}, topology.SettingNames()...), ", "))
+			confDLedger, confCopies, confMode, confPromote, confZones}, topology.SettingNames()...), ", "))
 	}
 	return nil
 }
@@ -126,7 +133,7 @@ func (s *Service) configLines(c *remoting.Conn, group string) []string {
 		confRole + "=" + role, confFlush + "=" + flush,
 		confDLedger + "=" + strconv.FormatBool(g.Mode == topology.ModeDLedger),
 		confCopies + "=" + strconv.Itoa(g.Policy().Copies), confMode + "=" + string(g.Mode),
-		confPromote + "=" + strconv.FormatBool(g.Promote),
+		confPromote + "=" + strconv.FormatBool(g.Promote), confZones + "=" + strconv.Itoa(max(1, g.MinZones)),
 		"autoCreateTopicEnable=" + strconv.FormatBool(!s.o.NoAuto), "autoCreateSubscriptionGroup=true",
 		"enablePropertyFilter=true",
 		"brokerPermission=" + strconv.Itoa(g.Perm()),

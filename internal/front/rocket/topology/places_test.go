@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
@@ -27,6 +28,76 @@ func TestSlavesStayWhereTheyAre(t *testing.T) {
 		g.Mode = c.mode
 		if at := g.Places(nodes, c.has...); !slices.Equal(at, c.out) {
 			t.Errorf("%s, copies at %v: wished at %v, not %v", c.mode, c.has, at, c.out)
+		}
+	}
+}
+
+// zonedNodes returns a node for each letter, which is its zone. W is a witness.
+func zonedNodes(zones string) (nodes []core.NodeInfo) {
+	for i, zone := range zones {
+		n := core.NodeInfo{Peer: core.Peer{Node: core.NodeID(i + 1)}, Alive: true, Rack: string(zone), Witness: zone == 'W'}
+		if !n.Witness {
+			n.Addresses = map[string]string{AddressName: ":10911"}
+		}
+		nodes = append(nodes, n)
+	}
+	return nodes
+}
+
+func TestGroupsAreSpreadOverZonesAndNodes(t *testing.T) {
+	for _, c := range []struct {
+		zones string
+		mode  Mode
+		want  string // the places of each node's group
+	}{
+		{"aaaa", ModeDLedger, "[[1 2 3] [2 3 4] [3 4 1] [4 1 2]]"},
+		{"aabbcc", ModeSync, "[[1 3] [2 4] [3 5] [4 6] [5 1] [6 2]]"},
+		{"aabbcc", ModeDLedger, "[[1 3 5] [2 4 6] [3 5 1] [4 6 2] [5 1 3] [6 2 4]]"},
+		{"aabbW", ModeDLedger, "[[1 3 2 4] [2 4 3 1] [3 1 4 2] [4 2 1 3]]"},
+		{"aabbW", ModeAsync, "[[1 3] [2 4] [3 1] [4 2]]"},
+	} {
+		var got [][]core.NodeID
+		for _, n := range zonedNodes(c.zones) {
+			if g := (Group{Home: n.Node}); !n.Witness {
+				g.Mode = c.mode
+				got = append(got, g.Places(zonedNodes(c.zones)))
+			}
+		}
+		if fmt.Sprint(got) != c.want {
+			t.Errorf("%s in %s: %v, want %s", c.mode, c.zones, got, c.want)
+		}
+	}
+}
+
+func TestZoneRepairMovesOnlyWhatWasPlacedAutomatically(t *testing.T) {
+	for _, c := range []struct {
+		zones            string
+		configured, from []core.NodeID
+		manual           bool
+		want             []core.NodeID
+	}{
+		{zones: "aaabc", from: []core.NodeID{1, 2, 3}, want: []core.NodeID{1, 4, 5}},
+		{zones: "aabbcc", from: []core.NodeID{1, 2, 4}, want: []core.NodeID{1, 4, 5}},
+		{zones: "aabbcc", from: []core.NodeID{1, 4, 6}},
+		{zones: "aabbW", from: []core.NodeID{1, 2, 3}, want: []core.NodeID{1, 3, 2, 4}},
+		{zones: "aabbW", from: []core.NodeID{1, 3, 2, 4}},
+		{zones: "aabbWc", from: []core.NodeID{1, 3, 2, 4}, want: []core.NodeID{1, 3, 6}},
+		{zones: "aaabc", from: []core.NodeID{1, 2, 3}, manual: true},
+		{zones: "aaabc", from: []core.NodeID{1, 2, 3}, configured: []core.NodeID{1, 2}, want: []core.NodeID{1, 2, 4}},
+		{zones: "aabbW", from: []core.NodeID{1, 2, 3}, configured: []core.NodeID{1, 2, 3}},
+	} {
+		g := Group{Home: 1}
+		g.Mode, g.Nodes = ModeDLedger, c.configured
+		s := core.Stream{Definition: core.Definition{Policy: g.Policy(), At: c.from}, Manual: c.manual}
+		for _, id := range c.from {
+			s.Members = append(s.Members, core.Member{Node: id, InSync: true})
+		}
+		var got []core.NodeID
+		if a := g.zoneRepair(zonedNodes(c.zones), &s); a != nil {
+			got = a.At
+		}
+		if !slices.Equal(got, c.want) {
+			t.Errorf("%+v: moves to %v", c, got)
 		}
 	}
 }

@@ -26,10 +26,19 @@ type GroupConf struct {
 	Flush   bool          `json:"flush,omitempty"`   // flushed before it is acknowledged
 	Nodes   []core.NodeID `json:"nodes,omitempty"`   // the master first; nil: all, its own first
 	Promote bool          `json:"promote,omitempty"` // sync, strict: an in-sync slave takes over
+
+	MinZones int `json:"minZones,omitempty"` // zones that must have a message before it is acknowledged
 }
 
 // Policy gives the policy of a group's queues.
-func (g *GroupConf) Policy() core.Policy {
+func (g *GroupConf) Policy() core.Policy { return g.modePolicy().WithMinZones(g.MinZones) }
+
+// timerPolicy returns the policy of the queue in which the group's timed messages wait.
+func (g *GroupConf) timerPolicy() core.Policy {
+	return core.Majority(max(3, g.MinZones)).WithMinZones(g.MinZones)
+}
+
+func (g *GroupConf) modePolicy() core.Policy {
 	flush := core.FlushLazy
 	if g.Flush {
 		flush = core.FlushEach

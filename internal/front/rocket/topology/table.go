@@ -402,41 +402,6 @@ func (v *View) groupLocked(name string) *Group {
 	return g
 }
 
-// Places gives where a group's copies are wished, the master first; nil: anywhere. Slaves that a
-// queue has already stay where they are, also while their node is away: what a change of the group
-// does is not to depend on whether a node's death was noticed just before or just after.
-func (g *Group) Places(nodes []core.NodeInfo, has ...core.NodeID) []core.NodeID {
-	want := g.Policy().Copies
-	at := slices.Clone(g.Nodes)
-	if len(at) == 0 {
-		if g.Home == 0 {
-			return nil
-		}
-		at = append(at, g.Home)
-	}
-	if len(has) > 0 && has[0] == at[0] {
-		for _, id := range has {
-			known := slices.ContainsFunc(nodes, func(n core.NodeInfo) bool { return n.Node == id })
-			if known && len(at) < want && !slices.Contains(at, id) {
-				at = append(at, id)
-			}
-		}
-	}
-	var others []core.NodeID
-	for _, n := range nodes {
-		if _, serves := n.Addresses[AddressName]; serves && n.Alive && !slices.Contains(at, n.Node) {
-			others = append(others, n.Node)
-		}
-	}
-	slices.Sort(others)
-	// The next in the ring follow, so that masters and slaves spread.
-	i, _ := slices.BinarySearch(others, at[0])
-	for k := 0; k < len(others) && len(at) < want; k++ {
-		at = append(at, others[(i+k)%len(others)])
-	}
-	return at[:min(len(at), want)]
-}
-
 // Perm gives what clients may do with a group: wire.PermRead and PermWrite.
 func (g *Group) Perm() int {
 	if g.Wiped {

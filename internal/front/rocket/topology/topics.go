@@ -270,12 +270,12 @@ func (v *View) apply(d *TopicDoc, c *Change, w Wish, next *uint32) ([]core.Chang
 
 // queueDefinition says what the stream of a queue is.
 func (v *View) queueDefinition(topic string, d *TopicDoc, groupName string, id int) core.Definition {
+	g := v.Group(groupName)
 	if topic == TimerTopic { // a queue in which messages expire
-		return core.Definition{Name: streamName(topic, groupName, id), Policy: core.Majority(3),
+		return core.Definition{Name: streamName(topic, groupName, id), Policy: g.timerPolicy(),
 			Queue: &core.QueueSettings{TTLMs: -1, DeliveryLimit: -1, ForwardTo: []byte("{}"),
 				ForwardRetry: true}}
 	}
-	g := v.Group(groupName)
 	return core.Definition{Name: streamName(topic, groupName, id), Policy: g.Policy(), Keep: g.Settings.keep(topic, d),
 		At: g.Places(v.core.Cluster().Nodes())}
 }
@@ -319,6 +319,12 @@ func (v *View) SetGroup(name string, conf GroupConf, done func(error)) {
 		done(&core.Error{Op: "set broker group", Name: name, Kind: core.Invalid, Err: err,
 			Detail: "a name has the characters |a-zA-Z0-9_-, and is not " + SharedGroup})
 		return
+	}
+	if cluster := v.core.Cluster(); conf.Policy().MinZones > v.Group(name).MinZones {
+		if err := core.LayoutOf(cluster.Nodes()).CheckMinZones(conf.MinZones, cluster.Version()); err != nil {
+			done(err)
+			return
+		}
 	}
 	change, g := v.groupChange(name, func(d *GroupDoc) { d.GroupConf = conf })
 	alters, altered := v.queueAlters(g), map[core.StreamID]bool{}
@@ -379,12 +385,18 @@ func (v *View) queueAlters(g *Group) (puts []core.Change) {
 	var led []core.Change
 	for _, topicName := range v.Topics() {
 		t := v.Topic([]byte(topicName))
-		if t == nil || t.Part(g.Name) == nil || topicName == TimerTopic {
+		if t == nil || t.Part(g.Name) == nil {
 			continue
 		}
 		for _, q := range t.Part(g.Name).Queues {
 			s := q.Stream.Load()
 			if s == nil {
+				continue
+			}
+			if topicName == TimerTopic {
+				if timer := g.timerPolicy(); timer.MinZones != s.Policy.MinZones {
+					led = append(led, core.Change{Stream: q.Name, IfID: s.ID, Alter: &core.Alteration{Policy: &timer}})
+				}
 				continue
 			}
 			at := g.Places(nodes, s.At...)
