@@ -39,9 +39,9 @@ func (p *planner) countTakeover(st *stream, at []core.NodeID, n int) {
 func (p *planner) evenSuccessors(ids []core.NodeID) bool {
 	partners := map[[2]core.NodeID]map[string]*stream{}
 	reorder := func(st *stream, _, to core.NodeID) bool { return p.reorder(st, to) }
-	exchange := func(st *stream, from, to core.NodeID) bool { return p.exchange(st, from, to, partners) }
+	swap := func(st *stream, from, to core.NodeID) bool { return p.swap(st, from, to, partners) }
 	return p.moveSuccessor(ids, func(int) int { return 2 }, reorder) ||
-		p.moveSuccessor(ids, func(most int) int { return 2 + most/4 }, exchange)
+		p.moveSuccessor(ids, func(most int) int { return 2 + most/4 }, swap)
 }
 
 // moveSuccessor calls move for streams and pairs of successors whose counts differ by at least
@@ -80,9 +80,9 @@ func (p *planner) reorder(st *stream, to core.NodeID) bool {
 	return true
 }
 
-// exchange plans to move a stream's successor to another node, and a follower of a second stream in the
+// swap plans to move a stream's successor to another node, and a follower of a second stream in the
 // opposite direction, so that both nodes keep their number of replicas. It caches its search in partners.
-func (p *planner) exchange(st *stream, from, to core.NodeID, partners map[[2]core.NodeID]map[string]*stream) bool {
+func (p *planner) swap(st *stream, from, to core.NodeID, partners map[[2]core.NodeID]map[string]*stream) bool {
 	if p.Most-len(p.moves) < 2 {
 		p.waits = true
 		return false
