@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -53,7 +54,9 @@ func serveCommand() *cobra.Command {
 
 // serve runs a node until a signal or its own failure ends it. read reads the configuration again.
 func serve(c config, read func() (config, error)) error {
-	log, level, err := newLog(c.LogLevel)
+	output := &logWriter{out: term.Stderr}
+	defer output.flush(logFlushMax)
+	log, level, err := newLog(c.LogLevel, output)
 	if err != nil {
 		return err
 	}
@@ -85,12 +88,12 @@ func serve(c config, read func() (config, error)) error {
 	return l.ended(ctx, err, clean)
 }
 
-func newLog(level string) (*slog.Logger, *slog.LevelVar, error) {
+func newLog(level string, output io.Writer) (*slog.Logger, *slog.LevelVar, error) {
 	l := &slog.LevelVar{}
 	if err := setLevel(l, level); err != nil {
 		return nil, nil, err
 	}
-	log := slog.New(slog.NewTextHandler(term.Stderr, &slog.HandlerOptions{Level: l}))
+	log := slog.New(slog.NewTextHandler(output, &slog.HandlerOptions{Level: l}))
 	slog.SetDefault(log)
 	return log, l, nil
 }
@@ -179,6 +182,7 @@ func (s *server) start(ctx context.Context, l *live) error {
 	if err != nil {
 		return err
 	}
+	diskRoom(c.Data) // so that there is a value to report if the disk hangs later
 	s.admin.Register(newDiskCollector(s.node.Disk))
 	if err := s.node.Err(); err != nil {
 		return err

@@ -231,13 +231,30 @@ type keeper[T comparable] struct {
 	read func() (T, error)
 	log  *slog.Logger
 
+	query fileQuery[kept[T]]
+
 	mu   sync.Mutex // guards all below
 	has  T
 	of   time.Time // of the file that it was read from
 	said string    // what is logged already
 }
 
+// kept is the result of keeper.refresh.
+type kept[T any] struct {
+	value T
+	err   error
+}
+
+// get returns the file's current content, or the previous one while its disk hangs.
 func (k *keeper[T]) get() (T, error) {
+	r := k.query.get(func() (r kept[T]) {
+		r.value, r.err = k.refresh()
+		return r
+	})
+	return r.value, r.err
+}
+
+func (k *keeper[T]) refresh() (T, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	var none T

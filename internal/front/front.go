@@ -117,7 +117,11 @@ type Work interface {
 	// Begin says that End will follow soon: until then no verb of the seam wakes the node.
 	Begin()
 	// End works off what was asked. Outcomes arrive within: the caller holds no lock.
-	End()
+	//
+	// With takeOver, the caller may also write and read the disk. If the disk keeps it waiting, takeOver is
+	// called on a new goroutine to continue the caller's job. End then returns true, possibly much later,
+	// and the caller must return without touching that job's state.
+	End(takeOver func()) (replaced bool)
 	// Later has who takes part call do once he holds nothing of the node any more; false:
 	// nobody takes part, or he has enough to do.
 	Later(do func()) bool

@@ -74,8 +74,8 @@ func (e *echo) Closed(_ core.Now, err error) { e.closed <- err }
 // idle is a node that has nothing to do.
 type idle struct{}
 
-func (idle) Begin() {}
-func (idle) End()   {}
+func (idle) Begin()          {}
+func (idle) End(func()) bool { return false }
 
 func (idle) Later(func()) bool { return false }
 

@@ -24,8 +24,8 @@ const (
 const unsentBeforeLoginMax = 16 << 10
 
 // socket joins a net.Conn and a Conn. Its lock guards all fields below it and the
-// Conn's own state. The reader goroutine (run) owns the end: it waits for the
-// writer, then tells the Conn.
+// Conn's own state. The goroutine that writes (run) owns the end: it waits for the
+// reader, then tells the Conn.
 type socket struct {
 	s    *Server
 	as   net.Conn // as it was accepted
@@ -56,11 +56,13 @@ type socket struct {
 	shown    uint64 // of received, when the handshake's time was last set
 	sent     uint64
 	ready    bool
-	heard    bool   // the client has said something
-	alien    bool   // and that was TLS, which is not spoken here
-	later    func() // sendLater, for Work.Later
-	promised bool   // it will be called
-	cutting  bool   // the reader is to see whether it can be cut
+	heard    bool          // the client has said something
+	alien    bool          // and that was TLS, which is not spoken here
+	later    func()        // sendLater, for Work.Later
+	takeOver func()        // resumeReading, for Work.End
+	readDone chan struct{} // closed when reading has ended
+	promised bool          // it will be called
+	cutting  bool          // the reader is to see whether it can be cut
 	ending   bool
 	closed   bool  // Closed was called: what is answered later is owed no more
 	gone     bool  // the writer has ended, or the socket failed: nothing is sent any more
@@ -74,7 +76,7 @@ func newSocket(s *Server, nc net.Conn) *socket {
 	c := &socket{s: s, as: nc, nc: nc, began: time.Now()}
 	c.info = Info{ID: lastConnID.Add(1), Local: nc.LocalAddr(), Remote: nc.RemoteAddr()}
 	c.writable.L, c.readable.L = &c.Mutex, &c.Mutex
-	c.later = c.sendLater
+	c.later, c.takeOver = c.sendLater, c.resumeReading
 	return c
 }
 
@@ -133,18 +135,37 @@ func (c *socket) run() {
 
 // serve reads and writes until the connection has ended.
 func (c *socket) serve() {
-	written := make(chan struct{})
-	go func() { c.write(); close(written) }() // awaited below
-	err := c.read()
+	c.readDone = make(chan struct{})
+	go c.readToEnd()
+	c.write()
+	<-c.readDone
+	_ = c.nc.Close()
+}
 
+// errReplaced ends a reader whose job another goroutine has taken over.
+var errReplaced = errors.New("the reader was replaced")
+
+// readToEnd reads, and then ends the connection.
+func (c *socket) readToEnd() {
+	err := c.read()
+	if err == errReplaced {
+		return
+	}
 	c.Lock()
 	if c.unsent != nil {
 		err = c.unsent
 	}
 	c.end(err)
 	c.Unlock()
-	<-written
-	_ = c.nc.Close()
+	close(c.readDone)
+}
+
+// resumeReading continues for a reader that waits for the disk in Work.End.
+func (c *socket) resumeReading() {
+	c.Lock()
+	c.finishFeed()
+	c.Unlock()
+	c.readToEnd()
 }
 
 // read feeds the Conn until the socket ends. Once the connection is ending it
@@ -154,7 +175,12 @@ func (c *socket) read() error {
 	small := 0
 	for {
 		n, err := c.nc.Read(buf)
-		ready := n > 0 && c.feed(buf[:n])
+		var ready, replaced bool
+		if n > 0 {
+			if ready, replaced = c.feed(buf[:n]); replaced {
+				return errReplaced
+			}
+		}
 		if err != nil && (c.cut() || c.late(err)) {
 			continue
 		}
@@ -177,12 +203,12 @@ func (c *socket) read() error {
 // feed hands bytes over, then waits while more is owed or unsent than may be. What a
 // client said before it left is taken in too, as far as there is room for it: it may
 // have settled or committed something and closed without awaiting an answer.
-// It reports whether the client has logged in.
-func (c *socket) feed(b []byte) (ready bool) {
+// It reports whether the client has logged in, and whether another goroutine reads from now on.
+func (c *socket) feed(b []byte) (ready, replaced bool) {
 	c.Lock()
 	defer c.Unlock()
 	if c.ending {
-		return c.ready
+		return c.ready, false
 	}
 	if !c.heard {
 		c.heard = true
@@ -192,13 +218,25 @@ func (c *socket) feed(b []byte) (ready bool) {
 		c.spare()
 	}
 	c.received += uint64(len(b))
-	c.work(b)
+	if c.work(b) {
+		return false, true
+	}
+	c.finishFeed()
+	return c.ready, false
+}
+
+// finishFeed sends what the reader's work has brought, and waits until more may be read. Lock held.
+func (c *socket) finishFeed() {
+	if c.turning {
+		c.turning = false
+		c.sendNow()
+	}
+	c.Wake()
 	if !c.ready && !c.gone && !c.ending && !c.cutting && c.received-c.shown >= gatherLeast { // its first request is large
 		c.shown = c.received
 		_ = c.nc.SetReadDeadline(time.Now().Add(c.s.o.Handshake))
 	}
 	c.await()
-	return c.ready
 }
 
 // await waits while more is owed or unsent than may be. Lock held.
@@ -234,8 +272,8 @@ func (c *socket) await() {
 }
 
 // work feeds the Conn. Where the server knows the node's work, the reader takes part in it,
-// and sends what it brought. Lock held.
-func (c *socket) work(b []byte) {
+// and may be replaced meanwhile. Lock held.
+func (c *socket) work(b []byte) (replaced bool) {
 	w := c.s.o.Work
 	if w != nil {
 		w.Begin()
@@ -246,12 +284,10 @@ func (c *socket) work(b []byte) {
 	}
 	if w != nil {
 		c.Unlock()
-		w.End()
+		replaced = w.End(c.takeOver)
 		c.Lock()
-		c.turning = false
-		c.sendNow()
 	}
-	c.Wake()
+	return replaced
 }
 
 // paceNow says whether more may be read now. Lock held.

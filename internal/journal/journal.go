@@ -292,7 +292,7 @@ func (j *Journal) Damage(id core.StreamID) string {
 	return ""
 }
 
-// Stats counts.
+// Stats returns the journal's counters. It never waits for the disk.
 func (j *Journal) Stats() Stats {
 	j.mu.Lock()
 	s := j.stats
@@ -316,8 +316,8 @@ func (j *Journal) Stats() Stats {
 		}
 	}
 	j.mu.Unlock()
-	j.wal.mu.Lock()
-	defer j.wal.mu.Unlock()
+	j.wal.countMu.Lock()
+	defer j.wal.countMu.Unlock()
 	s.LogBytes, s.LogWrites, s.Flushes, s.FlushTimes = j.wal.wrote, j.wal.writes, j.wal.flushes, j.wal.took
 	return s
 }

@@ -109,7 +109,7 @@ func (osFS) BootID() (string, error) { return bootID() }
 // Sync is File's.
 func (f osFile) Sync() error {
 	for {
-		err := FlushData(f.Fd())
+		err := flushData(f.Fd())
 		if err == nil {
 			return nil
 		}

@@ -9,9 +9,9 @@ import (
 // bootID is new with each start of the machine.
 func bootID() (string, error) { return unix.Sysctl("kern.bootsessionuuid") }
 
-// FlushData writes an open file's content to the disk. On macOS fsync leaves it in the disk's own
+// flushData writes an open file's content to the disk. On macOS fsync leaves it in the disk's own
 // memory, which a power cut empties; only F_FULLFSYNC waits for more, where the file system has it.
-func FlushData(fd uintptr) error {
+func flushData(fd uintptr) error {
 	_, err := unix.FcntlInt(fd, unix.F_FULLFSYNC, 0)
 	if errors.Is(err, unix.ENOTSUP) {
 		return unix.Fsync(int(fd))

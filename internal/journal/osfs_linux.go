@@ -12,5 +12,5 @@ func bootID() (string, error) {
 	return strings.TrimSpace(string(b)), err
 }
 
-// FlushData writes an open file's content and size to the disk, not its times.
-func FlushData(fd uintptr) error { return syscall.Fdatasync(int(fd)) }
+// flushData writes an open file's content and size to the disk, not its times.
+func flushData(fd uintptr) error { return syscall.Fdatasync(int(fd)) }

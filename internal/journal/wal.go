@@ -33,21 +33,38 @@ type wal struct {
 	disk  core.DiskID
 	limit int64
 
-	mu     sync.Mutex
-	cur    *logFile
-	gen    uint64   // of the last file begun
-	seq    uint64   // of the last write
-	meat   uint64   // of the last write that was not empty
-	said   uint64   // the highest flushed sequence that a write names
-	free   []string // files to overwrite
-	slots  int      // the next file's number
-	wrote  int64    // bytes
-	writes int64
+	mu    sync.Mutex
+	cur   *logFile
+	gen   uint64   // of the last file begun
+	seq   uint64   // of the last write
+	meat  uint64   // of the last write that was not empty
+	said  uint64   // the highest flushed sequence that a write names
+	free  []string // files to overwrite
+	slots int      // the next file's number
 
 	flushMu sync.Mutex
-	flushed uint64 // guarded by mu, as what follows
+	flushed uint64 // guarded by mu
+
+	// The counters have their own lock because mu is held while the disk is written.
+	countMu sync.Mutex
+	wrote   int64 // bytes
+	writes  int64
 	flushes int64
 	took    FlushTimes
+}
+
+func (w *wal) countWrite(bytes int64) {
+	w.countMu.Lock()
+	defer w.countMu.Unlock()
+	w.wrote += bytes
+	w.writes++
+}
+
+func (w *wal) countFlush(took time.Duration) {
+	w.countMu.Lock()
+	defer w.countMu.Unlock()
+	w.took.add(took)
+	w.flushes++
 }
 
 // logWrite is one write on its way to the log.
@@ -88,8 +105,7 @@ func (w *wal) write(b *logWrite, taken func(*logFile)) error {
 	if !b.Empty() {
 		w.meat = w.seq
 	}
-	w.wrote += b.Size()
-	w.writes++
+	w.countWrite(b.Size())
 	return nil
 }
 
@@ -111,9 +127,8 @@ func (w *wal) roll() error {
 		if err := w.cur.f.Sync(); err != nil {
 			return err
 		}
-		w.took.add(time.Since(began))
+		w.countFlush(time.Since(began))
 		w.flushed = w.seq
-		w.flushes++
 	}
 	f, err := w.begin(w.gen, w.seq)
 	if err != nil {
@@ -187,8 +202,7 @@ func (w *wal) flush(seq uint64) error {
 	if err != nil {
 		return err
 	}
-	w.took.add(took)
-	w.flushes++
+	w.countFlush(took)
 	w.flushed = max(w.flushed, through)
 	return nil
 }

@@ -38,7 +38,7 @@ func BenchmarkLoneAppend(b *testing.B) {
 	for b.Loop() {
 		n.Work().Begin()
 		n.Log().Append(as)
-		n.Work().End()
+		n.Work().End(func() {})
 		if err := <-a.err; err != nil {
 			b.Fatal(err)
 		}

@@ -2,7 +2,6 @@ package node
 
 import (
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"trine/internal/core"
@@ -43,6 +42,8 @@ type disks struct {
 	flight map[core.StreamID]flight
 	ended  int                            // streams that left it since it was made
 	held   map[core.StreamID][]core.Write // wait until the stream's other road is empty
+
+	waiters diskWaiters // has its own lock
 }
 
 // flight is what a stream has on its way to disk.
@@ -101,17 +102,6 @@ func (d *disks) wrote(streams []core.StreamID) {
 	}
 }
 
-// age gives how long the oldest unfinished call to the disk has run.
-func (d *disks) age(now core.Time) core.Time {
-	var oldest core.Time
-	for _, r := range d.roads {
-		if t := core.Time(r.begun.Load()); t != 0 {
-			oldest = max(oldest, now-t)
-		}
-	}
-	return oldest
-}
-
 // road carries writes to disk, everything that queued during one call in the next:
 // group commit without a timer. Who holds its lock writes, as with the loop.
 type road struct {
@@ -119,7 +109,6 @@ type road struct {
 	write func([]core.Write) ([]journal.Refusal, error)
 	rest  func() error // nil: needs none
 	batch []core.Write // the loop's, until start
-	begun atomic.Int64 // core.Time of the call in progress; 0: none
 
 	sync.Mutex
 	spare []core.Write // emptied, for the queue; the writer's
@@ -199,7 +188,7 @@ func (r *road) run() {
 		case wrote && waits:
 			r.n.inbox.signal()
 		case wrote:
-			r.n.help()
+			r.n.help(helper{writes: true})
 		case waits: // somebody left it to us
 		case closed:
 			return
@@ -223,13 +212,11 @@ func (r *road) carry() bool {
 	now := r.n.now().Mono
 	r.spacing.flushes(now, len(r.queue))
 	r.mu.Unlock()
-	r.begun.Store(int64(now))
 	var refused []journal.Refusal
 	err := r.n.disk.Mark(int(r.n.mark.Load()))
 	if err == nil {
 		refused, err = r.write(ws)
 	}
-	r.begun.Store(0)
 	r.n.memory.queued.Add(int64(-size))
 	r.n.inbox.leave(func(b *batch) { report(b, ws, refused, err) })
 	r.spare = core.Emptied(all)
@@ -349,7 +336,7 @@ func (l *loads) run() {
 		l.queue = l.queue[1:]
 		l.mu.Unlock()
 		l.carry(q)
-		l.n.helpAndRead()
+		l.n.help(helper{writes: true, reads: true})
 	}
 }
 

@@ -68,8 +68,11 @@ func (n *Node) forgot(h wire.Hello) bool {
 // for the disk as it was. When a node stops in order, the last run begins with that.
 const runEvery = 5 * time.Minute
 
-// beginRun has the disk begin another run, and the cluster know it.
-func (n *Node) beginRun() {
+// beginRun has the disk begin another run, and the cluster know it. If the disk is stalled, that
+// happens in the background, so that a stopping node can still transfer its leaderships.
+func (n *Node) beginRun() { n.awaitDisk(n.writeRun) }
+
+func (n *Node) writeRun() {
 	n.running.Lock()
 	defer n.running.Unlock()
 	runs, err := n.disk.BeginRun()

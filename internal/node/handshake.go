@@ -152,7 +152,7 @@ func (n *Node) sayHello(address string, h wire.Hello, cfg *tls.Config) (net.Conn
 		err = ErrForgot
 	}
 	if err == nil && h.Purpose <= wire.ForBulk {
-		err = n.disk.Mark(back.Version) // before anything comes that this version brought
+		err = n.markVersion(back.Version) // before anything comes that this version brought
 	}
 	if err == nil && h.Calls != 0 && back.Peer.Node != h.Calls {
 		err = fmt.Errorf("node %d answers at %s where node %d was called",
@@ -358,7 +358,7 @@ func (n *Node) judge(h wire.Hello) (wire.Refusal, string) {
 		if mine == 0 || h.Cluster == 0 || n.stopped() {
 			return wire.NotReady, ""
 		}
-		if err := n.disk.Mark(h.Version); err != nil { // before anything comes that this version brought
+		if err := n.markVersion(h.Version); err != nil { // before anything comes that this version brought
 			return wire.NotReady, err.Error()
 		}
 		if h.Peer.Node > n.self.Node {

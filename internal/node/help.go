@@ -17,6 +17,8 @@ import (
 //
 // Nothing stays behind: who finds a lock taken may leave, for its holder looks again after he
 // released it; who has done his share wakes the goroutines whose work it is.
+//
+// The reader of a connection uses the disk only if it can be replaced when the disk hangs (takeover.go).
 
 const (
 	helpTurnsMax = 8        // then the helper's own client comes first
@@ -36,10 +38,11 @@ func (w Work) Begin() {
 	w.n.done.Add(1)
 }
 
-// End works off what was asked. The caller holds no lock: outcomes are told in here.
-func (w Work) End() {
+// End works off what was asked. The caller holds no lock: outcomes are told in here. See front.Work
+// for takeOver and the result.
+func (w Work) End(takeOver func()) (replaced bool) {
 	w.n.inbox.coming.Add(-1)
-	w.n.helpAndRead()
+	return w.n.help(helper{writes: takeOver != nil, reads: takeOver != nil, takeOver: takeOver})
 }
 
 // Later has who takes part call do once he has let go of the loop; false: nobody takes part, or
@@ -95,44 +98,69 @@ func (a *afterwards) run(coming *atomic.Int32) {
 	}
 }
 
-// help has the caller, who holds no lock, carry out what waits.
-func (n *Node) help() { n.helps(false) }
+// helper describes what a goroutine that takes part in the node's work may do with the disk.
+type helper struct {
+	writes   bool   // it may write what is not flushed
+	reads    bool   // it may carry out a single read, which is most likely its own
+	takeOver func() // replaces it if the disk keeps it (see diskWaiters); nil for the disk's own goroutines
+}
 
-// helpAndRead is help by who may wait for the disk: most likely the read is for him.
-func (n *Node) helpAndRead() { n.helps(true) }
-
-func (n *Node) helps(reads bool) {
+// help has the caller, who holds no lock, carry out what waits. It reports whether the caller was
+// replaced through h.takeOver.
+func (n *Node) help(h helper) (replaced bool) {
 	lazy := n.disks.roads[core.FlushLazy]
-	for range helpTurnsMax {
-		if !n.loop.help(reads) && !lazy.help() {
-			return
+	for turns := 0; turns < helpTurnsMax && !replaced; turns++ {
+		turned, load := n.loop.help(h.reads)
+		switch {
+		case load != nil:
+			replaced = n.useDisk(h, func() { n.loads.help(*load) })
+		case turned:
+		case !lazy.waits():
+			return false
+		case !h.writes:
+			lazy.signal()
+			return false
+		case !lazy.TryLock():
+			return false
+		default:
+			replaced = n.useDisk(h, func() { lazy.carry() })
+			lazy.Unlock()
 		}
 	}
 	n.inbox.signal()
 	lazy.signal()
+	return replaced
 }
 
-// help is the loop for a turn; false: there is nothing to do, or somebody else is it. reads: what the
-// turn wants from the disk is read by the caller too, if it is one piece.
-func (l *loop) help(reads bool) bool {
-	if !l.n.inbox.waits() || !l.TryLock() {
+// useDisk calls use, and reports whether the helper was replaced in the meantime.
+func (n *Node) useDisk(h helper, use func()) (replaced bool) {
+	if h.takeOver == nil {
+		use()
 		return false
+	}
+	slot := n.disks.waiters.enter(n.mono(), h.takeOver)
+	use()
+	return n.disks.waiters.leave(slot)
+}
+
+// help is the loop for a turn; false: there is nothing to do, or somebody else is it. If reads is set
+// and the turn needs a single read from the disk, help returns it for the caller to carry out.
+func (l *loop) help(reads bool) (turned bool, load *core.Load) {
+	if !l.n.inbox.waits() || !l.TryLock() {
+		return false, nil
 	}
 	if l.ended {
 		l.Unlock()
-		return false
+		return false, nil
 	}
 	l.n.after.begin()
 	l.reads = reads
 	l.helped()
-	own := l.own
+	load = l.own
 	l.reads, l.own = false, nil
 	l.Unlock()
-	if own != nil {
-		l.n.loads.help(*own)
-	}
 	l.n.after.run(&l.n.inbox.coming)
-	return true
+	return true, load
 }
 
 // helped is a turn by who is not the loop's goroutine. Lock held.
@@ -146,13 +174,10 @@ func (l *loop) helped() {
 	}
 }
 
-// help writes what waits; false: nothing does, or somebody writes.
-func (r *road) help() bool {
-	if waits, _ := r.state(); !waits || !r.TryLock() {
-		return false
-	}
-	defer r.Unlock()
-	return r.carry()
+// waits reports whether writes are queued.
+func (r *road) waits() bool {
+	waits, _ := r.state()
+	return waits
 }
 
 // few says whether writes are done soon.

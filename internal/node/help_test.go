@@ -35,7 +35,7 @@ func TestNothingStaysBehind(t *testing.T) {
 			for range asks {
 				m.Work().Begin()
 				m.Cluster().Put([]core.Change{}, nil)
-				m.Work().End()
+				m.Work().End(func() {})
 			}
 		})
 	}
@@ -72,7 +72,7 @@ func TestALoneAskNeedsNoOtherGoroutine(t *testing.T) {
 	})
 	m.Work().Begin()
 	m.Cluster().Put(nil, nil)
-	m.Work().End()
+	m.Work().End(func() {})
 	if !told || !free {
 		t.Errorf("it waits for somebody else (told: %t), or for the loop (free: %t)", told, free)
 	}
@@ -104,7 +104,7 @@ func TestWhoAsksReadsTheDiskHimself(t *testing.T) {
 	})
 	m.Work().Begin()
 	m.Cluster().Put(nil, nil)
-	m.Work().End()
+	m.Work().End(func() {})
 	if !told {
 		t.Error("it waits for somebody else")
 	}

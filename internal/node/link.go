@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
 	wire "trine/internal/link"
 	"trine/internal/node/quick"
 )
@@ -19,14 +18,6 @@ import (
 const (
 	windowBytes = 4 << 20
 	pendingMax  = 256 << 20
-)
-
-// The sizes of the buffers that lanes read into. Decoded messages alias them, so
-// a buffer is left to the garbage collector, never reused.
-const (
-	slabControl = 16 << 10
-	slabBulk    = 256 << 10
-	slabRest    = 2 << 10 // with less room than this a new one is begun
 )
 
 // link is two connections to one run of a peer. It is made up and ends once.
@@ -60,7 +51,7 @@ func (k *link) start() {
 	k.tune() // The failure timeout may have changed since the handshake.
 	k.of.wait.Add(4)
 	for _, l := range k.lanes {
-		go l.read()
+		go newLaneReader(l).run()
 		go l.write()
 	}
 }
@@ -191,92 +182,10 @@ func (l *lane) write() {
 	}
 }
 
-// read is the goroutine that reads frames and gives their messages to the loop,
-// those of one read together.
-func (l *lane) read() {
-	defer l.link.of.wait.Done()
-	l.link.end(l.readAll())
-}
-
-func (l *lane) readAll() error {
-	size := slabControl
-	if l.id == core.LaneBulk {
-		size = slabBulk
-	}
-	a := wire.Assembler{Version: l.link.version}
-	var es []shard.Event
-	slab := make([]byte, size)
-	from, to := 0, 0 // what was read and not yet cut
-	unowed := 0      // bytes read since messages were delivered last
-	for {
-		n, err := l.conn.Read(slab[to:])
-		if n == 0 && err != nil {
-			return err
-		}
-		l.link.heard.Store(int64(l.link.n.now().Mono))
-		to += n
-		unowed += n
-		es = es[:0]
-		need := 0
-		for {
-			f, cut, more, err := wire.Cut(slab[from:to], l.link.version, l.id)
-			if err != nil {
-				return err
-			}
-			if cut == 0 {
-				need = more
-				break
-			}
-			from += cut
-			m, err := a.Add(f)
-			if err != nil {
-				return err
-			}
-			if m != nil {
-				es = append(es, shard.Event{Kind: shard.Message, Peer: l.link.peer, Msg: m})
-			}
-		}
-		if len(es) > 0 {
-			if !l.deliver(es, unowed) {
-				return errEnded
-			}
-			unowed = 0
-		}
-		if from+need > len(slab) || len(slab)-to < slabRest {
-			next := make([]byte, max(size, need))
-			to = copy(next, slab[from:to])
-			slab, from = next, 0
-		}
-	}
-}
-
 var (
 	errEnded  = errors.New("the link has ended")
 	errRaised = errors.New("the cluster's version was raised: it is linked anew")
 )
-
-// deliver puts messages into the inbox while the link is the peer's, so that none
-// comes after its LinkDown, and waits while too much is owed. The control lane
-// never waits: it must not stand behind batches.
-func (l *lane) deliver(es []shard.Event, bytes int) bool {
-	owed := l.owed.Add(int64(bytes))
-	if !l.link.of.deliver(l, es, bytes) {
-		return false
-	}
-	l.link.n.help()
-	if l.id == core.LaneControl {
-		return true
-	}
-	for owed > windowBytes {
-		select {
-		case <-l.paid:
-		case <-l.link.done:
-			return false
-		}
-		owed = l.owed.Load()
-	}
-	return true
-}
 
 // pay says that the loop has worked off so many bytes.
 func (l *lane) pay(bytes int) {

@@ -19,10 +19,6 @@ const turnEventsMax = 1024
 // measureGap is the shortest time between two measurements of the disk.
 const measureGap = 10 * core.Millisecond
 
-// flushAgeMax is how old the oldest unfinished write may be for a heartbeat to
-// leave: a node whose disk does not answer must not look alive.
-const flushAgeMax = core.Second
-
 // stepper is the shard, as the loop sees it.
 type stepper interface {
 	Step(now core.Now, in []shard.Event, out *shard.Turn)
@@ -41,7 +37,6 @@ type loop struct {
 	touched   []*lane               // lanes that were given something this turn
 	wakeAt    core.Time
 	sleeps    core.Time // when its goroutine wakes by itself; 0: it is awake
-	held      bool      // heartbeats are being held back
 	ended     bool
 	measureAt core.Time  // the earliest time for the next Measured event
 	reads     bool       // who helps may wait for the disk
@@ -64,6 +59,7 @@ func (l *loop) run() {
 		if l.n.stopped() {
 			l.Lock()
 			l.ended = true
+			l.n.disks.waiters.replace(never) // so that connections can end while the disk hangs
 			l.Unlock()
 			return
 		}
@@ -164,7 +160,7 @@ func (l *loop) step(es []shard.Event) {
 		l.n.monitor.ExpectTurn(l.wakeAt)
 	}
 	l.n.memory.held.Store(int64(l.turn.Held))
-	l.carryOut(now.Mono, &l.turn)
+	l.carryOut(&l.turn)
 }
 
 // addTimerEvents returns es with a measurement of the disk and a Tick. The shard asks to be woken for
@@ -173,15 +169,16 @@ func (l *loop) addTimerEvents(now core.Time, es []shard.Event) []shard.Event {
 	all := append(make([]shard.Event, 0, len(es)+2), es...)
 	if now >= l.measureAt {
 		l.measureAt = now + measureGap
+		l.n.disks.waiters.replace(now - takeOverAfter)
 		stats := l.n.monitor.Measure()
 		all = append(all, shard.Event{Kind: shard.Measured, Disk: &stats})
 	}
 	return append(all, shard.Event{Kind: shard.Tick})
 }
 
-func (l *loop) carryOut(now core.Time, t *shard.Turn) {
+func (l *loop) carryOut(t *shard.Turn) {
 	l.n.view.publish(&t.View)
-	l.n.mark.Store(max(l.n.mark.Load(), int64(t.Mark)))
+	l.n.raiseMark(t.Mark)
 	if t.View.Version != 0 {
 		l.relink(t.View.Version)
 	}
@@ -189,7 +186,7 @@ func (l *loop) carryOut(now core.Time, t *shard.Turn) {
 		l.n.peers.learn(t.View.Nodes)
 	}
 	for i := range t.Sends {
-		l.send(now, &t.Sends[i])
+		l.send(&t.Sends[i])
 	}
 	for i, k := range l.touched {
 		if l.n.disks.helped {
@@ -204,7 +201,7 @@ func (l *loop) carryOut(now core.Time, t *shard.Turn) {
 	if t.ProbeDisk {
 		l.n.monitor.Probe()
 	}
-	if l.reads && l.own == nil && len(t.Loads) == 1 {
+	if l.reads && l.own == nil && len(t.Loads) == 1 && !l.n.disks.waiters.anyStuck() {
 		own := t.Loads[0]
 		l.own = &own
 	} else {
@@ -250,13 +247,10 @@ func (l *loop) relink(version int) {
 }
 
 // send encodes on the loop: what a message refers to may change with the next turn.
-func (l *loop) send(now core.Time, s *shard.Send) {
+func (l *loop) send(s *shard.Send) {
 	k := l.links[s.To]
 	if k == nil {
 		return // the link ended in this turn; the shard is told with the next
-	}
-	if _, beat := s.Msg.(*core.Beat); beat && l.hold(now) {
-		return
 	}
 	lane := k.lanes[s.Lane]
 	if err := lane.add(s.Msg); err != nil {
@@ -268,19 +262,4 @@ func (l *loop) send(now core.Time, s *shard.Send) {
 		lane.touched = true
 		l.touched = append(l.touched, lane)
 	}
-}
-
-// hold says whether heartbeats stay back because the disk does not answer.
-func (l *loop) hold(now core.Time) bool {
-	age := l.n.disks.age(now)
-	if held := age > flushAgeMax; held != l.held {
-		l.held = held
-		if held {
-			l.n.log.Error("the disk does not answer: heartbeats are held back",
-				"ms", int64(age/core.Millisecond))
-		} else {
-			l.n.log.Info("the disk answers again")
-		}
-	}
-	return l.held
 }

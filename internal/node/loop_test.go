@@ -110,30 +110,6 @@ func TestADiskThatRestsIsTold(t *testing.T) {
 	}
 }
 
-func TestHeartbeatsStayBackWhileTheDiskDoesNotAnswer(t *testing.T) {
-	a, b, _ := pairOf(t)
-	hold, begun := make(chan struct{}), make(chan struct{})
-	a.disk.gate = func(core.Flush, []core.Write) error { close(begun); <-hold; return nil }
-	a.run(func(out *turn) { out.Writes = append(out.Writes, core.Write{ID: 1, Stream: 1}) })
-	<-begun
-	// As if the flush had begun long ago.
-	a.disks.roads[core.FlushLazy].begun.Store(int64(a.now().Mono - 2*flushAgeMax))
-	a.run(func(out *turn) {
-		out.Sends = append(out.Sends, beatTo(2), shard.Send{To: 2, Msg: &core.Suspect{}})
-	})
-	eventually(t, "the other message", func() bool { return b.script.count("message 1 *core.Suspect") == 1 }, a, b)
-	if b.script.count("message 1 *core.Beat") != 0 {
-		t.Error("a heartbeat left")
-	}
-	close(hold)
-	eventually(t, "flushed", func() bool { return a.script.count("flushed 1") == 1 }, a)
-	a.run(func(out *turn) { out.Sends = append(out.Sends, beatTo(2)) })
-	eventually(t, "a heartbeat", func() bool { return b.script.count("message 1 *core.Beat") == 1 }, a, b)
-	if !a.logged.has("the disk does not answer") || !a.logged.has("the disk answers again") {
-		t.Error("nothing was said about it")
-	}
-}
-
 func TestATickComesWhenItIsDue(t *testing.T) {
 	m := mustStart(t, setup{id: 1})
 	var due, came core.Time

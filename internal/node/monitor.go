@@ -1,6 +1,8 @@
 package node
 
 import (
+	"time"
+
 	"trine/internal/core"
 	"trine/internal/node/diskmon"
 	"trine/internal/node/quick"
@@ -23,5 +25,54 @@ func (n *Node) probeDisk() {
 	if err := n.monitor.Run(n.stop); err != nil {
 		n.fail(&core.Error{Op: "write data directory", Name: n.cfg.Dir, Kind: core.Unknown,
 			Detail: "check the disk, then restart the node", Err: err})
+	}
+}
+
+// diskPatience is how long awaitDisk waits.
+const diskPatience = 500 * time.Millisecond
+
+// awaitDisk calls write on another goroutine, and waits for it unless the disk is stalled.
+func (n *Node) awaitDisk(write func()) {
+	done := make(chan struct{})
+	n.diskWait.Go(func() {
+		defer close(done)
+		write()
+	})
+	select {
+	case <-done:
+	case <-time.After(diskPatience):
+	}
+}
+
+// raiseMark makes every later write wait until the disk is marked with the cluster version. It reports
+// whether the version is new.
+func (n *Node) raiseMark(version int) bool {
+	for {
+		old := n.mark.Load()
+		if int64(version) <= old {
+			return false
+		}
+		if n.mark.CompareAndSwap(old, int64(version)) {
+			return true
+		}
+	}
+}
+
+// markVersion marks the disk with the cluster version that a peer has announced. A stalled disk does
+// not keep the node from connecting: raiseMark ensures that nothing is written before the mark.
+func (n *Node) markVersion(version int) error {
+	if version > core.ClusterVersion {
+		return n.disk.Mark(version) // refused without a write
+	}
+	if !n.raiseMark(version) {
+		return nil
+	}
+	result := make(chan error, 1)
+	n.awaitDisk(func() { result <- n.disk.Mark(version) })
+	select {
+	case err := <-result:
+		return err
+	default:
+		return nil
 	}
 }

@@ -4,24 +4,25 @@ package quick
 
 import (
 	"syscall"
+	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
+
+// rawCalls reports whether this build bypasses the scheduler.
+const rawCalls = true
 
 func read(fd uintptr, b []byte) (int, error) {
 	return outcome(syscall.RawSyscall(unix.SYS_READ, fd, uintptr(unsafe.Pointer(unsafe.SliceData(b))),
 		uintptr(len(b))))
 }
 
-func writeAt(fd uintptr, b []byte, at int64) (int, error) {
-	return outcome(syscall.RawSyscall6(unix.SYS_PWRITE64, fd, uintptr(unsafe.Pointer(unsafe.SliceData(b))),
-		uintptr(len(b)), uintptr(at), 0, 0))
-}
-
-func flush(fd uintptr) error {
-	_, err := outcome(syscall.RawSyscall(unix.SYS_FDATASYNC, fd, 0, 0))
-	return err
+// holdProcessor sleeps for d, or until a signal arrives, without giving up the goroutine's processor.
+// The runtime sends a signal whenever it needs the processor, for example to stop the world.
+func holdProcessor(d time.Duration) {
+	t := unix.NsecToTimespec(int64(d))
+	_, _, _ = syscall.RawSyscall(unix.SYS_NANOSLEEP, uintptr(unsafe.Pointer(&t)), 0, 0)
 }
 
 // vector is the memory in which the kernel is told of parts.

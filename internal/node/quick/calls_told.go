@@ -5,17 +5,16 @@ package quick
 import (
 	"bytes"
 	"syscall"
-
-	"trine/internal/journal"
+	"time"
 )
 
 // The race detector learns from ordinary calls alone what happens before what.
 
+const rawCalls = false
+
 func read(fd uintptr, b []byte) (int, error) { return syscall.Read(int(fd), b) }
 
-func writeAt(fd uintptr, b []byte, at int64) (int, error) { return syscall.Pwrite(int(fd), b, at) }
-
-func flush(fd uintptr) error { return journal.FlushData(fd) }
+func holdProcessor(d time.Duration) { time.Sleep(d) }
 
 type vector struct{}
 

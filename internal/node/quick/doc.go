@@ -1,11 +1,11 @@
-// Package quick makes system calls that return at once without telling Go's scheduler of them.
+// Package quick keeps system calls from waking the Go runtime's monitor thread (sysmon).
 //
-// An ordinary call tells it before and after, so that another goroutine may have the
-// processor if the call takes long; and where all processors were idle it wakes the runtime's
-// own monitor for it, a thread that then looks every 20 us. With one message at a time that is
-// a fifth of what a broker costs (docs/decisions/021).
+// An ordinary call tells the scheduler that its processor may be given away. If all processors were
+// idle before, it also wakes the monitor, which then polls every 20 us. With one message at a time,
+// that is a fifth of the broker's CPU time (docs/decisions/021).
 //
-// Who calls in here keeps the processor until the call returns. So sockets are only asked for
-// what they take or have, never waited for; files are written the ordinary way for a while
-// once a write was late; and a flush keeps a processor only where little else wants one.
+// Calls on sockets never block, so Conn makes them as raw system calls, which the scheduler does not
+// see. Calls on files may block for as long as the disk hangs, and a raw call would then stop the whole
+// process at the next garbage collection. Files therefore uses ordinary calls, and prevents the
+// wake-ups in another way: see placeholder.
 package quick

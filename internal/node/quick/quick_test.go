@@ -6,13 +6,9 @@ import (
 	"io"
 	"net"
 	"os"
-	"path/filepath"
-	"runtime"
 	"syscall"
 	"testing"
 	"time"
-
-	"trine/internal/journal"
 )
 
 // pair gives both ends of a connection.
@@ -91,130 +87,5 @@ func TestWhatASocketDoesNotTakeIsLeft(t *testing.T) {
 	s.Close()
 	if n := s.TryWrite([]byte("x")); n != 0 {
 		t.Errorf("a closed connection took %d bytes", n)
-	}
-}
-
-func nothing() int64 { return 0 }
-
-func TestFilesAreWrittenWhereTheyAreOpen(t *testing.T) {
-	dir := t.TempDir()
-	fs := Files(nothing)
-	f, err := fs.Create(filepath.Join(dir, "a"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	want := make([]byte, writeMax+100)
-	for _, size := range []int{3, writeMax, writeMax + 1} {
-		b := bytes.Repeat([]byte{byte(size%200 + 1)}, size)
-		copy(want[50:], b)
-		if n, err := f.WriteAt(b, 50); n != size || err != nil {
-			t.Fatalf("%d bytes of %d were written: %v", n, size, err)
-		}
-	}
-	if got, err := os.ReadFile(filepath.Join(dir, "a")); err != nil || !bytes.Equal(got, want[:len(got)]) {
-		t.Errorf("the file has something else: %v", err)
-	}
-	if err := f.Close(); err != nil {
-		t.Fatal(err)
-	}
-	other, err := os.Create(filepath.Join(dir, "other")) // gets the number that is free now
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer other.Close()
-	if n, err := f.WriteAt([]byte("x"), 0); n != 0 || !errors.Is(err, os.ErrClosed) {
-		t.Errorf("a closed file took %d bytes: %v", n, err)
-	}
-	if st, err := other.Stat(); err != nil || st.Size() != 0 {
-		t.Errorf("another file was written: %v", err)
-	}
-}
-
-func TestAFullDiskIsSaid(t *testing.T) {
-	f, err := Files(nothing).Open("/dev/full")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	if n, err := f.WriteAt([]byte("x"), 0); n != 0 || !journal.Full(err) {
-		t.Errorf("%d bytes were written: %v", n, err)
-	}
-}
-
-func TestALateWriteIsRememberedForAWhile(t *testing.T) {
-	var l lateness
-	now := time.Now()
-	if l.took(writeLate, now); l.lately(now) {
-		t.Error("a write in time counts as late")
-	}
-	l.took(writeLate+1, now)
-	if !l.lately(now.Add(lateFor-1)) || l.lately(now.Add(lateFor)) {
-		t.Error("a late write is not remembered for as long as it should be")
-	}
-}
-
-// TestOnlyWhoDoesLittleElseKeepsAProcessorForAFlush: the next flush goes by how long the last took, and by what was
-// done meanwhile.
-func TestOnlyWhoDoesLittleElseKeepsAProcessorForAFlush(t *testing.T) {
-	done, each := int64(0), int64(0)
-	fs := Files(func() int64 { done += each; return done }).(*files)
-	now, takes := time.Now(), time.Duration(0)
-	fs.now = func() time.Time { now = now.Add(takes); return now }
-	f, err := fs.Create(filepath.Join(t.TempDir(), "a"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, one := range []struct {
-		each  int64
-		takes time.Duration
-		calm  bool
-	}{{littleElse, flushLate, true}, {littleElse + 1, 0, false}, {0, flushLate + 1, false}, {0, 0, true}} {
-		each, takes = one.each, one.takes
-		if _, err := f.WriteAt([]byte("x"), 0); err != nil {
-			t.Fatal(err)
-		}
-		if err := f.Sync(); err != nil || fs.calm.Load() != one.calm {
-			t.Errorf("%d things done in %s: %v, calm %t", one.each, one.takes, err, fs.calm.Load())
-		}
-	}
-	f.Close()
-	if err := f.Sync(); !errors.Is(err, os.ErrClosed) {
-		t.Errorf("a closed file was flushed: %v", err)
-	}
-}
-
-func TestMuchIsFlushedTheOrdinaryWay(t *testing.T) {
-	if runtime.GOMAXPROCS(0) == 1 {
-		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
-	}
-	fs := Files(nothing).(*files)
-	name := filepath.Join(t.TempDir(), "a")
-	f, err := fs.Create(name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	again, err := fs.Open(name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer again.Close()
-	for _, one := range []struct {
-		what  string
-		file  journal.File
-		size  int
-		quick bool
-	}{{"a little", f, writeMax, true}, {"much", f, writeMax + 1, false}, {"a little after much", f, 1, true},
-		{"what was written before it was opened", again, 0, false}, {"a little after that", again, 1, true}} {
-		if _, err := one.file.WriteAt(make([]byte, one.size), 0); err != nil {
-			t.Fatal(err)
-		}
-		fs.calm.Store(true)
-		if quick := fs.mayKeep(one.file.(*file).unflushed.Load()); quick != one.quick {
-			t.Errorf("%s: %t", one.what, quick)
-		}
-		if err := one.file.Sync(); err != nil {
-			t.Fatal(err)
-		}
 	}
 }

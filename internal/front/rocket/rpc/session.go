@@ -112,7 +112,7 @@ func (s *session) askUntil(ctx context.Context, stop <-chan struct{}, rs ...*req
 	s.deliver()
 	s.Unlock()
 	if work != nil {
-		work.End()
+		work.End(nil)
 	}
 	if over {
 		return errOver
