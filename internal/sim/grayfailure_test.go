@@ -227,3 +227,59 @@ func TestSlowReplicaStaysInSyncIfItIsTheSecond(t *testing.T) {
 		t.Errorf("with a stalled mirror: %v, members %+v", err, n.Streams["two"].Members)
 	}
 }
+
+func TestStalledNodeGivesUpQuiescedStreams(t *testing.T) {
+	t.Parallel()
+	w := start(t, 1, 3)
+	n := w.Nodes[1]
+	var streams []*core.Stream
+	for i := range 200 {
+		p := []core.Policy{core.Majority(3), core.InSync(3, 2, core.FlushEach)}[i%2]
+		streams = append(streams, define(t, w, n, core.Definition{Name: fmt.Sprint("s", i), Policy: p, At: []core.NodeID{1, 2, 3}}))
+		if i < 100 { // the others have never had an entry
+			if err := serves(w, n, streams[i], core.Second); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	w.Run(20 * core.Second)
+	w.Nodes[0].StallDisk()
+	if err := serves(w, n, streams[1], 2*core.Second); err != nil {
+		t.Fatal(err)
+	}
+	w.Run(core.Second)
+	for _, st := range streams {
+		if v := n.Streams[st.Name]; v.Leader < 2 {
+			t.Errorf("%s is led by node %d", v.Name, v.Leader)
+		} else if err := serves(w, w.Nodes[0], st, 500*core.Millisecond); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+// Raft sends a follower 256 unacknowledged messages at most, and a checkpoint replaces older entries.
+func TestStalledNodeFollowsTheMetadataIndefinitely(t *testing.T) {
+	t.Parallel()
+	w := start(t, 1, 3)
+	stalled, healthy := w.Nodes[0], w.Nodes[1]
+	stalled.StallDisk()
+	for i := range 400 {
+		define(t, w, stalled, core.Definition{Name: fmt.Sprint("s", i), Policy: core.Single(core.FlushEach), At: []core.NodeID{2}})
+	}
+	w.Isolate(1)
+	w.Run(2 * core.Second)
+	define(t, w, healthy, core.Definition{Name: "missed", Policy: core.Single(core.FlushEach), At: []core.NodeID{2}})
+	w.Run(8 * core.Second)
+	w.Reconnect(1, 2)
+	w.Reconnect(1, 3)
+	if !w.Until(3*core.Second, func() bool { return stalled.Streams["missed"] != nil && healthy.info(1).Alive }) {
+		t.Fatalf("the stalled node has %d of %d streams, and is %+v", len(stalled.Streams), len(healthy.Streams), healthy.info(1))
+	}
+	stalled.RepairDisk()
+	w.Run(2 * core.Second)
+	stalled.PowerCut()
+	stalled.Start()
+	if !w.Until(5*core.Second, func() bool { return stalled.Member && len(stalled.Streams) == len(healthy.Streams) }) {
+		t.Errorf("after a restart it has %d of %d streams", len(stalled.Streams), len(healthy.Streams))
+	}
+}
