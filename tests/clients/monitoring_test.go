@@ -123,6 +123,9 @@ func TestEveryPanelOfTheDashboardsHasData(t *testing.T) {
 // metric finds the names of our metrics in a rule.
 var metric = regexp.MustCompile(`\btrine_[a-z_]+`)
 
+// zoneMetrics exist only in clusters with several zones. TestMetricsReportZonesAndCauses in front/admin checks them.
+var zoneMetrics = []string{"trine_zone_streams_at_risk", "trine_zone_metadata_at_risk"}
+
 // knowsRules looks whether all alert rules are worked out, from metrics that there are.
 func (p prometheus) knowsRules(t *testing.T) {
 	t.Helper()
@@ -144,7 +147,7 @@ func (p prometheus) knowsRules(t *testing.T) {
 			t.Errorf("alert %s is %s: %s", r.Name, r.Health, r.LastError)
 		}
 		for _, name := range metric.FindAllString(r.Query, -1) {
-			if p.values(t, name) == 0 {
+			if p.values(t, name) == 0 && !slices.Contains(zoneMetrics, name) {
 				t.Errorf("alert %s asks for %s, which no node has", r.Name, name)
 			}
 		}

@@ -224,6 +224,30 @@ const stories = {
     await page.getByText('All is well').waitFor();
   },
 
+  async 'a stalled disk, a zone and an unknown risk are named, and nothing is called safe'() {
+    const causes = [{ node: 2, kind: 'disk_stalled', text: 'node 2: disk stalled for 14 s; its 31 leaderships moved' }];
+    const changes = {
+      '**/v1/overview': o => ({ ...o, verdict: 'degraded', causes, zones: ['east', 'west'], unanswered: [3] }),
+      '**/v1/nodes?all=1': nodes => nodes.map(n => (n.node === 2 ? { ...n, causes } : n)),
+      '**/v1/streams/risk?zone=*': () => ({ stops: [], stops_count: 0, loses: [], loses_count: 0, unknown: [], unknown_count: 4 }),
+    };
+    for (const [path, change] of Object.entries(changes)) {
+      await page.route(path, async route => route.fulfill({ json: change(await (await route.fetch()).json()) }));
+    }
+    try {
+      await go(page, '#/nodes');
+      await page.getByRole('row', { name: /Node.2/ }).getByText('disk stalled').waitFor();
+      await go(page, '#/');
+      await page.getByText('Node 2: disk stalled for 14 s; its 31 leaderships moved.').waitFor();
+      await page.getByText('missing from this page: the replicas on node 3').waitFor();
+      const zone = page.getByRole('row', { name: 'Zone east' });
+      await zone.getByText('unknown for 4').first().waitFor();
+      if (await zone.getByText('nothing').count()) throw new Error('an unknown risk is shown as none');
+    } finally {
+      for (const path of Object.keys(changes)) await page.unroute(path);
+    }
+  },
+
   async 'every page is complete in both themes, for the keyboard and for screen readers'() {
     const wrong = [];
     for (const at of ['#/', '#/queues?name=region-04+orders-17', '#/queues/%2F/live', '#/queues/%2F/letters?view=messages', '#/topics/clicks', '#/topics/payments?protocol=rocketmq', '#/exchanges',

@@ -50,7 +50,7 @@ func newCollector(a *Admin) *collector {
 			"Streams with automatic failover that would stop or lose messages if the zone failed now.", "rack"),
 		zoneMetadata: d("zone_metadata_at_risk", "1 if the cluster metadata would have no quorum without the zone.", "rack"),
 		condition:    d("node_condition", "1 while a running node reports the condition, as this node knows it.", "node_id", "condition"),
-		unreachable:  d("node_unreachable", "1 for each pair of running nodes of which the first cannot reach the second.", "node_id", "peer_id"),
+		unreachable:  d("node_unreachable", "1 while a running node cannot reach another running node.", "node_id", "peer_id"),
 	}
 }
 
@@ -76,13 +76,13 @@ func (m *collector) Collect(out chan<- prometheus.Metric) {
 	nodes, streams := c.heard(said), c.Streams().List("")
 	o := core.NewOutlook(nodes)
 	gauge(m.ready, one(o.Majority()))
-	m.collectNodes(gauge, nodes)
+	m.collectNodes(gauge, nodes, c.Self().Node)
 	m.collectLeaders(gauge, o, streams, c.Self().Node)
 	m.collectPromises(gauge, o, streams, said)
 	m.collectZones(gauge, o, streams, said)
 }
 
-func (m *collector) collectNodes(gauge sample, nodes []core.NodeInfo) {
+func (m *collector) collectNodes(gauge sample, nodes []core.NodeInfo, self core.NodeID) {
 	causes, alive := causesOf(nodes, time.Now()), 0
 	for i := range nodes {
 		n := &nodes[i]
@@ -93,6 +93,12 @@ func (m *collector) collectNodes(gauge sample, nodes []core.NodeInfo) {
 		own := causesAt(causes, n.Node)
 		for _, kind := range causeKinds {
 			gauge(m.condition, one(slices.ContainsFunc(own, func(c Cause) bool { return c.Kind == kind })), fmt.Sprint(n.Node), kind)
+		}
+	}
+	for i := range nodes { // links from other nodes appear only while they are broken, to keep the series few
+		if id := nodes[i].Node; id != self && !slices.ContainsFunc(causes, func(c Cause) bool { return c.Node == self && c.Peer == id }) &&
+			nodes[i].Reachable() {
+			gauge(m.unreachable, 0, fmt.Sprint(self), fmt.Sprint(id))
 		}
 	}
 	for _, c := range causes {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/seamtest"
 )
 
 // inRacks returns one voting node for each letter. An uppercase letter is a witness, "-" has no rack.
@@ -72,5 +73,34 @@ func TestRiskSelectsZonesByName(t *testing.T) {
 	}
 	if _, err := inZones(inRacks("abc"), []string{"d"}); core.KindOf(err) != core.Invalid {
 		t.Errorf("unknown zone: %v", err)
+	}
+}
+
+func TestMetricsReportZonesAndCauses(t *testing.T) {
+	b := seamtest.New(seamtest.Nodes(3))
+	defer b.Close()
+	at := begun(t, b)
+	b.Streams().Define(core.Definition{Name: "kafka/t/0", Policy: core.Majority(3), At: []core.NodeID{1, 2, 3}}, func(*core.Stream, error) {})
+	b.Idle()
+	nodes := b.Cluster().Nodes()
+	for i := range nodes {
+		nodes[i].Rack, nodes[i].Voter = "aab"[i:i+1], true
+	}
+	nodes[2].Health = core.Health{Reported: true, Disk: core.DiskStalled, Unreachable: []core.NodeID{2}}
+	b.SetNodes(nodes)
+	_, text := ask(t, at, "GET", "/metrics", "")
+	for _, m := range []string{`trine_zone_streams_at_risk{rack="a"} 1`, `trine_zone_streams_at_risk{rack="b"} 0`,
+		`trine_zone_metadata_at_risk{rack="a"} 1`, `trine_zone_metadata_at_risk{rack="b"} 0`, "trine_streams_in_one_zone 1",
+		"trine_streams_at_risk 1", "trine_copies_missing 1", `trine_node_condition{condition="disk_stalled",node_id="3"} 1`,
+		`trine_node_unreachable{node_id="3",peer_id="2"} 1`, `trine_node_unreachable{node_id="1",peer_id="2"} 0`} {
+		if !strings.Contains(text, m+"\n") {
+			t.Errorf("metrics lack %q", m)
+		}
+	}
+	for query, code := range map[string]int{"zone=a": 200, "zone=b&without=1": 200, "zone=c": 400, "zone=a&without=9": 400, "": 400} {
+		got, text := ask(t, at, "GET", "/api/trine/v1/streams/risk?"+query, "")
+		if got != code || code == 200 && !strings.Contains(text, `"stops_count": 1`) {
+			t.Errorf("%s: got %d %s", query, got, text)
+		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 const (
 	stalledWait = 400 * time.Millisecond // for a node with a stalled disk, which usually answers from memory
+	unheardWait = time.Second            // for a node that is not heard, if the failure timeout is longer
 	pollCheck   = 50 * time.Millisecond
 )
 
@@ -45,6 +46,7 @@ func (n *Nodes) unresponsive(id core.NodeID, waited time.Duration) error {
 	for i := range nodes {
 		switch v := &nodes[i]; {
 		case v.Self && slices.Contains(v.Health.Unreachable, id),
+			v.Self && slices.Contains(v.Health.Unheard, id) && waited >= unheardWait,
 			v.Node == id && (!v.Reachable() || v.Health.Isolated && waited >= stalledWait):
 			return fmt.Errorf("node %d is unreachable", id)
 		case v.Node == id && v.Health.Disk == core.DiskStalled && waited >= stalledWait:

@@ -33,6 +33,58 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} hears no majority of its cluster"
           description: "Clients that are connected to it wait. Look at the network between the nodes."
+      # Every node reports on every node, so these fire also if the affected one cannot be scraped.
+      - alert: TrineDiskUnusable
+        expr: max by (job, namespace, node_id, condition) (trine_node_condition{condition=~"disk_stalled|disk_full"}) > 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "Node {{ $labels.node_id }} cannot write to its disk ({{ $labels.condition }})"
+          description: "It stores nothing and cannot vote. Check the disk, or free space on it."
+      - alert: TrineDiskSlow
+        expr: max by (job, namespace, node_id) (trine_node_condition{condition="disk_slow"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of node {{ $labels.node_id }} is much slower than the others"
+          description: "Its leaderships move to other nodes. trine status shows its flush latency."
+      - alert: TrineNodesPartitioned
+        expr: max by (job, namespace, node_id, peer_id) (trine_node_unreachable) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Node {{ $labels.node_id }} cannot reach node {{ $labels.peer_id }}"
+          description: "Both are running. Check the routes and firewalls between them."
+      - alert: TrineNodeFlapping
+        expr: max by (job, namespace, node_id) (trine_node_condition{condition="probation"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Node {{ $labels.node_id }} is on a long probation"
+          description: "Its disk or network has failed several times in a row. trine events --kind node lists the faults."
+      - alert: TrineZoneLossNotSurvived
+        expr: >
+          max by (job, namespace, rack) (trine_zone_streams_at_risk) > 0
+          or max by (job, namespace, rack) (trine_zone_metadata_at_risk) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The loss of zone {{ $labels.rack }} would stop the cluster or replicated queues, or lose messages"
+          description: "trine status lists what is affected, and warns if the layout is the cause."
+      - alert: TrineInSyncInOneZone
+        expr: max by (job, namespace) (trine_streams_in_one_zone) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} queues or partitions have in-sync replicas in only one zone"
+          description: "Their latest messages would be lost with that zone."
+      - alert: TrineRiskUnknown
+        expr: min by (job, namespace) (trine_streams_risk_unknown) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "No node can tell what {{ $value }} queues or partitions would survive"
+          description: "Their leaders do not report on their replicas. trine status names the nodes that do not answer."
       - alert: TrineStreamsDown
         expr: max by (job, namespace) (trine_streams_down) > 0
         for: 1m
@@ -46,7 +98,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} queues or partitions would not survive another node's failure"
-          description: "Copies are away, behind or not made."
+          description: "Replicas are down, lagging, unable to write or not created. trine status names the cause."
       - alert: TrineCopiesBehind
         expr: trine_copy_lag_seconds > 30
         for: 5m

@@ -81,3 +81,50 @@ tests:
         exp_samples:
           - {labels: '{alertname="TrineNodeAway",namespace="x"}', value: 1}
           - {labels: '{alertname="TrineNothingConsumed",namespace="x"}', value: 1}
+  - name: half-broken nodes raise one alert each, however many nodes report them
+    interval: 30s
+    input_series:
+      - {series: 'trine_node_condition{job="trine",instance="a",node_id="2",condition="disk_stalled"}', values: '0x2 1x20'}
+      - {series: 'trine_node_condition{job="trine",instance="b",node_id="2",condition="disk_stalled"}', values: '0x2 1x20'}
+      - {series: 'trine_node_condition{job="trine",instance="a",node_id="2",condition="disk_full"}', values: '0x22'}
+      - {series: 'trine_node_condition{job="trine",instance="a",node_id="3",condition="disk_slow"}', values: '0x2 1x20'}
+      - {series: 'trine_node_condition{job="trine",instance="a",node_id="4",condition="probation"}', values: '0x2 1x20'}
+      - {series: 'trine_node_condition{job="trine",instance="a",node_id="5",condition="probation"}', values: '0x17 1 0x4'}
+      - {series: 'trine_node_unreachable{job="trine",instance="a",node_id="1",peer_id="3"}', values: '1x22'}
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: TrineNodesPartitioned
+        exp_alerts:
+          - exp_labels: {job: trine, severity: critical, node_id: "1", peer_id: "3"}
+            exp_annotations:
+              summary: "Node 1 cannot reach node 3"
+              description: "Both are running. Check the routes and firewalls between them."
+    promql_expr_test:
+      - expr: 'count by (alertname, node_id) (ALERTS{alertstate="firing"})'
+        eval_time: 9m
+        exp_samples:
+          - {labels: '{alertname="TrineDiskUnusable",node_id="2"}', value: 1}
+          - {labels: '{alertname="TrineDiskSlow",node_id="3"}', value: 1}
+          - {labels: '{alertname="TrineNodeFlapping",node_id="4"}', value: 1}
+          - {labels: '{alertname="TrineNodesPartitioned",node_id="1"}', value: 1}
+  - name: zones that the cluster would not survive, and risks that no node knows
+    interval: 30s
+    input_series:
+      - {series: 'trine_zone_streams_at_risk{job="trine",instance="a",rack="east"}', values: '4x40'}
+      - {series: 'trine_zone_metadata_at_risk{job="trine",instance="a",rack="east"}', values: '1x40'}
+      - {series: 'trine_zone_streams_at_risk{job="trine",instance="a",rack="west"}', values: '0x40'}
+      - {series: 'trine_zone_metadata_at_risk{job="trine",instance="a",rack="west"}', values: '1x40'}
+      - {series: 'trine_zone_streams_at_risk{job="trine",instance="a",rack="north"}', values: '0x40'}
+      - {series: 'trine_streams_in_one_zone{job="trine",instance="a"}', values: '4x40'}
+      - {series: 'trine_streams_risk_unknown{job="trine",instance="a"}', values: '2x40'}
+      - {series: 'trine_streams_risk_unknown{job="trine",instance="b"}', values: '0x20 2x20'}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: TrineRiskUnknown}
+    promql_expr_test:
+      - expr: 'count by (alertname, rack) (ALERTS{alertstate="firing"})'
+        eval_time: 18m
+        exp_samples:
+          - {labels: '{alertname="TrineZoneLossNotSurvived",rack="east"}', value: 1}
+          - {labels: '{alertname="TrineZoneLossNotSurvived",rack="west"}', value: 1}
+          - {labels: '{alertname="TrineInSyncInOneZone"}', value: 1}
+          - {labels: '{alertname="TrineRiskUnknown"}', value: 1}

@@ -78,3 +78,6 @@ export function unfolded(text) {
   });
   return out;
 }
+
+/** A text of the API as a sentence. */
+export const sentence = text => `${text.charAt(0).toUpperCase()}${text.slice(1)}.`;

@@ -30,10 +30,11 @@ export function view({ list, counts, nodes, risk, tried }, page) {
     queueMicrotask(() => startDrill(page, { protocol, vhost, name: ask }));
   }
   return html`
-    <div class="head"><h1 tabindex="-1">Durability</h1><p>What each queue and topic survives, worked out from its copies and from who lives.</p></div>
+    <div class="head"><h1 tabindex="-1">Durability</h1><p>What each queue and topic survives, computed from the replicas that are up to date.</p></div>
     ${nodes.length > 1 ? whatIf(nodes, risk, page) : nothing}
     ${drills(tried, page)}
-    <div class="tools"><div class="buttons" role="group" aria-label="Which">${[['', 'All'], ['down', 'Down'], ['at_risk', 'At risk'], ['single', 'On one node'], ['ok', 'Survive a node']].map(([id, name]) =>
+    <div class="tools"><div class="buttons" role="group" aria-label="Which">${[['', 'All'], ['down', 'Down'], ['at_risk', 'At risk'],
+      ...(counts?.unknown || state === 'unknown' ? [['unknown', 'Unknown']] : []), ['single', 'On one node'], ['ok', 'Survive a node']].map(([id, name]) =>
       html`<button type="button" aria-pressed=${(state ?? '') === id} @click=${() => page.ask({ state: id || undefined, page: undefined })}>${name}${
         counts && id ? html` <small>${count(counts[id])}</small>` : nothing}</button>`)}</div>${filter(page, 'name', 'Name')}</div>
     ${table(page, {
@@ -54,6 +55,7 @@ export function view({ list, counts, nodes, risk, tried }, page) {
 function next({ promise: p }) {
   if (!p) return none;
   if (p.state === 'down') return p.waits_for?.length ? `waits for ${p.waits_for.map(n => `node ${n}`).join(', ')}` : 'is down';
+  if (p.state === 'unknown') return 'unknown';
   if (p.survives) return 'goes on';
   return p.loses_nothing ? 'may stop, loses nothing' : 'may stop, and lose messages with the disk';
 }
@@ -62,14 +64,22 @@ function next({ promise: p }) {
 function whatIf(nodes, risk, page) {
   const ticked = page.state.without ??= {};
   const tick = n => e => { ticked[n.node] = e.target.checked; page.refresh(); };
+  const zones = [...new Set(nodes.map(n => n.rack).filter(Boolean))];
+  const inZone = zone => nodes.filter(n => n.rack === zone && n.alive);
+  const tickZone = zone => e => { for (const n of inZone(zone)) ticked[n.node] = e.target.checked; page.refresh(); };
   const names = list => list.slice(0, shown).map((s, i) => html`${i ? ', ' : ''}<a href=${toObject(s)}>${s.name}</a>`);
   const more = n => (n > shown ? ` and ${count(n - shown)} more` : '');
   return section('If these nodes failed now', html`<div class="inside what-if">
     <div class="buttons">${nodes.map(n => html`<label class="check"><input type="checkbox" .checked=${!!ticked[n.node]} ?disabled=${!n.alive} @change=${tick(n)}>
       <span>node ${n.node}${n.alive ? '' : ', already dead'}</span></label>`)}</div>
+    ${zones.length < 2 ? nothing : html`<div class="buttons">${zones.map(zone => html`<label class="check"><input type="checkbox"
+      .checked=${inZone(zone).length > 0 && inZone(zone).every(n => ticked[n.node])} ?disabled=${!inZone(zone).length} @change=${tickZone(zone)}>
+      <span>zone ${zone}</span></label>`)}</div>`}
     <p role="status">${!risk ? html`<span class="quiet">Tick a node to see what would stop.</span>`
       : risk.stops_count ? html`<b>${several(risk.stops_count, 'queue or topic', 'queues and topics')}</b> would stop until they are back: ${names(risk.stops)}${more(risk.stops_count)}.`
-        : 'Everything would go on.'}
+        : risk.unknown_count || risk.metadata_stops ? nothing : 'Everything would go on.'}
+      ${risk?.metadata_stops ? ' The cluster metadata would have no quorum.' : nothing}
       ${!risk ? nothing : risk.loses_count ? html` If the disks were lost for good, <b>${count(risk.loses_count)}</b> would lose acknowledged messages: ${names(risk.loses)}${more(risk.loses_count)}.`
-        : ' No acknowledged message would be lost.'}</p></div>`);
+        : risk.unknown_count ? nothing : ' No acknowledged message would be lost.'}
+      ${risk?.unknown_count ? html` The result is unknown for <b>${count(risk.unknown_count)}</b>: ${names(risk.unknown)}${more(risk.unknown_count)}.` : nothing}</p></div>`);
 }

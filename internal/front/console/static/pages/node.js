@@ -6,7 +6,7 @@ import { crumbs, facts, menu, notice, pairs, section } from '../parts.js';
 import { to, toObject } from '../route.js';
 import { table } from '../table.js';
 import { ago, bytes, count, lasting, several } from '../text.js';
-import { diskFree, nodeState, nodesOf, numberOf } from './nodes.js';
+import { causes, diskFree, nodeState, nodesOf, numberOf } from './nodes.js';
 
 export const title = route => `Node ${numberOf(route.args[0])}`;
 
@@ -24,8 +24,9 @@ export function view({ node: n, nodes, left }, page) {
   const m = n.machine;
   return html`
     ${crumbs(['Nodes', '#/nodes'])}
-    <div class="head"><h1 tabindex="-1">Node ${n.node}</h1>${nodeState(n)}${n.since ? html`<small>for ${ago(n.since)}</small>` : nothing}
+    <div class="head"><h1 tabindex="-1">Node ${n.node}</h1>${nodeState(n)}${n.since && !(n.state === 'alive' && n.causes) ? html`<small>for ${ago(n.since)}</small>` : nothing}
       ${page.may('administrator') && n.state !== 'removed' ? html`<div class="buttons">${actions(n, nodes, page)}</div>` : nothing}</div>
+    ${causes([n])}
     ${n.state === 'draining' && left ? leaving(n, left) : nothing}
     ${facts(['Leads', count(n.streams_led), 'queues and partitions'], ['Copies', count(n.copies)], ['Disk free', diskFree(n)],
       m.mem_used && ['Memory', bytes(m.mem_used), `of ${bytes(m.mem_limit)}`], m.fd_used && ['Open files', count(m.fd_used), `of ${count(m.fd_total)}`],

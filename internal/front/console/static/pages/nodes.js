@@ -5,7 +5,7 @@ import { ask } from '../dialog.js';
 import { notice, section, state } from '../parts.js';
 import { to } from '../route.js';
 import { table } from '../table.js';
-import { ago, bytes, count, lasting, moment, none, several } from '../text.js';
+import { ago, bytes, count, lasting, moment, none, sentence, several } from '../text.js';
 
 export const title = 'Nodes';
 
@@ -27,7 +27,20 @@ export const numberOf = name => Number(/(\d+)$/.exec(name)?.[1]);
 const tones = { alive: 'ok', leaving: 'warn', draining: 'warn', silent: 'warn', alone: 'bad', dead: 'bad', removed: 'idle' };
 const words = { leaving: 'stopping', silent: 'does not answer', alone: 'hears no majority' };
 
-export const nodeState = n => state(tones[n.state] ?? 'idle', words[n.state] ?? n.state);
+const conditions = { disk_stalled: ['bad', 'disk stalled'], disk_full: ['bad', 'disk full'], disk_slow: ['warn', 'disk slow'],
+  isolated: ['bad', 'isolated'], unreachable: ['warn', 'partially connected'], probation: ['warn', 'on probation'] };
+
+/** A node's state, or for a running node its worst fault. */
+export const nodeState = n => state(...(n.state === 'alive' && conditions[n.causes?.[0].kind]
+  || [tones[n.state] ?? 'idle', words[n.state] ?? n.state]));
+
+/** The faults of running nodes. A broken link is listed at both of its ends, and shown once. */
+export function causes(nodes) {
+  const all = nodes.flatMap(n => n.causes ?? []);
+  if (!all.length) return nothing;
+  return notice(all.some(c => conditions[c.kind]?.[0] === 'bad') ? 'bad' : 'warn',
+    [...new Set(all.map(c => c.text))].map(text => html`<p>${sentence(text)}</p>`));
+}
 
 export const diskFree = n => {
   const free = n.disk_free ?? n.machine?.disk_free;
@@ -47,11 +60,12 @@ export function view([nodes, events], page) {
     ${gone.length ? notice('bad', html`${gone.length === 1 ? `Node ${gone[0].node} of ${there.length} is ${words[gone[0].state] ?? gone[0].state}`
       : `${gone.length} of ${there.length} nodes are away: ${gone.map(n => n.node).join(', ')}`}.`,
       html`<a class="button" href="#/durability?state=down">What is down</a>`) : nothing}
+    ${causes(there)}
     ${table(page, {
       caption: 'Nodes', rows: there, key: n => n.node, sort: 'node',
       columns: [
         { name: 'Node', short: true, sort: 'node', by: n => n.node, cell: n => html`<a href=${to('nodes', n.node)}>Node ${n.node}</a>${n.rack ? html` <small>${n.rack}</small>` : nothing}` },
-        { name: 'State', sort: 'state', by: n => n.state, cell: n => html`${nodeState(n)}${n.since ? html` <small>for ${ago(n.since)}</small>` : nothing}` },
+        { name: 'State', sort: 'state', by: n => n.state, cell: n => html`${nodeState(n)}${n.since && !(n.state === 'alive' && n.causes) ? html` <small>for ${ago(n.since)}</small>` : nothing}` },
         { name: 'Leads', number: true, sort: 'leads', by: n => n.streams_led, cell: n => count(n.streams_led) },
         { name: 'Copies', number: true, sort: 'copies', by: n => n.copies, cell: n => count(n.copies) },
         { name: 'Behind', wide: true, cell: behind },

@@ -13,7 +13,8 @@ export const load = (get, { page, query: q }) => get('trine/v1/objects' + query(
 
 /** What a queue or topic survives now. That it was declared to survive nothing is no fault. */
 export const durability = p => (!p ? nothing : p.state === 'down' ? state('bad', 'down') : p.state === 'single' ? state('idle', p.text === 'one copy' ? p.text : 'no failover')
-  : p.state === 'at_risk' ? state('warn', 'at risk') : state('ok', `survives ${several(p.survives, 'node')}`));
+  : p.state === 'at_risk' ? state('warn', 'at risk') : p.state === 'unknown' ? state('warn', 'risk unknown')
+    : state('ok', `survives ${several(p.survives, 'node')}`));
 
 export function objectTabs(page) {
   const { protocol } = page.route.query;

@@ -4,7 +4,7 @@ import { chart } from '../chart.js';
 import { facts, notice, section, state } from '../parts.js';
 import { to, toGroup, toObject } from '../route.js';
 import { table } from '../table.js';
-import { ago, change, count, none, protocols, rate, several } from '../text.js';
+import { ago, change, count, none, protocols, rate, sentence, several } from '../text.js';
 
 export const title = 'Overview';
 
@@ -18,66 +18,95 @@ const first = 3; // that are named of each node
 const riskAge = 30_000;
 const alive = ({ nodes }) => nodes.filter(n => n.state !== 'dead' && n.state !== 'silent');
 
-/** Asks what the failure of each node would mean, when something has changed or the last answer is old. */
+/** The nodes and zones that may fail next, each with its query for the risk report. */
+const candidates = o => [
+  ...alive(o).map(({ node }) => ({ node, query: `without=${node}` })),
+  ...(o.zones ?? []).map(zone => ({ zone, query: `zone=${encodeURIComponent(zone)}` }))];
+
+/** Asks what each failure would mean. An answer is reused only while the cluster stays healthy and unchanged. */
 async function learnRisks(get, overview, { state: kept, draw }) {
-  const now = JSON.stringify([overview.nodes.map(n => [n.node, n.state]), overview.counts]);
-  if (kept.risks?.now === now && Date.now() - kept.risks.at < riskAge) return;
-  const answers = await Promise.all(alive(overview).map(async ({ node }) => [node, await get(`trine/v1/streams/risk?without=${node}&max=${first}`)]));
+  const now = JSON.stringify([overview.verdict, overview.nodes.map(n => [n.node, n.state]), overview.counts, overview.zones]);
+  if (overview.verdict === 'ok' && kept.risks?.now === now && Date.now() - kept.risks.at < riskAge) return;
+  if (kept.risks?.now !== now) kept.risks = undefined;
+  const answers = await Promise.all(candidates(overview).map(async ({ query }) => [query, await get(`trine/v1/streams/risk?${query}&max=${first}`)]));
   kept.risks = { now, at: Date.now(), of: Object.fromEntries(answers) };
   draw();
 }
 
 export function view(o, page) {
-  const made = Object.values(o.totals ?? {}).some(t => t.objects);
+  const made = o.missing?.includes('objects') || Object.values(o.totals ?? {}).some(t => t.objects);
   return html`
     <h1 tabindex="-1" class="unseen">Overview</h1>
     ${verdict(o, page)}
-    ${figures(o)}
+    ${incomplete(o)}
+    ${o.warnings?.length ? notice('warn', o.warnings.map(w => html`<p><b>Warning:</b> ${w.text}.</p>`)) : nothing}
+    ${o.missing?.includes('objects') ? nothing : figures(o)}
     ${made ? html`<div class="two">${next(o, page)}${looks(o, page)}</div>` : empty()}
     ${o.history?.length ? html`<div class="two">
       <div class="sheet">${chart(page, { name: 'Messages a second', points: o.history, format: rate,
         lines: [{ name: 'in', of: p => p.in }, { name: 'out', of: p => p.out }] })}</div>
       <div class="sheet">${chart(page, { name: 'Waiting in queues', points: o.history, format: count,
         lines: [{ name: 'messages', of: p => p.waiting }] })}</div></div>` : nothing}
-    ${made ? byProtocol(o, page) : nothing}`;
+    ${made && !o.missing?.includes('objects') ? byProtocol(o, page) : nothing}`;
 }
 
-/** What would stop, and what would be lost, if a node failed now. */
+const partNames = { objects: 'queues and topics', clients: 'clients', look: 'consumer lag', history: 'history', refused_10m: 'refused clients' };
+
+/** What is missing from this page because nodes did not answer in time. */
+function incomplete(o) {
+  const missing = [...(o.unanswered ?? []).map(n => `the replicas on node ${n}`), ...(o.missing ?? []).map(part => partNames[part] ?? part)];
+  return missing.length ? notice('warn', html`<p>Not reported in time, and missing from this page: ${missing.join(', ')}.</p>`) : nothing;
+}
+
+/** What would stop, and what would be lost, if a node or a zone failed now. */
 function next(o, page) {
-  const which = (n, all) => (n === undefined ? none : n ? html`<b>${count(n)}</b> <small class="wide">${all.map((one, i) =>
-    html`${i ? ', ' : ''}<a href=${toObject(one)}>${one.name}</a>`)}${n > all.length ? ' …' : ''}</small>` : state('ok', 'nothing'));
-  const rows = alive(o).map(n => ({ node: n.node, ...page.state.risks?.of[n.node] }));
-  const title = `If ${rows.length < o.nodes.length ? 'another' : 'a'} node failed now`;
-  return section(title, table(page, { caption: title, rows, key: r => r.node, columns: [
-    { name: 'Node', short: true, cell: r => (page.may('monitoring') ? html`<a href=${to('nodes', r.node)}>Node ${r.node}</a>` : `Node ${r.node}`) },
-    { name: 'Stops until it is back', cell: r => which(r.stops_count, r.stops) },
-    { name: 'Lost with its disk', cell: r => which(r.loses_count, r.loses) },
+  const unknown = r => (r.unknown_count ? state('warn', `unknown for ${count(r.unknown_count)}`) : nothing);
+  const which = (r, n, all) => (n === undefined ? none : n ? html`<b>${count(n)}</b> <small class="wide">${all.map((one, i) =>
+    html`${i ? ', ' : ''}<a href=${toObject(one)}>${one.name}</a>`)}${n > all.length ? ' …' : ''}</small> ${unknown(r)}`
+    : r.unknown_count ? unknown(r) : state('ok', 'nothing'));
+  const stops = r => (!r.metadata_stops ? which(r, r.stops_count, r.stops)
+    : html`${state('bad', 'metadata')} ${r.stops_count ? which(r, r.stops_count, r.stops) : nothing}`);
+  const rows = candidates(o).map(c => ({ ...c, ...page.state.risks?.of[c.query] }));
+  const name = r => (r.zone !== undefined ? `Zone ${r.zone}`
+    : page.may('monitoring') ? html`<a href=${to('nodes', r.node)}>Node ${r.node}</a>` : `Node ${r.node}`);
+  const title = `If ${alive(o).length < o.nodes.length ? 'another' : 'a'} node ${o.zones ? 'or a zone ' : ''}failed now`;
+  return section(title, table(page, { caption: title, rows, key: r => r.query, columns: [
+    { name: o.zones ? 'Node or zone' : 'Node', short: true, cell: name },
+    { name: 'Stops until it is back', cell: stops },
+    { name: 'Lost with its disk', cell: r => which(r, r.loses_count, r.loses) },
   ] }));
 }
 
 /** What is wrong and what it means, or that nothing is. */
 function verdict(o, page) {
-  const { ok = 0, single = 0, at_risk: risk = 0, down = 0 } = o.counts ?? {};
-  const all = ok + single + risk + down;
+  const { ok = 0, single = 0, at_risk: risk = 0, down = 0, unknown = 0 } = o.counts ?? {};
+  const all = ok + single + risk + down + unknown;
+  const causes = (o.causes ?? []).map(c => html`<p><b>${sentence(c.text)}</b></p>`);
+  const told = ['dead', 'silent', 'no_majority', ...(o.causes ?? []).map(c => c.kind)];
   const bad = risk || down;
   const link = page.may('monitoring') && (bad || single)
     ? html`<a class="button" href=${to('durability', { state: down ? 'down' : risk ? 'at_risk' : 'single' })}>Show them</a>` : nothing;
   if (o.verdict === 'ok') {
     return notice('ok', html`<p><b>All is well.</b> ${several(o.nodes.length, 'node')} ${o.nodes.length === 1 ? 'is' : 'are'} alive${
       all ? html`, ${several(all, 'queue or topic', 'queues and topics')} ${all === 1 ? 'works' : 'work'}` : nothing}${
-      single ? html`; ${count(single)} of them on a single node` : nothing}.</p>`, link);
+      single ? html`; ${count(single)} of them on a single node` : nothing}.</p>${causes}`, link);
   }
   return notice(o.verdict === 'degraded' ? 'warn' : 'bad', html`
     ${o.nodes.filter(n => away[n.state]).map(n => html`<p><b>Node ${n.node} of ${o.nodes.length} ${away[n.state]}</b>${n.since ? html`, for ${ago(n.since)}` : nothing}.</p>`)}
-    ${(o.reasons ?? []).filter(r => !['dead', 'silent', 'no_majority'].includes(r.kind)).map(r => html`<p>${reason(r)}.</p>`)}
+    ${causes}
+    ${(o.reasons ?? []).filter(r => !told.includes(r.kind)).map(r => html`<p>${reason(r)}</p>`)}
     ${o.old || o.verdict === 'unknown' ? html`<p>This node hears no majority: the figures may be old.</p>` : nothing}`, bad ? link : nothing);
 }
 
 const away = { dead: 'is dead', silent: 'does not answer', alone: 'hears no majority' };
-const named = { down: 'down', read_only: 'read-only', one_copy: 'down to one copy', at_risk: 'at risk' };
+const named = { down: 'down', read_only: 'read-only', at_risk: 'at risk' };
+const perPartition = { one_copy: 'down to one copy', one_zone: 'down to one zone', unknown: 'at an unknown risk' };
 
-const reason = r => (named[r.kind] ? html`${several(r.count, 'queue or topic is', 'queues and topics are')} ${named[r.kind]}: ${r.because}`
-  : html`${count(r.count)} ${r.because}`);
+function reason(r) {
+  if (named[r.kind]) return `${several(r.count, 'queue or topic is', 'queues and topics are')} ${named[r.kind]}: ${r.because}.`;
+  if (perPartition[r.kind]) return `${several(r.count, 'queue or partition is', 'queues and partitions are')} ${perPartition[r.kind]}: ${r.because}.`;
+  return ['no_leader', 'metadata_stalled', 'no_vote'].includes(r.kind) ? sentence(r.because) : `${count(r.count)} ${r.because}.`;
+}
 
 function figures(o) {
   const last = o.history?.at(-1) ?? {};
@@ -94,6 +123,7 @@ function figures(o) {
 }
 
 function looks(o, page) {
+  if (!o.look?.length && o.missing?.includes('look')) return section('Needs attention', html`<p class="quiet">Not reported in time.</p>`);
   if (!o.look?.length) return section('Needs attention', html`<p class="quiet">Nothing does: no queue grows, no group falls behind.</p>`);
   const link = l => (l.kind === 'node' ? to('nodes', l.name) : l.kind === 'group' ? toGroup(l) : toObject(l));
   return section('Needs attention', table(page, { caption: 'Needs attention', rows: o.look, key: l => [l.kind, l.protocol, l.vhost, l.name].join('\n'), columns: [
