@@ -14,9 +14,9 @@ import (
 
 func clusterCommand() *cobra.Command {
 	var c client
-	cmd := &cobra.Command{Use: "cluster", Short: "Show and raise the cluster's version"}
+	cmd := &cobra.Command{Use: "cluster", Short: "Manage the cluster version and the failure timeout"}
 	c.flags(cmd)
-	cmd.AddCommand(c.versionCommand(), c.raiseCommand())
+	cmd.AddCommand(c.versionCommand(), c.raiseCommand(), c.failureTimeoutCommand())
 	return cmd
 }
 

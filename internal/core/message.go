@@ -28,10 +28,12 @@ type Beat struct {
 }
 
 // BeatAnswer answers a Beat. A voter of the catalog that answers supports no
-// fencing of the asker for one second.
+// fencing of the asker for Duration.
 type BeatAnswer struct {
 	Seq  uint64
 	Sent Time // as in the Beat
+
+	Duration Time // 0: FailureTimeoutMin
 }
 
 // Suspect says what its sender holds of another node's life.

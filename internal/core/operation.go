@@ -6,6 +6,8 @@ type Operation struct {
 	Elect  *Elect
 	Drain  *Draining
 	Remove *Removal
+
+	FailureTimeoutMs int64 // sets the cluster's failure timeout
 }
 
 // Raise asks for a newer version of the cluster.

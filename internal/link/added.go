@@ -10,6 +10,9 @@ func appendAdded(dst []byte, m core.Message) []byte {
 	if b, ok := m.(*core.Beat); ok {
 		return wire.Append(dst, func(c *wire.Coder) { beatFields(b, c) })
 	}
+	if a, ok := m.(*core.BeatAnswer); ok && a.Duration != 0 {
+		return wire.Append(dst, added(m))
+	}
 	switch b := bodyOf(m).(type) {
 	case *core.Enter:
 		if b.Tried == 0 {
@@ -35,6 +38,9 @@ func added(m core.Message) func(*wire.Coder) {
 	return func(c *wire.Coder) {
 		if b, ok := m.(*core.Beat); ok {
 			beatFields(b, c)
+		}
+		if a, ok := m.(*core.BeatAnswer); ok {
+			wire.Int(c, 1, &a.Duration)
 		}
 		switch b := bodyOf(m).(type) {
 		case *core.Enter:

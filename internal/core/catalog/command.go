@@ -34,6 +34,7 @@ const (
 	kindRemove      kind = 35
 	kindRename      kind = 39
 	kindArrange     kind = 40
+	kindTimeout     kind = 50 // from cluster version 6 on
 )
 
 func begin(k kind) *writer { return &writer{b: []byte{version, byte(k)}} }

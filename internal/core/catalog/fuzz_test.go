@@ -31,6 +31,7 @@ func seeds() [][]byte {
 		Put(by, []core.Change{{Stream: "q1"}, {Stream: "q0", To: "q1"}}),
 		RegisterRun(core.Peer{Node: 5, Disk: 80, Incarnation: 3}, Registration{Witness: true}),
 		Drain(core.Draining{Node: 3, Fewer: true}),
+		SetTimeout(5000), AdvanceTimeout(7),
 		Remove(core.Removal{Node: 3, Force: true, Run: core.Peer{Node: 3, Disk: 48, Incarnation: 3}}),
 		Arrange(Arrangement{Moves: []Relocation{{Stream: 5 << 16, Revision: 5, To: []core.NodeID{2, 1}}},
 			Voters: []core.NodeID{1, 2, 3}, Even: true}),

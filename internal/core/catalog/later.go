@@ -70,6 +70,7 @@ var laters = map[kind]func(*Catalog, *reader) Result{
 	kindDrain:       (*Catalog).applyDrain,
 	kindRemove:      (*Catalog).applyRemove,
 	kindArrange:     (*Catalog).applyArrange,
+	kindTimeout:     (*Catalog).applyTimeout,
 }
 
 // Knows says which cluster versions the program knows; without it, all. What came later is passed

@@ -7,6 +7,7 @@
 // so the lease expires first. Clocks need not agree; they only need to run at the same rate.
 //
 // Each node has both roles. [Holder] is its own lease, and [Grantor] is the support that it gives to others.
+// [Timeout] decides how long that support lasts, also while the cluster's failure timeout changes.
 //
 // The lease gates deliveries, reads, and acknowledgements that not all in-sync replicas back. Stored data
 // is protected by epochs and logs, never by the lease.

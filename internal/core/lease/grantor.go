@@ -1,6 +1,8 @@
 package lease
 
 import (
+	"slices"
+
 	"trine/internal/core"
 	"trine/internal/core/catalog"
 )
@@ -84,7 +86,8 @@ func (g *Grantor) Supports(now core.Time, peer core.NodeID) bool {
 // MayFence reports whether this node may store a command that fences a run. If not, it stops renewing the
 // run's support, so that a later attempt succeeds.
 func (g *Grantor) MayFence(now core.Time, run core.Peer) bool {
-	if g.cluster.Peer(run.Node).ID != run || !g.Supports(now, run.Node) {
+	supported := g.cluster.Peer(run.Node).ID == run && g.Supports(now, run.Node)
+	if !supported && !(slices.Contains(g.inherited, run) && g.inherits(now, run)) {
 		return true
 	}
 	g.HoldOff(now, run.Node)

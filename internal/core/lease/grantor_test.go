@@ -120,3 +120,11 @@ func TestFenceWaitsForTheEndOfSupport(t *testing.T) {
 		}
 	}
 }
+
+func TestFenceWaitsForThePromisesOfAnEarlierRun(t *testing.T) {
+	g := NewGrantor(run(1), cluster{disconnected: true})
+	g.Inherit([]core.Peer{run(2)}, 5*second)
+	if g.MayFence(5*second-1, run(2)) || !g.MayFence(5*second, run(2)) || !g.MayFence(second, run(3)) {
+		t.Error("the fence of node 2, and only that, must wait until 5 s")
+	}
+}

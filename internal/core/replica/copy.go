@@ -197,6 +197,8 @@ type Config struct {
 	// After its answer has changed the caller asks for Ready, and calls Reconnected for a
 	// follower that is no longer suspended.
 	Exclusion func(core.StreamID, core.DiskID) Exclusion
+	// FailureTimeout returns how long a Raft group tolerates silence; nil: one second.
+	FailureTimeout func() core.Time
 	// Doubtful: flushed entries may be missing. A Raft copy then votes for nobody
 	// until it has caught up with a leader.
 	Doubtful bool

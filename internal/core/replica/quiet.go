@@ -77,7 +77,7 @@ func (c *group) wake() {
 	if c.leads {
 		c.excuse()
 		for range beatTicks {
-			c.node.Tick()
+			c.tickRaft()
 		}
 	}
 }

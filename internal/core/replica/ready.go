@@ -124,7 +124,7 @@ func (c *group) install(index core.Index, members raftMembers) {
 
 func (c *group) role(s *raft.SoftState) {
 	c.changed = true
-	c.lead = core.DiskID(s.Lead)
+	c.lead, c.silent = core.DiskID(s.Lead), 0
 	if c.leads = s.RaftState == raft.StateLeader; c.leads {
 		c.start, c.repairing, c.ticks, c.accounts = c.tail.Last(), 0, 0, nil
 		c.owed, c.voters = nil, len(c.members.Voters)
@@ -181,7 +181,7 @@ func (c *group) Tick(now core.Time) {
 	default:
 		c.fed.tick(c.committed)
 		c.pay()
-		c.node.Tick()
+		c.tickRaft()
 		if c.leads {
 			c.look()
 			c.maybeQuiet()

@@ -246,7 +246,7 @@ func (c *group) keeps(m *core.Replicate) bool {
 
 // listen counts a witness's time without a leader. Raft's own clock would have it stand.
 func (c *group) listen() {
-	if c.silent++; c.silent == electionTicks {
+	if c.silent++; c.silent >= c.timeoutTicks() {
 		_ = c.node.ForgetLeader()
 	}
 }

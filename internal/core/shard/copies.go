@@ -136,7 +136,7 @@ func (s *Shard) membersOf(c *copyOf) []core.Member {
 func (s *Shard) openCopy(id core.StreamID, def *core.Stream, rec *core.Recovered) (*copyOf, error) {
 	c := &copyOf{id: id, def: def, mem: stream.NewMemory(), lastWork: s.now.Mono}
 	cfg := replica.Config{Stream: id, Self: s.cfg.Self.Disk, LagMax: s.opt.LagMax,
-		Witness: s.cfg.Witness, Failed: s.failedDisk, Exclusion: s.excludes}
+		Witness: s.cfg.Witness, Failed: s.failedDisk, FailureTimeout: s.failureTimeout, Exclusion: s.excludes}
 	if def == nil {
 		c.raft, c.gen, c.road = true, 1, core.FlushEach
 		cfg.Policy, cfg.Gen, cfg.Members = core.Majority(3), 1, s.cfg.Voters

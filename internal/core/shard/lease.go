@@ -1,6 +1,8 @@
 package shard
 
 import (
+	"cmp"
+
 	"trine/internal/core"
 	"trine/internal/core/catalog"
 	"trine/internal/core/lease"
@@ -20,7 +22,10 @@ func (s *Shard) sure() bool { return s.lease.Current(s.now.Mono, s.machine.Voter
 
 // beginLease assumes at startup that the previous run of this node supported all peers until just now.
 func (s *Shard) beginLease() {
-	s.grantor.Inherit(s.machine.LastRuns(s.agreed.rep.Tail()), s.now.Mono+s.opt.Lease)
+	log := s.agreed.rep.Tail()
+	s.timeout = lease.NewTimeout(s.now.Mono, s.machine.LongestTimeout(log))
+	s.followTimeout()
+	s.grantor.Inherit(s.machine.LastRuns(log), s.now.Mono+s.failureTimeout())
 }
 
 // answerBeat supports the lease of a peer that the failure detector does not suspect.
@@ -28,14 +33,14 @@ func (s *Shard) answerBeat(p *peer, b *core.Beat) {
 	if s.ownHealth().Disk >= core.DiskFull && core.Index(p.stood) > s.agreed.rep.Status().Persisted {
 		return // after a restart this node would not know that it had supported that run
 	}
-	if s.aliveInCatalog(p.id) && !s.condemned(p.id) && s.grantor.Grant(s.now.Mono, p.node, s.opt.Lease) {
-		s.send(p.node, &core.BeatAnswer{Seq: b.Seq, Sent: b.Sent})
+	if d := s.supportDuration(p); s.aliveInCatalog(p.id) && !s.condemned(p.id) && s.grantor.Grant(s.now.Mono, p.node, d) {
+		s.send(p.node, &core.BeatAnswer{Seq: b.Seq, Sent: b.Sent, Duration: d})
 	}
 }
 
 // beatAnswered renews this node's lease.
 func (s *Shard) beatAnswered(p *peer, b *core.BeatAnswer) {
-	a := lease.Answer{From: p.node, Sent: b.Sent, Duration: s.opt.Lease}
+	a := lease.Answer{From: p.node, Sent: b.Sent, Duration: cmp.Or(b.Duration, core.FailureTimeoutMin)}
 	if !s.condemned(s.cfg.Self) && s.lease.Renew(s.now.Mono, s.machine.Voters(), a) {
 		s.leaseAcquired()
 	}

@@ -161,9 +161,7 @@ func (s *Shard) becomeReady(c *copyOf) {
 // claims is which queues ask, this turn, who holds what of theirs.
 type claims struct{ leads []core.Lead }
 
-// claimWait is how long a new leader waits for what others hold.
-const claimWait = core.Second
-
+// claim has a new leader wait, for one failure timeout at most, until all nodes have reported their unacknowledged messages.
 func (s *Shard) claim(c *copyOf) {
 	l := c.lender
 	l.claim = map[core.NodeID]struct{}{}
@@ -179,7 +177,7 @@ func (s *Shard) claim(c *copyOf) {
 	}
 	s.claims.leads = append(s.claims.leads,
 		core.Lead{Stream: c.id, Gen: c.gen, Epoch: c.epoch, Leader: s.cfg.Self.Node})
-	s.timers.Add(s.now.Mono+claimWait, func() { s.claimed(c, l) })
+	s.timers.Add(s.now.Mono+s.failureTimeout(), func() { s.claimed(c, l) })
 }
 
 func (s *Shard) claimed(c *copyOf, l *lender) {

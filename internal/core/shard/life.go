@@ -33,8 +33,8 @@ type peer struct {
 	relaying relaying
 }
 
-// leaseGrace is how long attachments outlive the link to their node.
-const leaseGrace = 3 * core.Second
+// leaseGrace returns how long attachments outlive the link to their node.
+func (s *Shard) leaseGrace() core.Time { return s.failureTimeout() + 2*core.Second }
 
 func (s *Shard) peer(n core.NodeID) *peer {
 	p := s.peers[n]
@@ -128,7 +128,7 @@ func (s *Shard) linkDown(id core.Peer, gone bool) {
 		s.runLane()
 		s.out.Dials = append(s.out.Dials, p.node)
 		run, lost := p.id.Incarnation, p.lost
-		s.timers.Add(lost+leaseGrace, func() {
+		s.timers.Add(lost+s.leaseGrace(), func() {
 			if !p.up && p.lost == lost || p.id.Incarnation != run {
 				s.detachNode(run, (*queue.Queue).DetachNode)
 			}
@@ -171,6 +171,7 @@ func (s *Shard) beat() {
 	s.tendStranded()
 	s.tendAlone()
 	s.tendVersion()
+	s.advanceTimeout()
 	s.tendMembers()
 	s.register()
 	s.resendProposals(false)

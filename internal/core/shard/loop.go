@@ -19,8 +19,6 @@ import (
 // The defaults of Options.
 const (
 	beatDefault      = 100 * core.Millisecond
-	silenceDefault   = core.Second
-	leaseDefault     = core.Second
 	lagMaxDefault    = 10 * core.Second
 	tailBytesDefault = 4 << 20
 )
@@ -106,8 +104,10 @@ type Shard struct {
 	cramped            bool // its disk has hardly room for more
 	beganAt            core.Time
 
-	lease   lease.Holder
-	grantor lease.Grantor
+	lease            lease.Holder
+	grantor          lease.Grantor
+	timeout          lease.Timeout
+	advancingTimeout bool // a proposal is in flight
 
 	elections   election.Scheduler[*copyOf]
 	electionsAt core.Time // when they run next; 0: no group is leaderless
@@ -149,7 +149,7 @@ func New(cfg Config) (*Shard, error) {
 		holdings: map[core.ConsumerID]*holding{}, votes: map[core.StreamID]core.HardState{},
 	}
 	s.lease, s.grantor = lease.NewHolder(cfg.Self.Disk), lease.NewGrantor(cfg.Self, leasePeers{s})
-	s.detector, s.excludes = health.New(cfg.Self.Node, s.opt.Silence), s.exclusion
+	s.detector, s.excludes = health.New(cfg.Self.Node, core.FailureTimeoutMin), s.exclusion
 	if cfg.Witness {
 		s.opt.TailBytes = min(s.opt.TailBytes, witnessTail)
 	}
@@ -163,8 +163,6 @@ func New(cfg Config) (*Shard, error) {
 
 func (o Options) withDefaults() Options {
 	o.Beat = cmp.Or(o.Beat, beatDefault)
-	o.Silence = cmp.Or(o.Silence, silenceDefault)
-	o.Lease = cmp.Or(o.Lease, leaseDefault)
 	o.LagMax = cmp.Or(o.LagMax, lagMaxDefault)
 	o.EvenAfter = cmp.Or(o.EvenAfter, evenAfter)
 	o.TailBytes = cmp.Or(o.TailBytes, tailBytesDefault)

@@ -239,8 +239,6 @@ type Config struct {
 // Options are the shard's times and bounds; zero fields take the defaults.
 type Options struct {
 	Beat       core.Time    // 100 ms: between heartbeats
-	Silence    core.Time    // 1 s: without a heartbeat a node is suspected
-	Lease      core.Time    // 1 s: counted from the sending of a heartbeat that a majority answered
 	LagMax     core.Time    // 10 s: a copy that lags longer leaves the in-sync set
 	TailBytes  int          // 4 MiB: of a stream's tail in memory; then it makes a checkpoint
 	TailsBytes int          // 64 MiB: of all tails together; above it each makes one at its share

@@ -68,6 +68,7 @@ func (s *Shard) catalogChanged() {
 	ch := &s.changes
 	s.machine.Changes(ch)
 	s.showVersion()
+	s.followTimeout()
 	for _, st := range ch.Gone {
 		s.gone(st)
 	}

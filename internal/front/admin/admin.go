@@ -67,6 +67,7 @@ func New(log *slog.Logger) *Admin {
 	a.mux.HandleFunc("GET /api/trine/v1/events", a.serve(gate.Describe, a.recent))
 	a.mux.HandleFunc("GET /api/trine/v1/cluster", a.serve(gate.Describe, a.cluster))
 	a.mux.HandleFunc("POST /api/trine/v1/cluster/version", a.serve(gate.Alter, a.raise))
+	a.mux.HandleFunc("PUT /api/trine/v1/cluster/failure-timeout", a.serve(gate.Alter, a.setFailureTimeout))
 	a.mux.HandleFunc("GET /api/trine/v1/health", a.serve(gate.Describe, a.health))
 	a.mux.HandleFunc("GET "+nodePartPath, a.answer(a.nodePart))
 	a.mux.HandleFunc("GET /api/trine/v1/nodes/leaving", a.serve(gate.Describe, a.leaving))

@@ -12,6 +12,8 @@ type Cluster struct {
 	Version int     `json:"version"`
 	Next    int     `json:"next,omitempty"` // a newer one that the asked node knows
 	Nodes   []Knows `json:"nodes"`
+
+	FailureTimeout FailureTimeout `json:"failure_timeout"`
 }
 
 // Knows is what a node's last run said of its program.
@@ -29,7 +31,7 @@ type Raise struct {
 }
 
 func (a *Admin) cluster(c *side, _ *http.Request) (any, error) {
-	v := Cluster{Version: c.Cluster().Version(), Nodes: []Knows{}}
+	v := Cluster{Version: c.Cluster().Version(), Nodes: []Knows{}, FailureTimeout: failureTimeoutOf(c.Cluster())}
 	if v.Version < core.ClusterVersion {
 		v.Next = core.ClusterVersion
 	}

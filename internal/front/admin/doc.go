@@ -5,7 +5,8 @@
 //	GET   /metrics                      for Prometheus
 //	GET   /api/trine/v1/health          Health: what is wrong, and what one more failure would do;
 //	                                    ?names=N of each kind, ?streams=P with those streams
-//	GET   /api/trine/v1/cluster         Cluster: its version
+//	GET   /api/trine/v1/cluster         Cluster: its version and failure timeout
+//	PUT   /api/trine/v1/cluster/failure-timeout  SetFailureTimeout; gives FailureTimeout
 //	POST  /api/trine/v1/cluster/version Raise: a newer one; gives Cluster
 //	GET   /api/trine/v1/nodes           []Node; ?all=1 with removed ones
 //	POST  /api/trine/v1/nodes/drain     Drain: everything leaves a node; gives Leaving

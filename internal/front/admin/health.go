@@ -28,6 +28,8 @@ type Health struct {
 	Next    []string     `json:"next"` // steps for an operator
 	Streams []Stream     `json:"streams,omitempty"`
 
+	FailureTimeout FailureTimeout `json:"failure_timeout,omitzero"`
+
 	Stranded []Stranded `json:"stranded,omitempty"` // need trine stream elect
 
 	Causes     []Cause       `json:"causes"`               // faults of nodes that are still running
@@ -132,7 +134,7 @@ func (s *side) judge(said *told, names int) (*Health, []Stream) {
 	found, nodes := s.Streams().List(""), s.heard(said)
 	all := s.describe(found, nodes, said)
 	h := sum(nodes, found, all, said, names)
-	h.Asked = s.Self().Node
+	h.Asked, h.FailureTimeout = s.Self().Node, failureTimeoutOf(s.Cluster())
 	return h, all
 }
 

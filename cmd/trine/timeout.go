@@ -1,0 +1,77 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"trine/cmd/trine/term"
+	"trine/internal/core"
+	"trine/internal/front/admin"
+)
+
+func (c *client) failureTimeoutCommand() *cobra.Command {
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:   "failure-timeout [DURATION]",
+		Short: "Show or set how long a node may be silent before it is replaced",
+		Long: fmt.Sprintf("Show or set how long a node may be silent before the cluster replaces it.\n\n"+
+			"The default is %v, which is also the minimum; the maximum is %v. A longer timeout avoids elections\n"+
+			"during short network outages between sites, but delays the failover when a node hangs or is cut off.\n"+
+			"A process that crashes is replaced at once under every setting.\n\n"+
+			"The setting applies to all nodes, takes effect without a restart, and is stored in the cluster metadata.",
+			time.Duration(core.FailureTimeoutMin), time.Duration(core.FailureTimeoutMax)),
+		Example: "  trine cluster failure-timeout\n  trine cluster failure-timeout 5s",
+		Args:    cobra.MaximumNArgs(1),
+		RunE: func(_ *cobra.Command, args []string) error {
+			t, err := c.failureTimeout(args)
+			if err != nil {
+				return err
+			}
+			if asJSON {
+				return printJSON(t)
+			}
+			printFailureTimeout(t)
+			return nil
+		},
+	}
+	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
+	return cmd
+}
+
+// failureTimeout returns the failure timeout, after setting it if args has a duration.
+func (c *client) failureTimeout(args []string) (t admin.FailureTimeout, err error) {
+	var ask admin.SetFailureTimeout
+	if len(args) > 0 {
+		d, err := time.ParseDuration(args[0])
+		if err != nil || d%time.Millisecond != 0 {
+			return t, fmt.Errorf("invalid duration %q (use a unit, such as 5s or 2500ms)", args[0])
+		}
+		ask.TimeoutMs = d.Milliseconds()
+	}
+	var v admin.Cluster
+	if err := c.call("GET", "cluster", nil, nil, &v); err != nil {
+		return t, err
+	}
+	if v.FailureTimeout.TimeoutMs == 0 {
+		return t, errors.New("the node runs an earlier release, whose failure timeout is fixed at 1s; upgrade it first")
+	}
+	if len(args) == 0 {
+		return v.FailureTimeout, nil
+	}
+	err = c.call("PUT", "cluster/failure-timeout", nil, ask, &t)
+	return t, err
+}
+
+func printFailureTimeout(t admin.FailureTimeout) {
+	ms := func(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
+	term.Printf("The failure timeout is %v.\n", ms(t.TimeoutMs))
+	if t.LeaseMs < t.TimeoutMs {
+		term.Printf("Leases last %v until all running nodes have applied the change.\n", ms(t.LeaseMs))
+	}
+	if t.WaitMs > t.TimeoutMs {
+		term.Printf("The previous timeout applies until all running nodes have had the change for %v.\n", ms(t.WaitMs))
+	}
+}
