@@ -14,17 +14,18 @@ import (
 
 // cluster is three nodes with real shards over real sockets, on disks in memory.
 type cluster struct {
-	t     *testing.T
-	at    map[core.NodeID]string
-	disks map[core.NodeID]*journal.MemFS
-	nodes map[core.NodeID]*Node
-	log   *lines
+	t      *testing.T
+	at     map[core.NodeID]string
+	disks  map[core.NodeID]*journal.MemFS
+	faults map[core.NodeID]*journal.FaultFS // around the disks of the running nodes
+	nodes  map[core.NodeID]*Node
+	log    *lines
 }
 
 func newCluster(t *testing.T, n int) *cluster {
 	t.Helper()
 	c := &cluster{t: t, at: map[core.NodeID]string{}, disks: map[core.NodeID]*journal.MemFS{},
-		nodes: map[core.NodeID]*Node{}, log: &lines{}}
+		faults: map[core.NodeID]*journal.FaultFS{}, nodes: map[core.NodeID]*Node{}, log: &lines{}}
 	for i, a := range freeAddresses(t, n) {
 		id := core.NodeID(i + 1)
 		c.at[id], c.disks[id] = a, journal.NewMemFS()
@@ -73,7 +74,8 @@ var clusterMu sync.Mutex // guards cluster.nodes while nodes start at once
 func (c *cluster) start(id core.NodeID) {
 	c.t.Helper()
 	log := slog.New(slog.NewTextHandler(c.log, nil)).With("node", id)
-	n, err := Start(c.t.Context(), Config{Node: id, Dir: "disk", FS: c.disks[id], Listen: c.at[id],
+	fs := journal.NewFaultFS(c.disks[id])
+	n, err := Start(c.t.Context(), Config{Node: id, Dir: "disk", FS: fs, Listen: c.at[id],
 		Peers: c.at, Log: log})
 	if err != nil {
 		c.t.Errorf("start node %d: %v", id, err)
@@ -81,7 +83,7 @@ func (c *cluster) start(id core.NodeID) {
 	}
 	clusterMu.Lock()
 	defer clusterMu.Unlock()
-	c.nodes[id] = n
+	c.nodes[id], c.faults[id] = n, fs
 }
 
 // define makes a stream and gives it as node id knows it.

@@ -81,18 +81,13 @@ func take(ch *amqp.Channel, name string) (all []amqp.Delivery, err error) {
 		return nil, err
 	}
 	for {
-		// On a busy machine, the first delivery after a start can be late while the queue reports no ready messages.
-		quiet := 400 * time.Millisecond
-		if len(all) == 0 {
-			quiet = 3 * time.Second
-		}
 		select {
 		case d, ok := <-in:
 			if !ok {
 				return all, fmt.Errorf("%s: its consumer was ended after %d", name, len(all))
 			}
 			all = append(all, d)
-		case <-time.After(quiet):
+		case <-time.After(400 * time.Millisecond):
 			q, err := ch.QueueDeclarePassive(name, true, false, false, false, nil)
 			if err == nil && q.Messages > 0 {
 				continue

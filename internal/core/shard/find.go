@@ -215,7 +215,7 @@ func (s *Shard) inspect(m *core.InspectAsk, done func(core.QueueInfo, error)) {
 		try: func() bool {
 			c, err := s.lending("inspect", m.Stream)
 			if err == nil {
-				done(c.q.Inspect(), nil)
+				done(c.inspectQueue(), nil)
 			}
 			return err == nil
 		},

@@ -128,7 +128,7 @@ func (s *Shard) requested(p *peer, m *core.Request) {
 		var info core.QueueInfo
 		c, err := s.lending("inspect", b.Stream)
 		if err == nil {
-			info = c.q.Inspect()
+			info = c.inspectQueue()
 		}
 		s.respond(p, id, err, &info)
 	case *core.Question:
