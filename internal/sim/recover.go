@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"io"
 
 	"trine/internal/core"
@@ -61,7 +62,7 @@ func (w *World) voters() (ms []core.Member) {
 		}
 		return ms
 	}
-	for _, o := range w.Nodes {
+	for _, o := range w.Nodes[:cmp.Or(w.founders, len(w.Nodes))] {
 		ms = append(ms, core.Member{Node: o.ID, Disk: firstDisk(o.ID), InSync: true})
 	}
 	return ms

@@ -45,6 +45,8 @@ type World struct {
 	filled   int             // bytes of bodies that copies were sent
 	ended    func(n *Node)   // a node stopped by itself
 
+	founders int // the first so many nodes form the cluster, and the others join it; 0: all form it
+
 	recovered *recovery.Outcome // of the last recovery from a lost majority; nil: there was none
 }
 

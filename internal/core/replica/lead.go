@@ -30,6 +30,8 @@ type peer struct {
 	wishAt core.Time
 	denied int // wishes to add that were refused since Reconnected, or since one was taken
 
+	join joining
+
 	state   uint8
 	down    bool // does not answer: left alone
 	waiting bool // probe, install: for the answer
@@ -56,7 +58,7 @@ type flight struct {
 
 // counts says whether an entry must be on this copy to hold: if the catalog has it in
 // sync, or may come to have it so before this leader hears of it.
-func (p *peer) counts() bool { return p.inSync || p.adding || p.asked > 0 }
+func (p *peer) counts() bool { return p.inSync || p.adding || p.asked > 0 || p.join.active }
 
 func (p *peer) probe(next core.Index) {
 	p.state, p.waiting, p.next = probe, false, next
@@ -251,6 +253,7 @@ func (c *following) mark(p *peer) {
 	case p.match >= last:
 		p.caughtAt, p.mark = c.now, 0
 	case p.mark != 0 && p.match >= p.mark:
+		c.beginJoin(p)
 		p.caughtAt, p.mark, p.markAt = p.markAt, last, c.now
 	case p.mark == 0:
 		p.mark, p.markAt = last, c.now
@@ -318,6 +321,7 @@ func (c *following) Wished(w InSyncChange, taken bool) {
 
 // tickPeer asks again what was not answered, and tells what holds.
 func (c *following) tickPeer(p *peer) {
+	c.endJoin(p)
 	c.wish(p)
 	if p.down {
 		return

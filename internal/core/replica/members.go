@@ -68,6 +68,7 @@ func (c *group) look() {
 		return
 	}
 	voters := 0
+	c.recent = recentCommits{c.recent[1], c.committed}
 	last := c.tail.Last()
 	c.eachPeer(func(p peerView) {
 		a := c.account(p.disk)
@@ -259,11 +260,11 @@ func (c *group) changing() bool {
 	return false
 }
 
-// ripe says whether a learner has all that holds: as a voter it holds nobody up.
+// ripe reports whether a learner has what was committed a moment ago, so that it delays nothing as a voter.
 func (c *group) ripe(d core.DiskID) bool {
 	ok := false
 	c.eachPeer(func(p peerView) {
-		has := p.flows && p.match >= c.committed || c.isWitness(d) && p.match > 0
+		has := p.flows && p.match >= min(c.committed, max(c.start, c.recent[0])) || c.isWitness(d) && p.match > 0
 		ok = ok || p.disk == d && p.active && has
 	})
 	return ok

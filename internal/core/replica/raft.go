@@ -59,13 +59,14 @@ type group struct {
 	quiet     bool
 	busyAt    core.Time // when something last happened
 	doubtful  bool
-	repairing core.DiskID // leads: who lost what it had said to have
-	ticks     int         // leads: since the last look at the members
-	accounts  []account   // leads
-	inquiry   inquiry     // leads
-	fed       feeding     // leads: the witnesses
-	silent    int         // witness: ticks without a word of the leader
-	confirmed uint64      // leads: the number under which a majority was heard last
+	repairing core.DiskID   // leads: who lost what it had said to have
+	ticks     int           // leads: since the last look at the members
+	accounts  []account     // leads
+	recent    recentCommits // leads
+	inquiry   inquiry       // leads
+	fed       feeding       // leads: the witnesses
+	silent    int           // witness: ticks without a word of the leader
+	confirmed uint64        // leads: the number under which a majority was heard last
 }
 
 // wait is what raft wants told once a write is complete.
