@@ -111,7 +111,7 @@ func (c *config) flags(f *pflag.FlagSet) {
 		"file with the secret by which the cluster's nodes know each other: see trine secret")
 	f.BoolVar(&c.SecretOptional, "secret-optional", c.SecretOptional,
 		"nodes without the secret may join, too: while a cluster is given one")
-	f.StringVar(&c.Rack, "rack", c.Rack, "copies of a stream are spread over racks")
+	f.StringVar(&c.Rack, "rack", c.Rack, "this node's failure zone; replicas and voters are spread over zones")
 	f.StringVar(&c.LogLevel, "log-level", c.LogLevel, "debug, info, warn or error")
 	f.StringVar(&c.Pprof, "pprof", c.Pprof, "loopback host:port for Go's profiles (default: none)")
 	c.memoryFlag(f)

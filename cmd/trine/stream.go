@@ -123,7 +123,7 @@ func (c *client) alterCommand() *cobra.Command {
 		Args:    one("a stream's name as `trine stream list` shows it", "kafka/greetings/0 --mode majority"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if ch == (admin.Change{}) {
-				return errors.New("nothing to change is named: --mode, --copies, --min-in-sync or --flush")
+				return errors.New("nothing to change is named: --mode, --copies, --min-in-sync, --min-zones or --flush")
 			}
 			var s admin.Stream
 			if err := c.call("PATCH", "streams", url.Values{"name": {args[0]}}, ch, &s); err != nil {
@@ -135,6 +135,7 @@ func (c *client) alterCommand() *cobra.Command {
 	cmd.Flags().StringVar(&ch.Mode, "mode", "", "single, mirror, majority, insync, primary or pair")
 	cmd.Flags().IntVar(&ch.Copies, "copies", 0, "how many")
 	cmd.Flags().IntVar(&ch.MinInSync, "min-in-sync", 0, "how many must be in sync")
+	cmd.Flags().IntVar(&ch.MinZones, "min-zones", 0, "number of zones that must have a write before it is acknowledged (1: no minimum)")
 	cmd.Flags().StringVar(&ch.Flush, "flush", "", "each (on disk before it is acknowledged) or lazy")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the stream as JSON")
 	return cmd

@@ -97,6 +97,10 @@ func TestMinZonesIsEnforcedAndBackedUpForEveryProtocol(t *testing.T) {
 			t.Fatalf("%s: %v", protocol, err)
 		}
 	}
+	altered, err := nodes.Trine("stream", "alter", "kafka/zoned/0", "--flush", "each", "--json", "--http", hosts[0]+":15672")
+	if err != nil || !strings.Contains(altered, `"min_zones": 3`) {
+		t.Errorf("another change must keep the minimum: %v\n%s", err, altered)
+	}
 	file := filepath.Join(t.TempDir(), "backup")
 	if _, err := nodes.Trine("backup", "create", file, "--http", hosts[0]+":15672"); err != nil {
 		t.Fatal(err)

@@ -79,3 +79,25 @@ func BenchmarkDecodeOf10000Streams(b *testing.B) {
 		}
 	}
 }
+
+// BenchmarkPlace10000Partitions compares the placement rules of the last cluster versions on nine nodes in three zones.
+func BenchmarkPlace10000Partitions(b *testing.B) {
+	cs := make([]core.Change, 10000)
+	for i := range cs {
+		cs[i].Define = &core.Definition{Name: fmt.Sprint("kafka/clicks/", i), Policy: core.InSync(3, 2, core.FlushLazy)}
+	}
+	command := Put(core.Peer{}, cs)
+	for _, version := range []int{spreadVersion, core.ZonesVersion} {
+		b.Run(fmt.Sprint("version", version), func(b *testing.B) {
+			for b.Loop() {
+				c := New(1, []core.Member{{Node: 1, Disk: 16, InSync: true}})
+				c.Apply(1, Raise(core.Raise{To: version}))
+				for id := core.NodeID(1); id <= 9; id++ {
+					c.Apply(c.applied+1, Register(core.Peer{Node: id, Disk: core.DiskID(id) * 16, Incarnation: 1},
+						Registration{Rack: fmt.Sprint(id % 3)}))
+				}
+				c.Apply(c.applied+1, command)
+			}
+		})
+	}
+}

@@ -254,6 +254,21 @@ func TestTwoSitesGiveRaftGroupsFourReplicasAndTheWitness(t *testing.T) {
 	}
 }
 
+func TestManualPlacementSurvivesACheckpoint(t *testing.T) {
+	z := newZonedCluster(t, core.ClusterVersion, "aabb")
+	z.define("s", core.Mirror(2, core.FlushEach), 1, 3)
+	z.must(Move("s", []core.NodeID{1, 2}))
+	z.converge()
+	z.want("moved", "s", "aa")
+	if !again(t, z.c).ByName("s").Manual {
+		t.Error("an operator's move is not recorded")
+	}
+	z.must(Put(core.Peer{}, []core.Change{{Stream: "s", Alter: &core.Alteration{At: []core.NodeID{1, 4}}}}))
+	if z.c.ByName("s").Manual {
+		t.Error("a front end's placement counts as an operator's")
+	}
+}
+
 func TestWitnessInAnotherZoneIsPreferred(t *testing.T) {
 	z := newZonedCluster(t, core.ClusterVersion, "aabbA")
 	z.define("raft", core.Majority(4))

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -44,6 +45,7 @@ type Stream struct {
 	Mode      string        `json:"mode"`
 	Copies    int           `json:"copies"` // asked for
 	MinInSync int           `json:"min_in_sync"`
+	MinZones  int           `json:"min_zones,omitempty"`
 	Flush     string        `json:"flush"` // each or lazy
 	Queue     bool          `json:"queue"`
 	Leader    core.NodeID   `json:"leader"` // 0: none
@@ -96,6 +98,7 @@ type Change struct {
 	Mode      string `json:"mode"`
 	Copies    int    `json:"copies"`
 	MinInSync int    `json:"min_in_sync"`
+	MinZones  int    `json:"min_zones,omitempty"` // 1 removes the minimum
 	Flush     string `json:"flush"`
 }
 
@@ -273,7 +276,7 @@ func synced(ctx context.Context, c front.Cluster) error {
 // describe tells of a stream what the catalog and who lives say of it: what counts is alive.
 func describe(s *core.Stream, o *core.Outlook, leader *core.Survey) Stream {
 	d := Stream{Name: s.Name, ID: s.ID, Mode: s.Policy.Mode(), Copies: s.Policy.Copies,
-		MinInSync: s.Policy.MinInSync, Flush: flushName(s.Policy.Flush), Queue: s.Queue != nil,
+		MinInSync: s.Policy.MinInSync, MinZones: s.Policy.MinZones, Flush: flushName(s.Policy.Flush), Queue: s.Queue != nil,
 		Epoch: s.Epoch, Kind: int(s.Gen), Changing: s.Changing}
 	for _, m := range s.Members {
 		alive := o.Alive(m.Disk)
@@ -378,6 +381,10 @@ func (ch Change) apply(p core.Policy) (core.Policy, error) {
 		return p, &core.Error{Op: "alter stream", Kind: core.Invalid, Detail: fmt.Sprintf(
 			"mode %q is none of single, mirror, majority, insync, primary, pair", mode)}
 	}
+	if ch.MinZones < 0 {
+		return p, core.Fail("alter stream", core.Invalid, "min_zones must be positive, not %d", ch.MinZones)
+	}
+	next = next.WithMinZones(cmp.Or(ch.MinZones, p.MinZones))
 	return next, next.Check()
 }
 
