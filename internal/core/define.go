@@ -125,6 +125,13 @@ type Change struct {
 	IfID   StreamID    // 0, or the id that Stream must have
 }
 
+// NeedsLease reports whether the stream stops on a node that has no contact with a majority, because another node
+// may take over. A log with a single replica has no other candidate, even if its policy holds elections.
+func (s *Stream) NeedsLease() bool {
+	soleReplica := s.Policy.Copies == 1 && len(s.Members) == 1 && s.Queue == nil && !s.Policy.Raft()
+	return s.Policy.Election != ElectNone && !soleReplica
+}
+
 // NodeInfo is what the cluster knows of a node.
 type NodeInfo struct {
 	Peer
@@ -139,6 +146,7 @@ type NodeInfo struct {
 	Cramped   bool  // its disk has hardly room: streams that no other node has take nothing new
 	Doubted   bool  // not heard of lately; of Self: it hears no majority, or has no lease
 	Silent    bool  // this node hears nothing of it, whatever the others do
+	Gone      bool  // it is Silent, and its address refused a connection: its process has probably ended
 	Since     Stamp // since when it is as it is, as this node saw it; 0: longer than this node runs
 	Rack      string
 	Addresses map[string]string // a front end's name to host:port, "" host: what the client dialled

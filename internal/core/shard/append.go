@@ -167,7 +167,7 @@ func leaseOver(c *copyOf, k core.Kind) *core.Error {
 // deposed says whether another may lead by now what c led: its node's lease is over.
 // Before a run's first lease it leads by an election that came after its start.
 func (s *Shard) deposed(c *copyOf) bool {
-	return c.def.Policy.Election != core.ElectNone && s.leaseExpired()
+	return c.def.NeedsLease() && s.leaseExpired()
 }
 
 // closed says why a copy takes no new batch now, nil where it does.
@@ -223,7 +223,7 @@ func (s *Shard) acknowledge(c *copyOf) {
 	}
 	st := c.rep.Status()
 	free := c.def == nil || c.raft || // under Raft it waits for the majority
-		s.certain(c) && (!s.doubtsSelf || c.def.Policy.Election == core.ElectNone)
+		s.certain(c) && (!s.doubtsSelf || !c.def.NeedsLease())
 	keep, held := c.acks[:0], c.held()
 	zoned := c.def != nil && c.def.Policy.MinZones > 0
 	for i := range c.acks {

@@ -74,7 +74,7 @@ func (s *Shard) askSure() {
 // none can yet.
 func (s *Shard) certain(c *copyOf) bool {
 	switch {
-	case c.def != nil && c.def.Policy.Election == core.ElectNone:
+	case c.def != nil && !c.def.NeedsLease():
 		return true
 	case c.raft:
 		return s.leased() && s.confirmed(c)

@@ -13,6 +13,7 @@ type sight struct {
 func (s *Shard) sighted(n *core.NodeInfo) {
 	p := s.peers[n.Node]
 	n.Silent = !n.Self && p != nil && p.Suspected()
+	n.Gone = n.Silent && p.Gone()
 	there := n.Reachable()
 	if n.Self {
 		there = n.Alive && !n.Doubted

@@ -1,0 +1,49 @@
+package sim
+
+import (
+	"testing"
+
+	"trine/internal/core"
+	"trine/internal/core/shard"
+)
+
+func TestSoleReplicaAcceptsWritesWhileIsolatedAndKeepsThem(t *testing.T) {
+	t.Parallel()
+	w := start(t, 1, 3)
+	st := define(t, w, w.Nodes[0], core.Definition{Name: "s", Policy: core.InSync(1, 1, core.FlushLazy), At: []core.NodeID{2}})
+	n := w.Nodes[1]
+	leads := func() bool { s := n.Streams["s"]; return s != nil && s.Leader == 2 && n.Member && !n.info(2).Doubted }
+	var last sentAt
+	send := func(when string, ack core.Ack, want core.Offset) {
+		t.Helper()
+		last = sentAt{}
+		n.Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, Batch: batch(t, "x"), Here: true, Ack: ack,
+			WaitMax: 20 * core.Second, To: &last}}})
+		if !w.Until(core.Second, func() bool { return last.told }) || last.err != nil || last.base != want {
+			t.Fatalf("%s: got %+v, want offset %d", when, last, want)
+		}
+	}
+	w.Until(5*core.Second, leads)
+	send("before the cut", core.AckCommit, 0)
+	silence(w, 2, true)
+	if !w.Until(5*core.Second, func() bool { return !w.Nodes[0].info(2).Alive }) {
+		t.Fatal("node 2 was not declared failed")
+	}
+	send("isolated, acks=all", core.AckCommit, 1)
+	send("isolated, acks=1", core.AckLeader, 2)
+	silence(w, 2, false)
+	w.Run(5 * core.Second)
+	if !w.Until(10*core.Second, leads) {
+		t.Fatal("node 2 does not lead again")
+	}
+	send("after the repair", core.AckCommit, 3)
+}
+
+// sentAt records the outcome of one append.
+type sentAt struct {
+	told bool
+	base core.Offset
+	err  error
+}
+
+func (s *sentAt) Appended(_ uint64, a core.Appended, err error) { *s = sentAt{true, a.Base, err} }
