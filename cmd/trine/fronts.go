@@ -54,6 +54,7 @@ func (s *server) serveProtocols(l *live, memory *limits, forClients *tls.Config)
 	s.host = h
 	s.admin.Count(h.Traffic)
 	h.Closing(h.Traffic.Follow(seam.Streams(), h.Clock))
+	h.Closing(front.RedirectStranded(seam.Cluster(), s.admin.Roster(), h.Clock, s.log))
 	s.exposeMetrics()
 	for i, p := range c.protocols {
 		h.Protocol = protocols[i].Protocol

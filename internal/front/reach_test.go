@@ -1,0 +1,139 @@
+package front
+
+import (
+	"slices"
+	"testing"
+
+	"trine/internal/core"
+)
+
+// voters returns n running voters, of which the first is this node.
+func voters(n int) (nodes []core.NodeInfo) {
+	for i := range n {
+		nodes = append(nodes, core.NodeInfo{Peer: core.Peer{Node: core.NodeID(i + 1)}, Alive: true, Voter: true, Self: i == 0})
+	}
+	return nodes
+}
+
+// observeFor shows a tracker the same nodes every 100 ms, and returns its last result.
+func observeFor(t *ReachTracker, now *core.Time, d core.Time, nodes []core.NodeInfo) (r *Reach) {
+	for end := *now + d; *now < end; *now += 100 * core.Millisecond {
+		r = t.Observe(*now, nodes, core.Second)
+	}
+	return r
+}
+
+func TestRepeatedShortInterruptionsAreNotReported(t *testing.T) {
+	for name, interrupt := range map[string]func(*core.NodeInfo){
+		"no lease":    func(n *core.NodeInfo) { n.Doubted = true },
+		"isolated":    func(n *core.NodeInfo) { n.Health.Isolated = true },
+		"unreachable": func(n *core.NodeInfo) { n.Health.Unreachable = []core.NodeID{2} },
+	} {
+		var tracker ReachTracker
+		now, interrupted := core.Second, voters(3)
+		interrupt(&interrupted[0])
+		for range 5 {
+			if r := observeFor(&tracker, &now, 800*core.Millisecond, interrupted); r != nil {
+				t.Fatalf("%s for 700 ms: got %+v, want nil", name, r)
+			}
+			observeFor(&tracker, &now, 100*core.Millisecond, voters(3))
+		}
+		r := observeFor(&tracker, &now, 2*core.Second, interrupted)
+		if r == nil {
+			t.Fatalf("%s for 2 s is not reported", name)
+		}
+		if later := observeFor(&tracker, &now, core.Second, interrupted); later.Since != r.Since {
+			t.Errorf("%s: Since moved from %d to %d", name, r.Since, later.Since)
+		}
+		if r := tracker.Observe(now, voters(3), core.Second); r != nil {
+			t.Errorf("%s, after the repair: got %+v, want nil", name, r)
+		}
+	}
+}
+
+func TestReachTellsWhichStreamsAreServed(t *testing.T) {
+	stream := func(p core.Policy, leader core.NodeID) *core.Stream {
+		return &core.Stream{Definition: core.Definition{Policy: p}, Leader: leader}
+	}
+	single := core.Single(core.FlushEach)
+	streams := []*core.Stream{stream(single, 1), stream(single, 2), stream(single, 3), stream(single, 0),
+		stream(core.Majority(3), 1), stream(core.Mirror(3, core.FlushEach), 2), stream(core.Majority(3), 3)}
+	for _, c := range []struct {
+		name       string
+		size       int
+		change     func(n []core.NodeInfo)
+		served     []int // indexes into streams
+		quorumLost bool
+	}{
+		{"cut off", 3, func(n []core.NodeInfo) { n[0].Doubted = true }, []int{0, 3}, false},
+		{"cut between two", 3, func(n []core.NodeInfo) { n[0].Health.Unreachable = []core.NodeID{2} }, []int{0, 2, 3, 4, 6}, false},
+		{"one peer stopped, the other silent", 3, func(n []core.NodeInfo) { n[0].Doubted, n[1].Gone = true, true }, []int{0, 3}, true},
+		{"one of two voters", 2, func(n []core.NodeInfo) { n[0].Doubted = true }, []int{0, 3}, true},
+		{"minority of two", 5, func(n []core.NodeInfo) { n[0].Health.Isolated, n[1].Health.Isolated = true, true }, []int{0, 1, 3}, false},
+		{"minority of two, a third stopped", 5, func(n []core.NodeInfo) {
+			n[0].Health.Isolated, n[1].Health.Isolated, n[4].Gone = true, true, true
+		}, []int{0, 1, 3}, true},
+	} {
+		nodes, now := voters(c.size), core.Second
+		c.change(nodes)
+		r := observeFor(&ReachTracker{}, &now, 2*core.Second, nodes)
+		if r.QuorumLost != c.quorumLost {
+			t.Errorf("%s: QuorumLost = %v", c.name, r.QuorumLost)
+		}
+		for i, s := range streams {
+			if int(s.Leader) <= c.size && r.Serves(s) != slices.Contains(c.served, i) {
+				t.Errorf("%s: Serves(%s led by node %d) = %v", c.name, s.Policy.Mode(), s.Leader, r.Serves(s))
+			}
+		}
+	}
+}
+
+func TestRedirectsArePaced(t *testing.T) {
+	const ms, s = core.Millisecond, core.Second
+	for _, c := range []struct {
+		lasted, age     core.Time
+		quorumLost, due bool
+	}{
+		{0, 3600 * s, false, true},
+		{s, 10 * ms, false, true},
+		{10 * s, 10 * ms, false, false},
+		{10 * s, s, false, true},
+		{30 * s, 3600 * s, true, false},
+		{600 * s, 30 * s, true, false},
+		{61 * s, 61 * s, true, true},
+	} {
+		r := Reach{Isolated: true, QuorumLost: c.quorumLost}
+		if got := r.redirectDue(c.lasted, c.age); got != c.due {
+			t.Errorf("%+v: due = %v", c, got)
+		}
+	}
+}
+
+type fixedNodes struct {
+	Cluster
+	nodes []core.NodeInfo
+}
+
+func (f fixedNodes) Nodes() []core.NodeInfo { return f.nodes }
+
+func TestReturningClientIsRefusedOncePerRedirect(t *testing.T) {
+	healthy, isolated := fixedNodes{nodes: voters(3)}, fixedNodes{nodes: voters(3)}
+	isolated.nodes[0].Doubted = true
+	var g Returning
+	check := func(what string, now core.Time, key string, c Cluster, want bool) {
+		t.Helper()
+		if _, refused := g.Take(now, key, c); refused != want {
+			t.Errorf("%s: refused = %v", what, refused)
+		}
+	}
+	g.Expect(1, "a", "isolated")
+	g.Expect(1, "a", "isolated")
+	check("another client", 2, "b", isolated, false)
+	check("first connection", 2, "a", isolated, true)
+	check("second connection", 2, "a", isolated, true)
+	check("third connection", 2, "a", isolated, false)
+	g.Expect(1, "a", "isolated")
+	check("after the repair", 2, "a", healthy, false)
+	g.Expect(1, "a", "isolated")
+	check("much later", 1+returningWait, "a", isolated, false)
+}
