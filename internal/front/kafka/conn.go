@@ -56,6 +56,9 @@ type Conn struct {
 	served  bool   // something but ApiVersions and a login was answered
 	scratch []byte // where Fetch's answers are put together
 
+	needsQuorum bool // the client has used a replicated partition or a coordinator: see redirect.go
+	syncing     int  // calls of certain that wait
+
 	client   string // its id, as it said last
 	software string
 	group    string // that it joined last
@@ -214,6 +217,7 @@ func (c *Conn) take(now core.Time, frame []byte) error {
 	if c.session.Admitted() {
 		c.w.Ready()
 	}
+	c.needsQuorum = c.needsQuorum || needsCoordinator(r.key)
 	c.w.Owe(r.size)
 	c.waiting = append(c.waiting, r)
 	return nil
@@ -368,5 +372,11 @@ func (c *Conn) certain(sure bool, then func(err error)) {
 		then(nil)
 		return
 	}
-	c.f.core.Cluster().Sync(func(err error) { c.later(func() { then(err) }) })
+	c.syncing++
+	c.f.core.Cluster().Sync(func(err error) {
+		c.later(func() {
+			c.syncing--
+			then(err)
+		})
+	})
 }

@@ -119,7 +119,7 @@ func (f *fetching) begin(unsure error) {
 		BytesMin: int(max(f.ask.BytesMin, 0)), BytesMax: int(min(max(f.ask.BytesMax, 0), most)),
 		Wait: core.Time(max(f.ask.WaitMs, 0)) * core.Millisecond}
 	var nodes []core.NodeInfo
-	if f.ask.Rack != "" && c.f.cfg.NearestCopy {
+	if f.ask.Rack != "" && (c.f.cfg.NearestCopy || f.readsFollower()) {
 		nodes = c.f.core.Cluster().Nodes()
 	}
 	for i := range f.parts {
@@ -136,7 +136,10 @@ func (f *fetching) begin(unsure error) {
 		default:
 			if p.stream = p.p.stream.Load(); p.stream == nil {
 				p.code = errLeaderNotAvailable
+			} else if session.StaleFollower(nodes, p.stream) {
+				p.code, p.answer.Leader, p.answer.Epoch = errNotLeader, p.stream.Leader, p.stream.Epoch
 			}
+			c.uses(p.stream)
 		}
 		if p.code != errNone {
 			read.BytesMin = 0 // what is wrong is told at once
@@ -144,7 +147,10 @@ func (f *fetching) begin(unsure error) {
 		}
 		part := core.ReadPart{Stream: p.stream.ID, From: p.From, BytesMax: int(max(p.BytesMax, 0)),
 			IfEpoch: core.Epoch(max(p.Epoch, 0)), LastEpoch: core.Epoch(max(p.LastEpoch, 0))}
-		if p.nearer = session.Nearest(nodes, p.stream, f.ask.Rack); p.nearer != 0 {
+		if c.f.cfg.NearestCopy {
+			p.nearer = session.Nearest(nodes, p.stream, f.ask.Rack)
+		}
+		if p.nearer != 0 {
 			read.BytesMin, part.BytesMax = 0, 0
 		}
 		read.Parts = append(read.Parts, part)
@@ -170,6 +176,19 @@ func (f *fetching) begin(unsure error) {
 		}
 		c.later(func() { f.end(as) })
 	})
+}
+
+// readsFollower reports whether another node leads one of the partitions.
+func (f *fetching) readsFollower() bool {
+	self := f.r.c.f.self()
+	for i := range f.parts {
+		if p := f.parts[i].p; p != nil {
+			if s := p.stream.Load(); s != nil && s.Leader != self {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // end takes in what was read.

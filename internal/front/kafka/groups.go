@@ -374,7 +374,7 @@ func (c *Conn) coordinatorOf(key string, kind int8,
 	if t == nil {
 		return fail(errCoordinatorUnavailable, "The coordinator is not available.")
 	}
-	if s := t.part(group.Partition(key, len(t.parts))).stream.Load(); s != nil {
+	if s := t.part(group.Partition(key, len(t.parts))).stream.Load(); s != nil && leads(ns, s) {
 		for _, n := range ns {
 			if n.id == s.Leader {
 				k.NodeID, k.Host, k.Port = int32(n.id), n.host, n.port

@@ -122,7 +122,8 @@ type Front struct {
 	abreast   sync.Map // by partition of the groups' topic: the last *host.Leader that Conn.abreast knows to be
 	later     front.Timers
 
-	sessions sessions
+	sessions  sessions
+	returning front.Returning // clients that got no answer to Metadata: see awaitLeaders
 }
 
 // New makes the front end over a node, and begins to watch what it needs.

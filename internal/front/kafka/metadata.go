@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/front/kafka/ids"
 	"trine/internal/front/kafka/settings"
 )
@@ -28,8 +29,10 @@ type node struct {
 // that is doubted clients are not told: they would wait for it.
 func (c *Conn) nodes() []node {
 	var out []node
-	for _, n := range c.f.core.Cluster().Nodes() {
-		if !n.Alive || n.Doubted && !n.Self {
+	all := c.f.core.Cluster().Nodes()
+	self := front.SelfIn(all)
+	for _, n := range all {
+		if !n.Alive || front.Suspected(self, &n) {
 			continue
 		}
 		if host, port, ok := c.reach(n.Addresses[c.listener]); ok {
@@ -87,7 +90,7 @@ func (c *Conn) metadata(r *request, q *kmsg.MetadataRequest) {
 			}
 		}
 		c.createMissing(missing, func(codes map[string]int16) {
-			r.reply(c.metadataAnswer(q, all, unsure, codes))
+			c.awaitLeaders(q, all, func() { r.reply(c.metadataAnswer(q, all, unsure, codes)) })
 		})
 	})
 }
@@ -146,6 +149,7 @@ func (c *Conn) metadataAnswer(q *kmsg.MetadataRequest, all bool, unsure error,
 	}
 	if all {
 		for _, t := range c.f.topics.all() {
+			c.usesTopic(t)
 			a.Topics = append(a.Topics, topicMetadata(t, q, ns))
 		}
 		return a
@@ -153,6 +157,7 @@ func (c *Conn) metadataAnswer(q *kmsg.MetadataRequest, all bool, unsure error,
 	for i := range q.Topics {
 		asked := &q.Topics[i]
 		if t := c.f.topics.asked(asked); t != nil {
+			c.usesTopic(t)
 			a.Topics = append(a.Topics, topicMetadata(t, q, ns))
 			continue
 		}
@@ -211,7 +216,7 @@ func alive(ns []node, id core.NodeID) bool {
 func leads(ns []node, s *core.Stream) bool {
 	for _, n := range ns {
 		if n.id == s.Leader {
-			return !n.alone || s.Policy.Election == core.ElectNone
+			return !n.alone || !s.NeedsLease()
 		}
 	}
 	return false

@@ -161,6 +161,7 @@ func (p *producing) judge(part *produced, coder *record.Coder, now core.Stamp,
 	if part.stream = part.p.stream.Load(); part.stream == nil {
 		return errLeaderNotAvailable, ""
 	}
+	p.r.c.uses(part.stream)
 	b := door.Batch{Bytes: part.batch, Version: p.r.version, Txn: p.txn != nil && p.r.c.mayTransact(*p.txn),
 		To: part.stream.Name[len(streamPrefix):]}
 	part.stamp, part.code, part.why = b.Judge(coder, &part.topic.settings, now)

@@ -1,0 +1,75 @@
+package kafka
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"trine/internal/core"
+	"trine/internal/front"
+)
+
+// Some clients wait for seconds before they ask again after a Metadata response without a leader; franz-go waits
+// for 5 s. So the response is delayed while a better one is about to become available.
+const (
+	electionWait = 500 * core.Millisecond
+	electionPoll = 10 * core.Millisecond
+)
+
+// awaitLeaders calls answer, with the lock held, once the leaders of the requested topics are known, or when it is
+// not worth waiting for them.
+func (c *Conn) awaitLeaders(q *kmsg.MetadataRequest, all bool, answer func()) {
+	nodes := c.f.core.Cluster().Nodes()
+	now, wait := c.w.Now().Mono, electionWait
+	if !c.leadersInDoubt(q, all, nodes) {
+		answer()
+		return
+	}
+	if front.LacksMajority(front.SelfIn(nodes)) {
+		// Unless contact returns, Redirect closes the connection and the client asks another node. A client that
+		// comes back may know no other node, so it gets the list of brokers.
+		if c.returned(now) {
+			answer()
+			return
+		}
+		c.needsQuorum = true
+		wait += front.FailureTimeout(c.f.core.Cluster()).Wait + core.Second
+	}
+	deadline := now + wait
+	var poll func()
+	poll = func() {
+		now := c.w.Now().Mono
+		if now >= deadline || !c.leadersInDoubt(q, all, c.f.core.Cluster().Nodes()) {
+			answer()
+			return
+		}
+		c.f.cfg.Later(now+electionPoll, func() { c.later(poll) })
+	}
+	poll()
+}
+
+// leadersInDoubt reports whether a requested partition is about to get another leader, or may have got one without
+// this node's knowledge.
+func (c *Conn) leadersInDoubt(q *kmsg.MetadataRequest, all bool, nodes []core.NodeInfo) bool {
+	self := front.SelfIn(nodes)
+	cutOff := front.LacksMajority(self) && !front.QuorumLost(nodes)
+	var suspects []core.NodeID
+	for i := range nodes {
+		if n := &nodes[i]; n.Alive && front.Suspected(self, n) {
+			suspects = append(suspects, n.Node)
+		}
+	}
+	if !cutOff && len(suspects) == 0 {
+		return false
+	}
+	inDoubt := func(t *topic) bool {
+		return t != nil && !t.internal() && slices.ContainsFunc(t.parts, func(p *partition) bool {
+			s := p.stream.Load()
+			return s != nil && s.NeedsLease() && (cutOff || slices.Contains(suspects, s.Leader))
+		})
+	}
+	if all {
+		return slices.ContainsFunc(c.f.topics.all(), inDoubt)
+	}
+	return slices.ContainsFunc(q.Topics, func(t kmsg.MetadataRequestTopic) bool { return inDoubt(c.f.topics.asked(&t)) })
+}
