@@ -69,6 +69,8 @@ type Front struct {
 	cramped      atomic.Pointer[crampedNodes]
 	opening      chan struct{} // has room for as many reads as are unpacked at once: each may need much memory
 
+	returning front.Returning // clients that were sent to other nodes
+
 	counts counts
 	tally  *tally.Tally
 	later  map[string]bool // streams to which a policy could not be applied yet; the node's loop has it
@@ -148,13 +150,19 @@ func (f *Front) nextConsumer() core.ConsumerID {
 // same node.
 const consumerSpace = 1
 
-// living gives the nodes that are there and keep messages, this one among them.
-func (f *Front) living() []core.NodeID {
-	at := []core.NodeID{f.core.Self().Node}
-	for _, i := range f.core.Cluster().Nodes() {
-		if i.Alive && !i.Self && !i.Doubted && !i.Witness {
-			at = append(at, i.Node)
+// candidates returns the nodes on which a new queue may begin, sorted: those that store messages and that this
+// node reaches, without the ones whose disk is stalled or slow. If there is none, it returns this node.
+func (f *Front) candidates() (at []core.NodeID) {
+	nodes := f.core.Cluster().Nodes()
+	unreachable := front.SelfIn(nodes).Health.Unreachable
+	for _, n := range nodes {
+		reached := n.Self || n.Alive && !n.Doubted && !n.Silent && !slices.Contains(unreachable, n.Node)
+		if reached && !n.Witness && !n.Health.Demoted {
+			at = append(at, n.Node)
 		}
+	}
+	if len(at) == 0 {
+		return []core.NodeID{f.core.Self().Node}
 	}
 	slices.Sort(at)
 	return at

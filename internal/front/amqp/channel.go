@@ -39,6 +39,10 @@ type channel struct {
 	backlog []byte       // whole frames that came meanwhile
 	queued  bool         // in conn.due
 
+	awaited   int       // calls of await that have no outcome
+	awaitedAt core.Time // when the last one was made
+	inspected *queue    // the queue whose counts it asked for, if any
+
 	lastQueue string // what "" means in most methods
 	mode      mode
 	content   content
@@ -314,6 +318,8 @@ func (ch *channel) basicMethod(m wire.Method) error {
 // called on the node's loop. Until then the channel stands still.
 func (ch *channel) await(id wire.ID) func(then func() error) {
 	ch.waits++
+	ch.awaited++
+	ch.awaitedAt, ch.inspected = ch.c.w.Now().Mono, nil
 	called := false
 	return func(then func() error) {
 		c := ch.c
@@ -322,6 +328,7 @@ func (ch *channel) await(id wire.ID) func(then func() error) {
 		core.Assert(!called, "an outcome is told once")
 		called = true
 		ch.waits--
+		ch.awaited--
 		if ch.dead || ch.closing || !c.running() {
 			return
 		}

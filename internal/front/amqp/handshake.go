@@ -152,6 +152,9 @@ func (c *conn) tuneOk(now core.Now, m *wire.ConnectionTuneOk) error {
 // open enters a virtual host.
 func (c *conn) open(m *wire.ConnectionOpen) error {
 	host := m.VHost
+	if err := c.refuseReturning(host); err != nil {
+		return err
+	}
 	if c.f.view.HasHost(host) && c.f.o.Gate.Enter(c.user, host) {
 		return c.openHost(host)
 	}
@@ -167,7 +170,8 @@ func (c *conn) openHost(host string) error {
 	if err := c.enter(host); err != nil {
 		return err
 	}
-	c.stage, c.since = running, c.w.Now().Wall
+	now := c.w.Now()
+	c.stage, c.since, c.openedAt = running, now.Wall, now.Mono
 	c.inHost(host)
 	c.w.Ready()
 	c.f.counts.churn.ConnectionsOpened.Add(1)

@@ -194,6 +194,7 @@ func (ch *channel) declared(m *wire.QueueDeclare, q *queue, gone func() error) e
 func (ch *channel) inspect(id wire.ID, q *queue, gone func() error, then func(core.QueueInfo) error) error {
 	return ch.afterSettled(id, func() error {
 		resume := ch.await(id)
+		ch.inspected = q
 		if q.Kind == streamed {
 			reading.Length(ch.c.f.core.Log(), q.Stream.ID, func(n int64, err error) {
 				resume(func() error {
@@ -241,7 +242,7 @@ func (ch *channel) define(m *wire.QueueDeclare, name, kind string) error {
 	c := ch.c
 	l := label{Durable: m.Durable, Exclusive: m.Exclusive, AutoDelete: m.AutoDelete,
 		Arguments: m.Arguments, Kind: kind, Node: c.f.core.Self().Node}
-	l.Node = c.f.view.Locate(c.vhost, name, l, c.f.living(), rand.IntN)
+	l.Node = c.f.view.Locate(c.vhost, name, l, c.f.candidates(), rand.IntN)
 	d, err := c.f.definition(c.vhost, name, l)
 	if err != nil {
 		return err

@@ -97,6 +97,7 @@ func (c *conn) append(q *queue, r core.Record, patient bool) *group {
 	}
 	g := t.group()
 	g.stream, g.queue = q.Stream.ID, q
+	c.publishesTo(q)
 	if refuses && q.Stream.Queue.ForwardTo != nil {
 		alone := r
 		g.alone = &alone

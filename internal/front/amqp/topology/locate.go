@@ -13,7 +13,8 @@ const balanceMax = 1000
 
 // Locate gives the node where a new queue begins, of those that live: that of its client
 // (client-local, and what no locator names), the one that leads the fewest queues (balanced,
-// least-leaders, min-masters), or any (random). random gives a number below its argument.
+// least-leaders, min-masters), or any (random). If the client's node is not among them,
+// because of its disk, any other is chosen. random gives a number below its argument.
 func (v *View) Locate(vhost, name string, l Label, living []core.NodeID, random func(int) int) core.NodeID {
 	if l.Exclusive || len(living) == 0 {
 		return l.Node
@@ -32,6 +33,9 @@ func (v *View) Locate(vhost, name string, l Label, living []core.NodeID, random 
 			return living[random(len(living))]
 		}
 		return v.leastLed(l.Node, living)
+	}
+	if !slices.Contains(living, l.Node) {
+		return living[random(len(living))]
 	}
 	return l.Node
 }
