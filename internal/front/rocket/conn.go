@@ -38,6 +38,9 @@ type Conn struct {
 	asking bool // it was asked what it read
 	mute   bool // it does not say
 
+	askedRoute bool // the client uses this node as a NameServer
+	registered bool // it is a broker that has registered there
+
 	searches int64 // for messages by key, without an answer yet
 
 	slab    slab
@@ -124,7 +127,11 @@ var handlers map[int]func(*Conn, core.Now)
 func init() {
 	handlers = map[int]func(*Conn, core.Now){}
 	for code, h := range nameserver.Handlers {
-		handlers[code] = func(c *Conn, now core.Now) { h(c.f.names, &c.Conn, now) }
+		handlers[code] = func(c *Conn, now core.Now) {
+			c.askedRoute = c.askedRoute || code == wire.TopicRoute
+			c.registered = c.registered || code == wire.RegisterBroker
+			h(c.f.names, &c.Conn, now)
+		}
 	}
 	handlers[wire.SystemTopicsBroker] = handlers[wire.SystemTopics]
 	for code, h := range pop.Handlers {

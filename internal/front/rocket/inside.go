@@ -3,6 +3,7 @@ package rocket
 import (
 	"context"
 
+	"trine/internal/front"
 	"trine/internal/front/gate"
 	"trine/internal/front/rocket/admin"
 	"trine/internal/front/rocket/topology"
@@ -19,6 +20,12 @@ func (f *Front) Topic(ctx context.Context, name string) *topology.Topic {
 	f.sync(ctx)
 	return f.view.Topic([]byte(name))
 }
+
+// Cluster returns the node's view of the cluster.
+func (f *Front) Cluster() front.Cluster { return f.core.Cluster() }
+
+// KnownTopic returns a topic if this node knows it, without waiting for the cluster.
+func (f *Front) KnownTopic(name string) *topology.Topic { return f.view.Topic([]byte(name)) }
 
 // HasTopic reports whether this node knows a topic.
 func (f *Front) HasTopic(name string) bool { return f.view.Topic([]byte(name)) != nil }

@@ -481,6 +481,10 @@ func (c *Conn) unregister(core.Now) {
 // consumerList takes code 38.
 func (c *Conn) consumerList(core.Now) {
 	group := c.Cmd.Str("consumerGroup")
+	if r := c.f.reach.Load(); r != nil && r.Isolated && !r.QuorumLost {
+		c.Fail(wire.SystemError, r.Reason()) // consumers keep their queues, instead of dividing them by an outdated list
+		return
+	}
 	ids := c.f.clients(group)
 	if len(ids) == 0 {
 		if !c.AfterSync() {

@@ -28,7 +28,7 @@ func (f *Front) checkElsewhere(q *topology.Queue, at core.Offset, number int64) 
 	ctx, cancel := context.WithTimeout(context.Background(), checkMax)
 	defer cancel()
 	for _, n := range f.core.Cluster().Nodes() {
-		if _, serves := n.Addresses[topology.AddressName]; n.Self || !n.Alive || !serves {
+		if _, serves := n.Addresses[topology.AddressName]; n.Self || !n.Reachable() || !serves {
 			continue
 		}
 		_, err := f.o.Nodes.Ask(ctx, n, http.MethodPost, fmt.Sprintf("%s?queue=%d&offset=%d&check=%d", CheckPath, q.Number, at, number))

@@ -22,6 +22,9 @@ func (h popHost) Group(name string) (consumes bool, retries int) {
 // PriorityFactor reads the attribute of that name.
 func (h popHost) PriorityFactor(group string) int { return h.f.groups.Of(group).PriorityFactor() }
 
+// Serves calls Front.Serves.
+func (h popHost) Serves(t *topology.Topic, broker string) bool { return h.f.Serves(t, broker) }
+
 // Members gives a consumer group's clients.
 func (h popHost) Members(group string) []string { return h.f.clients(group) }
 

@@ -162,6 +162,9 @@ func (c *Conn) filtered(p *pull, topic string, own bool) bool {
 
 // read asks the core once more.
 func (p *pull) read(now core.Now) {
+	if p.told {
+		return
+	}
 	if p.began.Mono == 0 {
 		p.began = now
 	}

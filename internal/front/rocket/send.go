@@ -286,8 +286,8 @@ func (c *Conn) enter(s send, records []core.Record) {
 			Detail: "the queue is not known on this node yet"})
 		return
 	}
-	if c.f.away(stream) || c.f.waitsInVain(stream) {
-		c.refuse(s, &core.Error{Op: "send", Name: s.queue.Name, Kind: core.NoLeader})
+	if err := c.f.unwritable(s.queue, stream); err != nil {
+		c.refuse(s, err)
 		return
 	}
 	for i := range records {
@@ -428,7 +428,8 @@ func (f *Front) away(s *core.Stream) bool {
 
 // orphaned says whether only slaves can be asked about a stream.
 func (f *Front) orphaned(s *core.Stream) bool {
-	return s.Policy.Election == core.ElectNone && s.Leader == 0 || f.away(s)
+	return s.Policy.Election == core.ElectNone && s.Leader == 0 || f.away(s) ||
+		f.masterStalled(s) && len(s.Members) > 1 && s.Leader != f.core.Self().Node
 }
 
 // uniqueKey makes the id of a message whose client gave it none.

@@ -4,8 +4,11 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"trine/internal/core"
+	"trine/internal/front"
+	"trine/internal/front/rocket/nameserver"
 )
 
 // watchers are what Tick does beside the timers: see Front.Tick.
@@ -18,17 +21,33 @@ type watchers struct {
 	picks  uint32
 
 	returns int // of nodes, as Tick saw them
+	tracker front.ReachTracker
+
+	reach   atomic.Pointer[front.Reach]
+	stalled atomic.Pointer[[]core.NodeID] // nodes whose disk is stalled; nil if there is none
 }
 
 // Tick does what is due; call it at least every 100 ms, from one goroutine.
 func (f *Front) Tick(now core.Now) {
 	nodes := f.core.Cluster().Nodes()
 	living := make(map[core.NodeID]bool, len(nodes))
-	alone := false
+	self := front.SelfIn(nodes)
+	alone := self.Doubted
+	var stalled []core.NodeID
 	for _, n := range nodes {
-		living[n.Node] = n.Alive && (n.Self || !n.Doubted)
-		alone = alone || n.Self && n.Doubted
+		living[n.Node] = n.Alive && (n.Self || !n.Doubted && !slices.Contains(self.Health.Unreachable, n.Node))
+		if nameserver.Stalled(&n) {
+			stalled = append(stalled, n.Node)
+		}
 	}
+	if stalled == nil {
+		f.stalled.Store(nil)
+	} else {
+		f.stalled.Store(&stalled)
+	}
+	reach := f.tracker.Observe(now.Mono, nodes, front.FailureTimeout(f.core.Cluster()).Wait)
+	f.reach.Store(reach)
+	f.own.SetCutOff(reach != nil && reach.Isolated && !reach.QuorumLost)
 	f.timeMu.Lock()
 	back := f.living != nil && slices.ContainsFunc(nodes, func(n core.NodeInfo) bool {
 		return living[n.Node] && !f.living[n.Node]

@@ -1,11 +1,13 @@
 package nameserver
 
 import (
+	"cmp"
 	"net"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"trine/internal/core"
 	"trine/internal/front"
@@ -34,6 +36,8 @@ type Groups struct {
 	core front.Core
 	view *topology.View
 	o    Options
+
+	cutOff atomic.Bool // see SetCutOff
 
 	mu      sync.Mutex    // guards what follows
 	changes int64         // of topics and groups
@@ -68,12 +72,21 @@ func (gs *Groups) changed() (count int64, next <-chan struct{}) {
 	return gs.changes, gs.next
 }
 
+// SetCutOff records whether this node is isolated while the others may have a majority. Its routes then name other
+// nodes for the groups that it cannot serve.
+func (gs *Groups) SetCutOff(on bool) { gs.cutOff.Store(on) }
+
+// Stalled reports whether a node's disk is stalled while most others are healthy.
+func Stalled(n *core.NodeInfo) bool { return n.Health.Demoted && n.Health.Disk == core.DiskStalled }
+
 // place is where a group is to be had at present.
 type place struct {
 	group  *topology.Group
 	node   core.NodeID
 	addr   string
 	master bool // its queues take writes
+
+	stalled bool // the disk of its master is stalled, and it elects no other
 }
 
 // places gives every group that can be used, in order of the groups' names.
@@ -92,22 +105,26 @@ func (gs *Groups) places(local string) []place {
 // lives, is not doubted and is not about to end, since clients keep what they are told
 // for 30 s. Where nobody takes over for the first, the others only serve reads.
 func (gs *Groups) placeOf(g *topology.Group, nodes []core.NodeInfo, local string) (place, bool) {
-	n, master := speaker(g, nodes)
+	n, master := gs.speaker(g, nodes)
 	if n == nil {
 		return place{}, false
 	}
+	stalled := master && !g.Elects() && Stalled(n)
+	if stalled { // a slave serves consumers from its own disk, and forwards the rest
+		n = cmp.Or(gs.firstServing(g, g.Places(nodes)[1:], nodes), n)
+	}
 	addr, ok := gs.address(g, n.Node, n.Addresses[topology.AddressName], local)
-	return place{group: g, node: n.Node, addr: addr, master: master}, ok
+	return place{group: g, node: n.Node, addr: addr, master: master, stalled: stalled}, ok
 }
 
 // Speaks says whether this node is the one to which a group's producers are sent.
 func (gs *Groups) Speaks(g *topology.Group) bool {
-	n, master := speaker(g, gs.core.Cluster().Nodes())
+	n, master := gs.speaker(g, gs.core.Cluster().Nodes())
 	return n != nil && n.Self && master
 }
 
 // speaker gives the node that has a group's address, nil: none; master: it takes writes.
-func speaker(g *topology.Group, nodes []core.NodeInfo) (at *core.NodeInfo, master bool) {
+func (gs *Groups) speaker(g *topology.Group, nodes []core.NodeInfo) (at *core.NodeInfo, master bool) {
 	places := g.Places(nodes)
 	if g.Elects() || g.Left {
 		for _, n := range nodes {
@@ -116,16 +133,41 @@ func speaker(g *topology.Group, nodes []core.NodeInfo) (at *core.NodeInfo, maste
 			}
 		}
 	}
-	for i, id := range places {
+	if at = gs.firstServing(g, places, nodes); at == nil {
+		return nil, false
+	}
+	return at, !g.Left && (at.Node == places[0] || g.Elects())
+}
+
+// firstServing returns the first of the given nodes to which a group's clients may be sent, or nil.
+func (gs *Groups) firstServing(g *topology.Group, ids []core.NodeID, nodes []core.NodeInfo) *core.NodeInfo {
+	self := front.SelfIn(nodes)
+	skipSelf := gs.cutOff.Load() && g.Policy().Commit != core.CommitLeader // its writes need another node
+	for _, id := range ids {
 		for k := range nodes {
 			n := &nodes[k]
 			if _, serves := n.Addresses[topology.AddressName]; n.Node == id && serves && n.Alive &&
-				!n.Leaving && (!n.Doubted || n.Self) {
-				return n, !g.Left && (i == 0 || g.Elects())
+				!n.Leaving && !front.Suspected(self, n) && !(n.Self && skipSelf) {
+				return n
 			}
 		}
 	}
-	return nil, false
+	return nil
+}
+
+// avoidStalled takes the write permission from stalled masters, if another place accepts writes for the topic.
+func (gs *Groups) avoidStalled(t *topology.Topic, ps []place) []place {
+	healthy := func(p place) bool {
+		q, has := gs.queues(t, &p)
+		return has && !p.stalled && q.Perm&wire.PermWrite != 0
+	}
+	if !slices.ContainsFunc(ps, func(p place) bool { return p.stalled }) || !slices.ContainsFunc(ps, healthy) {
+		return ps
+	}
+	for i := range ps {
+		ps[i].master = ps[i].master && !ps[i].stalled
+	}
+	return ps
 }
 
 // Speaker is the node that has a broker name's address.
@@ -236,7 +278,7 @@ func (gs *Groups) Route(topic []byte, local string) (r wire.Route, known bool) {
 		return r, false
 	}
 	broker := t == nil && gs.has(name) // a topic of that broker's alone
-	for _, p := range gs.places(local) {
+	for _, p := range gs.avoidStalled(t, gs.places(local)) {
 		q, has := gs.queues(t, &p)
 		if !has && !retry || broker && p.group.Name != name {
 			continue

@@ -49,3 +49,36 @@ func TestGroupsAddressIsALivingNodes(t *testing.T) {
 		}
 	}
 }
+
+func TestRoutesAvoidIsolatedAndStalledNodes(t *testing.T) {
+	stalled := core.Health{Demoted: true, Disk: core.DiskStalled}
+	for _, c := range []struct {
+		mode   topology.Mode
+		cutOff bool
+		health core.Health // of node 1
+		node   core.NodeID
+		master bool
+	}{
+		{topology.ModeSingle, true, core.Health{}, 1, true},
+		{topology.ModeAsync, true, core.Health{}, 1, true},
+		{topology.ModeSync, true, core.Health{}, 2, false},
+		{topology.ModeDLedger, true, core.Health{}, 2, true},
+		{topology.ModeSingle, false, stalled, 1, true},
+		{topology.ModeAsync, false, stalled, 2, true},
+		{topology.ModeDLedger, false, stalled, 1, true},
+	} {
+		gs := &Groups{o: Options{PortStep: 10}}
+		gs.SetCutOff(c.cutOff)
+		g := &topology.Group{Name: "broker-1", Home: 1}
+		g.GroupConf = topology.GroupConf{Mode: c.mode, Nodes: []core.NodeID{1, 2}}
+		var nodes []core.NodeInfo
+		for id := core.NodeID(1); id <= 3; id++ {
+			nodes = append(nodes, core.NodeInfo{Peer: core.Peer{Node: id}, Alive: true, Self: id == 1,
+				Addresses: map[string]string{topology.AddressName: "host:10911"}})
+		}
+		nodes[0].Health = c.health
+		if p, _ := gs.placeOf(g, nodes, ""); p.node != c.node || p.master != c.master {
+			t.Errorf("%+v: got node %d, master = %v", c, p.node, p.master)
+		}
+	}
+}

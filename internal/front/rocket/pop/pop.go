@@ -34,6 +34,7 @@ type pop struct {
 	passer    string // names the filter
 	most      int    // messages
 	invisible core.Stamp
+	began     core.Time
 	until     core.Time
 	waits     bool // until then; else it looks once
 	order     bool
@@ -118,7 +119,7 @@ func (s *Service) request(c *remoting.Conn, home string, kind purpose) *pop {
 	case !consumes:
 		c.Fail(wire.NoPermission, "subscription group no permission, "+p.group)
 	case everywhere:
-		return s.counted(p, t.Parts...)
+		return s.counted(p, s.reachable(t)...)
 	default:
 		return s.counted(p, part)
 	}
@@ -138,6 +139,19 @@ func partOf(t *topology.Topic, broker, home string) *topology.Part {
 		return p
 	}
 	return t.Parts[0]
+}
+
+// reachable returns the parts of a topic that this node can read, or all if it can read none. Each try waits for
+// all of its queues, so one unreachable master would delay the messages of the others.
+func (s *Service) reachable(t *topology.Topic) []*topology.Part {
+	unreachable := func(p *topology.Part) bool { return !s.host.Serves(t, p.Group) }
+	if !slices.ContainsFunc(t.Parts, unreachable) {
+		return t.Parts
+	}
+	if parts := slices.DeleteFunc(slices.Clone(t.Parts), unreachable); len(parts) > 0 {
+		return parts
+	}
+	return t.Parts
 }
 
 // counted finds the counters of the queues.
@@ -233,7 +247,7 @@ func (s *Service) begin(p *pop, now core.Now) {
 	if p.Oneway {
 		return // nobody would have what it takes
 	}
-	p.waits = p.until > now.Mono
+	p.began, p.waits = now.Mono, p.until > now.Mono
 	s.mu.Lock()
 	full := s.waiting >= waitingMax
 	for _, d := range p.counters {

@@ -23,6 +23,8 @@ type Host interface {
 	Group(name string) (consumes bool, retries int)
 	// PriorityFactor returns which percentage of a consumer group's requests goes by priority.
 	PriorityFactor(group string) int
+	// Serves reports whether this node can forward requests for the queues that a broker has of a topic.
+	Serves(t *topology.Topic, broker string) bool
 	// Members gives a consumer group's clients in order.
 	Members(group string) []string
 	// Committed gives where a group stands by offsets; exact, after all that was

@@ -40,9 +40,14 @@ type link struct {
 	expected int       // bytes of the large requests that are being read
 	has      int       // of these, how many have arrived
 
+	redirected bool
+
 	mu    sync.Mutex
 	last  *client // whose calls came by it last
 	login string  // by which that was found out
+
+	topics   []string // that its calls used
+	consumes bool
 }
 
 func (s *Server) open(w front.Wire) front.Conn {
@@ -53,8 +58,9 @@ func (s *Server) open(w front.Wire) front.Conn {
 func (l *link) Converse(nc net.Conn) {
 	l.wire.Lock()
 	l.nc = nc
+	_, refused := l.s.returning.Take(l.wire.Now().Mono, l.host(), l.s.front.Cluster())
 	l.wire.Unlock()
-	if !l.s.accepted.give(linkedConn{nc, l}) {
+	if refused || !l.s.accepted.give(linkedConn{nc, l}) {
 		_ = nc.Close()
 	}
 }

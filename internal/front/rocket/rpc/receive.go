@@ -48,6 +48,7 @@ func (s *Server) ReceiveMessage(ask *v2.ReceiveMessageRequest, stream receiving)
 	if wrong != nil {
 		return nothing(stream, cmp.Or(c.authorizeConsumer(ctx, group, ask.GetMessageQueue().GetTopic()), wrong))
 	}
+	usesTopic(ctx, topic, true)
 	settings := s.front.ConsumerGroup(group)
 	t := &taking{ask: ask, group: group, topic: topic, invisible: invisible, orderly: settings.Orderly,
 		lite: settings.LiteParent() != ""}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"net/netip"
+	"slices"
 	"strconv"
 	"sync"
 
@@ -182,6 +183,30 @@ const (
 	routesMax = 10_000
 )
 
+// expire makes the next send to a topic look up its route again.
+func (rs *routes) expire(topic string) {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	if r := rs.at[topic]; r != nil {
+		expired := *r
+		expired.until = 0
+		rs.at[topic] = &expired
+	}
+}
+
+// forwardable returns the writable queues of a topic that this node can reach. If it reaches none, it returns all,
+// so that a send fails with the reason and the client retries.
+func (s *Server) forwardable(t *topology.Topic) []wire.RouteQueues {
+	all := s.front.Route(t.Name, "127.0.0.1:0").Queues
+	reached := slices.DeleteFunc(slices.Clone(all), func(q wire.RouteQueues) bool {
+		return q.Perm&wire.PermWrite == 0 || !s.front.Serves(t, q.Broker)
+	})
+	if len(reached) == 0 {
+		return all
+	}
+	return reached
+}
+
 // writable returns a topic, and the queue for a message of a group; of none, each in turn.
 func (s *Server) writable(ctx context.Context, name, group string) (*topology.Topic, place, *v2.Status) {
 	now := s.o.Clock().Mono
@@ -194,7 +219,7 @@ func (s *Server) writable(ctx context.Context, name, group string) (*topology.To
 			return nil, place{}, wrong
 		}
 		fresh := &routed{topic: t, until: now + routeFor}
-		for _, q := range s.front.Route(name, "127.0.0.1:0").Queues {
+		for _, q := range s.forwardable(t) {
 			for id := 0; id < q.Write && q.Perm&wire.PermWrite != 0; id++ {
 				fresh.places = append(fresh.places, place{q.Broker, id})
 			}

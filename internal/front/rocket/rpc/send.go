@@ -40,6 +40,7 @@ func (s *Server) SendMessage(ctx context.Context, ask *v2.SendMessageRequest) (*
 	}
 	defer release()
 	topic := s.topicName(ask.Messages[0].Topic)
+	usesTopic(ctx, topic, false)
 	session := c.remote()
 	rs := make([]*request, 0, len(ask.Messages))
 	for _, m := range ask.Messages {
@@ -64,6 +65,9 @@ func (s *Server) SendMessage(ctx context.Context, ask *v2.SendMessageRequest) (*
 	answer := &v2.SendMessageResponse{Entries: make([]*v2.SendResultEntry, len(rs))}
 	for i, r := range rs {
 		answer.Entries[i] = r.sent(ask.Messages[i])
+		if r.answer.Code == wire.ServiceNotAvailable {
+			s.routes.expire(topic) // the client's retry may go to another broker
+		}
 		r.free()
 	}
 	answer.Status = answer.Entries[0].Status

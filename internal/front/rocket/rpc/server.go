@@ -46,6 +46,8 @@ type Server struct {
 	served   sync.WaitGroup
 	stopping chan struct{} // closed when clients are to go elsewhere
 
+	returning front.Returning // clients that were sent to other nodes
+
 	mu          sync.Mutex
 	clients     map[identity]*client
 	clientQuota clientQuota

@@ -1,0 +1,92 @@
+package rocket
+
+import (
+	"slices"
+
+	"trine/internal/core"
+	"trine/internal/front"
+	"trine/internal/front/rocket/topology"
+	"trine/internal/front/rocket/wire"
+)
+
+var _ front.Redirectable = (*Conn)(nil)
+
+// Stranded reports whether the client uses an isolated node as its NameServer, or waits for messages that cannot
+// arrive here.
+func (c *Conn) Stranded(now core.Now, r *front.Reach) bool {
+	return !c.shut && (r.Isolated && c.onlyAsksRoutes() || len(c.strandedPulls(now, r)) > 0 || c.f.pops.Stranded(&c.Conn, now, r))
+}
+
+// Redirect ends the client's long polls, so that it repeats them at the address in its current route. Only a
+// NameServer connection is closed, which makes the client try its next NameServer. Closing a broker connection
+// would fail its other requests too, and consumers pause for 3 s after a failure.
+func (c *Conn) Redirect(now core.Now, r *front.Reach) {
+	for _, p := range c.strandedPulls(now, r) {
+		p.answer = core.ReadAnswer{Committed: p.from}
+		p.empty(wire.PullNotFound, p.from, r.Reason())
+	}
+	c.f.pops.Release(&c.Conn, now, r)
+	if r.Isolated && c.onlyAsksRoutes() {
+		c.W.End(nil)
+	}
+}
+
+// onlyAsksRoutes reports whether the connection is that of a NameServer's client, and of no broker that registered.
+func (c *Conn) onlyAsksRoutes() bool {
+	return c.askedRoute && !c.registered && c.client == "" && c.taken == 0 && len(c.reads) == 0
+}
+
+func (c *Conn) strandedPulls(now core.Now, r *front.Reach) (stranded []*pull) {
+	for _, p := range c.pulls {
+		s := p.queue.Stream.Load()
+		if now.Mono-p.began.Mono >= front.StrandedWait && !r.Serves(s) && (r.Isolated || !p.slave) {
+			stranded = append(stranded, p)
+		}
+	}
+	return stranded
+}
+
+// unwritable returns why a send to a queue is refused at once, so that the producer has time to try another
+// broker, or nil.
+func (f *Front) unwritable(q *topology.Queue, s *core.Stream) error {
+	refusal := func(kind core.Kind, detail string) error {
+		return &core.Error{Op: "send", Name: q.Name, Kind: kind, Detail: detail}
+	}
+	switch r := f.reach.Load(); {
+	case !r.Serves(s):
+		return refusal(core.Unavailable, r.Reason())
+	case f.away(s) || f.waitsInVain(s):
+		return refusal(core.NoLeader, "")
+	case f.masterStalled(s) && f.hasOtherMaster(q):
+		return refusal(core.Unavailable, "the disk of node "+itoa(int(s.Leader))+" is stalled; send to another broker")
+	}
+	return nil
+}
+
+// masterStalled reports whether a stream is led by a node with a stalled disk that no other node may replace.
+func (f *Front) masterStalled(s *core.Stream) bool {
+	stalled := f.stalled.Load()
+	return stalled != nil && !s.NeedsLease() && slices.Contains(*stalled, s.Leader)
+}
+
+// hasOtherMaster reports whether another broker accepts messages for the topic of q.
+func (f *Front) hasOtherMaster(q *topology.Queue) bool {
+	t := f.view.Topic(q.TopicBytes)
+	return t != nil && slices.ContainsFunc(t.Parts, func(p *topology.Part) bool {
+		if p.Group == q.Group || p.Perm&wire.PermWrite == 0 || len(p.Queues) == 0 {
+			return false
+		}
+		s := p.Queues[0].Stream.Load()
+		return s != nil && !f.orphaned(s) && !f.masterStalled(s)
+	})
+}
+
+// Serves reports whether this node can forward requests for the queues that a broker has of a topic.
+func (f *Front) Serves(t *topology.Topic, broker string) bool {
+	p := t.Part(broker)
+	if p == nil || len(p.Queues) == 0 {
+		return false
+	}
+	s := p.Queues[0].Stream.Load()
+	return s == nil || f.reach.Load().Serves(s) && !f.away(s)
+}

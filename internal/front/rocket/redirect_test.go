@@ -1,0 +1,108 @@
+package rocket
+
+import (
+	"io"
+	"testing"
+	"time"
+
+	"trine/internal/core"
+	"trine/internal/front"
+	"trine/internal/front/rocket/topology"
+	"trine/internal/front/rocket/wire"
+	"trine/internal/seamtest"
+)
+
+// threeNodes serves node 1 of three.
+func threeNodes(t *testing.T, mode topology.Mode) *served {
+	b := seamtest.New(seamtest.RealTime(), seamtest.Nodes(3))
+	nodes := b.Cluster().Nodes()
+	for i := range nodes {
+		nodes[i].Addresses = map[string]string{topology.AddressName: "127.0.0." + itoa(i+1) + ":10911"}
+	}
+	b.SetNodes(nodes)
+	return serveOn(t, b, Options{Default: topology.GroupConf{Mode: mode}})
+}
+
+func (s *served) changeSelf(change func(*core.NodeInfo)) {
+	nodes := s.broker.Cluster().Nodes()
+	change(&nodes[0])
+	s.broker.SetNodes(nodes)
+}
+
+func (s *served) isolate(t *testing.T) *front.Reach {
+	s.changeSelf(func(n *core.NodeInfo) { n.Doubted = true })
+	await(t, "the node to notice", func() bool { return s.reach.Load() != nil })
+	return s.reach.Load()
+}
+
+// redirectLast waits until the newest connection is stranded, and redirects it.
+func (s *served) redirectLast(t *testing.T, r *front.Reach) {
+	await(t, "the client to be stranded", func() (stranded bool) {
+		c := s.last.Load()
+		c.Locked(func(now core.Now) {
+			if stranded = c.Stranded(now, r); stranded {
+				c.Redirect(now, r)
+			}
+		})
+		return stranded
+	})
+}
+
+func TestIsolatedNodeSendsClientsOfADLedgerGroupElsewhere(t *testing.T) {
+	t.Parallel()
+	s := threeNodes(t, topology.ModeDLedger)
+	r := s.raw(t)
+	wantCode(t, r.put("t", 0, "", "before"), wire.Success)
+	reach := s.isolate(t)
+	wantCode(t, r.put("t", 0, "", "after"), wire.ServiceNotAvailable)
+
+	r.send(wire.PullMessage, 0, fields{"consumerGroup": "g", "topic": "t", "queueId": 1, "queueOffset": 0,
+		"sysFlag": wire.PullSuspend | wire.PullSubscription, "subscription": "*", "suspendTimeoutMillis": 60_000}, "")
+	s.redirectLast(t, reach)
+	wantCode(t, r.next(), wire.PullNotFound)
+
+	r.send(wire.PopMessage, 0, fields{"consumerGroup": "g", "topic": "t", "queueId": 1, "pollTime": 60_000}, "")
+	s.redirectLast(t, reach)
+	wantCode(t, r.next(), wire.PollingTimeout)
+
+	names := s.raw(t)
+	wantCode(t, names.ask(wire.TopicRoute, fields{"topic": "t"}, ""), wire.Success)
+	s.redirectLast(t, reach)
+	_ = names.c.SetReadDeadline(time.Now().Add(30 * time.Second))
+	if _, err := names.c.Read(make([]byte, 1)); err != io.EOF {
+		t.Errorf("NameServer connection: got %v, want it closed", err)
+	}
+}
+
+func TestIsolatedMasterKeepsServingItsOwnQueues(t *testing.T) {
+	t.Parallel()
+	s := threeNodes(t, topology.ModeSingle)
+	r := s.raw(t)
+	wantCode(t, r.put("t", 0, "", "before"), wire.Success)
+	wantCode(t, r.ask(wire.HeartBeat, nil, heartbeat("c", "g", "t")), wire.Success)
+	s.isolate(t)
+	wantCode(t, r.put("t", 0, "", "after"), wire.Success)
+	if _, ms := r.get("t", 0, 0, nil); len(ms) != 2 {
+		t.Errorf("pulled %d messages, want 2", len(ms))
+	}
+	wantCode(t, r.ask(wire.ConsumerList, fields{"consumerGroup": "g"}, ""), wire.SystemError)
+}
+
+func TestStalledMasterRefusesSendsOnlyIfAnotherMasterHasTheTopic(t *testing.T) {
+	s := threeNodes(t, topology.ModeSingle)
+	r := s.raw(t)
+	wantCode(t, r.put("everywhere", 0, "", "m"), wire.Success)
+	wantCode(t, r.ask(wire.CreateTopic, fields{"topic": "here", "readQueueNums": 1, "writeQueueNums": 1, "perm": 6,
+		"topicFilterType": "SINGLE_TAG"}, ""), wire.Success)
+	s.changeSelf(func(n *core.NodeInfo) { n.Health = core.Health{Demoted: true, Disk: core.DiskStalled} })
+	await(t, "the node to notice", func() bool { return s.stalled.Load() != nil })
+	wantCode(t, r.put("everywhere", 0, "", "m"), wire.ServiceNotAvailable)
+	wantCode(t, r.put("here", 0, "", "m"), wire.Success)
+	for _, topic := range []string{"everywhere", "here"} {
+		for _, q := range s.Route(topic, s.addr).Queues {
+			if got, want := q.Perm&wire.PermWrite != 0, topic == "here" || q.Broker != "broker-1"; got != want {
+				t.Errorf("topic %s at %s: writable = %v", topic, q.Broker, got)
+			}
+		}
+	}
+}

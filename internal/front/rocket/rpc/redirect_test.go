@@ -1,0 +1,48 @@
+package rpc
+
+import (
+	"log/slog"
+	"testing"
+	"time"
+
+	"trine/internal/core"
+	"trine/internal/front"
+	"trine/internal/front/rocket/rpc/v2"
+	"trine/internal/front/rocket/topology"
+	"trine/internal/seamtest"
+)
+
+func TestIsolatedNodeClosesOnlyClientsThatItCannotServe(t *testing.T) {
+	t.Parallel()
+	roster := front.NewRoster()
+	s := serveOn(t, seamtest.New(seamtest.RealTime(), seamtest.Nodes(3)), Options{Roster: roster})
+	s.makeTopic("both", "NORMAL", 1)
+	s.makeTopicAt(topology.HomeGroup(2), "both", "NORMAL", 1)
+	s.makeTopicAt(topology.HomeGroup(2), "remote", "NORMAL", 1)
+	local := s.dial("local")
+	local.send(message("both", "1", "m"))
+	s.dial("remote").send(message("remote", "2", "m"))
+	s.dial("consumer").receive("g", "both", nil)
+	defer front.RedirectStranded(s.broker.Cluster(), roster, s.broker.Now, slog.New(slog.DiscardHandler))()
+
+	nodes := s.broker.Cluster().Nodes()
+	nodes[0].Health = core.Health{Isolated: true}
+	s.broker.SetNodes(nodes)
+	for deadline := time.Now().Add(30 * time.Second); s.sockets.Conns() != 1; time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("%d connections are open, want 1", s.sockets.Conns())
+		}
+	}
+	if left := roster.Clients(); len(left) != 1 || left[0].Name != "local" {
+		t.Errorf("still connected: %+v, want the producer of the local queue", left)
+	}
+	for s.front.Serves(s.front.KnownTopic("both"), topology.HomeGroup(2)) {
+		time.Sleep(10 * time.Millisecond)
+	}
+	s.routes.expire("both")
+	for range 4 {
+		if st := local.send(message("both", "3", "m"))[0].Status; st.Code != v2.Code_OK {
+			t.Errorf("send to a topic with a local queue: %v", st)
+		}
+	}
+}
