@@ -82,6 +82,11 @@ func (s *clusterStatus) line() string {
 	if len(why) == 0 {
 		why = []string{count(len(s.Nodes), "node") + ", " + count(s.Counts.All, "queue or topic", "queues and topics")}
 	}
+	for _, c := range s.Causes {
+		if !slices.Contains(why, c.Text) { // a probation is no reason for the verdict
+			why = append(slices.Clip(why), c.Text)
+		}
+	}
 	if n := len(s.Warnings); n > 0 {
 		why = append(slices.Clip(why), count(n, "warning")+" about zones, see trine status")
 	}

@@ -30,7 +30,9 @@ func (s *clusterStatus) screen(o *statusOptions) []byte {
 	}
 	t.Flush()
 	s.looks(&b, o)
-	s.zones(&b)
+	if !s.Old { // without a majority, every forecast is unknown
+		s.zones(&b)
+	}
 	s.growing(&b)
 	if len(s.Next) > 0 {
 		fmt.Fprintf(&b, "\nNext: %s.\n", term.Text(strings.Join(s.Next, "; ")))

@@ -20,6 +20,7 @@ import (
 // Planning is what the planner has to know beside the catalog.
 type Planning struct {
 	Living func(core.NodeID) bool // a node answers
+	Stores func(core.NodeID) bool // it answers, and its disk takes writes
 	Roomy  func(core.NodeID) bool // its disk has room
 	Absent func(core.NodeID) bool // a dead node was away for so long that another shall vote
 	Leader func(core.StreamID) core.NodeID
@@ -179,7 +180,7 @@ func (p *planner) leaveFewer(st *stream, others []core.NodeID, fewer bool) ([]co
 	switch {
 	case n == 0:
 		return nil, "it has no other copy, and no other node can take one"
-	case p.serving(st, ms, p.Living) != servesAll:
+	case p.serving(st, ms, p.Stores) != servesAll:
 		return nil, "its other copies are not in sync, or too few of them are there"
 	case fewer || n >= asks || len(st.Members) < asks && n > 1: // or it asks for as many as there are nodes
 		return others, ""

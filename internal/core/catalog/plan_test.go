@@ -11,7 +11,8 @@ import (
 
 // planning has every node that is registered answer, and groups led by their first member.
 func planning(c *Catalog) Planning {
-	return Planning{Living: func(id core.NodeID) bool { return c.nodes[id].alive },
+	alive := func(id core.NodeID) bool { return c.nodes[id].alive }
+	return Planning{Living: alive, Stores: alive,
 		Roomy:  func(core.NodeID) bool { return true },
 		Absent: func(id core.NodeID) bool { return false },
 		Leader: func(s core.StreamID) core.NodeID {

@@ -106,10 +106,11 @@ func (s *Shard) askCatalog(a *Ask) {
 }
 
 // counts says whether a node is there as far as this one knows: it is not held dead, nor silent, nor
-// gone. One to which there is no link yet is there.
+// gone. One to which there is no link yet is there; one whose disk takes no writes is not.
 func (s *Shard) counts(n core.NodeID) bool {
 	p := s.peers[n]
-	return n == s.cfg.Self.Node || p == nil || !p.Suspected() && !p.doubted
+	there := n == s.cfg.Self.Node || p == nil || !p.Suspected() && !p.doubted
+	return there && s.detector.Of(n).Disk < core.DiskFull
 }
 
 // put has the catalog take changes, unless they would drop what only living nodes have.

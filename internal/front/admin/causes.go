@@ -102,8 +102,12 @@ func ownCauses(n *core.NodeInfo, now time.Time) (all []Cause) {
 	return all
 }
 
-// brokenLinks returns one cause for each direction in which two running nodes cannot communicate.
+// brokenLinks returns the pairs of running nodes that lack two-way contact, in each direction that is not known
+// to work. Packet loss in one direction soon stalls a TCP connection in both, so usually both are listed.
 func brokenLinks(nodes []core.NodeInfo) (all []Cause) {
+	hears := func(n, peer *core.NodeInfo) bool {
+		return n.Health.Reported && !slices.Contains(n.Health.Unheard, peer.Node)
+	}
 	for i := range nodes {
 		for k := range nodes {
 			from, to := &nodes[i], &nodes[k]
@@ -111,8 +115,7 @@ func brokenLinks(nodes []core.NodeInfo) (all []Cause) {
 			if !from.Alive || !to.Alive || !reports && !slices.Contains(to.Health.Unreachable, from.Node) {
 				continue
 			}
-			// A node that hears its peer and still lacks contact knows that its own packets are lost.
-			if slices.Contains(to.Health.Unheard, from.Node) || reports && !slices.Contains(from.Health.Unheard, to.Node) {
+			if !hears(to, from) || reports && hears(from, to) {
 				all = append(all, Cause{from.Node, causeUnreachable, to.Node, fmt.Sprintf("node %d cannot reach node %d", from.Node, to.Node)})
 			}
 		}

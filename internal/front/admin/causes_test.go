@@ -33,9 +33,9 @@ func TestCausesAreNamed(t *testing.T) {
 		"node 2: recovered, on probation for another 20 s (until 10:00:20 UTC); its leadership moved": {
 			2: {ProbationEnds: at(20), Moved: 1}},
 		"node 1 cannot reach node 3": {1: {Unreachable: ids(3)}, 3: {Unreachable: ids(1), Unheard: ids(1)}},
-		"node 3 cannot reach node 1": {1: {Unreachable: ids(3), Unheard: ids(3)}},
+		"node 3 cannot reach node 1": {1: {Unreachable: ids(3), Unheard: ids(3)}, 3: {}},
 		"node 1 cannot reach node 3|node 3 cannot reach node 1": {
-			1: {Unreachable: ids(3), Unheard: ids(3)}, 3: {Unreachable: ids(1), Unheard: ids(1)}},
+			1: {Unreachable: ids(3), Unheard: ids(3)}},
 	} {
 		nodes := three("alive", "alive", "alive")
 		for n, h := range health {

@@ -41,6 +41,7 @@ type looks struct {
 	counts  Counts
 
 	unable   map[core.NodeID]string // running nodes that cannot store messages, and why
+	links    []Cause                // broken ones
 	awaited  map[core.NodeID]bool   // by streams that are down
 	replaced map[core.NodeID]bool   // these lack a replica that was on their former disk
 }
@@ -54,7 +55,7 @@ type object struct {
 
 func newLooks(o *core.Outlook, nodes []core.NodeInfo) *looks {
 	l := &looks{o: o, objects: map[share.Object]*object{}, unable: map[core.NodeID]string{},
-		awaited: map[core.NodeID]bool{}, replaced: map[core.NodeID]bool{}}
+		links: brokenLinks(nodes), awaited: map[core.NodeID]bool{}, replaced: map[core.NodeID]bool{}}
 	for i := range nodes {
 		switch n := &nodes[i]; {
 		case n.Health.Disk == core.DiskStalled:
@@ -157,8 +158,12 @@ func (l *looks) short(s *Stream) string {
 	if s.verdict.OneZone {
 		all = append(all, "in sync in one zone only")
 	}
-	if len(all) == 0 {
-		return "its replicas are healthy, but a metadata voter, a witness or a network link is not"
+	switch {
+	case len(all) > 0:
+	case len(l.links) > 0:
+		return l.links[0].Text
+	default:
+		return "a metadata voter or a witness is unavailable"
 	}
 	return strings.Join(all, ", ")
 }

@@ -79,7 +79,9 @@ func (m *collector) Collect(out chan<- prometheus.Metric) {
 	m.collectNodes(gauge, nodes, c.Self().Node)
 	m.collectLeaders(gauge, o, streams, c.Self().Node)
 	m.collectPromises(gauge, o, streams, said)
-	m.collectZones(gauge, o, streams, said)
+	if o.Majority() { // otherwise every forecast is unknown
+		m.collectZones(gauge, o, streams, said)
+	}
 }
 
 func (m *collector) collectNodes(gauge sample, nodes []core.NodeInfo, self core.NodeID) {

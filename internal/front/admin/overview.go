@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"math"
 	"net/http"
 	"slices"
@@ -104,6 +105,12 @@ func (a *Admin) overview(c *side, v *survey.Viewer, r *http.Request) (any, error
 		return o, nil
 	}
 	o.Reasons, o.Causes, o.Warnings = h.Reasons, h.Causes, h.Warnings
+	for _, cause := range slices.Backward(h.Causes) {
+		if remedy, name := cause.remedy(), fmt.Sprint(cause.Node); remedy != "" &&
+			!slices.ContainsFunc(o.Look, func(l survey.Look) bool { return l.Kind == "node" && l.Name == name }) {
+			o.Look = slices.Insert(o.Look, 0, survey.Look{Kind: "node", Name: name, Why: remedy})
+		}
+	}
 	o.History = part(ctx, o, "history", history)
 	if n := part(ctx, o, "refused_10m", refused); !slices.Contains(o.Missing, "refused_10m") {
 		o.Refused = &n

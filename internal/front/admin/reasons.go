@@ -65,10 +65,12 @@ func (h *Health) reasons(l *looks) {
 
 // whyDown names what the queues and topics that are down wait for.
 func (h *Health) whyDown(l *looks) string {
-	var away, sick, replaced []core.NodeID
+	var away, unreachable, sick, replaced []core.NodeID
 	for i := range h.Nodes {
 		switch n := &h.Nodes[i]; {
 		case !l.awaited[n.Node.Node]:
+		case !n.Alive && len(n.Causes) > 0: // it runs
+			unreachable = append(unreachable, n.Node.Node)
 		case !n.Alive:
 			away = append(away, n.Node.Node)
 		case l.replaced[n.Node.Node]:
@@ -80,6 +82,9 @@ func (h *Health) whyDown(l *looks) string {
 	var why []string
 	if len(away) > 0 {
 		why = append(why, listed("node", away)+" "+isAre(len(away))+" away")
+	}
+	if len(unreachable) > 0 {
+		why = append(why, listed("node", unreachable)+" "+isAre(len(unreachable))+" unreachable")
 	}
 	if len(sick) > 0 {
 		why = append(why, listed("node", sick)+" cannot write to disk")

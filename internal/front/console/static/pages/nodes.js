@@ -67,7 +67,7 @@ export function view([nodes, events], page) {
         { name: 'Node', short: true, sort: 'node', by: n => n.node, cell: n => html`<a href=${to('nodes', n.node)}>Node ${n.node}</a>${n.rack ? html` <small>${n.rack}</small>` : nothing}` },
         { name: 'State', sort: 'state', by: n => n.state, cell: n => html`${nodeState(n)}${n.since && !(n.state === 'alive' && n.causes) ? html` <small>for ${ago(n.since)}</small>` : nothing}` },
         { name: 'Leads', number: true, sort: 'leads', by: n => n.streams_led, cell: n => count(n.streams_led) },
-        { name: 'Copies', number: true, sort: 'copies', by: n => n.copies, cell: n => count(n.copies) },
+        { name: 'Copies', number: true, wide: true, sort: 'copies', by: n => n.copies, cell: n => count(n.copies) },
         { name: 'Behind', wide: true, cell: behind },
         { name: 'Disk free', number: true, sort: 'disk', by: n => n.disk_free ?? n.machine.disk_free, cell: diskFree },
         { name: 'Memory', number: true, wide: true, sort: 'memory', by: n => n.machine.mem_used,

@@ -65,7 +65,7 @@ function next(o, page) {
     html`${i ? ', ' : ''}<a href=${toObject(one)}>${one.name}</a>`)}${n > all.length ? ' …' : ''}</small> ${unknown(r)}`
     : r.unknown_count ? unknown(r) : state('ok', 'nothing'));
   const stops = r => (!r.metadata_stops ? which(r, r.stops_count, r.stops)
-    : html`${state('bad', 'metadata')} ${r.stops_count ? which(r, r.stops_count, r.stops) : nothing}`);
+    : html`${state('bad', 'metadata')} ${r.stops_count ? html`and ${which(r, r.stops_count, r.stops)}` : nothing}`);
   const rows = candidates(o).map(c => ({ ...c, ...page.state.risks?.of[c.query] }));
   const name = r => (r.zone !== undefined ? `Zone ${r.zone}`
     : page.may('monitoring') ? html`<a href=${to('nodes', r.node)}>Node ${r.node}</a>` : `Node ${r.node}`);
