@@ -172,6 +172,9 @@ func (l *loop) addTimerEvents(now core.Time, es []shard.Event) []shard.Event {
 		l.n.disks.waiters.replace(now - takeOverAfter)
 		stats := l.n.monitor.Measure()
 		all = append(all, shard.Event{Kind: shard.Measured, Disk: &stats})
+		if congested, changed := l.n.memory.checkCongestion(&stats); changed {
+			all = append(all, shard.Event{Kind: shard.Congested, Gone: congested})
+		}
 	}
 	return append(all, shard.Event{Kind: shard.Tick})
 }

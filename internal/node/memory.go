@@ -1,20 +1,37 @@
 package node
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+
+	"trine/internal/core"
+)
 
 // memory is what the node holds of what is under way, for front ends that must know it at once.
 type memory struct {
 	held   atomic.Int64 // as the shard said with its last turn
 	unsent atomic.Int64 // to peers, of lanes where it is much
 	queued atomic.Int64 // for the disk
+
+	congested atomic.Bool // see checkCongestion
 }
 
 // behindBytes is how much waits for a disk that is slower than what clients send.
 const behindBytes = 2 * carryBytesMax
 
 // Memory says how many bytes of streams and messages the node holds, and whether its disk is behind.
+// A congested disk does not count as behind, because that slows all clients, also those of other nodes' streams.
 func (n *Node) Memory() (held int64, behind bool) {
-	return n.memory.held.Load() + n.memory.unsent.Load(), n.memory.queued.Load() > behindBytes
+	return n.memory.held.Load() + n.memory.unsent.Load(), n.memory.queued.Load() > behindBytes && !n.memory.congested.Load()
+}
+
+// congestedAfter is how long a disk that is behind must be stalled before it counts as congested.
+const congestedAfter = core.Second
+
+// checkCongestion decides whether the shard must stop adding to what waits for a stalled disk, and
+// reports whether that has changed.
+func (m *memory) checkCongestion(disk *core.DiskStats) (congested, changed bool) {
+	congested = disk.Pending > congestedAfter && m.queued.Load() > behindBytes
+	return congested, m.congested.Swap(congested) != congested
 }
 
 // unsentMin is how much a lane has to send before it counts, and the step in which it does.

@@ -180,6 +180,9 @@ func (s *Shard) closed(c *copyOf, m *core.Enter, h *record.Header, st *replica.S
 	case c.yielding != nil:
 		return &core.Error{Op: "append", Name: c.def.Name, Kind: core.Unavailable,
 			Detail: "the leadership is being handed over"}
+	case s.congested:
+		return &core.Error{Op: "append", Name: c.def.Name, Kind: core.Unavailable,
+			Detail: "the disk of its leader is stalled"}
 	case len(c.refused) > 0 || s.cramped && len(c.def.Members) == 1:
 		// Where nobody else can lead, nothing is begun that the disk might refuse: what comes
 		// behind a refused write, a queue's notes among it, waits too.

@@ -119,6 +119,9 @@ func (s *Shard) replicate(p *peer, m *core.Replicate) {
 	}
 	if m.Type == core.RepAppend {
 		c.ledBy = p.node
+		if s.congested && c.raft && c != s.agreed {
+			return // each group would add its window to what waits; Raft sends the entries again
+		}
 	}
 	c.rep.Step(s.now.Mono, m)
 	s.mark(c)

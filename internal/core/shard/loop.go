@@ -102,6 +102,7 @@ type Shard struct {
 	leaving            *leaving
 	doubtsSelf         bool // as it was shown: this node doubts itself
 	cramped            bool // its disk has hardly room for more
+	congested          bool // see the event Congested
 	beganAt            core.Time
 
 	lease            lease.Holder
@@ -229,6 +230,8 @@ func (s *Shard) event(e *Event) {
 	case Room:
 		s.cramped = e.Gone
 		s.showNodes()
+	case Congested:
+		s.congested = e.Gone
 	case Measured:
 		s.detector.Measured(*e.Disk)
 	case Began:

@@ -7,18 +7,19 @@ type Kind uint8
 
 // The kinds of Event.
 const (
-	Tick     Kind = iota // WakeAt has come
-	Message              // Peer said Msg
-	LinkUp               // both connections to Peer stand, handshake done
-	LinkDown             // they ended; Gone says whether a redial was refused or met another run
-	Asked                // a front end asks
-	Flushed              // write ID is complete, as its road says
-	Failed               // write or load ID failed: Err
-	Loaded               // load ID is complete: Found
-	Began                // the disk let go what stream ID had below Start
-	Harmed               // the disk found that it lacks something of stream ID: Err
-	Room                 // the disk has hardly room for more (Gone), or room again
-	Measured             // the node measured its disk: Disk. It does so at least once per heartbeat
+	Tick      Kind = iota // WakeAt has come
+	Message               // Peer said Msg
+	LinkUp                // both connections to Peer stand, handshake done
+	LinkDown              // they ended; Gone says whether a redial was refused or met another run
+	Asked                 // a front end asks
+	Flushed               // write ID is complete, as its road says
+	Failed                // write or load ID failed: Err
+	Loaded                // load ID is complete: Found
+	Began                 // the disk let go what stream ID had below Start
+	Harmed                // the disk found that it lacks something of stream ID: Err
+	Room                  // the disk has hardly room for more (Gone), or room again
+	Measured              // the node measured its disk: Disk. It does so at least once per heartbeat
+	Congested             // the disk is stalled, and as much waits for it as memory allows (Gone); or that is over
 )
 
 // Event is one thing that happened. It is a value: logged, counted, replayed.
