@@ -9,7 +9,7 @@ const (
 )
 
 // repairZones spreads the queues of the groups that this node leads over zones. The metadata leader
-// cannot, because a group names all nodes of its queues.
+// cannot, because a group specifies all nodes of its queues.
 func (f *Front) repairZones(core.Now) {
 	next := repairIdle
 	if cluster := f.core.Cluster(); cluster.Version() >= core.ZonesVersion && core.LayoutOf(cluster.Nodes()).Zones() > 1 {
