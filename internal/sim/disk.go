@@ -132,6 +132,6 @@ func (n *Node) measure(in []shard.Event) []shard.Event {
 		m.cramped = cramped
 		in = append(in, shard.Event{Kind: shard.Room, Gone: cramped})
 	}
-	return append(in, shard.Event{Kind: shard.Measured, Disk: &core.DiskStats{Pending: n.flushAge(),
-		Latency: m.latency, Idle: n.w.now - m.flushed, Free: free, Full: free == 0}})
+	return append(in, shard.Event{Kind: shard.Measured, Disk: n.w.lies.disk(&core.DiskStats{Pending: n.flushAge(),
+		Latency: m.latency, Idle: n.w.now - m.flushed, Free: free, Full: free == 0})})
 }

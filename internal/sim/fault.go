@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -95,7 +96,11 @@ var faultList = []fault{
 		}
 		f := n.faults
 		f.SetRoom(int64(r.w.rng.IntN(100 << 10)))
-		r.w.After(r.w.between(200*core.Millisecond, 2*core.Second), f.Heal)
+		r.w.After(r.w.between(200*core.Millisecond, 2*core.Second), func() {
+			if !n.diskFaults.filled {
+				f.Heal()
+			}
+		})
 		return true
 	}},
 	{"slow flush", 5, func(r *runner, n, _ *Node) bool {
@@ -143,7 +148,7 @@ func (r *runner) fault() {
 	for _, f := range faultList {
 		if k -= f.weight; k < 0 {
 			w.trace("fault %s at %d, %d?", f.name, n.ID, m.ID)
-			if f.do(r, n, m) {
+			if (r.only == nil || slices.Contains(r.only, f.name)) && f.do(r, n, m) {
 				w.fired(f.name)
 			}
 			break

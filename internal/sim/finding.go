@@ -24,6 +24,11 @@ const (
 	Misled     Class = "status is wrong"
 	Ended      Class = "panic"
 
+	Unavailable     Class = "unavailable despite a healthy majority"
+	Restless        Class = "leaderships keep moving"
+	UnpredictedStop Class = "stopped without warning"
+	UnpredictedLoss Class = "lost messages without warning"
+
 	Torn        Class = "part of a transaction is missing"
 	Uncommitted Class = "read and not committed"
 )

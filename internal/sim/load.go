@@ -33,11 +33,12 @@ type subject struct {
 	stop    bool
 	rests   bool // for a while nothing is sent
 	faulty  []Finding
-	lossy   func() bool // whether what happened in this run may have cost what was acknowledged
-	changes bool        // its kind is changed while it runs
-	moves   bool        // its copies are moved
-	lost    int         // acknowledged, and lost as its kind allows
-	short   bool        // a majority was lost: its end may be missing
+	lossy   func() bool   // whether what happened in this run may have cost what was acknowledged
+	changes bool          // its kind is changed while it runs
+	moves   bool          // its copies are moved
+	lost    int           // acknowledged, and lost as its kind allows
+	short   bool          // a majority was lost: its end may be missing
+	meter   *serviceMeter // nil: operations are not timed
 	makers  []*producer
 	takers  []*taker
 }
@@ -71,7 +72,7 @@ func (s *subject) produce(n *Node) {
 		if !s.rests && !n.paused && n.Member && len(p.open) < 20 {
 			p.send()
 		}
-		s.w.After(s.w.between(2*core.Millisecond, 20*core.Millisecond), next)
+		s.w.After(s.pause(), next)
 	}
 	s.w.After(s.w.between(0, 5*core.Millisecond), next)
 }
@@ -81,6 +82,7 @@ func (p *producer) send() {
 	v := fmt.Sprintf("%d.%d.%06d", p.n.ID, p.run, p.seq)
 	p.open[uint64(p.seq)] = v
 	p.s.sent[v] = true
+	p.s.meter.begin(opPublish, p.n, v)
 	p.n.Ask(&shard.Ask{Appends: []core.Append{{Stream: p.s.id, Token: uint64(p.seq), To: p,
 		Records: []core.Record{{Stamp: -1, Value: []byte(v)}}}}})
 }
@@ -90,6 +92,7 @@ func (p *producer) Appended(token uint64, a core.Appended, err error) {
 	v := p.open[token]
 	delete(p.open, token)
 	p.s.w.trace("%s: %s base %d epoch %d in sync %d: %v", p.s.name, v, a.Base, a.Epoch, a.InSync, err)
+	p.s.published(p.n, v, a, err)
 	if err == nil {
 		if p.s.acked[v] = true; a.Base >= 0 {
 			p.s.offsets[v] = a.Base
@@ -216,6 +219,7 @@ func (t *taker) Lent(ls []core.Lend) {
 		v := string(l.Record.Value)
 		t.s.w.trace("%s: %s at %d lent to %d, again %v, returned %d", t.s.name, v, l.Offset, t.n.ID, l.Again, l.Returned)
 		t.s.lent[v]++
+		t.s.meter.finish(opDeliver, 0, v, nil)
 		t.s.holder[v], t.s.since[v] = t, t.s.w.now
 		if t.s.settled[v] {
 			t.s.broken(CameAgain, "%s was settled, and came again at node %d", v, t.n.ID)
@@ -242,6 +246,7 @@ func (t *taker) Lent(ls []core.Lend) {
 				t.next++
 				t.open[t.next] = v
 				t.s.tried[v] = true
+				t.s.meter.begin(opSettle, t.n, fmt.Sprint(t.next))
 				if t.s.safe != nil && t.s.safe(t) {
 					t.s.gone[v] = true
 				}
@@ -266,6 +271,7 @@ func (t *taker) Settled(token uint64, err error) {
 	v := t.open[token]
 	delete(t.open, token)
 	t.s.w.trace("%s: %s settled by %d: %v", t.s.name, v, t.n.ID, err)
+	t.s.meter.finish(opSettle, t.n.ID, fmt.Sprint(token), err)
 	// Where its node was held dead since, or had no link to the leader for long, another has
 	// the message or will have it: the settlement of a lend that ended settles nothing.
 	ended := t.n.apart

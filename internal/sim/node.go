@@ -25,6 +25,9 @@ type Node struct {
 	run       int           // counts processes
 	up        bool
 	paused    bool
+	held      bool      // a lasting fault keeps it paused or down
+	ended     core.Time // when its last process ended
+	wake      core.Time // of its timer, on its own clock; 0: none
 	drift     core.Time // of the monotonic clock's reading
 	rate      core.Time // and what it gains in a million
 	skew      core.Stamp
@@ -184,7 +187,7 @@ func (n *Node) end(why string, disk func() *journal.MemFS) {
 		return
 	}
 	n.w.trace("node %d ends: %s", n.ID, why)
-	n.up, n.was, n.copied = false, n.self, nil
+	n.up, n.was, n.copied, n.ended, n.wake = false, n.self, nil, n.w.now, 0
 	n.run++
 	n.fs = disk()
 	if n.past == nil || n.w.chance(30) {
@@ -202,7 +205,7 @@ func (n *Node) Pause() { n.paused = true }
 
 // Resume lets a paused process go on.
 func (n *Node) Resume() {
-	if n.paused {
+	if n.paused && !n.held {
 		n.paused = false
 		n.schedule()
 	}
@@ -256,7 +259,9 @@ func (n *Node) step() {
 		n.w.check(n)
 	}
 	t := &n.turn
-	n.w.trace("node %d step in=%d writes=%d sends=%d answers=%d", n.ID, len(in), len(t.Writes), len(t.Sends), len(t.Answers))
+	if n.w.Trace != nil || !n.w.light {
+		n.w.trace("node %d step in=%d writes=%d sends=%d answers=%d", n.ID, len(in), len(t.Writes), len(t.Sends), len(t.Answers))
+	}
 	for _, note := range t.Log {
 		n.w.trace("node %d says %s %v", n.ID, note.Text, note.Args)
 		if note.Text == shard.SaysMoved {
@@ -285,12 +290,7 @@ func (n *Node) step() {
 	answers, lends := append([]shard.Answer(nil), t.Answers...), append([]shard.Lent(nil), t.Lends...)
 	stop := t.Stop
 	if t.WakeAt != 0 {
-		run := n.run
-		n.w.After((t.WakeAt-n.now().Mono)*1001/1000+1, func() {
-			if n.run == run && n.up {
-				n.schedule()
-			}
-		})
+		n.wakeAt(t.WakeAt)
 	}
 	for i := range answers {
 		answers[i].Deliver()
@@ -307,6 +307,21 @@ func (n *Node) step() {
 		n.Kill("it stopped: " + stop.Error())
 		n.w.stopped(n)
 	}
+}
+
+// wakeAt schedules a step for a time on the node's clock.
+func (n *Node) wakeAt(at core.Time) {
+	if n.w.light && n.wake != 0 && n.wake <= at {
+		return
+	}
+	n.wake = at
+	run := n.run
+	n.w.After((at-n.now().Mono)*1001/1000+1, func() {
+		if n.run == run && n.up && (!n.w.light || n.wake == at) {
+			n.wake = 0
+			n.schedule()
+		}
+	})
 }
 
 func (n *Node) write(wr core.Write) {

@@ -87,6 +87,8 @@ type runner struct {
 	churned  int
 	churn    map[string]bool // streams defined and removed by the way: whether they shall be there
 	ids      core.ConsumerID
+	only     []string // the random faults to draw from; nil: all
+	active   []*lastingFault
 	drained  *Node // the one that an operator has everything leave
 }
 
@@ -160,6 +162,8 @@ func (r *runner) clients(s *subject, n *Node) {
 	if s.queue {
 		r.ids++
 		s.consume(n, r.ids)
+	} else if s.meter != nil {
+		s.follow(n)
 	}
 }
 
@@ -299,7 +303,7 @@ func (r *runner) restart(n *Node, within core.Time) {
 }
 
 func (r *runner) start(n *Node) {
-	if n.up {
+	if n.up || n.held {
 		return
 	}
 	r.removed(n)

@@ -64,7 +64,7 @@ func (l *wire) dial(from *Node) {
 		return
 	}
 	if from.paused {
-		from.redial(l, 10*core.Millisecond)
+		from.redial(l, l.w.redialPause(10*core.Millisecond, from.held))
 		return
 	}
 	if l.dropped != [2]bool{} { // not even a refusal gets through
@@ -78,7 +78,7 @@ func (l *wire) dial(from *Node) {
 				from.push(shard.Event{Kind: shard.LinkDown, Peer: to.was, Gone: true})
 			}
 		})
-		from.redial(l, 5*core.Millisecond)
+		from.redial(l, l.w.redialPause(5*core.Millisecond, !to.up && l.w.now-to.ended > 100*core.Millisecond))
 		return
 	}
 	if from.lost || to.lost || l.cutAB || l.cutBA || to.paused || l.ending > 0 {
@@ -98,6 +98,14 @@ func (l *wire) dial(from *Node) {
 	l.w.trace("link %d-%d up", l.a.ID, l.b.ID)
 	from.push(shard.Event{Kind: shard.LinkUp, Peer: to.self})
 	to.push(shard.Event{Kind: shard.LinkUp, Peer: from.self})
+}
+
+// redialPause returns the time until the next attempt to connect. Light worlds save futile attempts.
+func (w *World) redialPause(usual core.Time, futile bool) core.Time {
+	if w.light && futile {
+		return 100 * core.Millisecond
+	}
+	return usual
 }
 
 // end ends the connections: what is on the way is lost.

@@ -38,6 +38,7 @@ type World struct {
 	tiny     bool            // files are small and the cleaner is at work
 	drifts   bool            // clocks gain and lose
 	even     bool            // nothing takes longer than it must: for measurements
+	light    bool            // for long runs: one timer for each node, fewer redials, and no hash of the trace
 	opt      shard.Options   // of every node
 	older    int             // the newest cluster version that each node's first run knows; 0: it knows all
 	witness  core.NodeID     // the node that votes and keeps no messages; 0: none
@@ -135,7 +136,9 @@ func (w *World) Now() core.Time { return w.now }
 func (w *World) Hash() uint64 { return w.hash.Sum64() }
 
 func (w *World) trace(format string, args ...any) {
-	fmt.Fprintf(w.hash, format+"\n", args...)
+	if !w.light {
+		fmt.Fprintf(w.hash, format+"\n", args...)
+	}
 	if w.Trace != nil {
 		fmt.Fprintf(w.Trace, "%12.6f "+format+"\n", append([]any{float64(w.now) / float64(core.Second)}, args...)...)
 	}

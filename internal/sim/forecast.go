@@ -1,0 +1,301 @@
+package sim
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+
+	"trine/internal/core"
+	"trine/internal/journal"
+)
+
+// The times of the status check.
+const (
+	statusDelay = 2 * core.Second  // status has this long to show a fault
+	failoverEnd = 3 * core.Second  // after a failure; messages from then on decide whether a stream serves
+	stoppedFor  = 12 * core.Second // without any of them being served, it has stopped
+)
+
+// Accuracy counts the forecasts of the status check: one for each stream, failure and node that claimed to know.
+type Accuracy struct {
+	Unknown     int // forecasts not made, because the node said that it does not know
+	Served      int // the stream served
+	FalseStops  int // of Served: it was predicted to stop
+	Stopped     int // the stream stopped
+	Kept        int // it lost nothing
+	FalseLosses int // of Kept: it was predicted to lose messages
+	Lost        int // it lost acknowledged messages
+}
+
+// Add adds the counts of another run.
+func (a *Accuracy) Add(b Accuracy) {
+	*a = Accuracy{a.Unknown + b.Unknown, a.Served + b.Served, a.FalseStops + b.FalseStops, a.Stopped + b.Stopped,
+		a.Kept + b.Kept, a.FalseLosses + b.FalseLosses, a.Lost + b.Lost}
+}
+
+// RunStatus plays one seed of the status check.
+//
+// It runs a cluster through lasting faults and repairs up to a random moment, and records what
+// every running node predicts for each stream: as things are, and if one node or one zone fails.
+// That run continues unchanged. A second run replays the seed to the same moment and destroys the
+// node or zone. In both, whatever stops or loses an acknowledged message must have been predicted
+// by every node that claimed to know. The opposite mistakes are counted as false alarms.
+//
+// What is fair:
+//
+//   - No fault begins in the last statusDelay before the moment, because status may take that long
+//     to show one. Repairs happen up to the last millisecond: a node that has just returned is the
+//     most dangerous case, and status must not count on it before it has evidence.
+//   - Faults that are active at the moment stay, and no other begins. Status cannot know of a repair to come.
+//   - A stream has stopped if no node's clients are served for stoppedFor. A failover is not a stop.
+//   - A message is lost if it was acknowledged before the moment and not consumed, and the stream serves
+//     without it, or has stopped and no remaining disk has it. Disks of nodes that are merely down count.
+//     What the first run loses too was not lost by the failure.
+//   - A node claims to know unless it reports that it has no majority, or that the answer is unknown.
+func RunStatus(seed uint64, plant string, trace io.Writer) (*Report, Accuracy) {
+	var first, second statusRun
+	t := topologyOf(seed)
+	rep := t.run(seed, trace, plant, func(r *runner) {
+		first.approach(r)
+		first.record()
+		first.observe()
+	})
+	if len(rep.Broken) > 0 {
+		return rep, Accuracy{}
+	}
+	var accuracy Accuracy
+	return t.run(seed, trace, plant, func(r *runner) {
+		if second.approach(r); second.fingerprint != first.fingerprint {
+			r.fail(Differs, "the replay reached the moment in state %v, not %v", second.fingerprint, first.fingerprint)
+			return
+		}
+		second.destroy()
+		second.observe()
+		accuracy = second.compare(&first)
+	}), accuracy
+}
+
+// statusRun is one of the two runs of a seed.
+type statusRun struct {
+	*runner
+	history     []string
+	moment      core.Time
+	fingerprint [4]uint64
+	victims     []core.NodeID
+	acked       []map[string]bool // by subject, at the moment
+	forecasts   []forecast
+	outcomes    []outcomeOfStream // by subject
+}
+
+// forecast is what one node predicted for one stream.
+type forecast struct {
+	node    core.NodeID
+	subject int
+	failure bool // for the failure of the victims; otherwise for things as they are
+	verdict
+	inputs string
+}
+
+type outcomeOfStream struct {
+	serves bool
+	lost   []string
+}
+
+// approach plays faults and repairs up to the moment, and draws the victims.
+func (c *statusRun) approach(r *runner) {
+	c.runner = r
+	w := r.w
+	w.Run(w.between(500*core.Millisecond, core.Second))
+	const faultsBegin = 1500 * core.Millisecond
+	length := faultsBegin + statusDelay + w.between(0, 2*core.Second)
+	c.moment = w.now + length
+	focus := r.subjects[w.rng.IntN(meteredStreams)]
+	for _, n := range c.pickFaulty(focus) {
+		c.plan(w.drawFault(n), w.between(0, faultsBegin), length)
+	}
+	if idle := w.rng.IntN(3 * meteredStreams); idle < meteredStreams {
+		w.After(w.between(0, length), func() { r.subjects[idle].rests = true })
+	}
+	if w.chance(30) {
+		n := w.Nodes[w.rng.IntN(len(w.Nodes))]
+		w.After(w.between(0, length-statusDelay), func() { r.move(n) })
+	}
+	w.Run(length)
+	c.pickVictims(focus)
+	for _, s := range r.subjects {
+		c.acked = append(c.acked, maps.Clone(s.acked))
+	}
+	c.fingerprint = [4]uint64{uint64(w.now), w.seq, uint64(w.steps), w.rng.Uint64()}
+	w.trace("the moment: victims %v", c.victims)
+}
+
+// pickFaulty draws a few nodes, mostly among the replicas of one stream.
+func (c *statusRun) pickFaulty(focus *subject) (nodes []*Node) {
+	w := c.w
+	replicas := newestView(w.Nodes, focus).Members
+	for range []int{0, 1, 1, 1, 1, 2, 2, 3, 4}[w.rng.IntN(9)] {
+		n := w.Nodes[w.rng.IntN(len(w.Nodes))]
+		if w.chance(70) {
+			n = w.Nodes[replicas[w.rng.IntN(len(replicas))].Node-1]
+		}
+		if !slices.Contains(nodes, n) {
+			nodes = append(nodes, n)
+		}
+	}
+	return nodes
+}
+
+// pickVictims draws a node, mostly the leader of one stream, and often adds the rest of its zone.
+func (c *statusRun) pickVictims(focus *subject) {
+	w := c.w
+	victim := w.Nodes[w.rng.IntN(len(w.Nodes))]
+	if v := newestView(w.Nodes, focus); v != nil && v.Leader != 0 && w.chance(60) {
+		victim = w.Nodes[v.Leader-1]
+	}
+	zone := victim.Rack != "" && w.chance(60)
+	for _, n := range w.Nodes {
+		if n == victim || zone && n.Rack == victim.Rack {
+			c.victims = append(c.victims, n.ID)
+		}
+	}
+}
+
+// plan schedules a fault, and often its repair, shortly before the moment.
+func (c *statusRun) plan(f *lastingFault, begin, length core.Time) {
+	w := c.w
+	w.After(begin, func() { c.inject(f) })
+	story := fmt.Sprintf("%s at %s", f, seconds(w.now+begin))
+	if w.chance(50) || f.stopsProcess() && w.chance(60) {
+		end := length - w.between(0, statusDelay>>w.rng.IntN(6))
+		w.After(end, func() { c.repair(f) })
+		story += " until " + seconds(w.now+end)
+		if w.chance(70) { // it catches up slowly
+			delay := w.between(50*core.Millisecond, 400*core.Millisecond)
+			for _, o := range w.Nodes {
+				if o != f.node {
+					w.wire(o.ID, f.node.ID).late += delay
+				}
+			}
+		}
+	}
+	c.history = append(c.history, story)
+}
+
+// record asks every running node for its forecasts.
+func (c *statusRun) record() {
+	for _, n := range c.w.Nodes {
+		for i, s := range c.subjects {
+			if !n.runs() || n.Streams[s.name] == nil {
+				continue
+			}
+			for _, failed := range [][]core.NodeID{nil, c.victims} {
+				v, inputs := n.predict(s, failed)
+				c.forecasts = append(c.forecasts, forecast{n.ID, i, failed != nil, v, inputs})
+			}
+		}
+	}
+}
+
+// destroy removes the victims permanently. Their peers see either a reset or only silence.
+func (c *statusRun) destroy() {
+	silently := c.w.chance(50)
+	for _, id := range c.victims {
+		n := c.w.Nodes[id-1]
+		if n.held = true; silently {
+			c.w.Isolate(id)
+		}
+		n.Kill("destroyed")
+		n.fs = journal.NewMemFS()
+	}
+}
+
+// observe finds out which streams serve, and what they have lost.
+func (c *statusRun) observe() {
+	w := c.w
+	c.setResting(false)
+	w.Run(failoverEnd)
+	stopped := func(s *subject) bool { return !s.servedSince(c.moment + failoverEnd) }
+	for end := w.now + stoppedFor; w.now < end && slices.ContainsFunc(c.subjects, stopped); {
+		w.Run(200 * core.Millisecond)
+	}
+	for i, s := range c.subjects {
+		out := outcomeOfStream{serves: !stopped(s)}
+		keepers := w.clients()
+		if v := newestView(w.Nodes, s); out.serves && v.Leader != 0 {
+			keepers = []*Node{w.Nodes[v.Leader-1]}
+		}
+		missing := maps.Clone(c.acked[i])
+		for _, n := range keepers {
+			stored := c.stored(n, s)
+			maps.DeleteFunc(missing, func(value string, _ bool) bool { return stored[value] || s.tried[value] })
+		}
+		out.lost = slices.Sorted(maps.Keys(missing))
+		c.outcomes = append(c.outcomes, out)
+	}
+}
+
+// servedSince reports whether the stream accepted a message that was sent after a moment, and delivered since then.
+func (s *subject) servedSince(at core.Time) bool {
+	consumed := opRead
+	if s.queue {
+		consumed = opSettle
+	}
+	return slices.ContainsFunc(s.meter.since(at, opPublish, 0), (*operation).succeeded) &&
+		slices.ContainsFunc(s.meter.since(at, consumed, 0), (*operation).succeeded)
+}
+
+// stored returns the messages of a stream that are on a node's disk.
+func (c *statusRun) stored(n *Node, s *subject) map[string]bool {
+	if n.up {
+		return n.values(s)
+	}
+	j, _, err := journal.Open(n.fs.Clone(), "data", journal.Options{NewDiskID: func() core.DiskID { return n.disk }})
+	if err != nil {
+		c.fail(Stuck, "open the disk of node %d: %v", n.ID, err)
+		return nil
+	}
+	defer j.Close()
+	return (&Node{j: j}).values(s)
+}
+
+// compare judges the forecasts of the first run by the outcomes of both.
+func (c *statusRun) compare(first *statusRun) (a Accuracy) {
+	for _, f := range first.forecasts {
+		s, out, failure := c.subjects[f.subject], first.outcomes[f.subject], "no further failure"
+		if f.failure {
+			anyway := out.lost
+			out, failure = c.outcomes[f.subject], fmt.Sprint("the loss of nodes ", c.victims)
+			out.lost = slices.DeleteFunc(slices.Clone(out.lost), func(v string) bool { return slices.Contains(anyway, v) })
+		}
+		fail := func(class Class, what string) {
+			c.fail(class, "%s %s with %s, and node %d did not predict it at %s; faults %q; %s",
+				s.name, what, failure, f.node, seconds(c.moment), c.history, f.inputs)
+		}
+		switch {
+		case !f.knowsService:
+			a.Unknown++
+		case out.serves:
+			if a.Served++; !f.serves {
+				a.FalseStops++
+				c.w.trace("false alarm: %s serves with %s, node %d; faults %q; %s", s.name, failure, f.node, c.history, f.inputs)
+			}
+		default:
+			if a.Stopped++; f.serves {
+				fail(UnpredictedStop, "stopped")
+			}
+		}
+		switch {
+		case !f.failure || !f.knowsLoss:
+		case len(out.lost) == 0:
+			if a.Kept++; f.loses {
+				a.FalseLosses++
+			}
+		default:
+			if a.Lost++; !f.loses {
+				fail(UnpredictedLoss, fmt.Sprintf("lost %d of %d acknowledged messages", len(out.lost), len(c.acked[f.subject])))
+			}
+		}
+	}
+	return a
+}

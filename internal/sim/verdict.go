@@ -1,0 +1,65 @@
+package sim
+
+import (
+	"fmt"
+	"strings"
+
+	"trine/internal/core"
+)
+
+// verdict is what status and the risk report say of a stream.
+type verdict struct {
+	knowsService, serves bool
+	knowsLoss, loses     bool
+}
+
+// predict returns the node's verdict on a stream if more nodes fail, and a description of its inputs.
+// It calls what the admin API calls: Forecast for the risk report, and Promise for the line of status
+// about the failure of any one node. An assurance from either counts.
+func (n *Node) predict(s *subject, failed []core.NodeID) (verdict, string) {
+	nodes, stream := n.w.lies.health(n.Infos), n.Streams[s.name]
+	var leader *core.Survey
+	if i := n.info(stream.Leader); i.Reachable() && n.w.reaches(n, n.w.Nodes[i.Node-1]) {
+		survey := n.w.Nodes[i.Node-1].survey(s)
+		leader = n.w.lies.progress(&survey)
+	}
+	outlook := core.NewOutlook(nodes)
+	f, p := outlook.Forecast(stream, leader, failed), outlook.Promise(stream, leader)
+	v := verdict{knowsService: !f.Unknown, serves: f.Service == core.Serving,
+		knowsLoss: f.Loses != core.LosesUnknown, loses: f.Loses > core.LosesUnknown}
+	if len(failed) == 1 && !p.Unknown && p.Survives > 0 {
+		v.knowsService, v.serves = true, true
+	}
+	if len(failed) == 1 && p.Loses == core.LosesNothing {
+		v.knowsLoss, v.loses = true, false
+	}
+	return v, fmt.Sprintf("forecast %+v; replicas %v, leader %d; %s; nodes %s", f, placement(stream), stream.Leader,
+		describeProgress(leader), describeNodes(nodes))
+}
+
+func describeProgress(leader *core.Survey) string {
+	if leader == nil {
+		return "no survey"
+	}
+	return fmt.Sprintf("leads %v, lone %v, committed %d, progress %v", leader.Leads, leader.Lone, leader.Held, leader.Copies)
+}
+
+func describeNodes(nodes []core.NodeInfo) string {
+	var b strings.Builder
+	for i := range nodes {
+		n, h := &nodes[i], &nodes[i].Health
+		fmt.Fprintf(&b, "[%d", n.Node)
+		for _, flag := range []struct {
+			set  bool
+			text string
+		}{{!n.Voter, "no voter"}, {!n.Alive, "fenced"}, {n.Silent, "silent"}, {n.Doubted, "suspected"}, {n.Cramped, "low on space"},
+			{!h.Reported, "no report"}, {h.Isolated, "isolated"}, {h.Demoted, "demoted"}, {h.Disk != core.DiskHealthy, h.Disk.String()},
+			{len(h.Unreachable) > 0, fmt.Sprint("cannot reach ", h.Unreachable)}} {
+			if flag.set {
+				b.WriteString(", " + flag.text)
+			}
+		}
+		b.WriteString("]")
+	}
+	return b.String()
+}
