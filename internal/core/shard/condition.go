@@ -39,6 +39,7 @@ type condition struct {
 	own       verdict
 	penalized bool // some node has a penalty
 	shownAt   core.Time
+	loads     []clientLoad // to redirect if the disk stalls
 }
 
 // ownHealth returns this node's report.
@@ -48,6 +49,7 @@ func (s *Shard) ownHealth() *core.Health { return s.detector.Of(s.cfg.Self.Node)
 func (s *Shard) evaluateHealth() {
 	s.detector.Evaluate(s.now, health.Cluster{Voters: s.machine.Voters(), Nodes: s.machine.Nodes()})
 	s.out.ProbeDisk = s.out.ProbeDisk || s.detector.WantsProbe(s.now.Mono)
+	s.redirectLoads()
 	if v, was := verdictOf(s.ownHealth()), s.condition.own; !v.equal(&was) {
 		s.condition.own = v
 		s.logVerdict(&was, &v)

@@ -14,7 +14,7 @@ import (
 //   - A leader transfers its leadership to an in-sync replica with a lower penalty (yield.go).
 //   - A leader removes replicas that are demoted or out of its reach from the in-sync set. It
 //     waits for them until the metadata has committed that.
-//   - A demoted node sends its readers to the leader.
+//   - A demoted node sends its readers to the leader, also those that already wait for its disk.
 
 // transferRetry is the pause after an urgent leadership transfer that could not begin.
 const transferRetry = 200 * core.Millisecond
@@ -210,6 +210,33 @@ func (s *Shard) releaseReaders() {
 			if !r.over && r.waits && s.readsElsewhere(&r.ask) {
 				s.tryRead(r)
 			}
+		}
+	}
+}
+
+// clientLoad is a read from disk for a client's request.
+type clientLoad struct {
+	id     uint64
+	stream core.StreamID
+}
+
+// loadForClient is load for a request that another node can answer too. It fails with NotLeader if
+// the disk stalls and another node leads the stream.
+func (s *Shard) loadForClient(c *copyOf, l core.Load, done func([]core.Entry, error)) {
+	s.load(l, done)
+	s.condition.loads = append(s.condition.loads, clientLoad{s.out.Loads[len(s.out.Loads)-1].ID, c.id})
+}
+
+// redirectLoads fails the clients' reads from a stalled disk that another leader can answer, and
+// forgets those that have finished.
+func (s *Shard) redirectLoads() {
+	s.condition.loads = slices.DeleteFunc(s.condition.loads, func(l clientLoad) bool { return s.loads[l.id] == nil })
+	if s.ownHealth().Disk != core.DiskStalled {
+		return
+	}
+	for _, l := range s.condition.loads {
+		if err := s.notLeader("read", l.stream); err.Leader != 0 {
+			s.failed(l.id, err)
 		}
 	}
 }

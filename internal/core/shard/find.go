@@ -134,7 +134,7 @@ func (s *Shard) findStamp(c *copyOf, f *core.Find, done func(core.Found, error))
 		return
 	}
 	l := core.Load{Stream: c.id, ByStamp: true, Stamp: f.Stamp, BytesMax: 1, Past: s.past(c)}
-	s.load(l, func(es []core.Entry, err error) {
+	s.loadForClient(c, l, func(es []core.Entry, err error) {
 		if err != nil && s.harmed(c, err) && !l.Past && s.past(c) {
 			s.findStamp(c, f, done)
 			return
@@ -183,7 +183,7 @@ func (s *Shard) findLastest(c *copyOf, done func(core.Found, error)) {
 			return
 		}
 		l := core.Load{Stream: c.id, From: from, BytesMax: 4 << 20, Past: s.past(c)}
-		s.load(l, func(es []core.Entry, err error) {
+		s.loadForClient(c, l, func(es []core.Entry, err error) {
 			if err != nil && s.harmed(c, err) && !l.Past && s.past(c) {
 				part(from)
 				return

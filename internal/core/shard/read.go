@@ -201,12 +201,14 @@ func (s *Shard) fetch(r *reader, i int, c *copyOf, limit core.Offset, bytesMax i
 		}
 		l := core.Load{Stream: c.id, From: p.From, BytesMax: bytesMax, Past: s.past(c), Lent: a.Lent}
 		forgot := c.forgot
-		s.load(l, func(es []core.Entry, err error) {
+		s.loadForClient(c, l, func(es []core.Entry, err error) {
 			r.loads--
 			switch {
 			case r.ask.Stable && forgot != c.forgot: // what was rolled back may be among it, and nobody knows now
 				r.mends, es = true, nil
 			case err == nil:
+			case core.KindOf(err) == core.NotLeader: // the disk has stalled, and may still write into a.Lent
+				a.Err, a.Lent, r.mends = err, nil, r.mends || !s.reads(&r.ask)
 			case s.harmed(c, err) && s.now.Mono < r.patient:
 				r.mends = true
 			default:
