@@ -10,8 +10,12 @@ type Outlook struct {
 	layout   Layout
 	nodes    int  // that store messages
 	alone    bool // the asked node reaches no majority
+	unheard  bool // a node counts as alive, but has not reported to the asked node since they last connected
 	cuts     bool // some running nodes cannot reach each other
 }
+
+// healthReportsSince is the first cluster version whose programs send Health.
+const healthReportsSince = 6
 
 // nodeView is what matters of a node for the streams on it.
 type nodeView struct {
@@ -50,6 +54,7 @@ func NewOutlook(nodes []NodeInfo) *Outlook {
 			up: n.Reachable() && (n.Self || !h.Isolated), hidden: n.Alive && has(unreachable, n.Node),
 			stalled: h.Disk == DiskStalled, full: h.Disk == DiskFull, cramped: n.Cramped, reported: h.Reported, cut: h.Unreachable}
 		o.disks[n.Disk] = v
+		o.unheard = o.unheard || !n.Self && n.Reachable() && !h.Reported && n.Newest >= healthReportsSince
 		o.cuts = o.cuts || len(v.cut) > 0
 		if !n.Witness {
 			o.nodes++
@@ -125,10 +130,22 @@ func (o *Outlook) node(d DiskID) *nodeView {
 // scenario is the cluster after some more nodes have failed, or as it is if there are none.
 type scenario struct {
 	*Outlook
-	failed []NodeID
+	failed   []NodeID
+	isolated []NodeID // cuts leave them without a majority once the others have failed
 }
 
-func (o *Outlook) after(failed []NodeID) scenario { return scenario{o, failed} }
+func (o *Outlook) after(failed []NodeID) scenario {
+	c := scenario{Outlook: o, failed: failed}
+	for again := o.cuts && c.future(); again; { // an isolated voter counts for no other node
+		again = false
+		for _, v := range o.disks {
+			if c.joined(v) && !c.leased(v) {
+				c.isolated, again = append(c.isolated, v.id), true
+			}
+		}
+	}
+	return c
+}
 
 // future reports whether the scenario is a prediction. A prediction does not rely on anything doubtful,
 // such as a replica that lags or a disk that is nearly full.
@@ -139,6 +156,9 @@ func (c scenario) fails(v *nodeView) bool {
 }
 
 func (c scenario) runs(v *nodeView) bool { return v.up && !c.fails(v) }
+
+// joined reports whether a node runs and is not isolated. The others stop working with an isolated node.
+func (c scenario) joined(v *nodeView) bool { return c.runs(v) && !has(c.isolated, v.id) }
 
 // writes reports whether a node can make a vote or a small entry durable.
 func (c scenario) writes(v *nodeView) bool {
@@ -154,7 +174,7 @@ func (o *Outlook) connected(a, b *nodeView) bool {
 func (c scenario) reachesVoters(from *nodeView, counts func(scenario, *nodeView) bool) bool {
 	n := 0
 	for _, v := range c.voters {
-		if counts(c, v) && c.connected(from, v) {
+		if counts(c, v) && c.joined(v) && c.connected(from, v) {
 			n++
 		}
 	}

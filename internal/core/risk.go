@@ -45,7 +45,7 @@ func (o *Outlook) Forecast(s *Stream, leader *Survey, failed []NodeID) Forecast 
 // unknown reports whether the asked node lacks information on which the stream's prospects depend.
 func (o *Outlook) unknown(s *replicaSet) bool {
 	hidden := s.count(func(r *replicaView) bool { return r.hidden && !r.heard }) > 0
-	return hidden || !o.Majority() || len(s.Members) > 1 && (!s.reported || s.Changing)
+	return hidden || o.unheard || !o.Majority() || len(s.Members) > 1 && (!s.reported || s.Changing)
 }
 
 // settled returns the service after any election.
@@ -97,7 +97,8 @@ func (c scenario) service(s *replicaSet) Service {
 // ledBy returns the service of a stream under a leader. Removing a replica from the in-sync set needs the metadata.
 func (c scenario) ledBy(s *replicaSet, leader *replicaView, metadataCommits bool) Service {
 	follows := func(r *replicaView) bool {
-		return r == leader && (r.inSync || !s.Policy.Raft()) || r.inSync && c.stores(r) && c.connected(leader.nodeView, r.nodeView)
+		return r == leader && (r.inSync || !s.Policy.Raft()) ||
+			r.inSync && c.stores(r) && c.joined(r.nodeView) && c.connected(leader.nodeView, r.nodeView)
 	}
 	// A full disk refuses messages and keeps delivering. So does a nearly full one that has the only replica.
 	refuses := leader.full || leader.cramped && (len(s.Members) == 1 || c.future())

@@ -24,8 +24,8 @@ func disk(n NodeID, state DiskState) func(*world) {
 	return func(w *world) { w.nodes[n-1].Health = Health{Reported: true, Disk: state} }
 }
 
-func cut(a, b NodeID) func(*world) {
-	return func(w *world) { w.nodes[a-1].Health = Health{Reported: true, Unreachable: []NodeID{b}} }
+func cut(a NodeID, from ...NodeID) func(*world) {
+	return func(w *world) { w.nodes[a-1].Health = Health{Reported: true, Unreachable: from} }
 }
 
 func dead(n NodeID) func(*world)      { return func(w *world) { w.nodes[n-1].Alive = false } }
@@ -39,11 +39,15 @@ func racks(names string) func(*world) {
 	}
 }
 
-// witnessed makes the last node a witness of the metadata and of the stream.
-func witnessed(w *world) {
+func allVote(w *world) {
 	for i := range w.nodes {
 		w.nodes[i].Voter = true
 	}
+}
+
+// witnessed makes the last node a witness of the metadata and of the stream.
+func witnessed(w *world) {
+	allVote(w)
 	n := &w.nodes[len(w.nodes)-1]
 	n.Witness, w.s.Witness = true, Member{Node: n.Node, Disk: n.Disk, InSync: true}
 }
@@ -84,6 +88,10 @@ func TestForecast(t *testing.T) {
 		{"stalled disk, one replica", 3, Single(FlushEach), changes{disk(1, DiskStalled)}, nil, nil, Stopped, LosesNothing, false},
 		{"survivors are cut", 3, quorum, changes{cut(3, 2)}, quiesced, ids{1}, Stopped, LosesNothing, false},
 		{"end of a cut fails", 3, kafka, changes{cut(3, 2)}, quiesced, ids{2}, Serving, LosesNothing, false},
+		{"a follower becomes isolated", 5, kafka, changes{allVote, cut(3, 4, 5)}, quiesced, ids{1}, ReadOnly, LosesNothing, false},
+		{"the only link is between isolated voters", 5, quorum, changes{allVote, cut(4, 3)}, quiesced, ids{1, 5}, Stopped, LosesNothing, false},
+		{"a voter has not been heard yet", 3, quorum, changes{func(w *world) { w.nodes[2].Newest = ClusterVersion }},
+			quiesced, ids{2}, Serving, LosesNothing, true},
 		{"learners do not vote", 5, Majority(5), changes{outOfSync(4), outOfSync(5)},
 			progress(voter(1), voter(2), voter(3), learner(4), learner(5)), ids{1}, Serving, LosesNothing, false},
 		{"only voter fails", 3, quorum, changes{outOfSync(2), outOfSync(3)},
