@@ -283,3 +283,35 @@ func TestStalledNodeFollowsTheMetadataIndefinitely(t *testing.T) {
 		t.Errorf("after a restart it has %d of %d streams", len(stalled.Streams), len(healthy.Streams))
 	}
 }
+
+func TestStalledFollowerIsExcludedAfterAChangeOfMode(t *testing.T) {
+	t.Parallel()
+	w, st := withQueue(t, core.Majority(3), 2, 1, 3)
+	n, mirror := w.Nodes[1], core.Mirror(3, core.FlushEach)
+	n.Ask(&shard.Ask{Name: st.Name, Alter: &core.Alteration{Policy: &mirror}, StreamDone: func(*core.Stream, error) {}})
+	if !w.Until(5*core.Second, func() bool { v := n.Streams[st.Name]; return v.Policy == mirror && v.InSyncCount() == 3 }) {
+		t.Fatalf("the mode did not change: %+v", n.Streams[st.Name])
+	}
+	w.Nodes[0].StallDisk()
+	if err := serves(w, n, st, 2*core.Second); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestMoveToAPenalizedNodeTransfersLeadershipOnce(t *testing.T) {
+	t.Parallel()
+	w := start(t, 1, 5)
+	n := w.Nodes[0]
+	st := define(t, w, n, core.Definition{Name: "s", Policy: core.Mirror(2, core.FlushEach), At: []core.NodeID{1, 2}})
+	w.Disconnect(2, 5)
+	w.Run(3 * core.Second)
+	w.Nodes[3].StallDisk() // the new replica does not catch up, so the move lasts
+	w.Run(core.Second)
+	n.Ask(&shard.Ask{Name: st.Name, Move: []core.NodeID{2, 4}, Done: func(error) {}})
+	if err := serves(w, n, st, 3*core.Second); err != nil {
+		t.Error(err)
+	}
+	if w.Run(3 * core.Second); n.Streams["s"].Epoch > st.Epoch+2 {
+		t.Errorf("%d leadership transfers", n.Streams["s"].Epoch-st.Epoch)
+	}
+}

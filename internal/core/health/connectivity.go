@@ -25,8 +25,11 @@ func (d *Detector) judgeConnections(now core.Time, c Cluster) {
 		} else if p.oneWayAt != 0 {
 			r.OneWay = append(r.OneWay, p.node)
 		}
+		if r.Isolated || i < 0 || !c.Nodes[i].Alive {
+			p.apartAt = now
+		}
 		switch {
-		case r.Isolated || i < 0 || !c.Nodes[i].Alive || !d.cutOff(now, p):
+		case now-p.apartAt <= d.timeout || !d.cutOff(now, p): // after a partition, links return one by one
 			p.cutAt = 0
 		case p.cutAt == 0:
 			p.cutAt = now

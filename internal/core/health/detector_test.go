@@ -270,3 +270,23 @@ func TestIdleNodesProbeOnlyWhileADiskLooksSlow(t *testing.T) {
 		t.Error("want one probe while node 1 waits for its disk")
 	}
 }
+
+func TestLinksThatReturnOneByOneAreNoCut(t *testing.T) {
+	c := newTestCluster(3)
+	for _, other := range []core.NodeID{2, 3} {
+		c.drop(1, other)
+		c.drop(other, 1)
+	}
+	c.run(2 * core.Second)
+	c.cluster.Nodes[0].Alive = false
+	c.run(2 * core.Second)
+	delete(c.dropped, [2]core.NodeID{1, 2})
+	delete(c.dropped, [2]core.NodeID{2, 1})
+	c.run(2 * beat)
+	c.cluster.Nodes[0].Alive = true
+	c.run(900 * ms)
+	clear(c.dropped)
+	if c.run(core.Second); !slices.Equal(c.penalties(), []int{0, 0, 0}) {
+		t.Errorf("penalties %v", c.penalties())
+	}
+}

@@ -27,6 +27,7 @@ type Peer struct {
 	heard     core.Time // when its last message arrived
 	beatAt    core.Time // when its last heartbeat arrived
 	oneWayAt  core.Time // since when its reports show that it cannot work with this node; 0: they do not
+	apartAt   core.Time // when it was last fenced, or this node isolated
 	cutAt     core.Time // since when the link to it looks cut; 0: it does not
 	report    core.Health
 	flushes   history

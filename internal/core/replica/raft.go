@@ -154,7 +154,9 @@ func (c *group) Step(now core.Time, m *core.Replicate) {
 		c.told(m)
 		return
 	case core.RepVote, core.RepPreVote:
-		if c.doubtful {
+		// A candidate asks before its term is on its disk, and can win without its own vote. One that
+		// asks again has restarted: it must not lead the same term twice, with another log.
+		if c.doubtful || m.Type == core.RepVote && m.Epoch == c.epoch() && uint64(m.From) == c.state.Vote {
 			return
 		}
 	case core.RepHeartbeatAnswer:

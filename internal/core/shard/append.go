@@ -236,6 +236,9 @@ func (s *Shard) acknowledge(c *copyOf) {
 			holds = a.index <= st.Persisted
 		}
 		gated := a.level == core.AckLeader || c.def != nil && c.def.Policy.Commit == core.CommitLeader
+		if y := c.yielding; gated && y != nil && y.asked && a.index > y.through {
+			holds = false // the successor may take over without it
+		}
 		if !holds || gated && !free {
 			if holds {
 				s.withhold(c)

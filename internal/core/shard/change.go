@@ -148,7 +148,8 @@ func (s *Shard) regenerate(c *copyOf, st *core.Stream) {
 // renew gives the copy what replicates it under its present kind.
 func (s *Shard) renew(c *copyOf, rec *core.Recovered) {
 	cfg := replica.Config{Stream: c.id, Self: s.cfg.Self.Disk, LagMax: s.opt.LagMax, Policy: c.def.Policy,
-		Gen: c.gen, Members: s.machine.First(c.id), Floor: c.def.Epoch, Failed: s.failedDisk, FailureTimeout: s.failureTimeout}
+		Gen: c.gen, Members: s.machine.First(c.id), Floor: c.def.Epoch, Failed: s.failedDisk, FailureTimeout: s.failureTimeout,
+		Exclusion: s.excludes}
 	if !c.raft {
 		c.rep = replica.NewFollowing(cfg, rec)
 		c.rep.Hurt(s.now.Mono, c.hurt)

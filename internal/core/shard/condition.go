@@ -39,6 +39,7 @@ type condition struct {
 	own       verdict
 	penalized bool // some node has a penalty
 	shownAt   core.Time
+	woken     int          // quiesced groups that were due for a transfer since the last beat
 	loads     []clientLoad // to redirect if the disk stalls
 }
 

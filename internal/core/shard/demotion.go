@@ -71,6 +71,9 @@ func (s *Shard) fitterReplica(c *copyOf) core.DiskID {
 		if penalty >= own || !s.mayTakeOver(m) || own != health.PenaltyStalled && c.def != nil && !s.hasSpace(m.Node) {
 			continue
 		}
+		if own < health.PenaltyFull && c.def != nil && len(c.def.To) > 0 && !slices.Contains(c.def.To, m.Node) {
+			continue // the replica is moving away, and would hand the leadership back
+		}
 		fit := s.fit(c, m.Disk)
 		if best == 0 || fit && !caughtUp || fit == caughtUp && penalty < lowest {
 			best, lowest, caughtUp = m.Disk, penalty, fit

@@ -23,6 +23,8 @@ type yielding struct {
 	to    core.DiskID
 	until core.Time // given up then, unless asked
 	asked bool      // and the outcome is not known: until it is, nothing is taken
+
+	through core.Index // the successor had the log up to here when it was asked
 }
 
 const (
@@ -30,6 +32,7 @@ const (
 	yieldRetry  = 2 * core.Second        // after it was given up
 	preferAfter = 10 * core.Second       // a preferred copy has been in sync for so long
 	preferMost  = 64                     // looked at in one beat
+	wakeMost    = 128                    // quiesced groups that an unfit node transfers in one beat; busy ones come first
 )
 
 // lookHeir has a leader noted that somebody else shall lead. Every change of what the
@@ -99,7 +102,7 @@ func (s *Shard) plannedHeir(c *copyOf) (core.DiskID, bool) {
 	}
 	if c.hurt && c.raft && !c.def.Changing {
 		for _, m := range c.def.Members {
-			if m.Disk != s.cfg.Self.Disk && m.InSync && s.living(m.Node) && s.stands(m.Disk) {
+			if m.Disk != s.cfg.Self.Disk && m.InSync && s.living(m.Node) && s.stands(m.Disk) && s.welcomes(m.Disk, false) {
 				return m.Disk, true
 			}
 		}
@@ -135,7 +138,7 @@ func (s *Shard) writer(c *copyOf) (best core.DiskID) {
 // tendHeirs goes on with all that is to be handed over: once a beat.
 func (s *Shard) tendHeirs() {
 	all := s.heirs
-	s.heirs = all[:0]
+	s.heirs, s.condition.woken = all[:0], 0
 	looked := 0
 	for _, c := range all {
 		c.listedHeir = s.hosts(c) && c.leads && c.def != nil
@@ -168,6 +171,11 @@ func (s *Shard) tendYield(c *copyOf) {
 		if heir == 0 || c.yieldAt == 0 || s.now.Mono < c.yieldAt {
 			return
 		}
+		if c.raft && s.condition.own.penalty > 0 && c.rep.Status().Quiet {
+			if s.condition.woken++; s.condition.woken > wakeMost {
+				return
+			}
+		}
 		c.yieldAt = s.now.Mono + yieldRetry
 		if !s.leased() || !s.fit(c, heir) {
 			if now {
@@ -192,7 +200,7 @@ func (s *Shard) tendYield(c *copyOf) {
 		return
 	}
 	c.rep.Yield(s.now.Mono, y.to)
-	if s.hasAll(c, y.to) {
+	if y.through = s.matchOf(c, y.to); y.through >= s.mustHave(c) {
 		s.askYield(c, y)
 	}
 }
@@ -219,20 +227,24 @@ func (s *Shard) fit(c *copyOf, d core.DiskID) bool {
 	return c.raft && all == nil // at rest, it knows of nobody until it is woken, and nobody waits
 }
 
-// hasAll says whether a copy has everything, or, where this disk takes no more, all that
-// this disk has: of the rest nothing was acknowledged.
-func (s *Shard) hasAll(c *copyOf, d core.DiskID) bool {
+// mustHave returns how much of the log a successor needs: everything or, if this disk takes no more,
+// all that may have been acknowledged.
+func (s *Shard) mustHave(c *copyOf) core.Index {
 	st := c.rep.Status()
-	all := st.Last
 	if len(c.refused) > 0 || s.ownHealth().Disk == core.DiskStalled {
-		all = max(st.Persisted, st.Committed)
+		return max(st.Persisted, st.Committed)
 	}
+	return st.Last
+}
+
+// matchOf returns up to where a follower has the leader's log, or -1 if it is not a member.
+func (s *Shard) matchOf(c *copyOf, d core.DiskID) core.Index {
 	for _, p := range c.rep.Progress(s.now.Mono) {
 		if p.Disk == d {
-			return p.Match >= all
+			return p.Match
 		}
 	}
-	return false
+	return -1
 }
 
 // transfer is a leadership transfer that is about to be proposed, or has been.
