@@ -95,7 +95,7 @@ func does(t *testing.T, w *World, n *Node, st *core.Stream, read bool) core.Serv
 	return did
 }
 
-// TestALeaderKnowsForHowLongACopyLacksSomething: the copy's node lives, and hears nothing of the leader.
+// TestALeaderKnowsForHowLongACopyLacksSomething: the copy's node lives, and stores nothing.
 func TestALeaderKnowsForHowLongACopyLacksSomething(t *testing.T) {
 	t.Parallel()
 	for _, p := range []core.Policy{core.Majority(3), core.InSync(3, 2, core.FlushLazy)} {
@@ -118,8 +118,8 @@ func TestALeaderKnowsForHowLongACopyLacksSomething(t *testing.T) {
 		if err := serves(w, w.Nodes[0], st, core.Second); err != nil {
 			t.Fatal(err)
 		}
-		w.cut(1, 3, true)
-		for range 50 {
+		w.Nodes[2].StallDisk()
+		for range 70 {
 			publish(w.Nodes[0], st, "x")
 			w.Run(100 * core.Millisecond)
 		}

@@ -77,7 +77,7 @@ func (s *Shard) planning() catalog.Planning {
 	return catalog.Planning{
 		Living: s.living,
 		Stores: s.canFlush,
-		Roomy:  func(n core.NodeID) bool { return s.hasSpace(n) && s.penaltyOf(n) == 0 },
+		Roomy:  func(n core.NodeID) bool { return s.hasSpace(n) && !s.detector.Of(n).Demoted },
 		Absent: func(n core.NodeID) bool { return a.absent[n] != 0 && s.now.Mono-a.absent[n] > absentFor },
 		Leader: s.leaderOf,
 		Most:   movesMost,
