@@ -93,3 +93,24 @@ func TestShrinkingGroupRemovesTheVoterThatIsDownFirst(t *testing.T) {
 		})
 	}
 }
+
+// TestDrainedNodeKeepsItsVoteDuringMaintenance drains one of three nodes, whose replicas have nowhere to go.
+func TestDrainedNodeKeepsItsVoteDuringMaintenance(t *testing.T) {
+	t.Parallel()
+	w := start(t, 1, 3)
+	n := w.Nodes[1]
+	define(t, w, n, core.Definition{Name: "s", Policy: core.Majority(3)})
+	n.Ask(&shard.Ask{Operate: &core.Operation{Drain: &core.Draining{Node: 3}}, Done: func(error) {}})
+	w.Run(5 * core.Second)
+	w.Nodes[2].Kill("maintenance")
+	w.Run(30 * core.Second)
+	if err := w.Nodes[2].Start(); err != nil {
+		t.Fatal(err)
+	}
+	w.Run(5 * core.Second)
+	if i := slices.IndexFunc(n.Infos, func(i core.NodeInfo) bool { return !i.Voter }); i >= 0 {
+		t.Fatalf("node %d has lost its vote", n.Infos[i].Node)
+	}
+	w.Nodes[0].Kill("test")
+	put(t, w, n, core.Change{Key: "key", Value: []byte("the metadata has a leader")})
+}

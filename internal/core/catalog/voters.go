@@ -35,6 +35,8 @@ func (p *planner) voters() []core.NodeID {
 		return nil // no node is available to make the number odd
 	case len(to) < len(st.Members) && slices.ContainsFunc(p.nodeIDs, p.holdsOn):
 		return nil // a drain reduces the number of voters only when it is about to end
+	case len(to) == 1 && slices.ContainsFunc(st.Members, func(m core.Member) bool { return p.hasReplicasToDrain(m.Node) }):
+		return nil // a drained node that is down may only be restarting: the metadata must not depend on one disk
 	case p.running(to) <= len(to)/2:
 		return nil // the new voters would have no majority
 	case len(to) == len(st.Members) && !slices.ContainsFunc(to, func(id core.NodeID) bool { return st.memberOn(id) < 0 }):
@@ -105,9 +107,10 @@ func (p *planner) running(ids []core.NodeID) (n int) {
 }
 
 // holdsOn reports whether a running node is being drained and still has replicas.
-func (p *planner) holdsOn(id core.NodeID) bool {
-	n := p.nodes[id]
-	return n.draining && n.alive && len(p.copiesOn(id)) > 0
+func (p *planner) holdsOn(id core.NodeID) bool { return p.nodes[id].alive && p.hasReplicasToDrain(id) }
+
+func (p *planner) hasReplicasToDrain(id core.NodeID) bool {
+	return p.nodes[id].draining && len(p.copiesOn(id)) > 0
 }
 
 // stays reports whether a node is a member and not about to leave.
