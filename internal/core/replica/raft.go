@@ -56,6 +56,8 @@ type group struct {
 	sizes  []int             // of the entries in sends
 	owed   []*core.Replicate // empty appends that say what holds, one a copy: due at the next Tick or Announce
 
+	ballotEnds core.Time // see ballot.go; 0: no election is awaited
+
 	quiet     bool
 	busyAt    core.Time // when something last happened
 	doubtful  bool
@@ -65,7 +67,7 @@ type group struct {
 	recent    recentCommits // leads
 	inquiry   inquiry       // leads
 	fed       feeding       // leads: the witnesses
-	silent    int           // witness: ticks without a word of the leader
+	silent    int           // ticks without a message from the leader; on the leader, from a majority
 	confirmed uint64        // leads: the number under which a majority was heard last
 }
 
@@ -205,6 +207,9 @@ func (c *group) prepare(m *core.Replicate) {
 		c.removed = false
 	case core.RepVoteAnswer, core.RepPreVoteAnswer:
 		if m.Reject {
+			if m.Type == core.RepVoteAnswer && m.Epoch == c.epoch() {
+				c.ballotEnds = 0 // The vote may be split.
+			}
 			c.learn(m)
 		}
 	case core.RepVote, core.RepPreVote:
@@ -329,6 +334,7 @@ func (c *group) Wished(InSyncChange, bool) {}
 
 func (c *group) Reconnected(now core.Time, disk core.DiskID) {
 	c.now = max(c.now, now)
+	c.ballotEnds = 0 // A request for a vote, or its answer, may have been lost.
 	if c.node == nil || !c.leads {
 		return
 	}
@@ -339,7 +345,7 @@ func (c *group) Reconnected(now core.Time, disk core.DiskID) {
 
 func (c *group) Campaign(now core.Time) {
 	c.now = max(c.now, now)
-	if c.doubtful || c.cfg.Witness {
+	if c.doubtful || c.cfg.Witness || c.ballotOpen(ballotWait) {
 		return
 	}
 	if c.wake(); !c.leads {

@@ -38,6 +38,7 @@ func (c *group) drain() {
 	}
 	c.sync(rd.Entries)
 	if !raft.IsEmptyHardState(rd.HardState) {
+		c.noteVote(rd.HardState)
 		c.changed = c.changed || rd.Term != c.state.Term
 		c.state, c.committed = rd.HardState, core.Index(rd.Commit)
 	}
@@ -124,7 +125,9 @@ func (c *group) install(index core.Index, members raftMembers) {
 
 func (c *group) role(s *raft.SoftState) {
 	c.changed = true
-	c.lead, c.silent = core.DiskID(s.Lead), 0
+	if c.lead, c.silent = core.DiskID(s.Lead), 0; c.lead != 0 {
+		c.ballotEnds = 0
+	}
 	if c.leads = s.RaftState == raft.StateLeader; c.leads {
 		c.start, c.repairing, c.ticks, c.accounts = c.tail.Last(), 0, 0, nil
 		c.owed, c.voters = nil, len(c.members.Voters)

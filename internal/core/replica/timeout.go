@@ -14,6 +14,8 @@ func (c *group) timeoutTicks() int {
 // tickRaft advances Raft's clock.
 func (c *group) tickRaft() {
 	switch ticks := c.timeoutTicks(); {
+	case c.ballotOpen(ballotWait - electionTicks*TickEvery):
+		return
 	case ticks == electionTicks:
 	case c.leads:
 		c.awaitQuorum(ticks)
