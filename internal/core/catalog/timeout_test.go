@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/replica"
+	entered "trine/internal/core/stream"
 )
 
 func TestFailureTimeoutChangesInASafeOrder(t *testing.T) {
@@ -49,5 +51,21 @@ func TestFailureTimeoutChangesInASafeOrder(t *testing.T) {
 	}
 	if got, _ := recovered.FailureTimeout(); got.Target != 4*core.Second {
 		t.Errorf("after a recovery: %+v", got)
+	}
+}
+
+func TestLongestTimeoutIncludesEntriesThatAreNotApplied(t *testing.T) {
+	voters := []core.Member{{Node: 1, Disk: 16, InSync: true}}
+	rec := &core.Recovered{}
+	for i, command := range [][]byte{SetTimeout(9000), Grow(), AdvanceTimeout(1), SetTimeout(60_000), SetTimeout(2000)} {
+		rec.Tail = append(rec.Tail, core.Entry{Index: core.Index(i + 1), Epoch: 1, Gen: 1, Kind: core.EntryCatalog,
+			Data: entered.Enclose(core.SessionOf(1), uint64(i+1), command)})
+	}
+	log, err := replica.NewRaft(replica.Config{Self: 16, Gen: 1, Members: voters}, rec)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := New(7, voters).LongestTimeout(log.Tail()); got != 9*core.Second {
+		t.Errorf("the longest timeout is %v, want 9 s", got)
 	}
 }
