@@ -20,7 +20,7 @@ const (
 	runInterval  = 5 * core.Millisecond   // minimum time between two runs
 )
 
-// Host gives a Scheduler access to the Raft groups of its node. G identifies a group.
+// Host is the interface through which a Scheduler uses the Raft groups of its node. G identifies a group.
 type Host[G any] interface {
 	// Leaderless reports whether the group still exists on this node and knows no leader.
 	Leaderless(G) bool
