@@ -299,18 +299,25 @@ func TestCrashIsDetectedAtOnceUnderALongTimeout(t *testing.T) {
 	}
 }
 
+// A removal waits for the node's lease, and delays all metadata behind it. That wait belongs to the drain.
 func TestDrainedNodeIsRemovedPromptlyUnderALongTimeout(t *testing.T) {
 	t.Parallel()
 	w := start(t, 1, 4)
 	settleTimeout(t, w, core.FailureTimeoutMax)
-	var errs []error
+	var outcomes []core.Kind
 	operate := func(o core.Operation) {
-		w.Nodes[0].Ask(&shard.Ask{Operate: &o, Done: func(err error) { errs = append(errs, err) }})
+		w.Nodes[0].Ask(&shard.Ask{Operate: &o, Done: func(err error) { outcomes = append(outcomes, core.KindOf(err)) }})
 	}
+	remove := core.Operation{Remove: &core.Removal{Node: 4}}
+	operate(remove)
 	operate(core.Operation{Drain: &core.Draining{Node: 4}})
-	w.Run(core.FailureTimeoutMax)
-	operate(core.Operation{Remove: &core.Removal{Node: 4}})
-	if watchLeases(w).run(4 * core.Second); !slices.Equal(errs, []error{nil, nil}) || len(w.diverged) > 0 {
-		t.Errorf("drain and remove: %v, %q", errs, w.diverged)
+	r, empty := &runner{w: w}, false
+	for end := w.Now() + 2*core.FailureTimeoutMax; !empty && w.Now() < end; w.Run(200 * core.Millisecond) {
+		r.left(w.Nodes[3], func(is bool) { empty = is })
+	}
+	operate(remove)
+	watchLeases(w).run(4 * core.Second)
+	if !empty || !slices.Equal(outcomes, []core.Kind{core.Unavailable, core.OK, core.OK}) || len(w.diverged) > 0 {
+		t.Errorf("remove, drain and remove: %v; empty %v; %q", outcomes, empty, w.diverged)
 	}
 }

@@ -137,6 +137,9 @@ func (s *Shard) heirOfDrained(c *copyOf) core.DiskID {
 // has a copy: all nodes' together tell whether a group still waits for a vote that is to go.
 func (s *Shard) leavingOf(id core.NodeID) core.Leaving {
 	l := s.machine.Leaving(id, s.planning())
+	if s.isDraining(id) && s.supportsForLong(id) {
+		l.Counts++ // The removal would have to wait for that support to end.
+	}
 	disks := s.machine.DisksOf(id)
 	for _, c := range s.list {
 		if !c.raft {

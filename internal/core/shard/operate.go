@@ -19,6 +19,9 @@ func (s *Shard) operate(o *core.Operation, done func(error)) {
 		s.command("set the failure timeout", catalog.TimeoutVersion, catalog.SetTimeout(o.FailureTimeoutMs), done)
 	case o.Drain != nil:
 		s.command("drain node", 2, catalog.Drain(*o.Drain), done)
+	case o.Remove != nil && !s.isDraining(o.Remove.Node) && s.supportsForLong(o.Remove.Node):
+		done(core.Fail("remove node", core.Unavailable, "node %d is running and has a lease of more than one second; "+
+			"drain it first: trine node drain %[1]d", o.Remove.Node))
 	case o.Remove != nil:
 		r := *o.Remove
 		for _, n := range s.machine.Nodes() {

@@ -20,6 +20,11 @@ func (s *Shard) supportDuration(p *peer) core.Time {
 	return d
 }
 
+// supportsForLong reports whether this node's support of a peer lasts beyond the minimum failure timeout.
+func (s *Shard) supportsForLong(n core.NodeID) bool {
+	return s.grantor.Supports(s.now.Mono+core.FailureTimeoutMin, n)
+}
+
 // followTimeout takes the failure timeout from the applied metadata.
 func (s *Shard) followTimeout() {
 	t, revision := s.machine.FailureTimeout()
