@@ -1,0 +1,39 @@
+package admin
+
+import (
+	"encoding/base64"
+	"testing"
+
+	"trine/internal/core"
+	"trine/internal/front/gate"
+	"trine/internal/seamtest"
+)
+
+func TestOnlyAdministratorsSetAValidFailureTimeout(t *testing.T) {
+	b := seamtest.New()
+	defer b.Close()
+	at := begun(t, b) + "/api/trine/v1/cluster/failure-timeout"
+	for name, tag := range map[string]string{"ops": gate.AdministratorTag, "watcher": "monitoring"} {
+		c, err := gate.PutUser(gate.Account{Name: name, Tags: []string{tag}}, "secret", zeros{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		b.Cluster().Put([]core.Change{c}, func(core.Revision, error) {})
+	}
+	b.Idle()
+	for _, c := range []struct {
+		user, body string
+		want       int
+	}{
+		{"ops", `{"timeout_ms":5000}`, 200},
+		{"ops", `{}`, 400},
+		{"ops", `{"timeout_ms":20001}`, 400},
+		{"watcher", `{"timeout_ms":5000}`, 403},
+		{"unknown", `{"timeout_ms":5000}`, 401},
+	} {
+		login := "Basic " + base64.StdEncoding.EncodeToString([]byte(c.user+":secret"))
+		if resp := request(t, "PUT", at, c.body, "Authorization", login); resp.StatusCode != c.want {
+			t.Errorf("%s sends %s: %s, want %d", c.user, c.body, resp.Status, c.want)
+		}
+	}
+}
