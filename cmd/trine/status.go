@@ -214,7 +214,7 @@ func (c *client) statusWithConsumers(o *statusOptions) (*clusterStatus, error) {
 		return s, nil
 	}
 	s.Refused, s.NoConsumers = all.Refused, slices.Contains(all.Missing, "look") || slices.Contains(all.Missing, "refused_10m")
-	s.Growing = slices.DeleteFunc(all.Look, func(l survey.Look) bool { return l.Kind == "node" }) // they stand above
+	s.Growing = slices.DeleteFunc(all.Look, func(l survey.Look) bool { return l.Kind == "node" }) // they are in the node table
 	return s, nil
 }
 

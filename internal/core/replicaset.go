@@ -1,7 +1,7 @@
 package core
 
 // LagLimit is how long a replica must have lacked entries to count as lagging. Entries that are
-// merely in flight, however distant the node, are no degradation.
+// merely in flight, however distant the node, do not count as lag.
 const LagLimit = 2 * Second
 
 // replicaView is what the metadata and the leader know of one replica, or of a witness's vote.
@@ -57,7 +57,7 @@ func (o *Outlook) replicaSet(s *Stream, leader *Survey, buf []replicaView) repli
 	witnesses := set.count(func(r *replicaView) bool { return r.inSync && r.witness })
 	set.witnessed, set.dataVoters = witnesses > 0, voters-witnesses
 	if !set.reported {
-		// A learner may stand in for a replaced disk, whose vote counts until a leader removes it.
+		// A learner may be the successor of a replaced disk, whose vote counts until a leader removes it.
 		most := max(voters, min(len(buf), s.Policy.Copies))
 		if set.dataVoters = most - witnesses; !led {
 			voters = most

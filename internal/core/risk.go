@@ -69,7 +69,7 @@ func (c scenario) service(s *replicaSet) Service {
 			leader = r
 		}
 	}
-	if !s.Policy.elects() {
+	if !s.NeedsLease() {
 		return c.serviceWithoutElections(s, leader)
 	}
 	commits := c.metadataCommits()
@@ -205,7 +205,7 @@ func (c scenario) inSyncLoss(s *replicaSet) Loss {
 
 // waitsFor returns the nodes that a stream lacks, and how many of them it needs.
 func (c scenario) waitsFor(s *replicaSet, is Service) (nodes []NodeID, needs int) {
-	if s.Policy.elects() && !c.metadataCommits() {
+	if s.NeedsLease() && !c.metadataCommits() {
 		for _, v := range c.voters {
 			if !c.writes(v) {
 				nodes = append(nodes, v.id)

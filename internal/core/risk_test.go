@@ -86,6 +86,7 @@ func TestForecast(t *testing.T) {
 		{"full metadata voter", 3, Mirror(2, FlushEach), changes{disk(3, DiskFull)}, quiesced, ids{1}, Stopped, LosesNothing, false},
 		{"full disk, one replica", 3, Single(FlushEach), changes{disk(1, DiskFull)}, nil, nil, ReadOnly, LosesNothing, false},
 		{"stalled disk, one replica", 3, Single(FlushEach), changes{disk(1, DiskStalled)}, nil, nil, Stopped, LosesNothing, false},
+		{"one replica needs no majority", 3, InSync(1, 1, FlushLazy), nil, nil, ids{2, 3}, Serving, LosesNothing, false},
 		{"survivors are cut", 3, quorum, changes{cut(3, 2)}, quiesced, ids{1}, Stopped, LosesNothing, false},
 		{"end of a cut fails", 3, kafka, changes{cut(3, 2)}, quiesced, ids{2}, Serving, LosesNothing, false},
 		{"a follower becomes isolated", 5, kafka, changes{allVote, cut(3, 4, 5)}, quiesced, ids{1}, ReadOnly, LosesNothing, false},

@@ -16,7 +16,7 @@ type SelfReport struct {
 	FlushPendingMs   *int64        `json:"flush_pending_ms,omitempty"` // age of the oldest unfinished one, likewise
 	Unreachable      []core.NodeID `json:"unreachable,omitempty"`      // running nodes with which it lacks two-way contact
 	Isolated         bool          `json:"isolated,omitempty"`
-	Demoted          bool          `json:"demoted,omitempty"` // it gives up leaderships and stays out of in-sync sets
+	Demoted          bool          `json:"demoted,omitempty"` // it transfers its leaderships and stays out of in-sync sets
 	ProbationEnds    core.Stamp    `json:"probation_ends,omitempty"`
 	LeadershipsMoved int           `json:"leaderships_moved,omitempty"`
 }

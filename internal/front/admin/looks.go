@@ -84,10 +84,7 @@ func (l *looks) add(st *core.Stream, is *Stream) {
 	case state == stateAtRisk:
 		why = l.short(is)
 	case state == stateUnknown:
-		why = fmt.Sprintf("its leader, node %d, did not report on the replicas", st.Leader)
-		if st.Changing {
-			why = "its mode is being changed"
-		}
+		why = whyUnknown(is)
 	case state != stateOK:
 		why = l.why(st, &p)
 	}
@@ -113,6 +110,17 @@ func (l *looks) add(st *core.Stream, is *Stream) {
 	case d == 0:
 		o.worst++
 	}
+}
+
+// whyUnknown says which information about a stream is missing.
+func whyUnknown(s *Stream) string {
+	switch {
+	case s.Changing:
+		return "its mode is being changed"
+	case s.leader == nil || !s.leader.Leads:
+		return fmt.Sprintf("its leader, node %d, did not report on the replicas", s.Leader)
+	}
+	return "the health of another node is not known here"
 }
 
 // await records the nodes that a stream waits for.
@@ -183,7 +191,7 @@ func (l *looks) why(s *core.Stream, p *core.Promise) string {
 	switch {
 	case p.Now == core.Electing:
 		return "a leader is being elected"
-	case s.Policy.Election != core.ElectNone && !l.o.Majority():
+	case s.NeedsLease() && !l.o.Majority():
 		return "no majority of the nodes answers"
 	case p.Now == core.ReadOnly && l.o.OutOfSpace(s):
 		return l.unable[s.Leader]

@@ -52,7 +52,7 @@ func (h *Health) reasons(l *looks) {
 	h.addReason(Degraded, "one_copy", h.lone, "new messages have one copy, %s", until)
 	h.addReason(Degraded, "one_zone", h.oneZone, "their in-sync replicas are all in one zone")
 	h.addReason(Degraded, "at_risk", h.Counts.AtRisk, "another failure would stop them")
-	h.addReason(Degraded, "unknown", h.unknown, "their leaders did not report on their replicas")
+	h.addReason(Degraded, "unknown", h.unknown, "reports from their leaders or from other nodes are missing")
 	h.addReason(Degraded, "no_vote", len(h.pendingVoters)+h.pendingVotes, "a new node or witness does not vote yet")
 	behind, short := 0, 0
 	for i := range h.Nodes {
@@ -117,7 +117,7 @@ func (h *Health) steps(o *core.Outlook) {
 			step += fmt.Sprintf(", %d of them %s enough for a majority", needs, isAre(needs))
 		}
 		if add(step); needs > 0 {
-			add("if they are lost for good, see trine node recover --help")
+			add("if they are lost permanently, see trine node recover --help")
 		}
 	}
 	for i := range h.Nodes {

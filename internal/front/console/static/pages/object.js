@@ -124,7 +124,7 @@ const copyState = (c, word) => (c.state === 'dead' ? state('bad', word ?? 'dead'
 /** What the copies are good for. */
 function meaning(p) {
   const kept = p.loses_nothing ? ' No acknowledged message is lost.' : ' Messages that only that node has are lost with its disk.';
-  if (p.state === 'unknown') return `Declared with ${p.text}. What it survives now is unknown, because its leader did not report on the replicas.`;
+  if (p.state === 'unknown') return `Declared with ${p.text}. What it survives now is unknown, because reports from other nodes are missing.`;
   if (p.state === 'down') return `Declared with ${p.text}.`;
   if (p.state === 'single') return `Declared with ${p.text}: it stops while its node is away.${kept}`;
   if (p.state === 'at_risk') return `Declared with ${p.text}. Now the failure of another node stops it.${kept}`;
