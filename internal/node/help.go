@@ -38,8 +38,8 @@ func (w Work) Begin() {
 	w.n.done.Add(1)
 }
 
-// End works off what was asked. The caller holds no lock: outcomes are told in here. See front.Work
-// for takeOver and the result.
+// End works off what was asked. The caller must hold no lock, because callbacks run in here. See
+// front.Work for takeOver and the result.
 func (w Work) End(takeOver func()) (replaced bool) {
 	w.n.inbox.coming.Add(-1)
 	return w.n.help(helper{writes: takeOver != nil, reads: takeOver != nil, takeOver: takeOver})

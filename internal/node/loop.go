@@ -40,7 +40,7 @@ type loop struct {
 	ended     bool
 	measureAt core.Time  // the earliest time for the next Measured event
 	reads     bool       // who helps may wait for the disk
-	own       *core.Load // what he is to read
+	own       *core.Load // the read that is left to the helper
 }
 
 // never is later than any time.
