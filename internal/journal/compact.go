@@ -49,7 +49,7 @@ func (j *Journal) newCompaction(s *stream, now core.Stamp) compaction {
 // compact runs a compaction if the stream's rules ask for one and it is due.
 func (j *Journal) compact(s *stream, now core.Stamp) (bool, error) {
 	j.mu.Lock()
-	if s.keep == nil || !s.keep.Compact || s.damage != "" {
+	if s.keep == nil || !s.keep.Compact || s.unconfirmed || s.damage != "" {
 		j.mu.Unlock()
 		return false, nil
 	}

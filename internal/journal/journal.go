@@ -28,6 +28,10 @@ type Options struct {
 	// own; 0 or 1: one after the other, in the caller's.
 	FlushesAtOnce int
 
+	// ConfirmRules suspends each stream's retention and compaction after Open until its rules are written
+	// again: they may have been relaxed while the node was down. Retention still runs if the disk is full.
+	ConfirmRules bool
+
 	DrawRun func() uint64 // names the runs of the disk; nil: this is none, but a look at it
 
 	// Began is told, by the cleaner and with nothing held, where a stream begins from now
@@ -180,6 +184,9 @@ func Open(fs FS, dir string, opt Options) (*Journal, *core.DiskReport, error) {
 		j.closeFiles()
 		lock.Close()
 		return nil, nil, err
+	}
+	for _, s := range j.streams {
+		s.unconfirmed = opt.ConfirmRules
 	}
 	j.purge.wanted = len(j.streams) > 0 // the previous process may have stopped before its purge
 	j.report.Anew = j.alias != 0 && j.report.Runs.Last == 0

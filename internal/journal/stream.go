@@ -81,6 +81,7 @@ type stream struct {
 	damage  string
 
 	undecodable undecodable
+	unconfirmed bool // keep was written by an earlier process; see Options.ConfirmRules
 
 	turn     uint64     // the call of the writer for which tip stands
 	tip      core.Index // last, and what the writer is about to append
@@ -262,7 +263,7 @@ func (s *stream) note(h *Head, data []byte, at place, gone func([]part)) error {
 	case NoteKeep:
 		d := code.Decode(data)
 		k := d.Keep()
-		s.keep = &k
+		s.keep, s.unconfirmed = &k, false
 		return d.End()
 	case NoteRoad:
 		s.road = core.Flush(h.Count)

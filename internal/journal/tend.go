@@ -73,9 +73,9 @@ func (j *Journal) tend(now core.Stamp, budget int64) (did bool, err error) {
 func (j *Journal) retain(s *stream, now core.Stamp) (bool, error) {
 	j.mu.Lock()
 	start := s.expired(now)
-	now0 := s.start
+	now0, unconfirmed := s.start, s.unconfirmed
 	j.mu.Unlock()
-	if start <= now0 {
+	if start <= now0 || unconfirmed && !j.Cramped() { // Without space the node could never rejoin.
 		return false, nil
 	}
 	if err := j.noteStart(s.id, start); err != nil {

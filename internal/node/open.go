@@ -35,7 +35,7 @@ func (n *Node) openJournal() (disk, *core.DiskReport, error) {
 	if opt.NewDiskID == nil {
 		opt.NewDiskID = func() core.DiskID { return core.DiskID(drawID()) }
 	}
-	opt.DrawRun = drawID
+	opt.DrawRun, opt.ConfirmRules = drawID, true
 	j, report, err := journal.Open(n.cfg.FS, n.cfg.Dir, opt)
 	if err != nil {
 		return nil, nil, err

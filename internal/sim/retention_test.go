@@ -103,3 +103,37 @@ func TestRestartedNodeDoesNotApplyAnEarlierRetention(t *testing.T) {
 		t.Error("the node ignores a retention time that was set while it was down")
 	}
 }
+
+func TestNodeDeletesNothingUntilItKnowsTheCurrentRetention(t *testing.T) {
+	t.Parallel()
+	w := start(t, 1, 3)
+	n := w.Nodes[2]
+	st := define(t, w, w.Nodes[0], core.Definition{Name: "log", Policy: core.InSync(3, 2, core.FlushEach),
+		Keep: core.Keep{MsMax: 30_000}})
+	ledEverywhere(w, "log")
+	for range 100 { // enough for a checkpoint
+		n.Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: &outcome{},
+			Records: []core.Record{{Stamp: -1, Value: make([]byte, 50_000)}}}}})
+		w.Run(20 * core.Millisecond)
+	}
+	n.Kill("test")
+	w.Nodes[0].Ask(&shard.Ask{Name: "log", Alter: &core.Alteration{Keep: &core.Keep{MsMax: 3_600_000}},
+		StreamDone: func(*core.Stream, error) {}})
+	w.Run(core.Minute)
+	w.Isolate(n.ID)
+	if err := n.Start(); err != nil {
+		t.Fatal(err)
+	}
+	for _, when := range []string{"before", "after"} {
+		for range 3 {
+			w.Run(6 * core.Second)
+			if err := n.j.Clean(n.now().Wall, 0); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if es, err := n.j.Load(core.Load{Stream: st.ID, BytesMax: 1}); err != nil || len(es) == 0 || es[0].Base != 0 {
+			t.Fatalf("%s rejoining, the node has deleted records within their retention time: %v", when, err)
+		}
+		w.Repair()
+	}
+}
