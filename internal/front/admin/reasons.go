@@ -105,8 +105,14 @@ func (h *Health) steps(o *core.Outlook) {
 			h.Next = append(h.Next, step)
 		}
 	}
+	isolated := ""
 	for i := range h.Causes {
-		add(h.Causes[i].remedy())
+		// A node whose peers have died feels isolated too, so that remedy follows the one for them.
+		if c := &h.Causes[i]; c.Kind == causeIsolated && c.Node == h.self() {
+			isolated = c.remedy()
+		} else {
+			add(c.remedy())
+		}
 	}
 	down := slices.DeleteFunc(h.away("dead", "silent"), func(n core.NodeID) bool {
 		return len(causesAt(h.Causes, n)) > 0 // it runs
@@ -119,7 +125,11 @@ func (h *Health) steps(o *core.Outlook) {
 		if add(step); needs > 0 {
 			add("if they are lost permanently, see trine node recover --help")
 		}
+		if isolated != "" {
+			isolated = "if they are running, " + isolated
+		}
 	}
+	add(isolated)
 	for i := range h.Nodes {
 		if n := &h.Nodes[i]; n.DiskShort {
 			add((&Cause{Node: n.Node.Node, Kind: causeFull}).remedy())
