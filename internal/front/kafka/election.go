@@ -73,3 +73,28 @@ func (c *Conn) leadersInDoubt(q *kmsg.MetadataRequest, all bool, nodes []core.No
 	}
 	return slices.ContainsFunc(q.Topics, func(t kmsg.MetadataRequestTopic) bool { return inDoubt(c.f.topics.asked(&t)) })
 }
+
+// awaitSuccessor delays the response to a Produce request that failed because this node is giving up a partition,
+// until it can name the new leader. It reports whether the response has to wait.
+func (p *producing) awaitSuccessor() bool {
+	c := p.r.c
+	now, self, wait := c.w.Now().Mono, c.f.self(), false
+	for i := range p.parts {
+		part := &p.parts[i]
+		if part.code != errLeaderNotAvailable && (part.code != errNotLeader || part.leader != 0) || part.p == nil {
+			continue
+		}
+		switch s := part.p.stream.Load(); {
+		case s == nil || !s.NeedsLease():
+		case s.Leader != 0 && s.Leader != self:
+			part.code, part.leader, part.epoch = errNotLeader, s.Leader, s.Epoch
+		default:
+			wait = true
+		}
+	}
+	if !wait || now-p.r.began >= electionWait || c.shut {
+		return false
+	}
+	c.f.cfg.Later(now+electionPoll, func() { c.later(p.done) })
+	return true
+}

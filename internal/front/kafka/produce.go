@@ -220,6 +220,9 @@ func (p *producing) ended() {
 
 // done answers the request, and lets the next begin.
 func (p *producing) done() {
+	if p.r.failed && p.awaitSuccessor() {
+		return
+	}
 	if p.holds {
 		p.r.c.held = false
 	}

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -187,4 +188,25 @@ func TestMetadataWaitsWhileItsLeadersAreInDoubt(t *testing.T) {
 	check("the client comes back to an isolated node", -1, nil)
 	setNodes(func(n []core.NodeInfo) { n[0].Doubted, n[1].Gone, n[2].Gone = true, true, true })
 	check("no majority exists", -1, nil)
+}
+
+func TestProduceDuringALeadershipTransferNamesTheSuccessor(t *testing.T) {
+	p := newPeer(t, Config{})
+	id := p.make("t", 1, map[string]string{"trine.mode": "majority"})
+	part := p.f.topics.get("t").part(0)
+	p.b.Fail(func(verb, name string) error {
+		if verb != "append" {
+			return nil
+		}
+		time.AfterFunc(20*time.Millisecond, func() {
+			s := *part.stream.Load()
+			s.Leader, s.Epoch = 2, s.Epoch+1
+			part.stream.Store(&s)
+		})
+		return &core.Error{Op: verb, Name: name, Kind: core.Unavailable}
+	})
+	got := ask[*kmsg.ProduceResponse](p, produceTo("t", id, -1, map[int32][]byte{0: testBatch(1, "v")}), 13).Topics[0].Partitions[0]
+	if got.ErrorCode != errNotLeader || got.CurrentLeader.LeaderID != 2 {
+		t.Errorf("got code %d and leader %d, want NOT_LEADER_OR_FOLLOWER and 2", got.ErrorCode, got.CurrentLeader.LeaderID)
+	}
 }
