@@ -11,19 +11,26 @@ import (
 
 var _ front.Redirectable = (*Conn)(nil)
 
-// Stranded reports whether the client uses an isolated node as its NameServer, or waits for messages that cannot
-// arrive here.
+// Stranded reports whether the client uses an isolated node as its NameServer, or waits for a queue that this
+// node cannot serve.
 func (c *Conn) Stranded(now core.Now, r *front.Reach) bool {
-	return !c.shut && (r.Isolated && c.onlyAsksRoutes() || len(c.strandedPulls(now, r)) > 0 || c.f.pops.Stranded(&c.Conn, now, r))
+	return !c.shut && (r.Isolated && c.onlyAsksRoutes() || len(c.strandedPulls(now, r)) > 0 ||
+		slices.ContainsFunc(c.sends, func(s send) bool { return s.stranded(r) }) || c.f.pops.Stranded(&c.Conn, now, r))
 }
 
-// Redirect ends the client's long polls, so that it repeats them at the address in its current route. Only a
+// Redirect ends the client's sends and long polls, so that it repeats them at the address in its current route. Only a
 // NameServer connection is closed, which makes the client try its next NameServer. Closing a broker connection
 // would fail its other requests too, and consumers pause for 3 s after a failure.
 func (c *Conn) Redirect(now core.Now, r *front.Reach) {
 	for _, p := range c.strandedPulls(now, r) {
 		p.answer = core.ReadAnswer{Committed: p.from}
 		p.empty(wire.PullNotFound, p.from, r.Reason())
+	}
+	for i := range c.sends {
+		if s := &c.sends[i]; s.stranded(r) {
+			c.refuse(*s, &core.Error{Op: "send", Name: s.queue.Name, Kind: core.Unknown, Detail: r.Reason()})
+			s.tries, s.then = nil, func(core.Now, core.Appended, error) {} // the outcome is not reported again
+		}
 	}
 	c.f.pops.Release(&c.Conn, now, r)
 	if r.Isolated && c.onlyAsksRoutes() {
@@ -34,6 +41,11 @@ func (c *Conn) Redirect(now core.Now, r *front.Reach) {
 // onlyAsksRoutes reports whether the connection is that of a NameServer's client, and of no broker that registered.
 func (c *Conn) onlyAsksRoutes() bool {
 	return c.askedRoute && !c.registered && c.client == "" && c.taken == 0 && len(c.reads) == 0
+}
+
+// stranded reports whether a producer waits for the outcome of s, which this node cannot learn.
+func (s *send) stranded(r *front.Reach) bool {
+	return s.queue != nil && s.then == nil && !r.Serves(s.queue.Stream.Load())
 }
 
 func (c *Conn) strandedPulls(now core.Now, r *front.Reach) (stranded []*pull) {

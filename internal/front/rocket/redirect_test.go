@@ -56,6 +56,16 @@ func TestIsolatedNodeSendsClientsOfADLedgerGroupElsewhere(t *testing.T) {
 	reach := s.isolate(t)
 	wantCode(t, r.put("t", 0, "", "after"), wire.ServiceNotAvailable)
 
+	var token uint32
+	c := s.last.Load()
+	c.Locked(func(core.Now) { // a send that was in progress when the node was cut off
+		q := s.queueAt("t", "broker-1", 0)
+		token = c.slot(send{Ask: c.Ask(), queue: q, group: s.view.Group(q.Group)})
+	})
+	s.redirectLast(t, reach)
+	wantCode(t, r.next(), wire.ServiceNotAvailable)
+	c.Appended(uint64(token), core.Appended{}, nil) // a second answer would be read in place of the next one
+
 	r.send(wire.PullMessage, 0, fields{"consumerGroup": "g", "topic": "t", "queueId": 1, "queueOffset": 0,
 		"sysFlag": wire.PullSuspend | wire.PullSubscription, "subscription": "*", "suspendTimeoutMillis": 60_000}, "")
 	s.redirectLast(t, reach)
