@@ -63,8 +63,8 @@ func (t *ReachTracker) Observe(now core.Time, nodes []core.NodeInfo, timeout cor
 	} else if t.isolatedAt == 0 {
 		t.isolatedAt = now
 	}
-	// The core first tries to move leaderships to nodes that all others reach.
-	unreachable := t.unreachableFor(now, self, timeout*3/2)
+	// The core reports a node as unreachable after the timeout, and then needs a moment to move leaderships.
+	unreachable := t.unreachableFor(now, self, timeout*3/5)
 	isolated := t.isolatedAt != 0 && now-t.isolatedAt >= timeout-reportDelay
 	if !isolated && len(unreachable) == 0 {
 		t.last = nil

@@ -33,8 +33,8 @@ func TestRepeatedShortInterruptionsAreNotReported(t *testing.T) {
 		now, interrupted := core.Second, voters(3)
 		interrupt(&interrupted[0])
 		for range 5 {
-			if r := observeFor(&tracker, &now, 800*core.Millisecond, interrupted); r != nil {
-				t.Fatalf("%s for 700 ms: got %+v, want nil", name, r)
+			if r := observeFor(&tracker, &now, 600*core.Millisecond, interrupted); r != nil {
+				t.Fatalf("%s for 500 ms: got %+v, want nil", name, r)
 			}
 			observeFor(&tracker, &now, 100*core.Millisecond, voters(3))
 		}
