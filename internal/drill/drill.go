@@ -142,6 +142,9 @@ const seriesMax = 12
 func (d *driller) series(ctx context.Context, f fleet, fault string) []Result {
 	kind := faultNamed(fault)
 	need := setup{topology: d.o.Topology, volatile: kind.Power, diskFaults: kind.Disk}
+	if d.o.Peer != "" && d.setup.diskFaults {
+		need.diskFaults = true // a peer starts slowly, so its cluster is kept if possible
+	}
 	if d.c != nil && (d.setup != need || d.used || d.count%seriesMax == 0) {
 		d.drop()
 	}
@@ -150,6 +153,7 @@ func (d *driller) series(ctx context.Context, f fleet, fault string) []Result {
 	began := time.Now()
 	d.o.Said(fmt.Sprintf("%s, %d times: %s; %s", fault, f.runs, kind.Says, f.layout(d.o, fault)))
 	if err := d.ready(ctx, f, need); err != nil {
+		d.o.Said("  this does not count: " + err.Error())
 		var all []Result
 		for _, m := range f.modes {
 			all = append(all, Result{Broker: d.o.broker, Mode: m.Name, Fault: fault, Why: err.Error()})
@@ -164,7 +168,8 @@ func (d *driller) series(ctx context.Context, f fleet, fault string) []Result {
 	bad := false
 	for i := range all {
 		r := &all[i]
-		if bad = bad || !r.Valid || len(r.Broken) > 0; !r.Valid || len(r.Broken) > 0 {
+		bad = bad || !r.Valid || len(r.Broken) > 0 && d.o.Peer == ""
+		if !r.Valid || len(r.Broken) > 0 {
 			r.Kept, d.keep = d.at, d.keep || len(r.Broken) > 0
 		}
 		d.o.Said("  " + r.line())

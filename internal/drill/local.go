@@ -408,13 +408,17 @@ func (c *local) Alter(ctx context.Context, node int, name string, ch Change) err
 func (c *local) Healthy(ctx context.Context, wants []Want) error {
 	var why error
 	for {
-		if why = c.healthy(ctx, wants); why == nil {
+		err := c.healthy(ctx, wants)
+		if err == nil {
 			return nil
+		}
+		if why == nil || ctx.Err() == nil { // a check that the deadline interrupted explains nothing
+			why = err
 		}
 		select {
 		case <-ctx.Done():
 			return why
-		case <-time.After(30 * time.Millisecond):
+		case <-time.After(time.Duration(10*c.joined) * time.Millisecond):
 		}
 	}
 }

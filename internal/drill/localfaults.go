@@ -74,7 +74,7 @@ func (c *local) Place(ctx context.Context, part string, to []int) error {
 	}
 }
 
-// replicaNear returns the node that should lead a stream in place of node. Where zones have
+// replicaNear returns the node that should lead a stream instead of node. Where zones have
 // several nodes, it is the stream's replica in node's zone, because the drill must not improve on
 // the placement that it tests.
 func (c *local) replicaNear(s *Stream, node int) (int, error) {

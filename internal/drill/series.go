@@ -156,7 +156,7 @@ func (s *series) load(ctx context.Context) error {
 		t.p.ledger.start, t.res.Began = s.start, s.start
 		wait.Go(func() { t.w.load(loading, within) }) // ends after stop, with give at the latest
 	}
-	sleep(ctx, warmUp)
+	sleep(ctx, s.o.patience(warmUp))
 	err := s.inject(ctx)
 	stop()
 	late := time.AfterFunc(outcomeMax, give)
