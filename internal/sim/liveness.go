@@ -13,10 +13,13 @@ import (
 const (
 	resumeWithin     = 3 * core.Second // after one node's fault began
 	resumeSlowWithin = 5 * core.Second // after its disk became slow
-	stormAllowance   = 5 * core.Second // in addition, if the cluster had no time to recover from the random faults
 	answerWithin     = core.Second     // any request, once service has resumed
 	redeliverWithin  = 4 * core.Second // in addition, a message that was sent to an unreachable consumer
 	observeAtLeast   = 5 * core.Second // after service has resumed
+
+	// stormAllowance is added if the cluster had no time to recover from the random faults. A healthy node's
+	// last slow flush may take 3 s more, and for 5 s after it the detector does not count that disk as fast.
+	stormAllowance = 8 * core.Second
 
 	// quietFor is longer than the first probation, and than a preferred leader waits to lead again.
 	quietFor     = 12 * core.Second
@@ -158,7 +161,7 @@ func (l *liveness) check() {
 		l.checkService(s)
 	}
 	for _, n := range l.healthy {
-		l.commitsMetadata(n, l.answerLimit(nil))
+		l.commitsMetadata(n, l.answerLimit(l.metadata()))
 	}
 	if len(l.broken) == 0 {
 		l.checkRepair()
@@ -211,7 +214,11 @@ func (l *liveness) commitsMetadata(n *Node, within core.Time) bool {
 			return
 		}
 		n.Ask(&shard.Ask{Put: []core.Change{{Key: "liveness", Value: []byte{1}}},
-			PutDone: func(_ core.Revision, err error) { done = err == nil }})
+			PutDone: func(_ core.Revision, err error) {
+				if done = err == nil; !done { // for example, the node did not know yet that it was fenced
+					l.w.After(50*core.Millisecond, put)
+				}
+			}})
 	}
 	put()
 	if !l.w.Until(within, func() bool { return done }) {
@@ -260,17 +267,25 @@ func (l *liveness) trackLeaders() (last string, moved core.Time) {
 			last, moved = name, h.moved
 		}
 	}
-	metadata := &core.Stream{}
-	for _, i := range l.healthy[0].Infos {
-		if i.Leads {
-			metadata.Leader = i.Node
-		}
-	}
-	track("the metadata", metadata)
+	track("the metadata", l.metadata())
 	for _, s := range l.promised {
 		track(s.name, newestView(l.healthy, s))
 	}
 	return last, moved
+}
+
+// metadata returns the leader of the metadata and its voters other than witnesses.
+func (l *liveness) metadata() *core.Stream {
+	v := &core.Stream{}
+	for _, i := range l.healthy[0].Infos {
+		if i.Leads {
+			v.Leader = i.Node
+		}
+		if i.Voter && !i.Witness {
+			v.Members = append(v.Members, core.Member{Node: i.Node})
+		}
+	}
+	return v
 }
 
 // newestView returns the most recent view that any of the nodes has of a stream.

@@ -123,11 +123,8 @@ func (l *liveness) running() (count int) {
 }
 
 // slowestNeeded returns the flush time of the slowest replica that a stream may keep waiting for,
-// because a slow replica is never removed from an in-sync set of two. v is nil for the metadata.
+// because a slow replica is never removed from an in-sync set of two.
 func (l *liveness) slowestNeeded(v *core.Stream) (flush core.Time) {
-	if v == nil {
-		return 0
-	}
 	healthy := 0
 	for _, m := range v.Members {
 		if l.isHealthy(m.Node) {
@@ -142,7 +139,7 @@ func (l *liveness) slowestNeeded(v *core.Stream) (flush core.Time) {
 	return flush
 }
 
-// answerLimit returns how long a request may take after the deadline. v is nil for the metadata.
+// answerLimit returns how long a request may take after the deadline.
 func (l *liveness) answerLimit(v *core.Stream) core.Time {
 	limit := answerWithin + 3*l.slowestNeeded(v) // the flush under way, its own, and a vote or checkpoint
 	for _, f := range l.faults {

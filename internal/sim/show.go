@@ -17,6 +17,9 @@ func (n *Node) show(v *shard.View) {
 	for _, s := range v.Streams {
 		n.w.leads(n, s)
 		n.Streams[s.Name] = s
+		if n.w.light && n.w.Trace != nil {
+			n.w.trace("node %d shows %s: epoch %d, leader %d, replicas %v", n.ID, s.Name, s.Epoch, s.Leader, placement(s))
+		}
 		if !slices.ContainsFunc(s.Members, func(m core.Member) bool { return m.Disk == n.self.Disk }) {
 			delete(n.done, s.Name) // if it comes back it begins anew
 		}
