@@ -24,6 +24,7 @@ type Detector struct {
 	resumedAt core.Time // when the process last ran again after a pause
 	probedAt  core.Time
 	faultyAt  core.Time // when the disk was last seen slow or stalled
+	unfit     bool      // something is wrong with this node now
 	probation probation
 }
 
@@ -146,6 +147,7 @@ func (d *Detector) doubtAfter() core.Time {
 // Evaluate renews this node's verdict on itself. Call it before each round of heartbeats.
 func (d *Detector) Evaluate(now core.Now, c Cluster) {
 	d.judgeConnections(now.Mono, c)
+	d.countOutages(now.Mono, c)
 	d.judgeDisk(now, c)
 	d.judgePenalty(now, c)
 }

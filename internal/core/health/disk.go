@@ -86,7 +86,8 @@ func (d *Detector) mostPeers(now core.Time, c Cluster, ok func(*Peer) bool) bool
 	}
 	running, n := 0, 0
 	for i := range c.Nodes {
-		if !c.Nodes[i].Alive {
+		// A node that has returned cannot register while the metadata waits for this disk.
+		if !c.Nodes[i].Alive && !d.inContact(now, d.lookup(c.Nodes[i].Node)) {
 			continue
 		}
 		if running++; counts(c.Nodes[i].Node) {

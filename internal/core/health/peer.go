@@ -31,6 +31,7 @@ type Peer struct {
 	cutAt     core.Time // since when the link to it looks cut; 0: it does not
 	report    core.Health
 	flushes   history
+	outages   outages
 	suspicion map[core.NodeID]core.Incarnation // the run that each other node suspects
 
 	silent, gone, failed bool

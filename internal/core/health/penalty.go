@@ -6,6 +6,7 @@ import "trine/internal/core"
 // number of nodes that it cannot reach.
 const (
 	PenaltyProbation = 1
+	PenaltyRelapsed  = 500 // on probation after repeated trouble with its disk
 	PenaltySlow      = 1000
 	PenaltyFull      = 2000
 	PenaltyStalled   = 3000
@@ -47,8 +48,9 @@ func (d *Detector) judgePenalty(now core.Now, c Cluster) {
 	case r.Disk == core.DiskSlow || r.Disk == core.DiskStalled && d.stalledUnlikeMost(now.Mono, c):
 		r.Demoted = true
 	}
-	wasUnfit := r.Penalty > PenaltyProbation
+	wasUnfit := d.unfit
 	r.Penalty = d.currentPenalty(dispensable)
+	d.unfit = r.Penalty > 0
 	switch p := &d.probation; {
 	case r.Penalty > 0:
 		if !wasUnfit {
@@ -62,6 +64,10 @@ func (d *Detector) judgePenalty(now core.Now, c Cluster) {
 		r.Penalty = PenaltyProbation
 	default:
 		r.Demoted, r.ProbationEnds, r.Moved = false, 0, 0
+	}
+	// A partially connected leader is better than one whose disk keeps failing.
+	if r.Demoted && d.probation.length > probationFirst {
+		r.Penalty = max(r.Penalty, PenaltyRelapsed)
 	}
 }
 

@@ -17,8 +17,8 @@ import (
 //	a majority of all voters          that majority has flushed    A and B
 //	fewer: B failed, or lags          the others have flushed      A and W
 //
-// B counts no longer once its node is declared failed, or once nothing was committed for
-// witnessWait because of it. It counts again when it has everything that is committed.
+// B counts no longer once its node is declared failed or excluded (Config.Exclusion), or once nothing
+// was committed for witnessWait because of it. It counts again when it has everything that is committed.
 
 const (
 	witnessWait  = core.Second            // nothing is committed for so long: who lags does not count
@@ -174,7 +174,8 @@ func (c *group) counts(p peerView, late bool) bool {
 	switch {
 	case p.disk == c.cfg.Self:
 		return true
-	case c.cfg.Failed != nil && c.cfg.Failed(p.disk), late && p.match <= c.committed:
+	case c.cfg.Failed != nil && c.cfg.Failed(p.disk), late && p.match <= c.committed,
+		c.cfg.Exclusion != nil && c.cfg.Exclusion(c.cfg.Stream, p.disk) != Included:
 		if i < 0 {
 			f.lagging = append(f.lagging, p.disk)
 		}

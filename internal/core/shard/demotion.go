@@ -14,6 +14,7 @@ import (
 //   - A leader transfers its leadership to an in-sync replica with a lower penalty (yield.go).
 //   - A leader removes replicas that are demoted or out of its reach from the in-sync set. It
 //     waits for them until the metadata has committed that.
+//   - A Raft leader uses a witness's vote instead of waiting for such a replica.
 //   - A demoted node sends its readers to the leader, also those that already wait for its disk.
 
 // transferRetry is the pause after an urgent leadership transfer that could not begin.
@@ -54,27 +55,12 @@ func (s *Shard) reviewLeaderships() {
 	}
 }
 
-// fitterReplica returns the replica that should lead instead of this one because its node has a
-// lower penalty or has space, or 0 if there is none. Among equals, the order of the members decides,
-// which spreads the load.
+// fitterReplica returns the replica that should lead instead of this one, or 0 if there is none. Among
+// equals, the order of the members decides, which spreads the load.
 func (s *Shard) fitterReplica(c *copyOf) core.DiskID {
-	own := s.penaltyOf(s.cfg.Self.Node)
-	if len(c.refused) > 0 && c.raft {
-		own = max(own, health.PenaltyFull)
-	}
-	if own == 0 || c.def != nil && (c.def.Changing || c.def.Policy.Election == core.ElectNone) || c.raft && !s.canElect(c) {
-		return 0
-	}
-	best, lowest, caughtUp := core.DiskID(0), own, false
-	for _, m := range s.membersOf(c) {
-		penalty := s.penaltyOf(m.Node)
-		if penalty >= own || !s.mayTakeOver(m) || own != health.PenaltyStalled && c.def != nil && !s.hasSpace(m.Node) {
-			continue
-		}
-		if own < health.PenaltyFull && c.def != nil && len(c.def.To) > 0 && !slices.Contains(c.def.To, m.Node) {
-			continue // the replica is moving away, and would hand the leadership back
-		}
-		fit := s.fit(c, m.Disk)
+	best, lowest, caughtUp := core.DiskID(0), 0, false
+	for _, m := range s.fitterMembers(c) {
+		fit, penalty := s.fit(c, m.Disk), s.penaltyOf(m.Node)
 		if best == 0 || fit && !caughtUp || fit == caughtUp && penalty < lowest {
 			best, lowest, caughtUp = m.Disk, penalty, fit
 		}
@@ -82,14 +68,40 @@ func (s *Shard) fitterReplica(c *copyOf) core.DiskID {
 	return best
 }
 
+// fitterMembers returns the members that would be better leaders because their nodes have a lower penalty
+// or have space. It must not call the replica's Status, which calls it by way of exclusion.
+func (s *Shard) fitterMembers(c *copyOf) (fitter []core.Member) {
+	own := s.penaltyOf(s.cfg.Self.Node)
+	if len(c.refused) > 0 && c.raft {
+		own = max(own, health.PenaltyFull)
+	}
+	if own == 0 || c.def != nil && (c.def.Changing || c.def.Policy.Election == core.ElectNone) || c.raft && !s.canElect(c) {
+		return nil
+	}
+	for _, m := range s.membersOf(c) {
+		if s.penaltyOf(m.Node) >= own || !s.mayTakeOver(c, m) || own != health.PenaltyStalled && c.def != nil && !s.hasSpace(m.Node) {
+			continue
+		}
+		if own < health.PenaltyFull && c.def != nil && len(c.def.To) > 0 && !slices.Contains(c.def.To, m.Node) {
+			continue // the replica is moving away, and would hand the leadership back
+		}
+		if own < health.PenaltyRelapsed && s.detector.Unstable(s.now.Mono, m.Node) {
+			continue // this leader works, and that one is likely to fail again
+		}
+		fitter = append(fitter, m)
+	}
+	return fitter
+}
+
 // mayTakeOver reports whether a member is in sync, and on another node that can lead and will stay.
-func (s *Shard) mayTakeOver(m core.Member) bool {
+// The leader of the metadata need not be registered yet.
+func (s *Shard) mayTakeOver(c *copyOf, m core.Member) bool {
 	i := slices.IndexFunc(s.machine.Nodes(), func(n core.NodeInfo) bool { return n.Disk == m.Disk })
 	if i < 0 || !m.InSync || m.Disk == s.cfg.Self.Disk || !s.canFlush(m.Node) {
 		return false
 	}
 	n := &s.machine.Nodes()[i]
-	return n.Alive && !n.Leaving && !n.Draining && !n.Witness
+	return (n.Alive || c == s.agreed) && !n.Leaving && !n.Draining && !n.Witness
 }
 
 // canElect reports whether a majority of a Raft group could vote for a new leader. A voter that this
@@ -138,11 +150,11 @@ const (
 // hindrance rates how much a follower holds up this node's leadership of a stream.
 func (s *Shard) hindrance(c *copyOf, n core.NodeID) int {
 	switch h := s.detector.Of(n); {
-	case h.Demoted && h.Disk == core.DiskStalled:
+	case h.Demoted && h.Disk == core.DiskStalled, c.raft && h.Disk == core.DiskFull:
 		return hindersAll
-	case slices.Contains(s.ownHealth().Unreachable, n) && s.fitterReplica(c) == 0:
+	case slices.Contains(s.ownHealth().Unreachable, n) && len(s.fitterMembers(c)) == 0:
 		return hindersAll
-	case h.Demoted:
+	case h.Demoted && (!c.raft || h.Disk == core.DiskSlow):
 		return hindersSome
 	}
 	return hindersNot
@@ -154,9 +166,12 @@ func (s *Shard) exclusion(id core.StreamID, d core.DiskID) replica.Exclusion {
 		return replica.Included
 	}
 	c, n := s.copies[id], s.nodeOf(d)
+	if id == core.CatalogStream {
+		c = s.agreed
+	}
 	switch {
 	case c == nil:
-	case s.detector.Of(n).Disk == core.DiskStalled && !isInSync(c.def, d):
+	case !c.raft && s.detector.Of(n).Disk == core.DiskStalled && !isInSync(c.def, d):
 		return replica.Suspended
 	case s.dispensable(c, n):
 		return replica.Excluded
@@ -176,18 +191,22 @@ func (s *Shard) dispensable(c *copyOf, n core.NodeID) bool {
 		return false
 	}
 	var better []core.Member
-	for _, m := range c.def.Members {
+	for _, m := range s.membersOf(c) {
 		stays := m.Node == s.cfg.Self.Node || s.living(m.Node) && s.hindrance(c, m.Node) < level
-		if m.InSync && m.Node != n && stays {
+		if m.InSync && m.Node != n && stays && !s.machine.IsWitness(m.Disk) {
 			better = append(better, m)
 		}
 	}
-	least := max(1, c.def.Policy.MinInSync)
+	var policy core.Policy // the metadata has no minimum
+	if c.def != nil {
+		policy = c.def.Policy
+	}
+	least := max(1, policy.MinInSync)
 	if level == hindersSome {
 		least = max(2, least)
 	}
 	zones := core.CountZones(better, s.machine.Zone, func(core.Member) bool { return true })
-	return len(better) >= least && zones >= c.def.Policy.MinZones
+	return len(better) >= least && zones >= policy.MinZones
 }
 
 // readsElsewhere reports whether a read that any replica may answer should go to another node,

@@ -76,6 +76,7 @@ func (s *Shard) heirBack(p *peer) {
 	}
 	for _, c := range s.list {
 		if c.raft && c.leads && c.def != nil && len(c.def.Members) > 0 && c.def.Members[0].Disk == p.id.Disk {
+			c.yieldAt = 0 // the time before its absence does not count
 			s.lookHeir(c, false)
 		}
 	}
@@ -221,7 +222,11 @@ func (s *Shard) fit(c *copyOf, d core.DiskID) bool {
 	all := c.rep.Progress(s.now.Mono)
 	for _, p := range all {
 		if p.Disk == d {
-			return p.InSync && (p.Lag < yieldWait || c.raft && p.Match >= c.rep.Status().Committed)
+			needs := s.mustHave(c) // a leader whose disk stalled before its epoch began can send nothing more
+			if c.raft {
+				needs = c.rep.Status().Committed
+			}
+			return p.InSync && (p.Lag < yieldWait || p.Match >= needs)
 		}
 	}
 	return c.raft && all == nil // at rest, it knows of nobody until it is woken, and nobody waits
