@@ -6,7 +6,7 @@ import (
 	"trine/internal/core"
 )
 
-// These are reduced from seeds of the liveness check that have failed.
+// These are reduced from seeds of the liveness and status checks that have failed.
 
 // story plays on a new cluster with a light world, and reports the findings.
 func story(t *testing.T, nodes int, witness core.NodeID, play func(r *runner)) {
@@ -124,6 +124,41 @@ func TestStalledMetadataLeaderYieldsToANodeThatCannotRegister(t *testing.T) {
 		r.start(returning)
 		if !r.w.Until(3*core.Second, func() bool { return returning.Member }) {
 			t.Error("the node has not rejoined")
+		}
+	})
+}
+
+func TestReplicaWithoutSpaceStaysOutOfSyncUntilItHasSpace(t *testing.T) {
+	story(t, 3, 0, func(r *runner) {
+		s := r.open("log", core.InSync(2, 2, core.FlushEach), false, 1, 2)
+		leader := r.w.Nodes[0]
+		r.w.Nodes[1].FillDisk(OnlyReserve)
+		r.w.Run(core.Second)
+		if r.w.Until(3*core.Second, func() bool { return leader.Streams[s.name].InSyncCount() == 2 }) {
+			t.Error("the replica is in sync although it refuses messages")
+		}
+		s.stop = true
+		r.w.Nodes[1].RepairDisk()
+		if !r.w.Until(3*core.Second, func() bool { return leader.Streams[s.name].InSyncCount() == 2 }) {
+			t.Error("the replica has space and is not in sync")
+		}
+	})
+}
+
+func TestNodeWhoseFenceIsPendingIsNotShownAsReachable(t *testing.T) {
+	story(t, 3, 0, func(r *runner) {
+		w := r.w
+		w.Run(2 * core.Second)
+		w.SlowDisks(900 * core.Millisecond) // the fence takes long to commit
+		w.Nodes[2].Pause()
+		w.Run(1200 * core.Millisecond)
+		w.Nodes[2].Resume()
+		w.Run(400 * core.Millisecond)
+		if i := w.Nodes[0].info(3); !i.Alive || i.Reachable() {
+			t.Errorf("want a node that is alive and not reachable, got %+v", i)
+		}
+		if !w.Until(2*core.Second, func() bool { return !w.Nodes[0].info(3).Alive }) {
+			t.Error("no fence was pending")
 		}
 	})
 }

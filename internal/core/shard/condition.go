@@ -23,21 +23,23 @@ type verdict struct {
 	disk                        core.DiskState
 	penalty                     int
 	unreachable                 []core.NodeID
+	cramped                     bool // of a peer
 }
 
 func verdictOf(h *core.Health) verdict {
-	return verdict{h.Reported, h.Isolated, h.Demoted, h.Disk, h.Penalty, h.Unreachable}
+	return verdict{reported: h.Reported, isolated: h.Isolated, demoted: h.Demoted, disk: h.Disk, penalty: h.Penalty,
+		unreachable: h.Unreachable}
 }
 
 func (v *verdict) equal(o *verdict) bool {
 	return v.reported == o.reported && v.isolated == o.isolated && v.demoted == o.demoted && v.disk == o.disk &&
-		v.penalty == o.penalty && slices.Equal(v.unreachable, o.unreachable)
+		v.penalty == o.penalty && v.cramped == o.cramped && slices.Equal(v.unreachable, o.unreachable)
 }
 
 // condition is what this node has last acted on and shown.
 type condition struct {
 	own       verdict
-	penalized bool // some node has a penalty
+	penalized bool // some node has a penalty, or a peer is low on space
 	shownAt   core.Time
 	woken     int          // quiesced groups that were due for a transfer since the last beat
 	loads     []clientLoad // to redirect if the disk stalls
@@ -69,11 +71,11 @@ func (s *Shard) evaluateHealth() {
 // checkVerdict acts on a peer's report if its verdict has changed.
 func (s *Shard) checkVerdict(p *peer) {
 	v, was := verdictOf(p.Report()), p.verdict
-	if v.equal(&was) {
+	if v.cramped = p.cramped; v.equal(&was) {
 		return
 	}
 	p.verdict = v
-	if was.disk == core.DiskStalled && v.disk != core.DiskStalled || was.demoted && !v.demoted {
+	if was.disk == core.DiskStalled && v.disk != core.DiskStalled || was.demoted && !v.demoted || was.cramped && !v.cramped {
 		s.wishAgain(p.id.Disk)
 	}
 	if len(v.unreachable) > 0 && !slices.Equal(v.unreachable, was.unreachable) {
@@ -86,7 +88,7 @@ func (s *Shard) checkVerdict(p *peer) {
 func (s *Shard) verdictsChanged() {
 	was := s.condition.penalized
 	s.condition.penalized = s.condition.own.penalty > 0 ||
-		slices.ContainsFunc(s.order, func(p *peer) bool { return p.verdict.penalty > 0 })
+		slices.ContainsFunc(s.order, func(p *peer) bool { return p.verdict.penalty > 0 || p.cramped })
 	if was || s.condition.penalized {
 		s.reviewLeaderships()
 	}

@@ -173,6 +173,8 @@ func (s *Shard) exclusion(id core.StreamID, d core.DiskID) replica.Exclusion {
 	case c == nil:
 	case !c.raft && s.detector.Of(n).Disk == core.DiskStalled && !isInSync(c.def, d):
 		return replica.Suspended
+	case !c.raft && !s.hasSpace(n) && !isInSync(c.def, d):
+		return replica.Excluded // it may have all that is committed, and would refuse the next message
 	case s.dispensable(c, n):
 		return replica.Excluded
 	}

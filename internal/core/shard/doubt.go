@@ -20,7 +20,7 @@ func (s *Shard) showDoubts() {
 		if d := hears && s.detector.Doubted(s.now.Mono, p.Peer); d != p.doubted {
 			p.doubted, changed = d, true
 		}
-		if p.Suspected() != p.unseen {
+		if s.unreliable(p) != p.unseen {
 			p.unseen, changed = !p.unseen, true
 		}
 	}

@@ -8,11 +8,15 @@ type sight struct {
 	since core.Stamp // 0: since before this run was a member
 }
 
+// unreliable reports whether a peer is suspected, or is heard again but will be fenced by an entry
+// that is not committed yet.
+func (s *Shard) unreliable(p *peer) bool { return p.Suspected() || s.condemned(p.id) }
+
 // sighted says of a node whether this one hears it, and since when it is as it is. A node that fell
 // silent and is then held dead went once.
 func (s *Shard) sighted(n *core.NodeInfo) {
 	p := s.peers[n.Node]
-	n.Silent = !n.Self && p != nil && p.Suspected()
+	n.Silent = !n.Self && p != nil && s.unreliable(p)
 	n.Gone = n.Silent && p.Gone()
 	there := n.Reachable()
 	if n.Self {
