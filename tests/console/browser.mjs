@@ -49,8 +49,17 @@ export async function faults(page, rules) {
   return found.violations.flatMap(v => v.nodes.map(n => `${v.id}: ${n.target} ${n.failureSummary}`));
 }
 
-/** The buttons, links and fields that Tab does not reach. */
+/** The buttons, links and fields that Tab does not reach. It starts again if a refresh added some meanwhile. */
 export async function unreachable(page) {
+  for (let tries = 1; ; tries++) {
+    await page.evaluate(() => { window.before = new Set(document.querySelectorAll('a, button')); });
+    const missed = await missedByTab(page);
+    const added = await page.evaluate(() => [...document.querySelectorAll('a, button')].some(e => !window.before.has(e)));
+    if (!missed.length || !added || tries === 3) return missed;
+  }
+}
+
+async function missedByTab(page) {
   await page.evaluate(() => { document.activeElement.blur(); getSelection().removeAllRanges(); scrollTo(0, 0); });
   const all = await page.evaluate(() => {
     window.seen = new Set();

@@ -27,9 +27,9 @@ const candidates = o => [
 async function learnRisks(get, overview, { state: kept, draw }) {
   const now = JSON.stringify([overview.verdict, overview.nodes.map(n => [n.node, n.state]), overview.counts, overview.zones]);
   if (overview.verdict === 'ok' && kept.risks?.now === now && Date.now() - kept.risks.at < riskAge) return;
-  if (kept.risks?.now !== now) kept.risks = undefined;
+  if (kept.risks?.verdict === 'ok' && overview.verdict !== 'ok') kept.risks = undefined; // it would claim too much
   const answers = await Promise.all(candidates(overview).map(async ({ query }) => [query, await get(`trine/v1/streams/risk?${query}&max=${first}`)]));
-  kept.risks = { now, at: Date.now(), of: Object.fromEntries(answers) };
+  kept.risks = { now, verdict: overview.verdict, at: Date.now(), of: Object.fromEntries(answers) };
   draw();
 }
 
