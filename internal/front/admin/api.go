@@ -207,7 +207,12 @@ func (s *side) withOffsets(ctx context.Context, q url.Values, found []*core.Stre
 		said := s.gather(ctx, url.Values{"prefix": q["prefix"], "name": q["name"]}, found)
 		return s.describe(found, s.heard(said), said), nil
 	}
-	said := s.leaders(ctx)
+	var said *told
+	if q.Get("name") != "" {
+		said = s.gather(ctx, url.Values{"name": q["name"], "progress": {"1"}}, found)
+	} else {
+		said = s.leaders(ctx)
+	}
 	all := s.describe(found, s.heard(said), said)
 	if q.Get("ends") == "" {
 		return all, nil

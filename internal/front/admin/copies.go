@@ -152,7 +152,12 @@ func statusWait(streams int) time.Duration {
 // prefix and name select. With the parameter progress it omits their offsets. A node that does not answer
 // within statusWait is listed as mute.
 func (s *side) gather(ctx context.Context, asked url.Values, found []*core.Stream) *told {
-	ctx, cancel := context.WithTimeout(ctx, statusWait(len(found)))
+	return s.gatherWithin(ctx, statusWait(len(found)), asked, found)
+}
+
+// gatherWithin is gather with another time limit.
+func (s *side) gatherWithin(ctx context.Context, wait time.Duration, asked url.Values, found []*core.Stream) *told {
+	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	q := url.Values{"prefix": asked["prefix"], "name": asked["name"], "progress": asked["progress"], "ends": {"1"}, "brief": {"1"}}
 	nodes := slices.DeleteFunc(slices.Clone(s.Cluster().Nodes()), func(n core.NodeInfo) bool { return !n.Self && !n.Reachable() })

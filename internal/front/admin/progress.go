@@ -131,6 +131,8 @@ func surveyFromLags(st *core.Stream, lags []behind) *core.Survey {
 		if i := slices.IndexFunc(lags, func(b behind) bool { return b.Disk == hex(m.Disk) }); i >= 0 {
 			if c.Lag = core.Time(lags[i].Ms) * core.Millisecond; c.Lag >= core.LagLimit {
 				c.Last = 1
+			} else if c.Lag > 0 && st.Witness.Disk != 0 {
+				c.Last = 0 // the leader may have committed with the witness what this replica lacks
 			}
 		}
 		if m.Disk != 0 {

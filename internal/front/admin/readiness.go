@@ -104,7 +104,8 @@ func (y *initialSync) check(ctx context.Context, s *side) error {
 	if len(pending) == 0 {
 		return nil
 	}
-	reports := s.gather(ctx, url.Values{}, s.Streams().List(""))
+	all := s.Streams().List("")
+	reports := s.gatherWithin(ctx, max(2*time.Second, statusWait(len(all))), url.Values{}, all)
 	for deadline := time.Now().Add(catchUpWait); ; time.Sleep(catchUpPoll) {
 		local, err := s.ends(ctx, pending)
 		if err != nil {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"trine/internal/core"
 	"trine/internal/front/share"
@@ -27,7 +28,11 @@ type objects struct {
 	of      *figures
 	readers map[topic]int // groups; nil: they are not known
 	seen    string        // the nodes
+	at      time.Time     // when the replicas' progress was asked for
 }
+
+// promisesKeptFor is how long the promises in the list may ignore the progress of replicas.
+const promisesKeptFor = time.Second
 
 // Objects gives all queues and topics, the broker's own among them, by protocol, virtual host and name.
 // They are shared: change a copy.
@@ -42,7 +47,8 @@ func (s *Survey) Objects(ctx context.Context) ([]*Object, error) {
 	o := &s.objects
 	s.follow()
 	old, readers, current := o.of != of, o.readers, o.list
-	stale := old || o.seen != seen
+	now := time.Now()
+	stale := old || o.seen != seen || now.Sub(o.at) > promisesKeptFor
 	s.mu.Unlock()
 	if !stale {
 		return current, nil
@@ -54,7 +60,8 @@ func (s *Survey) Objects(ctx context.Context) ([]*Object, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.follow()
-	if o.of != of || o.seen != seen {
+	if o.of != of || o.seen != seen || now.Sub(o.at) > promisesKeptFor {
+		o.at = time.Now()
 		o.list, o.of, o.readers, o.seen = list(o.shapes, of, readers, core.NewOutlook(nodes), leader), of, readers, seen
 	}
 	return o.list, nil

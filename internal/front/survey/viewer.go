@@ -2,6 +2,7 @@ package survey
 
 import (
 	"slices"
+	"sync"
 
 	"trine/internal/core"
 	"trine/internal/front/gate"
@@ -14,7 +15,9 @@ type Viewer struct {
 	gate.Principal
 	rules   *gate.Snapshot
 	account gate.Account
-	hosts   map[string]bool // that were asked for
+
+	mu    sync.Mutex      // parts of one answer are gathered concurrently
+	hosts map[string]bool // that were asked for
 }
 
 // NewViewer refuses users without a tag.
@@ -47,6 +50,8 @@ func (v *Viewer) Sees(p share.Protocol, vhost, name string) bool {
 	if p != share.AMQP {
 		return v.may(gate.Describe, gate.Queue, "", name)
 	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
 	sees, known := v.hosts[vhost]
 	if !known {
 		sees = v.rules.Enter(v.Principal, vhost)
