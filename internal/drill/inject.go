@@ -158,6 +158,29 @@ func (s *series) arrange(ctx context.Context) error {
 	if err := s.catalog(ctx); err != nil {
 		return err
 	}
+	for {
+		if err := s.moveLeaders(ctx); err != nil {
+			return err
+		}
+		if faultNamed(s.fault).Partial {
+			if err := s.awaitStatusOK(ctx); err != nil {
+				return err
+			}
+		}
+		// The balancer of a new cluster may move a leadership again.
+		attempt, cancel := context.WithTimeout(ctx, s.o.patience(settleMax))
+		err := s.c.Healthy(attempt, s.wants(true))
+		if cancel(); err == nil || ctx.Err() != nil {
+			return err
+		}
+	}
+}
+
+// settleMax is how long arrange waits for all nodes to see the leaders before it moves them again.
+const settleMax = 3 * time.Second
+
+// moveLeaders moves all leaderships and clients to their seats.
+func (s *series) moveLeaders(ctx context.Context) error {
 	errs := make([]error, len(s.track))
 	var wait sync.WaitGroup
 	for i, t := range s.track {
@@ -171,15 +194,7 @@ func (s *series) arrange(ctx context.Context) error {
 		})
 	}
 	wait.Wait()
-	if err := errors.Join(errs...); err != nil {
-		return err
-	}
-	if faultNamed(s.fault).Partial {
-		if err := s.awaitStatusOK(ctx); err != nil {
-			return err
-		}
-	}
-	return s.c.Healthy(ctx, s.wants(true))
+	return errors.Join(errs...)
 }
 
 // lead moves a stream's leadership. In a large cluster without shared zones it first moves the
