@@ -2,7 +2,6 @@ package sim
 
 import (
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 
@@ -22,6 +21,7 @@ type Accuracy struct {
 	Unknown     int // forecasts not made, because the node said that it does not know
 	Served      int // the stream served
 	FalseStops  int // of Served: it was predicted to stop
+	AfterRepair int // of FalseStops: a fault had ended less than statusDelay before
 	Stopped     int // the stream stopped
 	Kept        int // it lost nothing
 	FalseLosses int // of Kept: it was predicted to lose messages
@@ -30,8 +30,8 @@ type Accuracy struct {
 
 // Add adds the counts of another run.
 func (a *Accuracy) Add(b Accuracy) {
-	*a = Accuracy{a.Unknown + b.Unknown, a.Served + b.Served, a.FalseStops + b.FalseStops, a.Stopped + b.Stopped,
-		a.Kept + b.Kept, a.FalseLosses + b.FalseLosses, a.Lost + b.Lost}
+	*a = Accuracy{a.Unknown + b.Unknown, a.Served + b.Served, a.FalseStops + b.FalseStops, a.AfterRepair + b.AfterRepair,
+		a.Stopped + b.Stopped, a.Kept + b.Kept, a.FalseLosses + b.FalseLosses, a.Lost + b.Lost}
 }
 
 // RunStatus plays one seed of the status check.
@@ -53,10 +53,10 @@ func (a *Accuracy) Add(b Accuracy) {
 //     without it, or has stopped and no remaining disk has it. Disks of nodes that are merely down count.
 //     What the first run loses too was not lost by the failure.
 //   - A node claims to know unless it reports that it has no majority, or that the answer is unknown.
-func RunStatus(seed uint64, plant string, trace io.Writer) (*Report, Accuracy) {
+func RunStatus(seed uint64, v Variant) (*Report, Accuracy) {
 	var first, second statusRun
 	t := topologyOf(seed)
-	rep := t.run(seed, trace, plant, func(r *runner) {
+	rep := t.run(seed, v, func(r *runner) {
 		first.approach(r)
 		first.record()
 		first.observe()
@@ -65,7 +65,7 @@ func RunStatus(seed uint64, plant string, trace io.Writer) (*Report, Accuracy) {
 		return rep, Accuracy{}
 	}
 	var accuracy Accuracy
-	return t.run(seed, trace, plant, func(r *runner) {
+	rep = t.run(seed, v, func(r *runner) {
 		if second.approach(r); second.fingerprint != first.fingerprint {
 			r.fail(Differs, "the replay reached the moment in state %v, not %v", second.fingerprint, first.fingerprint)
 			return
@@ -73,13 +73,15 @@ func RunStatus(seed uint64, plant string, trace io.Writer) (*Report, Accuracy) {
 		second.destroy()
 		second.observe()
 		accuracy = second.compare(&first)
-	}), accuracy
+	})
+	return rep, accuracy
 }
 
 // statusRun is one of the two runs of a seed.
 type statusRun struct {
 	*runner
 	history     []string
+	repaired    bool // a fault ends shortly before the moment
 	moment      core.Time
 	fingerprint [4]uint64
 	victims     []core.NodeID
@@ -112,7 +114,7 @@ func (c *statusRun) approach(r *runner) {
 	c.moment = w.now + length
 	focus := r.subjects[w.rng.IntN(meteredStreams)]
 	for _, n := range c.pickFaulty(focus) {
-		c.plan(w.drawFault(n), w.between(0, faultsBegin), length)
+		c.plan(c.drawFault(n), w.between(0, faultsBegin), length)
 	}
 	if idle := w.rng.IntN(3 * meteredStreams); idle < meteredStreams {
 		w.After(w.between(0, length), func() { r.subjects[idle].rests = true })
@@ -169,6 +171,7 @@ func (c *statusRun) plan(f *lastingFault, begin, length core.Time) {
 	if w.chance(50) || f.stopsProcess() && w.chance(60) {
 		end := length - w.between(0, statusDelay>>w.rng.IntN(6))
 		w.After(end, func() { c.repair(f) })
+		c.repaired = true
 		story += " until " + seconds(w.now+end)
 		if w.chance(70) { // it catches up slowly
 			delay := w.between(50*core.Millisecond, 400*core.Millisecond)
@@ -277,7 +280,9 @@ func (c *statusRun) compare(first *statusRun) (a Accuracy) {
 			a.Unknown++
 		case out.serves:
 			if a.Served++; !f.serves {
-				a.FalseStops++
+				if a.FalseStops++; c.repaired {
+					a.AfterRepair++
+				}
 				c.w.trace("false alarm: %s serves with %s, node %d; faults %q; %s", s.name, failure, f.node, c.history, f.inputs)
 			}
 		default:

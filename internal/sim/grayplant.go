@@ -14,7 +14,7 @@ const (
 	RestlessLeader = "preferred leaders keep changing"
 )
 
-// The planted bugs that the status check must catch, in addition to DeadShownAlive.
+// The planted bugs that the status check must catch.
 const (
 	HiddenDisks = "status ignores the health of disks"
 	HiddenCuts  = "status ignores cut links"
@@ -55,14 +55,14 @@ func (p *Plant) unsettle(l *liveness) {
 
 // health falsifies the health reports from which status is computed.
 func (p *Plant) health(nodes []core.NodeInfo) []core.NodeInfo {
-	if !p.is(HiddenDisks) && !p.is(HiddenCuts) {
+	if !p.is(HiddenDisks) && !p.is(HiddenCuts) && !p.is(HiddenLag) {
 		return nodes
 	}
 	p.Times++
 	nodes = slices.Clone(nodes)
 	for i := range nodes {
 		switch h := &nodes[i].Health; {
-		case p.is(HiddenDisks):
+		case p.is(HiddenDisks), p.is(HiddenLag):
 			h.Disk, h.Demoted = core.DiskHealthy, false
 		case p.is(HiddenCuts):
 			h.Unheard, h.Unreachable, h.Isolated = nil, nil, false

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -66,8 +67,9 @@ func (f *lastingFault) String() string {
 const slowFlushMin = 300 * core.Millisecond
 
 // drawFault returns a random fault of a node.
-func (w *World) drawFault(n *Node) *lastingFault {
-	f := &lastingFault{kind: lastingKinds[w.rng.IntN(len(lastingKinds))], node: n}
+func (r *runner) drawFault(n *Node) *lastingFault {
+	w := r.w
+	f := &lastingFault{kind: cmp.Or(r.lasting, lastingKinds[w.rng.IntN(len(lastingKinds))]), node: n}
 	switch f.kind {
 	case faultSlow:
 		f.flush = w.between(slowFlushMin, 1500*core.Millisecond)
@@ -165,7 +167,7 @@ func (r *runner) flap(f *lastingFault) {
 	if f.kind == faultSlow {
 		down += 4 * core.Second
 	}
-	w.Fired["flapping"]++
+	w.Fired[flapping]++
 	var cycle func()
 	cycle = func() {
 		if !f.flaps {

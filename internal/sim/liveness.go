@@ -2,7 +2,6 @@ package sim
 
 import (
 	"fmt"
-	"io"
 	"slices"
 
 	"trine/internal/core"
@@ -28,6 +27,12 @@ const (
 	settleWithin = 45 * core.Second // from the deadline to the beginning of the quiet period
 )
 
+// Keys of Report.Fired that show how much a run demanded.
+const (
+	mustSurvive = "streams that must survive"
+	flapping    = "flapping"
+)
+
 // RunLiveness plays one seed of the liveness check.
 //
 // After some seconds of random faults it picks a majority of the nodes, and of the metadata voters,
@@ -40,8 +45,8 @@ const (
 //     A flapping node may interrupt them for resumeWithin each time.
 //   - Their leaderships stop moving.
 //   - After the repair the cluster becomes healthy by itself, and no acknowledged message is missing.
-func RunLiveness(seed uint64, plant string, trace io.Writer) *Report {
-	return topologyOf(seed).run(seed, trace, plant, func(r *runner) {
+func RunLiveness(seed uint64, v Variant) *Report {
+	return topologyOf(seed).run(seed, v, func(r *runner) {
 		l := &liveness{runner: r, recovered: seed%3 != 0}
 		if l.stir() {
 			l.pickFaults()
@@ -117,7 +122,7 @@ func (l *liveness) pickFaults() {
 	for _, n := range candidates {
 		rest := slices.DeleteFunc(slices.Clone(l.healthy), func(o *Node) bool { return o == n })
 		if l.quorate(rest) {
-			f := w.drawFault(n)
+			f := l.drawFault(n)
 			f.flaps = w.chance(20)
 			l.healthy, l.faults = rest, append(l.faults, f)
 		}
@@ -155,7 +160,7 @@ func (l *liveness) check() {
 		}
 		l.promised = l.promisedStreams()
 	}
-	w.Fired["streams that must survive"] += len(l.promised)
+	w.Fired[mustSurvive] += len(l.promised)
 	l.observe()
 	for _, s := range l.promised {
 		l.checkService(s)

@@ -1,15 +1,15 @@
 package sim
 
 import (
-	"io"
 	"os"
+	"slices"
 	"strconv"
 	"testing"
 )
 
-// eachSeed calls play for the seeds 1 to count. SIM_SEEDS sets another count, SIM_SEED the first
-// seed, and SIM_TRACE prints what happens.
-func eachSeed(t *testing.T, count int, play func(seed uint64, trace io.Writer) *Report) map[string]int {
+// eachSeed calls play for the seeds 1 to count, and returns how often each fault occurred.
+// SIM_SEEDS sets another count, SIM_SEED the first seed, and SIM_TRACE prints what happens.
+func eachSeed(t *testing.T, count int, play func(uint64, Variant) *Report) (fired map[string]int, played int) {
 	first := uint64(1)
 	if s := os.Getenv("SIM_SEED"); s != "" {
 		var err error
@@ -18,47 +18,97 @@ func eachSeed(t *testing.T, count int, play func(seed uint64, trace io.Writer) *
 		}
 		count = 1
 	}
-	var trace io.Writer
+	var v Variant
 	if os.Getenv("SIM_TRACE") != "" {
-		trace = os.Stdout
+		v.Trace = os.Stdout
 	}
-	fired := map[string]int{}
-	for i := range uint64(seeds(t, count)) {
-		rep := play(first+i, trace)
+	fired, played = map[string]int{}, seeds(t, count)
+	for seed := first; seed < first+uint64(played); seed++ {
+		rep := play(seed, v)
 		if len(rep.Broken) > 0 {
-			t.Errorf("SIM_SEED=%d (%s): %d findings, first: %s", first+i, topologyOf(first+i).name, len(rep.Broken), rep.Broken[0])
-		}
-		for class := range classesOf(rep) {
-			fired["seeds with: "+string(class)]++
+			t.Errorf("SIM_SEED=%d (%s): %d findings, first: %s", seed, topologyOf(seed).name, len(rep.Broken), rep.Broken[0])
 		}
 		for name, times := range rep.Fired {
 			fired[name] += times
 		}
 	}
-	return fired
+	for _, kind := range lastingKinds {
+		if played >= ciSeeds && fired[kind] == 0 {
+			t.Errorf("the fault %q never occurred", kind)
+		}
+	}
+	return fired, played
 }
 
-func classesOf(rep *Report) map[Class]bool {
-	classes := map[Class]bool{}
-	for _, f := range rep.Broken {
-		classes[f.Class] = true
-	}
-	return classes
-}
+// ciSeeds covers every topology twice.
+const ciSeeds = 46
 
 func TestSeedsStayAvailableUnderPermanentFaults(t *testing.T) {
 	t.Parallel()
-	fired := eachSeed(t, 69, func(seed uint64, trace io.Writer) *Report { return RunLiveness(seed, "", trace) })
-	t.Log(fired)
+	fired, played := eachSeed(t, ciSeeds, RunLiveness)
+	t.Logf("%d seeds, %d streams had to survive, %d flapping nodes", played, fired[mustSurvive], fired[flapping])
+	if played >= ciSeeds && (fired[mustSurvive] < 2*played || fired[flapping] == 0) {
+		t.Error("the check demands too little")
+	}
 }
 
 func TestSeedsConfirmWhatStatusPredicts(t *testing.T) {
 	t.Parallel()
 	var all Accuracy
-	fired := eachSeed(t, 92, func(seed uint64, trace io.Writer) *Report {
-		rep, accuracy := RunStatus(seed, "", trace)
+	_, played := eachSeed(t, ciSeeds, func(seed uint64, v Variant) *Report {
+		rep, accuracy := RunStatus(seed, v)
 		all.Add(accuracy)
 		return rep
 	})
-	t.Logf("%+v %v", all, fired)
+	t.Logf("%d seeds: %+v", played, all)
+	if played < ciSeeds {
+		return
+	}
+	// Status must not pass by always warning, or by never knowing.
+	if 4*all.FalseStops > all.Served || 20*(all.FalseStops-all.AfterRepair) > all.Served ||
+		4*all.FalseLosses > all.Kept || 2*all.Unknown > all.Served {
+		t.Error("status gives too many false alarms, or knows too little")
+	}
+	if all.Stopped == 0 || all.Lost == 0 {
+		t.Error("no failure stopped a stream, or none lost a message")
+	}
+}
+
+// A planted bug must be caught within a few seeds of three nodes, by a seed that passes without it.
+func TestLivenessAndStatusChecksCatchPlantedBugs(t *testing.T) {
+	t.Parallel()
+	const tries = 20
+	status := func(seed uint64, v Variant) *Report { rep, _ := RunStatus(seed, v); return rep }
+	for _, tt := range []struct {
+		plant, fault string
+		run          func(uint64, Variant) *Report
+		want         Class
+	}{
+		{HiddenStall, faultStalled, RunLiveness, Unavailable},
+		{HiddenSlowness, faultSlow, RunLiveness, Unavailable},
+		{RestlessLeader, faultKilled, RunLiveness, Restless},
+		{HiddenDisks, faultStalled, status, UnpredictedStop},
+		{HiddenCuts, faultCut, status, UnpredictedStop},
+		{HiddenLag, faultStalled, status, UnpredictedLoss},
+	} {
+		t.Run(tt.plant, func(t *testing.T) {
+			for seed, tried := uint64(1), 0; tried < tries; seed++ {
+				// Only a witness lets a living replica that is counted as in sync lack acknowledged messages.
+				if shape := topologyOf(seed); len(shape.racks) > 3 || tt.plant == HiddenLag && !shape.witness {
+					continue
+				}
+				tried++
+				found := tt.run(seed, Variant{Plant: tt.plant, Fault: tt.fault}).Broken
+				if !slices.ContainsFunc(found, func(f Finding) bool { return f.Class == tt.want }) {
+					continue
+				}
+				t.Logf("caught at try %d, seed %d", tried, seed)
+				for _, f := range tt.run(seed, Variant{Fault: tt.fault}).Broken {
+					t.Errorf("seed %d fails without the bug: %s", seed, f)
+				}
+				return
+			}
+			t.Errorf("not caught as %q in %d seeds", tt.want, tries)
+		})
+	}
 }

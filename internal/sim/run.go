@@ -88,6 +88,7 @@ type runner struct {
 	churn    map[string]bool // streams defined and removed by the way: whether they shall be there
 	ids      core.ConsumerID
 	only     []string // the random faults to draw from; nil: all
+	lasting  string   // the kind of lasting fault to draw; "": any
 	active   []*lastingFault
 	drained  *Node // the one that an operator has everything leave
 }

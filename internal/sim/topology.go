@@ -34,9 +34,17 @@ var topologies = []topology{threeNodes, twoAndOne, fiveNodes, threeNodes, sixInZ
 
 func topologyOf(seed uint64) topology { return topologies[seed%uint64(len(topologies))] }
 
+// Variant changes a run of the liveness or the status check. The zero value is the usual run.
+type Variant struct {
+	Plant string    // a planted bug
+	Fault string    // the kind of all lasting faults, to show a planted bug within a few seeds
+	Trace io.Writer // receives what happens
+}
+
 // run plays a story on a new cluster of this shape, which has metered load on a few streams.
-func (t topology) run(seed uint64, trace io.Writer, plant string, play func(*runner)) *Report {
-	return runWith(len(t.racks), seed, trace, plant, func(r *runner) {
+func (t topology) run(seed uint64, v Variant, play func(*runner)) *Report {
+	return runWith(len(t.racks), seed, v.Trace, v.Plant, func(r *runner) {
+		r.lasting = v.Fault
 		w := r.w
 		w.light, w.drifts = true, w.chance(50)
 		w.fired(t.name)
