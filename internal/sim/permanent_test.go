@@ -78,7 +78,9 @@ func TestDeliveriesDelayedByACutAreNotRepeatedAfterIt(t *testing.T) {
 func TestPreferredLeaderThatKeepsFailingDoesNotLeadAgain(t *testing.T) {
 	story(t, 3, 0, func(r *runner) {
 		s := r.idle(core.Majority(3), 3, 1, 2)
-		r.alternate(&lastingFault{kind: faultPaused, node: r.w.Nodes[2]}, 3*core.Second, 4*core.Second)
+		s.meter = &serviceMeter{w: r.w, pending: map[operationKey]*operation{}}
+		s.produce(r.w.Nodes[0])
+		r.alternate(&lastingFault{kind: faultPaused, node: r.w.Nodes[2]}, 2500*core.Millisecond, 5*core.Second)
 		if changes := r.leaderChanges(r.w.Nodes[0], s, 60*core.Second); changes != 1 {
 			t.Errorf("the leader changed %d times, want 1", changes)
 		}
