@@ -102,6 +102,10 @@ type Read struct {
 	Copy     bool // a copy that does not lead may answer
 	Here     bool // NotLeader where no answer can be had on this node, instead of forwarding
 	Borrow   bool // the reader gives memory back: see ReadAnswer.Lent
+
+	// FailFast ends the read with an error, instead of retrying for some seconds, if the stream's only possible
+	// leader is down or unreachable. It is not sent to other nodes.
+	FailFast bool
 }
 
 // ReadPart is one stream's share of a Read.

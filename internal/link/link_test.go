@@ -29,7 +29,7 @@ var ranges = map[reflect.Type][2]uint64{
 var stays = map[reflect.Type][]string{
 	reflect.TypeFor[core.Settle]():     {"To", "Token"},
 	reflect.TypeFor[core.Error]():      {"Err"},
-	reflect.TypeFor[core.Read]():       {"Borrow"},
+	reflect.TypeFor[core.Read]():       {"Borrow", "FailFast"},
 	reflect.TypeFor[core.ReadAnswer](): {"Lent"},
 	reflect.TypeFor[core.Enter]():      {"Txn"},
 	reflect.TypeFor[core.SurveyAsk]():  {"From", "Unsettled"},

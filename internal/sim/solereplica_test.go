@@ -47,3 +47,24 @@ type sentAt struct {
 }
 
 func (s *sentAt) Appended(_ uint64, a core.Appended, err error) { *s = sentAt{true, a.Base, err} }
+
+func TestFailFastReadEndsWhenTheOnlyLeaderIsOutOfReach(t *testing.T) {
+	t.Parallel()
+	for name, inject := range map[string]func(*World){
+		"isolated leader": func(w *World) { silence(w, 2, true) },
+		"cut between two": func(w *World) { w.Drop(2, 1) },
+	} {
+		w := start(t, 1, 3)
+		st := define(t, w, w.Nodes[0], core.Definition{Name: "s", Policy: core.Single(core.FlushLazy), At: []core.NodeID{2}})
+		w.Run(2 * core.Second)
+		inject(w)
+		var fast, patient []core.ReadAnswer
+		parts := []core.ReadPart{{Stream: st.ID, BytesMax: 1}}
+		w.Nodes[0].Ask(&shard.Ask{Read: &core.Read{Parts: parts, FailFast: true}, ReadDone: func(a []core.ReadAnswer) { fast = a }})
+		w.Nodes[0].Ask(&shard.Ask{Read: &core.Read{Parts: parts}, ReadDone: func(a []core.ReadAnswer) { patient = a }})
+		w.Run(2500 * core.Millisecond)
+		if len(fast) != 1 || fast[0].Err == nil || patient != nil {
+			t.Errorf("%s: got %+v with FailFast and %+v without, want an error and no answer yet", name, fast, patient)
+		}
+	}
+}

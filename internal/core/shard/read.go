@@ -60,6 +60,10 @@ func (s *Shard) readElsewhere(r *core.Read, until core.Time, done func([]core.Re
 	if err.Kind != core.NotLeader || !s.living(to) {
 		to = s.copyElsewhere(r)
 	}
+	if to == 0 && r.FailFast && s.staysUnreachable(r.Parts[0].Stream) {
+		done([]core.ReadAnswer{{Err: err}})
+		return
+	}
 	if to == 0 {
 		again()
 		return
@@ -75,6 +79,12 @@ func (s *Shard) readElsewhere(r *core.Read, until core.Time, done func([]core.Re
 		}
 		again()
 	})
+}
+
+// staysUnreachable reports whether a stream's leader is down or cut off from this node, and no other node can replace it.
+func (s *Shard) staysUnreachable(id core.StreamID) bool {
+	v := s.views[id]
+	return v != nil && !v.NeedsLease() && (v.Leader == 0 || slices.Contains(s.ownHealth().Unreachable, v.Leader))
 }
 
 // copyElsewhere gives a living node whose copy may answer while nobody leads; 0: none may, or has one.

@@ -198,7 +198,7 @@ func (p *pop) read() {
 		if t.from == t.next {
 			part.LastEpoch = t.epoch
 		}
-		r := core.Read{Parts: []core.ReadPart{part}, BytesMax: most, Stable: true}
+		r := core.Read{Parts: []core.ReadPart{part}, BytesMax: most, Stable: true, FailFast: true}
 		p.s.core.Log().Read(r, func(one []core.ReadAnswer) {
 			p.s.mu.Lock()
 			as[i] = one[0]
