@@ -103,8 +103,9 @@ type conn struct {
 	tracing tracing
 	pace    front.Pace
 
-	openedAt   core.Time // when the handshake ended
-	lastRemote *queue    // the last queue it published to that depends on other nodes
+	openedAt     core.Time // when the handshake ended
+	lastRemote   *queue    // the last queue it published to that depends on other nodes
+	lastRemoteAt core.Time
 
 	turn turn
 	slab letter.Slab

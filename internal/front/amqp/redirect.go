@@ -2,7 +2,6 @@ package amqp
 
 import (
 	"fmt"
-	"hash/crc32"
 
 	"trine/internal/core"
 	"trine/internal/front"
@@ -19,7 +18,7 @@ func (c *conn) Stranded(now core.Now, r *front.Reach) bool {
 		return false
 	}
 	unserved := func(q *queue) bool { return q != nil && !r.Serves(c.f.core.Streams().Lookup(q.Stream.Name)) }
-	if unserved(c.lastRemote) {
+	if unserved(c.lastRemote) && c.redirectsIdle(now.Mono, r) {
 		return true
 	}
 	for _, g := range c.turn.groups {
@@ -56,21 +55,29 @@ func (c *conn) refuseReturning(vhost string) error {
 	return nil
 }
 
-// clientKey identifies a client across its connections. Only a checksum of its library and connection name is kept.
+// clientKey identifies a client across its connections.
 func (c *conn) clientKey(vhost string) string {
-	var sum uint32
-	for _, name := range []string{"product", "version", "connection_name"} {
-		v, _ := c.properties.Get(name)
-		text, _ := v.Text()
-		sum = crc32.Update(sum, crc32.IEEETable, []byte(text))
-	}
-	return fmt.Sprintf("%s %q %q %x", gate.Addr(c.w.Info()), c.user, vhost, sum)
+	product, _ := c.properties.Get("product")
+	name, _ := c.properties.Get("connection_name")
+	return fmt.Sprintf("%s %q %q %q %q", gate.Addr(c.w.Info()), c.user, vhost, product.Raw, name.Raw)
 }
 
-// publishesTo records a queue that depends on other nodes, so that an idle publisher is redirected before its next
-// message, which might be lost without confirms.
+// publishesTo records a queue that depends on other nodes: see redirectsIdle.
 func (c *conn) publishesTo(q *queue) {
 	if q.Stream.NeedsLease() || q.Stream.Leader != c.f.view.Here {
-		c.lastRemote = q
+		c.lastRemote, c.lastRemoteAt = q, c.now
 	}
+}
+
+// recentPublisher is how long a connection counts as a publisher after its last message.
+const recentPublisher = 5 * core.Second
+
+// redirectsIdle reports whether a publisher is redirected although nothing of it waits. That protects its next
+// message, which would be lost without confirms. But closing deletes its exclusive queues, so unless the other nodes
+// delete those anyway, it applies only to recent publishers that have none.
+func (c *conn) redirectsIdle(now core.Time, r *front.Reach) bool {
+	if r.Isolated && !r.QuorumLost {
+		return true
+	}
+	return now-c.lastRemoteAt < recentPublisher && len(c.f.view.Owned(c.vhost, c.owner())) == 0
 }

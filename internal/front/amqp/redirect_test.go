@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"trine/internal/core"
 	"trine/internal/front"
@@ -96,6 +97,27 @@ func TestUsersOfAQueueOnAnUnreachableNodeAreClosed(t *testing.T) {
 	}
 }
 
+func TestIdlePublishersSurviveACutBetweenTwoNodes(t *testing.T) {
+	f, b := threeNodes(t)
+	b.Cluster().Move("amqp/q/%2F/classic", []core.NodeID{2}, func(error) {})
+	b.Idle()
+	idle, owner := connect(f, b), connect(f, b)
+	idle.feed(message091(nil, 1, "", "classic", "m", false))
+	b.Advance(time.Minute)
+	owner.feed(wire.AppendMethod(nil, 1, &wire.QueueDeclare{Exclusive: true}))
+	owner.feed(message091(nil, 1, "", "classic", "m", false))
+	cut := &front.Reach{Self: 1, Unreachable: []core.NodeID{2}}
+	if idle.redirect(cut) {
+		t.Error("closed a connection that published a minute ago")
+	}
+	if owner.redirect(cut) {
+		t.Error("closed an idle connection that owns an exclusive queue")
+	}
+	if cut.Isolated = true; !idle.redirect(cut) || !owner.redirect(cut) {
+		t.Error("an isolated node must close both")
+	}
+}
+
 func TestClientThatKeepsReturningIsRefusedOnce(t *testing.T) {
 	f, b := threeNodes(t)
 	nodes := b.Cluster().Nodes()
@@ -110,7 +132,7 @@ func TestClientThatKeepsReturningIsRefusedOnce(t *testing.T) {
 		return h
 	}
 	first := publisher()
-	b.Advance(1e9)
+	b.Advance(time.Second)
 	isolated := &front.Reach{Self: 1, Isolated: true, Since: b.Now().Mono}
 	first.redirect(isolated)
 	publisher().redirect(isolated)
@@ -129,7 +151,7 @@ func TestChannelThatWaitsForOtherNodesIsClosed(t *testing.T) {
 	if h.redirect(isolated) {
 		t.Error("closed as soon as it asked")
 	}
-	if b.Advance(1e9); !h.redirect(isolated) {
+	if b.Advance(time.Second); !h.redirect(isolated) {
 		t.Error("still open after a second")
 	}
 }
