@@ -28,7 +28,8 @@ func (r *Reach) Serves(s *core.Stream) bool {
 	if r == nil || s == nil {
 		return true
 	}
-	if r.Isolated && s.NeedsLease() {
+	waitsForFollower := s.Policy.Commit == core.CommitInSync && s.InSyncCount() > 1
+	if r.Isolated && (s.NeedsLease() || waitsForFollower) {
 		return false
 	}
 	return !slices.Contains(r.Unreachable, s.Leader)

@@ -57,7 +57,10 @@ func TestReachTellsWhichStreamsAreServed(t *testing.T) {
 	}
 	single := core.Single(core.FlushEach)
 	streams := []*core.Stream{stream(single, 1), stream(single, 2), stream(single, 3), stream(single, 0),
-		stream(core.Majority(3), 1), stream(core.Mirror(3, core.FlushEach), 2), stream(core.Majority(3), 3)}
+		stream(core.Majority(3), 1), stream(core.Mirror(3, core.FlushEach), 2), stream(core.Majority(3), 3),
+		stream(core.Pair(2, 1, core.FlushEach), 1), stream(core.Pair(2, 1, core.FlushEach), 1)}
+	streams[7].Members = []core.Member{{Node: 1, InSync: true}, {Node: 3, InSync: true}}
+	streams[8].Members = []core.Member{{Node: 1, InSync: true}, {Node: 3}}
 	for _, c := range []struct {
 		name       string
 		size       int
@@ -65,14 +68,14 @@ func TestReachTellsWhichStreamsAreServed(t *testing.T) {
 		served     []int // indexes into streams
 		quorumLost bool
 	}{
-		{"cut off", 3, func(n []core.NodeInfo) { n[0].Doubted = true }, []int{0, 3}, false},
-		{"cut between two", 3, func(n []core.NodeInfo) { n[0].Health.Unreachable = []core.NodeID{2} }, []int{0, 2, 3, 4, 6}, false},
-		{"one peer stopped, the other silent", 3, func(n []core.NodeInfo) { n[0].Doubted, n[1].Gone = true, true }, []int{0, 3}, true},
-		{"one of two voters", 2, func(n []core.NodeInfo) { n[0].Doubted = true }, []int{0, 3}, true},
-		{"minority of two", 5, func(n []core.NodeInfo) { n[0].Health.Isolated, n[1].Health.Isolated = true, true }, []int{0, 1, 3}, false},
+		{"cut off", 3, func(n []core.NodeInfo) { n[0].Doubted = true }, []int{0, 3, 8}, false},
+		{"cut between two", 3, func(n []core.NodeInfo) { n[0].Health.Unreachable = []core.NodeID{2} }, []int{0, 2, 3, 4, 6, 7, 8}, false},
+		{"one peer stopped, the other silent", 3, func(n []core.NodeInfo) { n[0].Doubted, n[1].Gone = true, true }, []int{0, 3, 8}, true},
+		{"one of two voters", 2, func(n []core.NodeInfo) { n[0].Doubted = true }, []int{0, 3, 8}, true},
+		{"minority of two", 5, func(n []core.NodeInfo) { n[0].Health.Isolated, n[1].Health.Isolated = true, true }, []int{0, 1, 3, 8}, false},
 		{"minority of two, a third stopped", 5, func(n []core.NodeInfo) {
 			n[0].Health.Isolated, n[1].Health.Isolated, n[4].Gone = true, true, true
-		}, []int{0, 1, 3}, true},
+		}, []int{0, 1, 3, 8}, true},
 	} {
 		nodes, now := voters(c.size), core.Second
 		c.change(nodes)

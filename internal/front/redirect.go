@@ -1,6 +1,7 @@
 package front
 
 import (
+	"hash/maphash"
 	"log/slog"
 	"maps"
 	"slices"
@@ -94,7 +95,7 @@ func (r *Reach) redirectDue(now, age core.Time) bool {
 // in the same order, and move on to the next one only if a connection is refused. It is safe for concurrent use.
 type Returning struct {
 	mu       sync.Mutex
-	expected map[string]expectedClient
+	expected map[uint64]expectedClient // by a hash, because clients choose the length of their names
 }
 
 type expectedClient struct {
@@ -108,12 +109,15 @@ const (
 	returningMax  = 10_000
 )
 
-// Expect records that one connection of the client with this key was redirected.
-func (g *Returning) Expect(now core.Time, key, reason string) {
+var returningSeed = maphash.MakeSeed()
+
+// Expect records that one connection of a client was redirected.
+func (g *Returning) Expect(now core.Time, client, reason string) {
+	key := maphash.String(returningSeed, client)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.expected == nil || len(g.expected) >= returningMax {
-		g.expected = map[string]expectedClient{}
+		g.expected = map[uint64]expectedClient{}
 	}
 	e := g.expected[key]
 	if e.until <= now {
@@ -124,7 +128,8 @@ func (g *Returning) Expect(now core.Time, key, reason string) {
 
 // Take reports whether the client was redirected recently, and why. It returns true once for each call of Expect,
 // and never after the node has regained contact.
-func (g *Returning) Take(now core.Time, key string, c Cluster) (reason string, returned bool) {
+func (g *Returning) Take(now core.Time, client string, c Cluster) (reason string, returned bool) {
+	key := maphash.String(returningSeed, client)
 	g.mu.Lock()
 	e, expected := g.expected[key]
 	if e.connections--; e.connections > 0 {

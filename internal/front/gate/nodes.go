@@ -10,6 +10,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -112,6 +113,9 @@ func (n *Nodes) published(to core.NodeInfo) (string, error) {
 
 // Ask sends a signed request to another node and gives what it answers with success.
 func (n *Nodes) Ask(ctx context.Context, to core.NodeInfo, method, path string) ([]byte, error) {
+	if self := front.SelfIn(n.cluster.Nodes()); slices.Contains(self.Health.Unreachable, to.Node) {
+		return nil, fmt.Errorf("node %d cannot reach node %d", self.Node, to.Node)
+	}
 	ctx, cancel := context.WithTimeout(context.WithValue(ctx, calledKey{}, to), nodeAnswerMax)
 	defer cancel()
 	r, err := http.NewRequestWithContext(ctx, method, fmt.Sprintf("http://node-%d%s", to.Node, path), nil)

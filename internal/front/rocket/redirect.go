@@ -50,8 +50,7 @@ func (s *send) stranded(r *front.Reach) bool {
 
 func (c *Conn) strandedPulls(now core.Now, r *front.Reach) (stranded []*pull) {
 	for _, p := range c.pulls {
-		s := p.queue.Stream.Load()
-		if now.Mono-p.began.Mono >= front.StrandedWait && !r.Serves(s) && (r.Isolated || !p.slave) {
+		if now.Mono-p.began.Mono >= front.StrandedWait && !r.Serves(p.queue.Stream.Load()) {
 			stranded = append(stranded, p)
 		}
 	}
@@ -100,5 +99,5 @@ func (f *Front) Serves(t *topology.Topic, broker string) bool {
 		return false
 	}
 	s := p.Queues[0].Stream.Load()
-	return s == nil || f.reach.Load().Serves(s) && !f.away(s)
+	return s == nil || f.reach.Load().Serves(s) && !f.away(s) && (s.Leader != 0 || s.NeedsLease())
 }

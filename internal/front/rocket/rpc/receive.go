@@ -12,6 +12,7 @@ import (
 
 	"trine/internal/front/rocket/pop"
 	"trine/internal/front/rocket/rpc/v2"
+	"trine/internal/front/rocket/topology"
 	"trine/internal/front/rocket/wire"
 )
 
@@ -48,7 +49,7 @@ func (s *Server) ReceiveMessage(ask *v2.ReceiveMessageRequest, stream receiving)
 	if wrong != nil {
 		return nothing(stream, cmp.Or(c.authorizeConsumer(ctx, group, ask.GetMessageQueue().GetTopic()), wrong))
 	}
-	usesTopic(ctx, topic, true)
+	usesTopic(ctx, known, true)
 	settings := s.front.ConsumerGroup(group)
 	t := &taking{ask: ask, group: group, topic: topic, invisible: invisible, orderly: settings.Orderly,
 		lite: settings.LiteParent() != ""}
@@ -56,7 +57,7 @@ func (s *Server) ReceiveMessage(ask *v2.ReceiveMessageRequest, stream receiving)
 	st := status(v2.Code_MESSAGE_NOT_FOUND, "no new message")
 	// A simple consumer names each broker in turn. It must not wait at one of them for what another has, nor get less
 	// urgent messages there.
-	if !ask.AutoRenew && !t.lite && len(known.Parts) > 1 && known.MessageType() != "PRIORITY" {
+	if !ask.AutoRenew && !t.lite && len(known.Parts) > 1 && known.MessageType() != "PRIORITY" && !s.unreachable(known, ask) {
 		r, st = c.take(ctx, t, 0)
 	}
 	t.everywhere = !ask.AutoRenew
@@ -67,6 +68,12 @@ func (s *Server) ReceiveMessage(ask *v2.ReceiveMessageRequest, stream receiving)
 		return nothing(stream, st)
 	}
 	return c.deliver(stream, ask, group, topic, r)
+}
+
+// unreachable reports whether a call names a broker of the topic that this node cannot serve.
+func (s *Server) unreachable(t *topology.Topic, ask *v2.ReceiveMessageRequest) bool {
+	broker := ask.GetMessageQueue().GetBroker().GetName()
+	return t.Part(broker) != nil && !s.front.Serves(t, broker)
 }
 
 // defaultRequestTimeout is that of the SDKs, for a client whose settings are not known.

@@ -15,19 +15,20 @@ var _ front.Redirectable = (*link)(nil)
 // linkTopicsMax bounds the topics that are remembered for a connection.
 const linkTopicsMax = 64
 
-// usesTopic records that the connection of a call sends to a topic, or consumes from it.
-func usesTopic(ctx context.Context, topic string, consumes bool) {
+// usesTopic records that the connection of a call sends to a topic, or consumes from it. It takes a topic that
+// exists, because a name that a client supplies may be of any length.
+func usesTopic(ctx context.Context, t *topology.Topic, consumes bool) {
 	l := linkOf(ctx)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.consumes = l.consumes || consumes
-	if slices.Contains(l.topics, topic) {
+	if slices.Contains(l.topics, t.Name) {
 		return
 	}
 	if len(l.topics) == linkTopicsMax {
 		l.topics = slices.Delete(l.topics, 0, 1)
 	}
-	l.topics = append(l.topics, topic)
+	l.topics = append(l.topics, t.Name)
 }
 
 // Stranded reports whether the client uses a topic of which this node can serve no queue. An isolated node serves

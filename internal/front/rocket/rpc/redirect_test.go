@@ -1,9 +1,13 @@
 package rpc
 
 import (
+	"context"
 	"log/slog"
+	"strings"
 	"testing"
 	"time"
+
+	"google.golang.org/grpc/peer"
 
 	"trine/internal/core"
 	"trine/internal/front"
@@ -11,6 +15,27 @@ import (
 	"trine/internal/front/rocket/topology"
 	"trine/internal/seamtest"
 )
+
+func TestConnectionDoesNotRememberTopicsThatDoNotExist(t *testing.T) {
+	s := serve(t, Options{})
+	s.makeTopic("known", "NORMAL", 1)
+	l := &link{s: s.Server}
+	c := s.dial("c")
+	c.send(message("known", "1", "m"))
+	who, refused := s.client(identity{id: "c", from: s.clientFrom()}, front.Info{}, "GO")
+	if refused != nil {
+		t.Fatal(refused)
+	}
+	ctx := context.WithValue(peer.NewContext(t.Context(), &peer.Peer{AuthInfo: l}), loginKey{}, authentication{client: who})
+	for _, topic := range []string{strings.Repeat("x", 1<<20), "unknown", "known"} {
+		if _, err := s.SendMessage(ctx, &v2.SendMessageRequest{Messages: []*v2.Message{message(topic, "2", "m")}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if len(l.topics) != 1 || l.topics[0] != "known" {
+		t.Errorf("the connection remembers %.40q, want only the topic that exists", l.topics)
+	}
+}
 
 func TestIsolatedNodeClosesOnlyClientsThatItCannotServe(t *testing.T) {
 	t.Parallel()

@@ -40,7 +40,6 @@ func (s *Server) SendMessage(ctx context.Context, ask *v2.SendMessageRequest) (*
 	}
 	defer release()
 	topic := s.topicName(ask.Messages[0].Topic)
-	usesTopic(ctx, topic, false)
 	session := c.remote()
 	rs := make([]*request, 0, len(ask.Messages))
 	for _, m := range ask.Messages {
@@ -55,6 +54,7 @@ func (s *Server) SendMessage(ctx context.Context, ask *v2.SendMessageRequest) (*
 		if wrong != nil {
 			return refuse(cmp.Or(c.authorize(ctx, gate.Queue, topic, gate.Write), wrong))
 		}
+		usesTopic(ctx, t, false)
 		r := session.request(wire.SendMessageV2)
 		r.message(m, topic, at)
 		rs = append(rs, r)
