@@ -46,9 +46,9 @@ func (o *Outlook) Promise(s *Stream, leader *Survey) Promise {
 		p.Loses = LosesAll
 	}
 	p.Current = set.count(func(r *replicaView) bool { return r.member && r.current() })
-	p.OneZone = len(o.zones) > 0 && set.zones((*replicaView).current) == 1 &&
-		set.zones(func(r *replicaView) bool { return r.nodeView != replacedDisk }) > 1
-	copies := min(o.layout.Replicas(s.Policy), o.nodes)
+	spanned := set.zones(func(r *replicaView) bool { return r.nodeView != replacedDisk })
+	p.OneZone = len(o.zones) > 0 && set.zones((*replicaView).current) == 1 && spanned > 1
+	copies := min(o.layout.Replicas(s.Policy, spanned), o.nodes)
 	p.Short = max(0, copies-p.Current)
 	if s.Policy.elects() {
 		p.Full = o.tolerates(s, copies)

@@ -67,16 +67,23 @@ func (l Layout) index(zone string) int {
 // Zones returns the number of zones that can store messages.
 func (l Layout) Zones() int { return len(l.zones) }
 
-// Replicas returns how many replicas a stream with policy p gets. That is p.Copies, except in two
-// sites with a witness at a third. There, an odd Raft group would have its majority in one site, so
-// it gets one more replica, and with it the witness's vote.
-func (l Layout) Replicas(p Policy) int {
-	even := p.Copies + 1
-	if !p.Raft() || p.Copies != 3 && p.Copies != 5 || len(l.zones) != 2 || min(l.zones[0].nodes, l.zones[1].nodes) < even/2 {
+// Replicas returns how many replicas a stream with policy p gets if they span so many zones. That is
+// p.Copies, except in two sites with a witness at a third. There, an odd Raft group would have its
+// majority in one site, so it gets one more replica, and with it the witness's vote. A further zone
+// counts only if the stream has a replica there, because its nodes may be down or full.
+func (l Layout) Replicas(p Policy, spanned int) int {
+	if !p.Raft() || p.Copies != 3 && p.Copies != 5 || spanned > 2 {
 		return p.Copies
 	}
-	for _, zone := range l.witnesses {
-		if l.index(zone) < 0 {
+	even := p.Copies + 1
+	for _, witness := range l.witnesses {
+		sites := 0
+		for _, zone := range l.zones {
+			if zone.name != witness && zone.nodes >= even/2 {
+				sites++
+			}
+		}
+		if sites >= 2 {
 			return even
 		}
 	}

@@ -43,13 +43,13 @@ func (c *Catalog) alter(st *stream, a *core.Alteration) {
 // policyChanged makes a stream what its new policy of the same kind says, on the
 // nodes at, if any are named. same: it has as many copies as before, and a move goes on.
 func (c *Catalog) policyChanged(st *stream, at []core.NodeID, same bool) {
-	switch {
+	switch want := c.replicas(st.Policy, st.At, nodesOf(st.Members)); {
 	case at != nil:
 		c.moveTo(st, at, c.complete(st, at))
 	case st.to != nil && same:
-	case len(st.Members) > c.replicas(st.Policy, st.At):
+	case len(st.Members) > want:
 		c.heads(st, nil)
-		c.shrink(st, c.replicas(st.Policy, st.At))
+		c.shrink(st, want)
 	case st.to == nil:
 		c.growStream(st)
 	}
@@ -142,11 +142,11 @@ func (c *Catalog) changeKind(st *stream, k *KindChange) {
 		c.leads(st, d)
 		c.sweep(st)
 	}
-	switch {
+	switch want := c.replicas(s.Policy, s.At, nodesOf(s.Members)); {
 	case st.to != nil:
 		c.moveTo(st, st.to, c.complete(st, st.to))
-	case len(s.Members) > c.replicas(s.Policy, s.At):
-		c.shrink(st, c.replicas(s.Policy, s.At))
+	case len(s.Members) > want:
+		c.shrink(st, want)
 	default:
 		c.growStream(st)
 	}

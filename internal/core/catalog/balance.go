@@ -12,18 +12,46 @@ import (
 // squares and raises none before it: replicas by topic and node, replicas by node, preferred
 // leaders by topic and node, preferred leaders by node, successors by leader and node. No step
 // raises the sum that repairZones lowers: each stream's replicas by zone.
+//
+// Each kind of step searches once per plan; what a later kind makes possible is left to the next plan.
+// A node that is low on space or demoted gives up replicas, but takes none.
 func (p *planner) balance() {
 	var ids []core.NodeID
 	for _, id := range p.nodeIDs {
-		if p.usable(id) {
+		if p.takes(id) && p.Living(id) {
 			ids = append(ids, id)
+			p.waits = p.waits || p.penalties || !p.Roomy(id) // its recovery starts no review
 		}
 	}
-	for len(p.moves) < p.Most &&
-		(p.evenTopics(ids, replicasOf, p.moveReplica) || p.evenTotals(ids, p.copies, replicasOf, p.moveReplica) ||
-			p.evenTopics(ids, leadersOf, p.moveLeader) || p.evenTotals(ids, p.firsts, leadersOf, p.moveLeader) ||
-			p.evenSuccessors(ids)) {
+	p.evenTopics(ids, replicasOf, p.moveReplica)
+	p.evenTotals(ids, p.copies, replicasOf, p.moveReplica)
+	p.evenTopics(ids, leadersOf, p.moveLeader)
+	p.evenTotals(ids, p.firsts, leadersOf, p.moveLeader)
+	p.evenSuccessors(slices.DeleteFunc(ids, func(id core.NodeID) bool { return !p.Roomy(id) }))
+}
+
+// exhausted reports whether the plan has as many moves as it may have.
+func (p *planner) exhausted() bool { return len(p.moves) >= p.Most }
+
+// hosted is a stream on a node, with the spread of its topic.
+type hosted struct {
+	*stream
+	topic spread
+}
+
+// streamsOn returns the streams that have a replica on a node before this plan.
+func (p *planner) streamsOn(id core.NodeID) []hosted {
+	all, known := p.hosted[id]
+	if !known {
+		ids := p.on[p.nodes[id].Disk].list()
+		all = make([]hosted, len(ids))
+		for i, s := range ids {
+			st := p.streams[s]
+			all[i] = hosted{st, p.topics.of(p.Catalog, &st.Definition)}
+		}
+		p.hosted[id] = all
 	}
+	return all
 }
 
 // pairs calls step with two nodes of which the first has two more of something at least, the most
@@ -53,35 +81,53 @@ func leadersOf(s spread) map[core.NodeID]int  { return s.leaders }
 // mover plans to move something of a stream between two nodes, and reports whether it could.
 type mover func(st *stream, from, to core.NodeID) bool
 
-// evenTopics plans one move between two nodes that differ by two or more within a topic.
-func (p *planner) evenTopics(ids []core.NodeID, count counts, move mover) bool {
+// evenTopics plans moves between nodes that differ by two or more within a topic.
+func (p *planner) evenTopics(ids []core.NodeID, count counts, move mover) {
+	targets := map[string][]core.NodeID{} // by topic: the nodes that have two fewer than from
 	for _, from := range ids {
-		for _, s := range p.on[p.nodes[from].Disk].list() {
-			st := p.streams[s]
-			has := count(p.topics.of(p.Catalog, &st.Definition))
-			for _, to := range ids {
-				if has[from]-has[to] >= 2 && move(st, from, to) {
-					return true
+		if p.exhausted() {
+			return
+		}
+		clear(targets)
+		for _, h := range p.streamsOn(from) {
+			has := count(h.topic)
+			most := has[from]
+			if most < 2 {
+				continue
+			}
+			topic := topicOf(&h.Definition)
+			fewer, known := targets[topic]
+			if !known {
+				for _, to := range ids {
+					if most-has[to] >= 2 && p.Roomy(to) {
+						fewer = append(fewer, to)
+					}
+				}
+				targets[topic] = fewer
+			}
+			if slices.ContainsFunc(fewer, func(to core.NodeID) bool { return move(h.stream, from, to) }) {
+				if delete(targets, topic); p.exhausted() {
+					return
 				}
 			}
 		}
 	}
-	return false
 }
 
-// evenTotals plans one move between two nodes whose totals differ by two or more, unless it would
-// make a topic less even.
-func (p *planner) evenTotals(ids []core.NodeID, totals map[core.NodeID]int, count counts, move mover) bool {
-	return pairs(ids, totals, func(from, to core.NodeID) bool {
-		for _, s := range p.on[p.nodes[from].Disk].list() {
-			st := p.streams[s]
-			has := count(p.topics.of(p.Catalog, &st.Definition))
-			if (has == nil || has[from] > has[to]) && move(st, from, to) {
-				return true
-			}
-		}
-		return false
-	})
+// evenTotals plans moves between nodes whose totals differ by two or more, unless they would make a
+// topic less even.
+func (p *planner) evenTotals(ids []core.NodeID, totals map[core.NodeID]int, count counts, move mover) {
+	failed := map[[2]core.NodeID]bool{}
+	step := func(from, to core.NodeID) bool {
+		pair := [2]core.NodeID{from, to}
+		failed[pair] = failed[pair] || !p.Roomy(to) || !slices.ContainsFunc(p.streamsOn(from), func(h hosted) bool {
+			has := count(h.topic)
+			return (has == nil || has[from] > has[to]) && move(h.stream, from, to)
+		})
+		return !failed[pair]
+	}
+	for !p.exhausted() && pairs(ids, totals, step) {
+	}
 }
 
 // moveReplica is the mover for a replica.
@@ -89,7 +135,7 @@ func (p *planner) moveReplica(st *stream, from, to core.NodeID) bool {
 	if !p.replaceable(st, from, to) {
 		return false
 	}
-	p.replace(st, from, to)
+	p.move(st, replaced(st, from, to))
 	return true
 }
 
@@ -98,16 +144,28 @@ func (p *planner) replaceable(st *stream, from, to core.NodeID) bool {
 	if slices.Contains(st.At, from) || st.memberOn(to) >= 0 {
 		return false
 	}
-	at, i := nodesOf(st.Members), st.memberOn(from)
-	others := slices.Delete(at, i, i+1)
-	return p.settled(st) && p.inZone(others, to) <= p.inZone(others, from)
+	if source, target := p.nodes[from].rack, p.nodes[to].rack; source != target {
+		surplus := 0 // of the source zone over the target zone
+		for _, m := range st.Members {
+			switch p.nodes[m.Node].rack {
+			case source:
+				surplus++
+			case target:
+				surplus--
+			}
+		}
+		if surplus < 1 {
+			return false
+		}
+	}
+	return p.settled(st) && (!p.penalties || p.avoidsPenalties(st, replaced(st, from, to)))
 }
 
-// replace plans to move a replica, which keeps its position among the members.
-func (p *planner) replace(st *stream, from, to core.NodeID) {
+// replaced returns a stream's nodes after a replica has moved. It keeps its position among the members.
+func replaced(st *stream, from, to core.NodeID) []core.NodeID {
 	at := nodesOf(st.Members)
 	at[st.memberOn(from)] = to
-	p.move(st, at)
+	return at
 }
 
 // moveLeader is the mover for the preferred leadership.
@@ -118,6 +176,9 @@ func (p *planner) moveLeader(st *stream, from, to core.NodeID) bool {
 	}
 	at := nodesOf(st.Members)
 	at[0], at[i] = at[i], at[0]
+	if !p.avoidsPenalties(st, at) {
+		return false
+	}
 	p.move(st, at)
 	return true
 }

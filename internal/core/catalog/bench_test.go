@@ -101,3 +101,32 @@ func BenchmarkPlace10000Partitions(b *testing.B) {
 		})
 	}
 }
+
+// BenchmarkPlan10000Partitions measures the first plan on 30 nodes, for partitions that the given cluster version placed.
+func BenchmarkPlan10000Partitions(b *testing.B) {
+	for _, zones := range []string{"abc", "aaabbc"} {
+		for _, perTopic := range []int{10000, 50, 1} {
+			for _, version := range []int{spreadVersion, core.ZonesVersion} {
+				b.Run(fmt.Sprintf("%s/%d-per-topic/version%d", zones, perTopic, version), func(b *testing.B) {
+					c := New(1, []core.Member{{Node: 1, Disk: 16, InSync: true}})
+					c.Apply(1, Raise(core.Raise{To: version}))
+					for id := core.NodeID(1); id <= 30; id++ {
+						c.Apply(c.applied+1, Register(core.Peer{Node: id, Disk: core.DiskID(id) * 16, Incarnation: 1},
+							Registration{Rack: string(zones[int(id)%len(zones)])}))
+					}
+					cs := make([]core.Change, 10000)
+					for i := range cs {
+						cs[i].Define = &core.Definition{Name: fmt.Sprintf("kafka/t%d/%d", i/perTopic, i%perTopic),
+							Policy: core.InSync(3, 2, core.FlushLazy)}
+					}
+					c.Apply(c.applied+1, Put(core.Peer{}, cs))
+					with := planning(c)
+					with.Most = 8
+					for b.Loop() {
+						c.Plan(with)
+					}
+				})
+			}
+		}
+	}
+}

@@ -13,7 +13,7 @@ const growMax = 1000
 // choose gives the members of a stream to be: At first, as many as are asked for,
 // then the least loaded living nodes, other racks before the same. Nodes that are drained get none.
 func (c *Catalog) choose(d *core.Definition, topic spread) []core.Member {
-	want := c.replicas(d.Policy, d.At)
+	want := c.replicas(d.Policy, d.At, d.At)
 	ms := make([]core.Member, 0, want)
 	for _, id := range d.At {
 		if len(ms) < want && !c.nodes[id].draining {
@@ -21,7 +21,7 @@ func (c *Catalog) choose(d *core.Definition, topic spread) []core.Member {
 		}
 	}
 	pinned := len(ms)
-	for len(ms) < want {
+	for c.lacksReplica(d.Policy, d.At, ms) {
 		n := c.pickFor(ms, topic)
 		if n == nil {
 			break
@@ -127,7 +127,7 @@ func (c *Catalog) growStream(st *stream) int {
 		return 0
 	}
 	ms := slices.Clone(st.Members)
-	for want := c.replicas(st.Policy, st.At); len(ms) < want; {
+	for c.lacksReplica(st.Policy, st.At, ms) {
 		n := c.pick(ms)
 		if n == nil {
 			break

@@ -122,11 +122,10 @@ func nodesOf(ms []core.Member) []core.NodeID {
 // complete gives the nodes where as many copies as the policy asks for shall be: at
 // first, then those that there are, the ones in sync first, then others.
 func (c *Catalog) complete(st *stream, at []core.NodeID) []core.NodeID {
-	n := c.replicas(st.Policy, at)
-	to := slices.Clone(at[:min(n, len(at))])
+	to := slices.Clone(at[:min(c.replicas(st.Policy, at, at), len(at))])
 	for _, inSync := range []bool{true, false} {
 		for _, m := range st.Members {
-			if len(to) < n && m.InSync == inSync && !slices.Contains(to, m.Node) {
+			if len(to) < c.replicas(st.Policy, at, to) && m.InSync == inSync && !slices.Contains(to, m.Node) {
 				to = append(to, m.Node)
 			}
 		}
@@ -135,7 +134,7 @@ func (c *Catalog) complete(st *stream, at []core.NodeID) []core.NodeID {
 	for i, id := range to {
 		ms[i] = core.Member{Node: id}
 	}
-	for len(ms) < n {
+	for c.lacksReplica(st.Policy, at, ms) {
 		next := c.pick(ms)
 		if next == nil {
 			break

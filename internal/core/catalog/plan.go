@@ -26,15 +26,20 @@ type Planning struct {
 	Leader func(core.StreamID) core.NodeID
 	Most   int  // streams whose copies move at a time
 	Even   bool // balance, too
+
+	Penalized func(core.NodeID) bool      // a running node should not be given leaderships
+	Cut       func(a, b core.NodeID) bool // one of two running nodes cannot reach the other
 }
 
 type planner struct {
 	*Catalog
 	Planning
-	copies, firsts map[core.NodeID]int    // with what is planned
-	topics         spreads                // likewise
-	takeovers      map[[2]core.NodeID]int // what the planned moves add to node.successors, by leader and successor
-	zones          int                    // that can store messages
+	copies, firsts map[core.NodeID]int      // with what is planned
+	topics         spreads                  // likewise
+	takeovers      map[[2]core.NodeID]int   // what the planned moves add to node.successors, by leader and successor
+	zones          int                      // that can store messages
+	hosted         map[core.NodeID][]hosted // cache of streamsOn
+	penalties      bool                     // some node has one
 	moves          []Relocation
 	waits          bool // some copies are not in sync yet
 }
@@ -46,15 +51,17 @@ func (c *Catalog) Plan(with Planning) (Arrangement, bool) {
 	}
 	p := c.planner(with)
 	a := Arrangement{Voters: p.voters()}
-	p.Most -= c.moving.size()
+	if c.uneven || slices.ContainsFunc(c.nodeIDs, func(id core.NodeID) bool { return c.nodes[id].draining }) {
+		p.Most -= p.inProgress()
+	}
 	draining := false
 	for _, id := range c.nodeIDs {
 		if c.nodes[id].draining {
 			p.drain(id)
-			draining = draining || c.takesAnother(id)
+			draining = draining || p.takesAnother(id)
 		}
 	}
-	if c.uneven && with.Even && !draining && len(p.moves) == 0 {
+	if c.uneven && with.Even && !draining && len(p.moves) == 0 && !p.exhausted() {
 		p.repairZones()
 		p.balance()
 		a.Even = len(p.moves) == 0 && !p.waits && c.moving.size() == 0 && a.Voters == nil
@@ -65,7 +72,8 @@ func (c *Catalog) Plan(with Planning) (Arrangement, bool) {
 
 func (c *Catalog) planner(with Planning) *planner {
 	p := planner{Catalog: c, Planning: with, copies: map[core.NodeID]int{}, firsts: map[core.NodeID]int{},
-		topics: spreads{}, takeovers: map[[2]core.NodeID]int{}, zones: c.layout().Zones()}
+		topics: spreads{}, takeovers: map[[2]core.NodeID]int{}, zones: c.layout().Zones(),
+		hosted: map[core.NodeID][]hosted{}, penalties: slices.ContainsFunc(c.nodeIDs, with.Penalized)}
 	for _, id := range c.nodeIDs {
 		p.copies[id], p.firsts[id] = c.on[c.nodes[id].Disk].size(), c.nodes[id].firsts
 		if c.streams[core.CatalogStream].memberOn(id) >= 0 {
@@ -87,13 +95,58 @@ func (c *Catalog) planner(with Planning) *planner {
 func (p *planner) usable(id core.NodeID) bool { return p.takes(id) && p.Living(id) && p.Roomy(id) }
 
 // takesAnother says whether copies on a drained node are on their way.
-func (c *Catalog) takesAnother(id core.NodeID) bool {
-	return slices.ContainsFunc(c.moving.list(), func(s core.StreamID) bool { return c.streams[s].memberOn(id) >= 0 })
+func (p *planner) takesAnother(id core.NodeID) bool {
+	return slices.ContainsFunc(p.moving.list(), func(s core.StreamID) bool {
+		return p.streams[s].memberOn(id) >= 0 && !p.awaitsAbsent(p.streams[s])
+	})
+}
+
+// inProgress counts the streams that use up Planning.Most. A move that only adds a replica to a Raft
+// group ends at once, so such a group counts until the replica has caught up.
+func (p *planner) inProgress() (n int) {
+	for _, id := range p.ids.list() {
+		st := p.streams[id]
+		if st.to != nil && !p.awaitsAbsent(st) || (st.to != nil || st.Policy.Raft()) && p.catchesUp(st) {
+			n++
+		}
+	}
+	return n
+}
+
+// awaitsAbsent reports whether a stream's move cannot end until an absent node returns or is removed.
+func (p *planner) awaitsAbsent(st *stream) bool {
+	return slices.ContainsFunc(st.Members, func(m core.Member) bool {
+		return !m.InSync && slices.Contains(st.to, m.Node) && p.Absent(m.Node)
+	})
+}
+
+// catchesUp reports whether a stream has a replica that is out of sync and able to catch up.
+func (p *planner) catchesUp(st *stream) bool {
+	return slices.ContainsFunc(st.Members, func(m core.Member) bool {
+		if m.InSync || !p.standing(m.Disk) || !p.usable(m.Node) {
+			return false
+		}
+		leader := p.Leader(st.ID)
+		return leader != 0 && !p.Cut(leader, m.Node)
+	})
+}
+
+// avoidsPenalties reports whether a stream can move to the nodes to without giving its leadership to a
+// penalized node, or a new replica to a node that is cut off from the leader. Outside Raft, every move
+// ends with a transfer to the preferred leader.
+func (p *planner) avoidsPenalties(st *stream, to []core.NodeID) bool {
+	if !p.penalties {
+		return true
+	}
+	leader := p.Leader(st.ID)
+	transfers := to[0] != leader && (!st.Policy.Raft() || to[0] != st.Members[0].Node)
+	return !(transfers && p.Penalized(to[0])) &&
+		!slices.ContainsFunc(to, func(id core.NodeID) bool { return st.memberOn(id) < 0 && p.Cut(leader, id) })
 }
 
 // drain has copies leave a node.
 func (p *planner) drain(id core.NodeID) {
-	if len(p.moves) >= p.Most {
+	if p.exhausted() {
 		return
 	}
 	for _, led := range []bool{false, true} { // first it hands over what it leads
@@ -105,7 +158,7 @@ func (p *planner) drain(id core.NodeID) {
 			if to, _ := p.leave(st, id); to != nil {
 				p.move(st, to)
 			}
-			if len(p.moves) >= p.Most {
+			if p.exhausted() {
 				return
 			}
 		}
@@ -156,7 +209,7 @@ func (p *planner) leave(st *stream, id core.NodeID) (to []core.NodeID, why strin
 		return nil, "too few of its copies are there"
 	}
 	others := slices.Delete(slices.Clone(at), i, i+1)
-	if next := p.next(st, others, p.usable); next != 0 && len(others) < p.replicas(st.Policy, st.At) {
+	if next := p.next(st, others, p.usable); next != 0 && len(others) < p.replicas(st.Policy, st.At, others) {
 		to = append(others, next)
 	} else if to, why = p.leaveFewer(st, others, p.nodes[id].fewer); why != "" {
 		return nil, why
@@ -176,7 +229,7 @@ func (p *planner) leaveFewer(st *stream, others []core.NodeID, fewer bool) ([]co
 			ms = append(ms, m)
 		}
 	}
-	n, asks := len(others), p.replicas(st.Policy, st.At)
+	n, asks := len(others), p.replicas(st.Policy, st.At, others)
 	switch {
 	case n == 0:
 		return nil, "it has no other copy, and no other node can take one"

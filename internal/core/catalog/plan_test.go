@@ -21,7 +21,9 @@ func planning(c *Catalog) Planning {
 			}
 			return c.streams[s].Members[0].Node
 		},
-		Most: 4, Even: true}
+		Penalized: func(core.NodeID) bool { return false },
+		Cut:       func(_, _ core.NodeID) bool { return false },
+		Most:      4, Even: true}
 }
 
 // removeNow removes a node with the run that it has.
@@ -111,12 +113,12 @@ func TestPlansEnd(t *testing.T) {
 		plan := func(steps int) {
 			t.Helper()
 			for range steps {
+				s.settle(t)
 				a, any := s.c.Plan(planning(s.c))
 				if !any {
 					return
 				}
 				do(Arrange(a))
-				s.settle(t)
 			}
 			t.Fatalf("seed %d: plans do not end:\n%s", seed, s.c.Describe())
 		}

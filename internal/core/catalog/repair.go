@@ -9,7 +9,7 @@ import (
 // repairZones plans moves for the streams whose replicas could be spread better over zones.
 func (p *planner) repairZones() {
 	for _, id := range p.ids.list() {
-		if len(p.moves) >= p.Most {
+		if p.exhausted() {
 			return
 		}
 		st := p.streams[id]
@@ -22,7 +22,7 @@ func (p *planner) repairZones() {
 			continue // the return or removal of a node starts the next review
 		}
 		p.waits = true // until it is repaired: a node may be busy or full right now
-		if to := p.spreadOut(st, p.usable); !slices.Equal(to, at) && p.settled(st) {
+		if to := p.spreadOut(st, p.usable); !slices.Equal(to, at) && p.settled(st) && p.avoidsPenalties(st, to) {
 			p.move(st, to)
 		}
 	}
@@ -32,27 +32,46 @@ func (p *planner) repairZones() {
 // eligible nodes allow. It changes as few as it can, and neither the preferred leader nor Stream.At.
 func (p *planner) spreadOut(st *stream, eligible func(core.NodeID) bool) []core.NodeID {
 	at := nodesOf(st.Members)
-	movable := func(i int) bool { return i > 0 && !slices.Contains(st.At, at[i]) }
 
-	// A Raft group gains a replica when the cluster becomes two sites, and loses it with a third.
-	switch want := p.replicas(st.Policy, st.At); {
-	case len(at) == st.Policy.Copies && len(at) < want:
+	// A Raft group gains a replica in two sites, and loses it only for one in a third zone.
+	if len(at) == st.Policy.Copies+1 && st.Policy.Raft() && p.zoned() {
+		if i := p.mostCrowdedMovable(st, at); i >= 0 {
+			fewer := p.relieveZones(st, slices.Delete(slices.Clone(at), i, i+1), eligible)
+			if len(fewer) == p.replicas(st.Policy, st.At, fewer) {
+				return fewer
+			}
+		}
+	}
+	at = p.relieveZones(st, at, eligible)
+	if len(at) != st.Policy.Copies {
+		return at
+	}
+	if want := p.replicas(st.Policy, st.At, at); len(at) < want {
 		if next := p.next(st, at, eligible); next != 0 && p.inZone(at, next) < want/2 {
 			at = append(at, next)
 		}
-	case len(at) == want+1 && st.Policy.Raft() && p.zoned():
-		if i := p.mostCrowded(at, movable); i >= 0 {
-			at = slices.Delete(at, i, i+1)
-		}
 	}
+	return at
+}
 
+// mostCrowdedMovable is mostCrowded for the replicas that a repair may move.
+func (p *planner) mostCrowdedMovable(st *stream, at []core.NodeID) int {
+	return p.mostCrowded(at, func(i int) bool { return i > 0 && !slices.Contains(st.At, at[i]) })
+}
+
+// relieveZones replaces nodes of at with eligible ones in zones that have at least two replicas fewer.
+func (p *planner) relieveZones(st *stream, at []core.NodeID, eligible func(core.NodeID) bool) []core.NodeID {
 	for p.zones > 1 {
-		i := p.mostCrowded(at, movable)
-		if i < 0 || p.inZone(at, at[i]) == 1 {
+		i := p.mostCrowdedMovable(st, at)
+		if i < 0 {
 			break
 		}
+		crowd := p.inZone(at, at[i])
+		if crowd == 1 || crowd == 2 && p.countZones(at) == p.zones {
+			break // no zone has two fewer
+		}
 		next := p.next(st, at, eligible)
-		if next == 0 || p.inZone(at, next)+1 >= p.inZone(at, at[i]) {
+		if next == 0 || p.inZone(at, next)+1 >= crowd {
 			break
 		}
 		at[i] = next

@@ -34,44 +34,46 @@ func (p *planner) countTakeover(st *stream, at []core.NodeID, n int) {
 	}
 }
 
-// evenSuccessors plans one step that gives a stream a successor that its leader uses less. It reorders
+// evenSuccessors plans steps that each give a stream a successor that its leader uses less. It reorders
 // members where that helps. Only a larger difference is worth copying data.
-func (p *planner) evenSuccessors(ids []core.NodeID) bool {
+func (p *planner) evenSuccessors(ids []core.NodeID) {
 	partners := map[[2]core.NodeID]map[string]*stream{}
 	reorder := func(st *stream, _, to core.NodeID) bool { return p.reorder(st, to) }
 	swap := func(st *stream, from, to core.NodeID) bool { return p.swap(st, from, to, partners) }
-	return p.moveSuccessor(ids, func(int) int { return 2 }, reorder) ||
-		p.moveSuccessor(ids, func(most int) int { return 2 + most/4 }, swap)
+	p.moveSuccessors(ids, func(int) int { return 2 }, reorder)
+	p.moveSuccessors(ids, func(most int) int { return 2 + most/4 }, swap)
 }
 
-// moveSuccessor calls move for streams and pairs of successors whose counts differ by at least
-// the margin of the higher count, until it returns true.
-func (p *planner) moveSuccessor(ids []core.NodeID, margin func(most int) int, move mover) bool {
+// moveSuccessors calls move for streams and pairs of successors whose counts differ by at least
+// the margin of the higher count, until the plan is exhausted.
+func (p *planner) moveSuccessors(ids []core.NodeID, margin func(most int) int, move mover) {
 	for _, leader := range ids {
+		if p.exhausted() {
+			return
+		}
 		led, counts := map[core.NodeID][]*stream{}, map[core.NodeID]int{}
-		for _, id := range p.on[p.nodes[leader].Disk].list() {
-			if st := p.streams[id]; len(st.Members) > 1 && st.Members[0].Node == leader && st.elects() && len(st.At) < 2 {
-				led[st.Members[1].Node] = append(led[st.Members[1].Node], st)
+		for _, st := range p.streamsOn(leader) {
+			if len(st.Members) > 1 && st.Members[0].Node == leader && st.elects() && len(st.At) < 2 {
+				led[st.Members[1].Node] = append(led[st.Members[1].Node], st.stream)
 			}
 		}
 		others := slices.DeleteFunc(slices.Clone(ids), func(id core.NodeID) bool { return id == leader })
-		for _, id := range others {
-			counts[id] = p.succeeds(leader, id)
-		}
-		if pairs(others, counts, func(from, to core.NodeID) bool {
-			return counts[from]-counts[to] >= margin(counts[from]) &&
-				slices.ContainsFunc(led[from], func(st *stream) bool { return move(st, from, to) })
-		}) {
-			return true
+		for moved := true; moved && !p.exhausted(); {
+			for _, id := range others {
+				counts[id] = p.succeeds(leader, id)
+			}
+			moved = pairs(others, counts, func(from, to core.NodeID) bool {
+				return counts[from]-counts[to] >= margin(counts[from]) &&
+					slices.ContainsFunc(led[from], func(st *stream) bool { return move(st, from, to) })
+			})
 		}
 	}
-	return false
 }
 
 // reorder plans to make another member the successor.
 func (p *planner) reorder(st *stream, to core.NodeID) bool {
 	i := st.memberOn(to)
-	if i < 2 || !p.settled(st) {
+	if i < 2 || !p.settled(st) || !p.avoidsPenalties(st, nodesOf(st.Members)) {
 		return false
 	}
 	at := nodesOf(st.Members)
@@ -94,34 +96,47 @@ func (p *planner) swap(st *stream, from, to core.NodeID, partners map[[2]core.No
 	if partners[key] == nil {
 		partners[key] = p.partners(to, from)
 	}
-	partner := partners[key][topicOf(&st.Definition)]
-	if partner == nil && p.keepsTopicEven(st, from, to) {
+	// Earlier steps of this plan may have outdated what is cached.
+	topic := topicOf(&st.Definition)
+	partner := partners[key][topic]
+	if partner == nil || !p.mayPartner(partner, to, from) {
 		partner = partners[key][""]
-	}
-	if partner == nil {
+		if partner == nil || !p.mayPartner(partner, to, from) ||
+			!p.keepsTopicEven(st, from, to) || !p.keepsTopicEven(partner, to, from) {
+			return false
+		}
+	} else if topic == "" && !p.keepsTopicEven(partner, to, from) {
 		return false
 	}
-	p.replace(st, from, to)
-	p.replace(partner, to, from)
+	p.move(st, replaced(st, from, to))
+	p.move(partner, replaced(partner, to, from))
 	return true
 }
 
-// partners returns, by topic, a stream whose follower can move between two nodes without making
-// successors less even. The one under "" does not make its topic less even either.
+// partners returns, by topic, a stream for which mayPartner is true. The one under "" does not make
+// its topic less even either.
 func (p *planner) partners(from, to core.NodeID) map[string]*stream {
 	found := map[string]*stream{}
-	for _, id := range p.on[p.nodes[from].Disk].list() {
-		st := p.streams[id]
-		i, leader := st.memberOn(from), st.Members[0].Node
-		if i == 0 || i == 1 && st.elects() && p.succeeds(leader, from) <= p.succeeds(leader, to) || !p.replaceable(st, from, to) {
+	for _, h := range p.streamsOn(from) {
+		topic := topicOf(&h.Definition)
+		neutral := found[""] == nil && p.keepsTopicEven(h.stream, from, to)
+		if !neutral && found[topic] != nil || !p.mayPartner(h.stream, from, to) {
 			continue
 		}
-		found[topicOf(&st.Definition)] = st
-		if p.keepsTopicEven(st, from, to) {
-			found[""] = st
+		if found[topic] = h.stream; neutral {
+			found[""] = h.stream
 		}
 	}
 	return found
+}
+
+// mayPartner reports whether a stream's follower can move between two nodes without making successors less even.
+func (p *planner) mayPartner(st *stream, from, to core.NodeID) bool {
+	i, leader := st.memberOn(from), st.Members[0].Node
+	if i == 0 || i == 1 && st.elects() && p.succeeds(leader, from) <= p.succeeds(leader, to) {
+		return false
+	}
+	return p.replaceable(st, from, to)
 }
 
 // keepsTopicEven reports whether moving a replica leaves the stream's topic at least as evenly spread.

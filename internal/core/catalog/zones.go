@@ -50,13 +50,18 @@ func (c *Catalog) countZones(at []core.NodeID) (n int) {
 	return n
 }
 
-// replicas returns how many replicas a stream gets whose first ones are placed on the nodes at.
-// It is p.Copies except in two sites; see core.Layout.Replicas. A complete placement is kept as given.
-func (c *Catalog) replicas(p core.Policy, at []core.NodeID) int {
-	if len(c.witnesses) == 0 || !p.Raft() || !c.zoned() || len(at) == p.Copies {
+// replicas returns how many replicas a stream gets that has those on the nodes at, of which pinned were
+// specified. It is p.Copies except in two sites; see core.Layout.Replicas. A complete placement is kept as given.
+func (c *Catalog) replicas(p core.Policy, pinned, at []core.NodeID) int {
+	if len(c.witnesses) == 0 || !p.Raft() || !c.zoned() || len(pinned) == p.Copies {
 		return p.Copies
 	}
-	return c.layout().Replicas(p)
+	return c.layout().Replicas(p, c.countZones(at))
+}
+
+// lacksReplica reports whether a stream with the members ms gets another one.
+func (c *Catalog) lacksReplica(p core.Policy, pinned []core.NodeID, ms []core.Member) bool {
+	return len(ms) < p.Copies || p.Raft() && len(ms) < c.replicas(p, pinned, nodesOf(ms))
 }
 
 // reviewZones makes the planner check the spread of all streams, if the cluster has several zones.
@@ -135,7 +140,8 @@ func (c *Catalog) checkZones(name string, p core.Policy, at []core.NodeID, repli
 
 // checkAlteration checks the policy and the zones that a stream with the policy was has after ch.
 // A restore, which renames its streams, and the end of a forced election may put back a minimum
-// that the cluster does not meet yet.
+// that the cluster does not meet yet. An earlier placement is no reason to reject a minimum: a front
+// end may have accepted it for many streams already, so those that cannot meet it must refuse writes.
 func (c *Catalog) checkAlteration(ch *core.Change, was core.Policy) Result {
 	p, at, replicas := was, ch.Alter.At, len(ch.Alter.At)
 	if ch.Alter.Policy != nil {
@@ -143,9 +149,6 @@ func (c *Catalog) checkAlteration(ch *core.Change, was core.Policy) Result {
 		raised := p.MinZones > was.MinZones && ch.To == "" && !c.forcedElection(ch.IfID)
 		if res := c.checkPolicy(ch.Stream, p, raised); res.Kind != core.OK {
 			return res
-		}
-		if st, ok := c.names.get(ch.Stream); ok && raised && at == nil {
-			at = st.At
 		}
 	}
 	if at == nil || ch.To != "" {

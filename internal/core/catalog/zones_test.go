@@ -349,7 +349,6 @@ func TestImpossibleMinZonesIsRejected(t *testing.T) {
 	z := newZonedCluster(t, core.ClusterVersion, "aabW")
 	two, three := core.Mirror(2, core.FlushEach).WithMinZones(2), core.Majority(3).WithMinZones(3)
 	z.define("s", two)
-	z.define("local", core.Mirror(2, core.FlushEach), 1, 2)
 	define := func(p core.Policy, at ...core.NodeID) []byte {
 		return Put(core.Peer{}, []core.Change{{Define: &core.Definition{Name: "new", Policy: p, At: at}}})
 	}
@@ -368,7 +367,6 @@ func TestImpossibleMinZonesIsRejected(t *testing.T) {
 		{Move("s", []core.NodeID{1, 2}), "nodes 1, 2 are in 1"},
 		{Move("s", []core.NodeID{3}), "nodes 3 are in 1"},
 		{alter("s", core.Alteration{At: []core.NodeID{1, 2}}), "nodes 1, 2 are in 1"},
-		{alter("local", core.Alteration{Policy: &two}), "nodes 1, 2 are in 1"},
 	} {
 		if out := z.apply(c.command); !strings.Contains(out, c.want) {
 			t.Errorf("command %d: %s, want %q", i, out, c.want)

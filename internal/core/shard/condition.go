@@ -23,7 +23,7 @@ type verdict struct {
 	disk                        core.DiskState
 	penalty                     int
 	unreachable                 []core.NodeID
-	cramped                     bool // of a peer
+	cramped                     bool // of a reachable peer
 }
 
 func verdictOf(h *core.Health) verdict {
@@ -39,7 +39,7 @@ func (v *verdict) equal(o *verdict) bool {
 // condition is what this node has last acted on and shown.
 type condition struct {
 	own       verdict
-	penalized bool // some node has a penalty, or a peer is low on space
+	penalized bool // some node has a penalty, or a reachable peer is low on space
 	shownAt   core.Time
 	woken     int          // quiesced groups that were due for a transfer since the last beat
 	loads     []clientLoad // to redirect if the disk stalls
@@ -71,7 +71,7 @@ func (s *Shard) evaluateHealth() {
 // checkVerdict acts on a peer's report if its verdict has changed.
 func (s *Shard) checkVerdict(p *peer) {
 	v, was := verdictOf(p.Report()), p.verdict
-	if v.cramped = p.cramped; v.equal(&was) {
+	if v.cramped = p.cramped && p.Reachable(); v.equal(&was) {
 		return
 	}
 	p.verdict = v
@@ -88,7 +88,7 @@ func (s *Shard) checkVerdict(p *peer) {
 func (s *Shard) verdictsChanged() {
 	was := s.condition.penalized
 	s.condition.penalized = s.condition.own.penalty > 0 ||
-		slices.ContainsFunc(s.order, func(p *peer) bool { return p.verdict.penalty > 0 || p.cramped })
+		slices.ContainsFunc(s.order, func(p *peer) bool { return p.verdict.penalty > 0 || p.verdict.cramped })
 	if was || s.condition.penalized {
 		s.reviewLeaderships()
 	}

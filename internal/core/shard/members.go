@@ -2,6 +2,7 @@ package shard
 
 import (
 	"cmp"
+	"slices"
 
 	"trine/internal/core"
 	"trine/internal/core/catalog"
@@ -81,7 +82,12 @@ func (s *Shard) planning() catalog.Planning {
 		Absent: func(n core.NodeID) bool { return a.absent[n] != 0 && s.now.Mono-a.absent[n] > absentFor },
 		Leader: s.leaderOf,
 		Most:   movesMost,
-		Even:   s.now.Mono-a.nodes > s.opt.EvenAfter && !s.condition.penalized,
+		Even:   s.now.Mono-a.nodes > s.opt.EvenAfter,
+
+		Penalized: func(n core.NodeID) bool { return s.living(n) && s.penaltyOf(n) > 0 },
+		Cut: func(a, b core.NodeID) bool {
+			return slices.Contains(s.detector.Of(a).Unreachable, b) || slices.Contains(s.detector.Of(b).Unreachable, a)
+		},
 	}
 }
 

@@ -10,6 +10,16 @@ import (
 // Slaves are spread over zones. Those that a queue already has stay, even while their node is down, so
 // that the result does not depend on whether a failure was noticed just before or just after a change.
 func (g *Group) Places(nodes []core.NodeInfo, has ...core.NodeID) []core.NodeID {
+	policy := g.Policy()
+	at := g.place(nodes, policy.Copies, has)
+	if want := g.replicas(nodes, policy, at); want > policy.Copies {
+		return g.place(nodes, want, has)
+	}
+	return at
+}
+
+// place is Places for a given number of replicas.
+func (g *Group) place(p placer, want int, has []core.NodeID) []core.NodeID {
 	at := slices.Clone(g.Nodes)
 	if len(at) == 0 {
 		if g.Home == 0 {
@@ -17,7 +27,6 @@ func (g *Group) Places(nodes []core.NodeInfo, has ...core.NodeID) []core.NodeID 
 		}
 		at = append(at, g.Home)
 	}
-	p, want := placer(nodes), g.replicas(nodes, g.Policy())
 	if len(has) > 0 && has[0] == at[0] {
 		kept := p.fill(slices.Clone(at), want, slices.DeleteFunc(slices.Clone(has), func(id core.NodeID) bool {
 			return p.node(id) == nil
@@ -32,12 +41,19 @@ func (g *Group) Places(nodes []core.NodeInfo, has ...core.NodeID) []core.NodeID 
 	return at[:min(len(at), want)]
 }
 
-// replicas returns how many replicas the group's queues get. A complete list of nodes is kept as given.
-func (g *Group) replicas(nodes []core.NodeInfo, p core.Policy) int {
+// replicas returns how many replicas the group's queues get if the first ones are on the nodes at.
+// A complete list of nodes is kept as given.
+func (g *Group) replicas(nodes placer, p core.Policy, at []core.NodeID) int {
 	if !p.Raft() || len(g.Nodes) == p.Copies {
 		return p.Copies
 	}
-	return core.LayoutOf(nodes).Replicas(p)
+	spanned := 0
+	for i, id := range at {
+		if nodes.inZone(at[:i], nodes.zone(id)) == 0 {
+			spanned++
+		}
+	}
+	return core.LayoutOf(nodes).Replicas(p, spanned)
 }
 
 // placer chooses among the cluster's nodes.
@@ -133,7 +149,7 @@ func (v *View) ZoneRepairs(g *Group) (changes []core.Change) {
 		for _, q := range t.Part(g.Name).Queues {
 			switch s := q.Stream.Load(); {
 			case s == nil:
-			case s.To != nil:
+			case placer(nodes).copying(s):
 				moving++
 			case len(changes) < repairsMax:
 				if a := g.zoneRepair(nodes, s); a != nil {
@@ -145,9 +161,25 @@ func (v *View) ZoneRepairs(g *Group) (changes []core.Change) {
 	return changes[:min(len(changes), max(0, repairsMax-moving))]
 }
 
+// copying reports whether a queue counts against repairsMax. A move that only adds a replica to a Raft
+// group ends at once, so the group counts until the replica has caught up. A move to a failed node does not.
+func (p placer) copying(s *core.Stream) bool {
+	waits := false
+	for _, m := range s.Members {
+		switch n := p.node(m.Node); {
+		case m.InSync:
+		case n == nil || !n.Alive:
+			waits = true
+		case n.Reachable() && !n.Cramped && (s.To != nil || s.Policy.Raft()):
+			return true
+		}
+	}
+	return s.To != nil && !waits
+}
+
 // zoneRepair returns the change that spreads one queue better, or nil.
 func (g *Group) zoneRepair(p placer, s *core.Stream) *core.Alteration {
-	if s.Manual || s.Changing || len(s.At) < 2 || len(s.Members) < s.Policy.Copies {
+	if s.Manual || s.Changing || s.To != nil || len(s.At) < 2 || len(s.Members) < s.Policy.Copies {
 		return nil
 	}
 	var now []core.NodeID
@@ -162,8 +194,10 @@ func (g *Group) zoneRepair(p placer, s *core.Stream) *core.Alteration {
 		n := p.node(id)
 		return n.Doubted || n.Leaving || n.Cramped
 	})
-	want := g.replicas(p, s.Policy)
-	at := p.fill(fixed, want, slices.Concat(now, usable))
+	candidates := slices.Concat(now, usable)
+	at := p.fill(fixed, s.Policy.Copies, candidates)
+	want := g.replicas(p, s.Policy, at)
+	at = p.fill(at, want, candidates)
 	switch {
 	case len(at) != want:
 	case want == len(now) && p.crowding(at) < p.crowding(now):

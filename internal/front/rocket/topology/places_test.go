@@ -101,3 +101,33 @@ func TestZoneRepairMovesOnlyWhatWasPlacedAutomatically(t *testing.T) {
 		}
 	}
 }
+
+func TestStoppedThirdZoneDoesNotCostSiteTolerance(t *testing.T) {
+	nodes, want := zonedNodes("aabbWx"), []core.NodeID{1, 3, 2, 4}
+	nodes[5].Alive, nodes[5].Incarnation = false, 1
+	g := Group{Home: 1}
+	g.Mode = ModeDLedger
+	if at := g.Places(nodes); !slices.Equal(at, want) {
+		t.Errorf("a new queue is placed on %v, want %v", at, want)
+	}
+	s := core.Stream{Definition: core.Definition{Policy: g.Policy(), At: want}}
+	for _, id := range want {
+		s.Members = append(s.Members, core.Member{Node: id, InSync: true})
+	}
+	if a := g.zoneRepair(nodes, &s); a != nil {
+		t.Errorf("an existing queue moves to %v", a.At)
+	}
+}
+
+func TestOnlyReplicasThatCanCatchUpCountAsRepairs(t *testing.T) {
+	nodes := placer(zonedNodes("aabb"))
+	s := core.Stream{Definition: core.Definition{Policy: core.Majority(3)},
+		Members: []core.Member{{Node: 1, InSync: true}, {Node: 2, InSync: true}, {Node: 3, InSync: true}, {Node: 4}}}
+	if !nodes.copying(&s) {
+		t.Error("an added replica that is catching up does not count")
+	}
+	s.To, nodes[3].Alive = []core.NodeID{1, 3, 4}, false
+	if nodes.copying(&s) {
+		t.Error("a move to a failed node counts")
+	}
+}
