@@ -43,7 +43,7 @@ func (c *Conn) returned(now core.Time) bool {
 
 func (c *Conn) clientKey() string { return c.clientHost() + " " + c.client }
 
-// uses records that the client reads or writes a partition, or was told who leads it.
+// uses records that the client reads or writes a partition, or has received its leader in Metadata.
 func (c *Conn) uses(s *core.Stream) {
 	c.needsQuorum = c.needsQuorum || s != nil && s.NeedsLease()
 }

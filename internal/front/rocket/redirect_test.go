@@ -64,7 +64,7 @@ func TestIsolatedNodeSendsClientsOfADLedgerGroupElsewhere(t *testing.T) {
 	})
 	s.redirectLast(t, reach)
 	wantCode(t, r.next(), wire.ServiceNotAvailable)
-	c.Appended(uint64(token), core.Appended{}, nil) // a second answer would be read in place of the next one
+	c.Appended(uint64(token), core.Appended{}, nil) // a second answer would be read instead of the next one
 
 	r.send(wire.PullMessage, 0, fields{"consumerGroup": "g", "topic": "t", "queueId": 1, "queueOffset": 0,
 		"sysFlag": wire.PullSuspend | wire.PullSubscription, "subscription": "*", "suspendTimeoutMillis": 60_000}, "")
