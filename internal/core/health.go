@@ -53,6 +53,9 @@ type Health struct {
 	Unreachable []NodeID
 	// Isolated is set while it lacks two-way contact with a majority of the metadata voters.
 	Isolated bool
+	// LoneMetadata is set while it leads the metadata and commits with a witness's vote. Until the other
+	// voters have caught up, none of them can be elected.
+	LoneMetadata bool
 
 	// Demoted is set while it gives up its leaderships because of its disk, and stays out of
 	// in-sync sets. It remains set for a probation period after the disk has recovered.

@@ -30,6 +30,7 @@ type nodeView struct {
 	full     bool
 	cramped  bool // about to refuse messages
 	reported bool // stalled and full are known
+	lone     bool // see Health.LoneMetadata
 	cut      []NodeID
 }
 
@@ -52,7 +53,8 @@ func NewOutlook(nodes []NodeInfo) *Outlook {
 		n, h := &nodes[i], &nodes[i].Health
 		v := &nodeView{id: n.Node, zone: n.Rack, witness: n.Witness, heard: n.Reachable(), fenced: !n.Alive,
 			up: n.Reachable() && (n.Self || !h.Isolated), hidden: n.Alive && has(unreachable, n.Node),
-			stalled: h.Disk == DiskStalled, full: h.Disk == DiskFull, cramped: n.Cramped, reported: h.Reported, cut: h.Unreachable}
+			stalled: h.Disk == DiskStalled, full: h.Disk == DiskFull, cramped: n.Cramped, reported: h.Reported, cut: h.Unreachable,
+			lone: h.LoneMetadata}
 		o.disks[n.Disk] = v
 		o.unheard = o.unheard || !n.Self && n.Reachable() && !h.Reported && n.Newest >= healthReportsSince
 		o.cuts = o.cuts || len(v.cut) > 0
@@ -185,6 +187,11 @@ func (c scenario) reachesVoters(from *nodeView, counts func(scenario, *nodeView)
 func (c scenario) leased(v *nodeView) bool { return c.reachesVoters(v, scenario.runs) }
 
 func (c scenario) metadataCommits() bool {
+	for _, v := range c.voters {
+		if v.lone && c.fails(v) {
+			return false
+		}
+	}
 	for _, v := range c.voters {
 		if !v.witness && c.writes(v) && c.reachesVoters(v, scenario.writes) {
 			return true

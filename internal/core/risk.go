@@ -58,7 +58,7 @@ func (c scenario) settled(s *replicaSet) Service {
 
 // stores reports whether a replica or witness can take part in a commit.
 func (c scenario) stores(r *replicaView) bool {
-	return c.writes(r.nodeView) && !(c.future() && (r.lagging || r.damaged || r.cramped && !r.witness))
+	return c.writes(r.nodeView) && !(r.cramped && r.lagging) && !(c.future() && (r.lagging || r.damaged || r.cramped && !r.witness))
 }
 
 // service returns what clients can do with a stream.
@@ -100,8 +100,9 @@ func (c scenario) ledBy(s *replicaSet, leader *replicaView, metadataCommits bool
 		return r == leader && (r.inSync || !s.Policy.Raft()) ||
 			r.inSync && c.stores(r) && c.joined(r.nodeView) && c.connected(leader.nodeView, r.nodeView)
 	}
-	// A full disk refuses messages and keeps delivering. So does a nearly full one that has the only replica.
-	refuses := leader.full || leader.cramped && (len(s.Members) == 1 || c.future())
+	// A full disk refuses messages and keeps delivering. So does a nearly full one that cannot pass the leadership on.
+	successor := func(r *replicaView) bool { return s.Policy.elects() && follows(r) && !r.cramped && !r.witness }
+	refuses := leader.full || leader.cramped && (c.future() || s.count(successor) == 0)
 	switch enough := s.count(follows) >= s.quorum; {
 	case s.Policy.Raft() && !enough:
 		return Stopped

@@ -26,6 +26,7 @@ func beatFields(b *core.Beat, c *wire.Coder) {
 	c.Flag(16, &b.OffersRelay)
 	c.Flag(17, &b.WantsRelay)
 	wire.List(c, 18, &h.OneWay, nodeField)
+	c.Flag(19, &h.LoneMetadata)
 }
 
 func nodeField(n *core.NodeID, c *wire.Coder) { wire.Int(c, 1, n) }

@@ -22,6 +22,7 @@ type diskMonitor struct {
 	probing    bool
 	probeBegun core.Time
 	cramped    bool // as last reported
+	congested  bool // likewise
 }
 
 // measureEvery is shorter than a heartbeat, so every heartbeat carries a new measurement.
@@ -131,6 +132,11 @@ func (n *Node) measure(in []shard.Event) []shard.Event {
 	if cramped := n.diskFaults.filled && n.j.Cramped(); cramped != m.cramped {
 		m.cramped = cramped
 		in = append(in, shard.Event{Kind: shard.Room, Gone: cramped})
+	}
+	// The load is too light to fill the memory, so every other light world acts as if it did.
+	if congested := n.w.light && n.w.Seed%2 == 0 && n.diskFaults.stalled && n.flushAge() > core.Second; congested != m.congested {
+		m.congested = congested
+		in = append(in, shard.Event{Kind: shard.Congested, Gone: congested})
 	}
 	return append(in, shard.Event{Kind: shard.Measured, Disk: n.w.lies.disk(&core.DiskStats{Pending: n.flushAge(),
 		Latency: m.latency, Idle: n.w.now - m.flushed, Free: free, Full: free == 0})})

@@ -152,6 +152,9 @@ func (d *Detector) Evaluate(now core.Now, c Cluster) {
 	d.judgePenalty(now, c)
 }
 
+// SetLoneMetadata sets core.Health.LoneMetadata in this node's report.
+func (d *Detector) SetLoneMetadata(lone bool) { d.report.LoneMetadata = lone }
+
 // LeadershipMoved counts a leadership that this node has given up.
 func (d *Detector) LeadershipMoved() {
 	if d.report.Penalty > 0 {

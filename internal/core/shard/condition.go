@@ -19,21 +19,21 @@ const (
 
 // verdict is the part of a node's report that others act on.
 type verdict struct {
-	reported, isolated, demoted bool
-	disk                        core.DiskState
-	penalty                     int
-	unreachable                 []core.NodeID
-	cramped                     bool // of a reachable peer
+	reported, isolated, demoted, lone bool
+	disk                              core.DiskState
+	penalty                           int
+	unreachable                       []core.NodeID
+	cramped                           bool // of a reachable peer
 }
 
 func verdictOf(h *core.Health) verdict {
 	return verdict{reported: h.Reported, isolated: h.Isolated, demoted: h.Demoted, disk: h.Disk, penalty: h.Penalty,
-		unreachable: h.Unreachable}
+		unreachable: h.Unreachable, lone: h.LoneMetadata}
 }
 
 func (v *verdict) equal(o *verdict) bool {
 	return v.reported == o.reported && v.isolated == o.isolated && v.demoted == o.demoted && v.disk == o.disk &&
-		v.penalty == o.penalty && v.cramped == o.cramped && slices.Equal(v.unreachable, o.unreachable)
+		v.penalty == o.penalty && v.cramped == o.cramped && v.lone == o.lone && slices.Equal(v.unreachable, o.unreachable)
 }
 
 // condition is what this node has last acted on and shown.
@@ -52,6 +52,7 @@ func (s *Shard) ownHealth() *core.Health { return s.detector.Of(s.cfg.Self.Node)
 func (s *Shard) evaluateHealth() {
 	s.detector.Evaluate(s.now, health.Cluster{Voters: s.machine.Voters(), Nodes: s.machine.Nodes()})
 	s.out.ProbeDisk = s.out.ProbeDisk || s.detector.WantsProbe(s.now.Mono)
+	s.detector.SetLoneMetadata(s.agreed.leads && s.agreed.rep.Status().Lone)
 	s.redirectLoads()
 	if v, was := verdictOf(s.ownHealth()), s.condition.own; !v.equal(&was) {
 		s.condition.own = v
