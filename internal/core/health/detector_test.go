@@ -256,6 +256,9 @@ func TestDemotionEndsWhenTheNodeIsNeeded(t *testing.T) {
 	if c.run(1500 * ms); !demoted || c.nodes[0].report.Demoted {
 		t.Errorf("demoted before node 3 failed: %v, afterwards: %v", demoted, c.nodes[0].report.Demoted)
 	}
+	if r := c.nodes[0].report; r.Disk != core.DiskSlow || r.ProbationEnds != 0 {
+		t.Errorf("the disk is still slow, but the report is %+v", r)
+	}
 }
 
 func TestIdleNodesProbeOnlyWhileADiskLooksSlow(t *testing.T) {

@@ -58,10 +58,18 @@ func (d *Detector) slowerThanMost(now core.Time, c Cluster) bool {
 		return false
 	}
 	own, ok := d.flushes.quantile(now, slowWindow, 0.25)
-	return ok && own > slowAbove && d.mostPeers(now, c, func(p *Peer) bool {
+	if !ok || own <= slowAbove {
+		return false
+	}
+	faster := func(p *Peer) bool {
 		theirs, ok := p.flushes.quantile(now, slowWindow, 0.5)
 		return ok && p.report.Stats.Idle < core.Second && theirs*slowFactor < own
-	})
+	}
+	if d.report.Disk == core.DiskSlow { // it has not recovered just because peers have failed
+		return slices.ContainsFunc(d.peers, func(p *Peer) bool { return p.Reachable() && faster(p) }) ||
+			!slices.ContainsFunc(d.peers, (*Peer).Reachable)
+	}
+	return d.mostPeers(now, c, faster)
 }
 
 // stalledUnlikeMost reports whether most nodes have flushed quickly while this node's flush was pending.

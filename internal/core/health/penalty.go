@@ -57,6 +57,8 @@ func (d *Detector) judgePenalty(now core.Now, c Cluster) {
 			p.begin(now.Mono)
 		}
 		r.ProbationEnds = 0
+	case wasUnfit && r.Disk != core.DiskHealthy:
+		d.unfit = true // it is needed despite its disk, and its probation begins when that recovers
 	case wasUnfit:
 		p.ends = now.Mono + p.length
 		r.Penalty, r.ProbationEnds = PenaltyProbation, now.Wall+core.Stamp(p.length/core.Millisecond)
