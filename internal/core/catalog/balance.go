@@ -23,36 +23,15 @@ func (p *planner) balance() {
 			p.waits = p.waits || p.penalties || !p.Roomy(id) // its recovery starts no review
 		}
 	}
-	p.evenTopics(ids, replicasOf, p.moveReplica)
-	p.evenTotals(ids, p.copies, replicasOf, p.moveReplica)
-	p.evenTopics(ids, leadersOf, p.moveLeader)
-	p.evenTotals(ids, p.firsts, leadersOf, p.moveLeader)
+	p.evenTopics(ids, p.streamsOn, replicasOf, p.moveReplica)
+	p.evenTotals(ids, p.streamsOn, p.copies, replicasOf, p.moveReplica)
+	p.evenTopics(ids, p.streamsPreferring, leadersOf, p.moveLeader)
+	p.evenTotals(ids, p.streamsPreferring, p.firsts, leadersOf, p.moveLeader)
 	p.evenSuccessors(slices.DeleteFunc(ids, func(id core.NodeID) bool { return !p.Roomy(id) }))
 }
 
 // exhausted reports whether the plan has as many moves as it may have.
 func (p *planner) exhausted() bool { return len(p.moves) >= p.Most }
-
-// hosted is a stream on a node, with the spread of its topic.
-type hosted struct {
-	*stream
-	topic spread
-}
-
-// streamsOn returns the streams that have a replica on a node before this plan.
-func (p *planner) streamsOn(id core.NodeID) []hosted {
-	all, known := p.hosted[id]
-	if !known {
-		ids := p.on[p.nodes[id].Disk].list()
-		all = make([]hosted, len(ids))
-		for i, s := range ids {
-			st := p.streams[s]
-			all[i] = hosted{st, p.topics.of(p.Catalog, &st.Definition)}
-		}
-		p.hosted[id] = all
-	}
-	return all
-}
 
 // pairs calls step with two nodes of which the first has two more of something at least, the most
 // different first, until it says true.
@@ -82,14 +61,18 @@ func leadersOf(s spread) map[core.NodeID]int  { return s.leaders }
 type mover func(st *stream, from, to core.NodeID) bool
 
 // evenTopics plans moves between nodes that differ by two or more within a topic.
-func (p *planner) evenTopics(ids []core.NodeID, count counts, move mover) {
-	targets := map[string][]core.NodeID{} // by topic: the nodes that have two fewer than from
+func (p *planner) evenTopics(ids []core.NodeID, streams selector, count counts, move mover) {
+	type target struct {
+		id   core.NodeID
+		zone zoneSet
+	}
+	targets := map[string][]target{} // by topic: the nodes that have two fewer than from
 	for _, from := range ids {
 		if p.exhausted() {
 			return
 		}
 		clear(targets)
-		for _, h := range p.streamsOn(from) {
+		for _, h := range streams(from) {
 			has := count(h.topic)
 			most := has[from]
 			if most < 2 {
@@ -100,12 +83,12 @@ func (p *planner) evenTopics(ids []core.NodeID, count counts, move mover) {
 			if !known {
 				for _, to := range ids {
 					if most-has[to] >= 2 && p.Roomy(to) {
-						fewer = append(fewer, to)
+						fewer = append(fewer, target{to, p.zoneOf(to)})
 					}
 				}
 				targets[topic] = fewer
 			}
-			if slices.ContainsFunc(fewer, func(to core.NodeID) bool { return move(h.stream, from, to) }) {
+			if slices.ContainsFunc(fewer, func(to target) bool { return h.closed&to.zone == 0 && move(h.stream, from, to.id) }) {
 				if delete(targets, topic); p.exhausted() {
 					return
 				}
@@ -116,13 +99,13 @@ func (p *planner) evenTopics(ids []core.NodeID, count counts, move mover) {
 
 // evenTotals plans moves between nodes whose totals differ by two or more, unless they would make a
 // topic less even.
-func (p *planner) evenTotals(ids []core.NodeID, totals map[core.NodeID]int, count counts, move mover) {
+func (p *planner) evenTotals(ids []core.NodeID, streams selector, totals map[core.NodeID]int, count counts, move mover) {
 	failed := map[[2]core.NodeID]bool{}
 	step := func(from, to core.NodeID) bool {
-		pair := [2]core.NodeID{from, to}
-		failed[pair] = failed[pair] || !p.Roomy(to) || !slices.ContainsFunc(p.streamsOn(from), func(h hosted) bool {
+		pair, zone := [2]core.NodeID{from, to}, p.zoneOf(to)
+		failed[pair] = failed[pair] || !p.Roomy(to) || !slices.ContainsFunc(streams(from), func(h hosted) bool {
 			has := count(h.topic)
-			return (has == nil || has[from] > has[to]) && move(h.stream, from, to)
+			return h.closed&zone == 0 && (has == nil || has[from] > has[to]) && move(h.stream, from, to)
 		})
 		return !failed[pair]
 	}

@@ -39,6 +39,7 @@ type planner struct {
 	takeovers      map[[2]core.NodeID]int   // what the planned moves add to node.successors, by leader and successor
 	zones          int                      // that can store messages
 	hosted         map[core.NodeID][]hosted // cache of streamsOn
+	zoneBits       map[core.NodeID]zoneSet  // cache of zoneOf
 	penalties      bool                     // some node has one
 	moves          []Relocation
 	waits          bool // some copies are not in sync yet

@@ -40,21 +40,25 @@ func (p *planner) evenSuccessors(ids []core.NodeID) {
 	partners := map[[2]core.NodeID]map[string]*stream{}
 	reorder := func(st *stream, _, to core.NodeID) bool { return p.reorder(st, to) }
 	swap := func(st *stream, from, to core.NodeID) bool { return p.swap(st, from, to, partners) }
-	p.moveSuccessors(ids, func(int) int { return 2 }, reorder)
-	p.moveSuccessors(ids, func(most int) int { return 2 + most/4 }, swap)
+	p.moveSuccessors(ids, func(int) int { return 2 }, false, reorder)
+	p.moveSuccessors(ids, func(most int) int { return 2 + most/4 }, true, swap)
 }
 
 // moveSuccessors calls move for streams and pairs of successors whose counts differ by at least
-// the margin of the higher count, until the plan is exhausted.
-func (p *planner) moveSuccessors(ids []core.NodeID, margin func(most int) int, move mover) {
+// the margin of the higher count, until the plan is exhausted. copies is set if move copies a replica.
+func (p *planner) moveSuccessors(ids []core.NodeID, margin func(most int) int, copies bool, move mover) {
 	for _, leader := range ids {
 		if p.exhausted() {
 			return
 		}
-		led, counts := map[core.NodeID][]*stream{}, map[core.NodeID]int{}
-		for _, st := range p.streamsOn(leader) {
-			if len(st.Members) > 1 && st.Members[0].Node == leader && st.elects() && len(st.At) < 2 {
-				led[st.Members[1].Node] = append(led[st.Members[1].Node], st.stream)
+		led, counts := map[core.NodeID][]hosted{}, map[core.NodeID]int{}
+		for _, h := range p.streamsPreferring(leader) {
+			if len(h.Members) > 1 && h.elects() && len(h.At) < 2 {
+				successor := h.Members[1].Node
+				if copies {
+					h.closed = p.closedZones(h.stream, successor)
+				}
+				led[successor] = append(led[successor], h)
 			}
 		}
 		others := slices.DeleteFunc(slices.Clone(ids), func(id core.NodeID) bool { return id == leader })
@@ -63,8 +67,9 @@ func (p *planner) moveSuccessors(ids []core.NodeID, margin func(most int) int, m
 				counts[id] = p.succeeds(leader, id)
 			}
 			moved = pairs(others, counts, func(from, to core.NodeID) bool {
+				zone := p.zoneOf(to)
 				return counts[from]-counts[to] >= margin(counts[from]) &&
-					slices.ContainsFunc(led[from], func(st *stream) bool { return move(st, from, to) })
+					slices.ContainsFunc(led[from], func(h hosted) bool { return h.closed&zone == 0 && move(h.stream, from, to) })
 			})
 		}
 	}
