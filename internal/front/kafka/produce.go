@@ -103,7 +103,8 @@ func (p *producing) begin(unsure error) {
 		}
 		for i := range appends {
 			c.f.countIn(&p.parts[appends[i].Token])
-			appends[i].To = nil
+			// The producer cannot be told that the leader has changed, so its records are forwarded.
+			appends[i].To, appends[i].Here = nil, false
 		}
 		p.open = 0
 	}
