@@ -36,19 +36,6 @@ var partialGoal = Goal{Most: 3 * time.Second, Wanted: 3 * time.Second}
 // maxInterruptions is how often an alternating disk may interrupt clients in one run.
 const maxInterruptions = 5
 
-// judgedGap returns the median that is compared with the row's goal. A slow disk causes no long
-// gap, so there it includes the time in which messages were delayed.
-func (r *Row) judgedGap() time.Duration {
-	if r.Impact == nil {
-		return r.Gap
-	}
-	gap := max(r.Gap, r.Impact.ConsumerGap.Median)
-	if r.Fault == "disk-slow" {
-		gap = max(gap, r.Impact.Delayed.Median)
-	}
-	return gap
-}
-
 // goal gives what a row is held to; ok false: its gap is only printed. A stream that
 // waits for its leader has none where the leader is what breaks.
 func (r *Row) goal() (g Goal, ok bool) {
@@ -66,8 +53,12 @@ func (r *Row) missed() string {
 	switch {
 	case !ok || r.Valid == 0:
 		return ""
-	case r.judgedGap() > g.Most:
+	case r.Gap > g.Most:
 		return fmt.Sprintf("p50 above %v", g.Most)
+	case r.Impact != nil && r.Impact.ConsumerGap.Median > g.Most:
+		return fmt.Sprintf("consumers' gap p50 %s, above %v", ms(r.Impact.ConsumerGap.Median), g.Most)
+	case r.Fault == "disk-slow" && r.Impact.Delayed.Median > g.Most: // a slow disk causes no long gap
+		return fmt.Sprintf("messages delayed for p50 %s, above %v", ms(r.Impact.Delayed.Median), g.Most)
 	case r.Fault == "disk-flap" && r.Impact.Interruptions > maxInterruptions:
 		return fmt.Sprintf("%d interruptions", r.Impact.Interruptions)
 	case g.NoError && r.Failed > 0:
@@ -84,7 +75,7 @@ func (r *Row) goalWord() string {
 		return "-"
 	case why != "":
 		return "MISSED: " + why
-	case r.judgedGap() > g.Wanted:
+	case r.Gap > g.Wanted:
 		return fmt.Sprintf("met: within %v, not %v", g.Most, g.Wanted)
 	default:
 		return fmt.Sprintf("met: within %v", g.Wanted)

@@ -186,8 +186,8 @@ func (k *txnLoad) transacts(ctx, within context.Context, i int) {
 			}
 		}
 		now := time.Now()
-		owed, last = min(owed+now.Sub(last).Seconds()*rate, rate/5), now
-		if owed < float64(len(k.topics)) && rate/5 > float64(len(k.topics)) {
+		owed, last = min(owed+now.Sub(last).Seconds()*rate, max(rate/5, float64(len(k.topics)))), now
+		if owed < float64(len(k.topics)) {
 			sleep(ctx, 5*time.Millisecond)
 			continue
 		}

@@ -344,6 +344,9 @@ func (c *local) Lead(ctx context.Context, part string, node int) error {
 		if err == nil {
 			node, err = c.replicaNear(&s, near)
 		}
+		if err == nil && s.Leader == node && c.topology.size() > nodes {
+			return c.prefer(ctx, &s, node) // so that the balancer leaves it there
+		}
 		if err == nil && s.Leader == node {
 			return nil
 		}

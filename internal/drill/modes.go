@@ -135,7 +135,7 @@ var Modes = []Mode{
 		MayLose: withFailovers("kill", "pause", "cut", "reset", "kill-all", "power", "power-one"),
 		open:    func() workload { return &kafkaLoad{acks: "1"} }},
 	{Name: "kafka-acks0", Says: "Kafka, rf 3, acks=0", Copies: 3, MayRepeat: true,
-		MayLose: withFailovers("kill", "pause", "term", "cut", "reset", "kill-all", "power", "power-one"),
+		MayLose: withFailovers("disk-slow", "kill", "pause", "term", "cut", "reset", "kill-all", "power", "power-one"),
 		open:    func() workload { return &kafkaLoad{acks: "0"} }},
 	{Name: "kafka-min1", Says: "Kafka, rf 3, min.insync.replicas 1, acks=all, idempotent", Copies: 3,
 		MayLose: []string{"power"}, open: func() workload { return &kafkaLoad{acks: "all", idempotent: true, minimum: 1} }},

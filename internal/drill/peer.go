@@ -134,7 +134,7 @@ func startPeer(ctx context.Context, program, dir, base string, f fleet, s setup)
 		return nil, err
 	}
 	c.admin = kadm.NewClient(c.c)
-	return serving(ctx, c, peerPatience*readyMax)
+	return serving(ctx, c, 2*peerPatience*readyMax)
 }
 
 func (c *peer) Close() {

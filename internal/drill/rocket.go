@@ -118,10 +118,11 @@ func (r *rocketLoad) connect(ctx context.Context) error {
 	if !r.defaults {
 		opts = append(opts, producer.WithSendMsgTimeout(requestMax), producer.WithQueueSelector(&onward{}))
 	}
-	var err error
-	if r.producer, err = rocketmq.NewProducer(opts...); err != nil {
+	p, err := rocketmq.NewProducer(opts...)
+	if err != nil {
 		return err
 	}
+	r.producer = p
 	if err := r.producer.Start(); err != nil {
 		return err
 	}
