@@ -67,8 +67,8 @@ func (d *Detector) judgePenalty(now core.Now, c Cluster) {
 	default:
 		r.Demoted, r.ProbationEnds, r.Moved = false, 0, 0
 	}
-	// A partially connected leader is better than one whose disk keeps failing.
-	if r.Demoted && d.probation.length > probationFirst {
+	// A partially connected leader is better than one whose disk has failed three times.
+	if r.Demoted && d.probation.length > 2*probationFirst {
 		r.Penalty = max(r.Penalty, PenaltyRelapsed)
 	}
 }
