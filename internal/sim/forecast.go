@@ -104,7 +104,7 @@ type outcomeOfStream struct {
 	lost   []string
 }
 
-// approach plays faults and repairs up to the moment, and draws the victims.
+// approach plays faults and repairs up to the moment, and chooses the victims.
 func (c *statusRun) approach(r *runner) {
 	c.runner = r
 	w := r.w
@@ -132,7 +132,7 @@ func (c *statusRun) approach(r *runner) {
 	w.trace("the moment: victims %v", c.victims)
 }
 
-// pickFaulty draws a few nodes, mostly among the replicas of one stream.
+// pickFaulty chooses a few nodes, mostly among the replicas of one stream.
 func (c *statusRun) pickFaulty(focus *subject) (nodes []*Node) {
 	w := c.w
 	replicas := newestView(w.Nodes, focus).Members
@@ -148,7 +148,7 @@ func (c *statusRun) pickFaulty(focus *subject) (nodes []*Node) {
 	return nodes
 }
 
-// pickVictims draws a node, mostly the leader of one stream, and often adds the rest of its zone.
+// pickVictims chooses a node, mostly the leader of one stream, and often adds the rest of its zone.
 func (c *statusRun) pickVictims(focus *subject) {
 	w := c.w
 	victim := w.Nodes[w.rng.IntN(len(w.Nodes))]

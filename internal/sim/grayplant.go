@@ -18,7 +18,7 @@ const (
 const (
 	HiddenDisks = "status ignores the health of disks"
 	HiddenCuts  = "status ignores cut links"
-	HiddenLag   = "status counts living replicas as up to date"
+	HiddenLag   = "status counts reachable replicas as up to date"
 )
 
 // disk falsifies a node's measurements of its disk.
@@ -37,7 +37,7 @@ func (p *Plant) disk(stats *core.DiskStats) *core.DiskStats {
 	return stats
 }
 
-// unsettle gives a stream another preferred leader every few seconds, as a balancer that oscillates would.
+// unsettle changes the preferred leader of each stream every few seconds, as a balancer that oscillates would.
 func (p *Plant) unsettle(l *liveness) {
 	const period = 11 * core.Second
 	if !p.is(RestlessLeader) || l.w.now < core.Time(p.Times)*period {

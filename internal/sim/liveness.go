@@ -107,7 +107,7 @@ func (r *runner) setResting(rests bool) {
 	}
 }
 
-// pickFaults draws the faulty nodes, sometimes a whole zone, and their faults.
+// pickFaults chooses the faulty nodes, sometimes a whole zone, and their faults.
 func (l *liveness) pickFaults() {
 	w := l.w
 	var candidates []*Node

@@ -93,7 +93,7 @@ func TestLivenessAndStatusChecksCatchPlantedBugs(t *testing.T) {
 	} {
 		t.Run(tt.plant, func(t *testing.T) {
 			for seed, tried := uint64(1), 0; tried < tries; seed++ {
-				// Only a witness lets a living replica that is counted as in sync lack acknowledged messages.
+				// Only a witness lets a reachable replica that is counted as in sync lack acknowledged messages.
 				if shape := topologyOf(seed); len(shape.racks) > 3 || tt.plant == HiddenLag && !shape.witness {
 					continue
 				}

@@ -28,7 +28,7 @@ func TestRequestsThatWaitForAStalledDiskGoToTheNextLeader(t *testing.T) {
 			}})
 			for _, kind := range []core.FindKind{core.FindStamp, core.FindLastest} {
 				n.Ask(&shard.Ask{Find: &core.Find{Stream: s.id, Kind: kind}, FindDone: func(_ core.Found, err error) {
-					// The stalled node's own client is told to ask again.
+					// The stalled node's own client must retry.
 					if answers++; err != nil && (n.ID != 1 || core.KindOf(err) != core.NotLeader) {
 						t.Errorf("%s: search on node %d: %v", p.Mode(), n.ID, err)
 					}
