@@ -56,7 +56,7 @@ func (d *Detector) cutOff(now core.Time, p *Peer) bool {
 		return false
 	}
 	for _, q := range d.peers {
-		_, suspects := p.suspicion[q.node]
+		suspects := p.suspicion[q.node] == p.run // a suspicion of an earlier run may never be withdrawn
 		if q != p && !suspects && d.inContact(now, q) && q.report.Reported && q.reaches(p.node) {
 			return true
 		}

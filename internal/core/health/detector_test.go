@@ -293,3 +293,14 @@ func TestLinksThatReturnOneByOneAreNoCut(t *testing.T) {
 		t.Errorf("penalties %v", c.penalties())
 	}
 }
+
+func TestSuspicionOfAnEarlierRunDoesNotHideACut(t *testing.T) {
+	c := newTestCluster(3)
+	c.drop(1, 3)
+	c.run(2 * core.Second)
+	first := c.nodes[0]
+	first.Peer(c.now, 3).Told(2, &core.Suspect{Peer: core.Peer{Node: 3, Incarnation: 99}, Silent: true})
+	if !first.cutOff(c.now, first.Peer(c.now, 3)) {
+		t.Error("node 1 does not see that only its link to node 3 is cut")
+	}
+}
