@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"html"
 	"io"
 	"net/http"
 	"net/url"
@@ -156,6 +157,9 @@ func problem(text []byte) string {
 		return ""
 	}
 	if reason, ok := p.Reason.(string); ok && reason != "" {
+		if why, invalid := strings.CutPrefix(reason, "Validation failed\n\n"); invalid { // HTML with Erlang terms
+			return "validation failed: " + strings.NewReplacer(`<<"`, `"`, `">>`, `"`).Replace(html.UnescapeString(strings.TrimSpace(why)))
+		}
 		return reason
 	}
 	kind, _ := p.Error.(string)

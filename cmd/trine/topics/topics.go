@@ -211,6 +211,9 @@ func (c *commands) create() *cobra.Command {
 			if t.Settings, err = settings(given); err != nil {
 				return err
 			}
+			if value, set := t.Settings["trine.min.zones"]; set && value == nil {
+				return errors.New("--setting trine.min.zones has no value; specify a number of zones from 1 to 7, or omit the setting")
+			}
 			if err := c.Call(http.MethodPost, "topics", nil, t, nil); err != nil {
 				return err
 			}

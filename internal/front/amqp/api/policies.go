@@ -181,7 +181,8 @@ var settings = map[string]setting{
 	"ha-promote-on-shutdown": {"ha-promote-on-shutdown value", false, among("always", "when-synced")},
 	"trine-kind":             {"kind of queue", false, among("classic", "quorum")},
 	"trine-copies":           {"number of copies", false, atLeast(1)},
-	"trine-min-zones":        {"number of zones", false, func(v any) bool { return atLeast(1)(v) && !atLeast(8)(v) }},
+	"trine-min-zones": {"number of zones; trine-min-zones must be from 1 to 7", false,
+		func(v any) bool { return atLeast(1)(v) && !atLeast(8)(v) }},
 }
 
 // targets are what a policy may apply to.
