@@ -114,7 +114,7 @@ func (s *clusterStatus) zones(b *bytes.Buffer) {
 		if z.MetadataStops {
 			stops = strings.TrimSuffix("the cluster metadata; "+stops, "; nothing")
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", term.Text(z.Zone), nodeList(z.Nodes), stops, loses)
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", term.Text(cmp.Or(z.Zone, "(no rack)")), nodeList(z.Nodes), stops, loses)
 	}
 	t.Flush()
 	for i, w := range s.Warnings {
@@ -138,7 +138,7 @@ func (s *clusterStatus) headline(w io.Writer) {
 		nodes = fmt.Sprintf("%d of %s alive", alive, nodes)
 	}
 	fmt.Fprintf(w, "%s  %s", strings.ToUpper(s.Verdict), nodes)
-	switch bad := c.Down + c.ReadOnly; {
+	switch bad := c.Down + c.ReadOnly + c.Unreachable; {
 	case s.Verdict == unknown || s.inferred:
 		fmt.Fprint(w, ".")
 	case c.All == 0:
@@ -160,6 +160,7 @@ func (s *clusterStatus) headline(w io.Writer) {
 		}
 		add(c.Down, "is down", "are down")
 		add(c.ReadOnly, "can only be read", "can only be read")
+		add(c.Unreachable, "is not available through this node", "are not available through this node")
 		add(c.Damaged, "has lost something", "have lost something")
 		add(c.AtRisk, "would not survive another node", "would not survive another node")
 		add(c.Unknown, "has an unknown risk", "have an unknown risk")
@@ -213,7 +214,8 @@ func (s *clusterStatus) node(w io.Writer, n *admin.NodeHealth) {
 
 // headings are those of the lines about queues and topics, by their state.
 var headings = map[string]string{"down": "DOWN", "read_only": "READ ONLY", "electing": "NO LEADER YET",
-	"damaged": "DAMAGED", "at_risk": "AT RISK", "unknown": "RISK UNKNOWN", "single": "ON ONE NODE"}
+	"unreachable": "NOT AVAILABLE THROUGH THIS NODE",
+	"damaged":     "DAMAGED", "at_risk": "AT RISK", "unknown": "RISK UNKNOWN", "single": "ON ONE NODE"}
 
 // looks prints the queues and topics that need a look.
 func (s *clusterStatus) looks(b *bytes.Buffer, o *statusOptions) {

@@ -96,7 +96,7 @@ func (d *detail) print(w io.Writer, bound []binding) error {
 	if d.is.Why != "" {
 		t.Row("Now", d.is.Why)
 	}
-	t.Row("Promise", d.is.Promise.State+": "+d.is.Promise.Text)
+	t.Row("Promise", d.is.Promise.String())
 	t.Row("Copies", term.Copies(d.is.Copies))
 	if d.Policy != "" {
 		t.Row("Policy", d.Policy)

@@ -17,7 +17,7 @@ func print(w io.Writer, d *survey.Detail) error {
 	if i := spoken.Find(d.Protocol); i != nil {
 		t.Row("Of", i.Product)
 	}
-	t.Row("Promise", d.Promise.State+": "+d.Promise.Text)
+	t.Row("Promise", d.Promise.String())
 	if d.Why != "" {
 		t.Row("Now", d.Why)
 	}

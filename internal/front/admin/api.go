@@ -65,6 +65,7 @@ type Stream struct {
 
 	leader  *core.Survey // nil if it did not answer
 	verdict core.Promise
+	distant string // why the asked node cannot use it although its leader has not failed
 }
 
 // Member is one copy of a stream.
@@ -189,7 +190,7 @@ func (a *Admin) streams(c *side, r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if q.Get("name") != "" && all[0].Queue && all[0].Promise.State != stateDown {
+	if q.Get("name") != "" && all[0].Queue && all[0].verdict.Now != core.Stopped && all[0].distant == "" {
 		i, err := front.Await(r.Context(), func(done func(core.QueueInfo, error)) {
 			c.Queue().Inspect(all[0].ID, done)
 		})
@@ -254,6 +255,7 @@ func (s *side) describe(found []*core.Stream, nodes []core.NodeInfo, said *told)
 			all[i].take(said, s.Self().Node)
 		}
 	}
+	markDistant(all, found, nodes, said)
 	return all
 }
 

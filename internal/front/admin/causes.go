@@ -41,6 +41,10 @@ type Cause struct {
 	Kind string      `json:"kind"`
 	Peer core.NodeID `json:"peer,omitempty"` // unreachable: the node that Node cannot reach
 	Text string      `json:"text"`           // node 2: disk stalled for 14 s; its 31 leaderships moved
+
+	// Zone and PeerZone are set if the cause stands for all links between two zones. Node and Peer are one of them.
+	Zone     string `json:"zone,omitempty"`
+	PeerZone string `json:"peer_zone,omitempty"`
 }
 
 // The kinds of Cause.
@@ -116,7 +120,8 @@ func brokenLinks(nodes []core.NodeInfo) (all []Cause) {
 				continue
 			}
 			if !hears(to, from) || reports && hears(from, to) {
-				all = append(all, Cause{from.Node, causeUnreachable, to.Node, fmt.Sprintf("node %d cannot reach node %d", from.Node, to.Node)})
+				all = append(all, Cause{Node: from.Node, Kind: causeUnreachable, Peer: to.Node,
+					Text: fmt.Sprintf("node %d cannot reach node %d", from.Node, to.Node)})
 			}
 		}
 	}
@@ -143,6 +148,9 @@ func (c *Cause) remedy() string {
 	case causeIsolated:
 		return fmt.Sprintf("check the network between node %d and the other nodes", c.Node)
 	case causeUnreachable:
+		if c.Zone != "" {
+			return fmt.Sprintf("check the network between zones %s and %s", c.Zone, c.PeerZone)
+		}
 		return fmt.Sprintf("check the network between nodes %d and %d", min(c.Node, c.Peer), max(c.Node, c.Peer))
 	}
 	return ""

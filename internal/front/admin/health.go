@@ -84,6 +84,8 @@ type Counts struct {
 	Damaged  int `json:"damaged"` // serve, and have lost something
 	Unknown  int `json:"unknown"` // serve, and it is not known what they survive
 	Streams  int `json:"streams"` // all parts, and the broker's own
+
+	Unreachable int `json:"unreachable"` // their leader has not failed, and the asked node does not hear it
 }
 
 // syncWait is how long a status request waits for the latest metadata before it asks the other nodes.
@@ -119,7 +121,7 @@ func (a *Admin) health(c *side, r *http.Request) (any, error) {
 	if q.Has("streams") || len(all) <= int(few) {
 		h.Streams = slices.DeleteFunc(all, func(s Stream) bool { return !strings.HasPrefix(s.Name, q.Get("streams")) })
 	}
-	if syncErr != nil && !h.Old && !slices.ContainsFunc(h.Nodes, func(n NodeHealth) bool { return n.Leads && n.Alive }) {
+	if syncErr != nil && !h.Old && !hasMetadataLeader(c.heard(said), said) {
 		h.noMetadataLeader()
 	}
 	parts := details()
@@ -142,7 +144,7 @@ func (s *side) judge(said *told, names int) (*Health, []Stream) {
 func sum(nodes []core.NodeInfo, found []*core.Stream, all []Stream, said *told, names int) *Health {
 	o, now := core.NewOutlook(nodes), time.Now()
 	h := &Health{Verdict: OK, Reasons: []Reason{}, At: core.Stamp(now.UnixMilli()), Old: !o.Majority(), Look: []Look{},
-		Next: []string{}, Causes: causesOf(nodes, now), Unanswered: said.unanswered()}
+		Next: []string{}, Causes: joinZoneCuts(causesOf(nodes, now), nodes), Unanswered: said.unanswered()}
 	for _, n := range describeNodes(nodes) {
 		h.Nodes = append(h.Nodes, NodeHealth{Node: n})
 	}
@@ -154,17 +156,17 @@ func sum(nodes []core.NodeInfo, found []*core.Stream, all []Stream, said *told, 
 		h.pendingVotes += one(o.Alive(st.Witness.Disk) && !st.Witness.InSync)
 		h.damaged += one(is.damage() != "")
 		h.unknown += one(is.Promise.State == stateUnknown)
-		h.oneZone += one(is.verdict.OneZone && is.verdict.Now != core.Stopped)
+		h.oneZone += one(is.verdict.OneZone && is.verdict.Now != core.Stopped && is.distant == "")
 		h.outOfSpace += one(is.verdict.Now == core.ReadOnly && o.OutOfSpace(st))
 	}
 	h.Look = l.lines(names)
 	h.Counts = l.counts
 	h.Counts.Streams = len(found)
-	h.Zones, h.Warnings = zoneRisks(o, found, said, names), layoutWarnings(nodes, found)
+	h.Zones, h.Warnings = zoneRisks(o, nodes, found, said, names), layoutWarnings(nodes, found)
 	h.pendingVoters = pendingVoters(nodes)
 	h.reasons(l)
 	h.findStranded(nodes, found, all)
-	h.steps(o)
+	h.steps(nodes)
 	return h
 }
 
@@ -181,7 +183,7 @@ func (h *Health) count(s *Stream) {
 		}
 	}
 	alone := alive == 1 || s.verdict.Current == 1 && s.verdict.Loses == core.LosesLatest
-	if len(s.Members) > 1 && alone && s.Promise.State != stateDown {
+	if len(s.Members) > 1 && alone && s.Promise.State != stateDown && s.distant == "" {
 		h.lone++
 	}
 	for i := range h.Nodes {

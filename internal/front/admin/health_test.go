@@ -60,6 +60,7 @@ func looked(ns []core.NodeInfo, found []*core.Stream, said *told) *Health {
 			all[i].take(said, 1)
 		}
 	}
+	markDistant(all, found, ns, said)
 	return sum(ns, found, all, said, 3)
 }
 

@@ -13,7 +13,7 @@ import (
 
 // Look is a line about queues or topics of one kind that are alike.
 type Look struct {
-	State    string   `json:"state"` // down, read_only, electing, at_risk, unknown, single or damaged
+	State    string   `json:"state"` // down, read_only, electing, unreachable, at_risk, unknown, single or damaged
 	Protocol string   `json:"protocol"`
 	Kind     string   `json:"kind"`
 	VHost    string   `json:"vhost,omitempty"`
@@ -25,12 +25,14 @@ type Look struct {
 
 // stateSingle is that of what serves, and by its mode does not survive the failure of some node.
 const (
-	stateSingle  = "single"
-	stateDamaged = "damaged"
+	stateSingle      = "single"
+	stateDamaged     = "damaged"
+	stateUnreachable = "unreachable" // see markDistant
 )
 
 // order is that of the lines.
-var order = []string{stateDown, stateReadOnly, stateElecting, stateDamaged, stateAtRisk, stateUnknown, stateSingle, stateOK}
+var order = []string{stateDown, stateReadOnly, stateElecting, stateUnreachable, stateDamaged, stateAtRisk, stateUnknown,
+	stateSingle, stateOK}
 
 // looks gathers streams into queues and topics.
 type looks struct {
@@ -55,7 +57,7 @@ type object struct {
 
 func newLooks(o *core.Outlook, nodes []core.NodeInfo) *looks {
 	l := &looks{o: o, objects: map[share.Object]*object{}, unable: map[core.NodeID]string{},
-		links: brokenLinks(nodes), awaited: map[core.NodeID]bool{}, replaced: map[core.NodeID]bool{}}
+		links: joinZoneCuts(brokenLinks(nodes), nodes), awaited: map[core.NodeID]bool{}, replaced: map[core.NodeID]bool{}}
 	for i := range nodes {
 		switch n := &nodes[i]; {
 		case n.Health.Disk == core.DiskStalled:
@@ -74,6 +76,8 @@ func (l *looks) add(st *core.Stream, is *Stream) {
 	p := is.verdict
 	state, why, then := is.Promise.State, "", ""
 	switch {
+	case is.distant != "":
+		state, why = stateUnreachable, is.distant
 	case is.damage() != "" && p.Now == core.Serving:
 		state, why = stateDamaged, is.damage()
 	case state == stateAtRisk && p.Short == 0 && p.Full == 0:
@@ -286,6 +290,8 @@ func (c *Counts) take(o *object) {
 		c.ReadOnly++
 	case stateDown, stateElecting:
 		c.Down++
+	case stateUnreachable:
+		c.Unreachable++
 	case stateDamaged:
 		c.Damaged++
 	case stateUnknown:

@@ -99,7 +99,9 @@ func (a *Admin) overview(c *side, v *survey.Viewer, r *http.Request) (any, error
 	}
 	o.nodes(c.Cluster().Nodes())
 	for i := range h.Zones {
-		o.Zones = append(o.Zones, h.Zones[i].Zone)
+		if name := h.Zones[i].Zone; name != "" {
+			o.Zones = append(o.Zones, name)
+		}
 	}
 	if o.Unanswered = h.Unanswered; !v.Monitors() {
 		return o, nil

@@ -32,6 +32,7 @@ func (h *Health) reasons(l *looks) {
 		verdict = Critical
 	}
 	h.addReason(verdict, "down", h.Counts.Down, "%s", h.whyDown(l))
+	h.addReason(Degraded, "leader_unreachable", h.Counts.Unreachable, "they are not available through node %d", h.self())
 	for _, c := range h.Causes {
 		h.addReason(Degraded, c.Kind, one(c.Kind != causeProbation), "%s", c.Text)
 	}
@@ -98,38 +99,51 @@ func (h *Health) whyDown(l *looks) string {
 	return strings.Join(why, ", ")
 }
 
-// steps lists what to do next.
-func (h *Health) steps(o *core.Outlook) {
+// missingVoters returns how many metadata voters have to come back for a majority. It counts on those that
+// the asked node hears, also if they report isolation: that ends when enough others are back.
+func missingVoters(nodes []core.NodeInfo) int {
+	voters, heard := 0, 0
+	for i := range nodes {
+		voters, heard = voters+one(nodes[i].Voter), heard+one(nodes[i].Voter && nodes[i].Reachable())
+	}
+	return max(0, voters/2+1-heard)
+}
+
+// steps lists what to do next. nodes are in the order of h.Nodes.
+func (h *Health) steps(nodes []core.NodeInfo) {
 	add := func(step string) {
 		if step != "" && !slices.Contains(h.Next, step) {
 			h.Next = append(h.Next, step)
 		}
 	}
-	isolated := ""
+	var down []core.NodeID
+	allGone := true // all of them refuse connections, so the network works
+	for i := range h.Nodes {
+		if n := &h.Nodes[i]; (n.State == "dead" || n.State == "silent") && len(n.Causes) == 0 { // with a cause, it runs
+			down, allGone = append(down, n.Node.Node), allGone && nodes[i].Gone
+		}
+	}
+	needs, isolated := missingVoters(nodes), false
 	for i := range h.Causes {
-		// A node whose peers have died feels isolated too, so that remedy follows the one for them.
-		if c := &h.Causes[i]; c.Kind == causeIsolated && c.Node == h.self() {
-			isolated = c.remedy()
+		// Nodes whose peers have died report isolation too, so that remedy follows the one for the peers.
+		if c := &h.Causes[i]; c.Kind == causeIsolated && needs > 0 && len(down) > 0 {
+			isolated = true
 		} else {
 			add(c.remedy())
 		}
 	}
-	down := slices.DeleteFunc(h.away("dead", "silent"), func(n core.NodeID) bool {
-		return len(causesAt(h.Causes, n)) > 0 // it runs
-	})
 	if len(down) > 0 {
-		step, needs := "bring back "+listed("node", down), o.Missing()
+		step := "bring back " + listed("node", down)
 		if needs > 0 && needs < len(down) {
 			step += fmt.Sprintf(", %d of them %s enough for a majority", needs, isAre(needs))
 		}
 		if add(step); needs > 0 {
 			add("if they are lost permanently, see trine node recover --help")
 		}
-		if isolated != "" {
-			isolated = "if they are running, " + isolated
-		}
 	}
-	add(isolated)
+	if isolated && !allGone {
+		add("if they are running, " + (&Cause{Node: h.self(), Kind: causeIsolated}).remedy())
+	}
 	for i := range h.Nodes {
 		if n := &h.Nodes[i]; n.DiskShort {
 			add((&Cause{Node: n.Node.Node, Kind: causeFull}).remedy())

@@ -11,7 +11,7 @@ import (
 
 // ZoneRisk is what the failure of a whole zone would do now.
 type ZoneRisk struct {
-	Zone  string        `json:"zone"`
+	Zone  string        `json:"zone"` // "" for the nodes without a rack
 	Nodes []core.NodeID `json:"nodes"`
 	Risk
 }
@@ -19,8 +19,8 @@ type ZoneRisk struct {
 // Warning is a weakness of the layout: something would not survive a zone even with all nodes healthy.
 // It does not change the verdict.
 type Warning struct {
-	Kind  string `json:"kind"`            // no_rack, no_witness, zone_voters or zone_replicas
-	Count int    `json:"count,omitempty"` // zone_replicas: queues and topics
+	Kind  string `json:"kind"`            // no_rack, zone_names, no_witness, zone_voters, zone_replicas or min_zones
+	Count int    `json:"count,omitempty"` // zone_replicas and min_zones: queues and topics
 	Text  string `json:"text"`
 }
 
@@ -32,9 +32,23 @@ func failureZones(o *core.Outlook) []core.Zone {
 	return o.Zones()
 }
 
+// withoutRack returns the nodes that have started without a rack.
+func withoutRack(nodes []core.NodeInfo) (all []core.NodeID) {
+	for i := range nodes {
+		if n := &nodes[i]; n.Rack == "" && n.Incarnation != 0 {
+			all = append(all, n.Node)
+		}
+	}
+	return all
+}
+
 // zoneRisks returns the forecast for each zone, with at most names queues and topics in each list.
-func zoneRisks(o *core.Outlook, found []*core.Stream, said *told, names int) (all []ZoneRisk) {
-	for _, z := range failureZones(o) {
+func zoneRisks(o *core.Outlook, nodes []core.NodeInfo, found []*core.Stream, said *told, names int) (all []ZoneRisk) {
+	zones := failureZones(o)
+	if rest := withoutRack(nodes); len(rest) > 0 && len(o.Zones()) > 0 { // placement counts them as one zone
+		zones = append(slices.Clone(o.Zones()), core.Zone{Nodes: rest})
+	}
+	for _, z := range zones {
 		r := riskOf(o, z.Nodes, found, said, func(share.Protocol, string, string) bool { return true })
 		r.truncate(names)
 		all = append(all, ZoneRisk{z.Name, z.Nodes, *r})
@@ -45,19 +59,16 @@ func zoneRisks(o *core.Outlook, found []*core.Stream, said *told, names int) (al
 // layoutWarnings returns what would not survive a zone if all nodes were healthy and all replicas in sync.
 func layoutWarnings(nodes []core.NodeInfo, found []*core.Stream) (all []Warning) {
 	healthy := make([]core.NodeInfo, len(nodes))
-	var unassigned []core.NodeID
 	for i := range nodes {
 		n := &nodes[i]
 		healthy[i] = core.NodeInfo{Peer: n.Peer, Alive: true, Voter: n.Voter, Witness: n.Witness, Rack: n.Rack}
-		if n.Rack == "" && n.Incarnation != 0 {
-			unassigned = append(unassigned, n.Node)
-		}
 	}
 	o := core.NewOutlook(healthy)
-	if len(o.Zones()) > 0 && len(unassigned) > 0 {
+	if unassigned := withoutRack(nodes); len(o.Zones()) > 0 && len(unassigned) > 0 {
 		all = append(all, Warning{Kind: "no_rack", Text: "no zone is set for " + listed("node", unassigned) +
-			", so their placement ignores where they are; set --rack on every node"})
+			"; nodes without a zone count as one zone, wherever they are; set --rack on every node"})
 	}
+	all = append(all, nameWarnings(o.Zones())...)
 	var survivable []core.Zone
 	for _, z := range failureZones(o) {
 		if o.MetadataCommits(z.Nodes) {
@@ -67,6 +78,21 @@ func layoutWarnings(nodes []core.NodeInfo, found []*core.Stream) (all []Warning)
 		}
 	}
 	return append(all, replicaWarnings(o, survivable, found, core.LayoutOf(healthy).Zones())...)
+}
+
+// nameWarnings reports zones whose names differ only in case or in surrounding space.
+func nameWarnings(zones []core.Zone) (all []Warning) {
+	for i, z := range zones {
+		alike := func(other core.Zone) bool {
+			return strings.EqualFold(strings.TrimSpace(other.Name), strings.TrimSpace(z.Name))
+		}
+		if k := slices.IndexFunc(zones[:i], alike); k >= 0 {
+			all = append(all, Warning{Kind: "zone_names", Text: fmt.Sprintf("zones %q (%s) and %q (%s) differ only in case or "+
+				"spaces, and count as separate zones; if they are one site, give its nodes the same --rack",
+				zones[k].Name, listed("node", zones[k].Nodes), z.Name, listed("node", z.Nodes))})
+		}
+	}
+	return all
 }
 
 // voterWarning explains why the metadata does not survive a zone.
@@ -84,30 +110,42 @@ func voterWarning(nodes []core.NodeInfo, z core.Zone, zones int) Warning {
 }
 
 // replicaWarnings names the replicated queues and topics that would not survive one of the zones.
-func replicaWarnings(o *core.Outlook, zones []core.Zone, found []*core.Stream, sites int) []Warning {
-	var names []string
+func replicaWarnings(o *core.Outlook, zones []core.Zone, found []*core.Stream, sites int) (all []Warning) {
+	var misplaced, limited []string
 	seen := map[share.Object]bool{}
 	for _, st := range found {
 		if len(zones) == 0 || !failsOver(st) || survivesZones(o, st, zones) {
 			continue
 		}
 		is := share.ObjectOf(st)
-		if is.Part = ""; !seen[is] {
-			seen[is], names = true, append(names, is.Name)
+		if is.Part = ""; seen[is] {
+			continue
+		}
+		seen[is] = true
+		unlimited := *st
+		if unlimited.Policy.MinZones = 0; st.Policy.MinZones > 1 && survivesZones(o, &unlimited, zones) {
+			limited = append(limited, is.Name)
+		} else {
+			misplaced = append(misplaced, is.Name)
 		}
 	}
-	if len(names) == 0 {
-		return nil
-	}
-	list := strings.Join(names[:min(len(names), 3)], ", ")
-	if len(names) > 3 {
-		list += fmt.Sprintf(" and %d more", len(names)-3)
+	warn := func(kind string, names []string, text string) {
+		list := strings.Join(names[:min(len(names), 3)], ", ")
+		if len(names) > 3 {
+			list += fmt.Sprintf(" and %d more", len(names)-3)
+		}
+		if len(names) > 0 {
+			all = append(all, Warning{kind, len(names), list + text})
+		}
 	}
 	remedy := "each needs a majority of its replicas, or min.insync.replicas of them, outside every zone"
 	if sites == 2 {
 		remedy = "two sites need four replicas, two in each, and min.insync.replicas of at most 2"
 	}
-	return []Warning{{"zone_replicas", len(names), list + " would not survive the loss of a zone; " + remedy}}
+	warn("zone_replicas", misplaced, " would not survive the loss of a zone; "+remedy)
+	warn("min_zones", limited, " would refuse writes after the loss of a zone, because the minimum of zones could not be met; "+
+		"to keep writing, lower the minimum or add replicas in another zone")
+	return all
 }
 
 // failsOver reports whether a stream's mode is meant to survive its leader.

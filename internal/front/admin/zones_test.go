@@ -104,3 +104,30 @@ func TestMetricsReportZonesAndCauses(t *testing.T) {
 		}
 	}
 }
+
+func TestWarningNamesTheMinimumOfZones(t *testing.T) {
+	nodes, st := inRacks("aabbC"), on("amqp/q/%2F/orders", core.Majority(3).WithMinZones(2), true, 1, 2, 3, 4)
+	st.Witness = core.Member{Node: 5, Disk: 5, InSync: true}
+	if w := looked(nodes, []*core.Stream{st}, answering(nodes)).Warnings; len(w) != 1 || w[0].Kind != "min_zones" {
+		t.Errorf("got %+v", w)
+	}
+}
+
+func TestSimilarZoneNamesAreReported(t *testing.T) {
+	for name, want := range map[string]bool{"A": true, " a": true, "a": false, "d": false} {
+		nodes := inRacks("aabbC")
+		nodes[1].Rack = name
+		w := looked(nodes, nil, nil).Warnings
+		if slices.ContainsFunc(w, func(w Warning) bool { return w.Kind == "zone_names" }) != want {
+			t.Errorf("%q beside a: %+v", name, w)
+		}
+	}
+}
+
+func TestNodesWithoutARackHaveAForecast(t *testing.T) {
+	nodes := inRacks("a--")
+	z := looked(nodes, []*core.Stream{on("kafka/t/0", core.Majority(3), false, 1, 2, 3)}, answering(nodes)).Zones
+	if len(z) != 2 || z[1].Zone != "" || fmt.Sprint(z[1].Nodes) != "[2 3]" || z[1].StopsCount != 1 {
+		t.Errorf("got %+v", z)
+	}
+}

@@ -109,7 +109,7 @@ func (s *Survey) Describe(ctx context.Context, o *Object, queues Queues) *Detail
 	wait.Go(func() { d.History = s.history(ctx, o) }) // all are waited for below
 	wait.Go(func() { d.Reading = s.readingOf(ctx, o) })
 	wait.Go(func() {
-		if len(s.Parts(o)) > 64 || o.Promise.State == down {
+		if len(s.Parts(o)) > 64 || o.Promise.unavailable() {
 			return
 		}
 		b, err := s.Browse(ctx, o, Want{Partition: -1, From: "first", Max: 1})
@@ -168,7 +168,7 @@ func (s *Survey) evidence(ctx context.Context, o *Object, queues Queues) *eviden
 	}
 	e := &evidence{Object: o, settled: o.settled}
 	parts := s.Parts(o)
-	if o.Promise.State == down || len(parts) != 1 {
+	if o.Promise.unavailable() || len(parts) != 1 {
 		return e
 	}
 	ctx, cancel := context.WithTimeout(ctx, inspectMax)

@@ -62,7 +62,7 @@ func (s *Survey) Objects(ctx context.Context) ([]*Object, error) {
 	s.follow()
 	if o.of != of || o.seen != seen || now.Sub(o.at) > promisesKeptFor {
 		o.at = time.Now()
-		o.list, o.of, o.readers, o.seen = list(o.shapes, of, readers, core.NewOutlook(nodes), leader), of, readers, seen
+		o.list, o.of, o.readers, o.seen = list(o.shapes, of, readers, nodes, leader), of, readers, seen
 	}
 	return o.list, nil
 }
@@ -122,7 +122,7 @@ func shapes(all []*core.Stream) []shape {
 			topics[is] = len(found)
 		}
 		found = append(found, shape{Object{Protocol: is.Protocol, Kind: is.Kind, VHost: is.VHost, Name: is.Name,
-			Internal: is.Internal, Type: typeOf(is.Kind, st.Policy), Promise: Promise{Text: wording(st.Policy)}}, []*core.Stream{st}})
+			Internal: is.Internal, Type: typeOf(is.Kind, st.Policy), Promise: Promise{Text: wording(st)}}, []*core.Stream{st}})
 	}
 	for i := range found {
 		o := &found[i]
@@ -183,15 +183,16 @@ func (s *Survey) readers(ctx context.Context) map[topic]int {
 }
 
 // list gives the objects with what their leaders say and what they promise.
-func list(shapes []shape, of *figures, readers map[topic]int, seen *core.Outlook,
+func list(shapes []shape, of *figures, readers map[topic]int, nodes []core.NodeInfo,
 	leader func(*core.Stream) *core.Survey) []*Object {
+	seen, distant := core.NewOutlook(nodes), NewDistant(nodes, nil)
 	all, found := make([]counted, len(shapes)), make([]*Object, len(shapes))
 	for i := range shapes {
 		from, o := &shapes[i], &all[i]
 		o.Object, found[i] = from.Object, &o.Object
 		whole := true
 		for k, st := range from.streams {
-			p := promiseOf(st, seen, leader(st))
+			p := promiseOf(st, seen, distant, leader(st))
 			losesNothing := p.LosesNothing && (k == 0 || o.Promise.LosesNothing)
 			if k == 0 || worse(&p, &o.Promise) {
 				o.Promise, o.Promise.Text = p, from.Promise.Text
@@ -210,7 +211,7 @@ func list(shapes []shape, of *figures, readers map[topic]int, seen *core.Outlook
 			o.groups = readers[topic{from.Protocol, from.Name}]
 			o.Groups = &o.groups
 		}
-		if !whole || o.Promise.State == down { // a sum without some partition would be wrong
+		if !whole || o.Promise.unavailable() { // a sum without some partition would be wrong
 			known := from.Object
 			known.Promise, known.Groups = o.Promise, o.Groups
 			o.Object = known
@@ -271,7 +272,12 @@ const (
 	unknown = "unknown" // it seems to survive, but its leader did not report on its replicas
 )
 
-func promiseOf(s *core.Stream, seen *core.Outlook, leader *core.Survey) Promise {
+func promiseOf(s *core.Stream, seen *core.Outlook, distant *Distant, leader *core.Survey) Promise {
+	if atBest, ok := distant.Leads(s); ok && atBest == core.ReadOnly {
+		return Promise{State: down, ReadOnly: true, UnreachableLeader: s.Leader}
+	} else if ok {
+		return Promise{State: unknown, UnreachableLeader: s.Leader}
+	}
 	is := seen.Promise(s, leader)
 	p := Promise{State: ok, Survives: is.Survives, LosesNothing: is.Loses == core.LosesNothing,
 		WaitsFor: is.WaitsFor}
@@ -279,7 +285,7 @@ func promiseOf(s *core.Stream, seen *core.Outlook, leader *core.Survey) Promise 
 	case is.Now == core.ReadOnly && seen.OutOfSpace(s): // operators need its figures to make room
 		p.State = atRisk
 	case is.Now != core.Serving:
-		p.State = down
+		p.State, p.ReadOnly = down, is.Now == core.ReadOnly
 	case is.Survives == 0 && is.Short == 0 && is.Full == 0:
 		p.State = single
 	case is.Survives == 0:
@@ -295,11 +301,26 @@ func worse(a, b *Promise) bool {
 }
 
 func (p *Promise) rank() int {
-	return slices.Index([]string{ok, single, unknown, atRisk, down}, p.State)
+	rank := 2 * slices.Index([]string{ok, single, unknown, atRisk, down}, p.State)
+	if p.ReadOnly {
+		rank--
+	}
+	return rank
 }
 
-// wording says what a policy promises.
-func wording(p core.Policy) string {
+// wording says what a stream's policy promises.
+func wording(s *core.Stream) string {
+	p := s.Policy
+	if s.Witness.Disk != 0 && len(s.Members) > p.Copies { // see core.Layout.Replicas
+		p.Copies++
+	}
+	if p.MinZones > 1 {
+		return fmt.Sprintf("%s, in at least %d zones", modeWording(p), p.MinZones)
+	}
+	return modeWording(p)
+}
+
+func modeWording(p core.Policy) string {
 	if p.Copies == 1 {
 		return "one copy"
 	}

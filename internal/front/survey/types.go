@@ -38,6 +38,22 @@ type Promise struct {
 	Survives     int           `json:"survives"`
 	LosesNothing bool          `json:"loses_nothing"`
 	WaitsFor     []core.NodeID `json:"waits_for,omitempty"`
+
+	ReadOnly          bool        `json:"read_only,omitempty"`          // it is down for publishers only
+	UnreachableLeader core.NodeID `json:"unreachable_leader,omitempty"` // it runs, but the asked node cannot reach it
+}
+
+// String returns the state and the declared promise, as commands print them.
+func (p Promise) String() string {
+	if p.ReadOnly {
+		return "read-only: " + p.Text
+	}
+	return p.State + ": " + p.Text
+}
+
+// unavailable reports whether the object cannot even be read through the asked node.
+func (p *Promise) unavailable() bool {
+	return p.State == down && !p.ReadOnly || p.UnreachableLeader != 0
 }
 
 // Group is a consumer group. The list of groups has neither Members nor Partitions.

@@ -26,6 +26,13 @@ const few = 0.1
 // nothing to say.
 func (e *evidence) why() string {
 	switch {
+	case e.Promise.UnreachableLeader != 0:
+		return fmt.Sprintf("It is not available through this node. Its leader, node %d, is running and other nodes reach it.",
+			e.Promise.UnreachableLeader)
+	case e.Promise.ReadOnly && len(e.Promise.WaitsFor) > 0:
+		return "Consumers are served, but new messages are refused: it waits for " + nodes(e.Promise.WaitsFor) + "."
+	case e.Promise.ReadOnly:
+		return "Consumers are served, but new messages are refused."
 	case e.Promise.State == down && len(e.Promise.WaitsFor) > 0:
 		return "Nobody can use it: it waits for " + nodes(e.Promise.WaitsFor) + "."
 	case e.Promise.State == down:

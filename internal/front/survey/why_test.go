@@ -43,3 +43,33 @@ func TestAQueueSaysWhyItGrows(t *testing.T) {
 		}
 	}
 }
+
+func TestQueueBelowItsMinimumOfZonesIsReadOnly(t *testing.T) {
+	st := &core.Stream{ID: 1, Leader: 1, Witness: core.Member{Node: 5, Disk: 5, InSync: true},
+		Definition: core.Definition{Name: "amqp/q/%2F/q", Policy: core.Majority(3).WithMinZones(2), Queue: &core.QueueSettings{}}}
+	var view []core.NodeInfo
+	for i, rack := range []string{"west", "west", "east", "east", "third"} {
+		id, disk := core.NodeID(i+1), core.DiskID(i+1)
+		view = append(view, core.NodeInfo{Peer: core.Peer{Node: id, Disk: disk}, Rack: rack, Alive: rack != "east", Self: i == 0,
+			Voter: true, Witness: i == 4})
+		if i < 4 {
+			st.Members = append(st.Members, core.Member{Node: id, Disk: disk, InSync: true})
+		}
+	}
+	describe := func() *evidence {
+		of := &figures{of: map[core.StreamID]*figure{1: {Queue: true, Ready: 7}}}
+		return &evidence{Object: list(shapes([]*core.Stream{st}), of, nil, view, func(*core.Stream) *core.Survey { return nil })[0]}
+	}
+	e := describe()
+	if e.Promise.String() != "read-only: 4 copies, a majority on disk, in at least 2 zones" || e.Waiting == nil || *e.Waiting != 7 ||
+		e.why() != "Consumers are served, but new messages are refused: it waits for nodes 3 and 4." {
+		t.Errorf("got %s, %v waiting: %s", e.Promise, e.Waiting, e.why())
+	}
+
+	// The other site runs and leads the queue, but this node cannot reach it.
+	st.Leader, st.Policy.MinZones, view[0].Health.Unreachable = 3, 0, []core.NodeID{3, 4}
+	view[2].Alive, view[2].Silent, view[3].Alive, view[3].Silent = true, true, true, true
+	if p := describe().Promise; p.State != unknown || p.UnreachableLeader != 3 || p.LosesNothing {
+		t.Errorf("beyond a cut: %#v", p)
+	}
+}

@@ -78,6 +78,8 @@ func stateOf(s *core.Stream, seen *core.Outlook) string {
 	switch is := seen.Service(s); {
 	case is == core.Stopped && s.Policy.Raft():
 		return "minority"
+	case is == core.ReadOnly && s.Policy.MinZones > 1 && !seen.OutOfSpace(s): // RabbitMQ has no such state
+		return "read_only"
 	case is != core.Serving && !(is == core.ReadOnly && seen.OutOfSpace(s)): // a disk alarm leaves queues running
 		return "down"
 	case s.Changing:

@@ -12,7 +12,7 @@ export const load = (get, { page, query: q }) => get('trine/v1/objects' + query(
   sort: '-waiting', ...q, kind: q.kind ?? (page === 'topics' ? 'topic' : undefined) }));
 
 /** What a queue or topic survives now. That it was declared to survive nothing is no fault. */
-export const durability = p => (!p ? nothing : p.state === 'down' ? state('bad', 'down') : p.state === 'single' ? state('idle', p.text === 'one copy' ? p.text : 'no failover')
+export const durability = p => (!p ? nothing : p.state === 'down' ? state('bad', p.read_only ? 'read-only' : 'down') : p.state === 'single' ? state('idle', p.text === 'one copy' ? p.text : 'no failover')
   : p.state === 'at_risk' ? state('warn', 'at risk') : p.state === 'unknown' ? state('warn', 'risk unknown')
     : state('ok', `survives ${several(p.survives, 'node')}`));
 

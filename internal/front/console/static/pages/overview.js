@@ -99,7 +99,7 @@ function verdict(o, page) {
 }
 
 const away = { dead: 'is dead', silent: 'does not answer', alone: 'hears no majority' };
-const named = { down: 'down', read_only: 'read-only', at_risk: 'at risk' };
+const named = { down: 'down', leader_unreachable: 'not available through this node', read_only: 'read-only', at_risk: 'at risk' };
 const perPartition = { one_copy: 'down to one copy', one_zone: 'down to one zone', unknown: 'at an unknown risk' };
 
 function reason(r) {
