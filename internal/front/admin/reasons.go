@@ -32,7 +32,8 @@ func (h *Health) reasons(l *looks) {
 		verdict = Critical
 	}
 	h.addReason(verdict, "down", h.Counts.Down, "%s", h.whyDown(l))
-	h.addReason(Degraded, "leader_unreachable", h.Counts.Unreachable, "they are not available through node %d", h.self())
+	h.addReason(Degraded, "leader_unreachable", h.Counts.Unreachable,
+		"node %d does not hear their leaders, which have not been declared failed", h.self())
 	for _, c := range h.Causes {
 		h.addReason(Degraded, c.Kind, one(c.Kind != causeProbation), "%s", c.Text)
 	}
