@@ -304,3 +304,20 @@ func TestSuspicionOfAnEarlierRunDoesNotHideACut(t *testing.T) {
 		t.Error("node 1 does not see that only its link to node 3 is cut")
 	}
 }
+
+func TestPeerIsUnstableAfterItsThirdOutage(t *testing.T) {
+	c := newTestCluster(3)
+	c.nodes[0].Peer(c.now, 3).outages = outages{} // its wait for the first registration is no outage
+	for outage := range 4 {
+		c.cluster.Nodes[2].Alive = false
+		c.run(core.Second)
+		c.cluster.Nodes[2].Alive = true
+		c.run(core.Second)
+		if got := c.nodes[0].Unstable(c.now, 3); got != (outage == 3) {
+			t.Errorf("after %d outages: unstable is %v", outage, got)
+		}
+	}
+	if c.run(probationFirst); c.nodes[0].Unstable(c.now, 3) {
+		t.Error("still unstable after a probation")
+	}
+}

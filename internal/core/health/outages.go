@@ -12,7 +12,7 @@ const (
 // outages is the history of a peer's fences.
 type outages struct {
 	count  int
-	down   bool
+	up     bool      // false also before it has first registered
 	downAt core.Time // when it was last seen fenced
 }
 
@@ -26,10 +26,10 @@ func (d *Detector) countOutages(now core.Time, c Cluster) {
 		if now-o.downAt > outageMemory {
 			o.count = 0
 		}
-		if down && !o.down {
+		if down && o.up {
 			o.count++
 		}
-		if o.down = down; down {
+		if o.up = !down; down {
 			o.downAt = now
 		}
 	}
