@@ -53,6 +53,9 @@ type Health struct {
 	Unreachable []NodeID
 	// Isolated is set while it lacks two-way contact with a majority of the metadata voters.
 	Isolated bool
+	// Reconnecting is set while it lacks contact with a node just after one of them has returned. It is
+	// not known yet whether their link is cut.
+	Reconnecting bool
 	// LoneMetadata is set while it leads the metadata and commits with a witness's vote. Until the other
 	// voters have caught up, none of them can be elected.
 	LoneMetadata bool

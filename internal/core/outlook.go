@@ -10,7 +10,7 @@ type Outlook struct {
 	layout   Layout
 	nodes    int  // that store messages
 	alone    bool // the asked node reaches no majority
-	unheard  bool // a node counts as alive, but has not reported to the asked node since they last connected
+	unheard  bool // a node counts as alive, but it is not known yet whom it reaches
 	cuts     bool // some running nodes cannot reach each other
 }
 
@@ -56,7 +56,7 @@ func NewOutlook(nodes []NodeInfo) *Outlook {
 			stalled: h.Disk == DiskStalled, full: h.Disk == DiskFull, cramped: n.Cramped, reported: h.Reported, cut: h.Unreachable,
 			lone: h.LoneMetadata}
 		o.disks[n.Disk] = v
-		o.unheard = o.unheard || !n.Self && n.Reachable() && !h.Reported && n.Newest >= healthReportsSince
+		o.unheard = o.unheard || h.Reconnecting || !n.Self && n.Reachable() && !h.Reported && n.Newest >= healthReportsSince
 		o.cuts = o.cuts || len(v.cut) > 0
 		if !n.Witness {
 			o.nodes++

@@ -27,6 +27,7 @@ func beatFields(b *core.Beat, c *wire.Coder) {
 	c.Flag(17, &b.WantsRelay)
 	wire.List(c, 18, &h.OneWay, nodeField)
 	c.Flag(19, &h.LoneMetadata)
+	c.Flag(20, &h.Reconnecting)
 }
 
 func nodeField(n *core.NodeID, c *wire.Coder) { wire.Int(c, 1, n) }

@@ -17,7 +17,7 @@ func (d *Detector) judgeConnections(now core.Time, c Cluster) {
 	r.Isolated = len(c.Voters) > 0 && !majority(c.Voters, func(n core.NodeID) bool {
 		return n == d.self || d.inContact(now, d.lookup(n))
 	})
-	r.Unheard, r.OneWay, r.Unreachable = nil, nil, nil
+	r.Unheard, r.OneWay, r.Unreachable, r.Reconnecting = nil, nil, nil, false
 	for _, p := range d.peers {
 		i := slices.IndexFunc(c.Nodes, func(n core.NodeInfo) bool { return n.Node == p.node })
 		if !d.audible(now, p) && (i < 0 || !c.Nodes[i].Removed) {
@@ -35,6 +35,10 @@ func (d *Detector) judgeConnections(now core.Time, c Cluster) {
 			p.cutAt = now
 		case now-p.cutAt >= cutConfirm:
 			r.Unreachable = append(r.Unreachable, p.node)
+		}
+		returned := p.apartAt != now && p.apartAt != 0 && now-p.apartAt <= 2*d.timeout
+		if returned && !d.inContact(now, p) && !p.gone && !p.failed && !slices.Contains(r.Unreachable, p.node) {
+			r.Reconnecting = true
 		}
 	}
 }

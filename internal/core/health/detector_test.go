@@ -321,3 +321,17 @@ func TestPeerIsUnstableAfterItsThirdOutage(t *testing.T) {
 		t.Error("still unstable after a probation")
 	}
 }
+
+func TestCutIsNotReportedAsHealthyWhileANodeReturns(t *testing.T) {
+	c := newTestCluster(3)
+	c.drop(1, 3)
+	c.drop(3, 1)
+	c.cluster.Nodes[2].Alive = false
+	c.run(2 * core.Second)
+	c.cluster.Nodes[2].Alive = true
+	for range 30 {
+		if c.run(beat); c.nodes[0].report.Reconnecting == (len(c.nodes[0].report.Unreachable) > 0) {
+			t.Fatalf("want either a cut or a doubt, got %+v", c.nodes[0].report)
+		}
+	}
+}

@@ -19,21 +19,22 @@ const (
 
 // verdict is the part of a node's report that others act on.
 type verdict struct {
-	reported, isolated, demoted, lone bool
-	disk                              core.DiskState
-	penalty                           int
-	unreachable                       []core.NodeID
-	cramped                           bool // of a reachable peer
+	reported, isolated, demoted, lone, reconnecting bool
+	disk                                            core.DiskState
+	penalty                                         int
+	unreachable                                     []core.NodeID
+	cramped                                         bool // of a reachable peer
 }
 
 func verdictOf(h *core.Health) verdict {
 	return verdict{reported: h.Reported, isolated: h.Isolated, demoted: h.Demoted, disk: h.Disk, penalty: h.Penalty,
-		unreachable: h.Unreachable, lone: h.LoneMetadata}
+		unreachable: h.Unreachable, lone: h.LoneMetadata, reconnecting: h.Reconnecting}
 }
 
 func (v *verdict) equal(o *verdict) bool {
 	return v.reported == o.reported && v.isolated == o.isolated && v.demoted == o.demoted && v.disk == o.disk &&
-		v.penalty == o.penalty && v.cramped == o.cramped && v.lone == o.lone && slices.Equal(v.unreachable, o.unreachable)
+		v.penalty == o.penalty && v.cramped == o.cramped && v.lone == o.lone &&
+		v.reconnecting == o.reconnecting && slices.Equal(v.unreachable, o.unreachable)
 }
 
 // condition is what this node has last acted on and shown.
