@@ -28,12 +28,13 @@ type replicaSet struct {
 	dataVoters int           // Raft: replicas with messages that may vote, at most
 	witnessed  bool          // a witness votes
 	lone       bool          // see Survey.Lone
+	deposed    bool          // the node that the metadata names as the leader says that it is not
 	reported   bool          // the leader's progress is known
 }
 
 // replicaSet combines the metadata of a stream with its leader's survey. It appends to buf.
 func (o *Outlook) replicaSet(s *Stream, leader *Survey, buf []replicaView) replicaSet {
-	set := replicaSet{Stream: s, reported: leader != nil && leader.Leads}
+	set := replicaSet{Stream: s, reported: leader != nil && leader.Leads, deposed: leader != nil && !leader.Leads}
 	led := false
 	for _, m := range s.Members {
 		v := o.node(m.Disk)

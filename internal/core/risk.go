@@ -148,10 +148,16 @@ func (c scenario) loses(s *replicaSet) Loss {
 	default:
 		loss = c.inSyncLoss(s)
 	}
-	if !c.Majority() || s.Changing {
+	if !c.Majority() || s.Changing || s.mayHaveShrunk() {
 		return max(loss, LosesUnknown) // the replicas or the rule may have changed without this node's knowledge
 	}
 	return loss
+}
+
+// mayHaveShrunk reports whether there are signs that the in-sync set in the asked node's metadata is out of date.
+func (s *replicaSet) mayHaveShrunk() bool {
+	hidden := s.count(func(r *replicaView) bool { return r.hidden && !r.heard }) > 0
+	return s.Policy.Commit == CommitInSync && !s.reported && (s.deposed || hidden)
 }
 
 // spansMinZones reports whether the failed replicas alone satisfy the stream's minimum of zones.

@@ -100,6 +100,7 @@ func TestForecast(t *testing.T) {
 			progress(voter(1), voter(2), voter(3)), ids{1}, Stopped, LosesNothing, false},
 		{"a link may be cut", 3, quorum, changes{func(w *world) { w.nodes[2].Health.Reconnecting = true }},
 			quiesced, ids{1}, Serving, LosesNothing, true},
+		{"the leader has changed", 3, mirror, nil, &Survey{}, ids{2}, Serving, LosesUnknown, true},
 		{"learners do not vote", 5, Majority(5), changes{outOfSync(4), outOfSync(5)},
 			progress(voter(1), voter(2), voter(3), learner(4), learner(5)), ids{1}, Serving, LosesNothing, false},
 		{"only voter fails", 3, quorum, changes{outOfSync(2), outOfSync(3)},
