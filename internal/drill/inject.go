@@ -177,7 +177,7 @@ func (s *series) arrange(ctx context.Context) error {
 }
 
 // settleMax is how long arrange waits for all nodes to see the leaders before it moves them again.
-const settleMax = 3 * time.Second
+const settleMax = 12 * time.Second
 
 // moveLeaders moves all leaderships and clients to their seats.
 func (s *series) moveLeaders(ctx context.Context) error {
