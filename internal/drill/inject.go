@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -337,7 +338,8 @@ func (s *series) recovered(ctx context.Context, heal time.Duration) error {
 		return err
 	}
 	for _, t := range s.track {
-		for (t.p.ledger.LastAck() < heal || t.p.ledger.Behind(awayFor/2)) &&
+		mayLose := t.p.consumers && slices.Contains(t.m.MayLose, s.fault) // then a consumer may never catch up
+		for (t.p.ledger.LastAck() < heal || !mayLose && t.p.ledger.Behind(awayFor/2)) &&
 			s.now() < heal+answerMax && ctx.Err() == nil {
 			sleep(ctx, backOffMax)
 		}
