@@ -87,11 +87,21 @@ func (c scenario) service(s *replicaSet) Service {
 		if r == leader || !commits || !c.stores(r) || !r.inSync && s.Policy.Election != ElectAny || !c.leased(r.nodeView) {
 			continue
 		}
+		if s.witnessed && s.lone && !r.complete || c.blocksTransfer(s, r) {
+			continue // in the first case the witness has entries that it lacks
+		}
 		if best = max(best, c.ledBy(s, r, commits)); best == Serving {
 			return Electing
 		}
 	}
 	return best
+}
+
+// blocksTransfer reports whether the leader keeps running, and cannot reach a replica to transfer its leadership.
+func (c scenario) blocksTransfer(s *replicaSet, to *replicaView) bool {
+	return s.count(func(r *replicaView) bool {
+		return r.id == s.Leader && c.joined(r.nodeView) && !c.connected(r.nodeView, to.nodeView)
+	}) > 0
 }
 
 // ledBy returns the service of a stream under a leader. Removing a replica from the in-sync set needs the metadata.
