@@ -121,6 +121,9 @@ func (m *Mode) brokenDuring(fault string, in *Injection) (what []string) {
 	if o != nil && fault != "disk-slow-all" && o.Named == 0 {
 		what = append(what, "status did not name the cause")
 	}
+	if m.Unconfirmed && (faultNamed(fault).Zone || fault == "cut-inbound") {
+		return what // nothing tells the producer that it sends to a lost leader
+	}
 	if m.failsOver() && !in.Impact.Publishing {
 		what = append(what, "publishers stopped")
 	}

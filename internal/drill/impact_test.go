@@ -69,6 +69,8 @@ func TestBrokenPromisesDuringPartialFaultsAreReported(t *testing.T) {
 		{"amqp-quorum", "disk-stall", healthy, Observation{}, "status did not name the cause"},
 		{"amqp-quorum", "cut-pair", measureImpact(sends, nil, tenSecondFault), named, "consumers stopped"},
 		{"kafka-insync", "zone-loss", measureImpact(nil, deliveries, tenSecondFault), named, "publishers stopped"},
+		{"kafka-acks0", "zone-loss", measureImpact(sends, nil, tenSecondFault), named, ""},
+		{"kafka-acks0", "disk-stall", measureImpact(sends, nil, tenSecondFault), named, "consumers stopped"},
 		{"amqp-classic", "disk-stall", measureImpact(nil, nil, tenSecondFault), named, ""},
 		{"amqp-quorum", "disk-slow-all", healthy, Observation{}, ""},
 		{"amqp-quorum", "disk-slow-all", healthy, Observation{Moves: 1}, "leaders moved although all disks were equally slow"},

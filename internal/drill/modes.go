@@ -75,6 +75,8 @@ type Mode struct {
 	Refuses    bool     // with a copy away it must refuse, and write nothing
 	Transacts  bool     // what was aborted is what is counted as refused
 
+	Unconfirmed bool // the producer gets no responses
+
 	Judged  bool // its gaps have goals
 	Patient bool // a killed node stays away until these clients go on without it
 	Dead    bool // clients are connected to the node that is broken: what they held may come late, flagged
@@ -134,7 +136,7 @@ var Modes = []Mode{
 	{Name: "kafka-acks1", Says: "Kafka, rf 3, acks=1", Copies: 3, MayRepeat: true,
 		MayLose: withFailovers("kill", "pause", "cut", "reset", "kill-all", "power", "power-one"),
 		open:    func() workload { return &kafkaLoad{acks: "1"} }},
-	{Name: "kafka-acks0", Says: "Kafka, rf 3, acks=0", Copies: 3, MayRepeat: true,
+	{Name: "kafka-acks0", Says: "Kafka, rf 3, acks=0", Copies: 3, Unconfirmed: true, MayRepeat: true,
 		MayLose: withFailovers("disk-slow", "kill", "pause", "term", "cut", "reset", "kill-all", "power", "power-one"),
 		open:    func() workload { return &kafkaLoad{acks: "0"} }},
 	{Name: "kafka-min1", Says: "Kafka, rf 3, min.insync.replicas 1, acks=all, idempotent", Copies: 3,
