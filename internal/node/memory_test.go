@@ -22,8 +22,9 @@ func TestStalledFollowerBoundsItsBacklogAndCatchesUp(t *testing.T) {
 			sent++
 			sick.Log().Append([]core.Append{{Stream: id, To: to, Token: uint64(sent),
 				Records: []core.Record{{Stamp: -1, Value: make([]byte, size)}}}})
+			// One at a time: under the race detector, a burst of this size stops the nodes for seconds.
+			eventually(t, "it is acknowledged", func() bool { n, _ := to.count(); return n == sent })
 		}
-		eventually(t, "all are acknowledged", func() bool { n, _ := to.count(); return n == sent })
 	}
 	caughtUp := func(end core.Offset) {
 		for _, id := range streams {

@@ -127,7 +127,7 @@ func (s *Shard) logVerdict(was, now *verdict) {
 	if len(now.unreachable) > 0 && !slices.Equal(now.unreachable, was.unreachable) {
 		s.note(4, "node is partially connected", "unreachable", now.unreachable)
 	}
-	if now.penalty == 0 && was.penalty > 0 {
+	if now.penalty == 0 && was.penalty > 0 && now.disk == core.DiskHealthy {
 		s.note(0, "probation ended; node may lead again")
 	}
 }
