@@ -43,9 +43,14 @@ func (c *Conn) onlyAsksRoutes() bool {
 	return c.askedRoute && !c.registered && c.client == "" && c.taken == 0 && len(c.reads) == 0
 }
 
-// stranded reports whether a producer waits for the outcome of s, which this node cannot learn.
+// stranded reports whether a producer waits for the outcome of s, which this node cannot learn. A master that
+// no other node can replace does know it: the message is stored, and the send ends with FLUSH_SLAVE_TIMEOUT.
 func (s *send) stranded(r *front.Reach) bool {
-	return s.queue != nil && s.then == nil && !r.Serves(s.queue.Stream.Load())
+	if s.queue == nil || s.then != nil {
+		return false
+	}
+	st := s.queue.Stream.Load()
+	return st != nil && st.Policy.Election != core.ElectNone && !r.Serves(st)
 }
 
 func (c *Conn) strandedPulls(now core.Now, r *front.Reach) (stranded []*pull) {
