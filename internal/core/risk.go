@@ -204,7 +204,11 @@ func (c scenario) raftLoss(s *replicaSet) Loss {
 
 // inSyncLoss is loses for the other modes, where every in-sync replica has all that was committed.
 func (c scenario) inSyncLoss(s *replicaSet) Loss {
-	whole := func(r *replicaView) bool { return r.inSync && c.keeps(r) && !r.damaged }
+	whole := func(r *replicaView) bool {
+		// A replica that is down or has fallen behind may have lost its unflushed messages in a power cut.
+		kept := s.Policy.Flush == FlushEach || s.Policy.Commit == CommitLeader || r.up && r.complete
+		return r.inSync && c.keeps(r) && !r.damaged && kept
+	}
 	follows := func(r *replicaView) bool { return whole(r) && r.up && !r.stalled && !r.full && !r.lagging }
 	failing := s.count(func(r *replicaView) bool { return r.inSync && r.up && c.fails(r.nodeView) })
 	switch {

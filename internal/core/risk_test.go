@@ -103,6 +103,7 @@ func TestForecast(t *testing.T) {
 		{"the leader has changed", 3, mirror, nil, &Survey{}, ids{2}, Serving, LosesUnknown, true},
 		{"stalled leader cannot reach its successor", 3, Mirror(2, FlushEach), changes{disk(1, DiskStalled), cut(2, 1)},
 			quiesced, nil, Stopped, LosesNothing, false},
+		{"unflushed replica is down", 3, InSync(2, 2, FlushLazy), changes{dead(2)}, quiesced, ids{1}, Stopped, LosesLatest, false},
 		{"learners do not vote", 5, Majority(5), changes{outOfSync(4), outOfSync(5)},
 			progress(voter(1), voter(2), voter(3), learner(4), learner(5)), ids{1}, Serving, LosesNothing, false},
 		{"only voter fails", 3, quorum, changes{outOfSync(2), outOfSync(3)},
