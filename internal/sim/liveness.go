@@ -87,6 +87,10 @@ func (l *liveness) stir() bool {
 	w.Run(w.between(core.Second, 3*core.Second))
 	l.heal()
 	if !l.recovered {
+		// Metadata that only one node and a witness have does not survive that node.
+		for end := w.now + 10*core.Second; w.witness != 0 && w.now < end && !l.metadataReplicated(); {
+			w.Run(20 * core.Millisecond)
+		}
 		return true
 	}
 	w.Run(core.Second)
@@ -99,6 +103,13 @@ func (l *liveness) stir() bool {
 	l.subjects[w.rng.IntN(meteredStreams)].rests = w.chance(30) // an idle stream meets the fault
 	w.Run(w.between(0, core.Second))
 	return l.awaitHealth(90*core.Second, "after the random faults")
+}
+
+// metadataReplicated reports whether all nodes are members, and the metadata does not depend on a witness's vote.
+func (l *liveness) metadataReplicated() bool {
+	return l.allMembers() && !slices.ContainsFunc(l.w.Nodes, func(n *Node) bool {
+		return slices.ContainsFunc(n.sh.Digests(), func(d shard.Digest) bool { return d.Stream == core.CatalogStream && d.Lone })
+	})
 }
 
 func (r *runner) setResting(rests bool) {
