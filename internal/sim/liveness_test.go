@@ -52,6 +52,18 @@ func TestSeedsStayAvailableUnderPermanentFaults(t *testing.T) {
 	}
 }
 
+func TestRareCombinationsOfFaultsStayAvailable(t *testing.T) {
+	t.Parallel()
+	for seed, what := range map[uint64]string{
+		1187: "a witness that hears the leader, but is not heard",
+		1704: "two nodes that notice the same flapping link one after the other",
+	} {
+		if rep := RunLiveness(seed, Variant{}); len(rep.Broken) > 0 {
+			t.Errorf("%s (seed %d): %s", what, seed, rep.Broken[0])
+		}
+	}
+}
+
 func TestSeedsConfirmWhatStatusPredicts(t *testing.T) {
 	t.Parallel()
 	var all Accuracy

@@ -89,9 +89,12 @@ func (c *group) feedWitness(f *witnessProgress, most core.Index, needed bool) {
 	}
 	if f.waitAt != 0 {
 		f.next = f.match + 1 // what was sent may be lost
+		// A witness that is not heard cannot help to commit, and more entries would only make it refuse its
+		// vote to the other replicas.
+		most = min(most, f.sent)
 	}
 	prev := min(f.next, c.tail.Last()+1) - 1
-	if prev == f.match && f.match >= most && f.told >= min(c.committed, f.match) {
+	if f.waitAt == 0 && prev == f.match && f.match >= most && f.told >= min(c.committed, f.match) {
 		return
 	}
 	m := &core.Replicate{Type: core.RepAppend, From: c.cfg.Self, To: f.disk, Epoch: c.epoch(), Index: prev}

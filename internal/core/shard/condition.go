@@ -17,6 +17,10 @@ const (
 	statsShownEvery   = 15 * core.Second
 )
 
+// settleTime is how long the verdicts must be unchanged before a leadership moves between two nodes that
+// both have a small penalty. Nodes notice the same broken link at slightly different times.
+const settleTime = 600 * core.Millisecond
+
 // verdict is the part of a node's report that others act on.
 type verdict struct {
 	reported, isolated, demoted, lone, reconnecting bool
@@ -40,7 +44,8 @@ func (v *verdict) equal(o *verdict) bool {
 // condition is what this node has last acted on and shown.
 type condition struct {
 	own       verdict
-	penalized bool // some node has a penalty, or a reachable peer is low on space
+	penalized bool      // some node has a penalty, or a reachable peer is low on space
+	settledAt core.Time // see settleTime; 0 once the leaderships have been reviewed
 	shownAt   core.Time
 	woken     int          // quiesced groups that were due for a transfer since the last beat
 	loads     []clientLoad // to redirect if the disk stalls
@@ -55,6 +60,10 @@ func (s *Shard) evaluateHealth() {
 	s.out.ProbeDisk = s.out.ProbeDisk || s.detector.WantsProbe(s.now.Mono)
 	s.detector.SetLoneMetadata(s.agreed.leads && s.agreed.rep.Status().Lone)
 	s.redirectLoads()
+	if at := s.condition.settledAt; at != 0 && s.now.Mono >= at {
+		s.condition.settledAt = 0
+		s.reviewLeaderships()
+	}
 	if v, was := verdictOf(s.ownHealth()), s.condition.own; !v.equal(&was) {
 		s.condition.own = v
 		s.logVerdict(&was, &v)
@@ -92,6 +101,7 @@ func (s *Shard) verdictsChanged() {
 	s.condition.penalized = s.condition.own.penalty > 0 ||
 		slices.ContainsFunc(s.order, func(p *peer) bool { return p.verdict.penalty > 0 || p.verdict.cramped })
 	if was || s.condition.penalized {
+		s.condition.settledAt = s.now.Mono + settleTime
 		s.reviewLeaderships()
 	}
 	s.showNodes()

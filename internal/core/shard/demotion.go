@@ -88,6 +88,9 @@ func (s *Shard) fitterMembers(c *copyOf) (fitter []core.Member) {
 		if own < health.PenaltyRelapsed && s.detector.Unstable(s.now.Mono, m.Node) {
 			continue // this leader works, and that one is likely to fail again
 		}
+		if own < health.PenaltyRelapsed && s.penaltyOf(m.Node) > 0 && s.now.Mono < s.condition.settledAt {
+			continue
+		}
 		fitter = append(fitter, m)
 	}
 	return fitter
