@@ -92,7 +92,7 @@ func (d *Detector) Paused(now, duration core.Time) {
 
 // Heartbeat records a peer's heartbeat and the report in it.
 func (d *Detector) Heartbeat(now core.Time, p *Peer, report *core.Health) {
-	p.heard, p.beatAt, p.report = now, now, *report
+	p.heard, p.beatAt, p.report, p.introduced = now, now, *report, true
 	if report.Reported {
 		p.flushes.add(now, flushCost(&report.Stats))
 	}

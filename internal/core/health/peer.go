@@ -34,7 +34,7 @@ type Peer struct {
 	outages   outages
 	suspicion map[core.NodeID]core.Incarnation // the run that each other node suspects
 
-	silent, gone, failed bool
+	silent, gone, failed, introduced bool
 }
 
 // Heard records that a message from the peer has arrived.
@@ -67,6 +67,10 @@ func (p *Peer) Report() *core.Health {
 	return &p.report
 }
 
+// Introduced reports whether the peer has sent a heartbeat on this connection. Until then its
+// report is empty, like that of a healthy node of an earlier release.
+func (p *Peer) Introduced() bool { return p.introduced }
+
 var noReport core.Health
 
 // Connected records a new connection to a run of the peer, and reports whether that withdraws a
@@ -81,6 +85,7 @@ func (p *Peer) Connected(now core.Time, run core.Incarnation) (withdrawn bool) {
 // Expect starts the failure timeout for a run of the peer, which need not be connected.
 func (p *Peer) Expect(now core.Time, run core.Incarnation) {
 	p.run, p.heard, p.beatAt, p.oneWayAt = run, now, now, 0
+	p.introduced = false
 	p.silent, p.gone, p.report, p.flushes = false, false, core.Health{}, history{}
 }
 

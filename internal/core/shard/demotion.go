@@ -100,7 +100,7 @@ func (s *Shard) fitterMembers(c *copyOf) (fitter []core.Member) {
 // The leader of the metadata need not be registered yet.
 func (s *Shard) mayTakeOver(c *copyOf, m core.Member) bool {
 	i := slices.IndexFunc(s.machine.Nodes(), func(n core.NodeInfo) bool { return n.Disk == m.Disk })
-	if i < 0 || !m.InSync || m.Disk == s.cfg.Self.Disk || !s.canFlush(m.Node) {
+	if i < 0 || !m.InSync || m.Node == s.cfg.Self.Node || !s.canFlush(m.Node) || !s.peers[m.Node].Introduced() {
 		return false
 	}
 	n := &s.machine.Nodes()[i]
