@@ -22,7 +22,7 @@ var kafkaTools = tools{"testdata/kafka-tools.script", "testdata/kafka-tools.txt"
 	{regexp.MustCompile(`[\w-]{22}( +/HOST)`), `ID$1`},
 	{regexp.MustCompile(`(records_consumed","count":)\d+`), `${1}N`},
 	{regexp.MustCompile(`("partition":\d+),("topic":"[^"]*")`), `$2,$1`}, // in the order in which Java lists its getters
-	{regexp.MustCompile(`^\s*(at |\w+\(\d+\): |trine\.mode=).*`), ``},
+	{regexp.MustCompile(`^\s*(at |\w+\(\d+\): |trine\.(mode|min\.zones)=).*`), ``},
 }}
 
 // TestKafkasOwnTools runs a script of Kafka's command line tools, which must print what they print of
