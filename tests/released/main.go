@@ -32,7 +32,7 @@ func features() (all []feature) {
 	all = append(all, kafkaFeatures...)
 	all = append(all, coordinatedFeatures...)
 	all = append(all, rocketFeatures...)
-	all = append(all, liteTopics, storedSettings)
+	all = append(all, liteTopics, storedSettings, minZones, failureTimeout)
 	return append(all, packed) // the last: it moves what the others wrote
 }
 
