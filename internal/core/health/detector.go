@@ -78,7 +78,7 @@ func (d *Detector) ForgetSuspicionsOf(n core.NodeID) {
 }
 
 // Paused records that this process did not run for a while. What peers sent meanwhile may still be
-// unread, and a flush may have finished unnoticed, so the pause counts against nobody.
+// unread, and a flush may have finished unnoticed, so no node is blamed for the pause.
 func (d *Detector) Paused(now, duration core.Time) {
 	for _, p := range d.peers {
 		p.heard = min(p.heard+duration, now)

@@ -13,7 +13,7 @@ const (
 	// doubtPast is how long after the failure timeout a peer is still doubted. A peer that has
 	// not been declared failed by then is running, although this node cannot reach it.
 	doubtPast = 2 * core.Second
-	// heartbeatTimeouts is for how many failure timeouts other messages may stand in for
+	// heartbeatTimeouts is for how many failure timeouts other messages may replace
 	// heartbeats. A busy node may read them late, but a peer that sends none makes no progress.
 	heartbeatTimeouts = 3
 )

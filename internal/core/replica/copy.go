@@ -193,7 +193,7 @@ type Config struct {
 	Witness bool
 	// Failed says whether a disk's node is declared failed; nil: none is.
 	Failed func(core.DiskID) bool
-	// Exclusion says whether a leader should do without a follower, under Raft by using a witness; nil: never.
+	// Exclusion reports whether a leader should do without a follower, under Raft by using a witness; nil: never.
 	// After its answer has changed the caller asks for Ready, and calls Reconnected for a
 	// follower that is no longer suspended.
 	Exclusion func(core.StreamID, core.DiskID) Exclusion

@@ -33,7 +33,7 @@ func (s *Shard) canFlush(n core.NodeID) bool {
 	return s.living(n) && s.detector.Of(n).Disk < core.DiskFull
 }
 
-// hasSpace reports whether a node has room for more messages.
+// hasSpace reports whether a node has disk space for more messages.
 func (s *Shard) hasSpace(n core.NodeID) bool {
 	if n == s.cfg.Self.Node {
 		return !s.cramped

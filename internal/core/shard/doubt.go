@@ -1,6 +1,6 @@
 package shard
 
-// Doubt decides nothing: clients that ask where to go are told of other nodes. A node that hears no
+// Doubt decides nothing: clients that ask for a node are sent to others. A node that hears no
 // majority, or has lost its lease, doubts itself and no other node.
 
 // forgiveLateness tells the failure detector when this process was stopped or had no processor.
