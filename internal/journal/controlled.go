@@ -47,7 +47,7 @@ type diskControl struct {
 
 func (c *diskControl) load() error {
 	now := time.Now()
-	c.loaded.Store(&now)
+	defer c.loaded.Store(&now) // last, so that no other caller takes the old delay for current
 	b, err := os.ReadFile(c.name)
 	if err != nil {
 		return fmt.Errorf("read disk fault file: %w", err)
