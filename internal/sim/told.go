@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"trine/internal/core"
 )
 
@@ -38,6 +39,9 @@ func (r *runner) honest() {
 			if i := n.info(o.ID); i.Reachable() != o.runs() {
 				r.fail(Misled, "node %d shows node %d, which runs: %v, as %+v", n.ID, o.ID, o.runs(), i)
 			}
+		}
+		if slices.ContainsFunc(n.Infos, func(i core.NodeInfo) bool { return i.Health.Demoted }) {
+			continue // a node on probation is rightly kept out of the in-sync sets
 		}
 		judge := core.NewOutlook(n.Infos)
 		for _, s := range r.subjects {
