@@ -24,7 +24,7 @@ func TestMessagesLiveAsLongWhenAnotherClockLeads(t *testing.T) {
 		for _, skew := range []core.Stamp{60_000, -60_000} {
 			w, st := ruled(t, p, 10_000)
 			w.Nodes[0].skew = skew
-			w.Run(10 * core.Second) // the others know it
+			w.Run(10500 * core.Millisecond) // the others know it after two windows, each of up to 5 s and a heartbeat
 			began := w.Now()
 			wall := w.Nodes[0].now().Wall
 			for _, r := range []core.Record{{}, {Expires: core.ExpiresIn(wall, 7_000)}, {NotBefore: wall + 8_500}} {
