@@ -17,7 +17,7 @@ type Row struct {
 	Mode    string         `json:"mode"`
 	Fault   string         `json:"fault"`
 	Layouts []string       `json:"layouts"`
-	Rate    int            `json:"rate"` // of this mode, messages a second
+	Rate    int            `json:"rate"` // of this mode, in messages per second
 	Runs    int            `json:"runs"`
 	Valid   int            `json:"valid"`
 	Gap     time.Duration  `json:"gap_p50_ns"` // of the runs' longest gaps

@@ -158,7 +158,7 @@ func (c *socket) work(b []byte) (replaced bool) {
 	return replaced
 }
 
-// paceNow says whether more may be read now. Lock held.
+// paceNow reports whether more may be read now. Lock held.
 func (c *socket) paceNow() Pace {
 	switch {
 	case c.owed > 0 && c.s.o.Budget.stops(c):
@@ -173,7 +173,7 @@ func (c *socket) paceNow() Pace {
 	return Flowing
 }
 
-// ended gives the reason of the connection's end from what reading it gave.
+// ended returns why the connection ended, given the error from reading it.
 func (c *socket) ended(err error) error {
 	c.Lock()
 	defer c.Unlock()

@@ -307,7 +307,7 @@ func TestSuspicionOfAnEarlierRunDoesNotHideACut(t *testing.T) {
 
 func TestPeerIsUnstableAfterItsThirdOutage(t *testing.T) {
 	c := newTestCluster(3)
-	c.nodes[0].Peer(c.now, 3).outages = outages{} // its wait for the first registration is no outage
+	c.nodes[0].Peer(c.now, 3).outages = outages{} // its wait for the first registration does not count as an outage
 	for outage := range 4 {
 		c.cluster.Nodes[2].Alive = false
 		c.run(core.Second)

@@ -76,7 +76,7 @@ func (s *Shard) sendProposal(p *proposal) {
 	}
 }
 
-// catalogLeader gives whom to send commands to: the leader as this node knows it, else its relay, or,
+// catalogLeader returns the node to send commands to: the leader as this node knows it, else its relay, or,
 // while it is no member yet, any node it can reach.
 func (s *Shard) catalogLeader() core.NodeID {
 	if n := s.directLeader(); n != 0 && n != s.cfg.Self.Node {
@@ -102,7 +102,7 @@ func (s *Shard) catalogLeader() core.NodeID {
 
 func (s *Shard) appendCommand(data []byte) error {
 	e := []core.Entry{{Kind: core.EntryCatalog, Data: data}}
-	if id, ok := catalog.Fences(&e[0]); ok && !s.grantor.MayFence(s.now.Mono, id) { // an operator ends a run that lives
+	if id, ok := catalog.Fences(&e[0]); ok && !s.grantor.MayFence(s.now.Mono, id) { // an operator removes a running node
 		return core.Fail("change the catalog", core.Unavailable, "node %d may have a lease yet", id.Node)
 	}
 	err := s.agreed.rep.Propose(s.now.Mono, e)

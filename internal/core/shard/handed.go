@@ -9,7 +9,7 @@ import (
 // lent brings what another node's queue lends to consumers of this one.
 //
 // A node whose lease is over may have been held dead, and what it was lent given to
-// others: it takes no lend then, and asks again once it has its lease. The same applies to
+// others: it accepts no delivery then, and asks again once it has its lease. The same applies to
 // what arrives from a leader with which it has lost contact: that may have been under way for long.
 func (s *Shard) lent(p *peer, m *core.Lends) {
 	if t := s.targets[m.Stream]; t != nil && (!s.sure() || p.Silent()) {

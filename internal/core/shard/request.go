@@ -62,7 +62,7 @@ func (s *Shard) responded(p *peer, r *core.Response) {
 	q.done(r)
 }
 
-// dropRequests gives up what a node was asked: all, or only what another may answer by now.
+// dropRequests fails the open requests to a node: all, or only those that another node can answer.
 func (s *Shard) dropRequests(p *peer, all bool) {
 	for _, id := range slices.Sorted(maps.Keys(s.requests)) {
 		if q := s.requests[id]; q != nil && q.to == p.node && (all || mayTurn(q.body)) {
