@@ -25,6 +25,14 @@ func (p *Plant) nodes(ns []core.NodeInfo) []core.NodeInfo {
 // honest looks whether every node that runs knows who else does, and says of the streams what
 // is so while all nodes are well.
 func (r *runner) honest() {
+	// A node on probation is kept out of the in-sync sets, and must be back in them soon after it.
+	demoted := func() bool {
+		return slices.ContainsFunc(r.w.Nodes, func(n *Node) bool { return n.runs() && n.info(n.ID).Health.Demoted })
+	}
+	if demoted() {
+		r.w.Until(11*core.Minute, func() bool { return !demoted() })
+		r.w.Run(2 * core.Second)
+	}
 	away := 0
 	for _, o := range r.w.Nodes {
 		if !o.runs() {
@@ -39,9 +47,6 @@ func (r *runner) honest() {
 			if i := n.info(o.ID); i.Reachable() != o.runs() {
 				r.fail(Misled, "node %d shows node %d, which runs: %v, as %+v", n.ID, o.ID, o.runs(), i)
 			}
-		}
-		if slices.ContainsFunc(n.Infos, func(i core.NodeInfo) bool { return i.Health.Demoted }) {
-			continue // a node on probation is rightly kept out of the in-sync sets
 		}
 		judge := core.NewOutlook(n.Infos)
 		for _, s := range r.subjects {
