@@ -23,13 +23,13 @@ test: ## everything that a change must pass, under 20 minutes on two cores
 	./tests/run
 
 race:
-	CGO_ENABLED=1 $(GO) test -race -timeout 20m ./internal/front/... ./internal/node/... ./internal/journal/... ./cmd/...
+	CGO_ENABLED=1 $(GO) test -race -timeout 20m ./internal/front/... ./internal/protocol/... ./internal/admin/... ./internal/node/... ./internal/journal/... ./cmd/...
 
 lint:
 	test -z "$$(gofmt -l bench cmd internal release tests)"
 	$(GO) vet ./...
 	$(GO) tool staticcheck ./...
-	$(GO) test ./internal/layout
+	$(GO) test ./internal/lint
 	./tests/install && ./tests/lint/run
 
 fuzz: ## a minute for each codec
@@ -58,4 +58,4 @@ calm: ## ten minutes while others keep every processor busy: no elections
 	./bench/run calm
 
 year: ## a group of Kafka's that commits every 5 s for a simulated year: disk and loading
-	YEAR=1 $(GO) test -v -timeout 20m -run AllYear ./internal/front/kafka/group
+	YEAR=1 $(GO) test -v -timeout 20m -run AllYear ./internal/protocol/kafka/group

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"trine/internal/front/rocket/rpc/v2"
+	"trine/internal/protocol/rocketmq/proxy/v2"
 )
 
 const (

@@ -40,7 +40,7 @@ func (r *release) licences(to string) error {
 		}
 	}
 	// What the web console has of others is no module of Go's.
-	if err := appendLegal(&all, "lit-html", filepath.Join(r.source, "internal/front/console/static/lit")); err != nil {
+	if err := appendLegal(&all, "lit-html", filepath.Join(r.source, "internal/admin/console/static/lit")); err != nil {
 		return err
 	}
 	return os.WriteFile(to, all.Bytes(), 0o644)

@@ -19,9 +19,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"trine/cmd/trine/term"
-	"trine/internal/front/backup"
-	"trine/internal/front/backup/archive"
+	"trine/internal/admin/backup"
+	"trine/internal/admin/backup/archive"
+	"trine/internal/cli/term"
 )
 
 // backupSuffix is what files in a directory of backups end with.

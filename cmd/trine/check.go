@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"trine/cmd/trine/term"
-	"trine/internal/front/admin"
+	"trine/internal/admin"
+	"trine/internal/cli/term"
 )
 
 // The exit codes of trine check, which are those of monitoring plugins.

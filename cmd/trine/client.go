@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"trine/cmd/trine/remote"
+	"trine/internal/cli/remote"
 )
 
 // client asks a node of Trine's own API.

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"trine/cmd/trine/remote"
+	"trine/internal/cli/remote"
 )
 
 // TestCommandsAskOverTLS: by --http, by TRINE_HTTP, and what is wrong is said.

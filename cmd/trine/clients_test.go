@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"trine/internal/front/survey"
+	"trine/internal/front/monitor"
 )
 
 // TestClientsOfAllProtocolsAreListedAndClosed: with a reason, where the protocol can tell it.
@@ -47,14 +47,14 @@ func TestClientsOfAllProtocolsAreListedAndClosed(t *testing.T) {
 		t.Fatal(err)
 	}
 	sendRocket(t, p.at["broker"], `{"code":105,"opaque":1,"flag":0,"language":"JAVA","version":479,"extFields":{"topic":"t"}}`)
-	list := func(user, query string) map[string]survey.Client {
+	list := func(user, query string) map[string]monitor.Client {
 		t.Helper()
 		w := web{t, w.at}
-		var page survey.Page[survey.Client]
+		var page monitor.Page[monitor.Client]
 		if err := json.Unmarshal([]byte(w.ask(user, "GET", "/api/trine/v1/clients"+query, "", 200)), &page); err != nil {
 			t.Fatal(err)
 		}
-		all := map[string]survey.Client{}
+		all := map[string]monitor.Client{}
 		for _, c := range page.Items {
 			all[string(c.Protocol)] = c
 		}
@@ -75,7 +75,7 @@ func TestClientsOfAllProtocolsAreListedAndClosed(t *testing.T) {
 	if some := list("ann", ""); len(some) != 0 {
 		t.Errorf("ann sees %+v", some)
 	}
-	end := func(c survey.Client) string {
+	end := func(c monitor.Client) string {
 		return "/api/trine/v1/client?" + url.Values{"node": {strconv.Itoa(int(c.Node))}, "id": {c.ID}, "reason": {"maintenance"}}.Encode()
 	}
 	w.ask("ann", "DELETE", end(all["amqp"]), "", 404)
@@ -95,7 +95,7 @@ func TestClientsOfAllProtocolsAreListedAndClosed(t *testing.T) {
 			if ctx.Err() != nil {
 				t.Fatalf("the %s client is connected yet", protocol)
 			}
-			w.ask("guest", "DELETE", end(survey.Client{Node: 5, ID: "77777"}), "", 404) // which asks anew who there is
+			w.ask("guest", "DELETE", end(monitor.Client{Node: 5, ID: "77777"}), "", 404) // which asks anew who there is
 			time.Sleep(10 * time.Millisecond)
 		}
 	}

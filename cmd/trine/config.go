@@ -13,11 +13,11 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"trine/cmd/trine/adopt"
 	"trine/internal/core"
-	amqp "trine/internal/front/amqp/setup"
-	"trine/internal/front/service"
 	"trine/internal/node"
+	"trine/internal/protocol"
+	amqp "trine/internal/protocol/amqp/setup"
+	"trine/internal/server/configimport"
 )
 
 // config is what a node is told, by a TOML file and by flags, which win.
@@ -43,13 +43,13 @@ type config struct {
 	HTTP httpConfig `toml:"http"`
 	TLS  tlsConfig  `toml:"tls"`
 
-	protocols []service.Settings // in the order of protocols; in the file each has a table of its own
+	protocols []protocol.Settings // in the order of protocols; in the file each has a table of its own
 
-	adopted   []*adopt.Line // what became of the variables of other brokers' images
-	unused    []string      // keys of settings without an effect in this role
-	emptyFile bool          // the configuration file contains no settings
-	volatile  bool          // the drill's: what is not flushed is lost with the process
-	faultFile string        // for drills: the file that stalls or slows the disk
+	adopted   []*configimport.Line // what became of the variables of other brokers' images
+	unused    []string             // keys of settings without an effect in this role
+	emptyFile bool                 // the configuration file contains no settings
+	volatile  bool                 // the drill's: what is not flushed is lost with the process
+	faultFile string               // for drills: the file that stalls or slows the disk
 }
 
 // The roles that a process may have.
@@ -150,7 +150,7 @@ func (c *config) flags(f *pflag.FlagSet) {
 
 // load reads a file into c; the flags that were given stand above it.
 func (c *config) load(name string, given *pflag.FlagSet) error {
-	b, err := service.ReadConfig(name)
+	b, err := protocol.ReadConfig(name)
 	if err != nil {
 		return fmt.Errorf("read configuration: %w", err)
 	}
@@ -272,7 +272,7 @@ func (c *config) check() error {
 		return errors.New("--secret-file and --secret-optional are for nodes without --tls-ca: " +
 			"certificates take the secret's place")
 	}
-	if err := c.TLS.check(slices.ContainsFunc(c.listeners(), func(l service.Listener) bool { return l.Secured && *l.At != off })); err != nil {
+	if err := c.TLS.check(slices.ContainsFunc(c.listeners(), func(l protocol.Listener) bool { return l.Secured && *l.At != off })); err != nil {
 		return err
 	}
 	if _, err := c.anonymousFrom(); err != nil {

@@ -10,8 +10,8 @@ import (
 
 	"github.com/pelletier/go-toml/v2"
 
-	"trine/cmd/trine/adopt"
-	"trine/cmd/trine/names"
+	"trine/internal/cli/term"
+	"trine/internal/server/configimport"
 )
 
 // decodeFile reads the text of a configuration file into c. Its errors name the line and the key.
@@ -43,7 +43,7 @@ func (c *config) decodeFile(name string, text []byte) error {
 
 // unresolvedImport returns an error if a file lists settings that trine config import could not convert.
 func unresolvedImport(tree map[string]any) error {
-	entries, _ := tree[adopt.UnresolvedTable].(map[string]any)
+	entries, _ := tree[configimport.UnresolvedTable].(map[string]any)
 	if len(entries) == 0 {
 		return nil
 	}
@@ -52,7 +52,7 @@ func unresolvedImport(tree map[string]any) error {
 		fmt.Fprintf(&list, "\n  %s: %v", name, entries[name])
 	}
 	return fmt.Errorf("the import left settings unresolved; resolve each, then delete its line that starts with %q:%s",
-		adopt.UnresolvedTable, &list)
+		configimport.UnresolvedTable, &list)
 }
 
 func unknownKey(e *toml.DecodeError) error {
@@ -62,7 +62,7 @@ func unknownKey(e *toml.DecodeError) error {
 	hint := ""
 	if _, topLevel := known[last]; topLevel {
 		hint = fmt.Sprintf(": move %s above the first [table]", last)
-	} else if like := names.Nearest(key, slices.Collect(maps.Keys(known))); like != "" {
+	} else if like := term.NearestName(key, slices.Collect(maps.Keys(known))); like != "" {
 		hint = fmt.Sprintf(": did you mean %q?", like)
 	}
 	return fmt.Errorf("line %d: unknown key %q%s", line, key, hint)

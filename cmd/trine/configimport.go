@@ -13,12 +13,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"trine/cmd/trine/adopt"
-	"trine/internal/front/service"
+	"trine/internal/protocol"
+	"trine/internal/server/configimport"
 )
 
 func configImportCommand() *cobra.Command {
-	var o adopt.Options
+	var o configimport.Options
 	cmd := &cobra.Command{
 		Use:   "import FILE",
 		Short: "Convert a rabbitmq.conf, server.properties or broker.conf to a Trine configuration",
@@ -42,13 +42,13 @@ func configImportCommand() *cobra.Command {
 	return cmd
 }
 
-func importConfig(name string, o adopt.Options, stdout, stderr io.Writer) (err error) {
+func importConfig(name string, o configimport.Options, stdout, stderr io.Writer) (err error) {
 	if o.PasswordFile != "" {
 		if o.PasswordFile, err = filepath.Abs(o.PasswordFile); err != nil {
 			return err
 		}
 	}
-	r, err := adopt.ReadFile(name, o)
+	r, err := configimport.ReadFile(name, o)
 	if err != nil {
 		return err
 	}
@@ -62,10 +62,10 @@ func importConfig(name string, o adopt.Options, stdout, stderr io.Writer) (err e
 	if _, err := stdout.Write(text); err != nil {
 		return err
 	}
-	for _, l := range r.With(adopt.Warning) {
+	for _, l := range r.With(configimport.Warning) {
 		fmt.Fprintf(stderr, "warning: %s\n", l)
 	}
-	if unresolved := r.With(adopt.Unresolved); len(unresolved) > 0 {
+	if unresolved := r.With(configimport.Unresolved); len(unresolved) > 0 {
 		return fmt.Errorf("cannot import these settings of %s with the same effect:%s\n"+
 			"Resolve them, or accept the difference with --ignore NAME", name, listLines(unresolved))
 	}
@@ -73,7 +73,7 @@ func importConfig(name string, o adopt.Options, stdout, stderr io.Writer) (err e
 	for _, l := range r.Lines {
 		if l.Place != "" {
 			total++
-			if l.Status == adopt.Imported || len(l.Became) > 0 {
+			if l.Status == configimport.Imported || len(l.Became) > 0 {
 				imported++
 			}
 		}
@@ -89,7 +89,7 @@ func importConfig(name string, o adopt.Options, stdout, stderr io.Writer) (err e
 	return nil
 }
 
-func listLines(lines []*adopt.Line) string {
+func listLines(lines []*configimport.Line) string {
 	var b strings.Builder
 	for _, l := range lines {
 		fmt.Fprintf(&b, "\n  %s", l)
@@ -105,7 +105,7 @@ func storePassword(name, password string) error {
 	}
 	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, fs.ErrExist) {
-		text, err := service.ReadConfig(name)
+		text, err := protocol.ReadConfig(name)
 		if stored, _, _ := strings.Cut(string(text), "\n"); err == nil && (stored == "" || password != "" && stored != password) {
 			return fmt.Errorf("%s exists and does not contain the source's password; choose another file", name)
 		}

@@ -14,8 +14,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	amqp "trine/internal/front/amqp/setup"
-	"trine/internal/front/service"
+	"trine/internal/protocol"
+	amqp "trine/internal/protocol/amqp/setup"
 )
 
 func configCommand() *cobra.Command {
@@ -89,7 +89,7 @@ func (c *config) checkFiles() error {
 		return err
 	}
 	for _, p := range c.protocols {
-		if f, is := p.(service.WithFiles); is {
+		if f, is := p.(protocol.WithFiles); is {
 			if err := f.CheckFiles(); err != nil {
 				return err
 			}
@@ -169,7 +169,7 @@ func (c *config) show(to io.Writer, all bool) error {
 
 // tomlValue returns a value as it stands in a configuration file.
 func tomlValue(v any) (string, error) {
-	if s, ok := v.(service.Borrowed); ok {
+	if s, ok := v.(protocol.Borrowed); ok {
 		flat := s.Flat()
 		parts := make([]string, 0, len(flat))
 		for _, name := range slices.Sorted(maps.Keys(flat)) {

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/pflag"
 	"go.yaml.in/yaml/v3"
 
-	"trine/cmd/trine/adopt"
+	"trine/internal/server/configimport"
 )
 
 // container is one of Compose's services, or of a pod's containers.
@@ -104,7 +104,7 @@ func starts(t *testing.T, c *container, settings string) {
 		t.Errorf("a new pod has no first administrator, or serves anonymous clients from %s", v["anonymous-from"])
 	}
 	for _, l := range now.adopted {
-		if l.Status != adopt.Imported {
+		if l.Status != configimport.Imported {
 			t.Errorf("%s has no effect: %s", l.Name, l.Why)
 		}
 	}

@@ -18,8 +18,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"trine/cmd/trine/term"
-	"trine/internal/front/service"
+	"trine/internal/cli/term"
+	"trine/internal/protocol"
 )
 
 // devData is where trine dev keeps its nodes where nothing else is said.
@@ -156,7 +156,7 @@ func (d *devCluster) plan() error {
 		c.Data = filepath.Join(d.data, fmt.Sprintf("node-%d", i+1))
 		d.told = d.told[:0]
 		for _, p := range c.protocols {
-			if sized, is := p.(service.ForNodes); is {
+			if sized, is := p.(protocol.ForNodes); is {
 				d.told = append(d.told, sized.ForNodes(d.n)...)
 			}
 		}

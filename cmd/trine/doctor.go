@@ -12,9 +12,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"trine/cmd/trine/doctor"
-	"trine/cmd/trine/remote"
-	"trine/cmd/trine/term"
+	"trine/internal/cli/remote"
+	"trine/internal/cli/term"
+	"trine/internal/server/doctor"
 )
 
 func doctorCommand() *cobra.Command {

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"trine/cmd/trine/doctor"
-	"trine/cmd/trine/remote"
+	"trine/internal/cli/remote"
+	"trine/internal/server/doctor"
 )
 
 // TestDoctorReadsCertificates as clients and other nodes will.

@@ -15,9 +15,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"trine/cmd/trine/term"
+	"trine/internal/cli/term"
 	"trine/internal/drill"
-	"trine/internal/front/service"
+	"trine/internal/protocol"
 )
 
 func drillCommand() *cobra.Command {
@@ -130,7 +130,7 @@ func runDrill(o *drill.Options) ([]drill.Result, error) {
 
 func readResults(files string) (all []drill.Result, err error) {
 	for _, name := range strings.Split(files, ",") {
-		b, err := service.ReadFile(name, service.LargeFileMax)
+		b, err := protocol.ReadFile(name, protocol.LargeFileMax)
 		if err != nil {
 			return nil, err
 		}

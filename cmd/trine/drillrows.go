@@ -13,7 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"trine/cmd/trine/term"
+	"trine/internal/cli/term"
 	"trine/internal/drill/rows"
 )
 

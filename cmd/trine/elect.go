@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"trine/cmd/trine/term"
+	"trine/internal/admin"
+	"trine/internal/cli/term"
 	"trine/internal/core"
-	"trine/internal/front/admin"
 )
 
 // electing is `trine stream elect`.

@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"trine/cmd/trine/names"
-	"trine/cmd/trine/remote"
-	"trine/internal/front/service"
+	"trine/internal/cli/remote"
+	"trine/internal/cli/term"
+	"trine/internal/protocol"
 )
 
 // Each key of the configuration file is an environment variable, too: kafka.min-in-sync is
@@ -41,7 +41,7 @@ func (c *config) environment(variables []string) error {
 			continue
 		}
 		if err := setField(field, value); err != nil {
-			if _, mayHavePassword := field.Interface().(service.Borrowed); mayHavePassword {
+			if _, mayHavePassword := field.Interface().(protocol.Borrowed); mayHavePassword {
 				value = "..."
 			}
 			return fmt.Errorf("environment variable %s=%q: %w", name, value, err)
@@ -89,7 +89,7 @@ func misspelled(variables []string) map[string]string {
 	for _, v := range variables {
 		name, _, _ := strings.Cut(v, "=")
 		if strings.HasPrefix(name, variablePrefix) && !slices.Contains(known, name) {
-			if like := cmp.Or(ofFlag(name), names.Nearest(name, known)); like != "" {
+			if like := cmp.Or(ofFlag(name), term.NearestName(name, known)); like != "" {
 				wrong[name] = like
 			}
 		}
@@ -166,7 +166,7 @@ func setField(field reflect.Value, text string) error {
 				*to = append(*to, s)
 			}
 		}
-	case *service.Borrowed:
+	case *protocol.Borrowed:
 		*to = nil
 		return to.Set(text)
 	default:

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/encoding/unicode"
 
-	amqp "trine/internal/front/amqp/setup"
-	kafka "trine/internal/front/kafka/setup"
+	amqp "trine/internal/protocol/amqp/setup"
+	kafka "trine/internal/protocol/kafka/setup"
 )
 
 // TestFlagsStandAboveVariablesAndTheseAboveTheFile, for each type of setting.

@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
+	"trine/internal/admin"
 	"trine/internal/front"
-	"trine/internal/front/admin"
 )
 
 // events asks a node for what it remembers of one kind.

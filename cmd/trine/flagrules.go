@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"trine/cmd/trine/term"
+	"trine/internal/cli/term"
 )
 
 // flagRule describes when some flags of a command have no effect. With neither with nor without, they never have one.

@@ -8,13 +8,13 @@ import (
 	"net"
 	"time"
 
+	"trine/internal/admin"
+	"trine/internal/admin/backup"
 	"trine/internal/front"
-	"trine/internal/front/admin"
-	"trine/internal/front/backup"
-	"trine/internal/front/gate"
-	"trine/internal/front/service"
-	"trine/internal/front/survey"
-	"trine/internal/front/tally"
+	"trine/internal/front/auth"
+	"trine/internal/front/counters"
+	"trine/internal/front/monitor"
+	"trine/internal/protocol"
 )
 
 // memberMax is how long the front ends wait for the node to be seen as a member by
@@ -44,12 +44,12 @@ func (s *server) serveProtocols(l *live, memory *limits, forClients *tls.Config)
 	if err != nil {
 		return err
 	}
-	h := &service.Host{Node: *c.about(), Release: version, Core: seam, Work: seam.Work(), Copying: seam.Copying, Call: seam.Call,
+	h := &protocol.Host{Node: *c.about(), Release: version, Core: seam, Work: seam.Work(), Copying: seam.Copying, Call: seam.Call,
 		Disk: func() (total, free int64) { return diskRoom(c.Data) }, Room: c.room,
-		Unflushed: func() int64 { return seam.Disk().Unflushed }, Gate: users, Traffic: tally.New(), Budget: s.budget,
+		Unflushed: func() int64 { return seam.Disk().Unflushed }, Gate: users, Traffic: counters.New(), Budget: s.budget,
 		RequestMax: memory.request, MemoryMax: memory.process,
 		ClientTLS: forClients, Secured: c.secured(), ClusterID: func() string { return clusterID(seam) },
-		Led: survey.NewLed(seam.Log()), HTTP: s.admin, Clock: front.SystemClock(), Log: s.log, Fail: s.fail,
+		Led: monitor.NewLed(seam.Log()), HTTP: s.admin, Clock: front.SystemClock(), Log: s.log, Fail: s.fail,
 		Listen: func(flag, at string) (net.Listener, error) { return listen(flag, at, s.log) }}
 	s.host = h
 	s.admin.Count(h.Traffic)
@@ -58,7 +58,7 @@ func (s *server) serveProtocols(l *live, memory *limits, forClients *tls.Config)
 	s.exposeMetrics()
 	for i, p := range c.protocols {
 		h.Protocol = protocols[i].Protocol
-		h.Live = func(key string, take func(now, next service.Settings)) { l.protocol(i, key, take) }
+		h.Live = func(key string, take func(now, next protocol.Settings)) { l.protocol(i, key, take) }
 		if err := p.Serve(h); err != nil {
 			return err
 		}
@@ -67,10 +67,10 @@ func (s *server) serveProtocols(l *live, memory *limits, forClients *tls.Config)
 }
 
 // openGate lets the node know its users.
-func (c *config) openGate(seam front.Core, log *slog.Logger) (*gate.Gate, error) {
+func (c *config) openGate(seam front.Core, log *slog.Logger) (*auth.Gate, error) {
 	near := []string{}
 	for _, p := range c.protocols {
-		if u, is := p.(service.LoopbackUsers); is {
+		if u, is := p.(protocol.LoopbackUsers); is {
 			near = append(near, u.LoopbackUsers()...)
 		}
 	}
@@ -82,7 +82,7 @@ func (c *config) openGate(seam front.Core, log *slog.Logger) (*gate.Gate, error)
 		log.Info("clients of Kafka and RocketMQ need no login where --anonymous-from says so: they may do all but "+
 			"change users and rules", "from", c.AnonymousFrom)
 	}
-	users, err := gate.New(seam.Cluster(), gate.Options{LoopbackUsers: near, Anonymous: from, Log: log})
+	users, err := auth.New(seam.Cluster(), auth.Options{LoopbackUsers: near, Anonymous: from, Log: log})
 	if err != nil {
 		return nil, err
 	}

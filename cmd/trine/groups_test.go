@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"trine/internal/front/survey"
+	"trine/internal/front/monitor"
 )
 
 // TestGroupsShowTheirLagAndGoOnFromElsewhere: a consumer of Kafka reads a part; then an operator looks, moves the group
@@ -53,7 +53,7 @@ func TestGroupsShowTheirLagAndGoOnFromElsewhere(t *testing.T) {
 		&kgo.Record{Topic: "clicks", Partition: 1, Offset: 4}); err != nil {
 		t.Fatal(err)
 	}
-	group := func() (g survey.Group) {
+	group := func() (g monitor.Group) {
 		t.Helper()
 		w := web{t, w.at}
 		if err := json.Unmarshal([]byte(w.ask("guest", "GET", "/api/trine/v1/group?protocol=kafka&name=billing", "", 200)), &g); err != nil {
@@ -61,7 +61,7 @@ func TestGroupsShowTheirLagAndGoOnFromElsewhere(t *testing.T) {
 		}
 		return g
 	}
-	var g survey.Group
+	var g monitor.Group
 	for ctx.Err() == nil && (g.Lag == nil || *g.Lag != 3 || g.State != "stable") { // figures are of the last seconds
 		g = group()
 		time.Sleep(100 * time.Millisecond)

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"trine/cmd/trine/adopt"
-	amqp "trine/internal/front/amqp/setup"
 	"trine/internal/node"
+	amqp "trine/internal/protocol/amqp/setup"
+	"trine/internal/server/configimport"
 )
 
 // The variables that the container image sets: it is one, and where its configuration file is.
@@ -27,11 +27,11 @@ func (c *config) adoptImages(environment []string, root fs.FS) error {
 	if !isSet(imageVariable) {
 		return nil
 	}
-	r := adopt.Variables(environment, root)
+	r := configimport.Variables(environment, root)
 	c.adopted = r.Lines
 	for _, l := range c.adopted {
-		if l.Status == adopt.Unresolved && l.Instead != "" && isSet(variable(l.Instead)) {
-			l.Status, l.Why = adopt.Skipped, "replaced by "+variable(l.Instead)
+		if l.Status == configimport.Unresolved && l.Instead != "" && isSet(variable(l.Instead)) {
+			l.Status, l.Why = configimport.Skipped, "replaced by "+variable(l.Instead)
 		}
 		if err := c.decode(l.TOML()); err != nil {
 			return fmt.Errorf("environment variable %s: %w", l.Name, err)
@@ -48,8 +48,8 @@ func (c *config) adoptImages(environment []string, root fs.FS) error {
 }
 
 // stopsStart reports whether a variable of another image prevents the node from starting.
-func (c *config) stopsStart(l *adopt.Line) bool {
-	return l.Status == adopt.Unresolved && !l.Matches(c.IgnoreVariables) && !(l.Membership && node.Formed(c.Data))
+func (c *config) stopsStart(l *configimport.Line) bool {
+	return l.Status == configimport.Unresolved && !l.Matches(c.IgnoreVariables) && !(l.Membership && node.Formed(c.Data))
 }
 
 // checkAdopted returns an error that names the variables of other images that cannot have their effect in Trine.
@@ -81,9 +81,9 @@ func (c *config) logAdopted(log *slog.Logger) {
 			attrs = append(attrs, "sets", s.Key)
 		}
 		switch l.Status {
-		case adopt.Skipped:
+		case configimport.Skipped:
 			log.Info("variable of another image is not used", attrs...)
-		case adopt.Imported:
+		case configimport.Imported:
 			log.Info("variable of another image is used", attrs...)
 		default:
 			log.Warn("variable of another image has a different effect in Trine", attrs...)

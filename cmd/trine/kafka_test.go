@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	kafka "trine/internal/front/kafka/setup"
+	kafka "trine/internal/protocol/kafka/setup"
 )
 
 // TestEachKafkaListenerTellsItsOwnAddress: those inside a container's network and those outside reach it by

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"syscall"
 
-	"trine/internal/node/quick"
+	"trine/internal/node/rawsys"
 )
 
 // localhost is the host that stands for both loopback addresses. Many clients try ::1 first
@@ -39,13 +39,13 @@ func listen(flag, at string, log *slog.Logger) (net.Listener, error) {
 		return nil, listenError(flag, at, err)
 	}
 	if numeric == at {
-		return quick.Listener{Listener: first}, nil
+		return rawsys.Listener{Listener: first}, nil
 	}
 	_, port, _ := net.SplitHostPort(first.Addr().String()) // where port 0 was asked for, the one it got
 	at = net.JoinHostPort(loopback6, port)
 	second, err := net.Listen("tcp", at)
 	if err == nil {
-		return quick.Listener{Listener: joinListeners(first, second)}, nil
+		return rawsys.Listener{Listener: joinListeners(first, second)}, nil
 	}
 	level := slog.LevelWarn
 	if errors.Is(err, syscall.EADDRNOTAVAIL) || errors.Is(err, syscall.EAFNOSUPPORT) {
@@ -53,7 +53,7 @@ func listen(flag, at string, log *slog.Logger) (net.Listener, error) {
 	}
 	log.Log(context.Background(), level, "not listening on the second loopback address", "flag", flag,
 		"address", at, "err", err)
-	return quick.Listener{Listener: first}, nil
+	return rawsys.Listener{Listener: first}, nil
 }
 
 // joined is two listeners as one. Its address is the first one's.

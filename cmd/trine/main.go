@@ -25,13 +25,13 @@ import (
 	"fmt"
 	"log"
 	"os"
-	"trine/cmd/trine/access"
-	"trine/cmd/trine/clients"
-	"trine/cmd/trine/events"
-	"trine/cmd/trine/groups"
-	"trine/cmd/trine/queues"
-	"trine/cmd/trine/term"
-	"trine/cmd/trine/topics"
+	"trine/internal/cli/access"
+	"trine/internal/cli/clients"
+
+	"trine/internal/cli/groups"
+	"trine/internal/cli/queues"
+	"trine/internal/cli/term"
+	"trine/internal/cli/topics"
 
 	"github.com/spf13/cobra"
 )
@@ -96,7 +96,7 @@ func program() *cobra.Command {
 		title string
 		has   []*cobra.Command
 	}{
-		{"See how things are:", []*cobra.Command{statusCommand(), checkCommand(), events.Events(), clients.Client(), doctorCommand()}},
+		{"See how things are:", []*cobra.Command{statusCommand(), checkCommand(), clients.Events(), clients.Client(), doctorCommand()}},
 		{"Messages and who reads them:", []*cobra.Command{queues.Queue(), queues.Exchange(), topics.Topic(), groups.Group(),
 			streamCommand()}},
 		{"Who may do what, and how queues are:", []*cobra.Command{access.User(), access.VHost(), access.Policy()}},

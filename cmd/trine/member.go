@@ -15,9 +15,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"trine/cmd/trine/term"
+	"trine/internal/admin"
+	"trine/internal/cli/term"
 	"trine/internal/core"
-	"trine/internal/front/admin"
 )
 
 // How often a node that is drained is looked at, and for how long nothing of it may move before the

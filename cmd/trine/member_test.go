@@ -3,7 +3,7 @@ package main
 import (
 	"testing"
 
-	"trine/internal/front/admin"
+	"trine/internal/admin"
 )
 
 func TestGrowingDataIsNotDrainProgress(t *testing.T) {

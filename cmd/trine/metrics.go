@@ -5,12 +5,12 @@ import (
 	"errors"
 	"slices"
 
-	"trine/internal/front/admin"
-	"trine/internal/front/kafka/ids"
-	kafka "trine/internal/front/kafka/setup"
-	"trine/internal/front/metrics"
-	"trine/internal/front/service"
+	"trine/internal/admin"
+	"trine/internal/admin/metrics"
 	"trine/internal/journal"
+	"trine/internal/protocol"
+	"trine/internal/protocol/kafka"
+	kafkasetup "trine/internal/protocol/kafka/setup"
 )
 
 // serveMetrics opens the listeners for Prometheus alone that are wanted.
@@ -39,7 +39,7 @@ func (c *config) checkMetrics() error {
 	if c.alone() && (h.Metrics != off || h.Kafka != off || h.RocketMQ != off) {
 		return errors.New("--metrics is for nodes: a NameServer alone has its metrics at --http")
 	}
-	if h.Kafka != off && !slices.ContainsFunc(of[*kafka.Settings](c).Listeners(c.about()), func(l service.Listener) bool { return *l.At != off }) {
+	if h.Kafka != off && !slices.ContainsFunc(of[*kafkasetup.Settings](c).Listeners(c.about()), func(l protocol.Listener) bool { return *l.At != off }) {
 		return errors.New("--metrics-kafka shows what Kafka's clients use, and there is no listener for them: see --kafka")
 	}
 	return nil
@@ -66,7 +66,7 @@ func (c *config) room() (free, least int64) {
 
 // clusterID gives the cluster's id, "" for the moment before it has one.
 func clusterID(seam seam) string {
-	id := ids.Cluster(seam.Cluster(), func() (id [16]byte) {
+	id := kafka.ClusterID(seam.Cluster(), func() (id [16]byte) {
 		_, _ = rand.Read(id[:]) // never fails
 		return id
 	})

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	kafka "trine/internal/front/kafka/setup"
+	kafka "trine/internal/protocol/kafka/setup"
 )
 
 // page asks for metrics without a login.

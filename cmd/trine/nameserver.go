@@ -12,9 +12,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"trine/internal/front"
-	"trine/internal/front/rocket/nameserver"
-	rocketmq "trine/internal/front/rocket/setup"
 	"trine/internal/journal"
+	"trine/internal/protocol/rocketmq/nameserver"
+	rocketmq "trine/internal/protocol/rocketmq/setup"
 )
 
 // keysFile is the only thing that a NameServer alone keeps: its key-value table, by the

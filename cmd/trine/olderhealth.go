@@ -3,8 +3,8 @@ package main
 import (
 	"slices"
 
+	"trine/internal/admin"
 	"trine/internal/core"
-	"trine/internal/front/admin"
 )
 
 // inSyncSince reports whether a cluster is healthy, from two consecutive answers of a node of the first release,

@@ -3,8 +3,8 @@ package main
 import (
 	"testing"
 
+	"trine/internal/admin"
 	"trine/internal/core"
-	"trine/internal/front/admin"
 )
 
 func TestHealthOfTheFirstReleaseIsInferredFromTwoAnswers(t *testing.T) {

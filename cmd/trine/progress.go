@@ -7,7 +7,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"trine/cmd/trine/term"
+	"trine/internal/cli/term"
 )
 
 // progress says on a terminal how far a transfer is, and keeps it below a rate.

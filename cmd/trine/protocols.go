@@ -10,26 +10,26 @@ import (
 	"github.com/pelletier/go-toml/v2"
 
 	"trine/internal/core"
-	amqp "trine/internal/front/amqp/setup"
-	kafka "trine/internal/front/kafka/setup"
-	rocketmq "trine/internal/front/rocket/setup"
-	"trine/internal/front/service"
-	"trine/internal/front/spoken"
+	"trine/internal/front/interop/registry"
+	"trine/internal/protocol"
+	amqp "trine/internal/protocol/amqp/setup"
+	kafka "trine/internal/protocol/kafka/setup"
+	rocketmq "trine/internal/protocol/rocketmq/setup"
 )
 
 // protocols are all that the program speaks, in the order in which they are served. A new one is added here, and
 // nowhere else.
 var protocols = register(amqp.Protocol, kafka.Protocol, rocketmq.Protocol)
 
-func register(all ...service.Protocol) []service.Protocol {
+func register(all ...protocol.Protocol) []protocol.Protocol {
 	for _, p := range all {
-		spoken.Add(p.Idiom)
+		registry.Add(p.Idiom)
 	}
 	return all
 }
 
 // of returns the settings of one protocol, by their type.
-func of[S service.Settings](c *config) (one S) {
+func of[S protocol.Settings](c *config) (one S) {
 	for _, p := range c.protocols {
 		if s, is := p.(S); is {
 			return s
@@ -39,30 +39,30 @@ func of[S service.Settings](c *config) (one S) {
 }
 
 // about is what protocols are told of the node.
-func (c *config) about() *service.Node {
-	return &service.Node{Data: c.Data, Advertise: c.Advertise}
+func (c *config) about() *protocol.Node {
+	return &protocol.Node{Data: c.Data, Advertise: c.Advertise}
 }
 
 // off is the address of a listener that is not wanted.
-const off = service.Off
+const off = protocol.Off
 
 // listeners returns all that there may be.
-func (c *config) listeners() []service.Listener {
-	http := []service.Listener{{Flag: "http", At: &c.HTTP.Listen, Title: "HTTP (health, metrics, API)"}, {Flag: "https", At: &c.HTTP.ListenTLS, Secured: true}}
+func (c *config) listeners() []protocol.Listener {
+	http := []protocol.Listener{{Flag: "http", At: &c.HTTP.Listen, Title: "HTTP (health, metrics, API)"}, {Flag: "https", At: &c.HTTP.ListenTLS, Secured: true}}
 	if c.alone() {
-		return append([]service.Listener{{Flag: "nameserver", At: &of[*rocketmq.Settings](c).NameServer}}, http...)
+		return append([]protocol.Listener{{Flag: "nameserver", At: &of[*rocketmq.Settings](c).NameServer}}, http...)
 	}
-	all := []service.Listener{{Flag: "listen", At: &c.Listen}}
+	all := []protocol.Listener{{Flag: "listen", At: &c.Listen}}
 	for _, p := range c.protocols {
 		all = append(all, p.Listeners(c.about())...)
 	}
-	return append(append(all, http...), service.Listener{Flag: "metrics", At: &c.HTTP.Metrics},
-		service.Listener{Flag: "metrics-kafka", At: &c.HTTP.Kafka}, service.Listener{Flag: "metrics-rocketmq", At: &c.HTTP.RocketMQ})
+	return append(append(all, http...), protocol.Listener{Flag: "metrics", At: &c.HTTP.Metrics},
+		protocol.Listener{Flag: "metrics-kafka", At: &c.HTTP.Kafka}, protocol.Listener{Flag: "metrics-rocketmq", At: &c.HTTP.RocketMQ})
 }
 
 // places returns the listeners for which operators look, in the order in which they are shown.
-func (c *config) places() []service.Listener {
-	return slices.DeleteFunc(c.listeners(), func(l service.Listener) bool { return l.Title == "" })
+func (c *config) places() []protocol.Listener {
+	return slices.DeleteFunc(c.listeners(), func(l protocol.Listener) bool { return l.Title == "" })
 }
 
 // checkProtocols refuses what cannot work.
@@ -87,7 +87,7 @@ func (c *config) checkProtocols() error {
 func (c *config) returns() func(stream string) core.Time {
 	after := map[string]core.Time{} // by what the streams' names begin with
 	for i, p := range c.protocols {
-		if r, is := p.(service.Return); is {
+		if r, is := p.(protocol.Return); is {
 			after[protocols[i].Streams] = r.Return()
 		}
 	}
@@ -123,7 +123,7 @@ func (c *config) decode(file []byte) error {
 			continue
 		}
 		for _, e := range missing.Errors {
-			of := slices.IndexFunc(protocols, func(p service.Protocol) bool { return string(p.Protocol) == e.Key()[0] })
+			of := slices.IndexFunc(protocols, func(p protocol.Protocol) bool { return string(p.Protocol) == e.Key()[0] })
 			if of == i-1 {
 				unknown = append(unknown, e)
 			}

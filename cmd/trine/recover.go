@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	terminal "golang.org/x/term"
 
-	"trine/cmd/trine/term"
+	"trine/internal/cli/term"
 	"trine/internal/core"
 	"trine/internal/core/recovery"
 	"trine/internal/journal"

@@ -14,7 +14,7 @@ import (
 	"github.com/pelletier/go-toml/v2"
 
 	"trine/internal/front"
-	"trine/internal/front/service"
+	"trine/internal/protocol"
 )
 
 // live is what can change while the process runs: SIGHUP reads the configuration and the
@@ -57,7 +57,7 @@ func (l *live) limits(b *front.Budget) {
 }
 
 // protocol lets a setting of one protocol change: see service.Host.
-func (l *live) protocol(i int, key string, take func(now, next service.Settings)) {
+func (l *live) protocol(i int, key string, take func(now, next protocol.Settings)) {
 	l.takers[string(protocols[i].Protocol)+"."+key] = func(next *config) { take(l.config.protocols[i], next.protocols[i]) }
 }
 
@@ -143,7 +143,7 @@ func union(a, b map[string]string) map[string]string {
 
 // values returns all settings by their keys in the configuration file, as kafka.copies.
 func (c *config) values() map[string]string {
-	all := service.Borrowed{}
+	all := protocol.Borrowed{}
 	for _, table := range c.tables() {
 		b, err := toml.Marshal(table.Interface())
 		if err == nil {

@@ -13,9 +13,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"trine/cmd/trine/term"
-	"trine/internal/front/backup"
-	"trine/internal/front/backup/archive"
+	"trine/internal/admin/backup"
+	"trine/internal/admin/backup/archive"
+	"trine/internal/cli/term"
 )
 
 // allOrNothing is what is known about a restore whose result did not arrive.

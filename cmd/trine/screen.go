@@ -10,9 +10,9 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"trine/cmd/trine/term"
+	"trine/internal/admin"
+	"trine/internal/cli/term"
 	"trine/internal/core"
-	"trine/internal/front/admin"
 )
 
 // screen is what trine status prints: what is wrong first, and in the words of who runs the cluster.

@@ -13,10 +13,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"trine/internal/front/service"
 	"trine/internal/journal"
 	"trine/internal/node"
 	"trine/internal/node/secret"
+	"trine/internal/protocol"
 )
 
 // secretName is the file in the data directory that holds the secret of the cluster's nodes,
@@ -88,7 +88,7 @@ func (c *config) secret() (text string, given bool, err error) {
 	given = text != ""
 	if c.SecretFile != "" {
 		from, given = c.SecretFile, true
-		b, err := service.ReadFile(c.SecretFile, service.SmallFileMax)
+		b, err := protocol.ReadFile(c.SecretFile, protocol.SmallFileMax)
 		if err != nil {
 			return "", true, fmt.Errorf("--secret-file: %w", err)
 		}

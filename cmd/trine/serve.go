@@ -13,15 +13,15 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"trine/cmd/trine/term"
+	"trine/internal/admin"
+	"trine/internal/admin/console"
+	"trine/internal/cli/term"
 	"trine/internal/core"
 	"trine/internal/core/shard"
 	"trine/internal/front"
-	"trine/internal/front/admin"
-	"trine/internal/front/console"
-	"trine/internal/front/service"
 	"trine/internal/journal"
 	"trine/internal/node"
+	"trine/internal/protocol"
 )
 
 func serveCommand() *cobra.Command {
@@ -112,10 +112,10 @@ type server struct {
 	node   *node.Node
 	admin  *admin.Admin
 	http   []*http.Server
-	pprof  *http.Server  // nil: not asked for
-	budget *front.Budget // of clients' requests
-	fail   func(error)   // stops the node with an error
-	host   *service.Host // nil: no protocol is served yet
+	pprof  *http.Server   // nil: not asked for
+	budget *front.Budget  // of clients' requests
+	fail   func(error)    // stops the node with an error
+	host   *protocol.Host // nil: no protocol is served yet
 }
 
 // startNode starts the node and waits until the cluster has taken it up. Where its data directory was

@@ -8,8 +8,8 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 	"github.com/spf13/pflag"
 
-	amqp "trine/internal/front/amqp/setup"
-	kafka "trine/internal/front/kafka/setup"
+	amqp "trine/internal/protocol/amqp/setup"
+	kafka "trine/internal/protocol/kafka/setup"
 )
 
 func TestSettingsOfAFileAndOfFlagsHoldTogether(t *testing.T) {

@@ -9,9 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"trine/cmd/trine/term"
-	"trine/internal/front/admin"
-	"trine/internal/front/spoken"
+	"trine/internal/admin"
+	"trine/internal/cli/term"
+	"trine/internal/front/interop/registry"
 )
 
 const ownedName = "a topic or stream queue with its protocol before it"
@@ -21,7 +21,7 @@ func (c *client) shareCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "share PROTOCOL/NAME --with PROTOCOL[=NAME],...",
 		Short: "Let other protocols' clients use a topic or stream queue",
-		Long: "Let other protocols' clients use a topic or stream queue: " + strings.Join(spoken.Names(), ", ") + ".\n" +
+		Long: "Let other protocols' clients use a topic or stream queue: " + strings.Join(registry.Names(), ", ") + ".\n" +
 			"They write into the same log and read from it, each in its own way:\n" + shownAs() +
 			"Where the other protocol cannot say the name, or has it, give another.",
 		Example: "  trine stream share kafka/orders --with amqp,rocketmq\n" +
@@ -29,7 +29,7 @@ func (c *client) shareCommand() *cobra.Command {
 		Args: one(ownedName, "kafka/orders --with amqp"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if len(with) == 0 {
-				return errors.New("with whom? --with " + spoken.Words(spoken.Names(), "or"))
+				return errors.New("with whom? --with " + registry.Words(registry.Names(), "or"))
 			}
 			var ask admin.Share
 			for _, w := range with {
@@ -42,14 +42,14 @@ func (c *client) shareCommand() *cobra.Command {
 			return listShared(all)
 		},
 	}
-	cmd.Flags().StringSliceVar(&with, "with", nil, strings.Join(spoken.Names(), ", ")+"; with =NAME under that name there")
+	cmd.Flags().StringSliceVar(&with, "with", nil, strings.Join(registry.Names(), ", ")+"; with =NAME under that name there")
 	return cmd
 }
 
 // shownAs says what each protocol's clients see of what others share with them.
 func shownAs() string {
 	var b strings.Builder
-	for _, i := range spoken.All() {
+	for _, i := range registry.All() {
 		fmt.Fprintf(&b, "  %-9s %s\n", i.Protocol, i.Shared)
 	}
 	return b.String()
@@ -70,7 +70,7 @@ func (c *client) unshareCommand() *cobra.Command {
 			return listShared(all)
 		},
 	}
-	cmd.Flags().StringSliceVar(&with, "with", nil, "from whom: "+strings.Join(spoken.Names(), ", ")+" (all)")
+	cmd.Flags().StringSliceVar(&with, "with", nil, "from whom: "+strings.Join(registry.Names(), ", ")+" (all)")
 	return cmd
 }
 

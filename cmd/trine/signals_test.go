@@ -18,9 +18,9 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"trine/internal/core"
-	"trine/internal/front/service"
 	"trine/internal/journal"
 	"trine/internal/node"
+	"trine/internal/protocol"
 )
 
 // awaitLog waits until the process has logged text so many times.
@@ -182,7 +182,7 @@ func TestFailedNodeDoesNotWaitForItsClients(t *testing.T) {
 	<-n.Done()
 	log := slog.New(slog.DiscardHandler)
 	clients := patient{make(chan error, 1)}
-	s := &server{log: log, node: n, host: &service.Host{}}
+	s := &server{log: log, node: n, host: &protocol.Host{}}
 	s.host.Serving(clients)
 	s.end(false, stopMax)
 	if err := <-clients.cut; !errors.Is(err, context.Canceled) {
@@ -196,7 +196,7 @@ type stuck struct{}
 func (stuck) Shutdown(context.Context) error { select {} }
 
 func TestStopEndsThoughAPartOfItIsStuck(t *testing.T) {
-	s := &server{log: slog.New(slog.DiscardHandler), host: &service.Host{}}
+	s := &server{log: slog.New(slog.DiscardHandler), host: &protocol.Host{}}
 	s.host.Serving(stuck{})
 	if s.end(true, time.Millisecond) {
 		t.Error("the stop counts as clean")

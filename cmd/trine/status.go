@@ -16,11 +16,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"trine/cmd/trine/remote"
-	"trine/cmd/trine/term"
+	"trine/internal/admin"
+	"trine/internal/cli/remote"
+	"trine/internal/cli/term"
 	"trine/internal/core"
-	"trine/internal/front/admin"
-	"trine/internal/front/survey"
+	"trine/internal/front/monitor"
 )
 
 // clusterStatus is what trine status prints with --json.
@@ -28,7 +28,7 @@ type clusterStatus struct {
 	admin.Health
 	Streams []streamStatus `json:"streams"`
 	Warning string         `json:"warning,omitempty"` // why this may not be how it is now
-	Growing []survey.Look  `json:"falling_behind"`
+	Growing []monitor.Look `json:"falling_behind"`
 	Refused *int           `json:"refused_10m,omitempty"` // clients, within ten minutes
 	// NoConsumers is set if Growing and Refused are incomplete, because nodes did not answer in time.
 	NoConsumers bool `json:"consumers_missing,omitempty"`
@@ -174,7 +174,7 @@ func (c *client) status(o *statusOptions) (*clusterStatus, error) {
 	if o.atRisk {
 		q.Set("names", strconv.Itoa(1_000_000))
 	}
-	s := &clusterStatus{Streams: []streamStatus{}, Growing: []survey.Look{}}
+	s := &clusterStatus{Streams: []streamStatus{}, Growing: []monitor.Look{}}
 	err := c.call(http.MethodGet, "health", q, nil, &s.Health)
 	if older := (*remote.Refusal)(nil); errors.As(err, &older) && older.Code == http.StatusNotFound {
 		err = c.olderStatus(o.prefix, s)
@@ -214,7 +214,7 @@ func (c *client) statusWithConsumers(o *statusOptions) (*clusterStatus, error) {
 		return s, nil
 	}
 	s.Refused, s.NoConsumers = all.Refused, slices.Contains(all.Missing, "look") || slices.Contains(all.Missing, "refused_10m")
-	s.Growing = slices.DeleteFunc(all.Look, func(l survey.Look) bool { return l.Kind == "node" }) // they are in the node table
+	s.Growing = slices.DeleteFunc(all.Look, func(l monitor.Look) bool { return l.Kind == "node" }) // they are in the node table
 	return s, nil
 }
 

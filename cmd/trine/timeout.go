@@ -7,9 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"trine/cmd/trine/term"
+	"trine/internal/admin"
+	"trine/internal/cli/term"
 	"trine/internal/core"
-	"trine/internal/front/admin"
 )
 
 func (c *client) failureTimeoutCommand() *cobra.Command {

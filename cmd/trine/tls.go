@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"trine/internal/front/service"
+	"trine/internal/protocol"
 )
 
 // tlsConfig is for the connections between nodes, where a CA is named, and for clients'
@@ -54,14 +54,14 @@ func (t *tlsConfig) check(clients bool) error {
 }
 
 // secured are the listeners that speak TLS.
-func (c *config) secured() (all []service.Secured) {
+func (c *config) secured() (all []protocol.Secured) {
 	t := &c.TLS
 	if t.Cert == "" {
 		return nil
 	}
-	add := func(protocol, at, ca string) {
+	add := func(name, at, ca string) {
 		if at != off {
-			all = append(all, service.Secured{Protocol: protocol, At: at, Cert: t.Cert, CA: ca})
+			all = append(all, protocol.Secured{Protocol: name, At: at, Cert: t.Cert, CA: ca})
 		}
 	}
 	for i, p := range c.protocols {
@@ -170,7 +170,7 @@ func (t *tlsConfig) separate() error {
 
 // certificates reads those in a file.
 func certificates(what, file string) (all []*x509.Certificate, err error) {
-	rest, err := service.ReadFile(file, service.SmallFileMax)
+	rest, err := protocol.ReadFile(file, protocol.SmallFileMax)
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", what, err)
 	}
@@ -197,7 +197,7 @@ func certificates(what, file string) (all []*x509.Certificate, err error) {
 func keepPair(t *tlsConfig, log *slog.Logger) *keeper[*tls.Certificate] {
 	cert, key := t.Cert, t.Key
 	return keep(t, cert, log, func() (*tls.Certificate, error) {
-		pair, err := service.ReadKeyPair(cert, key)
+		pair, err := protocol.ReadKeyPair(cert, key)
 		if err != nil {
 			return nil, fmt.Errorf("read tls certificate: %w", err)
 		}

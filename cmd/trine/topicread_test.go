@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"trine/internal/front/survey"
+	"trine/internal/front/monitor"
 )
 
 func TestTopicReadShowsTheNewestReadableMessages(t *testing.T) {
@@ -39,7 +39,7 @@ func TestTopicReadShowsTheNewestReadableMessages(t *testing.T) {
 			}
 			out, err := p.command(append([]string{"topic", "read", "clicks", "--json", "--count", "3"}, args...)...)
 			must(err)
-			var b survey.Browsed
+			var b monitor.Browsed
 			must(json.Unmarshal([]byte(out), &b))
 			got = ""
 			for _, m := range b.Items {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"trine/cmd/trine/names"
+	"trine/internal/cli/term"
 )
 
 // unknownCommand says which command below another one there is not. Cobra would show the help
@@ -23,7 +23,7 @@ func unknownCommand(root *cobra.Command, args []string) error {
 	for _, sub := range cmd.Commands() {
 		known = append(append(known, sub.Name()), sub.Aliases...)
 	}
-	like := names.Nearest(rest[0], known)
+	like := term.NearestName(rest[0], known)
 	if like == "" {
 		var all []string
 		for _, sub := range cmd.Commands() {

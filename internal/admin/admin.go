@@ -12,17 +12,17 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"trine/internal/admin/drills"
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/admin/drills"
-	"trine/internal/front/gate"
-	"trine/internal/front/share"
-	"trine/internal/front/survey"
-	"trine/internal/front/tally"
+	"trine/internal/front/auth"
+	"trine/internal/front/counters"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/front/monitor"
 )
 
 // Name is the key of this listener's address in core.NodeInfo.Addresses.
-const Name = gate.HTTPName
+const Name = auth.HTTPName
 
 // answerMax is how long a request waits for the cluster.
 const answerMax = 10 * time.Second
@@ -38,11 +38,11 @@ type Admin struct {
 	events   *front.Events
 	roster   *front.Roster
 	room     func() (total, free int64) // of the disk; nil: not known
-	parts    survey.Kept[map[core.NodeID]nodePart]
+	parts    monitor.Kept[map[core.NodeID]nodePart]
 	watcher  atomic.Pointer[watcher]
-	sources  []survey.Source // since before Begin, as what follows
-	queues   survey.Queues   // nil: no AMQP here
-	traffic  *tally.Tally
+	sources  []monitor.Source // since before Begin, as what follows
+	queues   monitor.Queues   // nil: no AMQP here
+	traffic  *counters.Tally
 	pages    pages
 	guarded  http.Handler // mux, but for what pages of other sites have browsers send
 }
@@ -63,26 +63,26 @@ func New(log *slog.Logger) *Admin {
 	a.mux.HandleFunc("GET "+MetricsPath+"/", a.metrics)
 	a.mux.HandleFunc("POST /api/login", a.logIn)
 	a.mux.HandleFunc("DELETE /api/login", logOut)
-	a.mux.HandleFunc("GET /api/trine/v1/nodes", a.serve(gate.Describe, a.nodes))
-	a.mux.HandleFunc("GET /api/trine/v1/events", a.serve(gate.Describe, a.recent))
-	a.mux.HandleFunc("GET /api/trine/v1/cluster", a.serve(gate.Describe, a.cluster))
-	a.mux.HandleFunc("POST /api/trine/v1/cluster/version", a.serve(gate.Alter, a.raise))
-	a.mux.HandleFunc("PUT /api/trine/v1/cluster/failure-timeout", a.serve(gate.Alter, a.setFailureTimeout))
-	a.mux.HandleFunc("GET /api/trine/v1/health", a.serve(gate.Describe, a.health))
+	a.mux.HandleFunc("GET /api/trine/v1/nodes", a.serve(auth.Describe, a.nodes))
+	a.mux.HandleFunc("GET /api/trine/v1/events", a.serve(auth.Describe, a.recent))
+	a.mux.HandleFunc("GET /api/trine/v1/cluster", a.serve(auth.Describe, a.cluster))
+	a.mux.HandleFunc("POST /api/trine/v1/cluster/version", a.serve(auth.Alter, a.raise))
+	a.mux.HandleFunc("PUT /api/trine/v1/cluster/failure-timeout", a.serve(auth.Alter, a.setFailureTimeout))
+	a.mux.HandleFunc("GET /api/trine/v1/health", a.serve(auth.Describe, a.health))
 	a.mux.HandleFunc("GET "+nodePartPath, a.answer(a.nodePart))
-	a.mux.HandleFunc("GET /api/trine/v1/nodes/leaving", a.serve(gate.Describe, a.leaving))
-	a.mux.HandleFunc("POST /api/trine/v1/nodes/drain", a.serve(gate.Alter, a.drain))
-	a.mux.HandleFunc("POST /api/trine/v1/nodes/remove", a.serve(gate.Alter, a.remove))
-	a.mux.HandleFunc("GET /api/trine/v1/streams", a.serve(gate.Describe, a.streams))
-	a.mux.HandleFunc("PATCH /api/trine/v1/streams", a.serve(gate.Alter, a.alter))
-	a.mux.HandleFunc("POST /api/trine/v1/move", a.serve(gate.Alter, a.move))
-	a.mux.HandleFunc("POST /api/trine/v1/elect", a.serve(gate.Alter, a.elect))
+	a.mux.HandleFunc("GET /api/trine/v1/nodes/leaving", a.serve(auth.Describe, a.leaving))
+	a.mux.HandleFunc("POST /api/trine/v1/nodes/drain", a.serve(auth.Alter, a.drain))
+	a.mux.HandleFunc("POST /api/trine/v1/nodes/remove", a.serve(auth.Alter, a.remove))
+	a.mux.HandleFunc("GET /api/trine/v1/streams", a.serve(auth.Describe, a.streams))
+	a.mux.HandleFunc("PATCH /api/trine/v1/streams", a.serve(auth.Alter, a.alter))
+	a.mux.HandleFunc("POST /api/trine/v1/move", a.serve(auth.Alter, a.move))
+	a.mux.HandleFunc("POST /api/trine/v1/elect", a.serve(auth.Alter, a.elect))
 	a.mux.HandleFunc("GET "+electPath, a.answer(a.electCopy))
 	a.mux.HandleFunc("POST "+electPath, a.answer(a.electCopy))
-	a.mux.HandleFunc("GET /api/trine/v1/shared", a.serve(gate.Describe, a.shared))
-	a.mux.HandleFunc("POST /api/trine/v1/shared", a.serve(gate.Alter, a.share))
-	a.mux.HandleFunc("DELETE /api/trine/v1/shared", a.serve(gate.Alter, a.unshare))
-	a.mux.HandleFunc("GET "+survey.PartPath, a.answer(a.part))
+	a.mux.HandleFunc("GET /api/trine/v1/shared", a.serve(auth.Describe, a.shared))
+	a.mux.HandleFunc("POST /api/trine/v1/shared", a.serve(auth.Alter, a.share))
+	a.mux.HandleFunc("DELETE /api/trine/v1/shared", a.serve(auth.Alter, a.unshare))
+	a.mux.HandleFunc("GET "+monitor.PartPath, a.answer(a.part))
 	a.routeObjects()
 	a.mux.HandleFunc("GET /api/trine/v1/streams/risk", a.view(a.risk))
 	a.mux.HandleFunc("GET /api/trine/v1/groups", a.view(a.groups))
@@ -93,16 +93,16 @@ func New(log *slog.Logger) *Admin {
 	a.mux.HandleFunc("GET /api/trine/v1/group", a.view(a.group))
 	a.mux.HandleFunc("DELETE /api/trine/v1/group", a.view(a.deleteGroup))
 	a.mux.HandleFunc("POST /api/trine/v1/group/offsets", a.view(a.resetGroup))
-	a.mux.HandleFunc("POST "+survey.ChangePath, a.answer(a.changeGroup))
+	a.mux.HandleFunc("POST "+monitor.ChangePath, a.answer(a.changeGroup))
 	return a
 }
 
 // Begin says that the node serves, through which seam, who may do what, and how other
 // nodes are called.
-func (a *Admin) Begin(c front.Core, g *gate.Gate, call gate.Call) {
-	nodes := gate.NewNodes(c.Cluster(), call)
-	s := &side{Core: c, gate: g, nodes: nodes, shared: share.Open(c, a.log), survey: survey.New(c, nodes,
-		append(a.sources, &survey.Connected{Node: c.Self().Node, Roster: a.roster}), a.traffic), drills: drills.New(c)}
+func (a *Admin) Begin(c front.Core, g *auth.Gate, call auth.Call) {
+	nodes := auth.NewNodes(c.Cluster(), call)
+	s := &side{Core: c, gate: g, nodes: nodes, shared: sharing.Open(c, a.log), survey: monitor.New(c, nodes,
+		append(a.sources, &monitor.Connected{Node: c.Self().Node, Roster: a.roster}), a.traffic), drills: drills.New(c)}
 	s.initialSync = &initialSync{started: time.Now(), synced: map[core.StreamID]bool{}}
 	s.progress.For, s.progress.Ask = progressAge, func(ctx context.Context) (*told, error) {
 		// The result is shared, so it must not depend on the patience of one caller.
@@ -150,7 +150,7 @@ func (a *Admin) Register(c prometheus.Collector) { a.registry.MustRegister(c) }
 // ServeHTTP answers one request. A browser that knows a login sends it with whatever any page
 // asks for, so changes are refused that come from pages elsewhere.
 func (a *Admin) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	a.guarded.ServeHTTP(w, gate.Remembered(r, a.events))
+	a.guarded.ServeHTTP(w, auth.Remembered(r, a.events))
 }
 
 // ForNodes gives the handler for the port where nodes call each other. It answers nobody
@@ -184,7 +184,7 @@ type Problem struct {
 }
 
 // serve answers with what fn gives, as JSON, to those who may do op with the cluster.
-func (a *Admin) serve(op gate.Op, fn func(*side, *http.Request) (any, error)) http.HandlerFunc {
+func (a *Admin) serve(op auth.Op, fn func(*side, *http.Request) (any, error)) http.HandlerFunc {
 	return a.answer(func(c *side, r *http.Request) (any, error) {
 		if err := c.admit(r, op); err != nil {
 			return nil, err

@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front/gate"
-	"trine/internal/seamtest"
+	"trine/internal/front/auth"
+	"trine/internal/front/fronttest"
 )
 
 func ask(t *testing.T, at, method, path, body string) (int, string) {
@@ -44,8 +44,8 @@ func askAs(t *testing.T, user, at, method, path, body string) (int, string) {
 }
 
 // begun gives the handler of a node that serves, and its address.
-func begun(t *testing.T, b *seamtest.Broker) string {
-	g, err := gate.New(b.Cluster(), gate.Options{})
+func begun(t *testing.T, b *fronttest.Broker) string {
+	g, err := auth.New(b.Cluster(), auth.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,7 +61,7 @@ func TestANodeIsAliveBeforeItIsReadyAndReadyNoLongerWhenItEnds(t *testing.T) {
 	a := New(slog.New(slog.DiscardHandler))
 	s := httptest.NewServer(a)
 	defer s.Close()
-	b := seamtest.New()
+	b := fronttest.New()
 	defer b.Close()
 	want := func(when string, live, ready int, metric string) {
 		t.Helper()
@@ -76,7 +76,7 @@ func TestANodeIsAliveBeforeItIsReadyAndReadyNoLongerWhenItEnds(t *testing.T) {
 		}
 	}
 	want("before", 200, 503, "trine_node_serving 0")
-	g, err := gate.New(b.Cluster(), gate.Options{})
+	g, err := auth.New(b.Cluster(), auth.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -87,7 +87,7 @@ func TestANodeIsAliveBeforeItIsReadyAndReadyNoLongerWhenItEnds(t *testing.T) {
 }
 
 func TestStreamsAreListedDescribedAndAltered(t *testing.T) {
-	b := seamtest.New()
+	b := fronttest.New()
 	defer b.Close()
 	at := begun(t, b)
 	made := make(chan error, 1)
@@ -127,13 +127,13 @@ func TestStreamsAreListedDescribedAndAltered(t *testing.T) {
 }
 
 func TestWhoReadsMonitorsAndWhoAltersAdministers(t *testing.T) {
-	b := seamtest.New()
+	b := fronttest.New()
 	defer b.Close()
 	at := begun(t, b)
 	var users []core.Change
-	for name, tags := range map[string][]string{"boss": {gate.AdministratorTag}, "eye": {gate.MonitoringTag},
+	for name, tags := range map[string][]string{"boss": {auth.AdministratorTag}, "eye": {auth.MonitoringTag},
 		"clerk": {"management"}, "app": nil} {
-		c, err := gate.PutUser(gate.Account{Name: name, Tags: tags}, name, rand.Reader)
+		c, err := auth.PutUser(auth.Account{Name: name, Tags: tags}, name, rand.Reader)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -174,10 +174,10 @@ func TestWhoReadsMonitorsAndWhoAltersAdministers(t *testing.T) {
 // TestAnotherNodeReadsWithoutAUser: it asks for one that it has let in itself, whose
 // address is not the one that its request comes from.
 func TestAnotherNodeReadsWithoutAUser(t *testing.T) {
-	b := seamtest.New()
+	b := fronttest.New()
 	defer b.Close()
 	at := begun(t, b)
-	nodes := gate.NewNodes(b.Cluster(), nil)
+	nodes := auth.NewNodes(b.Cluster(), nil)
 	defer nodes.Close()
 	there := core.NodeInfo{Addresses: map[string]string{Name: strings.TrimPrefix(at, "http://")}}
 	if _, err := nodes.Ask(t.Context(), there, "GET", "/api/trine/v1/streams?ends=1"); err != nil {
@@ -186,9 +186,9 @@ func TestAnotherNodeReadsWithoutAUser(t *testing.T) {
 	if _, err := nodes.Ask(t.Context(), there, "POST", "/api/trine/v1/move?name=x"); err == nil {
 		t.Error("a node may alter nothing for a user of whom it does not tell")
 	}
-	other := seamtest.New()
+	other := fronttest.New()
 	defer other.Close()
-	stranger := gate.NewNodes(other.Cluster(), nil)
+	stranger := auth.NewNodes(other.Cluster(), nil)
 	defer stranger.Close()
 	if _, err := stranger.Ask(t.Context(), there, "GET", "/api/trine/v1/nodes"); err == nil {
 		t.Error("a node of another cluster was let in")
@@ -198,12 +198,12 @@ func TestAnotherNodeReadsWithoutAUser(t *testing.T) {
 // TestThePortOfNodesAnswersNodesAlone: logins count at the HTTP listener, which may be
 // open to fewer.
 func TestThePortOfNodesAnswersNodesAlone(t *testing.T) {
-	b := seamtest.New()
+	b := fronttest.New()
 	defer b.Close()
 	a := New(slog.New(slog.DiscardHandler))
 	s := httptest.NewServer(a.ForNodes())
 	defer s.Close()
-	nodes := gate.NewNodes(b.Cluster(), func(core.NodeID) (net.Conn, error) {
+	nodes := auth.NewNodes(b.Cluster(), func(core.NodeID) (net.Conn, error) {
 		return net.Dial("tcp", s.Listener.Addr().String())
 	})
 	defer nodes.Close()
@@ -211,7 +211,7 @@ func TestThePortOfNodesAnswersNodesAlone(t *testing.T) {
 	if _, err := nodes.Ask(t.Context(), core.NodeInfo{}, "GET", path); err == nil {
 		t.Error("a node answers before it serves")
 	}
-	g, err := gate.New(b.Cluster(), gate.Options{})
+	g, err := auth.New(b.Cluster(), auth.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,7 +12,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/share"
+	"trine/internal/front/interop/sharing"
 )
 
 // Node is one node of the cluster. Disk and Run are in hexadecimal.
@@ -296,7 +296,7 @@ func describe(s *core.Stream, o *core.Outlook, leader *core.Survey) Stream {
 		d.Members = append(d.Members, Member{Node: m.Node, Disk: hex(m.Disk), Alive: alive, InSync: alive && m.InSync})
 	}
 	d.Witness = s.Witness.Node
-	is := share.ObjectOf(s)
+	is := sharing.ObjectOf(s)
 	d.Protocol, d.Object, d.VHost, d.Display = string(is.Protocol), is.Kind, is.VHost, is.Name
 	if is.Part != "" {
 		d.Display += "/" + is.Part

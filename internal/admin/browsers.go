@@ -7,7 +7,7 @@ import (
 	"github.com/klauspost/compress/gzhttp"
 
 	"trine/internal/core"
-	"trine/internal/front/gate"
+	"trine/internal/front/auth"
 )
 
 // compressMin is from how many bytes on an answer is compressed.
@@ -21,7 +21,7 @@ func forBrowsers(h http.Handler) http.Handler {
 	core.Assert(err == nil, "these options are right: %v", err)
 	compressed := compress(h)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Header.Get(gate.ConsoleHeader) != "" {
+		if r.Header.Get(auth.ConsoleHeader) != "" {
 			w = undemanding{w}
 		}
 		if strings.HasPrefix(r.URL.Path, "/api/") {

@@ -12,8 +12,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/gate"
-	"trine/internal/seamtest"
+	"trine/internal/front/auth"
+	"trine/internal/front/fronttest"
 )
 
 func TestCausesAreNamed(t *testing.T) {
@@ -72,7 +72,7 @@ func TestStalledReplicaBesideAWitnessLeavesOneCopy(t *testing.T) {
 // TestStatusAnswersWhileOtherNodesHang asks a node whose peers accept requests and never answer.
 func TestStatusAnswersWhileOtherNodesHang(t *testing.T) {
 	t.Parallel()
-	b := seamtest.New(seamtest.Nodes(3))
+	b := fronttest.New(fronttest.Nodes(3))
 	defer b.Close()
 	b.Streams().Define(core.Definition{Name: "kafka/t/0", Policy: core.Majority(3), At: []core.NodeID{2, 1, 3}}, func(*core.Stream, error) {})
 	b.Idle()
@@ -81,7 +81,7 @@ func TestStatusAnswersWhileOtherNodesHang(t *testing.T) {
 		nodes[i].Release, nodes[i].Health = "1", core.Health{Reported: true}
 	}
 	b.SetNodes(nodes)
-	g, err := gate.New(b.Cluster(), gate.Options{})
+	g, err := auth.New(b.Cluster(), auth.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -133,7 +133,7 @@ func TestStatusAnswersWhileOtherNodesHang(t *testing.T) {
 
 // ledBy is a broker whose streams all have one leader.
 type ledBy struct {
-	*seamtest.Broker
+	*fronttest.Broker
 	leader core.NodeID
 }
 

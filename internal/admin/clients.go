@@ -8,19 +8,19 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/gate"
-	"trine/internal/front/survey"
+	"trine/internal/front/auth"
+	"trine/internal/front/monitor"
 )
 
 // Roster is where the node's listeners tell of their clients.
 func (a *Admin) Roster() *front.Roster { return a.roster }
 
-func (a *Admin) clients(c *side, v *survey.Viewer, r *http.Request) (any, error) {
+func (a *Admin) clients(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
 	all, err := c.survey.Clients(r.Context())
 	if err != nil {
 		return nil, err
 	}
-	return survey.FindClients(all.Items, v, r.URL.Query())
+	return monitor.FindClients(all.Items, v, r.URL.Query())
 }
 
 // endClientPath is where nodes ask each other to end a connection.
@@ -30,7 +30,7 @@ const endClientPath = "/api/trine/v1/client/end"
 const endedBy = "closed by an operator"
 
 // endClient ends a connection. Who does not administer may end his own.
-func (a *Admin) endClient(c *side, v *survey.Viewer, r *http.Request) (any, error) {
+func (a *Admin) endClient(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
 	q := r.URL.Query()
 	none := &core.Error{Op: "end client", Name: q.Get("id"), Kind: core.NotExist, Detail: "no such connection on node " + q.Get("node")}
 	all, err := c.survey.ClientsNow(r.Context())
@@ -43,7 +43,7 @@ func (a *Admin) endClient(c *side, v *survey.Viewer, r *http.Request) (any, erro
 			continue
 		}
 		if !v.Administers() && one.User != v.User {
-			gate.Refused(r, v.User, "only administrators end others' connections")
+			auth.Refused(r, v.User, "only administrators end others' connections")
 			return nil, &core.Error{Op: "end client", Name: one.ID, Kind: core.Denied, Detail: "it belongs to another user"}
 		}
 		return done{}, a.end(c, r, one, cmp.Or(q.Get("reason"), endedBy))
@@ -51,7 +51,7 @@ func (a *Admin) endClient(c *side, v *survey.Viewer, r *http.Request) (any, erro
 	return nil, none
 }
 
-func (a *Admin) end(c *side, r *http.Request, one *survey.Client, reason string) error {
+func (a *Admin) end(c *side, r *http.Request, one *monitor.Client, reason string) error {
 	q := url.Values{"id": {one.ID}, "reason": {reason}}
 	for _, n := range c.Cluster().Nodes() {
 		if n.Node == one.Node && !n.Self {
@@ -76,7 +76,7 @@ func (a *Admin) endHere(q url.Values) error {
 // endForNode answers other nodes alone: they have judged who asks.
 func (a *Admin) endForNode(c *side, r *http.Request) (any, error) {
 	if !c.nodes.Signed(r) {
-		return nil, stranger{gate.ErrNoLogin}
+		return nil, stranger{auth.ErrNoLogin}
 	}
 	return done{}, a.endHere(r.URL.Query())
 }

@@ -5,13 +5,13 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/front/survey"
+	"trine/internal/front/monitor"
 )
 
 // markDistant corrects the promises of streams whose leader has not failed, but is not heard by the asked
 // node. They may be serving other nodes' clients, so they are neither down nor about to elect a leader.
 func markDistant(all []Stream, found []*core.Stream, nodes []core.NodeInfo, said *told) {
-	distant := survey.NewDistant(nodes, said.unanswered())
+	distant := monitor.NewDistant(nodes, said.unanswered())
 	for i, st := range found {
 		atBest, ok := distant.Leads(st)
 		if !ok {
@@ -30,7 +30,7 @@ func markDistant(all []Stream, found []*core.Stream, nodes []core.NodeInfo, said
 
 // hasMetadataLeader reports whether a node leads the cluster metadata and has not failed.
 func hasMetadataLeader(nodes []core.NodeInfo, said *told) bool {
-	distant := survey.NewDistant(nodes, said.unanswered())
+	distant := monitor.NewDistant(nodes, said.unanswered())
 	return slices.ContainsFunc(nodes, func(n core.NodeInfo) bool { return n.Leads && (n.Reachable() || distant.Has(n.Node)) })
 }
 

@@ -5,11 +5,11 @@ import (
 	"net/http"
 	"net/url"
 
+	"trine/internal/admin/drills"
 	"trine/internal/core"
-	"trine/internal/front/admin/drills"
-	"trine/internal/front/gate"
-	"trine/internal/front/share"
-	"trine/internal/front/survey"
+	"trine/internal/front/auth"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/front/monitor"
 )
 
 // drillsPath is where drills are started, and drillHerePath where nodes ask each other for the one that runs there.
@@ -33,13 +33,13 @@ type Drills struct {
 
 // DrillAsk asks for a drill.
 type DrillAsk struct {
-	Protocol share.Protocol `json:"protocol"`
-	VHost    string         `json:"vhost"`
-	Name     string         `json:"name"`
-	Fault    string         `json:"fault"`
+	Protocol sharing.Protocol `json:"protocol"`
+	VHost    string           `json:"vhost"`
+	Name     string           `json:"name"`
+	Fault    string           `json:"fault"`
 }
 
-func (a *Admin) drills(c *side, v *survey.Viewer, r *http.Request) (any, error) {
+func (a *Admin) drills(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
 	all := Drills{Items: []drills.Drill{}}
 	add := func(one *drills.Drill) {
 		if v.Sees(one.Protocol, one.VHost, one.Name) {
@@ -65,16 +65,16 @@ func (a *Admin) drills(c *side, v *survey.Viewer, r *http.Request) (any, error) 
 }
 
 // administer refuses who may not have drills.
-func administer(r *http.Request, v *survey.Viewer) error {
+func administer(r *http.Request, v *monitor.Viewer) error {
 	if v.Administers() {
 		return nil
 	}
 	const why = "only administrators start and end drills"
-	gate.Refused(r, v.User, why)
+	auth.Refused(r, v.User, why)
 	return &core.Error{Op: "drill", Kind: core.Denied, Detail: why}
 }
 
-func (a *Admin) startDrill(c *side, v *survey.Viewer, r *http.Request) (any, error) {
+func (a *Admin) startDrill(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
 	var ask DrillAsk
 	if err := administer(r, v); err != nil {
 		return nil, err
@@ -95,7 +95,7 @@ func (a *Admin) startDrill(c *side, v *survey.Viewer, r *http.Request) (any, err
 }
 
 // endDrill stops a drill that runs, and forgets it as one that has ended.
-func (a *Admin) endDrill(c *side, v *survey.Viewer, r *http.Request) (any, error) {
+func (a *Admin) endDrill(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
 	if err := administer(r, v); err != nil {
 		return nil, err
 	}
@@ -124,7 +124,7 @@ func (s *side) askDrill(r *http.Request, node core.NodeID, method, id string) ([
 
 func (a *Admin) drillHere(c *side, r *http.Request) (any, error) {
 	if !c.nodes.Signed(r) {
-		return nil, stranger{gate.ErrNoLogin}
+		return nil, stranger{auth.ErrNoLogin}
 	}
 	if one := c.drills.Here(); one != nil {
 		return one, nil
@@ -134,7 +134,7 @@ func (a *Admin) drillHere(c *side, r *http.Request) (any, error) {
 
 func (a *Admin) endDrillHere(c *side, r *http.Request) (any, error) {
 	if !c.nodes.Signed(r) {
-		return nil, stranger{gate.ErrNoLogin}
+		return nil, stranger{auth.ErrNoLogin}
 	}
 	id := r.URL.Query().Get("id")
 	if !c.drills.Stop(r.Context(), id) {

@@ -11,7 +11,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/survey"
+	"trine/internal/front/monitor"
 )
 
 // Events are what happened lately, the newest first, as the nodes remember it that answer.
@@ -38,7 +38,7 @@ func (a *Admin) recent(c *side, r *http.Request) (any, error) {
 	all := &Events{Items: own}
 	if q.Get("here") == "" {
 		ask := url.Values{"here": {"1"}, "since": q["since"], "kind": q["kind"]}
-		theirs, missing := survey.Gather[Events](r.Context(), c.Cluster(), c.nodes, "/api/trine/v1/events?"+ask.Encode())
+		theirs, missing := monitor.Gather[Events](r.Context(), c.Cluster(), c.nodes, "/api/trine/v1/events?"+ask.Encode())
 		for _, t := range theirs {
 			all.Items = append(all.Items, t.V.Items...)
 		}
@@ -55,7 +55,7 @@ func (a *Admin) refusals(ctx context.Context, c *side, since time.Time) (n int) 
 	at := core.Stamp(since.UnixMilli())
 	own := a.events.Since(at, front.EventRefused)
 	ask := url.Values{"here": {"1"}, "since": {strconv.FormatInt(int64(at), 10)}, "kind": {front.EventRefused}}
-	theirs, _ := survey.Gather[Events](ctx, c.Cluster(), c.nodes, "/api/trine/v1/events?"+ask.Encode())
+	theirs, _ := monitor.Gather[Events](ctx, c.Cluster(), c.nodes, "/api/trine/v1/events?"+ask.Encode())
 	for _, t := range theirs {
 		own = append(own, t.V.Items...)
 	}

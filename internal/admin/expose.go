@@ -11,8 +11,8 @@ import (
 
 	"github.com/prometheus/common/expfmt"
 
-	"trine/internal/front/expose"
-	"trine/internal/front/gate"
+	"trine/internal/front/auth"
+	"trine/internal/front/prom"
 )
 
 // The pages for Prometheus that name no queue, topic or group: they are open to all, as those of other brokers.
@@ -36,15 +36,15 @@ const allPath = "/metrics/all"
 // pages are what Prometheus reads, by their paths.
 type pages struct {
 	mu sync.RWMutex
-	of map[string][]expose.Source
+	of map[string][]prom.Source
 }
 
 // Expose adds metrics to a page, /metrics or one below it. It may do so at any time.
-func (a *Admin) Expose(path string, s expose.Source) {
+func (a *Admin) Expose(path string, s prom.Source) {
 	a.pages.mu.Lock()
 	defer a.pages.mu.Unlock()
 	if a.pages.of == nil {
-		a.pages.of = map[string][]expose.Source{}
+		a.pages.of = map[string][]prom.Source{}
 	}
 	a.pages.of[path] = append(a.pages.of[path], s)
 }
@@ -65,7 +65,7 @@ func (a *Admin) Metrics(first string) http.Handler {
 		a.pages.mu.RUnlock()
 		switch _, err := a.seam(); {
 		case len(of) > 0 && (r.Method == http.MethodGet || r.Method == http.MethodHead):
-			expose.Handler(a.log, of...).ServeHTTP(w, r)
+			prom.Handler(a.log, of...).ServeHTTP(w, r)
 		case err != nil && strings.HasPrefix(r.URL.Path, MetricsPath):
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		default:
@@ -80,7 +80,7 @@ func (a *Admin) metrics(w http.ResponseWriter, r *http.Request) {
 	if path := strings.TrimSuffix(r.URL.Path, "/"); path != MetricsPath && path != memoryPath {
 		c, err := a.seam()
 		if err == nil {
-			err = c.admit(r, gate.Describe)
+			err = c.admit(r, auth.Describe)
 		}
 		if err != nil {
 			if errors.As(err, &stranger{}) {
@@ -94,7 +94,7 @@ func (a *Admin) metrics(w http.ResponseWriter, r *http.Request) {
 }
 
 // registered adds what was given to Register.
-func (a *Admin) registered(_ context.Context, _ url.Values, p *expose.Page) error {
+func (a *Admin) registered(_ context.Context, _ url.Values, p *prom.Page) error {
 	all, err := a.registry.Gather()
 	if err != nil {
 		return err

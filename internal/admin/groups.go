@@ -6,23 +6,23 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/gate"
-	"trine/internal/front/share"
-	"trine/internal/front/survey"
+	"trine/internal/front/auth"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/front/monitor"
 )
 
 // done is an answer without a body.
 type done struct{}
 
-func (a *Admin) groups(c *side, v *survey.Viewer, r *http.Request) (any, error) {
+func (a *Admin) groups(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
 	all, err := c.survey.Groups(r.Context())
 	if err != nil {
 		return nil, err
 	}
-	found, err := survey.FindGroups(all.Items, v, r.URL.Query())
+	found, err := monitor.FindGroups(all.Items, v, r.URL.Query())
 	if err == nil && len(found.Items) == 0 { // a new group may be missing from the cached list
 		if all, err = c.survey.GroupsNow(r.Context()); err == nil {
-			found, err = survey.FindGroups(all.Items, v, r.URL.Query())
+			found, err = monitor.FindGroups(all.Items, v, r.URL.Query())
 		}
 	}
 	if err != nil {
@@ -33,26 +33,26 @@ func (a *Admin) groups(c *side, v *survey.Viewer, r *http.Request) (any, error) 
 }
 
 // group gives one group with its members and partitions.
-func (a *Admin) group(c *side, v *survey.Viewer, r *http.Request) (any, error) {
+func (a *Admin) group(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
 	q := r.URL.Query()
 	if !v.SeesGroup(q.Get("name")) {
 		return nil, &core.Error{Op: "find group", Name: q.Get("name"), Kind: core.NotExist}
 	}
-	return c.survey.Group(r.Context(), share.Protocol(q.Get("protocol")), q.Get("name"))
+	return c.survey.Group(r.Context(), sharing.Protocol(q.Get("protocol")), q.Get("name"))
 }
 
 // resetGroup has a group go on from elsewhere. That needs what a client needs to commit.
-func (a *Admin) resetGroup(c *side, v *survey.Viewer, r *http.Request) (any, error) {
-	var ask survey.Reset
+func (a *Admin) resetGroup(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
+	var ask monitor.Reset
 	if err := decode(r, &ask); err != nil {
 		return nil, err
 	}
-	needs := []gate.Need{{Resource: gate.Resource{Type: gate.Group, Name: ask.Name}, Op: gate.Read}}
+	needs := []auth.Need{{Resource: auth.Resource{Type: auth.Group, Name: ask.Name}, Op: auth.Read}}
 	if ask.Topic != "" {
-		needs = append(needs, gate.Need{Resource: gate.Resource{Type: gate.Queue, Name: ask.Topic}, Op: gate.Read})
+		needs = append(needs, auth.Need{Resource: auth.Resource{Type: auth.Queue, Name: ask.Topic}, Op: auth.Read})
 	} else if g, err := c.survey.Group(r.Context(), ask.Protocol, ask.Name); err == nil {
 		for _, t := range g.Topics {
-			needs = append(needs, gate.Need{Resource: gate.Resource{Type: gate.Queue, Name: t}, Op: gate.Read})
+			needs = append(needs, auth.Need{Resource: auth.Resource{Type: auth.Queue, Name: t}, Op: auth.Read})
 		}
 	}
 	if err := c.allows(r, v, needs...); err != nil {
@@ -61,10 +61,10 @@ func (a *Admin) resetGroup(c *side, v *survey.Viewer, r *http.Request) (any, err
 	return c.survey.Reset(r.Context(), &ask)
 }
 
-func (a *Admin) deleteGroup(c *side, v *survey.Viewer, r *http.Request) (any, error) {
+func (a *Admin) deleteGroup(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
 	q := r.URL.Query()
-	name, p := q.Get("name"), share.Protocol(q.Get("protocol"))
-	if err := c.allows(r, v, gate.Need{Resource: gate.Resource{Type: gate.Group, Name: name}, Op: gate.Delete}); err != nil {
+	name, p := q.Get("name"), sharing.Protocol(q.Get("protocol"))
+	if err := c.allows(r, v, auth.Need{Resource: auth.Resource{Type: auth.Group, Name: name}, Op: auth.Delete}); err != nil {
 		return nil, err
 	}
 	if _, err := c.survey.Group(r.Context(), p, name); err != nil {
@@ -76,22 +76,22 @@ func (a *Admin) deleteGroup(c *side, v *survey.Viewer, r *http.Request) (any, er
 // changeGroup answers other nodes alone: they have judged who asks.
 func (a *Admin) changeGroup(c *side, r *http.Request) (any, error) {
 	if !c.nodes.Signed(r) {
-		return nil, stranger{gate.ErrNoLogin}
+		return nil, stranger{auth.ErrNoLogin}
 	}
 	return done{}, c.survey.Change(r.Context(), r.URL.Query())
 }
 
 // allows refuses a user who may not do all of something, and remembers that.
-func (s *side) allows(r *http.Request, v *survey.Viewer, needs ...gate.Need) error {
+func (s *side) allows(r *http.Request, v *monitor.Viewer, needs ...auth.Need) error {
 	err := s.gate.Check(v.Principal, needs...)
 	if core.KindOf(err) == core.Denied {
-		gate.Refused(r, v.User, front.Why(err))
+		auth.Refused(r, v.User, front.Why(err))
 	}
 	return err
 }
 
 // RestoreOffsets has a consumer group go on from there: see survey.Restorer.
-func (a *Admin) RestoreOffsets(ctx context.Context, p share.Protocol, group string, at []survey.Progress) error {
+func (a *Admin) RestoreOffsets(ctx context.Context, p sharing.Protocol, group string, at []monitor.Progress) error {
 	c := a.side.Load()
 	if c == nil {
 		return &core.Error{Op: "restore offsets of group", Name: group, Kind: core.Unavailable, Detail: "the node is starting"}

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/seamtest"
+	"trine/internal/front/fronttest"
 )
 
 // three gives the nodes as the first sees them: each is alive, dead or silent.
@@ -143,7 +143,7 @@ func TestEachFailureIsToldInAnOperatorsWords(t *testing.T) {
 
 // TestOnlyCopiesOnLivingNodesCount: the catalog keeps the last copy in sync, and a voter a voter, when its node dies.
 func TestOnlyCopiesOnLivingNodesCount(t *testing.T) {
-	b := seamtest.New(seamtest.Nodes(3))
+	b := fronttest.New(fronttest.Nodes(3))
 	defer b.Close()
 	at := begun(t, b)
 	b.Streams().Define(core.Definition{Name: "kafka/t/0", Policy: core.Majority(3), At: []core.NodeID{1, 2, 3}}, func(*core.Stream, error) {})

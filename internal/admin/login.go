@@ -4,26 +4,26 @@ import (
 	"context"
 	"net/http"
 
+	"trine/internal/admin/drills"
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/admin/drills"
-	"trine/internal/front/gate"
-	"trine/internal/front/share"
-	"trine/internal/front/survey"
+	"trine/internal/front/auth"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/front/monitor"
 )
 
 // side is what the node gives once it serves.
 type side struct {
 	front.Core
-	gate   *gate.Gate
-	nodes  *gate.Nodes
-	shared *share.Book
-	survey *survey.Survey
-	judged survey.Kept[*Health] // without names
+	gate   *auth.Gate
+	nodes  *auth.Nodes
+	shared *sharing.Book
+	survey *monitor.Survey
+	judged monitor.Kept[*Health] // without names
 	drills *drills.Drills
 
-	progress survey.Kept[*told] // of all replicas, without offsets
-	cancel   context.CancelFunc // ends what Begin started
+	progress monitor.Kept[*told] // of all replicas, without offsets
+	cancel   context.CancelFunc  // ends what Begin started
 
 	initialSync *initialSync
 }
@@ -35,24 +35,24 @@ func (s stranger) Unwrap() error { return s.error }
 
 // admit refuses who may not do op with the cluster. Another node asks for users whom it
 // has admitted itself.
-func (s *side) admit(r *http.Request, op gate.Op) error {
-	if op == gate.Describe && s.nodes.Signed(r) {
+func (s *side) admit(r *http.Request, op auth.Op) error {
+	if op == auth.Describe && s.nodes.Signed(r) {
 		return nil
 	}
 	p, err := s.caller(r)
 	if err != nil {
 		return err
 	}
-	err = s.gate.Check(p, gate.Need{Resource: gate.Resource{Type: gate.Cluster}, Op: op})
+	err = s.gate.Check(p, auth.Need{Resource: auth.Resource{Type: auth.Cluster}, Op: op})
 	if core.KindOf(err) == core.Denied {
-		gate.Refused(r, p.User, front.Why(err))
+		auth.Refused(r, p.User, front.Why(err))
 	}
 	return err
 }
 
 // caller says who sends a request.
-func (s *side) caller(r *http.Request) (gate.Principal, error) {
-	p, err := gate.Caller(r, s.gate, s.Cluster())
+func (s *side) caller(r *http.Request) (auth.Principal, error) {
+	p, err := auth.Caller(r, s.gate, s.Cluster())
 	if core.KindOf(err) == core.Denied {
 		err = stranger{err}
 	}

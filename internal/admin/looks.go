@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/share"
-	"trine/internal/front/spoken"
+	"trine/internal/front/interop/registry"
+	"trine/internal/front/interop/sharing"
 )
 
 // Look is a line about queues or topics of one kind that are alike.
@@ -37,7 +37,7 @@ var order = []string{stateDown, stateReadOnly, stateElecting, stateUnreachable, 
 // looks gathers streams into queues and topics.
 type looks struct {
 	o       *core.Outlook
-	objects map[share.Object]*object
+	objects map[sharing.Object]*object
 	list    []*object
 	broken  bool // something is down that is to survive a failure
 	counts  Counts
@@ -50,13 +50,13 @@ type looks struct {
 
 // object is a queue or topic, as its worst part is.
 type object struct {
-	share.Object
+	sharing.Object
 	state, why, then string
 	parts, worst     int
 }
 
 func newLooks(o *core.Outlook, nodes []core.NodeInfo) *looks {
-	l := &looks{o: o, objects: map[share.Object]*object{}, unable: map[core.NodeID]string{},
+	l := &looks{o: o, objects: map[sharing.Object]*object{}, unable: map[core.NodeID]string{},
 		links: joinZoneCuts(brokenLinks(nodes), nodes), awaited: map[core.NodeID]bool{}, replaced: map[core.NodeID]bool{}}
 	for i := range nodes {
 		switch n := &nodes[i]; {
@@ -99,7 +99,7 @@ func (l *looks) add(st *core.Stream, is *Stream) {
 		l.await(st, &p)
 	}
 	l.broken = l.broken || state == stateDown && p.Full > 0
-	key := share.ObjectOf(st)
+	key := sharing.ObjectOf(st)
 	key.Part = ""
 	o := l.objects[key]
 	if o == nil {
@@ -261,7 +261,7 @@ func (l *looks) lines(names int) []Look {
 // named gives an object's name, and which share of it is meant.
 func (o *object) named() string {
 	parts := "parts"
-	if i := spoken.Find(o.Protocol); i != nil {
+	if i := registry.Find(o.Protocol); i != nil {
 		parts = i.Part + "s"
 	}
 	switch {

@@ -8,13 +8,13 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/gate"
-	"trine/internal/front/share"
-	"trine/internal/front/survey"
+	"trine/internal/front/auth"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/front/monitor"
 )
 
-func (a *Admin) messages(c *side, v *survey.Viewer, r *http.Request) (any, error) {
-	w, err := survey.WantOf(r.URL.Query())
+func (a *Admin) messages(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
+	w, err := monitor.WantOf(r.URL.Query())
 	if err != nil {
 		return nil, err
 	}
@@ -22,7 +22,7 @@ func (a *Admin) messages(c *side, v *survey.Viewer, r *http.Request) (any, error
 	if err != nil {
 		return nil, err
 	}
-	if err := v.Check(gate.Read, o); err != nil {
+	if err := v.Check(auth.Read, o); err != nil {
 		return nil, err
 	}
 	return c.survey.Browse(r.Context(), o, w)
@@ -30,9 +30,9 @@ func (a *Admin) messages(c *side, v *survey.Viewer, r *http.Request) (any, error
 
 // Named is the queue or topic that a request is about.
 type Named struct {
-	Protocol share.Protocol `json:"protocol"`
-	VHost    string         `json:"vhost"` // AMQP's; "": /
-	Name     string         `json:"name"`
+	Protocol sharing.Protocol `json:"protocol"`
+	VHost    string           `json:"vhost"` // AMQP's; "": /
+	Name     string           `json:"name"`
 }
 
 func (n *Named) query() url.Values {
@@ -50,7 +50,7 @@ type Publish struct {
 	BodyBase64 string         `json:"body_base64"`
 }
 
-func (a *Admin) publish(c *side, v *survey.Viewer, r *http.Request) (any, error) {
+func (a *Admin) publish(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
 	var ask Publish
 	if err := decode(r, &ask); err != nil {
 		return nil, err
@@ -59,7 +59,7 @@ func (a *Admin) publish(c *side, v *survey.Viewer, r *http.Request) (any, error)
 	if err != nil {
 		return nil, err
 	}
-	m := &survey.Publishing{Partition: ask.Partition, Headers: ask.Headers, Properties: ask.Properties, Body: []byte(ask.Body)}
+	m := &monitor.Publishing{Partition: ask.Partition, Headers: ask.Headers, Properties: ask.Properties, Body: []byte(ask.Body)}
 	if ask.Key != nil {
 		m.Key = []byte(*ask.Key)
 	}
@@ -68,7 +68,7 @@ func (a *Admin) publish(c *side, v *survey.Viewer, r *http.Request) (any, error)
 			return nil, &core.Error{Op: "publish", Name: "body_base64", Kind: core.Invalid, Err: err}
 		}
 	}
-	if o.Protocol != share.AMQP {
+	if o.Protocol != sharing.AMQP {
 		return c.survey.Publish(r.Context(), v, o, m)
 	}
 	if a.queues == nil {
@@ -77,14 +77,14 @@ func (a *Admin) publish(c *side, v *survey.Viewer, r *http.Request) (any, error)
 	if err := a.queues.Publish(r.Context(), by(v, r), o.VHost, o.Name, m); err != nil {
 		return nil, err
 	}
-	return &survey.Place{}, nil
+	return &monitor.Place{}, nil
 }
 
 // errNoQueues says that AMQP is switched off here.
 var errNoQueues = &core.Error{Op: "ask the queue", Kind: core.Unavailable, Detail: "this node has no AMQP listener: ask another one"}
 
-func by(v *survey.Viewer, r *http.Request) survey.User {
-	return survey.User{Name: v.User, From: gate.InfoOf(r)}
+func by(v *monitor.Viewer, r *http.Request) monitor.User {
+	return monitor.User{Name: v.User, From: auth.InfoOf(r)}
 }
 
 // Purged counts the messages that are gone.
@@ -92,7 +92,7 @@ type Purged struct {
 	Purged int64 `json:"purged"`
 }
 
-func (a *Admin) purge(c *side, v *survey.Viewer, r *http.Request) (any, error) {
+func (a *Admin) purge(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
 	var ask Named
 	if err := decode(r, &ask); err != nil {
 		return nil, err
@@ -140,15 +140,15 @@ type Moved struct {
 // movesFor is how long one request moves messages.
 const movesFor = 7 * time.Second
 
-func (a *Admin) moveMessages(c *side, v *survey.Viewer, r *http.Request) (any, error) {
+func (a *Admin) moveMessages(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
 	var ask MoveMessages
 	if err := decode(r, &ask); err != nil {
 		return nil, err
 	}
-	var of [2]*survey.Object
+	var of [2]*monitor.Object
 	for i, q := range []*aQueue{&ask.From, &ask.To} {
 		if q.Protocol == "" {
-			q.Protocol = share.AMQP
+			q.Protocol = sharing.AMQP
 		}
 		if q.VHost == "" {
 			q.VHost = ask.VHost
@@ -164,7 +164,7 @@ func (a *Admin) moveMessages(c *side, v *survey.Viewer, r *http.Request) (any, e
 	switch {
 	case from.Kind != "queue":
 		why = "a " + from.Kind + " keeps its messages: only queues give them away"
-	case to.Protocol != share.AMQP || to.VHost != from.VHost:
+	case to.Protocol != sharing.AMQP || to.VHost != from.VHost:
 		why = "messages are moved to queues of the same virtual host alone"
 	case from == to:
 		why = "both are the same queue"

@@ -11,8 +11,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"trine/internal/core"
-	"trine/internal/front/share"
-	"trine/internal/front/spoken"
+	"trine/internal/front/interop/registry"
+	"trine/internal/front/interop/sharing"
 )
 
 // collector counts what this node's copy of the catalog says, when it is asked.
@@ -133,8 +133,8 @@ func (m *collector) collectLeaders(gauge sample, o *core.Outlook, streams []*cor
 }
 
 func (m *collector) collectPromises(gauge sample, o *core.Outlook, streams []*core.Stream, said *told) {
-	states := map[share.Protocol]*[len(stateNames)]int{}
-	for _, p := range spoken.All() {
+	states := map[sharing.Protocol]*[len(stateNames)]int{}
+	for _, p := range registry.All() {
 		states[p.Protocol] = new([len(stateNames)]int)
 	}
 	var all [len(stateNames)]int
@@ -144,7 +144,7 @@ func (m *collector) collectPromises(gauge sample, o *core.Outlook, streams []*co
 		short, oneZone = short+p.Short, oneZone+one(p.OneZone && p.Now != core.Stopped)
 		state := standing(&p)
 		all[state]++
-		if of := states[share.ObjectOf(s).Protocol]; of != nil {
+		if of := states[sharing.ObjectOf(s).Protocol]; of != nil {
 			of[state]++
 		}
 	}

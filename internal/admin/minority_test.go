@@ -9,12 +9,12 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/gate"
-	"trine/internal/seamtest"
+	"trine/internal/front/auth"
+	"trine/internal/front/fronttest"
 )
 
 // minority is a node on which nothing that needs a majority is answered.
-type minority struct{ *seamtest.Broker }
+type minority struct{ *fronttest.Broker }
 
 type minorityCluster struct{ front.Cluster }
 
@@ -23,9 +23,9 @@ func (m minority) Cluster() front.Cluster { return minorityCluster{m.Broker.Clus
 func (minorityCluster) Sync(func(error)) {}
 
 func TestReadsAreAnsweredAtOnceWithoutAMajority(t *testing.T) {
-	b := seamtest.New(seamtest.Nodes(3))
+	b := fronttest.New(fronttest.Nodes(3))
 	t.Cleanup(b.Close)
-	g, err := gate.New(b.Cluster(), gate.Options{})
+	g, err := auth.New(b.Cluster(), auth.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

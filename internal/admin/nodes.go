@@ -9,9 +9,9 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/gate"
-	"trine/internal/front/share"
-	"trine/internal/front/survey"
+	"trine/internal/front/auth"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/front/monitor"
 )
 
 // NodeDetails is what only nodes themselves know: of a node that does not answer nothing is said.
@@ -33,13 +33,13 @@ type CatchingUp struct {
 
 // LateCopy is a copy of a queue, a partition or another stream that lacks something.
 type LateCopy struct {
-	Protocol share.Protocol `json:"protocol,omitempty"`
-	Kind     string         `json:"kind,omitempty"`
-	VHost    string         `json:"vhost,omitempty"`
-	Name     string         `json:"name"`
-	Part     string         `json:"part,omitempty"`    // the partition, if it has several
-	Records  int64          `json:"records,omitempty"` // omitted if the leader does not know the replica's position
-	Ms       int64          `json:"ms"`
+	Protocol sharing.Protocol `json:"protocol,omitempty"`
+	Kind     string           `json:"kind,omitempty"`
+	VHost    string           `json:"vhost,omitempty"`
+	Name     string           `json:"name"`
+	Part     string           `json:"part,omitempty"`    // the partition, if it has several
+	Records  int64            `json:"records,omitempty"` // omitted if the leader does not know the replica's position
+	Ms       int64            `json:"ms"`
 }
 
 // lateMax is how many copies a node names that lack something.
@@ -71,7 +71,7 @@ func (a *Admin) Disk(room func() (total, free int64)) { a.room = room }
 // nodePart answers other nodes alone.
 func (a *Admin) nodePart(c *side, r *http.Request) (any, error) {
 	if !c.nodes.Signed(r) {
-		return nil, stranger{gate.ErrNoLogin}
+		return nil, stranger{auth.ErrNoLogin}
 	}
 	return a.ownPart(r.Context(), c), nil
 }
@@ -96,7 +96,7 @@ func lagging(ctx context.Context, c front.Core) map[string]CatchingUp {
 			if b.Ms < behindFrom.Milliseconds() {
 				continue
 			}
-			is, sum := share.ObjectOf(s), all[b.Disk]
+			is, sum := sharing.ObjectOf(s), all[b.Disk]
 			sum.add(&CatchingUp{1, b.Entries, b.Ms, []LateCopy{{is.Protocol, is.Kind, is.VHost, is.Name, is.Part, b.Entries, b.Ms}}})
 			all[b.Disk] = sum
 		}
@@ -110,7 +110,7 @@ func (a *Admin) askDetails(ctx context.Context) (map[core.NodeID]nodePart, error
 	if err != nil {
 		return nil, err
 	}
-	parts, _ := survey.Gather[nodePart](ctx, c.Cluster(), c.nodes, nodePartPath)
+	parts, _ := monitor.Gather[nodePart](ctx, c.Cluster(), c.nodes, nodePartPath)
 	all := map[core.NodeID]nodePart{c.Self().Node: a.ownPart(ctx, c)}
 	for _, p := range parts {
 		all[p.Node] = p.V

@@ -8,13 +8,13 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/survey"
-	"trine/internal/front/tally"
+	"trine/internal/front/counters"
+	"trine/internal/front/monitor"
 )
 
 // routeObjects adds what is asked of queues and topics.
 func (a *Admin) routeObjects() {
-	for pattern, answer := range map[string]func(*side, *survey.Viewer, *http.Request) (any, error){
+	for pattern, answer := range map[string]func(*side, *monitor.Viewer, *http.Request) (any, error){
 		"GET overview": a.overview, "GET objects": a.objects, "GET object": a.object, "GET messages": a.messages,
 		"POST messages": a.publish, "POST purge": a.purge, "POST move-messages": a.moveMessages,
 	} {
@@ -24,18 +24,18 @@ func (a *Admin) routeObjects() {
 }
 
 // Operate takes what AMQP's front end does with its queues for operators. It is called before Begin.
-func (a *Admin) Operate(q survey.Queues) { a.queues = q }
+func (a *Admin) Operate(q monitor.Queues) { a.queues = q }
 
 // Count takes what counts the traffic of this node's clients. It is called before Begin.
-func (a *Admin) Count(t *tally.Tally) { a.traffic = t }
+func (a *Admin) Count(t *counters.Tally) { a.traffic = t }
 
 // named finds the object that a request names.
-func (s *side) named(r *http.Request, v *survey.Viewer, q url.Values) (*survey.Object, error) {
+func (s *side) named(r *http.Request, v *monitor.Viewer, q url.Values) (*monitor.Object, error) {
 	front.Agreed(r.Context(), s.Cluster()) // else what it knew last
 	return s.survey.Get(r.Context(), v, q)
 }
 
-func (a *Admin) object(c *side, v *survey.Viewer, r *http.Request) (any, error) {
+func (a *Admin) object(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
 	o, err := c.named(r, v, r.URL.Query())
 	if err != nil {
 		return nil, err
@@ -51,7 +51,7 @@ func (a *Admin) object(c *side, v *survey.Viewer, r *http.Request) (any, error) 
 }
 
 // copies asks all nodes for their copies of an object's streams.
-func (s *side) copies(ctx context.Context, d *survey.Detail, parts []*core.Stream) {
+func (s *side) copies(ctx context.Context, d *monitor.Detail, parts []*core.Stream) {
 	if len(parts) == 0 { // it was removed meanwhile
 		return
 	}
@@ -65,7 +65,7 @@ func (s *side) copies(ctx context.Context, d *survey.Detail, parts []*core.Strea
 	all := s.describe(parts, s.heard(said), said)
 	for i := range all {
 		st := &all[i]
-		p := survey.Partition{Partition: i, Stream: st.Name, Leader: st.Leader, Copies: copiesOf(st)}
+		p := monitor.Partition{Partition: i, Stream: st.Name, Leader: st.Leader, Copies: copiesOf(st)}
 		if d.Protocol == "rocketmq" {
 			_, p.Name, _ = strings.Cut(st.Display, "/")
 		}
@@ -92,17 +92,17 @@ func (s *side) copies(ctx context.Context, d *survey.Detail, parts []*core.Strea
 }
 
 // copiesOf says how each copy is.
-func copiesOf(st *Stream) []survey.Copy {
+func copiesOf(st *Stream) []monitor.Copy {
 	most := core.Offset(-1)
 	for i := range st.Members {
 		if c := st.Members[i].Committed; c != nil {
 			most = max(most, *c)
 		}
 	}
-	all := make([]survey.Copy, len(st.Members))
+	all := make([]monitor.Copy, len(st.Members))
 	for i := range st.Members {
 		m := &st.Members[i]
-		c := survey.Copy{Node: m.Node, Leads: m.Node == st.Leader, State: "in_sync", Damage: m.Damage}
+		c := monitor.Copy{Node: m.Node, Leads: m.Node == st.Leader, State: "in_sync", Damage: m.Damage}
 		if !m.Alive {
 			c.State = "dead"
 		} else if m.late() {

@@ -4,15 +4,15 @@ import (
 	"net/http"
 
 	"trine/internal/front"
-	"trine/internal/front/gate"
-	"trine/internal/front/survey"
+	"trine/internal/front/auth"
+	"trine/internal/front/monitor"
 )
 
 // Tell takes what a protocol's front end tells of its own. All do so before Begin.
-func (a *Admin) Tell(s survey.Source) { a.sources = append(a.sources, s) }
+func (a *Admin) Tell(s monitor.Source) { a.sources = append(a.sources, s) }
 
 // Survey gives what operators are shown of all nodes, once this one serves.
-func (a *Admin) Survey() (*survey.Survey, error) {
+func (a *Admin) Survey() (*monitor.Survey, error) {
 	c, err := a.seam()
 	if err != nil {
 		return nil, err
@@ -21,13 +21,13 @@ func (a *Admin) Survey() (*survey.Survey, error) {
 }
 
 // view serves who may see a part of what there is.
-func (a *Admin) view(fn func(*side, *survey.Viewer, *http.Request) (any, error)) http.HandlerFunc {
+func (a *Admin) view(fn func(*side, *monitor.Viewer, *http.Request) (any, error)) http.HandlerFunc {
 	return a.answer(func(c *side, r *http.Request) (any, error) {
 		p, err := c.caller(r)
 		if err != nil {
 			return nil, err
 		}
-		v, err := survey.NewViewer(c.gate, p)
+		v, err := monitor.NewViewer(c.gate, p)
 		if err != nil {
 			return nil, err
 		}
@@ -38,16 +38,16 @@ func (a *Admin) view(fn func(*side, *survey.Viewer, *http.Request) (any, error))
 // part answers other nodes alone.
 func (a *Admin) part(c *side, r *http.Request) (any, error) {
 	if !c.nodes.Signed(r) {
-		return nil, stranger{gate.ErrNoLogin}
+		return nil, stranger{auth.ErrNoLogin}
 	}
 	return c.survey.Here(r.Context(), r.URL.Query())
 }
 
-func (a *Admin) objects(c *side, v *survey.Viewer, r *http.Request) (any, error) {
+func (a *Admin) objects(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
 	front.Agreed(r.Context(), c.Cluster()) // else what it knew last
 	all, err := c.survey.Objects(r.Context())
 	if err != nil {
 		return nil, err
 	}
-	return survey.Find(all, v, r.URL.Query())
+	return monitor.Find(all, v, r.URL.Query())
 }

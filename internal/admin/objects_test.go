@@ -8,17 +8,17 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front/gate"
-	"trine/internal/front/survey"
-	"trine/internal/seamtest"
+	"trine/internal/front/auth"
+	"trine/internal/front/fronttest"
+	"trine/internal/front/monitor"
 )
 
 // users adds some, each with its name as its password.
-func users(t *testing.T, b *seamtest.Broker, tags map[string]string) {
+func users(t *testing.T, b *fronttest.Broker, tags map[string]string) {
 	t.Helper()
 	var all []core.Change
 	for name, tag := range tags {
-		c, err := gate.PutUser(gate.Account{Name: name, Tags: []string{tag}}, name, rand.Reader)
+		c, err := auth.PutUser(auth.Account{Name: name, Tags: []string{tag}}, name, rand.Reader)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -33,7 +33,7 @@ func users(t *testing.T, b *seamtest.Broker, tags map[string]string) {
 }
 
 // define makes streams; those of queues are under /q/.
-func define(t *testing.T, b *seamtest.Broker, names ...string) {
+func define(t *testing.T, b *fronttest.Broker, names ...string) {
 	t.Helper()
 	for _, name := range names {
 		d := core.Definition{Name: name, Policy: core.Single(core.FlushLazy)}
@@ -53,7 +53,7 @@ func define(t *testing.T, b *seamtest.Broker, names ...string) {
 func found(t *testing.T, user, at, query string) string {
 	t.Helper()
 	code, text := askAs(t, user, at, "GET", "/api/trine/v1/objects?"+query, "")
-	var p survey.Page[survey.Object]
+	var p monitor.Page[monitor.Object]
 	if err := json.Unmarshal([]byte(text), &p); err != nil || code != http.StatusOK {
 		t.Fatalf("%q as %q: %d %s", query, user, code, text)
 	}
@@ -65,13 +65,13 @@ func found(t *testing.T, user, at, query string) string {
 }
 
 func TestObjectsOfAllProtocolsAreListedToWhoMaySeeThem(t *testing.T) {
-	b := seamtest.New()
+	b := fronttest.New()
 	defer b.Close()
 	at := begun(t, b)
 	define(t, b, "kafka/clicks/0", "kafka/clicks/1", "kafka/__consumer_offsets/0", "amqp/q/%2F/orders", "amqp/q/eu/orders",
 		"rocket/Mails/a/0", "rocket/offsets")
 	users(t, b, map[string]string{"eye": "monitoring", "clerk": "management", "app": ""})
-	permit, err := gate.Permit("clerk", "eu", gate.Permission{Read: ".*"})
+	permit, err := auth.Permit("clerk", "eu", auth.Permission{Read: ".*"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -102,21 +102,21 @@ func TestObjectsOfAllProtocolsAreListedToWhoMaySeeThem(t *testing.T) {
 			t.Errorf("%s: %d %s", bad, code, text)
 		}
 	}
-	if code, _ := ask(t, at, "GET", survey.PartPath+"?of=groups", ""); code != 401 {
+	if code, _ := ask(t, at, "GET", monitor.PartPath+"?of=groups", ""); code != 401 {
 		t.Errorf("a user is told as a node: %d", code)
 	}
 }
 
 // TestWhatIsInAQueueOrTopicIsForThoseWithTheRight: to see that something is there is not to read it.
 func TestWhatIsInAQueueOrTopicIsForThoseWithTheRight(t *testing.T) {
-	b := seamtest.New()
+	b := fronttest.New()
 	defer b.Close()
 	at := begun(t, b)
 	define(t, b, "kafka/clicks/0", "amqp/q/eu/orders", "kafka/__consumer_offsets/0")
 	users(t, b, map[string]string{"boss": "administrator", "eye": "monitoring", "clerk": "management", "other": "management", "app": ""})
 	var permits []core.Change
-	for user, p := range map[string]gate.Permission{"boss": {Read: ".*"}, "clerk": {Read: "^orders$"}, "other": {Read: "^x$"}} {
-		permit, err := gate.Permit(user, "eu", p)
+	for user, p := range map[string]auth.Permission{"boss": {Read: ".*"}, "clerk": {Read: "^orders$"}, "other": {Read: "^x$"}} {
+		permit, err := auth.Permit(user, "eu", p)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -161,12 +161,12 @@ func TestWhatIsInAQueueOrTopicIsForThoseWithTheRight(t *testing.T) {
 }
 
 func TestTheOverviewCountsWhatItsReaderSees(t *testing.T) {
-	b := seamtest.New()
+	b := fronttest.New()
 	defer b.Close()
 	at := begun(t, b)
 	define(t, b, "kafka/clicks/0", "amqp/q/%2F/orders", "amqp/q/eu/orders")
 	users(t, b, map[string]string{"eye": "monitoring", "clerk": "management"})
-	permit, err := gate.Permit("clerk", "eu", gate.Permission{Read: ".*"})
+	permit, err := auth.Permit("clerk", "eu", auth.Permission{Read: ".*"})
 	if err != nil {
 		t.Fatal(err)
 	}

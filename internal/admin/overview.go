@@ -11,27 +11,27 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/share"
-	"trine/internal/front/spoken"
-	"trine/internal/front/survey"
+	"trine/internal/front/interop/registry"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/front/monitor"
 )
 
 // Overview is how all is at a glance. Who does not monitor is told of his own queues and topics alone.
 type Overview struct {
-	Cluster string                       `json:"cluster,omitempty"` // its name
-	Version int                          `json:"version"`           // the cluster's
-	Release string                       `json:"release,omitempty"`
-	Node    core.NodeID                  `json:"node"` // that was asked
-	At      int64                        `json:"at"`
-	Verdict string                       `json:"verdict"`
-	Old     bool                         `json:"old,omitempty"` // the node cannot reach a majority: the figures are what it knew last
-	Reasons []Reason                     `json:"reasons"`
-	Nodes   []NodeState                  `json:"nodes"`
-	Counts  map[string]int               `json:"counts"` // objects by the state of their promise
-	Totals  map[share.Protocol]*OneTotal `json:"totals"`
-	History []survey.Moment              `json:"history,omitempty"`
-	Look    []survey.Look                `json:"look"`
-	Refused *int                         `json:"refused_10m,omitempty"` // clients, within ten minutes
+	Cluster string                         `json:"cluster,omitempty"` // its name
+	Version int                            `json:"version"`           // the cluster's
+	Release string                         `json:"release,omitempty"`
+	Node    core.NodeID                    `json:"node"` // that was asked
+	At      int64                          `json:"at"`
+	Verdict string                         `json:"verdict"`
+	Old     bool                           `json:"old,omitempty"` // the node cannot reach a majority: the figures are what it knew last
+	Reasons []Reason                       `json:"reasons"`
+	Nodes   []NodeState                    `json:"nodes"`
+	Counts  map[string]int                 `json:"counts"` // objects by the state of their promise
+	Totals  map[sharing.Protocol]*OneTotal `json:"totals"`
+	History []monitor.Moment               `json:"history,omitempty"`
+	Look    []monitor.Look                 `json:"look"`
+	Refused *int                           `json:"refused_10m,omitempty"` // clients, within ten minutes
 
 	Causes     []Cause       `json:"causes,omitempty"`
 	Zones      []string      `json:"zones,omitempty"` // if there are several
@@ -67,27 +67,27 @@ const overviewGrace = 400 * time.Millisecond
 
 // overview answers GET /overview. Its parts are gathered concurrently; one that is late is named in Missing,
 // and continues in the background so that the next request finds it cached.
-func (a *Admin) overview(c *side, v *survey.Viewer, r *http.Request) (any, error) {
+func (a *Admin) overview(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), statusWait(len(c.Streams().List("")))+overviewGrace)
 	defer cancel()
 	synced := c.syncMetadata(ctx)
 	objects, clients, health := detached(c.survey.Objects), detached(c.survey.Clients), detached(c.currentHealth)
-	looks := detached(func(ctx context.Context) ([]survey.Look, error) { return c.survey.Look(ctx, v, a.queues) })
+	looks := detached(func(ctx context.Context) ([]monitor.Look, error) { return c.survey.Look(ctx, v, a.queues) })
 	said := detached(func(ctx context.Context) (*told, error) { return c.leaders(ctx), nil })
-	var history *pending[[]survey.Moment]
+	var history *pending[[]monitor.Moment]
 	var refused *pending[int]
 	if v.Monitors() {
 		history = detached(c.survey.History)
 		refused = detached(func(ctx context.Context) (int, error) { return a.refusals(ctx, c, time.Now().Add(-refusedFor)), nil })
 	}
 	o := &Overview{Version: c.Cluster().Version(), Node: c.Self().Node, At: time.Now().UnixMilli(), Reasons: []Reason{},
-		Counts: map[string]int{"ok": 0, "single": 0, "at_risk": 0, "down": 0, "unknown": 0}, Totals: map[share.Protocol]*OneTotal{}}
+		Counts: map[string]int{"ok": 0, "single": 0, "at_risk": 0, "down": 0, "unknown": 0}, Totals: map[sharing.Protocol]*OneTotal{}}
 	if a.queues != nil {
 		o.Cluster = a.queues.ClusterName()
 	}
 	o.total(part(ctx, o, "objects", objects), v)
 	o.clients(part(ctx, o, "clients", clients).Items, v)
-	o.Look = append([]survey.Look{}, part(ctx, o, "look", looks)...)
+	o.Look = append([]monitor.Look{}, part(ctx, o, "look", looks)...)
 	_, alone := synced.await(ctx)
 	h, err := health.await(ctx)
 	if err != nil || h.Old != (alone != nil) { // the majority was lost or regained since the cached verdict
@@ -109,8 +109,8 @@ func (a *Admin) overview(c *side, v *survey.Viewer, r *http.Request) (any, error
 	o.Reasons, o.Causes, o.Warnings = h.Reasons, h.Causes, h.Warnings
 	for _, cause := range slices.Backward(h.Causes) {
 		if remedy, name := cause.remedy(), fmt.Sprint(cause.Node); remedy != "" &&
-			!slices.ContainsFunc(o.Look, func(l survey.Look) bool { return l.Kind == "node" && l.Name == name }) {
-			o.Look = slices.Insert(o.Look, 0, survey.Look{Kind: "node", Name: name, Why: remedy})
+			!slices.ContainsFunc(o.Look, func(l monitor.Look) bool { return l.Kind == "node" && l.Name == name }) {
+			o.Look = slices.Insert(o.Look, 0, monitor.Look{Kind: "node", Name: name, Why: remedy})
 		}
 	}
 	o.History = part(ctx, o, "history", history)
@@ -136,8 +136,8 @@ func (s *side) currentHealth(ctx context.Context) (*Health, error) {
 }
 
 // total counts the objects that a user sees.
-func (o *Overview) total(all []*survey.Object, v *survey.Viewer) {
-	for _, p := range spoken.All() {
+func (o *Overview) total(all []*monitor.Object, v *monitor.Viewer) {
+	for _, p := range registry.All() {
 		o.Totals[p.Protocol] = &OneTotal{}
 	}
 	for _, one := range all {
@@ -173,7 +173,7 @@ func plus[N int64 | float64](to **N, n *N) {
 }
 
 // clients counts the connections that a user sees.
-func (o *Overview) clients(all []survey.Client, v *survey.Viewer) {
+func (o *Overview) clients(all []monitor.Client, v *monitor.Viewer) {
 	for i := range all {
 		if one := &all[i]; v.SeesClient(one.User) {
 			if t := o.Totals[one.Protocol]; t != nil {
@@ -205,7 +205,7 @@ func (o *Overview) nodes(all []core.NodeInfo) {
 		default:
 			continue
 		}
-		o.Look = append([]survey.Look{{Kind: "node", Name: strconv.Itoa(int(n.Node)), Why: why, Since: int64(n.Since)}}, o.Look...)
+		o.Look = append([]monitor.Look{{Kind: "node", Name: strconv.Itoa(int(n.Node)), Why: why, Since: int64(n.Since)}}, o.Look...)
 	}
 	slices.SortFunc(o.Nodes, func(a, b NodeState) int { return cmp.Compare(a.Node, b.Node) })
 }

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front/expose"
-	"trine/internal/seamtest"
+	"trine/internal/front/fronttest"
+	"trine/internal/front/prom"
 )
 
 func TestReadinessWaitsOnlyForReplicasThatCanCatchUp(t *testing.T) {
@@ -40,7 +40,7 @@ func reportOf(n core.NodeID, committed core.Offset) []from {
 }
 
 func TestReplicaReadinessIsOptionalAndPermanent(t *testing.T) {
-	b := seamtest.New(seamtest.Nodes(3))
+	b := fronttest.New(fronttest.Nodes(3))
 	defer b.Close()
 	at := begun(t, b)
 	for i, c := range []struct {
@@ -100,8 +100,8 @@ func TestHealthCountsAWitnessOnlyOnceItVotes(t *testing.T) {
 
 func TestCombinedMetricsPageHasNodeAndStreamsAndNeedsALogin(t *testing.T) {
 	a := New(slog.New(slog.DiscardHandler))
-	a.Expose(StreamsPath, func(_ context.Context, _ url.Values, p *expose.Page) error {
-		p.One("per_stream", expose.Gauge, "Test.", 1)
+	a.Expose(StreamsPath, func(_ context.Context, _ url.Values, p *prom.Page) error {
+		p.One("per_stream", prom.Gauge, "Test.", 1)
 		return nil
 	})
 	w := httptest.NewRecorder()
@@ -109,7 +109,7 @@ func TestCombinedMetricsPageHasNodeAndStreamsAndNeedsALogin(t *testing.T) {
 	if text := w.Body.String(); !strings.Contains(text, "trine_node_serving") || !strings.Contains(text, "per_stream 1") {
 		t.Errorf("got %s", text)
 	}
-	b := seamtest.New()
+	b := fronttest.New()
 	defer b.Close()
 	if code, _ := askAs(t, "", begun(t, b), "GET", allPath, ""); code != 401 {
 		t.Errorf("without a login on the HTTP port: %d", code)

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/share"
-	"trine/internal/front/survey"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/front/monitor"
 )
 
 // Risk is what else stops, and what is lost, if more nodes fail.
@@ -27,21 +27,21 @@ type Risk struct {
 
 // AtRisk is a queue or topic, as its worst part is.
 type AtRisk struct {
-	Protocol   share.Protocol `json:"protocol"`
-	Kind       string         `json:"kind"`
-	VHost      string         `json:"vhost,omitempty"`
-	Name       string         `json:"name"`
-	State      string         `json:"state,omitempty"` // down, or read_only: it refuses what is to be replicated
-	WaitsFor   []core.NodeID  `json:"waits_for,omitempty"`
-	What       string         `json:"what,omitempty"`       // latest, or all messages
-	Partitions int            `json:"partitions,omitempty"` // so many of the topic's
+	Protocol   sharing.Protocol `json:"protocol"`
+	Kind       string           `json:"kind"`
+	VHost      string           `json:"vhost,omitempty"`
+	Name       string           `json:"name"`
+	State      string           `json:"state,omitempty"` // down, or read_only: it refuses what is to be replicated
+	WaitsFor   []core.NodeID    `json:"waits_for,omitempty"`
+	What       string           `json:"what,omitempty"`       // latest, or all messages
+	Partitions int              `json:"partitions,omitempty"` // so many of the topic's
 }
 
 // riskNames is how many queues and topics each list has unless max= says another number.
 const riskNames = 100
 
 // risk answers what the failure of the nodes ?without=N,M and of the zones ?zone=A would mean.
-func (a *Admin) risk(c *side, v *survey.Viewer, r *http.Request) (any, error) {
+func (a *Admin) risk(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
 	q := r.URL.Query()
 	most, err := number(q, "max", riskNames)
 	if err != nil {
@@ -99,10 +99,10 @@ func named(nodes []core.NodeInfo, text string) (ns []core.NodeID, err error) {
 
 // riskOf compares what streams do now with their forecast. said may be nil.
 func riskOf(o *core.Outlook, failed []core.NodeID, found []*core.Stream, said *told,
-	sees func(share.Protocol, string, string) bool) *Risk {
-	stops, loses, unknown := map[share.Object]*AtRisk{}, map[share.Object]*AtRisk{}, map[share.Object]*AtRisk{}
+	sees func(sharing.Protocol, string, string) bool) *Risk {
+	stops, loses, unknown := map[sharing.Object]*AtRisk{}, map[sharing.Object]*AtRisk{}, map[sharing.Object]*AtRisk{}
 	for _, s := range found {
-		is := share.ObjectOf(s)
+		is := sharing.ObjectOf(s)
 		if is.Internal || is.Kind == "exchange" || !sees(is.Protocol, is.VHost, is.Name) {
 			continue
 		}
@@ -131,7 +131,7 @@ func riskOf(o *core.Outlook, failed []core.NodeID, found []*core.Stream, said *t
 }
 
 // worst gives the line of an object, counts one more part of it, and empties it where this part is worse.
-func worst(all map[share.Object]*AtRisk, is share.Object, worse bool) *AtRisk {
+func worst(all map[sharing.Object]*AtRisk, is sharing.Object, worse bool) *AtRisk {
 	one := all[is]
 	if one == nil {
 		one = &AtRisk{Protocol: is.Protocol, Kind: is.Kind, VHost: is.VHost, Name: is.Name}
@@ -146,7 +146,7 @@ func worst(all map[share.Object]*AtRisk, is share.Object, worse bool) *AtRisk {
 	return one
 }
 
-func listedAtRisk(all map[share.Object]*AtRisk) []AtRisk {
+func listedAtRisk(all map[sharing.Object]*AtRisk) []AtRisk {
 	list := make([]AtRisk, 0, len(all))
 	for _, one := range all {
 		list = append(list, *one)

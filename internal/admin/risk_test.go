@@ -5,14 +5,14 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front/share"
+	"trine/internal/front/interop/sharing"
 )
 
 func TestFurtherFailuresNameWhatStopsAndWhatIsLost(t *testing.T) {
 	found := []*core.Stream{on("amqp/q/%2F/orders", core.Majority(3), true, 1, 2, 3), on("amqp/q/%2F/mails", core.Single(core.FlushEach), true, 2),
 		on("amqp/q/hidden/x", core.Single(core.FlushEach), true, 2), on("kafka/clicks/0", core.InSync(3, 2, core.FlushLazy), false, 1, 2, 3),
 		on("kafka/clicks/1", core.InSync(1, 1, core.FlushLazy), false, 3), on("kafka/__consumer_offsets/1", core.Single(core.FlushLazy), false, 3)}
-	sees := func(_ share.Protocol, host, _ string) bool { return host != "hidden" }
+	sees := func(_ sharing.Protocol, host, _ string) bool { return host != "hidden" }
 	for _, c := range []struct {
 		nodes  []string
 		failed []core.NodeID

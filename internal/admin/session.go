@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/gate"
+	"trine/internal/front/auth"
 )
 
 // Limits of a login form's size, and of the time in which it must arrive.
@@ -46,9 +46,9 @@ func (a *Admin) logIn(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	s, err := a.seam()
-	var p gate.Principal
+	var p auth.Principal
 	if err == nil {
-		p, err = gate.LogIn(r, r.PostForm.Get("username"), r.PostForm.Get("password"), s.gate, s.Cluster())
+		p, err = auth.LogIn(r, r.PostForm.Get("username"), r.PostForm.Get("password"), s.gate, s.Cluster())
 	}
 	var u user
 	if err == nil {
@@ -64,17 +64,17 @@ func (a *Admin) logIn(w http.ResponseWriter, r *http.Request) {
 		notLoggedIn(w, err)
 		return
 	}
-	http.SetCookie(w, sessionCookie(r, value, int(gate.SessionMax/time.Second)))
-	u.Minutes = int(gate.SessionMax / time.Minute)
+	http.SetCookie(w, sessionCookie(r, value, int(auth.SessionMax/time.Second)))
+	u.Minutes = int(auth.SessionMax / time.Minute)
 	answer := login{User: u}
-	if r.Header.Get(gate.ConsoleHeader) == "" {
+	if r.Header.Get(auth.ConsoleHeader) == "" {
 		answer.Token = &token{"bearer", value}
 	}
 	write(w, http.StatusOK, answer)
 }
 
 func sessionCookie(r *http.Request, value string, seconds int) *http.Cookie {
-	return &http.Cookie{Name: gate.SessionCookie, Value: value, MaxAge: seconds, Path: "/",
+	return &http.Cookie{Name: auth.SessionCookie, Value: value, MaxAge: seconds, Path: "/",
 		HttpOnly: true, Secure: r.TLS != nil, SameSite: http.SameSiteStrictMode}
 }
 
@@ -85,16 +85,16 @@ func logOut(w http.ResponseWriter, r *http.Request) {
 
 func (a *Admin) whoami(w http.ResponseWriter, r *http.Request) {
 	s, err := a.seam()
-	var p gate.Principal
+	var p auth.Principal
 	if err == nil {
-		p, err = gate.Caller(r, s.gate, s.Cluster())
+		p, err = auth.Caller(r, s.gate, s.Cluster())
 	}
 	var u user
 	if err == nil {
 		u, err = s.managing(p)
 	}
 	if err != nil {
-		if err == gate.ErrNoLogin {
+		if err == auth.ErrNoLogin {
 			w.Header().Set("WWW-Authenticate", `Basic realm="RabbitMQ Management"`)
 		}
 		notLoggedIn(w, err)
@@ -104,10 +104,10 @@ func (a *Admin) whoami(w http.ResponseWriter, r *http.Request) {
 }
 
 // management are the tags that let a user see the console and RabbitMQ's API.
-var management = []string{"management", "policymaker", gate.MonitoringTag, gate.AdministratorTag}
+var management = []string{"management", "policymaker", auth.MonitoringTag, auth.AdministratorTag}
 
 // managing returns what is said of a user who may look at the broker: Denied for others.
-func (s *side) managing(p gate.Principal) (user, error) {
+func (s *side) managing(p auth.Principal) (user, error) {
 	a, _ := s.gate.Account(p.User)
 	if !a.Super && !slices.ContainsFunc(a.Tags, func(t string) bool { return slices.Contains(management, t) }) {
 		return user{}, &core.Error{Op: "log in", Name: p.User, Kind: core.Denied, Detail: "Not management user"}

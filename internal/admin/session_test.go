@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front/gate"
-	"trine/internal/seamtest"
+	"trine/internal/front/auth"
+	"trine/internal/front/fronttest"
 )
 
 // request sends one request with headers, given as name and value in turn.
@@ -47,12 +47,12 @@ func logInAs(t *testing.T, at, name, password string, headers ...string) (*http.
 
 // TestASessionCountsOnEveryNodeUntilThePasswordChanges: two gates are two nodes.
 func TestASessionCountsOnEveryNodeUntilThePasswordChanges(t *testing.T) {
-	b := seamtest.New()
+	b := fronttest.New()
 	defer b.Close()
 	here, there := begun(t, b), begun(t, b)
 	put := func(password string) {
 		t.Helper()
-		c, err := gate.PutUser(gate.Account{Name: "ops", Tags: []string{gate.AdministratorTag}}, password, zeros{})
+		c, err := auth.PutUser(auth.Account{Name: "ops", Tags: []string{auth.AdministratorTag}}, password, zeros{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -60,7 +60,7 @@ func TestASessionCountsOnEveryNodeUntilThePasswordChanges(t *testing.T) {
 		b.Idle()
 	}
 	put("one")
-	resp, l := logInAs(t, here, "ops", "one", gate.ConsoleHeader, "1")
+	resp, l := logInAs(t, here, "ops", "one", auth.ConsoleHeader, "1")
 	if resp.StatusCode != 200 || l.User.Name != "ops" || l.Token != nil {
 		t.Fatalf("the console logs in: %s %+v", resp.Status, l)
 	}
@@ -85,7 +85,7 @@ func TestASessionCountsOnEveryNodeUntilThePasswordChanges(t *testing.T) {
 	want("by token", 200, "GET", nodes, bearer...)
 	want("a change by token", 200, "POST", raise, bearer...)
 	want("a change by cookie alone", 401, "POST", raise, byCookie...)
-	want("a change from the console", 200, "POST", raise, append(byCookie, gate.ConsoleHeader, "1")...)
+	want("a change from the console", 200, "POST", raise, append(byCookie, auth.ConsoleHeader, "1")...)
 	want("another signature", 401, "GET", nodes, "Cookie", cookie.Name+"="+cookie.Value+"A")
 	want("no token at all", 401, "GET", nodes, "Cookie", cookie.Name+"=x")
 	put("two")
@@ -99,9 +99,9 @@ type zeros struct{}
 func (zeros) Read(b []byte) (int, error) { clear(b); return len(b), nil }
 
 func TestARefusedLoginSaysWhyAndOpensNoDialogOfTheBrowser(t *testing.T) {
-	b := seamtest.New()
+	b := fronttest.New()
 	defer b.Close()
-	c, err := gate.PutUser(gate.Account{Name: "app"}, "app", zeros{})
+	c, err := auth.PutUser(auth.Account{Name: "app"}, "app", zeros{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -120,7 +120,7 @@ func TestARefusedLoginSaysWhyAndOpensNoDialogOfTheBrowser(t *testing.T) {
 	if resp := request(t, "GET", at+"/api/trine/v1/nodes", ""); resp.Header.Get(asks) == "" {
 		t.Error("a browser that asks by itself is not asked for a login")
 	}
-	resp := request(t, "GET", at+"/api/trine/v1/nodes", "", gate.ConsoleHeader, "1")
+	resp := request(t, "GET", at+"/api/trine/v1/nodes", "", auth.ConsoleHeader, "1")
 	if resp.StatusCode != 401 || resp.Header.Get(asks) != "" {
 		t.Errorf("the console's request opens the browser's dialog: %s", resp.Status)
 	}

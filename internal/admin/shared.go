@@ -6,7 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/share"
+	"trine/internal/front/interop/sharing"
 )
 
 // Shared is what clients of one protocol are shown of another's. Names have their protocol
@@ -43,10 +43,10 @@ func (a *Admin) share(c *side, r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	var with []share.Wish
+	var with []sharing.Wish
 	for _, w := range ask.With {
 		p, as, _ := strings.Cut(w, "/")
-		with = append(with, share.Wish{With: share.Protocol(p), Name: as})
+		with = append(with, sharing.Wish{With: sharing.Protocol(p), Name: as})
 	}
 	return a.changeShared(c, r, func(done func(error)) { c.shared.Share(owner, name, with, done) })
 }
@@ -56,9 +56,9 @@ func (a *Admin) unshare(c *side, r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	var with []share.Protocol
+	var with []sharing.Protocol
 	for _, w := range r.URL.Query()["with"] {
-		with = append(with, share.Protocol(w))
+		with = append(with, sharing.Protocol(w))
 	}
 	return a.changeShared(c, r, func(done func(error)) { c.shared.Unshare(owner, name, with, done) })
 }
@@ -75,12 +75,12 @@ func (a *Admin) changeShared(c *side, r *http.Request, change func(done func(err
 }
 
 // owned reads whose a request's name is.
-func owned(r *http.Request) (share.Protocol, string, error) {
+func owned(r *http.Request) (sharing.Protocol, string, error) {
 	full := r.URL.Query().Get("name")
 	owner, name, ok := strings.Cut(full, "/")
 	if !ok {
 		return "", "", &core.Error{Op: "share", Name: full, Kind: core.Invalid,
 			Detail: "a name begins with its owner's protocol: amqp/, kafka/ or rocketmq/"}
 	}
-	return share.Protocol(owner), name, nil
+	return sharing.Protocol(owner), name, nil
 }

@@ -5,16 +5,16 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front/gate"
-	"trine/internal/seamtest"
+	"trine/internal/front/auth"
+	"trine/internal/front/fronttest"
 )
 
 func TestOnlyAdministratorsSetAValidFailureTimeout(t *testing.T) {
-	b := seamtest.New()
+	b := fronttest.New()
 	defer b.Close()
 	at := begun(t, b) + "/api/trine/v1/cluster/failure-timeout"
-	for name, tag := range map[string]string{"ops": gate.AdministratorTag, "watcher": "monitoring"} {
-		c, err := gate.PutUser(gate.Account{Name: name, Tags: []string{tag}}, "secret", zeros{})
+	for name, tag := range map[string]string{"ops": auth.AdministratorTag, "watcher": "monitoring"} {
+		c, err := auth.PutUser(auth.Account{Name: name, Tags: []string{tag}}, "secret", zeros{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -9,7 +9,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/share"
+	"trine/internal/front/interop/sharing"
 )
 
 // watchEach is how often it is seen what has become of the nodes.
@@ -85,7 +85,7 @@ func (w *watcher) stream(s *core.Stream, gone bool) {
 		w.taken[before] = t
 	}
 	if t.count++; len(t.names) < 5 {
-		o := share.ObjectOf(s)
+		o := sharing.ObjectOf(s)
 		name := o.Name
 		if o.Part != "" {
 			name += "/" + o.Part

@@ -7,11 +7,11 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/seamtest"
+	"trine/internal/front/fronttest"
 )
 
 func TestNodesThatDieReturnAndAreDrainedAreRemembered(t *testing.T) {
-	b := seamtest.New()
+	b := fronttest.New()
 	defer b.Close()
 	e := front.NewEvents(nil)
 	w := &watcher{core: b, events: e, first: true, led: map[core.StreamID]core.NodeID{}, taken: map[core.NodeID]*takeover{}}

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/share"
+	"trine/internal/front/interop/sharing"
 )
 
 // ZoneRisk is what the failure of a whole zone would do now.
@@ -49,7 +49,7 @@ func zoneRisks(o *core.Outlook, nodes []core.NodeInfo, found []*core.Stream, sai
 		zones = append(slices.Clone(o.Zones()), core.Zone{Nodes: rest})
 	}
 	for _, z := range zones {
-		r := riskOf(o, z.Nodes, found, said, func(share.Protocol, string, string) bool { return true })
+		r := riskOf(o, z.Nodes, found, said, func(sharing.Protocol, string, string) bool { return true })
 		r.truncate(names)
 		all = append(all, ZoneRisk{z.Name, z.Nodes, *r})
 	}
@@ -112,12 +112,12 @@ func voterWarning(nodes []core.NodeInfo, z core.Zone, zones int) Warning {
 // replicaWarnings names the replicated queues and topics that would not survive one of the zones.
 func replicaWarnings(o *core.Outlook, zones []core.Zone, found []*core.Stream, sites int) (all []Warning) {
 	var misplaced, limited []string
-	seen := map[share.Object]bool{}
+	seen := map[sharing.Object]bool{}
 	for _, st := range found {
 		if len(zones) == 0 || !failsOver(st) || survivesZones(o, st, zones) {
 			continue
 		}
-		is := share.ObjectOf(st)
+		is := sharing.ObjectOf(st)
 		if is.Part = ""; seen[is] {
 			continue
 		}

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/seamtest"
+	"trine/internal/front/fronttest"
 )
 
 // inRacks returns one voting node for each letter. An uppercase letter is a witness, "-" has no rack.
@@ -77,7 +77,7 @@ func TestRiskSelectsZonesByName(t *testing.T) {
 }
 
 func TestMetricsReportZonesAndCauses(t *testing.T) {
-	b := seamtest.New(seamtest.Nodes(3))
+	b := fronttest.New(fronttest.Nodes(3))
 	defer b.Close()
 	at := begun(t, b)
 	b.Streams().Define(core.Definition{Name: "kafka/t/0", Policy: core.Majority(3), At: []core.NodeID{1, 2, 3}}, func(*core.Stream, error) {})

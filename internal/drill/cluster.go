@@ -5,7 +5,7 @@ import (
 	"syscall"
 	"time"
 
-	"trine/internal/front/admin"
+	"trine/internal/admin"
 )
 
 // Cluster is what a drill breaks: nodes numbered from 1.

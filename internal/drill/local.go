@@ -17,7 +17,7 @@ import (
 	"syscall"
 	"time"
 
-	"trine/internal/front/admin"
+	"trine/internal/admin"
 	"trine/internal/node/secret"
 )
 

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"trine/internal/front/admin"
+	"trine/internal/admin"
 )
 
 // Block drops or restores everything that one node sends to another, on the connections that

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"trine/internal/front/admin"
+	"trine/internal/admin"
 	"trine/internal/journal"
 )
 

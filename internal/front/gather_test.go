@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/seamtest/leaks"
+	"trine/internal/front/fronttest/leaks"
 )
 
 // hoard is a protocol whose requests have hoardBytes: it keeps what has come of one, and

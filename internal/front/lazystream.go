@@ -1,13 +1,13 @@
-// Package early appends to a stream that its first entry makes. What comes before the
-// stream is there waits for it, as far as there is room.
-package early
+package front
 
 import (
 	"sync"
 
 	"trine/internal/core"
-	"trine/internal/front"
 )
+
+// This file appends to a stream that its first entry makes. What comes before the
+// stream is there waits for it, as far as there is room.
 
 const (
 	// waitingMax bounds what waits for the stream, each append counted with appendBytes
@@ -18,8 +18,8 @@ const (
 )
 
 // Stream is safe for any goroutine.
-type Stream struct {
-	core  front.Core
+type LazyStream struct {
+	core  Core
 	d     core.Definition
 	after func(d core.Time, do func(now core.Now))
 	begun func()
@@ -33,19 +33,19 @@ type Stream struct {
 
 // New gives a stream that is made as d says. after calls back when d has passed; begun is
 // called once, when the stream is first known.
-func New(c front.Core, d core.Definition, after func(d core.Time, do func(now core.Now)), begun func()) *Stream {
-	return &Stream{core: c, d: d, after: after, begun: begun}
+func NewLazyStream(c Core, d core.Definition, after func(d core.Time, do func(now core.Now)), begun func()) *LazyStream {
+	return &LazyStream{core: c, d: d, after: after, begun: begun}
 }
 
 // ID is the stream's, or 0 as long as it is not known.
-func (s *Stream) ID() core.StreamID {
+func (s *LazyStream) ID() core.StreamID {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.id
 }
 
 // Found is told that the stream is there, on the node's loop.
-func (s *Stream) Found(id core.StreamID) {
+func (s *LazyStream) Found(id core.StreamID) {
 	s.mu.Lock()
 	known := s.id != 0
 	for len(s.waiting) > 0 { // what comes meanwhile waits behind it
@@ -67,7 +67,7 @@ func (s *Stream) Found(id core.StreamID) {
 
 // Append appends a, sooner or later. Where too much waits for the stream it is refused as
 // unavailable: nothing of it was appended, and it may be tried again.
-func (s *Stream) Append(a core.Append) {
+func (s *LazyStream) Append(a core.Append) {
 	size := appendBytes
 	for i := range a.Records {
 		size += len(a.Records[i].Key) + len(a.Records[i].Value) + core.EntryOverhead
@@ -96,7 +96,7 @@ func (s *Stream) Append(a core.Append) {
 	}
 }
 
-func (s *Stream) define() {
+func (s *LazyStream) define() {
 	s.core.Streams().Define(s.d, func(made *core.Stream, _ error) {
 		if made != nil {
 			s.Found(made.ID)

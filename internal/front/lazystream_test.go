@@ -1,30 +1,29 @@
-package early
+package front
 
 import (
 	"slices"
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front"
 )
 
 // broker takes appends; meanwhile is called once, as it takes the first of them.
 type broker struct {
-	front.Core
+	Core
 	meanwhile func()
 	took      []uint64
 }
 
 type (
-	streams struct{ front.Streams }
+	streams struct{ Streams }
 	log     struct {
-		front.Log
+		Log
 		b *broker
 	}
 )
 
-func (b *broker) Streams() front.Streams                                 { return streams{} }
-func (b *broker) Log() front.Log                                         { return log{b: b} }
+func (b *broker) Streams() Streams                                       { return streams{} }
+func (b *broker) Log() Log                                               { return log{b: b} }
 func (streams) Define(core.Definition, func(made *core.Stream, _ error)) {}
 
 func (l log) Append(as []core.Append) {
@@ -40,7 +39,7 @@ func (l log) Append(as []core.Append) {
 // TestWhatIsAppendedWhileTheStreamIsFoundComesBehindWhatWaited: of a consumer's offsets the last one counts.
 func TestWhatIsAppendedWhileTheStreamIsFoundComesBehindWhatWaited(t *testing.T) {
 	b, begun := &broker{}, 0
-	s := New(b, core.Definition{Name: "s"}, nil, func() { begun++ })
+	s := NewLazyStream(b, core.Definition{Name: "s"}, nil, func() { begun++ })
 	s.Append(core.Append{Token: 1})
 	s.Append(core.Append{Token: 2})
 	b.meanwhile = func() { s.Append(core.Append{Token: 3}) }

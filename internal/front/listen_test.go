@@ -20,8 +20,8 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/node/quick"
-	"trine/internal/seamtest/leaks"
+	"trine/internal/front/fronttest/leaks"
+	"trine/internal/node/rawsys"
 )
 
 // echo sends back what it is fed. "?" makes it owe; "!" makes it say bye and end; "#" holds it;
@@ -101,7 +101,7 @@ func serve(t *testing.T, o Options) *house {
 		h.conns <- e
 		return e
 	}
-	h.Server = Serve(quick.Listener{Listener: l}, o)
+	h.Server = Serve(rawsys.Listener{Listener: l}, o)
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 		defer cancel()
@@ -309,7 +309,7 @@ func (s *stopped) Read(b []byte) (int, error) {
 
 func TestWhoSpokeWhileTheNodeStoodStillIsServed(t *testing.T) {
 	h := serve(t, Options{Wrap: func(c net.Conn) net.Conn {
-		return &stopped{TCPConn: c.(*quick.Conn).TCPConn}
+		return &stopped{TCPConn: c.(*rawsys.Conn).TCPConn}
 	}})
 	c := h.dial(t)
 	say(t, c, "hello")

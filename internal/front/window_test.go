@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/seamtest/leaks"
+	"trine/internal/front/fronttest/leaks"
 )
 
 // stored is a protocol whose requests have slowBytes, and are answered when store says so.

@@ -6,7 +6,7 @@ import (
 	"errors"
 
 	"trine/internal/core"
-	"trine/internal/core/code"
+	"trine/internal/core/varint"
 )
 
 // readCheckpoint reads a stream's checkpoint from where it stands. Packs hold two copies, one
@@ -46,7 +46,7 @@ func (j *Journal) spareCheckpoint(id core.StreamID, where place) *core.Checkpoin
 		}
 		at += k
 		if h, data, err := ParseFrame(b[at:]); err == nil && h.Kind == NoteCheckpoint {
-			c, _ := code.DecodeCheckpoint(data)
+			c, _ := varint.DecodeCheckpoint(data)
 			return c
 		}
 	}
@@ -84,7 +84,7 @@ func (j *Journal) readCheckpointAt(id core.StreamID, where place) (*core.Checkpo
 	if err != nil {
 		return nil, &Damage{h.name, at, err}
 	}
-	c, err := code.DecodeCheckpoint(data)
+	c, err := varint.DecodeCheckpoint(data)
 	if err != nil {
 		return nil, &Damage{h.name, at, err}
 	}

@@ -30,7 +30,7 @@
 //	MemFS       files in memory, of a disk that can lose its power
 //	FaultFS     any of these, with faults as told
 //
-// The bytes (frame.go, log.go, core/code) know neither files nor streams at hand: what is
+// The bytes (frame.go, log.go, core/varint) know neither files nor streams at hand: what is
 // read is believed only after its CRC fits, and no length before the bytes are there.
 //
 // An idle stream costs a struct of a few hundred bytes: no goroutine, no open file,

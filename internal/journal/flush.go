@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 
 	"trine/internal/core"
-	"trine/internal/core/code"
+	"trine/internal/core/varint"
 )
 
 const (
@@ -160,10 +160,10 @@ func (j *Journal) noteOpen(o *openFlush) {
 		j.own.Add(Head{Stream: s.id, Kind: NoteFlushed}, flushedNote(p, false))
 	}
 	if o.covers() && o.cp != nil {
-		j.own.Add(Head{Stream: s.id, Kind: NoteCheckpoint}, code.EncodeCheckpoint(o.cp))
+		j.own.Add(Head{Stream: s.id, Kind: NoteCheckpoint}, varint.EncodeCheckpoint(o.cp))
 	}
 	if o.rec != nil {
-		wanted := code.Of(func(e *code.Encoder) { e.Reclaim(o.rec) })
+		wanted := varint.Of(func(e *varint.Encoder) { e.Reclaim(o.rec) })
 		j.own.Add(Head{Stream: s.id, Kind: NoteReclaim}, wanted)
 	}
 	o.noted = j.own.frames > before

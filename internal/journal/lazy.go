@@ -7,7 +7,7 @@ import (
 	"syscall"
 
 	"trine/internal/core"
-	"trine/internal/core/code"
+	"trine/internal/core/varint"
 )
 
 // WriteLazy carries out Writes by way of the streams' own segments and returns once
@@ -184,7 +184,7 @@ func (r *round) segment(s *stream, lw *logWrite, w *core.Write) error {
 	}
 	r.newFile = true
 	e := &w.Entries[0]
-	lw.Add(Head{Stream: s.id, Kind: NoteSegment}, code.Of(func(enc *code.Encoder) {
+	lw.Add(Head{Stream: s.id, Kind: NoteSegment}, varint.Of(func(enc *varint.Encoder) {
 		enc.Uint(n)
 		enc.Int(int64(e.Index))
 		enc.Int(int64(e.Base))
@@ -236,7 +236,7 @@ func (g *group) end(l lazyList) {
 }
 
 func flushedNote(p *part, fill bool) []byte {
-	return code.Of(func(e *code.Encoder) {
+	return varint.Of(func(e *varint.Encoder) {
 		putPart(e, p)
 		e.Bool(fill)
 	})

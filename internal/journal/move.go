@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/core/code"
+	"trine/internal/core/varint"
 )
 
 // copyAll copies what is wanted.
@@ -42,7 +42,7 @@ func (r *recycling) checkpoint(m *move) error {
 	if err != nil {
 		return err
 	}
-	h, b := Head{Stream: m.s.id, Kind: NoteCheckpoint}, code.EncodeCheckpoint(c)
+	h, b := Head{Stream: m.s.id, Kind: NoteCheckpoint}, varint.EncodeCheckpoint(c)
 	if m.cpNew, err = r.pack.add(h, b); err == nil {
 		_, err = r.pack.add(h, b) // all that a stream remembers rests on it: readCheckpoint
 	}

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/core/code"
+	"trine/internal/core/varint"
 )
 
 // A pack takes over what files of the log still hold that is needed, so that they can
@@ -42,7 +42,7 @@ type pack struct {
 }
 
 // mention is a stream in a pack's directory.
-func putMention(e *code.Encoder, s *stream, cpAt place, parts, fill []part) {
+func putMention(e *varint.Encoder, s *stream, cpAt place, parts, fill []part) {
 	e.Uint(uint64(s.id))
 	e.Bool(s.removed)
 	e.Uint(uint64(s.road))
@@ -75,7 +75,7 @@ func putMention(e *code.Encoder, s *stream, cpAt place, parts, fill []part) {
 	putParts(e, fill)
 }
 
-func getMention(d *code.Decoder) *stream {
+func getMention(d *varint.Decoder) *stream {
 	s := &stream{id: core.StreamID(d.Uint()), known: true, removed: d.Bool(),
 		road: core.Flush(d.Uint()), state: core.HardState{Epoch: core.Epoch(d.Int()),
 			Vote: core.DiskID(d.Uint()), Commit: core.Index(d.Int())},
@@ -218,7 +218,7 @@ func isFoot(b []byte) bool {
 }
 
 func (j *Journal) showPack(p *pack, dir []byte, seq uint64) error {
-	d := code.Decode(dir)
+	d := varint.Decode(dir)
 	for n := d.Count(1); n > 0 && d.Good(); n-- {
 		s := getMention(d)
 		if !d.Good() {

@@ -2,13 +2,13 @@ package journal
 
 import (
 	"trine/internal/core"
-	"trine/internal/core/code"
+	"trine/internal/core/varint"
 )
 
 // partBytesMin is what a part takes at least: a byte for each of its fields.
 const partBytesMin = 12
 
-func putPart(e *code.Encoder, p *part) {
+func putPart(e *varint.Encoder, p *part) {
 	e.Uint(uint64(p.kind))
 	e.Uint(uint64(p.flags))
 	e.Uint(p.file)
@@ -23,7 +23,7 @@ func putPart(e *code.Encoder, p *part) {
 	e.Int(int64(p.held))
 }
 
-func getPart(d *code.Decoder) part {
+func getPart(d *varint.Decoder) part {
 	p := part{kind: placeKind(d.Uint()), flags: uint8(d.Uint()), file: d.Uint(), pos: d.Int(),
 		end: d.Int(), first: core.Index(d.Int())}
 	p.last = p.first + core.Index(d.Int())
@@ -37,14 +37,14 @@ func getPart(d *code.Decoder) part {
 	return p
 }
 
-func putParts(e *code.Encoder, ps []part) {
+func putParts(e *varint.Encoder, ps []part) {
 	e.Uint(uint64(len(ps)))
 	for i := range ps {
 		putPart(e, &ps[i])
 	}
 }
 
-func getParts(d *code.Decoder) []part {
+func getParts(d *varint.Decoder) []part {
 	n := d.Count(partBytesMin)
 	if n == 0 {
 		return nil

@@ -5,7 +5,7 @@ import (
 	"sort"
 
 	"trine/internal/core"
-	"trine/internal/core/code"
+	"trine/internal/core/varint"
 )
 
 // recycle frees the oldest file of the log, if there are too many: what streams must
@@ -268,7 +268,7 @@ func (r *recycling) planSmall(m *move, ps []part) {
 // streams in their new places.
 func (r *recycling) finish() error {
 	j := r.j
-	e := code.Encode()
+	e := varint.Encode()
 	j.mu.Lock()
 	seq := j.applied
 	var told []*move

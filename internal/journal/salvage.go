@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/core/code"
+	"trine/internal/core/varint"
 )
 
 // What a pack's directory says stands nowhere else in the pack, and at its end, which is what gets
@@ -130,7 +130,7 @@ func (s *stream) splice(p part) {
 // wholeDirectory gives the first copy of a directory, where at least that is whole: what follows it
 // is the beginning of the second.
 func wholeDirectory(b []byte) []byte {
-	d := code.Decode(b)
+	d := varint.Decode(b)
 	for n := d.Count(1); n > 0 && d.Good(); n-- {
 		getMention(d)
 	}

@@ -6,7 +6,7 @@ import (
 	"sort"
 
 	"trine/internal/core"
-	"trine/internal/core/code"
+	"trine/internal/core/varint"
 )
 
 // placeKind says in which sort of file something is.
@@ -236,12 +236,12 @@ func (s *stream) note(h *Head, data []byte, at place, gone func([]part)) error {
 	case NoteCut:
 		s.cut(h.Index, h.Base, gone)
 	case NoteState:
-		d := code.Decode(data)
+		d := varint.Decode(data)
 		s.state = core.HardState{Epoch: h.Epoch, Commit: core.Index(h.Base),
 			Vote: core.DiskID(d.Uint())}
 		return d.End()
 	case NoteCheckpoint:
-		c, err := code.DecodeCheckpoint(data)
+		c, err := varint.DecodeCheckpoint(data)
 		if err != nil {
 			return err
 		}
@@ -254,14 +254,14 @@ func (s *stream) note(h *Head, data []byte, at place, gone func([]part)) error {
 		s.start = max(s.start, h.Base)
 		s.trim(gone)
 	case NoteReclaim:
-		d := code.Decode(data)
+		d := varint.Decode(data)
 		if r := d.Reclaim(); s.reclaim == nil || r.Below >= s.reclaim.Below {
 			s.reclaim = r
 			s.reap()
 		}
 		return d.End()
 	case NoteKeep:
-		d := code.Decode(data)
+		d := varint.Decode(data)
 		k := d.Keep()
 		s.keep, s.unconfirmed = &k, false
 		return d.End()
@@ -321,7 +321,7 @@ func (s *stream) reap() {
 // install replaces all but the vote, the rules, what was filled in below, and what stood up
 // to the note's index.
 func (s *stream) install(h *Head, data []byte, at place, gone func([]part)) error {
-	c, err := code.DecodeCheckpoint(data)
+	c, err := varint.DecodeCheckpoint(data)
 	if err != nil {
 		return err
 	}
@@ -366,7 +366,7 @@ func (s *stream) cut(from core.Index, base core.Offset, gone func([]part)) {
 //	NoteFlushed  {part, fill}                       it is flushed up to the part's end
 //	NoteParts    {numbers, parts}                   those segments are replaced
 func (s *stream) segment(h *Head, data []byte, gone func([]part)) error {
-	d := code.Decode(data)
+	d := varint.Decode(data)
 	switch h.Kind {
 	case NoteSegment:
 		p := part{kind: inSegment, flags: partOpen, file: d.Uint(), pos: segmentHead,

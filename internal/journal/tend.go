@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/core/code"
+	"trine/internal/core/varint"
 )
 
 const (
@@ -279,7 +279,7 @@ func (j *Journal) replaceParts(s *stream, old []part, p part) error {
 	j.ownMu.Lock()
 	defer j.ownMu.Unlock()
 	j.own.Reset()
-	j.own.Add(Head{Stream: s.id, Kind: NoteParts}, code.Of(func(e *code.Encoder) {
+	j.own.Add(Head{Stream: s.id, Kind: NoteParts}, varint.Of(func(e *varint.Encoder) {
 		e.Uint(uint64(len(old)))
 		for i := range old {
 			e.Uint(old[i].file)

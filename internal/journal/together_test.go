@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/seamtest/leaks"
+	"trine/internal/front/fronttest/leaks"
 )
 
 // busyTurn is what a turn writes: an entry each, at times a checkpoint, or a cut of

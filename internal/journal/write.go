@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"trine/internal/core"
-	"trine/internal/core/code"
+	"trine/internal/core/varint"
 )
 
 // Refusal is a Write of which nothing was done, and why: Full where the disk has no
@@ -305,10 +305,10 @@ func (g *group) encode(w *core.Write, road core.Flush) error {
 			return err
 		}
 		lw.Add(Head{Stream: w.Stream, Kind: NoteCheckpoint},
-			code.EncodeCheckpoint(w.Checkpoint))
+			varint.EncodeCheckpoint(w.Checkpoint))
 	}
 	if w.Reclaim != nil {
-		wanted := code.Of(func(e *code.Encoder) { e.Reclaim(w.Reclaim) })
+		wanted := varint.Of(func(e *varint.Encoder) { e.Reclaim(w.Reclaim) })
 		lw.Add(Head{Stream: w.Stream, Kind: NoteReclaim}, wanted)
 	}
 	return nil
@@ -356,7 +356,7 @@ func (g *group) replace(s *stream, lw *logWrite, w *core.Write) error {
 		}
 		g.end(lazyList{s.id, false})
 		g.end(lazyList{s.id, true})
-		lw.Add(h, code.EncodeCheckpoint(w.Install))
+		lw.Add(h, varint.EncodeCheckpoint(w.Install))
 		s.tip, s.tipCP = w.Install.Index, w.Install.Index
 	}
 	if w.Cut == 0 || w.Cut > s.tip {
@@ -383,13 +383,13 @@ func (g *group) entries(s *stream, lw *logWrite, w *core.Write, flags uint8) {
 // notes appends what is logged on either road.
 func (g *group) notes(lw *logWrite, w *core.Write) {
 	if w.Keep != nil {
-		lw.Add(Head{Stream: w.Stream, Kind: NoteKeep}, code.Of(func(e *code.Encoder) {
+		lw.Add(Head{Stream: w.Stream, Kind: NoteKeep}, varint.Of(func(e *varint.Encoder) {
 			e.Keep(w.Keep)
 		}))
 	}
 	if w.State != nil {
 		lw.Add(Head{Stream: w.Stream, Kind: NoteState, Epoch: w.State.Epoch,
-			Base: core.Offset(w.State.Commit)}, code.Of(func(e *code.Encoder) {
+			Base: core.Offset(w.State.Commit)}, varint.Of(func(e *varint.Encoder) {
 			e.Uint(uint64(w.State.Vote))
 		}))
 	}

@@ -1,8 +1,7 @@
-package layout
+package lint
 
 import (
 	"go/ast"
-	"strings"
 	"testing"
 )
 
@@ -11,7 +10,7 @@ func TestCommandsPrintThroughTerm(t *testing.T) {
 	replacements := map[string]string{"os.Stdout": "term.Stdout", "os.Stderr": "term.Stderr",
 		"fmt.Print": "term.Printf", "fmt.Printf": "term.Printf", "fmt.Println": "term.Println"}
 	for _, f := range source(t) {
-		if !strings.HasPrefix(f.path, "cmd/trine/") || f.pkg() == "cmd/trine/term" || f.test() {
+		if !matches(f.pkg(), "cmd/trine cli/... server/...") || f.pkg() == "cli/term" || f.test() {
 			continue
 		}
 		ast.Inspect(f.ast, func(n ast.Node) bool {

@@ -1,11 +1,9 @@
-package layout
+package lint
 
 import (
 	"fmt"
 	"go/ast"
-	"path"
 	"regexp"
-	"slices"
 	"strings"
 )
 
@@ -13,117 +11,19 @@ import (
 type rule func(files []*file) []string
 
 var rules = map[string]rule{
-	"imports": oneWay, "pure": pure, "words": words, "raft": raftInOneFile,
+	"imports": imports, "pure": pure, "words": words, "raft": raftInOneFile,
 	"seam": seam, "clients": clients,
 }
 
-// order is the layout, from what everybody may import downwards.
-var order = []string{"core", "core/wire", "core/record", "core/stream", "core/queue", "core/replica",
-	"core/catalog", "core/pace", "core/code", "core/recovery", "core/lease", "core/election", "core/health",
-	"core/shard", "link", "journal", "node", "front", "front/idiom", "front/*/idiom", "front/spoken", "machine", "front/gate", "front/share",
-	"front/tally", "front/expose", "front/plain", "front/survey", "front/service", "front/*",
-	"seamtest", "sim", "drill"}
-
-// common are what all front ends may use below front.
-var common = []string{"front/idiom", "front/spoken", "front/gate", "front/share", "front/tally", "front/expose", "front/plain", "front/survey",
-	"front/service", "machine", "machine/host"}
-
-// rank gives a package's place in order, with the packages below it; -1: it has none.
-func rank(pkg string) int {
-	if isIdiom(pkg) {
-		return slices.Index(order, "front/*/idiom")
-	}
-	best := -1
-	shared := slices.ContainsFunc(common, func(c string) bool { return within(pkg, c) })
-	for i, o := range order {
-		if o == "front/*" && strings.HasPrefix(pkg, "front/") && best < i && !shared {
-			best = i
-		}
-		if pkg == o || strings.HasPrefix(pkg, o+"/") && o != "core" && o != "front" {
-			best = i
-		}
-	}
-	return best
-}
-
-// isIdiom says that a protocol describes itself there.
-func isIdiom(pkg string) bool {
-	parts := strings.Split(pkg, "/")
-	return len(parts) == 3 && parts[0] == "front" && parts[2] == "idiom"
-}
-
-// oneWay is the layout's direction. Tests may import what they need.
-func oneWay(files []*file) (bad []string) {
-	for _, f := range files {
-		if f.test() || !strings.HasPrefix(f.path, "internal/") || f.pkg() == "layout" {
-			continue
-		}
-		if rank(f.pkg()) < 0 {
-			bad = append(bad, f.path+": its package has no place in the layout")
-			continue
-		}
-		for _, i := range f.imports() {
-			if i.own && !may(f.pkg(), i.path) {
-				bad = append(bad, fmt.Sprintf("%s: %s may not import %s", f.path, f.pkg(), i.path))
-			}
-			if !i.own && f.pkg() == "core" && i.path != "fmt" {
-				bad = append(bad, fmt.Sprintf("%s: core imports fmt alone, not %s", f.path, i.path))
-			}
-		}
-	}
-	return bad
-}
-
-// within says that a package is at or below another.
+// within reports whether pkg is top or a package below it.
 func within(pkg, top string) bool { return pkg == top || strings.HasPrefix(pkg, top+"/") }
 
-// may says whether one package may import another of this module.
-func may(from, to string) bool {
-	if isIdiom(from) && path.Dir(to) == path.Dir(from) {
-		return path.Base(to) == "wire"
-	}
-	if rank(to) < 0 || rank(to) > rank(from) {
-		return false
-	}
-	switch {
-	case from == "front/spoken":
-		return to == "core" || to == "front/idiom" || isIdiom(to)
-	case within(from, "core"):
-		return within(to, "core")
-	case within(from, "link"):
-		return within(to, "core") || within(to, "link")
-	case within(from, "journal"):
-		return within(to, "core")
-	case within(from, "node"):
-		return to == "core" || to == "core/recovery" || to == "core/shard" || within(to, "link") || within(to, "journal") ||
-			within(to, "node")
-	case from == "machine":
-		return to == "core" || to == "core/record"
-	case within(from, "machine"):
-		return to == "core" || to == "core/record" || to == "front" || within(to, "machine")
-	case from == "front":
-		return to == "core" || to == "core/record"
-	case within(from, "front"):
-		own := strings.Join(strings.Split(from, "/")[:2], "/")
-		return to == "core" || to == "core/record" || to == "core/wire" || to == "front" || within(to, own) ||
-			slices.Contains(common, to)
-	}
-	if within(from, "seamtest") { // a broker for the front ends' tests
-		return within(to, "core") || to == "front" || within(to, "seamtest")
-	}
-	return true // sim and drill: whatever stands above them
-}
+// purePackages must give the same outputs for the same inputs.
+const purePackages = "core/... link/... front/statemachine protocol/*/wire/... protocol/amqp/route " +
+	"protocol/kafka/group/... protocol/kafka/sharegroup/* protocol/kafka/txn protocol/rocketmq/filter " +
+	"protocol/rocketmq/lite/dispatch protocol/rocketmq/nameserver/route protocol/rocketmq/pop/ledger"
 
-// isPure says that a package must give the same outputs for the same inputs.
-func isPure(pkg string) bool {
-	if within(pkg, "core") || within(pkg, "link") || pkg == "front/rocket/ledger" || pkg == "front/rocket/lite/dispatch" ||
-		pkg == "machine" {
-		return true
-	}
-	parts := strings.Split(pkg, "/")
-	return len(parts) > 2 && parts[0] == "front" &&
-		slices.Contains([]string{"wire", "route", "group", "consumer", "sharegroup", "assign", "txn", "filter"}, parts[2])
-}
+func isPure(pkg string) bool { return matches(pkg, purePackages) }
 
 var impure = regexp.MustCompile(`^(time|math/rand|crypto/rand|sync|net|os|io/fs|log|context|syscall|` +
 	`runtime|golang\.org/x/sys)(/|$)`)

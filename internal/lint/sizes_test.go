@@ -1,4 +1,4 @@
-package layout
+package lint
 
 import (
 	"fmt"

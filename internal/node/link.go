@@ -9,7 +9,7 @@ import (
 
 	"trine/internal/core"
 	wire "trine/internal/link"
-	"trine/internal/node/quick"
+	"trine/internal/node/rawsys"
 )
 
 // windowBytes is how much of a lane may wait for the loop before it is read no
@@ -36,10 +36,10 @@ type link struct {
 func newLink(n *Node, of *peer, p core.Peer, version uint8, told int, conns [2]net.Conn) *link {
 	k := &link{n: n, of: of, peer: p, version: version, told: told, done: make(chan struct{})}
 	for i, c := range conns {
-		c = quick.Wrap(c)
+		c = rawsys.Wrap(c)
 		k.lanes[i] = &lane{link: k, id: core.Lane(i), conn: c, wake: make(chan struct{}, 1),
 			paid: make(chan struct{}, 1)}
-		k.lanes[i].now, _ = c.(*quick.Conn)
+		k.lanes[i].now, _ = c.(*rawsys.Conn)
 	}
 	k.heard.Store(int64(n.now().Mono))
 	return k
@@ -72,8 +72,8 @@ type lane struct {
 	link    *link
 	id      core.Lane
 	conn    net.Conn
-	touched bool        // the loop's: something was added this turn
-	now     *quick.Conn // nil: what is sent is the writer's
+	touched bool         // the loop's: something was added this turn
+	now     *rawsys.Conn // nil: what is sent is the writer's
 
 	sync.Mutex        // of who writes
 	rest       []byte // what the socket did not take at once

@@ -5,14 +5,14 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/node/diskmon"
-	"trine/internal/node/quick"
+	"trine/internal/node/rawsys"
 )
 
 // monitorDisk puts the disk monitor between the node and its file system.
 func (n *Node) monitorDisk() {
 	fs, own := n.cfg.FS, n.cfg.FS == nil
 	if own {
-		fs = quick.Files(n.done.Load)
+		fs = rawsys.Files(n.done.Load)
 	}
 	n.monitor = diskmon.New(fs, n.cfg.Dir, n.mono)
 	if n.cfg.FS = n.monitor.FS(); own {

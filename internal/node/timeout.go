@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/node/quick"
+	"trine/internal/node/rawsys"
 )
 
 // The time limits of connections between nodes follow the cluster's failure timeout.
@@ -57,7 +57,7 @@ func socketOf(c net.Conn) *net.TCPConn {
 	switch c := c.(type) {
 	case *net.TCPConn:
 		return c
-	case *quick.Conn:
+	case *rawsys.Conn:
 		return c.TCPConn
 	case interface{ NetConn() net.Conn }:
 		return socketOf(c.NetConn())

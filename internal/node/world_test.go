@@ -18,8 +18,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
+	"trine/internal/front/fronttest/leaks"
 	"trine/internal/journal"
-	"trine/internal/seamtest/leaks"
 )
 
 func TestMain(m *testing.M) { leaks.Main(m) }

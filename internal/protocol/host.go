@@ -1,4 +1,4 @@
-package service
+package protocol
 
 import (
 	"context"
@@ -11,18 +11,18 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/expose"
-	"trine/internal/front/gate"
-	"trine/internal/front/idiom"
-	"trine/internal/front/survey"
-	"trine/internal/front/tally"
+	"trine/internal/front/auth"
+	"trine/internal/front/counters"
+	"trine/internal/front/interop"
+	"trine/internal/front/monitor"
+	"trine/internal/front/prom"
 )
 
 // Host is the node as it serves protocols. All its fields are set.
 type Host struct {
 	Node
-	Protocol   idiom.Protocol // that is being served
-	Release    string         // of this program
+	Protocol   interop.Protocol // that is being served
+	Release    string           // of this program
 	Core       front.Core
 	Work       front.Work
 	Copying    func(core.Copying)                  // how fast copies may be filled
@@ -30,15 +30,15 @@ type Host struct {
 	Disk       func() (total, free int64)          // bytes where the data is
 	Room       func() (free, least int64)          // bytes there, and below how many the node takes nothing
 	Unflushed  func() int64                        // bytes that are written and not yet flushed
-	Gate       *gate.Gate                          // the users of all protocols
-	Traffic    *tally.Tally
+	Gate       *auth.Gate                          // the users of all protocols
+	Traffic    *counters.Tally
 	Budget     *front.Budget
 	RequestMax int           // bytes that one request may have
 	MemoryMax  int64         // bytes that the process may use; 0: unknown
 	ClientTLS  *tls.Config   // for listeners with TLS; nil: no certificate is configured
 	Secured    []Secured     // all listeners with TLS
 	ClusterID  func() string // "" while the cluster has none
-	Led        *survey.Led   // figures of what this node leads
+	Led        *monitor.Led  // figures of what this node leads
 	HTTP       HTTP
 	Clock      func() core.Now
 	Log        *slog.Logger
@@ -73,13 +73,13 @@ type Secured struct{ Protocol, At, Cert, CA string }
 // HTTP is where all protocols show metrics, and answer operators.
 type HTTP interface {
 	Handle(pattern string, h http.Handler)
-	Expose(path string, s expose.Source) // metrics
-	Tell(s survey.Source)                // groups and clients
-	Operate(q survey.Queues)             // queues that operators change by their protocol's rules
-	WhoAmI() http.Handler                // GET /api/whoami, where no protocol answers it
-	Survey() (*survey.Survey, error)     // of all nodes, once this one serves
-	Events() *front.Events               // what clients are refused
-	Roster() *front.Roster               // who is connected
+	Expose(path string, s prom.Source) // metrics
+	Tell(s monitor.Source)             // groups and clients
+	Operate(q monitor.Queues)          // queues that operators change by their protocol's rules
+	WhoAmI() http.Handler              // GET /api/whoami, where no protocol answers it
+	Survey() (*monitor.Survey, error)  // of all nodes, once this one serves
+	Events() *front.Events             // what clients are refused
+	Roster() *front.Roster             // who is connected
 }
 
 // Server is what serves a listener.

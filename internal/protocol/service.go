@@ -1,6 +1,6 @@
-// Package service is how a protocol becomes part of the program: a protocol is registered with one value,
+// Package protocol is how a protocol becomes part of the program: a protocol is registered with one value,
 // Protocol, and served by the node with what a Host offers.
-package service
+package protocol
 
 import (
 	"net"
@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"trine/internal/core"
-	"trine/internal/front/idiom"
+	"trine/internal/front/interop"
 )
 
 // Off is the address of a listener that is not wanted.
@@ -16,7 +16,7 @@ const Off = "off"
 
 // Protocol is all that the program knows of a protocol that clients speak.
 type Protocol struct {
-	*idiom.Idiom
+	*interop.Idiom
 
 	// Settings returns the settings of a node that is told nothing. at returns the address of a port on the
 	// node's own host; there it is, unless another node of the same machine has it.

@@ -14,7 +14,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"trine/internal/seamtest/boards"
+	"trine/internal/front/fronttest/boards"
 	"trine/tests/nodes"
 )
 

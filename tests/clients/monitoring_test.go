@@ -123,7 +123,7 @@ func TestEveryPanelOfTheDashboardsHasData(t *testing.T) {
 // metric finds the names of our metrics in a rule.
 var metric = regexp.MustCompile(`\btrine_[a-z_]+`)
 
-// zoneMetrics exist only in clusters with several zones. TestMetricsReportZonesAndCauses in front/admin checks them.
+// zoneMetrics exist only in clusters with several zones. TestMetricsReportZonesAndCauses in admin checks them.
 var zoneMetrics = []string{"trine_zone_streams_at_risk", "trine_zone_metadata_at_risk"}
 
 // knowsRules looks whether all alert rules are worked out, from metrics that there are.

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
-const from = name => import(`../../internal/front/console/static/${name}.js`);
+const from = name => import(`../../internal/admin/console/static/${name}.js`);
 const { parse, to, toObject, toGroup } = await from('route');
 const { bytes, change, count, lasting, rate, unfolded } = await from('text');
 

@@ -267,7 +267,7 @@ const stories = {
       wrong.push(...found.map(f => `${at} ${f}`));
     }
     if (wrong.length) throw new Error(wrong.join('\n'));
-    const unseen = fs.readdirSync(new URL('../../internal/front/console/static/pages', import.meta.url)).filter(name => !page.asked.has('pages/' + name));
+    const unseen = fs.readdirSync(new URL('../../internal/admin/console/static/pages', import.meta.url)).filter(name => !page.asked.has('pages/' + name));
     if (unseen.length) throw new Error(`no story opens ${unseen}`);
   },
 };

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // popper speaks to one node as RocketMQ's clients in pop mode do.

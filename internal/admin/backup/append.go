@@ -9,7 +9,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/plain"
+	"trine/internal/front/interop/convert"
 )
 
 // batches appends batches to a stream, each at its old offset.
@@ -31,9 +31,9 @@ func (r *restoring) batches(ctx context.Context, st *staged, data []byte) error 
 		if b, err = r.convert(st, b); err != nil {
 			return err
 		}
-		producer := plain.RestoredPlain + r.producer
-		if plain.Gathered(&h) {
-			producer = plain.RestoredGathered + r.producer
+		producer := convert.RestoredPlain + r.producer
+		if convert.Gathered(&h) {
+			producer = convert.RestoredGathered + r.producer
 		}
 		if producer != last { // sequences keep the order of one producer only
 			if err := r.append(ctx, st.to, out); err != nil {
@@ -49,7 +49,7 @@ func (r *restoring) batches(ctx context.Context, st *staged, data []byte) error 
 
 // passTo has a stream end at an offset.
 func (r *restoring) passTo(ctx context.Context, st *staged, end core.Offset) error {
-	return r.append(ctx, st.to, st.skip(nil, plain.RestoredPlain+r.producer, end, stamp()))
+	return r.append(ctx, st.to, st.skip(nil, convert.RestoredPlain+r.producer, end, stamp()))
 }
 
 // skip adds empty batches up to an offset, as compaction leaves them.

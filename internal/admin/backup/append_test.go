@@ -9,7 +9,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/plain"
+	"trine/internal/front/interop/convert"
 	"trine/internal/node"
 )
 
@@ -57,7 +57,7 @@ func TestRestoredBatchesStillSayWhetherTheyWereGathered(t *testing.T) {
 		var got []bool
 		for _, b := range a.Batches {
 			h, _ := record.Parse(b)
-			got = append(got, plain.Gathered(&h))
+			got = append(got, convert.Gathered(&h))
 		}
 		if err != nil || !slices.Equal(got, want) {
 			t.Fatal(got, err)

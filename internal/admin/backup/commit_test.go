@@ -19,8 +19,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/share"
-	"trine/internal/front/survey"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/front/monitor"
 	"trine/internal/node"
 )
 
@@ -154,7 +154,7 @@ func (l faultyLog) Append(as []core.Append) {
 	}
 }
 
-func (f *faulty) setOffsets(_ context.Context, _ share.Protocol, group string, at []survey.Progress) error {
+func (f *faulty) setOffsets(_ context.Context, _ sharing.Protocol, group string, at []monitor.Progress) error {
 	run, err := f.step()
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -14,7 +14,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/share"
+	"trine/internal/front/interop/sharing"
 )
 
 // Some documents and records name what is another in this cluster: streams by their ids, nodes,
@@ -155,7 +155,7 @@ func (d *documents) convert() (cs []core.Change) {
 func viewOf(key string) (thing, bool) {
 	kind, name, _ := cut2(key)
 	with, is := strings.CutPrefix(kind, "share/")
-	return thing{share.Protocol(with), "topic", "", name}, is
+	return thing{sharing.Protocol(with), "topic", "", name}, is
 }
 
 // cut2 cuts a key behind its second part.
@@ -178,8 +178,8 @@ func (d *documents) shared(view thing, f fields) {
 	if json.Unmarshal(f["logs"], &logs) != nil || len(logs) == 0 {
 		return
 	}
-	if first := core.StreamID(logs[0].number("id")); view.protocol == share.Kafka {
-		was, is := share.TopicID(view.name, first), share.TopicID(view.name, d.ids[first])
+	if first := core.StreamID(logs[0].number("id")); view.protocol == sharing.Kafka {
+		was, is := sharing.TopicID(view.name, first), sharing.TopicID(view.name, d.ids[first])
 		d.topics[hex.EncodeToString(was[:])] = kafkaTopic{view.name, hex.EncodeToString(is[:])}
 	}
 	for _, l := range logs {

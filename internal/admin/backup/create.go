@@ -9,9 +9,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"trine/internal/admin/backup/archive"
 	"trine/internal/core"
 	"trine/internal/core/wire"
-	"trine/internal/front/backup/archive"
 )
 
 // taken is a stream that is being taken.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"trine/internal/admin/backup/archive"
 	"trine/internal/core"
-	"trine/internal/front/backup/archive"
 )
 
 // finish completes the staged streams and commits the restore.

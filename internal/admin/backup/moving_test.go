@@ -6,10 +6,10 @@ import (
 	"sync"
 	"testing"
 
+	"trine/internal/admin/backup/archive"
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/front"
-	"trine/internal/front/backup/archive"
 	"trine/internal/node"
 )
 

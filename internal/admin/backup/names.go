@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/idiom"
-	"trine/internal/front/share"
-	"trine/internal/front/spoken"
+	"trine/internal/front/interop"
+	"trine/internal/front/interop/registry"
+	"trine/internal/front/interop/sharing"
 )
 
 // What the front ends' streams and documents are called, and which belong together, stands in their idioms.
@@ -50,7 +50,7 @@ func (c *Choice) words() (ws []string) {
 
 // thing is what clients know by a name: a topic or a queue. The zero thing is none of theirs.
 type thing struct {
-	protocol         share.Protocol
+	protocol         sharing.Protocol
 	kind, host, name string // kind: topic, queue, or exchange, which is what one keeps
 }
 
@@ -75,7 +75,7 @@ const (
 )
 
 // thingOf gives the thing that an object belongs to.
-func thingOf(o share.Object) thing {
+func thingOf(o sharing.Object) thing {
 	switch {
 	case o.Kind == "" || o.Kind == "topic" && o.Part == "":
 		return thing{}
@@ -87,22 +87,22 @@ func thingOf(o share.Object) thing {
 
 // owner gives the thing that a stream is of.
 func owner(stream string) thing {
-	for _, i := range spoken.All() {
+	for _, i := range registry.All() {
 		if name, is := strings.CutPrefix(stream, i.Backup.Companions); is && i.Backup.Companions != "" {
 			return thing{i.Protocol, "topic", "", name}
 		}
 	}
-	return thingOf(share.ObjectOf(&core.Stream{Definition: core.Definition{Name: stream}}))
+	return thingOf(sharing.ObjectOf(&core.Stream{Definition: core.Definition{Name: stream}}))
 }
 
-func (t thing) object() share.Object {
-	return share.Object{Protocol: t.protocol, Kind: t.kind, VHost: t.host, Name: t.name}
+func (t thing) object() sharing.Object {
+	return sharing.Object{Protocol: t.protocol, Kind: t.kind, VHost: t.host, Name: t.name}
 }
 
 // prefix is what the names of a thing's streams begin with.
 func (t thing) prefix() string {
 	const none = "\x00" // it has none that can be told from others'
-	i := spoken.Find(t.protocol)
+	i := registry.Find(t.protocol)
 	switch {
 	case i == nil:
 		return none
@@ -116,7 +116,7 @@ func (t thing) prefix() string {
 
 // companion returns the name of the stream that a topic may have beside its logs, or "".
 func (t thing) companion() string {
-	if i := spoken.Find(t.protocol); i != nil && i.Backup.Companions != "" {
+	if i := registry.Find(t.protocol); i != nil && i.Backup.Companions != "" {
 		return i.Backup.Companions + t.name
 	}
 	return ""
@@ -134,7 +134,7 @@ func (t thing) renamed(stream, name string) string {
 
 // internal says that no client made a thing.
 func (t thing) internal() bool {
-	i := spoken.Find(t.protocol)
+	i := registry.Find(t.protocol)
 	switch {
 	case i == nil || t.kind == "" || t.kind == "exchange":
 		return true
@@ -161,15 +161,17 @@ func (c *Choice) takes(t thing) bool {
 }
 
 // listed reports whether a name is on the list of any protocol: see idiom.Backup.
-func listed(name string, of func(b *idiom.Backup) []string) bool {
-	return slices.ContainsFunc(spoken.All(), func(i *idiom.Idiom) bool {
+func listed(name string, of func(b *interop.Backup) []string) bool {
+	return slices.ContainsFunc(registry.All(), func(i *interop.Idiom) bool {
 		return slices.ContainsFunc(of(&i.Backup), func(one string) bool {
 			return name == one || strings.HasSuffix(one, "/") && strings.HasPrefix(name, one)
 		})
 	})
 }
 
-func local(name string) bool { return listed(name, func(b *idiom.Backup) []string { return b.Local }) }
+func local(name string) bool {
+	return listed(name, func(b *interop.Backup) []string { return b.Local })
+}
 
 // takesStream says whether a stream is wanted. Of topics those with positions are too: see takesPosition.
 func (c *Choice) takesStream(name string) bool {
@@ -179,7 +181,7 @@ func (c *Choice) takesStream(name string) bool {
 
 // settles says that a stream tells what is done with: it is read before the last messages are.
 func settles(stream string) bool {
-	return listed(stream, func(b *idiom.Backup) []string { return b.Settled })
+	return listed(stream, func(b *interop.Backup) []string { return b.Settled })
 }
 
 // ours are documents of the node itself that mean something only to the cluster that has them.
@@ -199,7 +201,7 @@ func (c *Choice) takesDocument(key string) bool {
 
 // described gives the thing that a document describes: a topic, or a binding of a queue.
 func described(key string) (thing, bool) {
-	for _, i := range spoken.All() {
+	for _, i := range registry.All() {
 		if i.Backup.Describes != nil {
 			if o, ok := i.Backup.Describes(key); ok {
 				return thing{i.Protocol, o.Kind, o.VHost, o.Name}, true

@@ -12,8 +12,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/share"
-	"trine/internal/front/survey"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/front/monitor"
 )
 
 // The offsets of consumer groups are not in the catalog, so they cannot change together with it. The commit of a
@@ -44,7 +44,7 @@ type offsetRecord struct {
 	Value []byte `json:"value,omitempty"`
 }
 
-func (p *pending) change(protocol share.Protocol, group string) core.Change {
+func (p *pending) change(protocol sharing.Protocol, group string) core.Change {
 	b, err := json.Marshal(p)
 	core.Assert(err == nil, "offsets have a JSON form: %v", err)
 	return core.Change{Key: front.PendingOffsetsKey(string(protocol), group), Value: b, Expect: core.NoRevision}
@@ -93,7 +93,7 @@ func (s *Server) applyDocument(ctx context.Context, d core.Document, discard boo
 	switch err = json.Unmarshal(d.Value, &p); {
 	case err != nil:
 		err = invalid("read pending offsets", "%v", err)
-	case share.Protocol(protocol) == share.RocketMQ:
+	case sharing.Protocol(protocol) == sharing.RocketMQ:
 		err = s.appendRocketOffsets(ctx, p.Records)
 	default:
 		err = s.setKafkaOffsets(ctx, group, p.Offsets)
@@ -101,7 +101,7 @@ func (s *Server) applyDocument(ctx context.Context, d core.Document, discard boo
 	switch core.KindOf(err) {
 	case core.OK:
 	case core.Invalid, core.Conflict, core.NotExist: // for example, a group of another type has that name
-		if errors.Is(err, survey.ErrNotServed) && !discard {
+		if errors.Is(err, monitor.ErrNotServed) && !discard {
 			return "", err
 		}
 		s.o.Log.Warn("offsets of consumer group not restored", "protocol", protocol, "group", group, "err", err)
@@ -114,9 +114,9 @@ func (s *Server) applyDocument(ctx context.Context, d core.Document, discard boo
 }
 
 func (s *Server) setKafkaOffsets(ctx context.Context, group string, offsets []groupOffset) error {
-	var commits, shares []survey.Progress
+	var commits, shares []monitor.Progress
 	for _, o := range offsets {
-		p := survey.Progress{Topic: o.Topic, TopicID: o.TopicID, Partition: int(o.Partition), Offset: &o.Offset,
+		p := monitor.Progress{Topic: o.Topic, TopicID: o.TopicID, Partition: int(o.Partition), Offset: &o.Offset,
 			Metadata: o.Metadata}
 		if o.TopicID == "" {
 			commits = append(commits, p)
@@ -124,11 +124,11 @@ func (s *Server) setKafkaOffsets(ctx context.Context, group string, offsets []gr
 			shares = append(shares, p)
 		}
 	}
-	for _, at := range [][]survey.Progress{commits, shares} {
+	for _, at := range [][]monitor.Progress{commits, shares} {
 		if len(at) == 0 {
 			continue
 		}
-		if err := s.o.Offsets(ctx, share.Kafka, group, at); err != nil {
+		if err := s.o.Offsets(ctx, sharing.Kafka, group, at); err != nil {
 			return err
 		}
 	}
@@ -183,7 +183,7 @@ func (s *Server) resume() {
 			if err == nil || !sleep(s.open, pause) {
 				break
 			}
-			if pause == resumeRetryMax && !errors.Is(err, survey.ErrNotServed) {
+			if pause == resumeRetryMax && !errors.Is(err, monitor.ErrNotServed) {
 				s.o.Log.Warn("failed to apply restored consumer offsets; retrying", "err", err)
 			}
 		}

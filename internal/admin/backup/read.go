@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
+	"trine/internal/admin/backup/archive"
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/backup/archive"
-	"trine/internal/front/plain"
+	"trine/internal/front/interop/convert"
 )
 
 const (
@@ -154,7 +154,7 @@ func (r *reader) attempt(ctx context.Context, t *taken, st *core.Stream, replica
 // take writes batches down, of a queue only what is not settled. What was rolled back stays out, and so do
 // the marks of transactions: restored messages belong to none.
 func (r *reader) take(t *taken, a *core.ReadAnswer, rs []core.OffsetRange, known core.Offset) error {
-	aborted := plain.Aborted(a.Aborted)
+	aborted := convert.Aborted(a.Aborted)
 	var some []byte
 	write := func() error {
 		if len(some) == 0 {

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"time"
 
+	"trine/internal/admin/backup/archive"
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/backup/archive"
-	"trine/internal/front/plain"
+	"trine/internal/front/interop/convert"
 )
 
 // Wish is what to restore, and how.
@@ -69,7 +69,7 @@ func (s *Server) Restore(ctx context.Context, wish Wish, in io.Reader) (*Restore
 		return nil, err
 	}
 	r := &restoring{s: s, wish: wish, run: fmt.Sprintf("%s%016x/", staging, rand.Uint64()),
-		producer: rand.Int64N(plain.RestoredPlain), streams: map[uint32]*staged{}, checked: map[thing]bool{},
+		producer: rand.Int64N(convert.RestoredPlain), streams: map[uint32]*staged{}, checked: map[thing]bool{},
 		at: gathered{rocket: map[string][]byte{}, kafka: map[string]map[kafkaPart]groupOffset{},
 			shares: map[string]map[sharePart]core.Offset{}},
 		back: map[string]core.NodeID{}, bare: len(s.things()) == 0}

@@ -16,9 +16,9 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/gate"
-	"trine/internal/front/share"
-	"trine/internal/front/survey"
+	"trine/internal/front/auth"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/front/monitor"
 )
 
 // Core is the seam, with what only backups need of a node.
@@ -33,14 +33,14 @@ type Core interface {
 // Options are what a Server needs to know.
 type Options struct {
 	Release string
-	Gate    *gate.Gate
-	Call    gate.Call // how other nodes are asked
+	Gate    *auth.Gate
+	Call    auth.Call // how other nodes are asked
 	Offsets Offsets
 	Log     *slog.Logger
 }
 
 // Offsets has a consumer group go on from there, as survey.Survey.RestoreOffsets does.
-type Offsets func(ctx context.Context, p share.Protocol, group string, at []survey.Progress) error
+type Offsets func(ctx context.Context, p sharing.Protocol, group string, at []monitor.Progress) error
 
 // Server answers those who back up and restore:
 //
@@ -54,7 +54,7 @@ type Offsets func(ctx context.Context, p share.Protocol, group string, at []surv
 type Server struct {
 	c     Core
 	o     Options
-	nodes *gate.Nodes
+	nodes *auth.Nodes
 	mux   *http.ServeMux
 	open  context.Context
 	stop  context.CancelCauseFunc
@@ -69,7 +69,7 @@ const Path = "/api/trine/v1/backup"
 
 // New makes the Server of a node.
 func New(c Core, o Options) *Server {
-	s := &Server{c: c, o: o, nodes: gate.NewNodes(c.Cluster(), o.Call), mux: http.NewServeMux(),
+	s := &Server{c: c, o: o, nodes: auth.NewNodes(c.Cluster(), o.Call), mux: http.NewServeMux(),
 		transactionWait: transactionWait, resumed: make(chan struct{})}
 	s.open, s.stop = context.WithCancelCause(context.Background())
 	s.mux.HandleFunc("GET "+Path, s.forAdministrators(s.create))
@@ -110,9 +110,9 @@ func invalid(op, format string, args ...any) error {
 
 func (s *Server) forAdministrators(answer http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		p, err := gate.Caller(r, s.o.Gate, s.c.Cluster())
+		p, err := auth.Caller(r, s.o.Gate, s.c.Cluster())
 		if err == nil {
-			err = s.o.Gate.Check(p, gate.Need{Resource: gate.Resource{Type: gate.Cluster}, Op: gate.Alter})
+			err = s.o.Gate.Check(p, auth.Need{Resource: auth.Resource{Type: auth.Cluster}, Op: auth.Alter})
 			if core.KindOf(err) == core.Denied {
 				problem(w, http.StatusForbidden, err)
 				return

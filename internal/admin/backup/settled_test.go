@@ -11,7 +11,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/gate"
+	"trine/internal/front/auth"
 )
 
 // mixed is a node whose cluster has one more member.
@@ -33,7 +33,7 @@ func TestBackupIsRefusedAtOnceIfANodeCannotTakePart(t *testing.T) {
 		w.WriteHeader(http.StatusUnauthorized)
 	}))
 	defer peer.Close()
-	var call gate.Call = func(core.NodeID) (net.Conn, error) { return net.Dial("tcp", peer.Listener.Addr().String()) }
+	var call auth.Call = func(core.NodeID) (net.Conn, error) { return net.Dial("tcp", peer.Listener.Addr().String()) }
 	n := startFaulty(t).plainNode
 	for version, want := range map[int]string{1: "upgrade that node", core.ClusterVersion: "clocks"} {
 		s := New(mixed{n, core.NodeInfo{Peer: core.Peer{Node: 2}, Alive: true, Newest: version}},

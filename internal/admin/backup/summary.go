@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"trine/internal/front/backup/archive"
+	"trine/internal/admin/backup/archive"
 )
 
 // Summary is one topic or queue in a backup.

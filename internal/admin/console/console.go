@@ -18,7 +18,7 @@ import (
 	"sync"
 
 	"trine/internal/core"
-	"trine/internal/front/spoken"
+	"trine/internal/front/interop/registry"
 )
 
 //go:embed static
@@ -122,7 +122,7 @@ func build() *site {
 // protocols are the names that people know, as JSON by the protocols' own.
 func protocols() string {
 	all := map[string]string{}
-	for _, i := range spoken.All() {
+	for _, i := range registry.All() {
 		all[string(i.Protocol)] = i.Product
 	}
 	b, err := json.Marshal(all)

@@ -21,7 +21,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/share"
+	"trine/internal/front/interop/sharing"
 )
 
 // The faults.
@@ -49,20 +49,20 @@ const doneMax = 50
 
 // Drill is one of them. Times are in ms since 1970.
 type Drill struct {
-	ID       string         `json:"id"`
-	Protocol share.Protocol `json:"protocol"`
-	VHost    string         `json:"vhost,omitempty"`
-	Name     string         `json:"name"` // of the queue or topic whose promise is tried
-	Fault    string         `json:"fault"`
-	Promise  string         `json:"promise"` // 3 copies, a majority on disk
-	State    string         `json:"state"`
-	By       string         `json:"by,omitempty"` // the user
-	Node     core.NodeID    `json:"node"`         // that carries it out
-	Target   core.NodeID    `json:"target"`       // that led the test stream
-	Since    int64          `json:"since"`
-	Ended    int64          `json:"ended,omitempty"`
-	Next     string         `json:"next,omitempty"`   // what the operator has to do
-	Stream   string         `json:"stream,omitempty"` // the test stream, while it is there
+	ID       string           `json:"id"`
+	Protocol sharing.Protocol `json:"protocol"`
+	VHost    string           `json:"vhost,omitempty"`
+	Name     string           `json:"name"` // of the queue or topic whose promise is tried
+	Fault    string           `json:"fault"`
+	Promise  string           `json:"promise"` // 3 copies, a majority on disk
+	State    string           `json:"state"`
+	By       string           `json:"by,omitempty"` // the user
+	Node     core.NodeID      `json:"node"`         // that carries it out
+	Target   core.NodeID      `json:"target"`       // that led the test stream
+	Since    int64            `json:"since"`
+	Ended    int64            `json:"ended,omitempty"`
+	Next     string           `json:"next,omitempty"`   // what the operator has to do
+	Stream   string           `json:"stream,omitempty"` // the test stream, while it is there
 	Counts
 	Samples []int64 `json:"samples"` // the longest wait in ms of each of the last seconds
 	Kept    bool    `json:"kept"`    // the promise
@@ -80,7 +80,7 @@ type Counts struct {
 
 // Wanted is what a drill is asked for.
 type Wanted struct {
-	Protocol share.Protocol
+	Protocol sharing.Protocol
 	VHost    string
 	Name     string
 	Fault    string

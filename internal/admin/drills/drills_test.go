@@ -7,9 +7,9 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/share"
-	"trine/internal/seamtest"
-	"trine/internal/seamtest/leaks"
+	"trine/internal/front/fronttest"
+	"trine/internal/front/fronttest/leaks"
+	"trine/internal/front/interop/sharing"
 )
 
 func TestMain(m *testing.M) { leaks.Main(m) }
@@ -19,7 +19,7 @@ var quick = pace{every: time.Millisecond, before: 100 * time.Millisecond, after:
 	stop: 10 * time.Second, back: 10 * time.Second}
 
 // forgetful acknowledges one message that it does not keep, and keeps another twice.
-type forgetful struct{ *seamtest.Broker }
+type forgetful struct{ *fronttest.Broker }
 
 type forgetfulLog struct{ front.Log }
 
@@ -39,8 +39,8 @@ func (l forgetfulLog) Append(as []core.Append) {
 }
 
 // begin makes three nodes with a queue in as many copies.
-func begin(t *testing.T, wrap func(*seamtest.Broker) front.Core) (*Drills, *seamtest.Broker, *Wanted) {
-	b := seamtest.New(seamtest.RealTime(), seamtest.Nodes(3))
+func begin(t *testing.T, wrap func(*fronttest.Broker) front.Core) (*Drills, *fronttest.Broker, *Wanted) {
+	b := fronttest.New(fronttest.RealTime(), fronttest.Nodes(3))
 	t.Cleanup(b.Close)
 	st, err := front.Await(t.Context(), func(done func(*core.Stream, error)) {
 		b.Streams().Define(core.Definition{Name: "amqp/q/%2F/orders", Policy: core.Majority(3), At: []core.NodeID{1, 2, 3},
@@ -52,10 +52,10 @@ func begin(t *testing.T, wrap func(*seamtest.Broker) front.Core) (*Drills, *seam
 	d := New(wrap(b))
 	d.pace = quick
 	t.Cleanup(d.Close)
-	return d, b, &Wanted{Protocol: share.AMQP, VHost: "/", Name: "orders", Fault: Handover, By: "guest", Like: st}
+	return d, b, &Wanted{Protocol: sharing.AMQP, VHost: "/", Name: "orders", Fault: Handover, By: "guest", Like: st}
 }
 
-func plainly(b *seamtest.Broker) front.Core { return b }
+func plainly(b *fronttest.Broker) front.Core { return b }
 
 // ended waits for the end of all drills and gives the last.
 func ended(t *testing.T, d *Drills) Drill {
@@ -98,7 +98,7 @@ func TestAHandoverDrillCountsEveryMessageAndLeavesNothing(t *testing.T) {
 }
 
 func TestADrillFindsLostAndRepeatedMessages(t *testing.T) {
-	d, b, w := begin(t, func(b *seamtest.Broker) front.Core { return forgetful{b} })
+	d, b, w := begin(t, func(b *fronttest.Broker) front.Core { return forgetful{b} })
 	if _, err := d.Start(t.Context(), w); err != nil {
 		t.Fatal(err)
 	}

@@ -13,11 +13,11 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/expose"
-	"trine/internal/front/share"
-	"trine/internal/front/spoken"
-	"trine/internal/front/survey"
-	"trine/internal/front/tally"
+	"trine/internal/front/counters"
+	"trine/internal/front/interop/registry"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/front/monitor"
+	"trine/internal/front/prom"
 )
 
 // Options are where a node's figures are. All must be set.
@@ -27,9 +27,9 @@ type Options struct {
 	Rack    string
 	Disk    func() (free, least int64) // bytes where the data is
 	Flushes func() (bounds []float64, counts []uint64, seconds float64)
-	Led     *survey.Led
-	Survey  func() (*survey.Survey, error)
-	Traffic *tally.Tally
+	Led     *monitor.Led
+	Survey  func() (*monitor.Survey, error)
+	Traffic *counters.Tally
 	Budget  *front.Budget
 	Events  *front.Events
 	Roster  *front.Roster
@@ -46,21 +46,21 @@ func New(c front.Core, o Options) *Metrics { return &Metrics{c, o} }
 
 // protocol is one whose clients there are.
 type protocol struct {
-	id     tally.Protocol
+	id     counters.Protocol
 	name   string
 	labels string // that name it
 }
 
 func protocols() []protocol {
-	all := make([]protocol, len(spoken.All()))
-	for i, p := range spoken.All() {
-		all[i] = protocol{tally.Protocol(i), string(p.Protocol), expose.Labels("protocol", string(p.Protocol))}
+	all := make([]protocol, len(registry.All()))
+	for i, p := range registry.All() {
+		all[i] = protocol{counters.Protocol(i), string(p.Protocol), prom.Labels("protocol", string(p.Protocol))}
 	}
 	return all
 }
 
 // Node adds what there is once on a node, and sums over what it leads.
-func (m *Metrics) Node(ctx context.Context, _ url.Values, p *expose.Page) error {
+func (m *Metrics) Node(ctx context.Context, _ url.Values, p *prom.Page) error {
 	m.identity(p)
 	m.clients(p)
 	m.traffic(p)
@@ -73,24 +73,24 @@ func (m *Metrics) Node(ctx context.Context, _ url.Values, p *expose.Page) error 
 	return nil
 }
 
-func (m *Metrics) identity(p *expose.Page) {
-	p.Family("trine_node_info", expose.Gauge, "1, with what the node and its cluster are called.")
-	p.Add(expose.Labels("node", strconv.Itoa(int(m.core.Self().Node)), "cluster", m.o.Cluster(), "version", m.o.Release,
+func (m *Metrics) identity(p *prom.Page) {
+	p.Family("trine_node_info", prom.Gauge, "1, with what the node and its cluster are called.")
+	p.Add(prom.Labels("node", strconv.Itoa(int(m.core.Self().Node)), "cluster", m.o.Cluster(), "version", m.o.Release,
 		"rack", m.o.Rack), 1)
 }
 
 // clients adds connections, and what clients were refused.
-func (m *Metrics) clients(p *expose.Page) {
+func (m *Metrics) clients(p *prom.Page) {
 	conns, refused := m.o.Roster.Count(), m.o.Events.Refusals()
-	p.Family("trine_connections", expose.Gauge, "Open connections of clients.")
+	p.Family("trine_connections", prom.Gauge, "Open connections of clients.")
 	for _, of := range protocols() {
 		p.Add(of.labels, float64(conns[of.name].Open))
 	}
-	p.Family("trine_connections_opened_total", expose.Counter, "Connections that clients opened.")
+	p.Family("trine_connections_opened_total", prom.Counter, "Connections that clients opened.")
 	for _, of := range protocols() {
 		p.Add(of.labels, float64(conns[of.name].Opened))
 	}
-	p.Family("trine_refusals_total", expose.Counter, "Logins, connections and requests that clients were refused.")
+	p.Family("trine_refusals_total", prom.Counter, "Logins, connections and requests that clients were refused.")
 	for _, of := range protocols() {
 		p.Add(of.labels, float64(refused[of.name]))
 	}
@@ -98,39 +98,39 @@ func (m *Metrics) clients(p *expose.Page) {
 }
 
 // traffic adds what came and went, and how long it took.
-func (m *Metrics) traffic(p *expose.Page) {
+func (m *Metrics) traffic(p *prom.Page) {
 	all := m.o.Traffic.Total()
 	for _, one := range []struct {
 		name, help string
-		of         func(*tally.Traffic) uint64
+		of         func(*counters.Traffic) uint64
 	}{{"messages_in", "Messages that clients sent, once for each queue or topic that took them.",
-		func(t *tally.Traffic) uint64 { return t.In.Messages }},
-		{"bytes_in", "Bytes of these.", func(t *tally.Traffic) uint64 { return t.In.Bytes }},
-		{"messages_out", "Messages that clients were given, each time.", func(t *tally.Traffic) uint64 { return t.Out.Messages }},
-		{"bytes_out", "Bytes of these.", func(t *tally.Traffic) uint64 { return t.Out.Bytes }}} {
-		p.Family("trine_"+one.name+"_total", expose.Counter, one.help)
+		func(t *counters.Traffic) uint64 { return t.In.Messages }},
+		{"bytes_in", "Bytes of these.", func(t *counters.Traffic) uint64 { return t.In.Bytes }},
+		{"messages_out", "Messages that clients were given, each time.", func(t *counters.Traffic) uint64 { return t.Out.Messages }},
+		{"bytes_out", "Bytes of these.", func(t *counters.Traffic) uint64 { return t.Out.Bytes }}} {
+		p.Family("trine_"+one.name+"_total", prom.Counter, one.help)
 		for _, of := range protocols() {
 			p.Add(of.labels, float64(one.of(&all[of.id])))
 		}
 	}
-	p.Family("trine_message_bytes", expose.Histogram, "How large the messages are that clients send; of a batch all count as its average.")
+	p.Family("trine_message_bytes", prom.Histogram, "How large the messages are that clients send; of a batch all count as its average.")
 	for _, of := range protocols() {
 		s := m.o.Traffic.Sizes(of.id)
-		p.Buckets(of.labels, tally.SizeBounds[:], s.Counts[:], float64(s.Bytes))
+		p.Buckets(of.labels, counters.SizeBounds[:], s.Counts[:], float64(s.Bytes))
 	}
-	p.Family("trine_commit_seconds", expose.Histogram, "Time until what a client sent was as safe as its queue or topic promises.")
+	p.Family("trine_commit_seconds", prom.Histogram, "Time until what a client sent was as safe as its queue or topic promises.")
 	for _, of := range protocols() {
 		t, _ := m.o.Traffic.Commits(of.id)
-		p.Buckets(of.labels, tally.TimeBounds[:], t.Counts[:], t.Seconds)
+		p.Buckets(of.labels, counters.TimeBounds[:], t.Counts[:], t.Seconds)
 	}
 	m.requests(p)
 }
 
 // requests adds them by protocol: of single kinds there are hundreds.
-func (m *Metrics) requests(p *expose.Page) {
-	took, failed := map[tally.Protocol]*tally.Times{}, map[tally.Protocol]uint64{}
+func (m *Metrics) requests(p *prom.Page) {
+	took, failed := map[counters.Protocol]*counters.Times{}, map[counters.Protocol]uint64{}
 	for _, of := range protocols() {
-		took[of.id] = &tally.Times{}
+		took[of.id] = &counters.Times{}
 	}
 	for _, r := range m.o.Traffic.Requests() {
 		t := took[r.Protocol]
@@ -140,79 +140,79 @@ func (m *Metrics) requests(p *expose.Page) {
 		t.Seconds += r.Took.Seconds
 		failed[r.Protocol] += r.Failed
 	}
-	p.Family("trine_request_seconds", expose.Histogram, "Time until requests of Kafka's and RocketMQ's clients were answered, with what they waited for.")
+	p.Family("trine_request_seconds", prom.Histogram, "Time until requests of Kafka's and RocketMQ's clients were answered, with what they waited for.")
 	for _, of := range protocols() {
-		if of.id != tally.AMQP { // most of its methods have no answer
-			p.Buckets(of.labels, tally.TimeBounds[:], took[of.id].Counts[:], took[of.id].Seconds)
+		if of.id != counters.AMQP { // most of its methods have no answer
+			p.Buckets(of.labels, counters.TimeBounds[:], took[of.id].Counts[:], took[of.id].Seconds)
 		}
 	}
-	p.Family("trine_requests_failed_total", expose.Counter, "Of these, those that were answered with an error.")
+	p.Family("trine_requests_failed_total", prom.Counter, "Of these, those that were answered with an error.")
 	for _, of := range protocols() {
-		if of.id != tally.AMQP {
+		if of.id != counters.AMQP {
 			p.Add(of.labels, float64(failed[of.id]))
 		}
 	}
 }
 
 // machine adds memory and disk.
-func (m *Metrics) machine(p *expose.Page) {
+func (m *Metrics) machine(p *prom.Page) {
 	free, least := m.o.Disk()
 	for _, one := range []struct {
 		name, help string
 		v          float64
-	}{{"memory_limit_bytes", "Memory that the process keeps below.", float64(expose.MemoryLimit())},
-		{"memory_used_bytes", "Memory in use.", float64(expose.Resident())},
+	}{{"memory_limit_bytes", "Memory that the process keeps below.", float64(prom.MemoryLimit())},
+		{"memory_used_bytes", "Memory in use.", float64(prom.Resident())},
 		{"budget_limit_bytes", "The part of memory that is for requests and answers under way.", float64(m.o.Budget.Max())},
 		{"budget_used_bytes", "What is used of it. From three quarters on clients are slowed down.", float64(m.o.Budget.Used())},
 		{"disk_free_bytes", "Free bytes where the data is.", float64(free)},
 		{"disk_reserve_bytes", "Free bytes below which queues and topics that no other node has take nothing.", float64(least)}} {
-		p.One("trine_"+one.name, expose.Gauge, one.help, one.v)
+		p.One("trine_"+one.name, prom.Gauge, one.help, one.v)
 	}
 	bounds, counts, seconds := m.o.Flushes()
-	p.Family("trine_flush_seconds", expose.Histogram, "How long flushes of the write-ahead log took (fsync).")
+	p.Family("trine_flush_seconds", prom.Histogram, "How long flushes of the write-ahead log took (fsync).")
 	p.Buckets("", bounds, counts, seconds)
 }
 
 // backlog adds what waits in what this node leads.
-func (m *Metrics) backlog(ctx context.Context, p *expose.Page, led map[core.StreamID]core.Figures) {
+func (m *Metrics) backlog(ctx context.Context, p *prom.Page, led map[core.StreamID]core.Figures) {
 	lag := core.Time(0)
-	waits := map[tally.Protocol]float64{}
+	waits := map[counters.Protocol]float64{}
 	lent := 0.0
 	for _, f := range led {
 		lag = max(lag, f.Lag)
 	}
 	for _, s := range m.core.Streams().List("") {
 		if f, is := led[s.ID]; is && f.Queue {
-			if of := share.ObjectOf(s); of.Kind != "" && of.Kind != "topic" { // else it is what a protocol delays
-				waits[tally.Of(of.Protocol)] += float64(f.Ready)
+			if of := sharing.ObjectOf(s); of.Kind != "" && of.Kind != "topic" { // else it is what a protocol delays
+				waits[counters.Of(of.Protocol)] += float64(f.Ready)
 				lent += float64(f.Lent)
 			}
 		}
 	}
-	p.One("trine_copy_lag_seconds", expose.Gauge, "Time since the slowest copy of what this node leads had everything, while it is written to.",
+	p.One("trine_copy_lag_seconds", prom.Gauge, "Time since the slowest copy of what this node leads had everything, while it is written to.",
 		float64(lag)/float64(core.Second))
-	p.One("trine_unacknowledged_messages", expose.Gauge, "Messages of queues that consumers have and did not acknowledge.", lent)
+	p.One("trine_unacknowledged_messages", prom.Gauge, "Messages of queues that consumers have and did not acknowledge.", lent)
 	groups, known := m.groups(ctx)
 	for i := range groups {
 		g := &groups[i]
 		for k := range g.Partitions {
 			if at := &g.Partitions[k]; at.Lag != nil {
 				if _, is := led[at.Stream]; is {
-					waits[tally.Of(g.Protocol)] += float64(*at.Lag)
+					waits[counters.Of(g.Protocol)] += float64(*at.Lag)
 				}
 			}
 		}
 	}
-	p.Family("trine_waiting_messages", expose.Gauge, "Messages that wait: in queues for a consumer, in topics for each group that has not read them.")
+	p.Family("trine_waiting_messages", prom.Gauge, "Messages that wait: in queues for a consumer, in topics for each group that has not read them.")
 	for _, of := range protocols() {
-		if known || of.id == tally.AMQP {
+		if known || of.id == counters.AMQP {
 			p.Add(of.labels, waits[of.id])
 		}
 	}
 }
 
 // groups gives those of the cluster, where they are known in time.
-func (m *Metrics) groups(ctx context.Context) (all []survey.Group, known bool) {
+func (m *Metrics) groups(ctx context.Context) (all []monitor.Group, known bool) {
 	s, err := m.o.Survey()
 	if err != nil {
 		return nil, false

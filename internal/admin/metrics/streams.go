@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/front/expose"
-	"trine/internal/front/share"
-	"trine/internal/front/survey"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/front/monitor"
+	"trine/internal/front/prom"
 )
 
 // row is a queue or topic with what this node knows of it.
@@ -27,25 +27,25 @@ type row struct {
 // those that this node leads.
 var ofStreams = []struct {
 	name, help string
-	t          expose.Type
+	t          prom.Type
 	value      func(*row) (v float64, known bool)
 }{
-	{"messages_in_total", "Messages that clients sent to a queue or topic.", expose.Counter,
+	{"messages_in_total", "Messages that clients sent to a queue or topic.", prom.Counter,
 		func(r *row) (float64, bool) { return r.in, r.in > 0 }},
-	{"bytes_in_total", "Bytes of these.", expose.Counter, func(r *row) (float64, bool) { return r.bytesIn, r.in > 0 }},
-	{"messages_out_total", "Messages of it that clients were given.", expose.Counter,
+	{"bytes_in_total", "Bytes of these.", prom.Counter, func(r *row) (float64, bool) { return r.bytesIn, r.in > 0 }},
+	{"messages_out_total", "Messages of it that clients were given.", prom.Counter,
 		func(r *row) (float64, bool) { return r.out, r.out > 0 }},
-	{"bytes_out_total", "Bytes of these.", expose.Counter, func(r *row) (float64, bool) { return r.bytesOut, r.out > 0 }},
-	{"waiting_messages", "Messages of a queue that no consumer has.", expose.Gauge,
+	{"bytes_out_total", "Bytes of these.", prom.Counter, func(r *row) (float64, bool) { return r.bytesOut, r.out > 0 }},
+	{"waiting_messages", "Messages of a queue that no consumer has.", prom.Gauge,
 		func(r *row) (float64, bool) { return r.waiting, r.queue }},
-	{"unacknowledged_messages", "Messages of a queue that consumers have and did not acknowledge.", expose.Gauge,
+	{"unacknowledged_messages", "Messages of a queue that consumers have and did not acknowledge.", prom.Gauge,
 		func(r *row) (float64, bool) { return r.lent, r.queue }},
-	{"consumers", "Consumers of a queue.", expose.Gauge, func(r *row) (float64, bool) { return r.consumers, r.queue }},
-	{"stored_messages", "Messages that a topic keeps.", expose.Gauge,
+	{"consumers", "Consumers of a queue.", prom.Gauge, func(r *row) (float64, bool) { return r.consumers, r.queue }},
+	{"stored_messages", "Messages that a topic keeps.", prom.Gauge,
 		func(r *row) (float64, bool) { return r.stored, r.leads && !r.queue }},
-	{"stored_bytes", "Bytes on the leaders' disks, of settled messages too until they are cleaned.", expose.Gauge,
+	{"stored_bytes", "Bytes on the leaders' disks, of settled messages too until they are cleaned.", prom.Gauge,
 		func(r *row) (float64, bool) { return r.bytes, r.leads }},
-	{"copy_lag_seconds", "Time since the slowest copy had everything, while it is written to.", expose.Gauge,
+	{"copy_lag_seconds", "Time since the slowest copy had everything, while it is written to.", prom.Gauge,
 		func(r *row) (float64, bool) { return float64(r.lag) / float64(core.Second), r.leads }},
 }
 
@@ -55,13 +55,13 @@ type wanted struct {
 	name           *regexp.Regexp // nil: all
 }
 
-func (w *wanted) has(p share.Protocol, host, name string) bool {
+func (w *wanted) has(p sharing.Protocol, host, name string) bool {
 	return (w.protocol == "" || w.protocol == string(p)) && (w.host == "" || w.host == host) &&
 		(w.name == nil || w.name.MatchString(name))
 }
 
 // Streams adds the queues, topics and groups that are asked for by protocol, vhost and name, an expression.
-func (m *Metrics) Streams(ctx context.Context, q url.Values, p *expose.Page) error {
+func (m *Metrics) Streams(ctx context.Context, q url.Values, p *prom.Page) error {
 	w := wanted{protocol: q.Get("protocol"), host: q.Get("vhost")}
 	if name := q.Get("name"); name != "" {
 		var err error
@@ -90,7 +90,7 @@ func (m *Metrics) Streams(ctx context.Context, q url.Values, p *expose.Page) err
 // rows joins the streams of each queue and topic.
 func (m *Metrics) rows(led map[core.StreamID]core.Figures, w *wanted) []*row {
 	type key struct {
-		protocol   share.Protocol
+		protocol   sharing.Protocol
 		host, name string
 	}
 	of, passed := map[key]*row{}, m.o.Traffic.Streams()
@@ -101,16 +101,16 @@ func (m *Metrics) rows(led map[core.StreamID]core.Figures, w *wanted) []*row {
 		if !leads && traffic == nil {
 			continue
 		}
-		is := share.ObjectOf(s)
+		is := sharing.ObjectOf(s)
 		if is.Kind != "queue" && is.Kind != "stream" && is.Kind != "topic" || !w.has(is.Protocol, is.VHost, is.Name) {
 			continue
 		}
 		k := key{is.Protocol, is.VHost, is.Name}
 		r := of[k]
 		if r == nil {
-			r = &row{labels: expose.Labels("protocol", string(k.protocol), "name", k.name)}
-			if k.protocol == share.AMQP {
-				r.labels = expose.Labels("protocol", string(k.protocol), "vhost", k.host, "name", k.name)
+			r = &row{labels: prom.Labels("protocol", string(k.protocol), "name", k.name)}
+			if k.protocol == sharing.AMQP {
+				r.labels = prom.Labels("protocol", string(k.protocol), "vhost", k.host, "name", k.name)
 			}
 			of[k] = r
 			all = append(all, r)
@@ -131,7 +131,7 @@ func (m *Metrics) rows(led map[core.StreamID]core.Figures, w *wanted) []*row {
 }
 
 // late adds how far groups are behind in what this node leads.
-func late(p *expose.Page, groups []survey.Group, led map[core.StreamID]core.Figures, w *wanted) {
+func late(p *prom.Page, groups []monitor.Group, led map[core.StreamID]core.Figures, w *wanted) {
 	type behind struct {
 		labels   string
 		messages float64
@@ -148,7 +148,7 @@ func late(p *expose.Page, groups []survey.Group, led map[core.StreamID]core.Figu
 			}
 			b := of[at.Topic]
 			if b == nil {
-				b = &behind{labels: expose.Labels("protocol", string(g.Protocol), "group", g.Name, "name", at.Topic), aged: true}
+				b = &behind{labels: prom.Labels("protocol", string(g.Protocol), "group", g.Name, "name", at.Topic), aged: true}
 				of[at.Topic] = b
 				all = append(all, b)
 			}
@@ -160,11 +160,11 @@ func late(p *expose.Page, groups []survey.Group, led map[core.StreamID]core.Figu
 			}
 		}
 	}
-	p.Family("trine_group_lag_messages", expose.Gauge, "Messages of a topic that a group has not read.")
+	p.Family("trine_group_lag_messages", prom.Gauge, "Messages of a topic that a group has not read.")
 	for _, b := range all {
 		p.Add(b.labels, b.messages)
 	}
-	p.Family("trine_group_lag_seconds", expose.Gauge, "How old the first of them is, where that is known.")
+	p.Family("trine_group_lag_seconds", prom.Gauge, "How old the first of them is, where that is known.")
 	for _, b := range all {
 		if b.aged {
 			p.Add(b.labels, float64(b.ms)/1000)

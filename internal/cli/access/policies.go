@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"trine/cmd/trine/remote"
-	"trine/cmd/trine/term"
+	"trine/internal/cli/remote"
+	"trine/internal/cli/term"
 )
 
 // policies are commands about policies, or those that operators set above them.

@@ -5,8 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"trine/cmd/trine/names"
-	"trine/cmd/trine/term"
+	"trine/internal/cli/term"
 )
 
 // effectiveTags are the user tags that grant something.
@@ -18,7 +17,7 @@ func warnAboutTags(tags []string) {
 		if tag = strings.TrimSpace(tag); tag == "" || slices.Contains(effectiveTags, tag) {
 			continue
 		}
-		meant := names.Nearest(tag, effectiveTags)
+		meant := term.NearestName(tag, effectiveTags)
 		for _, known := range effectiveTags {
 			if strings.HasPrefix(known, strings.ToLower(tag)) {
 				meant = known

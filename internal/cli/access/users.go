@@ -10,10 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"trine/cmd/trine/names"
-	"trine/cmd/trine/remote"
-	"trine/cmd/trine/term"
-	"trine/internal/front/service"
+	"trine/internal/cli/remote"
+	"trine/internal/cli/term"
+	"trine/internal/protocol"
 )
 
 // commands ask about who may do what.
@@ -38,7 +37,7 @@ func (c *commands) missing(err error, kind, name, list string) error {
 	if !remote.NotFound(err) {
 		return err
 	}
-	return names.Missing(fmt.Sprintf("%s %q", kind, name), name, c.Names(list, ""))
+	return term.MissingName(fmt.Sprintf("%s %q", kind, name), name, c.Names(list, ""))
 }
 
 // User returns `trine user`.
@@ -121,7 +120,7 @@ func (p *password) read() (string, error) {
 	case p.given != "":
 		return p.given, nil
 	case p.file != "":
-		b, err := service.ReadFile(p.file, service.SmallFileMax)
+		b, err := protocol.ReadFile(p.file, protocol.SmallFileMax)
 		first, _, _ := strings.Cut(string(b), "\n")
 		if first = strings.TrimSuffix(first, "\r"); err == nil && first == "" {
 			err = fmt.Errorf("%s has no password in its first line", p.file)

@@ -12,11 +12,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"trine/cmd/trine/names"
-	"trine/cmd/trine/remote"
-	"trine/cmd/trine/term"
-	"trine/internal/front/spoken"
-	"trine/internal/front/survey"
+	"trine/internal/cli/remote"
+	"trine/internal/cli/term"
+	"trine/internal/front/interop/registry"
+	"trine/internal/front/monitor"
 )
 
 type commands struct{ remote.Client }
@@ -53,7 +52,7 @@ func (c *commands) list() *cobra.Command {
 			if len(args) > 0 {
 				q.Set("name", args[0])
 			}
-			all, err := remote.All[survey.Client](&c.Client, "clients", q)
+			all, err := remote.All[monitor.Client](&c.Client, "clients", q)
 			if err != nil {
 				return err
 			}
@@ -75,7 +74,7 @@ func (c *commands) list() *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "as JSON")
-	cmd.Flags().StringVar(&protocol, "protocol", "", spoken.Words(spoken.Names(), "or"))
+	cmd.Flags().StringVar(&protocol, "protocol", "", registry.Words(registry.Names(), "or"))
 	cmd.Flags().StringVar(&sort, "sort", "name", "name, user, protocol, software, group, node, or the greatest first: in, out, unacked, since")
 	return cmd
 }
@@ -99,7 +98,7 @@ func (c *commands) close() *cobra.Command {
 		Example: "  trine client close 10.0.0.7:51234 --reason 'update to release 7 first'",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			all, err := remote.All[survey.Client](&c.Client, "clients", url.Values{})
+			all, err := remote.All[monitor.Client](&c.Client, "clients", url.Values{})
 			if err != nil {
 				return err
 			}
@@ -109,7 +108,7 @@ func (c *commands) close() *cobra.Command {
 			}
 			for _, at := range args {
 				if !slices.Contains(known, at) {
-					return names.Missing(fmt.Sprintf("client at %q", at), at, known)
+					return term.MissingName(fmt.Sprintf("client at %q", at), at, known)
 				}
 			}
 			if err := term.Confirm(yes, "This closes the connection of "+strings.Join(args, ", ")+"."); err != nil {

@@ -1,5 +1,4 @@
-// Package events has the command that shows what happened lately: who was refused and why, and what became of nodes.
-package events
+package clients
 
 import (
 	"cmp"
@@ -18,15 +17,17 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"trine/cmd/trine/remote"
-	"trine/cmd/trine/term"
+	"trine/internal/admin"
+	"trine/internal/cli/remote"
+	"trine/internal/cli/term"
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/admin"
-	"trine/internal/front/gate"
-	"trine/internal/front/rocket/rpc"
-	"trine/internal/front/spoken"
+	"trine/internal/front/auth"
+	"trine/internal/front/interop/registry"
+	"trine/internal/protocol/rocketmq/proxy"
 )
+
+// This file has the command that shows what happened lately: who was refused and why, and what became of nodes.
 
 // everyEvent is more than nodes remember.
 const everyEvent = 1_000_000
@@ -47,7 +48,7 @@ func Events() *cobra.Command {
 	c := &command{}
 	var follow bool
 	kinds := []string{front.EventRefused, front.EventNode, front.EventElection, front.EventVersion}
-	protocols := append(spoken.Names(), rpc.Name, gate.HTTPName)
+	protocols := append(registry.Names(), proxy.Name, auth.HTTPName)
 	cmd := &cobra.Command{
 		Use:        "events [TEXT]",
 		Aliases:    []string{"event"},
@@ -68,7 +69,7 @@ func Events() *cobra.Command {
 				return fmt.Errorf("--kind %q is none of %s", c.kind, strings.Join(kinds, ", "))
 			}
 			if c.protocol != "" && !slices.Contains(protocols, strings.ToLower(c.protocol)) {
-				return fmt.Errorf("unknown protocol %q (use %s)", c.protocol, spoken.Words(protocols, "or"))
+				return fmt.Errorf("unknown protocol %q (use %s)", c.protocol, registry.Words(protocols, "or"))
 			}
 			if c.count < 0 || c.since < 0 {
 				return errors.New("--count and --since must not be negative")
@@ -86,7 +87,7 @@ func Events() *cobra.Command {
 	c.Flags(cmd)
 	f := cmd.Flags()
 	f.StringVar(&c.kind, "kind", "", strings.Join(kinds, ", ")+" (default: all)")
-	f.StringVar(&c.protocol, "protocol", "", spoken.Words(protocols, "or")+": only what its clients asked for")
+	f.StringVar(&c.protocol, "protocol", "", registry.Words(protocols, "or")+": only what its clients asked for")
 	f.DurationVar(&c.since, "since", 0, "only of the last 10m, 2h (default: all that nodes remember)")
 	f.IntVarP(&c.count, "count", "n", 50, "how many at the most, the last ones")
 	f.BoolVarP(&follow, "follow", "f", false, "go on with what happens from now on")

@@ -12,12 +12,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"trine/cmd/trine/names"
-	"trine/cmd/trine/remote"
-	"trine/cmd/trine/term"
-	"trine/internal/front/share"
-	"trine/internal/front/spoken"
-	"trine/internal/front/survey"
+	"trine/internal/cli/remote"
+	"trine/internal/cli/term"
+	"trine/internal/front/interop/registry"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/front/monitor"
 )
 
 type commands struct {
@@ -32,14 +31,14 @@ func Group() *cobra.Command {
 		Short:   "List and describe consumer groups, reset their offsets, delete them",
 		Example: "  trine group list\n  trine group reset billing --topic clicks --to first --dry-run"}
 	c.Flags(cmd)
-	cmd.PersistentFlags().StringVar(&c.protocol, "protocol", "", spoken.Words(spoken.WithTopics(), "or")+", where both have a group of that name")
-	_ = cmd.RegisterFlagCompletionFunc("protocol", cobra.FixedCompletions(spoken.WithTopics(),
+	cmd.PersistentFlags().StringVar(&c.protocol, "protocol", "", registry.Words(registry.WithTopics(), "or")+", where both have a group of that name")
+	_ = cmd.RegisterFlagCompletionFunc("protocol", cobra.FixedCompletions(registry.WithTopics(),
 		cobra.ShellCompDirectiveNoFileComp)) // it is there
 	cmd.AddCommand(c.list(), c.describe(), c.reset(), c.delete())
 	return cmd
 }
 
-func (c *commands) find(text, sort string) ([]survey.Group, error) {
+func (c *commands) find(text, sort string) ([]monitor.Group, error) {
 	q := url.Values{"sort": {sort}}
 	if text != "" {
 		q.Set("name", text)
@@ -47,16 +46,16 @@ func (c *commands) find(text, sort string) ([]survey.Group, error) {
 	if c.protocol != "" {
 		q.Set("protocol", c.protocol)
 	}
-	return remote.All[survey.Group](&c.Client, "groups", q)
+	return remote.All[monitor.Group](&c.Client, "groups", q)
 }
 
 // one returns the group of a name.
-func (c *commands) one(name string) (*survey.Group, error) {
+func (c *commands) one(name string) (*monitor.Group, error) {
 	all, err := c.find(name, "name")
 	if err != nil {
 		return nil, err
 	}
-	var found []*survey.Group
+	var found []*monitor.Group
 	for i := range all {
 		if all[i].Name == name {
 			found = append(found, &all[i])
@@ -71,14 +70,14 @@ func (c *commands) one(name string) (*survey.Group, error) {
 		for i := range all {
 			known[i] = all[i].Name
 		}
-		return nil, names.Missing(fmt.Sprintf("group %q", name), name, known)
+		return nil, term.MissingName(fmt.Sprintf("group %q", name), name, known)
 	case 1:
 		return found[0], nil
 	}
 	return nil, fmt.Errorf("there is a group %q of Kafka and one of RocketMQ: say whose with --protocol", name)
 }
 
-func about(g *survey.Group) url.Values {
+func about(g *monitor.Group) url.Values {
 	return url.Values{"protocol": {string(g.Protocol)}, "name": {g.Name}}
 }
 
@@ -150,7 +149,7 @@ func (c *commands) describe() *cobra.Command {
 			if asJSON {
 				return term.JSON(cmd.OutOrStdout(), raw)
 			}
-			var all survey.Group
+			var all monitor.Group
 			if err := json.Unmarshal(raw, &all); err != nil {
 				return err
 			}
@@ -162,7 +161,7 @@ func (c *commands) describe() *cobra.Command {
 	return cmd
 }
 
-func print(w io.Writer, g *survey.Group) error {
+func print(w io.Writer, g *monitor.Group) error {
 	fmt.Fprintf(w, "%s group %s: %s, %s\n\n", g.Protocol, term.Text(g.Name), g.State,
 		term.Count(int64(len(g.Members)), "member", "members"))
 	t := term.NewTable(w, "TOPIC", "PARTITION", "OFFSET", "END", "LAG", "BEHIND", "MEMBER")
@@ -176,7 +175,7 @@ func print(w io.Writer, g *survey.Group) error {
 	t = term.NewTable(w, "MEMBER", "CLIENT", "HOST", "PARTITIONS")
 	for _, m := range g.Members {
 		var partitions any = m.Partitions
-		if g.Protocol == share.RocketMQ {
+		if g.Protocol == sharing.RocketMQ {
 			partitions = nil // its clients share them out among themselves
 		}
 		t.Row(m.ID, m.Client, m.Host, partitions)

@@ -9,13 +9,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"trine/cmd/trine/term"
+	"trine/internal/cli/term"
 	"trine/internal/core"
-	"trine/internal/front/survey"
+	"trine/internal/front/monitor"
 )
 
 // target reads where to: first, last, an offset or a time.
-func target(r *survey.Reset, text string) error {
+func target(r *monitor.Reset, text string) error {
 	switch text {
 	case "first", "last":
 		r.To = text
@@ -46,7 +46,7 @@ func target(r *survey.Reset, text string) error {
 }
 
 func (c *commands) reset() *cobra.Command {
-	var r survey.Reset
+	var r monitor.Reset
 	var to string
 	var yes, asJSON bool
 	cmd := &cobra.Command{
@@ -71,7 +71,7 @@ func (c *commands) reset() *cobra.Command {
 			if !r.DryRun && !yes && term.Asked() {
 				look := r
 				look.DryRun = true
-				var would survey.Moved
+				var would monitor.Moved
 				if err := c.Call(http.MethodPost, "group/offsets", nil, look, &would); err != nil {
 					return err
 				}
@@ -85,7 +85,7 @@ func (c *commands) reset() *cobra.Command {
 					return err
 				}
 			}
-			var done survey.Moved
+			var done monitor.Moved
 			if err := c.Call(http.MethodPost, "group/offsets", nil, r, &done); err != nil {
 				return err
 			}
@@ -116,7 +116,7 @@ func (c *commands) reset() *cobra.Command {
 }
 
 // moves prints from where to where a group goes.
-func moves(w io.Writer, m *survey.Moved) error {
+func moves(w io.Writer, m *monitor.Moved) error {
 	t := term.NewTable(w, "TOPIC", "PARTITION", "FROM", "TO", "COME AGAIN", "SKIPPED")
 	for _, p := range m.Partitions {
 		t.Row(p.Topic, numbered(p.Broker, p.Partition), term.Offset(p.From), int64(p.To), term.Number(p.Again), term.Number(p.Skipped))

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"trine/cmd/trine/remote"
-	"trine/cmd/trine/term"
+	"trine/internal/cli/remote"
+	"trine/internal/cli/term"
 )
 
 func (c *commands) queuePath(name string, rest ...string) string {

@@ -12,9 +12,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"trine/cmd/trine/term"
-	"trine/internal/front/share"
-	"trine/internal/front/survey"
+	"trine/internal/cli/term"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/front/monitor"
 )
 
 func splitLines(s string) []string { return strings.Split(strings.ReplaceAll(s, "\t", "    "), "\n") }
@@ -37,7 +37,7 @@ type detail struct {
 			Host       string `json:"peer_host"`
 		} `json:"channel_details"`
 	} `json:"consumer_details"`
-	is survey.Detail
+	is monitor.Detail
 }
 
 func (c *commands) describe() *cobra.Command {
@@ -64,7 +64,7 @@ func (c *commands) describe() *cobra.Command {
 			if err := c.Call(http.MethodGet, c.queuePath(args[0], "bindings"), nil, nil, &bound); err != nil {
 				return err
 			}
-			about := url.Values{"protocol": {string(share.AMQP)}, "vhost": {c.vhost}, "name": {args[0]}}
+			about := url.Values{"protocol": {string(sharing.AMQP)}, "vhost": {c.vhost}, "name": {args[0]}}
 			if err := c.Call(http.MethodGet, "object", about, nil, &d.is); err != nil {
 				return err
 			}

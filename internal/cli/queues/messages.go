@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"trine/cmd/trine/remote"
-	"trine/cmd/trine/term"
+	"trine/internal/cli/remote"
+	"trine/internal/cli/term"
 )
 
 // publishing is a message and where it goes.

@@ -12,9 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"trine/cmd/trine/names"
-	"trine/cmd/trine/remote"
-	"trine/cmd/trine/term"
+	"trine/internal/cli/remote"
+	"trine/internal/cli/term"
 )
 
 // commands ask about what is in one virtual host.
@@ -192,7 +191,7 @@ func (c *commands) named(err error, kind, name string) error {
 	if !remote.NotFound(err) {
 		return err
 	}
-	return names.Missing(fmt.Sprintf("%s %q in virtual host %q", kind, name, c.vhost), name,
+	return term.MissingName(fmt.Sprintf("%s %q in virtual host %q", kind, name, c.vhost), name,
 		c.Names(remote.Rabbit(kind+"s", c.vhost), ""))
 }
 

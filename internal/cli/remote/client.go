@@ -20,7 +20,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"trine/cmd/trine/term"
+	"trine/internal/cli/term"
 )
 
 // Client asks a node over HTTP.

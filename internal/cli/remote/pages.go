@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"trine/cmd/trine/term"
+	"trine/internal/cli/term"
 )
 
 // All returns everything in a list that the node gives in pages.

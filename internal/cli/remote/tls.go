@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"trine/internal/front/service"
+	"trine/internal/protocol"
 )
 
 // tlsFiles names the PEM files of an HTTPS client. All are optional.
@@ -42,7 +42,7 @@ func (t *tlsFiles) firstFlag() string {
 func (t *tlsFiles) config() (*tls.Config, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if t.ca != "" {
-		b, err := service.ReadFile(t.ca, service.SmallFileMax)
+		b, err := protocol.ReadFile(t.ca, protocol.SmallFileMax)
 		if err != nil {
 			return nil, fmt.Errorf("read --ca: %w", err)
 		}
@@ -56,12 +56,12 @@ func (t *tlsFiles) config() (*tls.Config, error) {
 		}
 		return config, nil
 	}
-	cert, err := service.ReadFile(t.cert, service.SmallFileMax)
+	cert, err := protocol.ReadFile(t.cert, protocol.SmallFileMax)
 	if err != nil {
 		return nil, fmt.Errorf("read --cert: %w", err)
 	}
 	keyFile := cmp.Or(t.key, t.cert)
-	key, err := service.ReadFile(keyFile, service.SmallFileMax)
+	key, err := protocol.ReadFile(keyFile, protocol.SmallFileMax)
 	if err != nil {
 		return nil, fmt.Errorf("read --key: %w", err)
 	}

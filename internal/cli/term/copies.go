@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"strings"
 
-	"trine/internal/front/survey"
+	"trine/internal/front/monitor"
 )
 
 // Copies says of each copy where it is, and what it lacks.
-func Copies(all []survey.Copy) string {
+func Copies(all []monitor.Copy) string {
 	out := make([]string, len(all))
 	for i, c := range all {
 		out[i] = fmt.Sprintf("node %d", c.Node)

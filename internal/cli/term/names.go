@@ -1,20 +1,21 @@
-// Package names finds what people mean by a name.
-package names
+package term
 
 import (
 	"fmt"
 
-	"trine/internal/front/service"
+	"trine/internal/protocol"
 )
 
+// This file finds what people mean by a name.
+
 // Nearest returns the name that somebody who wrote wrong most likely meant; "" where none is near.
-func Nearest(wrong string, names []string) string {
-	return service.Nearest(wrong, names)
+func NearestName(wrong string, names []string) string {
+	return protocol.Nearest(wrong, names)
 }
 
 // Missing says that something is not there, and what is like it.
-func Missing(what, name string, known []string) error {
-	if like := Nearest(name, known); like != "" {
+func MissingName(what, name string, known []string) error {
+	if like := NearestName(name, known); like != "" {
 		return fmt.Errorf("there is no %s: did you mean %q?", what, like)
 	}
 	return fmt.Errorf("there is no %s", what)

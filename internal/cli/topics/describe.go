@@ -6,15 +6,15 @@ import (
 	"maps"
 	"slices"
 
-	"trine/cmd/trine/term"
-	"trine/internal/front/spoken"
-	"trine/internal/front/survey"
+	"trine/internal/cli/term"
+	"trine/internal/front/interop/registry"
+	"trine/internal/front/monitor"
 )
 
-func print(w io.Writer, d *survey.Detail) error {
+func print(w io.Writer, d *monitor.Detail) error {
 	t := term.NewTable(w)
 	t.Row("Name", d.Name)
-	if i := spoken.Find(d.Protocol); i != nil {
+	if i := registry.Find(d.Protocol); i != nil {
 		t.Row("Of", i.Product)
 	}
 	t.Row("Promise", d.Promise.String())

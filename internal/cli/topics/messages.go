@@ -13,9 +13,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"trine/cmd/trine/term"
-	"trine/internal/front/admin"
-	"trine/internal/front/survey"
+	"trine/internal/admin"
+	"trine/internal/cli/term"
+	"trine/internal/front/monitor"
 )
 
 func (c *commands) publish() *cobra.Command {
@@ -57,7 +57,7 @@ func (c *commands) publish() *cobra.Command {
 				}
 				ask.Headers[name] = value
 			}
-			var at survey.Place
+			var at monitor.Place
 			if err := c.Call(http.MethodPost, "messages", nil, ask, &at); err != nil {
 				return err
 			}
@@ -98,7 +98,7 @@ func (c *commands) read() *cobra.Command {
 				q.Set("partition", strconv.Itoa(partition))
 			}
 			if asJSON {
-				var all survey.Browsed
+				var all monitor.Browsed
 				if err := c.Call(http.MethodGet, "messages", q, nil, &all); err != nil {
 					return err
 				}
@@ -115,8 +115,8 @@ func (c *commands) read() *cobra.Command {
 	return cmd
 }
 
-func (c *commands) show(w io.Writer, o *survey.Object, q url.Values) error {
-	var all survey.Browsed
+func (c *commands) show(w io.Writer, o *monitor.Object, q url.Values) error {
+	var all monitor.Browsed
 	if err := c.Call(http.MethodGet, "messages", q, nil, &all); err != nil {
 		return err
 	}

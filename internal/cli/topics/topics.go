@@ -10,13 +10,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"trine/cmd/trine/names"
-	"trine/cmd/trine/remote"
-	"trine/cmd/trine/term"
-	"trine/internal/front/kafka/manage"
-	"trine/internal/front/share"
-	"trine/internal/front/spoken"
-	"trine/internal/front/survey"
+	"trine/internal/cli/remote"
+	"trine/internal/cli/term"
+	"trine/internal/front/interop/registry"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/front/monitor"
+	"trine/internal/protocol/kafka/httpapi"
 )
 
 type commands struct {
@@ -31,8 +30,8 @@ func Topic() *cobra.Command {
 		Short:   "List, describe, create, alter, empty and delete topics; publish and read messages",
 		Example: "  trine topic create clicks --partitions 4 --copies 3\n  trine topic read clicks --from first"}
 	c.Flags(cmd)
-	cmd.PersistentFlags().StringVar(&c.protocol, "protocol", "", spoken.Words(spoken.WithTopics(), "or")+", where both have a topic of that name")
-	_ = cmd.RegisterFlagCompletionFunc("protocol", cobra.FixedCompletions(spoken.WithTopics(),
+	cmd.PersistentFlags().StringVar(&c.protocol, "protocol", "", registry.Words(registry.WithTopics(), "or")+", where both have a topic of that name")
+	_ = cmd.RegisterFlagCompletionFunc("protocol", cobra.FixedCompletions(registry.WithTopics(),
 		cobra.ShellCompDirectiveNoFileComp)) // it is there
 	cmd.AddCommand(c.list(), c.describe(), c.create(), c.alter(), c.delete(), c.purge(), c.publish(), c.read())
 	return cmd
@@ -41,16 +40,16 @@ func Topic() *cobra.Command {
 // requireKafka refuses another --protocol in a command that changes only Kafka topics. mqadmin is the subcommand of
 // RocketMQ's tool that does the same.
 func (c *commands) requireKafka(cmd *cobra.Command, mqadmin string) error {
-	if c.protocol != "" && c.protocol != string(share.Kafka) {
+	if c.protocol != "" && c.protocol != string(sharing.Kafka) {
 		return fmt.Errorf("%s supports only --protocol kafka, not %q; for a RocketMQ topic, use mqadmin %s",
 			cmd.CommandPath(), c.protocol, mqadmin)
 	}
-	c.protocol = string(share.Kafka) // so that prompts and suggestions are about the same topic
+	c.protocol = string(sharing.Kafka) // so that prompts and suggestions are about the same topic
 	return nil
 }
 
 // find returns the topics whose names have a text in them, or all.
-func (c *commands) find(text, sort string, internal bool) ([]survey.Object, error) {
+func (c *commands) find(text, sort string, internal bool) ([]monitor.Object, error) {
 	q := url.Values{"kind": {"topic"}, "sort": {sort}}
 	if text != "" {
 		q.Set("name", text)
@@ -61,16 +60,16 @@ func (c *commands) find(text, sort string, internal bool) ([]survey.Object, erro
 	if internal {
 		q.Set("internal", "1")
 	}
-	return remote.All[survey.Object](&c.Client, "objects", q)
+	return remote.All[monitor.Object](&c.Client, "objects", q)
 }
 
 // one returns the topic of a name.
-func (c *commands) one(name string) (*survey.Object, error) {
+func (c *commands) one(name string) (*monitor.Object, error) {
 	all, err := c.find(name, "name", true)
 	if err != nil {
 		return nil, err
 	}
-	var found []*survey.Object
+	var found []*monitor.Object
 	for i := range all {
 		if all[i].Name == name {
 			found = append(found, &all[i])
@@ -85,7 +84,7 @@ func (c *commands) one(name string) (*survey.Object, error) {
 		for i := range all {
 			known[i] = all[i].Name
 		}
-		return nil, names.Missing(fmt.Sprintf("topic %q", name), name, known)
+		return nil, term.MissingName(fmt.Sprintf("topic %q", name), name, known)
 	case 1:
 		return found[0], nil
 	}
@@ -154,7 +153,7 @@ func (c *commands) describe() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var d survey.Detail
+			var d monitor.Detail
 			if err := c.Call(http.MethodGet, "object", about(o), nil, &d); err != nil {
 				return err
 			}
@@ -170,7 +169,7 @@ func (c *commands) describe() *cobra.Command {
 }
 
 // about names a topic in a request.
-func about(o *survey.Object) url.Values {
+func about(o *monitor.Object) url.Values {
 	return url.Values{"protocol": {string(o.Protocol)}, "name": {o.Name}}
 }
 
@@ -193,7 +192,7 @@ func settings(given []string) (map[string]*string, error) {
 const settingHelp = "NAME=VALUE with a name of Kafka's, for instance retention.ms=60000; may be given several times"
 
 func (c *commands) create() *cobra.Command {
-	var t manage.Topic
+	var t httpapi.Topic
 	var given []string
 	cmd := &cobra.Command{
 		Use:     "create NAME",
@@ -228,7 +227,7 @@ func (c *commands) create() *cobra.Command {
 }
 
 func (c *commands) alter() *cobra.Command {
-	var t manage.Topic
+	var t httpapi.Topic
 	var given []string
 	cmd := &cobra.Command{
 		Use:   "alter NAME",

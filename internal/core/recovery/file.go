@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"trine/internal/core"
-	"trine/internal/core/code"
+	"trine/internal/core/varint"
 	"trine/internal/core/wire"
 )
 
@@ -64,11 +64,11 @@ func (f *File) fields(c *wire.Coder) {
 func (o *Outcome) Fields(c *wire.Coder) {
 	var cp []byte
 	if o.Checkpoint != nil {
-		cp = code.EncodeCheckpoint(o.Checkpoint)
+		cp = varint.EncodeCheckpoint(o.Checkpoint)
 	}
 	if c.Bytes(1, &cp); c.Reading() && cp != nil {
 		var err error
-		if o.Checkpoint, err = code.DecodeCheckpoint(cp); err != nil {
+		if o.Checkpoint, err = varint.DecodeCheckpoint(cp); err != nil {
 			c.Fail(err)
 		}
 	}

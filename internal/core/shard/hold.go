@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/core/shard/hand"
 )
 
 // holding is one consumer of this node: what it asked for, and what it was lent and
@@ -14,7 +13,7 @@ type holding struct {
 	stream  core.StreamID
 	attach  core.Attach // Messages and Bytes as they would be asked for now
 	holder  core.Holder
-	held    hand.Hand
+	held    Hand
 	done    func(error) // of the first attachment
 	asked   core.NodeID // whom it was attached to, or is being
 	epoch   core.Epoch  // of the leadership asked: what an earlier one lent comes again

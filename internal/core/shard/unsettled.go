@@ -1,5 +1,4 @@
-// Package hand is what a consumer was lent and has not settled, as its own node knows it.
-package hand
+package shard
 
 import (
 	"slices"
@@ -7,6 +6,8 @@ import (
 
 	"trine/internal/core"
 )
+
+// This file is what a consumer was lent and has not settled, as its own node knows it.
 
 // Hand is the offsets that one consumer holds, ascending.
 type Hand []core.Offset

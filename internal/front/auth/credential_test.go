@@ -1,4 +1,4 @@
-package gate_test
+package auth_test
 
 import (
 	"crypto/pbkdf2"
@@ -9,15 +9,15 @@ import (
 	"github.com/xdg-go/scram"
 
 	"trine/internal/core"
-	"trine/internal/front/gate"
+	"trine/internal/front/auth"
 )
 
 // salted is what a tool makes of a password.
-func salted(t *testing.T, mechanism, password string, n int) gate.Credential {
+func salted(t *testing.T, mechanism, password string, n int) auth.Credential {
 	t.Helper()
-	c := gate.Credential{Mechanism: mechanism, Iterations: n, Salt: []byte("some salt")}
+	c := auth.Credential{Mechanism: mechanism, Iterations: n, Salt: []byte("some salt")}
 	var err error
-	if mechanism == gate.Mechanisms[0] {
+	if mechanism == auth.Mechanisms[0] {
 		c.Salted, err = pbkdf2.Key(sha256.New, password, c.Salt, n, sha256.Size)
 	} else {
 		c.Salted, err = pbkdf2.Key(sha512.New, password, c.Salt, n, sha512.Size)
@@ -31,8 +31,8 @@ func salted(t *testing.T, mechanism, password string, n int) gate.Credential {
 // TestAPasswordIsSetWithoutBeingKnown: each mechanism by itself, and one that was set anew
 // or taken away lets nobody in by what was before.
 func TestAPasswordIsSetWithoutBeingKnown(t *testing.T) {
-	g, b := opened(t, gate.Options{})
-	credit := func(name string, cs ...gate.Credential) {
+	g, b := opened(t, auth.Options{})
+	credit := func(name string, cs ...auth.Credential) {
 		t.Helper()
 		changes, err := g.Snapshot().Credit(name, cs...)
 		if err != nil {
@@ -40,7 +40,7 @@ func TestAPasswordIsSetWithoutBeingKnown(t *testing.T) {
 		}
 		put(t, b, changes...)
 	}
-	sha256, sha512 := gate.Mechanisms[0], gate.Mechanisms[1]
+	sha256, sha512 := auth.Mechanisms[0], auth.Mechanisms[1]
 	by := func(mechanism, name, password string) bool {
 		t.Helper()
 		hash := scram.SHA256
@@ -81,7 +81,7 @@ func TestAPasswordIsSetWithoutBeingKnown(t *testing.T) {
 	credit("ann", salted(t, sha256, "two", 8192))
 	check("another password for the first", "ann", "two", true, true, false)
 	check("the old one", "ann", "one", false, false, true)
-	credit("ann", gate.Credential{Mechanism: sha256}, gate.Credential{Mechanism: sha512})
+	credit("ann", auth.Credential{Mechanism: sha256}, auth.Credential{Mechanism: sha512})
 	check("nothing is left", "ann", "two", false, false, false)
 	if _, there := g.Account("ann"); there {
 		t.Error("a user of whom nothing is known is left")
@@ -91,28 +91,28 @@ func TestAPasswordIsSetWithoutBeingKnown(t *testing.T) {
 	credit("bob", salted(t, sha256, "new", 4096))
 	check("a user of another protocol", "bob", "new", true, true, false)
 	check("its old password", "bob", "old", false, false, true)
-	credit("bob", gate.Credential{Mechanism: sha256}, gate.Credential{Mechanism: sha512})
+	credit("bob", auth.Credential{Mechanism: sha256}, auth.Credential{Mechanism: sha512})
 	if a, there := g.Account("bob"); !there || len(a.Tags) != 1 || g.Login("bob", "old", near) == nil {
 		t.Errorf("a user with a tag is gone, or logs in: %+v", a)
 	}
-	if _, err := g.Snapshot().Credit("bob", gate.Credential{Mechanism: sha256}); core.KindOf(err) != core.NotExist {
+	if _, err := g.Snapshot().Credit("bob", auth.Credential{Mechanism: sha256}); core.KindOf(err) != core.NotExist {
 		t.Errorf("what is not there is taken away: %v", err)
 	}
-	put(t, b, gate.RemoveUser("guest"))
+	put(t, b, auth.RemoveUser("guest"))
 	credit("guest", salted(t, sha256, "again", 4096))
 	check("who was there as installed comes back", "guest", "again", true, true, false)
 }
 
 // TestWhomACertificateShowsNeedsNoAccount: but rules.
 func TestWhomACertificateShowsNeedsNoAccount(t *testing.T) {
-	g, b := opened(t, gate.Options{})
-	p := gate.Principal{User: "CN=ann", Addr: gate.Addr(far), Shown: true}
-	n := gate.Need{Resource: gate.Resource{Type: gate.Queue, Name: "q"}, Op: gate.Read}
+	g, b := opened(t, auth.Options{})
+	p := auth.Principal{User: "CN=ann", Addr: auth.Addr(far), Shown: true}
+	n := auth.Need{Resource: auth.Resource{Type: auth.Queue, Name: "q"}, Op: auth.Read}
 	if g.Check(p, n) == nil {
 		t.Error("without a rule it may read")
 	}
-	c, err := gate.PutRules("a", []gate.Rule{{Effect: gate.Allow, Principals: []string{"CN=ann"},
-		Types: []gate.Type{gate.Queue}, Pattern: gate.Pattern{Kind: gate.Prefix, Text: "q"}, Ops: []gate.Op{gate.Read}}})
+	c, err := auth.PutRules("a", []auth.Rule{{Effect: auth.Allow, Principals: []string{"CN=ann"},
+		Types: []auth.Type{auth.Queue}, Pattern: auth.Pattern{Kind: auth.Prefix, Text: "q"}, Ops: []auth.Op{auth.Read}}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -120,7 +120,7 @@ func TestWhomACertificateShowsNeedsNoAccount(t *testing.T) {
 	if err := g.Check(p, n); err != nil {
 		t.Error(err)
 	}
-	if s := g.Snapshot(); !s.Anywhere(p, gate.Read, gate.Queue) || s.Anywhere(p, gate.Write, gate.Queue) {
+	if s := g.Snapshot(); !s.Anywhere(p, auth.Read, auth.Queue) || s.Anywhere(p, auth.Write, auth.Queue) {
 		t.Error("it may read some queue, and write none")
 	}
 	p.Shown = false

@@ -1,4 +1,4 @@
-// Package gate says who may do what, under every protocol: one list of users, one
+// Package auth says who may do what, under every protocol: one list of users, one
 // list of rules, one decision.
 //
 // A front end first makes a Principal of whoever speaks: Gate.Login for a name and a
@@ -48,4 +48,4 @@
 // administrator makes, changes and removes none (Keeps).
 // What "from this machine" means is judged by the client's address, never by the
 // address it called.
-package gate
+package auth

@@ -1,14 +1,14 @@
-package gate_test
+package auth_test
 
 import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front/gate"
+	"trine/internal/front/auth"
 )
 
 func TestGuestCannotLogInWhileFirstUserIsPending(t *testing.T) {
-	g, b := opened(t, gate.Options{})
+	g, b := opened(t, auth.Options{})
 	g.SetFirstUserPending(true)
 	if err := g.Login("guest", "guest", near); core.KindOf(err) != core.Unavailable {
 		t.Errorf("in a new cluster: got %v, want Unavailable", err)

@@ -1,4 +1,4 @@
-package gate_test
+package auth_test
 
 import (
 	"context"
@@ -13,12 +13,12 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/amqp/access"
-	"trine/internal/front/gate"
-	"trine/internal/seamtest"
+	"trine/internal/front/auth"
+	"trine/internal/front/fronttest"
+	"trine/internal/protocol/amqp/acl"
 )
 
-var _ access.Gate = (*gate.Gate)(nil)
+var _ acl.Gate = (*auth.Gate)(nil)
 
 func from(addr string) front.Info {
 	return front.Info{ID: 1, Local: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 5672},
@@ -31,10 +31,10 @@ var (
 )
 
 // opened gives a gate over a broker in memory, which knows its users.
-func opened(t *testing.T, o gate.Options) (*gate.Gate, *seamtest.Broker) {
-	b := seamtest.New()
+func opened(t *testing.T, o auth.Options) (*auth.Gate, *fronttest.Broker) {
+	b := fronttest.New()
 	t.Cleanup(b.Close)
-	g, err := gate.New(b.Cluster(), o)
+	g, err := auth.New(b.Cluster(), o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +42,7 @@ func opened(t *testing.T, o gate.Options) (*gate.Gate, *seamtest.Broker) {
 	return g, b
 }
 
-func put(t *testing.T, b *seamtest.Broker, cs ...core.Change) {
+func put(t *testing.T, b *fronttest.Broker, cs ...core.Change) {
 	t.Helper()
 	b.Cluster().Put(cs, func(_ core.Revision, err error) {
 		if err != nil {
@@ -54,7 +54,7 @@ func put(t *testing.T, b *seamtest.Broker, cs ...core.Change) {
 
 func user(t *testing.T, name, password string) core.Change {
 	t.Helper()
-	c, err := gate.PutUser(gate.Account{Name: name, Tags: []string{"monitoring"}}, password, rand.Reader)
+	c, err := auth.PutUser(auth.Account{Name: name, Tags: []string{"monitoring"}}, password, rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -62,7 +62,7 @@ func user(t *testing.T, name, password string) core.Change {
 }
 
 func TestGuestMayComeFromThisMachineOnly(t *testing.T) {
-	g, _ := opened(t, gate.Options{})
+	g, _ := opened(t, auth.Options{})
 	for _, c := range []struct {
 		user, password string
 		info           front.Info
@@ -91,19 +91,19 @@ func TestGuestMayComeFromThisMachineOnly(t *testing.T) {
 }
 
 func TestWhatIsConfiguredReplacesWhatIsInstalled(t *testing.T) {
-	g, _ := opened(t, gate.Options{LoopbackUsers: []string{}, Anonymous: []netip.Prefix{}})
+	g, _ := opened(t, auth.Options{LoopbackUsers: []string{}, Anonymous: []netip.Prefix{}})
 	if err := g.Login("guest", "guest", far); err != nil {
 		t.Errorf("guest may come from everywhere: %v", err)
 	}
 	if _, err := g.Anonymous(near); core.KindOf(err) != core.Denied {
 		t.Errorf("a name is needed everywhere: %v", err)
 	}
-	g, _ = opened(t, gate.Options{NoGuest: true})
+	g, _ = opened(t, auth.Options{NoGuest: true})
 	if err := g.Login("guest", "guest", near); core.KindOf(err) != core.Denied {
 		t.Errorf("there is no guest: %v", err)
 	}
 	p, err := g.Anonymous(near)
-	if err != nil || g.Check(p, gate.Need{Resource: gate.Resource{Type: gate.Queue, Name: "t"}, Op: gate.Create}) != nil {
+	if err != nil || g.Check(p, auth.Need{Resource: auth.Resource{Type: auth.Queue, Name: "t"}, Op: auth.Create}) != nil {
 		t.Errorf("no name is needed from this machine: %v", err)
 	}
 	if _, err := g.Anonymous(far); core.KindOf(err) != core.Denied {
@@ -112,7 +112,7 @@ func TestWhatIsConfiguredReplacesWhatIsInstalled(t *testing.T) {
 }
 
 func TestUsersComeAndGoWithTheirDocuments(t *testing.T) {
-	g, b := opened(t, gate.Options{})
+	g, b := opened(t, auth.Options{})
 	before := g.Revision()
 	put(t, b, user(t, "ann", "one"))
 	if g.Revision() == before {
@@ -131,17 +131,17 @@ func TestUsersComeAndGoWithTheirDocuments(t *testing.T) {
 	put(t, b, user(t, "ann", "two"))
 	login("ann", "one", core.Denied)
 	login("ann", "two", core.OK)
-	put(t, b, gate.RemoveUser("ann"))
+	put(t, b, auth.RemoveUser("ann"))
 	login("ann", "two", core.Denied)
 	put(t, b, user(t, "ann", "two"))
 	login("ann", "two", core.OK)
 	login("ann", "one", core.Denied)
 
-	put(t, b, gate.RemoveUser("guest"))
+	put(t, b, auth.RemoveUser("guest"))
 	if err := g.Login("guest", "guest", near); core.KindOf(err) != core.Denied {
 		t.Errorf("guest was removed: %v", err)
 	}
-	if _, err := gate.PutUser(gate.Account{Name: "x"}, "", rand.Reader); core.KindOf(err) != core.Invalid {
+	if _, err := auth.PutUser(auth.Account{Name: "x"}, "", rand.Reader); core.KindOf(err) != core.Invalid {
 		t.Errorf("an empty password: %v", err)
 	}
 }
@@ -157,33 +157,33 @@ func TestNoPasswordIsKept(t *testing.T) {
 }
 
 func TestPermissionsDecideWhatAUserMay(t *testing.T) {
-	g, b := opened(t, gate.Options{})
-	permit, err := gate.Permit("ann", "/", gate.Permission{Configure: "^ann", Write: ".*", Read: "^ann"})
+	g, b := opened(t, auth.Options{})
+	permit, err := auth.Permit("ann", "/", auth.Permission{Configure: "^ann", Write: ".*", Read: "^ann"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	put(t, b, user(t, "ann", "one"), permit)
-	ann := gate.Principal{User: "ann", Addr: gate.Addr(far)}
-	queue := gate.Resource{Type: gate.Queue, Tenant: "/", Name: "ann.q"}
-	other := gate.Resource{Type: gate.Exchange, Tenant: "/", Name: "other"}
-	if err := g.Check(ann, gate.Need{Resource: queue, Op: gate.Create}, gate.Need{Resource: other, Op: gate.Write}); err != nil {
+	ann := auth.Principal{User: "ann", Addr: auth.Addr(far)}
+	queue := auth.Resource{Type: auth.Queue, Tenant: "/", Name: "ann.q"}
+	other := auth.Resource{Type: auth.Exchange, Tenant: "/", Name: "other"}
+	if err := g.Check(ann, auth.Need{Resource: queue, Op: auth.Create}, auth.Need{Resource: other, Op: auth.Write}); err != nil {
 		t.Error(err)
 	}
-	err = g.Check(ann, gate.Need{Resource: queue, Op: gate.Write}, gate.Need{Resource: other, Op: gate.Read})
+	err = g.Check(ann, auth.Need{Resource: queue, Op: auth.Write}, auth.Need{Resource: other, Op: auth.Read})
 	if core.KindOf(err) != core.Denied || !strings.Contains(err.Error(), `read exchange "other"`) {
 		t.Errorf("each of several must pass: %v", err)
 	}
 	if !g.Enter("ann", "/") || g.Enter("ann", "second") {
 		t.Error("ann may enter one tenant")
 	}
-	put(t, b, gate.Forbid("ann", "/"))
-	if g.Enter("ann", "/") || g.Check(ann, gate.Need{Resource: queue, Op: gate.Read}) == nil {
+	put(t, b, auth.Forbid("ann", "/"))
+	if g.Enter("ann", "/") || g.Check(ann, auth.Need{Resource: queue, Op: auth.Read}) == nil {
 		t.Error("ann may do nothing any more")
 	}
 }
 
 func TestSCRAMConversations(t *testing.T) {
-	g, b := opened(t, gate.Options{})
+	g, b := opened(t, auth.Options{})
 	put(t, b, user(t, "ann", "one"))
 	for _, c := range []struct {
 		user, password, for_ string
@@ -199,20 +199,20 @@ func TestSCRAMConversations(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			conv, err := g.Conversation(gate.Mechanisms[i], c.info)
+			conv, err := g.Conversation(auth.Mechanisms[i], c.info)
 			if err != nil {
 				t.Fatal(err)
 			}
 			p, err := talk(client.NewConversation(), conv)
 			if (err == nil) != c.ok || c.ok && p.User != c.user {
-				t.Errorf("%s: %+v: %v, %v", gate.Mechanisms[i], c, p, err)
+				t.Errorf("%s: %+v: %v, %v", auth.Mechanisms[i], c, p, err)
 			}
 		}
 	}
 	if _, err := g.Conversation("SCRAM-SHA-1", near); core.KindOf(err) != core.Invalid {
 		t.Errorf("an unknown mechanism: %v", err)
 	}
-	half, _ := g.Conversation(gate.Mechanisms[0], near)
+	half, _ := g.Conversation(auth.Mechanisms[0], near)
 	if _, err := half.Step("n,,n=guest,r=abc"); err != nil {
 		t.Error(err)
 	}
@@ -222,15 +222,15 @@ func TestSCRAMConversations(t *testing.T) {
 }
 
 // talk carries a conversation to its end.
-func talk(client *scram.ClientConversation, server *gate.Conversation) (gate.Principal, error) {
+func talk(client *scram.ClientConversation, server *auth.Conversation) (auth.Principal, error) {
 	said := ""
 	for !server.Done() {
 		asked, err := client.Step(said)
 		if err != nil {
-			return gate.Principal{}, err
+			return auth.Principal{}, err
 		}
 		if said, err = server.Step(asked); err != nil {
-			return gate.Principal{}, err
+			return auth.Principal{}, err
 		}
 	}
 	return server.Principal()
@@ -239,9 +239,9 @@ func talk(client *scram.ClientConversation, server *gate.Conversation) (gate.Pri
 // TestAUserWhoIsNotThereLooksLikeOneWhoIs: the first answer of a SCRAM conversation
 // gives nobody away, and is the same again.
 func TestAUserWhoIsNotThereLooksLikeOneWhoIs(t *testing.T) {
-	g, _ := opened(t, gate.Options{})
+	g, _ := opened(t, auth.Options{})
 	salt := func(user string) string {
-		c, err := g.Conversation(gate.Mechanisms[0], far)
+		c, err := g.Conversation(auth.Mechanisms[0], far)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -288,7 +288,7 @@ func (m *mute) answer(err error) {
 
 func TestNobodyEntersBeforeTheUsersAreKnown(t *testing.T) {
 	m := &mute{}
-	g, err := gate.New(m, gate.Options{})
+	g, err := auth.New(m, auth.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -300,10 +300,10 @@ func TestNobodyEntersBeforeTheUsersAreKnown(t *testing.T) {
 		if _, err := g.Anonymous(near); core.KindOf(err) != core.Unavailable {
 			t.Errorf("anonymous: %v", err)
 		}
-		if _, err := g.Conversation(gate.Mechanisms[0], near); core.KindOf(err) != core.Unavailable {
+		if _, err := g.Conversation(auth.Mechanisms[0], near); core.KindOf(err) != core.Unavailable {
 			t.Errorf("conversation: %v", err)
 		}
-		if err := g.Check(gate.Principal{}); core.KindOf(err) != core.Unavailable || g.Enter("guest", "/") {
+		if err := g.Check(auth.Principal{}); core.KindOf(err) != core.Unavailable || g.Enter("guest", "/") {
 			t.Errorf("check: %v", err)
 		}
 	}
@@ -327,7 +327,7 @@ func TestNobodyEntersBeforeTheUsersAreKnown(t *testing.T) {
 	}
 
 	m = &mute{}
-	if g, err = gate.New(m, gate.Options{}); err != nil {
+	if g, err = auth.New(m, auth.Options{}); err != nil {
 		t.Fatal(err)
 	}
 	m.watch([]core.Document{{Key: "gate/installed", Value: []byte(`{"v":1}`)}})

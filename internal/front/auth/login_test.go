@@ -1,4 +1,4 @@
-package gate_test
+package auth_test
 
 import (
 	"context"
@@ -10,22 +10,22 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"trine/internal/front"
-	"trine/internal/front/amqp"
-	"trine/internal/front/gate"
-	"trine/internal/seamtest"
+	"trine/internal/front/auth"
+	"trine/internal/front/fronttest"
+	"trine/internal/protocol/amqp"
 )
 
 // TestAClientLogsInThroughTheGate: a client of its own make logs in by PLAIN and
 // AMQPLAIN, over a socket, and is refused with the protocol's own codes.
 func TestAClientLogsInThroughTheGate(t *testing.T) {
-	b := seamtest.New(seamtest.RealTime())
+	b := fronttest.New(fronttest.RealTime())
 	defer b.Close()
-	g, err := gate.New(b.Cluster(), gate.Options{})
+	g, err := auth.New(b.Cluster(), auth.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	b.Idle()
-	permit, err := gate.Permit("ann", "/", gate.Permission{Configure: ".*", Write: ".*", Read: ".*"})
+	permit, err := auth.Permit("ann", "/", auth.Permission{Configure: ".*", Write: ".*", Read: ".*"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package gate_test
+package auth_test
 
 import (
 	"net/http"
@@ -9,8 +9,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/gate"
-	"trine/internal/seamtest"
+	"trine/internal/front/auth"
+	"trine/internal/front/fronttest"
 )
 
 // behind is a node that has not heard of any document until it asks what is current.
@@ -34,9 +34,9 @@ func (b *behind) Sync(done func(error)) {
 // TestTheFirstQuestionBetweenNodesIsAnswered: the asking node draws the secret that it signs with, and the one that is
 // asked has not heard of it yet.
 func TestTheFirstQuestionBetweenNodesIsAnswered(t *testing.T) {
-	b := seamtest.New()
+	b := fronttest.New()
 	t.Cleanup(b.Close)
-	asked := gate.NewNodes(&behind{Cluster: b.Cluster()}, nil)
+	asked := auth.NewNodes(&behind{Cluster: b.Cluster()}, nil)
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !asked.Signed(r) {
 			w.WriteHeader(http.StatusUnauthorized)
@@ -48,9 +48,9 @@ func TestTheFirstQuestionBetweenNodesIsAnswered(t *testing.T) {
 	if asked.Signed(r) {
 		t.Error("a signature is taken before there is a secret")
 	}
-	to := core.NodeInfo{Addresses: map[string]string{gate.HTTPName: strings.TrimPrefix(s.URL, "http://")}}
+	to := core.NodeInfo{Addresses: map[string]string{auth.HTTPName: strings.TrimPrefix(s.URL, "http://")}}
 	for _, asking := range []front.Cluster{b.Cluster(), &behind{Cluster: b.Cluster()}} { // the second draws one in vain
-		n := gate.NewNodes(asking, nil)
+		n := auth.NewNodes(asking, nil)
 		t.Cleanup(n.Close)
 		if _, err := n.Ask(t.Context(), to, http.MethodGet, "/"); err != nil {
 			t.Error(err)
@@ -60,12 +60,12 @@ func TestTheFirstQuestionBetweenNodesIsAnswered(t *testing.T) {
 
 // TestANodeDoesNotTakeItselfForAnother: HTTP listeners that only their own hosts reach have the same address on all of them.
 func TestANodeDoesNotTakeItselfForAnother(t *testing.T) {
-	b := seamtest.New()
+	b := fronttest.New()
 	t.Cleanup(b.Close)
 	s := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	t.Cleanup(s.Close)
-	at := map[string]string{gate.HTTPName: strings.TrimPrefix(s.URL, "http://")}
-	n := gate.NewNodes(&alone{b.Cluster(), at}, nil)
+	at := map[string]string{auth.HTTPName: strings.TrimPrefix(s.URL, "http://")}
+	n := auth.NewNodes(&alone{b.Cluster(), at}, nil)
 	t.Cleanup(n.Close)
 	if _, err := n.Ask(t.Context(), core.NodeInfo{Peer: core.Peer{Node: 2}, Addresses: at}, http.MethodGet, "/"); err == nil {
 		t.Error("it has answered itself")

@@ -1,4 +1,4 @@
-package gate_test
+package auth_test
 
 import (
 	"crypto/rand"
@@ -7,21 +7,21 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front/gate"
+	"trine/internal/front/auth"
 )
 
 func TestAHashLetsInWhoHasItsPassword(t *testing.T) {
-	g, b := opened(t, gate.Options{})
+	g, b := opened(t, auth.Options{})
 	for _, c := range []struct{ name, algorithm, salted string }{
-		{"h256", gate.Algorithms[0], "AAAAAAmpGNWh4Zb1y9OixpZ8JE04dFn6QBxU9IcgRn7sp6Ks"},
-		{"h512", gate.Algorithms[1], "AAAAAG/mgC4b/3uSD5sB19fMwFF3M1u8j9nJhXRzPKeyfhACvEIPTjBfeWAO+vTn08U2MUp/bjP+ON7FtgZaj3rmXqE="},
-		{"hmd5", gate.Algorithms[2], "AAAAAIMhwxNXSSnSIKcgKYN8EIU="},
+		{"h256", auth.Algorithms[0], "AAAAAAmpGNWh4Zb1y9OixpZ8JE04dFn6QBxU9IcgRn7sp6Ks"},
+		{"h512", auth.Algorithms[1], "AAAAAG/mgC4b/3uSD5sB19fMwFF3M1u8j9nJhXRzPKeyfhACvEIPTjBfeWAO+vTn08U2MUp/bjP+ON7FtgZaj3rmXqE="},
+		{"hmd5", auth.Algorithms[2], "AAAAAIMhwxNXSSnSIKcgKYN8EIU="},
 	} {
 		salted, err := base64.StdEncoding.DecodeString(c.salted)
 		if err != nil {
 			t.Fatal(err)
 		}
-		ch, err := gate.PutHashed(gate.Account{Name: c.name, Hash: gate.Hash{Algorithm: c.algorithm, Salted: salted}})
+		ch, err := auth.PutHashed(auth.Account{Name: c.name, Hash: auth.Hash{Algorithm: c.algorithm, Salted: salted}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -38,7 +38,7 @@ func TestAHashLetsInWhoHasItsPassword(t *testing.T) {
 		}
 	}
 	for _, salted := range [][]byte{nil, {}, {1}, {1, 2, 3, 4}, {1, 2, 3, 4, 5}} {
-		ch, err := gate.PutHashed(gate.Account{Name: "x", Hash: gate.Hash{gate.Algorithms[0], salted}})
+		ch, err := auth.PutHashed(auth.Account{Name: "x", Hash: auth.Hash{auth.Algorithms[0], salted}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -56,17 +56,17 @@ func TestAHashLetsInWhoHasItsPassword(t *testing.T) {
 	if err := g.Admit("guest", far); core.KindOf(err) != core.Denied {
 		t.Errorf("guest comes from this machine only, by a certificate too: %v", err)
 	}
-	bad := gate.Account{Name: "x", Hash: gate.Hash{"rot13", []byte("secret")}}
-	if _, err := gate.PutHashed(bad); core.KindOf(err) != core.Invalid {
+	bad := auth.Account{Name: "x", Hash: auth.Hash{"rot13", []byte("secret")}}
+	if _, err := auth.PutHashed(bad); core.KindOf(err) != core.Invalid {
 		t.Errorf("an algorithm that is not known: %v", err)
 	}
 }
 
 func TestEveryPasswordHasTheHashThatMovesAlong(t *testing.T) {
-	g, b := opened(t, gate.Options{})
+	g, b := opened(t, auth.Options{})
 	put(t, b, user(t, "ann", "one"))
 	a, _ := g.Account("ann")
-	ch, err := gate.PutHashed(gate.Account{Name: "moved", Hash: a.Hash})
+	ch, err := auth.PutHashed(auth.Account{Name: "moved", Hash: a.Hash})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -80,9 +80,9 @@ func TestEveryPasswordHasTheHashThatMovesAlong(t *testing.T) {
 }
 
 func TestNamesInTopicPermissionsAreNoExpressions(t *testing.T) {
-	g, b := opened(t, gate.Options{})
+	g, b := opened(t, auth.Options{})
 	name := `.*`
-	ch, err := gate.PermitTopic(gate.Topic{User: name, Tenant: `(`, Exchange: "x/%2F",
+	ch, err := auth.PermitTopic(auth.Topic{User: name, Tenant: `(`, Exchange: "x/%2F",
 		Write: `^{username}\.{vhost}\.`, Read: ""})
 	if err != nil {
 		t.Fatal(err)
@@ -99,7 +99,7 @@ func TestNamesInTopicPermissionsAreNoExpressions(t *testing.T) {
 	if all := g.Snapshot().Topics(); len(all) != 1 || all[0].Exchange != "x/%2F" || all[0].Tenant != "(" {
 		t.Errorf("%+v", all)
 	}
-	if _, err := gate.PermitTopic(gate.Topic{User: "a", Write: "("}); core.KindOf(err) != core.Invalid {
+	if _, err := auth.PermitTopic(auth.Topic{User: "a", Write: "("}); core.KindOf(err) != core.Invalid {
 		t.Errorf("no expression: %v", err)
 	}
 	put(t, b, g.Snapshot().RemoveUsers(name)...)
@@ -109,7 +109,7 @@ func TestNamesInTopicPermissionsAreNoExpressions(t *testing.T) {
 }
 
 func TestWhatGuestMayIsTakenAwayForGood(t *testing.T) {
-	g, b := opened(t, gate.Options{})
+	g, b := opened(t, auth.Options{})
 	grants := func() string {
 		var all []string
 		for _, g := range g.Snapshot().Grants() {
@@ -120,7 +120,7 @@ func TestWhatGuestMayIsTakenAwayForGood(t *testing.T) {
 	if grants() != "guest@/:.*" || !g.Enter("guest", "/") || g.Enter("guest", "/other") {
 		t.Fatalf("as installed: %q", grants())
 	}
-	permit, err := gate.Permit("guest", "/", gate.Permission{Configure: "^a"})
+	permit, err := auth.Permit("guest", "/", auth.Permission{Configure: "^a"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -128,7 +128,7 @@ func TestWhatGuestMayIsTakenAwayForGood(t *testing.T) {
 	if grants() != "guest@/:^a" {
 		t.Errorf("narrowed: %q", grants())
 	}
-	put(t, b, gate.Forbid("guest", "/"))
+	put(t, b, auth.Forbid("guest", "/"))
 	if grants() != "" || g.Enter("guest", "/") {
 		t.Errorf("taken away: %q", grants())
 	}
@@ -144,23 +144,23 @@ func TestWhatGuestMayIsTakenAwayForGood(t *testing.T) {
 }
 
 func TestLimitsOfAUser(t *testing.T) {
-	g, b := opened(t, gate.Options{})
+	g, b := opened(t, auth.Options{})
 	put(t, b, user(t, "ann", "one"))
 	two := 2
 	for _, name := range []string{"ann", "guest"} {
-		ch, err := g.Snapshot().LimitUser(name, gate.ChannelsMax, &two)
+		ch, err := g.Snapshot().LimitUser(name, auth.ChannelsMax, &two)
 		if err != nil {
 			t.Fatal(err)
 		}
 		put(t, b, ch)
-		if a, _ := g.Account(name); a.Limits[gate.ChannelsMax] != 2 {
+		if a, _ := g.Account(name); a.Limits[auth.ChannelsMax] != 2 {
 			t.Errorf("%+v", a)
 		}
 	}
 	if g.Login("ann", "one", far) != nil || g.Login("guest", "guest", near) != nil || !g.Enter("guest", "/") {
 		t.Error("a limit took more than it should")
 	}
-	ch, err := g.Snapshot().LimitUser("ann", gate.ChannelsMax, nil)
+	ch, err := g.Snapshot().LimitUser("ann", auth.ChannelsMax, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -168,34 +168,34 @@ func TestLimitsOfAUser(t *testing.T) {
 	if a, _ := g.Account("ann"); len(a.Limits) != 0 {
 		t.Errorf("%+v", a)
 	}
-	if _, err := g.Snapshot().LimitUser("nobody", gate.ChannelsMax, &two); core.KindOf(err) != core.NotExist {
+	if _, err := g.Snapshot().LimitUser("nobody", auth.ChannelsMax, &two); core.KindOf(err) != core.NotExist {
 		t.Error(err)
 	}
 }
 
 func TestWhoAdministratesRulesWhereThereAreNoTenants(t *testing.T) {
-	g, b := opened(t, gate.Options{})
-	ch, err := gate.PutUser(gate.Account{Name: "adm", Tags: []string{gate.AdministratorTag}}, "x", rand.Reader)
+	g, b := opened(t, auth.Options{})
+	ch, err := auth.PutUser(auth.Account{Name: "adm", Tags: []string{auth.AdministratorTag}}, "x", rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
 	put(t, b, ch, user(t, "mon", "y"))
-	of := func(name string) gate.Principal { return gate.Principal{User: name, Addr: gate.Addr(far)} }
-	topic := gate.Resource{Type: gate.Queue, Name: "t"}
-	queue := gate.Resource{Type: gate.Queue, Tenant: "/", Name: "q"}
-	if err := g.Check(of("adm"), gate.Need{Resource: topic, Op: gate.Create}); err != nil {
+	of := func(name string) auth.Principal { return auth.Principal{User: name, Addr: auth.Addr(far)} }
+	topic := auth.Resource{Type: auth.Queue, Name: "t"}
+	queue := auth.Resource{Type: auth.Queue, Tenant: "/", Name: "q"}
+	if err := g.Check(of("adm"), auth.Need{Resource: topic, Op: auth.Create}); err != nil {
 		t.Error(err)
 	}
-	if g.Check(of("adm"), gate.Need{Resource: queue, Op: gate.Create}) == nil || g.Enter("adm", "/") {
+	if g.Check(of("adm"), auth.Need{Resource: queue, Op: auth.Create}) == nil || g.Enter("adm", "/") {
 		t.Error("an administrator needs permissions in a tenant")
 	}
-	if g.Check(of("mon"), gate.Need{Resource: topic, Op: gate.Create}) == nil {
+	if g.Check(of("mon"), auth.Need{Resource: topic, Op: auth.Create}) == nil {
 		t.Error("who monitors may create")
 	}
 }
 
 func TestAFrontEndIsToldOfUsers(t *testing.T) {
-	g, b := opened(t, gate.Options{})
+	g, b := opened(t, auth.Options{})
 	var told []string
 	g.OnUser(func(name string, there bool) {
 		if !there {
@@ -213,16 +213,16 @@ func TestAFrontEndIsToldOfUsers(t *testing.T) {
 
 // TestAUserGoesWithAllThatWasSaidOfHim: who comes under his name later inherits nothing.
 func TestAUserGoesWithAllThatWasSaidOfHim(t *testing.T) {
-	g, b := opened(t, gate.Options{})
+	g, b := opened(t, auth.Options{})
 	rule := func(id string, everyone bool, who ...string) core.Change {
-		c, err := gate.PutRules(id, []gate.Rule{{Effect: gate.Allow, Everyone: everyone, Principals: who,
-			Types: []gate.Type{gate.Queue}, Pattern: gate.Pattern{Kind: gate.Literal, Text: id}}})
+		c, err := auth.PutRules(id, []auth.Rule{{Effect: auth.Allow, Everyone: everyone, Principals: who,
+			Types: []auth.Type{auth.Queue}, Pattern: auth.Pattern{Kind: auth.Literal, Text: id}}})
 		if err != nil {
 			t.Fatal(err)
 		}
 		return c
 	}
-	permit, err := gate.Permit("ann", "/", gate.Permission{Read: ".*"})
+	permit, err := auth.Permit("ann", "/", auth.Permission{Read: ".*"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -231,8 +231,8 @@ func TestAUserGoesWithAllThatWasSaidOfHim(t *testing.T) {
 		rule("all", true, "ann"))
 	may := func(who string) (queues string) {
 		for _, q := range []string{"a", "ab", "abc", "all"} {
-			if g.Check(gate.Principal{User: who, Addr: gate.Addr(near)}, gate.Need{Op: gate.Read,
-				Resource: gate.Resource{Type: gate.Queue, Name: q}}) == nil {
+			if g.Check(auth.Principal{User: who, Addr: auth.Addr(near)}, auth.Need{Op: auth.Read,
+				Resource: auth.Resource{Type: auth.Queue, Name: q}}) == nil {
 				queues += q + " "
 			}
 		}
@@ -250,11 +250,11 @@ func TestAUserGoesWithAllThatWasSaidOfHim(t *testing.T) {
 
 // TestAHashThatIsKnownLeavesTheOtherKeys: definitions that come back change no login.
 func TestAHashThatIsKnownLeavesTheOtherKeys(t *testing.T) {
-	g, b := opened(t, gate.Options{})
+	g, b := opened(t, auth.Options{})
 	put(t, b, user(t, "ann", "one"))
-	again := func(name string, hash gate.Hash) (scram int, signs bool) {
+	again := func(name string, hash auth.Hash) (scram int, signs bool) {
 		t.Helper()
-		c, err := g.Snapshot().PutHashed(gate.Account{Name: name, Hash: hash, Tags: []string{"management"}})
+		c, err := g.Snapshot().PutHashed(auth.Account{Name: name, Hash: hash, Tags: []string{"management"}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -262,21 +262,21 @@ func TestAHashThatIsKnownLeavesTheOtherKeys(t *testing.T) {
 		if a, _ := g.Account(name); len(a.Tags) != 1 || a.Tags[0] != "management" {
 			t.Errorf("%s is %+v", name, a)
 		}
-		return g.Snapshot().Iterations(name, gate.Mechanisms[0]), g.Snapshot().Knows(name, "one") ||
+		return g.Snapshot().Iterations(name, auth.Mechanisms[0]), g.Snapshot().Knows(name, "one") ||
 			g.Snapshot().Knows(name, "guest")
 	}
 	ann, _ := g.Account("ann")
 	if n, signs := again("ann", ann.Hash); n == 0 || !signs {
 		t.Errorf("the same hash leaves %d, %v", n, signs)
 	}
-	guest, err := gate.HashOf("guest", rand.Reader) // of another run
+	guest, err := auth.HashOf("guest", rand.Reader) // of another run
 	if err != nil {
 		t.Fatal(err)
 	}
 	if n, signs := again("guest", guest); n == 0 || !signs {
 		t.Errorf("guest's hash leaves %d, %v", n, signs)
 	}
-	other, err := gate.HashOf("two", rand.Reader)
+	other, err := auth.HashOf("two", rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}

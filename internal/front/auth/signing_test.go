@@ -1,4 +1,4 @@
-package gate_test
+package auth_test
 
 import (
 	"crypto/hmac"
@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front/gate"
+	"trine/internal/front/auth"
 )
 
 func signed(password, text string) []byte {
@@ -20,15 +20,15 @@ func signed(password, text string) []byte {
 // TestWhoSignsWithThePasswordComesIn: whatever the protocol by which the user was made, as
 // long as the password itself was given.
 func TestWhoSignsWithThePasswordComesIn(t *testing.T) {
-	g, b := opened(t, gate.Options{})
+	g, b := opened(t, auth.Options{})
 	for _, password := range []string{"x", strings.Repeat("p", 64), strings.Repeat("q", 65), "pässwörd"} {
-		c, err := gate.PutUser(gate.Account{Name: "ann"}, password, rand.Reader)
+		c, err := auth.PutUser(auth.Account{Name: "ann"}, password, rand.Reader)
 		if err != nil {
 			t.Fatal(err)
 		}
 		put(t, b, c)
 		p, err := g.Signed("ann", signed(password, "one text"), far, []byte("one "), nil, []byte("text"))
-		if err != nil || p != (gate.Principal{User: "ann", Addr: gate.Addr(far)}) {
+		if err != nil || p != (auth.Principal{User: "ann", Addr: auth.Addr(far)}) {
 			t.Errorf("%d bytes of password: %v, %v", len(password), p, err)
 		}
 		for what, wrong := range map[string][]byte{"another text": signed(password, "one tex"), "none": nil,
@@ -50,12 +50,12 @@ func TestWhoSignsWithThePasswordComesIn(t *testing.T) {
 }
 
 func TestAPasswordThatWasNeverKnownSignsNothing(t *testing.T) {
-	g, b := opened(t, gate.Options{})
-	h, err := gate.HashOf("pw", rand.Reader)
+	g, b := opened(t, auth.Options{})
+	h, err := auth.HashOf("pw", rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := gate.PutHashed(gate.Account{Name: "ann", Hash: h})
+	c, err := auth.PutHashed(auth.Account{Name: "ann", Hash: h})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,7 +65,7 @@ func TestAPasswordThatWasNeverKnownSignsNothing(t *testing.T) {
 		t.Errorf("the reason is not told: %v", err)
 	}
 	put(t, b, user(t, "bob", "old"))
-	if changes, err := g.Snapshot().Credit("bob", salted(t, gate.Mechanisms[0], "new", 4096)); err != nil {
+	if changes, err := g.Snapshot().Credit("bob", salted(t, auth.Mechanisms[0], "new", 4096)); err != nil {
 		t.Fatal(err)
 	} else {
 		put(t, b, changes...)
@@ -76,12 +76,12 @@ func TestAPasswordThatWasNeverKnownSignsNothing(t *testing.T) {
 }
 
 func TestADisabledUserIsLetInNowhereUntilThatIsTakenBack(t *testing.T) {
-	g, b := opened(t, gate.Options{})
+	g, b := opened(t, auth.Options{})
 	put(t, b, user(t, "ann", "pw"))
-	need := gate.Need{Resource: gate.Resource{Type: gate.Queue, Name: "q"}, Op: gate.Read}
+	need := auth.Need{Resource: auth.Resource{Type: auth.Queue, Name: "q"}, Op: auth.Read}
 	for _, disabled := range []bool{true, false} {
-		c, err := g.Snapshot().AlterUser("ann", func(a *gate.Account) {
-			a.Disabled, a.Tags = disabled, []string{gate.AdministratorTag}
+		c, err := g.Snapshot().AlterUser("ann", func(a *auth.Account) {
+			a.Disabled, a.Tags = disabled, []string{auth.AdministratorTag}
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -89,7 +89,7 @@ func TestADisabledUserIsLetInNowhereUntilThatIsTakenBack(t *testing.T) {
 		put(t, b, c)
 		_, err = g.Signed("ann", signed("pw", "t"), far, []byte("t"))
 		if in := g.Login("ann", "pw", far) == nil; in == disabled || (err == nil) != in ||
-			g.Snapshot().Decide(gate.Principal{User: "ann"}, need).Allowed != in {
+			g.Snapshot().Decide(auth.Principal{User: "ann"}, need).Allowed != in {
 			t.Errorf("disabled %v: logs in %v, signs %v", disabled, in, err)
 		}
 	}

@@ -1,4 +1,4 @@
-// Package tally counts messages and bytes that clients put into streams and get out of them,
+// Package counters counts messages and bytes that clients put into streams and get out of them,
 // by stream and by the clients' protocol, on one node.
 //
 //	front ends ──▶ In, Out ──▶ Tally ──▶ Streams, Total ──▶ console, metrics
@@ -17,7 +17,7 @@
 // counts a message once for each stream that took it: nothing that was refused, but dead letters
 // in the queue where they went. Out counts it each time that a client was given it. Bytes are
 // the bodies' in AMQP, else what the messages took on the wire, as compressed as they were.
-package tally
+package counters
 
 import (
 	"slices"
@@ -25,8 +25,8 @@ import (
 	"sync/atomic"
 
 	"trine/internal/core"
-	"trine/internal/front/idiom"
-	"trine/internal/front/spoken"
+	"trine/internal/front/interop"
+	"trine/internal/front/interop/registry"
 )
 
 // Protocol says whose clients put in or got out: it is the place of their protocol's idiom in spoken.All.
@@ -43,8 +43,8 @@ const (
 const protocolsMax = 8
 
 // Of returns a protocol by its name.
-func Of(p idiom.Protocol) Protocol {
-	i := slices.IndexFunc(spoken.All(), func(i *idiom.Idiom) bool { return i.Protocol == p })
+func Of(p interop.Protocol) Protocol {
+	i := slices.IndexFunc(registry.All(), func(i *interop.Idiom) bool { return i.Protocol == p })
 	core.Assert(i >= 0 && i < protocolsMax, "the protocol %q is one of the first %d that are registered", p, protocolsMax)
 	return Protocol(i)
 }
@@ -181,7 +181,7 @@ func (t *Tally) Streams() map[core.StreamID]Stream {
 	t.streams.each(func(e *entry[counter]) {
 		s := all[core.StreamID(e.number)]
 		if s == nil {
-			s = make(Stream, len(spoken.All()))
+			s = make(Stream, len(registry.All()))
 			all[core.StreamID(e.number)] = s
 		}
 		s[e.protocol] = e.v.read()
@@ -194,7 +194,7 @@ func (t *Tally) Total() Stream {
 	t.settle()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	all := Stream(slices.Clone(t.gone[:len(spoken.All())]))
+	all := Stream(slices.Clone(t.gone[:len(registry.All())]))
 	t.streams.each(func(e *entry[counter]) {
 		one := e.v.read()
 		all[e.protocol].add(&one)

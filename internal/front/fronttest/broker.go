@@ -1,4 +1,4 @@
-// Package seamtest is the broker's seam in memory, for tests of front ends: what
+// Package fronttest is the broker's seam in memory, for tests of front ends: what
 // they ask is answered by the real record batches, producers' rules and queue
 // machines, on one node, without disks, links or replication.
 //
@@ -8,7 +8,7 @@
 //
 // As in the node, all that is asked is done in order by one goroutine, the loop,
 // which also makes every call back: none comes from within the verb that asked.
-package seamtest
+package fronttest
 
 import (
 	"slices"

@@ -1,4 +1,4 @@
-package seamtest
+package fronttest
 
 import (
 	"cmp"

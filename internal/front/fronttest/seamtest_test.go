@@ -1,4 +1,4 @@
-package seamtest_test
+package fronttest_test
 
 import (
 	"errors"
@@ -8,8 +8,8 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/front"
-	"trine/internal/seamtest"
-	"trine/internal/seamtest/leaks"
+	"trine/internal/front/fronttest"
+	"trine/internal/front/fronttest/leaks"
 )
 
 func TestMain(m *testing.M) { leaks.Main(m) }
@@ -17,7 +17,7 @@ func TestMain(m *testing.M) { leaks.Main(m) }
 // client is whoever stands above the seam, and waits for what comes back.
 type client struct {
 	t *testing.T
-	*seamtest.Broker
+	*fronttest.Broker
 	appended chan appended
 	settled  chan error
 	lent     chan core.Lend
@@ -30,8 +30,8 @@ type appended struct {
 	err error
 }
 
-func newClient(t *testing.T, with ...seamtest.Option) *client {
-	c := &client{t, seamtest.New(with...), make(chan appended, 100), make(chan error, 100),
+func newClient(t *testing.T, with ...fronttest.Option) *client {
+	c := &client{t, fronttest.New(with...), make(chan appended, 100), make(chan error, 100),
 		make(chan core.Lend, 100), make(chan int64, 100), make(chan error, 100)}
 	t.Cleanup(c.Close)
 	return c
@@ -244,7 +244,7 @@ func TestPutIsAllOrNothing(t *testing.T) {
 }
 
 func TestNotLeaderWhereAnotherNodeLeads(t *testing.T) {
-	c := newClient(t, seamtest.Nodes(3))
+	c := newClient(t, fronttest.Nodes(3))
 	s := c.define("log", nil)
 	done := make(chan error, 1)
 	c.Cluster().Move("log", []core.NodeID{2}, func(err error) { done <- err })
@@ -260,7 +260,7 @@ func TestNotLeaderWhereAnotherNodeLeads(t *testing.T) {
 }
 
 func TestRemovalEndsAttachments(t *testing.T) {
-	c := newClient(t, seamtest.RealTime())
+	c := newClient(t, fronttest.RealTime())
 	s := c.define("q", &plain)
 	done := make(chan error, 1)
 	c.Queue().Attach(core.Attach{Stream: s.ID, Consumer: 1}, c, func(err error) { done <- err })

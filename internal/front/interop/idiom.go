@@ -1,9 +1,9 @@
-// Package idiom is the form in which a protocol describes itself to the rest of the broker: how its
+// Package interop is the form in which a protocol describes itself to the rest of the broker: how its
 // clients name things, where these are stored, and how others read its messages. Sharing, conversion, backup,
 // console and metrics go by it.
 //
 // Each protocol has its own in the package idiom of its folder, and package spoken has them all.
-package idiom
+package interop
 
 import (
 	"regexp"

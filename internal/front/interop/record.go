@@ -1,4 +1,4 @@
-package idiom
+package interop
 
 import "trine/internal/core"
 

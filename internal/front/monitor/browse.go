@@ -1,4 +1,4 @@
-package survey
+package monitor
 
 import (
 	"cmp"
@@ -15,7 +15,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/front"
-	"trine/internal/front/plain"
+	"trine/internal/front/interop/convert"
 )
 
 // How much one answer has: messages, bytes of a body, and of all together. More follows behind next.
@@ -286,7 +286,7 @@ func (s *Survey) last(ctx context.Context, sh *shelf, w Want) (core.Offset, erro
 func (s *Survey) look(ctx context.Context, sh *shelf, w Want) error {
 	var c record.Coder
 	defer c.Close()
-	var aborted plain.Aborted
+	var aborted convert.Aborted
 	for len(sh.found) < w.Max && sh.at < sh.end && sh.weight < browseBytesMax {
 		var in *inQueue
 		if sh.stream.Queue != nil {
@@ -353,7 +353,7 @@ func (sh *shelf) take(c *record.Coder, h *record.Header, b []byte, in *inQueue, 
 		if state == settled && !w.Settled {
 			return true
 		}
-		m := shown(r, plain.Gathered(h))
+		m := shown(r, convert.Gathered(h))
 		m.Partition, m.Offset, m.State = sh.number, o, state
 		sh.found, sh.weight = append(sh.found, m), sh.weight+min(m.Bytes, bodyShownMax)
 		return true
@@ -368,7 +368,7 @@ func (sh *shelf) take(c *record.Coder, h *record.Header, b []byte, in *inQueue, 
 func shown(r *core.Record, gathered bool) Message {
 	p, said := *r, 0
 	if gathered {
-		p, said = plain.Shown(r)
+		p, said = convert.Shown(r)
 		for i := range p.Headers[:said] {
 			p.Headers[i].Key = strings.TrimPrefix(p.Headers[i].Key, "amqp.")
 		}

@@ -1,4 +1,4 @@
-package survey
+package monitor
 
 import (
 	"encoding/json"
@@ -8,22 +8,22 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/gate"
-	"trine/internal/front/share"
-	"trine/internal/seamtest"
+	"trine/internal/front/auth"
+	"trine/internal/front/fronttest"
+	"trine/internal/front/interop/sharing"
 )
 
 // shop is a broker with some queues and topics.
 type shop struct {
 	*testing.T
-	*seamtest.Broker
+	*fronttest.Broker
 	survey *Survey
 }
 
 func newShop(t *testing.T) *shop {
-	b := seamtest.New()
+	b := fronttest.New()
 	t.Cleanup(b.Close)
-	s := &shop{t, b, New(b, gate.NewNodes(b.Cluster(), nil), nil, nil)}
+	s := &shop{t, b, New(b, auth.NewNodes(b.Cluster(), nil), nil, nil)}
 	t.Cleanup(s.survey.Close)
 	return s
 }
@@ -51,7 +51,7 @@ func (s *shop) publish(st *core.Stream, rs ...core.Record) {
 	}
 }
 
-func (s *shop) object(p share.Protocol, vhost, name string) *Object {
+func (s *shop) object(p sharing.Protocol, vhost, name string) *Object {
 	s.Helper()
 	all, err := s.survey.Objects(s.Context())
 	if err != nil {
@@ -93,7 +93,7 @@ func TestAQueueIsBrowsedWithoutTaking(t *testing.T) {
 	s.Idle()
 	s.Queue().Settle([]core.Settle{{Stream: q.ID, Consumer: 1, Verdicts: []core.Verdict{{From: 1, To: 1, Outcome: core.Accept}}}})
 	s.Idle()
-	o := s.object(share.AMQP, "/", "q")
+	o := s.object(sharing.AMQP, "/", "q")
 	for _, c := range []struct {
 		w    Want
 		want string
@@ -124,7 +124,7 @@ func TestATopicIsBrowsedByPartitionOffsetAndTime(t *testing.T) {
 		s.publish(a, core.Record{Stamp: core.Stamp(2000 * (i + 1)), Value: fmt.Append(nil, "a", i)})
 		s.publish(b, core.Record{Stamp: core.Stamp(2000*(i+1) + 1000), Value: fmt.Append(nil, "b", i)})
 	}
-	o := s.object(share.Kafka, "", "clicks")
+	o := s.object(sharing.Kafka, "", "clicks")
 	for _, c := range []struct {
 		w    Want
 		want string
@@ -160,7 +160,7 @@ func TestATopicIsBrowsedAsFarAsItsPartitionsAnswer(t *testing.T) {
 		}
 		return nil
 	})
-	o := s.object(share.Kafka, "", "clicks")
+	o := s.object(sharing.Kafka, "", "clicks")
 	got, err := s.survey.Browse(t.Context(), o, Want{Partition: -1, Max: 9})
 	if err != nil || len(got.Items) != 1 || len(got.Missing) != 1 || got.Missing[0] != 1 || got.Next != "0:1,1:0" {
 		t.Errorf("%+v, %v", got, err)

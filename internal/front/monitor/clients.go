@@ -1,4 +1,4 @@
-package survey
+package monitor
 
 import (
 	"context"
@@ -10,7 +10,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/share"
+	"trine/internal/front/interop/sharing"
 )
 
 // Connected is the Source of the clients of all protocols: their sockets know them.
@@ -34,7 +34,7 @@ type traffic struct {
 const tracedFor = time.Second
 
 // Protocol names none: they are of all.
-func (c *Connected) Protocol() share.Protocol { return "" }
+func (c *Connected) Protocol() sharing.Protocol { return "" }
 
 // Groups are the front ends' to tell.
 func (c *Connected) Groups(context.Context) ([]Group, error) { return nil, nil }
@@ -46,7 +46,7 @@ func (c *Connected) Clients(context.Context) ([]Client, error) {
 	rates := c.trace(here, time.Now())
 	for i := range here {
 		x := &here[i]
-		one := Client{Protocol: share.Protocol(x.Protocol), ID: strconv.FormatUint(x.ID, 10), Name: x.Name, Address: x.Address,
+		one := Client{Protocol: sharing.Protocol(x.Protocol), ID: strconv.FormatUint(x.ID, 10), Name: x.Name, Address: x.Address,
 			User: x.User, Software: x.Software, Node: c.Node, TLS: x.TLS, Since: int64(x.Since), Blocked: x.Paused, State: "running",
 			Group: x.Group, VHost: x.VHost, Server: x.Server, Reads: x.Reads}
 		if x.Unacked >= 0 {

@@ -1,4 +1,4 @@
-package survey
+package monitor
 
 import (
 	"context"
@@ -7,10 +7,10 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/gate"
-	"trine/internal/front/share"
-	"trine/internal/front/tally"
-	"trine/internal/seamtest"
+	"trine/internal/front/auth"
+	"trine/internal/front/counters"
+	"trine/internal/front/fronttest"
+	"trine/internal/front/interop/sharing"
 )
 
 // pullers is a source of a group whose partitions only connections tell of.
@@ -19,7 +19,7 @@ type pullers struct {
 	clients []Client
 }
 
-func (pullers) Protocol() share.Protocol                    { return share.RocketMQ }
+func (pullers) Protocol() sharing.Protocol                  { return sharing.RocketMQ }
 func (c pullers) Groups(context.Context) ([]Group, error)   { return c.groups, nil }
 func (c pullers) Clients(context.Context) ([]Client, error) { return c.clients, nil }
 func readsOf(group string, partition int) front.Reading {
@@ -27,11 +27,11 @@ func readsOf(group string, partition int) front.Reading {
 }
 
 func TestAGroupTellsWhichMemberReadsEachPartition(t *testing.T) {
-	b := seamtest.New()
+	b := fronttest.New()
 	t.Cleanup(b.Close)
 	part := func(n int) Progress { return Progress{Topic: "clicks", Broker: "broker-1", Partition: n} }
-	s := New(b, gate.NewNodes(b.Cluster(), nil), []Source{pullers{
-		groups: []Group{{Protocol: share.RocketMQ, Name: "billing", Members: []Member{{ID: "x"}, {ID: "y"}},
+	s := New(b, auth.NewNodes(b.Cluster(), nil), []Source{pullers{
+		groups: []Group{{Protocol: sharing.RocketMQ, Name: "billing", Members: []Member{{ID: "x"}, {ID: "y"}},
 			Partitions: []Progress{part(0), part(1), part(2), part(3)}}},
 		clients: []Client{{Name: "x", Reads: []front.Reading{readsOf("billing", 0), readsOf("other", 1)}},
 			{Name: "y", Reads: []front.Reading{readsOf("billing", 1), readsOf("billing", 2)}}},
@@ -63,10 +63,10 @@ func TestAConnectionIsFoundByTheNameThatRabbitMQGivesIt(t *testing.T) {
 }
 
 func TestWhatReadersOfATopicGetIsRemembered(t *testing.T) {
-	traffic := tally.New()
+	traffic := counters.New()
 	s := &sampler{led: map[core.StreamID]*track{}, given: traffic}
 	for i, n := range []int{0, 50, 100, 0, 0} {
-		traffic.Out(7, tally.Kafka, n, n)
+		traffic.Out(7, counters.Kafka, n, n)
 		s.note(int64(i+100)*sampleEvery.Milliseconds(), traffic.Streams())
 	}
 	then := s.givenThen(7)

@@ -1,4 +1,4 @@
-package survey
+package monitor
 
 import (
 	"context"
@@ -10,7 +10,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/share"
+	"trine/internal/front/interop/sharing"
 )
 
 // Detail is all that is shown of one object.
@@ -72,8 +72,8 @@ type Reader struct {
 
 // Get finds an object that the viewer may see.
 func (s *Survey) Get(ctx context.Context, v *Viewer, q url.Values) (*Object, error) {
-	p, vhost, name := share.Protocol(q.Get("protocol")), q.Get("vhost"), q.Get("name")
-	if p == share.AMQP && vhost == "" {
+	p, vhost, name := sharing.Protocol(q.Get("protocol")), q.Get("vhost"), q.Get("name")
+	if p == sharing.AMQP && vhost == "" {
 		vhost = "/"
 	}
 	all, err := s.Objects(ctx)
@@ -88,7 +88,7 @@ func (s *Survey) Get(ctx context.Context, v *Viewer, q url.Values) (*Object, err
 }
 
 // find looks in a list that is in order.
-func find(all []*Object, p share.Protocol, vhost, name string) (int, bool) {
+func find(all []*Object, p sharing.Protocol, vhost, name string) (int, bool) {
 	return slices.BinarySearchFunc(all, &Object{Protocol: p, VHost: vhost, Name: name}, byName)
 }
 
@@ -179,7 +179,7 @@ func (s *Survey) evidence(ctx context.Context, o *Object, queues Queues) *eviden
 		o.Waiting, o.Unacked, o.Bytes, o.Consumers = &i.Ready, &i.Lent, &i.Bytes, &n
 		e.consumers = i.Consumers
 	}
-	if queues != nil && o.Protocol == share.AMQP && e.settled >= few {
+	if queues != nil && o.Protocol == sharing.AMQP && e.settled >= few {
 		e.redelivered = queues.Redelivered(ctx, o.VHost, o.Name)
 	}
 	return e

@@ -1,8 +1,8 @@
-// Package survey gathers what operators are shown of all protocols together: queues and topics,
+// Package monitor gathers what operators are shown of all protocols together: queues and topics,
 // consumer groups, clients. The console, the command line and the metrics take it from here.
 //
 //	front ends ──▶ Source, what this node has ──┐
-//	                                            ├──▶ Survey ──▶ HTTP handlers (front/admin) ──▶ pages
+//	                                            ├──▶ Survey ──▶ HTTP handlers (admin) ──▶ pages
 //	other nodes' Survey.Here, signed ───────────┘     kept 5 s for all who ask
 //
 // # What a front end tells
@@ -22,4 +22,4 @@
 // It takes the whole list (Survey.Groups, Survey.Clients), drops what its Viewer may not see, and
 // cuts a page (Cut). Lists are shared by all who ask: change a copy, never an element.
 // What else is gathered from all nodes uses Gather and Kept as Survey does itself.
-package survey
+package monitor

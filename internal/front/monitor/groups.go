@@ -1,4 +1,4 @@
-package survey
+package monitor
 
 import (
 	"cmp"
@@ -11,7 +11,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/share"
+	"trine/internal/front/interop/sharing"
 )
 
 // Everywhere is a Source whose groups each node knows all of: the other nodes are not asked for them.
@@ -19,7 +19,7 @@ type Everywhere interface{ Everywhere() bool }
 
 // groupKey names a group.
 type groupKey struct {
-	protocol share.Protocol
+	protocol sharing.Protocol
 	name     string
 }
 

@@ -1,4 +1,4 @@
-package survey
+package monitor
 
 import (
 	"cmp"
@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/tally"
+	"trine/internal/front/counters"
 )
 
 // handed is how many messages this node's clients had been given of each stream, at one moment.
@@ -29,7 +29,7 @@ func (h *handed) count(id core.StreamID) (n uint64, any bool) {
 }
 
 // note remembers a sample of the traffic. Lock held.
-func (s *sampler) note(at int64, traffic map[core.StreamID]tally.Stream) {
+func (s *sampler) note(at int64, traffic map[core.StreamID]counters.Stream) {
 	h := handed{at: at}
 	for id, t := range traffic {
 		if n := t.All().Out.Messages; n > 0 {

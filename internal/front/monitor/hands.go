@@ -1,4 +1,4 @@
-package survey
+package monitor
 
 import (
 	"context"
@@ -10,10 +10,10 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/gate"
-	"trine/internal/front/plain"
-	"trine/internal/front/share"
-	"trine/internal/front/spoken"
+	"trine/internal/front/auth"
+	"trine/internal/front/interop/convert"
+	"trine/internal/front/interop/registry"
+	"trine/internal/front/interop/sharing"
 )
 
 // Queues is what AMQP's front end does with its queues for operators, as the user's own clients would do
@@ -52,7 +52,7 @@ type Place struct {
 
 // Publish appends a message to a topic, where its protocol's clients find it as one of their own.
 func (s *Survey) Publish(ctx context.Context, v *Viewer, o *Object, m *Publishing) (*Place, error) {
-	if err := v.Check(gate.Write, o); err != nil {
+	if err := v.Check(auth.Write, o); err != nil {
 		return nil, err
 	}
 	parts, at := s.Parts(o), 0
@@ -64,7 +64,7 @@ func (s *Survey) Publish(ctx context.Context, v *Viewer, o *Object, m *Publishin
 			return nil, wrong("partition", fmt.Sprint(at), fmt.Sprintf("is none of the %d that there are", len(parts)))
 		}
 	case m.Key != nil:
-		at = plain.Partition(m.Key, len(parts))
+		at = convert.Partition(m.Key, len(parts))
 	default:
 		at = mathrand.IntN(len(parts))
 	}
@@ -90,7 +90,7 @@ type appender func(core.Appended, error)
 func (a appender) Appended(_ uint64, at core.Appended, err error) { a(at, err) }
 
 // record gives the message as its protocol's clients would have written it.
-func (m *Publishing) record(p share.Protocol) core.Record {
+func (m *Publishing) record(p sharing.Protocol) core.Record {
 	r := core.Record{Stamp: -1, Key: m.Key, Value: m.Body}
 	names := make([]string, 0, len(m.Headers))
 	for name := range m.Headers {
@@ -100,7 +100,7 @@ func (m *Publishing) record(p share.Protocol) core.Record {
 	for _, name := range names {
 		r.Headers = append(r.Headers, core.Header{Key: name, Value: textOf(m.Headers[name])})
 	}
-	if i := spoken.Find(p); i != nil && i.Write != nil {
+	if i := registry.Find(p); i != nil && i.Write != nil {
 		return i.Write(r)
 	}
 	return r
@@ -121,7 +121,7 @@ func textOf(v any) []byte {
 
 // Purge deletes all that a topic or a stream queue stores, and counts it.
 func (s *Survey) Purge(ctx context.Context, v *Viewer, o *Object) (int64, error) {
-	if err := v.Check(gate.Delete, o); err != nil {
+	if err := v.Check(auth.Delete, o); err != nil {
 		return 0, err
 	}
 	purged := int64(0)

@@ -1,4 +1,4 @@
-package survey
+package monitor
 
 import (
 	"context"
@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/share"
-	"trine/internal/front/spoken"
+	"trine/internal/front/interop/registry"
+	"trine/internal/front/interop/sharing"
 )
 
 // Keeper is a Source whose groups operators may change.
@@ -27,17 +27,17 @@ type Keeper interface {
 	DeleteGroup(ctx context.Context, group string) error
 }
 
-func (s *Survey) keeper(p share.Protocol) (Keeper, error) {
+func (s *Survey) keeper(p sharing.Protocol) (Keeper, error) {
 	for _, from := range s.sources {
 		if k, is := from.(Keeper); is && from.Protocol() == p {
 			return k, nil
 		}
 	}
-	return nil, &core.Error{Op: "find group", Name: string(p), Kind: core.Invalid, Detail: "protocol is " + spoken.Words(spoken.WithTopics(), "or")}
+	return nil, &core.Error{Op: "find group", Name: string(p), Kind: core.Invalid, Detail: "protocol is " + registry.Words(registry.WithTopics(), "or")}
 }
 
 // Group gives one group with its members and partitions.
-func (s *Survey) Group(ctx context.Context, p share.Protocol, name string) (*Group, error) {
+func (s *Survey) Group(ctx context.Context, p sharing.Protocol, name string) (*Group, error) {
 	if _, err := s.keeper(p); err != nil {
 		return nil, err
 	}
@@ -62,14 +62,14 @@ func (s *Survey) Group(ctx context.Context, p share.Protocol, name string) (*Gro
 
 // Reset says from where a group shall go on.
 type Reset struct {
-	Protocol   share.Protocol `json:"protocol"`
-	Name       string         `json:"name"`
-	Topic      string         `json:"topic"` // "": all that it reads
-	To         string         `json:"to"`    // first, last, time or offset
-	Time       int64          `json:"time,omitempty"`
-	Offset     core.Offset    `json:"offset,omitempty"`
-	Partitions []int          `json:"partitions,omitempty"` // none: all
-	DryRun     bool           `json:"dry_run,omitempty"`
+	Protocol   sharing.Protocol `json:"protocol"`
+	Name       string           `json:"name"`
+	Topic      string           `json:"topic"` // "": all that it reads
+	To         string           `json:"to"`    // first, last, time or offset
+	Time       int64            `json:"time,omitempty"`
+	Offset     core.Offset      `json:"offset,omitempty"`
+	Partitions []int            `json:"partitions,omitempty"` // none: all
+	DryRun     bool             `json:"dry_run,omitempty"`
 }
 
 // Moved is what a Reset does, or would do.
@@ -140,7 +140,7 @@ func (s *Survey) Reset(ctx context.Context, r *Reset) (*Moved, error) {
 // connected says why a group of Kafka's that has members keeps its offsets: they would go on from where they are.
 func connected(g *Group) string {
 	switch {
-	case g.Protocol != share.Kafka || g.MemberCount == 0:
+	case g.Protocol != sharing.Kafka || g.MemberCount == 0:
 		return ""
 	case g.MemberCount == 1:
 		return "one member is connected: stop it first"
@@ -227,7 +227,7 @@ const ChangePath = "/api/trine/v1/group/change"
 const placesOnce = 1000
 
 // Delete forgets a group.
-func (s *Survey) Delete(ctx context.Context, p share.Protocol, name string) error {
+func (s *Survey) Delete(ctx context.Context, p sharing.Protocol, name string) error {
 	k, err := s.keeper(p)
 	if err != nil {
 		return err
@@ -308,7 +308,7 @@ func (s *Survey) changeThere(ctx context.Context, n core.NodeInfo, path string) 
 
 // Change does here what another node asks for.
 func (s *Survey) Change(ctx context.Context, q url.Values) error {
-	k, err := s.keeper(share.Protocol(q.Get("protocol")))
+	k, err := s.keeper(sharing.Protocol(q.Get("protocol")))
 	if err != nil {
 		return err
 	}

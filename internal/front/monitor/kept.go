@@ -1,4 +1,4 @@
-package survey
+package monitor
 
 import (
 	"cmp"
@@ -9,7 +9,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/gate"
+	"trine/internal/front/auth"
 )
 
 // KeptFor is how old an answer may be that somebody else asked for.
@@ -57,7 +57,7 @@ type Part[T any] struct {
 
 // Gather asks all other nodes that are heard, at the same time, for the JSON that stands at path, and
 // gives the nodes of which there is no answer: those too that are not heard.
-func Gather[T any](ctx context.Context, c front.Cluster, nodes *gate.Nodes, path string) (parts []Part[T], silent []core.NodeID) {
+func Gather[T any](ctx context.Context, c front.Cluster, nodes *auth.Nodes, path string) (parts []Part[T], silent []core.NodeID) {
 	var mu sync.Mutex
 	var wait sync.WaitGroup
 	for _, n := range c.Nodes() {

@@ -1,4 +1,4 @@
-package survey
+package monitor
 
 import (
 	"cmp"
@@ -7,19 +7,19 @@ import (
 	"sync"
 	"time"
 
-	"trine/internal/front/share"
+	"trine/internal/front/interop/sharing"
 )
 
 // Look is something that gets worse.
 type Look struct {
-	Kind     string         `json:"kind"` // queue, group or node
-	Protocol share.Protocol `json:"protocol,omitempty"`
-	VHost    string         `json:"vhost,omitempty"`
-	Name     string         `json:"name"`
-	Why      string         `json:"why"`
-	Waiting  *int64         `json:"waiting,omitempty"` // messages; of a group those that it has not read
-	Change   *float64       `json:"change,omitempty"`  // of them, a second
-	Since    int64          `json:"since,omitempty"`   // ms since 1970
+	Kind     string           `json:"kind"` // queue, group or node
+	Protocol sharing.Protocol `json:"protocol,omitempty"`
+	VHost    string           `json:"vhost,omitempty"`
+	Name     string           `json:"name"`
+	Why      string           `json:"why"`
+	Waiting  *int64           `json:"waiting,omitempty"` // messages; of a group those that it has not read
+	Change   *float64         `json:"change,omitempty"`  // of them, a second
+	Since    int64            `json:"since,omitempty"`   // ms since 1970
 }
 
 // lookMax is how many queues and groups are named, growsFor for how long a backlog must last before that.

@@ -1,4 +1,4 @@
-package survey
+package monitor
 
 import (
 	"cmp"
@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/share"
+	"trine/internal/front/interop/sharing"
 )
 
 // shape is what the catalog has of an object.
@@ -107,9 +107,9 @@ func sight(nodes []core.NodeInfo) string {
 // shapes joins streams to objects.
 func shapes(all []*core.Stream) []shape {
 	found := make([]shape, 0, len(all))
-	topics := map[share.Object]int{}
+	topics := map[sharing.Object]int{}
 	for _, st := range all {
-		is := share.ObjectOf(st)
+		is := sharing.ObjectOf(st)
 		if is.Kind != "queue" && is.Kind != "stream" && is.Kind != "topic" {
 			continue
 		}
@@ -163,7 +163,7 @@ type counted struct {
 }
 
 type topic struct {
-	protocol share.Protocol
+	protocol sharing.Protocol
 	name     string
 }
 

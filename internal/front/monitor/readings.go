@@ -1,11 +1,11 @@
-package survey
+package monitor
 
 import (
 	"cmp"
 	"context"
 	"slices"
 
-	"trine/internal/front/share"
+	"trine/internal/front/interop/sharing"
 )
 
 // Reading is a metric of which each node knows a part. Those with equal names and labels are added up.
@@ -21,7 +21,7 @@ type Meter interface {
 }
 
 // Readings gives those of all nodes together, in order of their names and labels.
-func (s *Survey) Readings(ctx context.Context, of share.Protocol) ([]Reading, error) {
+func (s *Survey) Readings(ctx context.Context, of sharing.Protocol) ([]Reading, error) {
 	all, err := join(ctx, s, ofReadings+"&protocol="+string(of), func(ctx context.Context) ([]Reading, error) {
 		return s.ownReadings(ctx, of)
 	})
@@ -31,7 +31,7 @@ func (s *Survey) Readings(ctx context.Context, of share.Protocol) ([]Reading, er
 	return sumReadings(all.Items), nil
 }
 
-func (s *Survey) ownReadings(ctx context.Context, of share.Protocol) ([]Reading, error) {
+func (s *Survey) ownReadings(ctx context.Context, of sharing.Protocol) ([]Reading, error) {
 	return told(s, func(from Source) ([]Reading, error) {
 		if m, is := from.(Meter); is && from.Protocol() == of {
 			return m.Readings(ctx)

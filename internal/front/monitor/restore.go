@@ -1,4 +1,4 @@
-package survey
+package monitor
 
 import (
 	"context"
@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/share"
+	"trine/internal/front/interop/sharing"
 )
 
 // Restorer is a Keeper whose groups can be given their offsets in a restored topic even while they have members.
@@ -31,7 +31,7 @@ const (
 )
 
 // RestoreOffsets has a group go on from there.
-func (s *Survey) RestoreOffsets(ctx context.Context, p share.Protocol, group string, at []Progress) error {
+func (s *Survey) RestoreOffsets(ctx context.Context, p sharing.Protocol, group string, at []Progress) error {
 	k, err := s.keeper(p)
 	if err != nil {
 		return &core.Error{Op: "restore offsets of group", Name: group, Kind: core.Invalid, Err: ErrNotServed}

@@ -1,4 +1,4 @@
-package survey
+package monitor
 
 import (
 	"context"
@@ -8,8 +8,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/share"
-	"trine/internal/front/tally"
+	"trine/internal/front/counters"
+	"trine/internal/front/interop/sharing"
 )
 
 // sampleEvery is how far apart samples are. They are taken at whole multiples of it, so that the
@@ -32,7 +32,7 @@ const rateOver = 3 * sampleEvery
 // sampleEvery.
 type sampler struct {
 	core  front.Core
-	given *tally.Tally // what this node's clients get; nil: nobody counts it
+	given *counters.Tally // what this node's clients get; nil: nobody counts it
 	stop  context.CancelFunc
 	done  sync.WaitGroup
 
@@ -70,7 +70,7 @@ type Moment struct {
 	Partial bool     `json:"partial,omitempty"` // the sample of some node is missing from the sum
 }
 
-func newSampler(c front.Core, given *tally.Tally) *sampler {
+func newSampler(c front.Core, given *counters.Tally) *sampler {
 	ctx, stop := context.WithCancel(context.Background())
 	s := &sampler{core: c, given: given, stop: stop, led: map[core.StreamID]*track{}}
 	s.done.Go(func() { s.run(ctx) }) // waited for by close
@@ -119,7 +119,7 @@ func (s *sampler) sample(ctx context.Context, now time.Time) {
 		if internal == nil {
 			internal = map[core.StreamID]bool{}
 			for _, st := range s.core.Streams().List("") {
-				internal[st.ID] = share.ObjectOf(st).Internal
+				internal[st.ID] = sharing.ObjectOf(st).Internal
 			}
 		}
 		return internal[id]

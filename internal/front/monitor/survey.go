@@ -1,4 +1,4 @@
-package survey
+package monitor
 
 import (
 	"context"
@@ -8,14 +8,14 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/gate"
-	"trine/internal/front/share"
-	"trine/internal/front/tally"
+	"trine/internal/front/auth"
+	"trine/internal/front/counters"
+	"trine/internal/front/interop/sharing"
 )
 
 // Source is a protocol's front end on this node: see the package's comment.
 type Source interface {
-	Protocol() share.Protocol
+	Protocol() sharing.Protocol
 	// Groups gives the groups that this node coordinates, with their Members and Partitions.
 	Groups(ctx context.Context) ([]Group, error)
 	// Clients gives the connections that clients have to this node.
@@ -38,9 +38,9 @@ const (
 // Survey answers for the whole cluster. Safe for any goroutine.
 type Survey struct {
 	core    front.Core
-	nodes   *gate.Nodes
+	nodes   *auth.Nodes
 	sources []Source
-	traffic *tally.Tally
+	traffic *counters.Tally
 	leaders Leaders
 	sampler *sampler
 	changes atomic.Uint64 // of streams
@@ -66,7 +66,7 @@ type List[T any] struct {
 
 // New begins to take samples of what this node leads, until Close. Without traffic nobody says how much
 // clients are given.
-func New(c front.Core, nodes *gate.Nodes, sources []Source, traffic *tally.Tally) *Survey {
+func New(c front.Core, nodes *auth.Nodes, sources []Source, traffic *counters.Tally) *Survey {
 	s := &Survey{core: c, nodes: nodes, sources: sources, traffic: traffic, histories: map[core.StreamID]*historyCache{}}
 	s.sampler = newSampler(c, traffic)
 	c.Streams().Watch("", func(*core.Stream, bool) { s.changes.Add(1) })
@@ -140,11 +140,11 @@ func (s *Survey) Here(ctx context.Context, q url.Values) (any, error) {
 	case ofFigures:
 		return s.report(ctx)
 	case ofReadings:
-		return s.ownReadings(ctx, share.Protocol(q.Get("protocol")))
+		return s.ownReadings(ctx, sharing.Protocol(q.Get("protocol")))
 	case ofQueue:
 		return s.tellQueue(ctx, q)
 	case ofHistory:
-		return s.ownHistory(&Object{Protocol: share.Protocol(q.Get("protocol")), VHost: q.Get("vhost"), Name: q.Get("name")}), nil
+		return s.ownHistory(&Object{Protocol: sharing.Protocol(q.Get("protocol")), VHost: q.Get("vhost"), Name: q.Get("name")}), nil
 	}
 	return nil, &core.Error{Op: "tell another node", Name: q.Get("of"), Kind: core.NotExist}
 }

@@ -1,4 +1,4 @@
-package survey
+package monitor
 
 import (
 	"context"
@@ -8,14 +8,14 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/gate"
-	"trine/internal/front/share"
-	"trine/internal/seamtest"
+	"trine/internal/front/auth"
+	"trine/internal/front/fronttest"
+	"trine/internal/front/interop/sharing"
 )
 
 // crowd is a node that leads many streams, which rest.
 type crowd struct {
-	*seamtest.Broker
+	*fronttest.Broker
 	all     []*core.Stream
 	figures []core.Figures
 }
@@ -37,7 +37,7 @@ func (s crowdStreams) List(string) []*core.Stream        { return s.of.all }
 func (l crowdLog) Figures(done func(all []core.Figures)) { done(l.of.figures) }
 
 func newCrowd(t testing.TB, n int) (*crowd, *Viewer) {
-	b := seamtest.New()
+	b := fronttest.New()
 	t.Cleanup(b.Close)
 	c := &crowd{Broker: b}
 	me := b.Self()
@@ -48,12 +48,12 @@ func newCrowd(t testing.TB, n int) (*crowd, *Viewer) {
 				Queue: &core.QueueSettings{}}})
 		c.figures = append(c.figures, core.Figures{Stream: id, Queue: true, Ready: int64(i % 97), Committed: core.Offset(i)})
 	}
-	g, err := gate.New(b.Cluster(), gate.Options{})
+	g, err := auth.New(b.Cluster(), auth.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	b.Idle()
-	v, err := NewViewer(g, gate.Principal{User: "guest"})
+	v, err := NewViewer(g, auth.Principal{User: "guest"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,7 +65,7 @@ func newCrowd(t testing.TB, n int) (*crowd, *Viewer) {
 func BenchmarkObjects(b *testing.B) {
 	for _, n := range []int{1000, 10_000, 100_000} {
 		c, v := newCrowd(b, n)
-		s := New(c, gate.NewNodes(c.Cluster(), nil), nil, nil)
+		s := New(c, auth.NewNodes(c.Cluster(), nil), nil, nil)
 		b.Cleanup(s.Close)
 		run := func(name string, fn func() error) {
 			b.Run(fmt.Sprint(name, "/", n), func(b *testing.B) {
@@ -93,7 +93,7 @@ func BenchmarkObjects(b *testing.B) {
 
 func TestObjectsAreFilteredAndSortedByTheirNumbers(t *testing.T) {
 	c, v := newCrowd(t, 200)
-	s := New(c, gate.NewNodes(c.Cluster(), nil), nil, nil)
+	s := New(c, auth.NewNodes(c.Cluster(), nil), nil, nil)
 	t.Cleanup(s.Close)
 	all, err := s.Objects(t.Context())
 	if err != nil {
@@ -136,7 +136,7 @@ func (reading) Clients(context.Context) ([]Client, error) { return nil, nil }
 
 func (r reading) Groups(context.Context) (all []Group, _ error) {
 	for i, t := range r.topics {
-		all = append(all, Group{Protocol: share.Kafka, Name: fmt.Sprint("g", i), Topics: []string{t}})
+		all = append(all, Group{Protocol: sharing.Kafka, Name: fmt.Sprint("g", i), Topics: []string{t}})
 	}
 	return all, nil
 }
@@ -148,7 +148,7 @@ func TestTopicsCountTheirGroups(t *testing.T) {
 		s.define("kafka/"+name+"/0", nil)
 	}
 	for name, want := range map[string]int{"a": 1, "b": 2, "c": 0} {
-		o := s.object(share.Kafka, "", name)
+		o := s.object(sharing.Kafka, "", name)
 		if o.Groups == nil || *o.Groups != want {
 			t.Errorf("%s has %v groups, should have %d", name, o.Groups, want)
 		}

@@ -1,31 +1,31 @@
-package survey
+package monitor
 
 import (
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/share"
+	"trine/internal/front/interop/sharing"
 )
 
 // Object is a queue, a stream queue or a topic. Numbers that are nil are not known.
 type Object struct {
-	Protocol   share.Protocol `json:"protocol"`
-	Kind       string         `json:"kind"` // queue, stream or topic
-	VHost      string         `json:"vhost,omitempty"`
-	Name       string         `json:"name"`
-	Type       string         `json:"type"`             // in its users' words: quorum queue
-	Stream     string         `json:"stream,omitempty"` // the catalog's name, where it has one stream
-	Partitions int            `json:"partitions"`
-	Internal   bool           `json:"internal,omitempty"` // no client made it
-	Waiting    *int64         `json:"waiting,omitempty"`  // messages that a queue has not given to a consumer
-	Unacked    *int64         `json:"unacked,omitempty"`  // that consumers have and did not acknowledge
-	Stored     *int64         `json:"stored,omitempty"`   // that can be read
-	Bytes      *int64         `json:"bytes,omitempty"`
-	In         *float64       `json:"in,omitempty"`  // messages a second
-	Out        *float64       `json:"out,omitempty"` // likewise
-	Change     *float64       `json:"change,omitempty"`
-	Consumers  *int           `json:"consumers,omitempty"`
-	Groups     *int           `json:"groups,omitempty"`
-	Promise    Promise        `json:"promise"`
+	Protocol   sharing.Protocol `json:"protocol"`
+	Kind       string           `json:"kind"` // queue, stream or topic
+	VHost      string           `json:"vhost,omitempty"`
+	Name       string           `json:"name"`
+	Type       string           `json:"type"`             // in its users' words: quorum queue
+	Stream     string           `json:"stream,omitempty"` // the catalog's name, where it has one stream
+	Partitions int              `json:"partitions"`
+	Internal   bool             `json:"internal,omitempty"` // no client made it
+	Waiting    *int64           `json:"waiting,omitempty"`  // messages that a queue has not given to a consumer
+	Unacked    *int64           `json:"unacked,omitempty"`  // that consumers have and did not acknowledge
+	Stored     *int64           `json:"stored,omitempty"`   // that can be read
+	Bytes      *int64           `json:"bytes,omitempty"`
+	In         *float64         `json:"in,omitempty"`  // messages a second
+	Out        *float64         `json:"out,omitempty"` // likewise
+	Change     *float64         `json:"change,omitempty"`
+	Consumers  *int             `json:"consumers,omitempty"`
+	Groups     *int             `json:"groups,omitempty"`
+	Promise    Promise          `json:"promise"`
 
 	settled    float64 // of a queue's messages, a second
 	low, since int64   // see track
@@ -58,17 +58,17 @@ func (p *Promise) unavailable() bool {
 
 // Group is a consumer group. The list of groups has neither Members nor Partitions.
 type Group struct {
-	Protocol    share.Protocol `json:"protocol"`
-	Name        string         `json:"name"`
-	State       string         `json:"state,omitempty"` // in its protocol's words: stable, empty
-	MemberCount int            `json:"member_count"`
-	Members     []Member       `json:"members,omitempty"`
-	Lag         *int64         `json:"lag,omitempty"`    // messages
-	LagMs       *int64         `json:"lag_ms,omitempty"` // how old the first message is that it has not read
-	Change      *float64       `json:"change,omitempty"` // of the lag, a second
-	Topics      []string       `json:"topics"`
-	Partitions  []Progress     `json:"partitions,omitempty"`
-	incoming    *float64       // messages a second
+	Protocol    sharing.Protocol `json:"protocol"`
+	Name        string           `json:"name"`
+	State       string           `json:"state,omitempty"` // in its protocol's words: stable, empty
+	MemberCount int              `json:"member_count"`
+	Members     []Member         `json:"members,omitempty"`
+	Lag         *int64           `json:"lag,omitempty"`    // messages
+	LagMs       *int64           `json:"lag_ms,omitempty"` // how old the first message is that it has not read
+	Change      *float64         `json:"change,omitempty"` // of the lag, a second
+	Topics      []string         `json:"topics"`
+	Partitions  []Progress       `json:"partitions,omitempty"`
+	incoming    *float64         // messages a second
 }
 
 // Member is one consumer of a group.
@@ -97,22 +97,22 @@ type Progress struct {
 
 // Client is a connection.
 type Client struct {
-	Protocol share.Protocol  `json:"protocol"`
-	ID       string          `json:"id"`             // on its node, to close it by
-	Name     string          `json:"name,omitempty"` // that it gave itself
-	Address  string          `json:"address"`
-	User     string          `json:"user,omitempty"`
-	Software string          `json:"software,omitempty"`
-	Node     core.NodeID     `json:"node"`
-	TLS      bool            `json:"tls"`
-	Since    int64           `json:"since,omitempty"` // ms since 1970
-	In       *float64        `json:"in,omitempty"`    // bytes a second
-	Out      *float64        `json:"out,omitempty"`
-	Unacked  *int64          `json:"unacked,omitempty"`
-	Blocked  bool            `json:"blocked,omitempty"`
-	State    string          `json:"state,omitempty"`
-	Group    string          `json:"group,omitempty"`
-	VHost    string          `json:"vhost,omitempty"`
-	Server   string          `json:"server"`          // the node's address that it called
-	Reads    []front.Reading `json:"reads,omitempty"` // the first hundred
+	Protocol sharing.Protocol `json:"protocol"`
+	ID       string           `json:"id"`             // on its node, to close it by
+	Name     string           `json:"name,omitempty"` // that it gave itself
+	Address  string           `json:"address"`
+	User     string           `json:"user,omitempty"`
+	Software string           `json:"software,omitempty"`
+	Node     core.NodeID      `json:"node"`
+	TLS      bool             `json:"tls"`
+	Since    int64            `json:"since,omitempty"` // ms since 1970
+	In       *float64         `json:"in,omitempty"`    // bytes a second
+	Out      *float64         `json:"out,omitempty"`
+	Unacked  *int64           `json:"unacked,omitempty"`
+	Blocked  bool             `json:"blocked,omitempty"`
+	State    string           `json:"state,omitempty"`
+	Group    string           `json:"group,omitempty"`
+	VHost    string           `json:"vhost,omitempty"`
+	Server   string           `json:"server"`          // the node's address that it called
+	Reads    []front.Reading  `json:"reads,omitempty"` // the first hundred
 }

@@ -1,30 +1,30 @@
-package survey
+package monitor
 
 import (
 	"slices"
 	"sync"
 
 	"trine/internal/core"
-	"trine/internal/front/gate"
-	"trine/internal/front/share"
+	"trine/internal/front/auth"
+	"trine/internal/front/interop/sharing"
 )
 
 // Viewer is who asks, with the rights that it has now. Users have RabbitMQ's tags: whoever has one of
 // them may ask, and finds what its rules let it describe; monitoring and administrator see all.
 type Viewer struct {
-	gate.Principal
-	rules   *gate.Snapshot
-	account gate.Account
+	auth.Principal
+	rules   *auth.Snapshot
+	account auth.Account
 
 	mu    sync.Mutex      // parts of one answer are gathered concurrently
 	hosts map[string]bool // that were asked for
 }
 
 // NewViewer refuses users without a tag.
-func NewViewer(g *gate.Gate, who gate.Principal) (*Viewer, error) {
+func NewViewer(g *auth.Gate, who auth.Principal) (*Viewer, error) {
 	v := &Viewer{Principal: who, rules: g.Snapshot(), hosts: map[string]bool{}}
 	v.account, _ = v.rules.Account(who.User)
-	if !v.tagged(gate.AdministratorTag, gate.MonitoringTag, "policymaker", "management") {
+	if !v.tagged(auth.AdministratorTag, auth.MonitoringTag, "policymaker", "management") {
 		return nil, &core.Error{Op: "ask", Name: who.User, Kind: core.Denied, Detail: "this user has none of the " +
 			"tags management, policymaker, monitoring and administrator"}
 	}
@@ -36,19 +36,19 @@ func (v *Viewer) tagged(tags ...string) bool {
 }
 
 // Monitors reports whether the user sees what belongs to others.
-func (v *Viewer) Monitors() bool { return v.tagged(gate.AdministratorTag, gate.MonitoringTag) }
+func (v *Viewer) Monitors() bool { return v.tagged(auth.AdministratorTag, auth.MonitoringTag) }
 
 // Administers reports whether the user may change what belongs to the cluster.
-func (v *Viewer) Administers() bool { return v.tagged(gate.AdministratorTag) }
+func (v *Viewer) Administers() bool { return v.tagged(auth.AdministratorTag) }
 
 // Sees reports whether the user is shown a queue or topic. What is in a virtual host is shown to
 // all who may enter it.
-func (v *Viewer) Sees(p share.Protocol, vhost, name string) bool {
+func (v *Viewer) Sees(p sharing.Protocol, vhost, name string) bool {
 	if v.Monitors() {
 		return true
 	}
-	if p != share.AMQP {
-		return v.may(gate.Describe, gate.Queue, "", name)
+	if p != sharing.AMQP {
+		return v.may(auth.Describe, auth.Queue, "", name)
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -62,24 +62,24 @@ func (v *Viewer) Sees(p share.Protocol, vhost, name string) bool {
 
 // SeesGroup reports whether the user is shown a consumer group.
 func (v *Viewer) SeesGroup(name string) bool {
-	return v.Monitors() || v.may(gate.Describe, gate.Group, "", name)
+	return v.Monitors() || v.may(auth.Describe, auth.Group, "", name)
 }
 
 // SeesClient reports whether the user is shown a connection: its own, or any.
 func (v *Viewer) SeesClient(user string) bool { return v.Monitors() || user == v.User }
 
-func (v *Viewer) may(op gate.Op, t gate.Type, tenant, name string) bool {
-	return v.rules.Decide(v.Principal, gate.Need{Resource: gate.Resource{Type: t, Tenant: tenant, Name: name}, Op: op}).Allowed
+func (v *Viewer) may(op auth.Op, t auth.Type, tenant, name string) bool {
+	return v.rules.Decide(v.Principal, auth.Need{Resource: auth.Resource{Type: t, Tenant: tenant, Name: name}, Op: op}).Allowed
 }
 
 // Check refuses what the user may not do with a queue or topic: read, write or delete what is in it.
-func (v *Viewer) Check(op gate.Op, o *Object) error {
-	if o.Internal && op != gate.Read {
+func (v *Viewer) Check(op auth.Op, o *Object) error {
+	if o.Internal && op != auth.Read {
 		return &core.Error{Op: string(op), Name: o.Name, Kind: core.Denied, Detail: "it is the broker's own"}
 	}
 	tenant := ""
-	if o.Protocol == share.AMQP {
+	if o.Protocol == sharing.AMQP {
 		tenant = o.VHost
 	}
-	return v.rules.Check(v.Principal, gate.Need{Resource: gate.Resource{Type: gate.Queue, Tenant: tenant, Name: o.Name}, Op: op})
+	return v.rules.Check(v.Principal, auth.Need{Resource: auth.Resource{Type: auth.Queue, Tenant: tenant, Name: o.Name}, Op: op})
 }

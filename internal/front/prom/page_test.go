@@ -1,21 +1,21 @@
-package expose_test
+package prom_test
 
 import (
 	"testing"
 
-	"trine/internal/front/expose"
-	"trine/internal/seamtest/boards"
+	"trine/internal/front/fronttest/boards"
+	"trine/internal/front/prom"
 )
 
 // TestAPageIsReadWhateverQueuesAreCalled has names that are no UTF-8, and such that end a line or a label.
 func TestAPageIsReadWhateverQueuesAreCalled(t *testing.T) {
-	p := &expose.Page{}
-	p.Family("waiting", expose.Gauge, "Messages.")
+	p := &prom.Page{}
+	p.Family("waiting", prom.Gauge, "Messages.")
 	names := map[string]string{`a"b\c`: `a"b\c`, "a\nb": "a\nb", "a\xffb": "a\uFFFDb", "# HELP waiting": "# HELP waiting", "": ""}
 	for name := range names {
-		p.Add(expose.Labels("queue", name), 1)
+		p.Add(prom.Labels("queue", name), 1)
 	}
-	p.Family("seconds", expose.Histogram, "Times.")
+	p.Family("seconds", prom.Histogram, "Times.")
 	p.Buckets(`protocol="x"`, []float64{.1, 1}, []uint64{2, 1, 1}, 4.5)
 	all := boards.Parse(t, p.Text)
 	read := map[string]bool{}

@@ -1,4 +1,4 @@
-package expose
+package prom
 
 import (
 	"os"

@@ -1,4 +1,4 @@
-// Package machine runs replicated state machines over streams: groups of consumers, transactions, and
+// Package statemachine runs replicated state machines over streams: groups of consumers, transactions, and
 // whatever else a front end has to agree on beside its messages.
 //
 // A stream's leader runs the machine. It loads the stream's records, then decides about requests, writes
@@ -14,7 +14,7 @@
 //
 // A Machine is pure, and so is the Runner, which keeps order, timers and unfinished writes. Package host
 // connects a Runner with a stream, and machinetest breaks it.
-package machine
+package statemachine
 
 import (
 	"trine/internal/core"

@@ -1,4 +1,4 @@
-package machine_test
+package statemachine_test
 
 import (
 	"fmt"
@@ -6,7 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/machine"
+	"trine/internal/front/statemachine"
 )
 
 // register keeps the last value of each key. Events are texts: "set x", "ask", or what a timer says.
@@ -18,12 +18,12 @@ type register struct {
 func (r *register) Apply(_ *record.Header, _ core.Offset, x *core.Record) {
 	r.values[string(x.Key)] = string(x.Value)
 }
-func (r *register) End(e machine.Ending) {
+func (r *register) End(e statemachine.Ending) {
 	r.seen = append(r.seen, fmt.Sprint("end ", e.Producer, " ", e.Commit))
 }
-func (r *register) Lead(core.Now, *machine.Effects) {}
-func (r *register) Resign()                         {}
-func (r *register) Step(now core.Now, e *machine.Event, out *machine.Effects) {
+func (r *register) Lead(core.Now, *statemachine.Effects) {}
+func (r *register) Resign()                              {}
+func (r *register) Step(now core.Now, e *statemachine.Event, out *statemachine.Effects) {
 	switch what := e.What.(type) {
 	case nil:
 		r.seen = append(r.seen, "timer "+e.Key)
@@ -33,21 +33,21 @@ func (r *register) Step(now core.Now, e *machine.Event, out *machine.Effects) {
 		case "read":
 			out.Reply(e.ID, r.values[e.Key])
 		case "look":
-			out.Ask(machine.Ask{Key: e.Key, What: "look", Then: func(_ core.Now, a any, out *machine.Effects) {
+			out.Ask(statemachine.Ask{Key: e.Key, What: "look", Then: func(_ core.Now, a any, out *statemachine.Effects) {
 				out.Reply(e.ID, a)
 			}})
 		case "wait":
 			out.Wake(e.Key, now.Mono+core.Second)
 		default:
-			out.Write(machine.Write{Key: e.Key, Records: []core.Record{{Stamp: -1, Key: []byte(e.Key), Value: []byte(what)}},
-				Replies: []machine.Reply{{ID: e.ID, What: "written"}}})
+			out.Write(statemachine.Write{Key: e.Key, Records: []core.Record{{Stamp: -1, Key: []byte(e.Key), Value: []byte(what)}},
+				Replies: []statemachine.Reply{{ID: e.ID, What: "written"}}})
 		}
 	}
 }
 
-func newRegister() (*register, *machine.Runner) {
+func newRegister() (*register, *statemachine.Runner) {
 	m := &register{values: map[string]string{}}
-	r := machine.NewRunner(m)
+	r := statemachine.NewRunner(m)
 	r.Lead(core.Now{Mono: 1})
 	return m, r
 }
@@ -55,13 +55,13 @@ func newRegister() (*register, *machine.Runner) {
 func TestEventsOfAKeyWaitForItsWrite(t *testing.T) {
 	m, r := newRegister()
 	now := core.Now{Mono: 2}
-	r.Take(now, machine.Event{Key: "a", ID: 1, What: "one"})
-	r.Take(now, machine.Event{Key: "a", ID: 2, What: "two"})
-	r.Take(now, machine.Event{Key: "a", ID: 3, What: "read"})
-	r.Take(now, machine.Event{Key: "a", ID: 4, What: "read", Early: true})
-	r.Take(now, machine.Event{Key: "b", ID: 5, What: "one"})
+	r.Take(now, statemachine.Event{Key: "a", ID: 1, What: "one"})
+	r.Take(now, statemachine.Event{Key: "a", ID: 2, What: "two"})
+	r.Take(now, statemachine.Event{Key: "a", ID: 3, What: "read"})
+	r.Take(now, statemachine.Event{Key: "a", ID: 4, What: "read", Early: true})
+	r.Take(now, statemachine.Event{Key: "b", ID: 5, What: "one"})
 	turn := r.Turn()
-	if len(turn.Batches) != 1 || len(turn.Replies) != 1 || turn.Replies[0] != (machine.Reply{ID: 4, What: ""}) {
+	if len(turn.Batches) != 1 || len(turn.Replies) != 1 || turn.Replies[0] != (statemachine.Reply{ID: 4, What: ""}) {
 		t.Fatalf("%+v", turn)
 	}
 	r.Appended(now, turn.Batches[0], 0, nil)
@@ -69,15 +69,15 @@ func TestEventsOfAKeyWaitForItsWrite(t *testing.T) {
 		t.Fatalf("%+v, %v", turn, m.values)
 	}
 	r.Appended(now, turn.Batches[0], 2, nil)
-	if turn = r.Turn(); len(turn.Replies) != 2 || turn.Replies[1] != (machine.Reply{ID: 3, What: "two"}) {
+	if turn = r.Turn(); len(turn.Replies) != 2 || turn.Replies[1] != (statemachine.Reply{ID: 3, What: "two"}) {
 		t.Fatalf("%+v", turn)
 	}
 }
 
 func TestAWriteThatIsRefusedChangesNothing(t *testing.T) {
 	m, r := newRegister()
-	r.Take(core.Now{}, machine.Event{Key: "a", ID: 1, What: "one"})
-	r.Take(core.Now{}, machine.Event{Key: "a", ID: 2, What: "read"})
+	r.Take(core.Now{}, statemachine.Event{Key: "a", ID: 1, What: "one"})
+	r.Take(core.Now{}, statemachine.Event{Key: "a", ID: 2, What: "read"})
 	r.Appended(core.Now{}, r.Turn().Batches[0], -1, core.Fail("append", core.Full, "no room"))
 	turn := r.Turn()
 	if len(turn.Refused) != 1 || turn.Refused[0].ID != 1 || core.KindOf(turn.Refused[0].Err) != core.Full {
@@ -90,9 +90,9 @@ func TestAWriteThatIsRefusedChangesNothing(t *testing.T) {
 
 func TestAnswersAndTimersAreEventsOfTheirKey(t *testing.T) {
 	m, r := newRegister()
-	r.Take(core.Now{}, machine.Event{Key: "a", ID: 1, What: "look"})
-	r.Take(core.Now{}, machine.Event{Key: "a", What: "wait"})
-	r.Take(core.Now{}, machine.Event{Key: "a", ID: 2, What: "one"})
+	r.Take(core.Now{}, statemachine.Event{Key: "a", ID: 1, What: "look"})
+	r.Take(core.Now{}, statemachine.Event{Key: "a", What: "wait"})
+	r.Take(core.Now{}, statemachine.Event{Key: "a", ID: 2, What: "one"})
 	turn := r.Turn()
 	if len(turn.Asks) != 1 || turn.WakeAt != core.Second {
 		t.Fatalf("%+v", turn)
@@ -105,7 +105,7 @@ func TestAnswersAndTimersAreEventsOfTheirKey(t *testing.T) {
 	}
 	r.Appended(core.Now{Mono: core.Second}, turn.Batches[0], 0, nil)
 	turn = r.Turn()
-	if len(turn.Replies) != 2 || turn.Replies[1] != (machine.Reply{ID: 1, What: "found"}) || m.seen[len(m.seen)-1] != "timer a" {
+	if len(turn.Replies) != 2 || turn.Replies[1] != (statemachine.Reply{ID: 1, What: "found"}) || m.seen[len(m.seen)-1] != "timer a" {
 		t.Fatalf("%+v, %v", turn, m.seen)
 	}
 }
@@ -113,8 +113,8 @@ func TestAnswersAndTimersAreEventsOfTheirKey(t *testing.T) {
 // TestWhatWasWrittenIsLoadedAlike compares what a machine knows from its own writes with what another loads.
 func TestWhatWasWrittenIsLoadedAlike(t *testing.T) {
 	m, r := newRegister()
-	r.Take(core.Now{}, machine.Event{Key: "a", What: "one"})
-	r.Take(core.Now{}, machine.Event{Key: "b", What: "two"})
+	r.Take(core.Now{}, statemachine.Event{Key: "a", What: "one"})
+	r.Take(core.Now{}, statemachine.Event{Key: "b", What: "two"})
 	n, other := newRegister()
 	var coder record.Coder
 	defer coder.Close()

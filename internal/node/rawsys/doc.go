@@ -1,4 +1,4 @@
-// Package quick keeps system calls from waking the Go runtime's monitor thread (sysmon).
+// Package rawsys keeps system calls from waking the Go runtime's monitor thread (sysmon).
 //
 // An ordinary call tells the scheduler that its processor may be given away. If all processors were
 // idle before, it also wakes the monitor, which then polls every 20 us. With one message at a time,
@@ -8,4 +8,4 @@
 // see. Calls on files may block for as long as the disk hangs, and a raw call would then stop the whole
 // process at the next garbage collection. Files therefore uses ordinary calls, and prevents the
 // wake-ups in another way: see placeholder.
-package quick
+package rawsys

@@ -5,7 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/amqp/wire"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // alarm is what keeps a connection from publishing: a disk without room, under a queue

@@ -18,12 +18,11 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/amqp/access"
-	"trine/internal/front/amqp/onward"
-	"trine/internal/front/amqp/tally"
-	"trine/internal/front/amqp/topology"
-	"trine/internal/front/share"
-	traffic "trine/internal/front/tally"
+	"trine/internal/protocol/amqp/acl"
+
+	traffic "trine/internal/front/counters"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/protocol/amqp/topology"
 )
 
 // TakeMax is front.Options.TakeMax for its listeners: RabbitMQ's.
@@ -33,8 +32,8 @@ const TakeMax = 30 * time.Second
 type Options struct {
 	Version    string          // 4.0.5: clients read X.Y.Z and decide by it what they may use
 	Cluster    string          // "trine": the cluster's name, as clients see it
-	Gate       access.Gate     // who may log in; nil: guest from loopback
-	LoginFrom  access.From     // by which of its names a certificate logs in; "": the distinguished one
+	Gate       acl.Gate        // who may log in; nil: guest from loopback
+	LoginFrom  acl.From        // by which of its names a certificate logs in; "": the distinguished one
 	MessageMax int             // 16 MiB: the largest body
 	FrameMax   int             // 128 KiB
 	ChannelMax int             // 2047 on one connection
@@ -62,7 +61,7 @@ type Front struct {
 	log  *slog.Logger
 
 	lastConsumer atomic.Uint64
-	onward       onward.Router
+	onward       Router
 	limits       atomic.Pointer[limits]
 	followers    atomic.Bool  // some consumer is to end with its queue's leader
 	rights       atomic.Int64 // changes of rights by which consumers are to be judged
@@ -72,7 +71,7 @@ type Front struct {
 	returning front.Returning // clients that were sent to other nodes
 
 	counts counts
-	tally  *tally.Tally
+	tally  *connCounter
 	later  map[string]bool // streams to which a policy could not be applied yet; the node's loop has it
 
 	mu    sync.Mutex // guards conns and byID
@@ -89,7 +88,7 @@ func New(c front.Core, o Options) *Front {
 		o.Cluster = "trine"
 	}
 	if o.Gate == nil {
-		o.Gate = access.Guest{}
+		o.Gate = acl.Guest{}
 	}
 	if o.FrameMax == 0 {
 		o.FrameMax = 128 << 10
@@ -107,7 +106,7 @@ func New(c front.Core, o Options) *Front {
 		o.Log = slog.Default()
 	}
 	f := &Front{core: c, o: o, view: topology.NewView(), log: o.Log, conns: map[*conn]struct{}{}, byID: map[uint64]*conn{}, opening: make(chan struct{}, 4),
-		tally: tally.New(topology.CountKey(c.Self().Node))}
+		tally: newConnCounter(topology.CountKey(c.Self().Node))}
 	f.Limit(o)
 	f.view.Here, f.view.Locator = c.Self().Node, o.Locator
 	f.onward.Core, f.onward.View, f.onward.Clock, f.onward.Log = c, f.view, o.Clock, o.Log
@@ -118,7 +117,7 @@ func New(c front.Core, o Options) *Front {
 	o.Gate.OnChange(f.rightsChanged)
 	c.Cluster().Watch(topology.DocumentPrefix, f.documents)
 	c.Streams().Watch(topology.DocumentPrefix, f.streamChanged)
-	share.Follow(c, share.AMQP, f.log, f.shared)
+	sharing.Follow(c, sharing.AMQP, f.log, f.shared)
 	c.OnForward(topology.DocumentPrefix, f.onward.Forward)
 	return f
 }

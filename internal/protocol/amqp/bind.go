@@ -4,12 +4,12 @@ import (
 	"encoding/json"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp/access"
-	"trine/internal/front/amqp/declare"
-	"trine/internal/front/amqp/route"
-	"trine/internal/front/amqp/topology"
-	"trine/internal/front/amqp/wire"
-	"trine/internal/front/gate"
+	"trine/internal/front/auth"
+	"trine/internal/protocol/amqp/acl"
+	"trine/internal/protocol/amqp/declare"
+	"trine/internal/protocol/amqp/route"
+	"trine/internal/protocol/amqp/topology"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // bindRequest is queue.bind, exchange.bind, or one of their opposites.
@@ -75,14 +75,14 @@ func (ch *channel) queueAndKey(queue, key string) (string, string, error) {
 
 // may asks for what joining or parting two things needs.
 func (r *bindRequest) may(c *conn) error {
-	typ := gate.Exchange
+	typ := auth.Exchange
 	if r.toQueue {
-		typ = gate.Queue
+		typ = auth.Queue
 	}
-	if err := c.rights.May(access.Write, typ, r.dest); err != nil {
+	if err := c.rights.May(acl.Write, typ, r.dest); err != nil {
 		return err
 	}
-	if err := c.rights.May(access.Read, gate.Exchange, r.source); err != nil {
+	if err := c.rights.May(acl.Read, auth.Exchange, r.source); err != nil {
 		return err
 	}
 	if x := c.f.view.Exchange(c.vhost, r.source); x != nil {
@@ -116,7 +116,7 @@ func (ch *channel) ends(r *bindRequest) (x *exchange, q *queue, to *exchange, er
 }
 
 // mayFeed asks for what the further exchange needs that a declaration names.
-func (c *conn) mayFeed(typ gate.Type, name string, args wire.Table, arg string) error {
+func (c *conn) mayFeed(typ auth.Type, name string, args wire.Table, arg string) error {
 	if err := c.rights.MayAlso(typ, name, args, arg); err != nil {
 		return err
 	}
@@ -126,7 +126,7 @@ func (c *conn) mayFeed(typ gate.Type, name string, args wire.Table, arg string) 
 	}
 	to, _ := v.Text()
 	var key *string
-	if v, ok := args.Get("x-dead-letter-routing-key"); ok && typ == gate.Queue {
+	if v, ok := args.Get("x-dead-letter-routing-key"); ok && typ == auth.Queue {
 		text, _ := v.Text()
 		fixed := string(text)
 		key = &fixed

@@ -2,7 +2,7 @@ package amqp
 
 import (
 	"trine/internal/core"
-	"trine/internal/front/amqp/wire"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // cancel ends a consumer. What it holds stays with the client.

@@ -3,7 +3,7 @@ package amqp
 import (
 	"testing"
 
-	"trine/internal/front/amqp/wire"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // TestCancelledAutoAckConsumerGetsWhatIsOnItsWay: a client publishes and cancels its consumer at once. What the

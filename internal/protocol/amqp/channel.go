@@ -5,13 +5,13 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp/access"
-	"trine/internal/front/amqp/receipt"
-	"trine/internal/front/amqp/route"
-	"trine/internal/front/amqp/tally"
-	"trine/internal/front/amqp/topology"
-	"trine/internal/front/amqp/wire"
-	"trine/internal/front/gate"
+	"trine/internal/protocol/amqp/acl"
+
+	"trine/internal/protocol/amqp/route"
+
+	"trine/internal/front/auth"
+	"trine/internal/protocol/amqp/topology"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // mode is how a channel publishes.
@@ -49,13 +49,13 @@ type channel struct {
 	resolver  topology.Resolver
 	message   route.Message // what resolver is asked for
 	routes    routes
-	writes    access.Writes
+	writes    acl.Writes
 	target    target
-	confirms  receipt.Confirms
+	confirms  Confirms
 	tx        tx
 
 	lastTag     uint64 // the delivery tag given out last
-	unacked     receipt.Deliveries[consumer]
+	unacked     Deliveries[consumer]
 	consumers   map[string]*consumer // by tag
 	notices     []string             // tags of those that ended, and whose client is to be told
 	order       []*consumer          // the same, as they came
@@ -125,8 +125,8 @@ func (c *conn) firstFrame(f wire.Frame) error {
 	if _, err := wire.ParseMethod(f.Payload); err != nil {
 		return err
 	}
-	limit := c.f.userLimit(c.user, gate.ChannelsMax)
-	if c.f.tally.Open(c.user, limit) != tally.Enough {
+	limit := c.f.userLimit(c.user, auth.ChannelsMax)
+	if c.f.tally.Open(c.user, limit) != Enough {
 		return &wire.Error{Code: wire.NotAllowed, ID: wire.IDChannelOpen, Text: fmt.Sprintf("number of "+
 			"channels opened for user '%s' has reached the maximum allowed user limit of (%d)",
 			c.user, limit)}
@@ -418,7 +418,7 @@ func (ch *channel) release(done func()) {
 	ch.backlog = nil
 	c.coming -= ch.content.lacks()
 	c.partial -= ch.content.drop()
-	ch.unacked = receipt.Deliveries[consumer]{}
+	ch.unacked = Deliveries[consumer]{}
 	ch.tx.clear(c)
 	one()
 }

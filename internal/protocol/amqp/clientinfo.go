@@ -1,6 +1,4 @@
-// Package listed is what a node shows of its clients: their connections, channels and
-// consumers at one moment.
-package listed
+package amqp
 
 import (
 	"crypto/tls"
@@ -8,11 +6,14 @@ import (
 	"net"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp/topology"
+	"trine/internal/protocol/amqp/topology"
 )
 
+// This file is what a node shows of its clients: their connections, channels and
+// consumers at one moment.
+
 // Connection is one connection of this node, for those who operate it.
-type Connection struct {
+type ConnectionInfo struct {
 	Name       string // "client:port -> server:port"
 	User       string
 	VHost      string
@@ -37,8 +38,8 @@ type Connection struct {
 }
 
 // Channel is one channel of this node, for those who operate it.
-type Channel struct {
-	Connection    *Connection
+type ChannelInfo struct {
+	Connection    *ConnectionInfo
 	Number        int
 	Confirms      bool
 	Transactional bool
@@ -53,11 +54,11 @@ type Channel struct {
 }
 
 // Name is the channel's, as RabbitMQ makes it.
-func (i *Channel) Name() string { return fmt.Sprintf("%s (%d)", i.Connection.Name, i.Number) }
+func (i *ChannelInfo) Name() string { return fmt.Sprintf("%s (%d)", i.Connection.Name, i.Number) }
 
 // Consumer is one consumer of this node.
-type Consumer struct {
-	Channel   *Channel
+type ConsumerInfo struct {
+	Channel   *ChannelInfo
 	ID        core.ConsumerID
 	Tag       string
 	VHost     string

@@ -1,8 +1,8 @@
 package amqp
 
 import (
-	"trine/internal/front/amqp/topology"
-	"trine/internal/front/amqp/wire"
+	"trine/internal/protocol/amqp/topology"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // confirmSelect takes confirm.select.

@@ -8,9 +8,9 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/amqp/access"
-	"trine/internal/front/amqp/letter"
-	"trine/internal/front/amqp/wire"
+	"trine/internal/protocol/amqp/acl"
+	"trine/internal/protocol/amqp/message"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // stage is how far a connection has come.
@@ -73,7 +73,7 @@ type conn struct {
 	failure   error     // what it is cut with then
 
 	user, vhost  string
-	rights       access.Rights
+	rights       acl.Rights
 	mechanism    string     // of the login
 	properties   wire.Table // what the client says of itself
 	since        core.Stamp // when it opened
@@ -108,7 +108,7 @@ type conn struct {
 	lastRemoteAt core.Time
 
 	turn turn
-	slab letter.Slab
+	slab message.Slab
 }
 
 func newConn(f *Front, w front.Wire) *conn {

@@ -1,7 +1,4 @@
-// Package tally counts the connections and channels that limits are about. Every node
-// knows its own at once, and those of the others from a document that each keeps: of
-// what is limited alone, so that nothing is written where nothing is.
-package tally
+package amqp
 
 import (
 	"encoding/json"
@@ -12,57 +9,61 @@ import (
 	"trine/internal/front"
 )
 
+// This file counts the connections and channels that limits are about. Every node
+// knows its own at once, and those of the others from a document that each keeps: of
+// what is limited alone, so that nothing is written where nothing is.
+
 // Tally is one node's. Its methods may be called from any goroutine.
-type Tally struct {
+type connCounter struct {
 	self string // the key of this node's document
 
 	mu     sync.Mutex // guards all below
-	mine   Counts
-	others map[string]Counts // by document
-	told   Counts            // what this node's document says
-	busy   bool              // it is being written
-	again  bool              // and mine has changed meanwhile
+	mine   connCounts
+	others map[string]connCounts // by document
+	told   connCounts            // what this node's document says
+	busy   bool                  // it is being written
+	again  bool                  // and mine has changed meanwhile
 }
 
 // Counts are how many there are at once.
-type Counts struct {
+type connCounts struct {
 	Hosts    map[string]int `json:"hosts,omitempty"`    // connections, by virtual host
 	Users    map[string]int `json:"users,omitempty"`    // connections, by user
 	Channels map[string]int `json:"channels,omitempty"` // by user
 }
 
 // New gives the tally of a node whose document has the key self.
-func New(self string) *Tally {
-	return &Tally{self: self, mine: none(), others: map[string]Counts{}}
+func newConnCounter(self string) *connCounter {
+	return &connCounter{self: self, mine: none(), others: map[string]connCounts{}}
 }
 
-func none() Counts { return Counts{map[string]int{}, map[string]int{}, map[string]int{}} }
+func none() connCounts { return connCounts{map[string]int{}, map[string]int{}, map[string]int{}} }
 
 // Verdict is what limits say.
-type Verdict uint8
+type limitVerdict uint8
 
 // The verdicts.
 const (
-	Enough Verdict = iota
+	Enough limitVerdict = iota
 	HostFull
 	UserFull
 )
 
 // Enter counts a connection unless it is one too many. A limit below 0 is none.
-func (t *Tally) Enter(host, user string, ofHost, ofUser int) Verdict {
+func (t *connCounter) Enter(host, user string, ofHost, ofUser int) limitVerdict {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	of := func(pick func(Counts) int) int {
+	of := func(pick func(connCounts) int) int {
 		n := pick(t.mine)
 		for _, o := range t.others {
 			n += pick(o)
 		}
 		return n
 	}
-	if ofHost >= 0 && of(func(c Counts) int { return c.Hosts[host] }) >= ofHost {
+	if ofHost >= 0 && of(func(c connCounts) int { return c.Hosts[host] }) >= ofHost {
 		return HostFull
 	}
-	if ofUser >= 0 && of(func(c Counts) int { return c.Users[user] }) >= ofUser {
+	if ofUser >= 0 && of(func(c connCounts) int { return c.Users[user] }) >= ofUser {
 		return UserFull
 	}
 	t.mine.Hosts[host]++
@@ -71,7 +72,7 @@ func (t *Tally) Enter(host, user string, ofHost, ofUser int) Verdict {
 }
 
 // Open counts a channel unless it is one too many.
-func (t *Tally) Open(user string, ofUser int) Verdict {
+func (t *connCounter) Open(user string, ofUser int) limitVerdict {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if ofUser >= 0 {
@@ -88,7 +89,7 @@ func (t *Tally) Open(user string, ofUser int) Verdict {
 }
 
 // Leave counts a connection out.
-func (t *Tally) Leave(host, user string) {
+func (t *connCounter) Leave(host, user string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	less(t.mine.Hosts, host)
@@ -96,7 +97,7 @@ func (t *Tally) Leave(host, user string) {
 }
 
 // Shut counts a channel out.
-func (t *Tally) Shut(user string) {
+func (t *connCounter) Shut(user string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	less(t.mine.Channels, user)
@@ -109,13 +110,13 @@ func less(m map[string]int, name string) {
 }
 
 // Set takes what another node counted.
-func (t *Tally) Set(d core.Document) {
+func (t *connCounter) Set(d core.Document) {
 	if d.Key == t.self {
 		return
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	var c Counts
+	var c connCounts
 	if d.Value == nil || json.Unmarshal(d.Value, &c) != nil {
 		delete(t.others, d.Key)
 		return
@@ -125,9 +126,9 @@ func (t *Tally) Set(d core.Document) {
 
 // Tell writes this node's document where what it says has changed: one change of the
 // catalog at a time.
-func (t *Tally) Tell(c front.Core, l Limits) {
+func (t *connCounter) Tell(c front.Core, l ConnLimits) {
 	t.mu.Lock()
-	now := Counts{limited(t.mine.Hosts, l.Host), limited(t.mine.Users, l.User),
+	now := connCounts{limited(t.mine.Hosts, l.Host), limited(t.mine.Users, l.User),
 		limited(t.mine.Channels, l.Channels)}
 	if t.busy || now.same(t.told) {
 		t.again = t.busy
@@ -156,7 +157,7 @@ func (t *Tally) Tell(c front.Core, l Limits) {
 
 // Limits says whether a virtual host's connections, and a user's connections and
 // channels, are limited.
-type Limits struct{ Host, User, Channels func(name string) bool }
+type ConnLimits struct{ Host, User, Channels func(name string) bool }
 
 func limited(m map[string]int, is func(string) bool) map[string]int {
 	m = maps.Clone(m)
@@ -164,7 +165,7 @@ func limited(m map[string]int, is func(string) bool) map[string]int {
 	return m
 }
 
-func (c Counts) same(d Counts) bool {
+func (c connCounts) same(d connCounts) bool {
 	return maps.Equal(c.Hosts, d.Hosts) && maps.Equal(c.Users, d.Users) &&
 		maps.Equal(c.Channels, d.Channels)
 }

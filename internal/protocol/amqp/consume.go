@@ -4,14 +4,14 @@ import (
 	"bytes"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp/access"
-	"trine/internal/front/amqp/declare"
-	"trine/internal/front/amqp/letter"
-	"trine/internal/front/amqp/reading"
-	"trine/internal/front/amqp/topology"
-	"trine/internal/front/amqp/wire"
-	"trine/internal/front/gate"
-	"trine/internal/front/tally"
+	"trine/internal/protocol/amqp/acl"
+	"trine/internal/protocol/amqp/declare"
+	"trine/internal/protocol/amqp/message"
+
+	"trine/internal/front/auth"
+	"trine/internal/front/counters"
+	"trine/internal/protocol/amqp/topology"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // consumer is one attachment to a queue: of basic.consume, or of basic.get.
@@ -37,13 +37,13 @@ type consumer struct {
 	dirty             bool        // in turn.dirty
 	waiting           []core.Lend // before consume-ok, or above the channel's shared limit
 	getting           *wire.BasicGet
-	reader            *reading.Place // of a stream: nothing is lent to it
+	reader            *streamCursor // of a stream: nothing is lent to it
 	exclusive         bool
 	arguments         wire.Table
 	counter           topology.Counter
-	sent              tally.Sum   // that the front end's traffic was not told of yet
-	timeout           core.Time   // how long a message may be in its hands; 0: for ever
-	leader            core.NodeID // of its queue, where it is to end with that; 0: it goes on
+	sent              counters.Sum // that the front end's traffic was not told of yet
+	timeout           core.Time    // how long a message may be in its hands; 0: for ever
+	leader            core.NodeID  // of its queue, where it is to end with that; 0: it goes on
 }
 
 // windowBytes is how much a consumer may have on its way to the client's socket.
@@ -95,7 +95,7 @@ func (ch *channel) consume(m *wire.BasicConsume) error {
 	if err != nil {
 		return err
 	}
-	if err := ch.c.rights.May(access.Read, gate.Queue, name); err != nil {
+	if err := ch.c.rights.May(acl.Read, auth.Queue, name); err != nil {
 		return err
 	}
 	return ch.withQueue(m.ID(), name, func(q *queue) error {
@@ -285,7 +285,7 @@ func (ch *channel) deliverWaiting() {
 // deliver sends one message.
 func (ch *channel) deliver(cs *consumer, l *core.Lend) {
 	c := ch.c
-	m := letter.Of(&l.Record, cs.queue.Name)
+	m := message.Of(&l.Record, cs.queue.Name)
 	ch.countDelivery(cs, topology.Delivered, len(m.Body), l.Again)
 	ch.lastTag++
 	if !cs.noAck {
@@ -319,7 +319,7 @@ func countedProperties(p wire.Properties, q *queue, returned int32) wire.Propert
 	}
 	n := wire.Table(nil).PutInt("n", int64(returned))
 	v, _ := n.Get("n")
-	return letter.WithHeader(p, "x-delivery-count", v)
+	return message.WithHeader(p, "x-delivery-count", v)
 }
 
 // shareBytesMin is the size from which a body is sent without being copied.

@@ -4,9 +4,9 @@ import (
 	"sync/atomic"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp/listed"
-	"trine/internal/front/amqp/topology"
-	"trine/internal/front/tally"
+
+	"trine/internal/front/counters"
+	"trine/internal/protocol/amqp/topology"
 )
 
 // counts are the node's own: of what its channels did, and of what came and went.
@@ -22,7 +22,7 @@ type counts struct {
 type published struct {
 	routed uint64 // the queues that messages went to
 	sure   uint64 // messages that are to be confirmed
-	sizes  tally.Sizes
+	sizes  counters.Sizes
 }
 
 // Queues are the kinds of queues of which Delivered tells, in its order, as RabbitMQ names them.
@@ -53,7 +53,7 @@ func (f *Front) Routed() (routed, sure uint64) {
 
 // Publishers counts this node's channels that have published something.
 func (f *Front) Publishers() (n int) {
-	f.eachRunning(func(c *conn, _ *listed.Connection) {
+	f.eachRunning(func(c *conn, _ *ConnectionInfo) {
 		for _, ch := range c.channels {
 			if ch.counter.All[topology.Published] > 0 {
 				n++
@@ -94,21 +94,21 @@ func (ch *channel) tell() {
 	ch.counter.Tell(&f.counts.total)
 	f.counts.routed.Add(ch.published.routed)
 	f.counts.sure.Add(ch.published.sure)
-	f.o.Traffic.AddSizes(tally.AMQP, &ch.published.sizes)
+	f.o.Traffic.AddSizes(counters.AMQP, &ch.published.sizes)
 	ch.published = published{}
 	ch.target.tell()
 }
 
 func (cs *consumer) tell() {
 	cs.counter.Tell(cs.queue.Tally, &cs.ch.c.f.counts.kinds[kindIndex(cs.queue)])
-	cs.ch.c.f.o.Traffic.Out(cs.queue.Stream.ID, tally.AMQP, int(cs.sent.Messages), int(cs.sent.Bytes))
-	cs.sent = tally.Sum{}
+	cs.ch.c.f.o.Traffic.Out(cs.queue.Stream.ID, counters.AMQP, int(cs.sent.Messages), int(cs.sent.Bytes))
+	cs.sent = counters.Sum{}
 }
 
 // countTaken counts messages that a queue has taken.
 func (c *conn) countTaken(g *group) {
-	c.f.o.Traffic.In(g.stream, tally.AMQP, g.messages, g.bytes-g.messages*core.EntryOverhead)
-	c.f.o.Traffic.Held(tally.AMQP, c.w.Now().Mono-g.began)
+	c.f.o.Traffic.In(g.stream, counters.AMQP, g.messages, g.bytes-g.messages*core.EntryOverhead)
+	c.f.o.Traffic.Held(counters.AMQP, c.w.Now().Mono-g.began)
 }
 
 // tell counts for the exchange that was published to.

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp/topology"
-	"trine/internal/front/share"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/protocol/amqp/topology"
 )
 
 // What is declared, by shorter names.
@@ -72,7 +72,7 @@ func (f *Front) streamChanged(s *core.Stream, gone bool) {
 
 // shared takes a change of what another protocol shares, on the node's loop. Who reads what is shared
 // no longer does so no longer either.
-func (f *Front) shared(v *share.View, gone bool) {
+func (f *Front) shared(v *sharing.View, gone bool) {
 	left := f.view.Shared(v, gone)
 	for _, q := range left {
 		f.sweep(q.Name, sweepTries, func() []core.Change { return f.view.SweepQueue(q.VHost, q.Name, q.Stream.ID) })

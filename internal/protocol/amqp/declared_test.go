@@ -9,14 +9,14 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/amqp/topology"
-	"trine/internal/front/amqp/wire"
-	"trine/internal/seamtest"
+	"trine/internal/front/fronttest"
+	"trine/internal/protocol/amqp/topology"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // overtaken is a core to which a policy comes from elsewhere just before a queue.
 type overtaken struct {
-	*seamtest.Broker
+	*fronttest.Broker
 	policy topology.Policy
 }
 
@@ -34,7 +34,7 @@ func (s overtakenStreams) Define(d core.Definition, done func(*core.Stream, erro
 // TestAPolicyThatOvertookAQueueIsAppliedToIt: the declaring node did not know the policy,
 // and who applied the policy did not know the queue.
 func TestAPolicyThatOvertookAQueueIsAppliedToIt(t *testing.T) {
-	b := seamtest.New()
+	b := fronttest.New()
 	t.Cleanup(b.Close)
 	limit := topology.Policy{VHost: "/", Name: "p", Pattern: "^q$", ApplyTo: "queues"}
 	limit.Definition.MaxLength = new(int64(7))
@@ -52,13 +52,13 @@ func TestAPolicyThatOvertookAQueueIsAppliedToIt(t *testing.T) {
 
 // vanishing is a core whose queues go when they are looked at, as one does whose last
 // consumer's connection ends.
-type vanishing struct{ *seamtest.Broker }
+type vanishing struct{ *fronttest.Broker }
 
 func (v vanishing) Queue() front.Queue { return vanishingQueues{v.Broker.Queue(), v.Broker} }
 
 type vanishingQueues struct {
 	front.Queue
-	b *seamtest.Broker
+	b *fronttest.Broker
 }
 
 func (q vanishingQueues) Inspect(s core.StreamID, done func(core.QueueInfo, error)) {
@@ -66,7 +66,7 @@ func (q vanishingQueues) Inspect(s core.StreamID, done func(core.QueueInfo, erro
 }
 
 func TestToDeleteAQueueThatIsJustGoingIsNoError(t *testing.T) {
-	b := seamtest.New()
+	b := fronttest.New()
 	t.Cleanup(b.Close)
 	f := New(vanishing{b}, Options{Log: slog.New(slog.DiscardHandler)})
 	b.Idle()
@@ -82,7 +82,7 @@ func TestToDeleteAQueueThatIsJustGoingIsNoError(t *testing.T) {
 
 // slow is a core that keeps the first change of documents to itself.
 type slow struct {
-	*seamtest.Broker
+	*fronttest.Broker
 	kept int
 }
 
@@ -102,7 +102,7 @@ func (c slowCluster) Put(cs []core.Change, done func(core.Revision, error)) {
 // TestAClientThatComesBackFindsItsExclusiveQueueFree: its old connection is over, and the
 // queue's removal takes as long as a disk may take.
 func TestAClientThatComesBackFindsItsExclusiveQueueFree(t *testing.T) {
-	b := seamtest.New()
+	b := fronttest.New()
 	t.Cleanup(b.Close)
 	f := New(&slow{Broker: b}, Options{Log: slog.New(slog.DiscardHandler)})
 	b.Idle()

@@ -1,11 +1,11 @@
-package onward
+package amqp
 
 import (
 	"trine/internal/core"
-	"trine/internal/front/amqp/letter"
-	"trine/internal/front/amqp/route"
-	"trine/internal/front/amqp/topology"
-	"trine/internal/front/amqp/wire"
+	"trine/internal/protocol/amqp/message"
+	"trine/internal/protocol/amqp/route"
+	"trine/internal/protocol/amqp/topology"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // undelay routes a message whose delay is over, from the exchange that delayed it on,
@@ -16,7 +16,7 @@ func (f *Router) undelay(vhost, exchange string, fw *core.Forward, done func(err
 		done(nil)
 		return
 	}
-	m := letter.Of(&fw.Record, exchange)
+	m := message.Of(&fw.Record, exchange)
 	var fields wire.Fields
 	if _, err := fields.Read(m.Props); err != nil {
 		f.Log.Error("a delayed message is dropped: nobody can read it", "front", "amqp", "vhost", vhost,
@@ -25,18 +25,18 @@ func (f *Router) undelay(vhost, exchange string, fw *core.Forward, done func(err
 		return
 	}
 	fields.Headers = route.Undelayed(fields.Headers)
-	more, _ := letter.Copies(fields.Headers) // checked when it arrived
+	more, _ := message.Copies(fields.Headers) // checked when it arrived
 	to := f.View.Resolve(vhost, x, &route.Message{Key: m.Key, More: more, Fields: &fields,
 		Draw: f.Draws.Next()}, &topology.Resolver{})
 	props := fields.Append(nil)
 	p := &posting{now: f.Clock().Wall, drops: true, done: done}
-	r := (&letter.Slab{}).Record(f.Clock().Wall, m.Exchange, m.Key, letter.WithoutBCC(props, &fields), &fields, m.Body)
-	r.Headers[0].Value[0] = letter.Version(&fw.Record)
+	r := (&message.Slab{}).Record(f.Clock().Wall, m.Exchange, m.Key, message.WithoutBCC(props, &fields), &fields, m.Body)
+	r.Headers[0].Value[0] = message.Version(&fw.Record)
 	for _, q := range to.Queues {
 		p.add(q, r)
 	}
 	for _, q := range to.Stores {
-		r := (&letter.Slab{}).Record(0, m.Exchange, m.Key, props, &fields, m.Body)
+		r := (&message.Slab{}).Record(0, m.Exchange, m.Key, props, &fields, m.Body)
 		r.Expires, r.Priority = 0, 0
 		p.add(q, r)
 	}

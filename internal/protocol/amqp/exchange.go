@@ -2,11 +2,11 @@ package amqp
 
 import (
 	"trine/internal/core"
-	"trine/internal/front/amqp/access"
-	"trine/internal/front/amqp/declare"
-	"trine/internal/front/amqp/topology"
-	"trine/internal/front/amqp/wire"
-	"trine/internal/front/gate"
+	"trine/internal/front/auth"
+	"trine/internal/protocol/amqp/acl"
+	"trine/internal/protocol/amqp/declare"
+	"trine/internal/protocol/amqp/topology"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // put asks for changes and goes on with the outcome. A nil error given to then
@@ -32,7 +32,7 @@ func (ch *channel) exchangeDeclare(m *wire.ExchangeDeclare) error {
 	}
 	x := c.f.view.Exchange(c.vhost, name)
 	if m.Passive {
-		if err := c.rights.MayKnow(gate.Exchange, name); err != nil {
+		if err := c.rights.MayKnow(auth.Exchange, name); err != nil {
 			return err
 		}
 		if x != nil {
@@ -45,7 +45,7 @@ func (ch *channel) exchangeDeclare(m *wire.ExchangeDeclare) error {
 			return ok()
 		})
 	}
-	if err := c.rights.May(access.Configure, gate.Exchange, name); err != nil {
+	if err := c.rights.May(acl.Configure, auth.Exchange, name); err != nil {
 		return err
 	}
 	if err := declare.Exchange(m.Type, m.Arguments); err != nil {
@@ -60,7 +60,7 @@ func (ch *channel) exchangeDeclare(m *wire.ExchangeDeclare) error {
 	if err := declare.Reserved("exchange", name); err != nil {
 		return err
 	}
-	if err := c.mayFeed(gate.Exchange, name, m.Arguments, "alternate-exchange"); err != nil {
+	if err := c.mayFeed(auth.Exchange, name, m.Arguments, "alternate-exchange"); err != nil {
 		return err
 	}
 	if err := declare.Alternate(m.Arguments, declare.Subject{Kind: "exchange", Name: name,
@@ -90,7 +90,7 @@ func (ch *channel) exchangeDelete(m *wire.ExchangeDelete) error {
 	if err := declare.NotDefault(name); err != nil {
 		return err
 	}
-	if err := c.rights.May(access.Configure, gate.Exchange, name); err != nil {
+	if err := c.rights.May(acl.Configure, auth.Exchange, name); err != nil {
 		return err
 	}
 	x := c.f.view.Exchange(c.vhost, name)

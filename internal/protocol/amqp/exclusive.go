@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp/topology"
+	"trine/internal/protocol/amqp/topology"
 )
 
 // removeAgain is between two tries to remove an exclusive queue.

@@ -13,15 +13,15 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/amqp/wire"
-	"trine/internal/seamtest"
-	"trine/internal/seamtest/leaks"
+	"trine/internal/front/fronttest"
+	"trine/internal/front/fronttest/leaks"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // hand is a Wire without a socket: a test feeds its conn by hand.
 type hand struct {
 	sync.Mutex
-	b     *seamtest.Broker
+	b     *fronttest.Broker
 	id    uint64 // 0: 1
 	conn  front.Conn
 	out   front.Output
@@ -83,7 +83,7 @@ func (h *hand) said() []byte {
 }
 
 func newHand(t testing.TB) *hand {
-	b := seamtest.New()
+	b := fronttest.New()
 	t.Cleanup(b.Close)
 	f := New(b, Options{Clock: b.Now, Rand: strings.NewReader(strings.Repeat("0123456789", 10000)),
 		Log: slog.New(slog.NewTextHandler(io.Discard, nil))})

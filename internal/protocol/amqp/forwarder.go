@@ -1,7 +1,4 @@
-// Package onward moves messages that no client holds: dead letters, what an exchange has
-// delayed, and what it remembers for those who are bound to it later. All of it happens on
-// the node that leads the stream in question, at least once.
-package onward
+package amqp
 
 import (
 	"errors"
@@ -10,12 +7,16 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/amqp/letter"
-	"trine/internal/front/amqp/route"
-	"trine/internal/front/amqp/topology"
-	"trine/internal/front/plain"
-	"trine/internal/front/tally"
+	"trine/internal/front/counters"
+	"trine/internal/front/interop/convert"
+	"trine/internal/protocol/amqp/message"
+	"trine/internal/protocol/amqp/route"
+	"trine/internal/protocol/amqp/topology"
 )
+
+// This file moves messages that no client holds: dead letters, what an exchange has
+// delayed, and what it remembers for those who are bound to it later. All of it happens on
+// the node that leads the stream in question, at least once.
 
 // Router moves messages on one node.
 type Router struct {
@@ -25,7 +26,7 @@ type Router struct {
 	Clock func() core.Now
 	Log   *slog.Logger
 
-	Traffic *tally.Tally // nil: nobody counts it
+	Traffic *counters.Tally // nil: nobody counts it
 }
 
 // Forward routes what a queue gives up, on the node that leads it. Who rejected a message may
@@ -60,14 +61,14 @@ func (f *Router) bury(fw *core.Forward, asked bool, done func(error)) bool {
 	if x == nil {
 		return false
 	}
-	m := letter.Of(&fw.Record, name)
-	d := letter.Bury(f.Clock().Wall, fw, &m, name, to.Key)
+	m := message.Of(&fw.Record, name)
+	d := message.Bury(f.Clock().Wall, fw, &m, name, to.Key)
 	queues, stores, missing := f.deadTargets(vhost, x, d)
 	if len(queues)+len(stores) == 0 || missing && !asked {
 		return false
 	}
 	r := core.Record{Stamp: -1, Key: fw.Record.Key, Value: m.Body, Priority: fw.Record.Priority,
-		Headers: letter.Headers(letter.Forwarded, []byte(to.Exchange), d.Key, d.Props)}
+		Headers: message.Headers(message.Forwarded, []byte(to.Exchange), d.Key, d.Props)}
 	p := &posting{now: f.Clock().Wall, done: done}
 	for _, q := range queues {
 		p.add(q, r)
@@ -92,7 +93,7 @@ func (f *Router) Refused(q *topology.Queue, r core.Record, err error) {
 // posting waits until all queues have a dead letter.
 type posting struct {
 	now  core.Stamp
-	to   *tally.Tally
+	to   *counters.Tally
 	as   []core.Append
 	mu   sync.Mutex // guards all below: answers may come from several loops
 	left int
@@ -104,7 +105,7 @@ type posting struct {
 
 func (p *posting) add(q *topology.Queue, r core.Record) {
 	if q.Shared != nil {
-		r = plain.Keyed(r)
+		r = convert.Keyed(r)
 	}
 	p.as = append(p.as, core.Append{Stream: q.Stream.ID, Ack: core.AckCommit,
 		Records: []core.Record{q.Dated(r, p.now)}, To: p, Token: uint64(len(p.as))})
@@ -124,7 +125,7 @@ func atLimit(err error) bool {
 
 func (p *posting) Appended(token uint64, _ core.Appended, err error) {
 	if a := &p.as[token]; err == nil {
-		p.to.In(a.Stream, tally.AMQP, 1, len(a.Records[0].Value))
+		p.to.In(a.Stream, counters.AMQP, 1, len(a.Records[0].Value))
 	}
 	p.mu.Lock()
 	if err != nil && core.KindOf(err) != core.NotExist && !(p.drops && atLimit(err)) {
@@ -140,7 +141,7 @@ func (p *posting) Appended(token uint64, _ core.Appended, err error) {
 
 // deadTargets gives where a dead letter goes, without the queues that it would come
 // round to for ever: a queue that it died in before, with no rejection since.
-func (f *Router) deadTargets(vhost string, x *topology.Exchange, d *letter.Buried) (
+func (f *Router) deadTargets(vhost string, x *topology.Exchange, d *message.Buried) (
 	queues, stores []*topology.Queue, missing bool,
 ) {
 	var s topology.Resolver

@@ -2,12 +2,12 @@ package amqp
 
 import (
 	"trine/internal/core"
-	"trine/internal/front/amqp/access"
-	"trine/internal/front/amqp/declare"
-	"trine/internal/front/amqp/letter"
-	"trine/internal/front/amqp/topology"
-	"trine/internal/front/amqp/wire"
-	"trine/internal/front/gate"
+	"trine/internal/front/auth"
+	"trine/internal/protocol/amqp/acl"
+	"trine/internal/protocol/amqp/declare"
+	"trine/internal/protocol/amqp/message"
+	"trine/internal/protocol/amqp/topology"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // getterKey names the attachment that a channel's basic.get uses for a queue. It
@@ -22,7 +22,7 @@ func (ch *channel) get(m *wire.BasicGet) error {
 	if err != nil {
 		return err
 	}
-	if err := ch.c.rights.May(access.Read, gate.Queue, name); err != nil {
+	if err := ch.c.rights.May(acl.Read, auth.Queue, name); err != nil {
 		return err
 	}
 	return ch.withQueue(m.ID(), name, func(q *queue) error {
@@ -96,7 +96,7 @@ func (ch *channel) got(cs *consumer, ready int64) {
 	}
 	l := cs.waiting[0]
 	cs.waiting = nil
-	m := letter.Of(&l.Record, cs.queue.Name)
+	m := message.Of(&l.Record, cs.queue.Name)
 	ch.countDelivery(cs, topology.Got, len(m.Body), l.Again)
 	ch.lastTag++
 	if !cs.noAck {

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"trine/internal/front/amqp/wire"
-	"trine/internal/seamtest"
+	"trine/internal/front/fronttest"
+	"trine/internal/protocol/amqp/wire"
 )
 
 func TestOnlyAClientsOwnErrorIsCalledItsError(t *testing.T) {
@@ -32,7 +32,7 @@ func TestOnlyAClientsOwnErrorIsCalledItsError(t *testing.T) {
 			func(_ *Front, h *hand) { h.feed([]byte{9, 0, 0, 0, 0, 0, 0, 9}) }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			b := seamtest.New()
+			b := fronttest.New()
 			defer b.Close()
 			var log bytes.Buffer
 			f := New(b, Options{Rand: strings.NewReader(strings.Repeat("0123456789", 100)),

@@ -7,8 +7,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/amqp/access"
-	"trine/internal/front/amqp/wire"
+	"trine/internal/protocol/amqp/acl"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // start proposes what is spoken here.
@@ -28,7 +28,7 @@ func (c *conn) start() {
 		PutString("product", "RabbitMQ").
 		PutString("version", c.f.o.Version)
 	c.send(0, &wire.ConnectionStart{VersionMajor: 0, VersionMinor: 9, ServerProperties: props,
-		Mechanisms: []byte(access.Mechanisms(c.w.Info().TLS, c.f.o.LoginFrom)), Locales: []byte("en_US")})
+		Mechanisms: []byte(acl.Mechanisms(c.w.Info().TLS, c.f.o.LoginFrom)), Locales: []byte("en_US")})
 }
 
 // startOk checks who the client is.
@@ -59,7 +59,7 @@ func (c *conn) startOk(m *wire.ConnectionStartOk) error {
 			return err
 		}
 		c.f.log.Info("login refused", "front", "amqp", "client", c.w.Info().Remote, "err", err)
-		front.RefuseLogin(c.w, access.Named(string(c.mechanism), response), err)
+		front.RefuseLogin(c.w, acl.Named(string(c.mechanism), response), err)
 		return wire.Errorf(wire.AccessRefused, "Login was refused using authentication mechanism %s. "+
 			"For details see the broker logfile.", c.mechanism)
 	})
@@ -68,7 +68,7 @@ func (c *conn) startOk(m *wire.ConnectionStartOk) error {
 
 // login lets a client in whose response is right.
 func (c *conn) login(response []byte) error {
-	user, err := access.Login(c.f.o.Gate, c.mechanism, response, c.w.Info(), c.f.o.LoginFrom)
+	user, err := acl.Login(c.f.o.Gate, c.mechanism, response, c.w.Info(), c.f.o.LoginFrom)
 	if err != nil {
 		return err
 	}

@@ -2,7 +2,7 @@ package amqp
 
 import (
 	"trine/internal/core"
-	"trine/internal/front/amqp/topology"
+	"trine/internal/protocol/amqp/topology"
 )
 
 // homeChanged looks after consumers of a queue whose stream changed: where its only

@@ -4,11 +4,11 @@ import (
 	"errors"
 	"fmt"
 
-	"trine/internal/front/amqp/access"
-	"trine/internal/front/amqp/tally"
-	"trine/internal/front/amqp/topology"
-	"trine/internal/front/amqp/wire"
-	"trine/internal/front/gate"
+	"trine/internal/protocol/amqp/acl"
+
+	"trine/internal/front/auth"
+	"trine/internal/protocol/amqp/topology"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // hostsGone closes the connections to virtual hosts that went. Who was asked to remove one
@@ -51,7 +51,7 @@ func (f *Front) rightsChanged() {
 		for seen := int64(-1); !f.rights.CompareAndSwap(seen, 0); {
 			seen = f.rights.Load()
 			f.endConsumers(func(cs *consumer) bool {
-				err := cs.ch.c.rights.May(access.Read, gate.Queue, cs.queue.Name)
+				err := cs.ch.c.rights.May(acl.Read, auth.Queue, cs.queue.Name)
 				var e *wire.Error
 				return cs.getting == nil && errors.As(err, &e) && e.Code == wire.AccessRefused
 			})
@@ -85,10 +85,10 @@ func (c *conn) enter(vhost string) error {
 	}
 	ofHost, ofUser := v.Limit(vhost, topology.ConnectionsMax), c.f.userLimit(c.user, topology.ConnectionsMax)
 	switch c.f.tally.Enter(vhost, c.user, ofHost, ofUser) {
-	case tally.HostFull:
+	case HostFull:
 		return refuse("access to vhost '%s' refused for user '%s': connection limit (%d) is reached",
 			vhost, c.user, ofHost)
-	case tally.UserFull:
+	case UserFull:
 		return refuse("connection refused for user '%s': user connection limit (%d) is reached",
 			c.user, ofUser)
 	}
@@ -100,7 +100,7 @@ func (c *conn) enter(vhost string) error {
 // inHost gives the connection its user's rights in a virtual host.
 func (c *conn) inHost(vhost string) {
 	c.vhost = vhost
-	c.rights = access.Rights{Gate: c.f.o.Gate, User: c.user, VHost: vhost, Addr: gate.Addr(c.w.Info())}
+	c.rights = acl.Rights{Gate: c.f.o.Gate, User: c.user, VHost: vhost, Addr: auth.Addr(c.w.Info())}
 }
 
 // countOut takes the connection out of the node's tally, before its client may know that
@@ -124,8 +124,8 @@ func (f *Front) userLimit(user, name string) int {
 
 // publishTally tells the other nodes what this one counted, where that has changed.
 func (f *Front) publishTally() {
-	f.tally.Tell(f.core, tally.Limits{
+	f.tally.Tell(f.core, ConnLimits{
 		Host:     func(h string) bool { return f.view.Limit(h, topology.ConnectionsMax) >= 0 },
-		User:     func(u string) bool { return f.userLimit(u, gate.ConnectionsMax) >= 0 },
-		Channels: func(u string) bool { return f.userLimit(u, gate.ChannelsMax) >= 0 }})
+		User:     func(u string) bool { return f.userLimit(u, auth.ConnectionsMax) >= 0 },
+		Channels: func(u string) bool { return f.userLimit(u, auth.ChannelsMax) >= 0 }})
 }

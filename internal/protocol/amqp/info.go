@@ -9,16 +9,16 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/amqp/access"
-	"trine/internal/front/amqp/listed"
-	"trine/internal/front/amqp/topology"
+	"trine/internal/protocol/amqp/acl"
+
+	"trine/internal/protocol/amqp/topology"
 )
 
 // Core is the seam that the front end stands on.
 func (f *Front) Core() front.Core { return f.core }
 
 // Gate is who lets users in.
-func (f *Front) Gate() access.Gate { return f.o.Gate }
+func (f *Front) Gate() acl.Gate { return f.o.Gate }
 
 // Version is RabbitMQ's, as clients are told.
 func (f *Front) Version() string { return f.o.Version }
@@ -44,8 +44,8 @@ func (f *Front) ClusterName() string {
 func (f *Front) View() *topology.View { return f.view }
 
 // Connections gives this node's open connections by name.
-func (f *Front) Connections() []listed.Connection {
-	var all []listed.Connection
+func (f *Front) Connections() []ConnectionInfo {
+	var all []ConnectionInfo
 	for _, c := range f.openConns() {
 		c.w.Lock()
 		if c.stage == running {
@@ -53,7 +53,7 @@ func (f *Front) Connections() []listed.Connection {
 		}
 		c.w.Unlock()
 	}
-	slices.SortFunc(all, func(a, b listed.Connection) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(all, func(a, b ConnectionInfo) int { return cmp.Compare(a.Name, b.Name) })
 	return all
 }
 
@@ -79,11 +79,11 @@ func (c *conn) name() string {
 	return fmt.Sprintf("%s -> %s", i.Remote, i.Local)
 }
 
-func (c *conn) info() listed.Connection {
-	host, port := listed.HostPort(c.w.Info().Local)
-	peer, peerPort := listed.HostPort(c.w.Info().Remote)
+func (c *conn) info() ConnectionInfo {
+	host, port := HostPort(c.w.Info().Local)
+	peer, peerPort := HostPort(c.w.Info().Remote)
 	received, sent := c.traffic()
-	return listed.Connection{Name: c.name(), ID: c.w.Info().ID, Host: host, Port: port, PeerHost: peer,
+	return ConnectionInfo{Name: c.name(), ID: c.w.Info().ID, Host: host, Port: port, PeerHost: peer,
 		PeerPort: peerPort, Mechanism: c.mechanism, User: c.user, VHost: c.vhost, Client: c.w.Info().Remote.String(),
 		Properties: topology.TableInfo(c.properties), Channels: len(c.channels), ChannelMax: c.chanMax,
 		FrameMax: c.frameMax, HeartbeatS: int(c.heartbeat / core.Second), State: c.state(),
@@ -181,7 +181,7 @@ func (f *Front) Enter(w front.Wire, user, vhost string) front.Conn {
 	c.stage, c.user = running, user
 	c.inHost(vhost)
 	if user == "" {
-		c.rights.Gate = access.Guest{}
+		c.rights.Gate = acl.Guest{}
 	}
 	c.frameMax, c.chanMax, c.since = f.o.FrameMax, 1, f.o.Clock().Wall
 	c.channels[1] = &channel{c: c, id: 1, consumers: map[string]*consumer{}}

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp/topology"
-	"trine/internal/front/amqp/wire"
+	"trine/internal/protocol/amqp/topology"
+	"trine/internal/protocol/amqp/wire"
 )
 
 var declareMine = wire.AppendMethod(nil, 1, &wire.QueueDeclare{Queue: "mine", Exclusive: true})

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"trine/internal/front/amqp/topology"
-	"trine/internal/front/amqp/wire"
+	"trine/internal/protocol/amqp/topology"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // client is a hand that has said hello.

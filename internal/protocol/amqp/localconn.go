@@ -1,8 +1,4 @@
-// Package direct is a connection without a socket: how the HTTP API does what AMQP's
-// methods do, with their checks and their replies.
-//
-//	caller ──▶ Feed ──▶ front.Conn ──▶ Out ──▶ frames ──▶ caller
-package direct
+package amqp
 
 import (
 	"context"
@@ -10,13 +6,18 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/amqp"
-	"trine/internal/front/amqp/wire"
+
+	"trine/internal/protocol/amqp/wire"
 )
+
+// This file is a connection without a socket: how the HTTP API does what AMQP's
+// methods do, with their checks and their replies.
+//
+//	caller ──▶ Feed ──▶ front.Conn ──▶ Out ──▶ frames ──▶ caller
 
 // Conn is one connection in a virtual host. It has one channel, is listed nowhere, and
 // is used by one goroutine at a time.
-type Conn struct {
+type LocalConn struct {
 	c        front.Conn
 	wire     *front.Socketless
 	frameMax int
@@ -37,20 +38,20 @@ var open atomic.Uint64
 
 // Open makes a connection for a user who was let in already, in a virtual host that
 // he may enter.
-func Open(f *amqp.Front, user, vhost string, client front.Info) *Conn {
-	d := &Conn{frameMax: f.FrameMax()}
-	client.ID = amqp.DirectSpace | open.Add(1)
+func OpenLocal(f *Front, user, vhost string, client front.Info) *LocalConn {
+	d := &LocalConn{frameMax: f.FrameMax()}
+	client.ID = DirectSpace | open.Add(1)
 	d.wire = front.NewSocketless(client, f.Clock())
 	d.c = f.Enter(d.wire, user, vhost)
 	return d
 }
 
 // Close puts in order what the connection leaves: what it holds goes back.
-func (d *Conn) Close() { d.wire.Close(d.c) }
+func (d *LocalConn) Close() { d.wire.Close(d.c) }
 
 // Call sends a method and waits for its answer. Where the broker closes the channel
 // or the connection the error is its *wire.Error.
-func (d *Conn) Call(ctx context.Context, m wire.Method) (wire.Method, error) {
+func (d *LocalConn) Call(ctx context.Context, m wire.Method) (wire.Method, error) {
 	r, err := d.await(ctx, wire.AppendMethod(nil, 1, m))
 	if err != nil {
 		return nil, err
@@ -60,7 +61,7 @@ func (d *Conn) Call(ctx context.Context, m wire.Method) (wire.Method, error) {
 
 // Publish sends one message and waits until it is confirmed. routed is false where
 // no queue was found for it; the error is Refused where a queue refused it.
-func (d *Conn) Publish(ctx context.Context, exchange, key string, props wire.Properties,
+func (d *LocalConn) Publish(ctx context.Context, exchange, key string, props wire.Properties,
 	body []byte) (routed bool, err error) {
 	if _, err := d.Call(ctx, &wire.ConfirmSelect{}); err != nil {
 		return false, err
@@ -85,7 +86,7 @@ func (d *Conn) Publish(ctx context.Context, exchange, key string, props wire.Pro
 }
 
 // Message is one message taken out of a queue.
-type Message struct {
+type LocalMessage struct {
 	Exchange, Key string
 	Tag           uint64
 	Redelivered   bool
@@ -95,7 +96,7 @@ type Message struct {
 }
 
 // Get takes one message, or none.
-func (d *Conn) Get(ctx context.Context, queue string, noAck bool) (*Message, error) {
+func (d *LocalConn) Get(ctx context.Context, queue string, noAck bool) (*LocalMessage, error) {
 	r, err := d.await(ctx, wire.AppendMethod(nil, 1, &wire.BasicGet{Queue: queue, NoAck: noAck}))
 	if err != nil {
 		return nil, err
@@ -104,12 +105,12 @@ func (d *Conn) Get(ctx context.Context, queue string, noAck bool) (*Message, err
 	if !got {
 		return nil, nil
 	}
-	return &Message{Exchange: string(ok.Exchange), Key: string(ok.RoutingKey), Tag: ok.DeliveryTag,
+	return &LocalMessage{Exchange: string(ok.Exchange), Key: string(ok.RoutingKey), Tag: ok.DeliveryTag,
 		Redelivered: ok.Redelivered, Ready: int(ok.Messages), Properties: r.props, Body: r.body}, nil
 }
 
 // Reject gives up a message of a queue, or gives it back, and waits until that is so.
-func (d *Conn) Reject(ctx context.Context, queue string, tag uint64, requeue bool) error {
+func (d *LocalConn) Reject(ctx context.Context, queue string, tag uint64, requeue bool) error {
 	b := wire.AppendMethod(nil, 1, &wire.BasicReject{DeliveryTag: tag, Requeue: requeue})
 	// The answer to a declaration counts what is there after all that was settled.
 	_, err := d.await(ctx, wire.AppendMethod(b, 1, &wire.QueueDeclare{Queue: queue, Passive: true}))
@@ -117,7 +118,7 @@ func (d *Conn) Reject(ctx context.Context, queue string, tag uint64, requeue boo
 }
 
 // await sends bytes and waits for the next method.
-func (d *Conn) await(ctx context.Context, b []byte) (reply, error) {
+func (d *LocalConn) await(ctx context.Context, b []byte) (reply, error) {
 	d.wire.Feed(d.c, b)
 	for {
 		for len(d.replies) > 0 && d.replies[0].whole() {
@@ -153,7 +154,7 @@ func (r *reply) whole() bool {
 }
 
 // take waits until the connection says something, and reads it.
-func (d *Conn) take(ctx context.Context) (err error) {
+func (d *LocalConn) take(ctx context.Context) (err error) {
 	if d.in, err = d.wire.Await(ctx, d.c, d.in); err != nil {
 		return err
 	}
@@ -170,7 +171,7 @@ func (d *Conn) take(ctx context.Context) (err error) {
 }
 
 // frame takes one frame of the connection's.
-func (d *Conn) frame(f wire.Frame) error {
+func (d *LocalConn) frame(f wire.Frame) error {
 	switch f.Type {
 	case wire.FrameMethod:
 		m, err := wire.ParseMethod(append([]byte(nil), f.Payload...))

@@ -1,11 +1,11 @@
-package direct
+package amqp
 
 import (
 	"context"
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp/wire"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // How many messages Move has in hands at once: at first, and then as many as make up moveBytes.
@@ -18,7 +18,7 @@ const (
 // Move takes up to most messages out of a queue, publishes each to another one, and acknowledges it once
 // that is confirmed: what is interrupted in between is in both. It counts those that it moved, and begins
 // with no others after until. What the other queue refuses stays, and is the error.
-func (d *Conn) Move(ctx context.Context, from, to string, most int, until time.Time) (moved int, err error) {
+func (d *LocalConn) Move(ctx context.Context, from, to string, most int, until time.Time) (moved int, err error) {
 	if _, err := d.Call(ctx, &wire.ConfirmSelect{}); err != nil {
 		return 0, err
 	}
@@ -50,7 +50,7 @@ func (d *Conn) Move(ctx context.Context, from, to string, most int, until time.T
 }
 
 // gets takes so many messages, or as many as there are, and acknowledges none.
-func (d *Conn) gets(ctx context.Context, queue string, n int) (ms []Message, err error) {
+func (d *LocalConn) gets(ctx context.Context, queue string, n int) (ms []LocalMessage, err error) {
 	var ask []byte
 	for range n {
 		ask = append(ask, wire.AppendMethod(nil, 1, &wire.BasicGet{Queue: queue})...)
@@ -62,14 +62,14 @@ func (d *Conn) gets(ctx context.Context, queue string, n int) (ms []Message, err
 		}
 		ask = nil
 		if ok, got := r.method.(*wire.BasicGetOk); got {
-			ms = append(ms, Message{Tag: ok.DeliveryTag, Properties: r.props, Body: r.body})
+			ms = append(ms, LocalMessage{Tag: ok.DeliveryTag, Properties: r.props, Body: r.body})
 		}
 	}
 	return ms, nil
 }
 
 // pass publishes messages to a queue, after so many others, and says which of them it took.
-func (d *Conn) pass(ctx context.Context, to string, ms []Message, after uint64) ([]bool, error) {
+func (d *LocalConn) pass(ctx context.Context, to string, ms []LocalMessage, after uint64) ([]bool, error) {
 	var b []byte
 	for i := range ms {
 		b = append(b, wire.AppendMethod(nil, 1, &wire.BasicPublish{RoutingKey: []byte(to), Mandatory: true})...)
@@ -107,7 +107,7 @@ func (d *Conn) pass(ctx context.Context, to string, ms []Message, after uint64) 
 }
 
 // settle acknowledges what was taken elsewhere, and counts it; the rest goes back. It waits until that is so.
-func (d *Conn) settle(ctx context.Context, queue string, ms []Message, took []bool) (done int, err error) {
+func (d *LocalConn) settle(ctx context.Context, queue string, ms []LocalMessage, took []bool) (done int, err error) {
 	var b []byte
 	for i := range ms {
 		if took[i] {

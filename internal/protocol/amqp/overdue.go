@@ -2,7 +2,7 @@ package amqp
 
 import (
 	"trine/internal/core"
-	"trine/internal/front/amqp/wire"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // ackTimeout is how long a message may be with a client that does not acknowledge it,

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"trine/internal/front/amqp/wire"
+	"trine/internal/protocol/amqp/wire"
 )
 
 func TestAMessageIsNotLeftWithAClientForEver(t *testing.T) {

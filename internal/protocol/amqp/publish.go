@@ -6,10 +6,10 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp/declare"
-	"trine/internal/front/amqp/letter"
-	"trine/internal/front/amqp/wire"
-	"trine/internal/front/plain"
+	"trine/internal/front/interop/convert"
+	"trine/internal/protocol/amqp/declare"
+	"trine/internal/protocol/amqp/message"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // content is a message that is arriving: method, header, body frames.
@@ -206,7 +206,7 @@ func (ch *channel) checkProperties() error {
 			"user_id property set to '%s' but authenticated user was '%s'", f.UserID, ch.c.user)
 	}
 	if f.Flags&wire.HasExpiration != 0 {
-		if _, err := letter.Expiration(f.Expiration); err != nil {
+		if _, err := message.Expiration(f.Expiration); err != nil {
 			return err
 		}
 	}
@@ -289,7 +289,7 @@ func (ch *channel) append(p *publication, q *queue, r core.Record) {
 		return
 	}
 	if q.Shared != nil {
-		r = plain.Keyed(r)
+		r = convert.Keyed(r)
 	}
 	r = q.Dated(r, p.now.Wall)
 	g := ch.c.append(q, r, ch.mode != transactional && (p.seq == 0 || ch.confirms.Others(p.seq)))
@@ -309,7 +309,7 @@ func (ch *channel) keepPublication(p *publication) *publication {
 
 // record makes the record that all its queues share.
 func (ch *channel) record(p *publication) core.Record {
-	return ch.c.slab.Record(p.now.Wall, p.exchange, p.key, letter.WithoutBCC(p.props, p.fields), p.fields, p.body)
+	return ch.c.slab.Record(p.now.Wall, p.exchange, p.key, message.WithoutBCC(p.props, p.fields), p.fields, p.body)
 }
 
 // giveBack returns an unroutable message.

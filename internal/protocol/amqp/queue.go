@@ -7,12 +7,12 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp/access"
-	"trine/internal/front/amqp/declare"
-	"trine/internal/front/amqp/reading"
-	"trine/internal/front/amqp/topology"
-	"trine/internal/front/amqp/wire"
-	"trine/internal/front/gate"
+	"trine/internal/protocol/amqp/acl"
+	"trine/internal/protocol/amqp/declare"
+
+	"trine/internal/front/auth"
+	"trine/internal/protocol/amqp/topology"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // queueName gives what a method's queue field means.
@@ -100,7 +100,7 @@ func (ch *channel) queueDeclare(m *wire.QueueDeclare) error {
 		if err != nil {
 			return err
 		}
-		if err := ch.c.rights.MayKnow(gate.Queue, name); err != nil {
+		if err := ch.c.rights.MayKnow(auth.Queue, name); err != nil {
 			return err
 		}
 		return ch.withQueue(m.ID(), name, func(q *queue) error { return ch.declared(m, q, nil) })
@@ -119,13 +119,13 @@ func (ch *channel) queueDeclare(m *wire.QueueDeclare) error {
 	} else if err := declare.Reserved("queue", name); err != nil {
 		return err
 	}
-	if err := ch.c.rights.May(access.Configure, gate.Queue, name); err != nil {
+	if err := ch.c.rights.May(acl.Configure, auth.Queue, name); err != nil {
 		return err
 	}
 	if q := ch.c.f.view.Queue(ch.c.vhost, name); q != nil {
 		return ch.redeclared(m, q, kind)
 	}
-	if err := ch.c.mayFeed(gate.Queue, name, m.Arguments, "x-dead-letter-exchange"); err != nil {
+	if err := ch.c.mayFeed(auth.Queue, name, m.Arguments, "x-dead-letter-exchange"); err != nil {
 		return err
 	}
 	max := ch.c.f.view.Limit(ch.c.vhost, topology.QueuesMax)
@@ -196,7 +196,7 @@ func (ch *channel) inspect(id wire.ID, q *queue, gone func() error, then func(co
 		resume := ch.await(id)
 		ch.inspected = q
 		if q.Kind == streamed {
-			reading.Length(ch.c.f.core.Log(), q.Stream.ID, func(n int64, err error) {
+			streamLength(ch.c.f.core.Log(), q.Stream.ID, func(n int64, err error) {
 				resume(func() error {
 					if err != nil {
 						return ch.c.queueTrouble(q, err)
@@ -300,7 +300,7 @@ func (ch *channel) queuePurge(m *wire.QueuePurge) error {
 	if err != nil {
 		return err
 	}
-	if err := ch.c.rights.May(access.Read, gate.Queue, name); err != nil {
+	if err := ch.c.rights.May(acl.Read, auth.Queue, name); err != nil {
 		return err
 	}
 	return ch.withQueue(m.ID(), name, func(q *queue) error {
@@ -331,7 +331,7 @@ func (ch *channel) queueDelete(m *wire.QueueDelete) error {
 	if err != nil {
 		return err
 	}
-	if err := c.rights.May(access.Configure, gate.Queue, name); err != nil {
+	if err := c.rights.May(acl.Configure, auth.Queue, name); err != nil {
 		return err
 	}
 	q := c.f.view.Queue(c.vhost, name)

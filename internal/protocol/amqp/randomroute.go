@@ -1,4 +1,4 @@
-package onward
+package amqp
 
 import (
 	"encoding/binary"
@@ -6,7 +6,7 @@ import (
 	"io"
 	"sync/atomic"
 
-	"trine/internal/front/amqp/route"
+	"trine/internal/protocol/amqp/route"
 )
 
 // Draws gives random numbers to exchanges that route by chance: as many sequences as

@@ -1,12 +1,12 @@
-package onward
+package amqp
 
 import (
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/amqp/letter"
-	"trine/internal/front/amqp/route"
-	"trine/internal/front/amqp/topology"
-	"trine/internal/front/amqp/wire"
+	"trine/internal/protocol/amqp/message"
+	"trine/internal/protocol/amqp/route"
+	"trine/internal/protocol/amqp/topology"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // historyBytes is how much of a history is read at a time.
@@ -89,21 +89,21 @@ func (h *historian) read(from core.Offset) {
 
 // deliver appends what was read, in order.
 func (h *historian) deliver() {
-	now, s := h.f.Clock().Wall, &letter.Slab{}
+	now, s := h.f.Clock().Wall, &message.Slab{}
 	p := &posting{now: now, drops: true, done: h.done}
 	for i := range h.all {
-		m := letter.Of(&h.all[i], h.store.Name)
+		m := message.Of(&h.all[i], h.store.Name)
 		var f wire.Fields
 		if _, err := f.Read(m.Props); err != nil {
 			continue
 		}
 		queues := []*topology.Queue{h.queue}
 		if h.to != nil {
-			more, _ := letter.Copies(f.Headers)
+			more, _ := message.Copies(f.Headers)
 			queues = h.f.View.Resolve(h.vhost, h.to, &route.Message{Key: m.Key, More: more, Fields: &f,
 				Draw: h.f.Draws.Next()}, &topology.Resolver{}).Queues
 		}
-		r := s.Record(now, m.Exchange, m.Key, letter.WithoutBCC(m.Props, &f), &f, m.Body)
+		r := s.Record(now, m.Exchange, m.Key, message.WithoutBCC(m.Props, &f), &f, m.Body)
 		for _, q := range queues {
 			p.add(q, r)
 		}

@@ -5,8 +5,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/amqp/wire"
-	"trine/internal/front/gate"
+	"trine/internal/front/auth"
+	"trine/internal/protocol/amqp/wire"
 )
 
 var _ front.Redirectable = (*conn)(nil)
@@ -59,7 +59,7 @@ func (c *conn) refuseReturning(vhost string) error {
 func (c *conn) clientKey(vhost string) string {
 	product, _ := c.properties.Get("product")
 	name, _ := c.properties.Get("connection_name")
-	return fmt.Sprintf("%s %q %q %q %q", gate.Addr(c.w.Info()), c.user, vhost, product.Raw, name.Raw)
+	return fmt.Sprintf("%s %q %q %q %q", auth.Addr(c.w.Info()), c.user, vhost, product.Raw, name.Raw)
 }
 
 // publishesTo records a queue that depends on other nodes: see redirectsIdle.

@@ -10,13 +10,13 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/amqp/wire"
-	"trine/internal/seamtest"
+	"trine/internal/front/fronttest"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // threeNodes returns the front end of node 1, with a classic and a quorum queue that it leads.
-func threeNodes(t *testing.T) (*Front, *seamtest.Broker) {
-	b := seamtest.New(seamtest.Nodes(3))
+func threeNodes(t *testing.T) (*Front, *fronttest.Broker) {
+	b := fronttest.New(fronttest.Nodes(3))
 	t.Cleanup(b.Close)
 	f := New(b, Options{Clock: b.Now, Log: slog.New(slog.DiscardHandler)})
 	b.Idle()
@@ -28,7 +28,7 @@ func threeNodes(t *testing.T) (*Front, *seamtest.Broker) {
 	return f, b
 }
 
-func connect(f *Front, b *seamtest.Broker) *hand {
+func connect(f *Front, b *fronttest.Broker) *hand {
 	h := &hand{b: b, id: front.NextID()}
 	h.conn = f.Open(h)
 	h.feed(hello())

@@ -4,9 +4,9 @@ import (
 	"encoding/json"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp/declare"
-	"trine/internal/front/amqp/topology"
-	"trine/internal/front/amqp/wire"
+	"trine/internal/protocol/amqp/declare"
+	"trine/internal/protocol/amqp/topology"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // replyQueue is the pseudo-queue of direct reply-to. Who consumes from it gets a

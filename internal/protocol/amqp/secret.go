@@ -2,7 +2,7 @@ package amqp
 
 import (
 	"trine/internal/front"
-	"trine/internal/front/amqp/wire"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // updateSecret answers connection.update-secret. The only secrets that Trine knows are passwords, so the new

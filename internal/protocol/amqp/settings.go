@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp/wire"
-	"trine/internal/front/service"
+	"trine/internal/protocol"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // Bounds of settings.
@@ -99,7 +99,7 @@ func (o *Options) Set(name, value string) error {
 	}
 	if !ok {
 		accepted := slices.AppendSeq(slices.Collect(maps.Keys(settings)), maps.Keys(aliases))
-		return service.UnknownSetting(name, accepted, "docs/COMPATIBILITY.md#rabbitmq")
+		return protocol.UnknownSetting(name, accepted, "docs/COMPATIBILITY.md#rabbitmq")
 	}
 	if !s.set(o, strings.TrimSpace(value)) {
 		return fmt.Errorf("%s %q must be %s", name, value, s.says)

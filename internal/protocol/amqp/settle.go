@@ -2,13 +2,13 @@ package amqp
 
 import (
 	"trine/internal/core"
-	"trine/internal/front/amqp/receipt"
-	"trine/internal/front/amqp/topology"
-	"trine/internal/front/amqp/wire"
+
+	"trine/internal/protocol/amqp/topology"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // delivery is one message in the client's hands.
-type delivery = receipt.Delivery[consumer]
+type delivery = Delivery[consumer]
 
 func unknownTag(tag uint64) error {
 	return wire.Errorf(wire.PreconditionFailed, "unknown delivery tag %d", tag)

@@ -5,12 +5,12 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp/declare"
-	"trine/internal/front/amqp/letter"
-	"trine/internal/front/amqp/reading"
-	"trine/internal/front/amqp/topology"
-	"trine/internal/front/amqp/wire"
-	"trine/internal/front/plain"
+	"trine/internal/protocol/amqp/declare"
+	"trine/internal/protocol/amqp/message"
+
+	"trine/internal/front/interop/convert"
+	"trine/internal/protocol/amqp/topology"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // readRetry is how long a reader rests that was refused.
@@ -33,7 +33,7 @@ func (ch *channel) consumeStream(m *wire.BasicConsume, q *queue) error {
 	c.consumers[cs.id] = cs
 	c.readers = append(c.readers, cs)
 	resume := ch.await(m.ID())
-	cs.reader = reading.Seek(c.f.core.Log(), q, m.Arguments, c.w.Now().Wall, func(err error) {
+	cs.reader = seekStream(c.f.core.Log(), q, m.Arguments, c.w.Now().Wall, func(err error) {
 		resume(func() error {
 			if err != nil {
 				ch.drop(cs)
@@ -77,7 +77,7 @@ func (c *conn) readOn(cs *consumer) {
 	}
 	s := cs.queue.Stream
 	r.Read(c.f.core.Log(), s.ID, c.f.hosts(s.Name), func(a core.ReadAnswer) {
-		if plain.Weight(a.Batches) <= plain.InlineMax {
+		if convert.Weight(a.Batches) <= convert.InlineMax {
 			c.readBack(cs, r.Open(a))
 			return
 		}
@@ -99,7 +99,7 @@ func (f *Front) hosts(stream string) bool {
 }
 
 // readBack takes what a read gave.
-func (c *conn) readBack(cs *consumer, o reading.Opened) {
+func (c *conn) readBack(cs *consumer, o streamOpened) {
 	c.w.Lock()
 	defer c.w.Unlock()
 	c.now = c.w.Now().Mono
@@ -124,7 +124,7 @@ func (c *conn) readBack(cs *consumer, o reading.Opened) {
 }
 
 // deliverRead sends one message of a stream.
-func (ch *channel) deliverRead(cs *consumer, f *reading.Entry) {
+func (ch *channel) deliverRead(cs *consumer, f *streamEntry) {
 	c := ch.c
 	m := &f.Message
 	ch.countDelivery(cs, topology.Delivered, len(m.Body), false)
@@ -134,7 +134,7 @@ func (ch *channel) deliverRead(cs *consumer, f *reading.Entry) {
 	o := c.w.Out()
 	o.B = wire.AppendDeliver(o.B, ch.id, cs.tag, ch.lastTag, false, m.Exchange, m.Key)
 	offset := wire.Value{Type: wire.TypeInt64, Raw: binary.BigEndian.AppendUint64(nil, uint64(f.Offset))}
-	c.content(ch.id, letter.WithHeader(m.Props, "x-stream-offset", offset), m.Body)
+	c.content(ch.id, message.WithHeader(m.Props, "x-stream-offset", offset), m.Body)
 	if c.traced() {
 		ch.tapOut(*m, cs.queue.Name, false)
 	}

@@ -1,4 +1,18 @@
-// Package reading keeps a consumer's place in a stream. Nothing is lent: every consumer
+package amqp
+
+import (
+	"encoding/binary"
+
+	"trine/internal/core"
+	"trine/internal/core/record"
+	"trine/internal/front"
+	"trine/internal/front/interop/convert"
+	"trine/internal/protocol/amqp/message"
+	"trine/internal/protocol/amqp/topology"
+	"trine/internal/protocol/amqp/wire"
+)
+
+// This file keeps a consumer's place in a stream. Nothing is lent: every consumer
 // reads by itself, and may hold as many messages as its prefetch says.
 //
 //	seeking ──▶ idle ──▶ reading ──▶ delivering ─┐
@@ -7,36 +21,23 @@
 //
 // Its owner guards a Place, except while it is Busy: then nobody changes it, and Open may work
 // off what was read without keeping others waiting.
-package reading
-
-import (
-	"encoding/binary"
-
-	"trine/internal/core"
-	"trine/internal/core/record"
-	"trine/internal/front"
-	"trine/internal/front/amqp/letter"
-	"trine/internal/front/amqp/topology"
-	"trine/internal/front/amqp/wire"
-	"trine/internal/front/plain"
-)
 
 // Place is where a consumer is in its stream.
-type Place struct {
-	Busy  bool    // being sought, or read
-	Found []Entry // read and not delivered
+type streamCursor struct {
+	Busy  bool          // being sought, or read
+	Found []streamEntry // read and not delivered
 	queue string
 
-	at     core.Offset    // what is delivered next
-	from   core.Offset    // what lies below is passed over: it was asked for more than is there
-	whole  bool           // deliver from the beginning of the last batch with messages at or before at
-	filter *letter.Filter // nil: everything
+	at     core.Offset     // what is delivered next
+	from   core.Offset     // what lies below is passed over: it was asked for more than is there
+	whole  bool            // deliver from the beginning of the last batch with messages at or before at
+	filter *message.Filter // nil: everything
 }
 
 // Entry is one message of a stream.
-type Entry struct {
+type streamEntry struct {
 	Offset core.Offset
-	letter.Message
+	message.Message
 }
 
 const (
@@ -50,8 +51,8 @@ const afterLast = core.Offset(-1)
 
 // Seek gives the place that a consumer's arguments ask for; done is called on the node's
 // loop, and the place is Busy until then.
-func Seek(l front.Log, q *topology.Queue, args wire.Table, now core.Stamp, done func(error)) *Place {
-	r := &Place{Busy: true, queue: q.Name, filter: letter.FilterOf(args)}
+func seekStream(l front.Log, q *topology.Queue, args wire.Table, now core.Stamp, done func(error)) *streamCursor {
+	r := &streamCursor{Busy: true, queue: q.Name, filter: message.FilterOf(args)}
 	find := func(f core.Find, then func(core.Offset)) {
 		f.Stream = q.Stream.ID
 		l.Find(f, func(at core.Found, err error) {
@@ -91,7 +92,7 @@ func Seek(l front.Log, q *topology.Queue, args wire.Table, now core.Stamp, done 
 }
 
 // Read asks for more, of this node's copy where it is near; Take wants the answer.
-func (r *Place) Read(l front.Log, s core.StreamID, near bool, done func(core.ReadAnswer)) {
+func (r *streamCursor) Read(l front.Log, s core.StreamID, near bool, done func(core.ReadAnswer)) {
 	r.Busy = true
 	if r.at == afterLast {
 		l.Find(core.Find{Stream: s, Kind: core.FindEnd}, func(end core.Found, err error) {
@@ -108,27 +109,27 @@ func (r *Place) Read(l front.Log, s core.StreamID, near bool, done func(core.Rea
 }
 
 // Opened is what is to be delivered of an answer.
-type Opened struct {
+type streamOpened struct {
 	Damaged bool // what was read is no batch
 
-	found []Entry
+	found []streamEntry
 	at    core.Offset
 	whole bool
 	err   error
 }
 
 // Last returns the last offset that was read. If Damaged is set, it lies in the damaged batch.
-func (o *Opened) Last() core.Offset { return o.at - 1 }
+func (o *streamOpened) Last() core.Offset { return o.at - 1 }
 
 // Open makes messages of an answer, as many as may be held at once.
-func (r *Place) Open(a core.ReadAnswer) (o Opened) {
+func (r *streamCursor) Open(a core.ReadAnswer) (o streamOpened) {
 	o.at, o.whole = r.at, r.whole
 	if core.KindOf(a.Err) == core.OutOfRange && o.at < a.Start {
 		o.at, o.whole = a.Start, false // the others are gone
 		return o
 	}
 	size := 0
-	aborted := plain.Aborted(a.Aborted)
+	aborted := convert.Aborted(a.Aborted)
 	for _, b := range a.Batches {
 		h, err := record.Parse(b)
 		if err != nil {
@@ -153,9 +154,9 @@ func (r *Place) Open(a core.ReadAnswer) (o Opened) {
 			if size >= openBytes {
 				return false
 			}
-			m := letter.In(&h, rec, r.queue)
+			m := message.In(&h, rec, r.queue)
 			if o.at = at + 1; r.filter.Takes(&m) {
-				o.found = append(o.found, Entry{at, m})
+				o.found = append(o.found, streamEntry{at, m})
 				size += len(m.Props) + len(m.Body)
 			}
 			return true
@@ -173,13 +174,13 @@ func (r *Place) Open(a core.ReadAnswer) (o Opened) {
 }
 
 // Take keeps what was opened. Its error is the answer's, or says that the stream cannot be read.
-func (r *Place) Take(o Opened) error {
+func (r *streamCursor) Take(o streamOpened) error {
 	r.Busy, r.Found, r.at, r.whole = false, o.found, o.at, o.whole
 	return o.err
 }
 
 // Length counts what a stream holds; done is called on the node's loop.
-func Length(l front.Log, s core.StreamID, done func(int64, error)) {
+func streamLength(l front.Log, s core.StreamID, done func(int64, error)) {
 	l.Find(core.Find{Stream: s, Kind: core.FindStart}, func(start core.Found, err error) {
 		if err != nil {
 			done(0, err)

@@ -1,4 +1,4 @@
-package reading
+package amqp
 
 import (
 	"fmt"
@@ -7,9 +7,9 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/front"
-	"trine/internal/front/amqp/topology"
-	"trine/internal/front/amqp/wire"
-	"trine/internal/seamtest"
+	"trine/internal/front/fronttest"
+	"trine/internal/protocol/amqp/topology"
+	"trine/internal/protocol/amqp/wire"
 )
 
 type outcome chan error
@@ -48,7 +48,7 @@ func TestConsumerStartsAtCommittedMessages(t *testing.T) {
 		{"pp", last, "[1]"}, {"tCtC", last, "[2]"}, {"tCtAtA", last, "[0]"}, {"ppt", last, "[1]"}, {"p__", last, "[0]"},
 		{"tA", last, "[]"}, {"tCtAp", at(1), "[4]"}, {"tCtAp", at(2), "[4]"},
 	} {
-		b := seamtest.New(seamtest.RealTime())
+		b := fronttest.New(fronttest.RealTime())
 		defer b.Close()
 		s, err := front.Await(t.Context(), func(done func(*core.Stream, error)) {
 			b.Streams().Define(core.Definition{Name: "kafka/t/0", Policy: core.Single(core.FlushLazy)}, done)
@@ -67,7 +67,7 @@ func TestConsumerStartsAtCommittedMessages(t *testing.T) {
 				producer++
 			}
 		}
-		p := Seek(b.Log(), &topology.Queue{Name: "t", Stream: s}, c.args, 1, func(err error) { told <- err })
+		p := seekStream(b.Log(), &topology.Queue{Name: "t", Stream: s}, c.args, 1, func(err error) { told <- err })
 		if err := <-told; err != nil {
 			t.Fatal(err)
 		}

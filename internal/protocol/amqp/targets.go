@@ -4,10 +4,10 @@ import (
 	"bytes"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp/letter"
-	"trine/internal/front/amqp/route"
-	"trine/internal/front/amqp/topology"
-	"trine/internal/front/amqp/wire"
+	"trine/internal/protocol/amqp/message"
+	"trine/internal/protocol/amqp/route"
+	"trine/internal/protocol/amqp/topology"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // routes are the answers that a channel keeps, by exchange and key, while the
@@ -30,7 +30,7 @@ func (ch *channel) targets(p *publication, x *exchange) (topology.Resolved, erro
 	*m = route.Message{Key: p.key, Fields: p.fields}
 	if p.fields.Flags&wire.HasHeaders != 0 {
 		var err error
-		if m.More, err = letter.Copies(p.fields.Headers); err != nil {
+		if m.More, err = message.Copies(p.fields.Headers); err != nil {
 			return topology.Resolved{}, err
 		}
 	}

@@ -1,10 +1,10 @@
 package amqp
 
 import (
-	"trine/internal/front/amqp/letter"
-	"trine/internal/front/amqp/route"
-	"trine/internal/front/amqp/topology"
-	"trine/internal/front/amqp/wire"
+	"trine/internal/protocol/amqp/message"
+	"trine/internal/protocol/amqp/route"
+	"trine/internal/protocol/amqp/topology"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // traceExchange is where a virtual host that is traced tells of each message that is
@@ -30,12 +30,12 @@ func (ch *channel) tapIn(p *publication, to []*queue) {
 	for _, q := range to {
 		queues = queues.PutString(q.Name)
 	}
-	m := letter.Message{Exchange: p.exchange, Key: p.key, Props: p.props, Body: p.body}
+	m := message.Message{Exchange: p.exchange, Key: p.key, Props: p.props, Body: p.body}
 	ch.tap(m, "publish."+string(p.exchange), nil, wire.Table(nil).PutArray("routed_queues", queues))
 }
 
 // tapOut tells of a message that is delivered.
-func (ch *channel) tapOut(m letter.Message, queue string, again bool) {
+func (ch *channel) tapOut(m message.Message, queue string, again bool) {
 	n := int32(0)
 	if again {
 		n = 1
@@ -43,7 +43,7 @@ func (ch *channel) tapOut(m letter.Message, queue string, again bool) {
 	ch.tap(m, "deliver."+queue, wire.Table(nil).PutInt32("redelivered", n), nil)
 }
 
-func (ch *channel) tap(m letter.Message, key string, before, after wire.Table) {
+func (ch *channel) tap(m message.Message, key string, before, after wire.Table) {
 	c := ch.c
 	x := c.f.view.Exchange(c.vhost, traceExchange)
 	if x == nil || string(m.Exchange) == traceExchange {
@@ -53,7 +53,7 @@ func (ch *channel) tap(m letter.Message, key string, before, after wire.Table) {
 	if len(to.Queues) == 0 {
 		return
 	}
-	t := append(letter.Describe(&m, topology.NodeName(c.f.view.Here)), before...)
+	t := append(message.Describe(&m, topology.NodeName(c.f.view.Here)), before...)
 	t = t.PutString("vhost", c.vhost).PutString("connection", c.name()).
 		PutInt32("channel", int32(ch.id)).PutString("user", c.user)
 	f := wire.Fields{Flags: wire.HasHeaders, Headers: append(t, after...)}

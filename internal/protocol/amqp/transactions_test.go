@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"trine/internal/front/amqp/wire"
+	"trine/internal/protocol/amqp/wire"
 )
 
 func TestAMessageOfATransactionLivesFromItsCommit(t *testing.T) {

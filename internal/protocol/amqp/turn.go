@@ -2,7 +2,7 @@ package amqp
 
 import (
 	"trine/internal/core"
-	"trine/internal/front/amqp/topology"
+	"trine/internal/protocol/amqp/topology"
 )
 
 // turn is what a connection has to hand to the core when it has worked off what

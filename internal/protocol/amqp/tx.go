@@ -2,8 +2,8 @@ package amqp
 
 import (
 	"trine/internal/core"
-	"trine/internal/front/amqp/declare"
-	"trine/internal/front/amqp/wire"
+	"trine/internal/protocol/amqp/declare"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // tx is what a transaction has gathered: nothing of it happens before its commit.

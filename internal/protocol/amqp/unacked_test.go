@@ -1,4 +1,4 @@
-package receipt
+package amqp
 
 import (
 	"slices"
@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp/wire"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // told reads confirms as (sequence, multiple, refused).
@@ -125,18 +125,18 @@ func TestOthersSaysWhetherThePublisherSendsOn(t *testing.T) {
 	}
 }
 
-type consumer struct{ name string }
+type receiptConsumer struct{ name string }
 
 // TestEveryDeliveryIsSettledOnce compares with a list that forgets nothing.
 func TestEveryDeliveryIsSettledOnce(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		var u Deliveries[consumer]
+		var u Deliveries[receiptConsumer]
 		var held []uint64
-		last, a, b := uint64(0), &consumer{"a"}, &consumer{"b"}
+		last, a, b := uint64(0), &receiptConsumer{"a"}, &receiptConsumer{"b"}
 		add := func() {
 			last++
 			held = append(held, last)
-			u.Add(Delivery[consumer]{Tag: last, By: rapid.SampledFrom([]*consumer{a, b}).Draw(t, "by"),
+			u.Add(Delivery[receiptConsumer]{Tag: last, By: rapid.SampledFrom([]*receiptConsumer{a, b}).Draw(t, "by"),
 				Offset: core.Offset(last)})
 		}
 		for range rapid.IntRange(1, 300).Draw(t, "steps") {
@@ -153,7 +153,7 @@ func TestEveryDeliveryIsSettledOnce(t *testing.T) {
 				}
 			}
 			got, more := []uint64{}, rapid.IntRange(0, 3).Draw(t, "more")
-			known := u.Settle(tag, multiple, last, func(d Delivery[consumer]) {
+			known := u.Settle(tag, multiple, last, func(d Delivery[receiptConsumer]) {
 				got = append(got, d.Tag)
 				if d.By == nil || d.Offset != core.Offset(d.Tag) {
 					t.Fatalf("%+v", d)

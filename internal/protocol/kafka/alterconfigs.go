@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front/kafka/settings"
+	"trine/internal/protocol/kafka/settings"
 )
 
 // alteration is a change of one resource's settings.

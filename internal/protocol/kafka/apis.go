@@ -3,8 +3,8 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"trine/internal/front/kafka/settings"
-	"trine/internal/front/kafka/shape"
+	"trine/internal/protocol/kafka/settings"
+	"trine/internal/protocol/kafka/wire"
 )
 
 // The keys that are named in code.
@@ -31,7 +31,7 @@ type api struct {
 func on[R kmsg.Request](handle func(c *Conn, r *request, q R)) func(*Conn, *request) error {
 	return func(c *Conn, r *request) error {
 		if r.flexible {
-			if err := shape.Check(r.key, r.version, r.body); err != nil {
+			if err := wire.CheckShape(r.key, r.version, r.body); err != nil {
 				return err
 			}
 		}

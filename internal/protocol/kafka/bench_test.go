@@ -7,14 +7,14 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/tally"
-	"trine/internal/seamtest"
+	"trine/internal/front/counters"
+	"trine/internal/front/fronttest"
 )
 
 // instant is a broker whose log answers when the benchmark says so: what is left
 // is the front end's own cost.
 type instant struct {
-	*seamtest.Broker
+	*fronttest.Broker
 	appends []core.Append
 	done    func([]core.ReadAnswer)
 	answer  []core.ReadAnswer
@@ -34,7 +34,7 @@ func (i *instant) Survey(core.SurveyAsk, func(core.Survey, error)) {}
 func (i *instant) Figures(func([]core.Figures))                    {}
 
 func benchConn(b *testing.B) (*instant, *testWire, *Conn) {
-	p := newPeer(b, Config{Traffic: tally.New()})
+	p := newPeer(b, Config{Traffic: counters.New()})
 	p.make("t", 1, nil)
 	i := &instant{Broker: p.b}
 	p.f.core = i

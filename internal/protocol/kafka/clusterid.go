@@ -1,4 +1,4 @@
-package ids
+package kafka
 
 import (
 	"encoding/base64"
@@ -10,7 +10,7 @@ import (
 const clusterKey = "kafka/cluster"
 
 // Cluster gives the cluster's id, nil while it has none. The first who asks draws it.
-func Cluster(c front.Cluster, draw func() [16]byte) *string {
+func ClusterID(c front.Cluster, draw func() [16]byte) *string {
 	if d, ok := c.Get(clusterKey); ok {
 		id := string(d.Value)
 		return &id

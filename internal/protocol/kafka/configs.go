@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front/kafka/login"
-	"trine/internal/front/kafka/settings"
+	"trine/internal/protocol/kafka/sasl"
+	"trine/internal/protocol/kafka/settings"
 )
 
 func (c *Conn) describeConfigs(r *request, q *kmsg.DescribeConfigsRequest) {
@@ -82,7 +82,7 @@ func (f *Front) started() map[string]string {
 	}
 	m[settings.AutoCreate] = strconv.FormatBool(f.cfg.AutoCreate)
 	m["process.roles"], m["log.dirs"] = "broker,controller", f.cfg.Dir
-	m["sasl.enabled.mechanisms"] = strings.Join(login.Mechanisms, ",")
+	m["sasl.enabled.mechanisms"] = strings.Join(sasl.Mechanisms, ",")
 	m["connections.max.reauth.ms"] = strconv.FormatInt(int64(f.cfg.LoginMax/core.Millisecond), 10)
 	m["log.retention.check.interval.ms"] = strconv.FormatInt(int64(f.cfg.RetentionEach/core.Millisecond), 10)
 	if f.cfg.Listeners != "" {

@@ -12,9 +12,9 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/kafka/login"
-	"trine/internal/front/kafka/wire"
-	"trine/internal/front/tally"
+	"trine/internal/front/counters"
+	"trine/internal/protocol/kafka/sasl"
+	"trine/internal/protocol/kafka/wire"
 )
 
 const (
@@ -63,7 +63,7 @@ type Conn struct {
 	software string
 	group    string // that it joined last
 	shares   bool   // it has fetched for a share group
-	session  *login.Session
+	session  *sasl.Session
 	failed   bool      // to log in, or came too soon: the connection is about to end
 	muted    core.Time // until when nothing more begins: the client has used too much
 }
@@ -100,7 +100,7 @@ type sharer interface {
 }
 
 func newConn(f *Front, w front.Wire) *Conn {
-	c := &Conn{f: f, w: w, session: login.NewSession(f.cfg.Gate, w.Info(), f.cfg.LoginMax)}
+	c := &Conn{f: f, w: w, session: sasl.NewSession(f.cfg.Gate, w.Info(), f.cfg.LoginMax)}
 	if a := w.Info().Local; a != nil {
 		if host, _, err := net.SplitHostPort(a.String()); err == nil {
 			c.host = host
@@ -306,7 +306,7 @@ func (r *request) send() {
 		r.key != keySASLAuthenticate
 	r.remember()
 	c.charge(r)
-	c.f.cfg.Traffic.Answered(tally.Kafka, int(r.key), c.w.Now().Mono-r.began, r.failed)
+	c.f.cfg.Traffic.Answered(counters.Kafka, int(r.key), c.w.Now().Mono-r.began, r.failed)
 	if r.silent {
 		return
 	}

@@ -18,8 +18,8 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/front"
-	"trine/internal/front/kafka/session"
-	"trine/internal/seamtest"
+	"trine/internal/front/fronttest"
+	"trine/internal/protocol/kafka/fetchsession"
 )
 
 // wire is a front.Wire without a socket.
@@ -30,7 +30,7 @@ type testWire struct {
 	gathered int
 	err      error
 	ended    bool
-	b        *seamtest.Broker
+	b        *fronttest.Broker
 	slow     core.Time // so much time passes from one look at the clock to the next
 	late     core.Time
 }
@@ -60,13 +60,13 @@ type peer struct {
 	w    *testWire
 	c    *Conn
 	f    *Front
-	b    *seamtest.Broker
+	b    *fronttest.Broker
 	corr int32
 	in   []byte
 }
 
 func newPeer(t testing.TB, cfg Config) *peer {
-	b := seamtest.New(seamtest.RealTime())
+	b := fronttest.New(fronttest.RealTime())
 	b.SetNodes([]core.NodeInfo{{Peer: b.Self(), Alive: true, Self: true, Leads: true,
 		Addresses: map[string]string{Name: "node:9092"}}})
 	cfg.Now = b.Now
@@ -400,7 +400,7 @@ func TestALengthIsNotBelievedBeforeTheBytesAreThere(t *testing.T) {
 // TestARequestNamesABoundedNumberOfPartitions: each takes many times its bytes while the
 // request runs.
 func TestARequestNamesABoundedNumberOfPartitions(t *testing.T) {
-	const most = session.RequestMax
+	const most = fetchsession.RequestMax
 	fetches := func(n int) kmsg.Request {
 		q := fetchFrom("t", [16]byte{}, 0, make([]int32, n)...)
 		q.MaxWaitMillis = 0

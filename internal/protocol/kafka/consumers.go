@@ -7,11 +7,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front/gate"
-	"trine/internal/front/kafka/assign"
-	"trine/internal/front/kafka/consumer"
-	"trine/internal/front/kafka/group"
-	"trine/internal/machine/host"
+	"trine/internal/front/auth"
+	"trine/internal/front/statemachine/host"
+	"trine/internal/protocol/kafka/group"
+	"trine/internal/protocol/kafka/group/assign"
+	"trine/internal/protocol/kafka/group/consumer"
 )
 
 // groupTopics is the topics as groups must know them, whose partitions the server assigns.
@@ -106,7 +106,7 @@ func (c *Conn) sees() func(topic string) bool {
 		return nil
 	}
 	who := c.asker()
-	return func(topic string) bool { return who.May(gate.Describe, gate.Queue, topic) }
+	return func(topic string) bool { return who.May(auth.Describe, auth.Queue, topic) }
 }
 
 func (c *Conn) describeConsumerGroups(r *request, q *kmsg.ConsumerGroupDescribeRequest) {

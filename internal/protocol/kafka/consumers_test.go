@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
-	"trine/internal/front/gate"
-	"trine/internal/front/kafka/group"
+	"trine/internal/front/auth"
+	"trine/internal/protocol/kafka/group"
 )
 
 // beat sends a heartbeat of the consumer protocol, again while the coordinator loads.
@@ -116,7 +116,7 @@ func TestAMemberThatWaitsForPartitionsAsksAgainSoon(t *testing.T) {
 
 // TestPatternsFindOnlyTopicsThatTheirUserMaySee also shows which rights a member needs.
 func TestPatternsFindOnlyTopicsThatTheirUserMaySee(t *testing.T) {
-	s := guardedServer(t, Config{}, gate.Options{})
+	s := guardedServer(t, Config{}, auth.Options{})
 	s.user(t, "ann", "secret")
 	s.topic(t, "open", 1, nil)
 	s.topic(t, "closed", 1, nil)

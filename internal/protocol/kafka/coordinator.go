@@ -7,15 +7,15 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/kafka/group"
-	"trine/internal/machine"
-	"trine/internal/machine/host"
+	"trine/internal/front/statemachine"
+	"trine/internal/front/statemachine/host"
+	"trine/internal/protocol/kafka/group"
 )
 
 // newGroups hosts the groups of the offsets topic's partitions that this node leads.
 func newGroups(f *Front) *host.Hosts {
 	return host.New(host.Config{Name: "groups", Log: func() front.Log { return f.core.Log() }, Self: f.self,
-		Machine: func(int32) machine.Machine { return group.New(f.groupRules()) },
+		Machine: func(int32) statemachine.Machine { return group.New(f.groupRules()) },
 		Refuse: func(question any, why error) any {
 			q, is := question.(group.Request)
 			if !is || core.KindOf(why) == core.NotBegun {
@@ -50,7 +50,7 @@ func coordinatorCode(why error) int16 {
 // groupsForget tells all groups that a topic was deleted.
 func (f *Front) groupsForget(topic string) {
 	for _, c := range f.groups.All() {
-		c.Tell(machine.Event{What: group.TopicGone(topic), Early: true})
+		c.Tell(statemachine.Event{What: group.TopicGone(topic), Early: true})
 	}
 }
 

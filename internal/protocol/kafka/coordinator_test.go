@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front/kafka/group"
+	"trine/internal/protocol/kafka/group"
 )
 
 // joined makes a group of one member that has not been assigned anything yet.

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front/kafka/settings"
+	"trine/internal/protocol/kafka/settings"
 )
 
 // describedMax is how many partitions one answer has at most.

@@ -8,8 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"trine/internal/front/kafka/quorum"
 )
 
 func TestTopicsAreDescribedAPageAtATime(t *testing.T) {
@@ -133,7 +131,7 @@ func TestTheQuorumIsTheCatalogs(t *testing.T) {
 	s := serve(t, Config{})
 	s.topic(t, "something", 1, nil)
 	r := kmsg.NewPtrDescribeQuorumRequest()
-	r.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: quorum.Topic,
+	r.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: quorumTopic,
 		Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}
 	a, err := r.RequestWith(within(t), s.client(t))
 	if err != nil || a.ErrorCode != 0 {

@@ -1,5 +1,4 @@
-// Package quorum says, in the protocol's words, how the nodes stand that vote about the catalog.
-package quorum
+package kafka
 
 import (
 	"encoding/binary"
@@ -10,11 +9,13 @@ import (
 	"trine/internal/core"
 )
 
+// This file says, in the protocol's words, how the nodes stand that vote about the catalog.
+
 // Topic is by which name clients ask about what the nodes agree on.
-const Topic = "__cluster_metadata"
+const quorumTopic = "__cluster_metadata"
 
 // Answer puts together what is known of the copies of the catalog.
-func Answer(a *kmsg.DescribeQuorumResponse, about *core.Survey, nodes []core.NodeInfo, now core.Stamp) {
+func quorumAnswer(a *kmsg.DescribeQuorumResponse, about *core.Survey, nodes []core.NodeInfo, now core.Stamp) {
 	p := kmsg.NewDescribeQuorumResponseTopicPartition()
 	p.LeaderEpoch, p.HighWatermark, p.LeaderID = int32(about.Epoch), int64(about.Held)+1, -1
 	for _, copy := range about.Copies {
@@ -44,7 +45,7 @@ func Answer(a *kmsg.DescribeQuorumResponse, about *core.Survey, nodes []core.Nod
 		return int(a.ReplicaID - b.ReplicaID)
 	})
 	t := kmsg.NewDescribeQuorumResponseTopic()
-	t.Topic, t.Partitions = Topic, []kmsg.DescribeQuorumResponseTopicPartition{p}
+	t.Topic, t.Partitions = quorumTopic, []kmsg.DescribeQuorumResponseTopicPartition{p}
 	a.Topics = append(a.Topics, t)
 }
 

@@ -7,15 +7,15 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/expose"
-	"trine/internal/front/share"
-	"trine/internal/front/survey"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/front/monitor"
+	"trine/internal/front/prom"
 )
 
 // Exporter shows topics and groups under the names that kafka_exporter has for them. As that does, each
 // node shows the whole cluster: boards made for it look at one target.
-func (f *Front) Exporter(cluster func() (*survey.Survey, error)) expose.Source {
-	return func(ctx context.Context, _ url.Values, p *expose.Page) error {
+func (f *Front) Exporter(cluster func() (*monitor.Survey, error)) prom.Source {
+	return func(ctx context.Context, _ url.Values, p *prom.Page) error {
 		s, err := cluster()
 		if err != nil {
 			return err
@@ -33,7 +33,7 @@ func (f *Front) Exporter(cluster func() (*survey.Survey, error)) expose.Source {
 }
 
 // exportBrokers adds the nodes that speak this protocol and live, and gives them.
-func (f *Front) exportBrokers(p *expose.Page) (ns []node) {
+func (f *Front) exportBrokers(p *prom.Page) (ns []node) {
 	var told []string
 	for _, n := range f.core.Cluster().Nodes() {
 		address := ""
@@ -46,10 +46,10 @@ func (f *Front) exportBrokers(p *expose.Page) (ns []node) {
 			continue
 		}
 		ns = append(ns, node{id: n.Node, self: n.Self, leads: n.Leads, alone: n.Self && n.Doubted})
-		told = append(told, expose.Labels("id", strconv.Itoa(int(n.Node)), "address", address))
+		told = append(told, prom.Labels("id", strconv.Itoa(int(n.Node)), "address", address))
 	}
-	p.One("kafka_brokers", expose.Gauge, "Brokers that serve.", float64(len(ns)))
-	p.Family("kafka_broker_info", expose.Gauge, "1 for each broker that serves.")
+	p.One("kafka_brokers", prom.Gauge, "Brokers that serve.", float64(len(ns)))
+	p.Family("kafka_broker_info", prom.Gauge, "1 for each broker that serves.")
 	for _, labels := range told {
 		p.Add(labels, 1)
 	}
@@ -88,11 +88,11 @@ func whether(is bool) float64 {
 	return 0
 }
 
-func (f *Front) exportTopics(p *expose.Page, ns []node, ends func(core.StreamID) (start, end core.Offset, known bool)) {
+func (f *Front) exportTopics(p *prom.Page, ns []node, ends func(core.StreamID) (start, end core.Offset, known bool)) {
 	var all []exported
-	p.Family("kafka_topic_partitions", expose.Gauge, "Partitions of a topic.")
+	p.Family("kafka_topic_partitions", prom.Gauge, "Partitions of a topic.")
 	for _, t := range f.topics.all() {
-		topic := expose.Labels("topic", t.name)
+		topic := prom.Labels("topic", t.name)
 		p.Add(topic, float64(len(t.parts)))
 		for _, part := range t.parts {
 			s := part.stream.Load()
@@ -107,7 +107,7 @@ func (f *Front) exportTopics(p *expose.Page, ns []node, ends func(core.StreamID)
 		}
 	}
 	for _, m := range ofPartition {
-		p.Family("kafka_topic_partition_"+m.name, expose.Gauge, m.help)
+		p.Family("kafka_topic_partition_"+m.name, prom.Gauge, m.help)
 		for i := range all {
 			if v, known := m.value(&all[i]); known {
 				p.Add(all[i].labels, v)
@@ -116,27 +116,27 @@ func (f *Front) exportTopics(p *expose.Page, ns []node, ends func(core.StreamID)
 	}
 }
 
-func exportGroups(p *expose.Page, all []survey.Group) {
+func exportGroups(p *prom.Page, all []monitor.Group) {
 	type read struct {
 		labels      string
 		offset, lag float64
 		known       bool // the lag
 	}
 	var parts, topics []read
-	p.Family("kafka_consumergroup_members", expose.Gauge, "Members of a group.")
+	p.Family("kafka_consumergroup_members", prom.Gauge, "Members of a group.")
 	for i := range all {
 		g := &all[i]
-		if g.Protocol != share.Kafka {
+		if g.Protocol != sharing.Kafka {
 			continue
 		}
-		group := expose.Labels("consumergroup", g.Name)
+		group := prom.Labels("consumergroup", g.Name)
 		p.Add(group, float64(g.MemberCount))
 		sums := map[string]int{} // by topic: which of topics
 		for _, at := range g.Partitions {
 			if at.Offset == nil || *at.Offset < 0 {
 				continue
 			}
-			one := read{labels: group + "," + expose.Labels("topic", at.Topic), offset: float64(*at.Offset), known: at.Lag != nil}
+			one := read{labels: group + "," + prom.Labels("topic", at.Topic), offset: float64(*at.Offset), known: at.Lag != nil}
 			if one.known {
 				one.lag = float64(*at.Lag)
 			}
@@ -155,11 +155,11 @@ func exportGroups(p *expose.Page, all []survey.Group) {
 		rows      []read
 		end, help string
 	}{{parts, "", "of a partition"}, {topics, "_sum", "of all partitions of a topic together"}} {
-		p.Family("kafka_consumergroup_current_offset"+of.end, expose.Gauge, "How far a group has read, "+of.help+".")
+		p.Family("kafka_consumergroup_current_offset"+of.end, prom.Gauge, "How far a group has read, "+of.help+".")
 		for i := range of.rows {
 			p.Add(of.rows[i].labels, of.rows[i].offset)
 		}
-		p.Family("kafka_consumergroup_lag"+of.end, expose.Gauge, "Messages that a group has not read, "+of.help+".")
+		p.Family("kafka_consumergroup_lag"+of.end, prom.Gauge, "Messages that a group has not read, "+of.help+".")
 		for i := range of.rows {
 			if of.rows[i].known {
 				p.Add(of.rows[i].labels, of.rows[i].lag)

@@ -4,11 +4,11 @@ import (
 	"sync"
 
 	"trine/internal/core"
-	"trine/internal/front/gate"
-	"trine/internal/front/kafka/acl"
-	"trine/internal/front/kafka/convert"
-	"trine/internal/front/kafka/session"
-	"trine/internal/front/kafka/wire"
+	"trine/internal/front/auth"
+	"trine/internal/protocol/kafka/acl"
+	"trine/internal/protocol/kafka/fetchsession"
+	"trine/internal/protocol/kafka/recordbatch"
+	"trine/internal/protocol/kafka/wire"
 )
 
 // fetchBytesMax bounds one answer, whatever the client asks for; fetchBytesNear does while the
@@ -21,7 +21,7 @@ const (
 // sessions are the fetch sessions that this node's clients have.
 type sessions struct {
 	mu sync.Mutex
-	session.Cache
+	fetchsession.Cache
 }
 
 // fetch begins a Fetch request.
@@ -61,14 +61,14 @@ func (f *fetching) enter() bool {
 	}
 	all, fault := s.Next(f.r.c.w.Now().Mono, q.Session, q.Epoch, f.r.version >= 13, q.Parts, q.Gone)
 	switch fault {
-	case session.NotFound:
+	case fetchsession.NotFound:
 		f.code = errFetchSessionNotFound
-	case session.InvalidEpoch:
+	case fetchsession.InvalidEpoch:
 		f.code = errFetchSessionEpoch
-	case session.InvalidKey:
+	case fetchsession.InvalidKey:
 		f.code = errFetchSessionTopicID
 	}
-	if fault != session.OK {
+	if fault != fetchsession.OK {
 		q.Session = 0
 		return false
 	}
@@ -79,7 +79,7 @@ func (f *fetching) enter() bool {
 	return true
 }
 
-func (f *fetching) take(parts []session.Part) {
+func (f *fetching) take(parts []fetchsession.Part) {
 	f.parts = make([]fetched, len(parts))
 	for i := range parts {
 		f.parts[i].Part = parts[i]
@@ -100,7 +100,7 @@ func (f *fetching) resolve() bool {
 			p.topic = ts.get(p.Topic)
 		}
 		if i == 0 || !p.sameTopic(&f.parts[i-1]) {
-			p.denied = f.r.c.denies(gate.Read, p.Topic, p.topic)
+			p.denied = f.r.c.denies(auth.Read, p.Topic, p.topic)
 		}
 		p.p = p.topic.part(p.Index)
 		sure = sure && (p.denied || p.p != nil)
@@ -136,7 +136,7 @@ func (f *fetching) begin(unsure error) {
 		default:
 			if p.stream = p.p.stream.Load(); p.stream == nil {
 				p.code = errLeaderNotAvailable
-			} else if session.StaleFollower(nodes, p.stream) {
+			} else if fetchsession.StaleFollower(nodes, p.stream) {
 				p.code, p.answer.Leader, p.answer.Epoch = errNotLeader, p.stream.Leader, p.stream.Epoch
 			}
 			c.uses(p.stream)
@@ -148,7 +148,7 @@ func (f *fetching) begin(unsure error) {
 		part := core.ReadPart{Stream: p.stream.ID, From: p.From, BytesMax: int(max(p.BytesMax, 0)),
 			IfEpoch: core.Epoch(max(p.Epoch, 0)), LastEpoch: core.Epoch(max(p.LastEpoch, 0))}
 		if c.f.cfg.NearestCopy {
-			p.nearer = session.Nearest(nodes, p.stream, f.ask.Rack)
+			p.nearer = fetchsession.Nearest(nodes, p.stream, f.ask.Rack)
 		}
 		if p.nearer != 0 {
 			read.BytesMin, part.BytesMax = 0, 0
@@ -167,7 +167,7 @@ func (f *fetching) begin(unsure error) {
 		return
 	}
 	c.f.core.Log().Read(read, func(as []core.ReadAnswer) {
-		if f.r.version < batchesFrom || convert.Foreign(as) {
+		if f.r.version < batchesFrom || recordbatch.Foreign(as) {
 			c.f.cfg.Later(0, func() { // it may take long, and the node's loop waits for nobody
 				f.convert(&read, as)
 				c.later(func() { f.end(as) })
@@ -236,15 +236,15 @@ func (f *fetching) finish() {
 // told begins the session that the client asked for, or leaves out of the answer
 // what the client of a session knows already.
 func (f *fetching) told() {
-	news := make([]session.News, len(f.parts))
+	news := make([]fetchsession.News, len(f.parts))
 	for i := range f.parts {
 		p := &f.parts[i]
 		if p.code != errNone {
-			news[i] = session.News{Committed: -1, Start: -1, Other: true}
+			news[i] = fetchsession.News{Committed: -1, Start: -1, Other: true}
 			continue
 		}
 		a := &p.answer
-		news[i] = session.News{Committed: a.Committed, Start: a.Start, Data: len(a.Batches) > 0,
+		news[i] = fetchsession.News{Committed: a.Committed, Start: a.Start, Data: len(a.Batches) > 0,
 			Other: a.Diverging != nil || p.nearer != 0}
 	}
 	s := &f.r.c.f.sessions

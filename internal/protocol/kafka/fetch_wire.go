@@ -5,8 +5,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/kafka/session"
-	"trine/internal/front/kafka/wire"
+	"trine/internal/protocol/kafka/fetchsession"
+	"trine/internal/protocol/kafka/wire"
 )
 
 // fetching is a Fetch request that was read, and what becomes of it.
@@ -21,7 +21,7 @@ type fetching struct {
 
 // fetched is one partition's share, and its outcome.
 type fetched struct {
-	session.Part
+	fetchsession.Part
 	topic  *topic
 	p      *partition
 	stream *core.Stream

@@ -4,7 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front/kafka/acl"
+	"trine/internal/protocol/kafka/acl"
 )
 
 // refusal gives the answer that refuses a whole request with one code.

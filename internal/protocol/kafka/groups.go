@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"trine/internal/front/kafka/acl"
-	"trine/internal/front/kafka/group"
+	"trine/internal/protocol/kafka/acl"
+	"trine/internal/protocol/kafka/group"
 )
 
 // askGroup hands a request to the coordinator of a group; answer is called under

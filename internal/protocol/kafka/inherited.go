@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"trine/internal/core"
-	"trine/internal/front/kafka/settings"
+	"trine/internal/protocol/kafka/settings"
 )
 
 // A partition's stream stores its retention and replication rules, including those that its topic inherits from the

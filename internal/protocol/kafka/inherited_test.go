@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/kafka/settings"
+	"trine/internal/protocol/kafka/settings"
 )
 
 func TestChangedTopicDefaultsReachExistingTopics(t *testing.T) {

@@ -7,20 +7,19 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/gate"
-	"trine/internal/front/kafka/brokers"
-	"trine/internal/front/kafka/group"
-	"trine/internal/front/kafka/groupbook"
-	"trine/internal/front/kafka/ids"
-	"trine/internal/front/kafka/quota"
-	"trine/internal/front/kafka/retention"
-	"trine/internal/front/kafka/settings"
-	"trine/internal/front/kafka/sharelead"
-	"trine/internal/front/kafka/transact"
-	"trine/internal/front/kafka/txn"
-	"trine/internal/front/share"
-	"trine/internal/front/tally"
-	"trine/internal/machine/host"
+	"trine/internal/front/auth"
+
+	"trine/internal/protocol/kafka/group"
+
+	"trine/internal/protocol/kafka/quota"
+
+	"trine/internal/front/counters"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/front/statemachine/host"
+	"trine/internal/protocol/kafka/settings"
+	"trine/internal/protocol/kafka/sharegroup"
+	"trine/internal/protocol/kafka/txn"
+	"trine/internal/protocol/kafka/txn/driver"
 )
 
 // Name is the front end's name in core.NodeInfo.Addresses and in logs; NameTLS is that of
@@ -47,7 +46,7 @@ type Config struct {
 	Dir  string                     // "trine": where the node's data is, as clients are shown it
 	Disk func() (total, free int64) // nil: nobody knows
 
-	Gate     *gate.Gate // who may do what; nil: everybody everything
+	Gate     *auth.Gate // who may do what; nil: everybody everything
 	LoginMax core.Time  // after which a client must log in again; 0: never
 
 	RetentionEach core.Time              // 5 min: from one look for records that are too old to the next
@@ -57,7 +56,7 @@ type Config struct {
 	Balance       settings.Balance       // as the node keeps to it; here it is shown
 	Topics        settings.TopicDefaults // for topics without settings of their own
 	Copying       func(core.Copying)     // told how fast copies of partitions may be filled; nil: nobody is
-	Traffic       *tally.Tally           // nil: nobody counts it
+	Traffic       *counters.Tally        // nil: nobody counts it
 	Work          front.Work             // the node's; nil: coordinators take no part in it
 	Log           *slog.Logger
 
@@ -83,7 +82,7 @@ func (c *Config) setDefaults() {
 		c.Dir = "trine"
 	}
 	if c.RetentionEach == 0 {
-		c.RetentionEach = retention.Each
+		c.RetentionEach = retentionEvery
 	}
 	if c.Log == nil {
 		c.Log = slog.Default()
@@ -108,17 +107,17 @@ type Front struct {
 	log     *slog.Logger
 	apis    []api
 	topics  *topics
-	brokers *brokers.Book
+	brokers *settings.BrokerStore
 	groups  *host.Hosts
 	stores  *host.Hosts // what share groups have settled
-	shares  *sharelead.Shares
-	ids     ids.Producers
+	shares  *sharegroup.Shares
+	ids     producerIDs
 
-	transactions *transact.Desk
+	transactions *driver.Desk
 
 	quotas quota.Book
 
-	groupBook groupbook.Book
+	groupBook settings.GroupStore
 	abreast   sync.Map // by partition of the groups' topic: the last *host.Leader that Conn.abreast knows to be
 	later     front.Timers
 
@@ -136,20 +135,20 @@ func New(c front.Core, cfg Config) *Front {
 	f.log = f.cfg.Log.With("front", Name)
 	f.apis = newAPIs()
 	f.topics = newTopics(f)
-	f.brokers = brokers.New(f.self(), f.started(), f.log)
+	f.brokers = settings.NewBrokerStore(f.self(), f.started(), f.log)
 	f.groups, f.stores, f.shares = newGroups(f), newStores(f), newShares(f)
 	f.transactions = newTransactions(f)
 	f.ids.Cluster = c.Cluster()
 	c.OnAsk(streamPrefix, f.transactions.Answer)
-	c.Cluster().Watch(brokers.Prefix, f.brokersTold)
+	c.Cluster().Watch(settings.BrokerPrefix, f.brokersTold)
 	c.Cluster().Watch(topicPrefix, f.topics.documents)
 	c.Streams().Watch(streamPrefix, f.topics.stream)
 	c.OnAsk(streamPrefix+sharesTopic+"/", f.answerStore)
-	share.Follow(c, share.Kafka, f.log, f.topics.shared)
+	sharing.Follow(c, sharing.Kafka, f.log, f.topics.shared)
 	c.Cluster().Watch(quota.Prefix, func(ds []core.Document) { f.complain(f.quotas.Documents(ds)) })
-	c.Cluster().Watch(groupbook.Prefix, func(ds []core.Document) { f.complain(f.groupBook.Take(ds)) })
+	c.Cluster().Watch(settings.GroupPrefix, func(ds []core.Document) { f.complain(f.groupBook.Take(ds)) })
 	f.transactions.Watch()
-	keeper := retention.Keeper{Core: c, Prefix: streamPrefix, Each: f.cfg.RetentionEach,
+	keeper := retentionKeeper{Core: c, Prefix: streamPrefix, Each: f.cfg.RetentionEach,
 		Now: f.cfg.Now, Later: f.cfg.Later}
 	keeper.Begin()
 	f.applyStartedDefaults()
@@ -189,7 +188,7 @@ func (f *Front) OpenOn(listener string, w front.Wire) front.Conn {
 }
 
 // Enter makes a connection for a user whom another front end let in, for front.Socketless.
-func (f *Front) Enter(w front.Wire, who gate.Principal) front.Conn {
+func (f *Front) Enter(w front.Wire, who auth.Principal) front.Conn {
 	c := newConn(f, w)
 	c.listener = Name
 	c.session.Enter(who)

@@ -21,14 +21,14 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/seamtest"
-	"trine/internal/seamtest/leaks"
+	"trine/internal/front/fronttest"
+	"trine/internal/front/fronttest/leaks"
 )
 
 // server is the front end over a broker in memory, on a real socket.
 type server struct {
 	addr  string
-	core  *seamtest.Broker
+	core  *fronttest.Broker
 	front *Front
 	wires *front.Server
 	ahead *atomic.Int64 // of the broker's clock: how far connections' time is, in nanoseconds
@@ -43,10 +43,10 @@ func serve(t *testing.T, cfg Config) *server {
 }
 
 // serveOver lets prepare add to the configuration what needs the broker.
-func serveOver(t *testing.T, cfg Config, prepare func(*seamtest.Broker, *Config)) *server {
+func serveOver(t *testing.T, cfg Config, prepare func(*fronttest.Broker, *Config)) *server {
 	t.Helper()
 	before := goleak.IgnoreCurrent()
-	b := seamtest.New(seamtest.RealTime())
+	b := fronttest.New(fronttest.RealTime())
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -1,6 +1,4 @@
-// Package direct carries out requests of Kafka's protocol that came in another way, with all checks, rights and
-// answers that a client of Kafka's gets.
-package direct
+package kafka
 
 import (
 	"context"
@@ -10,12 +8,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/front"
-	"trine/internal/front/gate"
-	"trine/internal/front/kafka"
+	"trine/internal/front/auth"
 )
 
+// This file carries out requests of Kafka's protocol that came in another way, with all checks, rights and
+// answers that a client of Kafka's gets.
+
 // Ask carries out one request for somebody who has logged in elsewhere. The request's version must be set.
-func Ask(ctx context.Context, f *kafka.Front, who gate.Principal, client front.Info, q kmsg.Request) (
+func AskLocal(ctx context.Context, f *Front, who auth.Principal, client front.Info, q kmsg.Request) (
 	kmsg.Response, error) {
 	w := front.NewSocketless(client, f.Clock())
 	c := f.Enter(w, who)

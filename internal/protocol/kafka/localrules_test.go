@@ -6,7 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/kafka/brokers"
+	"trine/internal/protocol/kafka/settings"
 )
 
 // ruleRecorder is a Core that only records local rules.
@@ -20,7 +20,7 @@ func (r ruleRecorder) SetLocalRules(id core.StreamID, rules core.LocalRules) { r
 func TestTopicAndBrokerSettingsReachTheDisk(t *testing.T) {
 	disk := ruleRecorder{rules: map[core.StreamID]core.LocalRules{}}
 	log := slog.New(slog.DiscardHandler)
-	f := &Front{core: disk, log: log, brokers: brokers.New(1, map[string]string{}, log)}
+	f := &Front{core: disk, log: log, brokers: settings.NewBrokerStore(1, map[string]string{}, log)}
 	f.topics = newTopics(f)
 	f.topics.streams[streamName("t", 0)] = &core.Stream{ID: 9}
 	f.topics.document(core.Document{Key: topicKey("t"), Revision: 1,
@@ -28,7 +28,7 @@ func TestTopicAndBrokerSettingsReachTheDisk(t *testing.T) {
 	if got, want := disk.rules[9], (core.LocalRules{MaxCompactionLagMs: 3000}); got != want {
 		t.Errorf("after the topic was created: got %+v, want %+v", got, want)
 	}
-	f.brokersTold([]core.Document{{Key: brokers.Prefix + "all", Revision: 2,
+	f.brokersTold([]core.Document{{Key: settings.BrokerPrefix + "all", Revision: 2,
 		Value: []byte(`{"version":1,"settings":{"log.flush.interval.ms":"500"}}`)}})
 	if got, want := disk.rules[9], (core.LocalRules{MaxCompactionLagMs: 3000, FlushMs: 500}); got != want {
 		t.Errorf("after the broker default changed: got %+v, want %+v", got, want)

@@ -8,8 +8,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/kafka/ids"
-	"trine/internal/front/kafka/settings"
+
+	"trine/internal/protocol/kafka/settings"
 )
 
 // node is a living node as a client is told of it.
@@ -143,7 +143,7 @@ func (c *Conn) metadataAnswer(q *kmsg.MetadataRequest, all bool, unsure error,
 		a.Brokers = append(a.Brokers, b)
 	}
 	a.ControllerID = controller(ns)
-	a.ClusterID = ids.Cluster(c.f.core.Cluster(), c.f.cfg.NewID)
+	a.ClusterID = ClusterID(c.f.core.Cluster(), c.f.cfg.NewID)
 	if q.Version >= 8 && q.IncludeClusterAuthorizedOperations {
 		a.AuthorizedOperations = clusterOperations
 	}
@@ -278,7 +278,7 @@ func (c *Conn) describeCluster(r *request, q *kmsg.DescribeClusterRequest) {
 		a.Brokers = append(a.Brokers, b)
 	}
 	a.ControllerID = controller(ns)
-	if id := ids.Cluster(c.f.core.Cluster(), c.f.cfg.NewID); id != nil {
+	if id := ClusterID(c.f.core.Cluster(), c.f.cfg.NewID); id != nil {
 		a.ClusterID = *id
 	}
 	if q.IncludeClusterAuthorizedOperations {

@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front/kafka/quorum"
-	"trine/internal/front/kafka/settings"
+
+	"trine/internal/protocol/kafka/settings"
 )
 
 func itoa[T ~int32 | ~uint32](n T) string { return strconv.FormatInt(int64(n), 10) }
@@ -114,7 +114,7 @@ func (c *Conn) alterReplicaLogDirs(r *request, q *kmsg.AlterReplicaLogDirsReques
 // describeQuorum says how the nodes stand that vote about the catalog.
 func (c *Conn) describeQuorum(r *request, q *kmsg.DescribeQuorumRequest) {
 	a := answerTo[*kmsg.DescribeQuorumResponse](q)
-	if len(q.Topics) != 1 || q.Topics[0].Topic != quorum.Topic || len(q.Topics[0].Partitions) != 1 ||
+	if len(q.Topics) != 1 || q.Topics[0].Topic != quorumTopic || len(q.Topics[0].Partitions) != 1 ||
 		q.Topics[0].Partitions[0].Partition != 0 {
 		for _, t := range q.Topics {
 			out := kmsg.NewDescribeQuorumResponseTopic()
@@ -134,9 +134,9 @@ func (c *Conn) describeQuorum(r *request, q *kmsg.DescribeQuorumRequest) {
 			if err != nil {
 				a.ErrorCode = errLeaderNotAvailable
 			} else {
-				quorum.Answer(a, &about, c.f.core.Cluster().Nodes(), c.w.Now().Wall)
+				quorumAnswer(a, &about, c.f.core.Cluster().Nodes(), c.w.Now().Wall)
 				for _, n := range c.nodes() {
-					quorum.AddNode(a, int32(n.id), n.host, uint16(n.port))
+					AddNode(a, int32(n.id), n.host, uint16(n.port))
 				}
 			}
 			r.reply(a)

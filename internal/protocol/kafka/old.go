@@ -3,7 +3,7 @@ package kafka
 import (
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/kafka/convert"
+	"trine/internal/protocol/kafka/recordbatch"
 )
 
 // Clients from before Kafka 0.11 do not know record batches. What they write is
@@ -32,7 +32,7 @@ func (f *fetching) convert(asked *core.Read, as []core.ReadAnswer) {
 		}
 		a := &as[n]
 		n++
-		convert.Answer(a, coder, magic, p.From)
+		recordbatch.Answer(a, coder, magic, p.From)
 	}
 }
 
@@ -40,7 +40,7 @@ func (f *fetching) convert(asked *core.Read, as []core.ReadAnswer) {
 func (f *Front) plain(asked *core.Read, as []core.ReadAnswer) {
 	coder := coders.Get().(*record.Coder)
 	defer coders.Put(coder)
-	convert.Plain(asked, as, coder, func(s core.StreamID, at core.Offset, err error) {
+	recordbatch.Plain(asked, as, coder, func(s core.StreamID, at core.Offset, err error) {
 		f.core.Log().ReportUndecodable(s, at, err)
 	})
 }

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/kafka/settings"
-	"trine/internal/front/share"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/protocol/kafka/settings"
 )
 
 // fault is an error that a client is told as it is.
@@ -222,7 +222,7 @@ func (f *Front) define(topic string, i int32, s *settings.Topic, copies int,
 func (f *Front) putTopic(p *topicPlan, done func(error)) {
 	p.id = f.cfg.NewID()
 	cs := []core.Change{{Key: topicKey(p.name), Value: encodeTopic(p.id, p.partitions, p.written),
-		Expect: core.NoRevision}, share.Untaken(share.Kafka, p.name)}
+		Expect: core.NoRevision}, sharing.Untaken(sharing.Kafka, p.name)}
 	for i := range int32(p.partitions) {
 		cs = append(cs, core.Change{Define: f.define(p.name, i, &p.settings, p.copies, p.assignment[i])})
 	}

@@ -7,10 +7,10 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/gate"
-	"trine/internal/front/kafka/acl"
-	"trine/internal/front/kafka/door"
-	"trine/internal/front/tally"
+	"trine/internal/front/auth"
+	"trine/internal/front/counters"
+	"trine/internal/protocol/kafka/acl"
+	"trine/internal/protocol/kafka/recordbatch"
 )
 
 // coders are what batches are looked into with. One holds the state of codecs,
@@ -49,7 +49,7 @@ func (p *producing) resolve() bool {
 		} else {
 			found = ts.get(t.name)
 		}
-		denied := p.r.c.denies(gate.Write, t.name, found)
+		denied := p.r.c.denies(auth.Write, t.name, found)
 		for j := t.from; j < t.to; j++ {
 			part := &p.parts[j]
 			part.topic, part.p, part.denied = found, found.part(part.index), denied
@@ -163,7 +163,7 @@ func (p *producing) judge(part *produced, coder *record.Coder, now core.Stamp,
 		return errLeaderNotAvailable, ""
 	}
 	p.r.c.uses(part.stream)
-	b := door.Batch{Bytes: part.batch, Version: p.r.version, Txn: p.txn != nil && p.r.c.mayTransact(*p.txn),
+	b := recordbatch.Validate{Bytes: part.batch, Version: p.r.version, Txn: p.txn != nil && p.r.c.mayTransact(*p.txn),
 		To: part.stream.Name[len(streamPrefix):]}
 	part.stamp, part.code, part.why = b.Judge(coder, &part.topic.settings, now)
 	part.batch, part.faults = b.Bytes, b.Faults
@@ -192,7 +192,7 @@ func (p *producing) Appended(token uint64, a core.Appended, err error) {
 				p.r.c.f.transactions.Began(part.stream.ID, t.producer, t.epoch)
 			}
 			p.r.c.f.countIn(part)
-			p.r.c.f.cfg.Traffic.Held(tally.Kafka, p.r.c.w.Now().Mono-p.r.began)
+			p.r.c.f.cfg.Traffic.Held(counters.Kafka, p.r.c.w.Now().Mono-p.r.began)
 		} else {
 			p.r.failed = true
 			fewer := s != nil && s.InSyncCount() < s.Policy.MinInSync

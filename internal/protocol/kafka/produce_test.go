@@ -13,7 +13,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/kafka/acl"
+	"trine/internal/protocol/kafka/acl"
 )
 
 func TestBadBatchesAreRefusedOneByOne(t *testing.T) {

@@ -3,8 +3,8 @@ package kafka
 import (
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/gate"
-	"trine/internal/front/kafka/txn"
+	"trine/internal/front/auth"
+	"trine/internal/protocol/kafka/txn"
 )
 
 // The versions of Produce from which on clients know that a transaction can be aborted, and those from which on
@@ -23,7 +23,7 @@ type transacts struct {
 }
 
 // mayTransact reports whether the client may write in a transaction of an id.
-func (c *Conn) mayTransact(id string) bool { return c.asker().May(gate.Write, gate.Transaction, id) }
+func (c *Conn) mayTransact(id string) bool { return c.asker().May(auth.Write, auth.Transaction, id) }
 
 // mayBegin reports whether requests behind this one may begin: not where a batch may have to wait until its
 // transaction's coordinator was asked.

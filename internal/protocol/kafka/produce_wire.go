@@ -7,10 +7,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 
 	"trine/internal/core"
-	"trine/internal/front/kafka/door"
-	"trine/internal/front/kafka/session"
-	"trine/internal/front/kafka/shape"
-	"trine/internal/front/kafka/wire"
+	"trine/internal/protocol/kafka/fetchsession"
+	"trine/internal/protocol/kafka/recordbatch"
+
+	"trine/internal/protocol/kafka/wire"
 )
 
 // producing is a Produce request that was read, and what becomes of it. It is
@@ -36,7 +36,7 @@ type producing struct {
 }
 
 // producedMax bounds the batches of one request, and its topics.
-const producedMax = session.RequestMax
+const producedMax = fetchsession.RequestMax
 
 // producedTopic is a topic's share of a request: parts[from:to].
 type producedTopic struct {
@@ -56,7 +56,7 @@ type produced struct {
 	denied      bool // the client may not write to the topic
 	code        int16
 	why         string
-	faults      []door.Fault // the records that are to blame
+	faults      []recordbatch.Fault // the records that are to blame
 	base        core.Offset
 	stamp       core.Stamp
 	start       core.Offset
@@ -93,7 +93,7 @@ func readProduce(r *request, p *producing) error {
 				return in.Complete()
 			}
 			if len(p.parts) == producedMax {
-				return shape.Err
+				return wire.ErrShape
 			}
 			p.parts = append(p.parts, part)
 		}
@@ -102,7 +102,7 @@ func readProduce(r *request, p *producing) error {
 			return in.Complete()
 		}
 		if len(p.topics) == producedMax { // they may be without partitions
-			return shape.Err
+			return wire.ErrShape
 		}
 		t.to = len(p.parts)
 		p.topics = append(p.topics, t)

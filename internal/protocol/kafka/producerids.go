@@ -1,5 +1,4 @@
-// Package ids gives out numbers that nobody else in the cluster has.
-package ids
+package kafka
 
 import (
 	"strconv"
@@ -9,6 +8,8 @@ import (
 	"trine/internal/front"
 )
 
+// This file gives out numbers that nobody else in the cluster has.
+
 const (
 	producersKey = "kafka/producers"
 	producerStep = 1000 // ids that a node takes at a time
@@ -17,7 +18,7 @@ const (
 
 // Producers gives out producer ids that nobody else in the cluster has: from a
 // block that this node took by moving the document's number on.
-type Producers struct {
+type producerIDs struct {
 	Cluster front.Cluster
 
 	mu      sync.Mutex
@@ -28,7 +29,7 @@ type Producers struct {
 }
 
 // Take gives an id, or calls then with one once a block was taken.
-func (p *Producers) Take(then func(int64, error)) (int64, bool) {
+func (p *producerIDs) Take(then func(int64, error)) (int64, bool) {
 	p.mu.Lock()
 	if p.next < p.end {
 		id := p.next
@@ -48,7 +49,7 @@ func (p *Producers) Take(then func(int64, error)) (int64, bool) {
 
 // block takes the next block. Another node may have taken it first: then Get
 // shows the new number, if not at once, after Sync.
-func (p *Producers) block(tries int) {
+func (p *producerIDs) block(tries int) {
 	cluster := p.Cluster
 	change := core.Change{Key: producersKey, Expect: core.NoRevision}
 	var from int64
@@ -80,7 +81,7 @@ func (p *Producers) block(tries int) {
 	})
 }
 
-func (p *Producers) blocked(from, end int64, err error) {
+func (p *producerIDs) blocked(from, end int64, err error) {
 	p.mu.Lock()
 	waiting := p.waiting
 	p.waiting, p.taking = nil, false

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"trine/internal/front/kafka/settings"
-	"trine/internal/front/kafka/txn"
+	"trine/internal/protocol/kafka/settings"
+	"trine/internal/protocol/kafka/txn"
 )
 
 // storyteller returns a function that plays one line of testdata/transactions.txt and checks its result.

@@ -6,7 +6,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front/kafka/moves"
 )
 
 // electionStep is how often an election looks whether its leader is there.
@@ -14,7 +13,7 @@ const electionStep = 10 * core.Millisecond
 
 // moveFault gives the code and text for an error about a partition's place or leader.
 func moveFault(err error) (int16, *string) {
-	var r *moves.Refusal
+	var r *moveRefusal
 	if !errors.As(err, &r) {
 		return adminFault(err)
 	}
@@ -87,7 +86,7 @@ func (c *Conn) planMove(topic string, q *kmsg.AlterPartitionAssignmentsRequestTo
 	if t.shared != nil {
 		return core.Change{}, t.unchangeable()
 	}
-	to, copies, err := moves.Target(s, c.f.core.Cluster().Nodes(), q.Replicas, resize)
+	to, copies, err := Target(s, c.f.core.Cluster().Nodes(), q.Replicas, resize)
 	if err != nil {
 		return core.Change{}, err
 	}
@@ -109,7 +108,7 @@ func (c *Conn) listReassignments(r *request, q *kmsg.ListPartitionReassignmentsR
 			if p == nil {
 				continue
 			}
-			if o := moves.Of(p.stream.Load()); o != nil {
+			if o := movesOf(p.stream.Load()); o != nil {
 				m := kmsg.NewListPartitionReassignmentsResponseTopicPartition()
 				m.Partition, m.Replicas = i, o.Replicas
 				m.AddingReplicas, m.RemovingReplicas = o.Adding, o.Removing
@@ -187,7 +186,7 @@ func (c *Conn) electLeaders(r *request, q *kmsg.ElectLeadersRequest) {
 				case unsure == nil:
 					err = faultf(errUnknownTopic, "No such partition as %s-%d", t.Topic, index)
 				}
-				if all && moves.Needless(err) {
+				if all && Needless(err) {
 					continue
 				}
 				t.Partitions = append(t.Partitions, kmsg.ElectLeadersResponseTopicPartition{Partition: index})
@@ -211,10 +210,10 @@ func (c *Conn) planElection(s *core.Stream, kind int8) ([]core.Change, error) {
 	ns := c.f.core.Cluster().Nodes()
 	switch kind {
 	case 0:
-		to, err := moves.Preferred(s, ns)
+		to, err := Preferred(s, ns)
 		return []core.Change{{Stream: s.Name, IfID: s.ID, Alter: &core.Alteration{At: to}}}, err
 	case 1:
-		return moves.Unclean(s, ns)
+		return Unclean(s, ns)
 	}
 	return nil, faultf(errInvalidRequest, "Unknown election type %d", kind)
 }

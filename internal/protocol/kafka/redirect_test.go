@@ -8,7 +8,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/kafka/session"
+	"trine/internal/protocol/kafka/fetchsession"
 )
 
 func (p *peer) stranded(after core.Time, r *front.Reach) bool {
@@ -99,11 +99,11 @@ func TestConsumersAvoidFollowersThatMayBeStale(t *testing.T) {
 		s := &core.Stream{Leader: 1, Members: []core.Member{{Node: 1, InSync: true}, {Node: 2, InSync: c.inSync}}}
 		nodes := []core.NodeInfo{{Peer: core.Peer{Node: 1}, Alive: true, Rack: "a", Self: true},
 			{Peer: core.Peer{Node: 2}, Alive: true, Rack: "b", Health: c.health}}
-		if got := session.Nearest(nodes, s, "b"); (got == 0) != c.stale {
+		if got := fetchsession.Nearest(nodes, s, "b"); (got == 0) != c.stale {
 			t.Errorf("%s: the leader prefers node %d", c.name, got)
 		}
 		nodes[0].Self, nodes[1].Self = false, true
-		if got := session.StaleFollower(nodes, s); got != c.stale {
+		if got := fetchsession.StaleFollower(nodes, s); got != c.stale {
 			t.Errorf("%s: StaleFollower = %v", c.name, got)
 		}
 	}

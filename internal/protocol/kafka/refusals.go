@@ -5,17 +5,16 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/kafka/refused"
 )
 
 // remember has the node remember what an answer refuses the client.
 func (r *request) remember() {
-	what, is := refused.Refusal{}, false
+	what, is := Refusal{}, false
 	switch a := r.response.(type) {
 	case *producing:
 		for i := range a.parts {
-			if p := &a.parts[i]; p.code != errNone && refused.Name(p.code) != "" {
-				what, is = refused.Refusal{Of: a.topicName(p), Text: refused.Name(p.code)}, true
+			if p := &a.parts[i]; p.code != errNone && refusalName(p.code) != "" {
+				what, is = Refusal{Of: a.topicName(p), Text: refusalName(p.code)}, true
 				if p.why != "" {
 					what.Text += ": " + p.why
 				}
@@ -25,13 +24,13 @@ func (r *request) remember() {
 	case *fetching:
 		for i := range a.parts {
 			if p := &a.parts[i]; p.denied {
-				what, is = refused.Refusal{Of: p.Topic, Text: refused.Name(p.code)}, true
+				what, is = Refusal{Of: p.Topic, Text: refusalName(p.code)}, true
 				break
 			}
 		}
 	case kmsg.Response:
 		if r.key != keyApiVersions { // by which versions are agreed on
-			what, is = refused.In(a)
+			what, is = refusalsIn(a)
 		}
 	}
 	if !is {

@@ -1,7 +1,4 @@
-// Package refused tells of an answer what of its request the client was refused: what it
-// may not do, what breaks a limit, what can never succeed as sent. That something is not
-// there, or is elsewhere by now, is no refusal.
-package refused
+package kafka
 
 import (
 	"reflect"
@@ -9,6 +6,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
+
+// This file tells of an answer what of its request the client was refused: what it
+// may not do, what breaks a limit, what can never succeed as sent. That something is not
+// there, or is elsewhere by now, is no refusal.
 
 // names are the codes that refuse, by Kafka's names for them.
 var names = map[int16]string{2: "CORRUPT_MESSAGE", 10: "MESSAGE_TOO_LARGE", 12: "OFFSET_METADATA_TOO_LARGE",
@@ -23,7 +24,7 @@ var names = map[int16]string{2: "CORRUPT_MESSAGE", 10: "MESSAGE_TOO_LARGE", 12: 
 	89: "THROTTLING_QUOTA_EXCEEDED"}
 
 // Name gives Kafka's name of a code that refuses, or "".
-func Name(code int16) string { return names[code] }
+func refusalName(code int16) string { return names[code] }
 
 // Refusal is what an answer refuses first.
 type Refusal struct {
@@ -32,11 +33,11 @@ type Refusal struct {
 }
 
 // In looks for a refusal in an answer.
-func In(r kmsg.Response) (Refusal, bool) {
+func refusalsIn(r kmsg.Response) (Refusal, bool) {
 	if m, is := r.(*kmsg.MetadataResponse); is { // often asked for, and may be long
 		for i := range m.Topics {
 			if t := &m.Topics[i]; names[t.ErrorCode] != "" {
-				return Refusal{text(reflect.ValueOf(t.Topic)), names[t.ErrorCode]}, true
+				return Refusal{refusalText(reflect.ValueOf(t.Topic)), names[t.ErrorCode]}, true
 			}
 		}
 		return Refusal{}, false
@@ -77,14 +78,14 @@ func shapeOf(t reflect.Type) *shape {
 func find(v reflect.Value, of string) (Refusal, bool) {
 	s := shapeOf(v.Type())
 	if s.name >= 0 {
-		if name := text(v.Field(s.name)); name != "" {
+		if name := refusalText(v.Field(s.name)); name != "" {
 			of = name
 		}
 	}
 	if s.code >= 0 {
 		if name := names[int16(v.Field(s.code).Int())]; name != "" {
 			if s.message >= 0 {
-				if why := text(v.Field(s.message)); why != "" {
+				if why := refusalText(v.Field(s.message)); why != "" {
 					name += ": " + why
 				}
 			}
@@ -103,7 +104,7 @@ func find(v reflect.Value, of string) (Refusal, bool) {
 }
 
 // text gives a string, or what a pointer to one has.
-func text(v reflect.Value) string {
+func refusalText(v reflect.Value) string {
 	if v.Kind() == reflect.Pointer && !v.IsNil() {
 		v = v.Elem()
 	}

@@ -1,11 +1,4 @@
-// Package moves says what Kafka's requests about where partitions lie, and who leads them,
-// make of a stream: reassignments and elections, with the codes and texts of Kafka.
-//
-//	            target                       every copy of it in sync
-//	replicas ──────────▶ target + removing ──────────────────────────▶ target
-//	                            │ cancelled
-//	                            └──────────▶ replicas
-package moves
+package kafka
 
 import (
 	"fmt"
@@ -13,6 +6,14 @@ import (
 
 	"trine/internal/core"
 )
+
+// This file says what Kafka's requests about where partitions lie, and who leads them,
+// make of a stream: reassignments and elections, with the codes and texts of Kafka.
+//
+//	            target                       every copy of it in sync
+//	replicas ──────────▶ target + removing ──────────────────────────▶ target
+//	                            │ cancelled
+//	                            └──────────▶ replicas
 
 // The error codes of Kafka's protocol that are given here.
 const (
@@ -25,24 +26,24 @@ const (
 )
 
 // copiesMax is the most copies that a stream may have.
-const copiesMax = 7
+const moveCopiesMax = 7
 
 // Refusal is what a client is told instead.
-type Refusal struct {
+type moveRefusal struct {
 	Code int16
 	Text string // "": the code says all
 }
 
-func (r *Refusal) Error() string { return r.Text }
+func (r *moveRefusal) Error() string { return r.Text }
 
 // Needless says that an election was refused because its outcome is there.
 func Needless(err error) bool {
-	r, ok := err.(*Refusal)
+	r, ok := err.(*moveRefusal)
 	return ok && r.Code == electionNotNeeded
 }
 
 func refuse(code int16, text string, args ...any) error {
-	return &Refusal{code, fmt.Sprintf(text, args...)}
+	return &moveRefusal{code, fmt.Sprintf(text, args...)}
 }
 
 // Ongoing is a reassignment on its way.
@@ -52,7 +53,7 @@ type Ongoing struct {
 
 // Of gives a partition's reassignment, nil where there is none: what only changes who is
 // preferred to lead is none.
-func Of(s *core.Stream) *Ongoing {
+func movesOf(s *core.Stream) *Ongoing {
 	if s == nil || s.From == nil {
 		return nil
 	}
@@ -80,7 +81,7 @@ func Target(s *core.Stream, ns []core.NodeInfo, to []int32, resize bool) ([]core
 		had = len(s.To)
 	}
 	if to == nil {
-		if Of(s) == nil {
+		if movesOf(s) == nil {
 			return nil, 0, refuse(noReassignment, "")
 		}
 		return s.From, copies(s, had, len(s.From)), nil
@@ -121,8 +122,8 @@ func known(ns []core.NodeInfo, s *core.Stream, to []int32) error {
 	if len(to) == 0 {
 		return refuse(invalidAssignment, what+"an empty replica list.")
 	}
-	if len(to) > copiesMax {
-		return refuse(invalidAssignment, what+"%d replicas, of at most %d.", len(to), copiesMax)
+	if len(to) > moveCopiesMax {
+		return refuse(invalidAssignment, what+"%d replicas, of at most %d.", len(to), moveCopiesMax)
 	}
 	ids := slices.Sorted(slices.Values(to))
 	for i, id := range ids {

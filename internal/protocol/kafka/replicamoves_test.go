@@ -1,4 +1,4 @@
-package moves
+package kafka
 
 import (
 	"fmt"
@@ -46,7 +46,7 @@ func TestAReassignmentIsToldAsKafkaTellsIt(t *testing.T) {
 		"on its way back": {moving(stream(2, 1, 2, 3), []core.NodeID{1, 2}, []core.NodeID{1, 2}),
 			&Ongoing{[]int32{1, 2, 3}, []int32{}, []int32{3}}},
 	} {
-		if got := Of(c.s); !reflect.DeepEqual(got, c.want) {
+		if got := movesOf(c.s); !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%s: %+v, not %+v", name, got, c.want)
 		}
 	}
@@ -81,7 +81,7 @@ func TestATargetIsCheckedAsKafkaChecksIt(t *testing.T) {
 	} {
 		to, copies, err := Target(c.s, nodes(), c.to, c.resize)
 		got := fmt.Sprint(to, copies)
-		if r, ok := err.(*Refusal); ok {
+		if r, ok := err.(*moveRefusal); ok {
 			got = fmt.Sprint(r.Code, " ", r.Text)
 		}
 		if got != c.want {
@@ -104,7 +104,7 @@ func TestElectionsAreRefusedAsKafkaRefusesThem(t *testing.T) {
 		"the dead is held to lead":  {stream(2, 5, -2), electionNotNeeded, 0},
 	} {
 		code := func(err error) int16 {
-			if r, ok := err.(*Refusal); ok {
+			if r, ok := err.(*moveRefusal); ok {
 				return r.Code
 			}
 			return 0

@@ -6,13 +6,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/front"
-	"trine/internal/front/kafka/group"
-	"trine/internal/front/share"
-	"trine/internal/front/survey"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/front/monitor"
+	"trine/internal/protocol/kafka/group"
 )
 
 // RestoreOffsets sets the offsets of a group even if it has members. A negative offset deletes the committed one.
-func (f *Front) RestoreOffsets(ctx context.Context, name string, at []survey.Progress) error {
+func (f *Front) RestoreOffsets(ctx context.Context, name string, at []monitor.Progress) error {
 	// Once this node knows the restored topics, it has also dropped the offsets of the topics that they replace.
 	if _, err := front.Await(ctx, func(done func(struct{}, error)) {
 		f.core.Cluster().Sync(func(err error) { done(struct{}{}, err) })
@@ -26,7 +26,7 @@ func (f *Front) RestoreOffsets(ctx context.Context, name string, at []survey.Pro
 		}
 		return f.restoreShares(ctx, name, at)
 	}
-	var commits, obsolete []survey.Progress
+	var commits, obsolete []monitor.Progress
 	for _, p := range at {
 		if *p.Offset < 0 {
 			obsolete = append(obsolete, p)
@@ -44,7 +44,7 @@ func (f *Front) RestoreOffsets(ctx context.Context, name string, at []survey.Pro
 }
 
 // deleteOffsets reports whether it deleted the offsets. It cannot while members of the group subscribe to the topics.
-func (f *Front) deleteOffsets(ctx context.Context, name string, at []survey.Progress) bool {
+func (f *Front) deleteOffsets(ctx context.Context, name string, at []monitor.Progress) bool {
 	co, code := f.coordinator(name)
 	if code != errNone {
 		return false
@@ -71,7 +71,7 @@ func (f *Front) deleteOffsets(ctx context.Context, name string, at []survey.Prog
 func (f *Front) awaitsRestore(name string, q kmsg.Request) bool {
 	switch q.(type) {
 	case *kmsg.OffsetFetchRequest, *kmsg.ShareGroupHeartbeatRequest:
-		return front.OffsetsPending(f.core.Cluster(), string(share.Kafka), name)
+		return front.OffsetsPending(f.core.Cluster(), string(sharing.Kafka), name)
 	}
 	return false
 }

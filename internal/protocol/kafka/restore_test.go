@@ -7,7 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/survey"
+	"trine/internal/front/monitor"
 )
 
 func TestGroupWaitsForRestoredOffsets(t *testing.T) {
@@ -29,7 +29,7 @@ func TestGroupWaitsForRestoredOffsets(t *testing.T) {
 	}
 	setPending(nil)
 	for _, want := range []core.Offset{7, -1} { // the second deletes it, although the group has a member
-		if err := p.f.RestoreOffsets(t.Context(), "g", []survey.Progress{{Topic: "t", Offset: &want}}); err != nil {
+		if err := p.f.RestoreOffsets(t.Context(), "g", []monitor.Progress{{Topic: "t", Offset: &want}}); err != nil {
 			t.Fatal(err)
 		}
 		if r := ask[*kmsg.OffsetFetchResponse](p, fetch, 7); r.ErrorCode != errNone || r.Topics[0].Partitions[0].Offset != int64(want) {

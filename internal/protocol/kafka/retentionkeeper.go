@@ -1,20 +1,21 @@
-// Package retention empties partitions that have nothing younger than retention.ms.
-//
-// The disk deletes old segments by itself, but only those that a checkpoint covers and whose age
-// has closed them. This check does not depend on either, so that an operator who lowers
-// retention.ms to purge a topic finds it empty after log.retention.check.interval.ms, as in Kafka.
-package retention
+package kafka
 
 import (
 	"trine/internal/core"
 	"trine/internal/front"
 )
 
+// This file empties partitions that have nothing younger than retention.ms.
+//
+// The disk deletes old segments by itself, but only those that a checkpoint covers and whose age
+// has closed them. This check does not depend on either, so that an operator who lowers
+// retention.ms to purge a topic finds it empty after log.retention.check.interval.ms, as in Kafka.
+
 // Each is log.retention.check.interval.ms.
-const Each = 300 * core.Second
+const retentionEvery = 300 * core.Second
 
 // Keeper looks through the partitions that this node leads.
-type Keeper struct {
+type retentionKeeper struct {
 	Core   front.Core
 	Prefix string // of the streams' names
 	Each   core.Time
@@ -23,9 +24,9 @@ type Keeper struct {
 }
 
 // Begin has the Keeper look for the first time after a while, and from then on.
-func (k *Keeper) Begin() { k.Later(k.Now().Mono+k.Each, k.look) }
+func (k *retentionKeeper) Begin() { k.Later(k.Now().Mono+k.Each, k.look) }
 
-func (k *Keeper) look() {
+func (k *retentionKeeper) look() {
 	var led []*core.Stream
 	for _, s := range k.Core.Streams().List(k.Prefix) {
 		if s.Leader == k.Core.Self().Node && s.Keep.MsMax > 0 {
@@ -36,7 +37,7 @@ func (k *Keeper) look() {
 }
 
 // next looks at one partition after another, so that many cost no burst.
-func (k *Keeper) next(led []*core.Stream) {
+func (k *retentionKeeper) next(led []*core.Stream) {
 	if len(led) == 0 {
 		k.Begin()
 		return

@@ -7,11 +7,11 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/gate"
-	"trine/internal/front/kafka/acl"
-	"trine/internal/front/kafka/login"
-	"trine/internal/front/kafka/quota"
-	"trine/internal/front/kafka/settings"
+	"trine/internal/front/auth"
+	"trine/internal/protocol/kafka/acl"
+	"trine/internal/protocol/kafka/quota"
+	"trine/internal/protocol/kafka/sasl"
+	"trine/internal/protocol/kafka/settings"
 )
 
 // asker is the client as its requests are screened.
@@ -32,12 +32,12 @@ func (c *Conn) asker() *acl.Asker {
 
 // denies says whether the client may not do op with a topic, which it has named or which
 // was found by its id. An id that nobody knows is denied to nobody.
-func (c *Conn) denies(op gate.Op, name string, found *topic) bool {
+func (c *Conn) denies(op auth.Op, name string, found *topic) bool {
 	if found != nil {
 		name = found.name
 	}
 	return c.f.cfg.Gate != nil && name != "" && !c.f.cfg.Gate.Snapshot().Decide(c.session.Who,
-		gate.Need{Resource: gate.Resource{Type: gate.Queue, Name: name}, Op: op}).Allowed
+		auth.Need{Resource: auth.Resource{Type: auth.Queue, Name: name}, Op: op}).Allowed
 }
 
 // throttled is an answer that says for how long its client is not listened to.
@@ -59,7 +59,7 @@ func aside[R kmsg.Request](answer func(f *Front, q R, then func(kmsg.Response)))
 }
 
 // guarded answers by the gate, if there is one.
-func guarded(f *Front, q kmsg.Request, then func(kmsg.Response), answer func(g *gate.Gate)) {
+func guarded(f *Front, q kmsg.Request, then func(kmsg.Response), answer func(g *auth.Gate)) {
 	if f.cfg.Gate == nil {
 		then(acl.Refuse(q, acl.SecurityDisabled))
 		return
@@ -68,23 +68,23 @@ func guarded(f *Front, q kmsg.Request, then func(kmsg.Response), answer func(g *
 }
 
 func describeACLs(f *Front, q *kmsg.DescribeACLsRequest, then func(kmsg.Response)) {
-	guarded(f, q, then, func(g *gate.Gate) { then(acl.Describe(g, q)) })
+	guarded(f, q, then, func(g *auth.Gate) { then(acl.Describe(g, q)) })
 }
 
 func createACLs(f *Front, q *kmsg.CreateACLsRequest, then func(kmsg.Response)) {
-	guarded(f, q, then, func(*gate.Gate) { acl.Create(f.core.Cluster(), q, then) })
+	guarded(f, q, then, func(*auth.Gate) { acl.Create(f.core.Cluster(), q, then) })
 }
 
 func deleteACLs(f *Front, q *kmsg.DeleteACLsRequest, then func(kmsg.Response)) {
-	guarded(f, q, then, func(g *gate.Gate) { acl.Delete(g, f.core.Cluster(), q, then) })
+	guarded(f, q, then, func(g *auth.Gate) { acl.Delete(g, f.core.Cluster(), q, then) })
 }
 
 func describeUsers(f *Front, q *kmsg.DescribeUserSCRAMCredentialsRequest, then func(kmsg.Response)) {
-	guarded(f, q, then, func(g *gate.Gate) { then(login.Describe(g, q)) })
+	guarded(f, q, then, func(g *auth.Gate) { then(sasl.Describe(g, q)) })
 }
 
 func alterUsers(f *Front, q *kmsg.AlterUserSCRAMCredentialsRequest, then func(kmsg.Response)) {
-	guarded(f, q, then, func(g *gate.Gate) { login.Alter(g, f.core.Cluster(), q, then) })
+	guarded(f, q, then, func(g *auth.Gate) { sasl.Alter(g, f.core.Cluster(), q, then) })
 }
 
 func describeQuotas(f *Front, q *kmsg.DescribeClientQuotasRequest, then func(kmsg.Response)) {

@@ -14,13 +14,13 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"trine/internal/core"
-	"trine/internal/front/gate"
-	"trine/internal/front/kafka/acl"
+	"trine/internal/front/auth"
+	"trine/internal/protocol/kafka/acl"
 )
 
 // TestAKafkaClientStaysWithinItsRights is the day of a user with few rights.
 func TestAKafkaClientStaysWithinItsRights(t *testing.T) {
-	s := guardedServer(t, Config{AutoCreate: true}, gate.Options{})
+	s := guardedServer(t, Config{AutoCreate: true}, auth.Options{})
 	s.user(t, "ann", "secret")
 	s.topic(t, "open", 1, nil)
 	s.topic(t, "closed", 1, nil)
@@ -86,9 +86,9 @@ func TestAKafkaClientStaysWithinItsRights(t *testing.T) {
 
 // TestOnlyAdministratorsChangeAdministrators: whoever may alter the cluster keeps other users.
 func TestOnlyAdministratorsChangeAdministrators(t *testing.T) {
-	s := guardedServer(t, Config{}, gate.Options{})
+	s := guardedServer(t, Config{}, auth.Options{})
 	s.user(t, "ann", "secret")
-	s.user(t, "root", "secret", gate.AdministratorTag)
+	s.user(t, "root", "secret", auth.AdministratorTag)
 	ctx := within(t)
 	guest := kadm.NewClient(s.client(t, asGuest))
 	if rs, err := guest.CreateACLs(ctx, kadm.NewACLs().Allow("User:ann").AllowHosts("*").Clusters().
@@ -119,7 +119,7 @@ func TestOnlyAdministratorsChangeAdministrators(t *testing.T) {
 
 // TestATopicFoundByItsIDIsJudgedByItsName: whatever name a request puts beside the id.
 func TestATopicFoundByItsIDIsJudgedByItsName(t *testing.T) {
-	s := guardedServer(t, Config{}, gate.Options{})
+	s := guardedServer(t, Config{}, auth.Options{})
 	s.user(t, "ann", "secret")
 	s.topic(t, "open", 1, nil)
 	s.topic(t, "closed", 1, nil)
@@ -149,7 +149,7 @@ func TestATopicFoundByItsIDIsJudgedByItsName(t *testing.T) {
 }
 
 func TestRulesAreMadeShownAndDeletedAsInKafka(t *testing.T) {
-	s := guardedServer(t, Config{}, gate.Options{})
+	s := guardedServer(t, Config{}, auth.Options{})
 	a := kadm.NewClient(s.client(t, asGuest))
 	ctx := within(t)
 	b := kadm.NewACLs().Allow("User:ann", "User:*", "User:ANONYMOUS").AllowHosts("*", "10.0.0.1", "::1").
@@ -229,7 +229,7 @@ func TestEveryRequestIsScreened(t *testing.T) {
 }
 
 func TestWhoUsesTooMuchWaits(t *testing.T) {
-	s := guardedServer(t, Config{}, gate.Options{})
+	s := guardedServer(t, Config{}, auth.Options{})
 	s.topic(t, "t", 1, nil)
 	a := kadm.NewClient(s.client(t))
 	ctx := within(t)

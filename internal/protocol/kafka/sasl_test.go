@@ -22,15 +22,15 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"trine/internal/core"
-	"trine/internal/front/gate"
-	"trine/internal/seamtest"
+	"trine/internal/front/auth"
+	"trine/internal/front/fronttest"
 )
 
 // guardedServer gives a server with users: guest, and those that a test makes.
-func guardedServer(t *testing.T, cfg Config, o gate.Options) *server {
+func guardedServer(t *testing.T, cfg Config, o auth.Options) *server {
 	t.Helper()
-	return serveOver(t, cfg, func(b *seamtest.Broker, cfg *Config) {
-		g, err := gate.New(b.Cluster(), o)
+	return serveOver(t, cfg, func(b *fronttest.Broker, cfg *Config) {
+		g, err := auth.New(b.Cluster(), o)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -47,7 +47,7 @@ var asGuest = kgo.SASL(plain.Auth{User: "guest", Pass: "guest"}.AsMechanism())
 // user makes a user with a password, as RabbitMQ's tools do.
 func (s *server) user(t *testing.T, name, password string, tags ...string) {
 	t.Helper()
-	c, err := gate.PutUser(gate.Account{Name: name, Tags: tags}, password, rand.Reader)
+	c, err := auth.PutUser(auth.Account{Name: name, Tags: tags}, password, rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,8 +67,8 @@ func mechanisms(user, password string) map[string]sasl.Mechanism {
 }
 
 func TestUsersLogInByEveryMechanism(t *testing.T) {
-	s := guardedServer(t, Config{}, gate.Options{Anonymous: []netip.Prefix{}})
-	s.user(t, "ann", "secret", gate.AdministratorTag)
+	s := guardedServer(t, Config{}, auth.Options{Anonymous: []netip.Prefix{}})
+	s.user(t, "ann", "secret", auth.AdministratorTag)
 	ctx := within(t)
 	for name, m := range mechanisms("ann", "secret") {
 		if err := s.client(t, kgo.SASL(m)).Ping(ctx); err != nil {
@@ -170,7 +170,7 @@ func authenticate(r *raw, token string) *kmsg.SASLAuthenticateResponse {
 }
 
 func TestWhatIsWrongWithALoginIsToldAsInKafka(t *testing.T) {
-	s := guardedServer(t, Config{}, gate.Options{})
+	s := guardedServer(t, Config{}, auth.Options{})
 	for _, c := range []struct{ mechanism, token, want string }{
 		{"PLAIN", "guest", "Invalid SASL/PLAIN response: expected 3 tokens, got 1"},
 		{"PLAIN", "\x00guest\x00guest\x00x", "Invalid SASL/PLAIN response: expected 3 tokens, got 4"},
@@ -229,7 +229,7 @@ func TestALoginIsNeverJudgedOnTheNodesLoop(t *testing.T) {
 		if at == 0 {
 			handed <- do
 		}
-	}}, gate.Options{})
+	}}, auth.Options{})
 	r := s.raw(t)
 	waits := kmsg.NewPtrMetadataRequest()
 	waits.Version, waits.Topics = 4, []kmsg.MetadataRequestTopic{{Topic: kmsg.StringPtr("unknown")}}
@@ -260,7 +260,7 @@ func TestALoginIsNeverJudgedOnTheNodesLoop(t *testing.T) {
 }
 
 func TestOldClientsLogInWithoutRequests(t *testing.T) {
-	s := guardedServer(t, Config{}, gate.Options{})
+	s := guardedServer(t, Config{}, auth.Options{})
 	r := s.raw(t)
 	handshake(r, 0, "PLAIN")
 	r.frame([]byte("\x00guest\x00guest"))
@@ -279,7 +279,7 @@ func TestOldClientsLogInWithoutRequests(t *testing.T) {
 }
 
 func TestALoginIsRepeatedInTime(t *testing.T) {
-	s := guardedServer(t, Config{LoginMax: 200 * core.Second}, gate.Options{})
+	s := guardedServer(t, Config{LoginMax: 200 * core.Second}, auth.Options{})
 	s.user(t, "ann", "secret")
 	login := func(r *raw, mechanism, token string) *kmsg.SASLAuthenticateResponse {
 		if a := handshake(r, 1, mechanism); a == nil || a.ErrorCode != 0 {
@@ -314,7 +314,7 @@ func TestALoginIsRepeatedInTime(t *testing.T) {
 }
 
 func TestClientsLogInAgainByThemselves(t *testing.T) {
-	s := guardedServer(t, Config{LoginMax: 2 * core.Second}, gate.Options{})
+	s := guardedServer(t, Config{LoginMax: 2 * core.Second}, auth.Options{})
 	c := s.client(t, kgo.SASL(plain.Auth{User: "guest", Pass: "guest"}.AsMechanism()))
 	for range 5 {
 		if err := c.Ping(within(t)); err != nil {
@@ -327,7 +327,7 @@ func TestClientsLogInAgainByThemselves(t *testing.T) {
 // TestToolsMakeUsers: who is made by Kafka's tools logs in under every protocol, and is
 // gone when the last of what it logs in with is.
 func TestToolsMakeUsers(t *testing.T) {
-	s := guardedServer(t, Config{}, gate.Options{})
+	s := guardedServer(t, Config{}, auth.Options{})
 	a := kadm.NewClient(s.client(t, asGuest))
 	ctx := within(t)
 	up := func(m kadm.ScramMechanism, password string, n int32) kadm.UpsertSCRAM {
@@ -397,7 +397,7 @@ func TestKcatLogsIn(t *testing.T) {
 	if err != nil {
 		t.Fatal("kcat is not installed: tests/install installs it")
 	}
-	s := guardedServer(t, Config{}, gate.Options{Anonymous: []netip.Prefix{}})
+	s := guardedServer(t, Config{}, auth.Options{Anonymous: []netip.Prefix{}})
 	for _, m := range []string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"} {
 		for password, works := range map[string]bool{"guest": true, "wrong": false} {
 			out, err := exec.CommandContext(within(t), path, "-b", s.addr, "-L", "-m", "3",

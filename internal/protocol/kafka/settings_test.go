@@ -15,13 +15,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front/kafka/group"
-	"trine/internal/front/kafka/settings"
+	"trine/internal/protocol/kafka/group"
+	"trine/internal/protocol/kafka/settings"
 )
 
 // realKafka takes the place of Trine, and its answers that of those in testdata:
 //
-//	go test ./internal/front/kafka -run AsInKafka -real 127.0.0.1:9092
+//	go test ./internal/protocol/kafka -run AsInKafka -real 127.0.0.1:9092
 var realKafka = flag.String("real", "", "record what this broker, the only one of a real Kafka, answers")
 
 const settingsAsked = "testdata/settings.txt"

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"trine/internal/front/kafka/shape"
+	"trine/internal/protocol/kafka/wire"
 )
 
 // fill sets the fields of a message at random.
@@ -58,11 +58,11 @@ func TestShapesAreThoseOfTheCodec(t *testing.T) {
 				q.SetVersion(v)
 				fill(r, reflect.ValueOf(q).Elem(), 0)
 				b := q.AppendTo(nil)
-				if err := shape.Check(int16(key), v, b); err != nil {
+				if err := wire.CheckShape(int16(key), v, b); err != nil {
 					t.Fatalf("%s, version %d: %x", kmsg.NameForKey(int16(key)), v, b)
 				}
 				// What follows is no field that is known: the shape ends where the codec does.
-				if err := shape.Check(int16(key), v, b[:len(b)-1]); err == nil {
+				if err := wire.CheckShape(int16(key), v, b[:len(b)-1]); err == nil {
 					t.Fatalf("%s, version %d: it may lack its last byte", kmsg.NameForKey(int16(key)), v)
 				}
 			}

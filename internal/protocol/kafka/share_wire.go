@@ -5,7 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/kafka/wire"
+	"trine/internal/protocol/kafka/wire"
 )
 
 // share writes the answer, and the batches as they lie in memory.

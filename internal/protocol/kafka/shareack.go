@@ -4,8 +4,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front/kafka/sharegroup/inflight"
-	"trine/internal/front/kafka/sharelead"
+	"trine/internal/protocol/kafka/sharegroup"
+	"trine/internal/protocol/kafka/sharegroup/inflight"
 )
 
 func (c *Conn) shareAcknowledge(r *request, q *kmsg.ShareAcknowledgeRequest) {
@@ -21,7 +21,7 @@ func (c *Conn) shareAcknowledge(r *request, q *kmsg.ShareAcknowledgeRequest) {
 	var acks []shareAcks
 	for _, t := range q.Topics {
 		for _, p := range t.Partitions {
-			x := shareAcks{Place: sharelead.Place{Topic: t.TopicID, Index: p.Partition}}
+			x := shareAcks{Place: sharegroup.Place{Topic: t.TopicID, Index: p.Partition}}
 			for _, b := range p.AcknowledgementBatches {
 				x.batches = append(x.batches, inflight.Acknowledgement{First: core.Offset(b.FirstOffset),
 					Last: core.Offset(b.LastOffset), Types: b.AcknowledgeTypes})
@@ -30,9 +30,9 @@ func (c *Conn) shareAcknowledge(r *request, q *kmsg.ShareAcknowledgeRequest) {
 		}
 	}
 	c.certain(c.knows(nil, acks), func(error) {
-		c.shareAcknowledged(name, id, acks, q.IsRenewAck, func(codes map[sharelead.Place]int16) {
+		c.shareAcknowledged(name, id, acks, q.IsRenewAck, func(codes map[sharegroup.Place]int16) {
 			for _, x := range acks {
-				a.parts = append(a.parts, c.sharedOf(sharelead.Got{Place: x.Place, Code: codes[x.Place]},
+				a.parts = append(a.parts, c.sharedOf(sharegroup.Got{Place: x.Place, Code: codes[x.Place]},
 					c.f.topics.getID(x.Topic).part(x.Index)))
 			}
 			a.join(nil)
@@ -45,8 +45,8 @@ func (c *Conn) shareAcknowledge(r *request, q *kmsg.ShareAcknowledgeRequest) {
 }
 
 // shareAcknowledged hands over acknowledgements; then gets each partition's code, under the connection's lock.
-func (c *Conn) shareAcknowledged(group, id string, acks []shareAcks, renews bool, then func(map[sharelead.Place]int16)) {
-	codes, open := map[sharelead.Place]int16{}, 1
+func (c *Conn) shareAcknowledged(group, id string, acks []shareAcks, renews bool, then func(map[sharegroup.Place]int16)) {
+	codes, open := map[sharegroup.Place]int16{}, 1
 	end := func() {
 		if open--; open == 0 {
 			then(codes)

@@ -7,11 +7,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front/kafka/assign"
-	"trine/internal/front/kafka/group"
-	"trine/internal/front/kafka/sharegroup/store"
-	"trine/internal/machine"
-	"trine/internal/machine/host"
+	"trine/internal/front/statemachine"
+	"trine/internal/front/statemachine/host"
+	"trine/internal/protocol/kafka/group"
+	"trine/internal/protocol/kafka/group/assign"
+	"trine/internal/protocol/kafka/sharegroup/store"
 )
 
 func (c *Conn) shareHeartbeat(r *request, q *kmsg.ShareGroupHeartbeatRequest) {
@@ -96,7 +96,7 @@ func (c *Conn) describeShareOffsets(r *request, q *kmsg.DescribeShareGroupOffset
 
 // readsOf finds how far a group is in all that it reads; done is called under no lock.
 func (f *Front) readsOf(co *host.Leader, name string, done func([]shareOffset, int16)) {
-	co.Ask(machine.Event{Key: name, What: group.ReadBy(name), Early: true}, func(said any) {
+	co.Ask(statemachine.Event{Key: name, What: group.ReadBy(name), Early: true}, func(said any) {
 		reads, known := said.(assign.Set)
 		if !known {
 			done(nil, coordinatorCode(said.(error)))

@@ -1,13 +1,13 @@
 package kafka
 
 import (
-	"trine/internal/front/kafka/settings"
-	"trine/internal/front/share"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/protocol/kafka/settings"
 )
 
 // shared takes in what another protocol's owner shares: a topic like others to those who read
 // and write, with the settings of its owner. On the node's loop.
-func (ts *topics) shared(v *share.View, gone bool) {
+func (ts *topics) shared(v *sharing.View, gone bool) {
 	if had := ts.get(v.Name); gone && had != nil && had.shared != nil {
 		defer ts.f.groupsForget(v.Name)
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front/share"
+	"trine/internal/front/interop/sharing"
 )
 
 // share makes a stream queue of AMQP's and lets Kafka's clients use it.
@@ -20,7 +20,7 @@ func (p *peer) share(name string) {
 	if err := <-told; err != nil {
 		p.t.Fatal(err)
 	}
-	share.Open(p.b, slog.Default()).Share(share.AMQP, name, []share.Wish{{With: share.Kafka}}, func(err error) { told <- err })
+	sharing.Open(p.b, slog.Default()).Share(sharing.AMQP, name, []sharing.Wish{{With: sharing.Kafka}}, func(err error) { told <- err })
 	if err := <-told; err != nil {
 		p.t.Fatal(err)
 	}

@@ -6,10 +6,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front/gate"
-	"trine/internal/front/kafka/acl"
-	"trine/internal/front/kafka/sharegroup/inflight"
-	"trine/internal/front/kafka/sharelead"
+	"trine/internal/front/auth"
+	"trine/internal/protocol/kafka/acl"
+	"trine/internal/protocol/kafka/sharegroup"
+	"trine/internal/protocol/kafka/sharegroup/inflight"
 )
 
 // shared is the answer to a ShareFetch, and to a ShareAcknowledge, which has no records.
@@ -26,7 +26,7 @@ type shareAnswer struct {
 
 // sharedPart is what became of one partition.
 type sharedPart struct {
-	sharelead.Got
+	sharegroup.Got
 	ack    int16 // what became of its acknowledgements
 	leader core.NodeID
 	epoch  core.Epoch
@@ -34,7 +34,7 @@ type sharedPart struct {
 
 // shareAcks are the acknowledgements of one partition in a request.
 type shareAcks struct {
-	sharelead.Place
+	sharegroup.Place
 	batches []inflight.Acknowledgement
 }
 
@@ -68,11 +68,11 @@ func (c *Conn) shareFetch(r *request, q *kmsg.ShareFetchRequest) {
 		a.fail(errInvalidRequest, "A request with renewals fetches nothing: its limits must be 0.")
 		return
 	}
-	var places, forget []sharelead.Place
+	var places, forget []sharegroup.Place
 	var acks []shareAcks
 	for _, t := range q.Topics {
 		for _, p := range t.Partitions {
-			place := sharelead.Place{Topic: t.TopicID, Index: p.Partition}
+			place := sharegroup.Place{Topic: t.TopicID, Index: p.Partition}
 			places = append(places, place)
 			if len(p.AcknowledgementBatches) > 0 {
 				x := shareAcks{Place: place}
@@ -86,7 +86,7 @@ func (c *Conn) shareFetch(r *request, q *kmsg.ShareFetchRequest) {
 	}
 	for _, t := range q.ForgottenTopicsData {
 		for _, p := range t.Partitions {
-			forget = append(forget, sharelead.Place{Topic: t.TopicID, Index: p})
+			forget = append(forget, sharegroup.Place{Topic: t.TopicID, Index: p})
 		}
 	}
 	var code int16
@@ -103,7 +103,7 @@ func (c *Conn) shareFetch(r *request, q *kmsg.ShareFetchRequest) {
 	}
 	switch code {
 	case errNone:
-	case sharelead.SessionLimit: // who is refused shall not ask again at once
+	case sharegroup.SessionLimit: // who is refused shall not ask again at once
 		c.f.cfg.Later(c.w.Now().Mono+core.Time(max(q.MaxWaitMillis, 0))*core.Millisecond, func() {
 			c.later(func() { a.fail(code, "") })
 		})
@@ -129,16 +129,16 @@ func (c *Conn) sharing(a *shareAnswer, group string, member *string) bool {
 }
 
 // knows reports whether this node knows all partitions of a request.
-func (c *Conn) knows(places []sharelead.Place, acks []shareAcks) bool {
-	missing := func(p sharelead.Place) bool { return c.f.topics.getID(p.Topic).part(p.Index) == nil }
+func (c *Conn) knows(places []sharegroup.Place, acks []shareAcks) bool {
+	missing := func(p sharegroup.Place) bool { return c.f.topics.getID(p.Topic).part(p.Index) == nil }
 	return !slices.ContainsFunc(places, missing) &&
 		!slices.ContainsFunc(acks, func(x shareAcks) bool { return missing(x.Place) })
 }
 
 // shareWork carries out what a ShareFetch asks for: acknowledgements and a fetch, side by side.
-func (c *Conn) shareWork(a *shareAnswer, q *kmsg.ShareFetchRequest, places []sharelead.Place, acks []shareAcks) {
+func (c *Conn) shareWork(a *shareAnswer, q *kmsg.ShareFetchRequest, places []sharegroup.Place, acks []shareAcks) {
 	name, id, open := text(q.GroupID), text(q.MemberID), 2
-	var acked map[sharelead.Place]int16
+	var acked map[sharegroup.Place]int16
 	end := func() {
 		if open--; open > 0 {
 			return
@@ -154,11 +154,11 @@ func (c *Conn) shareWork(a *shareAnswer, q *kmsg.ShareFetchRequest, places []sha
 		}
 		a.r.reply(a)
 	}
-	c.shareAcknowledged(name, id, acks, q.IsRenewAck, func(codes map[sharelead.Place]int16) {
+	c.shareAcknowledged(name, id, acks, q.IsRenewAck, func(codes map[sharegroup.Place]int16) {
 		acked = codes
 		end()
 	})
-	f := &sharelead.Fetch{Group: name, Member: id, Records: int(q.MaxRecords), Exact: q.ShareAcquireMode == 1,
+	f := &sharegroup.Fetch{Group: name, Member: id, Records: int(q.MaxRecords), Exact: q.ShareAcquireMode == 1,
 		Split: int(q.BatchSize), BytesMin: int(q.MinBytes), BytesMax: int(min(q.MaxBytes, fetchBytesMax)),
 		Wait: core.Time(max(q.MaxWaitMillis, 0)) * core.Millisecond}
 	if c.near() {
@@ -167,17 +167,17 @@ func (c *Conn) shareWork(a *shareAnswer, q *kmsg.ShareFetchRequest, places []sha
 	for _, p := range places {
 		part, s, code := c.sharePart(p)
 		if code != errNone {
-			a.parts = append(a.parts, c.sharedOf(sharelead.Got{Place: p, Code: code}, part))
+			a.parts = append(a.parts, c.sharedOf(sharegroup.Got{Place: p, Code: code}, part))
 			f.Wait = 0
 			continue
 		}
-		f.From = append(f.From, sharelead.Target{Place: p, Stream: s})
+		f.From = append(f.From, sharegroup.Target{Place: p, Stream: s})
 	}
 	if len(f.From) == 0 {
 		end()
 		return
 	}
-	c.f.shares.Fetch(f, func(gs []sharelead.Got) {
+	c.f.shares.Fetch(f, func(gs []sharegroup.Got) {
 		c.later(func() {
 			a.took(places, gs, c)
 			end()
@@ -186,13 +186,13 @@ func (c *Conn) shareWork(a *shareAnswer, q *kmsg.ShareFetchRequest, places []sha
 }
 
 // sharePart finds a partition that a member may read and this node leads.
-func (c *Conn) sharePart(p sharelead.Place) (*partition, *core.Stream, int16) {
+func (c *Conn) sharePart(p sharegroup.Place) (*partition, *core.Stream, int16) {
 	t := c.f.topics.getID(p.Topic)
 	part := t.part(p.Index)
 	switch {
 	case t == nil:
 		return nil, nil, errUnknownTopicID
-	case c.denies(gate.Read, "", t):
+	case c.denies(auth.Read, "", t):
 		return nil, nil, acl.TopicDenied
 	case part == nil:
 		return nil, nil, errUnknownTopic
@@ -205,7 +205,7 @@ func (c *Conn) sharePart(p sharelead.Place) (*partition, *core.Stream, int16) {
 }
 
 // sharedOf adds who leads a partition that this node does not lead.
-func (c *Conn) sharedOf(g sharelead.Got, p *partition) sharedPart {
+func (c *Conn) sharedOf(g sharegroup.Got, p *partition) sharedPart {
 	out := sharedPart{Got: g}
 	if g.Code == errNotLeader && p != nil {
 		out.leader, out.epoch = c.f.leaderOf(nil, p.stream.Load())
@@ -214,12 +214,12 @@ func (c *Conn) sharedOf(g sharelead.Got, p *partition) sharedPart {
 }
 
 // took takes in what a fetch got, in the order in which the partitions were asked for.
-func (a *shareAnswer) took(places []sharelead.Place, gs []sharelead.Got, c *Conn) {
+func (a *shareAnswer) took(places []sharegroup.Place, gs []sharegroup.Got, c *Conn) {
 	for _, p := range places {
-		i := slices.IndexFunc(gs, func(g sharelead.Got) bool { return g.Place == p })
+		i := slices.IndexFunc(gs, func(g sharegroup.Got) bool { return g.Place == p })
 		if i < 0 {
 			if !slices.ContainsFunc(a.parts, func(x sharedPart) bool { return x.Place == p }) {
-				a.parts = append(a.parts, sharedPart{Got: sharelead.Got{Place: p}})
+				a.parts = append(a.parts, sharedPart{Got: sharegroup.Got{Place: p}})
 			}
 			continue
 		}
@@ -234,7 +234,7 @@ func (a *shareAnswer) took(places []sharelead.Place, gs []sharelead.Got, c *Conn
 }
 
 // join puts in what became of acknowledgements, and sorts by topics.
-func (a *shareAnswer) join(acked map[sharelead.Place]int16) {
+func (a *shareAnswer) join(acked map[sharegroup.Place]int16) {
 	for i := range a.parts {
 		if code, ok := acked[a.parts[i].Place]; ok {
 			a.parts[i].ack = code
@@ -242,7 +242,7 @@ func (a *shareAnswer) join(acked map[sharelead.Place]int16) {
 		}
 	}
 	for p, code := range acked {
-		a.parts = append(a.parts, sharedPart{Got: sharelead.Got{Place: p}, ack: code})
+		a.parts = append(a.parts, sharedPart{Got: sharegroup.Got{Place: p}, ack: code})
 	}
 	order := map[[16]byte]int{}
 	for i := range a.parts {

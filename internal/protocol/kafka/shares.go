@@ -3,14 +3,14 @@ package kafka
 import (
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/kafka/convert"
-	"trine/internal/front/kafka/group"
-	"trine/internal/front/kafka/settings"
-	"trine/internal/front/kafka/sharegroup/inflight"
-	"trine/internal/front/kafka/sharegroup/store"
-	"trine/internal/front/kafka/sharelead"
-	"trine/internal/machine"
-	"trine/internal/machine/host"
+	"trine/internal/front/statemachine"
+	"trine/internal/front/statemachine/host"
+	"trine/internal/protocol/kafka/group"
+	"trine/internal/protocol/kafka/recordbatch"
+	"trine/internal/protocol/kafka/settings"
+	"trine/internal/protocol/kafka/sharegroup"
+	"trine/internal/protocol/kafka/sharegroup/inflight"
+	"trine/internal/protocol/kafka/sharegroup/store"
 )
 
 // Share groups have two parts on each node: where the node leads a partition, it delivers its records
@@ -19,31 +19,31 @@ const sharesTopic = "__share_group_state"
 
 func newStores(f *Front) *host.Hosts {
 	return host.New(host.Config{Name: "states of share groups", Log: func() front.Log { return f.core.Log() },
-		Self: f.self, Machine: func(int32) machine.Machine {
+		Self: f.self, Machine: func(int32) statemachine.Machine {
 			return store.New(func(topic [16]byte) bool { return f.topics.getID(topic) != nil })
 		},
 		Refuse: func(any, error) any { return &store.Answer{Fault: store.Elsewhere} },
 		Now:    f.cfg.Now, Later: f.cfg.Later, Logger: f.log})
 }
 
-func newShares(f *Front) *sharelead.Shares {
+func newShares(f *Front) *sharegroup.Shares {
 	rules := f.cfg.Groups.Shares.WithDefaults()
-	return sharelead.New(sharelead.Config{Self: f.self, Log: func() sharelead.Log { return f.core.Log() },
+	return sharegroup.New(sharegroup.Config{Self: f.self, Log: func() sharegroup.Log { return f.core.Log() },
 		Store: f.askStore, Group: f.shareGroup, SessionsMax: rules.Sessions,
 		Limits: inflight.Limits{Deliveries: rules.Deliveries, InFlight: rules.InFlight},
 		Now:    f.cfg.Now, Later: f.cfg.Later, Convert: f.convertShared, Logger: f.log})
 }
 
 // shareGroup returns what a share group was told.
-func (f *Front) shareGroup(name string) sharelead.Group {
+func (f *Front) shareGroup(name string) sharegroup.Group {
 	s := settings.ShareGroup(f.groupBook.Told(name), f.cfg.Groups.Shares.WithDefaults().LockMs)
-	return sharelead.Group{Lock: core.Time(s.LockMs) * core.Millisecond, Stable: s.Committed,
-		Reset: sharelead.Reset{Earliest: s.Earliest, Ago: core.Stamp(s.AgoMs)}}
+	return sharegroup.Group{Lock: core.Time(s.LockMs) * core.Millisecond, Stable: s.Committed,
+		Reset: sharegroup.Reset{Earliest: s.Earliest, Ago: core.Stamp(s.AgoMs)}}
 }
 
 // convertShared prepares what clients of other protocols wrote.
 func (f *Front) convertShared(asked *core.Read, as []core.ReadAnswer) (bool, func()) {
-	if !convert.Foreign(as) {
+	if !recordbatch.Foreign(as) {
 		return false, nil
 	}
 	return true, func() { f.plain(asked, as) }
@@ -88,7 +88,9 @@ func (f *Front) askStore(q *store.Question, done func(store.Answer)) {
 // storeWait is how long an answer may take before the question is put again.
 const storeWait = 3 * core.Second
 
-func storeEvent(q *store.Question) machine.Event { return machine.Event{Key: q.Key.String(), What: q} }
+func storeEvent(q *store.Question) statemachine.Event {
+	return statemachine.Event{Key: q.Key.String(), What: q}
+}
 
 // answerStore answers the questions of other nodes.
 func (f *Front) answerStore(s *core.Stream, body []byte, done func([]byte, error)) {

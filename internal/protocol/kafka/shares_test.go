@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front/kafka/sharegroup/store"
-	"trine/internal/front/survey"
+	"trine/internal/front/monitor"
+	"trine/internal/protocol/kafka/sharegroup/store"
 )
 
 // jobber is a member of a share group that sends its requests itself.
@@ -204,7 +204,7 @@ func TestOperatorsSeeAndMoveShareGroups(t *testing.T) {
 	if err := c.FlushAcks(within(t)); err != nil {
 		t.Fatal(err)
 	}
-	group := func() survey.Group {
+	group := func() monitor.Group {
 		t.Helper()
 		all, err := s.front.Groups(within(t))
 		if err != nil || len(all) != 1 || len(all[0].Partitions) != 1 {

@@ -9,16 +9,16 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/kafka/group"
-	"trine/internal/front/share"
-	"trine/internal/front/survey"
-	"trine/internal/machine/host"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/front/monitor"
+	"trine/internal/front/statemachine/host"
+	"trine/internal/protocol/kafka/group"
 )
 
 // The methods of this file make Front a survey.Keeper: what operators see of groups, and change.
 
 // Protocol names it.
-func (f *Front) Protocol() share.Protocol { return share.Kafka }
+func (f *Front) Protocol() sharing.Protocol { return sharing.Kafka }
 
 // Tell tells operators of the client.
 func (c *Conn) Tell(one *front.Client) {
@@ -27,11 +27,11 @@ func (c *Conn) Tell(one *front.Client) {
 }
 
 // Clients are told by their sockets.
-func (f *Front) Clients(context.Context) ([]survey.Client, error) { return nil, nil }
+func (f *Front) Clients(context.Context) ([]monitor.Client, error) { return nil, nil }
 
 // Groups gives those that this node coordinates.
-func (f *Front) Groups(ctx context.Context) ([]survey.Group, error) {
-	all := []survey.Group{}
+func (f *Front) Groups(ctx context.Context) ([]monitor.Group, error) {
+	all := []monitor.Group{}
 	for _, co := range f.groups.All() {
 		gs, err := f.groupsOf(ctx, co)
 		if err != nil {
@@ -55,7 +55,7 @@ func askWait[R kmsg.Response](ctx context.Context, co *host.Leader, name string,
 }
 
 // groupsOf gives the groups of one partition of the offsets topic; none while they are being loaded.
-func (f *Front) groupsOf(ctx context.Context, co *host.Leader) ([]survey.Group, error) {
+func (f *Front) groupsOf(ctx context.Context, co *host.Leader) ([]monitor.Group, error) {
 	list := kmsg.NewPtrListGroupsRequest()
 	listed, err := askWait[*kmsg.ListGroupsResponse](ctx, co, "", group.Request{Request: list})
 	if err != nil || len(listed.Groups) == 0 {
@@ -160,8 +160,8 @@ var states = map[string]string{"PreparingRebalance": "rebalancing", "CompletingR
 	"Assigning": "rebalancing", "Reconciling": "rebalancing"}
 
 // survey gives a group as operators see it.
-func (f *Front) survey(d *described, read []kmsg.OffsetFetchResponseGroupTopic) survey.Group {
-	g := survey.Group{Protocol: share.Kafka, Name: d.name, State: states[d.state], MemberCount: len(d.members), Topics: []string{}}
+func (f *Front) survey(d *described, read []kmsg.OffsetFetchResponseGroupTopic) monitor.Group {
+	g := monitor.Group{Protocol: sharing.Kafka, Name: d.name, State: states[d.state], MemberCount: len(d.members), Topics: []string{}}
 	if g.State == "" {
 		g.State = strings.ToLower(d.state)
 	}
@@ -170,12 +170,12 @@ func (f *Front) survey(d *described, read []kmsg.OffsetFetchResponseGroupTopic) 
 		partition int32
 	}
 	at := map[place]int{}
-	progress := func(topic string, i int32) *survey.Progress {
+	progress := func(topic string, i int32) *monitor.Progress {
 		k, known := at[place{topic, i}]
 		if !known {
 			k = len(g.Partitions)
 			at[place{topic, i}] = k
-			g.Partitions = append(g.Partitions, survey.Progress{Topic: topic, Partition: int(i), Stream: f.streamID(topic, i)})
+			g.Partitions = append(g.Partitions, monitor.Progress{Topic: topic, Partition: int(i), Stream: f.streamID(topic, i)})
 		}
 		return &g.Partitions[k]
 	}
@@ -190,7 +190,7 @@ func (f *Front) survey(d *described, read []kmsg.OffsetFetchResponseGroupTopic) 
 		}
 	}
 	for _, m := range d.members {
-		one := survey.Member{ID: m.id, Client: m.client, Host: strings.TrimPrefix(m.host, "/")}
+		one := monitor.Member{ID: m.id, Client: m.client, Host: strings.TrimPrefix(m.host, "/")}
 		for _, t := range m.has {
 			one.Partitions += len(t.Partitions)
 			for _, p := range t.Partitions {
@@ -225,11 +225,11 @@ func (f *Front) Homes(name string) []core.NodeID {
 }
 
 // Places gives a topic's partitions.
-func (f *Front) Places(topic string) (all []survey.Progress) {
+func (f *Front) Places(topic string) (all []monitor.Progress) {
 	if t := f.topics.get(topic); t != nil {
 		for i := range t.parts {
 			if id := f.streamID(topic, int32(i)); id != 0 {
-				all = append(all, survey.Progress{Topic: topic, Partition: i, Stream: id})
+				all = append(all, monitor.Progress{Topic: topic, Partition: i, Stream: id})
 			}
 		}
 	}
@@ -255,7 +255,7 @@ func refusedBy(op, name string, code int16) error {
 }
 
 // SetOffsets commits for a group that has no members.
-func (f *Front) SetOffsets(ctx context.Context, name string, at []survey.Progress) error {
+func (f *Front) SetOffsets(ctx context.Context, name string, at []monitor.Progress) error {
 	if is, err := f.isShareGroup(ctx, name); is || err != nil {
 		if err != nil {
 			return err
@@ -291,7 +291,7 @@ func (f *Front) Prepare(ctx context.Context) error {
 	}
 }
 
-func (f *Front) commitFor(ctx context.Context, op string, e group.Request, name string, at []survey.Progress) error {
+func (f *Front) commitFor(ctx context.Context, op string, e group.Request, name string, at []monitor.Progress) error {
 	co, code := f.coordinator(name)
 	if code != errNone {
 		return refusedBy(op, name, code)

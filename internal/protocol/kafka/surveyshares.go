@@ -9,16 +9,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front/kafka/group"
-	"trine/internal/front/kafka/settings"
-	"trine/internal/front/share"
-	"trine/internal/front/survey"
-	"trine/internal/machine/host"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/front/monitor"
+	"trine/internal/front/statemachine/host"
+	"trine/internal/protocol/kafka/group"
+	"trine/internal/protocol/kafka/settings"
 )
 
 // surveyShares returns share groups as operators see them: with the offsets from which on they read.
-func (f *Front) surveyShares(ctx context.Context, co *host.Leader, names []string) ([]survey.Group, error) {
-	all := []survey.Group{}
+func (f *Front) surveyShares(ctx context.Context, co *host.Leader, names []string) ([]monitor.Group, error) {
+	all := []monitor.Group{}
 	if len(names) == 0 {
 		return all, nil
 	}
@@ -54,8 +54,8 @@ func (f *Front) readBy(ctx context.Context, co *host.Leader, name string) ([]sha
 	}
 }
 
-func (f *Front) surveyShare(d *kmsg.ShareGroupDescribeResponseGroup, read []shareOffset) survey.Group {
-	g := survey.Group{Protocol: share.Kafka, Name: d.GroupID, State: strings.ToLower(d.GroupState), MemberCount: len(d.Members),
+func (f *Front) surveyShare(d *kmsg.ShareGroupDescribeResponseGroup, read []shareOffset) monitor.Group {
+	g := monitor.Group{Protocol: sharing.Kafka, Name: d.GroupID, State: strings.ToLower(d.GroupState), MemberCount: len(d.Members),
 		Topics: []string{}}
 	type place struct {
 		topic     string
@@ -64,7 +64,7 @@ func (f *Front) surveyShare(d *kmsg.ShareGroupDescribeResponseGroup, read []shar
 	members := map[place][]string{}
 	for i := range d.Members {
 		m := &d.Members[i]
-		one := survey.Member{ID: m.MemberID, Client: m.ClientID, Host: strings.TrimPrefix(m.ClientHost, "/")}
+		one := monitor.Member{ID: m.MemberID, Client: m.ClientID, Host: strings.TrimPrefix(m.ClientHost, "/")}
 		for _, t := range m.Assignment.TopicPartitions {
 			one.Partitions += len(t.Partitions)
 			for _, p := range t.Partitions {
@@ -74,7 +74,7 @@ func (f *Front) surveyShare(d *kmsg.ShareGroupDescribeResponseGroup, read []shar
 		g.Members = append(g.Members, one)
 	}
 	for _, at := range read {
-		p := survey.Progress{Topic: at.name, Partition: int(at.partition), Stream: f.streamID(at.name, at.partition),
+		p := monitor.Progress{Topic: at.name, Partition: int(at.partition), Stream: f.streamID(at.name, at.partition),
 			Settled: max(0, at.complete)}
 		if at.start >= 0 {
 			start := at.start
@@ -105,7 +105,7 @@ func (f *Front) isShareGroup(ctx context.Context, name string) (bool, error) {
 }
 
 // alterShares sets where a share group reads on that has no members.
-func (f *Front) alterShares(ctx context.Context, name string, at []survey.Progress) error {
+func (f *Front) alterShares(ctx context.Context, name string, at []monitor.Progress) error {
 	const op = "set offsets of group"
 	co, code := f.coordinator(name)
 	if code != errNone {
@@ -139,7 +139,7 @@ func (f *Front) alterShares(ctx context.Context, name string, at []survey.Progre
 }
 
 // restoreShares makes the states of a share group for topics that are about to be there.
-func (f *Front) restoreShares(ctx context.Context, name string, at []survey.Progress) error {
+func (f *Front) restoreShares(ctx context.Context, name string, at []monitor.Progress) error {
 	const op = "restore offsets of group"
 	if !settings.Serves(keyShareFetch, f.core.Cluster().Version()) {
 		return &core.Error{Op: op, Name: name, Kind: core.Invalid, Detail: "there are no share groups in this cluster yet"}

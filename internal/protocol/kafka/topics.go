@@ -12,8 +12,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/kafka/settings"
-	"trine/internal/front/share"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/protocol/kafka/settings"
 )
 
 const (
@@ -40,7 +40,7 @@ type topic struct {
 	revision core.Revision
 	settings settings.Topic
 	parts    []*partition
-	shared   *share.View // nil: it is Kafka's own
+	shared   *sharing.View // nil: it is Kafka's own
 }
 
 // partition is one partition; its stream is nil until this node knows it.

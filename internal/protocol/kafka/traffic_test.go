@@ -5,12 +5,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"trine/internal/front/tally"
+	"trine/internal/front/counters"
 )
 
 // TestTrafficCountsWhatPartitionsTakeAndGive also asks in the middle of a batch, and is refused.
 func TestTrafficCountsWhatPartitionsTakeAndGive(t *testing.T) {
-	n := tally.New()
+	n := counters.New()
 	p := newPeer(t, Config{Traffic: n})
 	id := p.make("t", 1, nil)
 	size := uint64(len(testBatch(5, "value")))
@@ -22,11 +22,11 @@ func TestTrafficCountsWhatPartitionsTakeAndGive(t *testing.T) {
 	bad[len(bad)-1]++
 	ask[*kmsg.ProduceResponse](p, produceTo("t", id, -1, map[int32][]byte{0: bad}), 9)
 	ask[*kmsg.FetchResponse](p, fetchFrom("t", id, 3, 0), 12)
-	all := n.Total()[tally.Kafka]
-	if all.In != (tally.Sum{Messages: 10, Bytes: 2 * size}) || all.Out != (tally.Sum{Messages: 7, Bytes: 2 * size}) {
+	all := n.Total()[counters.Kafka]
+	if all.In != (counters.Sum{Messages: 10, Bytes: 2 * size}) || all.Out != (counters.Sum{Messages: 7, Bytes: 2 * size}) {
 		t.Fatalf("in %v, out %v; should be 10 and 7 messages of batches of %d bytes", all.In, all.Out, size)
 	}
-	if got := n.Streams()[p.f.topics.get("t").part(0).stream.Load().ID]; got == nil || got[tally.Kafka] != all {
+	if got := n.Streams()[p.f.topics.get("t").part(0).stream.Load().ID]; got == nil || got[counters.Kafka] != all {
 		t.Fatalf("the partition's stream has %+v", got)
 	}
 }

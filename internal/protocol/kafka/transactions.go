@@ -7,13 +7,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front/gate"
-	"trine/internal/front/kafka/acl"
-	"trine/internal/front/kafka/group"
-	"trine/internal/front/kafka/settings"
-	"trine/internal/front/kafka/transact"
-	"trine/internal/front/kafka/txn"
-	"trine/internal/machine"
+	"trine/internal/front/auth"
+	"trine/internal/front/statemachine"
+	"trine/internal/protocol/kafka/acl"
+	"trine/internal/protocol/kafka/group"
+	"trine/internal/protocol/kafka/settings"
+	"trine/internal/protocol/kafka/txn"
+	"trine/internal/protocol/kafka/txn/driver"
 )
 
 // transactionsFrom is the version of the cluster from which on all nodes know what transactions need.
@@ -52,8 +52,8 @@ func transacting[R kmsg.Request](handle func(c *Conn, r *request, q R)) func(*Co
 }
 
 // newTransactions runs the coordinators of this node.
-func newTransactions(f *Front) *transact.Desk {
-	return transact.New(transact.Config{Core: f.core, Txn: f.cfg.Transactions,
+func newTransactions(f *Front) *driver.Desk {
+	return driver.New(driver.Config{Core: f.core, Txn: f.cfg.Transactions,
 		Partitions: func() int32 {
 			if t := f.topics.get(transactionsTopic); t != nil {
 				return int32(len(t.parts))
@@ -91,7 +91,7 @@ func (f *Front) partitionOf(s *core.Stream) (p txn.Partition, named bool) {
 }
 
 // endForGroups ends what a producer committed for groups in a transaction.
-func (f *Front) endForGroups(p txn.Partition, m *transact.Marker, done func(txn.Marked)) bool {
+func (f *Front) endForGroups(p txn.Partition, m *driver.Marker, done func(txn.Marked)) bool {
 	if p.Topic != offsetsTopic {
 		return false
 	}
@@ -100,18 +100,18 @@ func (f *Front) endForGroups(p txn.Partition, m *transact.Marker, done func(txn.
 		f.cfg.Later(0, func() { done(txn.Marked{Code: errNotLeader, Last: -1}) })
 		return true
 	}
-	co.Ask(machine.Event{What: &group.Ending{Producer: m.Producer, Epoch: m.Epoch, As: m.Kind(),
+	co.Ask(statemachine.Event{What: &group.Ending{Producer: m.Producer, Epoch: m.Epoch, As: m.Kind(),
 		Coordinator: m.Coordinator, Append: m.Append}}, func(a any) {
-		if s, is := a.(*machine.Span); is {
-			done(transact.MarkedBy(s.At, nil))
+		if s, is := a.(*statemachine.Span); is {
+			done(driver.MarkedBy(s.At, nil))
 			return
 		}
 		err, _ := a.(error)
 		at := core.Offset(-1)
-		if other := (*machine.NotBegun)(nil); errors.As(err, &other) {
+		if other := (*statemachine.NotBegun)(nil); errors.As(err, &other) {
 			at = other.Marker
 		}
-		done(transact.MarkedBy(at, err))
+		done(driver.MarkedBy(at, err))
 	})
 	return true
 }
@@ -171,7 +171,7 @@ func (c *Conn) addPartitions(r *request, q *kmsg.AddPartitionsToTxnRequest) {
 			for j := range t.Partitions {
 				p := &t.Partitions[j]
 				switch {
-				case ownTopic(t.Topic) || c.denies(gate.Write, t.Topic, known):
+				case ownTopic(t.Topic) || c.denies(auth.Write, t.Topic, known):
 					p.ErrorCode, fails = acl.TopicDenied, true
 				case known.part(p.Partition) == nil && unsure != nil:
 					p.ErrorCode, fails = errCoordinatorUnavailable, true
@@ -286,7 +286,7 @@ func describeTransaction(s *kmsg.DescribeTransactionsResponseTransactionState, w
 		s.ErrorCode = errTransactionNotFound
 		return
 	}
-	*s = transact.Shown(&d)
+	*s = driver.Shown(&d)
 }
 
 // listTransactions returns those that this node coordinates: tools ask every node.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"trine/internal/front/kafka/acl"
+	"trine/internal/protocol/kafka/acl"
 )
 
 // TestTransactionsAreRefusedForGood: a client that may not have its transaction hears the one code

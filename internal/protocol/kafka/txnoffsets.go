@@ -7,10 +7,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front/kafka/acl"
-	"trine/internal/front/kafka/group"
-	"trine/internal/front/kafka/txn"
-	"trine/internal/machine"
+	"trine/internal/front/statemachine"
+	"trine/internal/protocol/kafka/acl"
+	"trine/internal/protocol/kafka/group"
+	"trine/internal/protocol/kafka/txn"
 )
 
 // joinTriesMax is how often a transaction's coordinator is asked again because markers came meanwhile.
@@ -73,7 +73,7 @@ func (s *sending) commit(as core.TxnAppend) {
 	q := group.Request{Request: &s.known, Append: as}
 	co.Ask(q.Event(s.q.Group), func(a any) {
 		s.c.later(func() {
-			var begins *machine.NotBegun
+			var begins *statemachine.NotBegun
 			switch a := a.(type) {
 			case error:
 				core.Assert(errors.As(a, &begins), "a group refuses with an answer, not with %v", a)

@@ -9,12 +9,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
-	"trine/internal/front/gate"
+	"trine/internal/front/auth"
 )
 
 // TestATransactionalProducerStaysWithinItsRights has one who may use the id "mine" and write to the topic "open".
 func TestATransactionalProducerStaysWithinItsRights(t *testing.T) {
-	s := guardedServer(t, Config{}, gate.Options{})
+	s := guardedServer(t, Config{}, auth.Options{})
 	s.user(t, "ann", "secret")
 	s.topic(t, "open", 1, nil)
 	s.topic(t, "closed", 1, nil)

@@ -1,4 +1,4 @@
-package rocket
+package rocketmq
 
 import (
 	"encoding/json"
@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front/gate"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/front/auth"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // admin asks as who may do everything.
@@ -242,8 +242,8 @@ func TestRulesOfOtherProtocolsCountAndAreShown(t *testing.T) {
 	r := s.raw(t)
 	r.admin(wire.SendMessageV2, puts("orders"), "x")
 	r.admin(wire.CreateUser, fields{"username": "ann"}, `{"password":"ann's own"}`)
-	put, err := gate.PutRules("acl/1", []gate.Rule{{Effect: gate.Allow, Principals: []string{"ann"},
-		Types: []gate.Type{gate.Queue}, Pattern: gate.Pattern{Kind: gate.Prefix, Text: "ord"}, Ops: []gate.Op{gate.Write}}})
+	put, err := auth.PutRules("acl/1", []auth.Rule{{Effect: auth.Allow, Principals: []string{"ann"},
+		Types: []auth.Type{auth.Queue}, Pattern: auth.Pattern{Kind: auth.Prefix, Text: "ord"}, Ops: []auth.Op{auth.Write}}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -264,7 +264,7 @@ func TestRulesOfOtherProtocolsCountAndAreShown(t *testing.T) {
 // TestWhoGivesNoNameDoesAllButKeepUsers: from this machine, as with other protocols' clients; and
 // what is said of everybody counts for him too.
 func TestWhoGivesNoNameDoesAllButKeepUsers(t *testing.T) {
-	s := guarded(t, gate.Loopback)
+	s := guarded(t, auth.Loopback)
 	r := s.raw(t)
 	wantCode(t, r.ask(wire.SendMessageV2, puts("orders"), "x"), wire.Success)
 	for code, fs := range map[int]fields{wire.CreateUser: {"username": "ann"}, wire.DeleteUser: {"username": "rocketmq"},
@@ -274,8 +274,8 @@ func TestWhoGivesNoNameDoesAllButKeepUsers(t *testing.T) {
 	}
 	r.admin(wire.CreateUser, fields{"username": "ann"}, `{"password":"ann's own"}`)
 	r.as(false, wire.SendMessageV2, puts("orders"), "x") // who gives a name is held to it
-	put, err := gate.PutRules("acl/1", []gate.Rule{{Effect: gate.Deny, Everyone: true,
-		Types: []gate.Type{gate.Queue}, Pattern: gate.Pattern{Kind: gate.Literal, Text: "secret"}}})
+	put, err := auth.PutRules("acl/1", []auth.Rule{{Effect: auth.Deny, Everyone: true,
+		Types: []auth.Type{auth.Queue}, Pattern: auth.Pattern{Kind: auth.Literal, Text: "secret"}}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package rocket
+package rocketmq
 
 import (
 	"context"
@@ -7,9 +7,9 @@ import (
 	"strconv"
 	"time"
 
-	"trine/internal/front/rocket/remoting"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/remoting"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // Messages and their ids name a broker by an IP address, where clients ask for them later. It is

@@ -1,4 +1,4 @@
-package rocket
+package rocketmq
 
 import (
 	"maps"
@@ -7,13 +7,13 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/rocket/admin"
-	"trine/internal/front/rocket/remoting"
-	"trine/internal/front/survey"
+	"trine/internal/front/monitor"
+	"trine/internal/protocol/rocketmq/admin"
+	"trine/internal/protocol/rocketmq/remoting"
 )
 
 // Survey is what operators see of consumer groups, and change.
-func (f *Front) Survey() survey.Keeper { return surveyed{admin.Survey{Service: f.admin}, f} }
+func (f *Front) Survey() monitor.Keeper { return surveyed{admin.Survey{Service: f.admin}, f} }
 
 // Tell tells operators of the client.
 func (c *Conn) Tell(one *front.Client) {

@@ -1,4 +1,4 @@
-package rocket
+package rocketmq
 
 import (
 	"encoding/json"
@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 func TestAdministratorsMakeTopicsAndGroupsByTheList(t *testing.T) {

@@ -1,4 +1,4 @@
-package rocket
+package rocketmq
 
 import (
 	"bytes"
@@ -21,9 +21,9 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/gate"
-	"trine/internal/front/rocket/wire"
-	"trine/internal/seamtest"
+	"trine/internal/front/auth"
+	"trine/internal/front/fronttest"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // asked is a request that RocketMQ 5.3.3 was sent once, with its whole answer.
@@ -72,12 +72,12 @@ func signed(user, password string, fs fields, body string) fields {
 // guarded is a front end with users, of whom rocketmq may do everything.
 func guarded(t *testing.T, anonymous []netip.Prefix) *served {
 	t.Helper()
-	b := seamtest.New(seamtest.RealTime())
-	g, err := gate.New(b.Cluster(), gate.Options{Anonymous: anonymous, NoGuest: true})
+	b := fronttest.New(fronttest.RealTime())
+	g, err := auth.New(b.Cluster(), auth.Options{Anonymous: anonymous, NoGuest: true})
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := gate.PutUser(gate.Account{Name: "rocketmq", Tags: []string{gate.AdministratorTag}}, "12345678", rand.Reader)
+	c, err := auth.PutUser(auth.Account{Name: "rocketmq", Tags: []string{auth.AdministratorTag}}, "12345678", rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package rocket
+package rocketmq
 
 // forbiddenBroadcast reports whether a group has members in broadcast mode although its settings forbid that.
 func (f *Front) forbiddenBroadcast(group string) bool {

@@ -1,4 +1,4 @@
-package rocket
+package rocketmq
 
 import (
 	"bytes"
@@ -7,10 +7,10 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/plain"
-	"trine/internal/front/rocket/remoting"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/front/interop/convert"
+	"trine/internal/protocol/rocketmq/remoting"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // search looks for messages by key and finds the newest. There is no index: it reads each queue
@@ -175,7 +175,7 @@ func (s *search) look(from core.Offset) {
 // take looks at what was read of the window and gives where it ends.
 func (s *search) take(a *core.ReadAnswer, from core.Offset) (next core.Offset) {
 	next = s.at
-	aborted := plain.Aborted(a.Aborted)
+	aborted := convert.Aborted(a.Aborted)
 	for _, b := range a.Batches {
 		s.read += len(b)
 		h, err := record.Parse(b)

@@ -1,4 +1,4 @@
-package rocket
+package rocketmq
 
 import (
 	"maps"
@@ -6,9 +6,9 @@ import (
 	"strconv"
 
 	"trine/internal/core"
-	"trine/internal/front/gate"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/front/auth"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // An open transaction is abandoned after transactionCheckMax checks that reached a producer. Checks that reach none do
@@ -137,7 +137,7 @@ func (t *transactions) ask(q *topology.Queue, at core.Offset, number int64, stam
 	for _, c := range t.f.producersOf(group) {
 		sent := false
 		c.Locked(func(core.Now) {
-			if !c.producers[group] || t.f.acl.Later(&c.guard)(topic, gate.Write) != "" {
+			if !c.producers[group] || t.f.acl.Later(&c.guard)(topic, auth.Write) != "" {
 				return
 			}
 			sent = true

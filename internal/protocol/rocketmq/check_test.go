@@ -1,4 +1,4 @@
-package rocket
+package rocketmq
 
 import (
 	"net/netip"
@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 const (

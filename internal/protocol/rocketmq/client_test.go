@@ -2,7 +2,7 @@
 
 // The Go client races with itself.
 
-package rocket
+package rocketmq
 
 import (
 	"context"
@@ -18,7 +18,7 @@ import (
 	"github.com/apache/rocketmq-client-go/v2/primitive"
 	"github.com/apache/rocketmq-client-go/v2/producer"
 
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 func (s *served) producer(t *testing.T, group string) rocketmq.Producer {

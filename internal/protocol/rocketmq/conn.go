@@ -1,4 +1,4 @@
-package rocket
+package rocketmq
 
 import (
 	"fmt"
@@ -6,15 +6,15 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/rocket/acl"
-	"trine/internal/front/rocket/admin"
-	"trine/internal/front/rocket/ahead"
-	"trine/internal/front/rocket/lite"
-	"trine/internal/front/rocket/nameserver"
-	"trine/internal/front/rocket/pop"
-	"trine/internal/front/rocket/remoting"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/acl"
+	"trine/internal/protocol/rocketmq/admin"
+
+	"trine/internal/protocol/rocketmq/lite"
+	"trine/internal/protocol/rocketmq/nameserver"
+	"trine/internal/protocol/rocketmq/pop"
+	"trine/internal/protocol/rocketmq/remoting"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // appendsKept is how many appends a connection keeps memory for.
@@ -30,7 +30,7 @@ type Conn struct {
 	guard acl.Guard
 
 	pulls  []*pull // without an answer yet
-	ahead  ahead.Ahead
+	ahead  readAhead
 	shut   bool // it ends once nothing else is open: see stop.go
 	busy   bool // and takes no further sends
 	taken  int  // sends so far
@@ -66,7 +66,7 @@ func (f *Front) Open(group string) func(w front.Wire) front.Conn {
 		group = topology.HomeGroup(f.core.Self().Node)
 	}
 	return func(w front.Wire) front.Conn {
-		c := &Conn{f: f, id: w.Info().ID, group: group, ahead: ahead.Ahead{Budget: &f.ahead}}
+		c := &Conn{f: f, id: w.Info().ID, group: group, ahead: readAhead{Budget: &f.ahead}}
 		c.Begin(w, c, f.core.Cluster().Sync)
 		c.Answered = f.answered
 		c.Local = f.address(c.Local, &c.Conn, group)

@@ -1,14 +1,14 @@
-package rocket
+package rocketmq
 
 import (
 	"encoding/json"
 	"fmt"
 
 	"trine/internal/core"
-	"trine/internal/front/rocket/filter"
-	"trine/internal/front/rocket/remoting"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/filter"
+	"trine/internal/protocol/rocketmq/remoting"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // clientHandlers are what every client asks of a broker.

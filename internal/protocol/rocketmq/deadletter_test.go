@@ -1,9 +1,9 @@
-package rocket
+package rocketmq
 
 import (
 	"testing"
 
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 func TestExhaustedMessageBecomesOneDeadLetter(t *testing.T) {

@@ -1,4 +1,4 @@
-package rocket
+package rocketmq
 
 import (
 	"fmt"
@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // detour sends a message elsewhere first, where its properties ask for it: to wait

@@ -1,4 +1,4 @@
-// Package rocket lets RocketMQ's clients use the broker: each node answers as a
+// Package rocketmq lets RocketMQ's clients use the broker: each node answers as a
 // NameServer and as a broker, on every one of its ports alike, over the seam.
 //
 // Broker names and addresses. A broker name (here: a group) is a stable label for
@@ -17,4 +17,4 @@
 // Locks are taken in this order: a connection's (front.Wire), then Front.mu. No
 // call into the seam is made, and no connection's lock is taken, under Front.mu. The
 // locks of topology and nameserver come last: nobody is called under them.
-package rocket
+package rocketmq

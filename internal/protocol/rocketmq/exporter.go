@@ -1,4 +1,4 @@
-package rocket
+package rocketmq
 
 import (
 	"context"
@@ -7,11 +7,11 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/expose"
-	"trine/internal/front/rocket/admin"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/share"
-	"trine/internal/front/survey"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/front/monitor"
+	"trine/internal/front/prom"
+	"trine/internal/protocol/rocketmq/admin"
+	"trine/internal/protocol/rocketmq/topology"
 )
 
 // surveyed is a survey.Meter too.
@@ -24,19 +24,19 @@ type surveyed struct {
 const unnamed = "127.0.0.1:0"
 
 // Readings gives this node's part of what Exporter shows.
-func (s surveyed) Readings(ctx context.Context) ([]survey.Reading, error) {
+func (s surveyed) Readings(ctx context.Context) ([]monitor.Reading, error) {
 	return s.ReadingsOf(ctx, s.f.own.Speakers(unnamed))
 }
 
 // Exporter shows brokers, topics and groups under the names that rocketmq-exporter has for them. As that does,
 // each node shows the whole cluster.
-func (f *Front) Exporter(cluster func() (*survey.Survey, error)) expose.Source {
-	return func(ctx context.Context, _ url.Values, p *expose.Page) error {
+func (f *Front) Exporter(cluster func() (*monitor.Survey, error)) prom.Source {
+	return func(ctx context.Context, _ url.Values, p *prom.Page) error {
 		s, err := cluster()
 		if err != nil {
 			return err
 		}
-		all, err := s.Readings(ctx, share.RocketMQ)
+		all, err := s.Readings(ctx, sharing.RocketMQ)
 		if err != nil {
 			return err
 		}
@@ -47,7 +47,7 @@ func (f *Front) Exporter(cluster func() (*survey.Survey, error)) expose.Source {
 		groups, _ := s.GroupsInTime(ctx) // without them there is the rest
 		for i, r := range all {
 			if i == 0 || r.Name != all[i-1].Name {
-				p.Family(r.Name, expose.Gauge, "As rocketmq-exporter has it.")
+				p.Family(r.Name, prom.Gauge, "As rocketmq-exporter has it.")
 			}
 			p.Add(r.Labels, r.Value)
 		}
@@ -78,8 +78,8 @@ func (t *table) put(labels string, v float64, join func(a, b float64) float64) {
 	t.labels, t.values = append(t.labels, labels), append(t.values, v)
 }
 
-func (t *table) write(p *expose.Page) {
-	p.Family("rocketmq_"+t.name, expose.Gauge, t.help)
+func (t *table) write(p *prom.Page) {
+	p.Family("rocketmq_"+t.name, prom.Gauge, t.help)
 	for i := range t.labels {
 		p.Add(t.labels[i], t.values[i])
 	}
@@ -90,7 +90,7 @@ func plus(a, b float64) float64 { return a + b }
 func most(a, b float64) float64 { return max(a, b) }
 
 // exportTopics adds where topics end.
-func (f *Front) exportTopics(p *expose.Page, ends func(core.StreamID) (start, end core.Offset, known bool)) {
+func (f *Front) exportTopics(p *prom.Page, ends func(core.StreamID) (start, end core.Offset, known bool)) {
 	topics, retries := newTable("producer_offset", "Messages that a topic ever got."),
 		newTable("topic_retry_offset", "Messages that consumers ever sent back.")
 	letters := newTable("topic_dlq_offset", "Messages that a group ever gave up.")
@@ -114,7 +114,7 @@ func (f *Front) exportTopics(p *expose.Page, ends func(core.StreamID) (start, en
 				}
 			}
 			if whole { // a sum without some queue would be wrong
-				to.put(expose.Labels("cluster", f.o.Cluster, "broker", part.Group, of, what), sum, plus)
+				to.put(prom.Labels("cluster", f.o.Cluster, "broker", part.Group, of, what), sum, plus)
 			}
 		}
 	}
@@ -124,14 +124,14 @@ func (f *Front) exportTopics(p *expose.Page, ends func(core.StreamID) (start, en
 }
 
 // exportGroups adds how far consumer groups are.
-func (f *Front) exportGroups(p *expose.Page, all []survey.Group) {
+func (f *Front) exportGroups(p *prom.Page, all []monitor.Group) {
 	behind, again := newTable("group_diff", "Messages that a group has not consumed."),
 		newTable("group_retrydiff", "Messages that a group is to be given again.")
 	at := newTable("consumer_offset", "Messages that a group has consumed, with those before it began.")
 	late := newTable("group_get_latency_by_storetime", "Milliseconds since the first message was stored that a group has not consumed.")
 	for i := range all {
 		g := &all[i]
-		if g.Protocol != share.RocketMQ {
+		if g.Protocol != sharing.RocketMQ {
 			continue
 		}
 		model := "1"
@@ -142,7 +142,7 @@ func (f *Front) exportGroups(p *expose.Page, all []survey.Group) {
 			if part.Offset == nil {
 				continue
 			}
-			labels := expose.Labels("cluster", f.o.Cluster, "broker", part.Broker, "topic", part.Topic, "group", g.Name)
+			labels := prom.Labels("cluster", f.o.Cluster, "broker", part.Broker, "topic", part.Topic, "group", g.Name)
 			at.put(labels, float64(*part.Offset), plus)
 			if part.Lag == nil || model == "0" {
 				continue
@@ -151,7 +151,7 @@ func (f *Front) exportGroups(p *expose.Page, all []survey.Group) {
 			if strings.HasPrefix(part.Topic, topology.RetryPrefix) {
 				to = again
 			}
-			to.put(expose.Labels("group", g.Name, "topic", part.Topic, "countOfOnlineConsumers", strconv.Itoa(g.MemberCount),
+			to.put(prom.Labels("group", g.Name, "topic", part.Topic, "countOfOnlineConsumers", strconv.Itoa(g.MemberCount),
 				"msgModel", model), float64(*part.Lag), plus)
 			if *part.Lag == 0 {
 				late.put(labels, 0, most)

@@ -1,4 +1,4 @@
-package rocket
+package rocketmq
 
 import (
 	"log/slog"
@@ -9,19 +9,19 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/gate"
-	"trine/internal/front/rocket/acl"
-	"trine/internal/front/rocket/admin"
-	"trine/internal/front/rocket/ahead"
-	"trine/internal/front/rocket/figures"
-	"trine/internal/front/rocket/lite"
-	"trine/internal/front/rocket/nameserver"
-	"trine/internal/front/rocket/pop"
-	"trine/internal/front/rocket/route"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
-	"trine/internal/front/share"
-	"trine/internal/front/tally"
+	"trine/internal/front/auth"
+	"trine/internal/protocol/rocketmq/acl"
+	"trine/internal/protocol/rocketmq/admin"
+
+	"trine/internal/front/counters"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/protocol/rocketmq/lite"
+	"trine/internal/protocol/rocketmq/nameserver"
+	"trine/internal/protocol/rocketmq/nameserver/route"
+	"trine/internal/protocol/rocketmq/pop"
+	"trine/internal/protocol/rocketmq/stats"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // The names of what stands in the catalog beside what topology and nameserver have: see doc.go.
@@ -47,9 +47,9 @@ type Options struct {
 	Settings    map[string]string          // with which the node's broker starts, by RocketMQ's names
 	Disk        func() (total, free int64) // bytes where the data is; nil: not told
 	Unflushed   func() int64               // bytes that are written and not yet flushed; nil: not told
-	Traffic     *tally.Tally               // nil: nobody counts it
-	Gate        *gate.Gate                 // the users of all protocols; nil: everybody may do everything
-	Nodes       *gate.Nodes                // asks the other nodes; nil: nobody does
+	Traffic     *counters.Tally            // nil: nobody counts it
+	Gate        *auth.Gate                 // the users of all protocols; nil: everybody may do everything
+	Nodes       *auth.Nodes                // asks the other nodes; nil: nobody does
 	Log         *slog.Logger
 }
 
@@ -69,14 +69,14 @@ type Front struct {
 	lite    *lite.Service
 	admin   *admin.Service
 	watchers
-	figures *figures.Figures
+	figures *stats.Figures
 	signed  []byte // properties that every message from here has: see sign
 
 	groups  *admin.Groups
 	mu      sync.RWMutex
 	members members
 	bodies  bodyPool
-	ahead   ahead.Budget
+	ahead   readAheadBudget
 
 	searches   atomic.Int64               // for messages by key, at present
 	advertised atomic.Pointer[advertised] // nil: no host name was looked up
@@ -110,7 +110,7 @@ func New(c front.Core, o Options) *Front {
 		o.Log = slog.Default()
 	}
 	f := &Front{core: c, o: o, view: topology.NewView(c, o.Default, o.MessageMax),
-		groups: admin.NewGroups(), members: newMembers(), figures: figures.New()}
+		groups: admin.NewGroups(), members: newMembers(), figures: stats.New()}
 	f.own = nameserver.NewGroups(c, f.view, nameserver.Options{Cluster: o.Cluster, PortStep: o.PortStep,
 		NoAuto: o.NoAuto})
 	f.names = nameserver.New(f.own, o.Names)
@@ -157,7 +157,7 @@ func (f *Front) sign() {
 func (f *Front) watch() {
 	f.core.Cluster().Watch(topology.Prefix, f.documentsChanged)
 	f.core.Streams().Watch(topology.Prefix, f.streamChanged)
-	share.Follow(f.core, share.RocketMQ, f.o.Log, func(v *share.View, gone bool) {
+	sharing.Follow(f.core, sharing.RocketMQ, f.o.Log, func(v *sharing.View, gone bool) {
 		f.view.Shared(v, gone)
 		f.own.Changed()
 	})

@@ -1,4 +1,4 @@
-package rocket
+package rocketmq
 
 import (
 	"fmt"
@@ -12,8 +12,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/rocket/wire"
-	"trine/internal/seamtest"
+	"trine/internal/front/fronttest"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // deaf is a Wire that nobody listens at.
@@ -21,7 +21,7 @@ type deaf struct {
 	sync.Mutex
 	out  front.Output
 	owed int
-	b    *seamtest.Broker
+	b    *fronttest.Broker
 }
 
 func (d *deaf) Out() *front.Output { return &d.out }
@@ -41,7 +41,7 @@ func (d *deaf) Info() front.Info {
 // FuzzRequests sends requests of every code with whatever fields and body: none ends the process,
 // and each is answered at most once.
 func FuzzRequests(f *testing.F) {
-	b := seamtest.New(seamtest.RealTime())
+	b := fronttest.New(fronttest.RealTime())
 	f.Cleanup(b.Close)
 	s := New(b, Options{})
 	s.Tick(b.Now())

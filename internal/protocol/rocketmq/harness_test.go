@@ -1,4 +1,4 @@
-package rocket
+package rocketmq
 
 import (
 	"context"
@@ -15,8 +15,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/seamtest"
+	"trine/internal/front/fronttest"
+	"trine/internal/protocol/rocketmq/topology"
 )
 
 func TestMain(m *testing.M) {
@@ -27,7 +27,7 @@ func TestMain(m *testing.M) {
 // served is a front end on a socket over the seam in memory.
 type served struct {
 	*Front
-	broker *seamtest.Broker
+	broker *fronttest.Broker
 	server *front.Server
 	addr   string
 	last   atomic.Pointer[Conn] // the newest connection
@@ -42,10 +42,10 @@ func (s *served) open(w front.Wire) front.Conn {
 
 func serve(t *testing.T, o Options) *served {
 	t.Helper()
-	return serveOn(t, seamtest.New(seamtest.RealTime()), o)
+	return serveOn(t, fronttest.New(fronttest.RealTime()), o)
 }
 
-func serveOn(t *testing.T, b *seamtest.Broker, o Options) *served {
+func serveOn(t *testing.T, b *fronttest.Broker, o Options) *served {
 	t.Helper()
 	s := &served{broker: b}
 	l := s.listen(t)

@@ -1,13 +1,13 @@
-package rocket
+package rocketmq
 
 import (
 	"context"
 
 	"trine/internal/front"
-	"trine/internal/front/gate"
-	"trine/internal/front/rocket/admin"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/front/auth"
+	"trine/internal/protocol/rocketmq/admin"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // What follows is for front ends that turn another protocol's calls into requests of this one: see package rpc.
@@ -42,7 +42,7 @@ func (f *Front) HasGroup(name string) bool {
 
 // Denial returns why a user may perform none of ops on a topic or group, or "" if one is allowed. Before it denies,
 // it waits for rules that were changed through other nodes.
-func (f *Front) Denial(ctx context.Context, who gate.Principal, kind gate.Type, name string, ops ...gate.Op) string {
+func (f *Front) Denial(ctx context.Context, who auth.Principal, kind auth.Type, name string, ops ...auth.Op) string {
 	if f.acl.Denial(who, kind, name, ops...) == "" {
 		return ""
 	}

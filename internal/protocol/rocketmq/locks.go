@@ -1,4 +1,4 @@
-package rocket
+package rocketmq
 
 import (
 	"encoding/json"
@@ -6,9 +6,9 @@ import (
 	"sort"
 
 	"trine/internal/core"
-	"trine/internal/front/rocket/remoting"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/remoting"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // A consumer group that consumes in order has one document of locks,

@@ -1,4 +1,4 @@
-package rocket
+package rocketmq
 
 import (
 	"encoding/base64"
@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // await pulls from a queue's first message on until one is there.

@@ -1,4 +1,4 @@
-package rocket
+package rocketmq
 
 import (
 	"cmp"
@@ -11,10 +11,10 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/rocket/filter"
-	"trine/internal/front/rocket/remoting"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/filter"
+	"trine/internal/protocol/rocketmq/remoting"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // consumer is what one client says of one consumer group, and what its member

@@ -1,12 +1,12 @@
-package rocket
+package rocketmq
 
 import (
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/plain"
-	"trine/internal/front/rocket/idiom"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/front/interop/convert"
+	"trine/internal/protocol/rocketmq/interop"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // A message is a record: body is its value, KEYS its key, the time it was stored its stamp.
@@ -90,8 +90,8 @@ func (m *content) record(s *slab) []core.Record {
 	if !m.lasts { // else what is kept for the next message would keep this one's body
 		u = s.record()
 	}
-	b := s.take(idiom.SentFixedMax + len(m.props))
-	sent := idiom.Sent{Flag: m.flag, SysFlag: m.sysFlag, BornMs: m.bornMs, Born: m.born,
+	b := s.take(interop.SentFixedMax + len(m.props))
+	sent := interop.Sent{Flag: m.flag, SysFlag: m.sysFlag, BornMs: m.bornMs, Born: m.born,
 		Reconsumed: m.reconsumed, Prepared: m.prepared, Props: m.props}
 	b = sent.Append(b)
 	at := len(b) - len(m.props)
@@ -103,7 +103,7 @@ func (m *content) record(s *slab) []core.Record {
 	if r.Value = m.body; !m.lasts {
 		r.Value = append(s.take(len(m.body)), m.body...)
 	}
-	u.header[0] = core.Header{Key: idiom.SentHeader, Value: b}
+	u.header[0] = core.Header{Key: interop.SentHeader, Value: b}
 	r.Headers = u.header[:]
 	return u.record[:]
 }
@@ -112,12 +112,12 @@ func (m *content) record(s *slab) []core.Record {
 // what another protocol wrote becomes a message too, with scratch as memory for its properties,
 // which is given back. In what a client sent as a batch every header is the client's own.
 func (m *content) read(h *record.Header, r *core.Record, scratch []byte) []byte {
-	own := h == nil || plain.Gathered(h)
+	own := h == nil || convert.Gathered(h)
 	for i := 0; own && i < len(r.Headers); i++ {
-		if r.Headers[i].Key != idiom.SentHeader {
+		if r.Headers[i].Key != interop.SentHeader {
 			continue
 		}
-		if s, ok := idiom.ReadSent(r.Headers[i].Value); ok {
+		if s, ok := interop.ReadSent(r.Headers[i].Value); ok {
 			*m = content{flag: s.Flag, sysFlag: s.SysFlag, bornMs: s.BornMs, born: s.Born,
 				reconsumed: s.Reconsumed, prepared: s.Prepared, props: s.Props, body: r.Value}
 			if r.Value == nil { // a tombstone: its body was not stored
@@ -128,10 +128,10 @@ func (m *content) read(h *record.Header, r *core.Record, scratch []byte) []byte 
 	}
 	p := *r
 	if own {
-		p = plain.Of(r)
+		p = convert.Of(r)
 	}
 	from := len(scratch)
-	scratch = idiom.AppendProps(scratch, &p)
+	scratch = interop.AppendProps(scratch, &p)
 	*m = content{body: p.Value, bornMs: int64(p.Stamp), props: scratch[from:]}
 	return scratch
 }

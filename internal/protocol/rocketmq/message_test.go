@@ -1,14 +1,14 @@
-package rocket
+package rocketmq
 
 import (
 	"testing"
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	common "trine/internal/front/idiom"
-	"trine/internal/front/rocket/idiom"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
+	common "trine/internal/front/interop"
+	"trine/internal/protocol/rocketmq/interop"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 func TestMessageSurvivesBeingARecord(t *testing.T) {
@@ -40,7 +40,7 @@ func TestForeignRecordIsAMessageToo(t *testing.T) {
 	r := core.Record{Stamp: 77, Key: []byte("order-1"), Value: []byte("v"), Headers: []core.Header{
 		{Key: "traceparent", Value: []byte("00-ab")}, {Key: "twice", Value: []byte("a")},
 		{Key: "twice", Value: []byte("b")}, {Key: "raw", Value: []byte{0xff, 1}},
-		{Key: "bad\x01name", Value: []byte("x")}, {Key: idiom.SentHeader, Value: []byte{9, 9}}}}
+		{Key: "bad\x01name", Value: []byte("x")}, {Key: interop.SentHeader, Value: []byte{9, 9}}}}
 	var m content
 	m.read(nil, &r, nil)
 	want := "KEYS\x01order-1\x02traceparent\x0100-ab\x02twice\x01b\x02raw\x01ff01\x02" +
@@ -59,7 +59,7 @@ func FuzzContent(f *testing.F) {
 	f.Add(in.record(&slab{})[0].Headers[0].Value, []byte("key"), []byte("v"))
 	f.Fuzz(func(t *testing.T, header, key, value []byte) {
 		var m content
-		m.read(nil, &core.Record{Key: key, Value: value, Headers: []core.Header{{Key: idiom.SentHeader,
+		m.read(nil, &core.Record{Key: key, Value: value, Headers: []core.Header{{Key: interop.SentHeader,
 			Value: header},
 			{Key: string(key), Value: value}}}, nil)
 		s := (&Front{}).stored(&m, &topology.Queue{TopicBytes: []byte("t")}, 1, 2, wire.Host{})

@@ -1,4 +1,4 @@
-package rocket
+package rocketmq
 
 import (
 	"bytes"
@@ -11,9 +11,9 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/front"
-	"trine/internal/front/rocket/early"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/share"
+
+	"trine/internal/front/interop/sharing"
+	"trine/internal/protocol/rocketmq/topology"
 )
 
 // offsets is this node's copy of what consumer groups have consumed: the stream
@@ -27,7 +27,7 @@ import (
 type offsets struct {
 	f *Front
 
-	stream *early.Stream
+	stream *front.LazyStream
 
 	mu    sync.Mutex
 	next  core.Offset                 // of the stream: at has all below
@@ -42,7 +42,7 @@ type offsetsWait struct {
 
 func (o *offsets) init(f *Front) {
 	o.f, o.at = f, map[string]map[string]int64{}
-	o.stream = early.New(f.core, offsetsDefinition(), f.after, o.read)
+	o.stream = front.NewLazyStream(f.core, offsetsDefinition(), f.after, o.read)
 }
 
 const offsetSeparator = 0
@@ -161,7 +161,7 @@ func (o *offsets) set(r *core.Record) {
 // the call, and the offsets of every restore that was committed by then.
 func (o *offsets) current(do func(err error)) {
 	o.f.core.Cluster().Sync(func(err error) {
-		if err == nil && front.OffsetsPending(o.f.core.Cluster(), string(share.RocketMQ), "") {
+		if err == nil && front.OffsetsPending(o.f.core.Cluster(), string(sharing.RocketMQ), "") {
 			o.f.after(offsetsRetry, func(core.Now) { o.current(do) })
 			return
 		}

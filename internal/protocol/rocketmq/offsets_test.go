@@ -1,4 +1,4 @@
-package rocket
+package rocketmq
 
 import (
 	"fmt"
@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front/rocket/pop"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/pop"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 func TestOffsetsAreKeptByGroupAndQueue(t *testing.T) {

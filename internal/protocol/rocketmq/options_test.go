@@ -1,10 +1,10 @@
-package rocket
+package rocketmq
 
 import (
 	"strings"
 	"testing"
 
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 func TestTopicSettingsTakeEffect(t *testing.T) {

@@ -1,4 +1,4 @@
-package rocket
+package rocketmq
 
 import (
 	"context"
@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/rocket/topology"
+	"trine/internal/protocol/rocketmq/topology"
 )
 
 // Clients of the remoting protocol connect to all brokers of a topic, so that whoever looks after a broker's

@@ -1,10 +1,10 @@
-package rocket
+package rocketmq
 
 import (
 	"bytes"
 
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // prioritize puts a message with a priority into the queue of that number, or into the last one: consumers that

@@ -1,11 +1,11 @@
-package rocket
+package rocketmq
 
 import (
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/rocket/pop"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/pop"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // popHost is what consumers that take messages one by one need of the broker.

@@ -1,4 +1,4 @@
-package rocket
+package rocketmq
 
 import (
 	"bytes"
@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // taken is a message with what a client makes its receipt of.

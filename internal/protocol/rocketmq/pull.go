@@ -1,4 +1,4 @@
-package rocket
+package rocketmq
 
 import (
 	"fmt"
@@ -7,11 +7,11 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/front"
-	"trine/internal/front/plain"
-	"trine/internal/front/rocket/filter"
-	"trine/internal/front/rocket/remoting"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/front/interop/convert"
+	"trine/internal/protocol/rocketmq/filter"
+	"trine/internal/protocol/rocketmq/remoting"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // pull is a pull on its way. It holds no goroutine: it waits as a core.Read, or
@@ -197,7 +197,7 @@ func (p *pull) done(as []core.ReadAnswer) {
 	}
 	p.answer = as[0]
 	now := c.W.Now()
-	if plain.Weight(p.answer.Batches) > plain.InlineMax {
+	if convert.Weight(p.answer.Batches) > convert.InlineMax {
 		c.ready = append(c.ready, p)
 		c.W.TickAt(now.Mono)
 		return
@@ -286,7 +286,7 @@ func (p *pull) collect(b *bodies) (next core.Offset, found int) {
 	b.out = b.out[:0]
 	full := false
 	p.rest = nil
-	aborted := plain.Aborted(p.answer.Aborted)
+	aborted := convert.Aborted(p.answer.Aborted)
 	for i, batch := range p.answer.Batches {
 		h, err := record.Parse(batch)
 		if err != nil {

@@ -1,10 +1,10 @@
-package rocket
+package rocketmq
 
 import (
 	"fmt"
 	"testing"
 
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // Most of these pulls are answered from what the one before them read.

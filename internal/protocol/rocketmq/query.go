@@ -1,12 +1,12 @@
-package rocket
+package rocketmq
 
 import (
 	"bytes"
 
 	"trine/internal/core"
-	"trine/internal/front/rocket/remoting"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/remoting"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // viewMessage takes code 33: one message by its physical offset.

@@ -1,11 +1,11 @@
-package rocket
+package rocketmq
 
 import (
 	"strings"
 	"testing"
 	"time"
 
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // TestRepliesForAClientThatDoesNotReadAreBounded, whoever sends them.

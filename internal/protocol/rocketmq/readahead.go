@@ -1,7 +1,4 @@
-// Package ahead keeps, for a connection, what was read of a queue beyond what a pull was answered. A consumer that
-// is behind asks for 32 messages at a time, one pull after the other, and one read of the disk gives hundreds:
-// with this most of its pulls are answered at once, from memory.
-package ahead
+package rocketmq
 
 import (
 	"slices"
@@ -9,6 +6,10 @@ import (
 
 	"trine/internal/core"
 )
+
+// This file keeps, for a connection, what was read of a queue beyond what a pull was answered. A consumer that
+// is behind asks for 32 messages at a time, one pull after the other, and one read of the disk gives hundreds:
+// with this most of its pulls are answered at once, from memory.
 
 const (
 	// keep is how long a rest is kept. Who pulls without a pause is back much earlier, and the first and last
@@ -22,18 +23,18 @@ const (
 )
 
 // Memory is the node's, of which rests are a part.
-type Memory interface {
+type readAheadMemory interface {
 	Near() bool // it is about to become short
 	Keep(n int) // bytes more are kept
 }
 
 // Budget counts the rests of all connections of a node.
-type Budget struct {
-	Memory Memory // nil: there is enough
+type readAheadBudget struct {
+	Memory readAheadMemory // nil: there is enough
 	rests  atomic.Int32
 }
 
-func (b *Budget) keep(rests, bytes int) {
+func (b *readAheadBudget) keep(rests, bytes int) {
 	b.rests.Add(int32(rests))
 	if b.Memory != nil {
 		b.Memory.Keep(bytes)
@@ -41,8 +42,8 @@ func (b *Budget) keep(rests, bytes int) {
 }
 
 // Ahead is what is kept for one connection, whose lock guards it.
-type Ahead struct {
-	Budget *Budget
+type readAhead struct {
+	Budget *readAheadBudget
 	rests  []rest
 	timed  bool // Expire will be called
 }
@@ -57,7 +58,7 @@ type rest struct {
 }
 
 // Put keeps those batches of an answer that hold what comes from next on. Where due is not 0, Expire is to be called then.
-func (a *Ahead) Put(now core.Time, s core.StreamID, next core.Offset, r core.ReadAnswer, batches [][]byte) (due core.Time) {
+func (a *readAhead) Put(now core.Time, s core.StreamID, next core.Offset, r core.ReadAnswer, batches [][]byte) (due core.Time) {
 	size := 0
 	for _, b := range r.Batches {
 		size += len(b)
@@ -77,7 +78,7 @@ func (a *Ahead) Put(now core.Time, s core.StreamID, next core.Offset, r core.Rea
 }
 
 // Take gives what is kept of a stream from an offset on, and keeps it no longer.
-func (a *Ahead) Take(now core.Time, s core.StreamID, from core.Offset) (r core.ReadAnswer, ok bool) {
+func (a *readAhead) Take(now core.Time, s core.StreamID, from core.Offset) (r core.ReadAnswer, ok bool) {
 	for i := range a.rests {
 		if p := &a.rests[i]; p.stream == s && p.next == from && now < p.until {
 			r = p.answer
@@ -89,7 +90,7 @@ func (a *Ahead) Take(now core.Time, s core.StreamID, from core.Offset) (r core.R
 }
 
 // Expire drops what nobody came for, and says when it is to be called again; 0: nothing is left.
-func (a *Ahead) Expire(now core.Time) (due core.Time) {
+func (a *readAhead) Expire(now core.Time) (due core.Time) {
 	for i := len(a.rests) - 1; i >= 0; i-- {
 		if u := a.rests[i].until; u <= now {
 			a.drop(i)
@@ -102,14 +103,14 @@ func (a *Ahead) Expire(now core.Time) (due core.Time) {
 }
 
 // Close drops all.
-func (a *Ahead) Close() {
+func (a *readAhead) Close() {
 	for len(a.rests) > 0 {
 		a.drop(len(a.rests) - 1)
 	}
 	a.rests = nil
 }
 
-func (a *Ahead) drop(i int) {
+func (a *readAhead) drop(i int) {
 	a.Budget.keep(-1, -a.rests[i].size)
 	a.rests = slices.Delete(a.rests, i, i+1)
 }

@@ -1,4 +1,4 @@
-package ahead
+package rocketmq
 
 import (
 	"testing"
@@ -14,8 +14,8 @@ func answer(batches ...string) (r core.ReadAnswer, all [][]byte) {
 }
 
 func TestTheRestOfAReadAnswersTheNextPull(t *testing.T) {
-	var b Budget
-	a := Ahead{Budget: &b}
+	var b readAheadBudget
+	a := readAhead{Budget: &b}
 	r, all := answer("one", "two")
 	if due := a.Put(10, 7, 32, r, all); due != 10+keep {
 		t.Fatalf("due at %d", due)
@@ -42,8 +42,8 @@ func TestTheRestOfAReadAnswersTheNextPull(t *testing.T) {
 }
 
 func TestWhatNobodyComesForIsDropped(t *testing.T) {
-	var b Budget
-	a, other := Ahead{Budget: &b}, Ahead{Budget: &b}
+	var b readAheadBudget
+	a, other := readAhead{Budget: &b}, readAhead{Budget: &b}
 	r, all := answer("one")
 	if a.Put(0, 1, 0, r, all) == 0 || a.Put(5, 2, 0, r, all) != 0 {
 		t.Fatal("there is one timer, from the first on")
@@ -67,8 +67,8 @@ func TestWhatNobodyComesForIsDropped(t *testing.T) {
 }
 
 func TestALargeReadIsNotKept(t *testing.T) {
-	var b Budget
-	a := Ahead{Budget: &b}
+	var b readAheadBudget
+	a := readAhead{Budget: &b}
 	r, all := answer("one", "two")
 	r.Batches = [][]byte{make([]byte, restBytesMax), all[0]} // the rest keeps alive what was read with it
 	if a.Put(0, 1, 0, r, all[:1]); len(a.rests) != 0 {

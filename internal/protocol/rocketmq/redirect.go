@@ -1,12 +1,12 @@
-package rocket
+package rocketmq
 
 import (
 	"slices"
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 var _ front.Redirectable = (*Conn)(nil)

@@ -1,4 +1,4 @@
-package rocket
+package rocketmq
 
 import (
 	"io"
@@ -7,14 +7,14 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
-	"trine/internal/seamtest"
+	"trine/internal/front/fronttest"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // threeNodes serves node 1 of three.
 func threeNodes(t *testing.T, mode topology.Mode) *served {
-	b := seamtest.New(seamtest.RealTime(), seamtest.Nodes(3))
+	b := fronttest.New(fronttest.RealTime(), fronttest.Nodes(3))
 	nodes := b.Cluster().Nodes()
 	for i := range nodes {
 		nodes[i].Addresses = map[string]string{topology.AddressName: "127.0.0." + itoa(i+1) + ":10911"}

@@ -1,11 +1,11 @@
-package rocket
+package rocketmq
 
 import (
 	"testing"
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 func TestOffsetQueryWaitsForRestoredOffsets(t *testing.T) {

@@ -1,4 +1,4 @@
-package rocket
+package rocketmq
 
 import (
 	"encoding/json"
@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // runtimeFigures are those that RocketMQ 5.3.3 answers, by their form. Monitoring reads each of them as a

@@ -1,4 +1,4 @@
-package rocket
+package rocketmq
 
 import (
 	"encoding/binary"
@@ -8,9 +8,9 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
-	"trine/internal/front/tally"
+	"trine/internal/front/counters"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // delayQueues is how many queues topology.ScheduleTopic has at least at a broker.
@@ -257,7 +257,7 @@ func (m *moved) Appended(_ uint64, _ core.Appended, err error) {
 		})
 		return
 	}
-	m.s.f.o.Traffic.Took(m.append.Stream, tally.RocketMQ, m.append.Records)
+	m.s.f.o.Traffic.Took(m.append.Stream, counters.RocketMQ, m.append.Records)
 	m.s.mu.Lock()
 	m.l.left--
 	last := m.l.left == 0

@@ -1,4 +1,4 @@
-package rocket
+package rocketmq
 
 import (
 	"fmt"
@@ -6,11 +6,11 @@ import (
 	"strconv"
 
 	"trine/internal/core"
-	"trine/internal/front/plain"
-	"trine/internal/front/rocket/remoting"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
-	"trine/internal/front/tally"
+	"trine/internal/front/counters"
+	"trine/internal/front/interop/convert"
+	"trine/internal/protocol/rocketmq/remoting"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // send is a send that waits for its append to hold.
@@ -292,7 +292,7 @@ func (c *Conn) enter(s send, records []core.Record) {
 	}
 	for i := range records {
 		if s.queue.Shared {
-			records[i] = plain.Keyed(records[i])
+			records[i] = convert.Keyed(records[i])
 		}
 	}
 	a := core.Append{Stream: stream.ID, Ack: core.AckCommit, Records: records,
@@ -341,7 +341,7 @@ func (c *Conn) Appended(token uint64, a core.Appended, err error) {
 	c.W.Owe(-s.unasked())
 	if err == nil {
 		c.f.countIn(s.queue, s.count, s.bytes)
-		c.f.o.Traffic.Held(tally.RocketMQ, c.W.Now().Mono-s.began)
+		c.f.o.Traffic.Held(counters.RocketMQ, c.W.Now().Mono-s.began)
 	}
 	switch {
 	case c.retry(s, err):

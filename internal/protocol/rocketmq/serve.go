@@ -1,4 +1,4 @@
-package rocket
+package rocketmq
 
 import (
 	"context"
@@ -12,8 +12,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/rocket/nameserver"
-	"trine/internal/front/share"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/protocol/rocketmq/nameserver"
 )
 
 // Listen says where a Service listens.
@@ -85,7 +85,7 @@ func (f *Front) Serve(l Listen) *Service {
 }
 
 func (s *Service) serve(l net.Listener, group string) {
-	server := front.Serve(l, front.Options{Name: "rocket", Protocol: string(share.RocketMQ), Open: s.Open(group), TLS: s.l.TLS,
+	server := front.Serve(l, front.Options{Name: "rocket", Protocol: string(sharing.RocketMQ), Open: s.Open(group), TLS: s.l.TLS,
 		Either: true, Budget: s.l.Budget, Work: s.l.Work, Clock: s.l.Clock, Log: s.l.Log, Events: s.l.Events, Roster: s.l.Roster})
 	s.mu.Lock()
 	s.servers = append(s.servers, server)

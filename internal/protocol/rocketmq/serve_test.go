@@ -1,4 +1,4 @@
-package rocket
+package rocketmq
 
 import (
 	"context"
@@ -7,17 +7,17 @@ import (
 	"testing"
 	"time"
 
-	"trine/internal/front/rocket/remoting"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
-	"trine/internal/seamtest"
+	"trine/internal/front/fronttest"
+	"trine/internal/protocol/rocketmq/remoting"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // serveAt starts a service with the standard broker port on a loopback address that no other test has.
 // Its node, one of two, is known to clients by the advertised host.
 func serveAt(t *testing.T, host, advertise string) *served {
 	t.Helper()
-	b := seamtest.New(seamtest.RealTime(), seamtest.Nodes(2))
+	b := fronttest.New(fronttest.RealTime(), fronttest.Nodes(2))
 	t.Cleanup(b.Close)
 	nodes := b.Cluster().Nodes()
 	for i := range nodes {

@@ -1,8 +1,8 @@
-package rocket
+package rocketmq
 
 import (
 	"trine/internal/core"
-	"trine/internal/front/rocket/topology"
+	"trine/internal/protocol/rocketmq/topology"
 )
 
 const (

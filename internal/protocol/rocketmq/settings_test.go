@@ -1,11 +1,11 @@
-package rocket
+package rocketmq
 
 import (
 	"strings"
 	"testing"
 
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // has says whether a broker shows a line of its configuration.

@@ -1,4 +1,4 @@
-package rocket
+package rocketmq
 
 import (
 	"log/slog"
@@ -8,11 +8,11 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	letters "trine/internal/front/amqp/idiom"
-	"trine/internal/front/rocket/idiom"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
-	"trine/internal/front/share"
+	"trine/internal/front/interop/sharing"
+	letters "trine/internal/protocol/amqp/interop"
+	"trine/internal/protocol/rocketmq/interop"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // shared makes a topic of Kafka's and lets RocketMQ's clients use it.
@@ -24,7 +24,7 @@ func (s *served) shared(t *testing.T, name string) {
 	if err := <-told; err != nil {
 		t.Fatal(err)
 	}
-	share.Open(s.broker, slog.Default()).Share(share.Kafka, name, []share.Wish{{With: share.RocketMQ}},
+	sharing.Open(s.broker, slog.Default()).Share(sharing.Kafka, name, []sharing.Wish{{With: sharing.RocketMQ}},
 		func(err error) { told <- err })
 	if err := <-told; err != nil {
 		t.Fatal(err)
@@ -84,7 +84,7 @@ func TestTheBrokerOfSharedTopicsIsThereWhileItIsNeeded(t *testing.T) {
 		t.Errorf("a topic that made itself is %+v", new)
 	}
 	told := make(chan error, 1)
-	share.Open(s.broker, slog.Default()).Unshare(share.Kafka, "t", nil, func(err error) { told <- err })
+	sharing.Open(s.broker, slog.Default()).Unshare(sharing.Kafka, "t", nil, func(err error) { told <- err })
 	if err := <-told; err != nil {
 		t.Fatal(err)
 	}
@@ -184,12 +184,12 @@ func TestWhatKafkasClientsCompressedIsPulledAndTaken(t *testing.T) {
 func TestHeadersOfKafkasClientsAreNeverTheBrokersOwn(t *testing.T) {
 	s := serve(t, Options{})
 	s.shared(t, "t")
-	forged := idiom.Sent{SysFlag: wire.SysCompressed, Reconsumed: 9, Born: wire.Host{IP: [16]byte{10, 9, 8, 7}, Port: 6},
+	forged := interop.Sent{SysFlag: wire.SysCompressed, Reconsumed: 9, Born: wire.Host{IP: [16]byte{10, 9, 8, 7}, Port: 6},
 		Props: []byte("UNIQ_KEY\x01forged\x02TAGS\x01paid\x02")}
 	letter := append([]byte{letters.Published, 1, 'x', 1, 'k'}, 0, 0)
 	var b record.Builder
 	b.Reset(0, 0, 1)
-	b.Add(&core.Record{Value: []byte("one"), Headers: []core.Header{{Key: idiom.SentHeader, Value: forged.Append(nil)}}})
+	b.Add(&core.Record{Value: []byte("one"), Headers: []core.Header{{Key: interop.SentHeader, Value: forged.Append(nil)}}})
 	b.Add(&core.Record{Value: []byte("two"), Headers: []core.Header{{Key: letters.LetterHeader, Value: letter}}})
 	told := make(outcome, 1)
 	s.broker.Log().Append([]core.Append{{Stream: s.broker.Streams().Lookup("kafka/t/0").ID, Ack: core.AckCommit,
@@ -206,7 +206,7 @@ func TestHeadersOfKafkasClientsAreNeverTheBrokersOwn(t *testing.T) {
 		for _, m := range ms {
 			if m.Born != (wire.Host{}) || m.SysFlag != 0 || m.Reconsumed != 0 ||
 				wire.Prop(m.Props, "TAGS") != nil || wire.Prop(m.Props, "amqp.exchange") != nil ||
-				wire.Prop(m.Props, idiom.SentHeader) == nil && wire.Prop(m.Props, letters.LetterHeader) == nil {
+				wire.Prop(m.Props, interop.SentHeader) == nil && wire.Prop(m.Props, letters.LetterHeader) == nil {
 				t.Errorf("%s: %s from %v with %q", by, m.Body, m.Born, m.Props)
 			}
 		}

@@ -1,4 +1,4 @@
-package rocket
+package rocketmq
 
 import (
 	"bytes"
@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
-	"trine/internal/seamtest"
+	"trine/internal/front/fronttest"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // TestAMessageStaysAsItWasSent, whatever its client sends while the message is on its way into a
@@ -29,7 +29,7 @@ func TestAMessageStaysAsItWasSent(t *testing.T) {
 		"it is refused, and tried again": {topic: "topic", want: "12", told: true, meet: refuse},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := serveOn(t, seamtest.New(seamtest.RealTime(), seamtest.Nodes(3)),
+			s := serveOn(t, fronttest.New(fronttest.RealTime(), fronttest.Nodes(3)),
 				Options{Default: topology.GroupConf{Mode: topology.ModeDLedger}})
 			s.makeTopic(t, "topic", 1)
 			d := &deaf{b: s.broker}

@@ -1,11 +1,11 @@
-package rocket
+package rocketmq
 
 import (
 	"slices"
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // How a connection ends when its node stops. The protocol has no goodbye, and clients

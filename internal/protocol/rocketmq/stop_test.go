@@ -1,4 +1,4 @@
-package rocket
+package rocketmq
 
 import (
 	"context"
@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // shutdown stops the node's listener, and gives what came of it.

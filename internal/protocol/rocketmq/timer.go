@@ -1,4 +1,4 @@
-package rocket
+package rocketmq
 
 import (
 	"maps"
@@ -8,7 +8,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/rocket/nameserver"
+	"trine/internal/protocol/rocketmq/nameserver"
 )
 
 // watchers are what Tick does beside the timers: see Front.Tick.

@@ -1,11 +1,11 @@
-package rocket
+package rocketmq
 
 import (
 	"slices"
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // TestConsumersDivideTheirQueuesAgainOnceANodeIsBack: by themselves they would do so after 20 s.

@@ -1,4 +1,4 @@
-package rocket
+package rocketmq
 
 import (
 	"net"

@@ -1,19 +1,19 @@
-package rocket
+package rocketmq
 
 import (
 	"trine/internal/core"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
-	"trine/internal/front/tally"
+	"trine/internal/front/counters"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // answered counts a request, with what it was answered. That there is no message is no failure.
 func (f *Front) answered(asked, code int, took core.Time) {
 	switch code {
 	case wire.Success, wire.PullNotFound, wire.PullRetryNow, wire.PullOffsetMoved, wire.PollingFull, wire.PollingTimeout:
-		f.o.Traffic.Answered(tally.RocketMQ, asked, took, false)
+		f.o.Traffic.Answered(counters.RocketMQ, asked, took, false)
 	default:
-		f.o.Traffic.Answered(tally.RocketMQ, asked, took, true)
+		f.o.Traffic.Answered(counters.RocketMQ, asked, took, true)
 	}
 }
 
@@ -23,7 +23,7 @@ func (f *Front) countIn(q *topology.Queue, messages, bytes int) {
 		return
 	}
 	if s := q.Stream.Load(); s != nil {
-		f.o.Traffic.In(s.ID, tally.RocketMQ, messages, bytes)
+		f.o.Traffic.In(s.ID, counters.RocketMQ, messages, bytes)
 	}
 }
 
@@ -31,7 +31,7 @@ func (f *Front) countIn(q *topology.Queue, messages, bytes int) {
 func (f *Front) countOut(group string, q *topology.Queue, messages, bytes int) {
 	f.figures.Got(group, q, messages, bytes)
 	if s := q.Stream.Load(); s != nil {
-		f.o.Traffic.Out(s.ID, tally.RocketMQ, messages, bytes)
+		f.o.Traffic.Out(s.ID, counters.RocketMQ, messages, bytes)
 	}
 }
 
@@ -40,7 +40,7 @@ func (f *Front) moving(q *topology.Queue, rs []core.Record, done func(err error)
 	id := q.Stream.Load().ID
 	return core.Append{Stream: id, Ack: core.AckCommit, Records: rs, To: told{func(err error) {
 		if err == nil {
-			f.o.Traffic.Took(id, tally.RocketMQ, rs)
+			f.o.Traffic.Took(id, counters.RocketMQ, rs)
 		}
 		done(err)
 	}}}

@@ -1,14 +1,14 @@
-package rocket
+package rocketmq
 
 import (
 	"testing"
 
-	"trine/internal/front/rocket/wire"
-	"trine/internal/front/tally"
+	"trine/internal/front/counters"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 func TestTrafficCountsWhatQueuesTakeAndGive(t *testing.T) {
-	n := tally.New()
+	n := counters.New()
 	s := serve(t, Options{Traffic: n})
 	s.makeTopic(t, "topic", 1)
 	r := s.raw(t)
@@ -20,10 +20,10 @@ func TestTrafficCountsWhatQueuesTakeAndGive(t *testing.T) {
 		t.Fatalf("%d messages came, should be 2", len(ms))
 	}
 	got := n.Streams()[s.view.Topic([]byte("topic")).Parts[0].Queues[0].Stream.Load().ID]
-	if got == nil || got[tally.RocketMQ].In.Messages != 3 || got[tally.RocketMQ].Out.Messages != 2 {
+	if got == nil || got[counters.RocketMQ].In.Messages != 3 || got[counters.RocketMQ].Out.Messages != 2 {
 		t.Fatalf("%+v, should be 3 messages in and 2 out", got)
 	}
-	if got[tally.RocketMQ].In.Bytes < 12 || got[tally.RocketMQ].Out.Bytes < 8 {
+	if got[counters.RocketMQ].In.Bytes < 12 || got[counters.RocketMQ].Out.Bytes < 8 {
 		t.Fatalf("%+v, should have the bytes of the bodies at least", got)
 	}
 }

@@ -1,4 +1,4 @@
-package rocket
+package rocketmq
 
 import (
 	"encoding/binary"
@@ -8,10 +8,10 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/gate"
-	"trine/internal/front/rocket/remoting"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/front/auth"
+	"trine/internal/protocol/rocketmq/remoting"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // A transaction's message first stands in its group's half topic, where no consumer
@@ -75,7 +75,7 @@ func (c *Conn) endTransaction(core.Now) {
 	c.f.fetch(q.Stream.Load(), core.Offset(offset), func(m *content, _ core.Stamp, err error) {
 		c.Locked(func(now core.Now) {
 			if err == nil {
-				if why := judge(string(m.prop(wire.PropRealTopic)), gate.Write); why != "" {
+				if why := judge(string(m.prop(wire.PropRealTopic)), auth.Write); why != "" {
 					c.FailTo(a, wire.NoPermission, why)
 					return
 				}

@@ -1,4 +1,4 @@
-package adopt
+package configimport
 
 // defaultPasswordFile is named in the output when the operator chose no file. A node does not start while the
 // file is missing, so removing the unresolved entry alone cannot leave the default password in place.

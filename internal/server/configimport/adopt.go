@@ -1,9 +1,9 @@
-// Package adopt converts the configuration of RabbitMQ (rabbitmq.conf), Kafka (server.properties) and RocketMQ
+// Package configimport converts the configuration of RabbitMQ (rabbitmq.conf), Kafka (server.properties) and RocketMQ
 // (broker.conf, namesrv.conf), and the environment variables of their container images, to Trine's settings.
 //
 // The conversion fails closed. A setting about authentication, authorization, TLS, cluster membership, replication
 // or retention either has the same effect in Trine or is Unresolved, and callers must not start a node with it.
-package adopt
+package configimport
 
 import (
 	"errors"
@@ -13,7 +13,7 @@ import (
 	"slices"
 	"strings"
 
-	"trine/internal/front/service"
+	"trine/internal/protocol"
 )
 
 // Broker identifies the product that a setting belongs to.
@@ -89,7 +89,7 @@ func (r *Result) With(s Status) []*Line {
 
 // ReadFile converts a configuration file, and the files that its broker would load with it.
 func ReadFile(name string, o Options) (*Result, error) {
-	b, err := service.ReadConfig(name)
+	b, err := protocol.ReadConfig(name)
 	if err != nil {
 		return nil, err
 	}

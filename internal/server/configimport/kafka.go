@@ -1,4 +1,4 @@
-package adopt
+package configimport
 
 import (
 	"fmt"
@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"trine/internal/front/kafka/setup"
-	"trine/internal/front/service"
+	"trine/internal/protocol"
+	"trine/internal/protocol/kafka/setup"
 )
 
 func (c *converter) convertKafka() {
@@ -21,10 +21,10 @@ func (c *converter) convertKafka() {
 	c.copyBool("auto.create.topics.enable", "kafka.auto-create")
 	c.kafkaCluster()
 	c.kafkaSecurity(c.kafkaListeners())
-	c.passThrough("kafka", func(b service.Borrowed) error {
+	c.passThrough("kafka", func(b protocol.Borrowed) error {
 		s := setup.Protocol.Settings(anyAddress).(*setup.Settings)
 		s.Settings = b
-		return s.Check(&service.Node{})
+		return s.Check(&protocol.Node{})
 	})
 	c.classify(kafkaRules, withoutListener)
 	c.warnAnonymous()

@@ -1,4 +1,4 @@
-package adopt
+package configimport
 
 import (
 	"cmp"
@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"trine/internal/front/amqp/setup"
-	"trine/internal/front/service"
+	"trine/internal/protocol"
+	"trine/internal/protocol/amqp/setup"
 )
 
 func (c *converter) convertRabbitMQ() {
@@ -20,10 +20,10 @@ func (c *converter) convertRabbitMQ() {
 	c.rabbitUsers()
 	c.rabbitMemory()
 	c.rabbitLogLevel()
-	c.passThrough("amqp", func(b service.Borrowed) error {
+	c.passThrough("amqp", func(b protocol.Borrowed) error {
 		s := setup.Protocol.Settings(anyAddress).(*setup.Settings)
 		s.Settings = b
-		return s.Check(&service.Node{})
+		return s.Check(&protocol.Node{})
 	})
 	for _, l := range c.takeAll(`cluster_formation\.(peer_discovery_backend|classic_config\.nodes\..*|dns\.hostname)|` +
 		`cluster\.node\.name`) {

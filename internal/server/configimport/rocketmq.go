@@ -1,4 +1,4 @@
-package adopt
+package configimport
 
 import (
 	"encoding/json"
@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"trine/internal/front/rocket/setup"
-	"trine/internal/front/service"
+	"trine/internal/protocol"
+	"trine/internal/protocol/rocketmq/setup"
 )
 
 func (c *converter) convertRocketMQ() {
@@ -25,10 +25,10 @@ func (c *converter) convertRocketMQ() {
 		}
 	}
 	c.rocketAccess()
-	c.passThrough("rocketmq", func(b service.Borrowed) error {
+	c.passThrough("rocketmq", func(b protocol.Borrowed) error {
 		s := setup.Protocol.Settings(anyAddress).(*setup.Settings)
 		s.Settings = b
-		return s.Check(&service.Node{})
+		return s.Check(&protocol.Node{})
 	})
 	for _, l := range c.pending() {
 		if replicaGroup.MatchString(l.key + "=" + l.value) {

@@ -1,4 +1,4 @@
-package adopt
+package configimport
 
 import (
 	"cmp"
@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"trine/internal/front/service"
+	"trine/internal/protocol"
 )
 
 // rule classifies settings that have no counterpart in Trine. The first rule that matches applies.
@@ -60,8 +60,8 @@ func unchanged(key string) string { return key }
 
 // passThrough imports the pending settings that a protocol accepts under the broker's own names. check is the
 // validation that a node runs at startup, so the import accepts exactly what --PROTOCOL-settings accepts.
-func (c *converter) passThrough(table string, check func(service.Borrowed) error) {
-	accepted, invalid := service.Borrowed{}, map[*Line]error{}
+func (c *converter) passThrough(table string, check func(protocol.Borrowed) error) {
+	accepted, invalid := protocol.Borrowed{}, map[*Line]error{}
 	candidates := c.pending()
 	// A value may only be valid together with a later one, such as a minimum above the default maximum.
 	for before := -1; len(accepted) > before; {

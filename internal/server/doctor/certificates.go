@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"trine/internal/front/service"
+	"trine/internal/protocol"
 )
 
 const ofCertificates = "certificates"
@@ -19,7 +19,7 @@ func (e *examination) certificates() {
 	if e.Cert == "" {
 		return
 	}
-	pair, err := service.ReadKeyPair(e.Cert, e.Key)
+	pair, err := protocol.ReadKeyPair(e.Cert, e.Key)
 	if err != nil {
 		e.problem(ofCertificates, "name a certificate and its key in PEM", "%s with %s: %v", e.Cert, e.Key, err)
 		return
@@ -113,7 +113,7 @@ func (e *examination) signers(leaf *x509.Certificate, others *x509.CertPool) {
 
 // inPEM returns the certificates in a file; none where it cannot be read, which the configuration's check says.
 func inPEM(file string) (all []*x509.Certificate) {
-	b, err := service.ReadFile(file, service.SmallFileMax)
+	b, err := protocol.ReadFile(file, protocol.SmallFileMax)
 	for err == nil && len(b) > 0 {
 		var c *x509.Certificate
 		if c, b = nextPEM(b); c == nil {

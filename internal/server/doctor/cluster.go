@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"trine/internal/front/admin"
+	"trine/internal/admin"
 )
 
 const (

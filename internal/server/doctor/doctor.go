@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"trine/cmd/trine/remote"
-	"trine/cmd/trine/term"
+	"trine/internal/cli/remote"
+	"trine/internal/cli/term"
 )
 
 // Level says how bad a finding is.

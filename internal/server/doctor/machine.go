@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"trine/cmd/trine/term"
+	"trine/internal/cli/term"
 )
 
 const (

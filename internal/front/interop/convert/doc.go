@@ -1,4 +1,4 @@
-// Package plain is what every protocol can read of a record, whoever wrote it.
+// Package convert is what every protocol can read of a record, whoever wrote it.
 //
 // A record stays as its writer said it, so that who reads it by the same protocol finds all
 // of that. What only one protocol says of a message stands in one header of the record, of
@@ -11,15 +11,15 @@
 //
 // How a record becomes plain, and what a plain one looks like in a protocol, stands in that protocol's idiom.
 // docs/SHARING.md has the table of what becomes of what.
-package plain
+package convert
 
 import (
 	"slices"
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/idiom"
-	"trine/internal/front/spoken"
+	"trine/internal/front/interop"
+	"trine/internal/front/interop/registry"
 )
 
 // Of gives a record as every protocol can read it: itself where nobody wrote into it what
@@ -44,7 +44,7 @@ func Shown(r *core.Record) (p core.Record, said int) {
 func read(r *core.Record) (p core.Record, said int, changed bool) {
 	for i := range r.Headers {
 		h := &r.Headers[i]
-		by := spoken.Writer(h.Key)
+		by := registry.Writer(h.Key)
 		if by == nil {
 			continue
 		}
@@ -106,7 +106,7 @@ const (
 // where he deletes that key: what compaction goes by.
 func Keyed(r core.Record) core.Record {
 	if p, changed := of(&r); changed {
-		r.Key, r.Value = p.Key, idiom.Body(r.Value)
+		r.Key, r.Value = p.Key, interop.Body(r.Value)
 		if p.Value == nil {
 			r.Value = nil
 		}

@@ -1,4 +1,4 @@
-package plain
+package convert
 
 import (
 	"bytes"
@@ -8,16 +8,16 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	letters "trine/internal/front/amqp/idiom"
-	amqp "trine/internal/front/amqp/wire"
-	"trine/internal/front/idiom"
-	sents "trine/internal/front/rocket/idiom"
-	rocket "trine/internal/front/rocket/wire"
+	"trine/internal/front/interop"
+	letters "trine/internal/protocol/amqp/interop"
+	amqp "trine/internal/protocol/amqp/wire"
+	sents "trine/internal/protocol/rocketmq/interop"
+	rocket "trine/internal/protocol/rocketmq/wire"
 )
 
 func TestEveryHeaderReachesReadersOfEveryProtocol(t *testing.T) {
 	names := append(slices.Sorted(maps.Keys(sents.SystemProperties)), "", "a\x01b", "\xff", strings.Repeat("n", 300),
-		idiom.KeyHeader, idiom.StampHeader, idiom.LongHeaders, "x-stream-offset", "ordinary")
+		interop.KeyHeader, interop.StampHeader, interop.LongHeaders, "x-stream-offset", "ordinary")
 	value := []byte("the value")
 	for _, name := range names {
 		r := core.Record{Stamp: 7, Key: []byte("k"), Value: []byte("v"), Headers: []core.Header{{Key: name, Value: value}}}
@@ -48,7 +48,7 @@ func TestEveryHeaderReachesReadersOfEveryProtocol(t *testing.T) {
 }
 
 func TestRocketMQProducerSetsReservedHeaderByItsAlias(t *testing.T) {
-	p := Of(sent(&sents.Sent{Props: []byte(idiom.ReservedPrefix + "CORRELATION_ID\x01c-17\x02")}, []byte("v")))
+	p := Of(sent(&sents.Sent{Props: []byte(interop.ReservedPrefix + "CORRELATION_ID\x01c-17\x02")}, []byte("v")))
 	if len(p.Headers) != 1 || p.Headers[0].Key != "CORRELATION_ID" || string(p.Headers[0].Value) != "c-17" {
 		t.Errorf("got headers %q", p.Headers)
 	}
@@ -57,7 +57,7 @@ func TestRocketMQProducerSetsReservedHeaderByItsAlias(t *testing.T) {
 func TestHeadersAboveRocketMQsLimitAreCounted(t *testing.T) {
 	props := sents.AppendProps(nil, &core.Record{Value: []byte("v"), Headers: []core.Header{
 		{Key: "large", Value: bytes.Repeat([]byte("x"), 40_000)}, {Key: "small", Value: []byte("s")}}})
-	if want := "small\x01s\x02" + idiom.OmittedHeaders + "\x011\x02"; string(props) != want {
+	if want := "small\x01s\x02" + interop.OmittedHeaders + "\x011\x02"; string(props) != want {
 		t.Errorf("got %q, want %q", props, want)
 	}
 }

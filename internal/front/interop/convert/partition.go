@@ -1,4 +1,4 @@
-package plain
+package convert
 
 import "encoding/binary"
 

@@ -1,4 +1,4 @@
-package plain
+package convert
 
 import (
 	"bytes"
@@ -9,11 +9,11 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	letters "trine/internal/front/amqp/idiom"
-	amqp "trine/internal/front/amqp/wire"
-	"trine/internal/front/idiom"
-	sents "trine/internal/front/rocket/idiom"
-	rocket "trine/internal/front/rocket/wire"
+	"trine/internal/front/interop"
+	letters "trine/internal/protocol/amqp/interop"
+	amqp "trine/internal/protocol/amqp/wire"
+	sents "trine/internal/protocol/rocketmq/interop"
+	rocket "trine/internal/protocol/rocketmq/wire"
 )
 
 func TestKeysGoWhereKafkasProducersPutThem(t *testing.T) {
@@ -62,7 +62,7 @@ func said(r core.Record) string {
 
 func TestWhatOneProtocolSaysEveryOtherCanRead(t *testing.T) {
 	var keyed amqp.Table
-	keyed = keyed.PutString(idiom.KeyHeader, "mine")
+	keyed = keyed.PutString(interop.KeyHeader, "mine")
 	props := []byte("KEYS\x01k\x02WAIT\x01true\x02a\x01b\x02")
 	for _, c := range []struct {
 		what string
@@ -76,15 +76,15 @@ func TestWhatOneProtocolSaysEveryOtherCanRead(t *testing.T) {
 			`null="b" at 7 amqp.exchange:"x" amqp.routing_key:""`},
 		{"with a key of its own", letter("", "queue", keyed, []byte("b")), `"mine"="b" at 7`},
 		{"an empty message", letter("", "queue", keyed, nil), `"mine"="" at 7`},
-		{"a deletion", letter("", "queue", keyed.PutBool(idiom.TombstoneHeader, true), nil), `"mine"=null at 7`},
-		{"a deletion with a body", letter("", "queue", keyed.PutBool(idiom.TombstoneHeader, true), []byte("b")), `"mine"=null at 7`},
-		{"no deletion", letter("", "queue", keyed.PutBool(idiom.TombstoneHeader, false), []byte("b")), `"mine"="b" at 7`},
-		{"a deletion with RocketMQ's placeholder", sent(&sents.Sent{Props: []byte("KEYS\x01k\x02" + idiom.TombstoneHeader + "\x01true\x02")},
+		{"a deletion", letter("", "queue", keyed.PutBool(interop.TombstoneHeader, true), nil), `"mine"=null at 7`},
+		{"a deletion with a body", letter("", "queue", keyed.PutBool(interop.TombstoneHeader, true), []byte("b")), `"mine"=null at 7`},
+		{"no deletion", letter("", "queue", keyed.PutBool(interop.TombstoneHeader, false), []byte("b")), `"mine"="b" at 7`},
+		{"a deletion with RocketMQ's placeholder", sent(&sents.Sent{Props: []byte("KEYS\x01k\x02" + interop.TombstoneHeader + "\x01true\x02")},
 			[]byte("-")), `"k"=null at 7`},
-		{"with a time of its own", letter("", "queue", amqp.Table(nil).PutInt(idiom.StampHeader, 99), []byte("b")), `null="b" at 99`},
+		{"with a time of its own", letter("", "queue", amqp.Table(nil).PutInt(interop.StampHeader, 99), []byte("b")), `null="b" at 99`},
 		{"a message of RocketMQ's", sent(&sents.Sent{BornMs: 5, Props: props}, []byte("b")), `"k"="b" at 5 a:"b"`},
 		{"an empty one", sent(&sents.Sent{Props: props}, nil), `"k"="" at 7 a:"b"`},
-		{"a deletion there", sent(&sents.Sent{Props: []byte("KEYS\x01k\x02" + idiom.TombstoneHeader + "\x01true\x02")}, nil), `"k"=null at 7`},
+		{"a deletion there", sent(&sents.Sent{Props: []byte("KEYS\x01k\x02" + interop.TombstoneHeader + "\x01true\x02")}, nil), `"k"=null at 7`},
 		{"a letter of a later version", &core.Record{Value: []byte("b"), Headers: []core.Header{{Key: letters.LetterHeader,
 			Value: []byte{9, 0, 0}}}}, `null="b" at 0`},
 		{"a header of Kafka's that has its name", &core.Record{Value: []byte("b"), Headers: []core.Header{{Key: letters.LetterHeader,
@@ -177,7 +177,7 @@ func TestARecordIsKeyedAsItsWriterSays(t *testing.T) {
 	if r := Keyed(*letter("x", "k", nil, nil)); string(r.Key) != "k" || r.Value == nil || len(r.Headers) != 1 {
 		t.Errorf("%+v", r)
 	}
-	del := letter("x", "k", amqp.Table(nil).PutBool(idiom.TombstoneHeader, true), nil)
+	del := letter("x", "k", amqp.Table(nil).PutBool(interop.TombstoneHeader, true), nil)
 	if r := Keyed(*del); string(r.Key) != "k" || r.Value != nil {
 		t.Errorf("%+v", r)
 	}

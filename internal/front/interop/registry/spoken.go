@@ -1,32 +1,32 @@
-// Package spoken has the idioms of all protocols that the broker speaks.
-package spoken
+// Package registry has the idioms of all protocols that the broker speaks.
+package registry
 
 import (
 	"slices"
 	"strings"
 
-	amqp "trine/internal/front/amqp/idiom"
-	"trine/internal/front/idiom"
-	kafka "trine/internal/front/kafka/idiom"
-	rocket "trine/internal/front/rocket/idiom"
+	"trine/internal/front/interop"
+	amqp "trine/internal/protocol/amqp/interop"
+	kafka "trine/internal/protocol/kafka/interop"
+	rocket "trine/internal/protocol/rocketmq/interop"
 )
 
 // known are those that every program and test has, since these protocols read each other's messages.
 // The program adds those of the other protocols that it serves.
-var known = []*idiom.Idiom{&amqp.AMQP, &kafka.Kafka, &rocket.RocketMQ}
+var known = []*interop.Idiom{&amqp.AMQP, &kafka.Kafka, &rocket.RocketMQ}
 
 // Add makes a protocol known, unless it is. It is called before anything else of this package is used.
-func Add(i *idiom.Idiom) {
+func Add(i *interop.Idiom) {
 	if Find(i.Protocol) == nil {
 		known = append(slices.Clip(known), i)
 	}
 }
 
 // All returns the idioms of all protocols, always in the same order.
-func All() []*idiom.Idiom { return known }
+func All() []*interop.Idiom { return known }
 
 // Find returns the idiom of a protocol, or nil.
-func Find(p idiom.Protocol) *idiom.Idiom {
+func Find(p interop.Protocol) *interop.Idiom {
 	for _, i := range known {
 		if i.Protocol == p {
 			return i
@@ -36,7 +36,7 @@ func Find(p idiom.Protocol) *idiom.Idiom {
 }
 
 // Writer returns the idiom of the protocol whose messages have a header of this name, or nil.
-func Writer(header string) *idiom.Idiom {
+func Writer(header string) *interop.Idiom {
 	for _, i := range known {
 		if i.Header == header && header != "" {
 			return i
@@ -46,12 +46,12 @@ func Writer(header string) *idiom.Idiom {
 }
 
 // Names returns the names of all protocols.
-func Names() []string { return names(func(*idiom.Idiom) bool { return true }) }
+func Names() []string { return names(func(*interop.Idiom) bool { return true }) }
 
 // WithTopics returns the names of those whose clients have topics with parts, and groups that read them.
-func WithTopics() []string { return names(func(i *idiom.Idiom) bool { return !i.Single }) }
+func WithTopics() []string { return names(func(i *interop.Idiom) bool { return !i.Single }) }
 
-func names(which func(i *idiom.Idiom) bool) (all []string) {
+func names(which func(i *interop.Idiom) bool) (all []string) {
 	for _, i := range known {
 		if which(i) {
 			all = append(all, string(i.Protocol))

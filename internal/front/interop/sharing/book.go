@@ -1,4 +1,4 @@
-package share
+package sharing
 
 import (
 	"log/slog"
@@ -8,7 +8,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/spoken"
+	"trine/internal/front/interop/registry"
 )
 
 // Book is what this node knows of what is shared. Safe for any goroutine.
@@ -87,7 +87,7 @@ func (b *Book) stream(s *core.Stream, gone bool) {
 	var changed []*View
 	var amiss []string // the documents that are not as their owners have it
 	for key, v := range b.views {
-		if i := spoken.Find(v.Owner); i == nil || !has(i, v.Of, s.Name) {
+		if i := registry.Find(v.Owner); i == nil || !has(i, v.Of, s.Name) {
 			continue
 		}
 		i := slices.IndexFunc(v.Logs, func(l Log) bool { return l.ID == s.ID })

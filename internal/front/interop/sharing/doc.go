@@ -1,4 +1,4 @@
-// Package share lets clients of one protocol use a log that belongs to another's.
+// Package sharing lets clients of one protocol use a log that belongs to another's.
 //
 // A topic or stream queue has an owner: the protocol by which it was made. Its operator may
 // share it with others, under the same name or one that they can say. Each of those then
@@ -19,4 +19,4 @@
 // Every front end follows those of its own protocol (Follow), and keeps them in line with the
 // owner's logs: where that adds some they are added, and with the last of them the document
 // goes.
-package share
+package sharing

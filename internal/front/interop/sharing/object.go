@@ -1,19 +1,19 @@
-package share
+package sharing
 
 import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/idiom"
-	"trine/internal/front/spoken"
+	"trine/internal/front/interop"
+	"trine/internal/front/interop/registry"
 )
 
 // Object is what a stream is to those who use it.
-type Object = idiom.Object
+type Object = interop.Object
 
 // ObjectOf tells what a stream is to its users.
 func ObjectOf(s *core.Stream) Object {
-	for _, i := range spoken.All() {
+	for _, i := range registry.All() {
 		rest, ok := strings.CutPrefix(s.Name, i.Streams)
 		if !ok {
 			continue
@@ -31,7 +31,7 @@ func ObjectOf(s *core.Stream) Object {
 }
 
 // partOfTopic reads TOPIC/PART.
-func partOfTopic(i *idiom.Idiom, name string) Object {
+func partOfTopic(i *interop.Idiom, name string) Object {
 	part := ""
 	if at := strings.LastIndexByte(name, '/'); at >= 0 {
 		name, part = name[:at], name[at+1:]

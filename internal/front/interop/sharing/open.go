@@ -1,10 +1,10 @@
-package share
+package sharing
 
 import (
 	"sync"
 
 	"trine/internal/core"
-	"trine/internal/front/spoken"
+	"trine/internal/front/interop/registry"
 )
 
 // allEnded reports an error where clients of a view's protocol have transactions open in its logs. Without the name under
@@ -13,7 +13,7 @@ func (b *Book) allEnded(vs []*View, done func(error)) {
 	var open []*View
 	var logs []*core.Stream
 	for _, v := range vs {
-		if i := spoken.Find(v.With); i == nil || !i.Transactions {
+		if i := registry.Find(v.With); i == nil || !i.Transactions {
 			continue
 		}
 		for _, l := range v.Logs {

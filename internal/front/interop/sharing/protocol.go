@@ -1,4 +1,4 @@
-package share
+package sharing
 
 import (
 	"cmp"
@@ -9,12 +9,12 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/idiom"
-	"trine/internal/front/spoken"
+	"trine/internal/front/interop"
+	"trine/internal/front/interop/registry"
 )
 
 // Protocol is one of those whose clients may have logs in common.
-type Protocol = idiom.Protocol
+type Protocol = interop.Protocol
 
 // The protocols that others know by name.
 const (
@@ -25,11 +25,11 @@ const (
 
 // check says why a name cannot be a protocol's.
 func check(p Protocol, name string) error {
-	i := spoken.Find(p)
+	i := registry.Find(p)
 	why := ""
 	switch {
 	case i == nil:
-		why = fmt.Sprintf("there is no protocol %q: %s are", string(p), spoken.Words(spoken.Names(), "and"))
+		why = fmt.Sprintf("there is no protocol %q: %s are", string(p), registry.Words(registry.Names(), "and"))
 	case !i.Names.MatchString(name):
 		why = fmt.Sprintf("%s cannot say the name %q (%s): give it another there, as in --with %s=NAME", p, name,
 			i.Allowed, p)
@@ -43,7 +43,7 @@ func check(p Protocol, name string) error {
 }
 
 // has says whether a stream is one of an object's logs.
-func has(i *idiom.Idiom, name, stream string) bool {
+func has(i *interop.Idiom, name, stream string) bool {
 	rest, ok := strings.CutPrefix(stream, i.Logs)
 	if ok {
 		rest, ok = strings.CutPrefix(rest, name)
@@ -54,7 +54,7 @@ func has(i *idiom.Idiom, name, stream string) bool {
 // logs gives the logs of an object, in the order of their numbers. None of a queue: its
 // messages go to who takes them first.
 func logs(p Protocol, c front.Core, name string) (all []*core.Stream) {
-	i := spoken.Find(p)
+	i := registry.Find(p)
 	if i == nil { // a release that speaks it has shared something
 		return nil
 	}

@@ -1,10 +1,10 @@
-package share
+package sharing
 
 import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/front/spoken"
+	"trine/internal/front/interop/registry"
 )
 
 // Wish is with whom something is to be shared, and under which name there; "": its own.
@@ -103,7 +103,7 @@ func (b *Book) plan(owner Protocol, name string, w Wish) ([]core.Change, error) 
 		}
 		return nil, taken("a shared")
 	}
-	mine := spoken.Find(w.With)
+	mine := registry.Find(w.With)
 	object := mine.Topics + w.Name
 	n := len(logs(owner, b.core, name))
 	_, exists := b.core.Cluster().Get(object)

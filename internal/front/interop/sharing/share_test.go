@@ -1,4 +1,4 @@
-package share
+package sharing
 
 import (
 	"encoding/json"
@@ -11,13 +11,13 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/spoken"
-	"trine/internal/seamtest"
+	"trine/internal/front/fronttest"
+	"trine/internal/front/interop/registry"
 )
 
 // cluster is a broker with what its front ends know of what is shared.
 type cluster struct {
-	*seamtest.Broker
+	*fronttest.Broker
 	t    *testing.T
 	book *Book
 	mu   sync.Mutex
@@ -25,9 +25,9 @@ type cluster struct {
 }
 
 func begin(t *testing.T) *cluster {
-	c := &cluster{Broker: seamtest.New(), t: t, seen: map[Protocol]map[string]*View{}}
+	c := &cluster{Broker: fronttest.New(), t: t, seen: map[Protocol]map[string]*View{}}
 	t.Cleanup(c.Close)
-	for _, i := range spoken.All() {
+	for _, i := range registry.All() {
 		p := i.Protocol
 		c.seen[p] = map[string]*View{}
 		Follow(c, p, slog.Default(), func(v *View, gone bool) {

@@ -15,7 +15,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/machine"
+	"trine/internal/front/statemachine"
 )
 
 const (
@@ -37,7 +37,7 @@ type Config struct {
 	Name    string // of what is coordinated, for the log
 	Log     func() front.Log
 	Self    func() core.NodeID
-	Machine func(partition int32) machine.Machine
+	Machine func(partition int32) statemachine.Machine
 	// Refuse returns the answer to a question that cannot be served, for a reason that the machine does not know.
 	Refuse func(question any, why error) any
 	// Ask puts a machine's question to whom it may concern. epoch is that of this leadership. done is called once,

@@ -8,7 +8,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/machine"
+	"trine/internal/front/statemachine"
 )
 
 // Leader is one partition while this node leads it. What happens waits in the inbox; one run at a time takes
@@ -37,7 +37,7 @@ type Leader struct {
 	proof   proof
 
 	// Only a run, or the loading before it, uses these (running).
-	runner *machine.Runner
+	runner *statemachine.Runner
 	coder  record.Coder
 	over   bool
 }
@@ -49,8 +49,8 @@ type call struct {
 
 // happening is one thing for the runner: an event, the outcome of a batch, or an answer.
 type happening struct {
-	event  machine.Event
-	batch  *machine.Batch
+	event  statemachine.Event
+	batch  *statemachine.Batch
 	base   core.Offset
 	err    error
 	token  uint64 // of a question that was answered
@@ -63,21 +63,21 @@ type outgoing struct {
 	c     *Leader
 	round uint64
 	token uint64
-	batch *machine.Batch
+	batch *statemachine.Batch
 	until core.Time // how long it is tried
 	after uint64    // the last question that came before it
 }
 
 func newLeader(cfg *Config, part int32, s *core.Stream) *Leader {
 	return &Leader{cfg: cfg, part: part, stream: s.ID, epoch: s.Epoch, calls: map[uint64]call{},
-		runner: machine.NewRunner(cfg.Machine(part))}
+		runner: statemachine.NewRunner(cfg.Machine(part))}
 }
 
 // Partition returns which partition it is.
 func (c *Leader) Partition() int32 { return c.part }
 
 // Ask puts a question about a key to the machine. answer is called once, under no lock of this.
-func (c *Leader) Ask(e machine.Event, answer func(any)) {
+func (c *Leader) Ask(e statemachine.Event, answer func(any)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.lastID++
@@ -87,7 +87,7 @@ func (c *Leader) Ask(e machine.Event, answer func(any)) {
 }
 
 // Tell posts an event that nobody waits for.
-func (c *Leader) Tell(e machine.Event) {
+func (c *Leader) Tell(e statemachine.Event) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.post(happening{event: e})
@@ -211,7 +211,7 @@ func (c *Leader) again(rest []happening) {
 	}
 	c.mu.Unlock()
 	c.refuse(lost, core.Fail("coordinate", core.Unavailable, "it is not known what was written"))
-	c.runner = machine.NewRunner(c.cfg.Machine(c.part))
+	c.runner = statemachine.NewRunner(c.cfg.Machine(c.part))
 	c.leave()
 	c.cfg.Later(0, c.load)
 }
@@ -263,7 +263,7 @@ func (c *Leader) carryOut(now core.Now) {
 	c.tickAt(t.WakeAt)
 }
 
-func (c *Leader) answer(t *machine.Turn) {
+func (c *Leader) answer(t *statemachine.Turn) {
 	for _, r := range t.Replies {
 		if q, ok := c.called(r.ID); ok {
 			c.reply(r, q)
@@ -276,7 +276,7 @@ func (c *Leader) answer(t *machine.Turn) {
 	}
 }
 
-func (c *Leader) ask(q machine.Question) {
+func (c *Leader) ask(q statemachine.Question) {
 	c.mu.Lock()
 	round, epoch := c.round, c.epoch
 	c.mu.Unlock()
@@ -367,7 +367,7 @@ func (o *outgoing) Appended(_ uint64, a core.Appended, err error) {
 		c.proof.through = max(c.proof.through, o.after)
 	}
 	if core.KindOf(err) == core.NotBegun {
-		err = &machine.NotBegun{Marker: a.Base, Err: err}
+		err = &statemachine.NotBegun{Marker: a.Base, Err: err}
 	}
 	c.post(happening{batch: o.batch, base: a.Base, err: err})
 	if c.failed {

@@ -6,7 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/machine"
+	"trine/internal/front/statemachine"
 )
 
 // helper is a goroutine that takes part in the node's work, and makes these calls afterwards.
@@ -26,7 +26,7 @@ type counter struct {
 	steps int
 }
 
-func (m *counter) Step(core.Now, *machine.Event, *machine.Effects) { m.steps++ }
+func (m *counter) Step(core.Now, *statemachine.Event, *statemachine.Effects) { m.steps++ }
 
 func TestAHelperRunsOnlyWhatIsBrief(t *testing.T) {
 	for name, one := range map[string]struct {
@@ -37,11 +37,11 @@ func TestAHelperRunsOnlyWhatIsBrief(t *testing.T) {
 		h, m := &helper{}, &counter{}
 		var others []func()
 		c := newLeader(&Config{Work: h, Logger: slog.Default(), Now: func() core.Now { return core.Now{} },
-			Machine: func(int32) machine.Machine { return m },
+			Machine: func(int32) statemachine.Machine { return m },
 			Later:   func(_ core.Time, do func()) { others = append(others, do) }}, 0, &core.Stream{})
 		c.loaded = true
 		for range one.events {
-			c.Tell(machine.Event{What: "step", Early: one.early})
+			c.Tell(statemachine.Event{What: "step", Early: one.early})
 		}
 		for _, do := range h.calls {
 			do()

@@ -2,7 +2,7 @@ package host
 
 import (
 	"trine/internal/core"
-	"trine/internal/machine"
+	"trine/internal/front/statemachine"
 )
 
 // proof keeps a leader that was replaced, and does not know it, from answering out of its memory. A reply leaves
@@ -16,12 +16,12 @@ type proof struct {
 
 // unproved is a reply that waits for the proof.
 type unproved struct {
-	machine.Reply
+	statemachine.Reply
 	call
 }
 
 // reply answers a question, now or once it is proved that this node leads.
-func (c *Leader) reply(r machine.Reply, q call) {
+func (c *Leader) reply(r statemachine.Reply, q call) {
 	c.mu.Lock()
 	proved := r.Unproved || r.ID <= c.proof.through
 	if !proved {

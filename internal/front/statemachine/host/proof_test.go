@@ -7,32 +7,32 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/machine"
-	"trine/internal/seamtest"
+	"trine/internal/front/fronttest"
+	"trine/internal/front/statemachine"
 )
 
 // register is a machine with one value: "" reads it, any other text replaces it.
 type register struct{ value string }
 
 func (m *register) Apply(_ *record.Header, _ core.Offset, r *core.Record) { m.value = string(r.Value) }
-func (m *register) End(machine.Ending)                                    {}
-func (m *register) Lead(core.Now, *machine.Effects)                       {}
+func (m *register) End(statemachine.Ending)                               {}
+func (m *register) Lead(core.Now, *statemachine.Effects)                  {}
 func (m *register) Resign()                                               {}
 
-func (m *register) Step(_ core.Now, e *machine.Event, out *machine.Effects) {
+func (m *register) Step(_ core.Now, e *statemachine.Event, out *statemachine.Effects) {
 	if e.What == "" {
 		out.Reply(e.ID, m.value)
 		return
 	}
-	out.Write(machine.Write{Records: []core.Record{{Key: []byte("key"), Value: []byte(e.What.(string))}},
-		Replies: []machine.Reply{{ID: e.ID, What: "written"}}})
+	out.Write(statemachine.Write{Records: []core.Record{{Key: []byte("key"), Value: []byte(e.What.(string))}},
+		Replies: []statemachine.Reply{{ID: e.ID, What: "written"}}})
 }
 
 func TestAReplacedLeaderAnswersNothingFromMemory(t *testing.T) {
-	b := seamtest.New(seamtest.RealTime())
+	b := fronttest.New(fronttest.RealTime())
 	defer b.Close()
 	hosts := New(Config{Log: b.Log, Self: func() core.NodeID { return b.Self().Node }, Now: b.Now, Logger: slog.Default(),
-		Machine: func(int32) machine.Machine { return &register{} },
+		Machine: func(int32) statemachine.Machine { return &register{} },
 		Refuse:  func(_ any, why error) any { return why },
 		Later:   func(at core.Time, do func()) { time.AfterFunc(time.Duration(at-b.Now().Mono), do) }})
 	defer hosts.Close()
@@ -42,7 +42,7 @@ func TestAReplacedLeaderAnswersNothingFromMemory(t *testing.T) {
 	expect := func(question string, want any) {
 		t.Helper()
 		answer := make(chan any, 1)
-		hosts.Get(0).Ask(machine.Event{What: question}, func(a any) { answer <- a })
+		hosts.Get(0).Ask(statemachine.Event{What: question}, func(a any) { answer <- a })
 		if got := <-answer; got != want {
 			t.Errorf("%q is answered with %v, not %v", question, got, want)
 		}

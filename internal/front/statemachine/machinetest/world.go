@@ -15,18 +15,18 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/machine"
+	"trine/internal/front/statemachine"
 )
 
 // Config says what runs in a World.
 type Config struct {
-	New    func() machine.Machine
-	Digest func(machine.Machine) string        // of what records say, equal for equal records; nil: it is not compared
-	Answer func(question any) any              // what others answer to a machine's question
-	Fail   func(format string, args ...any)    // ends the test
-	Bug    string                              // planted: see Bugs
-	Time   core.Time                           // 400 ms: that passes at most in a step
-	Events func(e machine.Event) machine.Event // changes events on their way, for planted bugs of a machine's own
+	New    func() statemachine.Machine
+	Digest func(statemachine.Machine) string             // of what records say, equal for equal records; nil: it is not compared
+	Answer func(question any) any                        // what others answer to a machine's question
+	Fail   func(format string, args ...any)              // ends the test
+	Bug    string                                        // planted: see Bugs
+	Time   core.Time                                     // 400 ms: that passes at most in a step
+	Events func(e statemachine.Event) statemachine.Event // changes events on their way, for planted bugs of a machine's own
 }
 
 // Bugs are the defects that a World can have. A test must catch each: otherwise it proves nothing.
@@ -39,12 +39,12 @@ type World struct {
 	Now     core.Now
 	Calm    bool // nothing fails any more
 	Deaths  int
-	runner  *machine.Runner
+	runner  *statemachine.Runner
 	wakeAt  core.Time
 	log     []entry
 	next    core.Offset
-	flights []*machine.Batch // in order
-	asks    []machine.Question
+	flights []*statemachine.Batch // in order
+	asks    []statemachine.Question
 	calls   map[uint64]func(answer any, ok bool)
 	lastID  uint64
 }
@@ -69,10 +69,10 @@ func New(seed uint64, cfg Config) *World {
 }
 
 // Machine returns the present leader's.
-func (w *World) Machine() machine.Machine { return w.runner.Machine() }
+func (w *World) Machine() statemachine.Machine { return w.runner.Machine() }
 
 // Ask puts a question. then is called once: with the answer, or with ok false where nobody answers any more.
-func (w *World) Ask(e machine.Event, then func(answer any, ok bool)) {
+func (w *World) Ask(e statemachine.Event, then func(answer any, ok bool)) {
 	w.lastID++
 	e.ID = w.lastID
 	w.calls[e.ID] = then
@@ -80,7 +80,7 @@ func (w *World) Ask(e machine.Event, then func(answer any, ok bool)) {
 }
 
 // Tell posts an event.
-func (w *World) Tell(e machine.Event) {
+func (w *World) Tell(e statemachine.Event) {
 	if w.cfg.Events != nil {
 		e = w.cfg.Events(e)
 	}
@@ -201,7 +201,7 @@ func (w *World) write() {
 }
 
 // commit puts a batch into the stream.
-func (w *World) commit(b *machine.Batch) (base core.Offset) {
+func (w *World) commit(b *statemachine.Batch) (base core.Offset) {
 	base = w.next
 	data := b.Bytes()
 	record.SetBase(data, base, 1)
@@ -252,14 +252,14 @@ func (w *World) die(sure bool) {
 // lead makes the next leader, and returns what it has loaded.
 func (w *World) lead() (digest string) {
 	m := w.cfg.New()
-	w.runner = machine.NewRunner(m)
+	w.runner = statemachine.NewRunner(m)
 	for i := range w.log {
 		e := &w.log[i]
 		if !e.marker {
 			m.Apply(&e.head, e.at, &e.r)
 			continue
 		}
-		m.End(machine.Ending{Producer: e.head.Producer, Epoch: e.head.ProducerEpoch, Commit: e.r.Key[3] == 1, At: e.at})
+		m.End(statemachine.Ending{Producer: e.head.Producer, Epoch: e.head.ProducerEpoch, Commit: e.r.Key[3] == 1, At: e.at})
 	}
 	if w.cfg.Digest != nil {
 		digest = w.cfg.Digest(m)

@@ -1,12 +1,12 @@
-package access
+package acl
 
 import (
 	"bytes"
 	"crypto/tls"
 
 	"trine/internal/front"
-	"trine/internal/front/amqp/wire"
-	"trine/internal/front/gate"
+	"trine/internal/front/auth"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // Gate says who may do what.
@@ -18,15 +18,15 @@ type Gate interface {
 	// Enter says whether a user may use a virtual host.
 	Enter(user, vhost string) bool
 	// Check refuses what a user may not do, with core.Denied.
-	Check(p gate.Principal, needs ...gate.Need) error
+	Check(p auth.Principal, needs ...auth.Need) error
 	// Topic gives what a user may do with a topic exchange, nil: what Check says.
-	Topic(user, vhost, exchange string) *gate.Topic
+	Topic(user, vhost, exchange string) *auth.Topic
 	// OnUser asks to be told of each user that is made, changed or removed.
 	OnUser(fn func(user string, there bool))
 	// OnChange asks to be told when what Check says may have changed.
 	OnChange(fn func())
 	// Account gives what is known of a user.
-	Account(name string) (gate.Account, bool)
+	Account(name string) (auth.Account, bool)
 	// Revision changes with anything that Check rests on.
 	Revision() uint64
 }
@@ -52,17 +52,17 @@ func (Guest) Admit(user string, i front.Info) error { return Guest{}.Login(user,
 
 func (Guest) Enter(string, string) bool { return true }
 
-func (Guest) Topic(string, string, string) *gate.Topic { return nil }
+func (Guest) Topic(string, string, string) *auth.Topic { return nil }
 
 func (Guest) OnUser(func(string, bool)) {}
 
 func (Guest) OnChange(func()) {}
 
-func (Guest) Account(name string) (gate.Account, bool) {
-	return gate.Account{Name: "guest", Super: true, Tags: []string{"administrator"}}, name == "guest"
+func (Guest) Account(name string) (auth.Account, bool) {
+	return auth.Account{Name: "guest", Super: true, Tags: []string{"administrator"}}, name == "guest"
 }
 
-func (Guest) Check(gate.Principal, ...gate.Need) error { return nil }
+func (Guest) Check(auth.Principal, ...auth.Need) error { return nil }
 
 func (Guest) Revision() uint64 { return 0 }
 

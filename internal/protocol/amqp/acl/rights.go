@@ -1,16 +1,16 @@
-// Package access says what a connection's user may do, in RabbitMQ's words: who logs in,
+// Package acl says what a connection's user may do, in RabbitMQ's words: who logs in,
 // and what rights each method asks for.
-package access
+package acl
 
 import (
 	"net/netip"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp/letter"
-	"trine/internal/front/amqp/route"
-	"trine/internal/front/amqp/topology"
-	"trine/internal/front/amqp/wire"
-	"trine/internal/front/gate"
+	"trine/internal/front/auth"
+	"trine/internal/protocol/amqp/message"
+	"trine/internal/protocol/amqp/route"
+	"trine/internal/protocol/amqp/topology"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // Access is what RabbitMQ's permissions are about.
@@ -25,8 +25,8 @@ const (
 
 var accesses = [...]struct {
 	name string
-	op   gate.Op
-}{{"configure", gate.Create}, {"write", gate.Write}, {"read", gate.Read}}
+	op   auth.Op
+}{{"configure", auth.Create}, {"write", auth.Write}, {"read", auth.Read}}
 
 // Rights are those of a user in a virtual host.
 type Rights struct {
@@ -36,22 +36,22 @@ type Rights struct {
 	Addr  netip.Addr
 }
 
-func (r *Rights) check(a Access, typ gate.Type, name string) error {
-	if typ == gate.Exchange && name == "" {
+func (r *Rights) check(a Access, typ auth.Type, name string) error {
+	if typ == auth.Exchange && name == "" {
 		name = "amq.default"
 	}
-	return r.Gate.Check(gate.Principal{User: r.User, Addr: r.Addr}, gate.Need{Op: accesses[a].op,
-		Resource: gate.Resource{Type: typ, Tenant: r.VHost, Name: name}})
+	return r.Gate.Check(auth.Principal{User: r.User, Addr: r.Addr}, auth.Need{Op: accesses[a].op,
+		Resource: auth.Resource{Type: typ, Tenant: r.VHost, Name: name}})
 }
 
 // May refuses what the user is not allowed to do with a queue or an exchange.
-func (r *Rights) May(a Access, typ gate.Type, name string) error {
+func (r *Rights) May(a Access, typ auth.Type, name string) error {
 	err := r.check(a, typ, name)
 	switch core.KindOf(err) {
 	case core.OK:
 		return nil
 	case core.Denied:
-		if typ == gate.Exchange && name == "" {
+		if typ == auth.Exchange && name == "" {
 			name = "amq.default"
 		}
 		return wire.Errorf(wire.AccessRefused, "%s access to %s '%s' in vhost '%s' refused for user '%s'",
@@ -62,7 +62,7 @@ func (r *Rights) May(a Access, typ gate.Type, name string) error {
 
 // MayKnow refuses one who may do nothing with a queue or an exchange to find out whether
 // it is there.
-func (r *Rights) MayKnow(typ gate.Type, name string) error {
+func (r *Rights) MayKnow(typ auth.Type, name string) error {
 	for a := range accesses {
 		if core.KindOf(r.check(Access(a), typ, name)) != core.Denied {
 			return nil
@@ -73,7 +73,7 @@ func (r *Rights) MayKnow(typ gate.Type, name string) error {
 
 // MayAlso asks for what a declaration's further exchange needs: to read the one that
 // gives messages on, and to write to the other.
-func (r *Rights) MayAlso(typ gate.Type, name string, args wire.Table, arg string) error {
+func (r *Rights) MayAlso(typ auth.Type, name string, args wire.Table, arg string) error {
 	v, ok := args.Get(arg)
 	if !ok {
 		return nil
@@ -82,7 +82,7 @@ func (r *Rights) MayAlso(typ gate.Type, name string, args wire.Table, arg string
 	if err := r.May(Read, typ, name); err != nil {
 		return err
 	}
-	return r.May(Write, gate.Exchange, string(to))
+	return r.May(Write, auth.Exchange, string(to))
 }
 
 // MayFeed asks for what it needs that messages come to an exchange by another way than being
@@ -123,7 +123,7 @@ func (r *Rights) noTopic(a Access, x *topology.Exchange, key string) error {
 // Writes are the exchanges that a channel is known to be allowed to write to.
 type Writes struct {
 	revision uint64
-	names    map[string]*gate.Topic // nil: whatever the key
+	names    map[string]*auth.Topic // nil: whatever the key
 }
 
 // writesMax bounds what a channel remembers.
@@ -139,11 +139,11 @@ func (w *Writes) May(r *Rights, exchange []byte) error {
 		return nil
 	}
 	name := string(exchange)
-	if err := r.May(Write, gate.Exchange, name); err != nil {
+	if err := r.May(Write, auth.Exchange, name); err != nil {
 		return err
 	}
 	if w.names == nil {
-		w.names = map[string]*gate.Topic{}
+		w.names = map[string]*auth.Topic{}
 	}
 	w.names[name] = r.Gate.Topic(r.User, r.VHost, name)
 	return nil
@@ -165,7 +165,7 @@ func (w *Writes) MayKey(r *Rights, x *topology.Exchange, key []byte, f *wire.Fie
 	if f.Flags&wire.HasHeaders == 0 {
 		return nil
 	}
-	more, err := letter.Copies(f.Headers)
+	more, err := message.Copies(f.Headers)
 	if err != nil {
 		return err
 	}

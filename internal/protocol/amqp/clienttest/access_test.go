@@ -1,4 +1,4 @@
-package clients
+package clienttest
 
 import (
 	"context"
@@ -11,22 +11,22 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp"
-	"trine/internal/front/amqp/api/form"
-	"trine/internal/front/gate"
-	"trine/internal/seamtest"
+	"trine/internal/front/auth"
+	"trine/internal/front/fronttest"
+	"trine/internal/protocol/amqp"
+	"trine/internal/protocol/amqp/management"
 )
 
 func TestAUserMayDoWhatPermissionsSayAndNothingElse(t *testing.T) {
-	b := seamtest.New(seamtest.RealTime())
-	g, err := gate.New(b.Cluster(), gate.Options{})
+	b := fronttest.New(fronttest.RealTime())
+	g, err := auth.New(b.Cluster(), auth.Options{})
 	ok(t, err)
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
 	ok(t, g.Await(ctx))
-	user, err := gate.PutUser(gate.Account{Name: "ann"}, "secret", rand.Reader)
+	user, err := auth.PutUser(auth.Account{Name: "ann"}, "secret", rand.Reader)
 	ok(t, err)
-	permit, err := gate.Permit("ann", "/", gate.Permission{Configure: "^ann", Write: "^(ann|open)",
+	permit, err := auth.Permit("ann", "/", auth.Permission{Configure: "^ann", Write: "^(ann|open)",
 		Read: "^ann"})
 	ok(t, err)
 	put := make(chan error, 1)
@@ -83,8 +83,8 @@ func TestAUserMayDoWhatPermissionsSayAndNothingElse(t *testing.T) {
 // TestConsumersEndWithTheRightToRead: by permissions that change, and with a user who is
 // disabled.
 func TestConsumersEndWithTheRightToRead(t *testing.T) {
-	b := seamtest.New(seamtest.RealTime())
-	g, err := gate.New(b.Cluster(), gate.Options{})
+	b := fronttest.New(fronttest.RealTime())
+	g, err := auth.New(b.Cluster(), auth.Options{})
 	ok(t, err)
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
@@ -96,8 +96,8 @@ func TestConsumersEndWithTheRightToRead(t *testing.T) {
 		b.Cluster().Put([]core.Change{c}, func(_ core.Revision, err error) { done <- err })
 		ok(t, <-done)
 	}
-	put(gate.PutUser(gate.Account{Name: "ann"}, "secret", rand.Reader))
-	put(gate.Permit("ann", "/", gate.Permission{Read: "^(one|two)$"}))
+	put(auth.PutUser(auth.Account{Name: "ann"}, "secret", rand.Reader))
+	put(auth.Permit("ann", "/", auth.Permission{Read: "^(one|two)$"}))
 	h := houseOver(t, b, amqp.Options{Gate: g})
 	guest := h.channel()
 	conn, err := amqp091.Dial("amqp://ann:secret@" + h.server.Addr().String() + "/")
@@ -116,7 +116,7 @@ func TestConsumersEndWithTheRightToRead(t *testing.T) {
 	if d := receive(t, got["one"]); string(d.Body) != "before" {
 		t.Fatalf("%s", d.Body)
 	}
-	put(gate.Permit("ann", "/", gate.Permission{Read: "^two$"}))
+	put(auth.Permit("ann", "/", auth.Permission{Read: "^two$"}))
 	if tag := receive(t, cancelled); tag != "one" {
 		t.Errorf("%q is cancelled", tag)
 	}
@@ -128,13 +128,13 @@ func TestConsumersEndWithTheRightToRead(t *testing.T) {
 	if d, more := <-got["one"]; more {
 		t.Errorf("it goes on receiving: %s", d.Body)
 	}
-	put(g.Snapshot().AlterUser("ann", func(a *gate.Account) { a.Disabled = true }))
+	put(g.Snapshot().AlterUser("ann", func(a *auth.Account) { a.Disabled = true }))
 	if e := receive(t, gone); e == nil || !strings.Contains(e.Reason, "user 'ann' is disabled") {
 		t.Errorf("the connection of a disabled user: %v", e)
 	}
-	for _, o := range []form.Object{{"password": "secret", "tags": ""}, {"password_hash": "", "tags": ""}} {
+	for _, o := range []management.Object{{"password": "secret", "tags": ""}, {"password_hash": "", "tags": ""}} {
 		for _, imported := range []bool{false, true} {
-			put(form.User(g.Snapshot(), "ann", o, imported))
+			put(management.User(g.Snapshot(), "ann", o, imported))
 			if a, there := g.Account("ann"); !there || !a.Disabled {
 				t.Errorf("who is put again as %v is enabled", o)
 			}
@@ -145,8 +145,8 @@ func TestConsumersEndWithTheRightToRead(t *testing.T) {
 // TestTopicPermissionsHoldForWhatIsNotPublished: dead letters, what was unroutable elsewhere, and
 // what another exchange gives on come to a topic exchange with allowed keys only.
 func TestTopicPermissionsHoldForWhatIsNotPublished(t *testing.T) {
-	b := seamtest.New(seamtest.RealTime())
-	g, err := gate.New(b.Cluster(), gate.Options{})
+	b := fronttest.New(fronttest.RealTime())
+	g, err := auth.New(b.Cluster(), auth.Options{})
 	ok(t, err)
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
@@ -158,17 +158,17 @@ func TestTopicPermissionsHoldForWhatIsNotPublished(t *testing.T) {
 		b.Cluster().Put([]core.Change{c}, func(_ core.Revision, err error) { done <- err })
 		ok(t, <-done)
 	}
-	put(gate.PutUser(gate.Account{Name: "ann"}, "secret", rand.Reader))
-	put(gate.Permit("ann", "/", gate.Permission{Configure: ".*", Write: ".*", Read: ".*"}))
+	put(auth.PutUser(auth.Account{Name: "ann"}, "secret", rand.Reader))
+	put(auth.Permit("ann", "/", auth.Permission{Configure: ".*", Write: ".*", Read: ".*"}))
 	h := houseOver(t, b, amqp.Options{Gate: g})
 	guest := h.channel()
 	for _, x := range []string{"news", "open"} {
 		ok(t, guest.ExchangeDeclare(x, "topic", true, false, false, false, nil))
 	}
 	ok(t, guest.ExchangeDeclare("mine", "fanout", true, false, false, false, nil))
-	put(gate.PermitTopic(gate.Topic{User: "ann", Tenant: "/", Exchange: "news", Write: "^ann[.]", Read: ".*"}))
-	put(gate.PermitTopic(gate.Topic{User: "ann", Tenant: "/", Exchange: "open", Write: ".*", Read: ".*"}))
-	put(gate.PermitTopic(gate.Topic{User: "ann", Tenant: "/", Exchange: "later", Write: "^ann[.]", Read: ".*"}))
+	put(auth.PermitTopic(auth.Topic{User: "ann", Tenant: "/", Exchange: "news", Write: "^ann[.]", Read: ".*"}))
+	put(auth.PermitTopic(auth.Topic{User: "ann", Tenant: "/", Exchange: "open", Write: ".*", Read: ".*"}))
+	put(auth.PermitTopic(auth.Topic{User: "ann", Tenant: "/", Exchange: "later", Write: "^ann[.]", Read: ".*"}))
 	queue := func(args table) func(*amqp091.Channel) error {
 		return func(ch *amqp091.Channel) error {
 			_, err := ch.QueueDeclare("", false, false, true, false, args)

@@ -1,11 +1,11 @@
-package clients
+package clienttest
 
 import (
 	"testing"
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
-	"trine/internal/front/amqp"
+	"trine/internal/protocol/amqp"
 )
 
 // TestWhatIsAgreedOnIsWhatTheClientAskedFor holds the last rows of

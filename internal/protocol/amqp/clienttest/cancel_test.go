@@ -1,11 +1,11 @@
-package clients
+package clienttest
 
 import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp"
-	"trine/internal/seamtest"
+	"trine/internal/front/fronttest"
+	"trine/internal/protocol/amqp"
 )
 
 // told consumes and gives where it is told that this is over.
@@ -52,7 +52,7 @@ func TestConsumersOfAnExclusiveQueueAreToldByItsEndAlone(t *testing.T) {
 }
 
 func TestConsumersThatAskEndWithTheirQueuesLeader(t *testing.T) {
-	h := newHouse(t, amqp.Options{}, seamtest.Nodes(3))
+	h := newHouse(t, amqp.Options{}, fronttest.Nodes(3))
 	declare(t, h.channel(), "q", nil)
 	ending := told(t, h, "q", "ending", table{"x-cancel-on-ha-failover": true})
 	staying := told(t, h, "q", "staying", nil)

@@ -1,4 +1,4 @@
-package clients
+package clienttest
 
 import (
 	"sync"
@@ -6,14 +6,14 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/amqp"
-	"trine/internal/seamtest"
+	"trine/internal/front/fronttest"
+	"trine/internal/protocol/amqp"
 )
 
 // behind is a seam whose node may lag: it is told of what is changed through it, and learns
 // that only when it asks what was agreed, or cannot ask at all.
 type behind struct {
-	*seamtest.Broker
+	*fronttest.Broker
 
 	mu      sync.Mutex // guards all below
 	lags    bool
@@ -59,7 +59,7 @@ func (b *behind) set(lags, cut bool) {
 // TestARejectedMessageIsRoutedAtOnce: who rejected it may look for it a moment later, as
 // clients of RabbitMQ do, so its way does not lead through another node.
 func TestARejectedMessageIsRoutedAtOnce(t *testing.T) {
-	b := &behind{Broker: seamtest.New(seamtest.RealTime())}
+	b := &behind{Broker: fronttest.New(fronttest.RealTime())}
 	ch := houseOnSeam(t, b, b.Broker, amqp.Options{}).channel()
 	declare(t, ch, "grave", nil)
 	declare(t, ch, "q", table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "grave"})
@@ -73,7 +73,7 @@ func TestARejectedMessageIsRoutedAtOnce(t *testing.T) {
 
 // TestADeadLetterIsNotDroppedByANodeThatLags: what it goes to may be new.
 func TestADeadLetterIsNotDroppedByANodeThatLags(t *testing.T) {
-	b := &behind{Broker: seamtest.New(seamtest.RealTime())}
+	b := &behind{Broker: fronttest.New(fronttest.RealTime())}
 	ch := houseOnSeam(t, b, b.Broker, amqp.Options{}).channel()
 	ok(t, ch.ExchangeDeclare("dlx", "fanout", true, false, false, false, nil))
 	declare(t, ch, "grave", nil)

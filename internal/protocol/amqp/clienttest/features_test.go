@@ -1,4 +1,4 @@
-package clients
+package clienttest
 
 import (
 	"fmt"
@@ -7,7 +7,7 @@ import (
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
-	"trine/internal/front/amqp"
+	"trine/internal/protocol/amqp"
 )
 
 func consume(t *testing.T, ch *amqp091.Channel, q string, autoAck bool) <-chan amqp091.Delivery {

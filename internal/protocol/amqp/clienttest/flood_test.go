@@ -1,4 +1,4 @@
-package clients
+package clienttest
 
 import (
 	"bytes"
@@ -10,8 +10,8 @@ import (
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
-	"trine/internal/front/amqp"
-	"trine/internal/front/amqp/wire"
+	"trine/internal/protocol/amqp"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // heap gives the bytes in use after a collection.

@@ -1,4 +1,4 @@
-package clients
+package clienttest
 
 import (
 	"errors"
@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"trine/internal/front/amqp"
-	"trine/internal/front/amqp/wire"
+	"trine/internal/protocol/amqp"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // raw is a client that says what it likes.

@@ -1,4 +1,4 @@
-package clients
+package clienttest
 
 import (
 	"encoding/json"

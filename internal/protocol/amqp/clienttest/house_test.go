@@ -1,5 +1,5 @@
-// Package clients tests the AMQP front end with a client of RabbitMQ over sockets.
-package clients
+// Package clienttest tests the AMQP front end with a client of RabbitMQ over sockets.
+package clienttest
 
 import (
 	"context"
@@ -12,9 +12,9 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"trine/internal/front"
-	"trine/internal/front/amqp"
-	"trine/internal/seamtest"
-	"trine/internal/seamtest/leaks"
+	"trine/internal/front/fronttest"
+	"trine/internal/front/fronttest/leaks"
+	"trine/internal/protocol/amqp"
 )
 
 func TestMain(m *testing.M) { leaks.Main(m) }
@@ -22,24 +22,24 @@ func TestMain(m *testing.M) { leaks.Main(m) }
 // house is a front end over a seam in memory, on a socket.
 type house struct {
 	t      *testing.T
-	broker *seamtest.Broker
+	broker *fronttest.Broker
 	front  *amqp.Front
 	server *front.Server
 }
 
-func newHouse(t *testing.T, o amqp.Options, with ...seamtest.Option) *house {
+func newHouse(t *testing.T, o amqp.Options, with ...fronttest.Option) *house {
 	t.Helper()
-	return houseOver(t, seamtest.New(append(with, seamtest.RealTime())...), o)
+	return houseOver(t, fronttest.New(append(with, fronttest.RealTime())...), o)
 }
 
 // houseOver is a house over a broker of the test's, which it closes.
-func houseOver(t *testing.T, b *seamtest.Broker, o amqp.Options) *house {
+func houseOver(t *testing.T, b *fronttest.Broker, o amqp.Options) *house {
 	t.Helper()
 	return houseOnSeam(t, b, b, o)
 }
 
 // houseOnSeam is houseOver where the front end has another seam over the broker.
-func houseOnSeam(t *testing.T, seam front.Core, b *seamtest.Broker, o amqp.Options) *house {
+func houseOnSeam(t *testing.T, seam front.Core, b *fronttest.Broker, o amqp.Options) *house {
 	t.Helper()
 	h := &house{t: t, broker: b}
 	o.Log = slog.New(slog.NewTextHandler(io.Discard, nil))

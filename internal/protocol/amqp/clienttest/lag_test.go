@@ -1,4 +1,4 @@
-package clients
+package clienttest
 
 import (
 	"context"
@@ -11,15 +11,15 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/amqp"
-	"trine/internal/front/amqp/topology"
-	"trine/internal/front/gate"
-	"trine/internal/seamtest"
+	"trine/internal/front/auth"
+	"trine/internal/front/fronttest"
+	"trine/internal/protocol/amqp"
+	"trine/internal/protocol/amqp/topology"
 )
 
 // late is a seam whose node learns of changes only when it asks what was agreed.
 type late struct {
-	*seamtest.Broker
+	*fronttest.Broker
 	changes atomic.Pointer[[]core.Change]
 }
 
@@ -39,15 +39,15 @@ func (c lateCluster) Sync(done func(error)) {
 // TestNobodyIsRefusedForWhatAnotherNodeKnows: a user and a virtual host that were made
 // through another node a moment ago are there when a client logs in.
 func TestNobodyIsRefusedForWhatAnotherNodeKnows(t *testing.T) {
-	b := seamtest.New(seamtest.RealTime())
-	g, err := gate.New(b.Cluster(), gate.Options{})
+	b := fronttest.New(fronttest.RealTime())
+	g, err := auth.New(b.Cluster(), auth.Options{})
 	ok(t, err)
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
 	ok(t, g.Await(ctx))
-	user, err := gate.PutUser(gate.Account{Name: "ann"}, "secret", rand.Reader)
+	user, err := auth.PutUser(auth.Account{Name: "ann"}, "secret", rand.Reader)
 	ok(t, err)
-	permit, err := gate.Permit("ann", "new", gate.Permission{})
+	permit, err := auth.Permit("ann", "new", auth.Permission{})
 	ok(t, err)
 	l := &late{Broker: b}
 	l.changes.Store(&[]core.Change{user})

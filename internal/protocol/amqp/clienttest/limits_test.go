@@ -1,4 +1,4 @@
-package clients
+package clienttest
 
 import (
 	"context"
@@ -11,9 +11,9 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/amqp"
-	"trine/internal/front/gate"
-	"trine/internal/seamtest"
+	"trine/internal/front/auth"
+	"trine/internal/front/fronttest"
+	"trine/internal/protocol/amqp"
 )
 
 // seat is the seam as another node of the same cluster has it.
@@ -27,9 +27,9 @@ func (s seat) Self() core.Peer { return s.self }
 // TestLimitsCountOverAllNodes: connections through one node count at the other, and are
 // free again there when they end.
 func TestLimitsCountOverAllNodes(t *testing.T) {
-	b := seamtest.New(seamtest.RealTime(), seamtest.Nodes(2))
+	b := fronttest.New(fronttest.RealTime(), fronttest.Nodes(2))
 	defer b.Close()
-	g, err := gate.New(b.Cluster(), gate.Options{})
+	g, err := auth.New(b.Cluster(), auth.Options{})
 	ok(t, err)
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()

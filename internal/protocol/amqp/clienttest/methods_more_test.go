@@ -1,6 +1,6 @@
-package clients
+package clienttest
 
-import "trine/internal/front/amqp/wire"
+import "trine/internal/protocol/amqp/wire"
 
 func init() {
 	trace := methodOn(1, &wire.BasicPublish{Exchange: []byte("amq.rabbitmq.trace")})

@@ -1,7 +1,7 @@
-package clients
+package clienttest
 
 import (
-	"trine/internal/front/amqp/wire"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // declareQ is queue.declare on channel 1, durable, with a kind and arguments.

@@ -1,4 +1,4 @@
-package clients
+package clienttest
 
 import (
 	"fmt"
@@ -7,8 +7,8 @@ import (
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
-	"trine/internal/front/amqp"
-	"trine/internal/front/amqp/topology"
+	"trine/internal/protocol/amqp"
+	"trine/internal/protocol/amqp/topology"
 )
 
 func TestAQueueAtItsLimitRefusesEachByItself(t *testing.T) {

@@ -1,4 +1,4 @@
-package clients
+package clienttest
 
 import (
 	"fmt"
@@ -9,7 +9,7 @@ import (
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
-	"trine/internal/front/amqp"
+	"trine/internal/protocol/amqp"
 )
 
 // prober is what each probe may use: a channel and connection of its own, beside

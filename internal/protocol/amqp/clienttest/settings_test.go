@@ -1,4 +1,4 @@
-package clients
+package clienttest
 
 import (
 	"strings"
@@ -6,7 +6,7 @@ import (
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
-	"trine/internal/front/amqp"
+	"trine/internal/protocol/amqp"
 )
 
 func TestSettingsHoldForClients(t *testing.T) {

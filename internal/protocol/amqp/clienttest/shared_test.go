@@ -1,4 +1,4 @@
-package clients
+package clienttest
 
 import (
 	"fmt"
@@ -11,8 +11,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/amqp"
-	"trine/internal/front/share"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/protocol/amqp"
 )
 
 // kafkas makes a topic of Kafka's and lets AMQP's clients use it.
@@ -25,13 +25,15 @@ func (h *house) kafkas(topic string, partitions int) {
 		})
 	}
 	await(h.t, func(done func(error)) {
-		share.Open(h.broker, slog.Default()).Share(share.Kafka, topic, []share.Wish{{With: share.AMQP}}, done)
+		sharing.Open(h.broker, slog.Default()).Share(sharing.Kafka, topic, []sharing.Wish{{With: sharing.AMQP}}, done)
 	})
 }
 
 func (h *house) unshare(topic string) {
 	h.t.Helper()
-	await(h.t, func(done func(error)) { share.Open(h.broker, slog.Default()).Unshare(share.Kafka, topic, nil, done) })
+	await(h.t, func(done func(error)) {
+		sharing.Open(h.broker, slog.Default()).Unshare(sharing.Kafka, topic, nil, done)
+	})
 }
 
 func await(t *testing.T, ask func(done func(error))) {

@@ -1,4 +1,4 @@
-package clients
+package clienttest
 
 import (
 	"bytes"
@@ -21,10 +21,10 @@ import (
 	"github.com/cockroachdb/datadriven"
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
-	"trine/internal/front/amqp"
-	"trine/internal/front/amqp/api"
-	"trine/internal/front/gate"
-	"trine/internal/seamtest"
+	"trine/internal/front/auth"
+	"trine/internal/front/fronttest"
+	"trine/internal/protocol/amqp"
+	"trine/internal/protocol/amqp/management"
 )
 
 // TestAccessIsAsInRabbitMQ replays what was asked of a real RabbitMQ, over AMQP and
@@ -108,10 +108,10 @@ func (s *story) empty() {
 }
 
 // gatedHouse is a house whose users stand in its catalog.
-func gatedHouse(t *testing.T, with ...seamtest.Option) *house {
+func gatedHouse(t *testing.T, with ...fronttest.Option) *house {
 	t.Helper()
-	b := seamtest.New(append(with, seamtest.RealTime())...)
-	g, err := gate.New(b.Cluster(), gate.Options{})
+	b := fronttest.New(append(with, fronttest.RealTime())...)
+	g, err := auth.New(b.Cluster(), auth.Options{})
 	ok(t, err)
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
@@ -121,7 +121,7 @@ func gatedHouse(t *testing.T, with ...seamtest.Option) *house {
 
 // api serves RabbitMQ's HTTP API of a house, and gives its host:port.
 func (h *house) api(t *testing.T) string {
-	a := api.New(h.front, api.Options{Log: slog.New(slog.DiscardHandler)})
+	a := management.New(h.front, management.Options{Log: slog.New(slog.DiscardHandler)})
 	web := httptest.NewServer(a)
 	t.Cleanup(func() { web.CloseClientConnections(); web.Close(); a.Close() })
 	return strings.TrimPrefix(web.URL, "http://")

@@ -1,4 +1,4 @@
-package clients
+package clienttest
 
 import (
 	"testing"
@@ -7,13 +7,13 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp"
-	"trine/internal/front/tally"
+	"trine/internal/front/counters"
+	"trine/internal/protocol/amqp"
 )
 
 // TestTrafficCountsWhatQueuesTakeAndGive rejects a message too, which its dead letters' queue takes.
 func TestTrafficCountsWhatQueuesTakeAndGive(t *testing.T) {
-	n := tally.New()
+	n := counters.New()
 	h := newHouse(t, amqp.Options{Traffic: n})
 	ch := h.channel()
 	declare(t, ch, "dead", nil)
@@ -34,8 +34,8 @@ func TestTrafficCountsWhatQueuesTakeAndGive(t *testing.T) {
 	}
 	want := func(name string, in, out uint64) bool {
 		s := n.Streams()[stream(name)]
-		return s != nil && s[tally.AMQP].In == (tally.Sum{Messages: in, Bytes: 4 * in}) &&
-			s[tally.AMQP].Out == (tally.Sum{Messages: out, Bytes: 4 * out})
+		return s != nil && s[counters.AMQP].In == (counters.Sum{Messages: in, Bytes: 4 * in}) &&
+			s[counters.AMQP].Out == (counters.Sum{Messages: out, Bytes: 4 * out})
 	}
 	for end := time.Now().Add(30 * time.Second); !want("orders", 3, 4) || !want("dead", 2, 0); {
 		if time.Now().After(end) {

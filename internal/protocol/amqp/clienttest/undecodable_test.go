@@ -1,10 +1,10 @@
-package clients
+package clienttest
 
 import (
 	"testing"
 
-	"trine/internal/front/amqp"
-	"trine/internal/front/amqp/topology"
+	"trine/internal/protocol/amqp"
+	"trine/internal/protocol/amqp/topology"
 )
 
 func TestStreamConsumerReportsAnUndecodableBatch(t *testing.T) {

@@ -3,9 +3,9 @@ package declare
 import (
 	"fmt"
 
-	"trine/internal/front/amqp/route"
-	"trine/internal/front/amqp/topology"
-	"trine/internal/front/amqp/wire"
+	"trine/internal/protocol/amqp/route"
+	"trine/internal/protocol/amqp/topology"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // Binding refuses a binding that an exchange of x's kind cannot have; q is nil where it

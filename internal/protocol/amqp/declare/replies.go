@@ -3,8 +3,8 @@ package declare
 import (
 	"strings"
 
-	"trine/internal/front/amqp/topology"
-	"trine/internal/front/amqp/wire"
+	"trine/internal/protocol/amqp/topology"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // NoExchange is the reply to the name of an exchange that is not there.

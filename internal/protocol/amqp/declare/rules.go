@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"strings"
 
-	"trine/internal/front/amqp/letter"
-	"trine/internal/front/amqp/topology"
-	"trine/internal/front/amqp/wire"
+	"trine/internal/protocol/amqp/message"
+	"trine/internal/protocol/amqp/topology"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // rule says what an argument of queue.declare may be.
@@ -134,7 +134,7 @@ func lifetime(v wire.Value) string {
 	if why := natural(v); why != "" {
 		return why
 	}
-	if n, _ := v.Int(); n > letter.ExpiryMsMax {
+	if n, _ := v.Int(); n > message.ExpiryMsMax {
 		return fmt.Sprintf("{value_too_large,%d}", n)
 	}
 	return ""

@@ -1,16 +1,16 @@
-// Package idiom describes AMQP 0-9-1 to the rest of the broker.
-package idiom
+// Package interop describes AMQP 0-9-1 to the rest of the broker.
+package interop
 
 import (
 	"regexp"
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/idiom"
+	"trine/internal/front/interop"
 )
 
 // AMQP shares objects of the virtual host / alone.
-var AMQP = idiom.Idiom{
+var AMQP = interop.Idiom{
 	Protocol: "amqp",
 	Product:  "RabbitMQ",
 	Part:     "partition",
@@ -24,15 +24,15 @@ var AMQP = idiom.Idiom{
 	Topics:   "amqp/x/%2F/",
 	Object:   object,
 	Place:    place,
-	Backup:   idiom.Backup{Local: []string{"amqp/n/"}, Describes: bound},
+	Backup:   interop.Backup{Local: []string{"amqp/n/"}, Describes: bound},
 	Header:   LetterHeader,
 	Plain:    plain,
 }
 
-func object(s *core.Stream, rest string) idiom.Object {
+func object(s *core.Stream, rest string) interop.Object {
 	group, path, _ := strings.Cut(rest, "/")
 	host, name, _ := strings.Cut(path, "/")
-	o := idiom.Object{VHost: hostNames.Replace(host), Name: name}
+	o := interop.Object{VHost: hostNames.Replace(host), Name: name}
 	switch {
 	case group != "q":
 		o.Kind = "exchange" // what it delays, or has last seen
@@ -44,7 +44,7 @@ func object(s *core.Stream, rest string) idiom.Object {
 	return o
 }
 
-func place(o idiom.Object) string {
+func place(o interop.Object) string {
 	if o.Kind == "exchange" {
 		return ""
 	}
@@ -52,13 +52,13 @@ func place(o idiom.Object) string {
 }
 
 // bound returns the queue of a binding: its document is at HOST/SOURCE/q/QUEUE/KEY.
-func bound(key string) (o idiom.Object, ok bool) {
+func bound(key string) (o interop.Object, ok bool) {
 	rest, ok := strings.CutPrefix(key, "amqp/b/")
 	p := strings.Split(rest, "/")
 	if !ok || len(p) < 4 || p[2] != "q" {
 		return o, false
 	}
-	return idiom.Object{Kind: "queue", VHost: hostNames.Replace(p[0]), Name: hostNames.Replace(p[3])}, true
+	return interop.Object{Kind: "queue", VHost: hostNames.Replace(p[0]), Name: hostNames.Replace(p[3])}, true
 }
 
 var escape = strings.NewReplacer("%", "%25", "/", "%2F")

@@ -1,4 +1,4 @@
-package idiom
+package interop
 
 import (
 	"encoding/binary"
@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp/wire"
-	"trine/internal/front/idiom"
+	"trine/internal/front/interop"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // LetterHeader is the key of the header in which a Letter stands:
@@ -48,7 +48,7 @@ func ReadLetter(b []byte) (l Letter, ok bool) {
 // routing key. One that was published to a queue by the queue's name has none.
 func KeyOf(f *wire.Fields, exchange, routing []byte) []byte {
 	if f.Flags&wire.HasHeaders != 0 {
-		if v, ok := f.Headers.Get(idiom.KeyHeader); ok {
+		if v, ok := f.Headers.Get(interop.KeyHeader); ok {
 			return text(v)
 		}
 	}
@@ -65,7 +65,7 @@ func plain(r *core.Record, header []byte) (p core.Record, said int, ok bool) {
 	if !ok {
 		return p, 0, false
 	}
-	p = core.Record{Key: r.Key, Value: idiom.Body(r.Value), Stamp: r.Stamp}
+	p = core.Record{Key: r.Key, Value: interop.Body(r.Value), Stamp: r.Stamp}
 	var f wire.Fields
 	if _, err := f.Read(l.Props); err != nil {
 		f = wire.Fields{}
@@ -103,12 +103,12 @@ func plain(r *core.Record, header []byte) (p core.Record, said int, ok bool) {
 		}
 		t = rest
 		switch string(name) {
-		case idiom.KeyHeader:
-		case idiom.TombstoneHeader:
+		case interop.KeyHeader:
+		case interop.TombstoneHeader:
 			if yes, isBool := v.Bool(); isBool && yes || string(text(v)) == "true" {
 				p.Value = nil
 			}
-		case idiom.StampHeader:
+		case interop.StampHeader:
 			if ms, ok := v.Int(); ok {
 				p.Stamp = core.Stamp(ms)
 			}
@@ -156,30 +156,30 @@ func text(v wire.Value) []byte {
 func Properties(r *core.Record) wire.Properties {
 	f := wire.Fields{Flags: wire.HasDeliveryMode, DeliveryMode: wire.Persistent}
 	var long wire.Array
-	for _, h := range idiom.ByName(r.Headers) {
+	for _, h := range interop.ByName(r.Headers) {
 		switch {
 		case property(&f, &h):
 		case len(h.Name) > wire.ShortMax:
 			long = long.Put(wire.Value{Type: wire.TypeString, Raw: []byte(h.Name)}).Put(value(&h))
 		case reserved(h.Name, r):
-			f.Headers = f.Headers.Put(idiom.ReservedPrefix+h.Name, value(&h))
+			f.Headers = f.Headers.Put(interop.ReservedPrefix+h.Name, value(&h))
 		default:
 			f.Headers = f.Headers.Put(h.Name, value(&h))
 		}
 	}
 	if long != nil {
-		f.Headers = f.Headers.Put(idiom.LongHeaders, wire.Value{Type: wire.TypeArray, Raw: long})
+		f.Headers = f.Headers.Put(interop.LongHeaders, wire.Value{Type: wire.TypeArray, Raw: long})
 	}
 	if r.Key != nil {
-		f.Headers = f.Headers.Put(idiom.KeyHeader, wire.Value{Type: wire.TypeString, Raw: r.Key})
+		f.Headers = f.Headers.Put(interop.KeyHeader, wire.Value{Type: wire.TypeString, Raw: r.Key})
 	}
 	if r.Value == nil {
-		f.Headers = f.Headers.PutBool(idiom.TombstoneHeader, true)
+		f.Headers = f.Headers.PutBool(interop.TombstoneHeader, true)
 	}
 	if r.Stamp > 0 {
 		f.Flags |= wire.HasTimestamp
 		f.Timestamp = uint64(r.Stamp / 1000)
-		f.Headers = f.Headers.PutInt(idiom.StampHeader, int64(r.Stamp))
+		f.Headers = f.Headers.PutInt(interop.StampHeader, int64(r.Stamp))
 	}
 	if len(f.Headers) > 0 {
 		f.Flags |= wire.HasHeaders
@@ -190,19 +190,19 @@ func Properties(r *core.Record) wire.Properties {
 // reserved reports whether the broker sets a header of this name when it delivers r.
 func reserved(name string, r *core.Record) bool {
 	switch name {
-	case idiom.KeyHeader:
+	case interop.KeyHeader:
 		return r.Key != nil
-	case idiom.TombstoneHeader:
+	case interop.TombstoneHeader:
 		return r.Value == nil
-	case idiom.StampHeader:
+	case interop.StampHeader:
 		return r.Stamp > 0
 	}
-	return name == "x-stream-offset" || name == idiom.LongHeaders
+	return name == "x-stream-offset" || name == interop.LongHeaders
 }
 
 // property sets the property of a header's name; false where there is none or it cannot
 // hold that.
-func property(f *wire.Fields, h *idiom.Named) bool {
+func property(f *wire.Fields, h *interop.Named) bool {
 	name := h.Name
 	switch name { // as HTTP and CloudEvents write them
 	case "content-type":
@@ -225,7 +225,7 @@ func property(f *wire.Fields, h *idiom.Named) bool {
 }
 
 // value gives one value as a string, several as an array of them.
-func value(h *idiom.Named) wire.Value {
+func value(h *interop.Named) wire.Value {
 	one := func(b []byte) wire.Value {
 		if b == nil {
 			return wire.Value{Type: wire.TypeVoid}

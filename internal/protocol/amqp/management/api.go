@@ -1,4 +1,4 @@
-// Package api is RabbitMQ's HTTP API over the AMQP front end, as far as clients and
+// Package management is RabbitMQ's HTTP API over the AMQP front end, as far as clients and
 // tools that operate a broker need it: who is connected, what is declared, virtual
 // hosts, policies, health.
 //
@@ -9,7 +9,7 @@
 // Names in paths are percent-encoded: the virtual host / is %2F. Which path is whose
 // stands in tables of routes, one in each file that answers (route.go). Rates come from
 // samples that are taken every five seconds (sampler.go).
-package api
+package management
 
 import (
 	"context"
@@ -21,9 +21,9 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp"
-	"trine/internal/front/gate"
-	"trine/internal/front/survey"
+	"trine/internal/front/auth"
+	"trine/internal/front/monitor"
+	"trine/internal/protocol/amqp"
 )
 
 // answerMax is how long a request waits for the cluster.
@@ -42,9 +42,9 @@ type Options struct {
 	TLS   []Secured                  // the node's listeners that speak TLS
 	Short func() bool                // reports whether memory is short, so that clients are slowed down; nil: never
 	Log   *slog.Logger
-	Call  gate.Call // how other nodes are asked; nil: at their HTTP listeners
+	Call  auth.Call // how other nodes are asked; nil: at their HTTP listeners
 
-	Survey func() (*survey.Survey, error) // for the progress of replicas; nil: they are judged by the metadata alone
+	Survey func() (*monitor.Survey, error) // for the progress of replicas; nil: they are judged by the metadata alone
 }
 
 // Server answers requests, and takes samples of what is counted until it is closed.
@@ -56,7 +56,7 @@ type server struct {
 	log     *slog.Logger
 	sampler *sampler
 	lengths lengths
-	others  *gate.Nodes
+	others  *auth.Nodes
 	since   time.Time
 	build   string
 }
@@ -86,7 +86,7 @@ func New(f *amqp.Front, o Options) *Server {
 	if o.Short == nil {
 		o.Short = func() bool { return false }
 	}
-	s := &server{f: f, o: o, log: o.Log, sampler: newSampler(f), others: gate.NewNodes(f.Core().Cluster(), o.Call),
+	s := &server{f: f, o: o, log: o.Log, sampler: newSampler(f), others: auth.NewNodes(f.Core().Cluster(), o.Call),
 		since: time.Now(), build: build()}
 	s.lengths.queues = map[core.StreamID]*lengthSeries{}
 	return s

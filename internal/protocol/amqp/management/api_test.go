@@ -1,4 +1,4 @@
-package api
+package management
 
 import (
 	"encoding/json"
@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp"
-	"trine/internal/seamtest"
+	"trine/internal/front/fronttest"
+	"trine/internal/protocol/amqp"
 )
 
 func ask(t *testing.T, h http.Handler, method, path, body string) (int, any) {
@@ -32,7 +32,7 @@ func ask(t *testing.T, h http.Handler, method, path, body string) (int, any) {
 }
 
 func TestAPolicyMirrorsALiveQueue(t *testing.T) {
-	b := seamtest.New(seamtest.RealTime(), seamtest.Nodes(3))
+	b := fronttest.New(fronttest.RealTime(), fronttest.Nodes(3))
 	defer b.Close()
 	f := amqp.New(b, amqp.Options{Log: slog.New(slog.NewTextHandler(io.Discard, nil))})
 	h := New(f, Options{})
@@ -76,7 +76,7 @@ func TestAPolicyMirrorsALiveQueue(t *testing.T) {
 }
 
 func TestWhatIsThereIsListed(t *testing.T) {
-	b := seamtest.New(seamtest.RealTime())
+	b := fronttest.New(fronttest.RealTime())
 	defer b.Close()
 	h := New(amqp.New(b, amqp.Options{Log: slog.New(slog.NewTextHandler(io.Discard, nil))}), Options{})
 	defer h.Close()

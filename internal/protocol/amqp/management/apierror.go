@@ -1,6 +1,4 @@
-// Package form turns RabbitMQ's JSON into what is asked of the broker and back, and says
-// in RabbitMQ's words why something that was asked for cannot be.
-package form
+package management
 
 import (
 	"encoding/json"
@@ -10,8 +8,11 @@ import (
 	"net/http"
 	"strings"
 
-	"trine/internal/front/amqp/wire"
+	"trine/internal/protocol/amqp/wire"
 )
+
+// This file turns RabbitMQ's JSON into what is asked of the broker and back, and says
+// in RabbitMQ's words why something that was asked for cannot be.
 
 // Object is one in JSON.
 type Object = map[string]any

@@ -1,4 +1,4 @@
-package api
+package management
 
 import (
 	"encoding/base64"
@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"trine/internal/front/amqp/topology"
-	"trine/internal/front/amqp/wire"
+	"trine/internal/protocol/amqp/topology"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // bindingRoutes are the paths of this file.

@@ -1,4 +1,4 @@
-package api
+package management
 
 import (
 	"crypto/x509"
@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"trine/internal/front/amqp/topology"
+	"trine/internal/protocol/amqp/topology"
 )
 
 // Secured is a listener that speaks TLS.

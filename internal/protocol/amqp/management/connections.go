@@ -1,4 +1,4 @@
-package api
+package management
 
 import (
 	"context"
@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp/listed"
-	"trine/internal/front/amqp/topology"
+	"trine/internal/protocol/amqp"
+	"trine/internal/protocol/amqp/topology"
 )
 
 // connectionRoutes are the paths of this file.
@@ -51,7 +51,7 @@ func (s *server) ownConnections() []object {
 }
 
 // connectionDetails is a connection as its channels show it.
-func connectionDetails(i *listed.Connection) object {
+func connectionDetails(i *amqp.ConnectionInfo) object {
 	return object{"name": i.Name, "peer_host": i.PeerHost, "peer_port": i.PeerPort}
 }
 

@@ -1,4 +1,4 @@
-package api
+package management
 
 import (
 	"bytes"
@@ -12,7 +12,6 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp/api/form"
 )
 
 // definitionRoutes are the paths of this file.
@@ -74,17 +73,17 @@ func (s *server) definitions(c *call) (any, error) {
 	o["explanation"] = "Definitions of cluster '" + s.f.ClusterName() + "'"
 	users, hosts := []object{}, []object{}
 	for _, a := range known.Accounts() {
-		users = append(users, form.OfUser(a))
+		users = append(users, OfUser(a))
 	}
 	for _, h := range s.f.View().Hosts() {
-		hosts = append(hosts, object{"name": h.Name, "description": h.Description, "tags": form.List(h.Tags),
+		hosts = append(hosts, object{"name": h.Name, "description": h.Description, "tags": List(h.Tags),
 			"default_queue_type": s.queueType(h.HostDoc), "metadata": s.hostMetadata(h.HostDoc)})
 	}
 	o["users"], o["vhosts"] = users, hosts
 	grants := []object{}
 	for _, g := range known.Grants() {
 		if s.f.View().HasHost(g.Tenant) {
-			grants = append(grants, form.OfPermission(g))
+			grants = append(grants, OfPermission(g))
 		}
 	}
 	o["permissions"] = grants
@@ -193,9 +192,9 @@ func (c *call) brought() (o object, back string, err error) {
 	case len(bytes.TrimSpace(b)) == 0:
 		return object{}, back, nil
 	}
-	var syntax *form.SyntaxError
-	switch o, err = form.Definitions(b); {
-	case errors.Is(err, form.ErrNoObject):
+	var syntax *SyntaxError
+	switch o, err = Definitions(b); {
+	case errors.Is(err, ErrNoObject):
 		return nil, "", bad("failed_to_parse_json")
 	case errors.As(err, &syntax):
 		return nil, "", &trouble{Status: http.StatusBadRequest,
@@ -258,7 +257,7 @@ func (s *server) bringIn(c *call, host string) (any, error) {
 
 // CheckDefinitions returns the first error for which every cluster rejects a definitions file. See also CheckEntries.
 func CheckDefinitions(file []byte) error {
-	o, err := form.Definitions(file)
+	o, err := Definitions(file)
 	if err == nil {
 		_, err = sections(o, "")
 	}
@@ -275,7 +274,7 @@ func (s *Server) Import(ctx context.Context, file []byte) error {
 	if err != nil {
 		return err
 	}
-	o, err := form.Definitions(file)
+	o, err := Definitions(file)
 	if err != nil {
 		return &core.Error{Op: "import definitions", Kind: core.Invalid, Err: err}
 	}

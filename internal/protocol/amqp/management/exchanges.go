@@ -1,4 +1,4 @@
-package api
+package management
 
 import (
 	"context"
@@ -8,9 +8,9 @@ import (
 	"unicode/utf8"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp/direct"
-	kinds "trine/internal/front/amqp/route"
-	"trine/internal/front/amqp/wire"
+	"trine/internal/protocol/amqp"
+	kinds "trine/internal/protocol/amqp/route"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // exchangeRoutes are the paths of this file.
@@ -163,7 +163,7 @@ func (s *server) publish(c *call) (any, error) {
 	if len(key) > wire.ShortMax {
 		return nil, bad("routing key is too long")
 	}
-	d := direct.Open(s.f, c.User, c.arg(1), c.info())
+	d := amqp.OpenLocal(s.f, c.User, c.arg(1), c.info())
 	defer d.Close()
 	ctx, cancel := context.WithTimeout(c.Context(), answerMax)
 	defer cancel()
@@ -215,7 +215,7 @@ func (s *server) get(c *call) (any, error) {
 	if n, ok := number(b, "truncate"); ok {
 		truncate = n
 	}
-	d := direct.Open(s.f, c.User, c.arg(1), c.info())
+	d := amqp.OpenLocal(s.f, c.User, c.arg(1), c.info())
 	defer d.Close()
 	ctx, cancel := context.WithTimeout(c.Context(), answerMax)
 	defer cancel()
@@ -240,7 +240,7 @@ func (s *server) get(c *call) (any, error) {
 	return all, nil
 }
 
-func got(m *direct.Message, enc string, truncate int) object {
+func got(m *amqp.LocalMessage, enc string, truncate int) object {
 	body := m.Body
 	if truncate >= 0 && len(body) >= truncate {
 		body = body[:truncate]

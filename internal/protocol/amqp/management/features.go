@@ -1,4 +1,4 @@
-package api
+package management
 
 // featureRoutes are the paths of this file.
 var featureRoutes = []route{

@@ -1,11 +1,11 @@
-package api
+package management
 
 import (
 	"context"
 	"crypto/rand"
 	"net/http"
 
-	"trine/internal/front/amqp"
+	"trine/internal/protocol/amqp"
 )
 
 // First makes the first user and its virtual host, in a cluster that has no user but the installed one. It

@@ -1,4 +1,4 @@
-package api
+package management
 
 import (
 	"context"
@@ -12,9 +12,9 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/amqp/direct"
-	"trine/internal/front/amqp/topology"
-	"trine/internal/front/amqp/wire"
+	"trine/internal/protocol/amqp"
+	"trine/internal/protocol/amqp/topology"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // healthRoutes are the paths of this file. Those that RabbitMQ has since 4.1 are
@@ -309,7 +309,7 @@ func (s *server) aliveness(c *call) (any, error) {
 
 // roundTrip publishes a message to alivenessQueue and gets it back.
 func (s *server) roundTrip(ctx context.Context, c *call) (any, error) {
-	d := direct.Open(s.f, c.User, c.arg(1), c.info())
+	d := amqp.OpenLocal(s.f, c.User, c.arg(1), c.info())
 	defer d.Close()
 	if _, err := d.Call(ctx, &wire.QueueDeclare{Queue: alivenessQueue}); err != nil {
 		return nil, fromChannel(err)

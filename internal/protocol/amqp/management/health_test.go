@@ -1,4 +1,4 @@
-package api
+package management
 
 import (
 	"crypto/tls"
@@ -15,8 +15,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/amqp"
-	"trine/internal/seamtest"
+	"trine/internal/front/fronttest"
+	"trine/internal/protocol/amqp"
 )
 
 // changeNodes edits the state of the cluster's nodes. The first one answers.
@@ -82,7 +82,7 @@ func TestEveryHealthCheckCanFail(t *testing.T) {
 	for path, all := range faults {
 		for i, fault := range all {
 			t.Run(fmt.Sprint(path, "#", i), func(t *testing.T) {
-				s := newStageWithUsers(t, seamtest.Nodes(3))
+				s := newStageWithUsers(t, fronttest.Nodes(3))
 				s.api.o.TLS = []Secured{{Protocol: "amqp/ssl", At: "127.0.0.1:5671"}}
 				s.want(201, "PUT", "policies/%2F/ha", object{"pattern": "^mirrored", "definition": object{"ha-mode": "all"}})
 				s.want(201, "PUT", "queues/%2F/mirrored", object{"durable": true})
@@ -103,7 +103,7 @@ func TestEveryHealthCheckCanFail(t *testing.T) {
 }
 
 func TestFieldsFollowTheStateOfTheNode(t *testing.T) {
-	s := stageOn(t, seamtest.New(seamtest.RealTime(), seamtest.Nodes(3)), amqp.Options{QueueType: "quorum"})
+	s := stageOn(t, fronttest.New(fronttest.RealTime(), fronttest.Nodes(3)), amqp.Options{QueueType: "quorum"})
 	s.api.o.Short = func() bool { return true }
 	s.want(204, "PUT", "global-parameters/cluster_tags", object{"value": object{"region": "eu"}})
 	ch := s.dial()

@@ -1,18 +1,17 @@
-package api
+package management
 
 import (
 	"fmt"
 	"strings"
 
-	"trine/internal/front/amqp/api/form"
-	"trine/internal/front/gate"
+	"trine/internal/front/auth"
 )
 
 // sections returns the lists of a definitions file after checking all that does not depend on the cluster's state,
 // so that most bad files change nothing. host is the virtual host to import into, or "" for the whole cluster.
 func sections(o object, host string) (map[string][]object, error) {
 	lists := map[string][]object{}
-	for _, name := range form.Sections {
+	for _, name := range Sections {
 		list, err := listOf(o, name)
 		if err != nil {
 			return nil, err
@@ -123,7 +122,7 @@ func hashedBy(o object) string {
 		version = text(o, "rabbit_version")
 	}
 	if minor, ok := strings.CutPrefix(version, "3."); ok && len(minor) > 1 && minor[0] <= '5' && minor[1] == '.' {
-		return gate.Algorithms[2]
+		return auth.Algorithms[2]
 	}
-	return gate.Algorithms[0]
+	return auth.Algorithms[0]
 }

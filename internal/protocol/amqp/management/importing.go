@@ -1,4 +1,4 @@
-package api
+package management
 
 import (
 	"context"
@@ -10,12 +10,11 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/amqp"
-	"trine/internal/front/amqp/api/form"
-	"trine/internal/front/amqp/direct"
-	"trine/internal/front/amqp/topology"
-	"trine/internal/front/amqp/wire"
-	"trine/internal/front/gate"
+	"trine/internal/protocol/amqp"
+
+	"trine/internal/front/auth"
+	"trine/internal/protocol/amqp/topology"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // declarers is how many queues, exchanges or bindings are made at a time: what is asked for at
@@ -36,8 +35,8 @@ func (s *server) take(c *call, o object, host string) error {
 		func() error { return s.takeUsers(c, lists["users"], hashedBy(o)) },
 		func() error { return s.takeHosts(c, lists["vhosts"]) },
 		func() error { return s.fits(lists["queues"], host) },
-		func() error { return s.takePermissions(c, lists["permissions"], form.Permission) },
-		func() error { return s.takePermissions(c, lists["topic_permissions"], form.Topic) },
+		func() error { return s.takePermissions(c, lists["permissions"], Permission) },
+		func() error { return s.takePermissions(c, lists["topic_permissions"], Topic) },
 		func() error { return s.each(c, lists["exchanges"], host, s.takeExchange) },
 		func() error { return s.takeGlobals(c, lists["global_parameters"]) },
 		func() error { return s.takeParameters(c, lists["parameters"], host) },
@@ -82,14 +81,14 @@ func (s *server) takeUsers(c *call, list []object, algorithm string) error {
 }
 
 // importedUser returns the change that stores a user of a definitions file. algorithm is the default for its hash.
-func importedUser(known *gate.Snapshot, u object, algorithm string) (core.Change, error) {
+func importedUser(known *auth.Snapshot, u object, algorithm string) (core.Change, error) {
 	if _, there := u["tags"]; !there {
 		u["tags"] = ""
 	}
 	if text(u, "hashing_algorithm") == "" {
 		u["hashing_algorithm"] = algorithm
 	}
-	return form.User(known, text(u, "name"), u, true)
+	return User(known, text(u, "name"), u, true)
 }
 
 // flattenMetadata copies a virtual host's metadata to its top level, unless a key is already set there.
@@ -287,7 +286,7 @@ type declarer struct {
 	f      *amqp.Front
 	client front.Info
 	host   string
-	conn   *direct.Conn
+	conn   *amqp.LocalConn
 }
 
 func (d *declarer) close() {
@@ -299,7 +298,7 @@ func (d *declarer) close() {
 func (d *declarer) declare(ctx context.Context, host string, m wire.Method) error {
 	if d.conn == nil || d.host != host {
 		d.close()
-		d.host, d.conn = host, direct.Open(d.f, "", host, d.client)
+		d.host, d.conn = host, amqp.OpenLocal(d.f, "", host, d.client)
 	}
 	ctx, cancel := context.WithTimeout(ctx, answerMax)
 	defer cancel()

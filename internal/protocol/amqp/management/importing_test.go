@@ -1,4 +1,4 @@
-package api
+package management
 
 import (
 	"fmt"
@@ -9,14 +9,14 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/amqp"
-	"trine/internal/front/gate"
-	"trine/internal/seamtest"
+	"trine/internal/front/auth"
+	"trine/internal/front/fronttest"
+	"trine/internal/protocol/amqp"
 )
 
 // together is a core that makes no stream before so many are asked for at once.
 type together struct {
-	*seamtest.Broker
+	*fronttest.Broker
 	mu      sync.Mutex
 	waiting []func()
 	of      int
@@ -44,10 +44,10 @@ func (s definesTogether) Define(d core.Definition, done func(*core.Stream, error
 
 func TestAnImportDeclaresManyQueuesAtOnce(t *testing.T) {
 	const atOnce, all = 100, 300
-	b := &together{Broker: seamtest.New(seamtest.RealTime()), of: atOnce}
+	b := &together{Broker: fronttest.New(fronttest.RealTime()), of: atOnce}
 	t.Cleanup(b.Close)
 	quiet := slog.New(slog.DiscardHandler)
-	g, err := gate.New(b.Cluster(), gate.Options{Log: quiet})
+	g, err := auth.New(b.Cluster(), auth.Options{Log: quiet})
 	if err == nil {
 		err = g.Await(t.Context())
 	}

@@ -1,4 +1,4 @@
-package form
+package management
 
 import (
 	"bytes"
@@ -6,8 +6,8 @@ import (
 	"net/http"
 	"testing"
 
-	"trine/internal/front/amqp/topology"
-	"trine/internal/front/gate"
+	"trine/internal/front/auth"
+	"trine/internal/protocol/amqp/topology"
 )
 
 func TestTablesComeBackAsTheyWere(t *testing.T) {
@@ -47,7 +47,7 @@ func FuzzRequest(f *testing.F) {
 		if err != nil {
 			return
 		}
-		var known gate.Snapshot
+		var known auth.Snapshot
 		if _, slow := o["password"]; !slow {
 			_, err = User(&known, "ann", o, false)
 			check(err)

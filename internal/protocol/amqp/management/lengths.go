@@ -1,4 +1,4 @@
-package api
+package management
 
 import (
 	"context"
@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp/topology"
+	"trine/internal/protocol/amqp/topology"
 )
 
 // lengths remembers what queues said of their lengths when they were asked, to tell

@@ -1,4 +1,4 @@
-package api
+package management
 
 import (
 	"fmt"
@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp/api/form"
-	"trine/internal/front/amqp/topology"
+
+	"trine/internal/protocol/amqp/topology"
 )
 
 // limitRoutes are the paths of this file.
@@ -145,7 +145,7 @@ func (s *server) limitUser(c *call) (any, error) {
 	} else if !there {
 		return nil, bad([]any{"no_such_user", user})
 	}
-	if o != nil && !slices.Contains(form.UserLimits, name) {
+	if o != nil && !slices.Contains(UserLimits, name) {
 		return nil, bad(fmt.Sprintf("Unrecognised terms [{<<%q>>,%s}] in user-limits", name,
 			erlang(o["value"])))
 	}

@@ -1,12 +1,12 @@
-package api
+package management
 
 import (
 	"strings"
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp/declare"
-	"trine/internal/front/amqp/wire"
+	"trine/internal/protocol/amqp/declare"
+	"trine/internal/protocol/amqp/wire"
 )
 
 func TestQueueBelowItsMinimumOfZonesIsNotDown(t *testing.T) {

@@ -1,4 +1,4 @@
-package api
+package management
 
 import (
 	"os"
@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp/topology"
-	"trine/internal/front/expose"
+	"trine/internal/front/prom"
+	"trine/internal/protocol/amqp/topology"
 )
 
 // nodeRoutes are the paths of this file.
@@ -69,15 +69,15 @@ func (s *server) memory(c *call) (any, error) {
 
 // nodeInfo is what this node knows of itself.
 func (s *server) nodeInfo() object {
-	fdTotal, fdUsed := expose.Descriptors()
-	rss := expose.Resident()
+	fdTotal, fdUsed := prom.Descriptors()
+	rss := prom.Resident()
 	o := object{"os_pid": strconv.Itoa(os.Getpid()), "uptime": time.Since(s.since).Milliseconds(),
-		"processors": runtime.GOMAXPROCS(0), "run_queue": expose.Runtime("/sched/goroutines/runnable:goroutines"),
+		"processors": runtime.GOMAXPROCS(0), "run_queue": prom.Runtime("/sched/goroutines/runnable:goroutines"),
 		"fd_total": fdTotal, "fd_used": fdUsed, "sockets_total": fdTotal,
 		"proc_total": procTotal, "proc_used": runtime.NumGoroutine(),
-		"mem_used": rss, "mem_limit": expose.MemoryLimit(), "mem_alarm": s.o.Short(), "mem_calculation_strategy": "rss",
-		"gc_num":             expose.Runtime("/gc/cycles/total:gc-cycles"),
-		"gc_bytes_reclaimed": expose.Runtime("/gc/heap/frees:bytes"),
+		"mem_used": rss, "mem_limit": prom.MemoryLimit(), "mem_alarm": s.o.Short(), "mem_calculation_strategy": "rss",
+		"gc_num":             prom.Runtime("/gc/cycles/total:gc-cycles"),
+		"gc_bytes_reclaimed": prom.Runtime("/gc/heap/frees:bytes"),
 		"rates_mode":         "basic", "exchange_types": exchangeTypes(), "partitions": s.apart(),
 		"auth_mechanisms": s.mechanisms(),
 		"applications":    []object{{"name": "trine", "description": "Trine", "version": s.build}},
@@ -127,12 +127,12 @@ var unknown = []string{"connection_readers", "connection_writers", "connection_c
 
 // breakdown is where the memory is, as far as this runtime knows it.
 func breakdown(rss uint64) object {
-	o := object{"total": object{"rss": rss, "allocated": expose.Runtime("/memory/classes/total:bytes"),
-		"erlang": expose.Runtime("/memory/classes/heap/objects:bytes")}, "strategy": "rss",
-		"binary":               expose.Runtime("/memory/classes/heap/objects:bytes"),
-		"allocated_unused":     expose.Runtime("/memory/classes/heap/free:bytes"),
-		"reserved_unallocated": expose.Runtime("/memory/classes/heap/released:bytes"),
-		"other_system":         expose.Runtime("/memory/classes/metadata/other:bytes")}
+	o := object{"total": object{"rss": rss, "allocated": prom.Runtime("/memory/classes/total:bytes"),
+		"erlang": prom.Runtime("/memory/classes/heap/objects:bytes")}, "strategy": "rss",
+		"binary":               prom.Runtime("/memory/classes/heap/objects:bytes"),
+		"allocated_unused":     prom.Runtime("/memory/classes/heap/free:bytes"),
+		"reserved_unallocated": prom.Runtime("/memory/classes/heap/released:bytes"),
+		"other_system":         prom.Runtime("/memory/classes/metadata/other:bytes")}
 	for _, name := range unknown {
 		o[name] = 0
 	}

@@ -1,4 +1,4 @@
-package api
+package management
 
 import (
 	"context"
@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp/direct"
-	"trine/internal/front/amqp/topology"
-	"trine/internal/front/amqp/wire"
-	"trine/internal/front/idiom"
-	"trine/internal/front/survey"
+	"trine/internal/front/interop"
+	"trine/internal/front/monitor"
+	"trine/internal/protocol/amqp"
+	"trine/internal/protocol/amqp/topology"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // What the console asks of AMQP's queues: survey.Queues. All of it is done as the user's own clients
@@ -31,12 +31,12 @@ func (s *server) Redelivered(ctx context.Context, vhost, queue string) (rate flo
 	return rate
 }
 
-func (s *server) open(by survey.User, vhost string) *direct.Conn {
-	return direct.Open(s.f, by.Name, vhost, by.From)
+func (s *server) open(by monitor.User, vhost string) *amqp.LocalConn {
+	return amqp.OpenLocal(s.f, by.Name, vhost, by.From)
 }
 
 // Publish puts a message into a queue.
-func (s *server) Publish(ctx context.Context, by survey.User, vhost, queue string, m *survey.Publishing) error {
+func (s *server) Publish(ctx context.Context, by monitor.User, vhost, queue string, m *monitor.Publishing) error {
 	if len(queue) > wire.ShortMax {
 		return &core.Error{Op: "publish", Name: queue, Kind: core.NotExist}
 	}
@@ -48,7 +48,7 @@ func (s *server) Publish(ctx context.Context, by survey.User, vhost, queue strin
 		if m.Key != nil {
 			headers = object{}
 			maps.Copy(headers, m.Headers)
-			headers[idiom.KeyHeader] = string(m.Key)
+			headers[interop.KeyHeader] = string(m.Key)
 		}
 		o["headers"] = headers
 	}
@@ -65,7 +65,7 @@ func (s *server) Publish(ctx context.Context, by survey.User, vhost, queue strin
 }
 
 // Purge drops what waits in a queue, and counts it.
-func (s *server) Purge(ctx context.Context, by survey.User, vhost, queue string) (int64, error) {
+func (s *server) Purge(ctx context.Context, by monitor.User, vhost, queue string) (int64, error) {
 	d := s.open(by, vhost)
 	defer d.Close()
 	m, err := d.Call(ctx, &wire.QueuePurge{Queue: queue})
@@ -76,7 +76,7 @@ func (s *server) Purge(ctx context.Context, by survey.User, vhost, queue string)
 }
 
 // Move publishes what waits in a queue to another one, and counts what it moved until then.
-func (s *server) Move(ctx context.Context, by survey.User, vhost, from, to string, until time.Time) (moved, left int64, err error) {
+func (s *server) Move(ctx context.Context, by monitor.User, vhost, from, to string, until time.Time) (moved, left int64, err error) {
 	d := s.open(by, vhost)
 	defer d.Close()
 	count := func() (int64, error) {

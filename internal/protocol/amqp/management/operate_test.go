@@ -1,4 +1,4 @@
-package api
+package management
 
 import (
 	"encoding/json"
@@ -10,8 +10,8 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"trine/internal/core"
-	"trine/internal/front/gate"
-	"trine/internal/front/survey"
+	"trine/internal/front/auth"
+	"trine/internal/front/monitor"
 )
 
 func TestStreamQueuesShowTheirMessagesAndConsumers(t *testing.T) {
@@ -53,10 +53,10 @@ func TestStreamQueuesShowTheirMessagesAndConsumers(t *testing.T) {
 }
 
 // operator is the user who is there as installed, or another one.
-func operator(name string) survey.User {
+func operator(name string) monitor.User {
 	r := httptest.NewRequest("GET", "/", nil)
 	r.RemoteAddr = "127.0.0.1:9"
-	return survey.User{Name: name, From: gate.InfoOf(r)}
+	return monitor.User{Name: name, From: auth.InfoOf(r)}
 }
 
 func TestMessagesMoveToAnotherQueue(t *testing.T) {
@@ -69,7 +69,7 @@ func TestMessagesMoveToAnotherQueue(t *testing.T) {
 	ctx, by := t.Context(), operator("guest")
 	const n = 40
 	for i := range n {
-		s.must(s.api.Publish(ctx, by, "/", "dead", &survey.Publishing{Key: []byte("k"), Headers: map[string]any{"n": json.Number(fmt.Sprint(i))},
+		s.must(s.api.Publish(ctx, by, "/", "dead", &monitor.Publishing{Key: []byte("k"), Headers: map[string]any{"n": json.Number(fmt.Sprint(i))},
 			Properties: map[string]any{"content_type": "text/plain"}, Body: fmt.Append(nil, i)}))
 	}
 	moved, left, err := s.api.Move(ctx, by, "/", "dead", "orders", time.Now().Add(time.Minute))
@@ -94,7 +94,7 @@ func TestWhatTheOtherQueueRefusesStays(t *testing.T) {
 	s.must(err)
 	ctx, by := t.Context(), operator("guest")
 	for range 5 {
-		s.must(s.api.Publish(ctx, by, "/", "from", &survey.Publishing{Body: []byte("m")}))
+		s.must(s.api.Publish(ctx, by, "/", "from", &monitor.Publishing{Body: []byte("m")}))
 	}
 	moved, left, err := s.api.Move(ctx, by, "/", "from", "small", time.Now().Add(time.Minute))
 	if moved != 3 || left != 2 || core.KindOf(err) != core.Refused {
@@ -108,4 +108,4 @@ func TestWhatTheOtherQueueRefusesStays(t *testing.T) {
 	}
 }
 
-var _ survey.Queues = (*Server)(nil)
+var _ monitor.Queues = (*Server)(nil)

@@ -1,4 +1,4 @@
-package api
+package management
 
 import (
 	"cmp"
@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp"
-	kinds "trine/internal/front/amqp/route"
-	"trine/internal/front/amqp/topology"
+	"trine/internal/protocol/amqp"
+	kinds "trine/internal/protocol/amqp/route"
+	"trine/internal/protocol/amqp/topology"
 )
 
 // overviewRoutes are the paths of this file.

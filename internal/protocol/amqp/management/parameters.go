@@ -1,4 +1,4 @@
-package api
+package management
 
 import (
 	"encoding/json"
@@ -7,7 +7,7 @@ import (
 	"net/url"
 	"slices"
 
-	"trine/internal/front/amqp/topology"
+	"trine/internal/protocol/amqp/topology"
 )
 
 // parameterRoutes are the paths of this file. The component vhost-limits sets a virtual host's limits.

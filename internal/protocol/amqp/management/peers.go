@@ -1,4 +1,4 @@
-package api
+package management
 
 import (
 	"context"
@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp/topology"
+	"trine/internal/protocol/amqp/topology"
 )
 
 // Connections, channels, consumers and counts are known to the node that clients are

@@ -1,11 +1,11 @@
-package api
+package management
 
 import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp/api/form"
-	"trine/internal/front/gate"
+
+	"trine/internal/front/auth"
 )
 
 // permissionRoutes are the paths of this file.
@@ -24,7 +24,7 @@ var permissionRoutes = []route{
 }
 
 // grants lists the permissions that pick names.
-func (s *server) grants(c *call, pick func(gate.Grant) bool) (any, error) {
+func (s *server) grants(c *call, pick func(auth.Grant) bool) (any, error) {
 	known, err := s.known()
 	if err != nil {
 		return nil, err
@@ -32,30 +32,30 @@ func (s *server) grants(c *call, pick func(gate.Grant) bool) (any, error) {
 	all := []object{}
 	for _, g := range known.Grants() {
 		if pick(g) && s.f.View().HasHost(g.Tenant) {
-			all = append(all, form.OfPermission(g))
+			all = append(all, OfPermission(g))
 		}
 	}
 	return c.list(all)
 }
 
 func (s *server) permissions(c *call) (any, error) {
-	return s.grants(c, func(gate.Grant) bool { return true })
+	return s.grants(c, func(auth.Grant) bool { return true })
 }
 
 func (s *server) permissionsOfHost(c *call) (any, error) {
-	return s.grants(c, func(g gate.Grant) bool { return g.Tenant == c.arg(1) })
+	return s.grants(c, func(g auth.Grant) bool { return g.Tenant == c.arg(1) })
 }
 
 func (s *server) permissionsOfUser(c *call) (any, error) {
 	if _, _, err := s.account(c.arg(1)); err != nil {
 		return nil, err
 	}
-	return s.grants(c, func(g gate.Grant) bool { return g.User == c.arg(1) })
+	return s.grants(c, func(g auth.Grant) bool { return g.User == c.arg(1) })
 }
 
 // granted gives the user, the virtual host and the permission that a path names:
 // errNone where one of the first two is not there.
-func (s *server) granted(c *call) (g gate.Grant, there bool, err error) {
+func (s *server) granted(c *call) (g auth.Grant, there bool, err error) {
 	known, _, err := s.account(c.arg(2))
 	if err != nil {
 		return g, false, err
@@ -64,11 +64,11 @@ func (s *server) granted(c *call) (g gate.Grant, there bool, err error) {
 		return g, false, errNone
 	}
 	all := known.Grants()
-	i := slices.IndexFunc(all, func(g gate.Grant) bool {
+	i := slices.IndexFunc(all, func(g auth.Grant) bool {
 		return g.Tenant == c.arg(1) && g.User == c.arg(2)
 	})
 	if i < 0 {
-		return gate.Grant{User: c.arg(2), Tenant: c.arg(1)}, false, nil
+		return auth.Grant{User: c.arg(2), Tenant: c.arg(1)}, false, nil
 	}
 	return all[i], true, nil
 }
@@ -81,7 +81,7 @@ func (s *server) permission(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return form.OfPermission(g), nil
+	return OfPermission(g), nil
 }
 
 // noneOf is the answer where the user or the virtual host of a permission is not there.
@@ -101,7 +101,7 @@ func (s *server) putPermission(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	ch, err := form.Permission(c.arg(2), c.arg(1), o)
+	ch, err := Permission(c.arg(2), c.arg(1), o)
 	if err != nil {
 		return nil, err
 	}
@@ -116,11 +116,11 @@ func (s *server) removePermission(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.put(c, done, gate.Forbid(c.arg(2), c.arg(1)))
+	return s.put(c, done, auth.Forbid(c.arg(2), c.arg(1)))
 }
 
 // topicsOf lists the topic permissions that pick names.
-func (s *server) topicsOf(pick func(gate.Topic) bool) ([]object, error) {
+func (s *server) topicsOf(pick func(auth.Topic) bool) ([]object, error) {
 	known, err := s.known()
 	if err != nil {
 		return nil, err
@@ -128,25 +128,25 @@ func (s *server) topicsOf(pick func(gate.Topic) bool) ([]object, error) {
 	all := []object{}
 	for _, t := range known.Topics() {
 		if pick(t) && s.f.View().HasHost(t.Tenant) {
-			all = append(all, form.OfTopic(t))
+			all = append(all, OfTopic(t))
 		}
 	}
 	return all, nil
 }
 
 func (s *server) topics(*call) (any, error) {
-	return s.topicsOf(func(gate.Topic) bool { return true })
+	return s.topicsOf(func(auth.Topic) bool { return true })
 }
 
 func (s *server) topicsOfHost(c *call) (any, error) {
-	return s.topicsOf(func(t gate.Topic) bool { return t.Tenant == c.arg(1) })
+	return s.topicsOf(func(t auth.Topic) bool { return t.Tenant == c.arg(1) })
 }
 
 func (s *server) topicsOfUser(c *call) (any, error) {
 	if _, _, err := s.account(c.arg(1)); err != nil {
 		return nil, err
 	}
-	return s.topicsOf(func(t gate.Topic) bool { return t.User == c.arg(1) })
+	return s.topicsOf(func(t auth.Topic) bool { return t.User == c.arg(1) })
 }
 
 // topicsAt lists those of one user in one virtual host: errNone where one of them is not
@@ -155,7 +155,7 @@ func (s *server) topicsAt(c *call) ([]object, error) {
 	if _, _, err := s.granted(c); err != nil {
 		return nil, err
 	}
-	return s.topicsOf(func(t gate.Topic) bool { return t.Tenant == c.arg(1) && t.User == c.arg(2) })
+	return s.topicsOf(func(t auth.Topic) bool { return t.Tenant == c.arg(1) && t.User == c.arg(2) })
 }
 
 func (s *server) topic(c *call) (any, error) {
@@ -175,7 +175,7 @@ func (s *server) putTopic(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	ch, err := form.Topic(c.arg(2), c.arg(1), o)
+	ch, err := Topic(c.arg(2), c.arg(1), o)
 	if err != nil {
 		return nil, err
 	}
@@ -194,7 +194,7 @@ func (s *server) removeTopic(c *call) (any, error) {
 	var cs []core.Change
 	for _, t := range there {
 		if x := t["exchange"].(string); len(c.path) < 4 || x == c.arg(3) {
-			cs = append(cs, gate.ForbidTopic(c.arg(2), c.arg(1), x))
+			cs = append(cs, auth.ForbidTopic(c.arg(2), c.arg(1), x))
 		}
 	}
 	if len(cs) == 0 {

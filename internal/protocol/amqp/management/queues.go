@@ -1,4 +1,4 @@
-package api
+package management
 
 import (
 	"context"
@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp/direct"
-	"trine/internal/front/amqp/topology"
-	"trine/internal/front/amqp/wire"
+	"trine/internal/protocol/amqp"
+	"trine/internal/protocol/amqp/topology"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // queueRoutes are the paths of this file.
@@ -347,7 +347,7 @@ func (s *server) declare(c *call, there bool, m wire.Method) error {
 
 // direct carries out one method for the user.
 func (s *server) direct(c *call, m wire.Method) error {
-	d := direct.Open(s.f, c.User, c.arg(1), c.info())
+	d := amqp.OpenLocal(s.f, c.User, c.arg(1), c.info())
 	defer d.Close()
 	ctx, cancel := context.WithTimeout(c.Context(), answerMax)
 	defer cancel()

@@ -1,10 +1,10 @@
-package api
+package management
 
 import (
 	"net/http"
 	"strconv"
 
-	"trine/internal/front/amqp/topology"
+	"trine/internal/protocol/amqp/topology"
 )
 
 // span is how many samples a request wants of counts and of lengths: RabbitMQ's

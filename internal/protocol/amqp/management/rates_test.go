@@ -1,4 +1,4 @@
-package api
+package management
 
 import (
 	"slices"
@@ -7,7 +7,7 @@ import (
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
-	"trine/internal/front/amqp/topology"
+	"trine/internal/protocol/amqp/topology"
 )
 
 func TestRatesFollowWhatPasses(t *testing.T) {

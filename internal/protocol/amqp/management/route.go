@@ -1,4 +1,4 @@
-package api
+package management
 
 import (
 	"context"
@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"trine/internal/front"
-	"trine/internal/front/gate"
+	"trine/internal/front/auth"
 )
 
 // who says whom a route is for, by the tags that a user has.
@@ -40,12 +40,12 @@ var routes = slices.Concat(overviewRoutes, nodeRoutes, connectionRoutes, exchang
 // call is one request: who asks, and the parts of its path behind /api/, unescaped.
 type call struct {
 	*http.Request
-	gate.Principal
-	account gate.Account
+	auth.Principal
+	account auth.Account
 	path    []string
 }
 
-func (c *call) info() front.Info { return gate.InfoOf(c.Request) }
+func (c *call) info() front.Info { return auth.InfoOf(c.Request) }
 
 // arg gives a part of the path, or "".
 func (c *call) arg(i int) string {
@@ -57,7 +57,7 @@ func (c *call) arg(i int) string {
 
 // is says whether the user's tags let a route be used.
 func (c *call) is(w who) bool {
-	tags := []string{gate.AdministratorTag}
+	tags := []string{auth.AdministratorTag}
 	switch w {
 	case anybody:
 		return true
@@ -93,8 +93,8 @@ func parse(r *http.Request) (*call, error) {
 
 // login finds out who asks.
 func (s *server) login(c *call) error {
-	p, err := gate.Caller(c.Request, s.f.Gate(), s.f.Core().Cluster())
-	if err == gate.ErrNoLogin {
+	p, err := auth.Caller(c.Request, s.f.Gate(), s.f.Core().Cluster())
+	if err == auth.ErrNoLogin {
 		return &failure{status: http.StatusUnauthorized}
 	}
 	if err != nil {
@@ -155,7 +155,7 @@ func (s *server) serve(r *http.Request) (any, error) {
 func (s *server) answer(c *call, found *route, others bool) (any, error) {
 	v, err := s.answerAllowed(c, found, others)
 	if t := (*trouble)(nil); errors.As(err, &t) && t.Status == http.StatusUnauthorized {
-		gate.Refused(c.Request, c.User, t.Reason())
+		auth.Refused(c.Request, c.User, t.Reason())
 	}
 	return v, err
 }

@@ -1,4 +1,4 @@
-package api
+package management
 
 import (
 	"cmp"
@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"trine/internal/front/amqp"
-	"trine/internal/front/amqp/topology"
+	"trine/internal/protocol/amqp"
+	"trine/internal/protocol/amqp/topology"
 )
 
 // sampleEvery is how far apart samples are, as in RabbitMQ. They are taken at whole

@@ -1,4 +1,4 @@
-package api
+package management
 
 import (
 	"encoding/json"
@@ -10,10 +10,10 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp/api/form"
-	"trine/internal/front/amqp/declare"
-	"trine/internal/front/amqp/topology"
-	"trine/internal/seamtest"
+
+	"trine/internal/front/fronttest"
+	"trine/internal/protocol/amqp/declare"
+	"trine/internal/protocol/amqp/topology"
 )
 
 // probe is a queue whose behavior must change when a setting is added.
@@ -110,7 +110,7 @@ func TestEverySettingHasAnEffectOrIsDocumented(t *testing.T) {
 			return before, behavior(t, p.kind, args, nil, nil)
 		})
 	}
-	for _, name := range slices.Concat(consumerArgs, components, hostLimits, form.UserLimits) {
+	for _, name := range slices.Concat(consumerArgs, components, hostLimits, UserLimits) {
 		check(name, "", nil)
 	}
 }
@@ -143,7 +143,7 @@ func TestProtectedVirtualHostCannotBeDeleted(t *testing.T) {
 }
 
 func TestQueueIsCreatedOnTheRequestedNode(t *testing.T) {
-	s := newStage(t, seamtest.Nodes(3))
+	s := newStage(t, fronttest.Nodes(3))
 	s.want(201, "PUT", "queues/%2F/q", object{"durable": true, "node": "trine@node3"})
 	if got := s.get("queues/%2F/q?disable_stats=true").(object)["node"]; got != "trine@node3" {
 		t.Errorf("the queue is on %v", got)

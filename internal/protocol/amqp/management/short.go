@@ -1,35 +1,34 @@
-package api
+package management
 
 import (
 	"net/http"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp/api/form"
 )
 
 // What requests say, by shorter names.
 type (
-	object  = form.Object
-	trouble = form.Trouble
+	object  = Object
+	trouble = Trouble
 )
 
 var (
-	called       = form.Called
-	notFound     = form.NotFound
-	bad          = form.Bad
-	fromBroker   = form.FromBroker
-	fromChannel  = form.FromChannel
-	text         = form.Text
-	flag         = form.Flag
-	number       = form.Number
-	table        = form.Table
-	fieldsOf     = form.FieldsOf
-	propertiesOf = form.PropertiesOf
-	erlang       = form.Erlang
+	called       = Called
+	notFound     = NotFound
+	bad          = Bad
+	fromBroker   = FromBroker
+	fromChannel  = FromChannel
+	text         = Text
+	flag         = Flag
+	number       = Number
+	table        = Table
+	fieldsOf     = FieldsOf
+	propertiesOf = PropertiesOf
+	erlang       = Erlang
 )
 
 // body reads what a request sends: a JSON object, or nothing. All keys must be there.
-func (c *call) body(keys ...string) (object, error) { return form.Read(c.Body, keys...) }
+func (c *call) body(keys ...string) (object, error) { return Read(c.Body, keys...) }
 
 // unsure is the answer where the cluster could not be asked.
 func unsure(err error) error {

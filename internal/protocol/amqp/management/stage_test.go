@@ -1,4 +1,4 @@
-package api
+package management
 
 import (
 	"context"
@@ -14,16 +14,16 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"trine/internal/front"
-	"trine/internal/front/amqp"
-	"trine/internal/front/gate"
-	"trine/internal/seamtest"
+	"trine/internal/front/auth"
+	"trine/internal/front/fronttest"
+	"trine/internal/protocol/amqp"
 )
 
 // stage is a front end with sockets, and the API over it. The sampler's clock is the
 // test's.
 type stage struct {
 	t    *testing.T
-	core *seamtest.Broker
+	core *fronttest.Broker
 	api  *Server
 	http *httptest.Server
 	at   string // of AMQP
@@ -31,16 +31,16 @@ type stage struct {
 	conn *amqp091.Connection
 }
 
-func newStage(t *testing.T, with ...seamtest.Option) *stage {
+func newStage(t *testing.T, with ...fronttest.Option) *stage {
 	t.Helper()
-	return stageOn(t, seamtest.New(append(with, seamtest.RealTime())...), amqp.Options{})
+	return stageOn(t, fronttest.New(append(with, fronttest.RealTime())...), amqp.Options{})
 }
 
 // newStageWithUsers returns a stage whose users can be changed.
-func newStageWithUsers(t *testing.T, with ...seamtest.Option) *stage {
+func newStageWithUsers(t *testing.T, with ...fronttest.Option) *stage {
 	t.Helper()
-	b := seamtest.New(append(with, seamtest.RealTime())...)
-	g, err := gate.New(b.Cluster(), gate.Options{Log: slog.New(slog.DiscardHandler)})
+	b := fronttest.New(append(with, fronttest.RealTime())...)
+	g, err := auth.New(b.Cluster(), auth.Options{Log: slog.New(slog.DiscardHandler)})
 	if err == nil {
 		err = g.Await(t.Context())
 	}
@@ -50,7 +50,7 @@ func newStageWithUsers(t *testing.T, with ...seamtest.Option) *stage {
 	return stageOn(t, b, amqp.Options{Gate: g})
 }
 
-func stageOn(t *testing.T, b *seamtest.Broker, o amqp.Options) *stage {
+func stageOn(t *testing.T, b *fronttest.Broker, o amqp.Options) *stage {
 	t.Helper()
 	quiet := slog.New(slog.DiscardHandler)
 	o.Log = quiet

@@ -1,4 +1,4 @@
-package form
+package management
 
 import (
 	"crypto/rand"
@@ -7,11 +7,11 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/gate"
+	"trine/internal/front/auth"
 )
 
 // UserLimits are the limits that a user may have.
-var UserLimits = []string{gate.ConnectionsMax, gate.ChannelsMax}
+var UserLimits = []string{auth.ConnectionsMax, auth.ChannelsMax}
 
 // List is a list that is never null in JSON.
 func List(s []string) []string {
@@ -22,10 +22,10 @@ func List(s []string) []string {
 }
 
 // OfUser shows a user.
-func OfUser(a gate.Account) Object {
+func OfUser(a auth.Account) Object {
 	algorithm := a.Hash.Algorithm
 	if algorithm == "" {
-		algorithm = gate.Algorithms[0]
+		algorithm = auth.Algorithms[0]
 	}
 	limits := Object{}
 	for name, n := range a.Limits {
@@ -38,9 +38,9 @@ func OfUser(a gate.Account) Object {
 // User makes a user of what JSON says of it. Limits that it does not speak of stay, and who is
 // disabled stays so. A user without a hash is exported with an empty one: where it comes from an
 // import, that changes nothing.
-func User(known *gate.Snapshot, name string, o Object, imported bool) (core.Change, error) {
+func User(known *auth.Snapshot, name string, o Object, imported bool) (core.Change, error) {
 	before, _ := known.Account(name)
-	a := gate.Account{Name: name, Limits: before.Limits, Disabled: before.Disabled}
+	a := auth.Account{Name: name, Limits: before.Limits, Disabled: before.Disabled}
 	var err error
 	if a.Tags, err = Tags(o["tags"]); err != nil {
 		return core.Change{}, err
@@ -65,7 +65,7 @@ func User(known *gate.Snapshot, name string, o Object, imported bool) (core.Chan
 		return core.Change{}, Bad("the password is no string")
 	}
 	if word != "" {
-		return invalid(gate.PutUser(a, word, rand.Reader))
+		return invalid(auth.PutUser(a, word, rand.Reader))
 	}
 	if hashed {
 		text, isText := hash.(string)
@@ -76,11 +76,11 @@ func User(known *gate.Snapshot, name string, o Object, imported bool) (core.Chan
 	}
 	if len(a.Hash.Salted) > 0 {
 		if a.Hash.Algorithm = Text(o, "hashing_algorithm"); a.Hash.Algorithm == "" {
-			a.Hash.Algorithm = gate.Algorithms[0]
+			a.Hash.Algorithm = auth.Algorithms[0]
 		}
 	}
 	if len(a.Hash.Salted) == 0 && !imported {
-		return invalid(gate.PutHashed(a)) // from here on there is no password
+		return invalid(auth.PutHashed(a)) // from here on there is no password
 	}
 	return invalid(known.PutHashed(a))
 }
@@ -120,35 +120,35 @@ func Tags(v any) ([]string, error) {
 }
 
 // OfPermission shows a permission.
-func OfPermission(g gate.Grant) Object {
+func OfPermission(g auth.Grant) Object {
 	return Object{"user": g.User, "vhost": g.Tenant, "configure": g.Configure, "write": g.Write,
 		"read": g.Read}
 }
 
 // Permission makes a permission of what JSON says of it.
 func Permission(user, vhost string, o Object) (core.Change, error) {
-	var p gate.Permission
+	var p auth.Permission
 	err := texts(o, field{"configure", &p.Configure}, field{"write", &p.Write}, field{"read", &p.Read})
 	if err != nil {
 		return core.Change{}, err
 	}
-	return invalid(gate.Permit(user, vhost, p))
+	return invalid(auth.Permit(user, vhost, p))
 }
 
 // OfTopic shows a topic permission.
-func OfTopic(t gate.Topic) Object {
+func OfTopic(t auth.Topic) Object {
 	return Object{"user": t.User, "vhost": t.Tenant, "exchange": t.Exchange, "write": t.Write,
 		"read": t.Read}
 }
 
 // Topic makes a topic permission of what JSON says of it.
 func Topic(user, vhost string, o Object) (core.Change, error) {
-	t := gate.Topic{User: user, Tenant: vhost}
+	t := auth.Topic{User: user, Tenant: vhost}
 	err := texts(o, field{"exchange", &t.Exchange}, field{"write", &t.Write}, field{"read", &t.Read})
 	if err != nil {
 		return core.Change{}, err
 	}
-	return invalid(gate.PermitTopic(t))
+	return invalid(auth.PermitTopic(t))
 }
 
 type field struct {

@@ -1,12 +1,12 @@
-package api
+package management
 
 import (
 	"net/http"
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp/api/form"
-	"trine/internal/front/gate"
+
+	"trine/internal/front/auth"
 )
 
 // userRoutes are the paths of this file.
@@ -24,13 +24,13 @@ var userRoutes = []route{
 }
 
 // keeper is who keeps the users: nil where a front end runs without any.
-func (s *server) keeper() *gate.Gate {
-	g, _ := s.f.Gate().(*gate.Gate)
+func (s *server) keeper() *auth.Gate {
+	g, _ := s.f.Gate().(*auth.Gate)
 	return g
 }
 
 // known gives the users and what they may do.
-func (s *server) known() (*gate.Snapshot, error) {
+func (s *server) known() (*auth.Snapshot, error) {
 	g := s.keeper()
 	if g == nil {
 		return nil, called(http.StatusServiceUnavailable, "service_unavailable", "no users are kept here")
@@ -54,7 +54,7 @@ func madeOr(there bool) *failure {
 }
 
 func (s *server) whoami(c *call) (any, error) {
-	return object{"name": c.User, "tags": form.List(c.account.Tags), "is_internal_user": true}, nil
+	return object{"name": c.User, "tags": List(c.account.Tags), "is_internal_user": true}, nil
 }
 
 func (s *server) authSettings(*call) (any, error) { return object{"oauth_enabled": false}, nil }
@@ -66,7 +66,7 @@ func (s *server) users(c *call) (any, error) {
 	}
 	all := []object{}
 	for _, a := range known.Accounts() {
-		all = append(all, form.OfUser(a))
+		all = append(all, OfUser(a))
 	}
 	return c.list(all)
 }
@@ -79,18 +79,18 @@ func (s *server) usersWithout(c *call) (any, error) {
 	}
 	all := []object{}
 	for _, a := range known.Accounts() {
-		if !slices.ContainsFunc(known.Grants(), func(g gate.Grant) bool { return g.User == a.Name }) {
-			all = append(all, form.OfUser(a))
+		if !slices.ContainsFunc(known.Grants(), func(g auth.Grant) bool { return g.User == a.Name }) {
+			all = append(all, OfUser(a))
 		}
 	}
 	return c.list(all)
 }
 
 // account gives the user that a path names.
-func (s *server) account(name string) (*gate.Snapshot, gate.Account, error) {
+func (s *server) account(name string) (*auth.Snapshot, auth.Account, error) {
 	known, err := s.known()
 	if err != nil {
-		return nil, gate.Account{}, err
+		return nil, auth.Account{}, err
 	}
 	a, ok := known.Account(name)
 	if !ok {
@@ -104,7 +104,7 @@ func (s *server) user(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return form.OfUser(a), nil
+	return OfUser(a), nil
 }
 
 func (s *server) putUser(c *call) (any, error) {
@@ -117,7 +117,7 @@ func (s *server) putUser(c *call) (any, error) {
 		return nil, err
 	}
 	_, there := known.Account(c.arg(1))
-	ch, err := form.User(known, c.arg(1), o, false)
+	ch, err := User(known, c.arg(1), o, false)
 	if err != nil {
 		return nil, err
 	}

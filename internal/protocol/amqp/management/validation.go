@@ -1,21 +1,20 @@
-package api
+package management
 
 import (
 	"cmp"
 	"errors"
 	"fmt"
 
-	"trine/internal/front/amqp/api/form"
-	"trine/internal/front/amqp/declare"
-	"trine/internal/front/amqp/wire"
-	"trine/internal/front/gate"
+	"trine/internal/front/auth"
+	"trine/internal/protocol/amqp/declare"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // CheckEntries returns the first entry of a definitions file that cannot be created, as far as that is known without
 // a cluster. It does not resolve references between objects. An import skips existing queues and exchanges, so it can
 // accept a file that fails here.
 func CheckEntries(file []byte) error {
-	o, err := form.Definitions(file)
+	o, err := Definitions(file)
 	if err != nil {
 		return err
 	}
@@ -24,7 +23,7 @@ func CheckEntries(file []byte) error {
 		return errors.New(reason(err))
 	}
 	defaults := map[string]string{} // queue type by virtual host; form.Sections lists vhosts before queues
-	for _, section := range form.Sections {
+	for _, section := range Sections {
 		for i, e := range lists[section] {
 			if err := checkEntry(section, e, hashedBy(o), defaults); err != nil {
 				name := cmp.Or(text(e, "name"), text(e, "user"), text(e, "source"))
@@ -39,17 +38,17 @@ func CheckEntries(file []byte) error {
 func checkEntry(section string, e object, algorithm string, defaults map[string]string) (err error) {
 	switch name, host := text(e, "name"), text(e, "vhost"); section {
 	case "users":
-		_, err = importedUser(&gate.Snapshot{}, e, algorithm)
+		_, err = importedUser(&auth.Snapshot{}, e, algorithm)
 	case "vhosts":
 		flattenMetadata(e)
 		defaults[name], err = defaultQueueType(e)
 		if tags, set := e["tags"]; set && err == nil {
-			_, err = form.Tags(tags)
+			_, err = Tags(tags)
 		}
 	case "permissions":
-		_, err = form.Permission(text(e, "user"), host, e)
+		_, err = Permission(text(e, "user"), host, e)
 	case "topic_permissions":
-		_, err = form.Topic(text(e, "user"), host, e)
+		_, err = Topic(text(e, "user"), host, e)
 	case "exchanges":
 		err = checkExchangeEntry(e)
 	case "queues":

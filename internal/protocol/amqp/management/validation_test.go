@@ -1,4 +1,4 @@
-package api
+package management
 
 import (
 	"os"
@@ -34,7 +34,7 @@ func TestCheckEntriesAgreesWithImport(t *testing.T) {
 }
 
 func TestCheckEntriesAcceptsRabbitMQExport(t *testing.T) {
-	file, err := os.ReadFile("../clients/testdata/definitions/rabbitmq-4.0.5.json")
+	file, err := os.ReadFile("../clienttest/testdata/definitions/rabbitmq-4.0.5.json")
 	if err == nil {
 		err = CheckEntries(file)
 	}

@@ -1,4 +1,4 @@
-package api
+package management
 
 import (
 	"cmp"
@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp/api/form"
-	"trine/internal/front/amqp/topology"
-	"trine/internal/front/gate"
+
+	"trine/internal/front/auth"
+	"trine/internal/protocol/amqp/topology"
 )
 
 // hostRoutes are the paths of this file.
@@ -32,7 +32,7 @@ const protectedKey = "protected_from_deletion"
 
 // hostMetadata is what RabbitMQ keeps of a virtual host beside its name.
 func (s *server) hostMetadata(h topology.HostDoc) object {
-	o := object{"description": h.Description, "tags": form.List(h.Tags), "default_queue_type": s.queueType(h)}
+	o := object{"description": h.Description, "tags": List(h.Tags), "default_queue_type": s.queueType(h)}
 	if h.Protected {
 		o[protectedKey] = true
 	}
@@ -47,7 +47,7 @@ func (s *server) hostObject(h topology.Host) object {
 		}
 	}
 	return object{"name": h.Name, "tracing": h.Tracing, "description": h.Description,
-		"tags": form.List(h.Tags), "default_queue_type": s.queueType(h.HostDoc),
+		"tags": List(h.Tags), "default_queue_type": s.queueType(h.HostDoc),
 		"metadata": s.hostMetadata(h.HostDoc), "cluster_state": state}
 }
 
@@ -143,7 +143,7 @@ func (s *server) hostChanges(name string, o object, by string) ([]core.Change, e
 		d.Protected = flag(o, protectedKey)
 	}
 	if v, says := o["tags"]; says {
-		tags, err := form.Tags(v)
+		tags, err := Tags(v)
 		if err != nil {
 			return nil, err
 		}
@@ -159,7 +159,7 @@ func (s *server) hostChanges(name string, o object, by string) ([]core.Change, e
 	cs := []core.Change{topology.PutHost(name, d)}
 	if known, err := s.known(); err == nil && !there {
 		if _, is := known.Account(by); is {
-			ch, err := gate.Permit(by, name, gate.Permission{Configure: ".*", Write: ".*", Read: ".*"})
+			ch, err := auth.Permit(by, name, auth.Permission{Configure: ".*", Write: ".*", Read: ".*"})
 			if err != nil {
 				return nil, err
 			}

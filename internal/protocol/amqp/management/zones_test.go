@@ -1,16 +1,16 @@
-package api
+package management
 
 import (
 	"slices"
 	"testing"
 
-	"trine/internal/front/amqp"
-	"trine/internal/seamtest"
+	"trine/internal/front/fronttest"
+	"trine/internal/protocol/amqp"
 )
 
 // inThreeZones returns a stage with three nodes, each in a zone of its own.
 func inThreeZones(t *testing.T) *stage {
-	b := seamtest.New(seamtest.Nodes(3), seamtest.RealTime())
+	b := fronttest.New(fronttest.Nodes(3), fronttest.RealTime())
 	nodes := slices.Clone(b.Cluster().Nodes())
 	for i := range nodes {
 		nodes[i].Rack = "abc"[i : i+1]

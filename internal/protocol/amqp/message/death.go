@@ -1,8 +1,8 @@
-package letter
+package message
 
 import (
 	"trine/internal/core"
-	"trine/internal/front/amqp/wire"
+	"trine/internal/protocol/amqp/wire"
 )
 
 var deathReasons = map[core.ForwardReason]string{core.ForwardRejected: "rejected",

@@ -1,6 +1,6 @@
-package letter
+package message
 
-import "trine/internal/front/amqp/wire"
+import "trine/internal/protocol/amqp/wire"
 
 // Describe gives a message as the headers of one that tells of it: where it was published
 // and all that it says of itself.

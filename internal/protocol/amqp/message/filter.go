@@ -1,6 +1,6 @@
-package letter
+package message
 
-import "trine/internal/front/amqp/wire"
+import "trine/internal/protocol/amqp/wire"
 
 // Filter is what a stream's consumer asks to see: messages whose header
 // x-stream-filter-value is one of some, and those that have none if it says so.

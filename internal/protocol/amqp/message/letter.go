@@ -1,9 +1,9 @@
-// Package letter is a message as queues keep it: how a record holds what AMQP says of a
+// Package message is a message as queues keep it: how a record holds what AMQP says of a
 // message beside its body, what of that its reader is shown, and what is written into it
 // when its queue gives it up.
 //
 // That stands in one header, idiom.Letter.
-package letter
+package message
 
 import (
 	"bytes"
@@ -11,17 +11,17 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/amqp/idiom"
-	"trine/internal/front/amqp/wire"
-	"trine/internal/front/plain"
+	"trine/internal/front/interop/convert"
+	"trine/internal/protocol/amqp/interop"
+	"trine/internal/protocol/amqp/wire"
 )
 
-const header = idiom.LetterHeader
+const header = interop.LetterHeader
 
 // The versions of the header.
 const (
-	Plain     = idiom.Published
-	Forwarded = idiom.Forwarded // its x-death is ours, in others it means nothing
+	Plain     = interop.Published
+	Forwarded = interop.Forwarded // its x-death is ours, in others it means nothing
 )
 
 // Message is a message on its way out; its bytes alias the record.
@@ -74,18 +74,18 @@ func Of(r *core.Record, queue string) Message {
 			return m
 		}
 	}
-	p := plain.Of(r)
-	return Message{Key: []byte(queue), Props: idiom.Properties(&p), Body: p.Value}
+	p := convert.Of(r)
+	return Message{Key: []byte(queue), Props: interop.Properties(&p), Body: p.Value}
 }
 
 // In reads a record of a stream's batch. What a client of Kafka's sent is plain, whatever its
 // headers are called.
 func In(h *record.Header, r *core.Record, queue string) Message {
 	m := Message{Key: []byte(queue), Body: r.Value}
-	if plain.Gathered(h) {
+	if convert.Gathered(h) {
 		m = Of(r, queue)
 	} else {
-		m.Props = idiom.Properties(r)
+		m.Props = interop.Properties(r)
 	}
 	if h.Codec() != record.None { // a message keeps no more alive than itself
 		m.Body = bytes.Clone(m.Body)
@@ -104,7 +104,7 @@ func Version(r *core.Record) byte {
 }
 
 func decode(b []byte) (m Message, ok bool) {
-	l, ok := idiom.ReadLetter(b)
+	l, ok := interop.ReadLetter(b)
 	return Message{Exchange: l.Exchange, Key: l.Key, Props: l.Props}, ok
 }
 

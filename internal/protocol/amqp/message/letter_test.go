@@ -1,4 +1,4 @@
-package letter
+package message
 
 import (
 	"bytes"
@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp/wire"
+	"trine/internal/protocol/amqp/wire"
 )
 
 func TestARecordGivesBackWhatItWasMadeOf(t *testing.T) {

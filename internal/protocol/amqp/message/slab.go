@@ -1,8 +1,8 @@
-package letter
+package message
 
 import (
 	"trine/internal/core"
-	"trine/internal/front/amqp/wire"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // Slab gives memory for what passes to the core: many small pieces of one large

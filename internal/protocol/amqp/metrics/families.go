@@ -5,9 +5,9 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp/listed"
-	"trine/internal/front/amqp/topology"
-	"trine/internal/front/expose"
+	"trine/internal/front/prom"
+	"trine/internal/protocol/amqp"
+	"trine/internal/protocol/amqp/topology"
 )
 
 // families are the metrics that are told of each thing, and of all things together.
@@ -15,7 +15,7 @@ var families = slices.Concat(ofQueues, ofRaft, ofPassed, ofClients)
 
 // led makes a metric of the queues that a node leads.
 func led(of []string, name, help string, value func(*core.Figures) int64) family {
-	return family{of, name, expose.Gauge, help, func(r *rows) []row { return r.queues },
+	return family{of, name, prom.Gauge, help, func(r *rows) []row { return r.queues },
 		func(r *row) (float64, bool) { return float64(value(r.leads)), true }}
 }
 
@@ -48,7 +48,7 @@ var ofQueues = []family{
 	led(coarse, "queue_messages_unacked", "Messages that consumers have and did not acknowledge.",
 		func(f *core.Figures) int64 { return f.Lent }),
 	led(coarse, "queue_messages", "Both together.", func(f *core.Figures) int64 { return ready(f) + f.Lent }),
-	{[]string{"queue_metrics", "queue_consumer_count"}, "queue_consumers", expose.Gauge, "Consumers.",
+	{[]string{"queue_metrics", "queue_consumer_count"}, "queue_consumers", prom.Gauge, "Consumers.",
 		func(r *rows) []row { return r.read }, consumers},
 	led(details, "queue_messages_ready_bytes", "Bytes of the messages that no consumer has.",
 		readyBytes),
@@ -62,7 +62,7 @@ func raft(help string, value func(*core.Figures) int64, names ...string) (all []
 	for _, name := range names {
 		f := led([]string{"ra_metrics"}, name, help, value)
 		if strings.HasSuffix(name, "_total") {
-			f.t = expose.Counter
+			f.t = prom.Counter
 		}
 		f.rows = func(r *rows) []row { return r.quorum }
 		all = append(all, f)
@@ -72,7 +72,7 @@ func raft(help string, value func(*core.Figures) int64, names ...string) (all []
 
 // counted makes a metric of what was counted.
 func counted(of, name, help string, from func(*rows) []row, c ...topology.Count) family {
-	return family{[]string{of}, name, expose.Counter, help, from,
+	return family{[]string{of}, name, prom.Counter, help, from,
 		func(r *row) (float64, bool) { return sum(&r.counted, c), true }}
 }
 
@@ -100,12 +100,12 @@ var ofPassed = slices.Concat(taken("queue_delivery_metrics", "queue", passed, pa
 	taken("channel_queue_metrics", "channel", channels, func(r *rows) []row { return r.consumed }))
 
 // ofChannel makes a metric of channels, ofConn one of connections.
-func ofChannel(name, help string, value func(*listed.Channel) int) family {
-	return family{[]string{"channel_metrics"}, name, expose.Gauge, help, func(r *rows) []row { return r.channels },
+func ofChannel(name, help string, value func(*amqp.ChannelInfo) int) family {
+	return family{[]string{"channel_metrics"}, name, prom.Gauge, help, func(r *rows) []row { return r.channels },
 		func(r *row) (float64, bool) { return float64(value(r.channel)), true }}
 }
 
-func ofConn(of, name string, t expose.Type, help string, value func(*listed.Connection) uint64) family {
+func ofConn(of, name string, t prom.Type, help string, value func(*amqp.ConnectionInfo) uint64) family {
 	return family{[]string{of}, name, t, help, func(r *rows) []row { return r.conns },
 		func(r *row) (float64, bool) { return float64(value(r.conn)), true }}
 }
@@ -113,28 +113,28 @@ func ofConn(of, name string, t expose.Type, help string, value func(*listed.Conn
 func channels(r *rows) []row { return r.channels }
 
 var ofClients = []family{
-	ofChannel("channel_consumers", "Consumers of a channel.", func(c *listed.Channel) int { return c.Consumers }),
-	ofChannel("channel_messages_unacked", "Messages that a channel's client has.", func(c *listed.Channel) int { return c.Unacked }),
+	ofChannel("channel_consumers", "Consumers of a channel.", func(c *amqp.ChannelInfo) int { return c.Consumers }),
+	ofChannel("channel_messages_unacked", "Messages that a channel's client has.", func(c *amqp.ChannelInfo) int { return c.Unacked }),
 	ofChannel("channel_messages_unconfirmed", "Messages published and not yet confirmed.",
-		func(c *listed.Channel) int { return c.Unconfirmed }),
+		func(c *amqp.ChannelInfo) int { return c.Unconfirmed }),
 	ofChannel("channel_messages_uncommitted", "Messages published in a transaction that goes on.",
-		func(c *listed.Channel) int { return c.Uncommitted }),
+		func(c *amqp.ChannelInfo) int { return c.Uncommitted }),
 	ofChannel("channel_acks_uncommitted", "Acknowledgements in a transaction that goes on.",
-		func(c *listed.Channel) int { return c.UncommittedAs }),
-	ofChannel("consumer_prefetch", "How many messages a consumer may have.", func(c *listed.Channel) int { return c.Prefetch }),
-	ofChannel("channel_prefetch", "How many all consumers of a channel may have.", func(c *listed.Channel) int { return c.Shared }),
+		func(c *amqp.ChannelInfo) int { return c.UncommittedAs }),
+	ofChannel("consumer_prefetch", "How many messages a consumer may have.", func(c *amqp.ChannelInfo) int { return c.Prefetch }),
+	ofChannel("channel_prefetch", "How many all consumers of a channel may have.", func(c *amqp.ChannelInfo) int { return c.Shared }),
 	counted("channel_exchange_metrics", "channel_messages_published_total", "Messages published.", channels, topology.Published),
 	counted("channel_exchange_metrics", "channel_messages_confirmed_total", "Messages confirmed.", channels, topology.Confirmed),
 	counted("channel_exchange_metrics", "channel_messages_unroutable_returned_total", "Messages given back for want of a queue.",
 		channels, topology.Returned),
 	counted("channel_exchange_metrics", "channel_messages_unroutable_dropped_total", "Messages dropped for want of a queue.",
 		channels, topology.Dropped),
-	ofConn("connection_coarse_metrics", "connection_incoming_bytes_total", expose.Counter, "Bytes that came.",
-		func(c *listed.Connection) uint64 { return c.Received }),
-	ofConn("connection_coarse_metrics", "connection_outgoing_bytes_total", expose.Counter, "Bytes that were sent.",
-		func(c *listed.Connection) uint64 { return c.Sent }),
-	ofConn("connection_metrics", "connection_channels", expose.Gauge, "Channels of a connection.",
-		func(c *listed.Connection) uint64 { return uint64(c.Channels) }),
+	ofConn("connection_coarse_metrics", "connection_incoming_bytes_total", prom.Counter, "Bytes that came.",
+		func(c *amqp.ConnectionInfo) uint64 { return c.Received }),
+	ofConn("connection_coarse_metrics", "connection_outgoing_bytes_total", prom.Counter, "Bytes that were sent.",
+		func(c *amqp.ConnectionInfo) uint64 { return c.Sent }),
+	ofConn("connection_metrics", "connection_channels", prom.Gauge, "Channels of a connection.",
+		func(c *amqp.ConnectionInfo) uint64 { return uint64(c.Channels) }),
 }
 
 var ofRaft = slices.Concat(

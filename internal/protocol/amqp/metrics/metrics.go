@@ -18,11 +18,11 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp"
-	"trine/internal/front/amqp/topology"
-	"trine/internal/front/expose"
-	"trine/internal/front/survey"
-	"trine/internal/front/tally"
+	"trine/internal/front/counters"
+	"trine/internal/front/monitor"
+	"trine/internal/front/prom"
+	"trine/internal/protocol/amqp"
+	"trine/internal/protocol/amqp/topology"
 )
 
 // Options are what the metrics say that the front end does not know.
@@ -31,8 +31,8 @@ type Options struct {
 	Cluster func() string              // its id, which stays when its name changes
 	Disk    func() (free, least int64) // bytes where the data is
 	Short   func() bool                // memory is short: some clients are not read
-	Led     *survey.Led
-	Traffic *tally.Tally
+	Led     *monitor.Led
+	Traffic *counters.Tally
 }
 
 // Metrics are one node's.
@@ -46,16 +46,16 @@ type Metrics struct {
 func New(f *amqp.Front, o Options) *Metrics { return &Metrics{f: f, o: o, since: time.Now()} }
 
 // Sums adds what this node has, together.
-func (m *Metrics) Sums(ctx context.Context, _ url.Values, p *expose.Page) error {
+func (m *Metrics) Sums(ctx context.Context, _ url.Values, p *prom.Page) error {
 	return m.page(ctx, p, "aggregated", true)
 }
 
 // PerObject adds a line for each queue, channel and connection that this node leads or has.
-func (m *Metrics) PerObject(ctx context.Context, _ url.Values, p *expose.Page) error {
+func (m *Metrics) PerObject(ctx context.Context, _ url.Values, p *prom.Page) error {
 	return m.page(ctx, p, "per-object", false)
 }
 
-func (m *Metrics) page(ctx context.Context, p *expose.Page, endpoint string, sums bool) error {
+func (m *Metrics) page(ctx context.Context, p *prom.Page, endpoint string, sums bool) error {
 	rows, err := m.gather(ctx, all{}, sums)
 	m.identity(p, endpoint)
 	m.node(p, "rabbitmq_")
@@ -73,7 +73,7 @@ func (m *Metrics) page(ctx context.Context, p *expose.Page, endpoint string, sum
 
 // Detailed adds the families that are asked for, of some virtual hosts and queues, as RabbitMQ does:
 // it passes over families and virtual hosts that it does not know.
-func (m *Metrics) Detailed(ctx context.Context, q url.Values, p *expose.Page) error {
+func (m *Metrics) Detailed(ctx context.Context, q url.Values, p *prom.Page) error {
 	of := all{hosts: q["vhost"]}
 	if of.hosts != nil {
 		of.hosts = slices.DeleteFunc(slices.Clone(of.hosts), func(h string) bool { return !m.f.View().HasHost(h) })
@@ -123,13 +123,13 @@ func (a *all) has(host, queue string) bool {
 }
 
 // cluster adds what every node knows alike.
-func (m *Metrics) cluster(p *expose.Page, wanted []string, of all) {
+func (m *Metrics) cluster(p *prom.Page, wanted []string, of all) {
 	view := m.f.View()
 	if slices.Contains(wanted, "vhost_status") {
-		p.Family("rabbitmq_cluster_vhost_status", expose.Gauge, "1 for each virtual host that is there.")
+		p.Family("rabbitmq_cluster_vhost_status", prom.Gauge, "1 for each virtual host that is there.")
 		for _, h := range view.Hosts() {
 			if of.host(h.Name) {
-				p.Add(expose.Labels("vhost", h.Name), 1)
+				p.Add(prom.Labels("vhost", h.Name), 1)
 			}
 		}
 	}
@@ -142,10 +142,10 @@ func (m *Metrics) cluster(p *expose.Page, wanted []string, of all) {
 		bound[[2]string{b.VHost, b.Source}]++
 	}
 	add := func(name, help string, value func(x *topology.ExchangeInfo) int) {
-		p.Family(name, expose.Gauge, help)
+		p.Family(name, prom.Gauge, help)
 		for _, x := range view.Exchanges("") {
 			if x.Name != "" && of.host(x.VHost) {
-				p.Add(expose.Labels("vhost", x.VHost, "exchange", x.Name, "type", x.Type), float64(value(&x)))
+				p.Add(prom.Labels("vhost", x.VHost, "exchange", x.Name, "type", x.Type), float64(value(&x)))
 			}
 		}
 	}

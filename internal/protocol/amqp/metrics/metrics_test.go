@@ -14,27 +14,27 @@ import (
 	"trine/internal/core"
 
 	"trine/internal/front"
-	"trine/internal/front/amqp"
-	"trine/internal/front/amqp/direct"
-	"trine/internal/front/amqp/wire"
-	"trine/internal/front/expose"
-	"trine/internal/front/survey"
-	"trine/internal/front/tally"
-	"trine/internal/seamtest"
-	"trine/internal/seamtest/boards"
+	"trine/internal/protocol/amqp"
+
+	"trine/internal/front/counters"
+	"trine/internal/front/fronttest"
+	"trine/internal/front/fronttest/boards"
+	"trine/internal/front/monitor"
+	"trine/internal/front/prom"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // stage is a node with a queue of each kind. Each took two messages, and gave one away.
 func stage(t *testing.T) *Metrics {
 	t.Helper()
-	b := seamtest.New(seamtest.RealTime())
+	b := fronttest.New(fronttest.RealTime())
 	t.Cleanup(b.Close)
-	n := tally.New()
+	n := counters.New()
 	f := amqp.New(b, amqp.Options{Log: slog.New(slog.NewTextHandler(io.Discard, nil)), Traffic: n})
-	m := New(f, Options{Release: "1.2.3", Cluster: func() string { return "id" }, Led: survey.NewLed(b.Log()), Traffic: n,
+	m := New(f, Options{Release: "1.2.3", Cluster: func() string { return "id" }, Led: monitor.NewLed(b.Log()), Traffic: n,
 		Disk: func() (free, least int64) { return 5, 1 }})
 	ctx := t.Context()
-	d := direct.Open(f, "", "/", front.Info{})
+	d := amqp.OpenLocal(f, "", "/", front.Info{})
 	defer d.Close()
 	for _, kind := range []string{"classic", "quorum", "stream"} {
 		_, err := d.Call(ctx, &wire.QueueDeclare{Queue: kind, Durable: true,
@@ -57,13 +57,13 @@ func stage(t *testing.T) *Metrics {
 	return m
 }
 
-func page(t *testing.T, s expose.Source, query string) string {
+func page(t *testing.T, s prom.Source, query string) string {
 	t.Helper()
 	q, err := url.ParseQuery(query)
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &expose.Page{}
+	p := &prom.Page{}
 	if err := s(context.Background(), q, p); err != nil {
 		t.Fatal(err)
 	}
@@ -123,7 +123,7 @@ func TestDetailedMetricsAreThoseAskedFor(t *testing.T) {
 			t.Errorf("%q gives %d queues, should be %d:\n%s", query, n, lines, got)
 		}
 	}
-	if err := m.Detailed(t.Context(), url.Values{"queue": {"["}}, &expose.Page{}); core.KindOf(err) != core.Invalid {
+	if err := m.Detailed(t.Context(), url.Values{"queue": {"["}}, &prom.Page{}); core.KindOf(err) != core.Invalid {
 		t.Errorf("a bad expression is answered with %v", err)
 	}
 	if got := page(t, m.Detailed, "family=vhost_status&family=exchange_bindings"); !strings.Contains(got,

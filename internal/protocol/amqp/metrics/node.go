@@ -5,24 +5,24 @@ import (
 	"net/url"
 	"time"
 
-	"trine/internal/front/amqp/topology"
-	"trine/internal/front/expose"
-	"trine/internal/front/tally"
+	"trine/internal/front/counters"
+	"trine/internal/front/prom"
+	"trine/internal/protocol/amqp/topology"
 )
 
 // identity says whose metrics a page has: boards join all others with it.
-func (m *Metrics) identity(p *expose.Page, endpoint string) {
+func (m *Metrics) identity(p *prom.Page, endpoint string) {
 	v := m.f.Version()
-	p.Family("rabbitmq_identity_info", expose.Untyped, "The node and its cluster.")
-	p.Add(expose.Labels("rabbitmq_node", topology.NodeName(m.f.Core().Self().Node), "rabbitmq_cluster", m.f.ClusterName(),
+	p.Family("rabbitmq_identity_info", prom.Untyped, "The node and its cluster.")
+	p.Add(prom.Labels("rabbitmq_node", topology.NodeName(m.f.Core().Self().Node), "rabbitmq_cluster", m.f.ClusterName(),
 		"rabbitmq_cluster_permanent_id", "rabbitmq-cluster-id-"+m.o.Cluster(), "rabbitmq_endpoint", endpoint), 1)
-	p.Family("rabbitmq_build_info", expose.Untyped, "The version of RabbitMQ whose clients are served, and this program's.")
-	p.Add(expose.Labels("rabbitmq_version", v, "prometheus_plugin_version", v, "prometheus_client_version", v,
+	p.Family("rabbitmq_build_info", prom.Untyped, "The version of RabbitMQ whose clients are served, and this program's.")
+	p.Add(prom.Labels("rabbitmq_version", v, "prometheus_plugin_version", v, "prometheus_client_version", v,
 		"erlang_version", "none", "product_name", "Trine", "product_version", m.o.Release), 1)
 }
 
 // node adds what there is once on a node.
-func (m *Metrics) node(p *expose.Page, prefix string) {
+func (m *Metrics) node(p *prom.Page, prefix string) {
 	m.churn(p, prefix)
 	m.process(p, prefix)
 	connections, channels, consumers := m.f.Sizes()
@@ -31,7 +31,7 @@ func (m *Metrics) node(p *expose.Page, prefix string) {
 		v          int
 	}{{"connections", "Open connections.", connections}, {"channels", "Open channels.", channels},
 		{"consumers", "Consumers.", consumers}, {"queues", "Queues that this node leads.", m.leads()}} {
-		p.One(prefix+one.name, expose.Gauge, one.help, float64(one.v))
+		p.One(prefix+one.name, prom.Gauge, one.help, float64(one.v))
 	}
 	short, cramped := m.o.Short != nil && m.o.Short(), false
 	for _, n := range m.f.Core().Cluster().Nodes() {
@@ -47,7 +47,7 @@ func (m *Metrics) node(p *expose.Page, prefix string) {
 		if one.is {
 			v = 1
 		}
-		p.One(prefix+"alarms_"+one.name, expose.Gauge, one.help, v)
+		p.One(prefix+"alarms_"+one.name, prom.Gauge, one.help, v)
 	}
 }
 
@@ -66,7 +66,7 @@ func (m *Metrics) leads() (n int) {
 }
 
 // churn adds how often something came and went.
-func (m *Metrics) churn(p *expose.Page, prefix string) {
+func (m *Metrics) churn(p *prom.Page, prefix string) {
 	c := m.f.Churn()
 	for _, one := range []struct {
 		name, help string
@@ -78,29 +78,29 @@ func (m *Metrics) churn(p *expose.Page, prefix string) {
 		{"queues_declared_total", "Queues declared, with those that were there.", c.QueuesDeclared.Load()},
 		{"queues_created_total", "Queues created.", c.QueuesCreated.Load()},
 		{"queues_deleted_total", "Queues deleted.", c.QueuesDeleted.Load()}} {
-		p.One(prefix+one.name, expose.Counter, one.help, float64(one.n))
+		p.One(prefix+one.name, prom.Counter, one.help, float64(one.n))
 	}
 }
 
 // process adds what the machine says of the node.
-func (m *Metrics) process(p *expose.Page, prefix string) {
-	most, open := expose.Descriptors()
+func (m *Metrics) process(p *prom.Page, prefix string) {
+	most, open := prom.Descriptors()
 	for _, one := range []struct {
 		name, help string
 		n          uint64
 	}{{"process_open_fds", "Open files and sockets.", open},
 		{"process_max_fds", "Files and sockets that may be open.", most},
-		{"process_resident_memory_bytes", "Memory in use.", expose.Resident()},
-		{"resident_memory_limit_bytes", "Memory that the process keeps below.", expose.MemoryLimit()}} {
-		p.One(prefix+one.name, expose.Gauge, one.help, float64(one.n))
+		{"process_resident_memory_bytes", "Memory in use.", prom.Resident()},
+		{"resident_memory_limit_bytes", "Memory that the process keeps below.", prom.MemoryLimit()}} {
+		p.One(prefix+one.name, prom.Gauge, one.help, float64(one.n))
 	}
 	if m.o.Disk != nil {
 		free, least := m.o.Disk()
-		p.One(prefix+"disk_space_available_bytes", expose.Gauge, "Free bytes where the data is.", float64(free))
-		p.One(prefix+"disk_space_available_limit_bytes", expose.Gauge,
+		p.One(prefix+"disk_space_available_bytes", prom.Gauge, "Free bytes where the data is.", float64(free))
+		p.One(prefix+"disk_space_available_limit_bytes", prom.Gauge,
 			"Free bytes below which streams that no other node has take nothing.", float64(least))
 	}
-	p.One(prefix+"erlang_uptime_seconds", expose.Gauge, "Since the node started.", time.Since(m.since).Seconds())
+	p.One(prefix+"erlang_uptime_seconds", prom.Gauge, "Since the node started.", time.Since(m.since).Seconds())
 }
 
 // The labels of what all clients of this protocol did.
@@ -110,12 +110,12 @@ var ofKind = [3]string{protocol + `,queue_type="rabbit_classic_queue"`, protocol
 	protocol + `,queue_type="rabbit_stream_queue"`}
 
 // global adds what was counted since the node started.
-func (m *Metrics) global(p *expose.Page) {
+func (m *Metrics) global(p *prom.Page) {
 	const prefix = "rabbitmq_global_"
 	_, _, consumers := m.f.Sizes()
-	p.Family(prefix+"consumers", expose.Gauge, "Consumers.")
+	p.Family(prefix+"consumers", prom.Gauge, "Consumers.")
 	p.Add(protocol, float64(consumers))
-	p.Family(prefix+"publishers", expose.Gauge, "Channels that have published.")
+	p.Family(prefix+"publishers", prom.Gauge, "Channels that have published.")
 	p.Add(protocol, float64(m.f.Publishers()))
 	kinds := m.f.Delivered()
 	for _, one := range []struct {
@@ -131,7 +131,7 @@ func (m *Metrics) global(p *expose.Page) {
 		{"get_empty", "Requests for one message that found none.", []topology.Count{topology.GotNothing}},
 		{"redelivered", "Messages delivered that may have been before.", []topology.Count{topology.Again}},
 		{"acknowledged", "Messages acknowledged.", []topology.Count{topology.Acked}}} {
-		p.Family(prefix+"messages_"+one.name+"_total", expose.Counter, one.help)
+		p.Family(prefix+"messages_"+one.name+"_total", prom.Counter, one.help)
 		for i := range kinds {
 			p.Add(ofKind[i], sum(&kinds[i], one.of))
 		}
@@ -147,7 +147,7 @@ func (m *Metrics) global(p *expose.Page) {
 		{"confirmed", "Messages confirmed.", all[topology.Confirmed]},
 		{"unroutable_dropped", "Messages dropped for want of a queue.", all[topology.Dropped]},
 		{"unroutable_returned", "Messages given back for want of a queue.", all[topology.Returned]}} {
-		p.Family(prefix+"messages_"+one.name+"_total", expose.Counter, one.help)
+		p.Family(prefix+"messages_"+one.name+"_total", prom.Counter, one.help)
 		p.Add(protocol, float64(one.n))
 	}
 }
@@ -160,26 +160,26 @@ func sum(t *topology.Tallied, of []topology.Count) (n float64) {
 }
 
 // latency adds how long publishers lately waited for what they sent to be safe, on average.
-func (m *Metrics) latency(p *expose.Page, prefix string) {
-	_, late := m.o.Traffic.Commits(tally.AMQP)
+func (m *Metrics) latency(p *prom.Page, prefix string) {
+	_, late := m.o.Traffic.Commits(counters.AMQP)
 	v := 0.0
 	if n := late.Count(); n > 0 {
 		v = late.Seconds / float64(n)
 	}
 	for _, name := range []string{"raft_commit_latency_seconds", "raft_entry_commit_latency_seconds"} {
-		p.One(prefix+name, expose.Gauge, "Until what was published is committed: of all queues, on average.", v)
+		p.One(prefix+name, prom.Gauge, "Until what was published is committed: of all queues, on average.", v)
 	}
 }
 
 // sizes adds how large messages were.
-func (m *Metrics) sizes(p *expose.Page) {
-	s := m.o.Traffic.Sizes(tally.AMQP)
-	p.Family("rabbitmq_message_size_bytes", expose.Histogram, "The bodies of published messages.")
-	p.Buckets(protocol, tally.SizeBounds[:], s.Counts[:], float64(s.Bytes))
+func (m *Metrics) sizes(p *prom.Page) {
+	s := m.o.Traffic.Sizes(counters.AMQP)
+	p.Family("rabbitmq_message_size_bytes", prom.Histogram, "The bodies of published messages.")
+	p.Buckets(protocol, counters.SizeBounds[:], s.Counts[:], float64(s.Bytes))
 }
 
 // Memory adds where the memory is, as far as this runtime knows it.
-func (m *Metrics) Memory(_ context.Context, _ url.Values, p *expose.Page) error {
+func (m *Metrics) Memory(_ context.Context, _ url.Values, p *prom.Page) error {
 	m.identity(p, "memory-breakdown")
 	for _, one := range []struct{ name, help, of string }{
 		{"binary_heap", "Living and dead objects.", "/memory/classes/heap/objects:bytes"},
@@ -188,7 +188,7 @@ func (m *Metrics) Memory(_ context.Context, _ url.Values, p *expose.Page) error 
 		{"other_erlang_process", "Stacks.", "/memory/classes/heap/stacks:bytes"},
 		{"other_system", "The runtime's own.", "/memory/classes/metadata/other:bytes"},
 	} {
-		p.One("rabbitmq_memory_"+one.name+"_bytes", expose.Gauge, one.help, float64(expose.Runtime(one.of)))
+		p.One("rabbitmq_memory_"+one.name+"_bytes", prom.Gauge, one.help, float64(prom.Runtime(one.of)))
 	}
 	return nil
 }

@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp/listed"
-	"trine/internal/front/amqp/topology"
-	"trine/internal/front/expose"
+	"trine/internal/front/prom"
+	"trine/internal/protocol/amqp"
+	"trine/internal/protocol/amqp/topology"
 )
 
 // row is one thing that has metrics: only what it is is set.
@@ -18,8 +18,8 @@ type row struct {
 	leads   *core.Figures
 	readers int // of a stream, on this node
 	counted topology.Tallied
-	channel *listed.Channel
-	conn    *listed.Connection
+	channel *amqp.ChannelInfo
+	conn    *amqp.ConnectionInfo
 }
 
 // rows are all things of a node, by kind.
@@ -41,7 +41,7 @@ func (m *Metrics) gather(ctx context.Context, of all, sums bool) (*rows, error) 
 		return nil, err
 	}
 	m.f.Tell(nil)
-	r, labels := &rows{}, expose.Labels
+	r, labels := &rows{}, prom.Labels
 	if sums {
 		labels = func(...string) string { return "" }
 	}
@@ -77,14 +77,14 @@ func (m *Metrics) gather(ctx context.Context, of all, sums bool) (*rows, error) 
 		}
 	})
 	for _, c := range m.f.Connections() {
-		r.conns = append(r.conns, row{labels: expose.Labels("connection", c.Name), conn: &c})
+		r.conns = append(r.conns, row{labels: prom.Labels("connection", c.Name), conn: &c})
 	}
 	for _, ch := range m.f.Channels() {
-		r.channels = append(r.channels, row{labels: expose.Labels("channel", ch.Name()), channel: &ch, counted: ch.Counted})
+		r.channels = append(r.channels, row{labels: prom.Labels("channel", ch.Name()), channel: &ch, counted: ch.Counted})
 	}
 	at := map[string]int{}
 	for _, cs := range consumers {
-		labels := expose.Labels("channel", cs.Channel.Name(), "vhost", cs.VHost, "queue", cs.Queue)
+		labels := prom.Labels("channel", cs.Channel.Name(), "vhost", cs.VHost, "queue", cs.Queue)
 		i, known := at[labels]
 		if !known {
 			i = len(r.consumed)
@@ -106,14 +106,14 @@ func (m *Metrics) gather(ctx context.Context, of all, sums bool) (*rows, error) 
 type family struct {
 	of    []string // the families of /metrics/detailed in which it is
 	name  string
-	t     expose.Type
+	t     prom.Type
 	help  string
 	rows  func(*rows) []row
 	value func(*row) (v float64, known bool)
 }
 
 // write adds the rows, or their sum.
-func (f *family) write(p *expose.Page, prefix string, r *rows, sums bool) {
+func (f *family) write(p *prom.Page, prefix string, r *rows, sums bool) {
 	p.Family(prefix+f.name, f.t, f.help)
 	all := 0.0
 	for i, some := 0, f.rows(r); i < len(some); i++ {

@@ -1,6 +1,6 @@
 package route
 
-import "trine/internal/front/amqp/wire"
+import "trine/internal/protocol/amqp/wire"
 
 // Bindings are what an exchange is bound to. D is what a binding leads to. The kinds
 // that hash need Order; ConsistentHash, Target too; LocalRandom, Near.

@@ -5,7 +5,7 @@ import (
 	"math/bits"
 	"strconv"
 
-	"trine/internal/front/amqp/wire"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // HashOn says what of a message a ConsistentHash exchange hashes: one of the two, or

@@ -9,7 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"trine/internal/front/amqp/wire"
+	"trine/internal/protocol/amqp/wire"
 )
 
 func hashing(kind Kind) *Bindings[string] {

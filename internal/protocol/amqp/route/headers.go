@@ -3,7 +3,7 @@ package route
 import (
 	"bytes"
 
-	"trine/internal/front/amqp/wire"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // MatchKind is what a headers binding's x-match says.

@@ -5,7 +5,7 @@ import (
 	"math"
 	"strconv"
 
-	"trine/internal/front/amqp/wire"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // Message is what an exchange looks at.

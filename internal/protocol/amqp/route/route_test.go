@@ -8,7 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"trine/internal/front/amqp/wire"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // matches is the rule of topic patterns said plainly, by recursion over words.

@@ -10,20 +10,20 @@ import (
 	"github.com/spf13/pflag"
 
 	"trine/internal/front"
-	"trine/internal/front/amqp"
-	"trine/internal/front/amqp/access"
-	"trine/internal/front/amqp/api"
-	"trine/internal/front/amqp/idiom"
-	"trine/internal/front/amqp/metrics"
-	"trine/internal/front/service"
+	"trine/internal/protocol"
+	"trine/internal/protocol/amqp"
+	"trine/internal/protocol/amqp/acl"
+	"trine/internal/protocol/amqp/interop"
+	"trine/internal/protocol/amqp/management"
+	"trine/internal/protocol/amqp/metrics"
 )
 
 const port = 5672
 
 // Protocol is AMQP 0-9-1.
-var Protocol = service.Protocol{Idiom: &idiom.AMQP, Settings: func(at func(port int) string) service.Settings {
-	return &Settings{Listen: at(port), ListenTLS: service.Off, Loopback: []string{"guest"},
-		LoginFrom: string(access.DistinguishedName)}
+var Protocol = protocol.Protocol{Idiom: &interop.AMQP, Settings: func(at func(port int) string) protocol.Settings {
+	return &Settings{Listen: at(port), ListenTLS: protocol.Off, Loopback: []string{"guest"},
+		LoginFrom: string(acl.DistinguishedName)}
 }}
 
 // Settings are those of AMQP's front end.
@@ -35,8 +35,8 @@ type Settings struct {
 
 	DefaultPassFile string `toml:"default-pass-file"` // its first line is default_pass
 
-	Definitions string           `toml:"definitions"` // RabbitMQ's definitions.json, imported at every start
-	Settings    service.Borrowed `toml:"settings"`    // of RabbitMQ, by their names in rabbitmq.conf
+	Definitions string            `toml:"definitions"` // RabbitMQ's definitions.json, imported at every start
+	Settings    protocol.Borrowed `toml:"settings"`    // of RabbitMQ, by their names in rabbitmq.conf
 }
 
 // Flags lets f change c.
@@ -61,7 +61,7 @@ func (c *Settings) options() (o amqp.Options, err error) {
 	if err := c.Settings.Each("amqp", o.Set); err != nil || c.DefaultPassFile == "" {
 		return o, err
 	}
-	text, err := service.ReadConfig(c.DefaultPassFile)
+	text, err := protocol.ReadConfig(c.DefaultPassFile)
 	if err != nil {
 		return o, fmt.Errorf("read --default-pass-file: %w", err)
 	}
@@ -80,12 +80,12 @@ func (c *Settings) UserWithoutPassword() string {
 }
 
 // Check refuses what cannot work.
-func (c *Settings) Check(*service.Node) error {
+func (c *Settings) Check(*protocol.Node) error {
 	if _, err := c.options(); err != nil {
 		return err
 	}
-	switch access.From(c.LoginFrom) {
-	case access.DistinguishedName, access.CommonName, access.AlternativeName, access.NoName:
+	switch acl.From(c.LoginFrom) {
+	case acl.DistinguishedName, acl.CommonName, acl.AlternativeName, acl.NoName:
 		return nil
 	}
 	return fmt.Errorf("--login-from %q is none of distinguished_name, common_name, "+
@@ -98,7 +98,7 @@ func (c *Settings) CheckFiles() error {
 	if err != nil || file == nil {
 		return err
 	}
-	if err := api.CheckEntries(file); err != nil {
+	if err := management.CheckEntries(file); err != nil {
 		return fmt.Errorf("--definitions %q: %w", c.Definitions, err)
 	}
 	return nil
@@ -109,9 +109,9 @@ func (c *Settings) definitions() ([]byte, error) {
 	if c.Definitions == "" {
 		return nil, nil
 	}
-	file, err := service.ReadText(c.Definitions)
+	file, err := protocol.ReadText(c.Definitions)
 	if err == nil {
-		err = api.CheckDefinitions(file)
+		err = management.CheckDefinitions(file)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("--definitions %q: %w", c.Definitions, err)
@@ -120,13 +120,13 @@ func (c *Settings) definitions() ([]byte, error) {
 }
 
 // Listeners are those without and with TLS.
-func (c *Settings) Listeners(*service.Node) []service.Listener {
-	return []service.Listener{{Flag: "amqp", At: &c.Listen, Title: "AMQP 0-9-1", Key: amqp.AddressName},
+func (c *Settings) Listeners(*protocol.Node) []protocol.Listener {
+	return []protocol.Listener{{Flag: "amqp", At: &c.Listen, Title: "AMQP 0-9-1", Key: amqp.AddressName},
 		{Flag: "amqps", At: &c.ListenTLS, Secured: true}}
 }
 
 // Off turns all listeners off, and imports no definitions.
-func (c *Settings) Off() { c.Listen, c.ListenTLS, c.Definitions = service.Off, service.Off, "" }
+func (c *Settings) Off() { c.Listen, c.ListenTLS, c.Definitions = protocol.Off, protocol.Off, "" }
 
 // LoopbackUsers are those who may come from this machine only, under every protocol.
 func (c *Settings) LoopbackUsers() []string {
@@ -138,7 +138,7 @@ func (c *Settings) LoopbackUsers() []string {
 
 // Serve opens AMQP's listeners. Without any its front end is there too: the node may lead queues,
 // whose dead letters it routes.
-func (c *Settings) Serve(h *service.Host) error {
+func (c *Settings) Serve(h *protocol.Host) error {
 	o, err := c.options()
 	if err != nil {
 		return err
@@ -154,18 +154,18 @@ func (c *Settings) Serve(h *service.Host) error {
 }
 
 // front makes the front end, with its HTTP API.
-func (c *Settings) front(h *service.Host, o amqp.Options) (*amqp.Front, error) {
-	o.Gate, o.LoginFrom, o.Log, o.Traffic = h.Gate, access.From(c.LoginFrom), h.Log, h.Traffic
+func (c *Settings) front(h *protocol.Host, o amqp.Options) (*amqp.Front, error) {
+	o.Gate, o.LoginFrom, o.Log, o.Traffic = h.Gate, acl.From(c.LoginFrom), h.Log, h.Traffic
 	a := amqp.New(h.Core, o)
 	h.Names(a.ClusterName)
-	all := make([]api.Secured, len(h.Secured))
+	all := make([]management.Secured, len(h.Secured))
 	for i, l := range h.Secured {
-		all[i] = api.Secured(l)
+		all[i] = management.Secured(l)
 	}
-	tools := api.New(a, api.Options{Dir: h.Data, TLS: all, Log: h.Log, Call: h.Call, Disk: h.Room, Short: h.Budget.Short,
+	tools := management.New(a, management.Options{Dir: h.Data, TLS: all, Log: h.Log, Call: h.Call, Disk: h.Room, Short: h.Budget.Short,
 		Survey: h.HTTP.Survey})
 	h.Closing(tools.Close)
-	if c.Listen == service.Off && c.ListenTLS == service.Off {
+	if c.Listen == protocol.Off && c.ListenTLS == protocol.Off {
 		h.HTTP.Handle("GET /api/whoami", h.HTTP.WhoAmI())
 	} else {
 		live(h, a)
@@ -177,16 +177,16 @@ func (c *Settings) front(h *service.Host, o amqp.Options) (*amqp.Front, error) {
 }
 
 // live lets the limits of clients change.
-func live(h *service.Host, a *amqp.Front) {
+func live(h *protocol.Host, a *amqp.Front) {
 	for _, name := range amqp.LiveSettings() {
-		h.Live("settings."+name, func(now, next service.Settings) {
+		h.Live("settings."+name, func(now, next protocol.Settings) {
 			to, from := now.(*Settings), next.(*Settings)
 			if o, err := from.options(); err == nil { // it was checked
 				a.Limit(o)
 			}
 			changed := maps.Clone(to.Settings)
 			if changed == nil {
-				changed = service.Borrowed{}
+				changed = protocol.Borrowed{}
 			}
 			delete(changed, name)
 			if v, ok := from.Settings[name]; ok {
@@ -198,7 +198,7 @@ func live(h *service.Host, a *amqp.Front) {
 }
 
 // expose shows RabbitMQ's users what their boards ask for.
-func expose(h *service.Host, a *amqp.Front) {
+func expose(h *protocol.Host, a *amqp.Front) {
 	m := metrics.New(a, metrics.Options{Release: h.Release, Led: h.Led, Traffic: h.Traffic, Short: h.Budget.Short,
 		Cluster: h.ClusterID, Disk: h.Room})
 	h.ClusterID() // drawn now, it is there for the first who asks

@@ -3,11 +3,11 @@ package setup
 import (
 	"testing"
 
-	"trine/internal/front/service"
+	"trine/internal/protocol"
 )
 
 func TestSettingsOfRabbitMQReachTheFrontEnd(t *testing.T) {
-	c := Settings{Settings: service.Borrowed{"heartbeat": 9, "channel_max": "3", "max_message_size": "2MB"}}
+	c := Settings{Settings: protocol.Borrowed{"heartbeat": 9, "channel_max": "3", "max_message_size": "2MB"}}
 	o, err := c.options()
 	if err != nil || o.Heartbeat != 9 || o.ChannelMax != 3 || o.MessageMax != 2<<20 {
 		t.Errorf("%+v, %v", o, err)

@@ -2,7 +2,7 @@ package topology
 
 import (
 	"trine/internal/core"
-	"trine/internal/front/amqp/wire"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // QueueInfo is one queue, as it was declared and as it is kept.

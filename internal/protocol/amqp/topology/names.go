@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp/wire"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // Where this front end's streams and documents stand.

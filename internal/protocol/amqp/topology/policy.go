@@ -7,7 +7,7 @@ import (
 	"regexp"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp/wire"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // Policy is a rule for all queues of a virtual host whose names match a pattern.

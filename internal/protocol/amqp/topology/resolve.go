@@ -3,7 +3,7 @@ package topology
 import (
 	"slices"
 
-	"trine/internal/front/amqp/route"
+	"trine/internal/protocol/amqp/route"
 )
 
 // Resolved is where a message goes.

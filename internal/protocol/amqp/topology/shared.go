@@ -4,17 +4,17 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp/idiom"
-	"trine/internal/front/amqp/route"
-	"trine/internal/front/amqp/wire"
-	"trine/internal/front/plain"
-	"trine/internal/front/share"
+	"trine/internal/front/interop/convert"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/protocol/amqp/interop"
+	"trine/internal/protocol/amqp/route"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // Shared takes a change of another protocol's logs that clients may use in the first virtual
 // host: one is a stream queue, several are a super stream, an exchange of their name and a
 // queue for each. It gives the queues that are not there any more.
-func (v *View) Shared(s *share.View, gone bool) (left []*Queue) {
+func (v *View) Shared(s *sharing.View, gone bool) (left []*Queue) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	defer v.revision.Add(1)
@@ -93,8 +93,8 @@ func (x *Exchange) spread(m *route.Message, r *Resolved) bool {
 	}
 	n := uint64(len(x.parts))
 	at := m.Draw % n
-	if key := idiom.KeyOf(f, []byte(x.Name), m.Key); key != nil {
-		at = uint64(plain.Partition(key, len(x.parts)))
+	if key := interop.KeyOf(f, []byte(x.Name), m.Key); key != nil {
+		at = uint64(convert.Partition(key, len(x.parts)))
 	}
 	for i := range n {
 		if q := x.parts[(at+i)%n]; q != nil {

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp/route"
+	"trine/internal/protocol/amqp/route"
 )
 
 // StoreKind says what an exchange keeps in a stream of its own.

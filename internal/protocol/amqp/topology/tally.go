@@ -44,7 +44,7 @@ func (t *Tallied) Sub(o *Tallied) {
 func (t *Tallied) Zero() bool { return *t == Tallied{} }
 
 // Tally counts what this node's connections did with one thing. It is added to by
-// turns and by whoever reads it, never by the message (front/amqp, count.go).
+// turns and by whoever reads it, never by the message (protocol/amqp, count.go).
 type Tally struct{ n [Counts]atomic.Uint64 }
 
 // Add counts n more. Nobody counts for what is no queue: a nil Tally takes it.

@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp/route"
-	"trine/internal/front/amqp/wire"
-	"trine/internal/front/share"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/protocol/amqp/route"
+	"trine/internal/protocol/amqp/wire"
 )
 
 func document(t *testing.T, key string, v any, revision core.Revision) core.Document {
@@ -183,10 +183,10 @@ func TestALocatorSaysWhereAQueueBegins(t *testing.T) {
 }
 
 // superStream is what Kafka's topic k is to AMQP's clients, with a partition for each stream; 0: it is gone.
-func superStream(ids ...core.StreamID) *share.View {
-	s := &share.View{Owner: share.Kafka, Of: "k", With: share.AMQP, Name: "k"}
+func superStream(ids ...core.StreamID) *sharing.View {
+	s := &sharing.View{Owner: sharing.Kafka, Of: "k", With: sharing.AMQP, Name: "k"}
 	for i, id := range ids {
-		l := share.Log{Name: fmt.Sprint("kafka/k/", i), ID: core.StreamID(i + 100)}
+		l := sharing.Log{Name: fmt.Sprint("kafka/k/", i), ID: core.StreamID(i + 100)}
 		if id != 0 {
 			l.Stream = &core.Stream{Definition: core.Definition{Name: l.Name}, ID: id}
 		}

@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 
 	"trine/internal/core"
-	"trine/internal/front/amqp/route"
-	"trine/internal/front/amqp/wire"
-	"trine/internal/front/share"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/protocol/amqp/route"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // View is what the catalog says of this front end's things, compiled for routing.
@@ -54,8 +54,8 @@ type Exchange struct {
 	Revision core.Revision // of its document: its identity; 0: predeclared
 	Tally    *Tally        // what passes through it on this node
 	out      route.Bindings[*Binding]
-	Shared   *share.View // nil: it is AMQP's own
-	parts    []*Queue    // of a super stream, which is another protocol's; guarded by View.mu
+	Shared   *sharing.View // nil: it is AMQP's own
+	parts    []*Queue      // of a super stream, which is another protocol's; guarded by View.mu
 }
 
 // ExchangeDoc is an exchange's document.
@@ -74,9 +74,9 @@ type Queue struct {
 	VHost  string
 	Name   string
 	Stream *core.Stream
-	Store  StoreKind   // not 0: it is no queue, but what an exchange of that name keeps
-	Tally  *Tally      // what this node's connections do with it
-	Shared *share.View // nil: it is AMQP's own
+	Store  StoreKind     // not 0: it is no queue, but what an exchange of that name keeps
+	Tally  *Tally        // what this node's connections do with it
+	Shared *sharing.View // nil: it is AMQP's own
 	Rules  Rules
 }
 

@@ -5,7 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/gate"
+	"trine/internal/front/auth"
 )
 
 // The error codes that are given here.
@@ -18,7 +18,7 @@ const (
 const askedMax = 10_000
 
 // Describe shows the bindings that fit a filter, by resource.
-func Describe(g *gate.Gate, q *kmsg.DescribeACLsRequest) kmsg.Response {
+func Describe(g *auth.Gate, q *kmsg.DescribeACLsRequest) kmsg.Response {
 	a := q.ResponseKind().(*kmsg.DescribeACLsResponse)
 	f := filter{q.ResourceType, q.ResourceName, q.ResourcePatternType, q.Principal, q.Host, q.Operation,
 		q.PermissionType}
@@ -62,7 +62,7 @@ func Create(c front.Cluster, q *kmsg.CreateACLsRequest, answer func(kmsg.Respons
 			why = "too many at once"
 		}
 		if why == "" {
-			change, err := gate.PutRules(b.id(), []gate.Rule{r})
+			change, err := auth.PutRules(b.id(), []auth.Rule{r})
 			if err == nil {
 				made = append(made, i)
 				changes.add(change)
@@ -81,7 +81,7 @@ func Create(c front.Cluster, q *kmsg.CreateACLsRequest, answer func(kmsg.Respons
 }
 
 // Delete removes the bindings that fit filters, together.
-func Delete(g *gate.Gate, c front.Cluster, q *kmsg.DeleteACLsRequest, answer func(kmsg.Response)) {
+func Delete(g *auth.Gate, c front.Cluster, q *kmsg.DeleteACLsRequest, answer func(kmsg.Response)) {
 	a := q.ResponseKind().(*kmsg.DeleteACLsResponse)
 	a.Results = make([]kmsg.DeleteACLsResponseResult, len(q.Filters))
 	var changes changeSet
@@ -107,7 +107,7 @@ func Delete(g *gate.Gate, c front.Cluster, q *kmsg.DeleteACLsRequest, answer fun
 			m.ResourceType, m.ResourceName, m.ResourcePatternType = b.kind, b.name, b.pattern
 			m.Principal, m.Host, m.Operation, m.PermissionType = b.principal, b.host, b.op, b.permission
 			r.MatchingACLs = append(r.MatchingACLs, m)
-			changes.add(gate.RemoveRules(ids[j]))
+			changes.add(auth.RemoveRules(ids[j]))
 		}
 	}
 	put(c, changes.all, func(code int16, why *string) {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"trine/internal/front/gate"
+	"trine/internal/front/auth"
 )
 
 // What stands for all, for who gives no name, and for the cluster.
@@ -35,63 +35,63 @@ type binding struct {
 }
 
 // types and ops are what resources and operations are called under the gate.
-var types = map[kmsg.ACLResourceType]gate.Type{
-	kmsg.ACLResourceTypeTopic:           gate.Queue,
-	kmsg.ACLResourceTypeGroup:           gate.Group,
-	kmsg.ACLResourceTypeCluster:         gate.Cluster,
-	kmsg.ACLResourceTypeTransactionalId: gate.Transaction,
-	kmsg.ACLResourceTypeDelegationToken: gate.Token,
-	kmsg.ACLResourceTypeUser:            gate.User,
+var types = map[kmsg.ACLResourceType]auth.Type{
+	kmsg.ACLResourceTypeTopic:           auth.Queue,
+	kmsg.ACLResourceTypeGroup:           auth.Group,
+	kmsg.ACLResourceTypeCluster:         auth.Cluster,
+	kmsg.ACLResourceTypeTransactionalId: auth.Transaction,
+	kmsg.ACLResourceTypeDelegationToken: auth.Token,
+	kmsg.ACLResourceTypeUser:            auth.User,
 }
 
-var ops = map[kmsg.ACLOperation]gate.Op{
-	kmsg.ACLOperationRead:            gate.Read,
-	kmsg.ACLOperationWrite:           gate.Write,
-	kmsg.ACLOperationCreate:          gate.Create,
-	kmsg.ACLOperationDelete:          gate.Delete,
-	kmsg.ACLOperationAlter:           gate.Alter,
-	kmsg.ACLOperationDescribe:        gate.Describe,
-	kmsg.ACLOperationClusterAction:   gate.ClusterAction,
-	kmsg.ACLOperationDescribeConfigs: gate.DescribeConfigs,
-	kmsg.ACLOperationAlterConfigs:    gate.AlterConfigs,
-	kmsg.ACLOperationIdempotentWrite: gate.IdempotentWrite,
-	kmsg.ACLOperationCreateTokens:    gate.CreateTokens,
-	kmsg.ACLOperationDescribeTokens:  gate.DescribeTokens,
+var ops = map[kmsg.ACLOperation]auth.Op{
+	kmsg.ACLOperationRead:            auth.Read,
+	kmsg.ACLOperationWrite:           auth.Write,
+	kmsg.ACLOperationCreate:          auth.Create,
+	kmsg.ACLOperationDelete:          auth.Delete,
+	kmsg.ACLOperationAlter:           auth.Alter,
+	kmsg.ACLOperationDescribe:        auth.Describe,
+	kmsg.ACLOperationClusterAction:   auth.ClusterAction,
+	kmsg.ACLOperationDescribeConfigs: auth.DescribeConfigs,
+	kmsg.ACLOperationAlterConfigs:    auth.AlterConfigs,
+	kmsg.ACLOperationIdempotentWrite: auth.IdempotentWrite,
+	kmsg.ACLOperationCreateTokens:    auth.CreateTokens,
+	kmsg.ACLOperationDescribeTokens:  auth.DescribeTokens,
 }
 
 // rule gives the rule that a binding is, or says what is wrong with it.
-func (b *binding) rule() (r gate.Rule, wrong string) {
+func (b *binding) rule() (r auth.Rule, wrong string) {
 	t, ok := types[b.kind]
 	if !ok {
 		return r, fmt.Sprintf("Invalid resourceType %d", b.kind)
 	}
-	r.Types = []gate.Type{t}
+	r.Types = []auth.Type{t}
 	switch {
 	case b.kind == kmsg.ACLResourceTypeCluster && b.name != clusterName && b.name != all:
 		return r, "The only valid name for the CLUSTER resource is " + clusterName
 	case b.name == "":
 		return r, "Invalid empty resource name"
 	case b.pattern == kmsg.ACLResourcePatternTypePrefixed && b.kind != kmsg.ACLResourceTypeCluster:
-		r.Pattern = gate.Pattern{Kind: gate.Prefix, Text: b.name}
+		r.Pattern = auth.Pattern{Kind: auth.Prefix, Text: b.name}
 	case b.pattern != kmsg.ACLResourcePatternTypeLiteral:
 		return r, fmt.Sprintf("Invalid patternType %d", b.pattern)
 	case b.name == all || b.kind == kmsg.ACLResourceTypeCluster: // there is one
-		r.Pattern = gate.Pattern{Kind: gate.Any, Text: b.name}
+		r.Pattern = auth.Pattern{Kind: auth.Any, Text: b.name}
 	default:
-		r.Pattern = gate.Pattern{Kind: gate.Literal, Text: b.name}
+		r.Pattern = auth.Pattern{Kind: auth.Literal, Text: b.name}
 	}
 	if b.op != kmsg.ACLOperationAll {
 		op, ok := ops[b.op]
 		if !ok {
 			return r, fmt.Sprintf("Invalid operation %d", b.op)
 		}
-		r.Ops = []gate.Op{op}
+		r.Ops = []auth.Op{op}
 	}
 	switch b.permission {
 	case kmsg.ACLPermissionTypeAllow:
-		r.Effect = gate.Allow
+		r.Effect = auth.Allow
 	case kmsg.ACLPermissionTypeDeny:
-		r.Effect = gate.Deny
+		r.Effect = auth.Deny
 	default:
 		return r, fmt.Sprintf("Invalid permissionType %d", b.permission)
 	}
@@ -125,7 +125,7 @@ func (b *binding) id() string {
 }
 
 // bound gives the binding that a rule was made of.
-func bound(r *gate.Rule) (b binding, ok bool) {
+func bound(r *auth.Rule) (b binding, ok bool) {
 	if len(r.Types) != 1 || len(r.Ops) > 1 || len(r.Hosts) > 1 || len(r.Principals) > 1 {
 		return b, false
 	}
@@ -137,7 +137,7 @@ func bound(r *gate.Rule) (b binding, ok bool) {
 			b.kind = k
 		}
 	}
-	if r.Pattern.Kind == gate.Prefix {
+	if r.Pattern.Kind == auth.Prefix {
 		b.pattern = kmsg.ACLResourcePatternTypePrefixed
 	}
 	if len(r.Ops) == 1 {
@@ -147,7 +147,7 @@ func bound(r *gate.Rule) (b binding, ok bool) {
 			}
 		}
 	}
-	if r.Effect == gate.Deny {
+	if r.Effect == auth.Deny {
 		b.permission = kmsg.ACLPermissionTypeDeny
 	}
 	if !r.Everyone && len(r.Principals) == 1 {
@@ -211,14 +211,14 @@ func (f *filter) fitsName(b *binding) bool {
 
 // known are the bindings that there are, in order of their resources, each with the
 // document it stands in.
-func known(s *gate.Snapshot) (bs []binding, ids []string) {
+func known(s *auth.Snapshot) (bs []binding, ids []string) {
 	rules := s.Rules(rulePrefix)
-	order := func(a, b *gate.Rule) int {
+	order := func(a, b *auth.Rule) int {
 		return cmp.Or(cmp.Compare(a.Types[0], b.Types[0]), cmp.Compare(a.Pattern.Text, b.Pattern.Text),
 			cmp.Compare(a.Pattern.Kind, b.Pattern.Kind))
 	}
-	rules = slices.DeleteFunc(rules, func(n gate.Named) bool { return len(n.Types) != 1 })
-	slices.SortStableFunc(rules, func(a, b gate.Named) int { return order(&a.Rule, &b.Rule) })
+	rules = slices.DeleteFunc(rules, func(n auth.Named) bool { return len(n.Types) != 1 })
+	slices.SortStableFunc(rules, func(a, b auth.Named) int { return order(&a.Rule, &b.Rule) })
 	for i := range rules {
 		if b, ok := bound(&rules[i].Rule); ok {
 			bs, ids = append(bs, b), append(ids, rules[i].ID)

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"
 
-	"trine/internal/front/gate"
+	"trine/internal/front/auth"
 )
 
 // TestABindingComesBackFromItsRule: whatever Kafka's tools can say.
@@ -28,7 +28,7 @@ func TestABindingComesBackFromItsRule(t *testing.T) {
 			}
 			return
 		}
-		if _, err := gate.PutRules(b.id(), []gate.Rule{r}); err != nil {
+		if _, err := auth.PutRules(b.id(), []auth.Rule{r}); err != nil {
 			t.Fatal(err)
 		}
 		if back, ok := bound(&r); !ok || back != b {

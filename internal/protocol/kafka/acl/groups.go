@@ -5,13 +5,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"trine/internal/front/gate"
+	"trine/internal/front/auth"
 )
 
 // groups screens requests of group members and about groups.
 func (a *Asker) groups(q kmsg.Request) (code int16, then amend, mine bool) {
 	member := func(group string) (int16, amend, bool) {
-		if group != "" && !a.May(gate.Read, gate.Group, group) {
+		if group != "" && !a.May(auth.Read, auth.Group, group) {
 			return groupDenied, nil, true
 		}
 		return 0, nil, true
@@ -27,7 +27,7 @@ func (a *Asker) groups(q kmsg.Request) (code int16, then amend, mine bool) {
 		return member(q.Group)
 	case *kmsg.ConsumerGroupHeartbeatRequest:
 		for _, topic := range q.SubscribedTopicNames {
-			if !a.May(gate.Describe, gate.Queue, topic) && a.May(gate.Read, gate.Group, q.Group) {
+			if !a.May(auth.Describe, auth.Queue, topic) && a.May(auth.Read, auth.Group, q.Group) {
 				return TopicDenied, nil, true
 			}
 		}
@@ -39,7 +39,7 @@ func (a *Asker) groups(q kmsg.Request) (code int16, then amend, mine bool) {
 	case *kmsg.OffsetFetchRequest:
 		return a.fetches(q)
 	case *kmsg.OffsetDeleteRequest:
-		if !a.May(gate.Delete, gate.Group, q.Group) {
+		if !a.May(auth.Delete, auth.Group, q.Group) {
 			return groupDenied, nil, true
 		}
 		return 0, a.forgets(q), true
@@ -49,16 +49,16 @@ func (a *Asker) groups(q kmsg.Request) (code int16, then amend, mine bool) {
 		return 0, a.describes(q), true
 	case *kmsg.ListGroupsRequest:
 		return 0, func(r kmsg.Response) {
-			if a.May(gate.Describe, gate.Cluster, clusterName) {
+			if a.May(auth.Describe, auth.Cluster, clusterName) {
 				return
 			}
 			m := r.(*kmsg.ListGroupsResponse)
 			m.Groups = slices.DeleteFunc(m.Groups, func(g kmsg.ListGroupsResponseGroup) bool {
-				return !a.May(gate.Describe, gate.Group, g.Group)
+				return !a.May(auth.Describe, auth.Group, g.Group)
 			})
 		}, true
 	case *kmsg.DeleteGroupsRequest:
-		denied := take(&q.Groups, func(g *string) bool { return a.May(gate.Delete, gate.Group, *g) })
+		denied := take(&q.Groups, func(g *string) bool { return a.May(auth.Delete, auth.Group, *g) })
 		return 0, func(r kmsg.Response) {
 			m := r.(*kmsg.DeleteGroupsResponse)
 			for _, g := range denied {
@@ -71,12 +71,12 @@ func (a *Asker) groups(q kmsg.Request) (code int16, then amend, mine bool) {
 
 func (a *Asker) commits(q *kmsg.OffsetCommitRequest) amend {
 	code := TopicDenied
-	group := a.May(gate.Read, gate.Group, q.Group)
+	group := a.May(auth.Read, auth.Group, q.Group)
 	if !group {
 		code = groupDenied
 	}
 	denied := take(&q.Topics, func(t *kmsg.OffsetCommitRequestTopic) bool {
-		return group && a.May(gate.Read, gate.Queue, t.Topic)
+		return group && a.May(auth.Read, auth.Queue, t.Topic)
 	})
 	return func(r kmsg.Response) {
 		m := r.(*kmsg.OffsetCommitResponse)
@@ -93,7 +93,7 @@ func (a *Asker) commits(q *kmsg.OffsetCommitRequest) amend {
 
 func (a *Asker) forgets(q *kmsg.OffsetDeleteRequest) amend {
 	denied := take(&q.Topics, func(t *kmsg.OffsetDeleteRequestTopic) bool {
-		return a.May(gate.Read, gate.Queue, t.Topic)
+		return a.May(auth.Read, auth.Queue, t.Topic)
 	})
 	return func(r kmsg.Response) {
 		m := r.(*kmsg.OffsetDeleteResponse)
@@ -112,19 +112,19 @@ func (a *Asker) forgets(q *kmsg.OffsetDeleteRequest) amend {
 // several.
 func (a *Asker) fetches(q *kmsg.OffsetFetchRequest) (int16, amend, bool) {
 	if q.Version < 8 {
-		if !a.May(gate.Describe, gate.Group, q.Group) {
+		if !a.May(auth.Describe, auth.Group, q.Group) {
 			return groupDenied, nil, true
 		}
 		return 0, a.fetch(q), true
 	}
 	deniedGroups := take(&q.Groups, func(g *kmsg.OffsetFetchRequestGroup) bool {
-		return a.May(gate.Describe, gate.Group, g.Group)
+		return a.May(auth.Describe, auth.Group, g.Group)
 	})
 	denied := map[string][]kmsg.OffsetFetchRequestGroupTopic{}
 	for i := range q.Groups {
 		g := &q.Groups[i]
 		denied[g.Group] = take(&g.Topics, func(t *kmsg.OffsetFetchRequestGroupTopic) bool {
-			return a.May(gate.Describe, gate.Queue, t.Topic)
+			return a.May(auth.Describe, auth.Queue, t.Topic)
 		})
 	}
 	return 0, func(r kmsg.Response) {
@@ -132,7 +132,7 @@ func (a *Asker) fetches(q *kmsg.OffsetFetchRequest) (int16, amend, bool) {
 		for i := range m.Groups {
 			g := &m.Groups[i]
 			g.Topics = slices.DeleteFunc(g.Topics, func(t kmsg.OffsetFetchResponseGroupTopic) bool {
-				return !a.May(gate.Describe, gate.Queue, t.Topic)
+				return !a.May(auth.Describe, auth.Queue, t.Topic)
 			})
 			for _, d := range denied[g.Group] {
 				t := kmsg.OffsetFetchResponseGroupTopic{Topic: d.Topic}
@@ -152,12 +152,12 @@ func (a *Asker) fetches(q *kmsg.OffsetFetchRequest) (int16, amend, bool) {
 
 func (a *Asker) fetch(q *kmsg.OffsetFetchRequest) amend {
 	denied := take(&q.Topics, func(t *kmsg.OffsetFetchRequestTopic) bool {
-		return a.May(gate.Describe, gate.Queue, t.Topic)
+		return a.May(auth.Describe, auth.Queue, t.Topic)
 	})
 	return func(r kmsg.Response) {
 		m := r.(*kmsg.OffsetFetchResponse)
 		m.Topics = slices.DeleteFunc(m.Topics, func(t kmsg.OffsetFetchResponseTopic) bool {
-			return !a.May(gate.Describe, gate.Queue, t.Topic)
+			return !a.May(auth.Describe, auth.Queue, t.Topic)
 		})
 		for _, d := range denied {
 			t := kmsg.OffsetFetchResponseTopic{Topic: d.Topic}
@@ -171,11 +171,11 @@ func (a *Asker) fetch(q *kmsg.OffsetFetchRequest) amend {
 }
 
 func (a *Asker) coordinators(q *kmsg.FindCoordinatorRequest) (int16, amend, bool) {
-	kind, code := gate.Group, groupDenied
+	kind, code := auth.Group, groupDenied
 	if q.CoordinatorType == 1 {
-		kind, code = gate.Transaction, TransactionDenied
+		kind, code = auth.Transaction, TransactionDenied
 	}
-	may := func(key *string) bool { return *key == "" || a.May(gate.Describe, kind, *key) }
+	may := func(key *string) bool { return *key == "" || a.May(auth.Describe, kind, *key) }
 	if q.Version < 4 {
 		if !may(&q.CoordinatorKey) {
 			return code, nil, true
@@ -193,12 +193,12 @@ func (a *Asker) coordinators(q *kmsg.FindCoordinatorRequest) (int16, amend, bool
 }
 
 func (a *Asker) describes(q *kmsg.DescribeGroupsRequest) amend {
-	denied := take(&q.Groups, func(g *string) bool { return a.May(gate.Describe, gate.Group, *g) })
+	denied := take(&q.Groups, func(g *string) bool { return a.May(auth.Describe, auth.Group, *g) })
 	return func(r kmsg.Response) {
 		m := r.(*kmsg.DescribeGroupsResponse)
 		for i := range m.Groups {
 			if g := &m.Groups[i]; q.IncludeAuthorizedOperations && g.ErrorCode == 0 {
-				g.AuthorizedOperations = a.operations(gate.Group, g.Group)
+				g.AuthorizedOperations = a.operations(auth.Group, g.Group)
 			}
 		}
 		for _, name := range denied {
@@ -212,14 +212,14 @@ func (a *Asker) describes(q *kmsg.DescribeGroupsRequest) amend {
 // describesConsumers screens a description of consumer groups. Who may not see all topics of a group's members sees
 // none of them.
 func (a *Asker) describesConsumers(q *kmsg.ConsumerGroupDescribeRequest) amend {
-	denied := take(&q.Groups, func(g *string) bool { return a.May(gate.Describe, gate.Group, *g) })
-	hidden := func(t kmsg.AssignmentTopicPartition) bool { return !a.May(gate.Describe, gate.Queue, t.Topic) }
+	denied := take(&q.Groups, func(g *string) bool { return a.May(auth.Describe, auth.Group, *g) })
+	hidden := func(t kmsg.AssignmentTopicPartition) bool { return !a.May(auth.Describe, auth.Queue, t.Topic) }
 	return func(r kmsg.Response) {
 		m := r.(*kmsg.ConsumerGroupDescribeResponse)
 		for i := range m.Groups {
 			g := &m.Groups[i]
 			if q.IncludeAuthorizedOperations && g.ErrorCode == 0 {
-				g.AuthorizedOperations = a.operations(gate.Group, g.Group)
+				g.AuthorizedOperations = a.operations(auth.Group, g.Group)
 			}
 			if slices.ContainsFunc(g.Members, func(m kmsg.ConsumerGroupDescribeResponseGroupMember) bool {
 				return slices.ContainsFunc(m.Assignment.TopicPartitions, hidden) || slices.ContainsFunc(m.TargetAssignment.TopicPartitions, hidden)

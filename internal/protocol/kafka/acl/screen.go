@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"trine/internal/front/gate"
+	"trine/internal/front/auth"
 )
 
 // The codes of what may not be.
@@ -24,8 +24,8 @@ var texts = map[int16]string{TopicDenied: "Topic authorization failed.",
 
 // Asker is who sends a request.
 type Asker struct {
-	Rules *gate.Snapshot // nil: everybody may do everything
-	Who   gate.Principal
+	Rules *auth.Snapshot // nil: everybody may do everything
+	Who   auth.Principal
 
 	Exists  func(topic string) bool      // as this node knows
 	Name    func(topic [16]byte) *string // nil: no such topic
@@ -33,19 +33,19 @@ type Asker struct {
 }
 
 // May says whether the asker may do op.
-func (a *Asker) May(op gate.Op, t gate.Type, name string) bool {
+func (a *Asker) May(op auth.Op, t auth.Type, name string) bool {
 	return a.Rules == nil ||
-		a.Rules.Decide(a.Who, gate.Need{Resource: gate.Resource{Type: t, Name: name}, Op: op}).Allowed
+		a.Rules.Decide(a.Who, auth.Need{Resource: auth.Resource{Type: t, Name: name}, Op: op}).Allowed
 }
 
 // amend puts into an answer what was taken out of its request.
 type amend func(kmsg.Response)
 
 // clusterNeeds are the requests that need something of the cluster alone.
-var clusterNeeds = map[int16]gate.Op{29: gate.Describe, 30: gate.Alter, 31: gate.Alter,
-	34: gate.Alter, 35: gate.Describe, 43: gate.Alter, 45: gate.Alter, 46: gate.Describe,
-	48: gate.DescribeConfigs, 49: gate.AlterConfigs, 50: gate.Describe, 51: gate.Alter,
-	55: gate.Describe, 57: gate.Alter, 64: gate.Alter, 74: gate.DescribeConfigs}
+var clusterNeeds = map[int16]auth.Op{29: auth.Describe, 30: auth.Alter, 31: auth.Alter,
+	34: auth.Alter, 35: auth.Describe, 43: auth.Alter, 45: auth.Alter, 46: auth.Describe,
+	48: auth.DescribeConfigs, 49: auth.AlterConfigs, 50: auth.Describe, 51: auth.Alter,
+	55: auth.Describe, 57: auth.Alter, 64: auth.Alter, 74: auth.DescribeConfigs}
 
 // Screen takes out of q what the asker may not do. It gives the answer where that is all
 // of it; else what the answer must go through, or nil.
@@ -55,9 +55,9 @@ func (a *Asker) Screen(q kmsg.Request) (refused kmsg.Response, then func(kmsg.Re
 	}
 	if op, is := clusterNeeds[q.Key()]; is {
 		if a.Who.User == "" && (q.Key() == 30 || q.Key() == 31 || q.Key() == 51) {
-			op = gate.Admin // users and rules of all protocols
+			op = auth.Admin // users and rules of all protocols
 		}
-		if !a.May(op, gate.Cluster, clusterName) {
+		if !a.May(op, auth.Cluster, clusterName) {
 			return Refuse(q, clusterDenied), nil
 		}
 		if q, is := q.(*kmsg.AlterUserSCRAMCredentialsRequest); is {
@@ -92,7 +92,7 @@ func Screens(key int16) bool {
 	if _, is := clusterNeeds[key]; is {
 		return true
 	}
-	a := &Asker{Rules: &gate.Snapshot{}, Exists: func(string) bool { return false },
+	a := &Asker{Rules: &auth.Snapshot{}, Exists: func(string) bool { return false },
 		Name: func([16]byte) *string { return nil }}
 	q := kmsg.RequestForKey(key)
 	for _, by := range a.all() {
@@ -180,7 +180,7 @@ func take[T any](items *[]T, may func(*T) bool) (denied []T) {
 }
 
 // operations gives what the asker may do with a resource, as a set of bits.
-func (a *Asker) operations(t gate.Type, name string) int32 {
+func (a *Asker) operations(t auth.Type, name string) int32 {
 	bits := int32(0)
 	for _, op := range operationsOf[t] {
 		if a.May(ops[op], t, name) {
@@ -190,13 +190,13 @@ func (a *Asker) operations(t gate.Type, name string) int32 {
 	return bits
 }
 
-var operationsOf = map[gate.Type][]kmsg.ACLOperation{
-	gate.Queue: {kmsg.ACLOperationRead, kmsg.ACLOperationWrite, kmsg.ACLOperationCreate,
+var operationsOf = map[auth.Type][]kmsg.ACLOperation{
+	auth.Queue: {kmsg.ACLOperationRead, kmsg.ACLOperationWrite, kmsg.ACLOperationCreate,
 		kmsg.ACLOperationDescribe, kmsg.ACLOperationDelete, kmsg.ACLOperationAlter,
 		kmsg.ACLOperationDescribeConfigs, kmsg.ACLOperationAlterConfigs},
-	gate.Group: {kmsg.ACLOperationRead, kmsg.ACLOperationDescribe, kmsg.ACLOperationDelete,
+	auth.Group: {kmsg.ACLOperationRead, kmsg.ACLOperationDescribe, kmsg.ACLOperationDelete,
 		kmsg.ACLOperationDescribeConfigs, kmsg.ACLOperationAlterConfigs},
-	gate.Cluster: {kmsg.ACLOperationCreate, kmsg.ACLOperationClusterAction,
+	auth.Cluster: {kmsg.ACLOperationCreate, kmsg.ACLOperationClusterAction,
 		kmsg.ACLOperationDescribeConfigs, kmsg.ACLOperationAlterConfigs, kmsg.ACLOperationIdempotentWrite,
 		kmsg.ACLOperationAlter, kmsg.ACLOperationDescribe},
 }

@@ -3,7 +3,7 @@ package acl
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"trine/internal/front/gate"
+	"trine/internal/front/auth"
 )
 
 // settings screens requests about settings, and what is shown of the cluster.
@@ -11,12 +11,12 @@ func (a *Asker) settings(q kmsg.Request) (code int16, then amend, mine bool) {
 	switch q := q.(type) {
 	case *kmsg.DescribeConfigsRequest:
 		denied := take(&q.Resources, func(r *kmsg.DescribeConfigsRequestResource) bool {
-			return a.configures(gate.DescribeConfigs, r.ResourceType, r.ResourceName) == 0
+			return a.configures(auth.DescribeConfigs, r.ResourceType, r.ResourceName) == 0
 		})
 		return 0, func(r kmsg.Response) {
 			m := r.(*kmsg.DescribeConfigsResponse)
 			for _, d := range denied {
-				code := a.configures(gate.DescribeConfigs, d.ResourceType, d.ResourceName)
+				code := a.configures(auth.DescribeConfigs, d.ResourceType, d.ResourceName)
 				m.Resources = append(m.Resources, kmsg.DescribeConfigsResponseResource{ErrorCode: code,
 					ErrorMessage: kmsg.StringPtr(texts[code]), ResourceType: d.ResourceType,
 					ResourceName: d.ResourceName})
@@ -24,12 +24,12 @@ func (a *Asker) settings(q kmsg.Request) (code int16, then amend, mine bool) {
 		}, true
 	case *kmsg.AlterConfigsRequest:
 		denied := take(&q.Resources, func(r *kmsg.AlterConfigsRequestResource) bool {
-			return a.configures(gate.AlterConfigs, r.ResourceType, r.ResourceName) == 0
+			return a.configures(auth.AlterConfigs, r.ResourceType, r.ResourceName) == 0
 		})
 		return 0, func(r kmsg.Response) {
 			m := r.(*kmsg.AlterConfigsResponse)
 			for _, d := range denied {
-				code := a.configures(gate.AlterConfigs, d.ResourceType, d.ResourceName)
+				code := a.configures(auth.AlterConfigs, d.ResourceType, d.ResourceName)
 				m.Resources = append(m.Resources, kmsg.AlterConfigsResponseResource{ErrorCode: code,
 					ErrorMessage: kmsg.StringPtr(texts[code]), ResourceType: d.ResourceType,
 					ResourceName: d.ResourceName})
@@ -37,12 +37,12 @@ func (a *Asker) settings(q kmsg.Request) (code int16, then amend, mine bool) {
 		}, true
 	case *kmsg.IncrementalAlterConfigsRequest:
 		denied := take(&q.Resources, func(r *kmsg.IncrementalAlterConfigsRequestResource) bool {
-			return a.configures(gate.AlterConfigs, r.ResourceType, r.ResourceName) == 0
+			return a.configures(auth.AlterConfigs, r.ResourceType, r.ResourceName) == 0
 		})
 		return 0, func(r kmsg.Response) {
 			m := r.(*kmsg.IncrementalAlterConfigsResponse)
 			for _, d := range denied {
-				code := a.configures(gate.AlterConfigs, d.ResourceType, d.ResourceName)
+				code := a.configures(auth.AlterConfigs, d.ResourceType, d.ResourceName)
 				m.Resources = append(m.Resources, kmsg.IncrementalAlterConfigsResponseResource{
 					ErrorCode: code, ErrorMessage: kmsg.StringPtr(texts[code]), ResourceType: d.ResourceType,
 					ResourceName: d.ResourceName})
@@ -60,13 +60,13 @@ func (a *Asker) settings(q kmsg.Request) (code int16, then amend, mine bool) {
 }
 
 // configures gives the code with which somebody is kept from a resource's settings, or 0.
-func (a *Asker) configures(op gate.Op, t kmsg.ConfigResourceType, name string) int16 {
-	kind, code := gate.Cluster, clusterDenied
+func (a *Asker) configures(op auth.Op, t kmsg.ConfigResourceType, name string) int16 {
+	kind, code := auth.Cluster, clusterDenied
 	switch t {
 	case kmsg.ConfigResourceTypeTopic:
-		kind, code = gate.Queue, TopicDenied
+		kind, code = auth.Queue, TopicDenied
 	case kmsg.ConfigResourceTypeGroupConfig:
-		kind, code = gate.Group, groupDenied
+		kind, code = auth.Group, groupDenied
 	default:
 		name = clusterName
 	}

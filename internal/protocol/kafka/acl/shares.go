@@ -5,14 +5,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"trine/internal/front/gate"
+	"trine/internal/front/auth"
 )
 
 // shares screens requests of share groups' members and about share groups. What members read is judged partition
 // by partition.
 func (a *Asker) shares(q kmsg.Request) (code int16, then amend, mine bool) {
 	reads := func(group *string) (int16, amend, bool) {
-		if group != nil && !a.May(gate.Read, gate.Group, *group) {
+		if group != nil && !a.May(auth.Read, auth.Group, *group) {
 			return groupDenied, nil, true
 		}
 		return 0, nil, true
@@ -26,7 +26,7 @@ func (a *Asker) shares(q kmsg.Request) (code int16, then amend, mine bool) {
 		if code, _, _ := reads(&q.GroupID); code != 0 {
 			return code, nil, true
 		}
-		if slices.ContainsFunc(q.SubscribedTopicNames, func(t string) bool { return !a.May(gate.Describe, gate.Queue, t) }) {
+		if slices.ContainsFunc(q.SubscribedTopicNames, func(t string) bool { return !a.May(auth.Describe, auth.Queue, t) }) {
 			return TopicDenied, nil, true
 		}
 		return 0, nil, true
@@ -40,7 +40,7 @@ func (a *Asker) shares(q kmsg.Request) (code int16, then amend, mine bool) {
 		}
 		return 0, a.altersShares(q), true
 	case *kmsg.DeleteShareGroupOffsetsRequest:
-		if !a.May(gate.Delete, gate.Group, q.GroupID) {
+		if !a.May(auth.Delete, auth.Group, q.GroupID) {
 			return groupDenied, nil, true
 		}
 		return 0, a.forgetsShares(q), true
@@ -49,16 +49,16 @@ func (a *Asker) shares(q kmsg.Request) (code int16, then amend, mine bool) {
 }
 
 func (a *Asker) describesShares(q *kmsg.ShareGroupDescribeRequest) amend {
-	denied := take(&q.GroupIDs, func(g *string) bool { return a.May(gate.Describe, gate.Group, *g) })
+	denied := take(&q.GroupIDs, func(g *string) bool { return a.May(auth.Describe, auth.Group, *g) })
 	hidden := func(t kmsg.ShareGroupDescribeResponseGroupMemberAssignmentTopicPartition) bool {
-		return !a.May(gate.Describe, gate.Queue, t.Topic)
+		return !a.May(auth.Describe, auth.Queue, t.Topic)
 	}
 	return func(r kmsg.Response) {
 		m := r.(*kmsg.ShareGroupDescribeResponse)
 		for i := range m.Groups {
 			g := &m.Groups[i]
 			if q.IncludeAuthorizedOperations && g.ErrorCode == 0 {
-				g.AuthorizedOperations = a.operations(gate.Group, g.GroupID)
+				g.AuthorizedOperations = a.operations(auth.Group, g.GroupID)
 			}
 			if slices.ContainsFunc(g.Members, func(m kmsg.ShareGroupDescribeResponseGroupMember) bool {
 				return slices.ContainsFunc(m.Assignment.TopicPartitions, hidden)
@@ -77,13 +77,13 @@ func (a *Asker) describesShares(q *kmsg.ShareGroupDescribeRequest) amend {
 
 func (a *Asker) shareOffsets(q *kmsg.DescribeShareGroupOffsetsRequest) amend {
 	deniedGroups := take(&q.Groups, func(g *kmsg.DescribeShareGroupOffsetsRequestGroup) bool {
-		return a.May(gate.Describe, gate.Group, g.GroupID)
+		return a.May(auth.Describe, auth.Group, g.GroupID)
 	})
 	denied := map[string][]kmsg.DescribeShareGroupOffsetsRequestGroupTopic{}
 	for i := range q.Groups {
 		g := &q.Groups[i]
 		denied[g.GroupID] = take(&g.Topics, func(t *kmsg.DescribeShareGroupOffsetsRequestGroupTopic) bool {
-			return a.May(gate.Describe, gate.Queue, t.Topic)
+			return a.May(auth.Describe, auth.Queue, t.Topic)
 		})
 	}
 	return func(r kmsg.Response) {
@@ -91,7 +91,7 @@ func (a *Asker) shareOffsets(q *kmsg.DescribeShareGroupOffsetsRequest) amend {
 		for i := range m.Groups {
 			g := &m.Groups[i]
 			g.Topics = slices.DeleteFunc(g.Topics, func(t kmsg.DescribeShareGroupOffsetsResponseGroupTopic) bool {
-				return !a.May(gate.Describe, gate.Queue, t.Topic)
+				return !a.May(auth.Describe, auth.Queue, t.Topic)
 			})
 			for _, d := range denied[g.GroupID] {
 				t := kmsg.DescribeShareGroupOffsetsResponseGroupTopic{Topic: d.Topic}
@@ -110,7 +110,7 @@ func (a *Asker) shareOffsets(q *kmsg.DescribeShareGroupOffsetsRequest) amend {
 }
 
 func (a *Asker) altersShares(q *kmsg.AlterShareGroupOffsetsRequest) amend {
-	denied := take(&q.Topics, func(t *kmsg.AlterShareGroupOffsetsRequestTopic) bool { return a.May(gate.Read, gate.Queue, t.Topic) })
+	denied := take(&q.Topics, func(t *kmsg.AlterShareGroupOffsetsRequestTopic) bool { return a.May(auth.Read, auth.Queue, t.Topic) })
 	return func(r kmsg.Response) {
 		m := r.(*kmsg.AlterShareGroupOffsetsResponse)
 		for i := range denied {
@@ -125,7 +125,7 @@ func (a *Asker) altersShares(q *kmsg.AlterShareGroupOffsetsRequest) amend {
 }
 
 func (a *Asker) forgetsShares(q *kmsg.DeleteShareGroupOffsetsRequest) amend {
-	denied := take(&q.Topics, func(t *kmsg.DeleteShareGroupOffsetsRequestTopic) bool { return a.May(gate.Read, gate.Queue, t.Topic) })
+	denied := take(&q.Topics, func(t *kmsg.DeleteShareGroupOffsetsRequestTopic) bool { return a.May(auth.Read, auth.Queue, t.Topic) })
 	return func(r kmsg.Response) {
 		m := r.(*kmsg.DeleteShareGroupOffsetsResponse)
 		for i := range denied {

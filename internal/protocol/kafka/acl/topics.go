@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"trine/internal/front/gate"
+	"trine/internal/front/auth"
 )
 
 // topics screens requests that name topics.
@@ -21,7 +21,7 @@ func (a *Asker) topics(q kmsg.Request) (code int16, then amend, mine bool) {
 		return 0, a.deletions(q), true
 	case *kmsg.CreatePartitionsRequest:
 		out := take(&q.Topics, func(t *kmsg.CreatePartitionsRequestTopic) bool {
-			return a.May(gate.Alter, gate.Queue, t.Topic)
+			return a.May(auth.Alter, auth.Queue, t.Topic)
 		})
 		return 0, func(r kmsg.Response) {
 			for i := range out {
@@ -40,11 +40,11 @@ func (a *Asker) topics(q kmsg.Request) (code int16, then amend, mine bool) {
 		return 0, a.producers(q), true
 	case *kmsg.InitProducerIDRequest:
 		if q.TransactionalID != nil {
-			if !a.May(gate.Write, gate.Transaction, *q.TransactionalID) {
+			if !a.May(auth.Write, auth.Transaction, *q.TransactionalID) {
 				return TransactionDenied, nil, true
 			}
-		} else if !a.May(gate.IdempotentWrite, gate.Cluster, clusterName) &&
-			!a.Rules.Anywhere(a.Who, gate.Write, gate.Queue) {
+		} else if !a.May(auth.IdempotentWrite, auth.Cluster, clusterName) &&
+			!a.Rules.Anywhere(a.Who, auth.Write, auth.Queue) {
 			return clusterDenied, nil, true
 		}
 		return 0, nil, true
@@ -75,12 +75,12 @@ func (a *Asker) metadata(q *kmsg.MetadataRequest) amend {
 			m.Topics = nil
 		case all:
 			m.Topics = slices.DeleteFunc(m.Topics, func(t kmsg.MetadataResponseTopic) bool {
-				return t.Topic != nil && !a.May(gate.Describe, gate.Queue, *t.Topic)
+				return t.Topic != nil && !a.May(auth.Describe, auth.Queue, *t.Topic)
 			})
 		}
 		for i := range m.Topics {
 			if t := &m.Topics[i]; q.IncludeTopicAuthorizedOperations && t.ErrorCode == 0 && t.Topic != nil {
-				t.AuthorizedOperations = a.operations(gate.Queue, *t.Topic)
+				t.AuthorizedOperations = a.operations(auth.Queue, *t.Topic)
 			}
 		}
 		if q.IncludeClusterAuthorizedOperations {
@@ -100,26 +100,26 @@ func (a *Asker) asks(t *kmsg.MetadataRequestTopic, create bool) bool {
 	if name == nil {
 		return true // nobody has that id
 	}
-	return a.May(gate.Describe, gate.Queue, *name) &&
+	return a.May(auth.Describe, auth.Queue, *name) &&
 		(!create || !a.Creates || a.Exists(*name) || a.creates(*name))
 }
 
 func (a *Asker) creates(topic string) bool {
-	return a.May(gate.Create, gate.Cluster, clusterName) || a.May(gate.Create, gate.Queue, topic)
+	return a.May(auth.Create, auth.Cluster, clusterName) || a.May(auth.Create, auth.Queue, topic)
 }
 
 // clusterOperations are shown to who may describe the cluster.
 func (a *Asker) clusterOperations() int32 {
-	if !a.May(gate.Describe, gate.Cluster, clusterName) {
+	if !a.May(auth.Describe, auth.Cluster, clusterName) {
 		return 0
 	}
-	return a.operations(gate.Cluster, clusterName)
+	return a.operations(auth.Cluster, clusterName)
 }
 
 func (a *Asker) partitions(q *kmsg.DescribeTopicPartitionsRequest) amend {
 	all := len(q.Topics) == 0
 	denied := take(&q.Topics, func(t *kmsg.DescribeTopicPartitionsRequestTopic) bool {
-		return a.May(gate.Describe, gate.Queue, t.Topic)
+		return a.May(auth.Describe, auth.Queue, t.Topic)
 	})
 	none := !all && len(q.Topics) == 0
 	return func(r kmsg.Response) {
@@ -128,11 +128,11 @@ func (a *Asker) partitions(q *kmsg.DescribeTopicPartitionsRequest) amend {
 			m.Topics, m.NextCursor = nil, nil
 		}
 		m.Topics = slices.DeleteFunc(m.Topics, func(t kmsg.DescribeTopicPartitionsResponseTopic) bool {
-			return t.Topic != nil && !a.May(gate.Describe, gate.Queue, *t.Topic)
+			return t.Topic != nil && !a.May(auth.Describe, auth.Queue, *t.Topic)
 		})
 		for i := range m.Topics {
 			if t := &m.Topics[i]; t.ErrorCode == 0 && t.Topic != nil {
-				t.AuthorizedOperations = a.operations(gate.Queue, *t.Topic)
+				t.AuthorizedOperations = a.operations(auth.Queue, *t.Topic)
 			}
 		}
 		for i := range denied {
@@ -148,7 +148,7 @@ func (a *Asker) creations(q *kmsg.CreateTopicsRequest) amend {
 	return func(r kmsg.Response) {
 		m := r.(*kmsg.CreateTopicsResponse)
 		for i := range m.Topics {
-			if t := &m.Topics[i]; t.ErrorCode == 0 && !a.May(gate.DescribeConfigs, gate.Queue, t.Topic) {
+			if t := &m.Topics[i]; t.ErrorCode == 0 && !a.May(auth.DescribeConfigs, auth.Queue, t.Topic) {
 				t.ConfigErrorCode, t.NumPartitions, t.ReplicationFactor, t.Configs = TopicDenied, -1, -1, nil
 			}
 		}
@@ -163,17 +163,17 @@ func (a *Asker) creations(q *kmsg.CreateTopicsRequest) amend {
 }
 
 func (a *Asker) deletions(q *kmsg.DeleteTopicsRequest) amend {
-	whole := a.May(gate.Delete, gate.Cluster, clusterName)
+	whole := a.May(auth.Delete, auth.Cluster, clusterName)
 	var denied []kmsg.DeleteTopicsResponseTopic
 	may := func(name *string, id [16]byte) bool {
 		given := name != nil
 		if !given {
 			name = a.Name(id)
 		}
-		if name == nil || whole || a.May(gate.Delete, gate.Queue, *name) {
+		if name == nil || whole || a.May(auth.Delete, auth.Queue, *name) {
 			return true
 		}
-		described := a.May(gate.Describe, gate.Queue, *name)
+		described := a.May(auth.Describe, auth.Queue, *name)
 		if described && !a.Exists(*name) {
 			return true // and is told so
 		}
@@ -195,7 +195,7 @@ func (a *Asker) deletions(q *kmsg.DeleteTopicsRequest) amend {
 
 func (a *Asker) offsets(q *kmsg.ListOffsetsRequest) amend {
 	denied := take(&q.Topics, func(t *kmsg.ListOffsetsRequestTopic) bool {
-		return a.May(gate.Describe, gate.Queue, t.Topic)
+		return a.May(auth.Describe, auth.Queue, t.Topic)
 	})
 	return func(r kmsg.Response) {
 		for i := range denied {
@@ -212,7 +212,7 @@ func (a *Asker) offsets(q *kmsg.ListOffsetsRequest) amend {
 
 func (a *Asker) epochs(q *kmsg.OffsetForLeaderEpochRequest) amend {
 	denied := take(&q.Topics, func(t *kmsg.OffsetForLeaderEpochRequestTopic) bool {
-		return a.May(gate.Describe, gate.Queue, t.Topic)
+		return a.May(auth.Describe, auth.Queue, t.Topic)
 	})
 	return func(r kmsg.Response) {
 		m := r.(*kmsg.OffsetForLeaderEpochResponse)
@@ -230,7 +230,7 @@ func (a *Asker) epochs(q *kmsg.OffsetForLeaderEpochRequest) amend {
 
 func (a *Asker) records(q *kmsg.DeleteRecordsRequest) amend {
 	denied := take(&q.Topics, func(t *kmsg.DeleteRecordsRequestTopic) bool {
-		return a.May(gate.Delete, gate.Queue, t.Topic)
+		return a.May(auth.Delete, auth.Queue, t.Topic)
 	})
 	return func(r kmsg.Response) {
 		m := r.(*kmsg.DeleteRecordsResponse)
@@ -247,7 +247,7 @@ func (a *Asker) records(q *kmsg.DeleteRecordsRequest) amend {
 
 func (a *Asker) producers(q *kmsg.DescribeProducersRequest) amend {
 	denied := take(&q.Topics, func(t *kmsg.DescribeProducersRequestTopic) bool {
-		return a.May(gate.Read, gate.Queue, t.Topic)
+		return a.May(auth.Read, auth.Queue, t.Topic)
 	})
 	return func(r kmsg.Response) {
 		m := r.(*kmsg.DescribeProducersResponse)

@@ -5,14 +5,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"trine/internal/front/gate"
+	"trine/internal/front/auth"
 )
 
 // transactions screens requests of transactions. Topics of AddPartitionsToTxn are judged where it is served: one
 // that may not be written to fails all.
 func (a *Asker) transactions(q kmsg.Request) (code int16, then amend, mine bool) {
 	writes := func(id string) int16 {
-		if !a.May(gate.Write, gate.Transaction, id) {
+		if !a.May(auth.Write, auth.Transaction, id) {
 			return TransactionDenied
 		}
 		return 0
@@ -22,24 +22,24 @@ func (a *Asker) transactions(q kmsg.Request) (code int16, then amend, mine bool)
 		if q.Version < 4 {
 			return writes(q.TransactionalID), nil, true
 		}
-		if !a.May(gate.ClusterAction, gate.Cluster, clusterName) {
+		if !a.May(auth.ClusterAction, auth.Cluster, clusterName) {
 			code = clusterDenied
 		}
 		return code, nil, true
 	case *kmsg.AddOffsetsToTxnRequest:
-		if code = writes(q.TransactionalID); code == 0 && !a.May(gate.Read, gate.Group, q.Group) {
+		if code = writes(q.TransactionalID); code == 0 && !a.May(auth.Read, auth.Group, q.Group) {
 			code = groupDenied
 		}
 		return code, nil, true
 	case *kmsg.EndTxnRequest:
 		return writes(q.TransactionalID), nil, true
 	case *kmsg.WriteTxnMarkersRequest:
-		if !a.May(gate.Alter, gate.Cluster, clusterName) && !a.May(gate.ClusterAction, gate.Cluster, clusterName) {
+		if !a.May(auth.Alter, auth.Cluster, clusterName) && !a.May(auth.ClusterAction, auth.Cluster, clusterName) {
 			code = clusterDenied
 		}
 		return code, nil, true
 	case *kmsg.TxnOffsetCommitRequest:
-		if code = writes(q.TransactionalID); code == 0 && !a.May(gate.Read, gate.Group, q.Group) {
+		if code = writes(q.TransactionalID); code == 0 && !a.May(auth.Read, auth.Group, q.Group) {
 			code = groupDenied
 		}
 		if code != 0 {
@@ -53,7 +53,7 @@ func (a *Asker) transactions(q kmsg.Request) (code int16, then amend, mine bool)
 			m := r.(*kmsg.ListTransactionsResponse)
 			m.TransactionStates = slices.DeleteFunc(m.TransactionStates,
 				func(s kmsg.ListTransactionsResponseTransactionState) bool {
-					return !a.May(gate.Describe, gate.Transaction, s.TransactionalID)
+					return !a.May(auth.Describe, auth.Transaction, s.TransactionalID)
 				})
 		}, true
 	}
@@ -62,7 +62,7 @@ func (a *Asker) transactions(q kmsg.Request) (code int16, then amend, mine bool)
 
 func (a *Asker) sends(q *kmsg.TxnOffsetCommitRequest) amend {
 	denied := take(&q.Topics, func(t *kmsg.TxnOffsetCommitRequestTopic) bool {
-		return a.May(gate.Read, gate.Queue, t.Topic)
+		return a.May(auth.Read, auth.Queue, t.Topic)
 	})
 	return func(r kmsg.Response) {
 		m := r.(*kmsg.TxnOffsetCommitResponse)
@@ -78,13 +78,13 @@ func (a *Asker) sends(q *kmsg.TxnOffsetCommitRequest) amend {
 }
 
 func (a *Asker) transactionStates(q *kmsg.DescribeTransactionsRequest) amend {
-	denied := take(&q.TransactionalIDs, func(id *string) bool { return a.May(gate.Describe, gate.Transaction, *id) })
+	denied := take(&q.TransactionalIDs, func(id *string) bool { return a.May(auth.Describe, auth.Transaction, *id) })
 	return func(r kmsg.Response) {
 		m := r.(*kmsg.DescribeTransactionsResponse)
 		for i := range m.TransactionStates {
 			s := &m.TransactionStates[i]
 			s.Topics = slices.DeleteFunc(s.Topics, func(t kmsg.DescribeTransactionsResponseTransactionStateTopic) bool {
-				return !a.May(gate.Describe, gate.Queue, t.Topic)
+				return !a.May(auth.Describe, auth.Queue, t.Topic)
 			})
 		}
 		for _, id := range denied {

@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
-	"trine/internal/front/kafka/assign"
-	"trine/internal/front/kafka/consumer"
+	"trine/internal/protocol/kafka/group/assign"
+	"trine/internal/protocol/kafka/group/consumer"
 )
 
 // bound is a setting of all groups that single groups may have of their own, within limits. These are settings, too:

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/kafka/assign"
-	"trine/internal/front/kafka/consumer"
+	"trine/internal/protocol/kafka/group/assign"
+	"trine/internal/protocol/kafka/group/consumer"
 )
 
 // Config is the rules of a Coordinator. Zero fields take Kafka's defaults.

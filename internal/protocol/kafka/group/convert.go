@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front/kafka/consumer"
+	"trine/internal/protocol/kafka/group/consumer"
 )
 
 // A group changes its protocol while it lives: the first member with the consumer protocol makes a classic group a

@@ -6,14 +6,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/machine"
-	"trine/internal/machine/machinetest"
+	"trine/internal/front/statemachine"
+	"trine/internal/front/statemachine/machinetest"
 )
 
 // TestAConsumerGroupIsKeptForMembersThatComeBack: a member that hears that there is no such group stops for good,
 // one that is unknown joins again.
 func TestAConsumerGroupIsKeptForMembersThatComeBack(t *testing.T) {
-	w := machinetest.New(1, machinetest.Config{Fail: t.Fatalf, New: func() machine.Machine {
+	w := machinetest.New(1, machinetest.Config{Fail: t.Fatalf, New: func() statemachine.Machine {
 		return New(Config{Topics: oneTopic{}})
 	}})
 	w.Calm = true
@@ -69,7 +69,7 @@ func TestLiveGroupsKeepTheirProtocolWhereTheyMustNotChangeIt(t *testing.T) {
 			t.Fatal(err)
 		}
 		cfg.Topics = oneTopic{}
-		w := machinetest.New(1, machinetest.Config{Fail: t.Fatalf, New: func() machine.Machine { return New(cfg) }})
+		w := machinetest.New(1, machinetest.Config{Fail: t.Fatalf, New: func() statemachine.Machine { return New(cfg) }})
 		w.Calm = true
 		ask := func(q kmsg.Request) (a kmsg.Response) {
 			w.Ask(Request{Request: q, Client: "c", Host: "/h", Random: "1"}.Event("g"), func(r any, ok bool) { a = r.(kmsg.Response) })
@@ -108,7 +108,7 @@ func TestAPartitionHasOneOwnerWhileItsGroupIsUpgraded(t *testing.T) {
 	said := kmsg.NewConsumerMemberMetadata()
 	said.Topics = []string{"t"}
 	for steps := range 12 { // between both requests
-		w := machinetest.New(uint64(steps), machinetest.Config{Fail: t.Fatalf, New: func() machine.Machine { return New(Config{Topics: oneTopic{}}) }})
+		w := machinetest.New(uint64(steps), machinetest.Config{Fail: t.Fatalf, New: func() statemachine.Machine { return New(Config{Topics: oneTopic{}}) }})
 		w.Calm = true
 		put := func(q kmsg.Request) *kmsg.Response {
 			a := new(kmsg.Response)
@@ -153,7 +153,7 @@ func TestAPartitionHasOneOwnerWhileItsGroupIsUpgraded(t *testing.T) {
 // TestWhatACooperativeMemberOwnsStaysItsOwnWhileItsGroupIsUpgraded: two rebalances in a row have the classic group
 // forget what it gave, and the member goes on reading.
 func TestWhatACooperativeMemberOwnsStaysItsOwnWhileItsGroupIsUpgraded(t *testing.T) {
-	w := machinetest.New(1, machinetest.Config{Fail: t.Fatalf, New: func() machine.Machine { return New(Config{Topics: oneTopic{}}) }})
+	w := machinetest.New(1, machinetest.Config{Fail: t.Fatalf, New: func() statemachine.Machine { return New(Config{Topics: oneTopic{}}) }})
 	w.Calm = true
 	put := func(random string, q kmsg.Request) *kmsg.Response {
 		a := new(kmsg.Response)

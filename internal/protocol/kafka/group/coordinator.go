@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/machine"
+	"trine/internal/front/statemachine"
 )
 
 // The error codes of Kafka's protocol that groups are answered with.
@@ -54,7 +54,9 @@ type Request struct {
 type TopicGone string
 
 // Event returns a machine's event about a group.
-func (q Request) Event(group string) machine.Event { return machine.Event{Key: group, What: q} }
+func (q Request) Event(group string) statemachine.Event {
+	return statemachine.Event{Key: group, What: q}
+}
 
 // expireKey is the key of the timer for offsets that are too old.
 const expireKey = "\x00expire offsets"
@@ -71,7 +73,7 @@ type Coordinator struct {
 	spans    map[int64]*unended // of producers' transactions, by producer
 
 	now core.Now // of the present Step
-	out *machine.Effects
+	out *statemachine.Effects
 }
 
 // New is a Coordinator that knows of no group.
@@ -81,7 +83,7 @@ func New(cfg Config) *Coordinator {
 }
 
 // Step takes in one event.
-func (c *Coordinator) Step(now core.Now, e *machine.Event, out *machine.Effects) {
+func (c *Coordinator) Step(now core.Now, e *statemachine.Event, out *statemachine.Effects) {
 	c.now, c.out = now, out
 	switch q := e.What.(type) {
 	case Request:
@@ -148,7 +150,7 @@ func (c *Coordinator) reply(id uint64, r kmsg.Response) { c.out.Reply(id, r) }
 // write has a group's records written; then is called with the code of their outcome.
 func (c *Coordinator) write(g *group, rs []core.Record, then func(code int16)) {
 	g.writes++
-	c.out.Write(machine.Write{Records: rs, Then: func(now core.Now, err error, out *machine.Effects) {
+	c.out.Write(statemachine.Write{Records: rs, Then: func(now core.Now, err error, out *statemachine.Effects) {
 		c.now, c.out = now, out
 		g.writes--
 		then(Code(err))

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front/kafka/consumer"
+	"trine/internal/protocol/kafka/group/consumer"
 )
 
 // State is where a group stands.

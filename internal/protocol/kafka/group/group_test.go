@@ -13,14 +13,14 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/machine"
+	"trine/internal/front/statemachine"
 )
 
 // story is a coordinator whose records lie in a log, and what members were told.
 type story struct {
-	r       *machine.Runner
+	r       *statemachine.Runner
 	log     logged
-	pending []*machine.Batch
+	pending []*statemachine.Batch
 	wakeAt  core.Time
 	now     core.Now
 	id      uint64
@@ -38,7 +38,7 @@ type logged struct {
 }
 
 // append commits a batch and returns its base.
-func (l *logged) append(b *machine.Batch) core.Offset {
+func (l *logged) append(b *statemachine.Batch) core.Offset {
 	data, base := b.Bytes(), l.next
 	record.SetBase(data, base, 1)
 	h, err := record.Check(data)
@@ -50,8 +50,8 @@ func (l *logged) append(b *machine.Batch) core.Offset {
 }
 
 // load runs a coordinator that knows what the log says.
-func (l *logged) load(cfg Config, now core.Now) *machine.Runner {
-	r := machine.NewRunner(New(cfg))
+func (l *logged) load(cfg Config, now core.Now) *statemachine.Runner {
+	r := statemachine.NewRunner(New(cfg))
 	var coder record.Coder
 	defer coder.Close()
 	for _, b := range l.batches {
@@ -70,7 +70,7 @@ func newStory(cfg Config) *story {
 	return s
 }
 
-func (s *story) step(e machine.Event) {
+func (s *story) step(e statemachine.Event) {
 	s.r.Take(s.now, e)
 	s.drain()
 }
@@ -367,7 +367,7 @@ func TestStories(t *testing.T) {
 				}
 				s.id++
 				s.asked[s.id] = fmt.Sprint("producer ", q.Producer)
-				s.step(machine.Event{ID: s.id, What: q})
+				s.step(statemachine.Event{ID: s.id, What: q})
 			case "describe":
 				q := kmsg.NewPtrDescribeGroupsRequest()
 				q.SetVersion(6)
@@ -384,7 +384,7 @@ func TestStories(t *testing.T) {
 				q.Groups = []string{str("group", "g")}
 				s.ask(who, q)
 			case "topic-gone":
-				s.step(machine.Event{What: TopicGone(str("topic", "t"))})
+				s.step(statemachine.Event{What: TopicGone(str("topic", "t"))})
 			case "pass":
 				s.pass(core.Time(num("ms", 0)) * core.Millisecond)
 			case "hold":

@@ -9,8 +9,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/kafka/consumer"
-	"trine/internal/machine"
+	"trine/internal/front/statemachine"
+	"trine/internal/protocol/kafka/group/consumer"
 )
 
 // The versions of the records in the offsets topic, as Kafka 4 writes them.
@@ -130,7 +130,7 @@ func (c *Coordinator) loadGroup(k *kmsg.GroupMetadataKey, value []byte) {
 }
 
 // Lead begins: the members that are known get a session from now on.
-func (c *Coordinator) Lead(now core.Now, out *machine.Effects) {
+func (c *Coordinator) Lead(now core.Now, out *statemachine.Effects) {
 	c.now, c.out, c.leads = now, out, true
 	for _, key := range slices.Sorted(maps.Keys(c.recorded)) {
 		var k kmsg.GroupMetadataKey

@@ -8,10 +8,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front/kafka/assign"
-	"trine/internal/front/kafka/consumer"
-	"trine/internal/machine"
-	"trine/internal/machine/machinetest"
+	"trine/internal/front/statemachine"
+	"trine/internal/front/statemachine/machinetest"
+	"trine/internal/protocol/kafka/group/assign"
+	"trine/internal/protocol/kafka/group/consumer"
 )
 
 // mixed is a group whose members change from the classic to the consumer protocol and back.
@@ -51,7 +51,7 @@ type peer struct {
 
 func mix(fail func(string, ...any), seed uint64, bug string) {
 	w := &mixed{fail: fail}
-	w.World = machinetest.New(seed, machinetest.Config{Fail: fail, Bug: bug, Digest: mixedDigest, New: func() machine.Machine {
+	w.World = machinetest.New(seed, machinetest.Config{Fail: fail, Bug: bug, Digest: mixedDigest, New: func() statemachine.Machine {
 		return New(Config{SessionMsMin: 1000, Topics: oneTopic{}, Consumers: consumer.Settings{SessionMs: 5000, HeartbeatMs: 300}})
 	}})
 	for i := range 4 {
@@ -85,7 +85,7 @@ func mix(fail func(string, ...any), seed uint64, bug string) {
 }
 
 // mixedDigest is what records say of groups.
-func mixedDigest(m machine.Machine) string {
+func mixedDigest(m statemachine.Machine) string {
 	out := digest(m)
 	c := m.(*Coordinator)
 	for _, name := range c.names() {

@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front/kafka/consumer"
-	"trine/internal/machine"
+	"trine/internal/front/statemachine"
+	"trine/internal/protocol/kafka/group/consumer"
 )
 
 // Resolve asks which topics patterns match: a machine's question to its host, answered by Resolved. Only those count
@@ -94,12 +94,12 @@ func (c *Coordinator) finish(g *group, rs []core.Record, id uint64, r kmsg.Respo
 		end(errNone)
 		return
 	}
-	w := machine.Write{Key: g.name, Records: rs}
+	w := statemachine.Write{Key: g.name, Records: rs}
 	if r != nil && id != 0 {
-		w.Replies = []machine.Reply{{ID: id, What: r}}
+		w.Replies = []statemachine.Reply{{ID: id, What: r}}
 	}
 	g.writes++
-	w.Then = func(now core.Now, err error, out *machine.Effects) {
+	w.Then = func(now core.Now, err error, out *statemachine.Effects) {
 		c.now, c.out = now, out
 		g.writes--
 		end(Code(err))
@@ -146,7 +146,7 @@ func (c *Coordinator) resolve(g *group, e *Request) {
 	if patterns == nil {
 		return
 	}
-	c.out.Ask(machine.Ask{Key: g.name, What: Resolve{patterns, e.Sees}, Then: func(now core.Now, answer any, out *machine.Effects) {
+	c.out.Ask(statemachine.Ask{Key: g.name, What: Resolve{patterns, e.Sees}, Then: func(now core.Now, answer any, out *statemachine.Effects) {
 		c.now, c.out = now, out
 		if found, ok := answer.(Resolved); !ok || c.get(g.name) != g || g.modern == nil {
 			if g.modern != nil {

@@ -4,9 +4,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front/kafka/assign"
-	"trine/internal/front/kafka/consumer"
-	"trine/internal/machine"
+	"trine/internal/front/statemachine"
+	"trine/internal/protocol/kafka/group/assign"
+	"trine/internal/protocol/kafka/group/consumer"
 )
 
 // A share group reads a partition once its state has been made: where it begins, and what it has settled. Others keep
@@ -122,7 +122,7 @@ func (c *Coordinator) askStates(g *group, q States, then func(codes []int16)) {
 		return
 	}
 	g.writes++
-	c.out.Ask(machine.Ask{Key: g.name, What: q, Then: func(now core.Now, answer any, out *machine.Effects) {
+	c.out.Ask(statemachine.Ask{Key: g.name, What: q, Then: func(now core.Now, answer any, out *statemachine.Effects) {
 		c.now, c.out = now, out
 		g.writes--
 		codes, ok := answer.([]int16)

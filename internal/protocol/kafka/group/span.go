@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"trine/internal/machine"
+	"trine/internal/front/statemachine"
 )
 
 // unended is what a producer committed in a transaction that has not ended: by group and place.
@@ -62,7 +62,7 @@ func (g *group) unstable(p place, by int) {
 
 // End makes what was committed in a transaction the groups' offsets, or forgets it. What was committed later
 // and counts already stays.
-func (c *Coordinator) End(e machine.Ending) {
+func (c *Coordinator) End(e statemachine.Ending) {
 	u := c.spans[e.Producer]
 	if u == nil {
 		return

@@ -5,7 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/machine"
+	"trine/internal/front/statemachine"
 )
 
 // Ending ends what a producer has committed for groups of this partition, in a transaction. It is a machine.Event's
@@ -19,8 +19,8 @@ type Ending struct {
 }
 
 func (c *Coordinator) endSpan(id uint64, q *Ending) {
-	s := &machine.Span{Producer: q.Producer, Epoch: q.Epoch, End: q.As, Coordinator: q.Coordinator, Append: q.Append}
-	c.out.Write(machine.Write{Span: s, Replies: []machine.Reply{{ID: id, What: s}}})
+	s := &statemachine.Span{Producer: q.Producer, Epoch: q.Epoch, End: q.As, Coordinator: q.Coordinator, Append: q.Append}
+	c.out.Write(statemachine.Write{Span: s, Replies: []statemachine.Reply{{ID: id, What: s}}})
 }
 
 // txnCommit keeps offsets that count once their transaction is committed. Where the transaction has not begun here,
@@ -59,9 +59,9 @@ func (c *Coordinator) txnCommit(e *Request, q *kmsg.TxnOffsetCommitRequest) {
 	if g != nil {
 		g.writes++
 	}
-	c.out.Write(machine.Write{Records: rs, Replies: []machine.Reply{{ID: e.id, What: r}},
-		Span: &machine.Span{Producer: q.ProducerID, Epoch: q.ProducerEpoch, Append: e.Append},
-		Then: func(now core.Now, err error, out *machine.Effects) {
+	c.out.Write(statemachine.Write{Records: rs, Replies: []statemachine.Reply{{ID: e.id, What: r}},
+		Span: &statemachine.Span{Producer: q.ProducerID, Epoch: q.ProducerEpoch, Append: e.Append},
+		Then: func(now core.Now, err error, out *statemachine.Effects) {
 			if g != nil {
 				c.now, c.out = now, out
 				g.writes--

@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"trine/internal/machine"
-	"trine/internal/machine/machinetest"
+	"trine/internal/front/statemachine"
+	"trine/internal/front/statemachine/machinetest"
 )
 
 const (
@@ -38,7 +38,7 @@ type history struct {
 const assignsTwice = "each assignment counts"
 
 // digest is what a coordinator knows of committed offsets.
-func digest(m machine.Machine) string {
+func digest(m statemachine.Machine) string {
 	out := ""
 	c := m.(*Coordinator)
 	for _, name := range c.names() {
@@ -54,8 +54,8 @@ func digest(m machine.Machine) string {
 func torment(fail func(string, ...any), seed uint64, bug string) {
 	w := &world{fail: fail, tags: map[int32]string{}}
 	w.World = machinetest.New(seed, machinetest.Config{Fail: fail, Bug: bug, Digest: digest,
-		New: func() machine.Machine { return New(Config{SessionMsMin: 1000}) },
-		Events: func(e machine.Event) machine.Event {
+		New: func() statemachine.Machine { return New(Config{SessionMsMin: 1000}) },
+		Events: func(e statemachine.Event) statemachine.Event {
 			if w.World != nil && bug == assignsTwice {
 				if g := w.group(); g != nil {
 					g.assigned = 0

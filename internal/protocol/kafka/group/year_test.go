@@ -12,8 +12,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
+	"trine/internal/front/statemachine"
 	"trine/internal/journal"
-	"trine/internal/machine"
 )
 
 const (
@@ -46,7 +46,7 @@ type year struct {
 	dir     string
 	opt     journal.Options
 	j       *journal.Journal
-	r       *machine.Runner
+	r       *statemachine.Runner
 	builder record.Builder
 	now     core.Now
 	entries []core.Entry
@@ -61,7 +61,7 @@ type year struct {
 }
 
 func newYear(t *testing.T, opt journal.Options, other int) *year {
-	y := &year{dir: t.TempDir(), opt: opt, r: machine.NewRunner(New(Config{})), now: core.Now{Mono: 1, Wall: 1_700_000_000_000},
+	y := &year{dir: t.TempDir(), opt: opt, r: statemachine.NewRunner(New(Config{})), now: core.Now{Mono: 1, Wall: 1_700_000_000_000},
 		index: 1, other: other, otherNext: 1}
 	y.opt.NewDiskID = func() core.DiskID { return 7 }
 	var err error
@@ -177,7 +177,7 @@ func (y *year) check(t *testing.T, most int64) {
 	}
 	defer j.Close()
 	c, began, read := New(Config{}), time.Now(), 0
-	r := machine.NewRunner(c)
+	r := statemachine.NewRunner(c)
 	var coder record.Coder
 	defer coder.Close()
 	for next := core.Offset(0); next < y.next; {

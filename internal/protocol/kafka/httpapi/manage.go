@@ -1,9 +1,9 @@
-// Package manage is how the console and the command line create, alter and delete Kafka's topics, over HTTP.
+// Package httpapi is how the console and the command line create, alter and delete Kafka's topics, over HTTP.
 //
 //	POST   /api/trine/v1/topics              {"name":"clicks","partitions":4,"copies":3,"settings":{…}}
 //	PATCH  /api/trine/v1/topics?name=clicks  {"partitions":8,"settings":{"retention.ms":"60000","cleanup.policy":null}}
 //	DELETE /api/trine/v1/topics?name=clicks
-package manage
+package httpapi
 
 import (
 	"context"
@@ -21,9 +21,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/gate"
-	"trine/internal/front/kafka"
-	"trine/internal/front/kafka/direct"
+	"trine/internal/front/auth"
+	"trine/internal/protocol/kafka"
 )
 
 // Path is where a Server answers.
@@ -46,12 +45,12 @@ type Topic struct {
 // Server answers for one node.
 type Server struct {
 	Front   *kafka.Front
-	Gate    *gate.Gate
+	Gate    *auth.Gate
 	Cluster front.Cluster
 }
 
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	p, err := gate.Caller(r, s.Gate, s.Cluster)
+	p, err := auth.Caller(r, s.Gate, s.Cluster)
 	if core.KindOf(err) == core.Denied {
 		if r.Header.Get("X-Trine-Console") == "" {
 			w.Header().Set("WWW-Authenticate", `Basic realm="Trine"`)
@@ -65,7 +64,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), answerMax)
 	defer cancel()
-	a := &asker{ctx, s.Front, p, gate.InfoOf(r)}
+	a := &asker{ctx, s.Front, p, auth.InfoOf(r)}
 	name := r.URL.Query().Get("name")
 	status := http.StatusNoContent
 	var t Topic
@@ -122,14 +121,14 @@ func problem(w http.ResponseWriter, status int, err error) {
 type asker struct {
 	ctx    context.Context
 	f      *kafka.Front
-	who    gate.Principal
+	who    auth.Principal
 	client front.Info
 }
 
 // ask carries out a request of Kafka's protocol, in the version that Trine serves and this package reads.
 func ask[R kmsg.Response](a *asker, q kmsg.Request, version int16) (r R, err error) {
 	q.SetVersion(version)
-	got, err := direct.Ask(a.ctx, a.f, a.who, a.client, q)
+	got, err := kafka.AskLocal(a.ctx, a.f, a.who, a.client, q)
 	if err != nil {
 		return r, err
 	}

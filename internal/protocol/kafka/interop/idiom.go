@@ -1,14 +1,14 @@
-// Package idiom describes Kafka's protocol to the rest of the broker.
-package idiom
+// Package interop describes Kafka's protocol to the rest of the broker.
+package interop
 
 import (
 	"regexp"
 
-	"trine/internal/front/idiom"
+	"trine/internal/front/interop"
 )
 
 // Kafka has the form of its messages in common with the core: others read them as they are.
-var Kafka = idiom.Idiom{
+var Kafka = interop.Idiom{
 	Protocol: "kafka",
 	Product:  "Kafka",
 	Part:     "partition",
@@ -19,7 +19,7 @@ var Kafka = idiom.Idiom{
 	Streams:  "kafka/",
 	Logs:     "kafka/",
 	Topics:   "kafka/topic/",
-	Backup: idiom.Backup{
+	Backup: interop.Backup{
 		// Producers of transactions have ids that others have in another cluster.
 		Local: []string{"kafka/cluster", "kafka/__transaction_state/", "kafka/topic/__transaction_state",
 			"kafka/topic/__share_group_state", "kafka/started/"},

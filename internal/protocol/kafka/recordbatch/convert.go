@@ -1,4 +1,4 @@
-// Package convert turns messages as clients wrote them before Kafka 0.11 into record
+// Package recordbatch turns messages as clients wrote them before Kafka 0.11 into record
 // batches, and batches into such messages for clients that still read them.
 //
 // A message set is messages one after another; integers are big-endian:
@@ -11,7 +11,7 @@
 //	stamp      int64   ms; only where magic is 1
 //	key        int32 length (-1 null) and bytes
 //	value      the same; where a codec is set, a compressed message set
-package convert
+package recordbatch
 
 import (
 	"encoding/binary"

@@ -1,16 +1,16 @@
-package convert
+package recordbatch
 
 import (
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/plain"
+	"trine/internal/front/interop/convert"
 )
 
 // Foreign says whether something was read that clients of other protocols may have written.
 func Foreign(as []core.ReadAnswer) bool {
 	for i := range as {
 		for _, b := range as[i].Batches {
-			if h, err := record.Parse(b); err == nil && plain.Gathered(&h) {
+			if h, err := record.Parse(b); err == nil && convert.Gathered(&h) {
 				return true
 			}
 		}
@@ -28,7 +28,7 @@ func Plain(asked *core.Read, as []core.ReadAnswer, c *record.Coder, report func(
 		read, most := as[i].Batches, min(left, part.BytesMax)
 		as[i].Batches = nil
 		for whole := true; whole && len(read) > 0 && (none || most > 0); read = read[1:] {
-			p, all, err := plain.Batch(c, read[0], part.From, most)
+			p, all, err := convert.Batch(c, read[0], part.From, most)
 			if err != nil {
 				h, _ := record.Parse(read[0]) // the log has parsed it before
 				report(part.Stream, h.Last(), err)

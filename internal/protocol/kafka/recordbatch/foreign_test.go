@@ -1,12 +1,12 @@
-package convert
+package recordbatch
 
 import (
 	"testing"
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	rocket "trine/internal/front/rocket/idiom"
-	"trine/internal/front/rocket/wire"
+	rocket "trine/internal/protocol/rocketmq/interop"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // TestWhatUnpacksToManyBytesIsReadInParts: a few hundred bytes that a client of RocketMQ's compressed may be

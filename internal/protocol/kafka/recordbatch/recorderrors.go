@@ -1,4 +1,4 @@
-package door
+package recordbatch
 
 import (
 	"fmt"
@@ -6,7 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/kafka/settings"
+	"trine/internal/protocol/kafka/settings"
 )
 
 // Fault is a record for which its batch is refused (KIP-467).
@@ -33,7 +33,7 @@ func (t times) has(s core.Stamp) bool { return s < 0 || s >= t.low && s <= t.hig
 
 // findFaults looks for the records that the topic does not take, and gives the code and the reason
 // for the batch.
-func (b *Batch) findFaults(coder *record.Coder, s *settings.Topic, t times) (code int16, why string) {
+func (b *Validate) findFaults(coder *record.Coder, s *settings.Topic, t times) (code int16, why string) {
 	code = invalidRecord
 	noKey := "Compacted topic cannot accept message without key in topic partition " +
 		strings.Replace(b.To, "/", "-", 1)

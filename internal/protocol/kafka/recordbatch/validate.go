@@ -1,16 +1,17 @@
-// Package door judges the batches that producers hand in, before anything of them is
-// appended, and does to them what their topic's settings ask.
-package door
+package recordbatch
 
 import (
 	"errors"
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/kafka/convert"
-	"trine/internal/front/kafka/settings"
-	"trine/internal/front/plain"
+
+	"trine/internal/front/interop/convert"
+	"trine/internal/protocol/kafka/settings"
 )
+
+// This file judges the batches that producers hand in, before anything of them is
+// appended, and does to them what their topic's settings ask.
 
 // The error codes of Kafka's protocol that are given here.
 const (
@@ -29,7 +30,7 @@ const (
 )
 
 // Batch is one partition's share of a Produce request.
-type Batch struct {
+type Validate struct {
 	Bytes   []byte
 	Version int16 // of the request
 	Txn     bool  // it may be part of a transaction
@@ -40,7 +41,7 @@ type Batch struct {
 
 // Judge gives the code with which a batch is refused, and why. Else the batch's bytes are those
 // to append; stamp is the time that its records were given, or -1.
-func (b *Batch) Judge(coder *record.Coder, s *settings.Topic, now core.Stamp) (stamp core.Stamp,
+func (b *Validate) Judge(coder *record.Coder, s *settings.Topic, now core.Stamp) (stamp core.Stamp,
 	code int16, why string) {
 	h, code, why := b.check(coder, s, now)
 	if code != 0 {
@@ -70,11 +71,11 @@ func (b *Batch) Judge(coder *record.Coder, s *settings.Topic, now core.Stamp) (s
 }
 
 // check looks at the batch's head. Messages of clients that know no batches become one.
-func (b *Batch) check(coder *record.Coder, s *settings.Topic, now core.Stamp) (h record.Header,
+func (b *Validate) check(coder *record.Coder, s *settings.Topic, now core.Stamp) (h record.Header,
 	code int16, why string) {
-	if b.Version < batchesFrom && convert.Old(b.Bytes) {
+	if b.Version < batchesFrom && Old(b.Bytes) {
 		var err error
-		if b.Bytes, err = convert.Up(coder, b.Bytes, now, record.UnpackedMax); err != nil {
+		if b.Bytes, err = Up(coder, b.Bytes, now, record.UnpackedMax); err != nil {
 			return h, codeOf(err, h), err.Error()
 		}
 	}
@@ -96,7 +97,7 @@ func (b *Batch) check(coder *record.Coder, s *settings.Topic, now core.Stamp) (h
 		return h, invalidRecord, "clients do not say when deletions may go"
 	case h.Count == 0 || h.Span() != h.Count:
 		return h, invalidRecord, "the count of records does not match the last offset delta"
-	case h.Producer < -1, plain.Gathered(&h), h.Producer >= 0 && (h.ProducerEpoch < 0 || h.Sequence < 0):
+	case h.Producer < -1, convert.Gathered(&h), h.Producer >= 0 && (h.ProducerEpoch < 0 || h.Sequence < 0):
 		return h, invalidRecord, "the producer's id, epoch or sequence is invalid"
 	case h.Transactional() && !b.Txn:
 		return h, transactionDenied, ""
@@ -107,7 +108,7 @@ func (b *Batch) check(coder *record.Coder, s *settings.Topic, now core.Stamp) (h
 }
 
 // checkRecords looks into the batch, and gives the greatest of its records' times.
-func (b *Batch) checkRecords(coder *record.Coder, s *settings.Topic, h *record.Header, now core.Stamp) (
+func (b *Validate) checkRecords(coder *record.Coder, s *settings.Topic, h *record.Header, now core.Stamp) (
 	greatest core.Stamp, code int16, why string) {
 	all, err := coder.Survey(b.Bytes, record.UnpackedMax)
 	if err != nil {

@@ -1,4 +1,4 @@
-package door
+package recordbatch
 
 import (
 	"encoding/binary"
@@ -10,8 +10,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/kafka/convert"
-	"trine/internal/front/kafka/settings"
+
+	"trine/internal/protocol/kafka/settings"
 )
 
 func TestBadBatchesHaveTheirCodes(t *testing.T) {
@@ -44,7 +44,7 @@ func TestUndecodableRecordsAreRefusedInEveryCodecAndFormat(t *testing.T) {
 	for magic := range byte(record.MagicNow + 1) {
 		records, version := good[record.HeaderSize:], int16(zstdFrom)
 		if magic < record.MagicNow {
-			if records, err = convert.Down(nil, &coder, good, magic, 0); err != nil {
+			if records, err = Down(nil, &coder, good, magic, 0); err != nil {
 				t.Fatal(err)
 			}
 			version = batchesFrom - 1
@@ -63,7 +63,7 @@ func TestUndecodableRecordsAreRefusedInEveryCodecAndFormat(t *testing.T) {
 			whole := pack(records)
 			for name, payload := range map[string][]byte{"valid": whole, "truncated payload": whole[:len(whole)/2],
 				"truncated record": pack(records[:len(records)-1]), "trailing bytes": pack(append(slices.Clone(records), 1, 2))} {
-				b := Batch{Bytes: withPayload(good, magic, codec, payload), Version: version}
+				b := Validate{Bytes: withPayload(good, magic, codec, payload), Version: version}
 				if _, code, why := b.Judge(&coder, &topic, 5); (code == 0) != (name == "valid") {
 					t.Errorf("format %d, %s, %s: code %d %s", magic, codec, name, code, why)
 				}

@@ -1,10 +1,10 @@
-// Package login is how Kafka's clients say who they are: the exchange of tokens that
+// Package sasl is how Kafka's clients say who they are: the exchange of tokens that
 // SASL's mechanisms PLAIN and SCRAM consist of, over the users of package gate, and
 // the requests by which tools change what users log in with.
 //
 // An Exchange is fed the client's tokens and gives the answers. What it refuses it
 // refuses in words that do not tell whether there is such a user.
-package login
+package sasl
 
 import (
 	"crypto/tls"
@@ -16,13 +16,13 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/gate"
+	"trine/internal/front/auth"
 )
 
 const plain = "PLAIN"
 
 // Mechanisms are those that a client may choose from.
-var Mechanisms = append([]string{plain}, gate.Mechanisms...)
+var Mechanisms = append([]string{plain}, auth.Mechanisms...)
 
 // TokenBytesMax bounds what a client may send before it has logged in.
 const TokenBytesMax = 64 << 10
@@ -36,10 +36,10 @@ func (r Refusal) Error() string { return string(r) }
 type Exchange struct {
 	Mechanism string
 
-	gate  *gate.Gate
+	gate  *auth.Gate
 	info  front.Info
-	scram *gate.Conversation
-	who   gate.Principal
+	scram *auth.Conversation
+	who   auth.Principal
 	done  bool
 	named string // whom a password was for
 	why   error  // it was refused, which the client is not told
@@ -54,7 +54,7 @@ func (e *Exchange) Tried() (user string, why error) {
 }
 
 // Begin begins a login by one of Mechanisms.
-func Begin(g *gate.Gate, mechanism string, i front.Info) (*Exchange, error) {
+func Begin(g *auth.Gate, mechanism string, i front.Info) (*Exchange, error) {
 	e := &Exchange{Mechanism: mechanism, gate: g, info: i}
 	if mechanism == plain {
 		return e, nil
@@ -117,24 +117,24 @@ func (e *Exchange) password(token string) error {
 		return Refusal("Authentication failed: Client requested an authorization id that is " +
 			"different from username")
 	}
-	e.who, e.done = gate.Principal{User: user, Addr: gate.Addr(e.info)}, true
+	e.who, e.done = auth.Principal{User: user, Addr: auth.Addr(e.info)}, true
 	return nil
 }
 
 // Principal gives who it was, once the login is over.
-func (e *Exchange) Principal() (who gate.Principal, over bool) { return e.who, e.done }
+func (e *Exchange) Principal() (who auth.Principal, over bool) { return e.who, e.done }
 
 // Shown gives whom a client's certificate names, by its distinguished name as RFC 2253
 // writes it. Whoever listens has had it verified.
-func Shown(i front.Info) (gate.Principal, bool) {
+func Shown(i front.Info) (auth.Principal, bool) {
 	var s *tls.ConnectionState
 	if s = i.TLS; s == nil || len(s.VerifiedChains) == 0 || len(s.VerifiedChains[0]) == 0 {
-		return gate.Principal{}, false
+		return auth.Principal{}, false
 	}
 	var names pkix.RDNSequence
 	rest, err := asn1.Unmarshal(s.VerifiedChains[0][0].RawSubject, &names)
 	if err != nil || len(rest) > 0 || len(names) == 0 {
-		return gate.Principal{}, false
+		return auth.Principal{}, false
 	}
-	return gate.Principal{User: names.String(), Addr: gate.Addr(i), Shown: true}, true
+	return auth.Principal{User: names.String(), Addr: auth.Addr(i), Shown: true}, true
 }

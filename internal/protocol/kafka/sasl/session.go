@@ -1,4 +1,4 @@
-package login
+package sasl
 
 import (
 	"errors"
@@ -8,7 +8,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/gate"
+	"trine/internal/front/auth"
 )
 
 // The requests by which one logs in.
@@ -21,9 +21,9 @@ const (
 // Session is whom a connection speaks for. Who needs no name is anonymous until it logs
 // in; others can do nothing before.
 type Session struct {
-	Who gate.Principal
+	Who auth.Principal
 
-	gate     *gate.Gate // nil: everybody may do everything
+	gate     *auth.Gate // nil: everybody may do everything
 	info     front.Info
 	max      core.Time // how long a login is good; 0: for ever
 	by       string    // the mechanism that the client logged in with
@@ -35,8 +35,8 @@ type Session struct {
 }
 
 // NewSession begins with what the connection itself says.
-func NewSession(g *gate.Gate, i front.Info, max core.Time) *Session {
-	s := &Session{Who: gate.Principal{Addr: gate.Addr(i)}, gate: g, info: i, max: max}
+func NewSession(g *auth.Gate, i front.Info, max core.Time) *Session {
+	s := &Session{Who: auth.Principal{Addr: auth.Addr(i)}, gate: g, info: i, max: max}
 	if who, ok := Shown(i); ok && g != nil {
 		s.Who, s.known = who, true
 	}
@@ -44,7 +44,7 @@ func NewSession(g *gate.Gate, i front.Info, max core.Time) *Session {
 }
 
 // Enter lets in who has logged in elsewhere.
-func (s *Session) Enter(who gate.Principal) { s.Who, s.known = who, true }
+func (s *Session) Enter(who auth.Principal) { s.Who, s.known = who, true }
 
 // Admitted says whether the client may send other requests than those of a login.
 func (s *Session) Admitted() bool {

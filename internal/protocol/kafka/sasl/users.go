@@ -1,4 +1,4 @@
-package login
+package sasl
 
 import (
 	"maps"
@@ -8,7 +8,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/gate"
+	"trine/internal/front/auth"
 )
 
 // The error codes that are given here.
@@ -33,14 +33,14 @@ const attemptsMax = 5
 
 // mechanism gives the mechanism of a number of the protocol, "" where there is none.
 func mechanism(n int8) string {
-	if n < 1 || int(n) > len(gate.Mechanisms) {
+	if n < 1 || int(n) > len(auth.Mechanisms) {
 		return ""
 	}
-	return gate.Mechanisms[n-1]
+	return auth.Mechanisms[n-1]
 }
 
 // Describe says by which mechanisms users may log in.
-func Describe(g *gate.Gate, q *kmsg.DescribeUserSCRAMCredentialsRequest) kmsg.Response {
+func Describe(g *auth.Gate, q *kmsg.DescribeUserSCRAMCredentialsRequest) kmsg.Response {
 	a := q.ResponseKind().(*kmsg.DescribeUserSCRAMCredentialsResponse)
 	s, times := g.Snapshot(), map[string]int{}
 	for _, u := range q.Users {
@@ -70,9 +70,9 @@ func Describe(g *gate.Gate, q *kmsg.DescribeUserSCRAMCredentialsRequest) kmsg.Re
 	return a
 }
 
-func credentials(s *gate.Snapshot,
+func credentials(s *auth.Snapshot,
 	user string) (all []kmsg.DescribeUserSCRAMCredentialsResponseResultCredentialInfo) {
-	for i, m := range gate.Mechanisms {
+	for i, m := range auth.Mechanisms {
 		if n := s.Iterations(user, m); n > 0 {
 			c := kmsg.NewDescribeUserSCRAMCredentialsResponseResultCredentialInfo()
 			c.Mechanism, c.Iterations = int8(i+1), int32(n)
@@ -85,7 +85,7 @@ func credentials(s *gate.Snapshot,
 // wish is what one user is to log in with.
 type wish struct {
 	user string
-	cs   []gate.Credential
+	cs   []auth.Credential
 	code int16
 	why  string
 }
@@ -98,7 +98,7 @@ func (w *wish) refuse(code int16, why string) {
 
 // take adds one credential to what is wished, or refuses all of it.
 func (w *wish) take(n int8, iterations int32, salt, salted []byte) {
-	c := gate.Credential{Mechanism: mechanism(n), Iterations: int(iterations), Salt: salt, Salted: salted}
+	c := auth.Credential{Mechanism: mechanism(n), Iterations: int(iterations), Salt: salt, Salted: salted}
 	switch {
 	case w.user == "":
 		w.refuse(codeUnacceptable, "Username must not be empty")
@@ -108,7 +108,7 @@ func (w *wish) take(n int8, iterations int32, salt, salted []byte) {
 		w.refuse(codeUnacceptable, "Too few iterations")
 	case salted != nil && iterations > iterationsMax:
 		w.refuse(codeUnacceptable, "Too many iterations")
-	case slices.ContainsFunc(w.cs, func(o gate.Credential) bool { return o.Mechanism == c.Mechanism }):
+	case slices.ContainsFunc(w.cs, func(o auth.Credential) bool { return o.Mechanism == c.Mechanism }):
 		w.refuse(codeDuplicate, "A user credential cannot be altered twice in the same request")
 	}
 	w.cs = append(w.cs, c)
@@ -116,7 +116,7 @@ func (w *wish) take(n int8, iterations int32, salt, salted []byte) {
 
 // Alter sets and takes away what users log in with, each user by itself. answer is
 // called at once or by the node's loop.
-func Alter(g *gate.Gate, c front.Cluster, q *kmsg.AlterUserSCRAMCredentialsRequest,
+func Alter(g *auth.Gate, c front.Cluster, q *kmsg.AlterUserSCRAMCredentialsRequest,
 	answer func(kmsg.Response)) {
 	a := q.ResponseKind().(*kmsg.AlterUserSCRAMCredentialsResponse)
 	wishes := map[string]*wish{}
@@ -152,7 +152,7 @@ func Alter(g *gate.Gate, c front.Cluster, q *kmsg.AlterUserSCRAMCredentialsReque
 
 // order is the wishes of one request, on their way one after the other.
 type order struct {
-	gate     *gate.Gate
+	gate     *auth.Gate
 	cluster  front.Cluster
 	wishes   []*wish
 	at       int

@@ -1,6 +1,4 @@
-// Package brokers keeps what brokers are told while they run: a document for all of them, and
-// one for each that was told more. Topics take from it what they were not told themselves.
-package brokers
+package settings
 
 import (
 	"encoding/json"
@@ -13,22 +11,24 @@ import (
 	"sync/atomic"
 
 	"trine/internal/core"
-	"trine/internal/front/kafka/settings"
 )
+
+// This file keeps what brokers are told while they run: a document for all of them, and
+// one for each that was told more. Topics take from it what they were not told themselves.
 
 // Prefix is where the documents stand in the catalog; behind it follows a broker's id, or all.
 const (
-	Prefix = "kafka/broker/"
-	all    = "all"
+	BrokerPrefix = "kafka/broker/"
+	all          = "all"
 )
 
 // document is the form of what brokers are told.
-type document struct {
+type brokerDocument struct {
 	Version  int               `json:"version"`
 	Settings map[string]string `json:"settings"`
 }
 
-const version = 1
+const brokerVersion = 1
 
 // told is what one broker, or all, were told.
 type told struct {
@@ -37,48 +37,48 @@ type told struct {
 }
 
 // Book is what one node knows of it. It may be used from any goroutine.
-type Book struct {
+type BrokerStore struct {
 	self core.NodeID
 	log  *slog.Logger
-	now  atomic.Pointer[settings.Broker] // this node's
+	now  atomic.Pointer[Broker] // this node's
 	mu   sync.Mutex
 	told map[string]told // by id
 }
 
 // New begins with how the node was started.
-func New(self core.NodeID, started map[string]string, log *slog.Logger) *Book {
+func NewBrokerStore(self core.NodeID, started map[string]string, log *slog.Logger) *BrokerStore {
 	id := strconv.Itoa(int(self))
 	started["broker.id"], started["node.id"] = id, id
-	maps.DeleteFunc(started, settings.Unsaid)
-	b := &Book{self: self, log: log, told: map[string]told{}}
-	now, err := settings.NewBroker(nil, nil, started)
+	maps.DeleteFunc(started, Unsaid)
+	b := &BrokerStore{self: self, log: log, told: map[string]told{}}
+	now, err := NewBroker(nil, nil, started)
 	core.Assert(err == nil, "a node is started with what it may be: %v", err)
 	b.now.Store(now)
 	return b
 }
 
 // Now gives this node's settings.
-func (b *Book) Now() *settings.Broker { return b.now.Load() }
+func (b *BrokerStore) Now() *Broker { return b.now.Load() }
 
 // Take takes in what brokers are told from now on, and says whether topics are concerned.
-func (b *Book) Take(ds []core.Document) (topics bool) {
+func (b *BrokerStore) Take(ds []core.Document) (topics bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, d := range ds {
-		id := strings.TrimPrefix(d.Key, Prefix)
+		id := strings.TrimPrefix(d.Key, BrokerPrefix)
 		if d.Value == nil {
 			delete(b.told, id)
 			continue
 		}
-		var doc document
-		if err := json.Unmarshal(d.Value, &doc); err != nil || doc.Version != version {
+		var doc brokerDocument
+		if err := json.Unmarshal(d.Value, &doc); err != nil || doc.Version != brokerVersion {
 			b.log.Error("brokers' settings cannot be read", "key", d.Key, "version", doc.Version, "err", err)
 			continue
 		}
 		b.told[id] = told{doc.Settings, d.Revision}
 	}
 	before := b.now.Load()
-	now, err := settings.NewBroker(b.told[strconv.Itoa(int(b.self))].settings, b.told[all].settings,
+	now, err := NewBroker(b.told[strconv.Itoa(int(b.self))].settings, b.told[all].settings,
 		before.Started)
 	if err != nil {
 		b.log.Error("brokers keep the settings they had", "err", err)
@@ -90,8 +90,8 @@ func (b *Book) Take(ds []core.Document) (topics bool) {
 
 // Plan gives the change that tells a broker, or with "" all of them, other settings. with is
 // what topics take then, nil where that stays.
-func (b *Book) Plan(id string, edit func(map[string]string) (map[string]string, error),
-) (cs []core.Change, with *settings.Broker, err error) {
+func (b *BrokerStore) Plan(id string, edit func(map[string]string) (map[string]string, error),
+) (cs []core.Change, with *Broker, err error) {
 	if id == "" {
 		id = all
 	} else if err := b.Check("Node", id, ""); err != nil {
@@ -102,34 +102,34 @@ func (b *Book) Plan(id string, edit func(map[string]string) (map[string]string, 
 	b.mu.Unlock()
 	next, err := edit(maps.Clone(old.settings))
 	if err == nil {
-		err = settings.CheckBroker(next, id != all)
+		err = CheckBroker(next, id != all)
 	}
 	if err != nil || len(next) == 0 && old.revision == 0 {
 		return nil, nil, err
 	}
-	change := core.Change{Key: Prefix + id, Expect: old.revision}
+	change := core.Change{Key: BrokerPrefix + id, Expect: old.revision}
 	if old.revision == 0 {
 		change.Expect = core.NoRevision
 	}
 	if len(next) > 0 {
-		change.Value, err = json.Marshal(document{version, next})
+		change.Value, err = json.Marshal(brokerDocument{brokerVersion, next})
 		core.Assert(err == nil, "a broker's document can be written: %v", err)
 	}
 	if id == all {
 		now := b.now.Load()
-		with, err = settings.NewBroker(now.Own, next, now.Started)
+		with, err = NewBroker(now.Own, next, now.Started)
 	}
 	return []core.Change{change}, with, err
 }
 
 // Check refuses what is not this node's id: what another was started with, only it knows.
-func (b *Book) Check(what, name, or string) error {
+func (b *BrokerStore) Check(what, name, or string) error {
 	id, err := strconv.ParseInt(name, 10, 32)
 	switch {
 	case err != nil:
-		return settings.BadRequest(fmt.Sprintf("%s id must be an integer, but it is: %s", what, name))
+		return BadRequest(fmt.Sprintf("%s id must be an integer, but it is: %s", what, name))
 	case core.NodeID(id) != b.self:
-		return settings.BadRequest(fmt.Sprintf("Unexpected broker id, expected %d%s, but received %s", b.self, or,
+		return BadRequest(fmt.Sprintf("Unexpected broker id, expected %d%s, but received %s", b.self, or,
 			name))
 	}
 	return nil

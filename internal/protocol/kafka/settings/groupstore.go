@@ -1,5 +1,4 @@
-// Package groupbook keeps what groups are told: a document for each that was told anything.
-package groupbook
+package settings
 
 import (
 	"encoding/json"
@@ -10,11 +9,12 @@ import (
 	"sync"
 
 	"trine/internal/core"
-	"trine/internal/front/kafka/settings"
 )
 
+// This file keeps what groups are told: a document for each that was told anything.
+
 // Prefix is where the documents stand in the catalog; behind it follows a group's name.
-const Prefix = "kafka/group-settings/"
+const GroupPrefix = "kafka/group-settings/"
 
 const version = 1
 
@@ -26,20 +26,20 @@ type document struct {
 }
 
 // Book is what one node knows of it. The zero Book is ready, for any goroutine.
-type Book struct {
+type GroupStore struct {
 	mu   sync.Mutex
 	told map[string]document
 }
 
 // Take takes in changes of documents below Prefix; the errors say what cannot be read.
-func (b *Book) Take(ds []core.Document) (errs []error) {
+func (b *GroupStore) Take(ds []core.Document) (errs []error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.told == nil {
 		b.told = map[string]document{}
 	}
 	for _, d := range ds {
-		group := strings.TrimPrefix(d.Key, Prefix)
+		group := strings.TrimPrefix(d.Key, GroupPrefix)
 		delete(b.told, group)
 		if d.Value == nil {
 			continue
@@ -56,36 +56,36 @@ func (b *Book) Take(ds []core.Document) (errs []error) {
 }
 
 // Told gives what a group was told; it is not to be changed.
-func (b *Book) Told(group string) map[string]string {
+func (b *GroupStore) Told(group string) map[string]string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.told[group].Settings
 }
 
 // Names gives the groups that were told anything, in order.
-func (b *Book) Names() []string {
+func (b *GroupStore) Names() []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return slices.Sorted(maps.Keys(b.told))
 }
 
 // Plan gives the change that tells a group other settings, where the node was started as started says.
-func (b *Book) Plan(group string, edit func(map[string]string) (map[string]string, error),
+func (b *GroupStore) Plan(group string, edit func(map[string]string) (map[string]string, error),
 	started map[string]string) ([]core.Change, error) {
 	if group == "" {
-		return nil, settings.BadRequest("Default group resources are not allowed.")
+		return nil, BadRequest("Default group resources are not allowed.")
 	}
 	b.mu.Lock()
 	old := b.told[group]
 	b.mu.Unlock()
 	next, err := edit(maps.Clone(old.Settings))
 	if err == nil {
-		err = settings.CheckGroup(next, started)
+		err = CheckGroup(next, started)
 	}
 	if err != nil || len(next) == 0 && old.revision == 0 {
 		return nil, err
 	}
-	change := core.Change{Key: Prefix + group, Expect: old.revision}
+	change := core.Change{Key: GroupPrefix + group, Expect: old.revision}
 	if old.revision == 0 {
 		change.Expect = core.NoRevision
 	}

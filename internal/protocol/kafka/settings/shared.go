@@ -3,15 +3,15 @@ package settings
 import (
 	"strconv"
 
-	"trine/internal/front/share"
+	"trine/internal/front/interop/sharing"
 )
 
 // SharedID gives the id of a topic that another protocol shares: the same on every node, another
 // for another log.
-func SharedID(v *share.View) [16]byte { return share.TopicID(v.Name, v.Logs[0].ID) }
+func SharedID(v *sharing.View) [16]byte { return sharing.TopicID(v.Name, v.Logs[0].ID) }
 
 // Shared gives what would be written in Kafka for a topic to be kept as its owner keeps it.
-func Shared(v *share.View) map[string]string {
+func Shared(v *sharing.View) map[string]string {
 	limit := func(n int64) string {
 		if n <= 0 {
 			n = -1

@@ -7,9 +7,9 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/kafka"
-	"trine/internal/front/kafka/manage"
-	"trine/internal/front/service"
+	"trine/internal/protocol"
+	"trine/internal/protocol/kafka"
+	"trine/internal/protocol/kafka/httpapi"
 )
 
 // The names that the listeners of --kafka and --kafka-tls have, and the end of those of others with TLS.
@@ -29,7 +29,7 @@ type kafkaDoor struct {
 func (d *kafkaDoor) secured() bool { return strings.HasSuffix(d.name, ssl) }
 
 // Check refuses what cannot work.
-func (c *Settings) Check(n *service.Node) error {
+func (c *Settings) Check(n *protocol.Node) error {
 	if copies := c.Copies; copies < 1 || copies > 7 || c.MinInSync < 1 || c.MinInSync > copies {
 		return fmt.Errorf("kafka copies %d, min-in-sync %d: copies are 1 to 7, and no fewer than must "+
 			"be in sync", copies, c.MinInSync)
@@ -45,8 +45,8 @@ func (c *Settings) Check(n *service.Node) error {
 }
 
 // Listeners are those with flags of their own, and those of --kafka-listeners.
-func (c *Settings) Listeners(n *service.Node) []service.Listener {
-	all := []service.Listener{{Flag: "kafka", At: &c.Listen, Title: "Kafka"},
+func (c *Settings) Listeners(n *protocol.Node) []protocol.Listener {
+	all := []protocol.Listener{{Flag: "kafka", At: &c.Listen, Title: "Kafka"},
 		{Flag: "kafka-tls", At: &c.ListenTLS, Secured: true}}
 	doors, _ := c.doors(n) // checked before anything listens
 	for i := range doors {
@@ -57,20 +57,22 @@ func (c *Settings) Listeners(n *service.Node) []service.Listener {
 		case kafka.NameTLS:
 			all[1].Key, all[1].Told = d.key, d.told
 		default:
-			all = append(all, service.Listener{Flag: "kafka-listeners", At: &d.at, Key: d.key, Told: d.told, Secured: d.secured()})
+			all = append(all, protocol.Listener{Flag: "kafka-listeners", At: &d.at, Key: d.key, Told: d.told, Secured: d.secured()})
 		}
 	}
 	return all
 }
 
 // Off turns all listeners off.
-func (c *Settings) Off() { c.Listen, c.ListenTLS, c.More, c.Told = service.Off, service.Off, nil, nil }
+func (c *Settings) Off() {
+	c.Listen, c.ListenTLS, c.More, c.Told = protocol.Off, protocol.Off, nil, nil
+}
 
 // doors returns all listeners for Kafka's clients.
-func (c *Settings) doors(n *service.Node) (all []kafkaDoor, err error) {
+func (c *Settings) doors(n *protocol.Node) (all []kafkaDoor, err error) {
 	for _, d := range []kafkaDoor{{name: plaintext, key: kafka.Name, at: c.Listen},
 		{name: ssl, key: kafka.NameTLS, at: c.ListenTLS}} {
-		if d.at != service.Off {
+		if d.at != protocol.Off {
 			all = append(all, d)
 		}
 	}
@@ -119,7 +121,7 @@ func namedAddress(flag, text string) (name, at string, err error) {
 
 // names gives the listeners for Kafka clients as a broker of Kafka names them, and with the
 // addresses that clients are told; these are "" where they are told the one that they came to.
-func (c *Settings) names(n *service.Node) (listeners, advertised string) {
+func (c *Settings) names(n *protocol.Node) (listeners, advertised string) {
 	all, _ := c.doors(n) // checked when the node started
 	at, told := make([]string, len(all)), make([]string, len(all))
 	as := n.Advertise != "" || len(c.Told) > 0
@@ -133,7 +135,7 @@ func (c *Settings) names(n *service.Node) (listeners, advertised string) {
 }
 
 // Serve opens Kafka's listeners.
-func (c *Settings) Serve(h *service.Host) error {
+func (c *Settings) Serve(h *protocol.Host) error {
 	listeners, advertised := c.names(&h.Node)
 	if listeners == "" {
 		return nil
@@ -151,7 +153,7 @@ func (c *Settings) Serve(h *service.Host) error {
 	h.Closing(k.Close)
 	h.HTTP.Tell(k)
 	h.HTTP.Expose("/metrics/kafka", k.Exporter(h.HTTP.Survey))
-	h.HTTP.Handle(manage.Path, &manage.Server{Front: k, Gate: h.Gate, Cluster: h.Core.Cluster()})
+	h.HTTP.Handle(httpapi.Path, &httpapi.Server{Front: k, Gate: h.Gate, Cluster: h.Core.Cluster()})
 	all, err := c.doors(&h.Node)
 	if err != nil {
 		return err

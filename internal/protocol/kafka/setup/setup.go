@@ -10,18 +10,18 @@ import (
 	"github.com/spf13/pflag"
 
 	"trine/internal/core"
-	"trine/internal/front/kafka/group"
-	"trine/internal/front/kafka/idiom"
-	"trine/internal/front/kafka/settings"
-	"trine/internal/front/kafka/txn"
-	"trine/internal/front/service"
+	"trine/internal/protocol"
+	"trine/internal/protocol/kafka/group"
+	"trine/internal/protocol/kafka/interop"
+	"trine/internal/protocol/kafka/settings"
+	"trine/internal/protocol/kafka/txn"
 )
 
 const port = 9092
 
 // Protocol is Kafka's.
-var Protocol = service.Protocol{Idiom: &idiom.Kafka, Settings: func(at func(port int) string) service.Settings {
-	return &Settings{Listen: at(port), ListenTLS: service.Off, Copies: 1, MinInSync: 1, Partitions: 1, AutoCreate: true}
+var Protocol = protocol.Protocol{Idiom: &interop.Kafka, Settings: func(at func(port int) string) protocol.Settings {
+	return &Settings{Listen: at(port), ListenTLS: protocol.Off, Copies: 1, MinInSync: 1, Partitions: 1, AutoCreate: true}
 }}
 
 // Settings are those of Kafka's front end.
@@ -37,8 +37,8 @@ type Settings struct {
 	More []string `toml:"listeners"`            // more of them: NAME://host:port
 	Told []string `toml:"advertised-listeners"` // what clients are told: NAME://host:port
 
-	NearestCopy bool             `toml:"nearest-copy"` // client.rack is heeded
-	Settings    service.Borrowed `toml:"settings"`     // of a Kafka broker, by their names there
+	NearestCopy bool              `toml:"nearest-copy"` // client.rack is heeded
+	Settings    protocol.Borrowed `toml:"settings"`     // of a Kafka broker, by their names there
 }
 
 // rules is what the settings say of consumer groups, of transactions, of who leads partitions, and of topics
@@ -64,7 +64,7 @@ func (c *Settings) rules() (r rules, err error) {
 		}
 		err := r.groups.Set(name, value)
 		if errors.Is(err, group.ErrUnknownSetting) {
-			return service.UnknownSetting(name, r.names(), "docs/COMPATIBILITY.md#kafka")
+			return protocol.UnknownSetting(name, r.names(), "docs/COMPATIBILITY.md#kafka")
 		}
 		return err
 	})

@@ -3,11 +3,11 @@ package setup
 import (
 	"testing"
 
-	"trine/internal/front/service"
+	"trine/internal/protocol"
 )
 
 func TestSettingsOfAKafkaBrokerReachWhatTheyAreAbout(t *testing.T) {
-	c := Settings{Settings: service.Borrowed{"group.max.size": 8, "transaction.max.timeout.ms": "1000",
+	c := Settings{Settings: protocol.Borrowed{"group.max.size": 8, "transaction.max.timeout.ms": "1000",
 		"auto.leader.rebalance.enable": false}}
 	r, err := c.rules()
 	if err != nil || r.groups.SizeMax != 8 || r.transactions.TimeoutMsMax != 1000 || c.Return() >= 0 {

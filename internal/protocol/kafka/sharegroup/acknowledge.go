@@ -1,9 +1,9 @@
-package sharelead
+package sharegroup
 
 import (
 	"trine/internal/core"
-	"trine/internal/front/kafka/sharegroup/inflight"
-	"trine/internal/front/kafka/sharegroup/store"
+	"trine/internal/protocol/kafka/sharegroup/inflight"
+	"trine/internal/protocol/kafka/sharegroup/store"
 )
 
 // Acknowledge takes in what a member made of records of one partition. done is called once that is stored.

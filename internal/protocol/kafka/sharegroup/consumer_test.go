@@ -1,11 +1,11 @@
-package sharelead
+package sharegroup
 
 import (
 	"fmt"
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/kafka/sharegroup/inflight"
+	"trine/internal/protocol/kafka/sharegroup/inflight"
 )
 
 // consumer is a member that fetches and acknowledges, until its connection ends.

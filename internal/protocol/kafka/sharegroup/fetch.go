@@ -1,12 +1,12 @@
-package sharelead
+package sharegroup
 
 import (
 	"slices"
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/kafka/sharegroup/inflight"
-	"trine/internal/front/kafka/sharegroup/store"
+	"trine/internal/protocol/kafka/sharegroup/inflight"
+	"trine/internal/protocol/kafka/sharegroup/store"
 )
 
 // watchWait is how long a read waits for new records before it is repeated.

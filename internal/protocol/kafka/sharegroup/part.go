@@ -1,12 +1,12 @@
-package sharelead
+package sharegroup
 
 import (
 	"math"
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/front/kafka/sharegroup/inflight"
-	"trine/internal/front/kafka/sharegroup/store"
+	"trine/internal/protocol/kafka/sharegroup/inflight"
+	"trine/internal/protocol/kafka/sharegroup/store"
 )
 
 // part is one partition as one group reads it.

@@ -1,4 +1,4 @@
-package sharelead
+package sharegroup
 
 import (
 	"cmp"

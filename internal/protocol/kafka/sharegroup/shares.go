@@ -1,4 +1,4 @@
-// Package sharelead serves members of share groups from the partitions that this node leads.
+// Package sharegroup serves members of share groups from the partitions that this node leads.
 //
 // For each partition and group it keeps who has which record (package inflight), and has that stored by whoever
 // keeps the group's state (package store) before a member is told that an acknowledgement counts:
@@ -7,7 +7,7 @@
 //
 // A partition is opened by the first fetch, which fences who led it before, and forgotten when the group's last
 // session here has ended.
-package sharelead
+package sharegroup
 
 import (
 	"log/slog"
@@ -15,8 +15,8 @@ import (
 	"sync"
 
 	"trine/internal/core"
-	"trine/internal/front/kafka/sharegroup/inflight"
-	"trine/internal/front/kafka/sharegroup/store"
+	"trine/internal/protocol/kafka/sharegroup/inflight"
+	"trine/internal/protocol/kafka/sharegroup/store"
 )
 
 // Code is an error code of Kafka's protocol.

@@ -1,4 +1,4 @@
-package sharelead
+package sharegroup
 
 import (
 	"cmp"
@@ -10,9 +10,9 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/kafka/sharegroup/inflight"
-	"trine/internal/front/kafka/sharegroup/store"
-	"trine/internal/machine"
+	"trine/internal/front/statemachine"
+	"trine/internal/protocol/kafka/sharegroup/inflight"
+	"trine/internal/protocol/kafka/sharegroup/store"
 )
 
 const lockTime = 30 * core.Second
@@ -113,14 +113,14 @@ func (w *world) stream() *core.Stream {
 
 // tell has the store decide, and its write committed at once.
 func (w *world) tell(q *store.Question) store.Answer {
-	var out machine.Effects
+	var out statemachine.Effects
 	if q.Op == store.Write && (w.planted == "late writes count" || w.planted == "nobody is fenced") {
 		has := w.tell(&store.Question{Op: store.Read, Key: q.Key})
 		if q.Version = has.Version + 1; w.planted == "nobody is fenced" {
 			q.Leader = has.Leader
 		}
 	}
-	w.store.Step(core.Now{Wall: 1}, &machine.Event{ID: 1, What: q}, &out)
+	w.store.Step(core.Now{Wall: 1}, &statemachine.Event{ID: 1, What: q}, &out)
 	for _, x := range out.Writes {
 		if w.planted != "forgetful store" || w.random.IntN(10) > 0 {
 			for i := range x.Records {

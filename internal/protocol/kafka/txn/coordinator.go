@@ -6,7 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/machine"
+	"trine/internal/front/statemachine"
 )
 
 const (
@@ -24,7 +24,7 @@ type Coordinator struct {
 	ids map[string]*transaction
 }
 
-var _ machine.Machine = (*Coordinator)(nil)
+var _ statemachine.Machine = (*Coordinator)(nil)
 
 // transaction is an id's status, and what follows from it and is under way.
 type transaction struct {
@@ -51,8 +51,8 @@ func New(cfg Config) *Coordinator {
 }
 
 // About is the event of a request about a transactional id.
-func About(id string, what any) machine.Event {
-	e := machine.Event{Key: id, What: what}
+func About(id string, what any) statemachine.Event {
+	e := statemachine.Event{Key: id, What: what}
 	switch what.(type) {
 	case *Verify, *Describe, *List:
 		e.Early = true // they need not see what is being written
@@ -86,10 +86,10 @@ func (c *Coordinator) Apply(b *record.Header, _ core.Offset, r *core.Record) {
 }
 
 // End is not called: no producer's transaction has records here.
-func (c *Coordinator) End(machine.Ending) {}
+func (c *Coordinator) End(statemachine.Ending) {}
 
 // Lead writes all markers again that may be missing, and begins the timers.
-func (c *Coordinator) Lead(now core.Now, out *machine.Effects) {
+func (c *Coordinator) Lead(now core.Now, out *statemachine.Effects) {
 	for _, id := range slices.Sorted(maps.Keys(c.ids)) {
 		c.ids[id].loaded = true
 		c.settle(now, id, out)
@@ -104,7 +104,7 @@ func (c *Coordinator) Resign() {
 }
 
 // Step decides about a request, or what time has brought.
-func (c *Coordinator) Step(now core.Now, e *machine.Event, out *machine.Effects) {
+func (c *Coordinator) Step(now core.Now, e *statemachine.Event, out *statemachine.Effects) {
 	switch q := e.What.(type) {
 	case nil:
 		c.due(now, e.Key, out)
@@ -131,7 +131,7 @@ func (c *Coordinator) status(id string) *status {
 }
 
 // decide answers a request that may change an id's status. drawn is a new producer id, if there is one.
-func (c *Coordinator) decide(now core.Now, e machine.Event, drawn int64, out *machine.Effects) {
+func (c *Coordinator) decide(now core.Now, e statemachine.Event, drawn int64, out *statemachine.Effects) {
 	s := c.status(e.Key)
 	var ch change
 	switch q := e.What.(type) {
@@ -158,13 +158,13 @@ func (c *Coordinator) decide(now core.Now, e machine.Event, drawn int64, out *ma
 			c.settle(now, e.Key, out)
 			return
 		case !ch.write && len(t.postponed) > 0:
-			c.write(now, e.Key, nil, []machine.Reply{{ID: e.ID, What: coded(errNone)}}, out)
+			c.write(now, e.Key, nil, []statemachine.Reply{{ID: e.ID, What: coded(errNone)}}, out)
 			return
 		}
 	}
 	switch a := (Answer{Code: ch.code, Producer: ch.producer, Epoch: ch.epoch}); {
 	case ch.draw:
-		c.draw(e.Key, out, func(now core.Now, id int64, out *machine.Effects) {
+		c.draw(e.Key, out, func(now core.Now, id int64, out *statemachine.Effects) {
 			if id < 0 {
 				out.Reply(e.ID, coded(errLoading))
 				return
@@ -172,15 +172,15 @@ func (c *Coordinator) decide(now core.Now, e machine.Event, drawn int64, out *ma
 			c.decide(now, e, id, out)
 		})
 	case ch.write:
-		c.write(now, e.Key, []status{ch.to}, []machine.Reply{{ID: e.ID, What: a}}, out)
+		c.write(now, e.Key, []status{ch.to}, []statemachine.Reply{{ID: e.ID, What: a}}, out)
 	default:
 		out.Reply(e.ID, a)
 	}
 }
 
-func (c *Coordinator) draw(key string, out *machine.Effects,
-	then func(now core.Now, id int64, out *machine.Effects)) {
-	out.Ask(machine.Ask{Key: key, What: Draw{}, Then: func(now core.Now, answer any, out *machine.Effects) {
+func (c *Coordinator) draw(key string, out *statemachine.Effects,
+	then func(now core.Now, id int64, out *statemachine.Effects)) {
+	out.Ask(statemachine.Ask{Key: key, What: Draw{}, Then: func(now core.Now, answer any, out *statemachine.Effects) {
 		id, ok := answer.(int64)
 		if !ok {
 			id = noProducer
@@ -190,8 +190,8 @@ func (c *Coordinator) draw(key string, out *machine.Effects,
 }
 
 // write appends an id's postponed records and what it comes to, step by step, and answers once that is committed.
-func (c *Coordinator) write(now core.Now, id string, to []status, replies []machine.Reply,
-	out *machine.Effects) {
+func (c *Coordinator) write(now core.Now, id string, to []status, replies []statemachine.Reply,
+	out *statemachine.Effects) {
 	if t := c.ids[id]; t != nil {
 		to = slices.Concat(t.postponed, to)
 	}
@@ -205,9 +205,9 @@ func (c *Coordinator) write(now core.Now, id string, to []status, replies []mach
 	c.put(id, rs, replies, out)
 }
 
-func (c *Coordinator) put(id string, rs []core.Record, replies []machine.Reply, out *machine.Effects) {
-	out.Write(machine.Write{Key: id, Records: rs, Replies: replies,
-		Then: func(now core.Now, err error, out *machine.Effects) {
+func (c *Coordinator) put(id string, rs []core.Record, replies []statemachine.Reply, out *statemachine.Effects) {
+	out.Write(statemachine.Write{Key: id, Records: rs, Replies: replies,
+		Then: func(now core.Now, err error, out *statemachine.Effects) {
 			if t := c.ids[id]; t != nil && err != nil {
 				t.later(now)
 			}
@@ -216,7 +216,7 @@ func (c *Coordinator) put(id string, rs []core.Record, replies []machine.Reply, 
 }
 
 // settle does what an id's status asks for: markers, the end of a transaction that has them all, a timer.
-func (c *Coordinator) settle(now core.Now, id string, out *machine.Effects) {
+func (c *Coordinator) settle(now core.Now, id string, out *statemachine.Effects) {
 	t := c.ids[id]
 	if t == nil {
 		out.Wake(id, 0)
@@ -266,7 +266,7 @@ func (t *transaction) later(now core.Now) {
 }
 
 // due does what time has brought.
-func (c *Coordinator) due(now core.Now, id string, out *machine.Effects) {
+func (c *Coordinator) due(now core.Now, id string, out *statemachine.Effects) {
 	t := c.ids[id]
 	if t == nil {
 		return
@@ -289,7 +289,7 @@ func (c *Coordinator) due(now core.Now, id string, out *machine.Effects) {
 }
 
 // abort ends a transaction that took too long.
-func (c *Coordinator) abort(now core.Now, id string, drawn int64, out *machine.Effects) {
+func (c *Coordinator) abort(now core.Now, id string, drawn int64, out *statemachine.Effects) {
 	t := c.ids[id]
 	if t == nil || t.state != Ongoing || t.started+core.Stamp(t.timeoutMs) > now.Wall {
 		return // it has ended while a producer id was drawn
@@ -300,7 +300,7 @@ func (c *Coordinator) abort(now core.Now, id string, drawn int64, out *machine.E
 		c.write(now, id, []status{ch.to}, nil, out)
 		return
 	}
-	c.draw(id, out, func(now core.Now, drawn int64, out *machine.Effects) {
+	c.draw(id, out, func(now core.Now, drawn int64, out *statemachine.Effects) {
 		if drawn < 0 {
 			out.Wake(id, now.Mono+againFirst)
 			return

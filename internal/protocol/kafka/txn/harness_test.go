@@ -7,7 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/machine"
+	"trine/internal/front/statemachine"
 )
 
 // bench runs a Coordinator as the Runner does: events of a key wait for its write. Whoever uses it decides when
@@ -16,8 +16,8 @@ type bench struct {
 	c       *Coordinator
 	now     core.Now
 	log     []core.Record
-	writes  []machine.Write
-	asks    []machine.Ask
+	writes  []statemachine.Write
+	asks    []statemachine.Ask
 	wakes   map[string]core.Time
 	waiting []event // for a write
 	answers map[uint64]any
@@ -29,8 +29,8 @@ type bench struct {
 }
 
 type event struct {
-	machine.Event
-	then func(now core.Now, out *machine.Effects)
+	statemachine.Event
+	then func(now core.Now, out *statemachine.Effects)
 }
 
 func newBench(cfg Config) *bench {
@@ -45,13 +45,13 @@ func (b *bench) load(cfg Config) {
 	for i := range b.log {
 		b.c.Apply(&record.Header{}, core.Offset(i), &b.log[i])
 	}
-	var out machine.Effects
+	var out statemachine.Effects
 	b.c.Lead(b.now, &out)
 	b.take(&out)
 }
 
 func (b *bench) busy(key string) bool {
-	return slices.ContainsFunc(b.writes, func(w machine.Write) bool { return w.Key == key })
+	return slices.ContainsFunc(b.writes, func(w statemachine.Write) bool { return w.Key == key })
 }
 
 func (b *bench) post(e event) {
@@ -59,7 +59,7 @@ func (b *bench) post(e event) {
 		b.waiting = append(b.waiting, e)
 		return
 	}
-	var out machine.Effects
+	var out statemachine.Effects
 	if e.then != nil {
 		e.then(b.now, &out)
 	} else {
@@ -68,7 +68,7 @@ func (b *bench) post(e event) {
 	b.take(&out)
 }
 
-func (b *bench) take(out *machine.Effects) {
+func (b *bench) take(out *statemachine.Effects) {
 	b.notes += len(out.Notes)
 	for _, r := range out.Replies {
 		b.reply(r)
@@ -82,7 +82,7 @@ func (b *bench) take(out *machine.Effects) {
 	b.asks = append(b.asks, out.Asks...)
 }
 
-func (b *bench) reply(r machine.Reply) {
+func (b *bench) reply(r statemachine.Reply) {
 	if _, twice := b.answers[r.ID]; twice {
 		panic("answered twice")
 	}
@@ -111,7 +111,7 @@ func (b *bench) wrote(there bool) {
 			b.answers[r.ID] = Answer{Code: 15, Producer: -1, Epoch: -1} // as the host refuses
 		}
 	}
-	var out machine.Effects
+	var out statemachine.Effects
 	w.Then(b.now, err, &out)
 	b.take(&out)
 	waiting := b.waiting
@@ -125,7 +125,7 @@ func (b *bench) wrote(there bool) {
 func (b *bench) answer(what any) {
 	a := b.asks[0]
 	b.asks = b.asks[1:]
-	b.post(event{machine.Event{Key: a.Key}, func(now core.Now, out *machine.Effects) { a.Then(now, what, out) }})
+	b.post(event{statemachine.Event{Key: a.Key}, func(now core.Now, out *statemachine.Effects) { a.Then(now, what, out) }})
 }
 
 // markers ends questions for markers with a code, and draws producer ids. It returns whether there was anything.
@@ -180,7 +180,7 @@ func (b *bench) pass(d core.Time) {
 			return
 		}
 		delete(b.wakes, key)
-		b.post(event{Event: machine.Event{Key: key}})
+		b.post(event{Event: statemachine.Event{Key: key}})
 	}
 }
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/machine"
+	"trine/internal/front/statemachine"
 )
 
 // The codes of WriteTxnMarkers after which a marker is not sent again.
@@ -24,12 +24,12 @@ type ending struct {
 }
 
 // mark asks for the markers that are missing.
-func (c *Coordinator) mark(id string, t *transaction, out *machine.Effects) {
+func (c *Coordinator) mark(id string, t *transaction, out *statemachine.Effects) {
 	t.marking = true
 	asked := t.left
-	out.Ask(machine.Ask{Key: id, What: Markers{Producer: t.producer, Epoch: t.epoch,
+	out.Ask(statemachine.Ask{Key: id, What: Markers{Producer: t.producer, Epoch: t.epoch,
 		Commit: t.state == PrepareCommit, Version: t.version, Partitions: asked},
-		Then: func(now core.Now, answer any, out *machine.Effects) {
+		Then: func(now core.Now, answer any, out *statemachine.Effects) {
 			if t := c.ids[id]; t != nil && t.marking {
 				results, _ := answer.([]Marked)
 				t.marked(now, id, asked, results, out)
@@ -39,7 +39,7 @@ func (c *Coordinator) mark(id string, t *transaction, out *machine.Effects) {
 }
 
 // marked takes in what became of markers.
-func (t *transaction) marked(now core.Now, id string, asked []Partition, results []Marked, out *machine.Effects) {
+func (t *transaction) marked(now core.Now, id string, asked []Partition, results []Marked, out *statemachine.Effects) {
 	t.marking, t.left = false, nil
 	if t.markers == nil {
 		t.markers = make(map[Partition]core.Offset, len(asked))
@@ -76,7 +76,7 @@ func done(code int16) bool {
 }
 
 // complete ends a transaction whose markers are all there, and lets the partitions join that wait for that.
-func (c *Coordinator) complete(now core.Now, id string, t *transaction, out *machine.Effects) {
+func (c *Coordinator) complete(now core.Now, id string, t *transaction, out *statemachine.Effects) {
 	t.postpone(now, t.completed(now.Wall))
 	if len(t.begun) > 0 {
 		found := &Add{Producer: t.producer, Epoch: t.epoch, Version: t.version, Partitions: t.begun}
@@ -94,13 +94,13 @@ func (c *Coordinator) complete(now core.Now, id string, t *transaction, out *mac
 		return
 	}
 	to, changed := *t.current(), false
-	var replies []machine.Reply
+	var replies []statemachine.Reply
 	for _, w := range waiting {
 		ch := to.join(w.q, now.Wall)
 		if ch.write {
 			to, changed = ch.to, true
 		}
-		replies = append(replies, machine.Reply{ID: w.id, What: coded(ch.code)})
+		replies = append(replies, statemachine.Reply{ID: w.id, What: coded(ch.code)})
 	}
 	if changed {
 		c.write(now, id, []status{to}, replies, out)

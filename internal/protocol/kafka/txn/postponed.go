@@ -2,7 +2,7 @@ package txn
 
 import (
 	"trine/internal/core"
-	"trine/internal/machine"
+	"trine/internal/front/statemachine"
 )
 
 // Two records need not be committed before anybody is answered, because the next coordinator learns the same by
@@ -42,7 +42,7 @@ func (s *status) chains() bool { return s.version >= versionBumps && s.next == n
 
 // joinBehind answers an Add without a write if each of its partitions has a marker of this coordinator. That answer
 // does no harm even if this coordinator was replaced.
-func (t *transaction) joinBehind(now core.Now, id uint64, q *Add, out *machine.Effects) bool {
+func (t *transaction) joinBehind(now core.Now, id uint64, q *Add, out *statemachine.Effects) bool {
 	if !q.Behind || q.Version < versionBumps || len(t.postponed) == 0 || !t.chains() {
 		return false
 	}
@@ -60,7 +60,7 @@ func (t *transaction) joinBehind(now core.Now, id uint64, q *Add, out *machine.E
 	if ch.write {
 		t.postpone(now, ch.to)
 	}
-	out.Replies = append(out.Replies, machine.Reply{ID: id, What: Answer{Producer: -1, Epoch: -1, Behind: behind},
+	out.Replies = append(out.Replies, statemachine.Reply{ID: id, What: Answer{Producer: -1, Epoch: -1, Behind: behind},
 		Unproved: true})
 	return true
 }

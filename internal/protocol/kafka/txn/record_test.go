@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/machine"
+	"trine/internal/front/statemachine"
 )
 
 func drawStatus(r *rand.Rand) status {
@@ -173,7 +173,7 @@ func TestToolsSeeWhatIsThere(t *testing.T) {
 	if d := b.answers[b.ask("z", &Describe{})].(Description); d.ID != "" {
 		t.Errorf("%+v", d)
 	}
-	if e := About("a", &Describe{}); !e.Early || !reflect.DeepEqual(e, machine.Event{Key: "a", What: e.What, Early: true}) {
+	if e := About("a", &Describe{}); !e.Early || !reflect.DeepEqual(e, statemachine.Event{Key: "a", What: e.What, Early: true}) {
 		t.Errorf("%+v", e)
 	}
 }

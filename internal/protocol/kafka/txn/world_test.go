@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/machine"
+	"trine/internal/front/statemachine"
 )
 
 const worldPlaces = 3 // partitions that all write to
@@ -197,7 +197,7 @@ func (w *world) deliver() {
 
 func (w *world) coordinator(id string, what any, then func(Answer)) {
 	if q, is := what.(*Add); is && w.replaced != nil && !w.calm && w.rng.IntN(3) == 0 {
-		e, out := About(id, q), &machine.Effects{}
+		e, out := About(id, q), &statemachine.Effects{}
 		e.ID = math.MaxUint64
 		if !w.replaced.busy(id) {
 			w.replaced.c.Step(w.b.now, &e, out)

@@ -4,8 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 
 	"trine/internal/core"
-	"trine/internal/front/kafka/session"
-	"trine/internal/front/kafka/shape"
+	"trine/internal/protocol/kafka/fetchsession"
 )
 
 // The epochs of a fetch session that are none of its requests.
@@ -23,8 +22,8 @@ type Fetch struct {
 	Session  int32
 	Epoch    int32 // of the session
 	Rack     string
-	Parts    []session.Part
-	Gone     []session.Key // they leave the session
+	Parts    []fetchsession.Part
+	Gone     []fetchsession.Key // they leave the session
 }
 
 // Read reads versions 0 to 18. Names alias the body. What names more partitions than
@@ -51,8 +50,8 @@ func (f *Fetch) Read(body []byte, v int16, flexible bool) error {
 	for n := in.Count(); n > 0 && in.Ok(); n-- {
 		key := readKey(&in, v)
 		for k := in.Count(); k > 0 && in.Ok(); k-- {
-			if named++; named > session.RequestMax {
-				return shape.Err
+			if named++; named > fetchsession.RequestMax {
+				return ErrShape
 			}
 			f.Parts = append(f.Parts, readPart(&in, v, key))
 		}
@@ -62,8 +61,8 @@ func (f *Fetch) Read(body []byte, v int16, flexible bool) error {
 		for n := in.Count(); n > 0 && in.Ok(); n-- {
 			key := readKey(&in, v)
 			for k := in.Count(); k > 0 && in.Ok(); k-- {
-				if named++; named > session.RequestMax {
-					return shape.Err
+				if named++; named > fetchsession.RequestMax {
+					return ErrShape
 				}
 				key.Index = in.Int32()
 				f.Gone = append(f.Gone, key)
@@ -78,7 +77,7 @@ func (f *Fetch) Read(body []byte, v int16, flexible bool) error {
 	return in.Complete()
 }
 
-func readKey(in *Reader, v int16) (k session.Key) {
+func readKey(in *Reader, v int16) (k fetchsession.Key) {
 	if v >= 13 {
 		k.ID = in.Uuid()
 	} else {
@@ -87,8 +86,8 @@ func readKey(in *Reader, v int16) (k session.Key) {
 	return k
 }
 
-func readPart(in *Reader, v int16, key session.Key) session.Part {
-	p := session.Part{Key: key, Epoch: -1, LastEpoch: -1}
+func readPart(in *Reader, v int16, key fetchsession.Key) fetchsession.Part {
+	p := fetchsession.Part{Key: key, Epoch: -1, LastEpoch: -1}
 	p.Index = in.Int32()
 	if v >= 9 {
 		p.Epoch = in.Int32()

@@ -1,12 +1,13 @@
-// Package shape says whether a request has the form of its version, before anybody
-// allocates what it claims to hold.
-package shape
+package wire
 
 import (
 	"errors"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 )
+
+// This file says whether a request has the form of its version, before anybody
+// allocates what it claims to hold.
 
 // Requests of flexible versions are walked through before kmsg reads them: kmsg
 // counts tagged fields down by the number that the request gives, four milliards
@@ -91,10 +92,10 @@ var shapes = []shape{
 const itemsMax = 1 << 20
 
 // Err says that a request has another form than its version.
-var Err = errors.New("it has another form than its version")
+var ErrShape = errors.New("it has another form than its version")
 
 // Check walks through a request of a flexible version.
-func Check(key, version int16, body []byte) error {
+func CheckShape(key, version int16, body []byte) error {
 	fields, found := "", false
 	for i := range shapes {
 		if s := &shapes[i]; s.key == key && s.from <= version {
@@ -102,13 +103,13 @@ func Check(key, version int16, body []byte) error {
 		}
 	}
 	if !found {
-		return Err
+		return ErrShape
 	}
 	w := walk{in: kbin.Reader{Src: body}}
 	w.fields(fields)
 	w.tags()
 	if !w.in.Ok() || w.items > itemsMax {
-		return Err
+		return ErrShape
 	}
 	return nil
 }

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/gate"
-	"trine/internal/front/rocket/remoting"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/front/auth"
+	"trine/internal/protocol/rocketmq/remoting"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // access is a user and what he may do in the words of releases before 5: for topics and
@@ -65,13 +65,13 @@ func (p perm) String() string {
 }
 
 // accessOf says what is known of a user as far as it can be said so.
-func accessOf(known *gate.Snapshot, a *gate.Account) access {
+func accessOf(known *auth.Snapshot, a *auth.Account) access {
 	x := access{Key: a.Name, Admin: super(a)}
 	for _, one := range []struct {
-		of    gate.Type
+		of    auth.Type
 		every *string
 		named *[]string
-	}{{gate.Queue, &x.AllTopics, &x.Topics}, {gate.Group, &x.AllGroups, &x.Groups}} {
+	}{{auth.Queue, &x.AllTopics, &x.Topics}, {auth.Group, &x.AllGroups, &x.Groups}} {
 		perms := map[string]perm{}
 		for _, r := range rulesOf(known, a.Name) {
 			if !sayable(&r.Rule, one.of) {
@@ -79,9 +79,9 @@ func accessOf(known *gate.Snapshot, a *gate.Account) access {
 			}
 			name := r.Pattern.Text
 			p := perms[name]
-			if r.Effect == gate.Allow {
-				p.pub = p.pub || len(r.Ops) == 0 || r.Ops[0] == gate.Write
-				p.sub = p.sub || len(r.Ops) == 0 || r.Ops[0] == gate.Read
+			if r.Effect == auth.Allow {
+				p.pub = p.pub || len(r.Ops) == 0 || r.Ops[0] == auth.Write
+				p.sub = p.sub || len(r.Ops) == 0 || r.Ops[0] == auth.Read
 			}
 			perms[name] = p
 		}
@@ -98,35 +98,35 @@ func accessOf(known *gate.Snapshot, a *gate.Account) access {
 }
 
 // sayable says whether a rule is one that access can say.
-func sayable(r *gate.Rule, of gate.Type) bool {
+func sayable(r *auth.Rule, of auth.Type) bool {
 	return len(r.Hosts) == 0 && len(r.Types) == 1 && r.Types[0] == of &&
-		(r.Pattern.Kind == gate.Literal || r.Pattern.Kind == gate.Any) &&
-		(len(r.Ops) == 0 || len(r.Ops) == 1 && (r.Ops[0] == gate.Read || r.Ops[0] == gate.Write))
+		(r.Pattern.Kind == auth.Literal || r.Pattern.Kind == auth.Any) &&
+		(len(r.Ops) == 0 || len(r.Ops) == 1 && (r.Ops[0] == auth.Read || r.Ops[0] == auth.Write))
 }
 
 // rules gives the rules that x is. What a default allows and a named resource does not is
 // denied there.
-func (x *access) rules() (rs []gate.Rule, err error) {
+func (x *access) rules() (rs []auth.Rule, err error) {
 	for _, one := range []struct {
-		of    gate.Type
+		of    auth.Type
 		every string
 		named []string
-	}{{gate.Queue, x.AllTopics, x.Topics}, {gate.Group, x.AllGroups, x.Groups}} {
-		r := gate.Rule{Principals: []string{x.Key}, Types: []gate.Type{one.of},
-			Pattern: gate.Pattern{Kind: gate.Any, Text: all}}
-		add := func(effect gate.Effect, pub, sub bool) {
+	}{{auth.Queue, x.AllTopics, x.Topics}, {auth.Group, x.AllGroups, x.Groups}} {
+		r := auth.Rule{Principals: []string{x.Key}, Types: []auth.Type{one.of},
+			Pattern: auth.Pattern{Kind: auth.Any, Text: all}}
+		add := func(effect auth.Effect, pub, sub bool) {
 			r.Effect = effect
 			if pub {
-				r.Ops = []gate.Op{gate.Write}
+				r.Ops = []auth.Op{auth.Write}
 				rs = append(rs, r)
 			}
 			if sub {
-				r.Ops = []gate.Op{gate.Read}
+				r.Ops = []auth.Op{auth.Read}
 				rs = append(rs, r)
 			}
 		}
 		every, _ := permOf(one.every) // what is none of them is DENY
-		add(gate.Allow, every.pub, every.sub)
+		add(auth.Allow, every.pub, every.sub)
 		for _, s := range one.named {
 			name, text, ok := strings.Cut(s, "=")
 			p, known := permOf(strings.TrimSpace(text))
@@ -134,10 +134,10 @@ func (x *access) rules() (rs []gate.Rule, err error) {
 				return nil, &told{wire.AccessNotUpdated, "Parse resource permission error for " + s + ".\n" +
 					"The expected permissions are 'SUB' or 'PUB' or 'SUB|PUB' or 'PUB|SUB'."}
 			}
-			r.Pattern = gate.Pattern{Kind: gate.Literal, Text: strings.TrimSpace(name)}
-			add(gate.Allow, p.pub, p.sub)
+			r.Pattern = auth.Pattern{Kind: auth.Literal, Text: strings.TrimSpace(name)}
+			add(auth.Allow, p.pub, p.sub)
 			none := p == perm{}
-			add(gate.Deny, !p.pub && (every.pub || none), !p.sub && (every.sub || none))
+			add(auth.Deny, !p.pub && (every.pub || none), !p.sub && (every.sub || none))
 		}
 	}
 	return rs, nil
@@ -163,7 +163,7 @@ func (s *Server) updateAccess(c *remoting.Conn) {
 		}
 	}
 	who := s.sender(c)
-	s.change(c, func(known *gate.Snapshot) ([]core.Change, error) {
+	s.change(c, func(known *auth.Snapshot) ([]core.Change, error) {
 		a, there := known.Account(user)
 		a.Name = user
 		x := accessOf(known, &a)
@@ -182,7 +182,7 @@ func (s *Server) updateAccess(c *remoting.Conn) {
 		var cs, old []core.Change
 		if !there || !known.Knows(user, secret) {
 			i.into(&a)
-			put, err := gate.PutUser(a, secret, rand.Reader)
+			put, err := auth.PutUser(a, secret, rand.Reader)
 			if err != nil {
 				return nil, err
 			}
@@ -195,8 +195,8 @@ func (s *Server) updateAccess(c *remoting.Conn) {
 			cs = append(cs, put)
 		}
 		for _, r := range rulesOf(known, user) {
-			if sayable(&r.Rule, gate.Queue) || sayable(&r.Rule, gate.Group) {
-				old = append(old, gate.RemoveRules(r.ID))
+			if sayable(&r.Rule, auth.Queue) || sayable(&r.Rule, auth.Group) {
+				old = append(old, auth.RemoveRules(r.ID))
 			}
 		}
 		return replace(cs, old, rules), nil
@@ -224,7 +224,7 @@ func (x *access) say(said map[string]*string) {
 // gone already was removed by that.
 func (s *Server) deleteAccess(c *remoting.Conn) {
 	user, who := c.Cmd.Str("accessKey"), s.sender(c)
-	s.change(c, func(known *gate.Snapshot) ([]core.Change, error) {
+	s.change(c, func(known *auth.Snapshot) ([]core.Change, error) {
 		if _, there := known.Account(user); !there {
 			return nil, nil
 		}

@@ -7,14 +7,14 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/gate"
-	"trine/internal/front/rocket/remoting"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/front/auth"
+	"trine/internal/protocol/rocketmq/remoting"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // Options are what a Server needs to know.
 type Options struct {
-	Gate       *gate.Gate                  // nil: everybody may do everything
+	Gate       *auth.Gate                  // nil: everybody may do everything
 	Cluster    string                      // its name towards clients
 	TopicOf    func(physical int64) string // of a message, as this node knows
 	LiteParent func(group string) string   // the topic that it is bound to, or ""
@@ -48,19 +48,19 @@ const (
 
 // Guard is what is kept of a connection. Its Wire's lock guards it.
 type Guard struct {
-	free    *gate.Snapshot // by these rules who gives no name may do what is not kept back
+	free    *auth.Snapshot // by these rules who gives no name may do what is not kept back
 	refused uint64         // the gate's revision when a request was last refused
 	why     string         // that was so
 	asks    bool           // it waits to be judged again
-	who     gate.Principal // of the present request
-	nobody  gate.Principal // who gives no name, while free is set
-	needs   []gate.Need    // memory for those of a request
+	who     auth.Principal // of the present request
+	nobody  auth.Principal // who gives no name, while free is set
+	needs   []auth.Need    // memory for those of a request
 	fields  []wire.Field   // and for its fields
 }
 
 // Known is a Wire whose requests are not signed: another protocol has found out who sends them.
 type Known interface {
-	Principal() (gate.Principal, error)
+	Principal() (auth.Principal, error)
 }
 
 // User gives who sent the last request that was judged; "": he gave no name.
@@ -140,7 +140,7 @@ func (s *Server) judge(g *Guard, c *remoting.Conn) *refusal {
 		d := rules.Decide(who, n)
 		if d.Allowed && c.Cmd.Code == wire.QueryMessage && !rules.Explicit(who, n) {
 			// The answer contains messages, so the right to describe that comes with Pub is not enough.
-			d = rules.Decide(who, gate.Need{Resource: n.Resource, Op: gate.Read})
+			d = rules.Decide(who, auth.Need{Resource: n.Resource, Op: auth.Read})
 		}
 		if !d.Allowed {
 			return &refusal{wire.NoPermission, s.denied(who, n, d), true}
@@ -151,13 +151,13 @@ func (s *Server) judge(g *Guard, c *remoting.Conn) *refusal {
 
 // Later judges who sent the present request once its work has shown the topic that it is
 // about: "" where he may do op with it, else why not.
-func (s *Server) Later(g *Guard) func(topic string, op gate.Op) (why string) {
+func (s *Server) Later(g *Guard) func(topic string, op auth.Op) (why string) {
 	who := g.who
-	return func(topic string, op gate.Op) string { return s.Denial(who, gate.Queue, topic, op) }
+	return func(topic string, op auth.Op) string { return s.Denial(who, auth.Queue, topic, op) }
 }
 
 // Denial returns why a user may perform none of ops on a topic or group, or "" if one is allowed.
-func (s *Server) Denial(who gate.Principal, kind gate.Type, name string, ops ...gate.Op) (why string) {
+func (s *Server) Denial(who auth.Principal, kind auth.Type, name string, ops ...auth.Op) (why string) {
 	if s.o.Gate == nil {
 		return ""
 	}
@@ -178,14 +178,14 @@ func (s *Server) Denial(who gate.Principal, kind gate.Type, name string, ops ...
 // refusedAs says why a user is not let in: whoever does not know the password learns nothing.
 func refusedAs(user string, err error) string {
 	var e *core.Error
-	if errors.As(err, &e) && e.Detail == string(gate.IsDisabled) {
+	if errors.As(err, &e) && e.Detail == string(auth.IsDisabled) {
 		return subjectOf(user) + " is disabled."
 	}
 	return badSignature
 }
 
 // who gives the principal of the present request.
-func (s *Server) who(g *Guard, c *remoting.Conn, user string) (gate.Principal, error) {
+func (s *Server) who(g *Guard, c *remoting.Conn, user string) (auth.Principal, error) {
 	if known, is := c.W.(Known); is {
 		return known.Principal()
 	}
@@ -226,9 +226,9 @@ func (g *Guard) signed(c *wire.Command, without string) [][]byte {
 }
 
 // denied says what may not be, in RocketMQ's words.
-func (s *Server) denied(who gate.Principal, n gate.Need, d gate.Decision) string {
+func (s *Server) denied(who auth.Principal, n auth.Need, d auth.Decision) string {
 	why := "no matched policies."
-	if d.Why == gate.DeniedBy {
+	if d.Why == auth.DeniedBy {
 		why = "the decision is deny."
 	}
 	return subjectOf(who.User) + " has no permission to access " + resourceOf(n.Resource) + " from " +

@@ -4,90 +4,90 @@ import (
 	"encoding/json"
 	"strings"
 
-	"trine/internal/front/gate"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/front/auth"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // need is one thing that a request needs: the resource stands in the field of that name,
 // or is the cluster where there is none.
 type need struct {
 	field string
-	of    gate.Type
-	op    gate.Op
+	of    auth.Type
+	op    auth.Op
 }
 
-func one(field string, of gate.Type, op gate.Op) []need { return []need{{field, of, op}} }
+func one(field string, of auth.Type, op auth.Op) []need { return []need{{field, of, op}} }
 
 // both needs op of a topic and of a consumer group.
-func both(topic, group string, op gate.Op) []need {
-	return []need{{topic, gate.Queue, op}, {group, gate.Group, op}}
+func both(topic, group string, op auth.Op) []need {
+	return []need{{topic, auth.Queue, op}, {group, auth.Group, op}}
 }
 
-func cluster(op gate.Op) []need { return one("", gate.Cluster, op) }
+func cluster(op auth.Op) []need { return one("", auth.Cluster, op) }
 
 // needsOf says what requests need whose fields say it; those of inBody say it there. Whoever
 // has logged in may send what is in anybody. All others are administrators'.
 var needsOf = map[int][]need{
-	recallMessage: one("topic", gate.Queue, gate.Write),
+	recallMessage: one("topic", auth.Queue, auth.Write),
 
-	wire.PullMessage:          both("topic", "consumerGroup", gate.Read),
-	wire.LitePullMessage:      both("topic", "consumerGroup", gate.Read),
-	popMessage:                both("topic", "consumerGroup", gate.Read),
-	ackMessage:                both("topic", "consumerGroup", gate.Read),
-	peekMessage:               both("topic", "consumerGroup", gate.Read),
-	changeInvisible:           both("topic", "consumerGroup", gate.Read),
-	notification:              both("topic", "consumerGroup", gate.Read),
-	pollingInfo:               both("topic", "consumerGroup", gate.Describe),
-	wire.UpdateConsumerOffset: both("topic", "consumerGroup", gate.Read),
-	wire.QueryConsumerOffset:  both("topic", "consumerGroup", gate.Describe),
-	wire.ConsumerList:         one("consumerGroup", gate.Group, gate.Describe),
+	wire.PullMessage:          both("topic", "consumerGroup", auth.Read),
+	wire.LitePullMessage:      both("topic", "consumerGroup", auth.Read),
+	popMessage:                both("topic", "consumerGroup", auth.Read),
+	ackMessage:                both("topic", "consumerGroup", auth.Read),
+	peekMessage:               both("topic", "consumerGroup", auth.Read),
+	changeInvisible:           both("topic", "consumerGroup", auth.Read),
+	notification:              both("topic", "consumerGroup", auth.Read),
+	pollingInfo:               both("topic", "consumerGroup", auth.Describe),
+	wire.UpdateConsumerOffset: both("topic", "consumerGroup", auth.Read),
+	wire.QueryConsumerOffset:  both("topic", "consumerGroup", auth.Describe),
+	wire.ConsumerList:         one("consumerGroup", auth.Group, auth.Describe),
 
-	wire.PopLite:         both("topic", "consumerGroup", gate.Read),
-	wire.AckLite:         both("topic", "consumerGroup", gate.Read),
-	wire.SubscribeLite:   both("topic", "consumerGroup", gate.Read),
-	wire.ParentTopicInfo: one("topic", gate.Queue, gate.Describe),
-	wire.LiteTopicInfo:   one("parentTopic", gate.Queue, gate.Describe),
-	wire.LiteClientInfo:  both("parentTopic", "group", gate.Describe),
+	wire.PopLite:         both("topic", "consumerGroup", auth.Read),
+	wire.AckLite:         both("topic", "consumerGroup", auth.Read),
+	wire.SubscribeLite:   both("topic", "consumerGroup", auth.Read),
+	wire.ParentTopicInfo: one("topic", auth.Queue, auth.Describe),
+	wire.LiteTopicInfo:   one("parentTopic", auth.Queue, auth.Describe),
+	wire.LiteClientInfo:  both("parentTopic", "group", auth.Describe),
 
-	wire.QueryMessage:  one("topic", gate.Queue, gate.Describe),
-	wire.SearchOffset:  one("topic", gate.Queue, gate.Describe),
-	wire.MaxOffset:     one("topic", gate.Queue, gate.Describe),
-	wire.MinOffset:     one("topic", gate.Queue, gate.Describe),
-	wire.EarliestStamp: one("topic", gate.Queue, gate.Describe),
+	wire.QueryMessage:  one("topic", auth.Queue, auth.Describe),
+	wire.SearchOffset:  one("topic", auth.Queue, auth.Describe),
+	wire.MaxOffset:     one("topic", auth.Queue, auth.Describe),
+	wire.MinOffset:     one("topic", auth.Queue, auth.Describe),
+	wire.EarliestStamp: one("topic", auth.Queue, auth.Describe),
 
-	wire.CreateTopic:         one("topic", gate.Queue, gate.Create),
-	wire.DeleteTopic:         one("topic", gate.Queue, gate.Delete),
-	wire.DeleteTopicNameSrv:  one("topic", gate.Queue, gate.Delete),
-	wire.TopicConfig:         one("topic", gate.Queue, gate.Describe),
-	wire.TopicStats:          one("topic", gate.Queue, gate.Describe),
-	wire.TopicConsumeByWho:   one("topic", gate.Queue, gate.Describe),
-	wire.DeleteGroup:         one("groupName", gate.Group, gate.Delete),
-	wire.GroupConfig:         one("group", gate.Group, gate.Describe),
-	wire.TopicsByConsumer:    one("group", gate.Group, gate.Describe),
-	wire.ConsumerConns:       one("consumerGroup", gate.Group, gate.Describe),
-	wire.ConsumerRunningInfo: one("consumerGroup", gate.Group, gate.Describe),
-	wire.ConsumeStats:        both("topic", "consumerGroup", gate.Describe),
-	wire.ConsumeTimeSpan:     both("topic", "group", gate.Describe),
-	wire.ConsumerStatus:      both("topic", "group", gate.Describe),
-	wire.QueryCQ:             both("topic", "consumerGroup", gate.Describe),
-	wire.ResetOffsets:        both("topic", "group", gate.Alter),
-	wire.CloneOffsets:        both("topic", "destGroup", gate.Alter),
+	wire.CreateTopic:         one("topic", auth.Queue, auth.Create),
+	wire.DeleteTopic:         one("topic", auth.Queue, auth.Delete),
+	wire.DeleteTopicNameSrv:  one("topic", auth.Queue, auth.Delete),
+	wire.TopicConfig:         one("topic", auth.Queue, auth.Describe),
+	wire.TopicStats:          one("topic", auth.Queue, auth.Describe),
+	wire.TopicConsumeByWho:   one("topic", auth.Queue, auth.Describe),
+	wire.DeleteGroup:         one("groupName", auth.Group, auth.Delete),
+	wire.GroupConfig:         one("group", auth.Group, auth.Describe),
+	wire.TopicsByConsumer:    one("group", auth.Group, auth.Describe),
+	wire.ConsumerConns:       one("consumerGroup", auth.Group, auth.Describe),
+	wire.ConsumerRunningInfo: one("consumerGroup", auth.Group, auth.Describe),
+	wire.ConsumeStats:        both("topic", "consumerGroup", auth.Describe),
+	wire.ConsumeTimeSpan:     both("topic", "group", auth.Describe),
+	wire.ConsumerStatus:      both("topic", "group", auth.Describe),
+	wire.QueryCQ:             both("topic", "consumerGroup", auth.Describe),
+	wire.ResetOffsets:        both("topic", "group", auth.Alter),
+	wire.CloneOffsets:        both("topic", "destGroup", auth.Alter),
 
-	wire.ProducerConns:      cluster(gate.Describe),
-	wire.AllTopicConfig:     cluster(gate.Describe),
-	wire.AllGroups:          cluster(gate.Describe),
-	wire.GetBrokerConfig:    cluster(gate.Describe),
-	wire.BrokerRuntimeInfo:  cluster(gate.Describe),
-	wire.HAStatus:           cluster(gate.Describe),
-	wire.BrokerStats:        cluster(gate.Describe),
-	wire.BrokerConsumeStats: cluster(gate.Describe),
-	wire.GetUser:            cluster(gate.Describe),
-	wire.ListUsers:          cluster(gate.Describe),
-	wire.GetACL:             cluster(gate.Describe),
-	wire.ListACLs:           cluster(gate.Describe),
-	wire.AccessVersion:      cluster(gate.Describe),
-	wire.GetAccess:          cluster(gate.Describe),
+	wire.ProducerConns:      cluster(auth.Describe),
+	wire.AllTopicConfig:     cluster(auth.Describe),
+	wire.AllGroups:          cluster(auth.Describe),
+	wire.GetBrokerConfig:    cluster(auth.Describe),
+	wire.BrokerRuntimeInfo:  cluster(auth.Describe),
+	wire.HAStatus:           cluster(auth.Describe),
+	wire.BrokerStats:        cluster(auth.Describe),
+	wire.BrokerConsumeStats: cluster(auth.Describe),
+	wire.GetUser:            cluster(auth.Describe),
+	wire.ListUsers:          cluster(auth.Describe),
+	wire.GetACL:             cluster(auth.Describe),
+	wire.ListACLs:           cluster(auth.Describe),
+	wire.AccessVersion:      cluster(auth.Describe),
+	wire.GetAccess:          cluster(auth.Describe),
 }
 
 // Codes that come to be served elsewhere.
@@ -115,9 +115,9 @@ var anybody = map[int]bool{wire.TopicRoute: true, wire.BrokerCluster: true, wire
 	wire.SendReplyV2: true}
 
 // inBody are requests whose body says who consumes what.
-var inBody = map[int]gate.Op{wire.HeartBeat: gate.Read, wire.LockQueues: gate.Read,
-	wire.UnlockQueues: gate.Read, wire.QueryAssignment: gate.Read, setRequestMode: gate.Read,
-	batchAck: gate.Read, wire.UpdateGroup: gate.Create}
+var inBody = map[int]auth.Op{wire.HeartBeat: auth.Read, wire.LockQueues: auth.Read,
+	wire.UnlockQueues: auth.Read, wire.QueryAssignment: auth.Read, setRequestMode: auth.Read,
+	batchAck: auth.Read, wire.UpdateGroup: auth.Create}
 
 // keeping are requests that change users and rules: who gives no name sends them from this
 // machine only.
@@ -129,7 +129,7 @@ var keeping = map[int]bool{wire.CreateUser: true, wire.UpdateUser: true, wire.De
 func keptBack(code int) bool { return keeping[code] }
 
 // needs appends what a request needs; false where its body cannot be read.
-func (s *Server) needs(ns []gate.Need, c *wire.Command, who gate.Principal) ([]gate.Need, bool) {
+func (s *Server) needs(ns []auth.Need, c *wire.Command, who auth.Principal) ([]auth.Need, bool) {
 	if op, says := inBody[c.Code]; says {
 		return bodyNeeds(ns, c.Body, op)
 	}
@@ -137,20 +137,20 @@ func (s *Server) needs(ns []gate.Need, c *wire.Command, who gate.Principal) ([]g
 	case wire.SendMessage, wire.SendMessageV2, wire.SendBatch: // under the names of either version
 		for _, f := range c.Fields {
 			if k := string(f.Key); k == "b" || k == "topic" {
-				ns = append(ns, resource(gate.Queue, string(f.Value), gate.Write)...)
+				ns = append(ns, resource(auth.Queue, string(f.Value), auth.Write)...)
 			}
 		}
 		return ns, true
 	case wire.EndTransaction: // its message shows the topic: see Later
 		return ns, true
 	case wire.UnregisterClient: // producers name no group of consumers
-		return append(ns, resource(gate.Group, c.Str("consumerGroup"), gate.Read)...), true
+		return append(ns, resource(auth.Group, c.Str("consumerGroup"), auth.Read)...), true
 	case wire.SendMessageBack: // a copy of the message comes to the group
-		ns = s.named(ns, need{"group", gate.Group, gate.Read}, c)
+		ns = s.named(ns, need{"group", auth.Group, auth.Read}, c)
 		return s.message(ns, c.Int("offset", -1)), true
 	case wire.LiteGroupInfo: // it tells of the topic that the group is bound to
-		ns = s.named(ns, need{"group", gate.Group, gate.Describe}, c)
-		return append(ns, resource(gate.Queue, s.o.LiteParent(c.Str("group")), gate.Describe)...), true
+		ns = s.named(ns, need{"group", auth.Group, auth.Describe}, c)
+		return append(ns, resource(auth.Queue, s.o.LiteParent(c.Str("group")), auth.Describe)...), true
 	case wire.ViewMessage:
 		return s.message(ns, c.Int("offset", -1)), true
 	case wire.ConsumeDirectly: // the message goes to a client
@@ -158,18 +158,18 @@ func (s *Server) needs(ns []gate.Need, c *wire.Command, who gate.Principal) ([]g
 		if err != nil {
 			physical = -1
 		}
-		return s.message(s.named(ns, need{"consumerGroup", gate.Group, gate.Read}, c), physical), true
+		return s.message(s.named(ns, need{"consumerGroup", auth.Group, auth.Read}, c), physical), true
 	}
 	known, listed := needsOf[c.Code]
 	if !listed && !anybody[c.Code] {
-		known = cluster(gate.Alter)
+		known = cluster(auth.Alter)
 		if keeping[c.Code] && who.User == "" {
-			known = cluster(gate.Admin)
+			known = cluster(auth.Admin)
 		}
 	}
 	before := len(ns)
 	for _, n := range known {
-		if n.op != gate.Describe || c.Str(n.field) != "" {
+		if n.op != auth.Describe || c.Str(n.field) != "" {
 			ns = s.named(ns, n, c)
 		}
 	}
@@ -181,41 +181,41 @@ func (s *Server) needs(ns []gate.Need, c *wire.Command, who gate.Principal) ([]g
 
 // named appends a need whose field says the name. Whoever names nothing means any, and needs
 // as much of the cluster.
-func (s *Server) named(ns []gate.Need, n need, c *wire.Command) []gate.Need {
+func (s *Server) named(ns []auth.Need, n need, c *wire.Command) []auth.Need {
 	if name := c.Str(n.field); n.field != "" && name != "" {
 		return append(ns, resource(n.of, name, n.op)...)
 	}
 	return s.whole(ns, n.op)
 }
 
-func (s *Server) whole(ns []gate.Need, op gate.Op) []gate.Need {
-	return append(ns, gate.Need{Resource: gate.Resource{Type: gate.Cluster, Name: s.o.Cluster}, Op: op})
+func (s *Server) whole(ns []auth.Need, op auth.Op) []auth.Need {
+	return append(ns, auth.Need{Resource: auth.Resource{Type: auth.Cluster, Name: s.o.Cluster}, Op: op})
 }
 
 // message appends what reading a stored message needs. What the client says of its topic
 // need not be so.
-func (s *Server) message(ns []gate.Need, physical int64) []gate.Need {
+func (s *Server) message(ns []auth.Need, physical int64) []auth.Need {
 	if topic := s.o.TopicOf(physical); topic != "" {
-		return append(ns, resource(gate.Queue, topic, gate.Read)...)
+		return append(ns, resource(auth.Queue, topic, auth.Read)...)
 	}
-	return s.whole(ns, gate.Describe)
+	return s.whole(ns, auth.Describe)
 }
 
 // resource gives what is needed of a topic or a group; nothing where none is named. A
 // group's retry topic is the group's: who consumes in it reads and writes there.
-func resource(of gate.Type, name string, op gate.Op) []gate.Need {
+func resource(of auth.Type, name string, op auth.Op) []auth.Need {
 	if group, is := strings.CutPrefix(name, topology.RetryPrefix); is {
-		of, name = gate.Group, group
-		if op == gate.Write {
-			op = gate.Read
+		of, name = auth.Group, group
+		if op == auth.Write {
+			op = auth.Read
 		}
 	}
-	if of == gate.Queue && topology.Internal(name) { // messages for every topic stand there
-		of, name, op = gate.Cluster, "", gate.Alter
-	} else if name == "" || of == gate.Queue && name == traceTopic && op == gate.Write {
+	if of == auth.Queue && topology.Internal(name) { // messages for every topic stand there
+		of, name, op = auth.Cluster, "", auth.Alter
+	} else if name == "" || of == auth.Queue && name == traceTopic && op == auth.Write {
 		return nil
 	}
-	return []gate.Need{{Resource: gate.Resource{Type: of, Name: name}, Op: op}}
+	return []auth.Need{{Resource: auth.Resource{Type: of, Name: name}, Op: op}}
 }
 
 // says is what bodies say of groups and topics, each some of it.
@@ -240,31 +240,31 @@ type topic struct {
 	Topic string `json:"topic"`
 }
 
-func bodyNeeds(ns []gate.Need, body []byte, op gate.Op) ([]gate.Need, bool) {
+func bodyNeeds(ns []auth.Need, body []byte, op auth.Op) ([]auth.Need, bool) {
 	var b says
 	if err := json.Unmarshal(body, &b); err != nil {
 		return ns, false
 	}
-	add := func(of gate.Type, name string) { ns = append(ns, resource(of, name, op)...) }
-	add(gate.Group, b.Group)
-	add(gate.Group, b.Made)
-	add(gate.Queue, b.Topic)
+	add := func(of auth.Type, name string) { ns = append(ns, resource(of, name, op)...) }
+	add(auth.Group, b.Group)
+	add(auth.Group, b.Made)
+	add(auth.Queue, b.Topic)
 	for _, q := range b.Queues {
-		add(gate.Queue, q.Topic)
+		add(auth.Queue, q.Topic)
 	}
 	for _, g := range b.Groups {
-		add(gate.Group, g.Name)
+		add(auth.Group, g.Name)
 		for _, t := range g.Topics {
 			if !strings.HasPrefix(t.Topic, topology.RetryPrefix) {
-				add(gate.Queue, t.Topic)
+				add(auth.Queue, t.Topic)
 			}
 		}
 	}
 	for _, a := range b.Acks {
-		add(gate.Group, a.Group)
-		add(gate.Group, a.Group2)
-		add(gate.Queue, a.Topic)
-		add(gate.Queue, a.Topic2)
+		add(auth.Group, a.Group)
+		add(auth.Group, a.Group2)
+		add(auth.Queue, a.Topic)
+		add(auth.Queue, a.Topic2)
 	}
 	return ns, true
 }

@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/gate"
-	"trine/internal/front/rocket/remoting"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/front/auth"
+	"trine/internal/protocol/rocketmq/remoting"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // aclInfo is what one user may do, as administrators' tools write it.
@@ -46,12 +46,12 @@ func (s *Server) putPolicies(c *remoting.Conn) {
 	if i.Subject == "" {
 		i.Subject = c.Cmd.Str("subject")
 	}
-	s.change(c, func(known *gate.Snapshot) ([]core.Change, error) {
+	s.change(c, func(known *auth.Snapshot) ([]core.Change, error) {
 		user, err := subject(known, i.Subject)
 		if err != nil {
 			return nil, err
 		}
-		last := map[string][]gate.Rule{}
+		last := map[string][]auth.Rule{}
 		for _, p := range i.Policies {
 			if p.Type != "" && !strings.EqualFold(p.Type, customPolicy) {
 				return nil, no("There are policies of the type " + customPolicy + " alone.")
@@ -76,9 +76,9 @@ func (s *Server) putPolicies(c *remoting.Conn) {
 }
 
 // replace appends the changes that take old rules away and put new ones.
-func replace(cs, old []core.Change, rules []gate.Rule) []core.Change {
+func replace(cs, old []core.Change, rules []auth.Rule) []core.Change {
 	for _, r := range rules {
-		put, err := gate.PutRules(idOf(&r), []gate.Rule{r})
+		put, err := auth.PutRules(idOf(&r), []auth.Rule{r})
 		core.Assert(err == nil, "a rule of known words is one: %v", err)
 		same := func(c core.Change) bool { return c.Key == put.Key }
 		old, cs = slices.DeleteFunc(old, same), append(slices.DeleteFunc(cs, same), put)
@@ -87,7 +87,7 @@ func replace(cs, old []core.Change, rules []gate.Rule) []core.Change {
 }
 
 // subject gives the user that a request is about.
-func subject(known *gate.Snapshot, key string) (string, error) {
+func subject(known *auth.Snapshot, key string) (string, error) {
 	kind, user, _ := strings.Cut(key, ":")
 	if !strings.EqualFold(kind, "User") || user == "" {
 		return "", no("The subject is null.")
@@ -101,7 +101,7 @@ func subject(known *gate.Snapshot, key string) (string, error) {
 // deletePolicies takes code 3008: of one resource, or all of a user.
 func (s *Server) deletePolicies(c *remoting.Conn) {
 	key, resource := c.Cmd.Str("subject"), c.Cmd.Str("resource")
-	s.change(c, func(known *gate.Snapshot) ([]core.Change, error) {
+	s.change(c, func(known *auth.Snapshot) ([]core.Change, error) {
 		user, err := subject(known, key)
 		if err != nil {
 			return nil, no("The subject is not exist.")

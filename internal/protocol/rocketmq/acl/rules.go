@@ -10,14 +10,14 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/gate"
+	"trine/internal/front/auth"
 )
 
 // A rule stands in a document of its own for each action and each network, so that the
 // tools of other protocols show and remove it too, whose entries say no more than that.
 const rulePrefix = "acl/"
 
-func idOf(r *gate.Rule) string {
+func idOf(r *auth.Rule) string {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q", []any{r.Effect, r.Principals, r.Hosts, r.Types, r.Pattern,
 		r.Ops}))
 	return rulePrefix + "rocket-" + hex.EncodeToString(sum[:16])
@@ -34,15 +34,15 @@ const (
 // actions are the operations, in the order in which they are shown.
 var actions = []struct {
 	name string
-	op   gate.Op
-}{{"Pub", gate.Write}, {"Sub", gate.Read}, {"Create", gate.Create}, {"Update", gate.Alter},
-	{"Delete", gate.Delete}, {"Get", gate.Describe}, {"List", gate.DescribeConfigs}}
+	op   auth.Op
+}{{"Pub", auth.Write}, {"Sub", auth.Read}, {"Create", auth.Create}, {"Update", auth.Alter},
+	{"Delete", auth.Delete}, {"Get", auth.Describe}, {"List", auth.DescribeConfigs}}
 
 // kinds are the types of resources.
 var kinds = []struct {
 	name string
-	of   gate.Type
-}{{"Topic", gate.Queue}, {"Group", gate.Group}, {"Cluster", gate.Cluster}}
+	of   auth.Type
+}{{"Topic", auth.Queue}, {"Group", auth.Group}, {"Cluster", auth.Cluster}}
 
 func subjectOf(user string) string {
 	if user == "" {
@@ -51,7 +51,7 @@ func subjectOf(user string) string {
 	return "User:" + user
 }
 
-func resourceOf(r gate.Resource) string {
+func resourceOf(r auth.Resource) string {
 	for _, k := range kinds {
 		if k.of == r.Type {
 			return k.name + ":" + r.Name
@@ -61,9 +61,9 @@ func resourceOf(r gate.Resource) string {
 }
 
 // about gives what a rule is about: "*", or a type and a name, a prefix with a star, or a star.
-func about(key string) (types []gate.Type, p gate.Pattern, ok bool) {
+func about(key string) (types []auth.Type, p auth.Pattern, ok bool) {
 	if key == all {
-		return nil, gate.Pattern{Kind: gate.Any, Text: all}, true
+		return nil, auth.Pattern{Kind: auth.Any, Text: all}, true
 	}
 	kind, name, _ := strings.Cut(key, ":")
 	for _, k := range kinds {
@@ -74,23 +74,23 @@ func about(key string) (types []gate.Type, p gate.Pattern, ok bool) {
 		switch {
 		case name == "":
 			return nil, p, false
-		case k.of == gate.Cluster: // there is one
-			p = gate.Pattern{Kind: gate.Any}
+		case k.of == auth.Cluster: // there is one
+			p = auth.Pattern{Kind: auth.Any}
 		case name == all:
-			p = gate.Pattern{Kind: gate.Any, Text: all}
+			p = auth.Pattern{Kind: auth.Any, Text: all}
 		case starred:
-			p = gate.Pattern{Kind: gate.Prefix, Text: prefix}
+			p = auth.Pattern{Kind: auth.Prefix, Text: prefix}
 		default:
-			p = gate.Pattern{Kind: gate.Literal, Text: name}
+			p = auth.Pattern{Kind: auth.Literal, Text: name}
 		}
-		return []gate.Type{k.of}, p, true
+		return []auth.Type{k.of}, p, true
 	}
 	return nil, p, false
 }
 
 // key gives the resource of a rule; "" where it cannot be said.
-func key(r *gate.Rule) string {
-	if len(r.Types) == 0 && r.Pattern.Kind == gate.Any {
+func key(r *auth.Rule) string {
+	if len(r.Types) == 0 && r.Pattern.Kind == auth.Any {
 		return all
 	}
 	for _, k := range kinds {
@@ -98,11 +98,11 @@ func key(r *gate.Rule) string {
 			continue
 		}
 		switch r.Pattern.Kind {
-		case gate.Any:
+		case auth.Any:
 			return k.name + ":" + all
-		case gate.Prefix:
+		case auth.Prefix:
 			return k.name + ":" + r.Pattern.Text + all
-		case gate.Literal:
+		case auth.Literal:
 			return k.name + ":" + r.Pattern.Text
 		}
 	}
@@ -110,17 +110,17 @@ func key(r *gate.Rule) string {
 }
 
 // rules gives the rules that an entry is: one for each action and each network.
-func (e *entry) rules(user string) (rs []gate.Rule, err error) {
-	r := gate.Rule{Principals: []string{user}}
+func (e *entry) rules(user string) (rs []auth.Rule, err error) {
+	r := auth.Rule{Principals: []string{user}}
 	var ok bool
 	if r.Types, r.Pattern, ok = about(e.Resource); !ok {
 		return nil, no("The resource is null.")
 	}
 	switch {
 	case strings.EqualFold(e.Decision, allow):
-		r.Effect = gate.Allow
+		r.Effect = auth.Allow
 	case strings.EqualFold(e.Decision, deny):
-		r.Effect = gate.Deny
+		r.Effect = auth.Deny
 	default:
 		return nil, no("The decision is null or illegal.")
 	}
@@ -145,7 +145,7 @@ func (e *entry) rules(user string) (rs []gate.Rule, err error) {
 			continue
 		}
 		for _, op := range ops {
-			r.Ops = []gate.Op{op}
+			r.Ops = []auth.Op{op}
 			rs = append(rs, r)
 		}
 	}
@@ -153,7 +153,7 @@ func (e *entry) rules(user string) (rs []gate.Rule, err error) {
 }
 
 // ops gives the operations of an entry's actions.
-func (e *entry) ops() (ops []gate.Op, every bool, err error) {
+func (e *entry) ops() (ops []auth.Op, every bool, err error) {
 	for _, name := range e.Actions {
 		if strings.EqualFold(name, allAction) {
 			return nil, true, nil
@@ -188,10 +188,10 @@ func network(at string) (netip.Prefix, error) {
 
 // entriesOf gives what is said of one user alone, whoever's tool said it: an entry for each
 // resource, decision and set of networks.
-func entriesOf(known *gate.Snapshot, user string) (es []entry) {
+func entriesOf(known *auth.Snapshot, user string) (es []entry) {
 	type from struct {
 		resource, at string
-		effect       gate.Effect
+		effect       auth.Effect
 	}
 	ops := map[from][]string{}
 	var order []from
@@ -211,7 +211,7 @@ func entriesOf(known *gate.Snapshot, user string) (es []entry) {
 	}
 	for _, f := range order {
 		e := entry{Resource: f.resource, Actions: sorted(ops[f]), Decision: allow}
-		if f.effect == gate.Deny {
+		if f.effect == auth.Deny {
 			e.Decision = deny
 		}
 		same := slices.IndexFunc(es, func(o entry) bool {
@@ -234,18 +234,18 @@ func entriesOf(known *gate.Snapshot, user string) (es []entry) {
 }
 
 // rulesOf gives the rules that name one user and nobody else.
-func rulesOf(known *gate.Snapshot, user string) []gate.Named {
-	return slices.DeleteFunc(known.Rules(rulePrefix), func(r gate.Named) bool {
+func rulesOf(known *auth.Snapshot, user string) []auth.Named {
+	return slices.DeleteFunc(known.Rules(rulePrefix), func(r auth.Named) bool {
 		return r.Everyone || len(r.Principals) != 1 || r.Principals[0] != user || len(r.Hosts) > 1
 	})
 }
 
 // removing gives the changes that take away what is said of a user and a resource; nil:
 // of every one.
-func removing(known *gate.Snapshot, user string, resource *string) (cs []core.Change) {
+func removing(known *auth.Snapshot, user string, resource *string) (cs []core.Change) {
 	for _, r := range rulesOf(known, user) {
 		if resource == nil || key(&r.Rule) == named(*resource) {
-			cs = append(cs, gate.RemoveRules(r.ID))
+			cs = append(cs, auth.RemoveRules(r.ID))
 		}
 	}
 	return cs
@@ -254,7 +254,7 @@ func removing(known *gate.Snapshot, user string, resource *string) (cs []core.Ch
 // named gives the key of a resource as key does.
 func named(resource string) string {
 	types, p, _ := about(resource)
-	return key(&gate.Rule{Types: types, Pattern: p})
+	return key(&auth.Rule{Types: types, Pattern: p})
 }
 
 func hostOf(p netip.Prefix) string {
@@ -265,7 +265,7 @@ func hostOf(p netip.Prefix) string {
 }
 
 // namesOf gives the actions that a rule is about.
-func namesOf(r *gate.Rule) (names []string) {
+func namesOf(r *auth.Rule) (names []string) {
 	if len(r.Ops) == 0 {
 		return []string{allAction}
 	}

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/gate"
-	"trine/internal/front/rocket/remoting"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/front/auth"
+	"trine/internal/protocol/rocketmq/remoting"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // Serve takes the requests about users and rules: codes 50 to 54, and 3001 to 3010. They
@@ -65,7 +65,7 @@ const triesMax = 5
 
 // change puts what make finds has to change, and answers the present request. Passwords
 // may have to be hashed for it, so that it is not done on the node's loop.
-func (s *Server) change(c *remoting.Conn, make func(*gate.Snapshot) ([]core.Change, error)) {
+func (s *Server) change(c *remoting.Conn, make func(*auth.Snapshot) ([]core.Change, error)) {
 	a, tries := c.Ask(), 0
 	answer := func(err error) {
 		c.Locked(func(core.Now) {
@@ -111,7 +111,7 @@ const (
 	disabled   = "disable"
 )
 
-func infoOf(a *gate.Account) userInfo {
+func infoOf(a *auth.Account) userInfo {
 	i := userInfo{Name: a.Name, Type: normalUser, Status: enabled}
 	if super(a) {
 		i.Type = superUser
@@ -122,18 +122,18 @@ func infoOf(a *gate.Account) userInfo {
 	return i
 }
 
-func super(a *gate.Account) bool {
-	return a.Super || slices.Contains(a.Tags, gate.AdministratorTag)
+func super(a *auth.Account) bool {
+	return a.Super || slices.Contains(a.Tags, auth.AdministratorTag)
 }
 
 // into makes an account what a request says of it.
-func (i *userInfo) into(a *gate.Account) {
+func (i *userInfo) into(a *auth.Account) {
 	switch {
 	case strings.EqualFold(i.Type, superUser) && !super(a):
-		a.Tags = append(a.Tags, gate.AdministratorTag)
+		a.Tags = append(a.Tags, auth.AdministratorTag)
 	case strings.EqualFold(i.Type, normalUser):
 		a.Super = false
-		a.Tags = slices.DeleteFunc(a.Tags, func(t string) bool { return t == gate.AdministratorTag })
+		a.Tags = slices.DeleteFunc(a.Tags, func(t string) bool { return t == auth.AdministratorTag })
 	}
 	switch {
 	case strings.EqualFold(i.Status, disabled):
@@ -158,8 +158,8 @@ func userAsked(c *remoting.Conn) *userInfo {
 }
 
 // sender gives who sent the present request, which is signed where it names somebody.
-func (s *Server) sender(c *remoting.Conn) gate.Principal {
-	return gate.Principal{User: c.Cmd.Str(accessKey)}
+func (s *Server) sender(c *remoting.Conn) auth.Principal {
+	return auth.Principal{User: c.Cmd.Str(accessKey)}
 }
 
 // lowly says whether the present request comes from a user who is not super. Such a one
@@ -179,11 +179,11 @@ func (s *Server) createUser(c *remoting.Conn) {
 		c.Fail(wire.SystemError, "The super user can only be create by super user")
 		return
 	}
-	s.change(c, func(known *gate.Snapshot) ([]core.Change, error) {
+	s.change(c, func(known *auth.Snapshot) ([]core.Change, error) {
 		if strings.TrimSpace(i.Password) == "" {
 			return nil, no("password can not be blank")
 		}
-		next := gate.Account{Name: i.Name}
+		next := auth.Account{Name: i.Name}
 		i.into(&next)
 		if old, there := known.Account(i.Name); there {
 			if known.Knows(i.Name, i.Password) && infoOf(&old) == infoOf(&next) {
@@ -191,7 +191,7 @@ func (s *Server) createUser(c *remoting.Conn) {
 			}
 			return nil, no("The user is existed")
 		}
-		put, err := gate.PutUser(next, i.Password, rand.Reader)
+		put, err := auth.PutUser(next, i.Password, rand.Reader)
 		return []core.Change{put}, err
 	})
 }
@@ -203,7 +203,7 @@ func (s *Server) updateUser(c *remoting.Conn) {
 		return
 	}
 	lowly := s.lowly(c)
-	s.change(c, func(known *gate.Snapshot) ([]core.Change, error) {
+	s.change(c, func(known *auth.Snapshot) ([]core.Change, error) {
 		old, there := known.Account(i.Name)
 		switch {
 		case !there:
@@ -216,7 +216,7 @@ func (s *Server) updateUser(c *remoting.Conn) {
 			return []core.Change{put}, err
 		}
 		i.into(&old)
-		put, err := gate.PutUser(old, i.Password, rand.Reader)
+		put, err := auth.PutUser(old, i.Password, rand.Reader)
 		return []core.Change{put}, err
 	})
 }
@@ -224,7 +224,7 @@ func (s *Server) updateUser(c *remoting.Conn) {
 // deleteUser takes code 3003.
 func (s *Server) deleteUser(c *remoting.Conn) {
 	name, lowly := c.Cmd.Str("username"), s.lowly(c)
-	s.change(c, func(known *gate.Snapshot) ([]core.Change, error) {
+	s.change(c, func(known *auth.Snapshot) ([]core.Change, error) {
 		old, there := known.Account(name)
 		switch {
 		case !there:

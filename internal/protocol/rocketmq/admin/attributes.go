@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"trine/internal/front/rocket/lite/dispatch"
-	"trine/internal/front/rocket/topology"
+	"trine/internal/protocol/rocketmq/lite/dispatch"
+	"trine/internal/protocol/rocketmq/topology"
 )
 
 // alterAttributes returns attributes after a change of them: "+name" or "name" sets one, "-name" takes it away.

@@ -8,15 +8,15 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/rocket/figures"
-	"trine/internal/front/rocket/remoting"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/remoting"
+	"trine/internal/protocol/rocketmq/stats"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // counted gives what a statistic counts: the cluster names a broker's own, topic, topic@queue or
 // topic@group the others.
-func (s *Service) counted(name, of, group string) (sums []figures.Within, known bool) {
+func (s *Service) counted(name, of, group string) (sums []stats.Within, known bool) {
 	topic, rest, _ := strings.Cut(of, "@")
 	qs := s.queues(topic, group)
 	if strings.HasPrefix(name, "QUEUE_") {
@@ -40,7 +40,7 @@ func (s *Service) counted(name, of, group string) (sums []figures.Within, known 
 	case (what == "GROUP_GET" || what == "QUEUE_GET") && rest != "":
 		return s.figures.Of(rest, qs)
 	case name == "SNDBCK_PUT_NUMS" && rest != "":
-		return s.figures.Of(figures.BackFrom(rest), qs)
+		return s.figures.Of(stats.BackFrom(rest), qs)
 	}
 	return nil, false
 }

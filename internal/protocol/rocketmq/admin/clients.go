@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/front/rocket/remoting"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/remoting"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // runningInfo takes code 307: what a consumer says of itself.

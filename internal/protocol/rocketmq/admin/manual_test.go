@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"trine/internal/front/rocket/route"
-	"trine/internal/front/rocket/topology"
+	"trine/internal/protocol/rocketmq/nameserver/route"
+	"trine/internal/protocol/rocketmq/topology"
 )
 
 // implemented lists the accepted settings that have an effect. Add a name only together with its implementation.

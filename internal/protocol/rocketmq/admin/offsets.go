@@ -6,9 +6,9 @@ import (
 	"strconv"
 
 	"trine/internal/core"
-	"trine/internal/front/rocket/remoting"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/remoting"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // ends is where a queue begins and ends, and when its last message was stored.

@@ -7,11 +7,11 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/rocket/figures"
-	"trine/internal/front/rocket/nameserver"
-	"trine/internal/front/rocket/remoting"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/nameserver"
+	"trine/internal/protocol/rocketmq/remoting"
+	"trine/internal/protocol/rocketmq/stats"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // place is how far a group is in a queue.
@@ -61,7 +61,7 @@ func (s *Service) stands(p *place, group string, f *found) {
 // appendStats appends ConsumeStats, which is JSON for fastjson alone: its keys are objects.
 func (s *Service) appendStats(b []byte, group string, qs []*topology.Queue, ps []place) []byte {
 	got, _ := s.figures.Of(group, qs)
-	rate := strconv.FormatFloat(got[figures.Minute].Rate(), 'f', -1, 64)
+	rate := strconv.FormatFloat(got[stats.Minute].Rate(), 'f', -1, 64)
 	if !strings.Contains(rate, ".") {
 		rate += ".0" // some take a whole number for no double
 	}

@@ -12,12 +12,12 @@ import (
 	"sync"
 	"time"
 
-	"trine/internal/front/expose"
-	"trine/internal/front/rocket/figures"
-	"trine/internal/front/rocket/nameserver"
-	"trine/internal/front/rocket/remoting"
-	"trine/internal/front/rocket/wire"
-	"trine/internal/front/survey"
+	"trine/internal/front/monitor"
+	"trine/internal/front/prom"
+	"trine/internal/protocol/rocketmq/nameserver"
+	"trine/internal/protocol/rocketmq/remoting"
+	"trine/internal/protocol/rocketmq/stats"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // runtimeNames are the names that rocketmq-exporter has for what brokers say of themselves (code 28).
@@ -94,16 +94,16 @@ func (s *Service) logTable(ctx context.Context, group string) map[string]string 
 
 // ReadingsOf gives what rocketmq-exporter asks of this node, under its names. What clients of one broker name did
 // on several nodes adds up.
-func (s *Service) ReadingsOf(ctx context.Context, brokers []nameserver.Speaker) (all []survey.Reading, err error) {
+func (s *Service) ReadingsOf(ctx context.Context, brokers []nameserver.Speaker) (all []monitor.Reading, err error) {
 	add := func(name, labels string, v float64) {
-		all = append(all, survey.Reading{Name: "rocketmq_" + name, Labels: labels, Value: v})
+		all = append(all, monitor.Reading{Name: "rocketmq_" + name, Labels: labels, Value: v})
 	}
 	consumed := s.host.Consumed()
 	for _, b := range brokers {
 		if b.Self {
 			s.readRuntime(ctx, &b, add)
 		}
-		labels := expose.Labels("cluster", s.o.Cluster, "brokerIP", b.Address, "broker", b.Name)
+		labels := prom.Labels("cluster", s.o.Cluster, "brokerIP", b.Address, "broker", b.Name)
 		qs := s.queuesOf(b.Name)
 		put, _ := s.figures.Of("", qs)
 		got, _ := s.figures.Consumed(qs)
@@ -117,7 +117,7 @@ func (s *Service) ReadingsOf(ctx context.Context, brokers []nameserver.Speaker) 
 		}
 		for _, part := range t.Parts {
 			if sent, known := s.figures.Of("", part.Queues); known {
-				labels := expose.Labels("cluster", s.o.Cluster, "broker", part.Group, "topic", name)
+				labels := prom.Labels("cluster", s.o.Cluster, "broker", part.Group, "topic", name)
 				add("producer_tps", labels, rateOf(sent))
 				add("producer_message_size", labels, bytesOver(sent))
 			}
@@ -133,13 +133,13 @@ func (s *Service) ReadingsOf(ctx context.Context, brokers []nameserver.Speaker) 
 				continue
 			}
 			for _, part := range t.Parts {
-				labels := expose.Labels("cluster", s.o.Cluster, "broker", part.Group, "topic", topic, "group", group)
+				labels := prom.Labels("cluster", s.o.Cluster, "broker", part.Group, "topic", topic, "group", group)
 				if got, known := s.figures.Of(group, part.Queues); known {
 					add("consumer_tps", labels, rateOf(got))
 					add("consumer_message_size", labels, bytesOver(got))
 				}
-				if back, known := s.figures.Of(figures.BackFrom(group), part.Queues); known {
-					add("send_back_nums", labels, float64(back[figures.Minute].Messages))
+				if back, known := s.figures.Of(stats.BackFrom(group), part.Queues); known {
+					add("send_back_nums", labels, float64(back[stats.Minute].Messages))
 				}
 			}
 		}
@@ -151,7 +151,7 @@ func (s *Service) ReadingsOf(ctx context.Context, brokers []nameserver.Speaker) 
 type consumers struct {
 	mu   sync.Mutex // held while they are asked
 	when time.Time
-	told []survey.Reading
+	told []monitor.Reading
 }
 
 const (
@@ -170,12 +170,12 @@ type running struct {
 }
 
 // get gives the readings of the consumers that are connected here.
-func (c *consumers) get(ctx context.Context, s *Service) []survey.Reading {
+func (c *consumers) get(ctx context.Context, s *Service) []monitor.Reading {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	keep := logsKept
 	if len(c.told) == 0 {
-		keep = survey.KeptFor // the first one may have come since
+		keep = monitor.KeptFor // the first one may have come since
 	}
 	if !c.when.IsZero() && time.Since(c.when) < keep {
 		return slices.Clone(c.told)
@@ -190,11 +190,11 @@ func (c *consumers) get(ctx context.Context, s *Service) []survey.Reading {
 			if s.view.Topic([]byte(topic)) == nil {
 				continue
 			}
-			labels := expose.Labels("clientAddr", one.address, "clientId", one.client, "group", one.group, "topic", topic)
+			labels := prom.Labels("clientAddr", one.address, "clientId", one.client, "group", one.group, "topic", topic)
 			for name, v := range map[string]float64{"consumer_pull_rt": is.PullRT, "consumer_pull_tps": is.PullTPS,
 				"consume_rt": is.ConsumeRT, "consume_ok_msg_tps": is.ConsumeOKTPS, "consume_fail_msg_tps": is.ConsumeFailedTPS,
 				"consume_fail_msg_count": is.ConsumeFailedMsgs} {
-				c.told = append(c.told, survey.Reading{Name: "rocketmq_client_" + name, Labels: labels, Value: v})
+				c.told = append(c.told, monitor.Reading{Name: "rocketmq_client_" + name, Labels: labels, Value: v})
 			}
 		}
 	}
@@ -255,15 +255,15 @@ func (s *Service) askConsumers(ctx context.Context) []said {
 }
 
 // rateOf gives messages a second within the last minute, and bytesOver bytes.
-func rateOf(w []figures.Within) float64 {
+func rateOf(w []stats.Within) float64 {
 	if len(w) == 0 {
 		return 0
 	}
-	return w[figures.Minute].Rate()
+	return w[stats.Minute].Rate()
 }
 
-func bytesOver(w []figures.Within) float64 {
-	m := w[figures.Minute]
+func bytesOver(w []stats.Within) float64 {
+	m := w[stats.Minute]
 	m.Messages = m.Bytes
 	return m.Rate()
 }
@@ -272,7 +272,7 @@ func bytesOver(w []figures.Within) float64 {
 func (s *Service) readRuntime(ctx context.Context, b *nameserver.Speaker, add func(name, labels string, v float64)) {
 	table := s.runtime(b.Name)
 	maps.Copy(table, s.logTable(ctx, b.Name))
-	labels := expose.Labels("cluster", s.o.Cluster, "brokerIP", b.Address, "brokerHost", "", "des", table["brokerVersionDesc"],
+	labels := prom.Labels("cluster", s.o.Cluster, "brokerIP", b.Address, "brokerHost", "", "des", table["brokerVersionDesc"],
 		"boottime", table["bootTimestamp"], "broker_version", table["brokerVersion"])
 	one := func(name string, v float64) { add("brokeruntime_"+name, labels, v) }
 	for key, name := range runtimeNames {

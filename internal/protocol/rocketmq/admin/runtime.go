@@ -7,9 +7,9 @@ import (
 	"sync"
 
 	"trine/internal/core"
-	"trine/internal/front/rocket/remoting"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/remoting"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // idle are figures of what RocketMQ has and this broker does not: no request waits in a pool for a

@@ -10,10 +10,10 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/front"
-	"trine/internal/front/rocket/figures"
-	"trine/internal/front/rocket/remoting"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/remoting"
+	"trine/internal/protocol/rocketmq/stats"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // Host is the broker.
@@ -98,7 +98,7 @@ type Service struct {
 	core    front.Core
 	view    *topology.View
 	groups  *Groups
-	figures *figures.Figures
+	figures *stats.Figures
 	host    Host
 	o       Options
 	timers  timers
@@ -108,7 +108,7 @@ type Service struct {
 }
 
 // New makes a Service.
-func New(c front.Core, view *topology.View, groups *Groups, f *figures.Figures, host Host, o Options) *Service {
+func New(c front.Core, view *topology.View, groups *Groups, f *stats.Figures, host Host, o Options) *Service {
 	return &Service{core: c, view: view, groups: groups, figures: f, host: host, o: o}
 }
 

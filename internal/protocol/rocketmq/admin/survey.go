@@ -8,22 +8,22 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/share"
-	"trine/internal/front/survey"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/front/monitor"
+	"trine/internal/protocol/rocketmq/topology"
 )
 
 // Survey is what operators see of RocketMQ's groups, and change: a survey.Keeper.
 type Survey struct{ *Service }
 
 // Protocol names it.
-func (s Survey) Protocol() share.Protocol { return share.RocketMQ }
+func (s Survey) Protocol() sharing.Protocol { return sharing.RocketMQ }
 
 // Everywhere says that each node knows how far all groups are.
 func (s Survey) Everywhere() bool { return true }
 
 // Clients are told by their sockets.
-func (s Survey) Clients(context.Context) ([]survey.Client, error) { return nil, nil }
+func (s Survey) Clients(context.Context) ([]monitor.Client, error) { return nil, nil }
 
 // current waits until all is known that was acknowledged before.
 func (s Survey) current(ctx context.Context) error {
@@ -42,13 +42,13 @@ func awaits(ctx context.Context, told <-chan error) error {
 }
 
 // Groups gives those of the cluster.
-func (s Survey) Groups(ctx context.Context) ([]survey.Group, error) {
+func (s Survey) Groups(ctx context.Context) ([]monitor.Group, error) {
 	_ = s.current(ctx) // else what this node knew last
 	return s.KnownGroups(), nil
 }
 
 // KnownGroups returns the groups as this node knows them now. It implements survey.Local.
-func (s Survey) KnownGroups() []survey.Group {
+func (s Survey) KnownGroups() []monitor.Group {
 	consumed := s.host.Consumed()
 	names := map[string]bool{}
 	for name := range consumed {
@@ -62,7 +62,7 @@ func (s Survey) KnownGroups() []survey.Group {
 		names[name] = true
 	}
 	s.groups.mu.RUnlock()
-	var all []survey.Group
+	var all []monitor.Group
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		if name == "" || name[0] < ' ' { // the broker's own
 			continue
@@ -72,11 +72,11 @@ func (s Survey) KnownGroups() []survey.Group {
 	return all
 }
 
-func (s Survey) one(name string, topics []string) survey.Group {
-	g := survey.Group{Protocol: share.RocketMQ, Name: name, State: "empty", Topics: []string{}}
+func (s Survey) one(name string, topics []string) monitor.Group {
+	g := monitor.Group{Protocol: sharing.RocketMQ, Name: name, State: "empty", Topics: []string{}}
 	for _, m := range s.host.Members(name) {
 		g.State = "online"
-		g.Members = append(g.Members, survey.Member{ID: m.Client, Client: m.Client, Host: m.Addr})
+		g.Members = append(g.Members, monitor.Member{ID: m.Client, Client: m.Client, Host: m.Addr})
 		for _, sub := range m.Subs {
 			topics = append(topics, sub.Topic)
 		}
@@ -97,7 +97,7 @@ func (s Survey) one(name string, topics []string) survey.Group {
 }
 
 // queue finds the queue that is meant.
-func (s Survey) queue(p *survey.Progress) *topology.Queue {
+func (s Survey) queue(p *monitor.Progress) *topology.Queue {
 	for _, q := range s.queues(p.Topic, p.Broker) {
 		if q.ID == p.Partition {
 			return q
@@ -117,7 +117,7 @@ func (s Survey) Homes(string) (all []core.NodeID) {
 }
 
 // Places gives a topic's queues.
-func (s Survey) Places(topic string) (all []survey.Progress) {
+func (s Survey) Places(topic string) (all []monitor.Progress) {
 	t := s.view.Topic([]byte(topic))
 	if t == nil {
 		return nil
@@ -125,7 +125,7 @@ func (s Survey) Places(topic string) (all []survey.Progress) {
 	for _, part := range t.Parts {
 		for _, q := range part.Queues {
 			if st := q.Stream.Load(); st != nil {
-				all = append(all, survey.Progress{Topic: topic, Partition: q.ID, Broker: q.Group, Stream: st.ID})
+				all = append(all, monitor.Progress{Topic: topic, Partition: q.ID, Broker: q.Group, Stream: st.ID})
 			}
 		}
 	}
@@ -133,7 +133,7 @@ func (s Survey) Places(topic string) (all []survey.Progress) {
 }
 
 // SetOffsets has a group go on from there, and tells its members that are connected here.
-func (s Survey) SetOffsets(ctx context.Context, name string, at []survey.Progress) error {
+func (s Survey) SetOffsets(ctx context.Context, name string, at []monitor.Progress) error {
 	if !topology.NamesGroup([]byte(name)) {
 		return &core.Error{Op: "set offsets of group", Name: name, Kind: core.Invalid, Detail: "the name is none"}
 	}

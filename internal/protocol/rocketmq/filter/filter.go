@@ -12,7 +12,7 @@ import (
 	"fmt"
 	"strings"
 
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // Kinds of expressions.

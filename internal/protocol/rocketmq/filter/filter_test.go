@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // TestSQLWantsWhatRocketMQWants holds the expressions of testdata/cases.txt to what the filter

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // operand is a part of an expression that was read.

@@ -1,5 +1,5 @@
-// Package idiom describes RocketMQ's protocols to the rest of the broker.
-package idiom
+// Package interop describes RocketMQ's protocols to the rest of the broker.
+package interop
 
 import (
 	"crypto/rand"
@@ -9,15 +9,15 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/idiom"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/front/interop"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // LiteState, followed by a topic's name, is the stream with the state of its lite topics. No topic has a dot in its name.
 const LiteState = "rocket/lite.state/"
 
 // RocketMQ is the same for remoting and gRPC.
-var RocketMQ = idiom.Idiom{
+var RocketMQ = interop.Idiom{
 	Protocol: "rocketmq",
 	Product:  "RocketMQ",
 	Part:     "queue",
@@ -30,7 +30,7 @@ var RocketMQ = idiom.Idiom{
 	Topics:   "rocket/topic/",
 	Numbers:  "rocket/numbers",
 	Object:   object,
-	Backup: idiom.Backup{
+	Backup: interop.Backup{
 		Local:      []string{"rocket/pop", "rocket/lock/", "rocket/member/"}, // who takes what at present
 		Settled:    []string{"rocket/offsets", "rocket/RMQ_SYS_TRANS_OP_HALF_TOPIC/", LiteState},
 		Companions: LiteState,
@@ -43,12 +43,12 @@ var RocketMQ = idiom.Idiom{
 
 var own = regexp.MustCompile(`^(?i:rmq_sys_.*|SCHEDULE_TOPIC_XXXX|TBW102|TRANS_CHECK_MAX_TIME_TOPIC)$`)
 
-func object(s *core.Stream, rest string) idiom.Object {
+func object(s *core.Stream, rest string) interop.Object {
 	name, part, found := strings.Cut(rest, "/")
 	if !found || strings.HasPrefix(s.Name, LiteState) {
-		return idiom.Object{Name: rest, Internal: true}
+		return interop.Object{Name: rest, Internal: true}
 	}
-	return idiom.Object{Kind: "topic", Name: name, Part: part,
+	return interop.Object{Kind: "topic", Name: name, Part: part,
 		Internal: own.MatchString(name) || strings.HasPrefix(name, "%")}
 }
 
@@ -63,7 +63,7 @@ func write(r core.Record) core.Record {
 }
 
 // notChosen: dead letters are chosen as topics are, and topics of RocketMQ's own tests are not.
-func notChosen(o idiom.Object) bool {
+func notChosen(o interop.Object) bool {
 	return o.Kind == "" || own.MatchString(o.Name) || strings.HasPrefix(o.Name, "%") && !strings.HasPrefix(o.Name, "%DLQ%") ||
 		o.Name == "SELF_TEST_TOPIC" || o.Name == "BenchmarkTest"
 }

@@ -1,4 +1,4 @@
-package idiom
+package interop
 
 import (
 	"bytes"
@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/idiom"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/front/interop"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // Properties that gRPC clients see as fields of a message.
@@ -45,7 +45,7 @@ func needsAlias(name string) bool {
 
 // headerName returns the header that a property becomes for other protocols.
 func headerName(property string) string {
-	if name, ok := strings.CutPrefix(property, idiom.ReservedPrefix); ok && needsAlias(name) {
+	if name, ok := strings.CutPrefix(property, interop.ReservedPrefix); ok && needsAlias(name) {
 		return name
 	}
 	return property
@@ -63,7 +63,7 @@ func AppendProps(dst []byte, r *core.Record) []byte {
 		return all
 	}
 	all, omitted = appendWithin(dst, r, wire.PropsBytesMax-propsReserve)
-	return wire.AppendProp(all, idiom.OmittedHeaders, strconv.Itoa(omitted))
+	return wire.AppendProp(all, interop.OmittedHeaders, strconv.Itoa(omitted))
 }
 
 // appendWithin appends the properties that fit into limit bytes, and counts the others.
@@ -82,14 +82,14 @@ func appendWithin(dst []byte, r *core.Record, limit int) (_ []byte, omitted int)
 		return true
 	}
 	keys := r.Key
-	headers := idiom.ByName(r.Headers)
+	headers := interop.ByName(r.Headers)
 	for i := range headers {
 		if last := headers[i].Values[len(headers[i].Values)-1]; headers[i].Name == "message_id" && len(last) > 0 {
 			keys = bytes.TrimSpace(bytes.Join([][]byte{keys, last}, []byte(" ")))
 		}
 	}
 	if r.Value == nil {
-		add(idiom.TombstoneHeader, []byte("true"))
+		add(interop.TombstoneHeader, []byte("true"))
 	}
 	if len(keys) > 0 {
 		add(wire.PropKeys, keys)
@@ -98,10 +98,10 @@ func appendWithin(dst []byte, r *core.Record, limit int) (_ []byte, omitted int)
 		name, value := headers[i].Name, headers[i].Values[len(headers[i].Values)-1]
 		switch {
 		case name == "" || !wire.PropSafe([]byte(name)):
-			add(idiom.HexPrefix+hex.EncodeToString([]byte(name)), value)
+			add(interop.HexPrefix+hex.EncodeToString([]byte(name)), value)
 		case !needsAlias(name):
 			add(name, value)
-		case add(idiom.ReservedPrefix+name, value) && name != wire.PropKeys:
+		case add(interop.ReservedPrefix+name, value) && name != wire.PropKeys:
 			add(name, value) // clients of the remoting protocol can read it under its own name
 		}
 	}

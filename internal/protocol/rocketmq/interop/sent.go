@@ -1,4 +1,4 @@
-package idiom
+package interop
 
 import (
 	"bytes"
@@ -9,8 +9,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/idiom"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/front/interop"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // SentHeader is the key of the header in which a Sent stands.
@@ -92,7 +92,7 @@ func plain(r *core.Record, header []byte) (_ core.Record, said int, ok bool) {
 	if !ok {
 		return core.Record{}, 0, false
 	}
-	p := core.Record{Key: r.Key, Value: idiom.Body(s.body(r.Value)), Stamp: core.Stamp(s.BornMs)}
+	p := core.Record{Key: r.Key, Value: interop.Body(s.body(r.Value)), Stamp: core.Stamp(s.BornMs)}
 	if s.BornMs <= 0 {
 		p.Stamp = r.Stamp
 	}
@@ -103,7 +103,7 @@ func plain(r *core.Record, header []byte) (_ core.Record, said int, ok bool) {
 				p.Key = value
 			}
 		case wire.PropWait: // how its sender waited
-		case idiom.TombstoneHeader:
+		case interop.TombstoneHeader:
 			if string(value) == "true" { // the body is a placeholder: clients cannot send an empty one
 				p.Value = nil
 			}

@@ -5,9 +5,9 @@ import (
 
 	"trine/internal/core"
 	codec "trine/internal/core/wire"
-	"trine/internal/front/rocket/idiom"
-	"trine/internal/front/rocket/lite/dispatch"
-	"trine/internal/machine"
+	"trine/internal/front/statemachine"
+	"trine/internal/protocol/rocketmq/interop"
+	"trine/internal/protocol/rocketmq/lite/dispatch"
 )
 
 // capacity bounds the indexes of lite topics. A stored message is always indexed, so the bound is kept by refusing
@@ -34,7 +34,7 @@ type sizedMachine struct {
 	s *Service
 }
 
-func (s *Service) newMachine(topic string) machine.Machine {
+func (s *Service) newMachine(topic string) statemachine.Machine {
 	m := &sizedMachine{s: s}
 	m.Machine = dispatch.New(func() dispatch.Parent { // called every second while it leads
 		s.resize(m, m.Size())
@@ -81,7 +81,7 @@ func (s *Service) room() *dispatch.Answer {
 // Full reports whether messages to a topic of type LITE must be refused because its index is full. It never
 // waits: it returns the last answer, and asks for the next one in the background.
 func (s *Service) Full(topic string) bool {
-	state := s.core.Streams().Lookup(idiom.LiteState + topic)
+	state := s.core.Streams().Lookup(interop.LiteState + topic)
 	if state == nil {
 		return false
 	}

@@ -2,10 +2,10 @@ package lite
 
 import (
 	"trine/internal/core"
-	"trine/internal/front/rocket/lite/dispatch"
-	"trine/internal/front/rocket/remoting"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/lite/dispatch"
+	"trine/internal/protocol/rocketmq/remoting"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // What mqadmin asks about lite topics. It asks every broker and adds up, so each one tells of the lite topics whose last

@@ -7,13 +7,13 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	codec "trine/internal/core/wire"
-	"trine/internal/front/rocket/idiom"
-	"trine/internal/front/rocket/lite/dispatch"
-	"trine/internal/front/rocket/pop"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
-	"trine/internal/machine"
-	"trine/internal/machine/host"
+	"trine/internal/front/statemachine"
+	"trine/internal/front/statemachine/host"
+	"trine/internal/protocol/rocketmq/interop"
+	"trine/internal/protocol/rocketmq/lite/dispatch"
+	"trine/internal/protocol/rocketmq/pop"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // streamChanged starts and ends the machine of a state stream.
@@ -22,7 +22,7 @@ func (s *Service) streamChanged(st *core.Stream, gone bool) {
 	defer s.mu.Unlock()
 	h := s.hosts[st.ID]
 	if h == nil {
-		h = s.newHost(strings.TrimPrefix(st.Name, idiom.LiteState))
+		h = s.newHost(strings.TrimPrefix(st.Name, interop.LiteState))
 		s.hosts[st.ID] = h
 	}
 	if gone {
@@ -37,7 +37,7 @@ func (s *Service) streamChanged(st *core.Stream, gone bool) {
 func (s *Service) newHost(topic string) *host.Hosts {
 	return host.New(host.Config{Name: "lite topics", Log: s.core.Log, Now: s.now, Logger: s.o.Log.With("topic", topic),
 		Self:    func() core.NodeID { return s.core.Self().Node },
-		Machine: func(int32) machine.Machine { return s.newMachine(topic) },
+		Machine: func(int32) statemachine.Machine { return s.newMachine(topic) },
 		Refuse:  func(any, error) any { return &dispatch.Answer{Code: dispatch.Again} },
 		Ask:     func(_ int32, _ core.Epoch, q any, done func(any)) { s.scan(topic, q.(dispatch.Scan), done) },
 		Later:   func(at core.Time, do func()) { s.timers.At(s.now().Mono, at, do) }})
@@ -60,7 +60,7 @@ func (s *Service) answer(st *core.Stream, body []byte, done func([]byte, error))
 	case leader == nil:
 		done(nil, host.ErrElsewhere)
 	default:
-		leader.Ask(machine.Event{What: q}, func(a any) { done(codec.Append(nil, a.(*dispatch.Answer).Fields), nil) })
+		leader.Ask(statemachine.Event{What: q}, func(a any) { done(codec.Append(nil, a.(*dispatch.Answer).Fields), nil) })
 	}
 }
 

@@ -7,11 +7,11 @@ import (
 	"strconv"
 
 	"trine/internal/core"
-	"trine/internal/front/rocket/lite/dispatch"
-	"trine/internal/front/rocket/pop"
-	"trine/internal/front/rocket/remoting"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/lite/dispatch"
+	"trine/internal/protocol/rocketmq/pop"
+	"trine/internal/protocol/rocketmq/remoting"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 const (

@@ -16,14 +16,14 @@ import (
 	"trine/internal/core"
 	codec "trine/internal/core/wire"
 	"trine/internal/front"
-	"trine/internal/front/rocket/admin"
-	"trine/internal/front/rocket/idiom"
-	"trine/internal/front/rocket/lite/dispatch"
-	"trine/internal/front/rocket/pop"
-	"trine/internal/front/rocket/remoting"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
-	"trine/internal/machine/host"
+	"trine/internal/front/statemachine/host"
+	"trine/internal/protocol/rocketmq/admin"
+	"trine/internal/protocol/rocketmq/interop"
+	"trine/internal/protocol/rocketmq/lite/dispatch"
+	"trine/internal/protocol/rocketmq/pop"
+	"trine/internal/protocol/rocketmq/remoting"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // clusterVersion is the first one in which every node can lead a state stream.
@@ -61,8 +61,8 @@ func New(c front.Core, o Options) *Service {
 	s := &Service{core: c, o: o, now: front.SystemClock(), hosts: map[core.StreamID]*host.Hosts{},
 		pollsOf: map[*remoting.Conn]int{}}
 	s.capacity.sizes, s.capacity.checks = map[*sizedMachine]int64{}, map[core.StreamID]*check{}
-	c.OnAsk(idiom.LiteState, s.answer)
-	c.Streams().Watch(idiom.LiteState, s.streamChanged)
+	c.OnAsk(interop.LiteState, s.answer)
+	c.Streams().Watch(interop.LiteState, s.streamChanged)
 	return s
 }
 
@@ -153,7 +153,7 @@ func (s *Service) ask(topic string, q dispatch.Request, done func(*dispatch.Answ
 		s.after(retryEvery, try)
 	}
 	try = func() {
-		state := s.core.Streams().Lookup(idiom.LiteState + topic)
+		state := s.core.Streams().Lookup(interop.LiteState + topic)
 		if state == nil {
 			s.o.View.EnsureLiteState(topic, retry)
 			return
@@ -180,7 +180,7 @@ func (s *Service) ask(topic string, q dispatch.Request, done func(*dispatch.Answ
 // Sent is told of messages to a topic of type LITE. Its index starts with the first one: queues that are scanned late are
 // scanned side by side, which would reorder a lite topic that has changed its queue.
 func (s *Service) Sent(topic string) {
-	if s.core.Streams().Lookup(idiom.LiteState+topic) == nil && s.core.Cluster().Version() >= clusterVersion && !s.creating.Swap(true) {
+	if s.core.Streams().Lookup(interop.LiteState+topic) == nil && s.core.Cluster().Version() >= clusterVersion && !s.creating.Swap(true) {
 		s.o.View.EnsureLiteState(topic, func(error) { s.creating.Store(false) }) // if it fails, the next message tries again
 	}
 }
@@ -188,7 +188,7 @@ func (s *Service) Sent(topic string) {
 // Forget drops a group's positions in the lite topics that it is bound to.
 func (s *Service) Forget(group string, done func(error)) {
 	topic := s.o.Groups.Of(group).LiteParent()
-	if s.core.Streams().Lookup(idiom.LiteState+topic) == nil {
+	if s.core.Streams().Lookup(interop.LiteState+topic) == nil {
 		done(nil)
 		return
 	}

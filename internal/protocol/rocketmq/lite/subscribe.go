@@ -5,11 +5,11 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/rocket/admin"
-	"trine/internal/front/rocket/lite/dispatch"
-	"trine/internal/front/rocket/remoting"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/admin"
+	"trine/internal/protocol/rocketmq/lite/dispatch"
+	"trine/internal/protocol/rocketmq/remoting"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // subscribe takes code 200071. The fields action and start are a dispatch.Op and a dispatch.Start; the body has the

@@ -11,9 +11,9 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/rocket/route"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/nameserver/route"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // Options say what the cluster is called and how it counts ports.

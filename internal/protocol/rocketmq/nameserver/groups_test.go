@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front/rocket/topology"
+	"trine/internal/protocol/rocketmq/topology"
 )
 
 func TestGroupsAddressIsALivingNodes(t *testing.T) {

@@ -12,8 +12,8 @@ import (
 	"sync"
 	"time"
 
-	"trine/internal/front/rocket/route"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/nameserver/route"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // Herald tells NameServers elsewhere, RocketMQ's own or such that stand alone, of the

@@ -14,7 +14,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/rocket/topology"
+	"trine/internal/protocol/rocketmq/topology"
 )
 
 // Keys is a NameServer's key-value table.

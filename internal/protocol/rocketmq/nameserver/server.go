@@ -13,9 +13,9 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/rocket/remoting"
-	"trine/internal/front/rocket/route"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/nameserver/route"
+	"trine/internal/protocol/rocketmq/remoting"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // Server answers as one NameServer. Safe for any goroutine; it calls nobody under its

@@ -13,11 +13,11 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/rocket/route"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
-	"trine/internal/seamtest"
-	"trine/internal/seamtest/leaks"
+	"trine/internal/front/fronttest"
+	"trine/internal/front/fronttest/leaks"
+	"trine/internal/protocol/rocketmq/nameserver/route"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 func TestMain(m *testing.M) { leaks.Main(m) }
@@ -117,7 +117,7 @@ func TestKeysOutliveANameServerThatStandsAlone(t *testing.T) {
 // stands alone: topics follow at once, a NameServer that begins anew is told again, groups
 // are told of while the node stands for them, and nothing is left when it ends.
 func TestNameServersElsewhereKnowANodesGroups(t *testing.T) {
-	b := seamtest.New(seamtest.RealTime())
+	b := fronttest.New(fronttest.RealTime())
 	defer b.Close()
 	nodes := b.Cluster().Nodes()
 	nodes[0].Addresses = map[string]string{topology.AddressName: ":10911"}

@@ -5,10 +5,10 @@ import (
 	"fmt"
 
 	"trine/internal/core"
-	"trine/internal/front/rocket/ledger"
-	"trine/internal/front/rocket/remoting"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/pop/ledger"
+	"trine/internal/protocol/rocketmq/remoting"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // settling finds what a request that shows a receipt is about; nil: it was answered,

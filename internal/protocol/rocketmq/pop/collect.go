@@ -5,9 +5,9 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/plain"
-	"trine/internal/front/rocket/ledger"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/front/interop/convert"
+	"trine/internal/protocol/rocketmq/pop/ledger"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // collect takes from what was read what fits; false: there is nothing to be written.
@@ -169,7 +169,7 @@ func (p *pop) collectNew(coder *record.Coder, t *part, a *core.ReadAnswer, most 
 func Visible(coder *record.Coder, a *core.ReadAnswer, from core.Offset,
 	fn func(b *record.Header, at core.Offset, r *core.Record) bool) (next core.Offset, epoch core.Epoch, err error) {
 	next = from
-	aborted := plain.Aborted(a.Aborted)
+	aborted := convert.Aborted(a.Aborted)
 	for _, batch := range a.Batches {
 		h, err := record.Parse(batch)
 		if err != nil {

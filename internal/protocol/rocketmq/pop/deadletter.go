@@ -2,7 +2,7 @@ package pop
 
 import (
 	"trine/internal/core"
-	"trine/internal/front/rocket/ledger"
+	"trine/internal/protocol/rocketmq/pop/ledger"
 )
 
 // DeadLetterMs is how long a message stays invisible while it is moved to the dead-letter topic. It does not depend on

@@ -1,7 +1,7 @@
 // Package pop serves consumers that take messages one by one, as RocketMQ 5 calls it:
 // the broker says which messages are whose, and for how long.
 //
-// Who has which message stands in a ledger (front/rocket/ledger) of all groups, the stream
+// Who has which message stands in a ledger (protocol/rocketmq/pop/ledger) of all groups, the stream
 // rocket/pop, which every node follows. So any node serves any consumer, and what was
 // acknowledged through one that died stays acknowledged.
 //

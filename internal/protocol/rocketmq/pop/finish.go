@@ -4,8 +4,8 @@ import (
 	"strconv"
 
 	"trine/internal/core"
-	"trine/internal/front/rocket/ledger"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/pop/ledger"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // amend writes down what was found to be otherwise than the ledger has it, and notes

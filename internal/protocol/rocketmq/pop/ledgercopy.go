@@ -1,6 +1,4 @@
-// Package clerk keeps a node's copy of a ledger: it follows the ledger's stream, writes
-// entries into it, and has it summed up and trimmed by the node that leads it.
-package clerk
+package pop
 
 import (
 	"log/slog"
@@ -10,12 +8,15 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/front"
-	"trine/internal/front/rocket/early"
-	"trine/internal/front/rocket/ledger"
+
+	"trine/internal/protocol/rocketmq/pop/ledger"
 )
 
+// This file keeps a node's copy of a ledger: it follows the ledger's stream, writes
+// entries into it, and has it summed up and trimmed by the node that leads it.
+
 // Options are what a Clerk needs to know.
-type Options struct {
+type ledgerOptions struct {
 	Name    string                                   // of the ledger's stream, which the first entry makes
 	Streams string                                   // what the names of the streams that it is about begin with
 	After   func(d core.Time, do func(now core.Now)) // calls do when d has passed
@@ -25,10 +26,10 @@ type Options struct {
 }
 
 // Clerk is safe for any goroutine. It calls back on the node's loop.
-type Clerk struct {
+type ledgerCopy struct {
 	core   front.Core
-	o      Options
-	stream *early.Stream
+	o      ledgerOptions
+	stream *front.LazyStream
 
 	mu      sync.Mutex
 	l       *ledger.Ledger
@@ -46,14 +47,14 @@ const (
 )
 
 // New begins to follow the ledger.
-func New(c front.Core, o Options) *Clerk {
+func newLedgerCopy(c front.Core, o ledgerOptions) *ledgerCopy {
 	if o.SumMin == 0 {
 		o.SumMin = sumMin
 	}
-	k := &Clerk{core: c, o: o, l: ledger.New(0), takes: map[uint64]func(bool, error){},
+	k := &ledgerCopy{core: c, o: o, l: ledger.New(0), takes: map[uint64]func(bool, error){},
 		id: rand.Uint64()} // so that no two nodes mean the same
 	d := core.Definition{Name: o.Name, Policy: core.Majority(3), Keep: core.Keep{SegmentBytes: 16 << 20}}
-	k.stream = early.New(c, d, o.After, k.read)
+	k.stream = front.NewLazyStream(c, d, o.After, k.read)
 	c.Streams().Watch(o.Name, func(s *core.Stream, gone bool) {
 		if s.Name == o.Name && !gone {
 			k.stream.Found(s.ID)
@@ -63,7 +64,7 @@ func New(c front.Core, o Options) *Clerk {
 }
 
 // read follows the stream.
-func (k *Clerk) read() {
+func (k *ledgerCopy) read() {
 	k.mu.Lock()
 	r := core.Read{Parts: []core.ReadPart{{Stream: k.stream.ID(), From: k.l.At(), BytesMax: readBytes}},
 		BytesMin: 1, BytesMax: readBytes, Wait: readWait, Copy: true}
@@ -78,7 +79,7 @@ func (k *Clerk) read() {
 }
 
 // take brings the copy forward; false asks for a pause.
-func (k *Clerk) take(a *core.ReadAnswer) bool {
+func (k *ledgerCopy) take(a *core.ReadAnswer) bool {
 	k.mu.Lock()
 	if core.KindOf(a.Err) == core.OutOfRange && k.l.At() < a.Start {
 		lost := k.takes
@@ -134,7 +135,7 @@ func (k *Clerk) take(a *core.ReadAnswer) bool {
 var unknown = &core.Error{Op: "take", Kind: core.Unknown, Detail: "the ledger was read anew"}
 
 // apply takes an entry. Lock held.
-func (k *Clerk) apply(at core.Offset, entry []byte) (ledger.Outcome, bool) {
+func (k *ledgerCopy) apply(at core.Offset, entry []byte) (ledger.Outcome, bool) {
 	summed := k.l.Summed()
 	k.bytes += len(entry)
 	out, ok := k.l.Apply(at, entry)
@@ -146,7 +147,7 @@ func (k *Clerk) apply(at core.Offset, entry []byte) (ledger.Outcome, bool) {
 
 // With lets do look at the copy, which it must not keep; false where the copy does
 // not know all yet.
-func (k *Clerk) With(do func(l *ledger.Ledger)) bool {
+func (k *ledgerCopy) With(do func(l *ledger.Ledger)) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if !k.l.Whole() {
@@ -158,7 +159,7 @@ func (k *Clerk) With(do func(l *ledger.Ledger)) bool {
 
 // Take writes takes and calls done once this node's copy has them all, with which of
 // them count. An error leaves that open.
-func (k *Clerk) Take(ts []*ledger.Take, done func(taken []bool, err error)) {
+func (k *ledgerCopy) Take(ts []*ledger.Take, done func(taken []bool, err error)) {
 	taken, left := make([]bool, len(ts)), len(ts)
 	var first error
 	var mu sync.Mutex
@@ -204,9 +205,9 @@ func (k *Clerk) Take(ts []*ledger.Take, done func(taken []bool, err error)) {
 
 // Write writes entries and calls done, which may be nil, once they hold. No message waits for them, so
 // that they may be flushed together with later ones.
-func (k *Clerk) Write(entries [][]byte, done func(err error)) { k.write(entries, true, done) }
+func (k *ledgerCopy) Write(entries [][]byte, done func(err error)) { k.write(entries, true, done) }
 
-func (k *Clerk) write(entries [][]byte, patient bool, done func(err error)) {
+func (k *ledgerCopy) write(entries [][]byte, patient bool, done func(err error)) {
 	a := core.Append{Ack: core.AckCommit, Patient: patient, Records: make([]core.Record, len(entries))}
 	for i, e := range entries {
 		a.Records[i] = core.Record{Stamp: -1, Value: e}
@@ -224,7 +225,7 @@ type told func(err error)
 func (t told) Appended(_ uint64, _ core.Appended, err error) { t(err) }
 
 // sum has this node sum the ledger up, where it leads its stream and enough was written.
-func (k *Clerk) sum() {
+func (k *ledgerCopy) sum() {
 	k.mu.Lock()
 	due := k.bytes > k.o.SumMin && !k.summing && k.l.Whole()
 	k.summing = k.summing || due
@@ -246,14 +247,14 @@ func (k *Clerk) sum() {
 	})
 }
 
-func (k *Clerk) summed() {
+func (k *ledgerCopy) summed() {
 	k.mu.Lock()
 	k.summing = false
 	k.mu.Unlock()
 }
 
 // writeSum forgets the streams that are gone, writes the sum and trims what it stands for.
-func (k *Clerk) writeSum() {
+func (k *ledgerCopy) writeSum() {
 	there := map[core.StreamID]bool{}
 	for _, s := range k.core.Streams().List(k.o.Streams) {
 		there[s.ID] = true

@@ -5,10 +5,10 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/front/rocket/filter"
-	"trine/internal/front/rocket/remoting"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/filter"
+	"trine/internal/protocol/rocketmq/remoting"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // purpose is what a request wants of the messages.

@@ -5,7 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/rocket/remoting"
+	"trine/internal/protocol/rocketmq/remoting"
 )
 
 // Stranded reports whether a request of c waits for messages that this node cannot deliver.

@@ -10,11 +10,11 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/front"
-	"trine/internal/front/rocket/ledger"
-	"trine/internal/front/rocket/ledger/clerk"
-	"trine/internal/front/rocket/remoting"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/pop/ledger"
+
+	"trine/internal/protocol/rocketmq/remoting"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // Host is the broker around it.
@@ -58,7 +58,7 @@ type Service struct {
 	core  front.Core
 	view  *topology.View
 	host  Host
-	clerk *clerk.Clerk
+	clerk *ledgerCopy
 	o     Options
 
 	mu       sync.Mutex
@@ -92,7 +92,7 @@ type counter struct {
 func New(c front.Core, view *topology.View, host Host, o Options) *Service {
 	s := &Service{core: c, view: view, host: host, o: o, counters: map[ledger.Key]*counter{},
 		pops: map[*remoting.Conn]*asker{}}
-	s.clerk = clerk.New(c, clerk.Options{Name: Name, Streams: "", After: host.After,
+	s.clerk = newLedgerCopy(c, ledgerOptions{Name: Name, Streams: "", After: host.After,
 		Changed: s.changed, Log: o.Log})
 	return s
 }

@@ -5,13 +5,13 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/seamtest"
+	"trine/internal/front/fronttest"
+	"trine/internal/protocol/rocketmq/topology"
 )
 
 // TestWhoAcknowledgesWhatNobodyTookIsNotRemembered: a client may do so under any number of names.
 func TestWhoAcknowledgesWhatNobodyTookIsNotRemembered(t *testing.T) {
-	b := seamtest.New()
+	b := fronttest.New()
 	defer b.Close()
 	s := New(b, topology.NewView(b, topology.GroupConf{}, 0), struct{ Host }{}, Options{})
 	q := &topology.Queue{}

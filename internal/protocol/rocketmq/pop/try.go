@@ -4,9 +4,9 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/front/plain"
-	"trine/internal/front/rocket/ledger"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/front/interop/convert"
+	"trine/internal/protocol/rocketmq/pop/ledger"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // part is what one try looks for, and finds, at one counter.
@@ -192,7 +192,7 @@ func (p *pop) read() {
 		return
 	}
 	as, left, size := make([]core.ReadAnswer, len(ts)), len(ts), 0
-	most := max(p.s.o.Bytes/len(ts), plain.InlineMax)
+	most := max(p.s.o.Bytes/len(ts), convert.InlineMax)
 	for i, t := range ts {
 		part := core.ReadPart{Stream: t.d.Stream, From: t.from, BytesMax: most}
 		if t.from == t.next {
@@ -202,7 +202,7 @@ func (p *pop) read() {
 		p.s.core.Log().Read(r, func(one []core.ReadAnswer) {
 			p.s.mu.Lock()
 			as[i] = one[0]
-			size += plain.Weight(one[0].Batches)
+			size += convert.Weight(one[0].Batches)
 			left--
 			last := left == 0
 			p.s.mu.Unlock()
@@ -215,7 +215,7 @@ func (p *pop) read() {
 
 // found goes on with what was read.
 func (p *pop) found(ts []*part, as []core.ReadAnswer, size int) {
-	if size > plain.InlineMax {
+	if size > convert.InlineMax {
 		p.aside(func() bool { return p.collect(ts, as) })
 		return
 	}

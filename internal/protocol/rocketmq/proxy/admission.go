@@ -1,4 +1,4 @@
-package rpc
+package proxy
 
 import (
 	"context"
@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"trine/internal/core"
-	"trine/internal/front/rocket/rpc/v2"
+	"trine/internal/protocol/rocketmq/proxy/v2"
 )
 
 // Limits of a connection on which no call has been authenticated yet.

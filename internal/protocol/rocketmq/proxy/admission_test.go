@@ -1,4 +1,4 @@
-package rpc
+package proxy
 
 import (
 	"bytes"
@@ -18,10 +18,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"trine/internal/front"
-	"trine/internal/front/gate"
-	"trine/internal/front/rocket/rpc/v2"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/seamtest"
+	"trine/internal/front/auth"
+	"trine/internal/front/fronttest"
+	"trine/internal/protocol/rocketmq/proxy/v2"
+	"trine/internal/protocol/rocketmq/topology"
 )
 
 func (s *served) connect() *grpc.ClientConn {
@@ -34,8 +34,8 @@ func (s *served) connect() *grpc.ClientConn {
 }
 
 func serveWithLogin(t *testing.T) *served {
-	b := seamtest.New(seamtest.RealTime())
-	g, err := gate.New(b.Cluster(), gate.Options{Anonymous: []netip.Prefix{}})
+	b := fronttest.New(fronttest.RealTime())
+	g, err := auth.New(b.Cluster(), auth.Options{Anonymous: []netip.Prefix{}})
 	if err != nil {
 		t.Fatal(err)
 	}

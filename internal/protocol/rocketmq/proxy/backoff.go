@@ -1,4 +1,4 @@
-package rpc
+package proxy
 
 import (
 	"slices"
@@ -6,8 +6,8 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"trine/internal/front/rocket/admin"
-	"trine/internal/front/rocket/rpc/v2"
+	"trine/internal/protocol/rocketmq/admin"
+	"trine/internal/protocol/rocketmq/proxy/v2"
 )
 
 // backoff returns a group's retry policy in a form that the client's SDK reads: Node.js reads only exponential

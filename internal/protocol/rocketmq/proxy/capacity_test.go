@@ -1,18 +1,18 @@
-package rpc
+package proxy
 
 import (
 	"strings"
 	"testing"
 	"time"
 
-	"trine/internal/front/rocket"
-	"trine/internal/front/rocket/rpc/v2"
-	"trine/internal/front/rocket/wire"
-	"trine/internal/seamtest"
+	"trine/internal/front/fronttest"
+	"trine/internal/protocol/rocketmq"
+	"trine/internal/protocol/rocketmq/proxy/v2"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 func TestFullLiteIndexRefusesProducersAndStillServesConsumers(t *testing.T) {
-	s := serveBroker(t, seamtest.New(seamtest.RealTime()), Options{}, rocket.Options{LiteBytes: 2000})
+	s := serveBroker(t, fronttest.New(fronttest.RealTime()), Options{}, rocketmq.Options{LiteBytes: 2000})
 	s.makeTopic("topic", "LITE", 1)
 	s.makeTopic("other", "LITE", 1)
 	s.bind()

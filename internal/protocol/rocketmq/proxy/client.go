@@ -1,4 +1,4 @@
-package rpc
+package proxy
 
 import (
 	"context"
@@ -14,8 +14,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/gate"
-	"trine/internal/front/rocket/rpc/v2"
+	"trine/internal/front/auth"
+	"trine/internal/protocol/rocketmq/proxy/v2"
 )
 
 // identity is by what a client is known over all its connections.
@@ -121,7 +121,7 @@ func (s *Server) caller(ctx context.Context) (*client, *v2.Status) {
 		}
 		return nil, status(v2.Code_UNAUTHORIZED, err.Error())
 	}
-	c, refused := s.client(identity{id, user, gate.Addr(info)}, info, header(ctx, keyLanguage))
+	c, refused := s.client(identity{id, user, auth.Addr(info)}, info, header(ctx, keyLanguage))
 	if refused != nil {
 		return nil, refused
 	}
@@ -190,11 +190,11 @@ func (s *Server) logIn(info front.Info, signed, time string) (user string, err e
 }
 
 // principal gives who the client is towards the rules, and refuses users that are gone.
-func (c *client) principal(info front.Info) (gate.Principal, error) {
+func (c *client) principal(info front.Info) (auth.Principal, error) {
 	if c.user == "" {
 		return c.s.o.Gate.Anonymous(info)
 	}
-	return gate.Principal{User: c.user, Addr: c.from}, c.s.o.Gate.Admit(c.user, info)
+	return auth.Principal{User: c.user, Addr: c.from}, c.s.o.Gate.Admit(c.user, info)
 }
 
 // remote gives the client's session, a new one where the last has ended.

@@ -1,4 +1,4 @@
-package rpc
+package proxy
 
 import (
 	"fmt"
@@ -7,7 +7,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"trine/internal/front"
-	"trine/internal/front/rocket/rpc/v2"
+	"trine/internal/protocol/rocketmq/proxy/v2"
 )
 
 func TestClientIDsOfOneUserAreLimited(t *testing.T) {

@@ -1,4 +1,4 @@
-package rpc
+package proxy
 
 import (
 	"context"
@@ -13,11 +13,11 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"trine/internal/front/gate"
-	"trine/internal/front/rocket/admin"
-	"trine/internal/front/rocket/rpc/v2"
-	"trine/internal/front/rocket/wire"
-	"trine/internal/seamtest"
+	"trine/internal/front/auth"
+	"trine/internal/front/fronttest"
+	"trine/internal/protocol/rocketmq/admin"
+	"trine/internal/protocol/rocketmq/proxy/v2"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 func TestPrefixedNamesTakePrecedenceOverPlainNames(t *testing.T) {
@@ -81,8 +81,8 @@ func TestPollWithoutTimeoutEndsHalfARequestTimeoutEarly(t *testing.T) {
 
 // TestEveryCallIsForbiddenToAUserWithoutRules also fails if a call is added to the service but not to this test.
 func TestEveryCallIsForbiddenToAUserWithoutRules(t *testing.T) {
-	b := seamtest.New(seamtest.RealTime())
-	g, err := gate.New(b.Cluster(), gate.Options{Anonymous: []netip.Prefix{}})
+	b := fronttest.New(fronttest.RealTime())
+	g, err := auth.New(b.Cluster(), auth.Options{Anonymous: []netip.Prefix{}})
 	if err != nil {
 		t.Fatal(err)
 	}

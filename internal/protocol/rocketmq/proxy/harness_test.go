@@ -1,4 +1,4 @@
-package rpc
+package proxy
 
 import (
 	"context"
@@ -16,38 +16,38 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"trine/internal/front"
-	"trine/internal/front/rocket"
-	"trine/internal/front/rocket/rpc/v2"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
-	"trine/internal/seamtest"
+	"trine/internal/front/fronttest"
+	"trine/internal/protocol/rocketmq"
+	"trine/internal/protocol/rocketmq/proxy/v2"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // served is a server over the seam in memory.
 type served struct {
 	*Server
 	t      *testing.T
-	broker *seamtest.Broker
+	broker *fronttest.Broker
 }
 
 func serve(t *testing.T, o Options) *served {
 	t.Helper()
-	return serveOn(t, seamtest.New(seamtest.RealTime()), o)
+	return serveOn(t, fronttest.New(fronttest.RealTime()), o)
 }
 
-func serveOn(t *testing.T, b *seamtest.Broker, o Options) *served {
+func serveOn(t *testing.T, b *fronttest.Broker, o Options) *served {
 	t.Helper()
-	return serveBroker(t, b, o, rocket.Options{Gate: o.Gate})
+	return serveBroker(t, b, o, rocketmq.Options{Gate: o.Gate})
 }
 
-func serveBroker(t *testing.T, b *seamtest.Broker, o Options, broker rocket.Options) *served {
+func serveBroker(t *testing.T, b *fronttest.Broker, o Options, broker rocketmq.Options) *served {
 	t.Helper()
 	nodes := b.Cluster().Nodes()
 	for i := range nodes {
 		nodes[i].Addresses = map[string]string{topology.AddressName: fmt.Sprintf("127.0.0.%d:10911", i+1)}
 	}
 	b.SetNodes(nodes)
-	f := rocket.New(b, broker)
+	f := rocketmq.New(b, broker)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -1,12 +1,12 @@
-package rpc
+package proxy
 
 import (
 	"context"
 	"fmt"
 
-	"trine/internal/front/rocket/idiom"
-	"trine/internal/front/rocket/rpc/v2"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/interop"
+	"trine/internal/protocol/rocketmq/proxy/v2"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // deflateRatioMax is the most that the deflate format can expand a byte to.
@@ -52,7 +52,7 @@ func inflateBodies(messages []*v2.Message) (size int, refused *v2.Status) {
 		if !isCompressed(m) {
 			continue
 		}
-		body, err := idiom.Unpack(wire.SysCompressed, m.Body)
+		body, err := interop.Unpack(wire.SysCompressed, m.Body)
 		if err != nil {
 			return 0, status(v2.Code_MESSAGE_CORRUPTED, "the body cannot be unpacked: "+err.Error())
 		}

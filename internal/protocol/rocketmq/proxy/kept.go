@@ -1,4 +1,4 @@
-package rpc
+package proxy
 
 import (
 	"context"
@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // Messages of push consumers stay invisible as long as their client is connected: they are taken for keepFor, and

@@ -1,4 +1,4 @@
-package rpc
+package proxy
 
 import (
 	"testing"
@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"trine/internal/core"
-	"trine/internal/front/rocket/rpc/v2"
+	"trine/internal/protocol/rocketmq/proxy/v2"
 )
 
 // pushed takes messages as a push consumer does: the server keeps them invisible.

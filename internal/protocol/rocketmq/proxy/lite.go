@@ -1,4 +1,4 @@
-package rpc
+package proxy
 
 import (
 	"cmp"
@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"trine/internal/front/rocket/lite/dispatch"
-	"trine/internal/front/rocket/rpc/v2"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/lite/dispatch"
+	"trine/internal/protocol/rocketmq/proxy/v2"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 func isLite(t v2.ClientType) bool {

@@ -1,4 +1,4 @@
-package rpc
+package proxy
 
 import (
 	"fmt"
@@ -11,9 +11,9 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/rocket/rpc/v2"
-	"trine/internal/front/rocket/wire"
-	"trine/internal/seamtest"
+	"trine/internal/front/fronttest"
+	"trine/internal/protocol/rocketmq/proxy/v2"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // serveLite has a topic "topic" with two queues, and a group "group" that retries once.
@@ -204,7 +204,7 @@ func TestAMessageThatCannotBeDecodedIsNotSettled(t *testing.T) {
 }
 
 func TestALiteMessageThatOnlyAnAbsentMasterHasIsNotSettled(t *testing.T) {
-	c := serveOn(t, seamtest.New(seamtest.RealTime(), seamtest.Nodes(2)), Options{}).dial("client")
+	c := serveOn(t, fronttest.New(fronttest.RealTime(), fronttest.Nodes(2)), Options{}).dial("client")
 	c.remoting(wire.UpdateBrokerConfig, func(*wire.Writer) {}, []byte("brokerRole=SYNC_MASTER"))
 	c.makeTopic("topic", "LITE", 1)
 	c.makeTopic("other", "NORMAL", 1)

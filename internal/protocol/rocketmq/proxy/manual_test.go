@@ -1,4 +1,4 @@
-package rpc
+package proxy
 
 import (
 	"os"
@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"trine/internal/front/rocket/rpc/v2"
+	"trine/internal/protocol/rocketmq/proxy/v2"
 )
 
 func TestEveryClientSettingIsImplementedOrDocumentedAsWithoutEffect(t *testing.T) {

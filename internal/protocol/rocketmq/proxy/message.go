@@ -1,4 +1,4 @@
-package rpc
+package proxy
 
 import (
 	"crypto/md5"
@@ -12,23 +12,23 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"trine/internal/front/rocket/idiom"
-	"trine/internal/front/rocket/rpc/v2"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/interop"
+	"trine/internal/protocol/rocketmq/proxy/v2"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // Properties that stand for fields of v2.SystemProperties, beside those that brokers read.
 const (
 	propTrace       = "TRACE_CONTEXT"
-	propBornHost    = idiom.PropBornHost
-	propDeadTopic   = idiom.PropDeadTopic
-	propDeadMessage = idiom.PropDeadMessage
+	propBornHost    = interop.PropBornHost
+	propDeadTopic   = interop.PropDeadTopic
+	propDeadMessage = interop.PropDeadMessage
 	propPriority    = wire.PropPriority
 	propLite        = wire.PropLiteTopic
 )
 
 // ofSystem are the names of properties that clients may not send, and that are not shown as user properties.
-var ofSystem = idiom.SystemProperties
+var ofSystem = interop.SystemProperties
 
 // shown turns a stored message into one of this protocol. It shares the memory of m's body, unless that is
 // compressed: clients of the remoting protocol compress in ways that this one's do not read.
@@ -38,7 +38,7 @@ func shown(m *wire.Message) *v2.Message {
 		BornTimestamp: timestamp(m.BornMs), StoreTimestamp: timestamp(m.StoreMs), StoreHost: hostPort(&m.Store),
 		BornHost: address(&m.Born).String(), QueueId: m.Queue, QueueOffset: proto.Int64(m.QueueOffset),
 		DeliveryAttempt: proto.Int32(m.Reconsumed + 1)}
-	if out, err := idiom.Unpack(m.SysFlag, body); err == nil {
+	if out, err := interop.Unpack(m.SysFlag, body); err == nil {
 		body = out
 	} else {
 		sys.BodyEncoding = v2.Encoding_GZIP // as it was sent

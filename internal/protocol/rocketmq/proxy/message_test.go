@@ -1,11 +1,11 @@
-package rpc
+package proxy
 
 import (
 	"testing"
 
 	"google.golang.org/protobuf/proto"
 
-	"trine/internal/front/rocket/rpc/v2"
+	"trine/internal/protocol/rocketmq/proxy/v2"
 )
 
 func TestAMessageArrivesWithAllThatWasSentWithIt(t *testing.T) {

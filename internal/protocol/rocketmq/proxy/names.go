@@ -1,10 +1,10 @@
-package rpc
+package proxy
 
 import (
 	"slices"
 	"strings"
 
-	"trine/internal/front/rocket/rpc/v2"
+	"trine/internal/protocol/rocketmq/proxy/v2"
 )
 
 // RocketMQ's proxy ignores the namespace of a topic or group, whereas remoting clients prefix names with "NAMESPACE%".

@@ -1,18 +1,18 @@
-package rpc
+package proxy
 
 import (
 	"context"
 
 	"trine/internal/front"
-	"trine/internal/front/gate"
-	"trine/internal/front/rocket/rpc/v2"
+	"trine/internal/front/auth"
+	"trine/internal/protocol/rocketmq/proxy/v2"
 )
 
 // The broker authorizes every request that a call is translated into. The checks here are for what the server answers
 // by itself: routes, settings, and errors that reveal whether a topic exists.
 
 // authorize returns FORBIDDEN unless the client may perform at least one of ops on a topic or group.
-func (c *client) authorize(ctx context.Context, kind gate.Type, name string, ops ...gate.Op) *v2.Status {
+func (c *client) authorize(ctx context.Context, kind auth.Type, name string, ops ...auth.Op) *v2.Status {
 	if c.s.o.Gate == nil {
 		return nil
 	}
@@ -31,9 +31,9 @@ func (c *client) authorize(ctx context.Context, kind gate.Type, name string, ops
 
 // authorizeConsumer returns FORBIDDEN unless the client may consume all the topics in the group.
 func (c *client) authorizeConsumer(ctx context.Context, group string, topics ...*v2.Resource) *v2.Status {
-	denied := c.authorize(ctx, gate.Group, group, gate.Read)
+	denied := c.authorize(ctx, auth.Group, group, auth.Read)
 	for i := 0; denied == nil && i < len(topics); i++ {
-		denied = c.authorize(ctx, gate.Queue, c.s.topicName(topics[i]), gate.Read)
+		denied = c.authorize(ctx, auth.Queue, c.s.topicName(topics[i]), auth.Read)
 	}
 	return denied
 }
@@ -44,7 +44,7 @@ func (c *client) authorizeSettings(ctx context.Context, settings *v2.Settings) *
 		return c.authorizeConsumer(ctx, c.s.subscriberGroup(sub), subscribedTopics(sub)...)
 	}
 	for _, topic := range settings.GetPublishing().GetTopics() {
-		if denied := c.authorize(ctx, gate.Queue, c.s.topicName(topic), gate.Write); denied != nil {
+		if denied := c.authorize(ctx, auth.Queue, c.s.topicName(topic), auth.Write); denied != nil {
 			return denied
 		}
 	}

@@ -1,4 +1,4 @@
-package rpc
+package proxy
 
 import (
 	"fmt"
@@ -6,8 +6,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"trine/internal/front/rocket/rpc/v2"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/proxy/v2"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 func urgent(topic string, priority int32, body string) *v2.Message {

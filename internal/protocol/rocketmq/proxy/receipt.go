@@ -1,4 +1,4 @@
-package rpc
+package proxy
 
 import (
 	"context"
@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"trine/internal/front/rocket/rpc/v2"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/proxy/v2"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // receipt names one delivery of a message. Clients get it as text, in RocketMQ's form.

@@ -1,4 +1,4 @@
-package rpc
+package proxy
 
 import (
 	"bytes"
@@ -10,10 +10,10 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"trine/internal/front/rocket/pop"
-	"trine/internal/front/rocket/rpc/v2"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/pop"
+	"trine/internal/protocol/rocketmq/proxy/v2"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // Bounds of what consumers may ask for, as RocketMQ has them.

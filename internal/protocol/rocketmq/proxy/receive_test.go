@@ -1,4 +1,4 @@
-package rpc
+package proxy
 
 import (
 	"testing"
@@ -7,16 +7,16 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"trine/internal/core"
-	"trine/internal/front/rocket/pop"
-	"trine/internal/front/rocket/rpc/v2"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
-	"trine/internal/seamtest"
+	"trine/internal/front/fronttest"
+	"trine/internal/protocol/rocketmq/pop"
+	"trine/internal/protocol/rocketmq/proxy/v2"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // TestASimpleConsumerIsGivenMessagesOfEveryBroker at once, though it asks them one after the other.
 func TestASimpleConsumerIsGivenMessagesOfEveryBroker(t *testing.T) {
-	s := serveOn(t, seamtest.New(seamtest.RealTime(), seamtest.Nodes(3)), Options{})
+	s := serveOn(t, fronttest.New(fronttest.RealTime(), fronttest.Nodes(3)), Options{})
 	for _, one := range []struct {
 		topic   string
 		ordered bool
@@ -59,7 +59,7 @@ func TestASimpleConsumerIsGivenMessagesOfEveryBroker(t *testing.T) {
 }
 
 func TestAPopOfOneQueueStaysAtItsBroker(t *testing.T) {
-	s := serveOn(t, seamtest.New(seamtest.RealTime(), seamtest.Nodes(2)), Options{})
+	s := serveOn(t, fronttest.New(fronttest.RealTime(), fronttest.Nodes(2)), Options{})
 	s.makeTopicAt("broker-1", "topic", "NORMAL", 8)
 	s.makeTopicAt("broker-2", "topic", "NORMAL", 1)
 	if a := s.remoting(wire.PopMessage, func(w *wire.Writer) {

@@ -1,4 +1,4 @@
-package rpc
+package proxy
 
 import (
 	"context"
@@ -6,8 +6,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/gate"
-	"trine/internal/front/rocket/topology"
+	"trine/internal/front/auth"
+	"trine/internal/protocol/rocketmq/topology"
 )
 
 var _ front.Redirectable = (*link)(nil)
@@ -57,4 +57,4 @@ func (l *link) Redirect(now core.Now, r *front.Reach) {
 }
 
 // host returns the client's IP address. The caller holds the Wire's lock.
-func (l *link) host() string { return gate.Addr(l.wire.Info()).String() }
+func (l *link) host() string { return auth.Addr(l.wire.Info()).String() }

@@ -1,4 +1,4 @@
-package rpc
+package proxy
 
 import (
 	"context"
@@ -11,9 +11,9 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/rocket/rpc/v2"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/seamtest"
+	"trine/internal/front/fronttest"
+	"trine/internal/protocol/rocketmq/proxy/v2"
+	"trine/internal/protocol/rocketmq/topology"
 )
 
 func TestConnectionDoesNotRememberTopicsThatDoNotExist(t *testing.T) {
@@ -40,7 +40,7 @@ func TestConnectionDoesNotRememberTopicsThatDoNotExist(t *testing.T) {
 func TestIsolatedNodeClosesOnlyClientsThatItCannotServe(t *testing.T) {
 	t.Parallel()
 	roster := front.NewRoster()
-	s := serveOn(t, seamtest.New(seamtest.RealTime(), seamtest.Nodes(3)), Options{Roster: roster})
+	s := serveOn(t, fronttest.New(fronttest.RealTime(), fronttest.Nodes(3)), Options{Roster: roster})
 	s.makeTopic("both", "NORMAL", 1)
 	s.makeTopicAt(topology.HomeGroup(2), "both", "NORMAL", 1)
 	s.makeTopicAt(topology.HomeGroup(2), "remote", "NORMAL", 1)

@@ -1,4 +1,4 @@
-package rpc
+package proxy
 
 import (
 	"context"
@@ -15,10 +15,10 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"trine/internal/front"
-	"trine/internal/front/gate"
-	"trine/internal/front/rocket/rpc/v2"
-	"trine/internal/front/rocket/wire"
-	"trine/internal/seamtest"
+	"trine/internal/front/auth"
+	"trine/internal/front/fronttest"
+	"trine/internal/protocol/rocketmq/proxy/v2"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 func TestLargeMessagesAtOnceAllArriveInLittleMemory(t *testing.T) {
@@ -101,8 +101,8 @@ func TestCallsAreRefusedThatLackWhatTheyNeed(t *testing.T) {
 }
 
 func TestAUserByGRPCDoesWhatHisRulesSay(t *testing.T) {
-	b := seamtest.New(seamtest.RealTime())
-	g, err := gate.New(b.Cluster(), gate.Options{Anonymous: []netip.Prefix{}})
+	b := fronttest.New(fronttest.RealTime())
+	g, err := auth.New(b.Cluster(), auth.Options{Anonymous: []netip.Prefix{}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package rpc
+package proxy
 
 import (
 	"context"
@@ -9,10 +9,10 @@ import (
 	"sync"
 
 	"trine/internal/core"
-	"trine/internal/front/gate"
-	"trine/internal/front/rocket/rpc/v2"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/front/auth"
+	"trine/internal/protocol/rocketmq/proxy/v2"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 var typeNames = map[string]v2.MessageType{"NORMAL": v2.MessageType_NORMAL, "FIFO": v2.MessageType_FIFO,
@@ -48,7 +48,7 @@ func (s *Server) QueryRoute(ctx context.Context, ask *v2.QueryRouteRequest) (*v2
 	if refused != nil {
 		return &v2.QueryRouteResponse{Status: refused}, nil
 	}
-	if denied := c.authorize(ctx, gate.Queue, s.topicName(ask.GetTopic()), gate.Write, gate.Read); denied != nil {
+	if denied := c.authorize(ctx, auth.Queue, s.topicName(ask.GetTopic()), auth.Write, auth.Read); denied != nil {
 		return &v2.QueryRouteResponse{Status: denied}, nil
 	}
 	t, wrong := s.topic(ctx, s.topicName(ask.GetTopic()))

@@ -1,4 +1,4 @@
-package rpc
+package proxy
 
 import (
 	"context"
@@ -13,8 +13,8 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
 
-	"trine/internal/front/rocket/rpc/v2"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/proxy/v2"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // actor is a client in a script. Requests are written in protobuf's text format.

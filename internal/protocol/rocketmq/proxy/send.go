@@ -1,4 +1,4 @@
-package rpc
+package proxy
 
 import (
 	"cmp"
@@ -10,10 +10,10 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"trine/internal/front/gate"
-	"trine/internal/front/rocket/rpc/v2"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/front/auth"
+	"trine/internal/protocol/rocketmq/proxy/v2"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // Limits of a message, as RocketMQ has them.
@@ -52,7 +52,7 @@ func (s *Server) SendMessage(ctx context.Context, ask *v2.SendMessageRequest) (*
 			wrong = check(m, t, s.front.BrokerGroup(at.broker).Settings)
 		}
 		if wrong != nil {
-			return refuse(cmp.Or(c.authorize(ctx, gate.Queue, topic, gate.Write), wrong))
+			return refuse(cmp.Or(c.authorize(ctx, auth.Queue, topic, auth.Write), wrong))
 		}
 		usesTopic(ctx, t, false)
 		r := session.request(wire.SendMessageV2)

@@ -1,4 +1,4 @@
-package rpc
+package proxy
 
 import (
 	"context"
@@ -13,10 +13,10 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/gate"
-	"trine/internal/front/rocket"
-	"trine/internal/front/rocket/rpc/v2"
-	"trine/internal/front/share"
+	"trine/internal/front/auth"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/protocol/rocketmq"
+	"trine/internal/protocol/rocketmq/proxy/v2"
 )
 
 // Name is the listeners' name, in logs and for operators.
@@ -24,7 +24,7 @@ const Name = "rocketmq-grpc"
 
 // Options are what a Server needs to know.
 type Options struct {
-	Gate   *gate.Gate    // nil: everybody may do everything
+	Gate   *auth.Gate    // nil: everybody may do everything
 	TLS    *tls.Config   // nil: with a certificate that nobody signed, as RocketMQ's proxy
 	Budget *front.Budget // the node's
 	Work   front.Work    // nil: calls take no part in it
@@ -37,7 +37,7 @@ type Options struct {
 // Server serves one listener.
 type Server struct {
 	v2.UnimplementedMessagingServiceServer
-	front    *rocket.Front
+	front    *rocketmq.Front
 	o        Options
 	sockets  *front.Server
 	accepted *accepted
@@ -76,7 +76,7 @@ const (
 )
 
 // Serve begins to answer on l, which the Server owns from here on.
-func Serve(f *rocket.Front, l net.Listener, o Options) (*Server, error) {
+func Serve(f *rocketmq.Front, l net.Listener, o Options) (*Server, error) {
 	if o.Log == nil {
 		o.Log = slog.Default()
 	}
@@ -103,7 +103,7 @@ func Serve(f *rocket.Front, l net.Listener, o Options) (*Server, error) {
 	s.grpc.RegisterService(s.service(), s)
 	s.served.Go(func() { _ = s.grpc.Serve(s.accepted) }) // Shutdown waits for its end
 	s.served.Go(s.look)
-	s.sockets = front.Serve(l, front.Options{Name: Name, Protocol: string(share.RocketMQ), Open: s.open, TLS: secure, Either: true, Budget: o.Budget,
+	s.sockets = front.Serve(l, front.Options{Name: Name, Protocol: string(sharing.RocketMQ), Open: s.open, TLS: secure, Either: true, Budget: o.Budget,
 		Clock: o.Clock, Log: o.Log, Events: o.Events, Roster: o.Roster})
 	return s, nil
 }

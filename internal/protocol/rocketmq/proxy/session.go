@@ -1,4 +1,4 @@
-package rpc
+package proxy
 
 import (
 	"bytes"
@@ -11,8 +11,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/gate"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/front/auth"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // session is a client's connection to the broker inside this process: a Wire without a socket. Requests
@@ -277,7 +277,7 @@ func (s *session) Refused(r front.Refusal) {
 }
 
 // Principal says who the client is. Its login was checked by each call.
-func (s *session) Principal() (gate.Principal, error) { return s.c.principal(s.info) }
+func (s *session) Principal() (auth.Principal, error) { return s.c.principal(s.info) }
 
 // say hands the broker a frame that wants no answer.
 func (s *session) say(frame []byte) {

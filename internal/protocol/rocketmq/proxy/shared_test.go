@@ -1,4 +1,4 @@
-package rpc
+package proxy
 
 import (
 	"log/slog"
@@ -10,9 +10,9 @@ import (
 	"trine/internal/core"
 	batches "trine/internal/core/record"
 	"trine/internal/front"
-	"trine/internal/front/rocket/rpc/v2"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/share"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/protocol/rocketmq/proxy/v2"
+	"trine/internal/protocol/rocketmq/topology"
 )
 
 // shareTopic creates a Kafka topic and shares it with RocketMQ.
@@ -25,7 +25,7 @@ func (s *served) shareTopic(name string) core.StreamID {
 		s.t.Fatal(err)
 	}
 	told := make(chan error, 1)
-	share.Open(s.broker, slog.Default()).Share(share.Kafka, name, []share.Wish{{With: share.RocketMQ}}, func(err error) { told <- err })
+	sharing.Open(s.broker, slog.Default()).Share(sharing.Kafka, name, []sharing.Wish{{With: sharing.RocketMQ}}, func(err error) { told <- err })
 	if err := <-told; err != nil {
 		s.t.Fatal(err)
 	}

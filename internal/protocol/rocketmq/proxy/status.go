@@ -1,11 +1,11 @@
-package rpc
+package proxy
 
 import (
 	"context"
 	"errors"
 
-	"trine/internal/front/rocket/rpc/v2"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/proxy/v2"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 func status(code v2.Code, text string) *v2.Status { return &v2.Status{Code: code, Message: text} }

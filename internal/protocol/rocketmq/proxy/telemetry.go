@@ -1,4 +1,4 @@
-package rpc
+package proxy
 
 import (
 	"context"
@@ -14,9 +14,9 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"trine/internal/front/rocket/rpc/v2"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/proxy/v2"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // telemetry is a stream on which a client tells its settings and is told commands.

@@ -1,4 +1,4 @@
-package rpc
+package proxy
 
 import (
 	"context"
@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"trine/internal/front/rocket/rpc/v2"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/proxy/v2"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // EndTransaction commits a transaction's message or rolls it back. Its id is where that message waits.

@@ -3,7 +3,7 @@ package remoting
 import (
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // Ask is what is needed to answer a request later.

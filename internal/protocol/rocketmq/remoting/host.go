@@ -4,7 +4,7 @@ import (
 	"net"
 	"net/netip"
 
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // HostOf makes a Host of an address and a port.

@@ -9,13 +9,13 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"trine/internal/front/gate"
-	"trine/internal/front/rocket"
-	"trine/internal/front/rocket/idiom"
-	"trine/internal/front/rocket/route"
-	"trine/internal/front/rocket/rpc"
-	"trine/internal/front/rocket/topology"
-	"trine/internal/front/service"
+	"trine/internal/front/auth"
+	"trine/internal/protocol"
+	"trine/internal/protocol/rocketmq"
+	"trine/internal/protocol/rocketmq/interop"
+	"trine/internal/protocol/rocketmq/nameserver/route"
+	"trine/internal/protocol/rocketmq/proxy"
+	"trine/internal/protocol/rocketmq/topology"
 )
 
 // The standard ports.
@@ -29,7 +29,7 @@ const (
 const liteShare = 4
 
 // Protocol is RocketMQ's.
-var Protocol = service.Protocol{Idiom: &idiom.RocketMQ, Settings: func(at func(port int) string) service.Settings {
+var Protocol = protocol.Protocol{Idiom: &interop.RocketMQ, Settings: func(at func(port int) string) protocol.Settings {
 	c := &Settings{NameServer: at(portNameServer), Broker: at(portBroker)}
 	if grpc := at(portGRPC); grpc != c.beside() {
 		c.GRPC = grpc
@@ -43,8 +43,8 @@ type Settings struct {
 	Broker     string `toml:"broker"`
 	GRPC       string `toml:"grpc"` // "": on the broker's host, if the port is free
 
-	Elsewhere []string         `toml:"nameservers"` // of others, which are to know the broker
-	Settings  service.Borrowed `toml:"settings"`    // of NameServer and broker, by their names in RocketMQ
+	Elsewhere []string          `toml:"nameservers"` // of others, which are to know the broker
+	Settings  protocol.Borrowed `toml:"settings"`    // of NameServer and broker, by their names in RocketMQ
 }
 
 // Flags lets f change c.
@@ -62,7 +62,7 @@ func (c *Settings) Flags(f *pflag.FlagSet) {
 }
 
 // Check refuses what cannot work.
-func (c *Settings) Check(*service.Node) error {
+func (c *Settings) Check(*protocol.Node) error {
 	if _, _, err := c.Split(); err != nil {
 		return err
 	}
@@ -75,18 +75,18 @@ func (c *Settings) Check(*service.Node) error {
 }
 
 // Listeners are the NameServer's, the broker's and that for gRPC.
-func (c *Settings) Listeners(*service.Node) []service.Listener {
-	grpc := service.Listener{Flag: "rocketmq-grpc", At: &c.GRPC, Title: "RocketMQ gRPC", Either: true}
+func (c *Settings) Listeners(*protocol.Node) []protocol.Listener {
+	grpc := protocol.Listener{Flag: "rocketmq-grpc", At: &c.GRPC, Title: "RocketMQ gRPC", Either: true}
 	if c.GRPC == "" {
 		at := c.beside()
 		grpc.At, grpc.Optional = &at, true
 	}
-	return []service.Listener{{Flag: "nameserver", At: &c.NameServer, Title: "RocketMQ NameServer", Either: true},
+	return []protocol.Listener{{Flag: "nameserver", At: &c.NameServer, Title: "RocketMQ NameServer", Either: true},
 		{Flag: "broker", At: &c.Broker, Title: "RocketMQ broker", Key: "rocket", Either: true}, grpc}
 }
 
 // Off turns all listeners off.
-func (c *Settings) Off() { c.NameServer, c.Broker, c.GRPC = service.Off, service.Off, service.Off }
+func (c *Settings) Off() { c.NameServer, c.Broker, c.GRPC = protocol.Off, protocol.Off, protocol.Off }
 
 // Split gives the settings of the NameServer, and those with which the broker starts: RocketMQ's names tell
 // them apart.
@@ -95,12 +95,12 @@ func (c *Settings) Split() (names route.Settings, broker map[string]string, err 
 	accepted := append(route.SettingNames(), topology.SettingNames()...)
 	err = c.Settings.Each("rocketmq", func(name, value string) error {
 		if !slices.Contains(accepted, name) {
-			return service.UnknownSetting(name, accepted, "docs/ROCKETMQ-SETTINGS.md")
+			return protocol.UnknownSetting(name, accepted, "docs/ROCKETMQ-SETTINGS.md")
 		}
 		if !topology.IsSetting(name) {
 			return names.Set(name, value)
 		}
-		if c.Broker == service.Off {
+		if c.Broker == protocol.Off {
 			return fmt.Errorf("%s is a setting of brokers, and this process has none", name)
 		}
 		broker[name] = value
@@ -111,18 +111,18 @@ func (c *Settings) Split() (names route.Settings, broker map[string]string, err 
 
 // Serve opens RocketMQ's listeners. Without any the node may still lead queues, whose delayed
 // messages it delivers.
-func (c *Settings) Serve(h *service.Host) error {
+func (c *Settings) Serve(h *protocol.Host) error {
 	names, settings, err := c.Split()
 	if err != nil {
 		return err
 	}
-	l := rocket.Listen{Elsewhere: c.Elsewhere, TLS: h.ClientTLS, Budget: h.Budget, Work: h.Work, Clock: h.Clock,
+	l := rocketmq.Listen{Elsewhere: c.Elsewhere, TLS: h.ClientTLS, Budget: h.Budget, Work: h.Work, Clock: h.Clock,
 		Log: h.Log, Events: h.HTTP.Events(), Roster: h.HTTP.Roster()}
 	for _, one := range []struct {
 		flag, at string
 		to       *net.Listener
 	}{{"nameserver", c.NameServer, &l.NameServer}, {"broker", c.Broker, &l.Broker}} {
-		if one.at == service.Off {
+		if one.at == protocol.Off {
 			continue
 		}
 		got, err := h.Listen(one.flag, one.at)
@@ -134,12 +134,12 @@ func (c *Settings) Serve(h *service.Host) error {
 		}
 		*one.to = got
 	}
-	nodes := gate.NewNodes(h.Core.Cluster(), h.Call)
+	nodes := auth.NewNodes(h.Core.Cluster(), h.Call)
 	h.Closing(nodes.Close)
-	f := rocket.New(h.Core, rocket.Options{Names: names, Settings: settings, Gate: h.Gate, Nodes: nodes, Log: h.Log,
+	f := rocketmq.New(h.Core, rocketmq.Options{Names: names, Settings: settings, Gate: h.Gate, Nodes: nodes, Log: h.Log,
 		Traffic: h.Traffic, Disk: h.Disk, Unflushed: h.Unflushed, LiteBytes: h.MemoryMax / liteShare})
 	h.HTTP.Tell(f.Survey())
-	h.HTTP.Handle("POST "+rocket.CheckPath, f.CheckHandler())
+	h.HTTP.Handle("POST "+rocketmq.CheckPath, f.CheckHandler())
 	h.HTTP.Expose("/metrics/rocketmq", f.Exporter(h.HTTP.Survey))
 	h.Serving(f.Serve(l))
 	return c.serveGRPC(f, h)
@@ -147,12 +147,12 @@ func (c *Settings) Serve(h *service.Host) error {
 
 // serveGRPC opens the listener for RocketMQ's clients of release 5. Where nobody asked for it, the node
 // starts without it if the port is another program's.
-func (c *Settings) serveGRPC(f *rocket.Front, h *service.Host) error {
+func (c *Settings) serveGRPC(f *rocketmq.Front, h *protocol.Host) error {
 	at, asked := c.GRPC, true
 	if at == "" {
 		at, asked = c.beside(), false
 	}
-	if at == service.Off {
+	if at == protocol.Off {
 		return nil
 	}
 	l, err := h.Listen("rocketmq-grpc", at)
@@ -163,7 +163,7 @@ func (c *Settings) serveGRPC(f *rocket.Front, h *service.Host) error {
 		h.Log.Warn("no listener for RocketMQ's gRPC clients: set --rocketmq-grpc to another address, or off", "err", err)
 		return nil
 	}
-	s, err := rpc.Serve(f, l, rpc.Options{Gate: h.Gate, TLS: h.ClientTLS, Budget: h.Budget, Work: h.Work,
+	s, err := proxy.Serve(f, l, proxy.Options{Gate: h.Gate, TLS: h.ClientTLS, Budget: h.Budget, Work: h.Work,
 		Clock: h.Clock, Log: h.Log, Events: h.HTTP.Events(), Roster: h.HTTP.Roster()})
 	if err != nil {
 		l.Close()
@@ -180,7 +180,7 @@ func (c *Settings) serveGRPC(f *rocket.Front, h *service.Host) error {
 func (c *Settings) beside() string {
 	host, _, err := net.SplitHostPort(c.Broker)
 	if err != nil {
-		return service.Off
+		return protocol.Off
 	}
 	return net.JoinHostPort(host, strconv.Itoa(portGRPC))
 }

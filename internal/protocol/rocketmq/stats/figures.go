@@ -1,13 +1,13 @@
-// Package figures counts what clients send and get, by topic and by consumer group, as
+// Package stats counts what clients send and get, by topic and by consumer group, as
 // administrators ask for it: how much there was within a minute, an hour and a day.
-package figures
+package stats
 
 import (
 	"sync"
 	"sync/atomic"
 
 	"trine/internal/core"
-	"trine/internal/front/rocket/topology"
+	"trine/internal/protocol/rocketmq/topology"
 )
 
 // Figures are one node's. Safe for any goroutine.

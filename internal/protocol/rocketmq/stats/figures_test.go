@@ -1,10 +1,10 @@
-package figures
+package stats
 
 import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front/rocket/topology"
+	"trine/internal/protocol/rocketmq/topology"
 )
 
 func TestCountsLookBackAMinuteAnHourAndADay(t *testing.T) {

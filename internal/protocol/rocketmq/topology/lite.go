@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/rocket/idiom"
+	"trine/internal/protocol/rocketmq/interop"
 )
 
 const (
@@ -43,7 +43,7 @@ func (v *View) EnsureLiteState(topic string, done func(error)) {
 		v.core.Cluster().Sync(func(error) { done(&core.Error{Op: "find topic", Name: topic, Kind: core.NotExist}) })
 		return
 	}
-	state := core.Definition{Name: idiom.LiteState + topic, Policy: core.Majority(3),
+	state := core.Definition{Name: interop.LiteState + topic, Policy: core.Majority(3),
 		Keep: core.Keep{Compact: true, TombstoneMs: 3600 * 1000, SegmentBytes: 16 << 20, DirtyRatio: 0.5}}
 	v.core.Cluster().Put([]core.Change{{Define: &state}, {Key: d.Key, Value: d.Value, Expect: d.Revision}},
 		func(_ core.Revision, err error) { done(err) })

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"trine/internal/core"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // Mode is how a broker group keeps its queues, in RocketMQ's words.

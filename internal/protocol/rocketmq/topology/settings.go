@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // settingsPrefix is where the settings of broker groups stand: type settingsDoc.

@@ -2,8 +2,8 @@ package topology
 
 import (
 	"trine/internal/core"
-	"trine/internal/front/rocket/wire"
-	"trine/internal/front/share"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // SharedGroup has the queues of topics that other protocols share. Any living node speaks for
@@ -13,7 +13,7 @@ const SharedGroup = "shared"
 
 // Shared takes a change of another protocol's logs that clients may use: a topic with a queue
 // for each.
-func (v *View) Shared(s *share.View, gone bool) {
+func (v *View) Shared(s *sharing.View, gone bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	old := v.topics[s.Name]

@@ -12,8 +12,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/rocket/wire"
-	"trine/internal/front/share"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // The names of what stands in the catalog.
@@ -75,7 +75,7 @@ type Topic struct {
 	Doc    TopicDoc
 	rev    core.Revision
 	Parts  []*Part
-	Shared *share.View // nil: it is RocketMQ's own
+	Shared *sharing.View // nil: it is RocketMQ's own
 }
 
 // Part is what one group holds of a topic, with the queues at hand.

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/rocket/idiom"
-	"trine/internal/front/rocket/wire"
-	"trine/internal/front/share"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/protocol/rocketmq/interop"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // Names of topics that brokers themselves use.
@@ -224,7 +224,7 @@ func (v *View) topicPuts(c *Change) ([]core.Change, error) {
 	}
 	puts = append(puts, core.Change{Key: topicPrefix + c.Topic, Value: after, Expect: expect})
 	if expect == core.NoRevision {
-		puts = append(puts, share.Untaken(share.RocketMQ, c.Topic))
+		puts = append(puts, sharing.Untaken(sharing.RocketMQ, c.Topic))
 	}
 	if next != first {
 		puts = append(puts, core.Change{Key: numbersKey, Expect: numbersExpect,
@@ -459,7 +459,7 @@ func (v *View) RemovePart(name, group string, done func(error)) {
 	put := core.Change{Key: d.Key, Expect: d.Revision}
 	if doc.Parts = kept; len(kept) > 0 {
 		put.Value = wire.Encode(&doc)
-	} else if state := v.core.Streams().Lookup(idiom.LiteState + name); state != nil {
+	} else if state := v.core.Streams().Lookup(interop.LiteState + name); state != nil {
 		puts = append(puts, core.Change{Stream: state.Name})
 	}
 	v.core.Cluster().Put(append(puts, put), func(_ core.Revision, err error) {

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/front/kafka/assign"
+	"trine/internal/protocol/kafka/group/assign"
 )
 
 // World is what a group must know besides its records.

@@ -4,7 +4,7 @@ import (
 	"strconv"
 
 	"trine/internal/core"
-	"trine/internal/front/kafka/assign"
+	"trine/internal/protocol/kafka/group/assign"
 )
 
 func itoa(n int32) string { return strconv.Itoa(int(n)) }

@@ -3,7 +3,7 @@ package consumer
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"trine/internal/front/kafka/assign"
+	"trine/internal/protocol/kafka/group/assign"
 )
 
 // Describe tells operators of a consumer group that may use some assignors.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/front/kafka/assign"
+	"trine/internal/protocol/kafka/group/assign"
 )
 
 // MemberState is how far a member has come on its way to its target. The numbers stand in records.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"trine/internal/front/kafka/assign"
+	"trine/internal/protocol/kafka/group/assign"
 )
 
 // The error codes of Kafka's protocol that members are answered with.

@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 
 	"trine/internal/core"
-	"trine/internal/front/kafka/assign"
-	"trine/internal/front/kafka/wire"
+	"trine/internal/protocol/kafka/group/assign"
+	"trine/internal/protocol/kafka/wire"
 )
 
 // Kind tells groups apart whose records differ.

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"trine/internal/front/kafka/assign"
+	"trine/internal/protocol/kafka/group/assign"
 )
 
 // Topics is what a group must know of the cluster's topics.

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front/kafka/assign"
+	"trine/internal/protocol/kafka/group/assign"
 )
 
 // catalog is the topics of a test.

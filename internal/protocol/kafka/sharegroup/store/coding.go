@@ -5,8 +5,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/wire"
-	"trine/internal/front/kafka/sharegroup/inflight"
-	kafka "trine/internal/front/kafka/wire"
+	"trine/internal/protocol/kafka/sharegroup/inflight"
+	kafka "trine/internal/protocol/kafka/wire"
 )
 
 // completeTag is the tagged field of a snapshot record that counts settled records above its start.

@@ -17,8 +17,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/kafka/sharegroup/inflight"
-	"trine/internal/machine"
+	"trine/internal/front/statemachine"
+	"trine/internal/protocol/kafka/sharegroup/inflight"
 )
 
 // Key names a partition as a group reads it.
@@ -113,10 +113,10 @@ func (s *Store) Apply(_ *record.Header, _ core.Offset, r *core.Record) {
 }
 
 // End is about transactions: there are none here.
-func (s *Store) End(machine.Ending) {}
+func (s *Store) End(statemachine.Ending) {}
 
 // Lead begins to look for topics that were deleted.
-func (s *Store) Lead(now core.Now, out *machine.Effects) { out.Wake(sweepKey, now.Mono+sweepEach) }
+func (s *Store) Lead(now core.Now, out *statemachine.Effects) { out.Wake(sweepKey, now.Mono+sweepEach) }
 
 // What groups had settled of a topic that was deleted goes once the topic was missing twice: this node may only
 // have been late to hear of it.
@@ -125,7 +125,7 @@ const (
 	sweepEach = 10 * core.Minute
 )
 
-func (s *Store) sweep(now core.Now, out *machine.Effects) {
+func (s *Store) sweep(now core.Now, out *statemachine.Effects) {
 	gone := map[[16]byte]bool{}
 	var old []Key
 	for k := range s.states {
@@ -138,7 +138,7 @@ func (s *Store) sweep(now core.Now, out *machine.Effects) {
 	}
 	slices.SortFunc(old, func(a, b Key) int { return strings.Compare(a.String(), b.String()) })
 	for _, k := range old {
-		out.Write(machine.Write{Key: k.String(), Records: []core.Record{{Stamp: -1, Key: writeKey(k)}}})
+		out.Write(statemachine.Write{Key: k.String(), Records: []core.Record{{Stamp: -1, Key: writeKey(k)}}})
 	}
 	s.gone = gone
 	out.Wake(sweepKey, now.Mono+sweepEach)
@@ -148,7 +148,7 @@ func (s *Store) sweep(now core.Now, out *machine.Effects) {
 func (s *Store) Resign() {}
 
 // Step answers a Question.
-func (s *Store) Step(now core.Now, e *machine.Event, out *machine.Effects) {
+func (s *Store) Step(now core.Now, e *statemachine.Event, out *statemachine.Effects) {
 	q, ok := e.What.(*Question)
 	if !ok {
 		s.sweep(now, out)
@@ -159,7 +159,7 @@ func (s *Store) Step(now core.Now, e *machine.Event, out *machine.Effects) {
 		out.Reply(e.ID, a)
 		return
 	}
-	out.Write(machine.Write{Key: e.Key, Records: []core.Record{*write}, Replies: []machine.Reply{{ID: e.ID, What: a}}})
+	out.Write(statemachine.Write{Key: e.Key, Records: []core.Record{*write}, Replies: []statemachine.Reply{{ID: e.ID, What: a}}})
 }
 
 func (s *Store) decide(now core.Now, q *Question) (*Answer, *core.Record) {

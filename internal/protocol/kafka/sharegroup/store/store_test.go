@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front/kafka/sharegroup/inflight"
-	"trine/internal/machine"
+	"trine/internal/front/statemachine"
+	"trine/internal/protocol/kafka/sharegroup/inflight"
 )
 
 // world is a store whose writes are committed at once, and whose questions and answers travel as bytes.
@@ -33,8 +33,8 @@ func (w *world) try(op Op, s State) Answer {
 	if err := q.Decode((&Question{Op: op, Key: key, State: s}).Encode()); err != nil {
 		w.t.Fatal(err)
 	}
-	var out machine.Effects
-	w.Step(core.Now{Wall: 7}, &machine.Event{ID: 1, What: &q}, &out)
+	var out statemachine.Effects
+	w.Step(core.Now{Wall: 7}, &statemachine.Event{ID: 1, What: &q}, &out)
 	for _, x := range out.Writes {
 		for i := range x.Records {
 			w.records = append(w.records, x.Records[i])
@@ -116,8 +116,8 @@ func TestStatesOfDeletedTopicsGo(t *testing.T) {
 	w := &world{t: t, Store: New(func(topic [16]byte) bool { return topics[topic] })}
 	w.ask(Begin, State{Epoch: 2, Start: 8})
 	sweep := func() int {
-		var out machine.Effects
-		w.Step(core.Now{}, &machine.Event{Key: sweepKey}, &out)
+		var out statemachine.Effects
+		w.Step(core.Now{}, &statemachine.Event{Key: sweepKey}, &out)
 		return len(out.Writes)
 	}
 	for range 2 {

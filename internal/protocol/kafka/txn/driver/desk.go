@@ -1,21 +1,21 @@
-// Package transact runs the coordinators of transactions that this node leads, and carries what coordinators and
+// Package driver runs the coordinators of transactions that this node leads, and carries what coordinators and
 // the leaders of partitions ask each other, across nodes:
 //
 //	leader of a partition ── may this producer begin here? ──▶ coordinator of its transactional id
 //	coordinator           ── the transaction has ended    ──▶ leaders of all its partitions
 //
 // Between nodes these are Kafka's own requests, AddPartitionsToTxn and WriteTxnMarkers, by front.Log.Ask.
-package transact
+package driver
 
 import (
 	"log/slog"
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/kafka/group"
-	"trine/internal/front/kafka/txn"
-	"trine/internal/machine"
-	"trine/internal/machine/host"
+	"trine/internal/front/statemachine"
+	"trine/internal/front/statemachine/host"
+	"trine/internal/protocol/kafka/group"
+	"trine/internal/protocol/kafka/txn"
 )
 
 // The error codes of Kafka's protocol that are given here.
@@ -73,7 +73,7 @@ func New(cfg Config) *Desk {
 	d := &Desk{cfg: cfg}
 	d.hosts = host.New(host.Config{Name: "transactions", Log: func() front.Log { return cfg.Core.Log() },
 		Self:    func() core.NodeID { return cfg.Core.Self().Node },
-		Machine: func(int32) machine.Machine { return txn.New(cfg.Txn) },
+		Machine: func(int32) statemachine.Machine { return txn.New(cfg.Txn) },
 		Refuse:  func(_ any, why error) any { return txn.Answer{Code: Code(why), Producer: -1, Epoch: -1} },
 		Ask:     d.asked, Now: cfg.Now, Later: cfg.Later, Logger: cfg.Logger, Work: cfg.Work})
 	return d

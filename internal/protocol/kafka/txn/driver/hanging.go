@@ -1,4 +1,4 @@
-package transact
+package driver
 
 import (
 	"cmp"
@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front/kafka/txn"
-	"trine/internal/machine/host"
+	"trine/internal/front/statemachine/host"
+	"trine/internal/protocol/kafka/txn"
 )
 
 // A transaction hangs in a stream where no coordinator knows of it: a marker was lost with an unclean election, or the

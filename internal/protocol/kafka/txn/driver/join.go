@@ -1,4 +1,4 @@
-package transact
+package driver
 
 import (
 	"encoding/binary"
@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front/kafka/txn"
+	"trine/internal/protocol/kafka/txn"
 )
 
 // behindFrom is the cluster version from which on every coordinator looks for transactions that began without a record.

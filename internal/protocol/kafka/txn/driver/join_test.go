@@ -1,4 +1,4 @@
-package transact
+package driver
 
 import (
 	"slices"
@@ -8,7 +8,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/kafka/txn"
+	"trine/internal/protocol/kafka/txn"
 )
 
 // TestPermissionsBehindMarkersNeedTheirClusterVersion: a coordinator of an earlier release would not look for such a

@@ -1,4 +1,4 @@
-package transact
+package driver
 
 import (
 	"encoding/binary"
@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front/kafka/txn"
+	"trine/internal/protocol/kafka/txn"
 )
 
 // lastMarkerTag is the field by which nodes tell each other where a producer's last markers are: eight bytes for each

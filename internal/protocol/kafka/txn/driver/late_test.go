@@ -1,4 +1,4 @@
-package transact
+package driver
 
 import (
 	"context"
@@ -9,12 +9,12 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/front"
-	"trine/internal/front/kafka/txn"
-	"trine/internal/seamtest"
+	"trine/internal/front/fronttest"
+	"trine/internal/protocol/kafka/txn"
 )
 
 // elsewhere is a node that leads nothing: its coordinators ask the node that does.
-type elsewhere struct{ *seamtest.Broker }
+type elsewhere struct{ *fronttest.Broker }
 
 func (elsewhere) Self() core.Peer { return core.Peer{Node: 99} }
 
@@ -22,7 +22,7 @@ func (elsewhere) Self() core.Peer { return core.Peer{Node: 99} }
 type nodes struct {
 	t      *testing.T
 	ctx    context.Context
-	b      *seamtest.Broker
+	b      *fronttest.Broker
 	ts     *front.Timers
 	stream core.StreamID
 	leader *Desk
@@ -30,7 +30,7 @@ type nodes struct {
 
 func newNodes(t *testing.T) *nodes {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	n := &nodes{t: t, ctx: ctx, b: seamtest.New(seamtest.RealTime()), ts: &front.Timers{}}
+	n := &nodes{t: t, ctx: ctx, b: fronttest.New(fronttest.RealTime()), ts: &front.Timers{}}
 	t.Cleanup(func() {
 		cancel()
 		n.ts.Close()

@@ -1,4 +1,4 @@
-package transact
+package driver
 
 import (
 	"errors"
@@ -8,7 +8,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/kafka/txn"
+	"trine/internal/protocol/kafka/txn"
 )
 
 // markWait is how long a marker may take to be committed.

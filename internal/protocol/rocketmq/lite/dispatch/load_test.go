@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/machine"
+	"trine/internal/front/statemachine"
 )
 
 // BenchmarkLoad measures how long a new leader takes to build its state, and the memory of that.
@@ -21,7 +21,7 @@ func BenchmarkLoad(b *testing.B) {
 				for key, value := range records {
 					m.Apply(nil, 0, &core.Record{Key: []byte(key), Value: value})
 				}
-				m.Lead(core.Now{}, &machine.Effects{})
+				m.Lead(core.Now{}, &statemachine.Effects{})
 			}
 			b.ReportMetric(float64(heap()-before)/(1<<20), "MiB")
 			b.ReportMetric(float64(m.Size())/(1<<20), "MiB-estimated")

@@ -16,7 +16,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/machine"
+	"trine/internal/front/statemachine"
 )
 
 // Parent is what the catalog says about the parent topic.
@@ -43,14 +43,14 @@ type Machine struct {
 	round         int64 // of the last delivery
 
 	now     core.Now
-	out     *machine.Effects
-	dirty   map[string][]byte // records that are not written yet; nil values delete
-	replies []machine.Reply   // that wait for them
+	out     *statemachine.Effects
+	dirty   map[string][]byte    // records that are not written yet; nil values delete
+	replies []statemachine.Reply // that wait for them
 	writing bool
 	timers  map[string]func()
 }
 
-var _ machine.Machine = (*Machine)(nil)
+var _ statemachine.Machine = (*Machine)(nil)
 
 const (
 	// dirtyMax bounds a write. Above it requests are told to come again, and long jobs continue later.
@@ -77,13 +77,13 @@ func (m *Machine) Apply(_ *record.Header, _ core.Offset, r *core.Record) {
 }
 
 // End is never called: no transaction writes here.
-func (m *Machine) End(machine.Ending) {}
+func (m *Machine) End(statemachine.Ending) {}
 
 // Resign has nothing to release.
 func (m *Machine) Resign() {}
 
 // Lead builds the state from the records, and starts to scan the queues.
-func (m *Machine) Lead(now core.Now, out *machine.Effects) {
+func (m *Machine) Lead(now core.Now, out *statemachine.Effects) {
 	m.turn(now, out, func() {
 		m.restore()
 		m.tick()
@@ -91,11 +91,11 @@ func (m *Machine) Lead(now core.Now, out *machine.Effects) {
 }
 
 // Step serves a *Request, which is answered with an *Answer, or a timer.
-func (m *Machine) Step(now core.Now, e *machine.Event, out *machine.Effects) {
+func (m *Machine) Step(now core.Now, e *statemachine.Event, out *statemachine.Effects) {
 	m.turn(now, out, func() {
 		if q, is := e.What.(*Request); is {
 			if a := m.serve(e.ID, q); a != nil {
-				m.replies = append(m.replies, machine.Reply{ID: e.ID, What: a})
+				m.replies = append(m.replies, statemachine.Reply{ID: e.ID, What: a})
 			}
 		} else if do := m.timers[e.Key]; do != nil {
 			delete(m.timers, e.Key)
@@ -127,7 +127,7 @@ func (m *Machine) serve(id uint64, q *Request) *Answer {
 func (m *Machine) full() bool { return len(m.dirty) >= dirtyMax }
 
 // turn runs do, and then writes what changed, unless a write is under way.
-func (m *Machine) turn(now core.Now, out *machine.Effects, do func()) {
+func (m *Machine) turn(now core.Now, out *statemachine.Effects, do func()) {
 	m.now, m.out = now, out
 	do()
 	if m.writing {
@@ -140,7 +140,7 @@ func (m *Machine) turn(now core.Now, out *machine.Effects, do func()) {
 		return
 	}
 	m.dirty, m.writing = map[string][]byte{}, true
-	w := machine.Write{Replies: replies, Then: func(now core.Now, err error, out *machine.Effects) {
+	w := statemachine.Write{Replies: replies, Then: func(now core.Now, err error, out *statemachine.Effects) {
 		m.turn(now, out, func() { m.written(records, err) })
 	}}
 	for _, key := range slices.Sorted(maps.Keys(records)) {

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/machine"
+	"trine/internal/front/statemachine"
 )
 
 // queue is one queue of the parent topic.
@@ -87,7 +87,7 @@ func (m *Machine) scan(q *queue) {
 		return
 	}
 	q.scanning = true
-	m.out.Ask(machine.Ask{What: Scan{Place{q.name, q.next}, q.origin}, Then: func(now core.Now, answer any, out *machine.Effects) {
+	m.out.Ask(statemachine.Ask{What: Scan{Place{q.name, q.next}, q.origin}, Then: func(now core.Now, answer any, out *statemachine.Effects) {
 		m.turn(now, out, func() { m.scanned(q, answer.(*Scanned)) })
 	}})
 }

@@ -7,8 +7,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/wire"
-	"trine/internal/machine"
-	"trine/internal/machine/machinetest"
+	"trine/internal/front/statemachine"
+	"trine/internal/front/statemachine/machinetest"
 )
 
 // world is a machine under faults, and the queues of its parent topic.
@@ -24,7 +24,7 @@ func newWorld(seed uint64, bug string, fail func(string, ...any)) *world {
 	w := &world{fail: fail, parent: Parent{Queues: []string{"b/0", "b/1"}}, queues: map[string][]Arrival{},
 		starts: map[string]core.Offset{}}
 	w.World = machinetest.New(seed, machinetest.Config{Fail: fail, Bug: bug, Time: 20 * core.Millisecond, Answer: w.scan,
-		New: func() machine.Machine { return New(func() Parent { return w.parent }) }})
+		New: func() statemachine.Machine { return New(func() Parent { return w.parent }) }})
 	return w
 }
 
@@ -53,7 +53,7 @@ func (w *world) ask(q Request, then func(*Answer)) {
 	if err := wire.Decode(wire.Append(nil, q.Fields), sent.Fields); err != nil {
 		w.fail("%v", err)
 	}
-	w.Ask(machine.Event{What: &sent}, func(answer any, ok bool) {
+	w.Ask(statemachine.Event{What: &sent}, func(answer any, ok bool) {
 		var a Answer
 		if !ok || wire.Decode(wire.Append(nil, answer.(*Answer).Fields), a.Fields) != nil || a.Code == Again {
 			then(nil)

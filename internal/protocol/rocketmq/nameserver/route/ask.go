@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // membersPrefix begins the topics by which brokers ask old NameServers who shares their

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // Registration is what a broker says of itself.

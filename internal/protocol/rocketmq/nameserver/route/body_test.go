@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // recorded gives the frame by which a real broker registered. The one of 4.9.7 ran with

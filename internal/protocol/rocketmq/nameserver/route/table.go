@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 const (

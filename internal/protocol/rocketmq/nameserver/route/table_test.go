@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front/rocket/wire"
+	"trine/internal/protocol/rocketmq/wire"
 )
 
 // registered says what a broker of cluster c registers: T, and its own name as a topic.

@@ -1,0 +1,90 @@
+package lint
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+)
+
+// coreTypes are the only packages of the core that code above the node may use.
+const coreTypes = "core core/record core/wire"
+
+// importRules lists what each folder of internal/ may import besides its own packages. The first row that matches a
+// package applies. Every row refers only to rows below it, so no import runs upward. Tests may import anything.
+var importRules = []struct{ folder, may string }{
+	{"lint", ""},
+	{"drill", "admin journal/... node/secret"},
+	{"sim", "journal/... link core/..."},
+	{"server", "cli/... admin/... protocol/... front/... node/... journal/... core/..."},
+	{"cli", "admin/... protocol/... front/... " + coreTypes},
+	{"admin", "protocol front/... " + coreTypes},
+	{"protocol/*", "protocol front/... " + coreTypes},
+	{"protocol", "front/... " + coreTypes},
+	{"front/fronttest", "front core/..."},
+	{"front/interop/registry", "protocol/*/interop front/interop core"},
+	{"front", coreTypes},
+	{"node", "journal/... link core core/recovery core/shard"},
+	{"journal", "core/..."},
+	{"link", "core/..."},
+	{"core", ""},
+}
+
+// matches reports whether pkg matches one of the space-separated patterns. A pattern that ends in "/..." also
+// matches the packages below it, and "*" matches one path element.
+func matches(pkg, patterns string) bool {
+	return slices.ContainsFunc(strings.Fields(patterns), func(pattern string) bool {
+		if top, ok := strings.CutSuffix(pattern, "/..."); ok {
+			return folderOf(pkg, top) != ""
+		}
+		ok, _ := path.Match(pattern, pkg)
+		return ok
+	})
+}
+
+// folderOf returns pkg or the parent of pkg that matches pattern, or "" if there is none.
+func folderOf(pkg, pattern string) string {
+	for ; pkg != "."; pkg = path.Dir(pkg) {
+		if ok, _ := path.Match(pattern, pkg); ok {
+			return pkg
+		}
+	}
+	return ""
+}
+
+// allowedImports returns the patterns of what pkg may import, or "" if no rule covers pkg.
+func allowedImports(pkg string) string {
+	for _, r := range importRules {
+		if own := folderOf(pkg, r.folder); own != "" {
+			if own == "protocol" { // The folders below it are the protocols, which it must not know.
+				return r.may
+			}
+			return own + "/... " + r.may
+		}
+	}
+	return ""
+}
+
+// imports checks every import between the packages of internal/ against importRules.
+func imports(files []*file) (bad []string) {
+	const fake = "front/fronttest"
+	for _, f := range files {
+		if f.test() || !strings.HasPrefix(f.path, "internal/") {
+			continue
+		}
+		allowed := allowedImports(f.pkg())
+		if allowed == "" {
+			bad = append(bad, f.path+": its package has no place in the layout")
+			continue
+		}
+		for _, i := range f.imports() {
+			if i.own && (!matches(i.path, allowed) || within(i.path, fake) && !within(f.pkg(), fake)) {
+				bad = append(bad, fmt.Sprintf("%s: %s may not import %s", f.path, f.pkg(), i.path))
+			}
+			if !i.own && f.pkg() == "core" && i.path != "fmt" {
+				bad = append(bad, fmt.Sprintf("%s: core imports fmt alone, not %s", f.path, i.path))
+			}
+		}
+	}
+	return bad
+}
