@@ -12,9 +12,9 @@ import (
 	"trine/internal/protocol/amqp/wire"
 )
 
-type outcome chan error
+type cursorOutcome chan error
 
-func (o outcome) Appended(_ uint64, _ core.Appended, err error) { o <- err }
+func (o cursorOutcome) Appended(_ uint64, _ core.Appended, err error) { o <- err }
 
 // batchOf returns one step of a log: p is a plain record, t a record in a transaction, C and A are its markers, and _
 // is a batch that compaction has emptied. Each takes one offset.
@@ -56,7 +56,7 @@ func TestConsumerStartsAtCommittedMessages(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		told, producer := make(outcome, 1), int64(1)
+		told, producer := make(cursorOutcome, 1), int64(1)
 		for _, step := range c.log {
 			b.Log().Append([]core.Append{{Stream: s.ID, Here: true, Ack: core.AckCommit, Batch: batchOf(step, producer), To: told,
 				Txn: &core.TxnAppend{Begin: true, Marker: -1}}})
