@@ -107,7 +107,7 @@ func main() {
 	var o options
 	var asJSON string
 	flag.StringVar(&o.trine, "trine", "bin/trine", "the broker's binary")
-	flag.StringVar(&o.peers, "peers", "../shared/peers", "directory of the scripts that run the peers")
+	flag.StringVar(&o.peers, "peers", "bench/peers", "directory of the scripts that run the real brokers")
 	flag.StringVar(&o.work, "work", filepath.Join(os.TempDir(), "trine-bench"), "data; emptied")
 	flag.StringVar(&o.profile, "profile", "", "directory for CPU profiles of Trine's nodes")
 	flag.DurationVar(&o.span, "span", 6*time.Second, "length of a measurement")

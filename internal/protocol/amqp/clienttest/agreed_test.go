@@ -8,9 +8,8 @@ import (
 	"trine/internal/protocol/amqp"
 )
 
-// TestWhatIsAgreedOnIsWhatTheClientAskedFor holds the last rows of
-// ../../../../shared/notes/rabbitmq-wire-errors-4.0.5.txt: what the client library itself
-// finds in what is offered.
+// TestWhatIsAgreedOnIsWhatTheClientAskedFor checks the limits that the client library negotiates
+// against those that it gets from RabbitMQ 4.0.5.
 func TestWhatIsAgreedOnIsWhatTheClientAskedFor(t *testing.T) {
 	h := newHouse(t, amqp.Options{})
 	url := "amqp://guest:guest@" + h.server.Addr().String() + "/"
