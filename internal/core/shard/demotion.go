@@ -5,7 +5,6 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/health"
-	"trine/internal/core/queue"
 	"trine/internal/core/replica"
 )
 
@@ -15,7 +14,7 @@ import (
 //   - A leader removes replicas that are demoted or out of its reach from the in-sync set. It
 //     waits for them until the metadata has committed that.
 //   - A Raft leader uses a witness's vote instead of waiting for such a replica.
-//   - A demoted node sends its readers to the leader, also those that already wait for its disk.
+//   - A demoted node sends its readers to the leader (readredirect.go).
 
 // transferRetry is the pause after an urgent leadership transfer that could not begin.
 const transferRetry = 200 * core.Millisecond
@@ -212,72 +211,4 @@ func (s *Shard) dispensable(c *copyOf, n core.NodeID) bool {
 	}
 	zones := core.CountZones(better, s.machine.Zone, func(core.Member) bool { return true })
 	return len(better) >= least && zones >= policy.MinZones
-}
-
-// readsElsewhere reports whether a read that any replica may answer should go to another node,
-// because the replica on this node falls behind and a better one is within reach.
-func (s *Shard) readsElsewhere(r *core.Read) bool {
-	own := &s.condition.own
-	if own.penalty == 0 || !r.Copy || len(r.Parts) != 1 {
-		return false
-	}
-	c, v := s.copies[r.Parts[0].Stream], s.views[r.Parts[0].Stream]
-	if c == nil || c.leads || v == nil || !own.demoted && !slices.Contains(own.unreachable, v.Leader) {
-		return false
-	}
-	return slices.ContainsFunc(v.Members, func(m core.Member) bool {
-		return m.InSync && m.Node != s.cfg.Self.Node && s.living(m.Node) && !s.detector.Of(m.Node).Demoted
-	})
-}
-
-// releaseReaders ends the wait of readers that should read elsewhere, so that they ask again.
-func (s *Shard) releaseReaders() {
-	for _, c := range s.list {
-		for _, r := range slices.Clone(c.waiters) {
-			if !r.over && r.waits && s.readsElsewhere(&r.ask) {
-				s.tryRead(r)
-			}
-		}
-	}
-}
-
-// clientLoad is a read from disk for a client's request.
-type clientLoad struct {
-	id     uint64
-	stream core.StreamID
-}
-
-// loadForClient is load for a request that another node can answer too. It fails with NotLeader if
-// the disk stalls and another node leads the stream.
-func (s *Shard) loadForClient(c *copyOf, l core.Load, done func([]core.Entry, error)) {
-	s.load(l, done)
-	s.condition.loads = append(s.condition.loads, clientLoad{s.out.Loads[len(s.out.Loads)-1].ID, c.id})
-}
-
-// redirectLoads fails the clients' reads from a stalled disk that another leader can answer, and
-// forgets those that have finished.
-func (s *Shard) redirectLoads() {
-	s.condition.loads = slices.DeleteFunc(s.condition.loads, func(l clientLoad) bool { return s.loads[l.id] == nil })
-	if s.ownHealth().Disk != core.DiskStalled {
-		return
-	}
-	for _, l := range s.condition.loads {
-		if err := s.notLeader("read", l.stream); err.Leader != 0 {
-			s.failed(l.id, err)
-		}
-	}
-}
-
-// cutGrace is how long consumers keep their messages after their node was found unreachable.
-const cutGrace = 2 * core.Second
-
-// detachIfStillCut returns the messages of a peer's consumers to their queues if the peer stays out of
-// reach. Its connection may look open for much longer, and it is not fenced because others reach it.
-func (s *Shard) detachIfStillCut(p *peer) {
-	run := p.id.Incarnation
-	s.timers.Add(s.now.Mono+cutGrace, func() {
-		if p.Silent() && p.id.Incarnation == run {
-			s.detachNode(run, (*queue.Queue).DetachNode)
-		}
-	})
 }

@@ -108,3 +108,17 @@ func (s *Shard) detachNode(run core.Incarnation, end func(*queue.Queue, core.Inc
 		}
 	}
 }
+
+// cutGrace is how long consumers keep their messages after their node was found unreachable.
+const cutGrace = 2 * core.Second
+
+// detachIfStillCut returns the messages of a peer's consumers to their queues if the peer stays out of
+// reach. Its connection may look open for much longer, and it is not fenced because others reach it.
+func (s *Shard) detachIfStillCut(p *peer) {
+	run := p.id.Incarnation
+	s.timers.Add(s.now.Mono+cutGrace, func() {
+		if p.Silent() && p.id.Incarnation == run {
+			s.detachNode(run, (*queue.Queue).DetachNode)
+		}
+	})
+}
