@@ -37,10 +37,6 @@ func WithKind(m *wire.QueueDeclare, kind string) wire.Table {
 
 // Queue refuses a declaration that no queue can follow.
 func Queue(m *wire.QueueDeclare, kind string, of Subject) error {
-	// Other unknown arguments are ignored, as in RabbitMQ. Ignoring this one would feign a guarantee.
-	if _, ok := m.Arguments.Get("x-trine-min-zones"); ok {
-		return invalidArg("x-trine-min-zones", of, "not a queue argument; set the key trine-min-zones in a policy instead")
-	}
 	if err := dead(m.Arguments, of); err != nil {
 		return err
 	}

@@ -1,7 +1,6 @@
 package management
 
 import (
-	"strings"
 	"testing"
 
 	"trine/internal/core"
@@ -22,10 +21,11 @@ func TestQueueBelowItsMinimumOfZonesIsNotDown(t *testing.T) {
 	}
 }
 
-func TestMinimumOfZonesIsRefusedAsAQueueArgument(t *testing.T) {
+// The minimum is a policy key. Like any unknown queue argument, this one is accepted, as in RabbitMQ.
+func TestUnknownZoneArgumentDoesNotFailADeclaration(t *testing.T) {
 	m := &wire.QueueDeclare{Queue: "q", Durable: true, Arguments: wire.Table(nil).PutString("x-trine-min-zones", "2")}
 	for _, kind := range []string{"classic", "quorum", "stream"} {
-		if err := declare.Queue(m, kind, declare.Subject{}); err == nil || !strings.Contains(err.Error(), "trine-min-zones in a policy") {
+		if err := declare.Queue(m, kind, declare.Subject{}); err != nil {
 			t.Errorf("%s: got %v", kind, err)
 		}
 	}
