@@ -26,7 +26,7 @@ func TestEverySettingIsImplementedOrDocumentedAsWithoutEffect(t *testing.T) {
 		t.Fatal(err)
 	}
 	effective, rest, _ := strings.Cut(string(page), "## Settings without effect")
-	ignored, constants, _ := strings.Cut(rest, "## Figures without meaning")
+	ignored, constants, _ := strings.Cut(rest, "## Statistics with fixed values")
 	names := slices.Concat(topology.SettingNames(), slices.Collect(maps.Keys(topicAttributes)), slices.Collect(maps.Keys(groupAttributes)))
 	for _, line := range (route.Settings{}).Lines() {
 		names = append(names, strings.Split(line, "=")[0])
