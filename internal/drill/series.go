@@ -100,7 +100,11 @@ func (s *series) run(ctx context.Context, id string) []Result {
 	crashed := s.c.Crashed()
 	var all []Result
 	for _, t := range s.track {
-		all = append(all, t.judge(err, crashed))
+		r := t.judge(err, crashed)
+		if ctx.Err() != nil && err != nil {
+			r.discardFindings()
+		}
+		all = append(all, r)
 	}
 	return all
 }
@@ -240,6 +244,12 @@ func (t *track) judge(err error, crashed []int) Result {
 		r.Valid, r.Why = false, "nothing was refused, so nothing was shown"
 	}
 	return r
+}
+
+// discardFindings removes the conclusions of an interrupted series. Messages that were not read back
+// would otherwise be reported as lost.
+func (r *Result) discardFindings() {
+	r.Verdict, r.Broken = Verdict{Acked: r.Acked, Unknown: r.Unknown, Refused: r.Refused}, nil
 }
 
 // below counts what was acknowledged while a copy was away: from a little later, for what
