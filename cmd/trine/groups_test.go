@@ -81,7 +81,7 @@ func TestGroupsShowTheirLagAndGoOnFromElsewhere(t *testing.T) {
 	w.ask("guest", "POST", "/api/trine/v1/group/offsets", fmt.Sprintf(reset, ""), 409)
 	w.ask("guest", "DELETE", "/api/trine/v1/group?protocol=kafka&name=billing", "", 409)
 	if dry := w.ask("guest", "POST", "/api/trine/v1/group/offsets", fmt.Sprintf(reset, `,"dry_run":true`), 200); !strings.Contains(dry,
-		`"again": 5`) || !strings.Contains(dry, "one member is connected") || !strings.Contains(dry, `"applied": false`) {
+		`"again": 5`) || !strings.Contains(dry, "the group has 1 active member") || !strings.Contains(dry, `"applied": false`) {
 		t.Errorf("a dry run says %s", dry)
 	}
 	in.Close()

@@ -167,12 +167,12 @@ func (a *Admin) ForNodes() http.Handler {
 
 func (a *Admin) seam() (*side, error) {
 	if a.ending.Load() {
-		return nil, &core.Error{Op: "ask node", Kind: core.Shut}
+		return nil, &core.Error{Op: "handle request", Kind: core.Shut}
 	}
 	s := a.side.Load()
 	if s == nil {
-		return nil, &core.Error{Op: "ask node", Kind: core.Unavailable,
-			Detail: "it waits for the other nodes of its cluster"}
+		return nil, &core.Error{Op: "handle request", Kind: core.Unavailable,
+			Detail: "this node is starting and is waiting for its peers"}
 	}
 	return s, nil
 }
@@ -220,7 +220,7 @@ func (a *Admin) answer(fn func(*side, *http.Request) (any, error)) http.HandlerF
 		e := json.NewEncoder(w)
 		e.SetIndent("", "  ")
 		if err := e.Encode(v); err != nil {
-			a.log.Debug("answer over http", "err", err)
+			a.log.Debug("failed to write HTTP response", "err", err)
 		}
 	}
 }
@@ -228,8 +228,8 @@ func (a *Admin) answer(fn func(*side, *http.Request) (any, error)) http.HandlerF
 // explain adds to an error what the one who asked can do about it.
 func explain(err error) string {
 	if errors.Is(err, context.DeadlineExceeded) {
-		return "no answer from the cluster within " + answerMax.String() +
-			": does a majority of its nodes run? trine status shows the cause; the request may still take effect"
+		return "no response from the cluster within " + answerMax.String() +
+			"; the request may still take effect; run trine status to check that a majority of the nodes is up"
 	}
 	return err.Error()
 }

@@ -153,6 +153,13 @@ func nodeState(n *core.NodeInfo) string {
 	return "alive"
 }
 
+// StateLabel returns the word that messages and tables use for a value of Node.State.
+func StateLabel(state string) string {
+	return cmp.Or(stateLabels[state], state)
+}
+
+var stateLabels = map[string]string{"dead": "down", "silent": "unreachable", "alone": "no quorum", "leaving": "stopping"}
+
 // count fills in of how many streams each node is the leader, and has a copy.
 func (s *side) count(all []Node) {
 	led, copies := map[core.NodeID]int{}, map[core.NodeID]int{}
@@ -340,7 +347,7 @@ func decode(r *http.Request, v any) error {
 	d.DisallowUnknownFields()
 	d.UseNumber()
 	if err := d.Decode(v); err != nil {
-		return &core.Error{Op: "read request", Kind: core.Invalid, Err: err}
+		return &core.Error{Op: "parse request", Kind: core.Invalid, Err: err}
 	}
 	return nil
 }

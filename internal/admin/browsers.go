@@ -18,7 +18,7 @@ const compressMin = 1024
 func forBrowsers(h http.Handler) http.Handler {
 	compress, err := gzhttp.NewWrapper(gzhttp.MinSize(compressMin), gzhttp.EnableZstd(false),
 		gzhttp.CompressionLevel(1), gzhttp.ContentTypes([]string{"application/json", "text/plain"}))
-	core.Assert(err == nil, "these options are right: %v", err)
+	core.Assert(err == nil, "invalid compression options: %v", err)
 	compressed := compress(h)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get(auth.ConsoleHeader) != "" {

@@ -40,7 +40,7 @@ type Cause struct {
 	Node core.NodeID `json:"node"`
 	Kind string      `json:"kind"`
 	Peer core.NodeID `json:"peer,omitempty"` // unreachable: the node that Node cannot reach
-	Text string      `json:"text"`           // node 2: disk stalled for 14 s; its 31 leaderships moved
+	Text string      `json:"text"`           // node 2: disk stalled for 14 s; 31 leaderships transferred
 
 	// Zone and PeerZone are set if the cause stands for all links between two zones. Node and Peer are one of them.
 	Zone     string `json:"zone,omitempty"`
@@ -86,7 +86,7 @@ func ownCauses(n *core.NodeInfo, now time.Time) (all []Cause) {
 	case core.DiskFull:
 		add(causeFull, "disk full for %s", Lasting(age))
 	case core.DiskSlow:
-		add(causeSlow, "disk slow for %s, a flush takes %s", Lasting(age), latency(duration(max(h.Stats.Latency, h.Stats.Pending))))
+		add(causeSlow, "disk slow for %s, flush latency %s", Lasting(age), latency(duration(max(h.Stats.Latency, h.Stats.Pending))))
 	case core.DiskHealthy:
 	}
 	if h.Isolated {
@@ -99,9 +99,9 @@ func ownCauses(n *core.NodeInfo, now time.Time) (all []Cause) {
 	switch {
 	case len(all) == 0 || h.Moved == 0:
 	case h.Moved == 1:
-		all[0].Text += "; its leadership moved"
+		all[0].Text += "; 1 leadership transferred"
 	default:
-		all[0].Text += fmt.Sprintf("; its %d leaderships moved", h.Moved)
+		all[0].Text += fmt.Sprintf("; %d leaderships transferred", h.Moved)
 	}
 	return all
 }
@@ -144,7 +144,7 @@ func (c *Cause) remedy() string {
 	case causeStalled, causeSlow:
 		return fmt.Sprintf("check or replace the disk of node %d", c.Node)
 	case causeFull:
-		return fmt.Sprintf("make room on the disk of node %d", c.Node)
+		return fmt.Sprintf("free up disk space on node %d", c.Node)
 	case causeIsolated:
 		return fmt.Sprintf("check the network between node %d and the other nodes", c.Node)
 	case causeUnreachable:

@@ -23,14 +23,14 @@ func TestCausesAreNamed(t *testing.T) {
 	ids := func(ns ...core.NodeID) []core.NodeID { return ns }
 	for want, health := range map[string]reports{
 		"": {1: {}, 2: {Stats: core.DiskStats{Latency: core.Second}}},
-		"node 2: disk stalled for 14 s; its 31 leaderships moved": {2: {Disk: core.DiskStalled, DiskSince: at(-14), Moved: 31}},
+		"node 2: disk stalled for 14 s; 31 leaderships transferred": {2: {Disk: core.DiskStalled, DiskSince: at(-14), Moved: 31}},
 		"node 2: disk stalled for 3 s": { // its clock is ahead
 			2: {Disk: core.DiskStalled, DiskSince: at(60), Stats: core.DiskStats{Pending: 3 * core.Second}}},
-		"node 3: disk slow for 5 s, a flush takes 240 ms": {
+		"node 3: disk slow for 5 s, flush latency 240 ms": {
 			3: {Disk: core.DiskSlow, DiskSince: at(-5), Stats: core.DiskStats{Latency: 240 * core.Millisecond}}},
 		"node 1: disk full for 2 min":                               {1: {Disk: core.DiskFull, DiskSince: at(-130)}},
 		"node 1: isolated from the majority of the metadata voters": {1: {Isolated: true}},
-		"node 2: recovered, on probation for another 20 s (until 10:00:20 UTC); its leadership moved": {
+		"node 2: recovered, on probation for another 20 s (until 10:00:20 UTC); 1 leadership transferred": {
 			2: {ProbationEnds: at(20), Moved: 1}},
 		"node 1 cannot reach node 3": {1: {Unreachable: ids(3)}, 3: {Unreachable: ids(1), Unheard: ids(1)}},
 		"node 3 cannot reach node 1": {1: {Unreachable: ids(3), Unheard: ids(3)}, 3: {}},
@@ -61,7 +61,7 @@ func TestStalledReplicaBesideAWitnessLeavesOneCopy(t *testing.T) {
 	st := on("amqp/q/%2F/orders", core.Majority(3), true, 1, 2)
 	st.Witness = core.Member{Node: 3, Disk: 3, InSync: true}
 	h := looked(nodes, []*core.Stream{st}, answering(nodes))
-	if len(h.Look) != 1 || h.Look[0].Why != "the disk of node 2 is stalled" || !strings.Contains(h.Look[0].Then, "alone has the latest") {
+	if len(h.Look) != 1 || h.Look[0].Why != "the disk of node 2 is stalled" || !strings.Contains(h.Look[0].Then, "latest messages exist only on that node") {
 		t.Errorf("got %+v", h.Look)
 	}
 	if !slices.ContainsFunc(h.Reasons, func(r Reason) bool { return r.Kind == "one_copy" }) || h.Next[0] != "check or replace the disk of node 2" {

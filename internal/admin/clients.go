@@ -32,7 +32,7 @@ const endedBy = "closed by an operator"
 // endClient ends a connection. Who does not administer may end his own.
 func (a *Admin) endClient(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
 	q := r.URL.Query()
-	none := &core.Error{Op: "end client", Name: q.Get("id"), Kind: core.NotExist, Detail: "no such connection on node " + q.Get("node")}
+	none := &core.Error{Op: "close connection", Name: q.Get("id"), Kind: core.NotExist, Detail: "no such connection on node " + q.Get("node")}
 	all, err := c.survey.ClientsNow(r.Context())
 	if err != nil {
 		return nil, err
@@ -43,8 +43,8 @@ func (a *Admin) endClient(c *side, v *monitor.Viewer, r *http.Request) (any, err
 			continue
 		}
 		if !v.Administers() && one.User != v.User {
-			auth.Refused(r, v.User, "only administrators end others' connections")
-			return nil, &core.Error{Op: "end client", Name: one.ID, Kind: core.Denied, Detail: "it belongs to another user"}
+			auth.Refused(r, v.User, "closing another user's connection requires the administrator tag")
+			return nil, &core.Error{Op: "close connection", Name: one.ID, Kind: core.Denied, Detail: "closing another user's connection requires the administrator tag"}
 		}
 		return done{}, a.end(c, r, one, cmp.Or(q.Get("reason"), endedBy))
 	}
@@ -57,7 +57,7 @@ func (a *Admin) end(c *side, r *http.Request, one *monitor.Client, reason string
 		if n.Node == one.Node && !n.Self {
 			_, err := c.nodes.Ask(r.Context(), n, http.MethodPost, endClientPath+"?"+q.Encode())
 			if err != nil {
-				return &core.Error{Op: "end client", Name: one.ID, Kind: core.Unavailable, Err: err}
+				return &core.Error{Op: "close connection", Name: one.ID, Kind: core.Unavailable, Err: err}
 			}
 			return nil
 		}
@@ -68,7 +68,7 @@ func (a *Admin) end(c *side, r *http.Request, one *monitor.Client, reason string
 func (a *Admin) endHere(q url.Values) error {
 	id, err := strconv.ParseUint(q.Get("id"), 10, 64)
 	if err != nil || !a.roster.End(id, q.Get("reason")) {
-		return &core.Error{Op: "end client", Name: q.Get("id"), Kind: core.NotExist}
+		return &core.Error{Op: "close connection", Name: q.Get("id"), Kind: core.NotExist}
 	}
 	return nil
 }

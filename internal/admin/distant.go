@@ -17,12 +17,12 @@ func markDistant(all []Stream, found []*core.Stream, nodes []core.NodeInfo, said
 		if !ok {
 			continue
 		}
-		why := fmt.Sprintf("its leader, node %d, is running and other nodes reach it", st.Leader)
+		why := fmt.Sprintf("its leader, node %d, is running and reachable from other nodes", st.Leader)
 		if slices.Contains(said.unanswered(), st.Leader) {
-			why = fmt.Sprintf("its leader, node %d, does not answer and has not been declared failed", st.Leader)
+			why = fmt.Sprintf("its leader, node %d, is not responding and has not been declared failed", st.Leader)
 		}
 		if atBest == core.ReadOnly {
-			why += "; it refuses writes"
+			why += "; writes are rejected"
 		}
 		all[i].distant, all[i].Promise = why, Promise{State: stateUnknown, Next: stateUnknown, Short: all[i].Promise.Short}
 	}

@@ -27,7 +27,7 @@ func TestStreamsLedBeyondACutAreNotReportedAsDown(t *testing.T) {
 	topic.Members[2].InSync, topic.Members[3].InSync = false, false
 	h := looked(nodes, []*core.Stream{queue, topic}, answering(nodes))
 	if h.Verdict != Degraded || h.Counts != (Counts{All: 2, Unreachable: 2, Streams: 2}) ||
-		h.Look[0].Why != "its leader, node 3, is running and other nodes reach it" {
+		h.Look[0].Why != "its leader, node 3, is running and reachable from other nodes" {
 		t.Errorf("%s, %+v, %+v", h.Verdict, h.Counts, h.Look)
 	}
 	if len(h.Causes) != 1 || h.Causes[0].Text != "zone a cannot reach zone b" ||
@@ -36,7 +36,7 @@ func TestStreamsLedBeyondACutAreNotReportedAsDown(t *testing.T) {
 	}
 
 	queue.Policy.MinZones = 2
-	if h = looked(nodes, []*core.Stream{queue}, answering(nodes)); !strings.HasSuffix(h.Look[0].Why, "it refuses writes") {
+	if h = looked(nodes, []*core.Stream{queue}, answering(nodes)); !strings.HasSuffix(h.Look[0].Why, "writes are rejected") {
 		t.Errorf("with a minimum of zones: %+v", h.Look)
 	}
 	// Without the witness's vote, the leader cannot have a majority.
@@ -64,7 +64,7 @@ func TestLeaderThatIsQuietWithinTheFailureTimeoutIsNotCritical(t *testing.T) {
 
 func TestMinorityIsToldHowManyNodesItNeeds(t *testing.T) {
 	nodes := three("alive", "alive", "silent", "silent", "silent")
-	want := []string{"bring back nodes 3, 4 and 5, 1 of them is enough for a majority",
+	want := []string{"restart nodes 3, 4 and 5 (quorum requires 1 of them)",
 		"if they are lost permanently, see trine node recover --help",
 		"if they are running, check the network between node 1 and the other nodes"}
 	for i := range 2 {

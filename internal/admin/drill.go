@@ -69,7 +69,7 @@ func administer(r *http.Request, v *monitor.Viewer) error {
 	if v.Administers() {
 		return nil
 	}
-	const why = "only administrators start and end drills"
+	const why = "starting or stopping a drill requires the administrator tag"
 	auth.Refused(r, v.User, why)
 	return &core.Error{Op: "drill", Kind: core.Denied, Detail: why}
 }
@@ -119,7 +119,7 @@ func (s *side) askDrill(r *http.Request, node core.NodeID, method, id string) ([
 			return s.nodes.Ask(r.Context(), n, method, drillHerePath+"?id="+url.QueryEscape(id))
 		}
 	}
-	return nil, &core.Error{Op: "ask node", Kind: core.Unavailable}
+	return nil, &core.Error{Op: "contact node", Kind: core.Unavailable}
 }
 
 func (a *Admin) drillHere(c *side, r *http.Request) (any, error) {

@@ -77,21 +77,21 @@ func (a *Admin) elect(c *side, r *http.Request) (any, error) {
 // electAlone has one copy of a group go on without the others.
 func (s *side) electAlone(ctx context.Context, st *core.Stream, ask *Elect) (*Remains, error) {
 	refused := func(k core.Kind, format string, args ...any) error {
-		return &core.Error{Op: "elect", Name: st.Name, Kind: k, Detail: fmt.Sprintf(format, args...)}
+		return &core.Error{Op: "elect leader", Name: st.Name, Kind: k, Detail: fmt.Sprintf(format, args...)}
 	}
 	all := s.remains(ctx, st.Name, ask.Force)
 	if len(all) == 0 {
-		return nil, refused(core.Unavailable, "no node that lives has a copy of it, or says so")
+		return nil, refused(core.Unavailable, "no reachable node reported a replica")
 	}
 	r := &all[0]
 	if ask.Node != 0 {
 		i := slices.IndexFunc(all, func(r Remains) bool { return r.Node == ask.Node })
 		if i < 0 {
-			return nil, refused(core.NotExist, "node %d is not there, or has no copy of it", ask.Node)
+			return nil, refused(core.NotExist, "node %d is unreachable or has no replica", ask.Node)
 		}
 		if all[i].longer(r) != 0 && !ask.Force {
-			all[i].Refused = cmp.Or(all[i].Refused, fmt.Sprintf("node %d has more of it: name that one, or say with --force "+
-				"that what this one lacks is given up", r.Node))
+			all[i].Refused = cmp.Or(all[i].Refused, fmt.Sprintf("the replica on node %d is more up to date; elect that node, or use --force "+
+				"to discard the messages that this replica is missing", r.Node))
 		}
 		r = &all[i]
 	}
@@ -190,17 +190,17 @@ func (s *side) electThere(ctx context.Context, id core.NodeID, name string, forc
 		b, err := s.nodes.Ask(ctx, n, http.MethodPost, electPath+"?"+electQuery(name, force))
 		var p Problem
 		if err != nil && json.Unmarshal(b, &p) == nil && p.Error != "" {
-			return &core.Error{Op: "elect", Name: name, Kind: core.Conflict, Detail: p.Error}
+			return &core.Error{Op: "elect leader", Name: name, Kind: core.Conflict, Detail: p.Error}
 		}
 		return err
 	}
-	return &core.Error{Op: "elect", Name: name, Kind: core.Unavailable, Detail: fmt.Sprintf("node %d is gone", id)}
+	return &core.Error{Op: "elect leader", Name: name, Kind: core.Unavailable, Detail: fmt.Sprintf("node %d is no longer a cluster member", id)}
 }
 
 // electCopy answers other nodes: what this one's copy has, or, asked by POST, that it goes on.
 func (a *Admin) electCopy(c *side, r *http.Request) (any, error) {
 	if !c.nodes.Signed(r) {
-		return nil, &core.Error{Op: "elect", Kind: core.Denied, Detail: "only nodes of the cluster ask this"}
+		return nil, &core.Error{Op: "elect leader", Kind: core.Denied, Detail: "this endpoint is restricted to cluster nodes"}
 	}
 	name, force := r.URL.Query().Get("name"), r.URL.Query().Get("force") != ""
 	if r.Method == http.MethodPost {

@@ -72,7 +72,7 @@ func number(q url.Values, name string, none int64) (int64, error) {
 	}
 	n, err := strconv.ParseInt(q.Get(name), 10, 64)
 	if err != nil {
-		return 0, &core.Error{Op: "read request", Name: name, Kind: core.Invalid, Detail: "it is no whole number"}
+		return 0, &core.Error{Op: "parse parameter", Name: name, Kind: core.Invalid, Detail: strconv.Quote(q.Get(name)) + " is not an integer"}
 	}
 	return n, nil
 }

@@ -107,7 +107,7 @@ func (a *Admin) health(c *side, r *http.Request) (any, error) {
 	ctx, q := r.Context(), r.URL.Query()
 	names, err := strconv.Atoi(cmp.Or(q.Get("names"), "5"))
 	if err != nil || names < 1 {
-		return nil, &core.Error{Op: "ask for health", Kind: core.Invalid, Detail: "names is no number above 0"}
+		return nil, &core.Error{Op: "parse parameter", Name: "names", Kind: core.Invalid, Detail: "must be a positive integer"}
 	}
 	few, err := number(q, "streams_up_to", 0)
 	if err != nil {

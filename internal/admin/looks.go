@@ -81,9 +81,9 @@ func (l *looks) add(st *core.Stream, is *Stream) {
 	case is.damage() != "" && p.Now == core.Serving:
 		state, why = stateDamaged, is.damage()
 	case state == stateAtRisk && p.Short == 0 && p.Full == 0:
-		state, why = stateSingle, "as declared"
+		state, why = stateSingle, "configured without failover"
 		if failsOver(st) {
-			why = "too few nodes for its mode to survive one"
+			why = "too few nodes to tolerate a failure in this mode"
 		}
 	case state == stateAtRisk:
 		why = l.short(is)
@@ -122,9 +122,9 @@ func whyUnknown(s *Stream) string {
 	case s.Changing:
 		return "its mode is being changed"
 	case s.leader == nil || !s.leader.Leads:
-		return fmt.Sprintf("its leader, node %d, did not report on the replicas", s.Leader)
+		return fmt.Sprintf("its leader, node %d, did not report replica status", s.Leader)
 	}
-	return "the health of another node is not known here"
+	return "the health of another node is unknown"
 }
 
 // await records the nodes that a stream waits for.
@@ -155,20 +155,20 @@ func (l *looks) short(s *Stream) string {
 	}
 	missing := s.verdict.Short - len(away) - len(behind) - len(all)
 	if len(away) > 0 {
-		all = append(all, "without "+listed("node", away))
+		all = append(all, listed("node", away)+" "+isAre(len(away))+" down")
 	}
 	if len(behind) > 0 {
-		is := "the copy on %s is behind"
+		is := "the replica on %s is lagging"
 		if len(behind) > 1 {
-			is = "the copies on %s are behind"
+			is = "the replicas on %s are lagging"
 		}
 		all = append(all, fmt.Sprintf(is, listed("node", behind)))
 	}
 	if missing > 0 {
-		all = append(all, fmt.Sprintf("%d more to be made", missing))
+		all = append(all, fmt.Sprintf("%d of its replicas not created yet", missing))
 	}
 	if s.verdict.OneZone {
-		all = append(all, "in sync in one zone only")
+		all = append(all, "all in-sync replicas are in one zone")
 	}
 	switch {
 	case len(all) > 0:
@@ -196,39 +196,39 @@ func (l *looks) why(s *core.Stream, p *core.Promise) string {
 	case p.Now == core.Electing:
 		return "a leader is being elected"
 	case s.NeedsLease() && !l.o.Majority():
-		return "no majority of the nodes answers"
+		return "the cluster has no quorum"
 	case p.Now == core.ReadOnly && l.o.OutOfSpace(s):
 		return l.unable[s.Leader]
 	case p.Now == core.ReadOnly && p.OneZone && s.Policy.MinZones > 1:
-		return fmt.Sprintf("in sync in one zone, and writes need %d", s.Policy.MinZones)
+		return fmt.Sprintf("all in-sync replicas are in one zone, but writes require %d zones", s.Policy.MinZones)
 	case len(p.WaitsFor) == 0:
-		return "too few copies"
+		return "too few replicas"
 	case len(s.Members) == 1 && l.o.Replaced(s.Members[0].Disk):
 		return fmt.Sprintf("its only replica was on the replaced disk of node %d", s.Members[0].Node)
 	case len(p.WaitsFor) == 1 && l.unable[p.WaitsFor[0]] != "":
 		return l.unable[p.WaitsFor[0]]
 	case len(s.Members) == 1:
-		return fmt.Sprintf("the only copy is on node %d", p.WaitsFor[0])
+		return fmt.Sprintf("its only replica is on node %d", p.WaitsFor[0])
 	case len(p.WaitsFor) > p.Needs:
-		return fmt.Sprintf("waits for %d of %s", p.Needs, listed("node", p.WaitsFor))
+		return fmt.Sprintf("waiting for %d of %s", p.Needs, listed("node", p.WaitsFor))
 	}
-	return "waits for " + listed("node", p.WaitsFor)
+	return "waiting for " + listed("node", p.WaitsFor)
 }
 
 // after says what another failure means, where that hurts most.
 func after(p *core.Promise) string {
-	does := "goes on"
+	does := "stays available"
 	switch p.Next {
 	case core.Stopped:
-		does = "stops"
+		does = "becomes unavailable"
 	case core.Serving, core.Electing:
 	case core.ReadOnly:
-		does = "can be read, refuses what is to be replicated"
+		does = "stays readable, rejects replicated writes"
 	}
-	return does + [...]string{core.LosesNothing: ", loses nothing",
-		core.LosesUnknown: "; whether messages are lost is unknown",
-		core.LosesLatest:  "; that disk alone has the latest messages",
-		core.LosesAll:     "; that disk has the only copy"}[p.Loses]
+	return does + [...]string{core.LosesNothing: "; no messages are lost",
+		core.LosesUnknown: "; risk of message loss is unknown",
+		core.LosesLatest:  "; the latest messages exist only on that node",
+		core.LosesAll:     "; that node has the only replica"}[p.Loses]
 }
 
 // lines gives one for all that are alike, with so many names at the most.

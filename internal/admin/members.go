@@ -51,7 +51,7 @@ func (s *side) members() (front.Members, error) {
 	if m, ok := s.Core.(interface{ Members() front.Members }); ok {
 		return m.Members(), nil
 	}
-	return nil, &core.Error{Op: "change the members", Kind: core.Unavailable, Detail: "this node cannot say"}
+	return nil, &core.Error{Op: "change membership", Kind: core.Unavailable, Detail: "not supported by this node"}
 }
 
 // member gives a node that was asked about; one that was removed, too.
@@ -92,7 +92,7 @@ func awaitDone(ctx context.Context, ask func(done func(error))) error {
 func (a *Admin) leaving(c *side, r *http.Request) (any, error) {
 	id, err := strconv.ParseInt(r.URL.Query().Get("node"), 10, 32)
 	if err != nil {
-		return nil, &core.Error{Op: "find node", Kind: core.Invalid, Detail: "node=N is needed: its number"}
+		return nil, &core.Error{Op: "find node", Kind: core.Invalid, Detail: "the node parameter is required and must be a node ID"}
 	}
 	return c.leaving(r.Context(), core.NodeID(id), r.URL.Query().Get("here") != "")
 }
@@ -178,7 +178,7 @@ func (a *Admin) remove(c *side, r *http.Request) (any, error) {
 // needed says why a node cannot be removed yet.
 func (l *Leaving) needed() error {
 	if l.Copies == 0 {
-		return errors.New("other nodes still count its vote: try again in a moment")
+		return errors.New("the node is still a voter in some replication groups; retry shortly")
 	}
-	return fmt.Errorf("%d streams have a copy there: drain it first", l.Copies)
+	return fmt.Errorf("the node still has replicas (%d); run trine node drain %d first", l.Copies, l.Node)
 }

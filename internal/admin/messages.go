@@ -81,7 +81,7 @@ func (a *Admin) publish(c *side, v *monitor.Viewer, r *http.Request) (any, error
 }
 
 // errNoQueues says that AMQP is switched off here.
-var errNoQueues = &core.Error{Op: "ask the queue", Kind: core.Unavailable, Detail: "this node has no AMQP listener: ask another one"}
+var errNoQueues = &core.Error{Op: "access queue", Kind: core.Unavailable, Detail: "AMQP is disabled on this node; send the request to another node"}
 
 func by(v *monitor.Viewer, r *http.Request) monitor.User {
 	return monitor.User{Name: v.User, From: auth.InfoOf(r)}
@@ -163,11 +163,11 @@ func (a *Admin) moveMessages(c *side, v *monitor.Viewer, r *http.Request) (any, 
 	why := ""
 	switch {
 	case from.Kind != "queue":
-		why = "a " + from.Kind + " keeps its messages: only queues give them away"
+		why = "the source must be a queue, not a " + from.Kind
 	case to.Protocol != sharing.AMQP || to.VHost != from.VHost:
-		why = "messages are moved to queues of the same virtual host alone"
+		why = "the destination must be a queue in the same virtual host"
 	case from == to:
-		why = "both are the same queue"
+		why = "the source and the destination are the same queue"
 	}
 	if why != "" {
 		return nil, &core.Error{Op: "move messages", Name: from.Name, Kind: core.Invalid, Detail: why}
@@ -177,7 +177,7 @@ func (a *Admin) moveMessages(c *side, v *monitor.Viewer, r *http.Request) (any, 
 	}
 	moved, left, err := a.queues.Move(r.Context(), by(v, r), from.VHost, from.Name, to.Name, time.Now().Add(movesFor))
 	if err != nil && moved > 0 {
-		err = core.Fail("move messages", core.KindOf(err), "%d were moved, then: %v", moved, err)
+		err = core.Fail("move messages", core.KindOf(err), "failed after moving %d messages: %v", moved, err)
 	}
 	return Moved{moved, left}, err
 }

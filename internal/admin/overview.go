@@ -199,9 +199,9 @@ func (o *Overview) nodes(all []core.NodeInfo) {
 		why := ""
 		switch {
 		case n.Cramped:
-			why = "its disk has hardly room: what only it would store is refused"
+			why = "low disk space: writes that would be stored only on this node are rejected"
 		case s.State == "dead" || s.State == "silent":
-			why = "it is " + s.State
+			why = "the node is " + StateLabel(s.State)
 		default:
 			continue
 		}

@@ -75,7 +75,7 @@ func (y *initialSync) await(s *side) error {
 	}
 	y.mu.Lock()
 	if !y.complete && y.err == nil {
-		return fmt.Errorf("replicas of node %d are not known to be in sync yet", s.Self().Node)
+		return fmt.Errorf("the replicas on node %d have not been confirmed in sync yet", s.Self().Node)
 	}
 	return y.err
 }
@@ -120,7 +120,7 @@ func (y *initialSync) check(ctx context.Context, s *side) error {
 		}
 		if time.Now().After(deadline) {
 			// The probe needs no login, so the answer names no queue or topic.
-			return fmt.Errorf("replicas of node %d that are still catching up: %d; see trine status", self.Node, len(pending))
+			return fmt.Errorf("node %d has replicas that are still catching up (%d); see trine status", self.Node, len(pending))
 		}
 	}
 }

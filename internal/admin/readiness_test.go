@@ -72,7 +72,7 @@ func TestHealthNamesTheRemedyForAReplacedDisk(t *testing.T) {
 	quorumOfOne.Members[0] = core.Member{Node: 3, Disk: 33}
 	found := []*core.Stream{single, lastInSync, quorumOfOne, on("kafka/fine/0", core.Majority(3), false, 1, 2)}
 	h := looked(nodes, found, answering(nodes, from{2, copyReport{ID: lastInSync.ID, Local: &Ends{Committed: 5}}}))
-	if why := h.Reasons[0].Because; !strings.Contains(why, "replaced disk of node 3") {
+	if why := h.Reasons[0].Because; !strings.Contains(why, "disk was replaced on node 3") {
 		t.Errorf("with all nodes alive, queues are down because %q", why)
 	}
 	want := [3]Stranded{{single.Name, 3}, {lastInSync.Name, 2}, {quorumOfOne.Name, 0}}

@@ -23,7 +23,7 @@ func (h *Health) addReason(verdict, kind string, count int, format string, args 
 func (h *Health) reasons(l *looks) {
 	switch {
 	case !l.o.Majority():
-		h.addReason(Critical, "no_majority", 1, "node %d hears no majority of the nodes that vote", h.self())
+		h.addReason(Critical, "no_majority", 1, "node %d cannot reach a majority of the metadata voters", h.self())
 	case !l.o.MetadataCommits(nil):
 		h.addReason(Critical, "metadata_stalled", 1, "too few metadata voters can write to their disks and reach each other")
 	}
@@ -33,36 +33,36 @@ func (h *Health) reasons(l *looks) {
 	}
 	h.addReason(verdict, "down", h.Counts.Down, "%s", h.whyDown(l))
 	h.addReason(Degraded, "leader_unreachable", h.Counts.Unreachable,
-		"node %d does not hear their leaders, which have not been declared failed", h.self())
+		"node %d cannot reach their leaders, which have not been declared failed", h.self())
 	for _, c := range h.Causes {
 		h.addReason(Degraded, c.Kind, one(c.Kind != causeProbation), "%s", c.Text)
 	}
 	if h.outOfSpace > 0 {
 		h.addReason(Degraded, "read_only", h.Counts.ReadOnly, "disks are full, or too few replicas are in sync")
 	} else {
-		h.addReason(Degraded, "read_only", h.Counts.ReadOnly, "too few copies are in sync")
+		h.addReason(Degraded, "read_only", h.Counts.ReadOnly, "too few replicas are in sync")
 	}
 	for _, kind := range []string{"dead", "silent"} {
 		if ns := h.away(kind); len(ns) > 0 {
-			h.addReason(Degraded, kind, len(ns), "%s %s %s", listed("node", ns), isAre(len(ns)), kind)
+			h.addReason(Degraded, kind, len(ns), "%s %s %s", listed("node", ns), isAre(len(ns)), StateLabel(kind))
 		}
 	}
 	until := "until the other replicas are in sync"
 	if away := h.away("dead", "silent"); len(away) > 0 {
-		until = "as long as " + listed("node", away) + " " + isAre(len(away)) + " away"
+		until = "while " + listed("node", away) + " " + isAre(len(away)) + " down"
 	}
-	h.addReason(Degraded, "one_copy", h.lone, "new messages have one copy, %s", until)
+	h.addReason(Degraded, "one_copy", h.lone, "new messages are stored on only one replica %s", until)
 	h.addReason(Degraded, "one_zone", h.oneZone, "their in-sync replicas are all in one zone")
-	h.addReason(Degraded, "at_risk", h.Counts.AtRisk, "another failure would stop them")
-	h.addReason(Degraded, "unknown", h.unknown, "reports from their leaders or from other nodes are missing")
-	h.addReason(Degraded, "no_vote", len(h.pendingVoters)+h.pendingVotes, "a new node or witness does not vote yet")
+	h.addReason(Degraded, "at_risk", h.Counts.AtRisk, "another node failure would make them unavailable")
+	h.addReason(Degraded, "unknown", h.unknown, "their leaders or other nodes did not report their status")
+	h.addReason(Degraded, "no_vote", len(h.pendingVoters)+h.pendingVotes, "a new node or witness is not a voter yet")
 	behind, short := 0, 0
 	for i := range h.Nodes {
 		behind, short = behind+h.Nodes[i].Behind, short+one(h.Nodes[i].DiskShort)
 	}
-	h.addReason(Degraded, "behind", behind, "copies catch up")
-	h.addReason(Degraded, "damaged", h.damaged, "disks have lost a part of what they had")
-	h.addReason(Degraded, "disk_short", short, "disks have hardly room: what is published is refused there")
+	h.addReason(Degraded, "behind", behind, "replicas are catching up")
+	h.addReason(Degraded, "damaged", h.damaged, "some stored data is corrupt or missing")
+	h.addReason(Degraded, "disk_short", short, "nodes with low disk space reject new messages")
 }
 
 // whyDown names what the queues and topics that are down wait for.
@@ -83,7 +83,7 @@ func (h *Health) whyDown(l *looks) string {
 	}
 	var why []string
 	if len(away) > 0 {
-		why = append(why, listed("node", away)+" "+isAre(len(away))+" away")
+		why = append(why, listed("node", away)+" "+isAre(len(away))+" down")
 	}
 	if len(unreachable) > 0 {
 		why = append(why, listed("node", unreachable)+" "+isAre(len(unreachable))+" unreachable")
@@ -92,7 +92,7 @@ func (h *Health) whyDown(l *looks) string {
 		why = append(why, listed("node", sick)+" cannot write to disk")
 	}
 	if len(replaced) > 0 {
-		why = append(why, "replicas were lost with a replaced disk of "+listed("node", replaced))
+		why = append(why, "replicas were lost when a disk was replaced on "+listed("node", replaced))
 	}
 	if len(why) == 0 {
 		return "they have no leader"
@@ -134,9 +134,9 @@ func (h *Health) steps(nodes []core.NodeInfo) {
 		}
 	}
 	if len(down) > 0 {
-		step := "bring back " + listed("node", down)
+		step := "restart " + listed("node", down)
 		if needs > 0 && needs < len(down) {
-			step += fmt.Sprintf(", %d of them %s enough for a majority", needs, isAre(needs))
+			step += fmt.Sprintf(" (quorum requires %d of them)", needs)
 		}
 		if add(step); needs > 0 {
 			add("if they are lost permanently, see trine node recover --help")
@@ -151,9 +151,9 @@ func (h *Health) steps(nodes []core.NodeInfo) {
 		}
 	}
 	if len(h.Next) == 0 && h.unknown > 0 && len(h.Unanswered) > 0 {
-		add("ask again, or run trine status on " + listed("node", h.Unanswered))
+		add("retry, or run trine status on " + listed("node", h.Unanswered))
 	}
 	if len(h.Next) == 0 && h.Verdict != OK && h.Counts.Damaged == 0 {
-		add("wait until all copies have caught up")
+		add("wait for all replicas to catch up")
 	}
 }

@@ -55,8 +55,8 @@ func (h *Health) findStranded(nodes []core.NodeInfo, found []*core.Stream, all [
 		if n > 1 {
 			what += fmt.Sprintf(" and %d more", n-1)
 		}
-		h.Next = append(h.Next, "the in-sync replicas of "+what+" were on replaced disks: put the old disks back, "+
-			"or accept the loss with trine stream elect --replaced-disks")
+		h.Next = append(h.Next, "the in-sync replicas of "+what+" were on replaced disks: reinstall the old disks, "+
+			"or accept the data loss with trine stream elect --replaced-disks")
 	}
 }
 

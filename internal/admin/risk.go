@@ -76,7 +76,7 @@ func inZones(nodes []core.NodeInfo, names []string) (ns []core.NodeID, err error
 	for _, name := range names {
 		i := slices.IndexFunc(zones, func(z core.Zone) bool { return z.Name == name })
 		if i < 0 {
-			return nil, &core.Error{Op: "read request", Name: "zone", Kind: core.Invalid,
+			return nil, &core.Error{Op: "parse parameter", Name: "zone", Kind: core.Invalid,
 				Detail: "no node is in zone " + strconv.Quote(name) + "; trine node list shows each node's zone as RACK"}
 		}
 		ns = append(ns, zones[i].Nodes...)
@@ -89,8 +89,8 @@ func named(nodes []core.NodeInfo, text string) (ns []core.NodeID, err error) {
 	for one := range strings.SplitSeq(text, ",") {
 		id, err := strconv.ParseInt(strings.TrimSpace(one), 10, 32)
 		if err != nil || !slices.ContainsFunc(nodes, func(n core.NodeInfo) bool { return n.Node == core.NodeID(id) }) {
-			return nil, &core.Error{Op: "read request", Name: "without", Kind: core.Invalid,
-				Detail: strconv.Quote(one) + " is no node of this cluster: without=2,3 names those that fail"}
+			return nil, &core.Error{Op: "parse parameter", Name: "without", Kind: core.Invalid,
+				Detail: strconv.Quote(one) + " is not a node of this cluster; list the failed nodes by ID, for example without=2,3"}
 		}
 		ns = append(ns, core.NodeID(id))
 	}

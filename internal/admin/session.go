@@ -42,7 +42,7 @@ func (a *Admin) logIn(w http.ResponseWriter, r *http.Request) {
 	r.Body = http.MaxBytesReader(w, r.Body, formMax)
 	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(formTimeout)) // fails only without a connection
 	if err := r.ParseForm(); err != nil {
-		refuse(w, http.StatusBadRequest, "bad_request", "the form cannot be read: "+err.Error())
+		refuse(w, http.StatusBadRequest, "bad_request", "invalid login form: "+err.Error())
 		return
 	}
 	s, err := a.seam()

@@ -80,7 +80,7 @@ func owned(r *http.Request) (sharing.Protocol, string, error) {
 	owner, name, ok := strings.Cut(full, "/")
 	if !ok {
 		return "", "", &core.Error{Op: "share", Name: full, Kind: core.Invalid,
-			Detail: "a name begins with its owner's protocol: amqp/, kafka/ or rocketmq/"}
+			Detail: "the name must start with its protocol: amqp/, kafka/ or rocketmq/"}
 	}
 	return sharing.Protocol(owner), name, nil
 }

@@ -106,14 +106,14 @@ func (w *watcher) look(nodes []core.NodeInfo, version int) {
 		if known {
 			w.compare(&was, n)
 		} else {
-			w.add(n.Node, front.EventNode, "node %d is new", n.Node)
+			w.add(n.Node, front.EventNode, "node %d joined the cluster", n.Node)
 		}
 	}
 	for id := range gone {
 		w.add(id, front.EventNode, "node %d was removed", id)
 	}
 	if version != w.is {
-		w.add(0, front.EventVersion, "the cluster version is %d, it was %d", version, w.is)
+		w.add(0, front.EventVersion, "cluster version changed from %d to %d", w.is, version)
 	}
 	w.is, w.first = version, false
 	w.tellTaken()
@@ -131,25 +131,25 @@ func (w *watcher) compare(was, is *core.NodeInfo) {
 	id, state := is.Node, nodeState(is)
 	switch {
 	case state != nodeState(was) && state == "silent":
-		w.add(id, front.EventNode, "node %d does not hear node %d", w.core.Self().Node, id)
+		w.add(id, front.EventNode, "node %d cannot reach node %d", w.core.Self().Node, id)
 	case state != nodeState(was):
 		w.add(id, front.EventNode, "node %d %s", id, becomes[state])
 	case was.Incarnation != is.Incarnation:
-		w.add(id, front.EventNode, "node %d was started again", id)
+		w.add(id, front.EventNode, "node %d restarted", id)
 	}
 	w.compareHealth(id, &was.Health, &is.Health)
 	if was.Cramped != is.Cramped {
-		text := "node %d has room on its disk again"
+		text := "node %d has enough disk space again"
 		if is.Cramped {
-			text = "node %d has hardly room on its disk: it takes no new messages"
+			text = "node %d is low on disk space and is rejecting new messages"
 		}
 		w.add(id, front.EventNode, text, id)
 	}
 	if was.Release != is.Release && is.Release != "" {
-		w.add(id, front.EventVersion, "node %d runs release %s", id, is.Release)
+		w.add(id, front.EventVersion, "node %d is running release %s", id, is.Release)
 	}
 	if is.Leads && !was.Leads {
-		w.add(id, front.EventElection, "node %d leads the catalog", id)
+		w.add(id, front.EventElection, "node %d became the metadata leader", id)
 	}
 }
 
@@ -169,8 +169,8 @@ func (w *watcher) compareHealth(id core.NodeID, was, is *core.Health) {
 }
 
 // becomes says what it means that a node comes into a state.
-var becomes = map[string]string{"alive": "is alive again", "dead": "is dead", "leaving": "is stopping",
-	"draining": "is drained", "removed": "was removed", "alone": "hears no majority of the nodes"}
+var becomes = map[string]string{"alive": "is alive again", "dead": "is down", "leaving": "is stopping",
+	"draining": "is draining", "removed": "was removed", "alone": "cannot reach a majority of the nodes"}
 
 // tellTaken has the node remember what it has come to lead, together.
 func (w *watcher) tellTaken() {
@@ -180,7 +180,7 @@ func (w *watcher) tellTaken() {
 	w.mu.Unlock()
 	self := w.core.Self().Node
 	for from, t := range all {
-		text := fmt.Sprintf("node %d leads in place of node %d: %s", self, from, strings.Join(t.names, ", "))
+		text := fmt.Sprintf("node %d took over leadership from node %d: %s", self, from, strings.Join(t.names, ", "))
 		if more := t.count - len(t.names); more > 0 {
 			text += fmt.Sprintf(" and %d more", more)
 		}

@@ -38,10 +38,10 @@ func TestNodesThatDieReturnAndAreDrainedAreRemembered(t *testing.T) {
 		got = append(got, v.Kind+": "+v.Text)
 	}
 	slices.Reverse(got)
-	want := []string{"node: node 1 does not hear node 2", "node: node 2 is dead", "node: node 2 is alive again",
-		"node: node 2 was started again", "node: node 2 is drained", "node: node 2 has hardly room on its disk: it takes no new messages",
-		"node: node 2 has room on its disk again", "election: node 2 leads the catalog", "node: node 2 was removed",
-		"version: the cluster version is 2, it was 1", "election: node 1 leads in place of node 9: clicks/0"}
+	want := []string{"node: node 1 cannot reach node 2", "node: node 2 is down", "node: node 2 is alive again",
+		"node: node 2 restarted", "node: node 2 is draining", "node: node 2 is low on disk space and is rejecting new messages",
+		"node: node 2 has enough disk space again", "election: node 2 became the metadata leader", "node: node 2 was removed",
+		"version: cluster version changed from 1 to 2", "election: node 1 took over leadership from node 9: clicks/0"}
 	slices.Sort(got) // those of one moment have no order
 	slices.Sort(want)
 	if !slices.Equal(got, want) {
@@ -50,7 +50,7 @@ func TestNodesThatDieReturnAndAreDrainedAreRemembered(t *testing.T) {
 }
 
 func TestWhatSeveralNodesSawIsListedOnce(t *testing.T) {
-	dead := front.Event{At: 1000, Node: 2, Kind: front.EventNode, Text: "node 2 is dead"}
+	dead := front.Event{At: 1000, Node: 2, Kind: front.EventNode, Text: "node 2 is down"}
 	later, again := dead, dead
 	later.At, again.At = 1900, 60_000
 	refused := front.Event{At: 1500, Node: 1, Kind: front.EventRefused, Text: "no"}

@@ -66,7 +66,7 @@ func layoutWarnings(nodes []core.NodeInfo, found []*core.Stream) (all []Warning)
 	o := core.NewOutlook(healthy)
 	if unassigned := withoutRack(nodes); len(o.Zones()) > 0 && len(unassigned) > 0 {
 		all = append(all, Warning{Kind: "no_rack", Text: "no zone is set for " + listed("node", unassigned) +
-			"; nodes without a zone count as one zone, wherever they are; set --rack on every node"})
+			"; all nodes without a zone are treated as one zone; set --rack on every node"})
 	}
 	all = append(all, nameWarnings(o.Zones())...)
 	var survivable []core.Zone
@@ -88,7 +88,7 @@ func nameWarnings(zones []core.Zone) (all []Warning) {
 		}
 		if k := slices.IndexFunc(zones[:i], alike); k >= 0 {
 			all = append(all, Warning{Kind: "zone_names", Text: fmt.Sprintf("zones %q (%s) and %q (%s) differ only in case or "+
-				"spaces, and count as separate zones; if they are one site, give its nodes the same --rack",
+				"whitespace but count as separate zones; if they are the same site, use the same --rack for all of its nodes",
 				zones[k].Name, listed("node", zones[k].Nodes), z.Name, listed("node", z.Nodes))})
 		}
 	}
@@ -102,11 +102,11 @@ func voterWarning(nodes []core.NodeInfo, z core.Zone, zones int) Warning {
 		voters += one(nodes[i].Voter)
 		inside += one(nodes[i].Voter && nodes[i].Rack == z.Name)
 	}
-	text := fmt.Sprintf("zone %s has %d of the %d metadata voters, so the cluster would stop without it; ", z.Name, inside, voters)
+	text := fmt.Sprintf("zone %s has %d of the %d metadata voters, so the cluster would lose quorum without it; ", z.Name, inside, voters)
 	if zones == 2 {
-		return Warning{Kind: "no_witness", Text: text + "two sites need a witness at a third (--roles witness --rack)"}
+		return Warning{Kind: "no_witness", Text: text + "a two-site cluster needs a witness at a third site (--roles witness --rack)"}
 	}
-	return Warning{Kind: "zone_voters", Text: text + "voters are spread automatically while all zones are up and the cluster version is raised"}
+	return Warning{Kind: "zone_voters", Text: text + "voters are rebalanced automatically once all zones are up and the cluster version has been raised"}
 }
 
 // replicaWarnings names the replicated queues and topics that would not survive one of the zones.
@@ -138,13 +138,13 @@ func replicaWarnings(o *core.Outlook, zones []core.Zone, found []*core.Stream, s
 			all = append(all, Warning{kind, len(names), list + text})
 		}
 	}
-	remedy := "each needs a majority of its replicas, or min.insync.replicas of them, outside every zone"
+	remedy := "a majority of the replicas, or min.insync.replicas of them, must remain when any one zone fails"
 	if sites == 2 {
-		remedy = "two sites need four replicas, two in each, and min.insync.replicas of at most 2"
+		remedy = "a two-site cluster needs four replicas, two per site, and min.insync.replicas of at most 2"
 	}
 	warn("zone_replicas", misplaced, " would not survive the loss of a zone; "+remedy)
-	warn("min_zones", limited, " would refuse writes after the loss of a zone, because the minimum of zones could not be met; "+
-		"to keep writing, lower the minimum or add replicas in another zone")
+	warn("min_zones", limited, " would reject writes after the loss of a zone, because too few zones would remain; "+
+		"lower the minimum number of zones or add replicas in another zone")
 	return all
 }
 

@@ -101,7 +101,7 @@ func (r *restoring) append(ctx context.Context, name string, as []core.Append) e
 			return err
 		}
 		if time.Now().After(until) {
-			return core.Fail("restore", core.Unavailable, "nobody took the messages of %s for %v: %v", name, appendFor, err)
+			return core.Fail("restore", core.Unavailable, "failed to write messages to %s within %v: %v", name, appendFor, err)
 		}
 		select {
 		case <-ctx.Done():

@@ -70,7 +70,7 @@ func (r *restoring) commit(ctx context.Context, done *Restored) error {
 	skipped, err := s.applyPending(ctx, true)
 	if err != nil {
 		skipped = append(skipped, fmt.Sprintf("the offsets of some consumer groups are not applied yet (%v); "+
-			"the cluster keeps trying, and these groups wait until it succeeds", err))
+			"the cluster keeps retrying, and these groups are paused until it succeeds", err))
 	}
 	done.Notes = slices.Concat(done.Notes, notes, skipped)
 	return nil
@@ -131,7 +131,7 @@ func (r *restoring) publish(ctx context.Context) (notes []string, err error) {
 		case err == nil:
 			return notes, nil
 		case kind == core.Exist && !r.wish.Force && !owner(failed.Name).internal():
-			return nil, unchanged(exists([]string{owner(failed.Name).String()}, "a name was taken during the restore",
+			return nil, unchanged(exists([]string{owner(failed.Name).String()}, "a topic or queue with the same name was created during the restore",
 				"choose another name with --as, or replace it with --force"))
 		case kind == core.TooLarge:
 			return nil, unchanged(fmt.Errorf("%w; restore it in parts with --topic and --queue", err))
@@ -167,6 +167,6 @@ func (r *restoring) resolve(lock core.Revision, cause error) error {
 			return unchanged(cause)
 		}
 	}
-	return core.Fail("restore", core.Unknown, "the cluster did not confirm the last step (%v); it has restored either "+
+	return core.Fail("restore", core.Unknown, "the cluster did not confirm the final step (%v); it has restored either "+
 		"everything or nothing: check for a restored topic or queue, and run the restore again if it is missing", cause)
 }

@@ -27,7 +27,7 @@ type fields map[string]json.RawMessage
 
 func (f fields) set(name string, v any) {
 	b, err := json.Marshal(v)
-	core.Assert(err == nil, "plain values have a JSON form: %v", err)
+	core.Assert(err == nil, "failed to encode value as JSON: %v", err)
 	f[name] = b
 }
 
@@ -49,7 +49,7 @@ func edit(value []byte, change func(f fields)) []byte {
 	}
 	change(f)
 	b, err := json.Marshal(f)
-	core.Assert(err == nil, "what was read from JSON can be written: %v", err)
+	core.Assert(err == nil, "failed to re-encode JSON document: %v", err)
 	return b
 }
 
@@ -220,7 +220,7 @@ func (d *documents) bindings() (cs []core.Change) {
 		})
 		if missing != "" {
 			t, _ := described(ch.Key)
-			d.notes = append(d.notes, fmt.Sprintf("%s is not bound to exchange %s, which is not there", t, missing))
+			d.notes = append(d.notes, fmt.Sprintf("the binding of %s to exchange %s was not restored because the exchange does not exist", t, missing))
 			continue
 		}
 		cs = append(cs, ch)

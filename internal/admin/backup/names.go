@@ -28,7 +28,7 @@ func (c *Choice) All() bool { return len(c.Topics)+len(c.Queues) == 0 }
 func (c *Choice) Check() error {
 	for _, p := range slices.Concat(c.Topics, c.Queues) {
 		if _, err := path.Match(p, ""); err != nil || p == "" {
-			return invalid("choose", "%q is no pattern: * stands for any characters, ? for one", p)
+			return invalid("select topics and queues", "malformed pattern %q (* matches any characters, ? matches one)", p)
 		}
 	}
 	return nil
@@ -41,7 +41,7 @@ func (c *Choice) words() (ws []string) {
 	}
 	for _, q := range c.Queues {
 		if c.Host != "" {
-			q += " of virtual host " + c.Host
+			q += " in virtual host " + c.Host
 		}
 		ws = append(ws, "queue "+q)
 	}
@@ -60,7 +60,7 @@ func (t thing) String() string {
 		kind = string(t.protocol) + " topic"
 	}
 	if t.host != "" && t.host != "/" {
-		return kind + " " + t.name + " of virtual host " + t.host
+		return kind + " " + t.name + " in virtual host " + t.host
 	}
 	return kind + " " + t.name
 }

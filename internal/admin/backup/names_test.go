@@ -14,7 +14,7 @@ func TestStreamsAndDocumentsBelongToWhatClientsKnow(t *testing.T) {
 		"kafka/orders/11":              "kafka topic orders",
 		"rocket/orders/broker-1/0":     "rocketmq topic orders",
 		"amqp/q/%2F/a/b":               "queue a/b",
-		"amqp/q/x%2Fy/a":               "queue a of virtual host x/y",
+		"amqp/q/x%2Fy/a":               "queue a in virtual host x/y",
 		"amqp/d/%2F/late":              "exchange late",
 		"kafka/__consumer_offsets/3":   "kafka topic __consumer_offsets",
 		"rocket/%RETRY%g/broker-1/0":   "rocketmq topic %RETRY%g",

@@ -46,7 +46,7 @@ type offsetRecord struct {
 
 func (p *pending) change(protocol sharing.Protocol, group string) core.Change {
 	b, err := json.Marshal(p)
-	core.Assert(err == nil, "offsets have a JSON form: %v", err)
+	core.Assert(err == nil, "failed to encode offsets: %v", err)
 	return core.Change{Key: front.PendingOffsetsKey(string(protocol), group), Value: b, Expect: core.NoRevision}
 }
 
@@ -104,7 +104,7 @@ func (s *Server) applyDocument(ctx context.Context, d core.Document, discard boo
 		if errors.Is(err, monitor.ErrNotServed) && !discard {
 			return "", err
 		}
-		s.o.Log.Warn("offsets of consumer group not restored", "protocol", protocol, "group", group, "err", err)
+		s.o.Log.Warn("failed to restore consumer group offsets", "protocol", protocol, "group", group, "err", err)
 		note = fmt.Sprintf("the offsets of %s group %q were not restored: %v", protocol, group, err)
 	default:
 		return "", err

@@ -80,11 +80,11 @@ func (s *Server) Restore(ctx context.Context, wish Wish, in io.Reader) (*Restore
 	}
 	defer r.coder.Close()
 	if len(r.here) == 0 {
-		return nil, core.Fail("restore", core.Unavailable, "no node takes new copies: all are drained, witnesses or down")
+		return nil, core.Fail("restore", core.Unavailable, "no node can host new replicas: every node is drained, down or a witness")
 	}
 	if !r.bare && wish.All() && !wish.Force {
-		return nil, exists(s.things(), "the cluster is not empty", "restore single ones with --topic and --queue, or replace those "+
-			"that the backup has too with --force")
+		return nil, exists(s.things(), "the cluster is not empty", "restore individual topics and queues with --topic and --queue, "+
+			"or overwrite existing ones with --force")
 	}
 	c, err := archive.Verify(in, func(_ *archive.Reader, k archive.Kind, data []byte) error {
 		return r.take(ctx, k, data)
@@ -118,7 +118,7 @@ func exists(names []string, why, advice string) error {
 	if len(names) > 10 {
 		shown, more = names[:10], fmt.Sprintf(" and %d more", len(names)-10)
 	}
-	return core.Fail("restore", core.Exist, "%s: it has %s%s: %s", why, strings.Join(shown, ", "), more, advice)
+	return core.Fail("restore", core.Exist, "%s (found %s%s); %s", why, strings.Join(shown, ", "), more, advice)
 }
 
 func (r *restoring) take(ctx context.Context, k archive.Kind, data []byte) error {
@@ -205,11 +205,11 @@ func (r *restoring) define(ctx context.Context) error {
 		return nil
 	}
 	if len(r.inTheWay) > 0 && !r.wish.Force {
-		return exists(r.inTheWay, "what is there already is not replaced", "give one another name with --as, or replace them "+
+		return exists(r.inTheWay, "existing topics and queues are not overwritten", "choose another name with --as, or overwrite them "+
 			"with --force")
 	}
 	if things := r.chosen(); r.wish.As != "" && len(things) > 1 {
-		return core.Fail("restore", core.Invalid, "--as is for one topic or queue, and %d are chosen: %s",
+		return core.Fail("restore", core.Invalid, "--as requires exactly one topic or queue, but %d are selected: %s",
 			len(things), strings.Join(things, ", "))
 	}
 	fresh := slices.DeleteFunc(r.fresh, func(st *staged) bool { return st.merged })
@@ -243,7 +243,7 @@ func (r *restoring) define(ctx context.Context) error {
 		for _, st := range some {
 			made := r.s.c.Streams().Lookup(r.run + st.to)
 			if made == nil {
-				return core.Fail("restore", core.Conflict, "%s was removed meanwhile", st.to)
+				return core.Fail("restore", core.Conflict, "%s was deleted during the restore", st.to)
 			}
 			st.id = made.ID
 		}
@@ -295,7 +295,7 @@ func (r *restoring) clean() {
 			cs = append(cs, core.Change{Stream: st.Name, IfID: st.ID})
 		}
 		if _, err := r.s.put(ctx, cs...); err != nil {
-			r.s.o.Log.Warn("what an unfinished restore left goes when this node ends", "err", err)
+			r.s.o.Log.Warn("failed to clean up after an incomplete restore; its data will be removed when this node stops", "err", err)
 			return
 		}
 	}

@@ -133,7 +133,7 @@ func (s *Server) forAdministrators(answer http.HandlerFunc) http.HandlerFunc {
 func (s *Server) forNodes(answer func(r *http.Request) (any, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if !s.nodes.Signed(r) {
-			problem(w, http.StatusUnauthorized, core.Fail("ask node", core.Denied, "only nodes may ask this"))
+			problem(w, http.StatusUnauthorized, core.Fail("handle request", core.Denied, "this endpoint is restricted to cluster nodes"))
 			return
 		}
 		v, err := answer(r)
@@ -166,7 +166,7 @@ func (s *Server) create(w http.ResponseWriter, r *http.Request) {
 		return choice.takesStream(st.Name) && !positions(st.Name)
 	}) {
 		problem(w, http.StatusNotFound, core.Fail("back up", core.NotExist, "the cluster has no %s",
-			strings.Join(choice.words(), ", no ")))
+			strings.Join(choice.words(), " or ")))
 		return
 	}
 	if err := s.checkNodes(r.Context()); err != nil { // before any data is sent
@@ -177,7 +177,7 @@ func (s *Server) create(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := s.untilClosed(r)
 	defer cancel()
 	if err := s.Write(ctx, choice, w); err != nil {
-		s.o.Log.Warn("a backup was not finished", "err", err)
+		s.o.Log.Warn("backup failed", "err", err)
 	}
 }
 
@@ -225,7 +225,7 @@ func awaitFor[T any](ctx context.Context, most time.Duration, ask func(done func
 	defer cancel()
 	v, err := front.Await(ctx, ask)
 	if errors.Is(err, context.DeadlineExceeded) {
-		err = core.Fail("ask cluster", core.Unavailable, "no answer within %v", most)
+		err = core.Fail("contact cluster", core.Unavailable, "no response within %v", most)
 	}
 	return v, err
 }
@@ -264,7 +264,7 @@ func (s *Server) unsettled(ctx context.Context, q *core.Stream, from core.Offset
 			at = append(at, m.Node)
 		}
 	}
-	err := error(core.Fail("look into queue", core.NoLeader, "no node with a copy of it answers"))
+	err := error(core.Fail("inspect queue", core.NoLeader, "no node with a replica responded"))
 	for _, id := range at {
 		for _, n := range s.c.Cluster().Nodes() {
 			if n.Node != id || !n.Alive {
@@ -286,11 +286,11 @@ func (s *Server) unsettledAt(ctx context.Context, n core.NodeInfo, id core.Strea
 	}
 	b, err := s.nodes.Ask(ctx, n, http.MethodGet, fmt.Sprintf("%s/unsettled?stream=%d&from=%d", Path, id, from))
 	if err != nil {
-		return v, core.Fail("look into queue", core.Unavailable, "%v", err)
+		return v, core.Fail("inspect queue", core.Unavailable, "%v", err)
 	}
 	var u Unsettled
 	if err := json.Unmarshal(b, &u); err != nil {
-		return v, core.Fail("look into queue", core.Unavailable, "node %d answers otherwise than expected: %v", n.Node, err)
+		return v, core.Fail("inspect queue", core.Unavailable, "unexpected response from node %d: %v", n.Node, err)
 	}
 	v.Known = u.Known
 	for _, r := range u.Ranges {

@@ -54,7 +54,7 @@ func keepError(n core.NodeInfo, err error) error {
 		return invalid(op, "node %d rejected this node's signed request; check that their clocks differ by less than "+
 			"a minute and that node %d runs a release that supports backups", n.Node, n.Node)
 	}
-	return core.Fail(op, core.Unavailable, "node %d does not answer: %v", n.Node, err)
+	return core.Fail(op, core.Unavailable, "node %d did not respond: %v", n.Node, err)
 }
 
 // keepTries is how often an unreachable node is asked. By then the cluster has declared it failed.

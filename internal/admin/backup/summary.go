@@ -58,7 +58,7 @@ func Lacks(c *archive.Contents) (lines []string) {
 		}
 		switch {
 		case h.Gone:
-			lines = append(lines, what+": it was deleted meanwhile")
+			lines = append(lines, what+": deleted during the backup")
 		case h.Lacks != "":
 			lines = append(lines, what+": "+h.Lacks)
 		}

@@ -83,7 +83,7 @@ func (r *reader) passOpenTransactions(ctx context.Context, t *taken, end core.Of
 		}
 	}
 	if len(open) > 0 && slices.ContainsFunc(r.s.c.Streams().List(transactionStates), r.s.leaderless) {
-		t.Lacks = "a transaction without a commit marker was left out while a transaction coordinator was unavailable; " +
+		t.Lacks = "a transaction without a commit marker was omitted because a transaction coordinator was unavailable; " +
 			"it may have been committed"
 	}
 	return nil

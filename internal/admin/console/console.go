@@ -43,7 +43,7 @@ func Handler() http.Handler {
 	made := sync.OnceValue(build)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodGet && r.Method != http.MethodHead {
-			http.Error(w, "there is nothing to change here", http.StatusMethodNotAllowed)
+			http.Error(w, "method not allowed", http.StatusMethodNotAllowed)
 			return
 		}
 		made().serve(w, r)
@@ -106,14 +106,14 @@ func build() *site {
 		}
 		return err
 	})
-	core.Assert(err == nil, "embedded files can be read: %v", err)
+	core.Assert(err == nil, "failed to read embedded console files: %v", err)
 	s.folder = "static/" + hex.EncodeToString(sum.Sum(nil)[:6]) + "/"
 	var page bytes.Buffer
 	t, err := template.New("index").Parse(string(s.files["index.html"].plain))
 	if err == nil {
 		err = t.Execute(&page, map[string]any{"Folder": s.folder, "Early": early, "Protocols": protocols()})
 	}
-	core.Assert(err == nil, "the first page can be filled in: %v", err)
+	core.Assert(err == nil, "failed to render the console's index page: %v", err)
 	delete(s.files, "index.html")
 	s.index = pack("text/html; charset=utf-8", page.Bytes())
 	return s
@@ -126,7 +126,7 @@ func protocols() string {
 		all[string(i.Protocol)] = i.Product
 	}
 	b, err := json.Marshal(all)
-	core.Assert(err == nil, "texts have a JSON form: %v", err)
+	core.Assert(err == nil, "failed to encode strings as JSON: %v", err)
 	return string(b)
 }
 

@@ -199,7 +199,7 @@ func (d *Drills) Start(ctx context.Context, w *Wanted) (*Drill, error) {
 	}
 	if _, err := put(ctx, d.core, cs); err != nil {
 		if _, busy := d.core.Cluster().Get(nowKey); busy {
-			return nil, &core.Error{Op: "start drill", Name: w.Name, Kind: core.Locked, Detail: "another one is running"}
+			return nil, &core.Error{Op: "start drill", Name: w.Name, Kind: core.Locked, Detail: "another drill is already running"}
 		}
 		return nil, err
 	}
@@ -238,15 +238,15 @@ func (d *Drills) seats(w *Wanted) ([]core.NodeID, error) {
 	self := d.core.Self().Node
 	switch {
 	case w.Fault != Handover && w.Fault != Death:
-		return refuse(fmt.Sprintf("%q is neither %s nor %s", w.Fault, Handover, Death))
+		return refuse(fmt.Sprintf("unknown fault %q (use %s or %s)", w.Fault, Handover, Death))
 	case len(at) == 0:
-		return refuse("none of its copies is alive")
+		return refuse("all replicas are offline")
 	case w.Fault == Handover && len(at) < 2:
-		return refuse("it has only one live copy: no other node can take over")
+		return refuse("only one replica is online, so no other node can take over")
 	case w.Fault == Death:
 		if first(func(n core.NodeID) bool { return n != self }); at[0] == self {
-			return refuse(fmt.Sprintf("its only live copy is on node %d, which would run the drill: "+
-				"start it on another node", self))
+			return refuse(fmt.Sprintf("the only online replica is on node %d, which would run the drill; "+
+				"start the drill on another node", self))
 		}
 	}
 	return append(at, away...), nil
@@ -285,7 +285,7 @@ func (d *Drills) Forget(ctx context.Context, id string) error {
 
 func encode(d *Drill) []byte {
 	b, err := json.Marshal(d)
-	core.Assert(err == nil, "a drill encodes: %v", err)
+	core.Assert(err == nil, "failed to encode drill: %v", err)
 	return b
 }
 

@@ -155,7 +155,7 @@ func TestWhatCannotBeDrilledIsRefusedWithAReason(t *testing.T) {
 	like := *w.Like
 	like.Members = like.Members[:1]
 	w.Like = &like
-	for fault, want := range map[string]string{Handover: "only one live copy", Death: "on another node", "fire": "neither"} {
+	for fault, want := range map[string]string{Handover: "only one replica is online", Death: "on another node", "fire": "unknown fault"} {
 		w.Fault = fault
 		if _, err := d.Start(t.Context(), w); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", fault, err)

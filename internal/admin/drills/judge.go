@@ -94,10 +94,10 @@ func (r *run) judge(found map[int]int, err error) {
 	}
 	var why []string
 	if d.Lost > 0 && !r.mayLose() {
-		why = append(why, fmt.Sprintf("%d acknowledged messages are lost", d.Lost))
+		why = append(why, fmt.Sprintf("%d acknowledged messages were lost", d.Lost))
 	}
 	if d.Twice > 0 {
-		why = append(why, fmt.Sprintf("%d messages are stored twice", d.Twice))
+		why = append(why, fmt.Sprintf("%d messages were duplicated", d.Twice))
 	}
 	if !went && r.goesOn() {
 		why = append(why, "no message was acknowledged after the fault")

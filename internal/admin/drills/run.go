@@ -171,7 +171,7 @@ func (r *run) ready() error {
 		}
 	}
 	if !r.until(r.pace.ready, func() bool { s := r.stream(); return s.Leader == r.at[0] && s.InSyncCount() >= alive }) {
-		return fmt.Errorf("the test stream was not ready within %v: node %d should lead it, with %d copies in sync", r.pace.ready, r.at[0], alive)
+		return fmt.Errorf("the test stream was not ready within %v: expected node %d as leader and %d in-sync replicas", r.pace.ready, r.at[0], alive)
 	}
 	return nil
 }
@@ -243,7 +243,7 @@ func (r *run) fault() error {
 		if _, err := front.Await(ctx, func(done func(struct{}, error)) {
 			r.core.Cluster().Move(prefix+r.id, to, func(err error) { done(struct{}{}, err) })
 		}); err != nil {
-			return fmt.Errorf("transfer the leadership to node %d: %w", to[0], err)
+			return fmt.Errorf("transfer leadership to node %d: %w", to[0], err)
 		}
 		if !r.until(r.pace.ready, func() bool { return r.stream().Leader == to[0] }) {
 			return fmt.Errorf("node %d did not take over within %v", to[0], r.pace.ready)
@@ -251,7 +251,7 @@ func (r *run) fault() error {
 		return nil
 	}
 	before := r.node(target)
-	r.next(fmt.Sprintf("Stop node %d now, for instance with systemctl stop trine, or cut its power.", target))
+	r.next(fmt.Sprintf("Stop node %d now, for example with systemctl stop trine, or power it off.", target))
 	defer r.next("")
 	if !r.until(r.pace.stop, func() bool {
 		r.snapshot()
@@ -281,7 +281,7 @@ func (r *run) waits() bool {
 // remind says that the node that was stopped is waited for, where it is.
 func (r *run) remind() {
 	if n := r.node(r.at[0]); !n.Reachable() {
-		r.next(fmt.Sprintf("Start node %d again: the test stream waits for it.", r.at[0]))
+		r.next(fmt.Sprintf("Restart node %d. The test stream is unavailable until it is back.", r.at[0]))
 	} else {
 		r.next("")
 	}

@@ -74,7 +74,7 @@ func (m *Metrics) Node(ctx context.Context, _ url.Values, p *prom.Page) error {
 }
 
 func (m *Metrics) identity(p *prom.Page) {
-	p.Family("trine_node_info", prom.Gauge, "1, with what the node and its cluster are called.")
+	p.Family("trine_node_info", prom.Gauge, "Node and cluster identity, as labels. The value is always 1.")
 	p.Add(prom.Labels("node", strconv.Itoa(int(m.core.Self().Node)), "cluster", m.o.Cluster(), "version", m.o.Release,
 		"rack", m.o.Rack), 1)
 }
@@ -82,15 +82,15 @@ func (m *Metrics) identity(p *prom.Page) {
 // clients adds connections, and what clients were refused.
 func (m *Metrics) clients(p *prom.Page) {
 	conns, refused := m.o.Roster.Count(), m.o.Events.Refusals()
-	p.Family("trine_connections", prom.Gauge, "Open connections of clients.")
+	p.Family("trine_connections", prom.Gauge, "Number of open client connections.")
 	for _, of := range protocols() {
 		p.Add(of.labels, float64(conns[of.name].Open))
 	}
-	p.Family("trine_connections_opened_total", prom.Counter, "Connections that clients opened.")
+	p.Family("trine_connections_opened_total", prom.Counter, "Total number of client connections opened.")
 	for _, of := range protocols() {
 		p.Add(of.labels, float64(conns[of.name].Opened))
 	}
-	p.Family("trine_refusals_total", prom.Counter, "Logins, connections and requests that clients were refused.")
+	p.Family("trine_refusals_total", prom.Counter, "Total number of rejected client logins, connections and requests.")
 	for _, of := range protocols() {
 		p.Add(of.labels, float64(refused[of.name]))
 	}
@@ -103,22 +103,22 @@ func (m *Metrics) traffic(p *prom.Page) {
 	for _, one := range []struct {
 		name, help string
 		of         func(*counters.Traffic) uint64
-	}{{"messages_in", "Messages that clients sent, once for each queue or topic that took them.",
+	}{{"messages_in", "Total number of messages published, counted once per destination queue or topic.",
 		func(t *counters.Traffic) uint64 { return t.In.Messages }},
-		{"bytes_in", "Bytes of these.", func(t *counters.Traffic) uint64 { return t.In.Bytes }},
-		{"messages_out", "Messages that clients were given, each time.", func(t *counters.Traffic) uint64 { return t.Out.Messages }},
-		{"bytes_out", "Bytes of these.", func(t *counters.Traffic) uint64 { return t.Out.Bytes }}} {
+		{"bytes_in", "Total size of published messages in bytes.", func(t *counters.Traffic) uint64 { return t.In.Bytes }},
+		{"messages_out", "Total number of messages delivered, including redeliveries.", func(t *counters.Traffic) uint64 { return t.Out.Messages }},
+		{"bytes_out", "Total size of delivered messages in bytes.", func(t *counters.Traffic) uint64 { return t.Out.Bytes }}} {
 		p.Family("trine_"+one.name+"_total", prom.Counter, one.help)
 		for _, of := range protocols() {
 			p.Add(of.labels, float64(one.of(&all[of.id])))
 		}
 	}
-	p.Family("trine_message_bytes", prom.Histogram, "How large the messages are that clients send; of a batch all count as its average.")
+	p.Family("trine_message_bytes", prom.Histogram, "Size of published messages in bytes. Messages in a batch count as the batch's average size.")
 	for _, of := range protocols() {
 		s := m.o.Traffic.Sizes(of.id)
 		p.Buckets(of.labels, counters.SizeBounds[:], s.Counts[:], float64(s.Bytes))
 	}
-	p.Family("trine_commit_seconds", prom.Histogram, "Time until what a client sent was as safe as its queue or topic promises.")
+	p.Family("trine_commit_seconds", prom.Histogram, "Time to commit a published message with the durability that its queue or topic requires.")
 	for _, of := range protocols() {
 		t, _ := m.o.Traffic.Commits(of.id)
 		p.Buckets(of.labels, counters.TimeBounds[:], t.Counts[:], t.Seconds)
@@ -140,13 +140,13 @@ func (m *Metrics) requests(p *prom.Page) {
 		t.Seconds += r.Took.Seconds
 		failed[r.Protocol] += r.Failed
 	}
-	p.Family("trine_request_seconds", prom.Histogram, "Time until requests of Kafka's and RocketMQ's clients were answered, with what they waited for.")
+	p.Family("trine_request_seconds", prom.Histogram, "Latency of Kafka and RocketMQ requests, including time spent waiting.")
 	for _, of := range protocols() {
 		if of.id != counters.AMQP { // most of its methods have no answer
 			p.Buckets(of.labels, counters.TimeBounds[:], took[of.id].Counts[:], took[of.id].Seconds)
 		}
 	}
-	p.Family("trine_requests_failed_total", prom.Counter, "Of these, those that were answered with an error.")
+	p.Family("trine_requests_failed_total", prom.Counter, "Total number of Kafka and RocketMQ requests that returned an error.")
 	for _, of := range protocols() {
 		if of.id != counters.AMQP {
 			p.Add(of.labels, float64(failed[of.id]))
@@ -160,16 +160,16 @@ func (m *Metrics) machine(p *prom.Page) {
 	for _, one := range []struct {
 		name, help string
 		v          float64
-	}{{"memory_limit_bytes", "Memory that the process keeps below.", float64(prom.MemoryLimit())},
-		{"memory_used_bytes", "Memory in use.", float64(prom.Resident())},
-		{"budget_limit_bytes", "The part of memory that is for requests and answers under way.", float64(m.o.Budget.Max())},
-		{"budget_used_bytes", "What is used of it. From three quarters on clients are slowed down.", float64(m.o.Budget.Used())},
-		{"disk_free_bytes", "Free bytes where the data is.", float64(free)},
-		{"disk_reserve_bytes", "Free bytes below which queues and topics that no other node has take nothing.", float64(least)}} {
+	}{{"memory_limit_bytes", "Memory limit of the process in bytes.", float64(prom.MemoryLimit())},
+		{"memory_used_bytes", "Resident memory of the process in bytes.", float64(prom.Resident())},
+		{"budget_limit_bytes", "Memory budget for in-flight requests and responses in bytes.", float64(m.o.Budget.Max())},
+		{"budget_used_bytes", "Bytes of the memory budget in use. Clients are throttled above three quarters of the budget.", float64(m.o.Budget.Used())},
+		{"disk_free_bytes", "Free disk space for the data directory in bytes.", float64(free)},
+		{"disk_reserve_bytes", "Free disk space in bytes below which unreplicated queues and topics reject writes.", float64(least)}} {
 		p.One("trine_"+one.name, prom.Gauge, one.help, one.v)
 	}
 	bounds, counts, seconds := m.o.Flushes()
-	p.Family("trine_flush_seconds", prom.Histogram, "How long flushes of the write-ahead log took (fsync).")
+	p.Family("trine_flush_seconds", prom.Histogram, "Latency of write-ahead log flushes (fsync).")
 	p.Buckets("", bounds, counts, seconds)
 }
 
@@ -189,9 +189,9 @@ func (m *Metrics) backlog(ctx context.Context, p *prom.Page, led map[core.Stream
 			}
 		}
 	}
-	p.One("trine_copy_lag_seconds", prom.Gauge, "Time since the slowest copy of what this node leads had everything, while it is written to.",
+	p.One("trine_copy_lag_seconds", prom.Gauge, "Maximum replica lag in seconds among the queues and partitions that this node leads and that are receiving writes.",
 		float64(lag)/float64(core.Second))
-	p.One("trine_unacknowledged_messages", prom.Gauge, "Messages of queues that consumers have and did not acknowledge.", lent)
+	p.One("trine_unacknowledged_messages", prom.Gauge, "Number of queue messages delivered but not yet acknowledged.", lent)
 	groups, known := m.groups(ctx)
 	for i := range groups {
 		g := &groups[i]
@@ -203,7 +203,7 @@ func (m *Metrics) backlog(ctx context.Context, p *prom.Page, led map[core.Stream
 			}
 		}
 	}
-	p.Family("trine_waiting_messages", prom.Gauge, "Messages that wait: in queues for a consumer, in topics for each group that has not read them.")
+	p.Family("trine_waiting_messages", prom.Gauge, "Message backlog: ready messages in queues, and the lag of each consumer group in topics.")
 	for _, of := range protocols() {
 		if known || of.id == counters.AMQP {
 			p.Add(of.labels, waits[of.id])

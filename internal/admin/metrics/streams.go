@@ -30,22 +30,22 @@ var ofStreams = []struct {
 	t          prom.Type
 	value      func(*row) (v float64, known bool)
 }{
-	{"messages_in_total", "Messages that clients sent to a queue or topic.", prom.Counter,
+	{"messages_in_total", "Total number of messages published to the queue or topic.", prom.Counter,
 		func(r *row) (float64, bool) { return r.in, r.in > 0 }},
-	{"bytes_in_total", "Bytes of these.", prom.Counter, func(r *row) (float64, bool) { return r.bytesIn, r.in > 0 }},
-	{"messages_out_total", "Messages of it that clients were given.", prom.Counter,
+	{"bytes_in_total", "Total bytes published to the queue or topic.", prom.Counter, func(r *row) (float64, bool) { return r.bytesIn, r.in > 0 }},
+	{"messages_out_total", "Total number of messages delivered from the queue or topic.", prom.Counter,
 		func(r *row) (float64, bool) { return r.out, r.out > 0 }},
-	{"bytes_out_total", "Bytes of these.", prom.Counter, func(r *row) (float64, bool) { return r.bytesOut, r.out > 0 }},
-	{"waiting_messages", "Messages of a queue that no consumer has.", prom.Gauge,
+	{"bytes_out_total", "Total bytes delivered from the queue or topic.", prom.Counter, func(r *row) (float64, bool) { return r.bytesOut, r.out > 0 }},
+	{"waiting_messages", "Number of messages in the queue that are ready for delivery.", prom.Gauge,
 		func(r *row) (float64, bool) { return r.waiting, r.queue }},
-	{"unacknowledged_messages", "Messages of a queue that consumers have and did not acknowledge.", prom.Gauge,
+	{"unacknowledged_messages", "Number of messages in the queue delivered but not yet acknowledged.", prom.Gauge,
 		func(r *row) (float64, bool) { return r.lent, r.queue }},
-	{"consumers", "Consumers of a queue.", prom.Gauge, func(r *row) (float64, bool) { return r.consumers, r.queue }},
-	{"stored_messages", "Messages that a topic keeps.", prom.Gauge,
+	{"consumers", "Number of consumers of the queue.", prom.Gauge, func(r *row) (float64, bool) { return r.consumers, r.queue }},
+	{"stored_messages", "Number of messages retained in the topic.", prom.Gauge,
 		func(r *row) (float64, bool) { return r.stored, r.leads && !r.queue }},
-	{"stored_bytes", "Bytes on the leaders' disks, of settled messages too until they are cleaned.", prom.Gauge,
+	{"stored_bytes", "Bytes stored on the leaders' disks, including acknowledged messages not yet cleaned up.", prom.Gauge,
 		func(r *row) (float64, bool) { return r.bytes, r.leads }},
-	{"copy_lag_seconds", "Time since the slowest copy had everything, while it is written to.", prom.Gauge,
+	{"copy_lag_seconds", "Lag of the slowest replica in seconds, while the queue or topic is receiving writes.", prom.Gauge,
 		func(r *row) (float64, bool) { return float64(r.lag) / float64(core.Second), r.leads }},
 }
 
@@ -66,7 +66,7 @@ func (m *Metrics) Streams(ctx context.Context, q url.Values, p *prom.Page) error
 	if name := q.Get("name"); name != "" {
 		var err error
 		if w.name, err = regexp.Compile(name); err != nil {
-			return &core.Error{Op: "read request", Name: "name", Kind: core.Invalid, Err: err}
+			return &core.Error{Op: "parse parameter", Name: "name", Kind: core.Invalid, Err: err}
 		}
 	}
 	led, err := m.o.Led.Get(ctx)
@@ -160,11 +160,11 @@ func late(p *prom.Page, groups []monitor.Group, led map[core.StreamID]core.Figur
 			}
 		}
 	}
-	p.Family("trine_group_lag_messages", prom.Gauge, "Messages of a topic that a group has not read.")
+	p.Family("trine_group_lag_messages", prom.Gauge, "Number of messages in the topic that the consumer group has not consumed.")
 	for _, b := range all {
 		p.Add(b.labels, b.messages)
 	}
-	p.Family("trine_group_lag_seconds", prom.Gauge, "How old the first of them is, where that is known.")
+	p.Family("trine_group_lag_seconds", prom.Gauge, "Age in seconds of the oldest message that the consumer group has not consumed, if known.")
 	for _, b := range all {
 		if b.aged {
 			p.Add(b.labels, float64(b.ms)/1000)

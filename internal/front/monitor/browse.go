@@ -71,19 +71,19 @@ func WantOf(q url.Values) (w Want, err error) {
 	w = Want{Partition: -1, From: q.Get("from"), Max: 50, Settled: q.Get("settled") == "1"}
 	if q.Has("partition") {
 		if w.Partition, err = strconv.Atoi(q.Get("partition")); err != nil || w.Partition < 0 {
-			return w, wrong("partition", q.Get("partition"), "is no number of a partition")
+			return w, wrong("partition", q.Get("partition"), "is not a partition number")
 		}
 	}
 	if q.Has("max") {
 		if w.Max, err = strconv.Atoi(q.Get("max")); err != nil || w.Max < 1 || w.Max > browseMax {
-			return w, wrong("max", q.Get("max"), "is no number from 1 to "+strconv.Itoa(browseMax))
+			return w, wrong("max", q.Get("max"), "is not an integer between 1 and "+strconv.Itoa(browseMax))
 		}
 	}
 	return w, nil
 }
 
 func wrong(field, value, why string) error {
-	return &core.Error{Op: "read request", Name: field, Kind: core.Invalid, Detail: strconv.Quote(value) + " " + why}
+	return &core.Error{Op: "parse parameter", Name: field, Kind: core.Invalid, Detail: strconv.Quote(value) + " " + why}
 }
 
 // shelf is one partition, and from where to where it is looked through.
@@ -182,7 +182,7 @@ func (s *Survey) shelves(ctx context.Context, o *Object, w Want) (all []*shelf, 
 		}
 	}
 	if len(all) == 0 {
-		return nil, &core.Error{Op: "browse", Name: o.Name, Kind: core.NotExist, Detail: "it has no such partition"}
+		return nil, &core.Error{Op: "browse", Name: o.Name, Kind: core.NotExist, Detail: "no such partition"}
 	}
 	starts, err := startsOf(w.From, all)
 	if err != nil {
@@ -216,13 +216,13 @@ func startsOf(from string, all []*shelf) (map[int]core.Offset, error) {
 	if _, timed := timeOf(from); timed || from == "" || from == "first" || from == "last" {
 		return nil, nil
 	}
-	bad := wrong("from", from, "is no offset, first, last, nor a time like 2026-01-31T12:00:00Z")
+	bad := wrong("from", from, "is not an offset, first, last, or a time such as 2026-01-31T12:00:00Z")
 	starts := map[int]core.Offset{}
 	for one := range strings.SplitSeq(from, ",") {
 		number, offset, several := strings.Cut(one, ":")
 		if !several {
 			if number, offset = strconv.Itoa(all[0].number), one; len(all) > 1 {
-				return nil, wrong("from", from, "is an offset: name the partition, too")
+				return nil, wrong("from", from, "is an offset, which requires a partition")
 			}
 		}
 		n, err1 := strconv.Atoi(number)

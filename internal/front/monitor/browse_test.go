@@ -103,7 +103,7 @@ func TestAQueueIsBrowsedWithoutTaking(t *testing.T) {
 		{Want{Partition: -1, Max: 2, From: "3"}, "0:3=3/waiting 0:4=4/waiting next 5"},
 		{Want{Partition: -1, Max: 2, From: "last"}, "0:4=4/waiting 0:5=5/waiting next 6"},
 		{Want{Partition: -1, Max: 4, From: "last"}, "0:2=2/unacked 0:3=3/waiting 0:4=4/waiting 0:5=5/waiting next 6"},
-		{Want{Partition: 1, Max: 2}, `browse "q": not found: it has no such partition`},
+		{Want{Partition: 1, Max: 2}, `browse "q": not found: no such partition`},
 	} {
 		for range 2 { // the second time all is as it was
 			if got := s.browse(o, c.w); got != c.want {
@@ -137,9 +137,9 @@ func TestATopicIsBrowsedByPartitionOffsetAndTime(t *testing.T) {
 		{Want{Partition: 0, Max: 9, From: "2070-01-01T00:00:05Z"}, "next 4"},
 		{Want{Partition: 0, Max: 9, From: "3000000000000"}, "next 4"}, // is a time
 		{Want{Partition: 0, Max: 9, From: "999"}, "next 999"},
-		{Want{Partition: -1, Max: 3, From: "2"}, `read request "from": invalid: "2" is an offset: name the partition, too`},
+		{Want{Partition: -1, Max: 3, From: "2"}, `parse parameter "from": invalid: "2" is an offset, which requires a partition`},
 		{Want{Partition: 0, Max: 3, From: "noon"},
-			`read request "from": invalid: "noon" is no offset, first, last, nor a time like 2026-01-31T12:00:00Z`},
+			`parse parameter "from": invalid: "noon" is not an offset, first, last, or a time such as 2026-01-31T12:00:00Z`},
 	} {
 		if got := s.browse(o, c.w); got != c.want {
 			t.Errorf("%+v: %s, should be %s", c.w, got, c.want)

@@ -61,7 +61,7 @@ func (s *Survey) Publish(ctx context.Context, v *Viewer, o *Object, m *Publishin
 		return nil, &core.Error{Op: "publish", Name: o.Name, Kind: core.NotExist}
 	case m.Partition != nil:
 		if at = *m.Partition; at < 0 || at >= len(parts) {
-			return nil, wrong("partition", fmt.Sprint(at), fmt.Sprintf("is none of the %d that there are", len(parts)))
+			return nil, wrong("partition", fmt.Sprint(at), fmt.Sprintf("is out of range (0 to %d)", len(parts)-1))
 		}
 	case m.Key != nil:
 		at = convert.Partition(m.Key, len(parts))
@@ -70,7 +70,7 @@ func (s *Survey) Publish(ctx context.Context, v *Viewer, o *Object, m *Publishin
 	}
 	if parts[at].Keep.Compact && m.Key == nil {
 		return nil, &core.Error{Op: "publish", Name: o.Name, Kind: core.Invalid,
-			Detail: "a compacted topic keeps the last message of each key: give one"}
+			Detail: "a message key is required because the topic is compacted"}
 	}
 	a, err := front.Await(ctx, func(done func(core.Appended, error)) {
 		s.core.Log().Append([]core.Append{{Stream: parts[at].ID, Records: []core.Record{m.record(o.Protocol)}, To: appender(done),
@@ -115,7 +115,7 @@ func textOf(v any) []byte {
 		return []byte(v)
 	}
 	b, err := json.Marshal(v)
-	core.Assert(err == nil, "what came as JSON has such a form: %v", err)
+	core.Assert(err == nil, "failed to re-encode JSON value: %v", err)
 	return b
 }
 
@@ -128,7 +128,7 @@ func (s *Survey) Purge(ctx context.Context, v *Viewer, o *Object) (int64, error)
 	for _, st := range s.Parts(o) {
 		if k := &st.Keep; k.Compact && k.MsMax <= 0 && k.BytesMax <= 0 {
 			return 0, &core.Error{Op: "purge", Name: o.Name, Kind: core.Denied,
-				Detail: "a topic that is only compacted keeps the last message of each key"}
+				Detail: "a compacted topic without a retention limit cannot be purged"}
 		}
 		before, err := s.read(ctx, st, farAway)
 		if err != nil {

@@ -83,11 +83,11 @@ func (s *Survey) inQueue(ctx context.Context, st *core.Stream, from core.Offset)
 			err = json.Unmarshal(b, in)
 		}
 		if err != nil {
-			return nil, core.Fail("look into queue", core.Unavailable, "%v", err)
+			return nil, core.Fail("inspect queue", core.Unavailable, "%v", err)
 		}
 		return in, nil
 	}
-	return nil, &core.Error{Op: "look into queue", Name: st.Name, Kind: core.NoLeader}
+	return nil, &core.Error{Op: "inspect queue", Name: st.Name, Kind: core.NoLeader}
 }
 
 func (s *Survey) ownQueue(ctx context.Context, id core.StreamID, from core.Offset) (*inQueue, error) {
@@ -102,7 +102,7 @@ func (s *Survey) tellQueue(ctx context.Context, q url.Values) (any, error) {
 	id, err1 := strconv.ParseUint(q.Get("stream"), 10, 64)
 	from, err2 := strconv.ParseInt(q.Get("from"), 10, 64)
 	if err1 != nil || err2 != nil {
-		return nil, wrong("stream", q.Get("stream"), "or from is no number")
+		return nil, wrong("stream", q.Get("stream"), "and the from parameter must be integers")
 	}
 	return s.ownQueue(ctx, core.StreamID(id), core.Offset(from))
 }
@@ -111,7 +111,7 @@ func (s *Survey) tellQueue(ctx context.Context, q url.Values) (any, error) {
 func (s *Survey) read(ctx context.Context, st *core.Stream, from core.Offset) (core.ReadAnswer, error) {
 	servesHere := st.Leader == s.core.Self().Node && !st.Policy.Raft() // such a leader still serves reads without a majority
 	if !servesHere && core.NewOutlook(s.core.Cluster().Nodes()).Service(st) == core.Stopped {
-		return core.ReadAnswer{}, &core.Error{Op: "read", Name: st.Name, Kind: core.NoLeader, Detail: "too many of its nodes are down"}
+		return core.ReadAnswer{}, &core.Error{Op: "read", Name: st.Name, Kind: core.NoLeader, Detail: "too many replicas are offline"}
 	}
 	r := core.Read{Parts: []core.ReadPart{{Stream: st.ID, From: from, BytesMax: readBytes}}, BytesMax: readBytes, Stable: true}
 	a, err := front.Await(ctx, func(done func(core.ReadAnswer, error)) {

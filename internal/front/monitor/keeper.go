@@ -33,7 +33,7 @@ func (s *Survey) keeper(p sharing.Protocol) (Keeper, error) {
 			return k, nil
 		}
 	}
-	return nil, &core.Error{Op: "find group", Name: string(p), Kind: core.Invalid, Detail: "protocol is " + registry.Words(registry.WithTopics(), "or")}
+	return nil, &core.Error{Op: "find group", Name: string(p), Kind: core.Invalid, Detail: "the protocol must be " + registry.Words(registry.WithTopics(), "or")}
 }
 
 // Group gives one group with its members and partitions.
@@ -55,7 +55,7 @@ func (s *Survey) Group(ctx context.Context, p sharing.Protocol, name string) (*G
 	}
 	if len(all.Silent) > 0 {
 		return nil, &core.Error{Op: "find group", Name: name, Kind: core.Unavailable,
-			Detail: fmt.Sprintf("nodes %v do not answer, which may know it", all.Silent)}
+			Detail: fmt.Sprintf("no response from %s, where the group may be coordinated", nodes(all.Silent))}
 	}
 	return nil, &core.Error{Op: "find group", Name: name, Kind: core.NotExist}
 }
@@ -143,23 +143,23 @@ func connected(g *Group) string {
 	case g.Protocol != sharing.Kafka || g.MemberCount == 0:
 		return ""
 	case g.MemberCount == 1:
-		return "one member is connected: stop it first"
+		return "the group has 1 active member; stop it first"
 	}
-	return fmt.Sprintf("%d members are connected: stop them first", g.MemberCount)
+	return fmt.Sprintf("the group has %d active members; stop them first", g.MemberCount)
 }
 
 // places gives the partitions that are meant, with how far the group has read them.
 func (r *Reset) places(g *Group, k Keeper) ([]Progress, error) {
 	bad := func(name, detail string) error {
-		return &core.Error{Op: "read request", Name: name, Kind: core.Invalid, Detail: detail}
+		return &core.Error{Op: "parse parameter", Name: name, Kind: core.Invalid, Detail: detail}
 	}
 	switch {
 	case !slices.Contains([]string{"first", "last", "time", "offset"}, r.To):
-		return nil, bad("to", "it is none of first, last, time and offset")
+		return nil, bad("to", "must be first, last, time or offset")
 	case r.To == "offset" && r.Offset < 0, r.To == "time" && r.Time < 0:
-		return nil, bad(r.To, "it is below 0")
+		return nil, bad(r.To, "must not be negative")
 	case r.Topic == "" && len(r.Partitions) > 0:
-		return nil, bad("topic", "partitions are of one topic")
+		return nil, bad("topic", "required when partitions are specified")
 	}
 	topics := []string{r.Topic}
 	if r.Topic == "" {
@@ -249,12 +249,12 @@ func (s *Survey) change(ctx context.Context, k Keeper, group string, to change) 
 		homes = []core.NodeID{s.core.Self().Node}
 	}
 	if len(homes) == 0 {
-		return &core.Error{Op: "change group", Name: group, Kind: core.Unavailable, Detail: "no node coordinates it at present"}
+		return &core.Error{Op: "change group", Name: group, Kind: core.Unavailable, Detail: "the group has no coordinator; retry shortly"}
 	}
 	q := url.Values{"protocol": {string(k.Protocol())}, "name": {group}}
 	if to.at != nil {
 		b, err := json.Marshal(to.at)
-		core.Assert(err == nil, "offsets encode: %v", err)
+		core.Assert(err == nil, "failed to encode offsets: %v", err)
 		q.Set("at", string(b))
 	}
 	if to.restore {
@@ -315,7 +315,7 @@ func (s *Survey) Change(ctx context.Context, q url.Values) error {
 	to := change{restore: q.Has("restore")}
 	if q.Has("at") {
 		if err := json.Unmarshal([]byte(q.Get("at")), &to.at); err != nil {
-			return &core.Error{Op: "read request", Name: "at", Kind: core.Invalid, Err: err}
+			return &core.Error{Op: "parse parameter", Name: "at", Kind: core.Invalid, Err: err}
 		}
 	}
 	defer s.groups.Forget()

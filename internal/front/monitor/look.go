@@ -65,12 +65,12 @@ func (s *Survey) Look(ctx context.Context, v *Viewer, queues Queues) ([]Look, er
 		if !groups.behind[g.key()] || !v.SeesGroup(g.Name) {
 			continue
 		}
-		l := Look{Kind: "group", Protocol: g.Protocol, Name: g.Name, Why: "it reads less than comes in", Waiting: g.Lag, Change: g.Change}
+		l := Look{Kind: "group", Protocol: g.Protocol, Name: g.Name, Why: "consumers are slower than producers", Waiting: g.Lag, Change: g.Change}
 		switch {
 		case g.MemberCount == 0:
-			l.Why = "nobody reads for it"
+			l.Why = "no active consumers"
 		case g.Change == nil && g.LagMs != nil:
-			l.Why = "the next message that it has to read is " + span(float64(*g.LagMs)/1000) + " old"
+			l.Why = "the oldest unconsumed message is " + span(float64(*g.LagMs)/1000) + " old"
 		}
 		behind = append(behind, l)
 	}

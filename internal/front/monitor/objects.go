@@ -322,18 +322,18 @@ func wording(s *core.Stream) string {
 
 func modeWording(p core.Policy) string {
 	if p.Copies == 1 {
-		return "one copy"
+		return "1 replica"
 	}
-	n := fmt.Sprintf("%d copies", p.Copies)
+	n := fmt.Sprintf("%d replicas", p.Copies)
 	switch p.Mode() {
 	case "majority":
-		return n + ", a majority on disk"
+		return n + ", flushed by a majority"
 	case "insync":
-		return fmt.Sprintf("%s, %d must be in sync", n, p.MinInSync)
+		return fmt.Sprintf("%s, at least %d in sync", n, p.MinInSync)
 	case "primary":
-		return n + ", the first confirms alone"
+		return n + ", acknowledged by the leader only"
 	case "pair":
-		return n + ", none takes over"
+		return n + ", no automatic failover"
 	}
-	return n + ", all that are in sync"
+	return n + ", acknowledged by all in-sync replicas"
 }

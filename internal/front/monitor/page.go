@@ -39,8 +39,8 @@ func Cut[T any](q url.Values, list []T, total int) (*Page[T], error) {
 		}
 		n, err := strconv.Atoi(q.Get(one.name))
 		if err != nil || n < 1 || n > one.most {
-			return nil, &core.Error{Op: "read request", Name: one.name, Kind: core.Invalid,
-				Detail: fmt.Sprintf("%q is no number from 1 to %d", q.Get(one.name), one.most)}
+			return nil, &core.Error{Op: "parse parameter", Name: one.name, Kind: core.Invalid,
+				Detail: fmt.Sprintf("%q is not an integer between 1 and %d", q.Get(one.name), one.most)}
 		}
 		*one.to = n
 	}

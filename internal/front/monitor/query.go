@@ -131,7 +131,7 @@ func sortBy[T any](os []*T, by string, texts map[string]func(*T) string, numbers
 	}
 	of := numbers[field]
 	if of == nil {
-		return &core.Error{Op: "read request", Name: by, Kind: core.Invalid, Detail: "the list is not sorted by that"}
+		return &core.Error{Op: "sort by", Name: by, Kind: core.Invalid, Detail: "unknown sort field"}
 	}
 	type keyed struct {
 		o   *T

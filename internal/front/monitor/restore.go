@@ -50,7 +50,7 @@ func (s *Survey) RestoreOffsets(ctx context.Context, p sharing.Protocol, group s
 		n, size := 0, 0
 		for n < len(at) && n < placesOnce && size < restoreBytes {
 			b, err := json.Marshal(&at[n])
-			core.Assert(err == nil, "offsets encode: %v", err)
+			core.Assert(err == nil, "failed to encode offsets: %v", err)
 			size += len(url.QueryEscape(string(b)))
 			n++
 		}

@@ -146,7 +146,7 @@ func (s *Survey) Here(ctx context.Context, q url.Values) (any, error) {
 	case ofHistory:
 		return s.ownHistory(&Object{Protocol: sharing.Protocol(q.Get("protocol")), VHost: q.Get("vhost"), Name: q.Get("name")}), nil
 	}
-	return nil, &core.Error{Op: "tell another node", Name: q.Get("of"), Kind: core.NotExist}
+	return nil, &core.Error{Op: "collect report", Name: q.Get("of"), Kind: core.NotExist}
 }
 
 // ownGroups gives the groups of this node; whole: those too that every node knows.

@@ -1,6 +1,8 @@
 package monitor
 
 import (
+	"strings"
+
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/interop/sharing"
@@ -34,7 +36,7 @@ type Object struct {
 // Promise is what an object does now, and what one more failure means for it: the worst of its parts.
 type Promise struct {
 	State        string        `json:"state"` // ok, single, unknown, at_risk or down
-	Text         string        `json:"text"`  // 3 copies, a majority on disk
+	Text         string        `json:"text"`  // 3 replicas, flushed by a majority
 	Survives     int           `json:"survives"`
 	LosesNothing bool          `json:"loses_nothing"`
 	WaitsFor     []core.NodeID `json:"waits_for,omitempty"`
@@ -48,7 +50,15 @@ func (p Promise) String() string {
 	if p.ReadOnly {
 		return "read-only: " + p.Text
 	}
-	return p.State + ": " + p.Text
+	return p.Label() + ": " + p.Text
+}
+
+// Label returns the state as tables print it.
+func (p Promise) Label() string {
+	if p.State == single {
+		return "not fault tolerant"
+	}
+	return strings.ReplaceAll(p.State, "_", " ")
 }
 
 // unavailable reports whether the object cannot even be read through the asked node.

@@ -25,8 +25,8 @@ func NewViewer(g *auth.Gate, who auth.Principal) (*Viewer, error) {
 	v := &Viewer{Principal: who, rules: g.Snapshot(), hosts: map[string]bool{}}
 	v.account, _ = v.rules.Account(who.User)
 	if !v.tagged(auth.AdministratorTag, auth.MonitoringTag, "policymaker", "management") {
-		return nil, &core.Error{Op: "ask", Name: who.User, Kind: core.Denied, Detail: "this user has none of the " +
-			"tags management, policymaker, monitoring and administrator"}
+		return nil, &core.Error{Op: "authorize user", Name: who.User, Kind: core.Denied, Detail: "requires one of the " +
+			"tags management, policymaker, monitoring or administrator"}
 	}
 	return v, nil
 }
@@ -75,7 +75,7 @@ func (v *Viewer) may(op auth.Op, t auth.Type, tenant, name string) bool {
 // Check refuses what the user may not do with a queue or topic: read, write or delete what is in it.
 func (v *Viewer) Check(op auth.Op, o *Object) error {
 	if o.Internal && op != auth.Read {
-		return &core.Error{Op: string(op), Name: o.Name, Kind: core.Denied, Detail: "it is the broker's own"}
+		return &core.Error{Op: string(op), Name: o.Name, Kind: core.Denied, Detail: "internal queues and topics are read-only"}
 	}
 	tenant := ""
 	if o.Protocol == sharing.AMQP {

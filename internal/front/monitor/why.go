@@ -27,23 +27,23 @@ const few = 0.1
 func (e *evidence) why() string {
 	switch {
 	case e.Promise.UnreachableLeader != 0:
-		return fmt.Sprintf("It is not available through this node. Its leader, node %d, is running and other nodes reach it.",
+		return fmt.Sprintf("Unavailable through this node. The leader, node %d, is running and reachable from other nodes.",
 			e.Promise.UnreachableLeader)
 	case e.Promise.ReadOnly && len(e.Promise.WaitsFor) > 0:
-		return "Consumers are served, but new messages are refused: it waits for " + nodes(e.Promise.WaitsFor) + "."
+		return "Consumers are served, but new messages are rejected. Waiting for " + nodes(e.Promise.WaitsFor) + "."
 	case e.Promise.ReadOnly:
-		return "Consumers are served, but new messages are refused."
+		return "Consumers are served, but new messages are rejected."
 	case e.Promise.State == down && len(e.Promise.WaitsFor) > 0:
-		return "Nobody can use it: it waits for " + nodes(e.Promise.WaitsFor) + "."
+		return "Unavailable. Waiting for " + nodes(e.Promise.WaitsFor) + "."
 	case e.Promise.State == down:
-		return "Nobody can use it at present."
+		return "Currently unavailable."
 	case e.Waiting == nil || e.Change == nil || e.In == nil:
 		return ""
 	case *e.Change >= few && *e.Waiting > 0:
-		return fmt.Sprintf("Grows by %s/s: %s/s come in, %s/s are acknowledged. %s", rate(*e.Change), rate(*e.In), rate(e.settled),
+		return fmt.Sprintf("Growing by %s/s: %s/s published, %s/s acknowledged. %s", rate(*e.Change), rate(*e.In), rate(e.settled),
 			sentence(e.reason()))
 	case *e.Change <= -few && *e.Waiting > 0:
-		return fmt.Sprintf("Shrinks by %s/s: empty in about %s.", rate(-*e.Change), span(float64(*e.Waiting)/-*e.Change))
+		return fmt.Sprintf("Shrinking by %s/s: empty in about %s.", rate(-*e.Change), span(float64(*e.Waiting)/-*e.Change))
 	case *e.Waiting > 0 && e.known:
 		return sentence(e.reason())
 	}
@@ -69,19 +69,19 @@ func (e *evidence) reason() string {
 	}
 	switch {
 	case !e.known:
-		return "its consumers are not known at present"
+		return "consumer information is unavailable"
 	case len(e.consumers) == 0:
-		return "nobody consumes"
+		return "no consumers"
 	case e.redelivered >= few && e.redelivered > (e.settled+e.redelivered)/10:
-		return fmt.Sprintf("%s/s are delivered again: consumers give them back, or end before they acknowledge", rate(e.redelivered))
+		return fmt.Sprintf("%s/s are redelivered: consumers requeue them or disconnect before acknowledging", rate(e.redelivered))
 	case full == active && held == 0: // that is nothing to hold
-		return its + " take" + map[string]string{"is": "s"}[are] + " nothing at present"
+		return its + " " + are + " not accepting deliveries"
 	case full == active:
-		return fmt.Sprintf("%s %s slow: %s unacknowledged, the most that the prefetch allows", its, are, count(held))
+		return fmt.Sprintf("%s %s slow: %s unacknowledged, which is the prefetch limit", its, are, count(held))
 	case full > 0:
-		return fmt.Sprintf("%d of its %d consumers are slow: they hold the most that the prefetch allows", full, active)
+		return fmt.Sprintf("%d of its %d consumers are slow: they have reached their prefetch limit", full, active)
 	}
-	return its + " could take more: the network or the node is busy"
+	return its + " " + are + " below the prefetch limit; the network or the node may be the bottleneck"
 }
 
 func sentence(s string) string { return strings.ToUpper(s[:1]) + s[1:] + "." }

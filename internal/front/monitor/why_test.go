@@ -19,24 +19,24 @@ func TestAQueueSaysWhyItGrows(t *testing.T) {
 		evidence
 		want string
 	}{
-		{evidence{Object: at(3118, 36, 36), known: true}, "Grows by 36/s: 36/s come in, 0/s are acknowledged. Nobody consumes."},
+		{evidence{Object: at(3118, 36, 36), known: true}, "Growing by 36/s: 36/s published, 0/s acknowledged. No consumers."},
 		{evidence{Object: at(3118, 54, 36), settled: 18, known: true, consumers: []core.ConsumerInfo{full, standby}},
-			"Grows by 36/s: 54/s come in, 18/s are acknowledged. " +
-				"Its only consumer is slow: 20 unacknowledged, the most that the prefetch allows."},
+			"Growing by 36/s: 54/s published, 18/s acknowledged. " +
+				"Its only consumer is slow: 20 unacknowledged, which is the prefetch limit."},
 		{evidence{Object: at(5, 1200, 0.25), settled: 1199.75, known: true, consumers: []core.ConsumerInfo{full, idle}},
-			"Grows by 0.3/s: 1,200/s come in, 1,200/s are acknowledged. " +
-				"1 of its 2 consumers are slow: they hold the most that the prefetch allows."},
+			"Growing by 0.3/s: 1,200/s published, 1,200/s acknowledged. " +
+				"1 of its 2 consumers are slow: they have reached their prefetch limit."},
 		{evidence{Object: at(5, 9, 1), settled: 8, known: true, consumers: []core.ConsumerInfo{idle, idle}},
-			"Grows by 1/s: 9/s come in, 8/s are acknowledged. Its 2 consumers could take more: the network or the node is busy."},
+			"Growing by 1/s: 9/s published, 8/s acknowledged. Its 2 consumers are below the prefetch limit; the network or the node may be the bottleneck."},
 		{evidence{Object: at(5, 9, 1), settled: 8, redelivered: 4, known: true, consumers: []core.ConsumerInfo{full}},
-			"Grows by 1/s: 9/s come in, 8/s are acknowledged. " +
-				"4/s are delivered again: consumers give them back, or end before they acknowledge."},
-		{evidence{Object: at(600, 0, -2.5), known: true}, "Shrinks by 2.5/s: empty in about 4 minutes."},
-		{evidence{Object: at(7, 0, 0), known: true}, "Nobody consumes."},
+			"Growing by 1/s: 9/s published, 8/s acknowledged. " +
+				"4/s are redelivered: consumers requeue them or disconnect before acknowledging."},
+		{evidence{Object: at(600, 0, -2.5), known: true}, "Shrinking by 2.5/s: empty in about 4 minutes."},
+		{evidence{Object: at(7, 0, 0), known: true}, "No consumers."},
 		{evidence{Object: at(0, 50, 0), known: true}, ""},
 		{evidence{Object: &Object{Promise: Promise{State: ok}}}, ""},
 		{evidence{Object: &Object{Promise: Promise{State: down, WaitsFor: []core.NodeID{2, 3}}}},
-			"Nobody can use it: it waits for nodes 2 and 3."},
+			"Unavailable. Waiting for nodes 2 and 3."},
 	} {
 		if got := c.why(); got != c.want {
 			t.Errorf("%q, should be %q", got, c.want)
@@ -61,8 +61,8 @@ func TestQueueBelowItsMinimumOfZonesIsReadOnly(t *testing.T) {
 		return &evidence{Object: list(shapes([]*core.Stream{st}), of, nil, view, func(*core.Stream) *core.Survey { return nil })[0]}
 	}
 	e := describe()
-	if e.Promise.String() != "read-only: 4 copies, a majority on disk, in at least 2 zones" || e.Waiting == nil || *e.Waiting != 7 ||
-		e.why() != "Consumers are served, but new messages are refused: it waits for nodes 3 and 4." {
+	if e.Promise.String() != "read-only: 4 replicas, flushed by a majority, in at least 2 zones" || e.Waiting == nil || *e.Waiting != 7 ||
+		e.why() != "Consumers are served, but new messages are rejected. Waiting for nodes 3 and 4." {
 		t.Errorf("got %s, %v waiting: %s", e.Promise, e.Waiting, e.why())
 	}
 

@@ -29,7 +29,7 @@ func (c *Checker) Take(k Kind, data []byte) error {
 		c.streams = map[uint32]*checked{}
 	}
 	if c.begun != (k != KindBegin) {
-		return damaged(nil, "its pieces are not in order")
+		return damaged(nil, "corrupt backup: blocks are out of order")
 	}
 	c.begun = true
 	switch k {
@@ -63,22 +63,22 @@ func (c *Checker) batches(data []byte) error {
 	}
 	s := c.streams[b.Stream]
 	if s == nil {
-		return damaged(nil, "it has messages of stream %d, which it does not name", b.Stream)
+		return damaged(nil, "corrupt backup: messages refer to unknown stream %d", b.Stream)
 	}
 	all, err := record.Split(b.Data)
 	if err != nil {
-		return damaged(err, "the messages of %s cannot be read", s.name)
+		return damaged(err, "corrupt backup: invalid message block in %s", s.name)
 	}
 	for _, one := range all {
 		h, err := record.Check(one)
 		if err != nil {
-			return damaged(err, "the messages of %s from offset %d on cannot be read", s.name, s.next)
+			return damaged(err, "corrupt backup: invalid record batch in %s at offset %d", s.name, s.next)
 		}
 		if err := c.coder.Each(one, record.UnpackedMax, func(core.Offset, *core.Record) bool { return true }); err != nil {
 			return damaged(err, "corrupt backup: the record batch of %s at offset %d cannot be decoded", s.name, h.Base)
 		}
 		if h.Base < s.next {
-			return damaged(nil, "the messages of %s at offset %d stand behind those at %d", s.name, h.Base, s.next)
+			return damaged(nil, "corrupt backup: out-of-order record batch in %s: offset %d, expected at least %d", s.name, h.Base, s.next)
 		}
 		s.next = h.Next()
 		s.records += int64(h.Count)
@@ -95,11 +95,11 @@ func (c *Checker) contents(data []byte) error {
 		h := &all.Streams[i]
 		s := c.streams[h.Number]
 		if s == nil || s.name != h.Name || s.records != h.Records {
-			return damaged(nil, "of %s it has other messages than it says", h.Name)
+			return damaged(nil, "corrupt backup: the messages of %s do not match the index", h.Name)
 		}
 	}
 	if len(all.Streams) != len(c.streams) || all.Documents != c.docs {
-		return damaged(nil, "it has %d streams and %d documents, and says %d and %d", len(c.streams), c.docs,
+		return damaged(nil, "corrupt backup: found %d streams and %d documents, but the index lists %d and %d", len(c.streams), c.docs,
 			len(all.Streams), all.Documents)
 	}
 	c.Contents = &all

@@ -155,7 +155,7 @@ func (h *Held) fields(c *wire.Coder) {
 // Decode reads what a piece has.
 func Decode(data []byte, fields func(*wire.Coder)) error {
 	if err := wire.Decode(data, fields); err != nil {
-		return damaged(err, "a piece has not the form that its kind says")
+		return damaged(err, "corrupt backup: malformed block")
 	}
 	return nil
 }

@@ -82,7 +82,7 @@ func (a *Writer) Write(k Kind, parts ...[]byte) error {
 		size += len(p)
 	}
 	if size > pieceMax {
-		return fmt.Errorf("a piece of %d bytes is above the limit of %d", size, pieceMax)
+		return fmt.Errorf("backup block of %d bytes exceeds the limit of %d bytes", size, pieceMax)
 	}
 	h := [pieceBytes]byte{byte(k)}
 	if a.packer != nil && size <= packedMax {
@@ -138,7 +138,7 @@ type Reader struct {
 }
 
 // ErrCut says that an archive ends before its end.
-var ErrCut = errors.New("it was cut off: its end is missing")
+var ErrCut = errors.New("backup is truncated")
 
 // damaged is the error of an archive that cannot be read.
 func damaged(err error, detail string, args ...any) error {
@@ -150,13 +150,14 @@ func NewReader(r io.Reader) (*Reader, error) {
 	a := &Reader{r: r}
 	var h [headBytes]byte
 	if n, err := io.ReadFull(r, h[:]); err != nil {
-		return nil, damaged(cut(err), "%d bytes are there", n)
+		return nil, damaged(cut(err), "only %d bytes found", n)
 	}
 	if string(h[:4]) != headMagic {
-		return nil, damaged(nil, "this is no backup of Trine's")
+		return nil, damaged(nil, "not a Trine backup")
 	}
 	if string(h[4:]) != string([]byte{version, 0, 0, 0}) {
-		return nil, damaged(nil, "it is of version %d, and this program reads %d: use a later release", h[4:], version)
+		return nil, damaged(nil, "unsupported backup format version %d (this release supports version %d); use a newer release",
+			binary.LittleEndian.Uint32(h[4:]), version)
 	}
 	a.at = headBytes
 	var err error
@@ -189,7 +190,7 @@ func (a *Reader) Next() (k Kind, data []byte, err error) {
 	}
 	size := binary.BigEndian.Uint32(h[4:])
 	if size > pieceMax {
-		return 0, nil, damaged(nil, "no piece begins at byte %d", a.at)
+		return 0, nil, damaged(nil, "corrupt backup: invalid block header at byte %d", a.at)
 	}
 	a.body.Reset()
 	if a.body.Cap() > packedMax {
@@ -197,18 +198,18 @@ func (a *Reader) Next() (k Kind, data []byte, err error) {
 	}
 	// Memory grows with what comes, not with what the head says.
 	if n, err := io.CopyN(&a.body, a.r, int64(size)); err != nil {
-		return 0, nil, damaged(cut(err), "%d of %d bytes of the piece at byte %d are there", n, size, a.at)
+		return 0, nil, damaged(cut(err), "read only %d of %d bytes of the block at byte %d", n, size, a.at)
 	}
 	data = a.body.Bytes()
 	if crc32.Update(crc32.Checksum(h[:16], castagnoli), castagnoli, data) != binary.BigEndian.Uint32(h[16:]) {
-		return 0, nil, damaged(nil, "the checksum of the piece at byte %d does not match: it is damaged", a.at)
+		return 0, nil, damaged(nil, "corrupt backup: checksum mismatch in the block at byte %d", a.at)
 	}
 	if n := binary.BigEndian.Uint64(h[8:]); n != a.number {
-		return 0, nil, damaged(nil, "at byte %d stands piece %d where %d is expected", a.at, n, a.number)
+		return 0, nil, damaged(nil, "corrupt backup: the block at byte %d has sequence number %d, expected %d", a.at, n, a.number)
 	}
 	if h[1] == flagZstd {
 		if a.unpacked, err = a.unpacker.DecodeAll(data, a.unpacked[:0]); err != nil {
-			return 0, nil, damaged(err, "the piece at byte %d cannot be unpacked", a.at)
+			return 0, nil, damaged(err, "corrupt backup: cannot decompress the block at byte %d", a.at)
 		}
 		data = a.unpacked
 	}
@@ -229,7 +230,7 @@ func (a *Reader) tail(contents int64) error {
 	}
 	at, ok := position(t[:tailBytes])
 	if !ok || at != contents || n > tailBytes {
-		return damaged(nil, "what stands from byte %d on is not its end", a.at)
+		return damaged(nil, "corrupt backup: invalid trailer at byte %d", a.at)
 	}
 	a.at += tailBytes
 	a.ended = true
@@ -247,22 +248,22 @@ func position(t []byte) (int64, bool) {
 func ReadContents(f io.ReaderAt, size int64) (*Contents, error) {
 	var t [tailBytes]byte
 	if size < headBytes+pieceBytes+tailBytes {
-		return nil, damaged(ErrCut, "%d bytes are there", size)
+		return nil, damaged(ErrCut, "only %d bytes found", size)
 	}
 	if _, err := f.ReadAt(t[:4], 0); err != nil || string(t[:4]) != headMagic {
-		return nil, damaged(err, "this is no backup of Trine's")
+		return nil, damaged(err, "not a Trine backup")
 	}
 	if _, err := f.ReadAt(t[:], size-tailBytes); err != nil {
-		return nil, damaged(err, "its end cannot be read")
+		return nil, damaged(err, "cannot read the trailer")
 	}
 	at, ok := position(t[:])
 	if !ok || at < headBytes || at > size-tailBytes-pieceBytes {
-		return nil, damaged(ErrCut, "%d bytes are there", size)
+		return nil, damaged(ErrCut, "only %d bytes found", size)
 	}
 	a := &Reader{r: io.NewSectionReader(f, at, size-at), at: at}
 	var h [8]byte
 	if _, err := f.ReadAt(h[:], at+8); err != nil {
-		return nil, damaged(err, "its contents cannot be read")
+		return nil, damaged(err, "cannot read the index")
 	}
 	a.number = binary.BigEndian.Uint64(h[:])
 	var err error
@@ -276,7 +277,7 @@ func ReadContents(f io.ReaderAt, size int64) (*Contents, error) {
 		return nil, err
 	}
 	if k != KindContents {
-		return nil, damaged(nil, "at byte %d stand no contents", at)
+		return nil, damaged(nil, "corrupt backup: no index found at byte %d", at)
 	}
 	var c Contents
 	return &c, Decode(data, c.Fields)
