@@ -7,13 +7,15 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
 	"trine/internal/cli/remote"
+	"trine/internal/server/certtest"
 )
 
 // TestCommandsAskOverTLS: by --http, by TRINE_HTTP, and what is wrong is said.
 func TestCommandsAskOverTLS(t *testing.T) {
-	servers, strangers := newAuthority(t, "servers"), newAuthority(t, "strangers")
-	cert, key := servers.sign(2, pkix.Name{CommonName: "node"})
+	servers, strangers := certtest.NewAuthority(t, "servers"), certtest.NewAuthority(t, "strangers")
+	cert, key := servers.Sign(2, pkix.Name{CommonName: "node"})
 	const secure = "127.0.63.1:15671"
 	startOn(t, "127.0.63.1", "--https", secure, "--tls-cert", cert, "--tls-key", key)
 	self, err := os.Executable()
@@ -29,16 +31,16 @@ func TestCommandsAskOverTLS(t *testing.T) {
 		ok       bool
 		want     string
 	}{
-		{"", "--http https://" + secure + " --ca " + servers.file, true, "alive"},
-		{"", "--http " + secure + " --ca " + servers.file, true, "alive"},
-		{"https://" + secure, "--ca " + servers.file, true, "alive"},
+		{"", "--http https://" + secure + " --ca " + servers.File, true, "alive"},
+		{"", "--http " + secure + " --ca " + servers.File, true, "alive"},
+		{"https://" + secure, "--ca " + servers.File, true, "alive"},
 		{"127.0.63.1:15672", "", true, "alive"},
 		{secure, "--http http://127.0.63.1:15672", true, "alive"},
 		{"", "--http https://" + secure, false, "with --ca"},
-		{"", "--http https://" + secure + " --ca " + strangers.file, false, "with --ca"},
+		{"", "--http https://" + secure + " --ca " + strangers.File, false, "with --ca"},
 		{"", "--http " + secure, false, "it speaks TLS there: write https://" + secure},
 		{"", "--http https://127.0.63.1:15672", false, "it speaks no TLS there"},
-		{"", "--http http://" + secure + " --ca " + servers.file, false, "--ca is for https://"},
+		{"", "--http http://" + secure + " --ca " + servers.File, false, "--ca is for https://"},
 		{"", "--http https://" + secure + " --ca " + key, false, "has no certificate in PEM"},
 		{"", "--http ftp://" + secure, false, "neither host:port nor https://host:port"},
 	} {
@@ -52,12 +54,12 @@ func TestCommandsAskOverTLS(t *testing.T) {
 }
 
 func TestCommandsPresentClientCertificate(t *testing.T) {
-	servers, clients := newAuthority(t, "servers"), newAuthority(t, "clients")
-	nodeCert, nodeKey := servers.sign(2, pkix.Name{CommonName: "node"})
-	cert, key := clients.sign(3, pkix.Name{CommonName: "operator"})
+	servers, clients := certtest.NewAuthority(t, "servers"), certtest.NewAuthority(t, "clients")
+	nodeCert, nodeKey := servers.Sign(2, pkix.Name{CommonName: "node"})
+	cert, key := clients.Sign(3, pkix.Name{CommonName: "operator"})
 	const secure = "127.0.63.1:15671"
 	startOn(t, "127.0.63.1", "--https", secure, "--tls-cert", nodeCert, "--tls-key", nodeKey,
-		"--tls-clients-ca", clients.file, "--tls-require-client-cert")
+		"--tls-clients-ca", clients.File, "--tls-require-client-cert")
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
@@ -77,7 +79,7 @@ func TestCommandsPresentClientCertificate(t *testing.T) {
 		{"status --cert " + cert, "specify the key file with --key"},
 		{"status --key " + key, "--key requires --cert"},
 	} {
-		cmd := exec.Command(program, append(strings.Fields(c[0]), "--ca", servers.file)...)
+		cmd := exec.Command(program, append(strings.Fields(c[0]), "--ca", servers.File)...)
 		cmd.Env = append(os.Environ(), remote.AddressVariable+"="+secure)
 		if out, err := cmd.CombinedOutput(); (err == nil) != (c[1] == "") || !strings.Contains(string(out), c[1]) {
 			t.Errorf("trine %s: %v\n%s", c[0], err, out)

@@ -47,14 +47,14 @@ func drillCommand() *cobra.Command {
 			rows := drill.Rows(results)
 			switch {
 			case asJSON:
-				err = printJSON(map[string]any{"rows": rows, "runs": results})
+				err = term.PrintJSON(map[string]any{"rows": rows, "runs": results})
 			case markdown:
 				err = drill.Markdown(term.Stdout, rows)
 			default:
 				err = drill.Print(term.Stdout, rows)
 			}
 			if err == nil && (!drill.Kept(rows) || judgeGaps && !drill.GoalsMet(rows)) {
-				err = errSaid
+				err = term.ErrReported
 			}
 			return err
 		},

@@ -53,7 +53,7 @@ func rowsCommand() *cobra.Command {
 				}
 			}
 			if err == nil && !rows.Kept(all) {
-				err = errSaid
+				err = term.ErrReported
 			}
 			return err
 		},

@@ -19,6 +19,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"trine/internal/server/certtest"
 )
 
 // web asks a node's HTTP API as a user whose password is his name.
@@ -190,9 +192,9 @@ func TestPagesOfOtherSitesChangeNothing(t *testing.T) {
 
 // TestCertificatesAreRenewedAndTheirEndIsTold: by the health check, and in the log.
 func TestCertificatesAreRenewedAndTheirEndIsTold(t *testing.T) {
-	servers := newAuthority(t, "servers")
-	cert, key := servers.sign(2, pkix.Name{CommonName: "node"})
-	p := startOn(t, "127.0.70.1", "--amqps", "127.0.70.1:5671", "--tls-cert", cert, "--tls-key", key, "--tls-ca", servers.file)
+	servers := certtest.NewAuthority(t, "servers")
+	cert, key := servers.Sign(2, pkix.Name{CommonName: "node"})
+	p := startOn(t, "127.0.70.1", "--amqps", "127.0.70.1:5671", "--tls-cert", cert, "--tls-key", key, "--tls-ca", servers.File)
 	w := web{t, p.at["http"]}
 	const check = "/api/health/checks/certificate-expiration/"
 	if got := w.ask("guest", "GET", check+"1/days", "", 503); !strings.Contains(got, `"certfile_expires_on":["20`) ||
@@ -205,7 +207,7 @@ func TestCertificatesAreRenewedAndTheirEndIsTold(t *testing.T) {
 	shown := func() int64 { // to nodes
 		pair, err := tls.LoadX509KeyPair(cert, key)
 		if err != nil { // the renewed one is no certificate
-			pair, err = tls.LoadX509KeyPair(servers.sign(3, pkix.Name{CommonName: "node"}))
+			pair, err = tls.LoadX509KeyPair(servers.Sign(3, pkix.Name{CommonName: "node"}))
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -217,7 +219,7 @@ func TestCertificatesAreRenewedAndTheirEndIsTold(t *testing.T) {
 		defer c.Close()
 		return c.ConnectionState().PeerCertificates[0].SerialNumber.Int64()
 	}
-	newCert, newKey := servers.sign(7, pkix.Name{CommonName: "node"})
+	newCert, newKey := servers.Sign(7, pkix.Name{CommonName: "node"})
 	replace(t, newKey, key)
 	replace(t, newCert, cert)
 	if n := shown(); n != 7 {
@@ -232,29 +234,5 @@ func TestCertificatesAreRenewedAndTheirEndIsTold(t *testing.T) {
 	}
 	if n := shown(); n != 7 || !strings.Contains(p.log(), "a renewed certificate cannot be read") {
 		t.Errorf("certificate %d; the log says\n%s", n, p.log())
-	}
-}
-
-// TestClientsAuthoritiesSignForNoNodes: whatever their files are called.
-func TestClientsAuthoritiesSignForNoNodes(t *testing.T) {
-	nodes, clients := newAuthority(t, "nodes"), newAuthority(t, "clients")
-	b, err := os.ReadFile(nodes.file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	own, err := os.ReadFile(clients.file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	both := clients.file + ".bundle"
-	if err := os.WriteFile(both, append(own, b...), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	cert, key := nodes.sign(2, pkix.Name{CommonName: "node"})
-	for file, ok := range map[string]bool{clients.file: true, both: false, strings.Replace(nodes.file, "/nodes", "/./nodes", 1): false} {
-		c := tlsConfig{Cert: cert, Key: key, CA: nodes.file, ClientsCA: file}
-		if err := c.check(true); (err == nil) != ok || err != nil && !strings.Contains(err.Error(), "could join as a node") {
-			t.Errorf("%s: %v", file, err)
-		}
 	}
 }

@@ -26,6 +26,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/link"
+	"trine/internal/server"
 )
 
 // prey is one trine serve, alone, that strangers speak to.
@@ -81,7 +82,7 @@ func startIn(t *testing.T, wrap []string, host string, more ...string) *prey {
 	}
 	defer log.Close()
 	p.cmd.Stdout, p.cmd.Stderr = log, log
-	p.cmd.SysProcAttr = childAttributes()
+	p.cmd.SysProcAttr = server.ChildAttributes()
 	if err := p.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}

@@ -4,15 +4,12 @@ import (
 	"context"
 	"errors"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	kafka "trine/internal/protocol/kafka/setup"
 )
 
 // TestEachKafkaListenerTellsItsOwnAddress: those inside a container's network and those outside reach it by
@@ -35,26 +32,6 @@ func TestEachKafkaListenerTellsItsOwnAddress(t *testing.T) {
 		}
 		if len(m.Brokers) != 1 || m.Brokers[0].Host+":"+strconv.Itoa(int(m.Brokers[0].Port)) != want {
 			t.Errorf("clients of %s are told %v, should be %s", at, m.Brokers, want)
-		}
-	}
-}
-
-// TestWrongKafkaListenersAreRefused before anything starts.
-func TestWrongKafkaListenersAreRefused(t *testing.T) {
-	for _, c := range []struct {
-		listeners, told []string
-		want            string
-	}{
-		{[]string{"OUT://:29092", "out://:39092"}, nil, "there are two called OUT"},
-		{nil, []string{"OUT://h:29092"}, "there is no listener OUT, only PLAINTEXT"},
-		{[]string{"OUT:29092"}, nil, "is not of the form NAME://host:port"},
-		{[]string{"OUT_SSL://:29092"}, nil, "need --tls-cert and --tls-key"},
-	} {
-		now := preset()
-		k := of[*kafka.Settings](&now)
-		k.More, k.Told = c.listeners, c.told
-		if err := now.check(); err == nil || !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%v %v: %v, should say %q", c.listeners, c.told, err, c.want)
 		}
 	}
 }

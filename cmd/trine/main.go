@@ -1,23 +1,7 @@
-// Command trine is the broker, and what one needs to run and watch it.
+// Command trine is the Trine message broker and its command line tool. This package only assembles the command tree:
+// internal/server runs a node, and internal/cli manages a running cluster.
 //
-//	trine serve                 a node; without configuration: alone, on loopback
-//	trine dev -n 3              three nodes on this machine, to try and to break
-//	trine dev kill|pause|... N  what happens to one of them, from another terminal
-//	trine status                what is wrong, what one more failure would stop, what to do
-//	trine check                 the same for scripts, by its exit code
-//	trine events                who was refused and why, and what became of nodes
-//	trine doctor                what keeps a node from serving well, and what to do
-//	trine queue, exchange ...   list, describe, create and delete them; publish and get messages
-//	trine user, vhost, policy   who may do what, and how queues are
-//	trine stream ...            list, describe, alter and move streams
-//	trine cluster ...           its version, after an upgrade
-//	trine node ...              go on without nodes that are lost
-//	trine backup ...            backs up and restores a running cluster
-//	trine node ...              list, drain and remove nodes
-//	trine secret                by what nodes know each other
-//	trine drill run             breaks three nodes under load and counts what was lost
-//	trine config ...            checks and shows settings, lists all there are
-//	trine version               release, commit and date
+// The tests here run the complete program, as scripts in testdata or with real clients.
 package main
 
 import (
@@ -25,15 +9,17 @@ import (
 	"fmt"
 	"log"
 	"os"
+
+	"github.com/spf13/cobra"
+
+	"trine/internal/cli"
 	"trine/internal/cli/access"
 	"trine/internal/cli/clients"
-
 	"trine/internal/cli/groups"
 	"trine/internal/cli/queues"
 	"trine/internal/cli/term"
 	"trine/internal/cli/topics"
-
-	"github.com/spf13/cobra"
+	"trine/internal/server"
 )
 
 // version is set at build time: -ldflags "-X main.version=1.2.3".
@@ -43,20 +29,6 @@ func main() {
 	os.Exit(run(os.Args[1:]))
 }
 
-// errSaid ends the program with an error of which everything was said.
-var errSaid = errors.New("said")
-
-// one takes exactly one argument, whose meaning its error names.
-func one(what, example string) cobra.PositionalArgs {
-	return func(cmd *cobra.Command, args []string) error {
-		if len(args) == 1 {
-			return nil
-		}
-		return fmt.Errorf("%s takes one argument, %s, and was given %d: for instance %s %s",
-			cmd.CommandPath(), what, len(args), cmd.CommandPath(), example)
-	}
-}
-
 // extras are commands that some builds have besides.
 var extras []func(root *cobra.Command) *cobra.Command
 
@@ -64,10 +36,10 @@ func run(args []string) int {
 	log.SetOutput(term.Stderr) // net/http logs there
 	root := program()
 	if err := errors.Join(knownElsewhere(root, args), unknownCommand(root, args)); err != nil {
-		return ended(root, err)
+		return exitStatus(root, err)
 	}
 	root.SetArgs(args)
-	return ended(root.ExecuteC())
+	return exitStatus(root.ExecuteC())
 }
 
 // program returns the command with all below it.
@@ -92,16 +64,18 @@ func program() *cobra.Command {
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		return fmt.Errorf("%w: see %s --help", err, cmd.CommandPath())
 	})
+	node := cli.NodeCommand()
+	node.AddCommand(server.RecoverCommand())
 	for _, part := range []struct {
 		title string
 		has   []*cobra.Command
 	}{
-		{"See how things are:", []*cobra.Command{statusCommand(), checkCommand(), clients.Events(), clients.Client(), doctorCommand()}},
+		{"See how things are:", []*cobra.Command{cli.StatusCommand(), cli.CheckCommand(), clients.Events(), clients.Client(), server.DoctorCommand()}},
 		{"Messages and who reads them:", []*cobra.Command{queues.Queue(), queues.Exchange(), topics.Topic(), groups.Group(),
-			streamCommand()}},
+			cli.StreamCommand()}},
 		{"Who may do what, and how queues are:", []*cobra.Command{access.User(), access.VHost(), access.Policy()}},
-		{"Run and keep a cluster:", []*cobra.Command{serveCommand(), configCommand(), nodeCommand(), clusterCommand(), secretCommand(),
-			backupCommand(), devCommand(), drillCommand()}},
+		{"Run and keep a cluster:", []*cobra.Command{server.ServeCommand(version), server.ConfigCommand(), node, cli.ClusterCommand(), server.SecretCommand(),
+			cli.BackupCommand(), server.DevCommand(), drillCommand()}},
 	} {
 		root.AddGroup(&cobra.Group{ID: part.title, Title: part.title})
 		for _, cmd := range part.has {
@@ -114,4 +88,21 @@ func program() *cobra.Command {
 		root.AddCommand(extra(root))
 	}
 	return root
+}
+
+// exitStatus prints the error of a command, if any, and returns the exit code.
+func exitStatus(cmd *cobra.Command, err error) int {
+	var code term.ExitCode
+	switch {
+	case err == nil:
+		return 0
+	case errors.As(err, &code):
+		return int(code)
+	case !errors.Is(err, term.ErrReported):
+		fmt.Fprintln(term.Stderr, "trine:", err)
+	}
+	if cmd != nil && (cmd.CommandPath() == "trine check" || cmd.CommandPath() == "trine doctor") {
+		return term.ExitUnknown
+	}
+	return 1
 }

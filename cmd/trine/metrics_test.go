@@ -12,8 +12,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	kafka "trine/internal/protocol/kafka/setup"
 )
 
 // page asks for metrics without a login.
@@ -92,22 +90,6 @@ func TestMetricsAreTheSameForAllProtocols(t *testing.T) {
 		{":15692", "/metrics/streams?name=%5B", 400}} {
 		if status, text := page(t, host+no.at, no.path); status != no.status {
 			t.Errorf("%s%s is answered with %d, not %d: %.200s", no.at, no.path, status, no.status, text)
-		}
-	}
-}
-
-func TestMetricsListenersThatWouldShowNothingAreRefused(t *testing.T) {
-	for want, set := range map[string]func(c *config){
-		"a NameServer alone": func(c *config) { c.Roles, c.HTTP.Metrics = []string{roleNameServer}, "localhost:15692" },
-		"no listener":        func(c *config) { of[*kafka.Settings](c).Listen, c.HTTP.Kafka = off, "localhost:9308" },
-	} {
-		c := preset()
-		if err := c.check(); err != nil {
-			t.Fatal(err)
-		}
-		set(&c)
-		if err := c.check(); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: %v", want, err)
 		}
 	}
 }

@@ -1,12 +1,10 @@
 package main
 
 import (
-	"context"
 	"crypto/tls"
 	"crypto/x509/pkix"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
@@ -17,10 +15,7 @@ import (
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
-	"trine/internal/core"
-	"trine/internal/journal"
-	"trine/internal/node"
-	"trine/internal/protocol"
+	"trine/internal/server/certtest"
 )
 
 // awaitLog waits until the process has logged text so many times.
@@ -52,12 +47,12 @@ func overwrite(t *testing.T, from, to string) {
 
 func TestHangupReloadsCertificatesLogLevelAndLimits(t *testing.T) {
 	const at = "127.0.24.1"
-	ca := newAuthority(t, "nodes")
-	cert, key := ca.sign(2, pkix.Name{CommonName: "node"})
+	ca := certtest.NewAuthority(t, "nodes")
+	cert, key := ca.Sign(2, pkix.Name{CommonName: "node"})
 	file := filepath.Join(t.TempDir(), "trine.toml")
 	configure := func(more string) {
 		t.Helper()
-		text := more + "\n[tls]\ncert = '" + cert + "'\nkey = '" + key + "'\nca = '" + ca.file + "'\n"
+		text := more + "\n[tls]\ncert = '" + cert + "'\nkey = '" + key + "'\nca = '" + ca.File + "'\n"
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -86,7 +81,7 @@ func TestHangupReloadsCertificatesLogLevelAndLimits(t *testing.T) {
 	}
 	shown(2)
 
-	newCert, newKey := ca.sign(7, pkix.Name{CommonName: "node"})
+	newCert, newKey := ca.Sign(7, pkix.Name{CommonName: "node"})
 	overwrite(t, newKey, key)
 	overwrite(t, newCert, cert)
 	configure("log-level = 'debug'\nmemory-max = '512MB'\nrack = 'r2'\n[amqp.settings]\nconnection_max = 0")
@@ -158,47 +153,5 @@ func TestServiceManagerIsTold(t *testing.T) {
 			m.await("READY=1")
 			m.await("WATCHDOG=1")
 		})
-	}
-}
-
-// patient is a server whose clients never leave by themselves.
-type patient struct{ cut chan error }
-
-func (p patient) Shutdown(ctx context.Context) error {
-	<-ctx.Done()
-	p.cut <- ctx.Err()
-	return nil
-}
-
-func TestFailedNodeDoesNotWaitForItsClients(t *testing.T) {
-	fs := journal.NewFaultFS(journal.NewMemFS())
-	n, err := node.Start(t.Context(), node.Config{Node: 1, Dir: "d", FS: fs, Listen: "127.0.0.1:0"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	fs.Inject(journal.Fault{Op: journal.OpSync, Err: syscall.EIO, Drop: true})
-	n.Streams().Define(core.Definition{Name: "t/q", Policy: core.Single(core.FlushEach)},
-		func(*core.Stream, error) {})
-	<-n.Done()
-	log := slog.New(slog.DiscardHandler)
-	clients := patient{make(chan error, 1)}
-	s := &server{log: log, node: n, host: &protocol.Host{}}
-	s.host.Serving(clients)
-	s.end(false, stopMax)
-	if err := <-clients.cut; !errors.Is(err, context.Canceled) {
-		t.Errorf("clients were cut by %v", err)
-	}
-}
-
-// stuck is a server that never comes to its end.
-type stuck struct{}
-
-func (stuck) Shutdown(context.Context) error { select {} }
-
-func TestStopEndsThoughAPartOfItIsStuck(t *testing.T) {
-	s := &server{log: slog.New(slog.DiscardHandler), host: &protocol.Host{}}
-	s.host.Serving(stuck{})
-	if s.end(true, time.Millisecond) {
-		t.Error("the stop counts as clean")
 	}
 }

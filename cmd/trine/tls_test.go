@@ -3,21 +3,13 @@ package main
 import (
 	"bytes"
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/pem"
 	"errors"
 	"io"
-	"log/slog"
-	"math/big"
-	"net"
 	"net/http"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -27,84 +19,24 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
+
+	"trine/internal/server/certtest"
 )
-
-// authority signs certificates.
-type authority struct {
-	t    *testing.T
-	cert *x509.Certificate
-	key  *ecdsa.PrivateKey
-	file string
-}
-
-func newAuthority(t *testing.T, name string) *authority {
-	a := &authority{t: t}
-	var err error
-	if a.key, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader); err != nil {
-		t.Fatal(err)
-	}
-	of := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: name},
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour), IsCA: true,
-		BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}
-	der, err := x509.CreateCertificate(rand.Reader, of, of, &a.key.PublicKey, a.key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if a.cert, err = x509.ParseCertificate(der); err != nil {
-		t.Fatal(err)
-	}
-	a.file = filepath.Join(t.TempDir(), name+".pem")
-	write(t, a.file, "CERTIFICATE", der)
-	return a
-}
-
-func write(t *testing.T, file, kind string, der []byte) {
-	t.Helper()
-	if err := os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), 0o600); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// sign makes a certificate, and gives its files.
-func (a *authority) sign(serial int64, name pkix.Name, dns ...string) (cert, key string) {
-	a.t.Helper()
-	k, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	of := &x509.Certificate{SerialNumber: big.NewInt(serial), Subject: name, DNSNames: dns,
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
-		IPAddresses: []net.IP{net.ParseIP("127.0.63.1")},
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}}
-	der, err := x509.CreateCertificate(rand.Reader, of, a.cert, &k.PublicKey, a.key)
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	pk, err := x509.MarshalPKCS8PrivateKey(k)
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	dir := a.t.TempDir()
-	cert, key = filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")
-	write(a.t, cert, "CERTIFICATE", der)
-	write(a.t, key, "PRIVATE KEY", pk)
-	return cert, key
-}
 
 // TestClientsComeOverTLS: AMQP and HTTP over TLS, logins by a client's certificate, none by
 // one that a stranger signed; a renewed certificate is shown without a restart.
 func TestClientsComeOverTLS(t *testing.T) {
-	servers, clients, strangers := newAuthority(t, "servers"), newAuthority(t, "clients"),
-		newAuthority(t, "strangers")
-	cert, key := servers.sign(2, pkix.Name{CommonName: "node"})
+	servers, clients, strangers := certtest.NewAuthority(t, "servers"), certtest.NewAuthority(t, "clients"),
+		certtest.NewAuthority(t, "strangers")
+	cert, key := servers.Sign(2, pkix.Name{CommonName: "node"})
 	p := startOn(t, "127.0.63.1", "--amqps", "127.0.63.1:5671", "--https", "127.0.63.1:15671",
-		"--tls-cert", cert, "--tls-key", key, "--tls-clients-ca", clients.file)
+		"--tls-cert", cert, "--tls-key", key, "--tls-clients-ca", clients.File)
 	roots := x509.NewCertPool()
-	roots.AddCert(servers.cert)
-	with := func(a *authority, name pkix.Name) *tls.Config {
+	roots.AddCert(servers.Cert)
+	with := func(a *certtest.Authority, name pkix.Name) *tls.Config {
 		c := &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}
 		if a != nil {
-			pair, err := tls.LoadX509KeyPair(a.sign(3, name))
+			pair, err := tls.LoadX509KeyPair(a.Sign(3, name))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -184,7 +116,7 @@ func TestClientsComeOverTLS(t *testing.T) {
 	if n := shown(); n != 2 {
 		t.Errorf("certificate %d", n)
 	}
-	newCert, newKey := servers.sign(7, pkix.Name{CommonName: "node"})
+	newCert, newKey := servers.Sign(7, pkix.Name{CommonName: "node"})
 	replace(t, newKey, key)
 	replace(t, newCert, cert)
 	if n := shown(); n != 7 {
@@ -196,12 +128,12 @@ func TestClientsComeOverTLS(t *testing.T) {
 // port that they came by.
 func TestKafkaClientsComeOverTLS(t *testing.T) {
 	const at = "127.0.23.1"
-	servers, clients := newAuthority(t, "servers"), newAuthority(t, "clients")
-	cert, key := servers.sign(2, pkix.Name{CommonName: "node"}, "localhost")
+	servers, clients := certtest.NewAuthority(t, "servers"), certtest.NewAuthority(t, "clients")
+	cert, key := servers.Sign(2, pkix.Name{CommonName: "node"}, "localhost")
 	startOn(t, at, "--kafka-tls", at+":9093", "--tls-cert", cert, "--tls-key", key,
-		"--tls-clients-ca", clients.file, "--anonymous-from", "none")
+		"--tls-clients-ca", clients.File, "--anonymous-from", "none")
 	roots := x509.NewCertPool()
-	roots.AddCert(servers.cert)
+	roots.AddCert(servers.Cert)
 	dial := func(seed string, c *tls.Config, opts ...kgo.Opt) *kgo.Client {
 		t.Helper()
 		if c != nil {
@@ -231,7 +163,7 @@ func TestKafkaClientsComeOverTLS(t *testing.T) {
 	if err := dial(at+":9092", nil, guest).Ping(ctx); err != nil {
 		t.Error("without TLS: ", err)
 	}
-	pair, err := tls.LoadX509KeyPair(clients.sign(3, pkix.Name{CommonName: "ann", Organization: []string{"client"}}))
+	pair, err := tls.LoadX509KeyPair(clients.Sign(3, pkix.Name{CommonName: "ann", Organization: []string{"client"}}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -272,50 +204,36 @@ func replace(t *testing.T, from, to string) {
 	}
 }
 
-// tickets counts the session tickets that a client is given.
-type tickets struct{ got int }
-
-func (t *tickets) Get(string) (*tls.ClientSessionState, bool) { return nil, false }
-func (t *tickets) Put(_ string, s *tls.ClientSessionState) {
-	if s != nil {
-		t.got++
+func TestTLSRestrictionsAreEnforced(t *testing.T) {
+	servers, clients := certtest.NewAuthority(t, "servers"), certtest.NewAuthority(t, "clients")
+	cert, key := servers.Sign(2, pkix.Name{CommonName: "node"}, "localhost")
+	startOn(t, "127.0.73.4", "--amqps", "127.0.73.4:5671", "--tls-cert", cert, "--tls-key", key, "--tls-clients-ca", clients.File,
+		"--tls-require-client-cert", "--tls-min-version", "1.3", "--login-from", "none")
+	pair, err := tls.LoadX509KeyPair(clients.Sign(3, pkix.Name{CommonName: "guest"}))
+	if err != nil {
+		t.Fatal(err)
 	}
-}
-
-// TestNoSessionTicketReachesClients: RabbitMQ's Java client with useNio fails at it.
-func TestNoSessionTicketReachesClients(t *testing.T) {
-	a := newAuthority(t, "servers")
-	cert, key := a.sign(2, pkix.Name{CommonName: "node"})
-	for _, clients := range []string{"", a.file} {
-		config, err := (&tlsConfig{Cert: cert, Key: key, ClientsCA: clients}).clients(slog.New(slog.DiscardHandler))
-		if err != nil {
-			t.Fatal(err)
+	roots := x509.NewCertPool()
+	roots.AddCert(servers.Cert)
+	password := &amqp091.PlainAuth{Username: "guest", Password: "guest"}
+	dial := func(certificates []tls.Certificate, version uint16, login amqp091.Authentication) error {
+		conn, err := amqp091.DialConfig("amqps://127.0.73.4:5671/", amqp091.Config{SASL: []amqp091.Authentication{login}, Vhost: "/",
+			TLSClientConfig: &tls.Config{RootCAs: roots, ServerName: "localhost", Certificates: certificates, MaxVersion: version}})
+		if err == nil {
+			conn.Close()
 		}
-		for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
-			l, err := tls.Listen("tcp", "127.0.0.1:0", config)
-			if err != nil {
-				t.Fatal(err)
-			}
-			go func() {
-				if c, err := l.Accept(); err == nil {
-					io.WriteString(c, "hello")
-					c.Close()
-				}
-			}()
-			seen := &tickets{}
-			c, err := tls.Dial("tcp", l.Addr().String(), &tls.Config{InsecureSkipVerify: true, MinVersion: version,
-				MaxVersion: version, ClientSessionCache: seen})
-			if err != nil {
-				t.Fatal(err)
-			}
-			if said, err := io.ReadAll(c); string(said) != "hello" || err != nil {
-				t.Fatalf("%q, %v", said, err)
-			}
-			if seen.got > 0 {
-				t.Errorf("%s, clients-ca %q: %d tickets", tls.VersionName(version), clients, seen.got)
-			}
-			c.Close()
-			l.Close()
-		}
+		return err
+	}
+	if err := dial([]tls.Certificate{pair}, tls.VersionTLS13, password); err != nil {
+		t.Fatal(err)
+	}
+	if dial(nil, tls.VersionTLS13, password) == nil {
+		t.Error("a client without a certificate was accepted")
+	}
+	if dial([]tls.Certificate{pair}, tls.VersionTLS12, password) == nil {
+		t.Error("TLS 1.2 was accepted")
+	}
+	if err := dial([]tls.Certificate{pair}, tls.VersionTLS13, &amqp091.ExternalAuth{}); !errors.Is(err, amqp091.ErrSASL) {
+		t.Errorf("EXTERNAL was offered: %v", err)
 	}
 }

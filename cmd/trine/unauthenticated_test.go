@@ -26,6 +26,8 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"trine/internal/protocol/rocketmq/proxy/v2"
+	"trine/internal/server"
+	"trine/internal/server/certtest"
 )
 
 // floodPort is a port of the node, and the requests that unauthenticated clients send to it.
@@ -119,9 +121,9 @@ func floodPorts() []floodPort {
 	return []floodPort{{"5672", "", amqp}, {"5671", anyProtocol, amqp}, {"9092", "", kafka}, {"9093", anyProtocol, kafka},
 		{"9876", "", rocket}, {"9876", anyProtocol, rocket}, {"10911", "", rocket}, {"10911", anyProtocol, rocket},
 		{"10909", "", rocket}, {"10909", anyProtocol, rocket}, {"8081", "", rpc}, {"8081", "h2", rpc},
-		{"15672", "", web("/api/login", headers.Len())}, {"15671", "http/1.1", web("/api/definitions", apiHeaderBytes)},
-		{"15671", "h2", web2}, {"15692", "", web("/metrics", metricsHeaderBytes)}, {"9308", "", web("/", headers.Len())},
-		{"5557", "", web("/", metricsHeaderBytes)}, {"7400", "", nodes}}
+		{"15672", "", web("/api/login", headers.Len())}, {"15671", "http/1.1", web("/api/definitions", server.APIHeaderBytes)},
+		{"15671", "h2", web2}, {"15692", "", web("/metrics", server.MetricsHeaderBytes)}, {"9308", "", web("/", headers.Len())},
+		{"5557", "", web("/", server.MetricsHeaderBytes)}, {"7400", "", nodes}}
 }
 
 // flood has 50 clients send one kind of request to each port, and returns when all are connected. They read nothing.
@@ -159,10 +161,10 @@ func flood(t *testing.T, host string, roots *x509.CertPool, ports []floodPort, k
 
 func TestUnauthenticatedClientsOnEveryPortStayWithinTheMemoryLimit(t *testing.T) {
 	const host, limit = "127.0.63.1", 256 << 20
-	servers := newAuthority(t, "servers")
-	cert, key := servers.sign(2, pkix.Name{CommonName: "node"})
+	servers := certtest.NewAuthority(t, "servers")
+	cert, key := servers.Sign(2, pkix.Name{CommonName: "node"})
 	roots := x509.NewCertPool()
-	roots.AddCert(servers.cert)
+	roots.AddCert(servers.Cert)
 	p := startOn(t, host, "--memory-max", "256MiB", "--anonymous-from", "none", "--tls-cert", cert, "--tls-key", key,
 		"--amqps", host+":5671", "--kafka-tls", host+":9093", "--https", host+":15671", "--metrics", host+":15692",
 		"--metrics-kafka", host+":9308", "--metrics-rocketmq", host+":5557", "--rocketmq-grpc", host+":8081")

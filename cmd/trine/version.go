@@ -6,6 +6,8 @@ import (
 	"runtime/debug"
 
 	"github.com/spf13/cobra"
+
+	"trine/internal/cli/term"
 )
 
 // commit and date of the source are set at build time, as version is; else the compiler's notes hold.
@@ -31,7 +33,7 @@ func versionCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			b := buildOf(debug.ReadBuildInfo())
 			if asJSON {
-				return printJSON(b)
+				return term.PrintJSON(b)
 			}
 			_, err := fmt.Fprintln(cmd.OutOrStdout(), b)
 			return err

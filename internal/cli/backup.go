@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"bufio"
@@ -27,7 +27,8 @@ import (
 // backupSuffix is what files in a directory of backups end with.
 const backupSuffix = ".trinebackup"
 
-func backupCommand() *cobra.Command {
+// BackupCommand returns trine backup and its subcommands.
+func BackupCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backup",
 		Short: "Back up and restore a running cluster",
@@ -77,7 +78,7 @@ func backupCreateCommand() *cobra.Command {
 			"The exit code is 1 also where the backup was written, but lacks something; what, is said.",
 		Example: "  trine backup create /var/backups/trine/\n  trine backup create orders.trinebackup --topic 'orders*'\n" +
 			"  trine backup create - | ssh backups 'cat > today.trinebackup'",
-		Args: one("where to write", "/var/backups/trine/"),
+		Args: term.OneArg("where to write", "/var/backups/trine/"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			ctx, stop := untilInterrupted()
 			defer stop()
@@ -263,7 +264,7 @@ func counted(n int, what string) string {
 func reported(w *wrote, asJSON, quiet bool) error {
 	w.fill()
 	if asJSON && !quiet {
-		if err := printJSON(w); err != nil {
+		if err := term.PrintJSON(w); err != nil {
 			return err
 		}
 	} else if !quiet {
@@ -281,7 +282,7 @@ func lacking(lines []string) error {
 	for _, l := range lines {
 		fmt.Fprintln(term.Stderr, "  "+term.Text(l))
 	}
-	return errSaid
+	return term.ErrReported
 }
 
 // sized gives a number of bytes for people.
@@ -302,7 +303,7 @@ func backupVerifyCommand() *cobra.Command {
 		Use:   "verify FILE|-",
 		Short: "Read a backup whole and say what is in it",
 		Long:  "Read a backup whole, check all checksums and counts, and say what is in it. No cluster is needed.",
-		Args:  one("a backup", "orders"+backupSuffix),
+		Args:  term.OneArg("a backup", "orders"+backupSuffix),
 		RunE: func(_ *cobra.Command, args []string) error {
 			f, err := readBackup(args[0])
 			if err != nil {
@@ -322,7 +323,7 @@ func backupVerifyCommand() *cobra.Command {
 			w := &wrote{File: f.Name(), contents: contents, Bytes: p.bytes}
 			w.fill()
 			if asJSON {
-				if err := printJSON(w); err != nil {
+				if err := term.PrintJSON(w); err != nil {
 					return err
 				}
 				return lacking(w.Lacks)
@@ -383,7 +384,7 @@ func backupListCommand() *cobra.Command {
 		Use:   "list FILE|DIRECTORY",
 		Short: "List what is in a backup, or the backups in a directory",
 		Long:  "List what is in a backup, or the backups in a directory. Only their ends are read: verify reads all.",
-		Args:  one("a backup or a directory with some", "/var/backups/trine/"),
+		Args:  term.OneArg("a backup or a directory with some", "/var/backups/trine/"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			files := args
 			i, err := os.Stat(args[0])
@@ -398,14 +399,14 @@ func backupListCommand() *cobra.Command {
 				w, err := look(f)
 				if err != nil {
 					fmt.Fprintf(term.Stderr, "trine: %s: %v\n", f, err)
-					failed = errSaid
+					failed = term.ErrReported
 					continue
 				}
 				all = append(all, w)
 			}
 			switch {
 			case asJSON:
-				return errors.Join(printJSON(all), failed)
+				return errors.Join(term.PrintJSON(all), failed)
 			case i.IsDir() && len(files) == 0:
 				term.Printf("No file in %s ends with %s.\n", args[0], backupSuffix)
 			case i.IsDir():

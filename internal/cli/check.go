@@ -1,7 +1,6 @@
-package main
+package cli
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -13,20 +12,8 @@ import (
 	"trine/internal/cli/term"
 )
 
-// The exit codes of trine check, which are those of monitoring plugins.
-const (
-	exitOK = iota
-	exitDegraded
-	exitCritical
-	exitUnknown
-)
-
-// exitCode ends the program with a code of its own. Everything was said.
-type exitCode int
-
-func (c exitCode) Error() string { return fmt.Sprintf("exit code %d", int(c)) }
-
-func checkCommand() *cobra.Command {
+// CheckCommand returns trine check.
+func CheckCommand() *cobra.Command {
 	var c client
 	var asJSON, ready bool
 	cmd := &cobra.Command{
@@ -48,15 +35,15 @@ func checkCommand() *cobra.Command {
 				return err
 			}
 			if asJSON {
-				err = printJSON(s.Health)
+				err = term.PrintJSON(s.Health)
 			} else {
 				_, err = fmt.Fprintln(term.Stdout, term.Text(s.line()))
 			}
 			if err != nil {
 				return err
 			}
-			return exitCode(map[string]int{admin.OK: exitOK, admin.Degraded: exitDegraded, admin.Critical: exitCritical,
-				unknown: exitUnknown}[s.Verdict])
+			return term.ExitCode(map[string]int{admin.OK: term.ExitOK, admin.Degraded: term.ExitDegraded, admin.Critical: term.ExitCritical,
+				unknown: term.ExitUnknown}[s.Verdict])
 		},
 	}
 	c.flags(cmd)
@@ -91,21 +78,4 @@ func (s *clusterStatus) line() string {
 		why = append(slices.Clip(why), count(n, "warning")+" about zones, see trine status")
 	}
 	return strings.ToUpper(s.Verdict) + "  " + strings.Join(why, "; ")
-}
-
-// ended gives the exit code of a command that was carried out, or was not.
-func ended(cmd *cobra.Command, err error) int {
-	var code exitCode
-	switch {
-	case err == nil:
-		return 0
-	case errors.As(err, &code):
-		return int(code)
-	case !errors.Is(err, errSaid):
-		fmt.Fprintln(term.Stderr, "trine:", err)
-	}
-	if cmd != nil && (cmd.CommandPath() == "trine check" || cmd.CommandPath() == "trine doctor") {
-		return exitUnknown
-	}
-	return 1
 }

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"cmp"
@@ -12,7 +12,8 @@ import (
 	"trine/internal/core"
 )
 
-func clusterCommand() *cobra.Command {
+// ClusterCommand returns trine cluster and its subcommands.
+func ClusterCommand() *cobra.Command {
 	var c client
 	cmd := &cobra.Command{Use: "cluster", Short: "Manage the cluster version and the failure timeout"}
 	c.flags(cmd)
@@ -71,7 +72,7 @@ func (c *client) raiseCommand() *cobra.Command {
 
 func printCluster(v *admin.Cluster, asJSON bool) error {
 	if asJSON {
-		return printJSON(v)
+		return term.PrintJSON(v)
 	}
 	term.Printf("The cluster has version %d.\n", v.Version)
 	if v.Next != 0 {

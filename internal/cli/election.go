@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"errors"
@@ -39,7 +39,7 @@ func (c *client) electCommand() *cobra.Command {
 			"  trine stream elect --replaced-disks",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if !e.replacedDisks {
-				return one("a stream's name as `trine stream list` shows it", "kafka/greetings/0 --node 3")(cmd, args)
+				return term.OneArg("a stream's name as `trine stream list` shows it", "kafka/greetings/0 --node 3")(cmd, args)
 			}
 			if len(args) > 0 || node != 0 || e.json {
 				return errors.New("--replaced-disks cannot be combined with a stream name, --node or --json")
@@ -83,7 +83,7 @@ func (e *electing) electStranded(in io.Reader, out io.Writer) error {
 		return nil
 	}
 	if !e.yes {
-		if err := confirm(in, out); err != nil {
+		if err := term.RequireYes(in, out); err != nil {
 			return err
 		}
 	}
@@ -118,7 +118,7 @@ func (e *electing) run(name string, in io.Reader, out io.Writer) error {
 		return err
 	}
 	if e.json {
-		return printJSON(s)
+		return term.PrintJSON(s)
 	}
 	return shown(&s.Stream, false)
 }
@@ -136,7 +136,7 @@ func (e *electing) plan(name string, in io.Reader, out io.Writer) error {
 		return fmt.Errorf("the node at %s runs a release that cannot do this: upgrade it, or ask another with --http", e.client.At)
 	}
 	if e.json && e.ask.DryRun {
-		return printJSON(s)
+		return term.PrintJSON(s)
 	}
 	if r.Leader == 0 && !e.json {
 		fmt.Fprintf(out, "The copy on node %d has everything that was confirmed below offset %d. Behind it, up to %d, is what\n"+
@@ -151,5 +151,5 @@ func (e *electing) plan(name string, in io.Reader, out io.Writer) error {
 	if e.ask.DryRun || e.yes {
 		return nil
 	}
-	return confirm(in, out)
+	return term.RequireYes(in, out)
 }

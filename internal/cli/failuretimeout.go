@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"errors"
@@ -31,7 +31,7 @@ func (c *client) failureTimeoutCommand() *cobra.Command {
 				return err
 			}
 			if asJSON {
-				return printJSON(t)
+				return term.PrintJSON(t)
 			}
 			printFailureTimeout(t)
 			return nil

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"cmp"
@@ -46,7 +46,7 @@ func nodeListCommand() *cobra.Command {
 				return err
 			}
 			if asJSON {
-				return printJSON(all)
+				return term.PrintJSON(all)
 			}
 			t := tabwriter.NewWriter(term.Stdout, 0, 4, 2, ' ', 0)
 			fmt.Fprintln(t, "NODE\tSTATE\tRELEASE\tLEADS\tCOPIES\tVOTES\tRACK\tADDRESS\tDISK")
@@ -108,7 +108,7 @@ func nodeDrainCommand() *cobra.Command {
 			"only the watching: called again, the command goes on. trine node undrain N takes it back.\n\n" +
 			"A copy stays if no other node can take it; the command then says which, and exits with 1.",
 		Example: "  trine node drain 3 && trine node remove 3",
-		Args:    one("a node's number as `trine node list` shows it", "3"),
+		Args:    term.OneArg("a node's number as `trine node list` shows it", "3"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if err := l.named(args[0]); err != nil {
 				return err
@@ -129,7 +129,7 @@ func nodeUndrainCommand() *cobra.Command {
 		Short: "Use a node again that was drained",
 		Long: "Use node N again. Copies that left it stay where they are; it gets its share of copies and\n" +
 			"leaderships as a node does that joins.",
-		Args: one("a node's number as `trine node list` shows it", "3"),
+		Args: term.OneArg("a node's number as `trine node list` shows it", "3"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if err := l.named(args[0]); err != nil {
 				return err
@@ -139,7 +139,7 @@ func nodeUndrainCommand() *cobra.Command {
 				return err
 			}
 			if l.asJSON {
-				return printJSON(left)
+				return term.PrintJSON(left)
 			}
 			term.Printf("node %d is used again\n", l.node)
 			return nil
@@ -161,7 +161,7 @@ func nodeRemoveCommand() *cobra.Command {
 			"of the same number can join.\n\n" +
 			"It is refused where data would be lost, and where streams would have fewer copies than they ask for.",
 		Example: "  trine node remove 3",
-		Args:    one("a node's number as `trine node list` shows it", "3"),
+		Args:    term.OneArg("a node's number as `trine node list` shows it", "3"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if err := l.named(args[0]); err != nil {
 				return err

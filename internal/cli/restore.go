@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"bufio"
@@ -38,7 +38,7 @@ func backupRestoreCommand() *cobra.Command {
 			"run it again.",
 		Example: "  trine backup restore /var/backups/trine/\n  trine backup restore /var/backups/trine/ --topic orders " +
 			"--as orders-old\n  ssh backups 'cat today.trinebackup' | trine backup restore -",
-		Args: one("a backup, or a directory with some", "/var/backups/trine/"),
+		Args: term.OneArg("a backup, or a directory with some", "/var/backups/trine/"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			ctx, stop := untilInterrupted()
 			defer stop()
@@ -108,7 +108,7 @@ func (s *sending) Read(b []byte) (int, error) {
 // restored says what was restored.
 func restored(r *backup.Restored, asJSON bool) error {
 	if asJSON {
-		if err := printJSON(r); err != nil {
+		if err := term.PrintJSON(r); err != nil {
 			return err
 		}
 		return lacking(r.Lacks)

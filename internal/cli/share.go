@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"errors"
@@ -26,7 +26,7 @@ func (c *client) shareCommand() *cobra.Command {
 			"Where the other protocol cannot say the name, or has it, give another.",
 		Example: "  trine stream share kafka/orders --with amqp,rocketmq\n" +
 			"  trine stream share kafka/orders.eu --with rocketmq=orders_eu",
-		Args: one(ownedName, "kafka/orders --with amqp"),
+		Args: term.OneArg(ownedName, "kafka/orders --with amqp"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if len(with) == 0 {
 				return errors.New("with whom? --with " + registry.Words(registry.Names(), "or"))
@@ -61,7 +61,7 @@ func (c *client) unshareCommand() *cobra.Command {
 		Use:     "unshare PROTOCOL/NAME",
 		Short:   "Take a topic or stream queue away from other protocols' clients",
 		Example: "  trine stream unshare kafka/orders --with amqp",
-		Args:    one(ownedName, "kafka/orders"),
+		Args:    term.OneArg(ownedName, "kafka/orders"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			var all []admin.Shared
 			if err := c.call("DELETE", "shared", url.Values{"name": {args[0]}, "with": with}, nil, &all); err != nil {
@@ -86,7 +86,7 @@ func (c *client) sharedCommand() *cobra.Command {
 				return err
 			}
 			if asJSON {
-				return printJSON(all)
+				return term.PrintJSON(all)
 			}
 			return listShared(all)
 		},

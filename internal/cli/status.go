@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"encoding/json"
@@ -54,7 +54,8 @@ type statusOptions struct {
 	fits                       int // so many streams are listed unasked
 }
 
-func statusCommand() *cobra.Command {
+// StatusCommand returns trine status.
+func StatusCommand() *cobra.Command {
 	var c client
 	o := statusOptions{fits: 20}
 	cmd := &cobra.Command{
@@ -271,19 +272,13 @@ func lags(ms []admin.Member) map[core.NodeID]core.Offset {
 // show prints what was asked for.
 func (s *clusterStatus) show(w io.Writer, o *statusOptions) error {
 	if o.asJSON {
-		return printJSON(s)
+		return term.PrintJSON(s)
 	}
 	if o.watch {
 		term.ClearScreen()
 	}
 	_, err := w.Write(s.screen(o))
 	return err
-}
-
-func printJSON(v any) error {
-	e := json.NewEncoder(term.Stdout)
-	e.SetIndent("", "  ")
-	return e.Encode(v)
 }
 
 // printLine prints a value as JSON on one line.

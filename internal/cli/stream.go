@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"errors"
@@ -14,7 +14,8 @@ import (
 	"trine/internal/core"
 )
 
-func streamCommand() *cobra.Command {
+// StreamCommand returns trine stream and its subcommands.
+func StreamCommand() *cobra.Command {
 	var c client
 	cmd := &cobra.Command{Use: "stream", Short: "List, describe, alter, move and share streams"}
 	c.flags(cmd)
@@ -39,7 +40,7 @@ func (c *client) listCommand() *cobra.Command {
 				return err
 			}
 			if asJSON {
-				return printJSON(all)
+				return term.PrintJSON(all)
 			}
 			if len(all) == 0 && prefix != "" {
 				term.Printf("No stream's name begins with %q.\n", prefix)
@@ -85,7 +86,7 @@ func list(all []admin.Stream) error {
 // shown prints a stream that was just changed: as it is now, which may be on its way.
 func shown(s *admin.Stream, asJSON bool) error {
 	if asJSON {
-		return printJSON(s)
+		return term.PrintJSON(s)
 	}
 	return list([]admin.Stream{*s})
 }
@@ -94,14 +95,14 @@ func (c *client) describeCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "describe NAME",
 		Short: "Show one stream, as JSON, with what each living copy holds",
-		Args:  one("a stream's name as `trine stream list` shows it", "kafka/greetings/0"),
+		Args:  term.OneArg("a stream's name as `trine stream list` shows it", "kafka/greetings/0"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			var one []admin.Stream
 			q := url.Values{"name": {args[0]}, "ends": {"all"}}
 			if err := c.call("GET", "streams", q, nil, &one); err != nil {
 				return err
 			}
-			return printJSON(streamStatus{one[0], lags(one[0].Members)})
+			return term.PrintJSON(streamStatus{one[0], lags(one[0].Members)})
 		},
 	}
 }
@@ -120,7 +121,7 @@ func (c *client) alterCommand() *cobra.Command {
 			"  primary   the leader acknowledges alone, the others follow\n" +
 			"  pair      all acknowledge together, nobody replaces the leader",
 		Example: "  trine stream alter kafka/greetings/0 --mode majority --copies 3",
-		Args:    one("a stream's name as `trine stream list` shows it", "kafka/greetings/0 --mode majority"),
+		Args:    term.OneArg("a stream's name as `trine stream list` shows it", "kafka/greetings/0 --mode majority"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if ch == (admin.Change{}) {
 				return errors.New("nothing to change is named: --mode, --copies, --min-in-sync, --min-zones or --flush")
@@ -148,7 +149,7 @@ func (c *client) moveCommand() *cobra.Command {
 		Use:     "move NAME --to 2,3,1",
 		Short:   "Put a stream's copies on other nodes, the preferred leader first",
 		Example: "  trine stream move kafka/greetings/0 --to 2,3,1",
-		Args:    one("a stream's name as `trine stream list` shows it", "kafka/greetings/0 --to 2,3,1"),
+		Args:    term.OneArg("a stream's name as `trine stream list` shows it", "kafka/greetings/0 --to 2,3,1"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if len(nodes) == 0 {
 				return errors.New("no node is named: --to 2,3,1, the preferred leader first")

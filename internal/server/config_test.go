@@ -1,11 +1,11 @@
-package main
+package server
 
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
-	amqp091 "github.com/rabbitmq/amqp091-go"
 	"github.com/spf13/pflag"
 
 	amqp "trine/internal/protocol/amqp/setup"
@@ -40,27 +40,38 @@ func TestSettingsOfAFileAndOfFlagsHoldTogether(t *testing.T) {
 	}
 }
 
-// TestAQueueOfALoneNodeIsPurged: there is nobody whom its leader could ask what is held.
-func TestAQueueOfALoneNodeIsPurged(t *testing.T) {
-	p := startOn(t, "127.0.65.2")
-	conn, err := amqp091.Dial("amqp://guest:guest@" + p.at["amqp"] + "/")
-	if err != nil {
-		t.Fatal(err)
+// TestWrongKafkaListenersAreRefused before anything starts.
+func TestWrongKafkaListenersAreRefused(t *testing.T) {
+	for _, c := range []struct {
+		listeners, told []string
+		want            string
+	}{
+		{[]string{"OUT://:29092", "out://:39092"}, nil, "there are two called OUT"},
+		{nil, []string{"OUT://h:29092"}, "there is no listener OUT, only PLAINTEXT"},
+		{[]string{"OUT:29092"}, nil, "is not of the form NAME://host:port"},
+		{[]string{"OUT_SSL://:29092"}, nil, "need --tls-cert and --tls-key"},
+	} {
+		now := preset()
+		k := of[*kafka.Settings](&now)
+		k.More, k.Told = c.listeners, c.told
+		if err := now.check(); err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%v %v: %v, should say %q", c.listeners, c.told, err, c.want)
+		}
 	}
-	defer conn.Close()
-	ch, err := conn.Channel()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := ch.QueueDeclare("q", true, false, false, false, nil); err != nil {
-		t.Fatal(err)
-	}
-	if err := ch.Publish("", "q", false, false, amqp091.Publishing{Body: []byte("x")}); err != nil {
-		t.Fatal(err)
-	}
-	for _, want := range []int{1, 0} {
-		if n, err := ch.QueuePurge("q", false); n != want || err != nil {
-			t.Errorf("%d messages purged, wanted %d: %v", n, want, err)
+}
+
+func TestMetricsListenersThatWouldShowNothingAreRefused(t *testing.T) {
+	for want, set := range map[string]func(c *config){
+		"a NameServer alone": func(c *config) { c.Roles, c.HTTP.Metrics = []string{roleNameServer}, "localhost:15692" },
+		"no listener":        func(c *config) { of[*kafka.Settings](c).Listen, c.HTTP.Kafka = off, "localhost:9308" },
+	} {
+		c := preset()
+		if err := c.check(); err != nil {
+			t.Fatal(err)
+		}
+		set(&c)
+		if err := c.check(); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v", want, err)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-package main
+package server
 
 import (
 	"errors"
@@ -14,11 +14,13 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"trine/internal/cli/term"
 	"trine/internal/protocol"
 	amqp "trine/internal/protocol/amqp/setup"
 )
 
-func configCommand() *cobra.Command {
+// ConfigCommand returns trine config and its subcommands.
+func ConfigCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "config", Short: "Check and show the configuration of a node, and what can be set"}
 	cmd.AddCommand(configCheckCommand(), configShowCommand(), configImportCommand(), configReferenceCommand())
 	return cmd
@@ -126,7 +128,7 @@ func configShowCommand() *cobra.Command {
 				if key := "amqp.settings.default_pass"; all[key] != "" {
 					all[key] = "..."
 				}
-				return printJSON(all)
+				return term.PrintJSON(all)
 			}
 			return c.show(cmd.OutOrStdout(), all)
 		},

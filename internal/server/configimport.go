@@ -1,4 +1,4 @@
-package main
+package server
 
 import (
 	"cmp"
@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"trine/internal/cli/term"
 	"trine/internal/protocol"
 	"trine/internal/server/configimport"
 )
@@ -29,7 +30,7 @@ func configImportCommand() *cobra.Command {
 			"and no node starts with it until you delete that line or repeat the import with --ignore.",
 		Example: "  trine config import /etc/rabbitmq/rabbitmq.conf --password-file admin.password > trine.toml\n" +
 			"  trine config import server.properties --ignore zookeeper.connect > trine.toml",
-		Args: one("a configuration file", "server.properties"),
+		Args: term.OneArg("a configuration file", "server.properties"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return importConfig(args[0], o, cmd.OutOrStdout(), cmd.ErrOrStderr())
 		},

@@ -1,4 +1,4 @@
-package main
+package server
 
 import (
 	"context"
@@ -28,7 +28,8 @@ const devData = "trine-data/dev"
 // readyMax is how long the nodes may take until all serve.
 const readyMax = 60 * time.Second
 
-func devCommand() *cobra.Command {
+// DevCommand returns trine dev and its subcommands.
+func DevCommand() *cobra.Command {
 	d := devCluster{}
 	cmd := &cobra.Command{
 		Use:   "dev",
@@ -56,7 +57,7 @@ func devCommand() *cobra.Command {
 		cmd.AddCommand(&cobra.Command{Use: v.verb + " N", Short: v.short,
 			Long: v.short + ".\n\nN is the node's number; --data names the directory of the trine dev that\n" +
 				"runs it, where that is not the usual one.",
-			Args: one("a node's number", "1"),
+			Args: term.OneArg("a node's number", "1"),
 			RunE: func(_ *cobra.Command, args []string) error {
 				end := term.Waiting("waiting for node " + args[0])
 				out, err := control(d.data, v.verb, args[0])

@@ -1,4 +1,4 @@
-package main
+package server
 
 import (
 	"context"
@@ -74,7 +74,7 @@ func (p *process) start() error {
 	defer f.Close()
 	c := exec.Command(p.program, p.args...)
 	c.Stdout, c.Stderr = f, f
-	c.SysProcAttr = childAttributes()
+	c.SysProcAttr = ChildAttributes()
 	if err := p.spawner.start(c); err != nil {
 		return fmt.Errorf("start node %d: %w", p.id, err)
 	}

@@ -1,4 +1,4 @@
-package main
+package server
 
 import (
 	"cmp"
@@ -17,7 +17,8 @@ import (
 	"trine/internal/server/doctor"
 )
 
-func doctorCommand() *cobra.Command {
+// DoctorCommand returns trine doctor.
+func DoctorCommand() *cobra.Command {
 	var from source
 	var asking remote.Client
 	var asJSON, all bool
@@ -48,8 +49,8 @@ func doctorCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return exitCode(map[doctor.Level]int{doctor.OK: exitOK, doctor.Warning: exitDegraded,
-				doctor.Problem: exitCritical}[doctor.Worst(found)])
+			return term.ExitCode(map[doctor.Level]int{doctor.OK: term.ExitOK, doctor.Warning: term.ExitDegraded,
+				doctor.Problem: term.ExitCritical}[doctor.Worst(found)])
 		},
 	}
 	from.flags(cmd)

@@ -1,4 +1,4 @@
-package main
+package server
 
 import (
 	"crypto/x509/pkix"
@@ -6,22 +6,23 @@ import (
 	"testing"
 
 	"trine/internal/cli/remote"
+	"trine/internal/server/certtest"
 	"trine/internal/server/doctor"
 )
 
 // TestDoctorReadsCertificates as clients and other nodes will.
 func TestDoctorReadsCertificates(t *testing.T) {
-	ours, theirs := newAuthority(t, "ours"), newAuthority(t, "theirs")
-	cert, key := ours.sign(2, pkix.Name{CommonName: "node"}, "broker.test") // for an hour, and for 127.0.63.1
+	ours, theirs := certtest.NewAuthority(t, "ours"), certtest.NewAuthority(t, "theirs")
+	cert, key := ours.Sign(2, pkix.Name{CommonName: "node"}, "broker.test") // for an hour, and for 127.0.63.1
 	for _, c := range []struct {
 		told, ca string
 		want     doctor.Level
 		says     string
 	}{
-		{"127.0.63.1", ours.file, doctor.Warning, "expires on "},
-		{"127.0.63.1", ours.file, doctor.OK, "is signed by the authority of the nodes"},
-		{"127.0.63.1", theirs.file, doctor.Problem, "other nodes do not take " + cert},
-		{"127.0.63.2", ours.file, doctor.Problem, "clients are told 127.0.63.2, and " + cert + " is not for it"},
+		{"127.0.63.1", ours.File, doctor.Warning, "expires on "},
+		{"127.0.63.1", ours.File, doctor.OK, "is signed by the authority of the nodes"},
+		{"127.0.63.1", theirs.File, doctor.Problem, "other nodes do not take " + cert},
+		{"127.0.63.2", ours.File, doctor.Problem, "clients are told 127.0.63.2, and " + cert + " is not for it"},
 	} {
 		node := preset()
 		if err := node.environment([]string{"TRINE_DATA=" + t.TempDir(), "TRINE_TLS_CERT=" + cert, "TRINE_TLS_KEY=" + key,

@@ -1,4 +1,4 @@
-package main
+package server
 
 import (
 	"cmp"
@@ -44,7 +44,7 @@ func (s *server) serveProtocols(l *live, memory *limits, forClients *tls.Config)
 	if err != nil {
 		return err
 	}
-	h := &protocol.Host{Node: *c.about(), Release: version, Core: seam, Work: seam.Work(), Copying: seam.Copying, Call: seam.Call,
+	h := &protocol.Host{Node: *c.about(), Release: s.release, Core: seam, Work: seam.Work(), Copying: seam.Copying, Call: seam.Call,
 		Disk: func() (total, free int64) { return diskRoom(c.Data) }, Room: c.room,
 		Unflushed: func() int64 { return seam.Disk().Unflushed }, Gate: users, Traffic: counters.New(), Budget: s.budget,
 		RequestMax: memory.request, MemoryMax: memory.process,
@@ -114,7 +114,7 @@ func awaitMember(ctx context.Context, c front.Core, ended <-chan struct{}) {
 
 // serveBackups answers those who back up and restore.
 func (s *server) serveBackups() {
-	b := backup.New(seam{s.node}, backup.Options{Release: version, Gate: s.host.Gate, Call: s.node.Call, Log: s.log,
+	b := backup.New(seam{s.node}, backup.Options{Release: s.release, Gate: s.host.Gate, Call: s.node.Call, Log: s.log,
 		Offsets: s.admin.RestoreOffsets})
 	s.host.Closing(b.Close)
 	s.admin.Handle(backup.Path, b)

@@ -1,4 +1,4 @@
-package main
+package server
 
 import (
 	"log/slog"
@@ -9,8 +9,8 @@ import (
 // Limits of a request's line and headers together. They are read before any login, and many short headers take
 // twenty times their size in memory.
 const (
-	apiHeaderBytes     = 16 << 10
-	metricsHeaderBytes = 4 << 10
+	APIHeaderBytes     = 16 << 10
+	MetricsHeaderBytes = 4 << 10
 )
 
 // newHTTPServer returns a server for a port that clients without a login can reach.

@@ -1,4 +1,4 @@
-package main
+package server
 
 import (
 	"crypto/rand"
@@ -26,7 +26,7 @@ func (s *server) serveMetrics(conns int) error {
 			return err
 		}
 		places := &visitors{max: conns}
-		h := newHTTPServer(s.admin.Metrics(one.page), metricsHeaderBytes, places, s.log)
+		h := newHTTPServer(s.admin.Metrics(one.page), MetricsHeaderBytes, places, s.log)
 		s.http = append(s.http, h)
 		go h.Serve(l) // ends with endHTTP
 	}
@@ -48,7 +48,7 @@ func (c *config) checkMetrics() error {
 // exposeMetrics shows Trine's own metrics.
 func (s *server) exposeMetrics() {
 	c, h := &s.config, s.host
-	m := metrics.New(h.Core, metrics.Options{Release: version, Cluster: h.ClusterName, Rack: c.Rack, Disk: c.room, Led: h.Led,
+	m := metrics.New(h.Core, metrics.Options{Release: s.release, Cluster: h.ClusterName, Rack: c.Rack, Disk: c.room, Led: h.Led,
 		Survey: s.admin.Survey, Traffic: h.Traffic, Budget: h.Budget, Events: s.admin.Events(), Roster: s.admin.Roster(),
 		Flushes: func() ([]float64, []uint64, float64) {
 			t := s.node.Disk().FlushTimes

@@ -1,16 +1,13 @@
-package main
+package server
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	terminal "golang.org/x/term"
 
 	"trine/internal/cli/term"
 	"trine/internal/core"
@@ -29,7 +26,8 @@ type recovering struct {
 	json         bool
 }
 
-func recoverCommand() *cobra.Command {
+// RecoverCommand returns trine node recover, which works on the data directory of a stopped node.
+func RecoverCommand() *cobra.Command {
 	r := recovering{data: preset().Data}
 	cmd := &cobra.Command{
 		Use:   "recover --lost NODE,NODE... --data DIR",
@@ -159,20 +157,7 @@ func (r *recovering) explain(in io.Reader, out io.Writer, s *node.Survivor, plan
 	if r.yes {
 		return nil
 	}
-	return confirm(in, out)
-}
-
-// confirm asks whether to go on.
-func confirm(in io.Reader, out io.Writer) error {
-	if f, ok := in.(*os.File); !ok || !terminal.IsTerminal(int(f.Fd())) {
-		return errors.New("nothing was changed: nobody can be asked here, so confirm with --yes")
-	}
-	fmt.Fprint(out, "Go on? Type yes: ")
-	line, _ := bufio.NewReader(in).ReadString('\n')
-	if strings.TrimSpace(line) != "yes" {
-		return errors.New("nothing was changed")
-	}
-	return nil
+	return term.RequireYes(in, out)
 }
 
 // named gives "node 2", or "nodes 2, 3".

@@ -1,4 +1,4 @@
-package main
+package server
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"trine/internal/cli/term"
 	"trine/internal/core"
 	"trine/internal/core/recovery"
 )
@@ -51,7 +52,7 @@ func (r *recovering) print(out io.Writer, f *recovery.File) error {
 	j := recoveredJSON{State: phaseName(f), At: when(f.At), Lost: f.LostNodes(), Survivors: []core.NodeID{},
 		Streams: []recoveredPart{}}
 	if f.Outcome == nil {
-		return printJSON(j)
+		return term.PrintJSON(j)
 	}
 	rep := &f.Outcome.Report
 	j.Former, j.Cluster = fmt.Sprintf("%016x", rep.From), fmt.Sprintf("%016x", rep.Cluster)
@@ -71,7 +72,7 @@ func (r *recovering) print(out io.Writer, f *recovery.File) error {
 		}
 		j.Streams = append(j.Streams, one)
 	}
-	return printJSON(j)
+	return term.PrintJSON(j)
 }
 
 // completeTo gives the offset below which nothing is missing that was confirmed as the stream's mode says.

@@ -1,4 +1,4 @@
-package main
+package server
 
 import (
 	"crypto/tls"
@@ -162,7 +162,8 @@ func loopback(at string) bool {
 	return err == nil && a.IP.IsLoopback()
 }
 
-func secretCommand() *cobra.Command {
+// SecretCommand returns trine secret and its subcommands.
+func SecretCommand() *cobra.Command {
 	data := ""
 	show := &cobra.Command{
 		Use:   "secret",

@@ -1,4 +1,4 @@
-package main
+package server
 
 import (
 	"context"
@@ -24,7 +24,8 @@ import (
 	"trine/internal/protocol"
 )
 
-func serveCommand() *cobra.Command {
+// ServeCommand returns trine serve. The node reports release as its version to clients and to other nodes.
+func ServeCommand(release string) *cobra.Command {
 	var from source
 	cmd := &cobra.Command{
 		Use:   "serve",
@@ -45,7 +46,7 @@ func serveCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return serve(now, read)
+			return serve(now, read, release)
 		},
 	}
 	from.flags(cmd)
@@ -53,7 +54,7 @@ func serveCommand() *cobra.Command {
 }
 
 // serve runs a node until a signal or its own failure ends it. read reads the configuration again.
-func serve(c config, read func() (config, error)) error {
+func serve(c config, read func() (config, error), release string) error {
 	output := &logWriter{out: term.Stderr}
 	defer output.flush(logFlushMax)
 	log, level, err := newLog(c.LogLevel, output)
@@ -75,7 +76,7 @@ func serve(c config, read func() (config, error)) error {
 	}
 	running, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	s := &server{config: c, log: log, fail: fail}
+	s := &server{config: c, release: release, log: log, fail: fail}
 	err = s.start(ctx, l)
 	if err == nil {
 		l.await(running, s.node.Done(), s.node.Turn)
@@ -107,15 +108,16 @@ func setLevel(l *slog.LevelVar, level string) error {
 
 // server is a node with its front ends.
 type server struct {
-	config config
-	log    *slog.Logger
-	node   *node.Node
-	admin  *admin.Admin
-	http   []*http.Server
-	pprof  *http.Server   // nil: not asked for
-	budget *front.Budget  // of clients' requests
-	fail   func(error)    // stops the node with an error
-	host   *protocol.Host // nil: no protocol is served yet
+	config  config
+	release string
+	log     *slog.Logger
+	node    *node.Node
+	admin   *admin.Admin
+	http    []*http.Server
+	pprof   *http.Server   // nil: not asked for
+	budget  *front.Budget  // of clients' requests
+	fail    func(error)    // stops the node with an error
+	host    *protocol.Host // nil: no protocol is served yet
 }
 
 // startNode starts the node and waits until the cluster has taken it up. Where its data directory was
@@ -172,7 +174,7 @@ func (s *server) start(ctx context.Context, l *live) error {
 	}
 	err = s.startNode(ctx, node.Config{FS: disk, Journal: journal.Options{FilesMax: files.idle},
 		Node: core.NodeID(c.Node), Witness: c.witness(), Dir: c.Data, Listen: c.Listen,
-		Advertise: c.linkAddress(), Peers: peers, Rack: c.Rack, Release: version, Addresses: c.addresses(), Log: s.log,
+		Advertise: c.linkAddress(), Peers: peers, Rack: c.Rack, Release: s.release, Addresses: c.addresses(), Log: s.log,
 		ServerTLS: guard.server, ClientTLS: guard.client, Roots: guard.roots,
 		PlainToo: guard.plain, NoCluster: guard.noCluster,
 		Options: shard.Options{Return: c.returns(), TailsBytes: memory.tails}})
@@ -247,7 +249,7 @@ func serveHTTP(c *config, answers http.Handler, forClients *tls.Config, conns in
 		if err != nil {
 			return open, err
 		}
-		h := newHTTPServer(answers, apiHeaderBytes, places, log)
+		h := newHTTPServer(answers, APIHeaderBytes, places, log)
 		h.TLSConfig = one.tls
 		open = append(open, h)
 		if one.tls == nil {

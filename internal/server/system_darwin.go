@@ -1,4 +1,4 @@
-package main
+package server
 
 import (
 	"syscall"
@@ -6,9 +6,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// childAttributes puts a child into a group of its own, so that Ctrl-C reaches this
+// ChildAttributes puts a child into a group of its own, so that Ctrl-C reaches this
 // process alone.
-func childAttributes() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
+func ChildAttributes() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
 
 // machineMemory gives how many bytes of memory this machine has; 0: nobody knows.
 func machineMemory() int64 {

@@ -1,4 +1,4 @@
-package main
+package server
 
 import (
 	"bufio"
@@ -10,9 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// childAttributes puts a child into a group of its own, so that Ctrl-C reaches this
+// ChildAttributes puts a child into a group of its own, so that Ctrl-C reaches this
 // process alone, and ends it should this process be killed.
-func childAttributes() *syscall.SysProcAttr {
+func ChildAttributes() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGTERM}
 }
 

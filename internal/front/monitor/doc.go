@@ -15,7 +15,7 @@
 //     time or text that is zero, does not appear in the answer,
 //   - is safe for concurrent use. Its groups are also sampled in the background, every 5 s at most.
 //
-// cmd/trine/fronts.go hands it over. Queues and topics need no Source: Survey reads them from the catalog.
+// internal/server/frontends.go hands it over. Queues and topics need no Source: Survey reads them from the catalog.
 //
 // # What a handler does
 //

@@ -1,0 +1,45 @@
+package term
+
+import (
+	"bufio"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+)
+
+// OneArg accepts exactly one argument. Its error describes the argument as what and shows the example.
+func OneArg(what, example string) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		if len(args) == 1 {
+			return nil
+		}
+		return fmt.Errorf("%s takes one argument, %s, and was given %d: for instance %s %s",
+			cmd.CommandPath(), what, len(args), cmd.CommandPath(), example)
+	}
+}
+
+// PrintJSON writes v to standard output as indented JSON.
+func PrintJSON(v any) error {
+	e := json.NewEncoder(Stdout)
+	e.SetIndent("", "  ")
+	return e.Encode(v)
+}
+
+// RequireYes makes the user type "yes" before a change that can lose data. Unlike Confirm, it fails without a terminal.
+func RequireYes(in io.Reader, out io.Writer) error {
+	if f, ok := in.(*os.File); !ok || !term.IsTerminal(int(f.Fd())) {
+		return errors.New("nothing was changed: nobody can be asked here, so confirm with --yes")
+	}
+	fmt.Fprint(out, "Go on? Type yes: ")
+	line, _ := bufio.NewReader(in).ReadString('\n')
+	if strings.TrimSpace(line) != "yes" {
+		return ErrNo
+	}
+	return nil
+}

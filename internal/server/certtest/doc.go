@@ -1,0 +1,2 @@
+// Package certtest issues TLS certificates for tests.
+package certtest
