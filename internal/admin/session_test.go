@@ -108,7 +108,7 @@ func TestARefusedLoginSaysWhyAndOpensNoDialogOfTheBrowser(t *testing.T) {
 	b.Cluster().Put([]core.Change{c}, func(core.Revision, error) {})
 	at := begun(t, b)
 	b.Idle()
-	for user, why := range map[string]string{"app": "Not management user", "nobody": "no such user or another password"} {
+	for user, why := range map[string]string{"app": "Not management user", "nobody": "invalid username or password"} {
 		form := url.Values{"username": {user}, "password": {user}}.Encode()
 		resp := request(t, "POST", at+"/api/login", form, "Content-Type", formType)
 		text, _ := io.ReadAll(resp.Body)

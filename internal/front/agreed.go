@@ -46,8 +46,8 @@ func Agreed(ctx context.Context, c Cluster) error {
 	}
 }
 
-var errAlone = &core.Error{Op: "ask the cluster", Kind: core.Unavailable,
-	Detail: "this node hears no majority of the cluster's nodes"}
+var errAlone = &core.Error{Op: "read cluster metadata", Kind: core.Unavailable,
+	Detail: "this node cannot reach a majority of the cluster"}
 
 // Alone reports whether this node hears no majority, and since when.
 func Alone(c Cluster) (bool, core.Stamp) {

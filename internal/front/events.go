@@ -125,7 +125,7 @@ func (e *Events) Refuse(v Event) {
 	if e.hosts[host] >= eventsEach && !e.makeRoom(host, v.At) {
 		key = Event{Client: host}
 		v.User, v.Asked = "", ""
-		v.Text = "further refusals of this host, with other names or reasons"
+		v.Text = "more rejected requests from this host, with different users or reasons"
 		if e.again(key, &v) {
 			return
 		}

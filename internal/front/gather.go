@@ -196,7 +196,7 @@ func (c *socket) endIfAsleep(now time.Time, patience time.Duration) {
 		return
 	}
 	err := &core.Error{Op: "read request", Name: c.info.Remote.String(), Kind: core.Unavailable,
-		Detail: "it did not arrive whole in time while others waited for its memory"}
-	c.s.o.Log.Warn("connection ended: half a request", "front", c.s.o.Name, "bytes", c.has, "err", err)
+		Detail: "request arrived too slowly while other connections were waiting for memory"}
+	c.s.o.Log.Warn("closed connection with an incomplete request", "front", c.s.o.Name, "bytes", c.has, "err", err)
 	c.end(err)
 }

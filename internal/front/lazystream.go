@@ -6,9 +6,6 @@ import (
 	"trine/internal/core"
 )
 
-// This file appends to a stream that its first entry makes. What comes before the
-// stream is there waits for it, as far as there is room.
-
 const (
 	// waitingMax bounds what waits for the stream, each append counted with appendBytes
 	// for those who wait for its outcome.
@@ -17,7 +14,8 @@ const (
 	defineAgain = 100 * core.Millisecond
 )
 
-// Stream is safe for any goroutine.
+// LazyStream appends to a stream that is created by its first entry. Until the stream exists, appends
+// wait in a bounded buffer. It is safe for concurrent use.
 type LazyStream struct {
 	core  Core
 	d     core.Definition
@@ -91,7 +89,7 @@ func (s *LazyStream) Append(a core.Append) {
 	case full && a.To != nil: // not at once: who appends may hold a lock that To takes
 		s.after(0, func(core.Now) {
 			a.To.Appended(a.Token, core.Appended{}, &core.Error{Op: "append", Name: s.d.Name,
-				Kind: core.Unavailable, Detail: "the stream cannot be made at present, and too much waits for it"})
+				Kind: core.Unavailable, Detail: "the stream cannot be created right now, and too many writes are pending"})
 		})
 	}
 }

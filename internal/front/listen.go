@@ -129,7 +129,7 @@ func (s *Server) take(nc net.Conn) {
 		if full {
 			_ = nc.Close()
 			s.o.Budget.places.refuse(s.o.Log, s.o.Name, nil)
-			c.refuse(Refusal{Asked: "connection", Text: "too many connections are open"})
+			c.refuse(Refusal{Asked: "connection", Text: "too many open connections"})
 			return
 		}
 		reset(nc)

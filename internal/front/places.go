@@ -90,7 +90,7 @@ func (p *places) refuse(log *slog.Logger, front string, err error) {
 	if err != nil {
 		args = append(args, "err", err)
 	}
-	log.Warn("connections refused: too many are open", args...)
+	log.Warn("new connections refused: connection limit reached", args...)
 	p.refused, p.said = 0, time.Now()
 }
 

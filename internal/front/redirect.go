@@ -53,7 +53,7 @@ func RedirectStranded(c Cluster, roster *Roster, clock func() core.Now, log *slo
 			r := tracker.Observe(clock().Mono, c.Nodes(), FailureTimeout(c).Wait)
 			if r != nil && roster.redirect(r) > 0 && logged != r.Since {
 				logged = r.Since
-				log.Warn("sending clients to other nodes", "isolated", r.Isolated, "unreachable", r.Unreachable)
+				log.Warn("redirecting clients to other nodes", "isolated", r.Isolated, "unreachable", r.Unreachable)
 			}
 		}
 	})

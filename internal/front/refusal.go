@@ -61,7 +61,7 @@ const tlsHandshake, tlsMajor = 0x16, 3
 // greet looks at a client's first bytes, where TLS is not spoken. Lock held.
 func (c *socket) greet(b []byte) {
 	if c.info.TLS == nil && len(b) > 1 && b[0] == tlsHandshake && b[1] == tlsMajor {
-		c.refuse(Refusal{Asked: "TLS", Text: "the client speaks TLS, and this port does not"})
+		c.refuse(Refusal{Asked: "TLS", Text: "client sent a TLS handshake to a plaintext port"})
 		c.alien = true
 	}
 }

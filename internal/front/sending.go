@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-var errUntaken = errors.New("the client takes nothing of what it is sent")
+var errUntaken = errors.New("write timed out: the client is not reading from the connection")
 
 // looks is how often it is seen within TakeMax whether a client took something: a write that waits is told
 // only once much is free.

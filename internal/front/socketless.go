@@ -131,5 +131,5 @@ func (w *Socketless) ended() error {
 	if !w.over || w.out.Len() > 0 {
 		return nil
 	}
-	return &core.Error{Op: "call the broker", Kind: core.Unavailable, Err: w.err}
+	return &core.Error{Op: "send internal request", Kind: core.Unavailable, Err: w.err}
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // errReplaced ends a reader whose job another goroutine has taken over.
-var errReplaced = errors.New("the reader was replaced")
+var errReplaced = errors.New("connection reader was replaced")
 
 // readToEnd reads, and then ends the connection.
 func (c *socket) readToEnd() {
@@ -182,9 +182,9 @@ func (c *socket) ended(err error) error {
 	case errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed):
 		return io.ErrUnexpectedEOF
 	case errors.Is(err, os.ErrDeadlineExceeded) && !c.ready:
-		c.refuse(Refusal{Asked: "connection", Text: "the client did not log in in time"})
+		c.refuse(Refusal{Asked: "connection", Text: "timed out waiting for the client to log in"})
 		return &core.Error{Op: "handshake", Name: c.info.Remote.String(), Kind: core.Unavailable,
-			Detail: "not complete in time"}
+			Detail: "timed out"}
 	}
 	return err
 }

@@ -22,7 +22,7 @@ const stories = {
     await page.keyboard.press('Tab');
     await page.keyboard.type('wrong');
     await page.keyboard.press('Enter');
-    await page.getByText('There is no such user, or the password is another one.').waitFor();
+    await page.getByText('Invalid username or password.').waitFor();
     await page.getByLabel('Password').fill('guest');
     await page.keyboard.press('Enter');
     await heading('Nodes').waitFor();
@@ -93,7 +93,7 @@ const stories = {
 
   async 'words of RabbitMQ, Kafka and RocketMQ lead to what their users look for'() {
     const found = { 'Queues that grow': ['Queues and topics', 'grows'], 'Consumer groups by lag': ['Consumer groups', 'readers'],
-      'Refused requests': ['Refused requests', 'no such user'], 'Copies that are behind': ['Nodes', 'Node 3'] };
+      'Refused requests': ['Refused requests', 'invalid username or password'], 'Copies that are behind': ['Nodes', 'Node 3'] };
     for (const [words, name] of [['slow consumer', 'Queues that grow'], ['unacked', 'Queues that grow'],
       ['consumer lag', 'Consumer groups by lag'], ['consumerProgress', 'Consumer groups by lag'],
       ['access refused', 'Refused requests'], ['sasl authentication', 'Refused requests'], ['acl', 'Refused requests'],

@@ -51,7 +51,7 @@ func (s *Snapshot) Credit(user string, cs ...Credential) ([]core.Change, error) 
 	next.V = userVersion
 	for _, c := range cs {
 		if user == "" || !slices.Contains(Mechanisms, c.Mechanism) {
-			return nil, failure("put credential", user, core.Invalid, "no name, or no such mechanism")
+			return nil, failure("set credential", user, core.Invalid, "a username and a supported SCRAM mechanism are required")
 		}
 		if to, _ := next.kept(c.Mechanism); c.Salted == nil && *to == nil {
 			return nil, failure("remove credential", user, core.NotExist, "")
@@ -147,7 +147,7 @@ func (s *Snapshot) unruled(gone func(user string) bool) (cs []core.Change) {
 			cs = append(cs, RemoveRules(id))
 		case changed:
 			put, err := PutRules(id, left)
-			core.Assert(err == nil, "a rule that was read is one: %v", err)
+			core.Assert(err == nil, "failed to encode stored access rules: %v", err)
 			cs = append(cs, put)
 		}
 	}

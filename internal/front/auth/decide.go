@@ -25,17 +25,17 @@ type Reason string
 
 // The reasons.
 const (
-	IsSuper     Reason = "a super user"
-	Administers Reason = "an administrator"
-	Monitors    Reason = "who monitors may describe it"
-	ByRule      Reason = "a rule allows it"
-	IsNear      Reason = "no name is needed from there"
-	NoUser      Reason = "no such user"
-	IsDisabled  Reason = "this user is disabled"
-	NotNear     Reason = "this user may come from this machine only"
-	Unreadable  Reason = "rules cannot be read"
-	DeniedBy    Reason = "a rule denies it"
-	NothingSaid Reason = "no rule allows it"
+	IsSuper     Reason = "user is a superuser"
+	Administers Reason = "user is an administrator"
+	Monitors    Reason = "monitoring users have read-only access"
+	ByRule      Reason = "allowed by an access rule"
+	IsNear      Reason = "anonymous access is allowed from this address"
+	NoUser      Reason = "user not found"
+	IsDisabled  Reason = "user is disabled"
+	NotNear     Reason = "user may connect from localhost only"
+	Unreadable  Reason = "access rules cannot be read"
+	DeniedBy    Reason = "blocked by a deny rule"
+	NothingSaid Reason = "no access rule allows this operation"
 )
 
 // Decision is the answer to one need.

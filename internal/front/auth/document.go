@@ -72,11 +72,11 @@ func decodeUpTo(last int, d core.Document, version *int, into any) error {
 	r := json.NewDecoder(bytes.NewReader(d.Value))
 	r.DisallowUnknownFields()
 	if err := r.Decode(into); err != nil {
-		return &core.Error{Op: "read document", Name: d.Key, Kind: core.Invalid, Err: err}
+		return &core.Error{Op: "read metadata entry", Name: d.Key, Kind: core.Invalid, Err: err}
 	}
 	if _, err := r.Token(); err != io.EOF || *version < 1 || *version > last {
-		return &core.Error{Op: "read document", Name: d.Key, Kind: core.Invalid,
-			Detail: fmt.Sprintf("version %d, or more than one value", *version)}
+		return &core.Error{Op: "read metadata entry", Name: d.Key, Kind: core.Invalid,
+			Detail: fmt.Sprintf("unsupported version or trailing data (entry version %d)", *version)}
 	}
 	return nil
 }
@@ -87,7 +87,7 @@ func failure(op, name string, kind core.Kind, detail string) error {
 
 func encode(v any) []byte {
 	b, err := json.Marshal(v)
-	core.Assert(err == nil, "a document of plain fields encodes: %v", err)
+	core.Assert(err == nil, "failed to encode metadata entry: %v", err)
 	return b
 }
 
@@ -95,7 +95,7 @@ func encode(v any) []byte {
 func PutRules(id string, rules []Rule) (core.Change, error) {
 	key := rulePrefix + id
 	if id == "" {
-		return core.Change{}, failure("put rules", "", core.Invalid, "they need an id")
+		return core.Change{}, failure("set access rules", "", core.Invalid, "an ID is required")
 	}
 	for _, r := range rules {
 		if _, err := compile(key, r); err != nil {

@@ -70,7 +70,7 @@ func New(c front.Cluster, o Options) (*Gate, error) {
 		seen:    map[string][sha256.Size]byte{},
 		derives: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))}
 	if _, err := io.ReadFull(o.Rand, g.secret[:]); err != nil {
-		return nil, &core.Error{Op: "draw a secret", Kind: core.Unavailable, Err: err}
+		return nil, &core.Error{Op: "generate secret", Kind: core.Unavailable, Err: err}
 	}
 	var err error
 	if g.nobody, err = newAccount(Account{}, string(g.secret[:]), o.Rand); err != nil {
@@ -104,7 +104,7 @@ func (g *Gate) changed(ds []core.Document) {
 	g.mu.Lock()
 	for _, d := range ds {
 		if err := g.book.read(d); err != nil {
-			g.log.Error("a document of the gate cannot be read", "key", d.Key, "err", err)
+			g.log.Error("failed to read a user or access rule from the cluster metadata", "key", d.Key, "err", err)
 		}
 	}
 	s := g.book.snapshot()
@@ -158,7 +158,7 @@ func (g *Gate) Await(ctx context.Context) error {
 	case <-g.known:
 		return nil
 	case <-ctx.Done():
-		return &core.Error{Op: "await users", Kind: core.Unavailable, Err: ctx.Err()}
+		return &core.Error{Op: "load users", Kind: core.Unavailable, Err: ctx.Err()}
 	}
 }
 
@@ -204,7 +204,7 @@ func (g *Gate) waits(op string) error {
 		return nil
 	}
 	g.ask()
-	return failure(op, "", core.Unavailable, "this node does not know the users yet")
+	return failure(op, "", core.Unavailable, "this node has not loaded the user database yet; retry shortly")
 }
 
 // Login checks a name and a password: Denied where they are not right, or where the
@@ -217,7 +217,7 @@ func (g *Gate) Login(user, password string, i front.Info) error {
 	a := s.users[user]
 	right := g.right(user, password, a)
 	if a == nil || !right {
-		return failure("log in", user, core.Denied, "no such user or another password")
+		return failure("log in", user, core.Denied, "invalid username or password")
 	}
 	return s.comes(Principal{User: user, Addr: Addr(i)})
 }
@@ -325,7 +325,7 @@ func (g *Gate) Anonymous(i front.Info) (Principal, error) {
 	}
 	p := Principal{Addr: Addr(i)}
 	if !g.Snapshot().mayBeAnonymous(p.Addr) {
-		why := "a name is needed from " + p.Addr.String()
+		why := "authentication required: " + p.Addr.String() + " is not in --anonymous-from"
 		return Principal{}, failure("log in", "", core.Denied, why)
 	}
 	return p, nil

@@ -42,7 +42,7 @@ func hashing(algorithm string) func() hash.Hash {
 func HashOf(password string, random io.Reader) (Hash, error) {
 	var salt [hashSaltBytes]byte
 	if _, err := io.ReadFull(random, salt[:]); err != nil {
-		return Hash{}, &core.Error{Op: "draw a salt", Kind: core.Unavailable, Err: err}
+		return Hash{}, &core.Error{Op: "generate salt", Kind: core.Unavailable, Err: err}
 	}
 	h := Hash{Algorithm: Algorithms[0]}
 	h.Salted = h.of(salt[:], password)
@@ -59,7 +59,7 @@ func (h *Hash) of(salt []byte, password string) []byte {
 // check refuses a Hash of an algorithm that is not known.
 func (h *Hash) check() error {
 	if len(h.Salted) > 0 && hashing(h.Algorithm) == nil {
-		return failure("put user", "", core.Invalid, "no hashing algorithm "+h.Algorithm)
+		return failure("save user", "", core.Invalid, "unknown password hashing algorithm "+h.Algorithm)
 	}
 	return nil
 }

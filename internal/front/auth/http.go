@@ -12,7 +12,7 @@ import (
 )
 
 // ErrNoLogin says that a request bears no login.
-var ErrNoLogin = failure("log in", "", core.Denied, "a name and a password are needed")
+var ErrNoLogin = failure("log in", "", core.Denied, "username and password are required")
 
 // InfoOf gives what is known of the connection that a request came on.
 func InfoOf(r *http.Request) front.Info {

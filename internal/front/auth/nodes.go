@@ -100,12 +100,12 @@ func (n *Nodes) published(to core.NodeInfo) (string, error) {
 		return "", fmt.Errorf("node %d has no HTTP listener", to.Node)
 	}
 	if strings.HasPrefix(at, ":") {
-		return "", fmt.Errorf("node %d does not say on which host its HTTP listener is: set advertise",
+		return "", fmt.Errorf("node %d does not advertise a host for its HTTP listener; set --advertise on that node",
 			to.Node)
 	}
 	for _, i := range n.cluster.Nodes() {
 		if i.Self && i.Addresses[HTTPName] == at {
-			return "", fmt.Errorf("node %d has its HTTP listener at %s of its own host", to.Node, at)
+			return "", fmt.Errorf("the HTTP listener of node %d (%s) is reachable only from its own host", to.Node, at)
 		}
 	}
 	return at, nil
@@ -177,7 +177,8 @@ func (n *Nodes) drawn(ctx context.Context) ([]byte, error) {
 	if d, ok := n.cluster.Get(secretKey); ok {
 		return d.Value, nil
 	}
-	return nil, &core.Error{Op: "sign between nodes", Kind: core.NotExist, Detail: "no node has drawn a secret"}
+	return nil, &core.Error{Op: "sign inter-node request", Kind: core.NotExist,
+		Detail: "the signing key has not been generated yet"}
 }
 
 // secret gives what nodes sign with, and draws it where there is none.

@@ -116,7 +116,7 @@ func (b *book) install(a *account) {
 	all := Permission{".*", ".*", ".*"}
 	b.asInstalled = &Grant{guestName, installedTenant, all}
 	rules, err := rulesOf(permissionKey(guestName, installedTenant), *b.asInstalled)
-	core.Assert(err == nil, ".* is an expression: %v", err)
+	core.Assert(err == nil, "failed to compile the default permissions: %v", err)
 	b.installedRules = rules
 }
 
@@ -163,7 +163,7 @@ func (t *Topic) compile(key string) error {
 		re   **regexp.Regexp
 	}{{t.Write, &t.write}, {t.Read, &t.read}} {
 		if len(e.text) > patternBytesMax {
-			return failure("read topic permission", key, core.Invalid, "the pattern is too long")
+			return failure("read topic permission", key, core.Invalid, "pattern is too long")
 		}
 		re, err := regexp.Compile(names.Replace(orNothing(e.text)))
 		if err != nil {
@@ -200,7 +200,7 @@ func (b *book) readTopic(d core.Document, rest string) error {
 	}
 	if err != nil {
 		t.Write, t.Read = "", ""
-		core.Assert(t.compile(d.Key) == nil, "what fits nothing is an expression")
+		core.Assert(t.compile(d.Key) == nil, "failed to compile an empty topic permission")
 	}
 	b.topics[d.Key] = t
 	return err

@@ -50,7 +50,7 @@ func (n *Nodes) unresponsive(id core.NodeID, waited time.Duration) error {
 			v.Node == id && (!v.Reachable() || v.Health.Isolated && waited >= stalledWait):
 			return fmt.Errorf("node %d is unreachable", id)
 		case v.Node == id && v.Health.Disk == core.DiskStalled && waited >= stalledWait:
-			return fmt.Errorf("node %d has a stalled disk and does not answer", id)
+			return fmt.Errorf("node %d is not responding because its disk is stalled", id)
 		}
 	}
 	return nil

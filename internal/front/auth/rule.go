@@ -124,23 +124,23 @@ const patternBytesMax = 4096
 // compile refuses a rule that says something that is not known: it might narrow.
 func compile(of string, r Rule) (*compiled, error) {
 	bad := func(format string, args ...any) error {
-		return failure("read rule", of, core.Invalid, fmt.Sprintf(format, args...))
+		return failure("parse access rule", of, core.Invalid, fmt.Sprintf(format, args...))
 	}
 	if r.Effect != Allow && r.Effect != Deny {
-		return nil, bad("effect %q is neither allow nor deny", r.Effect)
+		return nil, bad("unknown effect %q (use allow or deny)", r.Effect)
 	}
 	for _, t := range r.Types {
 		if !slices.Contains(allTypes, t) {
-			return nil, bad("%q is no type of resource", t)
+			return nil, bad("unknown resource type %q", t)
 		}
 	}
 	for _, op := range r.Ops {
 		if !slices.Contains(allOps, op) {
-			return nil, bad("%q is no operation", op)
+			return nil, bad("unknown operation %q", op)
 		}
 	}
 	if len(r.Pattern.Text) > patternBytesMax {
-		return nil, bad("a pattern of %d bytes, of at most %d",
+		return nil, bad("pattern is too long: %d bytes (maximum %d)",
 			len(r.Pattern.Text), patternBytesMax)
 	}
 	c := &compiled{Rule: r, of: of}
@@ -149,11 +149,11 @@ func compile(of string, r Rule) (*compiled, error) {
 	case Regexp:
 		re, err := regexp.Compile(r.Pattern.Text)
 		if err != nil {
-			return nil, &core.Error{Op: "read rule", Name: of, Kind: core.Invalid, Err: err}
+			return nil, &core.Error{Op: "parse access rule", Name: of, Kind: core.Invalid, Err: err}
 		}
 		c.re = re
 	default:
-		return nil, bad("%q is no kind of pattern", r.Pattern.Kind)
+		return nil, bad("unknown pattern type %q", r.Pattern.Kind)
 	}
 	return c, nil
 }

@@ -48,12 +48,12 @@ func (g *Gate) Conversation(mechanism string, i front.Info) (*Conversation, erro
 		return nil, err
 	}
 	if mechanism != Mechanisms[0] && mechanism != Mechanisms[1] {
-		return nil, failure("log in", "", core.Invalid, "no mechanism "+mechanism)
+		return nil, failure("log in", "", core.Invalid, "unsupported SASL mechanism "+mechanism)
 	}
 	return &Conversation{gate: g, info: i, mechanism: mechanism}, nil
 }
 
-var errConversation = errors.New("the client's message is not of this conversation")
+var errConversation = errors.New("unexpected or malformed SCRAM message")
 
 // Step takes a client's message and gives the server's. After an error it is over.
 func (c *Conversation) Step(message string) (string, error) {
@@ -150,7 +150,7 @@ func (c *Conversation) prove(message string) (string, error) {
 	stored := sum()
 	stored.Write(proof)
 	if !hmac.Equal(stored.Sum(nil), c.keys.Stored) {
-		return "", errors.New("the password is another one")
+		return "", errors.New("invalid username or password")
 	}
 	c.valid = true
 	return "v=" + base64.StdEncoding.EncodeToString(mac(sum, c.keys.Server, all)), nil
@@ -171,15 +171,15 @@ func (c *Conversation) Principal() (Principal, error) {
 		return Principal{}, failure("log in", user, core.Denied, why)
 	}
 	if !c.valid {
-		return denied("the conversation has not come to its end")
+		return denied("SCRAM exchange is incomplete")
 	}
 	if c.as != "" && c.as != user {
-		return denied("it asks to act for " + c.as)
+		return denied("authorization ID " + c.as + " does not match the username")
 	}
 	p := Principal{User: user, Addr: Addr(c.info)}
 	s := c.gate.Snapshot()
 	if s.users[user] == nil {
-		return denied("no such user")
+		return denied(string(NoUser))
 	}
 	if err := s.comes(p); err != nil {
 		return Principal{}, err

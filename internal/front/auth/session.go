@@ -26,7 +26,7 @@ const (
 )
 
 // ErrNoHeader refuses a change that a page elsewhere might have asked for.
-var ErrNoHeader = failure("log in", "", core.Denied, "changes with a cookie need the header "+ConsoleHeader)
+var ErrNoHeader = failure("log in", "", core.Denied, "write requests that use a session cookie require the header "+ConsoleHeader)
 
 // NewSession returns a token with which a user, who has just logged in, may come to every
 // node of the cluster until SessionMax has passed or the user's password is another one.
@@ -48,7 +48,7 @@ func (g *Gate) resume(ctx context.Context, token string, i front.Info, now time.
 	if err := g.waits("log in"); err != nil {
 		return Principal{}, err
 	}
-	ended := failure("log in", "", core.Denied, "the session has ended: log in again")
+	ended := failure("log in", "", core.Denied, "session expired; log in again")
 	cut := strings.LastIndexByte(token, '.')
 	if cut < 0 {
 		return Principal{}, ended

@@ -44,7 +44,7 @@ func said(block []byte) []byte {
 	h := sha1.New() //nolint:gosec // as above
 	_, _ = h.Write(block)
 	b, err := h.(encoding.BinaryMarshaler).MarshalBinary()
-	core.Assert(err == nil && len(b) > stateTo, "a hash gives its state: %v", err)
+	core.Assert(err == nil && len(b) > stateTo, "failed to save hash state: %v", err)
 	return b
 }
 
@@ -56,7 +56,7 @@ func resumed(state []byte) hash.Hash {
 	copy(b[stateFrom:stateTo], state)
 	h := sha1.New() //nolint:gosec // as above
 	err := h.(encoding.BinaryUnmarshaler).UnmarshalBinary(b)
-	core.Assert(err == nil, "a hash takes a state: %v", err)
+	core.Assert(err == nil, "failed to restore hash state: %v", err)
 	return h
 }
 
@@ -88,9 +88,9 @@ func (g *Gate) Signed(user string, signature []byte, i front.Info, text ...[]byt
 	switch {
 	case a != nil && a.Signing == nil:
 		return Principal{}, failure("log in", user, core.Denied,
-			"its password was set as a hash: signatures need one that is set anew")
+			"the password was imported as a hash and cannot verify signatures; set the password again")
 	case a == nil || !right:
-		return Principal{}, failure("log in", user, core.Denied, "no such user or another signature")
+		return Principal{}, failure("log in", user, core.Denied, "invalid username or signature")
 	}
 	p := Principal{User: user, Addr: Addr(i)}
 	return p, s.comes(p)

@@ -61,7 +61,7 @@ func TestAPasswordThatWasNeverKnownSignsNothing(t *testing.T) {
 	}
 	put(t, b, c)
 	if _, err := g.Signed("ann", signed("pw", "t"), far, []byte("t")); core.KindOf(err) != core.Denied ||
-		!strings.Contains(err.Error(), "set anew") {
+		!strings.Contains(err.Error(), "set the password again") {
 		t.Errorf("the reason is not told: %v", err)
 	}
 	put(t, b, user(t, "bob", "old"))

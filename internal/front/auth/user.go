@@ -64,8 +64,8 @@ func (s *Snapshot) Keeps(who Principal, user string) bool {
 // from: crypto/rand's Reader but in tests.
 func PutUser(a Account, password string, random io.Reader) (core.Change, error) {
 	if a.Name == "" || password == "" {
-		return core.Change{}, failure("put user", a.Name, core.Invalid,
-			"a name and a password are needed")
+		return core.Change{}, failure("save user", a.Name, core.Invalid,
+			"username and password are required")
 	}
 	acc, err := newAccount(a, password, random)
 	if err != nil {
@@ -78,7 +78,7 @@ func PutUser(a Account, password string, random io.Reader) (core.Change, error) 
 // is all that is known. Such a user cannot log in by SCRAM.
 func PutHashed(a Account) (core.Change, error) {
 	if a.Name == "" {
-		return core.Change{}, failure("put user", "", core.Invalid, "a name is needed")
+		return core.Change{}, failure("save user", "", core.Invalid, "username is required")
 	}
 	if err := a.Hash.check(); err != nil {
 		return core.Change{}, err
@@ -147,7 +147,7 @@ func (s *Snapshot) LimitUser(name, limit string, value *int) (core.Change, error
 func (s *Snapshot) AlterUser(name string, alter func(*Account)) (core.Change, error) {
 	a := s.users[name]
 	if a == nil {
-		return core.Change{}, failure("alter user", name, core.NotExist, "")
+		return core.Change{}, failure("update user", name, core.NotExist, "")
 	}
 	said, _ := s.Account(name)
 	alter(&said)
@@ -202,7 +202,7 @@ func newAccount(a Account, password string, random io.Reader) (*account, error) 
 	}{{scram.SHA256, &acc.SHA256}, {scram.SHA512, &acc.SHA512}} {
 		salt := make([]byte, saltBytes)
 		if _, err := io.ReadFull(random, salt); err != nil {
-			return nil, &core.Error{Op: "draw a salt", Kind: core.Unavailable, Err: err}
+			return nil, &core.Error{Op: "generate salt", Kind: core.Unavailable, Err: err}
 		}
 		derived, err := derive(k.hash, password, salt, iterations)
 		if err != nil {

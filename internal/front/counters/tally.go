@@ -45,7 +45,7 @@ const protocolsMax = 8
 // Of returns a protocol by its name.
 func Of(p interop.Protocol) Protocol {
 	i := slices.IndexFunc(registry.All(), func(i *interop.Idiom) bool { return i.Protocol == p })
-	core.Assert(i >= 0 && i < protocolsMax, "the protocol %q is one of the first %d that are registered", p, protocolsMax)
+	core.Assert(i >= 0 && i < protocolsMax, "protocol %q is not among the first %d registered protocols", p, protocolsMax)
 	return Protocol(i)
 }
 

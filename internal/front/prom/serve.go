@@ -51,7 +51,7 @@ func Handler(log *slog.Logger, sources ...Source) http.Handler {
 				http.Error(w, err.Error(), status)
 				return
 			}
-			log.Debug("metrics are left out", "err", err)
+			log.Debug("failed to collect some metrics", "err", err)
 		}
 		w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
 		w.Header().Set("Vary", "Accept-Encoding")

@@ -96,8 +96,8 @@ export function login(app, begin) {
 }
 
 function reason(problem, name) {
-  if (/this machine only/.test(problem.message)) return `${name} may log in from this machine only.`;
-  if (/another password/.test(problem.message)) return 'There is no such user, or the password is another one.';
+  if (/localhost only/.test(problem.message)) return `User ${name} may log in from localhost only.`;
+  if (/invalid username or password/.test(problem.message)) return 'Invalid username or password.';
   if (/Not management user/.test(problem.message)) {
     return `${name} may not see this: it needs one of the tags management, policymaker, monitoring, administrator.`;
   }

@@ -58,7 +58,7 @@ func (b *Book) documents(ds []core.Document) {
 		if d.Value != nil {
 			var err error
 			if v, err = read(b.core, d); err != nil {
-				b.log.Error("what is shared cannot be read", "err", err)
+				b.log.Error("failed to read shared topic metadata", "err", err)
 				continue
 			}
 		}
@@ -160,7 +160,7 @@ func (b *Book) mended(key string, err error) {
 		case core.Conflict, core.Unavailable, core.NoLeader, core.Unknown:
 			again = true
 		default:
-			b.log.Warn("what is shared is not as its owner has it", "document", key, "err", err)
+			b.log.Warn("failed to update a shared topic to match its source", "document", key, "err", err)
 		}
 		if again && lost == nil {
 			b.mend(key)

@@ -46,8 +46,8 @@ func (b *Book) allEnded(vs []*View, done func(error)) {
 			b.find(s, core.FindStable, func(stable core.Offset, err error) {
 				if err == nil && stable < end {
 					v := open[i]
-					err = &core.Error{Op: "unshare", Name: string(v.Owner) + "/" + v.Of, Kind: core.Conflict, Detail: "clients of " +
-						string(v.With) + " have a transaction open in it, which they could not end any more: stop them first"}
+					err = &core.Error{Op: "unshare", Name: string(v.Owner) + "/" + v.Of, Kind: core.Conflict, Detail: string(v.With) +
+						" clients have an open transaction on this topic and would be unable to complete it; stop them first"}
 				}
 				told(err)
 			})

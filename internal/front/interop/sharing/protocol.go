@@ -29,12 +29,12 @@ func check(p Protocol, name string) error {
 	why := ""
 	switch {
 	case i == nil:
-		why = fmt.Sprintf("there is no protocol %q: %s are", string(p), registry.Words(registry.Names(), "and"))
+		why = fmt.Sprintf("unknown protocol %q (use %s)", string(p), registry.Words(registry.Names(), "or"))
 	case !i.Names.MatchString(name):
-		why = fmt.Sprintf("%s cannot say the name %q (%s): give it another there, as in --with %s=NAME", p, name,
+		why = fmt.Sprintf("%q is not a valid %s name (%s); choose another name with --with %s=NAME", name, p,
 			i.Allowed, p)
 	case i.Own.MatchString(name):
-		why = fmt.Sprintf("%q is the broker's own in %s", name, p)
+		why = fmt.Sprintf("the name %q is reserved in %s", name, p)
 	}
 	if why == "" {
 		return nil

@@ -23,7 +23,7 @@ func (b *Book) Share(owner Protocol, name string, with []Wish, done func(error))
 		return
 	}
 	if len(with) == 0 {
-		refuse(core.Invalid, "with whom?")
+		refuse(core.Invalid, "specify at least one protocol to share with")
 		return
 	}
 	for i := range with {
@@ -31,7 +31,7 @@ func (b *Book) Share(owner Protocol, name string, with []Wish, done func(error))
 			with[i].Name = name
 		}
 		if with[i].With == owner {
-			refuse(core.Invalid, "its clients have it already")
+			refuse(core.Invalid, "cannot share a topic with its own protocol ("+string(owner)+")")
 			return
 		}
 		if err := check(with[i].With, with[i].Name); err != nil {
@@ -39,7 +39,7 @@ func (b *Book) Share(owner Protocol, name string, with []Wish, done func(error))
 			return
 		}
 		if slices.ContainsFunc(with[:i], func(w Wish) bool { return w.With == with[i].With }) {
-			refuse(core.Invalid, string(with[i].With)+" is named twice")
+			refuse(core.Invalid, string(with[i].With)+" is specified more than once")
 			return
 		}
 	}
@@ -60,8 +60,8 @@ func (b *Book) place(owner Protocol, name string, with []Wish, tries int, done f
 			return
 		}
 		if len(logs(owner, b.core, name)) == 0 {
-			refuse(core.NotExist, "there is no topic or stream queue of that name; other queues are not shared, "+
-				"since a message of theirs is for one consumer")
+			refuse(core.NotExist, "no topic or stream queue has this name; classic and quorum queues cannot be shared, "+
+				"because they deliver each message to only one consumer")
 			return
 		}
 		var cs []core.Change
@@ -82,7 +82,7 @@ func (b *Book) place(owner Protocol, name string, with []Wish, tries int, done f
 			case core.KindOf(err) != core.Conflict:
 				done(err)
 			case tries == 1:
-				refuse(core.Conflict, "something changes all the time: try again")
+				refuse(core.Conflict, "concurrent modification; retry")
 			default:
 				b.place(owner, name, with, tries-1, done)
 			}
@@ -94,14 +94,14 @@ func (b *Book) place(owner Protocol, name string, with []Wish, tries int, done f
 func (b *Book) plan(owner Protocol, name string, w Wish) ([]core.Change, error) {
 	taken := func(by string) error {
 		return &core.Error{Op: "share", Name: string(owner) + "/" + name, Kind: core.Exist, Detail: string(w.With) +
-			" has " + by + " " + w.Name + ": give it another name there, as in --with " + string(w.With) + "=NAME"}
+			" has " + by + " named " + w.Name + "; choose another name with --with " + string(w.With) + "=NAME"}
 	}
 	v := &View{Version: version, Owner: owner, Of: name, With: w.With, Name: w.Name, Revision: core.NoRevision}
 	if d, ok := b.core.Cluster().Get(v.key()); ok {
 		if old, err := read(b.core, d); err == nil && old.Owner == owner && old.Of == name && old.there() {
 			return nil, nil
 		}
-		return nil, taken("a shared")
+		return nil, taken("a shared topic")
 	}
 	mine := registry.Find(w.With)
 	object := mine.Topics + w.Name
@@ -111,7 +111,7 @@ func (b *Book) plan(owner Protocol, name string, w Wish) ([]core.Change, error) 
 		exists = b.core.Streams().Lookup(mine.Logs+v.Queue(i)) != nil
 	}
 	if exists || b.core.Streams().Lookup(mine.Logs+w.Name) != nil {
-		return nil, taken("its own")
+		return nil, taken("its own topic, exchange or queue")
 	}
 	v.One = n == 1
 	return append(v.put(b.core), core.Change{Key: object, Expect: core.NoRevision}), nil
@@ -134,7 +134,7 @@ func (b *Book) Unshare(owner Protocol, name string, with []Protocol, done func(e
 		}
 		if len(cs) == 0 {
 			done(&core.Error{Op: "unshare", Name: string(owner) + "/" + name, Kind: core.NotExist,
-				Detail: "it is not shared with them"})
+				Detail: "the topic is not shared with the specified protocols"})
 			return
 		}
 		b.allEnded(vs, func(err error) {

@@ -121,7 +121,7 @@ func TestWhatIsSharedIsShownAsItsOwnerHasIt(t *testing.T) {
 	c.await(func(done func(error)) { c.book.Unshare(Kafka, "a", []Protocol{AMQP}, done) }, "")
 	c.shows(AMQP, "a")
 	c.shows(RocketMQ, "b", "kafka/a/0", "kafka/a/1", "kafka/a/2", "kafka/a/10", "kafka/a/11")
-	c.await(func(done func(error)) { c.book.Unshare(Kafka, "a", []Protocol{AMQP}, done) }, "not shared with them")
+	c.await(func(done func(error)) { c.book.Unshare(Kafka, "a", []Protocol{AMQP}, done) }, "not shared with the specified protocols")
 }
 
 // TestNoTransactionIsLeftBehindWhenSharingEnds: nobody could end it by the name that is gone.
@@ -214,18 +214,18 @@ func TestWhatCannotBeSharedIsRefused(t *testing.T) {
 	}, "")
 	c.share(Kafka, "a.b", "without dots", Wish{With: RocketMQ})
 	c.share(Kafka, "a.b", "", Wish{RocketMQ, "a_b"})
-	c.share(Kafka, "d", "rocketmq has a shared a_b", Wish{RocketMQ, "a_b"})
-	c.share(Kafka, "d", "named twice", Wish{With: AMQP}, Wish{AMQP, "e"})
-	c.share(Kafka, "d", "with whom", []Wish{}...)
-	c.share(Kafka, "d", `no protocol "mqtt"`, Wish{With: "mqtt"})
-	c.share("mqtt", "d", `no protocol "mqtt"`, Wish{With: AMQP})
-	c.share(Kafka, "d", "its clients have it already", Wish{With: Kafka})
+	c.share(Kafka, "d", "rocketmq has a shared topic named a_b", Wish{RocketMQ, "a_b"})
+	c.share(Kafka, "d", "specified more than once", Wish{With: AMQP}, Wish{AMQP, "e"})
+	c.share(Kafka, "d", "at least one protocol", []Wish{}...)
+	c.share(Kafka, "d", `unknown protocol "mqtt"`, Wish{With: "mqtt"})
+	c.share("mqtt", "d", `unknown protocol "mqtt"`, Wish{With: AMQP})
+	c.share(Kafka, "d", "with its own protocol", Wish{With: Kafka})
 	c.share(Kafka, "none", "no topic or stream queue", Wish{With: AMQP})
-	c.share(Kafka, "__consumer_offsets", "the broker's own", Wish{With: AMQP})
-	c.share(Kafka, "d", "the broker's own", Wish{AMQP, "amq.direct"})
-	c.share(AMQP, "queue", "for one consumer", Wish{With: Kafka})
-	c.share(AMQP, "s", "rocketmq has its own s", Wish{With: RocketMQ})
-	c.share(Kafka, "c", "amqp has its own c", Wish{With: AMQP}) // a queue of its super stream
+	c.share(Kafka, "__consumer_offsets", "is reserved", Wish{With: AMQP})
+	c.share(Kafka, "d", "is reserved", Wish{AMQP, "amq.direct"})
+	c.share(AMQP, "queue", "to only one consumer", Wish{With: Kafka})
+	c.share(AMQP, "s", "rocketmq has its own topic, exchange or queue named s", Wish{With: RocketMQ})
+	c.share(Kafka, "c", "amqp has its own topic, exchange or queue named c", Wish{With: AMQP}) // a queue of its super stream
 	c.share(Kafka, "d", "", Wish{AMQP, "x y"})
 	if all := c.book.All(); len(all) != 2 || all[0].Name != "a_b" || all[1].Name != "x y" {
 		t.Errorf("%d views", len(all))

@@ -63,7 +63,7 @@ func (v *View) String() string { return fmt.Sprintf("%s's %q", v.Owner, v.Of) }
 
 // Refusal is what they are told.
 func (v *View) Refusal() string {
-	return fmt.Sprintf("'%s' is %s, shared with %s: it is changed and deleted there", v.Name, v, v.With)
+	return fmt.Sprintf("'%s' is %s, shared with %s; modify or delete it through %s", v.Name, v, v.With, v.Owner)
 }
 
 // Queue gives the name of AMQP's stream queue of a log where there are several.
@@ -86,8 +86,8 @@ func read(c front.Core, d core.Document) (*View, error) {
 	with, name, _ := strings.Cut(strings.TrimPrefix(d.Key, prefix), "/")
 	v := &View{}
 	if err := json.Unmarshal(d.Value, v); err != nil || v.Version != version || len(v.Logs) == 0 {
-		return nil, &core.Error{Op: "read what is shared", Name: d.Key, Kind: core.Invalid, Err: err,
-			Detail: fmt.Sprintf("%d logs in version %d, of which this node knows %d", len(v.Logs), v.Version, version)}
+		return nil, &core.Error{Op: "read shared topic metadata", Name: d.Key, Kind: core.Invalid, Err: err,
+			Detail: fmt.Sprintf("entry has %d partitions and version %d (this node supports version %d)", len(v.Logs), v.Version, version)}
 	}
 	v.With, v.Name, v.Revision = Protocol(with), name, d.Revision
 	for i := range v.Logs {
@@ -130,7 +130,7 @@ func (v *View) put(c front.Core) []core.Change {
 		cs = next.number(c, i.Numbers)
 	}
 	b, err := json.Marshal(&next)
-	core.Assert(err == nil, "a view has a JSON form: %v", err)
+	core.Assert(err == nil, "failed to encode shared topic metadata: %v", err)
 	return append(cs, core.Change{Key: v.key(), Value: b, Expect: v.Revision})
 }
 

@@ -29,7 +29,7 @@ const (
 // The reasons for which Config.Refuse is asked to refuse a question, beside those why a write failed.
 var (
 	ErrLoading   = &core.Error{Op: "coordinate", Kind: core.Unavailable, Detail: "the coordinator is loading"}
-	ErrElsewhere = &core.Error{Op: "coordinate", Kind: core.NotLeader, Detail: "another node coordinates"}
+	ErrElsewhere = &core.Error{Op: "coordinate", Kind: core.NotLeader, Detail: "another node is the coordinator"}
 )
 
 // Config says what runs on the streams, and who carries out what it wants.
@@ -110,7 +110,7 @@ func (hs *Hosts) Led(i int32, s *core.Stream) {
 		}
 		hs.over(i, old)
 	}
-	hs.cfg.Logger.Debug(hs.cfg.Name+" are coordinated here", "partition", i, "epoch", s.Epoch)
+	hs.cfg.Logger.Debug("became coordinator", "coordinator", hs.cfg.Name, "partition", i, "epoch", s.Epoch)
 	c := newLeader(&hs.cfg, i, s)
 	hs.parts[i] = c
 	hs.cfg.Later(0, c.load)
@@ -118,7 +118,7 @@ func (hs *Hosts) Led(i int32, s *core.Stream) {
 
 // over ends a partition's leadership here. Lock held.
 func (hs *Hosts) over(i int32, c *Leader) {
-	hs.cfg.Logger.Debug(hs.cfg.Name+" are coordinated elsewhere", "partition", i)
+	hs.cfg.Logger.Debug("resigned as coordinator", "coordinator", hs.cfg.Name, "partition", i)
 	delete(hs.parts, i)
 	c.end()
 }

@@ -187,7 +187,7 @@ func (c *Leader) finish() {
 // again begins the leadership anew: what was under way may be in the stream or not, which only loading it tells.
 // Questions that had not been looked at wait for that.
 func (c *Leader) again(rest []happening) {
-	c.cfg.Logger.Warn(c.cfg.Name+": the outcome of a write is unknown, the coordinator loads its records again",
+	c.cfg.Logger.Warn("write outcome unknown; reloading coordinator state", "coordinator", c.cfg.Name,
 		"partition", c.part)
 	c.answer(c.runner.Turn())
 	c.runner.Machine().Resign()
@@ -210,7 +210,7 @@ func (c *Leader) again(rest []happening) {
 		}
 	}
 	c.mu.Unlock()
-	c.refuse(lost, core.Fail("coordinate", core.Unavailable, "it is not known what was written"))
+	c.refuse(lost, core.Fail("coordinate", core.Unavailable, "the coordinator is reloading after a write with unknown outcome"))
 	c.runner = statemachine.NewRunner(c.cfg.Machine(c.part))
 	c.leave()
 	c.cfg.Later(0, c.load)

@@ -55,7 +55,8 @@ func (l barrier) Appended(_ uint64, a core.Appended, err error) {
 	case core.NotLeader, core.NoLeader, core.Fenced, core.Conflict, core.NotExist, core.Shut:
 		l.c.loadLater(l.c.load) // the watch tells whether it is still this node's business
 	default:
-		l.c.cfg.Logger.Warn(l.c.cfg.Name+": the coordinator cannot load yet", "partition", l.c.part, "err", err)
+		l.c.cfg.Logger.Warn("failed to load coordinator state; retrying", "coordinator", l.c.cfg.Name,
+			"partition", l.c.part, "err", err)
 		l.c.loadLater(l.c.load)
 	}
 }
@@ -139,7 +140,8 @@ func (c *Leader) loadBatches(from, to core.Offset, bs [][]byte) (next core.Offse
 	next = from
 	for _, b := range bs {
 		if err := c.runner.Load(&c.coder, b, from, to); err != nil {
-			c.cfg.Logger.Error(c.cfg.Name+": a batch cannot be read", "partition", c.part, "from", next, "err", err)
+			c.cfg.Logger.Error("failed to read a batch of coordinator state", "coordinator", c.cfg.Name,
+				"partition", c.part, "from", next, "err", err)
 		}
 		if h, err := record.Parse(b); err == nil {
 			next = max(next, h.Next())
