@@ -180,9 +180,10 @@ func (c *cluster) logged(from time.Time) (catalog, dead int, err error) {
 				continue
 			}
 			switch {
-			case strings.Contains(rest, "leads the catalog"):
+			// The second wording of each event is that of release 0.2.0 and earlier.
+			case strings.Contains(rest, "became metadata leader"), strings.Contains(rest, "leads the catalog"):
 				catalog++
-			case strings.Contains(rest, "held dead"), strings.Contains(rest, "link down"):
+			case strings.Contains(rest, "declared failed"), strings.Contains(rest, "held dead"), strings.Contains(rest, "link down"):
 				dead++
 			default:
 				continue

@@ -29,6 +29,7 @@ const (
 	NotBegun         // its producer has no transaction open in the stream: see TxnAppend
 )
 
+// kindTexts are the values of the "kind" field in the HTTP API's errors. They must not change.
 var kindTexts = [...]string{"ok", "invalid", "not found", "exists already", "changed meanwhile", "not the leader",
 	"no leader", "fenced", "too few copies in sync", "offset out of range", "sequence out of order",
 	"duplicate sequence", "locked", "too large", "full", "denied", "shutting down", "outcome unknown", "unavailable", "no transaction is open"}
@@ -38,6 +39,19 @@ func (k Kind) String() string {
 		return kindTexts[k]
 	}
 	return fmt.Sprintf("kind %d", uint8(k))
+}
+
+// description returns the wording of k in error messages.
+func (k Kind) description() string {
+	switch k {
+	case Exist:
+		return "already exists"
+	case Conflict:
+		return "conflict"
+	case Refused:
+		return "not enough in-sync replicas"
+	}
+	return k.String()
 }
 
 // Error is the only error that crosses the seam.
@@ -61,7 +75,7 @@ func (e *Error) Error() string {
 	if e.Name != "" {
 		s += fmt.Sprintf(" %q", e.Name)
 	}
-	s += ": " + e.Kind.String()
+	s += ": " + e.Kind.description()
 	if e.Detail != "" {
 		s += ": " + e.Detail
 	}
@@ -116,12 +130,12 @@ func KindOf(err error) Kind {
 // Assert panics when a rule of the program's own is broken; it never judges input.
 func Assert(ok bool, rule string, args ...any) {
 	if !ok {
-		panic("broken rule: " + fmt.Sprintf(rule, args...))
+		panic("assertion failed: " + fmt.Sprintf(rule, args...))
 	}
 }
 
 // RemovedDisk says what is wrong with a data directory that left the cluster with its node.
 func RemovedDisk(n NodeID) string {
-	return fmt.Sprintf("node %d was removed from this cluster, and this data directory with it: to have the "+
-		"node join again, start it with an empty one", n)
+	return fmt.Sprintf("node %d was removed from this cluster and its data directory can no longer be used; "+
+		"to rejoin, start the node with an empty data directory", n)
 }

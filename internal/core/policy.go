@@ -110,7 +110,7 @@ func (p Policy) minZonesProblem() string {
 		return fmt.Sprintf("a minimum of %d zones requires at least %[1]d replicas, not %d", p.MinZones, p.Copies)
 	case p.Commit == CommitLeader:
 		return fmt.Sprintf("a minimum of %d zones requires synchronous replication, but in this mode the leader "+
-			"acknowledges alone", p.MinZones)
+			"acknowledges without waiting for replicas", p.MinZones)
 	}
 	return ""
 }
@@ -118,11 +118,11 @@ func (p Policy) minZonesProblem() string {
 // Check refuses a policy that is no accepted point.
 func (p Policy) Check() error {
 	if problem := p.minZonesProblem(); problem != "" {
-		return &Error{Op: "check policy", Kind: Invalid, Detail: problem}
+		return &Error{Op: "validate replication policy", Kind: Invalid, Detail: problem}
 	}
 	if p.Mode() == "" {
-		return &Error{Op: "check policy", Kind: Invalid,
-			Detail: fmt.Sprintf("%+v is none of the accepted modes", p)}
+		return &Error{Op: "validate replication policy", Kind: Invalid,
+			Detail: fmt.Sprintf("%+v does not match any supported mode", p)}
 	}
 	return nil
 }

@@ -25,16 +25,16 @@ func (r *Remains) Refuses(force bool) string {
 	living := 1 + len(r.Living)
 	switch {
 	case r.Leader != 0:
-		return fmt.Sprintf("node %d leads it", r.Leader)
+		return fmt.Sprintf("node %d is already the leader", r.Leader)
 	case force:
 		return ""
 	case r.Partly:
-		return "this copy has not got all of it yet: with --force it goes on all the same"
+		return "this replica has not caught up yet; use --force to make it the leader anyway"
 	case r.Elects(living):
-		return "a majority of its copies lives, and elects a leader: with --force this copy goes on without the others"
+		return "a majority of the replicas are running and can elect a leader; use --force to continue with only this replica"
 	case r.Elects(living + len(r.Away)):
-		return fmt.Sprintf("its copies on nodes %v may come back: start those nodes. If they are lost for good, say so "+
-			"with --force", r.Away)
+		return fmt.Sprintf("the replicas on nodes %v may come back; start those nodes, or use --force if they are "+
+			"permanently lost", r.Away)
 	}
 	return ""
 }

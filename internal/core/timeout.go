@@ -42,7 +42,7 @@ func DecodeFailureTimeout(value []byte) FailureTimeout {
 // CheckFailureTimeout returns an error if a number of milliseconds is outside the limits.
 func CheckFailureTimeout(ms int64) *Error {
 	if ms < int64(FailureTimeoutMin/Millisecond) || ms > int64(FailureTimeoutMax/Millisecond) {
-		return Fail("set the failure timeout", Invalid, "%d ms is out of range (use %d s to %d s)",
+		return Fail("set failure timeout", Invalid, "%d ms is out of range (use %d s to %d s)",
 			ms, FailureTimeoutMin/Second, FailureTimeoutMax/Second)
 	}
 	return nil

@@ -15,6 +15,6 @@ const ClusterVersion = 6
 
 // NeedsVersion is the error of an operation that the cluster's version does not allow yet.
 func NeedsVersion(op string, version int) *Error {
-	return Fail(op, Invalid, "this needs cluster version %d: upgrade every node to a release that has it, "+
+	return Fail(op, Invalid, "requires cluster version %d; upgrade all nodes to a release that supports it, "+
 		"then run `trine cluster raise`", version)
 }

@@ -123,7 +123,7 @@ func refusedOnceRaised(t *testing.T, older, program string, knows int) {
 	c.start(program, 1)
 	c.start(program, 2)
 	c.ready(1, 2)
-	if out, err := raise(); err == nil || !strings.Contains(out, fmt.Sprint("node 3 knows version ", knows)) {
+	if out, err := raise(); err == nil || !strings.Contains(out, fmt.Sprint("node 3 supports version ", knows)) {
 		t.Errorf("with a node of the release before: %v\n%s", err, out)
 	}
 	c.stop(3)
@@ -152,8 +152,10 @@ func refusedOnceRaised(t *testing.T, older, program string, knows int) {
 		t.Fatal(err)
 	}
 	c.start(older, 3)
-	if said := c.ends(3); !strings.Contains(said, fmt.Sprintf("the cluster has version %d, and the release on node 3 knows version %d",
-		core.ClusterVersion, knows)) {
+	// The wording depends on which side notices first: the older release itself, or an upgraded peer.
+	own := fmt.Sprintf("the cluster has version %d, and the release on node 3 knows version %d", core.ClusterVersion, knows)
+	peer := fmt.Sprintf("the cluster is at version %d, but the release on node 3 supports up to %d", core.ClusterVersion, knows)
+	if said := c.ends(3); !strings.Contains(said, own) && !strings.Contains(said, peer) {
 		t.Errorf("on data that has not: %s", said)
 	}
 }

@@ -66,7 +66,7 @@ func TestOneOfTwoNodesGoesOnWithoutTheOtherAndTheWitness(t *testing.T) {
 	if out := recover(3, "1,2"); !strings.Contains(out, "this node is a witness") {
 		t.Errorf("a witness is to go on alone: %s", out)
 	}
-	if out := recover(1, "2"); !strings.Contains(out, "a majority is alive") || !strings.Contains(out, "--lost 2,3") {
+	if out := recover(1, "2"); !strings.Contains(out, "a majority remains") || !strings.Contains(out, "--lost 2,3") {
 		t.Errorf("one node is to go on without the witness: %s", out)
 	}
 	for n := 2; n <= 3; n++ {

@@ -67,7 +67,7 @@ func (j *Journal) readCheckpointAt(id core.StreamID, where place) (*core.Checkpo
 	hd, err := ParseHead(b)
 	size, _ := f.Size()
 	if err == nil && hd.Size() > size-at {
-		err = errors.New("a frame is cut off")
+		err = errors.New("truncated frame")
 	}
 	if err != nil {
 		return nil, &Damage{h.name, at, err}
@@ -79,7 +79,7 @@ func (j *Journal) readCheckpointAt(id core.StreamID, where place) (*core.Checkpo
 	hd, data, err := ParseFrame(b)
 	if err == nil && (hd.Stream != id ||
 		hd.Kind != NoteCheckpoint && hd.Kind != NoteInstall && hd.Kind != NoteInstallTop) {
-		err = errors.New("another frame is expected here")
+		err = errors.New("unexpected frame")
 	}
 	if err != nil {
 		return nil, &Damage{h.name, at, err}

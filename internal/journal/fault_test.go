@@ -137,7 +137,7 @@ func TestASecondProcessIsTurnedAway(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, _, err = Open(OSFS(), dir, tiny()); err == nil ||
-		!strings.Contains(err.Error(), "another process uses this directory") {
+		!strings.Contains(err.Error(), "directory is in use by another process") {
 		t.Fatalf("a second one: %v", err)
 	}
 	if err := j.Close(); err != nil {
@@ -188,10 +188,10 @@ func TestAnotherVersionAndAnotherDiskAreRefused(t *testing.T) {
 			}
 		}
 	}
-	refused("a newer format", fmt.Sprint("its format version is 9, this program knows 1 to ", core.ClusterVersion), rewrite("d/disk", 7, 9))
+	refused("a newer format", fmt.Sprint("unsupported format version 9 (this release supports 1 to ", core.ClusterVersion), rewrite("d/disk", 7, 9))
 	refused("a newer run file", "version 2", rewrite("d/run", 7, 2))
 	refused("another disk's log", "belongs to disk", rewrite("d/disk", 15, 9))
-	refused("no identity", "no file", func(fs *MemFS) { fs.Remove("d/disk") })
+	refused("no identity", `identity file "disk" is missing`, func(fs *MemFS) { fs.Remove("d/disk") })
 }
 
 func TestADiskBearsTheNewestVersionThatItWasMarkedWith(t *testing.T) {

@@ -41,7 +41,7 @@ func fileHead(magic uint32, disk core.DiskID, number uint64, s core.StreamID) []
 	return b
 }
 
-var errHead = errors.New("the head's CRC does not fit")
+var errHead = errors.New("header checksum mismatch")
 
 // checkFileHead says what is wrong with the head of a segment or pack.
 func checkFileHead(f File, magic uint32, disk core.DiskID, number uint64) error {
@@ -53,13 +53,13 @@ func checkFileHead(f File, magic uint32, disk core.DiskID, number uint64) error 
 	case be.Uint32(b[60:]) != crc32.Checksum(b[:60], Castagnoli):
 		return errHead
 	case be.Uint32(b) != magic:
-		return fmt.Errorf("it is another sort of file")
+		return fmt.Errorf("wrong file type")
 	case b[4] != fileVersion:
-		return fmt.Errorf("its format version is %d, this program knows %d", b[4], fileVersion)
+		return fmt.Errorf("unsupported format version %d (this release supports %d)", b[4], fileVersion)
 	case core.DiskID(be.Uint64(b[8:])) != disk:
-		return fmt.Errorf("it belongs to disk %x", be.Uint64(b[8:]))
+		return fmt.Errorf("file belongs to disk %x", be.Uint64(b[8:]))
 	case be.Uint64(b[16:]) != number:
-		return fmt.Errorf("it is file %d", be.Uint64(b[16:]))
+		return fmt.Errorf("unexpected file number %d in header", be.Uint64(b[16:]))
 	}
 	return nil
 }
@@ -208,7 +208,7 @@ func (j *Journal) file(h *handle) (File, error) {
 		return h.f, nil
 	}
 	if h.key.kind == inLog {
-		return nil, &Damage{File: h.name, Err: fmt.Errorf("the file is not there")}
+		return nil, &Damage{File: h.name, Err: fmt.Errorf("file not found")}
 	}
 	f, err := j.fs.Open(h.name)
 	if err != nil {
@@ -240,7 +240,7 @@ type Damage struct {
 }
 
 func (d *Damage) Error() string {
-	return fmt.Sprintf("read %q: damaged at offset %d: %v", d.File, d.Offset, d.Err)
+	return fmt.Sprintf("read %q: corrupt data at offset %d: %v", d.File, d.Offset, d.Err)
 }
 
 // Unwrap gives the cause.

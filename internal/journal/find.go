@@ -17,7 +17,7 @@ func (j *Journal) FindStamp(id core.StreamID, stamp core.Stamp) (o core.Offset, 
 // findPast does so, and passes over what is damaged if told so.
 func (j *Journal) findPast(id core.StreamID, stamp core.Stamp, past bool) (o core.Offset,
 	at core.Stamp, err error) {
-	err = j.steady("find stamp", id, func() (changed bool, err error) {
+	err = j.steady("find offset by timestamp", id, func() (changed bool, err error) {
 		o, at, changed, err = j.findStamp(&reader{j: j, s: id, past: past}, stamp)
 		return changed, err
 	})
@@ -31,7 +31,7 @@ func (j *Journal) findStamp(r *reader, stamp core.Stamp) (o core.Offset, at core
 	s := j.streams[id]
 	if s == nil || s.removed {
 		j.mu.Unlock()
-		return -1, -1, false, &core.Error{Op: "find stamp", Name: streamName(id), Kind: core.NotExist}
+		return -1, -1, false, &core.Error{Op: "find offset by timestamp", Name: streamName(id), Kind: core.NotExist}
 	}
 	ver, start := s.ver, s.start
 	var ps []part

@@ -138,7 +138,7 @@ func covered(flags uint8, data []byte) []byte {
 // ParseHead reads a head. Its length is sane, but nothing is checked yet.
 func ParseHead(b []byte) (Head, error) {
 	if len(b) < HeadBytes {
-		return Head{}, fmt.Errorf("a frame's head is cut off")
+		return Head{}, fmt.Errorf("truncated frame header")
 	}
 	be := binary.BigEndian
 	h := Head{
@@ -155,7 +155,7 @@ func ParseHead(b []byte) (Head, error) {
 	}
 	if b[42] != frameVersion || h.Length > DataBytesMax || h.Kind == 0 ||
 		h.Stream == 0 || h.Stream > StreamMax {
-		return Head{}, fmt.Errorf("no frame begins here")
+		return Head{}, fmt.Errorf("invalid frame header")
 	}
 	return h, nil
 }
@@ -170,19 +170,19 @@ func parseFrame(b []byte, sound bool) (Head, []byte, error) {
 		return h, nil, err
 	}
 	if int64(len(b)) < h.Size() {
-		return h, nil, fmt.Errorf("a frame of %d bytes is cut off", h.Size())
+		return h, nil, fmt.Errorf("truncated frame (expected %d bytes)", h.Size())
 	}
 	data := b[HeadBytes:h.Size()]
 	crc := crc32.Update(crc32.Checksum(b[:44], Castagnoli), Castagnoli, covered(h.Flags, data))
 	switch {
 	case crc != h.crc:
-		return h, nil, fmt.Errorf("a frame's CRC does not fit")
+		return h, nil, fmt.Errorf("frame checksum mismatch")
 	case h.Flags&flagWhole != 0:
 	case !isBatch(data):
-		return h, nil, fmt.Errorf("a frame's batch has another length")
+		return h, nil, fmt.Errorf("batch length does not match its frame")
 	case sound:
 	case crc32.Checksum(data[batchPrefix:], Castagnoli) != binary.BigEndian.Uint32(data[17:]):
-		return h, nil, fmt.Errorf("a batch's CRC does not fit")
+		return h, nil, fmt.Errorf("batch checksum mismatch")
 	}
 	return h, data, nil
 }

@@ -43,7 +43,7 @@ type File interface {
 	Check() error
 }
 
-var errElsewhere = errors.New("another file stands in its place: the directory was replaced while in use")
+var errElsewhere = errors.New("the path now refers to a different file; the directory was replaced while in use")
 
 // Full says whether an error means that the disk is full, and nothing else came of it. What a
 // flush could not write for want of room is lost: that is no full disk, but a failed one.

@@ -123,7 +123,7 @@ func (f *guardFile) Sync() error {
 // knows what is on the disk.
 func (j *Journal) fail(err error) error {
 	e := &core.Error{Op: "write journal", Name: j.dir, Kind: core.Unknown,
-		Detail: "nothing more is written in this run", Err: err}
+		Detail: "writes are disabled until the node restarts", Err: err}
 	if !j.failed.CompareAndSwap(nil, e) {
 		return j.failed.Load()
 	}
@@ -161,7 +161,7 @@ func (j *Journal) attend() error {
 			continue
 		}
 		if err := f.Check(); err != nil {
-			return j.fail(fmt.Errorf("what is written to %q is lost: %w", h.name, err))
+			return j.fail(fmt.Errorf("writes to %q are being lost: %w", h.name, err))
 		}
 	}
 	return nil

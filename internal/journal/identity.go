@@ -58,7 +58,7 @@ func (j *Journal) readCard(name string, magic uint32) (b []byte, err error) {
 // cardAt does so in what was read of a file, for the card that begins there.
 func (j *Journal) cardAt(full []byte, name string, magic uint32, from int) (b []byte, err error) {
 	for _, at := range []int{cardAgain + from, from} {
-		bad := "it is cut off"
+		bad := "file is truncated"
 		if len(full) >= at+cardBytes {
 			c := full[at : at+cardBytes]
 			if binary.BigEndian.Uint32(c[60:]) == crc32.Checksum(c[:60], Castagnoli) &&
@@ -66,12 +66,12 @@ func (j *Journal) cardAt(full []byte, name string, magic uint32, from int) (b []
 				b = c
 				continue
 			}
-			bad = "its CRC does not fit"
+			bad = "checksum mismatch"
 		}
 		j.note(&Damage{path.Join(j.dir, name), int64(at), errors.New(bad)})
 	}
 	if b == nil {
-		return nil, &Damage{path.Join(j.dir, name), int64(from), errors.New("both copies are damaged")}
+		return nil, &Damage{path.Join(j.dir, name), int64(from), errors.New("both copies of the record are corrupt")}
 	}
 	return b, nil
 }
@@ -82,15 +82,15 @@ func (j *Journal) identify() error {
 	if errors.Is(err, fs.ErrNotExist) {
 		for _, d := range []string{logDir, packDir, segmentDir} {
 			if ns, _ := j.fs.List(path.Join(j.dir, d)); len(ns) > 0 {
-				return fmt.Errorf("open journal %q: it has data in %q but no file %q that says "+
-					"whose", j.dir, d, diskName)
+				return fmt.Errorf("open journal %q: found data in %q, but the identity file %q is missing",
+					j.dir, d, diskName)
 			}
 		}
 		j.disk = j.opt.NewDiskID()
-		core.Assert(j.disk != 0, "a disk id is not 0")
+		core.Assert(j.disk != 0, "generated disk ID is zero")
 		j.format.Store(formatFirst)
 		if err := j.syncParent(); err != nil {
-			return fmt.Errorf("make journal %q: %w", j.dir, err)
+			return fmt.Errorf("create journal %q: %w", j.dir, err)
 		}
 		return j.writeDisk(formatFirst)
 	}
@@ -99,8 +99,8 @@ func (j *Journal) identify() error {
 	}
 	be := binary.BigEndian
 	if v := be.Uint32(b[4:]); v < formatFirst || v > core.ClusterVersion {
-		return fmt.Errorf("open journal %q: its format version is %d, this program knows %d to %d: "+
-			"start the release that wrote it, or a later one", j.dir, v, formatFirst, core.ClusterVersion)
+		return fmt.Errorf("open journal %q: unsupported format version %d (this release supports %d to %d); "+
+			"use the release that wrote it, or a later one", j.dir, v, formatFirst, core.ClusterVersion)
 	}
 	j.format.Store(int32(be.Uint32(b[4:])))
 	j.disk = core.DiskID(be.Uint64(b[8:]))
@@ -143,8 +143,8 @@ func (j *Journal) Mark(version int) error {
 		return nil
 	}
 	if version > core.ClusterVersion {
-		return &core.Error{Op: "mark disk", Name: j.dir, Kind: core.Invalid, Detail: fmt.Sprintf(
-			"the cluster's version is %d, this program knows %d: start a newer release", version, core.ClusterVersion)}
+		return &core.Error{Op: "update data directory version", Name: j.dir, Kind: core.Invalid, Detail: fmt.Sprintf(
+			"the cluster is at version %d, but this release supports up to %d; upgrade this node", version, core.ClusterVersion)}
 	}
 	j.cards.Lock()
 	defer j.cards.Unlock()
@@ -167,8 +167,8 @@ func (j *Journal) Bind(cluster uint64, node core.NodeID) error {
 		return nil
 	}
 	if j.report.Cluster != 0 {
-		return &core.Error{Op: "bind disk", Name: j.dir, Kind: core.Exist, Detail: fmt.Sprintf(
-			"it belongs to node %d of cluster %x", j.report.Node, j.report.Cluster)}
+		return &core.Error{Op: "assign data directory to cluster", Name: j.dir, Kind: core.Exist, Detail: fmt.Sprintf(
+			"it already belongs to node %d of cluster %x", j.report.Node, j.report.Cluster)}
 	}
 	j.report.Cluster, j.report.Node = cluster, node
 	err := j.writeDisk(int(j.format.Load()))
@@ -186,7 +186,7 @@ func (j *Journal) Rebind(from, to uint64) error {
 		return nil
 	}
 	if j.report.Cluster != from {
-		return &core.Error{Op: "bind disk", Name: j.dir, Kind: core.Conflict, Detail: fmt.Sprintf(
+		return &core.Error{Op: "assign data directory to cluster", Name: j.dir, Kind: core.Conflict, Detail: fmt.Sprintf(
 			"it belongs to cluster %x, not to %x", j.report.Cluster, from)}
 	}
 	j.report.Cluster = to
@@ -201,7 +201,7 @@ func (j *Journal) Rebind(from, to uint64) error {
 func (j *Journal) readRun() error {
 	boot, err := j.fs.BootID()
 	if err != nil {
-		return fmt.Errorf("open journal %q: ask boot id: %w", j.dir, err)
+		return fmt.Errorf("open journal %q: read boot ID: %w", j.dir, err)
 	}
 	j.boot = boot[:min(len(boot), bootMax)]
 	b, err := j.readCard(runName, runMagic)
@@ -213,7 +213,7 @@ func (j *Journal) readRun() error {
 		}
 		j.report.Owes = true
 	case binary.BigEndian.Uint32(b[4:]) != runVersion:
-		return fmt.Errorf("open journal %q: file %q has version %d, this program knows %d",
+		return fmt.Errorf("open journal %q: file %q has unsupported version %d (this release supports %d)",
 			j.dir, runName, binary.BigEndian.Uint32(b[4:]), runVersion)
 	default:
 		j.report.Clean = b[8] == 1
@@ -236,7 +236,7 @@ func (j *Journal) writeRun(clean bool) error {
 		b[58] = 1
 	}
 	if err := WriteFile(j.fs, j.dir, path.Join(j.dir, runName), j.runsCard(card(b))); err != nil {
-		return fmt.Errorf("note the run of journal %q: %w", j.dir, err)
+		return fmt.Errorf("write run state of journal %q: %w", j.dir, err)
 	}
 	return nil
 }

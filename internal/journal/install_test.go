@@ -74,7 +74,7 @@ func TestWhatStandsBelowAnInstallStays(t *testing.T) {
 
 // TestALogOfTheVersionBeforeIsRead: and one of the next is not.
 func TestALogOfTheVersionBeforeIsRead(t *testing.T) {
-	for version, want := range map[byte]string{1: "", LogVersion: "", LogVersion + 1: "this program knows"} {
+	for version, want := range map[byte]string{1: "", LogVersion: "", LogVersion + 1: "unsupported format version"} {
 		fs := NewMemFS()
 		j, _ := open(t, fs, tiny())
 		r, err := j.WriteEach(each(1, batchEntry(1, 0, 1, 1, 50)))

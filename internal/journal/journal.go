@@ -150,7 +150,7 @@ type Stats struct {
 }
 
 // ErrClosed is what a closed journal answers.
-var ErrClosed = errors.New("the journal is closed")
+var ErrClosed = errors.New("journal is closed")
 
 // Open opens a directory, which it takes for this process alone, and gives what it
 // holds. An empty directory becomes a new disk. It refuses another format version,

@@ -81,7 +81,7 @@ func (r *round) take(w *core.Write) (ok bool, err error) {
 	return false, nil
 }
 
-var errBarred = fmt.Errorf("an earlier write of the stream was refused: %w", syscall.ENOSPC)
+var errBarred = fmt.Errorf("an earlier write to this stream was rejected: %w", syscall.ENOSPC)
 
 // round is Writes of which no stream's notes must wait for another's entries: first
 // all notes, then all entries. The next one has its memory.
@@ -262,7 +262,7 @@ func (j *Journal) newSegment(id core.StreamID) (uint64, error) {
 		}
 	}
 	if err != nil {
-		err = fmt.Errorf("make segment %q: %w", name, err)
+		err = fmt.Errorf("create segment %q: %w", name, err)
 		if Full(err) {
 			j.fs.Remove(name)
 			return 0, &core.Error{Op: "write journal", Name: streamName(id), Kind: core.Full, Err: err}
@@ -343,7 +343,7 @@ func (r *round) finish() error {
 		for _, a := range r.appends {
 			failed[a.w] = true
 			r.refuse(a.w, &core.Error{Op: "write journal", Name: streamName(a.s.id),
-				Kind: core.Full, Detail: "no room in the log"})
+				Kind: core.Full, Detail: "no space left for the write-ahead log"})
 		}
 	}
 	for _, a := range r.appends {
@@ -416,7 +416,7 @@ func (r *round) append(s *stream, w *core.Write) error {
 	}
 	j := r.j
 	p, _ := j.openPart(s, w.Fill)
-	core.Assert(p.kind != 0, "a stream with entries has an open segment")
+	core.Assert(p.kind != 0, "stream has entries but no open segment")
 	pos := p.end
 	h, f, err := j.use(inSegment, p.file)
 	if err == nil {

@@ -72,7 +72,7 @@ func (c *logScan) whole(w *WriteHead) bool {
 	}
 	if _, ok := ParseTrailer(c.b[w.Pos+WriteHeadBytes+padded : w.Pos+w.Size()]); !ok {
 		c.j.report.Damage = append(c.j.report.Damage, (&Damage{c.f.name,
-			w.Pos + WriteHeadBytes + padded, errors.New("a trailer's CRC does not fit")}).Error())
+			w.Pos + WriteHeadBytes + padded, errors.New("trailer checksum mismatch")}).Error())
 	}
 	return true
 }
@@ -109,9 +109,9 @@ func (c *logScan) torn(pos int64) {
 		}
 	}
 	if c.said = like >= 2; c.said {
-		how := "torn and was never known to be flushed"
+		how := "incomplete and was never confirmed as flushed"
 		if c.j.report.Clean {
-			how = "cut off" + c.j.missed()
+			how = "truncated" + c.j.missed()
 		}
 		c.j.report.Damage = append(c.j.report.Damage, fmt.Sprintf(
 			"read %q: the last write, at offset %d, is %s", c.f.name, pos, how))
@@ -121,7 +121,7 @@ func (c *logScan) torn(pos int64) {
 // missed says what a log that ends early means after a stop in order.
 func (j *Journal) missed() string {
 	if j.report.Clean {
-		return ", though the last run ended in order: what was written from there on is missing"
+		return " despite a clean shutdown; all later data is missing"
 	}
 	return ""
 }
@@ -161,7 +161,7 @@ func (c *logScan) damaged(w *WriteHead) {
 		}
 		return
 	}
-	c.j.note(&Damage{c.f.name, w.Pos, errors.New("a write's CRC does not fit")})
+	c.j.note(&Damage{c.f.name, w.Pos, errors.New("write checksum mismatch")})
 }
 
 // blame says of streams that they may lack something with a write: not of one of which
@@ -198,7 +198,7 @@ func has(ss []core.StreamID, s core.StreamID) bool {
 
 // lost blames whose writes lay between pos and at, the next one that can be read.
 func (c *logScan) lost(pos, at int64) {
-	d := &Damage{c.f.name, pos, errors.New("a flushed write cannot be read")}
+	d := &Damage{c.f.name, pos, errors.New("flushed data is unreadable")}
 	if at > 0 && c.one(pos, at) {
 		if streams, ok := TrailerBefore(c.b, at); ok {
 			c.j.note(d)

@@ -74,7 +74,7 @@ func newMemDir() *memDir {
 	return &memDir{names: map[string]*memNode{}, stable: map[string]*memNode{}}
 }
 
-var errDead = errors.New("the process that had this disk has ended")
+var errDead = errors.New("the process that owned this disk has exited")
 
 // SetQuota bounds what all files together may hold, in bytes; 0: no bound.
 func (m *MemFS) SetQuota(n int64) {
@@ -303,7 +303,7 @@ func (m *MemFS) Lock(name string) (io.Closer, error) {
 		return nil, err
 	}
 	if m.run.locks[name] {
-		return nil, fmt.Errorf("lock %q: another process uses this directory: stop it, or use another",
+		return nil, fmt.Errorf("lock %q: directory is in use by another process; stop it or use a different directory",
 			path.Dir(name))
 	}
 	m.run.locks[name] = true

@@ -147,7 +147,7 @@ func (o *copyOut) grow(h *Head, data []byte, at place) {
 	}
 	gaps := len(ps) > 0 && h.Index != o.to.last+1
 	if len(ps) > 0 && at.pos != o.to.end {
-		core.Assert(false, "a copied run lies together")
+		core.Assert(false, "copied entries are not contiguous")
 	}
 	appendPart(&ps, h, data, at, nil)
 	o.to = ps[len(ps)-1]

@@ -90,7 +90,7 @@ func (osFS) Lock(name string) (io.Closer, error) {
 	}
 	f.Close()
 	if errors.Is(err, syscall.EWOULDBLOCK) {
-		return nil, fmt.Errorf("lock %q: another process uses this directory: stop it, or use another",
+		return nil, fmt.Errorf("lock %q: directory is in use by another process; stop it or use a different directory",
 			filepath.Dir(name))
 	}
 	return nil, fmt.Errorf("lock %q: %w", name, err)
@@ -99,7 +99,7 @@ func (osFS) Lock(name string) (io.Closer, error) {
 func (osFS) FreeBytes(dir string) (int64, error) {
 	var st syscall.Statfs_t
 	if err := syscall.Statfs(dir, &st); err != nil {
-		return 0, fmt.Errorf("ask free space of %q: %w", dir, err)
+		return 0, fmt.Errorf("get free space of %q: %w", dir, err)
 	}
 	return int64(st.Bavail) * int64(st.Bsize), nil
 }

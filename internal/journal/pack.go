@@ -148,7 +148,7 @@ func (j *Journal) readPack(p *pack) (covered uint64, err error) {
 		return 0, err
 	}
 	if p.size < segmentHead+2*footBytes {
-		return 0, &Damage{h.name, p.size, errors.New("it is cut off")}
+		return 0, &Damage{h.name, p.size, errors.New("file is truncated")}
 	}
 	foot, err := j.readFoot(h.name, f, p)
 	if err != nil {
@@ -157,12 +157,12 @@ func (j *Journal) readPack(p *pack) (covered uint64, err error) {
 	var dir []byte
 	be := binary.BigEndian
 	if foot[4] != fileVersion {
-		return 0, fmt.Errorf("read pack %q: its format version is %d, this program knows %d", h.name,
+		return 0, fmt.Errorf("read pack %q: unsupported format version %d (this release supports %d)", h.name,
 			foot[4], fileVersion)
 	}
 	at, size := int64(be.Uint64(foot[8:])), int64(be.Uint64(foot[16:]))
 	if at < segmentHead || size < 0 || at > p.size || size > p.size || at+2*size > p.size {
-		return 0, &Damage{h.name, p.size, errors.New("its directory cannot lie where it says")}
+		return 0, &Damage{h.name, p.size, errors.New("pack directory is out of bounds")}
 	}
 	for i := int64(1); i >= 0; i-- {
 		b := make([]byte, size)
@@ -170,13 +170,13 @@ func (j *Journal) readPack(p *pack) (covered uint64, err error) {
 			return 0, &Damage{h.name, at + i*size, err}
 		}
 		if crc32.Checksum(b, Castagnoli) != be.Uint32(foot[52:]) {
-			j.note(&Damage{h.name, at + i*size, errors.New("a directory's CRC does not fit")})
+			j.note(&Damage{h.name, at + i*size, errors.New("pack directory checksum mismatch")})
 			continue
 		}
 		dir = b
 	}
 	if dir == nil {
-		return 0, &Damage{h.name, at, errors.New("both directories are damaged")}
+		return 0, &Damage{h.name, at, errors.New("both copies of the pack directory are corrupt")}
 	}
 	if err := j.showPack(p, dir, be.Uint64(foot[32:])); err != nil {
 		return 0, &Damage{h.name, at, err}
@@ -192,7 +192,7 @@ func (j *Journal) readFoot(name string, f File, p *pack) ([]byte, error) {
 	if err := ReadFull(f, b, at); err != nil {
 		return nil, &Damage{name, at, err}
 	}
-	bad := errors.New("a footer's CRC does not fit")
+	bad := errors.New("footer checksum mismatch")
 	switch first, last := isFoot(b), isFoot(b[footBytes:]); {
 	case first && last:
 		return b[footBytes:], nil
@@ -205,11 +205,11 @@ func (j *Journal) readFoot(name string, f File, p *pack) ([]byte, error) {
 	}
 	for cut := int64(1); cut < footBytes; cut++ {
 		if isFoot(b[cut:]) {
-			j.note(&Damage{name, p.size, fmt.Errorf("its last %d bytes are missing", cut)})
+			j.note(&Damage{name, p.size, fmt.Errorf("the last %d bytes are missing", cut)})
 			return b[cut:][:footBytes], nil
 		}
 	}
-	return nil, &Damage{name, p.size, errors.New("both footers are damaged")}
+	return nil, &Damage{name, p.size, errors.New("both footers are corrupt")}
 }
 
 func isFoot(b []byte) bool {

@@ -229,7 +229,7 @@ func (r *reader) part(h *handle, p *part, pos int64, fn func(*Head, []byte) bool
 				break
 			}
 			if err != nil || hd.Size() > p.end-pos-at {
-				return &Damage{h.name, pos + at, errors.New("no frame begins here")}
+				return &Damage{h.name, pos + at, errors.New("invalid frame header")}
 			}
 			mine := hd.Stream == r.s && hd.Entry() && hd.Index > seen &&
 				(hd.Flags&FlagFill != 0) == (p.flags&partFill != 0)
@@ -262,7 +262,7 @@ func (r *reader) part(h *handle, p *part, pos int64, fn func(*Head, []byte) bool
 			return &Damage{h.name, pos + min(at, int64(len(b))), lack}
 		}
 		if at == 0 && (need <= int64(len(b)) || pos+int64(len(b)) == p.end) {
-			return &Damage{h.name, pos, errors.New("no frame begins here")}
+			return &Damage{h.name, pos, errors.New("invalid frame header")}
 		}
 		pos += at
 		chunk = max(r.chunk(), need)

@@ -163,7 +163,7 @@ func (j *Journal) readLogs(covered uint64) error {
 	return nil
 }
 
-// readLogHead reads a file's generation, from its writes where both heads are bad.
+// readLogHead reads a file's generation, from its writes where both headers are corrupt.
 func (j *Journal) readLogHead(f *logFile) (LogHead, error) {
 	var err error
 	if f.f, err = j.fs.Open(f.name); err != nil {
@@ -181,15 +181,15 @@ func (j *Journal) readLogHead(f *logFile) (LogHead, error) {
 		h, h2, v, ok, ok2 = h2, h, v2, true, ok
 	}
 	if ok && (!ok2 || h2.Gen != h.Gen) {
-		j.note(&Damage{f.name, 0, errors.New("one of two heads is bad")})
+		j.note(&Damage{f.name, 0, errors.New("one of the two headers is corrupt")})
 	}
 	if ok {
 		if v == 0 || v > LogVersion {
-			return h, fmt.Errorf("read log %q: its format version is %d, this program knows %d",
+			return h, fmt.Errorf("read log %q: unsupported format version %d (this release supports %d)",
 				f.name, v, LogVersion)
 		}
 		if h.Disk != j.disk {
-			return h, fmt.Errorf("read log %q: it belongs to disk %x, this is disk %x", f.name,
+			return h, fmt.Errorf("read log %q: file belongs to disk %x, expected disk %x", f.name,
 				uint64(h.Disk), uint64(j.disk))
 		}
 		return h, nil
@@ -205,10 +205,10 @@ func (j *Journal) guessLogHead(f *logFile) (LogHead, error) {
 	}
 	w, ok := ParseWriteHead(b, LogDataStart, 0)
 	if !ok {
-		j.note(&Damage{f.name, 0, errors.New("neither a head nor a write can be read")})
+		j.note(&Damage{f.name, 0, errors.New("no valid header or data found")})
 		return LogHead{}, nil
 	}
-	j.note(&Damage{f.name, 0, errors.New("both heads are bad")})
+	j.note(&Damage{f.name, 0, errors.New("both headers are corrupt")})
 	return LogHead{Disk: j.disk, Gen: w.Gen, First: w.Seq}, nil
 }
 
@@ -310,7 +310,7 @@ func (s *stream) lose(r *core.Recovered) {
 	}
 	s.damage += fmt.Sprintf("; entries %d to %d are lost", s.last+1, end.last)
 	if end.next > next {
-		s.damage += fmt.Sprintf(", with offsets %d to %d", next, end.next-1)
+		s.damage += fmt.Sprintf(" (offsets %d to %d)", next, end.next-1)
 	}
 }
 

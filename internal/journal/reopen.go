@@ -47,7 +47,7 @@ func (j *Journal) measure(s *stream) error {
 		case err != nil:
 			return fmt.Errorf("read segment %q: %w", name, err)
 		case size < p.end:
-			j.blame(&Damage{name, size, fmt.Errorf("its last %d bytes are missing", p.end-size)}, s.id)
+			j.blame(&Damage{name, size, fmt.Errorf("the last %d bytes are missing", p.end-size)}, s.id)
 		}
 	}
 	return nil
@@ -62,7 +62,7 @@ func (j *Journal) extend(s *stream, p *part) error {
 		if p.end > p.pos || j.report.Clean || j.report.SameBoot {
 			j.blame(d, s.id)
 		} else {
-			j.note(&Damage{h.name, d.Offset, fmt.Errorf("it was never flushed: %w", d.Err)})
+			j.note(&Damage{h.name, d.Offset, fmt.Errorf("segment was never flushed: %w", d.Err)})
 		}
 		p.flags &^= partOpen
 		j.ends = append(j.ends, segmentEnd{s.id, *p})
@@ -76,7 +76,7 @@ func (j *Journal) extend(s *stream, p *part) error {
 		return fmt.Errorf("read segment %q: %w", h.name, err)
 	}
 	if size < p.end {
-		j.blame(&Damage{h.name, size, fmt.Errorf("its last %d bytes are missing", p.end-size)}, s.id)
+		j.blame(&Damage{h.name, size, fmt.Errorf("the last %d bytes are missing", p.end-size)}, s.id)
 		p.flags &^= partOpen
 		return nil
 	}
@@ -88,7 +88,7 @@ func (j *Journal) extend(s *stream, p *part) error {
 	for len(b) > 0 {
 		hd, data, err := ParseFrame(b)
 		if err == nil && (hd.Stream != s.id || !hd.Entry() || hd.Index != p.last+1) {
-			err = errors.New("another frame is expected here")
+			err = errors.New("unexpected frame")
 		}
 		if err != nil {
 			return j.ragged(s, h.name, at, b, err)
@@ -111,7 +111,7 @@ func (j *Journal) ragged(s *stream, name string, at int64, b []byte, err error) 
 		s.open(false).flags &^= partOpen
 		return nil
 	}
-	j.note(&Damage{name, at, fmt.Errorf("the end was not flushed and is cut off: %w", err)})
+	j.note(&Damage{name, at, fmt.Errorf("truncated the unflushed end of the segment: %w", err)})
 	if f, err := j.fs.Open(name); err == nil { // so that nothing of it can come back
 		defer f.Close()
 		if err := f.Truncate(at); err != nil {

@@ -53,7 +53,7 @@ func (j *Journal) readCopy(p *pack) (foot, dir []byte, err error) {
 	}
 	if len(b) < footBytes || !isFoot(b) ||
 		crc32.Checksum(b[footBytes:], Castagnoli) != binary.BigEndian.Uint32(b[52:]) {
-		return nil, nil, errors.New("its CRC does not fit")
+		return nil, nil, errors.New("checksum mismatch")
 	}
 	return b[:footBytes], b[footBytes:], nil
 }
@@ -160,7 +160,7 @@ func (j *Journal) cutPacks(s *stream) {
 		p := &s.parts[i]
 		for _, x := range j.packs {
 			if p.kind == inPack && x.number == p.file && p.end > x.size {
-				j.blame(&Damage{j.partName(p), x.size, errors.New("its end is missing")}, s.id)
+				j.blame(&Damage{j.partName(p), x.size, errors.New("file is truncated")}, s.id)
 			}
 		}
 	}

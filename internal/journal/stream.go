@@ -277,7 +277,7 @@ func (s *stream) note(h *Head, data []byte, at place, gone func([]part)) error {
 	case NoteDamage:
 		s.damage = string(data)
 	default:
-		return fmt.Errorf("note of unknown kind %d", h.Kind)
+		return fmt.Errorf("unknown control frame type %d", h.Kind)
 	}
 	return nil
 }

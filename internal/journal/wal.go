@@ -167,7 +167,7 @@ func (w *wal) begin(before, last uint64) (*logFile, error) {
 			f.f.Close()
 			w.free = append(w.free, f.name)
 		}
-		return nil, fmt.Errorf("begin log %q: %w", f.name, err)
+		return nil, fmt.Errorf("create log %q: %w", f.name, err)
 	}
 	return f, nil
 }
@@ -179,7 +179,7 @@ type flushError struct {
 	err  error
 }
 
-func (e *flushError) Error() string { return fmt.Sprintf("the flush of %q failed: %v", e.name, e.err) }
+func (e *flushError) Error() string { return fmt.Sprintf("failed to flush %q: %v", e.name, e.err) }
 func (e *flushError) Unwrap() error { return e.err }
 
 // flush returns once write seq is on the disk. Whatever was written while the last

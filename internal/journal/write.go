@@ -205,7 +205,7 @@ func (j *Journal) apply(lw *logWrite) error {
 func (j *Journal) show(f *logFile, pos int64, frames []byte, seq uint64) {
 	for len(frames) > 0 {
 		h, err := ParseHead(frames)
-		core.Assert(err == nil, "a checked write has only frames: %v", err)
+		core.Assert(err == nil, "validated write contains an invalid frame: %v", err)
 		if err := j.showFrame(f, &h, frames[HeadBytes:h.Size()], pos, seq); err != nil {
 			j.report.Damage = append(j.report.Damage, fmt.Sprintf("read %q: offset %d: %v",
 				f.name, pos, err))
@@ -420,7 +420,7 @@ func (g *group) check(w *core.Write) error {
 			Detail: fmt.Sprintf(format, args...)}
 	}
 	if w.Stream == 0 || w.Stream > StreamMax {
-		return refuse(core.Invalid, "no such id")
+		return refuse(core.Invalid, "stream ID is out of range")
 	}
 	tip := s.tip
 	if w.Remove {
@@ -428,12 +428,12 @@ func (g *group) check(w *core.Write) error {
 	}
 	if w.Install != nil {
 		if w.Above > tip || w.Above > w.Install.Index {
-			return refuse(core.Invalid, "nothing of it lies below %d", w.Above)
+			return refuse(core.Invalid, "cannot install a checkpoint above index %d, which is beyond the log or the checkpoint", w.Above)
 		}
 		tip = w.Install.Index
 	}
 	if w.Cut != 0 && w.Install == nil && !w.Remove && w.Cut <= s.tipCP {
-		return refuse(core.Invalid, "a cut at %d is below the checkpoint at %d", w.Cut, s.tipCP)
+		return refuse(core.Invalid, "cannot truncate at index %d: not above the checkpoint at %d", w.Cut, s.tipCP)
 	}
 	if w.Cut != 0 {
 		tip = min(tip, w.Cut-1)
@@ -444,21 +444,21 @@ func (g *group) check(w *core.Write) error {
 			last = w.Entries[n-1].Index
 		}
 		if c.Index > last {
-			return refuse(core.Invalid, "a checkpoint at %d is above the last entry %d", c.Index, last)
+			return refuse(core.Invalid, "checkpoint at index %d is beyond the last entry %d", c.Index, last)
 		}
 	}
 	if len(w.Entries) == 0 {
 		return nil
 	}
 	if g.barred[w.Stream] {
-		return refuse(core.Full, "an earlier write of the stream was refused")
+		return refuse(core.Full, "an earlier write to this stream was rejected")
 	}
 	spare := !w.Fill
 	for i := range w.Entries {
 		e := &w.Entries[i]
 		spare = spare && e.Kind != core.EntryBatch
 		if e.Kind == 0 || e.Kind >= 64 || len(e.Data) > DataBytesMax {
-			return refuse(core.Invalid, "entry %d is of kind %d, %d bytes", e.Index, e.Kind,
+			return refuse(core.Invalid, "entry %d has an invalid type (%d) or size (%d bytes)", e.Index, e.Kind,
 				len(e.Data))
 		}
 		if i == 0 && !w.Fill && e.Index != tip+1 || i > 0 && e.Index <= w.Entries[i-1].Index ||
@@ -467,7 +467,7 @@ func (g *group) check(w *core.Write) error {
 		}
 	}
 	if !g.room && !spare {
-		return refuse(core.Full, "what is left is reserved for settlements and checkpoints")
+		return refuse(core.Full, "the remaining disk space is reserved for acknowledgments and checkpoints")
 	}
 	return nil
 }

@@ -133,7 +133,7 @@ func (c *coder) body(p *core.Body) {
 	var k uint8
 	if !c.read && *p != nil {
 		k = bodyKind(*p)
-		core.Assert(k != 0, "a body of type %T has no bytes", *p)
+		core.Assert(k != 0, "no encoding for body type %T", *p)
 	}
 	c.octet(&k)
 	if k == 0 || c.err != nil {
@@ -141,7 +141,7 @@ func (c *coder) body(p *core.Body) {
 	}
 	if c.read {
 		if int(k) >= len(bodies) {
-			c.fail(fmt.Errorf("body type %d is unknown", k))
+			c.fail(fmt.Errorf("unknown body type %d", k))
 			return
 		}
 		*p = bodies[k]()
@@ -402,7 +402,7 @@ func (c *coder) cause(p *error) {
 	if !c.read && *p != nil {
 		var ok bool
 		if e, ok = (*p).(*core.Error); !ok {
-			e = &core.Error{Op: "ask", Kind: core.KindOf(*p), Detail: (*p).Error()}
+			e = &core.Error{Op: "send request", Kind: core.KindOf(*p), Detail: (*p).Error()}
 		}
 	}
 	opt(c, &e, (*coder).error)

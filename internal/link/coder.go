@@ -8,8 +8,8 @@ import (
 )
 
 var (
-	errShort = errors.New("it ends too early")
-	errRange = errors.New("a number is out of its range")
+	errShort = errors.New("unexpected end of data")
+	errRange = errors.New("value out of range")
 )
 
 // coder walks over the fields of a message in one fixed order and either writes
@@ -210,7 +210,7 @@ func opt[T any](c *coder, p **T, each func(*coder, *T)) {
 // end checks that everything was read.
 func (c *coder) end() error {
 	if c.err == nil && len(c.b) > 0 {
-		return fmt.Errorf("%d bytes follow its end", len(c.b))
+		return fmt.Errorf("%d unexpected trailing bytes", len(c.b))
 	}
 	return c.err
 }

@@ -71,7 +71,7 @@ func AppendFrames(dst []byte, version uint8, l core.Lane, m core.Message) ([]byt
 	dst = appendFor(append(dst, room[:]...), version, m)
 	size := len(dst) - start - HeaderSize
 	if size > MessageMax {
-		return dst[:start], fmt.Errorf("send %T: %d bytes are above the limit of %d", m, size, MessageMax)
+		return dst[:start], fmt.Errorf("send %T: message is too large: %d bytes (maximum %d)", m, size, MessageMax)
 	}
 	share := FrameMax(l) - HeaderSize
 	if size <= share {
@@ -118,7 +118,7 @@ func Cut(b []byte, version uint8, l core.Lane) (f Frame, size, need int, err err
 	}
 	n := int64(binary.BigEndian.Uint32(b)) + 4
 	if n < HeaderSize || n > int64(FrameMax(l)) {
-		return f, 0, 0, fmt.Errorf("read frame: a length of %d is not between %d and %d",
+		return f, 0, 0, fmt.Errorf("read frame: invalid length %d (expected %d to %d)",
 			n, HeaderSize, FrameMax(l))
 	}
 	if int64(len(b)) < n {
@@ -126,14 +126,14 @@ func Cut(b []byte, version uint8, l core.Lane) (f Frame, size, need int, err err
 	}
 	b = b[:n:n]
 	if b[4] != version {
-		return f, 0, 0, fmt.Errorf("read frame: version %d is not %d, which was agreed", b[4], version)
+		return f, 0, 0, fmt.Errorf("read frame: unexpected version %d (negotiated %d)", b[4], version)
 	}
 	if got, want := checksum(b), binary.BigEndian.Uint32(b[6:]); got != want {
-		return f, 0, 0, fmt.Errorf("read frame: checksum %08x is not %08x: damaged on the way", got, want)
+		return f, 0, 0, fmt.Errorf("read frame: checksum mismatch (computed %08x, expected %08x); data was corrupted in transit", got, want)
 	}
 	f = Frame{frameKind(b[5]), b[HeaderSize:]}
 	if f.kind < frameWhole || f.kind > frameGo || f.kind == frameGo && len(f.payload) > 0 {
-		return f, 0, 0, fmt.Errorf("read frame: kind %d is unknown", b[5])
+		return f, 0, 0, fmt.Errorf("read frame: unknown frame type %d", b[5])
 	}
 	return f, int(n), 0, nil
 }
@@ -153,7 +153,7 @@ func (a *Assembler) Add(f Frame) (core.Message, error) {
 		return Decode(f.payload, a.Version)
 	case f.kind == framePart || f.kind == frameLast && a.open:
 		if len(a.parts)+len(f.payload) > MessageMax {
-			return nil, fmt.Errorf("read message: its parts are above the limit of %d bytes", MessageMax)
+			return nil, fmt.Errorf("read message: total size exceeds the limit of %d bytes", MessageMax)
 		}
 		a.parts = append(a.parts, f.payload...)
 		a.open = f.kind == framePart
@@ -164,5 +164,5 @@ func (a *Assembler) Add(f Frame) (core.Message, error) {
 		a.parts = nil
 		return Decode(b, a.Version)
 	}
-	return nil, fmt.Errorf("read message: a frame of kind %d is out of place", f.kind)
+	return nil, fmt.Errorf("read message: unexpected frame type %d", f.kind)
 }

@@ -38,9 +38,9 @@ const (
 	Removed              // its disk was removed from the cluster, with its node
 )
 
-var refusalTexts = [...]string{"accepted", "no common protocol version", "another cluster",
-	"another node than the one called", "this node or disk is already connected as another process",
-	"not ready", "not asked of this side", "its cluster went on without it", "removed from the cluster"}
+var refusalTexts = [...]string{"accepted", "no common protocol version", "cluster ID mismatch",
+	"node ID mismatch", "this node or disk is already connected as another process",
+	"not ready", "unexpected request", "the cluster was recovered without this node", "removed from the cluster"}
 
 func (r Refusal) String() string {
 	if int(r) < len(refusalTexts) {
@@ -98,7 +98,7 @@ const (
 const magic = "TRIN"
 
 // ErrStranger says that whoever spoke is no node of any cluster.
-var ErrStranger = errors.New("read hello: it does not begin with \"TRIN\": not a node's link port?")
+var ErrStranger = errors.New("read handshake: missing \"TRIN\" prefix; the other side is not a Trine node's cluster port")
 
 // AppendHello appends h to dst.
 func AppendHello(dst []byte, h Hello) []byte {
@@ -128,7 +128,7 @@ func HelloSize(prefix []byte) (int, error) {
 	}
 	n := int(binary.BigEndian.Uint16(prefix[4:]))
 	if n < HelloMin || n > HelloMax {
-		return 0, fmt.Errorf("read hello: a length of %d is not between %d and %d", n, HelloMin, HelloMax)
+		return 0, fmt.Errorf("read handshake: invalid length %d (expected %d to %d)", n, HelloMin, HelloMax)
 	}
 	return n, nil
 }
@@ -140,10 +140,10 @@ func DecodeHello(b []byte) (Hello, error) {
 		return Hello{}, err
 	}
 	if n != len(b) {
-		return Hello{}, fmt.Errorf("read hello: %d bytes where it says %d", len(b), n)
+		return Hello{}, fmt.Errorf("read handshake: got %d bytes, expected %d", len(b), n)
 	}
 	if crc32.Checksum(b[:n-4], castagnoli) != binary.BigEndian.Uint32(b[n-4:]) {
-		return Hello{}, errors.New("read hello: its checksum does not match")
+		return Hello{}, errors.New("read handshake: checksum mismatch")
 	}
 	h := Hello{Oldest: b[6], Newest: b[7], Cluster: binary.BigEndian.Uint64(b[8:]),
 		Peer: core.Peer{Node: core.NodeID(binary.BigEndian.Uint32(b[16:])),
@@ -154,13 +154,13 @@ func DecodeHello(b []byte) (Hello, error) {
 	rest := b[50 : n-4]
 	for _, p := range []*string{&h.Text, &h.Address} {
 		if len(rest) == 0 || 1+int(rest[0]) > len(rest) {
-			return Hello{}, errors.New("read hello: its texts are longer than it")
+			return Hello{}, errors.New("read handshake: string length exceeds the remaining data")
 		}
 		end := 1 + int(rest[0])
 		*p, rest = string(rest[1:end]), rest[end:]
 	}
 	if err := wire.Decode(rest, h.fields); err != nil {
-		return Hello{}, fmt.Errorf("read hello: %w", err)
+		return Hello{}, fmt.Errorf("read handshake: %w", err)
 	}
 	return h, nil
 }

@@ -36,7 +36,7 @@ func Append(dst []byte, m core.Message) []byte { return appendFor(dst, Version, 
 func appendFor(dst []byte, version uint8, m core.Message) []byte {
 	c := coder{b: dst}
 	k := messageKind(m)
-	core.Assert(k != 0, "a message of type %T has no bytes", m)
+	core.Assert(k != 0, "no encoding for message type %T", m)
 	c.b = append(c.b, k)
 	c.message(m)
 	if version >= versionAdded {
@@ -56,11 +56,11 @@ func Decode(b []byte, version uint8) (core.Message, error) {
 		return nil, fmt.Errorf("decode message: %w", errShort)
 	}
 	if len(b) > MessageMax {
-		return nil, fmt.Errorf("decode message: %d bytes are above the limit of %d", len(b), MessageMax)
+		return nil, fmt.Errorf("decode message: too large: %d bytes (maximum %d)", len(b), MessageMax)
 	}
 	m := newMessage(b[0])
 	if m == nil {
-		return nil, fmt.Errorf("decode message: type %d is unknown", b[0])
+		return nil, fmt.Errorf("decode message: unknown type %d", b[0])
 	}
 	c := coder{b: b[1:], read: true}
 	c.message(m)

@@ -258,7 +258,7 @@ func (r *road) idle(timer *time.Timer) {
 	case <-timer.C:
 	}
 	if err := r.rest(); err != nil {
-		r.n.log.Error("the disk's last write has no witness", "err", err)
+		r.n.log.Error("failed to mark the last journal write as flushed", "err", err)
 	}
 	<-r.wake
 }

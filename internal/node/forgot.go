@@ -14,7 +14,7 @@ import (
 // ErrForgot ends a node whose data directory was put back from an older copy. The disk has lost what it
 // acknowledged since, and is another one from then on: start the node again, and it is filled from the
 // others. Its peers say so in their first words, before it votes for anybody or acknowledges anything.
-var ErrForgot = errors.New("the data directory was put back from an older copy")
+var ErrForgot = errors.New("the data directory was restored from an older copy")
 
 // awaitEnd waits until the cluster holds the run dead that the node had on the disk as it was. Were this
 // one linked before, that would look alive.
@@ -34,7 +34,7 @@ func (n *Node) awaitEnd(ctx context.Context) error {
 		}
 		if time.Since(said) > joinSay {
 			said = time.Now()
-			n.log.Info("waiting until the others hold the former run of this node dead", "for", errors.Join(waits...).Error())
+			n.log.Info("waiting for peers to fence the previous process of this node", "for", errors.Join(waits...).Error())
 		}
 		select {
 		case <-time.After(joinAgain):
@@ -77,7 +77,7 @@ func (n *Node) writeRun() {
 	defer n.running.Unlock()
 	runs, err := n.disk.BeginRun()
 	if err != nil {
-		n.log.Error("write to the data directory", "err", err)
+		n.log.Error("failed to write to the data directory", "err", err)
 		return
 	}
 	n.runs.Store(&runs) // before anybody else may know it
@@ -92,7 +92,7 @@ func (n *Node) tendRuns() {
 	}
 	if now := n.runs.Load().Now(); i.DiskRun == 0 || i.DiskRun == now {
 		if err := n.disk.Told(); err != nil {
-			n.log.Error("write to the data directory", "err", err)
+			n.log.Error("failed to write to the data directory", "err", err)
 		}
 	}
 }
@@ -101,10 +101,10 @@ func (n *Node) tendRuns() {
 func (n *Node) forget() {
 	n.forgetting.Do(func() {
 		as := core.DiskID(drawID())
-		n.log.Warn("the data directory was put back from an older copy: what this disk acknowledged since is "+
-			"forgotten, so it votes and counts nowhere until the other nodes have filled it", "dir", n.cfg.Dir)
+		n.log.Warn("the data directory was restored from an older copy and is missing acknowledged writes; "+
+			"this node will not vote or count as in sync until it has caught up", "dir", n.cfg.Dir)
 		err := n.disk.Forget(as)
 		n.fail(&core.Error{Op: "join cluster", Name: n.cfg.Dir, Kind: core.Conflict,
-			Detail: "start the node again: the others fill it", Err: errors.Join(ErrForgot, err)})
+			Detail: "restart the node to let it catch up from its peers", Err: errors.Join(ErrForgot, err)})
 	})
 }

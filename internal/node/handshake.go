@@ -46,9 +46,9 @@ func (r *refused) Error() string {
 		return fmt.Sprintf("node %d: %s", r.by, r.text)
 	}
 	if r.why == wire.Removed { // the text has it all
-		return fmt.Sprintf("node %d refuses it", r.by)
+		return fmt.Sprintf("rejected by node %d", r.by)
 	}
-	s := fmt.Sprintf("node %d refuses: %v", r.by, r.why)
+	s := fmt.Sprintf("rejected by node %d: %v", r.by, r.why)
 	if r.text != "" {
 		s += ": " + r.text
 	}
@@ -91,8 +91,8 @@ func (n *Node) outdated(h wire.Hello) string {
 	if version <= knows {
 		return ""
 	}
-	return fmt.Sprintf("the cluster has version %d, and the release on node %d knows version %d: start a newer "+
-		"release there", version, node, knows)
+	return fmt.Sprintf("the cluster is at version %d, but the release on node %d supports up to %d; "+
+		"upgrade that node", version, node, knows)
 }
 
 func readHello(c net.Conn) (wire.Hello, error) {
@@ -142,7 +142,7 @@ func (n *Node) sayHello(address string, h wire.Hello, cfg *tls.Config) (net.Conn
 		err = r
 	}
 	if _, common := back.Common(); err == nil && !common {
-		err = fmt.Errorf("node %d speaks versions %d to %d of the link, this program %d to %d",
+		err = fmt.Errorf("node %d supports cluster protocol versions %d to %d, but this release supports %d to %d",
 			back.Peer.Node, back.Oldest, back.Newest, wire.VersionMin, wire.Version)
 	}
 	if text := n.outdated(back); err == nil && text != "" {
@@ -155,7 +155,7 @@ func (n *Node) sayHello(address string, h wire.Hello, cfg *tls.Config) (net.Conn
 		err = n.markVersion(back.Version) // before anything comes that this version brought
 	}
 	if err == nil && h.Calls != 0 && back.Peer.Node != h.Calls {
-		err = fmt.Errorf("node %d answers at %s where node %d was called",
+		err = fmt.Errorf("found node %d at %s, expected node %d",
 			back.Peer.Node, address, h.Calls)
 	}
 	if err != nil {
@@ -177,7 +177,7 @@ func (p *peer) connect(address string) {
 		c, back, err := p.n.dialHello(address, h)
 		if err == nil && i > 0 && back.Peer != backs[0].Peer {
 			c.Close()
-			err = fmt.Errorf("another run answers on the second connection")
+			err = fmt.Errorf("the peer restarted while its connections were being established")
 		}
 		if err != nil {
 			if conns[0] != nil {
@@ -241,7 +241,7 @@ func (n *Node) accept() {
 			if n.stopped() {
 				return
 			}
-			n.log.Error("accept on the link port", "err", err)
+			n.log.Error("failed to accept a connection on the cluster port", "err", err)
 			time.Sleep(10 * time.Millisecond)
 			continue
 		}
@@ -269,7 +269,7 @@ func (n *Node) greet(c net.Conn) {
 		if end := net.Error(nil); !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) &&
 			!errors.As(err, &end) { // not only the end of the connection
 			if times, say := n.refusals.due(c.RemoteAddr(), sortOf(err), time.Now()); say {
-				n.log.Warn("call refused", "from", c.RemoteAddr().String(), "err", err, "times", times)
+				n.log.Warn("rejected peer connection", "from", c.RemoteAddr().String(), "err", err, "times", times)
 			}
 		}
 		return
@@ -282,7 +282,7 @@ func (n *Node) greet(c net.Conn) {
 	}
 	if back.Refusal > wire.Accepted && back.Refusal < wire.NotReady || back.Refusal > wire.Misplaced {
 		if times, say := n.refusals.due(c.RemoteAddr(), back.Refusal.String(), time.Now()); say {
-			n.log.Error("call refused", "from", c.RemoteAddr().String(), "peer", h.Peer.String(),
+			n.log.Error("rejected peer connection", "from", c.RemoteAddr().String(), "peer", h.Peer.String(),
 				"why", back.Refusal.String(), "detail", back.Text, "times", times)
 		}
 	}
@@ -312,15 +312,15 @@ func (n *Node) greet(c net.Conn) {
 func (n *Node) judge(h wire.Hello) (wire.Refusal, string) {
 	mine := n.cluster.Load()
 	if _, common := h.Common(); !common {
-		return wire.WrongVersion, fmt.Sprintf("the caller speaks versions %d to %d of the link, "+
-			"node %d speaks %d to %d", h.Oldest, h.Newest, n.self.Node, wire.VersionMin, wire.Version)
+		return wire.WrongVersion, fmt.Sprintf("the connecting node supports cluster protocol versions %d to %d, "+
+			"but node %d supports %d to %d", h.Oldest, h.Newest, n.self.Node, wire.VersionMin, wire.Version)
 	}
 	if n.leftBehind(h.Cluster) {
 		return wire.LeftBehind, n.adviseLeftBehind(h.Peer.Node)
 	}
 	if mine != 0 && h.Cluster != 0 && h.Cluster != mine {
-		return wire.WrongCluster, fmt.Sprintf("node %d belongs to cluster %016x, the caller's data "+
-			"to %016x", n.self.Node, mine, h.Cluster)
+		return wire.WrongCluster, fmt.Sprintf("node %d belongs to cluster %016x, but the connecting node "+
+			"belongs to cluster %016x", n.self.Node, mine, h.Cluster)
 	}
 	if text := n.outdated(h); mine != 0 && text != "" {
 		return wire.WrongVersion, text
@@ -332,21 +332,21 @@ func (n *Node) judge(h wire.Hello) (wire.Refusal, string) {
 		return wire.NotReady, ErrForgot.Error()
 	}
 	if h.Calls != 0 && h.Calls != n.self.Node {
-		return wire.WrongNode, fmt.Sprintf("this is node %d, the caller called node %d",
+		return wire.WrongNode, fmt.Sprintf("reached node %d, expected node %d",
 			n.self.Node, h.Calls)
 	}
 	if h.Peer.Node <= 0 || h.Peer.Disk == 0 || h.Peer.Incarnation == 0 {
-		return wire.Misplaced, "the caller names no node, disk or run"
+		return wire.Misplaced, "the handshake is missing a node, disk or process ID"
 	}
 	if h.Peer.Node == n.self.Node || h.Peer.Disk == n.self.Disk {
-		return wire.Cloned, fmt.Sprintf("the caller is %v, as this process is: was a data directory "+
-			"or a configuration copied?", n.self)
+		return wire.Cloned, fmt.Sprintf("both processes identify as %v; check for a copied data directory "+
+			"or configuration", n.self)
 	}
 	if k := n.peers.holder(h.Peer); k != nil {
 		silence := n.now().Mono - core.Time(k.heard.Load())
 		if silence < heardMax {
-			return wire.Cloned, fmt.Sprintf("%v is connected to node %d as another process",
-				k.peer, n.self.Node)
+			return wire.Cloned, fmt.Sprintf("another process is already connected to node %d as %v",
+				n.self.Node, k.peer)
 		}
 		if time.Duration(silence) < n.failureTimeout() {
 			return wire.NotReady, fmt.Sprintf("the previous process of %v may still have its lease", k.peer)
@@ -362,15 +362,15 @@ func (n *Node) judge(h wire.Hello) (wire.Refusal, string) {
 			return wire.NotReady, err.Error()
 		}
 		if h.Peer.Node > n.self.Node {
-			return wire.Misplaced, "the node with the smaller id makes the link"
+			return wire.Misplaced, "the node with the lower ID must initiate the connection"
 		}
 	case wire.ForQueries:
 		if mine == 0 || h.Cluster == 0 || !n.queries.taken.Load() {
-			return wire.NotReady, "it does not answer queries yet"
+			return wire.NotReady, "not accepting queries yet"
 		}
 	case wire.ForJoin, wire.ForProbe:
 	default:
-		return wire.Misplaced, fmt.Sprintf("purpose %d is unknown", h.Purpose)
+		return wire.Misplaced, fmt.Sprintf("unknown connection purpose %d", h.Purpose)
 	}
 	return wire.Accepted, ""
 }

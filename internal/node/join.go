@@ -45,7 +45,7 @@ func (n *Node) join(ctx context.Context) (found, error) {
 		since := time.Since(said)
 		if text := waits.Error(); since > joinSay || text != what && since > joinSay/10 {
 			said, what = time.Now(), text
-			n.log.Info("waiting for the other nodes to form or find a cluster", "for", text)
+			n.log.Info("waiting for peers to form or join a cluster", "for", text)
 		}
 		select {
 		case <-time.After(joinAgain):
@@ -83,12 +83,11 @@ func (n *Node) joinOnce(refusals *shut) (f found, waits, err error) {
 			problems = append(problems, fmt.Errorf("node %d: %w", ids[i], r.err))
 		case r.answer.Kind != core.OK:
 			formed = formed || r.answer.Cluster != 0
-			problems = append(problems, fmt.Errorf("node %d: %v: %s", ids[i], r.answer.Kind,
-				r.answer.Detail))
+			problems = append(problems, fmt.Errorf("node %d: %s", ids[i], r.answer.Detail))
 		case r.answer.Cluster != 0 && f.cluster != 0 && r.answer.Cluster != f.cluster:
 			return found{}, nil, &core.Error{Op: "join cluster", Kind: core.Conflict, Detail: fmt.Sprintf(
-				"the named peers belong to different clusters (node %d to %016x, another to %016x): "+
-					"correct the list of peers", ids[i], r.answer.Cluster, f.cluster)}
+				"the configured peers belong to different clusters (node %d to %016x, another to %016x); "+
+					"check --peers", ids[i], r.answer.Cluster, f.cluster)}
 		case r.answer.Cluster != 0:
 			f = found{cluster: r.answer.Cluster, voters: r.answer.Voters, addresses: r.answer.Addresses,
 				born: r.hello.Version}
@@ -169,10 +168,10 @@ func (n *Node) askJoin(id core.NodeID) (*core.JoinAnswer, wire.Hello, error) {
 	}
 	a, ok := m.(*core.JoinAnswer)
 	if !ok || a.Peer != back.Peer {
-		return nil, back, fmt.Errorf("it answers a join with %T", m)
+		return nil, back, fmt.Errorf("unexpected response %T to a join request", m)
 	}
 	if a.Cluster != back.Cluster {
-		return nil, back, errors.New("it finds or forms its cluster just now")
+		return nil, back, errors.New("still forming or joining a cluster")
 	}
 	return a, back, nil
 }
@@ -202,15 +201,15 @@ func (n *Node) answerJoin(c net.Conn, h wire.Hello) {
 func (n *Node) judgeJoin(ask *core.Join) *core.JoinAnswer {
 	a := &core.JoinAnswer{Peer: n.self, Cluster: n.cluster.Load()}
 	if a.Cluster == 0 && n.survived.Load() != nil {
-		a.Kind, a.Detail = core.Unavailable, "it waits for the other survivors of its cluster"
+		a.Kind, a.Detail = core.Unavailable, "waiting for the other surviving nodes to complete recovery"
 		return a
 	}
 	if a.Cluster == 0 {
 		mine := append(n.namedPeers(), n.self.Node)
 		slices.Sort(mine)
 		if !slices.Equal(mine, ask.Named) {
-			a.Kind, a.Detail = core.Conflict, fmt.Sprintf("neither has a cluster yet and they were told of "+
-				"different nodes: node %d of %v, node %d of %v: name the same nodes on all of them",
+			a.Kind, a.Detail = core.Conflict, fmt.Sprintf("cannot form a cluster because the peer lists differ "+
+				"(node %d has %v, node %d has %v); use the same --peers on all nodes",
 				n.self.Node, mine, ask.Peer.Node, ask.Named)
 		}
 		return a
@@ -218,14 +217,14 @@ func (n *Node) judgeJoin(ask *core.Join) *core.JoinAnswer {
 	for _, i := range n.view.allNodes(false) {
 		if i.Node == ask.Peer.Node && i.Alive && i.Disk != ask.Peer.Disk {
 			// Were it linked now, its former run would look alive and could not be fenced.
-			a.Kind, a.Detail = core.Unavailable, fmt.Sprintf("node %d is still held alive on "+
-				"disk %016x: it must end first", i.Node, uint64(i.Disk))
+			a.Kind, a.Detail = core.Unavailable, fmt.Sprintf("node %d is still registered as running with "+
+				"disk %016x; that process must stop first", i.Node, uint64(i.Disk))
 			return a
 		}
 	}
 	a.Voters, a.Addresses = n.voters(), n.peers.addresses()
 	if len(a.Voters) == 0 {
-		a.Kind, a.Detail = core.Unavailable, "it does not know its cluster's voters yet"
+		a.Kind, a.Detail = core.Unavailable, "the metadata voters are not known yet"
 	}
 	return a
 }

@@ -112,7 +112,7 @@ func TestADirectoryOfAnotherNodeIsRefused(t *testing.T) {
 	m := &member{logged: &lines{}}
 	m.disk = &fakeDisk{report: core.DiskReport{Disk: 9, Node: 2, Cluster: 5}}
 	_, err := startLogged(t, m, setup{id: 1})
-	if err == nil || !strings.Contains(err.Error(), "belongs to node 2 and this is node 1") {
+	if err == nil || !strings.Contains(err.Error(), "belongs to node 2, but this is node 1") {
 		t.Errorf("error %v", err)
 	}
 	if !m.disk.closed {
@@ -123,7 +123,7 @@ func TestADirectoryOfAnotherNodeIsRefused(t *testing.T) {
 func TestABusyPortIsRefusedWithWhatToDo(t *testing.T) {
 	m := mustStart(t, setup{id: 1})
 	_, err := start(t, setup{id: 2, listen: m.Address()})
-	if err == nil || !strings.Contains(err.Error(), "another process has this port") {
+	if err == nil || !strings.Contains(err.Error(), "address is in use") {
 		t.Errorf("error %v", err)
 	}
 }
@@ -135,7 +135,7 @@ func TestANodeOfAnotherClusterEndsWithTheReason(t *testing.T) {
 		peers: map[core.NodeID]string{1: at[1], 2: at[2], 3: free[0]}})
 	<-stranger.Done()
 	if err := stranger.Err(); err == nil ||
-		!strings.Contains(err.Error(), "another cluster") || !strings.Contains(err.Error(), "data directory") {
+		!strings.Contains(err.Error(), "a different cluster") || !strings.Contains(err.Error(), "data directory") {
 		t.Errorf("error %v", err)
 	}
 	if !b.logged.has("belongs to cluster 0000000000000005") {
@@ -156,7 +156,7 @@ func TestACloneEndsWithTheReasonAndTheOriginalGoesOn(t *testing.T) {
 			ended = true
 		}
 	}
-	if err := clone.Err(); err == nil || !strings.Contains(err.Error(), "connected to node 1 as another process") {
+	if err := clone.Err(); err == nil || !strings.Contains(err.Error(), "another process is already connected to node 1") {
 		t.Errorf("error %v", err)
 	}
 	if a.script.count("up 2") != 1 {

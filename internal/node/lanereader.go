@@ -17,7 +17,7 @@ const (
 )
 
 // errTakenOver ends the goroutine of a laneReader that another goroutine has taken over.
-var errTakenOver = errors.New("the reader was replaced")
+var errTakenOver = errors.New("connection reader was replaced")
 
 // laneReader reads a lane's frames and gives their messages to the loop, those of one read together.
 // Its state is not on a stack, so that a new goroutine can continue if the disk keeps the current one.

@@ -95,7 +95,7 @@ func (l *lane) add(m core.Message) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.pending) > pendingMax {
-		return fmt.Errorf("%d bytes wait to be sent: the peer takes nothing", len(l.pending))
+		return fmt.Errorf("send buffer is full (%d bytes pending); the peer is not reading", len(l.pending))
 	}
 	var err error
 	l.pending, err = wire.AppendFrames(l.pending, l.link.version, l.id, m)
@@ -183,8 +183,8 @@ func (l *lane) write() {
 }
 
 var (
-	errEnded  = errors.New("the link has ended")
-	errRaised = errors.New("the cluster's version was raised: it is linked anew")
+	errEnded  = errors.New("peer connection closed")
+	errRaised = errors.New("reconnecting because the cluster version was raised")
 )
 
 // pay says that the loop has worked off so many bytes.

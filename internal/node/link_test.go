@@ -287,13 +287,13 @@ func TestHellosThatDoNotFitAreRefusedWithTheReason(t *testing.T) {
 		{func(h *wire.Hello) { h.Oldest, h.Newest = wire.Version+1, wire.Version+3 }, wire.WrongVersion,
 			fmt.Sprintf("versions %d to %d", wire.Version+1, wire.Version+3)},
 		{func(h *wire.Hello) { h.Cluster = 6 }, wire.WrongCluster, "belongs to cluster 0000000000000005"},
-		{func(h *wire.Hello) { h.Calls = 4 }, wire.WrongNode, "this is node 2"},
+		{func(h *wire.Hello) { h.Calls = 4 }, wire.WrongNode, "reached node 2, expected node 4"},
 		{func(h *wire.Hello) { h.Peer.Disk = 102 }, wire.Cloned, "copied"},
-		{func(h *wire.Hello) { h.Peer.Disk = 101 }, wire.Cloned, "connected to node 2 as another process"},
+		{func(h *wire.Hello) { h.Peer.Disk = 101 }, wire.Cloned, "another process is already connected to node 2"},
 		{func(h *wire.Hello) { h.Peer = a.self; h.Peer.Incarnation++ }, wire.Cloned, "another process"},
-		{func(h *wire.Hello) { h.Purpose = wire.ForControl }, wire.Misplaced, "smaller id"},
+		{func(h *wire.Hello) { h.Purpose = wire.ForControl }, wire.Misplaced, "lower ID"},
 		{func(h *wire.Hello) { h.Purpose = 77 }, wire.Misplaced, "purpose 77"},
-		{func(h *wire.Hello) { h.Peer = core.Peer{} }, wire.Misplaced, "names no node"},
+		{func(h *wire.Hello) { h.Peer = core.Peer{} }, wire.Misplaced, "missing a node"},
 	} {
 		h := good
 		c.change(&h)

@@ -257,7 +257,7 @@ func (l *loop) send(s *shard.Send) {
 	}
 	lane := k.lanes[s.Lane]
 	if err := lane.add(s.Msg); err != nil {
-		l.n.log.Error("message not sent", "to", k.peer.String(), "err", err)
+		l.n.log.Error("failed to send message to peer", "to", k.peer.String(), "err", err)
 		k.end(err)
 		return
 	}

@@ -38,7 +38,7 @@ func (n *Node) meet(ctx context.Context) (bool, error) {
 	}
 	voters, err := readVoters(n.cfg.FS, n.cfg.Dir)
 	if err != nil {
-		n.log.Error("the first voters are not known", "err", err)
+		n.log.Error("failed to read the initial metadata voters", "err", err)
 	}
 	d, err := recovery.Read(report, voters.voters)
 	if err != nil {
@@ -58,8 +58,8 @@ func (n *Node) meet(ctx context.Context) (bool, error) {
 		}
 		if text := waits.Error(); time.Since(said) > joinSay || text != what {
 			said, what = time.Now(), text
-			n.log.Info("waiting for the other survivors; one that is lost, too, is named with trine node recover "+
-				"--lost on all others", "lost", nodeList(f.LostNodes()), "for", text)
+			n.log.Info("waiting for the other surviving nodes; if one of them is also lost, add it to "+
+				"`trine node recover --lost` on every survivor", "lost", nodeList(f.LostNodes()), "for", text)
 		}
 		select {
 		case <-time.After(4 * joinAgain):
@@ -79,7 +79,7 @@ func (n *Node) decide(f *recovery.File, out *recovery.Outcome) error {
 	if err := writeRecovery(n.cfg.FS, n.cfg.Dir, &next); err != nil {
 		return err
 	}
-	n.log.Warn("the survivors go on as a new cluster", "lost", nodeList(next.LostNodes()),
+	n.log.Warn("surviving nodes formed a new cluster", "lost", nodeList(next.LostNodes()),
 		"cluster", fmt.Sprintf("%016x", out.Report.Cluster), "catalog of node", out.Report.Catalog)
 	return nil
 }
@@ -119,9 +119,9 @@ func (n *Node) meetOnce(f *recovery.File, d *recovery.Disk) (out *recovery.Outco
 	best := recovery.Chosen(all)
 	switch {
 	case best == nil:
-		return nil, nil, &core.Error{Op: "recover", Kind: core.Unavailable, Detail: "no survivor's catalog can be read"}
+		return nil, nil, &core.Error{Op: "recover", Kind: core.Unavailable, Detail: "no surviving node has readable cluster metadata"}
 	case best.Node != n.self.Node:
-		return nil, fmt.Errorf("node %d, which has the longest catalog", best.Node), nil
+		return nil, fmt.Errorf("node %d, which has the most recent cluster metadata", best.Node), nil
 	}
 	out, err = d.Recover(lost, all)
 	return out, nil, err
@@ -131,7 +131,7 @@ func (n *Node) meetOnce(f *recovery.File, d *recovery.Disk) (out *recovery.Outco
 func (n *Node) askMeet(id core.NodeID, f *recovery.File, d *recovery.Disk) (*core.Meet, error) {
 	address := cmp.Or(n.cfg.Peers[id], d.Address(id, LinkAddress))
 	if address == "" {
-		return nil, errors.New("its address is not known: name it with --peers")
+		return nil, errors.New("address unknown; specify it with --peers")
 	}
 	h := n.hello(wire.ForJoin)
 	h.Calls = id
@@ -156,7 +156,7 @@ func (n *Node) askMeet(id core.NodeID, f *recovery.File, d *recovery.Disk) (*cor
 	}
 	a, ok := m.(*core.Meet)
 	if !ok {
-		return nil, fmt.Errorf("it answers with %T", m)
+		return nil, fmt.Errorf("unexpected response %T", m)
 	}
 	return a, nil
 }
@@ -171,20 +171,20 @@ func (n *Node) answerMeet(c net.Conn, ask *core.Meet) *core.Meet {
 		return a
 	}
 	if f == nil || f.Cluster != ask.Cluster {
-		return refuse("it is to be stopped, and trine node recover --lost %s to be run on it", nodeList(ask.Lost))
+		return refuse("not in recovery; stop that node and run `trine node recover --lost %s` on it", nodeList(ask.Lost))
 	}
 	a.Cluster, a.Lost = f.Cluster, f.LostNodes()
 	switch {
 	case !sameNodes(a.Lost, ask.Lost):
-		return refuse("it was told that other nodes are lost, %s, and node %d: %s: run trine node recover with the same "+
-			"on both", nodeList(a.Lost), ask.Peer.Node, nodeList(ask.Lost))
+		return refuse("recovery was started there with --lost %s, but on node %d with --lost %s; "+
+			"run `trine node recover` with the same list on both", nodeList(a.Lost), ask.Peer.Node, nodeList(ask.Lost))
 	case f.Phase > recovery.Waits:
 		if !slices.ContainsFunc(f.Outcome.Report.Survivors, func(p recovery.Place) bool { return p.Disk == ask.Peer.Disk }) {
-			return refuse("it went on without this disk: start node %d with an empty data directory", ask.Peer.Node)
+			return refuse("recovery completed without this disk; start node %d with an empty data directory", ask.Peer.Node)
 		}
 		a.Outcome = recovery.EncodeOutcome(f.Outcome)
 	case has == nil:
-		return refuse("it is starting")
+		return refuse("still starting")
 	default:
 		a.Has = *has
 	}

@@ -119,7 +119,7 @@ type Node struct {
 // It returns once the node serves, which may need the other nodes: ctx gives up.
 func Start(ctx context.Context, cfg Config) (*Node, error) {
 	if cfg.Node <= 0 {
-		return nil, &core.Error{Op: "start node", Kind: core.Invalid, Detail: "its id must be 1 or more"}
+		return nil, &core.Error{Op: "start node", Kind: core.Invalid, Detail: "node ID must be at least 1"}
 	}
 	n := &Node{cfg: cfg, log: cfg.Log, began: time.Now(), view: newView(), stop: make(chan struct{})}
 	if n.log == nil {
@@ -187,12 +187,11 @@ func (n *Node) reopen() (*core.DiskReport, error) {
 func (n *Node) listen() error {
 	l, err := net.Listen("tcp", n.cfg.Listen)
 	if errors.Is(err, syscall.EADDRINUSE) {
-		return &core.Error{Op: "listen for nodes", Name: n.cfg.Listen, Kind: core.Exist,
-			Detail: "another " +
-				"process has this port: is this node running already? else name another with --listen"}
+		return &core.Error{Op: "listen for peers", Name: n.cfg.Listen, Kind: core.Exist,
+			Detail: "address is in use; check whether this node is already running, or choose another with --listen"}
 	}
 	if err != nil {
-		return &core.Error{Op: "listen for nodes", Name: n.cfg.Listen, Kind: core.Invalid, Err: err}
+		return &core.Error{Op: "listen for peers", Name: n.cfg.Listen, Kind: core.Invalid, Err: err}
 	}
 	n.listener = l
 	if n.cfg.Advertise == "" {
@@ -229,7 +228,7 @@ func (n *Node) begin(ctx context.Context, report *core.DiskReport) error {
 			return err
 		}
 		if err := n.disk.Bind(f.cluster, n.self.Node); err != nil {
-			return fmt.Errorf("bind disk to its cluster: %w", err)
+			return fmt.Errorf("join cluster: %w", err)
 		}
 		if err := n.disk.Mark(f.born); err != nil {
 			return err
@@ -252,7 +251,7 @@ func (n *Node) begin(ctx context.Context, report *core.DiskReport) error {
 	if err != nil {
 		return err
 	}
-	n.log.Info("node starts", "node", n.self.Node, "disk", fmt.Sprintf("%016x", uint64(n.self.Disk)),
+	n.log.Info("starting node", "node", n.self.Node, "disk", fmt.Sprintf("%016x", uint64(n.self.Disk)),
 		"cluster", fmt.Sprintf("%016x", f.cluster), "streams", len(report.Streams), "clean", report.Clean)
 	n.complain(report)
 	n.run(f, s)
@@ -262,11 +261,11 @@ func (n *Node) begin(ctx context.Context, report *core.DiskReport) error {
 // complain tells the operator what the disk was found to lack, with file and offset.
 func (n *Node) complain(report *core.DiskReport) {
 	for _, d := range report.Damage {
-		n.log.Warn("the data directory is damaged", "damage", d)
+		n.log.Warn("found corruption in the data directory", "damage", d)
 	}
 	for i := range report.Streams {
 		if r := &report.Streams[i]; r.Damage != "" {
-			n.log.Error("a stream's copy is damaged", "stream", r.Stream, "damage", r.Damage)
+			n.log.Error("local replica is corrupt", "stream", r.Stream, "damage", r.Damage)
 		}
 	}
 }
@@ -279,7 +278,7 @@ func (n *Node) recall(report *core.DiskReport) found {
 	f, err := readVoters(n.cfg.FS, n.cfg.Dir)
 	if err != nil {
 		// The catalog's own checkpoint knows them too, once there is one.
-		n.log.Error("the first voters are not known", "err", err)
+		n.log.Error("failed to read the initial metadata voters", "err", err)
 	}
 	return found{cluster: report.Cluster, voters: f.voters, born: f.born}
 }

@@ -65,7 +65,11 @@ func (n *Node) clean() {
 	for cramped := false; ; {
 		if c := n.disk.Cramped(); c != cramped {
 			cramped = c
-			n.log.Warn("room on the disk", "dir", n.cfg.Dir, "cramped", c)
+			event := "disk space is no longer low"
+			if c {
+				event = "disk space is low"
+			}
+			n.log.Warn(event, "dir", n.cfg.Dir, "cramped", c)
 			n.inbox.put(shard.Event{Kind: shard.Room, Gone: c})
 		}
 		select {
@@ -80,7 +84,7 @@ func (n *Node) clean() {
 			n.beginRun()
 		}
 		if err := n.disk.Clean(n.now().Wall, cleanBytes); err != nil && !n.stopped() {
-			n.log.Error("clean the data directory", "err", err)
+			n.log.Error("failed to clean up the data directory", "err", err)
 		}
 	}
 }

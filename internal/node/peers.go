@@ -111,7 +111,7 @@ func (p *peer) remove(n *core.NodeInfo) {
 	}
 }
 
-var errRemoved = errors.New("it was removed from the cluster")
+var errRemoved = errors.New("node was removed from the cluster")
 
 // addresses gives where this node calls the others, in the order of their ids.
 func (s *peers) addresses() []core.NodeAddress {
@@ -267,7 +267,7 @@ func (p *peer) tellGone() {
 		b.events = append(b.events, shard.Event{Kind: shard.LinkDown, Peer: last, Gone: true})
 		b.links = append(b.links, nil)
 	})
-	p.n.log.Warn("the run of the peer is over", "peer", last.String())
+	p.n.log.Warn("peer process has exited", "peer", last.String())
 }
 
 // deliver puts messages of the lane's link into the inbox while it is the peer's, for the caller to

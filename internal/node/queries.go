@@ -67,10 +67,10 @@ func (q *queries) offer(c net.Conn) {
 // Call opens a connection to another node's front ends. NotExist where its release does
 // not know of such calls.
 func (n *Node) Call(to core.NodeID) (net.Conn, error) {
-	const op = "call the front ends of another node"
+	const op = "query peer"
 	p := n.peers.get(to, "", false)
 	if p == nil {
-		return nil, core.Fail(op, core.Unavailable, "no address of node %d is known", to)
+		return nil, core.Fail(op, core.Unavailable, "no known address for node %d", to)
 	}
 	p.mu.Lock()
 	address := p.address

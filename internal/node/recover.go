@@ -39,11 +39,11 @@ type Survivor struct {
 func OpenSurvivor(files journal.FS, dir string) (*Survivor, error) {
 	if _, err := journal.ReadFile(files, path.Join(dir, votersName), 1); err != nil {
 		return nil, &core.Error{Op: "recover", Name: dir, Kind: core.NotExist,
-			Detail: "it is not the data directory of a cluster's node", Err: err}
+			Detail: "not the data directory of a cluster node", Err: err}
 	}
 	if _, err := journal.ReadFile(files, path.Join(dir, witnessName), 1); err == nil {
-		return nil, &core.Error{Op: "recover", Name: dir, Kind: core.Invalid, Detail: "this node is a witness, which has " +
-			"no messages: name it as lost, too, where you recover the others, and start it with an empty directory then"}
+		return nil, &core.Error{Op: "recover", Name: dir, Kind: core.Invalid, Detail: "this node is a witness and stores " +
+			"no messages; include it in --lost when you recover the other nodes, then start it with an empty data directory"}
 	}
 	s := &Survivor{fs: files, dir: dir}
 	j, report, err := s.open(journal.UntouchedFS(files))
@@ -62,7 +62,7 @@ func OpenSurvivor(files journal.FS, dir string) (*Survivor, error) {
 func LastRecovery(files journal.FS, dir string) (*recovery.File, error) {
 	f, err := readRecovery(files, dir)
 	if err == nil && f == nil {
-		err = &core.Error{Op: "show the recovery", Name: dir, Kind: core.NotExist, Detail: "this node was never recovered"}
+		err = &core.Error{Op: "show recovery", Name: dir, Kind: core.NotExist, Detail: "this node has never been recovered"}
 	}
 	return f, err
 }
@@ -92,7 +92,7 @@ func (s *Survivor) Check(lost []core.NodeID) (done bool, err error) {
 	}
 	if f := s.Last; f != nil && f.Phase == recovery.Decided {
 		if !sameNodes(f.LostNodes(), lost) {
-			return refuse(core.Conflict, "a recovery without nodes %s has begun on this disk: finish it first, with --lost %s",
+			return refuse(core.Conflict, "a recovery without nodes %s is already in progress; finish it first with --lost %s",
 				nodeList(f.LostNodes()), nodeList(f.LostNodes()))
 		}
 		return false, nil
@@ -107,27 +107,27 @@ func (s *Survivor) Check(lost []core.NodeID) (done bool, err error) {
 	}
 	for _, id := range lost {
 		if id == s.Disk.Node {
-			return refuse(core.Invalid, "node %d is this one, which survived: name the nodes that are lost", id)
+			return refuse(core.Invalid, "node %d is this node; --lost must list only the lost nodes", id)
 		}
 	}
 	if s.Disk.Index == 0 {
-		return refuse(core.Unavailable, "this disk has no catalog that can be read: run the command where another node "+
-			"survived, and name this one as lost, too; then start it with an empty directory")
+		return refuse(core.Unavailable, "this disk has no readable cluster metadata; run the command on another surviving "+
+			"node with this node included in --lost, then start this node with an empty data directory")
 	}
 	witnesses := slices.DeleteFunc(s.Others(lost), func(id core.NodeID) bool { return !s.Disk.IsWitness(id) })
 	if all := slices.Concat(lost, witnesses); s.Disk.Majority(lost) && !s.Disk.Majority(all) {
-		return refuse(core.Invalid, "a majority is alive where only %s is lost: start this node and the witness, and use "+
-			"trine node remove. If they elect no leader because this node missed changes, stop both, run this command "+
+		return refuse(core.Invalid, "a majority remains without node %s; start this node and the witness, then use "+
+			"`trine node remove`. If they cannot elect a leader because this node missed changes, stop both, run this command "+
 			"with --lost %s, and start the witness with an empty data directory", nodeList(lost), nodeList(all))
 	}
 	if s.Disk.Majority(lost) {
-		return refuse(core.Invalid, "a majority is alive where only %s is lost, and can go on by itself: start it, and "+
-			"use trine node remove", nodeList(lost))
+		return refuse(core.Invalid, "a majority remains without node %s, so recovery is not needed; start the remaining "+
+			"nodes, then use `trine node remove`", nodeList(lost))
 	}
 	for _, id := range s.Others(lost) {
 		if s.Disk.IsWitness(id) {
-			return refuse(core.Invalid, "node %d is a witness, which has no messages: name it as lost, too, and start it "+
-				"with an empty directory when the others serve", id)
+			return refuse(core.Invalid, "node %d is a witness and stores no messages; include it in --lost, and start it "+
+				"with an empty data directory once the other nodes are running", id)
 		}
 	}
 	return false, nil
@@ -247,7 +247,7 @@ func (n *Node) resumeRecovery(j *journal.Journal, report *core.DiskReport) (agai
 		return false, err
 	}
 	if again = f.Phase == recovery.Decided; again {
-		n.log.Info("the disk is made what the survivors agreed on", "lost", nodeList(f.LostNodes()))
+		n.log.Info("applying the recovery result to the data directory", "lost", nodeList(f.LostNodes()))
 		err = finishRecovery(n.cfg.FS, n.cfg.Dir, j, report, f)
 	}
 	if f.Phase == recovery.Done && len(f.Outcome.Report.Survivors) == 1 {
@@ -267,15 +267,15 @@ func (n *Node) leftBehind(cluster uint64) bool {
 func (n *Node) adviseLeftBehind(id core.NodeID) string {
 	lost := n.survived.Load().LostNodes()
 	if slices.Contains(lost, id) {
-		return fmt.Sprintf("it was given up as lost: start node %d with an empty data directory", id)
+		return fmt.Sprintf("it was declared lost during recovery; start node %d with an empty data directory", id)
 	}
-	return fmt.Sprintf("if node %d survived the loss, stop it and run trine node recover --lost %s on it; else start it "+
+	return fmt.Sprintf("if node %d survived, stop it and run `trine node recover --lost %s` on it; otherwise start it "+
 		"with an empty data directory", id, nodeList(lost))
 }
 
 func writeRecovery(files journal.FS, dir string, f *recovery.File) error {
 	if err := journal.WriteFile(files, dir, path.Join(dir, recoveryName), sealFile(f.Encode())); err != nil {
-		return fmt.Errorf("keep the recovery: %w", err)
+		return fmt.Errorf("save recovery state: %w", err)
 	}
 	return nil
 }
@@ -317,7 +317,7 @@ func sealFile(b []byte) []byte {
 func openFile(b []byte) ([]byte, error) {
 	n := len(b) - 4
 	if n < 0 || crc32.Checksum(b[:n], journal.Castagnoli) != binary.BigEndian.Uint32(b[n:]) {
-		return nil, errors.New("its checksum does not match: it is damaged")
+		return nil, errors.New("file is corrupt: checksum mismatch")
 	}
 	return b[:n], nil
 }

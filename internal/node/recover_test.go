@@ -231,7 +231,7 @@ func TestADiskWithoutACatalogIsNoSurvivor(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.Check([]core.NodeID{2}); core.KindOf(err) != core.Unavailable || !strings.Contains(err.Error(), "name this one as lost, too") {
+	if _, err := s.Check([]core.NodeID{2}); core.KindOf(err) != core.Unavailable || !strings.Contains(err.Error(), "this node included in --lost") {
 		t.Errorf("before it joined: %v", err)
 	}
 }

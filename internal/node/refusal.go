@@ -62,7 +62,7 @@ func (p *peer) refused(r *refused) {
 	stands := p.refusal.expired()
 	p.mu.Unlock()
 	if say {
-		p.n.log.Error("a peer refuses this node", "node", p.id, "err", r)
+		p.n.log.Error("peer rejected this node", "node", p.id, "err", r)
 	}
 	if stands && !p.n.linked.Load() && (r.why == wire.Cloned || p.n.peers.allRefuse()) ||
 		r != nil && r.why == wire.Removed || // one that knows is enough: it is never taken back
@@ -107,11 +107,11 @@ func (s *shut) judge(replies []error) *core.Error {
 
 var hints = map[wire.Refusal]string{
 	wire.WrongVersion: "run the same release on every node, or upgrade one release at a time",
-	wire.WrongCluster: "the data directory was made in another cluster: point this node at its own " +
-		"directory, or at an empty one",
-	wire.WrongNode: "the addresses of the peers are mixed up: check them and the node's own id",
-	wire.Cloned: "two processes run as the same node or on copies of the same directory: " +
-		"stop one, or give it an id and an empty directory of its own",
+	wire.WrongCluster: "the data directory belongs to a different cluster; use this node's own " +
+		"data directory or an empty one",
+	wire.WrongNode: "peer addresses do not match the node IDs; check --peers and --node",
+	wire.Cloned: "two processes are using the same node ID or copies of the same data directory; " +
+		"stop one, or give it a new node ID and an empty data directory",
 }
 
 // allRefuse says whether every peer has something lasting against this node.
@@ -133,8 +133,8 @@ func (s *peers) allRefuse() bool {
 func checkOwner(dir string, disk *core.DiskReport, id core.NodeID) error {
 	if disk.Node != 0 && disk.Node != id {
 		return &core.Error{Op: "open data directory", Name: dir, Kind: core.Denied, Detail: fmt.Sprintf(
-			"it belongs to node %d and this is node %d: start it as node %d, or give this node an "+
-				"empty directory of its own", disk.Node, id, disk.Node)}
+			"the directory belongs to node %d, but this is node %d; start with --node %d, or use an "+
+				"empty data directory", disk.Node, id, disk.Node)}
 	}
 	return nil
 }

@@ -23,7 +23,7 @@ func TestRefusedCallsAreLoggedOnce(t *testing.T) {
 	}
 	b.logged.mu.Lock()
 	defer b.logged.mu.Unlock()
-	if said := strings.Count(b.logged.b.String(), "call refused"); said != 1 {
+	if said := strings.Count(b.logged.b.String(), "rejected peer connection"); said != 1 {
 		t.Errorf("50 calls at once are %d lines:\n%s", said, b.logged.b.String())
 	}
 }

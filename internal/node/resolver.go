@@ -98,7 +98,7 @@ func (r *resolver) resolve(host string) (addresses []netip.Addr, current bool, e
 		r.mu.Lock()
 	}
 	if len(h.addresses) == 0 {
-		return nil, false, cmp.Or(h.err, fmt.Errorf("lookup %s: no answer from the name server yet", host))
+		return nil, false, cmp.Or(h.err, fmt.Errorf("lookup %s: no response from the name server yet", host))
 	}
 	addresses = slices.Clone(h.addresses)
 	if i := slices.Index(addresses, h.preferred); i > 0 {

@@ -80,5 +80,5 @@ func (n *Node) question(q shard.Question) {
 
 // notStarted is the error of a node that leads streams before its front ends have started.
 func notStarted(op string, s *core.Stream) error {
-	return &core.Error{Op: op, Name: s.Name, Kind: core.Unavailable, Detail: "no front end serves it here yet"}
+	return &core.Error{Op: op, Name: s.Name, Kind: core.Unavailable, Detail: "this node is still starting"}
 }

@@ -22,17 +22,16 @@ import (
 const tlsRecord = 22
 
 var (
-	errNoTLSHere = errors.New("the caller has a secret or a certificate and this node has none: " +
-		"name it with --secret-file or --tls-ca")
-	errNotTrusted = errors.New("the caller does not trust this node: has it another secret, " +
-		"or another authority?")
+	errNoTLSHere = errors.New("the peer uses a cluster secret or certificate, but this node has neither; " +
+		"set --secret-file or --tls-ca")
+	errNotTrusted = errors.New("the peer does not trust this node; check that both use the same cluster secret " +
+		"or certificate authority")
 )
 
 const (
-	wantsTLS = "it takes only nodes that have its cluster's secret, or a certificate where --tls-ca " +
-		"is set"
-	hintSecret = "this node has not the secret of the cluster: trine secret shows it on a node there, " +
-		"and --secret-file names a file with it"
+	wantsTLS   = "peers must present the cluster secret, or a certificate if --tls-ca is set"
+	hintSecret = "this node does not have the cluster secret; print it with `trine secret` on a cluster node, " +
+		"save it to a file, and pass that file with --secret-file"
 )
 
 // begun is a connection of which the first bytes have been read.
@@ -122,6 +121,6 @@ func (n *Node) reach(address string, id core.NodeID, cfg *tls.Config) (net.Conn,
 	case errors.As(err, &untrusted):
 		return nil, &refused{by: id, text: err.Error(), soft: true}
 	}
-	return nil, &refused{by: id, text: "it ends TLS at once: has it no secret, or no certificate?: " +
+	return nil, &refused{by: id, text: "TLS handshake failed (the peer may have no cluster secret or certificate): " +
 		err.Error(), soft: true}
 }

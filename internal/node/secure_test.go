@@ -81,7 +81,7 @@ func TestARunningClusterIsGivenASecretNodeByNode(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), hintSecret) || !strings.Contains(err.Error(), wantsTLS) {
 		t.Errorf("without the secret: %v", err)
 	}
-	if !a.log.has("call refused") {
+	if !a.log.has("rejected peer connection") {
 		t.Error("the other node does not say that it refuses somebody")
 	}
 }
@@ -112,7 +112,7 @@ func TestANodeWithASecretWaitsForOnesWithout(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, "both say why", func() bool {
-		return a.log.has("it ends TLS at once") && b.log.has(errNoTLSHere.Error())
+		return a.log.has("TLS handshake failed") && b.log.has(errNoTLSHere.Error())
 	})
 	if err := a.Err(); err != nil {
 		t.Error(err)

@@ -50,18 +50,18 @@ func encodeVoters(f found) []byte {
 func decodeVoters(b []byte) (found, error) {
 	be := binary.BigEndian
 	if len(b) < votersHead+4 || string(b[:4]) != votersMagic {
-		return found{}, errors.New("it is too short or does not begin with \"TRVO\"")
+		return found{}, errors.New("file is truncated or lacks the \"TRVO\" prefix")
 	}
 	if b[4] != votersVersion {
-		return found{}, fmt.Errorf("version %d is not %d", b[4], votersVersion)
+		return found{}, fmt.Errorf("unsupported version %d (expected %d)", b[4], votersVersion)
 	}
 	n := int(be.Uint32(b[16:]))
 	if n > votersMax || len(b) != votersHead+n*voterBytes+4 {
-		return found{}, fmt.Errorf("%d bytes do not hold the %d voters it names", len(b), n)
+		return found{}, fmt.Errorf("file size %d does not match the voter count %d", len(b), n)
 	}
 	end := len(b) - 4
 	if crc32.Checksum(b[:end], crc32.MakeTable(crc32.Castagnoli)) != be.Uint32(b[end:]) {
-		return found{}, errors.New("its checksum does not match: it is damaged")
+		return found{}, errors.New("file is corrupt: checksum mismatch")
 	}
 	f := found{cluster: be.Uint64(b[8:]), born: int(b[5])}
 	for v := b[votersHead:end]; len(v) > 0; v = v[voterBytes:] {

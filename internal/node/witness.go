@@ -49,16 +49,16 @@ func (n *Node) checkRole(report *core.DiskReport) error {
 	}
 	_, err := journal.ReadFile(n.cfg.FS, path.Join(n.cfg.Dir, witnessName), 1<<10)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("read what %q is: %w", n.cfg.Dir, err)
+		return fmt.Errorf("read the role of data directory %q: %w", n.cfg.Dir, err)
 	}
 	switch was := err == nil; {
 	case n.cfg.Witness && !was:
 		return &core.Error{Op: "start as a witness", Name: n.cfg.Dir, Kind: core.Denied, Detail: "this data directory " +
-			"has a node's messages: start it without --roles witness, or name an empty directory with --data and a " +
-			"number of its own with --node"}
+			"belongs to a node that stores messages; start without --roles witness, or specify an empty directory " +
+			"with --data and a new node ID with --node"}
 	case !n.cfg.Witness && was:
-		return &core.Error{Op: "start", Name: n.cfg.Dir, Kind: core.Denied, Detail: "this data directory is a witness's, " +
-			"which has no messages: start it with --roles witness, or name an empty directory with --data"}
+		return &core.Error{Op: "start", Name: n.cfg.Dir, Kind: core.Denied, Detail: "this data directory belongs to " +
+			"a witness; start with --roles witness, or specify an empty directory with --data"}
 	}
 	return nil
 }

@@ -20,13 +20,13 @@ func TestADataDirectoryStaysWhatItIs(t *testing.T) {
 	if err := start(false); err != nil {
 		t.Fatal(err)
 	}
-	if err := start(true); err == nil || !strings.Contains(err.Error(), "start it without --roles witness") {
+	if err := start(true); err == nil || !strings.Contains(err.Error(), "start without --roles witness") {
 		t.Errorf("a witness on a node's data: %v", err)
 	}
 	if err := os.WriteFile(filepath.Join(dir, witnessName), []byte(witnessText), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := start(false); err == nil || !strings.Contains(err.Error(), "start it with --roles witness") {
+	if err := start(false); err == nil || !strings.Contains(err.Error(), "start with --roles witness") {
 		t.Errorf("a node on a witness's data: %v", err)
 	}
 }

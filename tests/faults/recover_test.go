@@ -166,13 +166,13 @@ func refusesOtherRecoveries(t *testing.T, c *nodes.Cluster) {
 	t.Helper()
 	before := files(t, c.Node(1))
 	for _, one := range []struct{ args, says string }{
-		{"--lost 2 --yes", "a majority is alive where only 2 is lost"},
-		{"--lost 1,2 --yes", "node 1 is this one"},
+		{"--lost 2 --yes", "a majority remains without node 2"},
+		{"--lost 1,2 --yes", "node 1 is this node"},
 		{"--lost 2,3,4 --dry-run", "never heard of node 4"},
 		{"--yes", "name the nodes that are lost"},
 		{"--lost 2,3", "confirm with --yes"},
 		{"--lost 2,3 --dry-run", "Nothing was changed"},
-		{"--report", "this node was never recovered"},
+		{"--report", "this node has never been recovered"},
 	} {
 		args := append([]string{"node", "recover", "--data", c.Node(1)}, strings.Fields(one.args)...)
 		if out, _ := nodes.Trine(args...); !strings.Contains(out, one.says) {

@@ -35,7 +35,7 @@ func (a *Alone) fields(w *wire.Coder) {
 	if w.Bytes(4, &policy); w.Reading() {
 		r := &reader{b: policy}
 		if a.Policy = r.policy(); r.bad() {
-			w.Fail(fmt.Errorf("a policy cannot be read: %s", r.why))
+			w.Fail(fmt.Errorf("invalid replication policy: %s", r.why))
 		}
 	}
 }

@@ -90,11 +90,11 @@ func (c *Catalog) applyChanged(r *reader) Result {
 	st := c.streams[k.Stream]
 	switch {
 	case st == nil:
-		return refused(core.NotExist, "", "stream %d is gone", k.Stream)
+		return refused(core.NotExist, "", "stream %d no longer exists", k.Stream)
 	case !st.Changing || st.Gen != k.Gen:
-		return refused(core.Conflict, st.Name, "generation %d is not being changed", k.Gen)
+		return refused(core.Conflict, st.Name, "no replication mode change is in progress for generation %d", k.Gen)
 	case firstInSync(k.Members) == 0 || k.Seal < 0 || k.Floor < 0 || k.Floor > epochMax/2:
-		return refused(core.Invalid, st.Name, "seal %d, epoch %d, members %v",
+		return refused(core.Invalid, st.Name, "invalid replication mode change (seal %d, epoch %d, members %v)",
 			k.Seal, k.Floor, k.Members)
 	}
 	if res := c.checkMembers(st.Name, k.Members); res.Kind != core.OK {
@@ -106,13 +106,13 @@ func (c *Catalog) applyChanged(r *reader) Result {
 
 func (c *Catalog) checkMembers(name string, ms []core.Member) Result {
 	if len(ms) > copiesMax {
-		return refused(core.Invalid, name, "%d copies, of at most %d", len(ms), copiesMax)
+		return refused(core.Invalid, name, "too many replicas: %d (maximum %d)", len(ms), copiesMax)
 	}
 	for i, m := range ms {
 		of, known := c.disks[m.Disk]
 		twice := slices.ContainsFunc(ms[:i], func(o core.Member) bool { return o.Node == m.Node })
 		if !known || of != m.Node || twice {
-			return refused(core.Invalid, name, "disk %x of node %d is no place for a copy",
+			return refused(core.Invalid, name, "cannot place a replica on disk %x of node %d",
 				uint64(m.Disk), m.Node)
 		}
 	}

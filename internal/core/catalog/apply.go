@@ -9,7 +9,7 @@ import (
 // Apply carries out one command, of the catalog's entry at index, and gives its
 // result: an encoded Result. Bytes that are no command change nothing.
 func (c *Catalog) Apply(index core.Index, command []byte) []byte {
-	core.Assert(index > c.applied, "catalog entry %d applied after %d", index, c.applied)
+	core.Assert(index > c.applied, "metadata entry %d applied after entry %d", index, c.applied)
 	c.applied, c.minted = index, 0
 	res := c.apply(&reader{b: command})
 	if res.Revision == 0 {
@@ -24,7 +24,7 @@ func (c *Catalog) revision() core.Revision { return core.Revision(c.applied) }
 // apply reads the whole command before it changes anything.
 func (c *Catalog) apply(r *reader) Result {
 	if v := r.byte(); r.why == "" && v != version {
-		r.fail(fmt.Sprintf("its version %d is not known", v))
+		r.fail(fmt.Sprintf("unsupported version %d", v))
 	}
 	switch k := kind(r.byte()); k {
 	case kindPut:
@@ -78,7 +78,7 @@ func (c *Catalog) apply(r *reader) Result {
 func (r *reader) bad() bool { return r.end("") != nil }
 
 func (r *reader) invalid() Result {
-	return Result{Kind: core.Invalid, Detail: "no command: " + r.why}
+	return Result{Kind: core.Invalid, Detail: "malformed command: " + r.why}
 }
 
 // refused is a Result that says why nothing was done.

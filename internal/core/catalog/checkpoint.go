@@ -118,7 +118,7 @@ func Decode(b []byte) (*Catalog, error) {
 	r := &reader{b: b}
 	version := r.byte()
 	if version < 1 || version > checkpointFields {
-		r.fail("its version is not known")
+		r.fail("unsupported version")
 	}
 	c := empty(r.uint())
 	c.applied, c.unfinished = core.Index(r.int()), r.bool()
@@ -128,20 +128,20 @@ func Decode(b []byte) (*Catalog, error) {
 	for i := r.count(2); i > 0 && r.why == ""; i-- {
 		d, of := core.DiskID(r.uint()), core.NodeID(r.int32())
 		if _, twice := c.disks[d]; twice || c.nodes[of] == nil {
-			r.fail("a disk is there twice, or of no node")
+			r.fail("duplicate disk, or disk of an unknown node")
 		}
 		c.disks[d] = of
 	}
 	for _, id := range c.nodeIDs {
 		if n := c.nodes[id]; r.why == "" && c.disks[n.Disk] != id {
-			r.fail("a node's disk is not its own")
+			r.fail("node refers to a disk that it does not own")
 		}
 	}
 	for i := r.count(20); i > 0 && r.why == ""; i-- {
 		c.readStream(r, version)
 	}
 	if c.streams[core.CatalogStream] == nil {
-		r.fail("the catalog's own stream is not in it")
+		r.fail("missing metadata stream")
 	}
 	for i := r.count(5); i > 0 && r.why == ""; i-- {
 		c.readDocument(r)
@@ -150,10 +150,10 @@ func Decode(b []byte) (*Catalog, error) {
 		if err := wire.Decode(r.bytes(), c.fields); err != nil {
 			r.fail(err.Error())
 		} else if c.version < 2 {
-			r.fail("the cluster's version is not in it")
+			r.fail("missing cluster version")
 		}
 	}
-	if err := r.end("decode catalog"); err != nil {
+	if err := r.end("decode cluster metadata"); err != nil {
 		return nil, err
 	}
 	return c, nil
@@ -162,7 +162,7 @@ func Decode(b []byte) (*Catalog, error) {
 func (c *Catalog) readNode(r *reader) {
 	p := r.peer()
 	if r.why != "" || c.nodes[p.Node] != nil || p.Node < 1 {
-		r.fail("a node is there twice, or is not named")
+		r.fail("duplicate or invalid node ID")
 		return
 	}
 	n := c.addNode(p.Node)
@@ -212,38 +212,38 @@ func (c *Catalog) wrong(st *stream) string {
 	_, named := c.names.get(st.Name)
 	switch {
 	case c.streams[st.ID] != nil || st.ID != core.CatalogStream && (named || st.Name == ""):
-		return "a stream is there twice, or has no name"
+		return "duplicate or unnamed stream"
 	case st.Policy.Mode() == "" || st.Changing && st.want.Mode() == "":
-		return "a stream's policy is none of the accepted modes"
+		return "stream has an unsupported replication policy"
 	case st.Policy.Raft() && (st.lead != 0 || st.Leader != 0):
-		return "a stream that elects by majority has a leader here"
+		return "Raft stream has an assigned leader"
 	case !st.Policy.Raft() && (st.member(st.lead) < 0 || st.InSyncCount() == 0):
-		return "a stream's leader is no member, or no copy is in sync"
+		return "stream's leader is not a member, or no replica is in sync"
 	case st.Leader != 0 && st.Leader != c.disks[st.lead]:
-		return "a stream is led by another node than its leading copy's"
+		return "stream's leader does not match the node of its leader replica"
 	case len(st.Members) == 0 || len(st.to) > len(st.Members) && !st.Changing:
-		return "a stream has no members, or moves to more than it has"
+		return "stream has no members, or more reassignment targets than members"
 	case (st.to == nil) != (st.From == nil):
-		return "a stream moves from nowhere, or to nowhere"
+		return "stream reassignment has no source or no target"
 	}
 	for _, m := range st.Members {
 		if c.nodes[m.Node] == nil || c.disks[m.Disk] != m.Node {
-			return "a stream has a member on no known disk"
+			return "stream has a member on an unknown disk"
 		}
 	}
 	for _, id := range slices.Concat(st.to, st.From, st.At) {
 		if c.nodes[id] == nil {
-			return "a stream shall move to a node that is not known"
+			return "stream placement refers to an unknown node"
 		}
 	}
 	for _, d := range st.doubt {
 		if st.member(d) < 0 {
-			return "a copy that is doubtful is no member"
+			return "possibly incomplete replica is not a member of its stream"
 		}
 	}
 	for _, t := range st.told {
 		if st.member(t.disk) < 0 {
-			return "a copy that reported is no member"
+			return "replica that reported its log position is not a member of its stream"
 		}
 	}
 	return ""
@@ -256,7 +256,7 @@ func (c *Catalog) readDocument(r *reader) {
 		d.Value = []byte{}
 	}
 	if _, twice := c.documents.get(d.Key); twice || d.Key == "" {
-		r.fail("a document is there twice, or has no key")
+		r.fail("duplicate or empty metadata key")
 		return
 	}
 	c.documents.put(d.Key, d)

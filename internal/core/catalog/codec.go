@@ -59,7 +59,7 @@ func (r *reader) fail(why string) {
 
 func (r *reader) byte() byte {
 	if len(r.b) == 0 {
-		r.fail("it ends too early")
+		r.fail("unexpected end of data")
 		return 0
 	}
 	v := r.b[0]
@@ -70,7 +70,7 @@ func (r *reader) byte() byte {
 func (r *reader) bool() bool {
 	v := r.byte()
 	if v > 1 {
-		r.fail("a flag is neither 0 nor 1")
+		r.fail("invalid boolean value")
 	}
 	return v == 1
 }
@@ -78,7 +78,7 @@ func (r *reader) bool() bool {
 func (r *reader) uint() uint64 {
 	v, n := binary.Uvarint(r.b)
 	if n <= 0 {
-		r.fail("a number is cut off or too long")
+		r.fail("truncated or oversized varint")
 		return 0
 	}
 	r.b = r.b[n:]
@@ -88,7 +88,7 @@ func (r *reader) uint() uint64 {
 func (r *reader) int() int64 {
 	v, n := binary.Varint(r.b)
 	if n <= 0 {
-		r.fail("a number is cut off or too long")
+		r.fail("truncated or oversized varint")
 		return 0
 	}
 	r.b = r.b[n:]
@@ -99,7 +99,7 @@ func (r *reader) int() int64 {
 func (r *reader) int32() int32 {
 	v := r.int()
 	if v < math.MinInt32 || v > math.MaxInt32 {
-		r.fail("a number does not fit in 32 bits")
+		r.fail("value overflows 32 bits")
 		return 0
 	}
 	return int32(v)
@@ -108,7 +108,7 @@ func (r *reader) int32() int32 {
 func (r *reader) uint32() uint32 {
 	v := r.uint()
 	if v > math.MaxUint32 {
-		r.fail("a number does not fit in 32 bits")
+		r.fail("value overflows 32 bits")
 		return 0
 	}
 	return uint32(v)
@@ -119,7 +119,7 @@ func (r *reader) uint32() uint32 {
 func (r *reader) count(sizeMin int) int {
 	v := r.uint()
 	if v > uint64(len(r.b)/sizeMin) {
-		r.fail("a count exceeds what follows")
+		r.fail("element count exceeds the remaining data")
 		return 0
 	}
 	return int(v)
@@ -142,7 +142,7 @@ func (r *reader) optional() []byte {
 		return nil
 	}
 	if v-1 > uint64(len(r.b)) {
-		r.fail("a length exceeds what follows")
+		r.fail("length exceeds the remaining data")
 		return nil
 	}
 	n := int(v - 1)
@@ -162,7 +162,7 @@ func (r *reader) string() string {
 // end refuses what is left over, and gives the whole as an error.
 func (r *reader) end(op string) error {
 	if r.why == "" && len(r.b) > 0 {
-		r.fail("bytes are left over")
+		r.fail("unexpected trailing data")
 	}
 	if r.why == "" {
 		return nil

@@ -308,7 +308,7 @@ func (r *reader) change() (c core.Change) {
 		c.Key, c.Value = r.string(), r.optional()
 		c.Expect, c.Owner = core.Revision(r.int()), r.owner()
 	default:
-		r.fail("a change is of no known kind")
+		r.fail("unknown change type")
 	}
 	return c
 }

@@ -6,8 +6,7 @@ import (
 	"trine/internal/core"
 )
 
-// This file owns the indexes: whatever changes a stream's members or leader goes
-// through it.
+// Every change to a stream's members or leader must use the functions below, which maintain the indexes.
 
 // edit gives the stream's snapshot to write to: a new one, made once a command.
 func (c *Catalog) edit(st *stream) *core.Stream {

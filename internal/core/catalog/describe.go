@@ -21,7 +21,7 @@ const (
 )
 
 func (x Condition) String() string {
-	return [...]string{"not there", "led", "elects", "away", "doubtful", "lost"}[x]
+	return [...]string{"not found", "led", "elects", "away", "doubtful", "lost"}[x]
 }
 
 // Condition gives a stream's condition; 0: there is no such stream.
@@ -92,7 +92,7 @@ func (c *Catalog) describeNode(n *node) string {
 	case n.leaving:
 		s += ", leaving"
 	}
-	return s + fmt.Sprintf(": %d copies, first of %d", c.on[n.Disk].size(), n.firsts)
+	return s + fmt.Sprintf(": %d replicas, preferred leader of %d", c.on[n.Disk].size(), n.firsts)
 }
 
 // DescribeStream gives one stream on one line: its leader, epoch, generation and
@@ -100,7 +100,7 @@ func (c *Catalog) describeNode(n *node) string {
 func (c *Catalog) DescribeStream(id core.StreamID) string {
 	st := c.streams[id]
 	if st == nil {
-		return fmt.Sprintf("stream %d: not there", id)
+		return fmt.Sprintf("stream %d: not found", id)
 	}
 	b := &strings.Builder{}
 	fmt.Fprintf(b, "stream %s (%s %d): %s",
@@ -108,7 +108,7 @@ func (c *Catalog) DescribeStream(id core.StreamID) string {
 	if st.Leader != 0 {
 		fmt.Fprintf(b, " by %d", st.Leader)
 	}
-	fmt.Fprintf(b, ", epoch %d, copies", st.Epoch)
+	fmt.Fprintf(b, ", epoch %d, replicas", st.Epoch)
 	c.describeMembers(b, st)
 	if w := st.Witness; w.Disk != 0 {
 		fmt.Fprintf(b, ", witness %d", w.Node)
@@ -123,7 +123,7 @@ func (c *Catalog) DescribeStream(id core.StreamID) string {
 		fmt.Fprintf(b, ", moving from %v to %v", st.From, st.to)
 	}
 	for _, d := range st.doubt {
-		fmt.Fprintf(b, ", doubt of disk %x", uint64(d))
+		fmt.Fprintf(b, ", disk %x may be incomplete", uint64(d))
 	}
 	for _, t := range st.told {
 		fmt.Fprintf(b, ", disk %x ends at (%d, %d)", uint64(t.disk), t.epoch, t.index)

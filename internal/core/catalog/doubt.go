@@ -15,7 +15,7 @@ func (c *Catalog) copyDoubtful(st *stream, d core.DiskID) {
 	switch {
 	case len(st.Members) == 1:
 		c.changed.losses = append(c.changed.losses, Loss{Stream: st.ID, Disk: d,
-			Why: "it is the only copy, and may lack what it acknowledged"})
+			Why: "the only replica may have lost acknowledged messages"})
 	case !st.Members[i].InSync || slices.Contains(st.doubt, d):
 	case home || st.InSyncCount() == 1 || len(st.doubt) > 0:
 		st.doubt = append(st.doubt, d)
@@ -68,7 +68,7 @@ func (c *Catalog) settle(st *stream) {
 		}
 	}
 	c.crown(st, best.disk, Loss{Epoch: best.epoch, Index: best.index,
-		Why: "every copy in sync may lack what it acknowledged; this is the longest"})
+		Why: "all in-sync replicas may have lost acknowledged messages; elected the one with the longest log"})
 }
 
 // needs says whether a stream in doubt waits even for a copy that is away: for those
@@ -122,7 +122,7 @@ func (c *Catalog) applyReport(r *reader) Result {
 		return r.invalid()
 	}
 	if !c.runs(by.Node, by.Incarnation) || !c.standing(by.Disk) || c.disks[by.Disk] != by.Node {
-		return refused(core.Fenced, "", "that run of node %d is over", by.Node)
+		return refused(core.Fenced, "", "this process of node %d is no longer registered", by.Node)
 	}
 	var res Result
 	for _, e := range ends {
@@ -146,11 +146,11 @@ func (c *Catalog) decide(name string, d core.DiskID) Result {
 	case !ok:
 		return refused(core.NotExist, name, "")
 	case st.Policy.Raft():
-		return refused(core.Invalid, name, "its copies elect their leader themselves")
+		return refused(core.Invalid, name, "the leader is elected by Raft and cannot be assigned")
 	case !c.standing(d):
-		return refused(core.Unavailable, name, "disk %x is not there", uint64(d))
+		return refused(core.Unavailable, name, "disk %x is offline", uint64(d))
 	case st.memberOn(c.disks[d]) < 0:
-		return refused(core.NotExist, name, "node %d has no copy of it", c.disks[d])
+		return refused(core.NotExist, name, "no replica on node %d", c.disks[d])
 	case st.Leader != 0 && st.lead == d:
 		return Result{IDs: []core.StreamID{st.ID}}
 	}
@@ -161,6 +161,6 @@ func (c *Catalog) decide(name string, d core.DiskID) Result {
 		c.leads(st, d)
 		c.place(st, ms)
 	}
-	c.crown(st, d, Loss{Why: "it was chosen to lead"})
+	c.crown(st, d, Loss{Why: "the leader election was forced"})
 	return Result{IDs: []core.StreamID{st.ID}}
 }

@@ -47,14 +47,14 @@ func (d *draft) check(ch *core.Change) Result {
 
 func (d *draft) owner(name string, o core.Owner) Result {
 	if o != (core.Owner{}) && !d.c.runs(o.Node, o.Incarnation) {
-		return refused(core.Fenced, name, "the run of node %d that would own it is over", o.Node)
+		return refused(core.Fenced, name, "the owning process on node %d is no longer registered", o.Node)
 	}
 	return Result{}
 }
 
 func (d *draft) document(ch *core.Change) Result {
 	if ch.Key == "" {
-		return refused(core.Invalid, "", "a document needs a key")
+		return refused(core.Invalid, "", "metadata key is required")
 	}
 	have, ok := d.documents[ch.Key]
 	if !ok {
@@ -64,7 +64,7 @@ func (d *draft) document(ch *core.Change) Result {
 		}
 	}
 	if ch.Expect != core.AnyRevision && ch.Expect != have {
-		res := refused(core.Conflict, ch.Key, "it is at revision %d, not at %d", have, ch.Expect)
+		res := refused(core.Conflict, ch.Key, "current revision is %d, expected %d", have, ch.Expect)
 		res.Revision = have
 		return res
 	}
@@ -80,7 +80,7 @@ func (d *draft) document(ch *core.Change) Result {
 
 func (d *draft) define(def *core.Definition) Result {
 	if def.Name == "" {
-		return refused(core.Invalid, "", "a stream needs a name")
+		return refused(core.Invalid, "", "stream name is required")
 	}
 	if s := d.stream(def.Name); s.there {
 		res := refused(core.Exist, def.Name, "")
@@ -97,7 +97,7 @@ func (d *draft) define(def *core.Definition) Result {
 		return res
 	}
 	if !d.c.canPlace(def) {
-		return refused(core.Unavailable, def.Name, "no node where it may live is alive")
+		return refused(core.Unavailable, def.Name, "no eligible node is available to host a replica")
 	}
 	d.becomes(def.Name, drafted{there: true, policy: def.Policy})
 	return d.owner(def.Name, def.Owner)
@@ -110,7 +110,7 @@ func (d *draft) stands(ch *core.Change) Result {
 	case !s.there:
 		return refused(core.NotExist, ch.Stream, "")
 	case ch.IfID != 0 && ch.IfID != s.id:
-		return refused(core.Conflict, ch.Stream, "another stream has that name by now")
+		return refused(core.Conflict, ch.Stream, "the name now refers to a different stream")
 	case ch.Alter == nil:
 		d.becomes(ch.Stream, drafted{})
 		return Result{}
@@ -128,7 +128,7 @@ func (d *draft) stands(ch *core.Change) Result {
 	if p := ch.Alter.Policy; p != nil {
 		switch {
 		case s.changing && p.Raft() == s.policy.Raft():
-			return refused(core.Conflict, ch.Stream, "its kind of replication is being changed")
+			return refused(core.Conflict, ch.Stream, "a replication mode change is in progress")
 		case p.Raft() != s.policy.Raft():
 			s.changing = true
 		default:

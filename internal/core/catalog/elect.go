@@ -72,7 +72,7 @@ func (c *Catalog) enthrone(st *stream, d core.DiskID) {
 	if !st.inSync(d) {
 		c.onlyInSync(st, d)
 		c.changed.losses = append(c.changed.losses, Loss{Stream: st.ID, Disk: d,
-			Why: "it was not in sync, and no copy that was is there"})
+			Why: "no in-sync replica was available; elected an out-of-sync replica"})
 	}
 }
 

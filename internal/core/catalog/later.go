@@ -7,8 +7,8 @@ import (
 	"trine/internal/core/wire"
 )
 
-// This file has what came with cluster version 2. Until the cluster is raised to it, nothing of
-// it is written: nodes of the release before would pass over it and then disagree.
+// The commands below were added in cluster version 2. None of them is written until the cluster is
+// raised to that version, because nodes of the previous release would skip them and diverge.
 //
 // A new command takes five steps, as raise.go does:
 //  1. its kind, in command.go;
@@ -81,7 +81,7 @@ func (c *Catalog) Knows(version int) { c.knows = version }
 func (c *Catalog) applyLater(k kind, r *reader) Result {
 	apply := laters[k]
 	if apply == nil || c.knows == 1 {
-		r.fail(fmt.Sprintf("its kind %d is not known", k))
+		r.fail(fmt.Sprintf("unknown command type %d", k))
 		return r.invalid()
 	}
 	if k != kindRaise && c.version < 2 {

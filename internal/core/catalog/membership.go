@@ -52,7 +52,7 @@ func (c *Catalog) decisions(w *wire.Coder, n wire.Number) {
 	}
 	for _, d := range all {
 		if c.nodes[d.node] == nil {
-			w.Fail(fmt.Errorf("something is decided about node %d, which is not known", d.node))
+			w.Fail(fmt.Errorf("membership state refers to unknown node %d", d.node))
 			return
 		}
 		c.nodes[d.node].decided = d.decided
@@ -78,7 +78,7 @@ func (c *Catalog) applyDrain(r *reader) Result {
 	n := c.nodes[d.Node]
 	switch {
 	case n == nil || n.removed:
-		return refused(core.NotExist, "", "there is no node %d", d.Node)
+		return refused(core.NotExist, "", "node %d is not a member of the cluster", d.Node)
 	case d.Back:
 		if n.draining {
 			n.draining, n.fewer, c.uneven = false, false, true
@@ -88,7 +88,7 @@ func (c *Catalog) applyDrain(r *reader) Result {
 		}
 		return Result{}
 	case !slices.ContainsFunc(c.nodeIDs, func(id core.NodeID) bool { return id != d.Node && c.takes(id) }):
-		return refused(core.Unavailable, "", "no other node is there that could take over from node %d", d.Node)
+		return refused(core.Unavailable, "", "no other node is available to take over from node %d", d.Node)
 	}
 	n.draining, n.fewer = true, d.Fewer
 	c.changedNodes()
@@ -128,19 +128,19 @@ func (c *Catalog) applyRemove(from *reader) Result {
 	}
 	n := c.nodes[r.Node]
 	if n == nil || n.removed {
-		return refused(core.NotExist, "", "there is no node %d", r.Node)
+		return refused(core.NotExist, "", "node %d is not a member of the cluster", r.Node)
 	}
 	if n.alive && n.Peer != r.Run {
-		return refused(core.Conflict, "", "another run of node %d is registered", r.Node)
+		return refused(core.Conflict, "", "a different process is registered as node %d", r.Node)
 	}
 	left := c.copiesOn(r.Node)
 	if len(left) > 0 && !r.Force {
-		return refused(core.Unavailable, "", "node %d still has copies of %s", r.Node, c.namesOf(left))
+		return refused(core.Unavailable, "", "node %d still has replicas of %s", r.Node, c.namesOf(left))
 	}
 	voters := c.streams[core.CatalogStream]
 	if at := voters.memberOn(r.Node); at >= 0 {
 		if !r.Force || len(voters.Members) == 1 {
-			return refused(core.Unavailable, "", "node %d still votes in the catalog", r.Node)
+			return refused(core.Unavailable, "", "node %d is still a metadata voter", r.Node)
 		}
 		if slices.Contains(voters.to, r.Node) {
 			c.heads(voters, nil)
@@ -195,7 +195,7 @@ func (c *Catalog) namesOf(ids []core.StreamID) string {
 	}
 	text := strings.Join(names, ", ")
 	if len(ids) > most {
-		text += fmt.Sprintf(" and %d more streams", len(ids)-most)
+		text += fmt.Sprintf(" and %d more", len(ids)-most)
 	}
 	return text
 }
@@ -232,7 +232,7 @@ func (c *Catalog) abandon(st *stream, id core.NodeID) {
 			ms[j].InSync = ms[j].Disk == d
 		}
 		c.changed.losses = append(c.changed.losses, Loss{Stream: st.ID, Disk: d,
-			Why: "the last copy in sync was on a node that was removed by force"})
+			Why: "the last in-sync replica was on a node that was forcibly removed"})
 	}
 	led := st.lead == gone.Disk
 	if led {
@@ -261,6 +261,6 @@ func (c *Catalog) renew(st *stream, gone core.DiskID) {
 	if c.canPlace(&d) {
 		id := c.define(&d, spreads{})
 		c.changed.losses = append(c.changed.losses, Loss{Stream: id, Disk: gone,
-			Why: "its only copy was on a node that was removed by force: it begins anew, empty"})
+			Why: "the only replica was on a node that was forcibly removed; the stream was recreated empty"})
 	}
 }

@@ -11,16 +11,16 @@ const copiesMax = 7
 
 func (c *Catalog) checkNodes(name string, ns []core.NodeID) Result {
 	if len(ns) > copiesMax {
-		return refused(core.Invalid, name, "%d nodes, of at most %d", len(ns), copiesMax)
+		return refused(core.Invalid, name, "too many nodes: %d (maximum %d)", len(ns), copiesMax)
 	}
 	for i, id := range ns {
 		if slices.Contains(ns[:i], id) {
-			return refused(core.Invalid, name, "node %d is named twice", id)
+			return refused(core.Invalid, name, "node %d is listed more than once", id)
 		}
 		if n := c.nodes[id]; n == nil || n.Disk == 0 || n.removed {
-			return refused(core.NotExist, name, "there is no node %d", id)
+			return refused(core.NotExist, name, "node %d is not a member of the cluster", id)
 		} else if name != "" && c.IsWitness(n.Disk) {
-			return refused(core.Invalid, name, "node %d is a witness: it keeps no messages", id)
+			return refused(core.Invalid, name, "node %d is a witness and cannot store messages", id)
 		}
 	}
 	return Result{}
@@ -29,7 +29,7 @@ func (c *Catalog) checkNodes(name string, ns []core.NodeID) Result {
 // checkMove refuses nodes on which a copy cannot be made now.
 func (c *Catalog) checkMove(name string, to []core.NodeID) Result {
 	if len(to) == 0 {
-		return refused(core.Invalid, name, "no node is named")
+		return refused(core.Invalid, name, "at least one node is required")
 	}
 	if res := c.checkNodes(name, to); res.Kind != core.OK {
 		return res
@@ -39,7 +39,7 @@ func (c *Catalog) checkMove(name string, to []core.NodeID) Result {
 		switch {
 		case ok && st.memberOn(id) >= 0:
 		case !c.nodes[id].alive:
-			return refused(core.Unavailable, name, "node %d is not alive", id)
+			return refused(core.Unavailable, name, "node %d is down", id)
 		case c.nodes[id].draining:
 			return refused(core.Unavailable, name, "node %d is being drained", id)
 		}
@@ -70,7 +70,7 @@ func (c *Catalog) vote(to []core.NodeID) Result {
 	st := c.streams[core.CatalogStream]
 	for _, id := range to {
 		if !c.nodes[id].alive && st.memberOn(id) < 0 {
-			return refused(core.Unavailable, "", "node %d is not alive", id)
+			return refused(core.Unavailable, "", "node %d is down", id)
 		}
 	}
 	c.move(st, to)

@@ -29,11 +29,11 @@ func (c *Catalog) applyRegister(r *reader) Result {
 // begins registers a run, unless its disk was put back from an older copy.
 func (c *Catalog) begins(p core.Peer, reg *Registration) Result {
 	if p.Node < 1 || p.Disk == 0 || p.Incarnation == 0 {
-		return refused(core.Invalid, "", "node %d, disk %x, run %x: each must be named",
+		return refused(core.Invalid, "", "node, disk and process IDs are required (got node %d, disk %x, process %x)",
 			p.Node, uint64(p.Disk), uint64(p.Incarnation))
 	}
 	if !reg.Runs.Know(c.lastRun(p.Disk)) && c.disks[p.Disk] == p.Node {
-		return refused(core.Conflict, "", "disk %x was put back from an older copy", uint64(p.Disk))
+		return refused(core.Conflict, "", "disk %x was restored from an older copy", uint64(p.Disk))
 	}
 	res := c.register(p, reg)
 	if now := reg.Runs.Now(); res.Kind == core.OK && now != 0 {
@@ -56,7 +56,7 @@ func (c *Catalog) register(p core.Peer, reg *Registration) Result {
 	case n == nil:
 		n = c.addNode(p.Node)
 	case n.alive && n.Disk != p.Disk: // until that run is fenced
-		return refused(core.Unavailable, "", "node %d is alive on disk %x", p.Node, uint64(n.Disk))
+		return refused(core.Unavailable, "", "node %d is already running with disk %x", p.Node, uint64(n.Disk))
 	}
 	same := n.Peer == p
 	again := n.alive && same
@@ -146,7 +146,7 @@ func (c *Catalog) replaceDisk(st *stream, old, d core.DiskID) {
 		return
 	}
 	c.changed.losses = append(c.changed.losses, Loss{Stream: st.ID, Disk: old,
-		Why: "the disk of its last copy in sync was replaced"})
+		Why: "the disk of the last in-sync replica was replaced"})
 	if st.Policy.Election == core.ElectAny && st.Leader == 0 {
 		st.forget(old)
 		c.waiting.set(st.ID, len(st.doubt) > 0)
@@ -169,9 +169,9 @@ func (c *Catalog) fence(p core.Peer) Result {
 	n := c.nodes[p.Node]
 	switch {
 	case n == nil || n.Incarnation == 0:
-		return refused(core.NotExist, "", "node %d never registered", p.Node)
+		return refused(core.NotExist, "", "node %d has never registered", p.Node)
 	case n.Incarnation != p.Incarnation:
-		return refused(core.Conflict, "", "another run of node %d is registered", p.Node)
+		return refused(core.Conflict, "", "a different process is registered as node %d", p.Node)
 	case !n.alive:
 		return Result{}
 	}
@@ -213,7 +213,7 @@ func (c *Catalog) copyAway(st *stream, d core.DiskID) {
 func (c *Catalog) handOver(p core.Peer) Result {
 	n := c.nodes[p.Node]
 	if n == nil || !c.runs(p.Node, p.Incarnation) {
-		return refused(core.Fenced, "", "that run of node %d is over", p.Node)
+		return refused(core.Fenced, "", "this process of node %d is no longer registered", p.Node)
 	}
 	n.leaving = true
 	c.changedNodes()

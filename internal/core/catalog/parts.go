@@ -190,7 +190,7 @@ func (r *reader) alteration() *core.Alteration {
 	a := &core.Alteration{}
 	set := r.byte()
 	if set > 31 {
-		r.fail("an alteration sets a field that is not known")
+		r.fail("update sets an unknown field")
 	}
 	if set&1 != 0 {
 		p := r.policy()

@@ -203,11 +203,11 @@ func (p *planner) leave(st *stream, id core.NodeID) (to []core.NodeID, why strin
 	case i < 0:
 		return nil, ""
 	case st.Changing:
-		return nil, "its kind of replication is being changed"
+		return nil, "a replication mode change is in progress"
 	case len(st.doubt) > 0 || !st.Policy.Raft() && st.Leader == 0:
-		return nil, fmt.Sprintf("it waits for node %d, where its last complete copy is", p.disks[st.lead])
+		return nil, fmt.Sprintf("it waits for node %d, which has its last complete replica", p.disks[st.lead])
 	case p.serving(st, st.Members, p.Living) != servesAll:
-		return nil, "too few of its copies are there"
+		return nil, "too few of its replicas are available"
 	}
 	others := slices.Delete(slices.Clone(at), i, i+1)
 	if next := p.next(st, others, p.usable); next != 0 && len(others) < p.replicas(st.Policy, st.At, others) {
@@ -233,13 +233,13 @@ func (p *planner) leaveFewer(st *stream, others []core.NodeID, fewer bool) ([]co
 	n, asks := len(others), p.replicas(st.Policy, st.At, others)
 	switch {
 	case n == 0:
-		return nil, "it has no other copy, and no other node can take one"
+		return nil, "it has no other replica, and no other node can host one"
 	case p.serving(st, ms, p.Stores) != servesAll:
-		return nil, "its other copies are not in sync, or too few of them are there"
+		return nil, "too few of its other replicas are available and in sync"
 	case fewer || n >= asks || len(st.Members) < asks && n > 1: // or it asks for as many as there are nodes
 		return others, ""
 	}
-	return nil, fmt.Sprintf("it asks for %d copies and would have %d: no other node can take one", asks, n)
+	return nil, fmt.Sprintf("it asks for %d replicas but would have only %d; no other node can host one", asks, n)
 }
 
 // next returns the eligible node for one more replica of st in addition to those on the nodes at, or 0.

@@ -94,8 +94,8 @@ func (c *Catalog) compare(tried *Catalog, command []byte, living func(core.NodeI
 				lost = append(lost, m.Node)
 			}
 		}
-		return &core.Error{Op: "change copies", Name: now.Name, Kind: core.Refused, Detail: fmt.Sprintf("it would "+
-			"drop the copy on node %s and leave too few that are there: wait until node %s is back",
+		return &core.Error{Op: "change replicas", Name: now.Name, Kind: core.Refused, Detail: fmt.Sprintf(
+			"removing the replica on node %s would leave too few available replicas; wait until node %s is back",
 			list(lost), list(c.away(now, living)))}
 	}
 	return nil

@@ -21,7 +21,7 @@ func (c *Catalog) applyChanges(r *reader, names []named) Result {
 	}
 	for _, n := range names {
 		if int(n.at) >= len(cs) || cs[n.at].Alter == nil || n.to == "" {
-			r.fail("a name is no stream's")
+			r.fail("rename has an empty name or does not refer to a stream")
 			break
 		}
 		cs[n.at].To = n.to
@@ -30,10 +30,10 @@ func (c *Catalog) applyChanges(r *reader, names []named) Result {
 		return r.invalid()
 	}
 	if by != (core.Peer{}) && !c.runs(by.Node, by.Incarnation) {
-		return refused(core.Fenced, "", "that run of node %d is over or never began", by.Node)
+		return refused(core.Fenced, "", "this process of node %d is not registered", by.Node)
 	}
 	if len(cs) > changesMax {
-		return refused(core.TooLarge, "", "%d changes, of at most %d", len(cs), changesMax)
+		return refused(core.TooLarge, "", "too many changes: %d (maximum %d)", len(cs), changesMax)
 	}
 	d := draft{c: c}
 	for i := range cs {

@@ -62,7 +62,7 @@ func (c *Catalog) applyRaise(in *reader) Result {
 		return Result{}
 	}
 	if against := c.Against(core.Raise(r)); len(against) > 0 {
-		return refused(core.Unavailable, "", "not every node can take version %d: %s", r.To, Stand(against))
+		return refused(core.Unavailable, "", "not all nodes are ready for cluster version %d: %s", r.To, Stand(against))
 	}
 	if c.version < core.ZonesVersion && r.To >= core.ZonesVersion {
 		c.uneven = true // existing streams get the new placement
@@ -91,7 +91,7 @@ func (c *Catalog) Against(r core.Raise) []core.NodeInfo {
 func Stand(against []core.NodeInfo) string {
 	texts := make([]string, len(against))
 	for i, n := range against {
-		texts[i] = fmt.Sprintf("node %d knows version %d", n.Node, n.Newest)
+		texts[i] = fmt.Sprintf("node %d supports version %d", n.Node, n.Newest)
 		if n.Release != "" {
 			texts[i] += " (release " + n.Release + ")"
 		}

@@ -155,7 +155,7 @@ func check(t fataler, c *Catalog, st *stream) {
 	fail := func(why string) { t.Fatalf("%s: %s", why, c.DescribeStream(st.ID)) }
 	if why := c.wrong(&stream{Stream: &core.Stream{Definition: st.Definition, ID: 0, Leader: st.Leader,
 		Members: st.Members, Changing: st.Changing, From: st.From}, lead: st.lead, to: st.to, want: st.want,
-		doubt: st.doubt, told: st.told}); why != "" && why != "a stream is there twice, or has no name" {
+		doubt: st.doubt, told: st.told}); why != "" && why != "duplicate or unnamed stream" {
 		fail(why)
 	}
 	for i, m := range st.Members {

@@ -49,7 +49,7 @@ func (c *Catalog) applyRename(in *reader) Result {
 		return in.invalid()
 	}
 	if len(r.put) < 2 || r.put[0] != version || kind(r.put[1]) != kindPut {
-		in.fail("it has no changes")
+		in.fail("rename contains no changes")
 		return in.invalid()
 	}
 	return c.applyChanges(&reader{b: r.put[2:]}, r.names)

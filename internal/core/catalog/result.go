@@ -33,7 +33,7 @@ func (res Result) Encode() []byte {
 func DecodeResult(b []byte) (Result, error) {
 	r := &reader{b: b}
 	if r.byte() != version {
-		r.fail("its version is not known")
+		r.fail("unsupported version")
 	}
 	res := Result{Kind: core.Kind(r.byte()), Name: r.string(), Detail: r.string(),
 		Revision: core.Revision(r.int())}

@@ -20,8 +20,8 @@ func (c *Catalog) asWitness(p core.Peer, witness bool) Result {
 	i, is := slices.BinarySearch(c.witnesses, p.Disk)
 	switch {
 	case is && !witness:
-		return refused(core.Denied, "", "the data directory of node %d is a witness's: start the node with "+
-			"--roles witness, or with an empty directory", p.Node)
+		return refused(core.Denied, "", "the data directory of node %d belongs to a witness; start the node with "+
+			"--roles witness, or with an empty data directory", p.Node)
 	case is || !witness:
 		return Result{}
 	}
@@ -39,16 +39,16 @@ func (c *Catalog) mayWitness(p core.Peer) Result {
 		return Result{}
 	}
 	if n.Disk == p.Disk && n.Incarnation != 0 {
-		return refused(core.Denied, "", "the data directory of node %d is not new to this cluster: a witness "+
-			"needs an empty one", p.Node)
+		return refused(core.Denied, "", "the data directory of node %d has already been used in this cluster; "+
+			"a witness requires an empty data directory", p.Node)
 	}
 	left := c.on[n.Disk].size()
 	if c.streams[core.CatalogStream].member(n.Disk) >= 0 {
 		left--
 	}
 	if left > 0 && !n.alive {
-		return refused(core.Denied, "", "node %d had copies of %d streams on another data directory: start the "+
-			"witness under a number of its own, or remove node %d first", p.Node, left, p.Node)
+		return refused(core.Denied, "", "node %d still has %d replicas assigned to its previous data directory; "+
+			"start the witness with a new node ID, or remove node %d first", p.Node, left, p.Node)
 	}
 	return Result{}
 }
@@ -185,7 +185,7 @@ func (c *Catalog) votesOfWitnesses(w *wire.Coder, n wire.Number) {
 	for _, a := range all {
 		st, of := c.streams[a.stream], c.disks[a.disk]
 		if st == nil || of == 0 || !c.IsWitness(a.disk) {
-			w.Fail(fmt.Errorf("disk %x votes in stream %d: one of them is not known", uint64(a.disk), a.stream))
+			w.Fail(fmt.Errorf("witness assignment refers to an unknown disk (%x) or stream (%d)", uint64(a.disk), a.stream))
 			return
 		}
 		st.Witness = core.Member{Node: of, Disk: a.disk, InSync: a.votes}

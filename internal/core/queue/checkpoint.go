@@ -110,7 +110,7 @@ func (s *spans) encode(b []byte) []byte {
 // Decode gives the machine that Encode described. It follows.
 func Decode(b []byte, set core.QueueSettings) (*Queue, error) {
 	if len(b) == 0 || b[0] != stateVersion {
-		return nil, fmt.Errorf("read a queue's checkpoint: unknown version in %d bytes", len(b))
+		return nil, fmt.Errorf("read queue checkpoint: unsupported version (%d bytes)", len(b))
 	}
 	q := New(set)
 	s := &q.state
@@ -152,7 +152,7 @@ func Decode(b []byte, set core.QueueSettings) (*Queue, error) {
 		s.gone[i+1] = in.int()
 	}
 	if in.bad || len(in.b) != 0 {
-		return nil, fmt.Errorf("read a queue's checkpoint: %d bytes are malformed", len(b))
+		return nil, fmt.Errorf("read queue checkpoint: malformed data (%d bytes)", len(b))
 	}
 	s.live.each(0, offsetMax, func(from, to core.Offset) bool {
 		s.bytes += s.spans.bytes(from, to)

@@ -326,7 +326,7 @@ func (f *facts) encodeSessions(b []byte) []byte {
 // parse adds an entry's content to f.
 func (f *facts) parse(b []byte) error {
 	if len(b) == 0 || b[0] != factsVersion {
-		return fmt.Errorf("read a queue's entry: unknown version in %d bytes", len(b))
+		return fmt.Errorf("read queue entry: unsupported version (%d bytes)", len(b))
 	}
 	in := input{b: b[1:]}
 	for len(in.b) > 0 && !in.bad {
@@ -336,11 +336,11 @@ func (f *facts) parse(b []byte) error {
 			return err
 		}
 		if body.bad {
-			return fmt.Errorf("read a queue's entry: section %d is malformed", tag)
+			return fmt.Errorf("read queue entry: section %d is malformed", tag)
 		}
 	}
 	if in.bad {
-		return fmt.Errorf("read a queue's entry: its sections are malformed")
+		return fmt.Errorf("read queue entry: malformed section list")
 	}
 	return nil
 }
@@ -371,7 +371,7 @@ func (f *facts) section(tag byte, in *input) error {
 	case tagSettled:
 		fate := Fate(in.byte())
 		if fate == 0 || fate >= fates {
-			return fmt.Errorf("read a queue's entry: unknown fate %d", fate)
+			return fmt.Errorf("read queue entry: unknown settlement outcome %d", fate)
 		}
 		for in.more() {
 			f.settled[fate] = append(f.settled[fate], in.offsets(&last))
@@ -386,7 +386,7 @@ func (f *facts) section(tag byte, in *input) error {
 		}
 	default:
 		if tag < tagSkip {
-			return fmt.Errorf("read a queue's entry: unknown section %d", tag)
+			return fmt.Errorf("read queue entry: unknown section %d", tag)
 		}
 	}
 	return nil

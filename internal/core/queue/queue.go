@@ -71,7 +71,7 @@ func (q *Queue) Apply(e *core.Entry) error {
 // control batches, are none.
 func (q *Queue) batch(e *core.Entry) error {
 	if e.Base < q.state.next {
-		return fmt.Errorf("apply batch %d: its base %d lies below %d", e.Index, e.Base, q.state.next)
+		return fmt.Errorf("apply batch %d: base offset %d is below the next offset %d", e.Index, e.Base, q.state.next)
 	}
 	h, err := record.Parse(e.Data)
 	if err != nil {

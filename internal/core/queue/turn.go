@@ -86,7 +86,7 @@ func (l *leader) redo(now core.Now) {
 	for _, b := range l.lost {
 		var f facts
 		err := f.parse(b)
-		core.Assert(err == nil, "a queue reads what it wrote: %v", err)
+		core.Assert(err == nil, "failed to parse a queue entry written by this node: %v", err)
 		all.then(&f)
 	}
 	all.then(l.says())
@@ -152,7 +152,7 @@ func (l *leader) head() (lane int, o core.Offset, back bool) {
 		case !ln.empty():
 			return l.top, ln.first(), false
 		}
-		core.Assert(l.top > 0, "%d messages are ready, and no lane has one", l.ready)
+		core.Assert(l.top > 0, "%d messages are ready, but all priority levels are empty", l.ready)
 		l.top--
 	}
 }

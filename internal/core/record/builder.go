@@ -122,7 +122,7 @@ const ownBytesMax = 512 << 10
 // uncompressed, with base 0 and epoch -1. The Builder must be Reset before it is
 // used again. A batch has at least one record.
 func (b *Builder) Finish() []byte {
-	core.Assert(b.count > 0, "a batch has a record")
+	core.Assert(b.count > 0, "cannot finish an empty batch")
 	buf := b.buf
 	if cap(buf) > ownBytesMax {
 		b.buf = nil
@@ -175,7 +175,7 @@ func (c *Coder) Recompress(batch []byte, codec Codec, bytesMax int) ([]byte, err
 func (c *Coder) pack(h Header, codec Codec, body []byte) ([]byte, error) {
 	packed, err := c.Pack(codec, body)
 	if err != nil {
-		return nil, broken("pack batch", err, "")
+		return nil, broken("compress batch", err, "")
 	}
 	out := make([]byte, HeaderSize+len(packed))
 	copy(out[HeaderSize:], packed)

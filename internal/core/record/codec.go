@@ -171,7 +171,7 @@ func unsnappyBlock(b, src []byte, bytesMax int) ([]byte, error) {
 	case err != nil:
 		return b, err
 	case n > len(src)*snappyRatio:
-		return b, errors.New("says that it holds more than it can")
+		return b, errors.New("declared uncompressed size is too large for the input")
 	case n > bytesMax-len(b):
 		return b, ErrLarge
 	}
@@ -201,7 +201,7 @@ func (c *Coder) unpackZstd(b, src []byte, bytesMax int) ([]byte, error) {
 			return b, ErrLarge
 		}
 		if h.FrameContentSize > uint64(len(src)/zstdBlockMin+1)*zstdBlockMax {
-			return b, errors.New("says that it holds more than it can")
+			return b, errors.New("declared uncompressed size is too large for the input")
 		}
 	}
 	// The decoder's own limit is not bytesMax: it would refuse windows larger than

@@ -44,12 +44,12 @@ const (
 
 // The causes of errors in batches: what errors.Is finds in those of this package.
 var (
-	ErrShort = errors.New("shorter than it says")
-	ErrMagic = errors.New("not a batch of version 2")
-	ErrCRC   = errors.New("checksum does not match")
+	ErrShort = errors.New("truncated batch")
+	ErrMagic = errors.New("unsupported batch format (expected version 2)")
+	ErrCRC   = errors.New("checksum mismatch")
 	ErrForm  = errors.New("malformed")
-	ErrCodec = errors.New("unknown codec")
-	ErrLarge = errors.New("too large when decompressed")
+	ErrCodec = errors.New("unknown compression codec")
+	ErrLarge = errors.New("decompressed size exceeds the limit")
 )
 
 // Header is a batch's header.
@@ -134,9 +134,9 @@ func Parse(b []byte) (Header, error) {
 	case h.Length < lengthMin:
 		return h, broken("parse batch", ErrForm, "length %d", h.Length)
 	case int64(h.Length) > int64(len(b)-atEpoch):
-		return h, broken("parse batch", ErrShort, "length %d, %d bytes there", h.Length, len(b)-atEpoch)
+		return h, broken("parse batch", ErrShort, "declared length %d, got %d bytes", h.Length, len(b)-atEpoch)
 	case h.LastDelta < 0 || h.Count < 0 || int64(h.Count) > int64(h.LastDelta)+1:
-		return h, broken("parse batch", ErrForm, "%d records, last delta %d", h.Count, h.LastDelta)
+		return h, broken("parse batch", ErrForm, "%d records, last offset delta %d", h.Count, h.LastDelta)
 	}
 	return h, nil
 }
@@ -149,10 +149,10 @@ func Check(b []byte) (Header, error) {
 		return h, err
 	}
 	if h.Size() != len(b) {
-		return h, broken("check batch", ErrForm, "%d bytes follow the batch", len(b)-h.Size())
+		return h, broken("check batch", ErrForm, "%d trailing bytes after the batch", len(b)-h.Size())
 	}
 	if crc := crc32.Checksum(b[atAttrs:], castagnoli); crc != h.CRC {
-		return h, broken("check batch", ErrCRC, "%08x, but it says %08x", crc, h.CRC)
+		return h, broken("check batch", ErrCRC, "computed %08x, expected %08x", crc, h.CRC)
 	}
 	switch {
 	case h.Codec() > Zstd:

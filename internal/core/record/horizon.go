@@ -17,7 +17,7 @@ func (h Header) Horizon() (core.Stamp, bool) { return h.First, h.Attributes&bitH
 // SetHorizon gives a batch with the time from which on its deletions may go. Records
 // keep their stamps.
 func (c *Coder) SetHorizon(batch []byte, at core.Stamp, bytesMax int) ([]byte, error) {
-	const op = "note deletions"
+	const op = "set delete horizon"
 	w, err := c.records(op, batch, bytesMax, true)
 	if err != nil {
 		return nil, err

@@ -49,7 +49,7 @@ func Ending(batch []byte) (m Marker, coordinator int32) {
 
 // NewMarker gives the control batch that ends producer's span.
 func NewMarker(m Marker, producer int64, epoch int16, coordinator int32, now core.Stamp) []byte {
-	core.Assert(m == Abort || m == Commit, "marker %d", m)
+	core.Assert(m == Abort || m == Commit, "invalid transaction marker %d", m)
 	var b Builder
 	b.Reset(0, 0, now)
 	key := binary.BigEndian.AppendUint16(make([]byte, 2, markerSize), uint16(m-Abort))

@@ -85,13 +85,13 @@ type walk struct {
 func (w *walk) next(full bool) bool {
 	if w.seen == w.h.Count {
 		if len(w.rest) != 0 {
-			w.failed = "bytes follow the last record"
+			w.failed = "trailing bytes after the last record"
 		}
 		return false
 	}
 	size, n := binary.Varint(w.rest)
 	if n <= 0 || size < recordMin-1 || size > int64(len(w.rest)-n) {
-		w.failed = "a record's length"
+		w.failed = "invalid record length"
 		return false
 	}
 	w.raw = w.rest[: n+int(size) : n+int(size)]
@@ -103,7 +103,7 @@ func (w *walk) next(full bool) bool {
 	switch {
 	case c.bad:
 	case !w.thin && delta != w.seen, delta < 0, w.seen > 0 && delta <= w.delta, delta > w.h.LastDelta:
-		w.failed = "a record's offset"
+		w.failed = "invalid record offset"
 		return false
 	}
 	w.delta = delta
@@ -112,7 +112,7 @@ func (w *walk) next(full bool) bool {
 	w.r.Value = c.bytes(true)
 	w.headers(&c, full)
 	if c.bad || len(c.b) != 0 {
-		w.failed = "a record"
+		w.failed = "invalid record"
 		return false
 	}
 	w.r.Stamp = w.h.First + core.Stamp(w.stamp)
@@ -214,7 +214,7 @@ func (w *walk) err(op string) error {
 }
 
 // CheckRecords walks a batch's records: each must be well formed, their offsets
-// must run from 0 to the last delta without a gap, and together they may amount
+// must run from 0 to the last offset delta without a gap, and together they may amount
 // to bytesMax bytes. With Check, it is what batches from strangers must pass.
 func (c *Coder) CheckRecords(batch []byte, bytesMax int) error {
 	_, err := c.Survey(batch, bytesMax)
@@ -236,7 +236,7 @@ func (c *Coder) Survey(batch []byte, bytesMax int) (Surveyed, error) {
 		return Surveyed{}, err
 	}
 	if w.h.Span() != w.h.Count {
-		return Surveyed{}, broken(op, ErrForm, "%d records, last delta %d", w.h.Count, w.h.LastDelta)
+		return Surveyed{}, broken(op, ErrForm, "%d records, last offset delta %d", w.h.Count, w.h.LastDelta)
 	}
 	s := Surveyed{Least: math.MaxInt64, Greatest: math.MinInt64}
 	for w.next(false) {

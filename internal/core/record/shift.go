@@ -10,13 +10,13 @@ import (
 // delays or ends them. So who takes it in counts them by a clock of its own. A batch that is
 // compressed, or that nobody can read, stays as it is.
 func (c *Coder) Shift(batch []byte, d core.Stamp) error {
-	const op = "shift times"
+	const op = "adjust timestamps"
 	w, err := c.records(op, batch, len(batch), true)
 	if err != nil {
 		return err
 	}
 	if w.h.Codec() != None {
-		return broken(op, ErrForm, "it is compressed")
+		return broken(op, ErrForm, "batch is compressed")
 	}
 	for w.next(false) {
 		shiftQueue(w.queue, d)

@@ -57,7 +57,7 @@ func (d *Disk) readCatalog(r *core.Recovered, voters []core.Member) (err error) 
 	if cp := r.Checkpoint; cp != nil {
 		seen, rest, ok := stream.DecodeResults(cp.Machine)
 		if !ok {
-			return core.Fail("read the catalog's checkpoint", core.Invalid, "its form is not known")
+			return core.Fail("read metadata checkpoint", core.Invalid, "unrecognized format")
 		}
 		if m, err = catalog.Decode(rest); err != nil {
 			return err

@@ -38,7 +38,7 @@ func (f *File) Encode() []byte { return wire.Append([]byte{fileVersion}, f.field
 // DecodeFile reads them.
 func DecodeFile(b []byte) (*File, error) {
 	if len(b) == 0 || b[0] != fileVersion {
-		return nil, errors.New("its version is not known")
+		return nil, errors.New("unsupported version")
 	}
 	f := &File{}
 	if err := wire.Decode(b[1:], f.fields); err != nil {
@@ -46,7 +46,7 @@ func DecodeFile(b []byte) (*File, error) {
 	}
 	if f.Phase < Waits || f.Phase > Done || f.Phase > Waits && f.Outcome == nil ||
 		f.Phase == Decided && f.Outcome.Checkpoint == nil {
-		return nil, fmt.Errorf("phase %d lacks its outcome", f.Phase)
+		return nil, fmt.Errorf("invalid recovery phase %d, or its outcome is missing", f.Phase)
 	}
 	return f, nil
 }
@@ -119,7 +119,7 @@ func DecodeOutcome(b []byte) (*Outcome, error) {
 	o := &Outcome{}
 	err := wire.Decode(b, o.Fields)
 	if err == nil && o.Checkpoint == nil {
-		err = errors.New("it has no checkpoint")
+		err = errors.New("missing checkpoint")
 	}
 	return o, err
 }

@@ -67,7 +67,7 @@ func (j *judging) stream(st *core.Stream) (Stream, catalog.Remain) {
 	if who == nil { // a member that survived has what was written: nothing
 		i := slices.IndexFunc(st.Members, func(m core.Member) bool { return j.on(m.Disk) != nil })
 		if i < 0 {
-			out.State, out.Why = Lost, "all its copies were on lost nodes"
+			out.State, out.Why = Lost, "all replicas were on lost nodes"
 			return out, left
 		}
 		out.Node = st.Members[i].Node
@@ -82,12 +82,12 @@ func (j *judging) stream(st *core.Stream) (Stream, catalog.Remain) {
 		j.majority(st, c, &out)
 	case st.Policy.Election == core.ElectNone && j.on(j.machine.Home(st.ID)) != nil:
 		if unsound(st, j.on(j.machine.Home(st.ID))) {
-			out.Why = "the copy that confirms messages may lack what was not flushed, or is damaged"
+			out.Why = "the replica that acknowledges writes is corrupt or may have lost unflushed messages"
 			break
 		}
-		out.State, out.Why = Complete, "no other copy confirms messages"
+		out.State, out.Why = Complete, "the only replica that acknowledges writes survived"
 	case st.Policy.Commit == core.CommitLeader:
-		out.Led, out.Why = true, "the copy that confirms messages is lost"
+		out.Led, out.Why = true, "the replica that acknowledges writes was lost"
 	default:
 		j.inSync(st, &out)
 	}
@@ -116,10 +116,10 @@ func (j *judging) majority(st *core.Stream, c *Copy, out *Stream) {
 		}
 	}
 	if out.Led = lost > 0; len(voters) > 0 && lost <= len(voters)/2 {
-		out.State, out.Why = Complete, "a majority needs a copy that survived"
+		out.State, out.Why = Complete, "every majority includes a surviving replica"
 		return
 	}
-	out.Why = "the lost copies are a majority"
+	out.Why = "a majority of the replicas were lost"
 }
 
 // inSync judges a stream whose copies in sync confirm together.
@@ -137,10 +137,10 @@ func (j *judging) inSync(st *core.Stream, out *Stream) {
 	out.Led = lost > 0
 	switch {
 	case lost+unsure < need:
-		out.State, out.Why = Complete, "messages are confirmed by a copy that survived, too"
+		out.State, out.Why = Complete, "every acknowledged write reached a surviving replica"
 	case lost == 0:
-		out.Why = "the copies that are left may lack what was not flushed, or are damaged"
+		out.Why = "the surviving replicas are corrupt or may have lost unflushed messages"
 	default:
-		out.Why = "the lost copies could confirm messages by themselves"
+		out.Why = "the lost replicas could acknowledge writes without the survivors"
 	}
 }

@@ -46,7 +46,7 @@ func (d *Disk) Majority(lost []core.NodeID) bool {
 // Recover gives how all survivors go on, with this disk's catalog: it is the Chosen one.
 func (d *Disk) Recover(lost []core.NodeID, all []Survivor) (*Outcome, error) {
 	if d.machine == nil {
-		return nil, core.Fail("recover", core.Unavailable, "the catalog on this disk cannot be read")
+		return nil, core.Fail("recover", core.Unavailable, "the cluster metadata on this disk cannot be read")
 	}
 	r := &catalog.Recovery{Cluster: ClusterOf(d.Cluster, lost), Epochs: epochsBeyond, Voter: d.Disk}
 	out := &Outcome{Report: Report{From: d.Cluster, Cluster: r.Cluster, Catalog: d.Node}}

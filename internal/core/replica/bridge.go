@@ -130,14 +130,14 @@ const membersVersion = 1
 
 func encodeMembers(m raftMembers) []byte {
 	b, err := m.Marshal()
-	core.Assert(err == nil, "members can be encoded: %v", err)
+	core.Assert(err == nil, "failed to encode Raft membership: %v", err)
 	return append([]byte{membersVersion}, b...)
 }
 
 func decodeMembers(b []byte) (raftMembers, error) {
 	var m raftMembers
 	if len(b) == 0 || b[0] != membersVersion {
-		return m, fmt.Errorf("decode members: %d bytes of no known version", len(b))
+		return m, fmt.Errorf("decode members: unsupported version (%d bytes)", len(b))
 	}
 	if err := m.Unmarshal(b[1:]); err != nil {
 		return m, fmt.Errorf("decode members: %w", err)
@@ -145,12 +145,12 @@ func decodeMembers(b []byte) (raftMembers, error) {
 	seen := map[uint64]bool{0: true}
 	for _, id := range append(append([]uint64(nil), m.Voters...), m.Learners...) {
 		if seen[id] {
-			return m, fmt.Errorf("decode members: disk %x is named twice, or 0", id)
+			return m, fmt.Errorf("decode members: duplicate or zero disk ID %x", id)
 		}
 		seen[id] = true
 	}
 	if len(m.Voters) == 0 || len(m.VotersOutgoing) > 0 || len(m.LearnersNext) > 0 || m.AutoLeave {
-		return m, fmt.Errorf("decode members: %d voters, or a joint change, which is never made",
+		return m, fmt.Errorf("decode members: empty or joint configuration is not supported (%d voters)",
 			len(m.Voters))
 	}
 	return m, nil
@@ -176,7 +176,7 @@ func encodeChange(ch change, d core.DiskID) []byte {
 		single.Type = raftpb.ConfChangeRemoveNode
 	}
 	b, err := (&raftpb.ConfChangeV2{Changes: []raftpb.ConfChangeSingle{single}}).Marshal()
-	core.Assert(err == nil, "a change of members can be encoded: %v", err)
+	core.Assert(err == nil, "failed to encode Raft membership change: %v", err)
 	return b
 }
 

@@ -49,6 +49,6 @@ func (c *group) begin() {
 	for c.node.HasReady() {
 		c.drain()
 	}
-	core.Assert(c.leads && c.epoch() == firstEpoch, "the first leader of a group leads")
+	core.Assert(c.leads && c.epoch() == firstEpoch, "initial leader of a Raft group failed to become leader")
 	c.inquiry, c.confirmed = inquiry, confirmed
 }

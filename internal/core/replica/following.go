@@ -159,11 +159,11 @@ func (c *following) refuses() error {
 	e := &core.Error{Op: "propose", Epoch: c.asg.Epoch}
 	switch {
 	case c.leads && c.fenced == 0:
-		e.Kind, e.Detail = core.Unavailable, "the leadership is being handed over"
+		e.Kind, e.Detail = core.Unavailable, "leadership transfer in progress"
 	case c.leads:
-		e.Kind, e.Detail = core.NotLeader, fmt.Sprintf("epoch %d has begun", c.fenced)
+		e.Kind, e.Detail = core.NotLeader, fmt.Sprintf("superseded by leader epoch %d", c.fenced)
 	case c.asg.Leader == c.cfg.Self:
-		e.Kind, e.Detail = core.NoLeader, "this copy led the epoch in an earlier run"
+		e.Kind, e.Detail = core.NoLeader, "this replica has restarted and is waiting for a new leader epoch"
 	case c.asg.Leader == 0:
 		e.Kind = core.NoLeader
 	default:
@@ -216,7 +216,7 @@ func describe(cp *core.Checkpoint, t *Tail, applied core.Index, gen core.Generat
 		cp.Index, cp.Epoch, cp.Next = e.Index, e.Epoch, e.Next()
 		return
 	}
-	core.Assert(applied == t.base, "applied %d is in the tail above %d", applied, t.base)
+	core.Assert(applied == t.base, "applied index %d is outside the log tail that starts after %d", applied, t.base)
 	cp.Index, cp.Epoch, cp.Next = t.base, t.epoch, t.next
 }
 

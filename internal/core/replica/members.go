@@ -27,7 +27,7 @@ func (c *group) foundMembers() (err error) {
 		}
 	}
 	if len(c.members.Voters) == 0 {
-		return fmt.Errorf("none of its %d first members votes", len(c.cfg.Members))
+		return fmt.Errorf("none of the %d initial members is a voter", len(c.cfg.Members))
 	}
 	slices.Sort(c.members.Voters)
 	if c.cp != nil {

@@ -109,7 +109,7 @@ func NewRaft(cfg Config, rec *core.Recovered) (Copy, error) {
 	c.applied, c.committed = c.tail.base, core.Index(c.state.Commit)
 	c.disk.persisted, c.disk.from = last, last+1
 	if err := c.foundMembers(); err != nil {
-		return nil, &core.Error{Op: "open copy", Kind: core.Invalid, Err: err}
+		return nil, &core.Error{Op: "open replica", Kind: core.Invalid, Err: err}
 	}
 	if len(c.members.Voters) == 1 && c.members.Voters[0] == uint64(cfg.Self) {
 		c.doubtful = false // it alone decides what was committed
@@ -131,7 +131,7 @@ func (c *group) build() {
 		CheckQuorum:      true, PreVote: true, DisableProposalForwarding: true,
 		StepDownOnRemoval: true, Logger: silent{},
 	})
-	core.Assert(err == nil, "raft starts: %v", err)
+	core.Assert(err == nil, "failed to start Raft: %v", err)
 	c.node, c.leads, c.lead, c.quiet = node, false, 0, false
 	c.busyAt, c.changed = c.now, true
 }
@@ -225,7 +225,7 @@ func (c *group) Propose(now core.Time, es []core.Entry) error {
 	e := &core.Error{Op: "propose", Kind: core.NotLeader, Epoch: c.epoch()}
 	if c.node == nil && c.leads {
 		if c.wake(); !c.leads {
-			e.Kind, e.Detail = core.Unavailable, "the group wakes"
+			e.Kind, e.Detail = core.Unavailable, "the Raft group is resuming from idle"
 			return e
 		}
 	}
@@ -238,10 +238,10 @@ func (c *group) Propose(now core.Time, es []core.Entry) error {
 	c.wake()
 	switch st := c.node.BasicStatus(); {
 	case st.RaftState != raft.StateLeader || st.Term != c.state.Term:
-		e.Kind, e.Detail = core.NoLeader, "the epoch has just ended"
+		e.Kind, e.Detail = core.NoLeader, "the leader has just stepped down"
 		return e
 	case st.LeadTransferee != 0:
-		e.Kind, e.Detail = core.Unavailable, "the leadership is being handed over"
+		e.Kind, e.Detail = core.Unavailable, "leadership transfer in progress"
 		return e
 	}
 	number(es, &c.tail, c.epoch(), c.cfg.Gen)

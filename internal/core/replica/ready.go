@@ -117,7 +117,7 @@ func (c *group) install(index core.Index, members raftMembers) {
 			cp = g
 		}
 	}
-	core.Assert(cp != nil, "raft installs a checkpoint that it was given: %d", index)
+	core.Assert(cp != nil, "Raft requested an unknown checkpoint at index %d", index)
 	c.tail.restore(cp)
 	c.disk.installing(cp)
 	c.cp, c.members, c.applied = cp, members, cp.Index

@@ -112,7 +112,7 @@ func (t *Tail) AtOffset(o core.Offset) core.Index {
 func (t *Tail) append(es ...core.Entry) {
 	for i := range es {
 		if last := t.Last() + core.Index(i); es[i].Index != last+1 {
-			core.Assert(false, "entry %d follows %d in the tail", es[i].Index, last)
+			core.Assert(false, "non-contiguous log entry %d after %d", es[i].Index, last)
 		}
 		t.bytes += es[i].Size()
 	}
@@ -124,7 +124,7 @@ func (t *Tail) cut(i core.Index) {
 	if i > t.Last() {
 		return
 	}
-	core.Assert(i > t.base, "cut at %d is above the checkpoint at %d", i, t.base)
+	core.Assert(i > t.base, "cannot truncate at index %d: not above the checkpoint at %d", i, t.base)
 	n := int(i - t.base - 1)
 	for k := n; k < len(t.entries); k++ {
 		t.bytes -= t.entries[k].Size()

@@ -31,7 +31,7 @@ func (s *Shard) propose(command []byte, done func(core.Index, []byte, error)) {
 	s.proposals.flight = append(s.proposals.flight, p)
 	s.timers.Add(s.now.Mono+proposeWait, func() {
 		if s.proposals.drop(p) {
-			p.ended()(0, nil, core.Fail("change the catalog", core.Unknown, "no answer within 30 s"))
+			p.ended()(0, nil, core.Fail("update cluster metadata", core.Unknown, "timed out after 30s"))
 		}
 	})
 	s.sendProposal(p)
@@ -103,7 +103,7 @@ func (s *Shard) catalogLeader() core.NodeID {
 func (s *Shard) appendCommand(data []byte) error {
 	e := []core.Entry{{Kind: core.EntryCatalog, Data: data}}
 	if id, ok := catalog.Fences(&e[0]); ok && !s.grantor.MayFence(s.now.Mono, id) { // an operator removes a running node
-		return core.Fail("change the catalog", core.Unavailable, "node %d may have a lease yet", id.Node)
+		return core.Fail("update cluster metadata", core.Unavailable, "node %d may still hold a lease", id.Node)
 	}
 	err := s.agreed.rep.Propose(s.now.Mono, e)
 	s.mark(s.agreed)
@@ -125,7 +125,7 @@ func (s *Shard) resendProposals(again bool) {
 func (s *Shard) applyCommand(e *core.Entry) {
 	id, seq, command, ok := stream.Open(e.Data)
 	if !ok {
-		s.note(8, "a command of the catalog has an unknown form", "index", e.Index)
+		s.note(8, "skipping metadata command with an unrecognized format", "index", e.Index)
 		return
 	}
 	r := s.seen.Find(id, seq)
@@ -195,7 +195,7 @@ func (s *Shard) syncExpired() {
 		all := append(s.syncs.now, s.syncs.next...)
 		s.syncs = syncs{}
 		for _, f := range all {
-			f(core.Fail("ask the catalog", core.NoLeader, "no node leads it"))
+			f(core.Fail("read cluster metadata", core.NoLeader, "no metadata leader is elected"))
 		}
 	}
 }

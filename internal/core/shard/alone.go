@@ -36,9 +36,9 @@ func (s *Shard) remains(name string) (r core.Remains, err error) {
 	c := s.copies[st.ID]
 	switch {
 	case !st.Policy.Raft():
-		return r, &core.Error{Op: op, Name: name, Kind: core.Invalid, Detail: "its copies do not elect their leader"}
+		return r, &core.Error{Op: op, Name: name, Kind: core.Invalid, Detail: "its replication mode does not use Raft elections"}
 	case c == nil || s.bare(c):
-		return r, &core.Error{Op: op, Name: name, Kind: core.NotExist, Detail: "this node has no copy of it"}
+		return r, &core.Error{Op: op, Name: name, Kind: core.NotExist, Detail: "no replica on this node"}
 	}
 	rep := c.rep.Status()
 	r = core.Remains{Index: rep.Last, Held: c.readable(), End: rep.LogEnd, Partly: c.filling != nil || c.paused != nil}
@@ -68,7 +68,7 @@ func (s *Shard) goOnAlone(e *core.Elect, done func(error)) {
 	s.sync(func(err error) {
 		var r core.Remains
 		if err == nil && e.Node != s.cfg.Self.Node {
-			err = core.Fail("elect", core.Invalid, "node %d is to be asked itself", e.Node)
+			err = core.Fail("elect", core.Invalid, "send this request directly to node %d", e.Node)
 		}
 		if err == nil {
 			r, err = s.remains(e.Stream)
@@ -81,7 +81,7 @@ func (s *Shard) goOnAlone(e *core.Elect, done func(error)) {
 			return
 		}
 		st := s.machine.ByName(e.Stream)
-		s.note(4, "a copy goes on without its group, as an operator says", "stream", st.Name, "complete_to", r.Held,
+		s.note(4, "forced election: replica continues without the rest of its Raft group", "stream", st.Name, "complete_to", r.Held,
 			"end", r.End)
 		s.changeAlone(catalog.GoesAlone(st, s.cfg.Self.Disk), done)
 	})
@@ -141,7 +141,7 @@ func (s *Shard) endGroup(c *copyOf, done func(error)) {
 			err = catalog.Outcome("elect", b)
 		}
 		if err != nil {
-			s.note(4, "a copy that is to go on alone tries again", "stream", s.nameOf(c), "err", err)
+			s.note(4, "forced election failed; retrying", "stream", s.nameOf(c), "err", err)
 		}
 		done(err)
 	})

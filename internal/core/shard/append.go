@@ -39,7 +39,7 @@ func (s *Shard) enter(m *core.Enter, wait core.Time, who asker) {
 	}
 	if c.sealing != nil {
 		s.refuse(who, &core.Error{Op: "append", Name: c.def.Name, Kind: core.Unavailable,
-			Detail: "its kind of replication is being changed"})
+			Detail: "a replication mode change is in progress"})
 		return
 	}
 	if m.IfEpoch != 0 && m.IfEpoch != c.epoch {
@@ -52,7 +52,7 @@ func (s *Shard) enter(m *core.Enter, wait core.Time, who asker) {
 		return
 	}
 	if c.q != nil && h.Transactional() { // it delivers what is committed, and nobody takes that back
-		s.refuse(who, &core.Error{Op: "append", Name: c.def.Name, Kind: core.Invalid, Detail: "a queue takes no transactions"})
+		s.refuse(who, &core.Error{Op: "append", Name: c.def.Name, Kind: core.Invalid, Detail: "queues do not accept transactional writes"})
 		return
 	}
 	st := c.rep.Status()
@@ -105,7 +105,7 @@ func (s *Shard) enter(m *core.Enter, wait core.Time, who asker) {
 // refusal says why a stream does not take a batch of this verdict. What this node lacks, a marker for
 // instance, another may have that leads by now.
 func (s *Shard) refusal(c *copyOf, v stream.Verdict, m *core.Enter, h *record.Header) *core.Error {
-	e := &core.Error{Op: "append", Name: c.def.Name, Kind: core.Fenced, Detail: "the producer's epoch is over"}
+	e := &core.Error{Op: "append", Name: c.def.Name, Kind: core.Fenced, Detail: "stale producer epoch"}
 	switch v {
 	case stream.Gap:
 		// A stream that accepts nothing refused the batch before this one too, and so caused the gap. A producer
@@ -116,12 +116,12 @@ func (s *Shard) refusal(c *copyOf, v stream.Verdict, m *core.Enter, h *record.He
 		}
 		e.Kind, e.Detail = core.OutOfOrder, ""
 	case stream.InTransaction:
-		e.Kind, e.Detail = core.Conflict, "its producer has a transaction open"
+		e.Kind, e.Detail = core.Conflict, "the producer has an open transaction"
 	case stream.Deposed:
-		e.Kind, e.Detail = core.Conflict, "a later coordinator ended a transaction of this producer"
+		e.Kind, e.Detail = core.Conflict, "a newer coordinator has ended a transaction of this producer"
 		return e
 	case stream.Crowded:
-		e.Kind, e.Detail = core.Unavailable, "too many transactions are open there, or were rolled back"
+		e.Kind, e.Detail = core.Unavailable, "too many open or aborted transactions"
 	default:
 		return e
 	}
@@ -154,14 +154,14 @@ func (s *Shard) timed(c *copyOf, h *record.Header, batch []byte) core.Stamp {
 		return 0
 	}
 	if err := s.coder.Shift(batch, d); err != nil {
-		s.note(8, "the times of a batch cannot be read", "stream", s.nameOf(c), "err", err)
+		s.note(8, "failed to adjust batch timestamps", "stream", s.nameOf(c), "err", err)
 		return 0
 	}
 	return d
 }
 
 func leaseOver(c *copyOf, k core.Kind) *core.Error {
-	return &core.Error{Op: "append", Name: c.def.Name, Kind: k, Detail: "this node's lease is over"}
+	return &core.Error{Op: "append", Name: c.def.Name, Kind: k, Detail: "this node's lease has expired"}
 }
 
 // deposed says whether another may lead by now what c led: its node's lease is over.
@@ -179,15 +179,15 @@ func (s *Shard) closed(c *copyOf, m *core.Enter, h *record.Header, st *replica.S
 		return leaseOver(c, core.NotLeader)
 	case c.yielding != nil:
 		return &core.Error{Op: "append", Name: c.def.Name, Kind: core.Unavailable,
-			Detail: "the leadership is being handed over"}
+			Detail: "leadership transfer in progress"}
 	case s.congested:
 		return &core.Error{Op: "append", Name: c.def.Name, Kind: core.Unavailable,
-			Detail: "the disk of its leader is stalled"}
+			Detail: "the leader's disk is stalled"}
 	case len(c.refused) > 0 || s.cramped && len(c.def.Members) == 1:
 		// Where nobody else can lead, nothing is begun that the disk might refuse: what comes
 		// behind a refused write, a queue's notes among it, waits too.
 		return &core.Error{Op: "append", Name: c.def.Name, Kind: core.Full,
-			Detail: "the disk of its leader is full"}
+			Detail: "the leader's disk is full"}
 	case m.Ack == core.AckCommit && !st.MinOK && !c.raft: // under Raft it waits for a majority
 		return &core.Error{Op: "append", Name: c.def.Name, Kind: core.Refused, Epoch: c.epoch}
 	case m.Ack == core.AckCommit && st.FewZones:
@@ -263,7 +263,7 @@ func (s *Shard) expireAcks(c *copyOf) {
 			continue
 		}
 		s.reply(a, core.Appended{}, &core.Error{Op: "append", Name: s.nameOf(c), Kind: core.Unknown,
-			Detail: "it did not hold in time"})
+			Detail: "replication timed out"})
 	}
 	clear(c.acks[len(keep):])
 	c.acks = keep

@@ -134,7 +134,7 @@ func (s *Shard) put(cs []core.Change, done func(catalog.Result, error)) {
 		}
 		r, err := catalog.DecodeResult(b)
 		if err == nil {
-			err = r.Err("change the catalog")
+			err = r.Err("update cluster metadata")
 		}
 		done(r, err)
 	})

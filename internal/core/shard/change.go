@@ -62,10 +62,10 @@ func (s *Shard) tendChange(c *copyOf) {
 	s.propose(catalog.Changed(catalog.KindChange{Stream: c.id, Gen: c.gen, Seal: z.seal, Floor: c.epoch,
 		Members: members}), func(_ core.Index, b []byte, err error) {
 		if err == nil {
-			err = catalog.Outcome("change the kind", b)
+			err = catalog.Outcome("change replication mode", b)
 		}
 		if err != nil && c.sealing == z {
-			s.note(4, "a change of kind is tried again", "stream", s.nameOf(c), "err", err)
+			s.note(4, "replication mode change failed; retrying", "stream", s.nameOf(c), "err", err)
 			z.asked = false
 		}
 	})
@@ -93,7 +93,7 @@ func (s *Shard) seal(c *copyOf) bool {
 	}
 	c.ahead.Append(&e[0])
 	c.sealing = &sealing{seal: e[0].Index}
-	s.note(0, "a stream is sealed to change its kind", "stream", s.nameOf(c), "index", e[0].Index)
+	s.note(0, "sealed stream for a replication mode change", "stream", s.nameOf(c), "index", e[0].Index)
 	s.mark(c)
 	return true
 }
@@ -157,7 +157,7 @@ func (s *Shard) renew(c *copyOf, rec *core.Recovered) {
 	}
 	rep, err := replica.NewRaft(cfg, rec)
 	if err != nil {
-		s.note(8, "a copy cannot go on under its new kind", "stream", s.nameOf(c), "err", err)
+		s.note(8, "failed to reopen replica in its new replication mode", "stream", s.nameOf(c), "err", err)
 		s.out.Stop = err
 		return
 	}

@@ -114,7 +114,7 @@ func (s *Shard) checkpointOf(c *copyOf) *core.Checkpoint {
 		return cp
 	}
 	cp.Memory = c.mem.Encode()
-	core.Assert(cp.Index == c.done && cp.Next == c.next, "a checkpoint is of what was applied")
+	core.Assert(cp.Index == c.done && cp.Next == c.next, "checkpoint does not match the applied state")
 	switch {
 	case c == s.agreed:
 		cp.Machine = s.encodeCatalog()

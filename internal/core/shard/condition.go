@@ -7,7 +7,7 @@ import (
 	"trine/internal/core/health"
 )
 
-// This file connects package health with heartbeats, the view and the log. The reactions to its
+// The code below connects package health to heartbeats, the view and the log. The reactions to its
 // verdicts are in demotion.go and relay.go.
 
 // troubleShownEvery is how often the view gets new measurements while a disk has trouble, and
@@ -132,7 +132,7 @@ func (s *Shard) logVerdict(was, now *verdict) {
 		s.note(0, "disk recovered", "was", was.disk.String())
 	}
 	if now.demoted && !was.demoted {
-		s.note(4, "node demoted; giving up leaderships", "disk", now.disk.String())
+		s.note(4, "node demoted; giving up leadership", "disk", now.disk.String())
 	}
 	if len(now.unreachable) > 0 && !slices.Equal(now.unreachable, was.unreachable) {
 		s.note(4, "node is partially connected", "unreachable", now.unreachable)

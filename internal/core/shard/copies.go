@@ -288,7 +288,7 @@ func (s *Shard) write(c *copyOf, w *core.Write) {
 		ref.heals = ref.write.Above == 0
 		s.dropHeal(c)
 		if err := s.take(c, w.Install); err != nil {
-			s.note(8, "a checkpoint cannot be read", "stream", c.id, "err", err)
+			s.note(8, "failed to read checkpoint", "stream", c.id, "err", err)
 			s.out.Stop = err
 		}
 	}
@@ -308,7 +308,7 @@ func (s *Shard) submit(w writeRef) {
 // rewind takes back what was applied from an index on: an election that may lose what
 // was acknowledged made a shorter log the stream's. What is left is applied anew.
 func (s *Shard) rewind(c *copyOf, cut core.Index) {
-	s.note(8, "a copy drops what it had applied: its leader has less", "stream", s.nameOf(c), "from", cut)
+	s.note(8, "truncating applied entries to match the leader's shorter log", "stream", s.nameOf(c), "from", cut)
 	s.dropHeal(c)
 	c.filling, c.paused = nil, nil
 	cp := c.lastCheckpoint
@@ -381,7 +381,7 @@ func (s *Shard) failed(id uint64, err error) {
 		s.full(w, err)
 		return
 	}
-	s.note(8, "the disk failed; this node ends so that others take over", "err", err)
+	s.note(8, "disk failed; stopping this node so that other nodes can take over", "err", err)
 	s.out.Stop = err
 }
 
@@ -426,13 +426,13 @@ func (s *Shard) unlead(c *copyOf) {
 	c.acks = nil
 	for i := range acks {
 		s.reply(&acks[i], core.Appended{}, &core.Error{Op: "append", Name: s.nameOf(c), Kind: core.Unknown,
-			Detail: "leadership was lost before it held"})
+			Detail: "leadership was lost before the write was committed"})
 	}
 	trims := c.trims
 	c.trims = nil
 	for _, w := range trims {
 		w.done(-1, &core.Error{Op: "trim", Name: s.nameOf(c), Kind: core.Unknown,
-			Detail: "leadership was lost before it held"})
+			Detail: "leadership was lost before the write was committed"})
 	}
 	if c.lender != nil {
 		s.endLender(c)
@@ -476,7 +476,7 @@ func (s *Shard) apply(c *copyOf) {
 
 func (s *Shard) applyEntry(c *copyOf, e *core.Entry) {
 	if e.Index != c.done+1 {
-		core.Assert(false, "entries are applied in order: %d after %d", e.Index, c.done)
+		core.Assert(false, "entry %d applied out of order after %d", e.Index, c.done)
 	}
 	c.done, c.doneEpoch, c.next = e.Index, e.Epoch, e.Next()
 	if c.bytesSince += e.Size(); s.bare(c) {
@@ -494,7 +494,7 @@ func (s *Shard) applyEntry(c *copyOf, e *core.Entry) {
 		c.sealed = e.Gen == c.gen
 	case c.q != nil:
 		if err := c.q.Apply(e); err != nil {
-			s.note(8, "an entry of a queue cannot be read", "stream", s.nameOf(c), "index", e.Index, "err", err)
+			s.note(8, "failed to apply queue entry", "stream", s.nameOf(c), "index", e.Index, "err", err)
 		}
 	}
 }

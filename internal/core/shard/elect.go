@@ -5,7 +5,7 @@ import (
 	"trine/internal/core/election"
 )
 
-// This file connects package election, which has the rules, with the Raft groups of this node.
+// The election rules are in package election. The code below applies them to this node's Raft groups.
 
 const openWait = election.OpenWait
 

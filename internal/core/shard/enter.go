@@ -189,7 +189,7 @@ func (s *Shard) overdue(t *target) {
 	for _, f := range t.flights {
 		if !f.told && s.now.Mono >= f.until {
 			f.told = true
-			s.tellParts(f, core.Appended{}, core.Fail("append", core.Unknown, "it is not known to hold in time"))
+			s.tellParts(f, core.Appended{}, core.Fail("append", core.Unknown, "timed out waiting for the leader to acknowledge the write"))
 		}
 		if f.told && !f.lent {
 			s.unasked += len(f.batch)
@@ -259,7 +259,7 @@ func (s *Shard) sendTarget(t *target) {
 
 func orUnknown(e *core.Error) *core.Error {
 	if e == nil {
-		return core.Fail("append", core.Unknown, "the answer has no form that is known")
+		return core.Fail("append", core.Unknown, "unexpected response from the leader")
 	}
 	return e
 }
@@ -285,7 +285,7 @@ func (s *Shard) landed(f *flight, done core.Appended, err *core.Error) {
 		if at == 0 && f.after >= 0 && f.after == t.landed {
 			// The leader, who is sure that it leads, lacks what this node was told holds. The
 			// stream is of a kind that may lose it; what comes now does not wait for it.
-			s.note(8, "a stream has lost what it had acknowledged to this node", "stream", t.id,
+			s.note(8, "stream lost messages that were acknowledged to this node", "stream", t.id,
 				"sequence", t.landed)
 			t.landed = -1
 		}

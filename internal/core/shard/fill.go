@@ -176,7 +176,7 @@ func (s *Shard) beginFill(p *peer, c *copyOf, m *core.Replicate) {
 	}
 	mem, err := stream.DecodeMemory(cp.Memory)
 	if err != nil {
-		s.note(8, "a checkpoint cannot be read", "stream", s.nameOf(c), "err", err)
+		s.note(8, "failed to read checkpoint", "stream", s.nameOf(c), "err", err)
 		return
 	}
 	// A log that has an entry of the same epoch at an index is the same below it.
@@ -191,7 +191,7 @@ func (s *Shard) beginFill(p *peer, c *copyOf, m *core.Replicate) {
 			f.next, f.above, f.has, f.epoch, f.eldest = c.done+1, c.done, c.done, c.doneEpoch, c.eldest
 		}
 		s.dropHeal(c)
-		s.note(0, "a copy is being filled", "stream", s.nameOf(c), "from", p.node, "above", f.above, "through", cp.Index)
+		s.note(0, "replica is catching up from a checkpoint", "stream", s.nameOf(c), "from", p.node, "above", f.above, "through", cp.Index)
 	}
 	if f.from != p.node || f.run != p.id.Incarnation || f != c.filling || f.late(s.now.Mono, 10*core.Second) {
 		f.from, f.run, f.wants, f.id = p.node, p.id.Incarnation, false, 0

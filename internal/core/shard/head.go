@@ -26,7 +26,7 @@ func (s *Shard) reheaded(st *core.Stream, rec *core.Recovered) *core.Recovered {
 	if st.Queue != nil {
 		cp.Machine = queue.Found(max(rec.Start, cp.Start), cp.Next, rec.Wanted, rec.Bytes, s.now.Wall).Encode()
 	}
-	s.note(8, "the only copy of a stream lost what it remembered: messages may be delivered again",
+	s.note(8, "the only replica lost its checkpoint; messages may be redelivered",
 		"stream", st.Name, "damage", rec.Damage)
 	left := *rec
 	left.Checkpoint = &cp

@@ -44,7 +44,7 @@ func (s *Shard) harmed(c *copyOf, err error) bool {
 	}
 	first := !c.hurt
 	if first {
-		s.note(8, "a copy is damaged on this disk", "stream", s.nameOf(c), "err", err)
+		s.note(8, "local replica is corrupt", "stream", s.nameOf(c), "err", err)
 		s.hurt(c)
 	}
 	return first || len(s.membersOf(c)) > 1
@@ -75,7 +75,7 @@ func (s *Shard) healed(c *copyOf) {
 	}
 	c.hurt = false
 	c.rep.Hurt(s.now.Mono, false)
-	s.note(4, "a damaged copy is whole again", "stream", s.nameOf(c), "through", c.done)
+	s.note(4, "repaired corrupt replica", "stream", s.nameOf(c), "through", c.done)
 	s.mark(c)
 }
 
@@ -200,7 +200,7 @@ func (s *Shard) finishHeal(c *copyOf) {
 		return
 	}
 	t := c.rep.Tail()
-	core.Assert(t.First() <= h.cp.Index+1, "the tail is kept while a copy heals")
+	core.Assert(t.First() <= h.cp.Index+1, "log tail was trimmed during replica repair")
 	w := core.Write{ID: s.id(), Stream: c.id, Road: c.road, Install: h.cp,
 		Entries: t.Slice(h.cp.Index+1, t.Last(), 1<<62)}
 	c.healing = nil // and c.making stands until it is on disk

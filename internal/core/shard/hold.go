@@ -146,7 +146,7 @@ func (s *Shard) attach(t *target, hd *holding) {
 		case ok:
 			told(b.Epoch, nil)
 		default:
-			told(0, core.Fail("consume", core.Unknown, "the answer has no form that is known"))
+			told(0, core.Fail("consume", core.Unknown, "unexpected response from the leader"))
 		}
 	})
 	if hd.drain {
@@ -160,7 +160,7 @@ func (s *Shard) attach(t *target, hd *holding) {
 func (s *Shard) standsAt(t *target, hd *holding, epoch core.Epoch) *core.Error {
 	if epoch < t.epoch {
 		return &core.Error{Op: "consume", Kind: core.Unavailable, Epoch: t.epoch,
-			Detail: "attached to a leadership that is over"}
+			Detail: "the leader changed while the consumer was being registered"}
 	}
 	hd.epoch = epoch
 	if epoch == t.epoch {
@@ -279,7 +279,7 @@ func (s *Shard) detachAsked(stream core.StreamID, id core.ConsumerID, done func(
 		s.sendSettles(t)
 	}
 	if hd.done != nil {
-		s.attachFailed(hd, core.Fail("consume", core.Shut, "detached before it was attached"))
+		s.attachFailed(hd, core.Fail("consume", core.Shut, "the consumer was canceled before it was registered"))
 	}
 	if t.settling(hd) {
 		// What it settled is not known to hold: a new leader must still know of it.

@@ -9,7 +9,7 @@ import (
 	"trine/internal/core/replica"
 )
 
-// This file connects package lease, which has the rules, with heartbeats, Raft groups and the metadata.
+// The lease rules are in package lease. The code below applies them to heartbeats, Raft groups and the metadata.
 
 // leased reports whether this node has its lease, and so may acknowledge and deliver without asking its peers.
 func (s *Shard) leased() bool { return s.lease.Valid(s.now.Mono, s.machine.Voters()) }

@@ -232,13 +232,13 @@ func (s *Shard) lending(op string, id core.StreamID) (*copyOf, *core.Error) {
 		return nil, s.notLeader(op, id)
 	}
 	if c.q == nil {
-		return nil, &core.Error{Op: op, Name: c.def.Name, Kind: core.Invalid, Detail: "it lends nothing"}
+		return nil, &core.Error{Op: op, Name: c.def.Name, Kind: core.Invalid, Detail: "not a queue"}
 	}
 	if !c.ready {
-		return nil, &core.Error{Op: op, Name: c.def.Name, Kind: core.Unavailable, Detail: "its leader is taking over"}
+		return nil, &core.Error{Op: op, Name: c.def.Name, Kind: core.Unavailable, Detail: "the new leader is not ready yet"}
 	}
 	if c.ending {
-		return nil, &core.Error{Op: op, Name: c.def.Name, Kind: core.Unavailable, Detail: "it is being removed"}
+		return nil, &core.Error{Op: op, Name: c.def.Name, Kind: core.Unavailable, Detail: "the queue is being deleted"}
 	}
 	return c, nil
 }
@@ -283,7 +283,7 @@ func (s *Shard) settleHere(m *core.SettleAsk, run core.Incarnation, done func(*c
 	c, err := s.lending("settle", m.Stream)
 	if err == nil && (m.Epoch != c.epoch || c.lender.dropped(c.q, run, m.Settles)) {
 		err = &core.Error{Op: "settle", Name: c.def.Name, Kind: core.Unavailable, Epoch: c.epoch,
-			Detail: "meant for another attachment"}
+			Detail: "the acknowledgment refers to an earlier consumer registration"}
 	}
 	if err != nil {
 		done(err)
@@ -463,7 +463,7 @@ func (s *Shard) loadRecords(c *copyOf, o core.Offset) {
 			return
 		}
 		if err != nil { // it may be there yet: it is not given up
-			s.note(8, "the disk does not give a message", "stream", s.nameOf(c), "offset", o, "err", err)
+			s.note(8, "failed to read message from disk", "stream", s.nameOf(c), "offset", o, "err", err)
 			s.timers.Add(s.now.Mono+s.harmedFor(c, err), func() {
 				l.loading = false
 				s.mark(c)

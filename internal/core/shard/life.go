@@ -265,10 +265,10 @@ func (s *Shard) judge(p *peer) {
 	s.showDoubts()
 	s.needWitnesses()
 	if !p.Failed() {
-		s.note(0, "a node is back", "node", p.node)
+		s.note(0, "node is reachable again", "node", p.node)
 		return
 	}
-	s.note(4, "a node is held dead", "node", p.node, "gone", p.Gone(), "silent", p.Silent())
+	s.note(4, "node declared failed", "node", p.node, "gone", p.Gone(), "silent", p.Silent())
 	s.leaderLost(p.id.Disk)
 	s.proposeFence(p)
 }

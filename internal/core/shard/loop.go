@@ -138,7 +138,7 @@ type Shard struct {
 // New makes the shard of a node's run. Nothing is sent before the first Step.
 func New(cfg Config) (*Shard, error) {
 	if cfg.Self.Node <= 0 || cfg.Self.Disk == 0 || cfg.Self.Incarnation == 0 {
-		return nil, &core.Error{Op: "start", Kind: core.Invalid, Detail: "node, disk and run must be named"}
+		return nil, &core.Error{Op: "start", Kind: core.Invalid, Detail: "node, disk and process IDs are required"}
 	}
 	s := &Shard{
 		cfg: cfg, opt: cfg.Options.withDefaults(), rand: cfg.Seed | 1,
@@ -253,7 +253,7 @@ func (s *Shard) event(e *Event) {
 // decide, and all of that may touch further copies.
 func (s *Shard) finish() {
 	for round := 0; ; round++ {
-		core.Assert(round < 1000, "a turn of one step must end")
+		core.Assert(round < 1000, "step did not finish within 1000 rounds")
 		if s.restored {
 			s.restored = false
 			s.catalogChanged()

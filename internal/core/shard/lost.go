@@ -12,7 +12,7 @@ const passedMost = 4096
 // passOver gives up a message that the disk does not have, and all others that were lost with it.
 func (s *Shard) passOver(c *copyOf, o core.Offset) {
 	l, end := c.lender, s.lostBefore(c, o)
-	s.note(8, "messages cannot be read; they are passed over", "stream", s.nameOf(c), "from", o, "to", end-1)
+	s.note(8, "skipping unreadable messages", "stream", s.nameOf(c), "from", o, "to", end-1)
 	for at := o; at < end; at++ {
 		c.q.Missing(at)
 	}

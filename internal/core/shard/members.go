@@ -24,7 +24,7 @@ const (
 )
 
 // SaysMoved is what the log says of a stream whose copies move without an operator's word.
-const SaysMoved = "copies of a stream move"
+const SaysMoved = "reassigning replicas"
 
 // arranging is the part of who leads the catalog.
 type arranging struct {
@@ -55,7 +55,7 @@ func (s *Shard) tendMembers() {
 		s.note(0, SaysMoved, "stream", s.machine.Stream(m.Stream).Name, "to", m.To)
 	}
 	if plan.Voters != nil {
-		s.note(0, "who votes in the catalog changes", "to", plan.Voters)
+		s.note(0, "changing metadata voters", "to", plan.Voters)
 	}
 	s.propose(catalog.Arrange(plan), func(core.Index, []byte, error) {
 		a.asked, a.at = false, s.now.Mono+planEvery

@@ -31,7 +31,7 @@ func (s *Shard) purge(m *core.PurgeAsk, done func(int64, error)) {
 		}
 		s.purgeHere(m, answer)
 		s.timers.Add(e.until, func() {
-			answer(0, core.Fail("purge", core.Unknown, "it is not known to hold in time"))
+			answer(0, core.Fail("purge", core.Unknown, "timed out waiting for the leader to confirm the purge"))
 		})
 		return true
 	}
@@ -43,7 +43,7 @@ func (s *Shard) purge(m *core.PurgeAsk, done func(int64, error)) {
 func (s *Shard) purgeHere(m *core.PurgeAsk, done func(int64, *core.Error)) {
 	c, err := s.lending("purge", m.Stream)
 	if err == nil && c.lender.claim != nil {
-		err = &core.Error{Op: "purge", Name: c.def.Name, Kind: core.Unavailable, Detail: "its leader is taking over"}
+		err = &core.Error{Op: "purge", Name: c.def.Name, Kind: core.Unavailable, Detail: "the new leader is not ready yet"}
 	}
 	if err != nil {
 		done(0, err)

@@ -31,7 +31,7 @@ const posedWait = core.Second
 
 // question sends a question to the node that leads its stream, once.
 func (s *Shard) question(q *core.Question, done func([]byte, error)) {
-	const op = "ask"
+	const op = "send request"
 	if s.version < 3 {
 		err := core.NeedsVersion(op, 3)
 		err.Kind = core.Unavailable // it may be raised at any time
@@ -39,7 +39,7 @@ func (s *Shard) question(q *core.Question, done func([]byte, error)) {
 		return
 	}
 	if len(q.Body) > core.QuestionMax {
-		done(nil, core.Fail(op, core.TooLarge, "%d bytes, the limit is %d", len(q.Body), core.QuestionMax))
+		done(nil, core.Fail(op, core.TooLarge, "request is %d bytes (maximum %d)", len(q.Body), core.QuestionMax))
 		return
 	}
 	if q.WaitMax <= 0 {
@@ -92,7 +92,7 @@ func (s *Shard) tellPosed(c *copyOf) {
 			q.Stream = view
 			s.out.Questions = append(s.out.Questions, q.Question)
 		case !leads || view == nil:
-			s.answered(&Answered{Question: q.Question, Err: s.notLeader("answer", c.id)})
+			s.answered(&Answered{Question: q.Question, Err: s.notLeader("handle request", c.id)})
 		case q.until <= s.now.Mono:
 			s.answered(&Answered{Question: q.Question, Err: leaseOver(c, core.Unavailable)})
 		default:
@@ -106,9 +106,9 @@ func (s *Shard) tellPosed(c *copyOf) {
 
 // answered sends a front end's answer to whoever asked.
 func (s *Shard) answered(a *Answered) {
-	q, err := &a.Question, core.AsError("answer", a.Err)
+	q, err := &a.Question, core.AsError("handle request", a.Err)
 	if err == nil && len(a.Body) > core.QuestionMax {
-		err = core.Fail("answer", core.Unknown, "the answer has %d bytes, the limit is %d", len(a.Body), core.QuestionMax)
+		err = core.Fail("handle request", core.Unknown, "response is %d bytes (maximum %d)", len(a.Body), core.QuestionMax)
 	}
 	switch {
 	case q.peer == nil:

@@ -32,7 +32,7 @@ func (s *Shard) register() {
 		case k == core.Invalid && newer && !s.cfg.Witness:
 			s.older = true // the disk was to see a newer version, which was not agreed
 		case k == core.Unknown || k == core.Unavailable || k == core.NoLeader:
-			s.note(4, "registering with the cluster is late", "err", err)
+			s.note(4, "registration with the cluster is delayed; retrying", "err", err)
 		default:
 			s.out.Stop = err
 		}
@@ -51,7 +51,7 @@ func (s *Shard) begins(runs core.DiskRuns) {
 // forgot ends a run whose disk was put back from an older copy, which a peer behind the others did not notice.
 func (s *Shard) forgot(n *core.NodeInfo) {
 	if n.Disk == s.cfg.Self.Disk && !s.cfg.Disk.Runs.Know(n.DiskRun) && s.out.Stop == nil {
-		s.out.Forgot, s.out.Stop = true, core.Fail("serve", core.Conflict, "disk %x was put back from an older copy",
+		s.out.Forgot, s.out.Stop = true, core.Fail("serve", core.Conflict, "disk %x was restored from an older copy",
 			uint64(n.Disk))
 	}
 }

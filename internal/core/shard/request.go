@@ -21,7 +21,7 @@ func (s *Shard) request(to core.NodeID, b core.Body, done func(*core.Response)) 
 	p := s.peers[to]
 	if p == nil || !p.up {
 		if done != nil {
-			done(&core.Response{Err: core.Fail("ask", core.Unavailable, "node %d is not linked", to)})
+			done(&core.Response{Err: core.Fail("send request", core.Unavailable, "not connected to node %d", to)})
 		}
 		return 0
 	}
@@ -49,7 +49,7 @@ func mayTurn(b core.Body) bool {
 func (s *Shard) unanswered(id uint64) {
 	if q := s.requests[id]; q != nil {
 		delete(s.requests, id)
-		q.done(&core.Response{ID: id, Err: core.Fail("ask", core.Unknown, "node %d does not answer", q.to)})
+		q.done(&core.Response{ID: id, Err: core.Fail("send request", core.Unknown, "no response from node %d", q.to)})
 	}
 }
 
@@ -93,7 +93,7 @@ func (s *Shard) requested(p *peer, m *core.Request) {
 	if st := core.StreamOf(m.Body); st != 0 && s.views[st] == nil {
 		// The asker knows it; this node has not applied its making, or already its end, of
 		// which the asker hears itself.
-		s.respond(p, id, core.Fail("answer", core.Unavailable, "the stream is not known here"), nil)
+		s.respond(p, id, core.Fail("handle request", core.Unavailable, "the stream is unknown to the receiving node"), nil)
 		return
 	}
 	switch b := m.Body.(type) {
@@ -113,7 +113,7 @@ func (s *Shard) requested(p *peer, m *core.Request) {
 		s.trim(b, func(o core.Offset, err error) { answer(err, &core.Trimmed{Start: o}) })
 	case *core.AttachAsk:
 		if s.fenced(p.id) { // what it had is dropped until this node knows that it is back
-			s.respond(p, id, core.Fail("consume", core.Unavailable, "your node is held dead"), nil)
+			s.respond(p, id, core.Fail("consume", core.Unavailable, "the consumer's node was declared failed"), nil)
 			return
 		}
 		epoch, err := s.attachHere(b, p.node)
@@ -147,7 +147,7 @@ func (s *Shard) requested(p *peer, m *core.Request) {
 			return
 		}
 		if !s.forwardToLeader(p, id, b) {
-			s.respond(p, id, &core.Error{Op: "ask the catalog", Kind: core.NotLeader}, nil)
+			s.respond(p, id, &core.Error{Op: "read cluster metadata", Kind: core.NotLeader}, nil)
 		}
 	}
 }

@@ -94,7 +94,7 @@ func (s *Shard) leadStranded(id core.StreamID, m core.Member, k *stranded) {
 		return
 	}
 	name := s.machine.Stream(id).Name
-	s.note(4, "the disk of a stream's master is gone: another copy leads", "stream", name, "node", m.Node)
+	s.note(4, "the master's disk was lost; promoting another replica", "stream", name, "node", m.Node)
 	k.asking = true
 	s.propose(catalog.Decide(name, m.Disk), func(core.Index, []byte, error) { k.asking, k.since = false, s.now.Mono })
 }

@@ -170,11 +170,11 @@ const leaveWait = 3 * core.Second
 // a copy of ends with it.
 func (s *Shard) leave(done func(error)) {
 	if s.leaving != nil {
-		s.answer(func() { done(core.Fail("stop", core.Shut, "it is stopping already")) })
+		s.answer(func() { done(core.Fail("stop", core.Shut, "shutdown is already in progress")) })
 		return
 	}
 	s.leaving = &leaving{done: done, until: s.now.Mono + leaveWait}
-	s.note(0, "handing over what this node leads")
+	s.note(0, "transferring leadership before shutdown")
 	if s.alone() {
 		s.leaving.asked, s.leaving.handed = true, true
 		return
@@ -272,7 +272,7 @@ func (s *Shard) full(w writeRef, err error) {
 		return
 	}
 	if len(c.refused) == 0 {
-		s.note(8, "the disk is full; what was refused is tried again", "stream", s.nameOf(c), "err", err)
+		s.note(8, "disk is full; retrying rejected writes", "stream", s.nameOf(c), "err", err)
 		s.timers.Add(s.now.Mono+fullAgain, func() { s.writeAgain(c) })
 		if st := c.rep.Status(); !c.raft && !c.leads && c.def.Policy.Commit == core.CommitInSync {
 			s.wish(c, replica.InSyncChange{Epoch: st.Epoch, Disk: s.cfg.Self.Disk}) // nobody waits for it

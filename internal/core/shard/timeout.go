@@ -5,7 +5,7 @@ import (
 	"trine/internal/core/catalog"
 )
 
-// This file connects lease.Timeout, which has the rules for the failure timeout, with the metadata.
+// lease.Timeout defines how the failure timeout changes. The code below keeps it in step with the metadata.
 
 // failureTimeout returns how long a peer must be silent before this node may declare it failed.
 func (s *Shard) failureTimeout() core.Time { return s.timeout.Wait(s.now.Mono) }

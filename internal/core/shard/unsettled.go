@@ -7,9 +7,8 @@ import (
 	"trine/internal/core"
 )
 
-// This file is what a consumer was lent and has not settled, as its own node knows it.
-
-// Hand is the offsets that one consumer holds, ascending.
+// Hand is the offsets of one consumer's unacknowledged deliveries, in ascending order, as known to the
+// consumer's own node.
 type Hand []core.Offset
 
 // Add takes one in; false where it is there already.

@@ -34,12 +34,12 @@ func (s *Shard) showVersion() {
 		return
 	}
 	if s.member {
-		s.note(0, "the cluster's version was raised", "from", s.version, "to", v)
+		s.note(0, "cluster version raised", "from", s.version, "to", v)
 	}
 	s.version, s.out.View.Version = v, v
 	if v > s.knows() {
-		s.out.Stop = core.Fail("follow the cluster", core.Invalid, "its version is %d, this program knows %d: "+
-			"start a newer release", v, s.knows())
+		s.out.Stop = core.Fail("apply cluster version", core.Invalid, "the cluster is at version %d, but this release "+
+			"supports up to %d; upgrade this node", v, s.knows())
 		return
 	}
 	s.out.Mark = max(v, s.out.Mark)
@@ -61,7 +61,7 @@ func (s *Shard) markFor(c *copyOf, w *core.Write) {
 // leadsCatalog begins to lead the catalog. A new cluster is raised to what its first nodes know before
 // the first of them registers.
 func (s *Shard) leadsCatalog(epoch core.Epoch) {
-	s.note(0, "this node leads the catalog", "epoch", epoch)
+	s.note(0, "became metadata leader", "epoch", epoch)
 	r := core.Raise{To: min(s.cfg.Born, s.knows())}
 	if r.To > s.machine.Version() && len(s.machine.Against(r)) == 0 {
 		s.propose(catalog.Raise(r), func(core.Index, []byte, error) {})
@@ -87,14 +87,14 @@ func (s *Shard) saySupport() {
 
 // raise raises the version as an operator asked, or says who stands against it.
 func (s *Shard) raise(r *core.Raise, done func(error)) {
-	const op = "raise the cluster's version"
+	const op = "raise cluster version"
 	if r.To > s.knows() {
-		done(core.Fail(op, core.Invalid, "this release knows version %d, not %d", s.knows(), r.To))
+		done(core.Fail(op, core.Invalid, "this release supports up to version %d, not %d", s.knows(), r.To))
 		return
 	}
 	s.sync(func(err error) {
 		if against := s.machine.Against(*r); err == nil && r.To > s.machine.Version() && len(against) > 0 {
-			err = core.Fail(op, core.Unavailable, "not every node can take version %d: %s", r.To, catalog.Stand(against))
+			err = core.Fail(op, core.Unavailable, "not all nodes are ready for cluster version %d: %s", r.To, catalog.Stand(against))
 		}
 		if err != nil {
 			done(err)
@@ -121,13 +121,13 @@ func (s *Shard) tendVersion() {
 	}
 	if k.since == 0 {
 		k.since = s.now.Mono
-		s.note(0, "every node knows a newer version of the cluster: it is raised by itself, or by `trine cluster "+
-			"raise`; until then the release before can be started again", "to", r.To, "hours", after/core.Hour)
+		s.note(0, "all nodes support a newer cluster version; rollback remains possible until it is raised "+
+			"automatically or with `trine cluster raise`", "to", r.To, "hours", after/core.Hour)
 	}
 	left := k.since + after - s.now.Mono
 	if left <= raiseSaid && !k.said {
 		k.said = true
-		s.note(4, "the cluster's version is raised soon: the release before cannot be started again after that",
+		s.note(4, "cluster version will be raised soon; rollback will no longer be possible",
 			"to", r.To, "minutes", left/core.Minute)
 	}
 	if left <= 0 && !k.asked && s.agreed.leads {

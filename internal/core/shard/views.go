@@ -24,8 +24,8 @@ func (s *Shard) openCatalog() error {
 	rec := s.recovered[core.CatalogStream]
 	if rec != nil && rec.Headless {
 		if len(voters) < 2 && len(s.cfg.Peers) == 0 {
-			return &core.Error{Op: "read the catalog", Kind: core.Unavailable, Detail: "no other node has " +
-				"what is damaged: restore the data directory from a copy", Err: errors.New(rec.Damage)}
+			return &core.Error{Op: "read cluster metadata", Kind: core.Unavailable, Detail: "the metadata is corrupt and " +
+				"no other node has a replica; restore the data directory from a backup", Err: errors.New(rec.Damage)}
 		}
 		rec = s.anew(rec)
 	}
@@ -48,7 +48,7 @@ func (s *Shard) openCatalog() error {
 func (s *Shard) takeCatalog(b []byte) error {
 	seen, rest, ok := stream.DecodeResults(b)
 	if !ok {
-		return core.Fail("read the catalog's checkpoint", core.Invalid, "its form is not known")
+		return core.Fail("read metadata checkpoint", core.Invalid, "unrecognized format")
 	}
 	m, err := catalog.Decode(rest)
 	if err != nil {
@@ -81,7 +81,7 @@ func (s *Shard) catalogChanged() {
 	}
 	s.out.View.Documents = append(s.out.View.Documents, ch.Documents...)
 	for _, l := range ch.Losses {
-		s.note(8, "a copy leads that may lack what was acknowledged", "stream", l.Stream, "why", l.Why)
+		s.note(8, "new leader may be missing acknowledged messages", "stream", l.Stream, "why", l.Why)
 	}
 	if ch.Nodes {
 		s.nodesChanged()
@@ -185,7 +185,7 @@ func (s *Shard) nodesChanged() {
 		s.memberNow()
 	} else if s.member && s.out.Stop == nil {
 		s.member = false // this run was fenced while it was away
-		s.note(4, "this node was held dead by the others; it comes back")
+		s.note(4, "this node was declared failed; rejoining")
 		s.register()
 	}
 }
@@ -220,7 +220,7 @@ func (s *Shard) memberNow() {
 	}
 	s.member, s.beatAt = true, s.now.Mono // at once: the beat's answers are this node's lease
 	s.votes = nil
-	s.note(0, "this node is a member of the cluster", "node", s.cfg.Self.Node)
+	s.note(0, "joined the cluster", "node", s.cfg.Self.Node)
 	for _, c := range slices.Clone(s.list) {
 		if st := s.machine.Stream(c.id); c.def != nil && !s.mine(st) && !s.stays(c, st) {
 			s.dropCopy(c)
@@ -321,7 +321,7 @@ func (s *Shard) newCopy(st *core.Stream) *copyOf {
 	}
 	c, err := s.openCopy(st.ID, st, rec)
 	if err != nil {
-		s.note(8, "a stream's copy cannot be opened", "stream", st.Name, "err", err)
+		s.note(8, "failed to open replica", "stream", st.Name, "err", err)
 		return nil
 	}
 	s.copies[st.ID] = c
@@ -376,7 +376,7 @@ func (s *Shard) gone(st *core.Stream) {
 		return
 	}
 	delete(s.targets, st.ID)
-	err := &core.Error{Op: "append", Name: st.Name, Kind: core.NotExist, Detail: "the stream was removed"}
+	err := &core.Error{Op: "append", Name: st.Name, Kind: core.NotExist, Detail: "the stream was deleted"}
 	for _, f := range t.flights {
 		if !f.told {
 			s.tellParts(f, core.Appended{}, err)

@@ -72,8 +72,8 @@ func (d *decoder) count() int { return int(d.get(0, int64(len(d.b)/3))) }
 // DecodeMemory reads what Encode wrote.
 func DecodeMemory(b []byte) (*Memory, error) {
 	if len(b) == 0 || b[0] != version {
-		return nil, &core.Error{Op: "decode memory", Kind: core.Invalid,
-			Detail: fmt.Sprintf("%d bytes, not of version %d", len(b), version)}
+		return nil, &core.Error{Op: "decode producer state", Kind: core.Invalid,
+			Detail: fmt.Sprintf("unsupported version (%d bytes, expected version %d)", len(b), version)}
 	}
 	const most = math.MaxInt64
 	d := decoder{b: b[1:]}
@@ -117,7 +117,7 @@ func DecodeMemory(b []byte) (*Memory, error) {
 	}
 	var endings []ending
 	if d.bad || wire.Decode(d.b, added(&endings)) != nil || !m.restoreEndings(endings) {
-		return nil, &core.Error{Op: "decode memory", Kind: core.Invalid, Detail: "malformed"}
+		return nil, &core.Error{Op: "decode producer state", Kind: core.Invalid, Detail: "malformed"}
 	}
 	m.restoreOpen()
 	return m, nil

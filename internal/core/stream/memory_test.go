@@ -243,7 +243,7 @@ func FuzzDecodeMemory(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m, err := DecodeMemory(b)
 		if err != nil {
-			if !strings.Contains(err.Error(), "decode memory") {
+			if !strings.Contains(err.Error(), "decode producer state") {
 				t.Fatal(err)
 			}
 			return

@@ -13,7 +13,7 @@ import (
 
 const codecVersion = 1
 
-var errCodec = errors.New("its content is not what this version writes")
+var errCodec = errors.New("malformed data or unsupported version")
 
 // Encoder puts values behind each other.
 type Encoder struct{ b []byte }

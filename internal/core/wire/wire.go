@@ -36,11 +36,11 @@ const (
 const depthMax = 16
 
 var (
-	errShort = errors.New("it ends too early")
-	errRange = errors.New("a number is out of its range")
-	errType  = errors.New("a field has another type than its number says")
-	errOrder = errors.New("its fields are not in order")
-	errDeep  = errors.New("its values stand too deep in each other")
+	errShort = errors.New("unexpected end of data")
+	errRange = errors.New("value out of range")
+	errType  = errors.New("field has an unexpected wire type")
+	errOrder = errors.New("fields are out of order")
+	errDeep  = errors.New("values are nested too deeply")
 )
 
 // Coder walks over the fields of a value and either writes them or sets them. After an error
@@ -112,7 +112,7 @@ func (c *Coder) peek() bool {
 	}
 	c.kind = uint8(tag & 7)
 	if tag>>3 == 0 || tag>>3 > 1<<29 || c.kind > typeBytes {
-		c.Fail(fmt.Errorf("field %d of type %d cannot be", tag>>3, c.kind))
+		c.Fail(fmt.Errorf("invalid field tag (number %d, type %d)", tag>>3, c.kind))
 		return false
 	}
 	if c.next = Number(tag >> 3); c.next < c.last {

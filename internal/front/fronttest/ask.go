@@ -41,7 +41,7 @@ func (l logs) Ask(q core.Question, done func([]byte, error)) {
 			}
 		}
 		if best == nil {
-			b.call(func() { done(nil, failed("ask", s.Name, core.Unavailable, "no front end serves it here yet")) })
+			b.call(func() { done(nil, failed("ask", s.Name, core.Unavailable, "this node is still starting")) })
 			return
 		}
 		answer := best.answer

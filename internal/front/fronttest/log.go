@@ -107,7 +107,7 @@ func (b *Broker) appended(a *core.Append) (core.Appended, error) {
 		return out, &core.Error{Op: op, Name: s.Name, Kind: core.Invalid, Err: err}
 	}
 	if l.queue != nil && h.Transactional() {
-		return out, failed(op, s.Name, core.Invalid, "a queue takes no transactions")
+		return out, failed(op, s.Name, core.Invalid, "queues do not accept transactional writes")
 	}
 	switch v, base := l.memory.Check(&h, batch, a.Txn); v {
 	case stream.New:

@@ -39,7 +39,7 @@ const (
 )
 
 // ErrOther says that the node on the other side has another secret.
-var ErrOther = errors.New("its secret is another one")
+var ErrOther = errors.New("cluster secret mismatch")
 
 // New draws a secret.
 func New() string { return rand.Text() }
@@ -49,7 +49,7 @@ func New() string { return rand.Text() }
 func Clean(text string) (string, error) {
 	text = strings.TrimSpace(text)
 	if len(text) < BytesMin || len(text) > BytesMax {
-		return "", fmt.Errorf("a secret of %d characters: it has %d to %d, and trine secret new draws one",
+		return "", fmt.Errorf("cluster secret has %d characters, expected %d to %d; generate one with `trine secret new`",
 			len(text), BytesMin, BytesMax)
 	}
 	return text, nil
@@ -87,7 +87,7 @@ func certificate(text string) (*tls.Certificate, error) {
 		NotBefore: time.Unix(0, 0), NotAfter: time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)}
 	der, err := x509.CreateCertificate(rand.Reader, of, of, key.Public(), key)
 	if err != nil {
-		return nil, fmt.Errorf("make a certificate from the secret: %w", err)
+		return nil, fmt.Errorf("derive certificate from cluster secret: %w", err)
 	}
 	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, nil
 }
