@@ -7,6 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/varint"
+	"trine/internal/journal/vfs"
 )
 
 // readCheckpoint reads a stream's checkpoint from where it stands. Packs hold two copies, one
@@ -61,7 +62,7 @@ func (j *Journal) readCheckpointAt(id core.StreamID, where place) (*core.Checkpo
 		return nil, err
 	}
 	b := make([]byte, HeadBytes)
-	if err := ReadFull(f, b, at); err != nil {
+	if err := vfs.ReadFull(f, b, at); err != nil {
 		return nil, &Damage{h.name, at, err}
 	}
 	hd, err := ParseHead(b)
@@ -73,7 +74,7 @@ func (j *Journal) readCheckpointAt(id core.StreamID, where place) (*core.Checkpo
 		return nil, &Damage{h.name, at, err}
 	}
 	b = make([]byte, hd.Size())
-	if err := ReadFull(f, b, at); err != nil {
+	if err := vfs.ReadFull(f, b, at); err != nil {
 		return nil, &Damage{h.name, at, err}
 	}
 	hd, data, err := ParseFrame(b)

@@ -1,6 +1,9 @@
 package journal
 
-import "trine/internal/core"
+import (
+	"trine/internal/core"
+	"trine/internal/journal/vfs"
+)
 
 const (
 	cleanBytes   = 8 << 20
@@ -52,7 +55,7 @@ func (j *Journal) CleanStep(now core.Stamp, budget int64) (did bool, err error) 
 		func() (bool, error) { return j.tend(now, budget) },
 	} {
 		did, err = step()
-		if err != nil && (Full(err) || core.KindOf(err) == core.Full) {
+		if err != nil && (vfs.Full(err) || core.KindOf(err) == core.Full) {
 			did, err = false, nil // a later step may make room
 		}
 		if err != nil {

@@ -7,6 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
+	"trine/internal/journal/vfs"
 )
 
 // recordsEntry makes a finished batch of keyed records; a nil value is a tombstone.
@@ -48,7 +49,7 @@ func keysOf(t *testing.T, j *Journal, s core.StreamID) []string {
 
 // A copy whose log was cut once, as any is when its leader changes, is compacted like others.
 func TestCompactionGoesOnBehindACut(t *testing.T) {
-	j, _ := open(t, NewMemFS(), tiny())
+	j, _ := open(t, vfs.NewMemFS(), tiny())
 	write := func(w core.Write) {
 		w.Stream, w.Keep = 3, &core.Keep{Compact: true, SegmentBytes: 700}
 		r, err := j.WriteLazy([]core.Write{w})
@@ -74,7 +75,7 @@ func TestCompactionGoesOnBehindACut(t *testing.T) {
 }
 
 func TestCompactionKeepsTheLastRecordOfEachKey(t *testing.T) {
-	fs := NewMemFS()
+	fs := vfs.NewMemFS()
 	j, _ := open(t, fs, tiny())
 	const s core.StreamID = 3
 	next := core.Offset(0)
@@ -144,7 +145,7 @@ func TestRetentionGivesUpTheOldestByAgeAndBySize(t *testing.T) {
 	for _, road := range []core.Flush{core.FlushEach, core.FlushLazy} {
 		for name, keep := range map[string]core.Keep{"age": {MsMax: 60_000}, "size": {BytesMax: 5000}} {
 			t.Run(fmt.Sprint(name, " on road ", road), func(t *testing.T) {
-				fs := NewMemFS()
+				fs := vfs.NewMemFS()
 				j, _ := open(t, fs, tiny())
 				call := j.WriteEach
 				if road == core.FlushLazy {
@@ -187,7 +188,7 @@ func TestRetentionGivesUpTheOldestByAgeAndBySize(t *testing.T) {
 }
 
 func TestWhatAQueueSettledLeavesTheDisk(t *testing.T) {
-	fs := NewMemFS()
+	fs := vfs.NewMemFS()
 	j, _ := open(t, fs, tiny())
 	for i := core.Index(1); i <= 300; i++ {
 		w := core.Write{Stream: 9, Road: core.FlushEach,
@@ -212,7 +213,7 @@ func TestWhatAQueueSettledLeavesTheDisk(t *testing.T) {
 // A queue that is used for long is in memory no longer than what waits in it, though its
 // files lie there for a while: so also after a start.
 func TestWhatAQueueSettledLeavesMemory(t *testing.T) {
-	fs := NewMemFS()
+	fs := vfs.NewMemFS()
 	opt := tiny()
 	opt.LogBytes = 4 << 20 // nothing is overwritten
 	j, _ := open(t, fs, opt)
@@ -249,7 +250,7 @@ func TestWhatAQueueSettledLeavesMemory(t *testing.T) {
 }
 
 func TestAReclaimThinsSegmentsOnce(t *testing.T) {
-	fs := NewMemFS()
+	fs := vfs.NewMemFS()
 	j, _ := open(t, fs, tiny())
 	for i := core.Index(1); i <= 60; i++ {
 		r, err := j.WriteLazy(lazily(4, batchEntry(i, core.Offset(i-1), 1, 1, 200)))
@@ -286,7 +287,7 @@ func TestAnIdleStreamIsSmall(t *testing.T) {
 }
 
 func TestARemovedStreamStaysAway(t *testing.T) {
-	fs := NewMemFS()
+	fs := vfs.NewMemFS()
 	j, _ := open(t, fs, tiny())
 	now := core.Stamp(0)
 	next := core.Index(1)
@@ -327,7 +328,7 @@ func TestARemovedStreamStaysAway(t *testing.T) {
 // TestAPurgedStreamGivesItsOpenSegmentBack: it would else stay until it is full. Who writes next,
 // or starts again, finds the stream where it ended.
 func TestAPurgedStreamGivesItsOpenSegmentBack(t *testing.T) {
-	fs := NewMemFS()
+	fs := vfs.NewMemFS()
 	j, _ := open(t, fs, tiny())
 	segments := func() int {
 		names, err := fs.List("d/" + segmentDir)
@@ -391,7 +392,7 @@ func TestAPurgedStreamGivesItsOpenSegmentBack(t *testing.T) {
 // TestALoadGoesOnBehindWhatWasGivenUp: whoever asks, from any offset on, gets the next message that is left.
 // Readers take a load that gives nothing for the end of what the disk has.
 func TestALoadGoesOnBehindWhatWasGivenUp(t *testing.T) {
-	j, _ := open(t, NewMemFS(), tiny())
+	j, _ := open(t, vfs.NewMemFS(), tiny())
 	index, last := core.Index(0), core.Offset(119)
 	for o := core.Offset(0); o <= last; o++ {
 		es := []core.Entry{batchEntry(index+1, o, 1, 1, 200), ledgerEntry(index+2, o+1, 1, 100)}

@@ -9,6 +9,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
+	"trine/internal/journal/vfs"
 )
 
 // kept is a record as the model has it.
@@ -162,7 +163,7 @@ func (w *compacted) readOn() {
 func TestACompactedStreamKeepsItsPromises(t *testing.T) {
 	cleaned := 0
 	rapid.Check(t, func(rt *rapid.T) {
-		j, _ := open(t, NewMemFS(), tiny())
+		j, _ := open(t, vfs.NewMemFS(), tiny())
 		w := &compacted{t: rt, j: j, now: 10_000_000, known: map[string]string{}, began: 10_000_000,
 			each: rapid.Bool().Draw(rt, "each write flushed"),
 			keep: core.Keep{Compact: true, SegmentBytes: 500,
@@ -203,7 +204,7 @@ func TestACompactedStreamKeepsItsPromises(t *testing.T) {
 // TestAQuietStreamIsCompactedOnEitherRoad: nobody writes any more, to it or to others.
 func TestAQuietStreamIsCompactedOnEitherRoad(t *testing.T) {
 	for _, road := range []core.Flush{core.FlushLazy, core.FlushEach} {
-		fs := NewMemFS()
+		fs := vfs.NewMemFS()
 		opt := tiny()
 		opt.LogBytes, opt.LogFiles = 1<<20, 2
 		j, _ := open(t, fs, opt)
@@ -237,7 +238,7 @@ func TestAQuietStreamIsCompactedOnEitherRoad(t *testing.T) {
 func TestTheLogGoesEarlyOnceAMinute(t *testing.T) {
 	opt := tiny()
 	opt.LogBytes, opt.LogFiles = 1<<20, 2
-	j, _ := open(t, NewMemFS(), opt)
+	j, _ := open(t, vfs.NewMemFS(), opt)
 	now, index := core.Stamp(1e6), core.Index(0)
 	for range 24 { // two minutes
 		var w core.Write

@@ -10,6 +10,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	memory "trine/internal/core/stream"
+	"trine/internal/journal/vfs"
 )
 
 // coordinated is one partition of a topic in which coordinators keep their records.
@@ -86,7 +87,7 @@ func TestCoordinatorsStartQuicklyHoweverLongTheyRan(t *testing.T) {
 		}
 		opt.LogBytes, seconds = 6<<20, 86_400
 	}
-	j, _ := open(t, NewMemFS(), opt)
+	j, _ := open(t, vfs.NewMemFS(), opt)
 	offsets := &coordinated{t: t, id: 3, j: j, keep: keep, mem: memory.NewMemory(), tailMost: tail}
 	states := &coordinated{t: t, id: 4, j: j, keep: keep, mem: memory.NewMemory(), tailMost: tail}
 	now := core.Stamp(1_700_000_000_000)

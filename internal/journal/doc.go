@@ -22,13 +22,7 @@
 // log tells the two apart by its witness: every write names the highest sequence that
 // is known to be flushed. A failed flush ends the journal: nothing is tried again.
 //
-// Everything of the disk that a run may depend on comes through one seam, FS, the free
-// space and the kernel's boot id among it, so that a simulated disk is a whole one:
-//
-//	OSFS        the machine's files
-//	VolatileFS  those, but what was not flushed is lost with the process
-//	MemFS       files in memory, of a disk that can lose its power
-//	FaultFS     any of these, with faults as told
+// All disk access uses [vfs.FS], so that tests and the simulator can replace the disk.
 //
 // The bytes (frame.go, log.go, core/varint) know neither files nor streams at hand: what is
 // read is believed only after its CRC fits, and no length before the bytes are there.

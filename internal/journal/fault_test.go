@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/journal/vfs"
 )
 
 func each(s core.StreamID, es ...core.Entry) []core.Write {
@@ -21,14 +22,14 @@ func lazily(s core.StreamID, es ...core.Entry) []core.Write {
 func TestAFailedFlushEndsTheJournalForGood(t *testing.T) {
 	for _, name := range []string{"wal", "seg"} {
 		t.Run(name, func(t *testing.T) {
-			mem := NewMemFS()
-			fs := NewFaultFS(mem)
+			mem := vfs.NewMemFS()
+			fs := vfs.NewFaultFS(mem)
 			j, _ := open(t, fs, tiny())
 			r, err := j.WriteEach(each(1, batchEntry(1, 0, 1, 1, 50)))
 			must(t, r, err)
 			r, err = j.WriteLazy(lazily(2, batchEntry(1, 0, 1, 1, 50)))
 			must(t, r, err)
-			fs.Inject(Fault{Kind: "flush", Op: OpSync, Name: "/" + name + "/", Times: 1, Err: syscall.EIO,
+			fs.Inject(vfs.Fault{Kind: "flush", Op: vfs.OpSync, Name: "/" + name + "/", Times: 1, Err: syscall.EIO,
 				Drop: true})
 			if name == "wal" {
 				_, err = j.WriteEach(each(1, batchEntry(2, 1, 1, 1, 50)))
@@ -65,7 +66,7 @@ func TestAFullDiskRefusesBatchesAndKeepsSettling(t *testing.T) {
 	opt.ReserveBytes = 6 << 10
 	for _, lazy := range []bool{false, true} {
 		t.Run(fmt.Sprint("lazy ", lazy), func(t *testing.T) {
-			mem := NewMemFS()
+			mem := vfs.NewMemFS()
 			mem.SetQuota(60 << 10)
 			j, _ := open(t, mem, opt)
 			call, road := j.WriteEach, core.FlushEach
@@ -132,18 +133,18 @@ func TestAFullDiskRefusesBatchesAndKeepsSettling(t *testing.T) {
 
 func TestASecondProcessIsTurnedAway(t *testing.T) {
 	dir := t.TempDir()
-	j, _, err := Open(OSFS(), dir, tiny())
+	j, _, err := Open(vfs.OSFS(), dir, tiny())
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err = Open(OSFS(), dir, tiny()); err == nil ||
+	if _, _, err = Open(vfs.OSFS(), dir, tiny()); err == nil ||
 		!strings.Contains(err.Error(), "directory is in use by another process") {
 		t.Fatalf("a second one: %v", err)
 	}
 	if err := j.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if j, _, err = Open(OSFS(), dir, tiny()); err != nil {
+	if j, _, err = Open(vfs.OSFS(), dir, tiny()); err != nil {
 		t.Fatal(err)
 	}
 	if err := j.Close(); err != nil {
@@ -152,7 +153,7 @@ func TestASecondProcessIsTurnedAway(t *testing.T) {
 }
 
 func TestAnotherVersionAndAnotherDiskAreRefused(t *testing.T) {
-	fs := NewMemFS()
+	fs := vfs.NewMemFS()
 	j, _ := open(t, fs, tiny())
 	r, err := j.WriteEach(each(1, batchEntry(1, 0, 1, 1, 50)))
 	must(t, r, err)
@@ -168,22 +169,22 @@ func TestAnotherVersionAndAnotherDiskAreRefused(t *testing.T) {
 	if err := j.Close(); err != nil {
 		t.Fatal(err)
 	}
-	refused := func(name, want string, change func(fs *MemFS)) {
+	refused := func(name, want string, change func(fs *vfs.MemFS)) {
 		c := fs.Kill().Clone()
 		change(c)
 		if _, _, err := Open(c, "d", tiny()); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	rewrite := func(file string, at int, to byte) func(*MemFS) {
-		return func(fs *MemFS) {
-			b, err := ReadFile(fs, file, 4096)
+	rewrite := func(file string, at int, to byte) func(*vfs.MemFS) {
+		return func(fs *vfs.MemFS) {
+			b, err := vfs.ReadFile(fs, file, 4096)
 			if err != nil {
 				t.Fatal(err)
 			}
 			b = b[:cardBytes]
 			b[at] = to
-			if err := WriteFile(fs, "d", file, card(b)); err != nil {
+			if err := vfs.WriteFile(fs, "d", file, card(b)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -191,18 +192,18 @@ func TestAnotherVersionAndAnotherDiskAreRefused(t *testing.T) {
 	refused("a newer format", fmt.Sprint("unsupported format version 9 (this release supports 1 to ", core.ClusterVersion), rewrite("d/disk", 7, 9))
 	refused("a newer run file", "version 2", rewrite("d/run", 7, 2))
 	refused("another disk's log", "belongs to disk", rewrite("d/disk", 15, 9))
-	refused("no identity", `identity file "disk" is missing`, func(fs *MemFS) { fs.Remove("d/disk") })
+	refused("no identity", `identity file "disk" is missing`, func(fs *vfs.MemFS) { fs.Remove("d/disk") })
 }
 
 func TestADiskBearsTheNewestVersionThatItWasMarkedWith(t *testing.T) {
-	fs := NewMemFS()
+	fs := vfs.NewMemFS()
 	for _, c := range []struct{ mark, want int }{{1, 1}, {2, 2}, {1, 2}} {
 		j, _ := open(t, fs, tiny())
 		if err := j.Mark(c.mark); err != nil {
 			t.Fatal(err)
 		}
 		fs = fs.Crash(1, 0) // everything unflushed is lost
-		b, err := ReadFile(fs, "d/disk", 4096)
+		b, err := vfs.ReadFile(fs, "d/disk", 4096)
 		if err != nil || int(b[7]) != c.want {
 			t.Errorf("marked with %d it bears %d, not %d: %v", c.mark, b[7], c.want, err)
 		}
@@ -216,7 +217,7 @@ func TestRealFilesKeepWhatTheyWereGiven(t *testing.T) {
 	dir := t.TempDir()
 	opt := tiny()
 	opt.LogBytes = 64 << 10
-	j, _, err := Open(OSFS(), dir, opt)
+	j, _, err := Open(vfs.OSFS(), dir, opt)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -238,7 +239,7 @@ func TestRealFilesKeepWhatTheyWereGiven(t *testing.T) {
 	if err := j.Close(); err != nil {
 		t.Fatal(err)
 	}
-	j, rep, err := Open(OSFS(), dir, opt)
+	j, rep, err := Open(vfs.OSFS(), dir, opt)
 	if err != nil || !rep.Clean || !rep.SameBoot || len(rep.Damage) > 0 {
 		t.Fatalf("opened again: %v %+v", err, rep)
 	}

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"trine/internal/core"
+	"trine/internal/journal/vfs"
 )
 
 // A segment holds one stream's entries, frame after frame; a pack those of many.
@@ -23,9 +24,9 @@ const (
 	fileVersion  = 1
 	segmentHead  = 64
 
-	logDir     = "wal"
-	packDir    = "pack"
-	segmentDir = "seg"
+	logDir     = vfs.LogDir
+	packDir    = vfs.PackDir
+	segmentDir = vfs.SegmentDir
 	unfinished = ".tmp" // ends the name of a pack until it is whole
 )
 
@@ -44,10 +45,10 @@ func fileHead(magic uint32, disk core.DiskID, number uint64, s core.StreamID) []
 var errHead = errors.New("header checksum mismatch")
 
 // checkFileHead says what is wrong with the head of a segment or pack.
-func checkFileHead(f File, magic uint32, disk core.DiskID, number uint64) error {
+func checkFileHead(f vfs.File, magic uint32, disk core.DiskID, number uint64) error {
 	b := make([]byte, segmentHead)
 	be := binary.BigEndian
-	switch err := ReadFull(f, b, 0); {
+	switch err := vfs.ReadFull(f, b, 0); {
 	case err != nil:
 		return err
 	case be.Uint32(b[60:]) != crc32.Checksum(b[:60], Castagnoli):
@@ -79,7 +80,7 @@ type handle struct {
 	log    *logFile
 
 	mu      sync.Mutex
-	f       File
+	f       vfs.File
 	name    string
 	marks   []mark // a sparse index of a segment
 	indexed int64  // up to here
@@ -192,7 +193,7 @@ func (j *Journal) bury(closing ...*handle) {
 }
 
 // use pins a file and opens it. Whoever called it releases the handle, also after an error.
-func (j *Journal) use(kind placeKind, number uint64) (*handle, File, error) {
+func (j *Journal) use(kind placeKind, number uint64) (*handle, vfs.File, error) {
 	j.mu.Lock()
 	h := j.pin(kind, number)
 	j.mu.Unlock()
@@ -201,7 +202,7 @@ func (j *Journal) use(kind placeKind, number uint64) (*handle, File, error) {
 }
 
 // file opens what is pinned, once.
-func (j *Journal) file(h *handle) (File, error) {
+func (j *Journal) file(h *handle) (vfs.File, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.f != nil {

@@ -4,12 +4,13 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/journal/vfs"
 )
 
 // A stream whose segment was closed by age can begin another one while the cleaner flushes other streams.
 func TestCheckpointWaitsForASegmentThatBeganDuringTheFlush(t *testing.T) {
-	mem := NewMemFS()
-	fs := NewFaultFS(mem)
+	mem := vfs.NewMemFS()
+	fs := vfs.NewFaultFS(mem)
 	w := &slowWriter{t: t, road: core.FlushLazy, now: 1e9}
 	w.j, _ = open(t, fs, Options{NewDiskID: func() core.DiskID { return 7 }, ReserveBytes: 1})
 	checkpoint := func() {
@@ -25,7 +26,7 @@ func TestCheckpointWaitsForASegmentThatBeganDuringTheFlush(t *testing.T) {
 	refused, err := w.j.WriteLazy([]core.Write{{Stream: 4, Entries: []core.Entry{batchEntry(1, 0, 1, 1, 10)},
 		Checkpoint: &core.Checkpoint{Index: 1, Next: 1}}})
 	must(t, refused, err)
-	fs.Inject(Fault{Op: OpSync, Name: ".seg", Times: 1, Delay: func() {
+	fs.Inject(vfs.Fault{Op: vfs.OpSync, Name: ".seg", Times: 1, Delay: func() {
 		w.put("k", "second")
 		checkpoint()
 	}})

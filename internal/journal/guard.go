@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
+	"trine/internal/journal/vfs"
 )
 
 // guardFS stands between a journal and its disk. The first flush that fails, whatever the
@@ -16,7 +17,7 @@ import (
 // nothing on the disk is changed: a second flush may succeed though what the first was to
 // flush is lost, and what is about to be removed may be all that is left.
 type guardFS struct {
-	FS
+	vfs.FS
 	j *Journal
 }
 
@@ -30,7 +31,7 @@ func (g guardFS) end() error {
 
 // changed judges the outcome of a change.
 func (g guardFS) changed(err error) error {
-	if err != nil && !Full(err) && !errors.Is(err, fs.ErrNotExist) {
+	if err != nil && !vfs.Full(err) && !errors.Is(err, fs.ErrNotExist) {
 		g.j.fail(err)
 	}
 	return err
@@ -41,13 +42,13 @@ func (g guardFS) flushed(name string, err error) error {
 	if err == nil {
 		return nil
 	}
-	err = &flushError{name, err}
+	err = &vfs.FlushError{Name: name, Err: err}
 	g.j.fail(err)
 	return err
 }
 
 // Create is FS's.
-func (g guardFS) Create(name string) (File, error) {
+func (g guardFS) Create(name string) (vfs.File, error) {
 	if err := g.end(); err != nil {
 		return nil, err
 	}
@@ -59,7 +60,7 @@ func (g guardFS) Create(name string) (File, error) {
 }
 
 // Open is FS's.
-func (g guardFS) Open(name string) (File, error) {
+func (g guardFS) Open(name string) (vfs.File, error) {
 	f, err := g.FS.Open(name)
 	if err != nil {
 		return nil, err
@@ -92,7 +93,7 @@ func (g guardFS) SyncDir(dir string) error {
 }
 
 type guardFile struct {
-	File
+	vfs.File
 	fs   guardFS
 	name string
 }

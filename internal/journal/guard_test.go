@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/journal/vfs"
 )
 
 // busy writes to one stream of either write path, cleans and closes, until the journal takes
@@ -37,34 +38,34 @@ func busy(j *Journal) (synced, unsynced core.Index) {
 }
 
 func TestNoDiskErrorLosesAcknowledgedEntries(t *testing.T) {
-	fired := map[Op]int{}
-	for _, op := range []Op{OpWrite, OpSync, OpSyncDir, OpCreate, OpOpen, OpRename, OpRemove, OpTruncate} {
+	fired := map[vfs.Op]int{}
+	for _, op := range []vfs.Op{vfs.OpWrite, vfs.OpSync, vfs.OpSyncDir, vfs.OpCreate, vfs.OpOpen, vfs.OpRename, vfs.OpRemove, vfs.OpTruncate} {
 		for _, errno := range []syscall.Errno{syscall.ENOSPC, syscall.EDQUOT, syscall.EIO, syscall.EROFS} {
 			for _, after := range []int{0, 1, 2, 5, 9, 14, 30} {
 				name := fmt.Sprintf("%v %v after %d", op, errno, after)
-				mem := NewMemFS()
-				fs := NewFaultFS(mem)
+				mem := vfs.NewMemFS()
+				fs := vfs.NewFaultFS(mem)
 				var told error
 				opt := tiny()
 				opt.Failed = func(err error) { told = err }
 				j, _ := open(t, fs, opt)
-				fs.Inject(Fault{Op: op, After: after, Times: 1, Err: errno, Torn: 30, Drop: true})
-				if op == OpTruncate { // it follows a write that found no room
-					fs.Inject(Fault{Op: OpWrite, After: 5, Times: 40, Err: syscall.ENOSPC, Torn: 70})
+				fs.Inject(vfs.Fault{Op: op, After: after, Times: 1, Err: errno, Torn: 30, Drop: true})
+				if op == vfs.OpTruncate { // it follows a write that found no room
+					fs.Inject(vfs.Fault{Op: vfs.OpWrite, After: 5, Times: 40, Err: syscall.ENOSPC, Torn: 70})
 				}
 				synced, unsynced := busy(j)
-				hit := slices.ContainsFunc(fs.Counts(), func(f Fired) bool {
+				hit := slices.ContainsFunc(fs.Counts(), func(f vfs.Fired) bool {
 					return f.Kind == fmt.Sprintf("%v: %v", op, errno)
 				})
-				flush := op == OpSync || op == OpSyncDir
+				flush := op == vfs.OpSync || op == vfs.OpSyncDir
 				if hit {
 					fired[op]++
 				}
-				if hit && op != OpOpen && (flush || errno != syscall.ENOSPC && errno != syscall.EDQUOT) &&
+				if hit && op != vfs.OpOpen && (flush || errno != syscall.ENOSPC && errno != syscall.EDQUOT) &&
 					!errors.Is(told, errno) {
 					t.Errorf("%s: the journal goes on: %v", name, told)
 				}
-				if !flush && errno == syscall.ENOSPC && told != nil && op != OpOpen {
+				if !flush && errno == syscall.ENOSPC && told != nil && op != vfs.OpOpen {
 					t.Errorf("%s: a full disk ends the journal: %v", name, told)
 				}
 				for _, cut := range []bool{false, true} {
@@ -91,7 +92,7 @@ func TestNoDiskErrorLosesAcknowledgedEntries(t *testing.T) {
 			}
 		}
 	}
-	for _, op := range []Op{OpWrite, OpSync, OpSyncDir, OpCreate, OpRename, OpRemove, OpTruncate} {
+	for _, op := range []vfs.Op{vfs.OpWrite, vfs.OpSync, vfs.OpSyncDir, vfs.OpCreate, vfs.OpRename, vfs.OpRemove, vfs.OpTruncate} {
 		if fired[op] == 0 {
 			t.Errorf("no fault of %v fired", op)
 		}
@@ -99,13 +100,13 @@ func TestNoDiskErrorLosesAcknowledgedEntries(t *testing.T) {
 }
 
 func TestAJournalEndsWhereItsFilesAreGone(t *testing.T) {
-	for name, harm := range map[string]func(fs FS) error{
-		"the log removed":     func(fs FS) error { return fs.Remove("d/wal/00000000.wal") },
-		"the log replaced":    func(fs FS) error { return WriteFile(fs, "d/wal", "d/wal/00000000.wal", []byte("x")) },
-		"an unsynced segment": func(fs FS) error { return fs.Remove("d/seg/0000000000000001.seg") },
+	for name, harm := range map[string]func(fs vfs.FS) error{
+		"the log removed":     func(fs vfs.FS) error { return fs.Remove("d/wal/00000000.wal") },
+		"the log replaced":    func(fs vfs.FS) error { return vfs.WriteFile(fs, "d/wal", "d/wal/00000000.wal", []byte("x")) },
+		"an unsynced segment": func(fs vfs.FS) error { return fs.Remove("d/seg/0000000000000001.seg") },
 	} {
 		t.Run(name, func(t *testing.T) {
-			fs := NewMemFS()
+			fs := vfs.NewMemFS()
 			j, _ := open(t, fs, tiny())
 			r, err := j.WriteLazy(lazily(2, batchEntry(1, 0, 1, 1, 50)))
 			must(t, r, err)

@@ -9,6 +9,7 @@ import (
 	"path"
 
 	"trine/internal/core"
+	"trine/internal/journal/vfs"
 )
 
 // Two small files stand beside the log; each holds its content twice, at 0 and at
@@ -30,7 +31,7 @@ const (
 
 	diskName = "disk"
 	runName  = "run"
-	lockName = "lock"
+	lockName = vfs.LockName
 
 	cardBytes = 64
 	cardAgain = 512
@@ -48,7 +49,7 @@ func card(b []byte) []byte {
 
 // readCard gives the good copy, and what is wrong with the other.
 func (j *Journal) readCard(name string, magic uint32) (b []byte, err error) {
-	full, err := ReadFile(j.fs, path.Join(j.dir, name), 4096)
+	full, err := vfs.ReadFile(j.fs, path.Join(j.dir, name), 4096)
 	if err != nil {
 		return nil, err
 	}
@@ -130,7 +131,7 @@ func (j *Journal) writeDisk(format int) error {
 	be.PutUint64(b[16:], j.report.Cluster)
 	be.PutUint32(b[24:], uint32(j.report.Node))
 	be.PutUint64(b[28:], uint64(j.alias))
-	if err := WriteFile(j.fs, j.dir, path.Join(j.dir, diskName), card(b)); err != nil {
+	if err := vfs.WriteFile(j.fs, j.dir, path.Join(j.dir, diskName), card(b)); err != nil {
 		return fmt.Errorf("write identity of journal %q: %w", j.dir, err)
 	}
 	return nil
@@ -235,7 +236,7 @@ func (j *Journal) writeRun(clean bool) error {
 	if j.report.Owes {
 		b[58] = 1
 	}
-	if err := WriteFile(j.fs, j.dir, path.Join(j.dir, runName), j.runsCard(card(b))); err != nil {
+	if err := vfs.WriteFile(j.fs, j.dir, path.Join(j.dir, runName), j.runsCard(card(b))); err != nil {
 		return fmt.Errorf("write run state of journal %q: %w", j.dir, err)
 	}
 	return nil

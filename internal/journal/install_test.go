@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/journal/vfs"
 )
 
 // A copy that was away has what it missed put on top of what it has, or in the place of its
@@ -17,7 +18,7 @@ func TestWhatStandsBelowAnInstallStays(t *testing.T) {
 	for _, road := range []core.Flush{core.FlushLazy, core.FlushEach} {
 		for above := core.Index(1); above <= 6; above++ {
 			t.Run(fmt.Sprintf("road %d above %d", road, above), func(t *testing.T) {
-				fs := NewMemFS()
+				fs := vfs.NewMemFS()
 				j, _ := open(t, fs, tiny())
 				write := func(w core.Write) {
 					t.Helper()
@@ -75,7 +76,7 @@ func TestWhatStandsBelowAnInstallStays(t *testing.T) {
 // TestALogOfTheVersionBeforeIsRead: and one of the next is not.
 func TestALogOfTheVersionBeforeIsRead(t *testing.T) {
 	for version, want := range map[byte]string{1: "", LogVersion: "", LogVersion + 1: "unsupported format version"} {
-		fs := NewMemFS()
+		fs := vfs.NewMemFS()
 		j, _ := open(t, fs, tiny())
 		r, err := j.WriteEach(each(1, batchEntry(1, 0, 1, 1, 50)))
 		must(t, r, err)
@@ -90,7 +91,7 @@ func TestALogOfTheVersionBeforeIsRead(t *testing.T) {
 			}
 			for _, at := range []int64{0, LogHeadAgain} {
 				b := make([]byte, LogHeadBytes)
-				if err := ReadFull(f, b, at); err != nil {
+				if err := vfs.ReadFull(f, b, at); err != nil {
 					t.Fatal(err)
 				}
 				b[4] = version

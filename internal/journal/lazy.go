@@ -8,6 +8,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/varint"
+	"trine/internal/journal/vfs"
 )
 
 // WriteLazy carries out Writes by way of the streams' own segments and returns once
@@ -263,7 +264,7 @@ func (j *Journal) newSegment(id core.StreamID) (uint64, error) {
 	}
 	if err != nil {
 		err = fmt.Errorf("create segment %q: %w", name, err)
-		if Full(err) {
+		if vfs.Full(err) {
 			j.fs.Remove(name)
 			return 0, &core.Error{Op: "write journal", Name: streamName(id), Kind: core.Full, Err: err}
 		}
@@ -352,7 +353,7 @@ func (r *round) finish() error {
 		}
 		if len(a.w.Entries) > 0 {
 			if err := r.append(a.s, a.w); err != nil {
-				if !Full(err) {
+				if !vfs.Full(err) {
 					return r.j.fail(err)
 				}
 				r.refuse(a.w, &core.Error{Op: "write journal", Name: streamName(a.s.id),
@@ -445,7 +446,7 @@ func (r *round) append(s *stream, w *core.Write) error {
 }
 
 // place writes b at the end of a segment. Where the disk is full, nothing of it stays.
-func (s *stream) place(f File, file uint64, b []byte, pos int64) error {
+func (s *stream) place(f vfs.File, file uint64, b []byte, pos int64) error {
 	if s.torn == file { // else a shorter write would leave remains behind it
 		if err := cutOff(f, pos); err != nil {
 			return err
@@ -453,20 +454,20 @@ func (s *stream) place(f File, file uint64, b []byte, pos int64) error {
 		s.torn = 0
 	}
 	_, err := f.WriteAt(b, pos)
-	if !Full(err) {
+	if !vfs.Full(err) {
 		return err
 	}
 	s.torn = file
 	if e := cutOff(f, pos); e == nil {
 		s.torn = 0
-	} else if !Full(e) {
+	} else if !vfs.Full(e) {
 		err = e
 	}
 	return err
 }
 
 // cutOff ends a file there, so that nothing of what stood behind comes back.
-func cutOff(f File, end int64) error {
+func cutOff(f vfs.File, end int64) error {
 	if err := f.Truncate(end); err != nil {
 		return err
 	}

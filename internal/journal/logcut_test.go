@@ -4,10 +4,11 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/journal/vfs"
 )
 
 func TestACutLogKeepsWhatStandsBeforeTheCutAndIsSaid(t *testing.T) {
-	whole := NewMemFS()
+	whole := vfs.NewMemFS()
 	j, _ := open(t, whole, tiny())
 	var ends []int64 // of each entry's write
 	for i := core.Index(1); i <= 20; i++ {
@@ -44,7 +45,7 @@ func TestACutLogKeepsWhatStandsBeforeTheCutAndIsSaid(t *testing.T) {
 }
 
 func TestAStartThatWroteNothingLeavesNoDoubtAboutTheLog(t *testing.T) {
-	fs := NewMemFS()
+	fs := vfs.NewMemFS()
 	j, _ := open(t, fs, tiny())
 	r, err := j.WriteEach(each(1, batchEntry(1, 0, 1, 1, 300)))
 	must(t, r, err)

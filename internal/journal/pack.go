@@ -12,6 +12,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/varint"
+	"trine/internal/journal/vfs"
 )
 
 // A pack takes over what files of the log still hold that is needed, so that they can
@@ -166,7 +167,7 @@ func (j *Journal) readPack(p *pack) (covered uint64, err error) {
 	}
 	for i := int64(1); i >= 0; i-- {
 		b := make([]byte, size)
-		if err := ReadFull(f, b, at+i*size); err != nil {
+		if err := vfs.ReadFull(f, b, at+i*size); err != nil {
 			return 0, &Damage{h.name, at + i*size, err}
 		}
 		if crc32.Checksum(b, Castagnoli) != be.Uint32(foot[52:]) {
@@ -186,10 +187,10 @@ func (j *Journal) readPack(p *pack) (covered uint64, err error) {
 }
 
 // readFoot gives a footer that is whole. The last one may lack its end.
-func (j *Journal) readFoot(name string, f File, p *pack) ([]byte, error) {
+func (j *Journal) readFoot(name string, f vfs.File, p *pack) ([]byte, error) {
 	at := p.size - 2*footBytes
 	b := make([]byte, 2*footBytes)
-	if err := ReadFull(f, b, at); err != nil {
+	if err := vfs.ReadFull(f, b, at); err != nil {
 		return nil, &Damage{name, at, err}
 	}
 	bad := errors.New("footer checksum mismatch")
@@ -241,7 +242,7 @@ type packWriter struct {
 	j      *Journal
 	number uint64
 	name   string
-	f      File
+	f      vfs.File
 	buf    []byte
 	pos    int64 // of the start of buf
 

@@ -7,10 +7,11 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/journal/vfs"
 )
 
 // packed gives a rested disk and the name of its last pack.
-func packed(t *testing.T) (fs *MemFS, last string) {
+func packed(t *testing.T) (fs *vfs.MemFS, last string) {
 	fs = restedDisk(t)
 	for _, n := range fs.Names() {
 		if strings.HasSuffix(n, ".pack") {
@@ -44,14 +45,14 @@ func TestAPackThatLacksItsLastBytesIsRead(t *testing.T) {
 }
 
 // behead turns over a bit in checkpoints of a stream that packs hold.
-func behead(t *testing.T, fs *MemFS, id core.StreamID, copies int) {
+func behead(t *testing.T, fs *vfs.MemFS, id core.StreamID, copies int) {
 	j, _ := open(t, fs.Clone(), tiny())
 	at := j.streams[id].cpAt
 	if at.kind != inPack {
 		t.Fatalf("the checkpoint is in a %v", at.kind)
 	}
 	name := j.fileName(fileKey{inPack, at.file})
-	b, err := ReadFile(fs, name, 1<<20)
+	b, err := vfs.ReadFile(fs, name, 1<<20)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,7 +61,7 @@ func behead(t *testing.T, fs *MemFS, id core.StreamID, copies int) {
 		if err != nil || h.Kind != NoteCheckpoint || h.Stream != id {
 			t.Fatalf("no checkpoint at %d: %v", at.pos, err)
 		}
-		if err := NewFaultFS(fs).FlipAtRest(name, at.pos+HeadBytes+5, 1); err != nil {
+		if err := vfs.NewFaultFS(fs).FlipAtRest(name, at.pos+HeadBytes+5, 1); err != nil {
 			t.Fatal(err)
 		}
 		at.pos += h.Size()
@@ -97,7 +98,7 @@ func TestWithoutItsCheckpointAStreamKeepsWhatStandsAbove(t *testing.T) {
 }
 
 // truncateTo cuts the end off a file.
-func truncateTo(t *testing.T, fs *MemFS, name string, size int64) {
+func truncateTo(t *testing.T, fs *vfs.MemFS, name string, size int64) {
 	f, err := fs.Open(name)
 	if err != nil {
 		t.Fatal(err)
@@ -130,7 +131,7 @@ func TestACutPackKeepsWhatStandsBeforeTheCutAndIsSaid(t *testing.T) {
 				whole.Remove(n)
 			}
 		}
-		b, err := ReadFile(whole, last, 1<<20)
+		b, err := vfs.ReadFile(whole, last, 1<<20)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"trine/internal/core"
+	"trine/internal/journal/vfs"
 )
 
 // A stream that has one copy goes on behind what its disk lost. Who reads it may ask for that
@@ -70,7 +71,7 @@ func (r *reader) through(h *handle, p *part, pos int64, fn func(*Head, []byte) b
 
 // frameAfter gives where the next whole frame of the stream begins behind pos; the part's end
 // where none does.
-func (r *reader) frameAfter(f File, p *part, pos int64) (int64, error) {
+func (r *reader) frameAfter(f vfs.File, p *part, pos int64) (int64, error) {
 	id := binary.BigEndian.AppendUint64(nil, uint64(r.s))
 	for pos++; pos < p.end; {
 		b, lack := readSome(f, make([]byte, min(readBytesMax, p.end-pos)), pos)
@@ -100,7 +101,7 @@ func (r *reader) frameAfter(f File, p *part, pos int64) (int64, error) {
 
 // frameAt says whether a frame of the part that is whole stands at pos. b is what was read from
 // there on.
-func (r *reader) frameAt(f File, p *part, pos int64, b []byte) bool {
+func (r *reader) frameAt(f vfs.File, p *part, pos int64, b []byte) bool {
 	if len(b) < HeadBytes {
 		b, _ = readSome(f, make([]byte, min(HeadBytes, p.end-pos)), pos)
 	}

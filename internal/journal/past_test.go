@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/journal/vfs"
 )
 
 // loadPast reads all of a stream that is left, beyond damage too.
@@ -25,8 +26,8 @@ func loadPast(j *Journal, s core.StreamID) (all []core.Index, err error) {
 
 // filled gives a disk that was closed in order, with 60 entries of 500 bytes in segments of 20:
 // all but the last 10 below the checkpoint.
-func filled(t *testing.T) *MemFS {
-	fs, opt := NewMemFS(), tiny()
+func filled(t *testing.T) *vfs.MemFS {
+	fs, opt := vfs.NewMemFS(), tiny()
 	opt.SegmentBytes = 20 * frameBytes
 	j, _ := open(t, fs, opt)
 	for i := core.Index(1); i <= 60; i++ {
@@ -43,7 +44,7 @@ func filled(t *testing.T) *MemFS {
 	return fs.Kill()
 }
 
-func segments(fs *MemFS) (names []string) {
+func segments(fs *vfs.MemFS) (names []string) {
 	for _, n := range fs.Names() {
 		if strings.HasSuffix(n, ".seg") {
 			names = append(names, n)
@@ -116,7 +117,7 @@ func TestAFlippedBitCostsOneEntryOfAStreamWithOneCopy(t *testing.T) {
 	whole := filled(t)
 	for _, at := range []int64{3, 45, 90, 400} { // in the frame's head, in its batch's head, in records
 		fs := whole.Clone()
-		if err := NewFaultFS(fs).FlipAtRest(segments(fs)[1], segmentHead+5*frameBytes+at, 3); err != nil {
+		if err := vfs.NewFaultFS(fs).FlipAtRest(segments(fs)[1], segmentHead+5*frameBytes+at, 3); err != nil {
 			t.Fatal(err)
 		}
 		j, _ := open(t, fs, tiny())
@@ -136,7 +137,7 @@ func TestAFlippedBitCostsOneEntryOfAStreamWithOneCopy(t *testing.T) {
 
 func TestPurgeKeepsTheEntriesAfterACorruptOne(t *testing.T) {
 	for _, pos := range []int64{3, 400} { // in the frame's head, in records
-		w := &slowWriter{t: t, fs: NewMemFS(), road: core.FlushEach, now: 1e9}
+		w := &slowWriter{t: t, fs: vfs.NewMemFS(), road: core.FlushEach, now: 1e9}
 		w.open()
 		for w.last < 10 {
 			w.last++
@@ -148,7 +149,7 @@ func TestPurgeKeepsTheEntriesAfterACorruptOne(t *testing.T) {
 		if p.kind != inPack || p.last != 10 {
 			t.Fatalf("the entries are not in one pack%s", dump(w.j))
 		}
-		if err := NewFaultFS(w.fs).FlipAtRest(w.j.partName(&p), p.pos+2*frameBytes+pos, 3); err != nil {
+		if err := vfs.NewFaultFS(w.fs).FlipAtRest(w.j.partName(&p), p.pos+2*frameBytes+pos, 3); err != nil {
 			t.Fatal(err)
 		}
 		for _, seconds := range []int{0, 620, 0} { // the first purge after a start rewrites every pack
@@ -166,9 +167,9 @@ func TestPurgeKeepsTheEntriesAfterACorruptOne(t *testing.T) {
 }
 
 func TestRecyclingKeepsEntriesThatAreTemporarilyUnreadable(t *testing.T) {
-	for _, fault := range []Fault{{Op: OpRead, Err: syscall.EIO}, {Op: OpRead, After: 1, Err: syscall.EIO}} {
-		w := &slowWriter{t: t, fs: NewMemFS(), road: core.FlushEach, now: 1e9}
-		disk := NewFaultFS(w.fs)
+	for _, fault := range []vfs.Fault{{Op: vfs.OpRead, Err: syscall.EIO}, {Op: vfs.OpRead, After: 1, Err: syscall.EIO}} {
+		w := &slowWriter{t: t, fs: vfs.NewMemFS(), road: core.FlushEach, now: 1e9}
+		disk := vfs.NewFaultFS(w.fs)
 		w.j, _ = open(t, disk, Options{NewDiskID: func() core.DiskID { return 7 }, ReserveBytes: 1})
 		for w.last < 10 {
 			w.last++

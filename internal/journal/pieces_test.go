@@ -5,27 +5,28 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/journal/vfs"
 )
 
 // meterFS knows the most that was ever written to one file between two flushes.
 type meterFS struct {
-	FS
+	vfs.FS
 	mu   sync.Mutex
 	most int
 }
 
 type meterFile struct {
-	File
+	vfs.File
 	fs    *meterFS
 	since int
 }
 
-func (m *meterFS) Create(name string) (File, error) {
+func (m *meterFS) Create(name string) (vfs.File, error) {
 	f, err := m.FS.Create(name)
 	return &meterFile{File: f, fs: m}, err
 }
 
-func (m *meterFS) Open(name string) (File, error) {
+func (m *meterFS) Open(name string) (vfs.File, error) {
 	f, err := m.FS.Open(name)
 	return &meterFile{File: f, fs: m}, err
 }
@@ -48,7 +49,7 @@ func (f *meterFile) Sync() error {
 // TestTheCleanerFlushesAPieceAtATime: who waits for a flush of the log waits for what the
 // disk is given beside it, too.
 func TestTheCleanerFlushesAPieceAtATime(t *testing.T) {
-	disk := &meterFS{FS: NewMemFS()}
+	disk := &meterFS{FS: vfs.NewMemFS()}
 	opt := tiny()
 	opt.LogBytes, opt.SegmentBytes = 8<<20, 64<<20
 	j, _, err := Open(disk, "d", opt)

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/journal/vfs"
 )
 
 // recover reads what is there: the packs' directories, then the log behind the last
@@ -212,7 +213,7 @@ func (j *Journal) guessLogHead(f *logFile) (LogHead, error) {
 	return LogHead{Disk: j.disk, Gen: w.Gen, First: w.Seq}, nil
 }
 
-func wholeFile(f File, buf []byte) ([]byte, error) {
+func wholeFile(f vfs.File, buf []byte) ([]byte, error) {
 	n, err := f.Size()
 	if err != nil {
 		return nil, err
@@ -221,7 +222,7 @@ func wholeFile(f File, buf []byte) ([]byte, error) {
 		buf = make([]byte, n)
 	}
 	buf = buf[:n]
-	return buf, ReadFull(f, buf, 0)
+	return buf, vfs.ReadFull(f, buf, 0)
 }
 
 // recovered gives what the disk knows of a stream, and cuts what does not follow.

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+
+	"trine/internal/journal/vfs"
 )
 
 // openSegments reads what a stream's open segments hold beyond what is known to be
@@ -81,7 +83,7 @@ func (j *Journal) extend(s *stream, p *part) error {
 		return nil
 	}
 	b := make([]byte, size-p.end)
-	if err := ReadFull(f, b, p.end); err != nil {
+	if err := vfs.ReadFull(f, b, p.end); err != nil {
 		return fmt.Errorf("read segment %q: %w", h.name, err)
 	}
 	at := p.end

@@ -8,12 +8,13 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/journal/vfs"
 )
 
 // slowWriter writes to stream 3 of a journal with the default sizes, on a simulated clock.
 type slowWriter struct {
 	t    *testing.T
-	fs   *MemFS
+	fs   *vfs.MemFS
 	j    *Journal
 	road core.Flush
 	now  core.Stamp
@@ -23,7 +24,7 @@ type slowWriter struct {
 func onBothWritePaths(t *testing.T, name string, keep core.Keep, test func(*slowWriter)) {
 	for road, roadName := range map[core.Flush]string{core.FlushLazy: "unsynced", core.FlushEach: "synced"} {
 		t.Run(name+"/"+roadName, func(t *testing.T) {
-			w := &slowWriter{t: t, fs: NewMemFS(), road: road, now: 1e9}
+			w := &slowWriter{t: t, fs: vfs.NewMemFS(), road: road, now: 1e9}
 			w.open()
 			w.write(core.Write{Keep: &keep})
 			test(w)
@@ -80,7 +81,7 @@ func (w *slowWriter) wantOnDisk(text string, want bool) {
 			w.t.Fatal(err)
 		}
 		for _, name := range names {
-			b, err := ReadFile(w.fs, path.Join("d", dir, name), 1<<30)
+			b, err := vfs.ReadFile(w.fs, path.Join("d", dir, name), 1<<30)
 			if err != nil {
 				w.t.Fatal(err)
 			}
@@ -201,7 +202,7 @@ func TestFlushLimitsBoundWhatAPowerCutLoses(t *testing.T) {
 		{core.LocalRules{FlushMs: 500}, 499, 0},
 		{core.LocalRules{FlushMs: 500}, 500, 7},
 	} {
-		w := &slowWriter{t: t, fs: NewMemFS(), road: core.FlushLazy, now: 1e9}
+		w := &slowWriter{t: t, fs: vfs.NewMemFS(), road: core.FlushLazy, now: 1e9}
 		w.open()
 		w.j.SetLocalRules(3, c.rules)
 		if err := w.j.FlushOverdue(w.now); err != nil {

@@ -5,6 +5,7 @@ import (
 	"path"
 
 	"trine/internal/core"
+	"trine/internal/journal/vfs"
 )
 
 // Behind the card of the file run stands another, at 64 and again at 576: the runs of this disk that
@@ -33,7 +34,7 @@ func (j *Journal) runsCard(run []byte) []byte {
 
 // readRuns reads them, and begins one. A file of the first release has none.
 func (j *Journal) readRuns() error {
-	full, err := ReadFile(j.fs, path.Join(j.dir, runName), 4096)
+	full, err := vfs.ReadFile(j.fs, path.Join(j.dir, runName), 4096)
 	if err == nil && len(full) > cardAgain+runsAt {
 		b, err := j.cardAt(full, runName, runsMagic, runsAt)
 		if err != nil { // it cannot be told whether the disk is an older copy

@@ -12,6 +12,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/varint"
+	"trine/internal/journal/vfs"
 )
 
 // What a pack's directory says stands nowhere else in the pack, and at its end, which is what gets
@@ -47,7 +48,7 @@ func (j *Journal) sweepCopies(names []string) {
 
 // readCopy gives the third copy: footer and directory. It is nil where there is none, or a bad one.
 func (j *Journal) readCopy(p *pack) (foot, dir []byte, err error) {
-	b, err := ReadFile(j.fs, directoryCopy(j.fileName(fileKey{inPack, p.number})), 1<<40)
+	b, err := vfs.ReadFile(j.fs, directoryCopy(j.fileName(fileKey{inPack, p.number})), 1<<40)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -76,7 +77,7 @@ func (j *Journal) salvage(p *pack, why *Damage) (covered uint64, err error) {
 			return binary.BigEndian.Uint64(foot[24:]), nil
 		}
 	}
-	b, err := ReadFile(j.fs, name, 1<<40)
+	b, err := vfs.ReadFile(j.fs, name, 1<<40)
 	if err != nil {
 		return 0, fmt.Errorf("read pack %q: %w", name, err)
 	}

@@ -5,12 +5,13 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/journal/vfs"
 )
 
 // TestWhatWasSoundIsCheckedAgain: a batch that goes bad on the disk after a client read it is found
 // by whoever copies it on at once, and by clients after a while.
 func TestWhatWasSoundIsCheckedAgain(t *testing.T) {
-	fs := NewMemFS()
+	fs := vfs.NewMemFS()
 	j, _ := open(t, fs, tiny())
 	const now = core.Stamp(10_000_000)
 	var es []core.Entry
@@ -38,7 +39,7 @@ func TestWhatWasSoundIsCheckedAgain(t *testing.T) {
 		t.Fatal(names, err)
 	}
 	second := int64(segmentHead) + HeadBytes + int64(len(es[0].Data)) + HeadBytes
-	if err := NewFaultFS(fs).FlipAtRest(path.Join("d", segmentDir, names[0]), second+100, 1); err != nil {
+	if err := vfs.NewFaultFS(fs).FlipAtRest(path.Join("d", segmentDir, names[0]), second+100, 1); err != nil {
 		t.Fatal(err)
 	}
 	if n := read(nil); n != 1 {
@@ -54,7 +55,7 @@ func TestWhatWasSoundIsCheckedAgain(t *testing.T) {
 
 // TestLentMemoryIsUsedAgain, and only once it was given back.
 func TestLentMemoryIsUsedAgain(t *testing.T) {
-	j, _ := open(t, NewMemFS(), tiny())
+	j, _ := open(t, vfs.NewMemFS(), tiny())
 	e := batchEntry(1, 0, 1, 1, 300)
 	r, err := j.WriteLazy([]core.Write{{Stream: 3, Entries: []core.Entry{e}}})
 	must(t, r, err)

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/journal/vfs"
 )
 
 // TestLargeMessagesGoToDiskInTheSameMemory: four of 4 MiB at a time, by both roads, need no new memory each
@@ -12,7 +13,7 @@ import (
 func TestLargeMessagesGoToDiskInTheSameMemory(t *testing.T) {
 	const large, times = 4 << 20, 4
 	for _, road := range []core.Flush{core.FlushEach, core.FlushLazy} {
-		j, _, err := Open(OSFS(), t.TempDir(), Options{NewDiskID: func() core.DiskID { return 7 }})
+		j, _, err := Open(vfs.OSFS(), t.TempDir(), Options{NewDiskID: func() core.DiskID { return 7 }})
 		if err != nil {
 			t.Fatal(err)
 		}

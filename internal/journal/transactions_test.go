@@ -12,6 +12,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	memory "trine/internal/core/stream"
+	"trine/internal/journal/vfs"
 )
 
 // written is a record as the model has it.
@@ -29,7 +30,7 @@ type transaction struct {
 type transacted struct {
 	tb   testing.TB
 	t    interface{ Fatalf(string, ...any) } // as rapid has it
-	fs   *MemFS
+	fs   *vfs.MemFS
 	j    *Journal
 	keep core.Keep
 	lazy bool // it takes the road without flushes, straight into segments
@@ -44,7 +45,7 @@ type transacted struct {
 }
 
 func newTransacted(t testing.TB, keep core.Keep) *transacted {
-	w := &transacted{tb: t, t: t, fs: NewMemFS(), keep: keep, now: 10_000_000, mem: memory.NewMemory(),
+	w := &transacted{tb: t, t: t, fs: vfs.NewMemFS(), keep: keep, now: 10_000_000, mem: memory.NewMemory(),
 		all: map[core.Offset]written{}, open: map[int64]*transaction{}}
 	w.restart()
 	return w

@@ -7,17 +7,19 @@ import (
 	"path"
 	"slices"
 	"sync"
+
+	"trine/internal/journal/vfs"
 )
 
 // UntouchedFS shows base as it is and changes nothing there: whatever is written, made or removed
 // is so for its user alone, in memory. So a journal can be opened to look into it. The lock is taken
 // for real.
-func UntouchedFS(base FS) FS {
+func UntouchedFS(base vfs.FS) vfs.FS {
 	return &untouchedFS{FS: base, files: map[string]*untouchedFile{}, gone: map[string]bool{}}
 }
 
 type untouchedFS struct {
-	FS
+	vfs.FS
 	mu    sync.Mutex
 	files map[string]*untouchedFile // that were written to
 	gone  map[string]bool           // that are not seen any more
@@ -33,7 +35,7 @@ func (u *untouchedFS) MkdirAll(string) error { return nil }
 
 func (u *untouchedFS) SyncDir(string) error { return nil }
 
-func (u *untouchedFS) Create(name string) (File, error) {
+func (u *untouchedFS) Create(name string) (vfs.File, error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	f := &untouchedFile{}
@@ -42,7 +44,7 @@ func (u *untouchedFS) Create(name string) (File, error) {
 	return &untouchedHandle{u: u, name: name, own: f}, nil
 }
 
-func (u *untouchedFS) Open(name string) (File, error) {
+func (u *untouchedFS) Open(name string) (vfs.File, error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if f := u.files[name]; f != nil {
@@ -105,7 +107,7 @@ func (u *untouchedFS) List(dir string) ([]string, error) {
 type untouchedHandle struct {
 	u    *untouchedFS
 	name string
-	base File // nil: it was made here
+	base vfs.File // nil: it was made here
 	own  *untouchedFile
 }
 
@@ -125,7 +127,7 @@ func (h *untouchedHandle) written() (*untouchedFile, error) {
 		return nil, err
 	}
 	f := &untouchedFile{b: make([]byte, n)}
-	if err := ReadFull(h.base, f.b, 0); err != nil {
+	if err := vfs.ReadFull(h.base, f.b, 0); err != nil {
 		return nil, err
 	}
 	h.own, h.u.files[h.name] = f, f

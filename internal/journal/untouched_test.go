@@ -6,13 +6,14 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/journal/vfs"
 )
 
 // content gives all files of a disk.
-func content(t *testing.T, m *MemFS) map[string]string {
+func content(t *testing.T, m *vfs.MemFS) map[string]string {
 	all := map[string]string{}
 	for _, name := range m.Names() {
-		b, err := ReadFile(m, name, 1<<30)
+		b, err := vfs.ReadFile(m, name, 1<<30)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -23,7 +24,7 @@ func content(t *testing.T, m *MemFS) map[string]string {
 
 // TestLookingIntoAJournalChangesNothing though it is opened, written to, cleaned and closed.
 func TestLookingIntoAJournalChangesNothing(t *testing.T) {
-	m := NewMemFS()
+	m := vfs.NewMemFS()
 	j, _ := open(t, m, tiny())
 	var es []core.Entry
 	for i := core.Index(1); i <= 40; i++ {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/journal/vfs"
 )
 
 // IsLogFile reports whether name is the path of a file of the write-ahead log.
@@ -16,7 +17,7 @@ func IsLogFile(name string) bool { return path.Ext(name) == ".wal" }
 type logFile struct {
 	name string
 	gen  uint64
-	f    File
+	f    vfs.File
 	end  int64 // of its writes; guarded by wal.mu while it is the current one
 
 	streams  []*stream // that have something in it
@@ -28,7 +29,7 @@ type logFile struct {
 // wal writes the log. Who writes holds mu; who flushes holds flushMu, so that one
 // flush runs at a time and covers all that was written before it began.
 type wal struct {
-	fs    FS
+	fs    vfs.FS
 	dir   string
 	disk  core.DiskID
 	limit int64
@@ -90,8 +91,8 @@ func (w *wal) write(b *logWrite, taken func(*logFile)) error {
 	b.seq, b.pos = w.seq+1, f.end
 	if _, err := f.f.WriteAt(b.Seal(f.gen, b.seq, w.flushed, b.pos), b.pos); err != nil {
 		b.Unseal()
-		if Full(err) { // what was written in part is of no use, and takes room
-			if e := f.f.Truncate(f.end); e != nil && !Full(e) {
+		if vfs.Full(err) { // what was written in part is of no use, and takes room
+			if e := f.f.Truncate(f.end); e != nil && !vfs.Full(e) {
 				err = e
 			}
 		}
@@ -161,7 +162,7 @@ func (w *wal) begin(before, last uint64) (*logFile, error) {
 	}
 	if err != nil {
 		if f.f != nil {
-			if e := f.f.Truncate(0); e != nil && !Full(e) { // no second file may claim its generation
+			if e := f.f.Truncate(0); e != nil && !vfs.Full(e) { // no second file may claim its generation
 				err = e
 			}
 			f.f.Close()
@@ -171,16 +172,6 @@ func (w *wal) begin(before, last uint64) (*logFile, error) {
 	}
 	return f, nil
 }
-
-// flushError is a flush that failed: what it was to flush may be gone, and no later
-// flush can be believed. It is never Full, whatever the disk said.
-type flushError struct {
-	name string
-	err  error
-}
-
-func (e *flushError) Error() string { return fmt.Sprintf("failed to flush %q: %v", e.name, e.err) }
-func (e *flushError) Unwrap() error { return e.err }
 
 // flush returns once write seq is on the disk. Whatever was written while the last
 // flush ran goes with this one.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/journal"
+	"trine/internal/journal/vfs"
 )
 
 // The test needs a burst of over 32 MiB, which stops three nodes for seconds under the race detector.
@@ -39,7 +39,7 @@ func TestStalledFollowerBoundsItsBacklogAndCatchesUp(t *testing.T) {
 	sendToAll(1)
 	caughtUp(1)
 	hang := newStall(t)
-	c.faults[3].Inject(journal.Fault{Delay: hang.wait})
+	c.faults[3].Inject(vfs.Fault{Delay: hang.wait})
 	sendToAll(mebibyte)
 	eventually(t, "node 3 is congested", sick.memory.congested.Load)
 	before, _ := sick.Memory()

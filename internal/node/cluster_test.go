@@ -9,26 +9,26 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/journal"
+	"trine/internal/journal/vfs"
 )
 
 // cluster is three nodes with real shards over real sockets, on disks in memory.
 type cluster struct {
 	t      *testing.T
 	at     map[core.NodeID]string
-	disks  map[core.NodeID]*journal.MemFS
-	faults map[core.NodeID]*journal.FaultFS // around the disks of the running nodes
+	disks  map[core.NodeID]*vfs.MemFS
+	faults map[core.NodeID]*vfs.FaultFS // around the disks of the running nodes
 	nodes  map[core.NodeID]*Node
 	log    *lines
 }
 
 func newCluster(t *testing.T, n int) *cluster {
 	t.Helper()
-	c := &cluster{t: t, at: map[core.NodeID]string{}, disks: map[core.NodeID]*journal.MemFS{},
-		faults: map[core.NodeID]*journal.FaultFS{}, nodes: map[core.NodeID]*Node{}, log: &lines{}}
+	c := &cluster{t: t, at: map[core.NodeID]string{}, disks: map[core.NodeID]*vfs.MemFS{},
+		faults: map[core.NodeID]*vfs.FaultFS{}, nodes: map[core.NodeID]*Node{}, log: &lines{}}
 	for i, a := range freeAddresses(t, n) {
 		id := core.NodeID(i + 1)
-		c.at[id], c.disks[id] = a, journal.NewMemFS()
+		c.at[id], c.disks[id] = a, vfs.NewMemFS()
 	}
 	var wait sync.WaitGroup
 	for id := range c.at {
@@ -74,7 +74,7 @@ var clusterMu sync.Mutex // guards cluster.nodes while nodes start at once
 func (c *cluster) start(id core.NodeID) {
 	c.t.Helper()
 	log := slog.New(slog.NewTextHandler(c.log, nil)).With("node", id)
-	fs := journal.NewFaultFS(c.disks[id])
+	fs := vfs.NewFaultFS(c.disks[id])
 	n, err := Start(c.t.Context(), Config{Node: id, Dir: "disk", FS: fs, Listen: c.at[id],
 		Peers: c.at, Log: log})
 	if err != nil {
@@ -256,7 +256,7 @@ func TestANodeThatLostItsDiskComesBackWithAnother(t *testing.T) {
 			eventually(t, "acknowledged", func() bool { n, _ := to.count(); return n == 20 })
 			lead := c.nodes[1].Streams().Lookup(s.Name).Leader
 			c.nodes[lead].Close()
-			c.disks[lead] = journal.NewMemFS()
+			c.disks[lead] = vfs.NewMemFS()
 			time.Sleep(at) // at once, or when its end was noticed long ago
 			if c.start(lead); t.Failed() {
 				return
@@ -310,7 +310,7 @@ func TestAPowerCutOfAllLosesNothingThatWasFlushed(t *testing.T) {
 
 func TestAFourthNodeJoinsAndIsGivenCopies(t *testing.T) {
 	c := newCluster(t, 3)
-	at, disk := freeAddresses(t, 1)[0], journal.NewMemFS()
+	at, disk := freeAddresses(t, 1)[0], vfs.NewMemFS()
 	c.define(1, core.Definition{Name: "test/before", Policy: core.Majority(3)})
 	// It is told of one node, and nobody was told of it.
 	n, err := Start(t.Context(), Config{Node: 4, Dir: "disk", FS: disk, Listen: at,

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/journal"
+	"trine/internal/journal/vfs"
 )
 
 const mebibyte = 1 << 20
@@ -13,7 +13,7 @@ const mebibyte = 1 << 20
 // waits for: the flush of the queue's delivery ceiling, and the read of the message.
 func TestMessagesCountAsReadyUntilTheyAreDelivered(t *testing.T) {
 	const messages = 5
-	for _, op := range []journal.Op{journal.OpSync, journal.OpRead} {
+	for _, op := range []vfs.Op{vfs.OpSync, vfs.OpRead} {
 		c := newCluster(t, 1)
 		s := c.define(1, core.Definition{Name: "test/queue", Policy: core.Single(core.FlushEach),
 			Queue: &core.QueueSettings{TTLMs: -1, DeliveryLimit: -1}})
@@ -33,7 +33,7 @@ func TestMessagesCountAsReadyUntilTheyAreDelivered(t *testing.T) {
 		}
 		inspect()
 		hang, got := newStall(t), make(taker, messages)
-		c.faults[1].Inject(journal.Fault{Op: op, Delay: hang.wait})
+		c.faults[1].Inject(vfs.Fault{Op: op, Delay: hang.wait})
 		answer(t, "attach", func(done func(bool, error)) {
 			n.Queue().Attach(core.Attach{Stream: s.ID, Consumer: 1, Messages: -1, Bytes: 1 << 30}, got,
 				func(err error) { done(true, err) })

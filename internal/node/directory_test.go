@@ -7,11 +7,11 @@ import (
 	"syscall"
 	"testing"
 
-	"trine/internal/journal"
+	"trine/internal/journal/vfs"
 )
 
 func TestNodeStartsInADirectoryWhoseParentIsUnreadable(t *testing.T) {
-	memory := journal.NewMemFS()
+	memory := vfs.NewMemFS()
 	memory.MkdirAll("parent/data")
 	n, err := Start(t.Context(), Config{Node: 1, Dir: "parent/data", FS: unreadableParent{memory}, Listen: "127.0.0.1:0"})
 	if err != nil {
@@ -22,7 +22,7 @@ func TestNodeStartsInADirectoryWhoseParentIsUnreadable(t *testing.T) {
 	}
 }
 
-type unreadableParent struct{ journal.FS }
+type unreadableParent struct{ vfs.FS }
 
 func (u unreadableParent) SyncDir(dir string) error {
 	if dir == "parent" {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/journal"
+	"trine/internal/journal/vfs"
 )
 
 type appended chan error
@@ -18,8 +18,8 @@ func (a appended) Appended(_ uint64, _ core.Appended, err error) { a <- err }
 
 // alone starts a node on a disk that can fail, with one stream of one copy. append gives the
 // outcome of one record; the node's end, where there is none.
-func alone(t *testing.T, flush core.Flush) (fs *journal.FaultFS, n *Node, append func() error) {
-	fs = journal.NewFaultFS(journal.NewMemFS())
+func alone(t *testing.T, flush core.Flush) (fs *vfs.FaultFS, n *Node, append func() error) {
+	fs = vfs.NewFaultFS(vfs.NewMemFS())
 	n, err := Start(t.Context(), Config{Node: 1, Dir: "d", FS: fs, Listen: "127.0.0.1:0"})
 	if err != nil {
 		t.Fatal(err)
@@ -54,7 +54,7 @@ func TestANodeEndsWithTheErrorOfAFailedFlush(t *testing.T) {
 			if err := append(); err != nil {
 				t.Fatal(err)
 			}
-			fs.Inject(journal.Fault{Op: journal.OpSync, Name: "/wal/", Times: 1, Err: errno, Drop: true})
+			fs.Inject(vfs.Fault{Op: vfs.OpSync, Name: "/wal/", Times: 1, Err: errno, Drop: true})
 			if !idle { // else the last write's witness, or the cleaner, meets it
 				append()
 			}
@@ -71,8 +71,8 @@ func TestANodeEndsWhenTheFlushBehindAFullDiskFails(t *testing.T) {
 	if err := append(); err != nil {
 		t.Fatal(err)
 	}
-	fs.Inject(journal.Fault{Op: journal.OpWrite, Name: "/seg/", Times: 1, Err: syscall.ENOSPC})
-	fs.Inject(journal.Fault{Op: journal.OpSync, Name: "/seg/", Times: 1, Err: syscall.EIO, Drop: true})
+	fs.Inject(vfs.Fault{Op: vfs.OpWrite, Name: "/seg/", Times: 1, Err: syscall.ENOSPC})
+	fs.Inject(vfs.Fault{Op: vfs.OpSync, Name: "/seg/", Times: 1, Err: syscall.EIO, Drop: true})
 	append()
 	<-n.Done()
 	if !errors.Is(n.Err(), syscall.EIO) {
@@ -85,7 +85,7 @@ func TestANodeEndsWhenItsDirectoryIsDeleted(t *testing.T) {
 	if err := append(); err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range fs.FS.(*journal.MemFS).Names() {
+	for _, name := range fs.FS.(*vfs.MemFS).Names() {
 		if err := fs.Remove(name); err != nil {
 			t.Fatal(err)
 		}
@@ -121,12 +121,12 @@ func TestManyPartitionsShareFlushesAtAStop(t *testing.T) {
 	written.Wait()
 	var mu sync.Mutex
 	running, most, logs := 0, 0, 0
-	fs.Inject(journal.Fault{Kind: "log", Op: journal.OpSync, Name: "/wal/", Delay: func() {
+	fs.Inject(vfs.Fault{Kind: "log", Op: vfs.OpSync, Name: "/wal/", Delay: func() {
 		mu.Lock()
 		logs++
 		mu.Unlock()
 	}})
-	fs.Inject(journal.Fault{Kind: "slow", Op: journal.OpSync, Name: "/seg/", Delay: func() {
+	fs.Inject(vfs.Fault{Kind: "slow", Op: vfs.OpSync, Name: "/seg/", Delay: func() {
 		mu.Lock()
 		running++
 		most = max(most, running)

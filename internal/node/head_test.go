@@ -9,12 +9,13 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/shard"
 	"trine/internal/journal"
+	"trine/internal/journal/vfs"
 )
 
 // TestTheOnlyCopyKeepsItsMessagesWithoutItsCheckpoint starts a node whose disk lost what its
 // streams remembered, and finds every record and every message that was not settled.
 func TestTheOnlyCopyKeepsItsMessagesWithoutItsCheckpoint(t *testing.T) {
-	fs := journal.NewMemFS()
+	fs := vfs.NewMemFS()
 	start := func(open func(*core.DiskReport)) *Node {
 		cfg := Config{Node: 1, Dir: "d", FS: fs, Listen: "127.0.0.1:0", Options: shard.Options{TailBytes: 2000}}
 		cfg.openDisk = func() (disk, *core.DiskReport, error) {

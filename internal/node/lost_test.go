@@ -8,6 +8,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/shard"
 	"trine/internal/journal"
+	"trine/internal/journal/vfs"
 )
 
 // taker is a consumer whose messages are settled with their delivery.
@@ -23,7 +24,7 @@ func (taker) Drained(core.ConsumerID, int64) {}
 
 func (taker) Ended(core.ConsumerID, error) {}
 
-func largestSegment(fs *journal.MemFS) (name string, size int64) {
+func largestSegment(fs *vfs.MemFS) (name string, size int64) {
 	for _, n := range fs.Names() {
 		if !strings.HasSuffix(n, ".seg") {
 			continue
@@ -39,7 +40,7 @@ func largestSegment(fs *journal.MemFS) (name string, size int64) {
 
 func TestAQueueDeliversWhatItsDiskDidNotLose(t *testing.T) {
 	const messages = 400
-	fs := journal.NewMemFS()
+	fs := vfs.NewMemFS()
 	cfg := Config{Node: 1, Dir: "d", FS: fs, Listen: "127.0.0.1:0", Options: shard.Options{TailBytes: 20_000},
 		Journal: journal.Options{LogBytes: 64 << 10, LogFiles: 1, SmallBytes: 4 << 10, ReserveBytes: 1}}
 	n, err := Start(t.Context(), cfg)

@@ -5,7 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/journal"
+	"trine/internal/journal/vfs"
 )
 
 func TestStalledLeaderBoundsItsBacklog(t *testing.T) {
@@ -21,7 +21,7 @@ func TestStalledLeaderBoundsItsBacklog(t *testing.T) {
 	}
 	eventually(t, "the stream accepts messages", func() bool { return send(core.AckCommit) == nil })
 	hang := newStall(t)
-	c.faults[1].Inject(journal.Fault{Delay: hang.wait})
+	c.faults[1].Inject(vfs.Fault{Delay: hang.wait})
 	for range behindBytes/mebibyte + 1 { // nothing holds back a producer that wants no acknowledgement
 		if err := send(core.AckNone); err != nil && !n.memory.congested.Load() {
 			t.Fatal(err)

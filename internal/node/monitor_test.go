@@ -6,11 +6,11 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	"trine/internal/journal"
+	"trine/internal/journal/vfs"
 )
 
 func TestShardLearnsOfStalledDiskThroughItsProbe(t *testing.T) {
-	disk := journal.NewFaultFS(journal.NewMemFS())
+	disk := vfs.NewFaultFS(vfs.NewMemFS())
 	disk.MkdirAll("test")
 	m := mustStart(t, setup{id: 1, fs: disk})
 	hung := make(chan struct{})
@@ -37,7 +37,7 @@ func TestShardLearnsOfStalledDiskThroughItsProbe(t *testing.T) {
 	m.script.mu.Unlock()
 	m.ask(&shard.Ask{})
 	eventually(t, "a measurement", func() bool { return m.script.count("measured") > 0 }, m)
-	disk.Inject(journal.Fault{Op: journal.OpSync, Delay: func() { <-hung }})
+	disk.Inject(vfs.Fault{Op: vfs.OpSync, Delay: func() { <-hung }})
 	eventually(t, "a pending probe", measured(func() bool { return last.Pending >= stall }), m)
 	resume()
 	eventually(t, "its latency", measured(func() bool { return last.Pending == 0 && last.Latency >= stall }), m)

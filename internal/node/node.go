@@ -18,6 +18,7 @@ import (
 	"trine/internal/core/recovery"
 	"trine/internal/core/shard"
 	"trine/internal/journal"
+	"trine/internal/journal/vfs"
 	"trine/internal/node/diskmon"
 )
 
@@ -25,7 +26,7 @@ import (
 type Config struct {
 	Node      core.NodeID
 	Dir       string
-	FS        journal.FS // nil: the machine's
+	FS        vfs.FS // nil: the machine's
 	Journal   journal.Options
 	Listen    string                 // host:port for the other nodes
 	Advertise string                 // where they call it; "": as Listen, with the port that was got

@@ -13,6 +13,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/recovery"
 	"trine/internal/journal"
+	"trine/internal/journal/vfs"
 )
 
 // The file recovery in the data directory is what is known of the last recovery from a lost majority.
@@ -31,17 +32,17 @@ type Survivor struct {
 	Disk *recovery.Disk
 	Last *recovery.File // what is known of the last recovery; nil: there was none
 
-	fs  journal.FS
+	fs  vfs.FS
 	dir string
 }
 
 // OpenSurvivor looks into the data directory of a node that is stopped, and changes nothing.
-func OpenSurvivor(files journal.FS, dir string) (*Survivor, error) {
-	if _, err := journal.ReadFile(files, path.Join(dir, votersName), 1); err != nil {
+func OpenSurvivor(files vfs.FS, dir string) (*Survivor, error) {
+	if _, err := vfs.ReadFile(files, path.Join(dir, votersName), 1); err != nil {
 		return nil, &core.Error{Op: "recover", Name: dir, Kind: core.NotExist,
 			Detail: "not the data directory of a cluster node", Err: err}
 	}
-	if _, err := journal.ReadFile(files, path.Join(dir, witnessName), 1); err == nil {
+	if _, err := vfs.ReadFile(files, path.Join(dir, witnessName), 1); err == nil {
 		return nil, &core.Error{Op: "recover", Name: dir, Kind: core.Invalid, Detail: "this node is a witness and stores " +
 			"no messages; include it in --lost when you recover the other nodes, then start it with an empty data directory"}
 	}
@@ -59,7 +60,7 @@ func OpenSurvivor(files journal.FS, dir string) (*Survivor, error) {
 }
 
 // LastRecovery gives what a data directory knows of its last recovery.
-func LastRecovery(files journal.FS, dir string) (*recovery.File, error) {
+func LastRecovery(files vfs.FS, dir string) (*recovery.File, error) {
 	f, err := readRecovery(files, dir)
 	if err == nil && f == nil {
 		err = &core.Error{Op: "show recovery", Name: dir, Kind: core.NotExist, Detail: "this node has never been recovered"}
@@ -67,7 +68,7 @@ func LastRecovery(files journal.FS, dir string) (*recovery.File, error) {
 	return f, err
 }
 
-func (s *Survivor) open(files journal.FS) (*journal.Journal, *core.DiskReport, error) {
+func (s *Survivor) open(files vfs.FS) (*journal.Journal, *core.DiskReport, error) {
 	return journal.Open(files, s.dir, journal.Options{NewDiskID: func() core.DiskID { return core.DiskID(drawID()) }})
 }
 
@@ -214,7 +215,7 @@ func decided(f *recovery.File, out *recovery.Outcome) {
 }
 
 // finishRecovery makes a disk what was decided. Each step may be done again.
-func finishRecovery(files journal.FS, dir string, j *journal.Journal, report *core.DiskReport, f *recovery.File) error {
+func finishRecovery(files vfs.FS, dir string, j *journal.Journal, report *core.DiskReport, f *recovery.File) error {
 	refused, err := j.WriteEach(f.Outcome.Writes(report))
 	if err == nil && len(refused) > 0 {
 		err = refused[0].Err
@@ -273,17 +274,17 @@ func (n *Node) adviseLeftBehind(id core.NodeID) string {
 		"with an empty data directory", id, nodeList(lost))
 }
 
-func writeRecovery(files journal.FS, dir string, f *recovery.File) error {
-	if err := journal.WriteFile(files, dir, path.Join(dir, recoveryName), sealFile(f.Encode())); err != nil {
+func writeRecovery(files vfs.FS, dir string, f *recovery.File) error {
+	if err := vfs.WriteFile(files, dir, path.Join(dir, recoveryName), sealFile(f.Encode())); err != nil {
 		return fmt.Errorf("save recovery state: %w", err)
 	}
 	return nil
 }
 
 // readRecovery gives what writeRecovery wrote; nil: there is no such file.
-func readRecovery(files journal.FS, dir string) (*recovery.File, error) {
+func readRecovery(files vfs.FS, dir string) (*recovery.File, error) {
 	name := path.Join(dir, recoveryName)
-	b, err := journal.ReadFile(files, name, recoveryMax)
+	b, err := vfs.ReadFile(files, name, recoveryMax)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}

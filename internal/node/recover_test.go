@@ -12,6 +12,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/recovery"
 	"trine/internal/journal"
+	"trine/internal/journal/vfs"
 )
 
 // fill appends n records through a node and waits until all are acknowledged.
@@ -132,7 +133,7 @@ func TestSurvivorsChooseTheLongestCopies(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "start node 4 with an empty data directory") {
 		t.Errorf("a lost node that comes back is told %v", err)
 	}
-	c.disks[4] = journal.NewMemFS()
+	c.disks[4] = vfs.NewMemFS()
 	c.startAll(4)
 	c.sync(4)
 	eventually(t, "copies are made again", func() bool {
@@ -170,8 +171,8 @@ func TestARecoveryIsFinishedWhereverItWasInterrupted(t *testing.T) {
 	interrupted, phases := 0, map[recovery.Phase]int{}
 	for step := 0; ; step++ {
 		disk := base.Crashed(uint64(step), 100)
-		broken := journal.NewFaultFS(disk)
-		broken.Inject(journal.Fault{Op: journal.OpAny, After: step, Err: syscall.EIO})
+		broken := vfs.NewFaultFS(disk)
+		broken.Inject(vfs.Fault{Op: vfs.OpAny, After: step, Err: syscall.EIO})
 		o, err := OpenSurvivor(broken, "disk")
 		if err == nil {
 			_, err = o.Recover(lost, 5)
@@ -216,7 +217,7 @@ func TestARecoveryIsFinishedWhereverItWasInterrupted(t *testing.T) {
 // TestADiskWithoutACatalogIsNoSurvivor: a node that was about to join, or whose catalog is damaged, has nothing to go on with.
 // Who runs the command on it is told what to do instead.
 func TestADiskWithoutACatalogIsNoSurvivor(t *testing.T) {
-	files := journal.NewMemFS()
+	files := vfs.NewMemFS()
 	if _, err := OpenSurvivor(files, "disk"); core.KindOf(err) != core.NotExist {
 		t.Errorf("an empty directory: %v", err)
 	}

@@ -4,13 +4,13 @@ import (
 	"sync"
 	"time"
 
-	"trine/internal/journal"
+	"trine/internal/journal/vfs"
 )
 
 // roomy remembers how much is free on the machine's own disk, which every write asks. The disk is
 // asked once in freeFor while it has freeMuch: no more than a part of that is written in the time.
 type roomy struct {
-	journal.FS
+	vfs.FS
 	mu    sync.Mutex
 	dir   string
 	free  int64
@@ -22,7 +22,7 @@ const (
 	freeFor  = 100 * time.Millisecond
 )
 
-// FreeBytes is journal.FS's.
+// FreeBytes is vfs.FS's.
 func (r *roomy) FreeBytes(dir string) (int64, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -3,12 +3,12 @@ package node
 import (
 	"testing"
 
-	"trine/internal/journal"
+	"trine/internal/journal/vfs"
 )
 
 // filling is a disk that has less room with every question.
 type filling struct {
-	journal.FS
+	vfs.FS
 	free  int64
 	asked int
 }

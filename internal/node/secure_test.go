@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/journal"
+	"trine/internal/journal/vfs"
 	"trine/internal/node/secret"
 )
 
@@ -15,7 +15,7 @@ import (
 type guarded struct {
 	id   core.NodeID
 	at   map[core.NodeID]string
-	disk *journal.MemFS
+	disk *vfs.MemFS
 	log  *lines
 	*Node
 }
@@ -42,8 +42,8 @@ func (g *guarded) run(t *testing.T, text string, plain bool) error {
 func pairOfGuarded(t *testing.T, text string) (a, b *guarded) {
 	free := freeAddresses(t, 2)
 	at := map[core.NodeID]string{1: free[0], 2: free[1]}
-	a = &guarded{id: 1, at: at, disk: journal.NewMemFS(), log: &lines{}}
-	b = &guarded{id: 2, at: at, disk: journal.NewMemFS(), log: &lines{}}
+	a = &guarded{id: 1, at: at, disk: vfs.NewMemFS(), log: &lines{}}
+	b = &guarded{id: 2, at: at, disk: vfs.NewMemFS(), log: &lines{}}
 	done := make(chan error)
 	go func() { done <- a.run(t, text, false) }() // awaited below
 	if err := errors.Join(b.run(t, text, false), <-done); err != nil {
@@ -124,15 +124,15 @@ func TestANewClusterIsRefusedWhereNodesWouldNotKnowEachOther(t *testing.T) {
 	free := freeAddresses(t, 2)
 	at := map[core.NodeID]string{1: free[0], 2: free[1]}
 	no := errors.New("a secret is needed")
-	start := func(id core.NodeID, disk journal.FS, why error) (*Node, error) {
+	start := func(id core.NodeID, disk vfs.FS, why error) (*Node, error) {
 		return Start(t.Context(), Config{Node: id, Dir: "disk", FS: disk, Listen: at[id], Peers: at, NoCluster: why})
 	}
 	done := make(chan error)
 	go func() { // awaited below
-		_, err := start(1, journal.NewMemFS(), no)
+		_, err := start(1, vfs.NewMemFS(), no)
 		done <- err
 	}()
-	if _, err := start(2, journal.NewMemFS(), no); !errors.Is(err, no) {
+	if _, err := start(2, vfs.NewMemFS(), no); !errors.Is(err, no) {
 		t.Errorf("node 2: %v", err)
 	}
 	if err := <-done; !errors.Is(err, no) {
@@ -142,7 +142,7 @@ func TestANewClusterIsRefusedWhereNodesWouldNotKnowEachOther(t *testing.T) {
 	a, b := pairOfGuarded(t, "")
 	b.Close()
 	at = a.at
-	n, err := start(2, journal.NewMemFS(), no)
+	n, err := start(2, vfs.NewMemFS(), no)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,7 +9,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	"trine/internal/journal"
+	"trine/internal/journal/vfs"
 )
 
 // stall makes calls hang until resume is called or the test ends.
@@ -149,7 +149,7 @@ func TestNodeAnswersWhileEveryCallToItsDiskHangs(t *testing.T) {
 			t.Fatal(err)
 		}
 		hang, written := newStall(t), make(chan error, 1)
-		fs.Inject(journal.Fault{Delay: hang.wait})
+		fs.Inject(vfs.Fault{Delay: hang.wait})
 		go func() { written <- write() }()
 		eventually(t, "the write and a probe hang", func() bool { n.monitor.Probe(); return hang.waiting.Load() >= 2 })
 		answer(t, "status", func(done func(bool, error)) {

@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 
 	"trine/internal/core"
-	"trine/internal/journal"
+	"trine/internal/journal/vfs"
 )
 
 // The first voters of the catalog stand in a file of their own beside the journal:
@@ -72,9 +72,9 @@ func decodeVoters(b []byte) (found, error) {
 }
 
 // writeVoters writes the file so that after a power cut it is whole or absent.
-func writeVoters(disk journal.FS, dir string, f found) error {
+func writeVoters(disk vfs.FS, dir string, f found) error {
 	name := path.Join(dir, votersName)
-	if err := journal.WriteFile(disk, dir, name, encodeVoters(f)); err != nil {
+	if err := vfs.WriteFile(disk, dir, name, encodeVoters(f)); err != nil {
 		return fmt.Errorf("write %q: %w", name, err)
 	}
 	return nil
@@ -87,9 +87,9 @@ func Formed(dir string) bool {
 }
 
 // readVoters gives what writeVoters wrote, or nothing where there is no file.
-func readVoters(disk journal.FS, dir string) (found, error) {
+func readVoters(disk vfs.FS, dir string) (found, error) {
 	name := path.Join(dir, votersName)
-	b, err := journal.ReadFile(disk, name, votersHead+votersMax*voterBytes+4)
+	b, err := vfs.ReadFile(disk, name, votersHead+votersMax*voterBytes+4)
 	if errors.Is(err, fs.ErrNotExist) {
 		return found{}, nil
 	}

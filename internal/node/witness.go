@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 
 	"trine/internal/core"
-	"trine/internal/journal"
+	"trine/internal/journal/vfs"
 )
 
 // witnessName is a file that stands in the data directory of a witness. What a directory is it stays:
@@ -36,7 +36,7 @@ func (n *Node) markWitness() error {
 		}
 		return nil
 	}
-	if err := journal.WriteFile(n.cfg.FS, n.cfg.Dir, name, []byte(witnessText)); err != nil {
+	if err := vfs.WriteFile(n.cfg.FS, n.cfg.Dir, name, []byte(witnessText)); err != nil {
 		return fmt.Errorf("write %q: %w", name, err)
 	}
 	return nil
@@ -47,7 +47,7 @@ func (n *Node) checkRole(report *core.DiskReport) error {
 	if report.Cluster == 0 {
 		return nil
 	}
-	_, err := journal.ReadFile(n.cfg.FS, path.Join(n.cfg.Dir, witnessName), 1<<10)
+	_, err := vfs.ReadFile(n.cfg.FS, path.Join(n.cfg.Dir, witnessName), 1<<10)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("read the role of data directory %q: %w", n.cfg.Dir, err)
 	}

@@ -20,6 +20,7 @@ import (
 	"trine/internal/core/shard"
 	"trine/internal/front/fronttest/leaks"
 	"trine/internal/journal"
+	"trine/internal/journal/vfs"
 )
 
 func TestMain(m *testing.M) { leaks.Main(m) }
@@ -208,7 +209,7 @@ type setup struct {
 	cluster uint64
 	empty   bool
 	listen  string
-	fs      journal.FS // has the directory "test"
+	fs      vfs.FS // has the directory "test"
 	peers   map[core.NodeID]string
 	ctx     context.Context
 	lookup  func(ctx context.Context, network, host string) ([]netip.Addr, error)
@@ -243,7 +244,7 @@ func startLogged(t *testing.T, m *member, s setup) (*member, error) {
 		}
 	}
 	if s.fs == nil {
-		s.fs = journal.NewMemFS()
+		s.fs = vfs.NewMemFS()
 		s.fs.MkdirAll("test")
 	}
 	cfg := Config{Node: s.id, Dir: "test", FS: s.fs, Listen: s.listen, Peers: s.peers, lookup: s.lookup,

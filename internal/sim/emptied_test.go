@@ -5,7 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	"trine/internal/journal"
+	"trine/internal/journal/vfs"
 )
 
 // TestAMasterWithAnEmptyDiskGetsBackWhatItsSlaveHas also where the slave did not count as in sync when
@@ -34,7 +34,7 @@ func TestAMasterWithAnEmptyDiskGetsBackWhatItsSlaveHas(t *testing.T) {
 				t.Fatal(err)
 			}
 			w.Run(2 * core.Second)
-			master.fs, master.disk = journal.NewMemFS(), 2001
+			master.fs, master.disk = vfs.NewMemFS(), 2001
 			if err := master.Start(); err != nil {
 				t.Fatal(err)
 			}

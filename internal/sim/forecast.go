@@ -7,6 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/journal"
+	"trine/internal/journal/vfs"
 )
 
 // The times of the status check.
@@ -209,7 +210,7 @@ func (c *statusRun) destroy() {
 			c.w.Isolate(id)
 		}
 		n.Kill("destroyed")
-		n.fs = journal.NewMemFS()
+		n.fs = vfs.NewMemFS()
 	}
 }
 

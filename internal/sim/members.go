@@ -5,7 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	"trine/internal/journal"
+	"trine/internal/journal/vfs"
 )
 
 // Every fourth world has four nodes. An operator drains one of them now and then, and uses it again or
@@ -152,7 +152,7 @@ func (r *runner) left(n *Node, done func(empty bool)) {
 func (r *runner) removed(n *Node) {
 	for _, o := range r.w.Nodes {
 		if slices.Contains(o.info(n.ID).Former, n.disk) {
-			n.fs = journal.NewMemFS()
+			n.fs = vfs.NewMemFS()
 			n.used++
 			n.disk = core.DiskID(1000 + 100*n.used + int(n.ID))
 			return

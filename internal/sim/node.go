@@ -6,6 +6,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/shard"
 	"trine/internal/journal"
+	"trine/internal/journal/vfs"
 )
 
 // Node is one simulated node: its process comes and goes, its disk stays.
@@ -14,8 +15,8 @@ type Node struct {
 	Rack string // takes effect at the next start
 
 	w         *World
-	fs        *journal.MemFS
-	faults    *journal.FaultFS
+	fs        *vfs.MemFS
+	faults    *vfs.FaultFS
 	j         *journal.Journal
 	sh        *shard.Shard
 	self      core.Peer // of this run
@@ -31,12 +32,12 @@ type Node struct {
 	drift     core.Time // of the monotonic clock's reading
 	rate      core.Time // and what it gains in a million
 	skew      core.Stamp
-	stall     core.Time      // until then no flush ends
-	late      core.Time      // what was read from the disk comes so much later
-	hurried   int            // writes that may not wait for others
-	used      int            // disks so far
-	past      *journal.MemFS // its disk as it was when an earlier run ended, or before the present run of the disk
-	copied    *journal.MemFS // its disk as it was, until the cluster knows that it is in another run
+	stall     core.Time  // until then no flush ends
+	late      core.Time  // what was read from the disk comes so much later
+	hurried   int        // writes that may not wait for others
+	used      int        // disks so far
+	past      *vfs.MemFS // its disk as it was when an earlier run ended, or before the present run of the disk
+	copied    *vfs.MemFS // its disk as it was, until the cluster knows that it is in another run
 	// When its consumers' attachments may have been ended last: everywhere, for it was held dead,
 	// and at a leader that it had no link to for long.
 	apart   core.Time
@@ -86,7 +87,7 @@ type flight struct {
 }
 
 func newNode(w *World, id core.NodeID) *Node {
-	return &Node{ID: id, w: w, fs: journal.NewMemFS(), disk: firstDisk(id), without: map[core.NodeID]core.Time{}}
+	return &Node{ID: id, w: w, fs: vfs.NewMemFS(), disk: firstDisk(id), without: map[core.NodeID]core.Time{}}
 }
 
 func firstDisk(id core.NodeID) core.DiskID { return core.DiskID(1000 + id) }
@@ -99,7 +100,7 @@ func (n *Node) now() core.Now {
 
 // Start begins a run of the node's process on its disk.
 func (n *Node) Start() error {
-	n.faults = journal.NewFaultFS(n.fs)
+	n.faults = vfs.NewFaultFS(n.fs)
 	j, rep, err := journal.Open(n.faults, "data", n.options())
 	if err != nil {
 		return fmt.Errorf("open node %d: %w", n.ID, err)
@@ -175,14 +176,14 @@ func (n *Node) options() journal.Options {
 }
 
 // Kill ends the process as SIGKILL does: what it wrote is in the page cache.
-func (n *Node) Kill(why string) { n.end(why, func() *journal.MemFS { return n.fs.Kill() }) }
+func (n *Node) Kill(why string) { n.end(why, func() *vfs.MemFS { return n.fs.Kill() }) }
 
 // PowerCut ends the process and drops what was not flushed, as far as the seed says.
 func (n *Node) PowerCut() {
-	n.end("power cut", func() *journal.MemFS { return n.fs.Crash(n.w.rng.Uint64(), n.w.rng.IntN(101)) })
+	n.end("power cut", func() *vfs.MemFS { return n.fs.Crash(n.w.rng.Uint64(), n.w.rng.IntN(101)) })
 }
 
-func (n *Node) end(why string, disk func() *journal.MemFS) {
+func (n *Node) end(why string, disk func() *vfs.MemFS) {
 	if !n.up {
 		return
 	}

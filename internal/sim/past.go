@@ -3,7 +3,7 @@ package sim
 import (
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	"trine/internal/journal"
+	"trine/internal/journal/vfs"
 )
 
 // forget makes a disk that was put back from an older copy another one, as a node does.
@@ -80,7 +80,7 @@ func (r *runner) comesBackOlder() bool {
 		return false
 	}
 	lead, without, back := r.leader(s)
-	var past *journal.MemFS
+	var past *vfs.MemFS
 	if r.w.chance(50) { // it runs on
 		if !back.copyRunning() || !r.w.Until(5*core.Second, func() bool { return back.copied == nil }) {
 			r.fail(Stuck, "the cluster does not know the run of a disk")

@@ -6,7 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	"trine/internal/journal"
+	"trine/internal/journal/vfs"
 )
 
 // TestAPowerCutIsToldThoughTheNextRunDies: what a machine loses with its power is told to the
@@ -31,7 +31,7 @@ func TestAPowerCutIsToldThoughTheNextRunDies(t *testing.T) {
 		t.Fatalf("%d of 10 appends are answered", len(o.got))
 	}
 	n := w.Nodes[2]
-	n.end("power cut", func() *journal.MemFS { return n.fs.Crash(1, 0) })
+	n.end("power cut", func() *vfs.MemFS { return n.fs.Crash(1, 0) })
 	silence(w, 3, true)
 	if err := n.Start(); err != nil {
 		t.Fatal(err)

@@ -8,6 +8,7 @@ import (
 	"trine/internal/core/record"
 	"trine/internal/core/recovery"
 	"trine/internal/journal"
+	"trine/internal/journal/vfs"
 )
 
 // RunRecovery plays a seed in which disks are lost for good, in the middle of everything, and who is left
@@ -132,7 +133,7 @@ func (r *runner) recover(survivors []int) bool {
 
 // replace gives a node an empty disk.
 func (n *Node) replace() {
-	n.fs, n.was, n.lost = journal.NewMemFS(), core.Peer{}, false
+	n.fs, n.was, n.lost = vfs.NewMemFS(), core.Peer{}, false
 	n.used++
 	n.disk = core.DiskID(1000 + 100*n.used + int(n.ID))
 }

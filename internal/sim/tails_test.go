@@ -6,7 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	"trine/internal/journal"
+	"trine/internal/journal/vfs"
 )
 
 // TestManyTailsTogetherAreBounded: no stream is busy enough to let go of its tail for its own
@@ -50,7 +50,7 @@ func TestManyTailsTogetherAreBounded(t *testing.T) {
 	}
 	look(4 * core.Second)
 	n := w.Nodes[2]
-	n.end("power cut", func() *journal.MemFS { return n.fs.Crash(1, 0) })
+	n.end("power cut", func() *vfs.MemFS { return n.fs.Crash(1, 0) })
 	look(2 * core.Second)
 	if err := n.Start(); err != nil {
 		t.Fatal(err)

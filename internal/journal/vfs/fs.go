@@ -1,4 +1,4 @@
-package journal
+package vfs
 
 import (
 	"errors"
@@ -45,10 +45,22 @@ type File interface {
 
 var errElsewhere = errors.New("the path now refers to a different file; the directory was replaced while in use")
 
+// FlushError reports a failed flush. The data may be lost and later flushes cannot be trusted, so Full
+// returns false for it even if the cause is ENOSPC.
+type FlushError struct {
+	Name string
+	Err  error
+}
+
+func (e *FlushError) Error() string { return fmt.Sprintf("failed to flush %q: %v", e.Name, e.Err) }
+
+// Unwrap returns the cause.
+func (e *FlushError) Unwrap() error { return e.Err }
+
 // Full says whether an error means that the disk is full, and nothing else came of it. What a
 // flush could not write for want of room is lost: that is no full disk, but a failed one.
 func Full(err error) bool {
-	if f := (*flushError)(nil); errors.As(err, &f) {
+	if f := (*FlushError)(nil); errors.As(err, &f) {
 		return false
 	}
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)

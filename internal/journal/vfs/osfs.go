@@ -1,4 +1,4 @@
-package journal
+package vfs
 
 import (
 	"errors"
@@ -23,7 +23,7 @@ type osFile struct{ *os.File }
 func (osFS) MkdirAll(dir string) error {
 	_, missing := os.Stat(dir)
 	err := os.MkdirAll(dir, 0o750)
-	if err == nil && missing != nil && slices.Contains([]string{logDir, packDir, segmentDir}, filepath.Base(dir)) {
+	if err == nil && missing != nil && slices.Contains([]string{LogDir, PackDir, SegmentDir}, filepath.Base(dir)) {
 		InheritOwner(dir)
 	}
 	return err

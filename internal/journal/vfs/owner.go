@@ -1,9 +1,17 @@
-package journal
+package vfs
 
 import (
 	"os"
 	"path/filepath"
 	"syscall"
+)
+
+// Names in a data directory that determine or inherit its owner.
+const (
+	LockName   = "lock"
+	LogDir     = "wal"
+	PackDir    = "pack"
+	SegmentDir = "seg"
 )
 
 // InheritOwner assigns a new file or subdirectory of a data directory to the owner of the directory's data, if
@@ -16,7 +24,7 @@ func InheritOwner(name string) {
 	}
 	dir := filepath.Dir(name)
 	// A Kubernetes volume belongs to root, and only the files in it to the node's user.
-	for _, reference := range []string{filepath.Join(dir, lockName), dir} {
+	for _, reference := range []string{filepath.Join(dir, LockName), dir} {
 		info, err := os.Stat(reference)
 		if err != nil {
 			continue

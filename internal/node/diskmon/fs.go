@@ -6,28 +6,29 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/journal"
+	"trine/internal/journal/vfs"
 )
 
 // timedFS reports the calls of a running journal to a Monitor.
 type timedFS struct {
-	journal.FS
+	vfs.FS
 	m *Monitor
 }
 
-func (t timedFS) Create(name string) (journal.File, error) {
+func (t timedFS) Create(name string) (vfs.File, error) {
 	slot := t.m.begin(graceOf(name))
 	f, err := t.FS.Create(name)
 	t.m.endWrite(slot, err)
 	return t.wrap(name, f, err)
 }
 
-func (t timedFS) Open(name string) (journal.File, error) {
+func (t timedFS) Open(name string) (vfs.File, error) {
 	defer t.m.end(t.m.begin(graceOf(name)))
 	f, err := t.FS.Open(name)
 	return t.wrap(name, f, err)
 }
 
-func (t timedFS) wrap(name string, f journal.File, err error) (journal.File, error) {
+func (t timedFS) wrap(name string, f vfs.File, err error) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -70,7 +71,7 @@ func (t timedFS) FreeBytes(dir string) (int64, error) {
 
 // timedFile is an open file of a timedFS.
 type timedFile struct {
-	file      journal.File
+	file      vfs.File
 	m         *Monitor
 	grace     core.Time
 	unflushed atomic.Int64 // bytes

@@ -11,7 +11,7 @@ import (
 	"sync"
 
 	"trine/internal/core"
-	"trine/internal/journal"
+	"trine/internal/journal/vfs"
 )
 
 const (
@@ -32,7 +32,7 @@ const (
 
 // Monitor measures one disk. It is safe for concurrent use, and only Run waits for the disk.
 type Monitor struct {
-	fs    journal.FS
+	fs    vfs.FS
 	dir   string
 	now   func() core.Time
 	probe chan struct{} // holds the request for the next probe
@@ -58,12 +58,12 @@ type call struct {
 }
 
 // New returns a monitor for the data directory dir on fs. now reads a monotonic clock.
-func New(fs journal.FS, dir string, now func() core.Time) *Monitor {
+func New(fs vfs.FS, dir string, now func() core.Time) *Monitor {
 	return &Monitor{fs: fs, dir: dir, now: now, probe: make(chan struct{}, 1), free: -1, flushed: now()}
 }
 
 // FS returns the file system whose calls are measured.
-func (m *Monitor) FS() journal.FS { return timedFS{m.fs, m} }
+func (m *Monitor) FS() vfs.FS { return timedFS{m.fs, m} }
 
 // ExpectTurn tells the monitor by when the node's loop will call it again, or 0 if that is unknown.
 // If the loop is late, the process was stopped or starved of CPU, and the delay is not attributed to
@@ -139,7 +139,7 @@ func (m *Monitor) endWrite(slot int, err error) core.Time {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.calls[slot].active, m.written = false, true
-	m.noSpace = m.noSpace || err != nil && journal.Full(err)
+	m.noSpace = m.noSpace || err != nil && vfs.Full(err)
 	return m.clock() - m.calls[slot].began
 }
 

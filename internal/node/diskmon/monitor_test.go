@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/journal"
+	"trine/internal/journal/vfs"
 )
 
 const (
@@ -22,7 +22,7 @@ const (
 type rig struct {
 	*Monitor
 	t      *testing.T
-	faults *journal.FaultFS
+	faults *vfs.FaultFS
 	resume func() // ends all hangs
 	hung   chan struct{}
 	failed chan error
@@ -30,10 +30,10 @@ type rig struct {
 
 func withMonitor(t *testing.T, test func(r *rig)) {
 	synctest.Test(t, func(t *testing.T) {
-		disk := journal.NewMemFS()
+		disk := vfs.NewMemFS()
 		disk.MkdirAll("data/wal")
 		disk.MkdirAll("data/seg")
-		r := &rig{t: t, faults: journal.NewFaultFS(disk), hung: make(chan struct{}), failed: make(chan error, 1)}
+		r := &rig{t: t, faults: vfs.NewFaultFS(disk), hung: make(chan struct{}), failed: make(chan error, 1)}
 		r.resume = sync.OnceFunc(func() { close(r.hung) })
 		began := time.Now()
 		r.Monitor = New(r.faults, "data", func() core.Time { return core.Time(time.Since(began)) + core.Second })
@@ -58,8 +58,8 @@ func (r *rig) run(d time.Duration) (last core.DiskStats, worst time.Duration) {
 	return last, worst
 }
 
-func (r *rig) hang(op journal.Op, name string) {
-	r.faults.Inject(journal.Fault{Op: op, Name: name, Delay: func() { <-r.hung }})
+func (r *rig) hang(op vfs.Op, name string) {
+	r.faults.Inject(vfs.Fault{Op: op, Name: name, Delay: func() { <-r.hung }})
 }
 
 // write writes size bytes to a new file in the background, and flushes them if asked to.
@@ -79,7 +79,7 @@ func (r *rig) write(name string, size int, flush bool) {
 func TestPendingTellsStalledDisksFromBusyOnes(t *testing.T) {
 	for _, c := range []struct {
 		name     string
-		op       journal.Op
+		op       vfs.Op
 		hangs    string // part of the names of the files that hang
 		file     string
 		size     int
@@ -87,14 +87,14 @@ func TestPendingTellsStalledDisksFromBusyOnes(t *testing.T) {
 		after    time.Duration
 		min, max time.Duration
 	}{
-		{"log flush", journal.OpSync, "wal", logFile, 100, true, time.Second, time.Second, time.Second},
-		{"log write", journal.OpWrite, "wal", logFile, 100, true, time.Second, time.Second, time.Second},
-		{"large log flush, busy disk", journal.OpSync, "wal", logFile, 9 << 20, true, 2 * time.Second, 0, 0},
-		{"large log flush, stalled disk", journal.OpSync, "", logFile, 9 << 20, true, 1200 * time.Millisecond, time.Second, 2 * time.Second},
-		{"segment flush, busy disk", journal.OpSync, "seg", segment, 100, true, 20 * time.Second, 0, 0},
-		{"segment flush that never ends", journal.OpSync, "seg", segment, 100, true, 32 * time.Second, time.Second, 2 * time.Second},
-		{"segment write, stalled disk", journal.OpWrite, "", segment, 100, false, 1200 * time.Millisecond, time.Second, 2 * time.Second},
-		{"workload without flushes", journal.OpSync, "", segment, 100, false, 1500 * time.Millisecond, time.Second, 2 * time.Second},
+		{"log flush", vfs.OpSync, "wal", logFile, 100, true, time.Second, time.Second, time.Second},
+		{"log write", vfs.OpWrite, "wal", logFile, 100, true, time.Second, time.Second, time.Second},
+		{"large log flush, busy disk", vfs.OpSync, "wal", logFile, 9 << 20, true, 2 * time.Second, 0, 0},
+		{"large log flush, stalled disk", vfs.OpSync, "", logFile, 9 << 20, true, 1200 * time.Millisecond, time.Second, 2 * time.Second},
+		{"segment flush, busy disk", vfs.OpSync, "seg", segment, 100, true, 20 * time.Second, 0, 0},
+		{"segment flush that never ends", vfs.OpSync, "seg", segment, 100, true, 32 * time.Second, time.Second, 2 * time.Second},
+		{"segment write, stalled disk", vfs.OpWrite, "", segment, 100, false, 1200 * time.Millisecond, time.Second, 2 * time.Second},
+		{"workload without flushes", vfs.OpSync, "", segment, 100, false, 1500 * time.Millisecond, time.Second, 2 * time.Second},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			withMonitor(t, func(r *rig) {
@@ -114,7 +114,7 @@ func TestPendingTellsStalledDisksFromBusyOnes(t *testing.T) {
 
 func TestIdleDiskIsProbedOnlyOnRequest(t *testing.T) {
 	withMonitor(t, func(r *rig) {
-		r.faults.Inject(journal.Fault{Op: journal.OpSync, Delay: func() { time.Sleep(250 * time.Millisecond) }})
+		r.faults.Inject(vfs.Fault{Op: vfs.OpSync, Delay: func() { time.Sleep(250 * time.Millisecond) }})
 		if last, _ := r.run(5 * time.Second); last.Idle != 5*core.Second || len(r.faults.Counts()) > 0 {
 			r.t.Fatalf("idle disk: %+v, flushes %v", last, r.faults.Counts())
 		}
@@ -129,7 +129,7 @@ func TestIdleDiskIsProbedOnlyOnRequest(t *testing.T) {
 
 func TestPauseOfTheProcessIsNotBlamedOnTheDisk(t *testing.T) {
 	withMonitor(t, func(r *rig) {
-		r.hang(journal.OpSync, "")
+		r.hang(vfs.OpSync, "")
 		r.ExpectTurn(r.now() + core.Time(heartbeat))
 		r.write(logFile, 100, true)
 		time.Sleep(time.Minute)
@@ -165,7 +165,7 @@ func TestFullDiskIsReportedUntilItHasSpace(t *testing.T) {
 
 func TestFailedProbeIsReturned(t *testing.T) {
 	withMonitor(t, func(r *rig) {
-		r.faults.Inject(journal.Fault{Op: journal.OpSync, Err: syscall.EIO})
+		r.faults.Inject(vfs.Fault{Op: vfs.OpSync, Err: syscall.EIO})
 		r.Probe()
 		if err := <-r.failed; !errors.Is(err, syscall.EIO) {
 			r.t.Errorf("Run returned %v", err)

@@ -7,7 +7,7 @@ import (
 	"io/fs"
 	"path"
 
-	"trine/internal/journal"
+	"trine/internal/journal/vfs"
 )
 
 const (
@@ -51,7 +51,7 @@ func (m *Monitor) Run(stop <-chan struct{}) error {
 		m.noSpace = false
 		m.mu.Unlock()
 		err := p.probe(checkSpace)
-		if err != nil && !journal.Full(err) {
+		if err != nil && !vfs.Full(err) {
 			return fmt.Errorf("probe the disk of %q: %w", m.dir, err)
 		}
 		m.mu.Lock()
@@ -63,9 +63,9 @@ func (m *Monitor) Run(stop <-chan struct{}) error {
 
 // prober owns the probe file.
 type prober struct {
-	fs    journal.FS
+	fs    vfs.FS
 	name  string
-	file  journal.File // nil until it could be opened
+	file  vfs.File // nil until it could be opened
 	block []byte
 	count uint64
 }
@@ -84,7 +84,7 @@ func (p *prober) probe(checkSpace bool) error {
 			return err
 		}
 	}
-	if refused != nil && !journal.Full(refused) {
+	if refused != nil && !vfs.Full(refused) {
 		return refused
 	}
 	if err := p.file.Sync(); err != nil {

@@ -3,7 +3,7 @@ package rawsys
 import (
 	"sync/atomic"
 
-	"trine/internal/journal"
+	"trine/internal/journal/vfs"
 )
 
 const (
@@ -16,23 +16,23 @@ const (
 
 // Files returns the machine's file system. done returns how many requests and turns of its loop the
 // node has handled so far, and may be called from any goroutine.
-func Files(done func() int64) journal.FS {
-	return &files{FS: journal.OSFS(), done: done, placeholder: &processPlaceholder}
+func Files(done func() int64) vfs.FS {
+	return &files{FS: vfs.OSFS(), done: done, placeholder: &processPlaceholder}
 }
 
 // files tells the placeholder about writes and flushes.
 type files struct {
-	journal.FS
+	vfs.FS
 	done        func() int64
 	placeholder *placeholder
 	flushes     atomic.Int32 // in progress
 }
 
-func (fs *files) Create(name string) (journal.File, error) { return fs.wrap(fs.FS.Create(name)) }
+func (fs *files) Create(name string) (vfs.File, error) { return fs.wrap(fs.FS.Create(name)) }
 
-func (fs *files) Open(name string) (journal.File, error) { return fs.wrap(fs.FS.Open(name)) }
+func (fs *files) Open(name string) (vfs.File, error) { return fs.wrap(fs.FS.Open(name)) }
 
-func (fs *files) wrap(f journal.File, err error) (journal.File, error) {
+func (fs *files) wrap(f vfs.File, err error) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -40,7 +40,7 @@ func (fs *files) wrap(f journal.File, err error) (journal.File, error) {
 }
 
 type file struct {
-	journal.File
+	vfs.File
 	fs *files
 }
 

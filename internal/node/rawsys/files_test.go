@@ -6,11 +6,11 @@ import (
 	"testing"
 	"time"
 
-	"trine/internal/journal"
+	"trine/internal/journal/vfs"
 )
 
-func newFile(t *testing.T, done func() int64) (journal.File, *placeholder) {
-	fs := &files{FS: journal.OSFS(), done: done, placeholder: &placeholder{}}
+func newFile(t *testing.T, done func() int64) (vfs.File, *placeholder) {
+	fs := &files{FS: vfs.OSFS(), done: done, placeholder: &placeholder{}}
 	f, err := fs.Create(filepath.Join(t.TempDir(), "file"))
 	if err != nil {
 		t.Fatal(err)

@@ -14,6 +14,7 @@ import (
 	"trine/internal/core/record"
 	"trine/internal/front/statemachine"
 	"trine/internal/journal"
+	"trine/internal/journal/vfs"
 )
 
 const (
@@ -65,7 +66,7 @@ func newYear(t *testing.T, opt journal.Options, other int) *year {
 		index: 1, other: other, otherNext: 1}
 	y.opt.NewDiskID = func() core.DiskID { return 7 }
 	var err error
-	if y.j, _, err = journal.Open(journal.OSFS(), y.dir, y.opt); err != nil {
+	if y.j, _, err = journal.Open(vfs.OSFS(), y.dir, y.opt); err != nil {
 		t.Fatal(err)
 	}
 	y.write(t, core.Write{Stream: 3, Keep: &core.Keep{Compact: true, DirtyRatio: 0.5,
@@ -171,7 +172,7 @@ func (y *year) check(t *testing.T, most int64) {
 	if err := y.j.Close(); err != nil {
 		t.Fatal(err)
 	}
-	j, _, err := journal.Open(journal.OSFS(), y.dir, y.opt)
+	j, _, err := journal.Open(vfs.OSFS(), y.dir, y.opt)
 	if err != nil {
 		t.Fatal(err)
 	}
