@@ -4,9 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path"
-	"path/filepath"
 
 	"trine/internal/core"
 	"trine/internal/journal/vfs"
@@ -20,12 +18,6 @@ const witnessName = "witness"
 const witnessVersion = 2
 
 const witnessText = "This node votes and keeps no messages: trine serve --roles witness.\n"
-
-// WitnessDir reports whether a data directory is a witness's.
-func WitnessDir(dir string) bool {
-	_, err := os.Stat(filepath.Join(dir, witnessName))
-	return err == nil
-}
 
 // markWitness says in a new data directory what it is.
 func (n *Node) markWitness() error {

@@ -1,10 +1,6 @@
 package record
 
-import (
-	"encoding/binary"
-
-	"trine/internal/core"
-)
+import "trine/internal/core"
 
 // Blank gives a batch without records that takes span offsets, as compaction leaves them.
 func Blank(span int32, stamp core.Stamp) []byte {
@@ -13,10 +9,4 @@ func Blank(span int32, stamp core.Stamp) []byte {
 		Max: stamp, Producer: -1, ProducerEpoch: -1, Sequence: -1})
 	sum(b)
 	return b
-}
-
-// SetSpan has a batch take span offsets, at least as many as up to its last record.
-func SetSpan(b []byte, span int32) {
-	binary.BigEndian.PutUint32(b[atDelta:], uint32(span-1))
-	sum(b)
 }

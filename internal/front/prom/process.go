@@ -69,8 +69,3 @@ func Descriptors() (total, used uint64) {
 	}
 	return total, used
 }
-
-// DiskBytes gives the bytes that the process read from disks and wrote to them.
-func DiskBytes() (read, written uint64) {
-	return field("/proc/self/io", "read_bytes:"), field("/proc/self/io", "write_bytes:")
-}
