@@ -147,7 +147,7 @@ func TestNoTransactionIsLeftBehindWhenSharingEnds(t *testing.T) {
 	batch := b.Finish()
 	record.SetProducer(batch, 7, 0, 0, true)
 	write(batch)
-	unshare(Kafka, "transaction open")
+	unshare(Kafka, "an open transaction")
 	unshare(AMQP, "") // whose clients have none
 	c.shows(Kafka, "a", "rocket/a/g/0", "rocket/a/g/1")
 	write(record.NewMarker(record.Commit, 7, 0, 1, 1))
