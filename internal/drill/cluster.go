@@ -20,7 +20,7 @@ type Cluster interface {
 	Link(node int, s State) error                               // all its connections to the others
 	Hold(node int, d time.Duration)                             // delays what it sends to the others
 	Block(from, to int, blocked bool)                           // drops what one node sends to another
-	SetDisk(node int, state string) error                       // see journal.ControlledFS
+	SetDisk(node int, state string) error                       // see vfs.ControlledFS
 	Grow() error                                                // starts the nodes that have not run yet
 	Status(ctx context.Context, node int) (admin.Health, error) // Trine only
 	Streams(ctx context.Context, node int) ([]Stream, error)    // Trine only

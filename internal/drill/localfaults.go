@@ -27,7 +27,7 @@ func faultFile(dir string, node int) string {
 	return filepath.Join(dir, fmt.Sprintf("node-%d.disk", node))
 }
 
-// SetDisk replaces the content of a node's disk fault file. See journal.ControlledFS.
+// SetDisk replaces the content of a node's disk fault file. See vfs.ControlledFS.
 func (c *local) SetDisk(node int, state string) error {
 	name := faultFile(c.dir, node)
 	if err := os.WriteFile(name+".tmp", []byte(state), 0o600); err != nil {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"trine/internal/admin"
-	"trine/internal/journal"
+	"trine/internal/journal/vfs"
 )
 
 // Parameters of the partial faults.
@@ -94,7 +94,7 @@ func (s *series) damagePartial() (repair func() error) {
 	affected := s.affected()
 	switch s.fault {
 	case "disk-stall":
-		return s.damageDisks(affected, journal.StalledDisk)
+		return s.damageDisks(affected, vfs.StalledDisk)
 	case "disk-slow", "disk-slow-all":
 		return s.damageDisks(affected, slowFlush.String())
 	case "disk-flap":
@@ -154,7 +154,7 @@ func (s *series) alternateDisk(node int) (repair func() error) {
 	var err error
 	running.Go(func() {
 		for i := 0; ctx.Err() == nil && err == nil; i++ {
-			err = s.c.SetDisk(node, []string{journal.StalledDisk, ""}[i%2])
+			err = s.c.SetDisk(node, []string{vfs.StalledDisk, ""}[i%2])
 			sleep(ctx, flapInterval)
 		}
 	})

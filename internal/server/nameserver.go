@@ -12,7 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"trine/internal/front"
-	"trine/internal/journal"
+	"trine/internal/journal/vfs"
 	"trine/internal/protocol/rocketmq/nameserver"
 	rocketmq "trine/internal/protocol/rocketmq/setup"
 )
@@ -42,7 +42,7 @@ func serveNames(ctx context.Context, c *config, l *live) error {
 	if err := os.MkdirAll(c.Data, 0o750); err != nil {
 		return fmt.Errorf("open data directory: %w", err)
 	}
-	lock, err := journal.OSFS().Lock(filepath.Join(c.Data, "lock"))
+	lock, err := vfs.OSFS().Lock(filepath.Join(c.Data, "lock"))
 	if err != nil {
 		return err
 	}
@@ -51,7 +51,7 @@ func serveNames(ctx context.Context, c *config, l *live) error {
 	if err != nil {
 		return err
 	}
-	defer journal.InheritOwner(filepath.Join(c.Data, keysFile))
+	defer vfs.InheritOwner(filepath.Join(c.Data, keysFile))
 	defer keys.Close()
 	forClients, err := c.TLS.clients(log)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"trine/internal/cli/term"
 	"trine/internal/core"
 	"trine/internal/core/recovery"
-	"trine/internal/journal"
+	"trine/internal/journal/vfs"
 	"trine/internal/node"
 )
 
@@ -69,7 +69,7 @@ func RecoverCommand() *cobra.Command {
 
 func (r *recovering) run(in io.Reader, out io.Writer) error {
 	if r.report {
-		f, err := node.LastRecovery(journal.OSFS(), r.data)
+		f, err := node.LastRecovery(vfs.OSFS(), r.data)
 		if err != nil {
 			return err
 		}
@@ -83,7 +83,7 @@ func (r *recovering) run(in io.Reader, out io.Writer) error {
 		lost[i] = core.NodeID(id)
 	}
 	opened := term.Waiting("reading " + r.data)
-	s, err := node.OpenSurvivor(journal.OSFS(), r.data)
+	s, err := node.OpenSurvivor(vfs.OSFS(), r.data)
 	opened()
 	if err != nil {
 		return err

@@ -13,7 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"trine/internal/journal"
+	"trine/internal/journal/vfs"
 	"trine/internal/node"
 	"trine/internal/node/secret"
 	"trine/internal/protocol"
@@ -142,7 +142,7 @@ func writeSecret(dir, text string) error {
 		return fmt.Errorf("write secret: %w", err)
 	}
 	defer os.Remove(f.Name()) // where it did not get its name
-	journal.InheritOwner(f.Name())
+	vfs.InheritOwner(f.Name())
 	_, err = f.WriteString(text + "\n")
 	if err == nil {
 		err = f.Sync()

@@ -20,6 +20,7 @@ import (
 	"trine/internal/core/shard"
 	"trine/internal/front"
 	"trine/internal/journal"
+	"trine/internal/journal/vfs"
 	"trine/internal/node"
 	"trine/internal/protocol"
 )
@@ -206,20 +207,20 @@ func (s *server) start(ctx context.Context, l *live) error {
 
 // fileSystem returns a disk with the faults that a drill has requested. Without any it returns nil,
 // which selects the node's own, faster file system.
-func (c *config) fileSystem(log *slog.Logger) (journal.FS, error) {
+func (c *config) fileSystem(log *slog.Logger) (vfs.FS, error) {
 	if !c.volatile && c.faultFile == "" {
 		return nil, nil
 	}
-	disk := journal.OSFS()
+	disk := vfs.OSFS()
 	if c.volatile {
 		log.Warn("writes are kept in memory until they are flushed: for drills only")
-		disk = journal.VolatileFS(disk)
+		disk = vfs.VolatileFS(disk)
 	}
 	if c.faultFile == "" {
 		return disk, nil
 	}
 	log.Warn("disk fault injection is enabled; use it only for drills", "file", c.faultFile)
-	return journal.ControlledFS(disk, c.faultFile)
+	return vfs.ControlledFS(disk, c.faultFile)
 }
 
 // logServing says where the node serves.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/journal"
+	"trine/internal/journal/vfs"
 	"trine/internal/node"
 	"trine/internal/protocol"
 )
@@ -24,12 +24,12 @@ func (p patient) Shutdown(ctx context.Context) error {
 }
 
 func TestFailedNodeDoesNotWaitForItsClients(t *testing.T) {
-	fs := journal.NewFaultFS(journal.NewMemFS())
+	fs := vfs.NewFaultFS(vfs.NewMemFS())
 	n, err := node.Start(t.Context(), node.Config{Node: 1, Dir: "d", FS: fs, Listen: "127.0.0.1:0"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	fs.Inject(journal.Fault{Op: journal.OpSync, Err: syscall.EIO, Drop: true})
+	fs.Inject(vfs.Fault{Op: vfs.OpSync, Err: syscall.EIO, Drop: true})
 	n.Streams().Define(core.Definition{Name: "t/q", Policy: core.Single(core.FlushEach)},
 		func(*core.Stream, error) {})
 	<-n.Done()

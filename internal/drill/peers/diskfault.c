@@ -1,4 +1,4 @@
-// A library for LD_PRELOAD that gives another broker the disk faults of journal.ControlledFS.
+// A library for LD_PRELOAD that gives another broker the disk faults of vfs.ControlledFS.
 //
 // DISK_FAULT_FILE names the control file. While it contains "stalled", writes and flushes of the files
 // below DISK_FAULT_DIR block. While it contains a duration such as "300ms", each flush takes that long.
