@@ -82,14 +82,14 @@ func TestEventsListWhatEachProtocolRefuses(t *testing.T) {
 
 	got := w.events("refused")
 	for _, want := range []front.Event{
-		{Protocol: "amqp", User: "eve", Asked: "login", Text: "no such user or another password"},
+		{Protocol: "amqp", User: "eve", Asked: "login", Text: "invalid username or password"},
 		{Protocol: "amqp", User: "guest", Asked: "queue.declare", Text: "x-max-length"},
-		{Protocol: "kafka", User: "eve", Asked: "login", Text: "no such user or another password"},
+		{Protocol: "kafka", User: "eve", Asked: "login", Text: "invalid username or password"},
 		{Protocol: "kafka", User: "ann", Asked: "CreateTopics orders", Text: "TOPIC_AUTHORIZATION_FAILED"},
-		{Protocol: "kafka", Asked: "TLS", Text: "the client speaks TLS, and this port does not"},
+		{Protocol: "kafka", Asked: "TLS", Text: "client sent a TLS handshake to a plaintext port"},
 		{Protocol: "rocketmq", User: "eve", Asked: "UPDATE_AND_CREATE_TOPIC", Text: "check signature failed"},
-		{Protocol: "http", User: "eve", Asked: "GET /api/trine/v1/nodes", Text: "no such user or another password"},
-		{Protocol: "http", User: "ann", Asked: "GET /api/trine/v1/nodes", Text: "no rule allows it"},
+		{Protocol: "http", User: "eve", Asked: "GET /api/trine/v1/nodes", Text: "invalid username or password"},
+		{Protocol: "http", User: "ann", Asked: "GET /api/trine/v1/nodes", Text: "no access rule allows this operation"},
 		{Protocol: "http", User: "ann", Asked: "PUT /api/users/eve", Text: "Not administrator user"},
 	} {
 		found := 0
