@@ -1,61 +1,69 @@
-# The words: build, install, dist, test, race, lint, fuzz, sim, drill, suites, bench, scale, calm, year.
+# `make` builds bin/trine. The comment after each target says what it does.
 GO ?= go
+GOTEST ?= $(GO) test
 export CGO_ENABLED = 0
 
 COMPILE = -trimpath -gcflags=all=-dwarf=false
+# Tests, and the programs that they build, use the flags of `make build`, so that each package is compiled only once.
+test test-full lint: export GOFLAGS := $(GOFLAGS) $(COMPILE)
+
 PREFIX ?= /usr/local
 VERSION ?= $(patsubst v%,%,$(shell git describe --tags --abbrev=0 2>/dev/null || echo 0.0.0-dev))
 SOURCE = -X main.version=$(VERSION) -X main.commit=$(shell git rev-parse HEAD 2>/dev/null) \
 	-X main.date=$(shell git log -1 --format=%cI 2>/dev/null)
 
-.PHONY: install dist build test race lint fuzz sim drill drill-short suites bench scale calm year
-build: ## one static binary: bin/trine
+.PHONY: install dist build test test-full race lint fuzz sim drill drill-short suites bench scale calm year
+build: ## build the static binary bin/trine
 	$(GO) build $(COMPILE) -ldflags '-w $(SOURCE)' -o bin/trine ./cmd/trine
 
-install: build ## into PREFIX, /usr/local: the program, its man pages, and what shells complete its commands by
+install: build ## install the binary, man pages and shell completions under PREFIX
 	install -D bin/trine $(DESTDIR)$(PREFIX)/bin/trine
 	$(GO) run $(COMPILE) -tags documents -ldflags '$(SOURCE)' ./cmd/trine documents $(DESTDIR)$(PREFIX)
 
-dist: ## archives, deb, rpm, container images and checksums: dist/
+dist: ## build archives, deb and rpm packages, container images and checksums in dist/
 	cd release && $(GO) run . -out ../dist
 
-test: ## everything that a change must pass, under 20 minutes on two cores
+# -count=1, because the test cache does not track the programs that tests build and start. `make lint` runs go vet.
+test: ## run the tests that need only Go and no privileges
+	$(GOTEST) -count=1 -vet=off ./...
+
+test-full: test ## also run the linters, the race detector, other languages' clients, and the privileged and slow tests
 	./tests/run
 
-race:
-	CGO_ENABLED=1 $(GO) test -race -timeout 20m ./internal/front/... ./internal/protocol/... ./internal/admin/... ./internal/node/... ./internal/journal/... ./cmd/...
+race: ## run the race detector on more packages than test-full does
+	CGO_ENABLED=1 $(GO) test -race -timeout 20m ./internal/front/... ./internal/protocol/... ./internal/admin/... ./internal/node/... ./internal/link ./internal/journal/... ./internal/server/... ./internal/cli/... ./cmd/...
 
-lint:
-	test -z "$$(gofmt -l bench cmd internal release tests)"
-	$(GO) vet ./...
-	$(GO) tool staticcheck ./...
+lint: ## check the Go, JavaScript, Python, shell and Java sources
+	! gofmt -l bench cmd internal release tests | sed 's/$$/: not formatted; run gofmt -w/' | grep .
+	GOGC=400 $(GO) vet -tags full ./...
+	GOGC=400 $(GO) tool staticcheck -tags full ./...
 	$(GO) test ./internal/lint
 	./tests/install && ./tests/lint/run
 
-fuzz: ## a minute for each codec
+fuzz: ## run each fuzz target for a minute
 	./tests/fuzz 60s
 
-sim: ## many more seeds than the tests run
-	SIM_SEEDS=10000 $(GO) test -timeout 0 -run 'Seeds|TransactionsAreRead' ./internal/sim
+sim: ## run the simulator with 10,000 seeds
+	SIM_SEEDS=10000 $(GO) test -tags full -timeout 0 -run 'Seeds|TransactionsAreRead' ./internal/sim
 
-drill: build ## the whole table, real processes, about an hour, and upgrades from every earlier release
+drill: build ## run every fault drill and upgrade from every earlier release (about an hour)
 	bin/trine drill run --all --runs 20
-	UPGRADES=all $(GO) test -count=1 -run Upgraded ./internal/drill
+	UPGRADES=all $(GO) test -tags full -count=1 -run Upgraded ./internal/drill
 
-drill-short: ## what every change passes, real processes, about a minute
-	$(GO) test -count=1 ./internal/drill
+drill-short: ## run only the drills of test-full
+	$(GO) test -tags full -count=1 ./internal/drill
 
-suites: ## what the authors of RabbitMQ's clients test with; SUITES, PIKA, TUTORIALS: see tests/suites/run
+suites: ## run public test suites against Trine; tests/suites/run describes the options
 	./tests/suites/run
 
-bench: build
+bench: build ## run the benchmarks
 	./bench/run
 
-scale: ## 10,000 streams of each kind on three nodes: at rest, and led elsewhere after a kill
+scale: ## measure idle cost and failover with 10,000 queues or partitions of each kind on three nodes
 	./bench/run streams
 
-calm: ## ten minutes while others keep every processor busy: no elections
+calm: ## check that ten minutes of full CPU load cause no elections
 	./bench/run calm
 
-year: ## a group of Kafka's that commits every 5 s for a simulated year: disk and loading
+year: ## measure disk use and load time of a Kafka group that commits every 5 s for a simulated year
 	YEAR=1 $(GO) test -v -timeout 20m -run AllYear ./internal/protocol/kafka/group

@@ -1,3 +1,5 @@
+//go:build full
+
 package drill
 
 import (
@@ -21,11 +23,11 @@ func release(t *testing.T, commit string) string {
 	t.Helper()
 	top, err := exec.Command("git", "rev-parse", "--show-toplevel").Output()
 	if err != nil {
-		t.Skip("this is no git checkout, whose history has the earlier release")
+		t.Fatalf("this test builds earlier releases from the git history; run it in a clone: %v", err)
 	}
 	has := exec.Command("git", "cat-file", "-e", commit+"^{commit}")
 	if has.Dir = strings.TrimSpace(string(top)); has.Run() != nil {
-		t.Skipf("this clone's history does not reach back to release %s: git fetch --unshallow", commit)
+		t.Fatalf("release %s is not in this clone; run git fetch --unshallow", commit)
 	}
 	dir := t.TempDir()
 	program := filepath.Join(dir, "trine")

@@ -159,7 +159,7 @@ func TestEveryMessageComesBackAsItWasSent(t *testing.T) {
 	}
 }
 
-// A message may be encoded for two peers at once: the race detector sees a write.
+// A message may be encoded for two peers at once: the comparison finds a changed value, and the race detector any write.
 func TestEncodingWritesToNoMessage(t *testing.T) {
 	done := make(chan struct{})
 	ms := seeds()
@@ -173,6 +173,9 @@ func TestEncodingWritesToNoMessage(t *testing.T) {
 		Append(nil, m)
 	}
 	<-done
+	if !reflect.DeepEqual(ms, seeds()) {
+		t.Error("encoding modified a message")
+	}
 }
 
 func TestEveryBodyHasItsKind(t *testing.T) {

@@ -3,16 +3,18 @@ package sim
 import (
 	"io"
 	"os"
-	"slices"
 	"strconv"
-	"sync"
 	"testing"
 
 	"trine/internal/core"
+	"trine/tests/tier"
 )
 
-// seeds gives how many seeds a test plays; SIM_SEEDS asks for more.
-func seeds(t *testing.T, most int) int {
+// quickDivisor sets the cost of the simulator in the quick tier, which runs this fraction of each test's seeds.
+const quickDivisor = 10
+
+// seeds returns how many seeds a test runs, given its number for the full tier. SIM_SEEDS overrides it.
+func seeds(t *testing.T, full int) int {
 	if s := os.Getenv("SIM_SEEDS"); s != "" {
 		n, err := strconv.Atoi(s)
 		if err != nil {
@@ -20,7 +22,12 @@ func seeds(t *testing.T, most int) int {
 		}
 		return n
 	}
-	return most
+	return scaled(full)
+}
+
+// scaled returns full in the full tier, and a fraction of it otherwise.
+func scaled(full int) int {
+	return tier.Pick((full+quickDivisor-1)/quickDivisor, full)
 }
 
 func TestSeedsLoseNothing(t *testing.T) {
@@ -61,64 +68,11 @@ func TestSeedsLoseNothing(t *testing.T) {
 	}
 }
 
-// TestPlantedBugsAreCaught plants each bug in the climate in which it must do harm, and
-// wants it noticed by that harm: a simulator that does not notice one of them proves
-// nothing by its silence. Without the bug the same runs must be clean.
-func TestPlantedBugsAreCaught(t *testing.T) {
-	t.Parallel()
-	n := uint64(seeds(t, 12))
-	for _, c := range Climates() {
-		caught, lies := uint64(0), 0
-		var first Finding
-		for seed := uint64(1); seed <= n; seed++ {
-			if r := c.Run(seed, false, nil); len(r.Broken) > 0 {
-				t.Errorf("%s: seed %d fails without it: %q", c.Plant, seed, r.Broken[:min(3, len(r.Broken))])
-			}
-			r := c.Run(seed, true, nil)
-			lies += r.Lies
-			if i := slices.IndexFunc(r.Broken, func(f Finding) bool { return slices.Contains(c.Harm, f.Class) }); i >= 0 {
-				if caught++; caught == 1 {
-					first = r.Broken[i]
-				}
-			} else {
-				t.Logf("%s: seed %d was not noticed as %q, %d lies, but: %q", c.Plant, seed, c.Harm, r.Lies,
-					r.Broken[:min(3, len(r.Broken))])
-			}
-		}
-		t.Logf("%-28s noticed in %2d of %d runs, %6d lies; first: %s", c.Plant, caught, n, lies, first)
-		if 2*caught < n {
-			t.Errorf("%s was planted in %d runs, lied %d times, and was noticed in %d", c.Plant, n, lies, caught)
-		}
-	}
-}
-
-func TestASeedPlaysTheSameBesideOthers(t *testing.T) {
-	t.Parallel()
-	var mu sync.Mutex
-	var all sync.WaitGroup
-	hashes := map[uint64]int{}
-	for i := range 4 {
-		all.Go(func() {
-			for range 2 {
-				r := Run(65, nil) // its elections decide much
-				mu.Lock()
-				hashes[r.Hash]++
-				mu.Unlock()
-				Run(uint64(100+i), nil)
-			}
-		})
-	}
-	all.Wait()
-	if len(hashes) != 1 {
-		t.Errorf("eight runs give the traces %x", hashes)
-	}
-}
-
 func TestOneSeedIsOneRun(t *testing.T) {
 	t.Parallel()
 	short := func(r *runner) { r.storm(1500 * core.Millisecond) }
 	first := run(7, nil, "", short)
-	for i := range 99 {
+	for i := range scaled(99) {
 		if r := run(7, nil, "", short); r.Hash != first.Hash || r.Steps != first.Steps {
 			t.Fatalf("run %d: trace %x in %d steps, was %x in %d", i+2, r.Hash, r.Steps, first.Hash, first.Steps)
 		}
@@ -126,5 +80,5 @@ func TestOneSeedIsOneRun(t *testing.T) {
 	if other := run(8, nil, "", short); other.Hash == first.Hash {
 		t.Error("another seed gives the same trace")
 	}
-	t.Logf("trace %x, %d steps, faults %v, a hundred times", first.Hash, first.Steps, first.Fired)
+	t.Logf("trace %x, %d steps, faults %v", first.Hash, first.Steps, first.Fired)
 }

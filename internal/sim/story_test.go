@@ -158,7 +158,7 @@ func attach(t *testing.T, w *World, n *Node, st *core.Stream, id core.ConsumerID
 func TestLeaderDiesUnderLoad(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"majority", "insync", "mirror"} {
-		for seed := uint64(1); seed < 20; seed++ {
+		for seed := uint64(1); seed <= uint64(scaled(19)); seed++ {
 			p := map[string]core.Policy{"majority": core.Majority(3), "insync": core.InSync(3, 2, core.FlushEach), "mirror": core.Mirror(3, core.FlushEach)}[name]
 			w := start(t, seed, 3)
 			st := define(t, w, w.Nodes[0], core.Definition{Name: name, Policy: p, Queue: &core.QueueSettings{TTLMs: -1, DeliveryLimit: -1}})

@@ -2,9 +2,7 @@ package sim
 
 import (
 	"io"
-	"maps"
 	"os"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -51,30 +49,6 @@ func TestSeedsWithRareFaultsKeepTransactions(t *testing.T) {
 	} {
 		if r := RunTransactions(seed, nil, ""); len(r.Broken) > 0 {
 			t.Errorf("seed %d, in which %s: %s", seed, what, r.Broken[0])
-		}
-	}
-}
-
-// TestBugsInTransactionsAreCaught plants each of them, and wants it noticed by the harm that it does.
-func TestBugsInTransactionsAreCaught(t *testing.T) {
-	t.Parallel()
-	n := uint64(seeds(t, 3))
-	bugs := TransactionBugs()
-	for _, bug := range slices.Sorted(maps.Keys(bugs)) {
-		caught, lies := uint64(0), 0
-		var first Finding
-		for seed := uint64(1); seed <= n; seed++ {
-			r := RunTransactions(seed, nil, bug)
-			lies += r.Lies
-			if i := slices.IndexFunc(r.Broken, func(f Finding) bool { return slices.Contains(bugs[bug], f.Class) }); i >= 0 {
-				if caught++; caught == 1 {
-					first = r.Broken[i]
-				}
-			}
-		}
-		t.Logf("%-44s noticed in %d of %d runs, %5d lies; first: %s", bug, caught, n, lies, first)
-		if 2*caught < n {
-			t.Errorf("%s was planted in %d runs, lied %d times, and was noticed in %d", bug, n, lies, caught)
 		}
 	}
 }

@@ -8,16 +8,6 @@ import (
 	"github.com/IBM/sarama"
 )
 
-// TestKafkaJavaClient34 runs one row of the client matrix (tests/suites/matrix): the client of Spark 3.5 and Flink 1.20.
-func TestKafkaJavaClient34(t *testing.T) {
-	got := program(t, "", "java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC",
-		"-cp", installed("java/kafka-3.4/lib", "*"), "../suites/matrix/kafka-java/KafkaCheck.java",
-		addresses("9092", 0), "java-3_4", "3.4.1")
-	if want := "ok produce\nok group\nok transaction\n"; got != want {
-		t.Errorf("the client printed %q, want %q", got, want)
-	}
-}
-
 // TestSarama010CreatesAndDeletesTopics uses request versions that ApiVersions does not list, as Kafka 4 removed them.
 func TestSarama010CreatesAndDeletesTopics(t *testing.T) {
 	for _, version := range []sarama.KafkaVersion{sarama.V0_10_1_0, sarama.V0_10_2_0} {

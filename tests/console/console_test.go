@@ -1,3 +1,5 @@
+//go:build full
+
 // Package console has a real browser use the web console of a real cluster: stories.mjs is what it does.
 package console
 

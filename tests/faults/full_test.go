@@ -1,3 +1,5 @@
+//go:build full
+
 package faults
 
 import (
@@ -31,11 +33,8 @@ func onSmallDisk(t *testing.T, dir string) {
 		t.Fatal(err)
 	}
 	unmount, err := nodes.Mount(dir, diskBytes)
-	if errors.Is(err, errors.ErrUnsupported) {
-		t.Skipf("SKIPPED: a full disk: %v", err)
-	}
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("this test needs permission to mount a tmpfs; run it as root on Linux: %v", err)
 	}
 	t.Cleanup(func() {
 		if err := unmount(); err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/apache/rocketmq-client-go/v2/consumer"
 	amqp "github.com/rabbitmq/amqp091-go"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/tests/nodes"
 )
@@ -89,5 +90,23 @@ func TestWhatIsSharedOutlivesANode(t *testing.T) {
 	g.Await(t, all...)
 	if out, err := nodes.Trine("stream", "shared", "--http", c.Hosts[0]+":15672"); err != nil {
 		t.Error(fmt.Sprint(out), err)
+	}
+}
+
+// fromTheStart has a share group begin at the start of what it reads.
+func fromTheStart(t *testing.T, cl *kgo.Client, group string) {
+	t.Helper()
+	beginAt(t, cl, group, "earliest")
+}
+
+// beginAt says where a share group begins to read.
+func beginAt(t *testing.T, cl *kgo.Client, group, where string) {
+	t.Helper()
+	q, r := kmsg.NewPtrIncrementalAlterConfigsRequest(), kmsg.NewIncrementalAlterConfigsRequestResource()
+	r.ResourceType, r.ResourceName = kmsg.ConfigResourceTypeGroupConfig, group
+	r.Configs = []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "share.auto.offset.reset", Value: &where}}
+	q.Resources = append(q.Resources, r)
+	if a, err := q.RequestWith(t.Context(), cl); err != nil || a.Resources[0].ErrorCode != 0 {
+		t.Fatal(err, a)
 	}
 }

@@ -1,3 +1,5 @@
+//go:build full
+
 package faults
 
 import (
@@ -10,7 +12,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // wires are a client's connections, which can all end at once: as when its machine dies.
@@ -153,22 +154,4 @@ func TestAShareGroupSettlesEachRecordWhileItsMembersAndNodesDie(t *testing.T) {
 		t.Logf("%s: a record took at most %v", name, j.longest(i).Round(time.Millisecond))
 	}
 	t.Logf("%d records, %d handled twice", len(j.all), j.twice)
-}
-
-// fromTheStart has a share group begin at the start of what it reads.
-func fromTheStart(t *testing.T, cl *kgo.Client, group string) {
-	t.Helper()
-	beginAt(t, cl, group, "earliest")
-}
-
-// beginAt says where a share group begins to read.
-func beginAt(t *testing.T, cl *kgo.Client, group, where string) {
-	t.Helper()
-	q, r := kmsg.NewPtrIncrementalAlterConfigsRequest(), kmsg.NewIncrementalAlterConfigsRequestResource()
-	r.ResourceType, r.ResourceName = kmsg.ConfigResourceTypeGroupConfig, group
-	r.Configs = []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "share.auto.offset.reset", Value: &where}}
-	q.Resources = append(q.Resources, r)
-	if a, err := q.RequestWith(t.Context(), cl); err != nil || a.Resources[0].ErrorCode != 0 {
-		t.Fatal(err, a)
-	}
 }

@@ -1,3 +1,5 @@
+//go:build full
+
 // Package installed tests that the program can be installed as the README says.
 package installed
 

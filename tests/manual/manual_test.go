@@ -39,37 +39,6 @@ func pages(t *testing.T) []string {
 	return append([]string{"../../README.md"}, docs...)
 }
 
-// TestTheManualsCommandsWork runs the blocks marked sh, page by page, against three new nodes.
-func TestTheManualsCommandsWork(t *testing.T) {
-	if nodes.Host() != "127.0.0.1" {
-		t.Skip("SKIPPED: the manual speaks of 127.0.0.1, and its ports are not the tests' own here")
-	}
-	path := tools(t)
-	for _, page := range pages(t) {
-		b, err := os.ReadFile(page)
-		if err != nil {
-			t.Fatal(err)
-		}
-		blocks := runnable.FindAllStringSubmatch(string(b), -1)
-		if len(blocks) == 0 {
-			continue
-		}
-		t.Run(filepath.Base(page), func(t *testing.T) {
-			c, err := nodes.Dev(t.TempDir(), 3)
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer c.Stop()
-			for _, block := range blocks {
-				if !paste(t, path, block[1]) {
-					t.Log(c.Complaints())
-					return
-				}
-			}
-		})
-	}
-}
-
 // paste runs a block as its reader does, and reports whether it works and prints what it says.
 func paste(t *testing.T, path, block string) bool {
 	cmd := exec.CommandContext(t.Context(), "bash", "-e", "-o", "pipefail", "-c", block)

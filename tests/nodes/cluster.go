@@ -18,8 +18,9 @@ import (
 	"time"
 )
 
-// elsewhere is where node 1 is when the tests have no network of their own.
-const elsewhere = "127.77.31.1"
+// elsewhere is the address of node 1 if there is no network namespace. It depends on the process ID, because
+// go test runs packages in parallel.
+var elsewhere = fmt.Sprintf("127.%d.%d.1", 10+os.Getpid()/250%50, 1+os.Getpid()%250)
 
 // Main runs a package's tests in a network of their own.
 func Main(run func() int) int {

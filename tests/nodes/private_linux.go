@@ -16,13 +16,16 @@ import (
 // inside marks the process that runs in namespaces of its own; its value says in which.
 const inside = "TRINE_TESTS_INSIDE"
 
+// setupFailed is the exit code of a process that may create namespaces but not configure them, as under AppArmor.
+const setupFailed = 77
+
 // enter runs this program again in a network, and if possible among mounts, of its own, and
 // gives its exit code; false where that is not permitted, and in that program itself.
 func enter() (code int, entered bool) {
 	if os.Getenv(inside) != "" {
 		if err := settle(); err != nil {
 			fmt.Fprintln(os.Stderr, err)
-			os.Exit(1)
+			os.Exit(setupFailed)
 		}
 		return 0, false
 	}
@@ -43,12 +46,14 @@ func enter() (code int, entered bool) {
 		if err = cmd.Start(); err != nil {
 			continue
 		}
-		if err := cmd.Wait(); err != nil {
+		if err = cmd.Wait(); cmd.ProcessState.ExitCode() == setupFailed {
+			continue
+		} else if err != nil {
 			return max(1, cmd.ProcessState.ExitCode()), true
 		}
 		return 0, true
 	}
-	fmt.Fprintf(os.Stderr, "no network of the tests' own (%v): on %s instead\n", err, elsewhere)
+	fmt.Fprintf(os.Stderr, "no network namespace available (%v); using %s instead\n", err, elsewhere)
 	return 0, false
 }
 

@@ -1,3 +1,5 @@
+//go:build full
+
 package main
 
 import (
@@ -13,6 +15,9 @@ func TestMain(m *testing.M) { os.Exit(nodes.Main(m.Run)) }
 // TestStoredDataOfEarlierReleasesOpens opens what each release left on its disks, stopped in order and
 // killed, and looks for all of it with clients of all protocols.
 func TestStoredDataOfEarlierReleasesOpens(t *testing.T) {
+	if nodes.Host() != "127.0.0.1" {
+		t.Fatal("this test needs a network namespace, because the stored clusters use 127.0.0.1; run it as root on Linux")
+	}
 	program, err := nodes.Program()
 	if err != nil {
 		t.Fatal(err)

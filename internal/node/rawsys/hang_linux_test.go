@@ -1,3 +1,5 @@
+//go:build full
+
 package rawsys
 
 import (
@@ -51,7 +53,7 @@ func TestHungFileCallDoesNotStopTheCollector(t *testing.T) {
 			}
 		}()
 		if err := <-ready; err != nil {
-			t.Skipf("seccomp notifications are not available here: %v", err)
+			t.Fatalf("this test needs seccomp notifications (Linux 5.0 or later): %v", err)
 		}
 		for n := 0; n < 1; {
 			n, _ = unix.Poll([]unix.PollFd{{Fd: int32(hang), Events: unix.POLLIN}}, -1)
