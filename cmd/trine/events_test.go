@@ -17,6 +17,7 @@ import (
 
 	"trine/internal/admin"
 	"trine/internal/front"
+	"trine/tests/tier"
 )
 
 // events asks a node for what it remembers of one kind.
@@ -31,6 +32,7 @@ func (w web) events(kind string) []front.Event {
 
 // TestEventsListWhatEachProtocolRefuses: with the reason that the client is not told.
 func TestEventsListWhatEachProtocolRefuses(t *testing.T) {
+	tier.Slow(t)
 	p := startOn(t, "127.0.90.1", "--anonymous-from", "none")
 	w := web{t, p.at["http"]}
 	ctx, cancel := context.WithTimeout(t.Context(), scriptMax)

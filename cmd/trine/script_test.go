@@ -14,6 +14,8 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"trine/tests/tier"
 )
 
 func TestMain(m *testing.M) {
@@ -31,6 +33,7 @@ func TestMain(m *testing.M) {
 //	occupy HOST:PORT       listens there until it is killed (a program)
 //	until RE COMMAND...    runs the command until its output matches
 func TestScripts(t *testing.T) {
+	tier.Slow(t)
 	testscript.Run(t, testscript.Params{Dir: "testdata", Cmds: map[string]func(*testscript.TestScript, bool, []string){
 		"ready": ready,
 		"until": until,

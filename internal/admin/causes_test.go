@@ -14,6 +14,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/auth"
 	"trine/internal/front/fronttest"
+	"trine/tests/tier"
 )
 
 func TestCausesAreNamed(t *testing.T) {
@@ -71,6 +72,7 @@ func TestStalledReplicaBesideAWitnessLeavesOneCopy(t *testing.T) {
 
 // TestStatusAnswersWhileOtherNodesHang asks a node whose peers accept requests and never answer.
 func TestStatusAnswersWhileOtherNodesHang(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	b := fronttest.New(fronttest.Nodes(3))
 	defer b.Close()

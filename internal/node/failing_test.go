@@ -10,6 +10,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/journal/vfs"
+	"trine/tests/tier"
 )
 
 type appended chan error
@@ -81,6 +82,7 @@ func TestANodeEndsWhenTheFlushBehindAFullDiskFails(t *testing.T) {
 }
 
 func TestANodeEndsWhenItsDirectoryIsDeleted(t *testing.T) {
+	tier.Slow(t)
 	fs, n, append := alone(t, core.FlushEach)
 	if err := append(); err != nil {
 		t.Fatal(err)

@@ -6,9 +6,11 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/journal/vfs"
+	"trine/tests/tier"
 )
 
 func TestStalledLeaderBoundsItsBacklog(t *testing.T) {
+	tier.Slow(t)
 	c := newCluster(t, 1)
 	n, s := c.nodes[1], c.define(1, core.Definition{Name: "test/log", Policy: core.Single(core.FlushLazy)})
 	var b record.Builder

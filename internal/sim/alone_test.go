@@ -9,6 +9,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
+	"trine/tests/tier"
 )
 
 // elect has a node's copy of a stream go on without its group.
@@ -126,6 +127,7 @@ func TestACopyThatGoesOnAloneKeepsWhatItHas(t *testing.T) {
 
 // TestGroupsThatGoOnWithOneCopyLoseOnlyWhatThatLacks, with nodes that die in the middle of it and such that come back.
 func TestGroupsThatGoOnWithOneCopyLoseOnlyWhatThatLacks(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	from, n := 1, seeds(t, 6)
 	if s := os.Getenv("SIM_SEED"); s != "" {

@@ -6,6 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
+	"trine/tests/tier"
 )
 
 // clock notes how long appends that come on schedule take.
@@ -43,6 +44,7 @@ func (c *clock) at(q float64) core.Time {
 // TestAFillHardlyDelaysWhoAppends: a mirrored stream of 64 MB gains a copy while 2,000
 // messages a second come. All nodes share one disk, which is worse than any cluster.
 func TestAFillHardlyDelaysWhoAppends(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	run := func(gain bool) (c *clock, took core.Time) {
 		w := start(t, 1, 3)
@@ -130,6 +132,7 @@ func bodies(t *testing.T, w *World, st core.StreamID, at ...core.NodeID) (ns []i
 // TestACopyThatIsOutrunComesNearer: while a stream of 2 MB gains a copy, 40 times as much is
 // written as its leader keeps in memory. Each checkpoint brings what the last one lacked.
 func TestACopyThatIsOutrunComesNearer(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	for _, p := range []core.Policy{core.Mirror(3, core.FlushEach), core.InSync(3, 2, core.FlushLazy), core.Majority(3)} {
 		t.Run(p.Mode(), func(t *testing.T) {
@@ -204,6 +207,7 @@ func TestAFillLacksNothingWhereItsCheckpointChanges(t *testing.T) {
 
 // TestANodeThatWasAwayFetchesWhatItMissed, and not all that was there before.
 func TestANodeThatWasAwayFetchesWhatItMissed(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	for _, p := range []core.Policy{core.Mirror(3, core.FlushEach), core.InSync(3, 2, core.FlushLazy), core.Majority(3)} {
 		t.Run(p.Mode(), func(t *testing.T) {

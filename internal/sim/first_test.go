@@ -6,6 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
+	"trine/tests/tier"
 )
 
 // TestANewGroupNeedsNoFlushOfItsOwn: a client declares one queue after the other, and waits
@@ -185,6 +186,7 @@ func TestUnusedGroupsDoNotHoldUpANodeThatLeaves(t *testing.T) {
 // TestGroupsAreMadeAmidFaults: streams under Raft are made while nodes end, stand still and
 // lose sight of each other, and are used as soon as one node knows them.
 func TestGroupsAreMadeAmidFaults(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	made := 0
 	for seed := uint64(1); seed <= uint64(seeds(t, 20)); seed++ {

@@ -7,6 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
+	"trine/tests/tier"
 )
 
 // meter publishes to a queue and consumes from it on one node, and records the interruptions.
@@ -158,6 +159,7 @@ func TestClientsContinueUnderGrayFailures(t *testing.T) {
 }
 
 func TestEquallySlowDisksMoveNoLeadership(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	for _, flush := range []core.Time{150 * core.Millisecond, 600 * core.Millisecond, 3 * core.Second} {
 		w, _ := meteredCluster(t, 1, 3)
@@ -173,6 +175,7 @@ func TestEquallySlowDisksMoveNoLeadership(t *testing.T) {
 }
 
 func TestAlternatingDiskInterruptsClientsOnce(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	w, meters := meteredCluster(t, 1, 3)
 	for range 6 {

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+
+	"trine/tests/tier"
 )
 
 // eachSeed calls play for the seeds 1 to count, and returns how often each fault occurred.
@@ -44,6 +46,7 @@ func eachSeed(t *testing.T, count int, play func(uint64, Variant) *Report) (fire
 const ciSeeds = 46
 
 func TestSeedsStayAvailableUnderPermanentFaults(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	fired, played := eachSeed(t, ciSeeds, RunLiveness)
 	t.Logf("%d seeds, %d streams had to survive, %d flapping nodes", played, fired[mustSurvive], fired[flapping])
@@ -65,6 +68,7 @@ func TestRareCombinationsOfFaultsStayAvailable(t *testing.T) {
 }
 
 func TestSeedsConfirmWhatStatusPredicts(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	var all Accuracy
 	_, played := eachSeed(t, ciSeeds, func(seed uint64, v Variant) *Report {
@@ -88,6 +92,7 @@ func TestSeedsConfirmWhatStatusPredicts(t *testing.T) {
 
 // A planted bug must be caught within a few seeds of three nodes, by a seed that passes without it.
 func TestLivenessAndStatusChecksCatchPlantedBugs(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	const tries = 20
 	status := func(seed uint64, v Variant) *Report { rep, _ := RunStatus(seed, v); return rep }

@@ -5,11 +5,14 @@ import (
 	"os"
 	"strconv"
 	"testing"
+
+	"trine/tests/tier"
 )
 
 // TestSurvivorsLoseOnlyWhatTheirReportNames: one or two of three disks are lost under load, with faults before. What any
 // survivor has stays; what is missing lies behind the offset that the report names, or in no complete stream.
 func TestSurvivorsLoseOnlyWhatTheirReportNames(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	from, n := 1, seeds(t, 16)
 	if s := os.Getenv("SIM_SEED"); s != "" {

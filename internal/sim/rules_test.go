@@ -5,6 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
+	"trine/tests/tier"
 )
 
 // ruled gives a cluster with a queue whose messages live for ttl.
@@ -94,6 +95,7 @@ func TestANewTTLIsForNewMessagesOnly(t *testing.T) {
 // TestAutoDeleteQueueGoesWhenItsLeaderDiesWithItsLastConsumer: nobody else could see that it left. The queue waits a
 // minute for its clients; one that never had a consumer, or has one again, stays.
 func TestAutoDeleteQueueGoesWhenItsLeaderDiesWithItsLastConsumer(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	for _, x := range []struct {
 		name            string

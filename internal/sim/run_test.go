@@ -31,6 +31,7 @@ func scaled(full int) int {
 }
 
 func TestSeedsLoseNothing(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	from := 1
 	n := seeds(t, 140)
@@ -69,6 +70,7 @@ func TestSeedsLoseNothing(t *testing.T) {
 }
 
 func TestOneSeedIsOneRun(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	short := func(r *runner) { r.storm(1500 * core.Millisecond) }
 	first := run(7, nil, "", short)

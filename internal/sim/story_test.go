@@ -8,6 +8,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/core/shard"
+	"trine/tests/tier"
 )
 
 type outcome struct {
@@ -156,6 +157,7 @@ func attach(t *testing.T, w *World, n *Node, st *core.Stream, id core.ConsumerID
 }
 
 func TestLeaderDiesUnderLoad(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	for _, name := range []string{"majority", "insync", "mirror"} {
 		for seed := uint64(1); seed <= uint64(scaled(19)); seed++ {
@@ -221,6 +223,7 @@ func TestLeaderDiesUnderLoad(t *testing.T) {
 }
 
 func TestKindChangesUnderLoad(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	for seed := uint64(1); seed < 25; seed++ {
 		w := start(t, seed, 3)

@@ -9,6 +9,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
+	"trine/tests/tier"
 )
 
 // zoneOutageMax is how long a stream may be unavailable after the loss of a zone.
@@ -193,6 +194,7 @@ func (z zonedRun) loseEachZone() bool {
 }
 
 func TestAnyZoneMayBeLost(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	for _, c := range []struct {
 		zones    string
@@ -221,6 +223,7 @@ func TestAnyZoneMayBeLost(t *testing.T) {
 // TestMinZonesWritesSurviveTheirZone cuts off the second site. The first must acknowledge nothing that
 // the second lacks, keep serving consumers, and accept writes again afterward.
 func TestMinZonesWritesSurviveTheirZone(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	runZoned(t, 1, "aabbW", 5, 5*core.Millisecond, func(z zonedRun) bool {
 		if !z.open("raft", core.Majority(3).WithMinZones(2), true, 1) ||

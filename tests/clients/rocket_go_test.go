@@ -16,10 +16,12 @@ import (
 	"github.com/apache/rocketmq-client-go/v2/producer"
 
 	"trine/tests/nodes"
+	"trine/tests/tier"
 )
 
 // TestRocketmqClientGo uses the brokers in every way that rocketmq-client-go offers.
 func TestRocketmqClientGo(t *testing.T) {
+	tier.Slow(t)
 	for _, step := range []struct {
 		name string
 		run  func(t *testing.T, topic string)

@@ -5,11 +5,14 @@ import (
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	"trine/tests/tier"
 )
 
 // TestMessagesThatExpireWhileTheirNodeIsDownAreDeadLettered kills the only node of a classic queue and
 // starts it once its messages have expired: it decides about them before it serves clients.
 func TestMessagesThatExpireWhileTheirNodeIsDownAreDeadLettered(t *testing.T) {
+	tier.Slow(t)
 	c := dev(t, 1)
 	ch := channel(t, c.Hosts[0])
 	const ttl = 1500 * time.Millisecond

@@ -8,11 +8,14 @@ import (
 
 	"github.com/apache/rocketmq-client-go/v2/primitive"
 	"github.com/apache/rocketmq-client-go/v2/producer"
+
+	"trine/tests/tier"
 )
 
 // TestASendWhoseSlaveIsLateSaysSo: its master does not hear the third node either, without which it cannot leave the
 // slave out.
 func TestASendWhoseSlaveIsLateSaysSo(t *testing.T) {
+	tier.Slow(t)
 	const topic = "late"
 	c := dev(t, 3)
 	c.SetBroker(t, 2, "brokerRole=SYNC_MASTER")

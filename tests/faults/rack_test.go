@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"trine/tests/nodes"
+	"trine/tests/tier"
 )
 
 // racks starts three nodes, node n in rack rn, which send consumers to the copy in theirs.
@@ -73,6 +74,7 @@ func (r *readFrom) take() map[int32]int {
 
 // TestAConsumerReadsFromTheCopyInItsRack while that is there, and from the leader when it is not.
 func TestAConsumerReadsFromTheCopyInItsRack(t *testing.T) {
+	tier.Slow(t)
 	hosts, all := racks(t)
 	writer := kafka(t, hosts[0]+":9092", kgo.ProducerBatchCompression(kgo.NoCompression()))
 	topic(t, writer, "near", "in-sync")

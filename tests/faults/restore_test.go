@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"trine/tests/nodes"
+	"trine/tests/tier"
 )
 
 // earlierBackup was written by release eff709f. Its topic jobs has three records and is shared with AMQP and RocketMQ.
@@ -87,6 +88,7 @@ func restoredState(t *testing.T, c *nodes.Cluster) (state string) {
 
 // The node is killed later and later, until a restore gets past its commit.
 func TestRestoreIsAtomicWhenItsNodeIsKilled(t *testing.T) {
+	tier.Slow(t)
 	const complete = "topics [jobs], offset 1, bound true"
 	c := dev(t, 1)
 	for _, flags := range [][]string{nil, {"--force"}} {

@@ -14,6 +14,7 @@ import (
 	"github.com/apache/rocketmq-client-go/v2/producer"
 
 	"trine/tests/nodes"
+	"trine/tests/tier"
 )
 
 // TestBrokerGroupsKeepWhatTheirModesPromise while first a slave and then masters are killed. Each node's own group is kept
@@ -23,6 +24,7 @@ import (
 //	broker-2  SYNC_MASTER with its slave at node 3, later strict
 //	broker-3  SYNC_MASTER whose slave at node 1 is promoted
 func TestBrokerGroupsKeepWhatTheirModesPromise(t *testing.T) {
+	tier.Slow(t)
 	const topic = "modes"
 	c := dev(t, 3)
 	c.SetBroker(t, 1, "enableDLegerCommitLog=true")
@@ -154,6 +156,7 @@ func has(b *nodes.Inbox, want ...string) error {
 
 // TestASlaveServesWhatItsDeadMasterHad to the last message, which it knows to hold soon after it came.
 func TestASlaveServesWhatItsDeadMasterHad(t *testing.T) {
+	tier.Slow(t)
 	const topic = "orphaned"
 	c := dev(t, 3)
 	c.SetBroker(t, 2, "brokerRole=SYNC_MASTER")
@@ -174,6 +177,7 @@ func TestASlaveServesWhatItsDeadMasterHad(t *testing.T) {
 
 // TestConsumersGoOnAtEveryNodeOfFive, of which three keep how far they are.
 func TestConsumersGoOnAtEveryNodeOfFive(t *testing.T) {
+	tier.Slow(t)
 	const topic = "five"
 	c := dev(t, 5)
 	c.RocketTopic(t, topic, 1, 1, 2, 3, 4, 5)

@@ -7,11 +7,14 @@ import (
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	"trine/tests/tier"
 )
 
 // TestAStreamIsReadOnThroughItsLeadersDeath publishes to a stream through one node and
 // reads it through another while the node that leads it is killed.
 func TestAStreamIsReadOnThroughItsLeadersDeath(t *testing.T) {
+	tier.Slow(t)
 	c := dev(t, 3)
 	if _, err := channel(t, c.Hosts[0]).QueueDeclare("s", true, false, false, false,
 		amqp.Table{"x-queue-type": "stream"}); err != nil {

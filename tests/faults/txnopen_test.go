@@ -9,11 +9,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"trine/tests/tier"
 )
 
 // TestAnOpenTransactionOutlivesItsCoordinator kills the coordinator right after a producer's next transaction has
 // begun, which is before it has a record. Then one producer commits, and the next is replaced without a word.
 func TestAnOpenTransactionOutlivesItsCoordinator(t *testing.T) {
+	tier.Slow(t)
 	b := threeBrokers(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"trine/tests/nodes"
+	"trine/tests/tier"
 )
 
 func TestMain(m *testing.M) { os.Exit(nodes.Main(m.Run)) }
@@ -82,6 +83,7 @@ func tools(t *testing.T) string {
 // TestTheManualNamesCommandsThatExist asks trine for the help of each command that a page names, with its
 // flags: an unknown one is an error.
 func TestTheManualNamesCommandsThatExist(t *testing.T) {
+	tier.Slow(t)
 	seen := map[string]bool{}
 	for _, page := range pages(t) {
 		b, err := os.ReadFile(page)

@@ -12,6 +12,7 @@ import (
 	"trine/internal/core/record"
 	"trine/internal/front"
 	"trine/internal/node"
+	"trine/tests/tier"
 )
 
 type plainNode struct{ *node.Node }
@@ -23,6 +24,7 @@ func (n plainNode) Log() front.Log         { return n.Node.Log() }
 
 // A restored message belongs to no transaction: nobody could end it.
 func TestABackupHasWhatWasCommittedAndNothingElse(t *testing.T) {
+	tier.Slow(t)
 	quiet := slog.New(slog.DiscardHandler)
 	start := func() *node.Node {
 		n, err := node.Start(t.Context(), node.Config{Node: 1, Dir: t.TempDir(), Listen: "127.0.0.1:0", Log: quiet})

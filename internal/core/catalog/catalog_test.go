@@ -9,10 +9,12 @@ import (
 	"pgregory.net/rapid"
 
 	"trine/internal/core"
+	"trine/tests/tier"
 )
 
 // TestNamesStayInOrder holds the ordered map against a sorted list.
 func TestNamesStayInOrder(t *testing.T) {
+	tier.Slow(t)
 	rapid.Check(t, func(t *rapid.T) {
 		o, is := newOrdered[int](), map[string]int{}
 		step := uniform(t, 1, 3, "step")

@@ -13,11 +13,13 @@ import (
 	"trine/internal/front/auth"
 	"trine/internal/front/fronttest"
 	"trine/internal/protocol/amqp"
+	"trine/tests/tier"
 )
 
 // TestAClientLogsInThroughTheGate: a client of its own make logs in by PLAIN and
 // AMQPLAIN, over a socket, and is refused with the protocol's own codes.
 func TestAClientLogsInThroughTheGate(t *testing.T) {
+	tier.Slow(t)
 	b := fronttest.New(fronttest.RealTime())
 	defer b.Close()
 	g, err := auth.New(b.Cluster(), auth.Options{})

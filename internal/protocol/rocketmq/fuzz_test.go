@@ -14,6 +14,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/fronttest"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/tests/tier"
 )
 
 // deaf is a Wire that nobody listens at.
@@ -95,6 +96,7 @@ func FuzzRequests(f *testing.F) {
 
 // TestWhatWantsNoAnswerIsOwedUntilItHolds: else a flood of it has no bound.
 func TestWhatWantsNoAnswerIsOwedUntilItHolds(t *testing.T) {
+	tier.Slow(t)
 	s := serve(t, Options{})
 	s.makeTopic(t, "topic", 1)
 	d := &deaf{b: s.broker}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/tests/tier"
 )
 
 // taken is a message with what a client makes its receipt of.
@@ -157,6 +158,7 @@ func TestAMessageComesBackWhenItsHolderSays(t *testing.T) {
 }
 
 func TestNothingIsOvertakenInOrder(t *testing.T) {
+	tier.Slow(t)
 	s := serve(t, Options{})
 	s.makeTopic(t, "t", 1)
 	r := s.raw(t)
@@ -230,6 +232,7 @@ func TestWhatComesBackTooOftenGoesToTheDeadLetters(t *testing.T) {
 }
 
 func TestMessagesAreSeenCountedAndAcknowledgedTogether(t *testing.T) {
+	tier.Slow(t)
 	s := serve(t, Options{})
 	s.makeTopic(t, "t", 1)
 	r := s.raw(t)
@@ -351,6 +354,7 @@ func TestAnAcknowledgementCountsAtEveryNode(t *testing.T) {
 
 // A group that took messages goes on by offsets, and back, without losing its place.
 func TestAGroupChangesItsWay(t *testing.T) {
+	tier.Slow(t)
 	s := serve(t, Options{})
 	s.makeTopic(t, "t", 1)
 	r := s.raw(t)
@@ -381,6 +385,7 @@ func TestAGroupChangesItsWay(t *testing.T) {
 }
 
 func TestMessagesComeAtTheirTime(t *testing.T) {
+	tier.Slow(t)
 	s := serve(t, Options{})
 	s.makeTopic(t, "t", 1)
 	r := s.raw(t)

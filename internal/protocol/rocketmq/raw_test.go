@@ -13,6 +13,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/tests/tier"
 )
 
 // raw is a client that says exactly what a test wants.
@@ -349,6 +350,7 @@ func TestQueueIsLockedByOneClient(t *testing.T) {
 }
 
 func TestMessageGivenBackComesAgainAndThenDies(t *testing.T) {
+	tier.Slow(t)
 	s := serve(t, Options{})
 	s.makeTopic(t, "topic", 1)
 	r := s.raw(t)
@@ -382,6 +384,7 @@ func TestMessageGivenBackComesAgainAndThenDies(t *testing.T) {
 }
 
 func TestTransactionIsSeenOnceItIsCommitted(t *testing.T) {
+	tier.Slow(t)
 	s := serve(t, Options{})
 	s.makeTopic(t, "topic", 1)
 	r := s.raw(t)
@@ -433,6 +436,7 @@ func TestTransactionIsSeenOnceItIsCommitted(t *testing.T) {
 
 // TestATransactionsMessageComesAtItsTime, which begins with the commit.
 func TestATransactionsMessageComesAtItsTime(t *testing.T) {
+	tier.Slow(t)
 	s := serve(t, Options{})
 	s.makeTopic(t, "topic", 1)
 	r := s.raw(t)
@@ -454,6 +458,7 @@ func TestATransactionsMessageComesAtItsTime(t *testing.T) {
 }
 
 func TestATransactionOfWhichNobodyKnowsIsKeptForAdministrators(t *testing.T) {
+	tier.Slow(t)
 	s := serve(t, Options{})
 	s.makeTopic(t, "topic", 1)
 	r := s.raw(t)

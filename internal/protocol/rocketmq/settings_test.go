@@ -6,6 +6,7 @@ import (
 
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/tests/tier"
 )
 
 // has says whether a broker shows a line of its configuration.
@@ -15,6 +16,7 @@ func (r *raw) has(line string) bool {
 }
 
 func TestSettingsAreInForceAtOnceAtEveryNode(t *testing.T) {
+	tier.Slow(t)
 	s := serve(t, Options{})
 	s.makeTopic(t, "t", 1)
 	r, other := s.raw(t), s.beside(t, Options{}).raw(t)

@@ -12,6 +12,7 @@ import (
 
 	"trine/internal/protocol/amqp"
 	"trine/internal/protocol/amqp/wire"
+	"trine/tests/tier"
 )
 
 // heap gives the bytes in use after a collection.
@@ -103,6 +104,7 @@ func TestAFloodOfChannelsWithHalfMessagesIsBounded(t *testing.T) {
 }
 
 func TestAClientThatReadsNothingIsReadNoMore(t *testing.T) {
+	tier.Slow(t)
 	h := newHouse(t, amqp.Options{})
 	served := h.neighbour()
 	before := heap()

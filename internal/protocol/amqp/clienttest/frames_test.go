@@ -13,6 +13,7 @@ import (
 
 	"trine/internal/protocol/amqp"
 	"trine/internal/protocol/amqp/wire"
+	"trine/tests/tier"
 )
 
 // raw is a client that says what it likes.
@@ -333,6 +334,7 @@ func negotiated(what string, limit int) string {
 const framesFile = "testdata/frames-4.0.5.txt"
 
 func TestBadFramesAreAnsweredAsByRabbitMQ(t *testing.T) {
+	tier.Slow(t)
 	if at := os.Getenv("TRINE_AMQP_PEER"); at != "" {
 		var b strings.Builder
 		all := outcomes(at)

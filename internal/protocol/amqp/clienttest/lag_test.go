@@ -15,6 +15,7 @@ import (
 	"trine/internal/front/fronttest"
 	"trine/internal/protocol/amqp"
 	"trine/internal/protocol/amqp/topology"
+	"trine/tests/tier"
 )
 
 // late is a seam whose node learns of changes only when it asks what was agreed.
@@ -39,6 +40,7 @@ func (c lateCluster) Sync(done func(error)) {
 // TestNobodyIsRefusedForWhatAnotherNodeKnows: a user and a virtual host that were made
 // through another node a moment ago are there when a client logs in.
 func TestNobodyIsRefusedForWhatAnotherNodeKnows(t *testing.T) {
+	tier.Slow(t)
 	b := fronttest.New(fronttest.RealTime())
 	g, err := auth.New(b.Cluster(), auth.Options{})
 	ok(t, err)

@@ -7,6 +7,7 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"trine/internal/protocol/amqp"
+	"trine/tests/tier"
 )
 
 func TestSettingsHoldForClients(t *testing.T) {
@@ -39,6 +40,7 @@ func (nobody) Mechanism() string { return "ANONYMOUS" }
 func (nobody) Response() string  { return "" }
 
 func TestAnonymousClientsAreGuestWhileThatHasItsFirstPassword(t *testing.T) {
+	tier.Slow(t)
 	h := gatedHouse(t)
 	dial := func() error {
 		c, err := amqp091.DialConfig("amqp://"+h.server.Addr().String(), amqp091.Config{SASL: []amqp091.Authentication{nobody{}}})

@@ -25,12 +25,14 @@ import (
 	"trine/internal/front/fronttest"
 	"trine/internal/protocol/amqp"
 	"trine/internal/protocol/amqp/management"
+	"trine/tests/tier"
 )
 
 // TestAccessIsAsInRabbitMQ replays what was asked of a real RabbitMQ, over AMQP and
 // over its HTTP API, and compares the answers. To ask a real one again, fresh and
 // alone: TRINE_PEER=127.0.0.1:5672,127.0.0.1:15672 go test -run AccessIsAs -rewrite.
 func TestAccessIsAsInRabbitMQ(t *testing.T) {
+	tier.Slow(t)
 	for _, name := range []string{"users", "permissions", "topics", "vhosts", "limits", "parameters",
 		"definitions"} {
 		t.Run(name, func(t *testing.T) {

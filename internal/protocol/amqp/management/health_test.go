@@ -17,6 +17,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/fronttest"
 	"trine/internal/protocol/amqp"
+	"trine/tests/tier"
 )
 
 // changeNodes edits the state of the cluster's nodes. The first one answers.
@@ -27,6 +28,7 @@ func (s *stage) changeNodes(edit func(nodes []core.NodeInfo)) {
 }
 
 func TestEveryHealthCheckCanFail(t *testing.T) {
+	tier.Slow(t)
 	noMajority := func(s *stage) {
 		s.changeNodes(func(n []core.NodeInfo) { n[0].Doubted, n[1].Silent, n[2].Silent = true, true, true })
 	}

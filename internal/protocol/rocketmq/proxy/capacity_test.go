@@ -9,9 +9,11 @@ import (
 	"trine/internal/protocol/rocketmq"
 	"trine/internal/protocol/rocketmq/proxy/v2"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/tests/tier"
 )
 
 func TestFullLiteIndexRefusesProducersAndStillServesConsumers(t *testing.T) {
+	tier.Slow(t)
 	s := serveBroker(t, fronttest.New(fronttest.RealTime()), Options{}, rocketmq.Options{LiteBytes: 2000})
 	s.makeTopic("topic", "LITE", 1)
 	s.makeTopic("other", "LITE", 1)

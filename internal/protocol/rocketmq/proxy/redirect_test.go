@@ -14,6 +14,7 @@ import (
 	"trine/internal/front/fronttest"
 	"trine/internal/protocol/rocketmq/proxy/v2"
 	"trine/internal/protocol/rocketmq/topology"
+	"trine/tests/tier"
 )
 
 func TestConnectionDoesNotRememberTopicsThatDoNotExist(t *testing.T) {
@@ -38,6 +39,7 @@ func TestConnectionDoesNotRememberTopicsThatDoNotExist(t *testing.T) {
 }
 
 func TestIsolatedNodeClosesOnlyClientsThatItCannotServe(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	roster := front.NewRoster()
 	s := serveOn(t, fronttest.New(fronttest.RealTime(), fronttest.Nodes(3)), Options{Roster: roster})

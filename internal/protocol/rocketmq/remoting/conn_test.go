@@ -14,6 +14,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/tests/tier"
 )
 
 // polite answers each request with the length of its body.
@@ -141,6 +142,7 @@ func heap() int64 {
 // TestHalfFramesTakeNoMoreThanTheNodeMayKeep: 100 clients send half a frame of 16 MiB each,
 // as fast as they are read, and sleep.
 func TestHalfFramesTakeNoMoreThanTheNodeMayKeep(t *testing.T) {
+	tier.Slow(t)
 	const budget = 16 << 20
 	addr := served(t, front.Options{Budget: front.NewBudget(budget)})
 	before := heap()
@@ -208,6 +210,7 @@ func TestNothingIsKeptOfALargeRequestThatIsAnswered(t *testing.T) {
 // TestALargeRequestThatWaitsIsToBeSentAgain: while others have the node's memory, a client hears in
 // time that it is to try again, and what it sent of the request is passed over.
 func TestALargeRequestThatWaitsIsToBeSentAgain(t *testing.T) {
+	tier.Slow(t)
 	var behind atomic.Bool // the disk
 	budget := front.NewBudget(4 << 20)
 	budget.Count(func() (int64, bool) { return 0, behind.Load() })
@@ -251,6 +254,7 @@ func heardOn(t *testing.T, c net.Conn) (cmd wire.Command) {
 // TestWhoIsNotKnownIsNotReadFar: a large request without a name is refused by its beginning, and of
 // those with one only the first is read on.
 func TestWhoIsNotKnownIsNotReadFar(t *testing.T) {
+	tier.Slow(t)
 	budget := front.NewBudget(64 << 20)
 	addr := served(t, front.Options{Budget: budget}, func(p *polite) {
 		p.Stranger = true
