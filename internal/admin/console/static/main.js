@@ -23,7 +23,7 @@
  * Tables come from table.js, questions and forms from dialog.js, figures and labels from parts.js, lines over time
  * from chart.js, numbers and times as text from text.js. Colours and measures are variables in style.css.
  */
-import { html, render } from './lit/lit-html.js';
+import { render } from './lit/lit-html.js';
 import * as api from './api.js';
 import { report } from './dialog.js';
 import { frame, login } from './frame.js';

@@ -64,7 +64,7 @@ export function view([nodes, events], page) {
     ${table(page, {
       caption: 'Nodes', rows: there, key: n => n.node, sort: 'node',
       columns: [
-        { name: 'Node', short: true, sort: 'node', by: n => n.node, cell: n => html`<a href=${to('nodes', n.node)}>Node ${n.node}</a>${n.rack ? html` <small>${n.rack}</small>` : nothing}` },
+        { name: 'Node', short: true, sort: 'node', by: n => n.node, cell: n => html`<a href=${to('nodes', n.node)}>Node&nbsp;${n.node}</a>${n.rack ? html` <small>${n.rack}</small>` : nothing}` },
         { name: 'State', sort: 'state', by: n => n.state, cell: n => html`${nodeState(n)}${n.since && !(n.state === 'alive' && n.causes) ? html` <small>for ${ago(n.since)}</small>` : nothing}` },
         { name: 'Leads', number: true, sort: 'leads', by: n => n.streams_led, cell: n => count(n.streams_led) },
         { name: 'Copies', number: true, wide: true, sort: 'copies', by: n => n.copies, cell: n => count(n.copies) },
