@@ -38,11 +38,11 @@ func TestCommandsAskOverTLS(t *testing.T) {
 		{secure, "--http http://127.0.63.1:15672", true, "alive"},
 		{"", "--http https://" + secure, false, "with --ca"},
 		{"", "--http https://" + secure + " --ca " + strangers.File, false, "with --ca"},
-		{"", "--http " + secure, false, "it speaks TLS there: write https://" + secure},
-		{"", "--http https://127.0.63.1:15672", false, "it speaks no TLS there"},
-		{"", "--http http://" + secure + " --ca " + servers.File, false, "--ca is for https://"},
-		{"", "--http https://" + secure + " --ca " + key, false, "has no certificate in PEM"},
-		{"", "--http ftp://" + secure, false, "neither host:port nor https://host:port"},
+		{"", "--http " + secure, false, "requires TLS; use --http https://" + secure},
+		{"", "--http https://127.0.63.1:15672", false, "does not use TLS on this port"},
+		{"", "--http http://" + secure + " --ca " + servers.File, false, "--ca requires an https:// address"},
+		{"", "--http https://" + secure + " --ca " + key, false, "no PEM certificate found"},
+		{"", "--http ftp://" + secure, false, "expected host:port or https://host:port"},
 	} {
 		cmd := exec.Command(program, append([]string{"status"}, strings.Fields(c.args)...)...)
 		cmd.Env = append(os.Environ(), remote.AddressVariable+"="+c.by)

@@ -32,8 +32,8 @@ func BackupCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backup",
 		Short: "Back up and restore a running cluster",
-		Long: "Back up and restore a running cluster: messages, and all that is declared and configured, users with\n" +
-			"their passwords' hashes among it. A backup is one file, or a pipe (-), and its owner alone may read it.",
+		Long: "Back up and restore a running cluster. A backup contains messages, definitions, settings and users,\n" +
+			"including password hashes. It is written to a single file that only its owner can read, or to a pipe (-).",
 	}
 	cmd.AddCommand(backupCreateCommand(), backupRestoreCommand(), backupVerifyCommand(), backupListCommand())
 	return cmd
@@ -46,10 +46,10 @@ type chosen struct {
 }
 
 func (c *chosen) flags(cmd *cobra.Command, verb string) {
-	cmd.Flags().StringSliceVar(&c.topics, "topic", nil, verb+" only topics of these names; * stands for any "+
-		"characters, and kafka/ or rocketmq/ before a name means only theirs")
-	cmd.Flags().StringSliceVar(&c.queues, "queue", nil, verb+" only AMQP queues and streams of these names, likewise")
-	cmd.Flags().StringVar(&c.host, "vhost", "", "the virtual host of --queue (default: any)")
+	cmd.Flags().StringSliceVar(&c.topics, "topic", nil, "topics to "+verb+"; * matches any characters, "+
+		"and a kafka/ or rocketmq/ prefix selects the protocol")
+	cmd.Flags().StringSliceVar(&c.queues, "queue", nil, "AMQP queues and streams to "+verb+"; * matches any characters")
+	cmd.Flags().StringVar(&c.host, "vhost", "", "virtual host for --queue (default: all)")
 }
 
 func (c *chosen) query() url.Values {
@@ -73,12 +73,13 @@ func backupCreateCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "create FILE|DIRECTORY|-",
 		Short: "Back up a running cluster",
-		Long: "Back up a running cluster through any of its nodes. Every message that was confirmed before the backup\n" +
-			"began is in it, unless a consumer had acknowledged it. In a directory the file is named after the time.\n\n" +
-			"The exit code is 1 also where the backup was written, but lacks something; what, is said.",
+		Long: "Back up a running cluster through any node. The backup contains every message that was confirmed before it\n" +
+			"started, except queue messages already acknowledged by a consumer. If the destination is a directory, the\n" +
+			"file is named after the current time.\n\n" +
+			"If the backup is written but is incomplete, the command lists what is missing and exits with code 1.",
 		Example: "  trine backup create /var/backups/trine/\n  trine backup create orders.trinebackup --topic 'orders*'\n" +
 			"  trine backup create - | ssh backups 'cat > today.trinebackup'",
-		Args: term.OneArg("where to write", "/var/backups/trine/"),
+		Args: term.OneArg("the destination", "/var/backups/trine/"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			ctx, stop := untilInterrupted()
 			defer stop()
@@ -95,7 +96,7 @@ func backupCreateCommand() *cobra.Command {
 			}
 			if err != nil {
 				if ctx.Err() != nil {
-					err = errors.New("interrupted: nothing is kept")
+					err = errors.New("interrupted; the partial backup was discarded")
 				}
 				return err
 			}
@@ -104,9 +105,9 @@ func backupCreateCommand() *cobra.Command {
 	}
 	c.flags(cmd)
 	only.flags(cmd, "back up")
-	cmd.Flags().BoolVar(&plain, "uncompressed", false, "do not compress (default: zstd)")
-	cmd.Flags().IntVar(&rate, "rate", defaultRate, "MB a second at the most, so that clients do not wait; 0: no limit")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "say as JSON what was written")
+	cmd.Flags().BoolVar(&plain, "uncompressed", false, "disable zstd compression")
+	cmd.Flags().IntVar(&rate, "rate", defaultRate, "maximum transfer rate in MB/s, to limit the impact on clients (0: unlimited)")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	return cmd
 }
 
@@ -134,7 +135,7 @@ func (c *client) backUp(ctx context.Context, q url.Values, out io.Writer, compre
 		return w.Write(k, data)
 	})
 	if errors.Is(err, archive.ErrCut) {
-		err = fmt.Errorf("the node at %s ended before the backup was whole: try again, or ask another node with --http", c.At)
+		err = fmt.Errorf("the node at %s closed the connection before the backup was complete; retry, or use another node with --http", c.At)
 	}
 	return contents, err
 }
@@ -150,7 +151,7 @@ func openBackup(to string, now time.Time) (*backupFile, error) {
 	if to == "-" {
 		out, redirected := term.Binary()
 		if !redirected {
-			return nil, errors.New("a backup is not written to a terminal: name a file, or a pipe behind this command")
+			return nil, errors.New("refusing to write a backup to a terminal; specify a file or redirect the output")
 		}
 		return &backupFile{File: out, path: to}, nil
 	}
@@ -166,7 +167,7 @@ func openBackup(to string, now time.Time) (*backupFile, error) {
 		}
 	}
 	if _, err := os.Lstat(to); !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%s is there already: name another file, or a directory", to)
+		return nil, fmt.Errorf("%s already exists; specify another file or a directory", to)
 	}
 	f, err := os.CreateTemp(filepath.Dir(to), "."+filepath.Base(to)+".*.part") // readable by its owner alone
 	return &backupFile{File: f, path: to}, err
@@ -187,7 +188,7 @@ func (f *backupFile) keep() error {
 		return err
 	}
 	if err := os.Link(f.Name(), f.path); err != nil && !errors.Is(err, errors.ErrUnsupported) && !errors.Is(err, syscall.EPERM) {
-		return fmt.Errorf("name the backup: %w", err)
+		return fmt.Errorf("failed to rename the backup file: %w", err)
 	} else if err != nil { // of file systems without links
 		if err := os.Rename(f.Name(), f.path); err != nil {
 			return err
@@ -278,7 +279,7 @@ func lacking(lines []string) error {
 	if len(lines) == 0 {
 		return nil
 	}
-	fmt.Fprintln(term.Stderr, "trine: the backup is not complete. It lacks:")
+	fmt.Fprintln(term.Stderr, "trine: the backup is incomplete:")
 	for _, l := range lines {
 		fmt.Fprintln(term.Stderr, "  "+term.Text(l))
 	}
@@ -301,9 +302,9 @@ func backupVerifyCommand() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "verify FILE|-",
-		Short: "Read a backup whole and say what is in it",
-		Long:  "Read a backup whole, check all checksums and counts, and say what is in it. No cluster is needed.",
-		Args:  term.OneArg("a backup", "orders"+backupSuffix),
+		Short: "Verify a backup and list its contents",
+		Long:  "Read an entire backup, verify its checksums and message counts, and list its contents. No cluster is required.",
+		Args:  term.OneArg("a backup file", "orders"+backupSuffix),
 		RunE: func(_ *cobra.Command, args []string) error {
 			f, err := readBackup(args[0])
 			if err != nil {
@@ -332,7 +333,7 @@ func backupVerifyCommand() *cobra.Command {
 			return lacking(w.Lacks)
 		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "as JSON")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	return cmd
 }
 
@@ -354,7 +355,7 @@ func latest(path string) (string, error) {
 	}
 	all, err := backupsIn(path)
 	if err == nil && len(all) == 0 {
-		err = fmt.Errorf("no file in %s ends with %s", path, backupSuffix)
+		err = fmt.Errorf("no backups found in %s (expected *%s files)", path, backupSuffix)
 	}
 	if err != nil {
 		return "", err
@@ -382,9 +383,10 @@ func backupListCommand() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "list FILE|DIRECTORY",
-		Short: "List what is in a backup, or the backups in a directory",
-		Long:  "List what is in a backup, or the backups in a directory. Only their ends are read: verify reads all.",
-		Args:  term.OneArg("a backup or a directory with some", "/var/backups/trine/"),
+		Short: "List the contents of a backup, or the backups in a directory",
+		Long: "List the contents of a backup, or the backups in a directory. Only the index of each backup is read;\n" +
+			"use trine backup verify to check the data.",
+		Args: term.OneArg("a backup file or directory", "/var/backups/trine/"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			files := args
 			i, err := os.Stat(args[0])
@@ -408,10 +410,10 @@ func backupListCommand() *cobra.Command {
 			case asJSON:
 				return errors.Join(term.PrintJSON(all), failed)
 			case i.IsDir() && len(files) == 0:
-				term.Printf("No file in %s ends with %s.\n", args[0], backupSuffix)
+				term.Printf("No backups found in %s (expected *%s files).\n", args[0], backupSuffix)
 			case i.IsDir():
 				for _, w := range all {
-					term.Printf("%s: %s, %s%s\n", w.File, w.line(), sized(w.Bytes), strings.Repeat(" (not complete)",
+					term.Printf("%s: %s, %s%s\n", w.File, w.line(), sized(w.Bytes), strings.Repeat(" (incomplete)",
 						min(len(w.Lacks), 1)))
 				}
 			case len(all) > 0:
@@ -420,7 +422,7 @@ func backupListCommand() *cobra.Command {
 			return failed
 		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "as JSON")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	return cmd
 }
 

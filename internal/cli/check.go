@@ -18,12 +18,12 @@ func CheckCommand() *cobra.Command {
 	var asJSON, ready bool
 	cmd := &cobra.Command{
 		Use:   "check",
-		Short: "Say in one line and by the exit code whether all is well, for scripts and monitoring",
-		Long: "Say in one line and by the exit code whether all is well, for scripts and monitoring:\n" +
-			"  0  ok        every node and copy is there\n" +
-			"  1  degraded  clients are served, but less is safe, or what has one copy waits for its node\n" +
-			"  2  critical  what is to survive a failure is down, or the node hears no majority\n" +
-			"  3  unknown   no node could be asked",
+		Short: "Check cluster health and report it in the exit code",
+		Long: "Check cluster health and print a one-line summary for scripts and monitoring. Exit codes:\n\n" +
+			"  0  ok        all nodes are up and all replicas are in sync\n" +
+			"  1  degraded  redundancy is reduced, or an unreplicated queue or topic is waiting for its node\n" +
+			"  2  critical  a replicated queue or topic is unavailable, or the node cannot reach a quorum\n" +
+			"  3  unknown   no node could be queried",
 		Example: "  trine check --http 10.0.0.1:15672,10.0.0.2:15672 || alert",
 		Args:    cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
@@ -47,21 +47,42 @@ func CheckCommand() *cobra.Command {
 		},
 	}
 	c.flags(cmd)
-	cmd.Flags().DurationVar(&c.HTTP.Timeout, "timeout", 10*time.Second, "how long the node that is asked may take")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "as JSON")
-	cmd.Flags().BoolVar(&ready, "ready", false, "only whether the node that is asked serves clients: for containers")
+	cmd.Flags().DurationVar(&c.HTTP.Timeout, "timeout", 10*time.Second, "request timeout")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
+	cmd.Flags().BoolVar(&ready, "ready", false, "check only that the node is serving clients (for container probes)")
 	return cmd
+}
+
+// describeReason returns a reason as a phrase, with the number of affected objects where that is not evident.
+func describeReason(r admin.Reason) string {
+	objects := count(r.Count, "queue or topic", "queues and topics")
+	partitions := count(r.Count, "queue or partition", "queues and partitions")
+	subject := map[string]string{
+		"down":               objects + " unavailable",
+		"leader_unreachable": objects + " unreachable",
+		"read_only":          objects + " read-only",
+		"at_risk":            objects + " at risk",
+		"one_copy":           partitions + " under-replicated",
+		"one_zone":           partitions + " without zone redundancy",
+		"unknown":            partitions + " in an unknown state",
+		"damaged":            partitions + " damaged",
+	}[r.Kind]
+	switch {
+	case r.Kind == "behind":
+		return count(r.Count, "replica", "replicas") + " catching up"
+	case r.Kind == "disk_short":
+		return count(r.Count, "node") + " low on disk space and rejecting new messages"
+	case subject == "":
+		return r.Because
+	}
+	return subject + " (" + r.Because + ")"
 }
 
 // line says how things are and why.
 func (s *clusterStatus) line() string {
 	var why []string
 	for _, r := range s.Reasons {
-		if slices.ContainsFunc(s.Causes, func(c admin.Cause) bool { return c.Text == r.Because }) {
-			why = append(why, r.Because)
-			continue
-		}
-		why = append(why, fmt.Sprintf("%s %d (%s)", strings.ReplaceAll(r.Kind, "_", " "), r.Count, r.Because))
+		why = append(why, describeReason(r))
 	}
 	if len(why) == 0 {
 		why = s.Next

@@ -25,7 +25,7 @@ func (c *client) versionCommand() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "version",
-		Short: "Show the cluster's version, and which each node knows",
+		Short: "Show the cluster version and the versions that the nodes support",
 		Args:  cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			var v admin.Cluster
@@ -35,7 +35,7 @@ func (c *client) versionCommand() *cobra.Command {
 			return printCluster(&v, asJSON)
 		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "as JSON")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	return cmd
 }
 
@@ -45,12 +45,12 @@ func (c *client) raiseCommand() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "raise",
-		Short: "End an upgrade: let the nodes use what this release brought",
-		Long: "End an upgrade: let the nodes use the formats and rules that this release brought.\n\n" +
-			"Every node must have been started with this release. After that the release before cannot be\n" +
-			"started on their data again. A cluster whose nodes all know a newer version raises itself after\n" +
-			"a day.",
-		Example: "  trine cluster raise\n  trine cluster raise --without 3    node 3 is down for good",
+		Short: "Finalize an upgrade by raising the cluster version",
+		Long: "Finalize an upgrade by raising the cluster version, which enables the new release's features and formats.\n\n" +
+			"Every node must be running the new release. Afterward, the nodes cannot be downgraded to the previous\n" +
+			"release. If you do not run this command, the cluster raises its version automatically one day after\n" +
+			"all nodes support the new version.",
+		Example: "  trine cluster raise\n  trine cluster raise --without 3    # node 3 is permanently down",
 		Args:    cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			for _, n := range without {
@@ -63,10 +63,10 @@ func (c *client) raiseCommand() *cobra.Command {
 			return printCluster(&v, asJSON)
 		},
 	}
-	cmd.Flags().IntVar(&ask.Version, "to", 0, "the version (default: the newest that the asked node knows)")
-	cmd.Flags().Int32SliceVar(&without, "without", nil, "nodes that are down and need not know it: they can "+
-		"come back with a newer release only")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "as JSON")
+	cmd.Flags().IntVar(&ask.Version, "to", 0, "target version (default: the newest version that the queried node supports)")
+	cmd.Flags().Int32SliceVar(&without, "without", nil, "IDs of down nodes to ignore; they must be "+
+		"upgraded before they can rejoin")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	return cmd
 }
 
@@ -76,12 +76,12 @@ func printCluster(v *admin.Cluster, asJSON bool) error {
 	}
 	term.Printf("The cluster has version %d.\n", v.Version)
 	if v.Next != 0 {
-		term.Printf("`trine cluster raise` raises it to %d, once every node knows that.\n", v.Next)
+		term.Printf("Run `trine cluster raise` to raise it to %d once every node supports that version.\n", v.Next)
 	}
 	t := tabwriter.NewWriter(term.Stdout, 0, 4, 2, ' ', 0)
-	fmt.Fprintln(t, "\nNODE\tSTATE\tRELEASE\tKNOWS VERSION")
+	fmt.Fprintln(t, "\nNODE\tSTATE\tRELEASE\tMAX VERSION")
 	for _, n := range v.Nodes {
-		state := "dead"
+		state := "down"
 		if n.Alive {
 			state = "alive"
 		}

@@ -28,18 +28,18 @@ func (c *client) electCommand() *cobra.Command {
 	var node int32
 	cmd := &cobra.Command{
 		Use:   "elect NAME [--node N]",
-		Short: "Have the copy on a node lead, whatever it lacks",
-		Long: "Have the copy on a node lead, whatever it lacks. It is for a stream that is down because the disk\n" +
-			"with its last complete copy is gone, or was put back from an older copy, or because a majority of its\n" +
-			"copies is lost for good: what only those had is lost. Bring back the disks instead, if you can.\n\n" +
-			"Of a stream that a majority decides about (quorum queues, DLedger groups) the longest copy goes on unless\n" +
-			"--node names one, and further copies are made of it. What may be missing is said first.",
+		Short: "Force a replica to become leader (may lose data)",
+		Long: "Force a replica to become leader. Use this command when a queue or partition is unavailable because its\n" +
+			"last in-sync replica was lost or restored from an old snapshot, or because a majority of its replicas is\n" +
+			"permanently lost. Messages stored only on those replicas are lost, so recover the disks instead if you can.\n\n" +
+			"In majority mode (quorum queues, DLedger groups), the most up-to-date replica is elected unless you specify\n" +
+			"--node, and new replicas are created from it. The command first shows which messages may be lost.",
 		Example: "  trine stream elect amqp/q/%2F/orders --node 3\n" +
 			"  trine stream elect amqp/q/%2F/payments --dry-run\n" +
 			"  trine stream elect --replaced-disks",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if !e.replacedDisks {
-				return term.OneArg("a stream's name as `trine stream list` shows it", "kafka/greetings/0 --node 3")(cmd, args)
+				return term.OneArg("a name from trine stream list", "kafka/greetings/0 --node 3")(cmd, args)
 			}
 			if len(args) > 0 || node != 0 || e.json {
 				return errors.New("--replaced-disks cannot be combined with a stream name, --node or --json")
@@ -54,13 +54,13 @@ func (c *client) electCommand() *cobra.Command {
 			return e.run(args[0], cmd.InOrStdin(), term.Stdout)
 		},
 	}
-	cmd.Flags().Int32Var(&node, "node", 0, "the node")
-	cmd.Flags().BoolVar(&e.ask.Force, "force", false, "also where other copies may come back, or have more")
-	cmd.Flags().BoolVar(&e.ask.DryRun, "dry-run", false, "only say what may be missing")
-	cmd.Flags().BoolVar(&e.yes, "yes", false, "do not ask")
-	cmd.Flags().BoolVar(&e.json, "json", false, "print the stream as JSON")
+	cmd.Flags().Int32Var(&node, "node", 0, "ID of the node whose replica becomes leader")
+	cmd.Flags().BoolVar(&e.ask.Force, "force", false, "elect even if other replicas may return or have more messages")
+	cmd.Flags().BoolVar(&e.ask.DryRun, "dry-run", false, "show what may be lost without making changes")
+	cmd.Flags().BoolVar(&e.yes, "yes", false, "skip the confirmation prompt")
+	cmd.Flags().BoolVar(&e.json, "json", false, "output as JSON")
 	cmd.Flags().BoolVar(&e.replacedDisks, "replaced-disks", false,
-		"all queues and partitions whose in-sync replicas were on replaced disks, instead of NAME")
+		"instead of NAME, elect leaders for all queues and partitions whose in-sync replicas were on replaced disks")
 	return cmd
 }
 
@@ -74,12 +74,13 @@ func (e *electing) electStranded(in io.Reader, out io.Writer) error {
 		fmt.Fprintln(out, "No queue or partition is waiting for a replaced disk.")
 		return nil
 	}
-	fmt.Fprintln(out, "These continue with their longest remaining replica, or empty. Messages that only the old disks have are lost:")
+	fmt.Fprintln(out, "The following queues and partitions will resume from their most up-to-date remaining replica, or start empty.\n"+
+		"Messages stored only on the old disks will be lost:")
 	for _, s := range h.Stranded {
 		fmt.Fprintf(out, "  %q\n", s.Stream)
 	}
 	if e.ask.DryRun {
-		fmt.Fprintln(out, "Nothing was changed.")
+		fmt.Fprintln(out, "Dry run: no changes were made.")
 		return nil
 	}
 	if !e.yes {
@@ -105,9 +106,9 @@ func (e *electing) run(name string, in io.Reader, out io.Writer) error {
 	majority := len(known) == 1 && known[0].Mode == core.Majority(1).Mode()
 	switch {
 	case !majority && e.ask.Node == 0:
-		return errors.New("say which node's copy is to lead: --node N")
+		return errors.New("specify the node whose replica should become leader with --node")
 	case !majority && e.ask.DryRun:
-		return errors.New("--dry-run is for streams of the mode majority")
+		return errors.New("--dry-run is supported only in majority mode")
 	case majority:
 		if err := e.plan(name, in, out); err != nil || e.ask.DryRun {
 			return err
@@ -133,20 +134,20 @@ func (e *electing) plan(name string, in io.Reader, out io.Writer) error {
 	}
 	r := s.Remains
 	if r == nil {
-		return fmt.Errorf("the node at %s runs a release that cannot do this: upgrade it, or ask another with --http", e.client.At)
+		return fmt.Errorf("the node at %s runs a release that does not support this operation; upgrade it, or use another node with --http", e.client.At)
 	}
 	if e.json && e.ask.DryRun {
 		return term.PrintJSON(s)
 	}
 	if r.Leader == 0 && !e.json {
-		fmt.Fprintf(out, "The copy on node %d has everything that was confirmed below offset %d. Behind it, up to %d, is what\n"+
-			"this copy has; what others confirmed from %d on may be missing.\n", r.Node, r.CompleteTo, r.End, r.CompleteTo)
+		fmt.Fprintf(out, "The replica on node %d has all confirmed messages below offset %d, and its log ends at offset %d.\n"+
+			"Messages that other replicas confirmed at offset %d or later may be lost.\n", r.Node, r.CompleteTo, r.End, r.CompleteTo)
 	}
 	if r.Refused != "" {
-		return fmt.Errorf("nothing was changed: %s", r.Refused)
+		return fmt.Errorf("no changes were made: %s", r.Refused)
 	}
 	if e.ask.DryRun {
-		fmt.Fprintln(out, "Nothing was changed.")
+		fmt.Fprintln(out, "Dry run: no changes were made.")
 	}
 	if e.ask.DryRun || e.yes {
 		return nil

@@ -16,11 +16,11 @@ func (c *client) failureTimeoutCommand() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "failure-timeout [DURATION]",
-		Short: "Show or set how long a node may be silent before it is replaced",
-		Long: fmt.Sprintf("Show or set how long a node may be silent before the cluster replaces it.\n\n"+
+		Short: "Show or set the node failure timeout",
+		Long: fmt.Sprintf("Show or set how long a node may be unresponsive before it is declared failed.\n\n"+
 			"The default is %v, which is also the minimum; the maximum is %v. A longer timeout avoids elections\n"+
-			"during short network outages between sites, but delays the failover when a node hangs or is cut off.\n"+
-			"A process that crashes is replaced at once under every setting.\n\n"+
+			"during short network outages between sites, but delays failover when a node hangs or is cut off.\n"+
+			"A crashed process is detected immediately, regardless of this setting.\n\n"+
 			"The setting applies to all nodes, takes effect without a restart, and is stored in the cluster metadata.",
 			time.Duration(core.FailureTimeoutMin), time.Duration(core.FailureTimeoutMax)),
 		Example: "  trine cluster failure-timeout\n  trine cluster failure-timeout 5s",
@@ -72,6 +72,6 @@ func printFailureTimeout(t admin.FailureTimeout) {
 		term.Printf("Leases last %v until all running nodes have applied the change.\n", ms(t.LeaseMs))
 	}
 	if t.WaitMs > t.TimeoutMs {
-		term.Printf("The previous timeout applies until all running nodes have had the change for %v.\n", ms(t.WaitMs))
+		term.Printf("The previous timeout applies until %v after all running nodes have applied the change.\n", ms(t.WaitMs))
 	}
 }

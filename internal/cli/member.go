@@ -38,7 +38,7 @@ func nodeListCommand() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "list",
-		Short: "List the nodes: which live, what they lead and store",
+		Short: "List nodes with their state and replica counts",
 		Args:  cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			all, err := c.members()
@@ -49,19 +49,19 @@ func nodeListCommand() *cobra.Command {
 				return term.PrintJSON(all)
 			}
 			t := tabwriter.NewWriter(term.Stdout, 0, 4, 2, ' ', 0)
-			fmt.Fprintln(t, "NODE\tSTATE\tRELEASE\tLEADS\tCOPIES\tVOTES\tRACK\tADDRESS\tDISK")
+			fmt.Fprintln(t, "NODE\tSTATE\tRELEASE\tLEADERS\tREPLICAS\tVOTER\tRACK\tADDRESS\tDISK")
 			for _, n := range all {
 				votes := "-"
 				if n.Voter {
 					votes = "yes"
 				}
-				state, disk := n.State, n.Disk
-				if n.Since > 0 && state == "dead" {
+				state, disk := admin.StateLabel(n.State), n.Disk
+				if n.Since > 0 && n.State == "dead" {
 					state += " since " + time.UnixMilli(int64(n.Since)).Format("15:04:05")
 				}
 				state += conditions(&n)
 				if n.DiskShort {
-					disk += " (hardly room)"
+					disk += " (low space)"
 				}
 				fmt.Fprintf(t, "%d\t%s\t%s\t%d\t%d\t%s\t%s\t%s\t%s\n", n.Node, state, cmp.Or(n.Release, "-"),
 					*n.Streams, *n.Copies, votes, cmp.Or(n.Rack, "-"), cmp.Or(n.Addresses[admin.Name], "-"), disk)
@@ -77,7 +77,7 @@ func nodeListCommand() *cobra.Command {
 		},
 	}
 	c.flags(cmd)
-	cmd.Flags().BoolVar(&asJSON, "json", false, "as JSON")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	return cmd
 }
 
@@ -95,20 +95,20 @@ type leave struct {
 	said                 string
 }
 
-const fewerHelp = "streams may be left with fewer copies than they ask for, where no other node can take one; " +
-	"they get them back when a node joins"
+const fewerHelp = "allow fewer replicas than the replication factor if no other node can host one; " +
+	"missing replicas are recreated when a node joins"
 
 func nodeDrainCommand() *cobra.Command {
 	var l leave
 	cmd := &cobra.Command{
 		Use:   "drain N",
-		Short: "Have leaderships, copies and votes leave a node",
-		Long: "Have leaderships, then copies and votes leave node N, a few streams at a time. Clients stay\n" +
-			"connected, and new streams avoid the node. The command ends when nothing is left there. Ctrl-C ends\n" +
-			"only the watching: called again, the command goes on. trine node undrain N takes it back.\n\n" +
-			"A copy stays if no other node can take it; the command then says which, and exits with 1.",
+		Short: "Move all leaders, replicas and voter roles off a node",
+		Long: "Move all leaders, replicas and voter roles off node N, a few at a time. Clients stay connected, and no\n" +
+			"new replicas are placed on the node. The command waits until the node is empty. If you press Ctrl-C, the\n" +
+			"drain continues; run the command again to watch its progress, or run trine node undrain N to cancel it.\n\n" +
+			"If some replicas cannot be moved to another node, the command lists them and exits with code 1.",
 		Example: "  trine node drain 3 && trine node remove 3",
-		Args:    term.OneArg("a node's number as `trine node list` shows it", "3"),
+		Args:    term.OneArg("a node ID from trine node list", "3"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if err := l.named(args[0]); err != nil {
 				return err
@@ -117,8 +117,9 @@ func nodeDrainCommand() *cobra.Command {
 		},
 	}
 	l.flags(cmd)
-	cmd.Flags().BoolVar(&l.fewer, "fewer-copies", false, fewerHelp)
-	cmd.Flags().BoolVar(&l.asJSON, "json", false, "print what is left as JSON, a line at a time")
+	cmd.Flags().BoolVar(&l.fewer, "fewer-replicas", false, fewerHelp)
+	term.FlagAlias(cmd, "fewer-replicas", "fewer-copies")
+	cmd.Flags().BoolVar(&l.asJSON, "json", false, "output progress as JSON, one object per line")
 	return cmd
 }
 
@@ -126,10 +127,10 @@ func nodeUndrainCommand() *cobra.Command {
 	var l leave
 	cmd := &cobra.Command{
 		Use:   "undrain N",
-		Short: "Use a node again that was drained",
-		Long: "Use node N again. Copies that left it stay where they are; it gets its share of copies and\n" +
-			"leaderships as a node does that joins.",
-		Args: term.OneArg("a node's number as `trine node list` shows it", "3"),
+		Short: "Return a drained node to service",
+		Long: "Return node N to service. Replicas that were moved away are not moved back directly; the node receives\n" +
+			"its share of replicas and leaders in the same way as a new node.",
+		Args: term.OneArg("a node ID from trine node list", "3"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if err := l.named(args[0]); err != nil {
 				return err
@@ -141,12 +142,12 @@ func nodeUndrainCommand() *cobra.Command {
 			if l.asJSON {
 				return term.PrintJSON(left)
 			}
-			term.Printf("node %d is used again\n", l.node)
+			term.Printf("Returned node %d to service.\n", l.node)
 			return nil
 		},
 	}
 	l.flags(cmd)
-	cmd.Flags().BoolVar(&l.asJSON, "json", false, "print what the node has as JSON")
+	cmd.Flags().BoolVar(&l.asJSON, "json", false, "output as JSON")
 	return cmd
 }
 
@@ -154,14 +155,14 @@ func nodeRemoveCommand() *cobra.Command {
 	var l leave
 	cmd := &cobra.Command{
 		Use:   "remove N",
-		Short: "Remove a node from the cluster for good",
-		Long: "Remove node N from the cluster for good, with its copies, its votes and its name. A node that\n" +
-			"lives is drained first; the copies that a dead one had are made on other nodes. Then it may be\n" +
-			"stopped: it ends by itself. Its data directory is refused from then on; with an empty one a node\n" +
-			"of the same number can join.\n\n" +
-			"It is refused where data would be lost, and where streams would have fewer copies than they ask for.",
+		Short: "Permanently remove a node from the cluster",
+		Long: "Permanently remove node N from the cluster. A running node is drained first and then shuts itself down.\n" +
+			"The replicas of a failed node are recreated on other nodes.\n\n" +
+			"The removed node's data directory cannot be used again. A node with the same ID can join the cluster\n" +
+			"with an empty data directory.\n\n" +
+			"The command fails if data would be lost or if a replication factor could no longer be met.",
 		Example: "  trine node remove 3",
-		Args:    term.OneArg("a node's number as `trine node list` shows it", "3"),
+		Args:    term.OneArg("a node ID from trine node list", "3"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if err := l.named(args[0]); err != nil {
 				return err
@@ -170,17 +171,18 @@ func nodeRemoveCommand() *cobra.Command {
 		},
 	}
 	l.flags(cmd)
-	cmd.Flags().BoolVar(&l.fewer, "fewer-copies", false, fewerHelp)
-	cmd.Flags().BoolVar(&l.force, "force", false, "also where data is lost: what only this node had. Streams of "+
-		"which it had the only copy begin anew, empty")
-	cmd.Flags().BoolVar(&l.asJSON, "json", false, "print what is left as JSON, a line at a time")
+	cmd.Flags().BoolVar(&l.fewer, "fewer-replicas", false, fewerHelp)
+	term.FlagAlias(cmd, "fewer-replicas", "fewer-copies")
+	cmd.Flags().BoolVar(&l.force, "force", false, "remove the node even if data is lost; queues and partitions "+
+		"whose only replica was on it are recreated empty")
+	cmd.Flags().BoolVar(&l.asJSON, "json", false, "output progress as JSON, one object per line")
 	return cmd
 }
 
 func (l *leave) named(arg string) error {
 	n, err := strconv.ParseInt(arg, 10, 32)
 	if err != nil || n < 1 {
-		return fmt.Errorf("%q is no node's number: trine node list shows them", arg)
+		return fmt.Errorf("invalid node ID %q; run trine node list to see the IDs", arg)
 	}
 	l.node = core.NodeID(n)
 	return nil
@@ -207,7 +209,7 @@ func (l *leave) drain() error {
 		}
 		select {
 		case <-stop:
-			return fmt.Errorf("node %d is still being drained: call this again to watch, or trine node undrain %d to take it back",
+			return fmt.Errorf("node %d is still draining; run this command again to watch, or trine node undrain %d to cancel",
 				l.node, l.node)
 		case <-time.After(drainLook):
 		}
@@ -238,14 +240,14 @@ func (l *leave) say(left *admin.Leaving) {
 	var text string
 	switch {
 	case left.Empty:
-		text = fmt.Sprintf("node %d: nothing is left there", left.Node)
+		text = fmt.Sprintf("node %d: drained", left.Node)
 	case left.Copies == 0:
-		text = fmt.Sprintf("node %d: no copy is left there; %d groups still count its vote", left.Node, left.Votes)
+		text = fmt.Sprintf("node %d: no replicas remaining; still a voter in %s", left.Node, count(left.Votes, "replication group"))
 	default:
-		text = fmt.Sprintf("node %d: %d streams left (it leads %d, %d are on their way", left.Node, left.Copies,
+		text = fmt.Sprintf("node %d: %s remaining (%d leading, %d moving", left.Node, count(left.Copies, "replica"),
 			left.Leads, left.Moving)
 		if left.Held > 0 {
-			text += fmt.Sprintf(", %d cannot leave", left.Held)
+			text += fmt.Sprintf(", %d blocked", left.Held)
 		}
 		if text += ")"; left.Bytes > 0 {
 			text += fmt.Sprintf(", %.1f MB", float64(left.Bytes)/1e6)
@@ -276,7 +278,7 @@ func (l *leave) stuck(left *admin.Leaving) error {
 		gone = gone || strings.HasPrefix(s.Why, "it waits for node ")
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "%d streams cannot leave node %d:", left.Held, left.Node)
+	fmt.Fprintf(&b, "cannot move %s off node %d:", count(left.Held, "replica"), left.Node)
 	for _, w := range order {
 		names := why[w]
 		text := strings.Join(names[:min(len(names), 5)], ", ")
@@ -285,15 +287,15 @@ func (l *leave) stuck(left *admin.Leaving) error {
 		}
 		fmt.Fprintf(&b, "\n  %s: %s", text, w)
 	}
-	b.WriteString("\nThe node stays drained. Add a node, and call this again")
+	b.WriteString("\nThe node is still draining. Options:\n  - add a node and run this command again")
 	if fewer && !l.fewer {
-		b.WriteString("; or let streams have fewer copies: --fewer-copies")
+		b.WriteString("\n  - accept fewer replicas with --fewer-replicas")
 	}
 	if gone {
-		fmt.Fprintf(&b, "; or start the node that is waited for; if it is gone for good: trine node remove %d --force",
+		fmt.Fprintf(&b, "\n  - start the unavailable node or, if it is permanently lost, run trine node remove %d --force",
 			left.Node)
 	}
-	fmt.Fprintf(&b, "; or take it back: trine node undrain %d", left.Node)
+	fmt.Fprintf(&b, "\n  - cancel with trine node undrain %d", left.Node)
 	return errors.New(b.String())
 }
 
@@ -305,7 +307,7 @@ func (l *leave) remove() error {
 	}
 	for _, n := range all {
 		if n.Node == l.node && n.State == "removed" {
-			term.Printf("node %d was removed already\n", l.node)
+			term.Printf("Node %d has already been removed.\n", l.node)
 			return nil
 		}
 	}
@@ -319,6 +321,6 @@ func (l *leave) remove() error {
 	if l.asJSON {
 		return printLine(&left)
 	}
-	term.Printf("node %d is removed\n", l.node)
+	term.Printf("Removed node %d.\n", l.node)
 	return nil
 }

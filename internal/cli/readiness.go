@@ -26,5 +26,5 @@ func (c *client) ready() error {
 	if err != nil {
 		return err
 	}
-	return fmt.Errorf("the node does not serve clients: %s", strings.TrimSpace(string(why)))
+	return fmt.Errorf("the node is not ready: %s", strings.TrimSpace(string(why)))
 }

@@ -31,14 +31,15 @@ func backupRestoreCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore FILE|DIRECTORY|-",
 		Short: "Restore a backup into a running cluster",
-		Long: "Restore a backup into a running cluster, of any number of nodes, through any of them; of a directory the\n" +
-			"last backup. An empty cluster gets everything: messages and offsets as they were, users, permissions,\n" +
-			"policies, where consumers are. Into one that has data go single topics and queues.\n\n" +
-			"Nothing that clients see changes before all was transferred and found whole. Where that is interrupted,\n" +
-			"run it again.",
+		Long: "Restore a backup into a running cluster of any size, through any node. If you specify a directory, its\n" +
+			"latest backup is used. An empty cluster receives everything: messages with their original offsets, users,\n" +
+			"permissions, policies and consumer offsets. If the cluster already has data, select topics and queues\n" +
+			"with --topic and --queue.\n\n" +
+			"Clients see no changes until the whole backup has been transferred and verified. If the restore is\n" +
+			"interrupted, run it again.",
 		Example: "  trine backup restore /var/backups/trine/\n  trine backup restore /var/backups/trine/ --topic orders " +
 			"--as orders-old\n  ssh backups 'cat today.trinebackup' | trine backup restore -",
-		Args: term.OneArg("a backup, or a directory with some", "/var/backups/trine/"),
+		Args: term.OneArg("a backup file or directory", "/var/backups/trine/"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			ctx, stop := untilInterrupted()
 			defer stop()
@@ -76,17 +77,17 @@ func backupRestoreCommand() *cobra.Command {
 			defer resp.Body.Close()
 			var r backup.Restored
 			if err := json.NewDecoder(resp.Body).Decode(&r); err != nil {
-				return fmt.Errorf("the node at %s did not say what it restored: %w", c.At, err)
+				return fmt.Errorf("failed to read the restore result from the node at %s: %w", c.At, err)
 			}
 			return restored(&r, asJSON)
 		},
 	}
 	c.flags(cmd)
 	only.flags(cmd, "restore")
-	cmd.Flags().StringVar(&as, "as", "", "another name for the one topic or queue that is chosen")
-	cmd.Flags().BoolVar(&force, "force", false, "replace the topics and queues that are there already")
-	cmd.Flags().IntVar(&rate, "rate", defaultRate, "MB a second at the most, so that clients do not wait; 0: no limit")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "say as JSON what was restored")
+	cmd.Flags().StringVar(&as, "as", "", "new name for the restored topic or queue (select exactly one)")
+	cmd.Flags().BoolVar(&force, "force", false, "overwrite existing topics and queues")
+	cmd.Flags().IntVar(&rate, "rate", defaultRate, "maximum transfer rate in MB/s, to limit the impact on clients (0: unlimited)")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	return cmd
 }
 

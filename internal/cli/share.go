@@ -14,22 +14,22 @@ import (
 	"trine/internal/front/interop/registry"
 )
 
-const ownedName = "a topic or stream queue with its protocol before it"
+const ownedName = "a topic or stream queue as PROTOCOL/NAME"
 
 func (c *client) shareCommand() *cobra.Command {
 	var with []string
 	cmd := &cobra.Command{
 		Use:   "share PROTOCOL/NAME --with PROTOCOL[=NAME],...",
-		Short: "Let other protocols' clients use a topic or stream queue",
-		Long: "Let other protocols' clients use a topic or stream queue: " + strings.Join(registry.Names(), ", ") + ".\n" +
-			"They write into the same log and read from it, each in its own way:\n" + shownAs() +
-			"Where the other protocol cannot say the name, or has it, give another.",
+		Short: "Share a topic or stream queue with other protocols",
+		Long: "Share a topic or stream queue with other protocols.\n" +
+			"Clients of all these protocols read and write the same log. Each protocol sees it as follows:\n\n" + shownAs() +
+			"\nIf the name is invalid or already in use in the other protocol, specify another with PROTOCOL=NAME.",
 		Example: "  trine stream share kafka/orders --with amqp,rocketmq\n" +
 			"  trine stream share kafka/orders.eu --with rocketmq=orders_eu",
 		Args: term.OneArg(ownedName, "kafka/orders --with amqp"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if len(with) == 0 {
-				return errors.New("with whom? --with " + registry.Words(registry.Names(), "or"))
+				return errors.New("--with is required (use " + registry.Words(registry.Names(), "or") + ")")
 			}
 			var ask admin.Share
 			for _, w := range with {
@@ -42,7 +42,7 @@ func (c *client) shareCommand() *cobra.Command {
 			return listShared(all)
 		},
 	}
-	cmd.Flags().StringSliceVar(&with, "with", nil, strings.Join(registry.Names(), ", ")+"; with =NAME under that name there")
+	cmd.Flags().StringSliceVar(&with, "with", nil, "protocols to share with ("+strings.Join(registry.Names(), ", ")+"); append =NAME to use another name")
 	return cmd
 }
 
@@ -59,7 +59,7 @@ func (c *client) unshareCommand() *cobra.Command {
 	var with []string
 	cmd := &cobra.Command{
 		Use:     "unshare PROTOCOL/NAME",
-		Short:   "Take a topic or stream queue away from other protocols' clients",
+		Short:   "Stop sharing a topic or stream queue",
 		Example: "  trine stream unshare kafka/orders --with amqp",
 		Args:    term.OneArg(ownedName, "kafka/orders"),
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -70,7 +70,7 @@ func (c *client) unshareCommand() *cobra.Command {
 			return listShared(all)
 		},
 	}
-	cmd.Flags().StringSliceVar(&with, "with", nil, "from whom: "+strings.Join(registry.Names(), ", ")+" (all)")
+	cmd.Flags().StringSliceVar(&with, "with", nil, "protocols to stop sharing with: "+strings.Join(registry.Names(), ", ")+" (default: all)")
 	return cmd
 }
 
@@ -78,7 +78,7 @@ func (c *client) sharedCommand() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "shared",
-		Short: "List what protocols share with each other",
+		Short: "List topics and stream queues shared between protocols",
 		Args:  cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			var all []admin.Shared
@@ -91,17 +91,17 @@ func (c *client) sharedCommand() *cobra.Command {
 			return listShared(all)
 		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "as JSON")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	return cmd
 }
 
 func listShared(all []admin.Shared) error {
 	if len(all) == 0 {
-		term.Println("It is shared with nobody.")
+		term.Println("No shares.")
 		return nil
 	}
 	t := tabwriter.NewWriter(term.Stdout, 0, 4, 2, ' ', 0)
-	fmt.Fprintln(t, "OWNER'S\tSHARED AS\tLOGS")
+	fmt.Fprintln(t, "SOURCE\tSHARED AS\tPARTITIONS")
 	for _, s := range all {
 		fmt.Fprintf(t, "%s\t%s\t%d\n", term.Text(s.Name), term.Text(s.With), s.Logs)
 	}

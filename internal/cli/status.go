@@ -60,25 +60,25 @@ func StatusCommand() *cobra.Command {
 	o := statusOptions{fits: 20}
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Show what is wrong and where, what one more failure would stop, and what to do next",
-		Long: "Show what is wrong and where, what one more failure would stop or lose, and what to do next.\n" +
-			"The first word says it: OK, DEGRADED (clients are served, but less is safe, or what has one copy\n" +
-			"waits for its node) or CRITICAL (what is to survive a failure is down). A replica counts only if\n" +
-			"it is up to date and its node can write to its disk. Faults of running nodes come first: a stalled,\n" +
-			"slow or full disk, or nodes that cannot reach each other. With several zones (--rack), a table shows\n" +
-			"what the failure of each would stop or lose.\n\n" +
-			"  CATALOG       what the node does for what the cluster agrees on: leads, votes, or neither (-)\n" +
-			"  LEADS, COPIES of how many streams it is the leader, and has a copy\n" +
-			"  CATCHING UP   its copies that have lacked something for 2 s or more, and how far they are behind\n" +
-			"  NOT CONSUMED  queues and groups that get more messages than their consumers take: how many wait,\n" +
-			"                and by how many a second that grows\n\n" +
-			"With --all or --prefix, and where there are few, a line for each stream follows:\n\n" +
-			"  EPOCH         rises whenever a stream gets another leader\n" +
-			"  COPIES (LAG)  each copy's node, the preferred leader's first; in brackets how many records its\n" +
-			"                committed end is behind (?: it does not answer); behind: it is not in sync\n\n" +
-			"Every node answers: name several with --http, and the first that serves is asked. A Kafka partition\n" +
-			"is kafka/TOPIC/N, an AMQP queue amqp/q/VHOST/NAME (%2F is the vhost /), a RocketMQ queue\n" +
-			"rocket/TOPIC/BROKER/N. Scripts ask trine check, whose exit code says how things are.",
+		Short: "Show cluster health, risks and next steps",
+		Long: "Show cluster health, the impact of another failure, and the recommended next steps.\n\n" +
+			"The first word is the overall state: OK, DEGRADED (redundancy is reduced, or an unreplicated queue or\n" +
+			"topic is waiting for its node) or CRITICAL (a replicated queue or topic is unavailable, or there is no\n" +
+			"quorum). A replica counts only if it is up to date and its node can write to disk. Problems on running\n" +
+			"nodes are listed first: a stalled, slow or full disk, or nodes that cannot reach each other. If there\n" +
+			"are several zones (--rack), a table shows the impact of losing each one.\n\n" +
+			"  METADATA        the node's role in the cluster metadata: leader, voter or none (-)\n" +
+			"  LEADERS         number of queues and partitions that the node leads\n" +
+			"  REPLICAS        number of replicas on the node\n" +
+			"  CATCHING UP     replicas that have been lagging for at least 2 s, and their lag\n" +
+			"  BACKLOG         queues and consumer groups whose consumers are not keeping up\n\n" +
+			"Individual queues and partitions are listed with --all or --prefix, or if there are only a few:\n\n" +
+			"  EPOCH           increases with every leader change\n" +
+			"  REPLICAS (LAG)  the node of each replica, preferred leader first, with the replica's lag in\n" +
+			"                  committed records (? if the node did not respond)\n\n" +
+			"You can query any node. If --http lists several, the first ready node is used. Names have the form\n" +
+			"kafka/TOPIC/N for Kafka partitions, amqp/q/VHOST/NAME for AMQP queues (%2F is the vhost /), and\n" +
+			"rocket/TOPIC/BROKER/N for RocketMQ queues. In scripts, use trine check and test its exit code.",
 		Example: "  trine status --watch --http 127.0.0.2:15672,127.0.0.3:15672\n  trine status --wait 60s\n" +
 			"  trine status --at-risk\n  trine status --prefix kafka/ --json",
 		Args: cobra.NoArgs,
@@ -103,12 +103,12 @@ func StatusCommand() *cobra.Command {
 		},
 	}
 	c.flags(cmd)
-	cmd.Flags().BoolVar(&o.watch, "watch", false, "again every second")
-	cmd.Flags().BoolVar(&o.asJSON, "json", false, "as JSON, with all streams")
-	cmd.Flags().BoolVar(&o.all, "all", false, "list all streams too")
-	cmd.Flags().BoolVar(&o.atRisk, "at-risk", false, "list by name all that does not survive the failure of some node")
-	cmd.Flags().StringVar(&o.prefix, "prefix", "", "list the streams whose names begin so")
-	cmd.Flags().DurationVar(&o.wait, "wait", 0, "wait so long at most until all is well, and fail if it is not")
+	cmd.Flags().BoolVar(&o.watch, "watch", false, "refresh every second")
+	cmd.Flags().BoolVar(&o.asJSON, "json", false, "output as JSON, including all queues and partitions")
+	cmd.Flags().BoolVar(&o.all, "all", false, "list all queues and partitions")
+	cmd.Flags().BoolVar(&o.atRisk, "at-risk", false, "list every queue and topic that would not survive a node failure")
+	cmd.Flags().StringVar(&o.prefix, "prefix", "", "list the queues and partitions whose names start with this prefix")
+	cmd.Flags().DurationVar(&o.wait, "wait", 0, "maximum time to wait for the cluster to become healthy; fail if it does not")
 	cmd.MarkFlagsMutuallyExclusive("watch", "wait")
 	return cmd
 }
@@ -133,7 +133,7 @@ func every(d time.Duration, show func() error) error {
 
 // awaitOK asks until all is well, and shows what there is then, or at the end of the time.
 func (c *client) awaitOK(o *statusOptions) error {
-	end := term.Waiting("waiting until all is well")
+	end := term.Waiting("waiting for the cluster to become healthy")
 	s, err := c.untilOK(o.wait, o)
 	end()
 	if s != nil {
@@ -155,9 +155,9 @@ func (c *client) untilOK(most time.Duration, o *statusOptions) (*clusterStatus, 
 		case err == nil && s.Verdict == admin.OK:
 			return s, nil
 		case late && err != nil:
-			return nil, fmt.Errorf("after %v: %w", most, err)
+			return nil, fmt.Errorf("timed out after %v: %w", most, err)
 		case late:
-			return s, fmt.Errorf("not all is well after %v", most)
+			return s, fmt.Errorf("the cluster did not become healthy within %v", most)
 		}
 		c.Anew()
 	}
@@ -191,8 +191,8 @@ func (c *client) status(o *statusOptions) (*clusterStatus, error) {
 		s.Streams = append(s.Streams, streamStatus{one, lags(one.Members)})
 	}
 	if s.Old {
-		s.Warning = "the node at " + c.At + " reaches no majority of the catalog's voters: this is what it " +
-			"knew last, and nothing can be changed until more nodes are back"
+		s.Warning = "the node at " + c.At + " cannot reach a majority of the metadata voters; this status may be " +
+			"stale, and no changes are possible until quorum is restored"
 	}
 	return s, nil
 }
@@ -236,7 +236,7 @@ func (c *client) olderStatus(prefix string, s *clusterStatus) error {
 		s.Nodes = append(s.Nodes, admin.NodeHealth{Node: n})
 	}
 	s.Verdict, s.At = unknown, core.Stamp(time.Now().UnixMilli())
-	s.Next = []string{"ask a node of this program's release: this one's says nothing of the cluster's health"}
+	s.Next = []string{"query an upgraded node; this node runs an older release that does not report cluster health"}
 	err := c.call(http.MethodGet, "streams", url.Values{"prefix": {prefix}, "ends": {"all"}}, nil, &s.Health.Streams)
 	for i := range s.Nodes {
 		n := &s.Nodes[i]

@@ -24,7 +24,7 @@ func (s *clusterStatus) screen(o *statusOptions) []byte {
 	}
 	s.causes(&b)
 	t := tabwriter.NewWriter(&b, 0, 4, 2, ' ', 0)
-	fmt.Fprintln(t, "\nNODE\tSTATE\tCATALOG\tRACK\tLEADS\tCOPIES\tCATCHING UP\tADDRESS")
+	fmt.Fprintln(t, "\nNODE\tSTATE\tMETADATA\tRACK\tLEADERS\tREPLICAS\tCATCHING UP\tADDRESS")
 	for i := range s.Nodes {
 		s.node(t, &s.Nodes[i])
 	}
@@ -51,7 +51,7 @@ func (s *clusterStatus) causes(w io.Writer) {
 	for _, r := range s.Reasons {
 		switch r.Kind {
 		case "one_copy":
-			fmt.Fprintf(w, "In %s %s.\n", count(r.Count, "stream"), r.Because)
+			fmt.Fprintf(w, "In %s, %s.\n", count(r.Count, "queue or partition", "queues and partitions"), r.Because)
 		case "one_zone":
 			fmt.Fprintf(w, "The in-sync replicas of %s are all in one zone.\n", count(r.Count, "queue or partition", "queues and partitions"))
 		case "metadata_stalled":
@@ -59,10 +59,10 @@ func (s *clusterStatus) causes(w io.Writer) {
 		}
 	}
 	if n := len(s.Unanswered); n > 0 {
-		fmt.Fprintf(w, "Missing from this answer: the replicas on %s %s, which did not answer in time.\n", plural(n, "node", "nodes"), nodeList(s.Unanswered))
+		fmt.Fprintf(w, "Incomplete status: %s %s did not report replica status in time.\n", plural(n, "node", "nodes"), nodeList(s.Unanswered))
 	}
 	if s.NoConsumers {
-		fmt.Fprintln(w, "Missing from this answer: consumer lag and refused clients, which were not reported in time.")
+		fmt.Fprintln(w, "Incomplete status: consumer lag and rejected requests were not reported in time.")
 	}
 }
 
@@ -104,7 +104,7 @@ func (s *clusterStatus) zones(b *bytes.Buffer) {
 	for i := range s.Zones {
 		z := &s.Zones[i]
 		if i == 0 {
-			fmt.Fprintln(t, "\nIF THIS ZONE FAILS\tNODES\tSTOPS\tLOSES MESSAGES")
+			fmt.Fprintln(t, "\nIF THIS ZONE FAILS\tNODES\tUNAVAILABLE\tLOSES MESSAGES")
 		}
 		stops, loses := names(z.StopsCount, z.Stops), names(z.LosesCount, z.Loses)
 		if z.UnknownCount > 0 {
@@ -146,10 +146,10 @@ func (s *clusterStatus) headline(w io.Writer) {
 	case bad+c.AtRisk+c.Damaged+c.Unknown == 0:
 		fmt.Fprintf(w, ", %s.", count(c.All, "queue or topic", "queues and topics"))
 		if c.Survive > 0 {
-			fmt.Fprintf(w, " %d %s the failure of any node.", c.Survive, plural(c.Survive, "survives", "survive"))
+			fmt.Fprintf(w, " %d can survive the failure of any node.", c.Survive)
 		}
 		if c.Single > 0 {
-			fmt.Fprintf(w, " %d %s on a single node: trine status --at-risk.", c.Single, plural(c.Single, "depends", "depend"))
+			fmt.Fprintf(w, " %d %s on a single node (see trine status --at-risk).", c.Single, plural(c.Single, "depends", "depend"))
 		}
 	default:
 		var parts []string
@@ -159,12 +159,12 @@ func (s *clusterStatus) headline(w io.Writer) {
 			}
 		}
 		add(c.Down, "is down", "are down")
-		add(c.ReadOnly, "can only be read", "can only be read")
+		add(c.ReadOnly, "is read-only", "are read-only")
 		add(c.Unreachable, "is not available through this node", "are not available through this node")
-		add(c.Damaged, "has lost something", "have lost something")
-		add(c.AtRisk, "would not survive another node", "would not survive another node")
-		add(c.Unknown, "has an unknown risk", "have an unknown risk")
-		fmt.Fprintf(w, ". Of %s %s.", count(c.All, "queue or topic", "queues and topics"), strings.Join(parts, ", "))
+		add(c.Damaged, "has lost data", "have lost data")
+		add(c.AtRisk, "would not survive another node failure", "would not survive another node failure")
+		add(c.Unknown, "is in an unknown state", "are in an unknown state")
+		fmt.Fprintf(w, ". Of %s, %s.", count(c.All, "queue or topic", "queues and topics"), strings.Join(parts, ", "))
 	}
 	fmt.Fprintf(w, "  (node %d, %s)\n", s.Asked, time.UnixMilli(int64(s.At)).Format(time.TimeOnly))
 }
@@ -183,12 +183,12 @@ func plural(n int, one, many string) string {
 
 // node prints one row.
 func (s *clusterStatus) node(w io.Writer, n *admin.NodeHealth) {
-	role, state, late := "-", n.State, "-"
+	role, state, late := "-", admin.StateLabel(n.State), "-"
 	if n.Voter {
-		role = "votes"
+		role = "voter"
 	}
 	if n.Leads && n.Alive {
-		role = "leads"
+		role = "leader"
 	}
 	if n.Witness {
 		role += ", witness"
@@ -200,7 +200,7 @@ func (s *clusterStatus) node(w io.Writer, n *admin.NodeHealth) {
 		state += ", disk full"
 	}
 	if n.Behind > 0 {
-		late = count(n.Behind, "copy", "copies")
+		late = count(n.Behind, "replica")
 		if n.BehindRecords > 0 {
 			late += ", " + count(int(n.BehindRecords), "record")
 		}
@@ -228,7 +228,7 @@ func (s *clusterStatus) looks(b *bytes.Buffer, o *statusOptions) {
 		if l.State != under {
 			t.Flush()
 			under = l.State
-			fmt.Fprintf(t, "\n%s\t\tWHY", headings[l.State])
+			fmt.Fprintf(t, "\n%s\t\tREASON", headings[l.State])
 			if l.Then != "" {
 				fmt.Fprint(t, "\tIF ANOTHER NODE FAILS")
 			}
@@ -254,7 +254,7 @@ func (s *clusterStatus) looks(b *bytes.Buffer, o *statusOptions) {
 func (s *clusterStatus) growing(b *bytes.Buffer) {
 	if len(s.Growing) > 0 {
 		b.WriteByte('\n')
-		t := term.NewTable(b, "NOT CONSUMED", "", "MESSAGES", "GROWS", "WHY")
+		t := term.NewTable(b, "BACKLOG", "", "MESSAGES", "GROWTH", "REASON")
 		for i := range s.Growing {
 			l := &s.Growing[i]
 			what := l.Kind
@@ -273,18 +273,19 @@ func (s *clusterStatus) growing(b *bytes.Buffer) {
 		_ = t.End("") // a buffer takes all
 	}
 	if s.Refused != nil && *s.Refused > 0 {
-		fmt.Fprintf(b, "\nClients were refused %s within 10 minutes: trine events --kind refused.\n", term.Count(int64(*s.Refused), "time", "times"))
+		fmt.Fprintf(b, "\n%s rejected in the last 10 minutes (see trine events --kind refused).\n",
+			term.Count(int64(*s.Refused), "client request was", "client requests were"))
 	}
 }
 
 // streams prints a line for each.
 func (s *clusterStatus) streams(b *bytes.Buffer) {
 	if len(s.Streams) == 0 {
-		b.WriteString("\nNo streams of these names.\n")
+		b.WriteString("\nNo matching queues or partitions.\n")
 		return
 	}
 	t := tabwriter.NewWriter(b, 0, 4, 2, ' ', 0)
-	fmt.Fprintln(t, "\nSTREAM\tMODE\tLEADER\tEPOCH\tIN SYNC\tCOPIES (LAG)")
+	fmt.Fprintln(t, "\nNAME\tMODE\tLEADER\tEPOCH\tIN SYNC\tREPLICAS (LAG)")
 	for i := range s.Streams {
 		s.Streams[i].print(t)
 	}
@@ -308,7 +309,7 @@ func (s *streamStatus) print(w io.Writer) {
 			text += " (?)"
 		}
 		if !m.InSync {
-			text += " behind"
+			text += " out of sync"
 		}
 		copies = append(copies, text)
 	}

@@ -17,7 +17,9 @@ import (
 // StreamCommand returns trine stream and its subcommands.
 func StreamCommand() *cobra.Command {
 	var c client
-	cmd := &cobra.Command{Use: "stream", Short: "List, describe, alter, move and share streams"}
+	cmd := &cobra.Command{Use: "stream", Short: "Manage the replication and sharing of queues and partitions",
+		Long: "Manage the replication and sharing of queues and partitions. Each queue or partition is stored in a\n" +
+			"replicated log, which these commands call a stream."}
 	c.flags(cmd)
 	cmd.AddCommand(c.listCommand(), c.describeCommand(), c.alterCommand(), c.moveCommand(),
 		c.electCommand(), c.shareCommand(), c.unshareCommand(), c.sharedCommand())
@@ -43,7 +45,7 @@ func (c *client) listCommand() *cobra.Command {
 				return term.PrintJSON(all)
 			}
 			if len(all) == 0 && prefix != "" {
-				term.Printf("No stream's name begins with %q.\n", prefix)
+				term.Printf("No streams match the prefix %q.\n", prefix)
 				return nil
 			} else if len(all) == 0 {
 				term.Println("No streams yet.")
@@ -52,14 +54,14 @@ func (c *client) listCommand() *cobra.Command {
 			return list(all)
 		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "as JSON")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	return cmd
 }
 
 // list prints streams, one a line.
 func list(all []admin.Stream) error {
 	t := tabwriter.NewWriter(term.Stdout, 0, 4, 2, ' ', 0)
-	fmt.Fprintln(t, "STREAM\tMODE\tFLUSH\tLEADER\tIN SYNC\tMINIMUM\tON NODES")
+	fmt.Fprintln(t, "STREAM\tMODE\tFLUSH\tLEADER\tIN SYNC\tMIN IN SYNC\tREPLICAS")
 	for _, s := range all {
 		leader, mode, on := "none", s.Mode, ""
 		if s.Leader != 0 {
@@ -75,7 +77,7 @@ func list(all []admin.Stream) error {
 			on += fmt.Sprintf(", witness %d", s.Witness)
 		}
 		if len(s.Members) < s.Copies {
-			on += fmt.Sprintf(" (of %d asked for)", s.Copies)
+			on += fmt.Sprintf(" (%d configured)", s.Copies)
 		}
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d of %d\t%d\t%s\n", term.Text(s.Name), mode, s.Flush, leader, s.InSync,
 			len(s.Members), s.MinInSync, on)
@@ -94,8 +96,8 @@ func shown(s *admin.Stream, asJSON bool) error {
 func (c *client) describeCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "describe NAME",
-		Short: "Show one stream, as JSON, with what each living copy holds",
-		Args:  term.OneArg("a stream's name as `trine stream list` shows it", "kafka/greetings/0"),
+		Short: "Show a stream and the offsets of its replicas as JSON",
+		Args:  term.OneArg("a name from trine stream list", "kafka/greetings/0"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			var one []admin.Stream
 			q := url.Values{"name": {args[0]}, "ends": {"all"}}
@@ -112,19 +114,19 @@ func (c *client) alterCommand() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "alter NAME",
-		Short: "Change how a live stream is kept",
-		Long: "Change how a live stream is kept, without stopping it:\n" +
-			"  single    one copy\n" +
-			"  mirror    every copy in sync holds what was acknowledged\n" +
-			"  majority  Raft: a majority holds and has flushed it\n" +
-			"  insync    as mirror, refused with fewer in sync than --min-in-sync\n" +
-			"  primary   the leader acknowledges alone, the others follow\n" +
-			"  pair      all acknowledge together, nobody replaces the leader",
-		Example: "  trine stream alter kafka/greetings/0 --mode majority --copies 3",
-		Args:    term.OneArg("a stream's name as `trine stream list` shows it", "kafka/greetings/0 --mode majority"),
+		Short: "Change a stream's replication settings",
+		Long: "Change a stream's replication settings while it stays available. Modes:\n\n" +
+			"  single    one replica\n" +
+			"  mirror    writes are acknowledged by all in-sync replicas\n" +
+			"  majority  writes are acknowledged after a majority of the replicas has flushed them (Raft)\n" +
+			"  insync    like mirror, but writes are rejected if fewer than --min-in-sync replicas are in sync\n" +
+			"  primary   writes are acknowledged by the leader and replicated asynchronously\n" +
+			"  pair      writes are replicated synchronously, with no automatic failover",
+		Example: "  trine stream alter kafka/greetings/0 --mode majority --replicas 3",
+		Args:    term.OneArg("a name from trine stream list", "kafka/greetings/0 --mode majority"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if ch == (admin.Change{}) {
-				return errors.New("nothing to change is named: --mode, --copies, --min-in-sync, --min-zones or --flush")
+				return errors.New("no changes specified; use --mode, --replicas, --min-in-sync, --min-zones or --flush")
 			}
 			var s admin.Stream
 			if err := c.call("PATCH", "streams", url.Values{"name": {args[0]}}, ch, &s); err != nil {
@@ -133,12 +135,13 @@ func (c *client) alterCommand() *cobra.Command {
 			return shown(&s, asJSON)
 		},
 	}
-	cmd.Flags().StringVar(&ch.Mode, "mode", "", "single, mirror, majority, insync, primary or pair")
-	cmd.Flags().IntVar(&ch.Copies, "copies", 0, "how many")
-	cmd.Flags().IntVar(&ch.MinInSync, "min-in-sync", 0, "how many must be in sync")
+	cmd.Flags().StringVar(&ch.Mode, "mode", "", "replication mode: single, mirror, majority, insync, primary or pair")
+	cmd.Flags().IntVar(&ch.Copies, "replicas", 0, "replication factor")
+	term.FlagAlias(cmd, "replicas", "copies")
+	cmd.Flags().IntVar(&ch.MinInSync, "min-in-sync", 0, "minimum number of in-sync replicas")
 	cmd.Flags().IntVar(&ch.MinZones, "min-zones", 0, "number of zones that must have a write before it is acknowledged (1: no minimum)")
-	cmd.Flags().StringVar(&ch.Flush, "flush", "", "each (on disk before it is acknowledged) or lazy")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print the stream as JSON")
+	cmd.Flags().StringVar(&ch.Flush, "flush", "", "flush policy: each (flush every write before acknowledging it) or lazy")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	return cmd
 }
 
@@ -147,12 +150,12 @@ func (c *client) moveCommand() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:     "move NAME --to 2,3,1",
-		Short:   "Put a stream's copies on other nodes, the preferred leader first",
+		Short:   "Move a stream's replicas to other nodes",
 		Example: "  trine stream move kafka/greetings/0 --to 2,3,1",
-		Args:    term.OneArg("a stream's name as `trine stream list` shows it", "kafka/greetings/0 --to 2,3,1"),
+		Args:    term.OneArg("a name from trine stream list", "kafka/greetings/0 --to 2,3,1"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if len(nodes) == 0 {
-				return errors.New("no node is named: --to 2,3,1, the preferred leader first")
+				return errors.New("--to is required; list the target nodes with the preferred leader first, for example --to 2,3,1")
 			}
 			var m admin.Move
 			for _, n := range nodes {
@@ -165,7 +168,7 @@ func (c *client) moveCommand() *cobra.Command {
 			return shown(&s, asJSON)
 		},
 	}
-	cmd.Flags().Int32SliceVar(&nodes, "to", nil, "the nodes, the preferred leader first")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print the stream as JSON")
+	cmd.Flags().Int32SliceVar(&nodes, "to", nil, "IDs of the target nodes, preferred leader first")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	return cmd
 }

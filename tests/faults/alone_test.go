@@ -68,7 +68,7 @@ func TestAQuorumQueueGoesOnWithOneCopy(t *testing.T) {
 		return nil
 	})
 	elect(fmt.Sprintf("nodes %v may come back", lost), "--yes")
-	elect("everything that was confirmed below offset 100", "--force", "--dry-run")
+	elect("all confirmed messages below offset 100", "--force", "--dry-run")
 	elect("confirm with --yes", "--force")
 	elect("majority", "--force", "--yes")
 	publish(t, host, "orders", lines(100, 1))

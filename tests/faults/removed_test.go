@@ -111,7 +111,7 @@ func TestARemovedNodeIsNotMissed(t *testing.T) {
 	}
 	more("at first")
 	out, err := nodes.Trine("node", "remove", "3", "--http", c.Hosts[0]+":15672")
-	if err != nil || !strings.Contains(out, "node 3 is removed") {
+	if err != nil || !strings.Contains(out, "Removed node 3.") {
 		t.Fatalf("%v: %s", err, out)
 	}
 	t.Log(out)

@@ -20,12 +20,12 @@ func (c *commands) permissions() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "permissions [NAME]",
 		Aliases: []string{"list-permissions"},
-		Short:   "List what users may do in which virtual hosts",
-		Long: "List what users, or one, may do in which virtual hosts. Each column is a regular expression that the names\n" +
-			"of queues, exchanges and topics must match:\n\n" +
-			"  CONFIGURE  to create and delete them\n" +
-			"  WRITE      to publish, and to bind a queue\n" +
-			"  READ       to consume, and to be bound to",
+		Short:   "List user permissions",
+		Long: "List the permissions of all users, or of one user. Each permission is a regular expression that is matched\n" +
+			"against the names of queues, exchanges and topics:\n\n" +
+			"  CONFIGURE  create and delete\n" +
+			"  WRITE      publish; bind (checked on the destination)\n" +
+			"  READ       consume; bind (checked on the source exchange)",
 		Example: "  trine user permissions shop",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -51,7 +51,7 @@ func (c *commands) permissions() *cobra.Command {
 		},
 		ValidArgsFunction: c.complete("users", 1),
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "as JSON")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	return cmd
 }
 
@@ -60,9 +60,9 @@ func (c *commands) grant() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "grant NAME",
 		Aliases: []string{"set-permissions"},
-		Short:   "Say what a user may do in a virtual host",
-		Long: "Say what a user may do in a virtual host, in place of what it could. Each is a regular expression that\n" +
-			"whole names must match; ^$ matches none.",
+		Short:   "Set a user's permissions in a virtual host",
+		Long: "Set a user's permissions in a virtual host, replacing any existing ones. Each permission is a regular\n" +
+			"expression that must match the whole resource name. Use ^$ to match nothing.",
 		Example: "  trine user grant shop\n  trine user grant reports --vhost shop --configure '^$' --write '^$' --read 'orders.*'",
 		Args:    one("shop --vhost / --read 'orders.*'"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -72,16 +72,16 @@ func (c *commands) grant() *cobra.Command {
 			if err := c.setPermission(args[0], c.vhost, p); err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "user %s, virtual host %s: configure %s, write %s, read %s\n", term.Text(args[0]),
-				term.Text(c.vhost), term.Text(p.Configure), term.Text(p.Write), term.Text(p.Read))
+			fmt.Fprintf(cmd.OutOrStdout(), "Set permissions for user %q in virtual host %q: configure %s, write %s, read %s\n",
+				args[0], c.vhost, term.Text(p.Configure), term.Text(p.Write), term.Text(p.Read))
 			return nil
 		},
 		ValidArgsFunction: c.complete("users", 1),
 	}
 	c.hostFlag(cmd)
-	cmd.Flags().StringVar(&p.Configure, "configure", ".*", "what it may create and delete")
-	cmd.Flags().StringVar(&p.Write, "write", ".*", "where it may publish")
-	cmd.Flags().StringVar(&p.Read, "read", ".*", "what it may consume")
+	cmd.Flags().StringVar(&p.Configure, "configure", ".*", "regular expression for resources that the user may create and delete")
+	cmd.Flags().StringVar(&p.Write, "write", ".*", "regular expression for resources that the user may publish to")
+	cmd.Flags().StringVar(&p.Read, "read", ".*", "regular expression for resources that the user may consume from")
 	return cmd
 }
 
@@ -89,7 +89,7 @@ func (c *commands) revoke() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "revoke NAME",
 		Aliases: []string{"clear-permissions"},
-		Short:   "Take a virtual host from a user",
+		Short:   "Revoke a user's permissions in a virtual host",
 		Example: "  trine user revoke shop --vhost test",
 		Args:    one("shop --vhost test"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -98,7 +98,7 @@ func (c *commands) revoke() *cobra.Command {
 				return fmt.Errorf("user %q has no permissions in virtual host %q", args[0], c.vhost)
 			}
 			if err == nil {
-				fmt.Fprintf(cmd.OutOrStdout(), "user %s may not use virtual host %s\n", term.Text(args[0]), term.Text(c.vhost))
+				fmt.Fprintf(cmd.OutOrStdout(), "Revoked permissions for user %q in virtual host %q.\n", args[0], c.vhost)
 			}
 			return err
 		},

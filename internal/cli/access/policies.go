@@ -25,13 +25,13 @@ type policies struct {
 func Policy() *cobra.Command {
 	c := &policies{}
 	cmd := &cobra.Command{Use: "policy", Aliases: []string{"policies"},
-		Short: "List, set and delete policies, which give queues and exchanges settings by their names",
+		Short: "Manage queue and exchange policies",
 		Example: "  trine policy set ttl --pattern '^jobs' --definition message-ttl=60000\n" +
 			"  trine policy list"}
 	c.Flags(cmd)
 	cmd.PersistentFlags().StringVarP(&c.vhost, "vhost", "p", "/", "virtual host")
 	_ = cmd.RegisterFlagCompletionFunc("vhost", c.complete("vhosts", 100)) // it is there
-	cmd.PersistentFlags().BoolVar(&c.operator, "operator", false, "operator policies, which limit what the others say")
+	cmd.PersistentFlags().BoolVar(&c.operator, "operator", false, "manage operator policies, which set limits on regular policies")
 	cmd.AddCommand(c.list(), c.set(), c.delete())
 	return cmd
 }
@@ -58,7 +58,8 @@ func (c *policies) list() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
-		Short:   "List policies; of those that match a name, the one with the highest priority counts",
+		Short:   "List policies",
+		Long:    "List policies. If several policies match a queue or exchange, the one with the highest priority applies.",
 		Example: "  trine policy list --vhost shop",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -80,7 +81,7 @@ func (c *policies) list() *cobra.Command {
 			return t.End("No policies.")
 		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "as JSON")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	return cmd
 }
 
@@ -90,7 +91,7 @@ func (c *policies) set() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "set NAME",
 		Aliases: []string{"create", "declare"},
-		Short:   "Create a policy, or replace one",
+		Short:   "Create or replace a policy",
 		Example: "  trine policy set limits --pattern '^jobs' --definition max-length=10000 --definition overflow=reject-publish\n" +
 			"  trine policy set ttl --pattern '.*' --definition '{\"message-ttl\": 60000}' --apply-to queues",
 		Args: one("ttl --pattern '^jobs' --definition message-ttl=60000"),
@@ -102,14 +103,14 @@ func (c *policies) set() *cobra.Command {
 			if err := c.Call(http.MethodPut, c.path(args[0]), nil, p, nil); err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "policy %s is there\n", term.Text(args[0]))
+			fmt.Fprintf(cmd.OutOrStdout(), "Set policy %q.\n", args[0])
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&p.Pattern, "pattern", "", "regular expression: the names that it is for")
-	cmd.Flags().StringArrayVarP(&says, "definition", "d", nil, "NAME=VALUE, several times; or a JSON object")
-	cmd.Flags().StringVar(&p.ApplyTo, "apply-to", "all", "queues, classic_queues, quorum_queues, streams, exchanges or all")
-	cmd.Flags().IntVar(&p.Priority, "priority", 0, "a higher one wins")
+	cmd.Flags().StringVar(&p.Pattern, "pattern", "", "regular expression that selects queues and exchanges by name")
+	cmd.Flags().StringArrayVarP(&says, "definition", "d", nil, "policy setting as NAME=VALUE or a JSON object (repeatable)")
+	cmd.Flags().StringVar(&p.ApplyTo, "apply-to", "all", "objects to apply the policy to: queues, classic_queues, quorum_queues, streams, exchanges or all")
+	cmd.Flags().IntVar(&p.Priority, "priority", 0, "policy priority; the matching policy with the highest priority applies")
 	_ = cmd.MarkFlagRequired("pattern")    // they are there
 	_ = cmd.MarkFlagRequired("definition") // likewise
 	return cmd
@@ -124,19 +125,19 @@ func definition(says []string) (map[string]any, error) {
 			d := json.NewDecoder(strings.NewReader(one))
 			d.UseNumber()
 			if err := d.Decode(&more); err != nil {
-				return nil, fmt.Errorf("--definition is no JSON object: %w", err)
+				return nil, fmt.Errorf("invalid JSON object in --definition: %w", err)
 			}
 			maps.Copy(all, more)
 			continue
 		}
 		name, value, ok := strings.Cut(one, "=")
 		if !ok {
-			return nil, fmt.Errorf("--definition %q is not of the form NAME=VALUE", one)
+			return nil, fmt.Errorf("invalid --definition %q (expected NAME=VALUE)", one)
 		}
 		all[strings.TrimSpace(name)] = remote.Value(value)
 	}
 	if len(all) == 0 {
-		return nil, errors.New("--definition says nothing")
+		return nil, errors.New("--definition must contain at least one setting")
 	}
 	return all, nil
 }
@@ -146,22 +147,22 @@ func (c *policies) delete() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "delete NAME",
 		Aliases: []string{"clear", "rm"},
-		Short:   "Delete a policy: what it said holds for no queue and exchange any more",
+		Short:   "Delete a policy",
 		Example: "  trine policy delete ttl",
 		Args:    one("ttl"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := term.Confirm(yes, fmt.Sprintf("This deletes policy %s; queues and exchanges lose the settings that it gave.",
-				term.Text(args[0]))); err != nil {
+			if err := term.Confirm(yes, fmt.Sprintf("This will delete policy %q and remove its settings from queues and exchanges.",
+				args[0])); err != nil {
 				return err
 			}
 			if err := c.Call(http.MethodDelete, c.path(args[0]), nil, nil, nil); err != nil {
 				return c.missing(err, "policy", args[0], c.path())
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "policy %s is deleted\n", term.Text(args[0]))
+			fmt.Fprintf(cmd.OutOrStdout(), "Deleted policy %q.\n", args[0])
 			return nil
 		},
 		ValidArgsFunction: c.Complete(1, func() string { return c.path() }),
 	}
-	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask")
+	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
 	return cmd
 }

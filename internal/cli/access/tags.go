@@ -24,7 +24,7 @@ func warnAboutTags(tags []string) {
 				break
 			}
 		}
-		hint := "the tags that do are " + strings.Join(effectiveTags, ", ")
+		hint := "the recognized tags are " + strings.Join(effectiveTags, ", ")
 		if meant != "" {
 			hint = fmt.Sprintf("did you mean %q?", meant)
 		}

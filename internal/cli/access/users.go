@@ -44,9 +44,9 @@ func (c *commands) missing(err error, kind, name, list string) error {
 func User() *cobra.Command {
 	c := &commands{}
 	cmd := &cobra.Command{Use: "user", Aliases: []string{"users"},
-		Short: "List, create and delete users; set passwords, tags and permissions",
-		Long: "List, create and delete users, and say what they may do. The same users log in with all three protocols:\n" +
-			"with AMQP's PLAIN, Kafka's SASL, and RocketMQ's access keys.",
+		Short: "Manage users and permissions",
+		Long: "Manage users and their passwords, tags and permissions. The same accounts work for all three protocols:\n" +
+			"AMQP (PLAIN), Kafka (SASL) and RocketMQ (access keys).",
 		Example: "  trine user create shop --grant /\n  trine user permissions shop"}
 	c.Flags(cmd)
 	cmd.AddCommand(c.listUsers(), c.createUser(), c.deleteUser(), c.setPassword(), c.setTags(), c.permissions(),
@@ -74,7 +74,7 @@ func (c *commands) listUsers() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
-		Short:   "List users, their tags, and the virtual hosts that they may use",
+		Short:   "List users with their tags and virtual hosts",
 		Example: "  trine user list",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -100,17 +100,17 @@ func (c *commands) listUsers() *cobra.Command {
 			return t.End("No users.")
 		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "as JSON")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	return cmd
 }
 
-const tagsHelp = "administrator, monitoring, policymaker or management, which let a user use the HTTP API and the console"
+const tagsHelp = "tags that grant access to the HTTP API and the console: administrator, monitoring, policymaker or management"
 
 // password reads one: of a file, of a pipe, or of who types it.
 type password struct{ given, file string }
 
 func (p *password) flags(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&p.given, "password", "", "password (others on this machine may see it: better type it, or pipe it in)")
+	cmd.Flags().StringVar(&p.given, "password", "", "password (visible to other local users; prefer the prompt or standard input)")
 	cmd.Flags().StringVar(&p.file, "password-file", "", "file whose first line is the password")
 	cmd.MarkFlagsMutuallyExclusive("password", "password-file")
 }
@@ -123,19 +123,19 @@ func (p *password) read() (string, error) {
 		b, err := protocol.ReadFile(p.file, protocol.SmallFileMax)
 		first, _, _ := strings.Cut(string(b), "\n")
 		if first = strings.TrimSuffix(first, "\r"); err == nil && first == "" {
-			err = fmt.Errorf("%s has no password in its first line", p.file)
+			err = fmt.Errorf("the first line of password file %s is empty", p.file)
 		}
 		return first, err
 	}
 	word, err := term.Password("Password: ")
 	if err == nil && term.Asked() {
-		again, failed := term.Password("Again: ")
+		again, failed := term.Password("Confirm password: ")
 		if err = failed; err == nil && again != word {
-			err = errors.New("the two passwords differ")
+			err = errors.New("passwords do not match")
 		}
 	}
 	if err == nil && word == "" {
-		err = errors.New("the password is empty")
+		err = errors.New("password must not be empty")
 	}
 	return word, err
 }
@@ -148,14 +148,14 @@ func (c *commands) createUser() *cobra.Command {
 		Use:     "create NAME",
 		Aliases: []string{"add"},
 		Short:   "Create a user",
-		Long: "Create a user. The password is asked for, or read from what is piped in. A user may do nothing until it\n" +
-			"has permissions in a virtual host: --grant gives all of them in one.",
+		Long: "Create a user. The command prompts for the password or reads it from standard input. A new user has no\n" +
+			"permissions; use --grant to give the user full access to a virtual host.",
 		Example: "  trine user create shop --grant /\n  trine user create ops --tags administrator --password-file ops.txt",
 		Args:    one("shop"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			path := remote.Rabbit("users", args[0])
 			if err := c.Call(http.MethodGet, path, nil, nil, nil); err == nil {
-				return fmt.Errorf("there is a user %q already: trine user set-password changes its password", args[0])
+				return fmt.Errorf("user %q already exists; use trine user set-password to change the password", args[0])
 			} else if !remote.NotFound(err) {
 				return err
 			}
@@ -170,16 +170,16 @@ func (c *commands) createUser() *cobra.Command {
 			warnAboutTags(tags)
 			if grant != "" {
 				if err := c.setPermission(args[0], grant, permission{Configure: ".*", Write: ".*", Read: ".*"}); err != nil {
-					return fmt.Errorf("the user is there, without permissions: %w", err)
+					return fmt.Errorf("created user %q, but failed to grant permissions: %w", args[0], err)
 				}
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "user %s is there\n", term.Text(args[0]))
+			fmt.Fprintf(cmd.OutOrStdout(), "Created user %q.\n", args[0])
 			return nil
 		},
 	}
 	p.flags(cmd)
 	cmd.Flags().StringSliceVar(&tags, "tags", nil, tagsHelp)
-	cmd.Flags().StringVar(&grant, "grant", "", "a virtual host in which it may do everything")
+	cmd.Flags().StringVar(&grant, "grant", "", "virtual host in which to grant full permissions")
 	_ = cmd.RegisterFlagCompletionFunc("grant", c.complete("vhosts", 100)) // it is there
 	return cmd
 }
@@ -189,23 +189,23 @@ func (c *commands) deleteUser() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "delete NAME",
 		Aliases: []string{"rm"},
-		Short:   "Delete a user with its permissions",
+		Short:   "Delete a user",
 		Example: "  trine user delete shop",
 		Args:    one("shop"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := term.Confirm(yes, fmt.Sprintf("This deletes user %s with its permissions; its clients are disconnected or refused.",
-				term.Text(args[0]))); err != nil {
+			if err := term.Confirm(yes, fmt.Sprintf("This will delete user %q and its permissions. Its clients will lose access.",
+				args[0])); err != nil {
 				return err
 			}
 			if err := c.Call(http.MethodDelete, remote.Rabbit("users", args[0]), nil, nil, nil); err != nil {
 				return c.missing(err, "user", args[0], remote.Rabbit("users"))
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "user %s is deleted\n", term.Text(args[0]))
+			fmt.Fprintf(cmd.OutOrStdout(), "Deleted user %q.\n", args[0])
 			return nil
 		},
 		ValidArgsFunction: c.complete("users", 1),
 	}
-	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask")
+	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
 	return cmd
 }
 
@@ -236,7 +236,7 @@ func (c *commands) setPassword() *cobra.Command {
 			if err := c.Call(http.MethodPut, remote.Rabbit("users", args[0]), nil, body, nil); err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "user %s has the new password\n", term.Text(args[0]))
+			fmt.Fprintf(cmd.OutOrStdout(), "Changed the password of user %q.\n", args[0])
 			return nil
 		},
 		ValidArgsFunction: c.complete("users", 1),
@@ -247,9 +247,10 @@ func (c *commands) setPassword() *cobra.Command {
 
 func (c *commands) setTags() *cobra.Command {
 	return &cobra.Command{
-		Use:     "set-tags NAME [TAG...]",
-		Short:   "Say what a user may do in the HTTP API and the console",
-		Long:    "Give a user tags in place of those that it has: " + tagsHelp + ".",
+		Use:   "set-tags NAME [TAG...]",
+		Short: "Set a user's tags",
+		Long: "Replace a user's tags. The tags administrator, monitoring, policymaker and management grant access to\n" +
+			"the HTTP API and the console. Specify no tags to remove them all.",
 		Example: "  trine user set-tags ops administrator\n  trine user set-tags shop",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -273,7 +274,7 @@ func (c *commands) setTags() *cobra.Command {
 				}
 			}
 			warnAboutTags(args[1:])
-			fmt.Fprintf(cmd.OutOrStdout(), "user %s has the tags: %s\n", term.Text(args[0]),
+			fmt.Fprintf(cmd.OutOrStdout(), "Set tags for user %q: %s\n", args[0],
 				cmp.Or(term.List(args[1:]), "none"))
 			return nil
 		},
@@ -285,7 +286,7 @@ func (c *commands) authenticate() *cobra.Command {
 	var p password
 	cmd := &cobra.Command{
 		Use:     "authenticate NAME",
-		Short:   "Say whether a name and a password fit",
+		Short:   "Check a username and password",
 		Example: "  trine user authenticate shop",
 		Args:    one("shop"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -304,12 +305,12 @@ func (c *commands) authenticate() *cobra.Command {
 				switch {
 				case strings.Contains(err.Error(), "Not management user"): // without a tag it has logged in, too
 				case errors.As(err, &refused) && refused.Code == http.StatusUnauthorized:
-					return fmt.Errorf("user %q may not log in with this password", args[0])
+					return fmt.Errorf("authentication failed for user %q", args[0])
 				default:
 					return err
 				}
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "user %s may log in\n", term.Text(args[0]))
+			fmt.Fprintf(cmd.OutOrStdout(), "Authenticated user %q.\n", args[0])
 			return nil
 		},
 		ValidArgsFunction: c.complete("users", 1),
@@ -318,13 +319,5 @@ func (c *commands) authenticate() *cobra.Command {
 	return cmd
 }
 
-// one takes a name.
-func one(example string) cobra.PositionalArgs {
-	return func(cmd *cobra.Command, args []string) error {
-		if len(args) == 1 {
-			return nil
-		}
-		return fmt.Errorf("%s takes one argument, a name, and was given %d: for instance %s %s", cmd.CommandPath(),
-			len(args), cmd.CommandPath(), example)
-	}
-}
+// one accepts exactly one name.
+func one(example string) cobra.PositionalArgs { return term.OneArg("a name", example) }

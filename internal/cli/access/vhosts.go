@@ -14,7 +14,7 @@ import (
 func VHost() *cobra.Command {
 	c := &commands{}
 	cmd := &cobra.Command{Use: "vhost", Aliases: []string{"vhosts"},
-		Short:   "List, create and delete virtual hosts",
+		Short:   "Manage virtual hosts",
 		Example: "  trine vhost create shop --queue-type quorum"}
 	c.Flags(cmd)
 	cmd.AddCommand(c.listHosts(), c.createHost(), c.deleteHost())
@@ -44,7 +44,7 @@ func (c *commands) listHosts() *cobra.Command {
 			return t.End("No virtual hosts.")
 		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "as JSON, with RabbitMQ's fields")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON, with the fields of RabbitMQ's management API")
 	return cmd
 }
 
@@ -54,7 +54,7 @@ func (c *commands) createHost() *cobra.Command {
 		Use:     "create NAME",
 		Aliases: []string{"add"},
 		Short:   "Create a virtual host",
-		Long:    "Create a virtual host. Nobody may use it until `trine user grant NAME --vhost HOST` says so.",
+		Long:    "Create a virtual host. To give a user access to it, run `trine user grant USER --vhost NAME`.",
 		Example: "  trine vhost create shop --queue-type quorum",
 		Args:    one("shop"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -68,12 +68,12 @@ func (c *commands) createHost() *cobra.Command {
 			if err := c.Call(http.MethodPut, remote.Rabbit("vhosts", args[0]), nil, body, nil); err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "virtual host %s is there\n", term.Text(args[0]))
+			fmt.Fprintf(cmd.OutOrStdout(), "Created virtual host %q.\n", args[0])
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&kind, "queue-type", "", "classic, quorum or stream: of queues that do not say")
-	cmd.Flags().StringVar(&description, "description", "", "what it is for")
+	cmd.Flags().StringVar(&kind, "queue-type", "", "default queue type: classic, quorum or stream")
+	cmd.Flags().StringVar(&description, "description", "", "description of the virtual host")
 	return cmd
 }
 
@@ -82,7 +82,7 @@ func (c *commands) deleteHost() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "delete NAME",
 		Aliases: []string{"rm"},
-		Short:   "Delete a virtual host with all queues and messages in it",
+		Short:   "Delete a virtual host and all of its queues and messages",
 		Example: "  trine vhost delete test",
 		Args:    one("test"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -95,7 +95,7 @@ func (c *commands) deleteHost() *cobra.Command {
 				for _, q := range queues {
 					messages += q.Messages
 				}
-				if err := term.Confirm(false, fmt.Sprintf("This deletes virtual host %s with %s and %s.", term.Text(args[0]),
+				if err := term.Confirm(false, fmt.Sprintf("This will delete virtual host %q, including %s and %s.", args[0],
 					term.Count(int64(len(queues)), "queue", "queues"), term.Count(messages, "message", "messages"))); err != nil {
 					return err
 				}
@@ -103,11 +103,11 @@ func (c *commands) deleteHost() *cobra.Command {
 			if err := c.Call(http.MethodDelete, remote.Rabbit("vhosts", args[0]), nil, nil, nil); err != nil {
 				return c.missing(err, "virtual host", args[0], remote.Rabbit("vhosts"))
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "virtual host %s is deleted\n", term.Text(args[0]))
+			fmt.Fprintf(cmd.OutOrStdout(), "Deleted virtual host %q.\n", args[0])
 			return nil
 		},
 		ValidArgsFunction: c.complete("vhosts", 1),
 	}
-	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask")
+	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
 	return cmd
 }

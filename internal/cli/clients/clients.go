@@ -24,7 +24,7 @@ type commands struct{ remote.Client }
 func Client() *cobra.Command {
 	c := &commands{}
 	cmd := &cobra.Command{Use: "client", Aliases: []string{"clients", "connection", "connections"},
-		Short:   "List the connected clients of all protocols, and close connections",
+		Short:   "List and close client connections",
 		Example: "  trine client list\n  trine client close 10.0.0.7:51234"}
 	c.Flags(cmd)
 	cmd.AddCommand(c.list(), c.close())
@@ -35,13 +35,13 @@ func (c *commands) list() *cobra.Command {
 	var asJSON bool
 	var protocol, sort string
 	cmd := &cobra.Command{
-		Use:     "list [TEXT]",
+		Use:     "list [FILTER]",
 		Aliases: []string{"ls"},
-		Short:   "List connected clients, or those with a text in their name, address or user",
-		Long: "List connected clients, or those with a text in their name, address or user.\n\n" +
-			"  IN, OUT    bytes a second, from the client and to it\n" +
-			"  UNACKED    messages that it has and has not acknowledged\n" +
-			"  STATE      blocked: it is not read, since it publishes faster than is stored",
+		Short:   "List client connections",
+		Long: "List the client connections of all protocols. FILTER selects clients whose name, address or user contains it.\n\n" +
+			"  IN, OUT    bytes per second received from and sent to the client\n" +
+			"  UNACKED    messages delivered to the client but not yet acknowledged\n" +
+			"  STATE      \"blocked\" means that the client is throttled because it publishes faster than messages are stored",
 		Example: "  trine client list --protocol amqp --sort unacked",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -59,7 +59,7 @@ func (c *commands) list() *cobra.Command {
 			if asJSON {
 				return term.JSON(cmd.OutOrStdout(), all)
 			}
-			t := term.NewTable(cmd.OutOrStdout(), "PROTOCOL", "ADDRESS", "NODE", "USER", "NAME", "SOFTWARE", "GROUP", "SINCE", "IN",
+			t := term.NewTable(cmd.OutOrStdout(), "PROTOCOL", "ADDRESS", "NODE", "USER", "NAME", "SOFTWARE", "GROUP", "AGE", "IN",
 				"OUT", "UNACKED", "STATE")
 			for i := range all {
 				one := &all[i]
@@ -73,9 +73,9 @@ func (c *commands) list() *cobra.Command {
 			return t.End("No clients are connected.")
 		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "as JSON")
-	cmd.Flags().StringVar(&protocol, "protocol", "", registry.Words(registry.Names(), "or"))
-	cmd.Flags().StringVar(&sort, "sort", "name", "name, user, protocol, software, group, node, or the greatest first: in, out, unacked, since")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
+	cmd.Flags().StringVar(&protocol, "protocol", "", "filter by protocol: "+registry.Words(registry.Names(), "or"))
+	cmd.Flags().StringVar(&sort, "sort", "name", "sort field: name, user, protocol, software, group, node (ascending) or in, out, unacked, since (descending)")
 	return cmd
 }
 
@@ -94,8 +94,9 @@ func (c *commands) close() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "close ADDRESS...",
 		Aliases: []string{"end", "kill"},
-		Short:   "Close connections; most clients connect again",
-		Example: "  trine client close 10.0.0.7:51234 --reason 'update to release 7 first'",
+		Short:   "Close client connections",
+		Long:    "Close client connections. Most clients reconnect automatically.",
+		Example: "  trine client close 10.0.0.7:51234 --reason 'upgrade to release 7 first'",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			all, err := remote.All[monitor.Client](&c.Client, "clients", url.Values{})
@@ -111,7 +112,7 @@ func (c *commands) close() *cobra.Command {
 					return term.MissingName(fmt.Sprintf("client at %q", at), at, known)
 				}
 			}
-			if err := term.Confirm(yes, "This closes the connection of "+strings.Join(args, ", ")+"."); err != nil {
+			if err := term.Confirm(yes, "This will disconnect "+strings.Join(args, ", ")+"."); err != nil {
 				return err
 			}
 			for _, at := range args {
@@ -120,12 +121,12 @@ func (c *commands) close() *cobra.Command {
 				if err := c.Call(http.MethodDelete, "client", q, nil, nil); err != nil {
 					return err
 				}
-				fmt.Fprintf(cmd.OutOrStdout(), "client %s is disconnected\n", at)
+				fmt.Fprintf(cmd.OutOrStdout(), "Closed the connection from %s.\n", at)
 			}
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&reason, "reason", "", "what the client is told, where its protocol can")
-	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask")
+	cmd.Flags().StringVar(&reason, "reason", "", "reason to send to the client, if the protocol supports it")
+	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
 	return cmd
 }

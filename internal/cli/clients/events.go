@@ -50,23 +50,23 @@ func Events() *cobra.Command {
 	kinds := []string{front.EventRefused, front.EventNode, front.EventElection, front.EventVersion}
 	protocols := append(registry.Names(), proxy.Name, auth.HTTPName)
 	cmd := &cobra.Command{
-		Use:        "events [TEXT]",
+		Use:        "events [FILTER]",
 		Aliases:    []string{"event"},
 		SuggestFor: []string{"log", "logs", "errors", "refused"},
-		Short:      "Show who was refused lately and why, and what became of nodes",
-		Long: "Show who was refused lately and why, and what became of nodes, the newest last; with a text only what has it in the\n" +
-			"client's address, its user, what it asked for, or the reason. Equal refusals are one line, with how often and the\n" +
-			"last time. Nodes remember the last 1,000 refusals, and as many others, until they stop.\n\n" +
-			"The kinds are:\n" +
-			"  refused   a login or a request of a client\n" +
-			"  node      a node died, returned, is drained or removed\n" +
-			"  election  another node leads\n" +
-			"  version   a node runs another release, or the cluster another version",
+		Short:      "Show recent cluster events and rejected requests",
+		Long: "Show recent cluster events and rejected client requests, oldest first. FILTER selects events whose client address,\n" +
+			"user, request or message contains it. Identical rejections are shown once, with a count and the time of the latest.\n" +
+			"Each node keeps its last 1,000 rejections and 1,000 other events in memory.\n\n" +
+			"Event kinds:\n" +
+			"  refused   a client login or request was rejected\n" +
+			"  node      a node failed, recovered, or was drained or removed\n" +
+			"  election  leadership moved to another node\n" +
+			"  version   a node's release or the cluster version changed",
 		Example: "  trine events --kind refused\n  trine events 10.0.0.7 --since 1h\n  trine events --follow",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if c.text = strings.ToLower(strings.Join(args, "")); c.kind != "" && !slices.Contains(kinds, c.kind) {
-				return fmt.Errorf("--kind %q is none of %s", c.kind, strings.Join(kinds, ", "))
+				return fmt.Errorf("unknown event kind %q (use %s)", c.kind, registry.Words(kinds, "or"))
 			}
 			if c.protocol != "" && !slices.Contains(protocols, strings.ToLower(c.protocol)) {
 				return fmt.Errorf("unknown protocol %q (use %s)", c.protocol, registry.Words(protocols, "or"))
@@ -86,12 +86,12 @@ func Events() *cobra.Command {
 	}
 	c.Flags(cmd)
 	f := cmd.Flags()
-	f.StringVar(&c.kind, "kind", "", strings.Join(kinds, ", ")+" (default: all)")
-	f.StringVar(&c.protocol, "protocol", "", registry.Words(protocols, "or")+": only what its clients asked for")
-	f.DurationVar(&c.since, "since", 0, "only of the last 10m, 2h (default: all that nodes remember)")
-	f.IntVarP(&c.count, "count", "n", 50, "how many at the most, the last ones")
-	f.BoolVarP(&follow, "follow", "f", false, "go on with what happens from now on")
-	f.BoolVar(&c.asJSON, "json", false, "as JSON; with --follow an event a line")
+	f.StringVar(&c.kind, "kind", "", "filter by event kind: "+registry.Words(kinds, "or"))
+	f.StringVar(&c.protocol, "protocol", "", "filter by protocol: "+registry.Words(protocols, "or"))
+	f.DurationVar(&c.since, "since", 0, "maximum age of events, such as 10m or 2h (default: no limit)")
+	f.IntVarP(&c.count, "count", "n", 50, "maximum number of recent events to show")
+	f.BoolVarP(&follow, "follow", "f", false, "keep printing new events as they occur")
+	f.BoolVar(&c.asJSON, "json", false, "output as JSON (one event per line with --follow)")
 	_ = cmd.RegisterFlagCompletionFunc("kind", cobra.FixedCompletions(kinds, cobra.ShellCompDirectiveNoFileComp)) // it is there
 	return cmd
 }
@@ -115,7 +115,7 @@ func (c *command) find(after core.Stamp, problems io.Writer) ([]front.Event, err
 		return nil, err
 	}
 	for _, n := range got.Missing {
-		fmt.Fprintf(problems, "Node %d does not answer: what it refused is not shown.\n", n)
+		fmt.Fprintf(problems, "Node %d did not respond; its events are not shown.\n", n)
 	}
 	all := slices.DeleteFunc(got.Items, func(e front.Event) bool { return !c.wants(&e) })
 	slices.Reverse(all)
@@ -131,7 +131,7 @@ func (c *command) show(w io.Writer, all []front.Event) error {
 	if c.asJSON {
 		return term.JSON(w, all)
 	}
-	t := term.NewTable(w, "TIME", "NODE", "KIND", "PROTOCOL", "CLIENT", "USER", "ASKED FOR", "TIMES", "WHAT")
+	t := term.NewTable(w, "TIME", "NODE", "KIND", "PROTOCOL", "CLIENT", "USER", "REQUEST", "COUNT", "MESSAGE")
 	for i := range all {
 		e := &all[i]
 		t.Row(moment(e), e.Node, e.Kind, e.Protocol, e.Client, e.User, e.Asked, e.Times, e.Text)
@@ -185,7 +185,7 @@ func (c *command) line(w io.Writer, e *front.Event) error {
 	}
 	who := ""
 	if e.Kind == front.EventRefused {
-		who = fmt.Sprintf("%s %s as %s, %s: ", e.Protocol, e.Client, cmp.Or(e.User, "nobody"), cmp.Or(e.Asked, "connection"))
+		who = fmt.Sprintf("%s %s as %s, %s: ", e.Protocol, e.Client, cmp.Or(e.User, "anonymous"), cmp.Or(e.Asked, "connection"))
 	}
 	_, err := fmt.Fprintf(w, "%s  node %d  %-8s  %s\n", moment(e), e.Node, e.Kind, term.Text(who+e.Text))
 	return err

@@ -28,10 +28,10 @@ type commands struct {
 func Group() *cobra.Command {
 	c := &commands{}
 	cmd := &cobra.Command{Use: "group", Aliases: []string{"groups"},
-		Short:   "List and describe consumer groups, reset their offsets, delete them",
+		Short:   "Manage Kafka and RocketMQ consumer groups",
 		Example: "  trine group list\n  trine group reset billing --topic clicks --to first --dry-run"}
 	c.Flags(cmd)
-	cmd.PersistentFlags().StringVar(&c.protocol, "protocol", "", registry.Words(registry.WithTopics(), "or")+", where both have a group of that name")
+	cmd.PersistentFlags().StringVar(&c.protocol, "protocol", "", "protocol of the group, if the name is ambiguous: "+registry.Words(registry.WithTopics(), "or"))
 	_ = cmd.RegisterFlagCompletionFunc("protocol", cobra.FixedCompletions(registry.WithTopics(),
 		cobra.ShellCompDirectiveNoFileComp)) // it is there
 	cmd.AddCommand(c.list(), c.describe(), c.reset(), c.delete())
@@ -74,7 +74,7 @@ func (c *commands) one(name string) (*monitor.Group, error) {
 	case 1:
 		return found[0], nil
 	}
-	return nil, fmt.Errorf("there is a group %q of Kafka and one of RocketMQ: say whose with --protocol", name)
+	return nil, fmt.Errorf("group %q exists in both Kafka and RocketMQ; select one with --protocol", name)
 }
 
 func about(g *monitor.Group) url.Values {
@@ -85,28 +85,20 @@ func (c *commands) complete() cobra.CompletionFunc {
 	return c.Complete(1, func() string { return "/api/trine/v1/groups" })
 }
 
-// exact takes one name.
-func exact(example string) cobra.PositionalArgs {
-	return func(cmd *cobra.Command, args []string) error {
-		if len(args) == 1 {
-			return nil
-		}
-		return fmt.Errorf("%s takes one argument, a group's name, and was given %d: for instance %s %s", cmd.CommandPath(),
-			len(args), cmd.CommandPath(), example)
-	}
-}
+// exact accepts exactly one name.
+func exact(example string) cobra.PositionalArgs { return term.OneArg("a group name", example) }
 
 func (c *commands) list() *cobra.Command {
 	var asJSON bool
 	var sort string
 	cmd := &cobra.Command{
-		Use:     "list [TEXT]",
+		Use:     "list [FILTER]",
 		Aliases: []string{"ls"},
-		Short:   "List consumer groups with how far they are behind, or those whose names have a text in them",
-		Long: "List consumer groups with how far they are behind, the furthest first, or those whose names have a text in them.\n\n" +
-			"  LAG       messages that the group has not read\n" +
-			"  GROWS     by how many a second, where it is known\n" +
-			"  BEHIND    how old the first of them is",
+		Short:   "List consumer groups and their lag",
+		Long: "List consumer groups, highest lag first. FILTER selects groups whose name contains it.\n\n" +
+			"  LAG      messages that the group has not consumed\n" +
+			"  GROWTH   change in lag per second, if known\n" +
+			"  LAG AGE  age of the oldest unconsumed message",
 		Example: "  trine group list\n  trine group list --sort name --json",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -117,15 +109,15 @@ func (c *commands) list() *cobra.Command {
 			if asJSON {
 				return term.JSON(cmd.OutOrStdout(), all)
 			}
-			t := term.NewTable(cmd.OutOrStdout(), "PROTOCOL", "NAME", "STATE", "MEMBERS", "LAG", "GROWS", "BEHIND", "TOPICS")
+			t := term.NewTable(cmd.OutOrStdout(), "PROTOCOL", "NAME", "STATE", "MEMBERS", "LAG", "GROWTH", "LAG AGE", "TOPICS")
 			for _, g := range all {
 				t.Row(g.Protocol, g.Name, g.State, g.MemberCount, term.Known(g.Lag), term.Known(g.Change), term.Age(g.LagMs), strings.Join(g.Topics, ", "))
 			}
 			return t.End("No groups.")
 		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "as JSON")
-	cmd.Flags().StringVar(&sort, "sort", "lag", "name, protocol, state, or the greatest first: lag, lag_ms, change, members")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
+	cmd.Flags().StringVar(&sort, "sort", "lag", "sort field: name, protocol, state (ascending) or lag, lag_ms, change, members (descending)")
 	return cmd
 }
 
@@ -134,7 +126,7 @@ func (c *commands) describe() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "describe NAME",
 		Aliases: []string{"show"},
-		Short:   "Show a group: its members, and for each partition how far it has read",
+		Short:   "Show a consumer group's members, offsets and lag",
 		Example: "  trine group describe billing",
 		Args:    exact("billing"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -157,18 +149,18 @@ func (c *commands) describe() *cobra.Command {
 		},
 		ValidArgsFunction: c.complete(),
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "as JSON")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	return cmd
 }
 
 func print(w io.Writer, g *monitor.Group) error {
 	fmt.Fprintf(w, "%s group %s: %s, %s\n\n", g.Protocol, term.Text(g.Name), g.State,
 		term.Count(int64(len(g.Members)), "member", "members"))
-	t := term.NewTable(w, "TOPIC", "PARTITION", "OFFSET", "END", "LAG", "BEHIND", "MEMBER")
+	t := term.NewTable(w, "TOPIC", "PARTITION", "OFFSET", "END", "LAG", "LAG AGE", "MEMBER")
 	for _, p := range g.Partitions {
 		t.Row(p.Topic, numbered(p.Broker, p.Partition), term.Offset(p.Offset), term.Offset(p.End), term.Known(p.Lag), term.Age(p.LagMs), p.Member)
 	}
-	if err := t.End("It has committed nothing."); err != nil {
+	if err := t.End("No committed offsets."); err != nil {
 		return err
 	}
 	fmt.Fprintln(w)
@@ -196,7 +188,7 @@ func (c *commands) delete() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "delete NAME",
 		Aliases: []string{"rm"},
-		Short:   "Delete a group with its offsets",
+		Short:   "Delete a consumer group and its offsets",
 		Example: "  trine group delete billing",
 		Args:    exact("billing"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -204,18 +196,18 @@ func (c *commands) delete() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := term.Confirm(yes, fmt.Sprintf("This deletes group %s with its offsets in %s.", term.Text(g.Name),
+			if err := term.Confirm(yes, fmt.Sprintf("This will delete group %q and its offsets in %s.", g.Name,
 				term.Count(int64(len(g.Topics)), "topic", "topics"))); err != nil {
 				return err
 			}
 			if err := c.Call(http.MethodDelete, "group", about(g), nil, nil); err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "group %s is deleted\n", term.Text(g.Name))
+			fmt.Fprintf(cmd.OutOrStdout(), "Deleted group %q.\n", g.Name)
 			return nil
 		},
 		ValidArgsFunction: c.complete(),
 	}
-	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask")
+	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
 	return cmd
 }

@@ -42,7 +42,7 @@ func target(r *monitor.Reset, text string) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("--to %q is none of first, last, an offset like 1200, a time like 2026-12-24T08:00:00Z or -2h", text)
+	return fmt.Errorf("invalid --to %q (use first, last, an offset such as 1200, or a time such as 2026-12-24T08:00:00Z or -2h)", text)
 }
 
 func (c *commands) reset() *cobra.Command {
@@ -50,12 +50,12 @@ func (c *commands) reset() *cobra.Command {
 	var to string
 	var yes, asJSON bool
 	cmd := &cobra.Command{
-		Use:     "reset NAME --to WHERE [--topic TOPIC]",
+		Use:     "reset NAME --to POSITION [--topic TOPIC]",
 		Aliases: []string{"reset-offsets"},
-		Short:   "Have a group go on from another place in its topics",
-		Long: "Have a group go on from another place in its topics. With --dry-run nothing is changed: it shows for each\n" +
-			"partition from where to where the group would go, and how many messages would come again or be skipped.\n\n" +
-			"The members of a Kafka group must be stopped before.",
+		Short:   "Reset a consumer group's offsets",
+		Long: "Reset a consumer group's offsets. Use --dry-run to preview the old and new offset of each partition\n" +
+			"and the number of messages that would be replayed or skipped.\n\n" +
+			"Stop all members of a Kafka group first.",
 		Example: "  trine group reset billing --topic clicks --to first --dry-run\n" +
 			"  trine group reset billing --topic clicks --to 2026-12-24T08:00:00Z\n  trine group reset billing --topic clicks --to -2h",
 		Args: exact("billing --topic clicks --to first --dry-run"),
@@ -79,9 +79,9 @@ func (c *commands) reset() *cobra.Command {
 					return err
 				}
 				if would.Refused != "" {
-					return fmt.Errorf("the offsets of group %s cannot be set: %s", term.Text(r.Name), would.Refused)
+					return fmt.Errorf("cannot reset the offsets of group %q: %s", r.Name, would.Refused)
 				}
-				if err := term.Confirm(false, fmt.Sprintf("This sets the offsets of group %s.", term.Text(r.Name))); err != nil {
+				if err := term.Confirm(false, fmt.Sprintf("This will reset the offsets of group %q.", r.Name)); err != nil {
 					return err
 				}
 			}
@@ -96,28 +96,28 @@ func (c *commands) reset() *cobra.Command {
 				return err
 			}
 			if r.DryRun {
-				fmt.Fprintln(cmd.OutOrStdout(), "Nothing was changed: this was a dry run.")
+				fmt.Fprintln(cmd.OutOrStdout(), "Dry run: no changes were made.")
 				if done.Refused != "" {
-					fmt.Fprintf(cmd.OutOrStdout(), "Without --dry-run it would be refused: %s.\n", done.Refused)
+					fmt.Fprintf(cmd.OutOrStdout(), "The reset would fail: %s.\n", done.Refused)
 				}
 			}
 			return nil
 		},
 		ValidArgsFunction: c.complete(),
 	}
-	cmd.Flags().StringVar(&r.Topic, "topic", "", "only this topic (default: all that the group has read)")
-	cmd.Flags().StringVar(&to, "to", "", "first, last, an offset, a time like 2026-12-24T08:00:00Z, or -2h: two hours ago")
-	cmd.Flags().IntSliceVar(&r.Partitions, "partitions", nil, "only these (default: all)")
-	cmd.Flags().BoolVar(&r.DryRun, "dry-run", false, "only show what would change")
-	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "as JSON")
+	cmd.Flags().StringVar(&r.Topic, "topic", "", "topic to reset (default: all topics of the group)")
+	cmd.Flags().StringVar(&to, "to", "", "new position: first, last, an offset, or a time such as 2026-12-24T08:00:00Z or -2h")
+	cmd.Flags().IntSliceVar(&r.Partitions, "partitions", nil, "partitions to reset (default: all)")
+	cmd.Flags().BoolVar(&r.DryRun, "dry-run", false, "show the changes without applying them")
+	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	_ = cmd.MarkFlagRequired("to") // it is there
 	return cmd
 }
 
 // moves prints from where to where a group goes.
 func moves(w io.Writer, m *monitor.Moved) error {
-	t := term.NewTable(w, "TOPIC", "PARTITION", "FROM", "TO", "COME AGAIN", "SKIPPED")
+	t := term.NewTable(w, "TOPIC", "PARTITION", "FROM", "TO", "REPLAYED", "SKIPPED")
 	for _, p := range m.Partitions {
 		t.Row(p.Topic, numbered(p.Broker, p.Partition), term.Offset(p.From), int64(p.To), term.Number(p.Again), term.Number(p.Skipped))
 	}

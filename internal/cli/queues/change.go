@@ -30,10 +30,10 @@ func (c *commands) create() *cobra.Command {
 		Use:     "create NAME",
 		Aliases: []string{"declare", "add"},
 		Short:   "Create a queue",
-		Long: "Create a queue. The same queue may be created again; one of that name with other arguments is refused.\n\n" +
-			"  quorum    copies on several nodes; a majority has each message on disk before it is confirmed\n" +
-			"  classic   one copy, unless a policy asks for mirrors\n" +
-			"  stream    a log that any number of consumers read from where they like",
+		Long: "Create a queue. If the queue already exists, the command succeeds only if the arguments are the same.\n\n" +
+			"  quorum    replicated; a message is confirmed after a majority of the replicas has flushed it\n" +
+			"  classic   one replica, unless a policy enables mirroring\n" +
+			"  stream    an append-only log that consumers can read from any offset",
 		Example: "  trine queue create orders --type quorum\n" +
 			"  trine queue create jobs --argument x-max-length=10000 --argument x-dead-letter-exchange=dead",
 		Args: one("orders"),
@@ -48,16 +48,16 @@ func (c *commands) create() *cobra.Command {
 			if err := c.Call(http.MethodPut, c.queuePath(a[0]), nil, body, nil); err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "queue %s is there\n", term.Text(a[0]))
+			fmt.Fprintf(cmd.OutOrStdout(), "Declared queue %q.\n", a[0])
 			return nil
 		},
 	}
-	cmd.Flags().StringVarP(&kind, "type", "t", "", "quorum, classic or stream (default: the virtual host's)")
+	cmd.Flags().StringVarP(&kind, "type", "t", "", "queue type: quorum, classic or stream (default: the virtual host's default type)")
 	_ = cmd.RegisterFlagCompletionFunc("type", cobra.FixedCompletions([]string{"quorum", "classic", "stream"},
 		cobra.ShellCompDirectiveNoFileComp)) // it is there
 	args.flag(cmd)
-	cmd.Flags().BoolVar(&autoDelete, "auto-delete", false, "delete it with its last consumer")
-	cmd.Flags().BoolVar(&transient, "transient", false, "delete it when its node stops (only classic queues)")
+	cmd.Flags().BoolVar(&autoDelete, "auto-delete", false, "delete the queue when its last consumer is gone")
+	cmd.Flags().BoolVar(&transient, "transient", false, "delete the queue when its node stops (classic queues only)")
 	return cmd
 }
 
@@ -81,8 +81,7 @@ func (c *commands) ask(yes bool, does string, args []string) error {
 		}
 		what = append(what, text)
 	}
-	return term.Confirm(false, fmt.Sprintf("This %s %s in virtual host %s.", does, strings.Join(what, ", "),
-		term.Text(c.vhost)))
+	return term.Confirm(false, fmt.Sprintf("This will %s %s in virtual host %q.", does, strings.Join(what, ", "), c.vhost))
 }
 
 func (c *commands) delete() *cobra.Command {
@@ -90,11 +89,11 @@ func (c *commands) delete() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "delete NAME...",
 		Aliases: []string{"rm"},
-		Short:   "Delete queues with their messages",
+		Short:   "Delete queues and their messages",
 		Example: "  trine queue delete orders --if-empty",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := c.ask(yes, "deletes", args); err != nil {
+			if err := c.ask(yes, "delete", args); err != nil {
 				return err
 			}
 			q := url.Values{}
@@ -108,15 +107,15 @@ func (c *commands) delete() *cobra.Command {
 				if err := c.Call(http.MethodDelete, c.queuePath(name), q, nil, nil); err != nil {
 					return c.named(err, "queue", name)
 				}
-				fmt.Fprintf(cmd.OutOrStdout(), "queue %s is deleted\n", term.Text(name))
+				fmt.Fprintf(cmd.OutOrStdout(), "Deleted queue %q.\n", name)
 				return nil
 			})
 		},
 		ValidArgsFunction: c.completeQueue(100),
 	}
-	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask")
-	cmd.Flags().BoolVar(&empty, "if-empty", false, "refuse where there are messages")
-	cmd.Flags().BoolVar(&unused, "if-unused", false, "refuse where there are consumers")
+	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
+	cmd.Flags().BoolVar(&empty, "if-empty", false, "delete only if the queue is empty")
+	cmd.Flags().BoolVar(&unused, "if-unused", false, "delete only if the queue has no consumers")
 	return cmd
 }
 
@@ -134,26 +133,26 @@ func (c *commands) purge() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "purge NAME...",
 		Aliases: []string{"empty"},
-		Short:   "Delete the messages that wait in queues",
-		Long: "Delete the messages that wait in queues. What consumers have and did not acknowledge stays. Nothing is\n" +
+		Short:   "Delete all ready messages from queues",
+		Long: "Delete all ready messages from queues. Unacknowledged messages are kept. Purged messages are not\n" +
 			"dead-lettered.",
 		Example: "  trine queue purge orders",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := c.ask(yes, "deletes what waits in", args); err != nil {
+			if err := c.ask(yes, "purge", args); err != nil {
 				return err
 			}
 			return each(args, func(name string) error {
 				if err := c.Call(http.MethodDelete, c.queuePath(name, "contents"), nil, nil, nil); err != nil {
 					return c.named(err, "queue", name)
 				}
-				fmt.Fprintf(cmd.OutOrStdout(), "queue %s is empty\n", term.Text(name))
+				fmt.Fprintf(cmd.OutOrStdout(), "Purged queue %q.\n", name)
 				return nil
 			})
 		},
 		ValidArgsFunction: c.completeQueue(100),
 	}
-	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask")
+	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
 	return cmd
 }
 
@@ -164,8 +163,7 @@ type arguments struct {
 }
 
 func (a *arguments) flag(cmd *cobra.Command) {
-	cmd.Flags().StringArrayVarP(&a.given, "argument", "a", nil, "NAME=VALUE, for instance x-max-length=1000; "+
-		"may be given several times")
+	cmd.Flags().StringArrayVarP(&a.given, "argument", "a", nil, "optional argument as NAME=VALUE, such as x-max-length=1000 (repeatable)")
 }
 
 func (a *arguments) set(name string, v any) {

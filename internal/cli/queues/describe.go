@@ -45,7 +45,7 @@ func (c *commands) describe() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "describe NAME",
 		Aliases: []string{"show"},
-		Short:   "Show a queue: what waits, who consumes, what is bound to it, where its copies are",
+		Short:   "Show a queue's message counts, consumers, bindings and replicas",
 		Example: "  trine queue describe orders",
 		Args:    one("orders"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -72,7 +72,7 @@ func (c *commands) describe() *cobra.Command {
 		},
 		ValidArgsFunction: c.completeQueue(1),
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "as JSON, with RabbitMQ's fields")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON, with the fields of RabbitMQ's management API")
 	return cmd
 }
 
@@ -81,7 +81,7 @@ func (d *detail) print(w io.Writer, bound []binding) error {
 	for _, is := range []struct {
 		so   bool
 		text string
-	}{{!d.Durable, "transient"}, {d.Exclusive, "exclusive"}, {d.AutoDelete, "deleted with its last consumer"}} {
+	}{{!d.Durable, "transient"}, {d.Exclusive, "exclusive"}, {d.AutoDelete, "auto-delete"}} {
 		if is.so {
 			kind += ", " + is.text
 		}
@@ -89,15 +89,15 @@ func (d *detail) print(w io.Writer, bound []binding) error {
 	t := term.NewTable(w)
 	t.Row("Name", d.Name)
 	t.Row("Virtual host", d.VHost)
-	t.Row("Kind", kind)
+	t.Row("Type", kind)
 	t.Row("State", d.State)
-	t.Row("Messages", fmt.Sprintf("%v waiting, %v unacknowledged", known(d.Ready), known(d.Unacked)))
-	t.Row("A second", fmt.Sprintf("%v in, %v out, %v acknowledged", d.Stats.In, d.Stats.Out, d.Stats.Ack))
+	t.Row("Messages", fmt.Sprintf("%v ready, %v unacknowledged", known(d.Ready), known(d.Unacked)))
+	t.Row("Messages/s", fmt.Sprintf("%v in, %v out, %v acknowledged", d.Stats.In, d.Stats.Out, d.Stats.Ack))
 	if d.is.Why != "" {
-		t.Row("Now", d.is.Why)
+		t.Row("Diagnosis", d.is.Why)
 	}
-	t.Row("Promise", d.is.Promise.String())
-	t.Row("Copies", term.Copies(d.is.Copies))
+	t.Row("Durability", d.is.Promise.String())
+	t.Row("Replicas", term.Copies(d.is.Copies))
 	if d.Policy != "" {
 		t.Row("Policy", d.Policy)
 	}
@@ -117,7 +117,7 @@ func (d *detail) print(w io.Writer, bound []binding) error {
 			}
 		}
 		if who.Active != nil && !*who.Active {
-			text += ", waits until the active one is gone"
+			text += ", standby"
 		}
 		t.Row("Consumer", text)
 	}

@@ -15,7 +15,7 @@ import (
 func Exchange() *cobra.Command {
 	c := &commands{}
 	cmd := &cobra.Command{Use: "exchange", Aliases: []string{"exchanges"},
-		Short:   "List, create and delete exchanges, bind queues to them, publish",
+		Short:   "Manage AMQP exchanges and bindings",
 		Example: "  trine exchange create events --type topic\n  trine exchange bind events orders --key 'order.#'"}
 	c.flags(cmd)
 	cmd.AddCommand(c.listExchanges(), c.createExchange(), c.deleteExchange(), c.bind(true), c.bind(false),
@@ -58,7 +58,7 @@ func (c *commands) listExchanges() *cobra.Command {
 			return t.End("No exchanges.")
 		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "as JSON, with RabbitMQ's fields")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON, with the fields of RabbitMQ's management API")
 	return cmd
 }
 
@@ -78,17 +78,17 @@ func (c *commands) createExchange() *cobra.Command {
 			if err := c.Call(http.MethodPut, c.exchangePath(a[0]), nil, body, nil); err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "exchange %s is there\n", term.Text(a[0]))
+			fmt.Fprintf(cmd.OutOrStdout(), "Declared exchange %q.\n", a[0])
 			return nil
 		},
 	}
-	cmd.Flags().StringVarP(&kind, "type", "t", "direct", "direct, fanout, topic, headers, or another that is supported")
+	cmd.Flags().StringVarP(&kind, "type", "t", "direct", "exchange type, such as direct, fanout, topic or headers")
 	_ = cmd.RegisterFlagCompletionFunc("type", cobra.FixedCompletions([]string{"direct", "fanout", "topic", "headers"},
 		cobra.ShellCompDirectiveNoFileComp)) // it is there
 	args.flag(cmd)
-	cmd.Flags().BoolVar(&autoDelete, "auto-delete", false, "delete it with its last binding")
-	cmd.Flags().BoolVar(&internal, "internal", false, "only other exchanges publish to it")
-	cmd.Flags().BoolVar(&transient, "transient", false, "it does not outlive a restart")
+	cmd.Flags().BoolVar(&autoDelete, "auto-delete", false, "delete the exchange when its last binding is removed")
+	cmd.Flags().BoolVar(&internal, "internal", false, "accept messages only from other exchanges")
+	cmd.Flags().BoolVar(&transient, "transient", false, "do not keep the exchange across restarts")
 	return cmd
 }
 
@@ -97,11 +97,11 @@ func (c *commands) deleteExchange() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "delete NAME...",
 		Aliases: []string{"rm"},
-		Short:   "Delete exchanges with their bindings",
+		Short:   "Delete exchanges and their bindings",
 		Example: "  trine exchange delete events --if-unused",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := term.Confirm(yes, fmt.Sprintf("This deletes %s with all bindings; who publishes there is refused.",
+			if err := term.Confirm(yes, fmt.Sprintf("This will delete %s, including all bindings. Publishers will get errors.",
 				term.Count(int64(len(args)), "exchange", "exchanges"))); err != nil {
 				return err
 			}
@@ -113,14 +113,14 @@ func (c *commands) deleteExchange() *cobra.Command {
 				if err := c.Call(http.MethodDelete, c.exchangePath(name), q, nil, nil); err != nil {
 					return c.named(err, "exchange", name)
 				}
-				fmt.Fprintf(cmd.OutOrStdout(), "exchange %s is deleted\n", term.Text(name))
+				fmt.Fprintf(cmd.OutOrStdout(), "Deleted exchange %q.\n", name)
 				return nil
 			})
 		},
 		ValidArgsFunction: c.Complete(100, func() string { return remote.Rabbit("exchanges", c.vhost) }),
 	}
-	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask")
-	cmd.Flags().BoolVar(&unused, "if-unused", false, "refuse where something is bound")
+	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
+	cmd.Flags().BoolVar(&unused, "if-unused", false, "delete only if the exchange has no bindings")
 	return cmd
 }
 
@@ -138,7 +138,7 @@ func (c *commands) bindings() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:     "bindings",
-		Short:   "List what exchanges pass on to which queues",
+		Short:   "List bindings",
 		Example: "  trine exchange bindings --vhost shop",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -149,7 +149,7 @@ func (c *commands) bindings() *cobra.Command {
 			if asJSON {
 				return term.JSON(cmd.OutOrStdout(), all)
 			}
-			t := term.NewTable(cmd.OutOrStdout(), "EXCHANGE", "KEY", "TO", "NAME")
+			t := term.NewTable(cmd.OutOrStdout(), "EXCHANGE", "ROUTING KEY", "DESTINATION TYPE", "DESTINATION")
 			for _, b := range all {
 				if b.Source != "" { // every queue is bound to the default exchange
 					t.Row(b.Source, b.Key, b.Kind, b.To)
@@ -158,7 +158,7 @@ func (c *commands) bindings() *cobra.Command {
 			return t.End("No bindings.")
 		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "as JSON")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	return cmd
 }
 
@@ -169,7 +169,7 @@ func (c *commands) bind(on bool) *cobra.Command {
 	var exchange bool
 	cmd := &cobra.Command{
 		Use:     "bind EXCHANGE QUEUE",
-		Short:   "Have an exchange pass messages on to a queue",
+		Short:   "Bind a queue to an exchange",
 		Example: "  trine exchange bind events orders --key 'order.#'",
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, a []string) error {
@@ -183,7 +183,7 @@ func (c *commands) bind(on bool) *cobra.Command {
 				if err := c.Call(http.MethodPost, path, nil, body, nil); err != nil {
 					return err
 				}
-				fmt.Fprintf(cmd.OutOrStdout(), "%s %s is bound to exchange %s\n", to, term.Text(a[1]), term.Text(a[0]))
+				fmt.Fprintf(cmd.OutOrStdout(), "Bound %s %q to exchange %q.\n", to, a[1], a[0])
 				return nil
 			}
 			return c.unbind(path, key, a)
@@ -191,13 +191,13 @@ func (c *commands) bind(on bool) *cobra.Command {
 		ValidArgsFunction: c.completeExchange,
 	}
 	if !on {
-		cmd.Use, cmd.Short = "unbind EXCHANGE QUEUE", "Remove the bindings with a key between an exchange and a queue"
+		cmd.Use, cmd.Short = "unbind EXCHANGE QUEUE", "Unbind a queue from an exchange"
 		cmd.Example = "  trine exchange unbind events orders --key 'order.#'"
 	} else {
 		args.flag(cmd)
 	}
 	cmd.Flags().StringVarP(&key, "key", "k", "", "routing key")
-	cmd.Flags().BoolVar(&exchange, "to-exchange", false, "the second name is an exchange, too")
+	cmd.Flags().BoolVar(&exchange, "to-exchange", false, "treat the destination as an exchange instead of a queue")
 	return cmd
 }
 
@@ -218,7 +218,7 @@ func (c *commands) unbind(path, key string, a []string) error {
 		}
 	}
 	if !found {
-		return fmt.Errorf("%q is not bound to %q with the key %q", a[1], a[0], key)
+		return fmt.Errorf("%q is not bound to %q with routing key %q", a[1], a[0], key)
 	}
 	return nil
 }
@@ -226,7 +226,7 @@ func (c *commands) unbind(path, key string, a []string) error {
 func (c *commands) publishTo() *cobra.Command {
 	p := &publishing{}
 	cmd := &cobra.Command{
-		Use:     "publish EXCHANGE [TEXT|-]",
+		Use:     "publish EXCHANGE [BODY|-]",
 		Short:   "Publish a message to an exchange",
 		Example: "  trine exchange publish events '{\"id\": 1}' --key order.new",
 		Args:    cobra.RangeArgs(1, 2),
@@ -239,7 +239,7 @@ func (c *commands) publishTo() *cobra.Command {
 			if err := c.send(p, message); err != nil {
 				return err
 			}
-			fmt.Fprintln(cmd.OutOrStdout(), "the message was routed")
+			fmt.Fprintf(cmd.OutOrStdout(), "Published to exchange %q.\n", args[0])
 			return nil
 		},
 		ValidArgsFunction: c.Complete(1, func() string { return remote.Rabbit("exchanges", c.vhost) }),

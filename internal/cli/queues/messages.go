@@ -2,7 +2,7 @@ package queues
 
 import (
 	"encoding/base64"
-	"errors"
+
 	"fmt"
 	"io"
 	"maps"
@@ -24,9 +24,8 @@ type publishing struct {
 }
 
 func (p *publishing) flags(cmd *cobra.Command) {
-	cmd.Flags().StringArrayVar(&p.properties, "property", nil, "NAME=VALUE, for instance content_type=text/plain; "+
-		"may be given several times")
-	cmd.Flags().StringArrayVar(&p.headers, "header", nil, "NAME=VALUE; may be given several times")
+	cmd.Flags().StringArrayVar(&p.properties, "property", nil, "message property as NAME=VALUE, such as content_type=text/plain (repeatable)")
+	cmd.Flags().StringArrayVar(&p.headers, "header", nil, "message header as NAME=VALUE (repeatable)")
 }
 
 // send publishes, and reports whether a queue took the message.
@@ -53,7 +52,7 @@ func (c *commands) send(p *publishing, message []byte) error {
 		return c.named(err, "exchange", p.exchange)
 	}
 	if !answer.Routed {
-		return errors.New("no queue took the message: nothing is bound that it fits")
+		return fmt.Errorf("message was not routed: no binding of exchange %q matches it (routing key %q)", p.exchange, p.key)
 	}
 	return nil
 }
@@ -61,9 +60,9 @@ func (c *commands) send(p *publishing, message []byte) error {
 func (c *commands) publish() *cobra.Command {
 	p := &publishing{exchange: "amq.default"}
 	cmd := &cobra.Command{
-		Use:   "publish NAME [TEXT|-]",
+		Use:   "publish NAME [BODY|-]",
 		Short: "Publish a message to a queue",
-		Long:  "Publish a message to a queue: the text, or what is piped in.",
+		Long:  "Publish a message to a queue. If BODY is omitted or is -, the body is read from standard input.",
 		Example: "  trine queue publish orders '{\"id\": 1}' --property content_type=application/json\n" +
 			"  trine queue publish orders < message",
 		Args: cobra.RangeArgs(1, 2),
@@ -80,7 +79,7 @@ func (c *commands) publish() *cobra.Command {
 			if err := c.send(p, message); err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "queue %s has the message\n", term.Text(args[0]))
+			fmt.Fprintf(cmd.OutOrStdout(), "Published to queue %q.\n", args[0])
 			return nil
 		},
 		ValidArgsFunction: c.completeQueue(1),
@@ -105,9 +104,9 @@ func (c *commands) get() *cobra.Command {
 	var take, asJSON, plain bool
 	cmd := &cobra.Command{
 		Use:   "get NAME",
-		Short: "Show the next messages of a queue; they stay there",
-		Long: "Show the next messages of a queue. They are put back, marked as redelivered, unless --take removes them;\n" +
-			"meanwhile no consumer gets them.",
+		Short: "Get messages from a queue and requeue them",
+		Long: "Get messages from the head of a queue. The messages are requeued and marked as redelivered, unless you\n" +
+			"use --take to remove them. Consumers cannot receive them while the command runs.",
 		Example: "  trine queue get orders --count 5\n  trine queue get orders --take --body > message",
 		Args:    one("orders"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -127,7 +126,7 @@ func (c *commands) get() *cobra.Command {
 				return c.named(err, "queue", args[0])
 			}
 			if len(all) == 0 {
-				return fmt.Errorf("queue %q has no message that waits", args[0])
+				return fmt.Errorf("queue %q has no ready messages", args[0])
 			}
 			for i := range all {
 				if err := all[i].print(cmd.OutOrStdout(), plain); err != nil {
@@ -138,10 +137,10 @@ func (c *commands) get() *cobra.Command {
 		},
 		ValidArgsFunction: c.completeQueue(1),
 	}
-	cmd.Flags().IntVarP(&count, "count", "n", 1, "how many")
-	cmd.Flags().BoolVar(&take, "take", false, "remove them from the queue")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "as JSON")
-	cmd.Flags().BoolVar(&plain, "body", false, "print only the bodies: unchanged to a file or pipe, escaped to a terminal")
+	cmd.Flags().IntVarP(&count, "count", "n", 1, "maximum number of messages to get")
+	cmd.Flags().BoolVar(&take, "take", false, "remove the messages instead of requeuing them")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
+	cmd.Flags().BoolVar(&plain, "body", false, "print only the message bodies (raw to a file or pipe, escaped on a terminal)")
 	return cmd
 }
 
@@ -160,14 +159,14 @@ func (m *message) print(w io.Writer, plain bool) error {
 		_, err := w.Write(body)
 		return err
 	}
-	from := "published to the queue"
+	from := "from the default exchange"
 	if m.Exchange != "" {
 		from = fmt.Sprintf("from exchange %s, key %s", term.Text(m.Exchange), term.Text(m.Key))
 	}
 	if m.Redelivered {
 		from += ", redelivered"
 	}
-	fmt.Fprintf(w, "%s; %s behind it\n", from, term.Count(m.Remaining, "message", "messages"))
+	fmt.Fprintf(w, "%s; %s remaining\n", from, term.Count(m.Remaining, "message", "messages"))
 	for _, name := range slices.Sorted(maps.Keys(m.Properties)) {
 		fmt.Fprintf(w, "  %s: %s\n", term.Text(name), term.Value(m.Properties[name]))
 	}

@@ -32,8 +32,8 @@ func (c *commands) flags(cmd *cobra.Command) {
 func Queue() *cobra.Command {
 	c := &commands{}
 	cmd := &cobra.Command{Use: "queue", Aliases: []string{"queues"},
-		Short:   "List, describe, create, empty and delete queues; publish and get messages",
-		Example: "  trine queue list --sort waiting\n  trine queue describe orders"}
+		Short:   "Manage AMQP queues and their messages",
+		Example: "  trine queue list --sort ready\n  trine queue describe orders"}
 	c.flags(cmd)
 	cmd.AddCommand(c.list(), c.describe(), c.create(), c.delete(), c.purge(), c.publish(), c.get())
 	return cmd
@@ -79,7 +79,8 @@ type page[T any] struct {
 const pageSize = 500
 
 // sorts are the columns that the API sorts by, as the table calls them.
-var sorts = map[string]string{"name": "name", "waiting": "messages_ready", "unacked": "messages_unacknowledged",
+var sorts = map[string]string{"name": "name", "ready": "messages_ready", "waiting": "messages_ready",
+	"unacked":   "messages_unacknowledged",
 	"consumers": "consumers", "in": "message_stats.publish_details.rate",
 	"out": "message_stats.deliver_get_details.rate"}
 
@@ -88,19 +89,19 @@ func (c *commands) list() *cobra.Command {
 	var asJSON, all bool
 	var limit int
 	cmd := &cobra.Command{
-		Use:     "list [TEXT]",
+		Use:     "list [FILTER]",
 		Aliases: []string{"ls"},
-		Short:   "List queues, or those whose names have a text in them",
-		Long: "List the queues of a virtual host, or those whose names have a text in them.\n\n" +
-			"  WAITING    messages that nobody has yet\n" +
-			"  UNACKED    messages that a consumer has and has not acknowledged\n" +
-			"  IN, OUT    messages a second, published and delivered",
-		Example: "  trine queue list\n  trine queue list --all --sort waiting --limit 10",
+		Short:   "List queues",
+		Long: "List the queues in a virtual host. FILTER selects queues whose name contains it.\n\n" +
+			"  READY      messages ready for delivery\n" +
+			"  UNACKED    messages delivered but not yet acknowledged\n" +
+			"  IN, OUT    messages published and delivered per second",
+		Example: "  trine queue list\n  trine queue list --all --sort ready --limit 10",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			by, ok := sorts[sort]
 			if !ok {
-				return fmt.Errorf("--sort %q is none of name, waiting, unacked, consumers, in, out", sort)
+				return fmt.Errorf("invalid --sort %q (use name, ready, unacked, consumers, in or out)", sort)
 			}
 			q := url.Values{"sort": {by}}
 			if sort != "name" {
@@ -127,10 +128,10 @@ func (c *commands) list() *cobra.Command {
 			return printQueues(cmd.OutOrStdout(), found, more)
 		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "as JSON, with RabbitMQ's fields")
-	cmd.Flags().BoolVarP(&all, "all", "a", false, "of all virtual hosts")
-	cmd.Flags().StringVar(&sort, "sort", "name", "name, waiting, unacked, consumers, in or out")
-	cmd.Flags().IntVar(&limit, "limit", 0, "so many at the most (default: all)")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON, with the fields of RabbitMQ's management API")
+	cmd.Flags().BoolVarP(&all, "all", "a", false, "list queues in all virtual hosts")
+	cmd.Flags().StringVar(&sort, "sort", "name", "sort field: name (ascending) or ready, unacked, consumers, in, out (descending)")
+	cmd.Flags().IntVar(&limit, "limit", 0, "maximum number of queues to list (default: all)")
 	return cmd
 }
 
@@ -155,7 +156,7 @@ func pages[T any](c *remote.Client, path string, q url.Values, limit int) (all [
 }
 
 func printQueues(w io.Writer, all []queue, more int) error {
-	t := term.NewTable(w, "VHOST", "NAME", "TYPE", "WAITING", "UNACKED", "CONSUMERS", "IN", "OUT", "STATE")
+	t := term.NewTable(w, "VHOST", "NAME", "TYPE", "READY", "UNACKED", "CONSUMERS", "IN", "OUT", "STATE")
 	for _, q := range all {
 		t.Row(q.VHost, q.Name, q.Type, number(q.Ready), number(q.Unacked), number(q.Consumers), q.Stats.In,
 			q.Stats.Out, q.State)
@@ -175,16 +176,8 @@ func number(n *int64) any {
 	return term.Number(*n)
 }
 
-// one takes a queue's name.
-func one(example string) cobra.PositionalArgs {
-	return func(cmd *cobra.Command, args []string) error {
-		if len(args) == 1 {
-			return nil
-		}
-		return fmt.Errorf("%s takes one argument, a name, and was given %d: for instance %s %s", cmd.CommandPath(),
-			len(args), cmd.CommandPath(), example)
-	}
-}
+// one accepts exactly one name.
+func one(example string) cobra.PositionalArgs { return term.OneArg("a name", example) }
 
 // named says of something that is not there what is like it.
 func (c *commands) named(err error, kind, name string) error {

@@ -39,8 +39,8 @@ const UserVariable = "TRINE_USER"
 // Flags names the node that is asked, and who asks.
 func (c *Client) Flags(cmd *cobra.Command) {
 	cmd.PersistentFlags().StringVar(&c.At, "http", cmp.Or(os.Getenv(AddressVariable), "127.0.0.1:15672"),
-		"host:port or https://host:port of a node's HTTP; several, with commas between, are tried in turn; "+
-			AddressVariable+" sets the default")
+		"node HTTP address as host:port or https://host:port; a comma-separated list is tried in order (env "+
+			AddressVariable+")")
 	c.tls.flags(cmd.PersistentFlags())
 	c.LoginFlags(cmd)
 }
@@ -48,8 +48,8 @@ func (c *Client) Flags(cmd *cobra.Command) {
 // LoginFlags name who asks.
 func (c *Client) LoginFlags(cmd *cobra.Command) {
 	c.HTTP.Timeout = 15 * time.Second
-	cmd.PersistentFlags().StringVar(&c.user, "user", "", "NAME:PASSWORD of who asks (default: what "+
-		UserVariable+" says, else guest:guest, who may ask from the node's own machine)")
+	cmd.PersistentFlags().StringVar(&c.user, "user", "", "credentials as NAME:PASSWORD (env "+
+		UserVariable+"; the default, guest:guest, works only from localhost)")
 }
 
 // As returns a client that asks the same node as another user.
@@ -108,7 +108,7 @@ func (c *Client) Send(ctx context.Context, h *http.Client, method, path string, 
 		path = "/api/trine/v1/" + path
 	}
 	if strings.Contains(path, "//") { // the node would redirect to the path without it, which is another object's
-		return nil, errors.New("a name must not be empty")
+		return nil, errors.New("name must not be empty")
 	}
 	if u.Path, err = url.PathUnescape(path); err != nil {
 		return nil, err
@@ -124,10 +124,10 @@ func (c *Client) Send(ctx context.Context, h *http.Client, method, path string, 
 	resp, err := h.Do(r)
 	if err != nil {
 		if errors.Is(err, syscall.ECONNREFUSED) {
-			return nil, fmt.Errorf("no node listens on %s: start one (trine serve, trine dev), or name another's "+
-				"HTTP address with --http", c.At)
+			return nil, fmt.Errorf("cannot connect to %s: connection refused; start a node with trine serve or trine dev, "+
+				"or specify another address with --http", c.At)
 		}
-		return nil, fmt.Errorf("ask node at %s: %w%s", c.At, err, advice(err))
+		return nil, fmt.Errorf("request to node at %s failed: %w%s", c.At, err, advice(err))
 	}
 	if resp.StatusCode/100 != 2 {
 		defer resp.Body.Close()
@@ -135,15 +135,15 @@ func (c *Client) Send(ctx context.Context, h *http.Client, method, path string, 
 		p := problem(text)
 		if p == "" {
 			if u.Scheme == "http" && bytes.Contains(text, []byte("HTTP request to an HTTPS server")) {
-				return nil, fmt.Errorf("ask node at %s: it speaks TLS there: write https://%s", c.At, u.Host)
+				return nil, fmt.Errorf("the node at %s requires TLS; use --http https://%s", c.At, u.Host)
 			}
-			return nil, &Refusal{resp.StatusCode, fmt.Sprintf("ask node at %s: %s", c.At, resp.Status)}
+			return nil, &Refusal{resp.StatusCode, fmt.Sprintf("request to node at %s failed: %s", c.At, resp.Status)}
 		}
 		if p == "Not_Authorized" { // RabbitMQ's API says no more
-			p = "no such user, or another password"
+			p = "invalid username or password"
 		}
 		if resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden {
-			p += ": name another user with --user"
+			p = strings.TrimSuffix(p, ".") + "; specify credentials with --user"
 		}
 		return nil, &Refusal{resp.StatusCode, fmt.Sprintf("node at %s: %s", c.At, term.Text(p))}
 	}
@@ -200,13 +200,13 @@ func (c *Client) Base() (url.URL, error) {
 	}
 	u := url.URL{Scheme: scheme, Host: strings.TrimSuffix(host, "/")}
 	if scheme != "http" && scheme != "https" || u.Host == "" || strings.ContainsAny(u.Host, "/?#@") {
-		return u, fmt.Errorf("--http %q is neither host:port nor https://host:port", c.At)
+		return u, fmt.Errorf("invalid --http %q (expected host:port or https://host:port)", c.At)
 	}
 	if c.tls.firstFlag() == "" || c.HTTP.Transport != nil {
 		return u, nil
 	}
 	if scheme == "http" {
-		return u, fmt.Errorf("%s is for https://, and --http says %s", c.tls.firstFlag(), c.At)
+		return u, fmt.Errorf("%s requires an https:// address, but --http is %s", c.tls.firstFlag(), c.At)
 	}
 	config, err := c.tls.config()
 	if err != nil {
@@ -266,7 +266,7 @@ func (c *Client) choose() error {
 		}
 		problems = append(problems, p.err)
 	}
-	return fmt.Errorf("no node answers: %w", errors.Join(problems...))
+	return fmt.Errorf("no node responded: %w", errors.Join(problems...))
 }
 
 func (p *probe) run(u url.URL) {
@@ -287,13 +287,13 @@ func advice(err error) string {
 	var unknown x509.UnknownAuthorityError
 	switch {
 	case os.IsTimeout(err):
-		return ": its process may be stopped: name another node's address with --http"
+		return "; the node may be hung or unreachable, so try another one with --http"
 	case errors.As(err, &unknown):
-		return ": name the authority that signed its certificate with --ca"
+		return "; specify the CA certificate with --ca"
 	case certificateRejected(err):
-		return ": specify a client certificate signed by the node's --tls-clients-ca with --cert and --key"
+		return "; specify a client certificate signed by the node's --tls-clients-ca with --cert and --key"
 	case errors.Is(err, http.ErrSchemeMismatch):
-		return ": it speaks no TLS there: leave out https:// and --ca"
+		return "; the node does not use TLS on this port, so omit https:// and --ca"
 	}
 	return ""
 }

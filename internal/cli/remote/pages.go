@@ -27,7 +27,7 @@ func All[T any](c *Client, path string, q url.Values) ([]T, error) {
 		all = append(all, p.Items...)
 		if n >= p.Pages {
 			if len(p.Missing) > 0 {
-				term.Warn("the list of %s may be incomplete: no answer from nodes %v", path, p.Missing)
+				term.Warn("the list of %s may be incomplete: no response from nodes %v", path, p.Missing)
 			}
 			return all, nil
 		}

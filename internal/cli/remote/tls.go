@@ -18,11 +18,10 @@ import (
 type tlsFiles struct{ ca, cert, key string }
 
 func (t *tlsFiles) flags(f *pflag.FlagSet) {
-	f.StringVar(&t.ca, "ca", "", "PEM file of the authority that signed the node's "+
-		"certificate, for HTTPS (default: those that this machine trusts)")
+	f.StringVar(&t.ca, "ca", "", "PEM file with the CA certificate for HTTPS (default: the system trust store)")
 	f.StringVar(&t.cert, "cert", "", "PEM file with a client certificate, for nodes that require one")
 	f.StringVar(&t.key, "key", "", "PEM file with the private key for --cert (default: the --cert file)")
-	f.StringVar(&t.key, "cert-key", "", "private key for --cert, also in commands where --key is a message or routing key")
+	f.StringVar(&t.key, "cert-key", "", "private key for --cert, for commands in which --key is a message or routing key")
 }
 
 // firstFlag returns the name of the first flag that is set, or "" if none is.
@@ -47,7 +46,7 @@ func (t *tlsFiles) config() (*tls.Config, error) {
 			return nil, fmt.Errorf("read --ca: %w", err)
 		}
 		if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM(b) {
-			return nil, fmt.Errorf("--ca %s has no certificate in PEM", t.ca)
+			return nil, fmt.Errorf("no PEM certificate found in --ca file %s", t.ca)
 		}
 	}
 	if t.cert == "" {

@@ -19,9 +19,18 @@ func OneArg(what, example string) cobra.PositionalArgs {
 		if len(args) == 1 {
 			return nil
 		}
-		return fmt.Errorf("%s takes one argument, %s, and was given %d: for instance %s %s",
+		return fmt.Errorf("%s requires exactly one argument (%s), got %d; for example: %s %s",
 			cmd.CommandPath(), what, len(args), cmd.CommandPath(), example)
 	}
+}
+
+// FlagAlias makes alias another name for the command's flag name. Help mentions the alias in that flag's description.
+func FlagAlias(cmd *cobra.Command, name, alias string) {
+	flag := cmd.Flags().Lookup(name)
+	hidden := *flag
+	hidden.Name, hidden.Shorthand, hidden.Hidden = alias, "", true
+	cmd.Flags().AddFlag(&hidden)
+	flag.Usage += " (alias: --" + alias + ")"
 }
 
 // PrintJSON writes v to standard output as indented JSON.
@@ -34,9 +43,9 @@ func PrintJSON(v any) error {
 // RequireYes makes the user type "yes" before a change that can lose data. Unlike Confirm, it fails without a terminal.
 func RequireYes(in io.Reader, out io.Writer) error {
 	if f, ok := in.(*os.File); !ok || !term.IsTerminal(int(f.Fd())) {
-		return errors.New("nothing was changed: nobody can be asked here, so confirm with --yes")
+		return errors.New("no changes were made: standard input is not a terminal, so confirm with --yes")
 	}
-	fmt.Fprint(out, "Go on? Type yes: ")
+	fmt.Fprint(out, "Type yes to continue: ")
 	line, _ := bufio.NewReader(in).ReadString('\n')
 	if strings.TrimSpace(line) != "yes" {
 		return ErrNo

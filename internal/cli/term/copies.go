@@ -14,19 +14,20 @@ func Copies(all []monitor.Copy) string {
 		out[i] = fmt.Sprintf("node %d", c.Node)
 		switch {
 		case c.Damage != "":
-			out[i] += " is damaged"
+			out[i] += " (corrupt)"
 		case c.State == "dead":
-			out[i] += " is down"
+			out[i] += " (down)"
 		case c.Leads:
-			out[i] += " leads"
+			out[i] += " (leader)"
 		case c.State == "behind":
-			out[i] += " is behind"
+			out[i] += " (lagging"
 			if c.Behind != nil && *c.Behind > 0 {
 				out[i] += " by " + Count(int64(*c.Behind), "message", "messages")
 			}
 			if c.BehindMs != nil && *c.BehindMs >= 1000 {
 				out[i] += fmt.Sprintf(" for %v", Age(c.BehindMs))
 			}
+			out[i] += ")"
 		}
 	}
 	return strings.Join(out, ", ")

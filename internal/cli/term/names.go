@@ -16,7 +16,7 @@ func NearestName(wrong string, names []string) string {
 // Missing says that something is not there, and what is like it.
 func MissingName(what, name string, known []string) error {
 	if like := NearestName(name, known); like != "" {
-		return fmt.Errorf("there is no %s: did you mean %q?", what, like)
+		return fmt.Errorf("%s not found; did you mean %q?", what, like)
 	}
-	return fmt.Errorf("there is no %s", what)
+	return fmt.Errorf("%s not found", what)
 }

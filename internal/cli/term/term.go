@@ -128,14 +128,14 @@ func Asked() bool {
 }
 
 // ErrNo is the answer of who does not want what was asked about.
-var ErrNo = errors.New("nothing was changed")
+var ErrNo = errors.New("canceled; no changes were made")
 
 // Confirm says what will go and asks whether that is wanted. Scripts are not asked, nor who said yes before.
 func Confirm(yes bool, what string) error {
 	if yes || !Asked() {
 		return nil
 	}
-	fmt.Fprintf(Stderr, "%s Go on? [y/N] ", what)
+	fmt.Fprintf(Stderr, "%s Continue? [y/N] ", what)
 	answer, err := bufio.NewReader(os.Stdin).ReadString('\n')
 	if err != nil && answer == "" {
 		fmt.Fprintln(os.Stderr)
@@ -153,7 +153,7 @@ func Password(prompt string) (string, error) {
 	if !term.IsTerminal(int(os.Stdin.Fd())) {
 		line, err := bufio.NewReader(os.Stdin).ReadString('\n')
 		if err != nil && line == "" {
-			return "", errors.New("no password is given")
+			return "", errors.New("no password on standard input")
 		}
 		return strings.TrimRight(line, "\r\n"), nil
 	}

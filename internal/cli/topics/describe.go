@@ -15,11 +15,11 @@ func print(w io.Writer, d *monitor.Detail) error {
 	t := term.NewTable(w)
 	t.Row("Name", d.Name)
 	if i := registry.Find(d.Protocol); i != nil {
-		t.Row("Of", i.Product)
+		t.Row("Protocol", i.Product)
 	}
-	t.Row("Promise", d.Promise.String())
+	t.Row("Durability", d.Promise.String())
 	if d.Why != "" {
-		t.Row("Now", d.Why)
+		t.Row("Diagnosis", d.Why)
 	}
 	for _, name := range slices.Sorted(maps.Keys(d.Settings)) {
 		t.Row("Setting", name+"="+term.Value(d.Settings[name]))
@@ -31,7 +31,7 @@ func print(w io.Writer, d *monitor.Detail) error {
 		return err
 	}
 	fmt.Fprintln(w)
-	t = term.NewTable(w, "PARTITION", "FIRST", "END", "SIZE", "COPIES")
+	t = term.NewTable(w, "PARTITION", "FIRST", "END", "SIZE", "REPLICAS")
 	for _, p := range d.Parts {
 		name := fmt.Sprint(p.Partition)
 		if p.Name != "" {
@@ -43,9 +43,9 @@ func print(w io.Writer, d *monitor.Detail) error {
 		return err
 	}
 	fmt.Fprintln(w)
-	t = term.NewTable(w, "GROUP", "LAG", "BEHIND", "MEMBERS")
+	t = term.NewTable(w, "GROUP", "LAG", "LAG AGE", "MEMBERS")
 	for _, g := range d.Reading {
 		t.Row(g.Name, term.Known(g.Lag), term.Age(g.LagMs), g.MemberCount)
 	}
-	return t.End("No group reads it.")
+	return t.End("No consumer groups.")
 }

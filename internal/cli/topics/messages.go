@@ -23,9 +23,9 @@ func (c *commands) publish() *cobra.Command {
 	var headers []string
 	var partition int
 	cmd := &cobra.Command{
-		Use:   "publish NAME [TEXT|-]",
+		Use:   "publish NAME [BODY|-]",
 		Short: "Publish a message to a topic",
-		Long:  "Publish a message to a topic: the text, or what is piped in.",
+		Long:  "Publish a message to a topic. If BODY is omitted or is -, the body is read from standard input.",
 		Example: "  trine topic publish clicks '{\"page\": \"/\"}' --key user-7\n" +
 			"  trine topic publish clicks < message",
 		Args: cobra.RangeArgs(1, 2),
@@ -53,7 +53,7 @@ func (c *commands) publish() *cobra.Command {
 			for _, h := range headers {
 				name, value, ok := strings.Cut(h, "=")
 				if !ok || name == "" {
-					return fmt.Errorf("--header %q is not of the form NAME=VALUE", h)
+					return fmt.Errorf("invalid --header %q (expected NAME=VALUE)", h)
 				}
 				ask.Headers[name] = value
 			}
@@ -65,14 +65,14 @@ func (c *commands) publish() *cobra.Command {
 			if at.Offset != nil {
 				where += fmt.Sprintf(" at offset %d", *at.Offset)
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "topic %s has it in %s\n", term.Text(o.Name), where)
+			fmt.Fprintf(cmd.OutOrStdout(), "Published to topic %q, %s.\n", o.Name, where)
 			return nil
 		},
 		ValidArgsFunction: c.complete(1),
 	}
-	cmd.Flags().StringVarP(&key, "key", "k", "", "key: messages of one key go to one partition")
-	cmd.Flags().StringArrayVar(&headers, "header", nil, "NAME=VALUE; may be given several times")
-	cmd.Flags().IntVar(&partition, "partition", -1, "partition (default: by the key, else any)")
+	cmd.Flags().StringVarP(&key, "key", "k", "", "message key; messages with the same key go to the same partition")
+	cmd.Flags().StringArrayVar(&headers, "header", nil, "message header as NAME=VALUE (repeatable)")
+	cmd.Flags().IntVar(&partition, "partition", -1, "target partition; -1 chooses one by key, or at random without a key")
 	return cmd
 }
 
@@ -83,7 +83,7 @@ func (c *commands) read() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "read NAME",
 		Aliases: []string{"browse"},
-		Short:   "Show messages of a topic; nothing is taken or committed",
+		Short:   "Read messages from a topic without committing offsets",
 		Example: "  trine topic read clicks\n  trine topic read clicks --from 2026-12-24T08:00:00Z --count 10 --json",
 		Args:    exact("clicks"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -108,10 +108,10 @@ func (c *commands) read() *cobra.Command {
 		},
 		ValidArgsFunction: c.complete(1),
 	}
-	cmd.Flags().StringVar(&from, "from", "last", "first, last (the newest ones), an offset, or a time like 2026-12-24T08:00:00Z")
-	cmd.Flags().IntVarP(&count, "count", "n", 20, "how many, 500 at the most")
-	cmd.Flags().IntVar(&partition, "partition", -1, "of one partition")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "as JSON")
+	cmd.Flags().StringVar(&from, "from", "last", "start position: first, last (the newest messages), an offset, or a time such as 2026-12-24T08:00:00Z")
+	cmd.Flags().IntVarP(&count, "count", "n", 20, "maximum number of messages to read (up to 500)")
+	cmd.Flags().IntVar(&partition, "partition", -1, "partition to read; -1 reads all partitions")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	return cmd
 }
 
@@ -134,10 +134,10 @@ func (c *commands) show(w io.Writer, o *monitor.Object, q url.Values) error {
 			key = *m.Key
 		}
 		size := term.Count(int64(m.Bytes), "byte", "bytes")
-		body := "(" + size + ", no text)"
+		body := "(" + size + ", binary)"
 		switch {
 		case m.Body == nil && m.BodyBase64 == "":
-			body = "(none: it deletes its key)"
+			body = "(tombstone)"
 		case m.Body != nil && m.Cut:
 			body = *m.Body + " ... (" + size + ")"
 		case m.Body != nil:
@@ -145,5 +145,5 @@ func (c *commands) show(w io.Writer, o *monitor.Object, q url.Values) error {
 		}
 		t.Row(m.Partition, m.Offset, time.UnixMilli(m.At).Format(time.DateTime), key, body)
 	}
-	return t.End("Topic " + term.Text(o.Name) + " has no messages there.")
+	return t.End(fmt.Sprintf("No messages found in topic %q.", o.Name))
 }

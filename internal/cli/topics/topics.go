@@ -27,10 +27,10 @@ type commands struct {
 func Topic() *cobra.Command {
 	c := &commands{}
 	cmd := &cobra.Command{Use: "topic", Aliases: []string{"topics"},
-		Short:   "List, describe, create, alter, empty and delete topics; publish and read messages",
-		Example: "  trine topic create clicks --partitions 4 --copies 3\n  trine topic read clicks --from first"}
+		Short:   "Manage Kafka and RocketMQ topics and their messages",
+		Example: "  trine topic create clicks --partitions 4 --replicas 3\n  trine topic read clicks --from first"}
 	c.Flags(cmd)
-	cmd.PersistentFlags().StringVar(&c.protocol, "protocol", "", registry.Words(registry.WithTopics(), "or")+", where both have a topic of that name")
+	cmd.PersistentFlags().StringVar(&c.protocol, "protocol", "", "protocol of the topic, if the name is ambiguous: "+registry.Words(registry.WithTopics(), "or"))
 	_ = cmd.RegisterFlagCompletionFunc("protocol", cobra.FixedCompletions(registry.WithTopics(),
 		cobra.ShellCompDirectiveNoFileComp)) // it is there
 	cmd.AddCommand(c.list(), c.describe(), c.create(), c.alter(), c.delete(), c.purge(), c.publish(), c.read())
@@ -88,7 +88,7 @@ func (c *commands) one(name string) (*monitor.Object, error) {
 	case 1:
 		return found[0], nil
 	}
-	return nil, fmt.Errorf("there is a topic %q of Kafka and one of RocketMQ: say whose with --protocol", name)
+	return nil, fmt.Errorf("topic %q exists in both Kafka and RocketMQ; select one with --protocol", name)
 }
 
 // complete offers the topics.
@@ -100,9 +100,10 @@ func (c *commands) list() *cobra.Command {
 	var asJSON, internal bool
 	var sort string
 	cmd := &cobra.Command{
-		Use:     "list [TEXT]",
+		Use:     "list [FILTER]",
 		Aliases: []string{"ls"},
-		Short:   "List topics, or those whose names have a text in them",
+		Short:   "List topics",
+		Long:    "List topics. FILTER selects topics whose name contains it.",
 		Example: "  trine topic list --sort bytes",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -115,37 +116,29 @@ func (c *commands) list() *cobra.Command {
 				return term.JSON(cmd.OutOrStdout(), all)
 			}
 			t := term.NewTable(cmd.OutOrStdout(), "PROTOCOL", "NAME", "PARTITIONS", "MESSAGES", "SIZE", "IN", "OUT", "GROUPS",
-				"STATE", "PROMISE")
+				"STATE", "DURABILITY")
 			for _, o := range all {
 				t.Row(o.Protocol, o.Name, o.Partitions, term.Known(o.Stored), term.Size(o.Bytes), term.Known(o.In),
-					term.Known(o.Out), term.Known(o.Groups), o.Promise.State, o.Promise.Text)
+					term.Known(o.Out), term.Known(o.Groups), o.Promise.Label(), o.Promise.Text)
 			}
 			return t.End("No topics.")
 		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "as JSON")
-	cmd.Flags().BoolVar(&internal, "internal", false, "with those that no client made")
-	cmd.Flags().StringVar(&sort, "sort", "name", "name, protocol, or the greatest first: stored, bytes, in, out, groups")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
+	cmd.Flags().BoolVar(&internal, "internal", false, "include internal topics")
+	cmd.Flags().StringVar(&sort, "sort", "name", "sort field: name, protocol (ascending) or stored, bytes, in, out, groups (descending)")
 	return cmd
 }
 
-// exact takes one name.
-func exact(example string) cobra.PositionalArgs {
-	return func(cmd *cobra.Command, args []string) error {
-		if len(args) == 1 {
-			return nil
-		}
-		return fmt.Errorf("%s takes one argument, a topic's name, and was given %d: for instance %s %s", cmd.CommandPath(),
-			len(args), cmd.CommandPath(), example)
-	}
-}
+// exact accepts exactly one name.
+func exact(example string) cobra.PositionalArgs { return term.OneArg("a topic name", example) }
 
 func (c *commands) describe() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:     "describe NAME",
 		Aliases: []string{"show"},
-		Short:   "Show a topic: its partitions, their copies and offsets, who reads it, its settings",
+		Short:   "Show a topic's settings, partitions, replicas and consumer groups",
 		Example: "  trine topic describe clicks",
 		Args:    exact("clicks"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -164,7 +157,7 @@ func (c *commands) describe() *cobra.Command {
 		},
 		ValidArgsFunction: c.complete(1),
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "as JSON")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	return cmd
 }
 
@@ -179,7 +172,7 @@ func settings(given []string) (map[string]*string, error) {
 	for _, one := range given {
 		name, value, ok := strings.Cut(one, "=")
 		if !ok || name == "" {
-			return nil, fmt.Errorf("--setting %q is not of the form NAME=VALUE", one)
+			return nil, fmt.Errorf("invalid --setting %q (expected NAME=VALUE)", one)
 		}
 		all[name] = &value
 		if value == "" {
@@ -189,7 +182,7 @@ func settings(given []string) (map[string]*string, error) {
 	return all, nil
 }
 
-const settingHelp = "NAME=VALUE with a name of Kafka's, for instance retention.ms=60000; may be given several times"
+const settingHelp = "Kafka topic setting as NAME=VALUE, such as retention.ms=60000 (repeatable)"
 
 func (c *commands) create() *cobra.Command {
 	var t httpapi.Topic
@@ -197,10 +190,10 @@ func (c *commands) create() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "create NAME",
 		Aliases: []string{"add"},
-		Short:   "Create a topic for Kafka's clients",
-		Long: "Create a topic for Kafka's clients. RocketMQ's are created by their clients, or by mqadmin updateTopic;\n" +
-			"trine stream share lets them use this one.",
-		Example: "  trine topic create clicks --partitions 4 --copies 3 --setting min.insync.replicas=2",
+		Short:   "Create a Kafka topic",
+		Long: "Create a Kafka topic. RocketMQ topics are created by clients or with mqadmin updateTopic.\n" +
+			"To make a Kafka topic available to other protocols, use trine stream share.",
+		Example: "  trine topic create clicks --partitions 4 --replicas 3 --setting min.insync.replicas=2",
 		Args:    exact("clicks --partitions 4"),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if err := c.requireKafka(cmd, "updateTopic"); err != nil {
@@ -216,12 +209,13 @@ func (c *commands) create() *cobra.Command {
 			if err := c.Call(http.MethodPost, "topics", nil, t, nil); err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "topic %s is there\n", term.Text(t.Name))
+			fmt.Fprintf(cmd.OutOrStdout(), "Created topic %q.\n", t.Name)
 			return nil
 		},
 	}
-	cmd.Flags().Int32Var(&t.Partitions, "partitions", 0, "how many (default: as --kafka-partitions says)")
-	cmd.Flags().Int16Var(&t.Copies, "copies", 0, "of each partition; Kafka's replication factor (default: as --kafka-copies says)")
+	cmd.Flags().Int32Var(&t.Partitions, "partitions", 0, "number of partitions (default: the node's --kafka-partitions)")
+	cmd.Flags().Int16Var(&t.Copies, "replicas", 0, "replication factor (default: the node's --kafka-replicas)")
+	term.FlagAlias(cmd, "replicas", "copies")
 	cmd.Flags().StringArrayVar(&given, "setting", nil, settingHelp)
 	return cmd
 }
@@ -231,9 +225,9 @@ func (c *commands) alter() *cobra.Command {
 	var given []string
 	cmd := &cobra.Command{
 		Use:   "alter NAME",
-		Short: "Give a topic more partitions, or other settings",
-		Long: "Give a topic of Kafka's clients more partitions, or other settings. Copies are changed by\n" +
-			"trine stream alter topic NAME --copies 3.",
+		Short: "Add partitions to a Kafka topic or change its settings",
+		Long: "Add partitions to a Kafka topic or change its settings. To change the replication factor, run\n" +
+			"trine stream alter kafka/TOPIC/PARTITION --replicas N for each partition.",
 		Example: "  trine topic alter clicks --partitions 8 --setting retention.ms=3600000\n" +
 			"  trine topic alter clicks --setting retention.ms=",
 		Args: exact("clicks --partitions 8"),
@@ -245,18 +239,18 @@ func (c *commands) alter() *cobra.Command {
 				return err
 			}
 			if t.Partitions == 0 && len(given) == 0 {
-				return errors.New("nothing to change is named: --partitions or --setting")
+				return errors.New("no changes specified; use --partitions or --setting")
 			}
 			if err := c.Call(http.MethodPatch, "topics", url.Values{"name": args}, t, nil); err != nil {
 				return c.missing(err, args[0])
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "topic %s is changed\n", term.Text(args[0]))
+			fmt.Fprintf(cmd.OutOrStdout(), "Updated topic %q.\n", args[0])
 			return nil
 		},
 		ValidArgsFunction: c.complete(1),
 	}
-	cmd.Flags().Int32Var(&t.Partitions, "partitions", 0, "how many it is to have: more than now")
-	cmd.Flags().StringArrayVar(&given, "setting", nil, settingHelp+"; without a value it has its default again")
+	cmd.Flags().Int32Var(&t.Partitions, "partitions", 0, "new number of partitions (can only increase)")
+	cmd.Flags().StringArrayVar(&given, "setting", nil, settingHelp+"; an empty value restores the default")
 	return cmd
 }
 
@@ -286,11 +280,11 @@ func (c *commands) ask(yes bool, does string, args []string) error {
 			text += " with " + term.Count(*o.Stored, "message", "messages")
 		}
 		if o.Groups != nil && *o.Groups > 0 {
-			text += ", which " + term.Count(int64(*o.Groups), "group reads", "groups read")
+			text += ", read by " + term.Count(int64(*o.Groups), "consumer group", "consumer groups")
 		}
 		what = append(what, text)
 	}
-	return term.Confirm(false, fmt.Sprintf("This %s %s.", does, strings.Join(what, "; ")))
+	return term.Confirm(false, fmt.Sprintf("This will %s %s.", does, strings.Join(what, "; ")))
 }
 
 func (c *commands) delete() *cobra.Command {
@@ -298,28 +292,28 @@ func (c *commands) delete() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "delete NAME...",
 		Aliases: []string{"rm"},
-		Short:   "Delete topics of Kafka's clients with their messages",
+		Short:   "Delete Kafka topics and their messages",
 		Example: "  trine topic delete clicks",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := c.requireKafka(cmd, "deleteTopic"); err != nil {
 				return err
 			}
-			if err := c.ask(yes, "deletes topic", args); err != nil {
+			if err := c.ask(yes, "delete topic", args); err != nil {
 				return err
 			}
 			var all []error
 			for _, name := range args {
 				err := c.missing(c.Call(http.MethodDelete, "topics", url.Values{"name": {name}}, nil, nil), name)
 				if all = append(all, err); err == nil {
-					fmt.Fprintf(cmd.OutOrStdout(), "topic %s is deleted\n", term.Text(name))
+					fmt.Fprintf(cmd.OutOrStdout(), "Deleted topic %q.\n", name)
 				}
 			}
 			return errors.Join(all...)
 		},
 		ValidArgsFunction: c.complete(100),
 	}
-	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask")
+	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
 	return cmd
 }
 
@@ -328,11 +322,12 @@ func (c *commands) purge() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "purge NAME",
 		Aliases: []string{"empty"},
-		Short:   "Delete all messages of a topic; it stays, and its offsets go on",
+		Short:   "Delete all messages from a topic",
+		Long:    "Delete all messages from a topic. The topic is kept, and its offsets are not reset.",
 		Example: "  trine topic purge clicks",
 		Args:    exact("clicks"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := c.ask(yes, "deletes all messages of topic", args); err != nil {
+			if err := c.ask(yes, "purge topic", args); err != nil {
 				return err
 			}
 			o, err := c.one(args[0])
@@ -343,11 +338,11 @@ func (c *commands) purge() *cobra.Command {
 			if err := c.Call(http.MethodPost, "purge", about(o), ask, nil); err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "topic %s is empty\n", term.Text(args[0]))
+			fmt.Fprintf(cmd.OutOrStdout(), "Purged topic %q.\n", args[0])
 			return nil
 		},
 		ValidArgsFunction: c.complete(1),
 	}
-	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask")
+	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
 	return cmd
 }
