@@ -106,12 +106,12 @@ func TestStreamsAreListedDescribedAndAltered(t *testing.T) {
 		{"GET", "/api/trine/v1/streams?prefix=y", "", 200, "[]"},
 		{"GET", "/api/trine/v1/streams?name=x/2", "", 404, `"kind": "not found"`},
 		{"PATCH", "/api/trine/v1/streams?name=x/1", `{"mode":"insync"}`, 200, `"min_in_sync": 2`},
-		{"PATCH", "/api/trine/v1/streams?name=x/1", `{"mode":"fast"}`, 400, "none of single"},
+		{"PATCH", "/api/trine/v1/streams?name=x/1", `{"mode":"fast"}`, 400, "unknown mode"},
 		{"PATCH", "/api/trine/v1/streams?name=x/1", `{"copies":9}`, 400, "does not match any supported mode"},
 		{"PATCH", "/api/trine/v1/streams?name=x/1", `{"colour":1}`, 400, "unknown field"},
-		{"PATCH", "/api/trine/v1/streams?name=x/1", `{"flush":"often"}`, 400, "neither each nor lazy"},
+		{"PATCH", "/api/trine/v1/streams?name=x/1", `{"flush":"often"}`, 400, "use each or lazy"},
 		{"PATCH", "/api/trine/v1/streams?name=x/1", `"` + strings.Repeat("x", 2<<20), 413, "too large"},
-		{"POST", "/api/trine/v1/move?name=x/1", `{"nodes":[]}`, 400, "no node is named"},
+		{"POST", "/api/trine/v1/move?name=x/1", `{"nodes":[]}`, 400, "at least one target node is required"},
 		{"DELETE", "/api/trine/v1/streams?name=x/1", "", 405, ""},
 	} {
 		code, text := ask(t, at, c.method, c.path, c.body)

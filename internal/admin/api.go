@@ -366,7 +366,7 @@ func (ch Change) apply(p core.Policy) (core.Policy, error) {
 		flush = core.FlushLazy
 	default:
 		return p, &core.Error{Op: "alter stream", Kind: core.Invalid,
-			Detail: fmt.Sprintf("flush %q is neither each nor lazy", ch.Flush)}
+			Detail: fmt.Sprintf("unknown flush policy %q (use each or lazy)", ch.Flush)}
 	}
 	mode := ch.Mode
 	if mode == "" {
@@ -393,7 +393,7 @@ func (ch Change) apply(p core.Policy) (core.Policy, error) {
 		next = core.Pair(copies, max(1, minimum), flush)
 	default:
 		return p, &core.Error{Op: "alter stream", Kind: core.Invalid, Detail: fmt.Sprintf(
-			"mode %q is none of single, mirror, majority, insync, primary, pair", mode)}
+			"unknown mode %q (use single, mirror, majority, insync, primary or pair)", mode)}
 	}
 	if ch.MinZones < 0 {
 		return p, core.Fail("alter stream", core.Invalid, "min_zones must be positive, not %d", ch.MinZones)
@@ -413,7 +413,7 @@ func (a *Admin) move(c *side, r *http.Request) (any, error) {
 	}
 	if len(m.Nodes) == 0 {
 		return nil, &core.Error{Op: "move stream", Name: s.Name, Kind: core.Invalid,
-			Detail: "no node is named"}
+			Detail: "at least one target node is required"}
 	}
 	_, err = front.Await(r.Context(), func(done func(struct{}, error)) {
 		c.Cluster().Move(s.Name, m.Nodes, func(err error) { done(struct{}{}, err) })

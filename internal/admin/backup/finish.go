@@ -44,7 +44,7 @@ func (r *restoring) finish(ctx context.Context, c *archive.Contents) (*Restored,
 	}
 	r.order = slices.DeleteFunc(r.order, func(st *staged) bool { return gone[st.Number] })
 	if len(r.chosen()) == 0 && !r.wish.All() {
-		return nil, core.Fail("restore", core.NotExist, "the backup has nothing of that name: trine backup list shows what it has")
+		return nil, core.Fail("restore", core.NotExist, "no matching topic or queue in the backup; run trine backup list to see its contents")
 	}
 	if err := r.commit(ctx, done); err != nil {
 		return nil, err
@@ -111,13 +111,13 @@ func (r *restoring) notes(done *Restored) {
 	for _, st := range r.order {
 		if n := st.Policy.MinZones; n > zones && !short[owner(st.to).String()] {
 			short[owner(st.to).String()] = true
-			done.Notes = append(done.Notes, fmt.Sprintf("%s requires %d zones, and this cluster has %d: it refuses "+
+			done.Notes = append(done.Notes, fmt.Sprintf("%s requires %d zones, and this cluster has %d; it rejects "+
 				"acknowledged writes until you add zones or lower its minimum", owner(st.to), n, zones))
 		}
 		if n := st.Policy.MinInSync; !st.Policy.Raft() && n > len(r.here) && !short[owner(st.to).String()] {
 			short[owner(st.to).String()] = true
-			done.Notes = append(done.Notes, fmt.Sprintf("%s wants %d copies in sync, and this cluster has %s: until it has "+
-				"more, messages that ask for that are refused", owner(st.to), n, counted(len(r.here), "node")))
+			done.Notes = append(done.Notes, fmt.Sprintf("%s requires %d in-sync replicas, but this cluster has %s; writes that "+
+				"need this minimum are rejected until you add nodes", owner(st.to), n, counted(len(r.here), "node")))
 		}
 	}
 	slices.Sort(done.Notes)

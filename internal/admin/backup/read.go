@@ -114,7 +114,7 @@ func (r *reader) some(ctx context.Context, t *taken) (a core.ReadAnswer, rs []co
 		case err == nil && replica && a.Leader != 0 && patient: // a leader was elected meanwhile
 		case err == nil:
 			if t.fromReplica = replica; replica {
-				t.Lacks = "its leader is unavailable: a replica was read, which may lack the last messages"
+				t.Lacks = "the leader was unavailable; the follower that was read may be missing the latest messages"
 			}
 			return a, rs, known, nil
 		case core.KindOf(err) == core.NotExist || replica && !patient:
@@ -132,7 +132,7 @@ func (r *reader) attempt(ctx context.Context, t *taken, st *core.Stream, replica
 	rs []core.OffsetRange, known core.Offset, err error) {
 	if !slices.ContainsFunc(st.Members, func(m core.Member) bool { return r.s.alive(m.Node) }) {
 		if r.s.c.Streams().Lookup(st.Name) == nil {
-			return a, nil, 0, core.Fail("read", core.NotExist, "it was deleted")
+			return a, nil, 0, core.Fail("read", core.NotExist, "deleted during the backup")
 		}
 		return a, nil, 0, core.Fail("read", core.NoLeader, "every node with a replica is down")
 	}
