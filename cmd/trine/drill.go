@@ -21,13 +21,13 @@ import (
 )
 
 func drillCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "drill", Short: "Break a cluster under load and count what its clients lost"}
+	cmd := &cobra.Command{Use: "drill", Short: "Inject faults into a test cluster and measure message loss and downtime"}
 	var o drill.Options
 	var asJSON, markdown, judgeGaps bool
 	var from string
 	run := &cobra.Command{
 		Use:   "run",
-		Short: "Start three nodes, load and break them, read everything back",
+		Short: "Start a test cluster, inject faults under load, and verify every message",
 		Long:  drillRunHelp(),
 		Args:  cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
@@ -42,7 +42,7 @@ func drillCommand() *cobra.Command {
 				return err
 			}
 			if err != nil {
-				fmt.Fprintf(term.Stderr, "ended early, what was measured until then follows: %v\n", err)
+				fmt.Fprintf(term.Stderr, "drill ended early; the results are partial: %v\n", err)
 			}
 			rows := drill.Rows(results)
 			switch {
@@ -60,50 +60,50 @@ func drillCommand() *cobra.Command {
 		},
 	}
 	f := run.Flags()
-	f.StringSliceVar(&o.Modes, "mode", nil, "modes to drill, together (default kafka-insync, kafka-majority, amqp-quorum)")
+	f.StringSliceVar(&o.Modes, "mode", nil, "replication modes to test concurrently (default kafka-insync, kafka-majority, amqp-quorum)")
 	f.StringSliceVar(&o.Faults, "fault", nil, "faults to inject (default kill)")
-	f.BoolVar(&o.All, "all", false, "the whole table")
-	f.IntVar(&o.Rate, "rate", 2000, "messages a second, of all modes that share a cluster together")
-	f.IntVar(&o.Runs, "runs", 1, "injections of each fault")
-	f.DurationVar(&o.Hold, "hold-followers", 0, "delay what the broken node sends to the others, until the fault")
-	f.DurationVar(&o.Silence, "silence", 5*time.Second, "how long pauses, cuts and resets last")
+	f.BoolVar(&o.All, "all", false, "test all modes and faults")
+	f.IntVar(&o.Rate, "rate", 2000, "total messages per second, across all modes that share a cluster")
+	f.IntVar(&o.Runs, "runs", 1, "number of times to inject each fault")
+	f.DurationVar(&o.Hold, "hold-followers", 0, "delay added to replication from the target node before the fault")
+	f.DurationVar(&o.Silence, "silence", 5*time.Second, "duration of pauses, network partitions and connection resets")
 	partialFaultFlags(f, &o)
-	f.StringVar(&o.Older, "upgrade-from", "", "a program of an earlier release, which the nodes run first: for faults\nupgrade and downgrade")
-	f.StringVar(&o.Peer, "peer", "", "drill the broker that this program starts, in place of Trine")
-	f.StringVar(&o.Keep, "keep", "", "keep data and logs in this directory")
-	f.StringVar(&o.Address, "address", defaultAddress(), "the nodes listen on the three addresses that follow")
-	f.BoolVar(&judgeGaps, "judge-gaps", false, "exit with 1 also where a median gap misses its goal")
-	f.BoolVar(&asJSON, "json", false, "rows and runs as JSON")
-	f.BoolVar(&markdown, "markdown", false, "the results as a page in Markdown")
-	f.StringVar(&from, "from", "", "report on runs that --json wrote earlier: files, separated by commas")
+	f.StringVar(&o.Older, "upgrade-from", "", "binary of an earlier release, for the upgrade and downgrade faults")
+	f.StringVar(&o.Peer, "peer", "", "script that starts another broker to test instead of Trine")
+	f.StringVar(&o.Keep, "keep", "", "directory in which to keep data and logs")
+	f.StringVar(&o.Address, "address", defaultAddress(), "base IP address; node N listens on this address plus N")
+	f.BoolVar(&judgeGaps, "judge-gaps", false, "also exit with code 1 if a median gap exceeds its target")
+	f.BoolVar(&asJSON, "json", false, "output the summary and all runs as JSON")
+	f.BoolVar(&markdown, "markdown", false, "output the results as Markdown")
+	f.StringVar(&from, "from", "", "comma-separated files of earlier --json output to report on, instead of running a drill")
 	cmd.AddCommand(run, rowsCommand())
 	return cmd
 }
 
 func drillRunHelp() string {
-	return "Start three nodes of this program and load them with the protocols' standard Go clients, all\n" +
-		"modes that were asked for at the same time. Break one node, measure how long each mode's\n" +
-		"clients went without an acknowledgement, repair it, wait until all copies are in sync, and\n" +
-		"again, --runs times for each fault. Then read everything back, and say what was lost, written\n" +
-		"twice, out of order or delivered again. The exit code is 1 where a mode's promise was broken,\n" +
-		"or a run does not count because the cluster was not healthy; with --judge-gaps also where a\n" +
-		"median gap misses its goal.\n\n" +
-		"--all is the whole table: --runs injections of each fault whose gap has a goal, a quarter and\n" +
-		"a seventh as many of the others. With --runs 20 it takes about an hour.\n\n" + partialFaultsHelp +
-		"--peer drills other people's broker in the same way, in the modes of one protocol. Programs for\n" +
-		"the real ones are in internal/drill/peers. Such a program has two words:\n" + drill.PeerHelp + "\n" +
-		"The modes rocket-java-* need java, and what tests/install installs.\n\n" +
+	return "Start a three-node cluster and generate load with the standard Go client of each protocol, in all\n" +
+		"selected modes at once. Inject a fault into one node, measure the gap (the time during which clients\n" +
+		"receive no acknowledgment), restore the node, and wait until all replicas are in sync. Repeat this\n" +
+		"--runs times for each fault. Finally, read all messages back and report how many were lost,\n" +
+		"duplicated, reordered or redelivered.\n\n" +
+		"The exit code is 1 if a mode's guarantee was violated, or if a run is invalid because the cluster was\n" +
+		"unhealthy. With --judge-gaps, it is also 1 if a median gap exceeds its target.\n\n" +
+		"--all tests all modes and faults. Faults with a gap target are injected --runs times, and the others a\n" +
+		"quarter or a seventh as often. With --runs 20, this takes about an hour.\n\n" + partialFaultsHelp +
+		"--peer runs the same drill against another broker, in the modes of one protocol. Scripts for the real\n" +
+		"brokers are in internal/drill/peers. A script must support two subcommands:\n" + drill.PeerHelp + "\n" +
+		"The modes rocket-java-* require Java and the libraries that tests/install downloads.\n\n" +
 		"Modes:\n" + modesHelp() + "\nFaults:\n" + faultsHelp()
 }
 
-const partialFaultsHelp = "The partial faults (disk-*, cut-* and zone-*) stay in place for --duration. The drill then also\n" +
-	"measures consumers, and checks that clients continue during the fault, that status names the cause,\n" +
+const partialFaultsHelp = "The partial faults (disk-*, cut-* and zone-*) last for --duration. The drill then also\n" +
+	"measures consumers, and checks that clients continue during the fault, that status reports the cause,\n" +
 	"and that the cluster recovers by itself. Each run uses a new cluster. If zones have several nodes,\n" +
-	"each zone is lost --runs times; without --zones, each node is its own zone.\n\n"
+	"each zone fails --runs times; without --zones, each node is its own zone.\n\n"
 
 func partialFaultFlags(f *pflag.FlagSet, o *drill.Options) {
-	f.DurationVar(&o.Duration, "duration", 0, "how long a partial fault stays in place (default 10s)")
-	f.BoolVar(&o.MetadataLeader, "metadata-leader", false, "inject partial faults into the node that also leads the metadata")
+	f.DurationVar(&o.Duration, "duration", 0, "duration of a partial fault (default 10s)")
+	f.BoolVar(&o.MetadataLeader, "metadata-leader", false, "inject partial faults into the metadata leader")
 	f.IntVar(&o.Topology.Nodes, "nodes", 0, "cluster size for partial faults, 3 to 9 (default 3)")
 	f.IntVar(&o.Topology.Zones, "zones", 0, "number of zones over which the nodes are spread")
 	f.BoolVar(&o.Topology.Witness, "witness", false, "run the last node as a witness, alone in the last zone")
@@ -120,7 +120,7 @@ func defaultAddress() string {
 func runDrill(o *drill.Options) ([]drill.Result, error) {
 	var err error
 	if o.Program, err = os.Executable(); err != nil {
-		return nil, fmt.Errorf("find this program: %w", err)
+		return nil, fmt.Errorf("locate the trine executable: %w", err)
 	}
 	ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer cancel()

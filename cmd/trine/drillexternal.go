@@ -18,7 +18,7 @@ import (
 func drillCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:                "drill",
-		Short:              "Break a cluster under load and count what its clients lost",
+		Short:              "Inject faults into a test cluster and measure message loss and downtime",
 		DisableFlagParsing: true,
 		RunE: func(_ *cobra.Command, args []string) error {
 			program, err := drillProgram()
@@ -40,8 +40,8 @@ func drillProgram() (string, error) {
 	}
 	program, err := exec.LookPath(name)
 	if errors.Is(err, exec.ErrNotFound) {
-		return "", fmt.Errorf("the drill is a program of its own, %s, which is neither beside this one nor in PATH: "+
-			"the archive with this release has it", name)
+		return "", fmt.Errorf("%s not found next to this executable or in PATH; "+
+			"install it from the release archive", name)
 	}
 	return program, err
 }

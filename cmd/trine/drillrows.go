@@ -24,12 +24,13 @@ func rowsCommand() *cobra.Command {
 	var keep string
 	cmd := &cobra.Command{
 		Use:   "rows",
-		Short: "Break the home of three RabbitMQ queues as a real cluster's was broken once",
-		Long: "Start three nodes; a classic, a mirrored and a quorum queue are led by node 1, and each has a\n" +
-			"publisher (one message in flight, mandatory, confirmed) and a consumer on every node. Break\n" +
-			"node 1, repair it, read everything back. The exit code is 1 where a confirmed message is lost,\n" +
-			"two nodes led at once, or a message came again unmarked, or to one consumer while another that lives\n" +
-			"held it, or had settled it a second before.\n\n" +
+		Short: "Test classic, mirrored and quorum queues while their leader node fails",
+		Long: "Start three nodes with a classic, a mirrored and a quorum queue, all led by node 1. Each queue has a\n" +
+			"publisher (mandatory, with confirms, one message in flight) and a consumer on every node. Inject a fault\n" +
+			"into node 1, restore it, and read all messages back.\n\n" +
+			"The exit code is 1 if a confirmed message was lost, if a queue had two leaders at once, or if a message\n" +
+			"was redelivered incorrectly: without the redelivered flag, while another live consumer still had it, or\n" +
+			"more than a second after it was acknowledged.\n\n" +
 			"Faults: " + strings.Join(rows.Faults, ", "),
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
@@ -59,13 +60,13 @@ func rowsCommand() *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.StringSliceVar(&faults, "fault", rows.Faults, "faults, each in a cluster of its own")
-	f.DurationVar(&o.Before, "before", 5*time.Second, "load before the fault")
-	f.DurationVar(&o.Away, "away", 100*time.Second, "of a silence or a pause")
-	f.DurationVar(&o.Down, "down", 16*time.Second, "from a process's end until it is started again")
-	f.DurationVar(&o.After, "after", 20*time.Second, "load after the repair")
-	f.DurationVar(&o.Patient, "patience", 5*time.Second, "after which a client that hears nothing goes elsewhere")
-	f.StringVar(&keep, "keep", "", "keep data and logs in this directory")
-	f.StringVar(&o.Base, "address", defaultAddress(), "the nodes listen on the three addresses that follow")
+	f.StringSliceVar(&faults, "fault", rows.Faults, "faults to inject, each in a new cluster")
+	f.DurationVar(&o.Before, "before", 5*time.Second, "duration of the load before the fault")
+	f.DurationVar(&o.Away, "away", 100*time.Second, "duration of a network partition or a pause")
+	f.DurationVar(&o.Down, "down", 16*time.Second, "delay before a stopped node is restarted")
+	f.DurationVar(&o.After, "after", 20*time.Second, "duration of the load after the node is restored")
+	f.DurationVar(&o.Patient, "patience", 5*time.Second, "timeout after which a client switches to another node")
+	f.StringVar(&keep, "keep", "", "directory in which to keep data and logs")
+	f.StringVar(&o.Base, "address", defaultAddress(), "base IP address; node N listens on this address plus N")
 	return cmd
 }

@@ -53,7 +53,7 @@ func knownElsewhere(root *cobra.Command, args []string) error {
 		}
 	}
 	if here := elsewhere[strings.ToLower(name)]; here != "" {
-		return fmt.Errorf("%s has no command %q: here that is %s %s", root.Name(), name, root.Name(), here)
+		return fmt.Errorf("unknown command %q; the Trine equivalent is: %s %s", name, root.Name(), here)
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ func TestCommandsOfOtherBrokersNameTheirs(t *testing.T) {
 				t.Errorf("%s: trine %s: %s has no flag --%s", theirs, here, cmd.CommandPath(), flag)
 			}
 		}
-		if err := knownElsewhere(root, []string{theirs}); err == nil || !strings.HasSuffix(err.Error(), "here that is trine "+here) {
+		if err := knownElsewhere(root, []string{theirs}); err == nil || !strings.HasSuffix(err.Error(), "the Trine equivalent is: trine "+here) {
 			t.Errorf("%s: %v", theirs, err)
 		}
 	}

@@ -162,7 +162,7 @@ func TestUsersAcrossProtocols(t *testing.T) {
 	if err != nil {
 		t.Error(err)
 	}
-	if !strings.Contains(p.log(), "clients of Kafka and RocketMQ need no login") {
+	if !strings.Contains(p.log(), "anonymous Kafka and RocketMQ clients are allowed") {
 		t.Error("the log does not say who needs no login")
 	}
 }
@@ -232,7 +232,7 @@ func TestCertificatesAreRenewedAndTheirEndIsTold(t *testing.T) {
 	if err := os.Chtimes(cert, later, later); err != nil {
 		t.Fatal(err)
 	}
-	if n := shown(); n != 7 || !strings.Contains(p.log(), "a renewed certificate cannot be read") {
+	if n := shown(); n != 7 || !strings.Contains(p.log(), "failed to reload TLS certificate") {
 		t.Errorf("certificate %d; the log says\n%s", n, p.log())
 	}
 }

@@ -46,13 +46,13 @@ func run(args []string) int {
 func program() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "trine",
-		Short: "A highly available message broker under three protocols",
-		Long: "A highly available message broker: AMQP 0-9-1 (RabbitMQ), Kafka and RocketMQ clients\n" +
-			"connect to it unchanged.",
-		Example: "  trine serve               one node, data in ./trine-data, standard ports\n" +
-			"  trine dev -n 3            three nodes on this machine, to try and to break\n" +
-			"  trine dev kill 1          from another terminal: node 1 dies\n" +
-			"  trine status --watch      what the cluster makes of it",
+		Short: "A highly available message broker for RabbitMQ, Kafka and RocketMQ clients",
+		Long: "Trine is a highly available message broker. RabbitMQ (AMQP 0-9-1), Kafka and RocketMQ clients\n" +
+			"connect to it without changes.",
+		Example: "  trine serve             # run one node on the standard ports, with data in ./trine-data\n" +
+			"  trine dev -n 3          # run a local three-node cluster\n" +
+			"  trine dev kill 1        # in another terminal: kill node 1\n" +
+			"  trine status --watch    # watch the cluster fail over",
 		Version:       version,
 		SilenceUsage:  true,
 		SilenceErrors: true,
@@ -62,7 +62,7 @@ func program() *cobra.Command {
 	root.SetOut(term.Stdout)
 	root.SetErr(term.Stderr)
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		return fmt.Errorf("%w: see %s --help", err, cmd.CommandPath())
+		return fmt.Errorf("%w; see %s --help", err, cmd.CommandPath())
 	})
 	node := cli.NodeCommand()
 	node.AddCommand(server.RecoverCommand())
@@ -70,11 +70,11 @@ func program() *cobra.Command {
 		title string
 		has   []*cobra.Command
 	}{
-		{"See how things are:", []*cobra.Command{cli.StatusCommand(), cli.CheckCommand(), clients.Events(), clients.Client(), server.DoctorCommand()}},
-		{"Messages and who reads them:", []*cobra.Command{queues.Queue(), queues.Exchange(), topics.Topic(), groups.Group(),
+		{"Monitoring and diagnostics:", []*cobra.Command{cli.StatusCommand(), cli.CheckCommand(), clients.Events(), clients.Client(), server.DoctorCommand()}},
+		{"Queues, topics and consumers:", []*cobra.Command{queues.Queue(), queues.Exchange(), topics.Topic(), groups.Group(),
 			cli.StreamCommand()}},
-		{"Who may do what, and how queues are:", []*cobra.Command{access.User(), access.VHost(), access.Policy()}},
-		{"Run and keep a cluster:", []*cobra.Command{server.ServeCommand(version), server.ConfigCommand(), node, cli.ClusterCommand(), server.SecretCommand(),
+		{"Access control and policies:", []*cobra.Command{access.User(), access.VHost(), access.Policy()}},
+		{"Cluster operations:", []*cobra.Command{server.ServeCommand(version), server.ConfigCommand(), node, cli.ClusterCommand(), server.SecretCommand(),
 			cli.BackupCommand(), server.DevCommand(), drillCommand()}},
 	} {
 		root.AddGroup(&cobra.Group{ID: part.title, Title: part.title})

@@ -29,7 +29,7 @@ func unknownCommand(root *cobra.Command, args []string) error {
 		for _, sub := range cmd.Commands() {
 			all = append(all, sub.Name())
 		}
-		return fmt.Errorf("%s has no command %q: there are %s", cmd.CommandPath(), rest[0], strings.Join(all, ", "))
+		return fmt.Errorf("unknown command %q for %q; available commands: %s", rest[0], cmd.CommandPath(), strings.Join(all, ", "))
 	}
-	return fmt.Errorf("%s has no command %q: did you mean %q?", cmd.CommandPath(), rest[0], like)
+	return fmt.Errorf("unknown command %q for %q; did you mean %q?", rest[0], cmd.CommandPath(), like)
 }

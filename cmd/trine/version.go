@@ -27,7 +27,7 @@ func versionCommand() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:     "version",
-		Short:   "Release, commit and date of this program",
+		Short:   "Print the version, commit and commit date",
 		Example: "  trine version --json",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -39,7 +39,7 @@ func versionCommand() *cobra.Command {
 			return err
 		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "as JSON")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	return cmd
 }
 
@@ -72,9 +72,9 @@ func (b build) String() string {
 	if b.Commit != "" {
 		s += fmt.Sprintf("\ncommit   %s", b.Commit)
 		if b.Changed {
-			s += ", with changes"
+			s += " (modified)"
 		}
 		s += "\ndate     " + b.Date
 	}
-	return s + fmt.Sprintf("\nbuilt    with %s for %s", b.Go, b.Platform)
+	return s + fmt.Sprintf("\ngo       %s %s", b.Go, b.Platform)
 }

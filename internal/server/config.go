@@ -99,52 +99,52 @@ func standard(host string, shift int) config {
 
 // flags lets f change c.
 func (c *config) flags(f *pflag.FlagSet) {
-	f.StringSliceVar(&c.Roles, "roles", c.Roles, "node; or witness: it votes, and keeps no messages; "+
-		"or nameserver: a RocketMQ NameServer alone, without a cluster")
-	f.IntVar(&c.Node, "node", c.Node, "this node's number in its cluster, from 1")
+	f.StringSliceVar(&c.Roles, "roles", c.Roles, "role of this process: node, witness (votes but stores no messages) "+
+		"or nameserver (a standalone RocketMQ NameServer)")
+	f.IntVar(&c.Node, "node", c.Node, "node ID: a positive number that is unique in the cluster")
 	f.StringVar(&c.Data, "data", c.Data, "data directory")
-	f.StringVar(&c.Listen, "listen", c.Listen, "host:port for the other nodes")
+	f.StringVar(&c.Listen, "listen", c.Listen, "listen address (host:port) for connections from other nodes")
 	f.StringVar(&c.Advertise, "advertise", c.Advertise,
-		"host that clients and other nodes are told (default: as they called, or as listened on)")
-	f.StringSliceVar(&c.Peers, "peers", c.Peers, "the other nodes: 2=host:port,3=host:port")
+		"host name or IP address advertised to clients and other nodes (default: the address connected to, or the listen address)")
+	f.StringSliceVar(&c.Peers, "peers", c.Peers, "IDs and addresses of the other nodes, such as 2=host:port,3=host:port")
 	f.StringVar(&c.SecretFile, "secret-file", c.SecretFile,
-		"file with the secret by which the cluster's nodes know each other: see trine secret")
+		"file with the cluster secret, which authenticates nodes to each other (see trine secret)")
 	f.BoolVar(&c.SecretOptional, "secret-optional", c.SecretOptional,
-		"nodes without the secret may join, too: while a cluster is given one")
-	f.StringVar(&c.Rack, "rack", c.Rack, "this node's failure zone; replicas and voters are spread over zones")
-	f.StringVar(&c.LogLevel, "log-level", c.LogLevel, "debug, info, warn or error")
-	f.StringVar(&c.Pprof, "pprof", c.Pprof, "loopback host:port for Go's profiles (default: none)")
+		"also accept nodes without the secret; use it only while adding a secret to a running cluster")
+	f.StringVar(&c.Rack, "rack", c.Rack, "failure zone of this node; replicas and voters are spread across zones")
+	f.StringVar(&c.LogLevel, "log-level", c.LogLevel, "log level: debug, info, warn or error")
+	f.StringVar(&c.Pprof, "pprof", c.Pprof, "loopback address (host:port) for Go's pprof profiler (default: disabled)")
 	c.memoryFlag(f)
 	f.StringSliceVar(&c.AnonymousFrom, "anonymous-from", c.AnonymousFrom,
-		"networks from where Kafka and RocketMQ clients need no login, or none")
+		"networks (CIDR) from which Kafka and RocketMQ clients may connect without authentication, or none")
 	f.StringSliceVar(&c.IgnoreVariables, "ignore-variables", c.IgnoreVariables,
-		"unsupported variables and files of other brokers' images that the container may start without; * matches any characters")
+		"unsupported environment variables and files of other brokers' container images to ignore at startup; * matches any characters")
 	for _, p := range c.protocols {
 		p.Flags(f)
 	}
-	f.StringVar(&c.HTTP.Listen, "http", c.HTTP.Listen, "host:port of health, metrics and API, or off")
+	f.StringVar(&c.HTTP.Listen, "http", c.HTTP.Listen, "listen address (host:port) for the console, HTTP API, health checks and metrics, or off")
 	f.StringVar(&c.HTTP.ListenTLS, "https", c.HTTP.ListenTLS,
-		"host:port of the same over TLS, 15671 by custom, or off")
+		"listen address for the console and HTTP API over TLS (usually port 15671), or off")
 	f.StringVar(&c.HTTP.Metrics, "metrics", c.HTTP.Metrics,
-		"host:port of all metrics, for Prometheus, without a login, 15692 by custom, or off")
+		"listen address for Prometheus metrics without authentication (usually port 15692), or off")
 	f.StringVar(&c.HTTP.Kafka, "metrics-kafka", c.HTTP.Kafka,
-		"host:port where /metrics is kafka_exporter's, without a login, 9308 by custom, or off")
+		"listen address for kafka_exporter-compatible metrics without authentication (usually port 9308), or off")
 	f.StringVar(&c.HTTP.RocketMQ, "metrics-rocketmq", c.HTTP.RocketMQ,
-		"host:port where /metrics is rocketmq-exporter's, without a login, 5557 by custom, or off")
+		"listen address for rocketmq-exporter-compatible metrics without authentication (usually port 5557), or off")
 	f.StringVar(&c.TLS.Cert, "tls-cert", c.TLS.Cert,
-		"certificate for --amqps, --kafka-tls, --https and RocketMQ's ports, and with --tls-ca for nodes")
-	f.StringVar(&c.TLS.Key, "tls-key", c.TLS.Key, "its key")
+		"certificate file (PEM) for --amqps, --kafka-tls, --https and the RocketMQ ports; with --tls-ca, also used between nodes")
+	f.StringVar(&c.TLS.Key, "tls-key", c.TLS.Key, "private key file (PEM) for --tls-cert")
 	f.StringVar(&c.TLS.CA, "tls-ca", c.TLS.CA,
-		"who signs the other nodes' certificates; without it nodes talk without TLS")
+		"CA file (PEM) for verifying other nodes; without it, nodes use TLS based on the cluster secret, if they have one")
 	f.StringVar(&c.TLS.ClientsCA, "tls-clients-ca", c.TLS.ClientsCA,
-		"who signs clients' certificates, by which they may log in")
+		"CA file (PEM) for verifying client certificates; enables authentication by certificate")
 	f.BoolVar(&c.TLS.RequireClientCert, "tls-require-client-cert", c.TLS.RequireClientCert,
-		"reject TLS clients that have no certificate from --tls-clients-ca")
+		"reject TLS clients without a certificate signed by --tls-clients-ca")
 	f.StringVar(&c.TLS.MinVersion, "tls-min-version", c.TLS.MinVersion, "minimum TLS version for clients: 1.2 or 1.3 (default: 1.2)")
 	f.BoolVar(&c.volatile, "unsafe-volatile-writes", c.volatile,
-		"keep writes in memory until they are flushed: the process's end is a power cut")
+		"keep writes in memory until they are flushed, so that killing the process simulates a power failure")
 	_ = f.MarkHidden("unsafe-volatile-writes") // it is there
-	f.StringVar(&c.faultFile, "unsafe-disk-faults", c.faultFile, "file whose content stalls or slows the node's disk")
+	f.StringVar(&c.faultFile, "unsafe-disk-faults", c.faultFile, "control file for injecting disk stalls and delays")
 	_ = f.MarkHidden("unsafe-disk-faults") // defined above
 }
 
@@ -188,13 +188,13 @@ func (c *config) peers() (map[core.NodeID]string, error) {
 		id, address, ok := strings.Cut(strings.TrimSpace(p), "=")
 		n, err := strconv.Atoi(id)
 		if !ok || err != nil || n < 1 {
-			return nil, fmt.Errorf("peer %q is not of the form 2=host:port", p)
+			return nil, fmt.Errorf("invalid peer %q in --peers: expected ID=HOST:PORT", p)
 		}
 		if _, _, err := net.SplitHostPort(address); err != nil {
-			return nil, fmt.Errorf("peer %q: %w", p, err)
+			return nil, fmt.Errorf("invalid peer %q in --peers: %w", p, err)
 		}
 		if _, twice := all[core.NodeID(n)]; twice {
-			return nil, fmt.Errorf("peer %d is named twice", n)
+			return nil, fmt.Errorf("node %d is listed twice in --peers", n)
 		}
 		if n != c.Node {
 			all[core.NodeID(n)] = address
@@ -215,7 +215,7 @@ func (c *config) anonymousFrom() ([]netip.Prefix, error) {
 			p, err = netip.PrefixFrom(a, a.BitLen()), nil
 		}
 		if err != nil {
-			return nil, fmt.Errorf("--anonymous-from %q is no network like 10.0.0.0/8, nor none", s)
+			return nil, fmt.Errorf("invalid --anonymous-from %q (use a network such as 10.0.0.0/8, or none)", s)
 		}
 		all = append(all, p)
 	}
@@ -225,11 +225,11 @@ func (c *config) anonymousFrom() ([]netip.Prefix, error) {
 func (c *config) checkRoles() error {
 	for _, r := range c.Roles {
 		if r != roleNode && r != roleNameServer && r != roleWitness {
-			return fmt.Errorf("--roles %q is none of %s, %s, %s", r, roleNode, roleWitness, roleNameServer)
+			return fmt.Errorf("invalid --roles %q (use %s, %s or %s)", r, roleNode, roleWitness, roleNameServer)
 		}
 	}
 	if len(c.Roles) == 0 {
-		return fmt.Errorf("--roles names none of %s, %s, %s", roleNode, roleWitness, roleNameServer)
+		return fmt.Errorf("--roles must not be empty (use %s, %s or %s)", roleNode, roleWitness, roleNameServer)
 	}
 	return nil
 }
@@ -240,13 +240,13 @@ func (c *config) check() error {
 		return err
 	}
 	if c.Node < 1 || c.Node > 1<<20 {
-		return fmt.Errorf("node %d: a node's number is 1 or more", c.Node)
+		return fmt.Errorf("invalid --node %d: must be between 1 and %d", c.Node, 1<<20)
 	}
 	if err := c.checkRoles(); err != nil {
 		return err
 	}
 	if c.Data == "" {
-		return errors.New("no data directory is named")
+		return errors.New("--data must not be empty: specify a data directory")
 	}
 	if err := setLevel(&slog.LevelVar{}, c.LogLevel); err != nil {
 		return err
@@ -256,11 +256,11 @@ func (c *config) check() error {
 	}
 	for _, l := range c.listeners() {
 		if _, _, err := net.SplitHostPort(*l.At); err != nil && *l.At != off {
-			return fmt.Errorf("--%s %q: %w", l.Flag, *l.At, err)
+			return fmt.Errorf("invalid --%s %q: %w", l.Flag, *l.At, err)
 		}
 	}
 	if c.Listen == off {
-		return errors.New("--listen cannot be off: other nodes, or a second one later, need it")
+		return errors.New("--listen cannot be off: other nodes need this port, including nodes that join later")
 	}
 	if err := c.checkProtocols(); err != nil {
 		return err
@@ -269,8 +269,8 @@ func (c *config) check() error {
 		return err
 	}
 	if c.TLS.CA != "" && (c.SecretFile != "" || c.SecretOptional) {
-		return errors.New("--secret-file and --secret-optional are for nodes without --tls-ca: " +
-			"certificates take the secret's place")
+		return errors.New("--secret-file and --secret-optional cannot be used with --tls-ca: " +
+			"nodes then authenticate with certificates instead of the secret")
 	}
 	if err := c.TLS.check(slices.ContainsFunc(c.listeners(), func(l protocol.Listener) bool { return l.Secured && *l.At != off })); err != nil {
 		return err

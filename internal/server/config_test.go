@@ -49,7 +49,7 @@ func TestWrongKafkaListenersAreRefused(t *testing.T) {
 		{[]string{"OUT://:29092", "out://:39092"}, nil, "there are two called OUT"},
 		{nil, []string{"OUT://h:29092"}, "there is no listener OUT, only PLAINTEXT"},
 		{[]string{"OUT:29092"}, nil, "is not of the form NAME://host:port"},
-		{[]string{"OUT_SSL://:29092"}, nil, "need --tls-cert and --tls-key"},
+		{[]string{"OUT_SSL://:29092"}, nil, "require --tls-cert and --tls-key"},
 	} {
 		now := preset()
 		k := of[*kafka.Settings](&now)
@@ -62,8 +62,8 @@ func TestWrongKafkaListenersAreRefused(t *testing.T) {
 
 func TestMetricsListenersThatWouldShowNothingAreRefused(t *testing.T) {
 	for want, set := range map[string]func(c *config){
-		"a NameServer alone": func(c *config) { c.Roles, c.HTTP.Metrics = []string{roleNameServer}, "localhost:15692" },
-		"no listener":        func(c *config) { of[*kafka.Settings](c).Listen, c.HTTP.Kafka = off, "localhost:9308" },
+		"a standalone NameServer":   func(c *config) { c.Roles, c.HTTP.Metrics = []string{roleNameServer}, "localhost:15692" },
+		"requires a Kafka listener": func(c *config) { of[*kafka.Settings](c).Listen, c.HTTP.Kafka = off, "localhost:9308" },
 	} {
 		c := preset()
 		if err := c.check(); err != nil {

@@ -21,7 +21,7 @@ import (
 
 // ConfigCommand returns trine config and its subcommands.
 func ConfigCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "config", Short: "Check and show the configuration of a node, and what can be set"}
+	cmd := &cobra.Command{Use: "config", Short: "Validate, show and import node configuration"}
 	cmd.AddCommand(configCheckCommand(), configShowCommand(), configImportCommand(), configReferenceCommand())
 	return cmd
 }
@@ -31,9 +31,10 @@ func configCheckCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check [FILE]",
 		Short: "Validate a node's configuration without starting the node",
-		Long: "Validate the configuration file, environment variables and flags that `trine serve` would read, and the files\n" +
-			"that they name. The exit code is 1 if any is invalid. References in a definitions file, such as a queue's\n" +
-			"virtual host or a binding's exchange, are checked only when a node imports it.",
+		Long: "Validate the configuration file, environment variables and flags that `trine serve` would use, and the\n" +
+			"files that they refer to. The exit code is 1 if any of them is invalid.\n\n" +
+			"References within a definitions file, such as a queue's virtual host or a binding's exchange, are checked\n" +
+			"only when a node imports the file.",
 		Example: "  trine config check /etc/trine/trine.toml\n  trine config check --definitions definitions.json",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -52,7 +53,7 @@ func configCheckCommand() *cobra.Command {
 			}
 			wrong := misspelled(os.Environ())
 			for _, name := range slices.Sorted(maps.Keys(wrong)) {
-				fmt.Fprintf(cmd.ErrOrStderr(), "environment variable %s is no setting: did you mean %s?\n", name, wrong[name])
+				fmt.Fprintf(cmd.ErrOrStderr(), "unknown environment variable %s: did you mean %s?\n", name, wrong[name])
 			}
 			if err == nil {
 				fmt.Fprintln(cmd.OutOrStdout(), c.checkResult(from.file))
@@ -114,7 +115,7 @@ func configShowCommand() *cobra.Command {
 	var all, asJSON bool
 	cmd := &cobra.Command{
 		Use:   "show",
-		Short: "Show the settings that a node would have, and where each comes from",
+		Short: "Show the effective settings of a node and where they come from",
 		Example: "  trine config show --config /etc/trine/trine.toml\n" +
 			"  trine config show --all",
 		Args: cobra.NoArgs,
@@ -133,9 +134,9 @@ func configShowCommand() *cobra.Command {
 			return c.show(cmd.OutOrStdout(), all)
 		},
 	}
-	cmd.Flags().StringVar(&file, "config", os.Getenv(configVariable), "TOML file")
-	cmd.Flags().BoolVar(&all, "all", false, "with the settings that have their default")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "all settings as JSON")
+	cmd.Flags().StringVar(&file, "config", os.Getenv(configVariable), "configuration file (TOML)")
+	cmd.Flags().BoolVar(&all, "all", false, "include settings that have their default value")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "output all settings as JSON")
 	return cmd
 }
 
@@ -188,7 +189,7 @@ func tomlValue(v any) (string, error) {
 	}
 	_, value, ok := strings.Cut(strings.TrimSpace(string(b)), "= ")
 	if !ok {
-		return "", errors.New("a setting has no form in a file")
+		return "", fmt.Errorf("cannot encode a setting of type %T as TOML", v)
 	}
 	if !strings.ContainsAny(value, "\"\\") {
 		value = strings.ReplaceAll(value, "'", "\"")

@@ -51,7 +51,7 @@ func unresolvedImport(tree map[string]any) error {
 	for _, name := range slices.Sorted(maps.Keys(entries)) {
 		fmt.Fprintf(&list, "\n  %s: %v", name, entries[name])
 	}
-	return fmt.Errorf("the import left settings unresolved; resolve each, then delete its line that starts with %q:%s",
+	return fmt.Errorf("some imported settings are unresolved; resolve each one, then delete its line, which starts with %q:%s",
 		configimport.UnresolvedTable, &list)
 }
 
@@ -98,7 +98,7 @@ func tomlType(v reflect.Value) string {
 		return "an array of other values"
 	}
 	const integer = "an integer without quotes"
-	return map[reflect.Kind]string{reflect.String: "a string in quotes", reflect.Int: integer, reflect.Int64: integer,
+	return map[reflect.Kind]string{reflect.String: "a quoted string", reflect.Int: integer, reflect.Int64: integer,
 		reflect.Bool: "true or false without quotes", reflect.Slice: `an array of strings, such as ["a", "b"]`,
 		reflect.Map: "a table"}[v.Kind()]
 }

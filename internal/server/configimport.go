@@ -23,11 +23,11 @@ func configImportCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "import FILE",
 		Short: "Convert a rabbitmq.conf, server.properties or broker.conf to a Trine configuration",
-		Long: "Read a configuration file of RabbitMQ, Kafka or RocketMQ, and print one for `trine serve --config`. A comment\n" +
-			"explains the result for each setting. Passwords are left out.\n\n" +
-			"If a setting about authentication, authorization, TLS, cluster membership or retention cannot have the same\n" +
-			"effect in Trine, the command names it and exits with code 1. The output then lists the setting as unresolved,\n" +
-			"and no node starts with it until you delete that line or repeat the import with --ignore.",
+		Long: "Convert a RabbitMQ, Kafka or RocketMQ configuration file and print the result, for use with\n" +
+			"`trine serve --config`. Comments explain how each setting was converted. Passwords are omitted.\n\n" +
+			"If a setting for authentication, authorization, TLS, cluster membership or retention has no equivalent\n" +
+			"in Trine, the command reports it and exits with code 1. The output marks the setting as unresolved.\n" +
+			"A node refuses to start with the file until you delete that line or repeat the import with --ignore.",
 		Example: "  trine config import /etc/rabbitmq/rabbitmq.conf --password-file admin.password > trine.toml\n" +
 			"  trine config import server.properties --ignore zookeeper.connect > trine.toml",
 		Args: term.OneArg("a configuration file", "server.properties"),
@@ -36,10 +36,10 @@ func configImportCommand() *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar((*string)(&o.Broker), "from", "", "broker that the file belongs to: rabbitmq, kafka or rocketmq (default: detected)")
-	f.StringSliceVar(&o.Ignore, "ignore", nil, "unresolved settings to leave out; * matches any characters")
+	f.StringVar((*string)(&o.Broker), "from", "", "source broker: rabbitmq, kafka or rocketmq (default: detected from the file)")
+	f.StringSliceVar(&o.Ignore, "ignore", nil, "unresolved settings to ignore; * matches any characters")
 	f.StringVar(&o.PasswordFile, "password-file", "",
-		"file to create, readable only by you, with the first administrator's password: the source's, or a generated one")
+		"file to write the initial administrator's password to (mode 0600); generated if the source has no password")
 	return cmd
 }
 
@@ -57,7 +57,7 @@ func importConfig(name string, o configimport.Options, stdout, stderr io.Writer)
 		if err := storePassword(o.PasswordFile, r.Password); err != nil {
 			return fmt.Errorf("--password-file: %w", err)
 		}
-		fmt.Fprintf(stderr, "The first administrator's password is in %s; the node's user must be able to read it.\n", o.PasswordFile)
+		fmt.Fprintf(stderr, "The initial administrator's password is in %s. Make sure that the user who runs the node can read it.\n", o.PasswordFile)
 	}
 	text := r.TOML(name)
 	if _, err := stdout.Write(text); err != nil {
@@ -67,7 +67,7 @@ func importConfig(name string, o configimport.Options, stdout, stderr io.Writer)
 		fmt.Fprintf(stderr, "warning: %s\n", l)
 	}
 	if unresolved := r.With(configimport.Unresolved); len(unresolved) > 0 {
-		return fmt.Errorf("cannot import these settings of %s with the same effect:%s\n"+
+		return fmt.Errorf("these settings in %s have no equivalent in Trine:%s\n"+
 			"Resolve them, or accept the difference with --ignore NAME", name, listLines(unresolved))
 	}
 	total, imported := 0, 0
@@ -79,13 +79,13 @@ func importConfig(name string, o configimport.Options, stdout, stderr io.Writer)
 			}
 		}
 	}
-	fmt.Fprintf(stderr, "%s: imported %d of %d %s settings; comments in the output explain the others\n", name, imported, total, r.Broker)
+	fmt.Fprintf(stderr, "%s: imported %d of %d %s settings; see the comments in the output for details\n", name, imported, total, r.Broker)
 	c := preset()
-	if err = c.decodeFile("the new file", text); err == nil {
+	if err = c.decodeFile("converted output", text); err == nil {
 		err = c.check()
 	}
 	if err != nil {
-		fmt.Fprintf(stderr, "a node does not start with it yet: %v\n", err)
+		fmt.Fprintf(stderr, "warning: a node cannot start with this configuration yet: %v\n", err)
 	}
 	return nil
 }
@@ -102,13 +102,13 @@ func listLines(lines []*configimport.Line) string {
 // An existing file is never changed, and must be private and not contradict the password.
 func storePassword(name, password string) error {
 	if strings.ContainsAny(password, "\r\n") {
-		return errors.New("the source's password has a line break, which a password file cannot store")
+		return errors.New("the imported password contains a line break, which a password file cannot store")
 	}
 	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, fs.ErrExist) {
 		text, err := protocol.ReadConfig(name)
 		if stored, _, _ := strings.Cut(string(text), "\n"); err == nil && (stored == "" || password != "" && stored != password) {
-			return fmt.Errorf("%s exists and does not contain the source's password; choose another file", name)
+			return fmt.Errorf("%s exists and does not contain the imported password; choose another file", name)
 		}
 		if err != nil {
 			return err

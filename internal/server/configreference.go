@@ -19,7 +19,7 @@ type setting struct {
 func configReferenceCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "reference",
-		Short:   "List all settings: key, environment variable, flag, default, meaning",
+		Short:   "Print the reference of all settings as Markdown",
 		Example: "  trine config reference > settings.md",
 		Args:    cobra.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return writeReference(cmd.OutOrStdout()) },
@@ -90,17 +90,22 @@ func keyOfFlag(flag string) (string, error) {
 }
 
 // referenceHead stands above the tables.
-const referenceHead = `# Configuration
+var referenceHead = strings.ReplaceAll(`# Configuration
 
-` + "`trine serve`" + ` takes each setting from a flag, an environment variable or a file in TOML (` + "`--config FILE`" + `). Flags stand
-above variables, and these above the file. ` + "`trine config check FILE`" + ` says whether a node would start with a file,
-` + "`trine config show`" + ` what holds and where it comes from. Lists have commas in flags and variables, and are arrays in the file.
-A file may have a byte order mark, Windows' line ends, or be saved as UTF-16 or Windows-1252.
+'trine serve' reads each setting from a flag, an environment variable or a TOML file ('--config FILE').
+Flags override environment variables, and environment variables override the file.
 
-` + "`trine config import FILE`" + ` converts a rabbitmq.conf, server.properties or broker.conf; see [MIGRATION.md](MIGRATION.md#import-a-configuration).
-` + "`trine config reference`" + ` writes this page.
+Write a list with commas in a flag or variable, and as an array in the file. The file may be encoded in UTF-8, UTF-16
+or Windows-1252, and may have a byte order mark and Windows line endings.
 
-`
+| command | purpose |
+|---|---|
+| 'trine config check FILE' | Validate a configuration without starting the node. |
+| 'trine config show' | Show the effective settings and where they come from. |
+| 'trine config import FILE' | [Convert](MIGRATION.md#import-a-configuration) a rabbitmq.conf, server.properties or broker.conf. |
+| 'trine config reference' | Generate this page. |
+
+`, "'", "`")
 
 // writeReference prints all settings as tables, one for each part of the file.
 func writeReference(to io.Writer) error {
@@ -120,14 +125,14 @@ func writeReference(to io.Writer) error {
 		parts[part] = append(parts[part], s)
 	}
 	for i, part := range slices.Sorted(maps.Keys(parts)) {
-		title := "The node"
+		title := "General settings"
 		if i > 0 {
 			fmt.Fprintln(to)
 		}
 		if part != "" {
 			title = "[" + part + "]"
 		}
-		if _, err := fmt.Fprintf(to, "## %s\n\n| key | environment | flag | default | meaning |\n|---|---|---|---|---|\n", title); err != nil {
+		if _, err := fmt.Fprintf(to, "## %s\n\n| key | environment variable | flag | default | description |\n|---|---|---|---|---|\n", title); err != nil {
 			return err
 		}
 		for _, s := range parts[part] {

@@ -24,15 +24,16 @@ func DoctorCommand() *cobra.Command {
 	var asJSON, all bool
 	cmd := &cobra.Command{
 		Use:   "doctor",
-		Short: "Look for what keeps a node from serving well, and say what to do about it",
-		Long: "Look for what keeps a node from serving well, and say what to do about it: addresses and ports,\n" +
-			"certificates, clocks, the disk, limits and roles. Run it on the node's machine, running or not, as the user that\n" +
-			"the node runs as, with the same file, variables and flags. It asks only this node and those of its cluster.\n\n" +
-			"The exit code is that of trine check:\n" +
-			"  0  all is well\n" +
-			"  1  it serves, and something will be worse than it need be\n" +
-			"  2  some or all clients are not served\n" +
-			"  3  the configuration cannot be read",
+		Short: "Diagnose problems with a node's configuration and host",
+		Long: "Check a node's addresses, ports, certificates, clocks, disk, resource limits and roles, and suggest a fix\n" +
+			"for each problem. The node does not have to be running.\n\n" +
+			"Run this command on the node's host, as the user that runs the node, with the same configuration file,\n" +
+			"environment variables and flags. It contacts only this node and the other nodes of its cluster.\n\n" +
+			"Exit codes:\n" +
+			"  0  all checks passed\n" +
+			"  1  at least one warning\n" +
+			"  2  at least one problem that prevents some or all clients from being served\n" +
+			"  3  the configuration could not be read",
 		Example: "  trine doctor --config /etc/trine/trine.toml",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -55,8 +56,8 @@ func DoctorCommand() *cobra.Command {
 	}
 	from.flags(cmd)
 	asking.LoginFlags(cmd)
-	cmd.Flags().BoolVar(&asJSON, "json", false, "as JSON, with all that was looked at")
-	cmd.Flags().BoolVar(&all, "all", false, "list also what is well")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "output all checks as JSON")
+	cmd.Flags().BoolVar(&all, "all", false, "also list the checks that passed")
 	return cmd
 }
 
@@ -65,16 +66,16 @@ func (c *config) examine(asking *remote.Client) (found []doctor.Finding) {
 	const about = "configuration"
 	wrong := misspelled(os.Environ())
 	for _, name := range slices.Sorted(maps.Keys(wrong)) {
-		found = append(found, doctor.Finding{Level: doctor.Warning, About: about, What: name + " is no setting",
-			Do: "write " + wrong[name]})
+		found = append(found, doctor.Finding{Level: doctor.Warning, About: about, What: "unknown environment variable " + name,
+			Do: "rename it to " + wrong[name]})
 	}
 	if err := errors.Join(c.asWitness(), c.check()); err != nil {
-		return append(found, doctor.Finding{Level: doctor.Problem, About: about, What: "the node does not start: " + err.Error(),
-			Do: "change that setting"})
+		return append(found, doctor.Finding{Level: doctor.Problem, About: about, What: "the node cannot start: " + err.Error(),
+			Do: "correct the setting"})
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
-	defer term.Waiting("looking")()
+	defer term.Waiting("running checks")()
 	return append(found, doctor.Examine(ctx, c.patient(asking))...)
 }
 

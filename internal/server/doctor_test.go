@@ -20,9 +20,9 @@ func TestDoctorReadsCertificates(t *testing.T) {
 		says     string
 	}{
 		{"127.0.63.1", ours.File, doctor.Warning, "expires on "},
-		{"127.0.63.1", ours.File, doctor.OK, "is signed by the authority of the nodes"},
-		{"127.0.63.1", theirs.File, doctor.Problem, "other nodes do not take " + cert},
-		{"127.0.63.2", ours.File, doctor.Problem, "clients are told 127.0.63.2, and " + cert + " is not for it"},
+		{"127.0.63.1", ours.File, doctor.OK, "is signed by the CA in --tls-ca"},
+		{"127.0.63.1", theirs.File, doctor.Problem, "other nodes will reject " + cert},
+		{"127.0.63.2", ours.File, doctor.Problem, "the advertised host 127.0.63.2 is not covered by " + cert},
 	} {
 		node := preset()
 		if err := node.environment([]string{"TRINE_DATA=" + t.TempDir(), "TRINE_TLS_CERT=" + cert, "TRINE_TLS_KEY=" + key,

@@ -44,7 +44,7 @@ func (c *config) environment(variables []string) error {
 			if _, mayHavePassword := field.Interface().(protocol.Borrowed); mayHavePassword {
 				value = "..."
 			}
-			return fmt.Errorf("environment variable %s=%q: %w", name, value, err)
+			return fmt.Errorf("invalid environment variable %s=%q: %w", name, value, err)
 		}
 	}
 	return nil
@@ -63,8 +63,8 @@ func (s *source) flags(cmd *cobra.Command) {
 	s.unread = s.environment(os.Environ())
 	s.given = cmd.Flags()
 	s.config.flags(s.given)
-	s.given.StringVar(&s.file, "config", os.Getenv(configVariable), "TOML file; environment variables and flags "+
-		"stand above it; "+configVariable+" sets the default")
+	s.given.StringVar(&s.file, "config", os.Getenv(configVariable), "configuration file (TOML); environment variables and flags "+
+		"override it (default: $"+configVariable+")")
 }
 
 // read reads the file, where there is one.
@@ -150,13 +150,13 @@ func setField(field reflect.Value, text string) error {
 	case *int:
 		n, err := strconv.Atoi(strings.TrimSpace(text))
 		if err != nil {
-			return fmt.Errorf("it is no whole number")
+			return fmt.Errorf("expected an integer")
 		}
 		*to = n
 	case *bool:
 		b, err := strconv.ParseBool(strings.ToLower(strings.TrimSpace(text)))
 		if err != nil {
-			return fmt.Errorf("it is neither true nor false")
+			return fmt.Errorf("expected true or false")
 		}
 		*to = b
 	case *[]string:
@@ -170,7 +170,7 @@ func setField(field reflect.Value, text string) error {
 		*to = nil
 		return to.Set(text)
 	default:
-		return fmt.Errorf("a %s has no form in the environment", field.Type())
+		return fmt.Errorf("a setting of type %s cannot be set from the environment", field.Type())
 	}
 	return nil
 }

@@ -66,7 +66,7 @@ func (c *config) checkAdopted() error {
 	if list.Len() == 0 {
 		return nil
 	}
-	return fmt.Errorf("these settings of another broker's image cannot have the same effect in Trine:%s\n"+
+	return fmt.Errorf("these settings for another broker's container image have no equivalent in Trine:%s\n"+
 		"Resolve or remove them, or accept the difference with %s=NAME,NAME", &list, variable("ignore-variables"))
 }
 
@@ -82,11 +82,11 @@ func (c *config) logAdopted(log *slog.Logger) {
 		}
 		switch l.Status {
 		case configimport.Skipped:
-			log.Info("variable of another image is not used", attrs...)
+			log.Info("ignoring environment variable for another broker's image", attrs...)
 		case configimport.Imported:
-			log.Info("variable of another image is used", attrs...)
+			log.Info("applied environment variable for another broker's image", attrs...)
 		default:
-			log.Warn("variable of another image has a different effect in Trine", attrs...)
+			log.Warn("environment variable for another broker's image has a different effect in Trine", attrs...)
 		}
 	}
 }

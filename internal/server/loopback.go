@@ -51,7 +51,7 @@ func listen(flag, at string, log *slog.Logger) (net.Listener, error) {
 	if errors.Is(err, syscall.EADDRNOTAVAIL) || errors.Is(err, syscall.EAFNOSUPPORT) {
 		level = slog.LevelDebug // a machine without IPv6, where no client can call it either
 	}
-	log.Log(context.Background(), level, "not listening on the second loopback address", "flag", flag,
+	log.Log(context.Background(), level, "failed to listen on the IPv6 loopback address; using IPv4 only", "flag", flag,
 		"address", at, "err", err)
 	return rawsys.Listener{Listener: first}, nil
 }

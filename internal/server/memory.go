@@ -26,8 +26,8 @@ const (
 )
 
 func (c *config) memoryFlag(f *pflag.FlagSet) {
-	f.StringVar(&c.MemoryMax, "memory-max", c.MemoryMax, "how much memory the process may use: 2GB, 512MiB, or "+
-		"a share of the machine's or the container's")
+	f.StringVar(&c.MemoryMax, "memory-max", c.MemoryMax, "memory limit of the process: a size such as 2GB or 512MiB, "+
+		"or a percentage of the host's or container's memory")
 }
 
 // units are those of RabbitMQ's configuration: GB is a power of ten, G and GiB are powers of two.
@@ -44,16 +44,16 @@ func (c *config) memoryMax() (int64, error) {
 	unit := strings.ToLower(strings.TrimSpace(s[len(digits):]))
 	if unit == "%" {
 		if err != nil || n <= 0 || n > 100 {
-			return 0, fmt.Errorf("--memory-max %q is no share between 0%% and 100%%", c.MemoryMax)
+			return 0, fmt.Errorf("invalid --memory-max %q: a percentage must be above 0%% and at most 100%%", c.MemoryMax)
 		}
 		return int64(float64(machineMemory()) * n / 100), nil
 	}
 	size, known := units[unit]
 	if err != nil || !known || math.IsNaN(n) || n < 0 || n*size > 1<<62 {
-		return 0, fmt.Errorf("--memory-max %q is neither a size like 2GB nor a share like 60%%", c.MemoryMax)
+		return 0, fmt.Errorf("invalid --memory-max %q (use a size such as 2GB, or a percentage such as 60%%)", c.MemoryMax)
 	}
 	if n*size < memoryLeast {
-		return 0, fmt.Errorf("--memory-max %q is less than the %d MiB that a node needs", c.MemoryMax,
+		return 0, fmt.Errorf("invalid --memory-max %q: the minimum is %d MiB", c.MemoryMax,
 			memoryLeast>>20)
 	}
 	return int64(n * size), nil
@@ -83,7 +83,7 @@ func (c *config) limitMemory(log *slog.Logger) limits {
 		l.tails = min(l.tails, int(most/16))
 		l.request = min(l.request, int(most/4))
 	}
-	log.Info("memory", "max", fmt.Sprintf("%d MiB", most>>20), "under way", fmt.Sprintf("%d MiB", l.budget>>20))
+	log.Info("memory limit", "max", fmt.Sprintf("%d MiB", most>>20), "under way", fmt.Sprintf("%d MiB", l.budget>>20))
 	return l
 }
 

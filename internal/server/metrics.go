@@ -37,10 +37,10 @@ func (s *server) serveMetrics(conns int) error {
 func (c *config) checkMetrics() error {
 	h := &c.HTTP
 	if c.alone() && (h.Metrics != off || h.Kafka != off || h.RocketMQ != off) {
-		return errors.New("--metrics is for nodes: a NameServer alone has its metrics at --http")
+		return errors.New("a standalone NameServer does not support the --metrics flags; it serves its metrics on the --http port")
 	}
 	if h.Kafka != off && !slices.ContainsFunc(of[*kafkasetup.Settings](c).Listeners(c.about()), func(l protocol.Listener) bool { return *l.At != off }) {
-		return errors.New("--metrics-kafka shows what Kafka's clients use, and there is no listener for them: see --kafka")
+		return errors.New("--metrics-kafka requires a Kafka listener: set --kafka or --kafka-tls")
 	}
 	return nil
 }

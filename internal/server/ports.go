@@ -60,17 +60,16 @@ func bound(at string) error {
 type busyError struct{ at, flag string }
 
 func (e *busyError) Error() string {
-	s := e.stop() + ", or name another port with --" + e.flag
+	s := e.stop() + ", or choose another port with --" + e.flag
 	if e.flag != "listen" {
-		s += ", or --" + e.flag + " off"
+		s += ", or disable the listener with --" + e.flag + " off"
 	}
 	return s
 }
 
 // stop is the part of the error that holds for every command.
 func (e *busyError) stop() string {
-	return fmt.Sprintf("listen on %s: the port is busy: stop what listens there (another trine, "+
-		"another broker?)", e.at)
+	return fmt.Sprintf("listen on %s: address already in use; stop the process that uses the port", e.at)
 }
 
 func listenError(flag, at string, err error) error {

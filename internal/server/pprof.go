@@ -13,10 +13,10 @@ import (
 func servePprof(at string) (*http.Server, error) {
 	host, _, err := net.SplitHostPort(at)
 	if err != nil {
-		return nil, fmt.Errorf("--pprof %q: %w", at, err)
+		return nil, fmt.Errorf("invalid --pprof %q: %w", at, err)
 	}
 	if ip := net.ParseIP(host); ip == nil || !ip.IsLoopback() {
-		return nil, fmt.Errorf("--pprof %q: only an address of loopback, as in 127.0.0.1:6060", at)
+		return nil, fmt.Errorf("invalid --pprof %q: must be a loopback address, such as 127.0.0.1:6060", at)
 	}
 	l, err := net.Listen("tcp", at)
 	if err != nil {

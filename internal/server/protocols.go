@@ -70,7 +70,7 @@ func (c *config) checkProtocols() error {
 	if c.alone() {
 		names := *of[*rocketmq.Settings](c)
 		if names.NameServer == off {
-			return errors.New("--nameserver cannot be off: the process would do nothing")
+			return errors.New("--nameserver cannot be off with --roles nameserver")
 		}
 		names.Broker = off
 		return names.Check(c.about())

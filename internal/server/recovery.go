@@ -31,16 +31,16 @@ func RecoverCommand() *cobra.Command {
 	r := recovering{data: preset().Data}
 	cmd := &cobra.Command{
 		Use:   "recover --lost NODE,NODE... --data DIR",
-		Short: "Go on without nodes that are lost for good, and with them the majority",
-		Long: "Go on without nodes that are lost for good, where those that are left are no majority and can decide\n" +
-			"nothing any more. Run it on each node that survived while it is stopped, with the same --lost, then start them.\n\n" +
-			"The survivors become a new cluster with the same users, topics and queues. Of each stream the longest copy\n" +
-			"goes on. A report says what may be missing:\n\n" +
-			"  complete  nothing can have been confirmed without a copy that survived\n" +
-			"  partial   messages from the offset COMPLETE TO on may have been confirmed, and are lost then\n" +
-			"  lost      no copy survived: the stream begins anew, empty\n\n" +
-			"What was changed in the cluster after the survivors had stopped is lost, too. Nodes with the former data\n" +
-			"are refused from then on: they join with an empty directory.",
+		Short: "Recover from permanent loss of quorum (may lose data)",
+		Long: "Recover a cluster that has permanently lost a majority of its nodes. Stop each surviving node, run this\n" +
+			"command on it with the same --lost list, and then start the nodes again.\n\n" +
+			"The survivors form a new cluster with the same users, topics and queues. For each queue and partition,\n" +
+			"the longest surviving replica is kept. A report shows what may be missing:\n\n" +
+			"  complete  a surviving replica has every acknowledged message\n" +
+			"  partial   acknowledged messages from the offset COMPLETE TO onward may be lost\n" +
+			"  lost      no replica survived; the queue or partition is recreated empty\n\n" +
+			"Changes made to the cluster after the survivors stopped are also lost. The lost nodes can rejoin only\n" +
+			"with an empty data directory.",
 		Example: "  trine node recover --lost 2,3 --data /var/lib/trine --dry-run\n" +
 			"  trine node recover --lost 2,3 --config /etc/trine/trine.toml\n" +
 			"  trine node recover --report --json --data /var/lib/trine",
@@ -57,13 +57,13 @@ func RecoverCommand() *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.IntSliceVar(&r.lost, "lost", nil, "numbers of the nodes that will not come back")
-	f.StringVar(&r.data, "data", r.data, "data directory of the node that survived")
-	f.StringVar(&r.config, "config", "", "its TOML file, which names the data directory")
-	f.BoolVar(&r.yes, "yes", false, "do not ask")
-	f.BoolVar(&r.dry, "dry-run", false, "say what would come of it, and change nothing")
-	f.BoolVar(&r.report, "report", false, "show the report of the last recovery again")
-	f.BoolVar(&r.json, "json", false, "the report as JSON")
+	f.IntSliceVar(&r.lost, "lost", nil, "IDs of the permanently lost nodes")
+	f.StringVar(&r.data, "data", r.data, "data directory of the surviving node")
+	f.StringVar(&r.config, "config", "", "configuration file to read the data directory from")
+	f.BoolVar(&r.yes, "yes", false, "skip the confirmation prompt")
+	f.BoolVar(&r.dry, "dry-run", false, "show the expected result without changing anything")
+	f.BoolVar(&r.report, "report", false, "show the report of the last recovery")
+	f.BoolVar(&r.json, "json", false, "output the report as JSON")
 	return cmd
 }
 
@@ -76,7 +76,7 @@ func (r *recovering) run(in io.Reader, out io.Writer) error {
 		return r.print(out, f)
 	}
 	if len(r.lost) == 0 {
-		return errors.New("name the nodes that are lost: --lost 2,3")
+		return errors.New("--lost is required: list the IDs of the lost nodes, such as --lost 2,3")
 	}
 	lost := make([]core.NodeID, len(r.lost))
 	for i, id := range r.lost {
@@ -96,7 +96,7 @@ func (r *recovering) run(in io.Reader, out io.Writer) error {
 		if r.json {
 			return r.print(out, s.Last)
 		}
-		fmt.Fprintf(out, "Node %d was recovered without %s already: start it. The report: trine node recover --report --data %s\n",
+		fmt.Fprintf(out, "Node %d has already been recovered without %s and can be started. To see the report: trine node recover --report --data %s\n",
 			s.Disk.Node, named(lost), r.data)
 		return nil
 	}
@@ -113,21 +113,21 @@ func (r *recovering) run(in io.Reader, out io.Writer) error {
 	if err := r.explain(in, out, s, plan, lost, others); err != nil || r.dry {
 		return err
 	}
-	changed := term.Waiting("changing " + r.data)
+	changed := term.Waiting("updating " + r.data)
 	f, err := s.Recover(lost, plan.At)
 	changed()
 	if err != nil {
-		return fmt.Errorf("%w: run the command again to go on", err)
+		return fmt.Errorf("%w; run the command again to resume the recovery", err)
 	}
 	if r.json {
 		return r.print(out, f)
 	}
 	if f.Phase == recovery.Waits {
-		fmt.Fprintf(out, "Node %d is ready. Run the same command on %s, then start all of them: they serve once they have met.\n",
+		fmt.Fprintf(out, "Node %d is ready. Run the same command on %s, then start all surviving nodes. They accept clients once they are connected to each other.\n",
 			s.Disk.Node, named(others))
 		return nil
 	}
-	fmt.Fprintf(out, "Done. Start node %d now; new nodes join it with empty data directories.\n", s.Disk.Node)
+	fmt.Fprintf(out, "Recovery complete. Start node %d now. Other nodes can join it with empty data directories.\n", s.Disk.Node)
 	return nil
 }
 
@@ -139,14 +139,14 @@ func (r *recovering) explain(in io.Reader, out io.Writer, s *node.Survivor, plan
 	if r.json {
 		out = term.Stderr
 	}
-	fmt.Fprintf(out, "Node %d goes on without %s, as a new cluster. Whatever those confirmed without it is lost,\n"+
-		"and they cannot come back with their data: keep them off, or empty their directories.\n\n", s.Disk.Node, named(lost))
+	fmt.Fprintf(out, "Node %d will form a new cluster without %s. Messages that no surviving node has will be lost.\n"+
+		"Do not restart the lost nodes unless you empty their data directories first.\n\n", s.Disk.Node, named(lost))
 	if ids := s.Unknown(lost); len(ids) > 0 && len(s.Disk.Known) > 0 {
-		fmt.Fprintf(out, "This node never heard of %s: is the number right, or did it join later?\n\n", named(ids))
+		fmt.Fprintf(out, "Warning: this node has no record of %s. Check --lost; the node may also have joined after this one stopped.\n\n", named(ids))
 	}
 	if len(others) > 0 {
-		fmt.Fprintf(out, "The same command is needed on %s, which survived, too. When they start, they choose the longest\n"+
-			"copies together, and know what may be missing: trine node recover --report\n\n", named(others))
+		fmt.Fprintf(out, "You must also run this command on %s. When the surviving nodes start, they select the longest\n"+
+			"replicas together. To see what may be missing, then run: trine node recover --report\n\n", named(others))
 	} else if err := printReport(out, &plan.Outcome.Report); err != nil {
 		return err
 	}

@@ -42,7 +42,7 @@ type recoveredPart struct {
 
 func (r *recovering) print(out io.Writer, f *recovery.File) error {
 	if f.Outcome == nil && !r.json {
-		_, err := fmt.Fprintln(out, "The node has not met the other survivors yet: start all of them.")
+		_, err := fmt.Fprintln(out, "Recovery is waiting for the other surviving nodes. Start all of them.")
 		return err
 	}
 	if !r.json {
@@ -104,13 +104,13 @@ func printReport(out io.Writer, r *recovery.Report) error {
 	for i := range r.Streams {
 		counts[r.Streams[i].State]++
 	}
-	fmt.Fprintf(out, "%d streams: %d complete, %d partial, %d lost.\n\n", len(r.Streams), counts[recovery.Complete],
+	fmt.Fprintf(out, "%d queues and partitions: %d complete, %d partial, %d lost.\n\n", len(r.Streams), counts[recovery.Complete],
 		counts[recovery.Partial], counts[recovery.Lost])
 	if len(r.Streams) == 0 {
 		return nil
 	}
 	t := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
-	fmt.Fprintln(t, "STREAM\tMODE\tSTATE\tCOMPLETE TO\tEND\tLAST MESSAGE\tCOPY\tWHY")
+	fmt.Fprintln(t, "NAME\tMODE\tSTATE\tCOMPLETE TO\tEND\tLAST MESSAGE\tNODE\tREASON")
 	for state := recovery.Lost; state >= recovery.Complete; state-- {
 		for i := range r.Streams {
 			if s := &r.Streams[i]; s.State == state {
@@ -121,9 +121,9 @@ func printReport(out io.Writer, r *recovery.Report) error {
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	_, err := fmt.Fprint(out, "\nAll that was confirmed below the offset COMPLETE TO is there. Behind it, up to END, is what this copy has, but\n"+
-		"others may have confirmed something else. (+) What was confirmed by the leader alone (Kafka's acks=1) may be\n"+
-		"missing among the last messages.\n\n")
+	_, err := fmt.Fprint(out, "\nAll acknowledged messages below the offset COMPLETE TO are intact. From there to END, the replica has\n"+
+		"messages, but the lost nodes may have acknowledged different ones.\n"+
+		"(+) Recent messages that only the leader acknowledged (Kafka's acks=1) may be missing.\n\n")
 	return err
 }
 
@@ -139,7 +139,7 @@ func printRecovered(t io.Writer, s *recovery.Stream) {
 		why += " (+)"
 	}
 	if s.Damage {
-		why += "; this copy is damaged"
+		why += "; this replica is corrupt"
 	}
 	fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%d\t%s\t%s\t%s\n", s.Name, s.Mode, s.State, completeTo(s), s.End, last, node, why)
 }

@@ -78,7 +78,7 @@ func (l *live) await(ctx context.Context, ended <-chan struct{}, works func(cont
 		case <-l.hangups:
 			l.manager.reloading()
 			if err := l.reload(); err != nil {
-				l.log.Error("not reloaded: all settings and certificates stay as they were", "err", err)
+				l.log.Error("reload failed; keeping the current settings and certificates", "err", err)
 			}
 			l.manager.ready()
 		}
@@ -113,9 +113,9 @@ func (l *live) reload() error {
 	after := l.level.Level()
 	l.level.Set(min(before, after)) // who changes the level sees that it was taken
 	defer l.level.Set(after)
-	l.log.Info("reloaded", "certificates", len(uses) > 0, "changed", strings.Join(changed, " "))
+	l.log.Info("configuration reloaded", "certificates", len(uses) > 0, "changed", strings.Join(changed, " "))
 	if len(restart) > 0 {
-		l.log.Warn("changed settings need a restart", "settings", strings.Join(restart, " "))
+		l.log.Warn("changed settings require a restart", "settings", strings.Join(restart, " "))
 	}
 	return nil
 }
@@ -150,7 +150,7 @@ func (c *config) values() map[string]string {
 			err = toml.Unmarshal(b, &all)
 		}
 		if err != nil {
-			panic(fmt.Sprintf("a configuration that was read cannot be written: %v", err))
+			panic(fmt.Sprintf("failed to encode the configuration: %v", err))
 		}
 	}
 	return all.Flat()

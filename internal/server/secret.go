@@ -52,7 +52,7 @@ func (c *config) guard(log *slog.Logger) (g guard, err error) {
 		return g, err
 	}
 	if text == "" && c.SecretOptional {
-		return g, errors.New("--secret-optional without a secret: name it with --secret-file")
+		return g, errors.New("--secret-optional requires a secret: set --secret-file or TRINE_SECRET")
 	}
 	if text == "" && len(peers) == 0 && !formed {
 		if text, err = makeSecret(c.Data); err != nil {
@@ -70,12 +70,11 @@ func (c *config) guard(log *slog.Logger) (g guard, err error) {
 	switch {
 	case near:
 	case formed:
-		log.Warn("whoever reaches --listen can join the cluster and administer it: give all nodes a secret, "+
-			"first with --secret-file and --secret-optional, then without the latter", "listen", c.Listen)
+		log.Warn("cluster has no secret: anyone who can reach --listen can join and administer it; restart each node "+
+			"with --secret-file and --secret-optional, then again without --secret-optional", "listen", c.Listen)
 	default:
-		g.noCluster = fmt.Errorf("--listen %s can be reached from other machines, and whoever joins a cluster "+
-			"administers it: a new one needs --tls-ca, or a secret that all its nodes have: "+
-			"trine secret new draws one for --secret-file", c.Listen)
+		g.noCluster = fmt.Errorf("--listen %s is reachable from other hosts, so a new cluster requires node authentication: "+
+			"set --tls-ca, or generate a secret with trine secret new and pass it to every node with --secret-file", c.Listen)
 	}
 	return g, nil
 }
@@ -167,16 +166,16 @@ func SecretCommand() *cobra.Command {
 	data := ""
 	show := &cobra.Command{
 		Use:   "secret",
-		Short: "Show the secret by which a cluster's nodes know each other",
-		Long: "Show the secret by which a cluster's nodes know each other, as the data directory of one of\n" +
-			"them holds it. Others are given it with trine serve --secret-file FILE, or in $" + secretVariable + ".",
-		Example: "  trine secret                     that of the node here\n" +
-			"  trine secret new > FILE          a new one, for a cluster that has none",
+		Short: "Show or generate the cluster secret",
+		Long: "Show the cluster secret stored in a node's data directory. Nodes use the secret to authenticate each other.\n" +
+			"Pass it to a new node with `trine serve --secret-file FILE` or in $" + secretVariable + ".",
+		Example: "  trine secret                     # show the local node's secret\n" +
+			"  trine secret new > FILE          # generate a secret for a new cluster",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			text, _, err := keptSecret(data)
 			if err == nil && text == "" {
-				err = fmt.Errorf("%s holds no secret: name a node's data directory with --data, or draw a new "+
+				err = fmt.Errorf("no secret found in %s: specify a node's data directory with --data, or generate a "+
 					"secret with trine secret new", data)
 			}
 			if err == nil {
@@ -185,11 +184,11 @@ func SecretCommand() *cobra.Command {
 			return err
 		},
 	}
-	show.Flags().StringVar(&data, "data", standard("", 0).Data, "data directory of a node")
+	show.Flags().StringVar(&data, "data", standard("", 0).Data, "data directory of the node")
 	show.AddCommand(&cobra.Command{
 		Use:   "new",
-		Short: "Draw a secret",
-		Long:  "Draw a secret and print it. Nothing is stored.",
+		Short: "Generate a cluster secret",
+		Long:  "Generate a random cluster secret and print it. The secret is not stored.",
 		Args:  cobra.NoArgs,
 		Run:   func(cmd *cobra.Command, _ []string) { fmt.Fprintln(cmd.OutOrStdout(), secret.New()) },
 	})

@@ -31,8 +31,8 @@ func ServeCommand(release string) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "serve",
 		Short: "Run a node",
-		Long: "Run a node. Without configuration it is a cluster alone, keeps its data in\n" +
-			"./trine-data and listens on loopback, for all three protocols on their standard ports.",
+		Long: "Run a node. By default, it forms a single-node cluster, stores its data in ./trine-data, and serves all\n" +
+			"three protocols on their standard ports on localhost.",
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			read := func() (config, error) {
@@ -65,7 +65,7 @@ func serve(c config, read func() (config, error), release string) error {
 	c.logAdopted(log)
 	c.warnUnused(log)
 	for name, like := range misspelled(os.Environ()) {
-		log.Warn("an environment variable is no setting", "variable", name, "meant", like)
+		log.Warn("ignoring unknown environment variable", "variable", name, "meant", like)
 	}
 	c.TLS.loaded = &[]reloader{}
 	l := newLive(c, read, level, log)
@@ -102,7 +102,7 @@ func newLog(level string, output io.Writer) (*slog.Logger, *slog.LevelVar, error
 
 func setLevel(l *slog.LevelVar, level string) error {
 	if err := l.UnmarshalText([]byte(level)); err != nil {
-		return fmt.Errorf("--log-level %q is none of debug, info, warn, error", level)
+		return fmt.Errorf("invalid --log-level %q (use debug, info, warn or error)", level)
 	}
 	return nil
 }
@@ -213,7 +213,7 @@ func (c *config) fileSystem(log *slog.Logger) (vfs.FS, error) {
 	}
 	disk := vfs.OSFS()
 	if c.volatile {
-		log.Warn("writes are kept in memory until they are flushed: for drills only")
+		log.Warn("volatile writes are enabled; use them only for drills")
 		disk = vfs.VolatileFS(disk)
 	}
 	if c.faultFile == "" {

@@ -53,13 +53,13 @@ func (l *live) ended(ctx context.Context, err error, clean bool) error {
 		if clean {
 			l.log.Info("stopped", "took", took)
 		} else {
-			l.log.Warn("stopped before everything was flushed: the next start checks the files", "took", took)
+			l.log.Warn("stopped before all data was flushed; the data files will be checked at the next start", "took", took)
 		}
 		return nil
 	}
 	if err != nil && l.serving {
 		l.manager.stopping(err.Error())
-		l.log.Error("stopped by an error", "err", err)
+		l.log.Error("stopped due to an error", "err", err)
 	}
 	return err
 }
@@ -91,7 +91,7 @@ func (s *server) stop(handOver bool) (clean bool) {
 	if s.node != nil && handOver {
 		ctx, cancel := context.WithTimeout(context.Background(), handOverMax)
 		if err := s.node.HandOver(ctx); err != nil {
-			s.log.Warn("not everything was handed over", "err", err)
+			s.log.Warn("leadership transfer incomplete at shutdown", "err", err)
 		}
 		cancel()
 	}
@@ -116,7 +116,7 @@ func (s *server) stop(handOver bool) (clean bool) {
 	failed := s.node.Err() != nil
 	err := s.node.Close()
 	if err != nil && !failed {
-		s.log.Error("close the node", "err", err)
+		s.log.Error("failed to close the node", "err", err)
 	}
 	return err == nil
 }

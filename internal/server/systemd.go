@@ -39,7 +39,7 @@ func (m *manager) tell(assignments ...string) {
 		_ = c.Close()
 	}
 	if err != nil {
-		m.log.Warn("the service manager cannot be told", "socket", m.socket, "err", err)
+		m.log.Warn("failed to notify the service manager", "socket", m.socket, "err", err)
 	}
 }
 

@@ -36,19 +36,19 @@ var tlsVersions = map[string]uint16{"": tls.VersionTLS12, "1.2": tls.VersionTLS1
 func (t *tlsConfig) check(clients bool) error {
 	switch {
 	case (t.Cert == "") != (t.Key == ""):
-		return errors.New("tls needs cert and key together")
+		return errors.New("--tls-cert and --tls-key must be set together")
 	case t.CA != "" && t.Cert == "":
-		return errors.New("tls between nodes needs cert, key and ca together")
+		return errors.New("--tls-ca requires --tls-cert and --tls-key")
 	case clients && t.Cert == "":
-		return errors.New("--amqps, --kafka-tls and --https need --tls-cert and --tls-key")
+		return errors.New("--amqps, --kafka-tls and --https require --tls-cert and --tls-key")
 	case tlsVersions[t.MinVersion] == 0:
 		return fmt.Errorf("invalid --tls-min-version %q (use 1.2 or 1.3)", t.MinVersion)
 	case t.RequireClientCert && t.ClientsCA == "":
-		return errors.New("--tls-require-client-cert needs --tls-clients-ca to verify the certificates")
+		return errors.New("--tls-require-client-cert requires --tls-clients-ca")
 	case t.ClientsCA != "" && !clients:
-		return errors.New("--tls-clients-ca is for --amqps and --kafka-tls, which are off")
+		return errors.New("--tls-clients-ca requires a TLS listener: set --amqps, --kafka-tls or --https")
 	case t.ClientsCA != "" && t.ClientsCA == t.CA:
-		return errors.New("tls ca and clients-ca are one file: every client could join as a node")
+		return errors.New("--tls-ca and --tls-clients-ca are the same file, so any client could join as a node; use separate CAs")
 	}
 	return t.separate()
 }
@@ -88,7 +88,7 @@ func (t *tlsConfig) nodes(log *slog.Logger) (g guard, err error) {
 	if _, err := own.get(); err != nil {
 		return g, err
 	}
-	signers := keepPool(t, "tls ca", t.CA, log)
+	signers := keepPool(t, "--tls-ca", t.CA, log)
 	if _, err := signers.get(); err != nil {
 		return g, err
 	}
@@ -121,7 +121,7 @@ func (t *tlsConfig) clients(log *slog.Logger) (*tls.Config, error) {
 	if t.ClientsCA == "" {
 		return c, nil
 	}
-	signers := keepPool(t, "tls clients-ca", t.ClientsCA, log)
+	signers := keepPool(t, "--tls-clients-ca", t.ClientsCA, log)
 	_, err := signers.get()
 	c.ClientAuth = tls.VerifyClientCertIfGiven
 	if t.RequireClientCert {
@@ -148,11 +148,11 @@ func (t *tlsConfig) separate() error {
 	if t.CA == "" || t.ClientsCA == "" {
 		return nil
 	}
-	nodes, err := certificates("tls ca", t.CA)
+	nodes, err := certificates("--tls-ca", t.CA)
 	if err != nil {
 		return err
 	}
-	clients, err := certificates("tls clients-ca", t.ClientsCA)
+	clients, err := certificates("--tls-clients-ca", t.ClientsCA)
 	if err != nil {
 		return err
 	}
@@ -160,8 +160,8 @@ func (t *tlsConfig) separate() error {
 		for _, c := range clients {
 			if bytes.Equal(n.RawSubjectPublicKeyInfo, c.RawSubjectPublicKeyInfo) ||
 				c.CheckSignatureFrom(n) == nil {
-				return fmt.Errorf("whom tls clients-ca trusts, tls ca does too, by %q: every client could "+
-					"join as a node", n.Subject)
+				return fmt.Errorf("CA %q in --tls-ca also covers the certificates of --tls-clients-ca, so any client could "+
+					"join as a node; use separate CAs", n.Subject)
 			}
 		}
 	}
@@ -189,7 +189,7 @@ func certificates(what, file string) (all []*x509.Certificate, err error) {
 		all = append(all, c)
 	}
 	if len(all) == 0 {
-		return nil, fmt.Errorf("read %s %q: it holds no certificate", what, file)
+		return nil, fmt.Errorf("read %s %q: no PEM certificate found", what, file)
 	}
 	return all, nil
 }
@@ -199,7 +199,7 @@ func keepPair(t *tlsConfig, log *slog.Logger) *keeper[*tls.Certificate] {
 	return keep(t, cert, log, func() (*tls.Certificate, error) {
 		pair, err := protocol.ReadKeyPair(cert, key)
 		if err != nil {
-			return nil, fmt.Errorf("read tls certificate: %w", err)
+			return nil, fmt.Errorf("read TLS certificate: %w", err)
 		}
 		return &pair, nil
 	})
@@ -269,14 +269,14 @@ func (k *keeper[T]) refresh() (T, error) {
 	switch {
 	case err == nil:
 		if k.has != none {
-			k.log.Info("a renewed certificate is in use", "file", k.file)
+			k.log.Info("reloaded TLS certificate", "file", k.file)
 		}
 		k.has, k.of, k.said = fresh, i.ModTime(), ""
 	case k.has == none:
 		return none, err
 	case k.said != err.Error():
 		k.said = err.Error()
-		k.log.Error("a renewed certificate cannot be read: the one before stays in use", "err", err)
+		k.log.Error("failed to reload TLS certificate; keeping the previous one", "err", err)
 	}
 	return k.has, nil
 }
@@ -285,7 +285,7 @@ func (k *keeper[T]) refresh() (T, error) {
 func (k *keeper[T]) reload() (use func(), err error) {
 	i, err := os.Stat(k.file)
 	if err != nil {
-		return nil, fmt.Errorf("read tls file: %w", err)
+		return nil, fmt.Errorf("read TLS file: %w", err)
 	}
 	fresh, err := k.read()
 	return func() {

@@ -22,10 +22,10 @@ func (c *config) asWitness() error {
 		return nil
 	}
 	if len(c.Roles) > 1 {
-		return errors.New("--roles witness is a role of its own: such a node serves no clients")
+		return errors.New("--roles witness cannot be combined with other roles: a witness serves no clients")
 	}
 	if len(c.Peers) == 0 && !node.Formed(c.Data) {
-		return errors.New("--roles witness needs the nodes among which it votes: name them with --peers")
+		return errors.New("--roles witness requires --peers: list the other nodes of the cluster")
 	}
 	for _, p := range c.protocols {
 		p.Off()

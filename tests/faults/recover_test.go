@@ -168,8 +168,8 @@ func refusesOtherRecoveries(t *testing.T, c *nodes.Cluster) {
 	for _, one := range []struct{ args, says string }{
 		{"--lost 2 --yes", "a majority remains without node 2"},
 		{"--lost 1,2 --yes", "node 1 is this node"},
-		{"--lost 2,3,4 --dry-run", "never heard of node 4"},
-		{"--yes", "name the nodes that are lost"},
+		{"--lost 2,3,4 --dry-run", "has no record of node 4"},
+		{"--yes", "--lost is required"},
 		{"--lost 2,3", "confirm with --yes"},
 		{"--lost 2,3 --dry-run", "Nothing was changed"},
 		{"--report", "this node has never been recovered"},

@@ -14,7 +14,7 @@ func (c *converter) firstAdministrator(l *Line, user, password string) {
 		return
 	}
 	c.setString(l, "amqp.default-pass-file", defaultPasswordFile)
-	l.fail("the first administrator's password needs a private file; run the import with --password-file FILE")
+	l.fail("the initial administrator's password must be stored in a separate file; run the import with --password-file FILE")
 }
 
 // requireLogin records that the source serves no anonymous clients and has no user guest.
@@ -23,7 +23,7 @@ func (c *converter) requireLogin() { c.result.LoginRequired, c.result.GuestClose
 // closeAccess turns off what a node allows by default on its own machine, if the source does not allow it.
 func (c *converter) closeAccess() {
 	if c.result.LoginRequired {
-		l := c.implied("clients must log in")
+		l := c.implied("clients must authenticate")
 		c.setList(l, "anonymous-from", "none")
 	}
 	if c.result.GuestClosed && !c.result.NeedsPassword {
@@ -34,15 +34,15 @@ func (c *converter) closeAccess() {
 // warnAnonymous explains that an import never opens anonymous access to other machines.
 func (c *converter) warnAnonymous() {
 	if !c.inImage() && !c.result.LoginRequired {
-		c.implied("anonymous-from").warn("the source accepts clients without a login; Trine accepts them only from " +
-			"this machine until you list their networks in anonymous-from")
+		c.implied("anonymous-from").warn("the source broker accepts unauthenticated clients; Trine accepts them only from " +
+			"localhost until you list their networks in anonymous-from")
 	}
 }
 
 // warnLoopback explains that a listener that the source opens on all addresses by default stays on loopback.
 func (c *converter) warnLoopback(name, key string) {
 	if !c.inImage() && c.assigned[key] == "" {
-		c.implied(name).warn("not set, so the source listens on all addresses; Trine listens on this machine only " +
+		c.implied(name).warn("not set, so the source broker listens on all addresses; Trine listens only on localhost " +
 			"until you set " + key)
 	}
 }

@@ -111,7 +111,7 @@ func ReadFile(name string, o Options) (*Result, error) {
 	case Kafka, RocketMQ:
 		err = c.parseProperties(name, text)
 	case "":
-		err = fmt.Errorf("cannot tell which broker %s belongs to: specify the broker with --from (%s)", name, brokerNames)
+		err = fmt.Errorf("cannot detect which broker %s belongs to: specify the broker with --from (%s)", name, brokerNames)
 	default:
 		err = fmt.Errorf("unknown broker %q: specify the broker with --from (%s)", broker, brokerNames)
 	}
@@ -125,7 +125,7 @@ func ReadFile(name string, o Options) (*Result, error) {
 	c.closeAccess()
 	for _, l := range c.result.With(Unresolved) {
 		if l.Matches(o.Ignore) {
-			l.Status, l.Why = Warning, "ignored on request: "+l.Why
+			l.Status, l.Why = Warning, "ignored (--ignore): "+l.Why
 		}
 	}
 	return &c.result, nil

@@ -158,7 +158,7 @@ func TestRabbitMQLoadsIncludedAndNeighboringFiles(t *testing.T) {
 
 func TestUnusableFilesAreRefusedWithTheCause(t *testing.T) {
 	for _, c := range [][3]string{
-		{"x", "", "cannot tell which broker"},
+		{"x", "", "cannot detect which broker"},
 		{rabbitFile, "heartbeat = 1\ndefault_pass s3cret", "rabbitmq.conf:2: syntax error"},
 		{rabbitFile, "include missing.conf", "missing.conf: no such file"},
 		{rabbitFile, "include rabbitmq.conf", "includes itself"},

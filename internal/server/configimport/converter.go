@@ -91,7 +91,7 @@ func (c *converter) set(l *Line, key, value string) {
 		c.assigned[key] = value
 		l.Became = append(l.Became, Setting{key, value})
 	case earlier != value:
-		l.reject(fmt.Sprintf("Trine has only one %s, and another setting has set it to %s", key, earlier))
+		l.reject(fmt.Sprintf("conflicts with another setting, which already set %s to %s", key, earlier))
 	}
 	l.Status = max(l.Status, Imported)
 }
@@ -203,7 +203,7 @@ func (l *Line) reject(why string) {
 
 // failMembership records that a node would form a separate cluster instead of joining the others.
 func (l *Line) failMembership(why string) {
-	l.fail(why + "; give each node its own number in node, and list all nodes in peers").Instead = "peers"
+	l.fail(why + "; set node to a unique ID on each node, and list all nodes in peers").Instead = "peers"
 	l.Membership = true
 }
 

@@ -125,14 +125,14 @@ func (c *converter) completeRabbitVariables() {
 
 var affirmative = whole(`(?i)yes|true|1`)
 
-const importFile = "Trine does not read the other image's configuration files; " +
+const importFile = "Trine does not read other brokers' configuration files; " +
 	"convert the file with trine config import, and set TRINE_CONFIG to the result"
 
 // imageRules classify the variables that configure an image or its runtime rather than the broker.
 var imageRules = []rule{
 	{runtimeOptions, `.*(java\.security\.auth\.login|javax\.net\.ssl|-Dtls\.|-Drocketmq\.acl|aclEnable|` +
 		`-rabbit(mq_\w+)? +\w*(auth|ssl|user|pass|definitions|listener|cluster_nodes|_config)).*`, Unresolved,
-		"it configures authentication, TLS or clustering for Java or Erlang, which Trine does not use; " +
+		"configures authentication, TLS or clustering for Java or Erlang, which Trine does not use; " +
 			"use Trine's settings instead, and create users with trine user create"},
 	{runtimeOptions + `|KAFKA_(JMX|LOG4J|TOOLS_LOG4J)_\w+`, "", Skipped,
 		"Trine does not run on Java or Erlang; to limit its memory, set TRINE_MEMORY_MAX"},
@@ -141,7 +141,7 @@ var imageRules = []rule{
 	{`RABBITMQ_ERL(ANG)?_COOKIE(_FILE)?`, "", Skipped, "nodes authenticate each other with TRINE_SECRET; generate it with trine secret new"},
 	{`RABBITMQ_(COMMUNITY_)?PLUGINS`, "", Skipped, "Trine has no plugins; the HTTP API and streams are always available"},
 	{`(KAFKA_(KRAFT_)?)?CLUSTER_ID`, "", Skipped, "a cluster generates its own ID"},
-	{`(KAFKA|RABBITMQ)_(VERSION|HOME)`, "", Skipped, "it describes the other image"},
+	{`(KAFKA|RABBITMQ)_(VERSION|HOME)`, "", Skipped, "applies only to the other broker's image"},
 }
 
 const runtimeOptions = `JAVA_(OPT\w*|TOOL_OPTIONS)|JDK_JAVA_OPTIONS|EXTRA_ARGS|KAFKA_(\w+_)?OPTS|RABBITMQ_\w+_(ERL|START)_ARGS`

@@ -46,13 +46,13 @@ var kafkaRules = []rule{
 	{`(metadata\.)?log\.dirs?`, "", Skipped, dataFormat + ", and copy topics with MirrorMaker"},
 	{`(offsets\.topic|transaction\.state\.log|share\.coordinator\.state\.topic)\.replication\.factor`, "[1-3]", Skipped,
 		"internal topics have at least three replicas, or one on each node of a smaller cluster"},
-	{`.*\.min\.isr`, "1", Skipped, "it is the lowest possible minimum"},
+	{`.*\.min\.isr`, "1", Skipped, "1 is the lowest possible value and has no effect"},
 	{`.*\.min\.isr`, "", Warning, "Trine has no separate minimum of in-sync replicas for internal topics; check kafka.min-in-sync"},
-	{`num\..*threads.*|num\.replica\.fetchers|background\.threads`, "", Skipped, "a node uses all processors"},
+	{`num\..*threads.*|num\.replica\.fetchers|background\.threads`, "", Skipped, "Trine uses all CPUs automatically"},
 	{`log\.retention\.check\.interval\.ms|offsets\.retention\.check\.interval\.ms|log\.(segment\.delete\.delay|flush\.(offset|start|scheduler))\..*|` +
 		`log\.cleaner\.(threads|backoff\.ms|dedupe\..*|io\..*)|delete\.records\.purgatory\..*|.*cleanup\.interval\.ms|` +
 		`connection\.failed\.authentication\.delay\.ms|ssl\.secure\.random\.implementation|sasl\.server\.max\.receive\.size`, "", Skipped,
-		"it tunes Kafka's internals"},
+		"applies only to Kafka's internals"},
 	{`confluent\.(.*\.replication\.factor|.*\.replicas|metrics\.reporter\..*|support\..*)`, "", Skipped,
 		"Trine does not have Confluent's internal topics"},
 	{`delete\.topic\.enable|log\.cleaner\.enable`, "true", Skipped, sameBehavior},
@@ -131,14 +131,14 @@ func (c *converter) kafkaNodeID(shift int) int {
 		case err != nil || id < -1:
 			l.fail("invalid value: expected an integer")
 		case id == -1:
-			l.note(Skipped, "Trine does not generate node numbers; in a cluster, set node on each node")
+			l.note(Skipped, "Trine does not generate node IDs; in a cluster, set node on each node")
 		case self >= 0 && id != self:
 			l.fail("node.id and broker.id differ")
 		default:
 			self = id
 			c.set(l, "node", strconv.Itoa(max(id+shift, 1)))
 			if id == 0 || shift > 0 {
-				l.note(Imported, "Trine numbers nodes from 1, so each node has its Kafka ID plus one")
+				l.note(Imported, "Trine's node IDs start at 1, so each node's ID is its Kafka ID plus one")
 			}
 		}
 	}
@@ -164,6 +164,6 @@ func (c *converter) kafkaPeers(l *Line, voters []voter, self, shift int) {
 	case len(voters) == 0 || len(voters) == 1 && isVoter:
 		l.note(Skipped, "the node is the only member of its cluster")
 	case !isVoter:
-		l.failMembership("this node is not one of the voters, so the list does not name the cluster's brokers")
+		l.failMembership("this node is not one of the voters, so the list does not include all brokers")
 	}
 }

@@ -89,7 +89,7 @@ func (c *converter) kafkaListeners() ([]listener, *Line) {
 	if source == nil {
 		if strings.Contains(strings.ToUpper(c.value("listener.security.protocol.map")), "PLAINTEXT:S") {
 			c.requireLogin()
-			c.take("listener.security.protocol.map").fail("the default listener is not plain text; set listeners explicitly")
+			c.take("listener.security.protocol.map").fail("the default listener does not use PLAINTEXT; set listeners explicitly")
 		}
 		c.use("listener.security.protocol.map")
 		return nil, nil

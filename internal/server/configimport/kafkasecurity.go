@@ -17,14 +17,14 @@ func (c *converter) kafkaSecurity(all []listener, source *Line) {
 		}
 	}
 	if len(all) > 0 && !slices.ContainsFunc(all, func(l listener) bool { return l.sasl }) {
-		c.skipAll(anyListener+`([\w-]+\.)?sasl\..*|client\.(users|passwords)(\.file)?`, "no listener for clients uses SASL")
+		c.skipAll(anyListener+`([\w-]+\.)?sasl\..*|client\.(users|passwords)(\.file)?`, "no client listener uses SASL")
 	}
 	withCertificate := map[string]bool{}
 	if secured := slices.DeleteFunc(slices.Clone(all), func(l listener) bool { return !l.tls }); len(secured) > 0 {
 		withCertificate = c.kafkaClientCertificates(secured, source)
 		c.kafkaKeystore()
 	} else if len(all) > 0 {
-		c.skipAll(anyListener+`(ssl|tls|certificate)\..*`, "no listener for clients uses TLS")
+		c.skipAll(anyListener+`(ssl|tls|certificate)\..*`, "no client listener uses TLS")
 	}
 	var anonymous []string
 	for _, l := range all {
@@ -35,16 +35,16 @@ func (c *converter) kafkaSecurity(all []listener, source *Line) {
 	if len(anonymous) < len(all) {
 		c.requireLogin()
 		if len(anonymous) > 0 {
-			source.fail("some listeners require a login and others (" + strings.Join(anonymous, ", ") + ") do not, but Trine " +
-				"decides by the client's address; list the networks that need no login in anonymous-from").Instead = "anonymous-from"
+			source.fail("some listeners require authentication and others (" + strings.Join(anonymous, ", ") + ") do not, but Trine " +
+				"decides by the client's address; list the networks of anonymous clients in anonymous-from").Instead = "anonymous-from"
 		}
-		source.warn("clients must log in, and need ACLs unless they are administrators; " + createUsers)
+		source.warn("clients must authenticate, and need ACLs unless they are administrators; " + createUsers)
 	}
 	c.kafkaMechanisms()
 	if l := c.byKey["authorizer.class.name"]; l != nil && l.value != "" {
 		c.requireLogin()
 		if l.handled = true; standardAuthorizer.MatchString(l.value) {
-			l.warn("Trine enforces ACLs and requires a login; " + createUsers)
+			l.warn("Trine enforces ACLs and requires authentication; " + createUsers)
 		} else {
 			l.fail("Trine cannot run a custom authorizer; it enforces the ACLs that you create with kafka-acls")
 		}
@@ -71,9 +71,9 @@ func (c *converter) kafkaMechanisms() {
 		enabled := split(strings.ToUpper(l.value), ",")
 		switch {
 		case slices.ContainsFunc(enabled, func(m string) bool { return m != "PLAIN" && !strings.HasPrefix(m, "SCRAM-SHA-") }):
-			l.fail("Trine supports only PLAIN, SCRAM-SHA-256 and SCRAM-SHA-512; give the clients of other mechanisms a password")
+			l.fail("Trine supports only PLAIN, SCRAM-SHA-256 and SCRAM-SHA-512; switch clients that use other mechanisms to passwords")
 		case !slices.Contains(enabled, "PLAIN"):
-			l.fail("Trine cannot turn off PLAIN, so clients could also send their passwords unhashed")
+			l.fail("Trine cannot disable PLAIN, so clients could also send their passwords unhashed")
 		default:
 			l.note(Imported, "Trine accepts PLAIN, SCRAM-SHA-256 and SCRAM-SHA-512")
 		}
@@ -100,7 +100,7 @@ func (c *converter) kafkaClientCertificates(secured []listener, source *Line) ma
 		}
 		required[l.name] = true
 		if l.sasl {
-			c.byKey[key].fail("Trine accepts a client certificate as a login, and cannot require SASL in addition")
+			c.byKey[key].fail("Trine authenticates a client by its certificate, and cannot also require SASL")
 		}
 	}
 	if len(required) > 0 {
@@ -150,7 +150,7 @@ func (c *converter) kafkaKeystore() {
 	for _, l := range c.takeAll(anyListener + `ssl\.enabled\.protocols`) {
 		c.tlsVersions([]*Line{l}, split(l.value, ","))
 	}
-	c.skipAll(anyListener+`ssl\.protocol`, "ssl.enabled.protocols decides which versions clients may use")
+	c.skipAll(anyListener+`ssl\.protocol`, "ssl.enabled.protocols determines which TLS versions clients may use")
 }
 
 // tlsVersions converts the TLS versions that the lines enable together. Trine supports 1.2 and 1.3.

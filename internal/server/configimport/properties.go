@@ -55,7 +55,7 @@ func (c *converter) addProperty(place, key, value string) {
 		if name, _, isSetting := strings.Cut(l.value, "="); isSetting { // text before a setting, as in "export NAME=VALUE"
 			l.key += " " + name
 		}
-		l.reject("the line is not a setting of this broker; correct or remove it")
+		l.reject("this line is not a valid setting for this broker; correct or remove it")
 		l.value = ""
 	}
 	if key == "fileReservedTime" && l.value != value {

@@ -33,17 +33,17 @@ func (c *converter) convertRabbitMQ() {
 }
 
 var rabbitRules = []rule{
-	{`cluster_formation\..*|cluster\.(rebalance|partition).*`, "", Skipped, "a node's cluster is defined by peers"},
+	{`cluster_formation\..*|cluster\.(rebalance|partition).*`, "", Skipped, "cluster membership is defined by the peers setting"},
 	{`cluster_partition_handling(\..*)?`, "", Skipped, "a node without a majority stops accepting writes that could be lost"},
 	{`cluster_name`, "", Skipped, "set it with the HTTP API: PUT /api/cluster-name"},
-	{`disk_free_limit\..*`, "", Skipped, "a node reserves the disk space that it needs, and refuses messages below that"},
+	{`disk_free_limit\..*`, "", Skipped, "a node reserves the disk space that it needs, and rejects messages when that reserve is reached"},
 	{`log\..*`, "", Skipped, "Trine logs to standard error"},
-	{`(web_)?(mqtt|stomp)\..*|stream\.(listeners|advertised_).*`, "", Warning, "Trine does not serve this protocol"},
-	{`amqp(10)?_client\..*|shovel\..*|federation\..*`, "", Warning, "Trine has no shovels and no federation"},
+	{`(web_)?(mqtt|stomp)\..*|stream\.(listeners|advertised_).*`, "", Warning, "Trine does not support this protocol"},
+	{`amqp(10)?_client\..*|shovel\..*|federation\..*`, "", Warning, "Trine does not support shovels or federation"},
 	{`num_acceptors\..*|ssl_handshake_timeout|management\.sample_retention_policies\..*|auth_cache\..*|` +
 		`quorum_queue\.(.*checksums|wal_.*|segment_.*)|definitions\.(skip_if_unchanged|hashing\..*)|` +
 		`(management|prometheus)\.(ssl|tcp)\.(backlog|compress|max_.*|.*_timeout)|(secure|update)\.password`, "", Skipped,
-		"it tunes RabbitMQ's internals"},
+		"applies only to RabbitMQ's internals"},
 	{`auth_backends\.\d+(\.auth[nz])?`, "internal|rabbit_auth_backend_internal", Skipped, sameBehavior},
 	{`auth_backends\..*|auth_(ldap|http|oauth2)\..*|management\.oauth_.*|ldap\..+|enable\.ldap`, "false|no", Skipped, sameBehavior},
 	{`auth_backends\..*|auth_(ldap|http|oauth2)\..*|management\.oauth_.*|ldap\..+|enable\.ldap`, "", Unresolved,
@@ -53,15 +53,15 @@ var rabbitRules = []rule{
 	{`anonymous_login_(user|pass)`, "guest", Skipped, sameBehavior},
 	{`default_permissions\..*`, `\.\*`, Skipped, sameBehavior},
 	{`default_(user_tags|permissions)\..*`, "", Unresolved,
-		"the first user is an administrator with all permissions; create a restricted user with trine user create"},
+		"the initial user is an administrator with all permissions; create a restricted user with trine user create"},
 	{`default_users\..*`, "", Unresolved, createUsers},
 	{`default_policies\..*`, "", Unresolved, "Trine applies no default policies; create them with trine policy set or the HTTP API"},
 	{`proxy_protocol|management\.(disable_basic_auth|restrictions\..*)|prometheus\.authentication\.enabled|` +
 		`ssl_allow_poodle_attack`, "false", Skipped, sameBehavior},
 	{`proxy_protocol`, "", Unresolved,
-		"Trine does not read the PROXY protocol, and would take the proxy's address for the client's; turn it off in the proxy"},
+		"Trine does not support the PROXY protocol and would see the proxy's address instead of the client's; disable it in the proxy"},
 	{`management\.allow\.web\.access`, "true|yes", Skipped, sameBehavior},
-	{`management\.allow\.web\.access`, "", Unresolved, "to limit a user to this machine, list it in amqp.loopback-users"},
+	{`management\.allow\.web\.access`, "", Unresolved, "to restrict a user to localhost, list it in amqp.loopback-users"},
 }
 
 // rabbitListeners converts a group of listeners. Trine has one listener for each group.
@@ -80,7 +80,7 @@ func (c *converter) rabbitListeners(group, key string) {
 			host, port = port[:i], port[i+1:]
 		}
 		if c.assigned[key] != "" {
-			l.warn("not opened: Trine has only one " + key)
+			l.warn("listener ignored: Trine supports only one address in " + key)
 		} else {
 			c.setAddress(l, key, host, port)
 		}
@@ -106,11 +106,11 @@ func (c *converter) rabbitHTTP() {
 		c.setString(c.take("prometheus.tcp.listener"), "http.metrics", "off")
 	}
 	if l := c.byKey["prometheus.authentication.enabled"]; l != nil && l.value != "false" {
-		c.take(l.key).fail("Trine's metrics port has no authentication, and stays closed; scrape the management port instead")
+		c.take(l.key).fail("Trine's metrics port has no authentication and remains disabled; scrape the management port instead")
 		c.setString(l, "http.metrics", "off")
 	}
 	if c.assigned["http.metrics"] != "" {
-		c.skipAll(`prometheus\.tcp\.(ip|port)`, "the metrics port is closed")
+		c.skipAll(`prometheus\.tcp\.(ip|port)`, "the metrics port is disabled")
 	} else {
 		c.pluginListener("prometheus.tcp", "http.metrics", "15692")
 	}
@@ -136,7 +136,7 @@ func (c *converter) rabbitUsers() {
 	c.result.GuestClosed = len(definitions) > 0 || c.byKey["definitions.https.url"] != nil
 	for _, l := range c.result.Lines {
 		if l.key == "default_user_tags.administrator" && l.value == "true" && !l.handled {
-			c.skipAll(`default_user_tags\..*`, "the first user is an administrator")
+			c.skipAll(`default_user_tags\..*`, "the initial user is an administrator")
 		}
 		if strings.HasPrefix(l.key, "auth_backends.") && !strings.HasSuffix(l.value, "internal") {
 			c.result.GuestClosed = true
@@ -155,15 +155,15 @@ func (c *converter) rabbitUsers() {
 		c.result.LoginRequired = c.result.LoginRequired || c.byKey["default_pass_file"] != nil
 	case len(definitions) > 0 || isDefault:
 		for _, l := range slices.DeleteFunc([]*Line{user, password}, func(l *Line) bool { return l == nil }) {
-			l.note(Skipped, "RabbitMQ creates no other user from this setting")
+			l.note(Skipped, "RabbitMQ would not create an additional user from this setting")
 		}
 	case password == nil:
 		c.firstAdministrator(user, name, "")
-		user.warn("default_pass is not set; the user gets the password in the password file instead of guest")
+		user.warn("default_pass is not set; the user's password is taken from the password file instead of defaulting to guest")
 	case placeholder.MatchString(secret) || strings.HasPrefix(secret, "encrypted:"):
 		c.use("default_user")
 		c.firstAdministrator(password, name, "")
-		password.warn("the password is encrypted or stored elsewhere; the user gets the password in the password file")
+		password.warn("the password is encrypted or stored elsewhere; the user's password is taken from the password file")
 	default:
 		c.use("default_user")
 		c.firstAdministrator(password, name, secret)
@@ -192,12 +192,12 @@ func (c *converter) rabbitLoopbackUsers() {
 	last := lines[len(lines)-1]
 	switch {
 	case guestIsRemote && c.result.GuestClosed:
-		last.warn("guest may log in only from this machine; if your users include guest, remove it from amqp.loopback-users")
+		last.warn("guest may log in only from localhost; if your users include guest, remove it from amqp.loopback-users")
 		fallthrough
 	case !guestIsRemote:
 		users = append(users, "guest")
 	case c.value("default_user") == "" && c.value("default_pass") == "":
-		last.warn("as in the source, guest may log in from other machines with the password guest")
+		last.warn("as in the source broker, guest may log in from other hosts with the password guest")
 	}
 	c.setList(last, "amqp.loopback-users", users...)
 }

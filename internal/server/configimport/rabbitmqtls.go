@@ -48,7 +48,7 @@ func (c *converter) rabbitTLSOptions(group string) (verifies, requires bool) {
 		c.copyString(group+".cacertfile", "tls.clients-ca")
 	} else {
 		c.skipAll(group+`\.(cacertfile|depth)`, "the listener does not verify client certificates; "+
-			"add any intermediate certificates to the file of tls.cert")
+			"add any intermediate certificates to the tls.cert file")
 	}
 	lines := c.takeAll(group + `\.versions\..+`)
 	var versions []string
@@ -76,7 +76,7 @@ func (c *converter) rabbitMechanisms(verified bool) {
 	for _, l := range lines {
 		switch {
 		case !enabled("PLAIN") && !enabled("AMQPLAIN"):
-			l.fail("Trine cannot turn off password logins; give the users no password instead")
+			l.fail("Trine cannot disable password authentication; create the users without a password instead")
 		case !slices.Contains([]string{"PLAIN", "AMQPLAIN", "ANONYMOUS", "EXTERNAL"}, strings.ToUpper(l.value)):
 			l.fail("Trine supports only PLAIN, AMQPLAIN, ANONYMOUS and EXTERNAL")
 		default:
@@ -86,7 +86,7 @@ func (c *converter) rabbitMechanisms(verified bool) {
 	if !enabled("EXTERNAL") {
 		c.skipAll(`ssl_cert_login_.*`, "the EXTERNAL mechanism is not enabled")
 		if verified {
-			c.setString(c.implied("EXTERNAL is not among auth_mechanisms, so a certificate is not a login"), "amqp.login-from", "none")
+			c.setString(c.implied("EXTERNAL is not among auth_mechanisms, so certificates do not authenticate users"), "amqp.login-from", "none")
 		}
 		return
 	}

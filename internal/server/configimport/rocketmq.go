@@ -48,21 +48,21 @@ var replicaGroup = whole(`(?i)brokerRole=SLAVE|brokerId=[1-9]\d*|` +
 	`(controllerDLegerPeers|jRaftInitConf|haMasterAddress|brokerConfigPaths)=.+`)
 
 var rocketRules = []rule{
-	{`brokerName`, "", Warning, "brokers are named after their node numbers; if you replace several brokers, " +
-		"give each node its own number in node and list all nodes in peers"},
+	{`brokerName`, "", Warning, "brokers are named after their node IDs; if you replace several brokers, " +
+		"set node to a unique ID on each node and list all nodes in peers"},
 	{`brokerClusterName`, "", Skipped, "the cluster is named DefaultCluster"},
 	{`brokerId|dLeger.*|preferredLeaderId|controller(Addr|DLeger.*|StorePath|Type|Thread.*)|jRaft.*|ha[A-Z].*|` +
 		`sync(BrokerMetadata|ControllerMetadata)Period|checkSyncStateSetPeriod`, "", Skipped, "Trine's nodes elect their leaders themselves"},
 	{`storePath.*|.*ConfigPath|configStorePath|rocketmqHome`, "", Skipped, dataFormat},
 	{`deleteWhen`, "", Warning, "Trine deletes messages older than fileReservedTime at any time of day"},
 	{`diskMaxUsedSpaceRatio|cleanFileForciblyEnable|diskSpace.*Ratio`, "", Skipped,
-		"Trine refuses new messages when the disk is full, and does not delete messages early"},
+		"Trine rejects new messages when the disk is full, and does not delete messages early"},
 	{`cleanResourceInterval|(re)?delete.*(Interval|BatchMax)|(flush|commit)(CommitLog|ConsumeQueue|Interval|ConsumerOffset|DelayOffset).*|` +
 		`syncFlushTimeout|(user|acl|stateful\w+)Cache.*|authenticationStrategy|authorizationStrategy|autoDeleteUnusedStats|` +
-		`(channel|subscription)ExpiredTimeout`, "", Skipped, "it tunes RocketMQ's internals"},
+		`(channel|subscription)ExpiredTimeout`, "", Skipped, "applies only to RocketMQ's internals"},
 	{`innerClientAuthenticationCredentials`, "", Skipped, nodeLinks},
-	{`brokerRole|flushDiskType`, "ASYNC_MASTER|ASYNC_FLUSH", Skipped, "it is RocketMQ's default; to choose a mode, " + setMode},
-	{`totalReplicas|inSyncReplicas|minInSyncReplicas`, "1", Skipped, "it is RocketMQ's default"},
+	{`brokerRole|flushDiskType`, "ASYNC_MASTER|ASYNC_FLUSH", Skipped, "this is RocketMQ's default; to choose a mode, " + setMode},
+	{`totalReplicas|inSyncReplicas|minInSyncReplicas`, "1", Skipped, "this is RocketMQ's default"},
 	{`brokerRole|flushDiskType|totalReplicas|inSyncReplicas|minInSyncReplicas`, "", Unresolved,
 		"the mode is not part of a node's configuration; " + setMode},
 	{`enable(DLegerCommitLog|Controller.*|ElectUncleanMaster|AutoInSyncReplicas)|allAckInSyncStateSet|migrateAuthFromV1Enabled`,
@@ -70,7 +70,7 @@ var rocketRules = []rule{
 	{`auth(entication|orization)(Metadata)?Provider`, `org\.apache\.rocketmq\.auth\..*\.(Local|Default)\w+Provider`, Skipped, sameBehavior},
 	{`brokerPermission`, "6|7", Skipped, sameBehavior},
 	{`autoCreate(TopicEnable|SubscriptionGroup)`, "true", Skipped, sameBehavior},
-	{`autoCreate(TopicEnable|SubscriptionGroup)`, "", Unresolved, "Trine cannot turn off automatic creation; restrict clients with ACLs"},
+	{`autoCreate(TopicEnable|SubscriptionGroup)`, "", Unresolved, "Trine cannot disable automatic creation; restrict clients with ACLs"},
 	{`tls\..*`, "", Unresolved, "RocketMQ's ports accept both TLS and plain connections in Trine; set tls.cert and tls.key to offer TLS"},
 }
 
@@ -108,7 +108,7 @@ func (c *converter) rocketAccess() {
 		if l.key == "aclEnable" {
 			l.fail("the accounts and allowed addresses of plain_acl.yml are not imported; create them with mqadmin createUser and createAcl")
 		} else {
-			l.warn("clients must log in; " + createUsers)
+			l.warn("clients must authenticate; " + createUsers)
 		}
 	}
 	l := c.take("initAuthenticationUser")

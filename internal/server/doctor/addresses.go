@@ -31,7 +31,7 @@ func (e *examination) addresses() {
 		switch {
 		case h == nil:
 		case h.process != 0 && !h.is("trine"):
-			e.problem(ofAddresses, fmt.Sprintf("stop it, or name another port with --%s", l.Flag), "%s (--%s) is taken by %s",
+			e.problem(ofAddresses, fmt.Sprintf("stop that process, or choose another port with --%s", l.Flag), "%s (--%s) is in use by %s",
 				l.At, l.Flag, h)
 			continue
 		case everywhere(l.At) && e.known && !h.everywhere():
@@ -46,17 +46,17 @@ func (e *examination) addresses() {
 	}
 	switch {
 	case free == len(e.Listeners):
-		e.warn(ofAddresses, "start it: trine serve, or systemctl start trine", "the node does not run; its %d ports are free", free)
+		e.warn(ofAddresses, "start it with trine serve or systemctl start trine", "the node is not running; its %d ports are free", free)
 	case free > 0 && e.running != 0:
 		for i, l := range e.Listeners {
 			if taken[i] == nil {
-				e.problem(ofAddresses, restart, "the node runs and does not listen on %s (--%s)", l.At, l.Flag)
+				e.problem(ofAddresses, restart, "the node is running but not listening on %s (--%s)", l.At, l.Flag)
 			}
 		}
 	}
 }
 
-const restart = "restart it: it runs with another configuration than this one"
+const restart = "restart the node: it is running with a different configuration"
 
 // everywhere reports whether an address is all of the machine's.
 func everywhere(at string) bool {
@@ -110,7 +110,8 @@ func (e *examination) secondLoopback(l Listener) {
 	}
 	number, _ := strconv.Atoi(port) // it was one before
 	if h := on(e.sockets, "::1", number); h != nil && !h.is("trine") {
-		e.problem(ofAddresses, "stop it, or have clients call 127.0.0.1", "clients that call localhost may reach %s on [::1]:%s instead",
+		e.problem(ofAddresses, "stop that process, or connect clients to 127.0.0.1",
+			"clients that connect to localhost may reach %s on [::1]:%s instead",
 			h, port)
 	}
 }
@@ -124,30 +125,26 @@ func (e *examination) told(l Listener) {
 	listens, _, _ := net.SplitHostPort(l.At)
 	all, err := net.DefaultResolver.LookupHost(e.ctx, host)
 	if err != nil {
-		e.problem(ofAddresses, "name a host that they know with --advertise", "clients of --%s are told %s, which has no address here: %v",
+		e.problem(ofAddresses, "set --advertise to a host name that clients can resolve", "--%s is advertised as %s, which does not resolve: %v",
 			l.Flag, l.Told, err)
 		return
 	}
 	if ip := net.ParseIP(all[0]); ip != nil && ip.IsLoopback() && !loopback(listens) {
-		e.problem(ofAddresses, "name an address that they reach with --advertise",
-			"clients of --%s on other machines are told %s, which is their own machine", l.Flag, l.Told)
+		e.problem(ofAddresses, "set --advertise to an address that other hosts can reach",
+			"--%s is advertised as %s, a loopback address that other hosts cannot reach", l.Flag, l.Told)
 		return
 	}
 	if e.running == 0 {
 		return
 	}
-	who := "clients of --" + l.Flag
-	if l.Flag == "listen" {
-		who = "other nodes"
-	}
 	switch err := e.answers(host, port); {
 	case err == nil:
-		e.ok(ofAddresses, "%s are told %s, which answers", who, l.Told)
+		e.ok(ofAddresses, "--%s is advertised as %s, which is reachable", l.Flag, l.Told)
 	case errors.Is(err, syscall.ECONNREFUSED), os.IsTimeout(err):
-		e.warn(ofAddresses, "look at --advertise, the firewall, and the ports of the container",
-			"%s are told %s, which does not answer from here", who, l.Told)
+		e.warn(ofAddresses, "check --advertise, the firewall and the container's published ports",
+			"--%s is advertised as %s, which is unreachable from this host", l.Flag, l.Told)
 	default:
-		e.warn(ofAddresses, "look at --advertise", "%s are told %s: %v", who, l.Told, err)
+		e.warn(ofAddresses, "check --advertise", "--%s is advertised as %s, which is unreachable: %v", l.Flag, l.Told, err)
 	}
 }
 

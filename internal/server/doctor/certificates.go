@@ -21,13 +21,13 @@ func (e *examination) certificates() {
 	}
 	pair, err := protocol.ReadKeyPair(e.Cert, e.Key)
 	if err != nil {
-		e.problem(ofCertificates, "name a certificate and its key in PEM", "%s with %s: %v", e.Cert, e.Key, err)
+		e.problem(ofCertificates, "set --tls-cert and --tls-key to a matching PEM certificate and key", "cannot load %s with key %s: %v", e.Cert, e.Key, err)
 		return
 	}
 	leaf := pair.Leaf
 	if leaf == nil {
 		if leaf, err = x509.ParseCertificate(pair.Certificate[0]); err != nil {
-			e.problem(ofCertificates, "name another certificate", "%s: %v", e.Cert, err)
+			e.problem(ofCertificates, "set --tls-cert to a valid certificate", "cannot parse %s: %v", e.Cert, err)
 			return
 		}
 	}
@@ -48,13 +48,13 @@ func (e *examination) certificates() {
 }
 
 func (e *examination) dates(file string, c *x509.Certificate) {
-	const renew = "renew it, then reload the node: systemctl reload trine"
+	const renew = "renew the certificate, then reload the node: systemctl reload trine"
 	left := time.Until(c.NotAfter)
 	switch end := c.NotAfter.Local().Format(time.DateTime); {
 	case left <= 0:
-		e.problem(ofCertificates, renew, "%s has expired on %s", file, end)
+		e.problem(ofCertificates, renew, "%s expired on %s", file, end)
 	case time.Now().Before(c.NotBefore):
-		e.problem(ofCertificates, "look at this machine's clock", "%s is valid from %s only", file,
+		e.problem(ofCertificates, "check this host's clock", "%s is not valid until %s", file,
 			c.NotBefore.Local().Format(time.DateTime))
 	case left < soon:
 		e.warn(ofCertificates, renew, "%s expires on %s, in %d days", file, end, left/(24*time.Hour))
@@ -73,11 +73,11 @@ func (e *examination) names(leaf *x509.Certificate) {
 	}
 	for _, host := range hosts {
 		if err := leaf.VerifyHostname(host); err != nil {
-			e.problem(ofCertificates, "make a certificate for that name, or tell another with --advertise",
-				"clients are told %s, and %s is not for it: %v", host, e.Cert, err)
+			e.problem(ofCertificates, "issue a certificate for that name, or change --advertise",
+				"the advertised host %s is not covered by %s: %v", host, e.Cert, err)
 			continue
 		}
-		e.ok(ofCertificates, "%s is for %s, which clients are told", e.Cert, host)
+		e.ok(ofCertificates, "%s is valid for the advertised host %s", e.Cert, host)
 	}
 }
 
@@ -91,24 +91,24 @@ func (e *examination) signers(leaf *x509.Certificate, others *x509.CertPool) {
 		for _, use := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
 			_, err := leaf.Verify(x509.VerifyOptions{Roots: roots, Intermediates: others, KeyUsages: []x509.ExtKeyUsage{use}})
 			if err != nil {
-				e.problem(ofCertificates, "have the authority of --tls-ca sign it, for servers and clients, with what stands between them in the file",
-					"other nodes do not take %s: %v", e.Cert, err)
+				e.problem(ofCertificates, "sign it with the CA in --tls-ca for server and client authentication, and append any intermediate certificates",
+					"other nodes will reject %s: %v", e.Cert, err)
 				return
 			}
 		}
-		e.ok(ofCertificates, "%s is signed by the authority of the nodes", e.Cert)
+		e.ok(ofCertificates, "%s is signed by the CA in --tls-ca", e.Cert)
 		return
 	}
 	if leaf.Issuer.String() == leaf.Subject.String() {
-		e.warn(ofCertificates, "give clients this certificate as an authority", "%s has signed itself", e.Cert)
+		e.warn(ofCertificates, "add the certificate to the clients' trust stores", "%s is self-signed", e.Cert)
 		return
 	}
 	if _, err := leaf.Verify(x509.VerifyOptions{Intermediates: others}); err != nil {
-		e.warn(ofCertificates, "append the certificates between it and its authority to the file; an authority of your own must be given to clients",
-			"this machine does not follow %s to an authority that it trusts: %v", e.Cert, err)
+		e.warn(ofCertificates, "append any intermediate certificates to the file; if you use a private CA, add it to the clients' trust stores",
+			"%s is not signed by a CA that this host trusts: %v", e.Cert, err)
 		return
 	}
-	e.ok(ofCertificates, "%s leads to an authority that this machine trusts", e.Cert)
+	e.ok(ofCertificates, "%s is signed by a CA that this host trusts", e.Cert)
 }
 
 // inPEM returns the certificates in a file; none where it cannot be read, which the configuration's check says.

@@ -25,11 +25,11 @@ func (e *examination) cluster() {
 		host, port, err := net.SplitHostPort(e.Peers[n])
 		if err == nil && n != e.Number {
 			if err = e.answers(host, port); err != nil {
-				e.warn(ofAddresses, "start it, and let this machine reach that port", "node %d does not answer at %s: %v", n,
+				e.warn(ofAddresses, "start that node, and check the firewall", "node %d is unreachable at %s: %v", n,
 					e.Peers[n], err)
 				continue
 			}
-			e.ok(ofAddresses, "node %d answers at %s", n, e.Peers[n])
+			e.ok(ofAddresses, "node %d is reachable at %s", n, e.Peers[n])
 		}
 	}
 	if e.running == 0 || e.HTTP == nil {
@@ -37,7 +37,7 @@ func (e *examination) cluster() {
 	}
 	var h admin.Health
 	if err := e.HTTP.Call(http.MethodGet, "health", nil, nil, &h); err != nil {
-		e.warn(ofRoles, "name an administrator with --user", "the node does not say who belongs to its cluster: %v", err)
+		e.warn(ofRoles, "specify an administrator with --user", "failed to get the cluster status from the node: %v", err)
 		return
 	}
 	if h.Verdict != admin.OK {
@@ -45,7 +45,7 @@ func (e *examination) cluster() {
 		for i, r := range h.Reasons {
 			why[i] = r.Because
 		}
-		e.warn(ofRoles, "trine status says more", "the cluster is %s: %s", h.Verdict, strings.Join(why, "; "))
+		e.warn(ofRoles, "run trine status for details", "the cluster is %s: %s", h.Verdict, strings.Join(why, "; "))
 	}
 	e.clocks(h.Nodes)
 	e.roles(h.Nodes)
@@ -67,12 +67,12 @@ func (e *examination) clocks(nodes []admin.NodeHealth) {
 		off, err := e.apart("http://" + at + "/livez")
 		switch {
 		case err != nil:
-			e.warn(ofClocks, "let this machine reach its HTTP", "node %d does not say its time: %v", n.Node.Node, err)
+			e.warn(ofClocks, "allow connections from this host to that node's HTTP port", "failed to read the clock of node %d: %v", n.Node.Node, err)
 		case off > clocksMax || off < -clocksMax:
-			e.problem(ofClocks, "have an NTP service, chrony or systemd-timesyncd, set the clocks of all nodes",
-				"the clock of node %d is %v off this machine's: messages expire, and are delayed, by it", n.Node.Node, off)
+			e.problem(ofClocks, "synchronize the clocks of all nodes with NTP (chrony or systemd-timesyncd)",
+				"the clock of node %d differs from this host's by %v, which affects message expiration and delays", n.Node.Node, off)
 		default:
-			e.ok(ofClocks, "the clock of node %d is right", n.Node.Node)
+			e.ok(ofClocks, "the clock of node %d is in sync", n.Node.Node)
 		}
 	}
 }
@@ -115,17 +115,17 @@ func (e *examination) roles(nodes []admin.NodeHealth) {
 	}
 	switch {
 	case len(nodes) == 1:
-		e.ok(ofRoles, "the node is a cluster alone: nothing survives its failure, or that of its disk")
+		e.ok(ofRoles, "single-node cluster: there is no redundancy if the node or its disk fails")
 	case voters%2 == 0:
-		e.warn(ofRoles, "add a node, or a small one with --roles witness", "%d nodes vote: no more of them may fail than if %d did", voters,
+		e.warn(ofRoles, "add a node or a witness (--roles witness)", "%d voters tolerate no more failures than %d", voters,
 			voters-1)
 	case data < voters:
-		e.ok(ofRoles, "%d nodes vote, %d of them without messages", voters, voters-data)
+		e.ok(ofRoles, "the cluster has %d voters (witnesses: %d)", voters, voters-data)
 	default:
-		e.ok(ofRoles, "%d nodes vote", voters)
+		e.ok(ofRoles, "the cluster has %d voters", voters)
 	}
 	if len(releases) > 1 {
-		e.warn(ofRoles, "upgrade the others, one after another", "the nodes run different releases: %s",
+		e.warn(ofRoles, "upgrade the remaining nodes, one at a time", "the nodes run different releases: %s",
 			strings.Join(slices.Sorted(maps.Keys(releases)), ", "))
 	}
 }

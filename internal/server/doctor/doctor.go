@@ -1,5 +1,5 @@
-// Package doctor looks for what keeps a node from serving well: addresses, certificates, clocks, the disk, limits
-// and roles. It asks nobody but the node itself, the nodes of its cluster, and the addresses that clients are told.
+// Package doctor checks a node's addresses, certificates, clocks, disk, resource limits and roles. It contacts only the
+// node itself, the other nodes of its cluster and the addresses that the node advertises.
 package doctor
 
 import (
@@ -117,9 +117,9 @@ func Print(w io.Writer, all []Finding, everything bool) {
 	}
 	switch {
 	case well == len(all):
-		fmt.Fprintf(w, "All is well: %s.\n", term.Count(int64(well), "thing was looked at", "things were looked at"))
+		fmt.Fprintf(w, "No problems found: %s passed.\n", term.Count(int64(well), "check", "checks"))
 	case !everything && well > 0:
-		fmt.Fprintf(w, "%s well: --all lists them.\n", term.Count(int64(well), "other is", "others are"))
+		fmt.Fprintf(w, "%s passed; use --all to list every check.\n", term.Count(int64(well), "other check", "other checks"))
 	}
 }
 

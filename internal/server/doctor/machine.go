@@ -35,39 +35,39 @@ func (e *examination) disk() {
 	}
 	var s syscall.Statfs_t
 	if err := syscall.Statfs(dir, &s); err != nil {
-		e.problem(ofDisk, "name another directory with --data", "%s: %v", dir, err)
+		e.problem(ofDisk, "choose another directory with --data", "cannot access %s: %v", dir, err)
 		return
 	}
 	free, all := int64(s.Bavail)*int64(s.Bsize), int64(s.Blocks)*int64(s.Bsize)
 	switch {
 	case free < e.Reserve:
-		e.problem(ofDisk, "delete something, or give it more room", "%s has %s free: the node takes no messages", dir, term.Size(&free))
+		e.problem(ofDisk, "free up disk space, or enlarge the volume", "%s has only %s free, so the node rejects new messages", dir, term.Size(&free))
 	case all > 0 && free*100/all < roomSmall:
-		e.warn(ofDisk, "delete something, or give it more room", "%s has %s free of %s", dir, term.Size(&free), term.Size(&all))
+		e.warn(ofDisk, "free up disk space, or enlarge the volume", "%s has %s free of %s", dir, term.Size(&free), term.Size(&all))
 	default:
 		e.ok(ofDisk, "%s has %s free of %s", dir, term.Size(&free), term.Size(&all))
 	}
 	if what := fleeting[uint32(s.Type)]; what != "" {
-		e.warn(ofDisk, "name a directory on a disk with --data, or a volume", "%s is %s", dir, what)
+		e.warn(ofDisk, "set --data to a directory on a local disk or a persistent volume", "%s is %s", dir, what)
 	}
 	took, err := flushed(dir)
 	switch {
 	case err != nil:
-		e.problem(ofDisk, "give the node's user the directory, or name another with --data", "nothing can be written to %s: %v", dir, err)
+		e.problem(ofDisk, "give the node's user write access, or choose another directory with --data", "cannot write to %s: %v", dir, err)
 	case took > flushMax:
-		e.warn(ofDisk, "use a faster disk, or one with a cache that outlives a power failure",
-			"a flush of %s takes %v: so long waits who wants a confirmation", dir, took.Round(time.Millisecond/10))
+		e.warn(ofDisk, "use a faster disk, or one with a power-loss-protected write cache",
+			"fsync in %s takes %v, which delays acknowledgments", dir, took.Round(time.Millisecond/10))
 	default:
-		e.ok(ofDisk, "a flush of %s takes %v", dir, took.Round(time.Millisecond/100))
+		e.ok(ofDisk, "fsync in %s takes %v", dir, took.Round(time.Millisecond/100))
 	}
 }
 
 // fleeting are file systems that do not keep data as a node expects, by their numbers.
 var fleeting = map[uint32]string{
-	0x01021994: "in memory: everything is lost with the machine's power",
-	0x858458f6: "in memory: everything is lost with the machine's power",
-	0x794c7630: "a part of the container: everything is lost with it",
-	0x6969:     "on NFS, whose flushes and locks are not to be relied upon",
+	0x01021994: "on an in-memory file system: all data is lost at reboot",
+	0x858458f6: "on an in-memory file system: all data is lost at reboot",
+	0x794c7630: "in the container's writable layer: all data is lost when the container is removed",
+	0x6969:     "on NFS, where fsync and file locks are unreliable",
 }
 
 // flushed measures how long a small write takes to be on the disk. It leaves nothing behind.
@@ -96,7 +96,7 @@ func flushed(dir string) (time.Duration, error) {
 // limits looks at what the system lets the process have.
 func (e *examination) limits() {
 	var l syscall.Rlimit
-	files, of := uint64(0), "a process here"
+	files, of := uint64(0), "this shell"
 	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &l) == nil {
 		files = uint64(l.Max)
 	}
@@ -106,18 +106,18 @@ func (e *examination) limits() {
 		}
 	}
 	if files > 0 && files < filesMin {
-		e.warn(ofLimits, "raise it: LimitNOFILE=65536 in the service, ulimit -n 65536 in a shell",
-			"%s may open %d files: clients are refused beyond that", of, files)
+		e.warn(ofLimits, "raise the limit: LimitNOFILE=65536 in the systemd unit, or ulimit -n 65536 in a shell",
+			"the open file limit of %s is only %d, which limits the number of clients", of, files)
 	} else {
-		e.ok(ofLimits, "%s may open %d files", of, files)
+		e.ok(ofLimits, "the open file limit of %s is %d", of, files)
 	}
 	switch {
 	case e.Machine > 0 && e.Memory > e.Machine:
-		e.problem(ofLimits, "lower --memory-max", "--memory-max is %s, and there are %s", term.Size(&e.Memory), term.Size(&e.Machine))
+		e.problem(ofLimits, "lower --memory-max", "--memory-max is %s, but only %s is available", term.Size(&e.Memory), term.Size(&e.Machine))
 	case e.Memory > 0 && e.Memory < 256<<20:
-		e.warn(ofLimits, "give it more memory", "the node may use %s of memory: large messages are read one at a time", term.Size(&e.Memory))
+		e.warn(ofLimits, "raise --memory-max or add memory", "the memory limit is only %s, so large messages are read one at a time", term.Size(&e.Memory))
 	case e.Memory > 0:
-		e.ok(ofLimits, "the node may use %s of memory", term.Size(&e.Memory))
+		e.ok(ofLimits, "the memory limit is %s", term.Size(&e.Memory))
 	}
 	e.swap()
 }
@@ -135,7 +135,7 @@ func openFiles(process int) uint64 {
 
 // swap looks whether parts of the node are on the disk that should be in memory.
 func (e *examination) swap() {
-	const out = "turn it off (swapoff -a), or keep the node out of it: MemorySwapMax=0 in the service"
+	const out = "disable swap (swapoff -a), or set MemorySwapMax=0 in the systemd unit"
 	if e.running > 0 {
 		for line := range lines(fmt.Sprintf("/proc/%d/status", e.running)) {
 			rest, is := strings.CutPrefix(line, "VmSwap:")
@@ -144,7 +144,7 @@ func (e *examination) swap() {
 			}
 			if kib, _ := strconv.ParseInt(strings.Fields(rest)[0], 10, 64); kib > 1024 {
 				size := kib << 10
-				e.warn(ofLimits, out, "%s of the node are swapped out: it may seem dead to the others meanwhile", term.Size(&size))
+				e.warn(ofLimits, out, "%s of the node's memory is swapped out; other nodes may declare it failed", term.Size(&size))
 				return
 			}
 		}
@@ -154,9 +154,9 @@ func (e *examination) swap() {
 		n++
 	}
 	if n > 0 {
-		e.warn(ofLimits, out, "this machine swaps: a node that is swapped out may seem dead to the others")
+		e.warn(ofLimits, out, "swap is enabled; a node that is swapped out may be declared failed")
 	} else if n == 0 {
-		e.ok(ofLimits, "this machine does not swap")
+		e.ok(ofLimits, "swap is disabled")
 	}
 }
 
