@@ -8,7 +8,7 @@ COMPILE = -trimpath -gcflags=all=-dwarf=false
 test test-full lint: export GOFLAGS := $(GOFLAGS) $(COMPILE)
 
 PREFIX ?= /usr/local
-VERSION ?= $(patsubst v%,%,$(shell git describe --tags --abbrev=0 2>/dev/null || echo 0.0.0-dev))
+VERSION ?= $(shell sed -n 's/^const release = "\(.*\)"$$/\1/p' cmd/trine/version.go)
 SOURCE = -X main.version=$(VERSION) -X main.commit=$(shell git rev-parse HEAD 2>/dev/null) \
 	-X main.date=$(shell git log -1 --format=%cI 2>/dev/null)
 
@@ -16,8 +16,9 @@ SOURCE = -X main.version=$(VERSION) -X main.commit=$(shell git rev-parse HEAD 2>
 build: ## build the static binary bin/trine
 	$(GO) build $(COMPILE) -ldflags '-w $(SOURCE)' -o bin/trine ./cmd/trine
 
-install: build ## install the binary, man pages and shell completions under PREFIX
+install: build ## install the binary, the manual, man pages and shell completions under PREFIX
 	install -D bin/trine $(DESTDIR)$(PREFIX)/bin/trine
+	for f in LICENSE NOTICE *.md $$(find docs -type f); do install -D -m 644 $$f $(DESTDIR)$(PREFIX)/share/doc/trine/$$f || exit; done
 	$(GO) run $(COMPILE) -tags documents -ldflags '$(SOURCE)' ./cmd/trine documents $(DESTDIR)$(PREFIX)
 
 dist: ## build archives, deb and rpm packages, container images and checksums in dist/

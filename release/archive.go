@@ -14,10 +14,22 @@ import (
 	"strings"
 )
 
-// texts returns the files that go with every program; those of others stand in dir.
-func (r *release) texts(dir string) []string {
-	top := func(name string) string { return filepath.Join(r.source, name) }
-	return []string{top("LICENSE"), top("NOTICE"), filepath.Join(dir, "LICENSES"), top("README.md")}
+// licenseFiles returns the paths of Trine's license and notice, and of the third-party licenses in dir.
+func (r *release) licenseFiles(dir string) []string {
+	return []string{filepath.Join(r.source, "LICENSE"), filepath.Join(r.source, "NOTICE"), filepath.Join(dir, "LICENSES")}
+}
+
+// manual returns the documentation and the licenses. The pages keep their relative paths, so that links work.
+func (r *release) manual(dir string) ([]entry, error) {
+	pages, err := filepath.Glob(filepath.Join(r.source, "*.md"))
+	if err != nil {
+		return nil, err
+	}
+	all, err := under(r.source, "docs")
+	for _, file := range append(pages, r.licenseFiles(dir)...) {
+		all = append(all, entry{file, filepath.Base(file), 0o644})
+	}
+	return all, err
 }
 
 // entry is a file in an archive.
@@ -32,14 +44,15 @@ func (r *release) archive(p platform, dir string) (string, error) {
 	for _, program := range []string{"trine", "trine-drill"} {
 		all = append(all, entry{filepath.Join(dir, program), program, 0o755})
 	}
-	for _, text := range r.texts(dir) {
-		all = append(all, entry{text, filepath.Base(text), 0o644})
+	manual, err := r.manual(dir)
+	if err != nil {
+		return "", err
 	}
 	shared, err := under(dir, "share")
 	if err != nil {
 		return "", err
 	}
-	return r.pack(fmt.Sprintf("trine-%s-%s-%s", r.version, p.os, p.arch), append(all, shared...))
+	return r.pack(fmt.Sprintf("trine-%s-%s-%s", r.version, p.os, p.arch), slices.Concat(all, manual, shared))
 }
 
 // deploy packs the files for Docker Compose and Kubernetes.

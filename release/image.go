@@ -84,7 +84,7 @@ func (r *release) layer(dir string) (v1.Layer, error) {
 	if err := r.addFile(t, "files/container.toml", "etc/trine/trine.toml", 0o644); err != nil {
 		return nil, err
 	}
-	for _, text := range r.texts(dir)[:3] {
+	for _, text := range r.licenseFiles(dir) {
 		if err := r.addFile(t, text, filepath.Base(text), 0o644); err != nil {
 			return nil, err
 		}

@@ -26,6 +26,10 @@ func (r *release) packages(p platform, dir string) (made []string, err error) {
 	if err != nil {
 		return nil, err
 	}
+	manual, err := r.manual(dir)
+	if err != nil {
+		return nil, err
+	}
 	info := func(kind string) *nfpm.Info {
 		i := &nfpm.Info{Name: "trine", Arch: p.arch, Platform: p.os, Version: r.version, Section: "net",
 			Maintainer: "The Trine authors <trine@localhost>", License: "Apache-2.0", MTime: r.date,
@@ -36,8 +40,8 @@ func (r *release) packages(p platform, dir string) (made []string, err error) {
 			file(own("trine.service"), "/usr/lib/systemd/system/trine.service", "", 0o644),
 			file(own("trine.toml"), "/etc/trine/trine.toml", files.TypeConfigNoReplace, 0o644),
 		}
-		for _, t := range r.texts(dir) {
-			i.Contents = append(i.Contents, file(t, "/usr/share/doc/trine/"+filepath.Base(t), "", 0o644))
+		for _, e := range manual {
+			i.Contents = append(i.Contents, file(e.from, "/usr/share/doc/trine/"+e.to, "", 0o644))
 		}
 		for from, to := range shared {
 			if kind == "deb" { // whose zsh looks elsewhere

@@ -71,7 +71,7 @@ func drillCommand() *cobra.Command {
 	f.StringVar(&o.Older, "upgrade-from", "", "binary of an earlier release, for the upgrade and downgrade faults")
 	f.StringVar(&o.Peer, "peer", "", "script that starts another broker to test instead of Trine")
 	f.StringVar(&o.Keep, "keep", "", "directory in which to keep data and logs")
-	f.StringVar(&o.Address, "address", defaultAddress(), "base IP address; node N listens on this address plus N")
+	addressFlag(f, &o.Address)
 	f.BoolVar(&judgeGaps, "judge-gaps", false, "also exit with code 1 if a median gap exceeds its target")
 	f.BoolVar(&asJSON, "json", false, "output the summary and all runs as JSON")
 	f.BoolVar(&markdown, "markdown", false, "output the results as Markdown")
@@ -111,10 +111,11 @@ func partialFaultFlags(f *pflag.FlagSet, o *drill.Options) {
 	f.DurationVar(&o.Topology.Latency, "zone-latency", 0, "network delay between zones, in each direction")
 }
 
-// defaultAddress differs between drills that run at once.
-func defaultAddress() string {
+// addressFlag adds --address. Its default depends on the process ID, so that concurrent drills do not collide.
+func addressFlag(f *pflag.FlagSet, address *string) {
+	f.StringVar(address, "address", "", "base IP address; node N listens on this address plus N (default: derived from the process ID)")
 	pid := os.Getpid()
-	return fmt.Sprintf("127.%d.%d.0", 100+pid/250%100, 1+pid%250)
+	*address = fmt.Sprintf("127.%d.%d.0", 100+pid/250%100, 1+pid%250)
 }
 
 func runDrill(o *drill.Options) ([]drill.Result, error) {

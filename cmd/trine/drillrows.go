@@ -67,6 +67,6 @@ func rowsCommand() *cobra.Command {
 	f.DurationVar(&o.After, "after", 20*time.Second, "duration of the load after the node is restored")
 	f.DurationVar(&o.Patient, "patience", 5*time.Second, "timeout after which a client switches to another node")
 	f.StringVar(&keep, "keep", "", "directory in which to keep data and logs")
-	f.StringVar(&o.Base, "address", defaultAddress(), "base IP address; node N listens on this address plus N")
+	addressFlag(f, &o.Base)
 	return cmd
 }

@@ -22,9 +22,6 @@ import (
 	"trine/internal/server"
 )
 
-// version is set at build time: -ldflags "-X main.version=1.2.3".
-var version = "0.0.0-dev"
-
 func main() {
 	os.Exit(run(os.Args[1:]))
 }

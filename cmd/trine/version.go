@@ -10,8 +10,15 @@ import (
 	"trine/internal/cli/term"
 )
 
-// commit and date of the source are set at build time, as version is; else the compiler's notes hold.
-var commit, date string
+// release is the release number of this source tree. The Makefile and release/ read it from this line.
+const release = "0.3.0"
+
+// These can be set at build time, such as with -ldflags "-X main.version=1.2.3". If commit is empty, the commit and
+// its date come from Go's build information.
+var (
+	version      = release
+	commit, date string
+)
 
 // build is what is known of this program.
 type build struct {

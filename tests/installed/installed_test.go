@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -32,10 +33,11 @@ func TestTwoCommandsInstallFromARepository(t *testing.T) {
 	run(dir, "git", "clone", "--quiet", "file://"+source, "trine")
 	run(filepath.Join(dir, "trine"), "make", "install", "PREFIX="+filepath.Join(dir, "usr"))
 	commit := strings.TrimSpace(run(source, "git", "rev-parse", "HEAD"))
-	if said := run(dir, filepath.Join(dir, "usr/bin/trine"), "version"); !strings.Contains(said, commit) {
-		t.Errorf("the installed program does not name its commit %s:\n%s", commit, said)
+	if said := run(dir, filepath.Join(dir, "usr/bin/trine"), "version"); !regexp.MustCompile(`^trine \d+\.\d+\.\d+\ncommit +` + commit).MatchString(said) {
+		t.Errorf("the installed program does not print a release number and its commit %s:\n%s", commit, said)
 	}
-	for _, file := range []string{"man/man1/trine-status.1", "bash-completion/completions/trine"} {
+	for _, file := range []string{"man/man1/trine-status.1", "bash-completion/completions/trine",
+		"doc/trine/README.md", "doc/trine/docs/OPERATIONS.md"} {
 		if _, err := os.Stat(filepath.Join(dir, "usr/share", file)); err != nil {
 			t.Error(err)
 		}
