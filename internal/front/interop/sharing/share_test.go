@@ -212,7 +212,7 @@ func TestWhatCannotBeSharedIsRefused(t *testing.T) {
 	c.await(func(done func(error)) {
 		c.Cluster().Put([]core.Change{{Key: "rocket/topic/s", Value: []byte("{}")}}, func(_ core.Revision, err error) { done(err) })
 	}, "")
-	c.share(Kafka, "a.b", "without dots", Wish{With: RocketMQ})
+	c.share(Kafka, "a.b", "no dots", Wish{With: RocketMQ})
 	c.share(Kafka, "a.b", "", Wish{RocketMQ, "a_b"})
 	c.share(Kafka, "d", "rocketmq has a shared topic named a_b", Wish{RocketMQ, "a_b"})
 	c.share(Kafka, "d", "specified more than once", Wish{With: AMQP}, Wish{AMQP, "e"})

@@ -14,7 +14,7 @@ var AMQP = interop.Idiom{
 	Protocol: "amqp",
 	Product:  "RabbitMQ",
 	Part:     "partition",
-	Shared:   "a stream queue; of several partitions, a super stream",
+	Shared:   "a stream, or a super stream if there are several partitions",
 	Names:    regexp.MustCompile(`^[^\x00-\x1f]{1,240}$`),
 	Allowed:  "up to 240 bytes",
 	Own:      regexp.MustCompile(`^amq\.`),

@@ -177,10 +177,10 @@ func (s *server) wait(c *call, ask func(func(error)), success *failure) error {
 		case core.Invalid:
 			return refused(err.Error())
 		case core.Conflict:
-			return &failure{http.StatusConflict, "it changed meanwhile"}
+			return &failure{http.StatusConflict, "concurrent modification; retry"}
 		}
 		return err
 	case <-ctx.Done():
-		return &failure{http.StatusServiceUnavailable, "the cluster did not answer in time"}
+		return &failure{http.StatusServiceUnavailable, "timed out waiting for the cluster"}
 	}
 }

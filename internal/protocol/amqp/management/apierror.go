@@ -11,9 +11,6 @@ import (
 	"trine/internal/protocol/amqp/wire"
 )
 
-// This file turns RabbitMQ's JSON into what is asked of the broker and back, and says
-// in RabbitMQ's words why something that was asked for cannot be.
-
 // Object is one in JSON.
 type Object = map[string]any
 

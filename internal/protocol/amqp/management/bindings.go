@@ -173,7 +173,7 @@ func (s *server) bind(c *call) (any, error) {
 // located answers 201 with the place of what was made, beside the request's path.
 type located struct{ at string }
 
-func (l *located) Error() string { return "made at " + l.at }
+func (l *located) Error() string { return "created at " + l.at }
 
 func (s *server) unbind(c *call) (any, error) {
 	b, err := s.named(c)

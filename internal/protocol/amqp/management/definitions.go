@@ -230,7 +230,7 @@ func formFile(r *multipart.Reader) (file []byte, back string, err error) {
 // moved sends a browser on.
 type moved struct{ to string }
 
-func (m *moved) Error() string { return "see " + m.to }
+func (m *moved) Error() string { return "redirect to " + m.to }
 
 func (s *server) importAll(c *call) (any, error) { return s.bringIn(c, "") }
 

@@ -46,7 +46,7 @@ func Definitions(file []byte) (Object, error) {
 	for at := 0; at < len(file); { // the decoder would replace such bytes, and so rename objects
 		r, size := utf8.DecodeRune(file[at:])
 		if r == utf8.RuneError && size == 1 {
-			return nil, syntaxError(file, at, "the text is not encoded in UTF-8")
+			return nil, syntaxError(file, at, "invalid UTF-8")
 		}
 		at += size
 	}

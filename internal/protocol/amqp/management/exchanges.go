@@ -209,7 +209,7 @@ func (s *server) get(c *call) (any, error) {
 	}
 	count, ok := number(b, "count")
 	if !ok {
-		return nil, bad("count is no number")
+		return nil, bad("count must be a number")
 	}
 	truncate := -1
 	if n, ok := number(b, "truncate"); ok {

@@ -316,7 +316,7 @@ func (s *server) roundTrip(ctx context.Context, c *call) (any, error) {
 	}
 	if _, err := d.Publish(ctx, "", alivenessQueue, wire.NoProperties, []byte("test_message")); err != nil {
 		if core.KindOf(err) == core.Refused {
-			return ill("the message was refused", nil)
+			return ill("the test message was rejected", nil)
 		}
 		return nil, fromChannel(err)
 	}

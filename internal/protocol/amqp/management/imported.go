@@ -28,8 +28,8 @@ func sections(o object, host string) (map[string][]object, error) {
 	for _, name := range []string{"exchanges", "queues", "bindings"} {
 		for _, e := range lists[name] {
 			if host == "" && text(e, "vhost") == "" {
-				return nil, bad("some " + name + " name no virtual host: definitions of one virtual host are " +
-					"imported into one, at /api/definitions/VHOST")
+				return nil, bad(fmt.Sprintf("an entry of section %q has no vhost; to import the definitions of a single "+
+					"virtual host, use /api/definitions/VHOST", name))
 			}
 			if err := checkFlags(name, e); err != nil {
 				return nil, err
@@ -72,7 +72,7 @@ func checkFlags(section string, o object) error {
 		switch o[key] {
 		case nil, true, false, "true", "false":
 		default:
-			return bad(fmt.Sprintf("%s: %q has the invalid value %v for %q (use true or false)", section, text(o, "name"), o[key], key))
+			return bad(fmt.Sprintf("%s: %q has invalid value %v for %q (use true or false)", section, text(o, "name"), o[key], key))
 		}
 	}
 	return nil
@@ -107,7 +107,7 @@ func named(lists map[string][]object) error {
 		"queues"} {
 		for _, o := range lists[kind] {
 			if name, ok := o["name"].(string); !ok || name == "" && kind != "exchanges" {
-				return bad("some " + strings.ReplaceAll(kind, "_", " ") + " have no name. Nothing was imported.")
+				return bad(fmt.Sprintf("an entry of section %q has no name; nothing was imported", kind))
 			}
 		}
 	}

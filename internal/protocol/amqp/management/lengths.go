@@ -138,6 +138,6 @@ func (s *server) do(c *call, ask func(func(error))) error {
 		return nil
 	case <-ctx.Done():
 		return called(http.StatusServiceUnavailable, "service_unavailable",
-			"the cluster did not answer in time")
+			"timed out waiting for the cluster")
 	}
 }

@@ -118,5 +118,5 @@ func said(err error) error {
 	case wire.InternalError:
 		kind = core.Unavailable
 	}
-	return &core.Error{Op: "ask the queue", Kind: kind, Detail: e.Text}
+	return &core.Error{Op: "access queue", Kind: kind, Detail: e.Text}
 }

@@ -97,7 +97,7 @@ func churnObject(churn *[churns]stat) object {
 func exchangeTypes() []object {
 	all := []object{}
 	for _, t := range kinds.Names() {
-		all = append(all, object{"name": t, "description": "exchange of type " + t, "enabled": true})
+		all = append(all, object{"name": t, "description": "AMQP " + t + " exchange", "enabled": true})
 	}
 	return all
 }

@@ -69,7 +69,7 @@ func (s *server) parts(ctx context.Context, samples bool, want ...string) []part
 				err = json.Unmarshal(b, &p)
 			}
 			if err != nil {
-				s.log.Warn("a node's part is missing", "front", "amqp api", "node", n.Node, "err", err)
+				s.log.Warn("failed to get management data from peer", "front", "amqp api", "node", n.Node, "err", err)
 				return
 			}
 			mu.Lock()

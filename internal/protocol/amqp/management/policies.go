@@ -179,8 +179,8 @@ var settings = map[string]setting{
 	"ha-sync-batch-size":     {"ha-sync-batch-size value", false, atLeast(1)},
 	"ha-promote-on-failure":  {"ha-promote-on-failure value", false, among("always", "when-synced")},
 	"ha-promote-on-shutdown": {"ha-promote-on-shutdown value", false, among("always", "when-synced")},
-	"trine-kind":             {"kind of queue", false, among("classic", "quorum")},
-	"trine-copies":           {"number of copies", false, atLeast(1)},
+	"trine-kind":             {"queue type", false, among("classic", "quorum")},
+	"trine-copies":           {"replication factor", false, atLeast(1)},
 	"trine-min-zones": {"number of zones; trine-min-zones must be from 1 to 7", false,
 		func(v any) bool { return atLeast(1)(v) && !atLeast(8)(v) }},
 }

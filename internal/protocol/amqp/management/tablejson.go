@@ -25,7 +25,7 @@ func Table(v any) (wire.Table, error) {
 	var t wire.Table
 	for _, k := range slices.Sorted(maps.Keys(o)) {
 		if len(k) > wire.ShortMax {
-			return nil, Bad("the name of an argument is too long")
+			return nil, Bad("argument name is too long")
 		}
 		w, err := value(o[k])
 		if err != nil {
@@ -57,7 +57,7 @@ func value(v any) (wire.Value, error) {
 		}
 		f, err := v.Float64()
 		if err != nil {
-			return wire.Value{}, Bad("a number out of range")
+			return wire.Value{}, Bad("number " + v.String() + " is out of range")
 		}
 		return one(wire.Table(nil).PutDouble("v", f)), nil
 	case float64:
@@ -79,7 +79,7 @@ func value(v any) (wire.Value, error) {
 		}
 		return wire.Value{Type: wire.TypeArray, Raw: a}, nil
 	}
-	return wire.Value{}, Bad("an argument of an unknown type")
+	return wire.Value{}, Bad("unsupported argument type")
 }
 
 // property is one of a message's properties, by its name in JSON.

@@ -50,7 +50,8 @@ func User(known *auth.Snapshot, name string, o Object, imported bool) (core.Chan
 		for k := range limits {
 			n, ok := Number(limits, k)
 			if !ok || !slices.Contains(UserLimits, k) {
-				return core.Change{}, Bad("limit " + k + " of user " + name + " is not one")
+				return core.Change{}, Bad("invalid limit '" + k + "' for user '" + name + "': expected " +
+					strings.Join(UserLimits, " or ") + " with an integer value")
 			}
 			a.Limits[k] = n
 		}
@@ -62,7 +63,7 @@ func User(known *auth.Snapshot, name string, o Object, imported bool) (core.Chan
 	}
 	word, isText := password.(string)
 	if named && !isText {
-		return core.Change{}, Bad("the password is no string")
+		return core.Change{}, Bad("password must be a string")
 	}
 	if word != "" {
 		return invalid(auth.PutUser(a, word, rand.Reader))
@@ -109,12 +110,12 @@ func Tags(v any) ([]string, error) {
 		for _, e := range v {
 			t, ok := e.(string)
 			if !ok {
-				return nil, Bad("a tag is no string")
+				return nil, Bad("each tag must be a string")
 			}
 			tags = append(tags, t)
 		}
 	default:
-		return nil, Bad("tags are neither a string nor a list of strings")
+		return nil, Bad("tags must be a string or a list of strings")
 	}
 	return tags, nil
 }
@@ -161,7 +162,7 @@ func texts(o Object, fields ...field) error {
 	for _, f := range fields {
 		text, ok := o[f.name].(string)
 		if !ok {
-			return Bad(f.name + " is no string")
+			return Bad(f.name + " must be a string")
 		}
 		*f.to = text
 	}

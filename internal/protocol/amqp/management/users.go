@@ -33,7 +33,7 @@ func (s *server) keeper() *auth.Gate {
 func (s *server) known() (*auth.Snapshot, error) {
 	g := s.keeper()
 	if g == nil {
-		return nil, called(http.StatusServiceUnavailable, "service_unavailable", "no users are kept here")
+		return nil, called(http.StatusServiceUnavailable, "service_unavailable", "user management is not available on this node")
 	}
 	return g.Snapshot(), nil
 }
@@ -143,7 +143,7 @@ func (s *server) removeUsers(c *call) (any, error) {
 	}
 	names, ok := o["users"].([]any)
 	if !ok {
-		return nil, bad("users are no list")
+		return nil, bad("users must be a list")
 	}
 	var gone []string
 	for _, n := range names {

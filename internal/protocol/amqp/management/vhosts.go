@@ -134,7 +134,7 @@ func (s *server) hostChanges(name string, o object, by string) ([]core.Change, e
 	d := topology.HostDoc{Description: text(o, "description"), Tracing: flag(o, "tracing"),
 		QueueType: before.QueueType, Protected: before.Protected}
 	if name == "" {
-		return nil, bad("a virtual host needs a name")
+		return nil, bad("virtual host name is required")
 	}
 	if _, says := o["tracing"]; !says {
 		d.Tracing = before.Tracing

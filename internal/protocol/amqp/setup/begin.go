@@ -26,7 +26,7 @@ func (c *Settings) begin(h *protocol.Host, tools *management.Server, first amqp.
 	}
 	var steps []func(context.Context) error
 	if user := c.UserWithoutPassword(); user != "" {
-		log.Warn("default_user has no password and is not created; existing users, including guest, are unchanged", "user", user)
+		log.Warn("default_user not created because it has no password; existing users, including guest, are unchanged", "user", user)
 	} else if first != (amqp.FirstUser{}) {
 		first.Name, first.Password = cmp.Or(first.Name, "guest"), cmp.Or(first.Password, "guest")
 		first.VHost = cmp.Or(first.VHost, "/")
@@ -47,7 +47,7 @@ func (c *Settings) begin(h *protocol.Host, tools *management.Server, first amqp.
 			if err := tools.Import(ctx, definitions); err != nil {
 				return fmt.Errorf("--definitions %q: %w", c.Definitions, err)
 			}
-			log.Info("definitions are imported", "front", "amqp")
+			log.Info("imported definitions", "front", "amqp")
 			return nil
 		})
 	}
@@ -76,7 +76,7 @@ func persist(ctx context.Context, do func(context.Context) error, log *slog.Logg
 		if err == nil || core.KindOf(err) == core.Invalid {
 			return err
 		}
-		log.Warn("definitions are not imported yet", "front", "amqp", "err", err)
+		log.Warn("failed to create default user or import definitions; retrying", "front", "amqp", "err", err)
 		select {
 		case <-ctx.Done():
 			return nil
@@ -92,9 +92,9 @@ func makeFirst(ctx context.Context, tools *management.Server, u amqp.FirstUser, 
 	case err != nil:
 		return err
 	case made:
-		log.Info("the first user is there, in place of guest", "user", u.Name, "vhost", u.VHost)
+		log.Info("created default user, replacing guest", "user", u.Name, "vhost", u.VHost)
 	default:
-		log.Info("the cluster has users: default_user changes nothing", "user", u.Name)
+		log.Info("default_user ignored because the cluster already has users", "user", u.Name)
 	}
 	return nil
 }

@@ -41,17 +41,17 @@ type Settings struct {
 
 // Flags lets f change c.
 func (c *Settings) Flags(f *pflag.FlagSet) {
-	f.StringVar(&c.Listen, "amqp", c.Listen, "host:port for AMQP 0-9-1, or off")
+	f.StringVar(&c.Listen, "amqp", c.Listen, "listen address (host:port) for AMQP 0-9-1 clients, or off")
 	f.StringVar(&c.ListenTLS, "amqps", c.ListenTLS,
-		"host:port for AMQP 0-9-1 over TLS, 5671 by custom, or off")
+		"listen address (host:port) for AMQP 0-9-1 over TLS (conventionally port 5671), or off")
 	f.StringSliceVar(&c.Loopback, "loopback-users", c.Loopback,
-		"users who may come from this machine only, or none")
+		"users that can connect only from localhost, or none")
 	f.StringVar(&c.Definitions, "definitions", c.Definitions,
-		"file of RabbitMQ's definitions, imported at every start")
+		"RabbitMQ definitions file (JSON) to import at every startup")
 	f.Var(&c.Settings, "amqp-settings",
-		"settings of RabbitMQ, by their names in rabbitmq.conf: heartbeat=30,max_message_size=1MB")
-	f.StringVar(&c.LoginFrom, "login-from", c.LoginFrom, "what of a client's certificate "+
-		"names its user: distinguished_name, common_name or subject_alternative_name; none turns off logins by certificate")
+		"RabbitMQ settings as named in rabbitmq.conf, for example heartbeat=30,max_message_size=1MB")
+	f.StringVar(&c.LoginFrom, "login-from", c.LoginFrom, "client certificate field to use as the username: "+
+		"distinguished_name, common_name, subject_alternative_name, or none to disable certificate authentication")
 	f.StringVar(&c.DefaultPassFile, "default-pass-file", c.DefaultPassFile,
 		"file whose first line is the password of a new cluster's first administrator (default_user); overrides default_pass")
 }
@@ -66,7 +66,7 @@ func (c *Settings) options() (o amqp.Options, err error) {
 		return o, fmt.Errorf("read --default-pass-file: %w", err)
 	}
 	if o.First.Password, _, _ = strings.Cut(string(text), "\n"); o.First.Password == "" {
-		return o, fmt.Errorf("--default-pass-file %s has no password in its first line", c.DefaultPassFile)
+		return o, fmt.Errorf("--default-pass-file %s: no password on the first line", c.DefaultPassFile)
 	}
 	return o, nil
 }
@@ -88,8 +88,8 @@ func (c *Settings) Check(*protocol.Node) error {
 	case acl.DistinguishedName, acl.CommonName, acl.AlternativeName, acl.NoName:
 		return nil
 	}
-	return fmt.Errorf("--login-from %q is none of distinguished_name, common_name, "+
-		"subject_alternative_name, none", c.LoginFrom)
+	return fmt.Errorf("invalid --login-from %q (use distinguished_name, common_name, "+
+		"subject_alternative_name or none)", c.LoginFrom)
 }
 
 // CheckFiles validates the definitions file and its entries, as far as that is possible without a cluster.

@@ -31,14 +31,14 @@ func (d *kafkaDoor) secured() bool { return strings.HasSuffix(d.name, ssl) }
 // Check refuses what cannot work.
 func (c *Settings) Check(n *protocol.Node) error {
 	if copies := c.Copies; copies < 1 || copies > 7 || c.MinInSync < 1 || c.MinInSync > copies {
-		return fmt.Errorf("kafka copies %d, min-in-sync %d: copies are 1 to 7, and no fewer than must "+
-			"be in sync", copies, c.MinInSync)
+		return fmt.Errorf("invalid --kafka-copies %d or --kafka-min-in-sync %d: the replication factor must be from 1 to 7, "+
+			"and the minimum of in-sync replicas from 1 to the replication factor", copies, c.MinInSync)
 	}
 	if _, err := c.rules(); err != nil {
 		return err
 	}
 	if c.LoginMaxMs < 0 {
-		return fmt.Errorf("--kafka-login-max-ms %d is less than 0", c.LoginMaxMs)
+		return fmt.Errorf("invalid --kafka-login-max-ms %d: must not be negative", c.LoginMaxMs)
 	}
 	_, err := c.doors(n)
 	return err
@@ -100,12 +100,12 @@ func (c *Settings) doors(n *protocol.Node) (all []kafkaDoor, err error) {
 		}
 		for _, before := range names[:i] {
 			if before == d.name {
-				return nil, fmt.Errorf("--kafka-listeners: there are two called %s", d.name)
+				return nil, fmt.Errorf("--kafka-listeners: duplicate listener name %s", d.name)
 			}
 		}
 	}
 	for name := range told {
-		return nil, fmt.Errorf("--kafka-advertised-listeners: there is no listener %s, only %s", name, strings.Join(names, ", "))
+		return nil, fmt.Errorf("--kafka-advertised-listeners: unknown listener %s (configured listeners: %s)", name, strings.Join(names, ", "))
 	}
 	return all, nil
 }
@@ -114,7 +114,7 @@ func (c *Settings) doors(n *protocol.Node) (all []kafkaDoor, err error) {
 func namedAddress(flag, text string) (name, at string, err error) {
 	name, at, ok := strings.Cut(strings.TrimSpace(text), "://")
 	if _, port, err := net.SplitHostPort(at); !ok || name == "" || err != nil || port == "" {
-		return "", "", fmt.Errorf("--%s %q is not of the form NAME://host:port", flag, text)
+		return "", "", fmt.Errorf("invalid --%s %q: expected NAME://host:port", flag, text)
 	}
 	return strings.ToUpper(name), at, nil
 }

@@ -60,7 +60,7 @@ func (c *Settings) rules() (r rules, err error) {
 		case r.transactions.Has(name):
 			return r.transactions.Set(name, value)
 		case ownKeys[name] != "":
-			return fmt.Errorf("setting %q has a key of its own: %s", name, ownKeys[name])
+			return fmt.Errorf("setting %q is not accepted here; use the configuration key %s", name, ownKeys[name])
 		}
 		err := r.groups.Set(name, value)
 		if errors.Is(err, group.ErrUnknownSetting) {
@@ -102,23 +102,24 @@ func (c *Settings) ForNodes(n int) (flags []string) {
 
 // Flags lets f change c.
 func (c *Settings) Flags(f *pflag.FlagSet) {
-	f.StringVar(&c.Listen, "kafka", c.Listen, "host:port for Kafka clients, or off")
+	f.StringVar(&c.Listen, "kafka", c.Listen, "listen address (host:port) for Kafka clients, or off")
 	f.StringVar(&c.ListenTLS, "kafka-tls", c.ListenTLS,
-		"host:port for Kafka clients over TLS, 9093 by custom, or off")
+		"listen address (host:port) for Kafka over TLS (conventionally port 9093), or off")
 	f.IntVar(&c.LoginMaxMs, "kafka-login-max-ms", c.LoginMaxMs,
-		"after how long a Kafka client must log in again (0: never)")
-	f.IntVar(&c.Copies, "kafka-copies", c.Copies, "copies of topics that do not say")
+		"time in milliseconds after which a Kafka client must reauthenticate (0 means never)")
+	f.IntVar(&c.Copies, "kafka-copies", c.Copies, "default replication factor for new topics")
 	f.IntVar(&c.MinInSync, "kafka-min-in-sync", c.MinInSync,
-		"copies that must be in sync, of topics that do not say")
+		"default minimum number of in-sync replicas (min.insync.replicas) for topics")
 	f.IntVar(&c.Partitions, "kafka-partitions", c.Partitions,
-		"partitions of topics that do not say")
-	f.BoolVar(&c.AutoCreate, "kafka-auto-create", c.AutoCreate, "topics create themselves")
+		"default number of partitions for new topics")
+	f.BoolVar(&c.AutoCreate, "kafka-auto-create", c.AutoCreate, "create topics automatically on first use")
 	f.StringSliceVar(&c.More, "kafka-listeners", c.More,
-		"more listeners for Kafka clients, with TLS where the name ends in SSL: OUTSIDE://0.0.0.0:29092")
+		"additional Kafka listeners, for example OUTSIDE://0.0.0.0:29092; names that end in SSL use TLS")
 	f.StringSliceVar(&c.Told, "kafka-advertised-listeners", c.Told,
-		"what clients are told of a listener in place of --advertise; --kafka is PLAINTEXT, --kafka-tls SSL: PLAINTEXT://broker:9092")
+		"advertised address per listener, for example PLAINTEXT://broker:9092; overrides --advertise "+
+			"(the --kafka listener is named PLAINTEXT, --kafka-tls is named SSL)")
 	f.Var(&c.Settings, "kafka-settings",
-		"settings of a Kafka broker about groups and transactions, and for topics without settings of their own, by their names there: log.retention.hours=48")
+		"Kafka broker settings for groups, transactions and topic defaults, for example log.retention.hours=48")
 	f.BoolVar(&c.NearestCopy, "kafka-nearest-copy", c.NearestCopy,
-		"consumers that name a rack (client.rack) read from a copy there")
+		"let consumers that set client.rack fetch from a replica in the same rack")
 }

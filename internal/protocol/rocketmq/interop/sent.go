@@ -148,7 +148,7 @@ func Unpack(sysFlag int32, b []byte) (out []byte, err error) {
 		}
 	}
 	if err == nil && len(out) > bodyMax {
-		err = fmt.Errorf("unpack body: it has more than %d bytes", bodyMax)
+		err = fmt.Errorf("decompressed message body exceeds %d bytes", bodyMax)
 	}
 	return out, err
 }

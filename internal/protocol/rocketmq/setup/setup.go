@@ -50,15 +50,15 @@ type Settings struct {
 // Flags lets f change c.
 func (c *Settings) Flags(f *pflag.FlagSet) {
 	f.StringVar(&c.NameServer, "nameserver", c.NameServer,
-		"host:port of the RocketMQ NameServer, or off")
+		"listen address (host:port) for the RocketMQ NameServer, or off")
 	f.StringVar(&c.Broker, "broker", c.Broker,
-		"host:port of the RocketMQ broker, or off")
-	f.StringVar(&c.GRPC, "rocketmq-grpc", c.GRPC, "host:port for RocketMQ's gRPC clients, or off "+
-		"(default: port 8081 on the broker's host, if it is free)")
+		"listen address (host:port) for the RocketMQ broker, or off")
+	f.StringVar(&c.GRPC, "rocketmq-grpc", c.GRPC, "listen address (host:port) for RocketMQ gRPC clients, or off "+
+		"(default: port 8081 on the --broker host, if available)")
 	f.StringSliceVar(&c.Elsewhere, "rocketmq-nameservers", c.Elsewhere,
-		"NameServers outside this cluster with which its brokers register: host:port,host:port")
+		"external NameServers to register this cluster's brokers with (host:port,host:port)")
 	f.Var(&c.Settings, "rocketmq-settings",
-		"settings of NameServer and broker, by their names in RocketMQ: fileReservedTime=24")
+		"RocketMQ NameServer and broker settings, for example fileReservedTime=24")
 }
 
 // Check refuses what cannot work.
@@ -101,7 +101,7 @@ func (c *Settings) Split() (names route.Settings, broker map[string]string, err 
 			return names.Set(name, value)
 		}
 		if c.Broker == protocol.Off {
-			return fmt.Errorf("%s is a setting of brokers, and this process has none", name)
+			return fmt.Errorf("%s is a broker setting, but --broker is off", name)
 		}
 		broker[name] = value
 		return topology.CheckSetting(name, value)
@@ -160,7 +160,7 @@ func (c *Settings) serveGRPC(f *rocketmq.Front, h *protocol.Host) error {
 		if asked {
 			return err
 		}
-		h.Log.Warn("no listener for RocketMQ's gRPC clients: set --rocketmq-grpc to another address, or off", "err", err)
+		h.Log.Warn("failed to listen for RocketMQ gRPC clients; set --rocketmq-grpc to another address or to off", "err", err)
 		return nil
 	}
 	s, err := proxy.Serve(f, l, proxy.Options{Gate: h.Gate, TLS: h.ClientTLS, Budget: h.Budget, Work: h.Work,
@@ -170,7 +170,7 @@ func (c *Settings) serveGRPC(f *rocketmq.Front, h *protocol.Host) error {
 		return err
 	}
 	if !asked { // the node's list of addresses leaves out optional ones
-		h.Log.Info("listening for RocketMQ's gRPC clients", "address", at)
+		h.Log.Info("listening for RocketMQ gRPC clients", "address", at)
 	}
 	h.Serving(s)
 	return nil
