@@ -53,7 +53,7 @@ func readText(name string, limit int64) ([]byte, error) {
 	}
 	if from := textEncoding(b); from != nil {
 		if b, err = from.NewDecoder().Bytes(b); err != nil {
-			return nil, fmt.Errorf("%q is no text: %w", name, err)
+			return nil, fmt.Errorf("failed to decode %q as text: %w", name, err)
 		}
 		b = bytes.TrimPrefix(b, []byte("\ufeff"))
 	}

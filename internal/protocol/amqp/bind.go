@@ -209,7 +209,7 @@ func (ch *channel) catchUp(x *exchange, q *queue, to *exchange, r *bindRequest) 
 	done := func(err error) {
 		resume(func() error {
 			if err != nil {
-				c.f.log.Warn("recent messages are missing in what was bound", "front", "amqp",
+				c.f.log.Warn("failed to deliver recent history to new binding", "front", "amqp",
 					"vhost", c.vhost, "exchange", x.Name, "err", err)
 			}
 			r.ok()

@@ -197,7 +197,7 @@ func (ch *channel) fail(e *wire.Error) {
 	if ch.dead || ch.closing {
 		return
 	}
-	ch.c.f.log.Info("channel closed for its client's error", "front", "amqp",
+	ch.c.f.log.Info("channel closed due to client error", "front", "amqp",
 		"client", ch.c.w.Info().Remote, "channel", ch.id, "reply", e.Code, "text", e.Text)
 	ch.c.remember(e)
 	ch.closing = true
@@ -325,7 +325,7 @@ func (ch *channel) await(id wire.ID) func(then func() error) {
 		c := ch.c
 		c.w.Lock()
 		defer c.w.Unlock()
-		core.Assert(!called, "an outcome is told once")
+		core.Assert(!called, "channel operation completed twice")
 		called = true
 		ch.waits--
 		ch.awaited--

@@ -9,9 +9,6 @@ import (
 	"trine/internal/protocol/amqp/topology"
 )
 
-// This file is what a node shows of its clients: their connections, channels and
-// consumers at one moment.
-
 // Connection is one connection of this node, for those who operate it.
 type ConnectionInfo struct {
 	Name       string // "client:port -> server:port"

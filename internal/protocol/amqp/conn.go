@@ -141,7 +141,7 @@ func (c *conn) keep(rest []byte) {
 	c.in = append(c.in[:0], rest...)
 }
 
-var errProtocol = errors.New("connection: the client speaks another protocol")
+var errProtocol = errors.New("client sent an unsupported protocol header")
 
 // frames works off whole frames and gives what is left.
 func (c *conn) frames(now core.Now, b []byte) (rest []byte, err error) {
@@ -151,7 +151,7 @@ func (c *conn) frames(now core.Now, b []byte) (rest []byte, err error) {
 		}
 		if !wire.SpokenHeader(b) {
 			c.w.Out().B = append(c.w.Out().B, wire.ProtocolHeader[:]...)
-			front.Refuse(c.w, front.Refusal{Asked: "connection", Text: "the client speaks another protocol"})
+			front.Refuse(c.w, front.Refusal{Asked: "connection", Text: "unsupported protocol header; expected AMQP 0-9-1"})
 			return nil, errProtocol
 		}
 		b = b[wire.ProtocolHeaderSize:]
@@ -281,7 +281,7 @@ func (c *conn) broken(e *wire.Error) {
 		c.refuse(e)
 		return
 	}
-	c.f.log.Info("connection closed for its client's error", "front", "amqp",
+	c.f.log.Info("connection closed due to client error", "front", "amqp",
 		"client", c.w.Info().Remote, "user", c.user, "reply", e.Code, "text", e.Text)
 	c.remember(e)
 	c.closeWith(e)
@@ -292,7 +292,7 @@ func (c *conn) forced(why, text string) {
 	if c.stage >= closing {
 		return
 	}
-	c.f.log.Info("connection closed: "+why, "front", "amqp",
+	c.f.log.Info("connection closed by broker", "front", "amqp", "reason", why,
 		"client", c.w.Info().Remote, "user", c.user, "text", text)
 	c.closeWith(wire.Errorf(wire.ConnectionForced, "%s", text))
 }
@@ -452,7 +452,7 @@ func (c *conn) Shut(core.Now) {
 		c.end(nil)
 		return
 	}
-	c.forced("the node stops", "broker forced connection closure with reason 'shutdown'")
+	c.forced("node is shutting down", "broker forced connection closure with reason 'shutdown'")
 }
 
 // Closed puts in order what an ended connection leaves.

@@ -9,9 +9,9 @@ import (
 	"trine/internal/front"
 )
 
-// This file counts the connections and channels that limits are about. Every node
-// knows its own at once, and those of the others from a document that each keeps: of
-// what is limited alone, so that nothing is written where nothing is.
+// Connections and channels are counted to enforce limits. A node counts its own directly and reads the other nodes'
+// counts from a document that each of them maintains. Only users and virtual hosts with a limit are recorded, so
+// nothing is written if there are no limits.
 
 // Tally is one node's. Its methods may be called from any goroutine.
 type connCounter struct {
@@ -138,7 +138,7 @@ func (t *connCounter) Tell(c front.Core, l ConnLimits) {
 	t.busy, t.again = true, false
 	t.mu.Unlock()
 	value, err := json.Marshal(now)
-	core.Assert(err == nil, "numbers have a JSON form: %v", err)
+	core.Assert(err == nil, "failed to encode connection counts: %v", err)
 	owner := core.Owner{Node: c.Self().Node, Incarnation: c.Self().Incarnation}
 	c.Cluster().Put([]core.Change{{Key: t.self, Value: value, Owner: owner}},
 		func(_ core.Revision, err error) {

@@ -29,7 +29,7 @@ const (
 func generated(r io.Reader, prefix string) string {
 	var b [16]byte
 	if _, err := io.ReadFull(r, b[:]); err != nil {
-		panic(fmt.Sprintf("draw a name: %v", err)) // crypto/rand does not fail
+		panic(fmt.Sprintf("failed to generate a random name: %v", err)) // crypto/rand does not fail
 	}
 	return prefix + base64.RawURLEncoding.EncodeToString(b[:])
 }
@@ -99,7 +99,7 @@ func (f *Front) sweep(name string, tries int, find func() []core.Change) {
 		case k == core.Conflict && tries > 0: // some were made anew, for another of that name
 			f.core.Cluster().Sync(func(error) { f.sweep(name, tries-1, find) })
 		case k != core.OK && k != core.Conflict && k != core.NotExist:
-			f.log.Warn("bindings of what was removed stay", "front", "amqp", "name", name, "err", err)
+			f.log.Warn("failed to remove bindings of deleted queue or exchange", "front", "amqp", "name", name, "err", err)
 		}
 	})
 }
@@ -153,7 +153,7 @@ func (f *Front) alter(a topology.Alteration) {
 			f.later[a.Stream] = true
 		}
 		if err != nil && core.KindOf(err) != core.NotExist {
-			f.log.Warn("a policy is not applied", "front", "amqp", "stream", a.Stream, "err", err)
+			f.log.Warn("failed to apply policy", "front", "amqp", "stream", a.Stream, "err", err)
 		}
 	})
 }

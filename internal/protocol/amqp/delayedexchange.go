@@ -19,7 +19,7 @@ func (f *Router) undelay(vhost, exchange string, fw *core.Forward, done func(err
 	m := message.Of(&fw.Record, exchange)
 	var fields wire.Fields
 	if _, err := fields.Read(m.Props); err != nil {
-		f.Log.Error("a delayed message is dropped: nobody can read it", "front", "amqp", "vhost", vhost,
+		f.Log.Error("dropped delayed message with invalid properties", "front", "amqp", "vhost", vhost,
 			"exchange", exchange, "err", err)
 		done(nil)
 		return

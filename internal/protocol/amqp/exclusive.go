@@ -47,7 +47,7 @@ func (c *conn) removeExclusive(done func()) {
 // such a queue, or remove it: where that failed it is tried again for as long as it takes.
 func (f *Front) removed(s *core.Stream, err error) {
 	if k := core.KindOf(err); k != core.OK && k != core.NotExist {
-		f.log.Warn("an exclusive queue is not removed yet", "front", "amqp", "stream", s.Name, "err", err)
+		f.log.Warn("failed to delete exclusive queue; will retry", "front", "amqp", "stream", s.Name, "err", err)
 		time.AfterFunc(removeAgain, func() { f.removeAbandoned(s) })
 	}
 }

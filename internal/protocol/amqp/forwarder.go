@@ -14,9 +14,8 @@ import (
 	"trine/internal/protocol/amqp/topology"
 )
 
-// This file moves messages that no client holds: dead letters, what an exchange has
-// delayed, and what it remembers for those who are bound to it later. All of it happens on
-// the node that leads the stream in question, at least once.
+// The broker itself forwards three kinds of messages: dead letters, messages of a delayed exchange, and the recent
+// history that an exchange keeps for new bindings. The leader of the source stream forwards them, at least once.
 
 // Router moves messages on one node.
 type Router struct {

@@ -16,19 +16,19 @@ func TestOnlyAClientsOwnErrorIsCalledItsError(t *testing.T) {
 		code       uint16
 		end        func(f *Front, h *hand)
 	}{
-		{"shutdown", "connection closed: the node stops", wire.ConnectionForced,
+		{"shutdown", `"connection closed by broker" front=amqp reason="node is shutting down"`, wire.ConnectionForced,
 			func(_ *Front, h *hand) {
 				h.Lock()
 				h.conn.Shut(h.b.Now())
 				h.Unlock()
 			}},
-		{"an operator", "connection closed: an operator's doing", wire.ConnectionForced,
+		{"an operator", `"connection closed by broker" front=amqp reason="closed by an operator"`, wire.ConnectionForced,
 			func(f *Front, h *hand) {
 				if !f.CloseConnection(h.conn.(*conn).name(), "maintenance") {
 					t.Error("the connection was not found")
 				}
 			}},
-		{"a frame that is none", "connection closed for its client's error", wire.FrameError,
+		{"a frame that is none", "connection closed due to client error", wire.FrameError,
 			func(_ *Front, h *hand) { h.feed([]byte{9, 0, 0, 0, 0, 0, 0, 9}) }},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -22,8 +22,8 @@ func (c *conn) start() {
 	}
 	props := wire.Table(nil).PutTable("capabilities", caps).
 		PutString("cluster_name", c.f.ClusterName()).
-		PutString("copyright", "Trine's authors").
-		PutString("information", "AMQP 0-9-1 by Trine").
+		PutString("copyright", "The Trine authors").
+		PutString("information", "Trine AMQP 0-9-1 broker").
 		PutString("platform", "Trine").
 		PutString("product", "RabbitMQ").
 		PutString("version", c.f.o.Version)
@@ -108,7 +108,7 @@ func (c *conn) refuse(e *wire.Error) {
 		login && c.clientCloses
 	c.stage = closing
 	if !login {
-		c.f.log.Info("connection refused before it was open", "front", "amqp",
+		c.f.log.Info("connection refused during handshake", "front", "amqp",
 			"client", c.w.Info().Remote, "reply", e.Code, "text", e.Text)
 		c.remember(e)
 	}

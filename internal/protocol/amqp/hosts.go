@@ -15,12 +15,12 @@ import (
 // removes what is declared in it too, and one node beside it, lest that ends half way.
 func (f *Front) hostsGone(names []string) {
 	for _, name := range names {
-		f.closeWhere("its virtual host was removed", fmt.Sprintf("vhost '%s' is down", name),
+		f.closeWhere("virtual host was deleted", fmt.Sprintf("vhost '%s' is down", name),
 			func(c *conn) bool { return c.vhost == name })
 		if f.caretaker() {
 			f.view.SweepHost(f.core, name, func(err error) {
 				if err != nil {
-					f.log.Warn("a removed virtual host is not empty", "front", "amqp", "vhost", name, "err", err)
+					f.log.Warn("failed to clean up deleted virtual host", "front", "amqp", "vhost", name, "err", err)
 				}
 			})
 		}
@@ -32,13 +32,13 @@ func (f *Front) hostsGone(names []string) {
 func (f *Front) userChanged(name string, there bool) {
 	of := func(c *conn) bool { return c.user == name }
 	if a, _ := f.o.Gate.Account(name); a.Disabled {
-		f.closeWhere("its user was disabled", fmt.Sprintf("user '%s' is disabled", name), of)
+		f.closeWhere("user was disabled", fmt.Sprintf("user '%s' is disabled", name), of)
 	}
 	if there {
 		f.publishTally()
 		return
 	}
-	f.closeWhere("its user was removed", fmt.Sprintf("user '%s' is deleted", name), of)
+	f.closeWhere("user was deleted", fmt.Sprintf("user '%s' is deleted", name), of)
 }
 
 // rightsChanged ends the consumers whose users may not read their queues any more. There may

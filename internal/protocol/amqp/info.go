@@ -126,7 +126,7 @@ func (f *Front) CloseConnection(name, reason string) bool {
 		c.w.Lock()
 		found := c.stage == running && c.name() == name
 		if found {
-			c.forced("an operator's doing", reason)
+			c.forced("closed by an operator", reason)
 			c.w.Wake()
 		}
 		c.w.Unlock()
@@ -161,7 +161,7 @@ func (c *conn) Tell(one *front.Client) {
 }
 
 // Dismiss ends the connection as an operator's doing.
-func (c *conn) Dismiss(reason string) { c.forced("an operator's doing", reason) }
+func (c *conn) Dismiss(reason string) { c.forced("closed by an operator", reason) }
 
 // DirectSpace sets the ids of connections without a socket apart from those of
 // sockets.

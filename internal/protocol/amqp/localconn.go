@@ -10,8 +10,8 @@ import (
 	"trine/internal/protocol/amqp/wire"
 )
 
-// This file is a connection without a socket: how the HTTP API does what AMQP's
-// methods do, with their checks and their replies.
+// A local connection has no socket. The HTTP API uses one to run AMQP methods with the same checks and replies
+// that a client gets.
 //
 //	caller ──▶ Feed ──▶ front.Conn ──▶ Out ──▶ frames ──▶ caller
 

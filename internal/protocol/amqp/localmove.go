@@ -38,7 +38,7 @@ func (d *LocalConn) Move(ctx context.Context, from, to string, most int, until t
 			return moved, err
 		}
 		if done < len(ms) {
-			return moved, &core.Error{Op: "move messages", Name: to, Kind: core.Refused, Detail: "the queue takes no more"}
+			return moved, &core.Error{Op: "move messages", Name: to, Kind: core.Refused, Detail: "the destination queue rejected a message"}
 		}
 		bytes := 0
 		for i := range ms {

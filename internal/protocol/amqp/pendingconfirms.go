@@ -2,10 +2,6 @@ package amqp
 
 import "trine/internal/protocol/amqp/wire"
 
-// This file keeps what a channel and its client still owe each other an answer
-// for: messages that were published and wait for a confirm (Confirms), and messages that
-// were delivered and wait for an acknowledgement (Deliveries).
-
 // Confirms are the messages whose publisher waits, by sequence number from 1.
 //
 //	base            last

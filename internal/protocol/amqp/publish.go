@@ -136,7 +136,7 @@ func (ch *channel) body(part []byte) error {
 	t.body = append(t.body, part...)
 	c.coming -= len(part)
 	if c.partial += len(part); c.partial > partialBytesMax {
-		return wire.Errorf(wire.ResourceError, "unfinished messages of over %d bytes", partialBytesMax)
+		return wire.Errorf(wire.ResourceError, "partially received messages exceed the connection's limit of %d bytes", partialBytesMax)
 	}
 	return nil
 }
@@ -337,5 +337,5 @@ func (ch *channel) whenSure(id wire.ID, then func() error) error {
 
 // unsure is the reply where the catalog could not be asked.
 func unsure(err error) error {
-	return wire.Errorf(wire.InternalError, "the cluster cannot be asked at present: %v", err)
+	return wire.Errorf(wire.InternalError, "cluster is temporarily unavailable: %v", err)
 }

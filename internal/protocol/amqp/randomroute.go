@@ -17,7 +17,7 @@ type Draws struct{ last atomic.Uint64 }
 func (d *Draws) Seed(r io.Reader) {
 	var b [8]byte
 	if _, err := io.ReadFull(r, b[:]); err != nil {
-		panic(fmt.Sprintf("draw a seed: %v", err)) // crypto/rand does not fail
+		panic(fmt.Sprintf("failed to generate a random seed: %v", err)) // crypto/rand does not fail
 	}
 	d.last.Store(binary.BigEndian.Uint64(b[:]))
 }

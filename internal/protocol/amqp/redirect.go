@@ -44,7 +44,7 @@ func (c *conn) Redirect(now core.Now, r *front.Reach) {
 	if c.openedAt >= r.Since { // the client came back, so it may always try this node first
 		c.f.returning.Expect(now.Mono, c.clientKey(c.vhost), r.Reason())
 	}
-	c.forced("this node cannot serve its queues", r.Reason())
+	c.forced("this node cannot serve the client's queues", r.Reason())
 }
 
 // refuseReturning returns the error that ends the handshake of a client that keeps returning after Redirect.

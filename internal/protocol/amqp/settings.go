@@ -30,7 +30,7 @@ type setting struct {
 
 // settings are those that mean something here, by their names in rabbitmq.conf.
 var settings = map[string]setting{
-	"heartbeat": {"seconds from 0 (none) to 65535", func(o *Options, v string) bool {
+	"heartbeat": {"a number of seconds from 0 (disabled) to 65535", func(o *Options, v string) bool {
 		return number(&o.Heartbeat, v, 0, 65535) && orNone(&o.Heartbeat)
 	}},
 	"channel_max": {"a number from 0 (no limit) to 65535", func(o *Options, v string) bool {
@@ -46,7 +46,7 @@ var settings = map[string]setting{
 	"max_message_size": {"a size in bytes from 1 to 62914560", func(o *Options, v string) bool {
 		return size(&o.MessageMax, v, 1, messageBytesMax)
 	}},
-	"consumer_timeout": {"milliseconds from 1 on, or undefined (none)", func(o *Options, v string) bool {
+	"consumer_timeout": {"a positive number of milliseconds, or undefined for no timeout", func(o *Options, v string) bool {
 		if o.AckTimeout = -1; v == "undefined" {
 			return true
 		}
@@ -55,13 +55,13 @@ var settings = map[string]setting{
 		o.AckTimeout = core.Time(ms) * core.Millisecond
 		return ok
 	}},
-	"handshake_timeout": {"milliseconds from 1 on", func(o *Options, v string) bool {
+	"handshake_timeout": {"a positive number of milliseconds", func(o *Options, v string) bool {
 		ms := 0
 		ok := number(&ms, v, 1, 1<<31)
 		o.Handshake = time.Duration(ms) * time.Millisecond
 		return ok
 	}},
-	"connection_max": {"a number from 0 on, or " + unlimited, func(o *Options, v string) bool {
+	"connection_max": {"a non-negative number or " + unlimited, func(o *Options, v string) bool {
 		if o.ConnsMax = 0; v == unlimited {
 			return true
 		}
@@ -71,9 +71,9 @@ var settings = map[string]setting{
 		o.QueueType = v
 		return slices.Contains([]string{classic, quorum, streamed}, v)
 	}},
-	"default_user":  {"a name", func(o *Options, v string) bool { o.First.Name = v; return v != "" }},
-	"default_pass":  {"a password", func(o *Options, v string) bool { o.First.Password = v; return v != "" }},
-	"default_vhost": {"a name", func(o *Options, v string) bool { o.First.VHost = v; return v != "" }},
+	"default_user":  {"a username", func(o *Options, v string) bool { o.First.Name = v; return v != "" }},
+	"default_pass":  {"a non-empty password", func(o *Options, v string) bool { o.First.Password = v; return v != "" }},
+	"default_vhost": {"a virtual host name", func(o *Options, v string) bool { o.First.VHost = v; return v != "" }},
 	"queue_leader_locator": {"client-local or balanced", func(o *Options, v string) bool {
 		o.Locator = v
 		return v == "client-local" || v == "balanced"
@@ -95,14 +95,14 @@ func (o *Options) Set(name, value string) error {
 	}
 	s, ok := settings[name]
 	if group, _, _ := strings.Cut(name, "."); !ok && flags[group] != "" {
-		return fmt.Errorf("%q is no setting here: use %s", name, flags[group])
+		return fmt.Errorf("setting %q is not supported; use %s instead", name, flags[group])
 	}
 	if !ok {
 		accepted := slices.AppendSeq(slices.Collect(maps.Keys(settings)), maps.Keys(aliases))
 		return protocol.UnknownSetting(name, accepted, "docs/COMPATIBILITY.md#rabbitmq")
 	}
 	if !s.set(o, strings.TrimSpace(value)) {
-		return fmt.Errorf("%s %q must be %s", name, value, s.says)
+		return fmt.Errorf("invalid %s %q: must be %s", name, value, s.says)
 	}
 	return nil
 }

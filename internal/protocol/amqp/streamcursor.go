@@ -12,8 +12,8 @@ import (
 	"trine/internal/protocol/amqp/wire"
 )
 
-// This file keeps a consumer's place in a stream. Nothing is lent: every consumer
-// reads by itself, and may hold as many messages as its prefetch says.
+// A stream consumer has its own cursor. Messages are not locked: each consumer reads independently and may have
+// as many unacknowledged messages as its prefetch allows.
 //
 //	seeking ──▶ idle ──▶ reading ──▶ delivering ─┐
 //	             ▲   credit                      │ no credit, or the socket is full

@@ -152,7 +152,7 @@ func (c *conn) Appended(token uint64, a core.Appended, err error) {
 	c.w.Lock()
 	defer c.w.Unlock()
 	g := c.turn.groups[token]
-	core.Assert(g.busy, "an append's outcome is told once")
+	core.Assert(g.busy, "append completed twice")
 	c.w.Owe(-g.bytes)
 	if err == nil {
 		c.countTaken(g)
@@ -180,7 +180,7 @@ func (c *conn) Settled(token uint64, _ error) {
 	c.w.Lock()
 	defer c.w.Unlock()
 	g := c.turn.groups[token]
-	core.Assert(g.busy, "a settlement's outcome is told once")
+	core.Assert(g.busy, "settlement completed twice")
 	c.outcome(g)
 }
 

@@ -68,7 +68,7 @@ func (f *Front) planAlteration(a *alteration, unsure error) ([]core.Change, erro
 		}
 		return f.groupBook.Plan(a.name, a.edit, f.cfg.Groups.Shown())
 	case kmsg.ConfigResourceTypeBrokerLogger, kmsg.ConfigResourceTypeClientMetrics:
-		return nil, faultf(errInvalidRequest, "settings of the resource type %v are not kept here", a.kind)
+		return nil, faultf(errInvalidRequest, "Configuration of resource type %v is not supported.", a.kind)
 	}
 	return nil, faultf(errInvalidRequest, "Unknown resource type %d", a.kind)
 }

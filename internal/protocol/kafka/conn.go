@@ -132,7 +132,7 @@ func (c *Conn) cut(now core.Time, b []byte) error {
 			}
 			size := int32(binary.BigEndian.Uint32(c.head[:]))
 			if least, most := c.session.Sizes(frameMin, c.f.cfg.RequestBytesMax); size < least || int(size) > most {
-				return c.fault("read frame", "a length of %d bytes", size)
+				return c.fault("read frame", "request size %d is outside the allowed range of %d to %d bytes", size, least, most)
 			}
 			c.size = int(size)
 			continue
@@ -169,12 +169,12 @@ func (c *Conn) cut(now core.Time, b []byte) error {
 
 // fault gives the error that ends the connection, and tells the operator.
 func (c *Conn) fault(op, detail string, args ...any) error {
-	name := "a client"
+	name := "unknown client"
 	if a := c.w.Info().Remote; a != nil {
 		name = a.String()
 	}
 	err := &core.Error{Op: op, Name: name, Kind: core.Invalid, Detail: fmt.Sprintf(detail, args...)}
-	c.f.log.Warn("connection ended: the request is not understood", "err", err)
+	c.f.log.Warn("closing connection after invalid request", "err", err)
 	c.misunderstood(err)
 	return err
 }
@@ -189,27 +189,27 @@ func (c *Conn) take(now core.Time, frame []byte) error {
 	r.version = int16(binary.BigEndian.Uint16(frame[2:]))
 	r.corr = int32(binary.BigEndian.Uint32(frame[4:]))
 	if r.api = c.f.api(r.key); r.api == nil {
-		return c.fault("read request", "key %d, version %d", r.key, r.version)
+		return c.fault("read request", "unsupported API key %d (version %d)", r.key, r.version)
 	}
 	if v := r.version; v < r.api.servedMin || v > r.api.max {
 		if r.key != keyApiVersions {
-			return c.fault("read request", "%s, version %d", kmsg.NameForKey(r.key), v)
+			return c.fault("read request", "%s version %d is not supported", kmsg.NameForKey(r.key), v)
 		}
 		r.response = apiVersions(c.f, 0, errUnsupportedVersion)
 		r.version = 0
 	}
 	if r.key != keyProduce && r.size > plainBytesMax {
-		return c.fault("read request", "%s of %d bytes", kmsg.NameForKey(r.key), r.size)
+		return c.fault("read request", "%s request of %d bytes exceeds the limit of %d", kmsg.NameForKey(r.key), r.size, plainBytesMax)
 	}
 	if r.response == nil {
 		body, err := r.readHeader(frame)
 		if err != nil {
-			return c.fault("read request", "%s, version %d: its header", kmsg.NameForKey(r.key), r.version)
+			return c.fault("read request", "%s, version %d: malformed header", kmsg.NameForKey(r.key), r.version)
 		}
 		r.body = body
 	}
 	if len(c.waiting) >= waitingMax {
-		return c.fault("read request", "%d requests wait", len(c.waiting))
+		return c.fault("read request", "too many pending requests (%d)", len(c.waiting))
 	}
 	if r.client != c.client {
 		c.client = strings.Clone(r.client)
@@ -279,7 +279,7 @@ func (c *Conn) advance() {
 
 // reply finishes a request. Lock held.
 func (r *request) reply(a answer) {
-	core.Assert(!r.done, "a request is answered once")
+	core.Assert(!r.done, "request answered twice")
 	if r.amend != nil {
 		r.amend(a.(kmsg.Response))
 	}

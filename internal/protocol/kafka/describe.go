@@ -23,7 +23,7 @@ func (c *Conn) describeTopicPartitions(r *request, q *kmsg.DescribeTopicPartitio
 	names = slices.Compact(names)
 	at := q.Cursor
 	if at != nil && (at.Partition < 0 || names != nil && !slices.Contains(names, at.Topic)) {
-		c.w.End(c.fault("read request", "DescribeTopicPartitions: a cursor at %q, %d", at.Topic, at.Partition))
+		c.w.End(c.fault("read request", "DescribeTopicPartitions: invalid cursor (topic %q, partition %d)", at.Topic, at.Partition))
 		return
 	}
 	sure := !slices.ContainsFunc(names, func(name string) bool { return c.f.topics.get(name) == nil })

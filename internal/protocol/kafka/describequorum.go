@@ -9,8 +9,6 @@ import (
 	"trine/internal/core"
 )
 
-// This file says, in the protocol's words, how the nodes stand that vote about the catalog.
-
 // Topic is by which name clients ask about what the nodes agree on.
 const quorumTopic = "__cluster_metadata"
 

@@ -48,8 +48,8 @@ func (f *Front) exportBrokers(p *prom.Page) (ns []node) {
 		ns = append(ns, node{id: n.Node, self: n.Self, leads: n.Leads, alone: n.Self && n.Doubted})
 		told = append(told, prom.Labels("id", strconv.Itoa(int(n.Node)), "address", address))
 	}
-	p.One("kafka_brokers", prom.Gauge, "Brokers that serve.", float64(len(ns)))
-	p.Family("kafka_broker_info", prom.Gauge, "1 for each broker that serves.")
+	p.One("kafka_brokers", prom.Gauge, "Number of live brokers.", float64(len(ns)))
+	p.Family("kafka_broker_info", prom.Gauge, "Information about each live broker; always 1.")
 	for _, labels := range told {
 		p.Add(labels, 1)
 	}
@@ -71,13 +71,13 @@ var ofPartition = []struct {
 	name, help string
 	value      func(*exported) (v float64, known bool)
 }{
-	{"current_offset", "Where the partition ends.", func(e *exported) (float64, bool) { return float64(e.end), e.known }},
-	{"oldest_offset", "Where it begins.", func(e *exported) (float64, bool) { return float64(e.start), e.known }},
-	{"leader", "The broker that leads it; -1: none.", func(e *exported) (float64, bool) { return float64(e.leader), true }},
-	{"replicas", "Its copies.", func(e *exported) (float64, bool) { return float64(e.copies), true }},
-	{"in_sync_replica", "Its copies that are in sync.", func(e *exported) (float64, bool) { return float64(e.isr), true }},
-	{"leader_is_preferred", "1 while its first copy leads.", func(e *exported) (float64, bool) { return whether(e.preferred), true }},
-	{"under_replicated_partition", "1 while a copy is not in sync.",
+	{"current_offset", "Log end offset of the partition.", func(e *exported) (float64, bool) { return float64(e.end), e.known }},
+	{"oldest_offset", "Log start offset of the partition.", func(e *exported) (float64, bool) { return float64(e.start), e.known }},
+	{"leader", "Broker ID of the partition leader, or -1 if there is none.", func(e *exported) (float64, bool) { return float64(e.leader), true }},
+	{"replicas", "Number of replicas of the partition.", func(e *exported) (float64, bool) { return float64(e.copies), true }},
+	{"in_sync_replica", "Number of in-sync replicas of the partition.", func(e *exported) (float64, bool) { return float64(e.isr), true }},
+	{"leader_is_preferred", "1 if the preferred replica is the leader, otherwise 0.", func(e *exported) (float64, bool) { return whether(e.preferred), true }},
+	{"under_replicated_partition", "1 if the partition is under-replicated, otherwise 0.",
 		func(e *exported) (float64, bool) { return whether(e.isr < e.copies), true }},
 }
 
@@ -90,7 +90,7 @@ func whether(is bool) float64 {
 
 func (f *Front) exportTopics(p *prom.Page, ns []node, ends func(core.StreamID) (start, end core.Offset, known bool)) {
 	var all []exported
-	p.Family("kafka_topic_partitions", prom.Gauge, "Partitions of a topic.")
+	p.Family("kafka_topic_partitions", prom.Gauge, "Number of partitions of the topic.")
 	for _, t := range f.topics.all() {
 		topic := prom.Labels("topic", t.name)
 		p.Add(topic, float64(len(t.parts)))
@@ -123,7 +123,7 @@ func exportGroups(p *prom.Page, all []monitor.Group) {
 		known       bool // the lag
 	}
 	var parts, topics []read
-	p.Family("kafka_consumergroup_members", prom.Gauge, "Members of a group.")
+	p.Family("kafka_consumergroup_members", prom.Gauge, "Number of members of the consumer group.")
 	for i := range all {
 		g := &all[i]
 		if g.Protocol != sharing.Kafka {
@@ -154,12 +154,12 @@ func exportGroups(p *prom.Page, all []monitor.Group) {
 	for _, of := range []struct {
 		rows      []read
 		end, help string
-	}{{parts, "", "of a partition"}, {topics, "_sum", "of all partitions of a topic together"}} {
-		p.Family("kafka_consumergroup_current_offset"+of.end, prom.Gauge, "How far a group has read, "+of.help+".")
+	}{{parts, "", "per partition"}, {topics, "_sum", "summed over all partitions of the topic"}} {
+		p.Family("kafka_consumergroup_current_offset"+of.end, prom.Gauge, "Committed offset of the consumer group, "+of.help+".")
 		for i := range of.rows {
 			p.Add(of.rows[i].labels, of.rows[i].offset)
 		}
-		p.Family("kafka_consumergroup_lag"+of.end, prom.Gauge, "Messages that a group has not read, "+of.help+".")
+		p.Family("kafka_consumergroup_lag"+of.end, prom.Gauge, "Lag of the consumer group in messages, "+of.help+".")
 		for i := range of.rows {
 			if of.rows[i].known {
 				p.Add(of.rows[i].labels, of.rows[i].lag)

@@ -74,7 +74,7 @@ func refusal(q kmsg.Request, code int16) kmsg.Response {
 	if r := shareRefusal(q, code); r != nil {
 		return r
 	}
-	core.Assert(false, "%T is no request of a group", q)
+	core.Assert(false, "unexpected group request type %T", q)
 	return nil
 }
 

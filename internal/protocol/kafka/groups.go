@@ -368,7 +368,7 @@ func (c *Conn) coordinatorOf(key string, kind int8,
 	case kind == 1 && !c.f.transacts():
 		return fail(acl.TransactionDenied, noTransactions)
 	case name == "":
-		return fail(errInvalidRequest, "only groups and transactions are coordinated")
+		return fail(errInvalidRequest, "Unsupported coordinator type; only group and transaction coordinators are available.")
 	}
 	t := c.f.topics.get(name)
 	if t == nil {

@@ -72,7 +72,7 @@ func (f *Front) planStartedDefaults() (changes []core.Change, replaced []byte) {
 		before, err = settings.NewBroker(now.Own, now.All, previous)
 	}
 	if err != nil {
-		f.log.Error("previous topic defaults are unreadable; existing topics are not updated", "key", record.Key, "err", err)
+		f.log.Error("failed to decode previous topic defaults; existing topics are not updated", "key", record.Key, "err", err)
 		return changes, old.Value
 	}
 	for _, t := range f.topics.all() {

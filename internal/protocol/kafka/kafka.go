@@ -158,7 +158,7 @@ func New(c front.Core, cfg Config) *Front {
 // complain logs documents that cannot be read.
 func (f *Front) complain(errs []error) {
 	for _, err := range errs {
-		f.log.Error("a document cannot be read", "err", err)
+		f.log.Error("failed to decode cluster metadata document", "err", err)
 	}
 }
 

@@ -11,9 +11,6 @@ import (
 	"trine/internal/front/auth"
 )
 
-// This file carries out requests of Kafka's protocol that came in another way, with all checks, rights and
-// answers that a client of Kafka's gets.
-
 // Ask carries out one request for somebody who has logged in elsewhere. The request's version must be set.
 func AskLocal(ctx context.Context, f *Front, who auth.Principal, client front.Info, q kmsg.Request) (
 	kmsg.Response, error) {
@@ -38,7 +35,7 @@ func AskLocal(ctx context.Context, f *Front, who auth.Principal, client front.In
 			body = body[1:] // no tagged field stands before it
 		}
 		if err := a.ReadFrom(body); err != nil {
-			return nil, fmt.Errorf("read answer to %s: %w", kmsg.NameForKey(q.Key()), err)
+			return nil, fmt.Errorf("decode %s response: %w", kmsg.NameForKey(q.Key()), err)
 		}
 		return a, nil
 	}

@@ -260,7 +260,7 @@ func (c *Conn) describeCluster(r *request, q *kmsg.DescribeClusterRequest) {
 	a := answerTo[*kmsg.DescribeClusterResponse](q)
 	if q.Version >= 1 && q.EndpointType != 1 {
 		a.ErrorCode = errMismatchedEndpoint
-		a.ErrorMessage = kmsg.StringPtr("the request was sent to an endpoint for clients")
+		a.ErrorMessage = kmsg.StringPtr("The request was sent to a broker endpoint; other endpoint types are not supported.")
 		if q.EndpointType != 2 {
 			a.ErrorCode = errUnsupportedEndpoint
 		}

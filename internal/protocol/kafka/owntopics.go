@@ -25,7 +25,7 @@ func (f *Front) makeOwnTopic(name string, done func(error)) {
 		copies: max(offsetsCopies, f.copies()), written: maps.Clone(ownSettings)}}
 	var err error
 	p.settings, err = f.brokers.Now().Topic(p.written)
-	core.Assert(err == nil, "the settings of the broker's own topics are known: %v", err)
+	core.Assert(err == nil, "invalid settings for internal topic: %v", err)
 	f.putTopic(p, done)
 }
 
@@ -37,12 +37,12 @@ func (f *Front) renewOffsetsTopic() {
 		return
 	}
 	s, err := f.brokers.Now().Topic(ownSettings)
-	core.Assert(err == nil, "the settings of the broker's own topics are known: %v", err)
+	core.Assert(err == nil, "invalid settings for internal topic: %v", err)
 	cs := append([]core.Change{{Key: topicKey(t.name), Value: encodeTopic(t.id, len(t.parts), ownSettings),
 		Expect: t.revision}}, t.conform(&s)...)
 	f.core.Cluster().Put(cs, func(_ core.Revision, err error) {
 		if err != nil { // it works as it is
-			f.log.Warn("change settings", "topic", offsetsTopic, "err", err)
+			f.log.Warn("failed to update settings of internal topic", "topic", offsetsTopic, "err", err)
 		}
 	})
 }

@@ -95,7 +95,7 @@ func (f *Front) planNewTopic(n newTopic) (*topicPlan, error) {
 		return nil, faultf(errInvalidTopic, "Topic '%s' collides with existing topic: %s", n.name, other)
 	}
 	if ownTopic(n.name) {
-		return nil, faultf(errInvalidTopic, "the topic is the broker's own, and makes itself")
+		return nil, faultf(errInvalidTopic, "Topic '%s' is internal and is created automatically.", n.name)
 	}
 	var err error
 	if p.settings, err = f.brokers.Now().Topic(n.written); err != nil {
@@ -112,7 +112,7 @@ func (f *Front) planNewTopic(n newTopic) (*topicPlan, error) {
 			"Number of partitions was set to an invalid non-positive value.")
 	}
 	if p.partitions > partitionsMax {
-		return nil, faultf(errInvalidPartitions, "a topic has at most %d partitions", partitionsMax)
+		return nil, faultf(errInvalidPartitions, "A topic cannot have more than %d partitions.", partitionsMax)
 	}
 	if p.copies == -1 {
 		p.copies = f.copies() // as many as there can be, and more once there are nodes
@@ -140,7 +140,7 @@ func (f *Front) checkCopies(copies int) error {
 			"broker(s) are registered.",
 			copies, copies, living)
 	case copies > copiesMax:
-		return faultf(errInvalidReplication, "a partition has at most %d copies", copiesMax)
+		return faultf(errInvalidReplication, "Replication factor cannot be larger than %d.", copiesMax)
 	}
 	return nil
 }
@@ -153,7 +153,7 @@ func (f *Front) planAssignment(p *topicPlan) error {
 	}
 	p.partitions = len(p.assignment)
 	if p.partitions > partitionsMax {
-		return faultf(errInvalidPartitions, "a topic has at most %d partitions", partitionsMax)
+		return faultf(errInvalidPartitions, "A topic cannot have more than %d partitions.", partitionsMax)
 	}
 	for i := range int32(p.partitions) {
 		nodes, ok := p.assignment[i]
@@ -173,7 +173,7 @@ func (f *Front) planAssignment(p *topicPlan) error {
 func (f *Front) checkNodes(nodes []int32, copies int) error {
 	if len(nodes) == 0 || len(nodes) > copiesMax || copies != -1 && len(nodes) != copies {
 		return faultf(errInvalidAssignment,
-			"the partitions have different or impossible replication factors")
+			"All partitions must have the same number of replicas, from 1 to %d.", copiesMax)
 	}
 	known := map[int32]bool{}
 	for _, n := range f.core.Cluster().Nodes() {
@@ -182,7 +182,7 @@ func (f *Front) checkNodes(nodes []int32, copies int) error {
 	seen := map[int32]bool{}
 	for _, id := range nodes {
 		if !known[id] || seen[id] {
-			return faultf(errInvalidAssignment, "the assignment has broker %d twice, or it is not there", id)
+			return faultf(errInvalidAssignment, "The assignment includes broker %d more than once, or that broker is unknown or down.", id)
 		}
 		seen[id] = true
 	}

@@ -96,7 +96,7 @@ func (p *producing) begin(unsure error) {
 		p.r.silent = true
 		for i := range p.parts {
 			if code := p.parts[i].code; code != errNone { // all that can be said without an answer
-				c.f.log.Debug("batch refused", "topic", p.topicName(&p.parts[i]), "code", code)
+				c.f.log.Debug("record batch rejected", "topic", p.topicName(&p.parts[i]), "code", code)
 				c.w.End(nil)
 				return
 			}
@@ -157,7 +157,7 @@ func (p *producing) judge(part *produced, coder *record.Coder, now core.Stamp,
 	case p.txn != nil && !p.r.c.f.transacts():
 		return acl.TransactionDenied, noTransactions
 	case part.topic.internal():
-		return errInvalidTopic, "the topic is the broker's own"
+		return errInvalidTopic, "Cannot produce to an internal topic."
 	}
 	if part.stream = part.p.stream.Load(); part.stream == nil {
 		return errLeaderNotAvailable, ""

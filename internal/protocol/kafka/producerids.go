@@ -8,8 +8,6 @@ import (
 	"trine/internal/front"
 )
 
-// This file gives out numbers that nobody else in the cluster has.
-
 const (
 	producersKey = "kafka/producers"
 	producerStep = 1000 // ids that a node takes at a time

@@ -7,9 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// This file tells of an answer what of its request the client was refused: what it
-// may not do, what breaks a limit, what can never succeed as sent. That something is not
-// there, or is elsewhere by now, is no refusal.
+// A refusal is an error in a response that retrying cannot fix: the request is not authorized, exceeds a limit or
+// is invalid. Errors for missing or moved resources are not refusals.
 
 // names are the codes that refuse, by Kafka's names for them.
 var names = map[int16]string{2: "CORRUPT_MESSAGE", 10: "MESSAGE_TOO_LARGE", 12: "OFFSET_METADATA_TOO_LARGE",

@@ -7,8 +7,8 @@ import (
 	"trine/internal/core"
 )
 
-// This file says what Kafka's requests about where partitions lie, and who leads them,
-// make of a stream: reassignments and elections, with the codes and texts of Kafka.
+// Partition reassignments and leader elections are translated into changes to a stream, with Kafka's error codes
+// and messages. A reassignment proceeds as follows:
 //
 //	            target                       every copy of it in sync
 //	replicas ──────────▶ target + removing ──────────────────────────▶ target
@@ -123,7 +123,7 @@ func known(ns []core.NodeInfo, s *core.Stream, to []int32) error {
 		return refuse(invalidAssignment, what+"an empty replica list.")
 	}
 	if len(to) > moveCopiesMax {
-		return refuse(invalidAssignment, what+"%d replicas, of at most %d.", len(to), moveCopiesMax)
+		return refuse(invalidAssignment, what+"%d replicas, but the maximum is %d.", len(to), moveCopiesMax)
 	}
 	ids := slices.Sorted(slices.Values(to))
 	for i, id := range ids {

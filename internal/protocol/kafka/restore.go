@@ -40,7 +40,7 @@ func (f *Front) RestoreOffsets(ctx context.Context, name string, at []monitor.Pr
 	if len(commits) == 0 {
 		return nil
 	}
-	return f.commitFor(ctx, "restore offsets of group", group.Request{Restore: true}, name, commits)
+	return f.commitFor(ctx, "restore offsets for group", group.Request{Restore: true}, name, commits)
 }
 
 // deleteOffsets reports whether it deleted the offsets. It cannot while members of the group subscribe to the topics.

@@ -5,7 +5,7 @@ import (
 	"trine/internal/front"
 )
 
-// This file empties partitions that have nothing younger than retention.ms.
+// The retention keeper empties partitions whose records are all older than retention.ms.
 //
 // The disk deletes old segments by itself, but only those that a checkpoint covers and whose age
 // has closed them. This check does not depend on either, so that an operator who lowers

@@ -34,7 +34,7 @@ func (ts *topics) shared(v *sharing.View, gone bool) {
 	t := &topic{name: v.Name, id: settings.SharedID(v), revision: v.Revision, shared: v}
 	var err error
 	if t.settings, err = ts.f.brokers.Now().Topic(settings.Shared(v)); err != nil {
-		ts.f.log.Error("a shared topic has its broker's settings", "topic", v.Name, "err", err)
+		ts.f.log.Error("invalid settings for shared topic; using broker defaults", "topic", v.Name, "err", err)
 	}
 	for i := range v.Logs {
 		p := old.part(int32(i))

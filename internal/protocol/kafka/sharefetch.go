@@ -65,7 +65,7 @@ func (c *Conn) shareFetch(r *request, q *kmsg.ShareFetchRequest) {
 		return
 	}
 	if q.IsRenewAck && (q.MaxBytes != 0 || q.MinBytes != 0 || q.MaxRecords != 0 || q.MaxWaitMillis != 0) {
-		a.fail(errInvalidRequest, "A request with renewals fetches nothing: its limits must be 0.")
+		a.fail(errInvalidRequest, "MaxBytes, MinBytes, MaxRecords and MaxWaitMs must be 0 when IsRenewAck is set.")
 		return
 	}
 	var places, forget []sharegroup.Place

@@ -18,7 +18,7 @@ import (
 const sharesTopic = "__share_group_state"
 
 func newStores(f *Front) *host.Hosts {
-	return host.New(host.Config{Name: "states of share groups", Log: func() front.Log { return f.core.Log() },
+	return host.New(host.Config{Name: "share group state", Log: func() front.Log { return f.core.Log() },
 		Self: f.self, Machine: func(int32) statemachine.Machine {
 			return store.New(func(topic [16]byte) bool { return f.topics.getID(topic) != nil })
 		},

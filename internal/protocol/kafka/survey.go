@@ -245,13 +245,13 @@ func refusedBy(op, name string, code int16) error {
 	case errGroupNotFound:
 		return fail(core.NotExist, "")
 	case errNonEmptyGroup, errUnknownMember:
-		return fail(core.Conflict, "members are connected: stop them first")
+		return fail(core.Conflict, "the group has active members; stop them first")
 	case errMetadataTooLarge:
-		return fail(core.Invalid, "the metadata of an offset exceeds offset.metadata.max.bytes")
+		return fail(core.Invalid, "offset metadata exceeds offset.metadata.max.bytes")
 	case errTopicDenied:
 		return fail(core.Denied, "")
 	}
-	return fail(core.Unavailable, "its coordinator cannot do it at present")
+	return fail(core.Unavailable, "the group coordinator is not available; retry later")
 }
 
 // SetOffsets commits for a group that has no members.
@@ -262,7 +262,7 @@ func (f *Front) SetOffsets(ctx context.Context, name string, at []monitor.Progre
 		}
 		return f.alterShares(ctx, name, at)
 	}
-	return f.commitFor(ctx, "set offsets of group", group.Request{}, name, at)
+	return f.commitFor(ctx, "set offsets for group", group.Request{}, name, at)
 }
 
 // Prepare makes the topic in which it stands where groups are.

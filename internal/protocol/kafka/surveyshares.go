@@ -106,7 +106,7 @@ func (f *Front) isShareGroup(ctx context.Context, name string) (bool, error) {
 
 // alterShares sets where a share group reads on that has no members.
 func (f *Front) alterShares(ctx context.Context, name string, at []monitor.Progress) error {
-	const op = "set offsets of group"
+	const op = "set offsets for group"
 	co, code := f.coordinator(name)
 	if code != errNone {
 		return refusedBy(op, name, code)
@@ -140,15 +140,15 @@ func (f *Front) alterShares(ctx context.Context, name string, at []monitor.Progr
 
 // restoreShares makes the states of a share group for topics that are about to be there.
 func (f *Front) restoreShares(ctx context.Context, name string, at []monitor.Progress) error {
-	const op = "restore offsets of group"
+	const op = "restore offsets for group"
 	if !settings.Serves(keyShareFetch, f.core.Cluster().Version()) {
-		return &core.Error{Op: op, Name: name, Kind: core.Invalid, Detail: "there are no share groups in this cluster yet"}
+		return &core.Error{Op: op, Name: name, Kind: core.Invalid, Detail: "share groups require a newer cluster version; see `trine cluster raise`"}
 	}
 	q := group.States{Group: name}
 	for _, p := range at {
 		id, err := hex.DecodeString(p.TopicID)
 		if err != nil || len(id) != 16 || p.Offset == nil {
-			return &core.Error{Op: op, Name: name, Kind: core.Invalid, Detail: "topic id " + p.TopicID}
+			return &core.Error{Op: op, Name: name, Kind: core.Invalid, Detail: "missing offset or invalid topic ID " + p.TopicID}
 		}
 		q.Parts = append(q.Parts, group.StatePart{Topic: [16]byte(id), Partition: int32(p.Partition), Start: *p.Offset})
 	}

@@ -69,7 +69,7 @@ func ownTopic(name string) bool {
 func (t *topic) unchangeable() error {
 	switch {
 	case t.internal():
-		return faultf(errInvalidTopic, "the topic is the broker's own")
+		return faultf(errInvalidTopic, "Topic '%s' is internal and cannot be modified or deleted.", t.name)
 	case t.shared != nil:
 		return faultf(errPolicyViolation, "%s", t.shared.Refusal())
 	}
@@ -88,7 +88,7 @@ const topicVersion = 1
 
 func encodeTopic(id [16]byte, partitions int, written map[string]string) []byte {
 	b, err := json.Marshal(topicDocument{topicVersion, hex.EncodeToString(id[:]), partitions, written})
-	core.Assert(err == nil, "a topic's document can be written: %v", err)
+	core.Assert(err == nil, "failed to encode topic: %v", err)
 	return b
 }
 
@@ -104,7 +104,7 @@ func decodeTopic(d core.Document, b *settings.Broker) (*topic, error) {
 	id, err := hex.DecodeString(doc.ID)
 	if err != nil || len(id) != 16 || doc.Version != topicVersion ||
 		doc.Partitions < 1 || doc.Partitions > partitionsMax {
-		return nil, fault(fmt.Errorf("version %d, id %q, %d partitions", doc.Version, doc.ID,
+		return nil, fault(fmt.Errorf("invalid topic document (format version %d, ID %q, %d partitions)", doc.Version, doc.ID,
 			doc.Partitions))
 	}
 	t := &topic{name: name, id: [16]byte(id), revision: d.Revision, parts: make([]*partition,
@@ -168,7 +168,7 @@ func (ts *topics) reread() {
 		t := *old
 		var err error
 		if t.settings, err = b.Topic(old.settings.Written); err != nil {
-			ts.f.log.Error("topic keeps its settings", "topic", name, "err", err)
+			ts.f.log.Error("failed to apply broker defaults to topic; keeping its previous settings", "topic", name, "err", err)
 			continue
 		}
 		ts.byName[name], ts.byID[t.id] = &t, &t
@@ -193,7 +193,7 @@ func (ts *topics) document(d core.Document) {
 	if d.Value != nil {
 		var err error
 		if t, err = decodeTopic(d, ts.f.brokers.Now()); err != nil {
-			ts.f.log.Error("topic cannot be read", "err", err)
+			ts.f.log.Error("failed to decode topic metadata", "err", err)
 			return
 		}
 	}

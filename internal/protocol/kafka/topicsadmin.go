@@ -194,7 +194,7 @@ func (f *Front) planPartitions(q *kmsg.CreatePartitionsRequestTopic) ([]core.Cha
 			"The topic %s currently has %d partition(s); %d would not be an increase.",
 			q.Topic, has, count)
 	case count > partitionsMax:
-		return nil, faultf(errInvalidPartitions, "a topic has at most %d partitions", partitionsMax)
+		return nil, faultf(errInvalidPartitions, "A topic cannot have more than %d partitions.", partitionsMax)
 	case q.Assignment != nil && len(q.Assignment) != count-has:
 		return nil, faultf(errInvalidAssignment,
 			"Attempted to add %d additional partition(s), but only %d assignment(s) were specified.",

@@ -19,7 +19,7 @@ import (
 // transactionsFrom is the version of the cluster from which on all nodes know what transactions need.
 const transactionsFrom = 3
 
-const noTransactions = "transactions need version 3 of the cluster"
+const noTransactions = "transactions require cluster version 3; see `trine cluster raise`"
 
 // transacts reports whether transactions are served.
 func (f *Front) transacts() bool { return f.core.Cluster().Version() >= transactionsFrom }

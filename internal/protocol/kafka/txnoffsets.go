@@ -76,7 +76,7 @@ func (s *sending) commit(as core.TxnAppend) {
 			var begins *statemachine.NotBegun
 			switch a := a.(type) {
 			case error:
-				core.Assert(errors.As(a, &begins), "a group refuses with an answer, not with %v", a)
+				core.Assert(errors.As(a, &begins), "unexpected error from group coordinator: %v", a)
 				s.join(core.TxnAppend{Begin: true, Marker: begins.Marker, Strict: as.Strict})
 			case *kmsg.TxnOffsetCommitResponse:
 				s.merge(a)

@@ -61,7 +61,7 @@ func (s *Service) lookUp(first chan<- struct{}) {
 				failed = false
 			} else {
 				if !failed {
-					s.l.Log.Warn("the advertised host has no address: message ids name the one that clients use",
+					s.l.Log.Warn("failed to resolve advertised host; message IDs will use the address that clients connect to",
 						"front", "rocket", "host", name, "err", err)
 				}
 				failed, wait = true, lookupRetry

@@ -134,7 +134,7 @@ func TestUsersAndRulesAreAnsweredAsByRocketMQ(t *testing.T) {
 		"unknown user":         "16 check signature failed.", // whether there is such a user is nobody's business
 		"create acl empty":     "16 The body of acl is null",
 		"create acl nosubject": "16 The subject is null.",
-		"create nobody":        "1 the body is no user: unexpected end of JSON input",
+		"create nobody":        "1 invalid user in request body: unexpected end of JSON input",
 		"create again":         "0 ", // by the next broker of the cluster
 		// No password is kept, and entries stand in order of what they are about.
 		"list": `0 [{"userStatus":"enable","userType":"Super","username":"rocketmq"}]`,

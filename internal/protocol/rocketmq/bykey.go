@@ -61,7 +61,7 @@ func (c *Conn) queryMessage(now core.Now) {
 	}
 	if c.f.searches.Add(1) > searchesMax {
 		c.f.searches.Add(-1)
-		c.Fail(wire.ServiceNotAvailable, "too many messages are being searched for by their keys")
+		c.Fail(wire.ServiceNotAvailable, "too many concurrent queries by key; retry later")
 		return
 	}
 	c.searches++
@@ -198,7 +198,7 @@ func (s *search) take(a *core.ReadAnswer, from core.Offset) (next core.Offset) {
 			return at < s.high
 		})
 		if err != nil {
-			s.c.f.o.Log.Error("read messages to find a key", "stream", s.queue.Name, "base", h.Base, "err", err)
+			s.c.f.o.Log.Error("failed to read messages for query by key", "stream", s.queue.Name, "base", h.Base, "err", err)
 		}
 	}
 	return next
@@ -227,7 +227,7 @@ func (s *search) answer() {
 	if len(s.found) == 0 {
 		why := "can not find message, maybe time range not correct"
 		if s.queue != nil && s.c.W.Now().Mono >= s.until {
-			why = "no message with this key is among the newest that could be read in time: ask for an earlier time"
+			why = "query timed out with no match among the newest messages; specify an earlier end time"
 		}
 		s.c.FailTo(s.Ask, wire.QueryNotFound, why)
 		return

@@ -66,7 +66,7 @@ func (t *transactions) check(h *halves, now core.Now) {
 	}
 	slices.Sort(exhausted)
 	for _, at := range exhausted {
-		t.abandon(h, at, "no producer decided it within transactionCheckMax checks")
+		t.abandon(h, at, "not committed or rolled back after transactionCheckMax checks")
 	}
 }
 
@@ -98,7 +98,7 @@ func (t *transactions) fetchHalf(h *halves, at core.Offset, done func(*content, 
 		}
 		t.f.core.Log().Find(core.Find{Stream: st.ID, Kind: core.FindStart}, func(start core.Found, failed error) {
 			if failed == nil && at < start.Offset {
-				t.f.o.Log.Warn("open transaction expired by retention", "broker", h.half.Group, "offset", at)
+				t.f.o.Log.Warn("open transaction was deleted by retention", "broker", h.half.Group, "offset", at)
 				t.mu.Lock()
 				delete(h.open, at)
 				t.mu.Unlock()
@@ -121,7 +121,7 @@ func (t *transactions) finishCheck(h *halves, c pendingCheck, reached bool) {
 	}
 	t.mu.Unlock()
 	if abandon {
-		t.abandon(h, c.at, "no producer of its group is connected")
+		t.abandon(h, c.at, "no producer in the group is connected")
 	}
 }
 

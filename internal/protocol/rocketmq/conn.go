@@ -91,7 +91,7 @@ func (c *Conn) Feed(now core.Now, b []byte) error {
 	c.slab.next(len(b), len(c.sends) > len(c.free))
 	err := c.Conn.Feed(now, b)
 	if err != nil {
-		c.f.o.Log.Warn("connection ended: the request is not understood", "front", "rocket",
+		c.f.o.Log.Warn("closing connection after invalid request", "front", "rocket",
 			"client", c.W.Info().Remote, "err", err)
 		front.Refuse(c.W, front.Refusal{Asked: "connection", Text: err.Error()})
 	}

@@ -56,7 +56,7 @@ func (c *Conn) asked() *topology.Queue {
 	if t == nil {
 		c.Fail(wire.TopicNotExist, "topic "+c.Cmd.Str("topic")+" does not exist")
 	} else {
-		c.Fail(wire.SystemError, fmt.Sprintf("queueId %d is illegal: topic %s at %s", id, t.Name,
+		c.Fail(wire.SystemError, fmt.Sprintf("queueId %d is illegal: topic %s has no such queue on broker %s", id, t.Name,
 			c.brokerName(c.Cmd.Get("bname"))))
 	}
 	return nil
@@ -190,7 +190,7 @@ func (c *Conn) queryOffset(core.Now) {
 	zero := c.Cmd.Str("setZeroIfNotFound") != "false"
 	none := func() {
 		c.FailTo(a, wire.QueryNotFound,
-			"not found, maybe this group consumes for the first time")
+			"offset not found; the group may be consuming for the first time")
 	}
 	c.f.offsets.current(func(err error) {
 		v, known := c.f.offsets.get(group, q)
@@ -253,7 +253,7 @@ func (c *Conn) checkClient(core.Now) {
 		} `json:"subscriptionData"`
 	}
 	if err := json.Unmarshal(c.Cmd.Body, &body); err != nil {
-		c.Fail(wire.SystemError, "the subscription cannot be read")
+		c.Fail(wire.SystemError, "invalid subscription in request body")
 		return
 	}
 	if _, err := filter.New(body.Data.Sub, body.Data.Kind); err != nil {

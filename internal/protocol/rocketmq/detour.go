@@ -76,7 +76,7 @@ func setAside(m *content, topic string, id int) {
 // enterAt enters a message in a queue of the group of s, which is made if need be.
 func (c *Conn) enterAt(s send, topic string, id int, m *content) {
 	if len(m.props) > wire.PropsBytesMax {
-		c.refuse(s, &core.Error{Op: "send", Name: topic, Kind: core.TooLarge, Detail: "its properties"})
+		c.refuse(s, &core.Error{Op: "send", Name: topic, Kind: core.TooLarge, Detail: "message properties exceed the size limit"})
 		return
 	}
 	r := m.record(&c.slab)
@@ -99,7 +99,7 @@ func (c *Conn) withQueue(s send, topic string, id int, do func(q *topology.Queue
 			q := c.f.queueAt(topic, s.group.Name, id)
 			if err == nil && q == nil {
 				err = &core.Error{Op: "send", Name: topic, Kind: core.Unavailable,
-					Detail: fmt.Sprintf("no queue %d at %s", id, s.group.Name)}
+					Detail: fmt.Sprintf("queue %d not found on broker %s", id, s.group.Name)}
 			}
 			if err != nil {
 				c.refuse(s, err)
@@ -159,7 +159,7 @@ func (c *Conn) sendBack(now core.Now) {
 		return
 	}
 	if err := topology.CheckName(topology.RetryPrefix + group); err != nil || group == "" {
-		c.Fail(wire.InvalidParameter, "the group's name cannot be part of a topic's")
+		c.Fail(wire.InvalidParameter, "the group name is not valid in a retry topic name")
 		return
 	}
 	a, g := c.Ask(), c.f.view.Group(q.Group)

@@ -47,7 +47,7 @@ func (f *Front) Exporter(cluster func() (*monitor.Survey, error)) prom.Source {
 		groups, _ := s.GroupsInTime(ctx) // without them there is the rest
 		for i, r := range all {
 			if i == 0 || r.Name != all[i-1].Name {
-				p.Family(r.Name, prom.Gauge, "As rocketmq-exporter has it.")
+				p.Family(r.Name, prom.Gauge, "Equivalent to the rocketmq-exporter metric of the same name.")
 			}
 			p.Add(r.Labels, r.Value)
 		}
@@ -91,9 +91,9 @@ func most(a, b float64) float64 { return max(a, b) }
 
 // exportTopics adds where topics end.
 func (f *Front) exportTopics(p *prom.Page, ends func(core.StreamID) (start, end core.Offset, known bool)) {
-	topics, retries := newTable("producer_offset", "Messages that a topic ever got."),
-		newTable("topic_retry_offset", "Messages that consumers ever sent back.")
-	letters := newTable("topic_dlq_offset", "Messages that a group ever gave up.")
+	topics, retries := newTable("producer_offset", "Total messages produced to the topic."),
+		newTable("topic_retry_offset", "Total messages sent back for retry.")
+	letters := newTable("topic_dlq_offset", "Total messages moved to the group's dead-letter queue.")
 	for _, name := range f.view.Topics() {
 		t := f.view.Topic([]byte(name))
 		if t == nil {
@@ -125,10 +125,10 @@ func (f *Front) exportTopics(p *prom.Page, ends func(core.StreamID) (start, end 
 
 // exportGroups adds how far consumer groups are.
 func (f *Front) exportGroups(p *prom.Page, all []monitor.Group) {
-	behind, again := newTable("group_diff", "Messages that a group has not consumed."),
-		newTable("group_retrydiff", "Messages that a group is to be given again.")
-	at := newTable("consumer_offset", "Messages that a group has consumed, with those before it began.")
-	late := newTable("group_get_latency_by_storetime", "Milliseconds since the first message was stored that a group has not consumed.")
+	behind, again := newTable("group_diff", "Messages not yet consumed by the group."),
+		newTable("group_retrydiff", "Retry messages not yet consumed by the group.")
+	at := newTable("consumer_offset", "Consumer offset of the group, summed over the topic's queues.")
+	late := newTable("group_get_latency_by_storetime", "Age of the oldest message not yet consumed by the group, in milliseconds.")
 	for i := range all {
 		g := &all[i]
 		if g.Protocol != sharing.RocketMQ {

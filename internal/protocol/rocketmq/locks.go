@@ -96,7 +96,7 @@ func (c *Conn) changeLocks(change func(*lockDoc, *lockBody, core.Stamp) ([]lockQ
 	list bool) {
 	b := &lockBody{}
 	if err := json.Unmarshal(c.Cmd.Body, b); err != nil || b.Group == "" || b.Client == "" {
-		c.Fail(wire.SystemError, "the set of queues cannot be read")
+		c.Fail(wire.SystemError, "invalid queue set in request body")
 		return
 	}
 	a := c.Ask()

@@ -385,7 +385,7 @@ func (c *Conn) heartbeat(now core.Now) {
 	}
 	var h heartbeatData
 	if err := json.Unmarshal(c.Cmd.Body, &h); err != nil || h.ClientID == "" {
-		c.Fail(wire.SystemError, "the heartbeat cannot be read")
+		c.Fail(wire.SystemError, "invalid heartbeat data in request body")
 		return
 	}
 	c.beat = sum

@@ -113,7 +113,7 @@ func (o *offsets) take(a *core.ReadAnswer) bool {
 			return true
 		})
 		if err != nil {
-			o.f.o.Log.Error("read consumers' offsets", "base", h.Base, "err", err)
+			o.f.o.Log.Error("failed to read consumer offsets", "base", h.Base, "err", err)
 		}
 		o.next = max(o.next, h.Next())
 	}

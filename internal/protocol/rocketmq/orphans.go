@@ -35,7 +35,7 @@ func (f *Front) checkElsewhere(q *topology.Queue, at core.Offset, number int64) 
 		if err == nil {
 			return true
 		}
-		f.o.Log.Debug("no producer was asked on another node", "node", n.Node, "queue", q.Name, "offset", at, "err", err)
+		f.o.Log.Debug("failed to forward transaction check to peer", "node", n.Node, "queue", q.Name, "offset", at, "err", err)
 	}
 	return false
 }

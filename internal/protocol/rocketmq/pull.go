@@ -60,7 +60,7 @@ func (c *Conn) pull(now core.Now) {
 	p := c.partOf(t, cmd.Get("bname"), id)
 	if p == nil || id < 0 || id >= len(p.Queues) {
 		if !c.AfterSync() {
-			c.Fail(wire.SystemError, fmt.Sprintf("queueId %d is illegal: topic %s at %s", id, t.Name,
+			c.Fail(wire.SystemError, fmt.Sprintf("queueId %d is illegal: topic %s has no such queue on broker %s", id, t.Name,
 				c.brokerName(cmd.Get("bname"))))
 		}
 		return
@@ -79,7 +79,7 @@ func (c *Conn) pull(now core.Now) {
 	}
 	from, ok := wire.ParseInt(cmd.Get("queueOffset"))
 	if !ok {
-		c.Fail(wire.SystemError, "queueOffset is no number: "+cmd.Str("queueOffset"))
+		c.Fail(wire.SystemError, "invalid queueOffset: "+cmd.Str("queueOffset"))
 		return
 	}
 	if at := cmd.Int("commitOffset", -1); sys&wire.PullCommit != 0 && at >= 0 {
@@ -101,7 +101,7 @@ func (c *Conn) pull(now core.Now) {
 		pl.until = now.Mono + min(max(wait, 0), pullWaitMax)
 	}
 	if len(c.pulls) >= pullsMax {
-		c.Fail(wire.SystemBusy, fmt.Sprintf("%d pulls of this connection wait already", pullsMax))
+		c.Fail(wire.SystemBusy, fmt.Sprintf("too many pending pull requests on this connection (limit %d)", pullsMax))
 		return
 	}
 	pl.Ask = c.Patient()
@@ -153,7 +153,7 @@ func (c *Conn) filtered(p *pull, topic string, own bool) bool {
 	p.filter = f
 	switch {
 	case err != nil:
-		c.Fail(wire.FilterNotExist, "The consumer's expression may be wrong! "+err.Error())
+		c.Fail(wire.FilterNotExist, "invalid filter expression: "+err.Error())
 	case !known && !c.AfterSync():
 		c.Fail(wire.SubscriptionNotExist, fmt.Sprintf("group %s has no subscription to %s", p.group, topic))
 	}
@@ -170,7 +170,7 @@ func (p *pull) read(now core.Now) {
 	}
 	s := p.queue.Stream.Load()
 	if s == nil {
-		p.unavailable(now, "the queue is not known on this node yet")
+		p.unavailable(now, "the queue is not yet known on this node")
 		return
 	}
 	p.slave = p.c.f.orphaned(s)
@@ -256,7 +256,7 @@ func (p *pull) answered(now core.Now) {
 	case passed && next < end && p.scans < pullScansMax, now.Mono < p.until && p.scans < pullScansMax:
 		p.read(now)
 	case passed && next < end:
-		p.empty(wire.PullRetryNow, next, "the filter passes over what there is so far")
+		p.empty(wire.PullRetryNow, next, "no message matched the filter")
 	default:
 		p.empty(wire.PullNotFound, next, "no new message")
 	}
@@ -367,10 +367,10 @@ func (p *pull) moved() {
 	end := a.Committed
 	switch {
 	case p.from < a.Start:
-		p.empty(wire.PullOffsetMoved, a.Start, fmt.Sprintf("offset %d is below the first, %d", p.from,
+		p.empty(wire.PullOffsetMoved, a.Start, fmt.Sprintf("offset %d is below the minimum offset %d", p.from,
 			a.Start))
 	case p.from > end:
-		p.empty(wire.PullOffsetMoved, max(end, a.Start), fmt.Sprintf("offset %d is beyond the last, %d",
+		p.empty(wire.PullOffsetMoved, max(end, a.Start), fmt.Sprintf("offset %d is above the maximum offset %d",
 			p.from, end))
 	default:
 		p.empty(wire.PullNotFound, p.from, "no new message")

@@ -45,7 +45,7 @@ const repliesMax = 4 << 20
 func (c *Conn) sendReply(now core.Now) {
 	h, ok := sendHeaderOf(&c.Cmd)
 	if !ok {
-		c.Fail(wire.SystemError, "the header has no topic or queueId")
+		c.Fail(wire.SystemError, "request header is missing topic or queueId")
 		return
 	}
 	client := string(wire.Prop(h.props, wire.PropReplyClient))

@@ -7,9 +7,9 @@ import (
 	"trine/internal/core"
 )
 
-// This file keeps, for a connection, what was read of a queue beyond what a pull was answered. A consumer that
-// is behind asks for 32 messages at a time, one pull after the other, and one read of the disk gives hundreds:
-// with this most of its pulls are answered at once, from memory.
+// Read-ahead keeps, per connection, the messages that were read from a queue but did not fit in the pull response.
+// A lagging consumer pulls 32 messages at a time, while one disk read returns hundreds, so most of its pulls can be
+// served from memory.
 
 const (
 	// keep is how long a rest is kept. Who pulls without a pause is back much earlier, and the first and last

@@ -173,12 +173,12 @@ func (s *schedule) move(l *level, batches [][]byte, looked map[string]bool) {
 			if m != nil {
 				ms = append(ms, m)
 			} else {
-				s.f.o.Log.Warn("delayed message dropped: its topic is gone", "topic", topic, "group", l.q.Group)
+				s.f.o.Log.Warn("dropped delayed message for deleted topic", "topic", topic, "group", l.q.Group)
 			}
 			return true
 		})
 		if err != nil {
-			s.f.o.Log.Error("read delayed messages", "stream", l.q.Name, "err", err)
+			s.f.o.Log.Error("failed to read delayed messages", "stream", l.q.Name, "err", err)
 		}
 		if due > 0 || missing != "" {
 			break

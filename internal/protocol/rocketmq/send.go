@@ -93,7 +93,7 @@ func (c *Conn) send(now core.Now) {
 	c.taken++
 	h, ok := sendHeaderOf(&c.Cmd)
 	if !ok {
-		c.Fail(wire.SystemError, "the header has no topic or queueId")
+		c.Fail(wire.SystemError, "request header is missing topic or queueId")
 		return
 	}
 	meant := c.f.view.Group(c.group)
@@ -103,7 +103,7 @@ func (c *Conn) send(now core.Now) {
 	size := meant.Settings.MessageBytes
 	switch {
 	case c.busy && !c.Cmd.IsOneway():
-		c.Fail(wire.ServiceNotAvailable, "the broker is stopping")
+		c.Fail(wire.ServiceNotAvailable, "the broker is shutting down")
 		return
 	case len(c.Cmd.Body) > size || len(h.props) > wire.PropsBytesMax:
 		c.Fail(wire.MessageIllegal, fmt.Sprintf("the message is illegal, maybe msg body or properties "+
@@ -126,7 +126,7 @@ func (c *Conn) send(now core.Now) {
 	}
 	g := c.f.view.Group(p.Group)
 	if p.Perm&wire.PermWrite == 0 || g.Wiped {
-		c.Fail(wire.NoPermission, fmt.Sprintf("topic %s is not writable at %s", h.topic, p.Group))
+		c.Fail(wire.NoPermission, fmt.Sprintf("topic %s is not writable on broker %s", h.topic, p.Group))
 		return
 	}
 	h.prioritize(p)
@@ -138,7 +138,7 @@ func (c *Conn) send(now core.Now) {
 		id = int(c.f.pick() % uint32(p.Write))
 	}
 	if id >= max(p.Read, p.Write) { // queues that were removed keep their messages, but no consumer is assigned to them
-		c.Fail(wire.SystemError, fmt.Sprintf("queueId %d is illegal: topic %s has %d queues at %s",
+		c.Fail(wire.SystemError, fmt.Sprintf("queueId %d is illegal: topic %s has %d queues on broker %s",
 			id, h.topic, max(p.Read, p.Write), p.Group))
 		return
 	}
@@ -186,7 +186,7 @@ func (c *Conn) sendUnknown(h *sendHeader) {
 		return
 	}
 	if c.f.o.NoAuto && !retry || string(h.defaultTopic) != topology.TemplateTopic && !retry {
-		c.Fail(wire.TopicNotExist, "topic "+name+" does not exist; apply for it or enable its creation")
+		c.Fail(wire.TopicNotExist, "topic "+name+" does not exist; create it or enable automatic topic creation")
 		return
 	}
 	queues := int(min(max(h.defaultQueues, 1), topology.QueuesTemplate))
@@ -208,7 +208,7 @@ func (c *Conn) sendElsewhere(t *topology.Topic, h *sendHeader) {
 	if c.AfterSync() {
 		return
 	}
-	c.Fail(wire.TopicNotExist, fmt.Sprintf("topic %s has no queue %d at %s",
+	c.Fail(wire.TopicNotExist, fmt.Sprintf("topic %s has no queue %d on broker %s",
 		t.Name, h.queue, c.brokerName(h.broker)))
 }
 
@@ -237,7 +237,7 @@ func (c *Conn) sendOne(now core.Now, h *sendHeader, g *topology.Group, q *topolo
 			wire.PropUniqueKey, c.f.uniqueKey(now))
 	}
 	if len(m.props) > wire.PropsBytesMax || m.prop(wire.PropInnerCount) != nil {
-		c.Fail(wire.MessageIllegal, "the properties are too large, or say that it is several messages")
+		c.Fail(wire.MessageIllegal, "message properties are too large or mark the message as an inner batch")
 		return
 	}
 	if c.detour(now, h, g, q, &m) {
@@ -260,7 +260,7 @@ func (c *Conn) sendBatch(now core.Now, h *sendHeader, g *topology.Group, q *topo
 			m.props = wire.AddMissing(slices.Clip(m.props), all)
 		}
 		if len(m.props) > wire.PropsBytesMax {
-			return fmt.Errorf("the properties of a message are %d bytes, of at most %d", len(m.props),
+			return fmt.Errorf("message properties of %d bytes exceed the limit of %d", len(m.props),
 				wire.PropsBytesMax)
 		}
 		m.flag = flag
@@ -283,7 +283,7 @@ func (c *Conn) enter(s send, records []core.Record) {
 	stream := s.queue.Stream.Load()
 	if stream == nil {
 		c.refuse(s, &core.Error{Op: "send", Name: s.queue.Name, Kind: core.Unavailable,
-			Detail: "the queue is not known on this node yet"})
+			Detail: "the queue is not yet known on this node"})
 		return
 	}
 	if err := c.f.unwritable(s.queue, stream); err != nil {
@@ -393,7 +393,7 @@ func (c *Conn) sent(s *send, a *core.Appended) {
 	}
 	code, remark := s.group.Stored(a), ""
 	if code != wire.Success {
-		remark = "the message is stored by its master alone"
+		remark = "the message was stored only on the master"
 	}
 	w := c.AnswerTo(s.Ask, code, remark)
 	ids := c.slab.take(33 * s.count)

@@ -109,7 +109,7 @@ func (s *Service) listen(offset int, group string) {
 	}
 	if !s.failed[offset] {
 		s.failed[offset] = true
-		s.l.Log.Warn("a further port of the RocketMQ broker is not open", "port", base+offset,
+		s.l.Log.Warn("failed to listen on additional RocketMQ broker port", "port", base+offset,
 			"group", group, "err", err)
 	}
 }

@@ -23,7 +23,7 @@ func (f *Front) startSettings(now core.Now) {
 				return
 			}
 			if err != nil {
-				f.o.Log.Debug("the settings of this broker are not agreed yet", "front", "rocket", "err", err)
+				f.o.Log.Debug("failed to store broker settings in cluster metadata; retrying", "front", "rocket", "err", err)
 				f.after(settingsRetry, f.startSettings)
 			}
 		}

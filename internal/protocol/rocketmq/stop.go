@@ -44,7 +44,7 @@ func (c *Conn) leaveIfIdle() {
 	if len(c.pulls) > 0 { // they wait for messages; Drained comes next
 		for _, p := range slices.Clone(c.pulls) {
 			p.answer = core.ReadAnswer{Committed: p.from}
-			p.empty(wire.PullNotFound, p.from, "the broker is stopping")
+			p.empty(wire.PullNotFound, p.from, "the broker is shutting down")
 		}
 		return
 	}

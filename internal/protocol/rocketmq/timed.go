@@ -99,7 +99,7 @@ func (f *Front) due(fw core.Forward, done func(error)) {
 		id, _ := wire.ParseInt(m.prop(wire.PropRealQueue))
 		t := f.view.Topic(topic)
 		if t == nil {
-			f.o.Log.Warn("delayed message dropped: its topic is gone", "topic", string(topic))
+			f.o.Log.Warn("dropped delayed message for deleted topic", "topic", string(topic))
 			done(nil)
 			return
 		}

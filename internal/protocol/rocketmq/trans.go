@@ -229,7 +229,7 @@ func (t *transactions) follow(h *halves, q *topology.Queue, next *core.Offset,
 				}
 				return true
 			}); err != nil {
-				t.f.o.Log.Error("read transactions", "stream", q.Name, "err", err)
+				t.f.o.Log.Error("failed to read transactions", "stream", q.Name, "err", err)
 			}
 		}
 		t.save(h)
@@ -290,7 +290,7 @@ func (c *Conn) resumeCheck(core.Now) {
 	q := c.f.view.Queue(number)
 	if err != nil || q == nil || q.Topic != topology.CheckMaxTopic || q.Stream.Load() == nil {
 		if err != nil || !c.AfterSync() {
-			c.Fail(wire.SystemError, "no transaction was given up whose message is "+id)
+			c.Fail(wire.SystemError, "no abandoned transaction found for message "+id)
 		}
 		return
 	}

@@ -80,7 +80,7 @@ func (c *converter) passThrough(table string, check func(protocol.Borrowed) erro
 	}
 	for _, l := range candidates {
 		why := strings.TrimPrefix(invalid[l].Error(), "--"+table+"-settings: ")
-		if strings.Contains(why, "is no setting here") { // a group of settings that the rules know better
+		if strings.Contains(why, "is not supported; use ") { // a group of settings that the rules know better
 			continue
 		}
 		if secretName.MatchString(l.key) {

@@ -87,7 +87,7 @@ func Login(g Gate, mechanism string, response []byte, i front.Info, from From) (
 	case mechanism == "PLAIN" || mechanism == "AMQPLAIN":
 		user, password, ok := credentials(mechanism, response)
 		if !ok {
-			return "", wire.Errorf(wire.SyntaxError, "the response is none of %s", mechanism)
+			return "", wire.Errorf(wire.SyntaxError, "malformed SASL %s response", mechanism)
 		}
 		return user, g.Login(user, password, i)
 	case mechanism == anonymous:

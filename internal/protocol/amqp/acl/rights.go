@@ -57,7 +57,7 @@ func (r *Rights) May(a Access, typ auth.Type, name string) error {
 		return wire.Errorf(wire.AccessRefused, "%s access to %s '%s' in vhost '%s' refused for user '%s'",
 			accesses[a].name, typ, name, r.VHost, r.User)
 	}
-	return wire.Errorf(wire.InternalError, "the cluster cannot be asked at present: %v", err)
+	return wire.Errorf(wire.InternalError, "cluster is temporarily unavailable: %v", err)
 }
 
 // MayKnow refuses one who may do nothing with a queue or an exchange to find out whether

@@ -311,7 +311,7 @@ var better = map[string]string{
 	"table: of an unknown type":                  badTable + "50.10",
 	"table: a text beyond its end, in a message": badTable + "60.40",
 	"table: of an unknown type, in a message":    badTable + "60.40",
-	"table: longer than its method":              "CONNECTION 501 | FRAME_ERROR - a field ends beyond its frame | 50.10",
+	"table: longer than its method":              "CONNECTION 501 | FRAME_ERROR - field extends past the end of the frame | 50.10",
 	"tune-ok: channel_max 0":                     negotiated("channel_max = 0 (no limit) is higher than the maximum", 2047),
 	"tune-ok: channel_max above":                 negotiated("channel_max = 2048 is higher than the maximum", 2047),
 	"tune-ok: frame_max 0":                       negotiated("frame_max = 0 (no limit) is higher than the maximum", 131072),

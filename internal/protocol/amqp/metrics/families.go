@@ -44,15 +44,15 @@ func consumers(r *row) (float64, bool) {
 }
 
 var ofQueues = []family{
-	led(coarse, "queue_messages_ready", "Messages that no consumer has.", ready),
-	led(coarse, "queue_messages_unacked", "Messages that consumers have and did not acknowledge.",
+	led(coarse, "queue_messages_ready", "Messages ready for delivery to consumers.", ready),
+	led(coarse, "queue_messages_unacked", "Messages delivered to consumers but not yet acknowledged.",
 		func(f *core.Figures) int64 { return f.Lent }),
-	led(coarse, "queue_messages", "Both together.", func(f *core.Figures) int64 { return ready(f) + f.Lent }),
-	{[]string{"queue_metrics", "queue_consumer_count"}, "queue_consumers", prom.Gauge, "Consumers.",
+	led(coarse, "queue_messages", "Sum of ready and unacknowledged messages.", func(f *core.Figures) int64 { return ready(f) + f.Lent }),
+	{[]string{"queue_metrics", "Number of consumers."}, "queue_consumers", prom.Gauge, "Consumers.",
 		func(r *rows) []row { return r.read }, consumers},
-	led(details, "queue_messages_ready_bytes", "Bytes of the messages that no consumer has.",
+	led(details, "queue_messages_ready_bytes", "Size of ready messages in bytes.",
 		readyBytes),
-	led(details, "queue_messages_bytes", "Bytes on the leader's disk, of settled messages too until it is cleaned.",
+	led(details, "queue_messages_bytes", "Size of the queue on the leader's disk in bytes, including acknowledged messages not yet cleaned up.",
 		func(f *core.Figures) int64 { return f.Bytes }),
 }
 
@@ -80,15 +80,15 @@ func counted(of, name, help string, from func(*rows) []row, c ...topology.Count)
 // got has the counts of basic.get, and from those of consumers.
 func taken(of, prefix string, got, from func(*rows) []row) []family {
 	return []family{
-		counted(of, prefix+"_get_ack_total", "Messages got one by one, to be acknowledged.", got, topology.Got),
-		counted(of, prefix+"_get_total", "Messages got one by one, not to be acknowledged.", got, topology.GotAll),
-		counted(of, prefix+"_messages_delivered_ack_total", "Messages delivered to consumers that acknowledge.", from,
+		counted(of, prefix+"_get_ack_total", "Messages fetched with basic.get in manual acknowledgment mode.", got, topology.Got),
+		counted(of, prefix+"_get_total", "Messages fetched with basic.get in automatic acknowledgment mode.", got, topology.GotAll),
+		counted(of, prefix+"_messages_delivered_ack_total", "Messages delivered to consumers in manual acknowledgment mode.", from,
 			topology.Delivered),
-		counted(of, prefix+"_messages_delivered_total", "Messages delivered to consumers that do not acknowledge.", from,
+		counted(of, prefix+"_messages_delivered_total", "Messages delivered to consumers in automatic acknowledgment mode.", from,
 			topology.DeliveredAll),
-		counted(of, prefix+"_messages_redelivered_total", "Messages delivered that may have been before.", from, topology.Again),
-		counted(of, prefix+"_messages_acked_total", "Messages acknowledged.", from, topology.Acked),
-		counted(of, prefix+"_get_empty_total", "Requests for one message that found none.", got, topology.GotNothing),
+		counted(of, prefix+"_messages_redelivered_total", "Messages redelivered to consumers.", from, topology.Again),
+		counted(of, prefix+"_messages_acked_total", "Messages acknowledged by consumers.", from, topology.Acked),
+		counted(of, prefix+"_get_empty_total", "Number of basic.get requests that returned no message.", got, topology.GotNothing),
 	}
 }
 
@@ -113,35 +113,35 @@ func ofConn(of, name string, t prom.Type, help string, value func(*amqp.Connecti
 func channels(r *rows) []row { return r.channels }
 
 var ofClients = []family{
-	ofChannel("channel_consumers", "Consumers of a channel.", func(c *amqp.ChannelInfo) int { return c.Consumers }),
-	ofChannel("channel_messages_unacked", "Messages that a channel's client has.", func(c *amqp.ChannelInfo) int { return c.Unacked }),
-	ofChannel("channel_messages_unconfirmed", "Messages published and not yet confirmed.",
+	ofChannel("channel_consumers", "Number of consumers on the channel.", func(c *amqp.ChannelInfo) int { return c.Consumers }),
+	ofChannel("channel_messages_unacked", "Messages delivered but not yet acknowledged.", func(c *amqp.ChannelInfo) int { return c.Unacked }),
+	ofChannel("channel_messages_unconfirmed", "Messages published but not yet confirmed.",
 		func(c *amqp.ChannelInfo) int { return c.Unconfirmed }),
-	ofChannel("channel_messages_uncommitted", "Messages published in a transaction that goes on.",
+	ofChannel("channel_messages_uncommitted", "Messages published in an uncommitted transaction.",
 		func(c *amqp.ChannelInfo) int { return c.Uncommitted }),
-	ofChannel("channel_acks_uncommitted", "Acknowledgements in a transaction that goes on.",
+	ofChannel("channel_acks_uncommitted", "Acknowledgments in an uncommitted transaction.",
 		func(c *amqp.ChannelInfo) int { return c.UncommittedAs }),
-	ofChannel("consumer_prefetch", "How many messages a consumer may have.", func(c *amqp.ChannelInfo) int { return c.Prefetch }),
-	ofChannel("channel_prefetch", "How many all consumers of a channel may have.", func(c *amqp.ChannelInfo) int { return c.Shared }),
+	ofChannel("consumer_prefetch", "Prefetch limit per consumer.", func(c *amqp.ChannelInfo) int { return c.Prefetch }),
+	ofChannel("channel_prefetch", "Prefetch limit shared by all consumers on the channel.", func(c *amqp.ChannelInfo) int { return c.Shared }),
 	counted("channel_exchange_metrics", "channel_messages_published_total", "Messages published.", channels, topology.Published),
 	counted("channel_exchange_metrics", "channel_messages_confirmed_total", "Messages confirmed.", channels, topology.Confirmed),
-	counted("channel_exchange_metrics", "channel_messages_unroutable_returned_total", "Messages given back for want of a queue.",
+	counted("channel_exchange_metrics", "channel_messages_unroutable_returned_total", "Unroutable messages returned to the publisher.",
 		channels, topology.Returned),
-	counted("channel_exchange_metrics", "channel_messages_unroutable_dropped_total", "Messages dropped for want of a queue.",
+	counted("channel_exchange_metrics", "channel_messages_unroutable_dropped_total", "Unroutable messages dropped.",
 		channels, topology.Dropped),
-	ofConn("connection_coarse_metrics", "connection_incoming_bytes_total", prom.Counter, "Bytes that came.",
+	ofConn("connection_coarse_metrics", "connection_incoming_bytes_total", prom.Counter, "Bytes received on the connection.",
 		func(c *amqp.ConnectionInfo) uint64 { return c.Received }),
-	ofConn("connection_coarse_metrics", "connection_outgoing_bytes_total", prom.Counter, "Bytes that were sent.",
+	ofConn("connection_coarse_metrics", "connection_outgoing_bytes_total", prom.Counter, "Bytes sent on the connection.",
 		func(c *amqp.ConnectionInfo) uint64 { return c.Sent }),
-	ofConn("connection_metrics", "connection_channels", prom.Gauge, "Channels of a connection.",
+	ofConn("connection_metrics", "connection_channels", prom.Gauge, "Number of channels on the connection.",
 		func(c *amqp.ConnectionInfo) uint64 { return uint64(c.Channels) }),
 }
 
 var ofRaft = slices.Concat(
-	raft("The term of a quorum queue's leader.", func(f *core.Figures) int64 { return int64(f.Epoch) }, "raft_term", "raft_term_total"),
-	raft("The last entry that a majority has.", func(f *core.Figures) int64 { return int64(f.Held) },
+	raft("Current Raft term of the quorum queue.", func(f *core.Figures) int64 { return int64(f.Epoch) }, "raft_term", "raft_term_total"),
+	raft("Index of the last log entry committed by a majority.", func(f *core.Figures) int64 { return int64(f.Held) },
 		"raft_commit_index", "raft_log_commit_index", "raft_last_applied", "raft_log_last_applied_index"),
-	raft("The last entry that the leader has.", func(f *core.Figures) int64 { return int64(f.Last) },
+	raft("Index of the last log entry written by the leader.", func(f *core.Figures) int64 { return int64(f.Last) },
 		"raft_last_written_index", "raft_log_last_written_index"),
-	raft("The last entry that was summed up and dropped.", func(f *core.Figures) int64 { return int64(f.Before) },
+	raft("Index of the last log entry replaced by a snapshot.", func(f *core.Figures) int64 { return int64(f.Before) },
 		"raft_snapshot_index", "raft_log_snapshot_index"))

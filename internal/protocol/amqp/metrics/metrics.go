@@ -81,7 +81,7 @@ func (m *Metrics) Detailed(ctx context.Context, q url.Values, p *prom.Page) erro
 	if name := q.Get("queue"); name != "" {
 		var err error
 		if of.queue, err = regexp.Compile(name); err != nil {
-			return &core.Error{Op: "read request", Name: "queue", Kind: core.Invalid, Err: err}
+			return &core.Error{Op: "parse query parameter", Name: "queue", Kind: core.Invalid, Err: err}
 		}
 	}
 	rows, err := m.gather(ctx, of, false)
@@ -126,7 +126,7 @@ func (a *all) has(host, queue string) bool {
 func (m *Metrics) cluster(p *prom.Page, wanted []string, of all) {
 	view := m.f.View()
 	if slices.Contains(wanted, "vhost_status") {
-		p.Family("rabbitmq_cluster_vhost_status", prom.Gauge, "1 for each virtual host that is there.")
+		p.Family("rabbitmq_cluster_vhost_status", prom.Gauge, "Status of the virtual host; always 1.")
 		for _, h := range view.Hosts() {
 			if of.host(h.Name) {
 				p.Add(prom.Labels("vhost", h.Name), 1)
@@ -150,10 +150,10 @@ func (m *Metrics) cluster(p *prom.Page, wanted []string, of all) {
 		}
 	}
 	if bindings {
-		add("rabbitmq_cluster_exchange_bindings", "Bindings from an exchange.",
+		add("rabbitmq_cluster_exchange_bindings", "Number of bindings with this exchange as their source.",
 			func(x *topology.ExchangeInfo) int { return bound[[2]string{x.VHost, x.Name}] })
 	}
 	if names {
-		add("rabbitmq_cluster_exchange_name", "1 for each exchange.", func(*topology.ExchangeInfo) int { return 1 })
+		add("rabbitmq_cluster_exchange_name", "Lists the exchanges; always 1.", func(*topology.ExchangeInfo) int { return 1 })
 	}
 }

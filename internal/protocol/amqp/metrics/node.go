@@ -13,10 +13,10 @@ import (
 // identity says whose metrics a page has: boards join all others with it.
 func (m *Metrics) identity(p *prom.Page, endpoint string) {
 	v := m.f.Version()
-	p.Family("rabbitmq_identity_info", prom.Untyped, "The node and its cluster.")
+	p.Family("rabbitmq_identity_info", prom.Untyped, "Node and cluster identity.")
 	p.Add(prom.Labels("rabbitmq_node", topology.NodeName(m.f.Core().Self().Node), "rabbitmq_cluster", m.f.ClusterName(),
 		"rabbitmq_cluster_permanent_id", "rabbitmq-cluster-id-"+m.o.Cluster(), "rabbitmq_endpoint", endpoint), 1)
-	p.Family("rabbitmq_build_info", prom.Untyped, "The version of RabbitMQ whose clients are served, and this program's.")
+	p.Family("rabbitmq_build_info", prom.Untyped, "Compatible RabbitMQ version and Trine version.")
 	p.Add(prom.Labels("rabbitmq_version", v, "prometheus_plugin_version", v, "prometheus_client_version", v,
 		"erlang_version", "none", "product_name", "Trine", "product_version", m.o.Release), 1)
 }
@@ -30,7 +30,7 @@ func (m *Metrics) node(p *prom.Page, prefix string) {
 		name, help string
 		v          int
 	}{{"connections", "Open connections.", connections}, {"channels", "Open channels.", channels},
-		{"consumers", "Consumers.", consumers}, {"queues", "Queues that this node leads.", m.leads()}} {
+		{"consumers", "Connected consumers.", consumers}, {"queues", "Queues whose leader is on this node.", m.leads()}} {
 		p.One(prefix+one.name, prom.Gauge, one.help, float64(one.v))
 	}
 	short, cramped := m.o.Short != nil && m.o.Short(), false
@@ -40,9 +40,9 @@ func (m *Metrics) node(p *prom.Page, prefix string) {
 	for _, one := range []struct {
 		name, help string
 		is         bool
-	}{{"free_disk_space_watermark", "1 while the disk has hardly room.", cramped},
-		{"memory_used_watermark", "1 while memory is short and some clients are not read.", short},
-		{"file_descriptor_limit", "Always 0: new connections are refused before files run out.", false}} {
+	}{{"free_disk_space_watermark", "1 if the low disk space alarm is in effect, otherwise 0.", cramped},
+		{"memory_used_watermark", "1 if the memory alarm is in effect and some clients are blocked, otherwise 0.", short},
+		{"file_descriptor_limit", "Always 0, because new connections are refused before file descriptors run out.", false}} {
 		v := 0.0
 		if one.is {
 			v = 1
@@ -75,7 +75,7 @@ func (m *Metrics) churn(p *prom.Page, prefix string) {
 		{"connections_closed_total", "Connections closed.", c.ConnectionsClosed.Load()},
 		{"channels_opened_total", "Channels opened.", c.ChannelsOpened.Load()},
 		{"channels_closed_total", "Channels closed.", c.ChannelsClosed.Load()},
-		{"queues_declared_total", "Queues declared, with those that were there.", c.QueuesDeclared.Load()},
+		{"queues_declared_total", "Queue declarations, including those of existing queues.", c.QueuesDeclared.Load()},
 		{"queues_created_total", "Queues created.", c.QueuesCreated.Load()},
 		{"queues_deleted_total", "Queues deleted.", c.QueuesDeleted.Load()}} {
 		p.One(prefix+one.name, prom.Counter, one.help, float64(one.n))
@@ -88,19 +88,19 @@ func (m *Metrics) process(p *prom.Page, prefix string) {
 	for _, one := range []struct {
 		name, help string
 		n          uint64
-	}{{"process_open_fds", "Open files and sockets.", open},
-		{"process_max_fds", "Files and sockets that may be open.", most},
-		{"process_resident_memory_bytes", "Memory in use.", prom.Resident()},
-		{"resident_memory_limit_bytes", "Memory that the process keeps below.", prom.MemoryLimit()}} {
+	}{{"process_open_fds", "Open file descriptors.", open},
+		{"process_max_fds", "Maximum number of open file descriptors.", most},
+		{"process_resident_memory_bytes", "Resident memory in bytes.", prom.Resident()},
+		{"resident_memory_limit_bytes", "Memory limit of the process in bytes.", prom.MemoryLimit()}} {
 		p.One(prefix+one.name, prom.Gauge, one.help, float64(one.n))
 	}
 	if m.o.Disk != nil {
 		free, least := m.o.Disk()
-		p.One(prefix+"disk_space_available_bytes", prom.Gauge, "Free bytes where the data is.", float64(free))
+		p.One(prefix+"disk_space_available_bytes", prom.Gauge, "Free disk space for the data directory in bytes.", float64(free))
 		p.One(prefix+"disk_space_available_limit_bytes", prom.Gauge,
-			"Free bytes below which streams that no other node has take nothing.", float64(least))
+			"Free disk space in bytes below which unreplicated queues stop accepting messages.", float64(least))
 	}
-	p.One(prefix+"erlang_uptime_seconds", prom.Gauge, "Since the node started.", time.Since(m.since).Seconds())
+	p.One(prefix+"erlang_uptime_seconds", prom.Gauge, "Node uptime in seconds.", time.Since(m.since).Seconds())
 }
 
 // The labels of what all clients of this protocol did.
@@ -115,22 +115,22 @@ func (m *Metrics) global(p *prom.Page) {
 	_, _, consumers := m.f.Sizes()
 	p.Family(prefix+"consumers", prom.Gauge, "Consumers.")
 	p.Add(protocol, float64(consumers))
-	p.Family(prefix+"publishers", prom.Gauge, "Channels that have published.")
+	p.Family(prefix+"publishers", prom.Gauge, "Channels that have published at least one message.")
 	p.Add(protocol, float64(m.f.Publishers()))
 	kinds := m.f.Delivered()
 	for _, one := range []struct {
 		name, help string
 		of         []topology.Count
-	}{{"delivered", "Messages delivered, in any way.",
+	}{{"delivered", "Messages delivered to consumers or fetched with basic.get.",
 		[]topology.Count{topology.Delivered, topology.DeliveredAll, topology.Got, topology.GotAll}},
-		{"delivered_consume_manual_ack", "Messages delivered to consumers that acknowledge.", []topology.Count{topology.Delivered}},
-		{"delivered_consume_auto_ack", "Messages delivered to consumers that do not acknowledge.",
+		{"delivered_consume_manual_ack", "Messages delivered to consumers in manual acknowledgment mode.", []topology.Count{topology.Delivered}},
+		{"delivered_consume_auto_ack", "Messages delivered to consumers in automatic acknowledgment mode.",
 			[]topology.Count{topology.DeliveredAll}},
-		{"delivered_get_manual_ack", "Messages got one by one, to be acknowledged.", []topology.Count{topology.Got}},
-		{"delivered_get_auto_ack", "Messages got one by one, not to be acknowledged.", []topology.Count{topology.GotAll}},
-		{"get_empty", "Requests for one message that found none.", []topology.Count{topology.GotNothing}},
-		{"redelivered", "Messages delivered that may have been before.", []topology.Count{topology.Again}},
-		{"acknowledged", "Messages acknowledged.", []topology.Count{topology.Acked}}} {
+		{"delivered_get_manual_ack", "Messages fetched with basic.get in manual acknowledgment mode.", []topology.Count{topology.Got}},
+		{"delivered_get_auto_ack", "Messages fetched with basic.get in automatic acknowledgment mode.", []topology.Count{topology.GotAll}},
+		{"get_empty", "Number of basic.get requests that returned no message.", []topology.Count{topology.GotNothing}},
+		{"redelivered", "Messages redelivered to consumers.", []topology.Count{topology.Again}},
+		{"acknowledged", "Messages acknowledged by consumers.", []topology.Count{topology.Acked}}} {
 		p.Family(prefix+"messages_"+one.name+"_total", prom.Counter, one.help)
 		for i := range kinds {
 			p.Add(ofKind[i], sum(&kinds[i], one.of))
@@ -141,12 +141,12 @@ func (m *Metrics) global(p *prom.Page) {
 	for _, one := range []struct {
 		name, help string
 		n          uint64
-	}{{"received", "Messages published.", all[topology.Published]},
-		{"received_confirm", "Messages published that are to be confirmed.", sure},
-		{"routed", "Messages put into queues, once for each.", routed},
-		{"confirmed", "Messages confirmed.", all[topology.Confirmed]},
-		{"unroutable_dropped", "Messages dropped for want of a queue.", all[topology.Dropped]},
-		{"unroutable_returned", "Messages given back for want of a queue.", all[topology.Returned]}} {
+	}{{"received", "Messages received from publishers.", all[topology.Published]},
+		{"received_confirm", "Messages received from publishers that use confirms.", sure},
+		{"routed", "Messages routed to queues, counted once per queue.", routed},
+		{"confirmed", "Messages confirmed to publishers.", all[topology.Confirmed]},
+		{"unroutable_dropped", "Unroutable messages dropped.", all[topology.Dropped]},
+		{"unroutable_returned", "Unroutable messages returned to the publisher.", all[topology.Returned]}} {
 		p.Family(prefix+"messages_"+one.name+"_total", prom.Counter, one.help)
 		p.Add(protocol, float64(one.n))
 	}
@@ -167,14 +167,14 @@ func (m *Metrics) latency(p *prom.Page, prefix string) {
 		v = late.Seconds / float64(n)
 	}
 	for _, name := range []string{"raft_commit_latency_seconds", "raft_entry_commit_latency_seconds"} {
-		p.One(prefix+name, prom.Gauge, "Until what was published is committed: of all queues, on average.", v)
+		p.One(prefix+name, prom.Gauge, "Average time to commit a published message in seconds, across all queues.", v)
 	}
 }
 
 // sizes adds how large messages were.
 func (m *Metrics) sizes(p *prom.Page) {
 	s := m.o.Traffic.Sizes(counters.AMQP)
-	p.Family("rabbitmq_message_size_bytes", prom.Histogram, "The bodies of published messages.")
+	p.Family("rabbitmq_message_size_bytes", prom.Histogram, "Body size of published messages in bytes.")
 	p.Buckets(protocol, counters.SizeBounds[:], s.Counts[:], float64(s.Bytes))
 }
 
@@ -182,11 +182,11 @@ func (m *Metrics) sizes(p *prom.Page) {
 func (m *Metrics) Memory(_ context.Context, _ url.Values, p *prom.Page) error {
 	m.identity(p, "memory-breakdown")
 	for _, one := range []struct{ name, help, of string }{
-		{"binary_heap", "Living and dead objects.", "/memory/classes/heap/objects:bytes"},
-		{"runtime_allocated_unused", "Memory that the runtime keeps for new objects.", "/memory/classes/heap/free:bytes"},
-		{"runtime_reserved_unallocated", "Memory given back to the system.", "/memory/classes/heap/released:bytes"},
-		{"other_erlang_process", "Stacks.", "/memory/classes/heap/stacks:bytes"},
-		{"other_system", "The runtime's own.", "/memory/classes/metadata/other:bytes"},
+		{"binary_heap", "Heap memory used by objects, including those not yet garbage collected.", "/memory/classes/heap/objects:bytes"},
+		{"runtime_allocated_unused", "Free heap memory retained by the Go runtime.", "/memory/classes/heap/free:bytes"},
+		{"runtime_reserved_unallocated", "Heap memory returned to the operating system.", "/memory/classes/heap/released:bytes"},
+		{"other_erlang_process", "Memory used by goroutine stacks.", "/memory/classes/heap/stacks:bytes"},
+		{"other_system", "Memory used by Go runtime metadata.", "/memory/classes/metadata/other:bytes"},
 	} {
 		p.One("rabbitmq_memory_"+one.name+"_bytes", prom.Gauge, one.help, float64(prom.Runtime(one.of)))
 	}

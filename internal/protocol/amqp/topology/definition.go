@@ -166,7 +166,7 @@ func (p *Policy) matches(vhost, name, kind string) bool {
 func SetPolicy(c front.Core, p Policy, done func(error)) {
 	if _, err := regexp.Compile(p.Pattern); err != nil {
 		done(&core.Error{Op: "set policy", Name: p.Name, Kind: core.Invalid,
-			Detail: "the pattern is no regular expression", Err: err})
+			Detail: "the pattern is not a valid regular expression", Err: err})
 		return
 	}
 	if problem := p.minZonesProblem(c.Cluster()); problem != "" {

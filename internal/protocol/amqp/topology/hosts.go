@@ -46,7 +46,7 @@ func PutHost(name string, d HostDoc) core.Change {
 
 func jsonOf(v any) []byte {
 	b, err := json.Marshal(v)
-	core.Assert(err == nil, "plain fields have a JSON form: %v", err)
+	core.Assert(err == nil, "failed to encode virtual host: %v", err)
 	return b
 }
 

@@ -240,7 +240,7 @@ func (e *Effective) Settings(l Label) core.QueueSettings {
 	if set {
 		var err error
 		s.ForwardTo, err = json.Marshal(dead)
-		core.Assert(err == nil, "strings have a JSON form: %v", err)
+		core.Assert(err == nil, "failed to encode policy data: %v", err)
 		strategy, declared := textOf(a, "x-dead-letter-strategy")
 		if !declared && e.DeadStrategy != nil {
 			strategy = *e.DeadStrategy

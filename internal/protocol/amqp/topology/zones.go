@@ -26,7 +26,7 @@ func (p *Policy) minZonesProblem(cluster front.Cluster) string {
 	}
 	switch {
 	case p.ApplyTo == "exchanges":
-		return "it does not apply to exchanges"
+		return "not applicable to exchanges"
 	case d.TrineCopies > 0 && d.TrineCopies < want:
 		return fmt.Sprintf("%d zones require at least %[1]d replicas, but trine-copies is %d", want, d.TrineCopies)
 	case p.ApplyTo == "streams" || d.TrineKind == Quorum || p.ApplyTo == "quorum_queues" && d.TrineKind != Classic:
@@ -39,7 +39,7 @@ func (p *Policy) minZonesProblem(cluster front.Cluster) string {
 	}
 	named := core.LayoutOf(slices.DeleteFunc(slices.Clone(nodes), func(n core.NodeInfo) bool { return !slices.Contains(at, n.Node) }))
 	if len(at) > 1 && named.Zones() < want {
-		return fmt.Sprintf("%d zones are required, but the nodes in ha-params are in %d", want, named.Zones())
+		return fmt.Sprintf("%d zones are required, but the nodes in ha-params span only %d", want, named.Zones())
 	}
 	return ""
 }

@@ -34,7 +34,7 @@ type Settlement struct {
 func (s *Settlement) Read(payload []byte) *Error {
 	s.ID = PeekID(payload)
 	if len(payload) < 13 {
-		return &Error{Code: FrameError, ID: s.ID, Text: "a field ends beyond its frame"}
+		return &Error{Code: FrameError, ID: s.ID, Text: "field extends past the end of the frame"}
 	}
 	s.Tag = binary.BigEndian.Uint64(payload[4:])
 	bits := payload[12]

@@ -100,7 +100,7 @@ func (f *Fields) code(c *coder) {
 func (f *Fields) Read(p Properties) (int, error) {
 	*f = Fields{}
 	if len(p) < 2 {
-		return 0, errorf(FrameError, "properties end within their flags")
+		return 0, errorf(FrameError, "truncated property flags")
 	}
 	f.Flags = binary.BigEndian.Uint16(p)
 	if f.Flags&(propertiesMore|propertiesUnknown) != 0 {
@@ -132,7 +132,7 @@ type Header struct {
 // ParseHeader reads the payload of a header frame, its properties into f.
 func ParseHeader(payload []byte, f *Fields) (Header, error) {
 	if len(payload) < 14 {
-		return Header{}, errorf(FrameError, "content header of %d bytes", len(payload))
+		return Header{}, errorf(FrameError, "content header is too short (%d bytes)", len(payload))
 	}
 	h := Header{Class: binary.BigEndian.Uint16(payload), Weight: binary.BigEndian.Uint16(payload[2:]),
 		BodySize: binary.BigEndian.Uint64(payload[4:])}

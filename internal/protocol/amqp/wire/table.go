@@ -100,7 +100,7 @@ func (t Table) Check() *Error { return check(t, true, 1) }
 
 func check(b []byte, named bool, depth int) *Error {
 	if depth > TableDepthMax {
-		return errorf(SyntaxError, "tables stand more than %d deep", TableDepthMax)
+		return errorf(SyntaxError, "field tables are nested more than %d levels deep", TableDepthMax)
 	}
 	for len(b) > 0 {
 		var v Value

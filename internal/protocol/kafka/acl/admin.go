@@ -1,6 +1,8 @@
 package acl
 
 import (
+	"fmt"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
@@ -59,7 +61,7 @@ func Create(c front.Cluster, q *kmsg.CreateACLsRequest, answer func(kmsg.Respons
 			n.Operation, n.PermissionType}
 		r, why := b.rule()
 		if len(q.Creations) > askedMax {
-			why = "too many at once"
+			why = fmt.Sprintf("Too many ACL bindings in one request; the maximum is %d.", askedMax)
 		}
 		if why == "" {
 			change, err := auth.PutRules(b.id(), []auth.Rule{r})
@@ -92,7 +94,7 @@ func Delete(g *auth.Gate, c front.Cluster, q *kmsg.DeleteACLsRequest, answer fun
 			n.Operation, n.PermissionType}
 		why := f.wrong()
 		if len(q.Filters) > askedMax {
-			why = "too many at once"
+			why = fmt.Sprintf("Too many ACL filters in one request; the maximum is %d.", askedMax)
 		}
 		if why != "" {
 			r.ErrorCode, r.ErrorMessage = codeInvalidRequest, &why

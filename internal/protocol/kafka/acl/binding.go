@@ -98,7 +98,7 @@ func (b *binding) rule() (r auth.Rule, wrong string) {
 	user, ok := strings.CutPrefix(b.principal, userPrefix)
 	switch {
 	case !ok || user == "":
-		return r, "Could not parse principal from `" + b.principal + "`: only User:NAME is known"
+		return r, "Could not parse principal from `" + b.principal + "`: expected User:NAME"
 	case user == all:
 		r.Everyone = true
 	case user == anonymous:
@@ -109,7 +109,7 @@ func (b *binding) rule() (r auth.Rule, wrong string) {
 	if b.host != all {
 		a, err := netip.ParseAddr(b.host)
 		if err != nil {
-			return r, "Invalid host `" + b.host + "`: it is no address, nor *"
+			return r, "Invalid host `" + b.host + "`: expected an IP address or *"
 		}
 		a = a.Unmap()
 		r.Hosts = []netip.Prefix{netip.PrefixFrom(a, a.BitLen())}

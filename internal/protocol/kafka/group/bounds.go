@@ -55,7 +55,7 @@ func (c *Config) setBound(name, value string) (is bool, err error) {
 }
 
 func wrongNumber(name, value string, from, to int64) error {
-	return fmt.Errorf("setting %q: %q is no whole number from %d to %d", name, value, from, to)
+	return fmt.Errorf("setting %q: invalid value %q (use an integer from %d to %d)", name, value, from, to)
 }
 
 // limits returns a setting's value and its limits. Those that nobody set leave room for the value.
@@ -109,7 +109,7 @@ func readAssignors(name, value string, there []string) (out []string, err error)
 			one = class
 		}
 		if !slices.Contains(there, one) || slices.Contains(out, one) {
-			return nil, fmt.Errorf("setting %q: %q is no list of %q, each at most once", name, value, there)
+			return nil, fmt.Errorf("setting %q: invalid value %q (use a comma-separated list of %q without duplicates)", name, value, there)
 		}
 		out = append(out, one)
 	}

@@ -16,14 +16,14 @@ func TestLimitsOfGroupsAreCheckedAsInKafka(t *testing.T) {
 			"group.consumer.max.heartbeat.interval.ms",
 		"group.share.min.heartbeat.interval.ms=9000 group.share.max.heartbeat.interval.ms=8000": "group.share.max.heartbeat.interval.ms " +
 			"must be greater than or equal to group.share.min.heartbeat.interval.ms",
-		"group.share.min.record.lock.duration.ms=30001":                                              `setting "group.share.min.record.lock.duration.ms": "30001" is no whole number from 1000 to 30000`,
+		"group.share.min.record.lock.duration.ms=30001":                                              `setting "group.share.min.record.lock.duration.ms": invalid value "30001" (use an integer from 1000 to 30000)`,
 		"group.consumer.assignors=range":                                                             "",
 		"group.consumer.assignors=range,org.apache.kafka.coordinator.group.assignor.UniformAssignor": "",
-		"group.consumer.assignors=range,range": `setting "group.consumer.assignors": "range,range" is no list of ` +
-			`["uniform" "range"], each at most once`,
-		"group.consumer.assignors=":    `setting "group.consumer.assignors": "" is no list of ["uniform" "range"], each at most once`,
+		"group.consumer.assignors=range,range": `setting "group.consumer.assignors": invalid value "range,range" ` +
+			`(use a comma-separated list of ["uniform" "range"] without duplicates)`,
+		"group.consumer.assignors=":    `setting "group.consumer.assignors": invalid value "" (use a comma-separated list of ["uniform" "range"] without duplicates)`,
 		"group.share.assignors=simple": "",
-		"group.share.assignors=range":  `setting "group.share.assignors": "range" is no list of ["simple"], each at most once`,
+		"group.share.assignors=range":  `setting "group.share.assignors": invalid value "range" (use a comma-separated list of ["simple"] without duplicates)`,
 	} {
 		var c Config
 		var err error

@@ -160,7 +160,7 @@ func (c *Config) Set(name, value string) error {
 	if name == migrationPolicy {
 		p := slices.Index(policies, strings.ToLower(value))
 		if p < 0 {
-			return fmt.Errorf("setting %q: %q is none of %q", name, value, policies)
+			return fmt.Errorf("setting %q: invalid value %q (use one of %q)", name, value, policies)
 		}
 		c.Migration = Migration(p)
 		return nil

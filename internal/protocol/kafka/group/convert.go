@@ -58,7 +58,7 @@ func (c *Coordinator) beatElsewhere(g *group, e *Request, q *kmsg.ConsumerGroupH
 		return
 	}
 	if g.state == CompletingRebalance { // the new group does not know the assignment that may be on its way: nobody gets it
-		c.maybePrepare(g, "a member with the consumer protocol joins")
+		c.maybePrepare(g, "a member using the consumer protocol joined")
 	}
 	c.finish(g, append(old, ch.Records...), e.id, r, func(code int16) {
 		if code == errNone {
@@ -129,7 +129,7 @@ func (c *Coordinator) removed(g *group, ch *consumer.Change, id uint64, r kmsg.R
 	if g.consumers() != nil && c.becomesClassic(ch.Group()) {
 		c.toClassic(g, ch, id, r, func(code int16) {
 			if code == errNone {
-				c.maybePrepare(g, "the last member with the consumer protocol left")
+				c.maybePrepare(g, "the last member using the consumer protocol left")
 			}
 		})
 		return

@@ -98,7 +98,7 @@ func (c *Coordinator) Step(now core.Now, e *statemachine.Event, out *statemachin
 	case nil:
 		c.timer(e.Key)
 	default:
-		core.Assert(false, "a group is told what it knows, not %T", q)
+		core.Assert(false, "group coordinator: unexpected event type %T", q)
 	}
 	c.out = nil
 }
@@ -140,7 +140,7 @@ func (c *Coordinator) request(e *Request) {
 	case *kmsg.DeleteShareGroupOffsetsRequest:
 		c.forgetShares(e.id, q)
 	default:
-		core.Assert(false, "a group is asked what it knows, not %T", q)
+		core.Assert(false, "group coordinator: unexpected request type %T", q)
 	}
 }
 
@@ -190,7 +190,7 @@ func (c *Coordinator) groupTimers(g *group) {
 	for _, m := range slices.Clone(g.members) {
 		if m.deadline != 0 && m.deadline <= now && !m.satisfied() && g.find(m.id) == m {
 			c.removeMember(g, m)
-			c.left(g, "member "+m.id+" is silent")
+			c.left(g, "member "+m.id+" exceeded its session timeout")
 		}
 	}
 	c.expireModern(g)

@@ -138,7 +138,7 @@ func (c *Coordinator) joinKnown(g *group, e *Request, q *kmsg.JoinGroupRequest,
 	switch {
 	case g.state == Stable && (m.id == g.leader || !again), g.state == CompletingRebalance && !again:
 		m.take(e, q, r)
-		c.maybePrepare(g, "member "+m.id+" joins again"+because(q.Reason))
+		c.maybePrepare(g, "member "+m.id+" rejoined"+because(q.Reason))
 	case g.state == PreparingRebalance:
 		m.take(e, q, r)
 		c.tryCompleteJoin(g)
@@ -169,7 +169,7 @@ func (c *Coordinator) add(g *group, m *member, q *kmsg.JoinGroupRequest) {
 	m.isNew = true
 	m.deadline = c.now.Mono + newMemberMs*core.Millisecond
 	g.soon(c, m.deadline)
-	c.maybePrepare(g, "member "+m.id+" joins"+because(q.Reason))
+	c.maybePrepare(g, "member "+m.id+" joined"+because(q.Reason))
 }
 
 // because gives the reason that a client has for what it does, as a log shows it.
@@ -183,7 +183,7 @@ func because(reason *string) string {
 // maybePrepare begins a rebalance if none is in progress.
 func (c *Coordinator) maybePrepare(g *group, reason string) {
 	if g.state != PreparingRebalance && g.state != Dead {
-		c.out.Note("a group's members join anew", "group", g.name, "generation", g.generation, "reason", reason)
+		c.out.Note("rebalancing consumer group", "group", g.name, "generation", g.generation, "reason", reason)
 		c.prepare(g)
 	}
 	c.tryCompleteJoin(g)
@@ -314,7 +314,7 @@ func (c *Coordinator) replaceStatic(g *group, old, m *member) {
 	}
 	c.heard(g, m)
 	if g.state != Stable || g.elect() != g.protocol {
-		c.maybePrepare(g, "static member "+*m.instance+" is replaced")
+		c.maybePrepare(g, "static member "+*m.instance+" was replaced")
 		return
 	}
 	// Nothing changes but the id: it is written, and no rebalance is needed. One that

@@ -177,7 +177,7 @@ func (c *Coordinator) expireModern(g *group) {
 		reason += " member " + m.ID + " " + m.Why
 	}
 	epoch, _ := g.modern.Epoch()
-	c.out.Note("a group's members are assigned partitions anew", "group", g.name, "epoch", epoch, "reason", reason[1:])
+	c.out.Note("reassigning partitions of consumer group", "group", g.name, "epoch", epoch, "reason", reason[1:])
 	ch := g.modern.Begin(c.world(g.name))
 	ch.Remove(ids...)
 	c.removed(g, ch, 0, nil)

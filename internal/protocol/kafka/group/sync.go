@@ -78,7 +78,7 @@ func (c *Coordinator) assign(g *group, q *kmsg.SyncGroupRequest) {
 				m.answerSync(c, code)
 				c.heard(g, m)
 			}
-			c.maybePrepare(g, "the assignment could not be written")
+			c.maybePrepare(g, "failed to store the assignment")
 			return
 		}
 		g.set(c, Stable)
@@ -116,7 +116,7 @@ func (c *Coordinator) syncExpired(g *group) {
 		}
 	}
 	if gone != "" {
-		c.left(g, "these did not ask for their assignment:"+gone)
+		c.left(g, "members did not send SyncGroup in time:"+gone)
 	}
 }
 
@@ -179,7 +179,7 @@ func (c *Coordinator) leave(id uint64, q *kmsg.LeaveGroupRequest) {
 		m.ErrorCode = errUnknownMember
 		if g != nil {
 			if m.ErrorCode = c.leaveOne(g, &members[i]); m.ErrorCode == errNone {
-				reason += "member " + m.MemberID + " leaves" + because(members[i].Reason) + ". "
+				reason += "member " + m.MemberID + " left" + because(members[i].Reason) + ". "
 			}
 		}
 		if q.Version < 3 {

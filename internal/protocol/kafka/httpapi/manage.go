@@ -72,7 +72,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		d := json.NewDecoder(io.LimitReader(r.Body, bodyMax))
 		d.DisallowUnknownFields()
 		if err := d.Decode(&t); err != nil {
-			problem(w, http.StatusBadRequest, fmt.Errorf("the request is no topic: %w", err))
+			problem(w, http.StatusBadRequest, fmt.Errorf("invalid topic definition in request body: %w", err))
 			return
 		}
 	}
@@ -181,7 +181,7 @@ func orDefault[T int16 | int32](n T) T {
 
 func (a *asker) alter(name string, t *Topic) error {
 	if t.Copies != 0 {
-		return &refusal{"copies are changed by PATCH /api/trine/v1/streams", kerr.InvalidRequest}
+		return &refusal{"to change the replication factor, use PATCH /api/trine/v1/streams", kerr.InvalidRequest}
 	}
 	if len(t.Settings) > 0 {
 		if err := a.set(name, t.Settings); err != nil {

@@ -246,7 +246,7 @@ func (b *Book) changes(all []alteration) (cs []core.Change) {
 		change := core.Change{Key: Prefix + key, Expect: expect}
 		if len(next.Values) > 0 {
 			value, err := json.Marshal(next)
-			core.Assert(err == nil, "quotas are plain numbers: %v", err)
+			core.Assert(err == nil, "failed to encode quotas: %v", err)
 			change.Value = value
 		}
 		cs = append(cs, change)

@@ -107,7 +107,7 @@ func (b *Book) Documents(ds []core.Document) (errs []error) {
 		doc := &document{revision: d.Revision}
 		if err := json.Unmarshal(d.Value, doc); err != nil || doc.V != documentVersion {
 			errs = append(errs, &core.Error{Op: "read quota", Name: key, Kind: core.Invalid,
-				Detail: fmt.Sprintf("version %d", doc.V), Err: err})
+				Detail: fmt.Sprintf("cannot decode document (format version %d)", doc.V), Err: err})
 			continue
 		}
 		b.known[key] = doc

@@ -44,26 +44,26 @@ type message struct {
 // cut takes the first message off a set.
 func cut(set []byte) (m message, rest []byte, err error) {
 	if len(set) < headSize+sizeMin {
-		return m, nil, fault(record.ErrShort, "%d bytes", len(set))
+		return m, nil, fault(record.ErrShort, "message set has only %d bytes", len(set))
 	}
 	size := int64(int32(binary.BigEndian.Uint32(set[8:])))
 	if size < sizeMin {
-		return m, nil, fault(record.ErrCRC, "a size of %d bytes", size)
+		return m, nil, fault(record.ErrCRC, "invalid message size %d", size)
 	}
 	if size > int64(len(set)-headSize) {
-		return m, nil, fault(record.ErrShort, "%d of %d bytes are there", len(set)-headSize, size)
+		return m, nil, fault(record.ErrShort, "got %d of %d bytes", len(set)-headSize, size)
 	}
 	b, rest := set[headSize:headSize+size], set[headSize+size:]
 	if crc := crc32.ChecksumIEEE(b[4:]); crc != binary.BigEndian.Uint32(b) {
-		return m, nil, fault(record.ErrCRC, "%08x", crc)
+		return m, nil, fault(record.ErrCRC, "computed CRC is %08x", crc)
 	}
 	m.magic, m.attrs, m.r.Stamp = b[4], b[5], -1
 	b = b[6:]
 	switch {
 	case m.magic > 1:
-		return m, nil, fault(record.ErrForm, "magic %d among older messages", m.magic)
+		return m, nil, fault(record.ErrForm, "unexpected magic value %d in a legacy message set", m.magic)
 	case m.magic == 1 && len(b) < 8:
-		return m, nil, fault(record.ErrForm, "no stamp")
+		return m, nil, fault(record.ErrForm, "missing timestamp")
 	case m.magic == 1:
 		m.r.Stamp = core.Stamp(binary.BigEndian.Uint64(b))
 		b = b[8:]
@@ -72,7 +72,7 @@ func cut(set []byte) (m message, rest []byte, err error) {
 	m.r.Key, b, ok[0] = field(b)
 	m.r.Value, b, ok[1] = field(b)
 	if !ok[0] || !ok[1] || len(b) != 0 {
-		return m, nil, fault(record.ErrForm, "its key and value are not its length")
+		return m, nil, fault(record.ErrForm, "key and value lengths do not match the message size")
 	}
 	return m, rest, nil
 }
@@ -111,7 +111,7 @@ func Up(c *record.Coder, set []byte, now core.Stamp, bytesMax int) ([]byte, erro
 		}
 		set = rest
 		if m.attrs&appended != 0 {
-			return nil, fault(record.ErrForm, "it bears the time of its appending")
+			return nil, fault(record.ErrForm, "producers must not set the timestamp type to LogAppendTime")
 		}
 		k := record.Codec(m.attrs & codecMask)
 		if k == record.None {
@@ -119,14 +119,14 @@ func Up(c *record.Coder, set []byte, now core.Stamp, bytesMax int) ([]byte, erro
 			continue
 		}
 		if codec = k; k > record.LZ4 {
-			return nil, fault(record.ErrCodec, "codec %d", k)
+			return nil, fault(record.ErrCodec, "compression codec %d", k)
 		}
 		if err := within(c, &b, &m, k, bytesMax-b.Size()); err != nil {
 			return nil, err
 		}
 	}
 	if b.Len() == 0 {
-		return nil, fault(record.ErrForm, "no message")
+		return nil, fault(record.ErrForm, "empty message set")
 	}
 	if codec == record.None {
 		return b.Finish(), nil
@@ -142,7 +142,7 @@ func within(c *record.Coder, b *record.Builder, m *message, k record.Codec, byte
 	}
 	set, err := c.Unpack(k, value, max(bytesMax, 0))
 	if err != nil {
-		return fault(err, "%d bytes of %s", len(value), k)
+		return fault(err, "failed to decompress %d bytes of %s data", len(value), k)
 	}
 	for len(set) > 0 {
 		in, rest, err := cut(set)
@@ -150,7 +150,7 @@ func within(c *record.Coder, b *record.Builder, m *message, k record.Codec, byte
 		case err != nil:
 			return err
 		case in.attrs&codecMask != 0:
-			return fault(record.ErrForm, "a compressed message within another")
+			return fault(record.ErrForm, "nested compressed messages are not allowed")
 		}
 		set = rest
 		b.Add(&in.r)

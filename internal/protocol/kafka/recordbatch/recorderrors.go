@@ -61,6 +61,6 @@ func (b *Validate) findFaults(coder *record.Coder, s *settings.Topic, t times) (
 	if len(b.Faults) == 0 {
 		return 0, ""
 	}
-	return code, fmt.Sprintf("%d of the batch's %d records are refused. The first, record %d: %s", all, at,
+	return code, fmt.Sprintf("%d of %d records in the batch were rejected. The first is record %d: %s", all, at,
 		b.Faults[0].Record, b.Faults[0].Why)
 }

@@ -10,9 +10,6 @@ import (
 	"trine/internal/protocol/kafka/settings"
 )
 
-// This file judges the batches that producers hand in, before anything of them is
-// appended, and does to them what their topic's settings ask.
-
 // The error codes of Kafka's protocol that are given here.
 const (
 	corruptMessage         int16 = 2
@@ -52,7 +49,7 @@ func (b *Validate) Judge(coder *record.Coder, s *settings.Topic, now core.Stamp)
 	case code != 0:
 		return -1, code, why
 	case h.AppendTime():
-		return -1, invalidTimestamp, "producers do not set the time of appending"
+		return -1, invalidTimestamp, "producers must not set the timestamp type to LogAppendTime"
 	}
 	if greatest != h.Max {
 		record.SetMax(b.Bytes, greatest)
@@ -80,7 +77,7 @@ func (b *Validate) check(coder *record.Coder, s *settings.Topic, now core.Stamp)
 		}
 	}
 	if len(b.Bytes) == 0 {
-		return h, invalidRecord, "a partition needs one batch, got none"
+		return h, invalidRecord, "the request contains no record batch for this partition"
 	}
 	h, err := record.Check(b.Bytes)
 	_, horizon := h.Horizon()
@@ -92,17 +89,17 @@ func (b *Validate) check(coder *record.Coder, s *settings.Topic, now core.Stamp)
 	case h.Control():
 		return h, invalidRecord, "clients are not allowed to write control records"
 	case h.Base != 0:
-		return h, invalidRecord, "the base offset of a new batch is 0"
+		return h, invalidRecord, "the base offset of a produced batch must be 0"
 	case horizon:
-		return h, invalidRecord, "clients do not say when deletions may go"
+		return h, invalidRecord, "clients are not allowed to set the delete horizon"
 	case h.Count == 0 || h.Span() != h.Count:
-		return h, invalidRecord, "the count of records does not match the last offset delta"
+		return h, invalidRecord, "the record count does not match the last offset delta"
 	case h.Producer < -1, convert.Gathered(&h), h.Producer >= 0 && (h.ProducerEpoch < 0 || h.Sequence < 0):
-		return h, invalidRecord, "the producer's id, epoch or sequence is invalid"
+		return h, invalidRecord, "invalid producer ID, epoch or sequence number"
 	case h.Transactional() && !b.Txn:
 		return h, transactionDenied, ""
 	case h.Codec() == record.Zstd && b.Version < zstdFrom:
-		return h, unsupportedCompression, "zstd needs version 7 of Produce"
+		return h, unsupportedCompression, "zstd compression requires Produce version 7 or later"
 	}
 	return h, 0, ""
 }

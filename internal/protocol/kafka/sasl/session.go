@@ -86,13 +86,13 @@ func (s *Session) Sizes(least int32, most int) (int32, int) {
 func (s *Session) Untimely(key int16, now core.Time) string {
 	switch {
 	case s.exchange != nil && key != keyAuthenticate:
-		return "it comes within a login"
+		return "request is not allowed during SASL authentication"
 	case key == keyHandshake || key == keyAuthenticate || key == keyApiVersions:
 		return ""
 	case !s.Admitted():
-		return "whoever comes from there must log in first (see --anonymous-from)"
+		return "authentication required: the client address is not in --anonymous-from"
 	case s.by != "" && s.max > 0 && now-s.began >= s.max:
-		return "the client should have logged in again"
+		return "SASL session expired; the client must reauthenticate"
 	}
 	return ""
 }
@@ -146,7 +146,7 @@ func (s *Session) Authenticate(now core.Time, q *kmsg.SASLAuthenticateRequest) (
 func (s *Session) Token(now core.Time, token []byte) ([]byte, error) {
 	x := s.exchange
 	if s.by != "" && s.by != x.Mechanism {
-		return nil, fmt.Errorf("mechanism %s after %s", x.Mechanism, s.by)
+		return nil, fmt.Errorf("cannot change SASL mechanism from %s to %s during reauthentication", s.by, x.Mechanism)
 	}
 	answer, err := x.Step(token)
 	who, over := x.Principal()

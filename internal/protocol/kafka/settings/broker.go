@@ -251,8 +251,8 @@ func CheckBroker(told map[string]string, one bool) error {
 		case s.Scope == Fixed:
 			return badRequest("Cannot update these configs dynamically: Set(%s)", name)
 		case one && s.Scope == ForAll:
-			return badRequest("Cannot update these configs for one broker, "+
-				"topics take them from the whole cluster: Set(%s)", name)
+			return badRequest("Cannot update these configs for a single broker "+
+				"because topics use the cluster-wide value: Set(%s)", name)
 		}
 		if _, err := s.parse(name, told[name]); err != nil {
 			return badRequest("%s", err)

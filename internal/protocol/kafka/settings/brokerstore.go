@@ -13,8 +13,8 @@ import (
 	"trine/internal/core"
 )
 
-// This file keeps what brokers are told while they run: a document for all of them, and
-// one for each that was told more. Topics take from it what they were not told themselves.
+// Dynamic broker settings are stored in one document for the cluster-wide defaults and one for each broker with
+// overrides. Topics inherit the settings that they do not set themselves.
 
 // Prefix is where the documents stand in the catalog; behind it follows a broker's id, or all.
 const (
@@ -52,7 +52,7 @@ func NewBrokerStore(self core.NodeID, started map[string]string, log *slog.Logge
 	maps.DeleteFunc(started, Unsaid)
 	b := &BrokerStore{self: self, log: log, told: map[string]told{}}
 	now, err := NewBroker(nil, nil, started)
-	core.Assert(err == nil, "a node is started with what it may be: %v", err)
+	core.Assert(err == nil, "invalid static broker settings: %v", err)
 	b.now.Store(now)
 	return b
 }
@@ -72,7 +72,7 @@ func (b *BrokerStore) Take(ds []core.Document) (topics bool) {
 		}
 		var doc brokerDocument
 		if err := json.Unmarshal(d.Value, &doc); err != nil || doc.Version != brokerVersion {
-			b.log.Error("brokers' settings cannot be read", "key", d.Key, "version", doc.Version, "err", err)
+			b.log.Error("failed to decode dynamic broker settings", "key", d.Key, "version", doc.Version, "err", err)
 			continue
 		}
 		b.told[id] = told{doc.Settings, d.Revision}
@@ -81,7 +81,7 @@ func (b *BrokerStore) Take(ds []core.Document) (topics bool) {
 	now, err := NewBroker(b.told[strconv.Itoa(int(b.self))].settings, b.told[all].settings,
 		before.Started)
 	if err != nil {
-		b.log.Error("brokers keep the settings they had", "err", err)
+		b.log.Error("invalid dynamic broker settings; keeping the previous ones", "err", err)
 		return false
 	}
 	b.now.Store(now)
@@ -113,7 +113,7 @@ func (b *BrokerStore) Plan(id string, edit func(map[string]string) (map[string]s
 	}
 	if len(next) > 0 {
 		change.Value, err = json.Marshal(brokerDocument{brokerVersion, next})
-		core.Assert(err == nil, "a broker's document can be written: %v", err)
+		core.Assert(err == nil, "failed to encode broker settings: %v", err)
 	}
 	if id == all {
 		now := b.now.Load()

@@ -109,7 +109,7 @@ func refuseFeature(name string, level int16, cluster int) string {
 		case f.max == 0:
 			return text + "Local controller does not support this feature."
 		case level >= f.min && level <= f.max:
-			return text + fmt.Sprintf("It is at %d from cluster version %d on: see `trine cluster raise`.", f.max, f.since)
+			return text + fmt.Sprintf("The feature is at level %d in cluster version %d and later; see `trine cluster raise`.", f.max, f.since)
 		default:
 			return text + fmt.Sprintf("Local controller only supports versions %d-%d", f.min, f.max)
 		}

@@ -11,8 +11,6 @@ import (
 	"trine/internal/core"
 )
 
-// This file keeps what groups are told: a document for each that was told anything.
-
 // Prefix is where the documents stand in the catalog; behind it follows a group's name.
 const GroupPrefix = "kafka/group-settings/"
 
@@ -46,8 +44,8 @@ func (b *GroupStore) Take(ds []core.Document) (errs []error) {
 		}
 		doc := document{revision: d.Revision}
 		if err := json.Unmarshal(d.Value, &doc); err != nil || doc.Version != version {
-			errs = append(errs, &core.Error{Op: "read group's settings", Name: group, Kind: core.Invalid,
-				Detail: fmt.Sprintf("version %d", doc.Version), Err: err})
+			errs = append(errs, &core.Error{Op: "read group settings", Name: group, Kind: core.Invalid,
+				Detail: fmt.Sprintf("cannot decode document (format version %d)", doc.Version), Err: err})
 			continue
 		}
 		b.told[group] = doc
@@ -91,7 +89,7 @@ func (b *GroupStore) Plan(group string, edit func(map[string]string) (map[string
 	}
 	if len(next) > 0 {
 		change.Value, err = json.Marshal(document{Version: version, Settings: next})
-		core.Assert(err == nil, "a group's document can be written: %v", err)
+		core.Assert(err == nil, "failed to encode group settings: %v", err)
 	}
 	return []core.Change{change}, nil
 }

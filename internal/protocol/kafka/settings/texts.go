@@ -8,162 +8,162 @@ func Text(name string) string {
 	}
 	for i := range Topics {
 		if Topics[i].Broker == name {
-			return "For topics that set no " + Topics[i].Name + " of their own. " + texts[Topics[i].Name]
+			return "Default for topics that do not set " + Topics[i].Name + ". " + texts[Topics[i].Name]
 		}
 	}
 	return ""
 }
 
-const shownOnly = " Kept and shown, without effect."
+const shownOnly = " Accepted for compatibility; has no effect."
 
 var texts = map[string]string{
-	"cleanup.policy": "What becomes of old segments: \"delete\" removes those that are over retention.ms or " +
-		"retention.bytes, \"compact\" keeps the last record of each key; both may be set.",
-	"compression.gzip.level": "Level of compression where compression.type is gzip." + shownOnly,
-	"compression.lz4.level":  "Level of compression where compression.type is lz4." + shownOnly,
-	"compression.type": "The codec in which record batches are stored: uncompressed, gzip, snappy, lz4, zstd, " +
-		"or producer for the one that the producer chose.",
-	"compression.zstd.level": "Level of compression where compression.type is zstd." + shownOnly,
-	"delete.retention.ms": "For how long a compacted topic keeps a deletion (a record without a value) after " +
-		"compaction first met it, in milliseconds.",
-	"file.delete.delay.ms": "For how long files stay that are no longer needed, in milliseconds." + shownOnly,
-	"flush.messages": "After how many records a flush to disk is forced. The batch that reaches the limit " +
+	"cleanup.policy": "Retention policy for old segments: \"delete\" removes segments that exceed retention.ms or " +
+		"retention.bytes, and \"compact\" keeps the latest record for each key. Both can be set.",
+	"compression.gzip.level": "Compression level if compression.type is gzip." + shownOnly,
+	"compression.lz4.level":  "Compression level if compression.type is lz4." + shownOnly,
+	"compression.type": "Compression codec for stored record batches: uncompressed, gzip, snappy, lz4, zstd, " +
+		"or producer to keep the producer's codec.",
+	"compression.zstd.level": "Compression level if compression.type is zstd." + shownOnly,
+	"delete.retention.ms": "How long a compacted topic retains a tombstone (a record with a null value) after " +
+		"compaction first processes it, in milliseconds.",
+	"file.delete.delay.ms": "Delay before an obsolete file is deleted, in milliseconds." + shownOnly,
+	"flush.messages": "Number of records after which a flush to disk is forced. The batch that reaches the limit " +
 		"is flushed before it is acknowledged.",
-	"flush.ms": "After how long a flush to disk is forced, in milliseconds. It begins at most 100 ms later.",
-	"follower.replication.throttled.replicas": "The replicas, as PARTITION:BROKER or *, whose copying the " +
-		"followers throttle. Here the brokers' rates hold for all replicas that are not in sync.",
-	"index.interval.bytes": "After how many bytes the offset index gets an entry." + shownOnly,
-	"leader.replication.throttled.replicas": "The replicas, as PARTITION:BROKER or *, whose copying the leaders " +
-		"throttle. Here the brokers' rates hold for all replicas that are not in sync.",
-	"local.retention.bytes": "Size of the local part of a partition in tiered storage." + shownOnly,
-	"local.retention.ms":    "Age of the local part of a partition in tiered storage." + shownOnly,
-	"max.compaction.lag.ms": "After how long a record is compacted at the latest, in milliseconds.",
-	"max.message.bytes":     "The largest record batch that is taken, after compression, in bytes.",
+	"flush.ms": "Time after which a flush to disk is forced, in milliseconds. The flush may start up to 100 ms late.",
+	"follower.replication.throttled.replicas": "Replicas to throttle on the follower side, as PARTITION:BROKER or *. " +
+		"Trine applies the broker's throttle rate to all out-of-sync replicas.",
+	"index.interval.bytes": "Number of bytes between offset index entries." + shownOnly,
+	"leader.replication.throttled.replicas": "Replicas to throttle on the leader side, as PARTITION:BROKER or *. " +
+		"Trine applies the broker's throttle rate to all out-of-sync replicas.",
+	"local.retention.bytes": "Maximum size of a partition's local log with tiered storage." + shownOnly,
+	"local.retention.ms":    "Maximum age of a partition's local log with tiered storage." + shownOnly,
+	"max.compaction.lag.ms": "Maximum time a record remains uncompacted, in milliseconds.",
+	"max.message.bytes":     "Maximum size of a record batch after compression, in bytes.",
 	"message.timestamp.after.max.ms": "How far a record's timestamp may be ahead of the broker's clock, in " +
-		"milliseconds, where message.timestamp.type is CreateTime.",
+		"milliseconds. Applies if message.timestamp.type is CreateTime.",
 	"message.timestamp.before.max.ms": "How far a record's timestamp may be behind the broker's clock, in " +
-		"milliseconds, where message.timestamp.type is CreateTime.",
-	"message.timestamp.type": "Whose timestamp records have: CreateTime is the producer's, LogAppendTime the broker's.",
-	"min.cleanable.dirty.ratio": "Which share of a partition's bytes must not have been compacted yet before it " +
-		"is compacted again.",
-	"min.compaction.lag.ms": "For how long a record stays uncompacted at least, in milliseconds.",
-	"min.insync.replicas": "How many replicas must have a batch before a producer with acks=all is answered; " +
-		"with fewer in sync, its batches are refused.",
-	"preallocate":                  "Whether a segment's file gets its full size at once." + shownOnly,
-	"remote.log.copy.disable":      "Whether a topic in tiered storage stops copying to it." + shownOnly,
-	"remote.log.delete.on.disable": "Whether a topic that leaves tiered storage is deleted there." + shownOnly,
+		"milliseconds. Applies if message.timestamp.type is CreateTime.",
+	"message.timestamp.type": "Source of record timestamps: CreateTime (the producer) or LogAppendTime (the broker).",
+	"min.cleanable.dirty.ratio": "Minimum fraction of a partition's bytes that must be uncompacted before " +
+		"compaction runs again.",
+	"min.compaction.lag.ms": "Minimum time a record remains uncompacted, in milliseconds.",
+	"min.insync.replicas": "Minimum number of replicas that must store a batch before a write with acks=all is " +
+		"acknowledged. If fewer replicas are in sync, the write is rejected.",
+	"preallocate":                  "Whether segment files are preallocated." + shownOnly,
+	"remote.log.copy.disable":      "Whether uploads to tiered storage are disabled." + shownOnly,
+	"remote.log.delete.on.disable": "Whether remote data is deleted when tiered storage is disabled." + shownOnly,
 	"remote.storage.enable":        "Whether the topic uses tiered storage." + shownOnly,
-	"retention.bytes": "Size that a partition may have before its oldest segments are deleted, in bytes; " +
-		"-1 is no limit.",
-	"retention.ms": "Age at which records are deleted, in milliseconds; -1 keeps them for good.",
-	"segment.bytes": "Size at which a segment is closed, in bytes. Retention and compaction work on closed " +
-		"segments.",
-	"segment.index.bytes": "Size of a segment's offset index." + shownOnly,
-	"segment.jitter.ms":   "By how much the closing of segments is spread." + shownOnly,
-	"segment.ms":          "Age at which a segment is closed though it is not full, in milliseconds.",
-	MinZones: "The number of zones (racks) whose replicas must have a record before a write with acks=all is " +
-		"acknowledged. With fewer, producers get NOT_ENOUGH_REPLICAS.",
-	"trine.mode": "How the partitions are replicated: in-sync, as Kafka does, or majority, by Raft with a flush " +
-		"on each replica.",
-	"unclean.leader.election.enable": "Whether a replica that is not in sync may become the leader when no other " +
-		"is left. Acknowledged records are lost then.",
+	"retention.bytes": "Maximum size of a partition before its oldest segments are deleted, in bytes; " +
+		"-1 means no limit.",
+	"retention.ms": "Maximum age of records before they are deleted, in milliseconds; -1 means no limit.",
+	"segment.bytes": "Size at which a new segment is started, in bytes. Retention and compaction apply only to " +
+		"closed segments.",
+	"segment.index.bytes": "Maximum size of a segment's offset index." + shownOnly,
+	"segment.jitter.ms":   "Maximum random jitter subtracted from segment.ms." + shownOnly,
+	"segment.ms":          "Age at which a segment is closed even if it is not full, in milliseconds.",
+	MinZones: "Minimum number of zones (racks) that must store a record before a write with acks=all is " +
+		"acknowledged. If fewer are available, producers receive NOT_ENOUGH_REPLICAS.",
+	"trine.mode": "Replication mode: in-sync (as in Kafka) or majority (Raft, with a flush to disk " +
+		"on each replica).",
+	"unclean.leader.election.enable": "Whether an out-of-sync replica can become leader if no in-sync replica " +
+		"is available. This can lose acknowledged records.",
 
-	AutoCreate: "Whether a topic is made when a client asks about it and it is not there.",
-	Partitions: "Partitions of topics that are made without a number of their own.",
-	Copies:     "Replicas of topics that are made without a replication factor of their own.",
-	LeaderRate: "Bytes a second that a broker sends to replicas that are not in sync; 0 is no limit.",
-	FollowerRate: "Bytes a second that a broker takes in for its replicas that are not in sync; 0 is no " +
-		"limit.",
-	BetweenDisks: "Bytes a second between log directories. A node has one." + shownOnly,
+	AutoCreate: "Whether a topic is created automatically when a client requests its metadata.",
+	Partitions: "Default number of partitions for new topics.",
+	Copies:     "Default replication factor for new topics.",
+	LeaderRate: "Maximum rate at which a broker sends data to out-of-sync replicas, in bytes per second; 0 means no limit.",
+	FollowerRate: "Maximum rate at which a broker receives data for its out-of-sync replicas, in bytes per second; " +
+		"0 means no limit.",
+	BetweenDisks: "Maximum rate of replica moves between log directories. A Trine node has only one." + shownOnly,
 
-	"background.threads":                "Threads for work in the background." + shownOnly,
-	"log.cleaner.backoff.ms":            "How long compaction rests when there is nothing to do." + shownOnly,
-	"log.cleaner.dedupe.buffer.size":    "Memory in which compaction remembers keys." + shownOnly,
-	"log.cleaner.io.buffer.load.factor": "How full that memory may be." + shownOnly,
-	"log.cleaner.io.buffer.size":        "Memory through which compaction reads and writes." + shownOnly,
-	"log.cleaner.threads":               "Threads for compaction." + shownOnly,
-	"num.io.threads":                    "Threads that work off requests." + shownOnly,
-	"num.network.threads":               "Threads that read requests and send answers." + shownOnly,
-	"num.recovery.threads.per.data.dir": "Threads that read a log directory at a start." + shownOnly,
-	"num.replica.fetchers":              "Threads that copy from each leader." + shownOnly,
+	"background.threads":                "Number of threads for background tasks." + shownOnly,
+	"log.cleaner.backoff.ms":            "How long the log cleaner sleeps when there is nothing to compact." + shownOnly,
+	"log.cleaner.dedupe.buffer.size":    "Memory for key deduplication during compaction." + shownOnly,
+	"log.cleaner.io.buffer.load.factor": "Maximum load factor of the deduplication buffer." + shownOnly,
+	"log.cleaner.io.buffer.size":        "Memory for log cleaner I/O buffers." + shownOnly,
+	"log.cleaner.threads":               "Number of threads for log compaction." + shownOnly,
+	"num.io.threads":                    "Number of threads that process requests." + shownOnly,
+	"num.network.threads":               "Number of threads that receive requests and send responses." + shownOnly,
+	"num.recovery.threads.per.data.dir": "Number of threads per data directory for log recovery at startup." + shownOnly,
+	"num.replica.fetchers":              "Number of threads that replicate from each leader." + shownOnly,
 
-	balances: "Whether a partition's first replica leads again by itself after it was away.",
-	looks:    "For how long that replica must have been in sync before it leads again, in seconds.",
+	balances: "Whether leadership returns automatically to a partition's preferred replica.",
+	looks:    "How long the preferred replica must be in sync before leadership returns to it, in seconds.",
 
-	"advertised.listeners": "The addresses that clients are told. Empty: the host that a client connected to.",
-	"broker.id":            "The node's number, as node.id.",
-	"broker.rack":          "The rack, zone or room in which the node stands.",
-	"connections.max.reauth.ms": "After how long a client must log in again, in milliseconds; 0: never. " +
+	"advertised.listeners": "Addresses advertised to clients. If empty, each client receives the host that it connected to.",
+	"broker.id":            "ID of this node; same as node.id.",
+	"broker.rack":          "Rack or availability zone of this node.",
+	"connections.max.reauth.ms": "Time after which a client must reauthenticate, in milliseconds; 0 means never. " +
 		"Set by --kafka-login-max-ms.",
 	"delete.topic.enable":                      "Whether topics can be deleted.",
-	"group.consumer.assignors":                 "Who distributes partitions in groups with the consumer protocol. The first is the default.",
-	"group.consumer.heartbeat.interval.ms":     "How often members of groups with the consumer protocol send heartbeats, in milliseconds.",
-	"group.consumer.max.heartbeat.interval.ms": "The longest consumer.heartbeat.interval.ms that a group may be told.",
-	"group.consumer.max.session.timeout.ms":    "The longest consumer.session.timeout.ms that a group may be told.",
-	"group.consumer.max.size":                  "How many members a group with the consumer protocol may have.",
-	"group.consumer.min.heartbeat.interval.ms": "The shortest consumer.heartbeat.interval.ms that a group may be told.",
-	"group.consumer.min.session.timeout.ms":    "The shortest consumer.session.timeout.ms that a group may be told.",
-	"group.consumer.migration.policy": "Which live groups change their protocol with their members: bidirectional, upgrade to the consumer " +
-		"protocol, downgrade to the classic one, or disabled.",
-	"group.consumer.session.timeout.ms": "After how long without a heartbeat such a member is taken out, in milliseconds.",
-	"group.initial.rebalance.delay.ms": "How long the first member of a group waits for others, in " +
+	"group.consumer.assignors":                 "Server-side partition assignors for groups that use the consumer protocol. The first is the default.",
+	"group.consumer.heartbeat.interval.ms":     "Heartbeat interval for groups that use the consumer protocol, in milliseconds.",
+	"group.consumer.max.heartbeat.interval.ms": "Maximum consumer.heartbeat.interval.ms that can be set for a group.",
+	"group.consumer.max.session.timeout.ms":    "Maximum consumer.session.timeout.ms that can be set for a group.",
+	"group.consumer.max.size":                  "Maximum number of members in a group that uses the consumer protocol.",
+	"group.consumer.min.heartbeat.interval.ms": "Minimum consumer.heartbeat.interval.ms that can be set for a group.",
+	"group.consumer.min.session.timeout.ms":    "Minimum consumer.session.timeout.ms that can be set for a group.",
+	"group.consumer.migration.policy": "Allowed online migrations between group protocols: bidirectional, upgrade (classic to " +
+		"consumer), downgrade (consumer to classic) or disabled.",
+	"group.consumer.session.timeout.ms": "Session timeout for groups that use the consumer protocol, in milliseconds.",
+	"group.initial.rebalance.delay.ms": "How long the first rebalance of a new group waits for more members, in " +
 		"milliseconds.",
-	"group.max.session.timeout.ms":            "The longest session.timeout.ms that a consumer may ask for.",
-	"group.max.size":                          "How many members a group may have.",
-	"group.min.session.timeout.ms":            "The shortest session.timeout.ms that a consumer may ask for.",
-	"group.share.assignors":                   "Who distributes partitions in share groups. There is one.",
-	"group.share.max.heartbeat.interval.ms":   "The longest share.heartbeat.interval.ms that a group may be told.",
-	"group.share.max.record.lock.duration.ms": "The longest share.record.lock.duration.ms that a group may be told.",
-	"group.share.max.session.timeout.ms":      "The longest share.session.timeout.ms that a group may be told.",
-	"group.share.min.heartbeat.interval.ms":   "The shortest share.heartbeat.interval.ms that a group may be told.",
-	"group.share.min.record.lock.duration.ms": "The shortest share.record.lock.duration.ms that a group may be told.",
-	"group.share.min.session.timeout.ms":      "The shortest share.session.timeout.ms that a group may be told.",
-	"group.share.delivery.count.limit":        "How often a share group is delivered a record at most.",
-	"group.share.heartbeat.interval.ms":       "How often members of share groups send heartbeats, in milliseconds.",
-	"group.share.max.share.sessions":          "How many members of share groups may fetch from one node.",
-	"group.share.max.size":                    "How many members a share group may have.",
-	"group.share.partition.max.record.locks":  "How many records of a partition a share group has in flight at most.",
-	"group.share.record.lock.duration.ms":     "For how long a member of a share group has a record, in milliseconds.",
-	"group.share.session.timeout.ms":          "After how long without a heartbeat a member of a share group is taken out, in milliseconds.",
-	"listener.security.protocol.map": "The security protocol of each listener. PLAINTEXT and SSL take logins by " +
-		"SASL too.",
-	"listeners":                                 "The addresses on which the node listens for Kafka clients.",
-	"log.dir":                                   "The log directory where log.dirs names none.",
-	"log.dirs":                                  "The node's data directory.",
-	"log.flush.scheduler.interval.ms":           "As flush.ms, where log.flush.interval.ms is not set." + shownOnly,
-	"log.retention.check.interval.ms":           "How often records are looked for that are older than retention.ms.",
-	"log.retention.hours":                       "As log.retention.ms in hours, where no finer one is set.",
-	"log.retention.minutes":                     "As log.retention.ms in minutes, where that is not set.",
-	"log.roll.hours":                            "As log.roll.ms in hours, where that is not set.",
-	"log.roll.jitter.hours":                     "As log.roll.jitter.ms in hours, where that is not set." + shownOnly,
-	"max.incremental.fetch.session.cache.slots": "How many incremental fetch sessions the node remembers.",
-	"max.request.partition.size.limit":          "How many partitions one answer to DescribeTopicPartitions has at most.",
-	"node.id":                                   "The node's number in its cluster.",
-	"offset.metadata.max.bytes":                 "How long the text beside a committed offset may be.",
-	"offsets.retention.minutes":                 "For how long the offsets of a group without members are kept.",
-	"offsets.topic.num.partitions":              "Partitions of the topic in which groups keep their offsets.",
-	"offsets.topic.replication.factor":          "Replicas of that topic, where there are as many nodes.",
-	"process.roles":                             "What the node is to its cluster. Each node is both broker and controller.",
-	"replica.selector.class": "Who chooses the replica that a consumer reads from: its leader, or with " +
-		"RackAwareReplicaSelector (--kafka-nearest-copy) one in the consumer's rack.",
-	"sasl.enabled.mechanisms": "The SASL mechanisms by which clients can log in.",
-	ProducerExpiration: "How long after its last record a producer is listed by DescribeProducers, in milliseconds. " +
-		"Duplicates are detected for longer, for the last 65,536 producers of each partition.",
-	VerifyPartitions: "Whether a partition asks the coordinator before it accepts the first write of a transaction " +
-		"from a client of transaction version 1.",
-	"transaction.max.timeout.ms":           "The longest transaction.timeout.ms that a producer may ask for.",
-	"transaction.state.log.num.partitions": "Partitions of the topic in which transactions are coordinated.",
-	"transactional.id.expiration.ms":       "After how long a transactional id is forgotten that nobody uses.",
-	"socket.request.max.bytes":             "The longest request, in bytes. A longer one ends its connection.",
+	"group.max.session.timeout.ms":            "Maximum session.timeout.ms that a consumer can request.",
+	"group.max.size":                          "Maximum number of members in a group.",
+	"group.min.session.timeout.ms":            "Minimum session.timeout.ms that a consumer can request.",
+	"group.share.assignors":                   "Partition assignors for share groups. Only one is available.",
+	"group.share.max.heartbeat.interval.ms":   "Maximum share.heartbeat.interval.ms that can be set for a group.",
+	"group.share.max.record.lock.duration.ms": "Maximum share.record.lock.duration.ms that can be set for a group.",
+	"group.share.max.session.timeout.ms":      "Maximum share.session.timeout.ms that can be set for a group.",
+	"group.share.min.heartbeat.interval.ms":   "Minimum share.heartbeat.interval.ms that can be set for a group.",
+	"group.share.min.record.lock.duration.ms": "Minimum share.record.lock.duration.ms that can be set for a group.",
+	"group.share.min.session.timeout.ms":      "Minimum share.session.timeout.ms that can be set for a group.",
+	"group.share.delivery.count.limit":        "Maximum number of delivery attempts for a record in a share group.",
+	"group.share.heartbeat.interval.ms":       "Heartbeat interval for share groups, in milliseconds.",
+	"group.share.max.share.sessions":          "Maximum number of share sessions per node.",
+	"group.share.max.size":                    "Maximum number of members in a share group.",
+	"group.share.partition.max.record.locks":  "Maximum number of in-flight records per partition in a share group.",
+	"group.share.record.lock.duration.ms":     "How long a share group member holds the lock on an acquired record, in milliseconds.",
+	"group.share.session.timeout.ms":          "Session timeout for share groups, in milliseconds.",
+	"listener.security.protocol.map": "Security protocol of each listener. PLAINTEXT and SSL listeners also accept " +
+		"SASL authentication.",
+	"listeners":                                 "Addresses on which this node listens for Kafka clients.",
+	"log.dir":                                   "Log directory to use if log.dirs is not set.",
+	"log.dirs":                                  "Data directory of this node.",
+	"log.flush.scheduler.interval.ms":           "Flush interval to use if log.flush.interval.ms is not set." + shownOnly,
+	"log.retention.check.interval.ms":           "Interval between checks for records older than retention.ms, in milliseconds.",
+	"log.retention.hours":                       "Retention time in hours. Used if neither log.retention.ms nor log.retention.minutes is set.",
+	"log.retention.minutes":                     "Retention time in minutes. Used if log.retention.ms is not set.",
+	"log.roll.hours":                            "Maximum segment age in hours. Used if log.roll.ms is not set.",
+	"log.roll.jitter.hours":                     "Maximum segment roll jitter in hours. Used if log.roll.jitter.ms is not set." + shownOnly,
+	"max.incremental.fetch.session.cache.slots": "Maximum number of incremental fetch sessions per node.",
+	"max.request.partition.size.limit":          "Maximum number of partitions in one DescribeTopicPartitions response.",
+	"node.id":                                   "ID of this node in the cluster.",
+	"offset.metadata.max.bytes":                 "Maximum size of the metadata committed with an offset, in bytes.",
+	"offsets.retention.minutes":                 "How long the offsets of an empty group are retained, in minutes.",
+	"offsets.topic.num.partitions":              "Number of partitions of the consumer offsets topic.",
+	"offsets.topic.replication.factor":          "Replication factor of the consumer offsets topic, limited to the number of nodes.",
+	"process.roles":                             "Roles of this node. Every node is both a broker and a controller.",
+	"replica.selector.class": "Selects the replica that a consumer fetches from: the leader by default, or a replica " +
+		"in the consumer's rack with RackAwareReplicaSelector (--kafka-nearest-copy).",
+	"sasl.enabled.mechanisms": "SASL mechanisms that clients can authenticate with.",
+	ProducerExpiration: "How long DescribeProducers lists a producer after its last record, in milliseconds. " +
+		"Duplicate detection lasts longer: it covers the 65,536 most recent producers of each partition.",
+	VerifyPartitions: "Whether a partition checks with the coordinator before accepting the first write of a transaction " +
+		"from a client that uses transaction version 1.",
+	"transaction.max.timeout.ms":           "Maximum transaction.timeout.ms that a producer can request.",
+	"transaction.state.log.num.partitions": "Number of partitions of the transaction state topic.",
+	"transactional.id.expiration.ms":       "Time after which an unused transactional ID expires, in milliseconds.",
+	"socket.request.max.bytes":             "Maximum size of a request, in bytes. A larger request closes the connection.",
 
-	"consumer.heartbeat.interval.ms": "How often members of a consumer group by KIP-848 send heartbeats.",
-	"consumer.session.timeout.ms":    "After how long without one such a member is removed.",
-	"share.auto.offset.reset":        "Where a share group begins that has no offsets: earliest or latest.",
-	"share.heartbeat.interval.ms":    "How often members of a share group send heartbeats.",
-	"share.isolation.level":          "Whether a share group reads records of open transactions.",
-	"share.record.lock.duration.ms":  "For how long a record belongs to the member of a share group that got it.",
-	"share.session.timeout.ms":       "After how long without a heartbeat a member of a share group is removed.",
-	"streams.heartbeat.interval.ms":  "How often members of a Streams group send heartbeats.",
-	"streams.num.standby.replicas":   "How many copies of each task's state a Streams group keeps ready.",
-	"streams.session.timeout.ms":     "After how long without a heartbeat a member of a Streams group is removed.",
+	"consumer.heartbeat.interval.ms": "Heartbeat interval for members of this consumer group (KIP-848), in milliseconds.",
+	"consumer.session.timeout.ms":    "Session timeout for members of this consumer group (KIP-848), in milliseconds.",
+	"share.auto.offset.reset":        "Starting position for a share group that has no offsets: earliest or latest.",
+	"share.heartbeat.interval.ms":    "Heartbeat interval for members of this share group, in milliseconds.",
+	"share.isolation.level":          "Whether this share group reads uncommitted transactional records.",
+	"share.record.lock.duration.ms":  "How long a member of this share group holds the lock on an acquired record, in milliseconds.",
+	"share.session.timeout.ms":       "Session timeout for members of this share group, in milliseconds.",
+	"streams.heartbeat.interval.ms":  "Heartbeat interval for members of this streams group, in milliseconds.",
+	"streams.num.standby.replicas":   "Number of standby replicas for each task of this streams group.",
+	"streams.session.timeout.ms":     "Session timeout for members of this streams group, in milliseconds.",
 }

@@ -62,7 +62,7 @@ func (c *Config) Set(name, value string) error {
 	}
 	v, err := strconv.ParseInt(value, 10, 32)
 	if err != nil || v < 1 {
-		return fmt.Errorf("setting %q: invalid value %q (use a whole number from 1 to %d)", name, value, math.MaxInt32)
+		return fmt.Errorf("setting %q: invalid value %q (use an integer from 1 to %d)", name, value, math.MaxInt32)
 	}
 	switch name {
 	case timeoutMax:

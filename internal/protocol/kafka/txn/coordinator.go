@@ -296,7 +296,7 @@ func (c *Coordinator) abort(now core.Now, id string, drawn int64, out *statemach
 	}
 	ch := t.fence(now.Wall, drawn)
 	if !ch.draw {
-		out.Note("a transaction took too long and is aborted", "id", id, "timeout_ms", t.timeoutMs)
+		out.Note("transaction timed out; aborting", "id", id, "timeout_ms", t.timeoutMs)
 		c.write(now, id, []status{ch.to}, nil, out)
 		return
 	}

@@ -55,7 +55,7 @@ func (t *transaction) marked(now core.Now, id string, asked []Partition, results
 		case results[i].Code == errOldEpoch && t.loaded && t.chains():
 			t.begun = append(t.begun, p)
 		default:
-			out.Note("a partition of a transaction needs no marker any more", "id", id, "topic", p.Topic,
+			out.Note("skipping transaction marker that the partition no longer needs", "id", id, "topic", p.Topic,
 				"partition", p.Index, "code", results[i].Code)
 		}
 	}

@@ -63,7 +63,7 @@ const (
 	tagLast          = 4
 )
 
-var errRecord = errors.New("malformed record of a transactional id")
+var errRecord = errors.New("malformed transaction state record")
 
 // idMax is the longest transactional id that the key of a record can have, in bytes.
 const idMax = 1<<15 - 1
@@ -223,7 +223,7 @@ func (s *status) read(b []byte) error {
 	r := reader{b: b}
 	version := r.int16()
 	if version != plainVersion && version != valueVersion {
-		return fmt.Errorf("%w: version %d", errRecord, version)
+		return fmt.Errorf("%w: unsupported version %d", errRecord, version)
 	}
 	r.flexible = version >= valueVersion
 	*s = status{last: -1, previous: -1, next: -1, nextEpoch: -1}

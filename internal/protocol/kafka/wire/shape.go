@@ -6,9 +6,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 )
 
-// This file says whether a request has the form of its version, before anybody
-// allocates what it claims to hold.
-
 // Requests of flexible versions are walked through before kmsg reads them: kmsg
 // counts tagged fields down by the number that the request gives, four milliards
 // if need be, whether they are there or not.
@@ -92,7 +89,7 @@ var shapes = []shape{
 const itemsMax = 1 << 20
 
 // Err says that a request has another form than its version.
-var ErrShape = errors.New("it has another form than its version")
+var ErrShape = errors.New("request does not match the schema of its version")
 
 // Check walks through a request of a flexible version.
 func CheckShape(key, version int16, body []byte) error {

@@ -152,7 +152,7 @@ func (s *Server) updateAccess(c *remoting.Conn) {
 		return
 	}
 	if c.Cmd.Str("whiteRemoteAddress") != "" {
-		c.Fail(wire.AccessNotUpdated, "who needs no signature is said by --anonymous-from, not by a user")
+		c.Fail(wire.AccessNotUpdated, "whiteRemoteAddress is not supported; use --anonymous-from to allow unsigned requests")
 		return
 	}
 	said := map[string]*string{}
@@ -238,7 +238,7 @@ func (s *Server) deleteAccess(c *remoting.Conn) {
 // updateWhiteAddrs takes code 53.
 func (s *Server) updateWhiteAddrs(c *remoting.Conn) {
 	c.Fail(wire.AddrsNotUpdated, "The globalWhiteAddresses["+c.Cmd.Str("globalWhiteAddrs")+
-		"] has been updated failed. Each node is told by --anonymous-from who needs no signature.")
+		"] has been updated failed. Use --anonymous-from on each node to allow unsigned requests.")
 }
 
 // getAccess takes code 54.

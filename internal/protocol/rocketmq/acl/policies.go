@@ -54,7 +54,7 @@ func (s *Server) putPolicies(c *remoting.Conn) {
 		last := map[string][]auth.Rule{}
 		for _, p := range i.Policies {
 			if p.Type != "" && !strings.EqualFold(p.Type, customPolicy) {
-				return nil, no("There are policies of the type " + customPolicy + " alone.")
+				return nil, no("Only policies of type " + customPolicy + " are supported.")
 			}
 			if len(p.Entries) == 0 {
 				return nil, no("The policy entries is empty.")
@@ -79,7 +79,7 @@ func (s *Server) putPolicies(c *remoting.Conn) {
 func replace(cs, old []core.Change, rules []auth.Rule) []core.Change {
 	for _, r := range rules {
 		put, err := auth.PutRules(idOf(&r), []auth.Rule{r})
-		core.Assert(err == nil, "a rule of known words is one: %v", err)
+		core.Assert(err == nil, "failed to build rule from validated policy: %v", err)
 		same := func(c core.Change) bool { return c.Key == put.Key }
 		old, cs = slices.DeleteFunc(old, same), append(slices.DeleteFunc(cs, same), put)
 	}

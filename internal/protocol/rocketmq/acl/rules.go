@@ -46,7 +46,7 @@ var kinds = []struct {
 
 func subjectOf(user string) string {
 	if user == "" {
-		return "A client without a name"
+		return "Anonymous client"
 	}
 	return "User:" + user
 }

@@ -19,7 +19,7 @@ import (
 func (s *Server) Serve(c *remoting.Conn, broker string) {
 	switch {
 	case s.o.Gate == nil:
-		c.Fail(wire.NotSupported, "there are no users here")
+		c.Fail(wire.NotSupported, "user management is not available on this node")
 	case c.AfterSync():
 	case c.Cmd.Code == wire.AccessVersion:
 		s.accessVersion(c, broker)
@@ -147,7 +147,7 @@ func (i *userInfo) into(a *auth.Account) {
 func userAsked(c *remoting.Conn) *userInfo {
 	i := &userInfo{}
 	if err := json.Unmarshal(c.Cmd.Body, i); err != nil {
-		c.Fail(wire.SystemError, "the body is no user: "+err.Error())
+		c.Fail(wire.SystemError, "invalid user in request body: "+err.Error())
 		return nil
 	}
 	if i.Name = c.Cmd.Str("username"); i.Name == "" {

@@ -76,12 +76,12 @@ func checkAttributes(known map[string]attribute, change map[string]string) error
 			return fmt.Errorf("unsupported key: %s", name)
 		case strings.HasPrefix(k, "-"):
 		case a.words != nil && !slices.ContainsFunc(a.words, func(w string) bool { return strings.EqualFold(w, v) }):
-			return fmt.Errorf("%s=%s: it is %s", name, v, strings.Join(a.words, " or "))
+			return fmt.Errorf("%s=%s: must be %s", name, v, strings.Join(a.words, " or "))
 		case a.most == 0 || err == nil && n >= a.least && n <= a.most:
 		case a.most == math.MaxInt64:
-			return fmt.Errorf("%s=%s: it is a number from %d on", name, v, a.least)
+			return fmt.Errorf("%s=%s: must be an integer of at least %d", name, v, a.least)
 		default:
-			return fmt.Errorf("%s=%s: it is a number from %d to %d", name, v, a.least, a.most)
+			return fmt.Errorf("%s=%s: must be an integer from %d to %d", name, v, a.least, a.most)
 		}
 	}
 	return nil

@@ -25,7 +25,7 @@ func (s *Service) consumeDirectly(c *remoting.Conn, _ string, _ core.Now) {
 	q := s.view.Queue(number)
 	if err != nil || q == nil {
 		if err != nil || !c.AfterSync() {
-			c.Fail(wire.SystemError, "there is no message "+id)
+			c.Fail(wire.SystemError, "message "+id+" not found")
 		}
 		return
 	}
@@ -33,7 +33,7 @@ func (s *Service) consumeDirectly(c *remoting.Conn, _ string, _ core.Now) {
 	s.read(q, core.Offset(offset), 1, c.Local, func(f found) {
 		c.Locked(func(core.Now) {
 			if len(f.messages) == 0 || f.messages[0].QueueOffset != offset {
-				c.FailTo(a, wire.SystemError, "there is no message "+id)
+				c.FailTo(a, wire.SystemError, "message "+id+" not found")
 				return
 			}
 			s.relay(c, a, what, func(w *wire.Writer) {

@@ -71,7 +71,7 @@ func (x *changes) read(key, value string, now []string) error {
 		x.conf.MinZones = core.Policy{}.WithMinZones(n).MinZones
 	case slices.Contains(now, key+"="+value):
 	default:
-		return fmt.Errorf("%s=%s cannot be set: known are %s", key, value, strings.Join(append([]string{confRole, confFlush,
+		return fmt.Errorf("cannot set %s=%s; supported settings: %s", key, value, strings.Join(append([]string{confRole, confFlush,
 			confDLedger, confCopies, confMode, confPromote, confZones}, topology.SettingNames()...), ", "))
 	}
 	return nil

@@ -38,7 +38,7 @@ func (x *silent) add(st *core.Stream) {
 }
 
 // errSilent is why a queue is left out.
-var errSilent = &core.Error{Op: "ask queue", Kind: core.NoLeader}
+var errSilent = &core.Error{Op: "query queue", Kind: core.NoLeader}
 
 // gathering are questions about streams that are asked at once.
 type gathering struct {

@@ -110,7 +110,7 @@ func (s *Service) groupAsked(b []byte) (core.Change, error) {
 	g := newGroup("")
 	err := json.Unmarshal(b, g)
 	if err == nil && g.Name == "" {
-		err = errors.New("a group has no name")
+		err = errors.New("group name is required")
 	}
 	err = errors.Join(err, topology.CheckName(topology.RetryPrefix+g.Name), checkAttributes(groupAttributes, g.Attributes),
 		g.RetryPolicy.check())
@@ -122,7 +122,7 @@ func (s *Service) groupAsked(b []byte) (core.Change, error) {
 func (s *Service) updateGroup(c *remoting.Conn, _ string, _ core.Now) {
 	put, err := s.groupAsked(c.Cmd.Body)
 	if err != nil {
-		c.Fail(wire.InvalidParameter, "the consumer group's settings are refused: "+err.Error())
+		c.Fail(wire.InvalidParameter, "invalid consumer group settings: "+err.Error())
 		return
 	}
 	s.put(c, put)
@@ -140,7 +140,7 @@ func (s *Service) updateGroups(c *remoting.Conn, _ string, _ core.Now) {
 		puts, err = append(puts, put), errors.Join(err, wrong)
 	}
 	if err != nil {
-		c.Fail(wire.InvalidParameter, "the consumer groups' settings cannot be read: "+err.Error())
+		c.Fail(wire.InvalidParameter, "invalid consumer group list: "+err.Error())
 		return
 	}
 	s.put(c, puts...)
@@ -169,7 +169,7 @@ func (s *Service) groupConfig(c *remoting.Conn, _ string, _ core.Now) {
 func (s *Service) deleteGroup(c *remoting.Conn, _ string, _ core.Now) {
 	name := c.Cmd.Str("groupName")
 	if !topology.NamesGroup([]byte(name)) { // else all groups' offsets would go
-		c.Fail(wire.InvalidParameter, "the group's name is none")
+		c.Fail(wire.InvalidParameter, "invalid group name")
 		return
 	}
 	gone := core.Change{Key: groupPrefix + url.PathEscape(name)}

@@ -135,14 +135,14 @@ func (s Survey) Places(topic string) (all []monitor.Progress) {
 // SetOffsets has a group go on from there, and tells its members that are connected here.
 func (s Survey) SetOffsets(ctx context.Context, name string, at []monitor.Progress) error {
 	if !topology.NamesGroup([]byte(name)) {
-		return &core.Error{Op: "set offsets of group", Name: name, Kind: core.Invalid, Detail: "the name is none"}
+		return &core.Error{Op: "set offsets for group", Name: name, Kind: core.Invalid, Detail: "not a valid group name"}
 	}
 	var ps []Place
 	told := map[string][]ends{}
 	for i := range at {
 		q := s.queue(&at[i])
 		if q == nil {
-			return &core.Error{Op: "set offsets of group", Name: fmt.Sprint(at[i].Topic, "/", at[i].Partition), Kind: core.NotExist}
+			return &core.Error{Op: "set offsets for group", Name: fmt.Sprint(at[i].Topic, "/", at[i].Partition), Kind: core.NotExist}
 		}
 		ps = append(ps, Place{q, *at[i].Offset})
 		told[q.Topic] = append(told[q.Topic], ends{queue: q, at: *at[i].Offset})
@@ -164,10 +164,10 @@ func (s Survey) DeleteGroup(ctx context.Context, name string) error {
 		return &core.Error{Op: "delete group", Name: name, Kind: k, Detail: why}
 	}
 	if !topology.NamesGroup([]byte(name)) {
-		return fail(core.Invalid, "the name is none")
+		return fail(core.Invalid, "not a valid group name")
 	}
 	if n := len(s.host.Members(name)); n > 0 {
-		return fail(core.Conflict, fmt.Sprintf("%d members are connected: stop them first", n))
+		return fail(core.Conflict, fmt.Sprintf("the group has active members (%d); stop them first", n))
 	}
 	if err := s.current(ctx); err != nil {
 		return err

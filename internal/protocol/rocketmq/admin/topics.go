@@ -57,7 +57,7 @@ func (s *Service) createTopics(c *remoting.Conn, group string, _ core.Now) {
 		}
 	}
 	if err != nil {
-		c.Fail(wire.InvalidParameter, "the topics' settings cannot be read: "+err.Error())
+		c.Fail(wire.InvalidParameter, "invalid topic list: "+err.Error())
 		return
 	}
 	s.create(c, c.Ask(), brokerName(c, group), ts)

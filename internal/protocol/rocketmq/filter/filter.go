@@ -33,7 +33,7 @@ type Filter struct {
 // New reads an expression of a kind.
 func New(expression, kind string) (*Filter, error) {
 	if len(expression) > ExpressionMax {
-		return nil, fmt.Errorf("an expression of %d bytes is longer than %d", len(expression),
+		return nil, fmt.Errorf("expression is too long: %d bytes, limit is %d", len(expression),
 			ExpressionMax)
 	}
 	switch kind {
@@ -46,7 +46,7 @@ func New(expression, kind string) (*Filter, error) {
 		}
 		return &Filter{sql: sql}, nil
 	}
-	return nil, fmt.Errorf("expression type %q is neither %s nor %s", kind, Tag, SQL92)
+	return nil, fmt.Errorf("unknown expression type %q (use %s or %s)", kind, Tag, SQL92)
 }
 
 func newTags(expression string) (*Filter, error) {
@@ -61,7 +61,7 @@ func newTags(expression string) (*Filter, error) {
 		}
 	}
 	if len(f.tags) == 0 {
-		return nil, fmt.Errorf("expression %q has no tag", expression)
+		return nil, fmt.Errorf("expression %q contains no tags", expression)
 	}
 	return f, nil
 }

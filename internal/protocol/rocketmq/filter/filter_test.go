@@ -76,16 +76,16 @@ func TestTagsAreTakenByTheirHash(t *testing.T) {
 
 func TestWhatIsNoExpressionSaysWhy(t *testing.T) {
 	for _, one := range []struct{ expression, kind, want string }{
-		{"||", Tag, `expression "||" has no tag`},
-		{"a", "CLASS", `expression type "CLASS" is neither TAG nor SQL92`},
-		{"", SQL92, "encountered the end at line 1, column 1, was expecting a property"},
+		{"||", Tag, `expression "||" contains no tags`},
+		{"a", "CLASS", `unknown expression type "CLASS" (use TAG or SQL92)`},
+		{"", SQL92, "encountered end of expression at line 1, column 1, was expecting a property"},
 		{"a >\n  AND", SQL92, `encountered "AND" at line 2, column 3, was expecting a property`},
-		{"a = 'x", SQL92, "the text that begins at line 1, column 5 has no end"},
-		{"a != 3", SQL92, "'!' is no part of an expression, at line 1, column 3"},
+		{"a = 'x", SQL92, "unterminated string starting at line 1, column 5"},
+		{"a != 3", SQL92, "unexpected character '!' at line 1, column 3"},
 		{"a > 'x'", SQL92, "Value ''x'' cannot be compared."},
 		{"a BETWEEN 3 AND 2", SQL92, "left value(3) must less than or equal to right value(2)"},
-		{strings.Repeat("(", 10000), SQL92, "nested more than 500 deep"},
-		{strings.Repeat("a", 40000), SQL92, "is longer than 32767"},
+		{strings.Repeat("(", 10000), SQL92, "nested more than 500 levels deep"},
+		{strings.Repeat("a", 40000), SQL92, "too long: 40000 bytes, limit is 32767"},
 	} {
 		_, err := New(one.expression, one.kind)
 		if err == nil || !strings.Contains(err.Error(), one.want) {

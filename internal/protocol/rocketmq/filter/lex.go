@@ -13,9 +13,9 @@ type token struct {
 }
 
 const (
-	tokenEnd     = "the end"
-	tokenName    = "a property"
-	tokenText    = "a text"
+	tokenEnd     = "end of expression"
+	tokenName    = "a property name"
+	tokenText    = "a string"
 	tokenInteger = "an integer"
 	tokenFloat   = "a number"
 )
@@ -35,7 +35,7 @@ func lex(s string, at int) (token, error) {
 		if n := textLen(rest); n > 0 {
 			return token{tokenText, at, at + n}, nil
 		}
-		return token{}, fmt.Errorf("the text that begins at %s has no end", place(s, at))
+		return token{}, fmt.Errorf("unterminated string starting at %s", place(s, at))
 	} else if letter(c) {
 		n := span(rest, func(c byte) bool { return letter(c) || digit(c) })
 		if word := strings.ToUpper(rest[:n]); reserved[word] {
@@ -52,7 +52,7 @@ func lex(s string, at int) (token, error) {
 		}
 	}
 	r := []rune(rest[:min(len(rest), 4)])[0]
-	return token{}, fmt.Errorf("%q is no part of an expression, at %s", r, place(s, at))
+	return token{}, fmt.Errorf("unexpected character %q at %s", r, place(s, at))
 }
 
 // place says where a byte stands.

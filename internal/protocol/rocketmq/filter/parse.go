@@ -331,7 +331,7 @@ func (p *parser) text() []byte {
 
 func (p *parser) unary() operand {
 	if p.nest++; p.nest > nestMax {
-		return p.fail("an expression is nested more than %d deep", nestMax)
+		return p.fail("expression is nested more than %d levels deep", nestMax)
 	}
 	defer func() { p.nest-- }()
 	from := p.next.from
@@ -380,7 +380,7 @@ func (p *parser) primary() operand {
 	case tokenFloat:
 		f, err := strconv.ParseFloat(word, 64)
 		if err != nil || f < math.SmallestNonzeroFloat64 { // 0.0 is refused too
-			return p.fail("%s is not between %g and %g", word, math.SmallestNonzeroFloat64, math.MaxFloat64)
+			return p.fail("number %s is out of range (%g to %g)", word, math.SmallestNonzeroFloat64, math.MaxFloat64)
 		}
 		return p.spans(from, constant(value{kind: double, f: f}))
 	}
@@ -390,7 +390,7 @@ func (p *parser) primary() operand {
 func (p *parser) integer(word string) operand {
 	n, err := strconv.ParseInt(strings.TrimRight(word, "lL"), 10, 64)
 	if err != nil {
-		return p.fail("%s is not an integer of 64 bits", word)
+		return p.fail("%s is not a valid 64-bit integer", word)
 	}
 	v := value{kind: long, n: n}
 	if n == int64(int32(n)) {

@@ -85,7 +85,7 @@ func (s *Service) groupInfo(c *remoting.Conn, broker string) {
 	g, name := s.o.Groups.Of(c.Cmd.Str("group")), c.Cmd.Str("liteTopic")
 	if g.LiteParent() == "" {
 		if !c.AfterSync() {
-			c.Fail(wire.InvalidParameter, "the group has no attribute lite.bind.topic")
+			c.Fail(wire.InvalidParameter, "the group does not have the lite.bind.topic attribute")
 		}
 		return
 	}

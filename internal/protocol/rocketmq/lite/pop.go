@@ -55,7 +55,7 @@ func (s *Service) pop(c *remoting.Conn, _ string) {
 		return
 	}
 	if !s.admit(c) {
-		c.Fail(wire.PollingFull, "too many requests wait for messages")
+		c.Fail(wire.PollingFull, "too many pending long-polling requests")
 		return
 	}
 	q.Op, q.Max = dispatch.Take, int(min(max(c.Cmd.Int("maxMsgNum", batchMax), 1), batchMax))
@@ -158,7 +158,7 @@ func (p *poll) found(q *topology.Queue, a *core.ReadAnswer, slave bool) {
 	}
 	if !there {
 		if want.Offset >= a.Start {
-			p.s.o.Log.Warn("a message of a lite topic is skipped: its queue has another one there", "stream", q.Name,
+			p.s.o.Log.Warn("skipping lite topic message; the index does not match the queue", "stream", q.Name,
 				"offset", want.Offset, "lite_topic", want.Topic)
 		}
 		p.tell(dispatch.Ack, p.round, 0, want)

@@ -105,7 +105,7 @@ func (s *Service) parent(c *remoting.Conn, name string) *topology.Topic {
 	case t == nil:
 		c.Fail(wire.TopicNotExist, fmt.Sprintf("topic %.255s does not exist", name))
 	default:
-		c.Fail(wire.InvalidParameter, "topic "+name+" has no lite topics: its message.type is not LITE")
+		c.Fail(wire.InvalidParameter, "topic "+name+" does not support lite topics: its message.type is not LITE")
 	}
 	return nil
 }
@@ -123,10 +123,10 @@ func (s *Service) consumer(c *remoting.Conn) (*topology.Topic, *dispatch.Request
 	switch {
 	case g.LiteParent() != t.Name:
 		if !c.AfterSync() {
-			c.Fail(wire.InvalidParameter, fmt.Sprintf("group %.255s needs the attribute lite.bind.topic=%s", g.Name, t.Name))
+			c.Fail(wire.InvalidParameter, fmt.Sprintf("group %.255s requires the attribute lite.bind.topic=%s", g.Name, t.Name))
 		}
 	case id == "" || max(len(id), len(c.Cmd.Get("attemptId"))) > idMax:
-		c.Fail(wire.InvalidParameter, fmt.Sprintf("the ids of a client and an attempt have 1 to %d bytes", idMax))
+		c.Fail(wire.InvalidParameter, fmt.Sprintf("the client ID is required, and client and attempt IDs cannot exceed %d bytes", idMax))
 	default:
 		return t, &dispatch.Request{Client: dispatch.Client{Group: g.Name, ID: id}, Rules: g.LiteRules()}
 	}
@@ -146,7 +146,7 @@ func (s *Service) ask(topic string, q dispatch.Request, done func(*dispatch.Answ
 	var try func()
 	retry := func(err error) {
 		if s.now().Mono > until {
-			done(nil, core.Fail("ask about lite topics", core.Unavailable, "%v", err))
+			done(nil, core.Fail("query lite topics", core.Unavailable, "%v", err))
 			return
 		}
 		q.Repeat, q.Wait = true, 0

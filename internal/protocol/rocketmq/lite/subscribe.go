@@ -20,7 +20,7 @@ func (s *Service) subscribe(c *remoting.Conn, _ string) {
 		return
 	}
 	q.Op, q.Start, q.At = dispatch.Op(c.Cmd.Int("action", 0)), dispatch.Start(c.Cmd.Int("start", 0)), c.Cmd.Int("at", 0)
-	overQuota := fmt.Sprintf("lite subscription quota exceeded: %d for a client, %d for a topic", q.Quota, dispatch.SubscriptionsMax)
+	overQuota := fmt.Sprintf("lite subscription quota exceeded: the limits are %d per client and %d per topic", q.Quota, dispatch.SubscriptionsMax)
 	for name := range strings.FieldsSeq(string(c.Cmd.Body)) {
 		if why := topology.WrongLiteName(name); why != "" {
 			c.Fail(wire.InvalidParameter, why)
@@ -33,12 +33,12 @@ func (s *Service) subscribe(c *remoting.Conn, _ string) {
 	}
 	switch {
 	case q.Op < dispatch.Subscribe || q.Op > dispatch.Replace || q.Start > dispatch.End || q.At < 0:
-		c.Fail(wire.InvalidParameter, "the action or the offset option is not valid")
+		c.Fail(wire.InvalidParameter, "invalid action or offset option")
 		return
 	case q.Op != dispatch.Unsubscribe && len(q.Names) > 0 && !s.mayConsume(c, q.Group):
 		return
 	case q.Wildcard && q.Op == dispatch.Subscribe:
-		c.Fail(wire.IllegalOperation, "group "+q.Group+" reads all lite topics: it cannot subscribe to single ones")
+		c.Fail(wire.IllegalOperation, "group "+q.Group+" consumes all lite topics and cannot subscribe to individual ones")
 		return
 	}
 	ask := c.Ask()

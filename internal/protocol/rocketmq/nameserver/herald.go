@@ -91,11 +91,11 @@ func (h *Herald) serve(server string) {
 		err := h.round(server, posts, on)
 		switch {
 		case err == nil && !failed.IsZero():
-			h.log.Info("registered with a NameServer again", "nameserver", server)
+			h.log.Info("registration with NameServer restored", "nameserver", server)
 			failed = time.Time{}
 		case err != nil:
 			if failed.IsZero() && on {
-				h.log.Warn("a NameServer cannot be told of this broker; it is tried again", "nameserver", server,
+				h.log.Warn("failed to register with NameServer; retrying", "nameserver", server,
 					"err", err)
 			}
 			failed = time.Now()

@@ -68,7 +68,7 @@ func (s *Server) topicRoute(c *remoting.Conn, now core.Now) {
 	case !known:
 		c.Fail(wire.TopicNotExist, "No topic route info in name server for the topic: "+topic)
 	case len(r.Queues) == 0:
-		c.Fail(wire.TopicNotExist, "No living broker for the topic: "+topic)
+		c.Fail(wire.TopicNotExist, "No live broker for the topic: "+topic)
 	default:
 		r.OrderConf = string(s.keys.Get(orders, topic))
 		c.Answer(wire.Success, "")
@@ -151,7 +151,7 @@ func unitTopics(mask, flags int) func(*Server, *remoting.Conn, core.Now) {
 func key(c *remoting.Conn) (namespace, key string, ok bool) {
 	namespace, key = c.Cmd.Str("namespace"), c.Cmd.Str("key")
 	if namespace == "" || key == "" || strings.Contains(namespace, "/") {
-		c.Fail(wire.SystemError, "namespace or key is null, or the namespace has a /")
+		c.Fail(wire.SystemError, "namespace or key is null, or the namespace contains a slash")
 		return "", "", false
 	}
 	return namespace, key, true
@@ -259,12 +259,12 @@ func (s *Server) registerTopic(c *remoting.Conn, now core.Now) {
 	}
 	topic, ok := c.Cmd.Str("topic"), false
 	if err := json.Unmarshal(wire.Strict(c.Cmd.Body), &body); err != nil || topic == "" {
-		c.Fail(wire.SystemError, "the topic or its queues cannot be read")
+		c.Fail(wire.SystemError, "missing topic or invalid queue data")
 		return
 	}
 	s.with(now, func(t *route.Table) { ok = t.AddTopic(topic, body.Queues) })
 	if !ok {
-		c.Fail(wire.SystemError, "a broker of the topic is not registered")
+		c.Fail(wire.SystemError, "one of the topic's brokers is not registered")
 		return
 	}
 	c.OK()

@@ -17,7 +17,7 @@ func (s *Service) settling(c *remoting.Conn, home string) (*topology.Queue, wire
 	cmd := &c.Cmd
 	r, ok := wire.ParseReceipt(cmd.Get("extraInfo"))
 	if !ok {
-		c.Fail(wire.SystemError, "extraInfo cannot be read: "+cmd.Str("extraInfo"))
+		c.Fail(wire.SystemError, "invalid extraInfo: "+cmd.Str("extraInfo"))
 		return nil, r
 	}
 	topic, id := cmd.Str("topic"), cmd.Int("queueId", -1)
@@ -149,7 +149,7 @@ func (s *Service) ackBatch(c *remoting.Conn, home string, _ core.Now) {
 		for n := range len(bits) * 8 {
 			if bits[n/8]>>(n%8)&1 == 1 {
 				if total++; total > acksMost {
-					c.Fail(wire.InvalidParameter, fmt.Sprintf("more than %d messages are acknowledged at once", acksMost))
+					c.Fail(wire.InvalidParameter, fmt.Sprintf("cannot acknowledge more than %d messages in one request", acksMost))
 					return
 				}
 				hs = append(hs, ledger.Held{Offset: core.Offset(start + int64(n)), At: at})

@@ -37,7 +37,7 @@ func modeKey(group, topic string) string {
 func (s *Service) setMode(c *remoting.Conn, _ string, _ core.Now) {
 	m := mode{Mode: modePull}
 	if err := json.Unmarshal(c.Cmd.Body, &m); err != nil || m.Mode != modePull && m.Mode != modePop {
-		c.Fail(wire.SystemError, "the mode cannot be read")
+		c.Fail(wire.SystemError, "invalid message request mode in request body")
 		return
 	}
 	switch {
@@ -82,7 +82,7 @@ func (s *Service) assignment(c *remoting.Conn, _ string, _ core.Now) {
 		Model    string `json:"messageModel"`
 	}
 	if err := json.Unmarshal(c.Cmd.Body, &ask); err != nil {
-		c.Fail(wire.SystemError, "the question cannot be read")
+		c.Fail(wire.SystemError, "invalid assignment query in request body")
 		return
 	}
 	t, members := s.view.Topic([]byte(ask.Topic)), s.host.Members(ask.Group)

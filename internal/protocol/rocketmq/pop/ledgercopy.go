@@ -12,8 +12,8 @@ import (
 	"trine/internal/protocol/rocketmq/pop/ledger"
 )
 
-// This file keeps a node's copy of a ledger: it follows the ledger's stream, writes
-// entries into it, and has it summed up and trimmed by the node that leads it.
+// Each node keeps a local copy of a ledger by following the ledger's stream, and appends entries to that stream.
+// The stream's leader writes snapshots and trims it.
 
 // Options are what a Clerk needs to know.
 type ledgerOptions struct {
@@ -105,7 +105,7 @@ func (k *ledgerCopy) take(a *core.ReadAnswer) bool {
 		if err = coder.Each(b, record.UnpackedMax, func(at core.Offset, r *core.Record) bool {
 			out, ok := k.apply(at, r.Value)
 			if !ok {
-				k.o.Log.Error("an entry of a ledger cannot be read", "stream", k.o.Name, "offset", at)
+				k.o.Log.Error("failed to decode pop ledger entry", "stream", k.o.Name, "offset", at)
 			}
 			if n := len(keys); n == 0 || keys[n-1] != out.Key {
 				keys = append(keys, out.Key)
@@ -116,7 +116,7 @@ func (k *ledgerCopy) take(a *core.ReadAnswer) bool {
 			}
 			return true
 		}); err != nil {
-			k.o.Log.Error("read a ledger", "stream", k.o.Name, "base", h.Base, "err", err)
+			k.o.Log.Error("failed to read pop ledger", "stream", k.o.Name, "base", h.Base, "err", err)
 		}
 		k.l.Pass(h.Next())
 	}
@@ -132,7 +132,7 @@ func (k *ledgerCopy) take(a *core.ReadAnswer) bool {
 	return true
 }
 
-var unknown = &core.Error{Op: "take", Kind: core.Unknown, Detail: "the ledger was read anew"}
+var unknown = &core.Error{Op: "pop messages", Kind: core.Unknown, Detail: "the pop ledger was reloaded"}
 
 // apply takes an entry. Lock held.
 func (k *ledgerCopy) apply(at core.Offset, entry []byte) (ledger.Outcome, bool) {

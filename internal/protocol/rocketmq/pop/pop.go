@@ -98,7 +98,7 @@ func (s *Service) request(c *remoting.Conn, home string, kind purpose) *pop {
 	}
 	if part == nil {
 		if !c.AfterSync() {
-			c.Fail(wire.TopicNotExist, fmt.Sprintf("topic %s has no queues at %s", p.topic, home))
+			c.Fail(wire.TopicNotExist, fmt.Sprintf("topic %s has no queues on broker %s", p.topic, home))
 		}
 		return nil
 	}

@@ -107,9 +107,9 @@ type method struct {
 func describe(d grpc.StreamDesc) *method {
 	name := protoreflect.FullName(v2.MessagingService_ServiceDesc.ServiceName + "." + d.StreamName)
 	found, err := protoregistry.GlobalFiles.FindDescriptorByName(name)
-	core.Assert(err == nil, "method %s has a descriptor: %v", name, err)
+	core.Assert(err == nil, "no descriptor for gRPC method %s: %v", name, err)
 	response, err := protoregistry.GlobalTypes.FindMessageByName(found.(protoreflect.MethodDescriptor).Output().FullName())
-	core.Assert(err == nil, "the response of %s has a type: %v", name, err)
+	core.Assert(err == nil, "no response type for gRPC method %s: %v", name, err)
 	m := &method{name: d.StreamName, bytesMax: requestBytesMax, unary: !d.ServerStreams, streaming: d.ClientStreams,
 		response: response}
 	if m.name == "QueryRoute" || m.name == "QueryAssignment" {

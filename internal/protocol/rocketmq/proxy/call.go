@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-const overloaded = "too many requests are waiting for the node's memory (--memory-max); retry later"
+const overloaded = "too many requests are waiting for memory (--memory-max); retry later"
 
 var errOverloaded = grpcstatus.Error(grpccodes.ResourceExhausted, overloaded)
 
@@ -78,7 +78,7 @@ func (c *serverCall) RecvMsg(into any) error {
 	c.release()
 	raw, ok := grpc.ServerTransportStreamFromContext(c.ctx).(rawStream)
 	if !ok {
-		return grpcstatus.Error(grpccodes.Internal, "this build's gRPC library cannot read a request in steps")
+		return grpcstatus.Error(grpccodes.Internal, "the gRPC library in this build does not support incremental request reads")
 	}
 	size, err := c.readPrefix(raw)
 	if err != nil {
@@ -107,7 +107,7 @@ func (c *serverCall) readPrefix(raw rawStream) (int, error) {
 	}
 	size := binary.BigEndian.Uint32(c.prefix[1:])
 	if size > uint32(c.method.bytesMax) {
-		return 0, grpcstatus.Errorf(grpccodes.ResourceExhausted, "the %s request has %d bytes, and the limit is %d",
+		return 0, grpcstatus.Errorf(grpccodes.ResourceExhausted, "the %s request of %d bytes exceeds the limit of %d",
 			c.method.name, size, c.method.bytesMax)
 	}
 	return int(size), nil

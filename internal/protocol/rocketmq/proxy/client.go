@@ -143,7 +143,7 @@ func (s *Server) client(who identity, info front.Info, lang string) (*client, *v
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.clients == nil {
-		return nil, status(v2.Code_INTERNAL_SERVER_ERROR, "the node is stopping")
+		return nil, status(v2.Code_INTERNAL_SERVER_ERROR, "the node is shutting down")
 	}
 	c := s.clients[who]
 	if c == nil {

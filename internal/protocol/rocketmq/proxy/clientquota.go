@@ -34,11 +34,11 @@ func (who identity) charge() (clientOwner, int64) {
 
 // add counts a new client, or returns an error if it does not fit.
 func (q *clientQuota) add(who identity) error {
-	const remedy = "reuse clients and close unused ones, or raise --memory-max; a silent client expires after %d seconds"
+	const remedy = "reuse clients and close unused ones, or raise --memory-max; idle clients expire after %d seconds"
 	owner, n := who.charge()
 	switch {
 	case q.byOwner[owner]+n > q.size/2:
-		return fmt.Errorf("too many gRPC client IDs of this user from %s: "+remedy, who.from, goneAfter/core.Second)
+		return fmt.Errorf("too many gRPC client IDs for this user from %s: "+remedy, who.from, goneAfter/core.Second)
 	case q.used+n > q.size:
 		return fmt.Errorf("too many gRPC client IDs on this node: "+remedy, goneAfter/core.Second)
 	}

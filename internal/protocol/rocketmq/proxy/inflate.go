@@ -54,11 +54,11 @@ func inflateBodies(messages []*v2.Message) (size int, refused *v2.Status) {
 		}
 		body, err := interop.Unpack(wire.SysCompressed, m.Body)
 		if err != nil {
-			return 0, status(v2.Code_MESSAGE_CORRUPTED, "the body cannot be unpacked: "+err.Error())
+			return 0, status(v2.Code_MESSAGE_CORRUPTED, "failed to decompress message body: "+err.Error())
 		}
 		if size += len(body); size > requestBytesMax {
-			return 0, status(v2.Code_MESSAGE_BODY_TOO_LARGE, fmt.Sprintf("the bodies of one request cannot exceed %d "+
-				"bytes when decompressed; send smaller batches", requestBytesMax))
+			return 0, status(v2.Code_MESSAGE_BODY_TOO_LARGE, fmt.Sprintf("message bodies in one request cannot exceed %d "+
+				"bytes after decompression; send smaller batches", requestBytesMax))
 		}
 		m.Body, m.SystemProperties.BodyEncoding = body, v2.Encoding_IDENTITY
 	}

@@ -8,7 +8,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"errors"
 	"fmt"
 	"math/big"
 	"net"
@@ -149,7 +148,7 @@ type linked struct {
 func (linked) ServerHandshake(nc net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	c, ok := nc.(linkedConn)
 	if !ok {
-		return nil, nil, errors.New("the connection is not the front end's")
+		return nil, nil, fmt.Errorf("unexpected connection type %T", nc)
 	}
 	return nc, c.link, nil
 }
@@ -223,14 +222,14 @@ func secured(given *tls.Config) (*tls.Config, error) {
 	}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return nil, fmt.Errorf("make a certificate: %w", err)
+		return nil, fmt.Errorf("generate certificate: %w", err)
 	}
 	template := &x509.Certificate{SerialNumber: big.NewInt(time.Now().UnixNano()), Subject: pkix.Name{CommonName: "trine"},
 		NotBefore: time.Now().Add(-24 * time.Hour), NotAfter: time.Now().AddDate(10, 0, 0),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
-		return nil, fmt.Errorf("make a certificate: %w", err)
+		return nil, fmt.Errorf("generate certificate: %w", err)
 	}
 	return &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: []string{http2},
 		Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}}}, nil

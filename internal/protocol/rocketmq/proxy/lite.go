@@ -26,9 +26,9 @@ func (s *Server) checkLiteMode(ctx context.Context, settings *v2.Settings) *v2.S
 	}
 	switch bound := s.front.LiteParent(ctx, group, topic); {
 	case lite && bound == "":
-		return status(v2.Code_ILLEGAL_CONSUMER_GROUP, "group "+group+" needs the attribute lite.bind.topic for lite consumers")
+		return status(v2.Code_ILLEGAL_CONSUMER_GROUP, "group "+group+" requires the lite.bind.topic attribute for lite consumers")
 	case !lite && bound != "":
-		return status(v2.Code_ILLEGAL_CONSUMER_GROUP, "group "+group+" has the attribute lite.bind.topic: it takes lite consumers only")
+		return status(v2.Code_ILLEGAL_CONSUMER_GROUP, "group "+group+" has the lite.bind.topic attribute and accepts only lite consumers")
 	case topic != "" && bound != topic:
 		return notBound(group, bound, topic)
 	}

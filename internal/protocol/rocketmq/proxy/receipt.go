@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"context"
+	"fmt"
 	"strconv"
 	"strings"
 	"time"
@@ -167,7 +168,7 @@ func (s *Server) ChangeInvisibleDuration(ctx context.Context, ask *v2.ChangeInvi
 	}
 	in := ask.GetInvisibleDuration().AsDuration()
 	if in < 0 || in > invisibleMost {
-		return refuse(status(v2.Code_ILLEGAL_INVISIBLE_TIME, "the invisibleTime is too small or too large: "+in.String()))
+		return refuse(status(v2.Code_ILLEGAL_INVISIBLE_TIME, fmt.Sprintf("invisibleTime %v is out of range (0s to %v)", in, invisibleMost)))
 	}
 	group, topic := s.names(ask.Group, ask.Topic)
 	of, wrong := c.current(group, topic, ask.ReceiptHandle)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"fmt"
 	"time"
 
 	"google.golang.org/grpc"
@@ -37,8 +38,8 @@ func (s *Server) ReceiveMessage(ask *v2.ReceiveMessageRequest, stream receiving)
 	if ask.AutoRenew {
 		invisible = keepFor
 	} else if invisible < invisibleLeast || invisible > invisibleMost {
-		return nothing(stream, status(v2.Code_ILLEGAL_INVISIBLE_TIME, "the invisibleTime is too small or too large: "+
-			invisible.String()))
+		return nothing(stream, status(v2.Code_ILLEGAL_INVISIBLE_TIME,
+			fmt.Sprintf("invisibleTime %v is out of range (%v to %v)", invisible, invisibleLeast, invisibleMost)))
 	}
 	wait := c.pollingTime(ctx, ask)
 	if wait <= 0 {
@@ -198,7 +199,7 @@ func (c *client) deliver(stream receiving, ask *v2.ReceiveMessageRequest, group,
 	defer r.free()
 	ms, receipts, err := c.s.taken(r)
 	if err != nil {
-		c.s.o.Log.Error("taken messages cannot be read", "front", Name, "topic", topic, "err", err)
+		c.s.o.Log.Error("failed to decode popped messages", "front", Name, "topic", topic, "err", err)
 	}
 	if len(ms) == 0 {
 		return nothing(stream, status(v2.Code_MESSAGE_NOT_FOUND, "no new message"))

@@ -80,7 +80,7 @@ func (s *Server) QueryRoute(ctx context.Context, ask *v2.QueryRouteRequest) (*v2
 		}
 	}
 	if len(qs) == 0 {
-		return &v2.QueryRouteResponse{Status: status(v2.Code_TOPIC_NOT_FOUND, "no node lives that has topic "+name)}, nil
+		return &v2.QueryRouteResponse{Status: status(v2.Code_TOPIC_NOT_FOUND, "no live broker for topic "+name)}, nil
 	}
 	return &v2.QueryRouteResponse{Status: ok(), MessageQueues: qs}, nil
 }
@@ -104,7 +104,7 @@ func (s *Server) consumed(ctx context.Context, group, topic string) (*topology.T
 	return s.topic(ctx, topic)
 }
 
-var errGroup = status(v2.Code_ILLEGAL_CONSUMER_GROUP, "the group's name is empty, too long, or has a control character")
+var errGroup = status(v2.Code_ILLEGAL_CONSUMER_GROUP, "group name is empty, too long, or contains a control character")
 
 // endpoints returns those that a client says it has, else the address that it called.
 func endpoints(asked *v2.Endpoints, c *client) *v2.Endpoints {
@@ -235,7 +235,7 @@ func (s *Server) writable(ctx context.Context, name, group string) (*topology.To
 		s.routes.mu.Unlock()
 	}
 	if len(r.places) == 0 {
-		return nil, place{}, status(v2.Code_FORBIDDEN, "topic "+name+" has no queue that can be written at present")
+		return nil, place{}, status(v2.Code_FORBIDDEN, "topic "+name+" currently has no writable queue")
 	}
 	if group != "" {
 		return r.topic, r.places[bucket(group, len(r.places))], nil

@@ -86,27 +86,27 @@ func check(m *v2.Message, t *topology.Topic, limits *topology.Settings) *v2.Stat
 	case len(m.Body) == 0:
 		return status(v2.Code_MESSAGE_BODY_EMPTY, "message body cannot be empty")
 	case sys.GetMessageId() == "" || !wire.PropSafe([]byte(sys.MessageId)):
-		return status(v2.Code_ILLEGAL_MESSAGE_ID, "message id cannot be empty, nor contain a control character")
+		return status(v2.Code_ILLEGAL_MESSAGE_ID, "message id cannot be empty or contain control characters")
 	case !wire.PropSafe([]byte(sys.GetTraceContext())):
-		return status(v2.Code_BAD_REQUEST, "trace context cannot contain a control character")
+		return status(v2.Code_BAD_REQUEST, "trace context cannot contain control characters")
 	case len(m.Body) > limits.MessageBytes:
 		return status(v2.Code_MESSAGE_BODY_TOO_LARGE, fmt.Sprintf("message body cannot exceed the max %d", limits.MessageBytes))
 	case sys.Tag != nil && (strings.TrimSpace(*sys.Tag) == "" || strings.Contains(*sys.Tag, "|") || !printable(*sys.Tag)):
-		return status(v2.Code_ILLEGAL_MESSAGE_TAG, "tag cannot be blank, nor contain | or a control character")
+		return status(v2.Code_ILLEGAL_MESSAGE_TAG, "tag cannot be blank or contain '|' or control characters")
 	case sys.MessageGroup != nil && (strings.TrimSpace(*sys.MessageGroup) == "" || !printable(*sys.MessageGroup)):
-		return status(v2.Code_ILLEGAL_MESSAGE_GROUP, "message group cannot be blank, nor contain a control character")
+		return status(v2.Code_ILLEGAL_MESSAGE_GROUP, "message group cannot be blank or contain control characters")
 	case sys.GetLiteTopic() != "" && topology.WrongLiteName(*sys.LiteTopic) != "":
 		return status(v2.Code_ILLEGAL_LITE_TOPIC, topology.WrongLiteName(*sys.LiteTopic))
 	case sys.GetLiteTopic() == "" && sys.MessageType == v2.MessageType_LITE:
-		return status(v2.Code_MESSAGE_PROPERTY_CONFLICT_WITH_TYPE, "a message of type LITE needs a lite topic")
+		return status(v2.Code_MESSAGE_PROPERTY_CONFLICT_WITH_TYPE, "a message of type LITE requires a lite topic")
 	case sys.GetPriority() < 0:
-		return status(v2.Code_BAD_REQUEST, "the priority must be greater than or equal to 0")
+		return status(v2.Code_BAD_REQUEST, "priority must not be negative")
 	case len(sys.GetMessageGroup()) >= groupBytesMax:
 		return status(v2.Code_ILLEGAL_MESSAGE_GROUP, fmt.Sprintf("message group exceed the max size %d", groupBytesMax))
 	}
 	for _, k := range sys.Keys {
 		if strings.TrimSpace(k) == "" || !printable(k) {
-			return status(v2.Code_ILLEGAL_MESSAGE_KEY, "key cannot be blank, nor contain a control character")
+			return status(v2.Code_ILLEGAL_MESSAGE_KEY, "key cannot be blank or contain control characters")
 		}
 	}
 	if st := checkProperties(m.UserProperties); st != nil {
@@ -135,7 +135,7 @@ func checkProperties(all map[string]string) *v2.Status {
 		case ofSystem[k]:
 			return status(v2.Code_ILLEGAL_MESSAGE_PROPERTY_KEY, "property is used by system: "+k)
 		case strings.TrimSpace(k) == "" || !wire.PropSafe([]byte(k)) || !wire.PropSafe([]byte(v)):
-			return status(v2.Code_ILLEGAL_MESSAGE_PROPERTY_KEY, "the name of a property is empty, or it has a control character")
+			return status(v2.Code_ILLEGAL_MESSAGE_PROPERTY_KEY, "property name is empty, or the property contains a control character")
 		}
 	}
 	if size > propertyBytesMax {
@@ -153,7 +153,7 @@ func checkTime(m *v2.Message, mostMs int64) *v2.Status {
 		return status(v2.Code_BAD_REQUEST, "transaction recovery time must be longer than 1 second")
 	}
 	if sys.DeliveryTimestamp != nil && !sys.DeliveryTimestamp.IsValid() {
-		return status(v2.Code_ILLEGAL_DELIVERY_TIME, "the delivery timestamp is none")
+		return status(v2.Code_ILLEGAL_DELIVERY_TIME, "invalid delivery timestamp")
 	}
 	if sys.DeliveryTimestamp != nil && time.Until(sys.DeliveryTimestamp.AsTime()).Milliseconds() > mostMs {
 		return status(v2.Code_ILLEGAL_DELIVERY_TIME, fmt.Sprintf("the max delay time of message is too large, max is %d", mostMs))

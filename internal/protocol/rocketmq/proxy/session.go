@@ -35,7 +35,7 @@ type session struct {
 }
 
 // errOver says that the node stops, or that the session was idle for long.
-var errOver = errors.New("the session has ended")
+var errOver = errors.New("session is closed")
 
 func newSession(c *client, info front.Info) *session {
 	info.ID = front.NextID()
@@ -164,7 +164,7 @@ func (s *session) deliver() {
 	for len(b) > 0 {
 		n, err := wire.AnswerSize(b)
 		if err != nil || n == 0 || n > len(b) {
-			s.c.s.o.Log.Error("a session's answer cannot be read", "front", Name, "client", s.c.id, "err", err)
+			s.c.s.o.Log.Error("failed to decode broker response for gRPC client", "front", Name, "client", s.c.id, "err", err)
 			s.end()
 			break
 		}

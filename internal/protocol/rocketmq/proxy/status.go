@@ -52,7 +52,7 @@ func outcome(r *request) *v2.Status {
 // failed returns the status of a request that has no answer.
 func failed(err error) *v2.Status {
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
-		return status(v2.Code_PROXY_TIMEOUT, "the broker did not answer in time")
+		return status(v2.Code_PROXY_TIMEOUT, "timed out waiting for the broker")
 	}
 	return status(v2.Code_INTERNAL_SERVER_ERROR, err.Error())
 }

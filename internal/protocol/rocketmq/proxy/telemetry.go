@@ -58,7 +58,7 @@ func (s *Server) Telemetry(stream grpc.BidiStreamingServer[v2.TelemetryCommand, 
 		case err := <-ended:
 			return err
 		case <-s.stopping:
-			return grpcstatus.Error(grpccodes.Unavailable, "the node is stopping")
+			return grpcstatus.Error(grpccodes.Unavailable, "the node is shutting down")
 		}
 	}
 }
@@ -207,7 +207,7 @@ func (c *client) settle(ctx context.Context, asked *v2.Settings) (*v2.Settings, 
 		sub.LiteSubscriptionQuota, sub.MaxLiteTopicSize = proto.Int32(int32(group.LiteRules().Quota)), proto.Int32(topology.LiteNameMax)
 		settings.BackoffPolicy = backoff(group, home.Delays, c.language.Load())
 	default:
-		return nil, status(v2.Code_UNRECOGNIZED_CLIENT_TYPE, "the settings are neither a producer's nor a consumer's")
+		return nil, status(v2.Code_UNRECOGNIZED_CLIENT_TYPE, "client settings contain neither publishing nor subscription settings")
 	}
 	c.mu.Lock()
 	c.settings = settings
@@ -283,7 +283,7 @@ func (c *client) beat(ctx context.Context) *v2.Status {
 		slices.SortFunc(one.Subs, func(a, b subscription) int { return strings.Compare(a.Topic, b.Topic) })
 		h.Consumers = append(h.Consumers, one)
 	default:
-		return status(v2.Code_UNRECOGNIZED_CLIENT_TYPE, "the client has not told its settings: "+c.id)
+		return status(v2.Code_UNRECOGNIZED_CLIENT_TYPE, "no settings received from client "+c.id)
 	}
 	body, err := json.Marshal(&h)
 	if err != nil {

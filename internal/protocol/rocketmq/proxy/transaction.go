@@ -64,7 +64,7 @@ func (c *client) pass(ask *wire.Command) {
 	case wire.CheckTransaction:
 		m, _, err := wire.ParseMessage(ask.Body)
 		if err != nil {
-			c.s.o.Log.Error("a transaction's message cannot be read", "front", Name, "err", err)
+			c.s.o.Log.Error("failed to decode transactional message", "front", Name, "err", err)
 			return
 		}
 		half := shown(&m)
@@ -85,7 +85,7 @@ func (c *client) pass(ask *wire.Command) {
 		}
 	default:
 		if !ask.IsOneway() {
-			c.reply(ask, wire.NotSupported, "clients by gRPC do not know this request", nil)
+			c.reply(ask, wire.NotSupported, "this request is not supported for gRPC clients", nil)
 		}
 	}
 }
@@ -114,7 +114,7 @@ func (c *client) question(ask *wire.Command, cmd *v2.TelemetryCommand) {
 	}
 	c.questions.mu.Unlock()
 	if full || !c.command(cmd) {
-		c.reply(ask, wire.SystemError, "the client cannot be asked at present", nil)
+		c.reply(ask, wire.SystemError, "the client is busy or not reachable; retry later", nil)
 	}
 }
 

@@ -26,7 +26,7 @@ func (p *part) pass(b []byte) []byte {
 // The field that names who signed a request.
 const accessKey = "AccessKey"
 
-var errNameless = errors.New("read frame: whoever comes from there must name himself (see --anonymous-from)")
+var errNameless = errors.New("read frame: authentication required: the client address is not in --anonymous-from")
 
 // partly takes note that a frame is large. Who has yet to prove who he is must have said it by now:
 // his signature can be judged only with all that it signs.
@@ -98,7 +98,7 @@ func (c *Conn) refuseLate(now core.Time) core.Time {
 	if !ok || head.IsOneway() { // nobody would send it again
 		return 0
 	}
-	c.failHead(head, wire.ServiceNotAvailable, "the broker is short of memory: try again")
+	c.failHead(head, wire.ServiceNotAvailable, "the broker is low on memory; retry later")
 	c.part = part{left: c.part.size - len(c.in)}
 	c.in = nil
 	c.W.Gathered(0, 0)

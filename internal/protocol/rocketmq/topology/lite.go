@@ -30,7 +30,7 @@ func WrongLiteName(name string) string {
 	if name == "" || len(name) > LiteNameMax || strings.ContainsFunc(name, func(c rune) bool {
 		return (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && c != '-' && c != '_'
 	}) {
-		return "the name of a lite topic has 1 to 64 letters, digits, hyphens and underscores"
+		return "a lite topic name must consist of 1 to 64 letters, digits, hyphens and underscores"
 	}
 	return ""
 }

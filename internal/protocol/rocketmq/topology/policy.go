@@ -70,22 +70,22 @@ func (g *GroupConf) modePolicy() core.Policy {
 // Check refuses what is no mode.
 func (g *GroupConf) Check() error {
 	bad := func(format string, a ...any) error {
-		return &core.Error{Op: "set broker group", Kind: core.Invalid, Detail: fmt.Sprintf(format, a...)}
+		return &core.Error{Op: "configure broker group", Kind: core.Invalid, Detail: fmt.Sprintf(format, a...)}
 	}
 	switch g.Mode {
 	case ModeSingle:
 		if g.Copies > 1 {
-			return bad("mode single has one copy, not %d", g.Copies)
+			return bad("mode single requires 1 replica, got %d", g.Copies)
 		}
 	case ModeAsync, ModeSync, ModeStrict, ModeDLedger:
 		if g.Copies < 0 || g.Copies > 7 || g.Copies == 1 {
-			return bad("%d copies are not between 2 and 7", g.Copies)
+			return bad("replication factor must be from 2 to 7, got %d", g.Copies)
 		}
 	default:
-		return bad("mode %q is none of single, async, sync, strict, dledger", g.Mode)
+		return bad("unknown mode %q (use single, async, sync, strict or dledger)", g.Mode)
 	}
 	if g.Promote && g.Mode != ModeSync && g.Mode != ModeStrict {
-		return bad("promotion is for the modes sync and strict")
+		return bad("replica promotion requires mode sync or strict")
 	}
 	return g.Policy().Check()
 }

@@ -109,7 +109,7 @@ func (s *Settings) set(name, value string) error {
 	number := func(least, most int64, what string) (int64, error) {
 		n, err := strconv.ParseInt(value, 10, 64)
 		if err != nil || n < least || n > most {
-			return 0, fmt.Errorf("%s=%s: it is a number of %s from %d to %d", name, value, what, least, most)
+			return 0, fmt.Errorf("%s=%s: must be a number of %s from %d to %d", name, value, what, least, most)
 		}
 		return n, nil
 	}
@@ -139,7 +139,7 @@ func (s *Settings) set(name, value string) error {
 		s.Delays, err = delaysOf(value)
 		s.DelayText = value
 	default:
-		err = fmt.Errorf("%s is no setting of a broker", name)
+		err = fmt.Errorf("%s is not a broker setting", name)
 	}
 	return err
 }
@@ -151,13 +151,13 @@ func delaysOf(text string) (all []int64, err error) {
 		unit := units[word[len(word)-1]]
 		n, err := strconv.ParseInt(word[:len(word)-1], 10, 64)
 		if err != nil || unit == 0 || n < 0 || n > math.MaxInt32*1000/unit {
-			return nil, fmt.Errorf("%s: level %q is no number followed by s, m, h or d, as in 1s 5s 10m 2h",
+			return nil, fmt.Errorf("%s: invalid level %q (use a number followed by s, m, h or d, for example 1s 5s 10m 2h)",
 				SettingDelays, word)
 		}
 		all = append(all, n*unit)
 	}
 	if len(all) == 0 || len(all) > queuesMax {
-		return nil, fmt.Errorf("%s: %d levels are not between 1 and %d", SettingDelays, len(all), queuesMax)
+		return nil, fmt.Errorf("%s: expected 1 to %d levels, got %d", SettingDelays, queuesMax, len(all))
 	}
 	return all, nil
 }

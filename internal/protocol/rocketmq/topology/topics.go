@@ -195,7 +195,7 @@ func (v *View) topicPuts(c *Change) ([]core.Change, error) {
 	if old, ok := cluster.Get(topicPrefix + c.Topic); ok {
 		if err := json.Unmarshal(old.Value, &d); err != nil {
 			return nil, &core.Error{Op: "create topic", Name: c.Topic, Kind: core.Invalid,
-				Detail: "its document cannot be read", Err: err}
+				Detail: "failed to decode topic metadata", Err: err}
 		}
 		expect = old.Revision
 	}
@@ -241,7 +241,7 @@ func (v *View) apply(d *TopicDoc, c *Change, w Wish, next *uint32) ([]core.Chang
 	}
 	if w.Read < 1 || w.Write < 1 || max(w.Read, w.Write) > queuesMax {
 		return nil, &core.Error{Op: "create topic", Name: c.Topic, Kind: core.Invalid,
-			Detail: fmt.Sprintf("%d and %d queues are not between 1 and %d", w.Read, w.Write, queuesMax)}
+			Detail: fmt.Sprintf("readQueueNums (%d) and writeQueueNums (%d) must be from 1 to %d", w.Read, w.Write, queuesMax)}
 	}
 	if p == nil {
 		d.Parts = append(d.Parts, PartDoc{Group: w.Group})
@@ -258,7 +258,7 @@ func (v *View) apply(d *TopicDoc, c *Change, w Wish, next *uint32) ([]core.Chang
 	for id := len(p.Numbers); id < max(w.Read, w.Write); id++ {
 		if *next > wire.QueueNumberMax {
 			return nil, &core.Error{Op: "create topic", Name: c.Topic, Kind: core.Full,
-				Detail: "all numbers of queues were given out"}
+				Detail: "the cluster has run out of queue numbers"}
 		}
 		p.Numbers = append(p.Numbers, *next)
 		*next++
@@ -316,8 +316,8 @@ func (v *View) SetGroup(name string, conf GroupConf, done func(error)) {
 		return
 	}
 	if err := CheckName(name); err != nil || name[0] == '%' || name == SharedGroup {
-		done(&core.Error{Op: "set broker group", Name: name, Kind: core.Invalid, Err: err,
-			Detail: "a name has the characters |a-zA-Z0-9_-, and is not " + SharedGroup})
+		done(&core.Error{Op: "configure broker group", Name: name, Kind: core.Invalid, Err: err,
+			Detail: "the name may contain only the characters |a-zA-Z0-9_- and must not be " + SharedGroup})
 		return
 	}
 	if cluster := v.core.Cluster(); conf.Policy().MinZones > v.Group(name).MinZones {

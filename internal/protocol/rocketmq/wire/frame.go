@@ -24,7 +24,7 @@ const headerBytesMax = 1 << 20
 // fieldsMax is how many fields a header may have. Clients send a few dozen at most.
 const fieldsMax = 256
 
-var errFields = fmt.Errorf("read header: it has more than %d fields", fieldsMax)
+var errFields = fmt.Errorf("read header: more than %d fields", fieldsMax)
 
 // FrameBytesMin is the least number of bytes by which FrameSize can judge.
 const FrameBytesMin = 8
@@ -44,17 +44,17 @@ func frameSize(b []byte, limit int64) (int, error) {
 	}
 	n := int64(int32(binary.BigEndian.Uint32(b)))
 	if n < 4 || n > limit {
-		return 0, fmt.Errorf("read frame: its length %d is not between 4 and %d", n, limit)
+		return 0, fmt.Errorf("read frame: length %d is out of range (4 to %d)", n, limit)
 	}
 	if len(b) >= 8 {
 		word := binary.BigEndian.Uint32(b[4:])
 		if form := word >> 24; form > uint32(Binary) {
-			return 0, fmt.Errorf("read frame: header form %d is unknown", form)
+			return 0, fmt.Errorf("read frame: unknown serialization type %d", form)
 		}
 		if h := int64(word & 0xFFFFFF); h > n-4 {
-			return 0, fmt.Errorf("read frame: header length %d exceeds the frame's %d", h, n)
+			return 0, fmt.Errorf("read frame: header length %d exceeds frame length %d", h, n)
 		} else if h > headerBytesMax {
-			return 0, fmt.Errorf("read frame: header length %d exceeds %d", h, headerBytesMax)
+			return 0, fmt.Errorf("read frame: header length %d exceeds the limit of %d", h, headerBytesMax)
 		}
 	}
 	return int(n) + 4, nil
@@ -92,7 +92,7 @@ func (c *Command) Parse(frame []byte) error {
 		return err
 	}
 	if n != len(frame) || n < 8 {
-		return fmt.Errorf("read frame: %d bytes of %d", len(frame), n)
+		return fmt.Errorf("read frame: got %d bytes, expected %d", len(frame), n)
 	}
 	word := binary.BigEndian.Uint32(frame[4:])
 	headerEnd := 8 + int(word&0xFFFFFF)
@@ -107,7 +107,7 @@ func (c *Command) Parse(frame []byte) error {
 
 func (c *Command) parseBinary(h []byte) error {
 	if len(h) < 21 {
-		return fmt.Errorf("read binary header: %d bytes are too few", len(h))
+		return fmt.Errorf("read binary header: too short (%d bytes)", len(h))
 	}
 	c.Code = binaryCode(int16(binary.BigEndian.Uint16(h)))
 	c.Language = h[2]
@@ -116,24 +116,24 @@ func (c *Command) parseBinary(h []byte) error {
 	c.Flag = int32(binary.BigEndian.Uint32(h[9:]))
 	var ok bool
 	if c.Remark, h, ok = cut32(h[13:]); !ok {
-		return fmt.Errorf("read binary header: the remark exceeds it")
+		return fmt.Errorf("read binary header: truncated remark")
 	}
 	ext, _, ok := cut32(h)
 	if !ok {
-		return fmt.Errorf("read binary header: the fields exceed it")
+		return fmt.Errorf("read binary header: truncated fields")
 	}
 	for len(ext) > 0 {
 		var f Field
 		if len(ext) < 2 {
-			return fmt.Errorf("read binary header: a field's key is cut off")
+			return fmt.Errorf("read binary header: truncated field key length")
 		}
 		n := int(int16(binary.BigEndian.Uint16(ext)))
 		if n < 0 || n > len(ext)-2 {
-			return fmt.Errorf("read binary header: a field's key of %d bytes exceeds it", n)
+			return fmt.Errorf("read binary header: truncated field key of %d bytes", n)
 		}
 		f.Key = ext[2 : 2+n]
 		if f.Value, ext, ok = cut32(ext[2+n:]); !ok {
-			return fmt.Errorf("read binary header: the value of %q exceeds it", f.Key)
+			return fmt.Errorf("read binary header: truncated value for field %q", f.Key)
 		}
 		if len(c.Fields) == fieldsMax {
 			return errFields

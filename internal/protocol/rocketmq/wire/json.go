@@ -46,7 +46,7 @@ func (s *scanner) next(c byte) bool {
 // object calls fn at the value of every member; fn must take the value.
 func (s *scanner) object(fn func(key []byte) error) error {
 	if !s.next('{') {
-		return s.fail("no object")
+		return s.fail("expected an object")
 	}
 	if s.next('}') {
 		return nil
@@ -57,7 +57,7 @@ func (s *scanner) object(fn func(key []byte) error) error {
 			return err
 		}
 		if !s.next(':') {
-			return s.fail("no colon")
+			return s.fail("expected a colon")
 		}
 		if err = fn(key); err != nil {
 			return err
@@ -66,7 +66,7 @@ func (s *scanner) object(fn func(key []byte) error) error {
 			return nil
 		}
 		if !s.next(',') {
-			return s.fail("no comma")
+			return s.fail("expected a comma")
 		}
 	}
 }
@@ -93,7 +93,7 @@ func (s *scanner) word() ([]byte, error) {
 		break
 	}
 	if s.at == from {
-		return nil, s.fail("no value")
+		return nil, s.fail("expected a value")
 	}
 	return s.b[from:s.at], nil
 }
@@ -112,7 +112,7 @@ func (s *scanner) str() ([]byte, error) {
 		}
 		s.at++
 	}
-	return nil, s.fail("a string has no end")
+	return nil, s.fail("unterminated string")
 }
 
 func (s *scanner) escaped(from int) ([]byte, error) {
@@ -132,12 +132,12 @@ func (s *scanner) escaped(from int) ([]byte, error) {
 			s.arena = append(s.arena, c)
 		}
 	}
-	return nil, s.fail("a string has no end")
+	return nil, s.fail("unterminated string")
 }
 
 func (s *scanner) escape() error {
 	if s.at >= len(s.b) {
-		return s.fail("an escape has no end")
+		return s.fail("incomplete escape sequence")
 	}
 	c := s.b[s.at]
 	s.at++
@@ -159,7 +159,7 @@ func (s *scanner) escape() error {
 	case 'x': // fastjson's own
 		r, ok := s.hex(2)
 		if !ok {
-			return s.fail("an escape is no hexadecimal")
+			return s.fail("invalid Unicode escape")
 		}
 		s.arena = utf8.AppendRune(s.arena, r)
 		return nil
@@ -171,7 +171,7 @@ func (s *scanner) escape() error {
 func (s *scanner) unicode() error {
 	r, ok := s.hex(4)
 	if !ok {
-		return s.fail("an escape is no hexadecimal")
+		return s.fail("invalid Unicode escape")
 	}
 	if r >= 0xD800 && r < 0xDC00 && s.at+1 < len(s.b) && s.b[s.at] == '\\' && s.b[s.at+1] == 'u' {
 		back := s.at
@@ -211,7 +211,7 @@ func (s *scanner) hex(digits int) (rune, bool) {
 func (s *scanner) scalar() ([]byte, error) {
 	s.space()
 	if s.at >= len(s.b) {
-		return nil, s.fail("no value")
+		return nil, s.fail("expected a value")
 	}
 	switch s.b[s.at] {
 	case '"':
@@ -248,7 +248,7 @@ func (s *scanner) skip() error {
 		}
 		s.at++
 	}
-	return s.fail("a value has no end")
+	return s.fail("unterminated value")
 }
 
 func (c *Command) parseJSON(h []byte) error {
@@ -283,7 +283,7 @@ func (c *Command) parseJSON(h []byte) error {
 			c.Language = language(v)
 		}
 		if !ok {
-			return s.fail("no number")
+			return s.fail("expected a number")
 		}
 		return nil
 	})
@@ -344,6 +344,6 @@ func AppendString[S []byte | string](dst []byte, s S) []byte {
 // Encode gives the JSON of a body or a document, whose types can always be encoded.
 func Encode(v any) []byte {
 	b, err := json.Marshal(v)
-	core.Assert(err == nil, "a body can be encoded: %v", err)
+	core.Assert(err == nil, "failed to encode JSON body: %v", err)
 	return b
 }

@@ -121,12 +121,12 @@ func ParseMessage(b []byte) (m Message, size int, err error) {
 	r := reader{b: b}
 	size = int(int32(r.u32()))
 	if r.short || size < MessageFixedBytes || size > len(b) {
-		return m, 0, fmt.Errorf("read message: length %d of %d bytes", size, len(b))
+		return m, 0, fmt.Errorf("read message: invalid length %d with %d bytes available", size, len(b))
 	}
 	r.b = b[:size]
 	magic := r.u32()
 	if magic != MagicV1 && magic != MagicV2 {
-		return m, 0, fmt.Errorf("read message: magic %#x", magic)
+		return m, 0, fmt.Errorf("read message: invalid magic number %#x", magic)
 	}
 	crc := r.u32()
 	m.Queue, m.Flag = int32(r.u32()), int32(r.u32())
@@ -146,9 +146,9 @@ func ParseMessage(b []byte) (m Message, size int, err error) {
 	m.Props = r.take(int(r.u16()))
 	switch {
 	case r.short || r.at != size:
-		err = fmt.Errorf("read message: its parts do not add up to %d bytes", size)
+		err = fmt.Errorf("read message: field lengths do not match the message size of %d bytes", size)
 	case crc != crc32.ChecksumIEEE(m.Body)&0x7FFFFFFF:
-		err = fmt.Errorf("read message: the body's CRC is not %#x", crc)
+		err = fmt.Errorf("read message: body does not match CRC %#x", crc)
 	}
 	return m, size, err
 }
@@ -202,7 +202,7 @@ func EachInBatch(body []byte, fn func(flag int32, body, props []byte) error) err
 		r := reader{b: body}
 		size := int(int32(r.u32()))
 		if r.short || size < 22 || size > len(body) {
-			return fmt.Errorf("read batch: a message of %d bytes in the last %d", size, len(body))
+			return fmt.Errorf("read batch: invalid message size %d with %d bytes remaining", size, len(body))
 		}
 		r.b = body[:size]
 		r.u64() // magic and CRC, which senders leave at 0
@@ -210,7 +210,7 @@ func EachInBatch(body []byte, fn func(flag int32, body, props []byte) error) err
 		content := r.take(int(int32(r.u32())))
 		props := r.take(int(r.u16()))
 		if r.short || r.at != size {
-			return fmt.Errorf("read batch: the parts of a message do not add up to %d bytes", size)
+			return fmt.Errorf("read batch: field lengths do not match the message size of %d bytes", size)
 		}
 		if err := fn(flag, content, props); err != nil {
 			return err

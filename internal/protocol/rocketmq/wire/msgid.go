@@ -45,10 +45,10 @@ func AppendMessageID(dst []byte, h *Host, physical int64) []byte {
 func ParseMessageID(id []byte) (h Host, physical int64, err error) {
 	var raw [28]byte
 	if len(id) != 32 && len(id) != 56 {
-		return h, 0, fmt.Errorf("read message id %q: %d characters, not 32 or 56", id, len(id))
+		return h, 0, fmt.Errorf("invalid message ID %q: length is %d, expected 32 or 56", id, len(id))
 	}
 	if _, err = hex.Decode(raw[:], id); err != nil {
-		return h, 0, fmt.Errorf("read message id %q: %w", id, err)
+		return h, 0, fmt.Errorf("invalid message ID %q: %w", id, err)
 	}
 	h.V6 = len(id) == 56
 	n := copy(h.IP[:len(h.bytes())], raw[:])

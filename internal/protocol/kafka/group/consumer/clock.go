@@ -77,13 +77,13 @@ func (g *Group) Expired(now core.Time) (late []Late) {
 		switch c := g.clocks[id]; {
 		case g.Member(id) == nil:
 		case due(c.session):
-			late = append(late, Late{id, "is silent"})
+			late = append(late, Late{id, "exceeded its session timeout"})
 		case due(c.revoke):
-			late = append(late, Late{id, "did not give up its partitions in time"})
+			late = append(late, Late{id, "did not revoke its partitions in time"})
 		case due(c.join):
-			late = append(late, Late{id, "did not join again in time"})
+			late = append(late, Late{id, "did not rejoin in time"})
 		case due(c.sync):
-			late = append(late, Late{id, "did not ask for its assignment"})
+			late = append(late, Late{id, "did not send SyncGroup in time"})
 		}
 	}
 	return late

@@ -198,7 +198,7 @@ func TestMembersThatAreSlowLoseTheirPartitions(t *testing.T) {
 		w.beat("B", 2)
 	}
 	late := w.group.Expired(w.now)
-	if len(late) != 1 || late[0].ID != "A" || !strings.Contains(late[0].Why, "give up") {
+	if len(late) != 1 || late[0].ID != "A" || !strings.Contains(late[0].Why, "revoke") {
 		t.Fatalf("late are %v", late)
 	}
 	w.expire()

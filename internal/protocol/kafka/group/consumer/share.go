@@ -19,7 +19,7 @@ func CheckShare(q *kmsg.ShareGroupHeartbeatRequest) *Fault {
 	case empty(q.MemberID):
 		return bad("MemberId can't be empty.")
 	case len(q.MemberID) > math.MaxInt16:
-		return bad("MemberId can have 32767 bytes at most.")
+		return bad("MemberId can't be longer than 32767 bytes.")
 	case empty(q.GroupID):
 		return bad("GroupId can't be empty.")
 	case q.RackID != nil && empty(*q.RackID):

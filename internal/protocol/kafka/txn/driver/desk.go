@@ -144,6 +144,6 @@ func (d *Desk) asked(_ int32, epoch core.Epoch, question any, done func(any)) {
 	case txn.Markers:
 		d.end(&q, int32(epoch), func(all []txn.Marked) { done(all) })
 	default:
-		core.Assert(false, "a coordinator asks for %T", q)
+		core.Assert(false, "transaction coordinator: unexpected request type %T", q)
 	}
 }

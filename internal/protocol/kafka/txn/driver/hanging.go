@@ -212,13 +212,13 @@ func Shown(d *txn.Description) kmsg.DescribeTransactionsResponseTransactionState
 
 // rollBack ends a transaction that nobody else will, unless it has ended meanwhile.
 func (d *Desk) rollBack(s *core.Stream, p *core.ProducerState) {
-	d.cfg.Logger.Warn("a transaction that no coordinator knows is rolled back", "stream", s.Name, "producer", p.Producer,
+	d.cfg.Logger.Warn("aborting hanging transaction that has no coordinator state", "stream", s.Name, "producer", p.Producer,
 		"epoch", p.Epoch, "offset", p.Open)
 	m := &Marker{Producer: p.Producer, Epoch: int16(p.Epoch), Coordinator: max(p.Coordinator, 0),
 		Append: core.TxnAppend{Begin: true, Marker: p.Marker}}
 	told := func(what txn.Marked) {
 		if what.Code != errNone && what.Code != errConcurrent {
-			d.cfg.Logger.Warn("a transaction could not be rolled back", "stream", s.Name, "producer", p.Producer, "code", what.Code)
+			d.cfg.Logger.Warn("failed to abort hanging transaction", "stream", s.Name, "producer", p.Producer, "code", what.Code)
 		}
 	}
 	if at, named := d.cfg.Name(s); !named || !d.cfg.Groups(at, m, told) {

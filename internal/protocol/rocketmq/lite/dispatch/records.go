@@ -78,13 +78,13 @@ func (m *Machine) saveSubscription(s *subscriber, name string) {
 func (m *Machine) restore() {
 	for _, key := range slices.Sorted(maps.Keys(m.loaded)) {
 		if err := m.restoreRecord(key, m.loaded[key]); err != nil {
-			m.out.Note("a record about lite topics is skipped", "key", key, "err", err)
+			m.out.Note("skipping invalid lite topic record", "key", key, "err", err)
 		}
 	}
 	m.loaded = nil
 }
 
-var errOrphan = errors.New("it does not fit the records before it")
+var errOrphan = errors.New("record is inconsistent with earlier records")
 
 func (m *Machine) restoreRecord(key string, value []byte) error {
 	if key == "" {

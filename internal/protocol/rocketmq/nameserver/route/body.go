@@ -75,7 +75,7 @@ func Read(c *wire.Command) (*Registration, error) {
 		r.Acting = &acting
 	}
 	if r.Cluster == "" || r.Name == "" || r.Addr == "" || r.ID < 0 {
-		return nil, refused(r, "its cluster, name, address or id is missing")
+		return nil, refused(r, "missing cluster name, broker name, address or broker ID")
 	}
 	// The sum is written as an int, from which Java has cut the sign.
 	if sum := c.Int("bodyCrc32", 0); sum != 0 && sum != int64(crc32.ChecksumIEEE(c.Body)&0x7FFFFFFF) {
@@ -92,7 +92,7 @@ func Read(c *wire.Command) (*Registration, error) {
 		r.Version, r.Topics, r.Mappings = b.Wrapper.Version, b.Wrapper.Topics, b.Wrapper.Mappings
 	}
 	if err != nil {
-		return nil, refused(r, "its topics cannot be read: %v", err)
+		return nil, refused(r, "failed to decode topics: %v", err)
 	}
 	return r, nil
 }
@@ -125,7 +125,7 @@ func (p *parts) count() int {
 		return int(n)
 	}
 	if p.err == nil {
-		p.err = fmt.Errorf("a length is less than 0")
+		p.err = fmt.Errorf("negative length")
 	}
 	return 0
 }
@@ -180,12 +180,12 @@ func (r *Registration) inflate(packed []byte, mappings bool) error {
 func readTopic(s string) (t Topic, err error) {
 	words := strings.SplitN(s, " ", 6)
 	if len(words) < 5 {
-		return t, fmt.Errorf("%q is no topic", s)
+		return t, fmt.Errorf("malformed topic entry %q", s)
 	}
 	t.Name, t.Filter = words[0], words[4]
 	for i, to := range []*int{&t.Read, &t.Write, &t.Perm} {
 		if *to, err = strconv.Atoi(words[1+i]); err != nil {
-			return t, fmt.Errorf("%q is no topic", s)
+			return t, fmt.Errorf("malformed topic entry %q", s)
 		}
 	}
 	return t, nil

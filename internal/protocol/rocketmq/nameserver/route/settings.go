@@ -26,11 +26,11 @@ func SettingNames() []string { return slices.Sorted(maps.Keys(settings)) }
 func (s *Settings) Set(name, value string) error {
 	of := settings[name]
 	if of == nil {
-		return fmt.Errorf("unknown setting %q: NameServers have %q", name, SettingNames())
+		return fmt.Errorf("unknown setting %q; NameServer settings are %q", name, SettingNames())
 	}
 	v, err := strconv.ParseBool(value)
 	if err != nil {
-		return fmt.Errorf("setting %q: %q is neither true nor false", name, value)
+		return fmt.Errorf("setting %q: invalid value %q (use true or false)", name, value)
 	}
 	*of(s) = v
 	return nil

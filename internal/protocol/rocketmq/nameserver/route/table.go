@@ -56,7 +56,7 @@ func (t *Table) Register(now core.Time, conn uint64, r *Registration) (Answer, e
 	if n == nil {
 		n = &name{cluster: r.Cluster, brokers: map[int64]*broker{}, topics: map[string]*queues{}}
 	} else if n.cluster != r.Cluster {
-		return Answer{}, refused(r, "the name is taken by a broker of cluster %q", n.cluster)
+		return Answer{}, refused(r, "the name is already used by a broker of cluster %q", n.cluster)
 	}
 	last, known := n.at(r.Addr) // what this broker was until now
 	old := n.brokers[r.ID]
@@ -64,10 +64,10 @@ func (t *Table) Register(now core.Time, conn uint64, r *Registration) (Answer, e
 		return Answer{}, nil // whom it wants to replace is newer
 	}
 	if old == nil && len(r.Topics) == 1 {
-		return Answer{}, refused(r, "it registers one topic before itself")
+		return Answer{}, refused(r, "a broker must be registered before it registers a single topic")
 	}
 	if more := len(r.Topics); t.entries+more > entriesMax {
-		return Answer{}, refused(r, "%d topics are registered, and no more than %d may be", t.entries, entriesMax)
+		return Answer{}, refused(r, "too many topics: %d are registered, and the limit is %d", t.entries, entriesMax)
 	}
 	if known != nil && last != r.ID {
 		delete(n.brokers, last) // it changed its role
