@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/settings"
 )
 
@@ -40,7 +41,7 @@ func (c *Conn) alter(as []alteration, validateOnly bool, ended func(i int, err e
 	c.certain(false, func(unsure error) {
 		for i := range as {
 			var cs []core.Change
-			err := faultf(errInvalidRequest, "Each resource must appear at most once.")
+			err := faultf(errcode.InvalidRequest, "Each resource must appear at most once.")
 			if times[resource{as[i].kind, as[i].name}] == 1 {
 				cs, err = c.f.planAlteration(&as[i], unsure)
 			}
@@ -68,9 +69,9 @@ func (f *Front) planAlteration(a *alteration, unsure error) ([]core.Change, erro
 		}
 		return f.groupBook.Plan(a.name, a.edit, f.cfg.Groups.Shown())
 	case kmsg.ConfigResourceTypeBrokerLogger, kmsg.ConfigResourceTypeClientMetrics:
-		return nil, faultf(errInvalidRequest, "Configuration of resource type %v is not supported.", a.kind)
+		return nil, faultf(errcode.InvalidRequest, "Configuration of resource type %v is not supported.", a.kind)
 	}
-	return nil, faultf(errInvalidRequest, "Unknown resource type %d", a.kind)
+	return nil, faultf(errcode.InvalidRequest, "Unknown resource type %d", a.kind)
 }
 
 func (f *Front) planTopicAlteration(a *alteration, unsure error) ([]core.Change, error) {
@@ -90,7 +91,7 @@ func (f *Front) planTopicAlteration(a *alteration, unsure error) ([]core.Change,
 	case t == nil && unsure != nil:
 		return nil, unsure
 	case t == nil:
-		return nil, faultf(errUnknownTopic, "The topic '%s' does not exist.", a.name)
+		return nil, faultf(errcode.UnknownTopicOrPartition, "The topic '%s' does not exist.", a.name)
 	case t.unchangeable() != nil:
 		return nil, t.unchangeable()
 	}

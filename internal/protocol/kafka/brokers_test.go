@@ -8,6 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"trine/internal/protocol/kafka/errcode"
 )
 
 func tell(t *testing.T, a *kadm.Client, name, value string, brokers ...int32) {
@@ -69,7 +71,7 @@ func TestWhatAllBrokersAreToldIsInForceForNewTopics(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if m.Topics[0].ErrorCode != errNone {
+		if m.Topics[0].ErrorCode != errcode.None {
 			return -int(m.Topics[0].ErrorCode)
 		}
 		return len(m.Topics[0].Partitions)
@@ -82,7 +84,7 @@ func TestWhatAllBrokersAreToldIsInForceForNewTopics(t *testing.T) {
 		t.Errorf("%d partitions, not 3", n)
 	}
 	tell(t, a, "auto.create.topics.enable", "false")
-	if n := partitions("none"); n != -int(errUnknownTopic) {
+	if n := partitions("none"); n != -int(errcode.UnknownTopicOrPartition) {
 		t.Errorf("a topic made itself: %d", n)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/sasl"
 	"trine/internal/protocol/kafka/settings"
 )
@@ -44,11 +45,11 @@ func (f *Front) configsOf(x *kmsg.DescribeConfigsRequestResource, asked settings
 		case t != nil:
 			return b.ShowTopic(t.settings.Written, asked), nil
 		case why != "":
-			return nil, faultf(errInvalidTopic, "Topic name is invalid: %s", why)
+			return nil, faultf(errcode.InvalidTopicException, "Topic name is invalid: %s", why)
 		case unsure != nil:
 			return nil, unsure
 		}
-		return nil, faultf(errUnknownTopic, "")
+		return nil, faultf(errcode.UnknownTopicOrPartition, "")
 	case kmsg.ConfigResourceTypeBroker:
 		if x.ResourceName != "" {
 			if err := f.brokers.Check("Broker", x.ResourceName, " or empty string"); err != nil {
@@ -64,7 +65,7 @@ func (f *Front) configsOf(x *kmsg.DescribeConfigsRequestResource, asked settings
 	case kmsg.ConfigResourceTypeBrokerLogger, kmsg.ConfigResourceTypeClientMetrics:
 		return nil, nil // there are none
 	}
-	return nil, faultf(errInvalidRequest, "Unsupported resource type: %v", x.ResourceType)
+	return nil, faultf(errcode.InvalidRequest, "Unsupported resource type: %v", x.ResourceType)
 }
 
 // started gives how this node was started, by the names that Kafka has for it.

@@ -13,6 +13,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/counters"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/sasl"
 	"trine/internal/protocol/kafka/wire"
 )
@@ -72,7 +73,7 @@ type Conn struct {
 type request struct {
 	c       *Conn
 	api     *api
-	key     int16
+	key     kmsg.Key
 	version int16
 	corr    int32
 	client  string // aliases the frame
@@ -185,26 +186,26 @@ func (c *Conn) take(now core.Time, frame []byte) error {
 		return c.bareToken(frame)
 	}
 	r := &request{c: c, size: len(frame), began: now}
-	r.key = int16(binary.BigEndian.Uint16(frame))
+	r.key = kmsg.Key(binary.BigEndian.Uint16(frame))
 	r.version = int16(binary.BigEndian.Uint16(frame[2:]))
 	r.corr = int32(binary.BigEndian.Uint32(frame[4:]))
 	if r.api = c.f.api(r.key); r.api == nil {
 		return c.fault("read request", "unsupported API key %d (version %d)", r.key, r.version)
 	}
 	if v := r.version; v < r.api.servedMin || v > r.api.max {
-		if r.key != keyApiVersions {
-			return c.fault("read request", "%s version %d is not supported", kmsg.NameForKey(r.key), v)
+		if r.key != kmsg.ApiVersions {
+			return c.fault("read request", "%s version %d is not supported", r.key.Name(), v)
 		}
-		r.response = apiVersions(c.f, 0, errUnsupportedVersion)
+		r.response = apiVersions(c.f, 0, errcode.UnsupportedVersion)
 		r.version = 0
 	}
-	if r.key != keyProduce && r.size > plainBytesMax {
-		return c.fault("read request", "%s request of %d bytes exceeds the limit of %d", kmsg.NameForKey(r.key), r.size, plainBytesMax)
+	if r.key != kmsg.Produce && r.size > plainBytesMax {
+		return c.fault("read request", "%s request of %d bytes exceeds the limit of %d", r.key.Name(), r.size, plainBytesMax)
 	}
 	if r.response == nil {
 		body, err := r.readHeader(frame)
 		if err != nil {
-			return c.fault("read request", "%s, version %d: malformed header", kmsg.NameForKey(r.key), r.version)
+			return c.fault("read request", "%s, version %d: malformed header", r.key.Name(), r.version)
 		}
 		r.body = body
 	}
@@ -252,7 +253,7 @@ func (c *Conn) advance() {
 			break
 		}
 		r := c.waiting[0]
-		if len(c.pending) > 0 && !(r.key == keyProduce && c.pending[len(c.pending)-1].key == keyProduce) {
+		if len(c.pending) > 0 && !(r.key == kmsg.Produce && c.pending[len(c.pending)-1].key == kmsg.Produce) {
 			break
 		}
 		c.waiting[0] = nil
@@ -263,7 +264,7 @@ func (c *Conn) advance() {
 			continue
 		}
 		if err := c.run(r); err != nil {
-			c.w.End(c.fault("read request", "%s, version %d: %v", kmsg.NameForKey(r.key), r.version, err))
+			c.w.End(c.fault("read request", "%s, version %d: %v", r.key.Name(), r.version, err))
 			break
 		}
 	}
@@ -302,8 +303,8 @@ func (c *Conn) later(do func()) {
 func (r *request) send() {
 	c := r.c
 	c.w.Owe(-r.size)
-	c.served = c.served || r.key != keyApiVersions && r.key != keySASLHandshake &&
-		r.key != keySASLAuthenticate
+	c.served = c.served || r.key != kmsg.ApiVersions && r.key != kmsg.SASLHandshake &&
+		r.key != kmsg.SASLAuthenticate
 	r.remember()
 	c.charge(r)
 	c.f.cfg.Traffic.Answered(counters.Kafka, int(r.key), c.w.Now().Mono-r.began, r.failed)
@@ -314,7 +315,7 @@ func (r *request) send() {
 	var head [9]byte
 	n := 8
 	binary.BigEndian.PutUint32(head[4:], uint32(r.corr))
-	if r.flexible && r.key != keyApiVersions {
+	if r.flexible && r.key != kmsg.ApiVersions {
 		n++ // no tags
 	}
 	if s, ok := r.response.(sharer); ok {
@@ -345,7 +346,7 @@ func (c *Conn) Shut(core.Now) {
 // served nothing yet is reset: clients take an end in order for a listener that wants TLS or
 // a login, and tell their users.
 func (c *Conn) endIfIdle() {
-	if !c.shut || len(c.pending) > 0 && c.pending[0].key == keyProduce {
+	if !c.shut || len(c.pending) > 0 && c.pending[0].key == kmsg.Produce {
 		return
 	}
 	if w, ok := c.w.(front.Cutter); ok && !c.served {

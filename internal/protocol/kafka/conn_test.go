@@ -19,6 +19,7 @@ import (
 	"trine/internal/core/record"
 	"trine/internal/front"
 	"trine/internal/front/fronttest"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/fetchsession"
 )
 
@@ -142,7 +143,7 @@ func decode[R kmsg.Response](t testing.TB, q kmsg.Request, corr int32, b []byte)
 	}
 	b = b[4:]
 	r := q.ResponseKind()
-	if q.IsFlexible() && q.Key() != keyApiVersions {
+	if q.IsFlexible() && q.Key() != kmsg.ApiVersions.Int16() {
 		b = b[1:]
 	}
 	if err := r.ReadFrom(b); err != nil {
@@ -231,7 +232,7 @@ func TestEveryVersionOfProduceAndFetchIsServed(t *testing.T) {
 			"small"), 1: testBatch(1, strings.Repeat("x", 3000)), 5: testBatch(1, "")}), v)
 		ps := r.Topics[0].Partitions
 		if ps[0].ErrorCode != 0 || ps[0].BaseOffset != 2*offset || ps[1].BaseOffset != offset ||
-			ps[2].ErrorCode != errUnknownTopic {
+			ps[2].ErrorCode != errcode.UnknownTopicOrPartition {
 			t.Fatal(v, ps)
 		}
 		offset++
@@ -243,7 +244,7 @@ func TestEveryVersionOfProduceAndFetchIsServed(t *testing.T) {
 			r := ask[*kmsg.FetchResponse](p, q, v)
 			ps := r.Topics[0].Partitions
 			if r.ErrorCode != 0 || ps[0].ErrorCode != 0 || ps[0].HighWatermark != 22 ||
-				ps[2].ErrorCode != errUnknownTopic {
+				ps[2].ErrorCode != errcode.UnknownTopicOrPartition {
 				t.Fatal(v, r.ErrorCode, ps)
 			}
 			n := 0
@@ -327,7 +328,7 @@ func TestUnknownVersionsAreAnsweredAsKafkaDoes(t *testing.T) {
 	}
 	q.Version = 0
 	r := decode[*kmsg.ApiVersionsResponse](t, q, 7, p.next())
-	if r.ErrorCode != errUnsupportedVersion || len(r.ApiKeys) != 1 || r.ApiKeys[0].ApiKey != keyApiVersions {
+	if r.ErrorCode != errcode.UnsupportedVersion || len(r.ApiKeys) != 1 || r.ApiKeys[0].ApiKey != kmsg.ApiVersions.Int16() {
 		t.Fatal(r)
 	}
 	for _, bad := range [][2]int16{{0, 14}, {1, 19}, {3, 14}, {4, 0}, {-1, 0}, {1000, 0}} {

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"trine/internal/front/auth"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/group"
 )
 
@@ -28,7 +29,7 @@ func (p *peer) beat(id string, epoch int32, topics ...string) *kmsg.ConsumerGrou
 	}
 	for range 200 {
 		r := ask[*kmsg.ConsumerGroupHeartbeatResponse](p, q, 1)
-		if r.ErrorCode != errCoordinatorLoading && r.ErrorCode != errNotCoordinator {
+		if r.ErrorCode != errcode.CoordinatorLoadInProgress && r.ErrorCode != errcode.NotCoordinator {
 			return r
 		}
 		time.Sleep(20 * time.Millisecond)
@@ -203,18 +204,18 @@ func TestNamesThatNoRecordHoldsAreRefused(t *testing.T) {
 	join := kmsg.NewPtrJoinGroupRequest()
 	join.Group, join.SessionTimeoutMillis, join.ProtocolType = long, 10_000, "consumer"
 	join.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range"}}
-	if r := ask[*kmsg.JoinGroupResponse](p, join, 9); r.ErrorCode != errInvalidGroupID {
+	if r := ask[*kmsg.JoinGroupResponse](p, join, 9); r.ErrorCode != errcode.InvalidGroupID {
 		t.Errorf("a long group: code %d", r.ErrorCode)
 	}
 	join.Group = "g"
 	for _, instance := range []string{long, long[:1<<15-37]} { // the member's id is longer by 37 bytes
 		join.InstanceID = &instance
-		if r := ask[*kmsg.JoinGroupResponse](p, join, 9); r.ErrorCode != errInvalidRequest {
+		if r := ask[*kmsg.JoinGroupResponse](p, join, 9); r.ErrorCode != errcode.InvalidRequest {
 			t.Errorf("an instance of %d bytes: code %d", len(instance), r.ErrorCode)
 		}
 	}
 	join.InstanceID = nil
-	for name, want := range map[string]int16{long[:1<<15-37]: errInvalidRequest, long[:1<<15-38]: kerr.MemberIDRequired.Code} {
+	for name, want := range map[string]int16{long[:1<<15-37]: errcode.InvalidRequest, long[:1<<15-38]: kerr.MemberIDRequired.Code} {
 		p.corr++
 		if err := p.feed(frameOf(name, join, 9, p.corr)); err != nil {
 			t.Fatal(err)
@@ -227,7 +228,7 @@ func TestNamesThatNoRecordHoldsAreRefused(t *testing.T) {
 	p.make("t", 1, nil)
 	at := kmsg.OffsetCommitRequestTopicPartition{Metadata: &long}
 	commit.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{at}}}
-	for name, want := range map[string]int16{long: errInvalidGroupID, "g": kerr.OffsetMetadataTooLarge.Code} {
+	for name, want := range map[string]int16{long: errcode.InvalidGroupID, "g": kerr.OffsetMetadataTooLarge.Code} {
 		commit.Group = name
 		if r := ask[*kmsg.OffsetCommitResponse](p, commit, 9); r.Topics[0].Partitions[0].ErrorCode != want {
 			t.Errorf("a commit for a group whose name has %d bytes: %+v", len(name), r.Topics)
@@ -240,7 +241,7 @@ func TestNamesThatNoRecordHoldsAreRefused(t *testing.T) {
 		q := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 		q.Group, q.MemberID, q.SubscribedTopicNames, q.Topics = "g", "m", []string{}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 		set(q)
-		if r := ask[*kmsg.ConsumerGroupHeartbeatResponse](p, q, 1); r.ErrorCode != errInvalidRequest {
+		if r := ask[*kmsg.ConsumerGroupHeartbeatResponse](p, q, 1); r.ErrorCode != errcode.InvalidRequest {
 			t.Errorf("a long member or pattern: code %d", r.ErrorCode)
 		}
 	}

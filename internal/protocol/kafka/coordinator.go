@@ -9,6 +9,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/statemachine"
 	"trine/internal/front/statemachine/host"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/group"
 )
 
@@ -22,7 +23,7 @@ func newGroups(f *Front) *host.Hosts {
 				return why
 			}
 			if _, is := q.Request.(*kmsg.TxnOffsetCommitRequest); is && producerFenced(why) {
-				return refusal(q.Request, errProducerFenced)
+				return refusal(q.Request, errcode.InvalidProducerEpoch)
 			}
 			return refusal(q.Request, coordinatorCode(why))
 		},
@@ -40,9 +41,9 @@ func producerFenced(why error) bool {
 func coordinatorCode(why error) int16 {
 	switch {
 	case errors.Is(why, host.ErrLoading):
-		return errCoordinatorLoading
+		return errcode.CoordinatorLoadInProgress
 	case errors.Is(why, host.ErrElsewhere):
-		return errNotCoordinator
+		return errcode.NotCoordinator
 	}
 	return group.Code(why)
 }
@@ -58,12 +59,12 @@ func (f *Front) groupsForget(topic string) {
 func (f *Front) coordinator(name string) (*host.Leader, int16) {
 	t := f.topics.get(offsetsTopic)
 	if t == nil {
-		return nil, errNotCoordinator
+		return nil, errcode.NotCoordinator
 	}
 	if c := f.groups.Get(group.Partition(name, len(t.parts))); c != nil {
-		return c, errNone
+		return c, errcode.None
 	}
-	return nil, errNotCoordinator
+	return nil, errcode.NotCoordinator
 }
 
 // askCoordinator asks about a group; answer is called once, under no lock.

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/group"
 )
 
@@ -111,12 +112,12 @@ func TestWhoWaitsIsToldThatAnotherCoordinates(t *testing.T) {
 	elsewhere := *p.offsetsStream()
 	elsewhere.Leader, elsewhere.Epoch = 2, elsewhere.Epoch+1
 	p.f.topics.stream(&elsewhere, false)
-	if r := decode[*kmsg.SyncGroupResponse](t, s, p.corr, p.next()); r.ErrorCode != errNotCoordinator {
+	if r := decode[*kmsg.SyncGroupResponse](t, s, p.corr, p.next()); r.ErrorCode != errcode.NotCoordinator {
 		t.Fatal(r.ErrorCode)
 	}
 	h := kmsg.NewPtrHeartbeatRequest()
 	h.Group, h.MemberID, h.Generation = "g", s.MemberID, 1
-	if r := ask[*kmsg.HeartbeatResponse](p, h, 3); r.ErrorCode != errNotCoordinator {
+	if r := ask[*kmsg.HeartbeatResponse](p, h, 3); r.ErrorCode != errcode.NotCoordinator {
 		t.Fatal(r.ErrorCode)
 	}
 }
@@ -141,7 +142,7 @@ func TestCommittedOffsetsAreReadFromTheStream(t *testing.T) {
 		}
 		r := ask[*kmsg.OffsetCommitResponse](p, q, 7)
 		if r.Topics[0].Partitions[0].ErrorCode != 0 ||
-			r.Topics[1].Partitions[0].ErrorCode != errUnknownTopic {
+			r.Topics[1].Partitions[0].ErrorCode != errcode.UnknownTopicOrPartition {
 			t.Fatal(r)
 		}
 	}
@@ -224,7 +225,7 @@ func TestAGroupIsLoadedAgainWhereAWritesOutcomeIsUnknown(t *testing.T) {
 		}
 		return nil
 	})
-	if code := commit(6); code != errCoordinatorUnavailable {
+	if code := commit(6); code != errcode.CoordinatorNotAvailable {
 		t.Fatal(code)
 	}
 	if code := commit(7); code != 0 || tries != 3 { // the barrier is one

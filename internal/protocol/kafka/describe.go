@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/settings"
 )
 
@@ -87,11 +88,11 @@ func (c *Conn) describedTopics(q *kmsg.DescribeTopicPartitionsRequest, names []s
 func unknownTopic(name string, unsure error) int16 {
 	switch {
 	case unsure != nil:
-		return errLeaderNotAvailable
+		return errcode.LeaderNotAvailable
 	case settings.WrongName(name) != "":
-		return errInvalidTopic
+		return errcode.InvalidTopicException
 	}
-	return errUnknownTopic
+	return errcode.UnknownTopicOrPartition
 }
 
 func describedPartition(p *partition, ns []node) kmsg.DescribeTopicPartitionsResponseTopicPartition {
@@ -144,10 +145,10 @@ func (c *Conn) describeProducers(r *request, q *kmsg.DescribeProducersRequest) {
 			for j := range a.Topics[i].Partitions {
 				p := &a.Topics[i].Partitions[j]
 				s, code := c.streamOf(known, p.Partition, unsure)
-				if code == errNone && s.Leader != c.f.self() {
-					code = errNotLeader
+				if code == errcode.None && s.Leader != c.f.self() {
+					code = errcode.NotLeaderForPartition
 				}
-				if p.ErrorCode = code; code != errNone {
+				if p.ErrorCode = code; code != errcode.None {
 					continue
 				}
 				open++

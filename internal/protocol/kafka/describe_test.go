@@ -8,6 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"trine/internal/protocol/kafka/errcode"
 )
 
 func TestTopicsAreDescribedAPageAtATime(t *testing.T) {
@@ -50,7 +52,7 @@ func TestTopicsAreDescribedAPageAtATime(t *testing.T) {
 	r.Topics = []kmsg.DescribeTopicPartitionsRequestTopic{{Topic: "none"}, {Topic: "no/ne"}}
 	r.ResponsePartitionLimit = 2000
 	a, err := r.RequestWith(within(t), cl)
-	if err != nil || a.Topics[0].ErrorCode != errInvalidTopic || a.Topics[1].ErrorCode != errUnknownTopic {
+	if err != nil || a.Topics[0].ErrorCode != errcode.InvalidTopicException || a.Topics[1].ErrorCode != errcode.UnknownTopicOrPartition {
 		t.Errorf("%+v, %v", a, err)
 	}
 }
@@ -84,7 +86,7 @@ func TestANodeSaysWhatLiesOnItsDisk(t *testing.T) {
 	if len(dir.Topics) != 1 || len(dir.Topics["full"]) != 1 {
 		t.Errorf("of one partition: %+v", dir)
 	}
-	for to, code := range map[string]int16{"/elsewhere": errLogDirNotFound, "/data": errNone} {
+	for to, code := range map[string]int16{"/elsewhere": errcode.LogDirNotFound, "/data": errcode.None} {
 		r := kmsg.NewPtrAlterReplicaLogDirsRequest()
 		r.Dirs = []kmsg.AlterReplicaLogDirsRequestDir{{Dir: to,
 			Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: "full", Partitions: []int32{0}}}}}
@@ -118,7 +120,7 @@ func TestProducersAreKnownWithTheirSequences(t *testing.T) {
 		t.Fatal(err)
 	}
 	ps := a.(*kmsg.DescribeProducersResponse).Topics[0].Partitions
-	if len(ps[0].ActiveProducers) != 1 || ps[1].ErrorCode != errUnknownTopic {
+	if len(ps[0].ActiveProducers) != 1 || ps[1].ErrorCode != errcode.UnknownTopicOrPartition {
 		t.Fatalf("%+v", ps)
 	}
 	if p := ps[0].ActiveProducers[0]; p.ProducerID != id || p.ProducerEpoch != int32(epoch) || p.LastSequence != 2 ||
@@ -154,7 +156,7 @@ func TestWhatHasSettingsIsListed(t *testing.T) {
 		want  string
 		code  int16
 	}{{nil, "listed 1 1", 0}, {[]int8{2}, "listed", 0}, {[]int8{4}, "1", 0}, {[]int8{16, 32}, "", 0},
-		{[]int8{3}, "", errUnsupportedVersion}} {
+		{[]int8{3}, "", errcode.UnsupportedVersion}} {
 		r := kmsg.NewPtrListConfigResourcesRequest()
 		r.ResourceTypes = one.types
 		a, err := r.RequestWith(within(t), cl)
@@ -180,7 +182,7 @@ func TestFeaturesAreAsTheyAre(t *testing.T) {
 	}) {
 		t.Errorf("%+v, %v", v, err)
 	}
-	for level, code := range map[int16]int16{27: errNone, 28: errInvalidUpdateVersion} {
+	for level, code := range map[int16]int16{27: errcode.None, 28: errcode.InvalidUpdateVersion} {
 		r := kmsg.NewPtrUpdateFeaturesRequest()
 		r.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: "metadata.version",
 			MaxVersionLevel: level, UpgradeType: 1}}

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
+	"trine/internal/protocol/kafka/errcode"
 )
 
 // TestMetadataNamesNobodyWhoIsDoubted: whoever is named as a broker or leader is asked,
@@ -31,7 +32,7 @@ func TestMetadataNamesNobodyWhoIsDoubted(t *testing.T) {
 	// Cut off, it names the others as well as itself, but not itself as leader.
 	r := ask(true, false)
 	if at := r.Topics[0].Partitions[0]; len(r.Brokers) != 2 || at.Leader != -1 ||
-		at.ErrorCode != errLeaderNotAvailable {
+		at.ErrorCode != errcode.LeaderNotAvailable {
 		t.Errorf("while it is cut off: %+v of %+v", at, r.Brokers)
 	}
 	ns := p.c.nodes()
@@ -59,7 +60,7 @@ func TestALeaderThatLeadsNoLongerDoesNotNameItself(t *testing.T) {
 	})
 	r := ask[*kmsg.ProduceResponse](p, produceTo("t", id, -1, map[int32][]byte{0: testBatch(1,
 		"v")}), 13)
-	if ps := r.Topics[0].Partitions[0]; ps.ErrorCode != errNotLeader || ps.CurrentLeader.LeaderID != -1 {
+	if ps := r.Topics[0].Partitions[0]; ps.ErrorCode != errcode.NotLeaderForPartition || ps.CurrentLeader.LeaderID != -1 {
 		t.Fatalf("%+v", ps)
 	}
 }

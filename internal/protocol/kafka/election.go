@@ -7,6 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/protocol/kafka/errcode"
 )
 
 // Some clients wait for seconds before they ask again after a Metadata response without a leader; franz-go waits
@@ -81,13 +82,13 @@ func (p *producing) awaitSuccessor() bool {
 	now, self, wait := c.w.Now().Mono, c.f.self(), false
 	for i := range p.parts {
 		part := &p.parts[i]
-		if part.code != errLeaderNotAvailable && (part.code != errNotLeader || part.leader != 0) || part.p == nil {
+		if part.code != errcode.LeaderNotAvailable && (part.code != errcode.NotLeaderForPartition || part.leader != 0) || part.p == nil {
 			continue
 		}
 		switch s := part.p.stream.Load(); {
 		case s == nil || !s.NeedsLease():
 		case s.Leader != 0 && s.Leader != self:
-			part.code, part.leader, part.epoch = errNotLeader, s.Leader, s.Epoch
+			part.code, part.leader, part.epoch = errcode.NotLeaderForPartition, s.Leader, s.Epoch
 		default:
 			wait = true
 		}

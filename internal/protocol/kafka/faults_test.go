@@ -9,6 +9,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
+	"trine/internal/protocol/kafka/errcode"
 )
 
 // TestTheRecordsAtFaultAreNamed: a producer learns for which of its records a batch is refused,
@@ -32,10 +33,10 @@ func TestTheRecordsAtFaultAreNamed(t *testing.T) {
 		code  int16
 		want  []int32
 	}{
-		{"compact", id, []rec{{"a", 0}, {"b", 0}, {"", 0}, {"d", 0}, {"", 0}}, errInvalidRecord, []int32{2, 4}},
+		{"compact", id, []rec{{"a", 0}, {"b", 0}, {"", 0}, {"d", 0}, {"", 0}}, errcode.InvalidRecord, []int32{2, 4}},
 		{"compact", id, []rec{{"a", 0}, {"b", 24 * hour}}, 0, nil},
-		{"young", young, []rec{{"", 0}, {"", 2 * minute}, {"", -2 * hour}, {"", 0}}, errInvalidTimestamp, []int32{1, 2}},
-		{"both", both, []rec{{"a", 2 * minute}, {"", 0}, {"c", 0}}, errInvalidTimestamp, []int32{0, 1}},
+		{"young", young, []rec{{"", 0}, {"", 2 * minute}, {"", -2 * hour}, {"", 0}}, errcode.InvalidTimestamp, []int32{1, 2}},
+		{"both", both, []rec{{"a", 2 * minute}, {"", 0}, {"c", 0}}, errcode.InvalidTimestamp, []int32{0, 1}},
 	} {
 		var b record.Builder
 		b.Reset(0, 0, core.Stamp(now))

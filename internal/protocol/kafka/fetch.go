@@ -5,7 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/auth"
-	"trine/internal/protocol/kafka/acl"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/fetchsession"
 	"trine/internal/protocol/kafka/recordbatch"
 	"trine/internal/protocol/kafka/wire"
@@ -62,11 +62,11 @@ func (f *fetching) enter() bool {
 	all, fault := s.Next(f.r.c.w.Now().Mono, q.Session, q.Epoch, f.r.version >= 13, q.Parts, q.Gone)
 	switch fault {
 	case fetchsession.NotFound:
-		f.code = errFetchSessionNotFound
+		f.code = errcode.FetchSessionIDNotFound
 	case fetchsession.InvalidEpoch:
-		f.code = errFetchSessionEpoch
+		f.code = errcode.InvalidFetchSessionEpoch
 	case fetchsession.InvalidKey:
-		f.code = errFetchSessionTopicID
+		f.code = errcode.FetchSessionTopicIDError
 	}
 	if fault != fetchsession.OK {
 		q.Session = 0
@@ -126,22 +126,22 @@ func (f *fetching) begin(unsure error) {
 		p := &f.parts[i]
 		switch {
 		case p.denied:
-			p.code = acl.TopicDenied
+			p.code = errcode.TopicAuthorizationFailed
 		case p.p == nil && unsure != nil:
-			p.code = errLeaderNotAvailable
+			p.code = errcode.LeaderNotAvailable
 		case p.p == nil && p.topic == nil && f.r.version >= 13:
-			p.code = errUnknownTopicID
+			p.code = errcode.UnknownTopicID
 		case p.p == nil:
-			p.code = errUnknownTopic
+			p.code = errcode.UnknownTopicOrPartition
 		default:
 			if p.stream = p.p.stream.Load(); p.stream == nil {
-				p.code = errLeaderNotAvailable
+				p.code = errcode.LeaderNotAvailable
 			} else if fetchsession.StaleFollower(nodes, p.stream) {
-				p.code, p.answer.Leader, p.answer.Epoch = errNotLeader, p.stream.Leader, p.stream.Epoch
+				p.code, p.answer.Leader, p.answer.Epoch = errcode.NotLeaderForPartition, p.stream.Leader, p.stream.Epoch
 			}
 			c.uses(p.stream)
 		}
-		if p.code != errNone {
+		if p.code != errcode.None {
 			read.BytesMin = 0 // what is wrong is told at once
 			continue
 		}
@@ -196,7 +196,7 @@ func (f *fetching) end(as []core.ReadAnswer) {
 	n := 0
 	for i := range f.parts {
 		p := &f.parts[i]
-		if p.code != errNone || n >= len(as) {
+		if p.code != errcode.None || n >= len(as) {
 			continue
 		}
 		p.answer = as[n]
@@ -210,11 +210,11 @@ func (f *fetching) end(as []core.ReadAnswer) {
 			continue
 		}
 		p.code = dataCode(a.Err, core.Epoch(max(p.Epoch, 0)))
-		if p.code == errOffsetOutOfRange && a.Leader != f.r.c.f.self() && p.From > a.Committed {
-			p.code = errNotLeader // a copy that lags knows nothing of what the leader has
+		if p.code == errcode.OffsetOutOfRange && a.Leader != f.r.c.f.self() && p.From > a.Committed {
+			p.code = errcode.NotLeaderForPartition // a copy that lags knows nothing of what the leader has
 		}
 		a.Batches, a.Diverging = nil, nil
-		if p.code == errNotLeader {
+		if p.code == errcode.NotLeaderForPartition {
 			a.Leader, a.Epoch = f.r.c.f.leaderOf(a.Err, p.p.stream.Load())
 		}
 	}
@@ -223,9 +223,9 @@ func (f *fetching) end(as []core.ReadAnswer) {
 
 // finish tells the session what became of its partitions, and answers.
 func (f *fetching) finish() {
-	f.r.failed = f.code != errNone
+	f.r.failed = f.code != errcode.None
 	for i := range f.parts {
-		f.r.failed = f.r.failed || f.parts[i].code != errNone
+		f.r.failed = f.r.failed || f.parts[i].code != errcode.None
 	}
 	if f.ask.Epoch != wire.EpochWithout {
 		f.told()
@@ -239,7 +239,7 @@ func (f *fetching) told() {
 	news := make([]fetchsession.News, len(f.parts))
 	for i := range f.parts {
 		p := &f.parts[i]
-		if p.code != errNone {
+		if p.code != errcode.None {
 			news[i] = fetchsession.News{Committed: -1, Start: -1, Other: true}
 			continue
 		}
@@ -257,7 +257,7 @@ func (f *fetching) told() {
 	}
 	tell := make([]bool, len(f.parts))
 	if !s.Tell(f.ask.Session, f.ask.Epoch, news, tell) {
-		f.code = errFetchSessionEpoch
+		f.code = errcode.InvalidFetchSessionEpoch
 		return
 	}
 	left := f.parts[:0]

@@ -15,6 +15,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
+	"trine/internal/protocol/kafka/errcode"
 )
 
 // TestASessionTellsOnlyWhatIsNew speaks Fetch by name and by id, as one client.
@@ -50,7 +51,7 @@ func TestASessionTellsOnlyWhatIsNew(t *testing.T) {
 			t.Fatalf("version %d: what was read is told again: %+v", v, r)
 		}
 		known := session
-		if r = next(9, nothing()); r.ErrorCode != errFetchSessionEpoch {
+		if r = next(9, nothing()); r.ErrorCode != errcode.InvalidFetchSessionEpoch {
 			t.Fatalf("version %d: %+v", v, r)
 		}
 		q := nothing()
@@ -62,7 +63,7 @@ func TestASessionTellsOnlyWhatIsNew(t *testing.T) {
 			t.Fatalf("version %d: a session of nothing goes on: %+v", v, r)
 		}
 		session = known
-		if r = next(5, nothing()); r.ErrorCode != errFetchSessionNotFound {
+		if r = next(5, nothing()); r.ErrorCode != errcode.FetchSessionIDNotFound {
 			t.Fatalf("version %d: %+v", v, r)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/fetchsession"
 	"trine/internal/protocol/kafka/wire"
 )
@@ -94,7 +95,7 @@ func (f *fetching) append(w *wire.Writer, put func([]byte)) {
 		w.Int32(f.ask.Session)
 	}
 	parts := f.parts
-	if f.code != errNone {
+	if f.code != errcode.None {
 		parts = nil
 	}
 	topics := 0
@@ -119,7 +120,7 @@ func (f *fetching) append(w *wire.Writer, put func([]byte)) {
 		for i := range parts[:n] {
 			part := &parts[i]
 			f.appendPart(w, part, put)
-			if v >= 16 && part.code == errNotLeader && part.answer.Leader != 0 {
+			if v >= 16 && part.code == errcode.NotLeaderForPartition && part.answer.Leader != 0 {
 				named = append(named, part.answer.Leader)
 			}
 		}
@@ -132,7 +133,7 @@ func (f *fetching) append(w *wire.Writer, put func([]byte)) {
 func (f *fetching) appendPart(w *wire.Writer, p *fetched, put func([]byte)) {
 	a, v := &p.answer, f.r.version
 	committed, stable, start := a.Committed, a.Stable, a.Start
-	if p.code != errNone {
+	if p.code != errcode.None {
 		committed, stable, start = -1, -1, -1
 	}
 	w.Int32(p.Index)
@@ -146,7 +147,7 @@ func (f *fetching) appendPart(w *wire.Writer, p *fetched, put func([]byte)) {
 	}
 	switch {
 	case v < 4:
-	case f.ask.Stable && p.code == errNone:
+	case f.ask.Stable && p.code == errcode.None:
 		w.Count(len(a.Aborted))
 		for _, s := range a.Aborted {
 			w.Int64(s.Producer)
@@ -160,7 +161,7 @@ func (f *fetching) appendPart(w *wire.Writer, p *fetched, put func([]byte)) {
 	}
 	if v >= 11 {
 		nearer := int32(p.nearer)
-		if nearer == 0 || p.code != errNone {
+		if nearer == 0 || p.code != errcode.None {
 			nearer = -1
 		}
 		w.Int32(nearer)
@@ -174,14 +175,14 @@ func (f *fetching) appendPart(w *wire.Writer, p *fetched, put func([]byte)) {
 		put(b)
 	}
 	switch {
-	case v >= 12 && a.Diverging != nil && p.code == errNone:
+	case v >= 12 && a.Diverging != nil && p.code == errcode.None:
 		w.Uvarint(1)
 		w.Uvarint(0)
 		w.Uvarint(4 + 8 + 1)
 		w.Int32(int32(a.Diverging.Epoch))
 		w.Int64(int64(a.Diverging.Base))
 		w.Tags()
-	case v >= 12 && p.code == errNotLeader && a.Leader != 0:
+	case v >= 12 && p.code == errcode.NotLeaderForPartition && a.Leader != 0:
 		w.Leader(1, a.Leader, a.Epoch)
 	default:
 		w.Tags()

@@ -5,6 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/protocol/kafka/acl"
+	"trine/internal/protocol/kafka/errcode"
 )
 
 // refusal gives the answer that refuses a whole request with one code.
@@ -20,7 +21,7 @@ func refusal(q kmsg.Request, code int16) kmsg.Response {
 		return r
 	case *kmsg.HeartbeatRequest:
 		r := answerTo[*kmsg.HeartbeatResponse](q)
-		if code != errCoordinatorLoading { // a member is not to be upset while nobody can judge
+		if code != errcode.CoordinatorLoadInProgress { // a member is not to be upset while nobody can judge
 			r.ErrorCode = code
 		}
 		return r

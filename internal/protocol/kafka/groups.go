@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"trine/internal/protocol/kafka/acl"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/group"
 )
 
@@ -17,15 +17,15 @@ import (
 func (c *Conn) askGroup(r *request, name string, q kmsg.Request, answer func(kmsg.Response)) {
 	if s, ok := q.(*kmsg.SyncGroupRequest); ok && s.Version >= 5 &&
 		(s.ProtocolType == nil || s.Protocol == nil) {
-		answer(refusal(q, errInconsistentProtocol))
+		answer(refusal(q, errcode.InconsistentGroupProtocol))
 		return
 	}
 	if name == "" && needsName(q) || len(name) > math.MaxInt16 { // the length's type in records
-		answer(refusal(q, errInvalidGroupID))
+		answer(refusal(q, errcode.InvalidGroupID))
 		return
 	}
 	co, code := c.f.coordinator(name)
-	if code != errNone {
+	if code != errcode.None {
 		answer(refusal(q, code))
 		return
 	}
@@ -45,7 +45,7 @@ func (c *Conn) askGroup(r *request, name string, q kmsg.Request, answer func(kms
 	}
 	c.abreast(co, q, func() {
 		if c.f.awaitsRestore(name, q) {
-			answer(refusal(q, errCoordinatorLoading))
+			answer(refusal(q, errcode.CoordinatorLoadInProgress))
 			return
 		}
 		askCoordinator(co, name, e, func(a kmsg.Response) { c.later(func() { answer(a) }) })
@@ -87,7 +87,7 @@ func (c *Conn) joinGroup(r *request, q *kmsg.JoinGroupRequest) {
 		long = long || len(q.Protocols[i].Name) > math.MaxInt16
 	}
 	if long {
-		r.reply(refusal(q, errInvalidRequest))
+		r.reply(refusal(q, errcode.InvalidRequest))
 		return
 	}
 	c.relay(r, q.Group, q)
@@ -101,7 +101,7 @@ func (c *Conn) leaveGroup(r *request, q *kmsg.LeaveGroupRequest) { c.relay(r, q.
 func (c *Conn) offsetDelete(r *request, q *kmsg.OffsetDeleteRequest) {
 	c.certain(false, func(unsure error) {
 		if unsure != nil {
-			r.reply(refusal(q, errCoordinatorUnavailable))
+			r.reply(refusal(q, errcode.CoordinatorNotAvailable))
 			return
 		}
 		known := *q
@@ -116,7 +116,7 @@ func (c *Conn) offsetDelete(r *request, q *kmsg.OffsetDeleteRequest) {
 						return false
 					}
 					none.Partitions = append(none.Partitions, kmsg.OffsetDeleteResponseTopicPartition{
-						Partition: p.Partition, ErrorCode: errUnknownTopic})
+						Partition: p.Partition, ErrorCode: errcode.UnknownTopicOrPartition})
 					return true
 				})
 			if known.Topics = append(known.Topics, t); len(none.Partitions) > 0 {
@@ -124,7 +124,7 @@ func (c *Conn) offsetDelete(r *request, q *kmsg.OffsetDeleteRequest) {
 			}
 		}
 		c.askGroup(r, q.Group, &known, func(part kmsg.Response) {
-			if a := part.(*kmsg.OffsetDeleteResponse); a.ErrorCode == errNone {
+			if a := part.(*kmsg.OffsetDeleteResponse); a.ErrorCode == errcode.None {
 				a.Topics = joinTopics(a.Topics, unknown)
 			}
 			r.reply(part)
@@ -160,10 +160,10 @@ func (c *Conn) offsetCommit(r *request, q *kmsg.OffsetCommitRequest) {
 	}
 	c.certain(false, func(unsure error) {
 		if unsure != nil {
-			r.reply(commitRefusal(q, errCoordinatorUnavailable))
+			r.reply(commitRefusal(q, errcode.CoordinatorNotAvailable))
 			return
 		}
-		a := commitRefusal(q, errUnknownTopic).(*kmsg.OffsetCommitResponse)
+		a := commitRefusal(q, errcode.UnknownTopicOrPartition).(*kmsg.OffsetCommitResponse)
 		known := *q
 		known.Topics = nil
 		for i := range q.Topics {
@@ -284,7 +284,7 @@ func (c *Conn) listGroups(r *request, q *kmsg.ListGroupsRequest) {
 		askCoordinator(co, "", group.Request{Request: q}, func(part kmsg.Response) {
 			c.later(func() {
 				p := part.(*kmsg.ListGroupsResponse)
-				if p.ErrorCode == errCoordinatorLoading {
+				if p.ErrorCode == errcode.CoordinatorLoadInProgress {
 					a.ErrorCode = p.ErrorCode
 				}
 				a.Groups = append(a.Groups, p.Groups...)
@@ -345,7 +345,7 @@ func (c *Conn) coordinatorAnswer(q *kmsg.FindCoordinatorRequest) *kmsg.FindCoord
 		if q.Version < 4 {
 			a.ErrorCode, a.ErrorMessage, a.NodeID, a.Host, a.Port = k.ErrorCode, k.ErrorMessage, k.NodeID,
 				k.Host, k.Port
-			if k.ErrorCode == errNone {
+			if k.ErrorCode == errcode.None {
 				a.ErrorMessage = kmsg.StringPtr("NONE") // as Kafka says it to older clients
 			}
 			return a
@@ -366,13 +366,13 @@ func (c *Conn) coordinatorOf(key string, kind int8,
 	name := coordinated(kind)
 	switch {
 	case kind == 1 && !c.f.transacts():
-		return fail(acl.TransactionDenied, noTransactions)
+		return fail(errcode.TransactionalIDAuthorizationFailed, noTransactions)
 	case name == "":
-		return fail(errInvalidRequest, "Unsupported coordinator type; only group and transaction coordinators are available.")
+		return fail(errcode.InvalidRequest, "Unsupported coordinator type; only group and transaction coordinators are available.")
 	}
 	t := c.f.topics.get(name)
 	if t == nil {
-		return fail(errCoordinatorUnavailable, "The coordinator is not available.")
+		return fail(errcode.CoordinatorNotAvailable, "The coordinator is not available.")
 	}
 	if s := t.part(group.Partition(key, len(t.parts))).stream.Load(); s != nil && leads(ns, s) {
 		for _, n := range ns {
@@ -382,5 +382,5 @@ func (c *Conn) coordinatorOf(key string, kind int8,
 			}
 		}
 	}
-	return fail(errCoordinatorUnavailable, "The coordinator is not available.")
+	return fail(errcode.CoordinatorNotAvailable, "The coordinator is not available.")
 }

@@ -95,7 +95,7 @@ func (s *clients) play(t *testing.T, d *datadriven.TestData) string {
 		d.Fatalf(t, "unknown request %s", d.Cmd)
 	}
 	most := newAPIs()[q.Key()].max
-	if q.Key() == keyProduce {
+	if q.Key() == kmsg.Produce.Int16() {
 		most = 9 // the last that names topics
 	}
 	s.send(who, q, int16(a.num("v", int64(most))))

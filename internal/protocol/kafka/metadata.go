@@ -9,6 +9,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/settings"
 )
 
@@ -165,15 +166,15 @@ func (c *Conn) metadataAnswer(q *kmsg.MetadataRequest, all bool, unsure error,
 		t.Topic, t.TopicID = asked.Topic, asked.TopicID
 		switch {
 		case unsure != nil:
-			t.ErrorCode = errLeaderNotAvailable
+			t.ErrorCode = errcode.LeaderNotAvailable
 		case asked.Topic == nil:
-			t.ErrorCode = errUnknownTopicID
+			t.ErrorCode = errcode.UnknownTopicID
 		case settings.WrongName(*asked.Topic) != "":
-			t.ErrorCode = errInvalidTopic
-		case codes[*asked.Topic] != errNone:
+			t.ErrorCode = errcode.InvalidTopicException
+		case codes[*asked.Topic] != errcode.None:
 			t.ErrorCode = codes[*asked.Topic]
 		default:
-			t.ErrorCode = errUnknownTopic
+			t.ErrorCode = errcode.UnknownTopicOrPartition
 		}
 		if t.Topic == nil && q.Version < 12 {
 			t.Topic = new(string)
@@ -228,14 +229,14 @@ func partitionMetadata(p *partition, ns []node) kmsg.MetadataResponseTopicPartit
 	m.Replicas, m.ISR, m.OfflineReplicas = []int32{}, []int32{}, []int32{}
 	s := p.stream.Load()
 	if s == nil {
-		m.ErrorCode = errLeaderNotAvailable
+		m.ErrorCode = errcode.LeaderNotAvailable
 		return m
 	}
 	m.LeaderEpoch = int32(s.Epoch)
 	if leads(ns, s) {
 		m.Leader = int32(s.Leader)
 	} else {
-		m.ErrorCode = errLeaderNotAvailable
+		m.ErrorCode = errcode.LeaderNotAvailable
 	}
 	for _, c := range s.Members {
 		m.Replicas = append(m.Replicas, int32(c.Node))
@@ -259,10 +260,10 @@ func partitionMetadata(p *partition, ns []node) kmsg.MetadataResponseTopicPartit
 func (c *Conn) describeCluster(r *request, q *kmsg.DescribeClusterRequest) {
 	a := answerTo[*kmsg.DescribeClusterResponse](q)
 	if q.Version >= 1 && q.EndpointType != 1 {
-		a.ErrorCode = errMismatchedEndpoint
+		a.ErrorCode = errcode.MismatchedEndpointType
 		a.ErrorMessage = kmsg.StringPtr("The request was sent to a broker endpoint; other endpoint types are not supported.")
 		if q.EndpointType != 2 {
-			a.ErrorCode = errUnsupportedEndpoint
+			a.ErrorCode = errcode.UnsupportedEndpointType
 		}
 		r.reply(a)
 		return

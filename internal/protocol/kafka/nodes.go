@@ -7,6 +7,7 @@ import (
 
 	"trine/internal/core"
 
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/settings"
 )
 
@@ -99,9 +100,9 @@ func (c *Conn) alterReplicaLogDirs(r *request, q *kmsg.AlterReplicaLogDirsReques
 				part := c.f.topics.get(t.Topic).part(index)
 				switch {
 				case d.Dir != c.f.cfg.Dir:
-					p.ErrorCode = errLogDirNotFound
+					p.ErrorCode = errcode.LogDirNotFound
 				case part == nil || part.stream.Load() == nil || !isMember(part.stream.Load(), c.f.self()):
-					p.ErrorCode = errReplicaNotAvailable
+					p.ErrorCode = errcode.ReplicaNotAvailable
 				}
 				out.Partitions = append(out.Partitions, p)
 			}
@@ -121,7 +122,7 @@ func (c *Conn) describeQuorum(r *request, q *kmsg.DescribeQuorumRequest) {
 			out.Topic = t.Topic
 			for _, asked := range t.Partitions {
 				p := kmsg.NewDescribeQuorumResponseTopicPartition()
-				p.Partition, p.ErrorCode = asked.Partition, errUnknownTopic
+				p.Partition, p.ErrorCode = asked.Partition, errcode.UnknownTopicOrPartition
 				out.Partitions = append(out.Partitions, p)
 			}
 			a.Topics = append(a.Topics, out)
@@ -132,7 +133,7 @@ func (c *Conn) describeQuorum(r *request, q *kmsg.DescribeQuorumRequest) {
 	c.f.core.Log().Survey(core.SurveyAsk{Stream: core.CatalogStream}, func(about core.Survey, err error) {
 		c.later(func() {
 			if err != nil {
-				a.ErrorCode = errLeaderNotAvailable
+				a.ErrorCode = errcode.LeaderNotAvailable
 			} else {
 				quorumAnswer(a, &about, c.f.core.Cluster().Nodes(), c.w.Now().Wall)
 				for _, n := range c.nodes() {

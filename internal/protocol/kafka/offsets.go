@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
+	"trine/internal/protocol/kafka/errcode"
 )
 
 // The times that ListOffsets takes for places.
@@ -43,12 +44,12 @@ func (c *Conn) listOffsets(r *request, q *kmsg.ListOffsetsRequest) {
 			for j := range q.Topics[i].Partitions {
 				asked, p := &q.Topics[i].Partitions[j], &a.Topics[i].Partitions[j]
 				s, code := c.streamOf(known, asked.Partition, unsure)
-				if p.ErrorCode = code; code != errNone || asked.Timestamp == timeLatestTiered {
+				if p.ErrorCode = code; code != errcode.None || asked.Timestamp == timeLatestTiered {
 					continue
 				}
 				find, ok := findAt(asked.Timestamp, q.IsolationLevel == 1)
 				if !ok {
-					p.ErrorCode = errInvalidRequest
+					p.ErrorCode = errcode.InvalidRequest
 					continue
 				}
 				find.Stream, find.Here, find.IfEpoch = s.ID, true, core.Epoch(max(asked.CurrentLeaderEpoch, 0))
@@ -148,7 +149,7 @@ func (c *Conn) offsetForLeaderEpoch(r *request, q *kmsg.OffsetForLeaderEpochRequ
 			for j := range q.Topics[i].Partitions {
 				asked, p := &q.Topics[i].Partitions[j], &a.Topics[i].Partitions[j]
 				s, code := c.streamOf(known, asked.Partition, unsure)
-				if p.ErrorCode = code; code != errNone {
+				if p.ErrorCode = code; code != errcode.None {
 					continue
 				}
 				open++

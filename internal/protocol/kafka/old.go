@@ -3,6 +3,7 @@ package kafka
 import (
 	"trine/internal/core"
 	"trine/internal/core/record"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/recordbatch"
 )
 
@@ -27,7 +28,7 @@ func (f *fetching) convert(asked *core.Read, as []core.ReadAnswer) {
 	n := 0
 	for i := range f.parts {
 		p := &f.parts[i]
-		if p.code != errNone || n >= len(as) {
+		if p.code != errcode.None || n >= len(as) {
 			continue
 		}
 		a := &as[n]

@@ -7,6 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/interop/sharing"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/settings"
 )
 
@@ -25,7 +26,7 @@ func faultf(code int16, text string, args ...any) error {
 // adminFault gives the code and text for an error about a topic.
 func adminFault(err error) (int16, *string) {
 	if err == nil {
-		return errNone, nil
+		return errcode.None, nil
 	}
 	text := err.Error()
 	var f *fault
@@ -79,23 +80,23 @@ func (f *Front) checkMinZones(s *settings.Topic, old map[string]string, copies i
 	if problem == nil && !errors.As(policy.Check(), &problem) {
 		return nil
 	}
-	return faultf(errInvalidConfig, "Invalid value %s for configuration %s: %s", value, settings.MinZones, problem.Detail)
+	return faultf(errcode.InvalidConfig, "Invalid value %s for configuration %s: %s", value, settings.MinZones, problem.Detail)
 }
 
 // planNewTopic checks a new topic's name and settings, and decides on its partitions and replicas.
 func (f *Front) planNewTopic(n newTopic) (*topicPlan, error) {
 	p := &topicPlan{newTopic: n}
 	if why := settings.WrongName(n.name); why != "" {
-		return nil, faultf(errInvalidTopic, "Topic name is invalid: %s", why)
+		return nil, faultf(errcode.InvalidTopicException, "Topic name is invalid: %s", why)
 	}
 	if f.topics.get(n.name) != nil {
-		return nil, faultf(errTopicExists, "Topic '%s' already exists.", n.name)
+		return nil, faultf(errcode.TopicAlreadyExists, "Topic '%s' already exists.", n.name)
 	}
 	if other := f.topics.collides(n.name); other != "" {
-		return nil, faultf(errInvalidTopic, "Topic '%s' collides with existing topic: %s", n.name, other)
+		return nil, faultf(errcode.InvalidTopicException, "Topic '%s' collides with existing topic: %s", n.name, other)
 	}
 	if ownTopic(n.name) {
-		return nil, faultf(errInvalidTopic, "Topic '%s' is internal and is created automatically.", n.name)
+		return nil, faultf(errcode.InvalidTopicException, "Topic '%s' is internal and is created automatically.", n.name)
 	}
 	var err error
 	if p.settings, err = f.brokers.Now().Topic(n.written); err != nil {
@@ -108,11 +109,11 @@ func (f *Front) planNewTopic(n newTopic) (*topicPlan, error) {
 		p.partitions = int(f.brokers.Now().Int(settings.Partitions))
 	}
 	if p.partitions <= 0 {
-		return nil, faultf(errInvalidPartitions,
+		return nil, faultf(errcode.InvalidPartitions,
 			"Number of partitions was set to an invalid non-positive value.")
 	}
 	if p.partitions > partitionsMax {
-		return nil, faultf(errInvalidPartitions, "A topic cannot have more than %d partitions.", partitionsMax)
+		return nil, faultf(errcode.InvalidPartitions, "A topic cannot have more than %d partitions.", partitionsMax)
 	}
 	if p.copies == -1 {
 		p.copies = f.copies() // as many as there can be, and more once there are nodes
@@ -133,14 +134,14 @@ func (f *Front) checkCopies(copies int) error {
 	}
 	switch {
 	case copies <= 0:
-		return faultf(errInvalidReplication, "Replication factor must be larger than 0.")
+		return faultf(errcode.InvalidReplicationFactor, "Replication factor must be larger than 0.")
 	case copies > living:
-		return faultf(errInvalidReplication, "Unable to replicate the partition %d time(s): "+
+		return faultf(errcode.InvalidReplicationFactor, "Unable to replicate the partition %d time(s): "+
 			"The target replication factor of %d cannot be reached because only %d "+
 			"broker(s) are registered.",
 			copies, copies, living)
 	case copies > copiesMax:
-		return faultf(errInvalidReplication, "Replication factor cannot be larger than %d.", copiesMax)
+		return faultf(errcode.InvalidReplicationFactor, "Replication factor cannot be larger than %d.", copiesMax)
 	}
 	return nil
 }
@@ -148,17 +149,17 @@ func (f *Front) checkCopies(copies int) error {
 // planAssignment checks where a client wants the partitions to lie.
 func (f *Front) planAssignment(p *topicPlan) error {
 	if p.newTopic.partitions != -1 || p.newTopic.copies != -1 {
-		return faultf(errInvalidRequest, "A manual partition assignment was specified, "+
+		return faultf(errcode.InvalidRequest, "A manual partition assignment was specified, "+
 			"but numPartitions or replicationFactor was not set to -1.")
 	}
 	p.partitions = len(p.assignment)
 	if p.partitions > partitionsMax {
-		return faultf(errInvalidPartitions, "A topic cannot have more than %d partitions.", partitionsMax)
+		return faultf(errcode.InvalidPartitions, "A topic cannot have more than %d partitions.", partitionsMax)
 	}
 	for i := range int32(p.partitions) {
 		nodes, ok := p.assignment[i]
 		if !ok {
-			return faultf(errInvalidAssignment,
+			return faultf(errcode.InvalidReplicaAssignment,
 				"partitions should be a consecutive 0-based integer sequence")
 		}
 		if err := f.checkNodes(nodes, p.copies); err != nil {
@@ -172,7 +173,7 @@ func (f *Front) planAssignment(p *topicPlan) error {
 // checkNodes checks one partition's nodes; copies is how many there must be, -1 any.
 func (f *Front) checkNodes(nodes []int32, copies int) error {
 	if len(nodes) == 0 || len(nodes) > copiesMax || copies != -1 && len(nodes) != copies {
-		return faultf(errInvalidAssignment,
+		return faultf(errcode.InvalidReplicaAssignment,
 			"All partitions must have the same number of replicas, from 1 to %d.", copiesMax)
 	}
 	known := map[int32]bool{}
@@ -182,7 +183,7 @@ func (f *Front) checkNodes(nodes []int32, copies int) error {
 	seen := map[int32]bool{}
 	for _, id := range nodes {
 		if !known[id] || seen[id] {
-			return faultf(errInvalidAssignment, "The assignment includes broker %d more than once, or that broker is unknown or down.", id)
+			return faultf(errcode.InvalidReplicaAssignment, "Broker %d is unknown, down, or assigned more than once.", id)
 		}
 		seen[id] = true
 	}

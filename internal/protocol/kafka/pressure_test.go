@@ -3,6 +3,8 @@ package kafka
 import (
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"trine/internal/core"
 	"trine/internal/front"
 )
@@ -21,10 +23,10 @@ func (w *tightWire) Now() core.Now { return core.Now{Mono: core.Second} }
 // TestLargeProducersAreThrottledWhenMemoryIsShort, and those who send little are not.
 func TestLargeProducersAreThrottledWhenMemoryIsShort(t *testing.T) {
 	for _, one := range []struct {
-		key  int16
+		key  kmsg.Key
 		size int
 		want int32
-	}{{keyProduce, 1 << 20, 200}, {keyProduce, 1000, 0}, {keyFetch, 1 << 20, 0}} {
+	}{{kmsg.Produce, 1 << 20, 200}, {kmsg.Produce, 1000, 0}, {kmsg.Fetch, 1 << 20, 0}} {
 		w := &tightWire{}
 		f := &Front{}
 		f.cfg.Later = func(core.Time, func()) {}

@@ -9,7 +9,7 @@ import (
 	"trine/internal/core/record"
 	"trine/internal/front/auth"
 	"trine/internal/front/counters"
-	"trine/internal/protocol/kafka/acl"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/recordbatch"
 )
 
@@ -79,13 +79,13 @@ func (p *producing) begin(unsure error) {
 	for i := range p.parts {
 		part := &p.parts[i]
 		part.code, part.why = p.judge(part, coder, now, unsure)
-		if part.code != errNone {
+		if part.code != errcode.None {
 			p.r.failed = true
 			continue
 		}
 		part.weigh()
 		if p.transact(part); part.transacts.is && p.acks == 0 { // nobody would hear that it is no part of its transaction
-			part.code, p.r.failed = errInvalidRequiredAcks, true
+			part.code, p.r.failed = errcode.InvalidRequiredAcks, true
 			continue
 		}
 		appends = append(appends, p.append(i, ack))
@@ -95,7 +95,7 @@ func (p *producing) begin(unsure error) {
 	if p.acks == 0 {
 		p.r.silent = true
 		for i := range p.parts {
-			if code := p.parts[i].code; code != errNone { // all that can be said without an answer
+			if code := p.parts[i].code; code != errcode.None { // all that can be said without an answer
 				c.f.log.Debug("record batch rejected", "topic", p.topicName(&p.parts[i]), "code", code)
 				c.w.End(nil)
 				return
@@ -145,22 +145,22 @@ func (p *producing) judge(part *produced, coder *record.Coder, now core.Stamp,
 	unsure error) (int16, string) {
 	switch {
 	case p.acks < -1 || p.acks > 1:
-		return errInvalidRequiredAcks, ""
+		return errcode.InvalidRequiredAcks, ""
 	case part.denied:
-		return acl.TopicDenied, ""
+		return errcode.TopicAuthorizationFailed, ""
 	case part.p == nil && unsure != nil:
-		return errLeaderNotAvailable, ""
+		return errcode.LeaderNotAvailable, ""
 	case part.p == nil && part.topic == nil && p.r.version >= 13:
-		return errUnknownTopicID, ""
+		return errcode.UnknownTopicID, ""
 	case part.p == nil:
-		return errUnknownTopic, ""
+		return errcode.UnknownTopicOrPartition, ""
 	case p.txn != nil && !p.r.c.f.transacts():
-		return acl.TransactionDenied, noTransactions
+		return errcode.TransactionalIDAuthorizationFailed, noTransactions
 	case part.topic.internal():
-		return errInvalidTopic, "Cannot produce to an internal topic."
+		return errcode.InvalidTopicException, "Cannot produce to an internal topic."
 	}
 	if part.stream = part.p.stream.Load(); part.stream == nil {
-		return errLeaderNotAvailable, ""
+		return errcode.LeaderNotAvailable, ""
 	}
 	p.r.c.uses(part.stream)
 	b := recordbatch.Validate{Bytes: part.batch, Version: p.r.version, Txn: p.txn != nil && p.r.c.mayTransact(*p.txn),
@@ -198,7 +198,7 @@ func (p *producing) Appended(token uint64, a core.Appended, err error) {
 			fewer := s != nil && s.InSyncCount() < s.Policy.MinInSync
 			part.code = part.transacts.code(err, produceCode(err, fewer))
 			part.stamp = -1
-			if part.code == errNotLeader {
+			if part.code == errcode.NotLeaderForPartition {
 				part.leader, part.epoch = p.r.c.f.leaderOf(err, s)
 			}
 		}
@@ -252,7 +252,7 @@ func (c *Conn) initProducerID(r *request, q *kmsg.InitProducerIDRequest) {
 	}
 	answer := func(id int64, err error) {
 		if err != nil {
-			a.ErrorCode = errCoordinatorLoading // clients ask again
+			a.ErrorCode = errcode.CoordinatorLoadInProgress // clients ask again
 		} else {
 			a.ProducerID, a.ProducerEpoch = id, 0
 		}

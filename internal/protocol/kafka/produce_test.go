@@ -13,7 +13,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/protocol/kafka/acl"
+	"trine/internal/protocol/kafka/errcode"
 )
 
 func TestBadBatchesAreRefusedOneByOne(t *testing.T) {
@@ -38,8 +38,8 @@ func TestBadBatchesAreRefusedOneByOne(t *testing.T) {
 		2: forged, 3: txn,
 		4: testBatch(1, strings.Repeat("x", 2001)), 5: append(testBatch(1, "a"), testBatch(1, "b")...),
 		6: old, 7: testBatch(1, "good")}), 9)
-	want := []int16{errCorruptMessage, errInvalidRecord, errInvalidRecord, acl.TransactionDenied,
-		errMessageTooLarge, errInvalidRecord, errInvalidTimestamp, 0}
+	want := []int16{errcode.CorruptMessage, errcode.InvalidRecord, errcode.InvalidRecord, errcode.TransactionalIDAuthorizationFailed,
+		errcode.MessageTooLarge, errcode.InvalidRecord, errcode.InvalidTimestamp, 0}
 	for i, ps := range r.Topics[0].Partitions {
 		if ps.ErrorCode != want[i] {
 			t.Errorf("partition %d: %d, want %d", i, ps.ErrorCode, want[i])
@@ -63,7 +63,7 @@ func TestProducersAreToldWhoLeads(t *testing.T) {
 	r := ask[*kmsg.ProduceResponse](p, produceTo("t", id, -1, map[int32][]byte{0: testBatch(1,
 		"v")}), 13)
 	ps := r.Topics[0].Partitions[0]
-	if ps.ErrorCode != errNotLeader || ps.CurrentLeader.LeaderID != 2 ||
+	if ps.ErrorCode != errcode.NotLeaderForPartition || ps.CurrentLeader.LeaderID != 2 ||
 		ps.CurrentLeader.LeaderEpoch != 9 ||
 		len(r.Brokers) != 1 || r.Brokers[0].Host != "other" || r.Brokers[0].Port != 9093 ||
 		*r.Brokers[0].Rack != "r2" {
@@ -71,14 +71,14 @@ func TestProducersAreToldWhoLeads(t *testing.T) {
 	}
 	f := ask[*kmsg.FetchResponse](p, fetchFrom("t", id, 0, 0), 17)
 	fp := f.Topics[0].Partitions[0]
-	if fp.ErrorCode != errNotLeader || fp.CurrentLeader.LeaderID != 2 || len(f.Brokers) != 1 ||
+	if fp.ErrorCode != errcode.NotLeaderForPartition || fp.CurrentLeader.LeaderID != 2 || len(f.Brokers) != 1 ||
 		f.Brokers[0].Host != "other" {
 		t.Fatalf("%+v %+v", fp, f.Brokers)
 	}
 	for v := int16(3); v < 10; v++ { // versions that have no place for it
 		r := ask[*kmsg.ProduceResponse](p, produceTo("t", id, -1, map[int32][]byte{0: testBatch(1,
 			"v")}), v)
-		if r.Topics[0].Partitions[0].ErrorCode != errNotLeader {
+		if r.Topics[0].Partitions[0].ErrorCode != errcode.NotLeaderForPartition {
 			t.Fatal(v)
 		}
 	}
@@ -163,10 +163,10 @@ func FuzzRequests(f *testing.F) {
 		served = append(served, int16(key))
 		for v := a.servedMin; v <= a.max; v++ {
 			q := kmsg.RequestForKey(int16(key))
-			switch int16(key) {
-			case keyProduce:
+			switch kmsg.Key(key) {
+			case kmsg.Produce:
 				q = produceTo("t", id, -1, map[int32][]byte{0: testBatch(2, "v")})
-			case keyFetch:
+			case kmsg.Fetch:
 				q = fetchFrom("t", id, 0, 0)
 			default:
 				fill(r, reflect.ValueOf(q).Elem(), 0)
@@ -177,7 +177,7 @@ func FuzzRequests(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, nth, version uint8, body []byte) {
 		key := served[int(nth)%len(served)]
-		a := p.f.api(key)
+		a := p.f.api(kmsg.Key(key))
 		q := kmsg.RequestForKey(key)
 		v := a.servedMin + int16(version)%(a.max-a.servedMin+1)
 		q.SetVersion(v)
@@ -288,7 +288,7 @@ func TestStampsAreThoseOfTheRecords(t *testing.T) {
 	record.SetStamp(own, h.Max)
 	r := ask[*kmsg.ProduceResponse](p, produceTo("t", id, -1, map[int32][]byte{0: lies, 1: own}), 9)
 	ps := r.Topics[0].Partitions
-	if ps[0].ErrorCode != 0 || ps[1].ErrorCode != errInvalidTimestamp {
+	if ps[0].ErrorCode != 0 || ps[1].ErrorCode != errcode.InvalidTimestamp {
 		t.Fatal(ps)
 	}
 	f := ask[*kmsg.FetchResponse](p, fetchFrom("t", id, 0, 0), 12)

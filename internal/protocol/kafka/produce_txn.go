@@ -4,6 +4,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/front/auth"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/txn"
 )
 
@@ -30,7 +31,7 @@ func (c *Conn) mayTransact(id string) bool { return c.asker().May(auth.Write, au
 func (p *producing) mayBegin() bool {
 	for i := range p.parts {
 		part := &p.parts[i]
-		if t := &part.transacts; part.code == errNone && t.is &&
+		if t := &part.transacts; part.code == errcode.None && t.is &&
 			!p.r.c.f.transactions.Writes(part.stream.ID, t.producer, t.epoch) {
 			return false
 		}
@@ -62,7 +63,7 @@ func (p *producing) join() {
 	for _, i := range begins {
 		part := &p.parts[i]
 		if t := &part.transacts; t.producer != first.producer || t.epoch != first.epoch {
-			p.refuse(part, errInvalidMapping) // one request is of one producer
+			p.refuse(part, errcode.InvalidProducerIDMapping) // one request is of one producer
 			continue
 		}
 		asked = append(asked, i)
@@ -83,10 +84,10 @@ func (p *producing) joined(asked []int, a *txn.Answer) {
 	for k, i := range asked {
 		part := &p.parts[i]
 		code := p.joinCode(a.Of(k))
-		if code == errNone && p.rounds > joinTriesMax {
-			code = errNotEnoughReplicas
+		if code == errcode.None && p.rounds > joinTriesMax {
+			code = errcode.NotEnoughReplicas
 		}
-		if code != errNone {
+		if code != errcode.None {
 			p.refuse(part, code)
 			continue
 		}
@@ -105,17 +106,17 @@ func (p *producing) joined(asked []int, a *txn.Answer) {
 // joinCode returns what a producer is told of its coordinator's answer.
 func (p *producing) joinCode(code int16) int16 {
 	switch code {
-	case errCoordinatorLoading, errCoordinatorUnavailable, errNotCoordinator:
-		return errNotEnoughReplicas // which old clients, too, send again as it is
-	case errConcurrentTxns:
+	case errcode.CoordinatorLoadInProgress, errcode.CoordinatorNotAvailable, errcode.NotCoordinator:
+		return errcode.NotEnoughReplicas // which old clients, too, send again as it is
+	case errcode.ConcurrentTransactions:
 		if p.r.version < joinsFrom {
-			return errNotEnoughReplicas
+			return errcode.NotEnoughReplicas
 		}
-	case errFencedProducer:
-		return errProducerFenced
-	case errTransactionAbortable:
+	case errcode.ProducerFenced:
+		return errcode.InvalidProducerEpoch
+	case errcode.TransactionAbortable:
 		if p.r.version < abortableFrom {
-			return errInvalidTxnState
+			return errcode.InvalidTxnState
 		}
 	}
 	return code
@@ -125,9 +126,9 @@ func (p *producing) joinCode(code int16) int16 {
 func (t *transacts) code(err error, code int16) int16 {
 	if core.KindOf(err) == core.Conflict {
 		if t.is {
-			return errConcurrentTxns // the last one's marker is not there yet
+			return errcode.ConcurrentTransactions // the last one's marker is not there yet
 		}
-		return errInvalidTxnState // a plain batch amid a transaction
+		return errcode.InvalidTxnState // a plain batch amid a transaction
 	}
 	return code
 }

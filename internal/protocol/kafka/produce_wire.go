@@ -10,6 +10,7 @@ import (
 	"trine/internal/protocol/kafka/fetchsession"
 	"trine/internal/protocol/kafka/recordbatch"
 
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/wire"
 )
 
@@ -159,7 +160,7 @@ func (p *producing) appendPart(w *wire.Writer, part *produced, v int16) {
 			w.Str(part.why)
 		}
 	}
-	if v >= 10 && part.code == errNotLeader && part.leader != 0 {
+	if v >= 10 && part.code == errcode.NotLeaderForPartition && part.leader != 0 {
 		w.Leader(0, part.leader, part.epoch)
 		return
 	}
@@ -171,7 +172,7 @@ func (p *producing) appendHints(w *wire.Writer, v int16) {
 	var leaders []core.NodeID
 	if v >= 10 {
 		for i := range p.parts {
-			if part := &p.parts[i]; part.code == errNotLeader && part.leader != 0 {
+			if part := &p.parts[i]; part.code == errcode.NotLeaderForPartition && part.leader != 0 {
 				leaders = append(leaders, part.leader)
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
+	"trine/internal/protocol/kafka/errcode"
 )
 
 // electionStep is how often an election looks whether its leader is there.
@@ -33,9 +34,9 @@ func (c *Conn) streamAt(topic string, partition int32, unsure error) (*core.Stre
 	case unsure != nil:
 		return nil, nil, unsure
 	case t == nil:
-		return nil, nil, faultf(errUnknownTopic, "Unable to find a topic named %s.", topic)
+		return nil, nil, faultf(errcode.UnknownTopicOrPartition, "Unable to find a topic named %s.", topic)
 	}
-	return nil, nil, faultf(errUnknownTopic, "Unable to find partition %s:%d.", topic, partition)
+	return nil, nil, faultf(errcode.UnknownTopicOrPartition, "Unable to find partition %s:%d.", topic, partition)
 }
 
 // alterReassignments gives partitions other replicas, or back those they had.
@@ -182,9 +183,9 @@ func (c *Conn) electLeaders(r *request, q *kmsg.ElectLeadersRequest) {
 				case err == nil:
 					cs, err = c.planElection(s, q.ElectionType)
 				case unsure == nil && c.f.topics.get(t.Topic) == nil:
-					err = faultf(errUnknownTopic, "No such topic as %s", t.Topic)
+					err = faultf(errcode.UnknownTopicOrPartition, "No such topic as %s", t.Topic)
 				case unsure == nil:
-					err = faultf(errUnknownTopic, "No such partition as %s-%d", t.Topic, index)
+					err = faultf(errcode.UnknownTopicOrPartition, "No such partition as %s-%d", t.Topic, index)
 				}
 				if all && Needless(err) {
 					continue
@@ -215,7 +216,7 @@ func (c *Conn) planElection(s *core.Stream, kind int8) ([]core.Change, error) {
 	case 1:
 		return Unclean(s, ns)
 	}
-	return nil, faultf(errInvalidRequest, "Unknown election type %d", kind)
+	return nil, faultf(errcode.InvalidRequest, "Unknown election type %d", kind)
 }
 
 // elect carries out an election and calls then, under the lock, once the leader is there.
@@ -228,7 +229,7 @@ func (c *Conn) elect(p *partition, cs []core.Change, until core.Time, then func(
 		case s != nil && s.Leader != 0 && (to == nil || s.Leader == to[0]):
 			then(nil)
 		case s == nil || c.f.cfg.Now().Mono >= until:
-			then(faultf(errRequestTimedOut, "The request timed out."))
+			then(faultf(errcode.RequestTimedOut, "The request timed out."))
 		default:
 			c.f.cfg.Later(c.f.cfg.Now().Mono+electionStep, func() { c.later(look) })
 		}

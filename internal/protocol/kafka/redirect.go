@@ -19,14 +19,14 @@ func (c *Conn) Stranded(now core.Now, r *front.Reach) bool {
 		return c.needsQuorum
 	}
 	first := c.pending[0]
-	mayWaitLocally := (first.key == keyProduce || first.key == keyFetch) && c.syncing == 0
+	mayWaitLocally := (first.key == kmsg.Produce || first.key == kmsg.Fetch) && c.syncing == 0
 	return !mayWaitLocally && now.Mono-first.began >= front.StrandedWait
 }
 
 // Redirect closes the connection, which also ends the requests that wait on it. An error code is not enough:
 // clients keep asking an open connection for metadata, and this node does not learn of new leaders.
 func (c *Conn) Redirect(now core.Now, r *front.Reach) {
-	if len(c.pending) > 0 && kmsg.Key(c.pending[0].key) == kmsg.Metadata {
+	if len(c.pending) > 0 && c.pending[0].key == kmsg.Metadata {
 		c.f.returning.Expect(now.Mono, c.clientKey(), r.Reason())
 	}
 	c.w.End(nil)
@@ -57,8 +57,8 @@ func (c *Conn) usesTopic(t *topic) {
 }
 
 // needsCoordinator reports whether a request is part of a session with a group, share or transaction coordinator.
-func needsCoordinator(key int16) bool {
-	switch kmsg.Key(key) {
+func needsCoordinator(key kmsg.Key) bool {
+	switch key {
 	case kmsg.FindCoordinator, kmsg.JoinGroup, kmsg.SyncGroup, kmsg.Heartbeat, kmsg.OffsetCommit, kmsg.OffsetFetch,
 		kmsg.ConsumerGroupHeartbeat, kmsg.ShareGroupHeartbeat, kmsg.ShareFetch, kmsg.ShareAcknowledge,
 		kmsg.AddPartitionsToTxn, kmsg.AddOffsetsToTxn, kmsg.EndTxn, kmsg.TxnOffsetCommit:

@@ -8,6 +8,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/fetchsession"
 )
 
@@ -120,7 +121,7 @@ func TestDemotedFollowerSendsFetchBackToTheLeader(t *testing.T) {
 	q := fetchFrom("t", id, 0, 0)
 	q.Rack = "b"
 	got := ask[*kmsg.FetchResponse](p, q, 12).Topics[0].Partitions[0]
-	if got.ErrorCode != errNotLeader || got.CurrentLeader.LeaderID != 2 {
+	if got.ErrorCode != errcode.NotLeaderForPartition || got.CurrentLeader.LeaderID != 2 {
 		t.Errorf("got code %d and leader %d, want NOT_LEADER_OR_FOLLOWER and 2", got.ErrorCode, got.CurrentLeader.LeaderID)
 	}
 }
@@ -206,7 +207,7 @@ func TestProduceDuringALeadershipTransferNamesTheSuccessor(t *testing.T) {
 		return &core.Error{Op: verb, Name: name, Kind: core.Unavailable}
 	})
 	got := ask[*kmsg.ProduceResponse](p, produceTo("t", id, -1, map[int32][]byte{0: testBatch(1, "v")}), 13).Topics[0].Partitions[0]
-	if got.ErrorCode != errNotLeader || got.CurrentLeader.LeaderID != 2 {
+	if got.ErrorCode != errcode.NotLeaderForPartition || got.CurrentLeader.LeaderID != 2 {
 		t.Errorf("got code %d and leader %d, want NOT_LEADER_OR_FOLLOWER and 2", got.ErrorCode, got.CurrentLeader.LeaderID)
 	}
 }

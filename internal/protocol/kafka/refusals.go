@@ -5,6 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/protocol/kafka/errcode"
 )
 
 // remember has the node remember what an answer refuses the client.
@@ -13,7 +14,7 @@ func (r *request) remember() {
 	switch a := r.response.(type) {
 	case *producing:
 		for i := range a.parts {
-			if p := &a.parts[i]; p.code != errNone && refusalName(p.code) != "" {
+			if p := &a.parts[i]; p.code != errcode.None && refusalName(p.code) != "" {
 				what, is = Refusal{Of: a.topicName(p), Text: refusalName(p.code)}, true
 				if p.why != "" {
 					what.Text += ": " + p.why
@@ -29,14 +30,14 @@ func (r *request) remember() {
 			}
 		}
 	case kmsg.Response:
-		if r.key != keyApiVersions { // by which versions are agreed on
+		if r.key != kmsg.ApiVersions { // by which versions are agreed on
 			what, is = refusalsIn(a)
 		}
 	}
 	if !is {
 		return
 	}
-	asked := kmsg.NameForKey(r.key)
+	asked := r.key.Name()
 	if what.Of != "" {
 		asked += " " + what.Of
 	}

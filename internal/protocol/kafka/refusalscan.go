@@ -4,26 +4,31 @@ import (
 	"reflect"
 	"sync"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"trine/internal/protocol/kafka/errcode"
 )
 
 // A refusal is an error in a response that retrying cannot fix: the request is not authorized, exceeds a limit or
 // is invalid. Errors for missing or moved resources are not refusals.
 
-// names are the codes that refuse, by Kafka's names for them.
-var names = map[int16]string{2: "CORRUPT_MESSAGE", 10: "MESSAGE_TOO_LARGE", 12: "OFFSET_METADATA_TOO_LARGE",
-	17: "INVALID_TOPIC_EXCEPTION", 18: "RECORD_LIST_TOO_LARGE", 21: "INVALID_REQUIRED_ACKS",
-	23: "INCONSISTENT_GROUP_PROTOCOL", 24: "INVALID_GROUP_ID", 26: "INVALID_SESSION_TIMEOUT",
-	28: "INVALID_COMMIT_OFFSET_SIZE", 29: "TOPIC_AUTHORIZATION_FAILED", 30: "GROUP_AUTHORIZATION_FAILED",
-	31: "CLUSTER_AUTHORIZATION_FAILED", 32: "INVALID_TIMESTAMP", 35: "UNSUPPORTED_VERSION",
-	37: "INVALID_PARTITIONS", 38: "INVALID_REPLICATION_FACTOR", 39: "INVALID_REPLICA_ASSIGNMENT",
-	40: "INVALID_CONFIG", 42: "INVALID_REQUEST", 44: "POLICY_VIOLATION",
-	53: "TRANSACTIONAL_ID_AUTHORIZATION_FAILED", 54: "SECURITY_DISABLED", 68: "NON_EMPTY_GROUP",
-	76: "UNSUPPORTED_COMPRESSION_TYPE", 81: "GROUP_MAX_SIZE_REACHED", 87: "INVALID_RECORD",
-	89: "THROTTLING_QUOTA_EXCEEDED"}
-
-// Name gives Kafka's name of a code that refuses, or "".
-func refusalName(code int16) string { return names[code] }
+// refusalName returns Kafka's name for code if it is a refusal, and "" otherwise.
+func refusalName(code int16) string {
+	switch code {
+	case errcode.CorruptMessage, errcode.MessageTooLarge, errcode.OffsetMetadataTooLarge, errcode.InvalidTopicException,
+		errcode.RecordListTooLarge, errcode.InvalidRequiredAcks, errcode.InconsistentGroupProtocol,
+		errcode.InvalidGroupID, errcode.InvalidSessionTimeout, errcode.InvalidCommitOffsetSize,
+		errcode.TopicAuthorizationFailed, errcode.GroupAuthorizationFailed, errcode.ClusterAuthorizationFailed,
+		errcode.InvalidTimestamp, errcode.UnsupportedVersion, errcode.InvalidPartitions,
+		errcode.InvalidReplicationFactor, errcode.InvalidReplicaAssignment, errcode.InvalidConfig,
+		errcode.InvalidRequest, errcode.PolicyViolation, errcode.TransactionalIDAuthorizationFailed,
+		errcode.SecurityDisabled, errcode.NonEmptyGroup, errcode.UnsupportedCompressionType,
+		errcode.GroupMaxSizeReached, errcode.InvalidRecord, errcode.ThrottlingQuotaExceeded:
+		return kerr.TypedErrorForCode(code).Message
+	}
+	return ""
+}
 
 // Refusal is what an answer refuses first.
 type Refusal struct {
@@ -35,8 +40,8 @@ type Refusal struct {
 func refusalsIn(r kmsg.Response) (Refusal, bool) {
 	if m, is := r.(*kmsg.MetadataResponse); is { // often asked for, and may be long
 		for i := range m.Topics {
-			if t := &m.Topics[i]; names[t.ErrorCode] != "" {
-				return Refusal{refusalText(reflect.ValueOf(t.Topic)), names[t.ErrorCode]}, true
+			if t := &m.Topics[i]; refusalName(t.ErrorCode) != "" {
+				return Refusal{refusalText(reflect.ValueOf(t.Topic)), refusalName(t.ErrorCode)}, true
 			}
 		}
 		return Refusal{}, false
@@ -82,7 +87,7 @@ func find(v reflect.Value, of string) (Refusal, bool) {
 		}
 	}
 	if s.code >= 0 {
-		if name := names[int16(v.Field(s.code).Int())]; name != "" {
+		if name := refusalName(int16(v.Field(s.code).Int())); name != "" {
 			if s.message >= 0 {
 				if why := refusalText(v.Field(s.message)); why != "" {
 					name += ": " + why

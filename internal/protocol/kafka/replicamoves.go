@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
+	"trine/internal/protocol/kafka/errcode"
 )
 
 // Partition reassignments and leader elections are translated into changes to a stream, with Kafka's error codes
@@ -14,16 +15,6 @@ import (
 //	replicas ──────────▶ target + removing ──────────────────────────▶ target
 //	                            │ cancelled
 //	                            └──────────▶ replicas
-
-// The error codes of Kafka's protocol that are given here.
-const (
-	invalidReplication   = 38
-	invalidAssignment    = 39
-	preferredUnavailable = 80
-	eligibleUnavailable  = 83
-	electionNotNeeded    = 84
-	noReassignment       = 85
-)
 
 // copiesMax is the most copies that a stream may have.
 const moveCopiesMax = 7
@@ -39,7 +30,7 @@ func (r *moveRefusal) Error() string { return r.Text }
 // Needless says that an election was refused because its outcome is there.
 func Needless(err error) bool {
 	r, ok := err.(*moveRefusal)
-	return ok && r.Code == electionNotNeeded
+	return ok && r.Code == errcode.ElectionNotNeeded
 }
 
 func refuse(code int16, text string, args ...any) error {
@@ -82,7 +73,7 @@ func Target(s *core.Stream, ns []core.NodeInfo, to []int32, resize bool) ([]core
 	}
 	if to == nil {
 		if movesOf(s) == nil {
-			return nil, 0, refuse(noReassignment, "")
+			return nil, 0, refuse(errcode.NoReassignmentInProgress, "")
 		}
 		return s.From, copies(s, had, len(s.From)), nil
 	}
@@ -90,7 +81,7 @@ func Target(s *core.Stream, ns []core.NodeInfo, to []int32, resize bool) ([]core
 		return nil, 0, err
 	}
 	if now := replicas(s); !resize && now != len(to) {
-		return nil, 0, refuse(invalidReplication, "The replication factor is changed from %d to %d",
+		return nil, 0, refuse(errcode.InvalidReplicationFactor, "The replication factor is changed from %d to %d",
 			now, len(to))
 	}
 	out := make([]core.NodeID, len(to))
@@ -120,10 +111,10 @@ func copies(s *core.Stream, had, gets int) int {
 func known(ns []core.NodeInfo, s *core.Stream, to []int32) error {
 	const what = "The manual partition assignment includes "
 	if len(to) == 0 {
-		return refuse(invalidAssignment, what+"an empty replica list.")
+		return refuse(errcode.InvalidReplicaAssignment, what+"an empty replica list.")
 	}
 	if len(to) > moveCopiesMax {
-		return refuse(invalidAssignment, what+"%d replicas, but the maximum is %d.", len(to), moveCopiesMax)
+		return refuse(errcode.InvalidReplicaAssignment, what+"%d replicas, but the maximum is %d.", len(to), moveCopiesMax)
 	}
 	ids := slices.Sorted(slices.Values(to))
 	for i, id := range ids {
@@ -132,11 +123,11 @@ func known(ns []core.NodeInfo, s *core.Stream, to []int32) error {
 			func(m core.Member) bool { return int32(m.Node) == id })
 		switch {
 		case at < 0 || ns[at].Witness:
-			return refuse(invalidAssignment, what+"broker %d, but no such broker is registered.", id)
+			return refuse(errcode.InvalidReplicaAssignment, what+"broker %d, but no such broker is registered.", id)
 		case i > 0 && ids[i-1] == id:
-			return refuse(invalidAssignment, what+"the broker %d more than once.", id)
+			return refuse(errcode.InvalidReplicaAssignment, what+"the broker %d more than once.", id)
 		case !ns[at].Alive && !member:
-			return refuse(invalidAssignment, what+"broker %d, which is not alive.", id)
+			return refuse(errcode.InvalidReplicaAssignment, what+"broker %d, which is not alive.", id)
 		}
 	}
 	return nil
@@ -146,10 +137,10 @@ func known(ns []core.NodeInfo, s *core.Stream, to []int32) error {
 func Preferred(s *core.Stream, ns []core.NodeInfo) ([]core.NodeID, error) {
 	first := s.Members[0]
 	if s.Leader == first.Node {
-		return nil, refuse(electionNotNeeded, "Leader election not needed for topic partition.")
+		return nil, refuse(errcode.ElectionNotNeeded, "Leader election not needed for topic partition.")
 	}
 	if !first.InSync || !serves(ns, first.Node) {
-		return nil, refuse(preferredUnavailable, "The preferred leader was not available.")
+		return nil, refuse(errcode.PreferredLeaderNotAvailable, "The preferred leader was not available.")
 	}
 	if s.From != nil {
 		return s.To, nil
@@ -165,11 +156,11 @@ func Preferred(s *core.Stream, ns []core.NodeInfo) ([]core.NodeID, error) {
 // that is there, whatever it lacks: its topic's own rule holds again after them.
 func Unclean(s *core.Stream, ns []core.NodeInfo) ([]core.Change, error) {
 	if s.Leader != 0 && serves(ns, s.Leader) {
-		return nil, refuse(electionNotNeeded, "Leader election not needed for topic partition.")
+		return nil, refuse(errcode.ElectionNotNeeded, "Leader election not needed for topic partition.")
 	}
 	there := func(m core.Member) bool { return serves(ns, m.Node) }
 	if s.Policy.Raft() || !slices.ContainsFunc(s.Members, there) {
-		return nil, refuse(eligibleUnavailable, "Eligible topic partition leaders are not available.")
+		return nil, refuse(errcode.EligibleLeadersNotAvailable, "Eligible topic partition leaders are not available.")
 	}
 	anyone, own := s.Policy, s.Policy
 	anyone.Election = core.ElectAny

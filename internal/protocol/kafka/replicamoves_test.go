@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/protocol/kafka/errcode"
 )
 
 // nodes are five brokers, of which the fifth is dead.
@@ -96,12 +97,12 @@ func TestElectionsAreRefusedAsKafkaRefusesThem(t *testing.T) {
 		s                  *core.Stream
 		preferred, unclean int16
 	}{
-		"the first replica leads":   {stream(2, 1, 2), electionNotNeeded, electionNotNeeded},
-		"the second leads":          {led(stream(2, 1, 2), 2), 0, electionNotNeeded},
-		"the first is not in sync":  {led(stream(2, -1, 2), 2), preferredUnavailable, electionNotNeeded},
-		"the only one in sync died": {led(stream(2, 5, -2), 0), preferredUnavailable, 0},
-		"nobody is there":           {led(stream(1, 5), 0), preferredUnavailable, eligibleUnavailable},
-		"the dead is held to lead":  {stream(2, 5, -2), electionNotNeeded, 0},
+		"the first replica leads":   {stream(2, 1, 2), errcode.ElectionNotNeeded, errcode.ElectionNotNeeded},
+		"the second leads":          {led(stream(2, 1, 2), 2), 0, errcode.ElectionNotNeeded},
+		"the first is not in sync":  {led(stream(2, -1, 2), 2), errcode.PreferredLeaderNotAvailable, errcode.ElectionNotNeeded},
+		"the only one in sync died": {led(stream(2, 5, -2), 0), errcode.PreferredLeaderNotAvailable, 0},
+		"nobody is there":           {led(stream(1, 5), 0), errcode.PreferredLeaderNotAvailable, errcode.EligibleLeadersNotAvailable},
+		"the dead is held to lead":  {stream(2, 5, -2), errcode.ElectionNotNeeded, 0},
 	} {
 		code := func(err error) int16 {
 			if r, ok := err.(*moveRefusal); ok {

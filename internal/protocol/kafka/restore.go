@@ -8,6 +8,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/front/monitor"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/group"
 )
 
@@ -46,7 +47,7 @@ func (f *Front) RestoreOffsets(ctx context.Context, name string, at []monitor.Pr
 // deleteOffsets reports whether it deleted the offsets. It cannot while members of the group subscribe to the topics.
 func (f *Front) deleteOffsets(ctx context.Context, name string, at []monitor.Progress) bool {
 	co, code := f.coordinator(name)
-	if code != errNone {
+	if code != errcode.None {
 		return false
 	}
 	q := kmsg.NewPtrOffsetDeleteRequest()
@@ -60,11 +61,11 @@ func (f *Front) deleteOffsets(ctx context.Context, name string, at []monitor.Pro
 		return false
 	}
 	for _, t := range a.Topics {
-		if t.Partitions[0].ErrorCode != errNone {
+		if t.Partitions[0].ErrorCode != errcode.None {
 			return false
 		}
 	}
-	return a.ErrorCode == errNone || a.ErrorCode == errGroupNotFound
+	return a.ErrorCode == errcode.None || a.ErrorCode == errcode.GroupIDNotFound
 }
 
 // awaitsRestore reports whether a request would tell a group where to start before a restore has set its offsets.

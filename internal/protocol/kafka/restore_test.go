@@ -8,6 +8,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/monitor"
+	"trine/internal/protocol/kafka/errcode"
 )
 
 func TestGroupWaitsForRestoredOffsets(t *testing.T) {
@@ -24,7 +25,7 @@ func TestGroupWaitsForRestoredOffsets(t *testing.T) {
 	fetch := kmsg.NewPtrOffsetFetchRequest()
 	fetch.Group, fetch.Topics = "g", []kmsg.OffsetFetchRequestTopic{{Topic: "t", Partitions: []int32{0}}}
 	setPending([]byte("{}"))
-	if r := ask[*kmsg.OffsetFetchResponse](p, fetch, 7); r.ErrorCode != errCoordinatorLoading {
+	if r := ask[*kmsg.OffsetFetchResponse](p, fetch, 7); r.ErrorCode != errcode.CoordinatorLoadInProgress {
 		t.Errorf("while the offsets are pending: got %+v", r)
 	}
 	setPending(nil)
@@ -32,7 +33,7 @@ func TestGroupWaitsForRestoredOffsets(t *testing.T) {
 		if err := p.f.RestoreOffsets(t.Context(), "g", []monitor.Progress{{Topic: "t", Offset: &want}}); err != nil {
 			t.Fatal(err)
 		}
-		if r := ask[*kmsg.OffsetFetchResponse](p, fetch, 7); r.ErrorCode != errNone || r.Topics[0].Partitions[0].Offset != int64(want) {
+		if r := ask[*kmsg.OffsetFetchResponse](p, fetch, 7); r.ErrorCode != errcode.None || r.Topics[0].Partitions[0].Offset != int64(want) {
 			t.Errorf("got %+v, want offset %d", r, want)
 		}
 	}

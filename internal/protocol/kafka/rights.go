@@ -9,6 +9,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/auth"
 	"trine/internal/protocol/kafka/acl"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/quota"
 	"trine/internal/protocol/kafka/sasl"
 	"trine/internal/protocol/kafka/settings"
@@ -61,7 +62,7 @@ func aside[R kmsg.Request](answer func(f *Front, q R, then func(kmsg.Response)))
 // guarded answers by the gate, if there is one.
 func guarded(f *Front, q kmsg.Request, then func(kmsg.Response), answer func(g *auth.Gate)) {
 	if f.cfg.Gate == nil {
-		then(acl.Refuse(q, acl.SecurityDisabled))
+		then(acl.Refuse(q, errcode.SecurityDisabled))
 		return
 	}
 	answer(f.cfg.Gate)
@@ -98,7 +99,7 @@ func alterQuotas(f *Front, q *kmsg.AlterClientQuotasRequest, then func(kmsg.Resp
 // run begins a request, and counts the time that it takes where that is limited.
 func (c *Conn) run(r *request) error {
 	if why := c.session.Untimely(r.key, c.w.Now().Mono); why != "" {
-		return &core.Error{Op: "admit", Name: kmsg.NameForKey(r.key), Kind: core.Denied, Detail: why}
+		return &core.Error{Op: "admit", Name: r.key.Name(), Kind: core.Denied, Detail: why}
 	}
 	if !c.f.quotas.Some() {
 		return r.api.run(c, r)
@@ -119,7 +120,7 @@ func (r *request) mutates(partitions int, strictFrom int16) error {
 		r.version >= strictFrom)
 	r.wait = max(r.wait, wait)
 	if refused {
-		return faultf(errThrottled, "The throttling quota has been exceeded.")
+		return faultf(errcode.ThrottlingQuotaExceeded, "The throttling quota has been exceeded.")
 	}
 	return nil
 }
@@ -171,7 +172,7 @@ const (
 )
 
 func (c *Conn) pressure(r *request) core.Time {
-	if r.key == keyProduce && r.size > pressureBytes && c.near() {
+	if r.key == kmsg.Produce && r.size > pressureBytes && c.near() {
 		return pressureWait
 	}
 	return 0

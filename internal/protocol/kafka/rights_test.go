@@ -16,6 +16,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front/auth"
 	"trine/internal/protocol/kafka/acl"
+	"trine/internal/protocol/kafka/errcode"
 )
 
 // TestAKafkaClientStaysWithinItsRights is the day of a user with few rights.
@@ -222,7 +223,7 @@ func TestRulesAreMadeShownAndDeletedAsInKafka(t *testing.T) {
 // send it would be open to all.
 func TestEveryRequestIsScreened(t *testing.T) {
 	for key, a := range newAPIs() {
-		if a.run != nil && !acl.Screens(int16(key)) {
+		if a.run != nil && !acl.Screens(kmsg.Key(key)) {
 			t.Errorf("%s (%d) is not screened", kmsg.NameForKey(int16(key)), key)
 		}
 	}
@@ -372,7 +373,7 @@ func TestPartitionsAreMadeAsFastAsMayBe(t *testing.T) {
 		if version < 6 {
 			continue
 		}
-		if code, wait = made("two"); code != errThrottled || wait < 8000 {
+		if code, wait = made("two"); code != errcode.ThrottlingQuotaExceeded || wait < 8000 {
 			t.Errorf("20 more: code %d, the client waits %d ms", code, wait)
 		}
 		if p.f.topics.get("two") != nil {

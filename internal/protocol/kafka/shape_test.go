@@ -49,7 +49,7 @@ func fill(r *rand.Rand, v reflect.Value, depth int) {
 func TestShapesAreThoseOfTheCodec(t *testing.T) {
 	r := rand.New(rand.NewPCG(7, 7))
 	for key, a := range newAPIs() {
-		if a.run == nil || int16(key) == keyProduce || int16(key) == keyFetch {
+		if a.run == nil || kmsg.Key(key) == kmsg.Produce || kmsg.Key(key) == kmsg.Fetch {
 			continue
 		}
 		for v := max(a.flexible, a.servedMin); v <= a.max; v++ {
@@ -58,11 +58,11 @@ func TestShapesAreThoseOfTheCodec(t *testing.T) {
 				q.SetVersion(v)
 				fill(r, reflect.ValueOf(q).Elem(), 0)
 				b := q.AppendTo(nil)
-				if err := wire.CheckShape(int16(key), v, b); err != nil {
+				if err := wire.CheckShape(kmsg.Key(key), v, b); err != nil {
 					t.Fatalf("%s, version %d: %x", kmsg.NameForKey(int16(key)), v, b)
 				}
 				// What follows is no field that is known: the shape ends where the codec does.
-				if err := wire.CheckShape(int16(key), v, b[:len(b)-1]); err == nil {
+				if err := wire.CheckShape(kmsg.Key(key), v, b[:len(b)-1]); err == nil {
 					t.Fatalf("%s, version %d: it may lack its last byte", kmsg.NameForKey(int16(key)), v)
 				}
 			}

@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/sharegroup"
 	"trine/internal/protocol/kafka/sharegroup/inflight"
 )
@@ -14,7 +15,7 @@ func (c *Conn) shareAcknowledge(r *request, q *kmsg.ShareAcknowledgeRequest) {
 	if !c.sharing(a, name, q.MemberID) {
 		return
 	}
-	if code := c.f.shares.Step(name, id, q.ShareSessionEpoch); code != errNone {
+	if code := c.f.shares.Step(name, id, q.ShareSessionEpoch); code != errcode.None {
 		a.fail(code, "")
 		return
 	}
@@ -54,7 +55,7 @@ func (c *Conn) shareAcknowledged(group, id string, acks []shareAcks, renews bool
 	}
 	for _, x := range acks {
 		_, _, code := c.sharePart(x.Place)
-		if code != errNone {
+		if code != errcode.None {
 			codes[x.Place] = code
 			continue
 		}

@@ -9,6 +9,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front/statemachine"
 	"trine/internal/front/statemachine/host"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/group"
 	"trine/internal/protocol/kafka/group/assign"
 	"trine/internal/protocol/kafka/sharegroup/store"
@@ -18,9 +19,9 @@ func (c *Conn) shareHeartbeat(r *request, q *kmsg.ShareGroupHeartbeatRequest) {
 	a := answerTo[*kmsg.ShareGroupHeartbeatResponse](q)
 	switch {
 	case !validMember(&q.MemberID):
-		a.ErrorCode, a.ErrorMessage = errInvalidRequest, kmsg.StringPtr("Invalid member id in the request.")
+		a.ErrorCode, a.ErrorMessage = errcode.InvalidRequest, kmsg.StringPtr("Invalid member id in the request.")
 	case q.GroupID == "":
-		a.ErrorCode, a.ErrorMessage = errInvalidRequest, kmsg.StringPtr("GroupId can't be empty.")
+		a.ErrorCode, a.ErrorMessage = errcode.InvalidRequest, kmsg.StringPtr("GroupId can't be empty.")
 	default:
 		c.relay(r, q.GroupID, q)
 		return
@@ -66,7 +67,7 @@ func (c *Conn) describeShareOffsets(r *request, q *kmsg.DescribeShareGroupOffset
 		*o = kmsg.NewDescribeShareGroupOffsetsResponseGroup()
 		o.GroupID = g.GroupID
 		co, code := c.f.coordinator(g.GroupID)
-		if code != errNone {
+		if code != errcode.None {
 			o.ErrorCode = code
 			end()
 			continue
@@ -84,7 +85,7 @@ func (c *Conn) describeShareOffsets(r *request, q *kmsg.DescribeShareGroupOffset
 			continue
 		}
 		c.f.readsOf(co, g.GroupID, func(found []shareOffset, code int16) {
-			if code != errNone {
+			if code != errcode.None {
 				c.later(func() { o.ErrorCode = code; end() })
 				return
 			}
@@ -110,7 +111,7 @@ func (f *Front) readsOf(co *host.Leader, name string, done func([]shareOffset, i
 				}
 			}
 		}
-		f.shareOffsets(name, wanted, func(found []shareOffset) { done(found, errNone) })
+		f.shareOffsets(name, wanted, func(found []shareOffset) { done(found, errcode.None) })
 	})
 }
 
@@ -156,14 +157,14 @@ func (f *Front) shareOffsets(name string, wanted []shareOffset, done func([]shar
 					if a.Fault == store.OK {
 						w.start, w.epoch = a.Start, max(a.Leader, 0)
 					} else if a.Fault == store.Elsewhere {
-						w.code = errCoordinatorUnavailable
+						w.code = errcode.CoordinatorNotAvailable
 					}
 				})
 				return
 			}
 			s := stream.stream.Load()
 			if s == nil {
-				end(func() { w.code = errLeaderNotAvailable })
+				end(func() { w.code = errcode.LeaderNotAvailable })
 				return
 			}
 			f.core.Log().Find(core.Find{Stream: s.ID, Kind: core.FindEnd}, func(at core.Found, err error) {
@@ -232,9 +233,9 @@ func (f *Front) shareStates(q group.States, done func([]int16)) {
 			switch fault {
 			case store.OK:
 			case store.Elsewhere:
-				codes[i] = errCoordinatorUnavailable
+				codes[i] = errcode.CoordinatorNotAvailable
 			default:
-				codes[i] = errUnknownServer
+				codes[i] = errcode.UnknownServerError
 			}
 			open--
 			last := open == 0

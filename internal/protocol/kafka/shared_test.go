@@ -9,6 +9,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/interop/sharing"
+	"trine/internal/protocol/kafka/errcode"
 )
 
 // share makes a stream queue of AMQP's and lets Kafka's clients use it.
@@ -41,7 +42,7 @@ func TestWhoLeadsASharedTopicIsItsOwnersAffair(t *testing.T) {
 		q.ElectionType, q.TimeoutMillis = kind, 1000
 		q.Topics = []kmsg.ElectLeadersRequestTopic{{Topic: "s", Partitions: []int32{0}}}
 		r := ask[*kmsg.ElectLeadersResponse](p, q, 2)
-		if code := r.Topics[0].Partitions[0].ErrorCode; code != errPolicyViolation {
+		if code := r.Topics[0].Partitions[0].ErrorCode; code != errcode.PolicyViolation {
 			t.Errorf("an election of type %d is answered with %d", kind, code)
 		}
 		q.Topics = nil // all

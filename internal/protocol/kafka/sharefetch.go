@@ -7,7 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/auth"
-	"trine/internal/protocol/kafka/acl"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/sharegroup"
 	"trine/internal/protocol/kafka/sharegroup/inflight"
 )
@@ -65,7 +65,7 @@ func (c *Conn) shareFetch(r *request, q *kmsg.ShareFetchRequest) {
 		return
 	}
 	if q.IsRenewAck && (q.MaxBytes != 0 || q.MinBytes != 0 || q.MaxRecords != 0 || q.MaxWaitMillis != 0) {
-		a.fail(errInvalidRequest, "MaxBytes, MinBytes, MaxRecords and MaxWaitMs must be 0 when IsRenewAck is set.")
+		a.fail(errcode.InvalidRequest, "MaxBytes, MinBytes, MaxRecords and MaxWaitMs must be 0 when IsRenewAck is set.")
 		return
 	}
 	var places, forget []sharegroup.Place
@@ -92,7 +92,7 @@ func (c *Conn) shareFetch(r *request, q *kmsg.ShareFetchRequest) {
 	var code int16
 	switch {
 	case q.ShareSessionEpoch == 0 && len(acks) > 0:
-		code = errInvalidRequest
+		code = errcode.InvalidRequest
 	case q.ShareSessionEpoch == 0:
 		code = c.f.shares.Begin(name, id, c, places)
 		c.shares = true
@@ -102,8 +102,8 @@ func (c *Conn) shareFetch(r *request, q *kmsg.ShareFetchRequest) {
 		places, code = c.f.shares.Next(name, id, q.ShareSessionEpoch, places, forget)
 	}
 	switch code {
-	case errNone:
-	case sharegroup.SessionLimit: // who is refused shall not ask again at once
+	case errcode.None:
+	case errcode.ShareSessionLimitReached: // who is refused shall not ask again at once
 		c.f.cfg.Later(c.w.Now().Mono+core.Time(max(q.MaxWaitMillis, 0))*core.Millisecond, func() {
 			c.later(func() { a.fail(code, "") })
 		})
@@ -121,7 +121,7 @@ func (c *Conn) shareFetch(r *request, q *kmsg.ShareFetchRequest) {
 // sharing refuses who cannot share; false: he was.
 func (c *Conn) sharing(a *shareAnswer, group string, member *string) bool {
 	if !validMember(member) {
-		a.fail(errInvalidRequest, "Invalid member id in the request.")
+		a.fail(errcode.InvalidRequest, "Invalid member id in the request.")
 		return false
 	}
 	a.lockMs = c.f.shares.LockMs(group)
@@ -145,7 +145,7 @@ func (c *Conn) shareWork(a *shareAnswer, q *kmsg.ShareFetchRequest, places []sha
 		}
 		if q.ShareSessionEpoch > 0 {
 			a.parts = slices.DeleteFunc(a.parts, func(p sharedPart) bool {
-				return !c.f.shares.Tells(name, id, p.Place, p.Code != errNone) && len(p.Acquired) == 0
+				return !c.f.shares.Tells(name, id, p.Place, p.Code != errcode.None) && len(p.Acquired) == 0
 			})
 		}
 		a.join(acked)
@@ -166,7 +166,7 @@ func (c *Conn) shareWork(a *shareAnswer, q *kmsg.ShareFetchRequest, places []sha
 	}
 	for _, p := range places {
 		part, s, code := c.sharePart(p)
-		if code != errNone {
+		if code != errcode.None {
 			a.parts = append(a.parts, c.sharedOf(sharegroup.Got{Place: p, Code: code}, part))
 			f.Wait = 0
 			continue
@@ -191,23 +191,23 @@ func (c *Conn) sharePart(p sharegroup.Place) (*partition, *core.Stream, int16) {
 	part := t.part(p.Index)
 	switch {
 	case t == nil:
-		return nil, nil, errUnknownTopicID
+		return nil, nil, errcode.UnknownTopicID
 	case c.denies(auth.Read, "", t):
-		return nil, nil, acl.TopicDenied
+		return nil, nil, errcode.TopicAuthorizationFailed
 	case part == nil:
-		return nil, nil, errUnknownTopic
+		return nil, nil, errcode.UnknownTopicOrPartition
 	}
 	s := part.stream.Load()
 	if s == nil || s.Leader != c.f.self() {
-		return part, nil, errNotLeader
+		return part, nil, errcode.NotLeaderForPartition
 	}
-	return part, s, errNone
+	return part, s, errcode.None
 }
 
 // sharedOf adds who leads a partition that this node does not lead.
 func (c *Conn) sharedOf(g sharegroup.Got, p *partition) sharedPart {
 	out := sharedPart{Got: g}
-	if g.Code == errNotLeader && p != nil {
+	if g.Code == errcode.NotLeaderForPartition && p != nil {
 		out.leader, out.epoch = c.f.leaderOf(nil, p.stream.Load())
 	}
 	return out

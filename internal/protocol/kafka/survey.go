@@ -12,6 +12,7 @@ import (
 	"trine/internal/front/interop/sharing"
 	"trine/internal/front/monitor"
 	"trine/internal/front/statemachine/host"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/group"
 )
 
@@ -118,7 +119,7 @@ func describedClassic(a *kmsg.DescribeGroupsResponse) (all []described) {
 	for i := range a.Groups {
 		g := &a.Groups[i]
 		d := described{name: g.Group}
-		if g.ErrorCode == errNone && g.State != group.Dead.String() {
+		if g.ErrorCode == errcode.None && g.State != group.Dead.String() {
 			d.state = g.State
 		}
 		for j := range g.Members {
@@ -139,7 +140,7 @@ func describedConsumers(a *kmsg.ConsumerGroupDescribeResponse) (all []described)
 	for i := range a.Groups {
 		g := &a.Groups[i]
 		d := described{name: g.Group}
-		if g.ErrorCode == errNone {
+		if g.ErrorCode == errcode.None {
 			d.state = g.State
 		}
 		for j := range g.Members {
@@ -240,15 +241,15 @@ func (f *Front) Places(topic string) (all []monitor.Progress) {
 func refusedBy(op, name string, code int16) error {
 	fail := func(k core.Kind, why string) error { return &core.Error{Op: op, Name: name, Kind: k, Detail: why} }
 	switch code {
-	case errNone:
+	case errcode.None:
 		return nil
-	case errGroupNotFound:
+	case errcode.GroupIDNotFound:
 		return fail(core.NotExist, "")
-	case errNonEmptyGroup, errUnknownMember:
+	case errcode.NonEmptyGroup, errcode.UnknownMemberID:
 		return fail(core.Conflict, "the group has active members; stop them first")
-	case errMetadataTooLarge:
+	case errcode.OffsetMetadataTooLarge:
 		return fail(core.Invalid, "offset metadata exceeds offset.metadata.max.bytes")
-	case errTopicDenied:
+	case errcode.TopicAuthorizationFailed:
 		return fail(core.Denied, "")
 	}
 	return fail(core.Unavailable, "the group coordinator is not available; retry later")
@@ -293,7 +294,7 @@ func (f *Front) Prepare(ctx context.Context) error {
 
 func (f *Front) commitFor(ctx context.Context, op string, e group.Request, name string, at []monitor.Progress) error {
 	co, code := f.coordinator(name)
-	if code != errNone {
+	if code != errcode.None {
 		return refusedBy(op, name, code)
 	}
 	q := kmsg.NewPtrOffsetCommitRequest()
@@ -316,7 +317,7 @@ func (f *Front) commitFor(ctx context.Context, op string, e group.Request, name 
 	}
 	for _, t := range a.Topics {
 		for _, p := range t.Partitions {
-			if p.ErrorCode != errNone {
+			if p.ErrorCode != errcode.None {
 				return refusedBy(op, name, p.ErrorCode)
 			}
 		}
@@ -328,7 +329,7 @@ func (f *Front) commitFor(ctx context.Context, op string, e group.Request, name 
 func (f *Front) DeleteGroup(ctx context.Context, name string) error {
 	const op = "delete group"
 	co, code := f.coordinator(name)
-	if code != errNone {
+	if code != errcode.None {
 		return refusedBy(op, name, code)
 	}
 	q := kmsg.NewPtrDeleteGroupsRequest()

@@ -12,6 +12,7 @@ import (
 	"trine/internal/front/interop/sharing"
 	"trine/internal/front/monitor"
 	"trine/internal/front/statemachine/host"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/group"
 	"trine/internal/protocol/kafka/settings"
 )
@@ -30,7 +31,7 @@ func (f *Front) surveyShares(ctx context.Context, co *host.Leader, names []strin
 	}
 	for i := range told.Groups {
 		d := &told.Groups[i]
-		if d.ErrorCode != errNone {
+		if d.ErrorCode != errcode.None {
 			continue
 		}
 		read, err := f.readBy(ctx, co, d.GroupID)
@@ -95,20 +96,20 @@ func (f *Front) surveyShare(d *kmsg.ShareGroupDescribeResponseGroup, read []shar
 // isShareGroup reports whether a group that this node coordinates is a share group.
 func (f *Front) isShareGroup(ctx context.Context, name string) (bool, error) {
 	co, code := f.coordinator(name)
-	if code != errNone {
+	if code != errcode.None {
 		return false, refusedBy("find group", name, code)
 	}
 	q := kmsg.NewPtrShareGroupDescribeRequest()
 	q.GroupIDs = []string{name}
 	a, err := askWait[*kmsg.ShareGroupDescribeResponse](ctx, co, name, group.Request{Request: q})
-	return err == nil && a.Groups[0].ErrorCode == errNone, err
+	return err == nil && a.Groups[0].ErrorCode == errcode.None, err
 }
 
 // alterShares sets where a share group reads on that has no members.
 func (f *Front) alterShares(ctx context.Context, name string, at []monitor.Progress) error {
 	const op = "set offsets for group"
 	co, code := f.coordinator(name)
-	if code != errNone {
+	if code != errcode.None {
 		return refusedBy(op, name, code)
 	}
 	q := kmsg.NewPtrAlterShareGroupOffsetsRequest()
@@ -125,12 +126,12 @@ func (f *Front) alterShares(ctx context.Context, name string, at []monitor.Progr
 	if err != nil {
 		return err
 	}
-	if a.ErrorCode != errNone {
+	if a.ErrorCode != errcode.None {
 		return refusedBy(op, name, a.ErrorCode)
 	}
 	for _, t := range a.Topics {
 		for _, p := range t.Partitions {
-			if p.ErrorCode != errNone {
+			if p.ErrorCode != errcode.None {
 				return refusedBy(op, name, p.ErrorCode)
 			}
 		}
@@ -141,7 +142,7 @@ func (f *Front) alterShares(ctx context.Context, name string, at []monitor.Progr
 // restoreShares makes the states of a share group for topics that are about to be there.
 func (f *Front) restoreShares(ctx context.Context, name string, at []monitor.Progress) error {
 	const op = "restore offsets for group"
-	if !settings.Serves(keyShareFetch, f.core.Cluster().Version()) {
+	if !settings.Serves(kmsg.ShareFetch, f.core.Cluster().Version()) {
 		return &core.Error{Op: op, Name: name, Kind: core.Invalid, Detail: "share groups require a newer cluster version; see `trine cluster raise`"}
 	}
 	q := group.States{Group: name}
@@ -157,7 +158,7 @@ func (f *Front) restoreShares(ctx context.Context, name string, at []monitor.Pro
 	select {
 	case codes := <-told:
 		for _, code := range codes {
-			if code != errNone {
+			if code != errcode.None {
 				return refusedBy(op, name, code)
 			}
 		}

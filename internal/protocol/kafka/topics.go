@@ -13,6 +13,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/interop/sharing"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/settings"
 )
 
@@ -69,9 +70,9 @@ func ownTopic(name string) bool {
 func (t *topic) unchangeable() error {
 	switch {
 	case t.internal():
-		return faultf(errInvalidTopic, "Topic '%s' is internal and cannot be modified or deleted.", t.name)
+		return faultf(errcode.InvalidTopicException, "Topic '%s' is internal and cannot be modified or deleted.", t.name)
 	case t.shared != nil:
-		return faultf(errPolicyViolation, "%s", t.shared.Refusal())
+		return faultf(errcode.PolicyViolation, "%s", t.shared.Refusal())
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
+	"trine/internal/protocol/kafka/errcode"
 )
 
 // createTopics makes each topic by itself: one may be refused while others are made.
@@ -43,7 +44,7 @@ func (c *Conn) createTopics(r *request, q *kmsg.CreateTopicsRequest) {
 				end(i, nil, unsure)
 				continue
 			case times[t.Topic] > 1:
-				end(i, nil, faultf(errInvalidRequest, "Duplicate topic name."))
+				end(i, nil, faultf(errcode.InvalidRequest, "Duplicate topic name."))
 				continue
 			}
 			p, err := c.f.planTopic(wanted(t))
@@ -111,10 +112,10 @@ func (c *Conn) deleteTopics(r *request, q *kmsg.DeleteTopicsRequest) {
 				end(i, unsure)
 				continue
 			case found == nil && t.Topic == nil:
-				end(i, faultf(errUnknownTopicID, "This server does not host this topic ID."))
+				end(i, faultf(errcode.UnknownTopicID, "This server does not host this topic ID."))
 				continue
 			case found == nil:
-				end(i, faultf(errUnknownTopic, "This server does not host this topic-partition."))
+				end(i, faultf(errcode.UnknownTopicOrPartition, "This server does not host this topic-partition."))
 				continue
 			case found.unchangeable() != nil:
 				end(i, found.unchangeable())
@@ -181,22 +182,22 @@ func (c *Conn) createPartitions(r *request, q *kmsg.CreatePartitionsRequest) {
 func (f *Front) planPartitions(q *kmsg.CreatePartitionsRequestTopic) ([]core.Change, error) {
 	t := f.topics.get(q.Topic)
 	if t == nil {
-		return nil, faultf(errUnknownTopic, "The topic '%s' does not exist.", q.Topic)
+		return nil, faultf(errcode.UnknownTopicOrPartition, "The topic '%s' does not exist.", q.Topic)
 	}
 	has, count := len(t.parts), int(q.Count)
 	switch {
 	case t.unchangeable() != nil:
 		return nil, t.unchangeable()
 	case count == has:
-		return nil, faultf(errInvalidPartitions, "Topic already has %d partition(s).", has)
+		return nil, faultf(errcode.InvalidPartitions, "Topic already has %d partition(s).", has)
 	case count < has:
-		return nil, faultf(errInvalidPartitions,
+		return nil, faultf(errcode.InvalidPartitions,
 			"The topic %s currently has %d partition(s); %d would not be an increase.",
 			q.Topic, has, count)
 	case count > partitionsMax:
-		return nil, faultf(errInvalidPartitions, "A topic cannot have more than %d partitions.", partitionsMax)
+		return nil, faultf(errcode.InvalidPartitions, "A topic cannot have more than %d partitions.", partitionsMax)
 	case q.Assignment != nil && len(q.Assignment) != count-has:
-		return nil, faultf(errInvalidAssignment,
+		return nil, faultf(errcode.InvalidReplicaAssignment,
 			"Attempted to add %d additional partition(s), but only %d assignment(s) were specified.",
 			count-has, len(q.Assignment))
 	}
@@ -254,15 +255,15 @@ func (c *Conn) deleteRecords(r *request, q *kmsg.DeleteRecordsRequest) {
 				p := &a.Topics[i].Partitions[j]
 				s, code := c.streamOf(known, asked.Partition, unsure)
 				switch {
-				case code != errNone:
+				case code != errcode.None:
 				case known.internal():
-					code = errInvalidTopic
+					code = errcode.InvalidTopicException
 				case known.shared != nil, !known.settings.Retain: // it is its owner's, or compacted alone
-					code = errPolicyViolation
+					code = errcode.PolicyViolation
 				case asked.Offset < -1:
-					code = errOffsetOutOfRange
+					code = errcode.OffsetOutOfRange
 				}
-				if p.ErrorCode = code; code != errNone {
+				if p.ErrorCode = code; code != errcode.None {
 					continue
 				}
 				open++
@@ -286,12 +287,12 @@ func (c *Conn) streamOf(t *topic, index int32, unsure error) (*core.Stream, int1
 	p := t.part(index)
 	switch {
 	case p == nil && unsure != nil:
-		return nil, errLeaderNotAvailable
+		return nil, errcode.LeaderNotAvailable
 	case p == nil:
-		return nil, errUnknownTopic
+		return nil, errcode.UnknownTopicOrPartition
 	}
 	if s := p.stream.Load(); s != nil {
-		return s, errNone
+		return s, errcode.None
 	}
-	return nil, errLeaderNotAvailable
+	return nil, errcode.LeaderNotAvailable
 }

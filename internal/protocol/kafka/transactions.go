@@ -10,6 +10,7 @@ import (
 	"trine/internal/front/auth"
 	"trine/internal/front/statemachine"
 	"trine/internal/protocol/kafka/acl"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/group"
 	"trine/internal/protocol/kafka/settings"
 	"trine/internal/protocol/kafka/txn"
@@ -25,18 +26,15 @@ const noTransactions = "transactions require cluster version 3; see `trine clust
 func (f *Front) transacts() bool { return f.core.Cluster().Version() >= transactionsFrom }
 
 // addTransactions serves the requests of transactions. Versions 4 and 5 of AddPartitionsToTxn are those of nodes.
-func addTransactions(add func(key, low, high int16, run func(*Conn, *request) error)) {
-	add(24, 0, 5, transacting((*Conn).addPartitions))
-	add(25, 0, 4, transacting((*Conn).addOffsets))
-	add(26, 0, 5, transacting((*Conn).endTransaction))
-	add(27, 1, 1, transacting((*Conn).writeMarkers))
-	add(28, 0, 5, transacting((*Conn).sendOffsets))
-	add(65, 0, 0, transacting((*Conn).describeTransactions))
-	add(66, 0, 2, transacting((*Conn).listTransactions))
+func addTransactions(add func(key kmsg.Key, low, high int16, run func(*Conn, *request) error)) {
+	add(kmsg.AddPartitionsToTxn, 0, 5, transacting((*Conn).addPartitions))
+	add(kmsg.AddOffsetsToTxn, 0, 4, transacting((*Conn).addOffsets))
+	add(kmsg.EndTxn, 0, 5, transacting((*Conn).endTransaction))
+	add(kmsg.WriteTxnMarkers, 1, 1, transacting((*Conn).writeMarkers))
+	add(kmsg.TxnOffsetCommit, 0, 5, transacting((*Conn).sendOffsets))
+	add(kmsg.DescribeTransactions, 0, 0, transacting((*Conn).describeTransactions))
+	add(kmsg.ListTransactions, 0, 2, transacting((*Conn).listTransactions))
 }
-
-// ofTransactions reports whether a key is one of those.
-func ofTransactions(key int16) bool { return key >= 24 && key <= 28 || key == 65 || key == 66 }
 
 // transacting makes a handler that refuses while the cluster has a node that knows no transactions. Of all error
 // codes, TRANSACTIONAL_ID_AUTHORIZATION_FAILED is the one that every client takes as fatal in each request of a
@@ -44,7 +42,7 @@ func ofTransactions(key int16) bool { return key >= 24 && key <= 28 || key == 65
 func transacting[R kmsg.Request](handle func(c *Conn, r *request, q R)) func(*Conn, *request) error {
 	return on(func(c *Conn, r *request, q R) {
 		if !c.f.transacts() {
-			r.reply(acl.Refuse(q, acl.TransactionDenied))
+			r.reply(acl.Refuse(q, errcode.TransactionalIDAuthorizationFailed))
 			return
 		}
 		handle(c, r, q)
@@ -97,7 +95,7 @@ func (f *Front) endForGroups(p txn.Partition, m *driver.Marker, done func(txn.Ma
 	}
 	co := f.groups.Get(p.Index)
 	if co == nil {
-		f.cfg.Later(0, func() { done(txn.Marked{Code: errNotLeader, Last: -1}) })
+		f.cfg.Later(0, func() { done(txn.Marked{Code: errcode.NotLeaderForPartition, Last: -1}) })
 		return true
 	}
 	co.Ask(statemachine.Event{What: &group.Ending{Producer: m.Producer, Epoch: m.Epoch, As: m.Kind(),
@@ -120,14 +118,14 @@ func (f *Front) endForGroups(p txn.Partition, m *driver.Marker, done func(txn.Ma
 // lock, once.
 func (c *Conn) askTransaction(id string, what any, answer func(txn.Answer)) {
 	if !c.f.transactions.Ask(id, what, func(a any) { c.later(func() { answer(a.(txn.Answer)) }) }) {
-		answer(txn.Answer{Code: errNotCoordinator, Producer: -1, Epoch: -1})
+		answer(txn.Answer{Code: errcode.NotCoordinator, Producer: -1, Epoch: -1})
 	}
 }
 
 // fencedCode returns the code for older clients, who know one code for an epoch that is over.
 func fencedCode(code int16, known bool) int16 {
-	if code == errFencedProducer && !known {
-		return errProducerFenced
+	if code == errcode.ProducerFenced && !known {
+		return errcode.InvalidProducerEpoch
 	}
 	return code
 }
@@ -136,9 +134,9 @@ func fencedCode(code int16, known bool) int16 {
 func (c *Conn) initTransactions(r *request, q *kmsg.InitProducerIDRequest, a *kmsg.InitProducerIDResponse) {
 	switch {
 	case !c.f.transacts():
-		a.ErrorCode = acl.TransactionDenied
+		a.ErrorCode = errcode.TransactionalIDAuthorizationFailed
 	case (q.ProducerID == -1) != (q.ProducerEpoch == -1):
-		a.ErrorCode = errInvalidRequest
+		a.ErrorCode = errcode.InvalidRequest
 	default:
 		c.askTransaction(*q.TransactionalID, &txn.Init{TimeoutMs: q.TransactionTimeoutMillis, Producer: q.ProducerID,
 			Epoch: q.ProducerEpoch}, func(t txn.Answer) {
@@ -163,7 +161,7 @@ func (c *Conn) addPartitions(r *request, q *kmsg.AddPartitionsToTxnRequest) {
 		}
 	}
 	c.certain(sure, func(unsure error) {
-		a := acl.Refuse(q, errNone).(*kmsg.AddPartitionsToTxnResponse)
+		a := acl.Refuse(q, errcode.None).(*kmsg.AddPartitionsToTxnResponse)
 		add, fails := &txn.Add{Producer: q.ProducerID, Epoch: q.ProducerEpoch}, false
 		for i := range a.Topics {
 			t := &a.Topics[i]
@@ -172,19 +170,19 @@ func (c *Conn) addPartitions(r *request, q *kmsg.AddPartitionsToTxnRequest) {
 				p := &t.Partitions[j]
 				switch {
 				case ownTopic(t.Topic) || c.denies(auth.Write, t.Topic, known):
-					p.ErrorCode, fails = acl.TopicDenied, true
+					p.ErrorCode, fails = errcode.TopicAuthorizationFailed, true
 				case known.part(p.Partition) == nil && unsure != nil:
-					p.ErrorCode, fails = errCoordinatorUnavailable, true
+					p.ErrorCode, fails = errcode.CoordinatorNotAvailable, true
 				case known.part(p.Partition) == nil:
-					p.ErrorCode, fails = errUnknownTopic, true
+					p.ErrorCode, fails = errcode.UnknownTopicOrPartition, true
 				}
 				add.Partitions = append(add.Partitions, txn.Partition{Topic: t.Topic, Index: p.Partition})
 			}
 		}
 		if fails {
 			setAll(a, func(code int16) int16 {
-				if code == errNone {
-					return errNotAttempted
+				if code == errcode.None {
+					return errcode.OperationNotAttempted
 				}
 				return code
 			})
@@ -212,7 +210,7 @@ func (c *Conn) addOffsets(r *request, q *kmsg.AddOffsetsToTxnRequest) {
 	a := answerTo[*kmsg.AddOffsetsToTxnResponse](q)
 	c.withOwnTopic(offsetsTopic, func(t *topic) {
 		if t == nil {
-			a.ErrorCode = errCoordinatorUnavailable
+			a.ErrorCode = errcode.CoordinatorNotAvailable
 			r.reply(a)
 			return
 		}
@@ -260,14 +258,14 @@ func (c *Conn) describeTransactions(r *request, q *kmsg.DescribeTransactionsRequ
 		s.TransactionalID, s.ProducerID, s.ProducerEpoch = id, -1, -1
 		switch {
 		case id == "":
-			s.ErrorCode = errInvalidRequest
+			s.ErrorCode = errcode.InvalidRequest
 		case !c.f.transactions.Ask(id, &txn.Describe{}, func(what any) {
 			c.later(func() {
 				describeTransaction(s, what)
 				end()
 			})
 		}):
-			s.ErrorCode = errNotCoordinator
+			s.ErrorCode = errcode.NotCoordinator
 		default:
 			continue
 		}
@@ -283,7 +281,7 @@ func describeTransaction(s *kmsg.DescribeTransactionsResponseTransactionState, w
 		s.ErrorCode = what.(txn.Answer).Code
 		return
 	case d.ID == "":
-		s.ErrorCode = errTransactionNotFound
+		s.ErrorCode = errcode.TransactionalIDNotFound
 		return
 	}
 	*s = driver.Shown(&d)
@@ -312,7 +310,7 @@ func (c *Conn) listTransactions(r *request, q *kmsg.ListTransactionsRequest) {
 	if q.Version >= 2 && q.TransactionalIDPattern != nil && *q.TransactionalIDPattern != "" {
 		fits, err := regexp.Compile("^(?:" + *q.TransactionalIDPattern + ")$")
 		if err != nil {
-			a.ErrorCode = errInvalidPattern
+			a.ErrorCode = errcode.InvalidRegularExpression
 			r.reply(a)
 			return
 		}

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"trine/internal/protocol/kafka/acl"
+	"trine/internal/protocol/kafka/errcode"
 )
 
 // TestTransactionsAreRefusedForGood: a client that may not have its transaction hears the one code
@@ -59,7 +59,7 @@ func TestTransactionsAreRefusedForGood(t *testing.T) {
 	}
 	for what, came := range codes {
 		for i, code := range came {
-			if code != acl.TransactionDenied {
+			if code != errcode.TransactionalIDAuthorizationFailed {
 				t.Errorf("%s, answer %d: code %d", what, i, code)
 			}
 		}

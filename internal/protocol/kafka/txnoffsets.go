@@ -9,6 +9,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front/statemachine"
 	"trine/internal/protocol/kafka/acl"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/group"
 	"trine/internal/protocol/kafka/txn"
 )
@@ -36,7 +37,7 @@ func (c *Conn) sendOffsets(r *request, q *kmsg.TxnOffsetCommitRequest) {
 		}
 	}
 	c.certain(sure, func(unsure error) {
-		s := &sending{c: c, r: r, q: q, known: *q, a: acl.Refuse(q, errUnknownTopic).(*kmsg.TxnOffsetCommitResponse)}
+		s := &sending{c: c, r: r, q: q, known: *q, a: acl.Refuse(q, errcode.UnknownTopicOrPartition).(*kmsg.TxnOffsetCommitResponse)}
 		s.known.Topics = nil
 		for _, t := range q.Topics {
 			ps := t.Partitions
@@ -52,9 +53,9 @@ func (c *Conn) sendOffsets(r *request, q *kmsg.TxnOffsetCommitRequest) {
 		}
 		switch {
 		case q.Group == "" || len(q.Group) > math.MaxInt16: // the length's type in records
-			s.end(errInvalidGroupID)
+			s.end(errcode.InvalidGroupID)
 		case unsure != nil:
-			s.end(errCoordinatorUnavailable)
+			s.end(errcode.CoordinatorNotAvailable)
 		case len(s.known.Topics) == 0:
 			r.reply(s.a)
 		default:
@@ -66,7 +67,7 @@ func (c *Conn) sendOffsets(r *request, q *kmsg.TxnOffsetCommitRequest) {
 // commit hands the offsets to the group's coordinator.
 func (s *sending) commit(as core.TxnAppend) {
 	co, code := s.c.f.coordinator(s.q.Group)
-	if code != errNone {
+	if code != errcode.None {
 		s.end(code)
 		return
 	}
@@ -89,7 +90,7 @@ func (s *sending) commit(as core.TxnAppend) {
 func (s *sending) join(as core.TxnAppend) {
 	t := s.c.f.topics.get(offsetsTopic)
 	if s.tries++; s.tries > joinTriesMax || t == nil {
-		s.end(errCoordinatorUnavailable)
+		s.end(errcode.CoordinatorNotAvailable)
 		return
 	}
 	add := &txn.Add{Producer: s.q.ProducerID, Epoch: s.q.ProducerEpoch, Behind: s.tries == 1,
@@ -100,16 +101,16 @@ func (s *sending) join(as core.TxnAppend) {
 	s.c.f.transactions.Join(s.q.TransactionalID, add, func(a txn.Answer) {
 		s.c.later(func() {
 			switch code := a.Of(0); code {
-			case errNone:
+			case errcode.None:
 				if a.Behind != nil {
 					as.Marker = a.Behind[0]
 				}
 				s.commit(as)
-			case errCoordinatorLoading, errCoordinatorUnavailable, errNotCoordinator:
-				s.end(errCoordinatorLoading) // the client's own coordinator is here
-			case errTransactionAbortable:
+			case errcode.CoordinatorLoadInProgress, errcode.CoordinatorNotAvailable, errcode.NotCoordinator:
+				s.end(errcode.CoordinatorLoadInProgress) // the client's own coordinator is here
+			case errcode.TransactionAbortable:
 				if s.q.Version < 4 {
-					code = errInvalidTxnState
+					code = errcode.InvalidTxnState
 				}
 				s.end(code)
 			default:
@@ -136,8 +137,8 @@ func (s *sending) merge(part *kmsg.TxnOffsetCommitResponse) {
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
 			if code, there := codes[txn.Partition{Topic: t.Topic, Index: p.Partition}]; there {
-				if p.ErrorCode = code; code == errCoordinatorLoading && s.q.Version < 2 {
-					p.ErrorCode = errCoordinatorUnavailable // those clients do not expect the other
+				if p.ErrorCode = code; code == errcode.CoordinatorLoadInProgress && s.q.Version < 2 {
+					p.ErrorCode = errcode.CoordinatorNotAvailable // those clients do not expect the other
 				}
 			}
 		}

@@ -8,12 +8,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/auth"
-)
-
-// The error codes that are given here.
-const (
-	codeTimedOut       int16 = 7
-	codeInvalidRequest int16 = 42
+	"trine/internal/protocol/kafka/errcode"
 )
 
 // askedMax bounds the bindings or filters of one request, as in Kafka.
@@ -25,7 +20,7 @@ func Describe(g *auth.Gate, q *kmsg.DescribeACLsRequest) kmsg.Response {
 	f := filter{q.ResourceType, q.ResourceName, q.ResourcePatternType, q.Principal, q.Host, q.Operation,
 		q.PermissionType}
 	if why := f.wrong(); why != "" {
-		a.ErrorCode, a.ErrorMessage = codeInvalidRequest, &why
+		a.ErrorCode, a.ErrorMessage = errcode.InvalidRequest, &why
 		return a
 	}
 	bs, _ := known(g.Snapshot())
@@ -72,7 +67,7 @@ func Create(c front.Cluster, q *kmsg.CreateACLsRequest, answer func(kmsg.Respons
 			}
 			why = err.Error()
 		}
-		a.Results[i].ErrorCode, a.Results[i].ErrorMessage = codeInvalidRequest, &why
+		a.Results[i].ErrorCode, a.Results[i].ErrorMessage = errcode.InvalidRequest, &why
 	}
 	put(c, changes.all, func(code int16, why *string) {
 		for _, i := range made {
@@ -97,7 +92,7 @@ func Delete(g *auth.Gate, c front.Cluster, q *kmsg.DeleteACLsRequest, answer fun
 			why = fmt.Sprintf("Too many ACL filters in one request; the maximum is %d.", askedMax)
 		}
 		if why != "" {
-			r.ErrorCode, r.ErrorMessage = codeInvalidRequest, &why
+			r.ErrorCode, r.ErrorMessage = errcode.InvalidRequest, &why
 			continue
 		}
 		for j := range bs {
@@ -147,7 +142,7 @@ func put(c front.Cluster, changes []core.Change, done func(code int16, why *stri
 	c.Put(changes, func(_ core.Revision, err error) {
 		if err != nil {
 			why := err.Error()
-			done(codeTimedOut, &why)
+			done(errcode.RequestTimedOut, &why)
 			return
 		}
 		done(0, nil)
@@ -164,7 +159,7 @@ func (a *Asker) users(q *kmsg.AlterUserSCRAMCredentialsRequest) func(kmsg.Respon
 			return a.Rules.Keeps(a.Who, u.Name)
 		})}
 	return func(r kmsg.Response) {
-		refused := Refuse(&no, clusterDenied).(*kmsg.AlterUserSCRAMCredentialsResponse)
+		refused := Refuse(&no, errcode.ClusterAuthorizationFailed).(*kmsg.AlterUserSCRAMCredentialsResponse)
 		all := r.(*kmsg.AlterUserSCRAMCredentialsResponse)
 		all.Results = append(all.Results, refused.Results...)
 	}

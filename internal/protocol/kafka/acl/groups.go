@@ -6,13 +6,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/front/auth"
+	"trine/internal/protocol/kafka/errcode"
 )
 
 // groups screens requests of group members and about groups.
 func (a *Asker) groups(q kmsg.Request) (code int16, then amend, mine bool) {
 	member := func(group string) (int16, amend, bool) {
 		if group != "" && !a.May(auth.Read, auth.Group, group) {
-			return groupDenied, nil, true
+			return errcode.GroupAuthorizationFailed, nil, true
 		}
 		return 0, nil, true
 	}
@@ -28,7 +29,7 @@ func (a *Asker) groups(q kmsg.Request) (code int16, then amend, mine bool) {
 	case *kmsg.ConsumerGroupHeartbeatRequest:
 		for _, topic := range q.SubscribedTopicNames {
 			if !a.May(auth.Describe, auth.Queue, topic) && a.May(auth.Read, auth.Group, q.Group) {
-				return TopicDenied, nil, true
+				return errcode.TopicAuthorizationFailed, nil, true
 			}
 		}
 		return member(q.Group)
@@ -40,7 +41,7 @@ func (a *Asker) groups(q kmsg.Request) (code int16, then amend, mine bool) {
 		return a.fetches(q)
 	case *kmsg.OffsetDeleteRequest:
 		if !a.May(auth.Delete, auth.Group, q.Group) {
-			return groupDenied, nil, true
+			return errcode.GroupAuthorizationFailed, nil, true
 		}
 		return 0, a.forgets(q), true
 	case *kmsg.FindCoordinatorRequest:
@@ -62,7 +63,7 @@ func (a *Asker) groups(q kmsg.Request) (code int16, then amend, mine bool) {
 		return 0, func(r kmsg.Response) {
 			m := r.(*kmsg.DeleteGroupsResponse)
 			for _, g := range denied {
-				m.Groups = append(m.Groups, kmsg.DeleteGroupsResponseGroup{Group: g, ErrorCode: groupDenied})
+				m.Groups = append(m.Groups, kmsg.DeleteGroupsResponseGroup{Group: g, ErrorCode: errcode.GroupAuthorizationFailed})
 			}
 		}, true
 	}
@@ -70,10 +71,10 @@ func (a *Asker) groups(q kmsg.Request) (code int16, then amend, mine bool) {
 }
 
 func (a *Asker) commits(q *kmsg.OffsetCommitRequest) amend {
-	code := TopicDenied
+	code := errcode.TopicAuthorizationFailed
 	group := a.May(auth.Read, auth.Group, q.Group)
 	if !group {
-		code = groupDenied
+		code = errcode.GroupAuthorizationFailed
 	}
 	denied := take(&q.Topics, func(t *kmsg.OffsetCommitRequestTopic) bool {
 		return group && a.May(auth.Read, auth.Queue, t.Topic)
@@ -101,7 +102,7 @@ func (a *Asker) forgets(q *kmsg.OffsetDeleteRequest) amend {
 			t := kmsg.OffsetDeleteResponseTopic{Topic: denied[i].Topic}
 			for _, p := range denied[i].Partitions {
 				t.Partitions = append(t.Partitions, kmsg.OffsetDeleteResponseTopicPartition{
-					Partition: p.Partition, ErrorCode: TopicDenied})
+					Partition: p.Partition, ErrorCode: errcode.TopicAuthorizationFailed})
 			}
 			m.Topics = append(m.Topics, t)
 		}
@@ -113,7 +114,7 @@ func (a *Asker) forgets(q *kmsg.OffsetDeleteRequest) amend {
 func (a *Asker) fetches(q *kmsg.OffsetFetchRequest) (int16, amend, bool) {
 	if q.Version < 8 {
 		if !a.May(auth.Describe, auth.Group, q.Group) {
-			return groupDenied, nil, true
+			return errcode.GroupAuthorizationFailed, nil, true
 		}
 		return 0, a.fetch(q), true
 	}
@@ -138,14 +139,14 @@ func (a *Asker) fetches(q *kmsg.OffsetFetchRequest) (int16, amend, bool) {
 				t := kmsg.OffsetFetchResponseGroupTopic{Topic: d.Topic}
 				for _, n := range d.Partitions {
 					t.Partitions = append(t.Partitions, kmsg.OffsetFetchResponseGroupTopicPartition{Partition: n,
-						Offset: -1, LeaderEpoch: -1, Metadata: new(string), ErrorCode: TopicDenied})
+						Offset: -1, LeaderEpoch: -1, Metadata: new(string), ErrorCode: errcode.TopicAuthorizationFailed})
 				}
 				g.Topics = append(g.Topics, t)
 			}
 		}
 		for i := range deniedGroups {
 			m.Groups = append(m.Groups, kmsg.OffsetFetchResponseGroup{Group: deniedGroups[i].Group,
-				ErrorCode: groupDenied})
+				ErrorCode: errcode.GroupAuthorizationFailed})
 		}
 	}, true
 }
@@ -163,7 +164,7 @@ func (a *Asker) fetch(q *kmsg.OffsetFetchRequest) amend {
 			t := kmsg.OffsetFetchResponseTopic{Topic: d.Topic}
 			for _, n := range d.Partitions {
 				t.Partitions = append(t.Partitions, kmsg.OffsetFetchResponseTopicPartition{Partition: n,
-					Offset: -1, LeaderEpoch: -1, Metadata: new(string), ErrorCode: TopicDenied})
+					Offset: -1, LeaderEpoch: -1, Metadata: new(string), ErrorCode: errcode.TopicAuthorizationFailed})
 			}
 			m.Topics = append(m.Topics, t)
 		}
@@ -171,9 +172,9 @@ func (a *Asker) fetch(q *kmsg.OffsetFetchRequest) amend {
 }
 
 func (a *Asker) coordinators(q *kmsg.FindCoordinatorRequest) (int16, amend, bool) {
-	kind, code := auth.Group, groupDenied
+	kind, code := auth.Group, errcode.GroupAuthorizationFailed
 	if q.CoordinatorType == 1 {
-		kind, code = auth.Transaction, TransactionDenied
+		kind, code = auth.Transaction, errcode.TransactionalIDAuthorizationFailed
 	}
 	may := func(key *string) bool { return *key == "" || a.May(auth.Describe, kind, *key) }
 	if q.Version < 4 {
@@ -187,7 +188,7 @@ func (a *Asker) coordinators(q *kmsg.FindCoordinatorRequest) (int16, amend, bool
 		m := r.(*kmsg.FindCoordinatorResponse)
 		for _, key := range denied {
 			m.Coordinators = append(m.Coordinators, kmsg.FindCoordinatorResponseCoordinator{Key: key,
-				NodeID: -1, Port: -1, ErrorCode: code, ErrorMessage: kmsg.StringPtr(texts[code])})
+				NodeID: -1, Port: -1, ErrorCode: code, ErrorMessage: message(code)})
 		}
 	}, true
 }
@@ -203,7 +204,7 @@ func (a *Asker) describes(q *kmsg.DescribeGroupsRequest) amend {
 		}
 		for _, name := range denied {
 			g := kmsg.NewDescribeGroupsResponseGroup()
-			g.Group, g.ErrorCode = name, groupDenied
+			g.Group, g.ErrorCode = name, errcode.GroupAuthorizationFailed
 			m.Groups = append(m.Groups, g)
 		}
 	}
@@ -224,13 +225,13 @@ func (a *Asker) describesConsumers(q *kmsg.ConsumerGroupDescribeRequest) amend {
 			if slices.ContainsFunc(g.Members, func(m kmsg.ConsumerGroupDescribeResponseGroupMember) bool {
 				return slices.ContainsFunc(m.Assignment.TopicPartitions, hidden) || slices.ContainsFunc(m.TargetAssignment.TopicPartitions, hidden)
 			}) {
-				g.ErrorCode, g.Members = TopicDenied, nil
+				g.ErrorCode, g.Members = errcode.TopicAuthorizationFailed, nil
 				g.ErrorMessage = kmsg.StringPtr("The group has described topic(s) that the client is not authorized to describe.")
 			}
 		}
 		for _, name := range denied {
 			g := kmsg.NewConsumerGroupDescribeResponseGroup()
-			g.Group, g.ErrorCode = name, groupDenied
+			g.Group, g.ErrorCode = name, errcode.GroupAuthorizationFailed
 			m.Groups = append(m.Groups, g)
 		}
 	}

@@ -6,21 +6,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/front/auth"
+	"trine/internal/protocol/kafka/errcode"
 )
 
-// The codes of what may not be.
-const (
-	TopicDenied       int16 = 29
-	groupDenied       int16 = 30
-	clusterDenied     int16 = 31
-	TransactionDenied int16 = 53
-	SecurityDisabled  int16 = 54
-)
+var texts = map[int16]string{
+	errcode.TopicAuthorizationFailed:           "Topic authorization failed.",
+	errcode.GroupAuthorizationFailed:           "Group authorization failed.",
+	errcode.ClusterAuthorizationFailed:         "Cluster authorization failed.",
+	errcode.TransactionalIDAuthorizationFailed: "Transactional Id authorization failed.",
+	errcode.SecurityDisabled:                   "Security features are disabled.",
+}
 
-var texts = map[int16]string{TopicDenied: "Topic authorization failed.",
-	groupDenied: "Group authorization failed.", clusterDenied: "Cluster authorization failed.",
-	TransactionDenied: "Transactional Id authorization failed.",
-	SecurityDisabled:  "Security features are disabled."}
+// message returns the error message for an authorization error code.
+func message(code int16) *string { return kmsg.StringPtr(texts[code]) }
 
 // Asker is who sends a request.
 type Asker struct {
@@ -42,10 +40,15 @@ func (a *Asker) May(op auth.Op, t auth.Type, name string) bool {
 type amend func(kmsg.Response)
 
 // clusterNeeds are the requests that need something of the cluster alone.
-var clusterNeeds = map[int16]auth.Op{29: auth.Describe, 30: auth.Alter, 31: auth.Alter,
-	34: auth.Alter, 35: auth.Describe, 43: auth.Alter, 45: auth.Alter, 46: auth.Describe,
-	48: auth.DescribeConfigs, 49: auth.AlterConfigs, 50: auth.Describe, 51: auth.Alter,
-	55: auth.Describe, 57: auth.Alter, 64: auth.Alter, 74: auth.DescribeConfigs}
+var clusterNeeds = map[kmsg.Key]auth.Op{
+	kmsg.DescribeACLs: auth.Describe, kmsg.CreateACLs: auth.Alter, kmsg.DeleteACLs: auth.Alter,
+	kmsg.AlterReplicaLogDirs: auth.Alter, kmsg.DescribeLogDirs: auth.Describe, kmsg.ElectLeaders: auth.Alter,
+	kmsg.AlterPartitionAssignments: auth.Alter, kmsg.ListPartitionReassignments: auth.Describe,
+	kmsg.DescribeClientQuotas: auth.DescribeConfigs, kmsg.AlterClientQuotas: auth.AlterConfigs,
+	kmsg.DescribeUserSCRAMCredentials: auth.Describe, kmsg.AlterUserSCRAMCredentials: auth.Alter,
+	kmsg.DescribeQuorum: auth.Describe, kmsg.UpdateFeatures: auth.Alter,
+	kmsg.UnregisterBroker: auth.Alter, kmsg.ListConfigResources: auth.DescribeConfigs,
+}
 
 // Screen takes out of q what the asker may not do. It gives the answer where that is all
 // of it; else what the answer must go through, or nil.
@@ -53,12 +56,13 @@ func (a *Asker) Screen(q kmsg.Request) (refused kmsg.Response, then func(kmsg.Re
 	if a.Rules == nil {
 		return nil, nil
 	}
-	if op, is := clusterNeeds[q.Key()]; is {
-		if a.Who.User == "" && (q.Key() == 30 || q.Key() == 31 || q.Key() == 51) {
+	key := kmsg.Key(q.Key())
+	if op, is := clusterNeeds[key]; is {
+		if a.Who.User == "" && (key == kmsg.CreateACLs || key == kmsg.DeleteACLs || key == kmsg.AlterUserSCRAMCredentials) {
 			op = auth.Admin // users and rules of all protocols
 		}
 		if !a.May(op, auth.Cluster, clusterName) {
-			return Refuse(q, clusterDenied), nil
+			return Refuse(q, errcode.ClusterAuthorizationFailed), nil
 		}
 		if q, is := q.(*kmsg.AlterUserSCRAMCredentialsRequest); is {
 			return nil, a.users(q)
@@ -82,11 +86,11 @@ func (a *Asker) all() []func(kmsg.Request) (int16, amend, bool) {
 }
 
 // Screens says whether a request is one that Screen knows, or one that anybody may send.
-func Screens(key int16) bool {
+func Screens(key kmsg.Key) bool {
 	switch key {
-	case 0, 1: // judged partition by partition where they are read
+	case kmsg.Produce, kmsg.Fetch: // judged partition by partition where they are read
 		return true
-	case 17, 18, 36: // how one logs in
+	case kmsg.SASLHandshake, kmsg.ApiVersions, kmsg.SASLAuthenticate: // how one logs in
 		return true
 	}
 	if _, is := clusterNeeds[key]; is {
@@ -94,7 +98,7 @@ func Screens(key int16) bool {
 	}
 	a := &Asker{Rules: &auth.Snapshot{}, Exists: func(string) bool { return false },
 		Name: func([16]byte) *string { return nil }}
-	q := kmsg.RequestForKey(key)
+	q := key.Request()
 	for _, by := range a.all() {
 		if _, _, mine := by(q); mine {
 			return true

@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/front/auth"
+	"trine/internal/protocol/kafka/errcode"
 )
 
 // settings screens requests about settings, and what is shown of the cluster.
@@ -18,7 +19,7 @@ func (a *Asker) settings(q kmsg.Request) (code int16, then amend, mine bool) {
 			for _, d := range denied {
 				code := a.configures(auth.DescribeConfigs, d.ResourceType, d.ResourceName)
 				m.Resources = append(m.Resources, kmsg.DescribeConfigsResponseResource{ErrorCode: code,
-					ErrorMessage: kmsg.StringPtr(texts[code]), ResourceType: d.ResourceType,
+					ErrorMessage: message(code), ResourceType: d.ResourceType,
 					ResourceName: d.ResourceName})
 			}
 		}, true
@@ -31,7 +32,7 @@ func (a *Asker) settings(q kmsg.Request) (code int16, then amend, mine bool) {
 			for _, d := range denied {
 				code := a.configures(auth.AlterConfigs, d.ResourceType, d.ResourceName)
 				m.Resources = append(m.Resources, kmsg.AlterConfigsResponseResource{ErrorCode: code,
-					ErrorMessage: kmsg.StringPtr(texts[code]), ResourceType: d.ResourceType,
+					ErrorMessage: message(code), ResourceType: d.ResourceType,
 					ResourceName: d.ResourceName})
 			}
 		}, true
@@ -44,7 +45,7 @@ func (a *Asker) settings(q kmsg.Request) (code int16, then amend, mine bool) {
 			for _, d := range denied {
 				code := a.configures(auth.AlterConfigs, d.ResourceType, d.ResourceName)
 				m.Resources = append(m.Resources, kmsg.IncrementalAlterConfigsResponseResource{
-					ErrorCode: code, ErrorMessage: kmsg.StringPtr(texts[code]), ResourceType: d.ResourceType,
+					ErrorCode: code, ErrorMessage: message(code), ResourceType: d.ResourceType,
 					ResourceName: d.ResourceName})
 			}
 		}, true
@@ -61,12 +62,12 @@ func (a *Asker) settings(q kmsg.Request) (code int16, then amend, mine bool) {
 
 // configures gives the code with which somebody is kept from a resource's settings, or 0.
 func (a *Asker) configures(op auth.Op, t kmsg.ConfigResourceType, name string) int16 {
-	kind, code := auth.Cluster, clusterDenied
+	kind, code := auth.Cluster, errcode.ClusterAuthorizationFailed
 	switch t {
 	case kmsg.ConfigResourceTypeTopic:
-		kind, code = auth.Queue, TopicDenied
+		kind, code = auth.Queue, errcode.TopicAuthorizationFailed
 	case kmsg.ConfigResourceTypeGroupConfig:
-		kind, code = auth.Group, groupDenied
+		kind, code = auth.Group, errcode.GroupAuthorizationFailed
 	default:
 		name = clusterName
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/front/auth"
+	"trine/internal/protocol/kafka/errcode"
 )
 
 // shares screens requests of share groups' members and about share groups. What members read is judged partition
@@ -13,7 +14,7 @@ import (
 func (a *Asker) shares(q kmsg.Request) (code int16, then amend, mine bool) {
 	reads := func(group *string) (int16, amend, bool) {
 		if group != nil && !a.May(auth.Read, auth.Group, *group) {
-			return groupDenied, nil, true
+			return errcode.GroupAuthorizationFailed, nil, true
 		}
 		return 0, nil, true
 	}
@@ -27,7 +28,7 @@ func (a *Asker) shares(q kmsg.Request) (code int16, then amend, mine bool) {
 			return code, nil, true
 		}
 		if slices.ContainsFunc(q.SubscribedTopicNames, func(t string) bool { return !a.May(auth.Describe, auth.Queue, t) }) {
-			return TopicDenied, nil, true
+			return errcode.TopicAuthorizationFailed, nil, true
 		}
 		return 0, nil, true
 	case *kmsg.ShareGroupDescribeRequest:
@@ -41,7 +42,7 @@ func (a *Asker) shares(q kmsg.Request) (code int16, then amend, mine bool) {
 		return 0, a.altersShares(q), true
 	case *kmsg.DeleteShareGroupOffsetsRequest:
 		if !a.May(auth.Delete, auth.Group, q.GroupID) {
-			return groupDenied, nil, true
+			return errcode.GroupAuthorizationFailed, nil, true
 		}
 		return 0, a.forgetsShares(q), true
 	}
@@ -63,13 +64,13 @@ func (a *Asker) describesShares(q *kmsg.ShareGroupDescribeRequest) amend {
 			if slices.ContainsFunc(g.Members, func(m kmsg.ShareGroupDescribeResponseGroupMember) bool {
 				return slices.ContainsFunc(m.Assignment.TopicPartitions, hidden)
 			}) {
-				g.ErrorCode, g.Members = TopicDenied, nil
+				g.ErrorCode, g.Members = errcode.TopicAuthorizationFailed, nil
 				g.ErrorMessage = kmsg.StringPtr("The group has described topic(s) that the client is not authorized to describe.")
 			}
 		}
 		for _, name := range denied {
 			g := kmsg.NewShareGroupDescribeResponseGroup()
-			g.GroupID, g.ErrorCode = name, groupDenied
+			g.GroupID, g.ErrorCode = name, errcode.GroupAuthorizationFailed
 			m.Groups = append(m.Groups, g)
 		}
 	}
@@ -97,14 +98,15 @@ func (a *Asker) shareOffsets(q *kmsg.DescribeShareGroupOffsetsRequest) amend {
 				t := kmsg.DescribeShareGroupOffsetsResponseGroupTopic{Topic: d.Topic}
 				for _, n := range d.Partitions {
 					t.Partitions = append(t.Partitions, kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition{Partition: n,
-						StartOffset: -1, Lag: -1, ErrorCode: TopicDenied, ErrorMessage: kmsg.StringPtr(texts[TopicDenied])})
+						StartOffset: -1, Lag: -1, ErrorCode: errcode.TopicAuthorizationFailed,
+						ErrorMessage: message(errcode.TopicAuthorizationFailed)})
 				}
 				g.Topics = append(g.Topics, t)
 			}
 		}
 		for i := range deniedGroups {
 			m.Groups = append(m.Groups, kmsg.DescribeShareGroupOffsetsResponseGroup{GroupID: deniedGroups[i].GroupID,
-				ErrorCode: groupDenied})
+				ErrorCode: errcode.GroupAuthorizationFailed})
 		}
 	}
 }
@@ -117,7 +119,7 @@ func (a *Asker) altersShares(q *kmsg.AlterShareGroupOffsetsRequest) amend {
 			t := kmsg.AlterShareGroupOffsetsResponseTopic{Topic: denied[i].Topic}
 			for _, p := range denied[i].Partitions {
 				t.Partitions = append(t.Partitions, kmsg.AlterShareGroupOffsetsResponseTopicPartition{Partition: p.Partition,
-					ErrorCode: TopicDenied, ErrorMessage: kmsg.StringPtr(texts[TopicDenied])})
+					ErrorCode: errcode.TopicAuthorizationFailed, ErrorMessage: message(errcode.TopicAuthorizationFailed)})
 			}
 			m.Topics = append(m.Topics, t)
 		}
@@ -129,8 +131,8 @@ func (a *Asker) forgetsShares(q *kmsg.DeleteShareGroupOffsetsRequest) amend {
 	return func(r kmsg.Response) {
 		m := r.(*kmsg.DeleteShareGroupOffsetsResponse)
 		for i := range denied {
-			m.Topics = append(m.Topics, kmsg.DeleteShareGroupOffsetsResponseTopic{Topic: denied[i].Topic, ErrorCode: TopicDenied,
-				ErrorMessage: kmsg.StringPtr(texts[TopicDenied])})
+			m.Topics = append(m.Topics, kmsg.DeleteShareGroupOffsetsResponseTopic{Topic: denied[i].Topic, ErrorCode: errcode.TopicAuthorizationFailed,
+				ErrorMessage: message(errcode.TopicAuthorizationFailed)})
 		}
 	}
 }

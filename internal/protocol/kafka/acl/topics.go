@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/front/auth"
+	"trine/internal/protocol/kafka/errcode"
 )
 
 // topics screens requests that name topics.
@@ -27,7 +28,7 @@ func (a *Asker) topics(q kmsg.Request) (code int16, then amend, mine bool) {
 			for i := range out {
 				r := r.(*kmsg.CreatePartitionsResponse)
 				r.Topics = append(r.Topics, kmsg.CreatePartitionsResponseTopic{Topic: out[i].Topic,
-					ErrorCode: TopicDenied})
+					ErrorCode: errcode.TopicAuthorizationFailed})
 			}
 		}, true
 	case *kmsg.ListOffsetsRequest:
@@ -41,11 +42,11 @@ func (a *Asker) topics(q kmsg.Request) (code int16, then amend, mine bool) {
 	case *kmsg.InitProducerIDRequest:
 		if q.TransactionalID != nil {
 			if !a.May(auth.Write, auth.Transaction, *q.TransactionalID) {
-				return TransactionDenied, nil, true
+				return errcode.TransactionalIDAuthorizationFailed, nil, true
 			}
 		} else if !a.May(auth.IdempotentWrite, auth.Cluster, clusterName) &&
 			!a.Rules.Anywhere(a.Who, auth.Write, auth.Queue) {
-			return clusterDenied, nil, true
+			return errcode.ClusterAuthorizationFailed, nil, true
 		}
 		return 0, nil, true
 	}
@@ -61,7 +62,7 @@ func (a *Asker) metadata(q *kmsg.MetadataRequest) amend {
 		return a.asks(t, q.AllowAutoTopicCreation || q.Version < 4)
 	}) {
 		r := kmsg.NewMetadataResponseTopic()
-		r.ErrorCode, r.Topic, r.TopicID = TopicDenied, t.Topic, t.TopicID
+		r.ErrorCode, r.Topic, r.TopicID = errcode.TopicAuthorizationFailed, t.Topic, t.TopicID
 		if t.Topic == nil && q.Version < 12 {
 			r.Topic = new(string)
 		}
@@ -137,7 +138,7 @@ func (a *Asker) partitions(q *kmsg.DescribeTopicPartitionsRequest) amend {
 		}
 		for i := range denied {
 			t := kmsg.NewDescribeTopicPartitionsResponseTopic()
-			t.ErrorCode, t.Topic = TopicDenied, &denied[i].Topic
+			t.ErrorCode, t.Topic = errcode.TopicAuthorizationFailed, &denied[i].Topic
 			m.Topics = append(m.Topics, t)
 		}
 	}
@@ -149,12 +150,12 @@ func (a *Asker) creations(q *kmsg.CreateTopicsRequest) amend {
 		m := r.(*kmsg.CreateTopicsResponse)
 		for i := range m.Topics {
 			if t := &m.Topics[i]; t.ErrorCode == 0 && !a.May(auth.DescribeConfigs, auth.Queue, t.Topic) {
-				t.ConfigErrorCode, t.NumPartitions, t.ReplicationFactor, t.Configs = TopicDenied, -1, -1, nil
+				t.ConfigErrorCode, t.NumPartitions, t.ReplicationFactor, t.Configs = errcode.TopicAuthorizationFailed, -1, -1, nil
 			}
 		}
 		for i := range denied {
 			t := kmsg.NewCreateTopicsResponseTopic()
-			t.Topic, t.ErrorCode, t.ErrorMessage = denied[i].Topic, TopicDenied,
+			t.Topic, t.ErrorCode, t.ErrorMessage = denied[i].Topic, errcode.TopicAuthorizationFailed,
 				kmsg.StringPtr("Authorization failed.")
 			t.NumPartitions, t.ReplicationFactor = -1, -1
 			m.Topics = append(m.Topics, t)
@@ -178,7 +179,7 @@ func (a *Asker) deletions(q *kmsg.DeleteTopicsRequest) amend {
 			return true // and is told so
 		}
 		t := kmsg.NewDeleteTopicsResponseTopic()
-		t.TopicID, t.ErrorCode, t.ErrorMessage = id, TopicDenied, kmsg.StringPtr(texts[TopicDenied])
+		t.TopicID, t.ErrorCode, t.ErrorMessage = id, errcode.TopicAuthorizationFailed, message(errcode.TopicAuthorizationFailed)
 		if given || described {
 			t.Topic = name
 		}
@@ -202,7 +203,7 @@ func (a *Asker) offsets(q *kmsg.ListOffsetsRequest) amend {
 			t := kmsg.ListOffsetsResponseTopic{Topic: denied[i].Topic}
 			for _, p := range denied[i].Partitions {
 				x := kmsg.NewListOffsetsResponseTopicPartition()
-				x.Partition, x.ErrorCode, x.Offset, x.Timestamp = p.Partition, TopicDenied, -1, -1
+				x.Partition, x.ErrorCode, x.Offset, x.Timestamp = p.Partition, errcode.TopicAuthorizationFailed, -1, -1
 				t.Partitions = append(t.Partitions, x)
 			}
 			r.(*kmsg.ListOffsetsResponse).Topics = append(r.(*kmsg.ListOffsetsResponse).Topics, t)
@@ -220,7 +221,7 @@ func (a *Asker) epochs(q *kmsg.OffsetForLeaderEpochRequest) amend {
 			t := kmsg.OffsetForLeaderEpochResponseTopic{Topic: denied[i].Topic}
 			for _, p := range denied[i].Partitions {
 				x := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
-				x.Partition, x.ErrorCode, x.LeaderEpoch, x.EndOffset = p.Partition, TopicDenied, -1, -1
+				x.Partition, x.ErrorCode, x.LeaderEpoch, x.EndOffset = p.Partition, errcode.TopicAuthorizationFailed, -1, -1
 				t.Partitions = append(t.Partitions, x)
 			}
 			m.Topics = append(m.Topics, t)
@@ -238,7 +239,7 @@ func (a *Asker) records(q *kmsg.DeleteRecordsRequest) amend {
 			t := kmsg.DeleteRecordsResponseTopic{Topic: denied[i].Topic}
 			for _, p := range denied[i].Partitions {
 				t.Partitions = append(t.Partitions, kmsg.DeleteRecordsResponseTopicPartition{
-					Partition: p.Partition, ErrorCode: TopicDenied, LowWatermark: -1})
+					Partition: p.Partition, ErrorCode: errcode.TopicAuthorizationFailed, LowWatermark: -1})
 			}
 			m.Topics = append(m.Topics, t)
 		}
@@ -255,7 +256,7 @@ func (a *Asker) producers(q *kmsg.DescribeProducersRequest) amend {
 			t := kmsg.DescribeProducersResponseTopic{Topic: denied[i].Topic}
 			for _, n := range denied[i].Partitions {
 				t.Partitions = append(t.Partitions, kmsg.DescribeProducersResponseTopicPartition{Partition: n,
-					ErrorCode: TopicDenied, ErrorMessage: kmsg.StringPtr(texts[TopicDenied])})
+					ErrorCode: errcode.TopicAuthorizationFailed, ErrorMessage: message(errcode.TopicAuthorizationFailed)})
 			}
 			m.Topics = append(m.Topics, t)
 		}

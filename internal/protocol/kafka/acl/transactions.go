@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/front/auth"
+	"trine/internal/protocol/kafka/errcode"
 )
 
 // transactions screens requests of transactions. Topics of AddPartitionsToTxn are judged where it is served: one
@@ -13,7 +14,7 @@ import (
 func (a *Asker) transactions(q kmsg.Request) (code int16, then amend, mine bool) {
 	writes := func(id string) int16 {
 		if !a.May(auth.Write, auth.Transaction, id) {
-			return TransactionDenied
+			return errcode.TransactionalIDAuthorizationFailed
 		}
 		return 0
 	}
@@ -23,24 +24,24 @@ func (a *Asker) transactions(q kmsg.Request) (code int16, then amend, mine bool)
 			return writes(q.TransactionalID), nil, true
 		}
 		if !a.May(auth.ClusterAction, auth.Cluster, clusterName) {
-			code = clusterDenied
+			code = errcode.ClusterAuthorizationFailed
 		}
 		return code, nil, true
 	case *kmsg.AddOffsetsToTxnRequest:
 		if code = writes(q.TransactionalID); code == 0 && !a.May(auth.Read, auth.Group, q.Group) {
-			code = groupDenied
+			code = errcode.GroupAuthorizationFailed
 		}
 		return code, nil, true
 	case *kmsg.EndTxnRequest:
 		return writes(q.TransactionalID), nil, true
 	case *kmsg.WriteTxnMarkersRequest:
 		if !a.May(auth.Alter, auth.Cluster, clusterName) && !a.May(auth.ClusterAction, auth.Cluster, clusterName) {
-			code = clusterDenied
+			code = errcode.ClusterAuthorizationFailed
 		}
 		return code, nil, true
 	case *kmsg.TxnOffsetCommitRequest:
 		if code = writes(q.TransactionalID); code == 0 && !a.May(auth.Read, auth.Group, q.Group) {
-			code = groupDenied
+			code = errcode.GroupAuthorizationFailed
 		}
 		if code != 0 {
 			return code, nil, true // of all topics
@@ -70,7 +71,7 @@ func (a *Asker) sends(q *kmsg.TxnOffsetCommitRequest) amend {
 			t := kmsg.TxnOffsetCommitResponseTopic{Topic: denied[i].Topic}
 			for _, p := range denied[i].Partitions {
 				t.Partitions = append(t.Partitions, kmsg.TxnOffsetCommitResponseTopicPartition{
-					Partition: p.Partition, ErrorCode: TopicDenied})
+					Partition: p.Partition, ErrorCode: errcode.TopicAuthorizationFailed})
 			}
 			m.Topics = append(m.Topics, t)
 		}
@@ -89,7 +90,7 @@ func (a *Asker) transactionStates(q *kmsg.DescribeTransactionsRequest) amend {
 		}
 		for _, id := range denied {
 			m.TransactionStates = append(m.TransactionStates,
-				kmsg.DescribeTransactionsResponseTransactionState{TransactionalID: id, ErrorCode: TransactionDenied})
+				kmsg.DescribeTransactionsResponseTransactionState{TransactionalID: id, ErrorCode: errcode.TransactionalIDAuthorizationFailed})
 		}
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"trine/internal/protocol/kafka/errcode"
 )
 
 func (c *Coordinator) describe(id uint64, q *kmsg.DescribeGroupsRequest) {
@@ -16,7 +18,7 @@ func (c *Coordinator) describe(id uint64, q *kmsg.DescribeGroupsRequest) {
 		if g == nil || g.modern != nil {
 			d.State = Dead.String()
 			if q.Version >= 6 {
-				d.ErrorCode, d.ErrorMessage = errGroupNotFound, kmsg.StringPtr("Group "+name+" not found.")
+				d.ErrorCode, d.ErrorMessage = errcode.GroupIDNotFound, kmsg.StringPtr("Group "+name+" not found.")
 			}
 			if q.Version >= 6 && g != nil {
 				d.ErrorMessage = kmsg.StringPtr("Group " + name + " is not a classic group.")
@@ -88,9 +90,9 @@ func (c *Coordinator) removeOne(name string, done func(code int16)) {
 	g := c.get(name)
 	switch {
 	case g == nil:
-		done(errGroupNotFound)
+		done(errcode.GroupIDNotFound)
 	case !g.vacant():
-		done(errNonEmptyGroup)
+		done(errcode.NonEmptyGroup)
 	case g.writes > 0:
 		g.idle = append(g.idle, func() { c.removeOne(name, done) })
 	case g.shares() != nil:
@@ -104,12 +106,12 @@ func (c *Coordinator) offsetDelete(id uint64, q *kmsg.OffsetDeleteRequest) {
 	r := q.ResponseKind().(*kmsg.OffsetDeleteResponse)
 	g := c.get(q.Group)
 	if g == nil || g.shares() != nil {
-		r.ErrorCode = errGroupNotFound
+		r.ErrorCode = errcode.GroupIDNotFound
 		c.reply(id, r)
 		return
 	}
 	if g.state != Empty && g.protocolType != protocolConsumer { // nobody knows what its members read
-		r.ErrorCode = errNonEmptyGroup
+		r.ErrorCode = errcode.NonEmptyGroup
 		c.reply(id, r)
 		return
 	}
@@ -122,7 +124,7 @@ func (c *Coordinator) offsetDelete(id uint64, q *kmsg.OffsetDeleteRequest) {
 			p := kmsg.NewOffsetDeleteResponseTopicPartition()
 			p.Partition = q.Topics[i].Partitions[j].Partition
 			if subscribed {
-				p.ErrorCode = errSubscribed
+				p.ErrorCode = errcode.GroupSubscribedToTopic
 			} else if at := (place{t.Topic, p.Partition}); g.offsets[at] != (offset{}) || !g.stable(at) {
 				gone = append(gone, at)
 			}

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/group/consumer"
 )
 
@@ -17,7 +18,7 @@ import (
 func (c *Coordinator) beatElsewhere(g *group, e *Request, q *kmsg.ConsumerGroupHeartbeatRequest, joins bool) {
 	refuse := func(why string) {
 		r := q.ResponseKind().(*kmsg.ConsumerGroupHeartbeatResponse)
-		r.ErrorCode, r.ErrorMessage = errGroupNotFound, &why
+		r.ErrorCode, r.ErrorMessage = errcode.GroupIDNotFound, &why
 		c.reply(e.id, r)
 	}
 	w := c.world(g.name)
@@ -53,7 +54,7 @@ func (c *Coordinator) beatElsewhere(g *group, e *Request, q *kmsg.ConsumerGroupH
 		}
 	}
 	r := ch.Heartbeat(q, e.who())
-	if r.ErrorCode != errNone {
+	if r.ErrorCode != errcode.None {
 		c.finish(g, nil, e.id, r, nil)
 		return
 	}
@@ -61,7 +62,7 @@ func (c *Coordinator) beatElsewhere(g *group, e *Request, q *kmsg.ConsumerGroupH
 		c.maybePrepare(g, "a member using the consumer protocol joined")
 	}
 	c.finish(g, append(old, ch.Records...), e.id, r, func(code int16) {
-		if code == errNone {
+		if code == errcode.None {
 			g.leaveClassic(c)
 			c.resolve(g, e)
 		}
@@ -113,8 +114,8 @@ func (m *member) owns(protocol string) []byte {
 // leaveClassic forgets what a classic group knew. Who waits for it joins anew.
 func (g *group) leaveClassic(c *Coordinator) {
 	for _, m := range g.members {
-		m.answerJoin(c, errRebalanceInProgress)
-		m.answerSync(c, errRebalanceInProgress)
+		m.answerJoin(c, errcode.RebalanceInProgress)
+		m.answerSync(c, errcode.RebalanceInProgress)
 	}
 	g.members, g.leader, g.protocol, g.protocolType, g.generation = nil, "", "", "", 0
 	clear(g.static)
@@ -128,7 +129,7 @@ func (g *group) leaveClassic(c *Coordinator) {
 func (c *Coordinator) removed(g *group, ch *consumer.Change, id uint64, r kmsg.Response) {
 	if g.consumers() != nil && c.becomesClassic(ch.Group()) {
 		c.toClassic(g, ch, id, r, func(code int16) {
-			if code == errNone {
+			if code == errcode.None {
 				c.maybePrepare(g, "the last member using the consumer protocol left")
 			}
 		})
@@ -174,7 +175,7 @@ func (c *Coordinator) toClassic(g *group, ch *consumer.Change, id uint64, r kmsg
 	}
 	ch.Erase()
 	c.finish(g, append(ch.Records, record...), id, r, func(code int16) {
-		if code == errNone && len(next.members) > 0 {
+		if code == errcode.None && len(next.members) > 0 {
 			g.protocolType, g.protocol, g.generation, g.leader = next.protocolType, next.protocol, next.generation, next.leader
 			g.members, g.static = next.members, next.static
 			g.set(c, Stable)
@@ -200,13 +201,13 @@ func (c *Coordinator) joinConsumers(g *group, e *Request, q *kmsg.JoinGroupReque
 	n := ch.Group()
 	if q.MemberID != "" && n.Size() == 0 {
 		r := q.ResponseKind().(*kmsg.JoinGroupResponse)
-		r.ErrorCode, r.Generation, r.MemberID = errUnknownMember, -1, q.MemberID
+		r.ErrorCode, r.Generation, r.MemberID = errcode.UnknownMemberID, -1, q.MemberID
 		c.reply(e.id, r)
 		return
 	}
 	if q.MemberID == "" && (n.Size() == 0 || c.becomesClassic(n)) {
 		c.toClassic(g, ch, 0, nil, func(code int16) {
-			if code == errNone {
+			if code == errcode.None {
 				c.join(e, q)
 				return
 			}

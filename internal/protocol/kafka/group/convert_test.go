@@ -8,6 +8,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front/statemachine"
 	"trine/internal/front/statemachine/machinetest"
+	"trine/internal/protocol/kafka/errcode"
 )
 
 // TestAConsumerGroupIsKeptForMembersThatComeBack: a member that hears that there is no such group stops for good,
@@ -32,7 +33,7 @@ func TestAConsumerGroupIsKeptForMembersThatComeBack(t *testing.T) {
 		}
 		return ask(q).(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode
 	}
-	if code := beat(0); code != errNone {
+	if code := beat(0); code != errcode.None {
 		t.Fatal(code)
 	}
 	const day = 24 * 3600 * core.Second
@@ -42,7 +43,7 @@ func TestAConsumerGroupIsKeptForMembersThatComeBack(t *testing.T) {
 			w.Step()
 		}
 	}
-	if code := beat(1); code != errUnknownMember {
+	if code := beat(1); code != errcode.UnknownMemberID {
 		t.Errorf("after six days the member is told %d", code)
 	}
 	for range 3 {
@@ -51,7 +52,7 @@ func TestAConsumerGroupIsKeptForMembersThatComeBack(t *testing.T) {
 			w.Step()
 		}
 	}
-	if code := beat(1); code != errGroupNotFound {
+	if code := beat(1); code != errcode.GroupIDNotFound {
 		t.Errorf("after nine days the group is still there: %d", code)
 	}
 }
@@ -63,7 +64,7 @@ func TestLiveGroupsKeepTheirProtocolWhereTheyMustNotChangeIt(t *testing.T) {
 	for policy, want := range map[string]struct {
 		code  int16  // for a new member of a classic group
 		after string // the consumer group's type when its last new member has left
-	}{"bidirectional": {errNone, "classic"}, "upgrade": {errNone, "consumer"}, "downgrade": {errGroupNotFound, ""}, "DISABLED": {errGroupNotFound, ""}} {
+	}{"bidirectional": {errcode.None, "classic"}, "upgrade": {errcode.None, "consumer"}, "downgrade": {errcode.GroupIDNotFound, ""}, "DISABLED": {errcode.GroupIDNotFound, ""}} {
 		var cfg Config
 		if err := cfg.Set(migrationPolicy, policy); err != nil {
 			t.Fatal(err)
@@ -144,7 +145,7 @@ func TestAPartitionHasOneOwnerWhileItsGroupIsUpgraded(t *testing.T) {
 				given += len(t.Partitions)
 			}
 		}
-		if r := get(synced).(*kmsg.SyncGroupResponse); r.ErrorCode == errNone && given > 0 {
+		if r := get(synced).(*kmsg.SyncGroupResponse); r.ErrorCode == errcode.None && given > 0 {
 			t.Errorf("after %d steps the first member is given all partitions, and the second one %d of them", steps, given)
 		}
 	}
@@ -180,7 +181,7 @@ func TestWhatACooperativeMemberOwnsStaysItsOwnWhileItsGroupIsUpgraded(t *testing
 	all := kmsg.NewConsumerMemberAssignment()
 	all.Topics = []kmsg.ConsumerMemberAssignmentTopic{{Topic: "t", Partitions: []int32{0, 1, 2, 3, 4, 5}}}
 	sync.GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{{MemberID: first.MemberID, MemberAssignment: all.AppendTo(nil)}}
-	if r := (*put("", sync)).(*kmsg.SyncGroupResponse); r.ErrorCode != errNone {
+	if r := (*put("", sync)).(*kmsg.SyncGroupResponse); r.ErrorCode != errcode.None {
 		t.Fatal(r.ErrorCode)
 	}
 	join("1", first.MemberID, 0, 1, 2, 3, 4, 5) // its leader joins again, and asks for nothing yet
@@ -189,7 +190,7 @@ func TestWhatACooperativeMemberOwnsStaysItsOwnWhileItsGroupIsUpgraded(t *testing
 	beat.Version, beat.Group, beat.MemberID, beat.RebalanceTimeoutMillis = 1, "g", "m", 300_000
 	beat.SubscribedTopicNames, beat.Topics = []string{"t"}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	r := (*put("", beat)).(*kmsg.ConsumerGroupHeartbeatResponse)
-	if r.ErrorCode != errNone || r.Assignment != nil && len(r.Assignment.Topics) > 0 {
+	if r.ErrorCode != errcode.None || r.Assignment != nil && len(r.Assignment.Topics) > 0 {
 		t.Errorf("the new member is told %d and given %+v, which another reads", r.ErrorCode, r.Assignment)
 	}
 }
@@ -224,7 +225,7 @@ func TestWhatALastMemberLeftIsGivenOnThoughTheCoordinatorDies(t *testing.T) {
 	q := kmsg.NewPtrHeartbeatRequest()
 	q.Group, q.MemberID, q.Generation = "g", s.ids["a"], 2
 	s.ask("a", q)
-	if told := s.lines[len(s.lines)-1]; told != "a: "+code(errIllegalGeneration) {
+	if told := s.lines[len(s.lines)-1]; told != "a: "+code(errcode.IllegalGeneration) {
 		t.Errorf("a member that must join again is told %q after %q", told, s.lines)
 	}
 }

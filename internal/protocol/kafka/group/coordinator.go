@@ -7,34 +7,13 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/statemachine"
+	"trine/internal/protocol/kafka/errcode"
 )
 
-// The error codes of Kafka's protocol that groups are answered with.
 const (
-	errNone                  int16 = 0
-	errUnknownTopic          int16 = 3
-	errMetadataTooLarge      int16 = 12
-	errInvalidCommitSize     int16 = 28
-	errTopicDenied           int16 = 29
-	errLoading               int16 = 14
-	errNotAvailable          int16 = 15
-	errNotCoordinator        int16 = 16
-	errIllegalGeneration     int16 = 22
-	errInconsistentProtocol  int16 = 23
-	errInvalidGroupID        int16 = 24
-	errUnknownMember         int16 = 25
-	errInvalidSessionTimeout int16 = 26
-	errRebalanceInProgress   int16 = 27
-	errNonEmptyGroup         int16 = 68
-	errGroupNotFound         int16 = 69
-	errMemberIDRequired      int16 = 79
-	errGroupFull             int16 = 81
-	errFencedInstance        int16 = 82
-	errSubscribed            int16 = 86
-	errUnstable              int16 = 88
-	newMemberMs                    = 5 * 60 * 1000 // how long one may take to join for the first time
-	expireEvery                    = 600 * core.Second
-	protocolConsumer               = "consumer"
+	newMemberMs      = 5 * 60 * 1000 // how long one may take to join for the first time
+	expireEvery      = 600 * core.Second
+	protocolConsumer = "consumer"
 )
 
 // Request is a request of a group, as machine.Event's What.
@@ -280,13 +259,13 @@ func (g *group) reschedule(c *Coordinator) {
 func Code(err error) int16 {
 	switch core.KindOf(err) {
 	case core.OK, core.Duplicate:
-		return errNone
+		return errcode.None
 	case core.NotLeader, core.Fenced, core.Conflict, core.NotExist, core.Shut:
-		return errNotCoordinator
+		return errcode.NotCoordinator
 	case core.TooLarge:
-		return errInvalidCommitSize
+		return errcode.InvalidCommitOffsetSize
 	case core.Denied:
-		return errTopicDenied
+		return errcode.TopicAuthorizationFailed
 	}
-	return errNotAvailable
+	return errcode.CoordinatorNotAvailable
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/group/consumer"
 )
 
@@ -208,14 +209,14 @@ func (g *group) validate(id string, instance *string) (*member, int16) {
 		known, ok := g.static[*instance]
 		switch {
 		case !ok:
-			return nil, errUnknownMember
+			return nil, errcode.UnknownMemberID
 		case known != id:
-			return nil, errFencedInstance
+			return nil, errcode.FencedInstanceID
 		}
 	}
 	m := g.find(id)
 	if m == nil {
-		return nil, errUnknownMember
+		return nil, errcode.UnknownMemberID
 	}
-	return m, errNone
+	return m, errcode.None
 }

@@ -14,6 +14,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/front/statemachine"
+	"trine/internal/protocol/kafka/errcode"
 )
 
 // story is a coordinator whose records lie in a log, and what members were told.
@@ -130,7 +131,7 @@ func (s *story) at(t core.Time) {
 // takeOver makes another coordinator of what was written. Who waits is told to look for it.
 func (s *story) takeOver() {
 	for _, id := range slices.Sorted(maps.Keys(s.asked)) {
-		s.lines = append(s.lines, s.asked[id]+": "+code(errNotCoordinator))
+		s.lines = append(s.lines, s.asked[id]+": "+code(errcode.NotCoordinator))
 	}
 	clear(s.asked)
 	s.pending = nil

@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
+	"trine/internal/protocol/kafka/errcode"
 )
 
 func (c *Coordinator) join(e *Request, q *kmsg.JoinGroupRequest) {
@@ -15,13 +16,13 @@ func (c *Coordinator) join(e *Request, q *kmsg.JoinGroupRequest) {
 	g := c.get(q.Group)
 	switch {
 	case q.Group == "":
-		fail(errInvalidGroupID, q.MemberID)
+		fail(errcode.InvalidGroupID, q.MemberID)
 		return
 	case q.SessionTimeoutMillis < c.cfg.SessionMsMin || q.SessionTimeoutMillis > c.cfg.SessionMsMax:
-		fail(errInvalidSessionTimeout, q.MemberID)
+		fail(errcode.InvalidSessionTimeout, q.MemberID)
 		return
 	case g == nil && q.MemberID != "":
-		fail(errUnknownMember, q.MemberID)
+		fail(errcode.UnknownMemberID, q.MemberID)
 		return
 	}
 	if g == nil {
@@ -33,12 +34,12 @@ func (c *Coordinator) join(e *Request, q *kmsg.JoinGroupRequest) {
 	}
 	switch {
 	case g.shares() != nil:
-		fail(errInconsistentProtocol, "")
+		fail(errcode.InconsistentGroupProtocol, "")
 	case !c.hasRoom(g, q.MemberID):
-		fail(errGroupFull, "")
+		fail(errcode.GroupMaxSizeReached, "")
 		c.expel(g, q.MemberID)
 	case !g.supports(q.ProtocolType, q.Protocols):
-		fail(errInconsistentProtocol, q.MemberID)
+		fail(errcode.InconsistentGroupProtocol, q.MemberID)
 	case q.MemberID == "":
 		c.joinNew(g, e, q, r, fail)
 	default:
@@ -113,7 +114,7 @@ func (c *Coordinator) joinNew(g *group, e *Request, q *kmsg.JoinGroupRequest,
 		at := c.now.Mono + core.Time(q.SessionTimeoutMillis)*core.Millisecond
 		g.pending[id] = at
 		g.soon(c, at)
-		fail(errMemberIDRequired, id)
+		fail(errcode.MemberIDRequired, id)
 	default:
 		c.add(g, newMemberFrom(e.Client+"-"+e.Random, e, q, r), q)
 	}
@@ -127,12 +128,12 @@ func (c *Coordinator) joinKnown(g *group, e *Request, q *kmsg.JoinGroupRequest,
 		return
 	}
 	m, code := g.validate(q.MemberID, q.InstanceID)
-	if code != errNone {
+	if code != errcode.None {
 		fail(code, q.MemberID)
 		return
 	}
 	if m.joining != nil { // an answer that its client no longer waits for
-		m.answerJoin(c, errRebalanceInProgress)
+		m.answerJoin(c, errcode.RebalanceInProgress)
 	}
 	again := m.matches(q.Protocols)
 	switch {
@@ -143,7 +144,7 @@ func (c *Coordinator) joinKnown(g *group, e *Request, q *kmsg.JoinGroupRequest,
 		m.take(e, q, r)
 		c.tryCompleteJoin(g)
 	case g.state == Empty:
-		fail(errUnknownMember, q.MemberID)
+		fail(errcode.UnknownMemberID, q.MemberID)
 	default: // it did not hear the answer
 		c.heard(g, m)
 		c.fillJoin(g, m, r, false)
@@ -193,7 +194,7 @@ func (c *Coordinator) prepare(g *group) {
 	if g.state == CompletingRebalance {
 		for _, m := range g.members {
 			m.assignment = nil
-			m.answerSync(c, errRebalanceInProgress)
+			m.answerSync(c, errcode.RebalanceInProgress)
 			c.heard(g, m)
 		}
 	}
@@ -283,7 +284,7 @@ func (g *group) electLeader() bool {
 
 // fillJoin writes the present generation into a join's answer.
 func (c *Coordinator) fillJoin(g *group, m *member, r *kmsg.JoinGroupResponse, skip bool) {
-	r.ErrorCode, r.Generation, r.LeaderID, r.MemberID = errNone, g.generation, g.leader, m.id
+	r.ErrorCode, r.Generation, r.LeaderID, r.MemberID = errcode.None, g.generation, g.leader, m.id
 	r.ProtocolType, r.Protocol = kmsg.StringPtr(g.protocolType), kmsg.StringPtr(g.protocol)
 	r.SkipAssignment = skip
 	r.Members = nil
@@ -305,8 +306,8 @@ func (c *Coordinator) replaceStatic(g *group, old, m *member) {
 		}
 	}
 	g.static[*m.instance] = m.id
-	old.answerJoin(c, errFencedInstance)
-	old.answerSync(c, errFencedInstance)
+	old.answerJoin(c, errcode.FencedInstanceID)
+	old.answerSync(c, errcode.FencedInstanceID)
 	m.assignment, m.synced = old.assignment, old.synced
 	wasLeader := g.leader == old.id
 	if wasLeader {
@@ -325,7 +326,7 @@ func (c *Coordinator) replaceStatic(g *group, old, m *member) {
 			return
 		}
 		c.heard(g, m)
-		if code != errNone {
+		if code != errcode.None {
 			m.answerJoin(c, code)
 			return
 		}
@@ -340,8 +341,8 @@ func (c *Coordinator) replaceStatic(g *group, old, m *member) {
 
 // removeMember takes a member out. What follows from it is the caller's.
 func (c *Coordinator) removeMember(g *group, m *member) {
-	m.answerJoin(c, errUnknownMember)
-	m.answerSync(c, errUnknownMember)
+	m.answerJoin(c, errcode.UnknownMemberID)
+	m.answerSync(c, errcode.UnknownMemberID)
 	for i := range g.members {
 		if g.members[i] == m {
 			g.members = append(g.members[:i:i], g.members[i+1:]...)

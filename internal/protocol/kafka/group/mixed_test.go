@@ -10,6 +10,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front/statemachine"
 	"trine/internal/front/statemachine/machinetest"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/group/assign"
 	"trine/internal/protocol/kafka/group/consumer"
 )
@@ -202,7 +203,7 @@ func (p *peer) heartbeat() {
 	p.ask(q, func(a kmsg.Response) {
 		r := a.(*kmsg.ConsumerGroupHeartbeatResponse)
 		switch r.ErrorCode {
-		case errNone:
+		case errcode.None:
 			p.w.told = max(p.w.told, r.MemberEpoch)
 			if p.epoch = r.MemberEpoch; r.Assignment != nil {
 				p.owned = nil
@@ -210,7 +211,7 @@ func (p *peer) heartbeat() {
 					p.owned = t.Partitions
 				}
 			}
-		case errUnknownMember, 110, errGroupNotFound: // Kafka, too, tells the last when its group became classic without it
+		case errcode.UnknownMemberID, errcode.FencedMemberEpoch, errcode.GroupIDNotFound: // Kafka, too, tells the last when its group became classic without it
 			p.reset()
 		default:
 			p.w.fail("a client would end: %d %s", r.ErrorCode, *r.ErrorMessage)
@@ -220,9 +221,9 @@ func (p *peer) heartbeat() {
 
 func (p *peer) failed(code int16) bool {
 	switch code {
-	case errNone:
+	case errcode.None:
 		return false
-	case errRebalanceInProgress:
+	case errcode.RebalanceInProgress:
 		p.epoch, p.synced = 0, false
 	default:
 		p.reset()
@@ -240,7 +241,7 @@ func (p *peer) join() {
 	q.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: said.AppendTo(nil)}}
 	p.ask(q, func(a kmsg.Response) {
 		r := a.(*kmsg.JoinGroupResponse)
-		if r.ErrorCode == errMemberIDRequired {
+		if r.ErrorCode == errcode.MemberIDRequired {
 			p.id = r.MemberID
 			return
 		}

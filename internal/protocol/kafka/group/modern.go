@@ -8,6 +8,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/statemachine"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/group/consumer"
 )
 
@@ -91,7 +92,7 @@ func (c *Coordinator) finish(g *group, rs []core.Record, id uint64, r kmsg.Respo
 		if r != nil {
 			c.reply(id, r)
 		}
-		end(errNone)
+		end(errcode.None)
 		return
 	}
 	w := statemachine.Write{Key: g.name, Records: rs}
@@ -125,7 +126,7 @@ func (c *Coordinator) beat(e *Request, q *kmsg.ConsumerGroupHeartbeatRequest) {
 	}
 	ch := g.modern.Begin(c.world(g.name))
 	r := ch.Heartbeat(q, e.who())
-	if q.MemberEpoch == -1 && r.ErrorCode == errNone {
+	if q.MemberEpoch == -1 && r.ErrorCode == errcode.None {
 		c.removed(g, ch, e.id, r)
 		return
 	}
@@ -192,7 +193,7 @@ func (c *Coordinator) describeConsumers(id uint64, q *kmsg.ConsumerGroupDescribe
 			continue
 		}
 		d := kmsg.NewConsumerGroupDescribeResponseGroup()
-		d.Group, d.ErrorCode, d.ErrorMessage = name, errGroupNotFound, kmsg.StringPtr("Group "+name+" not found.")
+		d.Group, d.ErrorCode, d.ErrorMessage = name, errcode.GroupIDNotFound, kmsg.StringPtr("Group "+name+" not found.")
 		if c.get(name) != nil {
 			d.ErrorMessage = kmsg.StringPtr("Group " + name + " is not a consumer group.")
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
+	"trine/internal/protocol/kafka/errcode"
 )
 
 // place is a partition of a topic.
@@ -66,9 +67,9 @@ func (c *Coordinator) commit(e *Request, q *kmsg.OffsetCommitRequest) {
 				o.metadata = *in.Metadata
 			}
 			switch {
-			case code != errNone:
+			case code != errcode.None:
 			case c.tooLong(o.metadata):
-				p.ErrorCode = errMetadataTooLarge
+				p.ErrorCode = errcode.OffsetMetadataTooLarge
 			default:
 				rs = append(rs, offsetRecord(g.name, place{t.Topic, in.Partition}, &o, c.now.Wall))
 			}
@@ -84,10 +85,10 @@ func (c *Coordinator) commit(e *Request, q *kmsg.OffsetCommitRequest) {
 		return
 	}
 	c.write(g, rs, func(code int16) {
-		if code != errNone {
+		if code != errcode.None {
 			for i := range r.Topics {
 				for j := range r.Topics[i].Partitions {
-					if p := &r.Topics[i].Partitions[j]; p.ErrorCode == errNone {
+					if p := &r.Topics[i].Partitions[j]; p.ErrorCode == errcode.None {
 						p.ErrorCode = code
 					}
 				}
@@ -104,32 +105,32 @@ func (c *Coordinator) committer(q *kmsg.OffsetCommitRequest, restore bool) (*gro
 	g := c.get(q.Group)
 	switch {
 	case g == nil && q.Generation < 0:
-		return c.make(q.Group), errNone
+		return c.make(q.Group), errcode.None
 	case g == nil && q.Version >= 9:
-		return nil, errGroupNotFound
+		return nil, errcode.GroupIDNotFound
 	case g == nil:
-		return nil, errIllegalGeneration
+		return nil, errcode.IllegalGeneration
 	case g.shares() != nil && !restore:
-		return nil, errGroupNotFound
+		return nil, errcode.GroupIDNotFound
 	case q.Generation < 0 && (g.vacant() || restore):
-		return g, errNone
+		return g, errcode.None
 	case g.consumers() != nil:
-		if code := g.modern.CanCommit(q.MemberID, q.InstanceID, q.Generation, q.Version, false); code != errNone {
+		if code := g.modern.CanCommit(q.MemberID, q.InstanceID, q.Generation, q.Version, false); code != errcode.None {
 			return nil, code
 		}
-		return g, errNone
+		return g, errcode.None
 	}
 	m, code := g.validate(q.MemberID, q.InstanceID)
 	switch {
-	case code != errNone:
+	case code != errcode.None:
 		return nil, code
 	case q.Generation != g.generation:
-		return nil, errIllegalGeneration
+		return nil, errcode.IllegalGeneration
 	case g.state == CompletingRebalance:
-		return nil, errRebalanceInProgress
+		return nil, errcode.RebalanceInProgress
 	}
 	c.heard(g, m)
-	return g, errNone
+	return g, errcode.None
 }
 
 func (c *Coordinator) fetch(id uint64, q *kmsg.OffsetFetchRequest) {
@@ -166,7 +167,7 @@ func (c *Coordinator) fetch(id uint64, q *kmsg.OffsetFetchRequest) {
 		if s := c.get(g.Group).consumers(); s != nil {
 			g.ErrorCode = s.CanFetch(q.Groups[i].MemberID, q.Groups[i].MemberEpoch)
 		}
-		if g.ErrorCode == errNone {
+		if g.ErrorCode == errcode.None {
 			g.Topics = c.committed(g.Group, q.Groups[i].Topics)
 			if q.RequireStable {
 				c.unsure(g.Group, g.Topics)
@@ -228,11 +229,11 @@ func (c *Coordinator) forget(g *group, gone []place, group bool, then func(code 
 		rs = append(rs, core.Record{Stamp: c.now.Wall, Key: groupKey(g.name)})
 	}
 	if len(rs) == 0 {
-		then(errNone)
+		then(errcode.None)
 		return
 	}
 	c.write(g, rs, func(code int16) {
-		if code == errNone && group && g.vacant() && g.writes == 0 && len(g.members) == 0 && len(g.pending) == 0 {
+		if code == errcode.None && group && g.vacant() && g.writes == 0 && len(g.members) == 0 && len(g.pending) == 0 {
 			c.drop(g)
 		}
 		then(code)

@@ -5,6 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/statemachine"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/group/assign"
 	"trine/internal/protocol/kafka/group/consumer"
 )
@@ -60,7 +61,7 @@ func (c *Coordinator) beatShare(e *Request, q *kmsg.ShareGroupHeartbeatRequest) 
 		g.modern = consumer.New(g.name, consumer.Share)
 	case g.shares() == nil:
 		r := q.ResponseKind().(*kmsg.ShareGroupHeartbeatResponse)
-		r.ErrorCode, r.ErrorMessage = errGroupNotFound, kmsg.StringPtr("Group "+g.name+" is not a share group.")
+		r.ErrorCode, r.ErrorMessage = errcode.GroupIDNotFound, kmsg.StringPtr("Group "+g.name+" is not a share group.")
 		c.reply(e.id, r)
 		return
 	}
@@ -103,11 +104,11 @@ func (c *Coordinator) states(g *group, parts assign.Set, remove bool, then func(
 	}
 	c.askStates(g, q, func(codes []int16) {
 		var done []assign.TopicPartitions
-		code := errNone
+		code := errcode.None
 		for i, p := range q.Parts {
-			if codes[i] == errNone {
+			if codes[i] == errcode.None {
 				done = append(done, assign.TopicPartitions{Topic: p.Topic, Partitions: []int32{p.Partition}})
-			} else if code == errNone {
+			} else if code == errcode.None {
 				code = codes[i]
 			}
 		}
@@ -129,7 +130,7 @@ func (c *Coordinator) askStates(g *group, q States, then func(codes []int16)) {
 		if !ok || len(codes) != len(q.Parts) {
 			codes = make([]int16, len(q.Parts))
 			for i := range codes {
-				codes[i] = errNotAvailable
+				codes[i] = errcode.CoordinatorNotAvailable
 			}
 		}
 		then(codes)
@@ -146,7 +147,7 @@ func (c *Coordinator) describeShares(id uint64, q *kmsg.ShareGroupDescribeReques
 			continue
 		}
 		d := kmsg.NewShareGroupDescribeResponseGroup()
-		d.GroupID, d.ErrorCode, d.ErrorMessage = name, errGroupNotFound, c.noShares(name)
+		d.GroupID, d.ErrorCode, d.ErrorMessage = name, errcode.GroupIDNotFound, c.noShares(name)
 		r.Groups = append(r.Groups, d)
 	}
 	c.reply(id, r)
@@ -175,7 +176,7 @@ type ReadBy string
 func (c *Coordinator) alterShares(id uint64, q *kmsg.AlterShareGroupOffsetsRequest) {
 	r := q.ResponseKind().(*kmsg.AlterShareGroupOffsetsResponse)
 	g := c.get(q.GroupID)
-	if code, text := c.unusedShares(g, q.GroupID); code != errNone {
+	if code, text := c.unusedShares(g, q.GroupID); code != errcode.None {
 		r.ErrorCode, r.ErrorMessage = code, &text
 		c.reply(id, r)
 		return
@@ -198,7 +199,7 @@ func (c *Coordinator) alterShares(id uint64, q *kmsg.AlterShareGroupOffsetsReque
 			x := &o.Partitions[j]
 			*x = kmsg.NewAlterShareGroupOffsetsResponseTopicPartition()
 			if x.Partition = p.Partition; !exists || p.Partition < 0 || p.Partition >= topic.Partitions {
-				x.ErrorCode, x.ErrorMessage = errUnknownTopic, kmsg.StringPtr(unknownTopicText)
+				x.ErrorCode, x.ErrorMessage = errcode.UnknownTopicOrPartition, kmsg.StringPtr(unknownTopicText)
 				continue
 			}
 			ask.Parts = append(ask.Parts, StatePart{topic.ID, p.Partition, core.Offset(p.StartOffset)})
@@ -208,7 +209,7 @@ func (c *Coordinator) alterShares(id uint64, q *kmsg.AlterShareGroupOffsetsReque
 	c.askStates(g, ask, func(codes []int16) {
 		var done []assign.TopicPartitions
 		for i, code := range codes {
-			if places[i].ErrorCode = code; code == errNone {
+			if places[i].ErrorCode = code; code == errcode.None {
 				done = append(done, assign.TopicPartitions{Topic: ask.Parts[i].Topic, Partitions: []int32{ask.Parts[i].Partition}})
 			}
 		}
@@ -231,13 +232,13 @@ const unknownTopicText = "This server does not host this topic-partition."
 func (c *Coordinator) unusedShares(g *group, name string) (int16, string) {
 	switch {
 	case name == "":
-		return errInvalidGroupID, "The group id is invalid."
+		return errcode.InvalidGroupID, "The group id is invalid."
 	case g != nil && g.shares() == nil:
-		return errGroupNotFound, "Group " + name + " is not a share group."
+		return errcode.GroupIDNotFound, "Group " + name + " is not a share group."
 	case g != nil && !g.vacant():
-		return errNonEmptyGroup, "The group is not empty."
+		return errcode.NonEmptyGroup, "The group is not empty."
 	}
-	return errNone, ""
+	return errcode.None, ""
 }
 
 // forgetShares has a group read topics no more.
@@ -245,10 +246,10 @@ func (c *Coordinator) forgetShares(id uint64, q *kmsg.DeleteShareGroupOffsetsReq
 	r := q.ResponseKind().(*kmsg.DeleteShareGroupOffsetsResponse)
 	g := c.get(q.GroupID)
 	code, text := c.unusedShares(g, q.GroupID)
-	if code == errNone && g == nil {
-		code, text = errGroupNotFound, "Group "+q.GroupID+" not found."
+	if code == errcode.None && g == nil {
+		code, text = errcode.GroupIDNotFound, "Group "+q.GroupID+" not found."
 	}
-	if code != errNone {
+	if code != errcode.None {
 		r.ErrorCode, r.ErrorMessage = code, &text
 		c.reply(id, r)
 		return
@@ -263,16 +264,16 @@ func (c *Coordinator) forgetShares(id uint64, q *kmsg.DeleteShareGroupOffsetsReq
 		o.Topic, o.TopicID = t.Topic, topic.ID
 		switch mine := reads.Filter(func(id [16]byte, _ int32) bool { return id == topic.ID }); {
 		case !exists:
-			o.ErrorCode, o.ErrorMessage = errUnknownTopic, kmsg.StringPtr(unknownTopicText)
+			o.ErrorCode, o.ErrorMessage = errcode.UnknownTopicOrPartition, kmsg.StringPtr(unknownTopicText)
 		case len(mine) == 0:
-			o.ErrorCode, o.ErrorMessage = errUnknownTopic, kmsg.StringPtr("There is no offset information to delete.")
+			o.ErrorCode, o.ErrorMessage = errcode.UnknownTopicOrPartition, kmsg.StringPtr("There is no offset information to delete.")
 		default:
 			gone = gone.Or(mine)
 		}
 	}
 	c.states(g, gone, true, func(done assign.Set, code int16) {
 		for i := range r.Topics {
-			if o := &r.Topics[i]; o.ErrorCode == errNone && len(gone.Of(o.TopicID)) > len(done.Of(o.TopicID)) {
+			if o := &r.Topics[i]; o.ErrorCode == errcode.None && len(gone.Of(o.TopicID)) > len(done.Of(o.TopicID)) {
 				o.ErrorCode = code
 			}
 		}
@@ -285,10 +286,10 @@ func (c *Coordinator) forgetShares(id uint64, q *kmsg.DeleteShareGroupOffsetsReq
 // removeShares deletes a share group, and the states of what it read before.
 func (c *Coordinator) removeShares(g *group, then func(code int16)) {
 	c.states(g, g.modern.Reads(), true, func(_ assign.Set, code int16) {
-		if code == errNone && !g.vacant() {
-			code = errNonEmptyGroup
+		if code == errcode.None && !g.vacant() {
+			code = errcode.NonEmptyGroup
 		}
-		if code != errNone {
+		if code != errcode.None {
 			then(code)
 			return
 		}

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
+	"trine/internal/protocol/kafka/errcode"
 )
 
 func (c *Coordinator) sync(id uint64, q *kmsg.SyncGroupRequest) {
@@ -16,7 +17,7 @@ func (c *Coordinator) sync(id uint64, q *kmsg.SyncGroupRequest) {
 	}
 	g := c.get(q.Group)
 	if g == nil {
-		fail(errUnknownMember)
+		fail(errcode.UnknownMemberID)
 		return
 	}
 	if s := g.consumers(); s != nil {
@@ -25,38 +26,38 @@ func (c *Coordinator) sync(id uint64, q *kmsg.SyncGroupRequest) {
 	}
 	m, code := g.validate(q.MemberID, q.InstanceID)
 	switch {
-	case code != errNone:
+	case code != errcode.None:
 		fail(code)
 		return
 	case q.Generation != g.generation:
-		fail(errIllegalGeneration)
+		fail(errcode.IllegalGeneration)
 		return
 	case q.ProtocolType != nil && *q.ProtocolType != g.protocolType, q.Protocol != nil &&
 		*q.Protocol != g.protocol:
-		fail(errInconsistentProtocol)
+		fail(errcode.InconsistentGroupProtocol)
 		return
 	}
 	switch g.state {
 	case PreparingRebalance:
-		fail(errRebalanceInProgress)
+		fail(errcode.RebalanceInProgress)
 	case Stable:
 		m.synced = true
 		c.heard(g, m)
 		c.fillSync(g, m, r)
 		c.reply(id, r)
 	case CompletingRebalance:
-		m.answerSync(c, errRebalanceInProgress)
+		m.answerSync(c, errcode.RebalanceInProgress)
 		m.syncingID, m.syncing, m.synced = id, r, true
 		if m.id == g.leader && g.assigned != g.generation { // the first time counts
 			c.assign(g, q)
 		}
 	default:
-		fail(errUnknownMember)
+		fail(errcode.UnknownMemberID)
 	}
 }
 
 func (c *Coordinator) fillSync(g *group, m *member, r *kmsg.SyncGroupResponse) {
-	r.ErrorCode, r.MemberAssignment = errNone, m.assignment
+	r.ErrorCode, r.MemberAssignment = errcode.None, m.assignment
 	r.ProtocolType, r.Protocol = kmsg.StringPtr(g.protocolType), kmsg.StringPtr(g.protocol)
 }
 
@@ -72,7 +73,7 @@ func (c *Coordinator) assign(g *group, q *kmsg.SyncGroupRequest) {
 		if g.state != CompletingRebalance || g.generation != generation {
 			return
 		}
-		if code != errNone {
+		if code != errcode.None {
 			g.assigned = 0
 			for _, m := range g.members {
 				m.answerSync(c, code)
@@ -86,7 +87,7 @@ func (c *Coordinator) assign(g *group, q *kmsg.SyncGroupRequest) {
 			m.assignment = given[m.id]
 			if m.syncing != nil {
 				c.fillSync(g, m, m.syncing)
-				m.answerSync(c, errNone)
+				m.answerSync(c, errcode.None)
 			}
 			c.heard(g, m)
 		}
@@ -133,22 +134,22 @@ func (c *Coordinator) heartbeat(id uint64, q *kmsg.HeartbeatRequest) {
 func (c *Coordinator) heartbeatCode(q *kmsg.HeartbeatRequest) int16 {
 	g := c.get(q.Group)
 	if g == nil {
-		return errUnknownMember
+		return errcode.UnknownMemberID
 	}
 	m, code := g.validate(q.MemberID, q.InstanceID)
 	switch {
-	case code != errNone:
+	case code != errcode.None:
 		return code
 	case q.Generation != g.generation:
-		return errIllegalGeneration
+		return errcode.IllegalGeneration
 	case g.state == Empty:
-		return errUnknownMember
+		return errcode.UnknownMemberID
 	}
 	c.heard(g, m)
 	if g.state == PreparingRebalance {
-		return errRebalanceInProgress
+		return errcode.RebalanceInProgress
 	}
-	return errNone
+	return errcode.None
 }
 
 func (c *Coordinator) leave(id uint64, q *kmsg.LeaveGroupRequest) {
@@ -176,9 +177,9 @@ func (c *Coordinator) leave(id uint64, q *kmsg.LeaveGroupRequest) {
 	for i := range members {
 		m := kmsg.NewLeaveGroupResponseMember()
 		m.MemberID, m.InstanceID = members[i].MemberID, members[i].InstanceID
-		m.ErrorCode = errUnknownMember
+		m.ErrorCode = errcode.UnknownMemberID
 		if g != nil {
-			if m.ErrorCode = c.leaveOne(g, &members[i]); m.ErrorCode == errNone {
+			if m.ErrorCode = c.leaveOne(g, &members[i]); m.ErrorCode == errcode.None {
 				reason += "member " + m.MemberID + " left" + because(members[i].Reason) + ". "
 			}
 		}
@@ -204,17 +205,17 @@ func (c *Coordinator) leaveOne(g *group, q *kmsg.LeaveGroupRequestMember) int16 
 	if q.InstanceID != nil && id == "" { // who administers the group names the instance alone
 		id = g.static[*q.InstanceID]
 		if id == "" {
-			return errUnknownMember
+			return errcode.UnknownMemberID
 		}
 	}
 	if _, ok := g.pending[id]; ok {
 		delete(g.pending, id)
-		return errNone
+		return errcode.None
 	}
 	m, code := g.validate(id, q.InstanceID)
-	if code != errNone {
+	if code != errcode.None {
 		return code
 	}
 	c.removeMember(g, m)
-	return errNone
+	return errcode.None
 }

@@ -6,6 +6,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/front/statemachine"
+	"trine/internal/protocol/kafka/errcode"
 )
 
 // Ending ends what a producer has committed for groups of this partition, in a transaction. It is a machine.Event's
@@ -39,9 +40,9 @@ func (c *Coordinator) txnCommit(e *Request, q *kmsg.TxnOffsetCommitRequest) {
 				o.metadata = *in.Metadata
 			}
 			switch {
-			case code != errNone:
+			case code != errcode.None:
 			case c.tooLong(o.metadata):
-				p.ErrorCode = errMetadataTooLarge
+				p.ErrorCode = errcode.OffsetMetadataTooLarge
 			default:
 				rs = append(rs, offsetRecord(q.Group, place{t.Topic, in.Partition}, &o, c.now.Wall))
 			}
@@ -76,28 +77,28 @@ func (c *Coordinator) txnCommitter(q *kmsg.TxnOffsetCommitRequest) (*group, int1
 	g := c.get(q.Group)
 	switch {
 	case g == nil && q.Generation < 0:
-		return c.make(q.Group), errNone
+		return c.make(q.Group), errcode.None
 	case g == nil:
-		return nil, errIllegalGeneration
+		return nil, errcode.IllegalGeneration
 	case g.shares() != nil:
-		return nil, errGroupNotFound
+		return nil, errcode.GroupIDNotFound
 	case q.Generation < 0 && (g.vacant() || q.MemberID == "" && q.InstanceID == nil):
-		return g, errNone
+		return g, errcode.None
 	case g.consumers() != nil:
-		if code := g.modern.CanCommit(q.MemberID, q.InstanceID, q.Generation, q.Version, true); code != errNone {
+		if code := g.modern.CanCommit(q.MemberID, q.InstanceID, q.Generation, q.Version, true); code != errcode.None {
 			return nil, code
 		}
-		return g, errNone
+		return g, errcode.None
 	}
 	m, code := g.validate(q.MemberID, q.InstanceID)
 	switch {
-	case code != errNone:
+	case code != errcode.None:
 		return nil, code
 	case q.Generation != g.generation:
-		return nil, errIllegalGeneration
+		return nil, errcode.IllegalGeneration
 	}
 	c.heard(g, m)
-	return g, errNone
+	return g, errcode.None
 }
 
 // unsure puts into an answer which places may change when a transaction ends.
@@ -109,7 +110,7 @@ func (c *Coordinator) unsure(name string, ts []kmsg.OffsetFetchResponseGroupTopi
 	for i := range ts {
 		for j := range ts[i].Partitions {
 			if p := &ts[i].Partitions[j]; !g.stable(place{ts[i].Topic, p.Partition}) {
-				p.Offset, p.LeaderEpoch, p.Metadata, p.ErrorCode = -1, -1, kmsg.StringPtr(""), errUnstable
+				p.Offset, p.LeaderEpoch, p.Metadata, p.ErrorCode = -1, -1, kmsg.StringPtr(""), errcode.UnstableOffsetCommit
 			}
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
+	"trine/internal/protocol/kafka/errcode"
 )
 
 // worker is a member that does as Kafka's clients do. It dies, comes back, leaves, and
@@ -58,11 +59,11 @@ func (m *worker) begin(anew bool) {
 // failed does what clients do at an error.
 func (m *worker) failed(code int16) bool {
 	switch code {
-	case errNone:
+	case errcode.None:
 		return false
-	case errUnknownMember, errFencedInstance, errIllegalGeneration:
+	case errcode.UnknownMemberID, errcode.FencedInstanceID, errcode.IllegalGeneration:
 		m.begin(true)
-	case errRebalanceInProgress:
+	case errcode.RebalanceInProgress:
 		m.begin(false)
 	}
 	return true
@@ -106,7 +107,7 @@ func (m *worker) join() {
 	q.Protocols = append(q.Protocols, p)
 	m.ask(q, func(a kmsg.Response) {
 		r := a.(*kmsg.JoinGroupResponse)
-		if r.ErrorCode == errMemberIDRequired {
+		if r.ErrorCode == errcode.MemberIDRequired {
 			m.id = r.MemberID
 			return
 		}
@@ -189,7 +190,7 @@ func (m *worker) fetch() {
 	q.Groups = append(q.Groups, g)
 	m.ask(q, func(a kmsg.Response) {
 		r := a.(*kmsg.OffsetFetchResponse)
-		if len(r.Groups) == 0 || r.Groups[0].ErrorCode != errNone {
+		if len(r.Groups) == 0 || r.Groups[0].ErrorCode != errcode.None {
 			return
 		}
 		for _, p := range r.Groups[0].Topics[0].Partitions {

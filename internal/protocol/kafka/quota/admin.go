@@ -12,13 +12,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-)
-
-// The error codes that are given here.
-const (
-	codeTimedOut       int16 = 7
-	codeUnsupported    int16 = 35
-	codeInvalidRequest int16 = 42
+	"trine/internal/protocol/kafka/errcode"
 )
 
 // integral are the keys whose values are whole numbers, with the greatest one.
@@ -38,7 +32,7 @@ func (b *Book) Describe(q *kmsg.DescribeClientQuotasRequest) kmsg.Response {
 		asked[c.EntityType] = c
 	}
 	if asked[ipType] != nil && len(asked) > 1 {
-		a.ErrorCode, a.ErrorMessage = codeInvalidRequest, kmsg.StringPtr("Invalid entity filter component "+
+		a.ErrorCode, a.ErrorMessage = errcode.InvalidRequest, kmsg.StringPtr("Invalid entity filter component "+
 			"combination. IP filter component should not be used with user or clientId filter component.")
 		return a
 	}
@@ -63,19 +57,19 @@ func (b *Book) Describe(q *kmsg.DescribeClientQuotasRequest) kmsg.Response {
 func wrongFilter(c *kmsg.DescribeClientQuotasRequestComponent, twice bool) (int16, string) {
 	switch {
 	case c.EntityType == "":
-		return codeInvalidRequest, "Invalid empty entity type."
+		return errcode.InvalidRequest, "Invalid empty entity type."
 	case twice:
-		return codeInvalidRequest, "Entity type " + c.EntityType + " cannot appear more than once in the filter."
+		return errcode.InvalidRequest, "Entity type " + c.EntityType + " cannot appear more than once in the filter."
 	case !knownType(c.EntityType):
-		return codeUnsupported, "Unsupported entity type " + c.EntityType
+		return errcode.UnsupportedVersion, "Unsupported entity type " + c.EntityType
 	case c.MatchType == kmsg.QuotasMatchTypeExact && c.Match == nil:
-		return codeInvalidRequest, "Request specified MATCH_TYPE_EXACT, but set match string to null."
+		return errcode.InvalidRequest, "Request specified MATCH_TYPE_EXACT, but set match string to null."
 	case c.MatchType == kmsg.QuotasMatchTypeDefault && c.Match != nil:
-		return codeInvalidRequest, "Request specified MATCH_TYPE_DEFAULT, but also specified a match string."
+		return errcode.InvalidRequest, "Request specified MATCH_TYPE_DEFAULT, but also specified a match string."
 	case c.MatchType == kmsg.QuotasMatchTypeAny && c.Match != nil:
-		return codeInvalidRequest, "Request specified MATCH_TYPE_SPECIFIED, but also specified a match string."
+		return errcode.InvalidRequest, "Request specified MATCH_TYPE_SPECIFIED, but also specified a match string."
 	case c.MatchType < kmsg.QuotasMatchTypeExact || c.MatchType > kmsg.QuotasMatchTypeAny:
-		return codeInvalidRequest, "Unknown match type"
+		return errcode.InvalidRequest, "Unknown match type"
 	}
 	return 0, ""
 }
@@ -191,9 +185,9 @@ func (b *Book) Alter(c front.Cluster, q *kmsg.AlterClientQuotasRequest, answer f
 			}
 			switch {
 			case all[i].why != "":
-				e.ErrorCode, e.ErrorMessage = codeInvalidRequest, &all[i].why
+				e.ErrorCode, e.ErrorMessage = errcode.InvalidRequest, &all[i].why
 			case err != nil:
-				e.ErrorCode, e.ErrorMessage = codeTimedOut, kmsg.StringPtr(err.Error())
+				e.ErrorCode, e.ErrorMessage = errcode.RequestTimedOut, kmsg.StringPtr(err.Error())
 			}
 			r.Entries = append(r.Entries, e)
 		}

@@ -6,6 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/settings"
 )
 
@@ -34,7 +35,7 @@ func (t times) has(s core.Stamp) bool { return s < 0 || s >= t.low && s <= t.hig
 // findFaults looks for the records that the topic does not take, and gives the code and the reason
 // for the batch.
 func (b *Validate) findFaults(coder *record.Coder, s *settings.Topic, t times) (code int16, why string) {
-	code = invalidRecord
+	code = errcode.InvalidRecord
 	noKey := "Compacted topic cannot accept message without key in topic partition " +
 		strings.Replace(b.To, "/", "-", 1)
 	at, all := int32(0), 0
@@ -45,7 +46,7 @@ func (b *Validate) findFaults(coder *record.Coder, s *settings.Topic, t times) (
 		case s.Compact && r.Key == nil:
 			f.Why = noKey
 		case !t.has(r.Stamp):
-			code = invalidTimestamp
+			code = errcode.InvalidTimestamp
 			f.Why = fmt.Sprintf("Timestamp %d is out of range. It should be within [%d, %d]", r.Stamp, t.low, t.high)
 		default:
 			return true

@@ -7,17 +7,8 @@ import (
 	"trine/internal/core/record"
 
 	"trine/internal/front/interop/convert"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/settings"
-)
-
-// The error codes of Kafka's protocol that are given here.
-const (
-	corruptMessage         int16 = 2
-	messageTooLarge        int16 = 10
-	invalidTimestamp       int16 = 32
-	transactionDenied      int16 = 53
-	unsupportedCompression int16 = 76
-	invalidRecord          int16 = 87
 )
 
 // The versions of Produce from which on there are batches, and zstd.
@@ -49,7 +40,7 @@ func (b *Validate) Judge(coder *record.Coder, s *settings.Topic, now core.Stamp)
 	case code != 0:
 		return -1, code, why
 	case h.AppendTime():
-		return -1, invalidTimestamp, "producers must not set the timestamp type to LogAppendTime"
+		return -1, errcode.InvalidTimestamp, "producers must not set the timestamp type to LogAppendTime"
 	}
 	if greatest != h.Max {
 		record.SetMax(b.Bytes, greatest)
@@ -77,7 +68,7 @@ func (b *Validate) check(coder *record.Coder, s *settings.Topic, now core.Stamp)
 		}
 	}
 	if len(b.Bytes) == 0 {
-		return h, invalidRecord, "the request contains no record batch for this partition"
+		return h, errcode.InvalidRecord, "the request contains no record batch for this partition"
 	}
 	h, err := record.Check(b.Bytes)
 	_, horizon := h.Horizon()
@@ -85,21 +76,21 @@ func (b *Validate) check(coder *record.Coder, s *settings.Topic, now core.Stamp)
 	case err != nil:
 		return h, codeOf(err, h), err.Error()
 	case len(b.Bytes) > s.RecordsMax:
-		return h, messageTooLarge, ""
+		return h, errcode.MessageTooLarge, ""
 	case h.Control():
-		return h, invalidRecord, "clients are not allowed to write control records"
+		return h, errcode.InvalidRecord, "clients are not allowed to write control records"
 	case h.Base != 0:
-		return h, invalidRecord, "the base offset of a produced batch must be 0"
+		return h, errcode.InvalidRecord, "the base offset of a produced batch must be 0"
 	case horizon:
-		return h, invalidRecord, "clients are not allowed to set the delete horizon"
+		return h, errcode.InvalidRecord, "clients are not allowed to set the delete horizon"
 	case h.Count == 0 || h.Span() != h.Count:
-		return h, invalidRecord, "the record count does not match the last offset delta"
+		return h, errcode.InvalidRecord, "the record count does not match the last offset delta"
 	case h.Producer < -1, convert.Gathered(&h), h.Producer >= 0 && (h.ProducerEpoch < 0 || h.Sequence < 0):
-		return h, invalidRecord, "invalid producer ID, epoch or sequence number"
+		return h, errcode.InvalidRecord, "invalid producer ID, epoch or sequence number"
 	case h.Transactional() && !b.Txn:
-		return h, transactionDenied, ""
+		return h, errcode.TransactionalIDAuthorizationFailed, ""
 	case h.Codec() == record.Zstd && b.Version < zstdFrom:
-		return h, unsupportedCompression, "zstd compression requires Produce version 7 or later"
+		return h, errcode.UnsupportedCompressionType, "zstd compression requires Produce version 7 or later"
 	}
 	return h, 0, ""
 }
@@ -136,9 +127,9 @@ func codeOf(err error, h record.Header) int16 {
 	switch {
 	case errors.Is(err, record.ErrCRC), h.Magic > record.MagicNow,
 		h.Magic == record.MagicNow && h.Length < lengthMin:
-		return corruptMessage
+		return errcode.CorruptMessage
 	case errors.Is(err, record.ErrCodec):
-		return unsupportedCompression
+		return errcode.UnsupportedCompressionType
 	}
-	return invalidRecord
+	return errcode.InvalidRecord
 }

@@ -9,13 +9,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/auth"
-)
-
-// The requests by which one logs in.
-const (
-	keyHandshake    int16 = 17
-	keyApiVersions  int16 = 18
-	keyAuthenticate int16 = 36
+	"trine/internal/protocol/kafka/errcode"
 )
 
 // Session is whom a connection speaks for. Who needs no name is anonymous until it logs
@@ -83,11 +77,11 @@ func (s *Session) Sizes(least int32, most int) (int32, int) {
 }
 
 // Untimely says why a request cannot come now, or "".
-func (s *Session) Untimely(key int16, now core.Time) string {
+func (s *Session) Untimely(key kmsg.Key, now core.Time) string {
 	switch {
-	case s.exchange != nil && key != keyAuthenticate:
+	case s.exchange != nil && key != kmsg.SASLAuthenticate:
 		return "request is not allowed during SASL authentication"
-	case key == keyHandshake || key == keyAuthenticate || key == keyApiVersions:
+	case key == kmsg.SASLHandshake || key == kmsg.SASLAuthenticate || key == kmsg.ApiVersions:
 		return ""
 	case !s.Admitted():
 		return "authentication required: the client address is not in --anonymous-from"
@@ -101,12 +95,12 @@ func (s *Session) Untimely(key int16, now core.Time) string {
 func (s *Session) Handshake(now core.Time, q *kmsg.SASLHandshakeRequest) (kmsg.Response, error) {
 	a := q.ResponseKind().(*kmsg.SASLHandshakeResponse)
 	if s.gate == nil || s.by != "" && (s.max == 0 || now-s.began < core.Second) {
-		a.ErrorCode = codeState
+		a.ErrorCode = errcode.IllegalSaslState
 		return a, nil
 	}
 	a.SupportedMechanisms = Mechanisms
 	if !Knows(q.Mechanism) {
-		a.ErrorCode = codeMechanism
+		a.ErrorCode = errcode.UnsupportedSaslMechanism
 		return a, Refusal("Unsupported SASL mechanism " + q.Mechanism)
 	}
 	x, err := Begin(s.gate, q.Mechanism, s.info)
@@ -122,14 +116,14 @@ func (s *Session) Handshake(now core.Time, q *kmsg.SASLHandshakeRequest) (kmsg.R
 func (s *Session) Authenticate(now core.Time, q *kmsg.SASLAuthenticateRequest) (kmsg.Response, error) {
 	a := q.ResponseKind().(*kmsg.SASLAuthenticateResponse)
 	if s.exchange == nil {
-		a.ErrorCode, a.ErrorMessage = codeState,
+		a.ErrorCode, a.ErrorMessage = errcode.IllegalSaslState,
 			kmsg.StringPtr("SaslAuthenticate request received after successful authentication")
 		return a, nil
 	}
 	token, err := s.Token(now, q.SASLAuthBytes)
 	var told Refusal
 	if errors.As(err, &told) {
-		a.ErrorCode, a.ErrorMessage = codeFailed, kmsg.StringPtr(string(told))
+		a.ErrorCode, a.ErrorMessage = errcode.SaslAuthenticationFailed, kmsg.StringPtr(string(told))
 		return a, err
 	}
 	if err != nil {

@@ -9,17 +9,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/auth"
-)
-
-// The error codes that are given here.
-const (
-	codeTimedOut     int16 = 7
-	codeMechanism    int16 = 33
-	codeState        int16 = 34
-	codeFailed       int16 = 58
-	codeNotFound     int16 = 91
-	codeDuplicate    int16 = 92
-	codeUnacceptable int16 = 93
+	"trine/internal/protocol/kafka/errcode"
 )
 
 // How often tools may have a password hashed.
@@ -59,10 +49,10 @@ func Describe(g *auth.Gate, q *kmsg.DescribeUserSCRAMCredentialsRequest) kmsg.Re
 		switch r.CredentialInfos = credentials(s, name); {
 		case times[name] > 1:
 			r.CredentialInfos = nil
-			r.ErrorCode, r.ErrorMessage = codeDuplicate, kmsg.StringPtr("Cannot describe SCRAM "+
+			r.ErrorCode, r.ErrorMessage = errcode.DuplicateResource, kmsg.StringPtr("Cannot describe SCRAM "+
 				"credentials for the same user twice in a single request: "+name)
 		case len(r.CredentialInfos) == 0:
-			r.ErrorCode, r.ErrorMessage = codeNotFound, kmsg.StringPtr("Attempt to describe a user "+
+			r.ErrorCode, r.ErrorMessage = errcode.ResourceNotFound, kmsg.StringPtr("Attempt to describe a user "+
 				"credential that does not exist: "+name)
 		}
 		a.Results = append(a.Results, r)
@@ -101,15 +91,15 @@ func (w *wish) take(n int8, iterations int32, salt, salted []byte) {
 	c := auth.Credential{Mechanism: mechanism(n), Iterations: int(iterations), Salt: salt, Salted: salted}
 	switch {
 	case w.user == "":
-		w.refuse(codeUnacceptable, "Username must not be empty")
+		w.refuse(errcode.UnacceptableCredential, "Username must not be empty")
 	case c.Mechanism == "":
-		w.refuse(codeMechanism, "Unknown SCRAM mechanism")
+		w.refuse(errcode.UnsupportedSaslMechanism, "Unknown SCRAM mechanism")
 	case salted != nil && iterations < iterationsMin:
-		w.refuse(codeUnacceptable, "Too few iterations")
+		w.refuse(errcode.UnacceptableCredential, "Too few iterations")
 	case salted != nil && iterations > iterationsMax:
-		w.refuse(codeUnacceptable, "Too many iterations")
+		w.refuse(errcode.UnacceptableCredential, "Too many iterations")
 	case slices.ContainsFunc(w.cs, func(o auth.Credential) bool { return o.Mechanism == c.Mechanism }):
-		w.refuse(codeDuplicate, "A user credential cannot be altered twice in the same request")
+		w.refuse(errcode.DuplicateResource, "A user credential cannot be altered twice in the same request")
 	}
 	w.cs = append(w.cs, c)
 }
@@ -169,7 +159,7 @@ func (o *order) proceed() {
 		}
 		changes, err := o.gate.Snapshot().Credit(w.user, w.cs...)
 		if err != nil {
-			w.refuse(codeNotFound, "Attempt to delete a user credential that does not exist")
+			w.refuse(errcode.ResourceNotFound, "Attempt to delete a user credential that does not exist")
 			continue
 		}
 		o.cluster.Put(changes, func(_ core.Revision, err error) {
@@ -178,7 +168,7 @@ func (o *order) proceed() {
 				return
 			}
 			if err != nil {
-				w.refuse(codeTimedOut, err.Error())
+				w.refuse(errcode.RequestTimedOut, err.Error())
 			}
 			o.at, o.attempts = o.at+1, 0
 			o.proceed()

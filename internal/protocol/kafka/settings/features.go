@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"trine/internal/protocol/kafka/errcode"
 )
 
 // The levels of features that this release serves once the cluster's version is featuresSince; 0: it does
@@ -36,14 +38,22 @@ var features = []feature{
 // without are Kafka's other features, all at level 0.
 var without = []string{"eligible.leader.replicas.version", "kraft.version", "streams.version"}
 
+// IsTransactionKey reports whether key belongs to a request that only transactions use.
+func IsTransactionKey(key kmsg.Key) bool {
+	return key >= kmsg.AddPartitionsToTxn && key <= kmsg.TxnOffsetCommit ||
+		key == kmsg.DescribeTransactions || key == kmsg.ListTransactions
+}
+
 // featureOf returns the feature that a request belongs to; "": it is served in any case.
-func featureOf(key int16) string {
+func featureOf(key kmsg.Key) string {
 	switch {
-	case key >= 24 && key <= 28 || key == 65 || key == 66:
+	case IsTransactionKey(key):
 		return "transaction.version"
-	case key == 68 || key == 69:
+	case key == kmsg.ConsumerGroupHeartbeat || key == kmsg.ConsumerGroupDescribe:
 		return "group.version"
-	case key >= 76 && key <= 79 || key >= 83 && key <= 87 || key >= 90 && key <= 92:
+	case key >= kmsg.ShareGroupHeartbeat && key <= kmsg.ShareAcknowledge,
+		key >= kmsg.InitializeShareGroupState && key <= kmsg.ReadShareGroupStateSummary,
+		key >= kmsg.DescribeShareGroupOffsets && key <= kmsg.DeleteShareGroupOffsets:
 		return "share.version"
 	}
 	return ""
@@ -59,10 +69,10 @@ func (f *feature) level(cluster int) int16 {
 
 // Allows reports whether requests of a key may be carried out in a cluster of a version: its nodes know
 // what follows from them.
-func Allows(key int16, cluster int) bool { return cluster >= featuresSince || featureOf(key) == "" }
+func Allows(key kmsg.Key, cluster int) bool { return cluster >= featuresSince || featureOf(key) == "" }
 
 // Serves reports whether clients are told of a request: the feature that it belongs to is in use.
-func Serves(key int16, cluster int) bool {
+func Serves(key kmsg.Key, cluster int) bool {
 	name := featureOf(key)
 	if name == "" {
 		return true
@@ -123,8 +133,6 @@ func refuseFeature(name string, level int16, cluster int) string {
 	return ""
 }
 
-const invalidUpdateVersion int16 = 95
-
 // UpdateFeatures takes what is so already, and refuses the rest with the reason.
 func UpdateFeatures(q *kmsg.UpdateFeaturesRequest, cluster int) *kmsg.UpdateFeaturesResponse {
 	a := q.ResponseKind().(*kmsg.UpdateFeaturesResponse)
@@ -133,7 +141,7 @@ func UpdateFeatures(q *kmsg.UpdateFeaturesRequest, cluster int) *kmsg.UpdateFeat
 		why := refuseFeature(u.Feature, u.MaxVersionLevel, cluster)
 		if why != "" {
 			text := "The update failed for all features since the following feature had an error: " + why
-			a.ErrorCode, a.ErrorMessage, a.Results = invalidUpdateVersion, &text, nil
+			a.ErrorCode, a.ErrorMessage, a.Results = errcode.InvalidUpdateVersion, &text, nil
 			break
 		}
 		one := kmsg.NewUpdateFeaturesResponseResult()

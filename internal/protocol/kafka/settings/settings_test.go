@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/protocol/kafka/errcode"
 )
 
 func broker(t *testing.T, all, started map[string]string) *Broker {
@@ -74,7 +75,7 @@ func TestWhatNoBrokerMayBeToldIsRefused(t *testing.T) {
 	for name, value := range map[string]string{"broker.id": "7", "no.such": "1", "log.retention.ms": "x"} {
 		var refused *Refusal
 		if err := CheckBroker(map[string]string{name: value}, false); !errors.As(err, &refused) ||
-			refused.Code != invalidRequest {
+			refused.Code != errcode.InvalidRequest {
 			t.Errorf("%s=%s: %v", name, value, err)
 		}
 	}

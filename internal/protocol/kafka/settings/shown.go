@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"trine/internal/protocol/kafka/errcode"
 )
 
 // Config is a setting as clients are shown it.
@@ -116,7 +118,7 @@ func Resources(q *kmsg.ListConfigResourcesRequest, topics, brokers, groups []str
 	for _, kind := range kinds {
 		names, known := has[kmsg.ConfigResourceType(kind)]
 		if !known {
-			a.ErrorCode, a.ConfigResources = unsupportedVersion, nil
+			a.ErrorCode, a.ConfigResources = errcode.UnsupportedVersion, nil
 			return a
 		}
 		for _, name := range names {

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"trine/internal/protocol/kafka/errcode"
 )
 
 // Kind says what values a setting takes, with the protocol's numbers.
@@ -68,21 +70,15 @@ type Refusal struct {
 
 func (e *Refusal) Error() string { return e.Text }
 
-const (
-	unsupportedVersion int16 = 35
-	invalidConfig      int16 = 40
-	invalidRequest     int16 = 42
-)
-
 func refuse(text string, args ...any) error {
-	return &Refusal{invalidConfig, fmt.Sprintf(text, args...)}
+	return &Refusal{errcode.InvalidConfig, fmt.Sprintf(text, args...)}
 }
 
 // BadRequest is why a request about settings is refused.
 func BadRequest(text string) error { return badRequest("%s", text) }
 
 func badRequest(text string, args ...any) error {
-	return &Refusal{invalidRequest, fmt.Sprintf(text, args...)}
+	return &Refusal{errcode.InvalidRequest, fmt.Sprintf(text, args...)}
 }
 
 // parse checks a value and gives it as a number where it is one.

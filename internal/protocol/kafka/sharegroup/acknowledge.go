@@ -2,6 +2,7 @@ package sharegroup
 
 import (
 	"trine/internal/core"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/sharegroup/inflight"
 	"trine/internal/protocol/kafka/sharegroup/store"
 )
@@ -10,15 +11,15 @@ import (
 func (s *Shares) Acknowledge(group, id string, at Place, as []inflight.Acknowledgement, renews bool, done func(Code)) {
 	s.mu.Lock()
 	defer s.unlockLater()
-	code := none
+	code := errcode.None
 	var change uint64
 	p := s.parts[store.Key{Group: group, Topic: at.Topic, Partition: at.Index}]
 	switch {
 	case inflight.Check(as, renews) != inflight.OK:
-		code = invalidRequest
+		code = errcode.InvalidRequest
 	case len(as) == 0:
 	case p == nil || p.records == nil:
-		code = unknownTopic
+		code = errcode.UnknownTopicOrPartition
 	default:
 		s.tick(p)
 		var f inflight.Fault
@@ -39,11 +40,11 @@ func (s *Shares) Acknowledge(group, id string, at Place, as []inflight.Acknowled
 func codeOfFault(f inflight.Fault) Code {
 	switch f {
 	case inflight.Invalid:
-		return invalidRequest
+		return errcode.InvalidRequest
 	case inflight.NotHolding:
-		return invalidRecordState
+		return errcode.InvalidRecordState
 	}
-	return none
+	return errcode.None
 }
 
 // LockMs returns for how long members of a group have a record, in milliseconds.

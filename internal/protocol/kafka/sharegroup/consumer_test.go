@@ -5,6 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/sharegroup/inflight"
 )
 
@@ -57,7 +58,7 @@ func (c *consumer) fetch() {
 		return
 	}
 	parts, code := w.nodes[c.node].Next("g", c.id, c.epoch, nil, nil)
-	if code != none {
+	if code != errcode.None {
 		w.soon(core.Second, c.begin)
 		return
 	}
@@ -74,7 +75,7 @@ func (c *consumer) fetch() {
 func (c *consumer) got(gs []Got) {
 	w := c.w
 	for _, g := range gs {
-		if g.Code != none {
+		if g.Code != errcode.None {
 			w.soon(core.Second, c.begin)
 			return
 		}
@@ -150,7 +151,7 @@ func (c *consumer) acknowledge(a inflight.Range) {
 	lost := w.chance(10)
 	w.nodes[c.node].Acknowledge("g", c.id, Place{}, []inflight.Acknowledgement{{First: a.First, Last: a.Last,
 		Types: []int8{as}}}, false, func(code Code) {
-		if code != none || lost || as == inflight.Release {
+		if code != errcode.None || lost || as == inflight.Release {
 			return
 		}
 		for o := a.First; o <= a.Last; o++ {

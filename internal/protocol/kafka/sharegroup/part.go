@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/sharegroup/inflight"
 	"trine/internal/protocol/kafka/sharegroup/store"
 )
@@ -67,9 +68,9 @@ func (s *Shares) open(p *part) {
 				}
 			})
 		case a.Fault == store.StaleLeader:
-			s.fail(p, notLeader)
+			s.fail(p, errcode.NotLeaderForPartition)
 		case a.Fault != store.OK:
-			s.fail(p, unknownServer)
+			s.fail(p, errcode.UnknownServerError)
 		case a.Start == store.NoStart:
 			p.stored = a.State
 			s.begin(p)
@@ -85,7 +86,7 @@ func (s *Shares) again(p *part, do func()) {
 	now := s.cfg.Now().Mono
 	if now-p.since > patience {
 		for _, f := range p.waiting {
-			f.fail(p, coordinatorUnavailable)
+			f.fail(p, errcode.CoordinatorNotAvailable)
 			s.finish(f)
 		}
 	}
@@ -95,7 +96,7 @@ func (s *Shares) again(p *part, do func()) {
 			left = append(left, a)
 			continue
 		}
-		s.after(func() { a.done(coordinatorUnavailable) })
+		s.after(func() { a.done(errcode.CoordinatorNotAvailable) })
 	}
 	clear(p.acks[len(left):])
 	p.acks = left
@@ -182,7 +183,7 @@ func (s *Shares) save(p *part) {
 		case store.Elsewhere:
 			s.again(p, func() { s.save(p) })
 		default: // another leads, or the group began anew
-			s.fail(p, notLeader)
+			s.fail(p, errcode.NotLeaderForPartition)
 		}
 	})
 }
@@ -192,7 +193,7 @@ func (s *Shares) saved(p *part, change uint64) {
 	n := 0
 	for n < len(p.acks) && p.acks[n].change <= change {
 		done := p.acks[n].done
-		s.after(func() { done(none) })
+		s.after(func() { done(errcode.None) })
 		n++
 	}
 	p.acks = p.acks[n:]
@@ -235,7 +236,7 @@ func drop[K comparable](lists map[K][]*part, k K, p *part) {
 // forget ends a partition that no session of its group can need, once everything is stored.
 func (s *Shares) forget(p *part) {
 	if s.groups[p.key.Group] == 0 && !p.over && !p.saving && p.records != nil && !p.records.Unsaved() {
-		s.fail(p, notLeader)
+		s.fail(p, errcode.NotLeaderForPartition)
 	}
 }
 
@@ -266,9 +267,9 @@ func (s *Shares) tick(p *part) {
 func codeOf(err error) Code {
 	switch core.KindOf(err) {
 	case core.NotExist:
-		return unknownTopic
+		return errcode.UnknownTopicOrPartition
 	case core.Full, core.Invalid:
-		return storageError
+		return errcode.KafkaStorageError
 	}
-	return notLeader
+	return errcode.NotLeaderForPartition
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
+	"trine/internal/protocol/kafka/errcode"
 )
 
 // Place names a partition.
@@ -42,14 +43,14 @@ func (s *Shares) Begin(group, id string, owner any, parts []Place) Code {
 		had = len(old.parts)
 	}
 	if old == nil && len(s.sessions) >= s.cfg.SessionsMax || s.places-had+len(x.parts) > placesMax {
-		return SessionLimit
+		return errcode.ShareSessionLimitReached
 	}
 	if old == nil {
 		s.groups[group]++
 	}
 	s.places += len(x.parts) - had
 	s.sessions[m] = x
-	return none
+	return errcode.None
 }
 
 func unique(ps []Place) []Place {
@@ -69,7 +70,7 @@ func (s *Shares) Next(group, id string, epoch int32, add, forget []Place) ([]Pla
 	s.mu.Lock()
 	defer s.unlockLater()
 	x, code := s.step(group, id, epoch)
-	if code != none {
+	if code != errcode.None {
 		return nil, code
 	}
 	had, before := make(map[Place]bool, len(x.parts)), len(x.parts)
@@ -91,13 +92,13 @@ func (s *Shares) Next(group, id string, epoch int32, add, forget []Place) ([]Pla
 	x.parts = slices.DeleteFunc(x.parts, func(p Place) bool { return !had[p] })
 	if s.places += len(x.parts) - before; s.places > placesMax {
 		s.end(x)
-		return nil, SessionLimit
+		return nil, errcode.ShareSessionLimitReached
 	}
 	if len(x.parts) == 0 {
-		return nil, none
+		return nil, errcode.None
 	}
 	first := int(epoch) % len(x.parts)
-	return append(slices.Clone(x.parts[first:]), x.parts[:first]...), none
+	return append(slices.Clone(x.parts[first:]), x.parts[:first]...), errcode.None
 }
 
 // Step takes in a request of a session that only acknowledges.
@@ -105,13 +106,13 @@ func (s *Shares) Step(group, id string, epoch int32) Code {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if epoch == 0 {
-		return SessionEpoch
+		return errcode.InvalidShareSessionEpoch
 	}
 	if epoch < 0 {
 		if s.sessions[member{group, id}] == nil {
-			return SessionNotFound
+			return errcode.ShareSessionNotFound
 		}
-		return none
+		return errcode.None
 	}
 	_, code := s.step(group, id, epoch)
 	return code
@@ -121,14 +122,14 @@ func (s *Shares) step(group, id string, epoch int32) (*session, Code) {
 	x := s.sessions[member{group, id}]
 	switch {
 	case x == nil:
-		return nil, SessionNotFound
+		return nil, errcode.ShareSessionNotFound
 	case x.next != epoch:
-		return nil, SessionEpoch
+		return nil, errcode.InvalidShareSessionEpoch
 	}
 	if x.next++; x.next <= 0 {
 		x.next = 1
 	}
-	return x, none
+	return x, errcode.None
 }
 
 // Tells reports whether a session's answer must name a partition of which there is no news, because the client
@@ -154,10 +155,10 @@ func (s *Shares) End(group, id string) Code {
 	defer s.unlockLater()
 	x := s.sessions[member{group, id}]
 	if x == nil {
-		return SessionNotFound
+		return errcode.ShareSessionNotFound
 	}
 	s.end(x)
-	return none
+	return errcode.None
 }
 
 // Closed ends the sessions that began on a connection.

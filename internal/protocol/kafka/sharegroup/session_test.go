@@ -1,6 +1,10 @@
 package sharegroup
 
-import "testing"
+import (
+	"testing"
+
+	"trine/internal/protocol/kafka/errcode"
+)
 
 func TestSessionsAreBoundedAndCounted(t *testing.T) {
 	s := newWorld(1, "").nodes[0]
@@ -17,19 +21,19 @@ func TestSessionsAreBoundedAndCounted(t *testing.T) {
 			t.Errorf("code %d, want %d", got, want)
 		}
 	}
-	is(s.Begin("g", "a", nil, parts(3)), none)
-	is(s.Begin("g", "b", nil, parts(placesMax)), SessionLimit)
-	is(s.Begin("g", "b", nil, parts(placesMax-3)), none)
-	is(s.Begin("g", "c", nil, nil), SessionLimit)
-	is(s.Begin("g", "b", nil, nil), none) // in the place of the one that it had
+	is(s.Begin("g", "a", nil, parts(3)), errcode.None)
+	is(s.Begin("g", "b", nil, parts(placesMax)), errcode.ShareSessionLimitReached)
+	is(s.Begin("g", "b", nil, parts(placesMax-3)), errcode.None)
+	is(s.Begin("g", "c", nil, nil), errcode.ShareSessionLimitReached)
+	is(s.Begin("g", "b", nil, nil), errcode.None) // in the place of the one that it had
 	ps, code := s.Next("g", "a", 1, parts(5), parts(1))
-	if is(code, none); len(ps) != 4 || ps[0].Index != 2 || ps[3].Index != 1 {
+	if is(code, errcode.None); len(ps) != 4 || ps[0].Index != 2 || ps[3].Index != 1 {
 		t.Errorf("the session's turn is %v", ps)
 	}
 	_, code = s.Next("g", "a", 1, nil, nil)
-	is(code, SessionEpoch)
-	is(s.End("g", "a"), none)
-	is(s.End("g", "b"), none)
+	is(code, errcode.InvalidShareSessionEpoch)
+	is(s.End("g", "a"), errcode.None)
+	is(s.End("g", "b"), errcode.None)
 	if s.places != 0 || len(s.groups) != 0 {
 		t.Errorf("%d partitions and %d groups are left", s.places, len(s.groups))
 	}

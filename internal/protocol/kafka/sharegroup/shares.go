@@ -15,27 +15,13 @@ import (
 	"sync"
 
 	"trine/internal/core"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/sharegroup/inflight"
 	"trine/internal/protocol/kafka/sharegroup/store"
 )
 
 // Code is an error code of Kafka's protocol.
 type Code = int16
-
-// The codes that are returned here.
-const (
-	none                   Code = 0
-	unknownTopic           Code = 3
-	notLeader              Code = 6
-	coordinatorUnavailable Code = 15
-	invalidRequest         Code = 42
-	storageError           Code = 56
-	invalidRecordState     Code = 121
-	SessionNotFound        Code = 122
-	SessionEpoch           Code = 123
-	SessionLimit           Code = 133
-	unknownServer          Code = -1
-)
 
 const (
 	retryFirst = 20 * core.Millisecond // from one question to the store to its repetition; then twice as long
@@ -134,10 +120,10 @@ func (s *Shares) Led(stream *core.Stream, gone bool) {
 	for _, p := range slices.Clone(s.byStream[stream.ID]) {
 		switch {
 		case gone:
-			s.fail(p, unknownTopic)
+			s.fail(p, errcode.UnknownTopicOrPartition)
 		case stream.Leader == 0:
 		case stream.Leader != s.cfg.Self() || stream.Epoch > p.epoch+1:
-			s.fail(p, notLeader)
+			s.fail(p, errcode.NotLeaderForPartition)
 		default:
 			p.epoch = stream.Epoch
 		}

@@ -1,6 +1,10 @@
 package txn
 
-import "fmt"
+import (
+	"fmt"
+
+	"trine/internal/protocol/kafka/errcode"
+)
 
 // transfer is one transaction, as its client sees it.
 type transfer struct {
@@ -114,10 +118,10 @@ func (c *client) init() {
 		})
 	}, func(a Answer) {
 		switch a.Code {
-		case errNone:
+		case errcode.None:
 			c.told(a.Producer, a.Epoch)
 			c.ready, c.anew = true, false
-		case errProducerFenced:
+		case errcode.ProducerFenced:
 			c.refused(a.Code)
 		}
 	})
@@ -137,12 +141,12 @@ func (c *client) produce() {
 	epoch, sequence := c.epoch, c.sequences[to]
 	then := func(a Answer) {
 		switch a.Code {
-		case errNone:
+		case errcode.None:
 			c.sequences[to]++
 			c.now.acked++
 			c.left--
 			c.to = c.w.rng.IntN(worldPlaces)
-		case errConcurrent, 14, 15, 16, notBegun:
+		case errcode.ConcurrentTransactions, 14, 15, 16, notBegun:
 		default:
 			c.refused(a.Code)
 		}
@@ -156,7 +160,7 @@ func (c *client) produce() {
 	c.send(func(answer func(Answer)) {
 		c.w.coordinator(c.id, &Add{Producer: e.producer, Epoch: epoch, Partitions: partition}, answer)
 	}, func(a Answer) {
-		if a.Code != errNone {
+		if a.Code != errcode.None {
 			then(a)
 			return
 		}
@@ -185,7 +189,7 @@ func (w *world) write(c *client, to int, e *entry, epoch int16, sequence int, fi
 		if a.Codes != nil {
 			a.Code = a.Codes[0]
 		}
-		if a.Code == errNone {
+		if a.Code == errcode.None {
 			if a.Behind != nil && w.bug != "a permission's marker is ignored" {
 				guard = int(a.Behind[0])
 			}
@@ -211,7 +215,7 @@ func (c *client) end() {
 		}
 	}, func(a Answer) {
 		switch a.Code {
-		case errNone:
+		case errcode.None:
 			if c.now.told = "aborted"; commit {
 				c.now.told = "committed"
 			}
@@ -219,7 +223,7 @@ func (c *client) end() {
 				c.told(a.Producer, a.Epoch)
 			}
 			c.over()
-		case errConcurrent, 14, 15, 16:
+		case errcode.ConcurrentTransactions, 14, 15, 16:
 		default:
 			c.refused(a.Code)
 		}
@@ -230,7 +234,7 @@ func (c *client) end() {
 func (w *world) early(answer func(Answer)) {
 	if n := len(w.b.writes); n > 0 {
 		for _, r := range w.b.writes[n-1].Replies {
-			if a := r.What.(Answer); a.Code == errNone && a.Producer >= 0 {
+			if a := r.What.(Answer); a.Code == errcode.None && a.Producer >= 0 {
 				answer(a)
 			}
 		}

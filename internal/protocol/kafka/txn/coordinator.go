@@ -7,6 +7,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/front/statemachine"
+	"trine/internal/protocol/kafka/errcode"
 )
 
 const (
@@ -138,9 +139,9 @@ func (c *Coordinator) decide(now core.Now, e statemachine.Event, drawn int64, ou
 	case *Init:
 		switch {
 		case e.Key == "" || len(e.Key) > idMax:
-			ch = refuse(errInvalidRequest)
+			ch = refuse(errcode.InvalidRequest)
 		case q.TimeoutMs <= 0 || q.TimeoutMs > c.cfg.TimeoutMsMax:
-			ch = refuse(errInvalidTimeout)
+			ch = refuse(errcode.InvalidTransactionTimeout)
 		default:
 			ch = s.begin(q, now.Wall, drawn)
 		}
@@ -149,16 +150,16 @@ func (c *Coordinator) decide(now core.Now, e statemachine.Event, drawn int64, ou
 	case *Add:
 		t := c.ids[e.Key]
 		switch ch = s.join(q, now.Wall); {
-		case ch.code == errConcurrent:
+		case ch.code == errcode.ConcurrentTransactions:
 			t.waiting = append(t.waiting, waiting{e.ID, q, now.Mono + joinWait})
 			c.settle(now, e.Key, out)
 			return
-		case ch.code != errNone:
+		case ch.code != errcode.None:
 		case t.joinBehind(now, e.ID, q, out):
 			c.settle(now, e.Key, out)
 			return
 		case !ch.write && len(t.postponed) > 0:
-			c.write(now, e.Key, nil, []statemachine.Reply{{ID: e.ID, What: coded(errNone)}}, out)
+			c.write(now, e.Key, nil, []statemachine.Reply{{ID: e.ID, What: coded(errcode.None)}}, out)
 			return
 		}
 	}
@@ -166,7 +167,7 @@ func (c *Coordinator) decide(now core.Now, e statemachine.Event, drawn int64, ou
 	case ch.draw:
 		c.draw(e.Key, out, func(now core.Now, id int64, out *statemachine.Effects) {
 			if id < 0 {
-				out.Reply(e.ID, coded(errLoading))
+				out.Reply(e.ID, coded(errcode.CoordinatorLoadInProgress))
 				return
 			}
 			c.decide(now, e, id, out)
@@ -272,7 +273,7 @@ func (c *Coordinator) due(now core.Now, id string, out *statemachine.Effects) {
 		return
 	}
 	for len(t.waiting) > 0 && t.waiting[0].until <= now.Mono {
-		out.Reply(t.waiting[0].id, coded(errConcurrent))
+		out.Reply(t.waiting[0].id, coded(errcode.ConcurrentTransactions))
 		t.waiting = t.waiting[1:]
 	}
 	s := t.current()

@@ -8,6 +8,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/front/statemachine"
+	"trine/internal/protocol/kafka/errcode"
 )
 
 // bench runs a Coordinator as the Runner does: events of a key wait for its write. Whoever uses it decides when
@@ -145,7 +146,7 @@ func (b *bench) markers(code int16) bool {
 
 // calm lets all that is under way end well.
 func (b *bench) calm() {
-	for len(b.writes) > 0 || b.markers(errNone) {
+	for len(b.writes) > 0 || b.markers(errcode.None) {
 		if len(b.writes) > 0 {
 			b.wrote(true)
 		}
@@ -159,7 +160,7 @@ func (b *bench) write() {
 		case len(b.writes) > 0:
 			b.wrote(true)
 		case len(b.asks) > 0 && b.asks[0].What == any(Draw{}):
-			b.markers(errNone)
+			b.markers(errcode.None)
 		default:
 			return
 		}

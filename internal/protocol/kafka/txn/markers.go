@@ -5,13 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/statemachine"
-)
-
-// The codes of WriteTxnMarkers after which a marker is not sent again.
-const (
-	errNoPartition       int16 = 3  // it was deleted
-	errOldEpoch          int16 = 47 // the producer went on, so its transaction has ended there
-	errCoordinatorFenced int16 = 52 // another coordinator has ended it
+	"trine/internal/protocol/kafka/errcode"
 )
 
 // ending is how far the markers of a decided transaction have come.
@@ -48,11 +42,11 @@ func (t *transaction) marked(now core.Now, id string, asked []Partition, results
 		switch {
 		case i >= len(results) || !done(results[i].Code):
 			t.left = append(t.left, p)
-		case results[i].Code == errNone:
+		case results[i].Code == errcode.None:
 			if at := results[i].Last; at >= 0 {
 				t.markers[p] = at
 			}
-		case results[i].Code == errOldEpoch && t.loaded && t.chains():
+		case results[i].Code == errcode.InvalidProducerEpoch && t.loaded && t.chains():
 			t.begun = append(t.begun, p)
 		default:
 			out.Note("skipping transaction marker that the partition no longer needs", "id", id, "topic", p.Topic,
@@ -64,15 +58,18 @@ func (t *transaction) marked(now core.Now, id string, asked []Partition, results
 		// while partitions are down: so it includes them.
 		t.begun, t.left = append(t.begun, t.left...), nil
 	}
-	if t.pause == 0 && slices.ContainsFunc(results, func(m Marked) bool { return m.Code == errConcurrent }) {
+	if t.pause == 0 && slices.ContainsFunc(results, func(m Marked) bool { return m.Code == errcode.ConcurrentTransactions }) {
 		t.pause = againFirst // once without waiting: the refusal told where the last marker is
 	} else if len(t.left) > 0 {
 		t.later(now)
 	}
 }
 
+// done reports whether a marker with this result needs no retry: it was written, the partition was deleted, the
+// producer has a newer epoch there, or another coordinator has ended the transaction.
 func done(code int16) bool {
-	return code == errNone || code == errNoPartition || code == errOldEpoch || code == errCoordinatorFenced
+	return code == errcode.None || code == errcode.UnknownTopicOrPartition ||
+		code == errcode.InvalidProducerEpoch || code == errcode.TransactionCoordinatorFenced
 }
 
 // complete ends a transaction whose markers are all there, and lets the partitions join that wait for that.

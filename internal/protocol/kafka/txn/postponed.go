@@ -3,6 +3,7 @@ package txn
 import (
 	"trine/internal/core"
 	"trine/internal/front/statemachine"
+	"trine/internal/protocol/kafka/errcode"
 )
 
 // Two records need not be committed before anybody is answered, because the next coordinator learns the same by
@@ -54,7 +55,7 @@ func (t *transaction) joinBehind(now core.Now, id uint64, q *Add, out *statemach
 		}
 	}
 	ch := t.current().join(q, now.Wall)
-	if ch.code != errNone {
+	if ch.code != errcode.None {
 		return false
 	}
 	if ch.write {

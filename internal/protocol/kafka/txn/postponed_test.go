@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/protocol/kafka/errcode"
 )
 
 // behind is a partition's leader who asks for the first time.
@@ -47,7 +48,7 @@ func TestABusyProducerWaitsForOneWritePerTransaction(t *testing.T) {
 		}
 		b.ask("x", end(269, epoch, 2, true))
 		b.wrote(true)
-		if b.markers(errNone); len(b.writes) > 0 {
+		if b.markers(errcode.None); len(b.writes) > 0 {
 			t.Fatalf("epoch %d needs a second write", epoch)
 		}
 		want = append(want, CompleteCommit, Ongoing, PrepareCommit)
@@ -88,7 +89,7 @@ func TestTheNextCoordinatorFindsATransactionWithoutARecord(t *testing.T) {
 	if got := text(b.answers[b.ask("x", end(269, 1, 2, true))]); got != "51" {
 		t.Errorf("before the partitions have answered: %s", got)
 	}
-	b.answer([]Marked{{errNone, 9}, {errOldEpoch, -1}})
+	b.answer([]Marked{{errcode.None, 9}, {errcode.InvalidProducerEpoch, -1}})
 	b.calm()
 	b.load(Config{})
 	if d := b.c.describe("x"); d.State != Ongoing || d.Epoch != 1 || !slices.Equal(d.Partitions, []Partition{{"t", 2}}) {
@@ -109,7 +110,7 @@ func TestATransactionWithoutARecordEndsWhileAPartitionIsDown(t *testing.T) {
 	b := committedOnce(t)
 	b.ask("x", behind(1, 1, 2))
 	b.load(Config{})
-	b.answer([]Marked{{errOldEpoch, -1}, {6, -1}})
+	b.answer([]Marked{{errcode.InvalidProducerEpoch, -1}, {6, -1}})
 	for range 90 {
 		b.pass(core.Second)
 		if b.write(); len(b.asks) == 0 {

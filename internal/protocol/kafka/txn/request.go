@@ -1,6 +1,9 @@
 package txn
 
-import "trine/internal/core"
+import (
+	"trine/internal/core"
+	"trine/internal/protocol/kafka/errcode"
+)
 
 // What a Coordinator is asked, with the transactional id as the event's key. Answer answers.
 type (
@@ -45,7 +48,7 @@ func coded(code int16) Answer { return Answer{Code: code, Producer: -1, Epoch: -
 
 // Of returns the code for one of the partitions that were asked about.
 func (a *Answer) Of(partition int) int16 {
-	if a.Code == errNone && a.Codes != nil {
+	if a.Code == errcode.None && a.Codes != nil {
 		return a.Codes[partition]
 	}
 	return a.Code

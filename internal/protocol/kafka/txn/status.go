@@ -5,20 +5,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
-)
-
-// The error codes of Kafka's protocol that transactions are answered with.
-const (
-	errNone                int16 = 0
-	errLoading             int16 = 14
-	errInvalidRequest      int16 = 42
-	errInvalidState        int16 = 48
-	errInvalidMapping      int16 = 49
-	errInvalidTimeout      int16 = 50
-	errConcurrent          int16 = 51
-	errProducerFenced      int16 = 90
-	errIDNotFound          int16 = 105
-	errTransactionMayAbort int16 = 120
+	"trine/internal/protocol/kafka/errcode"
 )
 
 // lastEpoch is the last one that a client sees. The one after it is only ever in markers.
@@ -100,12 +87,12 @@ func (s *status) begin(q *Init, now core.Stamp, drawn int64) change {
 	current := !given || q.Producer == s.producer && q.Epoch == s.epoch
 	switch {
 	case s.state.prepared():
-		return refuse(errConcurrent)
+		return refuse(errcode.ConcurrentTransactions)
 	case !current && (s.state == Ongoing || !s.retried(q.Producer, q.Epoch)):
-		return refuse(errProducerFenced)
+		return refuse(errcode.ProducerFenced)
 	case s.state == Ongoing:
 		c := s.fence(now, drawn)
-		c.code, c.producer, c.epoch = errConcurrent, -1, -1
+		c.code, c.producer, c.epoch = errcode.ConcurrentTransactions, -1, -1
 		return c
 	case current || s.epoch > lastEpoch:
 		return s.renewed(q, now, drawn)
@@ -170,13 +157,13 @@ func (s *status) told() *status {
 func (s *status) match(producer int64, epoch int16) int16 {
 	switch {
 	case s == nil:
-		return errInvalidMapping
+		return errcode.InvalidProducerIDMapping
 	case producer != s.told().producer:
-		return errInvalidMapping
+		return errcode.InvalidProducerIDMapping
 	case epoch != s.told().epoch:
-		return errProducerFenced
+		return errcode.ProducerFenced
 	}
-	return errNone
+	return errcode.None
 }
 
 // finish decides about EndTxn.
@@ -193,33 +180,33 @@ func (s *status) finish(q *End, now core.Stamp, drawn int64) change {
 	}
 	switch {
 	case again && (s.state == Empty || s.state == Ongoing):
-		return refuse(errProducerFenced)
-	case code != errNone && !again:
+		return refuse(errcode.ProducerFenced)
+	case code != errcode.None && !again:
 		return refuse(code)
 	case s.state.prepared():
-		return refuse(errConcurrent)
+		return refuse(errcode.ConcurrentTransactions)
 	case s.state == Ongoing:
 		return s.end(prepare, q.Version, now, drawn)
 	case s.state == complete && again:
 		return change{producer: s.producer, epoch: s.epoch}
 	case s.state == complete && q.Version < versionBumps:
-		return refuse(errNone)
+		return refuse(errcode.None)
 	case again || q.Commit || q.Version < versionBumps:
-		return refuse(errInvalidState)
+		return refuse(errcode.InvalidTxnState)
 	}
 	return s.end(prepare, q.Version, now, drawn) // of nothing: its first batch may be on its way
 }
 
 // join decides about partitions that become part of the transaction, the first of which begins it.
 func (s *status) join(q *Add, now core.Stamp) change {
-	if code := s.match(q.Producer, q.Epoch); code != errNone {
+	if code := s.match(q.Producer, q.Epoch); code != errcode.None {
 		return refuse(code)
 	}
 	switch {
 	case s.state.prepared():
-		return refuse(errConcurrent)
+		return refuse(errcode.ConcurrentTransactions)
 	case s.state == Ongoing && s.has(q.Partitions):
-		return refuse(errNone)
+		return refuse(errcode.None)
 	}
 	to := s.moved(Ongoing, now)
 	if s.state != Ongoing {
@@ -232,16 +219,16 @@ func (s *status) join(q *Add, now core.Stamp) change {
 
 // verify says of each partition whether it belongs to the transaction.
 func (s *status) verify(q *Add) Answer {
-	if code := s.match(q.Producer, q.Epoch); code != errNone {
+	if code := s.match(q.Producer, q.Epoch); code != errcode.None {
 		return Answer{Code: code}
 	}
 	if s.state.prepared() {
-		return Answer{Code: errConcurrent}
+		return Answer{Code: errcode.ConcurrentTransactions}
 	}
 	a := Answer{Codes: make([]int16, len(q.Partitions))}
 	for i := range q.Partitions {
 		if !s.has(q.Partitions[i : i+1]) {
-			a.Codes[i] = errTransactionMayAbort
+			a.Codes[i] = errcode.TransactionAbortable
 		}
 	}
 	return a

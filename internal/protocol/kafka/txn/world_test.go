@@ -10,6 +10,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/statemachine"
+	"trine/internal/protocol/kafka/errcode"
 )
 
 const worldPlaces = 3 // partitions that all write to
@@ -60,10 +61,7 @@ type entry struct {
 	counts   bool
 }
 
-const (
-	notBegun  int16 = -2 // the coordinator must be asked
-	outOfLine int16 = 45
-)
+const notBegun int16 = -2 // the coordinator must be asked
 
 func (w *world) producer(at *place, id int64, epoch int16) *producer {
 	p := at.producers[id]
@@ -80,17 +78,17 @@ func (w *world) append(at *place, e *entry, epoch int16, sequence, begin int) in
 	p := w.producer(at, e.producer, epoch)
 	switch {
 	case epoch < p.epoch:
-		return errOldEpoch
+		return errcode.InvalidProducerEpoch
 	case epoch == p.epoch && sequence <= p.sequence:
-		return errNone
+		return errcode.None
 	case epoch > p.epoch && sequence != 0, epoch == p.epoch && sequence != p.sequence+1:
-		return outOfLine
+		return errcode.OutOfOrderSequenceNumber
 	case !(p.open && epoch == p.epoch) && begin != p.markers: // the last transaction's marker may be on its way
 		return notBegun
 	}
 	p.epoch, p.sequence, p.open = epoch, sequence, true
 	at.log = append(at.log, e)
-	return errNone
+	return errcode.None
 }
 
 // mark ends what a producer has open in a partition.
@@ -99,9 +97,9 @@ func (w *world) mark(at *place, q *Markers, coordinator int32) int16 {
 	strict := q.Version >= versionBumps
 	switch {
 	case coordinator < p.coordinator && w.bug != "markers of dead coordinators count":
-		return errCoordinatorFenced
+		return errcode.TransactionCoordinatorFenced
 	case q.Epoch < p.epoch, strict && q.Epoch == p.epoch && p.open:
-		return errOldEpoch
+		return errcode.InvalidProducerEpoch
 	}
 	if q.Epoch > p.epoch {
 		p.epoch, p.sequence = q.Epoch, -1
@@ -113,7 +111,7 @@ func (w *world) mark(at *place, q *Markers, coordinator int32) int16 {
 			e.ended, e.counts = true, q.Commit
 		}
 	}
-	return errNone
+	return errcode.None
 }
 
 func torment(fail func(string, ...any), seed uint64, bug string) {
@@ -214,7 +212,7 @@ func (w *world) coordinator(id string, what any, then func(Answer)) {
 func (w *world) asked() {
 	q, ok := w.b.asks[0].What.(Markers)
 	if !ok {
-		w.b.markers(errNone)
+		w.b.markers(errcode.None)
 		return
 	}
 	results := make([]Marked, len(q.Partitions))
@@ -226,8 +224,8 @@ func (w *world) asked() {
 		default:
 			at := w.places[p.Index]
 			results[i] = Marked{w.mark(at, &q, w.epoch), core.Offset(at.producers[q.Producer].markers)}
-			if w.bug == "a refused marker tells nothing" && results[i].Code == errOldEpoch {
-				results[i].Code = errNoPartition
+			if w.bug == "a refused marker tells nothing" && results[i].Code == errcode.InvalidProducerEpoch {
+				results[i].Code = errcode.UnknownTopicOrPartition
 			}
 		}
 	}

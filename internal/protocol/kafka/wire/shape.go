@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Requests of flexible versions are walked through before kmsg reads them: kmsg
@@ -20,69 +21,69 @@ import (
 //
 // Tagged fields follow the last field.
 type shape struct {
-	key, from int16 // of this version on
-	fields    string
+	from   int16 // of this version on
+	fields string
 }
 
-// shapes is ordered by key and version.
-var shapes = []shape{
-	{2, 6, "41[s[448]]"}, {2, 10, "41[s[448]]4"},
-	{3, 9, "[s]111"}, {3, 10, "[us]111"}, {3, 11, "[us]11"},
-	{8, 8, "s4ss[s[484s]]"},
-	{9, 6, "s[s(4)]"}, {9, 7, "s[s(4)]1"}, {9, 8, "[s[s(4)]]1"}, {9, 9, "[ss4[s(4)]]1"},
-	{10, 3, "s1"}, {10, 4, "1(s)"},
-	{11, 6, "s44sss[ss]"}, {11, 8, "s44sss[ss]s"},
-	{12, 4, "s4ss"},
-	{13, 4, "s[ss]"}, {13, 5, "s[sss]"},
-	{14, 4, "s4ss[ss]"}, {14, 5, "s4ssss[ss]"},
-	{15, 5, "(s)1"},
-	{16, 3, ""}, {16, 4, "(s)"}, {16, 5, "(s)(s)"},
-	{18, 3, "ss"},
-	{19, 5, "[s42[4(4)][ss]]41"},
-	{20, 4, "(s)4"}, {20, 6, "[su]4"},
-	{21, 2, "[s[48]]4"},
-	{22, 2, "s4"}, {22, 3, "s482"},
-	{23, 4, "4[s[444]]"},
-	{24, 3, "s82[s(4)]"}, {24, 4, "[s821[s(4)]]"},
-	{25, 3, "s82s"},
-	{26, 3, "s821"},
-	{27, 1, "[821[s(4)]4]"}, {27, 2, "[821[s(4)]41]"},
-	{28, 3, "ss824ss[s[484s]]"},
-	{29, 2, "1s1ss11"},
-	{30, 2, "[1s1ss11]"},
-	{31, 2, "[1s1ss11]"},
-	{32, 4, "[1s(s)]11"},
-	{33, 2, "[1s[ss]]1"},
-	{36, 2, "s"},
-	{34, 2, "[s[s(4)]]"},
-	{35, 2, "[s(4)]"},
-	{37, 2, "[s4[(4)]]41"},
-	{42, 2, "(s)"},
-	{43, 2, "1[s(4)]4"},
-	{44, 1, "[1s[s1s]]1"},
-	{45, 0, "4[s[4(4)]]"}, {45, 1, "41[s[4(4)]]"},
-	{46, 0, "4[s(4)]"},
-	{48, 1, "[s1s]1"},
-	{49, 1, "[[ss][s81]]1"},
-	{50, 0, "[s]"},
-	{51, 0, "[s1][s14ss]"},
-	{55, 0, "[s[4]]"},
-	{57, 0, "4[s21]"}, {57, 1, "4[s21]1"},
-	{60, 0, "1"}, {60, 1, "11"}, {60, 2, "111"},
-	{61, 0, "[s(4)]"},
-	{65, 0, "(s)"},
-	{66, 0, "(s)(8)"}, {66, 1, "(s)(8)8"}, {66, 2, "(s)(8)8s"},
-	{68, 0, "ss4ss4(s)s[u(4)]"}, {68, 1, "ss4ss4(s)ss[u(4)]"},
-	{69, 0, "(s)1"},
-	{74, 0, ""}, {74, 1, "(1)"},
-	{75, 0, "[s]4<s4>"},
-	{76, 1, "ss4s(s)"},
-	{77, 1, "(s)1"},
-	{78, 1, "ss444444[u[4[88(1)]]][u(4)]"}, {78, 2, "ss44444411[u[4[88(1)]]][u(4)]"},
-	{79, 1, "ss4[u[4[88(1)]]]"}, {79, 2, "ss41[u[4[88(1)]]]"},
-	{90, 0, "[s[s(4)]]"},
-	{91, 0, "s[s[48]]"},
-	{92, 0, "s[s]"},
+// shapes lists the shapes of each API key in order of version.
+var shapes = [...][]shape{
+	kmsg.ListOffsets:                  {{6, "41[s[448]]"}, {10, "41[s[448]]4"}},
+	kmsg.Metadata:                     {{9, "[s]111"}, {10, "[us]111"}, {11, "[us]11"}},
+	kmsg.OffsetCommit:                 {{8, "s4ss[s[484s]]"}},
+	kmsg.OffsetFetch:                  {{6, "s[s(4)]"}, {7, "s[s(4)]1"}, {8, "[s[s(4)]]1"}, {9, "[ss4[s(4)]]1"}},
+	kmsg.FindCoordinator:              {{3, "s1"}, {4, "1(s)"}},
+	kmsg.JoinGroup:                    {{6, "s44sss[ss]"}, {8, "s44sss[ss]s"}},
+	kmsg.Heartbeat:                    {{4, "s4ss"}},
+	kmsg.LeaveGroup:                   {{4, "s[ss]"}, {5, "s[sss]"}},
+	kmsg.SyncGroup:                    {{4, "s4ss[ss]"}, {5, "s4ssss[ss]"}},
+	kmsg.DescribeGroups:               {{5, "(s)1"}},
+	kmsg.ListGroups:                   {{3, ""}, {4, "(s)"}, {5, "(s)(s)"}},
+	kmsg.ApiVersions:                  {{3, "ss"}},
+	kmsg.CreateTopics:                 {{5, "[s42[4(4)][ss]]41"}},
+	kmsg.DeleteTopics:                 {{4, "(s)4"}, {6, "[su]4"}},
+	kmsg.DeleteRecords:                {{2, "[s[48]]4"}},
+	kmsg.InitProducerID:               {{2, "s4"}, {3, "s482"}},
+	kmsg.OffsetForLeaderEpoch:         {{4, "4[s[444]]"}},
+	kmsg.AddPartitionsToTxn:           {{3, "s82[s(4)]"}, {4, "[s821[s(4)]]"}},
+	kmsg.AddOffsetsToTxn:              {{3, "s82s"}},
+	kmsg.EndTxn:                       {{3, "s821"}},
+	kmsg.WriteTxnMarkers:              {{1, "[821[s(4)]4]"}, {2, "[821[s(4)]41]"}},
+	kmsg.TxnOffsetCommit:              {{3, "ss824ss[s[484s]]"}},
+	kmsg.DescribeACLs:                 {{2, "1s1ss11"}},
+	kmsg.CreateACLs:                   {{2, "[1s1ss11]"}},
+	kmsg.DeleteACLs:                   {{2, "[1s1ss11]"}},
+	kmsg.DescribeConfigs:              {{4, "[1s(s)]11"}},
+	kmsg.AlterConfigs:                 {{2, "[1s[ss]]1"}},
+	kmsg.SASLAuthenticate:             {{2, "s"}},
+	kmsg.AlterReplicaLogDirs:          {{2, "[s[s(4)]]"}},
+	kmsg.DescribeLogDirs:              {{2, "[s(4)]"}},
+	kmsg.CreatePartitions:             {{2, "[s4[(4)]]41"}},
+	kmsg.DeleteGroups:                 {{2, "(s)"}},
+	kmsg.ElectLeaders:                 {{2, "1[s(4)]4"}},
+	kmsg.IncrementalAlterConfigs:      {{1, "[1s[s1s]]1"}},
+	kmsg.AlterPartitionAssignments:    {{0, "4[s[4(4)]]"}, {1, "41[s[4(4)]]"}},
+	kmsg.ListPartitionReassignments:   {{0, "4[s(4)]"}},
+	kmsg.DescribeClientQuotas:         {{1, "[s1s]1"}},
+	kmsg.AlterClientQuotas:            {{1, "[[ss][s81]]1"}},
+	kmsg.DescribeUserSCRAMCredentials: {{0, "[s]"}},
+	kmsg.AlterUserSCRAMCredentials:    {{0, "[s1][s14ss]"}},
+	kmsg.DescribeQuorum:               {{0, "[s[4]]"}},
+	kmsg.UpdateFeatures:               {{0, "4[s21]"}, {1, "4[s21]1"}},
+	kmsg.DescribeCluster:              {{0, "1"}, {1, "11"}, {2, "111"}},
+	kmsg.DescribeProducers:            {{0, "[s(4)]"}},
+	kmsg.DescribeTransactions:         {{0, "(s)"}},
+	kmsg.ListTransactions:             {{0, "(s)(8)"}, {1, "(s)(8)8"}, {2, "(s)(8)8s"}},
+	kmsg.ConsumerGroupHeartbeat:       {{0, "ss4ss4(s)s[u(4)]"}, {1, "ss4ss4(s)ss[u(4)]"}},
+	kmsg.ConsumerGroupDescribe:        {{0, "(s)1"}},
+	kmsg.ListConfigResources:          {{0, ""}, {1, "(1)"}},
+	kmsg.DescribeTopicPartitions:      {{0, "[s]4<s4>"}},
+	kmsg.ShareGroupHeartbeat:          {{1, "ss4s(s)"}},
+	kmsg.ShareGroupDescribe:           {{1, "(s)1"}},
+	kmsg.ShareFetch:                   {{1, "ss444444[u[4[88(1)]]][u(4)]"}, {2, "ss44444411[u[4[88(1)]]][u(4)]"}},
+	kmsg.ShareAcknowledge:             {{1, "ss4[u[4[88(1)]]]"}, {2, "ss41[u[4[88(1)]]]"}},
+	kmsg.DescribeShareGroupOffsets:    {{0, "[s[s(4)]]"}},
+	kmsg.AlterShareGroupOffsets:       {{0, "s[s[48]]"}},
+	kmsg.DeleteShareGroupOffsets:      {{0, "s[s]"}},
 }
 
 // itemsMax bounds the items of one request, of all its arrays together.
@@ -92,10 +93,13 @@ const itemsMax = 1 << 20
 var ErrShape = errors.New("request does not match the schema of its version")
 
 // Check walks through a request of a flexible version.
-func CheckShape(key, version int16, body []byte) error {
+func CheckShape(key kmsg.Key, version int16, body []byte) error {
+	if key < 0 || int(key) >= len(shapes) {
+		return ErrShape
+	}
 	fields, found := "", false
-	for i := range shapes {
-		if s := &shapes[i]; s.key == key && s.from <= version {
+	for _, s := range shapes[key] {
+		if s.from <= version {
 			fields, found = s.fields, true
 		}
 	}

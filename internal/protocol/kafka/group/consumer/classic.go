@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/group/assign"
 )
 
@@ -13,7 +14,7 @@ const ProtocolType = "consumer"
 
 // unread refuses what a classic member tells its assignor where nobody can read it.
 func unread(id string) *Fault {
-	return fault(errInconsistentProtocol, "Member ", id, "'s protocols are not supported.")
+	return fault(errcode.InconsistentGroupProtocol, "Member ", id, "'s protocols are not supported.")
 }
 
 // Join answers a member with the classic protocol. It gets its epoch for a generation, at once, and never leads.
@@ -40,7 +41,7 @@ func (c *Change) join(q *kmsg.JoinGroupRequest, who Client, r *kmsg.JoinGroupRes
 	}
 	if q.MemberID == "" && q.InstanceID == nil && q.Version >= 4 {
 		r.MemberID = id
-		return fault(errMemberIDRequired, "The group member needs to have a valid member id before actually entering a consumer group.")
+		return fault(errcode.MemberIDRequired, "The group member needs to have a valid member id before actually entering a consumer group.")
 	}
 	if q.InstanceID != nil && q.MemberID != "" {
 		if _, f := c.g.identify(id, q.InstanceID); f != nil {
@@ -53,7 +54,7 @@ func (c *Change) join(q *kmsg.JoinGroupRequest, who Client, r *kmsg.JoinGroupRes
 	}
 	owned := c.owned(&said)
 	if c.g.Member(id) == nil && len(owned) > 0 { // it was taken out, and others may have these by now
-		return fault(errUnknownMember)
+		return fault(errcode.UnknownMemberID)
 	}
 	if f := c.admit(id, q.InstanceID, true); f != nil {
 		return f
@@ -122,11 +123,11 @@ func (g *Group) classic(id string, instance *string, generation int32) (*Member,
 	case f != nil:
 		return nil, f.Code
 	case m.Classic == nil:
-		return nil, errUnknownMember
+		return nil, errcode.UnknownMemberID
 	case m.Epoch != generation:
-		return nil, errIllegalGeneration
+		return nil, errcode.IllegalGeneration
 	}
-	return m, errNone
+	return m, errcode.None
 }
 
 // Sync tells a classic member what it has.
@@ -134,12 +135,12 @@ func (c *Change) Sync(q *kmsg.SyncGroupRequest) *kmsg.SyncGroupResponse {
 	r := q.ResponseKind().(*kmsg.SyncGroupResponse)
 	m, code := c.g.classic(q.MemberID, q.InstanceID, q.Generation)
 	switch {
-	case code != errNone:
+	case code != errcode.None:
 	case q.ProtocolType != nil && *q.ProtocolType != ProtocolType,
 		q.Protocol != nil && *q.Protocol != m.Classic.Protocols[0].Name:
-		code = errInconsistentProtocol
+		code = errcode.InconsistentGroupProtocol
 	case c.g.epoch > m.Epoch && m.State != Revoking:
-		code = errRebalanceInProgress
+		code = errcode.RebalanceInProgress
 		c.mustJoin(m)
 	default:
 		c.base.heard(c.w, m.ID, m.Classic.SessionMs).sync = 0
@@ -178,7 +179,7 @@ func (c *Change) mustJoin(m *Member) {
 func (c *Change) Beat(q *kmsg.HeartbeatRequest) *kmsg.HeartbeatResponse {
 	r := q.ResponseKind().(*kmsg.HeartbeatResponse)
 	m, code := c.g.classic(q.MemberID, q.InstanceID, q.Generation)
-	if r.ErrorCode = code; code != errNone {
+	if r.ErrorCode = code; code != errcode.None {
 		return r
 	}
 	c.base.heard(c.w, m.ID, m.Classic.SessionMs)
@@ -188,7 +189,7 @@ func (c *Change) Beat(q *kmsg.HeartbeatRequest) *kmsg.HeartbeatResponse {
 		waits = c.free(m.ID, missing).Len() < missing.Len()
 	}
 	if m.Epoch < c.g.epoch || m.State == Revoking || m.State == Waiting && !waits {
-		r.ErrorCode = errRebalanceInProgress
+		r.ErrorCode = errcode.RebalanceInProgress
 		c.mustJoin(m)
 	}
 	return r
@@ -252,7 +253,7 @@ func (c *Change) Assignment(m *Member) []byte {
 // was its generation. It refuses a group whose assignor told its members more than partitions.
 func (c *Change) Adopt(generation int32, members []*Member, assignments [][]byte) *Fault {
 	refuse := func(why string) *Fault {
-		return fault(errGroupNotFound, "Cannot upgrade classic group ", c.g.name, " to consumer group because ", why, ".")
+		return fault(errcode.GroupIDNotFound, "Cannot upgrade classic group ", c.g.name, " to consumer group because ", why, ".")
 	}
 	for i, m := range members {
 		var said kmsg.ConsumerMemberMetadata

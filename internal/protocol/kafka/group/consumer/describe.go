@@ -3,6 +3,7 @@ package consumer
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/group/assign"
 )
 
@@ -46,18 +47,18 @@ func Named(s assign.Set, topics Topics) kmsg.Assignment {
 // not be named.
 func (g *Group) CanCommit(id string, instance *string, epoch int32, version int16, transaction bool) int16 {
 	if epoch < 0 && (g.Size() == 0 || transaction && id == "" && instance == nil) {
-		return errNone
+		return errcode.None
 	}
 	m := g.Member(id)
 	switch {
 	case m == nil:
-		return errUnknownMember
+		return errcode.UnknownMemberID
 	case !transaction && m.Classic == nil && version < 9:
-		return errUnsupportedVersion
+		return errcode.UnsupportedVersion
 	}
 	code := m.at(epoch)
-	if transaction && code == errStaleEpoch {
-		return errIllegalGeneration
+	if transaction && code == errcode.StaleMemberEpoch {
+		return errcode.IllegalGeneration
 	}
 	return code
 }
@@ -65,22 +66,22 @@ func (g *Group) CanCommit(id string, instance *string, epoch int32, version int1
 // CanFetch returns the code for who asks for committed offsets, as a member or not.
 func (g *Group) CanFetch(id *string, epoch int32) int16 {
 	if id == nil && epoch < 0 {
-		return errNone
+		return errcode.None
 	}
 	if id != nil {
 		if m := g.Member(*id); m != nil {
 			return m.at(epoch)
 		}
 	}
-	return errUnknownMember
+	return errcode.UnknownMemberID
 }
 
 func (m *Member) at(epoch int32) int16 {
 	switch {
 	case m.Epoch == epoch:
-		return errNone
+		return errcode.None
 	case m.Classic != nil:
-		return errIllegalGeneration
+		return errcode.IllegalGeneration
 	}
-	return errStaleEpoch
+	return errcode.StaleMemberEpoch
 }

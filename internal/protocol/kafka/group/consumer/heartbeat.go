@@ -10,27 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/group/assign"
-)
-
-// The error codes of Kafka's protocol that members are answered with.
-const (
-	errNone                 int16 = 0
-	errIllegalGeneration    int16 = 22
-	errInconsistentProtocol int16 = 23
-	errUnknownMember        int16 = 25
-	errRebalanceInProgress  int16 = 27
-	errUnsupportedVersion   int16 = 35
-	errInvalidRequest       int16 = 42
-	errGroupNotFound        int16 = 69
-	errMemberIDRequired     int16 = 79
-	errGroupFull            int16 = 81
-	errFencedInstance       int16 = 82
-	errFencedEpoch          int16 = 110
-	errUnreleasedInstance   int16 = 111
-	errUnsupportedAssignor  int16 = 112
-	errStaleEpoch           int16 = 113
-	errInvalidPattern       int16 = 128
 )
 
 // The epochs with which a member says that it joins, or leaves.
@@ -59,7 +40,7 @@ type Client struct {
 // is the default.
 func Check(q *kmsg.ConsumerGroupHeartbeatRequest, assignors []string) *Fault {
 	empty := func(s *string) bool { return s != nil && strings.TrimSpace(*s) == "" }
-	bad := func(text string) *Fault { return fault(errInvalidRequest, text) }
+	bad := func(text string) *Fault { return fault(errcode.InvalidRequest, text) }
 	switch {
 	case (q.Version >= 1 || q.MemberEpoch > 0 || q.MemberEpoch == leaving) && empty(&q.MemberID):
 		return bad("MemberId can't be empty.")
@@ -84,7 +65,7 @@ func Check(q *kmsg.ConsumerGroupHeartbeatRequest, assignors []string) *Fault {
 		return bad("Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining.")
 	}
 	if q.ServerAssignor != nil && !slices.Contains(assignors, *q.ServerAssignor) {
-		return fault(errUnsupportedAssignor, "ServerAssignor ", *q.ServerAssignor, " is not supported. Supported assignors: ",
+		return fault(errcode.UnsupportedAssignor, "ServerAssignor ", *q.ServerAssignor, " is not supported. Supported assignors: ",
 			strings.Join(assignors, ", "), ".")
 	}
 	return nil
@@ -110,7 +91,7 @@ func (c *Change) Heartbeat(q *kmsg.ConsumerGroupHeartbeatRequest, who Client) *k
 
 func (c *Change) leave(q *kmsg.ConsumerGroupHeartbeatRequest, r *kmsg.ConsumerGroupHeartbeatResponse) *Fault {
 	if !c.g.Exists() {
-		return fault(errGroupNotFound, "Group ", c.g.name, " not found.")
+		return fault(errcode.GroupIDNotFound, "Group ", c.g.name, " not found.")
 	}
 	m, f := c.g.identify(q.MemberID, q.InstanceID)
 	if f != nil {
@@ -133,14 +114,14 @@ func (g *Group) identify(id string, instance *string) (*Member, *Fault) {
 		if m := g.Member(id); m != nil {
 			return m, nil
 		}
-		return nil, fault(errUnknownMember, "Member ", id, " is not a member of group ", g.name, ".")
+		return nil, fault(errcode.UnknownMemberID, "Member ", id, " is not a member of group ", g.name, ".")
 	}
 	m := g.Static(*instance)
 	switch {
 	case m == nil:
-		return nil, fault(errUnknownMember, "Instance id ", *instance, " is unknown.")
+		return nil, fault(errcode.UnknownMemberID, "Instance id ", *instance, " is unknown.")
 	case m.ID != id:
-		return nil, fault(errFencedInstance, "Static member ", id, " with instance id ", *instance,
+		return nil, fault(errcode.FencedInstanceID, "Static member ", id, " with instance id ", *instance,
 			" was fenced by member ", m.ID, ".")
 	}
 	return m, nil
@@ -150,7 +131,7 @@ func (c *Change) heartbeat(q *kmsg.ConsumerGroupHeartbeatRequest, who Client,
 	r *kmsg.ConsumerGroupHeartbeatResponse) *Fault {
 	join := q.MemberEpoch == joining
 	if !join && !c.g.Exists() {
-		return fault(errGroupNotFound, "Consumer group ", c.g.name, " not found.")
+		return fault(errcode.GroupIDNotFound, "Consumer group ", c.g.name, " not found.")
 	}
 	id := q.MemberID
 	if id == "" {
@@ -223,7 +204,7 @@ func assignment(s assign.Set) *kmsg.ConsumerGroupHeartbeatResponseAssignment {
 // full refuses those for whom a group has no room. Who takes the place of a static member needs none.
 func (c *Change) full(id string, instance *string) *Fault {
 	if c.w.SizeMax > 0 && c.g.Size() >= c.w.SizeMax && c.g.Member(id) == nil && (instance == nil || c.g.Static(*instance) == nil) {
-		return fault(errGroupFull, "The consumer group has reached its maximum capacity of ", itoa(int32(c.w.SizeMax)), " members.")
+		return fault(errcode.GroupMaxSizeReached, "The consumer group has reached its maximum capacity of ", itoa(int32(c.w.SizeMax)), " members.")
 	}
 	return nil
 }
@@ -239,7 +220,7 @@ func (c *Change) admit(id string, instance *string, classic bool) *Fault {
 	case old == nil || old.ID == id:
 		return nil
 	case !classic && old.Classic == nil && old.Epoch != Away:
-		return fault(errUnreleasedInstance, "Static member ", id, " with instance id ", *instance,
+		return fault(errcode.UnreleasedInstanceID, "Static member ", id, " with instance id ", *instance,
 			" cannot join the group because the instance id is owned by ", old.ID, " member.")
 	}
 	m, target := *old, c.g.targets[old.ID]
@@ -258,11 +239,11 @@ func (m *Member) inEpoch(epoch int32, owned *assign.Set) *Fault {
 	case epoch == m.Epoch, epoch == m.Last && owned != nil && len(owned.Without(m.Assigned)) == 0:
 		return nil
 	case epoch > m.Epoch:
-		return fault(errFencedEpoch, "The consumer group member has a greater member epoch (", itoa(epoch),
+		return fault(errcode.FencedMemberEpoch, "The consumer group member has a greater member epoch (", itoa(epoch),
 			") than the one known by the group coordinator (", itoa(m.Epoch),
 			"). The member must abandon all its partitions and rejoin.")
 	}
-	return fault(errFencedEpoch, "The consumer group member has a smaller member epoch (", itoa(epoch),
+	return fault(errcode.FencedMemberEpoch, "The consumer group member has a smaller member epoch (", itoa(epoch),
 		") than the one known by the group coordinator (", itoa(m.Epoch),
 		"). The member must abandon all its partitions and rejoin.")
 }
@@ -306,7 +287,7 @@ func (c *Change) subscribe(m *Member) (changed bool, f *Fault) {
 			if e := new(syntax.Error); errors.As(err, &e) {
 				why = string(e.Code)
 			}
-			return false, fault(errInvalidPattern, "SubscribedTopicRegex `", m.Pattern, "` is not a valid regular expression: ", why, ".")
+			return false, fault(errcode.InvalidRegularExpression, "SubscribedTopicRegex `", m.Pattern, "` is not a valid regular expression: ", why, ".")
 		}
 	}
 	names := c.Update(m)

@@ -8,13 +8,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/group/assign"
 )
 
 // CheckShare refuses heartbeats that no share group can take.
 func CheckShare(q *kmsg.ShareGroupHeartbeatRequest) *Fault {
 	empty := func(s string) bool { return strings.TrimSpace(s) == "" }
-	bad := func(text string) *Fault { return fault(errInvalidRequest, text) }
+	bad := func(text string) *Fault { return fault(errcode.InvalidRequest, text) }
 	switch {
 	case empty(q.MemberID):
 		return bad("MemberId can't be empty.")
@@ -52,11 +53,11 @@ func (c *Change) shareHeartbeat(q *kmsg.ShareGroupHeartbeatRequest, who Client, 
 	old := c.g.Member(id)
 	switch {
 	case !join && !c.g.Exists():
-		return fault(errGroupNotFound, "Share group ", c.g.name, " not found.")
+		return fault(errcode.GroupIDNotFound, "Share group ", c.g.name, " not found.")
 	case !join && old == nil:
-		return fault(errUnknownMember, "Member ", id, " is not a member of group ", c.g.name, ".")
+		return fault(errcode.UnknownMemberID, "Member ", id, " is not a member of group ", c.g.name, ".")
 	case old == nil && c.w.SizeMax > 0 && c.g.Size() >= c.w.SizeMax:
-		return fault(errGroupFull, "The share group has reached its maximum capacity of ", itoa(int32(c.w.SizeMax)), " members.")
+		return fault(errcode.GroupMaxSizeReached, "The share group has reached its maximum capacity of ", itoa(int32(c.w.SizeMax)), " members.")
 	}
 	r.MemberID, r.MemberEpoch = &id, q.MemberEpoch
 	if q.MemberEpoch == leaving {
@@ -103,10 +104,10 @@ func (m *Member) inShareEpoch(epoch int32) *Fault {
 	case epoch == m.Epoch || epoch == m.Last:
 		return nil
 	case epoch > m.Epoch:
-		return fault(errFencedEpoch, "The share group member has a greater", known,
+		return fault(errcode.FencedMemberEpoch, "The share group member has a greater", known,
 			". The member must abandon all its partitions and rejoin.")
 	}
-	return fault(errFencedEpoch, "The share group member has a smaller", known,
+	return fault(errcode.FencedMemberEpoch, "The share group member has a smaller", known,
 		", and it does not match the previous member epoch (", itoa(m.Last), "). The member must abandon all its partitions and rejoin.")
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/group/assign"
 )
 
@@ -198,7 +199,7 @@ func (a *agent) heartbeat(lost bool) {
 	}
 	a.full = false
 	switch r.ErrorCode {
-	case errNone:
+	case errcode.None:
 		a.epoch = r.MemberEpoch
 		if r.Assignment != nil {
 			var parts []assign.TopicPartitions
@@ -207,7 +208,7 @@ func (a *agent) heartbeat(lost bool) {
 			}
 			a.owned = assign.SetOf(parts)
 		}
-	case errFencedEpoch, errUnknownMember, errGroupFull, errUnreleasedInstance:
+	case errcode.FencedMemberEpoch, errcode.UnknownMemberID, errcode.GroupMaxSizeReached, errcode.UnreleasedInstanceID:
 		a.epoch, a.owned = 0, nil
 	default:
 		panic(fmt.Sprint("a client would stop: ", r.ErrorCode, *r.ErrorMessage))
@@ -237,7 +238,7 @@ func (a *agent) classicStep(lost bool) {
 		r := ch.Join(q, Client{ID: "classic", Host: "/h"})
 		w.commit(ch)
 		w.say("%s joins with %v: code %d generation %d lost %v", a.id, a.owned, r.ErrorCode, r.Generation, lost)
-		if !lost && r.ErrorCode == errNone {
+		if !lost && r.ErrorCode == errcode.None {
 			a.epoch, a.asked = r.Generation, true
 		} else if !lost {
 			a.owned = nil
@@ -252,8 +253,8 @@ func (a *agent) classicStep(lost bool) {
 		r := ch.Beat(q)
 		w.say("%s beats in %d with %v: code %d lost %v", a.id, a.epoch, a.owned, r.ErrorCode, lost)
 		switch {
-		case lost || r.ErrorCode == errNone:
-		case r.ErrorCode == errRebalanceInProgress:
+		case lost || r.ErrorCode == errcode.None:
+		case r.ErrorCode == errcode.RebalanceInProgress:
 			a.epoch = 0
 		default:
 			a.epoch, a.owned = 0, nil
@@ -265,7 +266,7 @@ func (a *agent) heard(r *kmsg.SyncGroupResponse, lost bool) {
 	a.w.say("%s syncs in %d: code %d lost %v", a.id, a.epoch, r.ErrorCode, lost)
 	switch {
 	case lost:
-	case r.ErrorCode == errNone:
+	case r.ErrorCode == errcode.None:
 		var has kmsg.ConsumerMemberAssignment
 		if err := has.ReadFrom(r.MemberAssignment); err != nil {
 			panic(err)
@@ -280,7 +281,7 @@ func (a *agent) heard(r *kmsg.SyncGroupResponse, lost bool) {
 			a.epoch = 0 // it tells at once that it gave them up
 		}
 		a.owned = now
-	case r.ErrorCode == errRebalanceInProgress:
+	case r.ErrorCode == errcode.RebalanceInProgress:
 		a.epoch, a.asked = 0, false
 	default:
 		a.epoch, a.asked, a.owned = 0, false, nil

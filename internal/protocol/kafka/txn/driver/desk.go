@@ -14,23 +14,9 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/statemachine"
 	"trine/internal/front/statemachine/host"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/group"
 	"trine/internal/protocol/kafka/txn"
-)
-
-// The error codes of Kafka's protocol that are given here.
-const (
-	errNone            int16 = 0
-	errUnknownTopic    int16 = 3
-	errNotLeader       int16 = 6
-	errTimedOut        int16 = 7
-	errLoading         int16 = 14
-	errNotAvailable    int16 = 15
-	errNotCoordinator  int16 = 16
-	errNotEnough       int16 = 19
-	errInvalidEpoch    int16 = 47
-	errConcurrent      int16 = 51
-	errCoordinatorOver int16 = 52
 )
 
 // Config is what a Desk works with.
@@ -83,14 +69,14 @@ func New(cfg Config) *Desk {
 func Code(why error) int16 {
 	switch core.KindOf(why) {
 	case core.OK:
-		return errNone
+		return errcode.None
 	case core.NotLeader, core.Fenced, core.Conflict, core.NotExist, core.Shut:
-		return errNotCoordinator
+		return errcode.NotCoordinator
 	}
 	if why == host.ErrLoading {
-		return errLoading
+		return errcode.CoordinatorLoadInProgress
 	}
-	return errNotAvailable
+	return errcode.CoordinatorNotAvailable
 }
 
 // Led is told each change of a stream of the topic of transactional ids.

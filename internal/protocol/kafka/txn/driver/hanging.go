@@ -9,6 +9,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/statemachine/host"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/txn"
 )
 
@@ -217,7 +218,7 @@ func (d *Desk) rollBack(s *core.Stream, p *core.ProducerState) {
 	m := &Marker{Producer: p.Producer, Epoch: int16(p.Epoch), Coordinator: max(p.Coordinator, 0),
 		Append: core.TxnAppend{Begin: true, Marker: p.Marker}}
 	told := func(what txn.Marked) {
-		if what.Code != errNone && what.Code != errConcurrent {
+		if what.Code != errcode.None && what.Code != errcode.ConcurrentTransactions {
 			d.cfg.Logger.Warn("failed to abort hanging transaction", "stream", s.Name, "producer", p.Producer, "code", what.Code)
 		}
 	}

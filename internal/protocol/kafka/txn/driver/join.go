@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/txn"
 )
 
@@ -29,7 +30,7 @@ func (d *Desk) Join(id string, q *txn.Add, done func(txn.Answer)) {
 	}
 	p, there := d.Partition(id)
 	if !there {
-		d.cfg.Later(0, func() { done(txn.Answer{Code: errNotAvailable}) })
+		d.cfg.Later(0, func() { done(txn.Answer{Code: errcode.CoordinatorNotAvailable}) })
 		return
 	}
 	if d.Ask(id, what, func(a any) { done(a.(txn.Answer)) }) {
@@ -37,7 +38,7 @@ func (d *Desk) Join(id string, q *txn.Add, done func(txn.Answer)) {
 	}
 	s := d.cfg.State(p)
 	if s == nil {
-		d.cfg.Later(0, func() { done(txn.Answer{Code: errNotAvailable}) })
+		d.cfg.Later(0, func() { done(txn.Answer{Code: errcode.CoordinatorNotAvailable}) })
 		return
 	}
 	r := kmsg.NewPtrAddPartitionsToTxnRequest()
@@ -53,7 +54,7 @@ func (d *Desk) Join(id string, q *txn.Add, done func(txn.Answer)) {
 	}
 	r.Transactions = []kmsg.AddPartitionsToTxnRequestTransaction{one}
 	ask(d, s, r, func(a *kmsg.AddPartitionsToTxnResponse) {
-		out := txn.Answer{Code: errNotAvailable}
+		out := txn.Answer{Code: errcode.CoordinatorNotAvailable}
 		if a != nil && len(a.Transactions) == 1 {
 			out.Code, out.Codes = a.ErrorCode, codesOf(a.Transactions[0].Topics, q.Partitions)
 			out.Behind = placesIn(&a.Transactions[0].UnknownTags, len(q.Partitions))
@@ -63,7 +64,7 @@ func (d *Desk) Join(id string, q *txn.Add, done func(txn.Answer)) {
 }
 
 func codesOf(ts []kmsg.AddPartitionsToTxnResponseTransactionTopic, ps []txn.Partition) []int16 {
-	codes := slices.Repeat([]int16{errNotAvailable}, len(ps))
+	codes := slices.Repeat([]int16{errcode.CoordinatorNotAvailable}, len(ps))
 	for _, t := range ts {
 		for _, p := range t.Partitions {
 			if i := slices.Index(ps, txn.Partition{Topic: t.Topic, Index: p.Partition}); i >= 0 {
@@ -112,7 +113,7 @@ func (d *Desk) AddPartitions(q *kmsg.AddPartitionsToTxnRequest, done func(*kmsg.
 			}
 		}
 		if !d.Ask(in.TransactionalID, what, told) {
-			d.cfg.Later(0, func() { told(txn.Answer{Code: errNotCoordinator}) })
+			d.cfg.Later(0, func() { told(txn.Answer{Code: errcode.NotCoordinator}) })
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/txn"
 )
 
@@ -33,14 +34,14 @@ func TestPermissionsBehindMarkersNeedTheirClusterVersion(t *testing.T) {
 			d.Join("x", &txn.Add{Version: 2, Behind: true, Partitions: []txn.Partition{{Topic: "t"}}},
 				func(a txn.Answer) { done(a, nil) })
 		})
-		if err != nil || a.Code != errNone || !slices.Equal(a.Behind, want) {
+		if err != nil || a.Code != errcode.None || !slices.Equal(a.Behind, want) {
 			t.Errorf("version %d: %+v, %v", version, a, err)
 		}
 	}
 }
 
 func TestAMarkerThatMetAnotherLeaderIsSentAgain(t *testing.T) {
-	for epoch, want := range map[core.Epoch]int16{0: errInvalidEpoch, 3: errNotLeader} {
+	for epoch, want := range map[core.Epoch]int16{0: errcode.InvalidProducerEpoch, 3: errcode.NotLeaderForPartition} {
 		if got := MarkedBy(0, &core.Error{Kind: core.Fenced, Epoch: epoch}).Code; got != want {
 			t.Errorf("refused with the stream's epoch %d: code %d, not %d", epoch, got, want)
 		}

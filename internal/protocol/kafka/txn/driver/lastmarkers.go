@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/txn"
 )
 
@@ -62,7 +63,7 @@ func (d *Desk) lastMarkers(m *Marker, ps []txn.Partition) []core.Offset {
 // marked notes where a producer's last marker is.
 func (d *Desk) marked(m *Marker, p txn.Partition, what txn.Marked) {
 	s, _ := d.cfg.Find(p)
-	if s == nil || !m.Append.Begin || what.Code != errNone && what.Code != errConcurrent {
+	if s == nil || !m.Append.Begin || what.Code != errcode.None && what.Code != errcode.ConcurrentTransactions {
 		return
 	}
 	d.open.mu.Lock()

@@ -10,6 +10,7 @@ import (
 	"trine/internal/core/record"
 	"trine/internal/front"
 	"trine/internal/front/fronttest"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/txn"
 )
 
@@ -116,10 +117,10 @@ func TestALateMarkerDoesNotEndTheNextTransactionOfItsEpoch(t *testing.T) {
 	})
 	coordinator := n.desk(elsewhere{n.b})
 	n.begin(0)
-	if code := n.end(coordinator); code != errTimedOut {
+	if code := n.end(coordinator); code != errcode.RequestTimedOut {
 		t.Fatalf("a question that is not answered: code %d", code)
 	}
-	if code := n.end(coordinator); code != errNone || n.producer().Open != -1 {
+	if code := n.end(coordinator); code != errcode.None || n.producer().Open != -1 {
 		t.Fatalf("code %d, %+v", code, n.producer())
 	}
 	n.begin(1)
@@ -130,7 +131,7 @@ func TestALateMarkerDoesNotEndTheNextTransactionOfItsEpoch(t *testing.T) {
 	if p := n.producer(); err != nil || open < 0 || p.Open != open {
 		t.Fatalf("the marker of the first transaction has ended the second: %+v, %v", p, err)
 	}
-	if code := n.end(coordinator); code != errNone || n.producer().Open != -1 {
+	if code := n.end(coordinator); code != errcode.None || n.producer().Open != -1 {
 		t.Fatalf("code %d, %+v", code, n.producer())
 	}
 }
@@ -146,10 +147,10 @@ func TestTheNextCoordinatorEndsTransactions(t *testing.T) {
 			on = elsewhere{n.b}
 		}
 		coordinator := n.desk(on)
-		if i > 0 && (n.end(coordinator) != errConcurrent || n.producer().Open == -1) { // the machine asks again, not the desk
+		if i > 0 && (n.end(coordinator) != errcode.ConcurrentTransactions || n.producer().Open == -1) { // the machine asks again, not the desk
 			t.Fatalf("transaction %d has ended without the place of the last marker", i)
 		}
-		if code := n.end(coordinator); code != errNone || n.producer().Open != -1 {
+		if code := n.end(coordinator); code != errcode.None || n.producer().Open != -1 {
 			t.Fatalf("transaction %d: code %d, %+v", i, code, n.producer())
 		}
 	}

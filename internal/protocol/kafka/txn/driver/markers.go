@@ -8,6 +8,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/txn"
 )
 
@@ -125,7 +126,7 @@ func (d *Desk) endAt(m *Marker, all []txn.Partition, which []int, g *gathered) {
 		for k, i := range which {
 			what, answered := all[ps[k]]
 			if !answered {
-				what = txn.Marked{Code: errTimedOut, Last: unmarked}
+				what = txn.Marked{Code: errcode.RequestTimedOut, Last: unmarked}
 			}
 			d.marked(m, ps[k], what)
 			g.set(i, what)
@@ -167,7 +168,7 @@ func (d *Desk) write(m *Marker, ps []txn.Partition, after []core.Offset, told ma
 		case !there:
 			unknown = append(unknown, i)
 		case s == nil:
-			d.cfg.Later(0, func() { told(i, txn.Marked{Code: errNotLeader, Last: unmarked}) })
+			d.cfg.Later(0, func() { told(i, txn.Marked{Code: errcode.NotLeaderForPartition, Last: unmarked}) })
 		case d.cfg.Groups(p, &one, func(what txn.Marked) { told(i, what) }):
 		default:
 			d.ended(s.ID, m.Producer)
@@ -180,9 +181,9 @@ func (d *Desk) write(m *Marker, ps []txn.Partition, after []core.Offset, told ma
 	if len(unknown) > 0 { // only what everybody knows to be gone needs no marker
 		d.cfg.Core.Cluster().Sync(func(err error) {
 			for _, i := range unknown {
-				code := errUnknownTopic
+				code := errcode.UnknownTopicOrPartition
 				if _, there := d.cfg.Find(ps[i]); there || err != nil {
-					code = errNotLeader
+					code = errcode.NotLeaderForPartition
 				}
 				told(i, txn.Marked{Code: code, Last: unmarked})
 			}
@@ -217,25 +218,25 @@ func MarkedBy(last core.Offset, err error) txn.Marked {
 // marker had: a repetition. Conflict means that a later coordinator was there, and NotBegun another marker.
 func markerCode(err error) int16 {
 	if e := (*core.Error)(nil); errors.As(err, &e) && e.Kind == core.Fenced && e.Epoch != 0 {
-		return errNotLeader // the epoch is the stream's, not the producer's
+		return errcode.NotLeaderForPartition // the epoch is the stream's, not the producer's
 	}
 	switch core.KindOf(err) {
 	case core.OK, core.Duplicate:
-		return errNone
+		return errcode.None
 	case core.NotExist:
-		return errUnknownTopic
+		return errcode.UnknownTopicOrPartition
 	case core.Fenced:
-		return errInvalidEpoch
+		return errcode.InvalidProducerEpoch
 	case core.Conflict:
-		return errCoordinatorOver
+		return errcode.TransactionCoordinatorFenced
 	case core.NotBegun:
-		return errConcurrent
+		return errcode.ConcurrentTransactions
 	case core.Unknown:
-		return errTimedOut
+		return errcode.RequestTimedOut
 	case core.Refused, core.Unavailable, core.Full:
-		return errNotEnough
+		return errcode.NotEnoughReplicas
 	}
-	return errNotLeader
+	return errcode.NotLeaderForPartition
 }
 
 // WriteMarkers serves WriteTxnMarkers: of other nodes, and of tools that end hanging transactions.
