@@ -11,7 +11,7 @@ import (
 
 // Connections and channels are counted to enforce limits. A node counts its own directly and reads the other nodes'
 // counts from a document that each of them maintains. Only users and virtual hosts with a limit are recorded, so
-// nothing is written if there are no limits.
+// nothing is written unless a limit is set.
 
 // Tally is one node's. Its methods may be called from any goroutine.
 type connCounter struct {

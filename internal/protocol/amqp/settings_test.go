@@ -29,7 +29,7 @@ func TestSettingsAreThoseOfRabbitMQ(t *testing.T) {
 	}
 	for _, c := range [][3]string{{"heartbeat", "70000", "from 0"}, {"heartbeat", "", "from 0"}, {"frame_max", "2MB", "to 1048576"},
 		{"max_message_size", "1GB", "to 62914560"}, {"max_message_size", "99999999999999999999", "to 62914560"},
-		{"channel_max", "1.5", "to 65535"}, {"consumer_timeout", "0", "from 1"}, {"default_queue_type", "mirrored", "classic"},
+		{"channel_max", "1.5", "to 65535"}, {"consumer_timeout", "0", "a positive number"}, {"default_queue_type", "mirrored", "classic"},
 		{"heart_beat", "7", "unknown setting \"heart_beat\" (did you mean \"heartbeat\"?)"},
 		{"loopback_users.guest", "false", "use --loopback-users"}} {
 		if err := o.Set(c[0], c[1]); err == nil || !strings.Contains(err.Error(), c[2]) {

@@ -99,7 +99,7 @@ func alterQuotas(f *Front, q *kmsg.AlterClientQuotasRequest, then func(kmsg.Resp
 // run begins a request, and counts the time that it takes where that is limited.
 func (c *Conn) run(r *request) error {
 	if why := c.session.Untimely(r.key, c.w.Now().Mono); why != "" {
-		return &core.Error{Op: "admit", Name: r.key.Name(), Kind: core.Denied, Detail: why}
+		return &core.Error{Op: "handle request", Name: r.key.Name(), Kind: core.Denied, Detail: why}
 	}
 	if !c.f.quotas.Some() {
 		return r.api.run(c, r)

@@ -48,7 +48,7 @@ var ofQueues = []family{
 	led(coarse, "queue_messages_unacked", "Messages delivered to consumers but not yet acknowledged.",
 		func(f *core.Figures) int64 { return f.Lent }),
 	led(coarse, "queue_messages", "Sum of ready and unacknowledged messages.", func(f *core.Figures) int64 { return ready(f) + f.Lent }),
-	{[]string{"queue_metrics", "Number of consumers."}, "queue_consumers", prom.Gauge, "Consumers.",
+	{[]string{"queue_metrics", "queue_consumer_count"}, "queue_consumers", prom.Gauge, "Number of consumers.",
 		func(r *rows) []row { return r.read }, consumers},
 	led(details, "queue_messages_ready_bytes", "Size of ready messages in bytes.",
 		readyBytes),

@@ -113,7 +113,7 @@ var ofKind = [3]string{protocol + `,queue_type="rabbit_classic_queue"`, protocol
 func (m *Metrics) global(p *prom.Page) {
 	const prefix = "rabbitmq_global_"
 	_, _, consumers := m.f.Sizes()
-	p.Family(prefix+"consumers", prom.Gauge, "Consumers.")
+	p.Family(prefix+"consumers", prom.Gauge, "Connected consumers.")
 	p.Add(protocol, float64(consumers))
 	p.Family(prefix+"publishers", prom.Gauge, "Channels that have published at least one message.")
 	p.Add(protocol, float64(m.f.Publishers()))

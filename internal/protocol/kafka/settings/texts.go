@@ -145,7 +145,7 @@ var texts = map[string]string{
 	"offsets.topic.replication.factor":          "Replication factor of the consumer offsets topic, limited to the number of nodes.",
 	"process.roles":                             "Roles of this node. Every node is both a broker and a controller.",
 	"replica.selector.class": "Selects the replica that a consumer fetches from: the leader by default, or a replica " +
-		"in the consumer's rack with RackAwareReplicaSelector (--kafka-nearest-copy).",
+		"in the consumer's rack with RackAwareReplicaSelector (--kafka-nearest-replica).",
 	"sasl.enabled.mechanisms": "SASL mechanisms that clients can authenticate with.",
 	ProducerExpiration: "How long DescribeProducers lists a producer after its last record, in milliseconds. " +
 		"Duplicate detection lasts longer: it covers the 65,536 most recent producers of each partition.",

@@ -12,9 +12,9 @@ func TestImpossibleSettingsAreRefused(t *testing.T) {
 		{SettingKeep, "24", ""}, {SettingKeep, "0", "hours from 1"}, {SettingKeep, "-5", "hours"}, {SettingKeep, "1.5", "hours"},
 		{SettingKeep, "", "hours"}, {SettingSize, "8388608", ""}, {SettingSize, "99999999999", "bytes from 1 to 16711680"},
 		{SettingSize, "4M", "bytes"}, {SettingTimerMax, "604800", ""}, {SettingTimerMax, "0", "seconds"},
-		{SettingDelays, "3s 5s", ""}, {SettingDelays, "10d", ""}, {SettingDelays, "nonsense", `level "nonsense" is no number`},
-		{SettingDelays, "", "0 levels"}, {SettingDelays, "5s 10", `level "10"`}, {SettingDelays, "-1s", `level "-1s"`},
-		{SettingDelays, "999999999999999d", "level"}, {"maxMessagesize", "1", "no setting"},
+		{SettingDelays, "3s 5s", ""}, {SettingDelays, "10d", ""}, {SettingDelays, "nonsense", `invalid level "nonsense"`},
+		{SettingDelays, "", "levels, got 0"}, {SettingDelays, "5s 10", `level "10"`}, {SettingDelays, "-1s", `level "-1s"`},
+		{SettingDelays, "999999999999999d", "level"}, {"maxMessagesize", "1", "not a broker setting"},
 	} {
 		err := CheckSetting(c.name, c.value)
 		if c.why == "" && err != nil || c.why != "" && (err == nil || !strings.Contains(err.Error(), c.why)) {

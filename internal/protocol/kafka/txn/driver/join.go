@@ -154,7 +154,7 @@ func question(q kmsg.Request) []byte {
 // must stay in order.
 func (d *Desk) Answer(s *core.Stream, body []byte, done func([]byte, error)) {
 	refuse := func(err error) {
-		done(nil, &core.Error{Op: "answer", Name: s.Name, Kind: core.Invalid, Err: err})
+		done(nil, &core.Error{Op: "handle transaction request", Name: s.Name, Kind: core.Invalid, Err: err})
 	}
 	if len(body) < 4 {
 		refuse(nil)
