@@ -12,7 +12,7 @@ import (
 func TestANodeStartsWithDefinitions(t *testing.T) {
 	const file = "../../internal/protocol/amqp/clienttest/testdata/definitions/rabbitmq-4.0.5.json"
 	p := startOn(t, "127.0.65.1", "--definitions", file)
-	for end := time.Now().Add(scriptMax); !strings.Contains(p.log(), "definitions are imported"); {
+	for end := time.Now().Add(scriptMax); !strings.Contains(p.log(), "imported definitions"); {
 		if time.Now().After(end) {
 			t.Fatal("they are not imported")
 		}
