@@ -30,18 +30,19 @@ func backlogs() []string { return []string{"ready", "head", "cycle", "retry", "p
 func backlogMain(ctx context.Context, o *options, args []string) error {
 	w := waiting{o: o}
 	f := flag.NewFlagSet("backlog", flag.ExitOnError)
-	f.IntVar(&w.messages, "n", 1_000_000, "messages")
-	f.IntVar(&w.bytes, "bytes", 100, "a message")
-	f.DurationVar(&w.rest, "rest", 15*time.Second, "until what was done is taken to be over")
-	only := f.String("only", strings.Join(backlogs(), ","), "which measurements")
+	f.IntVar(&w.messages, "n", 1_000_000, "number of messages")
+	f.IntVar(&w.bytes, "bytes", 100, "message size in bytes")
+	f.DurationVar(&w.rest, "rest", 15*time.Second, "idle time before each measurement")
+	only := f.String("only", strings.Join(backlogs(), ","), "comma-separated measurements to run")
 	f.Usage = func() {
 		fmt.Fprintln(os.Stderr, "usage: bench/run backlog [OPTION]...\n"+
-			"One node, persistent messages in durable classic queues; memory after a collection, disk as allocated.\n"+
-			"  ready     messages that wait, above the empty broker; then the queue is emptied\n"+
-			"  head      the first is not settled while three times as many are published and consumed behind it\n"+
-			"  cycle     messages expire from one queue into another and back: an automatic cycle, which ends\n"+
-			"  retry     a tenth is rejected into a waiting queue and back, five times each: a cycle that is meant\n"+
-			"  priority  ten priorities, and a time to live on every other message")
+			"Measures memory (after garbage collection) and allocated disk space on one node, with persistent\n"+
+			"messages in durable classic queues.\n"+
+			"  ready     fill a queue, compare with the empty broker, then drain the queue\n"+
+			"  head      leave the first message unacknowledged while three times -n messages pass behind it\n"+
+			"  cycle     let messages expire from one queue into another and back, until the cycle is detected\n"+
+			"  retry     reject a tenth of -n messages five times each through a retry queue\n"+
+			"  priority  use ten priorities, with a TTL on every second message")
 		f.PrintDefaults()
 	}
 	if err := f.Parse(args); err != nil {
@@ -55,7 +56,7 @@ func backlogMain(ctx context.Context, o *options, args []string) error {
 			break
 		}
 		if !slices.Contains(backlogs(), name) {
-			return fmt.Errorf("no measurement %q; there are %s", name, strings.Join(backlogs(), ", "))
+			return fmt.Errorf("unknown measurement %q (use %s)", name, strings.Join(backlogs(), ", "))
 		}
 		if err := w.measure(ctx, name); err != nil {
 			failed = errors.Join(failed, fmt.Errorf("%s: %w", name, err))
@@ -81,7 +82,7 @@ func (w *waiting) measure(ctx context.Context, name string) error {
 	if w.empty, err = c.holds(ctx, "empty"); err != nil {
 		return err
 	}
-	fmt.Printf("\n%s; empty, once used: %v\n", name, w.empty)
+	fmt.Printf("\n%s; baseline after warm-up: %v\n", name, w.empty)
 	steps := map[string]func(context.Context, *cluster) error{"ready": w.ready, "head": w.head,
 		"cycle": w.cycle, "retry": w.retry, "priority": w.priority}
 	began := time.Now()
@@ -96,7 +97,7 @@ func (w *waiting) measure(ctx context.Context, name string) error {
 func (c *cluster) said() {
 	for i := range c.row.nodes {
 		b, _ := os.ReadFile(filepath.Join(c.dir, trineHost(i)+".log"))
-		fmt.Fprintf(os.Stderr, "node %d said:\n%s\n", i+1, b[max(0, len(b)-2000):])
+		fmt.Fprintf(os.Stderr, "log of node %d:\n%s\n", i+1, b[max(0, len(b)-2000):])
 	}
 }
 
@@ -131,10 +132,10 @@ func (w *waiting) still(ctx context.Context, c *cluster, what string, n int) err
 	if err != nil {
 		return err
 	}
-	fmt.Printf("  %s: %v; above the empty one: RSS %+.0f KiB, live heap %+.0f KiB", what, h,
+	fmt.Printf("  %s: %v; above baseline: RSS %+.0f KiB, live heap %+.0f KiB", what, h,
 		(h.rss-w.empty.rss)*1024, (h.heap-w.empty.heap)*1024)
 	if n > 0 {
-		fmt.Printf(" (%.2f B a message)", (h.heap-w.empty.heap)*(1<<20)/float64(n))
+		fmt.Printf(" (%.2f B per message)", (h.heap-w.empty.heap)*(1<<20)/float64(n))
 	}
 	fmt.Println()
 	return nil
@@ -145,10 +146,10 @@ func (w *waiting) all(ctx context.Context, c *cluster, queue string, n int) erro
 	began := time.Now()
 	got, err := c.take(ctx, queue, n+1, nil)
 	if err == nil && got != n {
-		err = fmt.Errorf("%d messages came out of %s, not %d", got, queue, n)
+		err = fmt.Errorf("consumed %d messages from %s, expected %d", got, queue, n)
 	}
 	if err == nil {
-		fmt.Printf("  %d came out of %s, %.0f/s\n", got, queue,
+		fmt.Printf("  consumed %d messages from %s, %.0f/s\n", got, queue,
 			float64(got)/(time.Since(began)-quiet).Seconds())
 	}
 	return err
@@ -188,9 +189,9 @@ func (w *waiting) head(ctx context.Context, c *cluster) error {
 	defer conn.Close()
 	first, ok, err := ch.Get("head", false)
 	if err != nil || !ok {
-		return fmt.Errorf("get the first message: there %v: %w", ok, err)
+		return fmt.Errorf("get the first message (found: %v): %w", ok, err)
 	}
-	if err := w.still(ctx, c, "the first in hand, all ready", w.messages); err != nil {
+	if err := w.still(ctx, c, "first message unacknowledged, all others ready", w.messages); err != nil {
 		return err
 	}
 	watched := c.sample(ctx)
@@ -199,22 +200,22 @@ func (w *waiting) head(ctx context.Context, c *cluster) error {
 		go func() { filled <- c.fill(ctx, "head", w.messages, plain(w.bytes)) }() // waited for below
 		got, err := c.take(ctx, "head", w.messages, nil)
 		if err := errors.Join(err, <-filled); err != nil || got != w.messages {
-			return fmt.Errorf("%d of %d came: %w", got, w.messages, err)
+			return fmt.Errorf("received %d of %d messages: %w", got, w.messages, err)
 		}
 	}
 	err = w.all(ctx, c, "head", w.messages-1)
 	rss, disk := watched()
-	fmt.Printf("  most meanwhile: RSS %.1f MiB, disk %.1f MiB\n", rss, disk)
+	fmt.Printf("  peak: RSS %.1f MiB, disk %.1f MiB\n", rss, disk)
 	if err != nil {
 		return err
 	}
-	if err := w.still(ctx, c, "the first in hand, nothing else", 0); err != nil {
+	if err := w.still(ctx, c, "first message unacknowledged, no others left", 0); err != nil {
 		return err
 	}
 	if err := first.Ack(false); err != nil {
 		return err
 	}
-	return w.still(ctx, c, "the first settled", 0)
+	return w.still(ctx, c, "first message acknowledged", 0)
 }
 
 // sample looks at memory and disk every half second; what it gives ends that: the most.
@@ -262,7 +263,7 @@ func (w *waiting) cycle(ctx context.Context, c *cluster) error {
 	}
 	left, err := c.awaitEmpty(ctx, "cycle-a", "cycle-b")
 	rss, disk := watched()
-	fmt.Printf("  %d left %.1f s after the first was published; most meanwhile: RSS %.1f MiB, disk %.1f MiB\n", left,
+	fmt.Printf("  %d messages left %.1f s after the first publish; peak: RSS %.1f MiB, disk %.1f MiB\n", left,
 		time.Since(began).Seconds(), rss, disk)
 	if err != nil {
 		return err
@@ -329,7 +330,7 @@ func (w *waiting) retry(ctx context.Context, c *cluster) error {
 		case d, ok := <-ds:
 			switch tried := rejections(d.Headers); {
 			case !ok:
-				return errors.New("the consumer was ended")
+				return errors.New("consumer was canceled")
 			case tried > retries:
 				return fmt.Errorf("a message was rejected %d times", tried)
 			case tried == retries:
@@ -342,12 +343,12 @@ func (w *waiting) retry(ctx context.Context, c *cluster) error {
 				return err
 			}
 		case <-time.After(30 * time.Second):
-			return fmt.Errorf("%d of %d messages came back %d times; then none came", done, n, retries)
+			return fmt.Errorf("timed out: only %d of %d messages were retried %d times", done, n, retries)
 		}
 	}
 	rss, disk := watched()
 	took := time.Since(began)
-	fmt.Printf("  %d messages, each rejected %d times: %.1f s, %.0f dead letters/s; most meanwhile: RSS %.1f MiB, disk %.1f MiB\n",
+	fmt.Printf("  %d messages, each rejected %d times: %.1f s, %.0f dead letters/s; peak: RSS %.1f MiB, disk %.1f MiB\n",
 		n, retries, took.Seconds(), float64(2*retries*n)/took.Seconds(), rss, disk)
 	if _, err := c.awaitEmpty(ctx, "work", "wait"); err != nil {
 		return err
@@ -410,10 +411,10 @@ func (w *waiting) priority(ctx context.Context, c *cluster) error {
 		}
 		last = d.Priority
 	})
-	fmt.Printf("  %d came of %d without a time to live; %d with one, %d before a higher one\n", got-expired, w.messages/2,
+	fmt.Printf("  received %d of %d messages without a TTL, %d with a TTL, %d out of priority order\n", got-expired, w.messages/2,
 		expired, disorder)
 	if err == nil && (got != w.messages/2 || expired > 0 || disorder > 0) {
-		err = errors.New("these are not the messages that should come, in their order")
+		err = errors.New("received unexpected messages or a wrong order")
 	}
 	if err != nil {
 		return err

@@ -95,7 +95,7 @@ func (c *cluster) calls(ctx context.Context, kind v2.ClientType, warm time.Durat
 	}
 	profiled()
 	if left := p.left.Load(); left > 0 {
-		return m, errors.Join(fmt.Errorf("%d of %d messages did not come", left, total), p.failed.err())
+		return m, errors.Join(fmt.Errorf("%d of %d messages were not received", left, total), p.failed.err())
 	}
 	used.until(&m, total-p.skip)
 	q := p.consumed.at(0.5, 0.99)

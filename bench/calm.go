@@ -30,8 +30,8 @@ func calmMain(ctx context.Context, o *options, args []string) (err error) {
 	var long time.Duration
 	var loops int
 	f := flag.NewFlagSet("calm", flag.ExitOnError)
-	f.DurationVar(&long, "for", 10*time.Minute, "how long")
-	f.IntVar(&loops, "loops", 2, "foreign processes that never rest, for each processor")
+	f.DurationVar(&long, "for", 10*time.Minute, "duration of the run")
+	f.IntVar(&loops, "loops", 2, "number of busy-loop processes per CPU")
 	if err := f.Parse(args); err != nil {
 		return err
 	}
@@ -60,7 +60,7 @@ func calmMain(ctx context.Context, o *options, args []string) (err error) {
 		return err
 	}
 	defer end()
-	fmt.Printf("%s: three nodes, %d foreign busy processes, %v\n", machine(), loops*runtime.NumCPU(), long)
+	fmt.Printf("%s: three nodes, %d busy-loop processes, %v\n", machine(), loops*runtime.NumCPU(), long)
 	select {
 	case <-time.After(long):
 	case <-ctx.Done():
@@ -79,10 +79,10 @@ func calmMain(ctx context.Context, o *options, args []string) (err error) {
 		return err
 	}
 	changes := changed(before, after)
-	fmt.Printf("load average %.1f: %d elections of streams, %d of the catalog, %d times a node was held dead\n",
+	fmt.Printf("load average %.1f: %d stream elections, %d metadata elections, %d node failures detected\n",
 		busy, changes, catalog, dead)
 	if changes+catalog+dead > 0 {
-		return errors.New("it was not calm")
+		return errors.New("the cluster was not stable under CPU load")
 	}
 	return nil
 }
@@ -141,7 +141,7 @@ func epochs(ctx context.Context) (map[string]int, error) {
 		Epoch int    `json:"epoch"`
 	}
 	if err := json.NewDecoder(a.Body).Decode(&all); err != nil {
-		return nil, fmt.Errorf("ask for streams: %w", err)
+		return nil, fmt.Errorf("list streams: %w", err)
 	}
 	out := map[string]int{}
 	for _, s := range all {
@@ -256,7 +256,7 @@ func (l *calmLoad) print(w *os.File, span time.Duration) {
 		}
 		return ms(l.took[min(len(l.took)-1, len(l.took)*p/1000)])
 	}
-	fmt.Fprintf(w, "  %-16s %6.1f acknowledged a second, %d failed, p50 %.1f ms, p99 %.1f ms, most %.1f ms\n", l.name,
+	fmt.Fprintf(w, "  %-16s %6.1f acknowledged/s, %d failed, p50 %.1f ms, p99 %.1f ms, max %.1f ms\n", l.name,
 		float64(len(l.took))/span.Seconds(), l.failed, at(500), at(990), at(1000))
 	if l.last != nil {
 		fmt.Fprintf(w, "    last failure: %v\n", l.last)
@@ -334,7 +334,7 @@ func calmAMQP(ctx context.Context, c *cluster, kind string) (*calmLoad, error) {
 		}
 		ok, err := d.WaitContext(ctx)
 		if err == nil && !ok {
-			err = errors.New("it was refused")
+			err = errors.New("message was rejected")
 		}
 		return err
 	}

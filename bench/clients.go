@@ -182,7 +182,7 @@ func amqpLoad(kind string) func(context.Context, *cluster) (*load, error) {
 		l.wait.Go(func() { // ends when the connection closes
 			for cf := range confirms {
 				if !cf.Ack {
-					l.fail(errors.New("a message was refused"))
+					l.fail(errors.New("message was rejected"))
 				}
 				<-window
 			}
@@ -210,7 +210,7 @@ func mirror(ctx context.Context, c *cluster) error {
 	}
 	defer answer.Body.Close()
 	if answer.StatusCode/100 != 2 {
-		return fmt.Errorf("set the policy that mirrors: %s", answer.Status)
+		return fmt.Errorf("set mirroring policy: %s", answer.Status)
 	}
 	return nil
 }

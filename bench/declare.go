@@ -17,10 +17,10 @@ import (
 func declareMain(ctx context.Context, o *options, args []string) error {
 	var n int
 	f := flag.NewFlagSet("declare", flag.ExitOnError)
-	f.IntVar(&n, "n", 10_000, "how many queues; a fifth one after the other, the rest at once")
+	f.IntVar(&n, "n", 10_000, "number of queues; a fifth are declared sequentially, the rest concurrently")
 	f.Usage = func() {
 		fmt.Fprintln(os.Stderr, "usage: bench/run declare [OPTION]...\n"+
-			"Classic queues on one node and on three, and quorum queues on three.")
+			"Measures the declaration rate of classic queues on one and three nodes, and of quorum queues on three.")
 		f.PrintDefaults()
 	}
 	if err := f.Parse(args); err != nil {
@@ -28,7 +28,7 @@ func declareMain(ctx context.Context, o *options, args []string) error {
 	}
 	fmt.Printf("%s, %s, load %.1f\n", machine(), time.Now().UTC().Format(time.RFC3339), loadAverage())
 	t := tabwriter.NewWriter(os.Stdout, 0, 4, 1, ' ', 0)
-	fmt.Fprintf(t, "| durable queues\t| one channel\t| %d channels\t| all led after\t| broker CPU a queue\t| load\t| others\t|\n",
+	fmt.Fprintf(t, "| durable queues\t| one channel\t| %d channels\t| all leaders ready\t| broker CPU per queue\t| load\t| others\t|\n",
 		declarers)
 	fmt.Fprintln(t, "|---\t|---\t|---\t|---\t|---\t|---\t|---\t|")
 	var failed error

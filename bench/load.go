@@ -75,7 +75,7 @@ func (c *cluster) measure(ctx context.Context, warm time.Duration) (m measured, 
 	l, err := c.row.load(setup, c)
 	if err != nil {
 		cancel()
-		return m, fmt.Errorf("begin load: %w", err)
+		return m, fmt.Errorf("start load: %w", err)
 	}
 	defer cancel()
 	defer l.end()
@@ -87,7 +87,7 @@ func (c *cluster) measure(ctx context.Context, warm time.Duration) (m measured, 
 	time.Sleep(c.o.span)
 	n = l.done.Load() - n
 	if used.until(&m, n); n < 10 {
-		err = fmt.Errorf("%d messages were acknowledged in %v", n, time.Since(used.began))
+		err = fmt.Errorf("only %d messages were acknowledged in %v", n, time.Since(used.began))
 	}
 	if err := errors.Join(l.err(), err); err != nil {
 		return m, err

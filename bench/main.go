@@ -44,9 +44,9 @@ type row struct {
 
 func rows() []*row {
 	return append([]*row{
-		{name: "kafka-record-1", what: "Kafka 1 KiB, one record a batch, one node, acks=all",
+		{name: "kafka-record-1", what: "Kafka 1 KiB, one record per batch, one node, acks=all",
 			peer: "kafka", nodes: 1, load: kafkaLoad(oneRecord)},
-		{name: "kafka-record-3", what: "Kafka 1 KiB, one record a batch, three nodes, acks=all",
+		{name: "kafka-record-3", what: "Kafka 1 KiB, one record per batch, three nodes, acks=all",
 			peer: "kafka", nodes: 3, load: kafkaLoad(oneRecord)},
 		{name: "kafka-batch-1", what: "Kafka 1 KiB, 16 KiB batches, one node, acks=all",
 			peer: "kafka", nodes: 1, load: kafkaLoad(fullBatch)},
@@ -58,7 +58,7 @@ func rows() []*row {
 			peer: "kafka", nodes: 3, load: kafkaLoad(mebibyteBatch)},
 		{name: "kafka-fetch-1", what: "Kafka 1 KiB consumed, 16 KiB batches, one node",
 			peer: "kafka", nodes: 1, load: kafkaFetch},
-		{name: "kafka-share-1", what: "Kafka 1 KiB written and settled by a share group of ten, 16 KiB batches, one node",
+		{name: "kafka-share-1", what: "Kafka 1 KiB produced, then acknowledged by a share group of ten, 16 KiB batches, one node",
 			peer: "kafka", version: "4.2.0", nodes: 1, load: kafkaShare},
 		{name: "kafka-paced1000-3", what: "Kafka end to end at 1,000/s, acks=all, three nodes, p99",
 			peer: "kafka", nodes: 3, run: kafkaPaced(1000)},
@@ -68,15 +68,15 @@ func rows() []*row {
 			version: "4.2.0", run: kafkaTransactions, cpu: true},
 		{name: "kafka-txn-3", what: "Kafka transactions of 100 records, three nodes, p99", peer: "kafka", nodes: 3,
 			version: "4.2.0", run: kafkaTransactions, cpu: true},
-		{name: "kafka-rebalance-1", what: "Kafka consumer group of ten (KIP-848), until a rebalance has ended", peer: "kafka",
+		{name: "kafka-rebalance-1", what: "Kafka consumer group of ten (KIP-848), rebalance time", peer: "kafka",
 			nodes: 1, version: "4.2.0", run: kafkaRebalance},
 		{name: "amqp-classic-1", what: "AMQP 100 B persistent, confirms and acks, classic, one node",
 			peer: "rabbitmq", nodes: 1, load: amqpLoad("classic")},
 		{name: "amqp-quorum-3", what: "AMQP 100 B persistent, confirms and acks, quorum, three nodes",
 			peer: "rabbitmq", nodes: 3, load: amqpLoad("quorum")},
-		{name: "amqp310-classic-1", what: "the same as amqp-classic-1, beside RabbitMQ 3.10",
+		{name: "amqp310-classic-1", what: "same as amqp-classic-1, compared with RabbitMQ 3.10",
 			peer: "rabbitmq", version: "3.10", nodes: 1, load: amqpLoad("classic")},
-		{name: "amqp310-quorum-3", what: "the same as amqp-quorum-3, beside RabbitMQ 3.10",
+		{name: "amqp310-quorum-3", what: "same as amqp-quorum-3, compared with RabbitMQ 3.10",
 			peer: "rabbitmq", version: "3.10", nodes: 3, load: amqpLoad("quorum")},
 		{name: "amqp310-mirror-3", what: "AMQP 100 B persistent, confirms and acks, mirrored (ha-mode all), three nodes",
 			peer: "rabbitmq", version: "3.10", nodes: 3, load: amqpLoad("mirrored")},
@@ -86,11 +86,11 @@ func rows() []*row {
 			nodes: 3, run: paced("quorum")},
 		{name: "amqp310-paced-3", what: "AMQP end to end at 3,000/s, mirrored, three nodes, p99", peer: "rabbitmq",
 			version: "3.10", nodes: 3, run: paced("mirrored")},
-		{name: "idle-kafka", what: "idle memory, beside Kafka", peer: "kafka", nodes: 1, run: idle},
-		{name: "idle-amqp", what: "idle memory, beside RabbitMQ", peer: "rabbitmq", nodes: 1, run: idle},
-		{name: "start-kafka", what: "cold start to first acknowledgement, Kafka", peer: "kafka",
+		{name: "idle-kafka", what: "idle memory, compared with Kafka", peer: "kafka", nodes: 1, run: idle},
+		{name: "idle-amqp", what: "idle memory, compared with RabbitMQ", peer: "rabbitmq", nodes: 1, run: idle},
+		{name: "start-kafka", what: "cold start to first acknowledgment, Kafka", peer: "kafka",
 			nodes: 1, run: coldStart},
-		{name: "start-amqp", what: "cold start to first acknowledgement, AMQP", peer: "rabbitmq",
+		{name: "start-amqp", what: "cold start to first acknowledgment, AMQP", peer: "rabbitmq",
 			nodes: 1, run: coldStart},
 		{name: "restart-kafka", what: "restart after SIGKILL, many partitions", peer: "kafka",
 			nodes: 1, run: restart},
@@ -106,16 +106,16 @@ func main() {
 	}
 	var o options
 	var asJSON string
-	flag.StringVar(&o.trine, "trine", "bin/trine", "the broker's binary")
+	flag.StringVar(&o.trine, "trine", "bin/trine", "path to the trine binary")
 	flag.StringVar(&o.peers, "peers", "bench/peers", "directory of the scripts that run the real brokers")
-	flag.StringVar(&o.work, "work", filepath.Join(os.TempDir(), "trine-bench"), "data; emptied")
+	flag.StringVar(&o.work, "work", filepath.Join(os.TempDir(), "trine-bench"), "working directory for data (its contents are deleted)")
 	flag.StringVar(&o.profile, "profile", "", "directory for CPU profiles of Trine's nodes")
-	flag.DurationVar(&o.span, "span", 6*time.Second, "length of a measurement")
-	flag.DurationVar(&o.warm, "warm", 2*time.Second, "warm-up of Trine")
-	flag.DurationVar(&o.warmPeer, "warm-peer", 6*time.Second, "warm-up of a peer, which compiles as it runs")
-	flag.StringVar(&o.only, "only", "", "trine or peer: no comparison")
-	flag.IntVar(&o.streams, "streams", 5000, "how many in the restart rows")
-	flag.StringVar(&asJSON, "json", "", "file to write the results to, as JSON")
+	flag.DurationVar(&o.span, "span", 6*time.Second, "duration of each measurement")
+	flag.DurationVar(&o.warm, "warm", 2*time.Second, "warm-up time for Trine")
+	flag.DurationVar(&o.warmPeer, "warm-peer", 6*time.Second, "warm-up time for the other broker, to allow for JIT compilation")
+	flag.StringVar(&o.only, "only", "", "run only one side: trine or peer")
+	flag.IntVar(&o.streams, "streams", 5000, "number of queues or partitions in the restart benchmarks")
+	flag.StringVar(&asJSON, "json", "", "output file for results in JSON format")
 	flag.Usage = usage
 	flag.Parse()
 	rlog.SetLogLevel("fatal")
@@ -167,7 +167,7 @@ func next(ctx context.Context, o *options, rs []*row) ([]outcome, []*row) {
 		outs := []outcome{out.of(first, err)}
 		if first.cpu && err == nil {
 			also := outs[0]
-			also.Row, also.What, also.Measure = also.Row+"-cpu", "the same, CPU", ""
+			also.Row, also.What, also.Measure = also.Row+"-cpu", "CPU usage of the previous row", ""
 			outs = append(outs, also)
 		}
 		return outs, rs[1:]
@@ -179,14 +179,14 @@ func next(ctx context.Context, o *options, rs []*row) ([]outcome, []*row) {
 }
 
 func usage() {
-	fmt.Fprintln(os.Stderr, "usage: bench [OPTION]... [ROW]...   (without rows: all)\n"+
-		"       bench streams [OPTION]...     many streams at rest, and led elsewhere after a kill\n"+
-		"       bench calm [OPTION]...        elections while others keep the processors busy\n"+
-		"       bench declare [OPTION]...     queues declared a second\n"+
-		"       bench queues [OPTION]...      many queues with a message a second each\n"+
-		"       bench backlog [OPTION]...     memory and disk of what waits in queues\n"+
-		"       bench mirror [OPTION]...      a full mirrored queue gains a copy while it is used\n"+
-		"       bench move [OPTION]...        a large Kafka partition moves to another node while it is used")
+	fmt.Fprintln(os.Stderr, "usage: bench [OPTION]... [ROW]...   (default: all rows)\n"+
+		"       bench streams [OPTION]...     cost of many idle streams, and their failover time\n"+
+		"       bench calm [OPTION]...        spurious elections while other processes saturate the CPUs\n"+
+		"       bench declare [OPTION]...     queues declared per second\n"+
+		"       bench queues [OPTION]...      many queues with one message per second each\n"+
+		"       bench backlog [OPTION]...     memory and disk usage of queue backlogs\n"+
+		"       bench mirror [OPTION]...      adding a replica to a large mirrored queue under load\n"+
+		"       bench move [OPTION]...        moving a large Kafka partition to another node under load")
 	flag.PrintDefaults()
 	fmt.Fprintln(os.Stderr, "rows:")
 	for _, r := range rows() {
@@ -204,7 +204,7 @@ func choose(names []string) ([]*row, error) {
 	for _, n := range names {
 		found := slices.DeleteFunc(slices.Clone(all), func(r *row) bool { return !strings.HasPrefix(r.name, n) })
 		if len(found) == 0 {
-			return nil, fmt.Errorf("no row %q; bench -help lists them", n)
+			return nil, fmt.Errorf("unknown row %q; see bench -help", n)
 		}
 		chosen = append(chosen, found...)
 	}

@@ -29,23 +29,23 @@ type gaining struct {
 func mirrorMain(ctx context.Context, o *options, args []string) error {
 	g := gaining{o: o}
 	f := flag.NewFlagSet("mirror", flag.ExitOnError)
-	f.IntVar(&g.messages, "n", 1_000_000, "messages in the queue when it begins")
-	f.IntVar(&g.bytes, "bytes", 100, "a message")
-	f.Float64Var(&g.rate, "rate", 2000, "messages published a second, and as many consumed, on schedule")
-	f.DurationVar(&g.span, "for", 40*time.Second, "length of a run")
-	f.DurationVar(&g.before, "before", 10*time.Second, "of it, before the third copy is asked for")
-	f.IntVar(&g.runs, "runs", 1, "pairs of runs, without and with the new copy")
+	f.IntVar(&g.messages, "n", 1_000_000, "initial number of messages in the queue")
+	f.IntVar(&g.bytes, "bytes", 100, "message size in bytes")
+	f.Float64Var(&g.rate, "rate", 2000, "messages published and consumed per second")
+	f.DurationVar(&g.span, "for", 40*time.Second, "duration of each run")
+	f.DurationVar(&g.before, "before", 10*time.Second, "time into the run at which the third replica is added")
+	f.IntVar(&g.runs, "runs", 1, "number of pairs of runs, without and with the new replica")
 	f.Usage = func() {
 		fmt.Fprintln(os.Stderr, "usage: bench/run mirror [OPTION]...\n"+
-			"Three nodes; a queue mirrored to two (ha-mode exactly) and full, published to and consumed from on\n"+
-			"schedule; in every other run the policy asks for a third copy meanwhile. Delays count from when a\n"+
-			"publish was due until it was confirmed, and from when a message was wanted until it was there.")
+			"Fills a queue that is mirrored to two of three nodes (ha-mode exactly), then publishes and consumes at a\n"+
+			"fixed rate. In every second run, the policy adds a third replica. Latency is measured from the scheduled\n"+
+			"time of a publish to its confirm, and from the scheduled time of a receive to the delivery.")
 		f.PrintDefaults()
 	}
 	if err := f.Parse(args); err != nil {
 		return err
 	}
-	fmt.Printf("%s, %s, load %.1f; %d messages of %d B wait, %.0f/s in and out\n", machine(),
+	fmt.Printf("%s, %s, load %.1f; backlog of %d messages of %d B, %.0f/s in and out\n", machine(),
 		time.Now().UTC().Format(time.RFC3339), loadAverage(), g.messages, g.bytes, g.rate)
 	for range g.runs {
 		var without, with *gained
@@ -58,7 +58,7 @@ func mirrorMain(ctx context.Context, o *options, args []string) error {
 		}
 		a, b := without.confirms.at(0.999)[0], with.confirms.at(0.999)[0]
 		x, y := without.takes.at(0.999)[0], with.takes.at(0.999)[0]
-		fmt.Printf("p99.9 with the new copy above without it: confirm %+.1f ms, consume %+.1f ms\n\n", ms(b-a), ms(y-x))
+		fmt.Printf("p99.9 increase with the new replica: confirm %+.1f ms, consume %+.1f ms\n\n", ms(b-a), ms(y-x))
 	}
 	return nil
 }
@@ -105,11 +105,11 @@ func (g *gaining) run(ctx context.Context, gain bool) (*gained, error) {
 	if err := g.load(ctx, c, out, gain); err != nil {
 		return nil, err
 	}
-	what := "two copies all the time"
+	what := "two replicas throughout"
 	if gain {
-		what = fmt.Sprintf("a third copy, in sync %.2f s after it was asked for", out.synced.Seconds())
+		what = fmt.Sprintf("third replica in sync after %.2f s", out.synced.Seconds())
 	}
-	fmt.Printf("%s; load %.1f\n  confirm: %v; longest without one %.1f ms\n  consume: %v\n", what, out.load, &out.confirms,
+	fmt.Printf("%s; load %.1f\n  confirm: %v; longest gap %.1f ms\n  consume: %v\n", what, out.load, &out.confirms,
 		ms(out.gap), &out.takes)
 	return out, nil
 }
@@ -184,7 +184,7 @@ func (g *gaining) publish(ctx context.Context, l *load, ch *amqp.Channel, out *g
 		for cf := range confirms {
 			now := time.Now()
 			if !cf.Ack {
-				l.fail(errors.New("a message was refused"))
+				l.fail(errors.New("message was rejected"))
 			}
 			if ctx.Err() != nil {
 				continue
@@ -215,7 +215,7 @@ func (g *gaining) consume(ctx context.Context, l *load, ch *amqp.Channel, out *g
 			}
 			if !ok {
 				if ctx.Err() == nil {
-					l.fail(errors.New("the consumer was ended"))
+					l.fail(errors.New("consumer was canceled"))
 				}
 				return
 			}
@@ -248,7 +248,7 @@ func (c *cluster) policy(ctx context.Context, body string) error {
 	}
 	defer a.Body.Close()
 	if a.StatusCode/100 != 2 {
-		return fmt.Errorf("set a policy: %s", a.Status)
+		return fmt.Errorf("set policy: %s", a.Status)
 	}
 	return nil
 }
@@ -266,7 +266,7 @@ func (c *cluster) awaitCopies(ctx context.Context, n int) error {
 		r.SetBasicAuth("guest", "guest")
 		a, err := http.DefaultClient.Do(r)
 		if err != nil {
-			return fmt.Errorf("%d copies: %w", n, err)
+			return fmt.Errorf("wait for %d replicas: %w", n, err)
 		}
 		var q struct {
 			Synced []string `json:"synchronised_slave_nodes"`

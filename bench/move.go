@@ -35,16 +35,16 @@ type moving struct {
 func moveMain(ctx context.Context, o *options, args []string) error {
 	m := moving{o: o, topic: fresh("move")}
 	f := flag.NewFlagSet("move", flag.ExitOnError)
-	f.Int64Var(&m.bytes, "bytes", 5<<30, "in the partition when it begins")
-	f.IntVar(&m.size, "size", 1024, "bytes of a record")
-	f.Float64Var(&m.rate, "rate", 2000, "records produced a second on schedule, and consumed as they come")
-	f.Int64Var(&m.throttle, "throttle", 0, "bytes a second that may be copied; 0: as the broker finds right")
-	f.DurationVar(&m.span, "for", 30*time.Second, "length of the run without the move; the other ends with it")
+	f.Int64Var(&m.bytes, "bytes", 5<<30, "initial size of the partition in bytes")
+	f.IntVar(&m.size, "size", 1024, "record size in bytes")
+	f.Float64Var(&m.rate, "rate", 2000, "records produced and consumed per second")
+	f.Int64Var(&m.throttle, "throttle", 0, "replication throttle in bytes per second (0: the broker's default)")
+	f.DurationVar(&m.span, "for", 30*time.Second, "duration of the baseline run; the second run ends when the move completes")
 	f.Usage = func() {
 		fmt.Fprintln(os.Stderr, "usage: bench/run move [OPTION]...\n"+
-			"Three nodes; a topic of one partition with copies on nodes 1 and 2, full, used on schedule; then the same\n"+
-			"while its copy moves from node 1, which leads, to node 3. At the end every record is read from node 3 and\n"+
-			"compared with what was written.")
+			"Fills one partition with replicas on nodes 1 and 2 of three, then produces and consumes at a fixed rate.\n"+
+			"Repeats the load while the leader replica moves from node 1 to node 3. Finally, reads every record from\n"+
+			"node 3 and verifies it.")
 		f.PrintDefaults()
 	}
 	if err := f.Parse(args); err != nil {
@@ -53,7 +53,7 @@ func moveMain(ctx context.Context, o *options, args []string) error {
 	r := rand.NewChaCha8([32]byte{1})
 	m.noise = make([]byte, 1<<20+m.size)
 	_, _ = r.Read(m.noise) // never fails
-	fmt.Printf("%s, %s, load %.1f; %d MiB in one partition, %.0f records of %d B a second\n", machine(),
+	fmt.Printf("%s, %s, load %.1f; %d MiB in one partition, %.0f records of %d B per second\n", machine(),
 		time.Now().UTC().Format(time.RFC3339), loadAverage(), m.bytes>>20, m.rate, m.size)
 	c, err := startProfiled(ctx, o, &row{name: "move", nodes: 3})
 	if err != nil {
@@ -95,7 +95,7 @@ func (m *moving) run(ctx context.Context, c *cluster) error {
 	if err != nil {
 		return err
 	}
-	fmt.Printf("it stays where it is; load %.1f\n%v", loadAverage(), still)
+	fmt.Printf("baseline without a move; load %.1f\n%v", loadAverage(), still)
 	var took time.Duration
 	moved, err := m.load(ctx, c, func(ctx context.Context) error {
 		began := time.Now()
@@ -106,11 +106,11 @@ func (m *moving) run(ctx context.Context, c *cluster) error {
 	if err != nil {
 		return err
 	}
-	fmt.Printf("it moves, in %.1f s (%.0f MiB/s); load %.1f\n%v", took.Seconds(),
+	fmt.Printf("moved in %.1f s (%.0f MiB/s); load %.1f\n%v", took.Seconds(),
 		float64(m.bytes>>20)/took.Seconds(), loadAverage(), moved)
 	a, b := still.produced.at(0.999)[0], moved.produced.at(0.999)[0]
 	x, y := still.consumed.at(0.999)[0], moved.consumed.at(0.999)[0]
-	fmt.Printf("p99.9 with the move above without it: produce %+.1f ms, end to end %+.1f ms\n", ms(b-a), ms(y-x))
+	fmt.Printf("p99.9 increase during the move: produce %+.1f ms, end to end %+.1f ms\n", ms(b-a), ms(y-x))
 	return m.compare(ctx, c)
 }
 
@@ -188,7 +188,7 @@ type used struct {
 }
 
 func (u *used) String() string {
-	return fmt.Sprintf("  produce: %v; longest without an acknowledgement %.1f ms\n  end to end: %v\n", &u.produced,
+	return fmt.Sprintf("  produce: %v; longest gap between acknowledgments %.1f ms\n  end to end: %v\n", &u.produced,
 		ms(u.gap), &u.consumed)
 }
 
@@ -264,9 +264,9 @@ func (m *moving) compare(ctx context.Context, c *cluster) error {
 			n++
 		})
 	}
-	fmt.Printf("read back from its new leader: %d records, %d MiB, %d not as written\n", n, int64(n)*int64(m.size)>>20, wrong)
+	fmt.Printf("read back from the new leader: %d records, %d MiB, %d mismatches\n", n, int64(n)*int64(m.size)>>20, wrong)
 	if wrong > 0 || n != m.next {
-		return fmt.Errorf("%d records are not as written", wrong)
+		return fmt.Errorf("%d records do not match what was written", wrong)
 	}
 	return nil
 }

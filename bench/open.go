@@ -98,7 +98,7 @@ func (d *delays) count() int {
 
 func (d *delays) String() string {
 	q := d.at(0.5, 0.99, 0.999)
-	return fmt.Sprintf("p50 %.1f, p99 %.1f, p99.9 %.1f, most %.1f ms (%d)", ms(q[0]), ms(q[1]), ms(q[2]),
+	return fmt.Sprintf("p50 %.1f, p99 %.1f, p99.9 %.1f, max %.1f ms (%d)", ms(q[0]), ms(q[1]), ms(q[2]),
 		ms(q[3]), d.count())
 }
 
@@ -195,7 +195,7 @@ func (c *cluster) take(ctx context.Context, queue string, n int, see func(*amqp.
 		select {
 		case d, ok := <-ds:
 			if !ok {
-				return got, errors.New("the consumer was ended")
+				return got, errors.New("consumer was canceled")
 			}
 			if see != nil {
 				see(&d)

@@ -87,7 +87,7 @@ func (c *cluster) pace(ctx context.Context, kind string, warm time.Duration) (m 
 	select {
 	case err = <-received:
 	case <-time.After(30 * time.Second):
-		err = fmt.Errorf("%d of %d messages came", all.count(), total-skip)
+		err = fmt.Errorf("received only %d of %d messages", all.count(), total-skip)
 	}
 	if err != nil {
 		return m, err
@@ -113,7 +113,7 @@ func receive(ds <-chan amqp.Delivery, clk clock, skip, total int64, all *delays)
 			return nil
 		}
 	}
-	return errors.New("the consumer was ended")
+	return errors.New("consumer was canceled")
 }
 
 // kafkaPaced measures how long a record of 1 KiB takes from when it was due until its
@@ -134,7 +134,7 @@ func kafkaPaced(rate float64) func(context.Context, *options, *row) (outcome, er
 			}
 			n := u.consumed.count()
 			if sent := u.produced.count(); n < sent*99/100 {
-				return m, fmt.Errorf("%d of %d records came", n, sent)
+				return m, fmt.Errorf("received only %d of %d records", n, sent)
 			}
 			q := u.consumed.at(0.5, 0.99)
 			m.P50, m.P99, m.Most, m.Messages = ms(q[0]), ms(q[1]), ms(q[2]), int64(n)

@@ -21,7 +21,7 @@ type manyQueues struct {
 	nodes   int
 	queues  int
 	bytes   int
-	workers int // connections that publish, and as many that consume
+	workers int // connections number of publisher connections, and of consumer connections
 	span    time.Duration
 	warm    time.Duration
 	rest    time.Duration
@@ -31,18 +31,18 @@ type manyQueues struct {
 func queuesMain(ctx context.Context, o *options, args []string) error {
 	m := manyQueues{o: o}
 	f := flag.NewFlagSet("queues", flag.ExitOnError)
-	f.StringVar(&m.kind, "kind", "classic", "classic, quorum or mirror")
-	f.IntVar(&m.nodes, "nodes", 1, "of Trine")
-	f.IntVar(&m.queues, "n", 10_000, "durable queues; each is sent a message a second")
-	f.IntVar(&m.bytes, "bytes", 100, "a message")
-	f.IntVar(&m.workers, "connections", 8, "that publish, and as many that consume")
-	f.DurationVar(&m.span, "for", time.Minute, "length of the measurement")
-	f.DurationVar(&m.warm, "settle", 10*time.Second, "load before it")
-	f.DurationVar(&m.rest, "rest", 40*time.Second, "until queues are taken to be at rest")
+	f.StringVar(&m.kind, "kind", "classic", "queue type: classic, quorum or mirror")
+	f.IntVar(&m.nodes, "nodes", 1, "number of Trine nodes")
+	f.IntVar(&m.queues, "n", 10_000, "number of durable queues; each receives one message per second")
+	f.IntVar(&m.bytes, "bytes", 100, "message size in bytes")
+	f.IntVar(&m.workers, "connections", 8, "number of publisher connections, and of consumer connections")
+	f.DurationVar(&m.span, "for", time.Minute, "duration of the measurement")
+	f.DurationVar(&m.warm, "settle", 10*time.Second, "warm-up time before the measurement")
+	f.DurationVar(&m.rest, "rest", 40*time.Second, "time after which queues are considered idle")
 	f.Usage = func() {
 		fmt.Fprintln(os.Stderr, "usage: bench/run queues [OPTION]...\n"+
-			"Durable queues with a consumer each and a persistent, confirmed message a second each, sent on\n"+
-			"schedule (open loop): CPU, memory, latency from when a message was due; memory of an idle queue.")
+			"Sends one persistent, confirmed message per second (open loop) to each of many durable queues with one\n"+
+			"consumer each. Measures CPU, memory, latency from the scheduled send time, and memory per idle queue.")
 		f.PrintDefaults()
 	}
 	if err := f.Parse(args); err != nil {
@@ -77,14 +77,14 @@ func (m *manyQueues) measure(ctx context.Context) error {
 	if err := c.awaitLed(ctx, at.streams+m.queues, 0, nil); err != nil {
 		return err
 	}
-	if err := m.still(ctx, c, "declared, at rest", empty); err != nil {
+	if err := m.still(ctx, c, "declared, idle", empty); err != nil {
 		return err
 	}
 	l, err := m.begin(ctx, c)
 	if err != nil {
 		return err
 	}
-	if err := m.still(ctx, c, "a consumer each, at rest", empty); err != nil {
+	if err := m.still(ctx, c, "one consumer each, idle", empty); err != nil {
 		l.end()
 		return err
 	}
@@ -93,7 +93,7 @@ func (m *manyQueues) measure(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return m.still(ctx, c, "after the load, no consumer, at rest", empty)
+	return m.still(ctx, c, "after the load, no consumers, idle", empty)
 }
 
 // still prints what the cluster holds once nothing happens.
@@ -112,7 +112,7 @@ func (m *manyQueues) still(ctx context.Context, c *cluster, what string, empty h
 		return err
 	}
 	n := float64(m.queues)
-	fmt.Printf("%s: %v; a queue and node above the empty one: RSS %.2f KiB, live heap %.2f KiB; CPU %.2f %% of one core\n",
+	fmt.Printf("%s: %v; per queue and node, above baseline: RSS %.2f KiB, live heap %.2f KiB; CPU %.2f %% of one core\n",
 		what, h, (h.rss-empty.rss)*1024/n, (h.heap-empty.heap)*1024/n, 100*share)
 	return nil
 }
@@ -213,7 +213,7 @@ func (m *manyQueues) load(ctx context.Context, c *cluster, l *manyLoad) error {
 		l.wait.Go(func() { // ends when the connection closes
 			for cf := range confirms {
 				if !cf.Ack {
-					l.fail(errors.New("a message was refused"))
+					l.fail(errors.New("message was rejected"))
 				}
 				if l.measuring.Load() {
 					l.confirms.add(time.Since(at.due(int64(cf.DeliveryTag - 1))))
@@ -246,12 +246,12 @@ func (m *manyQueues) load(ctx context.Context, c *cluster, l *manyLoad) error {
 	if err := l.err(); err != nil {
 		return err
 	}
-	fmt.Printf("load for %.0f s: %d messages due, %d published in all, %d confirmed, %d delivered; %.0f/s\n",
+	fmt.Printf("load for %.0f s: %d messages scheduled, %d published in total, %d confirmed, %d delivered; %.0f/s\n",
 		took.Seconds(), int(m.span.Seconds())*m.queues, l.sent.Load(), l.done.Load(), l.delivered.Load(),
 		float64(n)/took.Seconds())
-	fmt.Printf("broker CPU %.0f %% of one core, %.1f us a message; others used %.0f %% of all; load %.1f\n",
+	fmt.Printf("broker CPU %.0f %% of one core, %.1f us per message; other processes used %.0f %% of all CPUs; load %.1f\n",
 		100*used.Seconds()/took.Seconds(), float64(used.Microseconds())/float64(n), 100*others, load)
-	fmt.Printf("RSS %.1f MiB, most %.1f MiB (all nodes); live heap of a node as it ended %.1f MiB\n", now, peak, full.heap)
+	fmt.Printf("RSS %.1f MiB, peak %.1f MiB (all nodes); final live heap per node %.1f MiB\n", now, peak, full.heap)
 	fmt.Printf("end to end: %v\nconfirm: %v\n", &l.ends, &l.confirms)
 	return nil
 }

@@ -132,7 +132,7 @@ func (o *outcome) line() string {
 			} else if m.CPU > 0 {
 				s += fmt.Sprintf(" (p50 %.3g ms, CPU %.3g us)", m.P50, m.CPU)
 			} else if m.Unowned > 0 {
-				s += fmt.Sprintf(" (longest %.0f ms, a partition without consumer for %.0f ms)", m.Most, m.Unowned)
+				s += fmt.Sprintf(" (max %.0f ms, a partition was unassigned for %.0f ms)", m.Most, m.Unowned)
 			}
 		}
 	}
@@ -155,8 +155,8 @@ func (r *report) print(w io.Writer) {
 		fmt.Fprintln(t, "|")
 	}
 	t.Flush()
-	fmt.Fprintf(w, "load: the highest load average; others: the largest share of all processors that neither broker nor\n"+
-		"client used. A ratio in brackets is no result: others used over %.0f %%.\n", 100*othersMax)
+	fmt.Fprintf(w, "load: the highest load average. others: the highest CPU share of processes other than the broker and\n"+
+		"the client. A ratio in brackets is unreliable because other processes used more than %.0f %%.\n", 100*othersMax)
 }
 
 // othersMax is how much of the processors others may use while something is compared.

@@ -68,7 +68,7 @@ func dialSDK(ctx context.Context, c *cluster, topic string, settings *v2.Setting
 	settings.UserAgent = &v2.UA{Language: v2.Language_JAVA, Version: "5.0.7", Platform: "Linux", Hostname: "bench"}
 	if err := s.begin(ctx, settings); err != nil {
 		s.close()
-		return nil, fmt.Errorf("begin a client of gRPC: %w", err)
+		return nil, fmt.Errorf("start gRPC client: %w", err)
 	}
 	s.beats.Go(s.beat)
 	return s, nil
@@ -112,7 +112,7 @@ func (s *sdk) begin(ctx context.Context, settings *v2.Settings) error {
 	}
 	answer, err := stream.Recv()
 	if err != nil || answer.GetSettings() == nil {
-		return fmt.Errorf("agree on settings: %w, %v", err, answer)
+		return fmt.Errorf("negotiate settings: %w, %v", err, answer)
 	}
 	s.beats.Go(func() { // ends with s.ctx
 		for err == nil {

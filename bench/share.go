@@ -26,7 +26,7 @@ func kafkaShare(setup context.Context, c *cluster) (*load, error) {
 	r.Configs = []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "share.auto.offset.reset", Value: kmsg.StringPtr("earliest")}}
 	q.Resources = append(q.Resources, r)
 	if a, err := q.RequestWith(setup, cl); err != nil || a.Resources[0].ErrorCode != 0 {
-		return nil, fmt.Errorf("have the group begin at the start: %w, %v", err, a)
+		return nil, fmt.Errorf("set the share group to start at the earliest offset: %w, %v", err, a)
 	}
 	l, ctx := newLoad(context.WithoutCancel(setup))
 	var members []*kgo.Client

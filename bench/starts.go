@@ -95,7 +95,7 @@ func restart(ctx context.Context, o *options, r *row) (out outcome, err error) {
 		defer c.stop()
 		name, making := fresh("many"), time.Now()
 		if err := c.many(ctx, name, o.streams); err != nil {
-			return m, fmt.Errorf("make %d streams: %w", o.streams, err)
+			return m, fmt.Errorf("create %d streams: %w", o.streams, err)
 		}
 		m.Rate = float64(o.streams) / time.Since(making).Seconds()
 		time.Sleep(2 * time.Second)
@@ -173,7 +173,7 @@ func (c *cluster) first(ctx context.Context, name string) error {
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
-	return fmt.Errorf("no acknowledgement: %w", err)
+	return fmt.Errorf("no acknowledgment: %w", err)
 }
 
 func (c *cluster) once(ctx context.Context, name string) error {

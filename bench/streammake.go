@@ -163,7 +163,7 @@ func (c *cluster) awaitLed(ctx context.Context, streams, from int, seen func(led
 		for i := from; i < c.row.nodes; i++ {
 			m, err := metricsOf(ctx, trineHost(i))
 			if err != nil {
-				return fmt.Errorf("%d of %d streams are led: %w", led, streams, err)
+				return fmt.Errorf("only %d of %d streams have a leader: %w", led, streams, err)
 			}
 			led += int(m["trine_streams_led"])
 			known = known && int(m["trine_streams"]) >= streams

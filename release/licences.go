@@ -64,7 +64,7 @@ func appendLegal(all *bytes.Buffer, module, dir string) error {
 		fmt.Fprintf(all, "==== %s: %s\n\n%s\n\n", module, f.Name(), bytes.TrimSpace(b))
 	}
 	if !found {
-		return errors.New(module + " has no licence file: its terms must be added by hand")
+		return errors.New(module + " has no license file; add its terms manually")
 	}
 	return nil
 }

@@ -39,10 +39,10 @@ type release struct {
 func main() {
 	r := release{}
 	only := ""
-	flag.StringVar(&r.source, "source", "..", "the checkout")
-	flag.StringVar(&r.out, "out", "../dist", "where the files go")
-	flag.StringVar(&r.version, "version", "", "the release (default: the newest tag, else 0.0.0)")
-	flag.StringVar(&only, "only", "", "one platform, as linux/amd64 (default: all)")
+	flag.StringVar(&r.source, "source", "..", "source directory")
+	flag.StringVar(&r.out, "out", "../dist", "output directory")
+	flag.StringVar(&r.version, "version", "", "release version (default: the newest tag, else 0.0.0)")
+	flag.StringVar(&only, "only", "", "platform to build, for example linux/amd64 (default: all)")
 	flag.Parse()
 	if err := r.build(only); err != nil {
 		fmt.Fprintln(os.Stderr, "release:", err)
@@ -60,7 +60,7 @@ func (r *release) build(only string) error {
 	wanted := slices.DeleteFunc(slices.Clone(platforms),
 		func(p platform) bool { return only != "" && only != p.os+"/"+p.arch })
 	if len(wanted) == 0 {
-		return fmt.Errorf("-only %q is none of %v", only, platforms)
+		return fmt.Errorf("unknown platform %q for -only (use one of %v)", only, platforms)
 	}
 	deploy, err := r.deploy()
 	if err != nil {

@@ -40,7 +40,7 @@ const (
 var (
 	errNacked   = errors.New("nack")
 	errReturned = errors.New("returned")
-	errCut      = errors.New("connection ended before the confirm")
+	errCut      = errors.New("connection closed before the publisher confirm")
 )
 
 // amqpError is what a server said when it closed something, with its code.
@@ -172,7 +172,7 @@ func (a *amqpLoad) home(ctx context.Context) error {
 			return nil
 		}
 		if sleep(ctx, backOffMax); ctx.Err() != nil {
-			return fmt.Errorf("%d clients are not back at node %d: %w", n, a.p.at[0], ctx.Err())
+			return fmt.Errorf("%d clients have not reconnected to node %d: %w", n, a.p.at[0], ctx.Err())
 		}
 	}
 }
@@ -206,7 +206,7 @@ func (a *amqpLoad) consume(ctx context.Context) {
 						}
 					case <-time.After(10 * time.Millisecond):
 					}
-					return errors.New("consumer was cancelled")
+					return errors.New("consumer was canceled")
 				}
 				at, ours := a.p.ledger.Read(d.Body, a.queue, -1, d.Redelivered)
 				a.p.ledger.Came(liveConsumer, d.Body)

@@ -84,20 +84,20 @@ func (o *Options) check() error {
 	}
 	for _, m := range o.Modes {
 		if modeNamed(m) == nil {
-			return fmt.Errorf("mode %q is not known: see trine drill run --help", m)
+			return fmt.Errorf("unknown mode %q; see trine drill run --help", m)
 		}
 	}
 	for _, f := range o.Faults {
 		if faultNamed(f) == nil {
-			return fmt.Errorf("fault %q is not known: see trine drill run --help", f)
+			return fmt.Errorf("unknown fault %q; see trine drill run --help", f)
 		}
 	}
 	if swaps := slices.ContainsFunc(o.Faults, func(f string) bool { return faultNamed(f).Swaps }); swaps != (o.Older != "") {
-		return errors.New("faults upgrade and downgrade go with --upgrade-from PROGRAM, and only with it")
+		return errors.New("the upgrade and downgrade faults require --upgrade-from PROGRAM, which applies only to them")
 	}
 	for _, m := range o.Modes {
 		if !slices.ContainsFunc(o.Faults, modeNamed(m).uses) {
-			return fmt.Errorf("fault alter is not for mode %q: the modes for it are %s", m, alterable())
+			return fmt.Errorf("fault \"alter\" does not support mode %q (use %s)", m, alterable())
 		}
 	}
 	if o.Silence == 0 {
@@ -107,7 +107,7 @@ func (o *Options) check() error {
 		o.Said = func(string) {}
 	}
 	if o.Rate < 1 || o.Runs < 1 {
-		return errors.New("rate and runs are 1 or more")
+		return errors.New("--rate and --runs must be at least 1")
 	}
 	return o.checkPartial()
 }
@@ -151,9 +151,9 @@ func (d *driller) series(ctx context.Context, f fleet, fault string) []Result {
 	d.count++
 	d.used = kind.Partial && d.o.Peer == ""
 	began := time.Now()
-	d.o.Said(fmt.Sprintf("%s, %d times: %s; %s", fault, f.runs, kind.Says, f.layout(d.o, fault)))
+	d.o.Said(fmt.Sprintf("%s (runs: %d): %s; %s", fault, f.runs, kind.Says, f.layout(d.o, fault)))
 	if err := d.ready(ctx, f, need); err != nil {
-		d.o.Said("  this does not count: " + err.Error())
+		d.o.Said("  invalid run: " + err.Error())
 		var all []Result
 		for _, m := range f.modes {
 			all = append(all, Result{Broker: d.o.broker, Mode: m.Name, Fault: fault, Why: err.Error()})
@@ -163,7 +163,7 @@ func (d *driller) series(ctx context.Context, f fleet, fault string) []Result {
 	s := series{o: d.o, c: d.c, f: f, fault: fault}
 	all := s.run(ctx, fmt.Sprintf("%d-%02d", os.Getpid(), d.count))
 	if why := all[0].Why; why != "" {
-		d.o.Said("  this does not count: " + why)
+		d.o.Said("  invalid run: " + why)
 	}
 	bad := false
 	for i := range all {

@@ -107,20 +107,20 @@ func (f *fleet) groups(m *Mode, s seats, t Topology) []int {
 
 // layout says what a series was measured with.
 func (f *fleet) layout(o *Options, fault string) string {
-	how := fmt.Sprintf("%d messages a second", o.Rate)
+	how := fmt.Sprintf("%d messages per second", o.Rate)
 	if n := len(f.modes); n > 1 {
-		how = fmt.Sprintf("%d modes together, %d messages a second each", n, o.Rate/n)
+		how = fmt.Sprintf("%d concurrent modes, %d messages per second each", n, o.Rate/n)
 	}
 	if faultNamed(fault).Partial {
-		how += fmt.Sprintf(", %v, faults of %v", o.Topology, o.duration())
+		how += fmt.Sprintf(", %v, faults lasting %v", o.Topology, o.duration())
 		if o.MetadataLeader {
 			how += " on the metadata leader"
 		}
 	} else if o.Silence != brokenFor {
-		how += fmt.Sprintf(", pauses and cuts of %v", o.Silence)
+		how += fmt.Sprintf(", pauses and partitions lasting %v", o.Silence)
 	}
 	if f.hold > 0 {
-		how += fmt.Sprintf(", followers held back %v", f.hold)
+		how += fmt.Sprintf(", followers delayed by %v", f.hold)
 	}
 	return how
 }

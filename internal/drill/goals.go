@@ -56,9 +56,9 @@ func (r *Row) missed() string {
 	case r.Gap > g.Most:
 		return fmt.Sprintf("p50 above %v", g.Most)
 	case r.Impact != nil && r.Impact.ConsumerGap.Median > g.Most:
-		return fmt.Sprintf("consumers' gap p50 %s, above %v", ms(r.Impact.ConsumerGap.Median), g.Most)
+		return fmt.Sprintf("consumer gap p50 %s, above %v", ms(r.Impact.ConsumerGap.Median), g.Most)
 	case r.Fault == "disk-slow" && r.Impact.Delayed.Median > g.Most: // a slow disk causes no long gap
-		return fmt.Sprintf("messages delayed for p50 %s, above %v", ms(r.Impact.Delayed.Median), g.Most)
+		return fmt.Sprintf("message delay p50 %s, above %v", ms(r.Impact.Delayed.Median), g.Most)
 	case r.Fault == "disk-flap" && r.Impact.Interruptions > maxInterruptions:
 		return fmt.Sprintf("%d interruptions", r.Impact.Interruptions)
 	case g.NoError && r.Failed > 0:

@@ -119,7 +119,7 @@ func (m *Mode) brokenDuring(fault string, in *Injection) (what []string) {
 		return what
 	}
 	if o != nil && fault != "disk-slow-all" && o.Named == 0 {
-		what = append(what, "status did not name the cause")
+		what = append(what, "status did not report the cause")
 	}
 	if m.Unconfirmed && (faultNamed(fault).Zone || fault == "cut-inbound") {
 		return what // nothing tells the producer that it sends to a lost leader

@@ -66,7 +66,7 @@ func TestBrokenPromisesDuringPartialFaultsAreReported(t *testing.T) {
 		want        string
 	}{
 		{"amqp-quorum", "disk-stall", healthy, named, ""},
-		{"amqp-quorum", "disk-stall", healthy, Observation{}, "status did not name the cause"},
+		{"amqp-quorum", "disk-stall", healthy, Observation{}, "status did not report the cause"},
 		{"amqp-quorum", "cut-pair", measureImpact(sends, nil, tenSecondFault), named, "consumers stopped"},
 		{"kafka-insync", "zone-loss", measureImpact(nil, deliveries, tenSecondFault), named, "publishers stopped"},
 		{"kafka-acks0", "zone-loss", measureImpact(sends, nil, tenSecondFault), named, ""},

@@ -74,10 +74,15 @@ func summarizeImpact(runs []Injection) *ImpactSummary {
 	return s
 }
 
-const impactLegend = `While the fault was in place (median / worst of the runs). Publishers, consumers: the longest time without an
-acknowledgement, or without a new message. Delayed: the total time in which some message took over 250 ms. Latency: the
-median time to an acknowledgement in the last third. Stopped: runs in which clients waited for the repair. Interruptions:
-gaps over 500 ms in one run. Status: until a healthy node named the cause. Recovery: from the repair until all was healthy.
+const impactLegend = `These values were measured while the fault was active (median / worst run).
+
+- Publishers, consumers: the longest time without an acknowledgment or without a new message.
+- Delayed: the total time during which any message took longer than 250 ms.
+- Latency: the median acknowledgment latency during the last third of the fault.
+- Stopped: the number of runs in which clients made no progress until the fault was repaired.
+- Interruptions: the number of gaps longer than 500 ms in one run.
+- Status: the time until a healthy node reported the cause.
+- Recovery: the time from the repair until the cluster was healthy.
 `
 
 // impactTable returns the cells of the table of partial faults, the header first, or nil if there are none.

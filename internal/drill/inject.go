@@ -45,7 +45,7 @@ func (s *series) seat(ctx context.Context) (seats, error) {
 				return seats{target: n, leader: n, client: next(n), other: next(next(n))}, nil
 			}
 		}
-		return seats{}, fmt.Errorf("every node runs %s already", s.program())
+		return seats{}, fmt.Errorf("all nodes are already running %s", s.program())
 	}
 	if s.fault == "kill-catalog" {
 		// The catalog's leadership returns to the two nodes that are asked first; nodes
@@ -387,10 +387,10 @@ func (t *track) noted(in Injection) {
 	case in.Why != "":
 		in.Valid = false
 	case in.Before < enough:
-		in.Valid, in.Why = false, fmt.Sprintf("%d acknowledged in %.1f s before the fault, of %d that make a run",
+		in.Valid, in.Why = false, fmt.Sprintf("only %d messages were acknowledged in the %.1f s before the fault (minimum %d)",
 			in.Before, quiet, enough)
 	case t.p.ledger.LastAck() < in.Heal:
-		in.Valid, in.Why = false, fmt.Sprintf("no acknowledgement within %v of the repair", answerMax)
+		in.Valid, in.Why = false, fmt.Sprintf("no acknowledgment within %v of the repair", answerMax)
 	}
 	t.res.Runs = append(t.res.Runs, in)
 	t.last = &t.res.Runs[len(t.res.Runs)-1]

@@ -399,7 +399,7 @@ func (k *txnLoad) settled(ctx context.Context) error {
 			return nil
 		}
 		if sleep(ctx, 100*time.Millisecond); ctx.Err() != nil {
-			return fmt.Errorf("fetch the group's offsets: %w", errors.Join(err, os.Error(), ctx.Err()))
+			return fmt.Errorf("fetch group offsets: %w", errors.Join(err, os.Error(), ctx.Err()))
 		}
 	}
 }

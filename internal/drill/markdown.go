@@ -14,40 +14,44 @@ import (
 var modesPage string
 
 const measuredHead = `
-## Measured
+## Measurements
 
-The gap is the longest time without an acknowledgement, from the fault until a second after all nodes
-and copies are healthy again, the node's return included: median and worst of the runs. After repair:
-the part of it that began after the node was back. Noise: the longest in the second before each fault,
-median. The goals are for medians, with clients that back off for at most 20 ms and time out after at
-most 1 s, Kafka clients of the leader, AMQP and RocketMQ clients of a living node. SIGTERM's goal also
-asks for no error from the clients' APIs. Client errors include what connections said while no node
-was there to be asked. Measured at:
+The gap is the longest time without an acknowledgment. It is measured from the fault until one second after
+all nodes and replicas are healthy again, so it includes the node's return. The table shows the median and
+the worst run. "After repair" is the longest gap that began after the node was back. "Noise" is the median
+of the longest gap in the second before each fault.
+
+The goals apply to medians. They assume clients that back off for at most 20 ms and time out after at most
+1 s. Kafka clients connect to the leader; AMQP and RocketMQ clients connect to a healthy node. The goal for
+SIGTERM also requires that the client libraries return no errors. Client errors include connection errors
+that occurred while no node was reachable.
+
+Test conditions:
 
 `
 
 // Markdown writes a page: what each mode promises, and what was measured.
 func Markdown(w io.Writer, rows []Row) error {
 	var b strings.Builder
-	b.WriteString(modesPage + "## What the drill holds them to\n\n" +
-		"Written by `trine drill run --all --markdown` from internal/drill/modes.go, whose promises decide\n" +
-		"the drill's exit code.\n\n" +
-		"| mode | what it is | acknowledged messages may be lost under | twice | out of order |\n" +
+	b.WriteString(modesPage + "## Guarantees that the drill checks\n\n" +
+		"`trine drill run --all --markdown` generates this page from internal/drill/modes.go. The drill fails\n" +
+		"if a mode violates its guarantee.\n\n" +
+		"| mode | description | faults that may lose acknowledged messages | duplicates | reordering |\n" +
 		"|---|---|---|---|---|\n")
-	yes := map[bool]string{false: "never", true: "by the client's own retry"}
+	yes := map[bool]string{false: "never", true: "only from client retries"}
 	for _, m := range Modes {
 		lose := strings.Join(m.MayLose, ", ")
 		if lose == "" {
-			lose = "nothing"
+			lose = "none"
 		}
 		late := yes[m.MayReorder]
 		if m.Dead && m.Queue {
-			late = "what the broken node's consumers held (flagged), and what was never confirmed"
+			late = "unconfirmed messages, and redeliveries (flagged) from consumers on the failed node"
 		}
 		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s |\n", m.Name, m.Says, lose, yes[m.MayRepeat], late)
 	}
-	b.WriteString("\nNo mode may deliver a settled message again, or keep what it refused.\n\n## Faults\n\n" +
-		"| fault | what happens |\n|---|---|\n")
+	b.WriteString("\nNo mode may redeliver a message after a consumer has acknowledged it, or store a message that it rejected.\n\n## Faults\n\n" +
+		"| fault | description |\n|---|---|\n")
 	for _, f := range Faults {
 		fmt.Fprintf(&b, "| %s | %s |\n", f.Name, f.Says)
 	}
@@ -71,17 +75,18 @@ func Markdown(w io.Writer, rows []Row) error {
 }
 
 const peersHead = `
-## Other brokers, measured the same way
+## Comparison with other brokers
 
-The same clients, load, faults and checker, and nodes that reach each other through the same proxies
-(` + "`trine drill run --peer`" + `). Promises and goals are Trine's; the other's rows are held to the promises too.
+The other brokers were tested with the same clients, load, faults, checker and network proxies
+(` + "`trine drill run --peer`" + `). The guarantees and goals are Trine's. The other brokers' results
+are checked against the same guarantees.
 `
 
 // measured writes the table of the rows that are wanted.
 func measured(b *strings.Builder, rows []Row, wanted func(*Row) bool) {
-	b.WriteString("\n| mode | fault | runs | rate | acknowledged | lost | twice | out of order | returned after settled | " +
-		"unknown | refused | gap p50 | gap worst | after repair | noise | client errors | promise | gap's goal | " +
-		"told by client APIs |\n" + strings.Repeat("|---", 19) + "|\n")
+	b.WriteString("\n| mode | fault | runs | rate | acknowledged | lost | duplicated | reordered | redelivered after ack | " +
+		"unknown | rejected | gap p50 | gap worst | after repair | noise | client errors | guarantee | gap goal | " +
+		"errors returned to clients |\n" + strings.Repeat("|---", 19) + "|\n")
 	for _, r := range rows {
 		if !wanted(&r) {
 			continue
@@ -99,12 +104,12 @@ func measured(b *strings.Builder, rows []Row, wanted func(*Row) bool) {
 const readersHead = `
 ## RocketMQ's Java client
 
-The client as it is: 3 s for a send, two more tries, routes every 30 s. Soft acknowledgements are FLUSH_DISK_TIMEOUT,
-FLUSH_SLAVE_TIMEOUT and SLAVE_NOT_AVAILABLE: the master has the message, nothing is promised. The wait is the longest
-that a message with SEND_OK was on its way to a consumer in a run, median and worst of the runs; the consumer "quick"
-asks the NameServers for routes every second.
+The client uses its default settings: a send timeout of 3 s, two retries, and a route refresh every 30 s. Soft
+acknowledgments are FLUSH_DISK_TIMEOUT, FLUSH_SLAVE_TIMEOUT and SLAVE_NOT_AVAILABLE. They mean that the master has
+the message, but they guarantee nothing. The delivery delay is the longest time in a run that a message with SEND_OK
+took to reach a consumer (median and worst run). The consumer named "quick" refreshes its routes every second.
 
-| mode | fault | runs | SEND_OK | of these lost | soft | of these lost | sends without an outcome | gap p50 | gap worst | consumers' wait |
+| mode | fault | runs | SEND_OK | SEND_OK lost | soft | soft lost | unknown outcome | gap p50 | gap worst | delivery delay |
 |---|---|---|---|---|---|---|---|---|---|---|
 `
 

@@ -33,12 +33,12 @@ func (o *Options) checkPartial() error {
 		return fmt.Errorf("invalid --duration %v: it must not be negative", o.Duration)
 	}
 	if o.All && (o.Topology != Topology{} || o.MetadataLeader || o.Duration != 0) {
-		return errors.New("--all includes no partial faults; select them with --fault")
+		return errors.New("--all does not include partial faults; select them with --fault")
 	}
 	for _, name := range o.Faults {
 		switch f := faultNamed(name); {
 		case !f.Partial && (o.Topology != Topology{} || o.MetadataLeader):
-			return fmt.Errorf("fault %q supports neither topology options nor --metadata-leader (these do: %s)",
+			return fmt.Errorf("fault %q does not support topology options or --metadata-leader (use %s)",
 				name, partialFaultNames())
 		case !f.Partial && o.Duration != 0:
 			return fmt.Errorf("--duration does not apply to fault %q; use --silence for pauses, cuts and resets", name)
@@ -216,7 +216,7 @@ func (s *series) awaitStatusOK(ctx context.Context) error {
 	if s.o.Peer != "" {
 		return nil
 	}
-	last := errors.New("no status")
+	last := errors.New("no status received")
 	for ; ctx.Err() == nil; sleep(ctx, statusPollGap) {
 		switch h, err := s.c.Status(ctx, s.seats.client); {
 		case err == nil && h.Verdict == admin.OK:

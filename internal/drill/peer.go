@@ -16,19 +16,22 @@ import (
 
 // PeerHelp is what a program must do whose nodes are drilled in place of Trine's.
 const PeerHelp = `  PROGRAM about
-      prints the broker's name and version on one line.
+      Prints the broker's name and version on one line.
   PROGRAM serve --node N --data DIR --listen HOST:PORT --peers M=HOST:7400,... --kafka HOST:PORT ...
-      becomes node N of three (exec: it is this process that is killed, paused and stopped), with its
-      data in DIR and its log on standard output, and serves clients at HOST:PORT. These are the
-      arguments of trine serve; those for other protocols may be ignored. A node reaches another only
-      by its address in --peers, on that port and the two that follow, for these lead through the
-      drill: it delays, silences and resets them. The node listens at its own HOST, on the PORT of
-      --listen and the two that follow. Started again with the same arguments, it goes on with its data.
-      In RocketMQ's modes there are also --nameservers, those of all nodes, and --layout: how broker
-      groups are kept (dledger, sync, async, single). NameServers are called directly.
-      In the AMQP modes, node N is named rabbitN@HOST and serves RabbitMQ's management API at --http.
-      For disk faults there is also --unsafe-disk-faults FILE. While FILE contains "stalled", writes and
-      flushes in DIR must block; while it contains a duration such as "300ms", each flush takes that long.
+      Runs node N of three and serves clients at HOST:PORT. PROGRAM must exec the broker, because the
+      drill kills, pauses and stops this process. The broker keeps its data in DIR, logs to standard
+      output, and continues with its data when it is restarted with the same arguments. The arguments
+      are those of trine serve; arguments for other protocols may be ignored.
+
+      The node listens on its own HOST, on the PORT of --listen and the next two ports. It must reach
+      other nodes only at their addresses in --peers, on that port and the next two. These addresses
+      are proxies that the drill uses to delay, drop and reset connections.
+
+      RocketMQ modes add --nameservers (the NameServers of all nodes, which are not proxied) and
+      --layout (the broker group layout: dledger, sync, async or single).
+      In AMQP modes, node N must be named rabbitN@HOST and serve RabbitMQ's management API at --http.
+      Disk faults add --unsafe-disk-faults FILE. While FILE contains "stalled", writes and flushes in
+      DIR must block. While it contains a duration such as "300ms", each flush must take that long.
 `
 
 // peer is a cluster of other people's brokers. What the drill knows of it, it knows by
@@ -58,24 +61,24 @@ func (o *Options) checkPeer(ctx context.Context) error {
 	}
 	out, err := exec.CommandContext(ctx, o.Peer, "about").Output()
 	if o.broker = strings.TrimSpace(string(out)); err != nil || o.broker == "" {
-		return fmt.Errorf("ask peer %q for its name: it printed %q: %w", o.Peer, o.broker, err)
+		return fmt.Errorf("get the broker name from peer %q (output %q): %w", o.Peer, o.broker, err)
 	}
 	for _, m := range o.Modes {
 		of, _, _ := strings.Cut(m, "-")
 		first, _, _ := strings.Cut(o.Modes[0], "-")
 		if o.All || of != first || strings.HasSuffix(m, "-majority") {
-			return fmt.Errorf("mode %q is Trine's own or of another protocol: a peer cannot be drilled in it", m)
+			return fmt.Errorf("mode %q cannot be used with --peer: it is specific to Trine or uses a different protocol", m)
 		}
 		if o.MetadataLeader && of != "kafka" {
-			return fmt.Errorf("a peer cannot be drilled with --metadata-leader in mode %q: only Kafka names that node", m)
+			return fmt.Errorf("--metadata-leader cannot be used with --peer in mode %q: only Kafka reports its controller", m)
 		}
 	}
 	if o.Topology != (Topology{}) {
-		return errors.New("a peer cannot be drilled with topology options: it has three nodes, each its own zone")
+		return errors.New("topology options cannot be used with --peer, which always runs three nodes in three zones")
 	}
 	for _, f := range o.Faults {
 		if faultNamed(f).Power || f == "alter" {
-			return fmt.Errorf("fault %q needs Trine's own nodes: a peer cannot be drilled with it", f)
+			return fmt.Errorf("fault %q requires Trine nodes and cannot be used with --peer", f)
 		}
 	}
 	return nil
@@ -157,7 +160,7 @@ func (c *peer) CatalogLeader(ctx context.Context) (int, error) {
 			}
 		}
 		if sleep(ctx, 100*time.Millisecond); ctx.Err() != nil {
-			return 0, fmt.Errorf("ask who leads the controllers: %w", errors.Join(err, ctx.Err()))
+			return 0, fmt.Errorf("find the active controller: %w", errors.Join(err, ctx.Err()))
 		}
 	}
 }
@@ -188,7 +191,7 @@ func (c *peer) Find(ctx context.Context, part string) (Stream, error) {
 		return Stream{}, err
 	}
 	if len(all) == 0 {
-		return Stream{}, fmt.Errorf("no topic is called like %q", part)
+		return Stream{}, fmt.Errorf("no topic matches %q", part)
 	}
 	return all[0], nil
 }
@@ -216,7 +219,7 @@ func (c *peer) Lead(ctx context.Context, part string, node int) error {
 			_, err = c.admin.ElectLeaders(ctx, kadm.ElectPreferredReplica, led)
 		}
 		if sleep(ctx, 200*time.Millisecond); ctx.Err() != nil {
-			return fmt.Errorf("lead topic %q at node %d: it is at %d: %w", part, node, s.Leader,
+			return fmt.Errorf("transfer leadership of topic %q to node %d (current leader: %d): %w", part, node, s.Leader,
 				errors.Join(err, ctx.Err()))
 		}
 	}
@@ -227,7 +230,7 @@ func (c *peer) Healthy(ctx context.Context, wants []Want) error {
 	for {
 		all, serve, err := c.topics(ctx, "")
 		if err == nil && serve < nodes {
-			err = fmt.Errorf("%d of %d nodes serve", serve, nodes)
+			err = fmt.Errorf("only %d of %d nodes are serving", serve, nodes)
 		}
 		for _, w := range wants {
 			if err == nil {
@@ -244,9 +247,9 @@ func (c *peer) Healthy(ctx context.Context, wants []Want) error {
 }
 
 func (c *peer) Alter(context.Context, int, string, Change) error {
-	return errors.New("a peer's streams keep their mode")
+	return errors.New("changing the replication mode is not supported with --peer")
 }
 
 func (c *peer) Policy(context.Context, string, string, map[string]any) error {
-	return errors.New("a peer has no policies")
+	return errors.New("policies are not supported with --peer")
 }

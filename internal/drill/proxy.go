@@ -57,7 +57,7 @@ func NewProxy(listen, target string) (*Proxy, error) {
 func (p *Proxy) accept() error {
 	l, err := net.Listen("tcp", p.listen)
 	if err != nil {
-		return fmt.Errorf("listen for a proxy: %w", err)
+		return fmt.Errorf("start proxy listener: %w", err)
 	}
 	p.l, p.listen = l, l.Addr().String()
 	p.wait.Go(func() { // ends when l is closed; Close waits

@@ -72,7 +72,7 @@ func (c rabbitPeer) checkNode(ctx context.Context, node int, wants []Want) error
 		}
 	}
 	if running < nodes {
-		return fmt.Errorf("node %d sees %d of %d nodes running without a partition", node, running, nodes)
+		return fmt.Errorf("node %d reports only %d of %d nodes as running and not partitioned", node, running, nodes)
 	}
 	queues, err := c.queues(ctx, node)
 	for _, w := range wants {

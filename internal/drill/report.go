@@ -152,13 +152,13 @@ func (r *Row) word() string {
 	case len(r.Broken) > 0:
 		return "BROKEN: " + strings.Join(r.Broken, ", ")
 	case r.Valid < r.Runs:
-		return fmt.Sprintf("%d of %d do not count", r.Runs-r.Valid, r.Runs)
+		return fmt.Sprintf("%d of %d runs invalid", r.Runs-r.Valid, r.Runs)
 	case len(r.Why) > 0 || r.Runs == 0:
-		return "does not count"
+		return "invalid run"
 	case r.Lost > 0:
-		return "kept: may lose"
+		return "kept: loss is allowed"
 	case modeNamed(r.Mode).Refuses && r.Refused > 0:
-		return "kept: refused, nothing of it written"
+		return "kept: rejected messages were not stored"
 	}
 	return "kept"
 }
@@ -189,8 +189,8 @@ func ms(d time.Duration) string { return fmt.Sprintf("%d ms", d.Milliseconds()) 
 // Print writes the table for people.
 func Print(w io.Writer, rows []Row) error {
 	t := tabwriter.NewWriter(w, 0, 4, 2, ' ', 0)
-	fmt.Fprintln(t, "MODE\tFAULT\tRUNS\tRATE\tACKED\tLOST\tTWICE\tREORDERED\tRETURNED\tUNKNOWN\tREFUSED\t"+
-		"GAP P50\tWORST\tAFTER REPAIR\tNOISE\tERRORS\tPROMISE\tGAP'S GOAL")
+	fmt.Fprintln(t, "MODE\tFAULT\tRUNS\tRATE\tACKED\tLOST\tDUPLICATED\tREORDERED\tREDELIVERED\tUNKNOWN\tREJECTED\t"+
+		"GAP P50\tWORST\tAFTER REPAIR\tNOISE\tERRORS\tGUARANTEE\tGAP GOAL")
 	for _, r := range rows {
 		fmt.Fprintf(t, "%s\t%s\t%d\t%d/s\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%s\t%s\t%s\t%s\t%d\t%s\t%s\n",
 			r.name(), r.Fault, r.Runs, r.Rate, r.Acked, r.Lost, r.Duplicated, r.Reordered, r.Returned, r.Unknown,
@@ -224,7 +224,7 @@ func notes(w io.Writer, rows []Row) error {
 			}
 		}
 		for _, why := range r.Why {
-			say("does not count: %s", why)
+			say("invalid run: %s", why)
 		}
 		for _, s := range r.LostFirst[:min(len(r.LostFirst), lostShown)] {
 			if !slices.Contains(r.Broken, "lost") {
@@ -236,13 +236,13 @@ func notes(w io.Writer, rows []Row) error {
 			say("data and logs are in %s", k)
 		}
 		if e := r.errors(); e != "none" {
-			say("told by the clients' API: %s", e)
+			say("errors returned to clients: %s", e)
 		}
 		if r.Impact != nil && r.Impact.Cause != "" {
 			say("status: %s", r.Impact.Cause)
 		}
 		for _, w := range r.Waited {
-			say("consumer %q waited for an acknowledged message for %s, worst %s", w.Reader, ms(w.Median), ms(w.Most))
+			say("delivery delay for consumer %q: median %s, worst %s", w.Reader, ms(w.Median), ms(w.Most))
 		}
 	}
 	for _, what := range said {
@@ -251,11 +251,13 @@ func notes(w io.Writer, rows []Row) error {
 	if b.Len() > 0 {
 		b.WriteString("\n")
 	}
-	b.WriteString("Gap: the longest time without an acknowledgement, from the fault until a second after all is " +
-		"healthy again,\nmedian and worst of the runs. After repair: the part of it that began after the node " +
-		"was back. Noise: the\nlongest in the second before the fault.\n")
+	b.WriteString("Gap: the longest time without an acknowledgment, from the fault until one second after the\n" +
+		"cluster is healthy again (median and worst run).\n" +
+		"After repair: the longest gap that began after the node was back.\n" +
+		"Noise: the longest gap in the second before the fault.\n" +
+		"Redelivered: messages that were delivered again after a consumer had acknowledged them.\n")
 	for _, l := range layouts(rows) {
-		fmt.Fprintf(&b, "Measured at: %s.\n", l)
+		fmt.Fprintf(&b, "Test conditions: %s.\n", l)
 	}
 	_, err := io.WriteString(w, "\n"+b.String())
 	return err
@@ -275,11 +277,11 @@ func layouts(rows []Row) (all []string) {
 // line is a result in one line, for who waits for more.
 func (r *Result) line() string {
 	row, _ := row(r.Broker, r.Mode, r.Fault, []Result{*r})
-	what := fmt.Sprintf("%s under %s: %d acknowledged, %d lost, %d twice, %d reordered, %d returned, %d unknown, "+
+	what := fmt.Sprintf("%s under %s: %d acknowledged, %d lost, %d duplicated, %d reordered, %d redelivered, %d unknown, "+
 		"gap p50 %v, worst %v; %s", row.name(), r.Fault, r.Acked, r.Lost, r.Duplicated, r.Reordered, r.Returned,
 		r.Unknown, ms(row.Gap), ms(row.GapMax), row.word())
 	if r.Refused > 0 {
-		what += fmt.Sprintf("; %d refused", r.Refused)
+		what += fmt.Sprintf("; %d rejected", r.Refused)
 	}
 	if row.Goal != "-" {
 		what += "; goal " + row.Goal
@@ -297,7 +299,7 @@ func (s *series) tell(i, n int) {
 			gap = fmt.Sprintf("%s (consumer %s, delayed %s)", ms(im.PublisherGap), ms(im.ConsumerGap), ms(im.Delayed))
 		}
 		if !t.last.Valid {
-			gap += " (does not count: " + t.last.Why + ")"
+			gap += " (invalid run: " + t.last.Why + ")"
 		}
 		gaps = append(gaps, t.m.Name+" "+gap)
 		if note = t.last.Note; note != "" {

@@ -26,9 +26,9 @@ func TestAReportHoldsEachModeToItsPromise(t *testing.T) {
 		{"lost", []Result{one("amqp-quorum", "kill", 3, true)}, false, "BROKEN: lost"},
 		{"one of two lost", []Result{one("amqp-quorum", "kill", 0, true), one("amqp-quorum", "kill", 1, true)},
 			false, "BROKEN: lost"},
-		{"it may lose", []Result{one("kafka-acks1", "kill", 3, true)}, true, "kept: may lose"},
+		{"it may lose", []Result{one("kafka-acks1", "kill", 3, true)}, true, "kept: loss is allowed"},
 		{"but not so", []Result{one("kafka-acks1", "term", 3, true)}, false, "BROKEN: lost"},
-		{"does not count", []Result{one("kafka-acks1", "kill", 0, false)}, false, "1 of 1 do not count"},
+		{"does not count", []Result{one("kafka-acks1", "kill", 0, false)}, false, "1 of 1 runs invalid"},
 	} {
 		rows := Rows(c.rs)
 		var b strings.Builder

@@ -112,7 +112,7 @@ func (s *series) run(ctx context.Context, id string) []Result {
 func (s *series) prepare(ctx context.Context, id string) error {
 	var err error
 	if s.seats, err = s.seat(ctx); err != nil {
-		err = fmt.Errorf("seat the clients: %w", err)
+		err = fmt.Errorf("assign clients to nodes: %w", err)
 	}
 	errs := make([]error, len(s.f.modes))
 	rate := max(1, s.o.Rate/len(s.f.modes))
@@ -226,7 +226,7 @@ func (t *track) judge(err error, crashed []int) Result {
 	r.Errors, r.Crashed = e.Errors, crashed
 	r.Broken = t.m.broken(r.Fault, &r.Verdict)
 	if len(crashed) > 0 {
-		r.Broken = append(r.Broken, fmt.Sprintf("node %v ended by itself", crashed))
+		r.Broken = append(r.Broken, fmt.Sprintf("node %v exited unexpectedly", crashed))
 	}
 	for i := range r.Runs {
 		r.Broken = append(r.Broken, t.m.brokenDuring(r.Fault, &r.Runs[i])...)
@@ -235,13 +235,13 @@ func (t *track) judge(err error, crashed []int) Result {
 	kind := faultNamed(r.Fault)
 	refuses := t.m.Refuses && (!kind.Partial || kind.Zone)
 	if refuses && below(e, ws) > 0 {
-		r.Broken = append(r.Broken, "acknowledged with a copy away")
+		r.Broken = append(r.Broken, "acknowledged while a required replica was down")
 	}
 	if r.Valid = err == nil; !r.Valid {
 		r.Why = strings.ReplaceAll(err.Error(), "\n", "; ")
 	}
 	if r.Valid && refuses && r.Fault != "none" && r.Refused == 0 {
-		r.Valid, r.Why = false, "nothing was refused, so nothing was shown"
+		r.Valid, r.Why = false, "no writes were rejected, so the guarantee was not tested"
 	}
 	return r
 }

@@ -107,13 +107,13 @@ func (t Topology) String() string {
 		s += fmt.Sprintf(" in %d zones", t.Zones)
 	}
 	if t.Witness {
-		s += ", one of them a witness"
+		s += ", including a witness"
 	}
 	if t.Grow {
-		s += ", grown from one zone"
+		s += ", expanded from one zone"
 	}
 	if t.Latency > 0 {
-		s += fmt.Sprintf(", %v between zones in each direction", t.Latency)
+		s += fmt.Sprintf(", %v latency between zones in each direction", t.Latency)
 	}
 	return s
 }

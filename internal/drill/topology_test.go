@@ -45,7 +45,7 @@ func TestUnsupportedOptionsAreRejected(t *testing.T) {
 		{"zone-cut", Options{Topology: Topology{Nodes: 6, Zones: 3, Grow: true}}, "bypass the proxies"},
 		{"disk-stall", Options{Topology: zoned}, "affects one node"},
 		{"disk-stall", Options{Duration: -time.Second}, "invalid --duration"},
-		{"kill", Options{Topology: Topology{Nodes: 5}}, "supports neither"},
+		{"kill", Options{Topology: Topology{Nodes: 5}}, "does not support topology options"},
 		{"cut", Options{Duration: time.Minute}, "use --silence"},
 	} {
 		c.o.Faults, c.o.Rate, c.o.Runs = []string{c.fault}, 1, 1

@@ -78,7 +78,7 @@ func (t *Transactional) broken(mayLose bool) (what []string) {
 		}
 	}
 	if t.Hanging > 0 {
-		what = append(what, "a transaction that nobody ended")
+		what = append(what, "hanging transaction")
 	}
 	return what
 }

@@ -47,7 +47,7 @@ func (s *scene) anywhere(ctx context.Context, home int, run func(context.Context
 }
 
 // errAgain: the connection is good, its channel has ended.
-var errAgain = errors.New("channel ended")
+var errAgain = errors.New("channel closed")
 
 // publisher has one message in flight.
 type publisher struct {
@@ -81,7 +81,7 @@ func (p *publisher) run(ctx context.Context, s *scene, conn *amqp.Connection, at
 			switch {
 			case !ok:
 				p.q.told(p, at, id, unknown)
-				return errors.New("the connection ended")
+				return errors.New("connection closed")
 			case !cf.Ack:
 				p.q.told(p, at, id, nacked)
 				sleep(ctx, 10*time.Millisecond)
@@ -94,12 +94,12 @@ func (p *publisher) run(ctx context.Context, s *scene, conn *amqp.Connection, at
 		case <-ended:
 			p.q.told(p, at, id, unknown)
 			if conn.IsClosed() {
-				return errors.New("the connection ended")
+				return errors.New("connection closed")
 			}
 			return errAgain
 		case <-time.After(s.o.Patient):
 			p.q.told(p, at, id, unknown)
-			return errors.New("no answer")
+			return errors.New("timed out waiting for a publisher confirm")
 		case <-ctx.Done():
 			p.q.told(p, at, id, unknown)
 			return ctx.Err()
@@ -146,7 +146,7 @@ func (q *queue) consume(ctx context.Context, conn *amqp.Connection, at int) erro
 		case d, ok := <-ds:
 			if !ok {
 				if conn.IsClosed() {
-					return errors.New("the connection ended")
+					return errors.New("connection closed")
 				}
 				return errAgain
 			}

@@ -108,8 +108,8 @@ func (q *queue) came(consumer int, id string, redelivered bool) {
 			q.late++
 		}
 		if (late || !redelivered) && len(q.odd) < oddShown {
-			q.odd = append(q.odd, fmt.Sprintf("%s: %s came to consumer %d at node %d, its delivery %d, marked: %v; "+
-				"settled by consumer %d at node %d %v before", q.kind, id, consumer, q.living[consumer], q.seen[id],
+			q.odd = append(q.odd, fmt.Sprintf("%s: %s was delivered to consumer %d on node %d (delivery %d, redelivered=%v); "+
+				"consumer %d on node %d had acknowledged it %v earlier", q.kind, id, consumer, q.living[consumer], q.seen[id],
 				redelivered, t.by, q.living[t.by], time.Since(t.at)))
 		}
 		if holder, ok := q.hands[id]; ok && holder != consumer && q.lives(holder) {
@@ -213,7 +213,8 @@ func (r Row) String() string {
 func Markdown(w io.Writer, rows []Row) error {
 	t := tabwriter.NewWriter(w, 0, 4, 1, ' ', 0)
 	fmt.Fprintln(t, "| queue\t| fault\t| acked\t| lost\t| longest gap, nodes 2 and 3\t| node 1's client\t| nacked\t| returned\t|"+
-		" unknown\t| again, marked\t| unmarked\t| after settled\t| held twice\t| cancels\t| both sides\t| declare meanwhile\t|")
+		" unknown\t| redelivered, flagged\t| redelivered, not flagged\t| redelivered after ack\t| delivered concurrently\t|"+
+		" consumer cancels\t| confirmed on both sides\t| declare during fault\t|")
 	fmt.Fprintln(t, "|---\t|---\t|---\t|---\t|---\t|---\t|---\t|---\t|---\t|---\t|---\t|---\t|---\t|---\t|---\t|---\t|")
 	for _, r := range rows {
 		fmt.Fprintf(t, "| %s\t| %s\t| %d\t| %d\t| %.2f s\t| %.2f s\t| %d\t| %d\t| %d\t| %d\t| %d\t| %d\t| %d\t| %d\t| %d\t| %s\t|\n",

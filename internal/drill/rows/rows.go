@@ -43,7 +43,7 @@ type Options struct {
 func Run(ctx context.Context, o Options, faults []string) (all []Row, err error) {
 	for _, f := range faults {
 		if !slices.Contains(Faults, f) {
-			return nil, fmt.Errorf("no fault %q; there are %s", f, strings.Join(Faults, ", "))
+			return nil, fmt.Errorf("unknown fault %q (use %s)", f, strings.Join(Faults, ", "))
 		}
 	}
 	for _, f := range faults {
@@ -180,7 +180,7 @@ func (s *scene) play(ctx context.Context) (asked string, err error) {
 	select {
 	case asked = <-answer:
 	default:
-		asked = "no answer until the end"
+		asked = "no response during the run"
 	}
 	return asked, ctx.Err()
 }
@@ -226,7 +226,7 @@ func (s *scene) ask() string {
 	}
 	began := time.Now()
 	_, err = ch.QueueDeclarePassive("classic", true, false, false, false, nil)
-	said := "it is there"
+	said := "queue exists"
 	if err != nil {
 		said = err.Error()
 	}
