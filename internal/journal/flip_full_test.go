@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"trine/internal/journal/vfs"
 )
 
 // TestAnyFlippedByteIsFound turns over one bit of each byte of a rested directory.
@@ -23,7 +25,7 @@ func TestAnyFlippedByteIsFound(t *testing.T) {
 		if name == "d/lock" {
 			continue
 		}
-		b, err := ReadFile(fs, name, 1<<20)
+		b, err := vfs.ReadFile(fs, name, 1<<20)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -106,7 +106,7 @@ func TestEmptyNodesThatWereToldOfDifferentNodesSayso(t *testing.T) {
 	})
 	defer wait.Wait()
 	defer cancel()
-	eventually(t, "the log says so", func() bool { return m.logged.has("node 1 of [1 2 3], node 2 of [1 2]") })
+	eventually(t, "the log says so", func() bool { return m.logged.has("node 1 has [1 2 3], node 2 has [1 2]") })
 }
 
 func TestADirectoryOfAnotherNodeIsRefused(t *testing.T) {

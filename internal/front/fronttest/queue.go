@@ -131,7 +131,7 @@ func (b *Broker) forward(l *log, f queue.Forwarding) {
 	}
 	r, ok := l.record(f.Offset)
 	if !ok || len(to) == 0 {
-		b.call(func() { done(failed("forward", l.stream.Name, core.Unavailable, "nobody routes it yet")) })
+		b.call(func() { done(failed("forward", l.stream.Name, core.Unavailable, "this node is still starting")) })
 		return
 	}
 	best := slices.MaxFunc(to, func(a, b forwarder) int {
@@ -153,7 +153,7 @@ func (b *Broker) drop(l *log) {
 func (b *Broker) machine(op string, id core.StreamID) (*log, error) {
 	l, err := b.present(op, id, 0, false)
 	if err == nil && l.queue == nil {
-		err = failed(op, l.stream.Name, core.Invalid, "it is no queue")
+		err = failed(op, l.stream.Name, core.Invalid, "not a queue")
 	}
 	return l, err
 }

@@ -214,7 +214,7 @@ func (w *World) commit(b *statemachine.Batch) (base core.Offset) {
 		})
 	}
 	if err != nil {
-		w.cfg.Fail("a write is no batch: %v", err)
+		w.cfg.Fail("write is not a valid batch: %v", err)
 	}
 	w.next = h.Next()
 	return base
