@@ -124,13 +124,13 @@ func (c *config) flags(f *pflag.FlagSet) {
 	}
 	f.StringVar(&c.HTTP.Listen, "http", c.HTTP.Listen, "listen address (host:port) for the console, HTTP API, health checks and metrics, or off")
 	f.StringVar(&c.HTTP.ListenTLS, "https", c.HTTP.ListenTLS,
-		"listen address for the console and HTTP API over TLS (usually port 15671), or off")
+		"listen address for the console and HTTP API over TLS (conventionally port 15671), or off")
 	f.StringVar(&c.HTTP.Metrics, "metrics", c.HTTP.Metrics,
-		"listen address for Prometheus metrics without authentication (usually port 15692), or off")
+		"listen address for Prometheus metrics without authentication (conventionally port 15692), or off")
 	f.StringVar(&c.HTTP.Kafka, "metrics-kafka", c.HTTP.Kafka,
-		"listen address for kafka_exporter-compatible metrics without authentication (usually port 9308), or off")
+		"listen address for kafka_exporter-compatible metrics without authentication (conventionally port 9308), or off")
 	f.StringVar(&c.HTTP.RocketMQ, "metrics-rocketmq", c.HTTP.RocketMQ,
-		"listen address for rocketmq-exporter-compatible metrics without authentication (usually port 5557), or off")
+		"listen address for rocketmq-exporter-compatible metrics without authentication (conventionally port 5557), or off")
 	f.StringVar(&c.TLS.Cert, "tls-cert", c.TLS.Cert,
 		"certificate file (PEM) for --amqps, --kafka-tls, --https and the RocketMQ ports; with --tls-ca, also used between nodes")
 	f.StringVar(&c.TLS.Key, "tls-key", c.TLS.Key, "private key file (PEM) for --tls-cert")
@@ -146,6 +146,7 @@ func (c *config) flags(f *pflag.FlagSet) {
 	_ = f.MarkHidden("unsafe-volatile-writes") // it is there
 	f.StringVar(&c.faultFile, "unsafe-disk-faults", c.faultFile, "control file for injecting disk stalls and delays")
 	_ = f.MarkHidden("unsafe-disk-faults") // defined above
+	addAliasFlags(f)
 }
 
 // load reads a file into c; the flags that were given stand above it.

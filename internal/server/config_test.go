@@ -46,9 +46,9 @@ func TestWrongKafkaListenersAreRefused(t *testing.T) {
 		listeners, told []string
 		want            string
 	}{
-		{[]string{"OUT://:29092", "out://:39092"}, nil, "there are two called OUT"},
-		{nil, []string{"OUT://h:29092"}, "there is no listener OUT, only PLAINTEXT"},
-		{[]string{"OUT:29092"}, nil, "is not of the form NAME://host:port"},
+		{[]string{"OUT://:29092", "out://:39092"}, nil, "duplicate listener name OUT"},
+		{nil, []string{"OUT://h:29092"}, "unknown listener OUT (configured listeners: PLAINTEXT)"},
+		{[]string{"OUT:29092"}, nil, "expected NAME://host:port"},
 		{[]string{"OUT_SSL://:29092"}, nil, "require --tls-cert and --tls-key"},
 	} {
 		now := preset()

@@ -126,6 +126,9 @@ func configShowCommand() *cobra.Command {
 			}
 			if asJSON {
 				all := c.values()
+				for alias, key := range aliases {
+					all[alias] = all[key]
+				}
 				if key := "amqp.settings.default_pass"; all[key] != "" {
 					all[key] = "..."
 				}
@@ -153,11 +156,11 @@ func (c *config) show(to io.Writer, all bool) error {
 		if err != nil {
 			return err
 		}
-		_, set := os.LookupEnv(variable(key))
+		name := variableInUse(key)
 		from := ""
 		switch {
-		case set:
-			from = "  # from " + variable(key)
+		case name != "":
+			from = "  # from " + name
 		case value == without && !all:
 			continue
 		case value == without:

@@ -30,6 +30,10 @@ func variable(key string) string {
 // environment takes the settings that variables have, as NAME=VALUE. Others may begin alike:
 // Kubernetes gives each container such for a service of that name.
 func (c *config) environment(variables []string) error {
+	variables, err := resolveAliasVariables(variables)
+	if err != nil {
+		return err
+	}
 	byName := map[string]reflect.Value{}
 	for key, field := range c.fields() {
 		byName[variable(key)] = field
@@ -85,6 +89,9 @@ func misspelled(variables []string) map[string]string {
 	}
 	known = append(known, remote.AddressVariable, remote.UserVariable, secretVariable, imageVariable,
 		configVariable)
+	for alias := range aliases {
+		known = append(known, variable(alias))
+	}
 	wrong := map[string]string{}
 	for _, v := range variables {
 		name, _, _ := strings.Cut(v, "=")

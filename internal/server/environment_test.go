@@ -55,11 +55,11 @@ func TestFlagsStandAboveVariablesAndTheseAboveTheFile(t *testing.T) {
 // TestMisspelledSettingsAreNamedWithTheRightOnes, of files and of the environment.
 func TestMisspelledSettingsAreNamedWithTheRightOnes(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "trine.toml")
-	if err := os.WriteFile(file, []byte("[kafka]\ncopys = 2\n"), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte("[kafka]\nreplica = 2\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := effective(file, pflag.NewFlagSet("", 0)); err == nil ||
-		!strings.Contains(err.Error(), `line 2: unknown key "kafka.copys": did you mean "kafka.copies"?`) {
+		!strings.Contains(err.Error(), `line 2: unknown key "kafka.replica": did you mean "kafka.replicas"?`) {
 		t.Error(err)
 	}
 	wrong := misspelled([]string{"TRINE_KAFKA_COPYS=2", "TRINE_HTTP=x", "TRINE_SERVICE_PORT_AMQP=5672", "HOME=/",

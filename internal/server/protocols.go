@@ -124,7 +124,7 @@ func (c *config) decode(file []byte) error {
 		}
 		for _, e := range missing.Errors {
 			of := slices.IndexFunc(protocols, func(p protocol.Protocol) bool { return string(p.Protocol) == e.Key()[0] })
-			if of == i-1 {
+			if of == i-1 && aliases[strings.ToLower(strings.Join(e.Key(), "."))] == "" {
 				unknown = append(unknown, e)
 			}
 		}

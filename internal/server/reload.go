@@ -141,7 +141,7 @@ func union(a, b map[string]string) map[string]string {
 	return all
 }
 
-// values returns all settings by their keys in the configuration file, as kafka.copies.
+// values returns all settings by their keys in the configuration file, as kafka.replicas.
 func (c *config) values() map[string]string {
 	all := protocol.Borrowed{}
 	for _, table := range c.tables() {

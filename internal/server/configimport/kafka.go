@@ -15,7 +15,7 @@ import (
 func (c *converter) convertKafka() {
 	c.copyString("broker.rack", "rack")
 	c.copyInt("num.partitions", "kafka.partitions")
-	c.copyInt("default.replication.factor", "kafka.copies")
+	c.copyInt("default.replication.factor", "kafka.replicas")
 	c.copyInt("min.insync.replicas", "kafka.min-in-sync")
 	c.copyInt("connections.max.reauth.ms", "kafka.login-max-ms")
 	c.copyBool("auto.create.topics.enable", "kafka.auto-create")

@@ -28,7 +28,7 @@ var Protocol = protocol.Protocol{Idiom: &interop.Kafka, Settings: func(at func(p
 type Settings struct {
 	Listen     string `toml:"listen"`
 	ListenTLS  string `toml:"listen-tls"`
-	Copies     int    `toml:"copies"`       // of topics that do not say
+	Copies     int    `toml:"replicas"`     // of topics that do not say
 	MinInSync  int    `toml:"min-in-sync"`  // of topics that do not say
 	Partitions int    `toml:"partitions"`   // of topics that do not say
 	AutoCreate bool   `toml:"auto-create"`  // topics are made when a client asks about them
@@ -37,8 +37,8 @@ type Settings struct {
 	More []string `toml:"listeners"`            // more of them: NAME://host:port
 	Told []string `toml:"advertised-listeners"` // what clients are told: NAME://host:port
 
-	NearestCopy bool              `toml:"nearest-copy"` // client.rack is heeded
-	Settings    protocol.Borrowed `toml:"settings"`     // of a Kafka broker, by their names there
+	NearestCopy bool              `toml:"nearest-replica"` // client.rack is heeded
+	Settings    protocol.Borrowed `toml:"settings"`        // of a Kafka broker, by their names there
 }
 
 // rules is what the settings say of consumer groups, of transactions, of who leads partitions, and of topics
@@ -84,7 +84,7 @@ func (r *rules) names() []string {
 }
 
 // ownKeys are settings of a Kafka broker that are not among the others.
-var ownKeys = map[string]string{settings.Partitions: "kafka.partitions", settings.Copies: "kafka.copies",
+var ownKeys = map[string]string{settings.Partitions: "kafka.partitions", settings.Copies: "kafka.replicas",
 	settings.MinInSync: "kafka.min-in-sync", settings.AutoCreate: "kafka.auto-create"}
 
 // Return tells how long a partition's preferred leader must have been in sync until it leads again.
@@ -97,7 +97,7 @@ func (c *Settings) Return() core.Time {
 func (c *Settings) ForNodes(n int) (flags []string) {
 	c.Copies = min(3, n)
 	c.MinInSync = max(1, c.Copies-1)
-	return []string{"kafka-copies", "kafka-min-in-sync"}
+	return []string{"kafka-replicas", "kafka-min-in-sync"}
 }
 
 // Flags lets f change c.
@@ -107,7 +107,7 @@ func (c *Settings) Flags(f *pflag.FlagSet) {
 		"listen address (host:port) for Kafka over TLS (conventionally port 9093), or off")
 	f.IntVar(&c.LoginMaxMs, "kafka-login-max-ms", c.LoginMaxMs,
 		"time in milliseconds after which a Kafka client must reauthenticate (0 means never)")
-	f.IntVar(&c.Copies, "kafka-copies", c.Copies, "default replication factor for new topics")
+	f.IntVar(&c.Copies, "kafka-replicas", c.Copies, "default replication factor for new topics")
 	f.IntVar(&c.MinInSync, "kafka-min-in-sync", c.MinInSync,
 		"default minimum number of in-sync replicas (min.insync.replicas) for topics")
 	f.IntVar(&c.Partitions, "kafka-partitions", c.Partitions,
@@ -120,6 +120,6 @@ func (c *Settings) Flags(f *pflag.FlagSet) {
 			"(the --kafka listener is named PLAINTEXT, --kafka-tls is named SSL)")
 	f.Var(&c.Settings, "kafka-settings",
 		"Kafka broker settings for groups, transactions and topic defaults, for example log.retention.hours=48")
-	f.BoolVar(&c.NearestCopy, "kafka-nearest-copy", c.NearestCopy,
+	f.BoolVar(&c.NearestCopy, "kafka-nearest-replica", c.NearestCopy,
 		"let consumers that set client.rack fetch from a replica in the same rack")
 }
