@@ -342,7 +342,7 @@ func calmAMQP(ctx context.Context, c *cluster, kind string) (*calmLoad, error) {
 }
 
 func calmRocket(ctx context.Context, c *cluster) (*calmLoad, error) {
-	if err := updateBrokerConfig(trineHost(0)+":10911", "enableDLegerCommitLog=true"); err != nil {
+	if err := updateBrokerConfig(ctx, "enableDLegerCommitLog=true"); err != nil {
 		return nil, err
 	}
 	topic, err := rocketTopic(ctx, c)

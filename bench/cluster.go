@@ -15,6 +15,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"trine/internal/launch"
 )
 
 // cluster is a broker that runs: Trine's nodes, or a peer's.
@@ -22,7 +24,7 @@ type cluster struct {
 	o     *options
 	row   *row
 	trine bool
-	nodes []*exec.Cmd // Trine's, each a child of this process
+	nodes launch.Cluster // Trine's
 	dir   string
 	log   string // level of Trine's logs
 	pprof bool   // its profiles are to be had, though none is asked for
@@ -65,7 +67,7 @@ func (c *cluster) start(ctx context.Context) (*cluster, error) {
 	}
 	err := c.startTrine(ctx)
 	if l := c.row.layout; err == nil && l != nil && l.trine != "" {
-		err = updateBrokerConfig(trineHost(0)+":10911", l.trine)
+		err = updateBrokerConfig(ctx, l.trine)
 	}
 	if err != nil {
 		c.stop()
@@ -109,62 +111,18 @@ func (c *cluster) startTrine(ctx context.Context) error {
 	}
 	for i := range n {
 		host := trineHost(i)
-		args := []string{"serve", "--node", strconv.Itoa(i + 1), "--data", filepath.Join(c.dir, host),
-			"--log-level", c.log, "--listen", host + ":7400", "--amqp", host + ":5672",
-			"--kafka", host + ":9092", "--nameserver", host + ":9876", "--broker", host + ":10911",
-			"--http", host + ":15672", "--kafka-copies", strconv.Itoa(n),
-			"--kafka-min-in-sync", strconv.Itoa(n/2 + 1)}
-		var peers []string
-		for k := range n {
-			if k != i {
-				peers = append(peers, fmt.Sprintf("%d=%s:7400", k+1, trineHost(k)))
-			}
-		}
-		if peers != nil {
-			args = append(args, "--peers", strings.Join(peers, ","))
-		}
+		flags := []string{"--log-level", c.log, "--kafka-copies", strconv.Itoa(n), "--kafka-min-in-sync", strconv.Itoa(n/2 + 1)}
 		if c.o.profile != "" || c.pprof {
-			args = append(args, "--pprof", host+":6060")
+			flags = append(flags, "--pprof", host+":6060")
 		}
-		log, err := os.OpenFile(filepath.Join(c.dir, host+".log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o640)
-		if err != nil {
-			return err
-		}
-		cmd := exec.Command(c.o.trine, args...)
-		cmd.Stdout, cmd.Stderr = log, log
-		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-		err = cmd.Start()
-		log.Close()
-		if err != nil {
-			return fmt.Errorf("start trine: %w", err)
-		}
-		c.nodes = append(c.nodes, cmd)
+		peers := launch.Peers(i+1, n, func(id int) string { return launch.Address(trineHost(id-1), "listen") })
+		node := launch.Node{ID: i + 1, Host: host, Data: filepath.Join(c.dir, host), Peers: peers}
+		c.nodes = append(c.nodes, node.Process(c.o.trine, flags...))
 	}
-	for i := range n {
-		if err := c.awaitReady(ctx, trineHost(i), c.nodes[i].Process.Pid); err != nil {
-			return err
-		}
+	if err := c.nodes.Start(); err != nil {
+		return err
 	}
-	for i, n := range c.nodes { // what answered was ours, and no other's at the same address
-		if gone(n.Process.Pid) {
-			return fmt.Errorf("trine at %s has ended; see %s", trineHost(i), filepath.Join(c.dir, trineHost(i)+".log"))
-		}
-	}
-	return nil
-}
-
-func (c *cluster) awaitReady(ctx context.Context, host string, pid int) error {
-	client := http.Client{Timeout: 2 * time.Second}
-	for end := time.Now().Add(60 * time.Second); time.Now().Before(end) && ctx.Err() == nil && !gone(pid); {
-		if r, err := client.Get("http://" + host + ":15672/readyz"); err == nil {
-			r.Body.Close()
-			if r.StatusCode == http.StatusOK {
-				return nil
-			}
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
-	return fmt.Errorf("trine at %s does not serve; see %s", host, filepath.Join(c.dir, host+".log"))
+	return c.nodes.WaitReady(ctx, time.Minute)
 }
 
 // script runs a peer's script and gives what it prints.
@@ -222,7 +180,9 @@ func (c *cluster) startPeer(ctx context.Context) error {
 func (c *cluster) pids() (all []int) {
 	if c.trine {
 		for _, n := range c.nodes {
-			all = append(all, n.Process.Pid)
+			if pid := n.PID(); pid != 0 {
+				all = append(all, pid)
+			}
 		}
 		return all
 	}
@@ -262,20 +222,21 @@ func (c *cluster) stop() {
 		}
 		return
 	}
-	c.kill(syscall.SIGKILL)
+	c.kill()
 	os.RemoveAll(c.dir)
 }
 
 // kill ends all processes of the cluster at once, and waits for it.
-func (c *cluster) kill(s syscall.Signal) {
+func (c *cluster) kill() {
+	if c.trine {
+		c.nodes.Kill()
+		c.nodes = nil
+		return
+	}
 	pids := c.pids()
 	for _, p := range pids {
-		syscall.Kill(p, s)
+		syscall.Kill(p, syscall.SIGKILL)
 	}
-	for _, n := range c.nodes {
-		n.Wait()
-	}
-	c.nodes = nil
 	for _, p := range pids {
 		for end := time.Now().Add(5 * time.Second); statOf(p) != nil && (!gone(p) || time.Now().Before(end)); {
 			time.Sleep(5 * time.Millisecond) // a peer's script takes what nobody has waited for as running

@@ -16,6 +16,7 @@ import (
 	"github.com/apache/rocketmq-client-go/v2/producer"
 
 	"trine/internal/protocol/rocketmq/proxy/v2"
+	"trine/internal/rocketclient"
 )
 
 const (
@@ -94,27 +95,44 @@ var (
 )
 
 // rocketRoute asks for the broker that has a topic.
-func rocketRoute(c *cluster, name string) (t topic, err error) {
-	b, err := ask(c.rocket[0], 105, nil, `"topic":"%s"`, name)
+func rocketRoute(ctx context.Context, c *cluster, name string) (t topic, err error) {
+	resp, err := rocketclient.Call(ctx, c.rocket[0], rocketclient.GetRoute, rocketclient.Fields{"topic": name}, "")
 	if err != nil {
 		return t, err
 	}
-	broker, master := brokerName.FindSubmatch(b), brokerMaster.FindSubmatch(b)
+	broker, master := brokerName.FindSubmatch(resp.Body), brokerMaster.FindSubmatch(resp.Body)
 	if broker == nil || master == nil {
-		return t, fmt.Errorf("the route of %s has no master: %s", name, b)
+		return t, fmt.Errorf("the route of %s has no master: %s", name, resp.Body)
 	}
 	return topic{name, string(broker[1]), string(master[1])}, nil
 }
 
-const topicFields = `"defaultTopic":"TBW102","order":"false","perm":"6","readQueueNums":"%d","topic":"%s",` +
-	`"topicFilterType":"SINGLE_TAG","topicSysFlag":"0","writeQueueNums":"%d"`
+// updateBrokerConfig changes the settings of Trine's first broker group, as mqadmin does.
+func updateBrokerConfig(ctx context.Context, settings string) error {
+	_, err := rocketclient.Call(ctx, trineHost(0)+":10911", rocketclient.UpdateBrokerConfig, nil, settings)
+	return err
+}
+
+// dialRocket opens a connection that outlives the setup of a measurement.
+func dialRocket(at string, callers int) (*rocketclient.Conn, error) {
+	return rocketclient.Dial(context.Background(), at, callers)
+}
+
+// retryBusy sends a request, and repeats it for as long as the broker responds that it is busy.
+func retryBusy(by *rocketclient.Caller, code int, body []byte, format string, args ...any) error {
+	for {
+		if resp, err := by.Callf(code, body, format, args...); resp.Code != rocketclient.SystemBusy {
+			return err
+		}
+	}
+}
 
 // rocketMaster is where topics are made: at Trine's first group, or the peer's only one.
-func rocketMaster(c *cluster) (string, error) {
+func rocketMaster(ctx context.Context, c *cluster) (string, error) {
 	if c.trine {
 		return trineHost(0) + ":10911", nil
 	}
-	t, err := rocketRoute(c, "TBW102")
+	t, err := rocketRoute(ctx, c, "TBW102")
 	return t.at, err
 }
 
@@ -122,19 +140,19 @@ func rocketMaster(c *cluster) (string, error) {
 func rocketTopic(ctx context.Context, c *cluster) (t topic, err error) {
 	for name := fresh("rocket"); ; {
 		var at string
-		if at, err = rocketMaster(c); err == nil {
-			_, err = ask(at, 17, nil, topicFields, rocketQueues, name, rocketQueues)
+		if at, err = rocketMaster(ctx, c); err == nil {
+			_, err = rocketclient.Call(ctx, at, rocketclient.CreateTopic, rocketclient.TopicFields(name, rocketQueues), "")
 		}
 		if err == nil {
-			t, err = rocketRoute(c, name)
+			t, err = rocketRoute(ctx, c, name)
 		}
-		var r *remote
+		var r *rocketclient.Conn
 		if err == nil {
-			r, err = dialRemote(t.at, 1)
+			r, err = dialRocket(t.at, 1)
 		}
 		if err == nil {
-			err = t.send(r.threads[0], 0, []byte("x"))
-			r.close()
+			err = t.send(r.Callers[0], 0, []byte("x"))
+			r.Close()
 		}
 		if err == nil || ctx.Err() != nil {
 			return t, err
@@ -147,12 +165,13 @@ const sendFields = `"a":"bench","b":"%s","c":"TBW102","d":"4","e":"%d","f":"0","
 	`"i":"UNIQ_KEY\u0001%016X%016X\u0002WAIT\u0001true","j":"0","k":"false","m":"%t","n":"%s"`
 
 // send sends a thread's nth message and waits for the acknowledgement.
-func (t *topic) send(by *thread, n int, body []byte) error {
-	return by.must(310, body, sendFields, t.name, n%rocketQueues, time.Now().UnixMilli(), by.opaque, n, false, t.broker)
+func (t *topic) send(by *rocketclient.Caller, n int, body []byte) error {
+	return retryBusy(by, rocketclient.SendMessageV2, body, sendFields,
+		t.name, n%rocketQueues, time.Now().UnixMilli(), by.ID, n, false, t.broker)
 }
 
 // sendBatch sends so many messages to one queue, in one request.
-func (t *topic) sendBatch(by *thread, queue, count, bytes int) error {
+func (t *topic) sendBatch(by *rocketclient.Caller, queue, count, bytes int) error {
 	var b []byte
 	for n := range count {
 		props := fmt.Sprintf("UNIQ_KEY\x01%016X%016X\x02WAIT\x01true", queue, n)
@@ -163,7 +182,8 @@ func (t *topic) sendBatch(by *thread, queue, count, bytes int) error {
 		b = binary.BigEndian.AppendUint16(b, uint16(len(props)))
 		b = append(b, props...)
 	}
-	return by.must(320, b, sendFields, t.name, queue, time.Now().UnixMilli(), by.opaque, 0, true, t.broker)
+	return retryBusy(by, rocketclient.SendBatchMessage, b, sendFields,
+		t.name, queue, time.Now().UnixMilli(), by.ID, 0, true, t.broker)
 }
 
 // rocketSends is a producer whose threads share a connection, each with one send in flight.
@@ -173,16 +193,16 @@ func rocketSends(threads, bytes int) func(context.Context, *cluster) (*load, err
 		if err != nil {
 			return nil, err
 		}
-		r, err := dialRemote(t.at, threads)
+		r, err := dialRocket(t.at, threads)
 		if err != nil {
 			return nil, err
 		}
 		l, ctx := newLoad(context.WithoutCancel(setup))
-		l.close = r.close
+		l.close = r.Close
 		body := make([]byte, bytes)
-		for _, by := range r.threads {
+		for _, by := range r.Callers {
 			l.wait.Go(func() { // ends with l.end
-				for n := by.opaque; ctx.Err() == nil; n++ {
+				for n := by.ID; ctx.Err() == nil; n++ {
 					if err := t.send(by, n, body); err != nil {
 						if ctx.Err() == nil {
 							l.fail(err)
@@ -201,28 +221,25 @@ const pullFields = `"bname":"%s","commitOffset":"%d","consumerGroup":"bench","ex
 	`"queueId":"%d","queueOffset":"%d","subVersion":"0","suspendTimeoutMillis":"15000","sysFlag":"3","topic":"%s"`
 
 // subscribe makes a connection one of a push consumer that wants all of a topic.
-func (t *topic) subscribe(by *thread) error {
-	return by.must(34, fmt.Appendf(nil, `{"clientID":"%s","consumerDataSet":[{"consumeFromWhere":"CONSUME_FROM_FIRST_OFFSET",`+
+func (t *topic) subscribe(by *rocketclient.Caller) error {
+	return retryBusy(by, rocketclient.Heartbeat, fmt.Appendf(nil, `{"clientID":"%s","consumerDataSet":[`+
+		`{"consumeFromWhere":"CONSUME_FROM_FIRST_OFFSET",`+
 		`"consumeType":"CONSUME_PASSIVELY","groupName":"bench","messageModel":"CLUSTERING","subscriptionDataSet":[`+
 		`{"classFilterMode":false,"codeSet":[],"expressionType":"TAG","subString":"*","subVersion":0,"tagsSet":[],`+
 		`"topic":"%s"}],"unitMode":false}],"producerDataSet":[]}`, fresh("client"), t.name), "")
 }
 
-// pull asks a queue for messages from an offset on, and waits for some. It gives where to go on.
-func (t *topic) pull(by *thread, queue int, from int64) (next int64, err error) {
-	const notFound, retryNow, moved = 19, 20, 21
-	code, err := by.call(11, nil, pullFields, t.broker, from, queue, from, t.name)
-	if err != nil {
-		return from, err
+// pull waits for messages of a queue from an offset on. It returns them and the offset of the next pull.
+func (t *topic) pull(by *rocketclient.Caller, queue int, from int64) (messages []byte, next int64, err error) {
+	resp, err := by.Callf(rocketclient.PullMessage, nil, pullFields, t.broker, from, queue, from, t.name)
+	switch resp.Code {
+	case rocketclient.PullNotFound, rocketclient.PullRetryImmediately, rocketclient.PullOffsetMoved:
+		resp.Body, err = nil, nil
 	}
-	if code != 0 {
-		by.body = by.body[:0]
+	if next = resp.Int("nextBeginOffset"); err == nil && next < 0 {
+		err = fmt.Errorf("pull from offset %d: the response has no nextBeginOffset", from)
 	}
-	next = number(by.header, "nextBeginOffset")
-	if code != 0 && code != notFound && code != retryNow && code != moved || next < 0 {
-		return from, fmt.Errorf("pull from %d was answered: %s", from, by.header)
-	}
-	return next, nil
+	return resp.Body, next, err
 }
 
 // rocketPush is a push consumer that reads four queues from their start to their end, again and
@@ -232,27 +249,27 @@ func rocketPush(setup context.Context, c *cluster) (*load, error) {
 	if err != nil {
 		return nil, err
 	}
-	r, err := dialRemote(t.at, rocketQueues)
+	r, err := dialRocket(t.at, rocketQueues)
 	if err != nil {
 		return nil, err
 	}
 	const batch = 128
 	for i := range rocketFetched / batch * rocketQueues {
-		if err := t.sendBatch(r.threads[0], i%rocketQueues, batch, rocketBytes); err != nil {
-			r.close()
+		if err := t.sendBatch(r.Callers[0], i%rocketQueues, batch, rocketBytes); err != nil {
+			r.Close()
 			return nil, fmt.Errorf("fill the topic: %w", err)
 		}
 	}
-	if err := t.subscribe(r.threads[0]); err != nil {
-		r.close()
+	if err := t.subscribe(r.Callers[0]); err != nil {
+		r.Close()
 		return nil, err
 	}
 	l, ctx := newLoad(context.WithoutCancel(setup))
-	l.close = r.close
-	for queue, by := range r.threads {
+	l.close = r.Close
+	for queue, by := range r.Callers {
 		l.wait.Go(func() { // ends with l.end
 			for from := int64(0); ctx.Err() == nil; {
-				next, err := t.pull(by, queue, from)
+				_, next, err := t.pull(by, queue, from)
 				if err != nil {
 					if ctx.Err() == nil {
 						l.fail(err)
@@ -284,27 +301,27 @@ func (c *cluster) rocketPace(ctx context.Context, warm time.Duration) (m measure
 	if err != nil {
 		return m, err
 	}
-	in, err := dialRemote(t.at, rocketThreads)
+	in, err := dialRocket(t.at, rocketThreads)
 	if err != nil {
 		return m, err
 	}
-	defer in.close()
-	at, err := dialRemote(t.at, rocketQueues)
+	defer in.Close()
+	at, err := dialRocket(t.at, rocketQueues)
 	if err != nil {
 		return m, err
 	}
-	defer at.close()
-	if err := t.subscribe(at.threads[0]); err != nil {
+	defer at.Close()
+	if err := t.subscribe(at.Callers[0]); err != nil {
 		return m, err
 	}
 	skip, total := int64(warm.Seconds()*rocketPace), int64((warm+c.o.span).Seconds()*rocketPace)
 	p := &rocketPacing{topic: t, clk: clockOf(rocketPace), skip: skip, left: total, due: make(chan int64, total),
 		over: make(chan struct{})}
-	for queue, by := range at.threads {
+	for queue, by := range at.Callers {
 		go p.consume(by, queue) // ends with its connection
 	}
 	var senders sync.WaitGroup
-	for _, by := range in.threads {
+	for _, by := range in.Callers {
 		senders.Go(func() { p.send(by) }) // ends when all were sent, or with its connection
 	}
 	for n := range total {
@@ -342,7 +359,7 @@ type rocketPacing struct {
 	failed          load
 }
 
-func (p *rocketPacing) send(by *thread) {
+func (p *rocketPacing) send(by *rocketclient.Caller) {
 	body := make([]byte, 1024)
 	for n := range p.due {
 		binary.BigEndian.PutUint64(body, uint64(n))
@@ -357,16 +374,16 @@ func (p *rocketPacing) send(by *thread) {
 }
 
 // consume takes what a queue has, except the one message that opened the topic.
-func (p *rocketPacing) consume(by *thread, queue int) {
+func (p *rocketPacing) consume(by *rocketclient.Caller, queue int) {
 	const bodyAt = 88 // in a message whose hosts have addresses of four bytes; its length stands before it
 	for from := int64(0); ; {
-		next, err := p.topic.pull(by, queue, from)
+		messages, next, err := p.topic.pull(by, queue, from)
 		if err != nil {
 			p.failed.fail(err)
 			return
 		}
 		from = next
-		for b := by.body; len(b) > bodyAt; b = b[binary.BigEndian.Uint32(b):] {
+		for b := messages; len(b) > bodyAt; b = b[binary.BigEndian.Uint32(b):] {
 			if binary.BigEndian.Uint32(b[bodyAt-4:]) != 1024 {
 				continue
 			}
@@ -381,22 +398,26 @@ func (p *rocketPacing) consume(by *thread, queue int) {
 }
 
 // rocketMany makes topics and sends a message to each, eight at a time.
-func rocketMany(c *cluster, name string, n int) error {
-	at, err := rocketMaster(c)
+func rocketMany(ctx context.Context, c *cluster, name string, n int) error {
+	at, err := rocketMaster(ctx, c)
 	if err != nil {
 		return err
 	}
-	r, err := dialRemote(at, 8)
+	r, err := dialRocket(at, 8)
 	if err != nil {
 		return err
 	}
-	defer r.close()
+	defer r.Close()
 	var all load
-	for _, by := range r.threads {
+	for _, by := range r.Callers {
 		all.wait.Go(func() { // waited for
-			for i := by.opaque; i < n && all.err() == nil; i += len(r.threads) {
+			for i := by.ID; i < n && all.err() == nil; i += len(r.Callers) {
 				t := topic{name: fmt.Sprintf("%s-%d", name, i)}
-				err := by.must(17, nil, topicFields, rocketQueues, t.name, rocketQueues)
+				fields := rocketclient.TopicFields(t.name, rocketQueues)
+				resp, err := by.Call(rocketclient.CreateTopic, fields, nil)
+				for resp.Code == rocketclient.SystemBusy {
+					resp, err = by.Call(rocketclient.CreateTopic, fields, nil)
+				}
 				if err == nil {
 					err = t.send(by, 0, []byte("x"))
 				}

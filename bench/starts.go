@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"syscall"
 	"time"
 
 	"github.com/apache/rocketmq-client-go/v2/primitive"
@@ -99,7 +98,7 @@ func restart(ctx context.Context, o *options, r *row) (out outcome, err error) {
 		}
 		m.Rate = float64(o.streams) / time.Since(making).Seconds()
 		time.Sleep(2 * time.Second)
-		c.kill(syscall.SIGKILL)
+		c.kill()
 		began := time.Now()
 		acked := make(chan error, 1)
 		go func() { acked <- c.first(ctx, name) }() // waited for below
@@ -155,7 +154,7 @@ func (c *cluster) many(ctx context.Context, name string, n int) error {
 		}
 		return nil
 	}
-	return rocketMany(c, name, n)
+	return rocketMany(ctx, c, name, n)
 }
 
 // first sends one message until it is acknowledged, and notes when that was.

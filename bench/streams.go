@@ -8,7 +8,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"syscall"
 	"text/tabwriter"
 	"time"
 )
@@ -159,9 +158,8 @@ func (s *scale) kill(ctx context.Context, c *cluster) (m moves, err error) {
 	kept := at.streams - m.streams
 	defer c.profiles(2 * time.Second)()
 	began := time.Now()
-	if err := c.killNode(0); err != nil {
-		return m, err
-	}
+	c.nodes[:1].Kill()
+	c.nodes = c.nodes[1:]
 	err = c.awaitLed(ctx, at.streams, 1, func(led int) {
 		if led > kept && m.first == 0 {
 			m.first = time.Since(began)
@@ -172,16 +170,6 @@ func (s *scale) kill(ctx context.Context, c *cluster) (m moves, err error) {
 	})
 	m.all = time.Since(began)
 	return m, err
-}
-
-// killNode ends one node with SIGKILL.
-func (c *cluster) killNode(i int) error {
-	if err := c.nodes[i].Process.Signal(syscall.SIGKILL); err != nil {
-		return err
-	}
-	c.nodes[i].Wait()
-	c.nodes = slices.Delete(slices.Clone(c.nodes), i, i+1)
-	return nil
 }
 
 func (s *scale) print(kind string, ls []level) {

@@ -14,15 +14,14 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
 	"trine/internal/admin"
+	"trine/internal/launch"
 	"trine/internal/node/secret"
 )
-
-// ports of the services, on each node's own address.
-var ports = map[string]int{AMQP: 5672, Kafka: 9092, NameServer: 9876, Broker: 10911, HTTP: 15672}
 
 // portPeers is where a node, and the proxies to it, listen for other nodes. Other people's
 // brokers have more than one such port: portsBetween of them, from this one on.
@@ -41,7 +40,8 @@ type local struct {
 	setup
 	dir     string
 	joined  int // nodes 1 to joined have been started
-	procs   [maxNodes + 1]*process
+	procs   [maxNodes + 1]*launch.Process
+	crashed [maxNodes + 1]atomic.Bool            // since the last call of Crashed
 	proxies [maxNodes + 1][maxNodes + 1][]*Proxy // from, to, of each port
 	client  http.Client
 }
@@ -116,7 +116,6 @@ func (c *local) launch(program, dir string, between int, own ...string) error {
 				return err
 			}
 		}
-		peers := []string{}
 		for to := 1; to <= c.joined; to++ {
 			if to == from {
 				continue
@@ -133,8 +132,8 @@ func (c *local) launch(program, dir string, between int, own ...string) error {
 				}
 				c.proxies[from][to] = append(c.proxies[from][to], p)
 			}
-			peers = append(peers, fmt.Sprintf("%d=%s", to, c.proxies[from][to][0].Addr()))
 		}
+		peers := launch.Peers(from, c.joined, func(to int) string { return c.proxies[from][to][0].Addr() })
 		c.procs[from] = c.process(program, dir, from, peers, own)
 	}
 	for n := 1; n <= c.joined; n++ {
@@ -146,14 +145,8 @@ func (c *local) launch(program, dir string, between int, own ...string) error {
 	return nil
 }
 
-func (c *local) process(program, dir string, node int, peers, own []string) *process {
-	args := []string{"serve", "--node", fmt.Sprint(node),
-		"--data", filepath.Join(dir, fmt.Sprintf("node-%d", node)),
-		"--listen", net.JoinHostPort(c.host(node), fmt.Sprint(c.portOf(node))),
-		"--peers", strings.Join(peers, ",")}
-	for _, s := range []string{AMQP, Kafka, NameServer, Broker, HTTP} {
-		args = append(args, "--"+s, c.Address(node, s))
-	}
+func (c *local) process(program, dir string, node int, peers, own []string) *launch.Process {
+	var args []string
 	if node > c.topology.dataNodes() {
 		args = append(args, "--roles", "witness")
 	}
@@ -163,8 +156,11 @@ func (c *local) process(program, dir string, node int, peers, own []string) *pro
 	if c.diskFaults {
 		args = append(args, "--unsafe-disk-faults", faultFile(dir, node))
 	}
-	return &process{program: program, args: append(args, own...),
-		log: filepath.Join(dir, fmt.Sprintf("node-%d.log", node))}
+	p := launch.Node{ID: node, Host: c.host(node), Data: filepath.Join(dir, fmt.Sprintf("node-%d", node)), Peers: peers,
+		Overrides: map[string]string{"listen": net.JoinHostPort(c.host(node), fmt.Sprint(c.portOf(node)))},
+	}.Process(program, append(args, own...)...)
+	p.OnCrash = func(*os.ProcessState) { c.crashed[node].Store(true) }
+	return p
 }
 
 // portOf is the first port on which a node listens for others.
@@ -175,20 +171,22 @@ func (c *local) host(i int) string {
 }
 
 func (c *local) Address(node int, service string) string {
-	return net.JoinHostPort(c.host(node), fmt.Sprint(ports[service]))
+	return launch.Address(c.host(node), service)
 }
 
-func (c *local) Signal(node int, s syscall.Signal) { c.procs[node].signal(s) }
+func (c *local) Signal(node int, s syscall.Signal) { c.procs[node].Signal(s) }
 
-func (c *local) End(node int, s syscall.Signal) { c.procs[node].end(s, endMax) }
+func (c *local) End(node int, s syscall.Signal) {
+	_ = launch.Cluster{c.procs[node]}.Stop(s, endMax) // the drill judges messages, not exit codes
+}
 
-func (c *local) Gone(node int) bool { return c.procs[node].gone() }
+func (c *local) Gone(node int) bool { return c.procs[node].PID() == 0 }
 
-func (c *local) Start(node int) error { return c.procs[node].start() }
+func (c *local) Start(node int) error { return c.procs[node].Start() }
 
-func (c *local) Program(node int) string { return c.procs[node].program }
+func (c *local) Program(node int) string { return c.procs[node].Program }
 
-func (c *local) Use(node int, program string) { c.procs[node].program = program }
+func (c *local) Use(node int, program string) { c.procs[node].Program = program }
 
 func (c *local) Link(node int, s State) error {
 	var errs []error
@@ -212,16 +210,14 @@ func (c *local) Hold(node int, d time.Duration) {
 }
 
 func (c *local) Close() {
-	for n := 1; n <= c.joined; n++ {
-		if p := c.procs[n]; p != nil {
-			p.signal(syscall.SIGCONT)
-			p.signal(syscall.SIGKILL)
+	var procs launch.Cluster
+	for _, p := range c.procs {
+		if p != nil {
+			procs = append(procs, p)
 		}
 	}
+	procs.Kill()
 	for from := range c.proxies {
-		if p := c.procs[from]; p != nil {
-			p.end(syscall.SIGKILL, endMax)
-		}
 		for _, to := range c.proxies[from] {
 			for _, p := range to {
 				p.Close()
@@ -232,7 +228,7 @@ func (c *local) Close() {
 
 func (c *local) Crashed() (all []int) {
 	for n := 1; n <= c.joined; n++ {
-		if c.procs[n].crashed() {
+		if c.crashed[n].Swap(false) {
 			all = append(all, n)
 		}
 	}

@@ -81,7 +81,7 @@ func putsBack(t *testing.T, running bool) {
 	}
 	c.start(program, 3)
 	c.ready(3)
-	if !strings.Contains(c.log(3), "restored from an older copy") {
+	if !strings.Contains(c.procs[3].Output(), "restored from an older copy") {
 		t.Error("the log does not say that it is an older copy")
 	}
 	out, err := exec.Command(program, "stream", "elect", "amqp/q/%2F/alone", "--node", "3", "--http", c.at(1, 15672)).CombinedOutput()

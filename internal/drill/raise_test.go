@@ -1,8 +1,8 @@
 package drill
 
 import (
+	"context"
 	"fmt"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/launch"
 )
 
 // trio is three nodes of which each may run another program, on loopback addresses of their own.
@@ -19,7 +20,7 @@ type trio struct {
 	t       *testing.T
 	dir     string
 	address string // 127.X.Y.
-	procs   [4]*exec.Cmd
+	procs   [4]*launch.Process
 }
 
 func newTrio(t *testing.T) *trio {
@@ -28,9 +29,9 @@ func newTrio(t *testing.T) *trio {
 		for n := 1; n <= 3; n++ {
 			if c.procs[n] != nil {
 				c.stop(n)
-			}
-			if t.Failed() {
-				t.Logf("node %d:\n%s", n, c.log(n))
+				if t.Failed() {
+					t.Logf("node %d:\n%s", n, c.procs[n].Output())
+				}
 			}
 		}
 	})
@@ -41,70 +42,46 @@ func (c *trio) at(n int, port int) string { return fmt.Sprintf("%s%d:%d", c.addr
 
 func (c *trio) data(n int) string { return filepath.Join(c.dir, fmt.Sprint("n", n)) }
 
-// log returns what a node's last run has logged.
-func (c *trio) log(n int) string {
-	b, err := os.ReadFile(c.data(n) + ".log")
-	if err != nil {
-		return err.Error()
-	}
-	return string(b)
-}
-
 // start starts a node and does not wait for it.
 func (c *trio) start(program string, n int, more ...string) {
 	c.t.Helper()
-	p := exec.Command(program, "serve", "--node", fmt.Sprint(n), "--data", c.data(n), "--listen", c.at(n, 7400),
-		"--peers", fmt.Sprintf("1=%s,2=%s,3=%s", c.at(1, 7400), c.at(2, 7400), c.at(3, 7400)),
-		"--amqp", c.at(n, 5672), "--kafka", "off", "--nameserver", "off", "--broker", "off", "--http", c.at(n, 15672))
-	p.Args = append(p.Args, more...)
-	log, err := os.Create(c.data(n) + ".log")
-	if err != nil {
+	c.procs[n] = launch.Node{ID: n, Host: fmt.Sprint(c.address, n), Data: c.data(n),
+		Peers:     launch.Peers(0, 3, func(n int) string { return c.at(n, 7400) }), // a node may list itself
+		Overrides: map[string]string{"kafka": "off", "nameserver": "off", "broker": "off"},
+	}.Process(program, more...)
+	if err := c.procs[n].Start(); err != nil {
 		c.t.Fatal(err)
 	}
-	defer log.Close()
-	p.Stderr = log
-	if err := p.Start(); err != nil {
-		c.t.Fatal(err)
-	}
-	c.procs[n] = p
 }
 
 func (c *trio) ready(nodes ...int) {
 	c.t.Helper()
 	for _, n := range nodes {
-		for end := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
-			r, err := http.Get("http://" + c.at(n, 15672) + "/readyz")
-			if err == nil {
-				r.Body.Close()
-				if r.StatusCode == http.StatusOK {
-					break
-				}
-			}
-			if time.Now().After(end) {
-				c.t.Fatalf("node %d does not serve: %v", n, err)
-			}
+		if err := (launch.Cluster{c.procs[n]}).WaitReady(c.t.Context(), time.Minute); err != nil {
+			c.t.Fatal(err)
 		}
 	}
 }
 
 func (c *trio) stop(nodes ...int) {
 	for _, n := range nodes {
-		c.procs[n].Process.Signal(syscall.SIGTERM)
-		c.procs[n].Wait()
-		c.procs[n] = nil
+		c.procs[n].Signal(syscall.SIGTERM)
+		c.procs[n].Wait(context.Background())
 	}
 }
+
+func (c *trio) kill(n int) { launch.Cluster{c.procs[n]}.Kill() }
 
 // ends waits until a node ended by itself, and gives what it said.
 func (c *trio) ends(n int) string {
 	c.t.Helper()
-	timer := time.AfterFunc(time.Minute, func() { c.procs[n].Process.Kill() })
-	defer timer.Stop()
-	if err := c.procs[n].Wait(); err == nil {
-		c.t.Errorf("node %d ended without an error", n)
+	ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
+	defer cancel()
+	if err := c.procs[n].Wait(ctx); err == nil || ctx.Err() != nil {
+		c.t.Errorf("node %d did not exit with an error: %v", n, err)
 	}
-	c.procs[n] = nil
-	return c.log(n)
+	c.kill(n)
+	return c.procs[n].Output()
 }
 
 // refusedOnceRaised upgrades a cluster, raises its version, and starts the release before on data that

@@ -5,7 +5,6 @@ import (
 	"os"
 	"os/exec"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 )
@@ -55,9 +54,7 @@ func TestOneOfTwoNodesGoesOnWithoutTheOtherAndTheWitness(t *testing.T) {
 	whole()
 	publish(1, "first")
 	for n := 1; n <= 3; n++ {
-		c.procs[n].Process.Signal(syscall.SIGKILL)
-		c.procs[n].Wait()
-		c.procs[n] = nil
+		c.kill(n)
 	}
 	recover := func(n int, lost string) string {
 		out, _ := exec.Command(program, "node", "recover", "--lost", lost, "--data", c.data(n), "--yes").CombinedOutput()
@@ -83,8 +80,6 @@ func TestOneOfTwoNodesGoesOnWithoutTheOtherAndTheWitness(t *testing.T) {
 	c.start(program, 3, "--roles", "witness")
 	c.ready(2, 3)
 	whole()
-	c.procs[1].Process.Signal(syscall.SIGKILL)
-	c.procs[1].Wait()
-	c.procs[1] = nil
+	c.kill(1)
 	has(2, "first", "second")
 }

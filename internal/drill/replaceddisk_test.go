@@ -5,7 +5,6 @@ import (
 	"os"
 	"os/exec"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 )
@@ -33,13 +32,6 @@ func TestReplacedDiskProcedureEndsWithAHealthyCluster(t *testing.T) {
 			c.replicasInSync(n)
 		}
 	}
-	stop := func(nodes ...int) {
-		for _, n := range nodes {
-			c.procs[n].Process.Signal(syscall.SIGTERM)
-			c.procs[n].Wait()
-			c.procs[n] = nil
-		}
-	}
 	publish := func() {
 		for _, q := range []string{"classic", "quorum1", "quorum3"} {
 			run("queue", "publish", q, "text")
@@ -52,7 +44,7 @@ func TestReplacedDiskProcedureEndsWithAHealthyCluster(t *testing.T) {
 	c.manage(3, "PUT", "queues/%2F/quorum3", `{"durable": true, "arguments": {"x-queue-type": "quorum"}}`)
 	publish()
 
-	stop(3)
+	c.stop(3)
 	if err := os.RemoveAll(c.data(3)); err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +56,7 @@ func TestReplacedDiskProcedureEndsWithAHealthyCluster(t *testing.T) {
 	run("status", "--wait", "1m")
 	publish()
 
-	stop(1, 2, 3)
+	c.stop(1, 2, 3)
 	start(1, 2, 3)
 }
 

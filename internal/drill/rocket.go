@@ -1,14 +1,9 @@
 package drill
 
 import (
-	"bytes"
 	"context"
-	"encoding/binary"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"net"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,6 +12,8 @@ import (
 	"github.com/apache/rocketmq-client-go/v2/primitive"
 	"github.com/apache/rocketmq-client-go/v2/producer"
 	"github.com/apache/rocketmq-client-go/v2/rlog"
+
+	"trine/internal/rocketclient"
 )
 
 // rocketLoad is a producer used by many senders, each waiting for its answer, and a
@@ -91,7 +88,7 @@ func (r *rocketLoad) layout() string { return r.mode }
 func (c *local) Topic(ctx context.Context, name, mode string, groups []int) error {
 	for _, g := range groups {
 		at := c.Address(g, Broker)
-		if _, err := remoting(ctx, at, 25, nil, []byte("trineMode="+mode+"\n")); err != nil {
+		if _, err := rocketclient.Call(ctx, at, rocketclient.UpdateBrokerConfig, nil, "trineMode="+mode+"\n"); err != nil {
 			return fmt.Errorf("set broker group %d: %w", g, err)
 		}
 		if err := createTopic(ctx, at, name); err != nil {
@@ -103,9 +100,7 @@ func (c *local) Topic(ctx context.Context, name, mode string, groups []int) erro
 
 // createTopic makes a topic with one queue at a broker.
 func createTopic(ctx context.Context, at, name string) error {
-	_, err := remoting(ctx, at, 17, map[string]string{"topic": name, "defaultTopic": "TBW102",
-		"readQueueNums": "1", "writeQueueNums": "1", "perm": "6", "topicFilterType": "SINGLE_TAG",
-		"topicSysFlag": "0", "order": "false"}, nil)
+	_, err := rocketclient.Call(ctx, at, rocketclient.CreateTopic, rocketclient.TopicFields(name, 1), "")
 	return err
 }
 
@@ -232,50 +227,4 @@ func (r *rocketLoad) close() {
 	if r.producer != nil {
 		_ = r.producer.Shutdown() // it is not used again
 	}
-}
-
-// remoting sends one command of RocketMQ's protocol, as its admin tools do, and gives the
-// answer's body.
-func remoting(ctx context.Context, at string, code int, fields map[string]string, body []byte) ([]byte, error) {
-	c, err := (&net.Dialer{Timeout: requestMax}).DialContext(ctx, "tcp", at)
-	if err != nil {
-		return nil, err
-	}
-	defer c.Close()
-	c.SetDeadline(time.Now().Add(10 * time.Second))
-	header, err := json.Marshal(map[string]any{"code": code, "language": "GO", "version": 431, "opaque": 1,
-		"flag": 0, "extFields": fields})
-	if err != nil {
-		return nil, err
-	}
-	var b bytes.Buffer
-	binary.Write(&b, binary.BigEndian, uint32(4+len(header)+len(body)))
-	binary.Write(&b, binary.BigEndian, uint32(len(header)))
-	b.Write(header)
-	b.Write(body)
-	if _, err := c.Write(b.Bytes()); err != nil {
-		return nil, err
-	}
-	var sizes [2]uint32
-	if err := binary.Read(c, binary.BigEndian, &sizes); err != nil {
-		return nil, err
-	}
-	if sizes[0] < 4 || sizes[0] > 1<<20 || sizes[1] > sizes[0]-4 {
-		return nil, fmt.Errorf("answer of %d bytes with a header of %d", sizes[0], sizes[1])
-	}
-	frame := make([]byte, sizes[0]-4)
-	if _, err := io.ReadFull(c, frame); err != nil {
-		return nil, err
-	}
-	var answer struct {
-		Code   int    `json:"code"`
-		Remark string `json:"remark"`
-	}
-	if err := json.Unmarshal(frame[:sizes[1]], &answer); err != nil {
-		return nil, err
-	}
-	if answer.Code != 0 {
-		return nil, fmt.Errorf("answer %d: %s", answer.Code, answer.Remark)
-	}
-	return frame[sizes[1]:], nil
 }

@@ -14,7 +14,10 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
+
+	"trine/internal/launch"
 )
 
 //go:embed java/RocketLoader.java
@@ -77,7 +80,7 @@ func (j *javaLoad) start() error {
 	j.cmd = exec.Command("java", "-Xmx512m", "-Xss256k", "-XX:+UseSerialGC", "-Duser.home="+j.dir,
 		"-Dorg.slf4j.simpleLogger.defaultLogLevel=off", "-Drocketmq.client.logUseSlf4j=true",
 		"-cp", filepath.Join(lib, "*"), source, strings.Join(j.servers(), ";"), j.topic, j.p.id)
-	j.cmd.SysProcAttr, j.cmd.Stderr = childAttributes(), os.Stderr
+	j.cmd.Stderr = os.Stderr
 	if j.in, err = j.cmd.StdinPipe(); err != nil {
 		return err
 	}
@@ -85,19 +88,17 @@ func (j *javaLoad) start() error {
 	if err != nil {
 		return err
 	}
-	failed := make(chan error)
-	spawner() <- func() { failed <- j.cmd.Start() }
-	if err := <-failed; err != nil {
-		return err
-	}
+	started := make(chan error)
 	j.ready, j.ended = make(chan struct{}, 1), make(chan struct{})
 	go func() { // ends with the process; close waits
 		defer close(j.ended)
+		launch.Attach(j.cmd, syscall.SIGKILL)
+		started <- j.cmd.Start() // on failure, it closes out
 		for lines := bufio.NewScanner(out); lines.Scan(); {
 			j.heard(lines.Text())
 		}
 	}()
-	return nil
+	return <-started
 }
 
 // await waits until the clients run.

@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"trine/internal/rocketclient"
 )
 
 // rocketPeer is a cluster of the real RocketMQ. What the drill knows of it, its NameServers
@@ -79,7 +81,8 @@ func (c *rocketPeer) Topic(ctx context.Context, name, _ string, _ []int) error {
 		}
 		for _, at := range g {
 			for c.layout == "dledger" {
-				if _, err = remoting(ctx, at, 351, map[string]string{"topic": name}, nil); err == nil {
+				_, err = rocketclient.Call(ctx, at, rocketclient.GetTopicConfig, rocketclient.Fields{"topic": name}, "")
+				if err == nil {
 					break
 				}
 				if sleep(ctx, 200*time.Millisecond); ctx.Err() != nil {
@@ -93,8 +96,8 @@ func (c *rocketPeer) Topic(ctx context.Context, name, _ string, _ []int) error {
 
 // route asks a node's NameServer for the addresses of a topic's brokers: by group, then by id.
 func (c *rocketPeer) route(ctx context.Context, node int, topic string) (map[string]map[string]string, error) {
-	body, err := remoting(ctx, c.Address(node, NameServer), 105,
-		map[string]string{"topic": topic, "acceptStandardJsonOnly": "true"}, nil)
+	resp, err := rocketclient.Call(ctx, c.Address(node, NameServer), rocketclient.GetRoute,
+		rocketclient.Fields{"topic": topic, "acceptStandardJsonOnly": "true"}, "")
 	if err != nil {
 		return nil, fmt.Errorf("ask NameServer %d for topic %q: %w", node, topic, err)
 	}
@@ -104,7 +107,7 @@ func (c *rocketPeer) route(ctx context.Context, node int, topic string) (map[str
 			BrokerAddrs map[string]string
 		}
 	}
-	if err := json.Unmarshal(body, &told); err != nil {
+	if err := json.Unmarshal(resp.Body, &told); err != nil {
 		return nil, fmt.Errorf("route of topic %q: %w", topic, err)
 	}
 	groups := map[string]map[string]string{}
@@ -168,12 +171,12 @@ func (c *rocketPeer) nodeAt(at string) int {
 
 // written asks a broker how far its log goes.
 func written(ctx context.Context, at string) (int64, error) {
-	body, err := remoting(ctx, at, 28, nil, nil)
+	resp, err := rocketclient.Call(ctx, at, rocketclient.GetBrokerRuntimeInfo, nil, "")
 	if err != nil {
 		return 0, fmt.Errorf("ask broker %s: %w", at, err)
 	}
 	var info struct{ Table map[string]string }
-	if err := json.Unmarshal(body, &info); err != nil {
+	if err := json.Unmarshal(resp.Body, &info); err != nil {
 		return 0, fmt.Errorf("what broker %s says of itself: %w", at, err)
 	}
 	return strconv.ParseInt(info.Table["commitLogMaxOffset"], 10, 64)

@@ -3,7 +3,6 @@ package drill
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -11,17 +10,6 @@ import (
 
 	"trine/tests/tier"
 )
-
-// broker builds this repository's program.
-func broker(t *testing.T) string {
-	t.Helper()
-	program := filepath.Join(t.TempDir(), "trine")
-	c := exec.Command("go", "build", "-o", program, "trine/cmd/trine")
-	if out, err := c.CombinedOutput(); err != nil {
-		t.Fatalf("build: %v\n%s", err, out)
-	}
-	return program
-}
 
 // alone waits until no other drill runs on this machine.
 func alone(t *testing.T) {

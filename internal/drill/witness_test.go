@@ -46,7 +46,7 @@ func (p pair) whole(ctx context.Context) error {
 // memory gives the most that a node's process has used, in KiB.
 func (p pair) memory(t *testing.T, node int) int {
 	t.Helper()
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.procs[node].cmd.Process.Pid))
+	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.procs[node].PID()))
 	if err != nil {
 		t.Fatal(err)
 	}

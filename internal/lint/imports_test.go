@@ -14,9 +14,9 @@ const coreTypes = "core core/record core/wire"
 // package applies. Every row refers only to rows below it, so no import runs upward. Tests may import anything.
 var importRules = []struct{ folder, may string }{
 	{"lint", ""},
-	{"drill", "admin journal/... node/secret"},
+	{"drill", "admin journal/... node/secret launch rocketclient"},
 	{"sim", "journal/... link core/..."},
-	{"server", "cli/... admin/... protocol/... front/... node/... journal/... core/..."},
+	{"server", "cli/... admin/... protocol/... front/... node/... journal/... core/... launch"},
 	{"cli", "admin/... protocol/... front/... " + coreTypes},
 	{"admin", "protocol front/... " + coreTypes},
 	{"protocol/*", "protocol front/... " + coreTypes},
@@ -28,6 +28,8 @@ var importRules = []struct{ folder, may string }{
 	{"journal", "core/..."},
 	{"link", "core/..."},
 	{"core", ""},
+	{"launch", ""},
+	{"rocketclient", ""},
 }
 
 // matches reports whether pkg matches one of the space-separated patterns. A pattern that ends in "/..." also

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"trine/internal/rocketclient"
 	"trine/tests/nodes"
 )
 
@@ -28,7 +29,8 @@ func TestAdministratorsSeeTheRestWhileANodeIsDown(t *testing.T) {
 	defer c.Stop()
 	c.RocketTopic(t, "orders", 1, 1, 2, 3)
 	for i, host := range c.Hosts {
-		if _, err := nodes.Rocket(host+":10911", 10, map[string]string{"producerGroup": "writers", "topic": "orders",
+		if _, err := rocketclient.Call(t.Context(), host+":10911", rocketclient.SendMessage, rocketclient.Fields{
+			"producerGroup": "writers", "topic": "orders",
 			"defaultTopic": "TBW102", "defaultTopicQueueNums": "1", "queueId": "0", "sysFlag": "0", "bornTimestamp": "1",
 			"flag": "0", "properties": fmt.Sprintf("KEYS\x01key-%d\x02", i+1), "reconsumeTimes": "0"}, "order"); err != nil {
 			t.Fatal(err)

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"trine/internal/rocketclient"
 	"trine/tests/nodes"
 )
 
@@ -392,10 +393,11 @@ func TestASharedTopicIsItsOwners(t *testing.T) {
 		amqp.Table{"x-queue-type": "stream", "x-max-age": "1h"}); err != nil {
 		t.Errorf("declare a stream: %v", err)
 	}
-	for code, fields := range map[int]map[string]string{215: {"topic": topic}, nodes.RocketCreateTopic: {"topic": topic,
+	for code, fields := range map[int]map[string]string{215: {"topic": topic}, rocketclient.CreateTopic: {"topic": topic,
 		"defaultTopic": "TBW102", "readQueueNums": "9", "writeQueueNums": "9", "perm": "6", "topicFilterType": "SINGLE_TAG",
 		"topicSysFlag": "0", "order": "false"}} {
-		if _, err := nodes.Rocket(hosts[0]+":10911", code, fields, ""); err == nil || !strings.Contains(err.Error(), "code 16") {
+		_, err := rocketclient.Call(t.Context(), hosts[0]+":10911", code, fields, "")
+		if err == nil || !strings.Contains(err.Error(), "code 16") {
 			t.Errorf("request %d of RocketMQ's: %v", code, err)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"trine/internal/rocketclient"
 	"trine/tests/nodes"
 )
 
@@ -78,7 +79,8 @@ func TestDelayedMessagesDoNotNeedRocketMQOnTheirNode(t *testing.T) {
 	hosts := pair(t, "--broker", "off", "--nameserver", "off")
 	broker := hosts[1] + ":10911"
 	send := func(delay string) error {
-		_, err := nodes.Rocket(broker, 10, map[string]string{"producerGroup": "writers", "topic": "later",
+		_, err := rocketclient.Call(t.Context(), broker, rocketclient.SendMessage, rocketclient.Fields{
+			"producerGroup": "writers", "topic": "later",
 			"defaultTopic": "TBW102", "defaultTopicQueueNums": "1", "queueId": "0", "sysFlag": "0", "bornTimestamp": "1",
 			"flag": "0", "properties": "TIMER_DELAY_MS\x01" + delay + "\x02", "reconsumeTimes": "0"}, "x")
 		return err

@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"trine/internal/rocketclient"
 	"trine/tests/nodes"
 )
 
@@ -48,7 +49,7 @@ func TestLiteTopicsContinueAfterRestoresAndAtASlave(t *testing.T) {
 	expect("under another name", 40, 65)
 
 	const deleteTopic = 215
-	_, err := nodes.Rocket(c.Hosts[0]+":10911", deleteTopic, map[string]string{"topic": "copy"}, "")
+	_, err := rocketclient.Call(t.Context(), c.Hosts[0]+":10911", deleteTopic, map[string]string{"topic": "copy"}, "")
 	must(err)
 	c.RocketTyped(t, "copy", "LITE", 2, 1)
 	c.Until(t, 1, c.Whole)

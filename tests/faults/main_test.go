@@ -41,7 +41,7 @@ func devOn(t *testing.T, data string, n int) *nodes.Cluster {
 
 // tell logs what the nodes said last.
 func tell(t *testing.T, c *nodes.Cluster) {
-	t.Log(c.Said())
+	t.Log(c.Output())
 	for i := range c.Hosts {
 		b, _ := os.ReadFile(c.Node(i+1) + ".log")
 		t.Logf("node %d:\n%s", i+1, b[max(0, len(b)-4000):])

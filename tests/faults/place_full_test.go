@@ -61,8 +61,8 @@ func TestThreeNodesShareOneAddress(t *testing.T) {
 	c := dev(t, 3)
 	for n, port := range []int{9092, 9192, 9292} {
 		address := fmt.Sprintf("127.0.0.1:%d", port)
-		if !strings.Contains(c.Said(), address) {
-			t.Errorf("trine dev does not say that node %d is at %s:\n%s", n+1, address, c.Said())
+		if !strings.Contains(c.Output(), address) {
+			t.Errorf("trine dev does not say that node %d is at %s:\n%s", n+1, address, c.Output())
 		}
 		if got := toldOf(t, address); len(got) != 3 || !strings.Contains(fmt.Sprint(got), address) {
 			t.Errorf("called at %s, it sends clients to %s", address, got)

@@ -3,72 +3,48 @@
 package faults
 
 import (
-	"bytes"
+	"context"
 	"fmt"
-	"net"
 	"testing"
 	"time"
 
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/rocketclient"
 )
 
 // popper speaks to one node as RocketMQ's clients in pop mode do.
-type popper struct {
-	net.Conn
-	in     []byte
-	opaque int32
-}
+type popper struct{ *rocketclient.Caller }
 
 func popAt(t *testing.T, host string) *popper {
 	t.Helper()
-	c, err := net.Dial("tcp", host+":10911")
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	t.Cleanup(cancel)
+	c, err := rocketclient.Dial(ctx, host+":10911", 1)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { c.Close() })
-	return &popper{Conn: c}
+	return &popper{c.Callers[0]}
 }
 
 // ask sends a request, with names and values of its fields in turn.
-func (p *popper) ask(t *testing.T, code int, body string, fields ...any) *wire.Command {
+// It fails the test if there is no response, and returns an error if the response code is not 0.
+func (p *popper) ask(t *testing.T, code int, body string, fields ...any) (rocketclient.Response, error) {
 	t.Helper()
-	p.opaque++
-	var w wire.Writer
-	w.Begin(wire.JSON, code, p.opaque, 0, "")
+	named := rocketclient.Fields{}
 	for i := 0; i < len(fields); i += 2 {
-		w.Str(fields[i].(string), fmt.Sprint(fields[i+1]))
+		named[fields[i].(string)] = fmt.Sprint(fields[i+1])
 	}
-	w.Body()
-	w.B = append(w.B, body...)
-	w.End()
-	if _, err := p.Write(w.B); err != nil {
+	resp, err := p.Call(code, named, []byte(body))
+	if err != nil && resp.Code == 0 {
 		t.Fatal(err)
 	}
-	_ = p.SetReadDeadline(time.Now().Add(40 * time.Second))
-	for {
-		n, err := wire.FrameSize(p.in)
-		if err == nil && n > 0 && n <= len(p.in) {
-			c := &wire.Command{}
-			err = c.Parse(bytes.Clone(p.in[:n]))
-			if p.in = p.in[n:]; err == nil && c.Opaque == p.opaque {
-				return c
-			}
-		}
-		if err == nil {
-			b := make([]byte, 64<<10)
-			n, err = p.Read(b)
-			p.in = append(p.in, b[:n]...)
-		}
-		if err != nil {
-			t.Fatalf("request %d: %v", code, err)
-		}
-	}
+	return resp, err
 }
 
 // pop takes messages of broker-1 and gives how each is acknowledged, by its body.
 func (p *popper) pop(t *testing.T) map[string][]any {
 	t.Helper()
-	c := p.ask(t, wire.PopMessage, "", "consumerGroup", "cg", "topic", "taken", "queueId", -1, "maxMsgNums", 32,
+	c, _ := p.ask(t, wire.PopMessage, "", "consumerGroup", "cg", "topic", "taken", "queueId", -1, "maxMsgNums", 32,
 		"invisibleTime", 6000, "pollTime", 3000, "bornTime", 0, "initMode", 0, "bname", "broker-1")
 	got := map[string][]any{}
 	for b := c.Body; len(b) > 0; {
@@ -78,7 +54,7 @@ func (p *popper) pop(t *testing.T) map[string][]any {
 		}
 		b = b[n:]
 		got[string(m.Body)] = []any{"consumerGroup", "cg", "topic", "taken", "queueId", m.Queue, "offset", m.QueueOffset,
-			"extraInfo", fmt.Sprintf("%d %s 6000 0 0 broker-1 %d %d", m.QueueOffset, c.Str("popTime"), m.Queue,
+			"extraInfo", fmt.Sprintf("%d %d 6000 0 0 broker-1 %d %d", m.QueueOffset, c.Int("popTime"), m.Queue,
 				m.QueueOffset)}
 	}
 	return got
@@ -89,10 +65,10 @@ func (p *popper) pop(t *testing.T) map[string][]any {
 func TestWhatWasTakenAndAcknowledgedOutlivesANode(t *testing.T) {
 	c := dev(t, 3)
 	first, third := popAt(t, c.Hosts[0]), popAt(t, c.Hosts[2])
-	ok := func(a *wire.Command) {
+	ok := func(_ rocketclient.Response, err error) {
 		t.Helper()
-		if a.Code != wire.Success {
-			t.Fatalf("answer %d: %s", a.Code, a.Remark)
+		if err != nil {
+			t.Fatal(err)
 		}
 	}
 	ok(first.ask(t, wire.UpdateBrokerConfig, "enableDLegerCommitLog=true"))

@@ -2,6 +2,7 @@ package faults
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -20,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"trine/internal/rocketclient"
 	"trine/tests/nodes"
 )
 
@@ -202,12 +204,12 @@ func tells(t *testing.T, c *nodes.Cluster, node int, away ...int) error {
 	}
 
 	const clusterInfo = 106
-	list, err := nodes.Rocket(host+":9876", clusterInfo, nil, "")
+	resp, err := rocketclient.Call(context.Background(), host+":9876", clusterInfo, nil, "")
 	if err != nil {
 		return err
 	}
 	for n := 1; n <= 3; n++ {
-		if named := strings.Contains(string(list), fmt.Sprintf("%q", fmt.Sprint("broker-", n))); named == slices.Contains(away, n) {
+		if named := strings.Contains(string(resp.Body), fmt.Sprintf("%q", fmt.Sprint("broker-", n))); named == slices.Contains(away, n) {
 			bad("RocketMQ's clusterList has broker-%d: %v", n, named)
 		}
 	}

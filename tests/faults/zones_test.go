@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"trine/internal/rocketclient"
 	"trine/tests/nodes"
 )
 
@@ -35,7 +36,7 @@ func zoneSettings(t *testing.T, c *nodes.Cluster) map[string]func(zones int) err
 				fmt.Sprintf(`{"pattern":"zoned","apply-to":"quorum_queues","definition":{"trine-min-zones":%d}}`, zones), nil)
 		},
 		"rocketmq": func(zones int) error {
-			_, err := nodes.Rocket(c.Hosts[0]+":10911", nodes.RocketBrokerConfig, nil,
+			_, err := rocketclient.Call(t.Context(), c.Hosts[0]+":10911", rocketclient.UpdateBrokerConfig, nil,
 				fmt.Sprint("enableDLegerCommitLog=true\ntrineMinZones=", zones))
 			return err
 		},
@@ -73,8 +74,8 @@ func zonedWriters(t *testing.T, c *nodes.Cluster) map[string]func() (refused boo
 			return false, err
 		},
 		"rocketmq": func() (bool, error) {
-			const sendMessage = 10
-			_, err := nodes.Rocket(c.Hosts[0]+":10911", sendMessage, map[string]string{"producerGroup": "p", "topic": "trades",
+			_, err := rocketclient.Call(t.Context(), c.Hosts[0]+":10911", rocketclient.SendMessage, rocketclient.Fields{
+				"producerGroup": "p", "topic": "trades",
 				"defaultTopic": "TBW102", "defaultTopicQueueNums": "1", "queueId": "0", "sysFlag": "0", "bornTimestamp": "1", "flag": "0"}, "m")
 			return err != nil && strings.Contains(err.Error(), "code 14:"), err
 		},

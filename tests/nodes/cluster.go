@@ -3,6 +3,7 @@ package nodes
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,6 +17,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"trine/internal/launch"
 )
 
 // elsewhere is the address of node 1 if there is no network namespace. It depends on the process ID, because
@@ -27,12 +30,15 @@ func Main(run func() int) int {
 	if code, entered := enter(); entered {
 		return code
 	}
-	defer func() {
-		if built.dir != "" {
-			os.RemoveAll(built.dir)
-		}
-	}()
+	defer RemoveProgram()
 	return run()
+}
+
+// RemoveProgram deletes what Program has built. A TestMain that does not use Main must call it.
+func RemoveProgram() {
+	if built.dir != "" {
+		os.RemoveAll(built.dir)
+	}
 }
 
 var built struct {
@@ -47,7 +53,8 @@ func Program() (string, error) {
 		if built.dir, built.err = os.MkdirTemp("", "trine-program-"); built.err != nil {
 			return
 		}
-		build := exec.Command("go", "build", "-o", filepath.Join(built.dir, "trine"), "trine/cmd/trine")
+		build := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-w", "-o", filepath.Join(built.dir, "trine"),
+			"trine/cmd/trine")
 		if out, err := build.CombinedOutput(); err != nil {
 			built.err = fmt.Errorf("build trine: %w\n%s", err, out)
 		}
@@ -74,11 +81,7 @@ func Trine(args ...string) (string, error) {
 }
 
 // Process is a program that runs beside the tests. What it prints stands in a file.
-type Process struct {
-	cmd   *exec.Cmd
-	log   string
-	ended chan struct{}
-}
+type Process struct{ *launch.Process }
 
 // Start runs trine.
 func Start(log string, args ...string) (*Process, error) {
@@ -91,60 +94,30 @@ func Start(log string, args ...string) (*Process, error) {
 
 // StartOther runs a program that is not trine.
 func StartOther(log, program string, args ...string) (*Process, error) {
-	f, err := os.Create(log)
-	if err != nil {
-		return nil, err
+	p := &launch.Process{Name: filepath.Base(program), Program: program, Args: args, Log: log}
+	if d := watched.Load(); d != nil {
+		p.BeforeStart = d.watch
 	}
-	defer f.Close()
-	p := &Process{exec.Command(program, args...), log, make(chan struct{})}
-	p.cmd.Stdout, p.cmd.Stderr = f, f
-	begun := make(chan error, 1)
-	go func() { // ends with the process; Stop and Await wait for it
-		defer close(p.ended)
-		endWithUs(p.cmd)
-		var err error
-		if d := watched.Load(); d != nil {
-			err = d.watch()
-		}
-		if err == nil {
-			err = p.cmd.Start()
-		}
-		if begun <- err; err == nil {
-			p.cmd.Wait()
-		}
-	}()
-	return p, <-begun
-}
-
-// Said gives what it printed so far.
-func (p *Process) Said() string {
-	b, _ := os.ReadFile(p.log)
-	return string(b)
+	return &Process{p}, p.Start()
 }
 
 // Await waits until it has printed text.
 func (p *Process) Await(text string) error {
-	for end := time.Now().Add(60 * time.Second); time.Now().Before(end); {
-		said := p.Said()
-		if strings.Contains(said, text) {
+	for end := time.Now().Add(60 * time.Second); ; time.Sleep(20 * time.Millisecond) {
+		exited, output := p.PID() == 0, p.Output()
+		if strings.Contains(output, text) {
 			return nil
 		}
-		select {
-		case <-p.ended:
-			return fmt.Errorf("%s ended: %s", p.cmd, p.Said())
-		case <-time.After(20 * time.Millisecond):
+		if exited || time.Now().After(end) {
+			return fmt.Errorf("%s %q did not print %q (exited: %t): %s", p.Name, p.Args, text, exited, output)
 		}
 	}
-	return fmt.Errorf("%s did not print %q: %s", p.cmd, text, p.Said())
 }
-
-// Signal sends it a signal.
-func (p *Process) Signal(s syscall.Signal) { p.cmd.Process.Signal(s) }
 
 // Stop ends it as Ctrl-C does and waits for its end.
 func (p *Process) Stop() {
 	p.Signal(syscall.SIGINT)
-	<-p.ended
+	p.Wait(context.Background())
 }
 
 // Cluster is a trine dev that runs.

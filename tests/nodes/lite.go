@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"trine/internal/protocol/rocketmq/proxy/v2"
+	"trine/internal/rocketclient"
 )
 
 // Lite is a gRPC client of a topic's lite topics. Each call has a connection of its own.
@@ -48,7 +49,7 @@ func (l Lite) Send(name string, texts ...string) error {
 
 // Subscribe binds the group to the topic, and subscribes to lite topics.
 func (l Lite) Subscribe(names ...string) error {
-	if _, err := Rocket(l.Host+":10911", RocketUpdateGroup, nil,
+	if _, err := rocketclient.Call(context.Background(), l.Host+":10911", rocketclient.UpdateGroup, nil,
 		fmt.Sprintf(`{"groupName":%q,"attributes":{"+lite.bind.topic":%q}}`, l.Group, l.Topic)); err != nil {
 		return err
 	}

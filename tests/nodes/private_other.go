@@ -5,7 +5,6 @@ package nodes
 import (
 	"errors"
 	"fmt"
-	"os/exec"
 )
 
 func enter() (code int, entered bool) { return 0, false }
@@ -24,5 +23,3 @@ func OnlyOne() (back func() error, err error) {
 }
 
 func (d *Disk) watch() error { return fmt.Errorf("watch a disk: %w", errors.ErrUnsupported) }
-
-func endWithUs(*exec.Cmd) {}

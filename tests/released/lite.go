@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 
+	"trine/internal/rocketclient"
 	"trine/tests/nodes"
 )
 
@@ -10,7 +11,7 @@ var sessions = nodes.Lite{Host: host(1), Topic: "sessions", Group: "session-read
 
 // liteTopics: a subscription, and its group's position in the second page of a lite topic's index.
 var liteTopics = feature{"rocket-lite-topics", func(*cluster) error {
-	_, _, err := order(broker(1), nodes.RocketCreateTopic, fields{"topic": sessions.Topic, "readQueueNums": "1", "writeQueueNums": "1",
+	_, err := order(broker(1), rocketclient.CreateTopic, fields{"topic": sessions.Topic, "readQueueNums": "1", "writeQueueNums": "1",
 		"attributes": "+message.type=LITE"}, "")
 	if err = errors.Join(err, sessions.Send("other", "unread"), sessions.Send("chat", lines("chat", 100)...),
 		sessions.Subscribe("chat")); err != nil {

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"trine/tests/nodes"
+	"trine/internal/rocketclient"
 )
 
 const (
@@ -15,17 +15,17 @@ const (
 
 // storedSettings are a RocketMQ group's retry policy and a virtual host's protection from deletion.
 var storedSettings = feature{"retry-policy-and-protected-vhost", func(c *cluster) error {
-	_, _, groupErr := order(broker(1), nodes.RocketUpdateGroup, nil, `{"groupName":"patient",`+retryPolicy+`}`)
+	_, groupErr := order(broker(1), rocketclient.UpdateGroup, nil, `{"groupName":"patient",`+retryPolicy+`}`)
 	_, hostErr := c.api("PUT", "vhosts/protected", map[string]any{"protected_from_deletion": true})
 	return errors.Join(groupErr, hostErr)
 }, func(c *cluster) error {
-	groups, _, groupErr := order(broker(1), rocketAllGroups, nil, "")
+	groups, groupErr := order(broker(1), rocketAllGroups, nil, "")
 	vhost, hostErr := c.api("GET", "vhosts/protected", nil)
 	if err := errors.Join(groupErr, hostErr); err != nil {
 		return err
 	}
-	if !bytes.Contains(groups, []byte(retryPolicy)) || !bytes.Contains(vhost, []byte(`"protected_from_deletion":true`)) {
-		return fmt.Errorf("a setting is missing from the groups %s or the virtual host %s", groups, vhost)
+	if !bytes.Contains(groups.Body, []byte(retryPolicy)) || !bytes.Contains(vhost, []byte(`"protected_from_deletion":true`)) {
+		return fmt.Errorf("a setting is missing from the groups %s or the virtual host %s", groups.Body, vhost)
 	}
 	return nil
 }}

@@ -1,0 +1,22 @@
+package drill
+
+import (
+	"testing"
+
+	testnodes "trine/tests/nodes"
+)
+
+func TestMain(m *testing.M) {
+	defer testnodes.RemoveProgram()
+	m.Run()
+}
+
+// broker returns the path of this repository's trine, which is built once for all tests.
+func broker(t *testing.T) string {
+	t.Helper()
+	program, err := testnodes.Program()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return program
+}

@@ -1,0 +1,60 @@
+package launch
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// ports maps each listener flag of `trine serve` to its standard port.
+var ports = map[string]string{"listen": "7400", "amqp": "5672", "kafka": "9092", "nameserver": "9876",
+	"broker": "10911", "http": "15672"}
+
+// Address returns the standard address on host of the listener that a flag such as "kafka" configures.
+func Address(host, flag string) string { return net.JoinHostPort(host, ports[flag]) }
+
+// Peers returns the entries of --peers for node self in a cluster of nodes 1 to size.
+func Peers(self, size int, address func(node int) string) (peers []string) {
+	for n := 1; n <= size; n++ {
+		if n != self {
+			peers = append(peers, fmt.Sprintf("%d=%s", n, address(n)))
+		}
+	}
+	return peers
+}
+
+// Node describes a `trine serve` that listens on the standard ports of one host.
+type Node struct {
+	ID        int
+	Host      string
+	Data      string // data directory; the log is Data + ".log"
+	Peers     []string
+	Overrides map[string]string // listener addresses by flag, instead of the standard ones
+}
+
+// Listeners returns the node's addresses by flag.
+func (n Node) Listeners() map[string]string {
+	all := map[string]string{}
+	for flag := range ports {
+		all[flag] = cmp.Or(n.Overrides[flag], Address(n.Host, flag))
+	}
+	return all
+}
+
+// Process returns a process, not yet started, that runs the node with additional flags.
+func (n Node) Process(program string, flags ...string) *Process {
+	args := []string{"serve", "--node", strconv.Itoa(n.ID), "--data", n.Data}
+	listeners := n.Listeners()
+	for _, flag := range slices.Sorted(maps.Keys(listeners)) {
+		args = append(args, "--"+flag, listeners[flag])
+	}
+	if len(n.Peers) > 0 {
+		args = append(args, "--peers", strings.Join(n.Peers, ","))
+	}
+	return &Process{Name: fmt.Sprint("node ", n.ID), Program: program, Args: append(args, flags...),
+		Log: n.Data + ".log", HTTP: listeners["http"]}
+}
