@@ -3,11 +3,8 @@ package main
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"os"
@@ -21,6 +18,8 @@ import (
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"trine/internal/rocketclient"
 )
 
 // crowdMax is how long a crowd may take on a busy machine.
@@ -201,51 +200,26 @@ func (p *prey) fetchAll(t *testing.T, queue string, least int) map[string]bool {
 	}
 }
 
-// ask sends a request of RocketMQ's and gives the answer's code, fields and body.
-func ask(c net.Conn, code int, fields map[string]string, body []byte) (int, map[string]string, []byte, error) {
-	head, _ := json.Marshal(map[string]any{"code": code, "language": "JAVA", "version": 431, "opaque": 1, "flag": 0,
-		"extFields": fields})
-	size := binary.BigEndian.AppendUint32(nil, uint32(4+len(head)+len(body)))
-	size = binary.BigEndian.AppendUint32(size, uint32(len(head)))
-	if _, err := (&net.Buffers{size, head, body}).WriteTo(c); err != nil {
-		return 0, nil, nil, err
-	}
-	if _, err := io.ReadFull(c, size); err != nil {
-		return 0, nil, nil, err
-	}
-	all := make([]byte, binary.BigEndian.Uint32(size)-4)
-	if _, err := io.ReadFull(c, all); err != nil {
-		return 0, nil, nil, err
-	}
-	n := binary.BigEndian.Uint32(size[4:]) & 0xFFFFFF
-	var answer struct {
-		Code      int
-		ExtFields map[string]string
-	}
-	err := json.Unmarshal(all[:n], &answer)
-	return answer.Code, answer.ExtFields, all[n:], err
-}
-
 // send sends two messages, each until it is stored, as RocketMQ's producers do.
 func (p *prey) send(t *testing.T, ctx context.Context, name string, body []byte, c *confirmed) {
-	s, err := net.Dial("tcp", p.at["broker"])
+	s, err := rocketclient.Dial(ctx, p.at["broker"], 1)
 	if err != nil {
 		t.Errorf("sender %s: %v", name, err)
 		return
 	}
 	defer s.Close()
-	defer context.AfterFunc(ctx, func() { s.Close() })()
 	for i := 0; i < 2; {
 		id := fmt.Sprint(name, "-", i)
-		code, _, _, err := ask(s, 10, map[string]string{"producerGroup": "g", "topic": "crowd", "defaultTopic": "TBW102",
+		resp, err := s.Callers[0].Call(rocketclient.SendMessage, rocketclient.Fields{
+			"producerGroup": "g", "topic": "crowd", "defaultTopic": "TBW102",
 			"defaultTopicQueueNums": "4", "queueId": strconv.Itoa(i % 4), "sysFlag": "0", "flag": "0",
 			"bornTimestamp": strconv.FormatInt(time.Now().UnixMilli(), 10), "properties": "KEYS\x01id" + id + "\x02",
 			"reconsumeTimes": "0", "unitMode": "false", "batch": "false"}, body)
-		if err != nil {
+		if err != nil && resp.Code == 0 { // no response
 			t.Errorf("sender %s: %v", name, err)
 			return
 		}
-		if code == 0 {
+		if err == nil {
 			c.add(id)
 			i++
 		}
@@ -257,29 +231,26 @@ var keyOf = regexp.MustCompile("KEYS\x01id([0-9-]+)\x02")
 // pullAll gives the ids of a topic's messages.
 func (p *prey) pullAll(t *testing.T, ctx context.Context, topic string) map[string]bool {
 	t.Helper()
-	s, err := net.Dial("tcp", p.at["broker"])
+	s, err := rocketclient.Dial(ctx, p.at["broker"], 1)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	defer context.AfterFunc(ctx, func() { s.Close() })()
 	there := map[string]bool{}
 	for queue := range 4 {
 		for at := "0"; ; {
-			code, fields, body, err := ask(s, 11, map[string]string{"consumerGroup": "all", "topic": topic,
+			resp, err := s.Callers[0].Call(rocketclient.PullMessage, rocketclient.Fields{
+				"consumerGroup": "all", "topic": topic,
 				"queueId": strconv.Itoa(queue), "queueOffset": at, "maxMsgNums": "32", "sysFlag": "4", "commitOffset": "0",
 				"suspendTimeoutMillis": "0", "subVersion": "0", "subscription": "*", "expressionType": "TAG"}, nil)
+			if resp.Code == rocketclient.PullNotFound {
+				break
+			}
 			if err != nil {
 				t.Fatal(err)
 			}
-			if code == 19 {
-				break // there are no more
-			}
-			if code != 0 {
-				t.Fatalf("a pull is answered with code %d", code)
-			}
-			at = fields["nextBeginOffset"]
-			for _, m := range keyOf.FindAllSubmatch(body, -1) {
+			at = fmt.Sprint(resp.Int("nextBeginOffset"))
+			for _, m := range keyOf.FindAllSubmatch(resp.Body, -1) {
 				there[string(bytes.Clone(m[1]))] = true
 			}
 		}

@@ -11,9 +11,9 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -25,24 +25,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"trine/internal/core"
+	"trine/internal/launch"
 	"trine/internal/link"
-	"trine/internal/server"
 )
 
 // prey is one trine serve, alone, that strangers speak to.
 type prey struct {
 	at   map[string]string // its listeners' addresses, by flag
-	cmd  *exec.Cmd
-	said string // the file of its log: unlike a pipe's reader, it has a line as soon as that is written
+	proc *launch.Process
 }
 
-func (p *prey) log() string {
-	b, err := os.ReadFile(p.said)
-	if err != nil {
-		return err.Error()
-	}
-	return string(b)
-}
+func (p *prey) log() string { return p.proc.Output() }
 
 func startPrey(t *testing.T) *prey {
 	t.Helper()
@@ -58,14 +51,6 @@ func startOn(t *testing.T, host string, more ...string) *prey {
 // startIn is startOn by a command that runs others.
 func startIn(t *testing.T, wrap []string, host string, more ...string) *prey {
 	t.Helper()
-	p := &prey{at: map[string]string{}, said: filepath.Join(t.TempDir(), "log")}
-	args := []string{"serve", "--node", "5", "--data", filepath.Join(t.TempDir(), "data")}
-	for flag, port := range map[string]string{"listen": "7400", "amqp": "5672", "kafka": "9092",
-		"nameserver": "9876", "broker": "10911", "http": "15672"} {
-		p.at[flag] = net.JoinHostPort(host, port)
-		args = append(args, "--"+flag, p.at[flag])
-	}
-	args = append(args, more...)
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
@@ -74,22 +59,18 @@ func startIn(t *testing.T, wrap []string, host string, more ...string) *prey {
 	if err := os.Symlink(self, name); err != nil {
 		t.Fatal(err)
 	}
-	all := append(append(append([]string(nil), wrap...), name), args...)
-	p.cmd = exec.Command(all[0], all[1:]...)
-	log, err := os.Create(p.said)
-	if err != nil {
-		t.Fatal(err)
+	node := launch.Node{ID: 5, Host: host, Data: filepath.Join(t.TempDir(), "data")}
+	p := &prey{at: node.Listeners(), proc: node.Process(name, more...)}
+	if len(wrap) > 0 {
+		p.proc.Program, p.proc.Args = wrap[0], slices.Concat(wrap[1:], []string{name}, p.proc.Args)
 	}
-	defer log.Close()
-	p.cmd.Stdout, p.cmd.Stderr = log, log
-	p.cmd.SysProcAttr = server.ChildAttributes()
-	if err := p.cmd.Start(); err != nil {
+	cluster := launch.Cluster{p.proc}
+	if err := cluster.Start(); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		p.cmd.Process.Signal(syscall.SIGTERM)
-		if err := p.cmd.Wait(); err != nil {
-			t.Errorf("it does not stop in order: %v", err)
+		if err := cluster.Stop(syscall.SIGTERM, scriptMax); err != nil {
+			t.Errorf("graceful shutdown failed: %v", err)
 		}
 		if log := p.log(); strings.Contains(log, "panic") || strings.Contains(log, "goroutine ") {
 			t.Errorf("it panicked:\n%s", log)
@@ -98,18 +79,10 @@ func startIn(t *testing.T, wrap []string, host string, more ...string) *prey {
 			t.Logf("log:\n%s", p.log())
 		}
 	})
-	for end := time.Now().Add(scriptMax); ; time.Sleep(20 * time.Millisecond) {
-		r, err := http.Get("http://" + p.at["http"] + "/readyz")
-		if err == nil {
-			r.Body.Close()
-			if r.StatusCode == http.StatusOK {
-				return p
-			}
-		}
-		if time.Now().After(end) {
-			t.Fatal("it does not serve")
-		}
+	if err := cluster.WaitReady(t.Context(), scriptMax); err != nil {
+		t.Fatal(err)
 	}
+	return p
 }
 
 // attack is bytes that no client of a listener sends, and what is said to them: in
@@ -364,7 +337,7 @@ func TestALinkThatSpeaksGarbageEnds(t *testing.T) {
 // peakBytes is the most memory that the process had so far.
 func (p *prey) peakBytes(t *testing.T) int64 {
 	t.Helper()
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid))
+	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.proc.PID()))
 	if err != nil {
 		t.Skipf("SKIPPED: how much memory a process has is read from /proc: %v", err)
 	}

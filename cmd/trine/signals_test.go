@@ -74,9 +74,7 @@ func TestHangupReloadsCertificatesLogLevelAndLimits(t *testing.T) {
 	}
 	hangup := func(logged string, times int) {
 		t.Helper()
-		if err := p.cmd.Process.Signal(syscall.SIGHUP); err != nil {
-			t.Fatal(err)
-		}
+		p.proc.Signal(syscall.SIGHUP)
 		p.awaitLog(t, logged, times)
 	}
 	shown(2)
@@ -146,7 +144,7 @@ func TestServiceManagerIsTold(t *testing.T) {
 				`exec "$0" "$@" > >(head -n 1) 2>&1`}, "127.0.24.1")
 			m.await("READY=1")
 			m.await("WATCHDOG=1")
-			p.cmd.Process.Signal(syscall.SIGHUP)
+			p.proc.Signal(syscall.SIGHUP)
 			if got := m.await("RELOADING=1"); !strings.Contains(got, "\nMONOTONIC_USEC=") {
 				t.Errorf("a reload without its time: %q", got)
 			}

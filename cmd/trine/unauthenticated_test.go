@@ -26,6 +26,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"trine/internal/protocol/rocketmq/proxy/v2"
+	"trine/internal/rocketclient"
 	"trine/internal/server"
 	"trine/internal/server/certtest"
 )
@@ -219,19 +220,13 @@ func (p *prey) sendSigned(t *testing.T, ctx context.Context, body []byte) {
 		h.Write([]byte(text))
 		return h.Sum(nil)
 	}
-	c, err := net.Dial("tcp", p.at["broker"])
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	c.SetDeadline(time.Now().Add(scriptMax))
 	fields, text := map[string]string{"AccessKey": "guest"}, "guest"
 	for i, value := range []string{"group", "signed", "TBW102", "1", "0", "0", "1", "0"} {
 		fields[string(rune('a'+i))], text = value, text+value
 	}
 	fields["Signature"] = base64.StdEncoding.EncodeToString(sign(text + "body"))
-	if code, _, _, err := ask(c, 310, fields, []byte("body")); code != 0 || err != nil {
-		t.Errorf("RocketMQ: code %d, %v", code, err)
+	if _, err := rocketclient.Call(ctx, p.at["broker"], rocketclient.SendMessageV2, fields, "body"); err != nil {
+		t.Errorf("RocketMQ: %v", err)
 	}
 	cc, err := grpc.NewClient(p.at["grpc"], grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"trine/internal/cli/term"
+	"trine/internal/launch"
 	"trine/internal/protocol"
 )
 
@@ -27,6 +28,9 @@ const devData = "trine-data/dev"
 
 // readyMax is how long the nodes may take until all serve.
 const readyMax = 60 * time.Second
+
+// devStopTimeout is how long a node may take to shut down gracefully.
+const devStopTimeout = handOverMax + drainMax + 2*time.Second
 
 // DevCommand returns trine dev and its subcommands.
 func DevCommand() *cobra.Command {
@@ -81,8 +85,8 @@ type devCluster struct {
 	configs []config
 	told    []string // the flags of settings that suit the number of nodes
 	taken   []string // addresses that nodes do without: other programs listen there
-	procs   []*process
-	spawner *spawner
+	procs   launch.Cluster
+	crashes chan string // messages about nodes that exited unexpectedly
 }
 
 func (d *devCluster) run() error {
@@ -105,12 +109,9 @@ func (d *devCluster) run() error {
 	}
 	ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer cancel()
-	d.spawner = newSpawner()
-	defer d.spawner.close()
+	d.crashes = make(chan string, 16)
 	for i := range d.configs {
-		d.procs = append(d.procs, &process{id: i + 1, program: self, args: d.args(i),
-			log: filepath.Join(d.data, fmt.Sprintf("node-%d.log", i+1)), spawner: d.spawner,
-			ready: "http://" + d.configs[i].HTTP.Listen + "/readyz"})
+		d.procs = append(d.procs, d.process(self, i))
 	}
 	desk, err := openDesk(d)
 	if err != nil {
@@ -118,14 +119,12 @@ func (d *devCluster) run() error {
 	}
 	defer desk.close()
 	defer d.stopAll()
-	for _, p := range d.procs {
-		if err := p.start(); err != nil {
-			return err
-		}
+	if err := d.procs.Start(); err != nil {
+		return err
 	}
 	began := time.Now()
 	end := term.Waiting("waiting until the nodes serve")
-	err = d.awaitReady(ctx)
+	err = d.procs.WaitReady(ctx, readyMax)
 	end()
 	if err != nil {
 		if ctx.Err() != nil {
@@ -146,7 +145,6 @@ func (d *devCluster) plan() error {
 		return fmt.Errorf("--address %q is no IPv4 address with room for %d nodes", d.base, d.n)
 	}
 	several := d.n == 1 || canListen(address(base, d.n-1))
-	var peers []string
 	for i := range d.n {
 		host, shift := address(base, i), 0
 		if !several {
@@ -173,7 +171,6 @@ func (d *devCluster) plan() error {
 				d.taken = append(d.taken, *l.At)
 			}
 		}
-		peers = append(peers, fmt.Sprintf("%d=%s", i+1, c.Listen))
 		d.configs = append(d.configs, c)
 	}
 	common, err := d.secretFile()
@@ -182,11 +179,7 @@ func (d *devCluster) plan() error {
 	}
 	for i := range d.configs {
 		d.configs[i].SecretFile = common
-		for k, p := range peers {
-			if k != i {
-				d.configs[i].Peers = append(d.configs[i].Peers, p)
-			}
-		}
+		d.configs[i].Peers = launch.Peers(i+1, d.n, func(n int) string { return d.configs[n-1].Listen })
 	}
 	return nil
 }
@@ -238,16 +231,18 @@ func (d *devCluster) args(i int) []string {
 	return args
 }
 
-// awaitReady waits until every node serves, or one of them has ended.
-func (d *devCluster) awaitReady(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, readyMax)
-	defer cancel()
-	for _, p := range d.procs {
-		if err := p.awaitReady(ctx); err != nil {
-			return err
+// process returns the process of the node with index i, not yet started.
+func (d *devCluster) process(program string, i int) *launch.Process {
+	c := &d.configs[i]
+	p := &launch.Process{Name: fmt.Sprint("node ", c.Node), Program: program, Args: d.args(i), Log: c.Data + ".log",
+		HTTP: c.HTTP.Listen, OrphanSignal: syscall.SIGTERM}
+	p.OnCrash = func(state *os.ProcessState) {
+		select {
+		case d.crashes <- fmt.Sprintf("Node %d exited (%v). See %s.", c.Node, state, p.Log):
+		default:
 		}
 	}
-	return nil
+	return p
 }
 
 func (d *devCluster) greet(took time.Duration) {
@@ -297,22 +292,13 @@ func (d *devCluster) table() string {
 
 // watch says what becomes of the processes until ctx ends.
 func (d *devCluster) watch(ctx context.Context) {
-	ended := make(chan string, 16)
-	for _, p := range d.procs {
-		p.onEnd(func(text string) {
-			select {
-			case ended <- text:
-			default:
-			}
-		})
-	}
 	look := time.NewTicker(time.Second)
 	defer look.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case text := <-ended:
+		case text := <-d.crashes:
 			term.Println(text)
 		case <-look.C:
 			// Without its directory nobody could find this cluster again, or its data.
@@ -326,17 +312,7 @@ func (d *devCluster) watch(ctx context.Context) {
 
 // stopAll stops every process that still runs, all at once.
 func (d *devCluster) stopAll() {
-	for _, p := range d.procs {
-		p.onEnd(nil)
-		p.signal(syscall.SIGCONT)
-		p.signal(syscall.SIGTERM)
-	}
-	end := time.Now().Add(handOverMax + drainMax + 2*time.Second)
-	for _, p := range d.procs {
-		if !p.awaitEnd(time.Until(end)) {
-			slog.Warn("a node did not stop in time and is killed", "node", p.id)
-			p.signal(syscall.SIGKILL)
-			p.awaitEnd(time.Second)
-		}
+	if err := d.procs.Stop(syscall.SIGTERM, devStopTimeout); errors.Is(err, context.DeadlineExceeded) {
+		slog.Warn("graceful shutdown timed out", "err", err)
 	}
 }

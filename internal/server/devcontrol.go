@@ -16,6 +16,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"trine/internal/launch"
 )
 
 // devState is the file by which other terminals find a running trine dev. It is
@@ -130,14 +132,12 @@ func (k *desk) order(verb, arg string) (string, error) {
 	}
 	p := k.d.procs[id-1]
 	if verb == "start" {
-		if err := p.start(); err != nil {
+		if err := p.Start(); err != nil {
 			return "", err
 		}
-		ctx, cancel := context.WithTimeout(context.Background(), readyMax)
-		defer cancel()
-		return fmt.Sprintf("node %d serves (process %d)", id, p.pid()), p.awaitReady(ctx)
+		return fmt.Sprintf("node %d serves (process %d)", id, p.PID()), launch.Cluster{p}.WaitReady(context.Background(), readyMax)
 	}
-	pid := p.pid()
+	pid := p.PID()
 	if pid == 0 {
 		return "", fmt.Errorf("node %d does not run: trine dev start %d", id, id)
 	}
@@ -145,28 +145,40 @@ func (k *desk) order(verb, arg string) (string, error) {
 	case "pid":
 		return strconv.Itoa(pid), nil
 	case "kill":
-		return p.end(syscall.SIGKILL, "was killed")
+		return stopNode(p, id, syscall.SIGKILL, "was killed")
 	case "stop":
-		if p.isPaused() {
+		if p.Paused() {
 			return "", fmt.Errorf("node %d is paused and cannot stop in order: trine dev resume %d first, "+
 				"or trine dev kill %d", id, id, id)
 		}
-		return p.end(syscall.SIGTERM, "stopped in order")
+		return stopNode(p, id, syscall.SIGTERM, "stopped in order")
 	case "pause":
-		if p.isPaused() {
+		if p.Paused() {
 			return "", fmt.Errorf("node %d is paused already: trine dev resume %d", id, id)
 		}
-		p.signal(syscall.SIGSTOP)
+		p.Signal(syscall.SIGSTOP)
 		return fmt.Sprintf("node %d is paused (process %d): trine dev resume %d lets it go on", id, pid,
 			id), nil
 	case "resume":
-		if !p.isPaused() {
+		if !p.Paused() {
 			return "", fmt.Errorf("node %d is not paused", id)
 		}
-		p.signal(syscall.SIGCONT)
+		p.Signal(syscall.SIGCONT)
 		return fmt.Sprintf("node %d goes on (process %d)", id, pid), nil
 	}
 	return "", fmt.Errorf("unknown verb %q", verb)
+}
+
+// stopNode sends a signal to a node, waits for it to exit, and returns the message for the user.
+func stopNode(p *launch.Process, id int, s syscall.Signal, outcome string) (string, error) {
+	pid := p.PID()
+	p.Signal(s)
+	ctx, cancel := context.WithTimeout(context.Background(), devStopTimeout)
+	defer cancel()
+	if errors.Is(p.Wait(ctx), context.DeadlineExceeded) {
+		return "", fmt.Errorf("node %d is still running after %v; to kill it: trine dev kill %d", id, devStopTimeout, id)
+	}
+	return fmt.Sprintf("node %d %s (pid %d); to restart it: trine dev start %d", id, outcome, pid, id), nil
 }
 
 func readState(data string) (devState, error) {

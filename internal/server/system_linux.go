@@ -5,16 +5,9 @@ import (
 	"fmt"
 	"os"
 	"strings"
-	"syscall"
 
 	"golang.org/x/sys/unix"
 )
-
-// ChildAttributes puts a child into a group of its own, so that Ctrl-C reaches this
-// process alone, and ends it should this process be killed.
-func ChildAttributes() *syscall.SysProcAttr {
-	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGTERM}
-}
 
 // machineMemory gives how many bytes of memory this process can have: the machine's, or its
 // control group's if that is less; 0: nobody knows.
