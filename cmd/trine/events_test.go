@@ -87,7 +87,7 @@ func TestEventsListWhatEachProtocolRefuses(t *testing.T) {
 		{Protocol: "amqp", User: "eve", Asked: "login", Text: "invalid username or password"},
 		{Protocol: "amqp", User: "guest", Asked: "queue.declare", Text: "x-max-length"},
 		{Protocol: "kafka", User: "eve", Asked: "login", Text: "invalid username or password"},
-		{Protocol: "kafka", User: "ann", Asked: "CreateTopics orders", Text: "TOPIC_AUTHORIZATION_FAILED"},
+		{Protocol: "kafka", User: "ann", Asked: "CreateTopics orders", Text: `TOPIC_AUTHORIZATION_FAILED: missing create permission on topic "orders"`},
 		{Protocol: "kafka", Asked: "TLS", Text: "client sent a TLS handshake to a plaintext port"},
 		{Protocol: "rocketmq", User: "eve", Asked: "UPDATE_AND_CREATE_TOPIC", Text: "check signature failed"},
 		{Protocol: "http", User: "eve", Asked: "GET /api/trine/v1/nodes", Text: "invalid username or password"},

@@ -3,6 +3,7 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"trine/internal/front/auth"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/settings"
 	"trine/internal/protocol/kafka/wire"
@@ -32,7 +33,10 @@ func on[R kmsg.Request](handle func(c *Conn, r *request, q R)) func(*Conn, *requ
 			return err
 		}
 		r.body = nil
-		refused, amend := c.asker().Screen(q)
+		asker := c.asker()
+		r.denied = new(auth.Need)
+		asker.Denied = r.denied
+		refused, amend := asker.Screen(q)
 		if refused != nil {
 			r.reply(refused)
 			return nil

@@ -12,6 +12,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/auth"
 	"trine/internal/front/counters"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/sasl"
@@ -85,6 +86,7 @@ type request struct {
 	silent   bool // there is no answer
 	response answer
 	amend    func(kmsg.Response) // puts in what the client may not do; or nil
+	denied   *auth.Need          // the last permission that the client lacked; nil for Produce and Fetch
 	began    core.Time           // when its last byte came
 	failed   bool                // it was refused, or part of it: of those that carry messages
 	spent    core.Time           // on it, measured where quotas are
@@ -170,14 +172,18 @@ func (c *Conn) cut(now core.Time, b []byte) error {
 
 // fault gives the error that ends the connection, and tells the operator.
 func (c *Conn) fault(op, detail string, args ...any) error {
-	name := "unknown client"
-	if a := c.w.Info().Remote; a != nil {
-		name = a.String()
-	}
-	err := &core.Error{Op: op, Name: name, Kind: core.Invalid, Detail: fmt.Sprintf(detail, args...)}
+	err := &core.Error{Op: op, Name: c.remote(), Kind: core.Invalid, Detail: fmt.Sprintf(detail, args...)}
 	c.f.log.Warn("closing connection after invalid request", "err", err)
 	c.misunderstood(err)
 	return err
+}
+
+// remote returns the client's address for use in messages.
+func (c *Conn) remote() string {
+	if a := c.w.Info().Remote; a != nil {
+		return a.String()
+	}
+	return "unknown client"
 }
 
 // take queues a whole request.
@@ -264,7 +270,7 @@ func (c *Conn) advance() {
 			continue
 		}
 		if err := c.run(r); err != nil {
-			c.w.End(c.fault("read request", "%s, version %d: %v", r.key.Name(), r.version, err))
+			c.w.End(err)
 			break
 		}
 	}

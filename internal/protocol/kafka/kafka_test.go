@@ -31,6 +31,8 @@ type server struct {
 	front *Front
 	wires *front.Server
 	ahead *atomic.Int64 // of the broker's clock: how far connections' time is, in nanoseconds
+
+	events *front.Events
 }
 
 // pass lets time pass for connections, and for what they are bound to.
@@ -67,7 +69,8 @@ func serveOver(t *testing.T, cfg Config, prepare func(*fronttest.Broker, *Config
 		prepare(b, &cfg)
 	}
 	f := New(b, cfg)
-	s := front.Serve(l, front.Options{Name: Name, Open: f.Open, Clock: cfg.Now, Log: cfg.Log})
+	events := front.NewEvents(func() core.Stamp { return cfg.Now().Wall })
+	s := front.Serve(l, front.Options{Name: Name, Open: f.Open, Clock: cfg.Now, Log: cfg.Log, Events: events})
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 		defer cancel()
@@ -78,7 +81,7 @@ func serveOver(t *testing.T, cfg Config, prepare func(*fronttest.Broker, *Config
 		b.Close()
 		leaks.None(t, before)
 	})
-	return &server{l.Addr().String(), b, f, s, ahead}
+	return &server{l.Addr().String(), b, f, s, ahead, events}
 }
 
 func (s *server) client(t *testing.T, opts ...kgo.Opt) *kgo.Client {

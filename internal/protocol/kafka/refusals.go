@@ -1,10 +1,14 @@
 package kafka
 
 import (
+	"fmt"
+	"strings"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/auth"
 	"trine/internal/protocol/kafka/errcode"
 )
 
@@ -32,6 +36,7 @@ func (r *request) remember() {
 	case kmsg.Response:
 		if r.key != kmsg.ApiVersions { // by which versions are agreed on
 			what, is = refusalsIn(a)
+			what.explain(r.denied)
 		}
 	}
 	if !is {
@@ -42,6 +47,22 @@ func (r *request) remember() {
 		asked += " " + what.Of
 	}
 	front.Refuse(r.c.w, front.Refusal{User: r.c.session.Who.User, Asked: asked, Text: what.Text})
+}
+
+// explain adds the missing permission to an authorization failure, unless it concerns another resource.
+func (r *Refusal) explain(denied *auth.Need) {
+	if denied == nil || denied.Op == "" || !strings.Contains(r.Text, "_AUTHORIZATION_FAILED") {
+		return
+	}
+	kind, name := string(denied.Resource.Type), denied.Resource.Name
+	if r.Of != "" && r.Of != name {
+		return
+	}
+	if denied.Resource.Type == auth.Queue {
+		kind = "topic"
+	}
+	code, _, _ := strings.Cut(r.Text, ":")
+	r.Text = fmt.Sprintf("%s: missing %s permission on %s %q", code, denied.Op, kind, name)
 }
 
 // misunderstood has the node remember a request that cannot be read, or that came too early.

@@ -99,15 +99,23 @@ func alterQuotas(f *Front, q *kmsg.AlterClientQuotasRequest, then func(kmsg.Resp
 // run begins a request, and counts the time that it takes where that is limited.
 func (c *Conn) run(r *request) error {
 	if why := c.session.Untimely(r.key, c.w.Now().Mono); why != "" {
-		return &core.Error{Op: "handle request", Name: r.key.Name(), Kind: core.Denied, Detail: why}
+		err := &core.Error{Op: r.key.Name(), Name: c.remote(), Kind: core.Denied, Detail: why}
+		c.f.log.Warn("closing unauthenticated connection", "err", err)
+		c.misunderstood(err)
+		return err
 	}
-	if !c.f.quotas.Some() {
-		return r.api.run(c, r)
+	var err error
+	if c.f.quotas.Some() {
+		began := c.w.Now().Mono
+		err = r.api.run(c, r)
+		r.spent = c.w.Now().Mono - began
+	} else {
+		err = r.api.run(c, r)
 	}
-	began := c.w.Now().Mono
-	err := r.api.run(c, r)
-	r.spent = c.w.Now().Mono - began
-	return err
+	if err != nil {
+		return c.fault("read request", "%s, version %d: %v", r.key.Name(), r.version, err)
+	}
+	return nil
 }
 
 // user is the client's name as quotas have it.

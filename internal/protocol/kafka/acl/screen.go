@@ -28,12 +28,20 @@ type Asker struct {
 	Exists  func(topic string) bool      // as this node knows
 	Name    func(topic [16]byte) *string // nil: no such topic
 	Creates bool                         // topics are made when they are asked about
+
+	Denied *auth.Need // if not nil, receives the last permission that May denied
 }
 
 // May says whether the asker may do op.
 func (a *Asker) May(op auth.Op, t auth.Type, name string) bool {
-	return a.Rules == nil ||
-		a.Rules.Decide(a.Who, auth.Need{Resource: auth.Resource{Type: t, Name: name}, Op: op}).Allowed
+	need := auth.Need{Resource: auth.Resource{Type: t, Name: name}, Op: op}
+	if a.Rules == nil || a.Rules.Decide(a.Who, need).Allowed {
+		return true
+	}
+	if a.Denied != nil {
+		*a.Denied = need
+	}
+	return false
 }
 
 // amend puts into an answer what was taken out of its request.
