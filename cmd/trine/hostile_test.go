@@ -120,7 +120,7 @@ func remoting(header string, body ...byte) []byte {
 }
 
 func attacks() []attack {
-	const notUnderstood = `msg="connection ended.*(read|frame|header|request|unknown|protocol)`
+	const notUnderstood = `msg="closing connection after invalid request.*(read|frame|header|request|unknown|protocol)`
 	tlsHello := join([]byte{22, 3, 1, 2, 0, 1, 0, 1, 0xfc, 3, 3}, noise(1, 507))
 	get := []byte("GET / HTTP/1.1\r\nHost: x\r\n\r\n")
 	hello := link.AppendHello(nil, link.Hello{Oldest: 200, Newest: 210,
@@ -129,20 +129,20 @@ func attacks() []attack {
 	bent[20] ^= 1
 	amqp := []byte("AMQP\x00\x00\x09\x01")
 	all := []attack{
-		{"kafka", "negative length", number(1<<32 - 1), "", "a length of -1"},
-		{"kafka", "length of 2 GiB", number(1<<31-1, noise(2, 100)...), "", "a length of 2147483647"},
-		{"kafka", "length of 3", number(3, 1, 2, 3), "", "a length of 3"},
+		{"kafka", "negative length", number(1<<32 - 1), "", "request size -1 "},
+		{"kafka", "length of 2 GiB", number(1<<31-1, noise(2, 100)...), "", "request size 2147483647 "},
+		{"kafka", "length of 3", number(3, 1, 2, 3), "", "request size 3 "},
 		{"kafka", "truncated", kafkaRequest(3, 1, 0, 0)[:9], "^$", ""},
-		{"kafka", "unknown key", kafkaRequest(999, 0), "", "key 999, version 0"},
-		{"kafka", "unknown version of Metadata", kafkaRequest(3, 99), "", "Metadata, version 99"},
+		{"kafka", "unknown key", kafkaRequest(999, 0), "", `API key 999 \(version 0\)`},
+		{"kafka", "unknown version of Metadata", kafkaRequest(3, 99), "", "Metadata version 99 is not supported"},
 		{"kafka", "unknown version of ApiVersions", kafkaRequest(18, 99), `^....\x00\x00\x00\x07\x00\x23`, ""},
 		{"kafka", "an array of 2^31-1 topics", kafkaRequest(3, 1, 0x7f, 0xff, 0xff, 0xff), "", "Metadata, version 1"},
 		{"kafka", "a group's name of 32767 bytes that are not there", kafkaRequest(10, 0, 0x7f, 0xff), "",
 			"FindCoordinator, version 0"},
 		{"kafka", "records of 2^31-1 bytes", kafkaRequest(0, 3, 0xff, 0xff, 0xff, 0xff, 0, 0, 1, 0, 0, 0, 0, 1,
 			0, 1, 't', 0, 0, 0, 1, 0, 0, 0, 0, 0x7f, 0xff, 0xff, 0xff, 1, 2), "", "Produce, version 3"},
-		{"kafka", "an HTTP request", get, "", "connection ended"},
-		{"kafka", "a TLS hello", tlsHello, "", "connection ended"},
+		{"kafka", "an HTTP request", get, "", "closing connection after invalid request"},
+		{"kafka", "a TLS hello", tlsHello, "", "closing connection after invalid request"},
 		{"amqp", "another protocol", get, `^AMQP\x00\x00\x09\x01$`, ""},
 		{"amqp", "another version", []byte("AMQP\x00\x01\x00\x00"), `^AMQP\x00\x00\x09\x01$`, ""},
 		{"amqp", "a TLS hello", tlsHello, `^AMQP\x00\x00\x09\x01$`, ""},
