@@ -83,7 +83,7 @@ func (l *looks) add(st *core.Stream, is *Stream) {
 	case state == stateAtRisk && p.Short == 0 && p.Full == 0:
 		state, why = stateSingle, "configured without failover"
 		if failsOver(st) {
-			why = "too few nodes to tolerate a failure in this mode"
+			why = "too few replicas or nodes to tolerate a failure in this mode"
 		}
 	case state == stateAtRisk:
 		why = l.short(is)

@@ -215,7 +215,7 @@ func (s *clusterStatus) node(w io.Writer, n *admin.NodeHealth) {
 // headings are those of the lines about queues and topics, by their state.
 var headings = map[string]string{"down": "DOWN", "read_only": "READ ONLY", "electing": "NO LEADER YET",
 	"unreachable": "NOT AVAILABLE THROUGH THIS NODE",
-	"damaged":     "DAMAGED", "at_risk": "AT RISK", "unknown": "RISK UNKNOWN", "single": "ON ONE NODE"}
+	"damaged":     "DAMAGED", "at_risk": "AT RISK", "unknown": "RISK UNKNOWN", "single": "NOT FAULT TOLERANT"}
 
 // looks prints the queues and topics that need a look.
 func (s *clusterStatus) looks(b *bytes.Buffer, o *statusOptions) {

@@ -141,6 +141,8 @@ func (c *Client) Send(ctx context.Context, h *http.Client, method, path string, 
 		}
 		if p == "Not_Authorized" { // RabbitMQ's API says no more
 			p = "invalid username or password"
+		} else if p == "Not management user" { // RabbitMQ's text, which trine user authenticate matches
+			p += " (the management, policymaker, monitoring or administrator tag is required)"
 		}
 		if resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden {
 			p = strings.TrimSuffix(p, ".") + "; specify credentials with --user"

@@ -38,7 +38,7 @@ func (s *Survey) RestoreOffsets(ctx context.Context, p sharing.Protocol, group s
 	}
 	r, is := k.(Restorer)
 	if !is {
-		return &core.Error{Op: "restore offsets of group", Name: group, Kind: core.Invalid, Detail: string(p)}
+		return &core.Error{Op: "restore offsets of group", Name: group, Kind: core.Invalid, Detail: "unsupported protocol " + string(p)}
 	}
 	ctx, cancel := context.WithTimeout(ctx, restoreMax)
 	defer cancel()

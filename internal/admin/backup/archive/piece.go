@@ -198,7 +198,7 @@ func (a *Reader) Next() (k Kind, data []byte, err error) {
 	}
 	// Memory grows with what comes, not with what the head says.
 	if n, err := io.CopyN(&a.body, a.r, int64(size)); err != nil {
-		return 0, nil, damaged(cut(err), "read only %d of %d bytes of the block at byte %d", n, size, a.at)
+		return 0, nil, damaged(cut(err), "found only %d of %d bytes of the block at byte %d", n, size, a.at)
 	}
 	data = a.body.Bytes()
 	if crc32.Update(crc32.Checksum(h[:16], castagnoli), castagnoli, data) != binary.BigEndian.Uint32(h[16:]) {
