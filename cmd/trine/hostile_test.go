@@ -27,6 +27,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/launch"
 	"trine/internal/link"
+	"trine/tests/tier"
 )
 
 // prey is one trine serve, alone, that strangers speak to.
@@ -217,6 +218,7 @@ func throw(t *testing.T, at string, b []byte) []byte {
 // on every listener: the answer or the log says what is wrong, nothing panics, and
 // clients are served on.
 func TestStrangersAreToldWhatIsWrong(t *testing.T) {
+	tier.Slow(t)
 	p := startPrey(t)
 	for _, a := range attacks() {
 		t.Run(a.flag+"/"+a.name, func(t *testing.T) {
@@ -247,6 +249,7 @@ func TestStrangersAreToldWhatIsWrong(t *testing.T) {
 // TestMemoryDoesNotFollowAClaimedLength: whoever announces much and sends little
 // costs little, however many do it.
 func TestMemoryDoesNotFollowAClaimedLength(t *testing.T) {
+	tier.Slow(t)
 	p := startPrey(t)
 	p.serves(t)
 	before := p.peakBytes(t)
@@ -281,6 +284,7 @@ func TestMemoryDoesNotFollowAClaimedLength(t *testing.T) {
 // TestALinkThatSpeaksGarbageEnds: who passes for a node until its link stands is not
 // listened to beyond the first frame that is none.
 func TestALinkThatSpeaksGarbageEnds(t *testing.T) {
+	tier.Slow(t)
 	p := startPrey(t)
 	h := link.Hello{Oldest: link.VersionMin, Newest: link.Version, Calls: 5, Link: 7,
 		Address: "127.0.62.1:1", Peer: core.Peer{Node: 1, Disk: 1, Incarnation: 1}, Knows: core.ClusterVersion}

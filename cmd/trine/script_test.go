@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"testing"
@@ -15,11 +16,17 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"trine/tests/nodes"
 	"trine/tests/tier"
 )
 
+// isolated runs the tests in a private network where possible, so that a broker on this machine cannot take their ports.
+type isolated struct{ m *testing.M }
+
+func (i isolated) Run() int { return nodes.Main(i.m.Run) }
+
 func TestMain(m *testing.M) {
-	testscript.Main(m, map[string]func(){"trine": func() { os.Exit(run(os.Args[1:])) },
+	testscript.Main(isolated{m}, map[string]func(){"trine": func() { os.Exit(run(os.Args[1:])) },
 		"get": get, "consume": consume, "occupy": occupy})
 }
 
@@ -34,7 +41,32 @@ func TestMain(m *testing.M) {
 //	until RE COMMAND...    runs the command until its output matches
 func TestScripts(t *testing.T) {
 	tier.Slow(t)
-	testscript.Run(t, testscript.Params{Dir: "testdata", Cmds: map[string]func(*testscript.TestScript, bool, []string){
+	runScripts(t, false)
+}
+
+// systemProgram matches a script line that runs a program of the system. Such scripts belong to the full tier.
+var systemProgram = regexp.MustCompile(`(?m)^(! )?(exec|until '.*') (sh|ls) `)
+
+// runScripts runs either the scripts that use programs of the system or the others.
+func runScripts(t *testing.T, usingSystem bool) {
+	all, err := filepath.Glob("testdata/*.txtar")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var files []string
+	for _, name := range all {
+		script, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if systemProgram.Match(script) == usingSystem {
+			files = append(files, name)
+		}
+	}
+	if len(files) == 0 {
+		t.Fatal("no scripts found in testdata")
+	}
+	testscript.Run(t, testscript.Params{Files: files, Cmds: map[string]func(*testscript.TestScript, bool, []string){
 		"ready": ready,
 		"until": until,
 		"cp-r":  copyAll,

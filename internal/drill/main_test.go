@@ -1,15 +1,13 @@
 package drill
 
 import (
+	"os"
 	"testing"
 
 	testnodes "trine/tests/nodes"
 )
 
-func TestMain(m *testing.M) {
-	defer testnodes.RemoveProgram()
-	m.Run()
-}
+func TestMain(m *testing.M) { os.Exit(testnodes.Main(m.Run)) }
 
 // broker returns the path of this repository's trine, which is built once for all tests.
 func broker(t *testing.T) string {

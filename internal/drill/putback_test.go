@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"trine/tests/tier"
 )
 
 // manage asks a node over RabbitMQ's HTTP API.
@@ -34,11 +36,13 @@ func (c *trio) manage(n int, method, path, body string) string {
 // TestAnOlderCopyOfADataDirectoryIsFilledAgain copies a node's data, goes on, and puts the copy back. What
 // others have too is whole, and what only that node had waits for the operator.
 func TestAnOlderCopyOfADataDirectoryIsFilledAgain(t *testing.T) {
+	tier.Slow(t)
 	putsBack(t, false)
 }
 
 // TestAnOlderCopyOfARunningNodesDataIsFilledAgain although the node has not started again since.
 func TestAnOlderCopyOfARunningNodesDataIsFilledAgain(t *testing.T) {
+	tier.Slow(t)
 	putsBack(t, true)
 }
 

@@ -7,11 +7,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"trine/tests/tier"
 )
 
 // TestReplacedDiskProcedureEndsWithAHealthyCluster follows "Replace a disk" of the manual on a node that had the
 // only replica of two queues, and then restarts all nodes.
 func TestReplacedDiskProcedureEndsWithAHealthyCluster(t *testing.T) {
+	tier.Slow(t)
 	program := broker(t)
 	alone(t)
 	c := newTrio(t)

@@ -27,6 +27,7 @@ func alone(t *testing.T) {
 // TestShortSelectionKeepsItsPromises breaks real processes: each protocol, both kinds
 // of replication, and what the power cut leaves.
 func TestShortSelectionKeepsItsPromises(t *testing.T) {
+	tier.Slow(t)
 	program := broker(t)
 	alone(t)
 	const replicated = "kafka-insync,kafka-majority,amqp-quorum,amqp-mirrored,rocket-sync,rocket-dledger"

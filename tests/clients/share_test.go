@@ -20,6 +20,7 @@ import (
 
 	"trine/internal/rocketclient"
 	"trine/tests/nodes"
+	"trine/tests/tier"
 )
 
 // when is the time that writers give their messages, where their protocol lets them.
@@ -29,6 +30,7 @@ var when = time.UnixMilli(1767323045123).UTC()
 // and one of each read it: the stream being Kafka's, AMQP's and RocketMQ's in turn. What they
 // are to see stands in docs/SHARING.md, word for word.
 func TestEveryProtocolReadsWhatTheOthersWrote(t *testing.T) {
+	tier.Slow(t)
 	want := conversions(t)
 	for _, owner := range []string{"kafka", "amqp", "rocketmq"} {
 		t.Run(owner, func(t *testing.T) {
@@ -343,6 +345,7 @@ func readRocket(t *testing.T, topic string, _ int) map[string][]string {
 // TestRocketmqClientGoUsesAnothersTopic uses topics of Kafka's in the ways of RocketMQ: what waits, is
 // tried again or depends on a transaction goes by RocketMQ's own topics, and comes back.
 func TestRocketmqClientGoUsesAnothersTopic(t *testing.T) {
+	tier.Slow(t)
 	for _, step := range []struct {
 		name string
 		run  func(t *testing.T, topic string)

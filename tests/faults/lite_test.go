@@ -6,10 +6,12 @@ import (
 
 	"trine/internal/rocketclient"
 	"trine/tests/nodes"
+	"trine/tests/tier"
 )
 
 // TestLiteTopicsContinueAfterRestoresAndAtASlave: a group's position belongs to the topic, and is deleted with it.
 func TestLiteTopicsContinueAfterRestoresAndAtASlave(t *testing.T) {
+	tier.Slow(t)
 	c := dev(t, 3)
 	must := func(err error) {
 		t.Helper()

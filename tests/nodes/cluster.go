@@ -30,15 +30,12 @@ func Main(run func() int) int {
 	if code, entered := enter(); entered {
 		return code
 	}
-	defer RemoveProgram()
+	defer func() {
+		if built.dir != "" {
+			os.RemoveAll(built.dir)
+		}
+	}()
 	return run()
-}
-
-// RemoveProgram deletes what Program has built. A TestMain that does not use Main must call it.
-func RemoveProgram() {
-	if built.dir != "" {
-		os.RemoveAll(built.dir)
-	}
 }
 
 var built struct {

@@ -17,6 +17,7 @@ import (
 	"trine/internal/front/auth"
 	"trine/internal/protocol/kafka/acl"
 	"trine/internal/protocol/kafka/errcode"
+	"trine/tests/tier"
 )
 
 // TestAKafkaClientStaysWithinItsRights is the day of a user with few rights.
@@ -230,6 +231,7 @@ func TestEveryRequestIsScreened(t *testing.T) {
 }
 
 func TestWhoUsesTooMuchWaits(t *testing.T) {
+	tier.Slow(t)
 	s := guardedServer(t, Config{}, auth.Options{})
 	s.topic(t, "t", 1, nil)
 	a := kadm.NewClient(s.client(t))
@@ -383,6 +385,7 @@ func TestPartitionsAreMadeAsFastAsMayBe(t *testing.T) {
 }
 
 func TestAnAddressConnectsAsOftenAsItMay(t *testing.T) {
+	tier.Slow(t)
 	s := serve(t, Config{})
 	a := kadm.NewClient(s.client(t))
 	rs, err := a.AlterClientQuotas(within(t), []kadm.AlterClientQuotaEntry{{

@@ -17,11 +17,12 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/fronttest"
 	"trine/internal/protocol/rocketmq/topology"
+	testnodes "trine/tests/nodes"
 )
 
 func TestMain(m *testing.M) {
 	rlog.SetLogLevel("fatal")
-	os.Exit(m.Run()) // not with goleak: the Go client leaves goroutines behind
+	os.Exit(testnodes.Main(m.Run)) // not with goleak: the Go client leaves goroutines behind
 }
 
 // served is a front end on a socket over the seam in memory.
