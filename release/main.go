@@ -17,6 +17,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -41,7 +42,7 @@ func main() {
 	only := ""
 	flag.StringVar(&r.source, "source", "..", "source directory")
 	flag.StringVar(&r.out, "out", "../dist", "output directory")
-	flag.StringVar(&r.version, "version", "", "release version (default: the newest tag, else 0.0.0)")
+	flag.StringVar(&r.version, "version", "", "release number (default: the constant in cmd/trine/version.go)")
 	flag.StringVar(&only, "only", "", "platform to build, for example linux/amd64 (default: all)")
 	flag.Parse()
 	if err := r.build(only); err != nil {
@@ -89,12 +90,23 @@ func (r *release) identify() error {
 		return err
 	}
 	if r.version == "" {
-		r.version = "0.0.0"
-		if tag, err := r.git("describe", "--tags", "--abbrev=0"); err == nil {
-			r.version = strings.TrimPrefix(tag, "v")
-		}
+		r.version, err = r.sourceVersion()
 	}
-	return nil
+	return err
+}
+
+// sourceVersion returns the release number that the source tree declares.
+func (r *release) sourceVersion() (string, error) {
+	file := filepath.Join(r.source, "cmd", "trine", "version.go")
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return "", err
+	}
+	m := regexp.MustCompile(`(?m)^const release = "(.+)"$`).FindSubmatch(text)
+	if m == nil {
+		return "", fmt.Errorf("%s does not declare the constant release; specify a version with -version", file)
+	}
+	return string(m[1]), nil
 }
 
 func (r *release) git(args ...string) (string, error) {
