@@ -106,7 +106,7 @@ func (c *cluster) startTrine(ctx context.Context) error {
 	n := c.row.nodes
 	for i := range n {
 		if at := trineHost(i) + ":7400"; reach(at) == nil {
-			return fmt.Errorf("somebody listens on %s: another measurement runs", at)
+			return fmt.Errorf("%s is in use; another benchmark may be running", at)
 		}
 	}
 	for i := range n {
@@ -152,7 +152,7 @@ func (c *cluster) script(ctx context.Context, args ...string) (string, error) {
 // empty removes an earlier peer's data; one that runs belongs to somebody else.
 func (c *cluster) empty(ctx context.Context) error {
 	if pids := c.pids(); len(pids) > 0 {
-		return fmt.Errorf("a %s runs already (process %d): end it first", c.row.peer, pids[0])
+		return fmt.Errorf("%s is already running (process %d); stop it first", c.row.peer, pids[0])
 	}
 	if c.row.peer == "rocketmq" {
 		return nil // its start empties

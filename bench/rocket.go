@@ -55,13 +55,13 @@ var (
 func rocketRows() (rs []*row) {
 	add := func(l *layout, version, name, what string, r row) {
 		r.name = fmt.Sprintf("rocket-%s-%s-%s", l.name, version, name)
-		r.what = fmt.Sprintf("RocketMQ %s, %s, beside %s", what, l.what, version)
+		r.what = fmt.Sprintf("RocketMQ %s, %s, compared with %s", what, l.what, version)
 		r.peer, r.version, r.nodes, r.layout = "rocketmq", version, l.nodes, l
 		rs = append(rs, &r)
 	}
-	add(oneProxy, "5.3.3", "push", "1,000/s by gRPC, 1 KiB, push consumer, p99",
+	add(oneProxy, "5.3.3", "push", "1,000/s over gRPC, 1 KiB, push consumer, p99",
 		row{run: rocketCalls(v2.ClientType_PUSH_CONSUMER), cpu: true})
-	add(oneProxy, "5.3.3", "simple", "1,000/s by gRPC, 1 KiB, simple consumer, p99",
+	add(oneProxy, "5.3.3", "simple", "1,000/s over gRPC, 1 KiB, simple consumer, p99",
 		row{run: rocketCalls(v2.ClientType_SIMPLE_CONSUMER), cpu: true})
 	for _, l := range layouts {
 		for _, v := range []string{"4.9.7", "5.3.3"} {
@@ -72,10 +72,10 @@ func rocketRows() (rs []*row) {
 				}
 			}
 			if l == oneBroker {
-				add(l, v, "go", "sync send 128 B, threads: 64, by rocketmq-client-go", row{load: rocketClientGo})
-				add(l, v, "push", "128 B consumed as by a push consumer", row{load: rocketPush})
+				add(l, v, "go", "sync send 128 B, threads: 64, with rocketmq-client-go", row{load: rocketClientGo})
+				add(l, v, "push", "128 B consumed with a push consumer's request pattern", row{load: rocketPush})
 				add(l, v, "idle", "idle memory", row{run: idle})
-				add(l, v, "start", "cold start to first acknowledgement", row{run: coldStart})
+				add(l, v, "start", "cold start to first acknowledgment", row{run: coldStart})
 				add(l, v, "restart", "restart after SIGKILL, many topics", row{run: restart})
 			}
 			if l == oneBroker || l.name == "dledger" {
@@ -338,7 +338,7 @@ func (c *cluster) rocketPace(ctx context.Context, warm time.Duration) (m measure
 	case <-time.After(30 * time.Second):
 	}
 	if left := atomic.LoadInt64(&p.left); left > 0 {
-		return m, errors.Join(fmt.Errorf("%d of %d messages did not come", left, total), p.failed.err())
+		return m, errors.Join(fmt.Errorf("%d of %d messages were not received", left, total), p.failed.err())
 	}
 	q := p.consumed.at(0.5, 0.99)
 	m.P50, m.P99, m.Most, m.Messages = ms(q[0]), ms(q[1]), ms(q[2]), int64(p.consumed.count())

@@ -39,14 +39,14 @@ func streamsMain(ctx context.Context, o *options, args []string) error {
 	s := scale{o: o}
 	var kinds string
 	f := flag.NewFlagSet("streams", flag.ExitOnError)
-	f.StringVar(&kinds, "kinds", "insync,majority,quorum", "of "+strings.Join(streamKinds(), ", "))
-	f.IntVar(&s.streams, "n", 10_000, "how many streams; a tenth is measured first")
-	f.DurationVar(&s.rest, "rest", 40*time.Second, "until what was made is taken to be at rest")
-	f.DurationVar(&s.span, "span", 20*time.Second, "in which CPU is counted")
-	f.BoolVar(&s.spread, "spread", false, "leaders on all nodes; else the first, which is killed, leads all")
+	f.StringVar(&kinds, "kinds", "insync,majority,quorum", "comma-separated stream types: "+strings.Join(streamKinds(), ", "))
+	f.IntVar(&s.streams, "n", 10_000, "number of streams; a tenth of them is measured first")
+	f.DurationVar(&s.rest, "rest", 40*time.Second, "time after which new streams are considered idle")
+	f.DurationVar(&s.span, "span", 20*time.Second, "duration of the CPU measurement")
+	f.BoolVar(&s.spread, "spread", false, "spread leaders across all nodes instead of placing them on the node that is killed")
 	f.Usage = func() {
 		fmt.Fprintln(os.Stderr, "usage: bench/run streams [OPTION]...\n"+
-			"Three nodes; streams are made, led, at rest; then one node that leads is killed.")
+			"Creates many streams on three nodes and measures their idle cost, then kills a leader node and times failover.")
 		f.PrintDefaults()
 	}
 	if err := f.Parse(args); err != nil {
@@ -54,7 +54,7 @@ func streamsMain(ctx context.Context, o *options, args []string) error {
 	}
 	for k := range strings.SplitSeq(kinds, ",") {
 		if !slices.Contains(streamKinds(), k) {
-			return fmt.Errorf("no kind %q; there are %s", k, strings.Join(streamKinds(), ", "))
+			return fmt.Errorf("unknown stream type %q (use %s)", k, strings.Join(streamKinds(), ", "))
 		}
 		s.kinds = append(s.kinds, k)
 	}
@@ -83,7 +83,7 @@ func (s *scale) measure(ctx context.Context, kind string) error {
 			return fmt.Errorf("%d streams: %w", n, err)
 		}
 		levels = append(levels, l)
-		fmt.Fprintf(os.Stderr, "%s: %d streams: made in %.2f s, led %.2f s later\n", kind, n,
+		fmt.Fprintf(os.Stderr, "%s: %d streams: created in %.2f s, all leaders ready %.2f s later\n", kind, n,
 			l.created.Seconds(), l.led.Seconds())
 	}
 	if kind == "classic" {
@@ -92,7 +92,7 @@ func (s *scale) measure(ctx context.Context, kind string) error {
 	}
 	moved, err := s.kill(ctx, c)
 	s.print(kind, levels)
-	fmt.Printf("%d leaders moved by one SIGKILL: first seen %.0f ms, half %.0f ms, all %.0f ms after it\n",
+	fmt.Printf("%d leaders failed over after SIGKILL: first after %.0f ms, half after %.0f ms, all after %.0f ms\n",
 		moved.streams, ms(moved.first), ms(moved.half), ms(moved.all))
 	return err
 }
@@ -174,7 +174,7 @@ func (s *scale) kill(ctx context.Context, c *cluster) (m moves, err error) {
 
 func (s *scale) print(kind string, ls []level) {
 	t := tabwriter.NewWriter(os.Stdout, 0, 4, 1, ' ', 0)
-	fmt.Fprintf(t, "\n| %s\t| made in\t| led after\t| RSS a node\t| live heap\t| RSS a stream\t| CPU at rest\t| switches\t| load\t|\n", kind)
+	fmt.Fprintf(t, "\n| %s\t| created in\t| leaders ready\t| RSS per node\t| live heap\t| RSS per stream\t| idle CPU\t| switches\t| load\t|\n", kind)
 	fmt.Fprintln(t, "|---\t|---\t|---\t|---\t|---\t|---\t|---\t|---\t|---\t|")
 	for _, l := range ls {
 		per := "-"

@@ -96,7 +96,7 @@ func serving(ctx context.Context, c Cluster, within time.Duration) (Cluster, err
 func newLocal(base string, s setup) (*local, error) {
 	c := &local{setup: s, base: net.ParseIP(base).To4(), client: http.Client{Timeout: 3 * time.Second}}
 	if c.base == nil || int(c.base[3])+11*max(s.topology.size(), 5) > 255 {
-		return nil, fmt.Errorf("address %q is no IPv4 address with room for nodes and proxies", base)
+		return nil, fmt.Errorf("invalid address %q: expected an IPv4 address followed by enough free addresses for nodes and proxies", base)
 	}
 	return c, nil
 }
@@ -296,7 +296,7 @@ func (c *local) CatalogLeader(ctx context.Context) (int, error) {
 		}
 		sleep(ctx, 50*time.Millisecond)
 	}
-	return 0, errors.New("nobody leads the catalog")
+	return 0, errors.New("no metadata leader is elected")
 }
 
 func (c *local) Find(ctx context.Context, part string) (Stream, error) {
@@ -305,7 +305,7 @@ func (c *local) Find(ctx context.Context, part string) (Stream, error) {
 		return Stream{}, err
 	}
 	if len(all) == 0 {
-		return Stream{}, fmt.Errorf("no stream is called like %q", part)
+		return Stream{}, fmt.Errorf("no stream matches %q", part)
 	}
 	return all[0], nil
 }
@@ -359,7 +359,7 @@ func (c *local) Lead(ctx context.Context, part string, node int) error {
 			}
 		}
 		if sleep(ctx, 20*time.Millisecond); ctx.Err() != nil {
-			return fmt.Errorf("lead stream %q at node %d: it is at %d: %w", part, near, s.Leader,
+			return fmt.Errorf("transfer leadership of %q to node %d (current leader: %d): %w", part, near, s.Leader,
 				errors.Join(err, ctx.Err()))
 		}
 	}
@@ -392,7 +392,7 @@ func (c *local) Policy(ctx context.Context, name, pattern string, definition map
 	for n := 1; n <= c.joined && err == nil; n++ {
 		for n <= c.topology.dataNodes() && c.call(ctx, n, "GET", path, nil, nil, nil) != nil {
 			if sleep(ctx, 10*time.Millisecond); ctx.Err() != nil {
-				return fmt.Errorf("policy %q is not known to node %d: %w", name, n, ctx.Err())
+				return fmt.Errorf("policy %q has not reached node %d: %w", name, n, ctx.Err())
 			}
 		}
 	}
@@ -436,7 +436,7 @@ func (c *local) healthy(ctx context.Context, wants []Want) error {
 		}
 		for _, w := range wants {
 			if err := c.checkStreams(all, w); err != nil {
-				return fmt.Errorf("node %d sees %w", n, err)
+				return fmt.Errorf("node %d reports: %w", n, err)
 			}
 		}
 	}
@@ -454,12 +454,12 @@ func (w *Want) met(all []Stream) error {
 	for _, s := range found {
 		if s.Leader == 0 || s.InSync < w.Copies || w.Leader != 0 && s.Leader != w.Leader ||
 			w.Mode != "" && (s.Mode != w.Mode || s.Changing) {
-			return fmt.Errorf("stream %q: mode %s, leader %d, %d of %d copies in sync, changing %v", s.Name,
+			return fmt.Errorf("stream %q: mode %s, leader %d, %d of %d replicas in sync, changing %v", s.Name,
 				s.Mode, s.Leader, s.InSync, w.Copies, s.Changing)
 		}
 	}
 	if len(found) == 0 {
-		return fmt.Errorf("no stream called like %q", w.Part)
+		return fmt.Errorf("no stream matches %q", w.Part)
 	}
 	return nil
 }

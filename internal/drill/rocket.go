@@ -89,10 +89,10 @@ func (c *local) Topic(ctx context.Context, name, mode string, groups []int) erro
 	for _, g := range groups {
 		at := c.Address(g, Broker)
 		if _, err := rocketclient.Call(ctx, at, rocketclient.UpdateBrokerConfig, nil, "trineMode="+mode+"\n"); err != nil {
-			return fmt.Errorf("set broker group %d: %w", g, err)
+			return fmt.Errorf("configure broker group %d: %w", g, err)
 		}
 		if err := createTopic(ctx, at, name); err != nil {
-			return fmt.Errorf("create topic at group %d: %w", g, err)
+			return fmt.Errorf("create topic in broker group %d: %w", g, err)
 		}
 	}
 	return nil

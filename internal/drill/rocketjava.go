@@ -60,7 +60,7 @@ func javaLibraries() (string, error) {
 	}
 	lib := filepath.Join(cache, "java", "lib")
 	if found, _ := filepath.Glob(filepath.Join(lib, "rocketmq-client-*.jar")); len(found) == 0 {
-		return "", fmt.Errorf("there is none in %s: run tests/install", lib)
+		return "", fmt.Errorf("client library not found in %s; run tests/install", lib)
 	}
 	return lib, nil
 }
@@ -107,7 +107,7 @@ func (j *javaLoad) await(ctx context.Context) error {
 	case <-j.ready:
 		return nil
 	case <-j.ended:
-		return errors.New("the Java client has ended")
+		return errors.New("the Java client exited")
 	case <-ctx.Done():
 		return fmt.Errorf("wait for the Java client: %w", ctx.Err())
 	}
@@ -128,7 +128,7 @@ func (j *javaLoad) heard(line string) {
 		seq, err := strconv.ParseInt(word[1], 10, 64)
 		switch {
 		case err != nil:
-			j.p.ledger.Fail(fmt.Errorf("the Java client said %q", line))
+			j.p.ledger.Fail(fmt.Errorf("unexpected output from the Java client: %q", line))
 			return
 		case word[0] == "failed":
 			j.p.ledger.Told(0, seq, errors.New(word[2]), false)
@@ -139,7 +139,7 @@ func (j *javaLoad) heard(line string) {
 		}
 		j.open.Add(-1)
 	default:
-		j.p.ledger.Fail(fmt.Errorf("the Java client said %q", line))
+		j.p.ledger.Fail(fmt.Errorf("unexpected output from the Java client: %q", line))
 	}
 }
 

@@ -86,7 +86,7 @@ func (c *rocketPeer) Topic(ctx context.Context, name, _ string, _ []int) error {
 					break
 				}
 				if sleep(ctx, 200*time.Millisecond); ctx.Err() != nil {
-					return fmt.Errorf("broker %s does not know topic %q: %w", at, name, err)
+					return fmt.Errorf("topic %q not found on broker %s: %w", name, at, err)
 				}
 			}
 		}
@@ -99,7 +99,7 @@ func (c *rocketPeer) route(ctx context.Context, node int, topic string) (map[str
 	resp, err := rocketclient.Call(ctx, c.Address(node, NameServer), rocketclient.GetRoute,
 		rocketclient.Fields{"topic": topic, "acceptStandardJsonOnly": "true"}, "")
 	if err != nil {
-		return nil, fmt.Errorf("ask NameServer %d for topic %q: %w", node, topic, err)
+		return nil, fmt.Errorf("query NameServer %d for topic %q: %w", node, topic, err)
 	}
 	var told struct {
 		BrokerDatas []struct {
@@ -108,7 +108,7 @@ func (c *rocketPeer) route(ctx context.Context, node int, topic string) (map[str
 		}
 	}
 	if err := json.Unmarshal(resp.Body, &told); err != nil {
-		return nil, fmt.Errorf("route of topic %q: %w", topic, err)
+		return nil, fmt.Errorf("parse route of topic %q: %w", topic, err)
 	}
 	groups := map[string]map[string]string{}
 	for _, d := range told.BrokerDatas {
@@ -173,11 +173,11 @@ func (c *rocketPeer) nodeAt(at string) int {
 func written(ctx context.Context, at string) (int64, error) {
 	resp, err := rocketclient.Call(ctx, at, rocketclient.GetBrokerRuntimeInfo, nil, "")
 	if err != nil {
-		return 0, fmt.Errorf("ask broker %s: %w", at, err)
+		return 0, fmt.Errorf("query broker %s: %w", at, err)
 	}
 	var info struct{ Table map[string]string }
 	if err := json.Unmarshal(resp.Body, &info); err != nil {
-		return 0, fmt.Errorf("what broker %s says of itself: %w", at, err)
+		return 0, fmt.Errorf("parse runtime information of broker %s: %w", at, err)
 	}
 	return strconv.ParseInt(info.Table["commitLogMaxOffset"], 10, 64)
 }
@@ -199,7 +199,7 @@ func (c *rocketPeer) Lead(ctx context.Context, part string, node int) error {
 			return nil
 		}
 		if sleep(ctx, 100*time.Millisecond); ctx.Err() != nil {
-			return fmt.Errorf("topic %q is led at node %d, not %d: %w", part, s.Leader, node,
+			return fmt.Errorf("the leader of topic %q is node %d, expected node %d: %w", part, s.Leader, node,
 				errors.Join(err, ctx.Err()))
 		}
 	}
@@ -227,13 +227,13 @@ func (c *rocketPeer) healthy(ctx context.Context, groups int, wants []Want) erro
 		for _, w := range wants {
 			all, err := c.streams(ctx, n, w.Part)
 			if err == nil && len(all) < groups {
-				err = fmt.Errorf("%d of %d groups", len(all), groups)
+				err = fmt.Errorf("only %d of %d broker groups", len(all), groups)
 			}
 			if err == nil {
 				err = w.met(all)
 			}
 			if err != nil {
-				return fmt.Errorf("NameServer %d sees %w", n, err)
+				return fmt.Errorf("NameServer %d reports: %w", n, err)
 			}
 		}
 	}
@@ -241,9 +241,9 @@ func (c *rocketPeer) healthy(ctx context.Context, groups int, wants []Want) erro
 }
 
 func (c *rocketPeer) Alter(context.Context, int, string, Change) error {
-	return errors.New("a peer's streams keep their mode")
+	return errors.New("changing the replication mode is not supported with --peer")
 }
 
 func (c *rocketPeer) Policy(context.Context, string, string, map[string]any) error {
-	return errors.New("a peer has no policies")
+	return errors.New("policies are not supported with --peer")
 }

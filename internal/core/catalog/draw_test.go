@@ -8,7 +8,7 @@ import (
 	"trine/internal/core"
 )
 
-// This file draws commands that often fit the catalog as it is.
+// The generators below produce random commands that are often valid for the current catalog.
 
 func (w *world) draw(t *rapid.T) []byte {
 	switch uniform(t, 0, 28, "command") {

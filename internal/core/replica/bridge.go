@@ -9,7 +9,7 @@ import (
 	"trine/internal/core"
 )
 
-// This file alone names raft's own messages. An entry is the same in both worlds:
+// Only the code below refers to the raft library's message types. An entry maps directly between the two:
 // raft carries term, index and data, and what else core.Entry says is found again
 // by (index, epoch), which name an entry for ever.
 

@@ -87,7 +87,7 @@ func (s *Shard) requested(p *peer, m *core.Request) {
 	run, id := p.id.Incarnation, m.ID
 	answer := func(err error, b core.Body) {
 		if p.up && p.id.Incarnation == run {
-			s.respond(p, id, core.AsError("answer", err), b)
+			s.respond(p, id, core.AsError("handle request", err), b)
 		}
 	}
 	if st := core.StreamOf(m.Body); st != 0 && s.views[st] == nil {

@@ -25,9 +25,6 @@ type BrokerSetting struct {
 	rule
 }
 
-// Kind says what values it takes.
-func (s *BrokerSetting) Kind() Kind { return s.kind }
-
 // The settings that are named in code.
 const (
 	AutoCreate   = "auto.create.topics.enable"
