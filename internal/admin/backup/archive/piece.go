@@ -72,9 +72,6 @@ func (a *Writer) write(b []byte) error {
 	return err
 }
 
-// Bytes is how long the archive is by now.
-func (a *Writer) Bytes() int64 { return a.at }
-
 // Write appends a piece, whose data may come in parts.
 func (a *Writer) Write(k Kind, parts ...[]byte) error {
 	size := 0
