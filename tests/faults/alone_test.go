@@ -52,7 +52,7 @@ func TestAQuorumQueueGoesOnWithOneCopy(t *testing.T) {
 			t.Fatalf("trine %s says %s, not %q", strings.Join(args, " "), out, says)
 		}
 	}
-	elect("leads it", "--force", "--yes")
+	elect("is already the leader", "--force", "--yes")
 	for _, n := range lost {
 		c.Do(t, "kill", n)
 		if err := os.RemoveAll(c.Node(n)); err != nil {
