@@ -74,7 +74,7 @@ func printCluster(v *admin.Cluster, asJSON bool) error {
 	if asJSON {
 		return term.PrintJSON(v)
 	}
-	term.Printf("The cluster has version %d.\n", v.Version)
+	term.Printf("The cluster version is %d.\n", v.Version)
 	if v.Next != 0 {
 		term.Printf("Run `trine cluster raise` to raise it to %d once every node supports that version.\n", v.Next)
 	}

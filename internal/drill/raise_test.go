@@ -113,7 +113,7 @@ func refusedOnceRaised(t *testing.T, older, program string, knows int) {
 	}
 	c.start(program, 3)
 	c.ready(3)
-	if out, err := raise(); err != nil || !strings.Contains(out, fmt.Sprintf("The cluster has version %d.", core.ClusterVersion)) {
+	if out, err := raise(); err != nil || !strings.Contains(out, fmt.Sprintf("The cluster version is %d.", core.ClusterVersion)) {
 		t.Errorf("with this release everywhere: %v\n%s", err, out)
 	}
 	c.ready(1, 2, 3)
