@@ -2,13 +2,13 @@ package admin
 
 import (
 	"context"
-	"encoding/json"
 	"net/url"
 	"slices"
 	"time"
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/monitor"
 )
 
 // farAway is above every offset: a Read from there is answered with where the copy
@@ -160,29 +160,20 @@ func (s *side) gatherWithin(ctx context.Context, wait time.Duration, asked url.V
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	q := url.Values{"prefix": asked["prefix"], "name": asked["name"], "progress": asked["progress"], "ends": {"1"}, "brief": {"1"}}
-	nodes := slices.DeleteFunc(slices.Clone(s.Cluster().Nodes()), func(n core.NodeInfo) bool { return !n.Self && !n.Reachable() })
-	answers := make([]*pending[[]copyReport], len(nodes))
-	for i, n := range nodes {
-		answers[i] = start(ctx, func(ctx context.Context) (theirs []copyReport, err error) {
+	all := &told{by: map[core.StreamID][]from{}}
+	for _, p := range monitor.FanOut(ctx, s.Cluster(), func(n *core.NodeInfo) bool { return n.Self || n.Reachable() },
+		func(n core.NodeInfo) ([]copyReport, error) {
 			if n.Self {
 				return s.reports(ctx, found, !asked.Has("progress"))
 			}
-			b, err := s.nodes.Poll(ctx, n, "/api/trine/v1/streams?"+q.Encode())
-			if err == nil {
-				err = json.Unmarshal(b, &theirs)
-			}
-			return theirs, err
-		})
-	}
-	all := &told{by: map[core.StreamID][]from{}}
-	for i, n := range nodes {
-		theirs, err := answers[i].await(ctx)
-		if all.add(n.Node, theirs); err != nil {
-			all.mute = append(all.mute, n.Node)
+			return monitor.Decode[[]copyReport](s.nodes.Poll(ctx, n, "/api/trine/v1/streams?"+q.Encode()))
+		}) {
+		if all.add(p.Node, p.V); p.Err != nil {
+			all.mute = append(all.mute, p.Node)
 		}
 		// The first release answers only on its HTTP port, which may be closed; the metadata has to do then.
-		if err == nil || !n.Self && n.Release == "" {
-			all.answered = append(all.answered, n.Node)
+		if p.Err == nil || !p.Self && p.Release == "" {
+			all.answered = append(all.answered, p.Node)
 		}
 	}
 	slices.Sort(all.mute)

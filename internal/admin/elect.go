@@ -8,11 +8,11 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"sync"
 	"time"
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/monitor"
 )
 
 // Elect names the node whose copy of a stream shall lead, whatever it lacks.
@@ -124,29 +124,17 @@ func (r *Remains) longer(o *Remains) int {
 
 // remains asks every living node what its copy has, and gives the longest first.
 func (s *side) remains(ctx context.Context, name string, force bool) (all []Remains) {
-	var mu sync.Mutex
-	var wait sync.WaitGroup
-	q := electQuery(name, force)
-	for _, n := range s.Cluster().Nodes() {
-		if !n.Alive {
-			continue
-		}
-		wait.Go(func() { // ends with the answer or its timeout; waited for below
-			var one *Remains
-			var err error
+	for _, p := range monitor.FanOut(ctx, s.Cluster(), func(n *core.NodeInfo) bool { return n.Alive },
+		func(n core.NodeInfo) (*Remains, error) {
 			if n.Self {
-				one, err = s.remainsHere(ctx, name, force)
-			} else if b, e := s.nodes.Ask(ctx, n, http.MethodGet, electPath+"?"+q); e == nil {
-				err = json.Unmarshal(b, &one)
+				return s.remainsHere(ctx, name, force)
 			}
-			if err == nil && one != nil {
-				mu.Lock()
-				defer mu.Unlock()
-				all = append(all, *one)
-			}
-		})
+			return monitor.Decode[*Remains](s.nodes.Ask(ctx, n, http.MethodGet, electPath+"?"+electQuery(name, force)))
+		}) {
+		if p.Err == nil && p.V != nil {
+			all = append(all, *p.V)
+		}
 	}
-	wait.Wait()
 	slices.SortFunc(all, func(a, b Remains) int { return cmp.Or(b.longer(&a), cmp.Compare(a.Node, b.Node)) })
 	return all
 }

@@ -2,15 +2,14 @@ package admin
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"strconv"
-	"sync"
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/monitor"
 )
 
 // Drain asks that everything leaves a node, or no longer.
@@ -128,27 +127,14 @@ func (s *side) leaving(ctx context.Context, id core.NodeID, here bool) (*Leaving
 
 // askLeaving asks every living node which groups there still count a node; false: one does not say.
 func (s *side) askLeaving(ctx context.Context, id core.NodeID, out *Leaving) bool {
-	var mu sync.Mutex
-	var wait sync.WaitGroup
-	all := true
-	for _, n := range s.Cluster().Nodes() {
-		if n.Self || !n.Alive {
-			continue
-		}
-		wait.Go(func() { // ends with the answer or its timeout; waited for below
-			var theirs Leaving
-			b, err := s.nodes.Ask(ctx, n, http.MethodGet, fmt.Sprintf("/api/trine/v1/nodes/leaving?node=%d&here=1", id))
-			if err == nil {
-				err = json.Unmarshal(b, &theirs)
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			all = all && err == nil
-			out.Votes = max(out.Votes, theirs.Votes)
-			out.Bytes = max(out.Bytes, theirs.Bytes)
-		})
+	all, path := true, fmt.Sprintf("/api/trine/v1/nodes/leaving?node=%d&here=1", id)
+	for _, p := range monitor.FanOut(ctx, s.Cluster(), func(n *core.NodeInfo) bool { return !n.Self && n.Alive },
+		func(n core.NodeInfo) (Leaving, error) {
+			return monitor.Decode[Leaving](s.nodes.Ask(ctx, n, http.MethodGet, path))
+		}) {
+		all = all && p.Err == nil
+		out.Votes, out.Bytes = max(out.Votes, p.V.Votes), max(out.Bytes, p.V.Bytes)
 	}
-	wait.Wait()
 	return all
 }
 

@@ -2,7 +2,6 @@ package monitor
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -77,15 +76,11 @@ func (s *Survey) inQueue(ctx context.Context, st *core.Stream, from core.Offset)
 		if n.Node != st.Leader || !n.Reachable() {
 			continue
 		}
-		b, err := s.nodes.Ask(ctx, n, http.MethodGet, fmt.Sprintf("%s?of=%s&stream=%d&from=%d", PartPath, ofQueue, st.ID, from))
-		in := &inQueue{}
-		if err == nil {
-			err = json.Unmarshal(b, in)
-		}
+		in, err := Decode[inQueue](s.nodes.Ask(ctx, n, http.MethodGet, fmt.Sprintf("%s?of=%s&stream=%d&from=%d", PartPath, ofQueue, st.ID, from)))
 		if err != nil {
 			return nil, core.Fail("inspect queue", core.Unavailable, "%v", err)
 		}
-		return in, nil
+		return &in, nil
 	}
 	return nil, &core.Error{Op: "inspect queue", Name: st.Name, Kind: core.NoLeader}
 }

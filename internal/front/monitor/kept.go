@@ -3,13 +3,8 @@ package monitor
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"sync"
 	"time"
-
-	"trine/internal/core"
-	"trine/internal/front"
-	"trine/internal/front/auth"
 )
 
 // KeptFor is how old an answer may be that somebody else asked for.
@@ -48,41 +43,3 @@ func (k *Kept[T]) Get(ctx context.Context) (v T, at time.Time, err error) {
 }
 
 func (k *Kept[T]) begin() { k.turn = make(chan struct{}, 1); k.turn <- struct{}{} }
-
-// Part is what one node answered.
-type Part[T any] struct {
-	Node core.NodeID
-	V    T
-}
-
-// Gather asks all other nodes that are heard, at the same time, for the JSON that stands at path, and
-// gives the nodes of which there is no answer: those too that are not heard.
-func Gather[T any](ctx context.Context, c front.Cluster, nodes *auth.Nodes, path string) (parts []Part[T], silent []core.NodeID) {
-	var mu sync.Mutex
-	var wait sync.WaitGroup
-	for _, n := range c.Nodes() {
-		if n.Self || n.Witness {
-			continue
-		}
-		if !n.Reachable() {
-			silent = append(silent, n.Node)
-			continue
-		}
-		wait.Go(func() { // ends with the answer or its timeout; waited for below
-			p := Part[T]{Node: n.Node}
-			b, err := nodes.Poll(ctx, n, path)
-			if err == nil {
-				err = json.Unmarshal(b, &p.V)
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			if err != nil {
-				silent = append(silent, n.Node)
-				return
-			}
-			parts = append(parts, p)
-		})
-	}
-	wait.Wait()
-	return parts, silent
-}

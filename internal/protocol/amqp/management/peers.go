@@ -2,13 +2,12 @@ package management
 
 import (
 	"context"
-	"encoding/json"
 	"net/http"
 	"net/url"
 	"strings"
-	"sync"
 
 	"trine/internal/core"
+	"trine/internal/front/monitor"
 	"trine/internal/protocol/amqp/topology"
 )
 
@@ -18,7 +17,7 @@ import (
 //	GET  /api/trine/part?want=connections,queues   one node's part, as JSON
 //	POST /api/trine/close?name=...                 close a connection there
 //
-//	client ──▶ node 1 ──┬──▶ node 2    signed (gate.Nodes)
+//	client ──▶ node 1 ──┬──▶ node 2    signed (auth.Nodes)
 //	                    └──▶ node 3
 //
 // The asking node judges what its user may see. A node that does not answer in time
@@ -56,28 +55,16 @@ func (s *server) parts(ctx context.Context, samples bool, want ...string) []part
 	if samples {
 		q.Set("samples", "1")
 	}
-	var mu sync.Mutex
-	var wait sync.WaitGroup
-	for _, n := range s.f.Core().Cluster().Nodes() {
-		if n.Self || !n.Reachable() || n.Witness {
+	for _, p := range monitor.FanOut(ctx, s.f.Core().Cluster(), func(n *core.NodeInfo) bool { return !n.Self && n.Reachable() && !n.Witness },
+		func(n core.NodeInfo) (part, error) {
+			return monitor.Decode[part](s.others.Ask(ctx, n, http.MethodGet, partPath+"?"+q.Encode()))
+		}) {
+		if p.Err != nil {
+			s.log.Warn("failed to get management data from peer", "front", "amqp api", "node", p.Node, "err", p.Err)
 			continue
 		}
-		wait.Go(func() { // waited for below
-			var p part
-			b, err := s.others.Ask(ctx, n, http.MethodGet, partPath+"?"+q.Encode())
-			if err == nil {
-				err = json.Unmarshal(b, &p)
-			}
-			if err != nil {
-				s.log.Warn("failed to get management data from peer", "front", "amqp api", "node", n.Node, "err", err)
-				return
-			}
-			mu.Lock()
-			parts = append(parts, p)
-			mu.Unlock()
-		})
+		parts = append(parts, p.V)
 	}
-	wait.Wait()
 	return parts
 }
 
