@@ -10,9 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"trine/internal/admin/drills"
+	"trine/internal/admin/metrics"
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/auth"
@@ -30,35 +29,34 @@ const answerMax = 10 * time.Second
 // Admin is the handler of a node's HTTP port. It answers from the start; what needs
 // the node is answered with 503 until Begin.
 type Admin struct {
-	log      *slog.Logger
-	mux      *http.ServeMux
-	registry *prometheus.Registry
-	side     atomic.Pointer[side]
-	ending   atomic.Bool
-	events   *front.Events
-	roster   *front.Roster
-	room     func() (total, free int64) // of the disk; nil: not known
-	parts    monitor.Kept[map[core.NodeID]nodePart]
-	watcher  atomic.Pointer[watcher]
-	sources  []monitor.Source // since before Begin, as what follows
-	queues   monitor.Queues   // nil: no AMQP here
-	traffic  *counters.Tally
-	pages    pages
-	guarded  http.Handler // mux, but for what pages of other sites have browsers send
+	log     *slog.Logger
+	mux     *http.ServeMux
+	side    atomic.Pointer[side]
+	ending  atomic.Bool
+	events  *front.Events
+	roster  *front.Roster
+	room    func() (total, free int64) // of the disk; nil: not known
+	parts   monitor.Kept[map[core.NodeID]nodePart]
+	watcher atomic.Pointer[watcher]
+	sources []monitor.Source // since before Begin, as what follows
+	queues  monitor.Queues   // nil: no AMQP here
+	traffic *counters.Tally
+	pages   pages
+	guarded http.Handler // mux, but for what pages of other sites have browsers send
 }
 
 // New makes the handler.
 func New(log *slog.Logger) *Admin {
-	a := &Admin{log: log, mux: http.NewServeMux(), registry: prometheus.NewRegistry(), events: front.NewEvents(nil),
+	a := &Admin{log: log, mux: http.NewServeMux(), events: front.NewEvents(nil),
 		roster: front.NewRoster()}
 	a.parts.Ask = a.askDetails
-	a.registry.MustRegister(newCollector(a))
 	a.guarded = http.NewCrossOriginProtection().Handler(forBrowsers(a.mux))
 	a.mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) {
 		w.Write([]byte("alive\n"))
 	})
 	a.mux.HandleFunc("GET /readyz", a.ready)
-	a.Expose(MetricsPath, a.registered)
+	a.Expose(MetricsPath, metrics.Runtime())
+	a.Expose(MetricsPath, a.healthMetrics)
 	a.mux.HandleFunc("GET "+MetricsPath, a.metrics)
 	a.mux.HandleFunc("GET "+MetricsPath+"/", a.metrics)
 	a.mux.HandleFunc("POST /api/login", a.logIn)
@@ -143,9 +141,6 @@ func (a *Admin) Events() *front.Events { return a.events }
 
 // Handle hangs another front end's handler beside these.
 func (a *Admin) Handle(pattern string, h http.Handler) { a.mux.Handle(pattern, h) }
-
-// Register adds a source of metrics.
-func (a *Admin) Register(c prometheus.Collector) { a.registry.MustRegister(c) }
 
 // ServeHTTP answers one request. A browser that knows a login sends it with whatever any page
 // asks for, so changes are refused that come from pages elsewhere.

@@ -1,15 +1,11 @@
 package admin
 
 import (
-	"context"
 	"errors"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"sync"
-
-	"github.com/prometheus/common/expfmt"
 
 	"trine/internal/front/auth"
 	"trine/internal/front/prom"
@@ -91,18 +87,4 @@ func (a *Admin) metrics(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	a.Metrics(MetricsPath).ServeHTTP(w, r)
-}
-
-// registered adds what was given to Register.
-func (a *Admin) registered(_ context.Context, _ url.Values, p *prom.Page) error {
-	all, err := a.registry.Gather()
-	if err != nil {
-		return err
-	}
-	for _, f := range all {
-		if _, err := expfmt.MetricFamilyToText(p, f); err != nil {
-			return err
-		}
-	}
-	return nil
 }

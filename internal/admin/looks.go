@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/interop/registry"
+	"trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
 )
 
@@ -261,7 +261,7 @@ func (l *looks) lines(names int) []Look {
 // named gives an object's name, and which share of it is meant.
 func (o *object) named() string {
 	parts := "parts"
-	if i := registry.Find(o.Protocol); i != nil {
+	if i := interop.Find(o.Protocol); i != nil {
 		parts = i.Part + "s"
 	}
 	switch {

@@ -68,7 +68,7 @@ func (a *Admin) publish(c *side, v *monitor.Viewer, r *http.Request) (any, error
 			return nil, &core.Error{Op: "publish", Name: "body_base64", Kind: core.Invalid, Err: err}
 		}
 	}
-	if o.Protocol != sharing.AMQP {
+	if !o.Protocol.HasVHosts() {
 		return c.survey.Publish(r.Context(), v, o, m)
 	}
 	if a.queues == nil {
@@ -148,7 +148,7 @@ func (a *Admin) moveMessages(c *side, v *monitor.Viewer, r *http.Request) (any, 
 	var of [2]*monitor.Object
 	for i, q := range []*aQueue{&ask.From, &ask.To} {
 		if q.Protocol == "" {
-			q.Protocol = sharing.AMQP
+			q.Protocol = "amqp" // the API's default
 		}
 		if q.VHost == "" {
 			q.VHost = ask.VHost
@@ -164,7 +164,7 @@ func (a *Admin) moveMessages(c *side, v *monitor.Viewer, r *http.Request) (any, 
 	switch {
 	case from.Kind != "queue":
 		why = "the source must be a queue, not a " + from.Kind
-	case to.Protocol != sharing.AMQP || to.VHost != from.VHost:
+	case !to.Protocol.HasVHosts() || to.VHost != from.VHost:
 		why = "the destination must be a queue in the same virtual host"
 	case from == to:
 		why = "the source and the destination are the same queue"

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/interop/registry"
+	"trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/front/monitor"
 )
@@ -137,7 +137,7 @@ func (s *side) currentHealth(ctx context.Context) (*Health, error) {
 
 // total counts the objects that a user sees.
 func (o *Overview) total(all []*monitor.Object, v *monitor.Viewer) {
-	for _, p := range registry.All() {
+	for _, p := range interop.All() {
 		o.Totals[p.Protocol] = &OneTotal{}
 	}
 	for _, one := range all {

@@ -11,7 +11,7 @@ import (
 
 	"trine/internal/admin"
 	"trine/internal/cli/term"
-	"trine/internal/front/interop/registry"
+	"trine/internal/front/interop"
 )
 
 const ownedName = "a topic or stream queue as PROTOCOL/NAME"
@@ -29,7 +29,7 @@ func (c *client) shareCommand() *cobra.Command {
 		Args: term.OneArg(ownedName, "kafka/orders --with amqp"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if len(with) == 0 {
-				return errors.New("--with is required (use " + registry.Words(registry.Names(), "or") + ")")
+				return errors.New("--with is required (use " + interop.Words(interop.Names(), "or") + ")")
 			}
 			var ask admin.Share
 			for _, w := range with {
@@ -42,15 +42,17 @@ func (c *client) shareCommand() *cobra.Command {
 			return listShared(all)
 		},
 	}
-	cmd.Flags().StringSliceVar(&with, "with", nil, "protocols to share with ("+strings.Join(registry.Names(), ", ")+"); append =NAME to use another name")
+	cmd.Flags().StringSliceVar(&with, "with", nil, "protocols to share with ("+strings.Join(interop.Names(), ", ")+"); append =NAME to use another name")
 	return cmd
 }
 
 // shownAs says what each protocol's clients see of what others share with them.
 func shownAs() string {
 	var b strings.Builder
-	for _, i := range registry.All() {
-		fmt.Fprintf(&b, "  %-9s %s\n", i.Protocol, i.Shared)
+	for _, i := range interop.All() {
+		if i.Shared != "" {
+			fmt.Fprintf(&b, "  %-9s %s\n", i.Protocol, i.Shared)
+		}
 	}
 	return b.String()
 }
@@ -70,7 +72,7 @@ func (c *client) unshareCommand() *cobra.Command {
 			return listShared(all)
 		},
 	}
-	cmd.Flags().StringSliceVar(&with, "with", nil, "protocols to stop sharing with: "+strings.Join(registry.Names(), ", ")+" (default: all)")
+	cmd.Flags().StringSliceVar(&with, "with", nil, "protocols to stop sharing with: "+strings.Join(interop.Names(), ", ")+" (default: all)")
 	return cmd
 }
 

@@ -22,7 +22,6 @@ var importRules = []struct{ folder, may string }{
 	{"protocol/*", "protocol front/... " + coreTypes},
 	{"protocol", "front/... " + coreTypes},
 	{"front/fronttest", "front core/..."},
-	{"front/interop/registry", "protocol/*/interop front/interop core"},
 	{"front", coreTypes},
 	{"node", "journal/... link core core/recovery core/shard"},
 	{"journal", "core/..."},

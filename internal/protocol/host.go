@@ -18,7 +18,8 @@ import (
 	"trine/internal/front/prom"
 )
 
-// Host is the node as it serves protocols. All its fields are set.
+// Host is what a node offers to its protocols. All fields are set. Protocol, Traffic and Live are specific to the
+// protocol whose Serve is running, so copy them if they are needed later.
 type Host struct {
 	Node
 	Protocol   interop.Protocol // that is being served
@@ -31,7 +32,7 @@ type Host struct {
 	Room       func() (free, least int64)          // bytes there, and below how many the node takes nothing
 	Unflushed  func() int64                        // bytes that are written and not yet flushed
 	Gate       *auth.Gate                          // the users of all protocols
-	Traffic    *counters.Tally
+	Traffic    *counters.Meter
 	Budget     *front.Budget
 	RequestMax int           // bytes that one request may have
 	MemoryMax  int64         // bytes that the process may use; 0: unknown

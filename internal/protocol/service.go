@@ -23,6 +23,20 @@ type Protocol struct {
 	Settings func(at func(port int) string) Settings
 }
 
+var registered []Protocol
+
+// Register adds protocols to the program, which serves them in the order of registration. Call it during
+// initialization, before any command or configuration is built.
+func Register(ps ...Protocol) {
+	for _, p := range ps {
+		interop.Register(p.Idiom)
+	}
+	registered = append(registered, ps...)
+}
+
+// All returns the registered protocols.
+func All() []Protocol { return registered }
+
 // Settings are those of one protocol on one node: a pointer to a struct. Its fields with a tag `toml:"key"` are
 // keys in the configuration file, below the protocol's name, and variables of the environment. They are strings,
 // whole numbers, truth values, lists of strings, or Borrowed.

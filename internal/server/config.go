@@ -91,7 +91,7 @@ func standard(host string, shift int) config {
 		MemoryMax:     memoryShare,
 		AnonymousFrom: []string{"127.0.0.0/8", "::1/128"},
 		HTTP:          httpConfig{Listen: at(portHTTP), ListenTLS: off, Metrics: off, Kafka: off, RocketMQ: off}}
-	for _, p := range protocols {
+	for _, p := range protocol.All() {
 		c.protocols = append(c.protocols, p.Settings(at))
 	}
 	return c

@@ -144,7 +144,7 @@ func (c *config) fields() map[string]reflect.Value {
 	}
 	walk("", reflect.ValueOf(c).Elem())
 	for i, p := range c.protocols {
-		walk(string(protocols[i].Protocol)+".", reflect.ValueOf(p).Elem())
+		walk(string(protocol.All()[i].Protocol)+".", reflect.ValueOf(p).Elem())
 	}
 	return all
 }

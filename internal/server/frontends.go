@@ -46,18 +46,20 @@ func (s *server) serveProtocols(l *live, memory *limits, forClients *tls.Config)
 	}
 	h := &protocol.Host{Node: *c.about(), Release: s.release, Core: seam, Work: seam.Work(), Copying: seam.Copying, Call: seam.Call,
 		Disk: func() (total, free int64) { return diskRoom(c.Data) }, Room: c.room,
-		Unflushed: func() int64 { return seam.Disk().Unflushed }, Gate: users, Traffic: counters.New(), Budget: s.budget,
+		Unflushed: func() int64 { return seam.Disk().Unflushed }, Gate: users, Budget: s.budget,
 		RequestMax: memory.request, MemoryMax: memory.process,
 		ClientTLS: forClients, Secured: c.secured(), ClusterID: func() string { return clusterID(seam) },
 		Led: monitor.NewLed(seam.Log()), HTTP: s.admin, Clock: front.SystemClock(), Log: s.log, Fail: s.fail,
 		Listen: func(flag, at string) (net.Listener, error) { return listen(flag, at, s.log) }}
 	s.host = h
-	s.admin.Count(h.Traffic)
-	h.Closing(h.Traffic.Follow(seam.Streams(), h.Clock))
+	traffic := counters.New()
+	s.admin.Count(traffic)
+	h.Closing(traffic.Follow(seam.Streams()))
 	h.Closing(front.RedirectStranded(seam.Cluster(), s.admin.Roster(), h.Clock, s.log))
-	s.exposeMetrics()
+	s.exposeMetrics(traffic)
 	for i, p := range c.protocols {
-		h.Protocol = protocols[i].Protocol
+		h.Protocol = protocol.All()[i].Protocol
+		h.Traffic = traffic.For(h.Protocol)
 		h.Live = func(key string, take func(now, next protocol.Settings)) { l.protocol(i, key, take) }
 		if err := p.Serve(h); err != nil {
 			return err

@@ -1,12 +1,16 @@
 package server
 
 import (
+	"context"
 	"crypto/rand"
 	"errors"
+	"net/url"
 	"slices"
 
 	"trine/internal/admin"
 	"trine/internal/admin/metrics"
+	"trine/internal/front/counters"
+	"trine/internal/front/prom"
 	"trine/internal/journal"
 	"trine/internal/protocol"
 	"trine/internal/protocol/kafka"
@@ -46,16 +50,22 @@ func (c *config) checkMetrics() error {
 }
 
 // exposeMetrics shows Trine's own metrics.
-func (s *server) exposeMetrics() {
+func (s *server) exposeMetrics(traffic *counters.Tally) {
 	c, h := &s.config, s.host
 	m := metrics.New(h.Core, metrics.Options{Release: s.release, Cluster: h.ClusterName, Rack: c.Rack, Disk: c.room, Led: h.Led,
-		Survey: s.admin.Survey, Traffic: h.Traffic, Budget: h.Budget, Events: s.admin.Events(), Roster: s.admin.Roster(),
-		Flushes: func() ([]float64, []uint64, float64) {
-			t := s.node.Disk().FlushTimes
-			return journal.FlushBounds[:], t.Counts[:], t.Seconds
-		}})
+		Survey: s.admin.Survey, Traffic: traffic, Budget: h.Budget, Events: s.admin.Events(), Roster: s.admin.Roster()})
 	s.admin.Expose(admin.MetricsPath, m.Node)
 	s.admin.Expose(admin.StreamsPath, m.Streams)
+}
+
+// storageMetrics is the source of the journal's metrics.
+func (s *server) storageMetrics(_ context.Context, _ url.Values, p *prom.Page) error {
+	d := s.node.Disk()
+	m := metrics.Storage{Flushes: d.Flushes, LogWrites: d.LogWrites, LogBytes: d.LogBytes, SegmentBytes: d.SegmentBytes,
+		CopiedBytes: d.CopiedBytes, Unflushed: d.Unflushed, LogFiles: d.LogFiles, FilesOpen: d.FilesOpen, Damaged: d.Damaged,
+		FlushBounds: journal.FlushBounds[:], FlushCounts: d.FlushTimes.Counts[:], FlushSeconds: d.FlushTimes.Seconds}
+	m.AddTo(p)
+	return nil
 }
 
 // room gives how many bytes are free for the data, and below how many it takes nothing.

@@ -3,15 +3,14 @@ package server
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"os"
 	"path/filepath"
 
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/collectors"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
-
+	"trine/internal/admin/metrics"
 	"trine/internal/front"
+	"trine/internal/front/prom"
 	"trine/internal/journal/vfs"
 	"trine/internal/protocol/rocketmq/nameserver"
 	rocketmq "trine/internal/protocol/rocketmq/setup"
@@ -81,13 +80,8 @@ func serveNames(ctx context.Context, c *config, l *live) error {
 
 // namesTools answers what watches over processes.
 func namesTools(names *nameserver.Server) http.Handler {
-	metrics := prometheus.NewRegistry()
-	metrics.MustRegister(collectors.NewGoCollector(),
-		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "trine_nameserver_brokers",
-			Help: "Broker names that are registered."}, func() float64 { return float64(names.Registered()) }))
 	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", promhttp.HandlerFor(metrics, promhttp.HandlerOpts{}))
+	mux.Handle("GET /metrics", prom.Handler(slog.Default(), metrics.Runtime(), metrics.NameServer(names.Registered)))
 	for path, says := range map[string]string{"/livez": "alive\n", "/readyz": "ready\n"} {
 		mux.HandleFunc("GET "+path, func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte(says)) })
 	}

@@ -10,23 +10,14 @@ import (
 	"github.com/pelletier/go-toml/v2"
 
 	"trine/internal/core"
-	"trine/internal/front/interop/registry"
 	"trine/internal/protocol"
 	amqp "trine/internal/protocol/amqp/setup"
 	kafka "trine/internal/protocol/kafka/setup"
 	rocketmq "trine/internal/protocol/rocketmq/setup"
 )
 
-// protocols are all that the program speaks, in the order in which they are served. A new one is added here, and
-// nowhere else.
-var protocols = register(amqp.Protocol, kafka.Protocol, rocketmq.Protocol)
-
-func register(all ...protocol.Protocol) []protocol.Protocol {
-	for _, p := range all {
-		registry.Add(p.Idiom)
-	}
-	return all
-}
+// This is the only list of protocols. To add one, add its value here; see internal/protocol/example.
+func init() { protocol.Register(amqp.Protocol, kafka.Protocol, rocketmq.Protocol) }
 
 // of returns the settings of one protocol, by their type.
 func of[S protocol.Settings](c *config) (one S) {
@@ -88,7 +79,7 @@ func (c *config) returns() func(stream string) core.Time {
 	after := map[string]core.Time{} // by what the streams' names begin with
 	for i, p := range c.protocols {
 		if r, is := p.(protocol.Return); is {
-			after[protocols[i].Streams] = r.Return()
+			after[protocol.All()[i].Streams] = r.Return()
 		}
 	}
 	return func(stream string) core.Time {
@@ -103,7 +94,7 @@ func (c *config) tables() (all []reflect.Value) {
 	all = append(all, reflect.ValueOf(c))
 	for i, p := range c.protocols {
 		v := reflect.New(reflect.StructOf([]reflect.StructField{{Name: "Settings", Type: reflect.TypeOf(p),
-			Tag: reflect.StructTag(`toml:"` + string(protocols[i].Protocol) + `"`)}}))
+			Tag: reflect.StructTag(`toml:"` + string(protocol.All()[i].Protocol) + `"`)}}))
 		v.Elem().Field(0).Set(reflect.ValueOf(p))
 		all = append(all, v)
 	}
@@ -123,7 +114,7 @@ func (c *config) decode(file []byte) error {
 			continue
 		}
 		for _, e := range missing.Errors {
-			of := slices.IndexFunc(protocols, func(p protocol.Protocol) bool { return string(p.Protocol) == e.Key()[0] })
+			of := slices.IndexFunc(protocol.All(), func(p protocol.Protocol) bool { return string(p.Protocol) == e.Key()[0] })
 			if of == i-1 && aliases[strings.ToLower(strings.Join(e.Key(), "."))] == "" {
 				unknown = append(unknown, e)
 			}

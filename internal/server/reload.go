@@ -58,7 +58,7 @@ func (l *live) limits(b *front.Budget) {
 
 // protocol lets a setting of one protocol change: see service.Host.
 func (l *live) protocol(i int, key string, take func(now, next protocol.Settings)) {
-	l.takers[string(protocols[i].Protocol)+"."+key] = func(next *config) { take(l.config.protocols[i], next.protocols[i]) }
+	l.takers[string(protocol.All()[i].Protocol)+"."+key] = func(next *config) { take(l.config.protocols[i], next.protocols[i]) }
 }
 
 // await serves until ctx ends or the channel ended is closed, and reloads at each SIGHUP. works

@@ -186,7 +186,7 @@ func (s *server) start(ctx context.Context, l *live) error {
 		return err
 	}
 	diskRoom(c.Data) // so that there is a value to report if the disk hangs later
-	s.admin.Register(newDiskCollector(s.node.Disk))
+	s.admin.Expose(admin.MetricsPath, s.storageMetrics)
 	if err := s.node.Err(); err != nil {
 		return err
 	}

@@ -67,7 +67,7 @@ func (c *config) secured() (all []protocol.Secured) {
 	for i, p := range c.protocols {
 		for _, l := range p.Listeners(c.about()) {
 			if l.Secured || l.Either {
-				add(string(protocols[i].Protocol)+"/ssl", *l.At, t.ClientsCA)
+				add(string(protocol.All()[i].Protocol)+"/ssl", *l.At, t.ClientsCA)
 			}
 		}
 	}

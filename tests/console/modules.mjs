@@ -2,6 +2,8 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
+globalThis.document = { documentElement: { dataset: { protocols: JSON.stringify([
+  { id: 'amqp', vhosts: true }, { id: 'kafka', topics: true }, { id: 'rocketmq', topics: true }, { id: 'line', topics: true }]) } } };
 const from = name => import(`../../internal/admin/console/static/${name}.js`);
 const { parse, to, toObject, toGroup } = await from('route');
 const { bytes, change, count, lasting, rate, unfolded } = await from('text');
@@ -18,6 +20,12 @@ test('every name survives its address', () => {
     assert.equal(parse(toObject({ protocol: 'amqp', vhost: '/', name })).args[1], name);
     assert.equal(parse(toGroup({ protocol: 'rocketmq', name })).query.protocol, 'rocketmq');
   }
+});
+
+test('addresses follow from the protocols that the node describes', () => {
+  assert.equal(toObject({ protocol: 'kafka', name: 'a' }), '#/topics/a');
+  assert.equal(toObject({ protocol: 'line', name: 'a' }), '#/topics/a?protocol=line');
+  assert.equal(toGroup({ protocol: 'line', name: 'g' }), '#/groups/g?protocol=line');
 });
 
 test('what is not known is a dash, never a number', () => {

@@ -178,7 +178,7 @@ func (d *documents) shared(view thing, f fields) {
 	if json.Unmarshal(f["logs"], &logs) != nil || len(logs) == 0 {
 		return
 	}
-	if first := core.StreamID(logs[0].number("id")); view.protocol == sharing.Kafka {
+	if first := core.StreamID(logs[0].number("id")); view.protocol == kafka {
 		was, is := sharing.TopicID(view.name, first), sharing.TopicID(view.name, d.ids[first])
 		d.topics[hex.EncodeToString(was[:])] = kafkaTopic{view.name, hex.EncodeToString(is[:])}
 	}

@@ -8,7 +8,6 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/interop"
-	"trine/internal/front/interop/registry"
 	"trine/internal/front/interop/sharing"
 )
 
@@ -65,6 +64,12 @@ func (t thing) String() string {
 	return kind + " " + t.name
 }
 
+// The protocols whose consumer positions and transactions a restore has to convert.
+const (
+	kafka    interop.Protocol = "kafka"
+	rocketMQ interop.Protocol = "rocketmq"
+)
+
 // Streams whose names begin so.
 const (
 	consumerOffsets = "kafka/__consumer_offsets/"  // where groups of Kafka's consumers are
@@ -87,7 +92,7 @@ func thingOf(o sharing.Object) thing {
 
 // owner gives the thing that a stream is of.
 func owner(stream string) thing {
-	for _, i := range registry.All() {
+	for _, i := range interop.All() {
 		if name, is := strings.CutPrefix(stream, i.Backup.Companions); is && i.Backup.Companions != "" {
 			return thing{i.Protocol, "topic", "", name}
 		}
@@ -102,7 +107,7 @@ func (t thing) object() sharing.Object {
 // prefix is what the names of a thing's streams begin with.
 func (t thing) prefix() string {
 	const none = "\x00" // it has none that can be told from others'
-	i := registry.Find(t.protocol)
+	i := interop.Find(t.protocol)
 	switch {
 	case i == nil:
 		return none
@@ -116,7 +121,7 @@ func (t thing) prefix() string {
 
 // companion returns the name of the stream that a topic may have beside its logs, or "".
 func (t thing) companion() string {
-	if i := registry.Find(t.protocol); i != nil && i.Backup.Companions != "" {
+	if i := interop.Find(t.protocol); i != nil && i.Backup.Companions != "" {
 		return i.Backup.Companions + t.name
 	}
 	return ""
@@ -134,7 +139,7 @@ func (t thing) renamed(stream, name string) string {
 
 // internal says that no client made a thing.
 func (t thing) internal() bool {
-	i := registry.Find(t.protocol)
+	i := interop.Find(t.protocol)
 	switch {
 	case i == nil || t.kind == "" || t.kind == "exchange":
 		return true
@@ -162,7 +167,7 @@ func (c *Choice) takes(t thing) bool {
 
 // listed reports whether a name is on the list of any protocol: see idiom.Backup.
 func listed(name string, of func(b *interop.Backup) []string) bool {
-	return slices.ContainsFunc(registry.All(), func(i *interop.Idiom) bool {
+	return slices.ContainsFunc(interop.All(), func(i *interop.Idiom) bool {
 		return slices.ContainsFunc(of(&i.Backup), func(one string) bool {
 			return name == one || strings.HasSuffix(one, "/") && strings.HasPrefix(name, one)
 		})
@@ -201,7 +206,7 @@ func (c *Choice) takesDocument(key string) bool {
 
 // described gives the thing that a document describes: a topic, or a binding of a queue.
 func described(key string) (thing, bool) {
-	for _, i := range registry.All() {
+	for _, i := range interop.All() {
 		if i.Backup.Describes != nil {
 			if o, ok := i.Backup.Describes(key); ok {
 				return thing{i.Protocol, o.Kind, o.VHost, o.Name}, true

@@ -93,7 +93,7 @@ func (s *Server) applyDocument(ctx context.Context, d core.Document, discard boo
 	switch err = json.Unmarshal(d.Value, &p); {
 	case err != nil:
 		err = invalid("read pending offsets", "%v", err)
-	case sharing.Protocol(protocol) == sharing.RocketMQ:
+	case sharing.Protocol(protocol) == rocketMQ:
 		err = s.appendRocketOffsets(ctx, p.Records)
 	default:
 		err = s.setKafkaOffsets(ctx, group, p.Offsets)
@@ -128,7 +128,7 @@ func (s *Server) setKafkaOffsets(ctx context.Context, group string, offsets []gr
 		if len(at) == 0 {
 			continue
 		}
-		if err := s.o.Offsets(ctx, sharing.Kafka, group, at); err != nil {
+		if err := s.o.Offsets(ctx, kafka, group, at); err != nil {
 			return err
 		}
 	}

@@ -32,12 +32,12 @@ const rocketEnd = "\x00"
 func readBy(stream string, key []byte) (topic thing, group string, ok bool) {
 	if stream == rocketOffsets {
 		if parts := strings.SplitN(string(key), rocketEnd, 3); len(parts) == 3 {
-			return thing{sharing.RocketMQ, "topic", "", parts[1]}, parts[0], true
+			return thing{rocketMQ, "topic", "", parts[1]}, parts[0], true
 		}
 		return topic, "", false
 	}
 	k, ok := kafkaKey(key)
-	return thing{sharing.Kafka, "topic", "", k.Topic}, k.Group, ok
+	return thing{kafka, "topic", "", k.Topic}, k.Group, ok
 }
 
 func kafkaKey(key []byte) (k kmsg.OffsetCommitKey, ok bool) {
@@ -132,14 +132,14 @@ func (r *restoring) findReplaced(ctx context.Context) error {
 			_, r.at.restored[view] = r.s.c.Cluster().Get(doc.Key)
 		}
 	}
-	if r.replaces(sharing.RocketMQ) {
+	if r.replaces(rocketMQ) {
 		keys, err := r.replacedKeys(ctx, rocketOffsets)
 		if err != nil {
 			return err
 		}
 		r.at.obsolete = keys
 	}
-	if !r.replaces(sharing.Kafka) || !r.gathers() {
+	if !r.replaces(kafka) || !r.gathers() {
 		return nil
 	}
 	keys, err := r.replacedKeys(ctx, consumerOffsets)
@@ -223,7 +223,7 @@ func (d *documents) pendingOffsets() (cs []core.Change) {
 	}
 	for group, offsets := range d.at.kafka {
 		for _, o := range offsets {
-			if _, restored := d.at.restored[thing{sharing.Kafka, "topic", "", o.Topic}]; restored {
+			if _, restored := d.at.restored[thing{kafka, "topic", "", o.Topic}]; restored {
 				add(group, o)
 			}
 		}
@@ -239,7 +239,7 @@ func (d *documents) pendingOffsets() (cs []core.Change) {
 		slices.SortFunc(groups[group].Offsets, func(a, b groupOffset) int {
 			return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 		})
-		cs = append(cs, groups[group].change(sharing.Kafka, group))
+		cs = append(cs, groups[group].change(kafka, group))
 	}
 	return append(cs, d.pendingRocketOffsets()...)
 }
@@ -258,7 +258,7 @@ func (d *documents) pendingRocketOffsets() []core.Change {
 	if len(p.Records) == 0 {
 		return nil
 	}
-	cs := []core.Change{p.change(sharing.RocketMQ, "")}
+	cs := []core.Change{p.change(rocketMQ, "")}
 	i := slices.IndexFunc(d.order, func(st *staged) bool { return st.Name == rocketOffsets })
 	if i >= 0 && d.s.c.Streams().Lookup(rocketOffsets) == nil {
 		def := d.order[i].Definition

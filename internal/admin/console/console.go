@@ -14,11 +14,13 @@ import (
 	"mime"
 	"net/http"
 	"path"
+	"strconv"
 	"strings"
 	"sync"
 
 	"trine/internal/core"
-	"trine/internal/front/interop/registry"
+	"trine/internal/front/interop"
+	"trine/internal/protocol"
 )
 
 //go:embed static
@@ -119,11 +121,29 @@ func build() *site {
 	return s
 }
 
-// protocols are the names that people know, as JSON by the protocols' own.
+// description is what the console's JavaScript knows about a protocol.
+type description struct {
+	ID         interop.Protocol  `json:"id"`
+	Product    string            `json:"product"`
+	VHosts     bool              `json:"vhosts"`
+	Topics     bool              `json:"topics"`
+	ResetsIdle bool              `json:"resets_idle"`
+	Modes      []interop.Mode    `json:"modes,omitempty"`
+	Listeners  map[string]string `json:"listeners"` // titles, by the keys of a node's addresses
+}
+
+// protocols returns the descriptions of all protocols as JSON, in the order of registration.
 func protocols() string {
-	all := map[string]string{}
-	for _, i := range registry.All() {
-		all[string(i.Protocol)] = i.Product
+	var all []description
+	for _, p := range protocol.All() {
+		d := description{p.Protocol, p.Product, p.VHosts, !p.Single, p.ResetsIdle, p.Modes, map[string]string{}}
+		defaults := p.Settings(func(port int) string { return ":" + strconv.Itoa(port) })
+		for _, l := range defaults.Listeners(&protocol.Node{}) {
+			if l.Key != "" && l.Title != "" {
+				d.Listeners[l.Key] = l.Title
+			}
+		}
+		all = append(all, d)
 	}
 	b, err := json.Marshal(all)
 	core.Assert(err == nil, "failed to encode strings as JSON: %v", err)

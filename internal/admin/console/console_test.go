@@ -1,12 +1,18 @@
 package console
 
 import (
+	"html"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"regexp"
 	"strings"
 	"testing"
+
+	"trine/internal/protocol"
+	amqp "trine/internal/protocol/amqp/setup"
+	kafka "trine/internal/protocol/kafka/setup"
+	rocketmq "trine/internal/protocol/rocketmq/setup"
 )
 
 // firstViewMax is what a browser may have to load before it shows something.
@@ -84,12 +90,24 @@ func TestOnlyTheConsoleIsServed(t *testing.T) {
 	}
 }
 
-// TestThePageKnowsAllProtocols by the names that people have for them.
+func init() { protocol.Register(amqp.Protocol, kafka.Protocol, rocketmq.Protocol) }
+
 func TestThePageKnowsAllProtocols(t *testing.T) {
-	a := httptest.NewRecorder()
-	Handler().ServeHTTP(a, httptest.NewRequest(http.MethodGet, "/", nil))
-	want := `data-protocols="{&#34;amqp&#34;:&#34;RabbitMQ&#34;,&#34;kafka&#34;:&#34;Kafka&#34;,&#34;rocketmq&#34;:&#34;RocketMQ&#34;}"`
-	if !strings.Contains(a.Body.String(), want) {
-		t.Errorf("it lacks %s: %.300s", want, a.Body)
+	page := html.UnescapeString(string(build().index.plain))
+	for _, want := range []string{`data-protocols="[{"id":"amqp","product":"RabbitMQ","vhosts":true,"topics":false,"resets_idle":false,`,
+		`{"id":"kafka","product":"Kafka","vhosts":false,"topics":true,"resets_idle":true,"modes":[{"mode":"insync",`,
+		`{"id":"rocketmq","product":"RocketMQ",`, `"listeners":{"kafka":"Kafka"}`, `"listeners":{"rocket":"RocketMQ broker"}`} {
+		if !strings.Contains(page, want) {
+			t.Errorf("the page does not contain %s:\n%s", want, page)
+		}
+	}
+}
+
+func TestScriptsNameNoProtocol(t *testing.T) {
+	name := regexp.MustCompile(`['"](amqp|kafka|rocketmq)['"]|\b(amqp|kafka|rocket|rocketmq): `)
+	for file, f := range build().files {
+		if found := name.Find(f.plain); found != nil {
+			t.Errorf("%s contains %s; use the descriptions in protocols.js", file, found)
+		}
 	}
 }

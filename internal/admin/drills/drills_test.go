@@ -9,7 +9,6 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/fronttest"
 	"trine/internal/front/fronttest/leaks"
-	"trine/internal/front/interop/sharing"
 )
 
 func TestMain(m *testing.M) { leaks.Main(m) }
@@ -52,7 +51,7 @@ func begin(t *testing.T, wrap func(*fronttest.Broker) front.Core) (*Drills, *fro
 	d := New(wrap(b))
 	d.pace = quick
 	t.Cleanup(d.Close)
-	return d, b, &Wanted{Protocol: sharing.AMQP, VHost: "/", Name: "orders", Fault: Handover, By: "guest", Like: st}
+	return d, b, &Wanted{Protocol: "amqp", VHost: "/", Name: "orders", Fault: Handover, By: "guest", Like: st}
 }
 
 func plainly(b *fronttest.Broker) front.Core { return b }

@@ -1,20 +1,15 @@
-// Package metrics has Trine's own metrics, which are the same for all protocols.
-//
-//	/metrics           a node, in a few hundred lines, whatever it holds (Node)
-//	/metrics/streams   a line for each queue, topic and group (Streams)
-//
-// What a node's clients did, and what it leads, it alone tells: the nodes' figures add up.
 package metrics
 
 import (
 	"context"
 	"net/url"
+	"slices"
 	"strconv"
 
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/counters"
-	"trine/internal/front/interop/registry"
+	"trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/front/monitor"
 	"trine/internal/front/prom"
@@ -26,7 +21,6 @@ type Options struct {
 	Cluster func() string // its name
 	Rack    string
 	Disk    func() (free, least int64) // bytes where the data is
-	Flushes func() (bounds []float64, counts []uint64, seconds float64)
 	Led     *monitor.Led
 	Survey  func() (*monitor.Survey, error)
 	Traffic *counters.Tally
@@ -44,20 +38,15 @@ type Metrics struct {
 // New asks nobody until it is asked.
 func New(c front.Core, o Options) *Metrics { return &Metrics{c, o} }
 
-// protocol is one whose clients there are.
-type protocol struct {
-	id     counters.Protocol
-	name   string
-	labels string // that name it
+// perProtocol adds a family with one sample for each protocol.
+func perProtocol(p *prom.Page, name string, t prom.Type, help string, value func(interop.Protocol) uint64) {
+	p.Family(name, t, help)
+	for _, i := range interop.All() {
+		p.Add(protocolLabel(i.Protocol), float64(value(i.Protocol)))
+	}
 }
 
-func protocols() []protocol {
-	all := make([]protocol, len(registry.All()))
-	for i, p := range registry.All() {
-		all[i] = protocol{counters.Protocol(i), string(p.Protocol), prom.Labels("protocol", string(p.Protocol))}
-	}
-	return all
-}
+func protocolLabel(p interop.Protocol) string { return prom.Labels("protocol", string(p)) }
 
 // Node adds what there is once on a node, and sums over what it leads.
 func (m *Metrics) Node(ctx context.Context, _ url.Values, p *prom.Page) error {
@@ -82,75 +71,54 @@ func (m *Metrics) identity(p *prom.Page) {
 // clients adds connections, and what clients were refused.
 func (m *Metrics) clients(p *prom.Page) {
 	conns, refused := m.o.Roster.Count(), m.o.Events.Refusals()
-	p.Family("trine_connections", prom.Gauge, "Number of open client connections.")
-	for _, of := range protocols() {
-		p.Add(of.labels, float64(conns[of.name].Open))
-	}
-	p.Family("trine_connections_opened_total", prom.Counter, "Total number of client connections opened.")
-	for _, of := range protocols() {
-		p.Add(of.labels, float64(conns[of.name].Opened))
-	}
-	p.Family("trine_refusals_total", prom.Counter, "Total number of rejected client logins, connections and requests.")
-	for _, of := range protocols() {
-		p.Add(of.labels, float64(refused[of.name]))
-	}
+	perProtocol(p, "trine_connections", prom.Gauge, "Number of open client connections.",
+		func(of interop.Protocol) uint64 { return uint64(conns[string(of)].Open) })
+	perProtocol(p, "trine_connections_opened_total", prom.Counter, "Total number of client connections opened.",
+		func(of interop.Protocol) uint64 { return conns[string(of)].Opened })
+	perProtocol(p, "trine_refusals_total", prom.Counter, "Total number of rejected client logins, connections and requests.",
+		func(of interop.Protocol) uint64 { return refused[string(of)] })
 	p.Add(`protocol="http"`, float64(refused["http"]))
 }
 
 // traffic adds what came and went, and how long it took.
 func (m *Metrics) traffic(p *prom.Page) {
-	all := m.o.Traffic.Total()
-	for _, one := range []struct {
-		name, help string
-		of         func(*counters.Traffic) uint64
-	}{{"messages_in", "Total number of messages published, counted once per destination queue or topic.",
-		func(t *counters.Traffic) uint64 { return t.In.Messages }},
-		{"bytes_in", "Total size of published messages in bytes.", func(t *counters.Traffic) uint64 { return t.In.Bytes }},
-		{"messages_out", "Total number of messages delivered, including redeliveries.", func(t *counters.Traffic) uint64 { return t.Out.Messages }},
-		{"bytes_out", "Total size of delivered messages in bytes.", func(t *counters.Traffic) uint64 { return t.Out.Bytes }}} {
-		p.Family("trine_"+one.name+"_total", prom.Counter, one.help)
-		for _, of := range protocols() {
-			p.Add(of.labels, float64(one.of(&all[of.id])))
-		}
+	totals := map[interop.Protocol]counters.Traffic{}
+	for _, i := range interop.All() {
+		totals[i.Protocol] = m.o.Traffic.For(i.Protocol).Total()
 	}
+	perProtocol(p, "trine_messages_in_total", prom.Counter, "Total number of messages published, counted once per destination queue or topic.",
+		func(of interop.Protocol) uint64 { return totals[of].In.Messages })
+	perProtocol(p, "trine_bytes_in_total", prom.Counter, "Total size of published messages in bytes.",
+		func(of interop.Protocol) uint64 { return totals[of].In.Bytes })
+	perProtocol(p, "trine_messages_out_total", prom.Counter, "Total number of messages delivered, including redeliveries.",
+		func(of interop.Protocol) uint64 { return totals[of].Out.Messages })
+	perProtocol(p, "trine_bytes_out_total", prom.Counter, "Total size of delivered messages in bytes.",
+		func(of interop.Protocol) uint64 { return totals[of].Out.Bytes })
 	p.Family("trine_message_bytes", prom.Histogram, "Size of published messages in bytes. Messages in a batch count as the batch's average size.")
-	for _, of := range protocols() {
-		s := m.o.Traffic.Sizes(of.id)
-		p.Buckets(of.labels, counters.SizeBounds[:], s.Counts[:], float64(s.Bytes))
+	for _, i := range interop.All() {
+		s := m.o.Traffic.For(i.Protocol).Sizes()
+		p.Buckets(protocolLabel(i.Protocol), counters.SizeBounds[:], s.Counts[:], float64(s.Bytes))
 	}
 	p.Family("trine_commit_seconds", prom.Histogram, "Time to commit a published message with the durability that its queue or topic requires.")
-	for _, of := range protocols() {
-		t, _ := m.o.Traffic.Commits(of.id)
-		p.Buckets(of.labels, counters.TimeBounds[:], t.Counts[:], t.Seconds)
+	for _, i := range interop.All() {
+		t := m.o.Traffic.For(i.Protocol).Commits()
+		p.Buckets(protocolLabel(i.Protocol), counters.TimeBounds[:], t.Counts[:], t.Seconds)
 	}
 	m.requests(p)
 }
 
-// requests adds them by protocol: of single kinds there are hundreds.
+// requests adds the latency and failures of requests, for the protocols that answer each one.
 func (m *Metrics) requests(p *prom.Page) {
-	took, failed := map[counters.Protocol]*counters.Times{}, map[counters.Protocol]uint64{}
-	for _, of := range protocols() {
-		took[of.id] = &counters.Times{}
+	protocols := slices.DeleteFunc(slices.Clone(interop.All()), func(i *interop.Idiom) bool { return i.Asynchronous })
+	p.Family("trine_request_seconds", prom.Histogram, "Latency of client requests, including time spent waiting. Not reported for AMQP.")
+	for _, i := range protocols {
+		t, _ := m.o.Traffic.For(i.Protocol).Requests()
+		p.Buckets(protocolLabel(i.Protocol), counters.TimeBounds[:], t.Counts[:], t.Seconds)
 	}
-	for _, r := range m.o.Traffic.Requests() {
-		t := took[r.Protocol]
-		for i, n := range r.Took.Counts {
-			t.Counts[i] += n
-		}
-		t.Seconds += r.Took.Seconds
-		failed[r.Protocol] += r.Failed
-	}
-	p.Family("trine_request_seconds", prom.Histogram, "Latency of Kafka and RocketMQ requests, including time spent waiting.")
-	for _, of := range protocols() {
-		if of.id != counters.AMQP { // most of its methods have no answer
-			p.Buckets(of.labels, counters.TimeBounds[:], took[of.id].Counts[:], took[of.id].Seconds)
-		}
-	}
-	p.Family("trine_requests_failed_total", prom.Counter, "Total number of Kafka and RocketMQ requests that returned an error.")
-	for _, of := range protocols() {
-		if of.id != counters.AMQP {
-			p.Add(of.labels, float64(failed[of.id]))
-		}
+	p.Family("trine_requests_failed_total", prom.Counter, "Total number of client requests that returned an error. Not reported for AMQP.")
+	for _, i := range protocols {
+		_, failed := m.o.Traffic.For(i.Protocol).Requests()
+		p.Add(protocolLabel(i.Protocol), float64(failed))
 	}
 }
 
@@ -168,15 +136,12 @@ func (m *Metrics) machine(p *prom.Page) {
 		{"disk_reserve_bytes", "Free disk space in bytes below which unreplicated queues and topics reject writes.", float64(least)}} {
 		p.One("trine_"+one.name, prom.Gauge, one.help, one.v)
 	}
-	bounds, counts, seconds := m.o.Flushes()
-	p.Family("trine_flush_seconds", prom.Histogram, "Latency of write-ahead log flushes (fsync).")
-	p.Buckets("", bounds, counts, seconds)
 }
 
 // backlog adds what waits in what this node leads.
 func (m *Metrics) backlog(ctx context.Context, p *prom.Page, led map[core.StreamID]core.Figures) {
 	lag := core.Time(0)
-	waits := map[counters.Protocol]float64{}
+	waits := map[interop.Protocol]float64{}
 	lent := 0.0
 	for _, f := range led {
 		lag = max(lag, f.Lag)
@@ -184,7 +149,7 @@ func (m *Metrics) backlog(ctx context.Context, p *prom.Page, led map[core.Stream
 	for _, s := range m.core.Streams().List("") {
 		if f, is := led[s.ID]; is && f.Queue {
 			if of := sharing.ObjectOf(s); of.Kind != "" && of.Kind != "topic" { // else it is what a protocol delays
-				waits[counters.Of(of.Protocol)] += float64(f.Ready)
+				waits[of.Protocol] += float64(f.Ready)
 				lent += float64(f.Lent)
 			}
 		}
@@ -198,15 +163,15 @@ func (m *Metrics) backlog(ctx context.Context, p *prom.Page, led map[core.Stream
 		for k := range g.Partitions {
 			if at := &g.Partitions[k]; at.Lag != nil {
 				if _, is := led[at.Stream]; is {
-					waits[counters.Of(g.Protocol)] += float64(*at.Lag)
+					waits[g.Protocol] += float64(*at.Lag)
 				}
 			}
 		}
 	}
 	p.Family("trine_waiting_messages", prom.Gauge, "Message backlog: ready messages in queues, and the lag of each consumer group in topics.")
-	for _, of := range protocols() {
-		if known || of.id == counters.AMQP {
-			p.Add(of.labels, waits[of.id])
+	for _, i := range interop.All() {
+		if known || i.Single { // the backlog of queues does not depend on groups
+			p.Add(protocolLabel(i.Protocol), waits[i.Protocol])
 		}
 	}
 }

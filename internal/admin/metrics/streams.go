@@ -97,8 +97,8 @@ func (m *Metrics) rows(led map[core.StreamID]core.Figures, w *wanted) []*row {
 	var all []*row
 	for _, s := range m.core.Streams().List("") {
 		f, leads := led[s.ID]
-		traffic := passed[s.ID]
-		if !leads && traffic == nil {
+		traffic, counted := passed[s.ID]
+		if !leads && !counted {
 			continue
 		}
 		is := sharing.ObjectOf(s)
@@ -109,7 +109,7 @@ func (m *Metrics) rows(led map[core.StreamID]core.Figures, w *wanted) []*row {
 		r := of[k]
 		if r == nil {
 			r = &row{labels: prom.Labels("protocol", string(k.protocol), "name", k.name)}
-			if k.protocol == sharing.AMQP {
+			if k.protocol.HasVHosts() {
 				r.labels = prom.Labels("protocol", string(k.protocol), "vhost", k.host, "name", k.name)
 			}
 			of[k] = r
@@ -120,11 +120,8 @@ func (m *Metrics) rows(led map[core.StreamID]core.Figures, w *wanted) []*row {
 			r.waiting, r.lent, r.consumers = r.waiting+float64(f.Ready), r.lent+float64(f.Lent), r.consumers+float64(f.Consumers)
 			r.stored, r.bytes, r.lag = r.stored+float64(f.Committed-f.Start), r.bytes+float64(f.Bytes), max(r.lag, f.Lag)
 		}
-		if traffic != nil {
-			t := traffic.All()
-			r.in, r.bytesIn = r.in+float64(t.In.Messages), r.bytesIn+float64(t.In.Bytes)
-			r.out, r.bytesOut = r.out+float64(t.Out.Messages), r.bytesOut+float64(t.Out.Bytes)
-		}
+		r.in, r.bytesIn = r.in+float64(traffic.In.Messages), r.bytesIn+float64(traffic.In.Bytes)
+		r.out, r.bytesOut = r.out+float64(traffic.Out.Messages), r.bytesOut+float64(traffic.Out.Bytes)
 	}
 	slices.SortFunc(all, func(a, b *row) int { return cmp.Compare(a.labels, b.labels) })
 	return all

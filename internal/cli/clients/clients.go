@@ -14,7 +14,7 @@ import (
 
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
-	"trine/internal/front/interop/registry"
+	"trine/internal/front/interop"
 	"trine/internal/front/monitor"
 )
 
@@ -74,7 +74,7 @@ func (c *commands) list() *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
-	cmd.Flags().StringVar(&protocol, "protocol", "", "filter by protocol: "+registry.Words(registry.Names(), "or"))
+	cmd.Flags().StringVar(&protocol, "protocol", "", "filter by protocol: "+interop.Words(interop.Names(), "or"))
 	cmd.Flags().StringVar(&sort, "sort", "name", "sort field: name, user, protocol, software, group, node (ascending) or in, out, unacked, since (descending)")
 	return cmd
 }

@@ -23,7 +23,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/auth"
-	"trine/internal/front/interop/registry"
+	"trine/internal/front/interop"
 	"trine/internal/protocol/rocketmq/proxy"
 )
 
@@ -48,7 +48,7 @@ func Events() *cobra.Command {
 	c := &command{}
 	var follow bool
 	kinds := []string{front.EventRefused, front.EventNode, front.EventElection, front.EventVersion}
-	protocols := append(registry.Names(), proxy.Name, auth.HTTPName)
+	protocols := append(interop.Names(), proxy.Name, auth.HTTPName)
 	cmd := &cobra.Command{
 		Use:        "events [FILTER]",
 		Aliases:    []string{"event"},
@@ -66,10 +66,10 @@ func Events() *cobra.Command {
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if c.text = strings.ToLower(strings.Join(args, "")); c.kind != "" && !slices.Contains(kinds, c.kind) {
-				return fmt.Errorf("unknown event kind %q (use %s)", c.kind, registry.Words(kinds, "or"))
+				return fmt.Errorf("unknown event kind %q (use %s)", c.kind, interop.Words(kinds, "or"))
 			}
 			if c.protocol != "" && !slices.Contains(protocols, strings.ToLower(c.protocol)) {
-				return fmt.Errorf("unknown protocol %q (use %s)", c.protocol, registry.Words(protocols, "or"))
+				return fmt.Errorf("unknown protocol %q (use %s)", c.protocol, interop.Words(protocols, "or"))
 			}
 			if c.count < 0 || c.since < 0 {
 				return errors.New("--count and --since must not be negative")
@@ -86,8 +86,8 @@ func Events() *cobra.Command {
 	}
 	c.Flags(cmd)
 	f := cmd.Flags()
-	f.StringVar(&c.kind, "kind", "", "filter by event kind: "+registry.Words(kinds, "or"))
-	f.StringVar(&c.protocol, "protocol", "", "filter by protocol: "+registry.Words(protocols, "or"))
+	f.StringVar(&c.kind, "kind", "", "filter by event kind: "+interop.Words(kinds, "or"))
+	f.StringVar(&c.protocol, "protocol", "", "filter by protocol: "+interop.Words(protocols, "or"))
 	f.DurationVar(&c.since, "since", 0, "maximum age of events, such as 10m or 2h (default: no limit)")
 	f.IntVarP(&c.count, "count", "n", 50, "maximum number of recent events to show")
 	f.BoolVarP(&follow, "follow", "f", false, "keep printing new events as they occur")

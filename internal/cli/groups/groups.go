@@ -14,9 +14,9 @@ import (
 
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
-	"trine/internal/front/interop/registry"
-	"trine/internal/front/interop/sharing"
+	"trine/internal/front/interop"
 	"trine/internal/front/monitor"
+	rocketmq "trine/internal/protocol/rocketmq/interop"
 )
 
 type commands struct {
@@ -31,8 +31,8 @@ func Group() *cobra.Command {
 		Short:   "Manage Kafka and RocketMQ consumer groups",
 		Example: "  trine group list\n  trine group reset billing --topic clicks --to first --dry-run"}
 	c.Flags(cmd)
-	cmd.PersistentFlags().StringVar(&c.protocol, "protocol", "", "protocol of the group, if the name is ambiguous: "+registry.Words(registry.WithTopics(), "or"))
-	_ = cmd.RegisterFlagCompletionFunc("protocol", cobra.FixedCompletions(registry.WithTopics(),
+	cmd.PersistentFlags().StringVar(&c.protocol, "protocol", "", "protocol of the group, if the name is ambiguous: "+interop.Words(interop.WithTopics(), "or"))
+	_ = cmd.RegisterFlagCompletionFunc("protocol", cobra.FixedCompletions(interop.WithTopics(),
 		cobra.ShellCompDirectiveNoFileComp)) // it is there
 	cmd.AddCommand(c.list(), c.describe(), c.reset(), c.delete())
 	return cmd
@@ -167,7 +167,7 @@ func print(w io.Writer, g *monitor.Group) error {
 	t = term.NewTable(w, "MEMBER", "CLIENT", "HOST", "PARTITIONS")
 	for _, m := range g.Members {
 		var partitions any = m.Partitions
-		if g.Protocol == sharing.RocketMQ {
+		if g.Protocol == rocketmq.Name {
 			partitions = nil // its clients share them out among themselves
 		}
 		t.Row(m.ID, m.Client, m.Host, partitions)

@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"trine/internal/cli/term"
-	"trine/internal/front/interop/sharing"
 	"trine/internal/front/monitor"
+	amqp "trine/internal/protocol/amqp/interop"
 )
 
 func splitLines(s string) []string { return strings.Split(strings.ReplaceAll(s, "\t", "    "), "\n") }
@@ -64,7 +64,7 @@ func (c *commands) describe() *cobra.Command {
 			if err := c.Call(http.MethodGet, c.queuePath(args[0], "bindings"), nil, nil, &bound); err != nil {
 				return err
 			}
-			about := url.Values{"protocol": {string(sharing.AMQP)}, "vhost": {c.vhost}, "name": {args[0]}}
+			about := url.Values{"protocol": {string(amqp.Name)}, "vhost": {c.vhost}, "name": {args[0]}}
 			if err := c.Call(http.MethodGet, "object", about, nil, &d.is); err != nil {
 				return err
 			}

@@ -7,14 +7,14 @@ import (
 	"slices"
 
 	"trine/internal/cli/term"
-	"trine/internal/front/interop/registry"
+	"trine/internal/front/interop"
 	"trine/internal/front/monitor"
 )
 
 func print(w io.Writer, d *monitor.Detail) error {
 	t := term.NewTable(w)
 	t.Row("Name", d.Name)
-	if i := registry.Find(d.Protocol); i != nil {
+	if i := interop.Find(d.Protocol); i != nil {
 		t.Row("Protocol", i.Product)
 	}
 	t.Row("Durability", d.Promise.String())

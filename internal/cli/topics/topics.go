@@ -12,10 +12,10 @@ import (
 
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
-	"trine/internal/front/interop/registry"
-	"trine/internal/front/interop/sharing"
+	"trine/internal/front/interop"
 	"trine/internal/front/monitor"
 	"trine/internal/protocol/kafka/httpapi"
+	kafka "trine/internal/protocol/kafka/interop"
 )
 
 type commands struct {
@@ -30,8 +30,8 @@ func Topic() *cobra.Command {
 		Short:   "Manage Kafka and RocketMQ topics and their messages",
 		Example: "  trine topic create clicks --partitions 4 --replicas 3\n  trine topic read clicks --from first"}
 	c.Flags(cmd)
-	cmd.PersistentFlags().StringVar(&c.protocol, "protocol", "", "protocol of the topic, if the name is ambiguous: "+registry.Words(registry.WithTopics(), "or"))
-	_ = cmd.RegisterFlagCompletionFunc("protocol", cobra.FixedCompletions(registry.WithTopics(),
+	cmd.PersistentFlags().StringVar(&c.protocol, "protocol", "", "protocol of the topic, if the name is ambiguous: "+interop.Words(interop.WithTopics(), "or"))
+	_ = cmd.RegisterFlagCompletionFunc("protocol", cobra.FixedCompletions(interop.WithTopics(),
 		cobra.ShellCompDirectiveNoFileComp)) // it is there
 	cmd.AddCommand(c.list(), c.describe(), c.create(), c.alter(), c.delete(), c.purge(), c.publish(), c.read())
 	return cmd
@@ -40,11 +40,11 @@ func Topic() *cobra.Command {
 // requireKafka refuses another --protocol in a command that changes only Kafka topics. mqadmin is the subcommand of
 // RocketMQ's tool that does the same.
 func (c *commands) requireKafka(cmd *cobra.Command, mqadmin string) error {
-	if c.protocol != "" && c.protocol != string(sharing.Kafka) {
+	if c.protocol != "" && c.protocol != string(kafka.Name) {
 		return fmt.Errorf("%s supports only --protocol kafka, not %q; for a RocketMQ topic, use mqadmin %s",
 			cmd.CommandPath(), c.protocol, mqadmin)
 	}
-	c.protocol = string(sharing.Kafka) // so that prompts and suggestions are about the same topic
+	c.protocol = string(kafka.Name) // so that prompts and suggestions are about the same topic
 	return nil
 }
 

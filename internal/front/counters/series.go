@@ -1,92 +1,133 @@
 package counters
 
 import (
+	"context"
+	"slices"
+	"sort"
 	"time"
-
-	"trine/internal/core"
-	"trine/internal/front"
 )
 
-// Every is how often the rates are worked out.
-const Every = 5 * time.Second
+// Interval is the time between two samples, as in RabbitMQ.
+const Interval = 5 * time.Second
 
-// forgetEvery is after how many samples counters of streams that are gone are given up.
-const forgetEvery = 12
-
-// Follow works out the rates from now on, and forgets streams that the cluster has removed,
-// until stop is called.
-func (t *Tally) Follow(streams front.Streams, clock func() core.Now) (stop func()) {
-	end, ended := make(chan struct{}), make(chan struct{})
-	go func() { // ends with stop, which waits for it
-		defer close(ended)
-		tick := time.NewTicker(Every)
-		defer tick.Stop()
-		for n := 1; ; n++ {
-			t.Sample(clock().Mono)
-			if n%forgetEvery == 0 {
-				t.forget(streams)
-			}
+// StartSampler calls sample at once, and then at every whole multiple of Interval, so that the samples of different
+// nodes can be added. stop cancels the context and waits for the current call.
+func StartSampler(sample func(ctx context.Context, now time.Time)) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		for now := time.Now(); ctx.Err() == nil; {
+			sample(ctx, now)
+			now = time.Now().Truncate(Interval).Add(Interval)
 			select {
-			case <-tick.C:
-			case <-end:
-				return
+			case <-time.After(time.Until(now)):
+			case <-ctx.Done():
 			}
 		}
 	}()
-	return func() { close(end); <-ended }
+	return func() { cancel(); <-done }
 }
 
-// Sample works out the rates since it was called last.
-func (t *Tally) Sample(now core.Time) {
-	t.settle()
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	past := float64(now-t.sampled) / float64(core.Second)
-	first := t.sampled == 0
-	t.sampled = now
-	rate := func(now, was Sum) Rate {
-		if first || past <= 0 {
-			return Rate{}
-		}
-		return Rate{float64(now.Messages-was.Messages) / past, float64(now.Bytes-was.Bytes) / past}
-	}
-	t.streams.each(func(e *entry[counter]) {
-		c := &e.v
-		n := c.read()
-		c.rates.InRate, c.rates.OutRate = rate(n.In, c.was.In), rate(n.Out, c.was.Out)
-		c.was = n
-	})
-	t.requests.each(func(e *entry[request]) {
-		now := e.v.took.Read()
-		e.v.late, e.v.was = now.since(&e.v.was), now
-	})
-	for p := range t.held {
-		now := t.held[p].Read()
-		t.heldLate[p], t.heldWas[p] = now.since(&t.heldWas[p]), now
-	}
+// Sample is a value at a point in time. Nodes of different releases exchange its JSON form.
+type Sample[V any] struct {
+	At    int64 `json:"at"` // milliseconds
+	Value V     `json:"counted"`
 }
 
-// forget gives up the counters of streams that are there no more. What they counted stays in
-// the totals. The counters are looked at first: a stream that has one was known here by then.
-func (t *Tally) forget(streams front.Streams) {
-	counted := map[core.StreamID]bool{}
-	t.streams.each(func(e *entry[counter]) { counted[core.StreamID(e.number)] = true })
-	for _, s := range streams.List("") {
-		delete(counted, s.ID)
+// Series holds samples, oldest first. It stores only the first and last of consecutive equal samples, so a value
+// that does not change needs two.
+type Series[V comparable] []Sample[V]
+
+// Add appends a sample, and drops those that are not needed to cover the period keep before it.
+func (s *Series[V]) Add(at int64, v V, keep time.Duration) {
+	all := slices.Delete(*s, 0, s.index(at-keep.Milliseconds()))
+	if n := len(all); n < 2 || all[n-1].Value != v || all[n-2].Value != v {
+		all = append(all, Sample[V]{at, v})
+	} else if all[n-1].At = at; n == 2 && cap(all) > 2 {
+		all = Series[V]{all[0], all[1]} // releases the memory of an idle series
 	}
-	if len(counted) == 0 {
-		return
+	*s = all
+}
+
+// index returns the position of the last sample at or before a time, or 0 if there is none.
+func (s Series[V]) index(at int64) int {
+	return max(0, sort.Search(len(s), func(i int) bool { return s[i].At > at })-1)
+}
+
+// At returns the value at a time. Before the first sample it returns that sample's value, because zero would appear
+// as a burst. The series must not be empty.
+func (s Series[V]) At(at int64) V { return s[s.index(at)].Value }
+
+// Window returns the values at both ends of about the last period, and the seconds between them. seconds is 0 if
+// there are fewer than two samples.
+func (s Series[V]) Window(period time.Duration) (first, last V, seconds float64) {
+	if len(s) < 2 {
+		return first, last, 0
 	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.streams.mu.Lock()
-	defer t.streams.mu.Unlock()
-	t.streams.remake(t.streams.size(), func(e *entry[counter]) bool {
-		if !counted[core.StreamID(e.number)] {
-			return true
+	end := s[len(s)-1]
+	from := end.At - period.Milliseconds()
+	i := s.index(from)
+	if s[i].Value != s[i+1].Value || s[i].At > from { // otherwise an omitted sample was taken at from
+		from = s[i].At
+	}
+	return s[i].Value, end.Value, float64(end.At-from) / 1000
+}
+
+// Rate returns the change per second of a counter over about the last period.
+func Rate[V int64 | uint64](s Series[V], period time.Duration) float64 {
+	first, last, seconds := s.Window(period)
+	if seconds <= 0 {
+		return 0
+	}
+	return float64(int64(last-first)) / seconds
+}
+
+// Expand returns the samples of the last period, including the equal ones that Add omitted. The samples must have
+// been taken Interval apart.
+func (s Series[V]) Expand(period time.Duration) (all Series[V]) {
+	step := Interval.Milliseconds()
+	for i, x := range s {
+		all = append(all, x)
+		if i+1 == len(s) || s[i+1].Value != x.Value {
+			continue
 		}
-		had := Traffic{In: e.v.in.read(), Out: e.v.out.read()}
-		t.gone[e.protocol].add(&had)
-		return false
+		x.At = max(x.At, min(s[len(s)-1].At-period.Milliseconds(), s[i+1].At-step))
+		for all = all[:len(all)-1]; x.At < s[i+1].At; x.At += step {
+			all = append(all, x)
+		}
+	}
+	return all
+}
+
+// SeriesMap holds a Series for each of a changing set of counters. Counters that are still zero need no memory.
+type SeriesMap[K, V comparable] struct {
+	Series      map[K]Series[V]
+	first, last int64 // times of the first and the latest sample
+}
+
+// Sample adds a sample of each counter that visit passes to add, and drops the series of all others.
+func (m *SeriesMap[K, V]) Sample(at int64, keep time.Duration, visit func(add func(K, V))) {
+	if m.Series == nil {
+		m.Series, m.first = map[K]Series[V]{}, at-Interval.Milliseconds()
+		m.last = m.first
+	}
+	visit(func(k K, v V) {
+		var zero V
+		s := m.Series[k]
+		if s == nil {
+			if v == zero {
+				return
+			}
+			s = slices.Compact(Series[V]{{At: m.first}, {At: m.last}}) // it was zero until the previous sample
+		}
+		s.Add(at, v, keep)
+		m.Series[k] = s
 	})
+	for k, s := range m.Series {
+		if s[len(s)-1].At != at {
+			delete(m.Series, k)
+		}
+	}
+	m.last = at
 }

@@ -37,27 +37,25 @@ func (s *sizes) add(messages, bytes int) {
 	s.bytes.Add(uint64(bytes))
 }
 
-// AddSizes counts messages that a front end gathered, and forgets them there. Only AMQP's does so; for
-// the other protocols In counts those of a batch as if all had the same size.
-func (t *Tally) AddSizes(p Protocol, s *Sizes) {
-	if t == nil || s.Bytes == 0 && s.Counts[0] == 0 {
+// AddSizes adds sizes that a front end has collected: see InUnsized.
+func (m *Meter) AddSizes(s *Sizes) {
+	if m == nil || s.Bytes == 0 && s.Counts[0] == 0 {
 		return
 	}
 	for i, n := range s.Counts {
 		if n > 0 {
-			t.sizes[p].counts[i].Add(n)
+			m.sizes.counts[i].Add(n)
 		}
 	}
-	t.sizes[p].bytes.Add(s.Bytes)
-	*s = Sizes{}
+	m.sizes.bytes.Add(s.Bytes)
 }
 
-// Sizes gives the sizes of the messages that clients of a protocol sent.
-func (t *Tally) Sizes(p Protocol) (all Sizes) {
-	t.settle()
+// Sizes returns the sizes of the messages that clients have sent.
+func (m *Meter) Sizes() (all Sizes) {
+	m.update()
 	for i := range all.Counts {
-		all.Counts[i] = t.sizes[p].counts[i].Load()
+		all.Counts[i] = m.sizes.counts[i].Load()
 	}
-	all.Bytes = t.sizes[p].bytes.Load()
+	all.Bytes = m.sizes.bytes.Load()
 	return all
 }

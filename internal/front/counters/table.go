@@ -3,63 +3,66 @@ package counters
 import (
 	"sync"
 	"sync/atomic"
+
+	"trine/internal/core"
 )
 
-// index finds what is counted by a number and a protocol, without a lock.
-type index[V any] struct {
-	now atomic.Pointer[table[V]]
+// index finds the counters of a stream without taking a lock.
+type index struct {
+	now atomic.Pointer[table]
 	mu  sync.Mutex // held by who changes it
 }
 
-// entry is one thing that is counted.
-type entry[V any] struct {
-	number   uint64
-	protocol Protocol
-	v        V
+// entry counts the traffic of one stream.
+type entry struct {
+	stream  core.StreamID
+	in, out Volume
 }
+
+func (e *entry) read() Traffic { return Traffic{e.in.Read(), e.out.Read()} }
 
 // table is a power of two of places, of which an entry takes the first free one from where its number
 // points. At most half of them are taken. Entries are taken out by making another table.
-type table[V any] struct {
-	places []atomic.Pointer[entry[V]]
+type table struct {
+	places []atomic.Pointer[entry]
 	taken  int
 }
 
 const placesMin = 64
 
 // place gives where an entry stands, or would.
-func (t *table[V]) place(number uint64, p Protocol) *atomic.Pointer[entry[V]] {
-	h := (number*protocolsMax + uint64(p)) * 0x9e3779b97f4a7c15
+func (t *table) place(stream core.StreamID) *atomic.Pointer[entry] {
+	h := uint64(stream) * 0x9e3779b97f4a7c15
 	for i := h >> 32; ; i++ {
 		at := &t.places[i&uint64(len(t.places)-1)]
-		if e := at.Load(); e == nil || e.number == number && e.protocol == p {
+		if e := at.Load(); e == nil || e.stream == stream {
 			return at
 		}
 	}
 }
 
-// of finds a thing, and makes it the first time.
-func (x *index[V]) of(number uint64, p Protocol) *V {
+// of returns a stream's entry, and creates it on first use.
+func (x *index) of(stream core.StreamID) *entry {
 	if t := x.now.Load(); t != nil {
-		if e := t.place(number, p).Load(); e != nil {
-			return &e.v
+		if e := t.place(stream).Load(); e != nil {
+			return e
 		}
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	t := x.now.Load()
 	if t == nil || 2*(t.taken+1) > len(t.places) {
-		t = x.remake(max(placesMin, 2*x.size()), func(*entry[V]) bool { return true })
+		t = x.remake(max(placesMin, 2*x.size()), func(*entry) bool { return true })
 	}
-	at := t.place(number, p)
+	at := t.place(stream)
 	if at.Load() == nil {
-		at.Store(&entry[V]{number: number, protocol: p})
+		at.Store(&entry{stream: stream})
 		t.taken++
 	}
-	return &at.Load().v
+	return at.Load()
 }
 
-func (x *index[V]) size() int {
+func (x *index) size() int {
 	if t := x.now.Load(); t != nil {
 		return len(t.places)
 	}
@@ -67,11 +70,11 @@ func (x *index[V]) size() int {
 }
 
 // remake makes another table with the entries that are to stay. x.mu is held.
-func (x *index[V]) remake(places int, stays func(*entry[V]) bool) *table[V] {
-	t := &table[V]{places: make([]atomic.Pointer[entry[V]], places)}
-	x.each(func(e *entry[V]) {
+func (x *index) remake(places int, stays func(*entry) bool) *table {
+	t := &table{places: make([]atomic.Pointer[entry], places)}
+	x.each(func(e *entry) {
 		if stays(e) {
-			t.place(e.number, e.protocol).Store(e)
+			t.place(e.stream).Store(e)
 			t.taken++
 		}
 	})
@@ -79,7 +82,7 @@ func (x *index[V]) remake(places int, stays func(*entry[V]) bool) *table[V] {
 	return t
 }
 
-func (x *index[V]) each(fn func(*entry[V])) {
+func (x *index) each(fn func(*entry)) {
 	t := x.now.Load()
 	if t == nil {
 		return

@@ -23,115 +23,61 @@ type Times struct {
 	Seconds float64 // all together
 }
 
-// Count gives how often it was.
-func (t *Times) Count() (n uint64) {
-	for _, c := range t.Counts {
-		n += c
-	}
-	return n
-}
-
-// Within gives the seconds in which a share of the times was over, as Prometheus works it out.
-func (t *Times) Within(share float64) float64 {
-	all, below, from := share*float64(t.Count()), 0.0, 0.0
-	for i, n := range t.Counts {
-		if i == len(TimeBounds) {
-			break
-		}
-		if n > 0 && below+float64(n) >= all {
-			return from + (TimeBounds[i]-from)*(all-below)/float64(n)
-		}
-		below, from = below+float64(n), TimeBounds[i]
-	}
-	if t.Count() == 0 {
-		return 0
-	}
-	return from
-}
-
-// since gives the times that came after others.
-func (t Times) since(o *Times) Times {
-	for i := range t.Counts {
-		t.Counts[i] -= o.Counts[i]
-	}
-	t.Seconds -= o.Seconds
-	return t
-}
-
-// Clock counts times. Its methods may be called from any goroutine.
-type Clock struct {
+// histogram is a Times that is safe for concurrent use.
+type histogram struct {
 	counts [len(TimeBounds) + 1]atomic.Uint64
 	sum    atomic.Int64
 }
 
-// Took counts one more.
-func (c *Clock) Took(d core.Time) {
+func (h *histogram) observe(d core.Time) {
 	i := 0
 	for i < len(bounds) && d > bounds[i] {
 		i++
 	}
-	c.counts[i].Add(1)
-	c.sum.Add(int64(max(d, 0)))
+	h.counts[i].Add(1)
+	h.sum.Add(int64(max(d, 0)))
 }
 
-// Read gives what was counted.
-func (c *Clock) Read() (t Times) {
+func (h *histogram) read() (t Times) {
 	for i := range t.Counts {
-		t.Counts[i] = c.counts[i].Load()
+		t.Counts[i] = h.counts[i].Load()
 	}
-	t.Seconds = float64(c.sum.Load()) / float64(core.Second)
+	t.Seconds = float64(h.sum.Load()) / float64(core.Second)
 	return t
 }
 
-// request counts one kind of request.
-type request struct {
-	took   Clock
-	failed atomic.Uint64
-	was    Times // at the last Sample, and since the one before: guarded by Tally.mu
-	late   Times
-}
-
-// Requests are what clients of a protocol asked for, of one kind.
-type Requests struct {
-	Protocol Protocol
-	Code     int // by which the protocol knows them
-	Took     Times
-	Late     Times // within the last seconds
-	Failed   uint64
-}
-
-// Answered counts a request, when it is answered.
-func (t *Tally) Answered(p Protocol, code int, took core.Time, failed bool) {
-	if t == nil {
+// Answered counts a request when its response is sent.
+func (m *Meter) Answered(took core.Time, failed bool) {
+	if m == nil {
 		return
 	}
-	r := t.requests.of(uint64(code), p)
-	r.took.Took(took)
+	m.requests.observe(took)
 	if failed {
-		r.failed.Add(1)
+		m.failed.Add(1)
 	}
 }
 
-// Requests gives all kinds of requests that there were, in no order.
-func (t *Tally) Requests() (all []Requests) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.requests.each(func(e *entry[request]) {
-		all = append(all, Requests{e.protocol, int(e.number), e.v.took.Read(), e.v.late, e.v.failed.Load()})
-	})
-	return all
-}
+// Requests returns the durations of all requests, and the number that failed.
+func (m *Meter) Requests() (took Times, failed uint64) { return m.requests.read(), m.failed.Load() }
 
-// Held counts how long it took until what a client sent was as safe as its stream promises.
-func (t *Tally) Held(p Protocol, took core.Time) {
-	if t != nil {
-		t.held[p].Took(took)
+// Committed counts how long it took until a client's messages were as safe as their stream promises.
+func (m *Meter) Committed(took core.Time) {
+	if m != nil {
+		m.commits.observe(took)
 	}
 }
 
-// Commits gives what Held counted, and of that what came within the last seconds.
-func (t *Tally) Commits(p Protocol) (all, late Times) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.held[p].Read(), t.heldLate[p]
+// Commits returns the durations that were passed to Committed.
+func (m *Meter) Commits() Times { return m.commits.read() }
+
+// CommitLatency returns their average in seconds between the last two samples, or 0 if there were no commits.
+func (m *Meter) CommitLatency() float64 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	first, last, _ := m.recentCommits.Window(Interval)
+	n := uint64(0)
+	for i := range last.Counts {
+		n += last.Counts[i] - first.Counts[i]
+	}
+	return (last.Seconds - first.Seconds) / float64(max(n, 1))
 }

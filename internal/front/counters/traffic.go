@@ -1,145 +1,70 @@
-// Package counters counts messages and bytes that clients put into streams and get out of them,
-// by stream and by the clients' protocol, on one node.
-//
-//	front ends ──▶ In, Out ──▶ Tally ──▶ Streams, Total ──▶ console, metrics
-//
-// Who asks gets what went through this node since it started, and how much that was a second
-// of late:
-//
-//	for id, s := range t.Streams() { // streams without traffic are missing
-//		all := s.All()       // all protocols together
-//		all.In.Messages      // a sum, never less than before
-//		all.InRate.Messages  // a second, within the last five seconds
-//		s[tally.Kafka].Out   // of one protocol's clients
-//	}
-//
-// A message is counted where its client is connected, so the figures of all nodes add up. In
-// counts a message once for each stream that took it: nothing that was refused, but dead letters
-// in the queue where they went. Out counts it each time that a client was given it. Bytes are
-// the bodies' in AMQP, else what the messages took on the wire, as compressed as they were.
 package counters
 
 import (
+	"context"
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/front/interop"
-	"trine/internal/front/interop/registry"
 )
 
-// Protocol says whose clients put in or got out: it is the place of their protocol's idiom in spoken.All.
-type Protocol uint8
-
-// The protocols that others than their own front ends count by.
-const (
-	AMQP Protocol = iota
-	Kafka
-	RocketMQ
-)
-
-// protocolsMax is how many there may be.
-const protocolsMax = 8
-
-// Of returns a protocol by its name.
-func Of(p interop.Protocol) Protocol {
-	i := slices.IndexFunc(registry.All(), func(i *interop.Idiom) bool { return i.Protocol == p })
-	core.Assert(i >= 0 && i < protocolsMax, "protocol %q is not among the first %d registered protocols", p, protocolsMax)
-	return Protocol(i)
-}
-
-// Sum is a number of messages and of their bytes.
+// Sum is a number of messages and their total size.
 type Sum struct{ Messages, Bytes uint64 }
 
-func (s Sum) plus(o Sum) Sum { return Sum{s.Messages + o.Messages, s.Bytes + o.Bytes} }
+// Volume is a Sum that is safe for concurrent use.
+type Volume struct{ messages, bytes atomic.Uint64 }
 
-// Rate is messages and bytes a second.
-type Rate struct{ Messages, Bytes float64 }
-
-// Traffic is what went in and out since the node started, and how much a second of late.
-type Traffic struct {
-	In, Out         Sum
-	InRate, OutRate Rate
+// Add counts messages.
+func (v *Volume) Add(messages, bytes int) {
+	v.messages.Add(uint64(messages))
+	v.bytes.Add(uint64(bytes))
 }
 
-func (t *Traffic) add(o *Traffic) {
-	t.In, t.Out = t.In.plus(o.In), t.Out.plus(o.Out)
-	t.InRate.Messages += o.InRate.Messages
-	t.InRate.Bytes += o.InRate.Bytes
-	t.OutRate.Messages += o.OutRate.Messages
-	t.OutRate.Bytes += o.OutRate.Bytes
+// Read returns the current counts.
+func (v *Volume) Read() Sum { return Sum{v.messages.Load(), v.bytes.Load()} }
+
+// Traffic is what clients have sent and received since the node started.
+type Traffic struct{ In, Out Sum }
+
+func (t Traffic) plus(o Traffic) Traffic {
+	return Traffic{Sum{t.In.Messages + o.In.Messages, t.In.Bytes + o.In.Bytes}, Sum{t.Out.Messages + o.Out.Messages, t.Out.Bytes + o.Out.Bytes}}
 }
 
-// Stream is the traffic of one stream, by protocol.
-type Stream []Traffic
+// Meter counts the traffic of one protocol's clients. It is safe for concurrent use. A nil Meter counts nothing.
+type Meter struct {
+	protocol          interop.Protocol
+	streams           index
+	sizes             sizes
+	commits, requests histogram
+	failed            atomic.Uint64 // requests
+	flush             atomic.Pointer[func()]
 
-// All gives the traffic of all protocols together.
-func (s Stream) All() (all Traffic) {
-	for i := range s {
-		all.add(&s[i])
-	}
-	return all
+	mu            sync.Mutex // guards the fields below, and the removal of streams
+	removed       Traffic    // of streams that no longer exist
+	recentCommits Series[Times]
 }
 
-// counter counts one protocol's traffic with one stream.
-type counter struct {
-	in, out pair
-
-	was, rates Traffic // at the last Sample: guarded by Tally.mu
-}
-
-type pair struct{ messages, bytes atomic.Uint64 }
-
-func (p *pair) add(messages, bytes int) {
-	p.messages.Add(uint64(messages))
-	p.bytes.Add(uint64(bytes))
-}
-
-func (p *pair) read() Sum { return Sum{p.messages.Load(), p.bytes.Load()} }
-
-func (c *counter) read() Traffic {
-	return Traffic{In: c.in.read(), Out: c.out.read(), InRate: c.rates.InRate, OutRate: c.rates.OutRate}
-}
-
-// Tally is one node's. Its methods may be called from any goroutine. A nil Tally counts nothing.
-type Tally struct {
-	streams  index[counter]
-	requests index[request]
-	sizes    [protocolsMax]sizes
-	held     [protocolsMax]Clock
-
-	mu       sync.Mutex // guards all below
-	gone     [protocolsMax]Traffic
-	sampled  core.Time
-	before   []func()
-	heldWas  [protocolsMax]Times // at the last Sample, and since the one before
-	heldLate [protocolsMax]Times
-}
-
-// New gives a Tally of nothing.
-func New() *Tally { return &Tally{} }
-
-// In counts messages that a client's protocol put into a stream. It is called once for a batch.
-func (t *Tally) In(s core.StreamID, p Protocol, messages, bytes int) {
-	if t != nil && messages > 0 {
-		t.streams.of(uint64(s), p).in.add(messages, bytes)
-		if p != AMQP {
-			t.sizes[p].add(messages, bytes)
-		}
+// In counts a batch that a stream has accepted. Its messages enter the size histogram with their average size.
+func (m *Meter) In(s core.StreamID, messages, bytes int) {
+	if m != nil && messages > 0 {
+		m.streams.of(s).in.Add(messages, bytes)
+		m.sizes.add(messages, bytes)
 	}
 }
 
-// Out counts messages that clients were given.
-func (t *Tally) Out(s core.StreamID, p Protocol, messages, bytes int) {
-	if t != nil && messages > 0 {
-		t.streams.of(uint64(s), p).out.add(messages, bytes)
+// InUnsized is In for a front end that reports the size of each message with AddSizes.
+func (m *Meter) InUnsized(s core.StreamID, messages, bytes int) {
+	if m != nil && messages > 0 {
+		m.streams.of(s).in.Add(messages, bytes)
 	}
 }
 
-// Took counts messages that a stream took, by their records: of none but what the broker itself
-// moves, since it looks at each.
-func (t *Tally) Took(s core.StreamID, p Protocol, rs []core.Record) {
+// InRecords is In for records that the broker itself moves into a stream.
+func (m *Meter) InRecords(s core.StreamID, rs []core.Record) {
 	bytes := 0
 	for i := range rs {
 		r := &rs[i]
@@ -148,56 +73,115 @@ func (t *Tally) Took(s core.StreamID, p Protocol, rs []core.Record) {
 			bytes += len(r.Headers[j].Key) + len(r.Headers[j].Value)
 		}
 	}
-	t.In(s, p, len(rs), bytes)
+	m.In(s, len(rs), bytes)
 }
 
-// Before has the Tally call tell each time before it is read: a front end that counts by itself
-// for a while tells what it has then.
-func (t *Tally) Before(tell func()) {
-	if t == nil {
+// Out counts messages that were delivered to clients.
+func (m *Meter) Out(s core.StreamID, messages, bytes int) {
+	if m != nil && messages > 0 {
+		m.streams.of(s).out.Add(messages, bytes)
+	}
+}
+
+// BeforeRead sets a function that is called before counts are read, for a front end that buffers them.
+func (m *Meter) BeforeRead(flush func()) {
+	if m != nil {
+		m.flush.Store(&flush)
+	}
+}
+
+func (m *Meter) update() {
+	if flush := m.flush.Load(); flush != nil {
+		(*flush)()
+	}
+}
+
+// Total returns the traffic of all streams, including removed ones.
+func (m *Meter) Total() Traffic {
+	m.update()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	all := m.removed
+	m.streams.each(func(e *entry) { all = all.plus(e.read()) })
+	return all
+}
+
+// prune drops the counters of streams that no longer exist. Their traffic remains in the total.
+func (m *Meter) prune(streams front.Streams) {
+	gone := map[core.StreamID]bool{} // filled first: a stream that has a counter was created before the listing
+	m.streams.each(func(e *entry) { gone[e.stream] = true })
+	for _, s := range streams.List("") {
+		delete(gone, s.ID)
+	}
+	if len(gone) == 0 {
 		return
 	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.before = append(t.before, tell)
-}
-
-// settle brings the counts up to date.
-func (t *Tally) settle() {
-	t.mu.Lock()
-	before := t.before
-	t.mu.Unlock()
-	for _, tell := range before {
-		tell()
-	}
-}
-
-// Streams gives the traffic of every stream that had any.
-func (t *Tally) Streams() map[core.StreamID]Stream {
-	t.settle()
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	all := map[core.StreamID]Stream{}
-	t.streams.each(func(e *entry[counter]) {
-		s := all[core.StreamID(e.number)]
-		if s == nil {
-			s = make(Stream, len(registry.All()))
-			all[core.StreamID(e.number)] = s
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.streams.mu.Lock()
+	defer m.streams.mu.Unlock()
+	m.streams.remake(m.streams.size(), func(e *entry) bool {
+		if gone[e.stream] {
+			m.removed = m.removed.plus(e.read())
 		}
-		s[e.protocol] = e.v.read()
+		return !gone[e.stream]
 	})
+}
+
+// Tally holds the meters of all protocols on a node. It is safe for concurrent use.
+type Tally struct {
+	mu     sync.Mutex
+	meters []*Meter // only appended to
+}
+
+// New returns an empty Tally.
+func New() *Tally { return &Tally{} }
+
+// For returns the meter of a protocol, and creates it on first use.
+func (t *Tally) For(p interop.Protocol) *Meter {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	i := slices.IndexFunc(t.meters, func(m *Meter) bool { return m.protocol == p })
+	if i < 0 {
+		i, t.meters = len(t.meters), append(t.meters, &Meter{protocol: p})
+	}
+	return t.meters[i]
+}
+
+func (t *Tally) all() []*Meter {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.meters
+}
+
+// Streams returns the traffic of every stream that has had any, summed over the protocols.
+func (t *Tally) Streams() map[core.StreamID]Traffic {
+	all := map[core.StreamID]Traffic{}
+	for _, m := range t.all() {
+		m.update()
+		m.streams.each(func(e *entry) { all[e.stream] = all[e.stream].plus(e.read()) })
+	}
 	return all
 }
 
-// Total gives the traffic of all streams together, those that were removed too.
-func (t *Tally) Total() Stream {
-	t.settle()
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	all := Stream(slices.Clone(t.gone[:len(registry.All())]))
-	t.streams.each(func(e *entry[counter]) {
-		one := e.v.read()
-		all[e.protocol].add(&one)
-	})
+// Total returns the traffic of all protocols.
+func (t *Tally) Total() (all Traffic) {
+	for _, m := range t.all() {
+		all = all.plus(m.Total())
+	}
 	return all
+}
+
+// Follow samples the commit times, and prunes the counters of removed streams once a minute, until stop is called.
+func (t *Tally) Follow(streams front.Streams) (stop func()) {
+	return StartSampler(func(_ context.Context, now time.Time) {
+		for _, m := range t.all() {
+			m.mu.Lock()
+			m.recentCommits.Add(now.UnixMilli(), m.Commits(), Interval)
+			m.mu.Unlock()
+			if now.Second() == 0 {
+				m.prune(streams)
+			}
+		}
+	})
 }

@@ -24,8 +24,8 @@ func TestTrafficIsCountedByStreamAndProtocol(t *testing.T) {
 		all.Go(func() {
 			for range each {
 				for s := range core.StreamID(streams) {
-					n.In(s<<16, Kafka, 3, 100)
-					n.Out(s<<16, AMQP, 1, 10)
+					n.For("kafka").In(s<<16, 3, 100)
+					n.For("amqp").Out(s<<16, 1, 10)
 				}
 			}
 		})
@@ -36,59 +36,62 @@ func TestTrafficIsCountedByStreamAndProtocol(t *testing.T) {
 		t.Fatalf("%d streams, should be %d", len(got), streams)
 	}
 	for id, s := range got {
-		if in, out := s[Kafka].In, s[AMQP].Out; in != (Sum{600, 20000}) || out != (Sum{200, 2000}) {
+		if in, out := s.In, s.Out; in != (Sum{600, 20000}) || out != (Sum{200, 2000}) {
 			t.Fatalf("stream %d: %v in, %v out", id, in, out)
 		}
-		if all := s.All(); all.In.Messages != 600 || all.Out.Messages != 200 || s[Kafka].Out.Messages != 0 {
-			t.Fatalf("stream %d: %+v", id, s)
-		}
 	}
-	if total := n.Total(); total[Kafka].In.Messages != 600*streams {
-		t.Fatalf("total %+v", total)
+	if got, want := n.For("kafka").Total(), (Traffic{In: Sum{600 * streams, 20000 * streams}}); got != want {
+		t.Errorf("Kafka's total is %+v, want %+v", got, want)
+	}
+	if total := n.Total(); total.In.Messages != 600*streams || total.Out.Messages != 200*streams {
+		t.Errorf("total %+v", total)
 	}
 }
 
-func TestRatesAreThoseOfTheLastSeconds(t *testing.T) {
-	n := New()
-	n.Sample(core.Second)
-	n.In(7, RocketMQ, 50, 5000)
-	n.Sample(6 * core.Second)
-	if got := n.Streams()[7].All().InRate; got != (Rate{10, 1000}) {
-		t.Fatalf("%+v, should be 10 messages and 1000 bytes a second", got)
-	}
-	n.Sample(11 * core.Second)
-	if got := n.Streams()[7].All(); got.InRate != (Rate{}) || got.In.Messages != 50 {
-		t.Fatalf("%+v, should be at rest", got)
+func TestCommitLatencyCoversTheLastInterval(t *testing.T) {
+	m := New().For("amqp")
+	for i, c := range []struct {
+		took []core.Time
+		want float64
+	}{{nil, 0}, {[]core.Time{core.Second, 3 * core.Second}, 2}, {[]core.Time{5 * core.Second}, 5}, {nil, 0}} {
+		for _, d := range c.took {
+			m.Committed(d)
+		}
+		m.recentCommits.Add(int64(i)*5000, m.Commits(), Interval)
+		if got := m.CommitLatency(); got != c.want {
+			t.Errorf("sample %d: %v s, want %v s", i, got, c.want)
+		}
 	}
 }
 
 func TestRemovedStreamsStayInTheTotal(t *testing.T) {
 	n := New()
-	n.In(7, AMQP, 2, 20)
-	n.In(8, AMQP, 3, 30)
-	n.forget(streams{there: []*core.Stream{{ID: 8}}})
-	if got := n.Streams(); got[7] != nil || got[8] == nil {
+	m := n.For("amqp")
+	m.In(7, 2, 20)
+	m.In(8, 3, 30)
+	m.prune(streams{there: []*core.Stream{{ID: 8}}})
+	if got := n.Streams(); len(got) != 1 || got[8].In.Messages != 3 {
 		t.Fatalf("streams %v, should be 8 alone", got)
 	}
-	n.In(8, AMQP, 1, 10)
-	if got := n.Total()[AMQP].In; got != (Sum{6, 60}) {
+	m.In(8, 1, 10)
+	if got := n.Total().In; got != (Sum{6, 60}) {
 		t.Fatalf("total %v, should be 6 messages of 60 bytes", got)
 	}
 }
 
 func TestCountingAllocatesNothing(t *testing.T) {
-	n := New()
-	n.In(7, Kafka, 1, 1)
-	if got := testing.AllocsPerRun(100, func() { n.In(7, Kafka, 1, 1) }); got != 0 {
+	n := New().For("kafka")
+	n.In(7, 1, 1)
+	if got := testing.AllocsPerRun(100, func() { n.In(7, 1, 1) }); got != 0 {
 		t.Fatalf("%v allocations a call", got)
 	}
 }
 
 func BenchmarkIn(b *testing.B) {
-	n := New()
+	n := New().For("kafka")
 	b.RunParallel(func(p *testing.PB) {
 		for p.Next() {
-			n.In(7, Kafka, 1, 100)
+			n.In(7, 1, 100)
 		}
 	})
 }

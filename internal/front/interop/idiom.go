@@ -1,8 +1,8 @@
-// Package interop is the form in which a protocol describes itself to the rest of the broker: how its
-// clients name things, where these are stored, and how others read its messages. Sharing, conversion, backup,
-// console and metrics go by it.
+// Package interop lets each protocol describe itself to the rest of the broker: how its clients name things, where
+// these are stored, and how other protocols read its messages. Status, metrics, sharing, backups, the console and the
+// command line all work from these descriptions.
 //
-// Each protocol has its own in the package idiom of its folder, and package spoken has them all.
+// Each protocol defines its Idiom in the package interop of its own folder, and protocol.Register adds it here.
 package interop
 
 import (
@@ -19,7 +19,7 @@ type Idiom struct {
 	Protocol Protocol
 	Product  string // what people call those who speak it: "Kafka"
 	Part     string // what they call a part of a topic
-	Shared   string // what they see of another protocol's topic
+	Shared   string // how they see a topic that another protocol shares with them; "": they cannot
 
 	Names   *regexp.Regexp // that its clients may give
 	Allowed string         // the same in words
@@ -29,6 +29,13 @@ type Idiom struct {
 	Logs    string // so do those of topics and stream queues, before the topic's name
 	Single  bool   // a topic has one log, of its name; otherwise its logs are below its name
 	Topics  string // where the document of a topic is, before its name
+
+	VHosts       bool // queues belong to virtual hosts, of which "/" is the default
+	Asynchronous bool // most requests have no response, so there are no metrics of requests
+	ResetsIdle   bool // a group's offsets can be reset only while it has no members
+
+	// Modes are the replication modes that the console offers for the protocol's queues and topics.
+	Modes []Mode
 
 	// Transactions: its clients write in transactions, which end by the topic's name.
 	Transactions bool
@@ -55,6 +62,13 @@ type Idiom struct {
 	// Write returns a record that an operator publishes as the protocol's clients would have written it; nil:
 	// as it is.
 	Write func(r core.Record) core.Record
+}
+
+// Mode is a replication mode under the name that a protocol's users know.
+type Mode struct {
+	Mode  string `json:"mode"` // as in the HTTP API: "majority"
+	Title string `json:"title"`
+	Help  string `json:"help"`
 }
 
 // Object is what a stream is to those who use it: a queue or stream of AMQP's, a part of a topic, or

@@ -93,7 +93,7 @@ func TestAQueueIsBrowsedWithoutTaking(t *testing.T) {
 	s.Idle()
 	s.Queue().Settle([]core.Settle{{Stream: q.ID, Consumer: 1, Verdicts: []core.Verdict{{From: 1, To: 1, Outcome: core.Accept}}}})
 	s.Idle()
-	o := s.object(sharing.AMQP, "/", "q")
+	o := s.object("amqp", "/", "q")
 	for _, c := range []struct {
 		w    Want
 		want string
@@ -124,7 +124,7 @@ func TestATopicIsBrowsedByPartitionOffsetAndTime(t *testing.T) {
 		s.publish(a, core.Record{Stamp: core.Stamp(2000 * (i + 1)), Value: fmt.Append(nil, "a", i)})
 		s.publish(b, core.Record{Stamp: core.Stamp(2000*(i+1) + 1000), Value: fmt.Append(nil, "b", i)})
 	}
-	o := s.object(sharing.Kafka, "", "clicks")
+	o := s.object("kafka", "", "clicks")
 	for _, c := range []struct {
 		w    Want
 		want string
@@ -160,7 +160,7 @@ func TestATopicIsBrowsedAsFarAsItsPartitionsAnswer(t *testing.T) {
 		}
 		return nil
 	})
-	o := s.object(sharing.Kafka, "", "clicks")
+	o := s.object("kafka", "", "clicks")
 	got, err := s.survey.Browse(t.Context(), o, Want{Partition: -1, Max: 9})
 	if err != nil || len(got.Items) != 1 || len(got.Missing) != 1 || got.Missing[0] != 1 || got.Next != "0:1,1:0" {
 		t.Errorf("%+v, %v", got, err)

@@ -19,7 +19,7 @@ type pullers struct {
 	clients []Client
 }
 
-func (pullers) Protocol() sharing.Protocol                  { return sharing.RocketMQ }
+func (pullers) Protocol() sharing.Protocol                  { return "rocketmq" }
 func (c pullers) Groups(context.Context) ([]Group, error)   { return c.groups, nil }
 func (c pullers) Clients(context.Context) ([]Client, error) { return c.clients, nil }
 func readsOf(group string, partition int) front.Reading {
@@ -31,7 +31,7 @@ func TestAGroupTellsWhichMemberReadsEachPartition(t *testing.T) {
 	t.Cleanup(b.Close)
 	part := func(n int) Progress { return Progress{Topic: "clicks", Broker: "broker-1", Partition: n} }
 	s := New(b, auth.NewNodes(b.Cluster(), nil), []Source{pullers{
-		groups: []Group{{Protocol: sharing.RocketMQ, Name: "billing", Members: []Member{{ID: "x"}, {ID: "y"}},
+		groups: []Group{{Protocol: "rocketmq", Name: "billing", Members: []Member{{ID: "x"}, {ID: "y"}},
 			Partitions: []Progress{part(0), part(1), part(2), part(3)}}},
 		clients: []Client{{Name: "x", Reads: []front.Reading{readsOf("billing", 0), readsOf("other", 1)}},
 			{Name: "y", Reads: []front.Reading{readsOf("billing", 1), readsOf("billing", 2)}}},
@@ -66,17 +66,17 @@ func TestWhatReadersOfATopicGetIsRemembered(t *testing.T) {
 	traffic := counters.New()
 	s := &sampler{led: map[core.StreamID]*track{}, given: traffic}
 	for i, n := range []int{0, 50, 100, 0, 0} {
-		traffic.Out(7, counters.Kafka, n, n)
-		s.note(int64(i+100)*sampleEvery.Milliseconds(), traffic.Streams())
+		traffic.For("kafka").Out(7, n, n)
+		s.sampleDeliveries(int64(i+100)*sampleEvery.Milliseconds(), traffic.Streams())
 	}
-	then := s.givenThen(7)
+	then := s.deliveryHistory(7)
 	if len(then) != 4 || *then[0].Out != 10 || *then[1].Out != 20 || *then[2].Out != 0 {
 		t.Errorf("%+v", then)
 	}
-	if now := s.givenNow(rateOver); now[7] != 6.67 {
+	if now := s.deliveryRates(); now[7] != 6.67 {
 		t.Errorf("%v a second within 15 s", now)
 	}
-	if len(s.givenThen(8)) != 0 {
+	if len(s.deliveryHistory(8)) != 0 {
 		t.Error("nobody got anything of another topic")
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"trine/internal/front"
+	"trine/internal/front/counters"
 )
 
 // commitRate describes how a group advances. The node that coordinates the group measures it.
@@ -30,24 +31,20 @@ type commitSampler struct {
 }
 
 type commitSeries struct {
-	partitions int            // that have an offset
-	samples    []commitSample // newest last
-	advanced   int64          // time of the last sample that was ahead of the one before
+	partitions int                    // that have an offset
+	samples    counters.Series[int64] // sum of the offsets
+	advanced   int64                  // time of the last sample that was ahead of the one before
 	intervalMs int64
 }
-
-type commitSample struct{ at, position int64 }
 
 // samplingShare limits sampling to one part in this many of the time, for nodes with very many groups.
 const samplingShare = 50
 
-// sampleCommits samples until ctx ends.
-func (s *Survey) sampleCommits(ctx context.Context) {
-	for pause := time.Duration(0); ; {
-		next := time.Now().Add(min(pause, changeMax/2)).Truncate(sampleEvery).Add(sampleEvery)
-		select {
-		case <-time.After(time.Until(next)):
-		case <-ctx.Done():
+// sampleCommits starts to sample the groups.
+func (s *Survey) sampleCommits() (stop func()) {
+	resume := time.Now().Truncate(sampleEvery).Add(sampleEvery)
+	return counters.StartSampler(func(ctx context.Context, now time.Time) {
+		if now.Before(resume) {
 			return
 		}
 		asking, cancel := context.WithTimeout(ctx, sampleEvery/2)
@@ -59,10 +56,10 @@ func (s *Survey) sampleCommits(ctx context.Context) {
 		})
 		cancel()
 		if err == nil {
-			s.commits.take(next.UnixMilli(), groups)
+			s.commits.take(now.UnixMilli(), groups)
 		}
-		pause = samplingShare * time.Since(next)
-	}
+		resume = time.Now().Add(min(samplingShare*time.Since(now), changeMax/2))
+	})
 }
 
 // take adds a sample of all groups, and forgets those that are gone.
@@ -82,23 +79,20 @@ func (c *commitSampler) take(at int64, groups []Group) {
 		if series == nil || series.partitions != partitions { // sums over different partitions cannot be compared
 			series = &commitSeries{partitions: partitions}
 		}
-		series.add(commitSample{at, position})
+		series.add(at, position)
 		all[g.key()] = series
 	}
 	c.series, c.last = all, groups
 }
 
-func (s *commitSeries) add(now commitSample) {
-	if n := len(s.samples); n > 0 && now.position > s.samples[n-1].position {
+func (s *commitSeries) add(at, position int64) {
+	if n := len(s.samples); n > 0 && position > s.samples[n-1].Value {
 		if s.advanced != 0 {
-			s.intervalMs = now.at - s.advanced
+			s.intervalMs = at - s.advanced
 		}
-		s.advanced = now.at
+		s.advanced = at
 	}
-	s.samples = append(s.samples, now)
-	for len(s.samples) > 2 && s.samples[1].at <= now.at-rateOver.Milliseconds() {
-		s.samples = slices.Delete(s.samples, 0, 1)
-	}
+	s.samples.Add(at, position, rateOver)
 }
 
 // rate returns how a group advanced over about rateOver.
@@ -109,8 +103,7 @@ func (c *commitSampler) rate(g *Group) commitRate {
 	if s == nil || len(s.samples) < 2 {
 		return commitRate{}
 	}
-	first, last := s.samples[0], s.samples[len(s.samples)-1]
-	perSecond := round(float64(last.position-first.position) * 1000 / float64(last.at-first.at))
+	perSecond := round(counters.Rate(s.samples, rateOver))
 	return commitRate{&perSecond, s.intervalMs}
 }
 

@@ -73,7 +73,7 @@ type Reader struct {
 // Get finds an object that the viewer may see.
 func (s *Survey) Get(ctx context.Context, v *Viewer, q url.Values) (*Object, error) {
 	p, vhost, name := sharing.Protocol(q.Get("protocol")), q.Get("vhost"), q.Get("name")
-	if p == sharing.AMQP && vhost == "" {
+	if p.HasVHosts() && vhost == "" {
 		vhost = "/"
 	}
 	all, err := s.Objects(ctx)
@@ -179,7 +179,7 @@ func (s *Survey) evidence(ctx context.Context, o *Object, queues Queues) *eviden
 		o.Waiting, o.Unacked, o.Bytes, o.Consumers = &i.Ready, &i.Lent, &i.Bytes, &n
 		e.consumers = i.Consumers
 	}
-	if queues != nil && o.Protocol == sharing.AMQP && e.settled >= few {
+	if queues != nil && o.Protocol.HasVHosts() && e.settled >= few {
 		e.redelivered = queues.Redelivered(ctx, o.VHost, o.Name)
 	}
 	return e
@@ -246,7 +246,7 @@ func (s *Survey) ownHistory(o *Object) []Moment {
 		if st.Queue != nil {
 			continue
 		}
-		if ms := s.sampler.givenThen(st.ID); len(ms) > 0 { // also of what another node leads
+		if ms := s.sampler.deliveryHistory(st.ID); len(ms) > 0 { // also of what another node leads
 			all = append(all, ms)
 		}
 	}

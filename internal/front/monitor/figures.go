@@ -39,7 +39,7 @@ func (s *Survey) report(ctx context.Context) (*report, error) {
 	if err != nil || s.traffic == nil {
 		return r, err
 	}
-	r.Given = s.sampler.givenNow(rateOver)
+	r.Given = s.sampler.deliveryRates()
 	return r, nil
 }
 

@@ -11,8 +11,8 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/auth"
+	"trine/internal/front/interop"
 	"trine/internal/front/interop/convert"
-	"trine/internal/front/interop/registry"
 	"trine/internal/front/interop/sharing"
 )
 
@@ -100,7 +100,7 @@ func (m *Publishing) record(p sharing.Protocol) core.Record {
 	for _, name := range names {
 		r.Headers = append(r.Headers, core.Header{Key: name, Value: textOf(m.Headers[name])})
 	}
-	if i := registry.Find(p); i != nil && i.Write != nil {
+	if i := interop.Find(p); i != nil && i.Write != nil {
 		return i.Write(r)
 	}
 	return r

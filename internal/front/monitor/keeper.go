@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/interop/registry"
+	"trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
 )
 
@@ -33,7 +33,7 @@ func (s *Survey) keeper(p sharing.Protocol) (Keeper, error) {
 			return k, nil
 		}
 	}
-	return nil, &core.Error{Op: "find group", Name: string(p), Kind: core.Invalid, Detail: "the protocol must be " + registry.Words(registry.WithTopics(), "or")}
+	return nil, &core.Error{Op: "find group", Name: string(p), Kind: core.Invalid, Detail: "the protocol must be " + interop.Words(interop.WithTopics(), "or")}
 }
 
 // Group gives one group with its members and partitions.
@@ -139,8 +139,8 @@ func (s *Survey) Reset(ctx context.Context, r *Reset) (*Moved, error) {
 
 // connected says why a group of Kafka's that has members keeps its offsets: they would go on from where they are.
 func connected(g *Group) string {
-	switch {
-	case g.Protocol != sharing.Kafka || g.MemberCount == 0:
+	switch i := interop.Find(g.Protocol); {
+	case i == nil || !i.ResetsIdle || g.MemberCount == 0:
 		return ""
 	case g.MemberCount == 1:
 		return "the group has 1 active member; stop it first"

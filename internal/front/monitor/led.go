@@ -16,20 +16,19 @@ type Led struct {
 func NewLed(log front.Log) *Led {
 	l := &Led{}
 	l.kept.Ask = func(ctx context.Context) (map[core.StreamID]core.Figures, error) {
-		told := make(chan []core.Figures, 1)
-		log.Figures(func(all []core.Figures) { told <- all })
-		select {
-		case all := <-told:
-			of := make(map[core.StreamID]core.Figures, len(all))
-			for _, f := range all {
-				of[f.Stream] = f
-			}
-			return of, nil
-		case <-ctx.Done():
-			return nil, ctx.Err()
+		all, err := ledFigures(ctx, log)
+		of := make(map[core.StreamID]core.Figures, len(all))
+		for _, f := range all {
+			of[f.Stream] = f
 		}
+		return of, err
 	}
 	return l
+}
+
+// ledFigures returns the figures of the streams that this node leads.
+func ledFigures(ctx context.Context, log front.Log) ([]core.Figures, error) {
+	return front.Await(ctx, func(done func([]core.Figures, error)) { log.Figures(func(all []core.Figures) { done(all, nil) }) })
 }
 
 // Get gives the streams by their ids. The map is shared.

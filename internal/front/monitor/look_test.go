@@ -51,7 +51,7 @@ func TestOnlyGroupsThatFallBehindAreReported(t *testing.T) {
 // stalled is a source whose coordinators do not answer.
 type stalled struct{ reading }
 
-func (stalled) Protocol() sharing.Protocol { return sharing.Kafka }
+func (stalled) Protocol() sharing.Protocol { return "kafka" }
 
 func (stalled) Groups(ctx context.Context) ([]Group, error) {
 	<-ctx.Done()
@@ -61,7 +61,7 @@ func (stalled) Groups(ctx context.Context) ([]Group, error) {
 func TestGroupsAreListedAsLastSampledWhenTheMajorityIsLost(t *testing.T) {
 	s := newShop(t)
 	s.survey.sources = []Source{stalled{}}
-	s.survey.commits.take(5000, []Group{{Protocol: sharing.Kafka, Name: "billing"}})
+	s.survey.commits.take(5000, []Group{{Protocol: "kafka", Name: "billing"}})
 	nodes := s.Cluster().Nodes()
 	nodes[0].Doubted = true
 	time.AfterFunc(50*time.Millisecond, func() { s.SetNodes(nodes) }) // while the request waits

@@ -12,9 +12,7 @@ import (
 	"trine/internal/front/interop/sharing"
 )
 
-// sampleEvery is how far apart samples are. They are taken at whole multiples of it, so that the
-// nodes' can be added.
-const sampleEvery = 5 * time.Second
+const sampleEvery = counters.Interval
 
 // How much is remembered: samples of the node and of one stream, and of all streams together. A stream
 // that rests needs two.
@@ -25,6 +23,11 @@ const (
 	pointsAll  = 200_000
 )
 
+// retention returns how long samples are kept if there are so many streams.
+func retention(streams int) time.Duration {
+	return time.Duration(min(pointsMax, max(pointsMin, pointsAll/max(1, streams)))-1) * sampleEvery
+}
+
 // rateOver is the time over which rates are worked out: shorter ones jump.
 const rateOver = 3 * sampleEvery
 
@@ -33,14 +36,14 @@ const rateOver = 3 * sampleEvery
 type sampler struct {
 	core  front.Core
 	given *counters.Tally // what this node's clients get; nil: nobody counts it
-	stop  context.CancelFunc
-	done  sync.WaitGroup
 
 	mu      sync.Mutex // guards all below
 	led     map[core.StreamID]*track
 	former  map[core.StreamID][]*track // of earlier leaderships within historyFor, oldest first
 	moments []Moment                   // the newest last
-	handed  []handed                   // likewise
+
+	delivered      counters.SeriesMap[core.StreamID, uint64] // messages, to this node's clients
+	deliveredTotal counters.Series[uint64]
 }
 
 // track is one stream that this node leads.
@@ -48,14 +51,13 @@ type track struct {
 	core.Figures
 	seen     int64
 	internal bool
-	points   []point // the newest last; of equal ones in a row the first and the last
-	low      int64   // the least that waited since then
-	since    int64   // when it was so low last
+	points   counters.Series[point]
+	low      int64 // the least that waited since then
+	since    int64 // when it was so low last
 }
 
 // point is how a stream was at one moment.
 type point struct {
-	at     int64
 	length int64 // messages that wait and that consumers have; of a log all that it stores
 	lent   int64 // those that consumers have
 	end    core.Offset
@@ -70,42 +72,11 @@ type Moment struct {
 	Partial bool     `json:"partial,omitempty"` // the sample of some node is missing from the sum
 }
 
-func newSampler(c front.Core, given *counters.Tally) *sampler {
-	ctx, stop := context.WithCancel(context.Background())
-	s := &sampler{core: c, given: given, stop: stop, led: map[core.StreamID]*track{}}
-	s.done.Go(func() { s.run(ctx) }) // waited for by close
-	return s
-}
-
-func (s *sampler) close() {
-	s.stop()
-	s.done.Wait()
-}
-
-func (s *sampler) run(ctx context.Context) {
-	for at := time.Now(); ; {
-		s.sample(ctx, at)
-		at = time.Now().Truncate(sampleEvery).Add(sampleEvery)
-		select {
-		case <-time.After(time.Until(at)):
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
 // ask asks the node for what it leads.
 func (s *sampler) ask(ctx context.Context) ([]core.Figures, error) {
 	ctx, cancel := context.WithTimeout(ctx, sampleEvery/2)
 	defer cancel()
-	told := make(chan []core.Figures, 1)
-	s.core.Log().Figures(func(all []core.Figures) { told <- all })
-	select {
-	case all := <-told:
-		return all, nil
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
+	return ledFigures(ctx, s.core.Log())
 }
 
 // sample takes one. A node that does not answer in time has none for that moment.
@@ -125,10 +96,7 @@ func (s *sampler) sample(ctx context.Context, now time.Time) {
 		return internal[id]
 	})
 	if s.given != nil {
-		traffic := s.given.Streams()
-		s.mu.Lock()
-		s.note(now.UnixMilli(), traffic)
-		s.mu.Unlock()
+		s.sampleDeliveries(now.UnixMilli(), s.given.Streams())
 	}
 }
 
@@ -136,7 +104,7 @@ func (s *sampler) sample(ctx context.Context, now time.Time) {
 func (s *sampler) take(at int64, all []core.Figures, internal func(core.StreamID) bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	most := min(pointsMax, max(pointsMin, pointsAll/max(1, len(all))))
+	keep := retention(len(all))
 	for i := range all {
 		t := s.led[all[i].Stream]
 		if t == nil {
@@ -144,7 +112,7 @@ func (s *sampler) take(at int64, all []core.Figures, internal func(core.StreamID
 			s.led[all[i].Stream] = t
 		}
 		t.Figures, t.seen = all[i], at
-		t.add(at, most)
+		t.add(at, keep)
 	}
 	m, settled := Moment{At: at}, 0.0
 	for id, t := range s.led {
@@ -163,8 +131,8 @@ func (s *sampler) take(at int64, all []core.Figures, internal func(core.StreamID
 		}
 	}
 	if s.given != nil {
-		total := s.given.Total()
-		settled = total.All().OutRate.Messages
+		s.deliveredTotal.Add(at, s.given.Total().Out.Messages, sampleEvery)
+		settled = counters.Rate(s.deliveredTotal, sampleEvery)
 	}
 	out := round(settled)
 	m.In, m.Out = round(m.In), &out
@@ -198,27 +166,12 @@ func (t *track) length() int64 {
 }
 
 // add adds the point of the last sample.
-func (t *track) add(at int64, most int) {
+func (t *track) add(at int64, keep time.Duration) {
 	if t.Ready <= t.low {
 		t.low, t.since = t.Ready, at
 	}
-	p := point{at, t.length(), t.Lent, t.Committed}
-	if n := len(t.points); n > 1 && t.points[n-1].same(p) && t.points[n-2].same(p) {
-		t.points[n-1].at = at
-		if n == 2 && cap(t.points) > 2 { // it rests
-			t.points = append(make([]point, 0, 2), t.points...)
-		}
-		return
-	}
-	oldest := at - int64(most-1)*sampleEvery.Milliseconds()
-	old := 0
-	for old+1 < len(t.points) && t.points[old+1].at <= oldest {
-		old++
-	}
-	t.points = append(slices.Delete(t.points, 0, old), p)
+	t.points.Add(at, point{t.length(), t.Lent, t.Committed}, keep)
 }
-
-func (p point) same(o point) bool { return p.length == o.length && p.lent == o.lent && p.end == o.end }
 
 // rates is what changed a second; known is false where one sample is all that there is.
 type rates struct {
@@ -228,20 +181,7 @@ type rates struct {
 
 // rates gives those over about so long before the last sample.
 func (t *track) rates(over time.Duration) rates {
-	n := len(t.points)
-	if n < 2 {
-		return rates{}
-	}
-	last := t.points[n-1]
-	from, i := last.at-over.Milliseconds(), n-2
-	for i > 0 && t.points[i].at > from {
-		i--
-	}
-	first := t.points[i]
-	if first.same(t.points[i+1]) { // those between them were left out
-		first.at = max(first.at, from)
-	}
-	past := float64(last.at-first.at) / 1000
+	first, last, past := t.points.Window(over)
 	if past <= 0 {
 		return rates{}
 	}
@@ -267,26 +207,18 @@ func (s *sampler) history(id core.StreamID) (all []Moment) {
 
 // expand returns a moment for each sample of a track. Lock held.
 func (s *sampler) expand(t *track) (all []Moment) {
-	every := sampleEvery.Milliseconds()
-	for i := 1; i < len(t.points); i++ {
-		a, b := t.points[i-1], t.points[i]
-		if a.at%every != 0 {
-			continue // of the first sample, which had a time of its own
+	points := t.points.Expand(retention(1))
+	for i := 1; i < len(points); i++ {
+		if points[i-1].At%sampleEvery.Milliseconds() != 0 {
+			continue // the first sample is not aligned with those of other nodes
 		}
-		for ; a.same(b) && a.at+every < b.at; a.at += every { // those between were left out
-			m := Moment{At: a.at + every, Waiting: a.length - a.lent}
-			if t.Queue || s.given != nil {
-				m.Out = new(float64)
-			}
-			all = append(all, m)
-		}
-		past := float64(b.at-a.at) / 1000
-		m := Moment{At: b.at, In: round(float64(b.end-a.end) / past), Waiting: b.length - b.lent}
+		a, b, past := points[i-1].Value, points[i].Value, float64(points[i].At-points[i-1].At)/1000
+		m := Moment{At: points[i].At, In: round(float64(b.end-a.end) / past), Waiting: b.length - b.lent}
 		if t.Queue {
 			out := round(max(0, m.In-float64(b.length-a.length)/past))
 			m.Out = &out
 		} else if s.given != nil {
-			m.Out = new(float64) // see givenThen
+			m.Out = new(float64) // see deliveryHistory
 		}
 		all = append(all, m)
 	}

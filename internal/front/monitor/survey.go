@@ -50,8 +50,7 @@ type Survey struct {
 	lags    lags // who asks for groups has it
 	commits commitSampler
 	totals  historyCache // of the whole cluster
-	stop    context.CancelFunc
-	done    sync.WaitGroup
+	stops   []func()     // of the samplers
 
 	mu        sync.Mutex // guards objects and histories
 	objects   objects
@@ -68,17 +67,16 @@ type List[T any] struct {
 // clients are given.
 func New(c front.Core, nodes *auth.Nodes, sources []Source, traffic *counters.Tally) *Survey {
 	s := &Survey{core: c, nodes: nodes, sources: sources, traffic: traffic, histories: map[core.StreamID]*historyCache{}}
-	s.sampler = newSampler(c, traffic)
+	s.sampler = &sampler{core: c, given: traffic, led: map[core.StreamID]*track{}}
 	c.Streams().Watch("", func(*core.Stream, bool) { s.changes.Add(1) })
 	s.figures.Ask = s.askFigures
 	s.groups.Ask = s.askGroups
 	s.clients.Ask = func(ctx context.Context) (List[Client], error) {
 		return join(ctx, s, ofClients, s.ownClients)
 	}
-	ctx, stop := context.WithCancel(context.Background())
-	s.stop = stop
+	s.stops = append(s.stops, counters.StartSampler(s.sampler.sample))
 	if len(sources) > 0 {
-		s.done.Go(func() { s.sampleCommits(ctx) }) // waited for by Close
+		s.stops = append(s.stops, s.sampleCommits())
 	}
 	return s
 }
@@ -101,9 +99,9 @@ func (s *Survey) Leaders(ctx context.Context) func(*core.Stream) *core.Survey {
 
 // Close ends the samples.
 func (s *Survey) Close() {
-	s.stop()
-	s.done.Wait()
-	s.sampler.close()
+	for _, stop := range s.stops {
+		stop()
+	}
 }
 
 // Groups gives the groups of all nodes, in no order. The list is shared.

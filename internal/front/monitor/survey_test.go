@@ -10,7 +10,6 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/auth"
 	"trine/internal/front/fronttest"
-	"trine/internal/front/interop/sharing"
 )
 
 // crowd is a node that leads many streams, which rest.
@@ -136,7 +135,7 @@ func (reading) Clients(context.Context) ([]Client, error) { return nil, nil }
 
 func (r reading) Groups(context.Context) (all []Group, _ error) {
 	for i, t := range r.topics {
-		all = append(all, Group{Protocol: sharing.Kafka, Name: fmt.Sprint("g", i), Topics: []string{t}})
+		all = append(all, Group{Protocol: "kafka", Name: fmt.Sprint("g", i), Topics: []string{t}})
 	}
 	return all, nil
 }
@@ -148,7 +147,7 @@ func TestTopicsCountTheirGroups(t *testing.T) {
 		s.define("kafka/"+name+"/0", nil)
 	}
 	for name, want := range map[string]int{"a": 1, "b": 2, "c": 0} {
-		o := s.object(sharing.Kafka, "", name)
+		o := s.object("kafka", "", name)
 		if o.Groups == nil || *o.Groups != want {
 			t.Errorf("%s has %v groups, should have %d", name, o.Groups, want)
 		}

@@ -47,7 +47,7 @@ func (v *Viewer) Sees(p sharing.Protocol, vhost, name string) bool {
 	if v.Monitors() {
 		return true
 	}
-	if p != sharing.AMQP {
+	if !p.HasVHosts() {
 		return v.may(auth.Describe, auth.Queue, "", name)
 	}
 	v.mu.Lock()
@@ -78,7 +78,7 @@ func (v *Viewer) Check(op auth.Op, o *Object) error {
 		return &core.Error{Op: string(op), Name: o.Name, Kind: core.Denied, Detail: "internal queues and topics are read-only"}
 	}
 	tenant := ""
-	if o.Protocol == sharing.AMQP {
+	if o.Protocol.HasVHosts() {
 		tenant = o.VHost
 	}
 	return v.rules.Check(v.Principal, auth.Need{Resource: auth.Resource{Type: auth.Queue, Tenant: tenant, Name: o.Name}, Op: op})

@@ -22,6 +22,7 @@ import (
 
 	traffic "trine/internal/front/counters"
 	"trine/internal/front/interop/sharing"
+	"trine/internal/protocol/amqp/interop"
 	"trine/internal/protocol/amqp/topology"
 )
 
@@ -46,7 +47,7 @@ type Options struct {
 	First      FirstUser       // of a new cluster; no Name: guest
 	Rand       io.Reader       // names that the server draws; nil: crypto/rand
 	Clock      func() core.Now // nil: the system's
-	Traffic    *traffic.Tally  // nil: nobody counts it
+	Traffic    *traffic.Meter  // nil: nobody counts it
 	Log        *slog.Logger
 }
 
@@ -111,13 +112,13 @@ func New(c front.Core, o Options) *Front {
 	f.view.Here, f.view.Locator = c.Self().Node, o.Locator
 	f.onward.Core, f.onward.View, f.onward.Clock, f.onward.Log = c, f.view, o.Clock, o.Log
 	f.onward.Traffic = o.Traffic
-	o.Traffic.Before(func() { f.Tell(nil) })
+	o.Traffic.BeforeRead(func() { f.Tell(nil) })
 	f.onward.Draws.Seed(o.Rand)
 	o.Gate.OnUser(f.userChanged)
 	o.Gate.OnChange(f.rightsChanged)
 	c.Cluster().Watch(topology.DocumentPrefix, f.documents)
 	c.Streams().Watch(topology.DocumentPrefix, f.streamChanged)
-	sharing.Follow(c, sharing.AMQP, f.log, f.shared)
+	sharing.Follow(c, interop.Name, f.log, f.shared)
 	c.OnForward(topology.DocumentPrefix, f.onward.Forward)
 	return f
 }

@@ -94,21 +94,21 @@ func (ch *channel) tell() {
 	ch.counter.Tell(&f.counts.total)
 	f.counts.routed.Add(ch.published.routed)
 	f.counts.sure.Add(ch.published.sure)
-	f.o.Traffic.AddSizes(counters.AMQP, &ch.published.sizes)
+	f.o.Traffic.AddSizes(&ch.published.sizes)
 	ch.published = published{}
 	ch.target.tell()
 }
 
 func (cs *consumer) tell() {
 	cs.counter.Tell(cs.queue.Tally, &cs.ch.c.f.counts.kinds[kindIndex(cs.queue)])
-	cs.ch.c.f.o.Traffic.Out(cs.queue.Stream.ID, counters.AMQP, int(cs.sent.Messages), int(cs.sent.Bytes))
+	cs.ch.c.f.o.Traffic.Out(cs.queue.Stream.ID, int(cs.sent.Messages), int(cs.sent.Bytes))
 	cs.sent = counters.Sum{}
 }
 
 // countTaken counts messages that a queue has taken.
 func (c *conn) countTaken(g *group) {
-	c.f.o.Traffic.In(g.stream, counters.AMQP, g.messages, g.bytes-g.messages*core.EntryOverhead)
-	c.f.o.Traffic.Held(counters.AMQP, c.w.Now().Mono-g.began)
+	c.f.o.Traffic.InUnsized(g.stream, g.messages, g.bytes-g.messages*core.EntryOverhead)
+	c.f.o.Traffic.Committed(c.w.Now().Mono - g.began)
 }
 
 // tell counts for the exchange that was published to.

@@ -25,7 +25,7 @@ type Router struct {
 	Clock func() core.Now
 	Log   *slog.Logger
 
-	Traffic *counters.Tally // nil: nobody counts it
+	Traffic *counters.Meter // nil: nobody counts it
 }
 
 // Forward routes what a queue gives up, on the node that leads it. Who rejected a message may
@@ -92,7 +92,7 @@ func (f *Router) Refused(q *topology.Queue, r core.Record, err error) {
 // posting waits until all queues have a dead letter.
 type posting struct {
 	now  core.Stamp
-	to   *counters.Tally
+	to   *counters.Meter
 	as   []core.Append
 	mu   sync.Mutex // guards all below: answers may come from several loops
 	left int
@@ -124,7 +124,7 @@ func atLimit(err error) bool {
 
 func (p *posting) Appended(token uint64, _ core.Appended, err error) {
 	if a := &p.as[token]; err == nil {
-		p.to.In(a.Stream, counters.AMQP, 1, len(a.Records[0].Value))
+		p.to.InUnsized(a.Stream, 1, len(a.Records[0].Value))
 	}
 	p.mu.Lock()
 	if err != nil && core.KindOf(err) != core.NotExist && !(p.drops && atLimit(err)) {

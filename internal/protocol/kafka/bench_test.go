@@ -34,7 +34,7 @@ func (i *instant) Survey(core.SurveyAsk, func(core.Survey, error)) {}
 func (i *instant) Figures(func([]core.Figures))                    {}
 
 func benchConn(b *testing.B) (*instant, *testWire, *Conn) {
-	p := newPeer(b, Config{Traffic: counters.New()})
+	p := newPeer(b, Config{Traffic: counters.New().For(Name)})
 	p.make("t", 1, nil)
 	i := &instant{Broker: p.b}
 	p.f.core = i

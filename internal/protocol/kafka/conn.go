@@ -13,7 +13,6 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/auth"
-	"trine/internal/front/counters"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/sasl"
 	"trine/internal/protocol/kafka/wire"
@@ -313,7 +312,7 @@ func (r *request) send() {
 		r.key != kmsg.SASLAuthenticate
 	r.remember()
 	c.charge(r)
-	c.f.cfg.Traffic.Answered(counters.Kafka, int(r.key), c.w.Now().Mono-r.began, r.failed)
+	c.f.cfg.Traffic.Answered(c.w.Now().Mono-r.began, r.failed)
 	if r.silent {
 		return
 	}

@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/interop/sharing"
 	"trine/internal/front/monitor"
 	"trine/internal/front/prom"
+	"trine/internal/protocol/kafka/interop"
 )
 
 // Exporter shows topics and groups under the names that kafka_exporter has for them. As that does, each
@@ -126,7 +126,7 @@ func exportGroups(p *prom.Page, all []monitor.Group) {
 	p.Family("kafka_consumergroup_members", prom.Gauge, "Number of members of the consumer group.")
 	for i := range all {
 		g := &all[i]
-		if g.Protocol != sharing.Kafka {
+		if g.Protocol != interop.Name {
 			continue
 		}
 		group := prom.Labels("consumergroup", g.Name)

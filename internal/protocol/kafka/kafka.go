@@ -16,6 +16,7 @@ import (
 	"trine/internal/front/counters"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/front/statemachine/host"
+	"trine/internal/protocol/kafka/interop"
 	"trine/internal/protocol/kafka/settings"
 	"trine/internal/protocol/kafka/sharegroup"
 	"trine/internal/protocol/kafka/txn"
@@ -56,7 +57,7 @@ type Config struct {
 	Balance       settings.Balance       // as the node keeps to it; here it is shown
 	Topics        settings.TopicDefaults // for topics without settings of their own
 	Copying       func(core.Copying)     // told how fast copies of partitions may be filled; nil: nobody is
-	Traffic       *counters.Tally        // nil: nobody counts it
+	Traffic       *counters.Meter        // nil: nobody counts it
 	Work          front.Work             // the node's; nil: coordinators take no part in it
 	Log           *slog.Logger
 
@@ -144,7 +145,7 @@ func New(c front.Core, cfg Config) *Front {
 	c.Cluster().Watch(topicPrefix, f.topics.documents)
 	c.Streams().Watch(streamPrefix, f.topics.stream)
 	c.OnAsk(streamPrefix+sharesTopic+"/", f.answerStore)
-	sharing.Follow(c, sharing.Kafka, f.log, f.topics.shared)
+	sharing.Follow(c, interop.Name, f.log, f.topics.shared)
 	c.Cluster().Watch(quota.Prefix, func(ds []core.Document) { f.complain(f.quotas.Documents(ds)) })
 	c.Cluster().Watch(settings.GroupPrefix, func(ds []core.Document) { f.complain(f.groupBook.Take(ds)) })
 	f.transactions.Watch()

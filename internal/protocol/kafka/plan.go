@@ -8,6 +8,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/protocol/kafka/errcode"
+	"trine/internal/protocol/kafka/interop"
 	"trine/internal/protocol/kafka/settings"
 )
 
@@ -223,7 +224,7 @@ func (f *Front) define(topic string, i int32, s *settings.Topic, copies int,
 func (f *Front) putTopic(p *topicPlan, done func(error)) {
 	p.id = f.cfg.NewID()
 	cs := []core.Change{{Key: topicKey(p.name), Value: encodeTopic(p.id, p.partitions, p.written),
-		Expect: core.NoRevision}, sharing.Untaken(sharing.Kafka, p.name)}
+		Expect: core.NoRevision}, sharing.Untaken(interop.Name, p.name)}
 	for i := range int32(p.partitions) {
 		cs = append(cs, core.Change{Define: f.define(p.name, i, &p.settings, p.copies, p.assignment[i])})
 	}

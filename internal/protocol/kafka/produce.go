@@ -8,7 +8,6 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/front/auth"
-	"trine/internal/front/counters"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/recordbatch"
 )
@@ -192,7 +191,7 @@ func (p *producing) Appended(token uint64, a core.Appended, err error) {
 				p.r.c.f.transactions.Began(part.stream.ID, t.producer, t.epoch)
 			}
 			p.r.c.f.countIn(part)
-			p.r.c.f.cfg.Traffic.Held(counters.Kafka, p.r.c.w.Now().Mono-p.r.began)
+			p.r.c.f.cfg.Traffic.Committed(p.r.c.w.Now().Mono - p.r.began)
 		} else {
 			p.r.failed = true
 			fewer := s != nil && s.InSyncCount() < s.Policy.MinInSync

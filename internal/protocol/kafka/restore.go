@@ -6,10 +6,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/front"
-	"trine/internal/front/interop/sharing"
 	"trine/internal/front/monitor"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/group"
+	"trine/internal/protocol/kafka/interop"
 )
 
 // RestoreOffsets sets the offsets of a group even if it has members. A negative offset deletes the committed one.
@@ -72,7 +72,7 @@ func (f *Front) deleteOffsets(ctx context.Context, name string, at []monitor.Pro
 func (f *Front) awaitsRestore(name string, q kmsg.Request) bool {
 	switch q.(type) {
 	case *kmsg.OffsetFetchRequest, *kmsg.ShareGroupHeartbeatRequest:
-		return front.OffsetsPending(f.core.Cluster(), string(sharing.Kafka), name)
+		return front.OffsetsPending(f.core.Cluster(), string(interop.Name), name)
 	}
 	return false
 }

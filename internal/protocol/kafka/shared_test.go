@@ -21,7 +21,7 @@ func (p *peer) share(name string) {
 	if err := <-told; err != nil {
 		p.t.Fatal(err)
 	}
-	sharing.Open(p.b, slog.Default()).Share(sharing.AMQP, name, []sharing.Wish{{With: sharing.Kafka}}, func(err error) { told <- err })
+	sharing.Open(p.b, slog.Default()).Share("amqp", name, []sharing.Wish{{With: "kafka"}}, func(err error) { told <- err })
 	if err := <-told; err != nil {
 		p.t.Fatal(err)
 	}

@@ -14,12 +14,13 @@ import (
 	"trine/internal/front/statemachine/host"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/group"
+	"trine/internal/protocol/kafka/interop"
 )
 
 // The methods of this file make Front a survey.Keeper: what operators see of groups, and change.
 
 // Protocol names it.
-func (f *Front) Protocol() sharing.Protocol { return sharing.Kafka }
+func (f *Front) Protocol() sharing.Protocol { return interop.Name }
 
 // Tell tells operators of the client.
 func (c *Conn) Tell(one *front.Client) {
@@ -162,7 +163,7 @@ var states = map[string]string{"PreparingRebalance": "rebalancing", "CompletingR
 
 // survey gives a group as operators see it.
 func (f *Front) survey(d *described, read []kmsg.OffsetFetchResponseGroupTopic) monitor.Group {
-	g := monitor.Group{Protocol: sharing.Kafka, Name: d.name, State: states[d.state], MemberCount: len(d.members), Topics: []string{}}
+	g := monitor.Group{Protocol: interop.Name, Name: d.name, State: states[d.state], MemberCount: len(d.members), Topics: []string{}}
 	if g.State == "" {
 		g.State = strings.ToLower(d.state)
 	}

@@ -9,11 +9,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front/interop/sharing"
 	"trine/internal/front/monitor"
 	"trine/internal/front/statemachine/host"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/group"
+	"trine/internal/protocol/kafka/interop"
 	"trine/internal/protocol/kafka/settings"
 )
 
@@ -56,7 +56,7 @@ func (f *Front) readBy(ctx context.Context, co *host.Leader, name string) ([]sha
 }
 
 func (f *Front) surveyShare(d *kmsg.ShareGroupDescribeResponseGroup, read []shareOffset) monitor.Group {
-	g := monitor.Group{Protocol: sharing.Kafka, Name: d.GroupID, State: strings.ToLower(d.GroupState), MemberCount: len(d.Members),
+	g := monitor.Group{Protocol: interop.Name, Name: d.GroupID, State: strings.ToLower(d.GroupState), MemberCount: len(d.Members),
 		Topics: []string{}}
 	type place struct {
 		topic     string

@@ -3,7 +3,6 @@ package kafka
 import (
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/counters"
 )
 
 // weigh notes what is appended for a part, as long as its batch is there.
@@ -15,7 +14,7 @@ func (part *produced) weigh() {
 
 // countIn counts a batch that its partition took.
 func (f *Front) countIn(part *produced) {
-	f.cfg.Traffic.In(part.stream.ID, counters.Kafka, int(part.count), int(part.size))
+	f.cfg.Traffic.In(part.stream.ID, int(part.count), int(part.size))
 }
 
 // countOut counts what an answer gives of a partition. The first batch may begin before what
@@ -34,5 +33,5 @@ func (f *Front) countOut(s core.StreamID, from core.Offset, batches [][]byte) {
 		messages += n
 		bytes += len(b)
 	}
-	f.cfg.Traffic.Out(s, counters.Kafka, messages, bytes)
+	f.cfg.Traffic.Out(s, messages, bytes)
 }

@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/interop/sharing"
 	"trine/internal/front/monitor"
 	"trine/internal/front/prom"
 	"trine/internal/protocol/rocketmq/admin"
+	"trine/internal/protocol/rocketmq/interop"
 	"trine/internal/protocol/rocketmq/topology"
 )
 
@@ -36,7 +36,7 @@ func (f *Front) Exporter(cluster func() (*monitor.Survey, error)) prom.Source {
 		if err != nil {
 			return err
 		}
-		all, err := s.Readings(ctx, sharing.RocketMQ)
+		all, err := s.Readings(ctx, interop.Name)
 		if err != nil {
 			return err
 		}
@@ -131,7 +131,7 @@ func (f *Front) exportGroups(p *prom.Page, all []monitor.Group) {
 	late := newTable("group_get_latency_by_storetime", "Age of the oldest message not yet consumed by the group, in milliseconds.")
 	for i := range all {
 		g := &all[i]
-		if g.Protocol != sharing.RocketMQ {
+		if g.Protocol != interop.Name {
 			continue
 		}
 		model := "1"

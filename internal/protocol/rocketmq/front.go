@@ -15,6 +15,7 @@ import (
 
 	"trine/internal/front/counters"
 	"trine/internal/front/interop/sharing"
+	"trine/internal/protocol/rocketmq/interop"
 	"trine/internal/protocol/rocketmq/lite"
 	"trine/internal/protocol/rocketmq/nameserver"
 	"trine/internal/protocol/rocketmq/nameserver/route"
@@ -47,7 +48,7 @@ type Options struct {
 	Settings    map[string]string          // with which the node's broker starts, by RocketMQ's names
 	Disk        func() (total, free int64) // bytes where the data is; nil: not told
 	Unflushed   func() int64               // bytes that are written and not yet flushed; nil: not told
-	Traffic     *counters.Tally            // nil: nobody counts it
+	Traffic     *counters.Meter            // nil: nobody counts it
 	Gate        *auth.Gate                 // the users of all protocols; nil: everybody may do everything
 	Nodes       *auth.Nodes                // asks the other nodes; nil: nobody does
 	Log         *slog.Logger
@@ -157,7 +158,7 @@ func (f *Front) sign() {
 func (f *Front) watch() {
 	f.core.Cluster().Watch(topology.Prefix, f.documentsChanged)
 	f.core.Streams().Watch(topology.Prefix, f.streamChanged)
-	sharing.Follow(f.core, sharing.RocketMQ, f.o.Log, func(v *sharing.View, gone bool) {
+	sharing.Follow(f.core, interop.Name, f.o.Log, func(v *sharing.View, gone bool) {
 		f.view.Shared(v, gone)
 		f.own.Changed()
 	})

@@ -12,7 +12,7 @@ import (
 	"trine/internal/core/record"
 	"trine/internal/front"
 
-	"trine/internal/front/interop/sharing"
+	"trine/internal/protocol/rocketmq/interop"
 	"trine/internal/protocol/rocketmq/topology"
 )
 
@@ -161,7 +161,7 @@ func (o *offsets) set(r *core.Record) {
 // the call, and the offsets of every restore that was committed by then.
 func (o *offsets) current(do func(err error)) {
 	o.f.core.Cluster().Sync(func(err error) {
-		if err == nil && front.OffsetsPending(o.f.core.Cluster(), string(sharing.RocketMQ), "") {
+		if err == nil && front.OffsetsPending(o.f.core.Cluster(), string(interop.Name), "") {
 			o.f.after(offsetsRetry, func(core.Now) { o.current(do) })
 			return
 		}

@@ -8,7 +8,6 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/counters"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
 )
@@ -257,7 +256,7 @@ func (m *moved) Appended(_ uint64, _ core.Appended, err error) {
 		})
 		return
 	}
-	m.s.f.o.Traffic.Took(m.append.Stream, counters.RocketMQ, m.append.Records)
+	m.s.f.o.Traffic.InRecords(m.append.Stream, m.append.Records)
 	m.s.mu.Lock()
 	m.l.left--
 	last := m.l.left == 0

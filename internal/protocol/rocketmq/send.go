@@ -6,7 +6,6 @@ import (
 	"strconv"
 
 	"trine/internal/core"
-	"trine/internal/front/counters"
 	"trine/internal/front/interop/convert"
 	"trine/internal/protocol/rocketmq/remoting"
 	"trine/internal/protocol/rocketmq/topology"
@@ -341,7 +340,7 @@ func (c *Conn) Appended(token uint64, a core.Appended, err error) {
 	c.W.Owe(-s.unasked())
 	if err == nil {
 		c.f.countIn(s.queue, s.count, s.bytes)
-		c.f.o.Traffic.Held(counters.RocketMQ, c.W.Now().Mono-s.began)
+		c.f.o.Traffic.Committed(c.W.Now().Mono - s.began)
 	}
 	switch {
 	case c.retry(s, err):

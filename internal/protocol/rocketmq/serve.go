@@ -12,7 +12,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/interop/sharing"
+	"trine/internal/protocol/rocketmq/interop"
 	"trine/internal/protocol/rocketmq/nameserver"
 )
 
@@ -85,7 +85,7 @@ func (f *Front) Serve(l Listen) *Service {
 }
 
 func (s *Service) serve(l net.Listener, group string) {
-	server := front.Serve(l, front.Options{Name: "rocket", Protocol: string(sharing.RocketMQ), Open: s.Open(group), TLS: s.l.TLS,
+	server := front.Serve(l, front.Options{Name: "rocket", Protocol: string(interop.Name), Open: s.Open(group), TLS: s.l.TLS,
 		Either: true, Budget: s.l.Budget, Work: s.l.Work, Clock: s.l.Clock, Log: s.l.Log, Events: s.l.Events, Roster: s.l.Roster})
 	s.mu.Lock()
 	s.servers = append(s.servers, server)

@@ -24,7 +24,7 @@ func (s *served) shared(t *testing.T, name string) {
 	if err := <-told; err != nil {
 		t.Fatal(err)
 	}
-	sharing.Open(s.broker, slog.Default()).Share(sharing.Kafka, name, []sharing.Wish{{With: sharing.RocketMQ}},
+	sharing.Open(s.broker, slog.Default()).Share("kafka", name, []sharing.Wish{{With: "rocketmq"}},
 		func(err error) { told <- err })
 	if err := <-told; err != nil {
 		t.Fatal(err)
@@ -84,7 +84,7 @@ func TestTheBrokerOfSharedTopicsIsThereWhileItIsNeeded(t *testing.T) {
 		t.Errorf("a topic that made itself is %+v", new)
 	}
 	told := make(chan error, 1)
-	sharing.Open(s.broker, slog.Default()).Unshare(sharing.Kafka, "t", nil, func(err error) { told <- err })
+	sharing.Open(s.broker, slog.Default()).Unshare("kafka", "t", nil, func(err error) { told <- err })
 	if err := <-told; err != nil {
 		t.Fatal(err)
 	}

@@ -6,7 +6,6 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/auth"
-	"trine/internal/front/interop/sharing"
 	"trine/internal/front/monitor"
 	"trine/internal/protocol/rocketmq/wire"
 )
@@ -24,12 +23,12 @@ func TestOperatorsSeeGroupsAndMoveThem(t *testing.T) {
 	wantCode(t, m.ask(wire.HeartBeat, nil, heartbeat("m", "cg", "topic")), wire.Success)
 	all := monitor.New(s.broker, auth.NewNodes(s.broker.Cluster(), nil), []monitor.Source{s.Survey()}, nil)
 	defer all.Close()
-	g, err := all.Group(t.Context(), sharing.RocketMQ, "cg")
+	g, err := all.Group(t.Context(), "rocketmq", "cg")
 	if err != nil || g.MemberCount != 1 || g.Members[0].Client != "m" || g.Lag == nil || *g.Lag != 2 || g.LagMs == nil ||
 		len(g.Partitions) != 2 {
 		t.Fatalf("%+v, %v", g, err)
 	}
-	moved, err := all.Reset(t.Context(), &monitor.Reset{Protocol: sharing.RocketMQ, Name: "cg", Topic: "topic", To: "last",
+	moved, err := all.Reset(t.Context(), &monitor.Reset{Protocol: "rocketmq", Name: "cg", Topic: "topic", To: "last",
 		Partitions: []int{0}})
 	if err != nil || !moved.Applied || len(moved.Partitions) != 1 || moved.Partitions[0].Skipped != 2 || moved.Partitions[0].To != 3 {
 		t.Errorf("%+v, %v", moved, err)
@@ -44,14 +43,14 @@ func TestOperatorsSeeGroupsAndMoveThem(t *testing.T) {
 	if c := r.ask(wire.QueryConsumerOffset, fields{"consumerGroup": "cg", "topic": "topic", "queueId": 0}, ""); c.Int("offset", -1) != 3 {
 		t.Errorf("it goes on at %s", c.Get("offset"))
 	}
-	if err := all.Delete(t.Context(), sharing.RocketMQ, "cg"); core.KindOf(err) != core.Conflict {
+	if err := all.Delete(t.Context(), "rocketmq", "cg"); core.KindOf(err) != core.Conflict {
 		t.Errorf("a group with members: %v", err)
 	}
 	wantCode(t, m.ask(wire.UnregisterClient, fields{"clientID": "m", "consumerGroup": "cg"}, ""), wire.Success)
-	if err := all.Delete(t.Context(), sharing.RocketMQ, "cg"); err != nil {
+	if err := all.Delete(t.Context(), "rocketmq", "cg"); err != nil {
 		t.Error(err)
 	}
-	if _, err := all.Group(t.Context(), sharing.RocketMQ, "cg"); core.KindOf(err) != core.NotExist {
+	if _, err := all.Group(t.Context(), "rocketmq", "cg"); core.KindOf(err) != core.NotExist {
 		t.Errorf("it is there yet: %v", err)
 	}
 }

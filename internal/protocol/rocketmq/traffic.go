@@ -2,18 +2,17 @@ package rocketmq
 
 import (
 	"trine/internal/core"
-	"trine/internal/front/counters"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
 )
 
 // answered counts a request, with what it was answered. That there is no message is no failure.
-func (f *Front) answered(asked, code int, took core.Time) {
+func (f *Front) answered(code int, took core.Time) {
 	switch code {
 	case wire.Success, wire.PullNotFound, wire.PullRetryNow, wire.PullOffsetMoved, wire.PollingFull, wire.PollingTimeout:
-		f.o.Traffic.Answered(counters.RocketMQ, asked, took, false)
+		f.o.Traffic.Answered(took, false)
 	default:
-		f.o.Traffic.Answered(counters.RocketMQ, asked, took, true)
+		f.o.Traffic.Answered(took, true)
 	}
 }
 
@@ -23,7 +22,7 @@ func (f *Front) countIn(q *topology.Queue, messages, bytes int) {
 		return
 	}
 	if s := q.Stream.Load(); s != nil {
-		f.o.Traffic.In(s.ID, counters.RocketMQ, messages, bytes)
+		f.o.Traffic.In(s.ID, messages, bytes)
 	}
 }
 
@@ -31,7 +30,7 @@ func (f *Front) countIn(q *topology.Queue, messages, bytes int) {
 func (f *Front) countOut(group string, q *topology.Queue, messages, bytes int) {
 	f.figures.Got(group, q, messages, bytes)
 	if s := q.Stream.Load(); s != nil {
-		f.o.Traffic.Out(s.ID, counters.RocketMQ, messages, bytes)
+		f.o.Traffic.Out(s.ID, messages, bytes)
 	}
 }
 
@@ -40,7 +39,7 @@ func (f *Front) moving(q *topology.Queue, rs []core.Record, done func(err error)
 	id := q.Stream.Load().ID
 	return core.Append{Stream: id, Ack: core.AckCommit, Records: rs, To: told{func(err error) {
 		if err == nil {
-			f.o.Traffic.Took(id, counters.RocketMQ, rs)
+			f.o.Traffic.InRecords(id, rs)
 		}
 		done(err)
 	}}}

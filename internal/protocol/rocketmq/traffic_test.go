@@ -9,7 +9,7 @@ import (
 
 func TestTrafficCountsWhatQueuesTakeAndGive(t *testing.T) {
 	n := counters.New()
-	s := serve(t, Options{Traffic: n})
+	s := serve(t, Options{Traffic: n.For("rocketmq")})
 	s.makeTopic(t, "topic", 1)
 	r := s.raw(t)
 	for range 3 {
@@ -20,10 +20,10 @@ func TestTrafficCountsWhatQueuesTakeAndGive(t *testing.T) {
 		t.Fatalf("%d messages came, should be 2", len(ms))
 	}
 	got := n.Streams()[s.view.Topic([]byte("topic")).Parts[0].Queues[0].Stream.Load().ID]
-	if got == nil || got[counters.RocketMQ].In.Messages != 3 || got[counters.RocketMQ].Out.Messages != 2 {
+	if got.In.Messages != 3 || got.Out.Messages != 2 {
 		t.Fatalf("%+v, should be 3 messages in and 2 out", got)
 	}
-	if got[counters.RocketMQ].In.Bytes < 12 || got[counters.RocketMQ].Out.Bytes < 8 {
+	if got.In.Bytes < 12 || got.Out.Bytes < 8 {
 		t.Fatalf("%+v, should have the bytes of the bodies at least", got)
 	}
 }

@@ -1,5 +1,6 @@
 // Addresses are fragments, as RabbitMQ's are: #/queues/%2F/orders?sort=-waiting
 // A route is { page: 'queues', args: ['/', 'orders'], query: { sort: '-waiting' } }.
+import { queueProtocol, topicProtocols } from './protocols.js';
 
 const decode = part => {
   try { return decodeURIComponent(part); } catch { return part; }
@@ -27,11 +28,11 @@ export function ask(query) {
 
 /** The page of a queue, stream or topic of any protocol. */
 export function toObject(o) {
-  if (o.protocol === 'amqp') return to('queues', o.vhost, o.name);
-  return to('topics', o.name, o.protocol === 'kafka' ? {} : { protocol: o.protocol });
+  if (o.protocol === queueProtocol) return to('queues', o.vhost, o.name);
+  return to('topics', o.name, o.protocol === topicProtocols[0] ? {} : { protocol: o.protocol });
 }
 
-export const toGroup = g => to('groups', g.name, g.protocol === 'kafka' ? {} : { protocol: g.protocol });
+export const toGroup = g => to('groups', g.name, g.protocol === topicProtocols[0] ? {} : { protocol: g.protocol });
 
 /** How RabbitMQ's API is asked for a page of a list: its names for the same. */
 export const rabbit = ({ sort = 'name', page = 1, name }, more) => ask({ page, page_size: 100, name,

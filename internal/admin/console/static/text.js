@@ -58,9 +58,6 @@ export function moment(at) {
   return `${d.getFullYear()}-${two(d.getMonth() + 1)}-${two(d.getDate())} ${clock(at)}`;
 }
 
-/** What people call each protocol, as the page says it. */
-export const protocols = JSON.parse(globalThis.document?.documentElement.dataset.protocols ?? '{}');
-
 /** JSON with indents, its numbers and texts untouched; other text as it is. */
 export function unfolded(text) {
   if (!/^\s*[[{]/.test(text)) return text;

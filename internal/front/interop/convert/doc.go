@@ -19,7 +19,6 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/front/interop"
-	"trine/internal/front/interop/registry"
 )
 
 // Of gives a record as every protocol can read it: itself where nobody wrote into it what
@@ -44,7 +43,7 @@ func Shown(r *core.Record) (p core.Record, said int) {
 func read(r *core.Record) (p core.Record, said int, changed bool) {
 	for i := range r.Headers {
 		h := &r.Headers[i]
-		by := registry.Writer(h.Key)
+		by := interop.Writer(h.Key)
 		if by == nil {
 			continue
 		}

@@ -8,7 +8,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/interop/registry"
+	"trine/internal/front/interop"
 )
 
 // Book is what this node knows of what is shared. Safe for any goroutine.
@@ -87,7 +87,7 @@ func (b *Book) stream(s *core.Stream, gone bool) {
 	var changed []*View
 	var amiss []string // the documents that are not as their owners have it
 	for key, v := range b.views {
-		if i := registry.Find(v.Owner); i == nil || !has(i, v.Of, s.Name) {
+		if i := interop.Find(v.Owner); i == nil || !has(i, v.Of, s.Name) {
 			continue
 		}
 		i := slices.IndexFunc(v.Logs, func(l Log) bool { return l.ID == s.ID })

@@ -5,7 +5,6 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/interop"
-	"trine/internal/front/interop/registry"
 )
 
 // Object is what a stream is to those who use it.
@@ -13,7 +12,7 @@ type Object = interop.Object
 
 // ObjectOf tells what a stream is to its users.
 func ObjectOf(s *core.Stream) Object {
-	for _, i := range registry.All() {
+	for _, i := range interop.All() {
 		rest, ok := strings.CutPrefix(s.Name, i.Streams)
 		if !ok {
 			continue

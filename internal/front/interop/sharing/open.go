@@ -4,7 +4,7 @@ import (
 	"sync"
 
 	"trine/internal/core"
-	"trine/internal/front/interop/registry"
+	"trine/internal/front/interop"
 )
 
 // allEnded reports an error where clients of a view's protocol have transactions open in its logs. Without the name under
@@ -13,7 +13,7 @@ func (b *Book) allEnded(vs []*View, done func(error)) {
 	var open []*View
 	var logs []*core.Stream
 	for _, v := range vs {
-		if i := registry.Find(v.With); i == nil || !i.Transactions {
+		if i := interop.Find(v.With); i == nil || !i.Transactions {
 			continue
 		}
 		for _, l := range v.Logs {

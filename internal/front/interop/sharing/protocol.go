@@ -10,26 +10,18 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/interop"
-	"trine/internal/front/interop/registry"
 )
 
 // Protocol is one of those whose clients may have logs in common.
 type Protocol = interop.Protocol
 
-// The protocols that others know by name.
-const (
-	AMQP     Protocol = "amqp"
-	Kafka    Protocol = "kafka"
-	RocketMQ Protocol = "rocketmq"
-)
-
 // check says why a name cannot be a protocol's.
 func check(p Protocol, name string) error {
-	i := registry.Find(p)
+	i := interop.Find(p)
 	why := ""
 	switch {
 	case i == nil:
-		why = fmt.Sprintf("unknown protocol %q (use %s)", string(p), registry.Words(registry.Names(), "or"))
+		why = fmt.Sprintf("unknown protocol %q (use %s)", string(p), interop.Words(interop.Names(), "or"))
 	case !i.Names.MatchString(name):
 		why = fmt.Sprintf("%q is not a valid %s name (%s); choose another name with --with %s=NAME", name, p,
 			i.Allowed, p)
@@ -54,7 +46,7 @@ func has(i *interop.Idiom, name, stream string) bool {
 // logs gives the logs of an object, in the order of their numbers. None of a queue: its
 // messages go to who takes them first.
 func logs(p Protocol, c front.Core, name string) (all []*core.Stream) {
-	i := registry.Find(p)
+	i := interop.Find(p)
 	if i == nil { // a release that speaks it has shared something
 		return nil
 	}

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/front/interop/registry"
+	"trine/internal/front/interop"
 )
 
 // Wish is with whom something is to be shared, and under which name there; "": its own.
@@ -36,6 +36,10 @@ func (b *Book) Share(owner Protocol, name string, with []Wish, done func(error))
 		}
 		if err := check(with[i].With, with[i].Name); err != nil {
 			done(err)
+			return
+		}
+		if interop.Find(with[i].With).Shared == "" {
+			refuse(core.Invalid, string(with[i].With)+" clients cannot use the topics of other protocols")
 			return
 		}
 		if slices.ContainsFunc(with[:i], func(w Wish) bool { return w.With == with[i].With }) {
@@ -103,7 +107,7 @@ func (b *Book) plan(owner Protocol, name string, w Wish) ([]core.Change, error) 
 		}
 		return nil, taken("a shared topic")
 	}
-	mine := registry.Find(w.With)
+	mine := interop.Find(w.With)
 	object := mine.Topics + w.Name
 	n := len(logs(owner, b.core, name))
 	_, exists := b.core.Cluster().Get(object)

@@ -12,7 +12,13 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/front/fronttest"
-	"trine/internal/front/interop/registry"
+	"trine/internal/front/interop"
+)
+
+const (
+	AMQP     Protocol = "amqp"
+	Kafka    Protocol = "kafka"
+	RocketMQ Protocol = "rocketmq"
 )
 
 // cluster is a broker with what its front ends know of what is shared.
@@ -27,7 +33,7 @@ type cluster struct {
 func begin(t *testing.T) *cluster {
 	c := &cluster{Broker: fronttest.New(), t: t, seen: map[Protocol]map[string]*View{}}
 	t.Cleanup(c.Close)
-	for _, i := range registry.All() {
+	for _, i := range interop.All() {
 		p := i.Protocol
 		c.seen[p] = map[string]*View{}
 		Follow(c, p, slog.Default(), func(v *View, gone bool) {

@@ -10,7 +10,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/interop/registry"
+	"trine/internal/front/interop"
 )
 
 const (
@@ -126,7 +126,7 @@ func (v *View) put(c front.Core) []core.Change {
 		return nil
 	}
 	var cs []core.Change
-	if i := registry.Find(v.With); i != nil && i.Numbers != "" {
+	if i := interop.Find(v.With); i != nil && i.Numbers != "" {
 		cs = next.number(c, i.Numbers)
 	}
 	b, err := json.Marshal(&next)

@@ -26,14 +26,14 @@ func (h *house) kafkas(topic string, partitions int) {
 		})
 	}
 	await(h.t, func(done func(error)) {
-		sharing.Open(h.broker, slog.Default()).Share(sharing.Kafka, topic, []sharing.Wish{{With: sharing.AMQP}}, done)
+		sharing.Open(h.broker, slog.Default()).Share("kafka", topic, []sharing.Wish{{With: "amqp"}}, done)
 	})
 }
 
 func (h *house) unshare(topic string) {
 	h.t.Helper()
 	await(h.t, func(done func(error)) {
-		sharing.Open(h.broker, slog.Default()).Unshare(sharing.Kafka, topic, nil, done)
+		sharing.Open(h.broker, slog.Default()).Unshare("kafka", topic, nil, done)
 	})
 }
 

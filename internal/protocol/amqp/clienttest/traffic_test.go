@@ -14,7 +14,7 @@ import (
 // TestTrafficCountsWhatQueuesTakeAndGive rejects a message too, which its dead letters' queue takes.
 func TestTrafficCountsWhatQueuesTakeAndGive(t *testing.T) {
 	n := counters.New()
-	h := newHouse(t, amqp.Options{Traffic: n})
+	h := newHouse(t, amqp.Options{Traffic: n.For("amqp")})
 	ch := h.channel()
 	declare(t, ch, "dead", nil)
 	declare(t, ch, "orders", amqp091.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead"})
@@ -34,8 +34,8 @@ func TestTrafficCountsWhatQueuesTakeAndGive(t *testing.T) {
 	}
 	want := func(name string, in, out uint64) bool {
 		s := n.Streams()[stream(name)]
-		return s != nil && s[counters.AMQP].In == (counters.Sum{Messages: in, Bytes: 4 * in}) &&
-			s[counters.AMQP].Out == (counters.Sum{Messages: out, Bytes: 4 * out})
+		return s.In == (counters.Sum{Messages: in, Bytes: 4 * in}) &&
+			s.Out == (counters.Sum{Messages: out, Bytes: 4 * out})
 	}
 	for end := time.Now().Add(30 * time.Second); !want("orders", 3, 4) || !want("dead", 2, 0); {
 		if time.Now().After(end) {

@@ -9,9 +9,12 @@ import (
 	"trine/internal/front/interop"
 )
 
+// Name identifies the protocol in commands, metrics and stored metadata.
+const Name interop.Protocol = "amqp"
+
 // AMQP shares objects of the virtual host / alone.
 var AMQP = interop.Idiom{
-	Protocol: "amqp",
+	Protocol: Name,
 	Product:  "RabbitMQ",
 	Part:     "partition",
 	Shared:   "a stream, or a super stream if there are several partitions",
@@ -27,6 +30,14 @@ var AMQP = interop.Idiom{
 	Backup:   interop.Backup{Local: []string{"amqp/n/"}, Describes: bound},
 	Header:   LetterHeader,
 	Plain:    plain,
+
+	VHosts:       true,
+	Asynchronous: true,
+	Modes: []interop.Mode{
+		{Mode: "single", Title: "Classic queue", Help: "One replica on one node."},
+		{Mode: "mirror", Title: "Mirrored queue", Help: "Every in-sync replica stores each message, and any of them can take over."},
+		{Mode: "majority", Title: "Quorum queue", Help: "A majority of the replicas stores each message before it is confirmed."},
+	},
 }
 
 func object(s *core.Stream, rest string) interop.Object {

@@ -94,7 +94,7 @@ func New(f *amqp.Front, o Options) *Server {
 
 // Close ends what the server does by itself.
 func (s *server) Close() {
-	s.sampler.close()
+	s.sampler.stop()
 	s.others.Close()
 }
 

@@ -166,7 +166,7 @@ func TestUpdateSecretAcceptsOnlyTheCurrentPassword(t *testing.T) {
 }
 
 func TestSamplesOfARestartedNodeDoNotShortenTheHistory(t *testing.T) {
-	at := func(s int64, n uint64) sample { return sample{At: s * 1000, Counted: [len(sample{}.Counted)]uint64{n}} }
+	at := func(s int64, n uint64) sample { return sample{At: s * 1000, Value: [len(sample{}.Value)]uint64{n}} }
 	sum := stat{Samples: []sample{at(15, 0), at(20, 1)}}
 	sum.add(&stat{Samples: []sample{at(5, 100), at(10, 150), at(15, 200), at(20, 250)}})
 	d := details(0, span{age: 20, every: 5}, sum.Samples, lengthOf[0])

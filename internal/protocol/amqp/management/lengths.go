@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front/counters"
 	"trine/internal/protocol/amqp/topology"
 )
 
@@ -29,20 +30,23 @@ type lengths struct {
 // length is how many messages are ready, and how many are not acknowledged.
 type length [2]int64
 
-// lengthSeries is a queue's last lengths, the newest last: Counted is those of lengthOf.
+// lengthSeries is a queue's last lengths, the newest last: each value holds those of lengthOf.
 type lengthSeries struct {
-	samples []sample
+	samples series
 	seen    time.Time
 }
 
 // The counts of a lengthSeries: ready messages, and those that are not acknowledged.
 var lengthOf = [2][]topology.Count{{0}, {1}}
 
+// lengthSamplesMax is the number of samples kept for a queue. They are taken on request, at irregular times.
+const lengthSamplesMax = 13
+
 // forgetAfter is when a queue that nobody asked for is forgotten.
 const forgetAfter = 2 * time.Minute
 
 // take takes what a queue says, and gives what it said before with it.
-func (l *lengths) take(id core.StreamID, now time.Time, i *core.QueueInfo) []sample {
+func (l *lengths) take(id core.StreamID, now time.Time, i *core.QueueInfo) series {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if now.Sub(l.swept) > forgetAfter {
@@ -59,21 +63,21 @@ func (l *lengths) take(id core.StreamID, now time.Time, i *core.QueueInfo) []sam
 		l.queues[id] = s
 	}
 	s.seen = now
-	if n, at := len(s.samples), now.UnixMilli(); n == 0 || at-s.samples[n-1].At >= sampleEvery.Milliseconds() {
-		if n == samplesMax {
+	if n, at := len(s.samples), now.UnixMilli(); n == 0 || at-s.samples[n-1].At >= counters.Interval.Milliseconds() {
+		if n == lengthSamplesMax {
 			s.samples = slices.Delete(s.samples, 0, 1)
 		}
-		s.samples = append(s.samples, sample{at, topology.Tallied{uint64(i.Ready), uint64(i.Lent)}})
+		s.samples = append(s.samples, sample{At: at, Value: topology.Tallied{uint64(i.Ready), uint64(i.Lent)}})
 	}
 	return slices.Clone(s.samples)
 }
 
 // lengthDetails says how a queue's length changes, with the samples that are asked for.
-func lengthDetails(samples []sample, want span, of []topology.Count) object {
+func lengthDetails(samples series, want span, of []topology.Count) object {
 	rate := 0.0
 	if n := len(samples); n > 1 {
 		a, b := &samples[n-2], &samples[n-1]
-		rate = (float64(sum(&b.Counted, of)) - float64(sum(&a.Counted, of))) * 1000 / float64(b.At-a.At)
+		rate = (float64(sum(b.Value, of)) - float64(sum(a.Value, of))) * 1000 / float64(b.At-a.At)
 	}
 	return details(rate, want, samples, of)
 }
@@ -83,7 +87,7 @@ func (s *server) totals(c *call, host *string) object {
 	l := &s.lengths
 	l.sweep.Lock()
 	defer l.sweep.Unlock()
-	if now := time.Now(); now.Sub(l.asked) >= sampleEvery {
+	if now := time.Now(); now.Sub(l.asked) >= counters.Interval {
 		var all []*core.Stream
 		of := map[core.StreamID]string{}
 		seen := s.outlook()

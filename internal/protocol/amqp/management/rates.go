@@ -61,7 +61,7 @@ func (st *stat) messages(s span, groups ...[]figure) object {
 	for _, figures := range groups {
 		any := false
 		for _, f := range figures {
-			any = any || sum(&st.Counted, f.of) > 0
+			any = any || sum(st.Counted, f.of) > 0
 		}
 		if !any {
 			continue
@@ -74,14 +74,14 @@ func (st *stat) messages(s span, groups ...[]figure) object {
 			for _, c := range f.of {
 				rate += st.Rates[c]
 			}
-			o[f.name] = sum(&st.Counted, f.of)
+			o[f.name] = sum(st.Counted, f.of)
 			o[f.name+"_details"] = details(rate, s, st.Samples, f.of)
 		}
 	}
 	return o
 }
 
-func sum(t *topology.Tallied, of []topology.Count) (n uint64) {
+func sum(t topology.Tallied, of []topology.Count) (n uint64) {
 	for _, c := range of {
 		n += t[c]
 	}
@@ -89,7 +89,7 @@ func sum(t *topology.Tallied, of []topology.Count) (n uint64) {
 }
 
 // details gives a rate, with the samples that are asked for, the newest first.
-func details(rate float64, s span, samples []sample, of []topology.Count) object {
+func details(rate float64, s span, samples series, of []topology.Count) object {
 	o := object{"rate": rate}
 	if s.age == 0 || len(samples) == 0 {
 		return o
@@ -97,7 +97,7 @@ func details(rate float64, s span, samples []sample, of []topology.Count) object
 	last := samples[len(samples)-1].At
 	list, total := []object{}, 0.0
 	for at := last; at >= last-s.age*1000; at -= s.every * 1000 {
-		n := sum(countedAt(samples, at), of)
+		n := sum(samples.At(at), of)
 		list = append(list, object{"sample": n, "timestamp": at})
 		total += float64(n)
 	}

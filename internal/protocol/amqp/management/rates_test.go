@@ -1,13 +1,10 @@
 package management
 
 import (
-	"slices"
 	"testing"
 	"time"
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
-
-	"trine/internal/protocol/amqp/topology"
 )
 
 func TestRatesFollowWhatPasses(t *testing.T) {
@@ -89,25 +86,8 @@ func TestWhatIsGoneOrAtRestHasNoSamples(t *testing.T) {
 	s.must(err)
 	s.must(ch.Close())
 	s.pass()
-	if a, b := len(s.api.sampler.tallies), len(s.api.sampler.channels); a > 1 || b != 0 {
+	if a, b := len(s.api.sampler.tallies.Series), len(s.api.sampler.channels.Series); a > 1 || b != 0 {
 		t.Errorf("series of %d things and %d channels, beside the default exchange", a, b)
-	}
-}
-
-// What rests keeps two samples, and shows as many as what is busy.
-func TestWhatRestsHasTwoSamplesAndShowsAll(t *testing.T) {
-	var s, whole series
-	for i, n := range []uint64{0, 1, 4, 4, 4, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 12, 12, 15} {
-		at := int64(i+100) * sampleEvery.Milliseconds()
-		s.add(at, topology.Tallied{n}, samplesMax)
-		whole.samples = append(whole.samples, sample{at, topology.Tallied{n}})
-		want := whole.samples[max(0, len(whole.samples)-samplesMax):]
-		if st := s.stat(topology.Tallied{n}, true); !slices.Equal(st.Samples, want) {
-			t.Fatalf("after %d: %v, not %v", i, st.Samples, want)
-		}
-		if i == 18 && (len(s.samples) != 2 || cap(s.samples) != 2) {
-			t.Errorf("at rest there are %d samples, and room for %d", len(s.samples), cap(s.samples))
-		}
 	}
 }
 

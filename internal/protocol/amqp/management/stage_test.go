@@ -15,6 +15,7 @@ import (
 
 	"trine/internal/front"
 	"trine/internal/front/auth"
+	"trine/internal/front/counters"
 	"trine/internal/front/fronttest"
 	"trine/internal/protocol/amqp"
 )
@@ -60,10 +61,9 @@ func stageOn(t *testing.T, b *fronttest.Broker, o amqp.Options) *stage {
 		t.Fatal(err)
 	}
 	server := front.Serve(l, front.Options{Name: "amqp", Open: f.Open, Log: quiet})
-	s := &stage{t: t, core: b, at: server.Addr().String(), time: time.Now().Truncate(sampleEvery).Add(time.Hour)}
+	s := &stage{t: t, core: b, at: server.Addr().String(), time: time.Now().Truncate(counters.Interval).Add(time.Hour)}
 	s.api = New(f, Options{Log: quiet, Dir: "data", Disk: func() (int64, int64) { return 1 << 30, 1 << 20 }})
-	s.api.sampler.close() // samples are taken by the test
-	s.api.sampler.stop = make(chan struct{})
+	s.api.sampler.stop() // samples are taken by the test
 	s.http = httptest.NewServer(s.api)
 	t.Cleanup(func() {
 		s.http.Close()
@@ -78,7 +78,7 @@ func stageOn(t *testing.T, b *fronttest.Broker, o amqp.Options) *stage {
 
 // pass lets five seconds pass on the sampler's clock.
 func (s *stage) pass() {
-	s.time = s.time.Add(sampleEvery)
+	s.time = s.time.Add(counters.Interval)
 	s.api.sampler.take(s.time)
 }
 

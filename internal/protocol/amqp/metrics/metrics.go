@@ -32,7 +32,7 @@ type Options struct {
 	Disk    func() (free, least int64) // bytes where the data is
 	Short   func() bool                // memory is short: some clients are not read
 	Led     *monitor.Led
-	Traffic *counters.Tally
+	Traffic *counters.Meter
 }
 
 // Metrics are one node's.

@@ -29,7 +29,7 @@ func stage(t *testing.T) *Metrics {
 	t.Helper()
 	b := fronttest.New(fronttest.RealTime())
 	t.Cleanup(b.Close)
-	n := counters.New()
+	n := counters.New().For("amqp")
 	f := amqp.New(b, amqp.Options{Log: slog.New(slog.NewTextHandler(io.Discard, nil)), Traffic: n})
 	m := New(f, Options{Release: "1.2.3", Cluster: func() string { return "id" }, Led: monitor.NewLed(b.Log()), Traffic: n,
 		Disk: func() (free, least int64) { return 5, 1 }})

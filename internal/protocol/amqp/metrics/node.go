@@ -161,11 +161,7 @@ func sum(t *topology.Tallied, of []topology.Count) (n float64) {
 
 // latency adds how long publishers lately waited for what they sent to be safe, on average.
 func (m *Metrics) latency(p *prom.Page, prefix string) {
-	_, late := m.o.Traffic.Commits(counters.AMQP)
-	v := 0.0
-	if n := late.Count(); n > 0 {
-		v = late.Seconds / float64(n)
-	}
+	v := m.o.Traffic.CommitLatency()
 	for _, name := range []string{"raft_commit_latency_seconds", "raft_entry_commit_latency_seconds"} {
 		p.One(prefix+name, prom.Gauge, "Average time to commit a published message in seconds, across all queues.", v)
 	}
@@ -173,7 +169,7 @@ func (m *Metrics) latency(p *prom.Page, prefix string) {
 
 // sizes adds how large messages were.
 func (m *Metrics) sizes(p *prom.Page) {
-	s := m.o.Traffic.Sizes(counters.AMQP)
+	s := m.o.Traffic.Sizes()
 	p.Family("rabbitmq_message_size_bytes", prom.Histogram, "Body size of published messages in bytes.")
 	p.Buckets(protocol, counters.SizeBounds[:], s.Counts[:], float64(s.Bytes))
 }

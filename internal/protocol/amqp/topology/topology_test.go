@@ -184,7 +184,7 @@ func TestALocatorSaysWhereAQueueBegins(t *testing.T) {
 
 // superStream is what Kafka's topic k is to AMQP's clients, with a partition for each stream; 0: it is gone.
 func superStream(ids ...core.StreamID) *sharing.View {
-	s := &sharing.View{Owner: sharing.Kafka, Of: "k", With: sharing.AMQP, Name: "k"}
+	s := &sharing.View{Owner: "kafka", Of: "k", With: "amqp", Name: "k"}
 	for i, id := range ids {
 		l := sharing.Log{Name: fmt.Sprint("kafka/k/", i), ID: core.StreamID(i + 100)}
 		if id != 0 {

@@ -7,9 +7,12 @@ import (
 	"trine/internal/front/interop"
 )
 
+// Name identifies the protocol in commands, metrics and stored metadata.
+const Name interop.Protocol = "kafka"
+
 // Kafka has the form of its messages in common with the core: others read them as they are.
 var Kafka = interop.Idiom{
-	Protocol: "kafka",
+	Protocol: Name,
 	Product:  "Kafka",
 	Part:     "partition",
 	Shared:   "a topic with the same number of partitions",
@@ -27,4 +30,9 @@ var Kafka = interop.Idiom{
 	},
 
 	Transactions: true,
+	ResetsIdle:   true,
+	Modes: []interop.Mode{
+		{Mode: "insync", Title: "In-sync replicas", Help: "All in-sync replicas store each message before acks=all is acknowledged."},
+		{Mode: "majority", Title: "Majority", Help: "A majority of the replicas stores each message before it is acknowledged."},
+	},
 }

@@ -54,7 +54,7 @@ func (s *Service) stats(c *remoting.Conn, group string, _ core.Now) {
 		return
 	}
 	type item struct {
-		Sum  int64   `json:"sum"`
+		Sum  uint64  `json:"sum"`
 		Rate float64 `json:"tps"`
 	}
 	body := map[string]item{}

@@ -10,6 +10,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/front/monitor"
+	"trine/internal/protocol/rocketmq/interop"
 	"trine/internal/protocol/rocketmq/topology"
 )
 
@@ -17,7 +18,7 @@ import (
 type Survey struct{ *Service }
 
 // Protocol names it.
-func (s Survey) Protocol() sharing.Protocol { return sharing.RocketMQ }
+func (s Survey) Protocol() sharing.Protocol { return interop.Name }
 
 // Everywhere says that each node knows how far all groups are.
 func (s Survey) Everywhere() bool { return true }
@@ -73,7 +74,7 @@ func (s Survey) KnownGroups() []monitor.Group {
 }
 
 func (s Survey) one(name string, topics []string) monitor.Group {
-	g := monitor.Group{Protocol: sharing.RocketMQ, Name: name, State: "empty", Topics: []string{}}
+	g := monitor.Group{Protocol: interop.Name, Name: name, State: "empty", Topics: []string{}}
 	for _, m := range s.host.Members(name) {
 		g.State = "online"
 		g.Members = append(g.Members, monitor.Member{ID: m.Client, Client: m.Client, Host: m.Addr})

@@ -13,12 +13,15 @@ import (
 	"trine/internal/protocol/rocketmq/wire"
 )
 
+// Name identifies the protocol in commands, metrics and stored metadata.
+const Name interop.Protocol = "rocketmq"
+
 // LiteState, followed by a topic's name, is the stream with the state of its lite topics. No topic has a dot in its name.
 const LiteState = "rocket/lite.state/"
 
 // RocketMQ is the same for remoting and gRPC.
 var RocketMQ = interop.Idiom{
-	Protocol: "rocketmq",
+	Protocol: Name,
 	Product:  "RocketMQ",
 	Part:     "queue",
 	Shared:   "a topic with one queue per partition",
@@ -39,6 +42,11 @@ var RocketMQ = interop.Idiom{
 	Header: SentHeader,
 	Plain:  plain,
 	Write:  write,
+	Modes: []interop.Mode{
+		{Mode: "primary", Title: "Master with slaves", Help: "The master acknowledges each message; slaves replicate asynchronously."},
+		{Mode: "pair", Title: "Synchronous slaves", Help: "Slaves store each message before it is acknowledged. There is no automatic failover."},
+		{Mode: "majority", Title: "DLedger group", Help: "A majority of the replicas stores each message. Failover is automatic."},
+	},
 }
 
 var own = regexp.MustCompile(`^(?i:rmq_sys_.*|SCHEDULE_TOPIC_XXXX|TBW102|TRANS_CHECK_MAX_TIME_TOPIC)$`)

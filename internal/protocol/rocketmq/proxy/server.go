@@ -14,8 +14,8 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/auth"
-	"trine/internal/front/interop/sharing"
 	"trine/internal/protocol/rocketmq"
+	"trine/internal/protocol/rocketmq/interop"
 	"trine/internal/protocol/rocketmq/proxy/v2"
 )
 
@@ -103,7 +103,7 @@ func Serve(f *rocketmq.Front, l net.Listener, o Options) (*Server, error) {
 	s.grpc.RegisterService(s.service(), s)
 	s.served.Go(func() { _ = s.grpc.Serve(s.accepted) }) // Shutdown waits for its end
 	s.served.Go(s.look)
-	s.sockets = front.Serve(l, front.Options{Name: Name, Protocol: string(sharing.RocketMQ), Open: s.open, TLS: secure, Either: true, Budget: o.Budget,
+	s.sockets = front.Serve(l, front.Options{Name: Name, Protocol: string(interop.Name), Open: s.open, TLS: secure, Either: true, Budget: o.Budget,
 		Clock: o.Clock, Log: o.Log, Events: o.Events, Roster: o.Roster})
 	return s, nil
 }

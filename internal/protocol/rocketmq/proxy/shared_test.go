@@ -25,7 +25,7 @@ func (s *served) shareTopic(name string) core.StreamID {
 		s.t.Fatal(err)
 	}
 	told := make(chan error, 1)
-	sharing.Open(s.broker, slog.Default()).Share(sharing.Kafka, name, []sharing.Wish{{With: sharing.RocketMQ}}, func(err error) { told <- err })
+	sharing.Open(s.broker, slog.Default()).Share("kafka", name, []sharing.Wish{{With: "rocketmq"}}, func(err error) { told <- err })
 	if err := <-told; err != nil {
 		s.t.Fatal(err)
 	}

@@ -46,7 +46,7 @@ func (c *Conn) AnswerTo(a Ask, code int, remark string) *wire.Writer {
 		c.W.Owe(-a.owed)
 	}
 	if c.Answered != nil {
-		c.Answered(a.code, code, c.W.Now().Mono-a.began)
+		c.Answered(code, c.W.Now().Mono-a.began)
 	}
 	c.out.B = c.W.Out().B
 	c.out.Answer(a.form, a.opaque, code, remark)

@@ -37,8 +37,8 @@ type Conn struct {
 
 	Stranger bool // its client has yet to prove who it is
 
-	Answered func(asked, code int, took core.Time) // is told of each answer; nil: nobody is
-	short    bool                                  // it is not read because memory is short
+	Answered func(code int, took core.Time) // is told of each answer; nil: nobody is
+	short    bool                           // it is not read because memory is short
 
 	server Server
 	sync   func(done func(error))

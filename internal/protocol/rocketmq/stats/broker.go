@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front/counters"
 )
 
 // Broker counts what this node did for one broker name: clients ask for the figures of those.
@@ -178,7 +179,7 @@ func percentile(times *[len(steps) + 1]int64, share float64) string {
 // meter counts and keeps ten minutes of samples, one a second.
 type meter struct {
 	count              atomic.Int64
-	past               []int64 // the newest last
+	past               counters.Series[int64]
 	next               core.Time
 	day                int // of the year, in this machine's zone
 	morning, yesterday int64
@@ -186,7 +187,7 @@ type meter struct {
 
 const (
 	meterEvery = core.Second
-	meterKeeps = 601
+	meterKeeps = 10 * time.Minute
 )
 
 func (m *meter) sample(now core.Now) {
@@ -194,10 +195,7 @@ func (m *meter) sample(now core.Now) {
 		return
 	}
 	m.next = now.Mono + meterEvery
-	m.past = append(m.past, m.count.Load())
-	if len(m.past) > meterKeeps {
-		m.past = m.past[1:]
-	}
+	m.past.Add(int64(now.Mono/core.Millisecond), m.count.Load(), meterKeeps)
 	if day := time.UnixMilli(int64(now.Wall)).YearDay(); day != m.day {
 		if m.day != 0 {
 			m.yesterday, m.morning = m.morning, m.count.Load()
@@ -209,12 +207,10 @@ func (m *meter) sample(now core.Now) {
 // rates gives how many a second some meters counted together within 10 s, a minute and ten minutes.
 func rates(ms ...*meter) string {
 	var all []string
-	for _, n := range []int{10, 60, 600} {
+	for _, period := range []time.Duration{10 * time.Second, time.Minute, meterKeeps} {
 		rate := 0.0
 		for _, m := range ms {
-			if n := min(n, len(m.past)-1); n > 0 {
-				rate += float64(m.past[len(m.past)-1]-m.past[len(m.past)-1-n]) / float64(n)
-			}
+			rate += counters.Rate(m.past, period)
 		}
 		all = append(all, strconv.FormatFloat(rate, 'f', 2, 64))
 	}

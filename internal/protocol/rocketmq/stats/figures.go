@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"trine/internal/core"
+	"trine/internal/front/counters"
 	"trine/internal/protocol/rocketmq/topology"
 )
 
@@ -28,14 +29,11 @@ type key struct {
 
 // count is what was counted since the node began, and at the samples of each span.
 type count struct {
-	broker          *Broker
-	messages, bytes atomic.Int64
-	next            atomic.Int64     // behind the last message that a consumer was given
-	past            [spanCount][]Sum // the newest last
+	broker *Broker
+	total  counters.Volume
+	next   atomic.Int64              // behind the last message that a consumer was given
+	past   [spanCount][]counters.Sum // the newest last
 }
-
-// Sum is a number of messages and what they weigh.
-type Sum struct{ Messages, Bytes int64 }
 
 // The spans of time that are looked back on.
 const (
@@ -87,8 +85,7 @@ func (f *Figures) Next(group string, q *topology.Queue) core.Offset {
 
 func (f *Figures) add(q *topology.Queue, group string, messages, bytes int) *Broker {
 	c := f.count(q, group)
-	c.messages.Add(int64(messages))
-	c.bytes.Add(int64(bytes))
+	c.total.Add(messages, bytes)
 	return c.broker
 }
 
@@ -133,9 +130,9 @@ func (f *Figures) Tick(now core.Now, there func(queue uint32) bool) {
 				delete(f.counts, k)
 				continue
 			}
-			sum := Sum{c.messages.Load(), c.bytes.Load()}
+			sum := c.total.Read()
 			if begins {
-				sum = Sum{} // what was counted already came within the span
+				sum = counters.Sum{} // what was counted already came within the span
 			}
 			past := append(c.past[i], sum)
 			if i == Day && len(past) > s.keeps && past[0] == past[s.keeps] {
@@ -149,7 +146,7 @@ func (f *Figures) Tick(now core.Now, there func(queue uint32) bool) {
 
 // Within is what was counted within a span, and how long that was so far.
 type Within struct {
-	Sum
+	counters.Sum
 	Seconds float64
 }
 
@@ -188,13 +185,14 @@ func (f *Figures) Consumed(qs []*topology.Queue) (sums []Within, known bool) {
 func (f *Figures) within(cs []*count) (sums []Within, known bool) {
 	sums = make([]Within, spanCount)
 	for _, c := range cs {
+		total := c.total.Read()
 		for i := range sums {
-			var before Sum // nothing, where the count is younger than the span
+			var before counters.Sum // nothing, where the count is younger than the span
 			if len(c.past[i]) == len(f.spans[i].at) && len(c.past[i]) > 0 {
 				before = c.past[i][0]
 			}
-			sums[i].Messages += c.messages.Load() - before.Messages
-			sums[i].Bytes += c.bytes.Load() - before.Bytes
+			sums[i].Messages += total.Messages - before.Messages
+			sums[i].Bytes += total.Bytes - before.Bytes
 		}
 	}
 	for i := range sums {

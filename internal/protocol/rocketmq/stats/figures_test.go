@@ -18,7 +18,7 @@ func TestCountsLookBackAMinuteAnHourAndADay(t *testing.T) {
 			f.Tick(now, func(queue uint32) bool { return queue != gone })
 		}
 	}
-	want := func(when, group string, minute, hour, day int64) {
+	want := func(when, group string, minute, hour, day uint64) {
 		t.Helper()
 		sums, _ := f.Of(group, []*topology.Queue{a, b})
 		if sums[Minute].Messages != minute || sums[Hour].Messages != hour || sums[Day].Messages != day {

@@ -224,7 +224,7 @@ func (v *View) topicPuts(c *Change) ([]core.Change, error) {
 	}
 	puts = append(puts, core.Change{Key: topicPrefix + c.Topic, Value: after, Expect: expect})
 	if expect == core.NoRevision {
-		puts = append(puts, sharing.Untaken(sharing.RocketMQ, c.Topic))
+		puts = append(puts, sharing.Untaken(interop.Name, c.Topic))
 	}
 	if next != first {
 		puts = append(puts, core.Change{Key: numbersKey, Expect: numbersExpect,

@@ -2,6 +2,7 @@
 import { html, nothing } from '../lit/lit-html.js';
 import { get, maybe, part, patch, post, remove } from '../api.js';
 import { ask, report } from '../dialog.js';
+import { descriptions } from '../protocols.js';
 import { to } from '../route.js';
 import { several } from '../text.js';
 
@@ -10,22 +11,10 @@ const done = (page, then) => then.then(answer => answer !== undefined && page.re
 /** The streams below an object: one for a queue, one for each partition of a topic. */
 const streamsOf = o => (o.partition_list?.length ? o.partition_list.map(p => p.stream) : [o.stream]).filter(Boolean);
 
-/** The modes that a protocol's users know, under their names. */
-const kinds = {
-  amqp: [['single', 'Classic queue', 'One copy, on one node.'],
-    ['mirror', 'Mirrored queue', 'Each message is on all copies that are in sync; any of them takes over.'],
-    ['majority', 'Quorum queue', 'A majority of the copies has each message before it is confirmed.']],
-  kafka: [['insync', 'In-sync replicas', 'So many copies must have a message before acks=all is answered.'],
-    ['majority', 'Majority', 'A majority of the copies has each message.']],
-  rocketmq: [['primary', 'Master with slaves', 'The master confirms alone; slaves follow.'],
-    ['pair', 'Synchronous slaves', 'Slaves have each message before it is confirmed; none takes over.'],
-    ['majority', 'DLedger group', 'A majority of the copies has each message; another takes over by itself.']],
-};
-
 /** Changes the mode and the copies while clients go on. */
 export async function changeKind(page, o) {
   const [now] = await get('trine/v1/streams?name=' + part(streamsOf(o)[0]));
-  const known = kinds[o.protocol] ?? [];
+  const known = (descriptions[o.protocol]?.modes ?? []).map(m => [m.mode, m.title, m.help]);
   const options = known.some(([mode]) => mode === now.mode) ? known : [[now.mode, now.mode, ''], ...known];
   const copies = v => (v.mode === 'single' ? 1 : Number(v.copies));
   const survives = v => {

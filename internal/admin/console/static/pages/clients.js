@@ -3,9 +3,10 @@ import { html, nothing } from '../lit/lit-html.js';
 import { maybe, remove } from '../api.js';
 import { ask } from '../dialog.js';
 import { filter, nothingYet, notice, state, tabs } from '../parts.js';
+import { protocols } from '../protocols.js';
 import { ask as query, to } from '../route.js';
 import { table } from '../table.js';
-import { ago, bytes, count, none, protocols, several } from '../text.js';
+import { ago, bytes, count, none, several } from '../text.js';
 
 export const title = 'Clients';
 

@@ -3,14 +3,15 @@ import { html, nothing } from '../lit/lit-html.js';
 import { post, remove } from '../api.js';
 import { ask, report } from '../dialog.js';
 import { crumbs, facts, label, menu, notice, section, state } from '../parts.js';
+import { descriptions, protocols, topicProtocols } from '../protocols.js';
 import { ask as query, to, toObject } from '../route.js';
 import { table } from '../table.js';
-import { change, count, lasting, none, protocols, several } from '../text.js';
+import { change, count, lasting, none, several } from '../text.js';
 import { groupState } from './groups.js';
 
 export const title = route => `Group ${route.args[0]}`;
 
-export const load = (get, { args: [name], query: q }) => get('trine/v1/group' + query({ protocol: q.protocol ?? 'kafka', name }));
+export const load = (get, { args: [name], query: q }) => get('trine/v1/group' + query({ protocol: q.protocol ?? topicProtocols[0], name }));
 
 export function view(g, page) {
   const idle = !g.members?.length;
@@ -67,7 +68,7 @@ async function reset(page, g) {
   };
   const done = await ask({
     title: `Reset the offsets of ${g.name}`, action: 'Reset offsets', danger: true, wide: true, preview,
-    text: g.protocol === 'kafka' && g.members?.length ? notice('warn', `${several(g.members.length, 'member is', 'members are')} connected: stop them first, or this is refused.`) : nothing,
+    text: descriptions[g.protocol]?.resets_idle && g.members?.length ? notice('warn', `${several(g.members.length, 'member is', 'members are')} connected: stop them first, or this is refused.`) : nothing,
     fields: [topics.length > 1 && { name: 'topic', label: 'Topic', options: topics, value: topics[0] },
       { name: 'to', label: 'To', options: [['first', 'the first message'], ['last', 'the end'], ['time', 'a time'], ['offset', 'an offset']], value: 'first' },
       { name: 'time', label: 'Time', type: 'datetime-local', when: v => v.to === 'time' },

@@ -1,9 +1,10 @@
 // Consumer groups of Kafka and RocketMQ: who is behind?
 import { html, nothing } from '../lit/lit-html.js';
 import { filter, nothingYet, notice, state, tabs } from '../parts.js';
+import { protocols, topicProtocols } from '../protocols.js';
 import { ask as query, to, toGroup } from '../route.js';
 import { table } from '../table.js';
-import { change, count, lasting, protocols } from '../text.js';
+import { change, count, lasting } from '../text.js';
 
 export const title = 'Consumer groups';
 
@@ -15,7 +16,7 @@ export const groupState = g => (g.state ? state(tones[g.state.toLowerCase()] ?? 
 
 export const view = (list, page) => html`
   <div class="head"><h1 tabindex="-1">Consumer groups</h1></div>
-  ${tabs('Protocols', [['All', '#/groups', !page.route.query.protocol], ...Object.keys(protocols).filter(p => p !== 'amqp').map(p =>
+  ${tabs('Protocols', [['All', '#/groups', !page.route.query.protocol], ...topicProtocols.map(p =>
     [protocols[p], to('groups', { protocol: p }), page.route.query.protocol === p])])}
   ${list.missing ? notice('warn', html`<p>This list may be incomplete or out of date: no answer from node ${list.missing.join(', ')}.</p>`) : nothing}
   <div class="tools">${filter(page, 'name', 'Name')}</div>

@@ -3,6 +3,7 @@ import { html, nothing } from '../lit/lit-html.js';
 import { maybe, post, Refusal } from '../api.js';
 import { ask } from '../dialog.js';
 import { crumbs, facts, menu, notice, pairs, section } from '../parts.js';
+import { listeners } from '../protocols.js';
 import { to, toObject } from '../route.js';
 import { table } from '../table.js';
 import { ago, bytes, count, lasting, several } from '../text.js';
@@ -18,7 +19,7 @@ export async function load(get, route) {
   return { node, nodes, left };
 }
 
-const names = { amqp: 'RabbitMQ', kafka: 'Kafka', rocket: 'RocketMQ', nameserver: 'RocketMQ NameServer', http: 'HTTP', link: 'Other nodes' };
+const names = { ...listeners, http: 'HTTP', link: 'Other nodes' };
 
 export function view({ node: n, nodes, left }, page) {
   const m = n.machine;

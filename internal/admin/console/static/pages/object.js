@@ -3,9 +3,10 @@ import { html, nothing } from '../lit/lit-html.js';
 import { maybe, part } from '../api.js';
 import { chart } from '../chart.js';
 import { crumbs, facts, label, menu, notice, pairs, section, state, tabs } from '../parts.js';
+import { protocols, queueProtocol, topicProtocols } from '../protocols.js';
 import { ask as query, to, toGroup } from '../route.js';
 import { table } from '../table.js';
-import { bytes, change, count, lasting, none, protocols, rate, several } from '../text.js';
+import { bytes, change, count, lasting, none, rate, several } from '../text.js';
 import { bind, bindingsTable } from './bindings.js';
 import { changeKind, deleteQueue, messagesOf, moveCopies, moveMessages, purge } from './changes.js';
 import { browse, loadMessages, publish } from './messages.js';
@@ -13,15 +14,15 @@ import { durability } from './objects.js';
 
 /** Which queue or topic an address means. */
 export function idOf({ page, args, query: q }) {
-  if (page === 'queues') return { protocol: 'amqp', vhost: args[0], name: args[1] };
-  return { protocol: q.protocol ?? 'kafka', name: args[0] };
+  if (page === 'queues') return { protocol: queueProtocol, vhost: args[0], name: args[1] };
+  return { protocol: q.protocol ?? topicProtocols[0], name: args[0] };
 }
 
 export const title = route => idOf(route).name;
 
 export async function load(get, route) {
   const id = idOf(route);
-  const path = id.protocol === 'amqp' && `queues/${part(id.vhost)}/${part(id.name)}`;
+  const path = id.protocol === queueProtocol && `queues/${part(id.vhost)}/${part(id.name)}`;
   const [object, queue, bindings, messages] = await Promise.all([
     get('trine/v1/object' + query(id)), path && maybe(get(path)), path && maybe(get(path + '/bindings')),
     route.query.view === 'messages' && loadMessages(get, id, route.query)]);
@@ -32,7 +33,7 @@ export function view(data, page) {
   const { object: o, queue, messages } = data;
   const { args, page: place, query: q } = page.route;
   const here = view => to(place, ...args, { protocol: q.protocol, view });
-  const list = place === 'queues' ? to('queues', { protocol: 'amqp', vhost: o.vhost }) : to('queues', { protocol: o.protocol });
+  const list = place === 'queues' ? to('queues', { protocol: queueProtocol, vhost: o.vhost }) : to('queues', { protocol: o.protocol });
   return html`
     ${crumbs(['Queues and topics', '#/queues'], o.vhost !== '/' && [o.vhost || protocols[o.protocol], list])}
     <div class="head"><h1 tabindex="-1">${o.name}</h1>${label(o.type)}${durability(o.promise)}

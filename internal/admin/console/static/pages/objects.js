@@ -1,9 +1,10 @@
 // Queues, streams and topics of all protocols in one list.
 import { html, nothing } from '../lit/lit-html.js';
 import { filter, label, nothingYet, state, tabs } from '../parts.js';
+import { protocols } from '../protocols.js';
 import { ask as query, to, toObject } from '../route.js';
 import { table } from '../table.js';
-import { change, count, protocols, rate, several } from '../text.js';
+import { change, count, rate, several } from '../text.js';
 import { newQueue } from './create.js';
 
 export const title = 'Queues and topics';

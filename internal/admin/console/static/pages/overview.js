@@ -2,9 +2,10 @@
 import { html, nothing } from '../lit/lit-html.js';
 import { chart } from '../chart.js';
 import { facts, notice, section, state } from '../parts.js';
+import { protocols } from '../protocols.js';
 import { to, toGroup, toObject } from '../route.js';
 import { table } from '../table.js';
-import { ago, change, count, none, protocols, rate, sentence, several } from '../text.js';
+import { ago, change, count, none, rate, sentence, several } from '../text.js';
 
 export const title = 'Overview';
 

@@ -1,9 +1,10 @@
 // What clients were refused, by all nodes, and why. Also what happened to the nodes.
 import { html, nothing } from '../lit/lit-html.js';
 import { filter, nothingYet } from '../parts.js';
+import { protocols } from '../protocols.js';
 import { ask as query, to } from '../route.js';
 import { table } from '../table.js';
-import { count, moment, protocols } from '../text.js';
+import { count, moment } from '../text.js';
 import { clientTabs } from './clients.js';
 
 export const title = 'Refused requests';

@@ -3,6 +3,7 @@ import { html, nothing } from '../lit/lit-html.js';
 import { maybe, part, put, Refusal, remove } from '../api.js';
 import { ask } from '../dialog.js';
 import { crumbs, facts, label, menu } from '../parts.js';
+import { queueProtocol } from '../protocols.js';
 import { rabbit, to } from '../route.js';
 import { count, rate, several } from '../text.js';
 import { limits } from './limits.js';
@@ -38,7 +39,7 @@ export function view({ host: h, may, limited, queues, path }, page) {
       ${may ? html`<div class="buttons"><button type="button" @click=${alter}>Change</button>
         ${h.name === '/' ? nothing : menu('More', [['Delete it…', drop, true]])}</div>` : nothing}
       ${h.description ? html`<p>${h.description}</p>` : nothing}</div>
-    ${facts(['Queues', queues === undefined ? undefined : html`<a href=${to('queues', { protocol: 'amqp', vhost: h.name })}>${count(queues)}</a>`],
+    ${facts(['Queues', queues === undefined ? undefined : html`<a href=${to('queues', { protocol: queueProtocol, vhost: h.name })}>${count(queues)}</a>`],
       ['Messages', count(h.messages)], ['In', rate(h.message_stats?.publish_details?.rate ?? 0)],
       ['Out', rate(h.message_stats?.deliver_get_details?.rate ?? 0)])}
     ${may ? permissions(page, may, { vhost: h.name }) : nothing}

@@ -1,0 +1,3 @@
+package drills
+
+import _ "trine/tests/protocols"

@@ -1,0 +1,3 @@
+package admin
+
+import _ "trine/tests/protocols"

@@ -1,0 +1,3 @@
+package convert
+
+import _ "trine/tests/protocols"

@@ -1,0 +1,3 @@
+package sharing
+
+import _ "trine/tests/protocols"

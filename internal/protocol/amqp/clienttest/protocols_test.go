@@ -1,0 +1,3 @@
+package clienttest
+
+import _ "trine/tests/protocols"

@@ -1,0 +1,3 @@
+package management
+
+import _ "trine/tests/protocols"

@@ -1,0 +1,3 @@
+package amqp
+
+import _ "trine/tests/protocols"

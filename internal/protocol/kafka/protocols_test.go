@@ -1,0 +1,3 @@
+package kafka
+
+import _ "trine/tests/protocols"

@@ -1,0 +1,3 @@
+package recordbatch
+
+import _ "trine/tests/protocols"

@@ -1,0 +1,3 @@
+package pop
+
+import _ "trine/tests/protocols"

@@ -1,0 +1,3 @@
+package rocketmq
+
+import _ "trine/tests/protocols"

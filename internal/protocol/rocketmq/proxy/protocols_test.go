@@ -1,0 +1,3 @@
+package proxy
+
+import _ "trine/tests/protocols"
