@@ -8,11 +8,11 @@ type Health struct {
 	Streams, Led, WithoutLeader, BelowMinimum       int
 	Down, AtRisk, Unknown, InOneZone, CopiesMissing int
 
-	ByState        []Sample // labels: protocol, state
-	Conditions     []Sample // condition, node_id
-	Unreachable    []Sample // node_id, peer_id
-	ZoneStreams    []Sample // rack
-	ZoneMetadata   []Sample // rack
+	ByState      []Sample // labels: protocol, state
+	Conditions   []Sample // condition, node_id
+	Unreachable  []Sample // node_id, peer_id
+	ZoneStreams  []Sample // rack
+	ZoneMetadata []Sample // rack
 }
 
 // Sample is one series of a gauge. Labels is a result of prom.Labels.
