@@ -109,8 +109,7 @@ type SeriesMap[K, V comparable] struct {
 // Sample adds a sample of each counter that visit passes to add, and drops the series of all others.
 func (m *SeriesMap[K, V]) Sample(at int64, keep time.Duration, visit func(add func(K, V))) {
 	if m.Series == nil {
-		m.Series, m.first = map[K]Series[V]{}, at-Interval.Milliseconds()
-		m.last = m.first
+		m.Series, m.first, m.last = map[K]Series[V]{}, at, at-Interval.Milliseconds()
 	}
 	visit(func(k K, v V) {
 		var zero V
@@ -119,7 +118,7 @@ func (m *SeriesMap[K, V]) Sample(at int64, keep time.Duration, visit func(add fu
 			if v == zero {
 				return
 			}
-			s = slices.Compact(Series[V]{{At: m.first}, {At: m.last}}) // it was zero until the previous sample
+			s = slices.Compact(Series[V]{{At: min(m.first, m.last)}, {At: m.last}}) // it was zero until the previous sample
 		}
 		s.Add(at, v, keep)
 		m.Series[k] = s

@@ -43,7 +43,7 @@ func TestSeriesMapHoldsOnlyCountersThatExistAndAreNotZero(t *testing.T) {
 			}
 		})
 	}
-	if late := m.Series["late"]; len(m.Series) != 1 || Rate(late, Interval) != 6 || Rate(late, 3*Interval) != 2 {
+	if late := m.Series["late"]; len(m.Series) != 1 || Rate(late, Interval) != 6 || Rate(late, time.Minute) != 2 {
 		t.Errorf("got %v, want only a counter that rose by 30 in the last interval", m.Series)
 	}
 }
