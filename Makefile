@@ -5,14 +5,14 @@ export CGO_ENABLED = 0
 
 COMPILE = -trimpath -gcflags=all=-dwarf=false
 # Tests, and the programs that they build, use the flags of `make build`, so that each package is compiled only once.
-test test-full lint: export GOFLAGS := $(GOFLAGS) $(COMPILE)
+test test-full lint-go: export GOFLAGS := $(GOFLAGS) $(COMPILE)
 
 PREFIX ?= /usr/local
 VERSION ?= $(shell sed -n 's/^const release = "\(.*\)"$$/\1/p' cmd/trine/version.go)
 SOURCE = -X main.version=$(VERSION) -X main.commit=$(shell git rev-parse HEAD 2>/dev/null) \
 	-X main.date=$(shell git log -1 --format=%cI 2>/dev/null)
 
-.PHONY: install dist build test test-full race lint fuzz sim drill drill-short suites bench scale calm year
+.PHONY: install dist build test test-full race lint lint-go fuzz sim drill drill-short suites bench scale calm year
 build: ## build the static binary bin/trine
 	$(GO) build $(COMPILE) -ldflags '-w $(SOURCE)' -o bin/trine ./cmd/trine
 
@@ -34,12 +34,14 @@ test-full: test ## also run the linters, the race detector, other languages' cli
 race: ## run the race detector on more packages than test-full does
 	CGO_ENABLED=1 $(GO) test -race -timeout 20m ./internal/front/... ./internal/protocol/... ./internal/admin/... ./internal/node/... ./internal/link ./internal/journal/... ./internal/server/... ./internal/cli/... ./cmd/...
 
-lint: ## check the Go, JavaScript, Python, shell and Java sources
+lint: lint-go ## check the Go, JavaScript, Python, shell and Java sources
+	./tests/install && ./tests/lint/run
+
+lint-go: ## check only the Go sources
 	! gofmt -l bench cmd internal release tests | sed 's/$$/: not formatted; run gofmt -w/' | grep .
 	GOGC=400 $(GO) vet -tags full ./...
 	GOGC=400 $(GO) tool staticcheck -tags full ./...
 	$(GO) test ./internal/lint
-	./tests/install && ./tests/lint/run
 
 fuzz: ## run each fuzz target for a minute
 	./tests/fuzz 60s
