@@ -1,6 +1,7 @@
 package drill
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -14,7 +15,11 @@ import (
 // alone waits until no other drill runs on this machine.
 func alone(t *testing.T) {
 	t.Helper()
-	f, err := os.OpenFile(filepath.Join(os.TempDir(), fmt.Sprintf("trine-drill-%d.lock", os.Getuid())), os.O_CREATE|os.O_RDWR, 0o666)
+	name := filepath.Join(os.TempDir(), "trine-drill.lock")
+	f, err := os.Open(name) // The file may belong to another user.
+	if errors.Is(err, os.ErrNotExist) {
+		f, err = os.OpenFile(name, os.O_CREATE, 0o644)
+	}
 	if err != nil {
 		t.Fatal(err)
 	}
