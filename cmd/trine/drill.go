@@ -147,7 +147,7 @@ func readResults(files string) (all []drill.Result, err error) {
 func modesHelp() string {
 	var b strings.Builder
 	for _, m := range drill.Modes {
-		fmt.Fprintf(&b, "  %-20s %s\n", m.Name, m.Says)
+		fmt.Fprintf(&b, "  %-27s %s\n", m.Name, m.Says)
 	}
 	return b.String()
 }

@@ -87,16 +87,16 @@ func TestHangupReloadsCertificatesLogLevelAndLimits(t *testing.T) {
 		c.Close()
 		t.Error("a client is let in, above the new connection_max")
 	}
-	p.awaitLog(t, `msg="changed settings need a restart" settings=rack`, 1)
+	p.awaitLog(t, `msg="changed settings require a restart" settings=rack`, 1)
 	shown(7)
 
 	configure("log-level = 'loud'")
-	hangup("not reloaded", 1)
+	hangup("reload failed", 1)
 	configure("log-level = 'warn'")
 	if err := os.WriteFile(key, []byte("no key"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	hangup("not reloaded", 2)
+	hangup("reload failed", 2)
 	shown(7)
 	overwrite(t, newKey, key)
 	configure("log-level = 'error'")

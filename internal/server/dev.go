@@ -37,31 +37,29 @@ func DevCommand() *cobra.Command {
 	d := devCluster{}
 	cmd := &cobra.Command{
 		Use:   "dev",
-		Short: "Run a cluster on this machine, to try and to break",
-		Long: "Run a cluster of several processes on this machine. Node N listens on 127.0.0.N\n" +
-			"with the standard ports; where the machine has only 127.0.0.1, on it with 100 added to the ports\n" +
-			"for each node. Ctrl-C stops all. From another terminal: trine dev kill|pause|resume|stop|\n" +
-			"start|pid N.",
+		Short: "Run a local cluster for development and failure testing",
+		Long: "Run a local cluster with one process per node. Node N listens on 127.0.0.N with the standard ports.\n" +
+			"If only 127.0.0.1 is available, as on macOS, each node's ports are 100 higher than the previous node's.\n\n" +
+			"Use the subcommands in another terminal to kill, pause or restart nodes. Press Ctrl-C to stop the cluster.",
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error { return d.run() },
 	}
-	cmd.PersistentFlags().StringVar(&d.data, "data", devData, "directory of the nodes' data and logs")
-	cmd.Flags().IntVarP(&d.n, "nodes", "n", 3, "how many nodes")
+	cmd.PersistentFlags().StringVar(&d.data, "data", devData, "directory for the nodes' data and logs")
+	cmd.Flags().IntVarP(&d.n, "nodes", "n", 3, "number of nodes, 1 to 9")
 	cmd.Flags().StringVar(&d.base, "address", "127.0.0.1",
-		"address of node 1; the others count on from it")
-	cmd.Flags().StringVar(&d.level, "log-level", "info", "of the nodes' logs")
+		"IP address of node 1; the other nodes use consecutive addresses")
+	cmd.Flags().StringVar(&d.level, "log-level", "info", "log level of the nodes")
 	for _, v := range []struct{ verb, short string }{
-		{"kill", "Kill a node's process at once, as a crash does (SIGKILL)"},
-		{"pause", "Stop a node's process where it stands (SIGSTOP)"},
-		{"resume", "Let a paused process go on (SIGCONT)"},
-		{"stop", "Stop a node in order (SIGTERM)"},
+		{"kill", "Kill a node to simulate a crash (SIGKILL)"},
+		{"pause", "Pause a node to simulate a hang (SIGSTOP)"},
+		{"resume", "Resume a paused node (SIGCONT)"},
+		{"stop", "Stop a node gracefully (SIGTERM)"},
 		{"start", "Start a node that was killed or stopped"},
-		{"pid", "Print the process id of a node"},
+		{"pid", "Print the process ID of a node"},
 	} {
 		cmd.AddCommand(&cobra.Command{Use: v.verb + " N", Short: v.short,
-			Long: v.short + ".\n\nN is the node's number; --data names the directory of the trine dev that\n" +
-				"runs it, where that is not the usual one.",
-			Args: term.OneArg("a node's number", "1"),
+			Long: v.short + ".\n\nN is the node ID. If the cluster was started with --data, specify the same directory.",
+			Args: term.OneArg("a node ID", "1"),
 			RunE: func(_ *cobra.Command, args []string) error {
 				end := term.Waiting("waiting for node " + args[0])
 				out, err := control(d.data, v.verb, args[0])
@@ -91,21 +89,21 @@ type devCluster struct {
 
 func (d *devCluster) run() error {
 	if d.n < 1 || d.n > 9 {
-		return fmt.Errorf("-n %d: 1 to 9 nodes", d.n)
+		return fmt.Errorf("invalid --nodes %d: must be between 1 and 9", d.n)
 	}
 	var err error
 	if d.data, err = filepath.Abs(d.data); err != nil {
 		return err
 	}
 	if err := os.MkdirAll(d.data, 0o750); err != nil {
-		return fmt.Errorf("make data directory: %w", err)
+		return fmt.Errorf("create data directory: %w", err)
 	}
 	if err := d.plan(); err != nil {
 		return err
 	}
 	self, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("find this program: %w", err)
+		return fmt.Errorf("locate the trine executable: %w", err)
 	}
 	ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer cancel()
@@ -123,7 +121,7 @@ func (d *devCluster) run() error {
 		return err
 	}
 	began := time.Now()
-	end := term.Waiting("waiting until the nodes serve")
+	end := term.Waiting("waiting for the nodes to become ready")
 	err = d.procs.WaitReady(ctx, readyMax)
 	end()
 	if err != nil {
@@ -142,7 +140,7 @@ func (d *devCluster) run() error {
 func (d *devCluster) plan() error {
 	base := net.ParseIP(d.base).To4()
 	if base == nil || int(base[3])+d.n-1 > 254 {
-		return fmt.Errorf("--address %q is no IPv4 address with room for %d nodes", d.base, d.n)
+		return fmt.Errorf("invalid --address %q: expected the first of %d consecutive IPv4 addresses", d.base, d.n)
 	}
 	several := d.n == 1 || canListen(address(base, d.n-1))
 	for i := range d.n {
@@ -161,7 +159,7 @@ func (d *devCluster) plan() error {
 		}
 		busy := (*busyError)(nil)
 		if err := c.probe(); errors.As(err, &busy) {
-			return fmt.Errorf("node %d: %s, or give the nodes other addresses: --address 127.0.1.1",
+			return fmt.Errorf("node %d: %s, or choose other addresses, for example with --address 127.0.1.1",
 				c.Node, busy.stop())
 		} else if err != nil {
 			return fmt.Errorf("node %d: %w", c.Node, err)
@@ -246,16 +244,17 @@ func (d *devCluster) process(program string, i int) *launch.Process {
 }
 
 func (d *devCluster) greet(took time.Duration) {
-	term.Printf("%d nodes serve after %.1f s. Connect to any of them:\n\n", d.n, took.Seconds())
+	term.Printf("Started %s in %.1f s. Clients can connect to any node:\n\n", term.Count(int64(d.n), "node", "nodes"), took.Seconds())
 	term.Println(d.table())
 	data := ""
 	if rel := d.data; !strings.HasSuffix(rel, devData) {
 		data = " --data " + rel
 	}
-	term.Printf("Data and logs: %s\nBreak it from another terminal: "+
-		"trine dev kill|pause|resume|stop|"+
-		"start N%s\nWatch it: trine status --watch --http %s\nCtrl-C stops all.\n",
-		d.data, data, d.configs[0].HTTP.Listen)
+	term.Printf("Data and logs:    %s\n"+
+		"Console:          http://%s\n"+
+		"Watch the status: trine status --watch --http %[2]s\n"+
+		"Inject a fault:   trine dev kill|pause|resume|stop|start N%s\n\n"+
+		"Press Ctrl-C to stop the cluster.\n", d.data, d.configs[0].HTTP.Listen, data)
 }
 
 // table lists where clients find each node.
@@ -303,7 +302,7 @@ func (d *devCluster) watch(ctx context.Context) {
 		case <-look.C:
 			// Without its directory nobody could find this cluster again, or its data.
 			if s, err := readState(d.data); err != nil || s.PID != os.Getpid() {
-				term.Printf("%s was taken away\n", d.data)
+				term.Printf("data directory %s was removed or replaced\n", d.data)
 				return
 			}
 		}

@@ -45,8 +45,7 @@ func openDesk(d *devCluster) (*desk, error) {
 	if s, err := readState(d.data); err == nil {
 		if c, err := net.DialTimeout("tcp", s.Control, time.Second); err == nil {
 			c.Close()
-			return nil, fmt.Errorf("trine dev runs already on %s (process %d): stop it, "+
-				"or use another --data",
+			return nil, fmt.Errorf("trine dev is already running in %s (pid %d); stop it, or choose another directory with --data",
 				d.data, s.PID)
 		}
 	}
@@ -98,7 +97,7 @@ func (k *desk) serve(c net.Conn) {
 	}
 	token, rest, _ := strings.Cut(strings.TrimSpace(line), " ")
 	verb, arg, _ := strings.Cut(rest, " ")
-	out, err := "", errors.New("wrong token")
+	out, err := "", errors.New("invalid control token")
 	if token == k.token {
 		out, err = k.order(verb, arg)
 	}
@@ -117,7 +116,7 @@ type limited struct {
 
 func (l *limited) Read(b []byte) (int, error) {
 	if l.n <= 0 {
-		return 0, errors.New("too long")
+		return 0, errors.New("control request too long")
 	}
 	n, err := l.c.Read(b[:min(len(b), l.n)])
 	l.n -= n
@@ -128,18 +127,18 @@ func (l *limited) Read(b []byte) (int, error) {
 func (k *desk) order(verb, arg string) (string, error) {
 	id, err := strconv.Atoi(arg)
 	if err != nil || id < 1 || id > len(k.d.procs) {
-		return "", fmt.Errorf("there is no node %q: they are 1 to %d", arg, len(k.d.procs))
+		return "", fmt.Errorf("unknown node %q (use 1 to %d)", arg, len(k.d.procs))
 	}
 	p := k.d.procs[id-1]
 	if verb == "start" {
 		if err := p.Start(); err != nil {
 			return "", err
 		}
-		return fmt.Sprintf("node %d serves (process %d)", id, p.PID()), launch.Cluster{p}.WaitReady(context.Background(), readyMax)
+		return fmt.Sprintf("node %d is ready (pid %d)", id, p.PID()), launch.Cluster{p}.WaitReady(context.Background(), readyMax)
 	}
 	pid := p.PID()
 	if pid == 0 {
-		return "", fmt.Errorf("node %d does not run: trine dev start %d", id, id)
+		return "", fmt.Errorf("node %d is not running; to start it: trine dev start %d", id, id)
 	}
 	switch verb {
 	case "pid":
@@ -148,25 +147,25 @@ func (k *desk) order(verb, arg string) (string, error) {
 		return stopNode(p, id, syscall.SIGKILL, "was killed")
 	case "stop":
 		if p.Paused() {
-			return "", fmt.Errorf("node %d is paused and cannot stop in order: trine dev resume %d first, "+
+			return "", fmt.Errorf("node %d is paused and cannot stop gracefully; run trine dev resume %d first, "+
 				"or trine dev kill %d", id, id, id)
 		}
-		return stopNode(p, id, syscall.SIGTERM, "stopped in order")
+		return stopNode(p, id, syscall.SIGTERM, "was stopped")
 	case "pause":
 		if p.Paused() {
-			return "", fmt.Errorf("node %d is paused already: trine dev resume %d", id, id)
+			return "", fmt.Errorf("node %d is already paused; to resume it: trine dev resume %d", id, id)
 		}
 		p.Signal(syscall.SIGSTOP)
-		return fmt.Sprintf("node %d is paused (process %d): trine dev resume %d lets it go on", id, pid,
+		return fmt.Sprintf("node %d was paused (pid %d); to resume it: trine dev resume %d", id, pid,
 			id), nil
 	case "resume":
 		if !p.Paused() {
 			return "", fmt.Errorf("node %d is not paused", id)
 		}
 		p.Signal(syscall.SIGCONT)
-		return fmt.Sprintf("node %d goes on (process %d)", id, pid), nil
+		return fmt.Sprintf("node %d was resumed (pid %d)", id, pid), nil
 	}
-	return "", fmt.Errorf("unknown verb %q", verb)
+	return "", fmt.Errorf("unknown control command %q", verb)
 }
 
 // stopNode sends a signal to a node, waits for it to exit, and returns the message for the user.
@@ -194,15 +193,15 @@ func readState(data string) (devState, error) {
 func control(data, verb, arg string) (string, error) {
 	s, err := readState(data)
 	if errors.Is(err, fs.ErrNotExist) {
-		return "", fmt.Errorf("no trine dev runs on %s: start one with `trine dev`, or name the --data "+
-			"that the running one was given", data)
+		return "", fmt.Errorf("no development cluster is running in %s; start one with trine dev, "+
+			"or specify its directory with --data", data)
 	}
 	if err != nil {
 		return "", fmt.Errorf("read %s: %w", filepath.Join(data, stateFile), err)
 	}
 	c, err := net.DialTimeout("tcp", s.Control, 2*time.Second)
 	if err != nil {
-		return "", fmt.Errorf("the trine dev of %s is gone (it was process %d): start it again: %w", data,
+		return "", fmt.Errorf("the development cluster in %s (pid %d) is no longer running; restart it with trine dev: %w", data,
 			s.PID, err)
 	}
 	defer c.Close()
@@ -212,7 +211,7 @@ func control(data, verb, arg string) (string, error) {
 	}
 	line, err := bufio.NewReader(c).ReadString('\n')
 	if err != nil {
-		return "", fmt.Errorf("trine dev does not answer: %w", err)
+		return "", fmt.Errorf("no response from trine dev: %w", err)
 	}
 	kind, text, _ := strings.Cut(strings.TrimSpace(line), " ")
 	if kind != "ok" {
