@@ -6,7 +6,7 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 )
 
-// TestAQueueOfALoneNodeIsPurged: there is nobody whom its leader could ask what is held.
+// TestAQueueOfALoneNodeIsPurged covers a purge by a leader that has no followers to consult.
 func TestAQueueOfALoneNodeIsPurged(t *testing.T) {
 	p := startOn(t, "127.0.65.2")
 	conn, err := amqp091.Dial("amqp://guest:guest@" + p.at["amqp"] + "/")

@@ -30,7 +30,7 @@ type recovering struct {
 func RecoverCommand() *cobra.Command {
 	r := recovering{data: preset().Data}
 	cmd := &cobra.Command{
-		Use:   "recover --lost NODE,NODE... --data DIR",
+		Use:   "recover",
 		Short: "Recover from permanent loss of quorum (may lose data)",
 		Long: "Recover a cluster that has permanently lost a majority of its nodes. Stop each surviving node, run this\n" +
 			"command on it with the same --lost list, and then start the nodes again.\n\n" +

@@ -226,8 +226,8 @@ func (c *commands) alter() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "alter NAME",
 		Short: "Add partitions to a Kafka topic or change its settings",
-		Long: "Add partitions to a Kafka topic or change its settings. To change the replication factor, run\n" +
-			"trine stream alter kafka/TOPIC/PARTITION --replicas N for each partition.",
+		Long: "Add partitions to a Kafka topic or change its settings. To change the replication factor, run this\n" +
+			"for each partition: trine stream alter kafka/TOPIC/PARTITION --replicas N",
 		Example: "  trine topic alter clicks --partitions 8 --setting retention.ms=3600000\n" +
 			"  trine topic alter clicks --setting retention.ms=",
 		Args: exact("clicks --partitions 8"),
