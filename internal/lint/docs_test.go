@@ -10,7 +10,10 @@ import (
 )
 
 // documents are the pages whose names of files, functions and tests must exist.
-var documents = []string{"docs/ARCHITECTURE.md", "docs/JOURNEY.md", "docs/COMPATIBILITY.md", "docs/BENCHMARKS.md"}
+var documents = []string{
+	"CONTRIBUTING.md", "docs/ARCHITECTURE.md", "docs/BENCHMARKS.md", "docs/COMPATIBILITY.md", "docs/INVARIANTS.md",
+	"docs/JOURNEY.md", "docs/LIMITS.md", "docs/REPLICATION.md",
+}
 
 var (
 	fence    = regexp.MustCompile("(?s)```.*?```")
@@ -93,6 +96,25 @@ func TestDocumentsNameWhatIsThere(t *testing.T) {
 		for _, b := range n.missing(string(page)) {
 			t.Errorf("%s: there is no %s", d, b)
 		}
+	}
+}
+
+// TestArchitecturePageListsTheImportRules keeps the table in docs/ARCHITECTURE.md equal to importRules.
+func TestArchitecturePageListsTheImportRules(t *testing.T) {
+	page, err := os.ReadFile(filepath.Join(root(t), "docs/ARCHITECTURE.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var table strings.Builder
+	for _, r := range importRules {
+		may := "nothing else"
+		if r.may != "" {
+			may = "`" + strings.Join(strings.Fields(r.may), "`, `") + "`"
+		}
+		table.WriteString("| `" + r.folder + "` | " + may + " |\n")
+	}
+	if !strings.Contains(string(page), "|---|---|\n"+table.String()+"\n") {
+		t.Errorf("docs/ARCHITECTURE.md: the import rules are out of date; the rows should be:\n%s", table.String())
 	}
 }
 
