@@ -194,7 +194,7 @@ func (c *cluster) pids() (all []int) {
 	if c.row.peer == "rocketmq" {
 		out, _ := c.script(context.Background(), "status")
 		for _, l := range strings.Split(out, "\n") {
-			if f := strings.Fields(l); len(f) > 2 && f[2] != "dead" {
+			if f := strings.Fields(l); len(f) > 2 && f[2] != "down" {
 				add(f[1])
 			}
 		}
