@@ -144,7 +144,7 @@ func DevAt(first, data string, n int) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := c.Await(" serve after"); err != nil {
+	if err := c.Await("Clients can connect"); err != nil {
 		c.Stop()
 		return nil, err
 	}
