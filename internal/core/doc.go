@@ -1,19 +1,22 @@
-// Package core is the vocabulary of the broker: the words that every other
-// package uses, as types. It decides nothing and does nothing.
+// Package core defines the types that all layers of the broker share: stream definitions, replication policies, log
+// entries, requests, messages between nodes, and errors. Start with [Policy], [Entry] and [Error].
 //
-//	record batch  the one form of messages on disk, between nodes and, for
-//	              clients whose form it is, on the wire
-//	entry         what is replicated: one record batch, or one ledger entry
-//	index         counts entries; copies replicate, commit and truncate by it
-//	offset        counts the records a client may read; derived, never replicated
-//	stream        a replicated sequence of entries
-//	copy          one node's share of a stream, named by the disk that holds it
-//	epoch         counts a stream's leaders; work of an older epoch is fenced
-//	generation    counts a stream's kinds of replication; entries carry it
-//	catalog       what the cluster agrees on; itself a stream (CatalogStream)
-//	document      bytes in the catalog that only their front end can read
-//	session       a node's own numbering of what it enters for its clients
-//	lend          a message in a consumer's hands
+// The code uses these terms (docs/ARCHITECTURE.md lists more):
 //
-// Package core imports fmt alone. Nothing in it, or below it, knows a protocol.
+//	stream        a replicated log; every queue and partition is one
+//	entry         the unit of replication: a record batch, or a control entry such as acknowledgements
+//	record batch  the format of messages on disk and between nodes (package record)
+//	index         the position of an entry; replicas replicate, commit and truncate by index
+//	offset        the position of a record, as clients see it; derived from the entries, never replicated
+//	copy          a replica of a stream, identified by the disk that stores it
+//	epoch         increases when a stream's leader changes; requests from older epochs are fenced
+//	generation    increases when a stream's replication mode changes; every entry carries it
+//	catalog       the cluster metadata, which is itself a stream (CatalogStream)
+//	document      a key-value pair in the catalog that only its front end interprets
+//	run           the lifetime of one node process
+//	session       the producer identity under which a run numbers its writes, so that retries are deduplicated
+//	lend          a delivery that the consumer has not acknowledged yet
+//
+// This package imports only fmt. Its subpackages implement the broker's logic, and they are pure: they use no clock,
+// random numbers, goroutines or I/O. None of them knows a client protocol.
 package core

@@ -1,10 +1,3 @@
-// Package front is the seam between the broker and those who speak to
-// strangers: what a front end may ask of it, and what every front end needs.
-//
-// Four interfaces, eight methods each at most, named after no protocol. Every verb
-// works on any node. No verb blocks, and none calls back before it returned:
-// outcomes arrive on the node's loop, which the callee must not hold up. The types
-// live in core, so that the node satisfies the seam without knowing of it.
 package front
 
 import "trine/internal/core"

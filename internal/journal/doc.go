@@ -1,33 +1,34 @@
-// Package journal keeps everything that a node has on one data disk.
+// Package journal is the storage engine. A [Journal] stores all streams on one node's data disk. Package node and
+// the simulator use it. Start with [Open], write.go and read.go; docs/FORMAT.md specifies the files.
 //
-//	              WriteEach                       WriteLazy
-//	                  |                               |
-//	each road: one log for all streams      lazy road: each stream's own
-//	group commit, one flush a call          segment, in the page cache
-//	                  |                               |
-//	          wal/NNNNNNNN.wal                seg/NNNNNNNNNNNNNNNN.seg
-//	                  |                               ^
-//	                Clean  -- 64 KiB a stream or more -+
-//	                  |
-//	                  +---- less, and checkpoints --> pack/NNNNNNNNNNNNNNNN.pack
-//	                  |
-//	           overwritten again
+// There are two write paths, which the code calls roads:
 //
-// The road belongs to the stream. Votes, cuts, rules and all else that must not be
-// forgotten go through the log on either road. docs/FORMAT.md draws every byte.
+//	          WriteEach                         WriteLazy
+//	              |                                 |
+//	one write-ahead log for all streams;    one segment per stream;
+//	group commit, one flush per call        written to the page cache
+//	              |                                 |
+//	      wal/NNNNNNNN.wal                  seg/NNNNNNNNNNNNNNNN.seg
+//	              |                                 ^
+//	            Clean -- 64 KiB or more of a stream +
+//	              |
+//	              +---- less, and checkpoints --> pack/NNNNNNNNNNNNNNNN.pack
+//	              |
+//	      the file is reused
 //
-// What is flushed and cannot be read back is damage: it is reported with file and
-// offset and the streams concerned are left to be repaired from their peers; nothing
-// is cut silently. What was never flushed and is bad is a torn end, and is cut. The
-// log tells the two apart by its witness: every write names the highest sequence that
-// is known to be flushed. A failed flush ends the journal: nothing is tried again.
+// Each stream uses one path for its entries. Votes, truncations, retention rules and other state that must be
+// durable always go through the write-ahead log.
 //
-// All disk access uses [vfs.FS], so that tests and the simulator can replace the disk.
+// Flushed data that cannot be read back is corrupt. The journal reports the file and offset, and leaves the affected
+// streams to be repaired from other replicas; it never truncates them silently. Invalid data that was never flushed
+// is a torn write, and is truncated. To tell the two apart, every write to the log records the highest sequence
+// number that is known to be flushed (the "witness"). A failed flush is never retried, and the journal accepts no
+// writes after it.
 //
-// The bytes (frame.go, log.go, core/varint) know neither files nor streams at hand: what is
-// read is believed only after its CRC fits, and no length before the bytes are there.
+// All disk access uses [vfs.FS], so that tests and the simulator can replace the disk. The codecs (frame.go, log.go
+// and core/varint) are independent of files and streams. They trust data only after verifying its CRC, and check
+// every length against the available bytes.
 //
-// An idle stream costs a struct of a few hundred bytes: no goroutine, no open file,
-// no buffer. The package reads no clock, and starts no goroutine but those that
-// flush many segments at once.
+// An idle stream costs a few hundred bytes of memory, and no goroutine, open file or buffer. The package reads no
+// clock, and starts goroutines only to flush many segments in parallel.
 package journal

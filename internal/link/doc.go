@@ -1,34 +1,30 @@
-// Package link gives the nodes' words to each other their bytes.
+// Package link implements the wire format between nodes. Package node and the simulator use it; it has no sockets or
+// clock of its own. Start with [Hello], [Append] and [Decode].
 //
-// A connection between two nodes begins with one Hello from each side. After
-// that it is HTTP where its purpose is ForQueries, else a sequence of frames;
-// numbers of fixed size are big-endian:
+// A connection begins with one Hello from each side. If its purpose is [ForQueries], HTTP follows. Otherwise it is a
+// "lane" and carries frames, whose fixed-size integers are big-endian:
 //
 //	+--------+---------+------+---------+----------------------------+
 //	| length | version | kind | CRC32C  | payload                    |
 //	| 4      | 1       | 1    | 4       | length-6                   |
 //	+--------+---------+------+---------+----------------------------+
-//	length   bytes that follow it
-//	version  the newest that both sides know, by their Hellos
-//	kind     1 whole: one message; 2 part: more of the message follows in the
-//	         next frame; 3 last: the end of a message that came in parts;
-//	         4 go: no payload, the dialler has accepted the Hello it got
+//	length   bytes after this field
+//	version  the newest version that both sides announced in their Hellos
+//	kind     1 whole: a complete message
+//	         2 part:  the message continues in the next frame
+//	         3 last:  the final part of a message
+//	         4 go:    no payload; the dialer has accepted the peer's Hello
 //	CRC32C   of version, kind and payload
 //
-// A frame is at most 16 KiB long on the control lane and 256 KiB on the bulk
-// lane, so that nothing small waits behind something large for long. A message
-// is at most MessageMax long.
+// A frame is limited to 16 KiB on the control lane and 256 KiB on the bulk lane, so a small message never waits long
+// behind a large one. A message is limited to [MessageMax].
 //
-// A message is one byte that names its type, then its fields in the order of
-// their declaration in package core: integers as varints (zigzag where they may
-// be negative), random names as 8 bytes, byte fields with their length plus one
-// (0: nil), lists with their count. Those fields stay as they are. Since version 7
-// more may follow, each with its number (core/wire): who does not know one skips it. What cannot travel (whom to tell of an
-// outcome, and the caller's token) stays behind.
+// A message is a type byte followed by its fields, in the order of their declaration in package core. Integers are
+// varints (zigzag if they may be negative), random IDs take 8 bytes, byte slices are prefixed with their length plus
+// one (0 for nil), and lists with their count. These positional fields never change. Since version 7, numbered
+// fields (core/wire) may follow, and a receiver skips those that it does not know. Callbacks and the caller's token
+// are not transmitted.
 //
-// Decoded byte fields alias the bytes that were decoded: whoever decodes gives
-// each call bytes that nobody writes to again. Strings are copied.
-//
-// Package link has no socket and no clock; the simulator calls it as the node
-// does. A length is compared with what is there before anything is allocated by it.
+// Decoded byte slices alias the input, so the caller must not modify or reuse it. Strings are copied. Every length
+// is checked against the input before memory is allocated for it.
 package link

@@ -1,34 +1,35 @@
-// Package node carries out what a shard decides: it has the clock, the disk, the
-// connections to the other nodes, and the goroutines.
+// Package node performs the I/O for a node's state machine (package shard). It owns the clock, the disk, the
+// connections to other nodes and the goroutines. Package server calls [Start], and passes the [Node] to the front
+// ends as their broker API (seam.go). Start reading at node.go and loop.go.
 //
-//	front ends ──┐                       ┌─> view (any goroutine reads it)
-//	peers' lanes ┼─> inbox ─> loop: Step ┼─> lanes to peers: one write a turn
-//	disk roads ──┤     ▲                 ├─> roads: everything queued, one flush
-//	loads ───────┘     │                 ├─> loads
-//	                   └── completions ──┴─> answers, lends, forwards, watchers
+//	front ends ───┐                       ┌─> view (readable from any goroutine)
+//	other nodes ──┼─> inbox ─> loop: Step ┼─> other nodes: one write per turn
+//	disk writes ──┤     ▲                 ├─> disk writes: all that are queued, one flush
+//	disk reads ───┘     │                 ├─> disk reads
+//	                    └── completions ──┴─> responses, deliveries, dead letters, watchers
 //
-// The loop owns the shard. It takes everything in the inbox at once, calls Step and
-// carries out the turn: the view first, so that nobody who was answered finds less
-// than the answer implied; then what others wait for; then, still on the loop, the
-// callbacks.
+// # The event loop
 //
-// The loop is a lock, not a goroutine, and so is each road to disk: whoever brings an
-// event may become the loop for a turn (help.go). What is left to do has a goroutine of
-// its own, which is woken for it.
+// The loop owns the shard. It takes a batch of events from the inbox, calls Step, and performs the resulting turn.
+// It first publishes the view, a snapshot of the metadata, so that a client never sees older state than a response
+// implied. It then starts the I/O that others wait for, and finally runs the callbacks, still on the loop.
 //
-// Between two nodes stand two connections, a lane each (package link), together a
-// link. The node with the smaller id calls, both lanes; the other, while the link
-// is down, only asks whether anybody is there (a probe), which also asks to be
-// called. A link is up once each side has read the other's Hello and the caller
-// has said go on both lanes: that a listener accepts says nothing of the process
-// behind it. When either connection ends the link is down at once, and both sides
-// ask again every 5 ms: a refusal, or another run's answer, is evidence that the
-// run is dead.
+// The loop is a lock rather than a fixed goroutine, and so is each disk write path ("road"). A goroutine that
+// submits an event may run a turn itself (help.go). A background goroutine is woken for any remaining work.
 //
-// The front ends' questions to each other come in on the same port, on connections of
-// their own that the loop has no part in (queries.go).
+// # Connections between nodes
 //
-// Before there is a shard a node without a cluster asks the nodes that its
-// configuration names (join.go). It forms a cluster with them only when each of
-// them answers that it has none either.
+// A link between two nodes consists of two connections, the control lane and the bulk lane (package link). The node
+// with the lower ID dials both. While the link is down, the other node only sends probes, which also ask the peer to
+// dial. The link is up once each side has read the other's Hello and the dialer has sent "go" on both lanes; an
+// accepted connection alone does not prove that the process is running.
+//
+// When either connection closes, the link is down, and both sides redial every 5 ms before backing off (peers.go). A
+// refused connection, or a response from a new process, proves that the old process has ended.
+//
+// HTTP requests between the front ends of different nodes use the same port, on separate connections that bypass the
+// loop (queries.go).
+//
+// A node that has no cluster yet contacts its configured peers before it creates a shard (join.go). It forms a new
+// cluster only if all of them respond that they have none either.
 package node

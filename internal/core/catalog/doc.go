@@ -1,53 +1,55 @@
-// Package catalog is what the cluster agrees on, as a deterministic machine: nodes,
-// their disks, streams with their copies and leaders, and documents. Every copy of
-// the catalog applies the same commands in the same order and so is the same, byte
-// for byte; nobody but the commands' order decides anything.
+// Package catalog implements the cluster metadata as a deterministic state machine. The metadata lists the nodes and
+// their disks, the streams with their replicas and leaders, and the key-value documents of the front ends. Package
+// shard applies the same commands in the same order on every node, so all nodes have an identical [Catalog].
 //
-// A command is {version 1, kind, fields}, in varints and length-prefixed bytes;
-// command.go makes them, Apply reads each whole before it changes anything, and
-// answers {version 1, core.Kind, name, detail, revision, streams}. A checkpoint is
+// Start with command.go, which encodes the commands, and [Catalog.Apply]. Replica placement begins in plan.go.
+//
+// # Encoding
+//
+// A command is {version 1, kind, fields}, encoded as varints and length-prefixed bytes. Apply decodes the whole
+// command before it changes anything, and returns a [Result]: {version 1, core.Kind, name, detail, revision,
+// streams}. A checkpoint has this layout:
 //
 //	version  cluster  applied  unfinished
-//	n  {node disk run alive leaving rack addresses revision}   by node
-//	n  {disk node}                                             every disk there was
-//	n  {stream: definition, members, epochs, what it waits for} by id
-//	n  {document}                                              by key
+//	n  {node disk run alive leaving rack addresses revision}   sorted by node
+//	n  {disk node}                                             every disk that ever registered
+//	n  {stream: definition, members, epochs, pending state}    sorted by ID
+//	n  {document}                                              sorted by key
+//	numbered fields (later.go)                                 from cluster version 2
 //
-// # Who leads a leader-follower stream
+// # Leaders of leader-follower streams
 //
-// Only the catalog elects, and only as a consequence of other commands:
+// Only the catalog elects these leaders, and only as a consequence of other commands:
 //
-//	          Fence of the leader,           Fence, none in sync stands
-//	          another in sync stands         ┌───────────────────────────┐
-//	              ┌──────┐                   │                           ▼
-//	Define ──▶ led by a copy ◀── Register of a copy that counts ──── away: waits
-//	              │   ▲  └──────┘                                        │
-//	              │   │   HandOver, Yield, Move: another in sync         │
-//	              │   │                                                  │
-//	              │   └── Reports of all: the longest leads ── doubtful ◀┘
-//	              │       or Decide: that one leads                ▲
-//	              └── Register, the copies in sync may lack something
+//	state      event                                                     next state
+//	(none)     the stream is defined                                     led
+//	led        Fence of the leader, and an in-sync replica is live       led
+//	led        HandOver, Yield or Move to another in-sync replica        led
+//	led        Fence of the leader, and no in-sync replica is live       offline
+//	offline    Register of an eligible replica                           led
+//	led or     Register, when the in-sync replicas may have lost data    doubtful
+//	offline
+//	doubtful   all replicas have sent a Report (the longest log leads)   led
+//	doubtful   Decide (the operator chooses the leader)                  led
 //
-// Every arrow into "led" raises the epoch. Which copy may lead is the policy's:
-// under none the one that led before, under in-sync the first in sync in the
-// members' order, under any after those the first that stands.
+// Every transition to "led" increases the epoch. The stream's policy determines which replica is eligible. With
+// core.ElectNone it is the previous leader, and with core.ElectInSync the first in-sync replica in member order.
+// With core.ElectAny, the first live replica leads if no in-sync replica can.
 //
-// A copy leaves the in-sync set when its node is fenced or gets another disk, when
-// it may lack what it acknowledged, or when its leader says so; the last never
-// does, nor the one that a stream without elections waits for. A copy whose run
-// ends and begins again on the same disk keeps its place: it still has everything
-// that it acknowledged. So a cluster that lost its power and kept its disks has
-// the in-sync sets that it had.
+// A replica leaves the in-sync set when its node is fenced or gets a new disk, when it may have lost acknowledged
+// data, or when its leader removes it. The last in-sync replica never leaves, nor does the replica that a stream
+// without elections waits for. A replica that restarts on the same disk stays in the set, because it still has
+// everything that it acknowledged. A cluster therefore keeps its in-sync sets through a power failure.
 //
-// A copy is doubtful when its run begins neither after a clean stop nor in the same
-// boot of its machine and its stream is lazy, or when its disk says that the copy
-// is damaged. Where others are in sync it leaves the set. Where none is, the stream
-// waits (Asked) until every copy that counts or can be asked has reported, and the
-// longest by (epoch, index) leads; one that left the set before may be the longest.
+// A replica is doubtful if its disk reports it as corrupt, or if it may have lost unflushed writes: the stream does
+// not flush each write, and the machine rebooted without a clean shutdown. If other replicas are in sync, the
+// doubtful one leaves the set. Otherwise the stream waits (Asked) until every replica that is eligible or reachable
+// has reported the end of its log. The highest (epoch, index) then leads, even if that replica had left the set
+// earlier.
 //
-// # Raft
+// # Raft streams
 //
-// The members of a stream under majority, and the catalog's own, are a wish: its
-// leader makes them its group's configuration and says with InSync who votes. The
-// catalog names no leader of it; the first member is the preferred one.
+// For a Raft stream, including the catalog itself, the member list is only the desired configuration. The Raft
+// leader applies it to its group, and reports the actual voters with an InSync command. The catalog does not record
+// the leader of such a stream; the first member is the preferred leader.
 package catalog

@@ -1,13 +1,3 @@
-// Package pace says how fast a node copies the bodies of streams, so that who appends and
-// reads is hardly slowed by it. All that a node fetches shares one Lane:
-//
-//	wants a piece ─▶ its turn, and room ─▶ asked, fetched, on disk ─▶ the lane rests
-//
-// Window bytes are under way at most, so that no flush waits for more of them; the pieces
-// are smaller the more copies want one. Where clients' entries are written meanwhile the
-// lane rests after each piece for as long as that took: it has half of the disk's time, and
-// less the more there is to wait for. Where nobody else writes it does not rest. A Limit, an
-// operator's, holds beside that.
 package pace
 
 import "trine/internal/core"

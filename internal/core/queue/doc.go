@@ -1,8 +1,12 @@
-// Package queue decides who gets which message.
+// Package queue decides which consumer receives which message of a queue. Package shard keeps one [Queue] for each
+// replica of a queue's stream. Start with queue.go, and with [Queue.Turn], which returns the [Effects] of all calls
+// since the previous turn.
 //
-// A Queue is a deterministic machine over one stream: the same entries, applied in
-// the same order, lead every copy to the same state. It holds no message bodies,
-// only offsets into the stream, and those as ranges: what is alike costs nothing.
+// A Queue is a deterministic state machine: replicas that apply the same entries reach the same state. It stores no
+// message bodies, only ranges of offsets, so consecutive messages in the same state need no extra memory.
+//
+// In the code, to "lend" is to deliver, to "settle" is to acknowledge or reject, and to "return" is to requeue. A
+// message that is "given up" is waiting to be dead-lettered ("forwarded").
 //
 //	              credit              Settle(Accept)
 //	batch → ready ───────────→ lent ──────────────────────→ gone
@@ -12,25 +16,27 @@
 //	  └→ delayed└─────────────→ given up ────────────────────┘
 //	         expired, over length, purged
 //
-// Facts and decisions. What Apply does is fact: it is in the log, equal on every
-// copy, and in the checkpoint. What the other methods do is decision: the leader's
-// alone, in memory, and it becomes fact through the entry that Turn proposes. Copies
-// never decide again what the leader decided; settings and clocks have a say in
-// decisions only. Facts are: which offsets are live, their priorities and stamps,
-// counts of returns, what was given up and why, which settlements of which session
-// were taken, and the ceiling.
+// # Facts and decisions
 //
-// Lends are no facts. Instead nothing at or above the ceiling is lent, and the
-// ceiling is raised 4,096 messages ahead: after a change of leader all that is live
-// below it counts as lent before, until Attach says who holds it.
+// Facts are the state that [Queue.Apply] changes. They are in the log and the checkpoint, and are equal on all
+// replicas: the live offsets with their priorities and timestamps, the requeue counts, the messages that were given
+// up and why, the settlements processed for each session, and the ceiling.
 //
-// A message that was returned is ready at once, and its count is on its way through
-// the log; a message that was settled, or given up, is in no place until that holds.
-// What was given up is forwarded only when the log says that it was given up.
+// All other methods make decisions. These exist only in the leader's memory until the entry that Turn proposes is
+// committed. Followers never repeat a decision, so settings and clocks affect decisions only.
 //
-// Entries of a queue (core.EntryQueue): a version byte, then sections of
-// {tag byte, uvarint length, body}; see facts.go. The checkpoint: see Encode.
+// Deliveries are not logged. Instead, the leader logs a ceiling 4,096 messages ahead, and delivers nothing at or
+// above it. After a leader change, every live message below the ceiling counts as delivered before, until Attach
+// reports which consumer has it.
 //
-// Bytes are those of records' values, known exactly while a queue is short and as
-// averages of neighbours when it has thousands of batches; see spans.go.
+// A requeued message is ready immediately, while its new count is still being replicated. A message that was settled
+// or given up is neither ready nor delivered until that is committed. Dead-lettering begins only after the commit.
+//
+// # Encoding
+//
+// An entry (core.EntryQueue) is a version byte followed by sections of {tag byte, uvarint length, body}; see
+// facts.go. [Queue.Encode] describes the checkpoint.
+//
+// Byte counts refer to record values. They are exact for short queues, and are averaged over neighboring batches
+// once a queue has thousands of them; see spans.go.
 package queue

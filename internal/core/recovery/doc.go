@@ -1,31 +1,30 @@
-// Package recovery decides how the survivors of a cluster go on whose majority is lost for good:
-// with which catalog, with which copy of each stream, and what may be missing of it.
+// Package recovery plans how the surviving nodes continue after a cluster has permanently lost its majority. It
+// chooses the cluster metadata and a replica of each stream, and reports which data may be missing. Package node
+// calls it for `trine node recover`.
 //
-//	disk of each survivor ──▶ Read ──▶ Disk: catalog, and where each copy ends (Survivor)
-//	                                     │
-//	all Survivors ──▶ Chosen: who has the longest catalog ──▶ its Disk.Recover ──▶ Outcome:
-//	    the catalog's first checkpoint in the new cluster, and a Report
+//	each survivor's disk ──▶ Read ──▶ Disk: the metadata, and the end of each replica (Survivor)
+//	                                    │
+//	all Survivors ──▶ Chosen: the longest metadata log ──▶ its Disk.Recover ──▶ Outcome:
+//	    the new cluster's first metadata checkpoint, and a Report
 //
-// What is decided follows from what the disks have alone, and is the same wherever it is decided.
+// The result depends only on the contents of the disks, so every node computes the same one.
 //
-// # What a survivor can know
+// # When a stream is complete
 //
-// A stream is complete where nothing can have been confirmed without a copy that survived. The
-// lost nodes may have gone on for long without the survivors: they may have elected leaders, and
-// taken copies out of the in-sync set. So neither the last known in-sync set nor the committed
-// index proves anything; what does is the rule by which messages are confirmed:
+// A stream is complete if no write can have been acknowledged without a surviving replica. The lost nodes may have
+// run for a long time without the survivors, electing leaders and shrinking in-sync sets. Neither the last known
+// in-sync set nor the commit index therefore proves anything. Only the stream's commit rule does:
 //
-//	who confirms                       complete, unless
-//	one copy that nobody replaces      it is lost
-//	a majority of the voters           the lost voters are a majority
-//	the copies in sync, at least n     n copies can have been on lost nodes
+//	writes are acknowledged by          the stream is complete unless
+//	one replica, without failover       that replica is lost
+//	a majority of the voters            the lost voters are a majority
+//	at least n in-sync replicas         n replicas may have been on lost nodes
 //
-// What a copy has behind its committed index may never have been confirmed, and others may have
-// confirmed something else in its place: so a partial stream is sure up to that index only
-// (Stream.Held), though more is there. Where no majority decides, the disk knows that index as of the
-// last checkpoint, or of a stop in order.
+// Entries after a replica's commit index may never have been committed, and the lost nodes may have committed
+// different ones. An incomplete stream is therefore certain only up to that index (Stream.Held), even if it contains
+// more. For leader-follower streams, the disk has the commit index of the last checkpoint or clean shutdown.
 //
-// A copy counts as lost where its machine stopped before unflushed messages were on disk, or where
-// its disk is damaged. Whoever was content with the leader's own word may miss messages wherever
-// a lost node can have led: Stream.Led says so.
+// A replica counts as lost if it is corrupt, or if its machine stopped before it had flushed its writes. Writes that
+// only the leader acknowledged may be missing from any stream that a lost node may have led; Stream.Led reports
+// this.
 package recovery

@@ -1,7 +1,7 @@
-// Package replica is one copy of one stream: who may append, and when an append
-// holds. Both kinds of replication have one shape, Copy, and the caller, the
-// shard, does not know which it has: it calls the copy with what happened and then
-// Ready, which says what to write, what to send and what holds.
+// Package replica replicates one stream. It decides which replica may append, and when an entry is committed.
+//
+// A [Copy] is one replica. Package shard passes events to it, and then calls Ready to learn what to write, what to
+// send and what is committed. The [Tail] holds the recent entries in memory:
 //
 //	              Propose        Step, Tick, Assign        Persisted(write)
 //	                 |                  |                        ^
@@ -10,15 +10,16 @@
 //	                                                           -> Ready.Sends
 //	                                                           -> Ready.Committed
 //
-// Leader-follower (NewFollowing): the catalog names leader, epoch and in-sync set.
-// The leader pushes; an entry holds when the policy's copies have it; logs are
-// matched by (index, epoch) and cut where they differ. Nothing is resent on a
-// clock while all goes well: the nodes' beats carry liveness.
+// Two protocols implement Copy, and the caller does not need to know which one it has:
 //
-// Majority (NewRaft): go.etcd.io/raft decides. Its storage is the tail alone, so
-// no step reads a disk, and its messages travel as core.Replicate.
+//   - Leader-follower ([NewFollowing]). The cluster metadata assigns the leader, the epoch and the in-sync set. The
+//     leader pushes entries, and commits one when the replicas that the policy requires have it. Logs are compared
+//     by (index, epoch) and truncated where they diverge. A healthy stream sends nothing on a timer, because the
+//     nodes' heartbeats detect failures.
+//   - Raft ([NewRaft]), implemented by go.etcd.io/raft. Its only storage is the tail, so no step reads from disk.
+//     Its messages are sent as core.Replicate.
 //
-// A copy holds messages that must wait for a write (votes, answers to appends)
-// until Persisted of that write. It is used by one caller at a time, starts
-// nothing, and reads no clock: the time is passed in.
+// A Copy withholds messages that depend on a write, such as votes and append responses, until Persisted is called
+// for that write. It is not safe for concurrent use, starts no goroutines, and takes the time as an argument. See
+// also docs/REPLICATION.md.
 package replica

@@ -1,9 +1,12 @@
-// Package shard is all that one loop of a node knows and decides, as one pure
-// step: the catalog, the copies of streams that live here, the queues over them,
-// what this node entered for its clients elsewhere, leases and suspicion.
+// Package shard is the state machine of one node. A [Shard] combines the cluster metadata, the local replicas and
+// their queues, the requests that await a response from other nodes, leases and failure detection.
 //
-// The node collects events, calls Step, carries out the turn, and calls Step again
-// with what came of it. The simulator calls the same Step. A Shard has one caller
-// at a time, no clock, no I/O, no goroutine, no lock, and no map order reaches a
-// turn: the same events give the same turns.
+// Package node collects events ([Event]) and passes them to [Shard.Step]. Step returns a [Turn], which lists the
+// messages to send, the disk operations to perform, and the responses and deliveries for clients. Their results
+// become the events of a later step. The simulator drives a Shard in the same way.
+//
+// A Shard is not safe for concurrent use. It has no clock, I/O, goroutines or locks, and map iteration order never
+// affects a turn, so the same events always produce the same turns.
+//
+// Start with shard.go and loop.go. docs/REPLICATION.md explains the protocols, and names the file for each.
 package shard

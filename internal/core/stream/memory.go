@@ -1,12 +1,3 @@
-// Package stream is what a copy remembers of a stream beside its bytes: at which
-// index each epoch began, which batches producers and sessions sent last, which
-// spans of transactions are open and which were aborted.
-//
-//	producer ──▶ epoch, the last 5 batches {first, last sequence, base}, open span
-//	span     ──▶ open at its first batch, ended by a marker: forgotten, or aborted
-//
-// All of it follows from the entries alone, in index order, so that it is equal on
-// every copy, and is part of each checkpoint.
 package stream
 
 import (

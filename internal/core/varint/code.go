@@ -1,6 +1,3 @@
-// Package varint puts numbers, bytes and types of core behind each other, as a disk keeps them, and
-// takes them again: a version byte and then varints, ints zigzag, strings and lists after their
-// length.
 package varint
 
 import (

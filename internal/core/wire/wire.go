@@ -1,20 +1,3 @@
-// Package wire is the codec of formats that grow: each field is its number, its type and its
-// value. Readers skip fields that they do not know, and a field that is missing is its zero value.
-// So a later release adds fields, and never changes what a number means.
-//
-//	field  number<<3 | type, as a varint; then
-//	       type 0  a varint: unsigned, zigzag where it may be negative, 1 for true
-//	       type 1  8 bytes, little-endian: random names, which varints would make longer
-//	       type 2  a length as a varint, and as many bytes: text, bytes, a value with fields
-//
-// That is protobuf's encoding, so its tools can show what is stored. Fields stand in the order of
-// their numbers. One function describes a value for both directions:
-//
-//	func (n *Node) fields(c *wire.Coder) {
-//		wire.Uint(c, 1, &n.ID)
-//		c.Text(2, &n.Rack)
-//		wire.List(c, 5, &n.Disks, (*Disk).fields)
-//	}
 package wire
 
 import (

@@ -1,22 +1,26 @@
-// Package auth says who may do what, under every protocol: one list of users, one
-// list of rules, one decision.
+// Package auth implements authentication and authorization for all protocols and the HTTP API, with one list of
+// users and one list of rules. Start with [Gate], which is a node's access to both, and with decide.go.
 //
-// A front end first makes a Principal of whoever speaks: Gate.Login for a name and a
-// password, Gate.Conversation for a SCRAM exchange, Gate.Anonymous for one who gives
-// no name. Then it resolves a request into what the request needs, a list of
-// resources and operations, and asks Check for all of them before any of the answer
-// is revealed:
+// A front end first obtains a [Principal]: from [Gate.Login] for a username and password, from [Gate.Conversation]
+// for SCRAM, or from [Gate.Anonymous]. It translates each request into a list of resources and operations ([Need]),
+// and calls Check for all of them before it reveals any part of the response. The first matching line decides; a
+// tenant is a virtual host:
 //
-//	principal ──▶ not a user any more, or not from here ──▶ denied
-//	    │
-//	    ├── a super user, or an administrator where there are no tenants ──▶ allowed
-//	    ├── a rule that denies fits ──▶ denied
-//	    ├── a rule that allows fits ──▶ allowed
-//	    ├── one who monitors describes, where there are no tenants ──▶ allowed
-//	    ├── anonymous, from where that is allowed ──▶ allowed
-//	    └── ──▶ denied
+//	the user was deleted, or may not connect from this address    denied
+//	a super user, or an administrator outside of tenants          allowed
+//	a deny rule matches                                           denied
+//	an allow rule matches                                         allowed
+//	a monitoring user describes something outside of tenants      allowed
+//	anonymous, from an address where that is permitted            allowed
+//	anything else                                                 denied
 //
-// Users and rules are documents in the catalog, JSON of version 1, users of version 2:
+// Each node decides from an immutable [Snapshot] of its own copy of the cluster metadata. A rule that the node
+// cannot decode might be a deny rule, so it then permits only super users. A node refuses all logins until it has
+// loaded the users. HTTP requests between nodes are signed, and need no user ([Nodes]).
+//
+// # Storage
+//
+// Users and rules are JSON documents in the cluster metadata:
 //
 //	gate/user/NAME                    {"v":2, "super":…, "disabled":…, "tags":[…], "limits":{…},
 //	                                   "sha256":{salt, iterations, keys}, "sha512":…, "hash":…,
@@ -25,27 +29,19 @@
 //	                                   pattern, ops}]}
 //	gate/permission/USER/TENANT       {"v":1, "configure":…, "write":…, "read":…}
 //	gate/topic/USER/TENANT/EXCHANGE   {"v":1, "write":…, "read":…}
-//	gate/installed                    {"v":1}: this cluster's list of users is known, though it
-//	                                   be empty
+//	gate/installed                    {"v":1}: the user list is initialized, even if it is empty
 //
-// Passwords are kept as SCRAM keys, salted, hashed PBKDF2 16,384 times, and as the
-// Hash that RabbitMQ keeps, which definitions carry from one broker to another: of a
-// user who came in that way the Hash alone is known. A tool that knows SCRAM sets the
-// keys of one mechanism (Credit), and then the Hash is gone. Clients that sign each
-// request by HMAC-SHA1 need the password itself on both sides; what is kept for them is
-// what HMAC makes of it first, which signs and does not give the password away.
+// A password is stored as salted SCRAM keys (16,384 iterations of PBKDF2), and as RabbitMQ's password [Hash], which
+// definitions files carry between brokers. An imported user has only the hash. Setting the SCRAM keys of one
+// mechanism (Credit) removes the hash. For clients that sign requests with HMAC-SHA1, the inner and outer HMAC
+// states are stored; they can produce signatures, but do not reveal the password.
 //
-// A node decides by its own copy of the catalog, in an immutable Snapshot. A rule
-// that it cannot read might deny: then nobody but super users may do anything. Until
-// it knows any list at all nobody may log in.
+// # Defaults
 //
-// Nodes of one cluster that ask each other over HTTP need no user: they sign (Nodes).
+// A new cluster has one user, guest, with the password guest. It is an administrator with full access to the tenant
+// /, and may connect only from the local machine. Anonymous clients may connect from the local machine or from the
+// networks in [Options]. They may do everything except act as a cluster member and change users and rules. Only
+// administrators may create, change or delete administrators (Keeps).
 //
-// As installed there is one user, guest with the password guest, an administrator who
-// may do everything in the tenant / and may come from this machine only; who gives no
-// name may do everything but act as a member of the cluster and change users and rules,
-// from this machine only, or from the networks that Options name. Whoever is no
-// administrator makes, changes and removes none (Keeps).
-// What "from this machine" means is judged by the client's address, never by the
-// address it called.
+// Whether a client is local depends on its source address, never on the address that it connected to.
 package auth

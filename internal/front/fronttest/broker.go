@@ -1,13 +1,3 @@
-// Package fronttest is the broker's seam in memory, for tests of front ends: what
-// they ask is answered by the real record batches, producers' rules and queue
-// machines, on one node, without disks, links or replication.
-//
-//	b := seamtest.New()            // its clock stands until Advance
-//	b := seamtest.New(seamtest.RealTime())
-//	defer b.Close()
-//
-// As in the node, all that is asked is done in order by one goroutine, the loop,
-// which also makes every call back: none comes from within the verb that asked.
 package fronttest
 
 import (

@@ -1,8 +1,3 @@
-// Package interop lets each protocol describe itself to the rest of the broker: how its clients name things, where
-// these are stored, and how other protocols read its messages. Status, metrics, sharing, backups, the console and the
-// command line all work from these descriptions.
-//
-// Each protocol defines its Idiom in the package interop of its own folder, and protocol.Register adds it here.
 package interop
 
 import (

@@ -1,25 +1,25 @@
-// Package monitor gathers what operators are shown of all protocols together: queues and topics,
-// consumer groups, clients. The console, the command line and the metrics take it from here.
+// Package monitor builds the cluster-wide view of queues, topics, consumer groups and clients across all protocols.
+// The HTTP API, and through it the console and the command line, and the metrics use it. Start with [Survey], which
+// collects the view, and types.go.
 //
-//	front ends ──▶ Source, what this node has ──┐
+//	front ends ──▶ Source: this node's data ────┐
 //	                                            ├──▶ Survey ──▶ HTTP handlers (admin) ──▶ pages
-//	other nodes' Survey.Here, signed ───────────┘     kept 5 s for all who ask
+//	other nodes' Survey.Here, signed requests ──┘    cached for 5 s
 //
-// # What a front end tells
+// # Providing data
 //
-// A protocol's front end gives Admin.Tell a Source, once, when it is made. Its methods give what
-// this node alone knows: the groups that it coordinates, the clients that are connected to it.
-// Survey asks the other nodes for theirs, and joins both. A Source
-//   - answers from what it has, and asks neither other nodes nor streams that another node leads,
-//   - fills in each field that it knows, and leaves the others as they are: a number that is nil, and a
-//     time or text that is zero, does not appear in the answer,
-//   - is safe for concurrent use. Its groups are also sampled in the background, every 5 s at most.
+// At startup, a front end registers its [Source] by calling Tell on its protocol.Host's HTTP server. A Source
+// returns what only this node knows: the groups that it coordinates and the clients that are connected to it. Survey
+// merges this with the data of the other nodes. Queues and topics need no Source, because they are in the cluster
+// metadata. A Source must:
 //
-// internal/server/frontends.go hands it over. Queues and topics need no Source: Survey reads them from the catalog.
+//   - respond from local state, without querying other nodes or streams that they lead;
+//   - set only the fields that it knows (nil numbers, zero times and empty strings are omitted from responses);
+//   - be safe for concurrent use, because its groups are also sampled in the background, at most every 5 s.
 //
-// # What a handler does
+// # Writing a handler
 //
-// It takes the whole list (Survey.Groups, Survey.Clients), drops what its Viewer may not see, and
-// cuts a page (Cut). Lists are shared by all who ask: change a copy, never an element.
-// What else is gathered from all nodes uses Gather and Kept as Survey does itself.
+// A handler gets a whole list ([Survey.Groups], [Survey.Clients]), removes what its [Viewer] may not see, and
+// returns one page ([Cut]). Callers share the lists, so copy an element before changing it. To collect and cache
+// other data from all nodes, use [Gather] and [Kept].
 package monitor

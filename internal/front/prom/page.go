@@ -1,10 +1,3 @@
-// Package prom writes what Prometheus reads: text that is appended to memory that is kept, since
-// an answer may have a line for each of many thousand queues.
-//
-//	p.Family("trine_stream_bytes", expose.Gauge, "Bytes on disk.")
-//	for _, s := range streams {
-//		p.Add(s.labels, s.bytes) // s.labels: expose.Labels("name", s.name), made once
-//	}
 package prom
 
 import (

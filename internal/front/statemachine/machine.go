@@ -1,19 +1,3 @@
-// Package statemachine runs replicated state machines over streams: groups of consumers, transactions, and
-// whatever else a front end has to agree on beside its messages.
-//
-// A stream's leader runs the machine. It loads the stream's records, then decides about requests, writes
-// what it decided, applies that once it is committed, and answers. Three rules keep this simple:
-//
-//   - Records are the only memory. Apply changes what the machine knows, whether it loads a record or has
-//     just written it. What no record holds is lost with the leader, and may only be what clients repeat.
-//   - One write for each key at a time: events about a key wait while a write about it is under way.
-//   - An unknown outcome ends the leadership: the machine is loaded again, up to a new barrier.
-//
-// A machine whose requests concern many keys may run ahead of its records instead, if its replies wait for them
-// (docs/decisions/028). So may one whose successor can find out what they would have said (docs/decisions/027).
-//
-// A Machine is pure, and so is the Runner, which keeps order, timers and unfinished writes. Package host
-// connects a Runner with a stream, and machinetest breaks it.
 package statemachine
 
 import (

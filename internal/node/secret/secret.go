@@ -1,12 +1,3 @@
-// Package secret lets the nodes of a cluster prove to each other that they know its secret,
-// as parts of an ordinary TLS connection.
-//
-//	secret ──argon2id──▶ Ed25519 key ──▶ a certificate that each node signs itself
-//
-// Both sides show such a certificate, and TLS has each prove that it has the key. So nodes
-// need no authority, and nothing but the secret has to be copied to a new one. Whoever
-// connects sees the public key and can guess secrets by it: the derivation is slow and
-// secrets have a minimum length for that reason.
 package secret
 
 import (

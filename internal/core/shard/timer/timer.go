@@ -1,4 +1,3 @@
-// Package timer is what a loop does later, in one order for one input.
 package timer
 
 import "trine/internal/core"

@@ -1,4 +1,3 @@
-// Package boards compares pages for Prometheus with lists of what public boards ask for.
 package boards
 
 import (

@@ -1,4 +1,3 @@
-// Package leaks finds goroutines that outlive a test.
 package leaks
 
 import (

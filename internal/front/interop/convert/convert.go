@@ -1,16 +1,3 @@
-// Package convert is what every protocol can read of a record, whoever wrote it.
-//
-// A record stays as its writer said it, so that who reads it by the same protocol finds all
-// of that. What only one protocol says of a message stands in one header of the record, of
-// that protocol's name; for readers of another, the record is made plain: a key, a value,
-// headers of text.
-//
-//	AMQP's publisher ──▶ record with the header amqp ────┐                 ┌─▶ Batch       Kafka's consumer
-//	Kafka's producer ──▶ record, plain as it is ─────────┼─▶ Of ─▶ plain ──┼─▶ Properties  AMQP's consumer
-//	RocketMQ's producer ─▶ record with the header rocket ┘                 └─▶ AppendProps RocketMQ's consumer
-//
-// How a record becomes plain, and what a plain one looks like in a protocol, stands in that protocol's idiom.
-// docs/SHARING.md has the table of what becomes of what.
 package convert
 
 import (

@@ -1,22 +1,21 @@
-// Package sharing lets clients of one protocol use a log that belongs to another's.
+// Package sharing makes a topic or stream queue of one protocol available to the clients of other protocols. A
+// [Book] is a node's list of these shares. The HTTP API changes it ([Open]), and each front end watches the shares
+// for its protocol ([Follow]).
 //
-// A topic or stream queue has an owner: the protocol by which it was made. Its operator may
-// share it with others, under the same name or one that they can say. Each of those then
-// shows it by its own idiom, as long as it is there:
+// The protocol that created an object owns it. An operator can share it under the same name, or under one that is
+// valid in the other protocol, where it appears as follows:
 //
-//	Kafka      a topic, a partition for each log
-//	RocketMQ   a topic, a queue for each log
-//	AMQP       one log: a stream queue; several: a super stream, NAME with NAME-0, NAME-1, …
+//	Kafka      a topic, with one partition per log
+//	RocketMQ   a topic, with one queue per log
+//	AMQP       one log: a stream queue; several: a super stream NAME with NAME-0, NAME-1, …
 //
-// What is kept, for how long and in how many copies is the owner's alone, and so is its end.
-// Each protocol's clients write into the same logs (package plain says what the others see of
-// that), and where they have read to is their own.
+// Only the owner controls retention, replication and deletion. All protocols write to the same logs (package convert
+// translates the messages), and each keeps its own consumer offsets.
 //
-// A document says what a protocol's clients are shown, JSON of version 1:
+// A share is a JSON document (version 1) in the cluster metadata:
 //
 //	share/PROTOCOL/NAME   type View
 //
-// Every front end follows those of its own protocol (Follow), and keeps them in line with the
-// owner's logs: where that adds some they are added, and with the last of them the document
-// goes.
+// Each front end keeps its documents consistent with the owner's logs. It adds new logs to them, and deletes a
+// document when its last log is deleted.
 package sharing

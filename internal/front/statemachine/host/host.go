@@ -1,12 +1,3 @@
-// Package host runs replicated state machines on the streams that this node leads: it appends what a
-// machine.Runner wants written, loads what others wrote before, and carries questions and answers.
-//
-// Hosts are told by Led of each change of a stream's leadership. One partition is one Leader:
-//
-//	led ──▶ loading ──▶ loaded ◀──▶ suspended ──▶ ended
-//	           ▲          │         nobody leads    ▲
-//	           └──────────┴─────────────────────────┘ another node leads, or did
-//	       outcome unknown
 package host
 
 import (

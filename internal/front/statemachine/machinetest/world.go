@@ -1,10 +1,3 @@
-// Package machinetest runs a replicated state machine in a world where everything fails: writes are refused, or
-// are there though nobody knows; leaders die in the middle of anything; the stream is compacted. All follows
-// from one seed.
-//
-// A test makes clients that ask by World.Ask and check what they are told, and calls Step until the end. After
-// Calm nothing fails any more. What a leader knew from committed records is compared with what its successor
-// loads, if the test gives a Digest.
 package machinetest
 
 import (
