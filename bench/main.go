@@ -1,9 +1,3 @@
-// Command bench measures Trine beside the real RabbitMQ, Kafka and RocketMQ: the same
-// standard client with the same options against both, in one run, in the order A B B A
-// (Trine, the peer twice, Trine), never two brokers alive at a time. What is compared
-// is the broker's CPU per message: user and system time of all its processes, from
-// /proc/PID/stat, divided by the messages acknowledged in the same span. bench/run
-// builds it and the broker, and takes the machine's lock.
 package main
 
 import (

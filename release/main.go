@@ -1,13 +1,3 @@
-// Command release builds everything that users install, from the checkout that it stands in:
-//
-//	trine-VERSION-OS-ARCH.tar.gz   for Linux and macOS: programs, man pages, dashboards, licences
-//	trine_VERSION_ARCH.deb, .rpm   with a systemd service
-//	trine-VERSION-image-ARCH.tar   for docker load and podman load
-//	trine-VERSION-OS-ARCH.cdx.json what the program is made of (CycloneDX)
-//	trine-VERSION-deploy.tar.gz    for Docker Compose and Kubernetes
-//	SHA256SUMS
-//
-// make dist calls it. It is a module of its own, so that the broker's has nothing of it.
 package main
 
 import (

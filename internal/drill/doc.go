@@ -1,30 +1,32 @@
-// Package drill breaks a running cluster under load and counts what its clients lost.
+// Package drill injects faults into a cluster under load, and counts the messages that its clients lost. It
+// implements `trine drill`. Start with [Run] and series.go.
 //
-//	                       ┌──────────── again and again ────────────┐
-//	clients of all modes ─ lead ─ quiet ─ fault ─ repair ─ in sync ─ tail ── flush ─ read back ─ verdict
-//	begin to load          │      noise   │ ──── gap ────────────────│              of all messages
+//	                     ┌───────────── repeated ─────────────┐
+//	start the clients ─ set leader ─ baseline ─ fault ─ repair ─ in sync ── flush ─ read back ─ verdict
 //
-// A series begins three real processes whose connections to each other lead through
-// proxies, one for each ordered pair, and loads them with every mode of its fleet at
-// the same time: one node leads what all of them write to, so that one injection
-// measures all. Producers number their messages, each from 1, and write down what they
-// were told (Ledger). At the end of the series everything is read back, and Check
-// compares: what was acknowledged and cannot be read is lost; what has an unknown
-// outcome may be there or not; what was refused may not. Nothing in a verdict rests on
-// the broker's own word.
+// A series starts three broker processes, which connect to each other through one [Proxy] for each ordered pair. It
+// loads them with several modes at once (a "fleet"). One node leads all their streams, so each fault tests every
+// mode. Each producer numbers its messages from 1, and records the responses in a [Ledger].
 //
-// Partial faults (partial.go) break a disk, a link or a zone, and stay in place while clients are
-// expected to continue. For them a consumer reads during the load (consumers.go), the ledger measures
-// what clients experienced until the repair (impact.go), and status is polled for the cause
-// (observer.go). They also run on larger clusters with zones (topology.go).
+// At the end, everything is read back and compared with the ledger ([CheckLog], [CheckQueue]). An acknowledged
+// message must be present, a rejected one must be absent, and one with an unknown outcome may be either. The verdict
+// does not rely on anything that the broker reports about itself.
 //
-// Other people's brokers are drilled in the same way (peer.go, rabbitpeer.go, rocketpeer.go):
-// three processes of a program that the user names, behind the same proxies, under the same
-// clients. RocketMQ's Java client has a process of its own (rocketjava.go), told by lines what to send; its
-// consumers read during the load, and how long acknowledged messages took to them is
-// measured too (readers.go).
+// A fault injection counts only if enough messages were acknowledged before it. A series counts only if the cluster
+// became healthy again after each injection. modes.go lists what each mode guarantees under each fault, goals.go the
+// target failover times, and fleet.go the whole matrix.
 //
-// An injection counts only if enough was acknowledged before it, and its series only if
-// the cluster was healthy again after each. What each mode promises under each fault
-// stands in modes.go, what gaps are wanted in goals.go, and the whole table in fleet.go.
+// # Partial faults
+//
+// Partial faults (partial.go) break a disk, a link or a zone, and stay in place while clients are expected to
+// continue. A consumer reads during the load (consumers.go), the ledger measures what clients experienced until the
+// repair (impact.go), and status is polled for the cause (observer.go). These drills also run on larger clusters
+// with zones (topology.go).
+//
+// # Other brokers
+//
+// The same drills run against other brokers, called "peers" (peer.go, rabbitpeer.go, rocketpeer.go): three processes
+// of a program that the user specifies, with the same proxies and clients. RocketMQ's Java client runs in its own
+// process, which receives commands as lines of text (rocketjava.go). Its consumers read during the load, so the
+// delivery latency of acknowledged messages is measured too (readers.go).
 package drill

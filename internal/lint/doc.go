@@ -1,9 +1,11 @@
-// Package lint holds the test that keeps the source in its layout: who may import
-// whom, what the pure packages may not do, which words stay above the seam, and how
-// long a file, a function and a package may be. It parses the files in process: a
-// test that asks the go command is answered from its cache past a breach.
+// Package lint contains the tests that enforce the project's source rules: allowed imports, the purity of
+// deterministic packages, no protocol names in the lower layers, size limits, package comments, and valid references
+// in the docs. Start with rules_test.go. Each rule has a test with a planted violation, which proves that the rule
+// can fail.
 //
-// allowed.txt names what is longer than it may be, with its present size and the
-// reason. Its entries can only shrink: one that no longer fits exactly fails, and
-// says what to write.
+// The tests parse the source files themselves. If they called the go command, the test cache would not notice
+// changed files, and would hide new violations.
+//
+// allowed.txt lists the exceptions to the size limits, each with its current size and a reason. An entry must match
+// exactly and may only shrink; the failure message gives the new value.
 package lint

@@ -1,5 +1,3 @@
-// Package protocol is how a protocol becomes part of the program: a protocol is registered with one value,
-// Protocol, and served by the node with what a Host offers.
 package protocol
 
 import (

@@ -1,18 +1,18 @@
-// Package sim is a whole cluster in one goroutine: shards and journals as they are in
-// production, over clocks, disks and a network that one seed decides.
+// Package sim is the deterministic cluster simulator. It runs the production shards and journals of a whole cluster
+// in one goroutine, with simulated clocks, disks and network. The same seed always produces the same trace. Only its
+// own tests use it; start with [Run] and [World].
 //
-//	heap of events ─▶ node: shard.Step ─▶ turn ─┬▶ disk (journal over MemFS), later Flushed
-//	      ▲                                     ├▶ network (link's bytes), later Message
-//	      │                                     ├▶ clients: answers, lends
-//	      └───────── faults, by the seed ◀──────┘   and the timer
+//	event heap ─▶ node: shard.Step ─▶ turn ─┬▶ disk (journal on MemFS), later a Flushed event
+//	      ▲                                 ├▶ network (encoded by link), later a Message event
+//	      │                                 ├▶ clients: responses, deliveries
+//	      └────── faults, from the seed ◀───┘   and the timer
 //
-// A run has a safety phase, in which anything may fail, and a liveness phase, in
-// which all faults end and the survivors must serve again. The same seed gives the
-// same trace, byte for byte.
+// A run has a safety phase, in which anything may fail, and a liveness phase, in which all faults end and the
+// surviving nodes must serve clients again. A [Plant] is a deliberate bug that proves that the checks can fail.
 //
-// Two further checks use faults that last. RunLiveness demands service from a healthy
-// majority while the other nodes stay broken. RunStatus compares what every node predicts
-// with what the loss of a node or a zone really does. To see what happens in one seed:
+// Two further checks use permanent faults. [RunLiveness] requires a healthy majority to serve clients while the
+// other nodes stay broken. [RunStatus] compares each node's predictions with the real effect of losing a node or a
+// zone. To trace one seed:
 //
 //	SIM_SEED=17 SIM_TRACE=1 go test -run SeedsStayAvailable ./internal/sim
 package sim

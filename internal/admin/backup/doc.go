@@ -1,18 +1,19 @@
-// Package backup writes the catalog and the messages of a running cluster into an archive, and back
-// into any cluster, over the seam alone: so what it wrote can be read by every later release.
+// Package backup writes the metadata and messages of a running cluster to an archive, and restores an archive into
+// any cluster. [Server] provides both over HTTP for `trine backup`; start with create.go and restore.go. The package
+// uses only the broker API, so archives are independent of the storage format, and later releases can read them.
 //
-// A backup takes streams one after the other while clients go on. Messages that move meanwhile must
-// be found, wherever they are by then:
+// A backup copies one stream at a time while clients keep running. To find messages that move in the meantime, such
+// as dead letters, it works in four passes:
 //
-//	1  all streams, of queues what is not settled              may take long
-//	2  from here on no disk lets go what is settled; the same again, for what came meanwhile
-//	3  where consumers are, and what else says that messages are done with
-//	4  what came since, settled or not, up to the end that each stream has now
+//  1. Copy all streams; from queues, copy only the unacknowledged and ready messages. This may take a long time.
+//  2. Stop all nodes from reclaiming acknowledged messages, and copy the new messages in the same way.
+//  3. Record the consumer offsets, and all other state that marks messages as processed.
+//  4. Copy everything that has arrived since, acknowledged or not, up to the current end of each stream.
 //
-// Whatever was left out because it was settled stands elsewhere by the time of 4, and is taken there.
-// It may so come twice, and never disappears.
+// A message that was skipped because it had moved is at its destination by pass 4, and is copied from there. It may
+// therefore be duplicated, but is never lost.
 //
-// A restore fills streams under names that no client sees. One change of the catalog then gives them their own names
-// and writes all documents (commit.go). The same change records the offsets that consumer groups are to get, so any
-// node can apply them if the restoring one fails (pending.go).
+// A restore fills streams under temporary names that clients cannot see. One metadata change then renames them and
+// writes all documents (commit.go). The same change records the offsets that consumer groups are to get, so any node
+// can apply them if the restoring node fails (pending.go).
 package backup

@@ -1,5 +1,3 @@
-// Package console serves the web console: plain files, for which nothing is built and nothing is
-// asked elsewhere. How a page is made stands in static/main.js.
 package console
 
 import (

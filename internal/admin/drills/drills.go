@@ -1,12 +1,3 @@
-// Package drills tries a promise on the running cluster. A test stream of the same kind as a queue or topic,
-// on the same nodes, takes messages while another node begins to lead it, or while its leader is stopped
-// by the operator. Then everything is read back and counted. What users made is not touched.
-//
-// One drill runs at a time in the cluster. Its test stream and the document that says so belong to the run of
-// the node that carries it out, so that nothing of it is left where that node fails.
-//
-//	drill/now       type Drill: what runs, and on which node
-//	drill/done/ID   type Drill: how one ended
 package drills
 
 import (

@@ -1,4 +1,3 @@
-// Package access has the commands for users, virtual hosts and policies, which ask RabbitMQ's HTTP API of a node.
 package access
 
 import (

@@ -1,4 +1,3 @@
-// Package clients has the commands for the connections of all protocols' clients.
 package clients
 
 import (

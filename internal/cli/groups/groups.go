@@ -1,4 +1,3 @@
-// Package groups has the commands for the consumer groups of Kafka's and RocketMQ's clients.
 package groups
 
 import (

@@ -1,4 +1,3 @@
-// Package queues has the commands for queues and exchanges, which ask RabbitMQ's HTTP API of a node.
 package queues
 
 import (

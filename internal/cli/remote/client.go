@@ -1,4 +1,3 @@
-// Package remote is how commands ask a node over HTTP, and the person at the terminal a question.
 package remote
 
 import (

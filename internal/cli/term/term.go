@@ -1,5 +1,3 @@
-// Package term is what commands have in common at a terminal: tables, questions, and what is shown while
-// something lasts.
 package term
 
 import (

@@ -1,4 +1,3 @@
-// Package topics has the commands for the topics of Kafka's and RocketMQ's clients.
 package topics
 
 import (

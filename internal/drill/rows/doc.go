@@ -1,14 +1,18 @@
-// Package rows drills Trine as a real RabbitMQ cluster was drilled once, so that one table
-// shows both: three queues (classic, mirrored, quorum) led by node 1, and for each of them a
-// publisher and a consumer on every node, which go on elsewhere when theirs is gone.
+// Package rows repeats on Trine a failure test that was run on a RabbitMQ cluster, so that the results can be
+// compared in one table. [Run] performs it, and returns the table's rows ([Row]).
 //
-//	begin ── Before ── fault ── Away ── repair ── After ── publishers end ── drained ── Row
+// Node 1 leads a classic, a mirrored and a quorum queue. Each queue has a publisher and a consumer on every node,
+// and they reconnect to another node when theirs fails. Before, Away and After are the durations of the phases:
 //
-//	kill       SIGKILL of node 1               stop       SIGTERM to node 1
-//	pause      SIGSTOP of node 1, SIGCONT      cable      node 1 reaches nobody, no client reaches it
-//	partition  node 1 reaches no other node, its clients reach it
+//	start ── Before ── fault ── Away ── repair ── After ── stop publishers ── drain ── Row
 //
-// A publisher has one message in flight, mandatory and to be confirmed. A consumer holds
-// each message for a moment before it settles it, so that a fault finds messages in hand.
-// What was confirmed, not returned, and never delivered is lost.
+//	kill       SIGKILL to node 1
+//	stop       SIGTERM to node 1
+//	pause      SIGSTOP to node 1, later SIGCONT
+//	cable      node 1 is disconnected from the other nodes and from clients
+//	partition  node 1 is disconnected from the other nodes, but not from clients
+//
+// Each publisher has one mandatory message in flight, and waits for its confirm. Each consumer delays its
+// acknowledgements briefly, so that there are unacknowledged messages when the fault occurs. A message is lost if it
+// was confirmed, was not returned, and was never delivered.
 package rows

@@ -1,10 +1,3 @@
-// Package amqp speaks AMQP 0-9-1 with RabbitMQ's extensions over the seam.
-//
-// What is declared stands in the catalog, as streams and documents (topology).
-// Every node compiles the routes from its own copy of the catalog (view). A
-// connection (conn) is a front.Conn: it has no goroutine. What one Feed has to
-// append and to settle is handed to the core together. A channel that waits for an
-// answer keeps its further frames until the answer is there; other channels go on.
 package amqp
 
 import (

@@ -1,35 +1,36 @@
-// Package kafka lets Kafka's clients and tools use the broker unchanged.
+// Package kafka is the front end for Kafka's protocol, which Kafka's clients and tools use without changes. Package
+// setup creates one [Front] per node. Start with apis.go, which lists the supported requests, then conn.go,
+// produce.go and fetch.go.
 //
-// A topic is one document and one stream a partition, made and removed by one Put:
+// # Storage
 //
-//	kafka/topic/NAME        topic id, partitions, settings (topics.go)
-//	kafka/NAME/PARTITION    the stream; its batches go from socket to disk to socket
-//	                        as they are
-//	kafka/producers         the next block of producer ids
-//	kafka/cluster           the cluster's id
-//	kafka/broker/ID         what a broker was told while it ran, or all of them
-//	                        (package brokers; what it means: package settings)
-//	kafka/started/ID        the topic defaults that a node was last started with (inherited.go)
-//	kafka/group-settings/ID what a group was told (package groupbook)
-//	kafka/quota/ENTITY      what clients may use (package quota)
+// A topic is one document plus one stream per partition, which are created and deleted atomically:
 //
-// The topic __consumer_offsets holds what groups committed and who their members
-// are; the node that leads one of its partitions coordinates the groups whose
-// names fall on it (package group decides, coordinator.go acts).
+//	kafka/topic/NAME         topic ID, partitions and settings (topics.go)
+//	kafka/NAME/PARTITION     a partition's stream; batches are stored and served unchanged
+//	kafka/producers          the next block of producer IDs
+//	kafka/cluster            the cluster ID
+//	kafka/broker/ID          dynamic settings of one broker or of all (settings.BrokerStore)
+//	kafka/started/ID         the topic defaults that a node was last started with (inherited.go)
+//	kafka/group-settings/ID  settings of a group (settings.GroupStore)
+//	kafka/quota/ENTITY       client quotas (package quota)
 //
-// Share groups read a partition from the node that leads it (package sharelead, sharefetch.go). What they have
-// settled is kept by whoever leads a partition of the topic __share_group_state (package sharegroup/store).
+// The topic __consumer_offsets stores the groups' members and committed offsets. The leader of each of its
+// partitions coordinates the groups whose names hash to it (package group, run by coordinator.go).
 //
-// A connection is fed bytes and appends bytes (Conn): requests are cut out of
-// them, and answered in their order. Produce requests overlap; any other request
-// begins when all before it were answered, as on a Kafka broker:
+// A share group reads a partition from its leader (package sharegroup, sharefetch.go). Its acknowledgements are
+// stored in the topic __share_group_state (package sharegroup/store).
+//
+// # Connections
+//
+// A [Conn] splits its input into requests, and responds in request order. As in Kafka, Produce requests are
+// pipelined, and any other request starts only after all earlier ones have been answered:
 //
 //	bytes ──▶ frame ──▶ waiting ──▶ started ──▶ done ──▶ bytes
 //	                     (order)     │      ▲
 //	                                 ▼      │ on the node's loop
 //	                               front.Core
 //
-// Every request key has a file. Messages are franz-go's kmsg, except Produce and
-// Fetch, whose codecs are written here so that records are neither copied nor
-// looked at twice.
+// Requests and responses use franz-go's kmsg types. Produce and Fetch have their own codecs, so that records are not
+// copied or parsed twice.
 package kafka

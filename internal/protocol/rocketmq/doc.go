@@ -1,20 +1,20 @@
-// Package rocketmq lets RocketMQ's clients use the broker: each node answers as a
-// NameServer and as a broker, on every one of its ports alike, over the seam.
+// Package rocketmq is the front end for RocketMQ's remoting protocol. Each node acts as both a NameServer and a
+// broker, on all of its RocketMQ ports. [Front] holds a node's state, and [Service] adds the listeners. Start with
+// conn.go, send.go and pull.go.
 //
-// Broker names and addresses. A broker name (here: a group) is a stable label for
-// a set of queues and for the way they are kept; its address is that of a living
-// node, which forwards where it does not lead. Requests of most clients do not
-// say which broker name they mean, so each node listens on a port for each group
-// that it may have to stand in for: package nameserver says which.
+// A broker name (a "group" in the code) is a stable label for a set of queues and their replication mode. Its
+// address is that of a live node, which forwards requests for the queues that it does not lead. Most clients do not
+// include the broker name in their requests, so a node listens on a separate port for each group that it may have to
+// serve (package nameserver).
 //
-// What stands where, beside topics, their queues and groups (package topology):
+// Package topology stores the topics, queues and broker groups. This package stores:
 //
-//	document rocket/member/GROUP/CLIENT/NODE   a consumer connected to that node
-//	document rocket/lock/GROUP         who consumes which queue in order
-//	document rocket/kv/NAMESPACE/KEY   the NameServers' key-value table
-//	stream   rocket/offsets            consumers' offsets, compacted by queue
+//	document rocket/member/GROUP/CLIENT/NODE   a consumer that is connected to that node
+//	document rocket/lock/GROUP                 the queue locks of orderly consumers
+//	document rocket/kv/NAMESPACE/KEY           the NameServers' key-value table
+//	stream   rocket/offsets                    consumer offsets, compacted by queue
 //
-// Locks are taken in this order: a connection's (front.Wire), then Front.mu. No
-// call into the seam is made, and no connection's lock is taken, under Front.mu. The
-// locks of topology and nameserver come last: nobody is called under them.
+// Lock order: a connection's lock (front.Wire), then Front.mu, then the locks of topology and nameserver. Do not
+// call the broker API or lock a connection while holding Front.mu. The last two packages make no outside calls while
+// holding their locks.
 package rocketmq

@@ -1,12 +1,13 @@
-// Package archive is the form of a backup: pieces behind each other, written and read in one pass,
-// so that a pipe will do. docs/FORMAT.md draws it.
+// Package archive implements the file format of backups, for package backup and the command line. An archive is a
+// sequence of blocks ("pieces"). [Writer] and [Reader] process it in one pass, so it can be piped, and [Verify]
+// checks it. docs/FORMAT.md specifies the bytes.
 //
-//	head, Begin, then in any order
-//	  Stream      what a stream is; again where that changed meanwhile
+//	header, Begin, then in any order:
+//	  Stream      a stream's definition; repeated if it changed during the backup
 //	  Batches     records of one stream, in order
-//	  Documents   of the catalog
-//	Contents      what stands before it, and what is missing
-//	tail          where Contents stands
+//	  Documents   entries of the cluster metadata
+//	Contents      a list of what the archive contains, and of what is missing
+//	trailer       the position of Contents
 //
-// Each piece has a number and a checksum, and an archive without its tail was cut off.
+// Each block has a sequence number and a checksum. An archive without a trailer is truncated.
 package archive

@@ -1,5 +1,3 @@
-// Package acl says what a connection's user may do, in RabbitMQ's words: who logs in,
-// and what rights each method asks for.
 package acl
 
 import (

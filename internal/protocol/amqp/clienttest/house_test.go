@@ -1,4 +1,3 @@
-// Package clienttest tests the AMQP front end with a client of RabbitMQ over sockets.
 package clienttest
 
 import (

@@ -1,6 +1,3 @@
-// Package declare holds declarations of queues and exchanges, and the arguments of
-// consumers, to RabbitMQ's rules: what is refused and in which words. Clients and their
-// tests compare the words.
 package declare
 
 import (

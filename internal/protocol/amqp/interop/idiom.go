@@ -1,4 +1,3 @@
-// Package interop describes AMQP 0-9-1 to the rest of the broker.
 package interop
 
 import (

@@ -1,14 +1,3 @@
-// Package management is RabbitMQ's HTTP API over the AMQP front end, as far as clients and
-// tools that operate a broker need it: who is connected, what is declared, virtual
-// hosts, policies, health.
-//
-//	client ──▶ login ──▶ route ──┬──▶ view, tallies          what the catalog and this node know
-//	                             ├──▶ the other nodes' parts  connections, counts (peers.go)
-//	                             └──▶ direct connection       declare, bind, publish, get
-//
-// Names in paths are percent-encoded: the virtual host / is %2F. Which path is whose
-// stands in tables of routes, one in each file that answers (route.go). Rates come from
-// samples that are taken every five seconds (sampler.go).
 package management
 
 import (

@@ -1,8 +1,3 @@
-// Package message is a message as queues keep it: how a record holds what AMQP says of a
-// message beside its body, what of that its reader is shown, and what is written into it
-// when its queue gives it up.
-//
-// That stands in one header, idiom.Letter.
 package message
 
 import (

@@ -1,11 +1,10 @@
-// Package route says where a message goes: which bindings of an exchange match a
-// routing key or a table of headers. It is pure, and its cost does not depend on
-// how patterns are written.
+// Package route finds the bindings of an exchange that match a message's routing key or headers. Package topology
+// keeps one [Bindings] for each exchange. The package is pure, and no pattern can make matching take exponential
+// time.
 //
-// A topic's patterns are words between dots; * stands for one word, # for any
-// number. They are kept as a tree of words, and a key is matched by walking all
-// branches at once, word by word: the set of nodes reached so far, each at most
-// once, so that a row of # costs no more than one.
+// A topic pattern is a list of words separated by dots, where * matches one word and # matches any number. [Topic]
+// stores the patterns in a trie, and follows all matching branches in parallel, one word at a time. Each trie node
+// is in the active set at most once, so repeated # wildcards cost no more than one.
 //
 //	bindings        a.b   a.*   #.c        key a.b
 //	tree      root ─ a ─ b●                {root #} → {a #} → {b● *● #}

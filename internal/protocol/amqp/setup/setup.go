@@ -1,4 +1,3 @@
-// Package setup has the settings of AMQP's front end, and serves it with RabbitMQ's HTTP API and metrics.
 package setup
 
 import (

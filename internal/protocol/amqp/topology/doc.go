@@ -1,17 +1,16 @@
-// Package topology is what is declared on a cluster as AMQP has it: virtual hosts,
-// exchanges, queues, bindings and policies, compiled for routing from the catalog's
-// streams and documents.
+// Package topology stores AMQP's virtual hosts, exchanges, queues, bindings and policies in the cluster metadata,
+// and compiles them into routing tables. The AMQP front end and the management API use it. Start with [View], which
+// is a node's compiled copy, and [Resolver], which finds the queues for a message.
 //
-//	stream    amqp/q/VHOST/QUEUE           labels: how the queue was declared
-//	document  amqp/x/VHOST/EXCHANGE        type, flags, arguments
-//	          amqp/b/VHOST/SOURCE/q|e/DESTINATION/KEY/ARGS
-//	          amqp/v/VHOST                 a virtual host beside /
-//	          amqp/p/VHOST/POLICY          pattern, priority, definition
-//	          amqp/o/VHOST/POLICY          the same, of those who run the broker
-//	          amqp/r/VHOST/COMPONENT/NAME  a parameter
-//	          amqp/g/NAME                  a parameter of the whole cluster
+//	stream    amqp/q/VHOST/QUEUE           a queue; its labels record the declaration
+//	document  amqp/x/VHOST/EXCHANGE        an exchange: type, flags, arguments
+//	          amqp/b/VHOST/SOURCE/q|e/DESTINATION/KEY/ARGS   a binding
+//	          amqp/v/VHOST                 a virtual host other than /
+//	          amqp/p/VHOST/POLICY          a policy: pattern, priority, definition
+//	          amqp/o/VHOST/POLICY          an operator policy
+//	          amqp/r/VHOST/COMPONENT/NAME  a runtime parameter
+//	          amqp/g/NAME                  a global parameter
 //
-// A queue is a stream, and nothing else. A binding names the stream and the
-// exchange's revision that it was made for, so that one left behind binds nothing
-// that later bears the same name.
+// A queue has no document of its own. A binding records the stream and the exchange revision that it was created
+// for, so a stale binding never applies to a later queue or exchange with the same name.
 package topology

@@ -1,11 +1,12 @@
-// Package acl is Kafka's access control lists over the users and rules of package gate.
+// Package acl implements Kafka's ACLs on top of the users and rules of package auth. [Create], [Describe] and
+// [Delete] handle the ACL requests.
 //
-// A binding, one entry of a list, is one rule in a document of its own, named after what
-// it says: to make it twice is to make it once. Rules that came in by another way are
-// obeyed, and not shown. Screen takes out of a request what its sender may not do, and
-// puts into the answer what Kafka says of it, so that those who carry requests out know
-// nothing of rights:
+// Each ACL binding is one rule in its own document, whose key is derived from its content, so creating it is
+// idempotent. Rules that were created through other protocols are enforced, but not listed.
 //
-//	request ──▶ Screen ──▶ what is allowed ──▶ handler ──▶ answer ──▶ amended answer
-//	               └──▶ refused whole
+// [Asker.Screen] removes the unauthorized parts of a request, and later adds Kafka's error codes for them to the
+// response. The request handlers therefore contain no authorization checks:
+//
+//	request ──▶ Screen ──▶ authorized part ──▶ handler ──▶ response ──▶ response with errors added
+//	               └──▶ denied entirely
 package acl

@@ -1,10 +1,3 @@
-// Package fetchsession remembers what consumers fetch, so that a request names only the
-// partitions that changed and an answer only those of which there is news.
-//
-// A client begins a session with its first request and counts its requests from
-// then on. Whoever is told that its session is not known begins anew, so sessions
-// may be forgotten at any time: there are so many at most, and the rules by which
-// one makes way for another are Kafka's.
 package fetchsession
 
 import (

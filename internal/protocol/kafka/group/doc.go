@@ -1,15 +1,17 @@
-// Package group decides what groups of consumers are told: the classic group
-// protocol of Kafka, and the offsets that groups commit. It is a machine.Machine.
+// Package group implements Kafka's group coordinator as a statemachine.Machine. It handles committed offsets and the
+// classic group protocol, and delegates the newer protocols to package consumer. The Kafka front end runs one
+// [Coordinator] for each partition of __consumer_offsets that the node leads. Start with coordinator.go, join.go and
+// offsets.go.
 //
-//	          join of the first                all have joined, or time is up
+// A classic group has these states:
+//
+//	         the first member joins               all joined, or timeout
 //	Empty ──────────────────▶ PreparingRebalance ───────────────▶ CompletingRebalance
-//	  ▲                         ▲    │ nobody is left                  │ the leader's
+//	  ▲                         ▲    │ no members left                 │ the leader's
 //	  └─────────────────────────┼────┘                                 │ assignment is written
-//	                            │ join, leave, silence                 ▼
+//	                            │ join, leave, session timeout         ▼
 //	                            └─────────────────────────────────── Stable
 //
-// A Coordinator has the groups of one partition of the offsets topic. What it
-// knows follows from that partition's records, which are Kafka's own (kmsg's
-// GroupMetadata and OffsetCommit keys and values): who leads the partition next
-// reads them and goes on. Members that were known then are given a session anew.
+// The state is stored in Kafka's own record formats (kmsg's GroupMetadata and OffsetCommit keys and values). The
+// partition's next leader loads these records, and restarts the session timeout of every member.
 package group

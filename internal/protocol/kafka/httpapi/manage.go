@@ -1,8 +1,3 @@
-// Package httpapi is how the console and the command line create, alter and delete Kafka's topics, over HTTP.
-//
-//	POST   /api/trine/v1/topics              {"name":"clicks","partitions":4,"copies":3,"settings":{…}}
-//	PATCH  /api/trine/v1/topics?name=clicks  {"partitions":8,"settings":{"retention.ms":"60000","cleanup.policy":null}}
-//	DELETE /api/trine/v1/topics?name=clicks
 package httpapi
 
 import (

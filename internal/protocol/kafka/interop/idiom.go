@@ -1,4 +1,3 @@
-// Package interop describes Kafka's protocol to the rest of the broker.
 package interop
 
 import (

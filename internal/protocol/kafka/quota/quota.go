@@ -1,10 +1,3 @@
-// Package quota is how much clients may produce, fetch and ask of one node, as Kafka
-// measures it: a rate over the last ten seconds, for a user, a client id or both. Whoever
-// has gone over it is told how long to wait, and is not listened to until then.
-//
-//	kafka/quota/ENTITY    {"v":1, "entity":[{type, name}], "values":{"producer_byte_rate":…}}
-//
-// Decisions are pure but for Book's lock: time is given.
 package quota
 
 import (

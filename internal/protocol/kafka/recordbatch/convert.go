@@ -1,16 +1,3 @@
-// Package recordbatch turns messages as clients wrote them before Kafka 0.11 into record
-// batches, and batches into such messages for clients that still read them.
-//
-// A message set is messages one after another; integers are big-endian:
-//
-//	offset     int64
-//	size       int32   bytes that follow this field
-//	crc        uint32  CRC32 of all that follows it
-//	magic      int8    0 or 1
-//	attributes int8    bits 0-2 codec, 3 append time
-//	stamp      int64   ms; only where magic is 1
-//	key        int32 length (-1 null) and bytes
-//	value      the same; where a codec is set, a compressed message set
 package recordbatch
 
 import (

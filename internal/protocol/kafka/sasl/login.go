@@ -1,9 +1,3 @@
-// Package sasl is how Kafka's clients say who they are: the exchange of tokens that
-// SASL's mechanisms PLAIN and SCRAM consist of, over the users of package gate, and
-// the requests by which tools change what users log in with.
-//
-// An Exchange is fed the client's tokens and gives the answers. What it refuses it
-// refuses in words that do not tell whether there is such a user.
 package sasl
 
 import (

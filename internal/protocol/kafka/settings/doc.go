@@ -1,8 +1,9 @@
-// Package settings is what topics and brokers can be told: Kafka's names, kinds,
-// defaults and refusals, and what they mean for a stream.
+// Package settings implements Kafka's topic, broker and group configuration: the names, types, defaults and
+// validation errors, and the effect of each setting on a stream. Start with [Topic] and [Broker]. A topic's setting
+// comes from the first of these sources that defines it:
 //
-//	topic's own ──▶ for all brokers ──▶ how the node was started ──▶ Kafka's default
+//	the topic ──▶ the dynamic default for all brokers ──▶ the node's configuration ──▶ Kafka's default
 //
-// The first that says something holds. It is pure: who keeps the values, and when they
-// come into force, is the front end's business.
+// [BrokerStore] and [GroupStore] hold a node's copy of the dynamic settings in the cluster metadata. The Kafka front
+// end decides when a change takes effect.
 package settings

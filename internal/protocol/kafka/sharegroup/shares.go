@@ -1,12 +1,3 @@
-// Package sharegroup serves members of share groups from the partitions that this node leads.
-//
-// For each partition and group it keeps who has which record (package inflight), and has that stored by whoever
-// keeps the group's state (package store) before a member is told that an acknowledgement counts:
-//
-//	member ──Fetch──▶ inflight ◀── log                member ──Acknowledge──▶ inflight ──▶ store ──▶ member
-//
-// A partition is opened by the first fetch, which fences who led it before, and forgotten when the group's last
-// session here has ended.
 package sharegroup
 
 import (

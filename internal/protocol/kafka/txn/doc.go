@@ -1,21 +1,22 @@
-// Package txn decides about transactions: it is the transaction coordinator of one partition of
-// __transaction_state, as a machine.Machine.
+// Package txn implements Kafka's transaction coordinator. A [Coordinator] is a statemachine.Machine over one
+// partition of __transaction_state, and package driver runs it. Start with coordinator.go and request.go.
 //
-//	            first partition            EndTxn, timeout, a new producer      all markers are there
+//	            first partition            EndTxn, timeout, a new producer      all markers are written
 //	Empty ───────────────────▶ Ongoing ───────────────────▶ PrepareCommit ───────────────────▶ CompleteCommit
 //	  ▲                           ▲                         PrepareAbort                       CompleteAbort
 //	  │                           └──────────── first partition ──────────────────────────────────┤
 //	  └──────────────────────────────────────── InitProducerId ───────────────────────────────────┘
 //
-// A transaction is decided once its Prepare record is committed: then the client is answered, and the
-// markers go to the partitions. Only Complete ends a Prepare state. Which markers are missing follows from
-// the record, so a coordinator that takes over writes all of them again, which changes nothing where they are.
-// Complete, and often the next Ongoing, are therefore written later: see postponed.go.
+// A transaction is decided once its Prepare record is committed. The client then gets its response, and the markers
+// are sent to the partitions. Only Complete ends a Prepare state. A new coordinator writes all markers of a prepared
+// transaction again, which is harmless where they already exist. The Complete record, and often the next Ongoing
+// record, can therefore be written later; see postponed.go.
 //
-// Clients of transaction version 1 keep one epoch for many transactions. Those of version 2 get the next epoch
-// with each answer, so that nothing that arrives late can belong to the next transaction. Both are served at once.
-// An epoch that clients see ends at 32766; then the producer id changes.
+// Both transaction versions are supported at the same time. Version 1 clients keep one epoch for many transactions.
+// Version 2 clients get a new epoch with each transaction, so a delayed request cannot become part of the next one.
+// After epoch 32766, the client gets a new producer ID.
 //
-// Where Kafka answers CONCURRENT_TRANSACTIONS to a request that comes while a record is being written, events
-// wait here. Partitions that join while the last transaction's markers are under way wait, too, for a time.
+// While a record is being written, Kafka responds with CONCURRENT_TRANSACTIONS; this coordinator queues the request
+// instead. Partitions that are added while the previous transaction's markers are in flight also wait, for a limited
+// time.
 package txn

@@ -1,5 +1,3 @@
-// Package wire reads and writes the fields of Kafka's requests that are not left to kmsg:
-// those of Produce and Fetch, whose records are neither copied nor looked at twice.
 package wire
 
 import (

@@ -1,17 +1,16 @@
-// Package acl says who sends RocketMQ's requests and whether they may, over the users and
-// rules of package gate, and lets RocketMQ's administrators change these.
+// Package acl authenticates and authorizes RocketMQ requests with the users and rules of package auth, and handles
+// the administrative requests that change them. The front end has one [Server] per node, and one [Guard] per
+// connection.
 //
-// Each request is signed by itself, the password being the key:
+// Each request is signed separately, with the password as the key:
 //
-//	AccessKey   the user
-//	Signature   base64(HMAC-SHA1(password, values of all other fields in order of their
-//	            names, then the body))
+//	AccessKey   the username
+//	Signature   base64(HMAC-SHA1(password, the values of all other fields sorted by name, then the body))
 //
-// What a request needs follows RocketMQ's second access control list, of release 5.3:
+// The required permissions (needs.go) follow ACL 2.0 of RocketMQ 5.3, and map to those of package auth:
 //
-//	Pub Sub Create Update Delete Get           List               on Topic  Group  Cluster
-//	write read create alter delete describe    describe configs   of queue  group  cluster
+//	Pub    Sub   Create  Update  Delete  Get       List               on Topic  Group  Cluster
+//	write  read  create  alter   delete  describe  describe configs   on queue  group  cluster
 //
-// Administrators of releases before 5 speak of the first list (codes 50 to 54): the same
-// users and rules, in its words.
+// Tools from before RocketMQ 5 manage the same users and rules with the ACL 1.0 requests (codes 50 to 54).
 package acl

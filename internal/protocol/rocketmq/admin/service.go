@@ -1,6 +1,3 @@
-// Package admin serves what administrators ask of brokers: about topics, groups, messages,
-// consumers' progress, connected clients and the broker itself. What the broker alone knows it
-// asks of its Host.
 package admin
 
 import (

@@ -1,11 +1,3 @@
-// Package filter says which messages a consumer's subscription wants: by their tags, or by
-// an expression over their properties, in the dialect of SQL92 that RocketMQ's brokers read:
-//
-//	a > 5 AND b BETWEEN 1 AND 9 OR c IN ('x', 'y') AND d IS NOT NULL AND e STARTSWITH 'z'
-//
-// A property is text; towards a number it is read as one of that kind. As with RocketMQ,
-// what cannot be read so makes the whole expression want nothing of the message, what stands
-// behind a whole expression is not looked at, and NOT binds more tightly than =.
 package filter
 
 import (

@@ -1,4 +1,3 @@
-// Package interop describes RocketMQ's protocols to the rest of the broker.
 package interop
 
 import (

@@ -1,10 +1,3 @@
-// Package lite serves the consumers of lite topics (RocketMQ 5.5): any number of ordered channels inside one parent
-// topic, each of which exists as soon as a message names it.
-//
-// Their messages are ordinary messages of the parent topic. Everything else is in the parent's state stream, whose
-// leader runs a dispatch.Machine. Any node serves any consumer:
-//
-//	consumer ──▶ its node ──Log.Ask──▶ leader: which messages? ──▶ its node reads them from the parent topic
 package lite
 
 import (

@@ -1,11 +1,3 @@
-// Package nameserver is a NameServer: it knows at which addresses the queues of a topic
-// are to be had, and keeps the key-value table.
-//
-//	Groups   the broker names of this cluster
-//	Server   answers clients: of those, and of brokers that are no nodes here (package
-//	         route), which register with every NameServer themselves
-//	Keys     the key-value table: the cluster's, or a file where a Server stands alone
-//	Herald   registers the groups that a node stands for with NameServers elsewhere
 package nameserver
 
 import (

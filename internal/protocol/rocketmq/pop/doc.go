@@ -1,18 +1,17 @@
-// Package pop serves consumers that take messages one by one, as RocketMQ 5 calls it:
-// the broker says which messages are whose, and for how long.
+// Package pop serves RocketMQ 5's pop consumers, to which the broker assigns individual messages for a limited
+// invisible time. The RocketMQ front end has one [Service] per node. Start with pop.go and ack.go.
 //
-// Who has which message stands in a ledger (protocol/rocketmq/pop/ledger) of all groups, the stream
-// rocket/pop, which every node follows. So any node serves any consumer, and what was
-// acknowledged through one that died stays acknowledged.
+// The deliveries of all groups are recorded in the stream rocket/pop (package ledger), which every node follows. Any
+// node can therefore serve any consumer, and acknowledgements survive the failure of the node that received them.
 //
-//	pop ──▶ its queues' counters ──▶ read what is due or new ──▶ Take ──▶ counted? ─▶ answer
-//	             ▲                        │ nothing                     │ refused: others
-//	             └── in line, until a message comes, is due or free ◀───┴──── were faster
+//	pop ──▶ check the queues ──▶ read due or new messages ──▶ Take ──▶ accepted? ──▶ respond
+//	             ▲                        │ none                          │ no: another node
+//	             └── wait until a message arrives, is due or is free ◀────┘ was faster
 //
-// A message that is not acknowledged in its time is taken again from where it stands,
-// with its count of deliveries; there is no copy of it in a retry topic. What a group
-// gave back too often goes to its dead letters, by the node that finds it.
+// A message that is not acknowledged in time is delivered again from its original position, with a higher delivery
+// count. It is not copied to a retry topic. The node that finds a message over the retry limit moves it to the
+// group's dead-letter topic.
 //
-// Locks: a connection's (front.Wire) may be held when Service.mu is taken, never the
-// other way round; no call into the seam is made under Service.mu.
+// Lock order: a connection's lock (front.Wire), then Service.mu. Do not call the broker API while holding
+// Service.mu.
 package pop

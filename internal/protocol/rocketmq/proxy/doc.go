@@ -1,9 +1,9 @@
-// Package proxy serves RocketMQ's clients of release 5 and later, which speak gRPC.
+// Package proxy serves RocketMQ 5's gRPC clients. Start with [Serve], session.go, send.go and receive.go.
 //
-// It keeps nothing of topics, groups or messages. Each client has a session: a connection to the broker
-// inside this process, over which its calls become requests of the remoting protocol. So both protocols
-// share every rule, and what one of them writes the other reads:
+// The proxy stores no topics, groups or messages. Each client has a session, which is an in-process connection to
+// the broker, and its calls are translated to requests of the remoting protocol. Both protocols therefore behave
+// alike, and can read each other's messages:
 //
-//	client ──gRPC──▶ Server ──▶ client ──▶ session ──requests──▶ rocket.Conn
-//	       ◀─Telemetry── commands ◀────────────── requests of the broker's
+//	client ──gRPC──▶ Server ──▶ client ──▶ session ──requests──▶ rocketmq.Conn
+//	       ◀─Telemetry── commands ◀────────────── requests from the broker
 package proxy

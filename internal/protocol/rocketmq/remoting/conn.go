@@ -1,6 +1,3 @@
-// Package remoting is one connection of RocketMQ's remoting protocol, to a NameServer
-// or to a broker alike: frames in, answers out, requests of ours, and what waits for a
-// time. What a request means is its Server's matter.
 package remoting
 
 import (

@@ -1,4 +1,3 @@
-// Package setup has the settings of RocketMQ's front end, and serves it.
 package setup
 
 import (

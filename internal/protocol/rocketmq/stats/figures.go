@@ -1,5 +1,3 @@
-// Package stats counts what clients send and get, by topic and by consumer group, as
-// administrators ask for it: how much there was within a minute, an hour and a day.
 package stats
 
 import (

@@ -1,13 +1,13 @@
-// Package wire is the RocketMQ remoting protocol as bytes. It holds no state of
-// any connection and trusts no length.
+// Package wire encodes and decodes RocketMQ's remoting protocol. It keeps no connection state, and validates every
+// length. Start with [Command], which is a request or a response, and [Message].
 //
-// A frame, all integers big-endian:
+// A frame, with big-endian integers:
 //
-//	int32 length    of what follows
-//	uint8 form      of the header: 0 JSON, 1 binary
+//	int32 length    of the rest of the frame
+//	uint8 format    of the header: 0 JSON, 1 binary
 //	uint24 length   of the header
 //	header
-//	body            what remains
+//	body            the remaining bytes
 //
 // A JSON header:
 //
@@ -20,20 +20,20 @@
 //	int32 length, remark
 //	int32 length of {int16 length, key, int32 length, value}*
 //
-// An answer bears its request's opaque, its form, and bit 0 of flag. Bit 1 of a
-// request's flag says that it wants no answer.
+// A response has the opaque value and the header format of its request, and sets bit 0 of flag. In a request, bit 1
+// of flag means that no response is expected.
 //
-// A message as consumers get it (type Message), and as brokers keep it:
+// A message, as RocketMQ stores it and consumers receive it:
 //
-//	int32 length of all  int32 magic  int32 CRC32 of body  int32 queue  int32 flag
+//	int32 total length  int32 magic  int32 CRC32 of body  int32 queue  int32 flag
 //	int64 queue offset  int64 physical offset  int32 system flag
 //	int64 born  host  int64 stored  host  int32 reconsumed  int64 prepared offset
 //	int32 length, body  uint8 (magic v2: int16) length, topic
 //	int16 length, properties
 //
-// where host is 4 or 16 bytes of address and an int32 port, and properties are
-// key 0x01 value 0x02, repeated. A message in the body of a batch send:
+// A host is a 4- or 16-byte address and an int32 port. Properties are a sequence of key 0x01 value 0x02. A message
+// in the body of a batch send:
 //
-//	int32 length of all  int32 0  int32 0  int32 flag  int32 length, body
+//	int32 total length  int32 0  int32 0  int32 flag  int32 length, body
 //	int16 length, properties
 package wire

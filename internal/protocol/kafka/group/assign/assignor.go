@@ -1,9 +1,3 @@
-// Package assign distributes the partitions of topics among a group's members, as the assignors do that
-// Kafka's group coordinator offers: Range and Uniform for consumer groups, Simple for share groups.
-//
-// An assignor's result depends on its arguments alone, and not on the order of members. Kafka's uniform and
-// simple assignors follow the order of hash tables, so that equal groups get different results there. Here
-// they get one: topics count in the order in which the caller lists them, members in that of their ids.
 package assign
 
 import (

@@ -1,19 +1,3 @@
-// Package inflight decides which member of a share group gets which record of one partition.
-//
-// The leader of the partition keeps a Partition for each group that reads it. Every record from its start
-// offset up to its end is in one state:
-//
-//	available ──Acquire: delivery count + 1──▶ acquired ──accepted──────────────────────▶ done
-//	    ▲                                       │    │                                     ▲
-//	    └─ released, lock expired, member left ─┘    └─ rejected, or the limit is reached ─┘
-//
-// The start moves up over what is done. Nothing at or above the end was ever acquired.
-//
-// Acquiring changes memory only. State returns what has to survive this leader: a record that was acquired is
-// then as it was before, so the next leader delivers it again. What a member acknowledged stays with it until
-// Saved says that the state which tells of it is stored.
-//
-// The rules, down to the ranges that members see, are those of Kafka 4.2.
 package inflight
 
 import (

@@ -1,11 +1,3 @@
-// Package store keeps what share groups have settled, for whoever leads the partitions that they read.
-//
-// It is a machine.Machine over a partition of the topic __share_group_state. A key is one partition as one
-// group reads it, and its value the whole of that: Kafka's snapshot record. Kafka's update records would not
-// survive compaction, since the next one for the key takes the place of the last.
-//
-// Only the leader of a partition writes about it, in the order in which it counts its writes. Whoever led before, or
-// has not heard that the group begins elsewhere, is told so by a Fault and must read again.
 package store
 
 import (

@@ -1,10 +1,3 @@
-// Package driver runs the coordinators of transactions that this node leads, and carries what coordinators and
-// the leaders of partitions ask each other, across nodes:
-//
-//	leader of a partition ── may this producer begin here? ──▶ coordinator of its transactional id
-//	coordinator           ── the transaction has ended    ──▶ leaders of all its partitions
-//
-// Between nodes these are Kafka's own requests, AddPartitionsToTxn and WriteTxnMarkers, by front.Log.Ask.
 package driver
 
 import (

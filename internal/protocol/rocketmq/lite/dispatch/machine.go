@@ -1,13 +1,3 @@
-// Package dispatch decides which consumer gets which message of a topic's lite topics. It is a pure state machine,
-// one for each parent topic, and never sees a message's body.
-//
-//	parent topic's queues ──Scan──▶ index: where the messages of each lite topic are
-//	                                  │ cursor: how far a group is in one lite topic
-//	subscribers ◀──────Take───────────┘ one delivery at a time, which keeps the order
-//
-// A request concerns many keys, so the machine does not wait for one write per key. It changes its memory at once,
-// writes everything that changed in one batch at a time, and holds replies back until that batch is committed.
-// records.go describes what is stored.
 package dispatch
 
 import (

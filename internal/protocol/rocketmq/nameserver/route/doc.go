@@ -1,12 +1,7 @@
-// Package route is what brokers tell one NameServer of themselves, and where clients
-// then find the queues of a topic. It is for brokers that are no nodes of this cluster:
-// RocketMQ's own, and those of other clusters.
+// Package route is a NameServer's routing table for external brokers: RocketMQ's own, and the nodes of other Trine
+// clusters. Package nameserver adds each [Registration] (request code 103) to a [Table], and looks up topics in it.
+// [Settings] is the NameServer's configuration, under RocketMQ's names.
 //
-// A NameServer keeps nothing of it and shares it with no other: brokers register with
-// every NameServer that they know, anew every 30 s. Who is silent for too long, or whose
-// connection ends, is forgotten.
-//
-//	Table         who is registered
-//	Registration  what a broker says: code 103
-//	Settings      a NameServer's, by RocketMQ's names
+// The table is neither stored nor replicated, because brokers register with every NameServer every 30 s. A broker is
+// removed when its registration expires or its connection closes.
 package route

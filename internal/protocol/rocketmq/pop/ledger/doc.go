@@ -1,29 +1,27 @@
-// Package ledger says who has taken which records of a stream that others read too:
-// a group's consumers take records, each for a time, and settle them one by one. The
-// stream itself is not touched, and has as many ledgers as it has such groups.
+// Package ledger tracks which records of a stream have been delivered to a consumer group, for package pop.
+// Consumers "take" records for a limited time, and "settle" (acknowledge) them individually. The stream itself is
+// not modified, so any number of groups can read it.
 //
 //	             taken, until T              settled
 //	(from Next) ────────────────▶ held ─────────────────▶ gone
 //	                              │  ▲
-//	                              └──┘ T has passed: taken again, which is counted
+//	                              └──┘ T has passed: taken again, with a higher delivery count
 //
-// A Ledger is what follows from the entries of one stream, the same for whoever
-// applies them. It knows no clock and no leader: who takes records reads his own
-// copy, decides with his own clock, and writes down what he saw and what he takes.
-// The entry counts only if it still is so where the entry stands in the stream;
-// else it is refused, which every copy finds alike, and he looks again. So any node
-// may serve any consumer, and what was settled through one is settled for all.
+// A [Ledger] is a deterministic state machine over the entries of a separate stream, and has no clock or leader. A
+// node decides from its own copy and its own clock, and appends an entry with the state that it saw and the records
+// that it takes. The entry takes effect only if that state still holds at its position in the log. Otherwise every
+// copy rejects it, and the node tries again. Any node can therefore serve any consumer.
 //
-// An entry is a record's value:
+// An entry is the value of a record:
 //
-//	uint8 version 1, uint8 kind, then varints; text after its length
+//	uint8 version 1, uint8 kind, then varints; strings have a length prefix
 //	1 take    id, key, from, next, epoch, at, until, same, attempt, offsets, held
 //	2 settle  key, held
 //	3 extend  key, one held, its new at, until; optionally a byte 1: the delivery is not counted
 //	4 seek    key, from, next, epoch
-//	5 forget  key, of which either may be empty: all of the group, or of the stream
-//	6 sum     what the entries below an offset come to, in parts
+//	5 forget  key; an empty part matches all streams of the group, or all groups of the stream
+//	6 sum     a snapshot of the entries below an offset, in parts
 //
-// where key is group and stream, held is offset and at. After a sum all below its
-// offset may be trimmed; a new copy keeps what it reads until it has a whole sum.
+// Here, key is a group and a stream, and held is an offset and the time at which it was taken. The entries below a
+// snapshot's offset may be trimmed. A new copy buffers the entries that it reads until it has a complete snapshot.
 package ledger

@@ -1,4 +1,5 @@
-// Package v2 is the gRPC service of RocketMQ's clients of release 5 and later, as rocketmq.proto defines it.
+// Package v2 contains the gRPC service and messages of RocketMQ 5, which package proxy implements. The code is
+// generated from rocketmq.proto.
 package v2
 
 // Changes of rocketmq.proto need the compiler of Debian's protobuf-compiler.

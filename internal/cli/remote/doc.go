@@ -1,0 +1,3 @@
+// Package remote is the HTTP client that the commands use to reach a node. [Client] handles the address, credentials
+// and TLS, and returns an error response as a [Refusal]. [All] fetches every page of a list.
+package remote

@@ -1,0 +1,3 @@
+// Package doctor checks a node's addresses, certificates, clocks, disk, resource limits and roles. It contacts only the
+// node itself, the other nodes of its cluster and the addresses that the node advertises.
+package doctor
