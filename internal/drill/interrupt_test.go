@@ -6,9 +6,12 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"trine/tests/tier"
 )
 
 func TestInterruptedDrillReportsNoLoss(t *testing.T) {
+	tier.Slow(t)
 	program := broker(t)
 	alone(t)
 	ctx, interrupt := context.WithCancel(t.Context())

@@ -11,6 +11,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/shard"
 	wire "trine/internal/link"
+	"trine/tests/tier"
 )
 
 func TestMessagesArriveInOrderOnBothLanes(t *testing.T) {
@@ -221,6 +222,7 @@ func TestNoMessageComesAfterItsLinkEnded(t *testing.T) {
 }
 
 func TestAReaderWaitsForALoopThatIsBehind(t *testing.T) {
+	tier.Slow(t)
 	a, b, _ := pairOf(t)
 	hold := make(chan struct{})
 	b.onLoop(func() { <-hold })

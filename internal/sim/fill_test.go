@@ -176,6 +176,7 @@ func TestACopyThatIsOutrunComesNearer(t *testing.T) {
 // TestAFillLacksNothingWhereItsCheckpointChanges: while the last piece is on its way to a slow
 // disk, the leader begins another epoch and sends a checkpoint that stands for more.
 func TestAFillLacksNothingWhereItsCheckpointChanges(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	for seed := uint64(1); seed < 10; seed++ {
 		w := NewWorld(seed, 3)
@@ -244,6 +245,7 @@ func TestANodeThatWasAwayFetchesWhatItMissed(t *testing.T) {
 // TestACopyThatHadMoreThanItsNewLeaderKeepsItsBody: an election that may lose what was
 // acknowledged takes the end of a copy's log, and nothing of what both had.
 func TestACopyThatHadMoreThanItsNewLeaderKeepsItsBody(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	w := start(t, 1, 5)
 	p := core.Policy{Copies: 3, MinInSync: 1, Commit: core.CommitInSync, Election: core.ElectAny, Flush: core.FlushEach}
@@ -296,6 +298,7 @@ func TestACopyThatHadMoreThanItsNewLeaderKeepsItsBody(t *testing.T) {
 // TestACopyThatCameBackOutlivesAStart: a stream leaves a node and returns. When the node
 // starts, it hears both again.
 func TestACopyThatCameBackOutlivesAStart(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	for _, p := range []core.Policy{core.Pair(2, 1, core.FlushEach), core.Mirror(2, core.FlushEach), core.Majority(3)} {
 		t.Run(p.Mode(), func(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 // TestANewGroupNeedsNoFlushOfItsOwn: a client declares one queue after the other, and waits
 // for each. Under Raft it waits for the catalog as long as for any other kind.
 func TestANewGroupNeedsNoFlushOfItsOwn(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	w := start(t, 1, 3)
 	w.even, w.Trace = true, nil
@@ -52,6 +53,7 @@ func (w *World) flushes() (n int) {
 // not there any more, or not yet. It never leads again what an earlier run of it may have led,
 // and others lead soon.
 func TestANewGroupServesWhateverBecameOfItsFirstLeader(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	for _, how := range []struct {
 		name   string
@@ -154,6 +156,7 @@ func firstLeads(t *testing.T, seed uint64, name string, before, after func(*Worl
 // TestUnusedGroupsDoNotHoldUpANodeThatLeaves: it hands them over although nobody ever spoke
 // to them.
 func TestUnusedGroupsDoNotHoldUpANodeThatLeaves(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	w := start(t, 1, 3)
 	w.Trace = nil

@@ -192,6 +192,7 @@ func TestAlternatingDiskInterruptsClientsOnce(t *testing.T) {
 }
 
 func TestNodeThatIsHeardButHearsNobodyIsFenced(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	w, meters := meteredCluster(t, 1, 3)
 	w.Drop(2, 1)
@@ -232,6 +233,7 @@ func TestSlowReplicaStaysInSyncIfItIsTheSecond(t *testing.T) {
 }
 
 func TestStalledNodeGivesUpQuiescedStreams(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	w := start(t, 1, 3)
 	n := w.Nodes[1]

@@ -56,6 +56,7 @@ func TestSeedsStayAvailableUnderPermanentFaults(t *testing.T) {
 }
 
 func TestRareCombinationsOfFaultsStayAvailable(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	for seed, what := range map[uint64]string{
 		1187: "a witness that hears the leader, but is not heard",

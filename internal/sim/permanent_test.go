@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/tests/tier"
 )
 
 // These are reduced from seeds of the liveness and status checks that have failed.
@@ -64,6 +65,7 @@ func TestLeaderElectedWithAStalledDiskIsReplaced(t *testing.T) {
 }
 
 func TestDeliveriesDelayedByACutAreNotRepeatedAfterIt(t *testing.T) {
+	tier.Slow(t)
 	story(t, 3, 0, func(r *runner) {
 		r.open("queue", core.Single(core.FlushEach), true, 2)
 		for range 3 {
@@ -88,6 +90,7 @@ func TestPreferredLeaderThatKeepsFailingDoesNotLeadAgain(t *testing.T) {
 }
 
 func TestPartiallyConnectedLeaderDoesNotKeepYieldingToAFlappingNode(t *testing.T) {
+	tier.Slow(t)
 	for _, kind := range []string{faultStalled, faultKilled} {
 		t.Run(kind, func(t *testing.T) {
 			story(t, 5, 0, func(r *runner) {

@@ -107,6 +107,7 @@ func TestRestartedNodeDoesNotApplyAnEarlierRetention(t *testing.T) {
 }
 
 func TestNodeDeletesNothingUntilItKnowsTheCurrentRetention(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	w := start(t, 1, 3)
 	n := w.Nodes[2]

@@ -5,9 +5,11 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
+	"trine/tests/tier"
 )
 
 func TestRequestsThatWaitForAStalledDiskGoToTheNextLeader(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	for _, p := range []core.Policy{core.Majority(3), core.Mirror(3, core.FlushEach)} {
 		w := NewWorld(1, 3)

@@ -10,6 +10,7 @@ import (
 	"trine/internal/protocol/rocketmq/pop"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/tests/tier"
 )
 
 func TestOffsetsAreKeptByGroupAndQueue(t *testing.T) {
@@ -64,6 +65,7 @@ func TestAMomentsTroubleIsNoMissingOffset(t *testing.T) {
 
 // TestWhatWaitsForAStreamThatCannotBeMadeIsBounded: beyond that clients hear an error at once, and may try again.
 func TestWhatWaitsForAStreamThatCannotBeMadeIsBounded(t *testing.T) {
+	tier.Slow(t)
 	s := serve(t, Options{})
 	s.makeTopic(t, "topic", 1)
 	wantCode(t, s.raw(t).put("topic", 0, "", "taken"), wire.Success)

@@ -443,6 +443,7 @@ func TestMessagesComeAtTheirTime(t *testing.T) {
 
 // TestWhatWasTakenIsNotKept until the time is over for which its taker would have waited.
 func TestWhatWasTakenIsNotKept(t *testing.T) {
+	tier.Slow(t)
 	s := serve(t, Options{})
 	s.makeTopic(t, "t", 1)
 	r := s.raw(t)
