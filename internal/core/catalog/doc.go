@@ -27,8 +27,7 @@
 //	led        HandOver, Yield or Move to another in-sync replica        led
 //	led        Fence of the leader, and no in-sync replica is live       offline
 //	offline    Register of an eligible replica                           led
-//	led or     Register, when the in-sync replicas may have lost data    doubtful
-//	offline
+//	any        Register, when the in-sync replicas may have lost data    doubtful
 //	doubtful   all replicas have sent a Report (the longest log leads)   led
 //	doubtful   Decide (the operator chooses the leader)                  led
 //
