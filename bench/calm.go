@@ -183,7 +183,8 @@ func (c *cluster) logged(from time.Time) (catalog, dead int, err error) {
 			// The second wording of each event is that of release 0.2.0 and earlier.
 			case strings.Contains(rest, "became metadata leader"), strings.Contains(rest, "leads the catalog"):
 				catalog++
-			case strings.Contains(rest, "declared failed"), strings.Contains(rest, "held dead"), strings.Contains(rest, "link down"):
+			case strings.Contains(rest, "declared failed"), strings.Contains(rest, "held dead"), strings.Contains(rest, "link down"),
+				strings.Contains(rest, "lost connection to peer"):
 				dead++
 			default:
 				continue

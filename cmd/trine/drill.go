@@ -72,7 +72,7 @@ func drillCommand() *cobra.Command {
 	f.StringVar(&o.Peer, "peer", "", "script that starts another broker to test instead of Trine")
 	f.StringVar(&o.Keep, "keep", "", "directory in which to keep data and logs")
 	addressFlag(f, &o.Address)
-	f.BoolVar(&judgeGaps, "judge-gaps", false, "also exit with code 1 if a median gap exceeds its target")
+	f.BoolVar(&judgeGaps, "judge-gaps", false, "also exit with code 1 if a median gap exceeds its goal")
 	f.BoolVar(&asJSON, "json", false, "output the summary and all runs as JSON")
 	f.BoolVar(&markdown, "markdown", false, "output the results as Markdown")
 	f.StringVar(&from, "from", "", "comma-separated files of earlier --json output to report on, instead of running a drill")
@@ -87,8 +87,8 @@ func drillRunHelp() string {
 		"--runs times for each fault. Finally, read all messages back and report how many were lost,\n" +
 		"duplicated, reordered or redelivered.\n\n" +
 		"The exit code is 1 if a mode's guarantee was violated, or if a run is invalid because the cluster was\n" +
-		"unhealthy. With --judge-gaps, it is also 1 if a median gap exceeds its target.\n\n" +
-		"--all tests all modes and faults. Faults with a gap target are injected --runs times, and the others a\n" +
+		"unhealthy. With --judge-gaps, it is also 1 if a median gap exceeds its goal.\n\n" +
+		"--all tests all modes and faults. Faults with a gap goal are injected --runs times, and the others a\n" +
 		"quarter or a seventh as often. With --runs 20, this takes about an hour.\n\n" + partialFaultsHelp +
 		"--peer runs the same drill against another broker, in the modes of one protocol. Scripts for the real\n" +
 		"brokers are in internal/drill/peers. A script must support two subcommands:\n" + drill.PeerHelp + "\n" +

@@ -155,8 +155,8 @@ func attacks() []attack {
 			join(amqp, []byte{1, 0, 0}, number(8, 0, 10, 0, 11, 0xff, 0xff, 0xff, 0xff, 0xce)), "", "reply=50"},
 		{"amqp", "noise", join(amqp, noise(4, 4096)), "", "reply=50"},
 		{"amqp", "truncated", amqp[:5], "^$", ""},
-		{"listen", "noise", noise(5, 4096), "", `not a Trine node's cluster port`},
-		{"listen", "an HTTP request", get, "", `not a Trine node's cluster port`},
+		{"listen", "noise", noise(5, 4096), "", `not a Trine cluster port`},
+		{"listen", "an HTTP request", get, "", `not a Trine cluster port`},
 		{"listen", "hello of 64 KiB", []byte("TRIN\xff\xff\x01\x01"), "", `invalid length 65535`},
 		{"listen", "unknown version", hello, "^TRIN", `versions 200 to 210`},
 		{"listen", "wrong checksum", bent, "", `checksum mismatch`},
@@ -329,7 +329,7 @@ func TestALinkThatSpeaksGarbageEnds(t *testing.T) {
 		h.Peer.Node++ // the node may not have put away the one before yet
 		h.Peer.Disk++
 	}
-	down := regexp.MustCompile(`msg="link down".*read frame`)
+	down := regexp.MustCompile(`msg="lost connection to peer".*read frame`)
 	for end := time.Now().Add(30 * time.Second); len(down.FindAllString(p.log(), -1)) != 4; time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatal("the log does not say why four links ended")

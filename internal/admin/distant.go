@@ -17,9 +17,9 @@ func markDistant(all []Stream, found []*core.Stream, nodes []core.NodeInfo, said
 		if !ok {
 			continue
 		}
-		why := fmt.Sprintf("its leader, node %d, is running and reachable from other nodes", st.Leader)
+		why := fmt.Sprintf("the leader, node %d, is running and reachable from other nodes", st.Leader)
 		if slices.Contains(said.unanswered(), st.Leader) {
-			why = fmt.Sprintf("its leader, node %d, is not responding and has not been declared failed", st.Leader)
+			why = fmt.Sprintf("the leader, node %d, is not responding and has not been declared failed", st.Leader)
 		}
 		if atBest == core.ReadOnly {
 			why += "; writes are rejected"

@@ -27,7 +27,7 @@ func TestStreamsLedBeyondACutAreNotReportedAsDown(t *testing.T) {
 	topic.Members[2].InSync, topic.Members[3].InSync = false, false
 	h := looked(nodes, []*core.Stream{queue, topic}, answering(nodes))
 	if h.Verdict != Degraded || h.Counts != (Counts{All: 2, Unreachable: 2, Streams: 2}) ||
-		h.Look[0].Why != "its leader, node 3, is running and reachable from other nodes" {
+		h.Look[0].Why != "the leader, node 3, is running and reachable from other nodes" {
 		t.Errorf("%s, %+v, %+v", h.Verdict, h.Counts, h.Look)
 	}
 	if len(h.Causes) != 1 || h.Causes[0].Text != "zone a cannot reach zone b" ||

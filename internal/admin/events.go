@@ -3,10 +3,12 @@ package admin
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"trine/internal/core"
@@ -80,6 +82,29 @@ func number(q url.Values, name string, none int64) (int64, error) {
 // sameMs is within what time several nodes tell of the same.
 const sameMs = 5000
 
+// currentWording translates the node events of releases before 0.3.0, so that an event is listed only once
+// during a rolling upgrade. It covers the events that several nodes report.
+var currentWording = strings.NewReplacer(
+	" is new", " joined the cluster",
+	" is dead", " is down",
+	" is alive again", " is back up",
+	" is drained", " is draining",
+	" was started again", " restarted",
+	" has room on its disk again", " has enough disk space again",
+	" has hardly room on its disk: it takes no new messages", " is low on disk space and is rejecting new messages",
+	" runs release ", " is running release ",
+	" leads the catalog", " became the metadata leader",
+)
+
+// eventKey returns the same text for all reports of one event, regardless of the reporting node's release.
+func eventKey(text string) string {
+	var from, to int
+	if _, err := fmt.Sscanf(text, "the cluster version is %d, it was %d", &to, &from); err == nil {
+		return fmt.Sprintf(versionChanged, from, to)
+	}
+	return currentWording.Replace(text)
+}
+
 // merged sorts events, and leaves of those that several nodes saw the earliest.
 func merged(all []front.Event) []front.Event {
 	slices.SortStableFunc(all, func(a, b front.Event) int { return cmp.Compare(a.At, b.At) })
@@ -92,7 +117,7 @@ func merged(all []front.Event) []front.Event {
 		if e.Kind == front.EventRefused {
 			return false
 		}
-		key := about{e.Node, e.Kind, e.Text}
+		key := about{e.Node, e.Kind, eventKey(e.Text)}
 		if at, known := seen[key]; known && e.At-at < sameMs {
 			return true
 		}

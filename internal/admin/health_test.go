@@ -111,7 +111,7 @@ func TestEachFailureIsToldInAnOperatorsWords(t *testing.T) {
 	}{
 		{"all well", three("alive", "alive", "alive"), found, nil, OK, "", "single mails; single carts", ""},
 		{"a dead node", three("alive", "dead", "alive"), without(2), nil, Degraded, "down 1, dead 1, at_risk 2",
-			"down mails: its only replica is on node 2; at_risk orders: node 2 is down; at_risk clicks (2 partitions): node 2 is down; single carts", "restart node 2"},
+			"down mails: the only replica is on node 2; at_risk orders: node 2 is down; at_risk clicks (2 partitions): node 2 is down; single carts", "restart node 2"},
 		{"no majority", three("alive", "dead", "silent"), found, nil, Critical, "no_majority 1, down 3, dead 1, silent 1",
 			"down orders: the cluster has no quorum", "quorum requires 1 of them"},
 		{"a copy far behind", three("alive", "alive", "alive"), found, lags(found[0], 3, 60*core.Second),

@@ -120,9 +120,9 @@ func (l *looks) add(st *core.Stream, is *Stream) {
 func whyUnknown(s *Stream) string {
 	switch {
 	case s.Changing:
-		return "its mode is being changed"
+		return "a replication mode change is in progress"
 	case s.leader == nil || !s.leader.Leads:
-		return fmt.Sprintf("its leader, node %d, did not report replica status", s.Leader)
+		return fmt.Sprintf("the leader, node %d, did not report replica status", s.Leader)
 	}
 	return "the health of another node is unknown"
 }
@@ -165,7 +165,7 @@ func (l *looks) short(s *Stream) string {
 		all = append(all, fmt.Sprintf(is, listed("node", behind)))
 	}
 	if missing > 0 {
-		all = append(all, fmt.Sprintf("%d of its replicas not created yet", missing))
+		all = append(all, fmt.Sprintf("replicas not created yet: %d", missing))
 	}
 	if s.verdict.OneZone {
 		all = append(all, "all in-sync replicas are in one zone")
@@ -204,11 +204,11 @@ func (l *looks) why(s *core.Stream, p *core.Promise) string {
 	case len(p.WaitsFor) == 0:
 		return "too few replicas"
 	case len(s.Members) == 1 && l.o.Replaced(s.Members[0].Disk):
-		return fmt.Sprintf("its only replica was on the replaced disk of node %d", s.Members[0].Node)
+		return fmt.Sprintf("the only replica was on the replaced disk of node %d", s.Members[0].Node)
 	case len(p.WaitsFor) == 1 && l.unable[p.WaitsFor[0]] != "":
 		return l.unable[p.WaitsFor[0]]
 	case len(s.Members) == 1:
-		return fmt.Sprintf("its only replica is on node %d", p.WaitsFor[0])
+		return fmt.Sprintf("the only replica is on node %d", p.WaitsFor[0])
 	case len(p.WaitsFor) > p.Needs:
 		return fmt.Sprintf("waiting for %d of %s", p.Needs, listed("node", p.WaitsFor))
 	}

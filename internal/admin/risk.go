@@ -77,7 +77,7 @@ func inZones(nodes []core.NodeInfo, names []string) (ns []core.NodeID, err error
 		i := slices.IndexFunc(zones, func(z core.Zone) bool { return z.Name == name })
 		if i < 0 {
 			return nil, &core.Error{Op: "parse parameter", Name: "zone", Kind: core.Invalid,
-				Detail: "no node is in zone " + strconv.Quote(name) + "; trine node list shows each node's zone as RACK"}
+				Detail: "no node is in zone " + strconv.Quote(name) + "; see the RACK column of trine node list for each node's zone"}
 		}
 		ns = append(ns, zones[i].Nodes...)
 	}

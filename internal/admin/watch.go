@@ -15,6 +15,9 @@ import (
 // watchEach is how often it is seen what has become of the nodes.
 const watchEach = time.Second
 
+// versionChanged is the format of the event for a new cluster version.
+const versionChanged = "cluster version changed from %d to %d"
+
 // watcher has the node remember what happens to the cluster: nodes that die, return, are drained, other
 // leaders, other versions.
 type watcher struct {
@@ -113,7 +116,7 @@ func (w *watcher) look(nodes []core.NodeInfo, version int) {
 		w.add(id, front.EventNode, "node %d was removed", id)
 	}
 	if version != w.is {
-		w.add(0, front.EventVersion, "cluster version changed from %d to %d", w.is, version)
+		w.add(0, front.EventVersion, versionChanged, w.is, version)
 	}
 	w.is, w.first = version, false
 	w.tellTaken()
@@ -163,13 +166,13 @@ func (w *watcher) compareHealth(id core.NodeID, was, is *core.Health) {
 	}
 	for _, peer := range is.Unreachable {
 		if !slices.Contains(was.Unreachable, peer) {
-			w.add(min(id, peer), front.EventNode, "nodes %d and %d lost two-way contact", min(id, peer), max(id, peer))
+			w.add(min(id, peer), front.EventNode, "nodes %d and %d lost connectivity in at least one direction", min(id, peer), max(id, peer))
 		}
 	}
 }
 
 // becomes says what it means that a node comes into a state.
-var becomes = map[string]string{"alive": "is alive again", "dead": "is down", "leaving": "is stopping",
+var becomes = map[string]string{"alive": "is back up", "dead": "is down", "leaving": "is stopping",
 	"draining": "is draining", "removed": "was removed", "alone": "cannot reach a majority of the nodes"}
 
 // tellTaken has the node remember what it has come to lead, together.

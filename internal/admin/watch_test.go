@@ -38,7 +38,7 @@ func TestNodesThatDieReturnAndAreDrainedAreRemembered(t *testing.T) {
 		got = append(got, v.Kind+": "+v.Text)
 	}
 	slices.Reverse(got)
-	want := []string{"node: node 1 cannot reach node 2", "node: node 2 is down", "node: node 2 is alive again",
+	want := []string{"node: node 1 cannot reach node 2", "node: node 2 is down", "node: node 2 is back up",
 		"node: node 2 restarted", "node: node 2 is draining", "node: node 2 is low on disk space and is rejecting new messages",
 		"node: node 2 has enough disk space again", "election: node 2 became the metadata leader", "node: node 2 was removed",
 		"version: cluster version changed from 1 to 2", "election: node 1 took over leadership from node 9: clicks/0"}
@@ -57,5 +57,24 @@ func TestWhatSeveralNodesSawIsListedOnce(t *testing.T) {
 	got := merged([]front.Event{later, refused, dead, again, refused})
 	if want := []front.Event{again, refused, refused, dead}; !slices.Equal(got, want) {
 		t.Errorf("%+v", got)
+	}
+}
+
+func TestEventFromNodesOfDifferentReleasesIsListedOnce(t *testing.T) {
+	for older, current := range map[string]string{
+		"node 2 is dead":                     "node 2 is down",
+		"node 2 is alive again":              "node 2 is back up",
+		"node 2 was started again":           "node 2 restarted",
+		"node 2 runs release 0.3.0":          "node 2 is running release 0.3.0",
+		"node 2 leads the catalog":           "node 2 became the metadata leader",
+		"the cluster version is 3, it was 2": "cluster version changed from 2 to 3",
+	} {
+		first := front.Event{At: 1000, Node: 2, Kind: front.EventNode, Text: current}
+		repeated, other := first, first
+		repeated.At, repeated.Text = 1500, older
+		other.At, other.Text = 2000, "node 2 is stopping"
+		if got := merged([]front.Event{first, repeated, other}); !slices.Equal(got, []front.Event{other, first}) {
+			t.Errorf("%q and %q: got %+v", older, current, got)
+		}
 	}
 }

@@ -64,7 +64,7 @@ func (c *client) raiseCommand() *cobra.Command {
 		},
 	}
 	cmd.Flags().IntVar(&ask.Version, "to", 0, "target version (default: the newest version that the queried node supports)")
-	cmd.Flags().Int32SliceVar(&without, "without", nil, "IDs of down nodes to ignore; they must be "+
+	cmd.Flags().Int32SliceVar(&without, "without", nil, "IDs of unavailable nodes to ignore; they must be "+
 		"upgraded before they can rejoin")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	return cmd

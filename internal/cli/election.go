@@ -60,7 +60,7 @@ func (c *client) electCommand() *cobra.Command {
 	cmd.Flags().BoolVar(&e.yes, "yes", false, "skip the confirmation prompt")
 	cmd.Flags().BoolVar(&e.json, "json", false, "output as JSON")
 	cmd.Flags().BoolVar(&e.replacedDisks, "replaced-disks", false,
-		"instead of NAME, elect leaders for all queues and partitions whose in-sync replicas were on replaced disks")
+		"elect leaders for all queues and partitions whose in-sync replicas were on replaced disks (omit NAME)")
 	return cmd
 }
 

@@ -19,7 +19,7 @@ func (c *client) failureTimeoutCommand() *cobra.Command {
 		Short: "Show or set the node failure timeout",
 		Long: fmt.Sprintf("Show or set how long a node may be unresponsive before it is declared failed.\n\n"+
 			"The default is %v, which is also the minimum; the maximum is %v. A longer timeout avoids elections\n"+
-			"during short network outages between sites, but delays failover when a node hangs or is cut off.\n"+
+			"during short network outages between sites, but delays failover when a node hangs or is unreachable.\n"+
 			"A crashed process is detected immediately, regardless of this setting.\n\n"+
 			"The setting applies to all nodes, takes effect without a restart, and is stored in the cluster metadata.",
 			time.Duration(core.FailureTimeoutMin), time.Duration(core.FailureTimeoutMax)),

@@ -274,8 +274,9 @@ func (l *leave) stuck(left *admin.Leaving) error {
 			order = append(order, s.Why)
 		}
 		why[s.Why] = append(why[s.Why], s.Stream)
-		fewer = fewer || strings.HasPrefix(s.Why, "it asks for ")
-		gone = gone || strings.HasPrefix(s.Why, "it waits for node ")
+		// The second prefix of each pair is the wording of releases before 0.3.0.
+		fewer = fewer || strings.HasPrefix(s.Why, "replication factor is ") || strings.HasPrefix(s.Why, "it asks for ")
+		gone = gone || strings.HasPrefix(s.Why, "waiting for node ") || strings.HasPrefix(s.Why, "it waits for node ")
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "cannot move %s off node %d:", count(left.Held, "replica"), left.Node)

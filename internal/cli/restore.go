@@ -19,7 +19,7 @@ import (
 )
 
 // allOrNothing is what is known about a restore whose result did not arrive.
-const allOrNothing = "the cluster has restored either everything or nothing; check for a restored topic or queue, " +
+const allOrNothing = "the restore is atomic, but its outcome is unknown; check for a restored topic or queue, " +
 	"and run the restore again if it is missing"
 
 func backupRestoreCommand() *cobra.Command {

@@ -139,7 +139,7 @@ func (c *client) alterCommand() *cobra.Command {
 	cmd.Flags().IntVar(&ch.Copies, "replicas", 0, "replication factor")
 	term.FlagAlias(cmd, "replicas", "copies")
 	cmd.Flags().IntVar(&ch.MinInSync, "min-in-sync", 0, "minimum number of in-sync replicas")
-	cmd.Flags().IntVar(&ch.MinZones, "min-zones", 0, "number of zones that must have a write before it is acknowledged (1: no minimum)")
+	cmd.Flags().IntVar(&ch.MinZones, "min-zones", 0, "number of zones that must store a write before it is acknowledged (1: no minimum)")
 	cmd.Flags().StringVar(&ch.Flush, "flush", "", "flush policy: each (flush every write before acknowledging it) or lazy")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	return cmd

@@ -98,7 +98,7 @@ func (l Layout) CheckMinZones(minZones, version int) *Error {
 	case version < ZonesVersion:
 		return NeedsVersion(op, ZonesVersion)
 	case minZones > max(1, l.Zones()):
-		return Fail(op, Invalid, "a minimum of %d zones is required, but the nodes that store messages are in %d; "+
+		return Fail(op, Invalid, "a minimum of %d zones is required, but the nodes that store messages span only %d; "+
 			"start the nodes with --rack, or lower the minimum", minZones, l.Zones())
 	}
 	return nil

@@ -76,7 +76,7 @@ func (r *Row) goalWord() string {
 	case why != "":
 		return "MISSED: " + why
 	case r.Gap > g.Wanted:
-		return fmt.Sprintf("met: within %v, not %v", g.Most, g.Wanted)
+		return fmt.Sprintf("met: within %v (ideal: %v)", g.Most, g.Wanted)
 	default:
 		return fmt.Sprintf("met: within %v", g.Wanted)
 	}

@@ -22,7 +22,7 @@ type Fault struct {
 var Faults = []Fault{
 	{Name: "none", Says: "no fault (baseline)"},
 	{Name: "kill", Says: "kill the queue or partition leader with SIGKILL, then restart it"},
-	{Name: "kill-catalog", Says: "kill the metadata leader with SIGKILL, then restart it; another node leads the data"},
+	{Name: "kill-catalog", Says: "kill the metadata leader with SIGKILL, then restart it; the queue or partition leader is on another node"},
 	{Name: "kill-other", Says: "kill a node that is not a leader with SIGKILL, then restart it"},
 	{Name: "pause", Says: "pause the leader with SIGSTOP for 5 s"},
 	{Name: "term", Says: "stop the leader with SIGTERM, then restart it"},

@@ -64,7 +64,7 @@ func TestAMedianIsHeldToItsGoal(t *testing.T) {
 		says        string
 	}{
 		{"kafka-insync", "kill", 99 * time.Millisecond, 7, "met: within 100ms"},
-		{"kafka-insync", "kill", 249 * time.Millisecond, 0, "met: within 250ms, not 100ms"},
+		{"kafka-insync", "kill", 249 * time.Millisecond, 0, "met: within 250ms (ideal: 100ms)"},
 		{"kafka-insync", "kill", 251 * time.Millisecond, 0, "MISSED: p50 above 250ms"},
 		{"rocket-dledger", "term", 10 * time.Millisecond, 0, "met: within 50ms"},
 		{"rocket-dledger", "term", 10 * time.Millisecond, 2, "MISSED: 2 client errors"},

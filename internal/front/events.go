@@ -125,7 +125,7 @@ func (e *Events) Refuse(v Event) {
 	if e.hosts[host] >= eventsEach && !e.makeRoom(host, v.At) {
 		key = Event{Client: host}
 		v.User, v.Asked = "", ""
-		v.Text = "more rejected requests from this host, with different users or reasons"
+		v.Text = "additional rejected requests from this host (various users or reasons)"
 		if e.again(key, &v) {
 			return
 		}

@@ -89,7 +89,7 @@ func (s *LazyStream) Append(a core.Append) {
 	case full && a.To != nil: // not at once: who appends may hold a lock that To takes
 		s.after(0, func(core.Now) {
 			a.To.Appended(a.Token, core.Appended{}, &core.Error{Op: "append", Name: s.d.Name,
-				Kind: core.Unavailable, Detail: "the stream cannot be created right now, and too many writes are pending"})
+				Kind: core.Unavailable, Detail: "too many writes are waiting for the stream to be created; retry later"})
 		})
 	}
 }

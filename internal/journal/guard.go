@@ -162,7 +162,7 @@ func (j *Journal) attend() error {
 			continue
 		}
 		if err := f.Check(); err != nil {
-			return j.fail(fmt.Errorf("writes to %q are being lost: %w", h.name, err))
+			return j.fail(fmt.Errorf("writes to %q are not being persisted: %w", h.name, err))
 		}
 	}
 	return nil

@@ -169,7 +169,7 @@ func (j *Journal) Bind(cluster uint64, node core.NodeID) error {
 	}
 	if j.report.Cluster != 0 {
 		return &core.Error{Op: "assign data directory to cluster", Name: j.dir, Kind: core.Exist, Detail: fmt.Sprintf(
-			"it already belongs to node %d of cluster %x", j.report.Node, j.report.Cluster)}
+			"the directory already belongs to node %d of cluster %x", j.report.Node, j.report.Cluster)}
 	}
 	j.report.Cluster, j.report.Node = cluster, node
 	err := j.writeDisk(int(j.format.Load()))
@@ -188,7 +188,7 @@ func (j *Journal) Rebind(from, to uint64) error {
 	}
 	if j.report.Cluster != from {
 		return &core.Error{Op: "assign data directory to cluster", Name: j.dir, Kind: core.Conflict, Detail: fmt.Sprintf(
-			"it belongs to cluster %x, not to %x", j.report.Cluster, from)}
+			"the directory belongs to cluster %x, not to %x", j.report.Cluster, from)}
 	}
 	j.report.Cluster = to
 	err := j.writeDisk(int(j.format.Load()))

@@ -98,7 +98,7 @@ const (
 const magic = "TRIN"
 
 // ErrStranger says that whoever spoke is no node of any cluster.
-var ErrStranger = errors.New("read handshake: missing \"TRIN\" prefix; the other side is not a Trine node's cluster port")
+var ErrStranger = errors.New("read handshake: missing \"TRIN\" prefix; the remote endpoint is not a Trine cluster port")
 
 // AppendHello appends h to dst.
 func AppendHello(dst []byte, h Hello) []byte {

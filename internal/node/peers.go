@@ -227,7 +227,7 @@ func (p *peer) joined(k *link) bool {
 		b.links = append(b.links, k)
 	})
 	k.start()
-	p.n.log.Info("link up", "peer", k.peer.String(), "address", p.address)
+	p.n.log.Info("connected to peer", "peer", k.peer.String(), "address", p.address)
 	return true
 }
 
@@ -246,7 +246,7 @@ func (p *peer) lost(k *link, why error) {
 	p.mu.Unlock()
 	p.hurry()
 	if !p.n.stopped() {
-		p.n.log.Warn("link down", "peer", k.peer.String(), "err", why)
+		p.n.log.Warn("lost connection to peer", "peer", k.peer.String(), "err", why)
 	}
 }
 

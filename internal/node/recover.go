@@ -268,7 +268,7 @@ func (n *Node) leftBehind(cluster uint64) bool {
 func (n *Node) adviseLeftBehind(id core.NodeID) string {
 	lost := n.survived.Load().LostNodes()
 	if slices.Contains(lost, id) {
-		return fmt.Sprintf("it was declared lost during recovery; start node %d with an empty data directory", id)
+		return fmt.Sprintf("node %d was declared lost during recovery; start it with an empty data directory", id)
 	}
 	return fmt.Sprintf("if node %d survived, stop it and run `trine node recover --lost %s` on it; otherwise start it "+
 		"with an empty data directory", id, nodeList(lost))

@@ -17,7 +17,7 @@ const witnessName = "witness"
 // witnessVersion is that of the first clusters that know witnesses.
 const witnessVersion = 2
 
-const witnessText = "This node votes and keeps no messages: trine serve --roles witness.\n"
+const witnessText = "This data directory belongs to a witness, which votes but stores no messages (trine serve --roles witness).\n"
 
 // markWitness says in a new data directory what it is.
 func (n *Node) markWitness() error {

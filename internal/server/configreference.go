@@ -148,7 +148,7 @@ func writeReference(to io.Writer) error {
 
 func writeAliases(to io.Writer) error {
 	text := "\n## Aliases\n\nThese keys of earlier releases are also accepted, as are their environment variables and flags.\n" +
-		"Use them if you may need to roll back: releases before 0.3.0 do not know the current names.\n\n" +
+		"Use them if you may need to roll back: releases before 0.3.0 do not recognize the current names.\n\n" +
 		"| alias | key |\n|---|---|\n"
 	for _, alias := range slices.Sorted(maps.Keys(aliases)) {
 		text += fmt.Sprintf("| `%s` | `%s` |\n", alias, aliases[alias])

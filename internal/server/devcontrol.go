@@ -138,7 +138,7 @@ func (k *desk) order(verb, arg string) (string, error) {
 	}
 	pid := p.PID()
 	if pid == 0 {
-		return "", fmt.Errorf("node %d is not running; to start it: trine dev start %d", id, id)
+		return "", fmt.Errorf("node %d is not running; start it with: trine dev start %d", id, id)
 	}
 	switch verb {
 	case "pid":
@@ -153,10 +153,10 @@ func (k *desk) order(verb, arg string) (string, error) {
 		return stopNode(p, id, syscall.SIGTERM, "was stopped")
 	case "pause":
 		if p.Paused() {
-			return "", fmt.Errorf("node %d is already paused; to resume it: trine dev resume %d", id, id)
+			return "", fmt.Errorf("node %d is already paused; resume it with: trine dev resume %d", id, id)
 		}
 		p.Signal(syscall.SIGSTOP)
-		return fmt.Sprintf("node %d was paused (pid %d); to resume it: trine dev resume %d", id, pid,
+		return fmt.Sprintf("node %d was paused (pid %d); resume it with: trine dev resume %d", id, pid,
 			id), nil
 	case "resume":
 		if !p.Paused() {
@@ -175,9 +175,9 @@ func stopNode(p *launch.Process, id int, s syscall.Signal, outcome string) (stri
 	ctx, cancel := context.WithTimeout(context.Background(), devStopTimeout)
 	defer cancel()
 	if errors.Is(p.Wait(ctx), context.DeadlineExceeded) {
-		return "", fmt.Errorf("node %d is still running after %v; to kill it: trine dev kill %d", id, devStopTimeout, id)
+		return "", fmt.Errorf("node %d is still running after %v; kill it with: trine dev kill %d", id, devStopTimeout, id)
 	}
-	return fmt.Sprintf("node %d %s (pid %d); to restart it: trine dev start %d", id, outcome, pid, id), nil
+	return fmt.Sprintf("node %d %s (pid %d); restart it with: trine dev start %d", id, outcome, pid, id), nil
 }
 
 func readState(data string) (devState, error) {

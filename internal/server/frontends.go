@@ -81,8 +81,8 @@ func (c *config) openGate(seam front.Core, log *slog.Logger) (*auth.Gate, error)
 		return nil, err
 	}
 	if len(from) > 0 {
-		log.Info("anonymous Kafka and RocketMQ clients are allowed (--anonymous-from); they can do everything "+
-			"except change users and ACLs", "from", c.AnonymousFrom)
+		log.Info("anonymous Kafka and RocketMQ clients are allowed (--anonymous-from); they have full access "+
+			"except to user and ACL management", "from", c.AnonymousFrom)
 	}
 	users, err := auth.New(seam.Cluster(), auth.Options{LoopbackUsers: near, Anonymous: from, Log: log})
 	if err != nil {

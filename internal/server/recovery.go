@@ -146,7 +146,7 @@ func (r *recovering) explain(in io.Reader, out io.Writer, s *node.Survivor, plan
 	}
 	if len(others) > 0 {
 		fmt.Fprintf(out, "You must also run this command on %s. When the surviving nodes start, they select the longest\n"+
-			"replicas together. To see what may be missing, then run: trine node recover --report\n\n", named(others))
+			"replicas together. Afterward, to see what may be missing, run: trine node recover --report\n\n", named(others))
 	} else if err := printReport(out, &plan.Outcome.Report); err != nil {
 		return err
 	}

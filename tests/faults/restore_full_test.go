@@ -27,7 +27,7 @@ func TestBackupReadsReplicasWhileTheirLeaderIsDown(t *testing.T) {
 	c.Do(t, "kill", 1)
 	for _, host := range c.Hosts[1:] { // one of them has no replica of the RocketMQ topic
 		out, _ := nodes.Trine("backup", "create", filepath.Join(t.TempDir(), "b.trinebackup"), "--http", host+":15672")
-		if !strings.Contains(out, "3 topics, 0 queues, 30 messages") || !strings.Contains(out, "the follower that was read") {
+		if !strings.Contains(out, "3 topics, 0 queues, 30 messages") || !strings.Contains(out, "taken from a follower") {
 			t.Errorf("through %s: %s", host, out)
 		}
 	}

@@ -167,6 +167,6 @@ func (r *restoring) resolve(lock core.Revision, cause error) error {
 			return unchanged(cause)
 		}
 	}
-	return core.Fail("restore", core.Unknown, "the cluster did not confirm the final step (%v); it has restored either "+
-		"everything or nothing: check for a restored topic or queue, and run the restore again if it is missing", cause)
+	return core.Fail("restore", core.Unknown, "the cluster did not confirm the final step (%v); the restore is atomic, but its "+
+		"outcome is unknown: check for a restored topic or queue, and run the restore again if it is missing", cause)
 }

@@ -114,7 +114,7 @@ func (r *reader) some(ctx context.Context, t *taken) (a core.ReadAnswer, rs []co
 		case err == nil && replica && a.Leader != 0 && patient: // a leader was elected meanwhile
 		case err == nil:
 			if t.fromReplica = replica; replica {
-				t.Lacks = "the leader was unavailable; the follower that was read may be missing the latest messages"
+				t.Lacks = "the leader was unavailable; the backup was taken from a follower and may be missing the latest messages"
 			}
 			return a, rs, known, nil
 		case core.KindOf(err) == core.NotExist || replica && !patient:

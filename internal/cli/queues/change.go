@@ -56,7 +56,7 @@ func (c *commands) create() *cobra.Command {
 	_ = cmd.RegisterFlagCompletionFunc("type", cobra.FixedCompletions([]string{"quorum", "classic", "stream"},
 		cobra.ShellCompDirectiveNoFileComp)) // it is there
 	args.flag(cmd)
-	cmd.Flags().BoolVar(&autoDelete, "auto-delete", false, "delete the queue when its last consumer is gone")
+	cmd.Flags().BoolVar(&autoDelete, "auto-delete", false, "delete the queue when its last consumer unsubscribes")
 	cmd.Flags().BoolVar(&transient, "transient", false, "delete the queue when its node stops (classic queues only)")
 	return cmd
 }

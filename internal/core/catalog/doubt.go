@@ -122,7 +122,7 @@ func (c *Catalog) applyReport(r *reader) Result {
 		return r.invalid()
 	}
 	if !c.runs(by.Node, by.Incarnation) || !c.standing(by.Disk) || c.disks[by.Disk] != by.Node {
-		return refused(core.Fenced, "", "this process of node %d is no longer registered", by.Node)
+		return refused(core.Fenced, "", "the process running as node %d is no longer registered", by.Node)
 	}
 	var res Result
 	for _, e := range ends {

@@ -213,7 +213,7 @@ func (c *Catalog) copyAway(st *stream, d core.DiskID) {
 func (c *Catalog) handOver(p core.Peer) Result {
 	n := c.nodes[p.Node]
 	if n == nil || !c.runs(p.Node, p.Incarnation) {
-		return refused(core.Fenced, "", "this process of node %d is no longer registered", p.Node)
+		return refused(core.Fenced, "", "the process running as node %d is no longer registered", p.Node)
 	}
 	n.leaving = true
 	c.changedNodes()

@@ -205,9 +205,9 @@ func (p *planner) leave(st *stream, id core.NodeID) (to []core.NodeID, why strin
 	case st.Changing:
 		return nil, "a replication mode change is in progress"
 	case len(st.doubt) > 0 || !st.Policy.Raft() && st.Leader == 0:
-		return nil, fmt.Sprintf("it waits for node %d, which has its last complete replica", p.disks[st.lead])
+		return nil, fmt.Sprintf("waiting for node %d, which has the last complete replica", p.disks[st.lead])
 	case p.serving(st, st.Members, p.Living) != servesAll:
-		return nil, "too few of its replicas are available"
+		return nil, "too few replicas are available"
 	}
 	others := slices.Delete(slices.Clone(at), i, i+1)
 	if next := p.next(st, others, p.usable); next != 0 && len(others) < p.replicas(st.Policy, st.At, others) {
@@ -216,7 +216,7 @@ func (p *planner) leave(st *stream, id core.NodeID) (to []core.NodeID, why strin
 		return nil, why
 	}
 	if zones := p.countZones(to); zones < min(st.Policy.MinZones, p.countZones(at)) {
-		return nil, fmt.Sprintf("it requires replicas in %d zones and would have %d; add a node in zone %q, or lower the minimum",
+		return nil, fmt.Sprintf("replicas must span %d zones but would span only %d; add a node in zone %q, or lower the minimum",
 			st.Policy.MinZones, zones, p.Zone(id))
 	}
 	return to, ""
@@ -233,13 +233,13 @@ func (p *planner) leaveFewer(st *stream, others []core.NodeID, fewer bool) ([]co
 	n, asks := len(others), p.replicas(st.Policy, st.At, others)
 	switch {
 	case n == 0:
-		return nil, "it has no other replica, and no other node can host one"
+		return nil, "this is the only replica, and no other node can host it"
 	case p.serving(st, ms, p.Stores) != servesAll:
-		return nil, "too few of its other replicas are available and in sync"
+		return nil, "too few other replicas are available and in sync"
 	case fewer || n >= asks || len(st.Members) < asks && n > 1: // or it asks for as many as there are nodes
 		return others, ""
 	}
-	return nil, fmt.Sprintf("it asks for %d replicas but would have only %d; no other node can host one", asks, n)
+	return nil, fmt.Sprintf("replication factor is %d, but the replica count would drop to %d; no other node can host a replica", asks, n)
 }
 
 // next returns the eligible node for one more replica of st in addition to those on the nodes at, or 0.

@@ -30,7 +30,7 @@ func (c *Catalog) applyChanges(r *reader, names []named) Result {
 		return r.invalid()
 	}
 	if by != (core.Peer{}) && !c.runs(by.Node, by.Incarnation) {
-		return refused(core.Fenced, "", "this process of node %d is not registered", by.Node)
+		return refused(core.Fenced, "", "the process running as node %d is not registered", by.Node)
 	}
 	if len(cs) > changesMax {
 		return refused(core.TooLarge, "", "too many changes: %d (maximum %d)", len(cs), changesMax)

@@ -132,7 +132,7 @@ func (c *Catalog) checkZones(name string, p core.Policy, at []core.NodeID, repli
 		return Result{}
 	}
 	if zones := c.countZones(at); zones+max(0, replicas-len(at)) < p.MinZones {
-		return refused(core.Invalid, name, "a minimum of %d zones is required, but nodes %s are in %d; "+
+		return refused(core.Invalid, name, "a minimum of %d zones is required, but nodes %s span only %d; "+
 			"choose nodes in more zones, or lower the minimum", p.MinZones, list(at), zones)
 	}
 	return Result{}

@@ -361,14 +361,14 @@ func TestImpossibleMinZonesIsRejected(t *testing.T) {
 		command []byte
 		want    string
 	}{
-		{define(three), "nodes that store messages are in 2"},
-		{alter("s", core.Alteration{Policy: &three}), "nodes that store messages are in 2"},
+		{define(three), "nodes that store messages span only 2"},
+		{alter("s", core.Alteration{Policy: &three}), "nodes that store messages span only 2"},
 		{define(core.Single(core.FlushEach).WithMinZones(2)), "at least 2 replicas"},
 		{define(core.Primary(2, core.FlushEach).WithMinZones(2)), "synchronous replication"},
-		{define(two, 1, 2), "nodes 1, 2 are in 1"},
-		{Move("s", []core.NodeID{1, 2}), "nodes 1, 2 are in 1"},
-		{Move("s", []core.NodeID{3}), "nodes 3 are in 1"},
-		{alter("s", core.Alteration{At: []core.NodeID{1, 2}}), "nodes 1, 2 are in 1"},
+		{define(two, 1, 2), "nodes 1, 2 span only 1"},
+		{Move("s", []core.NodeID{1, 2}), "nodes 1, 2 span only 1"},
+		{Move("s", []core.NodeID{3}), "nodes 3 span only 1"},
+		{alter("s", core.Alteration{At: []core.NodeID{1, 2}}), "nodes 1, 2 span only 1"},
 	} {
 		if out := z.apply(c.command); !strings.Contains(out, c.want) {
 			t.Errorf("command %d: %s, want %q", i, out, c.want)

@@ -192,7 +192,7 @@ func (s *Shard) closed(c *copyOf, m *core.Enter, h *record.Header, st *replica.S
 		return &core.Error{Op: "append", Name: c.def.Name, Kind: core.Refused, Epoch: c.epoch}
 	case m.Ack == core.AckCommit && st.FewZones:
 		return &core.Error{Op: "append", Name: c.def.Name, Kind: core.Refused, Epoch: c.epoch,
-			Detail: fmt.Sprintf("its in-sync replicas are in fewer than %d zones", c.def.Policy.MinZones)}
+			Detail: fmt.Sprintf("the in-sync replicas span fewer than %d zones", c.def.Policy.MinZones)}
 	case c.q != nil && c.ready && c.q.Full(int64(h.Count)+int64(c.rep.Status().LogEnd-c.next), int64(len(m.Batch))-record.HeaderSize):
 		return &core.Error{Op: "append", Name: c.def.Name, Kind: core.Full, Detail: core.LimitReached}
 	}

@@ -253,7 +253,7 @@ func (s *Shard) event(e *Event) {
 // decide, and all of that may touch further copies.
 func (s *Shard) finish() {
 	for round := 0; ; round++ {
-		core.Assert(round < 1000, "step did not finish within 1000 rounds")
+		core.Assert(round < 1000, "event loop step did not finish within 1000 iterations")
 		if s.restored {
 			s.restored = false
 			s.catalogChanged()

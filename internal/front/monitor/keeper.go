@@ -55,7 +55,7 @@ func (s *Survey) Group(ctx context.Context, p sharing.Protocol, name string) (*G
 	}
 	if len(all.Silent) > 0 {
 		return nil, &core.Error{Op: "find group", Name: name, Kind: core.Unavailable,
-			Detail: fmt.Sprintf("no response from %s, where the group may be coordinated", nodes(all.Silent))}
+			Detail: fmt.Sprintf("no response from %s, which may host the group's coordinator", nodes(all.Silent))}
 	}
 	return nil, &core.Error{Op: "find group", Name: name, Kind: core.NotExist}
 }

@@ -30,9 +30,9 @@ func (e *evidence) why() string {
 		return fmt.Sprintf("Unavailable through this node. The leader, node %d, is running and reachable from other nodes.",
 			e.Promise.UnreachableLeader)
 	case e.Promise.ReadOnly && len(e.Promise.WaitsFor) > 0:
-		return "Consumers are served, but new messages are rejected. Waiting for " + nodes(e.Promise.WaitsFor) + "."
+		return "Consumers still receive messages, but new messages are rejected. Waiting for " + nodes(e.Promise.WaitsFor) + "."
 	case e.Promise.ReadOnly:
-		return "Consumers are served, but new messages are rejected."
+		return "Consumers still receive messages, but new messages are rejected."
 	case e.Promise.State == down && len(e.Promise.WaitsFor) > 0:
 		return "Unavailable. Waiting for " + nodes(e.Promise.WaitsFor) + "."
 	case e.Promise.State == down:
@@ -63,9 +63,9 @@ func (e *evidence) reason() string {
 			full++
 		}
 	}
-	its, are := "its only consumer", "is"
+	its, are := "the only consumer", "is"
 	if active > 1 {
-		its, are = fmt.Sprintf("its %d consumers", active), "are"
+		its, are = fmt.Sprintf("all %d consumers", active), "are"
 	}
 	switch {
 	case !e.known:
@@ -79,7 +79,7 @@ func (e *evidence) reason() string {
 	case full == active:
 		return fmt.Sprintf("%s %s slow: %s unacknowledged, which is the prefetch limit", its, are, count(held))
 	case full > 0:
-		return fmt.Sprintf("%d of its %d consumers are slow: they have reached their prefetch limit", full, active)
+		return fmt.Sprintf("%d of %d consumers are slow: they have reached their prefetch limit", full, active)
 	}
 	return its + " " + are + " below the prefetch limit; the network or the node may be the bottleneck"
 }

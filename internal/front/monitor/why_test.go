@@ -22,12 +22,12 @@ func TestAQueueSaysWhyItGrows(t *testing.T) {
 		{evidence{Object: at(3118, 36, 36), known: true}, "Growing by 36/s: 36/s published, 0/s acknowledged. No consumers."},
 		{evidence{Object: at(3118, 54, 36), settled: 18, known: true, consumers: []core.ConsumerInfo{full, standby}},
 			"Growing by 36/s: 54/s published, 18/s acknowledged. " +
-				"Its only consumer is slow: 20 unacknowledged, which is the prefetch limit."},
+				"The only consumer is slow: 20 unacknowledged, which is the prefetch limit."},
 		{evidence{Object: at(5, 1200, 0.25), settled: 1199.75, known: true, consumers: []core.ConsumerInfo{full, idle}},
 			"Growing by 0.3/s: 1,200/s published, 1,200/s acknowledged. " +
-				"1 of its 2 consumers are slow: they have reached their prefetch limit."},
+				"1 of 2 consumers are slow: they have reached their prefetch limit."},
 		{evidence{Object: at(5, 9, 1), settled: 8, known: true, consumers: []core.ConsumerInfo{idle, idle}},
-			"Growing by 1/s: 9/s published, 8/s acknowledged. Its 2 consumers are below the prefetch limit; the network or the node may be the bottleneck."},
+			"Growing by 1/s: 9/s published, 8/s acknowledged. All 2 consumers are below the prefetch limit; the network or the node may be the bottleneck."},
 		{evidence{Object: at(5, 9, 1), settled: 8, redelivered: 4, known: true, consumers: []core.ConsumerInfo{full}},
 			"Growing by 1/s: 9/s published, 8/s acknowledged. " +
 				"4/s are redelivered: consumers requeue them or disconnect before acknowledging."},
@@ -62,7 +62,7 @@ func TestQueueBelowItsMinimumOfZonesIsReadOnly(t *testing.T) {
 	}
 	e := describe()
 	if e.Promise.String() != "read-only: 4 replicas, flushed by a majority, in at least 2 zones" || e.Waiting == nil || *e.Waiting != 7 ||
-		e.why() != "Consumers are served, but new messages are rejected. Waiting for nodes 3 and 4." {
+		e.why() != "Consumers still receive messages, but new messages are rejected. Waiting for nodes 3 and 4." {
 		t.Errorf("got %s, %v waiting: %s", e.Promise, e.Waiting, e.why())
 	}
 

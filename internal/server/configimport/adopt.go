@@ -146,13 +146,13 @@ var otherFormats = []struct {
 	content *regexp.Regexp
 	why     string
 }{
-	{regexp.MustCompile(`\A(\s*%.*\n)*\s*\[\s*(%.*\s*)*[{\]]`), "it contains Erlang terms (advanced.config or rabbitmq.config); " +
+	{regexp.MustCompile(`\A(\s*%.*\n)*\s*\[\s*(%.*\s*)*[{\]]`), "the file contains Erlang terms (advanced.config or rabbitmq.config); " +
 		"rewrite its settings in the format of rabbitmq.conf and import that file"},
-	{regexp.MustCompile(`(?m)^\s*\w+\s*\{\s*[\w.]+LoginModule\s`), "it is a JAAS file; " + createUsers},
-	{regexp.MustCompile(`(?m)^(accounts|globalWhiteRemoteAddresses|accessKey):`), "it is a RocketMQ ACL file; " + createUsers},
-	{regexp.MustCompile(`\A\s*\{\s*["}]`), "it is JSON; load RabbitMQ definitions with trine serve --definitions, " +
+	{regexp.MustCompile(`(?m)^\s*\w+\s*\{\s*[\w.]+LoginModule\s`), "this is a JAAS file; " + createUsers},
+	{regexp.MustCompile(`(?m)^(accounts|globalWhiteRemoteAddresses|accessKey):`), "this is a RocketMQ ACL file; " + createUsers},
+	{regexp.MustCompile(`\A\s*\{\s*["}]`), "this is a JSON file; load RabbitMQ definitions with trine serve --definitions, " +
 		"and configure RocketMQ's proxy with the rocketmq.grpc, tls and anonymous-from settings"},
-	{regexp.MustCompile(`(?m)^(apiVersion|services):`), "it is a Kubernetes or Compose file; " +
+	{regexp.MustCompile(`(?m)^(apiVersion|services):`), "this is a Kubernetes or Compose file; " +
 		"import the broker's configuration file, or pass the environment variables to Trine's image"},
 }
 

@@ -47,7 +47,7 @@ var kafkaRules = []rule{
 	{`(offsets\.topic|transaction\.state\.log|share\.coordinator\.state\.topic)\.replication\.factor`, "[1-3]", Skipped,
 		"internal topics have at least three replicas, or one on each node of a smaller cluster"},
 	{`.*\.min\.isr`, "1", Skipped, "1 is the lowest possible value and has no effect"},
-	{`.*\.min\.isr`, "", Warning, "Trine has no separate minimum of in-sync replicas for internal topics; check kafka.min-in-sync"},
+	{`.*\.min\.isr`, "", Warning, "Trine has no separate min.insync.replicas for internal topics; check kafka.min-in-sync"},
 	{`num\..*threads.*|num\.replica\.fetchers|background\.threads`, "", Skipped, "Trine uses all CPUs automatically"},
 	{`log\.retention\.check\.interval\.ms|offsets\.retention\.check\.interval\.ms|log\.(segment\.delete\.delay|flush\.(offset|start|scheduler))\..*|` +
 		`log\.cleaner\.(threads|backoff\.ms|dedupe\..*|io\..*)|delete\.records\.purgatory\..*|.*cleanup\.interval\.ms|` +

@@ -73,7 +73,7 @@ func (c *converter) kafkaMechanisms() {
 		case slices.ContainsFunc(enabled, func(m string) bool { return m != "PLAIN" && !strings.HasPrefix(m, "SCRAM-SHA-") }):
 			l.fail("Trine supports only PLAIN, SCRAM-SHA-256 and SCRAM-SHA-512; switch clients that use other mechanisms to passwords")
 		case !slices.Contains(enabled, "PLAIN"):
-			l.fail("Trine cannot disable PLAIN, so clients could also send their passwords unhashed")
+			l.fail("Trine cannot disable PLAIN, so clients could also send plaintext passwords")
 		default:
 			l.note(Imported, "Trine accepts PLAIN, SCRAM-SHA-256 and SCRAM-SHA-512")
 		}

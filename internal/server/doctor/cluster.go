@@ -117,7 +117,7 @@ func (e *examination) roles(nodes []admin.NodeHealth) {
 	case len(nodes) == 1:
 		e.ok(ofRoles, "single-node cluster: there is no redundancy if the node or its disk fails")
 	case voters%2 == 0:
-		e.warn(ofRoles, "add a node or a witness (--roles witness)", "%d voters tolerate no more failures than %d", voters,
+		e.warn(ofRoles, "add a node or a witness (--roles witness)", "%d voters provide no more fault tolerance than %d", voters,
 			voters-1)
 	case data < voters:
 		e.ok(ofRoles, "the cluster has %d voters (witnesses: %d)", voters, voters-data)

@@ -154,6 +154,6 @@ func (m *Metrics) cluster(p *prom.Page, wanted []string, of all) {
 			func(x *topology.ExchangeInfo) int { return bound[[2]string{x.VHost, x.Name}] })
 	}
 	if names {
-		add("rabbitmq_cluster_exchange_name", "Lists the exchanges; always 1.", func(*topology.ExchangeInfo) int { return 1 })
+		add("rabbitmq_cluster_exchange_name", "Information about each exchange; always 1.", func(*topology.ExchangeInfo) int { return 1 })
 	}
 }

@@ -32,7 +32,7 @@ func (d *kafkaDoor) secured() bool { return strings.HasSuffix(d.name, ssl) }
 func (c *Settings) Check(n *protocol.Node) error {
 	if copies := c.Copies; copies < 1 || copies > 7 || c.MinInSync < 1 || c.MinInSync > copies {
 		return fmt.Errorf("invalid --kafka-replicas %d or --kafka-min-in-sync %d: the replication factor must be from 1 to 7, "+
-			"and the minimum of in-sync replicas from 1 to the replication factor", copies, c.MinInSync)
+			"and the minimum number of in-sync replicas from 1 to the replication factor", copies, c.MinInSync)
 	}
 	if _, err := c.rules(); err != nil {
 		return err

@@ -258,7 +258,7 @@ func (v *View) apply(d *TopicDoc, c *Change, w Wish, next *uint32) ([]core.Chang
 	for id := len(p.Numbers); id < max(w.Read, w.Write); id++ {
 		if *next > wire.QueueNumberMax {
 			return nil, &core.Error{Op: "create topic", Name: c.Topic, Kind: core.Full,
-				Detail: "the cluster has run out of queue numbers"}
+				Detail: "the cluster has run out of queue IDs"}
 		}
 		p.Numbers = append(p.Numbers, *next)
 		*next++
