@@ -1,13 +1,3 @@
-// Package metrics shows what AMQP's front end knows under the names that RabbitMQ's Prometheus plugin
-// has for it, so that boards and alert rules made for RabbitMQ find them.
-//
-//	/metrics                    sums of this node (Sums)
-//	/metrics/per-object         every queue, channel and connection (PerObject)
-//	/metrics/detailed           some families of them (Detailed)
-//	/metrics/memory-breakdown   memory by kind (Memory)
-//
-// Boards add up the nodes. So a queue is shown by the node that leads it, and a connection by the one
-// that has it. What a queue's consumers did is counted by their own nodes.
 package metrics
 
 import (
