@@ -108,6 +108,10 @@ var plants = []planted{
 	{"clients", "internal/protocol/kafka/a.go", `import "github.com/twmb/franz-go/pkg/kmsg"`, ""},
 	{"clients", "internal/drill/a.go", `import "github.com/twmb/franz-go/pkg/kgo"`, ""},
 	{"clients", "internal/node/a_test.go", `import "github.com/twmb/franz-go/pkg/kgo"`, ""},
+
+	{"comments", "internal/node/a.go", ``, "internal/node: add a doc.go"},
+	{"comments", "release/a.go", ``, "release: add a doc.go"},
+	{"comments", "tests/faults/a_test.go", ``, ""},
 }
 
 // TestEveryRuleFindsWhatIsPlanted proves that each rule can fail.

@@ -12,7 +12,7 @@ type rule func(files []*file) []string
 
 var rules = map[string]rule{
 	"imports": imports, "pure": pure, "words": words, "raft": raftInOneFile,
-	"seam": seam, "clients": clients,
+	"seam": seam, "clients": clients, "comments": packageComments,
 }
 
 // within reports whether pkg is top or a package below it.
