@@ -83,15 +83,13 @@ func number(q url.Values, name string, none int64) (int64, error) {
 const sameMs = 5000
 
 // currentWording translates the node events of releases before 0.3.0, so that an event is listed only once
-// during a rolling upgrade. It covers the events that several nodes report.
+// during a rolling upgrade. It covers changes of state, release and metadata leadership.
 var currentWording = strings.NewReplacer(
 	" is new", " joined the cluster",
 	" is dead", " is down",
 	" is alive again", " is back up",
 	" is drained", " is draining",
 	" was started again", " restarted",
-	" has room on its disk again", " has enough disk space again",
-	" has hardly room on its disk: it takes no new messages", " is low on disk space and is rejecting new messages",
 	" runs release ", " is running release ",
 	" leads the catalog", " became the metadata leader",
 )
