@@ -8,12 +8,12 @@ import (
 
 // This file finds what people mean by a name.
 
-// Nearest returns the name that somebody who wrote wrong most likely meant; "" where none is near.
+// NearestName returns the name that somebody who wrote wrong most likely meant; "" where none is near.
 func NearestName(wrong string, names []string) string {
 	return protocol.Nearest(wrong, names)
 }
 
-// Missing says that something is not there, and what is like it.
+// MissingName says that something is not there, and what is like it.
 func MissingName(what, name string, known []string) error {
 	if like := NearestName(name, known); like != "" {
 		return fmt.Errorf("%s not found; did you mean %q?", what, like)

@@ -9,7 +9,7 @@ import (
 	"trine/internal/protocol/amqp/topology"
 )
 
-// Connection is one connection of this node, for those who operate it.
+// ConnectionInfo is one connection of this node, for those who operate it.
 type ConnectionInfo struct {
 	Name       string // "client:port -> server:port"
 	User       string
@@ -34,7 +34,7 @@ type ConnectionInfo struct {
 	Pending    int    // bytes that wait to be sent
 }
 
-// Channel is one channel of this node, for those who operate it.
+// ChannelInfo is one channel of this node, for those who operate it.
 type ChannelInfo struct {
 	Connection    *ConnectionInfo
 	Number        int
@@ -53,7 +53,7 @@ type ChannelInfo struct {
 // Name is the channel's, as RabbitMQ makes it.
 func (i *ChannelInfo) Name() string { return fmt.Sprintf("%s (%d)", i.Connection.Name, i.Number) }
 
-// Consumer is one consumer of this node.
+// ConsumerInfo is one consumer of this node.
 type ConsumerInfo struct {
 	Channel   *ChannelInfo
 	ID        core.ConsumerID

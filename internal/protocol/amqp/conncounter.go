@@ -13,7 +13,7 @@ import (
 // counts from a document that each of them maintains. Only users and virtual hosts with a limit are recorded, so
 // nothing is written unless a limit is set.
 
-// Tally is one node's. Its methods may be called from any goroutine.
+// connCounter is one node's. Its methods may be called from any goroutine.
 type connCounter struct {
 	self string // the key of this node's document
 
@@ -25,21 +25,21 @@ type connCounter struct {
 	again  bool                  // and mine has changed meanwhile
 }
 
-// Counts are how many there are at once.
+// connCounts are how many there are at once.
 type connCounts struct {
 	Hosts    map[string]int `json:"hosts,omitempty"`    // connections, by virtual host
 	Users    map[string]int `json:"users,omitempty"`    // connections, by user
 	Channels map[string]int `json:"channels,omitempty"` // by user
 }
 
-// New gives the tally of a node whose document has the key self.
+// newConnCounter gives the tally of a node whose document has the key self.
 func newConnCounter(self string) *connCounter {
 	return &connCounter{self: self, mine: none(), others: map[string]connCounts{}}
 }
 
 func none() connCounts { return connCounts{map[string]int{}, map[string]int{}, map[string]int{}} }
 
-// Verdict is what limits say.
+// limitVerdict is what limits say.
 type limitVerdict uint8
 
 // The verdicts.
@@ -155,7 +155,7 @@ func (t *connCounter) Tell(c front.Core, l ConnLimits) {
 		})
 }
 
-// Limits says whether a virtual host's connections, and a user's connections and
+// ConnLimits says whether a virtual host's connections, and a user's connections and
 // channels, are limited.
 type ConnLimits struct{ Host, User, Channels func(name string) bool }
 

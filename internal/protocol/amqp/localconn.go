@@ -15,7 +15,7 @@ import (
 //
 //	caller ──▶ Feed ──▶ front.Conn ──▶ Out ──▶ frames ──▶ caller
 
-// Conn is one connection in a virtual host. It has one channel, is listed nowhere, and
+// LocalConn is one connection in a virtual host. It has one channel, is listed nowhere, and
 // is used by one goroutine at a time.
 type LocalConn struct {
 	c        front.Conn
@@ -36,7 +36,7 @@ type reply struct {
 // open numbers the connections of this process; the numbers of sockets are below.
 var open atomic.Uint64
 
-// Open makes a connection for a user who was let in already, in a virtual host that
+// OpenLocal makes a connection for a user who was let in already, in a virtual host that
 // he may enter.
 func OpenLocal(f *Front, user, vhost string, client front.Info) *LocalConn {
 	d := &LocalConn{frameMax: f.FrameMax()}
@@ -85,7 +85,7 @@ func (d *LocalConn) Publish(ctx context.Context, exchange, key string, props wir
 	}
 }
 
-// Message is one message taken out of a queue.
+// LocalMessage is one message taken out of a queue.
 type LocalMessage struct {
 	Exchange, Key string
 	Tag           uint64

@@ -22,7 +22,7 @@ import (
 // Its owner guards a Place, except while it is Busy: then nobody changes it, and Open may work
 // off what was read without keeping others waiting.
 
-// Place is where a consumer is in its stream.
+// streamCursor is where a consumer is in its stream.
 type streamCursor struct {
 	Busy  bool          // being sought, or read
 	Found []streamEntry // read and not delivered
@@ -34,7 +34,7 @@ type streamCursor struct {
 	filter *message.Filter // nil: everything
 }
 
-// Entry is one message of a stream.
+// streamEntry is one message of a stream.
 type streamEntry struct {
 	Offset core.Offset
 	message.Message
@@ -49,7 +49,7 @@ const (
 // afterLast stands for the end of a stream until it is known.
 const afterLast = core.Offset(-1)
 
-// Seek gives the place that a consumer's arguments ask for; done is called on the node's
+// seekStream gives the place that a consumer's arguments ask for; done is called on the node's
 // loop, and the place is Busy until then.
 func seekStream(l front.Log, q *topology.Queue, args wire.Table, now core.Stamp, done func(error)) *streamCursor {
 	r := &streamCursor{Busy: true, queue: q.Name, filter: message.FilterOf(args)}
@@ -108,7 +108,7 @@ func (r *streamCursor) Read(l front.Log, s core.StreamID, near bool, done func(c
 		func(as []core.ReadAnswer) { done(as[0]) })
 }
 
-// Opened is what is to be delivered of an answer.
+// streamOpened is what is to be delivered of an answer.
 type streamOpened struct {
 	Damaged bool // what was read is no batch
 
@@ -179,7 +179,7 @@ func (r *streamCursor) Take(o streamOpened) error {
 	return o.err
 }
 
-// Length counts what a stream holds; done is called on the node's loop.
+// streamLength counts what a stream holds; done is called on the node's loop.
 func streamLength(l front.Log, s core.StreamID, done func(int64, error)) {
 	l.Find(core.Find{Stream: s, Kind: core.FindStart}, func(start core.Found, err error) {
 		if err != nil {

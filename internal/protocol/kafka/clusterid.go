@@ -9,7 +9,7 @@ import (
 
 const clusterKey = "kafka/cluster"
 
-// Cluster gives the cluster's id, nil while it has none. The first who asks draws it.
+// ClusterID gives the cluster's id, nil while it has none. The first who asks draws it.
 func ClusterID(c front.Cluster, draw func() [16]byte) *string {
 	if d, ok := c.Get(clusterKey); ok {
 		id := string(d.Value)

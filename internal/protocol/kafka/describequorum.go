@@ -9,10 +9,10 @@ import (
 	"trine/internal/core"
 )
 
-// Topic is by which name clients ask about what the nodes agree on.
+// quorumTopic is by which name clients ask about what the nodes agree on.
 const quorumTopic = "__cluster_metadata"
 
-// Answer puts together what is known of the copies of the catalog.
+// quorumAnswer puts together what is known of the copies of the catalog.
 func quorumAnswer(a *kmsg.DescribeQuorumResponse, about *core.Survey, nodes []core.NodeInfo, now core.Stamp) {
 	p := kmsg.NewDescribeQuorumResponseTopicPartition()
 	p.LeaderEpoch, p.HighWatermark, p.LeaderID = int32(about.Epoch), int64(about.Held)+1, -1

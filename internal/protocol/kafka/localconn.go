@@ -11,7 +11,7 @@ import (
 	"trine/internal/front/auth"
 )
 
-// Ask carries out one request for somebody who has logged in elsewhere. The request's version must be set.
+// AskLocal carries out one request for somebody who has logged in elsewhere. The request's version must be set.
 func AskLocal(ctx context.Context, f *Front, who auth.Principal, client front.Info, q kmsg.Request) (
 	kmsg.Response, error) {
 	w := front.NewSocketless(client, f.Clock())

@@ -36,7 +36,7 @@ type Refusal struct {
 	Text string // why
 }
 
-// In looks for a refusal in an answer.
+// refusalsIn looks for a refusal in an answer.
 func refusalsIn(r kmsg.Response) (Refusal, bool) {
 	if m, is := r.(*kmsg.MetadataResponse); is { // often asked for, and may be long
 		for i := range m.Topics {
@@ -107,7 +107,7 @@ func find(v reflect.Value, of string) (Refusal, bool) {
 	return Refusal{}, false
 }
 
-// text gives a string, or what a pointer to one has.
+// refusalText gives a string, or what a pointer to one has.
 func refusalText(v reflect.Value) string {
 	if v.Kind() == reflect.Pointer && !v.IsNil() {
 		v = v.Elem()

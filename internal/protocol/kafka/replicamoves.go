@@ -16,10 +16,10 @@ import (
 //	                            │ cancelled
 //	                            └──────────▶ replicas
 
-// copiesMax is the most copies that a stream may have.
+// moveCopiesMax is the most copies that a stream may have.
 const moveCopiesMax = 7
 
-// Refusal is what a client is told instead.
+// moveRefusal is what a client is told instead.
 type moveRefusal struct {
 	Code int16
 	Text string // "": the code says all
@@ -42,7 +42,7 @@ type Ongoing struct {
 	Replicas, Adding, Removing []int32
 }
 
-// Of gives a partition's reassignment, nil where there is none: what only changes who is
+// movesOf gives a partition's reassignment, nil where there is none: what only changes who is
 // preferred to lead is none.
 func movesOf(s *core.Stream) *Ongoing {
 	if s == nil || s.From == nil {

@@ -11,10 +11,10 @@ import (
 // has closed them. This check does not depend on either, so that an operator who lowers
 // retention.ms to purge a topic finds it empty after log.retention.check.interval.ms, as in Kafka.
 
-// Each is log.retention.check.interval.ms.
+// retentionEvery is log.retention.check.interval.ms.
 const retentionEvery = 300 * core.Second
 
-// Keeper looks through the partitions that this node leads.
+// retentionKeeper looks through the partitions that this node leads.
 type retentionKeeper struct {
 	Core   front.Core
 	Prefix string // of the streams' names

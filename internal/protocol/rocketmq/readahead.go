@@ -22,13 +22,13 @@ const (
 	restBytesMax = 512 << 10
 )
 
-// Memory is the node's, of which rests are a part.
+// readAheadMemory is the node's, of which rests are a part.
 type readAheadMemory interface {
 	Near() bool // it is about to become short
 	Keep(n int) // bytes more are kept
 }
 
-// Budget counts the rests of all connections of a node.
+// readAheadBudget counts the rests of all connections of a node.
 type readAheadBudget struct {
 	Memory readAheadMemory // nil: there is enough
 	rests  atomic.Int32
@@ -41,7 +41,7 @@ func (b *readAheadBudget) keep(rests, bytes int) {
 	}
 }
 
-// Ahead is what is kept for one connection, whose lock guards it.
+// readAhead is what is kept for one connection, whose lock guards it.
 type readAhead struct {
 	Budget *readAheadBudget
 	rests  []rest

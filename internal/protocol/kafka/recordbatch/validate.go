@@ -17,7 +17,7 @@ const (
 	zstdFrom    = 7
 )
 
-// Batch is one partition's share of a Produce request.
+// Validate is one partition's share of a Produce request.
 type Validate struct {
 	Bytes   []byte
 	Version int16 // of the request

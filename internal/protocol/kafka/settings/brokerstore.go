@@ -22,7 +22,7 @@ const (
 	all          = "all"
 )
 
-// document is the form of what brokers are told.
+// brokerDocument is the form of what brokers are told.
 type brokerDocument struct {
 	Version  int               `json:"version"`
 	Settings map[string]string `json:"settings"`
@@ -36,7 +36,7 @@ type told struct {
 	revision core.Revision
 }
 
-// Book is what one node knows of it. It may be used from any goroutine.
+// BrokerStore is what one node knows of it. It may be used from any goroutine.
 type BrokerStore struct {
 	self core.NodeID
 	log  *slog.Logger
@@ -45,7 +45,7 @@ type BrokerStore struct {
 	told map[string]told // by id
 }
 
-// New begins with how the node was started.
+// NewBrokerStore begins with how the node was started.
 func NewBrokerStore(self core.NodeID, started map[string]string, log *slog.Logger) *BrokerStore {
 	id := strconv.Itoa(int(self))
 	started["broker.id"], started["node.id"] = id, id

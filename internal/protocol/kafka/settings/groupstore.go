@@ -11,7 +11,7 @@ import (
 	"trine/internal/core"
 )
 
-// Prefix is where the documents stand in the catalog; behind it follows a group's name.
+// GroupPrefix is where the documents stand in the catalog; behind it follows a group's name.
 const GroupPrefix = "kafka/group-settings/"
 
 const version = 1
@@ -23,7 +23,7 @@ type document struct {
 	revision core.Revision
 }
 
-// Book is what one node knows of it. The zero Book is ready, for any goroutine.
+// GroupStore is what one node knows of it. The zero Book is ready, for any goroutine.
 type GroupStore struct {
 	mu   sync.Mutex
 	told map[string]document

@@ -89,10 +89,10 @@ var shapes = [...][]shape{
 // itemsMax bounds the items of one request, of all its arrays together.
 const itemsMax = 1 << 20
 
-// Err says that a request has another form than its version.
+// ErrShape says that a request has another form than its version.
 var ErrShape = errors.New("request does not match the schema of its version")
 
-// Check walks through a request of a flexible version.
+// CheckShape walks through a request of a flexible version.
 func CheckShape(key kmsg.Key, version int16, body []byte) error {
 	if key < 0 || int(key) >= len(shapes) {
 		return ErrShape

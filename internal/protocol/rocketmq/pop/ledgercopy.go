@@ -15,7 +15,7 @@ import (
 // Each node keeps a local copy of a ledger by following the ledger's stream, and appends entries to that stream.
 // The stream's leader writes snapshots and trims it.
 
-// Options are what a Clerk needs to know.
+// ledgerOptions are what a Clerk needs to know.
 type ledgerOptions struct {
 	Name    string                                   // of the ledger's stream, which the first entry makes
 	Streams string                                   // what the names of the streams that it is about begin with
@@ -25,7 +25,7 @@ type ledgerOptions struct {
 	Log     *slog.Logger
 }
 
-// Clerk is safe for any goroutine. It calls back on the node's loop.
+// ledgerCopy is safe for any goroutine. It calls back on the node's loop.
 type ledgerCopy struct {
 	core   front.Core
 	o      ledgerOptions
@@ -46,7 +46,7 @@ const (
 	sumMin    = 8 << 20
 )
 
-// New begins to follow the ledger.
+// newLedgerCopy begins to follow the ledger.
 func newLedgerCopy(c front.Core, o ledgerOptions) *ledgerCopy {
 	if o.SumMin == 0 {
 		o.SumMin = sumMin
