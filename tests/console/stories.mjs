@@ -59,7 +59,7 @@ const stories = {
     await page.keyboard.press('ArrowDown'); // to the first row
     await page.keyboard.press('Enter');
     await heading('grows').waitFor();
-    await page.getByText(/holds \d+ of its \d+ messages|consumers? (is|are) slow/).first().waitFor();
+    await page.getByText(/consumers? (is|are) slow/).first().waitFor();
   },
 
   async 'a published message can be read, and stays'() {
@@ -84,7 +84,7 @@ const stories = {
 
   async 'the first page says what would be lost if a node failed now'() {
     await go(page, '#/');
-    const table = page.getByRole('table', { name: 'If a node failed now' });
+    const table = page.getByRole('table', { name: 'If a node fails' });
     const { node } = await api('GET', 'queues/%2F/live'); // it has one copy
     const row = table.getByRole('row', { name: `Node ${node.at(-1)}` });
     await row.getByRole('link', { name: 'live' }).first().waitFor();
@@ -92,12 +92,12 @@ const stories = {
   },
 
   async 'words of RabbitMQ, Kafka and RocketMQ lead to what their users look for'() {
-    const found = { 'Queues that grow': ['Queues and topics', 'grows'], 'Consumer groups by lag': ['Consumer groups', 'readers'],
-      'Refused requests': ['Refused requests', 'invalid username or password'], 'Copies that are behind': ['Nodes', 'Node 3'] };
-    for (const [words, name] of [['slow consumer', 'Queues that grow'], ['unacked', 'Queues that grow'],
+    const found = { 'Growing queues': ['Queues and topics', 'grows'], 'Consumer groups by lag': ['Consumer groups', 'readers'],
+      'Rejected requests': ['Rejected requests', 'invalid username or password'], 'Lagging replicas': ['Nodes', 'Node 3'] };
+    for (const [words, name] of [['slow consumer', 'Growing queues'], ['unacked', 'Growing queues'],
       ['consumer lag', 'Consumer groups by lag'], ['consumerProgress', 'Consumer groups by lag'],
-      ['access refused', 'Refused requests'], ['sasl authentication', 'Refused requests'], ['acl', 'Refused requests'],
-      ['unsynchronised mirrors', 'Copies that are behind'], ['under-replicated partitions', 'Copies that are behind'], ['slave fall behind', 'Copies that are behind']]) {
+      ['access refused', 'Rejected requests'], ['sasl authentication', 'Rejected requests'], ['acl', 'Rejected requests'],
+      ['unsynchronised mirrors', 'Lagging replicas'], ['under-replicated partitions', 'Lagging replicas'], ['slave fall behind', 'Lagging replicas']]) {
       await page.keyboard.press('/');
       await page.keyboard.type(words);
       await page.getByRole('option', { name, selected: true }).waitFor();
@@ -110,11 +110,11 @@ const stories = {
   async 'a classic queue becomes a quorum queue while clients use it'() {
     await go(page, '#/queues/%2F/live');
     await page.locator('main').getByText('More').click();
-    await page.getByRole('button', { name: 'Change the type…' }).click();
+    await page.getByRole('button', { name: 'Change type…' }).click();
     await dialog.getByLabel('Type').selectOption({ label: 'Quorum queue' });
-    await dialog.getByText('it survives the loss of 1 node').waitFor();
+    await dialog.getByText('It will tolerate 1 node failure').waitFor();
     await usable();
-    await dialog.getByRole('button', { name: 'Change it now' }).click();
+    await dialog.getByRole('button', { name: 'Change type' }).click();
     await dialog.waitFor({ state: 'hidden' });
     await until('a quorum queue', async () => (await api('GET', 'queues/%2F/live')).type === 'quorum');
     await page.locator('.head .label', { hasText: 'quorum queue' }).waitFor();
@@ -123,11 +123,11 @@ const stories = {
   async 'a group reads again from the first message, and sees before what comes again'() {
     await go(page, '#/groups/readers');
     await page.getByRole('button', { name: 'Reset offsets' }).click();
-    await dialog.getByText('1 message comes again').waitFor();
+    await dialog.getByText('1 message will be replayed').waitFor();
     await usable();
     await dialog.getByRole('button', { name: 'Reset offsets' }).click();
     await dialog.waitFor({ state: 'hidden' });
-    await page.getByRole('table', { name: 'Partitions' }).getByRole('row', { name: /clicks 0 .*nobody 0 8 8/ }).waitFor();
+    await page.getByRole('table', { name: 'Partitions' }).getByRole('row', { name: /clicks 0 .*unassigned 0 8 8/ }).waitFor();
   },
 
   async 'messages are moved to another queue, and deleted there'() {
@@ -135,13 +135,13 @@ const stories = {
     await go(page, '#/queues/%2F/letters');
     await page.locator('main').getByText('More', { exact: true }).click();
     await page.getByRole('button', { name: 'Move messages…' }).click();
-    await dialog.getByLabel('To the queue').fill('archive');
-    await dialog.getByRole('button', { name: 'Move them' }).click();
+    await dialog.getByLabel('Destination queue').fill('archive');
+    await dialog.getByRole('button', { name: 'Move messages' }).click();
     await dialog.waitFor({ state: 'hidden' });
     await go(page, '#/queues/%2F/archive');
     await page.locator('main').getByText('More', { exact: true }).click();
-    await page.getByRole('button', { name: 'Delete 1 waiting message…' }).click();
-    await dialog.getByRole('button', { name: 'Delete 1 waiting message' }).click();
+    await page.getByRole('button', { name: 'Delete 1 ready message…' }).click();
+    await dialog.getByRole('button', { name: 'Delete 1 ready message' }).click();
     await dialog.waitFor({ state: 'hidden' });
     const left = await Promise.all(['letters', 'archive'].map(async name => (await api('GET', 'queues/%2F/' + name)).messages_ready));
     if (left.join() !== '0,0') throw new Error(`${left} messages are left`);
@@ -149,8 +149,8 @@ const stories = {
 
   async 'a drill is started and stopped'() {
     await go(page, '#/queues/%2F/letters');
-    await page.getByRole('link', { name: 'Drill' }).click();
-    await dialog.getByRole('button', { name: 'Start the drill' }).click();
+    await page.getByRole('link', { name: 'Run drill' }).click();
+    await dialog.getByRole('button', { name: 'Start drill' }).click();
     await heading('Durability').waitFor();
     await page.getByText('running', { exact: true }).waitFor();
     await page.getByRole('button', { name: 'Stop' }).click();
@@ -162,7 +162,7 @@ const stories = {
     await page.getByRole('button', { name: 'Create user' }).click();
     await dialog.getByLabel('Name').fill('ada');
     await dialog.getByLabel('Password').fill('secret');
-    await dialog.getByLabel('May in this console').selectOption('management');
+    await dialog.getByLabel('Console access').selectOption('management');
     await dialog.getByRole('button', { name: 'Create user' }).click();
     await heading('ada').waitFor();
     await page.getByRole('row', { name: '/ .* .* .*' }).waitFor();
@@ -177,7 +177,7 @@ const stories = {
     await page.getByRole('button', { name: 'Create policy' }).click();
     await dialog.getByLabel('Name', { exact: true }).fill('limit');
     await dialog.getByLabel('Pattern').fill('^short l');
-    await dialog.getByText('1 queue now: short lived').waitFor();
+    await dialog.getByText('Matches 1 queue: short lived').waitFor();
     await usable();
     await dialog.getByLabel('Settings').fill('max-length: 5\noverflow: reject-publish');
     await dialog.getByRole('button', { name: 'Create policy' }).click();
@@ -185,8 +185,8 @@ const stories = {
     const { definition } = await api('GET', 'policies/%2F/limit');
     if (definition['max-length'] !== 5 || definition.overflow !== 'reject-publish') throw new Error(JSON.stringify(definition));
 
-    for (const [at, name, gone] of [['#/policies/%2F/limit', 'Delete the policy', 'Policies'], ['#/queues/%2F/short%20lived', 'Delete the queue', 'Queues and topics'],
-      ['#/users/ada', 'Delete the user', 'Users']]) {
+    for (const [at, name, gone] of [['#/policies/%2F/limit', 'Delete policy', 'Policies'], ['#/queues/%2F/short%20lived', 'Delete queue', 'Queues and topics'],
+      ['#/users/ada', 'Delete user', 'Users']]) {
       await go(page, at);
       await page.locator('main').getByText('More').click();
       await page.getByRole('button', { name: name + '…' }).click();
@@ -199,10 +199,10 @@ const stories = {
     const text = '\ufeff{\r\n"queues":[{"vhost":"/","name":"bücher","durable":true,"auto_delete":false,"arguments":{"x-max-length-bytes":9007199254740993}}]}\r\n';
     await go(page, '#/definitions');
     await page.getByLabel('File').setInputFiles({ name: 'saved.json', mimeType: 'application/json', buffer: Buffer.from(text, 'utf16le') });
-    await page.getByRole('button', { name: 'See what would change' }).click();
+    await page.getByRole('button', { name: 'Preview changes' }).click();
     await dialog.getByRole('row', { name: 'queues 1 bücher 0 0' }).waitFor();
     await usable();
-    await dialog.getByRole('button', { name: 'Upload' }).click();
+    await dialog.getByRole('button', { name: 'Import' }).click();
     await dialog.waitFor({ state: 'hidden' });
     await go(page, '#/queues/%2F/b%C3%BCcher');
     const made = await page.evaluate(() => fetch('api/queues/%2F/b%C3%BCcher').then(answer => answer.text()));
@@ -211,17 +211,17 @@ const stories = {
 
   async 'a node dies and comes back while somebody looks'() {
     await go(page, '#/');
-    await page.getByText('All is well').waitFor();
+    await page.getByText('The cluster is healthy').waitFor();
     cluster('kill', 3);
-    await page.getByText(/Node 3 of 3 (is dead|does not answer)/).waitFor();
+    await page.getByText(/Node 3 is (down|unreachable)/).waitFor();
     await go(page, '#/nodes');
-    await page.getByRole('row', { name: /Node.3/ }).getByText(/dead|does not answer/).waitFor();
+    await page.getByRole('row', { name: /Node.3/ }).getByText(/down|unreachable/).waitFor();
     await page.getByRole('link', { name: 'Node 3' }).click();
-    await page.getByRole('table', { name: 'Copies that are behind' }).getByRole('link', { name: 'grows' }).click();
-    await page.getByRole('table', { name: 'Copies' }).getByRole('row', { name: /node 3 dead/ }).waitFor();
+    await page.getByRole('table', { name: 'Lagging replicas' }).getByRole('link', { name: 'grows' }).click();
+    await page.getByRole('table', { name: 'Replicas', exact: true }).getByRole('row', { name: /node 3 down/ }).waitFor();
     cluster('start', 3);
     await go(page, '#/');
-    await page.getByText('All is well').waitFor();
+    await page.getByText('The cluster is healthy').waitFor();
   },
 
   async 'a stalled disk, a zone and an unknown risk are named, and nothing is called safe'() {
@@ -242,7 +242,7 @@ const stories = {
       await page.getByText('missing from this page: the replicas on node 3').waitFor();
       const zone = page.getByRole('row', { name: 'Zone east' });
       await zone.getByText('unknown for 4').first().waitFor();
-      if (await zone.getByText('nothing').count()) throw new Error('an unknown risk is shown as none');
+      if (await zone.getByText('none').count()) throw new Error('an unknown risk is shown as none');
     } finally {
       for (const path of Object.keys(changes)) await page.unroute(path);
     }

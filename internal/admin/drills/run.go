@@ -281,7 +281,7 @@ func (r *run) waits() bool {
 // remind says that the node that was stopped is waited for, where it is.
 func (r *run) remind() {
 	if n := r.node(r.at[0]); !n.Reachable() {
-		r.next(fmt.Sprintf("Restart node %d. The test stream is unavailable until it is back.", r.at[0]))
+		r.next(fmt.Sprintf("Restart node %d. The test queue is unavailable until it is back.", r.at[0]))
 	} else {
 		r.next("")
 	}

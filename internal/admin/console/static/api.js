@@ -33,7 +33,7 @@ export async function read(request, signal) {
     text = await answer.text();
   } catch (e) {
     if (signal?.aborted) throw e;
-    throw new Refusal(0, 'This node does not answer.');
+    throw new Refusal(0, 'This node is not responding.');
   }
   let said = text;
   try { said = text && JSON.parse(text); } catch { /* plain text is shown as it is */ }
@@ -44,7 +44,7 @@ export async function read(request, signal) {
 
 function sentence(answer, said) {
   const reason = typeof said === 'object' ? said.reason ?? said.error : said;
-  return String(reason || `The server answered ${answer.status} ${answer.statusText}`.trim());
+  return String(reason || `The server returned ${answer.status} ${answer.statusText}`.trim());
 }
 
 export const get = (path, signal) => call('GET', path, undefined, signal);

@@ -17,7 +17,7 @@ function path(values, width, height, top) {
 }
 
 const spoken = (name, values, format) =>
-  `${name}: now ${format(values.at(-1))}, least ${format(Math.min(...values))}, most ${format(Math.max(...values))}`;
+  `${name}: current ${format(values.at(-1))}, minimum ${format(Math.min(...values))}, maximum ${format(Math.max(...values))}`;
 
 /** A small line beside a figure. */
 export function spark(name, values, format) {
@@ -33,7 +33,7 @@ export function spark(name, values, format) {
  * The values at the pointer stand in the legend; without one, the last.
  */
 export function chart(page, { name, points, lines, format }) {
-  if (!points || points.length < 3) return html`<p class="quiet">${name}: there is too little to draw yet.</p>`;
+  if (!points || points.length < 3) return html`<p class="quiet">${name}: not enough data yet.</p>`;
   const series = lines.map(l => points.map(l.of));
   const top = Math.max(...series.flat().filter(known), 0) || 1;
   const at = page.state['chart ' + name];
@@ -54,6 +54,6 @@ export function chart(page, { name, points, lines, format }) {
         ${series.map((s, i) => svg`<path class=${'line-' + i} d=${path(s, 600, 120, top)} vector-effect="non-scaling-stroke"></path>`)}
         ${at === undefined ? nothing : svg`<path class="grid" d=${`M${x} 0V120`} vector-effect="non-scaling-stroke"></path>`}`}</svg>
     <footer><time>${clock(points[0].at)}</time><span>max ${format(top)}</span><time>${clock(points.at(-1).at)}</time></footer>
-    ${points.some(p => p.partial) ? html`<p class="quiet">A node's figures are missing for part of this period.</p>` : nothing}
+    ${points.some(p => p.partial) ? html`<p class="quiet">Data from at least one node is missing for part of this period.</p>` : nothing}
   </figure>`;
 }

@@ -53,7 +53,7 @@ function form(q, now, { draw, submit, close }) {
     ${(q.fields ?? []).filter(f => !f.when || f.when(now.values)).map(f =>
       field({ ...f, help: typeof f.help === 'function' ? f.help(now.values) : f.help }, now.values[f.name], v => set(f, v)))}
     ${q.preview ? html`<div class="text">${q.preview(now.values, draw)}</div>` : nothing}
-    ${q.type ? html`<label class="field"><span>Type <b>${q.type}</b> to go on</span>
+    ${q.type ? html`<label class="field"><span>Type <b>${q.type}</b> to confirm</span>
       <input autocomplete="off" .value=${now.typed} @input=${e => { now.typed = e.target.value; draw(); }}></label>` : nothing}
     <p class="wrong" role="alert">${now.error}</p>
     <div class="buttons"><button type="button" @click=${close}>${q.action ? 'Cancel' : 'Close'}</button>

@@ -13,14 +13,14 @@ const screens = [['Overview', '#/', ['']], ['Queues and topics', '#/queues', ['q
 export function frame(app) {
   const { page, me } = app;
   return html`
-    <a class="skip" href="#content" @click=${skip}>To the content</a>
+    <a class="skip" href="#content" @click=${skip}>Skip to content</a>
     <header class="top">
-      <a class="home" href="#/" aria-label="Trine, overview">${icon('logo')}<b>Trine</b></a>
+      <a class="home" href="#/" aria-label="Trine overview">${icon('logo')}<b>Trine</b></a>
       ${app.cluster && app.cluster !== 'trine' ? html`<span class="cluster">${app.cluster}</span>` : nothing}
-      <nav aria-label="Screens">${screens.filter(s => !s[3] || page.may(s[3])).map(([name, href, pages]) =>
+      <nav aria-label="Main">${screens.filter(s => !s[3] || page.may(s[3])).map(([name, href, pages]) =>
         html`<a href=${href} aria-current=${pages.includes(page.route.page) ? 'page' : nothing}>${name}</a>`)}</nav>
-      <button type="button" class="find" @click=${() => search(page.may)} aria-label="Search all names">${icon('search')}<span>Search</span><kbd>/</kbd></button>
-      <span class="age">${page.at ? html`<span>as of</span> <time>${clock(page.at)}</time>` : nothing}</span>
+      <button type="button" class="find" @click=${() => search(page.may)} aria-label="Search">${icon('search')}<span>Search</span><kbd>/</kbd></button>
+      <span class="age">${page.at ? html`<span>Updated</span> <time>${clock(page.at)}</time>` : nothing}</span>
       <button type="button" class="quiet" @click=${() => { theme(); page.draw(); }} aria-label=${`Theme: ${themeNow()}`} title=${`Theme: ${themeNow()}`}>${icon('theme')}</button>
       <details class="menu"><summary>${me.name}${icon('down')}</summary><ul>
         <li class="said">${me.tags.join(', ') || 'no tags'}</li>
@@ -36,15 +36,15 @@ function content(page) {
   if (page.data !== undefined) return page.module.view(page.data, page);
   const title = html`<h1 tabindex="-1">${page.title ?? 'Trine'}</h1>`;
   if (!page.problem) return html`${title}<p class="quiet">Loading…</p>`;
-  return html`${title}<div class="empty"><p>${{ 403: 'You may not see this.', 404: 'There is no such thing, or you may not see it.' }[page.problem.status] ?? page.problem.message}</p>
+  return html`${title}<div class="empty"><p>${{ 403: 'You do not have permission to view this page.', 404: 'Not found, or you do not have permission to view it.' }[page.problem.status] ?? page.problem.message}</p>
     <a href="#/">Overview</a></div>`;
 }
 
 /** Says that the figures are old, and where there may be newer ones. */
 function old({ page, others }) {
   if (!page.problem || page.data === undefined) return nothing;
-  return html`<div class="above" role="alert">${notice('bad', html`${page.problem.message} What you see is from
-    <time>${clock(page.at)}</time>; it is asked for again every 5 s.`,
+  return html`<div class="above" role="alert">${notice('bad', html`${page.problem.message} Showing data from
+    <time>${clock(page.at)}</time>. Retrying every 5 seconds.`,
     page.problem.status ? nothing : others.map(n => html`<a class="button" href=${`//${n.addresses.http}/${location.hash}`}>Open node ${n.node}</a>`))}</div>`;
 }
 
@@ -58,7 +58,7 @@ async function leave() {
   location.reload();
 }
 
-const themeNow = () => document.documentElement.dataset.theme ?? 'as the system';
+const themeNow = () => document.documentElement.dataset.theme ?? 'system';
 
 /** Light, dark, as the system. */
 function theme() {
@@ -88,7 +88,7 @@ export function login(app, begin) {
   };
   return html`<main class="login"><form @submit=${submit}>
     <h1>${icon('logo')} Trine</h1>
-    <label class="field"><span>User</span><input name="username" autocomplete="username" required autofocus spellcheck="false" autocapitalize="off"></label>
+    <label class="field"><span>Username</span><input name="username" autocomplete="username" required autofocus spellcheck="false" autocapitalize="off"></label>
     <label class="field"><span>Password</span><input name="password" type="password" autocomplete="current-password" required></label>
     <p class="wrong" role="alert">${app.wrong ?? ''}</p>
     <button class="main">Log in</button>
@@ -96,10 +96,10 @@ export function login(app, begin) {
 }
 
 function reason(problem, name) {
-  if (/localhost only/.test(problem.message)) return `User ${name} may log in from localhost only.`;
+  if (/localhost only/.test(problem.message)) return `User "${name}" can only log in from localhost.`;
   if (/invalid username or password/.test(problem.message)) return 'Invalid username or password.';
   if (/Not management user/.test(problem.message)) {
-    return `${name} may not see this: it needs one of the tags management, policymaker, monitoring, administrator.`;
+    return `User "${name}" cannot use the console. It requires the management, policymaker, monitoring or administrator tag.`;
   }
   return problem.message;
 }

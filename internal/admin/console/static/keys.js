@@ -5,13 +5,13 @@ import { ask } from './dialog.js';
 const screens = { o: ['Overview', '#/'], q: ['Queues and topics', '#/queues'], g: ['Groups', '#/groups'],
   c: ['Clients', '#/connections'], d: ['Durability', '#/durability'], n: ['Nodes', '#/nodes'], a: ['Admin', '#/policies'] };
 
-const help = () => ask({ title: 'Keys', text: html`<dl class="pairs keys">
-  <dt><kbd>/</kbd></dt><dd>Search all names</dd>
+const help = () => ask({ title: 'Keyboard shortcuts', text: html`<dl class="pairs keys">
+  <dt><kbd>/</kbd></dt><dd>Search</dd>
   ${Object.entries(screens).map(([key, [name]]) => html`<dt><kbd>g</kbd> <kbd>${key}</kbd></dt><dd>${name}</dd>`)}
-  <dt><kbd>↑</kbd> <kbd>↓</kbd></dt><dd>Walk through the rows of a table</dd>
-  <dt><kbd>Enter</kbd></dt><dd>Open the row</dd>
-  <dt><kbd>Esc</kbd></dt><dd>Close a dialog or a menu, clear a filter</dd>
-  <dt><kbd>?</kbd></dt><dd>This list</dd></dl>` });
+  <dt><kbd>↑</kbd> <kbd>↓</kbd></dt><dd>Move between table rows</dd>
+  <dt><kbd>Enter</kbd></dt><dd>Open the selected row</dd>
+  <dt><kbd>Esc</kbd></dt><dd>Close a dialog or menu, or clear a filter</dd>
+  <dt><kbd>?</kbd></dt><dd>Show keyboard shortcuts</dd></dl>` });
 
 const writes = e => e.closest('input, textarea, select, [contenteditable]');
 

@@ -63,7 +63,7 @@ async function show() {
     refresh: () => load(page), ask: (query, quietly) => change(route, query, quietly), act: (fn, said) => act(page, fn, said) };
   const name = places[route.page]?.[route.args.length ? 1 : 0];
   try {
-    if (!name) throw new api.Refusal(404, 'There is no such page.');
+    if (!name) throw new api.Refusal(404, 'Page not found.');
     page.module ??= await import(`./pages/${name}.js`);
     page.title = typeof page.module.title === 'function' ? page.module.title(route) : page.module.title;
   } catch (problem) {

@@ -39,7 +39,7 @@ export const tabs = (name, list) => html`<nav class="tabs" aria-label=${name}>${
   html`<a href=${href} aria-current=${here ? 'page' : nothing}>${text}</a>`)}</nav>`;
 
 /** What a page is part of: crumbs(['Queues', '#/queues'], ['shop', '#/queues?vhost=shop']). */
-export const crumbs = (...list) => html`<nav class="crumbs" aria-label="Part of">${list.filter(Boolean).map(([name, href], i) =>
+export const crumbs = (...list) => html`<nav class="crumbs" aria-label="Breadcrumb">${list.filter(Boolean).map(([name, href], i) =>
   html`${i ? html`<span aria-hidden="true">/</span>` : nothing}<a href=${href}>${name}</a>`)}</nav>`;
 
 /** What can be done beside the main action: [name, function, danger]. */
@@ -82,8 +82,8 @@ export function filter(page, name, hint, label = 'Filter') {
 
 /** What stands where a filter leaves nothing, or where there is nothing at all yet. */
 export const nothingYet = (page, name, yet) => (page.route.query[name]
-  ? html`<p>Nothing fits <b>${page.route.query[name]}</b>.</p>
-    <button type="button" @click=${() => page.ask({ [name]: '', page: undefined }, true)}>Clear the filter</button>`
+  ? html`<p>No results for <b>${page.route.query[name]}</b>.</p>
+    <button type="button" @click=${() => page.ask({ [name]: '', page: undefined }, true)}>Clear filter</button>`
   : yet);
 
 /** The tabs of what administrators and policymakers set. */

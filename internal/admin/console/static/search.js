@@ -9,13 +9,13 @@ const shown = 8; // of each kind
 /** What one may look for, with the words that users of RabbitMQ, Kafka and RocketMQ have for it, and the tag that it needs. */
 const all = [
   ['Overview', '#/', 'home dashboard health status'],
-  ['Queues that grow', '#/queues?sort=-change', 'lagging slow consumers backlog ready unacked messages accumulation'],
+  ['Growing queues', '#/queues?sort=-change', 'lagging slow consumers backlog ready unacked messages accumulation'],
   ['Queues and topics', '#/queues', 'streams destinations partitions messages browse get message'],
   ['Exchanges', '#/exchanges', 'bindings routing keys'],
   ['Consumer groups by lag', '#/groups?sort=-lag', 'lagging consumers subscription groups offsets behind delay diff consumerprogress kafka-consumer-groups reset'],
   ['Connected clients', '#/connections', 'connections channels producers consumers sessions'],
-  ['Refused requests', '#/events', 'access refused denied login errors authentication authorization failed sasl acl permission rejected log', 'monitoring'],
-  ['Copies that are behind', '#/nodes', 'replicas under-replicated partitions urp isr out of sync mirrors unsynchronised slaves fall behind followers lagging copy', 'monitoring'],
+  ['Rejected requests', '#/events', 'access refused denied login errors authentication authorization failed sasl acl permission log', 'monitoring'],
+  ['Lagging replicas', '#/nodes', 'copies under-replicated partitions urp isr out of sync mirrors unsynchronised unsynchronized slaves fall behind followers copy', 'monitoring'],
   ['Durability', '#/durability', 'replication offline unavailable leaderless quorum critical at risk promises failure drills', 'monitoring'],
   ['Nodes', '#/nodes', 'brokers cluster members controller nameserver disk memory alarms', 'monitoring'],
   ['Users', '#/users', 'accounts passwords credentials permissions acls scram', 'administrator'],
@@ -86,13 +86,13 @@ export function search(may) {
   };
   const open = href => { dialog.close(); location.hash = href; };
   const draw = () => render(html`
-    <input type="text" role="combobox" aria-label="Search all names" aria-expanded=${now.found.length > 0} aria-controls="found"
-      aria-activedescendant=${now.found.length ? 'found-' + now.at : nothing} placeholder="A name, or what you look for"
+    <input type="text" role="combobox" aria-label="Search" aria-expanded=${now.found.length > 0} aria-controls="found"
+      aria-activedescendant=${now.found.length ? 'found-' + now.at : nothing} placeholder="Search queues, topics, groups, clients and pages"
       autocomplete="off" spellcheck="false" @input=${type} @keydown=${key}>
-    <ul id="found" role="listbox" aria-label="Found">${now.found.map(([name, kind, href], i) => html`
+    <ul id="found" role="listbox" aria-label="Search results">${now.found.map(([name, kind, href], i) => html`
       <li id=${'found-' + i} role="option" aria-selected=${i === now.at} @click=${() => open(href)}><span>${name}</span>${label(kind)}</li>`)}
     </ul>
-    <p class="quiet" role="status">${now.wrong || (now.text && !now.found.length ? 'Nothing has this in its name.' : '')}</p>`, dialog);
+    <p class="quiet" role="status">${now.wrong || (now.text && !now.found.length ? 'No results.' : '')}</p>`, dialog);
   dialog.className = 'search';
   dialog.setAttribute('aria-label', 'Search');
   dialog.addEventListener('close', () => { clearTimeout(late); asked?.abort(); dialog.remove(); });

@@ -24,7 +24,7 @@ export function table(page, t) {
   const sort = page.route.query.sort ?? t.sort ?? '';
   const by = t.columns.find(c => c.by && c.sort === sort.replace(/^-/, ''))?.by;
   let rows = by ? sorted(t.rows, by, sort.startsWith('-')) : t.rows;
-  if (!rows.length) return html`<div class="empty">${t.empty ?? 'Nothing here.'}</div>`;
+  if (!rows.length) return html`<div class="empty">${t.empty ?? 'No items.'}</div>`;
   rows = steady(page, t, rows, sort);
   return html`
     <div class="scroll"><table class=${t.class ?? ''}>
@@ -77,8 +77,8 @@ function pager(page, list) {
   const { page: now, page_count: pages, page_size: size, filtered_count: fit, total_count: all } = list;
   const go = to => () => page.ask({ page: to > 1 ? to : undefined });
   const from = (now - 1) * size + 1;
-  return html`<nav class="pager" aria-label="Pages">
-    <span>${pages > 1 ? `${count(from)} to ${count(Math.min(from + size - 1, fit))} of ` : ''}${several(fit, 'row')}${fit < all ? html`, out of ${count(all)}` : nothing}</span>
+  return html`<nav class="pager" aria-label="Pagination">
+    <span>${pages > 1 ? `${count(from)} to ${count(Math.min(from + size - 1, fit))} of ` : ''}${several(fit, 'row')}${fit < all ? html` (filtered from ${count(all)})` : nothing}</span>
     ${pages > 1 ? html`
       <button type="button" ?disabled=${now <= 1} @click=${go(now - 1)}>Previous</button>
       <button type="button" ?disabled=${now >= pages} @click=${go(now + 1)}>Next</button>` : nothing}</nav>`;

@@ -76,5 +76,8 @@ export function unfolded(text) {
   return out;
 }
 
+/** @type {Record<string, string>} Completes the sentence "Node 3 …" for each state in which a node cannot serve clients. */
+export const outages = { dead: 'is down', silent: 'is unreachable', alone: 'has no quorum' };
+
 /** A text of the API as a sentence. */
 export const sentence = text => `${text.charAt(0).toUpperCase()}${text.slice(1)}.`;

@@ -11,12 +11,12 @@ const link = (b, end) => (end === 'source' || b.destination_type === 'exchange'
   : html`<a href=${to('queues', b.vhost, b[end])}>${b[end]}</a> <small>queue</small>`);
 
 /** The bindings with what stands at their other end: 'source' or 'destination'. */
-export const bindingsTable = (page, rows, end, empty = 'There are none.') => table(page, {
-  caption: end === 'source' ? 'Messages come from' : 'Messages go to', rows, empty,
+export const bindingsTable = (page, rows, end, empty = 'No bindings.') => table(page, {
+  caption: end === 'source' ? 'Incoming bindings' : 'Outgoing bindings', rows, empty,
   key: b => [b.source, b.destination_type, b.destination, b.properties_key].join('\n'),
   columns: [
     { name: end === 'source' ? 'From' : 'To', cell: b => link(b, end) },
-    { name: 'Key', cell: b => html`<code>${b.routing_key}</code>` },
+    { name: 'Routing key', cell: b => html`<code>${b.routing_key}</code>` },
     { name: 'Arguments', wide: true, cell: b => (Object.keys(b.arguments ?? {}).length ? html`<code>${JSON.stringify(b.arguments)}</code>` : '') },
     { name: '', number: true, cell: b => (b.source ? html`<button type="button" class="quiet" @click=${() => drop(page, b)}>Unbind</button>` : '') },
   ],
@@ -26,7 +26,7 @@ function drop(page, b) {
   const kind = b.destination_type === 'queue' ? 'q' : 'e';
   const path = `bindings/${part(b.vhost)}/e/${part(b.source)}/${kind}/${part(b.destination)}/${part(b.properties_key)}`;
   ask({ title: `Unbind ${b.destination} from ${b.source}`, action: 'Unbind', danger: true,
-    text: html`Messages with the key <code>${b.routing_key}</code> go there no longer. What is there stays.`,
+    text: html`The binding with routing key <code>${b.routing_key}</code> will be removed. Messages that were already routed are not affected.`,
     run: () => remove(path) }).then(done => done !== undefined && page.refresh());
 }
 
@@ -34,6 +34,6 @@ function drop(page, b) {
 export const bind = (page, { vhost, source, destination }) => ask({
   title: source ? `Bind a queue to ${source}` : `Bind ${destination} to an exchange`, action: 'Bind',
   fields: [!source && { name: 'source', label: 'Exchange', required: true }, !destination && { name: 'destination', label: 'Queue', required: true },
-    { name: 'key', label: 'Routing key', help: 'For a topic exchange * stands for a word, # for any words.' }].filter(Boolean),
+    { name: 'key', label: 'Routing key', help: 'In a topic exchange, * matches one word and # matches zero or more words.' }].filter(Boolean),
   run: v => post(`bindings/${part(vhost)}/e/${part(source ?? v.source)}/q/${part(destination ?? v.destination)}`, { routing_key: v.key, arguments: {} }),
 }).then(done => done !== undefined && page.refresh());

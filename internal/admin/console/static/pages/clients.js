@@ -20,7 +20,7 @@ export async function load(get, { args, query: q }, page) {
 
 /** Connected and refused are two views of who wants something of the broker. */
 export const clientTabs = page => tabs('Clients', [['Connected', '#/connections', page.route.page === 'connections'],
-  page.may('monitoring') && ['Refused', '#/events', page.route.page === 'events']]);
+  page.may('monitoring') && ['Rejected', '#/events', page.route.page === 'events']]);
 
 export const flow = n => (n === undefined ? none : `${bytes(n)}/s`);
 
@@ -30,14 +30,14 @@ export function view({ list, refused }, page) {
   return html`
     <div class="head"><h1 tabindex="-1">Clients</h1></div>
     ${clientTabs(page)}
-    ${last ? notice('warn', html`${several(times, 'attempt was', 'attempts were')} refused in the last 10 minutes. The last: ${last.user || last.client}, ${last.text}.`,
-      html`<a class="button" href="#/events">All refused</a>`) : nothing}
+    ${last ? notice('warn', html`${several(times, 'request was', 'requests were')} rejected in the last 10 minutes. Most recent, from ${last.user || last.client}: ${last.text}.`,
+      html`<a class="button" href="#/events">View all</a>`) : nothing}
     <div class="tools">${filter(page, 'name', 'Name, address or user')}
-      <label>Protocol <select @change=${e => page.ask({ protocol: e.target.value || undefined, page: undefined })}><option value="">all</option>${
+      <label>Protocol <select @change=${e => page.ask({ protocol: e.target.value || undefined, page: undefined })}><option value="">All</option>${
         Object.entries(protocols).map(([id, name]) => html`<option value=${id} ?selected=${page.route.query.protocol === id}>${name}</option>`)}</select></label></div>
     ${table(page, {
       caption: 'Connected clients', rows: list.items, list, key: c => `${c.node}\n${c.id ?? c.address}`,
-      empty: nothingYet(page, 'name', html`<p>No client is connected.</p>`),
+      empty: nothingYet(page, 'name', html`<p>No clients are connected.</p>`),
       columns: [
         { name: 'Client', sort: 'name', grow: true, cell: c => html`${c.name || c.address}${c.name ? html` <small>${c.address}</small>` : nothing}${
           c.blocked ? html` ${state('warn', 'blocked')}` : nothing}` },
@@ -48,16 +48,16 @@ export function view({ list, refused }, page) {
         { name: 'In', number: true, wide: true, sort: 'in', cell: c => flow(c.in) },
         { name: 'Out', number: true, wide: true, sort: 'out', cell: c => flow(c.out) },
         { name: 'Unacked', number: true, wide: true, sort: 'unacked', cell: c => count(c.unacked) },
-        { name: 'Connected', number: true, sort: 'since', wide: true, cell: c => ago(c.since) },
+        { name: 'Age', number: true, sort: 'since', wide: true, cell: c => ago(c.since) },
         { name: '', number: true, cell: c => (page.may('administrator') && c.id ? html`<button type="button" class="quiet"
-          aria-label=${`Close the connection of ${c.name || c.address}`} @click=${() => close(page, c)}>Close</button>` : nothing) },
+          aria-label=${`Close connection from ${c.name || c.address}`} @click=${() => close(page, c)}>Close</button>` : nothing) },
       ],
     })}`;
 }
 
 const close = (page, c) => ask({
-  title: `Close the connection of ${c.name || c.address}`, action: 'Close the connection', danger: true,
-  text: `${c.unacked ? `The ${count(c.unacked)} messages that it holds go to others. ` : ''}Most clients connect again by themselves.`,
-  fields: [{ name: 'reason', label: 'Reason, which the client is told', value: 'Closed by an operator' }],
+  title: `Close connection from ${c.name || c.address}`, action: 'Close connection', danger: true,
+  text: `${c.unacked ? `${several(c.unacked, 'unacknowledged message')} will be redelivered. ` : ''}Most clients reconnect automatically.`,
+  fields: [{ name: 'reason', label: 'Reason (sent to the client)', value: 'Closed by an operator' }],
   run: v => remove('trine/v1/client' + query({ node: c.node, id: c.id, reason: v.reason })),
 }).then(done => done !== undefined && page.refresh());

@@ -4,8 +4,8 @@ import { ask } from '../dialog.js';
 import { to } from '../route.js';
 
 const types = [['quorum', 'Quorum queue'], ['classic', 'Classic queue'], ['stream', 'Stream']];
-const about = { quorum: 'Copies on several nodes: it survives the loss of one.', classic: 'One copy, on one node.',
-  stream: 'A log: reading takes nothing away, and may begin anywhere.' };
+const about = { quorum: 'Replicated across nodes. With three replicas, it tolerates one node failure.', classic: 'One replica on one node.',
+  stream: 'An append-only log. Consumers can start at any offset, and reading does not remove messages.' };
 const plain = v => v.type !== 'stream';
 
 /** The arguments that clients would declare the queue with. */
@@ -26,15 +26,15 @@ export async function newQueue() {
       { name: 'name', label: 'Name', required: true },
       hosts.length > 1 && { name: 'vhost', label: 'Virtual host', options: hosts, value: hosts.includes('/') ? '/' : hosts[0] },
       { name: 'type', label: 'Type', options: types, value: 'quorum', help: v => about[v.type] },
-      { name: 'length', label: 'Maximum length', type: 'number', min: 1, help: 'Messages. Empty: no limit.', when: plain },
-      { name: 'ttl', label: 'Message TTL, in seconds', type: 'number', min: 1, help: 'Empty: never.', when: plain },
-      { name: 'dead', label: 'Dead letter queue', help: 'Expired and rejected messages go there. Empty: they are dropped.', when: plain },
-      { name: 'age', label: 'Maximum age', placeholder: '7D', help: 'A number with Y, M, D, h, m or s. Empty: for good.', when: v => !plain(v) },
+      { name: 'length', label: 'Maximum length', type: 'number', min: 1, help: 'Number of messages. Leave empty for no limit.', when: plain },
+      { name: 'ttl', label: 'Message TTL (seconds)', type: 'number', min: 1, help: 'Leave empty for no expiration.', when: plain },
+      { name: 'dead', label: 'Dead-letter queue', help: 'Receives expired and rejected messages. Leave empty to discard them.', when: plain },
+      { name: 'age', label: 'Maximum age', placeholder: '7D', help: 'A number followed by Y, M, D, h, m or s. Leave empty for no limit.', when: v => !plain(v) },
     ].filter(Boolean),
     run: async v => {
       const vhost = v.vhost ?? hosts[0];
       const path = `queues/${part(vhost)}/${part(v.name)}`;
-      if (await maybe(get(path))) throw new Error(`There is a queue ${v.name} already.`);
+      if (await maybe(get(path))) throw new Error(`Queue "${v.name}" already exists.`);
       await put(path, { durable: true, auto_delete: false, arguments: declared(v) });
       return to('queues', vhost, v.name);
     },

@@ -9,20 +9,20 @@ export const title = 'Definitions';
 
 export const load = async (get, route, page) => page.data ?? { hosts: await hostNames() };
 
-const kinds = { users: 'users', vhosts: 'virtual hosts', permissions: 'permissions', topic_permissions: 'permissions by topic', parameters: 'parameters',
+const kinds = { users: 'users', vhosts: 'virtual hosts', permissions: 'permissions', topic_permissions: 'topic permissions', parameters: 'parameters',
   global_parameters: 'global parameters', policies: 'policies', queues: 'queues', exchanges: 'exchanges', bindings: 'bindings' };
 
 export const view = ({ hosts }, page) => html`
-  <div class="head"><h1 tabindex="-1">Definitions</h1><p>Users, virtual hosts, permissions, policies, exchanges, queues and bindings in one JSON file, as RabbitMQ has it. Messages are not in it.</p></div>
+  <div class="head"><h1 tabindex="-1">Definitions</h1><p>Export or import users, virtual hosts, permissions, policies, exchanges, queues and bindings in RabbitMQ's JSON format. Messages are not included.</p></div>
   ${adminTabs(page)}
   <div class="two">
-    ${section('Download', html`<form class="inside buttons" @submit=${e => { e.preventDefault(); download(e.target.elements.vhost.value); }}>
-      <select name="vhost" aria-label="Of"><option value="">Everything</option>${hosts.map(h => html`<option value=${h}>Virtual host ${h}</option>`)}</select>
+    ${section('Export', html`<form class="inside buttons" @submit=${e => { e.preventDefault(); download(e.target.elements.vhost.value); }}>
+      <select name="vhost" aria-label="Export from"><option value="">All virtual hosts</option>${hosts.map(h => html`<option value=${h}>Virtual host ${h}</option>`)}</select>
       <button class="main">Download</button></form>`)}
-    ${section('Upload', html`<form class="inside buttons" @submit=${e => { e.preventDefault(); upload(e.target.elements, page); }}>
+    ${section('Import', html`<form class="inside buttons" @submit=${e => { e.preventDefault(); upload(e.target.elements, page); }}>
       <input type="file" name="file" accept=".json,application/json" required aria-label="File">
-      <select name="vhost" aria-label="Into"><option value="">The whole broker</option>${hosts.map(h => html`<option value=${h}>Virtual host ${h}</option>`)}</select>
-      <button>See what would change</button></form>`)}
+      <select name="vhost" aria-label="Import into"><option value="">All virtual hosts</option>${hosts.map(h => html`<option value=${h}>Virtual host ${h}</option>`)}</select>
+      <button>Preview changes</button></form>`)}
   </div>`;
 
 const path = vhost => 'definitions' + (vhost ? '/' + part(vhost) : '');
@@ -57,7 +57,7 @@ async function textOf(file) {
   try {
     return new TextDecoder({ 0xfffe: 'utf-16le', 0xfeff: 'utf-16be' }[mark] ?? 'utf-8', { fatal: true }).decode(bytes);
   } catch {
-    throw new Error(`${file.name} is neither UTF-8 nor UTF-16: save it as UTF-8.`);
+    throw new Error(`${file.name} is not valid UTF-8 or UTF-16. Save it as UTF-8 and try again.`);
   }
 }
 
@@ -68,19 +68,19 @@ async function upload({ file, vhost }, page) {
     const next = JSON.parse(text);
     changes = compare(await call(path(vhost.value)), next);
   } catch (e) {
-    report(e instanceof SyntaxError ? `${file.files[0].name} is not JSON: ${e.message}` : e.message, true);
+    report(e instanceof SyntaxError ? `${file.files[0].name} is not valid JSON: ${e.message}` : e.message, true);
     return;
   }
   const names = list => (list.length ? html`${list.length}<small> ${list.slice(0, 5).map(d => d.name ?? d.user ?? d.destination).join(', ')}${list.length > 5 ? ' …' : ''}</small>` : '0');
   await ask({
-    title: `Upload ${file.files[0].name}`, wide: true, action: changes.length && 'Upload',
-    text: changes.length ? html`<p>Nothing is deleted. What differs is updated, except queues and exchanges, which stay as they are.</p>
-      <div class="scroll"><table><caption>What would change</caption><thead><tr><th scope="col">Kind</th><th scope="col">New</th><th scope="col">Changed</th><th scope="col" class="number">Unchanged</th></tr></thead>
+    title: `Import ${file.files[0].name}`, wide: true, action: changes.length && 'Import',
+    text: changes.length ? html`<p>The import adds new definitions and updates changed ones. It does not modify existing queues and exchanges, and it deletes nothing.</p>
+      <div class="scroll"><table><caption>Changes</caption><thead><tr><th scope="col">Type</th><th scope="col">New</th><th scope="col">Changed</th><th scope="col" class="number">Unchanged</th></tr></thead>
       <tbody>${changes.map(c => html`<tr><td>${c.name}</td><td>${names(c.fresh)}</td><td>${names(c.other)}</td><td class="number">${c.same}</td></tr>`)}</tbody></table></div>`
-      : 'Nothing is defined in this file.',
+      : 'The file contains no definitions.',
     run: async () => {
       await post(path(vhost.value), new Blob([text], { type: 'application/json' })); // as it is: numbers may be large
-      report('The definitions are imported.');
+      report('Imported the definitions.');
     },
   });
   page.refresh();

@@ -16,10 +16,10 @@ export function lastDrill(all, o) {
 }
 
 export const startDrill = (page, o) => ask({
-  title: `Drill ${o.name}`, action: 'Start the drill',
-  text: html`<p>A test queue of the same kind on the same nodes takes 100 messages a second for 30 s, while something happens to its leader. ${o.name} itself is not touched.</p>`,
-  fields: [{ name: 'fault', label: 'What happens', value: 'handover', options: [['handover', 'Another node leads it: harmless'], ['death', 'A node dies: you stop it']],
-    help: v => (v.fault === 'death' ? 'The page says which node to stop and how, and waits for it.' : 'What a planned restart does.') }],
+  title: `Run a failure drill for ${o.name}`, action: 'Start drill',
+  text: html`<p>The drill creates a test queue of the same type on the same nodes. It publishes 100 messages per second for 30 seconds, and interrupts the leader during that time. It does not publish to or consume from ${o.name}.</p>`,
+  fields: [{ name: 'fault', label: 'Scenario', value: 'handover', options: [['handover', 'Leadership transfer (safe)'], ['death', 'Node failure (you stop the node)']],
+    help: v => (v.fault === 'death' ? 'The console shows which node to stop and how, then waits until you stop it.' : 'Has the same effect as a planned restart.') }],
   run: v => post('trine/v1/drills', { protocol: o.protocol, vhost: o.vhost, name: o.name, fault: v.fault }),
 }).then(done => done !== undefined && page.refresh());
 
@@ -28,22 +28,22 @@ const freshFor = 10 * 60_000; // how long the result of the last drill stands ab
 /** The drill that runs, or the one that ended just now. */
 export function drills(all, page) {
   const now = all.filter(d => d.state === 'running' || (d.ended > Date.now() - freshFor && !page.state['hide ' + d.id]));
-  return now.slice(0, 1).map(d => section(`Drill of ${d.name}`, html`<div class="inside drill">
-    <p>${verdict(d)}<b>${count(d.acknowledged)}</b> acknowledged, <b>${count(d.lost)}</b> lost, <b>${count(d.twice)}</b> stored twice, longest wait <b>${lasting(d.gap_ms)}</b>
-      ${spark('Longest wait', d.samples, lasting)}</p>
-    ${d.next ? html`<p role="status">${state('warn', 'Your turn:')} ${d.next}</p>` : nothing}
+  return now.slice(0, 1).map(d => section(`Failure drill for ${d.name}`, html`<div class="inside drill">
+    <p>${verdict(d)}<b>${count(d.acknowledged)}</b> acknowledged, <b>${count(d.lost)}</b> lost, <b>${count(d.twice)}</b> duplicated, longest pause <b>${lasting(d.gap_ms)}</b>
+      ${spark('Longest pause', d.samples, lasting)}</p>
+    ${d.next ? html`<p role="status">${state('warn', 'Action required:')} ${d.next}</p>` : nothing}
     ${d.why ? html`<p>${d.why}</p>` : nothing}</div>`, buttons(d, page)));
 }
 
 function verdict(d) {
   if (d.state === 'running') return state('idle', 'running');
-  if (d.state === 'failed') return state('warn', 'did not take place');
+  if (d.state === 'failed') return state('warn', 'not completed');
   return d.kept ? state('ok', 'passed') : state('bad', 'failed');
 }
 
 function buttons(d, page) {
   const end = said => () => page.act(() => remove(`trine/v1/drills/${part(d.id)}`), said);
-  if (d.state === 'running') return html`<button type="button" @click=${end('The drill is stopped.')}>Stop</button>`;
-  return html`${d.stream ? html`<button type="button" @click=${end('The test queue is deleted.')}>Delete the test queue</button>` : nothing}
+  if (d.state === 'running') return html`<button type="button" @click=${end('Stopped the drill.')}>Stop</button>`;
+  return html`${d.stream ? html`<button type="button" @click=${end('Deleted the test queue.')}>Delete test queue</button>` : nothing}
     <button type="button" @click=${() => { page.state['hide ' + d.id] = true; page.draw(); }}>Close</button>`;
 }

@@ -30,34 +30,34 @@ export function view({ list, counts, nodes, risk, tried }, page) {
     queueMicrotask(() => startDrill(page, { protocol, vhost, name: ask }));
   }
   return html`
-    <div class="head"><h1 tabindex="-1">Durability</h1><p>What each queue and topic survives, computed from the replicas that are up to date.</p></div>
+    <div class="head"><h1 tabindex="-1">Durability</h1><p>The failures that each queue and topic can tolerate, based on its in-sync replicas.</p></div>
     ${nodes.length > 1 ? whatIf(nodes, risk, page) : nothing}
     ${drills(tried, page)}
-    <div class="tools"><div class="buttons" role="group" aria-label="Which">${[['', 'All'], ['down', 'Down'], ['at_risk', 'At risk'],
-      ...(counts?.unknown || state === 'unknown' ? [['unknown', 'Unknown']] : []), ['single', 'On one node'], ['ok', 'Survive a node']].map(([id, name]) =>
+    <div class="tools"><div class="buttons" role="group" aria-label="Filter by state">${[['', 'All'], ['down', 'Down'], ['at_risk', 'At risk'],
+      ...(counts?.unknown || state === 'unknown' ? [['unknown', 'Unknown']] : []), ['single', 'Not fault tolerant'], ['ok', 'Fault tolerant']].map(([id, name]) =>
       html`<button type="button" aria-pressed=${(state ?? '') === id} @click=${() => page.ask({ state: id || undefined, page: undefined })}>${name}${
         counts && id ? html` <small>${count(counts[id])}</small>` : nothing}</button>`)}</div>${filter(page, 'name', 'Name')}</div>
     ${table(page, {
       caption: 'Durability', rows: list.items, list, key: o => [o.protocol, o.vhost, o.name].join('\n'),
-      empty: nothingYet(page, 'name', html`<p>${state ? 'There is none in this state.' : 'There are no queues or topics yet.'}</p>`),
+      empty: nothingYet(page, 'name', html`<p>${state ? 'No queues or topics are in this state.' : 'No queues or topics yet.'}</p>`),
       columns: [
         { name: 'State', cell: o => durability(o.promise) },
         { name: 'Name', cell: o => html`<a href=${toObject(o)}>${o.name}</a> <small>${o.type}</small>` },
         { name: 'Replication', wide: true, cell: o => o.promise?.text },
-        { name: 'If one more node fails', wide: true, cell: next },
+        { name: 'If another node fails', wide: true, cell: next },
         ...(tried.length || page.may('administrator') ? [{ name: 'Last drill', wide: true, cell: o => lastDrill(tried, o) }] : []),
         ...(page.may('administrator') ? [{ name: '', number: true, cell: o => (o.promise?.state === 'down' ? nothing
-          : html`<button type="button" class="quiet" aria-label=${`Drill ${o.name}`} @click=${() => startDrill(page, o)}>Drill</button>`) }] : []),
+          : html`<button type="button" class="quiet" aria-label=${`Run drill for ${o.name}`} @click=${() => startDrill(page, o)}>Run drill</button>`) }] : []),
       ],
     })}`;
 }
 
 function next({ promise: p }) {
   if (!p) return none;
-  if (p.state === 'down') return p.waits_for?.length ? `waits for ${p.waits_for.map(n => `node ${n}`).join(', ')}` : 'is down';
+  if (p.state === 'down') return p.waits_for?.length ? `waiting for ${p.waits_for.map(n => `node ${n}`).join(', ')}` : 'already down';
   if (p.state === 'unknown') return 'unknown';
-  if (p.survives) return 'goes on';
-  return p.loses_nothing ? 'may stop, loses nothing' : 'may stop, and lose messages with the disk';
+  if (p.survives) return 'stays available';
+  return p.loses_nothing ? 'may become unavailable; no message loss' : 'may become unavailable; disk failure may lose messages';
 }
 
 /** Nodes to tick, and what would stop without them. */
@@ -69,17 +69,17 @@ function whatIf(nodes, risk, page) {
   const tickZone = zone => e => { for (const n of inZone(zone)) ticked[n.node] = e.target.checked; page.refresh(); };
   const names = list => list.slice(0, shown).map((s, i) => html`${i ? ', ' : ''}<a href=${toObject(s)}>${s.name}</a>`);
   const more = n => (n > shown ? ` and ${count(n - shown)} more` : '');
-  return section('If these nodes failed now', html`<div class="inside what-if">
+  return section('Failure impact', html`<div class="inside what-if">
     <div class="buttons">${nodes.map(n => html`<label class="check"><input type="checkbox" .checked=${!!ticked[n.node]} ?disabled=${!n.alive} @change=${tick(n)}>
-      <span>node ${n.node}${n.alive ? '' : ', already dead'}</span></label>`)}</div>
+      <span>Node ${n.node}${n.alive ? '' : ' (already down)'}</span></label>`)}</div>
     ${zones.length < 2 ? nothing : html`<div class="buttons">${zones.map(zone => html`<label class="check"><input type="checkbox"
       .checked=${inZone(zone).length > 0 && inZone(zone).every(n => ticked[n.node])} ?disabled=${!inZone(zone).length} @change=${tickZone(zone)}>
-      <span>zone ${zone}</span></label>`)}</div>`}
-    <p role="status">${!risk ? html`<span class="quiet">Tick a node to see what would stop.</span>`
-      : risk.stops_count ? html`<b>${several(risk.stops_count, 'queue or topic', 'queues and topics')}</b> would stop until they are back: ${names(risk.stops)}${more(risk.stops_count)}.`
-        : risk.unknown_count || risk.metadata_stops ? nothing : 'Everything would go on.'}
-      ${risk?.metadata_stops ? ' The cluster metadata would have no quorum.' : nothing}
-      ${!risk ? nothing : risk.loses_count ? html` If the disks were lost for good, <b>${count(risk.loses_count)}</b> would lose acknowledged messages: ${names(risk.loses)}${more(risk.loses_count)}.`
-        : risk.unknown_count ? nothing : ' No acknowledged message would be lost.'}
-      ${risk?.unknown_count ? html` The result is unknown for <b>${count(risk.unknown_count)}</b>: ${names(risk.unknown)}${more(risk.unknown_count)}.` : nothing}</p></div>`);
+      <span>Zone ${zone}</span></label>`)}</div>`}
+    <p role="status">${!risk ? html`<span class="quiet">Select nodes to see what would happen if they failed.</span>`
+      : risk.stops_count ? html`<b>${several(risk.stops_count, 'queue or topic', 'queues and topics')}</b> would be unavailable until the nodes return: ${names(risk.stops)}${more(risk.stops_count)}.`
+        : risk.unknown_count || risk.metadata_stops ? nothing : 'All queues and topics would stay available.'}
+      ${risk?.metadata_stops ? ' The cluster metadata would lose quorum.' : nothing}
+      ${!risk ? nothing : risk.loses_count ? html` If the disks were lost permanently, <b>${several(risk.loses_count, 'queue or topic', 'queues and topics')}</b> would lose acknowledged messages: ${names(risk.loses)}${more(risk.loses_count)}.`
+        : risk.unknown_count ? nothing : ' No acknowledged messages would be lost.'}
+      ${risk?.unknown_count ? html` The impact is unknown for <b>${several(risk.unknown_count, 'queue or topic', 'queues and topics')}</b>: ${names(risk.unknown)}${more(risk.unknown_count)}.` : nothing}</p></div>`);
 }

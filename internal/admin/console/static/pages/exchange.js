@@ -19,19 +19,19 @@ export async function load(get, { args: [vhost, name = ''] }) {
 
 export function view({ exchange: x, from, into, path }, page) {
   const own = x.name && !x.name.startsWith('amq.');
-  const drop = () => ask({ title: `Delete the exchange ${x.name}`, danger: true, action: 'Delete the exchange',
-    text: 'What is published to it from then on is refused. Queues keep their messages.',
+  const drop = () => ask({ title: `Delete exchange ${x.name}`, danger: true, action: 'Delete exchange',
+    text: 'Messages published to this exchange will be rejected. Bound queues keep their messages.',
     run: () => remove(path) }).then(done => { if (done !== undefined) location.hash = to('exchanges'); });
   return html`
     ${crumbs(['Exchanges', '#/exchanges'], x.vhost !== '/' && [x.vhost, to('vhosts', x.vhost)])}
     <div class="head"><h1 tabindex="-1">${exchangeName(x.name)}</h1>${label(x.type)}<div class="buttons">
       ${x.internal ? nothing : html`<button type="button" class="main" @click=${() => publishTo(page, x)}>Publish</button>`}
-      ${own ? menu('More', [['Delete the exchange…', drop, true]]) : nothing}</div></div>
+      ${own ? menu('More', [['Delete exchange…', drop, true]]) : nothing}</div></div>
     ${x.message_stats ? facts(['In', rate(x.message_stats.publish_in_details?.rate)], ['Out', rate(x.message_stats.publish_out_details?.rate)]) : nothing}
-    ${x.name ? section('Bindings', bindingsTable(page, from, 'destination', 'Nothing is bound: what is published here is dropped.'),
+    ${x.name ? section('Bindings', bindingsTable(page, from, 'destination', 'No bindings. Messages published to this exchange are unroutable.'),
       html`<button type="button" @click=${() => bind(page, { vhost: x.vhost, source: x.name })}>Bind a queue</button>`)
-      : section('Bindings', html`<p>The queue whose name is the routing key.</p>`)}
-    ${into.length ? section('Bound to', bindingsTable(page, into, 'source')) : nothing}
+      : section('Bindings', html`<p>The default exchange routes each message to the queue whose name equals the routing key.</p>`)}
+    ${into.length ? section('Incoming bindings', bindingsTable(page, into, 'source')) : nothing}
     ${section('Settings', html`<div class="inside">${pairs({ 'Virtual host': x.vhost, Durable: x.durable,
       'Auto-delete': x.auto_delete, Internal: x.internal, Policy: x.policy || undefined, ...x.arguments })}</div>`)}`;
 }

@@ -21,7 +21,7 @@ export const view = (list, page) => html`
   <div class="tools">${filter(page, 'name', 'Name')}</div>
   ${table(page, {
     caption: 'Exchanges', rows: list.items, list, sort: 'name', key: x => x.vhost + '\n' + x.name,
-    empty: nothingYet(page, 'name', html`<p>You may see no exchange.</p>`),
+    empty: nothingYet(page, 'name', html`<p>You do not have access to any exchanges.</p>`),
     columns: [
       { name: 'Name', sort: 'name', grow: true, cell: x => html`<a href=${to('exchanges', x.vhost, x.name)}>${exchangeName(x.name)}</a>${
         x.vhost === '/' ? nothing : html` <small>${x.vhost}</small>`}` },
@@ -41,10 +41,10 @@ async function make() {
     fields: [{ name: 'name', label: 'Name', required: true },
       { name: 'vhost', label: 'Virtual host', options: hosts, value: hosts.includes('/') ? '/' : hosts[0] },
       { name: 'type', label: 'Type', options: ['direct', 'topic', 'fanout', 'headers'], help: v => about[v.type] },
-      { name: 'alternate', label: 'Alternate exchange', help: 'Gets what fits no binding. Empty: that is dropped.' }],
+      { name: 'alternate', label: 'Alternate exchange', help: 'Receives messages that match no binding. Leave empty to discard them.' }],
     run: async v => {
       const path = `exchanges/${part(v.vhost)}/${part(v.name)}`;
-      if (await maybe(call(path))) throw new Error(`There is an exchange ${v.name} already.`);
+      if (await maybe(call(path))) throw new Error(`Exchange "${v.name}" already exists.`);
       await put(path, { type: v.type, durable: true, arguments: v.alternate ? { 'alternate-exchange': v.alternate } : {} });
       return to('exchanges', v.vhost, v.name);
     },
@@ -52,5 +52,6 @@ async function make() {
   if (made) location.hash = made;
 }
 
-const about = { direct: 'To queues bound with the same key.', topic: 'To queues whose pattern fits the key: * is a word, # any words.',
-  fanout: 'To every bound queue.', headers: 'To queues whose headers fit the message’s.' };
+const about = { direct: 'Routes to queues whose binding key equals the routing key.',
+  topic: 'Routes by pattern: * matches one word of the routing key, and # matches zero or more words.',
+  fanout: 'Routes to all bound queues.', headers: 'Routes to queues whose binding matches the message headers.' };

@@ -15,40 +15,40 @@ export const load = (get, { args: [name], query: q }) => get('trine/v1/group' + 
 
 export function view(g, page) {
   const idle = !g.members?.length;
-  const drop = () => ask({ title: `Delete the group ${g.name}`, action: 'Delete the group', danger: true,
-    text: 'Its offsets are forgotten. Consumers that use its name later start anew.',
+  const drop = () => ask({ title: `Delete group ${g.name}`, action: 'Delete group', danger: true,
+    text: 'The committed offsets will be deleted. Consumers that join this group later start from their default position.',
     run: () => remove('trine/v1/group' + query({ protocol: g.protocol, name: g.name })),
   }).then(done => { if (done !== undefined) location.hash = to('groups'); });
   return html`
     ${crumbs(['Groups', '#/groups'])}
     <div class="head"><h1 tabindex="-1">${g.name}</h1>${label(protocols[g.protocol])}${groupState(g)}
       ${page.may('administrator') ? html`<div class="buttons"><button type="button" ?disabled=${!g.partitions?.length} @click=${() => reset(page, g)}>Reset offsets</button>
-        ${menu('More', [['Delete the group…', drop, true]])}</div>` : nothing}</div>
-    ${idle && g.lag ? notice('warn', html`No member is connected, and ${several(g.lag, 'message waits', 'messages wait')}.`) : nothing}
-    ${facts(['Lag', count(g.lag), g.change === undefined ? nothing : change(g.change)], g.lag_ms !== undefined && ['Behind', lasting(g.lag_ms)],
+        ${menu('More', [['Delete group…', drop, true]])}</div>` : nothing}</div>
+    ${idle && g.lag ? notice('warn', html`The group has no active members and a lag of ${several(g.lag, 'message')}.`) : nothing}
+    ${facts(['Lag', count(g.lag), g.change === undefined ? nothing : change(g.change)], g.lag_ms !== undefined && ['Lag age', lasting(g.lag_ms)],
       ['Members', count(g.members?.length ?? g.member_count)], ['Partitions', count(g.partitions?.length)])}
     ${section('Partitions', table(page, {
-      caption: 'Partitions', rows: g.partitions ?? [], key: p => [p.topic, p.broker, p.partition].join('\n'), sort: '-lag', empty: 'It has committed no offset yet.',
+      caption: 'Partitions', rows: g.partitions ?? [], key: p => [p.topic, p.broker, p.partition].join('\n'), sort: '-lag', empty: 'No committed offsets.',
       columns: [
         { name: 'Topic', sort: 'topic', by: p => p.topic, grow: true, cell: p => html`<a href=${toObject({ protocol: g.protocol, name: p.topic })}>${p.topic}</a>` },
         { name: 'Partition', number: true, sort: 'partition', by: p => p.partition, cell: p => html`${p.broker ? html`<small>${p.broker} </small>` : nothing}${p.partition}` },
         { name: 'Member', wide: true, sort: 'member', by: p => p.member, cell: p => memberName(g, p.member) },
         { name: 'Offset', number: true, wide: true, cell: p => count(p.offset) },
-        { name: 'End', number: true, wide: true, cell: p => count(p.end) },
+        { name: 'End offset', number: true, wide: true, cell: p => count(p.end) },
         { name: 'Lag', number: true, sort: 'lag', by: p => p.lag, cell: p => count(p.lag) },
-        { name: 'Behind', number: true, sort: 'lag_ms', by: p => p.lag_ms, cell: p => lasting(p.lag_ms) },
+        { name: 'Lag age', number: true, sort: 'lag_ms', by: p => p.lag_ms, cell: p => lasting(p.lag_ms) },
       ],
     }))}
     ${section('Members', table(page, {
-      caption: 'Members', rows: g.members ?? [], key: m => m.id, empty: 'No member is connected.',
+      caption: 'Members', rows: g.members ?? [], key: m => m.id, empty: 'No active members.',
       columns: [
-        { name: 'Client', grow: true, cell: m => html`<a href=${to('connections', { group: g.name })}>${m.client || m.id}</a>` }, { name: 'From', cell: m => m.host ?? none },
+        { name: 'Client', grow: true, cell: m => html`<a href=${to('connections', { group: g.name })}>${m.client || m.id}</a>` }, { name: 'Host', cell: m => m.host ?? none },
         { name: 'Partitions', number: true, cell: m => count(m.partitions) },
       ],
     }))}`;
 }
 
-const memberName = (g, id) => (id ? g.members?.find(m => m.id === id)?.client || id : state('idle', 'nobody'));
+const memberName = (g, id) => (id ? g.members?.find(m => m.id === id)?.client || id : state('idle', 'unassigned'));
 
 /** Sets from where a group reads on, and shows before what that means. */
 async function reset(page, g) {
@@ -67,22 +67,22 @@ async function reset(page, g) {
     return ready ? ahead.said : nothing;
   };
   const done = await ask({
-    title: `Reset the offsets of ${g.name}`, action: 'Reset offsets', danger: true, wide: true, preview,
-    text: descriptions[g.protocol]?.resets_idle && g.members?.length ? notice('warn', `${several(g.members.length, 'member is', 'members are')} connected: stop them first, or this is refused.`) : nothing,
+    title: `Reset offsets for ${g.name}`, action: 'Reset offsets', danger: true, wide: true, preview,
+    text: descriptions[g.protocol]?.resets_idle && g.members?.length ? notice('warn', `The group has ${several(g.members.length, 'active member')}. Stop all members before you reset offsets.`) : nothing,
     fields: [topics.length > 1 && { name: 'topic', label: 'Topic', options: topics, value: topics[0] },
-      { name: 'to', label: 'To', options: [['first', 'the first message'], ['last', 'the end'], ['time', 'a time'], ['offset', 'an offset']], value: 'first' },
+      { name: 'to', label: 'Reset to', options: [['first', 'Earliest'], ['last', 'Latest'], ['time', 'Specific time'], ['offset', 'Specific offset']], value: 'first' },
       { name: 'time', label: 'Time', type: 'datetime-local', when: v => v.to === 'time' },
       { name: 'offset', label: 'Offset in each partition', type: 'number', min: 0, when: v => v.to === 'offset' }].filter(Boolean),
-    run: async v => { await post('trine/v1/group/offsets', body(v, false)); report(`${g.name} reads on from there.`); },
+    run: async v => { await post('trine/v1/group/offsets', body(v, false)); report(`Reset the offsets of group "${g.name}".`); },
   });
   if (done !== undefined) page.refresh();
 }
 
 const sum = (list, key) => list.reduce((n, p) => n + (p[key] ?? 0), 0);
 
-const meaning = list => html`<p>${[sum(list, 'again') && `${several(sum(list, 'again'), 'message comes', 'messages come')} again`,
-  sum(list, 'skipped') && `${several(sum(list, 'skipped'), 'message is', 'messages are')} skipped`].filter(Boolean).join(', ') || 'Nothing comes again or is skipped'}.</p>
-  <div class="scroll"><table><caption>What changes</caption><thead><tr><th scope="col">Partition</th><th scope="col" class="number">From</th><th scope="col" class="number">To</th>
-    <th scope="col" class="number">Again</th><th scope="col" class="number">Skipped</th></tr></thead>
+const meaning = list => html`<p>${[sum(list, 'again') && `${several(sum(list, 'again'), 'message')} will be replayed`,
+  sum(list, 'skipped') && `${several(sum(list, 'skipped'), 'message')} will be skipped`].filter(Boolean).join(', and ') || 'No messages will be replayed or skipped'}.</p>
+  <div class="scroll"><table><caption>Offset changes</caption><thead><tr><th scope="col">Partition</th><th scope="col" class="number">From</th><th scope="col" class="number">To</th>
+    <th scope="col" class="number">Replayed</th><th scope="col" class="number">Skipped</th></tr></thead>
   <tbody>${list.map(p => html`<tr><td>${p.topic} ${p.partition}</td><td class="number">${count(p.from)}</td><td class="number">${count(p.to)}</td>
     <td class="number">${count(p.again)}</td><td class="number">${count(p.skipped)}</td></tr>`)}</tbody></table></div>`;

@@ -27,19 +27,20 @@ export function limits(page, list, of, several = false) {
   const done = then => then.then(answer => answer !== undefined && page.refresh());
   const path = (whose, name) => `${of}-limits/${part(whose)}/${name}`;
   const set = row => done(ask({
-    title: row ? `${names[row.name]} of ${row.of}` : `New limit of a ${word}`, action: 'Save',
+    title: row ? `Edit ${row.name} for ${row.of}` : `Add a ${word} limit`, action: 'Save',
     fields: [!row && several && { name: 'of', label: of === 'user' ? 'User' : 'Virtual host', required: true, value: of === 'user' ? '' : '/' },
       !row && { name: 'name', label: 'Limit', options: kinds[of].map(k => [k, names[k]]) },
       { name: 'value', label: 'Maximum', type: 'number', min: 0, required: true, value: row?.value ?? '' }].filter(Boolean),
     run: v => put(path(row?.of ?? v.of ?? list[0][of], row?.name ?? v.name ?? kinds[of][0]), { value: Number(v.value) }),
   }));
-  const drop = row => page.act(() => remove(path(row.of, row.name)), 'The limit is removed.');
-  return section(several ? `Of ${word}s` : 'Limits', table(page, {
-    caption: `Limits of ${word}s`, rows, key: r => r.of + '\n' + r.name, empty: several ? `No ${word} has a limit.` : 'None.',
+  const drop = row => page.act(() => remove(path(row.of, row.name)), 'Removed the limit.');
+  const caption = of === 'user' ? 'User limits' : 'Virtual host limits';
+  return section(several ? caption : 'Limits', table(page, {
+    caption, rows, key: r => r.of + '\n' + r.name, empty: 'No limits are set.',
     columns: [
       ...(several ? [{ name: of === 'user' ? 'User' : 'Virtual host', cell: r => html`<a href=${to(of + 's', r.of)}>${r.of}</a>` }] : []),
       { name: 'Limit', cell: r => names[r.name] ?? r.name }, { name: 'Maximum', number: true, cell: r => count(r.value) },
-      { name: '', number: true, cell: r => html`<div class="buttons"><button type="button" class="quiet" @click=${() => set(r)}>Change</button>
+      { name: '', number: true, cell: r => html`<div class="buttons"><button type="button" class="quiet" @click=${() => set(r)}>Edit</button>
         <button type="button" class="quiet" @click=${() => drop(r)}>Remove</button></div>` },
     ],
   }), html`<button type="button" @click=${() => set()}>Add</button>`);

@@ -12,7 +12,7 @@ const most = 50;
 export const loadMessages = (get, id, { from = 'first', partition }) =>
   get('trine/v1/messages' + query({ ...id, partition, from, max: most }));
 
-const states = { waiting: ['idle', 'waits'], unacked: ['warn', 'held'], settled: ['ok', 'done'] };
+const states = { waiting: ['idle', 'ready'], unacked: ['warn', 'unacked'], settled: ['ok', 'settled'] };
 
 export function browse(list, o, page) {
   const { from = 'first', partition = '' } = page.route.query;
@@ -21,24 +21,24 @@ export function browse(list, o, page) {
   const start = ['first', 'last'].includes(from) ? from : 'other';
   return html`
     <div class="tools">
-      <div class="buttons" role="group" aria-label="From where">
+      <div class="buttons" role="group" aria-label="Start position">
         <button type="button" aria-pressed=${start === 'first'} @click=${() => go({ from: undefined })}>Oldest</button>
         <button type="button" aria-pressed=${start === 'last'} @click=${() => go({ from: 'last' })}>Newest</button></div>
       ${o.kind === 'queue' ? nothing : html`<label>Since <input type="datetime-local" @change=${time}></label>`}
       ${o.partition_list?.length > 1 ? html`<label>Partition <select @change=${e => go({ partition: e.target.value || undefined, from: undefined })}>
-        <option value="" ?selected=${partition === ''}>all</option>${o.partition_list.map(p =>
+        <option value="" ?selected=${partition === ''}>All</option>${o.partition_list.map(p =>
           html`<option value=${p.partition} ?selected=${String(p.partition) === partition}>${p.partition}</option>`)}</select></label>` : nothing}
-      <span class="quiet">Browsing consumes nothing.</span>
+      <span class="quiet">Browsing does not consume messages.</span>
       <div class="buttons"><button type="button" ?disabled=${!list.next || !list.items.length}
         @click=${() => go({ from: list.next })}>Next ${most}</button></div></div>
     ${list.open_transactions?.map(t => notice('warn',
       `Partition ${t.partition} has an open transaction. Offsets ${count(t.offset)} to ${count(t.end - 1)} are not shown until it ends.`))}
     ${list.missing?.map(p => notice('warn', `Partition ${p} is unavailable. Its messages are not shown.`))}
     ${list.items.length ? html`<div class="scroll"><table class="messages"><caption>Messages</caption>
-      <thead><tr><th scope="col" class="number">Offset</th><th scope="col" class="wide">At</th><th scope="col" class="wide">Key</th><th scope="col" class="grow">Body</th>
+      <thead><tr><th scope="col" class="number">Offset</th><th scope="col" class="wide">Time</th><th scope="col" class="wide">Key</th><th scope="col" class="grow">Body</th>
         <th scope="col" class="number wide">Size</th>${o.kind === 'queue' ? html`<th scope="col">State</th>` : nothing}</tr></thead>
       <tbody>${list.items.map(m => row(m, o, page))}</tbody></table></div>`
-      : html`<div class="empty"><p>${start === 'first' ? 'There are no messages here.' : 'There are no messages from there on.'}</p></div>`}`;
+      : html`<div class="empty"><p>${start === 'first' ? 'No messages.' : 'No messages after this position.'}</p></div>`}`;
 }
 
 function row(m, o, page) {
@@ -53,13 +53,13 @@ function row(m, o, page) {
     ${open ? html`<tr class="opened"><td colspan="6">${whole(m)}</td></tr>` : nothing}`;
 }
 
-const firstLine = m => (m.body === undefined ? (m.body_base64 ? `${bytes(m.bytes)} that are no text` : '(empty)') : m.body.slice(0, 300) || '(empty)');
+const firstLine = m => (m.body === undefined ? (m.body_base64 ? `(binary data, ${bytes(m.bytes)})` : '(empty)') : m.body.slice(0, 300) || '(empty)');
 
 const filled = o => o && Object.keys(o).length;
 
 const whole = m => html`<div class="message">
   ${m.body !== undefined ? html`<pre tabindex="0">${unfolded(m.body)}</pre>` : m.body_base64 ? html`<pre tabindex="0">${hex(m.body_base64)}</pre>` : nothing}
-  ${m.cut ? html`<p class="quiet">Only the beginning of ${bytes(m.bytes)} is shown.</p>` : nothing}
+  ${m.cut ? html`<p class="quiet">The body is truncated. Its full size is ${bytes(m.bytes)}.</p>` : nothing}
   ${m.key ? html`<h2>Key</h2><pre>${m.key}</pre>` : nothing}
   ${filled(m.headers) ? html`<h2>Headers</h2>${pairs(m.headers)}` : nothing}
   ${filled(m.properties) ? html`<h2>Properties</h2>${pairs(m.properties)}` : nothing}</div>`;
@@ -80,9 +80,9 @@ function hex(base64) {
 export const publish = (page, o) => ask({
   title: `Publish to ${o.name}`, action: 'Publish', wide: true,
   fields: [o.kind === 'topic' && { name: 'key', label: 'Key' }, { name: 'body', label: 'Body', rows: 8 },
-    { name: 'headers', label: 'Headers', rows: 2, placeholder: 'region: eu', help: 'One a line.' }].filter(Boolean),
+    { name: 'headers', label: 'Headers', rows: 2, placeholder: 'region: eu', help: 'One header per line.' }].filter(Boolean),
   run: async v => {
     const at = await post('trine/v1/messages', { protocol: o.protocol, vhost: o.vhost, name: o.name, key: v.key || undefined, headers: lines(v.headers), body: v.body });
-    report(`It is message ${count(at.offset)}${o.partitions > 1 ? ` of partition ${at.partition}` : ''}.`);
+    report(`Published the message at offset ${count(at.offset)}${o.partitions > 1 ? ` in partition ${at.partition}` : ''}.`);
   },
 }).then(done => done !== undefined && page.refresh());

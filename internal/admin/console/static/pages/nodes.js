@@ -5,7 +5,7 @@ import { ask } from '../dialog.js';
 import { notice, section, state } from '../parts.js';
 import { to } from '../route.js';
 import { table } from '../table.js';
-import { ago, bytes, count, lasting, moment, none, sentence, several } from '../text.js';
+import { ago, bytes, count, lasting, moment, none, outages, sentence, several } from '../text.js';
 
 export const title = 'Nodes';
 
@@ -25,7 +25,7 @@ const columns = ['name', 'running', 'uptime', 'mem_used', 'mem_limit', 'mem_alar
 export const numberOf = name => Number(/(\d+)$/.exec(name)?.[1]);
 
 const tones = { alive: 'ok', leaving: 'warn', draining: 'warn', silent: 'warn', alone: 'bad', dead: 'bad', removed: 'idle' };
-const words = { leaving: 'stopping', silent: 'does not answer', alone: 'hears no majority' };
+const words = { leaving: 'stopping', silent: 'unreachable', alone: 'no quorum', dead: 'down' };
 
 const conditions = { disk_stalled: ['bad', 'disk stalled'], disk_full: ['bad', 'disk full'], disk_slow: ['warn', 'disk slow'],
   isolated: ['bad', 'isolated'], unreachable: ['warn', 'partially connected'], probation: ['warn', 'on probation'] };
@@ -48,27 +48,27 @@ export const diskFree = n => {
 };
 
 const behind = n => (n.catching_up?.copies
-  ? html`${several(n.catching_up.copies, 'copy', 'copies')}, ${several(n.catching_up.records, 'record')}`
-  : n.copies_behind ? several(n.copies_behind, 'copy', 'copies') : none);
+  ? html`${several(n.catching_up.copies, 'replica')}, ${several(n.catching_up.records, 'record')}`
+  : n.copies_behind ? several(n.copies_behind, 'replica') : none);
 
 export function view([nodes, events], page) {
   const there = nodes.filter(n => n.state !== 'removed');
-  const gone = there.filter(n => ['dead', 'silent', 'alone'].includes(n.state));
+  const gone = there.filter(n => outages[n.state]);
   return html`
     <div class="head"><h1 tabindex="-1">Nodes</h1>
-      ${page.may('administrator') ? html`<div class="buttons"><button type="button" @click=${() => balance(page)}>Balance leaders</button></div>` : nothing}</div>
-    ${gone.length ? notice('bad', html`${gone.length === 1 ? `Node ${gone[0].node} of ${there.length} is ${words[gone[0].state] ?? gone[0].state}`
-      : `${gone.length} of ${there.length} nodes are away: ${gone.map(n => n.node).join(', ')}`}.`,
-      html`<a class="button" href="#/durability?state=down">What is down</a>`) : nothing}
+      ${page.may('administrator') ? html`<div class="buttons"><button type="button" @click=${() => balance(page)}>Rebalance leaders</button></div>` : nothing}</div>
+    ${gone.length ? notice('bad', html`${gone.length === 1 ? `Node ${gone[0].node} ${outages[gone[0].state]}`
+      : `${gone.length} of ${there.length} nodes are unavailable: ${gone.map(n => n.node).join(', ')}`}.`,
+      html`<a class="button" href="#/durability?state=down">View affected queues and topics</a>`) : nothing}
     ${causes(there)}
     ${table(page, {
       caption: 'Nodes', rows: there, key: n => n.node, sort: 'node',
       columns: [
         { name: 'Node', short: true, sort: 'node', by: n => n.node, cell: n => html`<a href=${to('nodes', n.node)}>Node&nbsp;${n.node}</a>${n.rack ? html` <small>${n.rack}</small>` : nothing}` },
         { name: 'State', sort: 'state', by: n => n.state, cell: n => html`${nodeState(n)}${n.since && !(n.state === 'alive' && n.causes) ? html` <small>for ${ago(n.since)}</small>` : nothing}` },
-        { name: 'Leads', number: true, sort: 'leads', by: n => n.streams_led, cell: n => count(n.streams_led) },
-        { name: 'Copies', number: true, wide: true, sort: 'copies', by: n => n.copies, cell: n => count(n.copies) },
-        { name: 'Behind', wide: true, cell: behind },
+        { name: 'Leaders', number: true, sort: 'leads', by: n => n.streams_led, cell: n => count(n.streams_led) },
+        { name: 'Replicas', number: true, wide: true, sort: 'copies', by: n => n.copies, cell: n => count(n.copies) },
+        { name: 'Catching up', wide: true, cell: behind },
         { name: 'Disk free', number: true, sort: 'disk', by: n => n.disk_free ?? n.machine.disk_free, cell: diskFree },
         { name: 'Memory', number: true, wide: true, sort: 'memory', by: n => n.machine.mem_used,
           cell: n => (n.machine.mem_used ? html`${bytes(n.machine.mem_used)}<small> of ${bytes(n.machine.mem_limit)}</small>` : none) },
@@ -77,14 +77,14 @@ export function view([nodes, events], page) {
         { name: 'Release', wide: true, cell: n => n.release ?? none },
       ],
     })}
-    ${events?.items.length ? section('What happened', table(page, {
-      caption: 'What happened', rows: events.items, key: e => e.at + e.text,
-      columns: [{ name: 'At', short: true, cell: e => html`<time>${moment(e.at)}</time>` }, { name: 'What', grow: true, cell: e => e.text }],
+    ${events?.items.length ? section('Recent events', table(page, {
+      caption: 'Recent events', rows: events.items, key: e => e.at + e.text,
+      columns: [{ name: 'Time', short: true, cell: e => html`<time>${moment(e.at)}</time>` }, { name: 'Event', grow: true, cell: e => e.text }],
     })) : nothing}`;
 }
 
 const balance = page => ask({
-  title: 'Balance leaders', action: 'Balance leaders',
-  text: 'Leadership of queues and partitions is spread over the nodes again. Clients stay connected; each queue that moves pauses for some milliseconds.',
+  title: 'Rebalance leaders', action: 'Rebalance leaders',
+  text: 'Redistributes the leaders of queues and partitions across the nodes. Clients stay connected. Each leadership transfer causes a pause of a few milliseconds.',
   run: () => post('rebalance/queues'),
 }).then(done => done !== undefined && page.refresh());

@@ -46,11 +46,11 @@ function more({ object: o, queue }, page) {
   const admin = page.may('administrator');
   const kept = o.kind === 'queue' ? o.waiting : o.stored;
   return menu('More', [
-    admin && ['Change the type…', () => changeKind(page, o)],
-    admin && ['Move copies…', () => moveCopies(page, o)],
+    admin && ['Change type…', () => changeKind(page, o)],
+    admin && ['Move replicas…', () => moveCopies(page, o)],
     o.kind === 'queue' && ['Move messages…', () => moveMessages(page, o)],
     kept !== 0 && (o.kind !== 'stream') && [`Delete ${messagesOf(o)}…`, () => purge(page, o), true],
-    queue && [`Delete the ${o.kind}…`, () => deleteQueue(page, o), true],
+    queue && [`Delete ${o.kind}…`, () => deleteQueue(page, o), true],
   ]);
 }
 
@@ -61,9 +61,9 @@ function overview(data, page, queue) {
     ${o.why ? notice(tone, o.why) : nothing}
     ${figures(o, queue)}
     ${o.history?.length > 2 ? html`<div class="two">
-      <div class="sheet">${chart(page, { name: 'Messages a second', points: o.history, format: rate,
+      <div class="sheet">${chart(page, { name: 'Message rates', points: o.history, format: rate,
         lines: [{ name: 'in', of: p => p.in }, { name: 'out', of: p => p.out }] })}</div>
-      ${o.kind === 'queue' ? html`<div class="sheet">${chart(page, { name: 'Waiting', points: o.history, format: count,
+      ${o.kind === 'queue' ? html`<div class="sheet">${chart(page, { name: 'Ready', points: o.history, format: count,
         lines: [{ name: 'messages', of: p => p.waiting }] })}</div>` : nothing}</div>` : nothing}
     ${o.kind === 'queue' ? consumers(page, o) : nothing}
     ${o.group_list?.length || o.kind === 'topic' ? groups(page, o) : nothing}
@@ -76,34 +76,34 @@ function overview(data, page, queue) {
 function figures(o, queue) {
   const stats = queue?.message_stats;
   return facts(
-    o.waiting !== undefined && ['Waiting', count(o.waiting), o.change === undefined ? nothing : change(o.change)],
+    o.waiting !== undefined && ['Ready', count(o.waiting), o.change === undefined ? nothing : change(o.change)],
     o.unacked !== undefined && ['Unacked', count(o.unacked)],
     o.kind !== 'queue' && ['Stored', count(o.stored)],
     ['In', rate(o.in)], ['Out', rate(o.out)],
     stats && o.kind === 'queue' && ['Redelivered', rate(stats.redeliver_details?.rate)],
-    o.oldest_ms !== undefined && ['Oldest', lasting(o.oldest_ms)],
+    o.oldest_ms !== undefined && ['Oldest message', lasting(o.oldest_ms)],
     o.bytes !== undefined && ['Size', bytes(o.bytes)]);
 }
 
 const consumers = (page, o) => section('Consumers', table(page, {
   caption: 'Consumers', rows: o.consumer_list ?? [], key: c => [c.node, c.address, c.tag].join('\n'),
-  empty: html`<p>Nobody consumes${o.waiting ? html`: ${several(o.waiting, 'message waits', 'messages wait')}` : nothing}.</p>`,
+  empty: html`<p>No consumers.${o.waiting ? html` ${several(o.waiting, 'message is', 'messages are')} ready for delivery.` : nothing}</p>`,
   columns: [
     { name: 'Client', grow: true, cell: c => (c.address ? html`<a href=${to('connections', { name: c.address })}>${c.client || c.address}</a>${
       c.client ? html` <small>${c.address}</small>` : nothing}` : html`<code>${c.tag}</code>`) },
-    { name: 'Tag', wide: true, cell: c => html`<code>${c.tag}</code>` },
+    { name: 'Consumer tag', wide: true, cell: c => html`<code>${c.tag}</code>` },
     { name: 'Node', number: true, wide: true, cell: c => html`<a href=${to('nodes', c.node)}>${c.node}</a>` },
-    { name: 'State', cell: c => (!c.active ? state('idle', 'standby') : c.free === 0 ? state('warn', 'prefetch reached') : state('ok', 'active')) },
+    { name: 'State', cell: c => (!c.active ? state('idle', 'standby') : c.free === 0 ? state('warn', 'at prefetch limit') : state('ok', 'active')) },
     { name: 'Unacked', number: true, cell: c => html`${count(c.unacked)}${c.free === undefined ? nothing : html`<small> of ${count(c.unacked + c.free)}</small>`}` },
   ],
 }));
 
 const groups = (page, o) => section('Consumer groups', table(page, {
-  caption: 'Groups', rows: o.group_list ?? [], key: g => g.name, empty: 'No group has committed an offset yet.',
+  caption: 'Groups', rows: o.group_list ?? [], key: g => g.name, empty: 'No consumer groups have committed offsets.',
   columns: [
     { name: 'Group', grow: true, cell: g => html`<a href=${toGroup({ ...g, protocol: o.protocol })}>${g.name}</a>` },
     { name: 'Lag', number: true, cell: g => count(g.lag) },
-    { name: 'Behind', number: true, cell: g => lasting(g.lag_ms) },
+    { name: 'Lag age', number: true, cell: g => lasting(g.lag_ms) },
   ],
 }));
 
@@ -112,51 +112,51 @@ const partitions = (page, o) => section('Partitions', table(page, {
   columns: [
     { name: 'Partition', cell: p => html`<a href=${to(page.route.page, ...page.route.args, { protocol: page.route.query.protocol, view: 'messages', partition: p.partition })}>${p.name ?? p.partition}</a>` },
     { name: 'Leader', cell: p => (p.leader ? html`<a href=${to('nodes', p.leader)}>node ${p.leader}</a>` : state('bad', 'none')) },
-    { name: 'Copies', wide: true, cell: p => (p.copies ?? []).map((c, i) => html`${i ? ', ' : ''}${copyState(c, `node ${c.node}`)}`) },
-    { name: 'First', number: true, wide: true, cell: p => count(p.first) },
-    { name: 'End', number: true, cell: p => count(p.end) },
+    { name: 'Replicas', wide: true, cell: p => (p.copies ?? []).map((c, i) => html`${i ? ', ' : ''}${copyState(c, `node ${c.node}`)}`) },
+    { name: 'First offset', number: true, wide: true, cell: p => count(p.first) },
+    { name: 'End offset', number: true, cell: p => count(p.end) },
     { name: 'Size', number: true, cell: p => bytes(p.bytes) },
   ],
 }));
 
-const copyState = (c, word) => (c.state === 'dead' ? state('bad', word ?? 'dead') : c.state === 'behind' ? state('warn', word ?? 'behind')
-  : state('ok', word ?? (c.leads ? 'leads' : 'in sync')));
+const copyState = (c, word) => (c.state === 'dead' ? state('bad', word ?? 'down') : c.state === 'behind' ? state('warn', word ?? 'lagging')
+  : state('ok', word ?? (c.leads ? 'leader' : 'in sync')));
 
 /** What the copies are good for. */
 function meaning(p) {
-  const kept = p.loses_nothing ? ' No acknowledged message is lost.' : ' Messages that only that node has are lost with its disk.';
-  if (p.state === 'unknown') return `Declared with ${p.text}. What it survives now is unknown, because reports from other nodes are missing.`;
-  if (p.state === 'down') return `Declared with ${p.text}.`;
-  if (p.state === 'single') return `Declared with ${p.text}: it stops while its node is away.${kept}`;
-  if (p.state === 'at_risk') return `Declared with ${p.text}. Now the failure of another node stops it.${kept}`;
-  return `Declared with ${p.text}: it survives the failure of ${several(p.survives, 'node')}.${kept}`;
+  const kept = p.loses_nothing ? ' No acknowledged messages would be lost.' : ' Messages stored only on that node would be lost if its disk failed.';
+  if (p.state === 'unknown') return `Configured with ${p.text}. Fault tolerance is unknown because other nodes did not report their status.`;
+  if (p.state === 'down') return `Configured with ${p.text}.`;
+  if (p.state === 'single') return `Configured with ${p.text}. It is unavailable while its node is down.${kept}`;
+  if (p.state === 'at_risk') return `Configured with ${p.text}. Another node failure would make it unavailable.${kept}`;
+  return `Configured with ${p.text}. It can tolerate ${several(p.survives, 'node failure')}.${kept}`;
 }
 
 function copies(page, o) {
   const list = o.copies ?? [];
-  const drill = page.may('administrator') ? html`<a class="button" href=${to('durability', { protocol: o.protocol, vhost: o.vhost, drill: o.name })}>Drill</a>` : nothing;
-  return section('Copies', html`${list.length ? table(page, {
-    caption: 'Copies', rows: list, key: c => c.node,
+  const drill = page.may('administrator') ? html`<a class="button" href=${to('durability', { protocol: o.protocol, vhost: o.vhost, drill: o.name })}>Run drill</a>` : nothing;
+  return section('Replicas', html`${list.length ? table(page, {
+    caption: 'Replicas', rows: list, key: c => c.node,
     columns: [
       { name: 'Node', cell: c => html`<a href=${to('nodes', c.node)}>node ${c.node}</a>` },
       { name: 'State', cell: c => copyState(c) },
-      { name: 'Behind', number: true, cell: c => (c.leads || c.behind === undefined ? none : html`${count(c.behind)}${c.state === 'in_sync' || !c.behind_ms ? nothing : html`<small> for ${lasting(c.behind_ms)}</small>`}`) },
+      { name: 'Lag', number: true, cell: c => (c.leads || c.behind === undefined ? none : html`${count(c.behind)}${c.state === 'in_sync' || !c.behind_ms ? nothing : html`<small> for ${lasting(c.behind_ms)}</small>`}`) },
     ],
   }) : nothing}
   ${o.promise ? html`<p class="quiet">${meaning(o.promise)}</p>` : nothing}`, drill);
 }
 
-const modes = { single: 'none: one copy', mirror: 'all copies in sync', majority: 'a majority (Raft)', insync: 'in-sync replicas',
+const modes = { single: 'none (single replica)', mirror: 'mirrored', majority: 'majority (Raft)', insync: 'in-sync replicas',
   primary: 'master with slaves', pair: 'synchronous slaves' };
 
 /** What every protocol's queues and topics have, in words; the rest under the names that clients know. */
 const said = ({ mode, copies, min_in_sync: least, flush, retention_ms: kept, ...rest }) => ({
-  Replication: mode && (modes[mode] ?? mode), Copies: copies, 'Minimum in sync': copies > 1 ? least : undefined,
-  'Flushed to disk': flush && (flush === 'each' ? 'before each confirm' : 'in the background'), Retention: kept && lasting(kept), ...rest });
+  Replication: mode && (modes[mode] ?? mode), Replicas: copies, 'Minimum in-sync replicas': copies > 1 ? least : undefined,
+  'Flushed to disk': flush && (flush === 'each' ? 'before each acknowledgment' : 'in the background'), Retention: kept && lasting(kept), ...rest });
 
 function settings(o, queue) {
   const policy = queue?.policy && { Policy: html`<a href=${to('policies', o.vhost, queue.policy)}>${queue.policy}</a>`, ...queue.effective_policy_definition };
   const shared = o.shared_with?.length ? { 'Shared with': o.shared_with.join(', ') } : {};
   const known = { ...(queue?.arguments ?? {}), ...policy, ...said(o.settings ?? {}), ...shared };
-  return section('Settings', Object.keys(known).length ? html`<div class="inside">${pairs(known)}</div>` : html`<p class="quiet">As it is by default.</p>`);
+  return section('Settings', Object.keys(known).length ? html`<div class="inside">${pairs(known)}</div>` : html`<p class="quiet">All settings have their default values.</p>`);
 }

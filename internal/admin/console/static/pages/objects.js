@@ -13,9 +13,9 @@ export const load = (get, { page, query: q }) => get('trine/v1/objects' + query(
   sort: '-waiting', ...q, kind: q.kind ?? (page === 'topics' ? 'topic' : undefined) }));
 
 /** What a queue or topic survives now. That it was declared to survive nothing is no fault. */
-export const durability = p => (!p ? nothing : p.state === 'down' ? state('bad', p.read_only ? 'read-only' : 'down') : p.state === 'single' ? state('idle', p.text === 'one copy' ? p.text : 'no failover')
+export const durability = p => (!p ? nothing : p.state === 'down' ? state('bad', p.read_only ? 'read-only' : 'down') : p.state === 'single' ? state('idle', 'not fault tolerant')
   : p.state === 'at_risk' ? state('warn', 'at risk') : p.state === 'unknown' ? state('warn', 'risk unknown')
-    : state('ok', `survives ${several(p.survives, 'node')}`));
+    : state('ok', `tolerates ${several(p.survives, 'failure')}`));
 
 export function objectTabs(page) {
   const { protocol } = page.route.query;
@@ -38,13 +38,13 @@ export function view(list, page) {
     ${table(page, {
       caption: 'Queues and topics', rows: list.items, list, sort: '-waiting',
       key: o => [o.protocol, o.vhost, o.name].join('\n'),
-      empty: nothingYet(page, 'name', html`<p>There are no queues or topics yet. Clients make them, or you do here.</p>`),
+      empty: nothingYet(page, 'name', html`<p>No queues or topics yet. Create a queue here, or connect a client.</p>`),
       columns: [
         { name: 'Name', sort: 'name', grow: true, cell: o => html`<a href=${toObject(o)}>${o.name}</a>${o.vhost && o.vhost !== '/' ? html` <small>${o.vhost}</small>` : nothing}` },
-        { name: 'Type', sort: 'type', wide: true, cell: o => html`${o.type}${o.kind === 'topic' ? html` ${label(protocols[o.protocol])}` : nothing}${
+        { name: 'Type', sort: 'type', wide: true, short: true, cell: o => html`${o.type}${o.kind === 'topic' ? html` ${label(protocols[o.protocol])}` : nothing}${
           o.partitions > 1 ? html` <small>${several(o.partitions, 'partition')}</small>` : nothing}` },
-        { name: 'Waiting', sort: 'waiting', number: true, cell: o => count(o.waiting) },
-        { name: 'Change', sort: 'change', number: true, wide: true, cell: o => change(o.change) },
+        { name: 'Ready', sort: 'waiting', number: true, cell: o => count(o.waiting) },
+        { name: 'Growth', sort: 'change', number: true, wide: true, cell: o => change(o.change) },
         { name: 'Stored', sort: 'stored', number: true, wide: true, cell: o => count(o.stored) },
         { name: 'In', sort: 'in', number: true, wide: true, cell: o => rate(o.in) },
         { name: 'Out', sort: 'out', number: true, wide: true, cell: o => rate(o.out) },

@@ -5,7 +5,7 @@ import { facts, notice, section, state } from '../parts.js';
 import { protocols } from '../protocols.js';
 import { to, toGroup, toObject } from '../route.js';
 import { table } from '../table.js';
-import { ago, change, count, none, rate, sentence, several } from '../text.js';
+import { ago, change, count, none, outages, rate, sentence, several } from '../text.js';
 
 export const title = 'Overview';
 
@@ -44,19 +44,19 @@ export function view(o, page) {
     ${o.missing?.includes('objects') ? nothing : figures(o)}
     ${made ? html`<div class="two">${next(o, page)}${looks(o, page)}</div>` : empty()}
     ${o.history?.length ? html`<div class="two">
-      <div class="sheet">${chart(page, { name: 'Messages a second', points: o.history, format: rate,
+      <div class="sheet">${chart(page, { name: 'Message rates', points: o.history, format: rate,
         lines: [{ name: 'in', of: p => p.in }, { name: 'out', of: p => p.out }] })}</div>
-      <div class="sheet">${chart(page, { name: 'Waiting in queues', points: o.history, format: count,
+      <div class="sheet">${chart(page, { name: 'Ready messages in queues', points: o.history, format: count,
         lines: [{ name: 'messages', of: p => p.waiting }] })}</div></div>` : nothing}
     ${made && !o.missing?.includes('objects') ? byProtocol(o, page) : nothing}`;
 }
 
-const partNames = { objects: 'queues and topics', clients: 'clients', look: 'consumer lag', history: 'history', refused_10m: 'refused clients' };
+const partNames = { objects: 'queues and topics', clients: 'clients', look: 'consumer lag', history: 'history', refused_10m: 'rejected requests' };
 
 /** What is missing from this page because nodes did not answer in time. */
 function incomplete(o) {
   const missing = [...(o.unanswered ?? []).map(n => `the replicas on node ${n}`), ...(o.missing ?? []).map(part => partNames[part] ?? part)];
-  return missing.length ? notice('warn', html`<p>Not reported in time, and missing from this page: ${missing.join(', ')}.</p>`) : nothing;
+  return missing.length ? notice('warn', html`<p>Some data was not reported in time and is missing from this page: ${missing.join(', ')}.</p>`) : nothing;
 }
 
 /** What would stop, and what would be lost, if a node or a zone failed now. */
@@ -64,17 +64,17 @@ function next(o, page) {
   const unknown = r => (r.unknown_count ? state('warn', `unknown for ${count(r.unknown_count)}`) : nothing);
   const which = (r, n, all) => (n === undefined ? none : n ? html`<b>${count(n)}</b> <small class="wide">${all.map((one, i) =>
     html`${i ? ', ' : ''}<a href=${toObject(one)}>${one.name}</a>`)}${n > all.length ? ' …' : ''}</small> ${unknown(r)}`
-    : r.unknown_count ? unknown(r) : state('ok', 'nothing'));
+    : r.unknown_count ? unknown(r) : state('ok', 'none'));
   const stops = r => (!r.metadata_stops ? which(r, r.stops_count, r.stops)
     : html`${state('bad', 'metadata')} ${r.stops_count ? html`and ${which(r, r.stops_count, r.stops)}` : nothing}`);
   const rows = candidates(o).map(c => ({ ...c, ...page.state.risks?.of[c.query] }));
   const name = r => (r.zone !== undefined ? `Zone ${r.zone}`
     : page.may('monitoring') ? html`<a href=${to('nodes', r.node)}>Node ${r.node}</a>` : `Node ${r.node}`);
-  const title = `If ${alive(o).length < o.nodes.length ? 'another' : 'a'} node ${o.zones ? 'or a zone ' : ''}failed now`;
+  const title = `If ${alive(o).length < o.nodes.length ? 'another' : 'a'} node ${o.zones ? 'or zone ' : ''}fails`;
   return section(title, table(page, { caption: title, rows, key: r => r.query, columns: [
     { name: o.zones ? 'Node or zone' : 'Node', short: true, cell: name },
-    { name: 'Stops until it is back', cell: stops },
-    { name: 'Lost with its disk', cell: r => which(r, r.loses_count, r.loses) },
+    { name: 'Becomes unavailable', cell: stops },
+    { name: 'Loses messages if the disk fails', cell: r => which(r, r.loses_count, r.loses) },
   ] }));
 }
 
@@ -86,27 +86,28 @@ function verdict(o, page) {
   const told = ['dead', 'silent', 'no_majority', ...(o.causes ?? []).map(c => c.kind)];
   const bad = risk || down;
   const link = page.may('monitoring') && (bad || single)
-    ? html`<a class="button" href=${to('durability', { state: down ? 'down' : risk ? 'at_risk' : 'single' })}>Show them</a>` : nothing;
+    ? html`<a class="button" href=${to('durability', { state: down ? 'down' : risk ? 'at_risk' : 'single' })}>View details</a>` : nothing;
   if (o.verdict === 'ok') {
-    return notice('ok', html`<p><b>All is well.</b> ${several(o.nodes.length, 'node')} ${o.nodes.length === 1 ? 'is' : 'are'} alive${
-      all ? html`, ${several(all, 'queue or topic', 'queues and topics')} ${all === 1 ? 'works' : 'work'}` : nothing}${
-      single ? html`; ${count(single)} of them on a single node` : nothing}.</p>${causes}`, link);
+    return notice('ok', html`<p><b>The cluster is healthy.</b> ${several(o.nodes.length, 'node is', 'nodes are')} up${
+      all ? html`, and ${several(all, 'queue or topic is', 'queues and topics are')} available` : nothing}.${
+      single ? html` ${several(single, 'depends', 'depend')} on a single node.` : nothing}</p>${causes}`, link);
   }
   return notice(o.verdict === 'degraded' ? 'warn' : 'bad', html`
-    ${o.nodes.filter(n => away[n.state]).map(n => html`<p><b>Node ${n.node} of ${o.nodes.length} ${away[n.state]}</b>${n.since ? html`, for ${ago(n.since)}` : nothing}.</p>`)}
+    ${o.nodes.filter(n => outages[n.state]).map(n => html`<p><b>Node ${n.node} ${outages[n.state]}</b>${n.since ? html` (for ${ago(n.since)})` : nothing}.</p>`)}
     ${causes}
     ${(o.reasons ?? []).filter(r => !told.includes(r.kind)).map(r => html`<p>${reason(r)}</p>`)}
-    ${o.old || o.verdict === 'unknown' ? html`<p>This node hears no majority: the figures may be old.</p>` : nothing}`, bad ? link : nothing);
+    ${o.old || o.verdict === 'unknown' ? html`<p>This node cannot reach a majority of the cluster, so this page may be out of date.</p>` : nothing}`, bad ? link : nothing);
 }
 
-const away = { dead: 'is dead', silent: 'does not answer', alone: 'hears no majority' };
 const named = { down: 'down', leader_unreachable: 'not available through this node', read_only: 'read-only', at_risk: 'at risk' };
-const perPartition = { one_copy: 'down to one copy', one_zone: 'down to one zone', unknown: 'at an unknown risk' };
+const perPartition = { one_copy: 'under-replicated', one_zone: 'not zone-redundant', unknown: 'in an unknown state', damaged: 'damaged' };
 
 function reason(r) {
   if (named[r.kind]) return `${several(r.count, 'queue or topic is', 'queues and topics are')} ${named[r.kind]}: ${r.because}.`;
   if (perPartition[r.kind]) return `${several(r.count, 'queue or partition is', 'queues and partitions are')} ${perPartition[r.kind]}: ${r.because}.`;
-  return ['no_leader', 'metadata_stalled', 'no_vote'].includes(r.kind) ? sentence(r.because) : `${count(r.count)} ${r.because}.`;
+  if (r.kind === 'behind') return `${several(r.count, 'replica is', 'replicas are')} catching up.`;
+  if (r.kind === 'disk_short') return `${several(r.count, 'node is', 'nodes are')} low on disk space and rejecting new messages.`;
+  return sentence(r.because);
 }
 
 function figures(o) {
@@ -118,22 +119,22 @@ function figures(o) {
   const before = o.history?.findLast(p => p.waiting !== undefined && p.partial === last.partial && p.at < (last.at ?? 0) - 30_000);
   const growth = before && last.waiting !== undefined ? (last.waiting - before.waiting) / ((last.at - before.at) / 1000) : undefined;
   return facts(['In', rate(sum('in'))], ['Out', rate(sum('out'))],
-    ['Waiting', count(sum('waiting')), growth === undefined ? nothing : change(growth)],
+    ['Ready in queues', count(sum('waiting')), growth === undefined ? nothing : change(growth)],
     ['Queues and topics', count(sum('objects'))], ['Clients', count(sum('clients')),
-      o.refused_10m ? html`<a href="#/events">${count(o.refused_10m)} refused in 10 min</a>` : nothing]);
+      o.refused_10m ? html`<a href="#/events">${count(o.refused_10m)} rejected in the last 10 min</a>` : nothing]);
 }
 
 function looks(o, page) {
-  if (!o.look?.length && o.missing?.includes('look')) return section('Needs attention', html`<p class="quiet">Not reported in time.</p>`);
-  if (!o.look?.length) return section('Needs attention', html`<p class="quiet">Nothing does: no queue grows, no group falls behind.</p>`);
+  if (!o.look?.length && o.missing?.includes('look')) return section('Needs attention', html`<p class="quiet">Consumer lag was not reported in time.</p>`);
+  if (!o.look?.length) return section('Needs attention', html`<p class="quiet">No growing queues or lagging consumer groups.</p>`);
   const link = l => (l.kind === 'node' ? to('nodes', l.name) : l.kind === 'group' ? toGroup(l) : toObject(l));
   return section('Needs attention', table(page, { caption: 'Needs attention', rows: o.look, key: l => [l.kind, l.protocol, l.vhost, l.name].join('\n'), columns: [
-    { name: 'What', cell: l => html`<a href=${link(l)}>${l.kind === 'node' ? `Node ${l.name}` : l.name}</a> <small>${l.kind}${
+    { name: 'Name', cell: l => html`<a href=${link(l)}>${l.kind === 'node' ? `Node ${l.name}` : l.name}</a> <small>${l.kind}${
       l.vhost && l.vhost !== '/' ? `, ${l.vhost}` : ''}</small>` },
-    { name: 'Why', grow: true, cell: l => l.why },
-    { name: 'Waiting', number: true, cell: l => count(l.waiting) },
-    { name: 'Change', number: true, cell: l => change(l.change) },
-    { name: 'Since', number: true, wide: true, cell: l => ago(l.since) },
+    { name: 'Reason', grow: true, cell: l => l.why },
+    { name: 'Backlog', number: true, cell: l => count(l.waiting) },
+    { name: 'Growth', number: true, cell: l => change(l.change) },
+    { name: 'Duration', number: true, wide: true, cell: l => ago(l.since) },
   ] }));
 }
 
@@ -142,7 +143,7 @@ function byProtocol(o, page) {
   return section('By protocol', table(page, { caption: 'By protocol', rows: Object.entries(o.totals), key: ([id]) => id, columns: [
   { name: 'Protocol', short: true, cell: ([id]) => html`<a href=${to('queues', { protocol: id })}>${protocols[id] ?? id}</a>` },
   { name: 'Queues and topics', number: true, cell: ([, t]) => count(t.objects) },
-  { name: 'Waiting', number: true, cell: ([, t]) => count(t.waiting) },
+  { name: 'Ready', number: true, cell: ([, t]) => count(t.waiting) },
   { name: 'In', number: true, cell: ([, t]) => rate(t.in) },
   { name: 'Out', number: true, cell: ([, t]) => rate(t.out) },
   { name: 'Clients', number: true, wide: true, cell: ([, t]) => count(t.clients ?? (counted ? 0 : undefined)) },
@@ -152,8 +153,8 @@ function byProtocol(o, page) {
 const empty = () => {
   const { hostname } = location;
   return section('No queues or topics yet', html`<div class="inside">
-    <p>Clients of RabbitMQ, Kafka and RocketMQ make them; connect yours to this host. A first message, from a shell:</p>
+    <p>Connect a RabbitMQ, Kafka or RocketMQ client to this host. For example, send and receive a message with kcat:</p>
     <pre>echo hello | kcat -P -b ${hostname}:9092 -t greetings
 kcat -C -b ${hostname}:9092 -t greetings -e</pre>
-    <p>Or <a href="#/queues">create a queue here</a>.</p></div>`);
+    <p>You can also <a href="#/queues">create a queue</a> in the console.</p></div>`);
 };

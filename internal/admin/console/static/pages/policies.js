@@ -36,8 +36,8 @@ export const view = ({ own, operators }, page) => html`
   ${adminTabs(page)}
   <div class="tools">${filter(page, 'name', 'Name')}</div>
   ${table(page, { caption: 'Policies', rows: own.items, list: own, sort: 'name', key: p => p.vhost + '\n' + p.name, columns: columns(true),
-    empty: nothingYet(page, 'name', html`<p>There is no policy yet. One sets limits, expiry or dead letters for all queues whose names match.</p>`) })}
-  ${operators?.length ? section('Set by operators, over all others', table(page, { caption: 'Operator policies', rows: operators,
+    empty: nothingYet(page, 'name', html`<p>No policies yet. A policy sets limits, expiration or dead-lettering for all queues whose names match a pattern.</p>`) })}
+  ${operators?.length ? section('Operator policies (take precedence)', table(page, { caption: 'Operator policies', rows: operators,
     key: p => p.vhost + '\n' + p.name, columns: columns(false) })) : nothing}`;
 
 /** Values are JSON where they are; else text. */
@@ -45,7 +45,7 @@ function read(text) {
   const found = {};
   for (const line of text.split('\n').filter(l => l.trim())) {
     const [, name, value] = /^\s*([\w-]+)\s*:\s*(.*?)\s*$/.exec(line) ?? [];
-    if (!name) throw new Error(`"${line}" has no name and colon.`);
+    if (!name) throw new Error(`Invalid setting "${line}". Use the format "name: value".`);
     try { found[name] = JSON.parse(value); } catch { found[name] = value; }
   }
   return found;
@@ -62,22 +62,22 @@ export async function edit(policy) {
       const q = new URLSearchParams({ page: 1, page_size: 4, use_regex: true, columns: 'name', name: v.pattern });
       maybe(call(`queues/${part(v.vhost)}?${q}`)).then(list => {
         if (fits.asked !== asked) return;
-        fits.said = !list ? nothing : html`<p class="quiet">${!list.filtered_count ? 'No queue has such a name now.'
-          : `${several(list.filtered_count, 'queue')} now: ${list.items.map(q => q.name).join(', ')}${list.filtered_count > 4 ? ' …' : ''}`}</p>`;
+        fits.said = !list ? nothing : html`<p class="quiet">${!list.filtered_count ? 'No queues match this pattern.'
+          : `Matches ${several(list.filtered_count, 'queue')}: ${list.items.map(q => q.name).join(', ')}${list.filtered_count > 4 ? ' …' : ''}`}</p>`;
         draw();
       }, () => {});
     }
     return fits.said;
   };
   const made = await ask({
-    title: policy ? `Change the policy ${policy.name}` : 'Create a policy', action: policy ? 'Save' : 'Create policy', wide: true, preview,
+    title: policy ? `Edit policy ${policy.name}` : 'Create a policy', action: policy ? 'Save' : 'Create policy', wide: true, preview,
     fields: [!policy && { name: 'name', label: 'Name', required: true },
       { name: 'vhost', label: 'Virtual host', options: hosts, value: hosts.includes('/') ? '/' : hosts[0] },
-      { name: 'pattern', label: 'Pattern', required: true, value: policy?.pattern ?? '', placeholder: '^orders\\.', help: 'A regular expression that names have to match.' },
+      { name: 'pattern', label: 'Pattern', required: true, value: policy?.pattern ?? '', placeholder: '^orders\\.', help: 'Regular expression that matches queue or exchange names.' },
       { name: 'apply', label: 'Applies to', options: Object.entries(applies), value: policy?.['apply-to'] ?? 'queues' },
       { name: 'definition', label: 'Settings', rows: 4, required: true, value: policy ? settings(policy) : '', placeholder: 'max-length: 100000\noverflow: reject-publish',
-        help: 'One a line. Among others: max-length, max-length-bytes, overflow, message-ttl, expires, dead-letter-exchange, dead-letter-routing-key, delivery-limit, max-age.' },
-      { name: 'priority', label: 'Priority', type: 'number', value: policy?.priority ?? 0, help: 'If several match, the highest counts.' }].filter(Boolean),
+        help: 'One setting per line. Common settings: max-length, max-length-bytes, overflow, message-ttl, expires, dead-letter-exchange, dead-letter-routing-key, delivery-limit, max-age.' },
+      { name: 'priority', label: 'Priority', type: 'number', value: policy?.priority ?? 0, help: 'If several policies match, the one with the highest priority applies.' }].filter(Boolean),
     run: async v => {
       const name = policy?.name ?? v.name;
       await put(`policies/${part(v.vhost)}/${part(name)}`, { pattern: v.pattern, 'apply-to': v.apply, definition: read(v.definition), priority: Number(v.priority) });

@@ -17,19 +17,19 @@ export async function load(get, { args: [vhost, name], query }) {
 }
 
 export function view({ policy: p, path, queues }, page) {
-  const drop = () => ask({ title: `Delete the policy ${p.name}`, action: 'Delete the policy', danger: true,
-    text: 'Its settings count no longer: a limit that it set is gone at once.', run: () => remove(path),
+  const drop = () => ask({ title: `Delete policy ${p.name}`, action: 'Delete policy', danger: true,
+    text: 'Its settings, including any limits, will stop applying immediately.', run: () => remove(path),
   }).then(done => { if (done !== undefined) location.hash = to('policies'); });
   return html`
     ${crumbs(['Policies', '#/policies'])}
     <div class="head"><h1 tabindex="-1">${p.name}</h1>${page.may('policymaker') ? html`<div class="buttons">
-      <button type="button" @click=${() => edit(p).then(done => done && page.refresh())}>Change</button>
-      ${menu('More', [['Delete the policy…', drop, true]])}</div>` : nothing}</div>
+      <button type="button" @click=${() => edit(p).then(done => done && page.refresh())}>Edit</button>
+      ${menu('More', [['Delete policy…', drop, true]])}</div>` : nothing}</div>
     ${section('Settings', html`<div class="inside">${pairs({ Pattern: html`<code>${p.pattern}</code>`, 'Applies to': p['apply-to'].replace('_', ' '),
       Priority: String(p.priority), ...Object.fromEntries(Object.entries(p.definition).map(([k, v]) => [k, typeof v === 'string' ? v : JSON.stringify(v)])) })}</div>`)}
     ${queues ? section('Matching queues', table(page, { caption: 'Queues', rows: queues.items, list: queues, key: q => q.name,
-      empty: 'No queue has such a name now.', columns: [
+      empty: 'No queues match this pattern.', columns: [
         { name: 'Name', cell: q => html`<a href=${to('queues', p.vhost, q.name)}>${q.name}</a>` },
-        { name: 'Its policy', cell: q => (q.policy === p.name ? 'this one' : q.policy ? `${q.policy}, which stands above` : 'none') },
+        { name: 'Effective policy', cell: q => (q.policy === p.name ? 'this policy' : q.policy ? `${q.policy} (takes precedence)` : 'none') },
       ] })) : nothing}`;
 }

@@ -7,7 +7,7 @@ import { table } from '../table.js';
 import { count, moment } from '../text.js';
 import { clientTabs } from './clients.js';
 
-export const title = 'Refused requests';
+export const title = 'Rejected requests';
 
 const most = 200; // rows that are drawn
 
@@ -19,15 +19,15 @@ export function view({ items }, page) {
   const { name = '', kind = 'refused' } = page.route.query;
   const found = items.filter(e => fits(e, name));
   return html`
-    <div class="head"><h1 tabindex="-1">Refused requests</h1><p>Logins, connections and requests that were refused, on all nodes, with the reason.</p></div>
+    <div class="head"><h1 tabindex="-1">Rejected requests</h1><p>Rejected logins, connections and requests on all nodes.</p></div>
     ${clientTabs(page)}
     <div class="tools">${filter(page, 'name', 'Address, user or reason')}</div>
     ${table(page, {
-      caption: 'Refused', rows: found.slice(0, most), sort: '-at', key: e => [e.at, e.node, e.client, e.text].join('\n'),
-      empty: nothingYet(page, 'name', html`<p>${kind === 'refused' ? 'No request was refused' : 'Nothing happened'} since the nodes started.</p>`),
+      caption: title, rows: found.slice(0, most), sort: '-at', key: e => [e.at, e.node, e.client, e.text].join('\n'),
+      empty: nothingYet(page, 'name', html`<p>${kind === 'refused' ? 'No requests have been rejected' : 'No events have occurred'} since the nodes started.</p>`),
       columns: [
-        { name: 'At', short: true, sort: 'at', by: e => e.at, cell: e => html`<time>${moment(e.at)}</time>` },
-        { name: 'Client', cell: e => html`${e.user || 'no user'} <small>${e.client}</small>` },
+        { name: 'Time', short: true, sort: 'at', by: e => e.at, cell: e => html`<time>${moment(e.at)}</time>` },
+        { name: 'Client', cell: e => html`${e.user || 'anonymous'} <small>${e.client}</small>` },
         { name: 'Protocol', wide: true, cell: e => protocols[e.protocol] ?? e.protocol },
         { name: 'Request', wide: true, cell: e => e.asked },
         { name: 'Reason', grow: true, cell: e => e.text },
@@ -35,5 +35,5 @@ export function view({ items }, page) {
         { name: 'Node', number: true, wide: true, cell: e => html`<a href=${to('nodes', e.node)}>${e.node}</a>` },
       ],
     })}
-    ${found.length > most ? html`<p class="quiet">These are the last ${most} of ${count(found.length)}: filter to see others.</p>` : nothing}`;
+    ${found.length > most ? html`<p class="quiet">Showing the latest ${most} of ${count(found.length)}. Use the filter to find older entries.</p>` : nothing}`;
 }

@@ -19,23 +19,23 @@ export async function load(get, { args: [name] }) {
 
 export function view({ user: u, may, topics, path }, page) {
   const done = then => then.then(answer => answer !== undefined && page.refresh());
-  const password = () => done(ask({ title: `New password of ${u.name}`, action: 'Set the password',
-    text: 'Clients that are connected stay so. Sessions of this console end.',
+  const password = () => done(ask({ title: `Change password for ${u.name}`, action: 'Change password',
+    text: 'Existing client connections stay open. The user will be logged out of the console.',
     fields: [{ name: 'password', label: 'Password', type: 'password', required: true, autocomplete: 'new-password' }],
     run: v => put(path, { password: v.password, tags: u.tags.join(',') }) }));
-  const role = () => done(ask({ title: `What ${u.name} may do in this console`, action: 'Save',
-    fields: [{ name: 'tag', label: 'May', options: roles, value: roles.findLast(([tag]) => u.tags.includes(tag))?.[0] ?? '' }],
+  const role = () => done(ask({ title: `Edit tags for ${u.name}`, action: 'Save',
+    fields: [{ name: 'tag', label: 'Console access', options: roles, value: roles.findLast(([tag]) => u.tags.includes(tag))?.[0] ?? '' }],
     run: v => put(path, { password_hash: u.password_hash, hashing_algorithm: u.hashing_algorithm, tags: v.tag }) }));
-  const drop = () => ask({ title: `Delete the user ${u.name}`, action: 'Delete the user', danger: true,
-    text: 'Its clients are refused from then on, under every protocol.', run: () => remove(path),
+  const drop = () => ask({ title: `Delete user ${u.name}`, action: 'Delete user', danger: true,
+    text: 'Clients will not be able to log in as this user with any protocol.', run: () => remove(path),
   }).then(answer => { if (answer !== undefined) location.hash = to('users'); });
   return html`
     ${crumbs(['Users', '#/users'])}
     <div class="head"><h1 tabindex="-1">${u.name}</h1>${u.tags.map(label)}<div class="buttons">
-      <button type="button" @click=${password}>New password</button><button type="button" @click=${role}>Tags</button>
-      ${u.name === page.me.name ? nothing : menu('More', [['Delete the user…', drop, true]])}</div></div>
+      <button type="button" @click=${password}>Change password</button><button type="button" @click=${role}>Edit tags</button>
+      ${u.name === page.me.name ? nothing : menu('More', [['Delete user…', drop, true]])}</div></div>
     ${permissions(page, may, { user: u.name })}
-    ${topics.length ? section('Permissions by topic', table(page, { caption: 'Permissions by topic', rows: topics, key: t => t.vhost + '\n' + t.exchange, columns: [
+    ${topics.length ? section('Topic permissions', table(page, { caption: 'Topic permissions', rows: topics, key: t => t.vhost + '\n' + t.exchange, columns: [
       { name: 'Virtual host', cell: t => t.vhost }, { name: 'Exchange', cell: t => t.exchange },
       { name: 'Publish', cell: t => html`<code>${t.write}</code>` }, { name: 'Bind', cell: t => html`<code>${t.read}</code>` }] })) : nothing}
     ${limits(page, [{ user: u.name, value: u.limits ?? {} }], 'user')}`;

@@ -12,9 +12,9 @@ export const title = 'Users';
 export const load = (get, { query }) => get('users' + rabbit(query));
 
 /** What a tag lets a user do here; clients need none. */
-export const roles = [['', 'Nothing here: an application'], ['management', 'See its own virtual hosts (management)'],
-  ['policymaker', 'Also set policies there (policymaker)'], ['monitoring', 'See everything (monitoring)'],
-  ['administrator', 'Change everything (administrator)']];
+export const roles = [['', 'None (for applications)'], ['management', 'management: view own virtual hosts'],
+  ['policymaker', 'policymaker: also manage their policies'], ['monitoring', 'monitoring: view everything'],
+  ['administrator', 'administrator: full access']];
 
 export const view = (list, page) => html`
   <div class="head"><h1 tabindex="-1">Users</h1><div class="buttons">
@@ -22,10 +22,10 @@ export const view = (list, page) => html`
   ${adminTabs(page)}
   <div class="tools">${filter(page, 'name', 'Name')}</div>
   ${table(page, {
-    caption: 'Users', rows: list.items, list, sort: 'name', key: u => u.name, empty: nothingYet(page, 'name', 'There is no user.'),
+    caption: 'Users', rows: list.items, list, sort: 'name', key: u => u.name, empty: nothingYet(page, 'name', 'No users.'),
     columns: [
       { name: 'Name', sort: 'name', grow: true, cell: u => html`<a href=${to('users', u.name)}>${u.name}</a>` },
-      { name: 'Tags', cell: u => u.tags.join(', ') || html`<small>none: an application</small>` },
+      { name: 'Tags', cell: u => u.tags.join(', ') || html`<small>none</small>` },
       { name: 'Limits', wide: true, cell: u => Object.entries(u.limits ?? {}).map(([k, v]) => `${k} ${v}`).join(', ') },
     ],
   })}`;
@@ -36,10 +36,10 @@ async function make() {
     title: 'Create a user', action: 'Create user',
     fields: [{ name: 'name', label: 'Name', required: true },
       { name: 'password', label: 'Password', type: 'password', required: true, autocomplete: 'new-password' },
-      { name: 'tag', label: 'May in this console', options: roles },
-      { name: 'vhost', label: 'Full access to the virtual host', options: [['', 'none yet'], ...hosts.map(h => [h, h])], value: hosts[0] }],
+      { name: 'tag', label: 'Console access', options: roles },
+      { name: 'vhost', label: 'Grant full access to virtual host', options: [['', 'None'], ...hosts.map(h => [h, h])], value: hosts[0] }],
     run: async v => {
-      if (await maybe(call(`users/${part(v.name)}`))) throw new Error(`There is a user ${v.name} already.`);
+      if (await maybe(call(`users/${part(v.name)}`))) throw new Error(`User "${v.name}" already exists.`);
       await put(`users/${part(v.name)}`, { password: v.password, tags: v.tag });
       if (v.vhost) await put(`permissions/${part(v.vhost)}/${part(v.name)}`, { configure: '.*', write: '.*', read: '.*' });
       return to('users', v.name);

@@ -21,7 +21,7 @@ export const view = (list, page) => html`
   <div class="tools">${filter(page, 'name', 'Name')}</div>
   ${table(page, {
     caption: 'Virtual hosts', rows: list.items, list, sort: 'name', key: h => h.name,
-    empty: nothingYet(page, 'name', 'You may use no virtual host.'),
+    empty: nothingYet(page, 'name', 'You do not have access to any virtual hosts.'),
     columns: [
       { name: 'Name', sort: 'name', cell: h => html`<a href=${to('vhosts', h.name)}>${h.name}</a> ${(h.tags ?? []).map(label)}` },
       { name: 'Description', grow: true, wide: true, cell: h => h.description },
@@ -38,7 +38,7 @@ async function make() {
     fields: [{ name: 'name', label: 'Name', required: true }, { name: 'description', label: 'Description' },
       { name: 'type', label: 'Default queue type', options: queueTypes }],
     run: async v => {
-      if (await maybe(call(`vhosts/${part(v.name)}`))) throw new Error(`There is a virtual host ${v.name} already.`);
+      if (await maybe(call(`vhosts/${part(v.name)}`))) throw new Error(`Virtual host "${v.name}" already exists.`);
       await put(`vhosts/${part(v.name)}`, { description: v.description, default_queue_type: v.type });
       return to('vhosts', v.name);
     },
