@@ -1,15 +1,15 @@
-# Three nodes, of which one may fail, for all three protocols. On one machine that is for trying: run one on each of three
-# machines to survive the loss of one.
+# A three-node cluster that serves all three protocols and tolerates one node failure. All nodes run on one machine, so use
+# this file for evaluation. In production, run each node on a separate machine.
 #
 #   docker load < trine-VERSION-image-amd64.tar
 #   export TRINE_SECRET=$(docker run --rm trine secret new)
 #   docker compose -f cluster.yaml up
 x-node: &node
   image: trine
-  pull_policy: never # it is the one that was loaded
+  pull_policy: never # use the image from docker load
   restart: unless-stopped
 x-settings: &settings
-  TRINE_SECRET: ${TRINE_SECRET:?is what trine secret new prints}
+  TRINE_SECRET: ${TRINE_SECRET:?generate a cluster secret with trine secret new}
   TRINE_LISTEN: 0.0.0.0:7400
   TRINE_PEERS: 1=trine-1:7400,2=trine-2:7400,3=trine-3:7400
   TRINE_KAFKA_COPIES: 3

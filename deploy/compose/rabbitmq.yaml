@@ -1,19 +1,19 @@
-# Trine in the place of the image rabbitmq:management. Its variables, ports and logins stay.
+# Trine as a replacement for the rabbitmq:management image, with the same variables, ports and credentials.
 #
 #   docker load < trine-VERSION-image-amd64.tar
 #   docker compose -f rabbitmq.yaml up
 services:
   rabbitmq:
     image: trine
-    pull_policy: never # it is the one that was loaded
+    pull_policy: never # use the image from docker load
     hostname: rabbitmq
     environment:
       RABBITMQ_DEFAULT_USER: shop
-      RABBITMQ_DEFAULT_PASS: ${RABBITMQ_PASSWORD:?is what clients log in with}
+      RABBITMQ_DEFAULT_PASS: ${RABBITMQ_PASSWORD:?set the password that clients will use}
     ports:
       - "5672:5672"
       - "15672:15672" # web console and HTTP API
-      - "15692:15692" # metrics for Prometheus
+      - "15692:15692" # Prometheus metrics
     volumes:
       - rabbitmq:/data
     restart: unless-stopped

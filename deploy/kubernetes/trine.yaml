@@ -1,14 +1,16 @@
-# Three nodes, of which one may fail. Needs Kubernetes 1.28 or newer, and three machines that accept pods.
+# A three-node cluster that tolerates one node failure. Requires Kubernetes 1.28 or later, and three schedulable machines.
 # To try it on fewer machines, delete topologySpreadConstraints below.
 #
 #   kubectl create secret generic trine --from-literal=secret=$(trine secret new) --from-literal=admin-password=$(trine secret new)
 #   kubectl apply -f trine.yaml
 #
-# The first user is admin, with admin-password, and all clients must log in. A new cluster does not start without that key.
-# An existing cluster whose Secret lacks it keeps its users and its access, including guest:guest and Kafka and RocketMQ
-# clients without a login from any pod; docs/UPGRADING.md explains how to close it. Metrics need no login.
+# The initial user is admin, and its password is the Secret's admin-password key. A new cluster does not start without that key.
+# All clients must authenticate; metrics require no authentication.
+# If the Secret of an existing cluster lacks the key, the cluster keeps its users and access rules. Any pod can then connect as
+# guest:guest, or anonymously over Kafka and RocketMQ. See docs/UPGRADING.md to restrict access.
 #
-# Clients use trine:5672, trine:9092, trine:9876 and trine:8081. Push the image to a registry that the cluster reaches, and name it below.
+# Clients connect to trine:5672, trine:9092, trine:9876 and trine:8081.
+# Push the image to a registry that the cluster can pull from, and set the image field below.
 apiVersion: v1
 kind: Service
 metadata:
@@ -23,7 +25,7 @@ spec:
     - {name: rocketmq-grpc, port: 8081, targetPort: rocketmq-grpc}
     - {name: http, port: 15672, targetPort: http}
 ---
-# By this one each node has a name of its own, also while it does not serve yet: the others need it to start.
+# This headless Service gives each pod a DNS name before it is ready, because the nodes must reach each other to start.
 apiVersion: v1
 kind: Service
 metadata:
@@ -54,8 +56,8 @@ metadata:
 spec:
   serviceName: trine-nodes
   replicas: 3
-  ordinals: {start: 1} # nodes are counted from 1
-  podManagementPolicy: Parallel # a new cluster's nodes wait for each other
+  ordinals: {start: 1} # node IDs start at 1
+  podManagementPolicy: Parallel # the nodes of a new cluster wait for each other
   selector:
     matchLabels: {app.kubernetes.io/name: trine}
   template:
@@ -66,7 +68,7 @@ spec:
         prometheus.io/port: "15692"
         prometheus.io/path: /metrics/all
     spec:
-      enableServiceLinks: false # they would be taken for settings
+      enableServiceLinks: false # Trine would read the injected TRINE_* variables as settings
       terminationGracePeriodSeconds: 60
       securityContext:
         runAsNonRoot: true
@@ -77,7 +79,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       topologySpreadConstraints:
         - maxSkew: 1
-          minDomains: 3 # never two nodes on one machine
+          minDomains: 3 # at most one pod per machine
           nodeTaintsPolicy: Honor # a tainted control plane does not count as a machine
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: DoNotSchedule

@@ -1,8 +1,8 @@
-# Alert rules for Prometheus, over what /metrics of every node has: rule_files in prometheus.yml.
+# Prometheus alerting rules for Trine. Scrape /metrics on every node, and add this file to rule_files in prometheus.yml.
 groups:
   - name: trine
     rules:
-      # These two need no running node. They remember a node for one day.
+      # The first two rules fire even if no node is running. They cover nodes that were scraped within the last day.
       - alert: TrineNodeDown
         expr: up == 0 and on (job, instance) max_over_time(trine_node_serving[1d])
         for: 1m
@@ -17,51 +17,51 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "No node of the cluster reports metrics"
+          summary: "No node in the cluster is reporting metrics"
           description: "All nodes are down, or service discovery no longer lists them."
       - alert: TrineNodeAway
         expr: max by (job, namespace) (trine_nodes - trine_nodes_alive) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value }} of the cluster's nodes are not heard"
-          description: "trine status says which. One that never comes back is removed with trine node remove."
+          summary: "{{ $value }} node(s) are down or unreachable"
+          description: "Run 'trine status' to identify them. If a node is lost permanently, remove it with 'trine node remove'."
       - alert: TrineNodeNotServing
         expr: trine_node_serving == 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} hears no majority of its cluster"
-          description: "Clients that are connected to it wait. Look at the network between the nodes."
-      # Every node reports on every node, so these fire also if the affected one cannot be scraped.
+          summary: "{{ $labels.instance }} cannot reach a majority of the cluster"
+          description: "Requests to this node are blocked. Check the network between the nodes."
+      # Every node reports on every node, so these rules fire even if the affected node cannot be scraped.
       - alert: TrineDiskUnusable
         expr: max by (job, namespace, node_id, condition) (trine_node_condition{condition=~"disk_stalled|disk_full"}) > 0
         for: 30s
         labels: {severity: critical}
         annotations:
           summary: "Node {{ $labels.node_id }} cannot write to its disk ({{ $labels.condition }})"
-          description: "It stores nothing and cannot vote. Check the disk, or free space on it."
+          description: "The node cannot store messages or vote. Check the disk, or free up space."
       - alert: TrineDiskSlow
         expr: max by (job, namespace, node_id) (trine_node_condition{condition="disk_slow"}) > 0
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "The disk of node {{ $labels.node_id }} is much slower than the others"
-          description: "Its leaderships move to other nodes. trine status shows its flush latency."
+          summary: "The disk of node {{ $labels.node_id }} is much slower than those of the other nodes"
+          description: "Leadership is being transferred to other nodes. Run 'trine status' to see the flush latency."
       - alert: TrineNodesPartitioned
         expr: max by (job, namespace, node_id, peer_id) (trine_node_unreachable) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "Node {{ $labels.node_id }} cannot reach node {{ $labels.peer_id }}"
-          description: "Both are running. Check the routes and firewalls between them."
+          description: "Both nodes are running. Check the routes and firewalls between them."
       - alert: TrineNodeFlapping
         expr: max by (job, namespace, node_id) (trine_node_condition{condition="probation"}) > 0
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "Node {{ $labels.node_id }} is on a long probation"
-          description: "Its disk or network has failed several times in a row. trine events --kind node lists the faults."
+          summary: "Node {{ $labels.node_id }} is failing repeatedly"
+          description: "The node is on probation after repeated disk or network faults. Run 'trine events --kind node' to list them."
       - alert: TrineZoneLossNotSurvived
         expr: >
           max by (job, namespace, rack) (trine_zone_streams_at_risk) > 0
@@ -69,70 +69,70 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "The loss of zone {{ $labels.rack }} would stop the cluster or replicated queues, or lose messages"
-          description: "trine status lists what is affected, and warns if the layout is the cause."
+          summary: "A failure of zone {{ $labels.rack }} would cause an outage or message loss"
+          description: "Run 'trine status' to list the affected queues and topics, and to check the placement of nodes in zones."
       - alert: TrineInSyncInOneZone
         expr: max by (job, namespace) (trine_streams_in_one_zone) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} queues or partitions have in-sync replicas in only one zone"
-          description: "Their latest messages would be lost with that zone."
+          description: "Their most recent messages would be lost if that zone were lost."
       - alert: TrineRiskUnknown
         expr: min by (job, namespace) (trine_streams_risk_unknown) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "No node can tell what {{ $value }} queues or partitions would survive"
-          description: "Their leaders do not report on their replicas. trine status names the nodes that do not answer."
+          summary: "The fault tolerance of {{ $value }} queues or partitions is unknown"
+          description: "Their leaders are not reporting replica status. Run 'trine status' to find the unresponsive nodes."
       - alert: TrineStreamsDown
         expr: max by (job, namespace) (trine_streams_down) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value }} queues or partitions do not serve"
-          description: "trine status lists them, with the nodes that they wait for."
+          summary: "{{ $value }} queues or partitions are unavailable"
+          description: "Run 'trine status' to list them and the nodes that they are waiting for."
       - alert: TrineStreamsAtRisk
         expr: max by (job, namespace) (trine_streams_at_risk) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} queues or partitions would not survive another node's failure"
-          description: "Replicas are down, lagging, unable to write or not created. trine status names the cause."
+          summary: "{{ $value }} queues or partitions would not survive another node failure"
+          description: "Replicas are down, lagging, unable to write, or not yet created. Run 'trine status' to find the cause."
       - alert: TrineCopiesBehind
         expr: trine_copy_lag_seconds > 30
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "A copy of what {{ $labels.instance }} leads is {{ $value | humanizeDuration }} behind"
-          description: "The node that has it is overloaded, or its disk or network is slow."
+          summary: "A replica is {{ $value | humanizeDuration }} behind its leader on {{ $labels.instance }}"
+          description: "The replica's node is overloaded, or its disk or network is slow."
       - alert: TrineDataDamaged
         expr: trine_disk_streams_damaged > 0
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} lacks bytes of {{ $value }} streams"
-          description: "It fetches them from other copies. If it stays so, there is none: trine status lists them."
+          summary: "{{ $value }} replicas on {{ $labels.instance }} have corrupt or missing data"
+          description: "The node repairs them from other replicas. If the alert persists, no intact replica is available. Run 'trine status' for details."
       - alert: TrineDiskFillsUp
         expr: predict_linear(trine_disk_free_bytes[1h], 4 * 3600) < trine_disk_reserve_bytes
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "The disk of {{ $labels.instance }} will be full within four hours"
-          description: "Below the reserve, queues and topics that no other node has take nothing."
+          summary: "The disk of {{ $labels.instance }} is predicted to fill up within four hours"
+          description: "When free space falls below the reserve, queues and partitions without another replica reject new messages."
       - alert: TrineFlushesSlow
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(trine_flush_seconds_bucket[5m]))) > 0.5
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Flushes on {{ $labels.instance }} take {{ $value | humanizeDuration }}"
-          description: "Publishers wait for them."
+          summary: "The p99 disk flush latency on {{ $labels.instance }} is {{ $value | humanizeDuration }}"
+          description: "Slow flushes delay acknowledgments to publishers. Check the disk."
       - alert: TrineMemoryShort
         expr: trine_budget_used_bytes / trine_budget_limit_bytes > 0.75
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} slows its clients down for want of memory"
-          description: "Give it more with --memory-max, or spread the clients over more nodes."
+          summary: "{{ $labels.instance }} is low on memory and is throttling clients"
+          description: "Increase --memory-max, or spread the clients across more nodes."
       - alert: TrineNothingConsumed
         expr: >
           sum by (job, namespace, protocol) (deriv(trine_waiting_messages[30m])) > 0
@@ -140,12 +140,12 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Messages of {{ $labels.protocol }} pile up, and no client takes any"
-          description: "The console lists queues by how many wait, and groups by their lag."
+          summary: "The {{ $labels.protocol }} backlog is growing and no messages are being consumed"
+          description: "Check the consumers. The console shows the backlog of each queue and the lag of each consumer group."
       - alert: TrineClientsRefused
         expr: sum by (job, namespace, protocol) (rate(trine_refusals_total[5m])) > 0.2
         for: 10m
         labels: {severity: info}
         annotations:
-          summary: "Clients of {{ $labels.protocol }} are refused again and again"
-          description: "The console says who, and why."
+          summary: "Requests from {{ $labels.protocol }} clients are being rejected repeatedly"
+          description: "Run 'trine events --kind refused' to see the clients and the reasons."

@@ -28,15 +28,15 @@ tests:
         exp_alerts:
           - exp_labels: {job: trine, severity: critical}
             exp_annotations:
-              summary: "1 of the cluster's nodes are not heard"
-              description: "trine status says which. One that never comes back is removed with trine node remove."
+              summary: "1 node(s) are down or unreachable"
+              description: "Run 'trine status' to identify them. If a node is lost permanently, remove it with 'trine node remove'."
       - eval_time: 5m
         alertname: TrineStreamsDown
         exp_alerts:
           - exp_labels: {job: trine, severity: critical}
             exp_annotations:
-              summary: "7 queues or partitions do not serve"
-              description: "trine status lists them, with the nodes that they wait for."
+              summary: "7 queues or partitions are unavailable"
+              description: "Run 'trine status' to list them and the nodes that they are waiting for."
   - name: a disk fills up, and nobody consumes
     interval: 30s
     input_series:
@@ -98,7 +98,7 @@ tests:
           - exp_labels: {job: trine, severity: critical, node_id: "1", peer_id: "3"}
             exp_annotations:
               summary: "Node 1 cannot reach node 3"
-              description: "Both are running. Check the routes and firewalls between them."
+              description: "Both nodes are running. Check the routes and firewalls between them."
     promql_expr_test:
       - expr: 'count by (alertname, node_id) (ALERTS{alertstate="firing"})'
         eval_time: 9m
