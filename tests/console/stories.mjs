@@ -91,6 +91,13 @@ const stories = {
     if (await row.getByRole('link', { name: 'grows' }).count()) throw new Error('a queue with three copies would be lost');
   },
 
+  async 'a queue with one replica is marked as not fault tolerant'() {
+    await go(page, '#/queues/%2F/live');
+    await page.locator('.head').getByText('not fault tolerant').waitFor();
+    await go(page, '#/queues/%2F/letters');
+    await page.locator('.head').getByText('tolerates 1 failure').waitFor();
+  },
+
   async 'words of RabbitMQ, Kafka and RocketMQ lead to what their users look for'() {
     const found = { 'Growing queues': ['Queues and topics', 'grows'], 'Consumer groups by lag': ['Consumer groups', 'readers'],
       'Rejected requests': ['Rejected requests', 'invalid username or password'], 'Lagging replicas': ['Nodes', 'Node 3'] };
