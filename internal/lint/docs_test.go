@@ -2,6 +2,7 @@ package lint
 
 import (
 	"go/ast"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -12,7 +13,7 @@ import (
 // documents are the pages whose names of files, functions and tests must exist.
 var documents = []string{
 	"CONTRIBUTING.md", "docs/ARCHITECTURE.md", "docs/BENCHMARKS.md", "docs/COMPATIBILITY.md", "docs/INVARIANTS.md",
-	"docs/JOURNEY.md", "docs/LIMITS.md", "docs/REPLICATION.md",
+	"docs/FORMAT.md", "docs/JOURNEY.md", "docs/LIMITS.md", "docs/REPLICATION.md",
 }
 
 var (
@@ -88,7 +89,8 @@ func there(t *testing.T) *named {
 // TestDocumentsNameWhatIsThere holds the documents to the source.
 func TestDocumentsNameWhatIsThere(t *testing.T) {
 	n := there(t)
-	for _, d := range documents {
+	decisions, _ := fs.Glob(os.DirFS(root(t)), "docs/decisions/*.md")
+	for _, d := range append(decisions, documents...) {
 		page, err := os.ReadFile(filepath.Join(root(t), d))
 		if err != nil {
 			t.Fatal(err)
