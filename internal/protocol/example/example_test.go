@@ -27,6 +27,7 @@ import (
 	"trine/internal/cli/clients"
 	"trine/internal/cli/remote"
 	"trine/internal/cli/topics"
+	"trine/internal/launch"
 	"trine/internal/protocol"
 	"trine/internal/server"
 )
@@ -140,7 +141,7 @@ type node struct {
 
 func (n *node) command(args ...string) *exec.Cmd {
 	cmd := exec.Command(os.Args[0], args...)
-	cmd.Env, cmd.SysProcAttr = append(os.Environ(), asProgram+"=1", remote.AddressVariable+"="+n.at["http"]), server.ChildAttributes()
+	cmd.Env = append(os.Environ(), asProgram+"=1", remote.AddressVariable+"="+n.at["http"])
 	return cmd
 }
 
@@ -162,6 +163,7 @@ func startNode(t *testing.T) *node {
 	var log bytes.Buffer
 	cmd := n.command(args...)
 	cmd.Stderr = &log
+	launch.Attach(cmd, syscall.SIGKILL)
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
