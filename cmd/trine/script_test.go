@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -35,7 +36,7 @@ func TestMain(m *testing.M) {
 //
 //	ready HOST:PORT        waits until the node there serves
 //	cp-r FROM TO           copies a directory with all that is in it
-//	get URL                prints what is answered (a program)
+//	get URL [BODY]         prints the response to a GET, or to a POST of BODY (a program)
 //	consume KAFKA GROUP TOPIC N   reads N messages as a member of a group, commits and leaves (a program)
 //	occupy HOST:PORT       listens there until it is killed (a program)
 //	until RE COMMAND...    runs the command until its output matches
@@ -74,7 +75,13 @@ func runScripts(t *testing.T, usingSystem bool) {
 }
 
 func get() {
-	r, err := http.Get(os.Args[1])
+	var r *http.Response
+	var err error
+	if len(os.Args) > 2 {
+		r, err = http.Post(os.Args[1], "application/json", strings.NewReader(os.Args[2]))
+	} else {
+		r, err = http.Get(os.Args[1])
+	}
 	if err == nil {
 		_, err = io.Copy(os.Stdout, r.Body)
 	}

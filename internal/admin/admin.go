@@ -16,6 +16,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/auth"
 	"trine/internal/front/counters"
+	"trine/internal/front/httpjson"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/front/monitor"
 )
@@ -172,12 +173,6 @@ func (a *Admin) seam() (*side, error) {
 	return s, nil
 }
 
-// Problem is the answer to what went wrong.
-type Problem struct {
-	Error string `json:"error"`
-	Kind  string `json:"kind"`
-}
-
 // serve answers with what fn gives, as JSON, to those who may do op with the cluster.
 func (a *Admin) serve(op auth.Op, fn func(*side, *http.Request) (any, error)) http.HandlerFunc {
 	return a.answer(func(c *side, r *http.Request) (any, error) {
@@ -210,7 +205,7 @@ func (a *Admin) answer(fn func(*side, *http.Request) (any, error)) http.HandlerF
 				w.Header().Set("WWW-Authenticate", `Basic realm="Trine"`)
 			}
 			w.WriteHeader(status(err))
-			v = Problem{explain(err), core.KindOf(err).String()}
+			v = httpjson.Problem{Error: explain(err), Kind: core.KindOf(err).String()}
 		}
 		e := json.NewEncoder(w)
 		e.SetIndent("", "  ")
@@ -226,7 +221,7 @@ func explain(err error) string {
 		return "no response from the cluster within " + answerMax.String() +
 			"; the request may still take effect; run trine status to check that a majority of the nodes is up"
 	}
-	return err.Error()
+	return httpjson.Message(err)
 }
 
 func status(err error) int {

@@ -3,7 +3,6 @@ package admin
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -12,6 +11,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/httpjson"
 	"trine/internal/front/interop/sharing"
 )
 
@@ -342,15 +342,7 @@ func (a *Admin) alter(c *side, r *http.Request) (any, error) {
 	return c.describeOne(r.Context(), s), nil
 }
 
-func decode(r *http.Request, v any) error {
-	d := json.NewDecoder(r.Body)
-	d.DisallowUnknownFields()
-	d.UseNumber()
-	if err := d.Decode(v); err != nil {
-		return &core.Error{Op: "parse request", Kind: core.Invalid, Err: err}
-	}
-	return nil
-}
+func decode(r *http.Request, v any) error { return httpjson.Decode(r.Body, v) }
 
 // apply gives the policy p with the change made to it.
 func (ch Change) apply(p core.Policy) (core.Policy, error) {

@@ -10,7 +10,7 @@
 //
 // The probes and metrics need no login. The API needs basic authentication or a session. Reading the cluster's state
 // requires the tag monitoring or administrator, and changing it requires administrator. Errors are returned as a
-// [Problem].
+// [httpjson.Problem].
 //
 // Protocols, backups and the console add their own routes with [Admin.Handle].
 package admin

@@ -12,6 +12,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/httpjson"
 	"trine/internal/front/monitor"
 )
 
@@ -176,7 +177,7 @@ func (s *side) electThere(ctx context.Context, id core.NodeID, name string, forc
 			continue
 		}
 		b, err := s.nodes.Ask(ctx, n, http.MethodPost, electPath+"?"+electQuery(name, force))
-		var p Problem
+		var p httpjson.Problem
 		if err != nil && json.Unmarshal(b, &p) == nil && p.Error != "" {
 			return &core.Error{Op: "elect leader", Name: name, Kind: core.Conflict, Detail: p.Error}
 		}

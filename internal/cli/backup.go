@@ -301,10 +301,11 @@ func sized(n int64) string {
 func backupVerifyCommand() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use:   "verify FILE|-",
+		Use:   "verify FILE|DIRECTORY|-",
 		Short: "Verify a backup and list its contents",
-		Long:  "Read an entire backup, verify its checksums and message counts, and list its contents. No cluster is required.",
-		Args:  term.OneArg("a backup file", "orders"+backupSuffix),
+		Long: "Read an entire backup, verify its checksums and message counts, and list its contents. No cluster is required.\n" +
+			"For a directory, only the newest backup is verified.",
+		Args: term.OneArg("a backup file", "orders"+backupSuffix),
 		RunE: func(_ *cobra.Command, args []string) error {
 			f, err := readBackup(args[0])
 			if err != nil {

@@ -69,7 +69,7 @@ func printFailureTimeout(t admin.FailureTimeout) {
 	ms := func(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
 	term.Printf("The failure timeout is %v.\n", ms(t.TimeoutMs))
 	if t.LeaseMs < t.TimeoutMs {
-		term.Printf("Leases last %v until all running nodes have applied the change.\n", ms(t.LeaseMs))
+		term.Printf("The previous timeout (%v) applies until all running nodes have applied the change.\n", ms(t.LeaseMs))
 	}
 	if t.WaitMs > t.TimeoutMs {
 		term.Printf("The previous timeout applies until %v after all running nodes have applied the change.\n", ms(t.WaitMs))

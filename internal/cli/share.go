@@ -1,9 +1,11 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"text/tabwriter"
 
@@ -65,11 +67,22 @@ func (c *client) unshareCommand() *cobra.Command {
 		Example: "  trine stream unshare kafka/orders --with amqp",
 		Args:    term.OneArg(ownedName, "kafka/orders"),
 		RunE: func(_ *cobra.Command, args []string) error {
-			var all []admin.Shared
-			if err := c.call("DELETE", "shared", url.Values{"name": {args[0]}, "with": with}, nil, &all); err != nil {
+			var before, after []admin.Shared
+			if err := c.call("GET", "shared", url.Values{"name": {args[0]}}, nil, &before); err != nil {
 				return err
 			}
-			return listShared(all)
+			if err := c.call("DELETE", "shared", url.Values{"name": {args[0]}, "with": with}, nil, &after); err != nil {
+				return err
+			}
+			var stopped []string
+			for _, s := range before {
+				if !slices.ContainsFunc(after, func(kept admin.Shared) bool { return kept.With == s.With }) {
+					protocol, _, _ := strings.Cut(s.With, "/")
+					stopped = append(stopped, protocol)
+				}
+			}
+			term.Printf("Stopped sharing %q with %s.\n", args[0], cmp.Or(strings.Join(stopped, " and "), "other protocols"))
+			return nil
 		},
 	}
 	cmd.Flags().StringSliceVar(&with, "with", nil, "protocols to stop sharing with: "+strings.Join(interop.Names(), ", ")+" (default: all)")

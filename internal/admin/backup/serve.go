@@ -17,6 +17,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/auth"
+	"trine/internal/front/httpjson"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/front/monitor"
 )
@@ -97,11 +98,9 @@ func (s *Server) untilClosed(r *http.Request) (ctx context.Context, cancel func(
 // ServeHTTP answers one request.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) { s.mux.ServeHTTP(w, r) }
 
-// problem is the answer to what went wrong, in the form of package admin.
+// problem sends an error response.
 func problem(w http.ResponseWriter, status int, err error) {
-	w.Header().Set("Content-Type", "application/json")
-	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(map[string]string{"error": err.Error(), "kind": core.KindOf(err).String()})
+	httpjson.WriteProblem(w, status, core.KindOf(err), err)
 }
 
 func invalid(op, format string, args ...any) error {

@@ -11,8 +11,7 @@ import (
 )
 
 func (c *commands) setPermission(user, vhost string, p permission) error {
-	err := c.Call(http.MethodPut, remote.Rabbit("permissions", vhost, user), nil, p, nil)
-	return c.missing(err, "virtual host", vhost, remote.Rabbit("vhosts"))
+	return c.Call(http.MethodPut, remote.Rabbit("permissions", vhost, user), nil, p, nil)
 }
 
 func (c *commands) permissions() *cobra.Command {

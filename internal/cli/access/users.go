@@ -302,7 +302,7 @@ func (c *commands) authenticate() *cobra.Command {
 			if err := c.As(args[0], word).Call(http.MethodGet, remote.Rabbit("whoami"), nil, nil, nil); err != nil {
 				var refused *remote.Refusal
 				switch {
-				case strings.Contains(err.Error(), "Not management user"): // without a tag it has logged in, too
+				case remote.RefusedWith(err, remote.NotManagementUser): // without a tag it has logged in, too
 				case errors.As(err, &refused) && refused.Code == http.StatusUnauthorized:
 					return fmt.Errorf("authentication failed for user %q", args[0])
 				default:

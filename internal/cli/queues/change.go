@@ -105,7 +105,7 @@ func (c *commands) delete() *cobra.Command {
 			}
 			return each(args, func(name string) error {
 				if err := c.Call(http.MethodDelete, c.queuePath(name), q, nil, nil); err != nil {
-					return c.named(err, "queue", name)
+					return c.deleteError(err, "queue", name)
 				}
 				fmt.Fprintf(cmd.OutOrStdout(), "Deleted queue %q.\n", name)
 				return nil

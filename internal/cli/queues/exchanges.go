@@ -111,7 +111,7 @@ func (c *commands) deleteExchange() *cobra.Command {
 			}
 			return each(args, func(name string) error {
 				if err := c.Call(http.MethodDelete, c.exchangePath(name), q, nil, nil); err != nil {
-					return c.named(err, "exchange", name)
+					return c.deleteError(err, "exchange", name)
 				}
 				fmt.Fprintf(cmd.OutOrStdout(), "Deleted exchange %q.\n", name)
 				return nil

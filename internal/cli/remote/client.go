@@ -8,8 +8,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"html"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -37,8 +37,8 @@ const UserVariable = "TRINE_USER"
 
 // Flags names the node that is asked, and who asks.
 func (c *Client) Flags(cmd *cobra.Command) {
-	cmd.PersistentFlags().StringVar(&c.At, "http", cmp.Or(os.Getenv(AddressVariable), "127.0.0.1:15672"),
-		"node HTTP address as host:port or https://host:port; a comma-separated list is tried in order (env "+
+	cmd.PersistentFlags().StringVar(&c.At, "http", cmp.Or(os.Getenv(AddressVariable), "127.0.0.1:"+defaultPort),
+		"node HTTP address as host[:port] or https://host:port; a comma-separated list is tried in order (env "+
 			AddressVariable+")")
 	c.tls.flags(cmd.PersistentFlags())
 	c.LoginFlags(cmd)
@@ -126,60 +126,23 @@ func (c *Client) Send(ctx context.Context, h *http.Client, method, path string, 
 			return nil, fmt.Errorf("cannot connect to %s: connection refused; start a node with trine serve or trine dev, "+
 				"or specify another address with --http", c.At)
 		}
+		if strings.Contains(err.Error(), "malformed HTTP") { // net/http has no type for this error
+			return nil, fmt.Errorf("%s is not Trine's HTTP port (default %s); specify that port with --http", c.At, defaultPort)
+		}
 		return nil, fmt.Errorf("request to node at %s failed: %w%s", c.At, err, advice(err))
 	}
 	if resp.StatusCode/100 != 2 {
 		defer resp.Body.Close()
-		text, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<20))
-		p := problem(text)
-		if p == "" {
-			if u.Scheme == "http" && bytes.Contains(text, []byte("HTTP request to an HTTPS server")) {
-				return nil, fmt.Errorf("the node at %s requires TLS; use --http https://%s", c.At, u.Host)
-			}
-			return nil, &Refusal{resp.StatusCode, fmt.Sprintf("request to node at %s failed: %s", c.At, resp.Status)}
-		}
-		if p == "Not_Authorized" { // RabbitMQ's API says no more
-			p = "invalid username or password"
-		} else if p == "Not management user" { // RabbitMQ's text, which trine user authenticate matches
-			p += " (the management, policymaker, monitoring or administrator tag is required)"
-		}
-		if resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden {
-			p = strings.TrimSuffix(p, ".") + "; specify credentials with --user"
-		}
-		return nil, &Refusal{resp.StatusCode, fmt.Sprintf("node at %s: %s", c.At, term.Text(p))}
+		return nil, c.refusal(&u, resp)
 	}
 	return resp, nil
 }
 
-// problem returns what an answer says went wrong. RabbitMQ's API says the kind of error, and the reason apart.
-func problem(text []byte) string {
-	var p struct{ Error, Reason any }
-	if json.Unmarshal(text, &p) != nil {
-		return ""
-	}
-	if reason, ok := p.Reason.(string); ok && reason != "" {
-		if why, invalid := strings.CutPrefix(reason, "Validation failed\n\n"); invalid { // HTML with Erlang terms
-			return "validation failed: " + strings.NewReplacer(`<<"`, `"`, `">>`, `"`).Replace(html.UnescapeString(strings.TrimSpace(why)))
-		}
-		return reason
-	}
-	kind, _ := p.Error.(string)
-	return kind
-}
-
-// Refusal is the answer of a node that does not do what it was asked.
-type Refusal struct {
-	Code int // of HTTP
-	text string
-}
-
-func (r *Refusal) Error() string { return r.text }
-
-// NotFound reports whether a node answered that something is not there.
-func NotFound(err error) bool {
-	var r *Refusal
-	return errors.As(err, &r) && r.Code == http.StatusNotFound
-}
+// The ports for an address that has neither a port nor a scheme.
+const (
+	defaultPort    = "15672"
+	defaultTLSPort = "15671"
+)
 
 // AddressVariable names the node that is asked where --http does not.
 const AddressVariable = "TRINE_HTTP"
@@ -202,6 +165,14 @@ func (c *Client) Base() (url.URL, error) {
 	u := url.URL{Scheme: scheme, Host: strings.TrimSuffix(host, "/")}
 	if scheme != "http" && scheme != "https" || u.Host == "" || strings.ContainsAny(u.Host, "/?#@") {
 		return u, fmt.Errorf("invalid --http %q (expected host:port or https://host:port)", c.At)
+	}
+	if _, _, err := net.SplitHostPort(u.Host); err != nil && !given { // a URL keeps its standard port, for proxies
+		port := defaultPort
+		if scheme == "https" {
+			port = defaultTLSPort
+		}
+		u.Host = net.JoinHostPort(strings.Trim(u.Host, "[]"), port)
+		c.At = u.Host
 	}
 	if c.tls.firstFlag() == "" || c.HTTP.Transport != nil {
 		return u, nil
@@ -295,6 +266,8 @@ func advice(err error) string {
 		return "; specify a client certificate signed by the node's --tls-clients-ca with --cert and --key"
 	case errors.Is(err, http.ErrSchemeMismatch):
 		return "; the node does not use TLS on this port, so omit https:// and --ca"
+	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET):
+		return "; either the node has stopped, or this is not Trine's HTTP port (default " + defaultPort + ")"
 	}
 	return ""
 }

@@ -21,8 +21,13 @@ func print(w io.Writer, d *monitor.Detail) error {
 	if d.Why != "" {
 		t.Row("Diagnosis", d.Why)
 	}
-	for _, name := range slices.Sorted(maps.Keys(d.Settings)) {
-		t.Row("Setting", name+"="+term.Value(d.Settings[name]))
+	settings := maps.Clone(d.Settings)
+	if n, ok := settings["copies"]; ok { // the API's name for the replication factor
+		settings["replicas"] = n
+		delete(settings, "copies")
+	}
+	for _, name := range slices.Sorted(maps.Keys(settings)) {
+		t.Row("Setting", name+"="+term.Value(settings[name]))
 	}
 	for _, name := range d.SharedWith {
 		t.Row("Shared with", name)

@@ -56,7 +56,8 @@ func (e *examination) addresses() {
 	}
 }
 
-const restart = "restart the node: it is running with a different configuration"
+// restart is the remedy when the running node differs from the configuration that doctor was given.
+const restart = "run trine doctor with the node's own configuration file and flags, or restart the node if its configuration has changed"
 
 // everywhere reports whether an address is all of the machine's.
 func everywhere(at string) bool {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"trine/internal/admin"
+	"trine/internal/cli/term"
 )
 
 const (
@@ -41,14 +42,34 @@ func (e *examination) cluster() {
 		return
 	}
 	if h.Verdict != admin.OK {
-		why := make([]string, len(h.Reasons))
-		for i, r := range h.Reasons {
-			why[i] = r.Because
-		}
-		e.warn(ofRoles, "run trine status for details", "the cluster is %s: %s", h.Verdict, strings.Join(why, "; "))
+		e.warn(ofRoles, "run trine status for details", "the cluster is %s: %s", h.Verdict, summarize(h.Reasons))
 	}
 	e.clocks(h.Nodes)
 	e.roles(h.Nodes)
+}
+
+// objectStates has the state of the queues and topics that a kind of reason counts. The texts of these reasons
+// give only the cause, which other reasons repeat.
+var objectStates = map[string]string{
+	"down":               "down",
+	"leader_unreachable": "unreachable from this node",
+	"read_only":          "read-only",
+	"one_zone":           "in sync in only one zone",
+	"at_risk":            "at risk if another node fails",
+	"unknown":            "in an unknown state",
+}
+
+// summarize joins the reasons for a verdict into one line.
+func summarize(reasons []admin.Reason) string {
+	var parts []string
+	for _, r := range reasons {
+		text := r.Because
+		if state, ok := objectStates[r.Kind]; ok {
+			text = term.Count(int64(r.Count), "queue or topic is", "queues and topics are") + " " + state
+		}
+		parts = append(parts, text)
+	}
+	return strings.Join(parts, "; ")
 }
 
 // clocks compares this machine's with those of all nodes.

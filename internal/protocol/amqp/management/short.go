@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"trine/internal/core"
+	"trine/internal/front/httpjson"
 )
 
 // What requests say, by shorter names.
@@ -38,5 +39,5 @@ func unsure(err error) error {
 	case core.Invalid:
 		return bad(err.Error())
 	}
-	return called(http.StatusServiceUnavailable, "service_unavailable", err.Error())
+	return called(http.StatusServiceUnavailable, "service_unavailable", httpjson.Message(err))
 }

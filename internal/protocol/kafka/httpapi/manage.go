@@ -1,10 +1,9 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"maps"
 	"net/http"
@@ -17,6 +16,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/auth"
+	"trine/internal/front/httpjson"
 	"trine/internal/protocol/kafka"
 )
 
@@ -64,10 +64,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	status := http.StatusNoContent
 	var t Topic
 	if r.Method != http.MethodDelete {
-		d := json.NewDecoder(io.LimitReader(r.Body, bodyMax))
-		d.DisallowUnknownFields()
-		if err := d.Decode(&t); err != nil {
-			problem(w, http.StatusBadRequest, fmt.Errorf("invalid topic definition in request body: %w", err))
+		if err := httpjson.Decode(io.LimitReader(r.Body, bodyMax), &t); err != nil {
+			problem(w, http.StatusBadRequest, err)
 			return
 		}
 	}
@@ -96,7 +94,7 @@ func statusOf(err error) int {
 		http.StatusConflict:  {kerr.TopicAlreadyExists},
 		http.StatusForbidden: {kerr.TopicAuthorizationFailed, kerr.ClusterAuthorizationFailed},
 		http.StatusBadRequest: {kerr.InvalidTopicException, kerr.InvalidPartitions, kerr.InvalidReplicationFactor,
-			kerr.InvalidConfig, kerr.InvalidRequest},
+			kerr.InvalidConfig, kerr.InvalidRequest, kerr.PolicyViolation},
 	} {
 		if slices.ContainsFunc(all, func(e error) bool { return errors.Is(err, e) }) {
 			return code
@@ -105,11 +103,13 @@ func statusOf(err error) int {
 	return http.StatusServiceUnavailable
 }
 
-// problem is the answer to what went wrong, in the form of package admin.
+// kinds has the kind of error for each status that statusOf derives from a Kafka error code.
+var kinds = map[int]core.Kind{http.StatusBadRequest: core.Invalid, http.StatusForbidden: core.Denied,
+	http.StatusNotFound: core.NotExist, http.StatusConflict: core.Exist}
+
+// problem sends an error response.
 func problem(w http.ResponseWriter, status int, err error) {
-	w.Header().Set("Content-Type", "application/json")
-	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(map[string]string{"error": err.Error(), "kind": core.KindOf(err).String()})
+	httpjson.WriteProblem(w, status, cmp.Or(kinds[status], core.KindOf(err)), err)
 }
 
 // asker is who sent a request.

@@ -1,0 +1,133 @@
+package remote
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"html"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+
+	"trine/internal/cli/term"
+)
+
+// Refusal is an error response from a node.
+type Refusal struct {
+	Code   int    // HTTP status
+	Reason string // the node's own text, if it sent one
+	text   string
+}
+
+func (r *Refusal) Error() string { return r.text }
+
+// NotFound reports whether a node responded that an object does not exist.
+func NotFound(err error) bool {
+	var r *Refusal
+	return errors.As(err, &r) && r.Code == http.StatusNotFound
+}
+
+// RefusedWith reports whether a node responded with the given reason.
+func RefusedWith(err error, reason string) bool {
+	var r *Refusal
+	return errors.As(err, &r) && r.Reason == reason
+}
+
+// Reasons in RabbitMQ's API that commands handle themselves.
+const (
+	AccessRefused     = "Access refused."
+	NotManagementUser = "Not management user"
+)
+
+// rabbitReasons translates the terse reasons that RabbitMQ's API gives for status 401.
+var rabbitReasons = map[string]string{
+	"Not_Authorized":         "invalid username or password",
+	NotManagementUser:        "this command requires the management, policymaker, monitoring or administrator tag",
+	"Not monitor user":       "this command requires the monitoring or administrator tag",
+	"Not administrator user": "this command requires the administrator tag",
+	AccessRefused:            "access refused; check the user's permissions with trine user permissions",
+
+	"User not authorised to access object":       "this command requires the policymaker or administrator tag",
+	"User not authorised to access virtual host": "the user has no permissions in this virtual host; grant them with trine user grant",
+}
+
+// refusal returns the error for a response to u that is not a success.
+func (c *Client) refusal(u *url.URL, resp *http.Response) error {
+	body, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<20))
+	reason := problem(body)
+	if reason == "" {
+		if u.Scheme == "http" && bytes.Contains(body, []byte("HTTP request to an HTTPS server")) {
+			return fmt.Errorf("the node at %s requires TLS; use --http https://%s", c.At, u.Host)
+		}
+		return &Refusal{Code: resp.StatusCode, text: fmt.Sprintf("request to node at %s failed: %s", c.At, resp.Status)}
+	}
+	if resp.StatusCode == http.StatusNotFound || reason == "vhost_or_user_not_found" {
+		if err := c.checkVHost(u.RawPath); err != nil {
+			return err
+		}
+	}
+	text := cmp.Or(rabbitReasons[reason], reason)
+	if resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden {
+		text = strings.TrimSuffix(text, ".") + c.accessAdvice(text)
+	}
+	return &Refusal{resp.StatusCode, reason, fmt.Sprintf("node at %s: %s", c.At, term.Text(text))}
+}
+
+// accessAdvice returns the remedy for a failed login or a denied request.
+func (c *Client) accessAdvice(text string) string {
+	switch {
+	case strings.HasSuffix(text, "administrator tag"), strings.Contains(text, "requires one of the tags"):
+		return "; an administrator can set it with trine user set-tags"
+	case c.user != "":
+		return ""
+	case os.Getenv(UserVariable) != "":
+		return " (the credentials are from " + UserVariable + ")"
+	}
+	return "; specify credentials with --user"
+}
+
+// inVHost lists the resources of RabbitMQ's API whose paths continue with a virtual host.
+var inVHost = []string{"queues", "exchanges", "bindings", "policies", "operator-policies", "permissions"}
+
+// checkVHost returns an error if an escaped path names a virtual host that does not exist. RabbitMQ's API does not
+// always say which part of a path it did not find.
+func (c *Client) checkVHost(path string) error {
+	parts := strings.Split(strings.TrimPrefix(path, "/api/"), "/")
+	if len(parts) < 2 || !slices.Contains(inVHost, parts[0]) {
+		return nil
+	}
+	var vhosts []struct{ Name string }
+	name, err := url.PathUnescape(parts[1])
+	if err != nil || c.Call(http.MethodGet, Rabbit("vhosts"), url.Values{"columns": {"name"}}, nil, &vhosts) != nil {
+		return nil // the caller reports the original error
+	}
+	var names []string
+	for _, v := range vhosts {
+		names = append(names, v.Name)
+	}
+	if slices.Contains(names, name) {
+		return nil
+	}
+	return term.MissingName(fmt.Sprintf("virtual host %q", name), name, names)
+}
+
+// problem returns the message in an error response. RabbitMQ's API has it in "reason", and Trine's in "error".
+func problem(text []byte) string {
+	var p struct{ Error, Reason any }
+	if json.Unmarshal(text, &p) != nil {
+		return ""
+	}
+	if reason, ok := p.Reason.(string); ok && reason != "" {
+		if why, invalid := strings.CutPrefix(reason, "Validation failed\n\n"); invalid { // HTML with Erlang terms
+			return "validation failed: " + strings.NewReplacer(`<<"`, `"`, `">>`, `"`).Replace(html.UnescapeString(strings.TrimSpace(why)))
+		}
+		return reason
+	}
+	kind, _ := p.Error.(string)
+	return kind
+}

@@ -1,0 +1,80 @@
+package httpjson
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"reflect"
+	"slices"
+	"strings"
+
+	"trine/internal/core"
+)
+
+// Decode reads a request body into v, which points to a struct. Unknown fields are errors. Errors have the kind
+// core.Invalid, and name JSON's fields and types instead of Go's.
+func Decode(body io.Reader, v any) error {
+	d := json.NewDecoder(body)
+	d.DisallowUnknownFields()
+	d.UseNumber()
+	err := d.Decode(v)
+	var syntax *json.SyntaxError
+	var mismatch *json.UnmarshalTypeError
+	switch {
+	case err == nil:
+		return nil
+	case err == io.EOF:
+		err = errors.New("the body is empty; expected a JSON object")
+	case err == io.ErrUnexpectedEOF:
+		err = errors.New("invalid JSON: unexpected end of input")
+	case errors.As(err, &syntax):
+		err = fmt.Errorf("invalid JSON at byte %d: %w", syntax.Offset, err)
+	case errors.As(err, &mismatch):
+		err = fmt.Errorf("%s must be %s", location(mismatch, reflect.TypeOf(v).Elem()), expectedType(mismatch))
+	case strings.HasPrefix(err.Error(), "json: "): // an unknown field, for which there is no error type
+		err = errors.New(strings.TrimPrefix(err.Error(), "json: "))
+	}
+	return &core.Error{Op: "parse request", Kind: core.Invalid, Err: err}
+}
+
+// location names the value in a request that has the wrong type.
+func location(e *json.UnmarshalTypeError, request reflect.Type) string {
+	// The path includes the Go names of embedded structs. JSON names are in lowercase.
+	path := slices.DeleteFunc(strings.Split(e.Field, "."), func(name string) bool { return name != strings.ToLower(name) })
+	field := strings.Join(path, ".")
+	if field == "" {
+		return "the body"
+	}
+	for _, f := range reflect.VisibleFields(request) {
+		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+		if k := f.Type.Kind(); name == field && f.Type != e.Type && (k == reflect.Slice || k == reflect.Map) {
+			return fmt.Sprintf("each value in %q", field)
+		}
+	}
+	return fmt.Sprintf("%q", field)
+}
+
+// expectedType describes the JSON values that would have been accepted.
+func expectedType(e *json.UnmarshalTypeError) string {
+	t := e.Type
+	for t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	zero, isNumber := reflect.Zero(t), strings.HasPrefix(e.Value, "number")
+	switch k := t.Kind(); {
+	case zero.CanInt() && isNumber:
+		return fmt.Sprintf("an integer of at most %d", uint64(1)<<(t.Bits()-1)-1)
+	case zero.CanUint() && isNumber:
+		return fmt.Sprintf("an integer from 0 to %d", uint64(1)<<t.Bits()-1)
+	case zero.CanInt() || zero.CanUint() || zero.CanFloat():
+		return "a number"
+	case k == reflect.String:
+		return "a string"
+	case k == reflect.Bool:
+		return "true or false"
+	case k == reflect.Slice || k == reflect.Array:
+		return "an array"
+	}
+	return "an object"
+}
