@@ -65,41 +65,47 @@ func drillCommand() *cobra.Command {
 	f.BoolVar(&o.All, "all", false, "test all modes and faults")
 	f.IntVar(&o.Rate, "rate", 2000, "total messages per second, across all modes that share a cluster")
 	f.IntVar(&o.Runs, "runs", 1, "number of times to inject each fault")
-	f.DurationVar(&o.Hold, "hold-followers", 0, "delay added to replication from the target node before the fault")
+	f.DurationVar(&o.Hold, "hold-followers", 0, "replication delay to add before the fault, so that followers lag behind the target node")
 	f.DurationVar(&o.Silence, "silence", 5*time.Second, "duration of pauses, network partitions and connection resets")
 	partialFaultFlags(f, &o)
 	f.StringVar(&o.Older, "upgrade-from", "", "binary of an earlier release, for the upgrade and downgrade faults")
 	f.StringVar(&o.Peer, "peer", "", "script that starts another broker to test instead of Trine")
 	f.StringVar(&o.Keep, "keep", "", "directory in which to keep data and logs")
 	addressFlag(f, &o.Address)
-	f.BoolVar(&judgeGaps, "judge-gaps", false, "also exit with code 1 if a median gap exceeds its goal")
+	f.BoolVar(&judgeGaps, "judge-gaps", false, "also exit with code 1 if a median interruption exceeds its failover time target")
 	f.BoolVar(&asJSON, "json", false, "output the summary and all runs as JSON")
 	f.BoolVar(&markdown, "markdown", false, "output the results as Markdown")
-	f.StringVar(&from, "from", "", "comma-separated files of earlier --json output to report on, instead of running a drill")
+	f.StringVar(&from, "from", "", "print a report from saved --json results (comma-separated files) instead of running a drill")
 	cmd.AddCommand(run, rowsCommand())
 	return cmd
 }
 
 func drillRunHelp() string {
-	return "Start a three-node cluster and generate load with the standard Go client of each protocol, in all\n" +
-		"selected modes at once. Inject a fault into one node, measure the gap (the time during which clients\n" +
-		"receive no acknowledgment), restore the node, and wait until all replicas are in sync. Repeat this\n" +
-		"--runs times for each fault. Finally, read all messages back and report how many were lost,\n" +
-		"duplicated, reordered or redelivered.\n\n" +
+	return "Start a three-node test cluster and inject faults under load. The load uses the standard Go client of\n" +
+		"each protocol, and covers all selected replication modes at once. For each fault, the drill:\n\n" +
+		"  1. Injects the fault into one node.\n" +
+		"  2. Measures the interruption: the longest time during which clients receive no acknowledgment.\n" +
+		"  3. Restores the node and waits until all replicas are in sync.\n" +
+		"  4. Repeats these steps until the fault has been injected --runs times.\n" +
+		"  5. Reads all messages back and reports how many were lost, duplicated, reordered or redelivered.\n\n" +
 		"The exit code is 1 if a mode's guarantee was violated, or if a run is invalid because the cluster was\n" +
-		"unhealthy. With --judge-gaps, it is also 1 if a median gap exceeds its goal.\n\n" +
-		"--all tests all modes and faults. Faults with a gap goal are injected --runs times, and the others a\n" +
-		"quarter or a seventh as often. With --runs 20, this takes about an hour.\n\n" + partialFaultsHelp +
-		"--peer runs the same drill against another broker, in the modes of one protocol. Scripts for the real\n" +
-		"brokers are in internal/drill/peers. A script must support two subcommands:\n" + drill.PeerHelp + "\n" +
-		"The modes rocket-java-* require Java and the libraries that tests/install downloads.\n\n" +
+		"unhealthy. With --judge-gaps, it is also 1 if a median interruption exceeds the failover time target\n" +
+		"for that fault.\n\n" +
+		"--all runs the full test suite. It injects single-node faults --runs times in the main modes, and\n" +
+		"tests the other combinations with fewer runs (--runs divided by 4 or 7, but at least one).\n" +
+		"With --runs 20, the suite takes about an hour.\n\n" + partialFaultsHelp +
+		"--peer runs the same drill against another broker. Select only modes of that broker's protocol. Scripts\n" +
+		"for RabbitMQ, Kafka and RocketMQ are in internal/drill/peers. A script must support two subcommands:\n" + drill.PeerHelp + "\n" +
+		"The rocket-java-* modes require Java and the libraries that tests/install downloads.\n\n" +
 		"Modes:\n" + modesHelp() + "\nFaults:\n" + faultsHelp()
 }
 
-const partialFaultsHelp = "The partial faults (disk-*, cut-* and zone-*) last for --duration. The drill then also\n" +
-	"measures consumers, and checks that clients continue during the fault, that status reports the cause,\n" +
-	"and that the cluster recovers by itself. Each run uses a new cluster. If zones have several nodes,\n" +
-	"each zone fails --runs times; without --zones, each node is its own zone.\n\n"
+const partialFaultsHelp = "Partial faults (disk-*, cut-* and zone-*) affect a disk, a network link or a zone for the time\n" +
+	"set by --duration. Each run uses a new cluster and also measures the interruption for consumers.\n" +
+	"The drill checks that clients keep working during the fault, that trine status reports the cause,\n" +
+	"and that the cluster recovers automatically.\n\n" +
+	"Without --zones, each node is its own zone. If zones contain several nodes, a zone fault is injected\n" +
+	"--runs times into each zone.\n\n"
 
 func partialFaultFlags(f *pflag.FlagSet, o *drill.Options) {
 	f.DurationVar(&o.Duration, "duration", 0, "duration of a partial fault (default 10s)")

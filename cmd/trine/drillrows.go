@@ -25,12 +25,16 @@ func rowsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rows",
 		Short: "Test classic, mirrored and quorum queues while their leader node fails",
-		Long: "Start three nodes with a classic, a mirrored and a quorum queue, all led by node 1. Each queue has a\n" +
-			"publisher (mandatory, with confirms, one message in flight) and a consumer on every node. Inject a fault\n" +
-			"into node 1, restore it, and read all messages back.\n\n" +
-			"The exit code is 1 if a confirmed message was lost, if a queue had two leaders at once, or if a message\n" +
-			"was redelivered incorrectly: without the redelivered flag, while another live consumer still had it, or\n" +
-			"more than a second after it was acknowledged.\n\n" +
+		Long: "Start three nodes with a classic, a mirrored and a quorum queue, all led by node 1. Then inject a fault\n" +
+			"into node 1, restore the node, and read all messages back.\n\n" +
+			"Each queue has one publisher and one consumer on every node. Publishers set the mandatory flag, and\n" +
+			"wait for a confirm before they send the next message.\n\n" +
+			"The exit code is 1 if any of the following occurs:\n\n" +
+			"  - A confirmed message is lost.\n" +
+			"  - A queue has two leaders at the same time.\n" +
+			"  - A message is redelivered without the redelivered flag.\n" +
+			"  - A message is redelivered while another connected consumer is still processing it.\n" +
+			"  - A message is redelivered more than a second after it was acknowledged.\n\n" +
 			"Faults: " + strings.Join(rows.Faults, ", "),
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
@@ -61,10 +65,10 @@ func rowsCommand() *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.StringSliceVar(&faults, "fault", rows.Faults, "faults to inject, each in a new cluster")
-	f.DurationVar(&o.Before, "before", 5*time.Second, "duration of the load before the fault")
+	f.DurationVar(&o.Before, "before", 5*time.Second, "how long to generate load before the fault")
 	f.DurationVar(&o.Away, "away", 100*time.Second, "duration of a network partition or a pause")
 	f.DurationVar(&o.Down, "down", 16*time.Second, "delay before a stopped node is restarted")
-	f.DurationVar(&o.After, "after", 20*time.Second, "duration of the load after the node is restored")
+	f.DurationVar(&o.After, "after", 20*time.Second, "how long to generate load after the node is restored")
 	f.DurationVar(&o.Patient, "patience", 5*time.Second, "timeout after which a client switches to another node")
 	f.StringVar(&keep, "keep", "", "directory in which to keep data and logs")
 	addressFlag(f, &o.Base)

@@ -21,7 +21,7 @@ func CheckCommand() *cobra.Command {
 		Short: "Check cluster health and report it in the exit code",
 		Long: "Check cluster health and print a one-line summary for scripts and monitoring. Exit codes:\n\n" +
 			"  0  ok        all nodes are up and all replicas are in sync\n" +
-			"  1  degraded  redundancy is reduced, or an unreplicated queue or topic is waiting for its node\n" +
+			"  1  degraded  redundancy is reduced, or an unreplicated queue or topic is unavailable\n" +
 			"  2  critical  a replicated queue or topic is unavailable, or the node cannot reach a quorum\n" +
 			"  3  unknown   no node could be queried",
 		Example: "  trine check --http 10.0.0.1:15672,10.0.0.2:15672 || alert",

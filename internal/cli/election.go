@@ -29,9 +29,11 @@ func (c *client) electCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "elect NAME [--node N]",
 		Short: "Force a replica to become leader (may lose data)",
-		Long: "Force a replica to become leader. Use this command when a queue or partition is unavailable because its\n" +
-			"last in-sync replica was lost or restored from an old snapshot, or because a majority of its replicas is\n" +
-			"permanently lost. Messages stored only on those replicas are lost, so recover the disks instead if you can.\n\n" +
+		Long: "Force a replica to become leader. Use this command when a queue or partition is unavailable for one of\n" +
+			"these reasons:\n\n" +
+			"  - Its last in-sync replica was lost, or was restored from an old snapshot.\n" +
+			"  - A majority of its replicas is permanently lost.\n\n" +
+			"Messages that were stored only on the lost replicas will be lost. If possible, recover the disks instead.\n\n" +
 			"In majority mode (quorum queues, DLedger groups), the most up-to-date replica is elected unless you specify\n" +
 			"--node, and new replicas are created from it. The command first shows which messages may be lost.",
 		Example: "  trine stream elect amqp/q/%2F/orders --node 3\n" +
@@ -42,7 +44,7 @@ func (c *client) electCommand() *cobra.Command {
 				return term.OneArg("a name from trine stream list", "kafka/greetings/0 --node 3")(cmd, args)
 			}
 			if len(args) > 0 || node != 0 || e.json {
-				return errors.New("--replaced-disks cannot be combined with a stream name, --node or --json")
+				return errors.New("--replaced-disks cannot be combined with a queue or partition name, --node or --json")
 			}
 			return nil
 		},

@@ -128,8 +128,8 @@ func nodeUndrainCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "undrain N",
 		Short: "Return a drained node to service",
-		Long: "Return node N to service. Replicas that were moved away are not moved back directly; the node receives\n" +
-			"its share of replicas and leaders in the same way as a new node.",
+		Long: "Return node N to service. The cluster then rebalances replicas and leaders onto the node, as it does\n" +
+			"for a new node. The node may not receive the same replicas that it had before the drain.",
 		Args: term.OneArg("a node ID from trine node list", "3"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if err := l.named(args[0]); err != nil {

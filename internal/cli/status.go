@@ -62,11 +62,12 @@ func StatusCommand() *cobra.Command {
 		Use:   "status",
 		Short: "Show cluster health, risks and next steps",
 		Long: "Show cluster health, the impact of another failure, and the recommended next steps.\n\n" +
-			"The first word is the overall state: OK, DEGRADED (redundancy is reduced, or an unreplicated queue or\n" +
-			"topic is waiting for its node) or CRITICAL (a replicated queue or topic is unavailable, or there is no\n" +
-			"quorum). A replica counts only if it is up to date and its node can write to disk. Problems on running\n" +
-			"nodes are listed first: a stalled, slow or full disk, or nodes that cannot reach each other. If there\n" +
-			"are several zones (--rack), a table shows the impact of losing each one.\n\n" +
+			"The output starts with the overall state: OK, DEGRADED (redundancy is reduced, or an unreplicated queue or\n" +
+			"topic is unavailable) or CRITICAL (a replicated queue or topic is unavailable, or there is no quorum).\n" +
+			"A replica counts toward redundancy only if it is up to date and its node can write to disk.\n\n" +
+			"Problems on running nodes are listed first: a stalled, slow or full disk, or nodes that cannot reach\n" +
+			"each other. If there are several zones (--rack), a table shows the impact of losing each one.\n" +
+			"The output uses these labels:\n\n" +
 			"  METADATA        the node's role in the cluster metadata: leader, voter or none (-)\n" +
 			"  LEADERS         number of queues and partitions that the node leads\n" +
 			"  REPLICAS        number of replicas on the node\n" +

@@ -30,7 +30,7 @@ func (c *client) listCommand() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "list [PREFIX]",
-		Short: "List streams",
+		Short: "List queues and partitions with their replication state",
 		Args:  cobra.MaximumNArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			prefix := ""
@@ -45,10 +45,10 @@ func (c *client) listCommand() *cobra.Command {
 				return term.PrintJSON(all)
 			}
 			if len(all) == 0 && prefix != "" {
-				term.Printf("No streams match the prefix %q.\n", prefix)
+				term.Printf("No queues or partitions match the prefix %q.\n", prefix)
 				return nil
 			} else if len(all) == 0 {
-				term.Println("No streams yet.")
+				term.Println("No queues or partitions yet.")
 				return nil
 			}
 			return list(all)
@@ -96,7 +96,7 @@ func shown(s *admin.Stream, asJSON bool) error {
 func (c *client) describeCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "describe NAME",
-		Short: "Show a stream and the offsets of its replicas as JSON",
+		Short: "Show the replicas and offsets of a queue or partition as JSON",
 		Args:  term.OneArg("a name from trine stream list", "kafka/greetings/0"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			var one []admin.Stream
@@ -114,8 +114,8 @@ func (c *client) alterCommand() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "alter NAME",
-		Short: "Change a stream's replication settings",
-		Long: "Change a stream's replication settings while it stays available. Modes:\n\n" +
+		Short: "Change the replication settings of a queue or partition",
+		Long: "Change the replication settings of a queue or partition without downtime. The replication modes are:\n\n" +
 			"  single    one replica\n" +
 			"  mirror    writes are acknowledged by all in-sync replicas\n" +
 			"  majority  writes are acknowledged after a majority of the replicas has flushed them (Raft)\n" +
@@ -150,7 +150,7 @@ func (c *client) moveCommand() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:     "move NAME --to 2,3,1",
-		Short:   "Move a stream's replicas to other nodes",
+		Short:   "Move the replicas of a queue or partition to other nodes",
 		Example: "  trine stream move kafka/greetings/0 --to 2,3,1",
 		Args:    term.OneArg("a name from trine stream list", "kafka/greetings/0 --to 2,3,1"),
 		RunE: func(_ *cobra.Command, args []string) error {

@@ -187,7 +187,7 @@ func (a *amqpLoad) consume(ctx context.Context) {
 		a.mu.Unlock()
 		closed := ch.NotifyClose(make(chan *amqp.Error, 1))
 		if err := ch.Qos(amqpPrefetch, 0, false); err != nil {
-			return fmt.Errorf("qos: %w", err)
+			return fmt.Errorf("set prefetch count: %w", err)
 		}
 		ds, err := ch.Consume(a.queue, "drill", false, false, false, false, nil)
 		if err != nil {
@@ -233,7 +233,7 @@ func (a *amqpLoad) publish(ctx, within context.Context, producer int) {
 	a.each(ctx, func(ctx context.Context, ch *amqp.Channel) error {
 		o := &confirms{ledger: a.p.ledger, producer: producer, room: make(chan struct{}, amqpWindow)}
 		if err := ch.Confirm(false); err != nil {
-			return fmt.Errorf("confirm: %w", err)
+			return fmt.Errorf("enable publisher confirms: %w", err)
 		}
 		closed := ch.NotifyClose(make(chan *amqp.Error, 1))
 		returns := ch.NotifyReturn(make(chan amqp.Return, amqpWindow))

@@ -117,7 +117,7 @@ func (f *fleet) layout(o *Options, fault string) string {
 			how += " on the metadata leader"
 		}
 	} else if o.Silence != brokenFor {
-		how += fmt.Sprintf(", pauses and partitions lasting %v", o.Silence)
+		how += fmt.Sprintf(", pauses and network partitions lasting %v", o.Silence)
 	}
 	if f.hold > 0 {
 		how += fmt.Sprintf(", followers delayed by %v", f.hold)

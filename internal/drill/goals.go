@@ -54,11 +54,11 @@ func (r *Row) missed() string {
 	case !ok || r.Valid == 0:
 		return ""
 	case r.Gap > g.Most:
-		return fmt.Sprintf("p50 above %v", g.Most)
+		return fmt.Sprintf("median interruption exceeds %v", g.Most)
 	case r.Impact != nil && r.Impact.ConsumerGap.Median > g.Most:
-		return fmt.Sprintf("consumer gap p50 %s, above %v", ms(r.Impact.ConsumerGap.Median), g.Most)
+		return fmt.Sprintf("median consumer interruption of %s exceeds %v", ms(r.Impact.ConsumerGap.Median), g.Most)
 	case r.Fault == "disk-slow" && r.Impact.Delayed.Median > g.Most: // a slow disk causes no long gap
-		return fmt.Sprintf("message delay p50 %s, above %v", ms(r.Impact.Delayed.Median), g.Most)
+		return fmt.Sprintf("median message delay of %s exceeds %v", ms(r.Impact.Delayed.Median), g.Most)
 	case r.Fault == "disk-flap" && r.Impact.Interruptions > maxInterruptions:
 		return fmt.Sprintf("%d interruptions", r.Impact.Interruptions)
 	case g.NoError && r.Failed > 0:

@@ -113,13 +113,13 @@ const verdictAfter = 8 * time.Second
 func (m *Mode) brokenDuring(fault string, in *Injection) (what []string) {
 	o := in.Observation
 	if o != nil && fault == "disk-slow-all" && o.Moves > 0 {
-		what = append(what, "leaders moved although all disks were equally slow")
+		what = append(what, "leadership was transferred although all disks were equally slow")
 	}
 	if in.Impact == nil || in.Heal-in.Fault < verdictAfter {
 		return what
 	}
 	if o != nil && fault != "disk-slow-all" && o.Named == 0 {
-		what = append(what, "status did not report the cause")
+		what = append(what, "trine status did not report the cause of the fault")
 	}
 	if m.Unconfirmed && (faultNamed(fault).Zone || fault == "cut-inbound") {
 		return what // nothing tells the producer that it sends to a lost leader

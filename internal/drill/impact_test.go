@@ -66,14 +66,14 @@ func TestBrokenPromisesDuringPartialFaultsAreReported(t *testing.T) {
 		want        string
 	}{
 		{"amqp-quorum", "disk-stall", healthy, named, ""},
-		{"amqp-quorum", "disk-stall", healthy, Observation{}, "status did not report the cause"},
+		{"amqp-quorum", "disk-stall", healthy, Observation{}, "trine status did not report the cause of the fault"},
 		{"amqp-quorum", "cut-pair", measureImpact(sends, nil, tenSecondFault), named, "consumers stopped"},
 		{"kafka-insync", "zone-loss", measureImpact(nil, deliveries, tenSecondFault), named, "publishers stopped"},
 		{"kafka-acks0", "zone-loss", measureImpact(sends, nil, tenSecondFault), named, ""},
 		{"kafka-acks0", "disk-stall", measureImpact(sends, nil, tenSecondFault), named, "consumers stopped"},
 		{"amqp-classic", "disk-stall", measureImpact(nil, nil, tenSecondFault), named, ""},
 		{"amqp-quorum", "disk-slow-all", healthy, Observation{}, ""},
-		{"amqp-quorum", "disk-slow-all", healthy, Observation{Moves: 1}, "leaders moved although all disks were equally slow"},
+		{"amqp-quorum", "disk-slow-all", healthy, Observation{Moves: 1}, "leadership was transferred although all disks were equally slow"},
 	} {
 		in := Injection{Window: tenSecondFault, Impact: c.impact, Observation: &c.observed}
 		if got := strings.Join(modeNamed(c.mode).brokenDuring(c.fault, &in), ", "); got != c.want {

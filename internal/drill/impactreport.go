@@ -76,11 +76,12 @@ func summarizeImpact(runs []Injection) *ImpactSummary {
 
 const impactLegend = `These values were measured while the fault was active (median / worst run).
 
-- Publishers, consumers: the longest time without an acknowledgment or without a new message.
+- Publishers: the longest time without an acknowledgment.
+- Consumers: the longest time without a new message.
 - Delayed: the total time during which any message took longer than 250 ms.
 - Latency: the median acknowledgment latency during the last third of the fault.
 - Stopped: the number of runs in which clients made no progress until the fault was repaired.
-- Interruptions: the number of gaps longer than 500 ms in one run.
+- Interruptions: the highest number of interruptions longer than 500 ms in a single run.
 - Status: the time until a healthy node reported the cause.
 - Recovery: the time from the repair until the cluster was healthy.
 `

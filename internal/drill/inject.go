@@ -367,7 +367,7 @@ func (s *series) whole(ctx context.Context) error {
 		err = s.awaitStatusOK(ctx)
 	}
 	if err != nil {
-		return fmt.Errorf("%v after the repair: %w", most, err)
+		return fmt.Errorf("cluster did not recover within %v after the fault ended: %w", most, err)
 	}
 	return nil
 }
@@ -390,7 +390,7 @@ func (t *track) noted(in Injection) {
 		in.Valid, in.Why = false, fmt.Sprintf("only %d messages were acknowledged in the %.1f s before the fault (minimum %d)",
 			in.Before, quiet, enough)
 	case t.p.ledger.LastAck() < in.Heal:
-		in.Valid, in.Why = false, fmt.Sprintf("no acknowledgment within %v of the repair", answerMax)
+		in.Valid, in.Why = false, fmt.Sprintf("no message was acknowledged within %v after the fault ended", answerMax)
 	}
 	t.res.Runs = append(t.res.Runs, in)
 	t.last = &t.res.Runs[len(t.res.Runs)-1]

@@ -305,7 +305,7 @@ func (c *local) Find(ctx context.Context, part string) (Stream, error) {
 		return Stream{}, err
 	}
 	if len(all) == 0 {
-		return Stream{}, fmt.Errorf("no stream matches %q", part)
+		return Stream{}, fmt.Errorf("no queue or partition matches %q", part)
 	}
 	return all[0], nil
 }
@@ -452,14 +452,19 @@ func (w *Want) matching(all []Stream) []Stream {
 func (w *Want) met(all []Stream) error {
 	found := w.matching(all)
 	for _, s := range found {
-		if s.Leader == 0 || s.InSync < w.Copies || w.Leader != 0 && s.Leader != w.Leader ||
-			w.Mode != "" && (s.Mode != w.Mode || s.Changing) {
-			return fmt.Errorf("stream %q: mode %s, leader %d, %d of %d replicas in sync, changing %v", s.Name,
-				s.Mode, s.Leader, s.InSync, w.Copies, s.Changing)
+		switch {
+		case s.Leader == 0:
+			return fmt.Errorf("%q has no leader", s.Name)
+		case s.InSync < w.Copies:
+			return fmt.Errorf("only %d of %d replicas of %q are in sync", s.InSync, w.Copies, s.Name)
+		case w.Leader != 0 && s.Leader != w.Leader:
+			return fmt.Errorf("the leader of %q is node %d, expected node %d", s.Name, s.Leader, w.Leader)
+		case w.Mode != "" && (s.Mode != w.Mode || s.Changing):
+			return fmt.Errorf("%q has not finished changing to replication mode %s (current mode: %s)", s.Name, w.Mode, s.Mode)
 		}
 	}
 	if len(found) == 0 {
-		return fmt.Errorf("no stream matches %q", w.Part)
+		return fmt.Errorf("no queue or partition matches %q", w.Part)
 	}
 	return nil
 }

@@ -69,7 +69,7 @@ func (c *local) Place(ctx context.Context, part string, to []int) error {
 			err = c.move(ctx, s.Name, to)
 		}
 		if sleep(ctx, 200*time.Millisecond); ctx.Err() != nil {
-			return fmt.Errorf("move stream %q from nodes %v to %v: %w", part, s.Nodes, to, errors.Join(err, ctx.Err()))
+			return fmt.Errorf("move the replicas of %q from nodes %v to %v: %w", part, s.Nodes, to, errors.Join(err, ctx.Err()))
 		}
 	}
 }
@@ -103,8 +103,11 @@ func (c *local) checkSpread(s *Stream, replicas int) error {
 	for _, n := range s.Nodes {
 		zones[t.zone(n)] = true
 	}
-	if want := min(replicas, t.dataZones()); len(zones) < want || s.Changing {
-		return fmt.Errorf("stream %q on nodes %v: %d of %d zones, moving %v", s.Name, s.Nodes, len(zones), want, s.Changing)
+	if s.Changing {
+		return fmt.Errorf("the replicas of %q are still being moved (current nodes: %v)", s.Name, s.Nodes)
+	}
+	if want := min(replicas, t.dataZones()); len(zones) < want {
+		return fmt.Errorf("the replicas of %q on nodes %v cover only %d of %d zones", s.Name, s.Nodes, len(zones), want)
 	}
 	return nil
 }

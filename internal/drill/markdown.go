@@ -16,13 +16,14 @@ var modesPage string
 const measuredHead = `
 ## Measurements
 
-The gap is the longest time without an acknowledgment. It is measured from the fault until one second after
-all nodes and replicas are healthy again, so it includes the node's return. The table shows the median and
-the worst run. "After repair" is the longest gap that began after the node was back. "Noise" is the median
-of the longest gap in the second before each fault.
+The interruption is the longest time without an acknowledgment. It is measured from the fault until one second
+after all nodes and replicas are healthy again, so it includes the time when the node rejoins. The table shows
+the median and the worst run. "After repair" is the longest interruption that began after the node was restored.
+"Baseline" is the longest interruption in the second before the fault (median of all runs).
 
-The goals apply to medians. They assume clients that back off for at most 20 ms and time out after at most
-1 s. Kafka clients connect to the leader; AMQP and RocketMQ clients connect to a healthy node. The goal for
+The failover time targets apply to the median interruption. They assume that clients back off for at most 20 ms
+and time out after at most 1 s. Kafka clients connect to the leader; AMQP and RocketMQ clients connect to a
+healthy node. The target for
 SIGTERM also requires that the client libraries return no errors. Client errors include connection errors
 that occurred while no node was reachable.
 
@@ -46,7 +47,7 @@ func Markdown(w io.Writer, rows []Row) error {
 		}
 		late := yes[m.MayReorder]
 		if m.Dead && m.Queue {
-			late = "unconfirmed messages, and redeliveries (flagged) from consumers on the failed node"
+			late = "unconfirmed messages, and messages that are redelivered because their consumer's node failed"
 		}
 		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s |\n", m.Name, m.Says, lose, yes[m.MayRepeat], late)
 	}
@@ -78,14 +79,15 @@ const peersHead = `
 ## Comparison with other brokers
 
 The other brokers were tested with the same clients, load, faults, checker and network proxies
-(` + "`trine drill run --peer`" + `). The guarantees and goals are Trine's. The other brokers' results
-are checked against the same guarantees.
+(` + "`trine drill run --peer`" + `). Their results are checked against Trine's guarantees.
+The failover time targets apply only to Trine.
 `
 
 // measured writes the table of the rows that are wanted.
 func measured(b *strings.Builder, rows []Row, wanted func(*Row) bool) {
 	b.WriteString("\n| mode | fault | runs | rate | acknowledged | lost | duplicated | reordered | redelivered after ack | " +
-		"unknown | rejected | gap p50 | gap worst | after repair | noise | client errors | guarantee | gap goal | " +
+		"unknown | rejected | median interruption | worst interruption | after repair | baseline | client errors | " +
+		"guarantee | failover target | " +
 		"errors returned to clients |\n" + strings.Repeat("|---", 19) + "|\n")
 	for _, r := range rows {
 		if !wanted(&r) {
@@ -109,7 +111,7 @@ acknowledgments are FLUSH_DISK_TIMEOUT, FLUSH_SLAVE_TIMEOUT and SLAVE_NOT_AVAILA
 the message, but they guarantee nothing. The delivery delay is the longest time in a run that a message with SEND_OK
 took to reach a consumer (median and worst run). The consumer named "quick" refreshes its routes every second.
 
-| mode | fault | runs | SEND_OK | SEND_OK lost | soft | soft lost | unknown outcome | gap p50 | gap worst | delivery delay |
+| mode | fault | runs | SEND_OK | SEND_OK lost | soft | soft lost | unknown outcome | median interruption | worst interruption | delivery delay |
 |---|---|---|---|---|---|---|---|---|---|---|
 `
 

@@ -62,7 +62,7 @@ func TestOneOfTwoNodesGoesOnWithoutTheOtherAndTheWitness(t *testing.T) {
 		out, _ := exec.Command(program, "node", "recover", "--lost", lost, "--data", c.data(n), "--yes").CombinedOutput()
 		return string(out)
 	}
-	if out := recover(3, "1,2"); !strings.Contains(out, "this node is a witness") {
+	if out := recover(3, "1,2"); !strings.Contains(out, "a witness cannot be recovered") {
 		t.Errorf("a witness is to go on alone: %s", out)
 	}
 	if out := recover(1, "2"); !strings.Contains(out, "a majority remains") || !strings.Contains(out, "--lost 2,3") {

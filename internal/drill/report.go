@@ -190,7 +190,7 @@ func ms(d time.Duration) string { return fmt.Sprintf("%d ms", d.Milliseconds()) 
 func Print(w io.Writer, rows []Row) error {
 	t := tabwriter.NewWriter(w, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(t, "MODE\tFAULT\tRUNS\tRATE\tACKED\tLOST\tDUPLICATED\tREORDERED\tREDELIVERED\tUNKNOWN\tREJECTED\t"+
-		"GAP P50\tWORST\tAFTER REPAIR\tNOISE\tERRORS\tGUARANTEE\tGAP GOAL")
+		"INTERRUPTION\tWORST\tAFTER REPAIR\tBASELINE\tERRORS\tGUARANTEE\tFAILOVER TARGET")
 	for _, r := range rows {
 		fmt.Fprintf(t, "%s\t%s\t%d\t%d/s\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%s\t%s\t%s\t%s\t%d\t%s\t%s\n",
 			r.name(), r.Fault, r.Runs, r.Rate, r.Acked, r.Lost, r.Duplicated, r.Reordered, r.Returned, r.Unknown,
@@ -251,10 +251,11 @@ func notes(w io.Writer, rows []Row) error {
 	if b.Len() > 0 {
 		b.WriteString("\n")
 	}
-	b.WriteString("Gap: the longest time without an acknowledgment, from the fault until one second after the\n" +
-		"cluster is healthy again (median and worst run).\n" +
-		"After repair: the longest gap that began after the node was back.\n" +
-		"Noise: the longest gap in the second before the fault.\n" +
+	b.WriteString("Interruption: the longest time without an acknowledgment, from the fault until one second after the\n" +
+		"cluster is healthy again (median of all runs).\n" +
+		"Worst: the longest interruption in any run.\n" +
+		"After repair: the longest interruption that began after the node was restored.\n" +
+		"Baseline: the longest interruption in the second before the fault.\n" +
 		"Redelivered: messages that were delivered again after a consumer had acknowledged them.\n")
 	for _, l := range layouts(rows) {
 		fmt.Fprintf(&b, "Test conditions: %s.\n", l)
@@ -278,13 +279,13 @@ func layouts(rows []Row) (all []string) {
 func (r *Result) line() string {
 	row, _ := row(r.Broker, r.Mode, r.Fault, []Result{*r})
 	what := fmt.Sprintf("%s under %s: %d acknowledged, %d lost, %d duplicated, %d reordered, %d redelivered, %d unknown, "+
-		"gap p50 %v, worst %v; %s", row.name(), r.Fault, r.Acked, r.Lost, r.Duplicated, r.Reordered, r.Returned,
+		"median interruption %v, worst %v; guarantee: %s", row.name(), r.Fault, r.Acked, r.Lost, r.Duplicated, r.Reordered, r.Returned,
 		r.Unknown, ms(row.Gap), ms(row.GapMax), row.word())
 	if r.Refused > 0 {
 		what += fmt.Sprintf("; %d rejected", r.Refused)
 	}
 	if row.Goal != "-" {
-		what += "; goal " + row.Goal
+		what += "; failover target " + row.Goal
 	}
 	return what
 }
@@ -296,7 +297,7 @@ func (s *series) tell(i, n int) {
 	for _, t := range s.track {
 		gap := ms(t.last.Gap)
 		if im := t.last.Impact; im != nil {
-			gap = fmt.Sprintf("%s (consumer %s, delayed %s)", ms(im.PublisherGap), ms(im.ConsumerGap), ms(im.Delayed))
+			gap = fmt.Sprintf("%s (consumers: %s; messages delayed for %s)", ms(im.PublisherGap), ms(im.ConsumerGap), ms(im.Delayed))
 		}
 		if !t.last.Valid {
 			gap += " (invalid run: " + t.last.Why + ")"
@@ -306,6 +307,6 @@ func (s *series) tell(i, n int) {
 			note = " (" + note + ")"
 		}
 	}
-	s.o.Said(fmt.Sprintf("  %s %d of %d at node %d%s: gap %s", s.fault, i, n, s.seats.target, note,
+	s.o.Said(fmt.Sprintf("  %s %d of %d on node %d%s, interruption: %s", s.fault, i, n, s.seats.target, note,
 		strings.Join(gaps, ", ")))
 }

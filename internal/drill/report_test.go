@@ -65,11 +65,11 @@ func TestAMedianIsHeldToItsGoal(t *testing.T) {
 	}{
 		{"kafka-insync", "kill", 99 * time.Millisecond, 7, "met: within 100ms"},
 		{"kafka-insync", "kill", 249 * time.Millisecond, 0, "met: within 250ms (ideal: 100ms)"},
-		{"kafka-insync", "kill", 251 * time.Millisecond, 0, "MISSED: p50 above 250ms"},
+		{"kafka-insync", "kill", 251 * time.Millisecond, 0, "MISSED: median interruption exceeds 250ms"},
 		{"rocket-dledger", "term", 10 * time.Millisecond, 0, "met: within 50ms"},
 		{"rocket-dledger", "term", 10 * time.Millisecond, 2, "MISSED: 2 client errors"},
 		{"amqp-classic", "kill", 3 * time.Second, 0, "-"},
-		{"amqp-classic", "kill-other", 3 * time.Second, 0, "MISSED: p50 above 250ms"},
+		{"amqp-classic", "kill-other", 3 * time.Second, 0, "MISSED: median interruption exceeds 250ms"},
 		{"kafka-defaults", "kill", 3 * time.Second, 0, "-"},
 		{"kafka-insync", "kill-all", 3 * time.Second, 0, "-"},
 	} {

@@ -127,7 +127,7 @@ func (r *rocketLoad) connect(ctx context.Context) error {
 			return nil
 		}
 		if ctx.Err() != nil {
-			return fmt.Errorf("first send: %v, %w", res, errors.Join(err, ctx.Err()))
+			return fmt.Errorf("send the first message (result %v): %w", res, errors.Join(err, ctx.Err()))
 		}
 		sleep(ctx, 100*time.Millisecond)
 	}

@@ -185,7 +185,7 @@ func written(ctx context.Context, at string) (int64, error) {
 func (c *rocketPeer) Find(ctx context.Context, part string) (Stream, error) {
 	all, err := c.streams(ctx, 1, part)
 	if err != nil || len(all) == 0 {
-		return Stream{}, errors.Join(err, fmt.Errorf("topic %q has %d groups", part, len(all)))
+		return Stream{}, errors.Join(err, fmt.Errorf("topic %q is on %d broker groups", part, len(all)))
 	}
 	return all[0], nil
 }
@@ -227,7 +227,7 @@ func (c *rocketPeer) healthy(ctx context.Context, groups int, wants []Want) erro
 		for _, w := range wants {
 			all, err := c.streams(ctx, n, w.Part)
 			if err == nil && len(all) < groups {
-				err = fmt.Errorf("only %d of %d broker groups", len(all), groups)
+				err = fmt.Errorf("only %d of %d broker groups are registered", len(all), groups)
 			}
 			if err == nil {
 				err = w.met(all)

@@ -235,7 +235,7 @@ func (t *track) judge(err error, crashed []int) Result {
 	kind := faultNamed(r.Fault)
 	refuses := t.m.Refuses && (!kind.Partial || kind.Zone)
 	if refuses && below(e, ws) > 0 {
-		r.Broken = append(r.Broken, "acknowledged while a required replica was down")
+		r.Broken = append(r.Broken, "writes were acknowledged while a required replica was down")
 	}
 	if r.Valid = err == nil; !r.Valid {
 		r.Why = strings.ReplaceAll(err.Error(), "\n", "; ")

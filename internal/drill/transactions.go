@@ -72,7 +72,8 @@ func (t *Transactional) broken(mayLose bool) (what []string) {
 	for _, one := range []struct {
 		n    int
 		what string
-	}{{t.Torn, "torn"}, {t.Skipped, "committed offsets without their records"}, {t.Early, "records without their offsets"}} {
+	}{{t.Torn, "torn"}, {t.Skipped, "consumer offsets committed without their records"},
+		{t.Early, "records committed without their consumer offsets"}} {
 		if one.n > 0 && !mayLose {
 			what = append(what, one.what)
 		}

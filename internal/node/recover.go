@@ -43,8 +43,10 @@ func OpenSurvivor(files vfs.FS, dir string) (*Survivor, error) {
 			Detail: "not the data directory of a cluster node", Err: err}
 	}
 	if _, err := vfs.ReadFile(files, path.Join(dir, witnessName), 1); err == nil {
-		return nil, &core.Error{Op: "recover", Name: dir, Kind: core.Invalid, Detail: "this node is a witness and stores " +
-			"no messages; include it in --lost when you recover the other nodes, then start it with an empty data directory"}
+		return nil, &core.Error{Op: "recover", Name: dir, Kind: core.Invalid, Detail: "a witness cannot be recovered because it stores " +
+			"no messages. To recover the cluster:\n" +
+			"  1. Run this command on the other surviving nodes, and include this witness in --lost.\n" +
+			"  2. Start those nodes, then start the witness with an empty data directory."}
 	}
 	s := &Survivor{fs: files, dir: dir}
 	j, report, err := s.open(journal.UntouchedFS(files))
@@ -93,7 +95,7 @@ func (s *Survivor) Check(lost []core.NodeID) (done bool, err error) {
 	}
 	if f := s.Last; f != nil && f.Phase == recovery.Decided {
 		if !sameNodes(f.LostNodes(), lost) {
-			return refuse(core.Conflict, "a recovery without nodes %s is already in progress; finish it first with --lost %s",
+			return refuse(core.Conflict, "recovery from the loss of nodes %s is already in progress; finish it first with --lost %s",
 				nodeList(f.LostNodes()), nodeList(f.LostNodes()))
 		}
 		return false, nil
@@ -108,22 +110,29 @@ func (s *Survivor) Check(lost []core.NodeID) (done bool, err error) {
 	}
 	for _, id := range lost {
 		if id == s.Disk.Node {
-			return refuse(core.Invalid, "node %d is this node; --lost must list only the lost nodes", id)
+			return refuse(core.Invalid, "--lost includes node %d, which owns this data directory; list only the lost nodes", id)
 		}
 	}
 	if s.Disk.Index == 0 {
-		return refuse(core.Unavailable, "this disk has no readable cluster metadata; run the command on another surviving "+
-			"node with this node included in --lost, then start this node with an empty data directory")
+		return refuse(core.Unavailable, "this node cannot be recovered because it has no readable cluster metadata. "+
+			"To recover the cluster:\n"+
+			"  1. Run this command on the other surviving nodes, and include this node in --lost.\n"+
+			"  2. Start those nodes, then start this node with an empty data directory.")
 	}
 	witnesses := slices.DeleteFunc(s.Others(lost), func(id core.NodeID) bool { return !s.Disk.IsWitness(id) })
 	if all := slices.Concat(lost, witnesses); s.Disk.Majority(lost) && !s.Disk.Majority(all) {
-		return refuse(core.Invalid, "a majority remains without node %s; start this node and the witness, then use "+
-			"`trine node remove`. If they cannot elect a leader because this node missed changes, stop both, run this command "+
-			"with --lost %s, and start the witness with an empty data directory", nodeList(lost), nodeList(all))
+		return refuse(core.Invalid, "recovery is not needed, because a majority remains without node %s.\n"+
+			"  1. Start this node and the witness.\n"+
+			"  2. Remove the lost nodes with `trine node remove`.\n"+
+			"If no leader is elected because this node's metadata is out of date:\n"+
+			"  1. Stop this node and the witness.\n"+
+			"  2. Run this command with --lost %s.\n"+
+			"  3. Start this node, then start the witness with an empty data directory.", nodeList(lost), nodeList(all))
 	}
 	if s.Disk.Majority(lost) {
-		return refuse(core.Invalid, "a majority remains without node %s, so recovery is not needed; start the remaining "+
-			"nodes, then use `trine node remove`", nodeList(lost))
+		return refuse(core.Invalid, "recovery is not needed, because a majority remains without node %s.\n"+
+			"  1. Start the remaining nodes.\n"+
+			"  2. Remove the lost nodes with `trine node remove`.", nodeList(lost))
 	}
 	for _, id := range s.Others(lost) {
 		if s.Disk.IsWitness(id) {

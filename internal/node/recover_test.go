@@ -234,7 +234,7 @@ func TestADiskWithoutACatalogIsNoSurvivor(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.Check([]core.NodeID{2}); core.KindOf(err) != core.Unavailable || !strings.Contains(err.Error(), "this node included in --lost") {
+	if _, err := s.Check([]core.NodeID{2}); core.KindOf(err) != core.Unavailable || !strings.Contains(err.Error(), "include this node in --lost") {
 		t.Errorf("before it joined: %v", err)
 	}
 }

@@ -27,7 +27,7 @@ func configImportCommand() *cobra.Command {
 			"`trine serve --config`. Comments explain how each setting was converted. Passwords are omitted.\n\n" +
 			"If a setting for authentication, authorization, TLS, cluster membership or retention has no equivalent\n" +
 			"in Trine, the command reports it and exits with code 1. The output marks the setting as unresolved.\n" +
-			"A node refuses to start with the file until you delete that line or repeat the import with --ignore.",
+			"A node refuses to start with the file until you delete the marked line or repeat the import with --ignore.",
 		Example: "  trine config import /etc/rabbitmq/rabbitmq.conf --password-file admin.password > trine.toml\n" +
 			"  trine config import server.properties --ignore zookeeper.connect > trine.toml",
 		Args: term.OneArg("a configuration file", "server.properties"),

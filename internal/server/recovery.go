@@ -32,12 +32,14 @@ func RecoverCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "recover",
 		Short: "Recover from permanent loss of quorum (may lose data)",
-		Long: "Recover a cluster that has permanently lost a majority of its nodes. Stop each surviving node, run this\n" +
-			"command on it with the same --lost list, and then start the nodes again.\n\n" +
+		Long: "Recover a cluster that has permanently lost a majority of its nodes:\n\n" +
+			"  1. Stop all surviving nodes.\n" +
+			"  2. Run this command on each of them, with the same node IDs in --lost.\n" +
+			"  3. Start the surviving nodes.\n\n" +
 			"The survivors form a new cluster with the same users, topics and queues. For each queue and partition,\n" +
-			"the longest surviving replica is kept. A report shows what may be missing:\n\n" +
+			"the most up-to-date surviving replica is kept. A report shows what may be missing:\n\n" +
 			"  complete  a surviving replica has every acknowledged message\n" +
-			"  partial   acknowledged messages from the offset COMPLETE TO onward may be lost\n" +
+			"  partial   acknowledged messages may be lost, starting at the offset in the COMPLETE TO column\n" +
 			"  lost      no replica survived; the queue or partition is recreated empty\n\n" +
 			"Changes made to the cluster after the survivors stopped are also lost. The lost nodes can rejoin only\n" +
 			"with an empty data directory.",
@@ -123,7 +125,9 @@ func (r *recovering) run(in io.Reader, out io.Writer) error {
 		return r.print(out, f)
 	}
 	if f.Phase == recovery.Waits {
-		fmt.Fprintf(out, "Node %d is ready. Run the same command on %s, then start all surviving nodes. They accept clients once they are connected to each other.\n",
+		fmt.Fprintf(out, "Node %d is ready for recovery. Next steps:\n"+
+			"  1. Run the same command on %s.\n"+
+			"  2. Start all surviving nodes. They accept clients once they are connected to each other.\n",
 			s.Disk.Node, named(others))
 		return nil
 	}
@@ -139,14 +143,16 @@ func (r *recovering) explain(in io.Reader, out io.Writer, s *node.Survivor, plan
 	if r.json {
 		out = term.Stderr
 	}
-	fmt.Fprintf(out, "Node %d will form a new cluster without %s. Messages that no surviving node has will be lost.\n"+
+	fmt.Fprintf(out, "Node %d will form a new cluster without %s. Messages stored only on the lost nodes will be lost.\n"+
 		"Do not restart the lost nodes unless you empty their data directories first.\n\n", s.Disk.Node, named(lost))
 	if ids := s.Unknown(lost); len(ids) > 0 && len(s.Disk.Known) > 0 {
-		fmt.Fprintf(out, "Warning: this node has no record of %s. Check --lost; the node may also have joined after this one stopped.\n\n", named(ids))
+		fmt.Fprintf(out, "Warning: this node has no record of %s. Check the IDs in --lost.\n"+
+			"This warning is expected only for nodes that joined the cluster after this node stopped.\n\n", named(ids))
 	}
 	if len(others) > 0 {
-		fmt.Fprintf(out, "You must also run this command on %s. When the surviving nodes start, they select the longest\n"+
-			"replicas together. Afterward, to see what may be missing, run: trine node recover --report\n\n", named(others))
+		fmt.Fprintf(out, "You must also run this command on %s. When the surviving nodes start, they keep the most\n"+
+			"up-to-date replica of each queue and partition. Afterward, check for missing messages with:\n"+
+			"  trine node recover --report\n\n", named(others))
 	} else if err := printReport(out, &plan.Outcome.Report); err != nil {
 		return err
 	}

@@ -46,7 +46,7 @@ func (r *recovering) print(out io.Writer, f *recovery.File) error {
 		return err
 	}
 	if !r.json {
-		fmt.Fprintf(out, "Recovered at %s without %s.\n\n", when(f.At).Format(time.DateTime+"Z"), named(f.LostNodes()))
+		fmt.Fprintf(out, "Recovered at %s from the loss of %s.\n\n", when(f.At).Format(time.DateTime+"Z"), named(f.LostNodes()))
 		return printReport(out, &f.Outcome.Report)
 	}
 	j := recoveredJSON{State: phaseName(f), At: when(f.At), Lost: f.LostNodes(), Survivors: []core.NodeID{},
@@ -121,8 +121,8 @@ func printReport(out io.Writer, r *recovery.Report) error {
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	_, err := fmt.Fprint(out, "\nAll acknowledged messages below the offset COMPLETE TO are intact. From there to END, the replica has\n"+
-		"messages, but the lost nodes may have acknowledged different ones.\n"+
+	_, err := fmt.Fprint(out, "\nAll acknowledged messages below the offset in COMPLETE TO are intact. Messages between COMPLETE TO\n"+
+		"and END were kept, but they may differ from those that the lost nodes acknowledged.\n"+
 		"(+) Recent messages that only the leader acknowledged (Kafka's acks=1) may be missing.\n\n")
 	return err
 }

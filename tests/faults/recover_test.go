@@ -53,7 +53,7 @@ func refusesOtherRecoveries(t *testing.T, c *nodes.Cluster) {
 	before := files(t, c.Node(1))
 	for _, one := range []struct{ args, says string }{
 		{"--lost 2 --yes", "a majority remains without node 2"},
-		{"--lost 1,2 --yes", "node 1 is this node"},
+		{"--lost 1,2 --yes", "--lost includes node 1, which owns this data directory"},
 		{"--lost 2,3,4 --dry-run", "has no record of node 4"},
 		{"--yes", "--lost is required"},
 		{"--lost 2,3", "confirm with --yes"},

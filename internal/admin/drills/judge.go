@@ -31,7 +31,7 @@ func (r *run) readBack() (map[int]int, error) {
 		if err != nil {
 			past := time.Since(began)
 			if past > r.pace.back {
-				return nil, fmt.Errorf("the test stream could not be read within %v: %w", r.pace.back, err)
+				return nil, fmt.Errorf("the test queue could not be read within %v: %w", r.pace.back, err)
 			}
 			if past > stuckFor {
 				r.remind()

@@ -171,7 +171,7 @@ func (r *run) ready() error {
 		}
 	}
 	if !r.until(r.pace.ready, func() bool { s := r.stream(); return s.Leader == r.at[0] && s.InSyncCount() >= alive }) {
-		return fmt.Errorf("the test stream was not ready within %v: expected node %d as leader and %d in-sync replicas", r.pace.ready, r.at[0], alive)
+		return fmt.Errorf("the test queue was not ready within %v: expected node %d as leader and %d in-sync replicas", r.pace.ready, r.at[0], alive)
 	}
 	return nil
 }

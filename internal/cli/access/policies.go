@@ -31,7 +31,7 @@ func Policy() *cobra.Command {
 	c.Flags(cmd)
 	cmd.PersistentFlags().StringVarP(&c.vhost, "vhost", "p", "/", "virtual host")
 	_ = cmd.RegisterFlagCompletionFunc("vhost", c.complete("vhosts", 100)) // it is there
-	cmd.PersistentFlags().BoolVar(&c.operator, "operator", false, "manage operator policies, which set limits on regular policies")
+	cmd.PersistentFlags().BoolVar(&c.operator, "operator", false, "manage operator policies, which enforce limits that regular policies cannot exceed")
 	cmd.AddCommand(c.list(), c.set(), c.delete())
 	return cmd
 }

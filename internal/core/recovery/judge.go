@@ -82,12 +82,12 @@ func (j *judging) stream(st *core.Stream) (Stream, catalog.Remain) {
 		j.majority(st, c, &out)
 	case st.Policy.Election == core.ElectNone && j.on(j.machine.Home(st.ID)) != nil:
 		if unsound(st, j.on(j.machine.Home(st.ID))) {
-			out.Why = "the replica that acknowledges writes is corrupt or may have lost unflushed messages"
+			out.Why = "the leader survived, but its replica is corrupt or may have lost unflushed messages"
 			break
 		}
-		out.State, out.Why = Complete, "the only replica that acknowledges writes survived"
+		out.State, out.Why = Complete, "the leader survived and has every acknowledged message"
 	case st.Policy.Commit == core.CommitLeader:
-		out.Led, out.Why = true, "the replica that acknowledges writes was lost"
+		out.Led, out.Why = true, "the leader was lost, and it acknowledged messages before replicating them"
 	default:
 		j.inSync(st, &out)
 	}
@@ -116,7 +116,7 @@ func (j *judging) majority(st *core.Stream, c *Copy, out *Stream) {
 		}
 	}
 	if out.Led = lost > 0; len(voters) > 0 && lost <= len(voters)/2 {
-		out.State, out.Why = Complete, "every majority includes a surviving replica"
+		out.State, out.Why = Complete, "at least half of the replicas survived"
 		return
 	}
 	out.Why = "a majority of the replicas were lost"
@@ -141,6 +141,6 @@ func (j *judging) inSync(st *core.Stream, out *Stream) {
 	case lost == 0:
 		out.Why = "the surviving replicas are corrupt or may have lost unflushed messages"
 	default:
-		out.Why = "the lost replicas could acknowledge writes without the survivors"
+		out.Why = "some acknowledged messages may have been stored only on the lost nodes"
 	}
 }

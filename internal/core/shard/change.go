@@ -93,7 +93,7 @@ func (s *Shard) seal(c *copyOf) bool {
 	}
 	c.ahead.Append(&e[0])
 	c.sealing = &sealing{seal: e[0].Index}
-	s.note(0, "sealed stream for a replication mode change", "stream", s.nameOf(c), "index", e[0].Index)
+	s.note(0, "sealed log for a replication mode change", "stream", s.nameOf(c), "index", e[0].Index)
 	s.mark(c)
 	return true
 }

@@ -205,14 +205,14 @@ func (q *queue) both() (n int) {
 }
 
 func (r Row) String() string {
-	return fmt.Sprintf("%s, %s: %d acked, %d lost, gap %.2f s (node 1's client %.2f s), %d nacked, %d returned, %d unknown",
+	return fmt.Sprintf("%s, %s: %d acked, %d lost, interruption %.2f s (%.2f s for the client on node 1), %d nacked, %d returned, %d unknown",
 		r.Queue, r.Fault, r.Acked, r.Lost, r.Gap.Seconds(), r.First.Seconds(), r.Nacked, r.Returned, r.Unknown)
 }
 
 // Markdown writes rows as a table.
 func Markdown(w io.Writer, rows []Row) error {
 	t := tabwriter.NewWriter(w, 0, 4, 1, ' ', 0)
-	fmt.Fprintln(t, "| queue\t| fault\t| acked\t| lost\t| longest gap, nodes 2 and 3\t| node 1's client\t| nacked\t| returned\t|"+
+	fmt.Fprintln(t, "| queue\t| fault\t| acked\t| lost\t| longest interruption, nodes 2 and 3\t| node 1's client\t| nacked\t| returned\t|"+
 		" unknown\t| redelivered, flagged\t| redelivered, not flagged\t| redelivered after ack\t| delivered concurrently\t|"+
 		" consumer cancels\t| confirmed on both sides\t| declare during fault\t|")
 	fmt.Fprintln(t, "|---\t|---\t|---\t|---\t|---\t|---\t|---\t|---\t|---\t|---\t|---\t|---\t|---\t|---\t|---\t|---\t|")

@@ -42,7 +42,7 @@ func (c *converter) warnAnonymous() {
 // warnLoopback explains that a listener that the source opens on all addresses by default stays on loopback.
 func (c *converter) warnLoopback(name, key string) {
 	if !c.inImage() && c.assigned[key] == "" {
-		c.implied(name).warn("not set, so the source broker listens on all addresses; Trine listens only on localhost " +
+		c.implied(name).warn("the source broker listens on all addresses by default, but Trine listens only on localhost " +
 			"until you set " + key)
 	}
 }

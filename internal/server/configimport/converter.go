@@ -172,7 +172,7 @@ func (c *converter) convert(b Broker) {
 	for _, l := range c.byKey {
 		if l.Status != Skipped && placeholder.MatchString(l.value) && l.key != "default_pass" {
 			l.Status, l.Became = Unresolved, nil
-			l.Why = "the value contains a placeholder, which Trine does not expand; replace it with the actual value"
+			l.Why = "the value contains a variable or template expression, which Trine does not expand; replace it with the actual value"
 		}
 	}
 }
@@ -203,7 +203,7 @@ func (l *Line) reject(why string) {
 
 // failMembership records that a node would form a separate cluster instead of joining the others.
 func (l *Line) failMembership(why string) {
-	l.fail(why + "; set node to a unique ID on each node, and list all nodes in peers").Instead = "peers"
+	l.fail(why + "; give each node a unique ID in the node setting, and list all nodes in the peers setting").Instead = "peers"
 	l.Membership = true
 }
 

@@ -132,7 +132,7 @@ const importFile = "Trine does not read other brokers' configuration files; " +
 var imageRules = []rule{
 	{runtimeOptions, `.*(java\.security\.auth\.login|javax\.net\.ssl|-Dtls\.|-Drocketmq\.acl|aclEnable|` +
 		`-rabbit(mq_\w+)? +\w*(auth|ssl|user|pass|definitions|listener|cluster_nodes|_config)).*`, Unresolved,
-		"configures authentication, TLS or clustering for Java or Erlang, which Trine does not use; " +
+		"Trine ignores Java and Erlang options, and this variable configures authentication, TLS or clustering; " +
 			"use Trine's settings instead, and create users with trine user create"},
 	{runtimeOptions + `|KAFKA_(JMX|LOG4J|TOOLS_LOG4J)_\w+`, "", Skipped,
 		"Trine does not run on Java or Erlang; to limit its memory, set TRINE_MEMORY_MAX"},
@@ -140,8 +140,8 @@ var imageRules = []rule{
 	{`RABBITMQ_NODE_?NAME`, "", Skipped, "nodes are identified by TRINE_NODE, not by their host name"},
 	{`RABBITMQ_ERL(ANG)?_COOKIE(_FILE)?`, "", Skipped, "nodes authenticate each other with TRINE_SECRET; generate it with trine secret new"},
 	{`RABBITMQ_(COMMUNITY_)?PLUGINS`, "", Skipped, "Trine has no plugins; the HTTP API and streams are always available"},
-	{`(KAFKA_(KRAFT_)?)?CLUSTER_ID`, "", Skipped, "a cluster generates its own ID"},
-	{`(KAFKA|RABBITMQ)_(VERSION|HOME)`, "", Skipped, "applies only to the other broker's image"},
+	{`(KAFKA_(KRAFT_)?)?CLUSTER_ID`, "", Skipped, "Trine generates the cluster ID automatically"},
+	{`(KAFKA|RABBITMQ)_(VERSION|HOME)`, "", Skipped, "applies only to the source broker's container image"},
 }
 
 const runtimeOptions = `JAVA_(OPT\w*|TOOL_OPTIONS)|JDK_JAVA_OPTIONS|EXTRA_ARGS|KAFKA_(\w+_)?OPTS|RABBITMQ_\w+_(ERL|START)_ARGS`

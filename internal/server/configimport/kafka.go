@@ -42,10 +42,10 @@ var kafkaRules = []rule{
 	{`(security\.)?inter\.broker\..*|sasl\.mechanism\.(inter\.broker|controller)\.protocol|` +
 		`ssl\.endpoint\.identification\.algorithm|controller\.(user|password|client\..*)(\.file)?`, "", Skipped, nodeLinks},
 	{`zookeeper\..*|controller\.(quorum|socket|port|svc).*|kraft\..*|skip\.kraft\..*|enable\.kraft|metadata\.(log|max)\..*`, "", Skipped,
-		"Trine's nodes replicate the cluster metadata themselves"},
+		"Trine has built-in metadata replication and needs no separate controllers or ZooKeeper"},
 	{`(metadata\.)?log\.dirs?`, "", Skipped, dataFormat + ", and copy topics with MirrorMaker"},
 	{`(offsets\.topic|transaction\.state\.log|share\.coordinator\.state\.topic)\.replication\.factor`, "[1-3]", Skipped,
-		"internal topics have at least three replicas, or one on each node of a smaller cluster"},
+		"Trine's internal topics have at least three replicas, or one per node if the cluster has fewer than three nodes"},
 	{`.*\.min\.isr`, "1", Skipped, "1 is the lowest possible value and has no effect"},
 	{`.*\.min\.isr`, "", Warning, "Trine has no separate min.insync.replicas for internal topics; check kafka.min-in-sync"},
 	{`num\..*threads.*|num\.replica\.fetchers|background\.threads`, "", Skipped, "Trine uses all CPUs automatically"},
@@ -96,10 +96,10 @@ func (c *converter) kafkaCluster() {
 	self := c.kafkaNodeID(shift)
 	if l := c.take("process.roles"); l != nil {
 		if slices.Contains(split(l.value, ","), "broker") {
-			l.note(Skipped, "every node is a broker and a controller")
+			l.note(Skipped, "every Trine node is both a broker and a controller")
 		} else {
 			c.requireLogin() // a controller's settings do not say how clients are authenticated
-			l.failMembership("Trine has no dedicated controllers, so replace only the brokers")
+			l.failMembership("Trine has no dedicated controllers, so import a broker's configuration instead of this controller's")
 		}
 	}
 	switch {
@@ -111,13 +111,13 @@ func (c *converter) kafkaCluster() {
 	}
 	for _, l := range c.takeAll(`controller\.quorum\.bootstrap\.servers|(controller\.quorum\.)?initial\.controllers(\.file)?`) {
 		if servers := split(l.value, ","); len(servers) > 1 || len(servers) == 1 && !localServer.MatchString(servers[0]) {
-			l.failMembership("a dynamic quorum does not list the cluster's brokers")
+			l.failMembership("the broker addresses cannot be determined from a dynamic controller quorum")
 		} else {
-			l.note(Skipped, "the node is the only member of its cluster")
+			l.note(Skipped, "not needed for a single-node cluster")
 		}
 	}
 	if l := c.take("zookeeper.connect"); l != nil && l.value != "" {
-		l.failMembership("Trine cannot find other brokers through ZooKeeper; ignore this setting for a single broker")
+		l.failMembership("Trine does not discover other brokers through ZooKeeper (a single-broker cluster can ignore this setting)")
 	}
 }
 
@@ -131,7 +131,7 @@ func (c *converter) kafkaNodeID(shift int) int {
 		case err != nil || id < -1:
 			l.fail("invalid value: expected an integer")
 		case id == -1:
-			l.note(Skipped, "Trine does not generate node IDs; in a cluster, set node on each node")
+			l.note(Skipped, "Trine does not generate node IDs; in a cluster, give each node a unique ID in the node setting")
 		case self >= 0 && id != self:
 			l.fail("node.id and broker.id differ")
 		default:
@@ -150,7 +150,7 @@ func (c *converter) kafkaPeers(l *Line, voters []voter, self, shift int) {
 		var peers []string
 		for _, v := range voters {
 			if v.host == "" || v.host == "0.0.0.0" {
-				l.failMembership("a voter has no address that other nodes can reach")
+				l.failMembership("an entry in controller.quorum.voters has an empty or wildcard host, which other nodes cannot connect to")
 				return
 			}
 			peers = append(peers, fmt.Sprintf("%d=%s", v.id+shift, net.JoinHostPort(v.host, "7400")))
@@ -162,8 +162,8 @@ func (c *converter) kafkaPeers(l *Line, voters []voter, self, shift int) {
 	isVoter := slices.ContainsFunc(voters, func(v voter) bool { return v.id == self })
 	switch {
 	case len(voters) == 0 || len(voters) == 1 && isVoter:
-		l.note(Skipped, "the node is the only member of its cluster")
+		l.note(Skipped, "not needed for a single-node cluster")
 	case !isVoter:
-		l.failMembership("this node is not one of the voters, so the list does not include all brokers")
+		l.failMembership("the cluster's brokers cannot be determined, because controller.quorum.voters does not include this broker")
 	}
 }

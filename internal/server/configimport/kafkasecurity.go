@@ -35,8 +35,9 @@ func (c *converter) kafkaSecurity(all []listener, source *Line) {
 	if len(anonymous) < len(all) {
 		c.requireLogin()
 		if len(anonymous) > 0 {
-			source.fail("some listeners require authentication and others (" + strings.Join(anonymous, ", ") + ") do not, but Trine " +
-				"decides by the client's address; list the networks of anonymous clients in anonymous-from").Instead = "anonymous-from"
+			source.fail("some listeners require authentication and others (" + strings.Join(anonymous, ", ") + ") do not; Trine " +
+				"allows anonymous access by client address, not by listener, " +
+				"so list the networks of anonymous clients in anonymous-from").Instead = "anonymous-from"
 		}
 		source.warn("clients must authenticate, and need ACLs unless they are administrators; " + createUsers)
 	}
@@ -100,13 +101,13 @@ func (c *converter) kafkaClientCertificates(secured []listener, source *Line) ma
 		}
 		required[l.name] = true
 		if l.sasl {
-			c.byKey[key].fail("Trine authenticates a client by its certificate, and cannot also require SASL")
+			c.byKey[key].fail("Trine cannot require both a client certificate and SASL; a valid certificate alone authenticates the client")
 		}
 	}
 	if len(required) > 0 {
 		c.set(source, "tls.require-client-cert", "true")
 		if len(required) < len(secured) {
-			source.fail("only some TLS listeners require a client certificate, but tls.require-client-cert applies to all").
+			source.fail("only some TLS listeners require a client certificate, but tls.require-client-cert applies to all TLS listeners").
 				Instead = "tls.require-client-cert"
 		}
 	}
@@ -119,7 +120,7 @@ func (c *converter) kafkaClientCertificates(secured []listener, source *Line) ma
 		case storeContent.MatchString(l.key):
 			l.fail("Trine reads only PEM files; export the CA certificates and set tls.clients-ca").Instead = "tls.clients-ca"
 		default:
-			l.note(Skipped, "tls.clients-ca is a PEM file without a password")
+			l.note(Skipped, "Trine reads CA certificates from a PEM file (tls.clients-ca), which needs no password")
 		}
 	}
 	return required
@@ -144,7 +145,7 @@ func (c *converter) kafkaKeystore() {
 			l.fail("Trine reads only unencrypted PEM files; export the certificate and its key with keytool and openssl, " +
 				"and set tls.cert and tls.key").Instead = "tls.cert"
 		default:
-			l.note(Skipped, "tls.cert and tls.key are PEM files without a password")
+			l.note(Skipped, "Trine reads the certificate and key from PEM files (tls.cert and tls.key), which need no password")
 		}
 	}
 	for _, l := range c.takeAll(anyListener + `ssl\.enabled\.protocols`) {

@@ -27,16 +27,17 @@ func (c *converter) convertRabbitMQ() {
 	})
 	for _, l := range c.takeAll(`cluster_formation\.(peer_discovery_backend|classic_config\.nodes\..*|dns\.hostname)|` +
 		`cluster\.node\.name`) {
-		l.failMembership("Trine does not discover its peers")
+		l.failMembership("Trine does not support peer discovery")
 	}
 	c.classify(rabbitRules, unchanged)
 }
 
 var rabbitRules = []rule{
 	{`cluster_formation\..*|cluster\.(rebalance|partition).*`, "", Skipped, "cluster membership is defined by the peers setting"},
-	{`cluster_partition_handling(\..*)?`, "", Skipped, "a node without a majority stops accepting writes that could be lost"},
-	{`cluster_name`, "", Skipped, "set it with the HTTP API: PUT /api/cluster-name"},
-	{`disk_free_limit\..*`, "", Skipped, "a node reserves the disk space that it needs, and rejects messages when that reserve is reached"},
+	{`cluster_partition_handling(\..*)?`, "", Skipped,
+		"Trine handles network partitions automatically: a node in the minority rejects writes that could be lost"},
+	{`cluster_name`, "", Skipped, "set the cluster name with the HTTP API: PUT /api/cluster-name"},
+	{`disk_free_limit\..*`, "", Skipped, "Trine reserves disk space automatically, and rejects messages when free space falls below the reserve"},
 	{`log\..*`, "", Skipped, "Trine logs to standard error"},
 	{`(web_)?(mqtt|stomp)\..*|stream\.(listeners|advertised_).*`, "", Warning, "Trine does not support this protocol"},
 	{`amqp(10)?_client\..*|shovel\..*|federation\..*`, "", Warning, "Trine does not support shovels or federation"},
@@ -47,7 +48,7 @@ var rabbitRules = []rule{
 	{`auth_backends\.\d+(\.auth[nz])?`, "internal|rabbit_auth_backend_internal", Skipped, sameBehavior},
 	{`auth_backends\..*|auth_(ldap|http|oauth2)\..*|management\.oauth_.*|ldap\..+|enable\.ldap`, "false|no", Skipped, sameBehavior},
 	{`auth_backends\..*|auth_(ldap|http|oauth2)\..*|management\.oauth_.*|ldap\..+|enable\.ldap`, "", Unresolved,
-		"Trine authenticates only its own users; create them with trine user create, or load them with --definitions"},
+		"Trine does not support external authentication backends; create users with trine user create, or load them with --definitions"},
 	{`definitions\.import_backend`, "local_filesystem|local|rabbit_definitions_import_local_filesystem", Skipped, sameBehavior},
 	{`password_hashing_module`, "rabbit_password_hashing_sha256", Skipped, sameBehavior},
 	{`anonymous_login_(user|pass)`, "guest", Skipped, sameBehavior},
@@ -80,7 +81,7 @@ func (c *converter) rabbitListeners(group, key string) {
 			host, port = port[:i], port[i+1:]
 		}
 		if c.assigned[key] != "" {
-			l.warn("listener ignored: Trine supports only one address in " + key)
+			l.warn("this listener was ignored, because Trine supports only one address in " + key)
 		} else {
 			c.setAddress(l, key, host, port)
 		}
@@ -155,7 +156,7 @@ func (c *converter) rabbitUsers() {
 		c.result.LoginRequired = c.result.LoginRequired || c.byKey["default_pass_file"] != nil
 	case len(definitions) > 0 || isDefault:
 		for _, l := range slices.DeleteFunc([]*Line{user, password}, func(l *Line) bool { return l == nil }) {
-			l.note(Skipped, "RabbitMQ would not create an additional user from this setting")
+			l.note(Skipped, "not needed, because this is the default guest account or the users come from a definitions file")
 		}
 	case password == nil:
 		c.firstAdministrator(user, name, "")
@@ -163,7 +164,7 @@ func (c *converter) rabbitUsers() {
 	case placeholder.MatchString(secret) || strings.HasPrefix(secret, "encrypted:"):
 		c.use("default_user")
 		c.firstAdministrator(password, name, "")
-		password.warn("the password is encrypted or stored elsewhere; the user's password is taken from the password file")
+		password.warn("default_pass is encrypted or refers to an external value; the user's password is taken from the password file")
 	default:
 		c.use("default_user")
 		c.firstAdministrator(password, name, secret)
@@ -192,7 +193,7 @@ func (c *converter) rabbitLoopbackUsers() {
 	last := lines[len(lines)-1]
 	switch {
 	case guestIsRemote && c.result.GuestClosed:
-		last.warn("guest may log in only from localhost; if your users include guest, remove it from amqp.loopback-users")
+		last.warn("guest may log in only from localhost; to allow remote logins, remove guest from amqp.loopback-users")
 		fallthrough
 	case !guestIsRemote:
 		users = append(users, "guest")
@@ -214,7 +215,7 @@ func (c *converter) rabbitMemory() {
 	for _, l := range c.takeAll(`vm_memory_high_watermark[._]relative`) {
 		switch share, err := strconv.ParseFloat(l.value, 64); {
 		case c.assigned["memory-max"] != "":
-			l.note(Skipped, "overridden by the absolute limit")
+			l.note(Skipped, "overridden by vm_memory_high_watermark.absolute")
 		case err != nil || !(share > 0 && share <= 1):
 			l.warn("invalid value: expected a number between 0 and 1")
 		default:

@@ -57,12 +57,12 @@ func (c *converter) rabbitTLSOptions(group string) (verifies, requires bool) {
 	}
 	c.tlsVersions(lines, versions)
 	c.skipAll(group+`\.(honor_(cipher|ecc)_order|(client|secure)_renegotiat(e|ion)|reuse_sessions|log_(alert|level)|`+
-		`bypass_pem_cache|dhfile)`, "Trine chooses the cipher order itself, and neither renegotiates nor resumes sessions")
+		`bypass_pem_cache|dhfile)`, "Trine does not support a custom cipher order, TLS renegotiation or session resumption")
 	for _, l := range c.takeAll(group + `\.password`) {
 		l.fail("Trine reads only unencrypted keys; decrypt the key with openssl pkey and set tls.key").Instead = "tls.key"
 	}
 	for _, l := range c.takeAll(group + `\.ciphers\..+`) {
-		l.fail("Trine cannot restrict cipher suites; to allow only those of TLS 1.3, set tls.min-version to 1.3")
+		l.fail("Trine cannot restrict cipher suites; to allow only TLS 1.3 cipher suites, set tls.min-version to 1.3")
 	}
 	return verifies, requires
 }
@@ -86,7 +86,7 @@ func (c *converter) rabbitMechanisms(verified bool) {
 	if !enabled("EXTERNAL") {
 		c.skipAll(`ssl_cert_login_.*`, "the EXTERNAL mechanism is not enabled")
 		if verified {
-			c.setString(c.implied("EXTERNAL is not among auth_mechanisms, so certificates do not authenticate users"), "amqp.login-from", "none")
+			c.setString(c.implied("auth_mechanisms does not include EXTERNAL, so certificate authentication is disabled"), "amqp.login-from", "none")
 		}
 		return
 	}

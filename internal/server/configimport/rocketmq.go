@@ -33,7 +33,7 @@ func (c *converter) convertRocketMQ() {
 	for _, l := range c.pending() {
 		if replicaGroup.MatchString(l.key + "=" + l.value) {
 			l.handled = true
-			l.failMembership("Trine's nodes replicate within their own cluster; " + setMode)
+			l.failMembership("Trine replicates only between Trine nodes; " + setMode)
 		}
 	}
 	c.classify(rocketRules, unchanged)
@@ -49,12 +49,12 @@ var replicaGroup = whole(`(?i)brokerRole=SLAVE|brokerId=[1-9]\d*|` +
 
 var rocketRules = []rule{
 	{`brokerName`, "", Warning, "brokers are named after their node IDs; if you replace several brokers, " +
-		"set node to a unique ID on each node and list all nodes in peers"},
-	{`brokerClusterName`, "", Skipped, "the cluster is named DefaultCluster"},
+		"give each node a unique ID in the node setting, and list all nodes in the peers setting"},
+	{`brokerClusterName`, "", Skipped, "Trine always uses the cluster name DefaultCluster"},
 	{`brokerId|dLeger.*|preferredLeaderId|controller(Addr|DLeger.*|StorePath|Type|Thread.*)|jRaft.*|ha[A-Z].*|` +
-		`sync(BrokerMetadata|ControllerMetadata)Period|checkSyncStateSetPeriod`, "", Skipped, "Trine's nodes elect their leaders themselves"},
+		`sync(BrokerMetadata|ControllerMetadata)Period|checkSyncStateSetPeriod`, "", Skipped, "Trine has built-in leader election and needs no controller"},
 	{`storePath.*|.*ConfigPath|configStorePath|rocketmqHome`, "", Skipped, dataFormat},
-	{`deleteWhen`, "", Warning, "Trine deletes messages older than fileReservedTime at any time of day"},
+	{`deleteWhen`, "", Warning, "Trine deletes messages older than fileReservedTime throughout the day, not at a scheduled hour"},
 	{`diskMaxUsedSpaceRatio|cleanFileForciblyEnable|diskSpace.*Ratio`, "", Skipped,
 		"Trine rejects new messages when the disk is full, and does not delete messages early"},
 	{`cleanResourceInterval|(re)?delete.*(Interval|BatchMax)|(flush|commit)(CommitLog|ConsumeQueue|Interval|ConsumerOffset|DelayOffset).*|` +
@@ -64,13 +64,14 @@ var rocketRules = []rule{
 	{`brokerRole|flushDiskType`, "ASYNC_MASTER|ASYNC_FLUSH", Skipped, "this is RocketMQ's default; to choose a mode, " + setMode},
 	{`totalReplicas|inSyncReplicas|minInSyncReplicas`, "1", Skipped, "this is RocketMQ's default"},
 	{`brokerRole|flushDiskType|totalReplicas|inSyncReplicas|minInSyncReplicas`, "", Unresolved,
-		"the mode is not part of a node's configuration; " + setMode},
+		"replication and flush modes are not set in Trine's configuration file; " + setMode},
 	{`enable(DLegerCommitLog|Controller.*|ElectUncleanMaster|AutoInSyncReplicas)|allAckInSyncStateSet|migrateAuthFromV1Enabled`,
 		"false", Skipped, sameBehavior},
 	{`auth(entication|orization)(Metadata)?Provider`, `org\.apache\.rocketmq\.auth\..*\.(Local|Default)\w+Provider`, Skipped, sameBehavior},
 	{`brokerPermission`, "6|7", Skipped, sameBehavior},
 	{`autoCreate(TopicEnable|SubscriptionGroup)`, "true", Skipped, sameBehavior},
-	{`autoCreate(TopicEnable|SubscriptionGroup)`, "", Unresolved, "Trine cannot disable automatic creation; restrict clients with ACLs"},
+	{`autoCreate(TopicEnable|SubscriptionGroup)`, "", Unresolved,
+		"Trine cannot disable the automatic creation of topics and subscription groups; restrict clients with ACLs"},
 	{`tls\..*`, "", Unresolved, "RocketMQ's ports accept both TLS and plain connections in Trine; set tls.cert and tls.key to offer TLS"},
 }
 

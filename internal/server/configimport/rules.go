@@ -26,8 +26,8 @@ func (r *rule) matches(key, value string) bool {
 const (
 	createUsers  = "users and their permissions are not imported; create them with trine user create, kafka-acls or mqadmin"
 	sameBehavior = "Trine behaves this way by default"
-	nodeLinks    = "nodes connect to each other on their own port, with TLS and the cluster secret"
-	dataFormat   = "Trine uses its own storage format; set data to an empty directory"
+	nodeLinks    = "Trine nodes connect to each other on a dedicated port, secured with TLS and the cluster secret"
+	dataFormat   = "Trine uses its own storage format; point the data setting at an empty directory"
 )
 
 // criticalWords match the names of settings about authentication, authorization, TLS, cluster membership,

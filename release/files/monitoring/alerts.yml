@@ -25,7 +25,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} node(s) are down or unreachable"
-          description: "Run 'trine status' to identify them. If a node is lost permanently, remove it with 'trine node remove'."
+          description: "Run 'trine status' to identify the nodes. If a node is lost permanently, remove it with 'trine node remove'."
       - alert: TrineNodeNotServing
         expr: trine_node_serving == 0
         for: 1m
@@ -61,7 +61,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.node_id }} is failing repeatedly"
-          description: "The node is on probation after repeated disk or network faults. Run 'trine events --kind node' to list them."
+          description: "The node is temporarily not eligible for leadership because of repeated disk or network faults. Run 'trine events --kind node' to list the faults."
       - alert: TrineZoneLossNotSurvived
         expr: >
           max by (job, namespace, rack) (trine_zone_streams_at_risk) > 0
@@ -77,21 +77,21 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} queues or partitions have in-sync replicas in only one zone"
-          description: "Their most recent messages would be lost if that zone were lost."
+          description: "A failure of that zone would lose the most recent messages of these queues and partitions."
       - alert: TrineRiskUnknown
         expr: min by (job, namespace) (trine_streams_risk_unknown) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "The fault tolerance of {{ $value }} queues or partitions is unknown"
-          description: "Their leaders are not reporting replica status. Run 'trine status' to find the unresponsive nodes."
+          description: "The leaders of these queues and partitions are not reporting replica status. Run 'trine status' to find the unresponsive nodes."
       - alert: TrineStreamsDown
         expr: max by (job, namespace) (trine_streams_down) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} queues or partitions are unavailable"
-          description: "Run 'trine status' to list them and the nodes that they are waiting for."
+          description: "Run 'trine status' to list the unavailable queues and partitions and the nodes that they need."
       - alert: TrineStreamsAtRisk
         expr: max by (job, namespace) (trine_streams_at_risk) > 0
         for: 15m
@@ -111,14 +111,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} replicas on {{ $labels.instance }} have corrupt or missing data"
-          description: "The node repairs them from other replicas. If the alert persists, no intact replica is available. Run 'trine status' for details."
+          description: "The node repairs the affected replicas with data from other nodes. If the alert persists, no intact replica is available. Run 'trine status' for details."
       - alert: TrineDiskFillsUp
         expr: predict_linear(trine_disk_free_bytes[1h], 4 * 3600) < trine_disk_reserve_bytes
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "The disk of {{ $labels.instance }} is predicted to fill up within four hours"
-          description: "When free space falls below the reserve, queues and partitions without another replica reject new messages."
+          description: "Free up or add disk space. When the disk is almost full, queues and partitions that have no replica on another node reject new messages."
       - alert: TrineFlushesSlow
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(trine_flush_seconds_bucket[5m]))) > 0.5
         for: 5m

@@ -29,14 +29,14 @@ tests:
           - exp_labels: {job: trine, severity: critical}
             exp_annotations:
               summary: "1 node(s) are down or unreachable"
-              description: "Run 'trine status' to identify them. If a node is lost permanently, remove it with 'trine node remove'."
+              description: "Run 'trine status' to identify the nodes. If a node is lost permanently, remove it with 'trine node remove'."
       - eval_time: 5m
         alertname: TrineStreamsDown
         exp_alerts:
           - exp_labels: {job: trine, severity: critical}
             exp_annotations:
               summary: "7 queues or partitions are unavailable"
-              description: "Run 'trine status' to list them and the nodes that they are waiting for."
+              description: "Run 'trine status' to list the unavailable queues and partitions and the nodes that they need."
   - name: a disk fills up, and nobody consumes
     interval: 30s
     input_series:

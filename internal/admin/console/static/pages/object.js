@@ -63,7 +63,7 @@ function overview(data, page, queue) {
     ${o.history?.length > 2 ? html`<div class="two">
       <div class="sheet">${chart(page, { name: 'Message rates', points: o.history, format: rate,
         lines: [{ name: 'in', of: p => p.in }, { name: 'out', of: p => p.out }] })}</div>
-      ${o.kind === 'queue' ? html`<div class="sheet">${chart(page, { name: 'Ready', points: o.history, format: count,
+      ${o.kind === 'queue' ? html`<div class="sheet">${chart(page, { name: 'Ready messages', points: o.history, format: count,
         lines: [{ name: 'messages', of: p => p.waiting }] })}</div>` : nothing}</div>` : nothing}
     ${o.kind === 'queue' ? consumers(page, o) : nothing}
     ${o.group_list?.length || o.kind === 'topic' ? groups(page, o) : nothing}
