@@ -132,7 +132,7 @@ func TestSurvivorsChooseTheLongestCopies(t *testing.T) {
 		eventually(t, "it ends", n.stopped)
 		err = errors.Join(n.Err(), n.Close())
 	}
-	if err == nil || !strings.Contains(err.Error(), "start node 4 with an empty data directory") {
+	if err == nil || !strings.Contains(err.Error(), "node 4 was declared lost during recovery; start it with an empty data directory") {
 		t.Errorf("a lost node that comes back is told %v", err)
 	}
 	c.disks[4] = vfs.NewMemFS()
