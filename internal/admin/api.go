@@ -278,7 +278,7 @@ func lookup(ctx context.Context, c front.Core, name string) (*core.Stream, error
 	if s := c.Streams().Lookup(name); s != nil {
 		return s, nil
 	}
-	return nil, &core.Error{Op: "find stream", Name: name, Kind: core.NotExist}
+	return nil, &core.Error{Op: "find queue or partition", Name: name, Kind: core.NotExist}
 }
 
 // synced waits until this node knows all that was agreed. It fails at once on a node without a majority.
@@ -357,7 +357,7 @@ func (ch Change) apply(p core.Policy) (core.Policy, error) {
 	case "lazy":
 		flush = core.FlushLazy
 	default:
-		return p, &core.Error{Op: "alter stream", Kind: core.Invalid,
+		return p, &core.Error{Op: "change replication settings", Kind: core.Invalid,
 			Detail: fmt.Sprintf("unknown flush policy %q (use each or lazy)", ch.Flush)}
 	}
 	mode := ch.Mode
@@ -384,11 +384,11 @@ func (ch Change) apply(p core.Policy) (core.Policy, error) {
 	case "pair":
 		next = core.Pair(copies, max(1, minimum), flush)
 	default:
-		return p, &core.Error{Op: "alter stream", Kind: core.Invalid, Detail: fmt.Sprintf(
+		return p, &core.Error{Op: "change replication settings", Kind: core.Invalid, Detail: fmt.Sprintf(
 			"unknown mode %q (use single, mirror, majority, insync, primary or pair)", mode)}
 	}
 	if ch.MinZones < 0 {
-		return p, core.Fail("alter stream", core.Invalid, "min_zones must be positive, not %d", ch.MinZones)
+		return p, core.Fail("change replication settings", core.Invalid, "min_zones must be positive, not %d", ch.MinZones)
 	}
 	next = next.WithMinZones(cmp.Or(ch.MinZones, p.MinZones))
 	return next, next.Check()
@@ -404,7 +404,7 @@ func (a *Admin) move(c *side, r *http.Request) (any, error) {
 		return nil, err
 	}
 	if len(m.Nodes) == 0 {
-		return nil, &core.Error{Op: "move stream", Name: s.Name, Kind: core.Invalid,
+		return nil, &core.Error{Op: "move replicas of", Name: s.Name, Kind: core.Invalid,
 			Detail: "at least one target node is required"}
 	}
 	_, err = front.Await(r.Context(), func(done func(struct{}, error)) {
