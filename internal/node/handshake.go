@@ -45,7 +45,7 @@ func (r *refused) Error() string {
 	if r.why == wire.Accepted {
 		return fmt.Sprintf("node %d: %s", r.by, r.text)
 	}
-	if r.why == wire.Removed { // the text has it all
+	if r.why == wire.Removed || r.why == wire.LeftBehind { // final adds the text
 		return fmt.Sprintf("rejected by node %d", r.by)
 	}
 	s := fmt.Sprintf("rejected by node %d: %v", r.by, r.why)
