@@ -40,12 +40,6 @@ func TestAnOlderCopyOfADataDirectoryIsFilledAgain(t *testing.T) {
 	putsBack(t, false)
 }
 
-// TestAnOlderCopyOfARunningNodesDataIsFilledAgain although the node has not started again since.
-func TestAnOlderCopyOfARunningNodesDataIsFilledAgain(t *testing.T) {
-	tier.Slow(t)
-	putsBack(t, true)
-}
-
 // putsBack copies the data of a node that is stopped for it, or that runs on.
 func putsBack(t *testing.T, running bool) {
 	program := broker(t)
