@@ -88,24 +88,26 @@ func drillRunHelp() string {
 		"  3. Restores the node and waits until all replicas are in sync.\n" +
 		"  4. Repeats these steps until the fault has been injected --runs times.\n" +
 		"  5. Reads all messages back and reports how many were lost, duplicated, reordered or redelivered.\n\n" +
-		"The exit code is 1 if a mode's guarantee was violated, or if a run is invalid because the cluster was\n" +
-		"unhealthy. With --judge-gaps, it is also 1 if a median interruption exceeds the failover time target\n" +
-		"for that fault.\n\n" +
-		"--all runs the full test suite. It injects single-node faults --runs times in the main modes, and\n" +
-		"tests the other combinations with fewer runs (--runs divided by 4 or 7, but at least one).\n" +
+		"The exit code is 1 if any of the following occurs:\n\n" +
+		"  - The guarantee of a replication mode is violated.\n" +
+		"  - A run is invalid because the cluster was unhealthy.\n" +
+		"  - With --judge-gaps, the median interruption for a fault exceeds that fault's failover time target.\n\n" +
+		"--all runs the full test suite. The main combinations of mode and single-node fault are\n" +
+		"tested --runs times. The others are tested a quarter or a seventh as often, but at least once.\n" +
 		"With --runs 20, the suite takes about an hour.\n\n" + partialFaultsHelp +
-		"--peer runs the same drill against another broker. Select only modes of that broker's protocol. Scripts\n" +
-		"for RabbitMQ, Kafka and RocketMQ are in internal/drill/peers. A script must support two subcommands:\n" + drill.PeerHelp + "\n" +
+		"--peer runs the same drill against another broker. The selected modes must use that broker's protocol.\n" +
+		"The flag takes a script that runs the broker; internal/drill/peers has scripts for RabbitMQ, Kafka and\n" +
+		"RocketMQ. A script must support two subcommands:\n" + drill.PeerHelp + "\n" +
 		"The rocket-java-* modes require Java and the libraries that tests/install downloads.\n\n" +
 		"Modes:\n" + modesHelp() + "\nFaults:\n" + faultsHelp()
 }
 
-const partialFaultsHelp = "Partial faults (disk-*, cut-* and zone-*) affect a disk, a network link or a zone for the time\n" +
-	"set by --duration. Each run uses a new cluster and also measures the interruption for consumers.\n" +
+const partialFaultsHelp = "Partial faults (disk-*, cut-* and zone-*) affect a disk, a network link or a zone, and last for\n" +
+	"--duration. Each run uses a new cluster and measures the interruption for both producers and consumers.\n" +
 	"The drill checks that clients keep working during the fault, that trine status reports the cause,\n" +
 	"and that the cluster recovers automatically.\n\n" +
-	"Without --zones, each node is its own zone. If zones contain several nodes, a zone fault is injected\n" +
-	"--runs times into each zone.\n\n"
+	"By default, each node is in a separate zone. If --zones is less than the number of nodes, zone faults\n" +
+	"are injected into each zone in turn, --runs times per zone.\n\n"
 
 func partialFaultFlags(f *pflag.FlagSet, o *drill.Options) {
 	f.DurationVar(&o.Duration, "duration", 0, "duration of a partial fault (default 10s)")

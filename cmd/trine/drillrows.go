@@ -27,8 +27,8 @@ func rowsCommand() *cobra.Command {
 		Short: "Test classic, mirrored and quorum queues while their leader node fails",
 		Long: "Start three nodes with a classic, a mirrored and a quorum queue, all led by node 1. Then inject a fault\n" +
 			"into node 1, restore the node, and read all messages back.\n\n" +
-			"Each queue has one publisher and one consumer on every node. Publishers set the mandatory flag, and\n" +
-			"wait for a confirm before they send the next message.\n\n" +
+			"For each queue, one publisher and one consumer connect to each of the three nodes. Publishers set the\n" +
+			"mandatory flag and wait for a publisher confirm before sending the next message.\n\n" +
 			"The exit code is 1 if any of the following occurs:\n\n" +
 			"  - A confirmed message is lost.\n" +
 			"  - A queue has two leaders at the same time.\n" +

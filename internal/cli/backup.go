@@ -73,9 +73,9 @@ func backupCreateCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "create FILE|DIRECTORY|-",
 		Short: "Back up a running cluster",
-		Long: "Back up a running cluster through any node. The backup contains every message that was confirmed before it\n" +
-			"started, except queue messages already acknowledged by a consumer. If the destination is a directory, the\n" +
-			"file is named after the current time.\n\n" +
+		Long: "Back up a running cluster through any node. The backup contains every message that was confirmed to its\n" +
+			"publisher before the backup started, except messages that consumers have already acknowledged in a queue.\n" +
+			"If the destination is a directory, the backup is written there with a timestamp in its file name.\n\n" +
 			"If the backup is written but is incomplete, the command lists what is missing and exits with code 1.",
 		Example: "  trine backup create /var/backups/trine/\n  trine backup create orders.trinebackup --topic 'orders*'\n" +
 			"  trine backup create - | ssh backups 'cat > today.trinebackup'",

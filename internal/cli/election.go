@@ -34,8 +34,9 @@ func (c *client) electCommand() *cobra.Command {
 			"  - Its last in-sync replica was lost, or was restored from an old snapshot.\n" +
 			"  - A majority of its replicas is permanently lost.\n\n" +
 			"Messages that were stored only on the lost replicas will be lost. If possible, recover the disks instead.\n\n" +
-			"In majority mode (quorum queues, DLedger groups), the most up-to-date replica is elected unless you specify\n" +
-			"--node, and new replicas are created from it. The command first shows which messages may be lost.",
+			"In majority mode (quorum queues, DLedger groups), the command elects the most up-to-date replica, or the\n" +
+			"replica on the node specified with --node. New replicas are then created from the elected replica.\n" +
+			"Before making any change, the command shows which messages may be lost.",
 		Example: "  trine stream elect amqp/q/%2F/orders --node 3\n" +
 			"  trine stream elect amqp/q/%2F/payments --dry-run\n" +
 			"  trine stream elect --replaced-disks",

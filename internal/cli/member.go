@@ -160,7 +160,8 @@ func nodeRemoveCommand() *cobra.Command {
 			"The replicas of a failed node are recreated on other nodes.\n\n" +
 			"The removed node's data directory cannot be used again. A node with the same ID can join the cluster\n" +
 			"with an empty data directory.\n\n" +
-			"The command fails if data would be lost or if a replication factor could no longer be met.",
+			"The command fails if removing the node would lose data or leave too few nodes for the replication factor\n" +
+			"of a queue or topic.",
 		Example: "  trine node remove 3",
 		Args:    term.OneArg("a node ID from trine node list", "3"),
 		RunE: func(_ *cobra.Command, args []string) error {

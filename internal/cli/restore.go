@@ -31,10 +31,11 @@ func backupRestoreCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore FILE|DIRECTORY|-",
 		Short: "Restore a backup into a running cluster",
-		Long: "Restore a backup into a running cluster of any size, through any node. If you specify a directory, its\n" +
-			"latest backup is used. An empty cluster receives everything: messages with their original offsets, users,\n" +
-			"permissions, policies and consumer offsets. If the cluster already has data, select topics and queues\n" +
-			"with --topic and --queue.\n\n" +
+		Long: "Restore a backup into a running cluster of any size, through any node. If you specify a directory, the\n" +
+			"latest backup in it is used.\n\n" +
+			"If the cluster is empty, everything is restored: users, permissions, policies, consumer offsets, and\n" +
+			"messages with their original offsets. If the cluster already has data, use --topic and --queue to select\n" +
+			"the topics and queues to restore.\n\n" +
 			"Clients see no changes until the whole backup has been transferred and verified. If the restore is\n" +
 			"interrupted, run it again.",
 		Example: "  trine backup restore /var/backups/trine/\n  trine backup restore /var/backups/trine/ --topic orders " +

@@ -24,8 +24,10 @@ func (c *client) shareCommand() *cobra.Command {
 		Use:   "share PROTOCOL/NAME --with PROTOCOL[=NAME],...",
 		Short: "Share a topic or stream queue with other protocols",
 		Long: "Share a topic or stream queue with other protocols.\n" +
-			"Clients of all these protocols read and write the same log. Each protocol sees it as follows:\n\n" + shownAs() +
-			"\nIf the name is invalid or already in use in the other protocol, specify another with PROTOCOL=NAME.",
+			"Clients of all these protocols read and write the same messages. In each protocol, the shared topic\n" +
+			"or queue appears as follows:\n\n" + shownAs() +
+			"\nBy default, the same name is used in every protocol. If that name is invalid or already in use in a\n" +
+			"target protocol, specify a different name with --with PROTOCOL=NAME.",
 		Example: "  trine stream share kafka/orders --with amqp,rocketmq\n" +
 			"  trine stream share kafka/orders.eu --with rocketmq=orders_eu",
 		Args: term.OneArg(ownedName, "kafka/orders --with amqp"),

@@ -65,21 +65,26 @@ func StatusCommand() *cobra.Command {
 			"The output starts with the overall state: OK, DEGRADED (redundancy is reduced, or an unreplicated queue or\n" +
 			"topic is unavailable) or CRITICAL (a replicated queue or topic is unavailable, or there is no quorum).\n" +
 			"A replica counts toward redundancy only if it is up to date and its node can write to disk.\n\n" +
-			"Problems on running nodes are listed first: a stalled, slow or full disk, or nodes that cannot reach\n" +
-			"each other. If there are several zones (--rack), a table shows the impact of losing each one.\n" +
+			"Problems that affect running nodes are listed first: a stalled, slow or full disk, or a broken\n" +
+			"connection between nodes. If the cluster spans several zones (set with trine serve --rack), a table\n" +
+			"shows the impact of losing each zone.\n\n" +
 			"The output uses these labels:\n\n" +
 			"  METADATA        the node's role in the cluster metadata: leader, voter or none (-)\n" +
 			"  LEADERS         number of queues and partitions that the node leads\n" +
 			"  REPLICAS        number of replicas on the node\n" +
 			"  CATCHING UP     replicas that have been lagging for at least 2 s, and their lag\n" +
 			"  BACKLOG         queues and consumer groups whose consumers are not keeping up\n\n" +
-			"Individual queues and partitions are listed with --all or --prefix, or if there are only a few:\n\n" +
+			"Individual queues and partitions are listed if you specify --all or --prefix, or if the cluster has\n" +
+			"at most 20 of them. The list includes these columns:\n\n" +
 			"  EPOCH           increases with every leader change\n" +
 			"  REPLICAS (LAG)  the node of each replica, preferred leader first, with the replica's lag in\n" +
 			"                  committed records (? if the node did not respond)\n\n" +
-			"You can query any node. If --http lists several, the first ready node is used. Names have the form\n" +
-			"kafka/TOPIC/N for Kafka partitions, amqp/q/VHOST/NAME for AMQP queues (%2F is the vhost /), and\n" +
-			"rocket/TOPIC/BROKER/N for RocketMQ queues. In scripts, use trine check and test its exit code.",
+			"Queues and partitions are named as follows:\n\n" +
+			"  kafka/TOPIC/N          Kafka partition\n" +
+			"  amqp/q/VHOST/NAME      AMQP queue (the default virtual host, /, is written as %2F)\n" +
+			"  rocket/TOPIC/BROKER/N  RocketMQ queue\n\n" +
+			"You can query any node. If --http lists several nodes, the first one that is ready is used.\n" +
+			"In scripts, use trine check and test its exit code.",
 		Example: "  trine status --watch --http 127.0.0.2:15672,127.0.0.3:15672\n  trine status --wait 60s\n" +
 			"  trine status --at-risk\n  trine status --prefix kafka/ --json",
 		Args: cobra.NoArgs,

@@ -49,7 +49,8 @@ func (o *Options) checkPartial() error {
 		}
 	}
 	if o.MetadataLeader && o.Topology.sharedZones() {
-		return errors.New("--metadata-leader is not needed with several nodes in a zone: each zone is lost in turn")
+		return errors.New("--metadata-leader cannot be used when a zone has several nodes: " +
+			"the fault is injected into every zone in turn, including the metadata leader's zone")
 	}
 	if o.Hold > 0 && o.Topology.Latency > 0 {
 		return errors.New("--hold-followers cannot be combined with --zone-latency")

@@ -41,7 +41,7 @@ func TestUnsupportedOptionsAreRejected(t *testing.T) {
 		{"zone-loss", Options{Topology: Topology{Witness: true}}, "require --zones"},
 		{"zone-loss", Options{Topology: Topology{Zones: 3, Witness: true}}, "at least 5 nodes"},
 		{"zone-loss", Options{Topology: Topology{Nodes: 4, Zones: 3, Grow: true}}, "--grow requires"},
-		{"zone-loss", Options{Topology: zoned, MetadataLeader: true}, "each zone is lost in turn"},
+		{"zone-loss", Options{Topology: zoned, MetadataLeader: true}, "injected into every zone in turn"},
 		{"zone-cut", Options{Topology: Topology{Nodes: 6, Zones: 3, Grow: true}}, "bypass the proxies"},
 		{"disk-stall", Options{Topology: zoned}, "affects one node"},
 		{"disk-stall", Options{Duration: -time.Second}, "invalid --duration"},

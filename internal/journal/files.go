@@ -241,7 +241,7 @@ type Damage struct {
 }
 
 func (d *Damage) Error() string {
-	return fmt.Sprintf("read %q: corrupt data at offset %d: %v", d.File, d.Offset, d.Err)
+	return fmt.Sprintf("read %q: corrupt data at byte offset %d: %v", d.File, d.Offset, d.Err)
 }
 
 // Unwrap gives the cause.

@@ -425,7 +425,7 @@ func (r *round) append(s *stream, w *core.Write) error {
 	}
 	j.release([]*handle{h})
 	if err != nil {
-		return fmt.Errorf("write segment %q: offset %d: %w", h.name, pos, err)
+		return fmt.Errorf("write segment %q at byte offset %d: %w", h.name, pos, err)
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -114,7 +114,7 @@ func (c *logScan) torn(pos int64) {
 			how = "truncated" + c.j.missed()
 		}
 		c.j.report.Damage = append(c.j.report.Damage, fmt.Sprintf(
-			"read %q: the last write, at offset %d, is %s", c.f.name, pos, how))
+			"read %q: the last write, at byte offset %d, is %s", c.f.name, pos, how))
 	}
 }
 
@@ -129,7 +129,7 @@ func (j *Journal) missed() string {
 // unrested takes that the last write has no witness: a stop in order leaves one.
 func (j *Journal) unrested(c *logScan) {
 	if j.wal.said--; j.report.Clean && !c.said {
-		j.report.Damage = append(j.report.Damage, fmt.Sprintf("read %q: the log ends at offset %d%s",
+		j.report.Damage = append(j.report.Damage, fmt.Sprintf("read %q: the log ends at byte offset %d%s",
 			c.f.name, c.f.end, j.missed()))
 	}
 }

@@ -166,7 +166,7 @@ func (o *copyOut) drain() error {
 	h, f, err := j.use(inSegment, o.to.file)
 	if err == nil {
 		if _, err = f.WriteAt(o.buf, o.pos); err != nil {
-			err = fmt.Errorf("write segment %q: offset %d: %w", h.name, o.pos, err)
+			err = fmt.Errorf("write segment %q at byte offset %d: %w", h.name, o.pos, err)
 		} else {
 			err = f.Sync()
 		}

@@ -276,7 +276,7 @@ func (w *packWriter) add(h Head, data []byte) (place, error) {
 // drain writes and flushes what is gathered, a piece at a time as copyOut does.
 func (w *packWriter) drain() error {
 	if _, err := w.f.WriteAt(w.buf, w.pos); err != nil {
-		return fmt.Errorf("write pack %q: offset %d: %w", w.name, w.pos, err)
+		return fmt.Errorf("write pack %q at byte offset %d: %w", w.name, w.pos, err)
 	}
 	if err := w.f.Sync(); err != nil {
 		return err

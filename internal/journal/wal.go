@@ -96,7 +96,7 @@ func (w *wal) write(b *logWrite, taken func(*logFile)) error {
 				err = e
 			}
 		}
-		return fmt.Errorf("write log %q: offset %d: %w", f.name, f.end, err)
+		return fmt.Errorf("write log %q at byte offset %d: %w", f.name, f.end, err)
 	}
 	b.file = f
 	taken(f)

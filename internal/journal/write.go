@@ -208,7 +208,7 @@ func (j *Journal) show(f *logFile, pos int64, frames []byte, seq uint64) {
 		h, err := ParseHead(frames)
 		core.Assert(err == nil, "validated write contains an invalid frame: %v", err)
 		if err := j.showFrame(f, &h, frames[HeadBytes:h.Size()], pos, seq); err != nil {
-			j.report.Damage = append(j.report.Damage, fmt.Sprintf("read %q: offset %d: %v",
+			j.report.Damage = append(j.report.Damage, fmt.Sprintf("read %q at byte offset %d: %v",
 				f.name, pos, err))
 		}
 		frames, pos = frames[h.Size():], pos+h.Size()
@@ -429,12 +429,13 @@ func (g *group) check(w *core.Write) error {
 	}
 	if w.Install != nil {
 		if w.Above > tip || w.Above > w.Install.Index {
-			return refuse(core.Invalid, "cannot install a checkpoint above index %d, which is beyond the log or the checkpoint", w.Above)
+			return refuse(core.Invalid, "cannot replace the entries after index %d with a checkpoint at index %d: "+
+				"the log (last index %d) and the checkpoint must both reach index %[1]d", w.Above, w.Install.Index, tip)
 		}
 		tip = w.Install.Index
 	}
 	if w.Cut != 0 && w.Install == nil && !w.Remove && w.Cut <= s.tipCP {
-		return refuse(core.Invalid, "cannot truncate at index %d: not above the checkpoint at %d", w.Cut, s.tipCP)
+		return refuse(core.Invalid, "cannot truncate at index %d: entries up to index %d are already checkpointed", w.Cut, s.tipCP)
 	}
 	if w.Cut != 0 {
 		tip = min(tip, w.Cut-1)
@@ -445,7 +446,7 @@ func (g *group) check(w *core.Write) error {
 			last = w.Entries[n-1].Index
 		}
 		if c.Index > last {
-			return refuse(core.Invalid, "checkpoint at index %d is beyond the last entry %d", c.Index, last)
+			return refuse(core.Invalid, "checkpoint index %d is greater than the last log index %d", c.Index, last)
 		}
 	}
 	if len(w.Entries) == 0 {

@@ -65,7 +65,7 @@ func OpenSurvivor(files vfs.FS, dir string) (*Survivor, error) {
 func LastRecovery(files vfs.FS, dir string) (*recovery.File, error) {
 	f, err := readRecovery(files, dir)
 	if err == nil && f == nil {
-		err = &core.Error{Op: "show recovery", Name: dir, Kind: core.NotExist, Detail: "this node has never been recovered"}
+		err = &core.Error{Op: "show recovery", Name: dir, Kind: core.NotExist, Detail: "quorum recovery has not been run on this node"}
 	}
 	return f, err
 }

@@ -26,8 +26,9 @@ func configImportCommand() *cobra.Command {
 		Long: "Convert a RabbitMQ, Kafka or RocketMQ configuration file and print the result, for use with\n" +
 			"`trine serve --config`. Comments explain how each setting was converted. Passwords are omitted.\n\n" +
 			"If a setting for authentication, authorization, TLS, cluster membership or retention has no equivalent\n" +
-			"in Trine, the command reports it and exits with code 1. The output marks the setting as unresolved.\n" +
-			"A node refuses to start with the file until you delete the marked line or repeat the import with --ignore.",
+			"in Trine, the command marks it as unresolved in the output and exits with code 1. A node does not start\n" +
+			"while its configuration has unresolved settings. To proceed without such a setting, delete the marked\n" +
+			"line or repeat the import with --ignore.",
 		Example: "  trine config import /etc/rabbitmq/rabbitmq.conf --password-file admin.password > trine.toml\n" +
 			"  trine config import server.properties --ignore zookeeper.connect > trine.toml",
 		Args: term.OneArg("a configuration file", "server.properties"),

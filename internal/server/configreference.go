@@ -95,8 +95,9 @@ var referenceHead = strings.ReplaceAll(`# Configuration
 'trine serve' reads each setting from a flag, an environment variable or a TOML file ('--config FILE').
 Flags override environment variables, and environment variables override the file.
 
-Write a list with commas in a flag or variable, and as an array in the file. The file may be encoded in UTF-8, UTF-16
-or Windows-1252, and may have a byte order mark and Windows line endings.
+To specify a list, use comma-separated values in a flag or environment variable, or an array in the file.
+
+The file may be encoded in UTF-8, UTF-16 or Windows-1252. A byte order mark and Windows line endings are accepted.
 
 | command | purpose |
 |---|---|
@@ -147,8 +148,8 @@ func writeReference(to io.Writer) error {
 }
 
 func writeAliases(to io.Writer) error {
-	text := "\n## Aliases\n\nThese keys of earlier releases are also accepted, as are their environment variables and flags.\n" +
-		"Use them if you may need to roll back: releases before 0.3.0 do not recognize the current names.\n\n" +
+	text := "\n## Aliases\n\nThe following legacy keys and their environment variables and flags are also accepted.\n" +
+		"Releases before 0.3.0 recognize only these names, so use them if you may need to roll back.\n\n" +
 		"| alias | key |\n|---|---|\n"
 	for _, alias := range slices.Sorted(maps.Keys(aliases)) {
 		text += fmt.Sprintf("| `%s` | `%s` |\n", alias, aliases[alias])

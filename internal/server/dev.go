@@ -39,7 +39,8 @@ func DevCommand() *cobra.Command {
 		Use:   "dev",
 		Short: "Run a local cluster for development and failure testing",
 		Long: "Run a local cluster with one process per node. Node N listens on 127.0.0.N with the standard ports.\n" +
-			"If only 127.0.0.1 is available, as on macOS, each node's ports are 100 higher than the previous node's.\n\n" +
+			"If only 127.0.0.1 is available, as on macOS, all nodes listen on that address, and the port numbers\n" +
+			"increase by 100 for each node.\n\n" +
 			"Use the subcommands in another terminal to kill, pause or restart nodes. Press Ctrl-C to stop the cluster.",
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error { return d.run() },

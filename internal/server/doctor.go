@@ -28,8 +28,8 @@ func DoctorCommand() *cobra.Command {
 		Long: "Check a node's addresses, ports, certificates, clocks, disk, resource limits and roles, and suggest a fix\n" +
 			"for each problem. The node does not have to be running.\n\n" +
 			"Run this command on the node's host, as the user that runs the node, with the same configuration file,\n" +
-			"environment variables and flags. It contacts only this node and the other nodes of its cluster.\n" +
-			"Here --http is the node's listen address, as in trine serve; it does not select another node.\n\n" +
+			"environment variables and flags as trine serve. The command connects only to the nodes of this cluster.\n" +
+			"As in trine serve, --http specifies the local node's listen address; it cannot be used to check a remote node.\n\n" +
 			"Exit codes:\n" +
 			"  0  all checks passed\n" +
 			"  1  at least one warning\n" +

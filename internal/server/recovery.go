@@ -36,13 +36,13 @@ func RecoverCommand() *cobra.Command {
 			"  1. Stop all surviving nodes.\n" +
 			"  2. Run this command on each of them, with the same node IDs in --lost.\n" +
 			"  3. Start the surviving nodes.\n\n" +
-			"The survivors form a new cluster with the same users, topics and queues. For each queue and partition,\n" +
-			"the most up-to-date surviving replica is kept. A report shows what may be missing:\n\n" +
+			"The surviving nodes form a new cluster with the same users, topics and queues. For each queue and\n" +
+			"partition, the most up-to-date surviving replica is kept, and the command reports one of these results:\n\n" +
 			"  complete  a surviving replica has every acknowledged message\n" +
 			"  partial   acknowledged messages may be lost, starting at the offset in the COMPLETE TO column\n" +
 			"  lost      no replica survived; the queue or partition is recreated empty\n\n" +
-			"Changes made to the cluster after the survivors stopped are also lost. The lost nodes can rejoin only\n" +
-			"with an empty data directory.",
+			"If the lost nodes kept running after the surviving nodes stopped, any changes made to the cluster during\n" +
+			"that time are also lost. A lost node can rejoin only with an empty data directory.",
 		Example: "  trine node recover --lost 2,3 --data /var/lib/trine --dry-run\n" +
 			"  trine node recover --lost 2,3 --config /etc/trine/trine.toml\n" +
 			"  trine node recover --report --json --data /var/lib/trine",

@@ -58,7 +58,7 @@ func refusesOtherRecoveries(t *testing.T, c *nodes.Cluster) {
 		{"--yes", "--lost is required"},
 		{"--lost 2,3", "confirm with --yes"},
 		{"--lost 2,3 --dry-run", "Nothing was changed"},
-		{"--report", "this node has never been recovered"},
+		{"--report", "quorum recovery has not been run on this node"},
 	} {
 		args := append([]string{"node", "recover", "--data", c.Node(1)}, strings.Fields(one.args)...)
 		if out, _ := nodes.Trine(args...); !strings.Contains(out, one.says) {

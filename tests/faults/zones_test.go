@@ -125,7 +125,7 @@ func TestMinZonesIsEnforcedAndBackedUpForEveryProtocol(t *testing.T) {
 	processes[0].Stop()
 	processes[1].Stop()
 	out, err := nodes.Trine("backup", "restore", file, "--http", dev(t, 1).Hosts[0]+":15672")
-	if n := strings.Count(out, "requires 3 zones, and this cluster has 1"); err != nil || n < len(writers) {
+	if n := strings.Count(out, "requires 3 zones, but this cluster has 1"); err != nil || n < len(writers) {
 		t.Errorf("restore into one zone: %v\n%s", err, out)
 	}
 }

@@ -105,19 +105,22 @@ func (r *restoring) adopt() (cs []core.Change) {
 	return cs
 }
 
+// replicatedWrites describes the writes that are subject to a minimum number of in-sync replicas or zones.
+const replicatedWrites = "writes (except Kafka writes with acks=0 or acks=1)"
+
 // notes says what will not work as it did in the cluster that was backed up.
 func (r *restoring) notes(done *Restored) {
 	short, zones := map[string]bool{}, core.LayoutOf(r.s.c.Cluster().Nodes()).Zones()
 	for _, st := range r.order {
 		if n := st.Policy.MinZones; n > zones && !short[owner(st.to).String()] {
 			short[owner(st.to).String()] = true
-			done.Notes = append(done.Notes, fmt.Sprintf("%s requires %d zones, and this cluster has %d; it rejects "+
-				"acknowledged writes until you add zones or lower its minimum", owner(st.to), n, zones))
+			done.Notes = append(done.Notes, fmt.Sprintf("%s requires %d zones, but this cluster has %d; %s are rejected "+
+				"until you add zones or lower the minimum", owner(st.to), n, zones, replicatedWrites))
 		}
 		if n := st.Policy.MinInSync; !st.Policy.Raft() && n > len(r.here) && !short[owner(st.to).String()] {
 			short[owner(st.to).String()] = true
-			done.Notes = append(done.Notes, fmt.Sprintf("%s requires %d in-sync replicas, but this cluster has %s; writes that "+
-				"need this minimum are rejected until you add nodes", owner(st.to), n, counted(len(r.here), "node")))
+			done.Notes = append(done.Notes, fmt.Sprintf("%s requires %d in-sync replicas, but this cluster has %s; %s are rejected "+
+				"until you add nodes", owner(st.to), n, counted(len(r.here), "node"), replicatedWrites))
 		}
 	}
 	slices.Sort(done.Notes)

@@ -37,7 +37,8 @@ func (c *commands) list() *cobra.Command {
 		Use:     "list [FILTER]",
 		Aliases: []string{"ls"},
 		Short:   "List client connections",
-		Long: "List the client connections of all protocols. FILTER selects clients whose name, address or user contains it.\n\n" +
+		Long: "List the client connections of all protocols. If you specify FILTER, only clients whose name, address\n" +
+			"or user contains that text are listed.\n\n" +
 			"  IN, OUT    bytes per second received from and sent to the client\n" +
 			"  UNACKED    messages delivered to the client but not yet acknowledged\n" +
 			"  STATE      \"blocked\" means that the client is throttled because it publishes faster than messages are stored",

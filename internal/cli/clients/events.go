@@ -54,8 +54,9 @@ func Events() *cobra.Command {
 		Aliases:    []string{"event"},
 		SuggestFor: []string{"log", "logs", "errors", "refused"},
 		Short:      "Show recent cluster events and rejected requests",
-		Long: "Show recent cluster events and rejected client requests, oldest first. FILTER selects events whose client address,\n" +
-			"user, request or message contains it. Identical rejections are shown once, with a count and the time of the latest.\n" +
+		Long: "Show recent cluster events and rejected client requests, oldest first. If you specify FILTER, only events\n" +
+			"that contain that text in the client address, user, request or message are shown.\n\n" +
+			"Identical rejections are shown once, with a count and the time of the most recent occurrence.\n" +
 			"Each node keeps its last 1,000 rejections and 1,000 other events in memory.\n\n" +
 			"Event kinds:\n" +
 			"  refused   a client login or request was rejected\n" +

@@ -105,8 +105,9 @@ func (c *commands) get() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "get NAME",
 		Short: "Get messages from a queue and requeue them",
-		Long: "Get messages from the head of a queue. The messages are requeued and marked as redelivered, unless you\n" +
-			"use --take to remove them. Consumers cannot receive them while the command runs.",
+		Long: "Get messages from the head of a queue. By default, the messages are then requeued and marked as\n" +
+			"redelivered. Use --take to remove them instead. While the command runs, these messages are not\n" +
+			"delivered to consumers.",
 		Example: "  trine queue get orders --count 5\n  trine queue get orders --take --body > message",
 		Args:    one("orders"),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"fmt"
 	"slices"
 
 	"trine/internal/core"
@@ -200,7 +201,7 @@ func (c *Catalog) readStream(r *reader, version byte) {
 	}
 	if r.why == "" {
 		if why := c.wrong(st); why != "" {
-			r.fail(why)
+			r.fail(fmt.Sprintf("stream %q (ID %d): %s", st.Name, st.ID, why))
 			return
 		}
 		c.addStream(st)
@@ -214,36 +215,36 @@ func (c *Catalog) wrong(st *stream) string {
 	case c.streams[st.ID] != nil || st.ID != core.CatalogStream && (named || st.Name == ""):
 		return "duplicate or unnamed stream"
 	case st.Policy.Mode() == "" || st.Changing && st.want.Mode() == "":
-		return "stream has an unsupported replication policy"
+		return "unsupported replication policy"
 	case st.Policy.Raft() && (st.lead != 0 || st.Leader != 0):
-		return "Raft stream has an assigned leader"
+		return fmt.Sprintf("a leader is assigned (node %d, disk %d), but Raft elects its own leader", st.Leader, st.lead)
 	case !st.Policy.Raft() && (st.member(st.lead) < 0 || st.InSyncCount() == 0):
-		return "stream's leader is not a member, or no replica is in sync"
+		return fmt.Sprintf("the leader's disk %d has no replica, or no replica is in sync (%d in sync)", st.lead, st.InSyncCount())
 	case st.Leader != 0 && st.Leader != c.disks[st.lead]:
-		return "stream's leader does not match the node of its leader replica"
+		return fmt.Sprintf("the leader is node %d, but the leader replica is on node %d", st.Leader, c.disks[st.lead])
 	case len(st.Members) == 0 || len(st.to) > len(st.Members) && !st.Changing:
-		return "stream has no members, or more reassignment targets than members"
+		return fmt.Sprintf("invalid replica count %d (%d reassignment targets)", len(st.Members), len(st.to))
 	case (st.to == nil) != (st.From == nil):
-		return "stream reassignment has no source or no target"
+		return fmt.Sprintf("incomplete reassignment: source nodes %v, target nodes %v", st.From, st.to)
 	}
 	for _, m := range st.Members {
 		if c.nodes[m.Node] == nil || c.disks[m.Disk] != m.Node {
-			return "stream has a member on an unknown disk"
+			return fmt.Sprintf("the replica on node %d refers to unknown disk %d", m.Node, m.Disk)
 		}
 	}
 	for _, id := range slices.Concat(st.to, st.From, st.At) {
 		if c.nodes[id] == nil {
-			return "stream placement refers to an unknown node"
+			return fmt.Sprintf("placement refers to unknown node %d", id)
 		}
 	}
 	for _, d := range st.doubt {
 		if st.member(d) < 0 {
-			return "possibly incomplete replica is not a member of its stream"
+			return fmt.Sprintf("disk %d is marked as possibly incomplete, but has no replica", d)
 		}
 	}
 	for _, t := range st.told {
 		if st.member(t.disk) < 0 {
-			return "replica that reported its log position is not a member of its stream"
+			return fmt.Sprintf("disk %d reported a log position, but has no replica", t.disk)
 		}
 	}
 	return ""

@@ -124,7 +124,7 @@ func (t *Tail) cut(i core.Index) {
 	if i > t.Last() {
 		return
 	}
-	core.Assert(i > t.base, "cannot truncate at index %d: not above the checkpoint at %d", i, t.base)
+	core.Assert(i > t.base, "cannot truncate at index %d: entries up to index %d are already checkpointed", i, t.base)
 	n := int(i - t.base - 1)
 	for k := n; k < len(t.entries); k++ {
 		t.bytes -= t.entries[k].Size()

@@ -170,7 +170,7 @@ func (p *pull) read(now core.Now) {
 	}
 	s := p.queue.Stream.Load()
 	if s == nil {
-		p.unavailable(now, "the queue is not yet known on this node")
+		p.unavailable(now, "this node has not yet received its metadata; retry the request")
 		return
 	}
 	p.slave = p.c.f.orphaned(s)
@@ -385,5 +385,5 @@ func (p *pull) unavailable(now core.Now, why string) {
 		return
 	}
 	p.answer = core.ReadAnswer{Start: 0, Committed: p.from}
-	p.empty(wire.PullNotFound, p.from, "the queue is not available: "+why)
+	p.empty(wire.PullNotFound, p.from, fmt.Sprintf("queue %q is unavailable: %s", p.queue.Name, why))
 }

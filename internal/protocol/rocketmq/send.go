@@ -282,7 +282,7 @@ func (c *Conn) enter(s send, records []core.Record) {
 	stream := s.queue.Stream.Load()
 	if stream == nil {
 		c.refuse(s, &core.Error{Op: "send", Name: s.queue.Name, Kind: core.Unavailable,
-			Detail: "the queue is not yet known on this node"})
+			Detail: "this node has not yet received the queue's metadata; retry the request"})
 		return
 	}
 	if err := c.f.unwritable(s.queue, stream); err != nil {

@@ -15,7 +15,7 @@ var featureRoutes = []route{
 // flags are RabbitMQ 4.0's feature flags whose feature Trine has: tools ask for them
 // before they use it.
 var flags = []struct{ name, desc string }{
-	{"classic_queue_type_delivery_support", "Queue type support for classic queue deliveries"},
+	{"classic_queue_type_delivery_support", "Bug fix for classic queue deliveries using mixed versions"},
 	{"detailed_queues_endpoint", "/api/queues/detailed"},
 	{"direct_exchange_routing_v2", "Direct exchange routing by key lookup"},
 	{"drop_unroutable_metric", "Metric for dropped unroutable messages"},
