@@ -93,7 +93,7 @@ func ownCauses(n *core.NodeInfo, now time.Time) (all []Cause) {
 		add(causeIsolated, "isolated from the majority of the metadata voters")
 	}
 	if ends := time.UnixMilli(int64(h.ProbationEnds)); len(all) == 0 && len(h.Unreachable) == 0 && h.ProbationEnds > 0 {
-		add(causeProbation, "recovered, but not eligible for leadership for another %s (until %s)", Lasting(max(0, ends.Sub(now))),
+		add(causeProbation, "recovered, but other nodes are preferred as leaders for another %s (until %s)", Lasting(max(0, ends.Sub(now))),
 			ends.UTC().Format("15:04:05 UTC"))
 	}
 	switch {

@@ -31,7 +31,7 @@ func TestCausesAreNamed(t *testing.T) {
 			3: {Disk: core.DiskSlow, DiskSince: at(-5), Stats: core.DiskStats{Latency: 240 * core.Millisecond}}},
 		"node 1: disk full for 2 min":                               {1: {Disk: core.DiskFull, DiskSince: at(-130)}},
 		"node 1: isolated from the majority of the metadata voters": {1: {Isolated: true}},
-		"node 2: recovered, but not eligible for leadership for another 20 s (until 10:00:20 UTC); 1 leadership transferred": {
+		"node 2: recovered, but other nodes are preferred as leaders for another 20 s (until 10:00:20 UTC); 1 leadership transferred": {
 			2: {ProbationEnds: at(20), Moved: 1}},
 		"node 1 cannot reach node 3": {1: {Unreachable: ids(3)}, 3: {Unreachable: ids(1), Unheard: ids(1)}},
 		"node 3 cannot reach node 1": {1: {Unreachable: ids(3), Unheard: ids(3)}, 3: {}},
@@ -50,7 +50,7 @@ func TestCausesAreNamed(t *testing.T) {
 		if strings.Join(got, "|") != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
-		if h := looked(nodes, nil, nil); (h.Verdict == OK) != (want == "" || strings.Contains(want, "not eligible for leadership")) {
+		if h := looked(nodes, nil, nil); (h.Verdict == OK) != (want == "" || strings.Contains(want, "other nodes are preferred as leaders")) {
 			t.Errorf("%q: verdict %s", want, h.Verdict)
 		}
 	}

@@ -61,7 +61,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.node_id }} is failing repeatedly"
-          description: "The node is temporarily not eligible for leadership because of repeated disk or network faults. Run 'trine events --kind node' to list the faults."
+          description: "The cluster temporarily prefers other nodes as leaders because this node had repeated disk or network faults. Run 'trine events --kind node' to list the faults."
       - alert: TrineZoneLossNotSurvived
         expr: >
           max by (job, namespace, rack) (trine_zone_streams_at_risk) > 0
