@@ -114,7 +114,7 @@ func partialFaultFlags(f *pflag.FlagSet, o *drill.Options) {
 	f.BoolVar(&o.MetadataLeader, "metadata-leader", false, "inject partial faults into the metadata leader")
 	f.IntVar(&o.Topology.Nodes, "nodes", 0, "cluster size for partial faults, 3 to 9 (default 3)")
 	f.IntVar(&o.Topology.Zones, "zones", 0, "number of zones over which the nodes are spread")
-	f.BoolVar(&o.Topology.Witness, "witness", false, "run the last node as a witness, alone in the last zone")
+	f.BoolVar(&o.Topology.Witness, "witness", false, "run the last node as a witness in its own zone")
 	f.BoolVar(&o.Topology.Grow, "grow", false, "start with three nodes in one zone; add the others after creating queues and topics")
 	f.DurationVar(&o.Topology.Latency, "zone-latency", 0, "network delay between zones, in each direction")
 }

@@ -92,8 +92,10 @@ func (o *Options) check() error {
 			return fmt.Errorf("unknown fault %q; see trine drill run --help", f)
 		}
 	}
-	if swaps := slices.ContainsFunc(o.Faults, func(f string) bool { return faultNamed(f).Swaps }); swaps != (o.Older != "") {
-		return errors.New("the upgrade and downgrade faults require --upgrade-from PROGRAM, which applies only to them")
+	if swaps := slices.ContainsFunc(o.Faults, func(f string) bool { return faultNamed(f).Swaps }); swaps && o.Older == "" {
+		return errors.New("the upgrade and downgrade faults require --upgrade-from PROGRAM")
+	} else if !swaps && o.Older != "" {
+		return errors.New("--upgrade-from applies only to the upgrade and downgrade faults")
 	}
 	for _, m := range o.Modes {
 		if !slices.ContainsFunc(o.Faults, modeNamed(m).uses) {
@@ -106,8 +108,11 @@ func (o *Options) check() error {
 	if o.Said == nil {
 		o.Said = func(string) {}
 	}
-	if o.Rate < 1 || o.Runs < 1 {
-		return errors.New("--rate and --runs must be at least 1")
+	if o.Rate < 1 {
+		return fmt.Errorf("invalid --rate %v: it must be at least 1", o.Rate)
+	}
+	if o.Runs < 1 {
+		return fmt.Errorf("invalid --runs %d: it must be at least 1", o.Runs)
 	}
 	return o.checkPartial()
 }

@@ -116,7 +116,7 @@ func (s *series) inject(ctx context.Context) error {
 // load until all is as before.
 func (s *series) one(ctx context.Context, i int) (in Injection, err error) {
 	if err := s.arrange(ctx); err != nil {
-		return in, fmt.Errorf("before the fault: %w", err)
+		return in, fmt.Errorf("prepare for the fault: %w", err)
 	}
 	in.Leader, in.Target = s.seats.leader, s.seats.target
 	if in.Catalog, err = s.c.CatalogLeader(ctx); err != nil {

@@ -96,7 +96,7 @@ func serving(ctx context.Context, c Cluster, within time.Duration) (Cluster, err
 func newLocal(base string, s setup) (*local, error) {
 	c := &local{setup: s, base: net.ParseIP(base).To4(), client: http.Client{Timeout: 3 * time.Second}}
 	if c.base == nil || int(c.base[3])+11*max(s.topology.size(), 5) > 255 {
-		return nil, fmt.Errorf("invalid address %q: expected an IPv4 address followed by enough free addresses for nodes and proxies", base)
+		return nil, fmt.Errorf("invalid address %q: expected an IPv4 address whose last octet is low enough to leave room for the addresses of the nodes and proxies", base)
 	}
 	return c, nil
 }
@@ -392,7 +392,7 @@ func (c *local) Policy(ctx context.Context, name, pattern string, definition map
 	for n := 1; n <= c.joined && err == nil; n++ {
 		for n <= c.topology.dataNodes() && c.call(ctx, n, "GET", path, nil, nil, nil) != nil {
 			if sleep(ctx, 10*time.Millisecond); ctx.Err() != nil {
-				return fmt.Errorf("policy %q has not reached node %d: %w", name, n, ctx.Err())
+				return fmt.Errorf("wait for policy %q on node %d: %w", name, n, ctx.Err())
 			}
 		}
 	}

@@ -108,7 +108,7 @@ const readersHead = `
 
 The client uses its default settings: a send timeout of 3 s, two retries, and a route refresh every 30 s. Soft
 acknowledgments are FLUSH_DISK_TIMEOUT, FLUSH_SLAVE_TIMEOUT and SLAVE_NOT_AVAILABLE. They mean that the master has
-the message, but they guarantee nothing. The delivery delay is the longest time in a run that a message with SEND_OK
+the message, but they do not guarantee that it survives a failure. The delivery delay is the longest time in a run that a message with SEND_OK
 took to reach a consumer (median and worst run). The consumer named "quick" refreshes its routes every second.
 
 | mode | fault | runs | SEND_OK | SEND_OK lost | soft | soft lost | unknown outcome | median interruption | worst interruption | delivery delay |

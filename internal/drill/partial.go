@@ -41,7 +41,7 @@ func (o *Options) checkPartial() error {
 			return fmt.Errorf("fault %q does not support topology options or --metadata-leader (use %s)",
 				name, partialFaultNames())
 		case !f.Partial && o.Duration != 0:
-			return fmt.Errorf("--duration does not apply to fault %q; use --silence for pauses, cuts and resets", name)
+			return fmt.Errorf("--duration does not apply to fault %q; use --silence to set the duration of the pause, cut and reset faults", name)
 		case !f.Zone && o.Topology.sharedZones():
 			return fmt.Errorf("fault %q affects one node; with several nodes in a zone, use zone-loss or zone-cut", name)
 		case name == "zone-cut" && o.Topology.Grow:

@@ -74,7 +74,7 @@ func (o *Options) checkPeer(ctx context.Context) error {
 		}
 	}
 	if o.Topology != (Topology{}) {
-		return errors.New("topology options cannot be used with --peer, which always runs three nodes in three zones")
+		return errors.New("--nodes, --zones and the other topology options cannot be used with --peer, which always runs three nodes in three zones")
 	}
 	for _, f := range o.Faults {
 		if faultNamed(f).Power || f == "alter" {

@@ -197,7 +197,7 @@ func (r *rocketLoad) send(ctx context.Context, sender int) {
 			r.p.ledger.Soft(sender, seq, soft)
 			return
 		}
-		err = fmt.Errorf("send status %d", res.Status)
+		err = fmt.Errorf("send failed with status %d", res.Status)
 	}
 	r.p.ledger.Told(sender, seq, err, false)
 	if err != nil {

@@ -185,7 +185,7 @@ func written(ctx context.Context, at string) (int64, error) {
 func (c *rocketPeer) Find(ctx context.Context, part string) (Stream, error) {
 	all, err := c.streams(ctx, 1, part)
 	if err != nil || len(all) == 0 {
-		return Stream{}, errors.Join(err, fmt.Errorf("topic %q is on %d broker groups", part, len(all)))
+		return Stream{}, errors.Join(err, fmt.Errorf("find topic %q: found %d broker groups, expected at least one", part, len(all)))
 	}
 	return all[0], nil
 }

@@ -169,7 +169,7 @@ func (s *series) load(ctx context.Context) error {
 	healthy, cancel := context.WithTimeout(ctx, s.o.patience(healthyMax))
 	defer cancel()
 	if e := s.c.Healthy(healthy, s.wants(false)); err == nil && e != nil {
-		err = fmt.Errorf("after the load: %w", e)
+		err = fmt.Errorf("cluster is not healthy at the end of the run: %w", e)
 	}
 	return errors.Join(err, s.drain(ctx))
 }

@@ -91,9 +91,9 @@ func (t Topology) validate() error {
 	case t.Latency < 0:
 		return fmt.Errorf("invalid --zone-latency %v: it must not be negative", t.Latency)
 	case t.Witness && t.dataNodes() < 4:
-		return errors.New("--witness requires at least 5 nodes: two in each of two sites, and the witness")
+		return errors.New("--witness requires at least 5 nodes: two zones with two nodes each, and the witness")
 	case t.Grow && t.dataNodes() < nodes+t.dataZones()-1:
-		return fmt.Errorf("--grow requires %d nodes for the first zone and at least one for each other zone", nodes)
+		return fmt.Errorf("--grow requires %d nodes for the first zone and at least one node for each additional zone", nodes)
 	case t.Grow && (t.Witness || t.Latency > 0):
 		return errors.New("--grow cannot be combined with --witness or --zone-latency")
 	}

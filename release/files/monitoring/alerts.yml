@@ -32,7 +32,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} cannot reach a majority of the cluster"
-          description: "Requests to this node are blocked. Check the network between the nodes."
+          description: "This node cannot serve client requests until it reaches a majority. Check the network between the nodes."
       # Every node reports on every node, so these rules fire even if the affected node cannot be scraped.
       - alert: TrineDiskUnusable
         expr: max by (job, namespace, node_id, condition) (trine_node_condition{condition=~"disk_stalled|disk_full"}) > 0
@@ -47,7 +47,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The disk of node {{ $labels.node_id }} is much slower than those of the other nodes"
-          description: "Leadership is being transferred to other nodes. Run 'trine status' to see the flush latency."
+          description: "The cluster is moving the leaders of queues and partitions to other nodes. Run 'trine status' to see the flush latency."
       - alert: TrineNodesPartitioned
         expr: max by (job, namespace, node_id, peer_id) (trine_node_unreachable) > 0
         for: 1m
@@ -60,8 +60,8 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "Node {{ $labels.node_id }} is failing repeatedly"
-          description: "The cluster temporarily prefers other nodes as leaders because this node had repeated disk or network faults. Run 'trine events --kind node' to list the faults."
+          summary: "Node {{ $labels.node_id }} has had repeated disk or network faults"
+          description: "The cluster temporarily prefers other nodes as leaders. Run 'trine events --kind node' to list the faults."
       - alert: TrineZoneLossNotSurvived
         expr: >
           max by (job, namespace, rack) (trine_zone_streams_at_risk) > 0
@@ -105,7 +105,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A replica is {{ $value | humanizeDuration }} behind its leader on {{ $labels.instance }}"
-          description: "The replica's node is overloaded, or its disk or network is slow."
+          description: "The node that hosts the replica is overloaded, or its disk or network is slow."
       - alert: TrineDataDamaged
         expr: trine_disk_streams_damaged > 0
         labels: {severity: critical}

@@ -36,7 +36,7 @@ function content(page) {
   if (page.data !== undefined) return page.module.view(page.data, page);
   const title = html`<h1 tabindex="-1">${page.title ?? 'Trine'}</h1>`;
   if (!page.problem) return html`${title}<p class="quiet">Loading…</p>`;
-  return html`${title}<div class="empty"><p>${{ 403: 'You do not have permission to view this page.', 404: 'Not found, or you do not have permission to view it.' }[page.problem.status] ?? page.problem.message}</p>
+  return html`${title}<div class="empty"><p>${{ 403: 'You do not have permission to view this page.', 404: 'This page does not exist, or you do not have permission to view it.' }[page.problem.status] ?? page.problem.message}</p>
     <a href="#/">Overview</a></div>`;
 }
 

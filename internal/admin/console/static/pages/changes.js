@@ -32,7 +32,7 @@ export async function changeKind(page, o) {
     ],
     preview: v => html`<p>Replicas: ${now.copies} now, <b>${copies(v)}</b> after the change. It will ${survives(v) > 0
       ? `tolerate ${several(survives(v), 'node failure')}` : 'not tolerate a node failure'}.</p>
-      <p class="quiet">Clients stay connected, with a pause of a few milliseconds.</p>`,
+      <p class="quiet">Clients stay connected. Publishing and delivery pause for a few milliseconds.</p>`,
     run: async v => {
       const change = { mode: v.mode, copies: copies(v), ...(['insync', 'pair'].includes(v.mode) ? { min_in_sync: Number(v.minimum) } : {}) };
       for (const stream of streamsOf(o)) await patch('trine/v1/streams?name=' + part(stream), change);

@@ -19,7 +19,7 @@ export const startDrill = (page, o) => ask({
   title: `Run a failure drill for ${o.name}`, action: 'Start drill',
   text: html`<p>The drill creates a test queue of the same type on the same nodes. It publishes 100 messages per second for 30 seconds, and interrupts the leader during that time. It does not publish to or consume from ${o.name}.</p>`,
   fields: [{ name: 'fault', label: 'Scenario', value: 'handover', options: [['handover', 'Leadership transfer (safe)'], ['death', 'Node failure (you stop the node)']],
-    help: v => (v.fault === 'death' ? 'The console shows which node to stop and how, then waits until you stop it.' : 'Has the same effect as a planned restart.') }],
+    help: v => (v.fault === 'death' ? 'The console shows which node to stop and how, then waits until you stop it.' : 'Transfers leadership of the test queue to another node, as a planned restart does.') }],
   run: v => post('trine/v1/drills', { protocol: o.protocol, vhost: o.vhost, name: o.name, fault: v.fault }),
 }).then(done => done !== undefined && page.refresh());
 

@@ -30,7 +30,7 @@ export function view({ list, counts, nodes, risk, tried }, page) {
     queueMicrotask(() => startDrill(page, { protocol, vhost, name: ask }));
   }
   return html`
-    <div class="head"><h1 tabindex="-1">Durability</h1><p>The failures that each queue and topic can tolerate, based on its in-sync replicas.</p></div>
+    <div class="head"><h1 tabindex="-1">Durability</h1><p>This page shows which failures each queue and topic can tolerate, based on its in-sync replicas.</p></div>
     ${nodes.length > 1 ? whatIf(nodes, risk, page) : nothing}
     ${drills(tried, page)}
     <div class="tools"><div class="buttons" role="group" aria-label="Filter by state">${[['', 'All'], ['down', 'Down'], ['at_risk', 'At risk'],

@@ -16,7 +16,7 @@ export const load = (get, { args: [name], query: q }) => get('trine/v1/group' + 
 export function view(g, page) {
   const idle = !g.members?.length;
   const drop = () => ask({ title: `Delete group ${g.name}`, action: 'Delete group', danger: true,
-    text: 'The committed offsets will be deleted. Consumers that join this group later start from their default position.',
+    text: 'The committed offsets will be deleted. Consumers that join this group later start from the position set in their client configuration.',
     run: () => remove('trine/v1/group' + query({ protocol: g.protocol, name: g.name })),
   }).then(done => { if (done !== undefined) location.hash = to('groups'); });
   return html`

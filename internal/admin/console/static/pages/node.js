@@ -62,7 +62,7 @@ function actions(n, nodes, page) {
     title: `Drain node ${n.node}`, action: `Drain node ${n.node}`,
     text: html`<p>This moves the node's leaders and ${several(n.copies, 'replica')} to ${several(others, 'other node')}. Clients stay connected.
       You can cancel the drain at any time.</p>`,
-    fields: [{ name: 'fewer', type: 'checkbox', label: 'Drop replicas that cannot be moved to another node', help: 'The affected queues and topics will have one replica fewer.' }],
+    fields: [{ name: 'fewer', type: 'checkbox', label: 'Drop replicas that cannot be moved to another node', help: 'The affected queues and topics will have one less replica.' }],
     run: v => post('trine/v1/nodes/drain', { node: n.node, fewer_copies: v.fewer }),
   }).then(done => done !== undefined && page.refresh());
   const back = () => page.act(() => post('trine/v1/nodes/drain', { node: n.node, back: true }), `Node ${n.node} is back in service.`);

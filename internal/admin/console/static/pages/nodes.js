@@ -85,6 +85,6 @@ export function view([nodes, events], page) {
 
 const balance = page => ask({
   title: 'Rebalance leaders', action: 'Rebalance leaders',
-  text: 'Redistributes the leaders of queues and partitions across the nodes. Clients stay connected. Each leadership transfer causes a pause of a few milliseconds.',
+  text: 'Redistributes the leaders of queues and partitions across the nodes. Clients stay connected. Each queue or partition pauses for a few milliseconds while its leadership is transferred.',
   run: () => post('rebalance/queues'),
 }).then(done => done !== undefined && page.refresh());

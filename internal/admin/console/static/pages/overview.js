@@ -119,13 +119,13 @@ function figures(o) {
   const before = o.history?.findLast(p => p.waiting !== undefined && p.partial === last.partial && p.at < (last.at ?? 0) - 30_000);
   const growth = before && last.waiting !== undefined ? (last.waiting - before.waiting) / ((last.at - before.at) / 1000) : undefined;
   return facts(['In', rate(sum('in'))], ['Out', rate(sum('out'))],
-    ['Ready in queues', count(sum('waiting')), growth === undefined ? nothing : change(growth)],
+    ['Ready messages', count(sum('waiting')), growth === undefined ? nothing : change(growth)],
     ['Queues and topics', count(sum('objects'))], ['Clients', count(sum('clients')),
       o.refused_10m ? html`<a href="#/events">${count(o.refused_10m)} rejected in the last 10 min</a>` : nothing]);
 }
 
 function looks(o, page) {
-  if (!o.look?.length && o.missing?.includes('look')) return section('Needs attention', html`<p class="quiet">Consumer lag was not reported in time.</p>`);
+  if (!o.look?.length && o.missing?.includes('look')) return section('Needs attention', html`<p class="quiet">The request for consumer lag timed out.</p>`);
   if (!o.look?.length) return section('Needs attention', html`<p class="quiet">No growing queues or lagging consumer groups.</p>`);
   const link = l => (l.kind === 'node' ? to('nodes', l.name) : l.kind === 'group' ? toGroup(l) : toObject(l));
   return section('Needs attention', table(page, { caption: 'Needs attention', rows: o.look, key: l => [l.kind, l.protocol, l.vhost, l.name].join('\n'), columns: [

@@ -18,7 +18,7 @@ export async function load(get, { args: [vhost, name], query }) {
 
 export function view({ policy: p, path, queues }, page) {
   const drop = () => ask({ title: `Delete policy ${p.name}`, action: 'Delete policy', danger: true,
-    text: 'Its settings, including any limits, will stop applying immediately.', run: () => remove(path),
+    text: 'The settings in this policy, including any limits, will stop applying immediately.', run: () => remove(path),
   }).then(done => { if (done !== undefined) location.hash = to('policies'); });
   return html`
     ${crumbs(['Policies', '#/policies'])}
