@@ -184,7 +184,7 @@ func (f *Front) checkNodes(nodes []int32, copies int) error {
 	seen := map[int32]bool{}
 	for _, id := range nodes {
 		if !known[id] || seen[id] {
-			return faultf(errcode.InvalidReplicaAssignment, "Broker %d is unknown, down, or assigned more than once.", id)
+			return faultf(errcode.InvalidReplicaAssignment, "Broker %d in the replica assignment is unknown, down, or listed more than once.", id)
 		}
 		seen[id] = true
 	}

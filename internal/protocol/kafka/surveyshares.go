@@ -149,7 +149,8 @@ func (f *Front) restoreShares(ctx context.Context, name string, at []monitor.Pro
 	for _, p := range at {
 		id, err := hex.DecodeString(p.TopicID)
 		if err != nil || len(id) != 16 || p.Offset == nil {
-			return &core.Error{Op: op, Name: name, Kind: core.Invalid, Detail: "missing offset or invalid topic ID " + p.TopicID}
+			return &core.Error{Op: op, Name: name, Kind: core.Invalid,
+				Detail: "each partition requires an offset and a valid topic ID (got topic ID \"" + p.TopicID + "\")"}
 		}
 		q.Parts = append(q.Parts, group.StatePart{Topic: [16]byte(id), Partition: int32(p.Partition), Start: *p.Offset})
 	}

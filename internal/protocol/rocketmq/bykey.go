@@ -227,7 +227,7 @@ func (s *search) answer() {
 	if len(s.found) == 0 {
 		why := "can not find message, maybe time range not correct"
 		if s.queue != nil && s.c.W.Now().Mono >= s.until {
-			why = "query timed out with no match among the newest messages; specify an earlier end time"
+			why = "query timed out before finding a match (newest messages are searched first); specify an earlier end time"
 		}
 		s.c.FailTo(s.Ask, wire.QueryNotFound, why)
 		return

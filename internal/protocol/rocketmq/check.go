@@ -66,7 +66,7 @@ func (t *transactions) check(h *halves, now core.Now) {
 	}
 	slices.Sort(exhausted)
 	for _, at := range exhausted {
-		t.abandon(h, at, "not committed or rolled back after transactionCheckMax checks")
+		t.abandon(h, at, "transaction is still unresolved after the maximum number of checks (transactionCheckMax)")
 	}
 }
 

@@ -159,7 +159,7 @@ func (c *Conn) sendBack(now core.Now) {
 		return
 	}
 	if err := topology.CheckName(topology.RetryPrefix + group); err != nil || group == "" {
-		c.Fail(wire.InvalidParameter, "the group name is not valid in a retry topic name")
+		c.Fail(wire.InvalidParameter, "cannot derive a valid retry topic name from the group name")
 		return
 	}
 	a, g := c.Ask(), c.f.view.Group(q.Group)

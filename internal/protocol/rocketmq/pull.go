@@ -170,7 +170,7 @@ func (p *pull) read(now core.Now) {
 	}
 	s := p.queue.Stream.Load()
 	if s == nil {
-		p.unavailable(now, "this node has not yet received its metadata; retry the request")
+		p.unavailable(now, "this node has not yet received the queue's metadata; retry the request")
 		return
 	}
 	p.slave = p.c.f.orphaned(s)

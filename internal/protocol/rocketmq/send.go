@@ -236,7 +236,7 @@ func (c *Conn) sendOne(now core.Now, h *sendHeader, g *topology.Group, q *topolo
 			wire.PropUniqueKey, c.f.uniqueKey(now))
 	}
 	if len(m.props) > wire.PropsBytesMax || m.prop(wire.PropInnerCount) != nil {
-		c.Fail(wire.MessageIllegal, "message properties are too large or mark the message as an inner batch")
+		c.Fail(wire.MessageIllegal, "message properties exceed the size limit or include the unsupported property "+wire.PropInnerCount)
 		return
 	}
 	if c.detour(now, h, g, q, &m) {

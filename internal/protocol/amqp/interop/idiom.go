@@ -34,7 +34,7 @@ var AMQP = interop.Idiom{
 	Asynchronous: true,
 	Modes: []interop.Mode{
 		{Mode: "single", Title: "Classic queue", Help: "One replica on one node."},
-		{Mode: "mirror", Title: "Mirrored queue", Help: "Every in-sync replica stores each message, and any of them can take over."},
+		{Mode: "mirror", Title: "Mirrored queue", Help: "Every in-sync replica stores each message, and any in-sync replica can become the leader."},
 		{Mode: "majority", Title: "Quorum queue", Help: "A majority of the replicas stores each message before it is confirmed."},
 	},
 }

@@ -26,7 +26,7 @@ func (c *Settings) begin(h *protocol.Host, tools *management.Server, first amqp.
 	}
 	var steps []func(context.Context) error
 	if user := c.UserWithoutPassword(); user != "" {
-		log.Warn("default_user not created because it has no password; existing users, including guest, are unchanged", "user", user)
+		log.Warn("default_user was not created because no password is set; existing users, including guest, are unchanged", "user", user)
 	} else if first != (amqp.FirstUser{}) {
 		first.Name, first.Password = cmp.Or(first.Name, "guest"), cmp.Or(first.Password, "guest")
 		first.VHost = cmp.Or(first.VHost, "/")

@@ -39,7 +39,7 @@ func (p *Policy) minZonesProblem(cluster front.Cluster) string {
 	}
 	named := core.LayoutOf(slices.DeleteFunc(slices.Clone(nodes), func(n core.NodeInfo) bool { return !slices.Contains(at, n.Node) }))
 	if len(at) > 1 && named.Zones() < want {
-		return fmt.Sprintf("%d zones are required, but the nodes in ha-params span only %d", want, named.Zones())
+		return fmt.Sprintf("%d zones are required, but the nodes in ha-params span only %d zone(s)", want, named.Zones())
 	}
 	return ""
 }

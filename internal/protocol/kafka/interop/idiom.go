@@ -31,7 +31,7 @@ var Kafka = interop.Idiom{
 	Transactions: true,
 	ResetsIdle:   true,
 	Modes: []interop.Mode{
-		{Mode: "insync", Title: "In-sync replicas", Help: "All in-sync replicas store each message before acks=all is acknowledged."},
+		{Mode: "insync", Title: "In-sync replicas", Help: "All in-sync replicas store each message before a write with acks=all is acknowledged."},
 		{Mode: "majority", Title: "Majority", Help: "A majority of the replicas stores each message before it is acknowledged."},
 	},
 }

@@ -42,7 +42,7 @@ func cut(set []byte) (m message, rest []byte, err error) {
 	}
 	b, rest := set[headSize:headSize+size], set[headSize+size:]
 	if crc := crc32.ChecksumIEEE(b[4:]); crc != binary.BigEndian.Uint32(b) {
-		return m, nil, fault(record.ErrCRC, "computed CRC is %08x", crc)
+		return m, nil, fault(record.ErrCRC, "stored CRC is %08x, computed CRC is %08x", binary.BigEndian.Uint32(b), crc)
 	}
 	m.magic, m.attrs, m.r.Stamp = b[4], b[5], -1
 	b = b[6:]

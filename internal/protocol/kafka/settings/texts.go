@@ -62,7 +62,7 @@ var texts = map[string]string{
 	"segment.jitter.ms":   "Maximum random jitter subtracted from segment.ms." + shownOnly,
 	"segment.ms":          "Age at which a segment is closed even if it is not full, in milliseconds.",
 	MinZones: "Minimum number of zones (racks) that must store a record before a write with acks=all is " +
-		"acknowledged. If fewer are available, producers receive NOT_ENOUGH_REPLICAS.",
+		"acknowledged. If fewer zones are available, producers receive NOT_ENOUGH_REPLICAS.",
 	"trine.mode": "Replication mode: in-sync (as in Kafka) or majority (Raft, with a flush to disk " +
 		"on each replica).",
 	"unclean.leader.election.enable": "Whether an out-of-sync replica can become leader if no in-sync replica " +
@@ -74,7 +74,7 @@ var texts = map[string]string{
 	LeaderRate: "Maximum rate at which a broker sends data to out-of-sync replicas, in bytes per second; 0 means no limit.",
 	FollowerRate: "Maximum rate at which a broker receives data for its out-of-sync replicas, in bytes per second; " +
 		"0 means no limit.",
-	BetweenDisks: "Maximum rate of replica moves between log directories. A Trine node has only one." + shownOnly,
+	BetweenDisks: "Maximum rate of replica moves between log directories. A Trine node has only one log directory." + shownOnly,
 
 	"background.threads":                "Number of threads for background tasks." + shownOnly,
 	"log.cleaner.backoff.ms":            "How long the log cleaner sleeps when there is nothing to compact." + shownOnly,
@@ -111,7 +111,7 @@ var texts = map[string]string{
 	"group.max.session.timeout.ms":            "Maximum session.timeout.ms that a consumer can request.",
 	"group.max.size":                          "Maximum number of members in a group.",
 	"group.min.session.timeout.ms":            "Minimum session.timeout.ms that a consumer can request.",
-	"group.share.assignors":                   "Partition assignors for share groups. Only one is available.",
+	"group.share.assignors":                   "Partition assignors for share groups. Only one assignor is available.",
 	"group.share.max.heartbeat.interval.ms":   "Maximum share.heartbeat.interval.ms that can be set for a group.",
 	"group.share.max.record.lock.duration.ms": "Maximum share.record.lock.duration.ms that can be set for a group.",
 	"group.share.max.session.timeout.ms":      "Maximum share.session.timeout.ms that can be set for a group.",
@@ -154,7 +154,7 @@ var texts = map[string]string{
 	"transaction.max.timeout.ms":           "Maximum transaction.timeout.ms that a producer can request.",
 	"transaction.state.log.num.partitions": "Number of partitions of the transaction state topic.",
 	"transactional.id.expiration.ms":       "Time after which an unused transactional ID expires, in milliseconds.",
-	"socket.request.max.bytes":             "Maximum size of a request, in bytes. A larger request closes the connection.",
+	"socket.request.max.bytes":             "Maximum size of a request, in bytes. The broker closes the connection if a request is larger.",
 
 	"consumer.heartbeat.interval.ms": "Heartbeat interval for members of this consumer group (KIP-848), in milliseconds.",
 	"consumer.session.timeout.ms":    "Session timeout for members of this consumer group (KIP-848), in milliseconds.",

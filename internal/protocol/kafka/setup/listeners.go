@@ -30,9 +30,11 @@ func (d *kafkaDoor) secured() bool { return strings.HasSuffix(d.name, ssl) }
 
 // Check refuses what cannot work.
 func (c *Settings) Check(n *protocol.Node) error {
-	if copies := c.Copies; copies < 1 || copies > 7 || c.MinInSync < 1 || c.MinInSync > copies {
-		return fmt.Errorf("invalid --kafka-replicas %d or --kafka-min-in-sync %d: the replication factor must be from 1 to 7, "+
-			"and the minimum number of in-sync replicas from 1 to the replication factor", copies, c.MinInSync)
+	if c.Copies < 1 || c.Copies > 7 {
+		return fmt.Errorf("invalid --kafka-replicas %d: must be from 1 to 7", c.Copies)
+	}
+	if c.MinInSync < 1 || c.MinInSync > c.Copies {
+		return fmt.Errorf("invalid --kafka-min-in-sync %d: must be from 1 to the replication factor (--kafka-replicas is %d)", c.MinInSync, c.Copies)
 	}
 	if _, err := c.rules(); err != nil {
 		return err

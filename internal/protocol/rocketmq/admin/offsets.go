@@ -172,7 +172,7 @@ func (s *Service) resetOffsets(c *remoting.Conn, broker string, _ core.Now) {
 				ps = append(ps, Place{e.queue, e.at})
 			}
 			if len(ps) == 0 {
-				c.Locked(func(core.Now) { c.FailTo(a, wire.SystemError, "no queue of topic "+topic+" is reachable") })
+				c.Locked(func(core.Now) { c.FailTo(a, wire.SystemError, "all queues of topic "+topic+" are unreachable") })
 				return
 			}
 			s.host.Seek(group, ps, func(err error) {

@@ -119,7 +119,7 @@ func (s *Service) consumer(c *remoting.Conn) (*topology.Topic, *dispatch.Request
 			c.Fail(wire.InvalidParameter, fmt.Sprintf("group %.255s requires the attribute lite.bind.topic=%s", g.Name, t.Name))
 		}
 	case id == "" || max(len(id), len(c.Cmd.Get("attemptId"))) > idMax:
-		c.Fail(wire.InvalidParameter, fmt.Sprintf("the client ID is required, and client and attempt IDs cannot exceed %d bytes", idMax))
+		c.Fail(wire.InvalidParameter, fmt.Sprintf("client ID must be 1 to %d bytes long, and attempt ID must be at most %[1]d bytes", idMax))
 	default:
 		return t, &dispatch.Request{Client: dispatch.Client{Group: g.Name, ID: id}, Rules: g.LiteRules()}
 	}

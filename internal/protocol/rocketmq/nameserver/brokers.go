@@ -16,7 +16,7 @@ func (s *Server) registerBroker(c *remoting.Conn, now core.Now) {
 	r, err := route.Read(&c.Cmd)
 	if err == nil && s.own != nil && s.own.has(r.Name) {
 		err = &core.Error{Op: "register broker", Name: r.Name, Kind: core.Exist,
-			Detail: "the name is used by a broker of this cluster"}
+			Detail: "the broker name is already in use in this cluster"}
 	}
 	var master route.Answer
 	if err == nil {

@@ -37,7 +37,7 @@ func (s *Service) deadLetter(group string, parts []*part) {
 			held := []ledger.Held{{Offset: core.Offset(m.QueueOffset), At: t.take.At}}
 			s.host.Bury(group, t.d.q.Load(), m, func(err error) {
 				if err != nil {
-					s.o.Log.Warn("failed to store a dead letter; will retry", "group", group, "stream", t.d.q.Load().Name,
+					s.o.Log.Warn("failed to move message to dead-letter queue; will retry", "group", group, "stream", t.d.q.Load().Name,
 						"offset", m.QueueOffset, "err", err)
 					return
 				}

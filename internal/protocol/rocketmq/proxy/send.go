@@ -135,7 +135,7 @@ func checkProperties(all map[string]string) *v2.Status {
 		case ofSystem[k]:
 			return status(v2.Code_ILLEGAL_MESSAGE_PROPERTY_KEY, "property is used by system: "+k)
 		case strings.TrimSpace(k) == "" || !wire.PropSafe([]byte(k)) || !wire.PropSafe([]byte(v)):
-			return status(v2.Code_ILLEGAL_MESSAGE_PROPERTY_KEY, "property name is empty, or the property contains a control character")
+			return status(v2.Code_ILLEGAL_MESSAGE_PROPERTY_KEY, "property names cannot be blank, and names and values cannot contain control characters")
 		}
 	}
 	if size > propertyBytesMax {

@@ -75,7 +75,7 @@ func (g *GroupConf) Check() error {
 	switch g.Mode {
 	case ModeSingle:
 		if g.Copies > 1 {
-			return bad("mode single requires 1 replica, got %d", g.Copies)
+			return bad("mode \"single\" requires a replication factor of 1, got %d", g.Copies)
 		}
 	case ModeAsync, ModeSync, ModeStrict, ModeDLedger:
 		if g.Copies < 0 || g.Copies > 7 || g.Copies == 1 {
@@ -85,7 +85,7 @@ func (g *GroupConf) Check() error {
 		return bad("unknown mode %q (use single, async, sync, strict or dledger)", g.Mode)
 	}
 	if g.Promote && g.Mode != ModeSync && g.Mode != ModeStrict {
-		return bad("replica promotion requires mode sync or strict")
+		return bad("replica promotion requires mode \"sync\" or \"strict\"")
 	}
 	return g.Policy().Check()
 }

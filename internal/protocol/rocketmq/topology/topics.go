@@ -317,7 +317,7 @@ func (v *View) SetGroup(name string, conf GroupConf, done func(error)) {
 	}
 	if err := CheckName(name); err != nil || name[0] == '%' || name == SharedGroup {
 		done(&core.Error{Op: "configure broker group", Name: name, Kind: core.Invalid, Err: err,
-			Detail: "the name may contain only the characters |a-zA-Z0-9_- and must not be " + SharedGroup})
+			Detail: "the name may contain only letters, digits, '|', '_' and '-', and must not be " + SharedGroup})
 		return
 	}
 	if cluster := v.core.Cluster(); conf.Policy().MinZones > v.Group(name).MinZones {

@@ -56,7 +56,7 @@ func (t *Table) Register(now core.Time, conn uint64, r *Registration) (Answer, e
 	if n == nil {
 		n = &name{cluster: r.Cluster, brokers: map[int64]*broker{}, topics: map[string]*queues{}}
 	} else if n.cluster != r.Cluster {
-		return Answer{}, refused(r, "the name is already used by a broker of cluster %q", n.cluster)
+		return Answer{}, refused(r, "the broker name is already in use in cluster %q", n.cluster)
 	}
 	last, known := n.at(r.Addr) // what this broker was until now
 	old := n.brokers[r.ID]
@@ -64,7 +64,7 @@ func (t *Table) Register(now core.Time, conn uint64, r *Registration) (Answer, e
 		return Answer{}, nil // whom it wants to replace is newer
 	}
 	if old == nil && len(r.Topics) == 1 {
-		return Answer{}, refused(r, "a broker must be registered before it registers a single topic")
+		return Answer{}, refused(r, "the broker must complete a full registration before it can register an individual topic")
 	}
 	if more := len(r.Topics); t.entries+more > entriesMax {
 		return Answer{}, refused(r, "too many topics: %d are registered, and the limit is %d", t.entries, entriesMax)
