@@ -96,7 +96,7 @@ func (s *clusterStatus) line() string {
 		}
 	}
 	if n := len(s.Warnings); n > 0 {
-		why = append(slices.Clip(why), count(n, "warning")+" about zones, see trine status")
+		why = append(slices.Clip(why), count(n, "zone warning")+" (see trine status)")
 	}
 	return strings.ToUpper(s.Verdict) + "  " + strings.Join(why, "; ")
 }

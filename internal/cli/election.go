@@ -58,7 +58,7 @@ func (c *client) electCommand() *cobra.Command {
 		},
 	}
 	cmd.Flags().Int32Var(&node, "node", 0, "ID of the node whose replica becomes leader")
-	cmd.Flags().BoolVar(&e.ask.Force, "force", false, "elect even if other replicas may return or have more messages")
+	cmd.Flags().BoolVar(&e.ask.Force, "force", false, "elect the replica even if other replicas may come back online or have more messages")
 	cmd.Flags().BoolVar(&e.ask.DryRun, "dry-run", false, "show what may be lost without making changes")
 	cmd.Flags().BoolVar(&e.yes, "yes", false, "skip the confirmation prompt")
 	cmd.Flags().BoolVar(&e.json, "json", false, "output as JSON")
@@ -111,7 +111,7 @@ func (e *electing) run(name string, in io.Reader, out io.Writer) error {
 	case !majority && e.ask.Node == 0:
 		return errors.New("specify the node whose replica should become leader with --node")
 	case !majority && e.ask.DryRun:
-		return errors.New("--dry-run is supported only in majority mode")
+		return errors.New("--dry-run is supported only for queues and partitions that use majority replication")
 	case majority:
 		if err := e.plan(name, in, out); err != nil || e.ask.DryRun {
 			return err

@@ -56,7 +56,7 @@ func (c *client) failureTimeout(args []string) (t admin.FailureTimeout, err erro
 		return t, err
 	}
 	if v.FailureTimeout.TimeoutMs == 0 {
-		return t, errors.New("the node runs an earlier release, whose failure timeout is fixed at 1s; upgrade it first")
+		return t, errors.New("the node runs an older release in which the failure timeout is fixed at 1s; upgrade the node first")
 	}
 	if len(args) == 0 {
 		return v.FailureTimeout, nil
@@ -69,9 +69,9 @@ func printFailureTimeout(t admin.FailureTimeout) {
 	ms := func(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
 	term.Printf("The failure timeout is %v.\n", ms(t.TimeoutMs))
 	if t.LeaseMs < t.TimeoutMs {
-		term.Printf("The previous timeout (%v) applies until all running nodes have applied the change.\n", ms(t.LeaseMs))
+		term.Printf("The previous timeout (%v) remains in effect until all running nodes have applied the change.\n", ms(t.LeaseMs))
 	}
 	if t.WaitMs > t.TimeoutMs {
-		term.Printf("The previous timeout applies until %v after all running nodes have applied the change.\n", ms(t.WaitMs))
+		term.Printf("The previous timeout remains in effect for another %v after all running nodes have applied the change.\n", ms(t.WaitMs))
 	}
 }

@@ -242,7 +242,7 @@ func (c *client) olderStatus(prefix string, s *clusterStatus) error {
 		s.Nodes = append(s.Nodes, admin.NodeHealth{Node: n})
 	}
 	s.Verdict, s.At = unknown, core.Stamp(time.Now().UnixMilli())
-	s.Next = []string{"query an upgraded node; this node runs an older release that does not report cluster health"}
+	s.Next = []string{"this node runs an older release that does not report cluster health; query an upgraded node with --http"}
 	err := c.call(http.MethodGet, "streams", url.Values{"prefix": {prefix}, "ends": {"all"}}, nil, &s.Health.Streams)
 	for i := range s.Nodes {
 		n := &s.Nodes[i]

@@ -55,7 +55,7 @@ func (s *clusterStatus) causes(w io.Writer) {
 		case "one_zone":
 			fmt.Fprintf(w, "The in-sync replicas of %s are all in one zone.\n", count(r.Count, "queue or partition", "queues and partitions"))
 		case "metadata_stalled":
-			fmt.Fprintf(w, "The cluster metadata cannot change: %s.\n", r.Because)
+			fmt.Fprintf(w, "The cluster metadata cannot be updated: %s.\n", r.Because)
 		}
 	}
 	if n := len(s.Unanswered); n > 0 {

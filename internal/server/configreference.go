@@ -19,7 +19,7 @@ type setting struct {
 func configReferenceCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "reference",
-		Short:   "Print the reference of all settings as Markdown",
+		Short:   "Print the configuration reference as Markdown",
 		Example: "  trine config reference > settings.md",
 		Args:    cobra.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return writeReference(cmd.OutOrStdout()) },

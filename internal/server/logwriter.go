@@ -57,7 +57,7 @@ func (w *logWriter) drain() {
 	for len(w.pending) > 0 {
 		lines := w.pending
 		if w.dropped > 0 {
-			lines = fmt.Appendf(lines, "time=%s level=WARN msg=\"log output was blocked; lines dropped\" lines=%d\n",
+			lines = fmt.Appendf(lines, "time=%s level=WARN msg=\"log output stalled; lines dropped\" lines=%d\n",
 				time.Now().Format("2006-01-02T15:04:05.000Z07:00"), w.dropped)
 		}
 		w.pending, w.dropped = nil, 0

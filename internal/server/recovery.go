@@ -98,7 +98,7 @@ func (r *recovering) run(in io.Reader, out io.Writer) error {
 		if r.json {
 			return r.print(out, s.Last)
 		}
-		fmt.Fprintf(out, "Node %d has already been recovered without %s and can be started. To see the report: trine node recover --report --data %s\n",
+		fmt.Fprintf(out, "Node %d has already been recovered from the loss of %s and can be started. To see the report: trine node recover --report --data %s\n",
 			s.Disk.Node, named(lost), r.data)
 		return nil
 	}
@@ -157,7 +157,7 @@ func (r *recovering) explain(in io.Reader, out io.Writer, s *node.Survivor, plan
 		return err
 	}
 	if r.dry {
-		fmt.Fprintln(out, "Nothing was changed.")
+		fmt.Fprintln(out, "Dry run: no changes were made.")
 		return nil
 	}
 	if r.yes {

@@ -71,7 +71,7 @@ func (c *config) guard(log *slog.Logger) (g guard, err error) {
 	case near:
 	case formed:
 		log.Warn("cluster has no secret: anyone who can reach --listen can join and administer it; restart each node "+
-			"with --secret-file and --secret-optional, then again without --secret-optional", "listen", c.Listen)
+			"with --secret-file and --secret-optional, then restart each node without --secret-optional", "listen", c.Listen)
 	default:
 		g.noCluster = fmt.Errorf("--listen %s is reachable from other hosts, so a new cluster requires node authentication: "+
 			"set --tls-ca, or generate a secret with trine secret new and pass it to every node with --secret-file", c.Listen)

@@ -160,7 +160,7 @@ func (t *tlsConfig) separate() error {
 		for _, c := range clients {
 			if bytes.Equal(n.RawSubjectPublicKeyInfo, c.RawSubjectPublicKeyInfo) ||
 				c.CheckSignatureFrom(n) == nil {
-				return fmt.Errorf("CA %q in --tls-ca also covers the certificates of --tls-clients-ca, so any client could "+
+				return fmt.Errorf("CA %q in --tls-ca signed or shares a key with a CA in --tls-clients-ca, so any client could "+
 					"join as a node; use separate CAs", n.Subject)
 			}
 		}

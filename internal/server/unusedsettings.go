@@ -40,6 +40,6 @@ func (c *config) uses(key string) bool {
 // warnUnused logs the settings that have no effect. They are accepted so that all roles can share one file.
 func (c *config) warnUnused(log *slog.Logger) {
 	if len(c.unused) > 0 {
-		log.Warn("settings have no effect in this role", "roles", strings.Join(c.Roles, ","), "settings", strings.Join(c.unused, " "))
+		log.Warn("ignoring settings that do not apply to this role", "roles", strings.Join(c.Roles, ","), "settings", strings.Join(c.unused, " "))
 	}
 }

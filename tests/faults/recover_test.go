@@ -57,7 +57,7 @@ func refusesOtherRecoveries(t *testing.T, c *nodes.Cluster) {
 		{"--lost 2,3,4 --dry-run", "has no record of node 4"},
 		{"--yes", "--lost is required"},
 		{"--lost 2,3", "confirm with --yes"},
-		{"--lost 2,3 --dry-run", "Nothing was changed"},
+		{"--lost 2,3 --dry-run", "Dry run: no changes were made"},
 		{"--report", "quorum recovery has not been run on this node"},
 	} {
 		args := append([]string{"node", "recover", "--data", c.Node(1)}, strings.Fields(one.args)...)

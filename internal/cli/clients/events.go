@@ -3,7 +3,6 @@ package clients
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -72,8 +71,11 @@ func Events() *cobra.Command {
 			if c.protocol != "" && !slices.Contains(protocols, strings.ToLower(c.protocol)) {
 				return fmt.Errorf("unknown protocol %q (use %s)", c.protocol, interop.Words(protocols, "or"))
 			}
-			if c.count < 0 || c.since < 0 {
-				return errors.New("--count and --since must not be negative")
+			if c.count < 0 {
+				return fmt.Errorf("invalid --count %d: must not be negative", c.count)
+			}
+			if c.since < 0 {
+				return fmt.Errorf("invalid --since %v: must not be negative", c.since)
 			}
 			if follow {
 				return c.follow(cmd.OutOrStdout(), cmd.ErrOrStderr())

@@ -218,7 +218,7 @@ func (c *commands) unbind(path, key string, a []string) error {
 		}
 	}
 	if !found {
-		return fmt.Errorf("%q is not bound to %q with routing key %q", a[1], a[0], key)
+		return fmt.Errorf("%q is not bound to exchange %q with routing key %q", a[1], a[0], key)
 	}
 	return nil
 }

@@ -46,7 +46,7 @@ var kafkaRules = []rule{
 	{`(metadata\.)?log\.dirs?`, "", Skipped, dataFormat + ", and copy topics with MirrorMaker"},
 	{`(offsets\.topic|transaction\.state\.log|share\.coordinator\.state\.topic)\.replication\.factor`, "[1-3]", Skipped,
 		"Trine's internal topics have at least three replicas, or one per node if the cluster has fewer than three nodes"},
-	{`.*\.min\.isr`, "1", Skipped, "1 is the lowest possible value and has no effect"},
+	{`.*\.min\.isr`, "1", Skipped, "a minimum of 1 in-sync replica imposes no restriction"},
 	{`.*\.min\.isr`, "", Warning, "Trine has no separate min.insync.replicas for internal topics; check kafka.min-in-sync"},
 	{`num\..*threads.*|num\.replica\.fetchers|background\.threads`, "", Skipped, "Trine uses all CPUs automatically"},
 	{`log\.retention\.check\.interval\.ms|offsets\.retention\.check\.interval\.ms|log\.(segment\.delete\.delay|flush\.(offset|start|scheduler))\..*|` +

@@ -60,7 +60,7 @@ func (c *converter) addProperty(place, key, value string) {
 	}
 	if key == "fileReservedTime" && l.value != value {
 		l.handled = true
-		l.fail("RocketMQ ignores a number with trailing spaces and keeps messages for 72 hours; remove the spaces or the line")
+		l.fail("the value has trailing spaces, so RocketMQ ignores it and keeps messages for 72 hours; remove the spaces or the line")
 	}
 	c.add(l)
 }

@@ -31,7 +31,7 @@ func (e *examination) addresses() {
 		switch {
 		case h == nil:
 		case h.process != 0 && !h.is("trine"):
-			e.problem(ofAddresses, fmt.Sprintf("stop that process, or choose another port with --%s", l.Flag), "%s (--%s) is in use by %s",
+			e.problem(ofAddresses, fmt.Sprintf("stop the process that uses the port, or choose another port with --%s", l.Flag), "%s (--%s) is in use by %s",
 				l.At, l.Flag, h)
 			continue
 		case everywhere(l.At) && e.known && !h.everywhere():
@@ -46,7 +46,7 @@ func (e *examination) addresses() {
 	}
 	switch {
 	case free == len(e.Listeners):
-		e.warn(ofAddresses, "start it with trine serve or systemctl start trine", "the node is not running; its %d ports are free", free)
+		e.warn(ofAddresses, "start the node with trine serve or systemctl start trine", "the node is not running; its %d ports are free", free)
 	case free > 0 && e.running != 0:
 		for i, l := range e.Listeners {
 			if taken[i] == nil {
@@ -111,7 +111,7 @@ func (e *examination) secondLoopback(l Listener) {
 	}
 	number, _ := strconv.Atoi(port) // it was one before
 	if h := on(e.sockets, "::1", number); h != nil && !h.is("trine") {
-		e.problem(ofAddresses, "stop that process, or connect clients to 127.0.0.1",
+		e.problem(ofAddresses, "stop the process that listens on [::1], or connect clients to 127.0.0.1",
 			"clients that connect to localhost may reach %s on [::1]:%s instead",
 			h, port)
 	}

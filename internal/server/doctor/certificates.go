@@ -73,7 +73,7 @@ func (e *examination) names(leaf *x509.Certificate) {
 	}
 	for _, host := range hosts {
 		if err := leaf.VerifyHostname(host); err != nil {
-			e.problem(ofCertificates, "issue a certificate for that name, or change --advertise",
+			e.problem(ofCertificates, "issue a certificate for the advertised host, or change --advertise",
 				"the advertised host %s is not covered by %s: %v", host, e.Cert, err)
 			continue
 		}
@@ -91,7 +91,7 @@ func (e *examination) signers(leaf *x509.Certificate, others *x509.CertPool) {
 		for _, use := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
 			_, err := leaf.Verify(x509.VerifyOptions{Roots: roots, Intermediates: others, KeyUsages: []x509.ExtKeyUsage{use}})
 			if err != nil {
-				e.problem(ofCertificates, "sign it with the CA in --tls-ca for server and client authentication, and append any intermediate certificates",
+				e.problem(ofCertificates, "sign the certificate with the CA in --tls-ca for server and client authentication, and append any intermediate certificates",
 					"other nodes will reject %s: %v", e.Cert, err)
 				return
 			}

@@ -26,7 +26,7 @@ func (e *examination) cluster() {
 		host, port, err := net.SplitHostPort(e.Peers[n])
 		if err == nil && n != e.Number {
 			if err = e.answers(host, port); err != nil {
-				e.warn(ofAddresses, "start that node, and check the firewall", "node %d is unreachable at %s: %v", n,
+				e.warn(ofAddresses, "make sure that the unreachable node is running, and check the firewall", "node %d is unreachable at %s: %v", n,
 					e.Peers[n], err)
 				continue
 			}
@@ -88,7 +88,7 @@ func (e *examination) clocks(nodes []admin.NodeHealth) {
 		off, err := e.apart("http://" + at + "/livez")
 		switch {
 		case err != nil:
-			e.warn(ofClocks, "allow connections from this host to that node's HTTP port", "failed to read the clock of node %d: %v", n.Node.Node, err)
+			e.warn(ofClocks, "allow connections from this host to the HTTP port of every node", "failed to read the clock of node %d: %v", n.Node.Node, err)
 		case off > clocksMax || off < -clocksMax:
 			e.problem(ofClocks, "synchronize the clocks of all nodes with NTP (chrony or systemd-timesyncd)",
 				"the clock of node %d differs from this host's by %v, which affects message expiration and delays", n.Node.Node, off)
