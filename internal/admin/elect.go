@@ -82,7 +82,7 @@ func (s *side) electAlone(ctx context.Context, st *core.Stream, ask *Elect) (*Re
 	}
 	all := s.remains(ctx, st.Name, ask.Force)
 	if len(all) == 0 {
-		return nil, refused(core.Unavailable, "no reachable node reported a replica")
+		return nil, refused(core.Unavailable, "no replica was found on any reachable node")
 	}
 	r := &all[0]
 	if ask.Node != 0 {

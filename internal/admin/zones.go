@@ -138,7 +138,7 @@ func replicaWarnings(o *core.Outlook, zones []core.Zone, found []*core.Stream, s
 			all = append(all, Warning{kind, len(names), list + text})
 		}
 	}
-	remedy := "a majority of the replicas, or min.insync.replicas of them, must remain when any one zone fails"
+	remedy := "place the replicas so that a majority (in insync mode, at least min.insync.replicas) remains if any one zone fails"
 	if sites == 2 {
 		remedy = "a two-site cluster needs four replicas, two per site, and min.insync.replicas of at most 2"
 	}

@@ -349,7 +349,7 @@ func (n *Node) judge(h wire.Hello) (wire.Refusal, string) {
 				n.self.Node, k.peer)
 		}
 		if time.Duration(silence) < n.failureTimeout() {
-			return wire.NotReady, fmt.Sprintf("the previous process of %v may still have its lease", k.peer)
+			return wire.NotReady, fmt.Sprintf("the previous process of %v may still hold a lease", k.peer)
 		}
 		k.end(errReplaced)
 	}

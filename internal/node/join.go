@@ -86,7 +86,7 @@ func (n *Node) joinOnce(refusals *shut) (f found, waits, err error) {
 			problems = append(problems, fmt.Errorf("node %d: %s", ids[i], r.answer.Detail))
 		case r.answer.Cluster != 0 && f.cluster != 0 && r.answer.Cluster != f.cluster:
 			return found{}, nil, &core.Error{Op: "join cluster", Kind: core.Conflict, Detail: fmt.Sprintf(
-				"the configured peers belong to different clusters (node %d to %016x, another to %016x); "+
+				"the configured peers belong to different clusters (node %d is in cluster %016x, but another peer is in cluster %016x); "+
 					"check --peers", ids[i], r.answer.Cluster, f.cluster)}
 		case r.answer.Cluster != 0:
 			f = found{cluster: r.answer.Cluster, voters: r.answer.Voters, addresses: r.answer.Addresses,
@@ -218,7 +218,7 @@ func (n *Node) judgeJoin(ask *core.Join) *core.JoinAnswer {
 		if i.Node == ask.Peer.Node && i.Alive && i.Disk != ask.Peer.Disk {
 			// Were it linked now, its former run would look alive and could not be fenced.
 			a.Kind, a.Detail = core.Unavailable, fmt.Sprintf("node %d is still registered as running with "+
-				"disk %016x; that process must stop first", i.Node, uint64(i.Disk))
+				"disk %016x; stop the process that uses that disk first", i.Node, uint64(i.Disk))
 			return a
 		}
 	}

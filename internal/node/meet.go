@@ -176,11 +176,11 @@ func (n *Node) answerMeet(c net.Conn, ask *core.Meet) *core.Meet {
 	a.Cluster, a.Lost = f.Cluster, f.LostNodes()
 	switch {
 	case !sameNodes(a.Lost, ask.Lost):
-		return refuse("recovery was started there with --lost %s, but on node %d with --lost %s; "+
-			"run `trine node recover` with the same list on both", nodeList(a.Lost), ask.Peer.Node, nodeList(ask.Lost))
+		return refuse("recovery was started with --lost %s on that node, but with a different list on node %d (--lost %s); "+
+			"run `trine node recover` with the same list on both nodes", nodeList(a.Lost), ask.Peer.Node, nodeList(ask.Lost))
 	case f.Phase > recovery.Waits:
 		if !slices.ContainsFunc(f.Outcome.Report.Survivors, func(p recovery.Place) bool { return p.Disk == ask.Peer.Disk }) {
-			return refuse("recovery completed without this disk; start node %d with an empty data directory", ask.Peer.Node)
+			return refuse("recovery completed without the data directory of node %d; start node %[1]d with an empty data directory", ask.Peer.Node)
 		}
 		a.Outcome = recovery.EncodeOutcome(f.Outcome)
 	case has == nil:

@@ -98,7 +98,7 @@ func (r *resolver) resolve(host string) (addresses []netip.Addr, current bool, e
 		r.mu.Lock()
 	}
 	if len(h.addresses) == 0 {
-		return nil, false, cmp.Or(h.err, fmt.Errorf("lookup %s: no response from the name server yet", host))
+		return nil, false, cmp.Or(h.err, fmt.Errorf("lookup %s: no response from the DNS server yet", host))
 	}
 	addresses = slices.Clone(h.addresses)
 	if i := slices.Index(addresses, h.preferred); i > 0 {
@@ -128,7 +128,7 @@ func (r *resolver) refresh(host string, h *resolvedHost) {
 		r.log.Warn("failed to resolve a peer's host name", "host", host, "err", err, "last_addresses", h.addresses)
 	case took > lookupWait:
 		h.logged = h.finished
-		r.log.Warn("slow name lookup; check the name servers in /etc/resolv.conf", "host", host, "took", took)
+		r.log.Warn("slow DNS lookup; check the DNS servers in /etc/resolv.conf", "host", host, "took", took)
 	}
 }
 

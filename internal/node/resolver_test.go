@@ -45,7 +45,7 @@ func TestPeersLinkThroughASlowNameServerAndKeepTheLastAddress(t *testing.T) {
 	}
 	mustStart(t, second)
 	eventually(t, "the link is up again", func() bool { return a.script.count("up 2") == 2 }, a)
-	if !a.logged.has("slow name lookup") {
+	if !a.logged.has("slow DNS lookup") {
 		t.Error("the slow lookup is not logged")
 	}
 }

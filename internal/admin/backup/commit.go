@@ -69,7 +69,7 @@ func (r *restoring) commit(ctx context.Context, done *Restored) error {
 	defer cancel()
 	skipped, err := s.applyPending(ctx, true)
 	if err != nil {
-		skipped = append(skipped, fmt.Sprintf("the offsets of some consumer groups are not applied yet (%v); "+
+		skipped = append(skipped, fmt.Sprintf("the offsets of some consumer groups have not been restored yet (%v); "+
 			"the cluster keeps retrying, and these groups are paused until it succeeds", err))
 	}
 	done.Notes = slices.Concat(done.Notes, notes, skipped)

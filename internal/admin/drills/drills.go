@@ -236,7 +236,7 @@ func (d *Drills) seats(w *Wanted) ([]core.NodeID, error) {
 		return refuse("only one replica is online, so no other node can take over")
 	case w.Fault == Death:
 		if first(func(n core.NodeID) bool { return n != self }); at[0] == self {
-			return refuse(fmt.Sprintf("the only online replica is on node %d, which would run the drill; "+
+			return refuse(fmt.Sprintf("the only online replica is on node %d, which cannot both run the drill and be stopped; "+
 				"start the drill on another node", self))
 		}
 	}

@@ -94,7 +94,7 @@ func (m *Metrics) traffic(p *prom.Page) {
 		func(of interop.Protocol) uint64 { return totals[of].Out.Messages })
 	perProtocol(p, "trine_bytes_out_total", prom.Counter, "Total size of delivered messages in bytes.",
 		func(of interop.Protocol) uint64 { return totals[of].Out.Bytes })
-	p.Family("trine_message_bytes", prom.Histogram, "Size of published messages in bytes. Messages in a batch count as the batch's average size.")
+	p.Family("trine_message_bytes", prom.Histogram, "Size of published messages in bytes. Each message in a batch is recorded with the batch's average message size.")
 	for _, i := range interop.All() {
 		s := m.o.Traffic.For(i.Protocol).Sizes()
 		p.Buckets(protocolLabel(i.Protocol), counters.SizeBounds[:], s.Counts[:], float64(s.Bytes))

@@ -219,7 +219,7 @@ func (c *Catalog) wrong(st *stream) string {
 	case st.Policy.Raft() && (st.lead != 0 || st.Leader != 0):
 		return fmt.Sprintf("a leader is assigned (node %d, disk %d), but Raft elects its own leader", st.Leader, st.lead)
 	case !st.Policy.Raft() && (st.member(st.lead) < 0 || st.InSyncCount() == 0):
-		return fmt.Sprintf("the leader's disk %d has no replica, or no replica is in sync (%d in sync)", st.lead, st.InSyncCount())
+		return fmt.Sprintf("expected a replica on the leader's disk %d and at least one in-sync replica (found %d in sync)", st.lead, st.InSyncCount())
 	case st.Leader != 0 && st.Leader != c.disks[st.lead]:
 		return fmt.Sprintf("the leader is node %d, but the leader replica is on node %d", st.Leader, c.disks[st.lead])
 	case len(st.Members) == 0 || len(st.to) > len(st.Members) && !st.Changing:

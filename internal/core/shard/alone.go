@@ -81,7 +81,7 @@ func (s *Shard) goOnAlone(e *core.Elect, done func(error)) {
 			return
 		}
 		st := s.machine.ByName(e.Stream)
-		s.note(4, "forced election: replica continues without the rest of its Raft group", "stream", st.Name, "complete_to", r.Held,
+		s.note(4, "forcing this replica to become leader without the rest of its Raft group", "stream", st.Name, "complete_to", r.Held,
 			"end", r.End)
 		s.changeAlone(catalog.GoesAlone(st, s.cfg.Self.Disk), done)
 	})

@@ -138,6 +138,6 @@ func (s *Shard) logVerdict(was, now *verdict) {
 		s.note(4, "node is partially connected", "unreachable", now.unreachable)
 	}
 	if now.penalty == 0 && was.penalty > 0 && now.disk == core.DiskHealthy {
-		s.note(0, "node is eligible for leadership again")
+		s.note(0, "node's probation period has ended")
 	}
 }

@@ -20,7 +20,7 @@ func (s *Shard) operate(o *core.Operation, done func(error)) {
 	case o.Drain != nil:
 		s.command("drain node", 2, catalog.Drain(*o.Drain), done)
 	case o.Remove != nil && !s.isDraining(o.Remove.Node) && s.supportsForLong(o.Remove.Node):
-		done(core.Fail("remove node", core.Unavailable, "node %d is running and holds a lease longer than one second; "+
+		done(core.Fail("remove node", core.Unavailable, "node %d is running and holds a lease that lasts longer than one second; "+
 			"drain it first: trine node drain %[1]d", o.Remove.Node))
 	case o.Remove != nil:
 		r := *o.Remove

@@ -121,7 +121,7 @@ func (s *Shard) tendVersion() {
 	}
 	if k.since == 0 {
 		k.since = s.now.Mono
-		s.note(0, "all nodes support a newer cluster version; rollback remains possible until it is raised "+
+		s.note(0, "all nodes support a newer cluster version; rollback remains possible until the version is raised "+
 			"automatically or with `trine cluster raise`", "to", r.To, "hours", after/core.Hour)
 	}
 	left := k.since + after - s.now.Mono

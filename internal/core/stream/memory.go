@@ -33,8 +33,8 @@ const (
 	Crowded                      // too many transactions are open, or were rolled back
 )
 
-var verdictTexts = [...]string{"new", "repeated", "repeated, place forgotten", "gap", "fenced", "not begun",
-	"in a transaction", "an earlier coordinator's", "too many transactions"}
+var verdictTexts = [...]string{"new", "repeated", "repeated, offset unknown", "gap", "fenced", "not begun",
+	"in a transaction", "stale coordinator epoch", "too many transactions"}
 
 func (v Verdict) String() string { return verdictTexts[v] }
 

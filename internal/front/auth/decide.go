@@ -34,7 +34,7 @@ const (
 	IsDisabled  Reason = "user is disabled"
 	NotNear     Reason = "user may connect from localhost only"
 	Unreadable  Reason = "access rules cannot be read"
-	DeniedBy    Reason = "blocked by a deny rule"
+	DeniedBy    Reason = "denied by an access rule"
 	NothingSaid Reason = "no access rule allows this operation"
 )
 

@@ -94,10 +94,13 @@ func (s *Survey) ownQueue(ctx context.Context, id core.StreamID, from core.Offse
 
 // tellQueue answers another node.
 func (s *Survey) tellQueue(ctx context.Context, q url.Values) (any, error) {
-	id, err1 := strconv.ParseUint(q.Get("stream"), 10, 64)
-	from, err2 := strconv.ParseInt(q.Get("from"), 10, 64)
-	if err1 != nil || err2 != nil {
-		return nil, wrong("stream", q.Get("stream"), "and the from parameter must be integers")
+	id, err := strconv.ParseUint(q.Get("stream"), 10, 64)
+	if err != nil {
+		return nil, wrong("stream", q.Get("stream"), "is not a stream ID")
+	}
+	from, err := strconv.ParseInt(q.Get("from"), 10, 64)
+	if err != nil {
+		return nil, wrong("from", q.Get("from"), "is not an integer")
 	}
 	return s.ownQueue(ctx, core.StreamID(id), core.Offset(from))
 }

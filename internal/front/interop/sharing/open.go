@@ -47,7 +47,7 @@ func (b *Book) allEnded(vs []*View, done func(error)) {
 				if err == nil && stable < end {
 					v := open[i]
 					err = &core.Error{Op: "unshare", Name: string(v.Owner) + "/" + v.Of, Kind: core.Conflict, Detail: string(v.With) +
-						" clients have an open transaction on this topic and would be unable to complete it; stop them first"}
+						" clients have an open transaction on this topic and would be unable to complete it; stop those clients first"}
 				}
 				told(err)
 			})
