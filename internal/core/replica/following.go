@@ -216,7 +216,7 @@ func describe(cp *core.Checkpoint, t *Tail, applied core.Index, gen core.Generat
 		cp.Index, cp.Epoch, cp.Next = e.Index, e.Epoch, e.Next()
 		return
 	}
-	core.Assert(applied == t.base, "applied index %d is outside the log tail that starts after %d", applied, t.base)
+	core.Assert(applied == t.base, "applied index is %d, expected %d", applied, t.base)
 	cp.Index, cp.Epoch, cp.Next = t.base, t.epoch, t.next
 }
 

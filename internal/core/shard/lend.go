@@ -283,7 +283,7 @@ func (s *Shard) settleHere(m *core.SettleAsk, run core.Incarnation, done func(*c
 	c, err := s.lending("settle", m.Stream)
 	if err == nil && (m.Epoch != c.epoch || c.lender.dropped(c.q, run, m.Settles)) {
 		err = &core.Error{Op: "settle", Name: c.def.Name, Kind: core.Unavailable, Epoch: c.epoch,
-			Detail: "the acknowledgment refers to an earlier consumer registration"}
+			Detail: "stale acknowledgment: the consumer has registered again since the delivery"}
 	}
 	if err != nil {
 		done(err)

@@ -180,7 +180,7 @@ func (c *conn) Settled(token uint64, _ error) {
 	c.w.Lock()
 	defer c.w.Unlock()
 	g := c.turn.groups[token]
-	core.Assert(g.busy, "settlement completed twice")
+	core.Assert(g.busy, "an ack, nack or reject was completed twice")
 	c.outcome(g)
 }
 

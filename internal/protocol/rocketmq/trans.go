@@ -290,7 +290,7 @@ func (c *Conn) resumeCheck(core.Now) {
 	q := c.f.view.Queue(number)
 	if err != nil || q == nil || q.Topic != topology.CheckMaxTopic || q.Stream.Load() == nil {
 		if err != nil || !c.AfterSync() {
-			c.Fail(wire.SystemError, "no abandoned transaction found for message "+id)
+			c.Fail(wire.SystemError, "no half message that exceeded the transaction check limit has the ID "+id)
 		}
 		return
 	}

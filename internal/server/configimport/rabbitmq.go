@@ -116,7 +116,7 @@ func (c *converter) rabbitHTTP() {
 		c.pluginListener("prometheus.tcp", "http.metrics", "15692")
 	}
 	for _, l := range c.takeAll(`prometheus\.ssl\..*`) {
-		l.fail("Trine's metrics port does not use TLS; scrape the port of http.listen-tls instead")
+		l.fail("Trine's metrics port does not support TLS; scrape the address set in http.listen-tls instead")
 	}
 }
 
