@@ -225,10 +225,10 @@ def exclusive(topic):
 def step(name):
     try:
         globals()[name](f"{name}-{run}")
-        print(f"ok   {name} ", flush=True)
+        print(f"ok   {name} \n", end="", flush=True)  # one write, because the steps run in threads
     except BaseException as e:
         traceback.print_exc()
-        print(f"FAIL {name}: {type(e).__name__} {e}", flush=True)
+        print(f"FAIL {name}: {type(e).__name__} {e}\n", end="", flush=True)
 
 
 threads = [threading.Thread(target=step, args=(name,)) for name in sys.argv[3:]]
