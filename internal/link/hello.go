@@ -39,7 +39,7 @@ const (
 )
 
 var refusalTexts = [...]string{"accepted", "no common protocol version", "cluster ID mismatch",
-	"node ID mismatch", "this node or disk is already connected as another process",
+	"node ID mismatch", "another process is already connected with this node ID or disk ID",
 	"not ready", "unexpected request", "the cluster was recovered without this node", "removed from the cluster"}
 
 func (r Refusal) String() string {

@@ -148,6 +148,6 @@ func describeOwner(o core.Owner) string {
 	if o == (core.Owner{}) {
 		return ""
 	}
-	return fmt.Sprintf(", owned by node %d run %x connection %d",
+	return fmt.Sprintf(", owned by node %d (process %x, connection %d)",
 		o.Node, uint64(o.Incarnation), o.Conn)
 }

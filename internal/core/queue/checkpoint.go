@@ -110,7 +110,7 @@ func (s *spans) encode(b []byte) []byte {
 // Decode gives the machine that Encode described. It follows.
 func Decode(b []byte, set core.QueueSettings) (*Queue, error) {
 	if len(b) == 0 || b[0] != stateVersion {
-		return nil, fmt.Errorf("read queue checkpoint: unsupported version (%d bytes)", len(b))
+		return nil, fmt.Errorf("read queue checkpoint: data is truncated or has an unsupported version (length %d)", len(b))
 	}
 	q := New(set)
 	s := &q.state

@@ -326,7 +326,7 @@ func (f *facts) encodeSessions(b []byte) []byte {
 // parse adds an entry's content to f.
 func (f *facts) parse(b []byte) error {
 	if len(b) == 0 || b[0] != factsVersion {
-		return fmt.Errorf("read queue entry: unsupported version (%d bytes)", len(b))
+		return fmt.Errorf("read queue entry: data is truncated or has an unsupported version (length %d)", len(b))
 	}
 	in := input{b: b[1:]}
 	for len(in.b) > 0 && !in.bad {

@@ -137,7 +137,7 @@ func encodeMembers(m raftMembers) []byte {
 func decodeMembers(b []byte) (raftMembers, error) {
 	var m raftMembers
 	if len(b) == 0 || b[0] != membersVersion {
-		return m, fmt.Errorf("decode members: unsupported version (%d bytes)", len(b))
+		return m, fmt.Errorf("decode members: data is truncated or has an unsupported version (length %d)", len(b))
 	}
 	if err := m.Unmarshal(b[1:]); err != nil {
 		return m, fmt.Errorf("decode members: %w", err)

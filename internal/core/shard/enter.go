@@ -285,7 +285,7 @@ func (s *Shard) landed(f *flight, done core.Appended, err *core.Error) {
 		if at == 0 && f.after >= 0 && f.after == t.landed {
 			// The leader, who is sure that it leads, lacks what this node was told holds. The
 			// stream is of a kind that may lose it; what comes now does not wait for it.
-			s.note(8, "leader lost messages that it had acknowledged to this node", "stream", t.id,
+			s.note(8, "leader is missing messages that it previously reported as written", "stream", t.id,
 				"sequence", t.landed)
 			t.landed = -1
 		}

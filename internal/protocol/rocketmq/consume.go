@@ -56,7 +56,7 @@ func (c *Conn) asked() *topology.Queue {
 	if t == nil {
 		c.Fail(wire.TopicNotExist, "topic "+c.Cmd.Str("topic")+" does not exist")
 	} else {
-		c.Fail(wire.SystemError, fmt.Sprintf("queueId %d is illegal: topic %s has no such queue on broker %s", id, t.Name,
+		c.Fail(wire.SystemError, fmt.Sprintf("invalid queueId %d: topic %s has no such queue on broker %s", id, t.Name,
 			c.brokerName(c.Cmd.Get("bname"))))
 	}
 	return nil

@@ -60,7 +60,7 @@ func (c *Conn) pull(now core.Now) {
 	p := c.partOf(t, cmd.Get("bname"), id)
 	if p == nil || id < 0 || id >= len(p.Queues) {
 		if !c.AfterSync() {
-			c.Fail(wire.SystemError, fmt.Sprintf("queueId %d is illegal: topic %s has no such queue on broker %s", id, t.Name,
+			c.Fail(wire.SystemError, fmt.Sprintf("invalid queueId %d: topic %s has no such queue on broker %s", id, t.Name,
 				c.brokerName(cmd.Get("bname"))))
 		}
 		return

@@ -137,7 +137,7 @@ func (c *Conn) send(now core.Now) {
 		id = int(c.f.pick() % uint32(p.Write))
 	}
 	if id >= max(p.Read, p.Write) { // queues that were removed keep their messages, but no consumer is assigned to them
-		c.Fail(wire.SystemError, fmt.Sprintf("queueId %d is illegal: topic %s has %d queues on broker %s",
+		c.Fail(wire.SystemError, fmt.Sprintf("invalid queueId %d: topic %s has %d queues on broker %s",
 			id, h.topic, max(p.Read, p.Write), p.Group))
 		return
 	}

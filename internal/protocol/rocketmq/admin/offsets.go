@@ -144,7 +144,7 @@ func (s *Service) resetOffsets(c *remoting.Conn, broker string, _ core.Now) {
 		return
 	}
 	if only >= int64(len(qs)) {
-		c.Fail(wire.SystemError, fmt.Sprintf("queueId %d is illegal: topic %s has %d queues", only, topic, len(qs)))
+		c.Fail(wire.SystemError, fmt.Sprintf("invalid queueId %d: topic %s has %d queues", only, topic, len(qs)))
 		return
 	}
 	if only >= 0 {
