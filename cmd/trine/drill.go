@@ -112,7 +112,7 @@ const partialFaultsHelp = "Partial faults (disk-*, cut-* and zone-*) affect a di
 func partialFaultFlags(f *pflag.FlagSet, o *drill.Options) {
 	f.DurationVar(&o.Duration, "duration", 0, "duration of a partial fault (default 10s)")
 	f.BoolVar(&o.MetadataLeader, "metadata-leader", false, "inject partial faults into the metadata leader")
-	f.IntVar(&o.Topology.Nodes, "nodes", 0, "cluster size for partial faults, 3 to 9 (default 3)")
+	f.IntVar(&o.Topology.Nodes, "nodes", 0, "cluster size for the disk-*, cut-* and zone-* faults, 3 to 9 (default 3)")
 	f.IntVar(&o.Topology.Zones, "zones", 0, "number of zones over which the nodes are spread")
 	f.BoolVar(&o.Topology.Witness, "witness", false, "run the last node as a witness in its own zone")
 	f.BoolVar(&o.Topology.Grow, "grow", false, "start with three nodes in one zone; add the others after creating queues and topics")

@@ -465,7 +465,7 @@ func (g *group) check(w *core.Write) error {
 		}
 		if i == 0 && !w.Fill && e.Index != tip+1 || i > 0 && e.Index <= w.Entries[i-1].Index ||
 			i > 0 && !w.Fill && e.Index != w.Entries[i-1].Index+1 {
-			return refuse(core.Invalid, "entry %d does not follow %d", e.Index, tip)
+			return refuse(core.Invalid, "non-contiguous entry index %d (the last index is %d)", e.Index, tip)
 		}
 	}
 	if !g.room && !spare {

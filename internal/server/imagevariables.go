@@ -82,11 +82,11 @@ func (c *config) logAdopted(log *slog.Logger) {
 		}
 		switch l.Status {
 		case configimport.Skipped:
-			log.Info("ignoring environment variable for another broker's image", attrs...)
+			log.Info("ignoring environment variable of a RabbitMQ, Kafka or RocketMQ image", attrs...)
 		case configimport.Imported:
-			log.Info("applied environment variable for another broker's image", attrs...)
+			log.Info("applied environment variable of a RabbitMQ, Kafka or RocketMQ image", attrs...)
 		default:
-			log.Warn("environment variable for another broker's image has a different effect in Trine", attrs...)
+			log.Warn("environment variable of a RabbitMQ, Kafka or RocketMQ image has a different effect in Trine", attrs...)
 		}
 	}
 }

@@ -21,7 +21,7 @@ func (t *tlsFiles) flags(f *pflag.FlagSet) {
 	f.StringVar(&t.ca, "ca", "", "PEM file with the CA certificate for HTTPS (default: the system trust store)")
 	f.StringVar(&t.cert, "cert", "", "PEM file with a client certificate, for nodes that require one")
 	f.StringVar(&t.key, "key", "", "PEM file with the private key for --cert (default: the --cert file)")
-	f.StringVar(&t.key, "cert-key", "", "private key for --cert, for commands in which --key is a message or routing key")
+	f.StringVar(&t.key, "cert-key", "", "private key for --cert (use it when --key specifies a message key or routing key)")
 }
 
 // firstFlag returns the name of the first flag that is set, or "" if none is.

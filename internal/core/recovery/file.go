@@ -46,7 +46,7 @@ func DecodeFile(b []byte) (*File, error) {
 	}
 	if f.Phase < Waits || f.Phase > Done || f.Phase > Waits && f.Outcome == nil ||
 		f.Phase == Decided && f.Outcome.Checkpoint == nil {
-		return nil, fmt.Errorf("invalid recovery phase %d, or its outcome is missing", f.Phase)
+		return nil, fmt.Errorf("recovery phase %d is invalid or has no recorded result", f.Phase)
 	}
 	return f, nil
 }

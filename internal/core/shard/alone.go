@@ -36,7 +36,7 @@ func (s *Shard) remains(name string) (r core.Remains, err error) {
 	c := s.copies[st.ID]
 	switch {
 	case !st.Policy.Raft():
-		return r, &core.Error{Op: op, Name: name, Kind: core.Invalid, Detail: "the replication mode does not use Raft elections"}
+		return r, &core.Error{Op: op, Name: name, Kind: core.Invalid, Detail: "cannot start an election because the replication mode does not use Raft"}
 	case c == nil || s.bare(c):
 		return r, &core.Error{Op: op, Name: name, Kind: core.NotExist, Detail: "no replica on this node"}
 	}

@@ -233,7 +233,7 @@ func (r *Runner) absorb() {
 }
 
 func (r *Runner) write(w *Write) {
-	core.Assert(len(w.Records) > 0 || w.Span != nil && w.Span.End != record.NoMarker, "empty write for key %q", w.Key)
+	core.Assert(len(w.Records) > 0 || w.Span != nil && w.Span.End != record.NoMarker, "write for key %q has no records", w.Key)
 	if w.Key != "" {
 		r.busy[w.Key]++
 	}
