@@ -29,7 +29,7 @@ type LazyStream struct {
 	bytes   int // of waiting
 }
 
-// NewLazyStream gives a stream that is made as d says. after calls back when d has passed; begun is
+// NewLazyStream returns a stream that is created from d. after calls back when d has passed; begun is
 // called once, when the stream is first known.
 func NewLazyStream(c Core, d core.Definition, after func(d core.Time, do func(now core.Now)), begun func()) *LazyStream {
 	return &LazyStream{core: c, d: d, after: after, begun: begun}

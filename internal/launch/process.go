@@ -39,7 +39,7 @@ type run struct {
 	paused, stopping bool
 }
 
-// Attach gives cmd its own process group and has it receive orphanSignal when this process dies. Linux ties that
+// Attach puts cmd in its own process group and has it receive orphanSignal when this process dies. Linux ties that
 // signal to the thread that started the child, so Attach locks the calling goroutine to its thread. That goroutine
 // must start cmd and must not return before cmd exits.
 func Attach(cmd *exec.Cmd, orphanSignal syscall.Signal) {

@@ -35,7 +35,7 @@ type Metrics struct {
 	o    Options
 }
 
-// New asks nobody until it is asked.
+// New does not contact other nodes; they are queried when metrics are requested.
 func New(c front.Core, o Options) *Metrics { return &Metrics{c, o} }
 
 // perProtocol adds a family with one sample for each protocol.
@@ -176,7 +176,7 @@ func (m *Metrics) backlog(ctx context.Context, p *prom.Page, led map[core.Stream
 	}
 }
 
-// groups gives those of the cluster, where they are known in time.
+// groups returns the cluster's consumer groups, if they can be collected in time.
 func (m *Metrics) groups(ctx context.Context) (all []monitor.Group, known bool) {
 	s, err := m.o.Survey()
 	if err != nil {

@@ -35,7 +35,7 @@ const rateOver = 3 * sampleEvery
 // sampleEvery.
 type sampler struct {
 	core  front.Core
-	given *counters.Tally // what this node's clients get; nil: nobody counts it
+	given *counters.Tally // counts deliveries to this node's clients; optional
 
 	mu      sync.Mutex // guards all below
 	led     map[core.StreamID]*track

@@ -40,7 +40,7 @@ type Options struct {
 	First      FirstUser       // of a new cluster; no Name: guest
 	Rand       io.Reader       // names that the server draws; nil: crypto/rand
 	Clock      func() core.Now // nil: the system's
-	Traffic    *traffic.Meter  // nil: nobody counts it
+	Traffic    *traffic.Meter  // optional
 	Log        *slog.Logger
 }
 

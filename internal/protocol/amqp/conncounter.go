@@ -32,7 +32,7 @@ type connCounts struct {
 	Channels map[string]int `json:"channels,omitempty"` // by user
 }
 
-// newConnCounter gives the tally of a node whose document has the key self.
+// newConnCounter returns the counter of a node whose metadata document has the key self.
 func newConnCounter(self string) *connCounter {
 	return &connCounter{self: self, mine: none(), others: map[string]connCounts{}}
 }
@@ -155,7 +155,7 @@ func (t *connCounter) Tell(c front.Core, l ConnLimits) {
 		})
 }
 
-// ConnLimits says whether a virtual host's connections, and a user's connections and
+// ConnLimits reports whether a virtual host's connections, and a user's connections and
 // channels, are limited.
 type ConnLimits struct{ Host, User, Channels func(name string) bool }
 

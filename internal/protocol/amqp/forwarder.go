@@ -25,7 +25,7 @@ type Router struct {
 	Clock func() core.Now
 	Log   *slog.Logger
 
-	Traffic *counters.Meter // nil: nobody counts it
+	Traffic *counters.Meter // optional
 }
 
 // Forward routes what a queue gives up, on the node that leads it. Who rejected a message may

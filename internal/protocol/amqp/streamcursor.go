@@ -19,7 +19,7 @@ import (
 //	             ▲   credit                      │ no credit, or the socket is full
 //	             └───────────────────────────────┘
 //
-// Its owner guards a Place, except while it is Busy: then nobody changes it, and Open may work
+// Its owner guards a streamCursor, except while it is Busy: then it must not be changed, and Open may work
 // off what was read without keeping others waiting.
 
 // streamCursor is where a consumer is in its stream.
@@ -49,7 +49,7 @@ const (
 // afterLast stands for the end of a stream until it is known.
 const afterLast = core.Offset(-1)
 
-// seekStream gives the place that a consumer's arguments ask for; done is called on the node's
+// seekStream returns the cursor that a consumer's arguments ask for; done is called on the node's
 // loop, and the place is Busy until then.
 func seekStream(l front.Log, q *topology.Queue, args wire.Table, now core.Stamp, done func(error)) *streamCursor {
 	r := &streamCursor{Busy: true, queue: q.Name, filter: message.FilterOf(args)}

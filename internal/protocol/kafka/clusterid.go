@@ -9,7 +9,7 @@ import (
 
 const clusterKey = "kafka/cluster"
 
-// ClusterID gives the cluster's id, nil while it has none. The first who asks draws it.
+// ClusterID returns the cluster's ID, or nil if it has none yet. The first caller generates it.
 func ClusterID(c front.Cluster, draw func() [16]byte) *string {
 	if d, ok := c.Get(clusterKey); ok {
 		id := string(d.Value)

@@ -57,7 +57,7 @@ type Config struct {
 	Balance       settings.Balance       // as the node keeps to it; here it is shown
 	Topics        settings.TopicDefaults // for topics without settings of their own
 	Copying       func(core.Copying)     // told how fast copies of partitions may be filled; nil: nobody is
-	Traffic       *counters.Meter        // nil: nobody counts it
+	Traffic       *counters.Meter        // optional
 	Work          front.Work             // the node's; nil: coordinators take no part in it
 	Log           *slog.Logger
 

@@ -14,7 +14,7 @@ const (
 	idTriesMax   = 20   // when other nodes take blocks at the same moment
 )
 
-// producerIDs gives out producer ids that nobody else in the cluster has: from a
+// producerIDs allocates producer IDs that are unique in the cluster: from a
 // block that this node took by moving the document's number on.
 type producerIDs struct {
 	Cluster front.Cluster

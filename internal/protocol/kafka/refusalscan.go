@@ -107,7 +107,7 @@ func find(v reflect.Value, of string) (Refusal, bool) {
 	return Refusal{}, false
 }
 
-// refusalText gives a string, or what a pointer to one has.
+// refusalText returns the value of a string or of a pointer to a string.
 func refusalText(v reflect.Value) string {
 	if v.Kind() == reflect.Pointer && !v.IsNil() {
 		v = v.Elem()

@@ -19,7 +19,7 @@ import (
 // moveCopiesMax is the most copies that a stream may have.
 const moveCopiesMax = 7
 
-// moveRefusal is what a client is told instead.
+// moveRefusal is the error that a client receives instead.
 type moveRefusal struct {
 	Code int16
 	Text string // "": the code says all

@@ -48,7 +48,7 @@ type Options struct {
 	Settings    map[string]string          // with which the node's broker starts, by RocketMQ's names
 	Disk        func() (total, free int64) // bytes where the data is; nil: not told
 	Unflushed   func() int64               // bytes that are written and not yet flushed; nil: not told
-	Traffic     *counters.Meter            // nil: nobody counts it
+	Traffic     *counters.Meter            // optional
 	Gate        *auth.Gate                 // the users of all protocols; nil: everybody may do everything
 	Nodes       *auth.Nodes                // asks the other nodes; nil: nobody does
 	Log         *slog.Logger

@@ -22,7 +22,7 @@ const (
 	all          = "all"
 )
 
-// brokerDocument is the form of what brokers are told.
+// brokerDocument is the stored form of dynamic broker settings.
 type brokerDocument struct {
 	Version  int               `json:"version"`
 	Settings map[string]string `json:"settings"`

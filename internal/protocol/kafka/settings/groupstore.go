@@ -11,7 +11,7 @@ import (
 	"trine/internal/core"
 )
 
-// GroupPrefix is where the documents stand in the catalog; behind it follows a group's name.
+// GroupPrefix is the prefix of the groups' metadata keys. The group's name follows it.
 const GroupPrefix = "kafka/group-settings/"
 
 const version = 1

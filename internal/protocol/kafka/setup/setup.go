@@ -27,16 +27,16 @@ var Protocol = protocol.Protocol{Idiom: &interop.Kafka, Settings: func(at func(p
 type Settings struct {
 	Listen     string `toml:"listen"`
 	ListenTLS  string `toml:"listen-tls"`
-	Copies     int    `toml:"replicas"`     // of topics that do not say
-	MinInSync  int    `toml:"min-in-sync"`  // of topics that do not say
-	Partitions int    `toml:"partitions"`   // of topics that do not say
+	Copies     int    `toml:"replicas"`     // default replication factor
+	MinInSync  int    `toml:"min-in-sync"`  // default replication factor
+	Partitions int    `toml:"partitions"`   // default replication factor
 	AutoCreate bool   `toml:"auto-create"`  // topics are made when a client asks about them
 	LoginMaxMs int    `toml:"login-max-ms"` // after which a client must log in again; 0: never
 
 	More []string `toml:"listeners"`            // more of them: NAME://host:port
 	Told []string `toml:"advertised-listeners"` // what clients are told: NAME://host:port
 
-	NearestCopy bool              `toml:"nearest-replica"` // client.rack is heeded
+	NearestCopy bool              `toml:"nearest-replica"` // honor client.rack
 	Settings    protocol.Borrowed `toml:"settings"`        // of a Kafka broker, by their names there
 }
 
