@@ -27,9 +27,9 @@ var Protocol = protocol.Protocol{Idiom: &interop.Kafka, Settings: func(at func(p
 type Settings struct {
 	Listen     string `toml:"listen"`
 	ListenTLS  string `toml:"listen-tls"`
-	Copies     int    `toml:"replicas"`     // default replication factor
-	MinInSync  int    `toml:"min-in-sync"`  // default replication factor
-	Partitions int    `toml:"partitions"`   // default replication factor
+	Copies     int    `toml:"replicas"`     // default for new topics
+	MinInSync  int    `toml:"min-in-sync"`  // default for new topics
+	Partitions int    `toml:"partitions"`   // default for new topics
 	AutoCreate bool   `toml:"auto-create"`  // topics are made when a client asks about them
 	LoginMaxMs int    `toml:"login-max-ms"` // after which a client must log in again; 0: never
 
