@@ -1,4 +1,9 @@
-// A browser with one page, and what the stories ask of it.
+// Helpers for the story files, which runStories in runner_test.go runs against a cluster.
+//
+// Environment variables for developers:
+//   CONSOLE_STORY        runs only the stories whose names match this regular expression
+//   CONSOLE_SCREENSHOTS  a directory for screenshots of every checked page and of every failure
+//   CONSOLE_FILES        serves the console from this directory, so that no rebuild is needed
 import fs from 'node:fs';
 import { createRequire } from 'node:module';
 import { execFileSync } from 'node:child_process';
@@ -10,23 +15,117 @@ const axe = fs.readFileSync(require.resolve('axe-core/axe.min.js'), 'utf8');
 export const home = process.env.CONSOLE_AT; // http://ADDRESS:15672/
 
 const patience = 60_000; // for each step: other tests run at the same time
+const desktop = { width: 1440, height: 900 };
+const phone = { width: 390, height: 844 };
 
+/** Starts a browser with one page. */
 export async function open() {
   const browser = await chromium.launch({
     executablePath: process.env.CONSOLE_BROWSER, args: ['--disable-gpu', '--disable-quic', '--no-first-run',
       '--disable-background-networking', '--disable-component-update', '--disable-sync'] });
-  const context = await browser.newContext({ viewport: { width: 1440, height: 900 }, reducedMotion: 'reduce' });
+  const context = await browser.newContext({ viewport: desktop, reducedMotion: 'reduce',
+    ignoreHTTPSErrors: true });
   context.setDefaultTimeout(patience);
   const page = await context.newPage();
   if (process.env.CONSOLE_FILES) await context.route(/\/static\/\w+\//, unbuilt);
   page.wrong = [];
   page.asked = new Set();
   page.on('pageerror', e => page.wrong.push(e.stack));
+  page.on('console', m => {
+    // The browser logs every 4xx response as an error, but the console expects some of them.
+    if (m.type() === 'error' && !m.text().startsWith('Failed to load resource')) page.wrong.push(m.text());
+  });
   page.on('request', r => {
     page.asked.add(new URL(r.url()).pathname.replace(/^\/static\/\w+\//, ''));
     if (!r.url().startsWith(home)) page.wrong.push(`asks another host: ${r.url()}`);
   });
-  return { browser, page };
+  return {
+    browser,
+    page,
+    dialog: page.getByRole('dialog'),
+    heading: name => page.getByRole('heading', { level: 1, name, exact: true }),
+    usable: async () => fail(await faults(page)),
+  };
+}
+
+/** Throws an error that lists the problems, if there are any. */
+function fail(problems) {
+  if (problems.length) throw new Error(problems.join('\n'));
+}
+
+/**
+ * Runs the stories in order, prints one line of JSON for each, and closes the browser.
+ * A story fails if it throws or if the page logs an error.
+ * @param {Record<string, () => Promise<string|void>>} stories by name; a returned text is logged
+ */
+export async function run(page, stories) {
+  for (const [story, test] of Object.entries(stories)) {
+    if (!story.match(process.env.CONSOLE_STORY ?? '')) continue;
+    const started = Date.now();
+    const result = { story };
+    try {
+      result.log = await test();
+      fail(page.wrong.splice(0));
+    } catch (e) {
+      result.error = [e.stack, ...page.wrong.splice(0)].join('\n');
+      await screenshot(page, `failed ${story}`).catch(() => {});
+      await page.keyboard.press('Escape'); // an open dialog would also fail the next story
+    }
+    console.log(JSON.stringify({ ...result, ms: Date.now() - started }));
+  }
+  fs.appendFileSync(process.env.CONSOLE_LOADED, [...page.asked, ''].join('\n'));
+  await page.context().browser().close();
+}
+
+/** Logs in with the login form, ending any earlier session. */
+export async function login(page, username = 'guest', password = 'guest') {
+  await page.context().clearCookies();
+  await page.goto(home);
+  await page.locator('input[name=username]').fill(username);
+  await page.locator('input[name=password]').fill(password);
+  await page.keyboard.press('Enter');
+  await page.locator('main[aria-busy=false]').waitFor();
+}
+
+/** Opens an address such as '#/queues', and checks it as checkView does. */
+export async function checkPage(page, fragment) {
+  await go(page, fragment);
+  const problem = page.locator('main > .empty:has(a[href="#/"])');
+  if (await problem.count()) throw new Error(`${fragment}: ${await problem.textContent()}`);
+  await checkView(page, fragment);
+}
+
+/**
+ * Checks the current page or open dialog: accessibility in both themes, that Tab reaches
+ * every control, and that nothing overflows horizontally at 1,440 and 390 pixels.
+ * @param {string} name identifies the view in errors and in the names of screenshots
+ */
+export async function checkView(page, name) {
+  const problems = await faults(page);
+  await page.emulateMedia({ colorScheme: 'dark' });
+  problems.push(...await faults(page, ['color-contrast']));
+  problems.push(...(await unreachable(page)).map(e => `Tab does not reach ${e}`));
+  for (const size of [phone, desktop]) {
+    await page.setViewportSize(size);
+    const overflow = await page.evaluate(() => Math.max(
+      ...[...document.querySelectorAll('html, dialog[open]')].map(e => e.scrollWidth - e.clientWidth)));
+    if (overflow > 0) problems.push(`overflows a width of ${size.width} by ${overflow} pixels`);
+    for (const colorScheme of process.env.CONSOLE_SCREENSHOTS ? ['dark', 'light'] : []) {
+      await page.emulateMedia({ colorScheme });
+      await screenshot(page, `${name} ${size.width} ${colorScheme}`);
+    }
+  }
+  await page.emulateMedia({ colorScheme: 'light' });
+  fail(problems.map(problem => `${name}: ${problem}`));
+}
+
+/** Saves a screenshot if CONSOLE_SCREENSHOTS is set. */
+async function screenshot(page, name) {
+  const directory = process.env.CONSOLE_SCREENSHOTS;
+  if (!directory) return;
+  const file = name.replace(/\W+/g, ' ').trim().replaceAll(' ', '-');
+  const fullPage = !await page.locator('dialog[open]').count();
+  await page.screenshot({ path: `${directory}/${file}.png`, fullPage });
 }
 
 /** Takes the console's files from a directory instead of the program, to write pages without building it. */
@@ -64,11 +163,13 @@ async function missedByTab(page) {
   const all = await page.evaluate(() => {
     window.seen = new Set();
     window.heard ??= !addEventListener('focusin', e => window.seen.add(e.target));
-    return [...document.querySelectorAll('a, button, input, select, textarea, summary')].filter(e => e.checkVisibility() && !e.disabled).length;
+    const scope = document.querySelector('dialog[open]') ?? document;
+    window.controls = () => [...scope.querySelectorAll('a, button, input, select, textarea, summary')]
+      .filter(e => e.checkVisibility() && !e.disabled);
+    return window.controls().length;
   });
   for (let i = 0; i < all + 5; i++) await page.keyboard.press('Tab');
-  return page.evaluate(() => [...document.querySelectorAll('a, button, input, select, textarea, summary')]
-    .filter(e => e.checkVisibility() && !e.disabled && !window.seen.has(e)).map(e => e.outerHTML.slice(0, 200)));
+  return page.evaluate(() => window.controls().filter(e => !window.seen.has(e)).map(e => e.outerHTML.slice(0, 200)));
 }
 
 /** The HTTP API, as an administrator. */

@@ -1,16 +1,12 @@
 //go:build full
 
-// Package console has a real browser use the web console of a real cluster: stories.mjs is what it does.
+// Package console tests the web console of a real cluster in a real browser. See runStories.
 package console
 
 import (
-	"bufio"
-	"bytes"
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
-	"os"
 	"os/exec"
 	"strings"
 	"sync/atomic"
@@ -24,24 +20,15 @@ import (
 	"trine/tests/nodes"
 )
 
-func TestMain(m *testing.M) { os.Exit(nodes.Main(m.Run)) }
-
 func TestTheConsolesModulesAgreeWithTheirTests(t *testing.T) {
 	if out, err := exec.Command("node", "--test", "modules.mjs").CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}
 }
 
-// storiesMax is how long all stories may take on a machine that does much else.
-const storiesMax = 8 * time.Minute
-
+// TestPeopleUseTheConsole has its own cluster, because it creates 10,000 queues and kills a node.
 func TestPeopleUseTheConsole(t *testing.T) {
-	browser, err := exec.LookPath("chromium")
-	if err != nil {
-		t.Fatalf("%v: tests/install installs it", err)
-	}
-	data := t.TempDir()
-	c, err := nodes.Dev(data, 3)
+	c, err := nodes.DevAt("127.0.1.1", t.TempDir(), 3)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,62 +37,16 @@ func TestPeopleUseTheConsole(t *testing.T) {
 	many := make(chan error, 1)
 	go func() { many <- define(at, crowd()) }() // waited for below
 	confirmed, stop := scene(t, c)
-	told := tell(t, browser, at, data)
+	runStories(t, c, "stories.mjs")
 	stop()
 	if err := <-many; err != nil {
 		t.Error(err)
-	}
-	for _, s := range told {
-		t.Run(s.Story, func(t *testing.T) {
-			t.Logf("%d ms %s", s.Ms, s.Said)
-			if s.Error != "" {
-				t.Error(s.Error)
-			}
-		})
-	}
-	if len(told) < 5 {
-		t.Errorf("%d stories were told", len(told))
 	}
 	ch := channel(t, c)
 	q, err := ch.QueueDeclarePassive("live", true, false, false, false, nil)
 	if err != nil || int64(q.Messages) < confirmed.Load() || confirmed.Load() == 0 {
 		t.Errorf("%d messages of %d that were confirmed while the queue became another kind: %v", q.Messages, confirmed.Load(), err)
 	}
-}
-
-// story is one line of what stories.mjs prints.
-type story struct {
-	Story string
-	Ms    int
-	Said  string
-	Error string
-}
-
-func tell(t *testing.T, browser, at, data string) (all []story) {
-	t.Helper()
-	program, err := nodes.Program()
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), storiesMax)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, "node", "stories.mjs")
-	cmd.Env = append(os.Environ(), "CONSOLE_AT="+at, "CONSOLE_BROWSER="+browser, "CONSOLE_TRINE="+program, "CONSOLE_DATA="+data,
-		"CONSOLE_MODULES="+nodes.Installed("console"))
-	var wrong bytes.Buffer
-	cmd.Stderr = &wrong
-	out, err := cmd.Output()
-	if err != nil {
-		t.Errorf("stories.mjs: %v: %s", err, wrong.Bytes())
-	}
-	for lines := bufio.NewScanner(bytes.NewReader(out)); lines.Scan(); {
-		var s story
-		if err := json.Unmarshal(lines.Bytes(), &s); err != nil {
-			t.Errorf("%s: %v", lines.Text(), err)
-		}
-		all = append(all, s)
-	}
-	return all
 }
 
 // crowd are the definitions of 10,000 queues.

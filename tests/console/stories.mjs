@@ -1,17 +1,7 @@
-// What people do with the console, in a real browser. Prints one line of JSON for each story whose name has
-// what is given as an argument.
-import fs from 'node:fs';
-import { api, cluster, faults, go, home, open, unreachable, until } from './browser.mjs';
+// The main tasks of the console's users, on a cluster with 10,000 queues.
+import { api, checkPage, cluster, go, home, open, run, until } from './browser.mjs';
 
-const { browser, page } = await open();
-const heading = text => page.getByRole('heading', { level: 1, name: text, exact: true });
-const dialog = page.getByRole('dialog');
-
-/** Fails if somebody could not use what is shown now. */
-async function usable() {
-  const found = await faults(page);
-  if (found.length) throw new Error(found.join('\n'));
-}
+const { browser, page, dialog, heading, usable } = await open();
 
 const stories = {
   async 'a wrong password is refused, a right one opens the page that was asked for'() {
@@ -260,36 +250,10 @@ const stories = {
     for (const at of ['#/', '#/queues?name=region-04+orders-17', '#/queues/%2F/live', '#/queues/%2F/letters?view=messages', '#/topics/clicks', '#/topics/payments?protocol=rocketmq', '#/exchanges',
       '#/exchanges/%2F/amq.topic', '#/groups', '#/groups/readers', '#/groups/ledger?protocol=rocketmq', '#/connections', '#/events', '#/durability?name=region-04+orders-17', '#/nodes', '#/nodes/1', '#/users',
       '#/users/guest', '#/vhosts', '#/vhosts/%2F', '#/policies', '#/policies/%2F/short', '#/limits', '#/definitions']) {
-      await page.emulateMedia({ colorScheme: 'light' });
-      await go(page, at);
-      const found = await faults(page);
-      if (await page.locator('main > .empty a[href="#/"]').count()) found.push(await page.locator('main > .empty').textContent());
-      await page.emulateMedia({ colorScheme: 'dark' });
-      found.push(...await faults(page, ['color-contrast']));
-      found.push(...(await unreachable(page)).map(e => 'Tab does not reach ' + e));
-      await page.setViewportSize({ width: 390, height: 844 });
-      const beyond = await page.evaluate(() => document.documentElement.scrollWidth - document.documentElement.clientWidth);
-      if (beyond > 0) found.push(`is ${beyond} pixels wider than a phone`);
-      await page.setViewportSize({ width: 1440, height: 900 });
-      wrong.push(...found.map(f => `${at} ${f}`));
+      await checkPage(page, at).catch(e => wrong.push(e.message));
     }
     if (wrong.length) throw new Error(wrong.join('\n'));
-    const unseen = fs.readdirSync(new URL('../../internal/admin/console/static/pages', import.meta.url)).filter(name => !page.asked.has('pages/' + name));
-    if (unseen.length) throw new Error(`no story opens ${unseen}`);
   },
 };
 
-for (const [story, tell] of Object.entries(stories).filter(([name]) => name.match(process.argv[2] ?? ''))) {
-  const begun = Date.now();
-  let error, said;
-  try {
-    said = await tell();
-    if (page.wrong.length) error = page.wrong.splice(0).join('\n');
-  } catch (e) {
-    error = e.stack;
-    const picture = `${process.env.CONSOLE_DATA}/${story.replaceAll(' ', '-')}.png`;
-    await page.screenshot({ path: picture }).then(() => { error += '\nseen: ' + picture; }, () => {});
-  }
-  console.log(JSON.stringify({ story, ms: Date.now() - begun, said, error }));
-}
-await browser.close();
+await run(page, stories);
