@@ -141,6 +141,18 @@ func TestEachFailureIsToldInAnOperatorsWords(t *testing.T) {
 	}
 }
 
+func TestHealthNamesInternalTopicsLast(t *testing.T) {
+	var streams []*core.Stream
+	for _, topic := range []string{"__consumer_offsets", "__transaction_state", "orders", "payments"} {
+		streams = append(streams, on("kafka/"+topic+"/0", core.Majority(3), false, 1, 2, 3))
+	}
+	nodes := three("alive", "alive", "dead")
+	got := looked(nodes, streams, answering(nodes)).Look
+	if want := []string{"orders", "payments", "__consumer_offsets"}; len(got) != 1 || !slices.Equal(got[0].Names, want) {
+		t.Errorf("got %+v, want one line with the names %q", got, want)
+	}
+}
+
 // TestOnlyCopiesOnLivingNodesCount: the catalog keeps the last copy in sync, and a voter a voter, when its node dies.
 func TestOnlyCopiesOnLivingNodesCount(t *testing.T) {
 	b := fronttest.New(fronttest.Nodes(3))

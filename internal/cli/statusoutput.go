@@ -234,20 +234,51 @@ func (s *clusterStatus) looks(b *bytes.Buffer, o *statusOptions) {
 			}
 			fmt.Fprintln(t)
 		}
-		what, names := cmp.Or(l.Kind, "internal"), term.List(l.Names)
+		what, names := cmp.Or(l.Kind, "internal"), wrapNames(l.Names, l.Count)
 		if l.VHost != "" {
 			what += " " + term.Text(l.VHost)
 		}
-		if l.Count > len(l.Names) {
-			names += fmt.Sprintf(" and %d more", l.Count-len(l.Names))
-		}
-		fmt.Fprintf(t, "%s\t%s\t%s", what, names, term.Text(l.Why))
+		fmt.Fprintf(t, "%s\t%s\t%s", what, names[0], term.Text(l.Why))
+		blanks := "\t" // empty cells keep the columns of the following rows aligned
 		if l.Then != "" {
 			fmt.Fprintf(t, "\t%s", l.Then)
+			blanks += "\t"
 		}
 		fmt.Fprintln(t)
+		for _, line := range names[1:] {
+			fmt.Fprintf(t, "\t%s%s\n", line, blanks)
+		}
 	}
 	t.Flush()
+}
+
+// namesWidth is the width at which a list of names continues on the next line.
+const namesWidth = 44
+
+// wrapNames returns at least one line that lists the names, and how many of the total they omit.
+func wrapNames(names []string, total int) []string {
+	lines := []string{""}
+	add := func(word string) {
+		switch last := &lines[len(lines)-1]; {
+		case *last == "":
+			*last = word
+		case len(*last)+1+len(word) <= namesWidth:
+			*last += " " + word
+		default:
+			lines = append(lines, word)
+		}
+	}
+	for i, name := range names {
+		if i < len(names)-1 {
+			add(term.Text(name) + ",")
+		} else {
+			add(term.Text(name))
+		}
+	}
+	if total > len(names) {
+		add(fmt.Sprintf("and %d more", total-len(names)))
+	}
+	return lines
 }
 
 // growing prints the queues and groups whose consumers fall behind, and how many clients were refused.

@@ -1,0 +1,31 @@
+package cli
+
+import (
+	"bytes"
+	"regexp"
+	"testing"
+
+	"trine/internal/admin"
+)
+
+func TestStatusWrapsLongListsOfNames(t *testing.T) {
+	const then = "becomes unavailable"
+	var s clusterStatus
+	s.Look = []admin.Look{
+		{State: "at_risk", Kind: "topic", Count: 9, Why: "node 3 is down", Then: then,
+			Names: []string{"orders (3 partitions)", "payments", "__consumer_offsets (16 partitions)"}},
+		{State: "at_risk", Kind: "queue", VHost: "/", Count: 1, Why: "lagging", Then: then, Names: []string{"jobs"}},
+	}
+	var b bytes.Buffer
+	s.looks(&b, &statusOptions{})
+	const want = `
+AT RISK                                      REASON          IF ANOTHER NODE FAILS
+topic    orders (3 partitions), payments,    node 3 is down  becomes unavailable
+         __consumer_offsets (16 partitions)
+         and 6 more
+queue /  jobs                                lagging         becomes unavailable
+`
+	if got := regexp.MustCompile(` +\n`).ReplaceAllString(b.String(), "\n"); got != want {
+		t.Errorf("got:%s\nwant:%s", got, want)
+	}
+}
