@@ -51,6 +51,9 @@ func (c *config) guard(log *slog.Logger) (g guard, err error) {
 	if err != nil {
 		return g, err
 	}
+	if info, err := os.Stat(c.SecretFile); err == nil && info.Mode().Perm()&0o004 != 0 {
+		log.Warn("cluster secret file is readable by all users; restrict it with chmod 600", "file", c.SecretFile)
+	}
 	if text == "" && c.SecretOptional {
 		return g, errors.New("--secret-optional requires a secret: set --secret-file or TRINE_SECRET")
 	}
