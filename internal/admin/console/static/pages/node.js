@@ -60,8 +60,9 @@ function actions(n, nodes, page) {
   const others = nodes.filter(o => o.node !== n.node && o.state === 'alive').length;
   const drain = () => ask({
     title: `Drain node ${n.node}`, action: `Drain node ${n.node}`,
-    text: html`<p>This moves the node's leaders and ${several(n.copies, 'replica')} to ${several(others, 'other node')}. Clients stay connected.
-      You can cancel the drain at any time.</p>`,
+    text: html`<p>This transfers the node's leaderships to ${several(others, 'other node')}, and then moves its ${several(n.copies, 'replica')}.
+      Clients stay connected, and you can cancel the drain at any time.</p>
+      <p>A replica can move only to a node that has no replica of the same queue or partition. If there is no such node, it stays here.</p>`,
     fields: [{ name: 'fewer', type: 'checkbox', label: 'Drop replicas that cannot be moved to another node', help: 'The affected queues and topics will have one less replica.' }],
     run: v => post('trine/v1/nodes/drain', { node: n.node, fewer_copies: v.fewer }),
   }).then(done => done !== undefined && page.refresh());

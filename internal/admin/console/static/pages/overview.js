@@ -88,7 +88,8 @@ function verdict(o, page) {
   const link = page.may('monitoring') && (bad || single)
     ? html`<a class="button" href=${to('durability', { state: down ? 'down' : risk ? 'at_risk' : 'single' })}>View details</a>` : nothing;
   if (o.verdict === 'ok') {
-    return notice('ok', html`<p><b>The cluster is healthy.</b> ${several(o.nodes.length, 'node is', 'nodes are')} up${
+    const lagging = o.look?.some(l => l.kind !== 'node');
+    return notice(lagging ? 'warn' : 'ok', html`<p><b>The cluster is healthy${lagging ? ', but consumers are falling behind' : ''}.</b> ${several(o.nodes.length, 'node is', 'nodes are')} up${
       all ? html`, and ${several(all, 'queue or topic is', 'queues and topics are')} available` : nothing}.${
       single ? html` ${several(single, 'depends', 'depend')} on a single node.` : nothing}</p>${causes}`, link);
   }
@@ -128,7 +129,9 @@ function looks(o, page) {
   if (!o.look?.length && o.missing?.includes('look')) return section('Needs attention', html`<p class="quiet">The request for consumer lag timed out.</p>`);
   if (!o.look?.length) return section('Needs attention', html`<p class="quiet">No growing queues or lagging consumer groups.</p>`);
   const link = l => (l.kind === 'node' ? to('nodes', l.name) : l.kind === 'group' ? toGroup(l) : toObject(l));
-  return section('Needs attention', table(page, { caption: 'Needs attention', rows: o.look, key: l => [l.kind, l.protocol, l.vhost, l.name].join('\n'), columns: [
+  const backlog = l => (l.kind === 'node' ? Number.MAX_VALUE : l.waiting ?? 0); // nodes come first
+  const rows = o.look.toSorted((a, b) => backlog(b) - backlog(a));
+  return section('Needs attention', table(page, { caption: 'Needs attention', rows, key: l => [l.kind, l.protocol, l.vhost, l.name].join('\n'), columns: [
     { name: 'Name', cell: l => html`<a href=${link(l)}>${l.kind === 'node' ? `Node ${l.name}` : l.name}</a> <small>${l.kind}${
       l.vhost && l.vhost !== '/' ? `, ${l.vhost}` : ''}</small>` },
     { name: 'Reason', grow: true, cell: l => l.why },
