@@ -3,6 +3,7 @@ package auth
 import (
 	"net/netip"
 	"slices"
+	"time"
 
 	"trine/internal/core"
 )
@@ -29,6 +30,8 @@ const (
 	Administers Reason = "user is an administrator"
 	Monitors    Reason = "monitoring users have read-only access"
 	ByRule      Reason = "allowed by an access rule"
+	ByScope     Reason = "allowed by a scope of the OAuth token"
+	Expired     Reason = "OAuth token has expired"
 	IsNear      Reason = "anonymous access is allowed from this address"
 	NoUser      Reason = "user not found"
 	IsDisabled  Reason = "user is disabled"
@@ -51,7 +54,7 @@ func (s *Snapshot) Decide(p Principal, n Need) Decision {
 	if d, known := s.known(&p); !known || d.Allowed {
 		return d
 	}
-	if n.Resource.Tenant == "" && p.User != "" && s.users[p.User].administers() {
+	if n.Resource.Tenant == "" && p.User != "" && s.accountOf(&p).administers() {
 		return Decision{Allowed: true, Why: Administers}
 	}
 	if len(s.unread) > 0 {
@@ -74,8 +77,10 @@ func (s *Snapshot) Decide(p Principal, n Need) Decision {
 	switch {
 	case allowed != "":
 		return Decision{Allowed: true, Why: ByRule, Rule: allowed}
+	case scopeAllows(p.Token, n):
+		return Decision{Allowed: true, Why: ByScope}
 	case n.Resource.Tenant == "" && (n.Op == Describe || n.Op == DescribeConfigs) && p.User != "" &&
-		s.users[p.User].monitors():
+		s.accountOf(&p).monitors():
 		return Decision{Allowed: true, Why: Monitors}
 	case p.User == "" && s.mayBeAnonymous(p.Addr) && n.Op != ClusterAction && n.Op != Admin:
 		return Decision{Allowed: true, Why: IsNear}
@@ -85,7 +90,10 @@ func (s *Snapshot) Decide(p Principal, n Need) Decision {
 
 // known decides what rests on the principal alone: known false is a denial.
 func (s *Snapshot) known(p *Principal) (d Decision, known bool) {
-	if p.User == "" {
+	if p.Token != nil && p.Token.Expired(time.Now()) {
+		return Decision{Why: Expired}, false
+	}
+	if p.User == "" || p.Token != nil {
 		return Decision{}, true
 	}
 	u := s.users[p.User]
@@ -144,7 +152,7 @@ func (s *Snapshot) Check(p Principal, needs ...Need) error {
 }
 
 // Enter says whether a principal may use a tenant at all: a super user, or one whom
-// some rule allows something there and none denies to describe it.
+// some rule or scope allows something there and none denies to describe it.
 func (s *Snapshot) Enter(p Principal, tenant string) bool {
 	p.Addr = p.Addr.Unmap()
 	whole := Need{Resource{Type: Tenant, Tenant: tenant, Name: tenant}, Describe}
@@ -154,10 +162,10 @@ func (s *Snapshot) Enter(p Principal, tenant string) bool {
 	}
 	for _, rules := range [2][]*compiled{s.by[p.User], s.everyone} {
 		for _, r := range rules {
-			if r.Effect == Allow && (r.AnyTenant || r.Tenant == tenant) && r.fitsHost(p.Addr) {
+			if r.Effect == Allow && (r.AnyTenant || r.Tenant == tenant) && r.appliesTo(&p) {
 				return true
 			}
 		}
 	}
-	return false
+	return p.Token != nil && p.Token.AllowsVHost(tenant)
 }

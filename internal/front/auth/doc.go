@@ -2,17 +2,20 @@
 // users and one list of rules. Start with [Gate], which is a node's access to both, and with decide.go.
 //
 // A front end first obtains a [Principal]: from [Gate.Login] for a username and password, from [Gate.Conversation]
-// for SCRAM, or from [Gate.Anonymous]. It translates each request into a list of resources and operations ([Need]),
-// and calls Check for all of them before it reveals any part of the response. The first matching line decides; a
-// tenant is a virtual host:
+// for SCRAM, from [Gate.LoginToken] for an OAuth token, or from [Gate.Anonymous]. It translates each request into a
+// list of resources and operations ([Need]), and calls Check for all of them before it reveals any part of the
+// response. The first matching line decides; a tenant is a virtual host:
 //
+//	the token has expired                                         denied
 //	the user was deleted, or may not connect from this address    denied
 //	a super user, or an administrator outside of tenants          allowed
 //	a deny rule matches                                           denied
-//	an allow rule matches                                         allowed
+//	an allow rule or a token's scope matches                      allowed
 //	a monitoring user describes something outside of tenants      allowed
 //	anonymous, from an address where that is permitted            allowed
 //	anything else                                                 denied
+//
+// A token's principal has no account. Never look up a caller by name: use [Snapshot.AccountOf].
 //
 // Each node decides from an immutable [Snapshot] of its own copy of the cluster metadata. A rule that the node
 // cannot decode might be a deny rule, so it then permits only super users. A node refuses all logins until it has

@@ -14,5 +14,5 @@ func (s *Snapshot) Explicit(p Principal, n Need) bool {
 		return r.Effect == Allow && r.fits(&p, &n) && (len(r.Ops) == 0 || slices.Contains(r.Ops, n.Op))
 	}
 	return slices.ContainsFunc(s.by[p.User], grants) || slices.ContainsFunc(s.everyone, grants) ||
-		n.Op == Describe && n.Resource.Tenant == "" && p.User != "" && s.users[p.User].monitors()
+		n.Op == Describe && n.Resource.Tenant == "" && p.User != "" && s.accountOf(&p).monitors()
 }

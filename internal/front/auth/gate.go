@@ -21,6 +21,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/auth/oauth"
 )
 
 // Options are what a gate is told. Zero fields take the defaults.
@@ -30,6 +31,7 @@ type Options struct {
 	Anonymous     []netip.Prefix // where no name is needed; nil: this machine; empty: nowhere
 	Rand          io.Reader      // nil: crypto/rand's
 	Log           *slog.Logger
+	OAuth         *oauth.Verifier // nil: OAuth tokens are refused
 }
 
 // Loopback is this machine's own addresses.
@@ -43,6 +45,8 @@ type Gate struct {
 	secret  [sha256.Size]byte // of this run: keys seen, and the salts of users who are not there
 	nobody  *account          // keys of no password: a user who is not there costs as much
 	derives chan struct{}     // a token for each password that is hashed at a time
+
+	verifier *oauth.Verifier
 
 	now      atomic.Pointer[Snapshot]
 	revision atomic.Uint64
@@ -66,7 +70,7 @@ func New(c front.Cluster, o Options) (*Gate, error) {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
-	g := &Gate{cluster: c, log: o.Log, book: newBook(), known: make(chan struct{}),
+	g := &Gate{cluster: c, log: o.Log, verifier: o.OAuth, book: newBook(), known: make(chan struct{}),
 		seen:    map[string][sha256.Size]byte{},
 		derives: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))}
 	if _, err := io.ReadFull(o.Rand, g.secret[:]); err != nil {

@@ -74,6 +74,7 @@ func rulesOf(key string, g Grant) ([]*compiled, error) {
 		if err != nil {
 			return nil, err
 		}
+		c.localOnly = true
 		all = append(all, c)
 	}
 	return all, nil
@@ -127,7 +128,8 @@ type Topic struct {
 	User, Tenant, Exchange string
 	Write, Read            string
 
-	write, read *regexp.Regexp
+	write, read keyMatcher
+	writesAll   bool
 }
 
 type topic struct {
@@ -160,7 +162,7 @@ func (t *Topic) compile(key string) error {
 		regexp.QuoteMeta(t.Tenant))
 	for _, e := range []struct {
 		text string
-		re   **regexp.Regexp
+		re   *keyMatcher
 	}{{t.Write, &t.write}, {t.Read, &t.read}} {
 		if len(e.text) > patternBytesMax {
 			return failure("read topic permission", key, core.Invalid, "pattern is too long")
@@ -171,6 +173,7 @@ func (t *Topic) compile(key string) error {
 		}
 		*e.re = re
 	}
+	t.writesAll = t.Write == ".*" || t.Write == "^.*$" || t.Write == "^"
 	return nil
 }
 
@@ -178,7 +181,7 @@ func (t *Topic) compile(key string) error {
 func (t *Topic) MayWrite(key []byte) bool { return t.write.Match(key) }
 
 // MayWriteAll says whether the routing key does not matter.
-func (t *Topic) MayWriteAll() bool { return t.Write == ".*" || t.Write == "^.*$" || t.Write == "^" }
+func (t *Topic) MayWriteAll() bool { return t.writesAll }
 
 // MayRead says whether something may be bound by this routing key.
 func (t *Topic) MayRead(key string) bool { return t.read.MatchString(key) }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/front/auth/oauth"
 )
 
 // Op is what somebody wants to do with a resource.
@@ -69,6 +70,10 @@ type Principal struct {
 	User  string
 	Addr  netip.Addr
 	Shown bool // by a certificate that is trusted: rules alone decide, no account is needed
+
+	// Token is set for a login with an OAuth token. Such a principal has no account, even if a local user has the
+	// same name: only the token's scopes and the access rules for the name apply.
+	Token *oauth.Token
 }
 
 // Effect says what follows where a rule fits.
@@ -116,6 +121,8 @@ type compiled struct {
 	Rule
 	of string // the document that it stands in
 	re *regexp.Regexp
+
+	localOnly bool // part of a local user's permissions, which a token with the same name does not get
 }
 
 // patternBytesMax bounds a pattern's text.
@@ -161,7 +168,7 @@ func compile(of string, r Rule) (*compiled, error) {
 // fits says whether the rule is about this need. Who allows something with a
 // resource allows it to be described; who denies it denies only that.
 func (c *compiled) fits(p *Principal, n *Need) bool {
-	return c.fitsHost(p.Addr) && (c.AnyTenant || c.Tenant == n.Resource.Tenant) &&
+	return c.appliesTo(p) && (c.AnyTenant || c.Tenant == n.Resource.Tenant) &&
 		(len(c.Types) == 0 || slices.Contains(c.Types, n.Resource.Type)) &&
 		(len(c.Ops) == 0 || slices.Contains(c.Ops, n.Op) || c.Effect == Allow && c.implies(n.Op)) &&
 		c.fitsName(n.Resource.Name)
@@ -175,6 +182,11 @@ func (c *compiled) implies(op Op) bool {
 
 func impliesDescribe(op Op) bool {
 	return op == Read || op == Write || op == Delete || op == Alter
+}
+
+// appliesTo reports whether a rule for the principal's name applies to this login.
+func (c *compiled) appliesTo(p *Principal) bool {
+	return c.fitsHost(p.Addr) && !(c.localOnly && p.Token != nil)
 }
 
 func (c *compiled) fitsHost(a netip.Addr) bool {

@@ -48,7 +48,7 @@ const (
 func (a *account) administers() bool { return a != nil && slices.Contains(a.Tags, AdministratorTag) }
 func (a *account) monitors() bool    { return a != nil && slices.Contains(a.Tags, MonitoringTag) }
 
-// Administers says whether a user may do all that administrators may.
+// Administers reports whether a local user is an administrator. For the caller of a request, use IsAdministrator.
 func (s *Snapshot) Administers(user string) bool {
 	a := s.users[user]
 	return a != nil && (a.Super || a.administers())
@@ -57,7 +57,7 @@ func (s *Snapshot) Administers(user string) bool {
 // Keeps says whether who may change users may change this one: administrators are changed by
 // administrators alone, under every protocol.
 func (s *Snapshot) Keeps(who Principal, user string) bool {
-	return s.Administers(who.User) || !s.Administers(user)
+	return s.IsAdministrator(who) || !s.Administers(user)
 }
 
 // PutUser gives the change that makes or replaces a user. random is where salts come

@@ -23,7 +23,7 @@ type Viewer struct {
 // NewViewer refuses users without a tag.
 func NewViewer(g *auth.Gate, who auth.Principal) (*Viewer, error) {
 	v := &Viewer{Principal: who, rules: g.Snapshot(), hosts: map[string]bool{}}
-	v.account, _ = v.rules.Account(who.User)
+	v.account, _ = v.rules.AccountOf(who)
 	if !v.tagged(auth.AdministratorTag, auth.MonitoringTag, "policymaker", "management") {
 		return nil, &core.Error{Op: "authorize user", Name: who.User, Kind: core.Denied, Detail: "requires one of the " +
 			"tags management, policymaker, monitoring or administrator"}
