@@ -30,11 +30,6 @@ type live struct {
 	serving bool                     // it has begun: its end is an event of its log
 }
 
-// reloader is a certificate or an authority that was read from a file.
-type reloader interface {
-	reload() (use func(), err error)
-}
-
 // newLive also keeps the process alive when its terminal, or the pipe that takes its log, is closed.
 func newLive(c config, read func() (config, error), level *slog.LevelVar, log *slog.Logger) *live {
 	l := &live{config: c, read: read, level: level, log: log, manager: newManager(log),
@@ -68,7 +63,8 @@ func (l *live) await(ctx context.Context, ended <-chan struct{}, works func(cont
 	if ctx.Err() == nil {
 		l.manager.ready()
 	}
-	go l.manager.keepAlive(ctx, works) // ends with ctx, or with the process
+	go l.manager.keepAlive(ctx, works)          // ends with ctx, or with the process
+	go watchTLSFiles(ctx, *l.config.TLS.loaded) // likewise
 	for {
 		select {
 		case <-ctx.Done():

@@ -4,13 +4,9 @@ import (
 	"bytes"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
-	"sync"
-	"time"
 
 	"trine/internal/protocol"
 )
@@ -26,7 +22,8 @@ type tlsConfig struct {
 	RequireClientCert bool   `toml:"require-client-cert"`
 	MinVersion        string `toml:"min-version"` // for clients; a key of tlsVersions
 
-	loaded *[]reloader // what listeners use of these files; nil: nobody wants to know
+	loaded *[]reloader                 // what listeners use of these files; nil: nobody wants to know
+	pair   *tlsFiles[*tls.Certificate] // see keyPair
 }
 
 // tlsVersions are the values of min-version. The empty one is the default.
@@ -40,13 +37,13 @@ func (t *tlsConfig) check(clients bool) error {
 	case t.CA != "" && t.Cert == "":
 		return errors.New("--tls-ca requires --tls-cert and --tls-key")
 	case clients && t.Cert == "":
-		return errors.New("--amqps, --kafka-tls and --https require --tls-cert and --tls-key")
+		return errors.New("--amqps, --kafka-tls and --https require --tls-cert and --tls-key, and so does RocketMQ's tls.server.mode=enforcing")
 	case tlsVersions[t.MinVersion] == 0:
 		return fmt.Errorf("invalid --tls-min-version %q (use 1.2 or 1.3)", t.MinVersion)
 	case t.RequireClientCert && t.ClientsCA == "":
 		return errors.New("--tls-require-client-cert requires --tls-clients-ca")
 	case t.ClientsCA != "" && !clients:
-		return errors.New("--tls-clients-ca requires a TLS listener: set --amqps, --kafka-tls or --https")
+		return errors.New("--tls-clients-ca requires a TLS listener: set --amqps, --kafka-tls or --https, or RocketMQ's tls.server.mode=enforcing")
 	case t.ClientsCA != "" && t.ClientsCA == t.CA:
 		return errors.New("--tls-ca and --tls-clients-ca are the same file, so any client could join as a node; use separate CAs")
 	}
@@ -84,11 +81,11 @@ func (t *tlsConfig) nodes(log *slog.Logger) (g guard, err error) {
 	if t.CA == "" {
 		return g, nil
 	}
-	own := keepPair(t, log)
+	own := t.keyPair(log)
 	if _, err := own.get(); err != nil {
 		return g, err
 	}
-	signers := keepPool(t, "--tls-ca", t.CA, log)
+	signers := t.caPool("--tls-ca", t.CA, log)
 	if _, err := signers.get(); err != nil {
 		return g, err
 	}
@@ -110,7 +107,7 @@ func (t *tlsConfig) clients(log *slog.Logger) (*tls.Config, error) {
 	if t.Cert == "" {
 		return nil, nil
 	}
-	own := keepPair(t, log)
+	own := t.keyPair(log)
 	if _, err := own.get(); err != nil {
 		return nil, err
 	}
@@ -121,7 +118,7 @@ func (t *tlsConfig) clients(log *slog.Logger) (*tls.Config, error) {
 	if t.ClientsCA == "" {
 		return c, nil
 	}
-	signers := keepPool(t, "--tls-clients-ca", t.ClientsCA, log)
+	signers := t.caPool("--tls-clients-ca", t.ClientsCA, log)
 	_, err := signers.get()
 	c.ClientAuth = tls.VerifyClientCertIfGiven
 	if t.RequireClientCert {
@@ -132,7 +129,7 @@ func (t *tlsConfig) clients(log *slog.Logger) (*tls.Config, error) {
 }
 
 // follow has each new connection judged by the authorities that its file names then.
-func follow(c *tls.Config, signers *keeper[*x509.CertPool]) {
+func follow(c *tls.Config, signers *tlsFiles[*x509.CertPool]) {
 	plain := c.Clone()
 	c.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		now := plain.Clone()
@@ -166,131 +163,4 @@ func (t *tlsConfig) separate() error {
 		}
 	}
 	return nil
-}
-
-// certificates reads those in a file.
-func certificates(what, file string) (all []*x509.Certificate, err error) {
-	rest, err := protocol.ReadFile(file, protocol.SmallFileMax)
-	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", what, err)
-	}
-	for {
-		var b *pem.Block
-		if b, rest = pem.Decode(rest); b == nil {
-			break
-		}
-		if b.Type != "CERTIFICATE" {
-			continue
-		}
-		c, err := x509.ParseCertificate(b.Bytes)
-		if err != nil {
-			return nil, fmt.Errorf("read %s %q: %w", what, file, err)
-		}
-		all = append(all, c)
-	}
-	if len(all) == 0 {
-		return nil, fmt.Errorf("read %s %q: no PEM certificate found", what, file)
-	}
-	return all, nil
-}
-
-func keepPair(t *tlsConfig, log *slog.Logger) *keeper[*tls.Certificate] {
-	cert, key := t.Cert, t.Key
-	return keep(t, cert, log, func() (*tls.Certificate, error) {
-		pair, err := protocol.ReadKeyPair(cert, key)
-		if err != nil {
-			return nil, fmt.Errorf("read TLS certificate: %w", err)
-		}
-		return &pair, nil
-	})
-}
-
-func keepPool(t *tlsConfig, what, file string, log *slog.Logger) *keeper[*x509.CertPool] {
-	return keep(t, file, log, func() (*x509.CertPool, error) {
-		all, err := certificates(what, file)
-		pool := x509.NewCertPool()
-		for _, c := range all {
-			pool.AddCert(c)
-		}
-		return pool, err
-	})
-}
-
-func keep[T comparable](t *tlsConfig, file string, log *slog.Logger, read func() (T, error)) *keeper[T] {
-	k := &keeper[T]{file: file, log: log, read: read}
-	if t.loaded != nil {
-		*t.loaded = append(*t.loaded, k)
-	}
-	return k
-}
-
-// keeper reads something again when its file has changed, so that a renewed certificate needs
-// no restart. What cannot be read is logged and leaves the one before in use.
-type keeper[T comparable] struct {
-	file string
-	read func() (T, error)
-	log  *slog.Logger
-
-	query fileQuery[kept[T]]
-
-	mu   sync.Mutex // guards all below
-	has  T
-	of   time.Time // of the file that it was read from
-	said string    // what is logged already
-}
-
-// kept is the result of keeper.refresh.
-type kept[T any] struct {
-	value T
-	err   error
-}
-
-// get returns the file's current content, or the previous one while its disk hangs.
-func (k *keeper[T]) get() (T, error) {
-	r := k.query.get(func() (r kept[T]) {
-		r.value, r.err = k.refresh()
-		return r
-	})
-	return r.value, r.err
-}
-
-func (k *keeper[T]) refresh() (T, error) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	var none T
-	i, err := os.Stat(k.file)
-	if err == nil && k.has != none && i.ModTime().Equal(k.of) {
-		return k.has, nil
-	}
-	var fresh T
-	if err == nil {
-		fresh, err = k.read()
-	}
-	switch {
-	case err == nil:
-		if k.has != none {
-			k.log.Info("reloaded TLS certificate", "file", k.file)
-		}
-		k.has, k.of, k.said = fresh, i.ModTime(), ""
-	case k.has == none:
-		return none, err
-	case k.said != err.Error():
-		k.said = err.Error()
-		k.log.Error("failed to reload TLS certificate; keeping the previous one", "err", err)
-	}
-	return k.has, nil
-}
-
-// reload reads the file whether or not it looks changed. What was read counts once use is called.
-func (k *keeper[T]) reload() (use func(), err error) {
-	i, err := os.Stat(k.file)
-	if err != nil {
-		return nil, fmt.Errorf("read TLS file: %w", err)
-	}
-	fresh, err := k.read()
-	return func() {
-		k.mu.Lock()
-		defer k.mu.Unlock()
-		k.has, k.of, k.said = fresh, i.ModTime(), ""
-	}, err
 }

@@ -1,0 +1,208 @@
+package server
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"trine/internal/protocol"
+)
+
+// tlsCheckInterval is how often TLS files are checked between handshakes, so that an idle node also reports a
+// failed renewal.
+const tlsCheckInterval = 10 * time.Second
+
+// reloader is a certificate or a set of CAs that was read from files.
+type reloader interface {
+	// reload reads the files, and returns a function that puts their content into use.
+	reload() (use func(), err error)
+	// poll applies a change of the files, or logs why it cannot.
+	poll()
+}
+
+// watchTLSFiles polls the files until ctx ends.
+func watchTLSFiles(ctx context.Context, all []reloader) {
+	if len(all) == 0 {
+		return
+	}
+	tick := time.NewTicker(tlsCheckInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		for _, r := range all {
+			r.poll()
+		}
+	}
+}
+
+// keyPair returns the node's certificate, which all listeners share.
+func (t *tlsConfig) keyPair(log *slog.Logger) *tlsFiles[*tls.Certificate] {
+	if t.pair == nil {
+		t.pair = newTLSFiles(t, "TLS certificate", []string{t.Cert, t.Key}, log, func(content [][]byte) (*tls.Certificate, error) {
+			pair, err := tls.X509KeyPair(content[0], content[1])
+			return &pair, err
+		})
+	}
+	return t.pair
+}
+
+// caPool returns the CAs in the file that flag specifies. A renewed file must still keep the CAs of nodes and
+// clients apart.
+func (t *tlsConfig) caPool(flag, file string, log *slog.Logger) *tlsFiles[*x509.CertPool] {
+	return newTLSFiles(t, flag, []string{file}, log, func(content [][]byte) (*x509.CertPool, error) {
+		all, err := parseCertificates(content[0])
+		if err != nil {
+			return nil, err
+		}
+		pool := x509.NewCertPool()
+		for _, c := range all {
+			pool.AddCert(c)
+		}
+		return pool, t.separate()
+	})
+}
+
+// certificates reads the certificates in the file that flag specifies.
+func certificates(flag, file string) ([]*x509.Certificate, error) {
+	text, err := protocol.ReadFile(file, protocol.SmallFileMax)
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", flag, err)
+	}
+	all, err := parseCertificates(text)
+	if err != nil {
+		return nil, fmt.Errorf("read %s %q: %w", flag, file, err)
+	}
+	return all, nil
+}
+
+func parseCertificates(text []byte) (all []*x509.Certificate, err error) {
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		if block.Type != "CERTIFICATE" {
+			continue
+		}
+		c, err := x509.ParseCertificate(block.Bytes)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, c)
+	}
+	if len(all) == 0 {
+		return nil, errors.New("no PEM certificate found")
+	}
+	return all, nil
+}
+
+// truncatedPEM reports whether text ends inside a PEM block. Go's parsers ignore such a block, which would drop
+// an intermediate certificate or a CA from a file that is still being written.
+func truncatedPEM(text []byte) bool {
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		text = rest
+	}
+	return bytes.Contains(text, []byte("-----BEGIN"))
+}
+
+// tlsFiles holds a value that is parsed from PEM files, and parses it again when their content changes. It compares
+// content rather than timestamps, so it does not matter how the files are replaced. While the files are unreadable
+// or invalid, the previous value stays in use.
+type tlsFiles[T any] struct {
+	subject string // for errors
+	names   []string
+	parse   func(content [][]byte) (T, error)
+	log     *slog.Logger
+	query   fileQuery[loadResult[T]]
+
+	mu      sync.Mutex // guards the fields below
+	value   T
+	content [][]byte // that value was parsed from; nil before the first load
+	logged  string   // the last error that was logged
+}
+
+// loadResult is the result of tlsFiles.refresh.
+type loadResult[T any] struct {
+	value T
+	err   error
+}
+
+func newTLSFiles[T any](t *tlsConfig, subject string, names []string, log *slog.Logger, parse func([][]byte) (T, error)) *tlsFiles[T] {
+	f := &tlsFiles[T]{subject: subject, names: names, parse: parse, log: log}
+	if t.loaded != nil {
+		*t.loaded = append(*t.loaded, f)
+	}
+	return f
+}
+
+// get returns the current value, or the previous one while the disk is stalled. Only the first load can fail.
+func (f *tlsFiles[T]) get() (T, error) {
+	r := f.query.get(f.refresh)
+	return r.value, r.err
+}
+
+func (f *tlsFiles[T]) poll() { _, _ = f.get() } // refresh logs the error
+
+func (f *tlsFiles[T]) refresh() loadResult[T] {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	value, content, err := f.load()
+	switch {
+	case err == nil:
+		f.store(value, content)
+	case f.content == nil:
+		return loadResult[T]{err: err}
+	case f.logged != err.Error():
+		f.logged = err.Error()
+		f.log.Error("failed to reload TLS certificate; keeping the previous one", "err", err)
+	}
+	return loadResult[T]{value: f.value}
+}
+
+func (f *tlsFiles[T]) reload() (use func(), err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	value, content, err := f.load()
+	return func() {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.store(value, content)
+	}, err
+}
+
+// load reads the files, and parses them if they have changed. The caller holds f.mu.
+func (f *tlsFiles[T]) load() (value T, content [][]byte, err error) {
+	for _, name := range f.names {
+		text, err := protocol.ReadFile(name, protocol.SmallFileMax)
+		if err != nil {
+			return value, nil, fmt.Errorf("read %s: %w", f.subject, err)
+		}
+		content = append(content, text)
+	}
+	if slices.EqualFunc(content, f.content, bytes.Equal) {
+		return f.value, content, nil
+	}
+	if i := slices.IndexFunc(content, truncatedPEM); i >= 0 && f.content != nil {
+		return value, nil, fmt.Errorf("read %s %q: the file ends in an incomplete PEM block", f.subject, f.names[i])
+	}
+	if value, err = f.parse(content); err != nil {
+		err = fmt.Errorf("read %s %q: %w", f.subject, f.names[0], err)
+	}
+	return value, content, err
+}
+
+// store puts a value into use. The caller holds f.mu.
+func (f *tlsFiles[T]) store(value T, content [][]byte) {
+	if f.content != nil && !slices.EqualFunc(content, f.content, bytes.Equal) {
+		f.log.Info("reloaded TLS certificate", "file", f.names[0])
+	}
+	f.value, f.content, f.logged = value, content, ""
+}
