@@ -64,7 +64,7 @@ func nodeListCommand() *cobra.Command {
 					disk += " (low space)"
 				}
 				fmt.Fprintf(t, "%d\t%s\t%s\t%d\t%d\t%s\t%s\t%s\t%s\n", n.Node, state, cmp.Or(n.Release, "-"),
-					*n.Streams, *n.Copies, votes, cmp.Or(n.Rack, "-"), cmp.Or(n.Addresses[admin.Name], "-"), disk)
+					*n.Streams, *n.Copies, votes, cmp.Or(n.Rack, "-"), cmp.Or(n.Addresses[admin.Name], admin.URL(n.Addresses), "-"), disk)
 			}
 			for i := range all {
 				for _, cause := range all[i].Causes {

@@ -209,7 +209,7 @@ func (s *clusterStatus) node(w io.Writer, n *admin.NodeHealth) {
 		}
 	}
 	fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%d\t%d\t%s\t%s\n", n.Node.Node, state, role, cmp.Or(n.Rack, "-"), n.Led,
-		n.Copies, late, cmp.Or(n.Addresses[admin.Name], "-"))
+		n.Copies, late, cmp.Or(n.Addresses[admin.Name], admin.URL(n.Addresses), "-"))
 }
 
 // headings are those of the lines about queues and topics, by their state.

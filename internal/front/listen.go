@@ -43,6 +43,8 @@ type Server struct {
 	mu    sync.Mutex     // guards conns and shut
 	conns map[*socket]struct{}
 	shut  bool
+
+	tlsLogged atomic.Pointer[time.Time] // when a failed handshake was last logged
 }
 
 var lastConnID atomic.Uint64

@@ -2,7 +2,6 @@ package front
 
 import (
 	"errors"
-	"io"
 
 	"trine/internal/core"
 )
@@ -46,13 +45,6 @@ func (c *socket) refuse(r Refusal) {
 	}
 	c.s.o.Events.Refuse(Event{Protocol: c.s.o.Protocol, Client: c.info.Remote.String(), User: r.User,
 		Asked: r.Asked, Text: r.Text})
-}
-
-// refuseTLS remembers why TLS could not be agreed on. Who only looked whether the port is open is no client.
-func (c *socket) refuseTLS(err error) {
-	if !errors.Is(err, io.EOF) {
-		c.refuse(Refusal{Asked: "TLS", Text: err.Error()})
-	}
 }
 
 // TLS begins with these bytes, whatever its version.

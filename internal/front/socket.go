@@ -90,7 +90,6 @@ func (c *socket) run() {
 	if t, ok := c.nc.(*tls.Conn); ok {
 		_ = t.SetDeadline(deadline)
 		if err := t.Handshake(); err != nil {
-			c.s.o.Log.Debug("TLS handshake failed", "front", c.s.o.Name, "client", c.info.Remote, "err", err)
 			c.refuseTLS(err)
 			_ = c.nc.Close()
 			return

@@ -27,6 +27,9 @@ func (c *config) addresses() map[string]string {
 	if c.HTTP.Listen != off {
 		as[admin.Name] = c.about().Told(c.HTTP.Listen)
 	}
+	if c.HTTP.ListenTLS != off {
+		as[admin.NameTLS] = c.about().Told(c.HTTP.ListenTLS)
+	}
 	for _, p := range c.protocols {
 		for _, l := range p.Listeners(c.about()) {
 			if l.Key != "" && *l.At != off {

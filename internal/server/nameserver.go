@@ -64,11 +64,11 @@ func serveNames(ctx context.Context, c *config, l *live) error {
 	files, budget := limitFiles(log), front.NewBudget(c.limitMemory(log).budget)
 	budget.Limit(files.clients)
 	l.limits(budget)
-	server := front.Serve(at, front.Options{Name: "nameserver", Open: names.Open, TLS: forClients, Either: true,
-		Budget: budget, Log: log})
+	server := front.Serve(at, front.Options{Name: "nameserver", Open: names.Open, TLS: own.ServerTLS(forClients),
+		Either: !own.RequiresTLS(), Budget: budget, Log: log})
 	tools, err := serveHTTP(c, namesTools(names), forClients, files.http, log)
 	if err == nil {
-		log.Info("serving", "nameserver", own.NameServer, "http", c.HTTP.Listen)
+		log.Info("serving", c.listenerAttrs()...)
 		l.await(ctx, nil, func(context.Context) error { return nil })
 	}
 	ending, cancel := context.WithTimeout(context.Background(), drainMax)

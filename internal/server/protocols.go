@@ -39,9 +39,11 @@ const off = protocol.Off
 
 // listeners returns all that there may be.
 func (c *config) listeners() []protocol.Listener {
-	http := []protocol.Listener{{Flag: "http", At: &c.HTTP.Listen, Title: "HTTP (health, metrics, API)"}, {Flag: "https", At: &c.HTTP.ListenTLS, Secured: true}}
+	http := []protocol.Listener{{Flag: "http", At: &c.HTTP.Listen, Title: "HTTP (health, metrics, API)"},
+		{Flag: "https", At: &c.HTTP.ListenTLS, Title: "HTTPS", Secured: true}}
 	if c.alone() {
-		return append([]protocol.Listener{{Flag: "nameserver", At: &of[*rocketmq.Settings](c).NameServer}}, http...)
+		names := of[*rocketmq.Settings](c)
+		return append([]protocol.Listener{{Flag: "nameserver", At: &names.NameServer, Title: "RocketMQ NameServer", Secured: names.RequiresTLS()}}, http...)
 	}
 	all := []protocol.Listener{{Flag: "listen", At: &c.Listen}}
 	for _, p := range c.protocols {
@@ -52,8 +54,9 @@ func (c *config) listeners() []protocol.Listener {
 }
 
 // places returns the listeners for which operators look, in the order in which they are shown.
+// It omits TLS listeners that are off.
 func (c *config) places() []protocol.Listener {
-	return slices.DeleteFunc(c.listeners(), func(l protocol.Listener) bool { return l.Title == "" })
+	return slices.DeleteFunc(c.listeners(), func(l protocol.Listener) bool { return l.Title == "" || l.Secured && *l.At == off })
 }
 
 // checkProtocols refuses what cannot work.

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -223,15 +224,23 @@ func (c *config) fileSystem(log *slog.Logger) (vfs.FS, error) {
 	return vfs.ControlledFS(disk, c.faultFile)
 }
 
-// logServing says where the node serves.
+// logServing logs the node's listeners and the URL of its console.
 func (c *config) logServing(log *slog.Logger) {
-	at := []any{"node", c.Node}
+	attrs := append([]any{"node", c.Node}, c.listenerAttrs()...)
+	if url := admin.URL(c.addresses()); url != "" {
+		attrs = append(attrs, "console", strings.Replace(url, "://:", "://localhost:", 1))
+	}
+	log.Info("serving", attrs...)
+}
+
+// listenerAttrs returns the flag and the address of each listener, as log attributes.
+func (c *config) listenerAttrs() (attrs []any) {
 	for _, l := range c.places() {
 		if !l.Optional { // it may have found its port taken
-			at = append(at, l.Flag, *l.At)
+			attrs = append(attrs, l.Flag, *l.At)
 		}
 	}
-	log.Info("serving", at...)
+	return attrs
 }
 
 // serveHTTP opens the HTTP listeners, plain and over TLS. It gives those that are open also

@@ -96,7 +96,7 @@ func TestThePageKnowsAllProtocols(t *testing.T) {
 	page := html.UnescapeString(string(build().index.plain))
 	for _, want := range []string{`data-protocols="[{"id":"amqp","product":"RabbitMQ","vhosts":true,"topics":false,"resets_idle":false,`,
 		`{"id":"kafka","product":"Kafka","vhosts":false,"topics":true,"resets_idle":true,"modes":[{"mode":"insync",`,
-		`{"id":"rocketmq","product":"RocketMQ",`, `"listeners":{"kafka":"Kafka"}`, `"listeners":{"rocket":"RocketMQ broker"}`} {
+		`{"id":"rocketmq","product":"RocketMQ",`, `"listeners":{"kafka":"Kafka","kafka-tls":"Kafka over TLS"}`, `"listeners":{"rocket":"RocketMQ broker"}`} {
 		if !strings.Contains(page, want) {
 			t.Errorf("the page does not contain %s:\n%s", want, page)
 		}

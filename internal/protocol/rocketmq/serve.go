@@ -18,16 +18,18 @@ import (
 
 // Listen says where a Service listens.
 type Listen struct {
-	NameServer net.Listener // nil: none
-	Broker     net.Listener // nil: none, and no group's port either
-	Elsewhere  []string     // addresses of NameServers that are to know the broker too
-	TLS        *tls.Config  // for clients that begin with it; nil: none may
-	Budget     *front.Budget
-	Work       front.Work // nil: connections take no part in it
-	Clock      func() core.Now
-	Log        *slog.Logger
-	Events     *front.Events // what clients are refused
-	Roster     *front.Roster // who is connected
+	NameServer   net.Listener                // nil: none
+	Broker       net.Listener                // nil: none, and no group's port either
+	Elsewhere    []string                    // addresses of NameServers that are to know the broker too
+	TLS          *tls.Config                 // for clients that begin with it; nil: none may
+	RequireTLS   bool                        // reject plaintext connections
+	ElsewhereTLS func() (*tls.Config, error) // for each connection to Elsewhere; nil: plaintext
+	Budget       *front.Budget
+	Work         front.Work // nil: connections take no part in it
+	Clock        func() core.Now
+	Log          *slog.Logger
+	Events       *front.Events // what clients are refused
+	Roster       *front.Roster // who is connected
 }
 
 // Service is a Front with its listeners: NameServer, broker, and the ports of groups for
@@ -72,7 +74,7 @@ func (f *Front) Serve(l Listen) *Service {
 	}
 	if l.Broker != nil {
 		s.ports()
-		s.tells = nameserver.NewHerald(f.own, l.Elsewhere, l.Log)
+		s.tells = nameserver.NewHerald(f.own, l.Elsewhere, l.ElsewhereTLS, l.Log)
 	}
 	first := make(chan struct{})
 	s.ended.Go(s.run)                      // Shutdown waits for its end
@@ -86,7 +88,7 @@ func (f *Front) Serve(l Listen) *Service {
 
 func (s *Service) serve(l net.Listener, group string) {
 	server := front.Serve(l, front.Options{Name: "rocket", Protocol: string(interop.Name), Open: s.Open(group), TLS: s.l.TLS,
-		Either: true, Budget: s.l.Budget, Work: s.l.Work, Clock: s.l.Clock, Log: s.l.Log, Events: s.l.Events, Roster: s.l.Roster})
+		Either: !s.l.RequireTLS, Budget: s.l.Budget, Work: s.l.Work, Clock: s.l.Clock, Log: s.l.Log, Events: s.l.Events, Roster: s.l.Roster})
 	s.mu.Lock()
 	s.servers = append(s.servers, server)
 	s.mu.Unlock()

@@ -59,6 +59,11 @@ func TestSettingsAreConverted(t *testing.T) {
 	const login, admin = `anonymous-from = ["none"]`, `amqp.settings."default_user" = "admin"`
 	for _, c := range [][]string{ // file, text, lines of the output
 		{rabbitFile, "listeners.tcp.default = 5673", `amqp.listen = "0.0.0.0:5673"`, login},
+		{rocketFile, "tls.server.mode=disabled\ntls.server.certPath=a.pem", `rocketmq.settings."tls.server.mode" = "disabled"`, "!tls.cert"},
+		{rocketFile, "tls.server.mode=enforcing\ntls.test.mode.enable=false\ntls.server.certPath=a.pem\ntls.server.keyPath=a.key\n" +
+			"tls.server.need.client.auth=require\ntls.server.authClient=true\ntls.server.trustCertPath=ca.pem\ntls.client.authServer=true",
+			`rocketmq.settings."tls.server.mode" = "enforcing"`, `tls.cert = "a.pem"`, `tls.key = "a.key"`, `tls.clients-ca = "ca.pem"`,
+			"tls.require-client-cert = true"},
 		{rabbitFile, "listeners.tcp.v6 = ::1:5673", `amqp.listen = "[::1]:5673"`},
 		{rabbitFile, "listeners.tcp.a = 5672\nlisteners.tcp = none", `amqp.listen = "off"`},
 		{rabbitFile, "management.tcp.port = 8080\nmanagement.tcp.ip = ::", `http.listen = "[::]:8080"`},
@@ -130,7 +135,8 @@ func TestCriticalSettingsWithoutEquivalentAreUnresolved(t *testing.T) {
 			"log.retention.hours=48 # days", "min.insync.replicas=two", "log.cleaner.enable=false", "delete.topic.enable=false",
 			"remote.log.storage.system.enable=true", "broker.rack=${env:RACK}", "future.acl.mode=x"},
 		rocketFile: {"aclEnable=true", "aclEnable=yes", "brokerRole=SLAVE", "enableDLegerCommitLog=true", "brokerPermission=4",
-			"tls.server.mode=enforcing", "fileReservedTime=48 ", "fileReservedTime=2d", "authenticationWhitelist=10", "futureAclMode=x"},
+			"tls.server.mode=enforcing", "tls.server.mode=on", "tls.server.need.client.auth=require", "tls.server.keyPassword=x",
+			"fileReservedTime=48 ", "fileReservedTime=2d", "authenticationWhitelist=10", "futureAclMode=x"},
 	} {
 		for _, text := range texts {
 			name, _, _ := strings.Cut(text[strings.LastIndex(text, "\n")+1:], "=")

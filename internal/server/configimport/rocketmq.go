@@ -25,6 +25,7 @@ func (c *converter) convertRocketMQ() {
 		}
 	}
 	c.rocketAccess()
+	c.rocketTLS()
 	c.passThrough("rocketmq", func(b protocol.Borrowed) error {
 		s := setup.Protocol.Settings(anyAddress).(*setup.Settings)
 		s.Settings = b
@@ -72,7 +73,7 @@ var rocketRules = []rule{
 	{`autoCreate(TopicEnable|SubscriptionGroup)`, "true", Skipped, sameBehavior},
 	{`autoCreate(TopicEnable|SubscriptionGroup)`, "", Unresolved,
 		"Trine cannot disable the automatic creation of topics and subscription groups; restrict clients with ACLs"},
-	{`tls\..*`, "", Unresolved, "RocketMQ's ports accept both TLS and plain connections in Trine; set tls.cert and tls.key to offer TLS"},
+	{`tls\..*`, "", Unresolved, "Trine does not support this TLS setting; see SECURITY.md"},
 }
 
 var (

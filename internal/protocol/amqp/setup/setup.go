@@ -121,7 +121,7 @@ func (c *Settings) definitions() ([]byte, error) {
 // Listeners are those without and with TLS.
 func (c *Settings) Listeners(*protocol.Node) []protocol.Listener {
 	return []protocol.Listener{{Flag: "amqp", At: &c.Listen, Title: "AMQP 0-9-1", Key: amqp.AddressName},
-		{Flag: "amqps", At: &c.ListenTLS, Secured: true}}
+		{Flag: "amqps", At: &c.ListenTLS, Title: "AMQP 0-9-1 over TLS", Key: "amqps", Secured: true}}
 }
 
 // Off turns all listeners off, and imports no definitions.

@@ -49,7 +49,7 @@ func (c *Settings) Check(n *protocol.Node) error {
 // Listeners are those with flags of their own, and those of --kafka-listeners.
 func (c *Settings) Listeners(n *protocol.Node) []protocol.Listener {
 	all := []protocol.Listener{{Flag: "kafka", At: &c.Listen, Title: "Kafka"},
-		{Flag: "kafka-tls", At: &c.ListenTLS, Secured: true}}
+		{Flag: "kafka-tls", At: &c.ListenTLS, Title: "Kafka over TLS", Key: kafka.NameTLS, Secured: true}}
 	doors, _ := c.doors(n) // checked before anything listens
 	for i := range doors {
 		d := &doors[i]

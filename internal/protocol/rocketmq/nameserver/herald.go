@@ -2,6 +2,7 @@ package nameserver
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -22,6 +23,7 @@ import (
 type Herald struct {
 	own   *Groups
 	began int64 // wall clock: tells the versions of this run from those of others
+	tls   func() (*tls.Config, error)
 	log   *slog.Logger
 	stop  chan struct{}
 	ended sync.WaitGroup
@@ -36,9 +38,10 @@ const (
 	heraldWaits   = 6 * time.Second        // at most for an answer
 )
 
-// NewHerald begins to register with the NameServers of these addresses.
-func NewHerald(own *Groups, servers []string, log *slog.Logger) *Herald {
-	h := &Herald{own: own, began: time.Now().UnixMilli(), log: log, stop: make(chan struct{})}
+// NewHerald begins to register with the NameServers of these addresses. It calls secure for the TLS
+// configuration of each connection, and uses plaintext if secure is nil.
+func NewHerald(own *Groups, servers []string, secure func() (*tls.Config, error), log *slog.Logger) *Herald {
+	h := &Herald{own: own, began: time.Now().UnixMilli(), tls: secure, log: log, stop: make(chan struct{})}
 	for _, s := range servers {
 		h.ended.Go(func() { h.serve(s) }) // Close waits for its end
 	}
@@ -131,10 +134,23 @@ func (h *Herald) round(server string, posts map[string]*post, on bool) (first er
 	return first
 }
 
+// dial connects to a NameServer.
+func (h *Herald) dial(server string) (net.Conn, error) {
+	dialer := &net.Dialer{Timeout: heraldDials}
+	if h.tls == nil {
+		return dialer.Dial("tcp", server)
+	}
+	config, err := h.tls()
+	if err != nil {
+		return nil, err
+	}
+	return (&tls.Dialer{NetDialer: dialer, Config: config}).Dial("tcp", server)
+}
+
 // tell registers a group where that is due.
 func (p *post) tell(h *Herald, name string) error {
 	if p.conn == nil {
-		conn, err := net.DialTimeout("tcp", p.server, heraldDials)
+		conn, err := h.dial(p.server)
 		if err != nil {
 			return err
 		}

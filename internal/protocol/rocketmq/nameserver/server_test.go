@@ -137,7 +137,7 @@ func TestNameServersElsewhereKnowANodesGroups(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := serve(t, "127.0.0.1:0", keys)
-	h := NewHerald(own, []string{s.at}, slog.New(slog.DiscardHandler))
+	h := NewHerald(own, []string{s.at}, nil, slog.New(slog.DiscardHandler))
 	await := func(topic, want string) {
 		t.Helper()
 		p, says := s.calls(), ""

@@ -32,6 +32,9 @@ type Options struct {
 	Log    *slog.Logger
 	Events *front.Events
 	Roster *front.Roster
+
+	RequireTLS bool // reject plaintext connections
+	DisableTLS bool // accept only plaintext connections
 }
 
 // Server serves one listener.
@@ -90,6 +93,9 @@ func Serve(f *rocketmq.Front, l net.Listener, o Options) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
+	if o.DisableTLS {
+		secure = nil
+	}
 	s := &Server{front: f, o: o, accepted: newAccepted(l.Addr()), stopping: make(chan struct{}),
 		clients: map[identity]*client{}, clientQuota: newClientQuota(o.Budget.Max()), routes: routes{at: map[string]*routed{}}}
 	s.memory.init(o.Budget.Max())
@@ -103,8 +109,8 @@ func Serve(f *rocketmq.Front, l net.Listener, o Options) (*Server, error) {
 	s.grpc.RegisterService(s.service(), s)
 	s.served.Go(func() { _ = s.grpc.Serve(s.accepted) }) // Shutdown waits for its end
 	s.served.Go(s.look)
-	s.sockets = front.Serve(l, front.Options{Name: Name, Protocol: string(interop.Name), Open: s.open, TLS: secure, Either: true, Budget: o.Budget,
-		Clock: o.Clock, Log: o.Log, Events: o.Events, Roster: o.Roster})
+	s.sockets = front.Serve(l, front.Options{Name: Name, Protocol: string(interop.Name), Open: s.open, TLS: secure, Either: !o.RequireTLS,
+		Budget: o.Budget, Clock: o.Clock, Log: o.Log, Events: o.Events, Roster: o.Roster})
 	return s, nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/pflag"
 
@@ -40,7 +41,8 @@ var Protocol = protocol.Protocol{Idiom: &interop.RocketMQ, Settings: func(at fun
 type Settings struct {
 	NameServer string `toml:"nameserver"`
 	Broker     string `toml:"broker"`
-	GRPC       string `toml:"grpc"` // "": on the broker's host, if the port is free
+	GRPC       string `toml:"grpc"`      // "": on the broker's host, if the port is free
+	Advertise  string `toml:"advertise"` // the broker's host in routes; "": the node's
 
 	Elsewhere []string          `toml:"nameservers"` // of others, which are to know the broker
 	Settings  protocol.Borrowed `toml:"settings"`    // of NameServer and broker, by their names in RocketMQ
@@ -54,6 +56,8 @@ func (c *Settings) Flags(f *pflag.FlagSet) {
 		"listen address (host:port) for the RocketMQ broker, or off")
 	f.StringVar(&c.GRPC, "rocketmq-grpc", c.GRPC, "listen address (host:port) for RocketMQ gRPC clients, or off "+
 		"(default: port 8081 on the --broker host, if available)")
+	f.StringVar(&c.Advertise, "rocketmq-advertise", c.Advertise,
+		"host name or IP address of the broker that is advertised to RocketMQ clients; overrides --advertise")
 	f.StringSliceVar(&c.Elsewhere, "rocketmq-nameservers", c.Elsewhere,
 		"external NameServers to register this cluster's brokers with (host:port,host:port)")
 	f.Var(&c.Settings, "rocketmq-settings",
@@ -70,18 +74,29 @@ func (c *Settings) Check(*protocol.Node) error {
 			return fmt.Errorf("--rocketmq-nameservers %q: %w", at, err)
 		}
 	}
-	return nil
+	if strings.ContainsAny(c.Advertise, ":/ ") && net.ParseIP(c.Advertise) == nil {
+		return fmt.Errorf("invalid --rocketmq-advertise %q: expected a host name or IP address without a port", c.Advertise)
+	}
+	return c.checkClientTLS()
 }
 
 // Listeners are the NameServer's, the broker's and that for gRPC.
 func (c *Settings) Listeners(*protocol.Node) []protocol.Listener {
-	grpc := protocol.Listener{Flag: "rocketmq-grpc", At: &c.GRPC, Title: "RocketMQ gRPC", Either: true}
+	broker := protocol.Listener{Flag: "broker", At: &c.Broker, Title: "RocketMQ broker", Key: "rocket"}
+	if _, port, err := net.SplitHostPort(c.Broker); err == nil && c.Advertise != "" {
+		broker.Told = net.JoinHostPort(c.Advertise, port)
+	}
+	grpc := protocol.Listener{Flag: "rocketmq-grpc", At: &c.GRPC, Title: "RocketMQ gRPC"}
 	if c.GRPC == "" {
 		at := c.beside()
 		grpc.At, grpc.Optional = &at, true
 	}
-	return []protocol.Listener{{Flag: "nameserver", At: &c.NameServer, Title: "RocketMQ NameServer", Either: true},
-		{Flag: "broker", At: &c.Broker, Title: "RocketMQ broker", Key: "rocket", Either: true}, grpc}
+	all := []protocol.Listener{{Flag: "nameserver", At: &c.NameServer, Title: "RocketMQ NameServer"}, broker, grpc}
+	for i := range all {
+		all[i].Secured = c.RequiresTLS()
+		all[i].Either = !c.RequiresTLS() && c.setting(settingMode) != modeDisabled
+	}
+	return all
 }
 
 // Off turns all listeners off.
@@ -91,10 +106,13 @@ func (c *Settings) Off() { c.NameServer, c.Broker, c.GRPC = protocol.Off, protoc
 // them apart.
 func (c *Settings) Split() (names route.Settings, broker map[string]string, err error) {
 	broker = map[string]string{}
-	accepted := append(route.SettingNames(), topology.SettingNames()...)
+	accepted := slices.Concat(route.SettingNames(), topology.SettingNames(), tlsSettingNames)
 	err = c.Settings.Each("rocketmq", func(name, value string) error {
 		if !slices.Contains(accepted, name) {
 			return protocol.UnknownSetting(name, accepted, "docs/ROCKETMQ-SETTINGS.md")
+		}
+		if slices.Contains(tlsSettingNames, name) {
+			return checkTLSSetting(name, value)
 		}
 		if !topology.IsSetting(name) {
 			return names.Set(name, value)
@@ -115,7 +133,11 @@ func (c *Settings) Serve(h *protocol.Host) error {
 	if err != nil {
 		return err
 	}
-	l := rocketmq.Listen{Elsewhere: c.Elsewhere, TLS: h.ClientTLS, Budget: h.Budget, Work: h.Work, Clock: h.Clock,
+	if err := c.CheckFiles(); err != nil {
+		return err
+	}
+	l := rocketmq.Listen{Elsewhere: c.Elsewhere, ElsewhereTLS: c.nameServerTLS(h.ClientTLS),
+		TLS: c.ServerTLS(h.ClientTLS), RequireTLS: c.RequiresTLS(), Budget: h.Budget, Work: h.Work, Clock: h.Clock,
 		Log: h.Log, Events: h.HTTP.Events(), Roster: h.HTTP.Roster()}
 	for _, one := range []struct {
 		flag, at string
@@ -163,6 +185,7 @@ func (c *Settings) serveGRPC(f *rocketmq.Front, h *protocol.Host) error {
 		return nil
 	}
 	s, err := proxy.Serve(f, l, proxy.Options{Gate: h.Gate, TLS: h.ClientTLS, Budget: h.Budget, Work: h.Work,
+		RequireTLS: c.RequiresTLS(), DisableTLS: c.setting(settingMode) == modeDisabled,
 		Clock: h.Clock, Log: h.Log, Events: h.HTTP.Events(), Roster: h.HTTP.Roster()})
 	if err != nil {
 		l.Close()

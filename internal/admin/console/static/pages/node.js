@@ -19,7 +19,17 @@ export async function load(get, route) {
   return { node, nodes, left };
 }
 
-const names = { ...listeners, http: 'HTTP', link: 'Cluster traffic' };
+const names = { ...listeners, http: 'HTTP', https: 'HTTPS', link: 'Cluster traffic' };
+
+/**
+ * Returns the title and the value of an advertised address. The console's addresses are links.
+ * @param {[string, string]} entry The listener's key and its address.
+ */
+function addressRow([key, address]) {
+  const isConsole = key === 'http' || key === 'https';
+  const value = isConsole ? html`<a href=${`${key}://${address}/${location.hash}`}>${address}</a>` : address;
+  return [names[key] ?? key, value];
+}
 
 export function view({ node: n, nodes, left }, page) {
   const m = n.machine;
@@ -35,7 +45,7 @@ export function view({ node: n, nodes, left }, page) {
     ${n.catching_up ? late(n, page) : nothing}
     <div class="two">
       ${section('Advertised addresses', html`<div class="inside">${pairs(Object.fromEntries(
-        Object.entries(n.addresses ?? {}).map(([k, v]) => [names[k] ?? k, k === 'http' ? html`<a href=${`//${v}/${location.hash}`}>${v}</a>` : v])))}</div>`)}
+        Object.entries(n.addresses ?? {}).map(addressRow)))}</div>`)}
       ${section('Details', html`<div class="inside">${pairs({ Release: n.release, Rack: n.rack, 'Metadata voter': n.voter,
         'Metadata leader': n.leads, Witness: n.witness, 'Disk ID': n.disk, 'Run ID': n.run })}</div>`)}
     </div>`;
