@@ -11,6 +11,7 @@ import (
 	"trine/internal/cli"
 	"trine/internal/cli/access"
 	"trine/internal/cli/clients"
+	"trine/internal/cli/contexts"
 	"trine/internal/cli/groups"
 	"trine/internal/cli/queues"
 	"trine/internal/cli/term"
@@ -76,7 +77,7 @@ func program() *cobra.Command {
 			root.AddCommand(cmd)
 		}
 	}
-	root.AddCommand(versionCommand())
+	root.AddCommand(contexts.Command(), versionCommand())
 	for _, extra := range extras {
 		root.AddCommand(extra(root))
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
 	"trine/internal/launch"
 	"trine/internal/protocol"
@@ -256,6 +257,10 @@ func (d *devCluster) greet(took time.Duration) {
 		"Watch the status: trine status --watch --http %[2]s\n"+
 		"Inject a fault:   trine dev kill|pause|resume|stop|start N%s\n\n"+
 		"Press Ctrl-C to stop the cluster.\n", d.data, d.configs[0].HTTP.Listen, data)
+	if saved, err := remote.LoadContexts(); err == nil && saved.Active() != remote.LocalContext {
+		term.Warn("the current context is %q, so commands without --http do not use this cluster; "+
+			"to change that, run: trine context use %s", saved.Active(), remote.LocalContext)
+	}
 }
 
 // table lists where clients find each node.

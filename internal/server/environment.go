@@ -87,8 +87,7 @@ func misspelled(variables []string) map[string]string {
 	for key := range anyConfig().fields() {
 		known = append(known, variable(key))
 	}
-	known = append(known, remote.AddressVariable, remote.UserVariable, secretVariable, imageVariable,
-		configVariable)
+	known = append(append(known, remote.Variables...), secretVariable, imageVariable, configVariable)
 	for alias := range aliases {
 		known = append(known, variable(alias))
 	}

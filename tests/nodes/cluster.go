@@ -30,6 +30,9 @@ func Main(run func() int) int {
 	if code, entered := enter(); entered {
 		return code
 	}
+	// The commands that tests run must not use the developer's saved contexts.
+	os.Setenv("TRINE_CONTEXTS_FILE", os.DevNull)
+	os.Unsetenv("TRINE_CONTEXT")
 	defer func() {
 		if built.dir != "" {
 			os.RemoveAll(built.dir)

@@ -17,8 +17,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	"trine/internal/cli/term"
 )
 
@@ -27,33 +25,20 @@ type Client struct {
 	At   string // host:port, or https://host:port; several with commas between, until one is chosen
 	HTTP http.Client
 
-	any  string // all of them, where there are several
-	tls  tlsFiles
-	user string // NAME:PASSWORD; empty: as UserVariable says, else guest
-}
-
-// UserVariable is for who does not want a password to stand on a command line.
-const UserVariable = "TRINE_USER"
-
-// Flags names the node that is asked, and who asks.
-func (c *Client) Flags(cmd *cobra.Command) {
-	cmd.PersistentFlags().StringVar(&c.At, "http", cmp.Or(os.Getenv(AddressVariable), "127.0.0.1:"+defaultPort),
-		"node HTTP address as host[:port] or https://host:port; a comma-separated list is tried in order (env "+
-			AddressVariable+")")
-	c.tls.flags(cmd.PersistentFlags())
-	c.LoginFlags(cmd)
-}
-
-// LoginFlags name who asks.
-func (c *Client) LoginFlags(cmd *cobra.Command) {
-	c.HTTP.Timeout = 15 * time.Second
-	cmd.PersistentFlags().StringVar(&c.user, "user", "", "credentials as NAME:PASSWORD (env "+
-		UserVariable+"; the default, guest:guest, works only from localhost)")
+	any     string // all of them, where there are several
+	options options
+	tls     tlsFiles
+	login   *credentials // nil for guest
+	context string       // the name of the context that applies, if any
+	skipped string       // the name of the current context, if it does not list the address
 }
 
 // As returns a client that asks the same node as another user.
 func (c *Client) As(name, password string) *Client {
-	return &Client{At: c.At, tls: c.tls, user: name + ":" + password, HTTP: http.Client{Timeout: c.HTTP.Timeout}}
+	other := &Client{At: c.At, options: c.options, tls: c.tls, HTTP: http.Client{Timeout: c.HTTP.Timeout}}
+	other.options.user, other.options.token, other.options.tokenFile = name+":"+password, "", ""
+	other.login = &credentials{Login: Login{User: name, Password: password}, source: "--user"}
+	return other
 }
 
 // Call asks the node; body and answer are JSON, or nil. See Send for the path.
@@ -65,6 +50,9 @@ func (c *Client) Call(method, path string, q url.Values, body, answer any) error
 			return err
 		}
 		b = bytes.NewReader(j)
+	}
+	if err := c.resolve(); err != nil {
+		return err
 	}
 	defer term.Waiting("waiting for the node at " + c.At)()
 	resp, err := c.Send(context.Background(), &c.HTTP, method, path, q, b)
@@ -117,11 +105,18 @@ func (c *Client) Send(ctx context.Context, h *http.Client, method, path string, 
 	if err != nil {
 		return nil, err
 	}
-	name, password, _ := strings.Cut(cmp.Or(c.user, os.Getenv(UserVariable), "guest:guest"), ":")
-	r.SetBasicAuth(name, password)
+	if c.login == nil {
+		r.SetBasicAuth("guest", "guest")
+	} else if err := c.login.authorize(r); err != nil {
+		return nil, err
+	}
 	h.Transport = c.HTTP.Transport // Base has made it
 	resp, err := h.Do(r)
 	if err != nil {
+		if errors.Is(err, syscall.ECONNREFUSED) && c.context != "" && c.context != LocalContext {
+			return nil, fmt.Errorf("cannot connect to %s of context %q: connection refused; to list the contexts, "+
+				"run trine context list", c.At, c.context)
+		}
 		if errors.Is(err, syscall.ECONNREFUSED) {
 			return nil, fmt.Errorf("cannot connect to %s: connection refused; start a node with trine serve or trine dev, "+
 				"or specify another address with --http", c.At)
@@ -144,27 +139,21 @@ const (
 	defaultTLSPort = "15671"
 )
 
-// AddressVariable names the node that is asked where --http does not.
-const AddressVariable = "TRINE_HTTP"
-
-// Base gives the URL of the node that is asked, and has its authority trusted. An address
-// without http:// or https:// is one of HTTP, or with --ca or --cert of HTTPS.
-func (c *Client) Base() (url.URL, error) {
-	if strings.Contains(c.At, ",") {
-		if err := c.choose(); err != nil {
-			return url.URL{}, err
-		}
-	}
-	scheme, host, given := strings.Cut(c.At, "://")
+// parseAddress returns the URL of a node. secure selects the scheme of an address that has none.
+func parseAddress(address string, secure bool) (url.URL, error) {
+	scheme, host, given := strings.Cut(address, "://")
 	switch {
-	case !given && c.tls.firstFlag() != "":
-		scheme, host = "https", c.At
+	case !given && secure:
+		scheme, host = "https", address
 	case !given:
-		scheme, host = "http", c.At
+		scheme, host = "http", address
 	}
 	u := url.URL{Scheme: scheme, Host: strings.TrimSuffix(host, "/")}
-	if scheme != "http" && scheme != "https" || u.Host == "" || strings.ContainsAny(u.Host, "/?#@") {
-		return u, fmt.Errorf("invalid --http %q (expected host:port or https://host:port)", c.At)
+	if strings.Contains(u.Host, "@") {
+		return u, errors.New("invalid --http: an address cannot contain credentials; specify them with --user")
+	}
+	if scheme != "http" && scheme != "https" || u.Host == "" || strings.ContainsAny(u.Host, "/?#, ") {
+		return u, fmt.Errorf("invalid --http %q (expected host:port or https://host:port)", address)
 	}
 	if _, _, err := net.SplitHostPort(u.Host); err != nil && !given { // a URL keeps its standard port, for proxies
 		port := defaultPort
@@ -172,12 +161,32 @@ func (c *Client) Base() (url.URL, error) {
 			port = defaultTLSPort
 		}
 		u.Host = net.JoinHostPort(strings.Trim(u.Host, "[]"), port)
+	}
+	return u, nil
+}
+
+// Base gives the URL of the node that is asked, and has its authority trusted. An address
+// without http:// or https:// is one of HTTP, or with --ca or --cert of HTTPS.
+func (c *Client) Base() (url.URL, error) {
+	if err := c.resolve(); err != nil {
+		return url.URL{}, err
+	}
+	if strings.Contains(c.At, ",") {
+		if err := c.choose(); err != nil {
+			return url.URL{}, err
+		}
+	}
+	u, err := parseAddress(c.At, c.tls.firstFlag() != "")
+	if err != nil {
+		return u, err
+	}
+	if !strings.Contains(c.At, "://") {
 		c.At = u.Host
 	}
 	if c.tls.firstFlag() == "" || c.HTTP.Transport != nil {
 		return u, nil
 	}
-	if scheme == "http" {
+	if u.Scheme == "http" {
 		return u, fmt.Errorf("%s requires an https:// address, but --http is %s", c.tls.firstFlag(), c.At)
 	}
 	config, err := c.tls.config()

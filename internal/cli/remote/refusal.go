@@ -10,7 +10,6 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"os"
 	"slices"
 	"strings"
 
@@ -56,6 +55,13 @@ var rabbitReasons = map[string]string{
 	"User not authorised to access virtual host": "the user has no permissions in this virtual host; grant them with trine user grant",
 }
 
+// tokenReasons override rabbitReasons for a login with a token, whose permissions come from its scopes.
+var tokenReasons = map[string]string{
+	"Not_Authorized": "the token was refused; trine events shows the reason to an administrator",
+	AccessRefused:    "access refused; check the token's scopes",
+	"User not authorised to access virtual host": "the token has no scope for this virtual host",
+}
+
 // refusal returns the error for a response to u that is not a success.
 func (c *Client) refusal(u *url.URL, resp *http.Response) error {
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<20))
@@ -72,6 +78,9 @@ func (c *Client) refusal(u *url.URL, resp *http.Response) error {
 		}
 	}
 	text := cmp.Or(rabbitReasons[reason], reason)
+	if c.login != nil && c.login.usesToken() {
+		text = cmp.Or(tokenReasons[reason], text)
+	}
 	if resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden {
 		text = strings.TrimSuffix(text, ".") + c.accessAdvice(text)
 	}
@@ -80,15 +89,20 @@ func (c *Client) refusal(u *url.URL, resp *http.Response) error {
 
 // accessAdvice returns the remedy for a failed login or a denied request.
 func (c *Client) accessAdvice(text string) string {
+	needsTag := strings.HasSuffix(text, "administrator tag") || strings.Contains(text, "requires one of the tags")
 	switch {
-	case strings.HasSuffix(text, "administrator tag"), strings.Contains(text, "requires one of the tags"):
+	case needsTag && c.login != nil && c.login.usesToken():
+		return "; a token gets a tag from a scope such as rabbitmq.tag:administrator"
+	case needsTag:
 		return "; an administrator can set it with trine user set-tags"
-	case c.user != "":
+	case c.login == nil && c.skipped != "":
+		return fmt.Sprintf("; specify credentials with --user (context %q does not list this address)", c.skipped)
+	case c.login == nil:
+		return "; specify credentials with --user"
+	case strings.HasPrefix(c.login.source, "--"):
 		return ""
-	case os.Getenv(UserVariable) != "":
-		return " (the credentials are from " + UserVariable + ")"
 	}
-	return "; specify credentials with --user"
+	return " (the credentials are from " + c.login.source + ")"
 }
 
 // inVHost lists the resources of RabbitMQ's API whose paths continue with a virtual host.

@@ -18,9 +18,9 @@ import (
 type tlsFiles struct{ ca, cert, key string }
 
 func (t *tlsFiles) flags(f *pflag.FlagSet) {
-	f.StringVar(&t.ca, "ca", "", "PEM file with the CA certificate for HTTPS (default: the system trust store)")
-	f.StringVar(&t.cert, "cert", "", "PEM file with a client certificate, for nodes that require one")
-	f.StringVar(&t.key, "key", "", "PEM file with the private key for --cert (default: the --cert file)")
+	f.StringVar(&t.ca, "ca", "", "PEM file with the CA certificate for HTTPS (env "+CAVariable+"; default: the system trust store)")
+	f.StringVar(&t.cert, "cert", "", "PEM file with a client certificate, for nodes that require one (env "+CertVariable+")")
+	f.StringVar(&t.key, "key", "", "PEM file with the private key for --cert (env "+KeyVariable+"; default: the --cert file)")
 	f.StringVar(&t.key, "cert-key", "", "private key for --cert (use it when --key specifies a message key or routing key)")
 }
 

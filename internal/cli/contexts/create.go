@@ -1,0 +1,98 @@
+package contexts
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"trine/internal/cli/remote"
+	"trine/internal/cli/term"
+)
+
+func createCommand() *cobra.Command {
+	var c remote.Context
+	var use, replace bool
+	cmd := &cobra.Command{
+		Use:     "create NAME --http ADDRESSES",
+		Aliases: []string{"add"},
+		Short:   "Save a cluster's addresses, certificates and login",
+		Long: "Save a context. The login is a user, a token, a token file, or client credentials with which commands request\n" +
+			"their own tokens. If you omit the password or the client secret, the command prompts for it, or reads it\n" +
+			"from standard input.\n\n" +
+			"The context contains secrets as plain text, in a file that only you can read. It contains the names of\n" +
+			"certificate and token files, not their content.",
+		Example: "  trine context create prod --http node1,node2,node3 --ca ca.pem --user ops --use\n" +
+			"  trine context create ci --http https://trine.example.com --client-id ci \\\n" +
+			"      --token-url https://login.example.com/token < client-secret.txt",
+		Args: term.OneArg("a context name", "prod --http node1:15672"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			name := args[0]
+			if err := complete(&c); err != nil {
+				return err
+			}
+			verb := "Created"
+			err := remote.UpdateContexts(func(f *remote.Contexts) error {
+				if f.Saved[name] != nil {
+					if verb = "Replaced"; !replace {
+						return fmt.Errorf("context %q already exists; overwrite it with --replace", name)
+					}
+				}
+				if use {
+					f.Current = name
+				}
+				return f.Set(name, &c)
+			})
+			if err != nil {
+				return err
+			}
+			fmt.Fprintf(cmd.OutOrStdout(), "%s context %q.\n", verb, name)
+			if use {
+				reportSwitch(cmd, name)
+			} else if verb == "Created" {
+				fmt.Fprintf(cmd.OutOrStdout(), "To make it the current context, run: trine context use %s\n", name)
+			}
+			return nil
+		},
+	}
+	f := cmd.Flags()
+	f.StringSliceVar(&c.HTTP, "http", nil, "node HTTP addresses as host[:port] or https://host:port, separated by commas")
+	f.StringVar(&c.CA, "ca", "", "PEM file with the CA certificate for HTTPS; also trusted for --token-url")
+	f.StringVar(&c.Cert, "cert", "", "PEM file with a client certificate")
+	f.StringVar(&c.Key, "key", "", "PEM file with the private key for --cert")
+	term.FlagAlias(cmd, "key", "cert-key")
+	f.StringVar(&c.User, "user", "", "login as NAME or NAME:PASSWORD")
+	f.StringVar(&c.Token, "token", "", "OAuth 2 access token")
+	f.StringVar(&c.TokenFile, "token-file", "", "file with an access token, read for every request")
+	f.StringVar(&c.TokenURL, "token-url", "", "token endpoint of the identity provider, for client credentials")
+	f.StringVar(&c.ClientID, "client-id", "", "client ID for --token-url")
+	f.StringVar(&c.ClientSecret, "client-secret", "", "client secret for --token-url")
+	f.StringVar(&c.Scope, "scope", "", "scopes to request from --token-url, separated by spaces")
+	f.BoolVar(&use, "use", false, "make it the current context")
+	f.BoolVar(&replace, "replace", false, "overwrite an existing context")
+	return cmd
+}
+
+// complete makes file names absolute, and prompts for a missing secret.
+func complete(c *remote.Context) (err error) {
+	if len(c.HTTP) == 0 {
+		return errors.New("--http is required, for example --http node1:15672")
+	}
+	for _, file := range c.Files() {
+		if *file == "" {
+			continue
+		}
+		if *file, err = filepath.Abs(*file); err != nil {
+			return err
+		}
+	}
+	var hasPassword bool
+	if c.User, c.Password, hasPassword = strings.Cut(c.User, ":"); c.User != "" && !hasPassword {
+		c.Password, err = term.Password("Password: ")
+	} else if c.TokenURL != "" && c.ClientID != "" && c.ClientSecret == "" {
+		c.ClientSecret, err = term.Password("Client secret: ")
+	}
+	return err
+}

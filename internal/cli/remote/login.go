@@ -1,0 +1,194 @@
+package remote
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"regexp"
+	"strings"
+	"sync"
+	"time"
+
+	"trine/internal/front/auth/grant"
+	"trine/internal/protocol"
+)
+
+// Login is one way to authenticate: a password, a token, a token file or client credentials.
+type Login struct {
+	User      string `toml:"user,omitempty"`
+	Password  string `toml:"password,omitempty"`
+	Token     string `toml:"token,omitempty"`
+	TokenFile string `toml:"token-file,omitempty"`
+
+	TokenURL     string `toml:"token-url,omitempty"`
+	ClientID     string `toml:"client-id,omitempty"`
+	ClientSecret string `toml:"client-secret,omitempty"`
+	Scope        string `toml:"scope,omitempty"`
+}
+
+// passwordLogin parses NAME:PASSWORD.
+func passwordLogin(text string) Login {
+	name, password, _ := strings.Cut(text, ":")
+	if name == "" { // ":" must be refused by the node, instead of counting as no login
+		password = text
+	}
+	return Login{User: name, Password: password}
+}
+
+// methods returns the number of ways to authenticate that l specifies.
+func (l Login) methods() (n int) {
+	for _, value := range []string{l.User + l.Password, l.Token, l.TokenFile, l.TokenURL + l.ClientID + l.ClientSecret + l.Scope} {
+		if value != "" {
+			n++
+		}
+	}
+	return n
+}
+
+func (l Login) usesToken() bool { return l.Token != "" || l.TokenFile != "" || l.TokenURL != "" }
+
+func (l Login) check() error {
+	switch {
+	case l.methods() > 1:
+		return errors.New("specify only one of user, token, token-file and client credentials")
+	case l.User == "" && l.Password != "":
+		return errors.New("a password requires a user")
+	case l.Token != "":
+		_, err := parseToken(l.Token)
+		return err
+	case l.TokenURL+l.ClientID+l.ClientSecret+l.Scope == "":
+		return nil
+	case l.TokenURL == "" || l.ClientID == "" || l.ClientSecret == "":
+		return errors.New("client credentials require token-url, client-id and client-secret")
+	}
+	if err := grant.CheckURL(l.TokenURL); err != nil {
+		return fmt.Errorf("invalid token-url: %w", err)
+	}
+	return nil
+}
+
+// Summary describes the login without its secrets.
+func (l Login) Summary() string {
+	switch {
+	case l.User != "":
+		return "user " + l.User
+	case l.Token != "":
+		return "token"
+	case l.TokenFile != "":
+		return "token file " + l.TokenFile
+	case l.ClientID != "":
+		return "client " + l.ClientID
+	}
+	return ""
+}
+
+// tokenSyntax is the syntax of a bearer token in RFC 6750.
+var tokenSyntax = regexp.MustCompile(`^[A-Za-z0-9._~+/-]+=*$`)
+
+// parseToken returns the token in text. It also accepts what users get on the way to a token: the JSON response of a
+// token endpoint, a JSON string, and the value of an Authorization header.
+func parseToken(text string) (string, error) {
+	token := strings.TrimSpace(text)
+	var response grant.Response
+	if json.Unmarshal([]byte(token), &response) == nil {
+		token = response.AccessToken // empty for null, which jq prints for a missing field
+	}
+	if scheme, rest, ok := strings.Cut(token, " "); ok && strings.EqualFold(scheme, "Bearer") {
+		token = rest
+	}
+	if token = strings.Trim(token, `" `); !tokenSyntax.MatchString(token) {
+		return "", errors.New("expected an access token on a single line, or a JSON object with access_token")
+	}
+	return token, nil
+}
+
+// credentials authorize the requests of a Client.
+type credentials struct {
+	Login
+	source string // the flag, variable or context that specified them; empty for the default
+	ca     string // trusted for the token endpoint, in addition to the system's CAs
+
+	mu      sync.Mutex
+	issued  string // the last token from the file or the token endpoint
+	renewAt time.Time
+}
+
+func (c *credentials) authorize(r *http.Request) error {
+	if !c.usesToken() {
+		r.SetBasicAuth(c.User, c.Password)
+		return nil
+	}
+	token, err := c.token(r.Context())
+	if err != nil {
+		return fmt.Errorf("failed to get a token from %s: %w", c.source, err)
+	}
+	r.Header.Set("Authorization", "Bearer "+token)
+	return nil
+}
+
+// token returns the current token. A file is read for every request, so that another program can renew it.
+func (c *credentials) token(ctx context.Context) (string, error) {
+	if c.Token != "" {
+		return parseToken(c.Token)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.TokenFile != "" {
+		return c.readToken()
+	}
+	if time.Now().Before(c.renewAt) {
+		return c.issued, nil
+	}
+	return c.requestToken(ctx)
+}
+
+func (c *credentials) readToken() (string, error) {
+	text, err := protocol.ReadConfig(c.TokenFile)
+	if err != nil {
+		return "", err
+	}
+	if len(text) == 0 && c.issued != "" { // a pipe can be read only once, and a file may be in the middle of a rewrite
+		return c.issued, nil
+	}
+	if c.issued, err = parseToken(string(text)); err != nil {
+		return "", fmt.Errorf("%s: %w", c.TokenFile, err)
+	}
+	return c.issued, nil
+}
+
+// providerTimeout limits a request to the token endpoint.
+const providerTimeout = 15 * time.Second
+
+// requestToken uses the client credentials grant, and keeps the token for half of its lifetime.
+func (c *credentials) requestToken(ctx context.Context) (string, error) {
+	transport := http.DefaultTransport.(*http.Transport).Clone()
+	defer transport.CloseIdleConnections()
+	if c.ca != "" {
+		pem, err := protocol.ReadFile(c.ca, protocol.SmallFileMax)
+		if err != nil {
+			return "", err
+		}
+		system, _ := x509.SystemCertPool() // nil if the system has none
+		roots := cmp.Or(system, x509.NewCertPool())
+		roots.AppendCertsFromPEM(pem)
+		transport.TLSClientConfig = &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}
+	}
+	client := grant.Client{HTTP: &http.Client{Transport: transport, Timeout: providerTimeout}, ID: c.ClientID, Secret: c.ClientSecret}
+	form := url.Values{"grant_type": {"client_credentials"}}
+	if c.Scope != "" {
+		form.Set("scope", c.Scope)
+	}
+	response, err := client.Request(ctx, c.TokenURL, form)
+	if err != nil {
+		return "", err
+	}
+	seconds, _ := response.ExpiresIn.Int64() // a token without a lifetime is used once
+	c.issued, c.renewAt = response.AccessToken, time.Now().Add(time.Duration(seconds)*time.Second/2)
+	return c.issued, nil
+}

@@ -1,0 +1,104 @@
+package grant
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"strings"
+)
+
+// responseBytesMax limits a response, which can contain an access token, a refresh token and an ID token.
+const responseBytesMax = 256 << 10
+
+// Client is an OAuth 2 client.
+type Client struct {
+	HTTP   *http.Client
+	ID     string
+	Secret string // empty for a public client
+}
+
+// Response is a successful response of a token endpoint.
+type Response struct {
+	AccessToken  string      `json:"access_token"`
+	RefreshToken string      `json:"refresh_token"`
+	ExpiresIn    json.Number `json:"expires_in"` // seconds; some providers send a string
+}
+
+// Error is the provider's refusal of a grant. Other errors of [Client.Request] may be temporary.
+type Error struct {
+	Code        string `json:"error"`
+	Description string `json:"error_description"`
+}
+
+func (e *Error) Error() string {
+	if e.Description == "" {
+		return fmt.Sprintf("the identity provider refused the request: %.100q", e.Code)
+	}
+	return fmt.Sprintf("the identity provider refused the request: %.100q: %.300q", e.Code, e.Description)
+}
+
+// CheckURL returns an error unless secrets may be sent to the URL, which requires HTTPS or a loopback address.
+func CheckURL(text string) error {
+	u, err := url.Parse(text)
+	if err != nil || u.Host == "" || u.User != nil || u.Scheme != "https" && u.Scheme != "http" {
+		return errors.New("expected a URL such as https://login.example.com/token")
+	}
+	if addr, _ := netip.ParseAddr(u.Hostname()); u.Scheme == "http" && u.Hostname() != "localhost" && !addr.IsLoopback() {
+		return errors.New("http:// is allowed only for loopback addresses; use https://")
+	}
+	return nil
+}
+
+// Request exchanges the grant in form for tokens.
+func (c Client) Request(ctx context.Context, endpoint string, form url.Values) (Response, error) {
+	body, err := c.Post(ctx, endpoint, form)
+	if err != nil {
+		return Response{}, err
+	}
+	var tokens Response
+	if json.Unmarshal(body, &tokens) != nil || tokens.AccessToken == "" {
+		return Response{}, fmt.Errorf("the response of %s contains no access token", endpoint)
+	}
+	return tokens, nil
+}
+
+// Post sends a form with the client's credentials to an endpoint of the provider, and returns the response body.
+func (c Client) Post(ctx context.Context, endpoint string, form url.Values) ([]byte, error) {
+	if err := CheckURL(endpoint); err != nil {
+		return nil, fmt.Errorf("invalid endpoint %q: %w", endpoint, err)
+	}
+	if c.Secret == "" {
+		form.Set("client_id", c.ID)
+	}
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, endpoint, strings.NewReader(form.Encode()))
+	if err != nil {
+		return nil, err
+	}
+	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	r.Header.Set("Accept", "application/json")
+	if c.Secret != "" {
+		r.SetBasicAuth(url.QueryEscape(c.ID), url.QueryEscape(c.Secret))
+	}
+	direct := *c.HTTP // a redirect would pass the form to another server
+	direct.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	resp, err := direct.Do(r)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(resp.Body, responseBytesMax))
+	if err != nil || resp.StatusCode == http.StatusOK {
+		return body, err
+	}
+	refusal := &Error{}
+	isRefusal := resp.StatusCode/100 == 4 && resp.StatusCode != http.StatusTooManyRequests
+	if isRefusal && json.Unmarshal(body, refusal) == nil && refusal.Code != "" {
+		return nil, refusal
+	}
+	return nil, fmt.Errorf("%s responded with status %d", endpoint, resp.StatusCode)
+}
