@@ -30,8 +30,11 @@ var elsewhere = map[string]string{
 	"kafka-cluster": "node list", "kafka-broker-api-versions": "node list", "kafka-log-dirs": "node list",
 	// mqadmin
 	"topiclist": "topic list", "topicstatus": "topic describe NAME", "topicroute": "topic describe NAME",
-	"updatetopic": "topic create NAME", "deletetopic": "topic delete NAME", "clusterlist": "node list",
-	"brokerstatus": "status", "consumerprogress": "group list", "consumerconnection": "group describe NAME",
+	"updatetopic": "topic create NAME --protocol rocketmq", "deletetopic": "topic delete NAME --protocol rocketmq",
+	"updatetopicperm": "topic alter NAME --permission", "updatesubgroup": "group create NAME --protocol rocketmq",
+	"getconsumerconfig": "group describe NAME --all-settings",
+	"clusterlist":       "node list",
+	"brokerstatus":      "status", "consumerprogress": "group list", "consumerconnection": "group describe NAME",
 	"consumerstatus": "group describe NAME", "producerconnection": "client list", "resetoffsetbytime": "group reset NAME --to",
 	"deletesubgroup": "group delete NAME", "sendmessage": "topic publish NAME", "consumemessage": "topic read NAME",
 	"statsall": "topic list --sort in", "mqnamesrv": "serve --roles nameserver", "mqbroker": "serve",

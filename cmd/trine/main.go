@@ -10,6 +10,7 @@ import (
 
 	"trine/internal/cli"
 	"trine/internal/cli/access"
+	"trine/internal/cli/brokers"
 	"trine/internal/cli/clients"
 	"trine/internal/cli/contexts"
 	"trine/internal/cli/groups"
@@ -66,7 +67,7 @@ func program() *cobra.Command {
 	}{
 		{"Monitoring and diagnostics:", []*cobra.Command{cli.StatusCommand(), cli.CheckCommand(), clients.Events(), clients.Client(), server.DoctorCommand()}},
 		{"Queues, topics and consumers:", []*cobra.Command{queues.Queue(), queues.Exchange(), topics.Topic(), groups.Group(),
-			cli.StreamCommand()}},
+			brokers.Broker(), cli.StreamCommand()}},
 		{"Access control and policies:", []*cobra.Command{access.User(), access.VHost(), access.Policy()}},
 		{"Cluster operations:", []*cobra.Command{server.ServeCommand(version), server.ConfigCommand(), node, cli.ClusterCommand(), server.SecretCommand(),
 			cli.BackupCommand(), server.DevCommand(), drillCommand()}},

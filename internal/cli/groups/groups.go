@@ -1,9 +1,7 @@
 package groups
 
 import (
-	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -15,7 +13,6 @@ import (
 	"trine/internal/cli/term"
 	"trine/internal/front/interop"
 	"trine/internal/front/monitor"
-	rocketmq "trine/internal/protocol/rocketmq/interop"
 )
 
 type commands struct {
@@ -33,7 +30,7 @@ func Group() *cobra.Command {
 	cmd.PersistentFlags().StringVar(&c.protocol, "protocol", "", "protocol of the group, if the name is ambiguous: "+interop.Words(interop.WithTopics(), "or"))
 	_ = cmd.RegisterFlagCompletionFunc("protocol", cobra.FixedCompletions(interop.WithTopics(),
 		cobra.ShellCompDirectiveNoFileComp)) // it is there
-	cmd.AddCommand(c.list(), c.describe(), c.reset(), c.delete())
+	cmd.AddCommand(c.list(), c.describe(), c.create(), c.alter(), c.reset(), c.delete())
 	return cmd
 }
 
@@ -118,60 +115,6 @@ func (c *commands) list() *cobra.Command {
 	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	cmd.Flags().StringVar(&sort, "sort", "lag", "sort field: name, protocol, state (ascending) or lag, lag_ms, change, members (descending)")
 	return cmd
-}
-
-func (c *commands) describe() *cobra.Command {
-	var asJSON bool
-	cmd := &cobra.Command{
-		Use:     "describe NAME",
-		Aliases: []string{"show"},
-		Short:   "Show a consumer group's members, offsets and lag",
-		Example: "  trine group describe billing",
-		Args:    exact("billing"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			g, err := c.one(args[0])
-			if err != nil {
-				return err
-			}
-			var raw json.RawMessage
-			if err := c.Call(http.MethodGet, "group", about(g), nil, &raw); err != nil {
-				return err
-			}
-			if asJSON {
-				return term.JSON(cmd.OutOrStdout(), raw)
-			}
-			var all monitor.Group
-			if err := json.Unmarshal(raw, &all); err != nil {
-				return err
-			}
-			return print(cmd.OutOrStdout(), &all)
-		},
-		ValidArgsFunction: c.complete(),
-	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
-	return cmd
-}
-
-func print(w io.Writer, g *monitor.Group) error {
-	fmt.Fprintf(w, "%s group %s: %s, %s\n\n", g.Protocol, term.Text(g.Name), g.State,
-		term.Count(int64(len(g.Members)), "member", "members"))
-	t := term.NewTable(w, "TOPIC", "PARTITION", "OFFSET", "END", "LAG", "LAG AGE", "MEMBER")
-	for _, p := range g.Partitions {
-		t.Row(p.Topic, numbered(p.Broker, p.Partition), term.Offset(p.Offset), term.Offset(p.End), term.Known(p.Lag), term.Age(p.LagMs), p.Member)
-	}
-	if err := t.End("No committed offsets."); err != nil {
-		return err
-	}
-	fmt.Fprintln(w)
-	t = term.NewTable(w, "MEMBER", "CLIENT", "HOST", "PARTITIONS")
-	for _, m := range g.Members {
-		var partitions any = m.Partitions
-		if g.Protocol == rocketmq.Name {
-			partitions = nil // its clients share them out among themselves
-		}
-		t.Row(m.ID, m.Client, m.Host, partitions)
-	}
-	return t.End("No members are connected.")
 }
 
 // numbered names a partition, for RocketMQ with its broker, which numbers its queues by itself.

@@ -3,15 +3,66 @@ package topics
 import (
 	"fmt"
 	"io"
-	"maps"
-	"slices"
+	"net/http"
+	"net/url"
+
+	"github.com/spf13/cobra"
 
 	"trine/internal/cli/term"
 	"trine/internal/front/interop"
 	"trine/internal/front/monitor"
+	rocketapi "trine/internal/protocol/rocketmq/httpapi"
 )
 
-func print(w io.Writer, d *monitor.Detail) error {
+// description is a topic's state and its configuration. Config is nil if it could not be read.
+type description struct {
+	monitor.Detail
+	Config *config `json:"config,omitempty"`
+}
+
+// config is the response of either protocol's route. Only RocketMQ topics have a message type and brokers.
+type config struct {
+	MessageType string                  `json:"message_type,omitempty"`
+	Brokers     []rocketapi.TopicBroker `json:"brokers,omitempty"`
+	Settings    []monitor.Setting       `json:"settings"`
+}
+
+// mainSettings are printed even if the topic does not override them.
+var mainSettings = []string{"cleanup.policy", "min.insync.replicas", "retention.ms", "reserve.time"}
+
+func (c *commands) describe() *cobra.Command {
+	var asJSON, allSettings bool
+	cmd := &cobra.Command{
+		Use:     "describe NAME",
+		Aliases: []string{"show"},
+		Short:   "Show a topic's settings, partitions, replicas and consumer groups",
+		Example: "  trine topic describe clicks\n  trine topic describe clicks --all-settings",
+		Args:    exact("clicks"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			o, err := c.one(args[0])
+			if err != nil {
+				return err
+			}
+			var d description
+			if err := c.Call(http.MethodGet, "object", about(o), nil, &d.Detail); err != nil {
+				return err
+			}
+			if err := c.Call(http.MethodGet, routes[o.Protocol], url.Values{"name": args}, nil, &d.Config); err != nil {
+				term.Warn("failed to read the topic's settings: %v", err)
+			}
+			if asJSON {
+				return term.JSON(cmd.OutOrStdout(), d)
+			}
+			return print(cmd.OutOrStdout(), &d, allSettings)
+		},
+		ValidArgsFunction: c.complete(1),
+	}
+	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
+	cmd.Flags().BoolVar(&allSettings, "all-settings", false, "include all settings that have their default value")
+	return cmd
+}
+
+func print(w io.Writer, d *description, allSettings bool) error {
 	t := term.NewTable(w)
 	t.Row("Name", d.Name)
 	if i := interop.Find(d.Protocol); i != nil {
@@ -21,13 +72,17 @@ func print(w io.Writer, d *monitor.Detail) error {
 	if d.Why != "" {
 		t.Row("Diagnosis", d.Why)
 	}
-	settings := maps.Clone(d.Settings)
-	if n, ok := settings["copies"]; ok { // the API's name for the replication factor
-		settings["replicas"] = n
-		delete(settings, "copies")
+	if replicas, known := d.Settings["copies"]; known {
+		t.Row("Replication", fmt.Sprintf("mode=%v replicas=%v flush=%v", d.Settings["mode"], replicas, d.Settings["flush"]))
 	}
-	for _, name := range slices.Sorted(maps.Keys(settings)) {
-		t.Row("Setting", name+"="+term.Value(settings[name]))
+	if d.Config != nil {
+		if d.Config.MessageType != "" {
+			t.Row("Message type", d.Config.MessageType)
+		}
+		for _, b := range d.Config.Brokers {
+			t.Row("Broker", fmt.Sprintf("%s: read-queues=%d write-queues=%d permission=%s", b.Name, b.ReadQueues, b.WriteQueues, b.Permission))
+		}
+		t.SettingRows(d.Config.Settings, allSettings, mainSettings...)
 	}
 	for _, name := range d.SharedWith {
 		t.Row("Shared with", name)

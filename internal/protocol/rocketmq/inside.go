@@ -24,6 +24,9 @@ func (f *Front) Topic(ctx context.Context, name string) *topology.Topic {
 // Cluster returns the node's view of the cluster.
 func (f *Front) Cluster() front.Cluster { return f.core.Cluster() }
 
+// Admin returns the service that manages topics, consumer groups and brokers.
+func (f *Front) Admin() *admin.Service { return f.admin }
+
 // KnownTopic returns a topic if this node knows it, without waiting for the cluster.
 func (f *Front) KnownTopic(name string) *topology.Topic { return f.view.Topic([]byte(name)) }
 

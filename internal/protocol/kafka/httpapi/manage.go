@@ -3,6 +3,7 @@ package httpapi
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"io"
 	"maps"
@@ -63,13 +64,20 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	name := r.URL.Query().Get("name")
 	status := http.StatusNoContent
 	var t Topic
-	if r.Method != http.MethodDelete {
+	if r.Method == http.MethodPost || r.Method == http.MethodPatch {
 		if err := httpjson.Decode(io.LimitReader(r.Body, bodyMax), &t); err != nil {
 			problem(w, http.StatusBadRequest, err)
 			return
 		}
 	}
 	switch r.Method {
+	case http.MethodGet:
+		var d *Description
+		if d, err = a.describe(name); err == nil {
+			w.Header().Set("Content-Type", "application/json")
+			_ = json.NewEncoder(w).Encode(d) // fails only if the client is gone
+			return
+		}
 	case http.MethodPost:
 		status, err = http.StatusCreated, a.create(&t)
 	case http.MethodPatch:
@@ -77,7 +85,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case http.MethodDelete:
 		err = a.remove(name)
 	default:
-		w.Header().Set("Allow", "POST, PATCH, DELETE")
+		w.Header().Set("Allow", "GET, POST, PATCH, DELETE")
 		status = http.StatusMethodNotAllowed
 	}
 	if err != nil {

@@ -80,23 +80,33 @@ func (x *changes) read(key, value string, now []string) error {
 // updateConfig takes code 25: it changes settings, and how the group keeps its queues, all without a
 // stop.
 func (s *Service) updateConfig(c *remoting.Conn, group string, now core.Now) {
-	a, is := c.Ask(), s.configLines(c, group)
-	x := changes{conf: s.view.Group(group).GroupConf, settings: map[string]string{}}
+	a := c.Ask()
+	x, err := s.parseConfig(group, strings.Split(string(c.Cmd.Body), "\n"), s.configLines(c, group))
+	if err != nil {
+		c.Fail(wire.InvalidParameter, err.Error())
+		return
+	}
+	s.applyConfig(group, x, now.Wall, func(err error) { c.Locked(func(core.Now) { c.Outcome(a, err) }) })
+}
+
+// parseConfig validates KEY=VALUE lines. A read-only setting is accepted only if its line is in current.
+func (s *Service) parseConfig(group string, lines, current []string) (*changes, error) {
+	x := &changes{conf: s.view.Group(group).GroupConf, settings: map[string]string{}}
 	var err error
-	for line := range strings.SplitSeq(string(c.Cmd.Body), "\n") {
+	for _, line := range lines {
 		key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
 		if key != "" && key[0] != '#' {
-			err = errors.Join(err, x.read(key, value, is))
+			err = errors.Join(err, x.read(key, value, current))
 		}
 	}
 	if err == nil && x.moded {
 		err = x.conf.Check()
 	}
-	if err != nil {
-		c.Fail(wire.InvalidParameter, err.Error())
-		return
-	}
-	done := func(err error) { c.Locked(func(core.Now) { c.Outcome(a, err) }) }
+	return x, err
+}
+
+// applyConfig changes a broker's settings, and then its replication mode.
+func (s *Service) applyConfig(group string, x *changes, now core.Stamp, done func(error)) {
 	mode := func(err error) {
 		if err != nil || !x.moded {
 			done(err)
@@ -108,7 +118,7 @@ func (s *Service) updateConfig(c *remoting.Conn, group string, now core.Now) {
 		s.core.Cluster().Sync(mode)
 		return
 	}
-	s.view.Set(group, x.settings, now.Wall, mode)
+	s.view.Set(group, x.settings, now, mode)
 }
 
 // config takes code 26.

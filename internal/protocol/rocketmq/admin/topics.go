@@ -63,27 +63,26 @@ func (s *Service) createTopics(c *remoting.Conn, group string, _ core.Now) {
 	s.create(c, c.Ask(), brokerName(c, group), ts)
 }
 
-// check refuses what is no topic's. Lock held, and it has answered where it gives false.
-func check(c *remoting.Conn, a remoting.Ask, t *settings) bool {
-	why := topology.WrongName(t.Name)
+// validate returns the response code and the reason if the topic's name or attributes are invalid.
+func (t *settings) validate() (code int, why string) {
+	why = topology.WrongName(t.Name)
 	if slices.Contains(topology.SystemTopics, t.Name) {
 		why = "The topic[" + t.Name + "] is conflict with system topic."
 	}
 	if why != "" {
-		c.FailTo(a, wire.InvalidParameter, why)
-		return false
+		return wire.InvalidParameter, why
 	}
 	if err := checkAttributes(topicAttributes, t.Attributes); err != nil {
-		c.FailTo(a, wire.SystemError, err.Error())
-		return false
+		return wire.SystemError, err.Error()
 	}
-	return true
+	return wire.Success, ""
 }
 
 // create makes or alters topics one after another; the first that fails ends it.
 func (s *Service) create(c *remoting.Conn, a remoting.Ask, group string, ts []settings) {
 	for i := range ts {
-		if !check(c, a, &ts[i]) {
+		if code, why := ts[i].validate(); why != "" {
+			c.FailTo(a, code, why)
 			return
 		}
 	}
@@ -95,20 +94,25 @@ func (s *Service) create(c *remoting.Conn, a remoting.Ask, group string, ts []se
 		}
 		t := ts[0]
 		ts = ts[1:]
-		s.view.Ensure(&topology.Change{Topic: t.Name, Alter: t.alter, Wishes: []topology.Wish{{Group: group,
-			Read: t.Read, Write: t.Write, Perm: t.Perm}}}, func(err error) {
-			if err != nil {
-				next(err)
-				return
-			}
-			s.view.RetainTopic(t.Name, next)
-		})
+		s.putTopic(&topology.Change{Topic: t.Name, Alter: t.alter, Wishes: []topology.Wish{{Group: group,
+			Read: t.Read, Write: t.Write, Perm: t.Perm}}}, next)
 	}
 	if len(ts) == 0 {
 		c.FailTo(a, wire.Success, "")
 		return
 	}
 	next(nil)
+}
+
+// putTopic applies a change, and then the topic's retention to its existing queues.
+func (s *Service) putTopic(change *topology.Change, done func(error)) {
+	s.view.Ensure(change, func(err error) {
+		if err != nil {
+			done(err)
+			return
+		}
+		s.view.RetainTopic(change.Topic, done)
+	})
 }
 
 func (t *settings) alter(d *topology.TopicDoc) {
@@ -123,14 +127,16 @@ func (s *Service) deleteTopic(c *remoting.Conn, group string, _ core.Now) {
 	if s.view.Topic([]byte(name)) == nil && c.AfterSync() {
 		return
 	}
-	broker := brokerName(c, group)
-	answer := func(err error) { c.Locked(func(core.Now) { c.Outcome(a, err) }) }
+	s.removeTopic(name, brokerName(c, group), func(err error) { c.Locked(func(core.Now) { c.Outcome(a, err) }) })
+}
+
+func (s *Service) removeTopic(name, broker string, done func(error)) {
 	s.view.RemovePart(name, broker, func(err error) {
 		if err != nil {
-			answer(err)
+			done(err)
 			return
 		}
-		s.host.Left(name, broker, answer) // the next of that name is read from its beginning
+		s.host.Left(name, broker, done) // a new topic with this name is read from its beginning
 	})
 }
 

@@ -10,8 +10,10 @@ import (
 	"github.com/spf13/pflag"
 
 	"trine/internal/front/auth"
+	"trine/internal/front/httpjson"
 	"trine/internal/protocol"
 	"trine/internal/protocol/rocketmq"
+	"trine/internal/protocol/rocketmq/httpapi"
 	"trine/internal/protocol/rocketmq/interop"
 	"trine/internal/protocol/rocketmq/nameserver/route"
 	"trine/internal/protocol/rocketmq/proxy"
@@ -161,6 +163,7 @@ func (c *Settings) Serve(h *protocol.Host) error {
 		Traffic: h.Traffic, Disk: h.Disk, Unflushed: h.Unflushed, LiteBytes: h.MemoryMax / liteShare})
 	h.HTTP.Tell(f.Survey())
 	h.HTTP.Handle("POST "+rocketmq.CheckPath, f.CheckHandler())
+	httpapi.Register(h.HTTP, f, httpjson.API{Gate: h.Gate, Cluster: h.Core.Cluster()})
 	h.HTTP.Expose("/metrics/rocketmq", f.Exporter(h.HTTP.Survey))
 	h.Serving(f.Serve(l))
 	return c.serveGRPC(f, h)

@@ -1,0 +1,219 @@
+package brokers
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"trine/internal/cli/remote"
+	"trine/internal/cli/term"
+	"trine/internal/protocol/rocketmq/httpapi"
+	"trine/internal/protocol/rocketmq/topology"
+)
+
+const route = "rocketmq/brokers"
+
+type commands struct{ remote.Client }
+
+// Broker returns `trine broker`.
+func Broker() *cobra.Command {
+	c := &commands{}
+	cmd := &cobra.Command{Use: "broker", Aliases: []string{"brokers"},
+		Short: "Manage the replication modes and settings of RocketMQ brokers",
+		Long: "Manage the replication modes and settings of RocketMQ brokers. Node N is the master of the broker named\n" +
+			"broker-N, whose mode applies to all of its queues. For the nodes themselves, see trine node.",
+		Example: "  trine broker list\n  trine broker alter --all --mode dledger"}
+	c.Flags(cmd)
+	cmd.AddCommand(c.list(), c.describe(), c.alter())
+	return cmd
+}
+
+// find returns the brokers with the given names, or all brokers if there are no names.
+func (c *commands) find(names ...string) ([]httpapi.Broker, error) {
+	var list httpapi.BrokerList
+	if err := c.Call(http.MethodGet, route, nil, nil, &list); err != nil || len(names) == 0 {
+		return list.Items, err
+	}
+	var known []string
+	for _, b := range list.Items {
+		known = append(known, b.Name)
+	}
+	var found []httpapi.Broker
+	for _, name := range names {
+		i := slices.Index(known, name)
+		if i < 0 {
+			return nil, fmt.Errorf("broker %q not found (the brokers are: %s)", name, term.List(known))
+		}
+		found = append(found, list.Items[i])
+	}
+	return found, nil
+}
+
+func (c *commands) complete() cobra.CompletionFunc {
+	return c.Complete(100, func() string { return "/api/trine/v1/" + route })
+}
+
+func yesNo(b bool) string {
+	if b {
+		return "yes"
+	}
+	return "no"
+}
+
+func nodes(b *httpapi.Broker) string {
+	var ids []string
+	for _, id := range b.Nodes {
+		ids = append(ids, fmt.Sprint(id))
+	}
+	return strings.Join(ids, ", ")
+}
+
+func (c *commands) list() *cobra.Command {
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:     "list",
+		Aliases: []string{"ls"},
+		Short:   "List RocketMQ brokers and their replication modes",
+		Long: "List RocketMQ brokers and their replication modes.\n\n" +
+			"  FLUSH     whether messages are on disk before they are acknowledged\n" +
+			"  FAILOVER  whether another node accepts writes when the master fails\n" +
+			"  NODES     nodes for the replicas of new queues, starting with the master\n" +
+			"  WRITABLE  whether new topics get queues on this broker",
+		Example: "  trine broker list",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			all, err := c.find()
+			if err != nil {
+				return err
+			}
+			if asJSON {
+				return term.JSON(cmd.OutOrStdout(), all)
+			}
+			t := term.NewTable(cmd.OutOrStdout(), "NAME", "MODE", "REPLICAS", "FLUSH", "FAILOVER", "NODES", "WRITABLE")
+			for _, b := range all {
+				t.Row(b.Name, string(b.Mode), b.Replicas, yesNo(b.Flush), yesNo(b.Failover), nodes(&b), yesNo(b.Writable))
+			}
+			return t.End("No RocketMQ brokers.")
+		},
+	}
+	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
+	return cmd
+}
+
+func (c *commands) describe() *cobra.Command {
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:     "describe NAME",
+		Aliases: []string{"show"},
+		Short:   "Show a RocketMQ broker's replication mode and settings",
+		Example: "  trine broker describe broker-1",
+		Args:    term.OneArg("a broker name", "broker-1"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			found, err := c.find(args...)
+			if err != nil {
+				return err
+			}
+			b := &found[0]
+			if asJSON {
+				return term.JSON(cmd.OutOrStdout(), b)
+			}
+			t := term.NewTable(cmd.OutOrStdout())
+			t.Row("Name", b.Name)
+			t.Row("Mode", string(b.Mode))
+			t.Row("Replicas", b.Replicas)
+			t.Row("Flush", yesNo(b.Flush))
+			t.Row("Failover", yesNo(b.Failover))
+			t.Row("Minimum zones", b.MinZones)
+			t.Row("Nodes", nodes(b))
+			t.Row("Writable", yesNo(b.Writable))
+			t.SettingRows(b.Settings, true)
+			return t.End("")
+		},
+		ValidArgsFunction: c.complete(),
+	}
+	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
+	return cmd
+}
+
+const alterHelp = `Change the replication mode or settings of RocketMQ brokers. The change applies to their existing and
+future queues, and clients stay connected. A new mode starts with its default number of replicas.
+
+  single   1 replica
+  async    2 replicas; the master acknowledges alone (ASYNC_MASTER)
+  sync     2 replicas; both acknowledge, or only the master if the slave is down (SYNC_MASTER)
+  strict   2 replicas; both acknowledge, and writes fail if the slave is down
+  dledger  3 replicas; a majority flushes each message, and the replicas elect the master`
+
+// alterFlags are the flags of alter.
+type alterFlags struct {
+	all, flush, promote bool
+	mode                string
+	replicas, minZones  int
+	settings            []string
+}
+
+func (f *alterFlags) request(cmd *cobra.Command) (*httpapi.BrokerChange, error) {
+	if !slices.ContainsFunc([]string{"mode", "replicas", "flush", "promote", "min-zones", "setting"}, cmd.Flags().Changed) {
+		return nil, errors.New("no changes specified; use a flag such as --mode or --setting")
+	}
+	change := &httpapi.BrokerChange{Mode: topology.Mode(f.mode), Settings: map[string]string{},
+		Replicas: term.IfSet(cmd, "replicas", f.replicas), MinZones: term.IfSet(cmd, "min-zones", f.minZones),
+		Flush: term.IfSet(cmd, "flush", f.flush), Promote: term.IfSet(cmd, "promote", f.promote)}
+	settings, err := term.ParseSettings(f.settings)
+	for name, value := range settings {
+		if value == nil {
+			return nil, fmt.Errorf("--setting %s has no value", term.Text(name))
+		}
+		change.Settings[name] = *value
+	}
+	return change, err
+}
+
+func (c *commands) alter() *cobra.Command {
+	var f alterFlags
+	cmd := &cobra.Command{
+		Use:   "alter NAME... | --all",
+		Short: "Change the replication mode or settings of RocketMQ brokers",
+		Long:  alterHelp,
+		Example: "  trine broker alter --all --mode dledger\n  trine broker alter broker-1 --mode sync --flush --promote\n" +
+			"  trine broker alter --all --setting fileReservedTime=24",
+		RunE: func(cmd *cobra.Command, names []string) error {
+			if f.all == (len(names) > 0) {
+				return errors.New("specify either broker names or --all; for example: trine broker alter broker-1 --mode sync")
+			}
+			change, err := f.request(cmd)
+			if err != nil {
+				return err
+			}
+			brokers, err := c.find(names...)
+			if err != nil {
+				return err
+			}
+			if len(brokers) == 0 {
+				return errors.New("the cluster has no RocketMQ brokers; start a node with --broker")
+			}
+			for _, b := range brokers {
+				if err := c.Call(http.MethodPatch, route, url.Values{"name": {b.Name}}, change, nil); err != nil {
+					return err
+				}
+				fmt.Fprintf(cmd.OutOrStdout(), "Updated broker %q.\n", b.Name)
+			}
+			return nil
+		},
+		ValidArgsFunction: c.complete(),
+	}
+	flags := cmd.Flags()
+	flags.BoolVar(&f.all, "all", false, "change all brokers")
+	flags.StringVar(&f.mode, "mode", "", "replication mode: single, async, sync, strict or dledger")
+	flags.IntVar(&f.replicas, "replicas", 0, "replication factor, including the master")
+	flags.BoolVar(&f.flush, "flush", false, "flush messages to disk before acknowledging them (SYNC_FLUSH)")
+	flags.BoolVar(&f.promote, "promote", false, "let a synchronous slave take over when its master fails")
+	flags.IntVar(&f.minZones, "min-zones", 0, "number of zones that must have a message before it is acknowledged")
+	flags.StringArrayVar(&f.settings, "setting", nil, "broker setting as NAME=VALUE, such as fileReservedTime=24 (repeatable)")
+	return cmd
+}

@@ -1,0 +1,98 @@
+package groups
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+
+	"github.com/spf13/cobra"
+
+	"trine/internal/cli/term"
+	"trine/internal/protocol/rocketmq/httpapi"
+	rocketmq "trine/internal/protocol/rocketmq/interop"
+)
+
+const rocketRoute = "rocketmq/groups"
+
+// shortcuts maps flags to the settings that they set.
+var shortcuts = map[string]string{"ordered": "consumeMessageOrderly", "max-retries": "retryMaxTimes",
+	"retry-delays": "groupRetryPolicy", "lite-topic": "lite.bind.topic"}
+
+// addSettingFlags registers the flags of create and alter, and returns a function that builds the request from them.
+func (c *commands) addSettingFlags(cmd *cobra.Command) func(name string) (*httpapi.Group, error) {
+	flags := cmd.Flags()
+	flags.Bool("ordered", false, "deliver each queue's messages in order to gRPC consumers (consumeMessageOrderly)")
+	flags.Int("max-retries", 0, "retries before a message moves to the dead-letter topic (retryMaxTimes; 16 in a new group)")
+	flags.String("retry-delays", "", "delays between the retries of gRPC push consumers, such as 10s,1m,5m (groupRetryPolicy)")
+	flags.String("lite-topic", "", "parent topic whose lite topics the group consumes (lite.bind.topic)")
+	given := flags.StringArray("setting", nil, "group setting as NAME=VALUE, such as consumeEnable=false (repeatable); "+
+		"an empty value restores the default")
+	return func(name string) (*httpapi.Group, error) {
+		if c.protocol != "" && c.protocol != string(rocketmq.Name) {
+			return nil, fmt.Errorf("%s supports only RocketMQ groups; a Kafka group is created when its first consumer joins", cmd.CommandPath())
+		}
+		all := *given
+		for flag, setting := range shortcuts {
+			if flags.Changed(flag) {
+				all = append(all, setting+"="+flags.Lookup(flag).Value.String())
+			}
+		}
+		settings, err := term.ParseSettings(all)
+		return &httpapi.Group{Name: name, Settings: settings}, err
+	}
+}
+
+func (c *commands) create() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "create NAME",
+		Aliases: []string{"add"},
+		Short:   "Create a RocketMQ consumer group",
+		Long: "Create a RocketMQ consumer group (subscription group). This is required only for settings other than\n" +
+			"the defaults, because a consumer that joins an unknown group creates it.",
+		Example: "  trine group create billing --protocol rocketmq --ordered --max-retries 5",
+		Args:    exact("billing --ordered"),
+	}
+	request := c.addSettingFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		g, err := request(args[0])
+		if err != nil {
+			return err
+		}
+		if err := c.Call(http.MethodPost, rocketRoute, nil, g, nil); err != nil {
+			return err
+		}
+		fmt.Fprintf(cmd.OutOrStdout(), "Created RocketMQ group %q.\n", g.Name)
+		return nil
+	}
+	return cmd
+}
+
+func (c *commands) alter() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "alter NAME",
+		Short: "Change a RocketMQ consumer group's settings",
+		Long: "Change a RocketMQ consumer group's settings. A setting that you do not specify keeps its value.\n" +
+			"To list the settings, run trine group describe NAME --all-settings.",
+		Example: "  trine group alter billing --max-retries 3 --retry-delays 10s,1m\n" +
+			"  trine group alter billing --ordered=false",
+		Args:              exact("billing --max-retries 3"),
+		ValidArgsFunction: c.complete(),
+	}
+	request := c.addSettingFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		g, err := request(args[0])
+		if err != nil {
+			return err
+		}
+		if len(g.Settings) == 0 {
+			return errors.New("no changes specified; use a flag such as --max-retries or --setting")
+		}
+		if err := c.Call(http.MethodPatch, rocketRoute, url.Values{"name": args}, g, nil); err != nil {
+			return err
+		}
+		fmt.Fprintf(cmd.OutOrStdout(), "Updated group %q.\n", g.Name)
+		return nil
+	}
+	return cmd
+}

@@ -1,0 +1,87 @@
+package groups
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+
+	"github.com/spf13/cobra"
+
+	"trine/internal/cli/term"
+	"trine/internal/front/monitor"
+	"trine/internal/protocol/rocketmq/httpapi"
+	rocketmq "trine/internal/protocol/rocketmq/interop"
+)
+
+// description is a group's state and, for RocketMQ, its settings.
+type description struct {
+	monitor.Group
+	Settings []monitor.Setting `json:"settings,omitempty"`
+}
+
+func (c *commands) describe() *cobra.Command {
+	var asJSON, allSettings bool
+	cmd := &cobra.Command{
+		Use:     "describe NAME",
+		Aliases: []string{"show"},
+		Short:   "Show a consumer group's members, offsets and lag",
+		Example: "  trine group describe billing",
+		Args:    exact("billing"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			g, err := c.one(args[0])
+			if err != nil {
+				return err
+			}
+			var d description
+			if err := c.Call(http.MethodGet, "group", about(g), nil, &d.Group); err != nil {
+				return err
+			}
+			if g.Protocol == rocketmq.Name {
+				var config httpapi.GroupDescription
+				if err := c.Call(http.MethodGet, rocketRoute, url.Values{"name": args}, nil, &config); err != nil {
+					term.Warn("failed to read the group's settings: %v", err)
+				}
+				d.Settings = config.Settings
+			}
+			if asJSON {
+				return term.JSON(cmd.OutOrStdout(), d)
+			}
+			return print(cmd.OutOrStdout(), &d, allSettings)
+		},
+		ValidArgsFunction: c.complete(),
+	}
+	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
+	cmd.Flags().BoolVar(&allSettings, "all-settings", false, "include all settings of a RocketMQ group that have their default value")
+	return cmd
+}
+
+func print(w io.Writer, g *description, allSettings bool) error {
+	fmt.Fprintf(w, "%s group %s: %s, %s\n\n", g.Protocol, term.Text(g.Name), g.State,
+		term.Count(int64(len(g.Members)), "member", "members"))
+	if len(g.Settings) > 0 {
+		t := term.NewTable(w)
+		t.SettingRows(g.Settings, allSettings, shortcuts["ordered"], shortcuts["max-retries"])
+		if err := t.End(""); err != nil {
+			return err
+		}
+		fmt.Fprintln(w)
+	}
+	t := term.NewTable(w, "TOPIC", "PARTITION", "OFFSET", "END", "LAG", "LAG AGE", "MEMBER")
+	for _, p := range g.Partitions {
+		t.Row(p.Topic, numbered(p.Broker, p.Partition), term.Offset(p.Offset), term.Offset(p.End), term.Known(p.Lag), term.Age(p.LagMs), p.Member)
+	}
+	if err := t.End("No committed offsets."); err != nil {
+		return err
+	}
+	fmt.Fprintln(w)
+	t = term.NewTable(w, "MEMBER", "CLIENT", "HOST", "PARTITIONS")
+	for _, m := range g.Members {
+		var partitions any = m.Partitions
+		if g.Protocol == rocketmq.Name {
+			partitions = nil // its clients assign the queues among themselves
+		}
+		t.Row(m.ID, m.Client, m.Host, partitions)
+	}
+	return t.End("No members are connected.")
+}

@@ -1,0 +1,231 @@
+package topics
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"trine/internal/cli/term"
+	"trine/internal/front/interop"
+	"trine/internal/front/interop/sharing"
+	kafkaapi "trine/internal/protocol/kafka/httpapi"
+	kafka "trine/internal/protocol/kafka/interop"
+	rocketapi "trine/internal/protocol/rocketmq/httpapi"
+	rocketmq "trine/internal/protocol/rocketmq/interop"
+)
+
+// routes are the API paths that configure each protocol's topics.
+var routes = map[sharing.Protocol]string{kafka.Name: "topics", rocketmq.Name: "rocketmq/topics"}
+
+// rocketFlags apply only to RocketMQ topics, and so they select that protocol.
+var rocketFlags = []string{"queues", "read-queues", "write-queues", "type", "permission", "broker"}
+
+// topicFlags are the flags of create and alter.
+type topicFlags struct {
+	kafka               kafkaapi.Topic
+	rocket              rocketapi.Topic
+	queues, read, write int
+	settings            []string
+}
+
+// addRocketFlags registers the flags for RocketMQ topics. Their help shows the defaults if the topic is being created.
+func (f *topicFlags) addRocketFlags(cmd *cobra.Command, creating bool) {
+	help := func(text, byDefault string) string {
+		if creating {
+			text += " (default: " + byDefault + ")"
+		}
+		return "RocketMQ: " + text
+	}
+	flags := cmd.Flags()
+	flags.IntVar(&f.queues, "queues", 0, help("number of queues per broker", "8"))
+	flags.IntVar(&f.read, "read-queues", 0, help("number of queues per broker that consumers read", "--queues"))
+	flags.IntVar(&f.write, "write-queues", 0, help("number of queues per broker that producers write to", "--queues"))
+	flags.StringVar(&f.rocket.MessageType, "type", "", help("message type: "+strings.Join(rocketapi.MessageTypes, ", "), "normal"))
+	flags.StringVar(&f.rocket.Permission, "permission", "", help("what clients may do: rw, r (read), w (write) or none", "rw"))
+	flags.StringSliceVar(&f.rocket.Brokers, "broker", nil, help("brokers that store the topic, as in trine broker list", "all"))
+	_ = cmd.RegisterFlagCompletionFunc("type", cobra.FixedCompletions(rocketapi.MessageTypes, cobra.ShellCompDirectiveNoFileComp))
+}
+
+// request returns the request body for a protocol. It rejects the flags of the other protocol.
+func (f *topicFlags) request(cmd *cobra.Command, p sharing.Protocol, name string) (any, error) {
+	settings, err := term.ParseSettings(f.settings)
+	if err != nil {
+		return nil, err
+	}
+	changed := cmd.Flags().Changed
+	if p == kafka.Name {
+		if i := slices.IndexFunc(rocketFlags, changed); i >= 0 {
+			return nil, fmt.Errorf("--%s applies only to RocketMQ topics", rocketFlags[i])
+		}
+		f.kafka.Name, f.kafka.Settings = name, settings
+		return &f.kafka, nil
+	}
+	switch {
+	case changed("partitions"):
+		return nil, errors.New("--partitions applies only to Kafka topics; for a RocketMQ topic, set the number of queues per broker with --queues")
+	case changed("replicas"), changed("copies"):
+		return nil, errors.New("--replicas applies only to Kafka topics; RocketMQ topics use the replication mode of their brokers (see trine broker alter)")
+	}
+	t := &f.rocket
+	t.Name, t.Settings, t.Queues = name, settings, term.IfSet(cmd, "queues", f.queues)
+	t.ReadQueues, t.WriteQueues = term.IfSet(cmd, "read-queues", f.read), term.IfSet(cmd, "write-queues", f.write)
+	return t, nil
+}
+
+// protocolOf returns the protocol that --protocol or another flag selects. Otherwise it returns the protocol of the
+// topic with the given name, preferring Kafka. For a new topic, name is empty.
+func (c *commands) protocolOf(cmd *cobra.Command, name string) (sharing.Protocol, error) {
+	switch p := sharing.Protocol(c.protocol); {
+	case routes[p] != "":
+		return p, nil
+	case p != "":
+		return "", fmt.Errorf("invalid --protocol %q (use %s)", p, interop.Words(interop.WithTopics(), "or"))
+	case slices.ContainsFunc(rocketFlags, cmd.Flags().Changed):
+		return rocketmq.Name, nil
+	case name == "":
+		return kafka.Name, nil
+	}
+	if o, err := c.one(name); err == nil && o.Protocol == rocketmq.Name {
+		return o.Protocol, nil
+	}
+	return kafka.Name, nil // the request reports what is wrong, if anything
+}
+
+const settingHelp = "topic setting as NAME=VALUE, such as retention.ms=60000 for Kafka or reserve.time=24 for RocketMQ (repeatable)"
+
+func (c *commands) create() *cobra.Command {
+	var f topicFlags
+	cmd := &cobra.Command{
+		Use:     "create NAME",
+		Aliases: []string{"add"},
+		Short:   "Create a Kafka or RocketMQ topic",
+		Long: "Create a Kafka topic, or a RocketMQ topic with --protocol rocketmq or any RocketMQ flag.\n" +
+			"A RocketMQ topic uses the replication mode of its brokers; see trine broker.\n" +
+			"To make a topic available to other protocols, use trine stream share.",
+		Example: "  trine topic create clicks --partitions 4 --replicas 3 --setting min.insync.replicas=2\n" +
+			"  trine topic create orders --protocol rocketmq --type fifo --queues 4",
+		Args: exact("clicks --partitions 4"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			p, err := c.protocolOf(cmd, "")
+			if err != nil {
+				return err
+			}
+			body, err := f.request(cmd, p, args[0])
+			if err != nil {
+				return err
+			}
+			if value, set := f.kafka.Settings["trine.min.zones"]; set && value == nil {
+				return errors.New("--setting trine.min.zones has no value; specify a number of zones from 1 to 7, or omit the setting")
+			}
+			var created rocketapi.TopicDescription
+			var answer any
+			if p == rocketmq.Name {
+				answer = &created
+			}
+			if err := c.Call(http.MethodPost, routes[p], nil, body, answer); err != nil {
+				return err
+			}
+			fmt.Fprintf(cmd.OutOrStdout(), "Created topic %q%s.\n", args[0], placement(&created))
+			return nil
+		},
+	}
+	cmd.Flags().Int32Var(&f.kafka.Partitions, "partitions", 0, "Kafka: number of partitions (default: the node's --kafka-partitions)")
+	cmd.Flags().Int16Var(&f.kafka.Copies, "replicas", 0, "Kafka: replication factor (default: the node's --kafka-replicas)")
+	term.FlagAlias(cmd, "replicas", "copies")
+	f.addRocketFlags(cmd, true)
+	cmd.Flags().StringArrayVar(&f.settings, "setting", nil, settingHelp)
+	return cmd
+}
+
+// placement names the brokers of a new RocketMQ topic, which exclude those that are down.
+func placement(d *rocketapi.TopicDescription) string {
+	if len(d.Brokers) == 0 {
+		return ""
+	}
+	var names []string
+	for _, b := range d.Brokers {
+		names = append(names, b.Name)
+	}
+	return fmt.Sprintf(" for %s messages on %s", d.MessageType, term.List(names))
+}
+
+func (c *commands) alter() *cobra.Command {
+	var f topicFlags
+	cmd := &cobra.Command{
+		Use:   "alter NAME",
+		Short: "Change a topic's settings, partitions or queues",
+		Long: "Change a topic's settings, partitions or queues. Anything that you do not specify keeps its value.\n\n" +
+			"For a RocketMQ topic, --broker selects the brokers whose queues and permission change, and adds the\n" +
+			"topic to those that do not have it.\n\n" +
+			"To change the replication factor of a Kafka topic, run this for each partition:\n" +
+			"trine stream alter kafka/TOPIC/PARTITION --replicas N",
+		Example: "  trine topic alter clicks --partitions 8 --setting retention.ms=3600000\n" +
+			"  trine topic alter clicks --setting retention.ms=\n" +
+			"  trine topic alter orders --queues 8 --setting reserve.time=24",
+		Args: exact("clicks --partitions 8"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if f.kafka.Partitions == 0 && len(f.settings) == 0 && !slices.ContainsFunc(rocketFlags, cmd.Flags().Changed) {
+				return errors.New("no changes specified; use --partitions or --setting, or a RocketMQ flag such as --queues")
+			}
+			p, err := c.protocolOf(cmd, args[0])
+			if err != nil {
+				return err
+			}
+			body, err := f.request(cmd, p, args[0])
+			if err != nil {
+				return err
+			}
+			if err := c.Call(http.MethodPatch, routes[p], url.Values{"name": args}, body, nil); err != nil {
+				return c.missing(err, args[0])
+			}
+			fmt.Fprintf(cmd.OutOrStdout(), "Updated topic %q.\n", args[0])
+			return nil
+		},
+		ValidArgsFunction: c.complete(1),
+	}
+	cmd.Flags().Int32Var(&f.kafka.Partitions, "partitions", 0, "Kafka: new number of partitions (can only increase)")
+	f.addRocketFlags(cmd, false)
+	cmd.Flags().StringArrayVar(&f.settings, "setting", nil, settingHelp+"; an empty value restores the default")
+	return cmd
+}
+
+func (c *commands) delete() *cobra.Command {
+	var yes bool
+	cmd := &cobra.Command{
+		Use:     "delete NAME...",
+		Aliases: []string{"rm"},
+		Short:   "Delete topics and their messages",
+		Long: "Delete topics and their messages. If Kafka and RocketMQ both have a topic with the name, the Kafka\n" +
+			"topic is deleted unless you specify --protocol rocketmq.",
+		Example: "  trine topic delete clicks",
+		Args:    cobra.MinimumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			protocols := make([]sharing.Protocol, len(args))
+			for i, name := range args {
+				var err error
+				if protocols[i], err = c.protocolOf(cmd, name); err != nil {
+					return err
+				}
+			}
+			if err := c.ask(yes, "delete topic", args, protocols); err != nil {
+				return err
+			}
+			var all []error
+			for i, name := range args {
+				err := c.missing(c.Call(http.MethodDelete, routes[protocols[i]], url.Values{"name": {name}}, nil, nil), name)
+				if all = append(all, err); err == nil {
+					fmt.Fprintf(cmd.OutOrStdout(), "Deleted topic %q.\n", name)
+				}
+			}
+			return errors.Join(all...)
+		},
+		ValidArgsFunction: c.complete(100),
+	}
+	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
+	return cmd
+}

@@ -1,0 +1,53 @@
+package httpapi
+
+import (
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"trine/internal/front/monitor"
+	"trine/internal/protocol/kafka/settings"
+)
+
+// Description lists all settings of a topic, sorted by name.
+type Description struct {
+	Name     string            `json:"name"`
+	Settings []monitor.Setting `json:"settings"`
+}
+
+func (a *asker) describe(name string) (*Description, error) {
+	q := kmsg.NewPtrDescribeConfigsRequest()
+	q.IncludeSynonyms, q.IncludeDocumentation = true, true
+	q.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name}}
+	r, err := ask[*kmsg.DescribeConfigsResponse](a, q, 4)
+	if err != nil {
+		return nil, err
+	}
+	topic := &r.Resources[0]
+	if topic.ErrorCode == kerr.UnknownTopicOrPartition.Code {
+		return nil, &refusal{fmt.Sprintf("topic %q not found", name), kerr.UnknownTopicOrPartition}
+	}
+	if err := told(topic.ErrorCode, topic.ErrorMessage); err != nil {
+		return nil, err
+	}
+	d := &Description{Name: name}
+	for i := range topic.Configs {
+		d.Settings = append(d.Settings, settingOf(&topic.Configs[i]))
+	}
+	return d, nil
+}
+
+// settingOf converts a topic setting. Its default is the value that applies without the topic's override.
+func settingOf(c *settings.Config) monitor.Setting {
+	known := settings.FindTopic(c.Name)
+	s := monitor.Setting{Name: c.Name, Value: *c.Value, Default: known.Default(), Description: *c.Documentation,
+		Overridden: c.Source == kmsg.ConfigSourceDynamicTopicConfig, NoEffect: !known.HasEffect()}
+	for _, synonym := range c.ConfigSynonyms {
+		if synonym.Source != kmsg.ConfigSourceDynamicTopicConfig {
+			s.Default = *synonym.Value
+			break
+		}
+	}
+	return s
+}

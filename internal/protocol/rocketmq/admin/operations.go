@@ -1,0 +1,83 @@
+package admin
+
+import (
+	"context"
+	"time"
+
+	"trine/internal/core"
+	"trine/internal/front"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
+)
+
+// The methods in this file are the blocking forms of mqadmin's requests, for the HTTP API. They validate and store
+// in the same way, but leave the permission checks to the caller.
+
+// View returns the topics and brokers that this node knows.
+func (s *Service) View() *topology.View { return s.view }
+
+// ClusterName returns the name of the cluster that RocketMQ clients see.
+func (s *Service) ClusterName() string { return s.o.Cluster }
+
+// wait starts an operation and returns its result.
+func wait(ctx context.Context, start func(done func(error))) error {
+	_, err := front.Await(ctx, func(done func(struct{}, error)) {
+		start(func(err error) { done(struct{}{}, err) })
+	})
+	return err
+}
+
+// PutTopic creates or changes a topic at the brokers of wishes. An attribute whose name starts with "-" is removed.
+func (s *Service) PutTopic(ctx context.Context, name string, wishes []topology.Wish, attributes map[string]string) error {
+	t := settings{Name: name, Attributes: attributes}
+	if _, why := t.validate(); why != "" {
+		return &core.Error{Op: "configure topic", Name: name, Kind: core.Invalid, Detail: why}
+	}
+	change := &topology.Change{Topic: name, Wishes: wishes, Alter: func(d *topology.TopicDoc) {
+		d.Attributes = alterAttributes(d.Attributes, attributes)
+	}}
+	return wait(ctx, func(done func(error)) { s.putTopic(change, done) })
+}
+
+// RemoveTopic deletes a topic's queues at one broker, and the offsets of all groups in them.
+func (s *Service) RemoveTopic(ctx context.Context, name, broker string) error {
+	return wait(ctx, func(done func(error)) { s.removeTopic(name, broker, done) })
+}
+
+// Group returns a copy of a consumer group's settings, and whether they were set explicitly. The caller must not
+// modify its attributes.
+func (s *Service) Group(name string) (g Group, configured bool) {
+	return *s.groups.Of(name), s.groups.Configured(name)
+}
+
+// DefaultGroup returns the settings of a consumer group that was not configured.
+func DefaultGroup() Group { return *newGroup("") }
+
+// GroupExists reports whether a consumer group has settings, members or offsets.
+func (s *Service) GroupExists(ctx context.Context, name string) (bool, error) {
+	if s.groups.Configured(name) {
+		return true, nil
+	}
+	err := wait(ctx, s.host.Current)
+	return s.exists(name), err
+}
+
+// PutGroup stores a consumer group's settings. Its attributes are a change, as in PutTopic.
+func (s *Service) PutGroup(ctx context.Context, g *Group) error {
+	put, err := s.groupAsked(wire.Encode(g))
+	if err != nil {
+		return &core.Error{Op: "configure group", Name: g.Name, Kind: core.Invalid, Detail: err.Error()}
+	}
+	return wait(ctx, func(done func(error)) {
+		s.core.Cluster().Put([]core.Change{put}, func(_ core.Revision, err error) { done(err) })
+	})
+}
+
+// ConfigureBroker applies KEY=VALUE lines to a broker, in order.
+func (s *Service) ConfigureBroker(ctx context.Context, name string, lines []string) error {
+	x, err := s.parseConfig(name, lines, nil)
+	if err != nil {
+		return &core.Error{Op: "configure broker", Name: name, Kind: core.Invalid, Detail: front.Why(err)}
+	}
+	return wait(ctx, func(done func(error)) { s.applyConfig(name, x, core.Stamp(time.Now().UnixMilli()), done) })
+}

@@ -1,0 +1,159 @@
+package httpapi
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"trine/internal/core"
+	"trine/internal/front/auth"
+	"trine/internal/front/httpjson"
+	"trine/internal/front/monitor"
+	"trine/internal/protocol/rocketmq/topology"
+)
+
+// Broker describes a broker name, which is a master and its slaves.
+type Broker struct {
+	Name     string            `json:"name"`
+	Mode     topology.Mode     `json:"mode"`
+	Replicas int               `json:"replicas"`
+	Flush    bool              `json:"flush"`    // messages are on disk before they are acknowledged
+	Promote  bool              `json:"promote"`  // a synchronous slave takes over from a failed master
+	Failover bool              `json:"failover"` // another node takes over, by promotion or by election
+	MinZones int               `json:"min_zones"`
+	Nodes    []core.NodeID     `json:"nodes"`    // where new queues are placed, the master first; empty: any node
+	Writable bool              `json:"writable"` // new topics get queues here
+	Settings []monitor.Setting `json:"settings"`
+}
+
+// BrokerList is the response that lists all brokers.
+type BrokerList struct {
+	Items []Broker `json:"items"`
+}
+
+// BrokerChange is the request to change a broker. An omitted field keeps its value, except that a new mode restores
+// that mode's default number of replicas.
+type BrokerChange struct {
+	Mode     topology.Mode     `json:"mode,omitempty"`
+	Replicas *int              `json:"replicas,omitempty"`
+	Flush    *bool             `json:"flush,omitempty"`
+	Promote  *bool             `json:"promote,omitempty"`
+	MinZones *int              `json:"min_zones,omitempty"`
+	Settings map[string]string `json:"settings,omitempty"`
+}
+
+var brokerSettingDescriptions = map[string]string{
+	topology.SettingKeep:               "Retention in hours.",
+	topology.SettingSize:               "Largest message body in bytes.",
+	topology.SettingDelays:             "Delays of the delay levels and of retries.",
+	topology.SettingTimerMax:           "Longest delay of a scheduled message, in seconds.",
+	topology.SettingCheckAfter:         "Milliseconds until an open transaction is first checked.",
+	topology.SettingCheckInterval:      "Milliseconds between the checks of an open transaction.",
+	topology.SettingCheckMax:           "Number of checks before a transaction is abandoned.",
+	topology.SettingRejectTransactions: "Whether transactional messages are rejected.",
+}
+
+// authorizeCluster checks the caller's permission for the cluster, and brings this node's metadata up to date.
+func (s *server) authorizeCluster(r *httpjson.Request, op auth.Op) error {
+	if err := r.Allow(auth.Need{Resource: auth.Resource{Type: auth.Cluster, Name: s.admin.ClusterName()}, Op: op}); err != nil {
+		return err
+	}
+	return s.sync(r)
+}
+
+// brokers returns all brokers except the one that represents topics shared by other protocols.
+func (s *server) brokers() []*topology.Group {
+	return slices.DeleteFunc(s.admin.View().Groups(), func(g *topology.Group) bool { return g.Name == topology.SharedGroup })
+}
+
+func (s *server) findBroker(name string) (*topology.Group, error) {
+	var names []string
+	for _, g := range s.brokers() {
+		if g.Name == name {
+			return g, nil
+		}
+		names = append(names, g.Name)
+	}
+	return nil, &core.Error{Op: "find broker", Name: name, Kind: core.NotExist,
+		Detail: fmt.Sprintf("not found (the brokers are: %s)", strings.Join(names, ", "))}
+}
+
+func (s *server) listBrokers(r *httpjson.Request) (any, error) {
+	if err := s.authorizeCluster(r, auth.Describe); err != nil {
+		return nil, err
+	}
+	list, defaults := BrokerList{Items: []Broker{}}, topology.DefaultSettings(0).Values()
+	writable := s.admin.View().Everywhere(0, 0, 0)
+	for _, g := range s.brokers() {
+		policy := g.Policy()
+		b := Broker{Name: g.Name, Mode: g.Mode, Replicas: policy.Copies, Flush: policy.Flush == core.FlushEach,
+			Promote: g.Promote, Failover: g.Elects(), MinZones: max(1, g.MinZones),
+			Nodes:    append([]core.NodeID{}, g.Places(s.cluster.Nodes())...),
+			Writable: slices.ContainsFunc(writable, func(w topology.Wish) bool { return w.Group == g.Name })}
+		values := g.Settings.Values()
+		for _, name := range topology.SettingNames() {
+			b.Settings = append(b.Settings, monitor.Setting{Name: name, Value: values[name], Default: defaults[name],
+				Overridden: values[name] != defaults[name], Description: brokerSettingDescriptions[name]})
+		}
+		list.Items = append(list.Items, b)
+	}
+	return list, nil
+}
+
+func (s *server) alterBroker(r *httpjson.Request) (any, error) {
+	if err := s.authorizeCluster(r, auth.Alter); err != nil {
+		return nil, err
+	}
+	g, err := s.findBroker(r.URL.Query().Get("name"))
+	if err != nil {
+		return nil, err
+	}
+	var ask BrokerChange
+	if err := httpjson.Decode(r.Body, &ask); err != nil {
+		return nil, err
+	}
+	lines, err := ask.configLines(g)
+	if err != nil {
+		return nil, err
+	}
+	return nil, s.admin.ConfigureBroker(r.Context(), g.Name, lines)
+}
+
+// configLines translates the request to the keys of mqadmin updateBrokerConfig.
+func (ask *BrokerChange) configLines(g *topology.Group) (lines []string, err error) {
+	add := func(key string, value any) { lines = append(lines, fmt.Sprintf("%s=%v", key, value)) }
+	mode := g.Mode
+	if ask.Mode != "" && ask.Mode != mode { // setting the mode resets the number of replicas
+		mode = ask.Mode
+		add("trineMode", mode)
+	}
+	if ask.Replicas != nil {
+		if *ask.Replicas < 1 {
+			return nil, invalid("replicas must be at least 1, got %d", *ask.Replicas)
+		}
+		add("totalReplicas", *ask.Replicas)
+	}
+	switch {
+	case ask.Flush == nil:
+	case *ask.Flush:
+		add("flushDiskType", "SYNC_FLUSH")
+	case mode == topology.ModeDLedger:
+		return nil, invalid("mode dledger always flushes messages before it acknowledges them")
+	default:
+		add("flushDiskType", "ASYNC_FLUSH")
+	}
+	if ask.Promote != nil {
+		add("trinePromote", *ask.Promote)
+	}
+	if ask.MinZones != nil {
+		add("trineMinZones", *ask.MinZones)
+	}
+	for _, name := range slices.Sorted(maps.Keys(ask.Settings)) {
+		if !topology.IsSetting(name) {
+			return nil, unknownSetting(name, topology.SettingNames())
+		}
+		add(name, ask.Settings[name])
+	}
+	return lines, nil
+}
