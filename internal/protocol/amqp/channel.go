@@ -125,8 +125,8 @@ func (c *conn) firstFrame(f wire.Frame) error {
 	if _, err := wire.ParseMethod(f.Payload); err != nil {
 		return err
 	}
-	limit := c.f.userLimit(c.user, auth.ChannelsMax)
-	if c.f.tally.Open(c.user, limit) != Enough {
+	limit := c.f.userLimit(c.localUser(), auth.ChannelsMax)
+	if c.f.tally.Open(c.localUser(), limit) != Enough {
 		return &wire.Error{Code: wire.NotAllowed, ID: wire.IDChannelOpen, Text: fmt.Sprintf("number of "+
 			"channels opened for user '%s' has reached the maximum allowed user limit of (%d)",
 			c.user, limit)}
@@ -444,7 +444,7 @@ func (ch *channel) forget() {
 		ch.tell()
 		ch.c.f.counts.churn.ChannelsClosed.Add(1)
 		if !ch.c.direct() {
-			ch.c.f.tally.Shut(ch.c.user)
+			ch.c.f.tally.Shut(ch.c.localUser())
 		}
 	}
 	ch.dead = true

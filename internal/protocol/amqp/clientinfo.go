@@ -13,6 +13,7 @@ import (
 type ConnectionInfo struct {
 	Name       string // "client:port -> server:port"
 	User       string
+	OAuth      bool // the user logged in with a token
 	VHost      string
 	Client     string // the client's host:port
 	ID         uint64 // of its socket, in this run of the node

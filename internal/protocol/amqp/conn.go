@@ -8,6 +8,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/auth/oauth"
 	"trine/internal/protocol/amqp/acl"
 	"trine/internal/protocol/amqp/message"
 	"trine/internal/protocol/amqp/wire"
@@ -42,7 +43,7 @@ func (s stage) String() string {
 	return "closing"
 }
 
-// frameMaxFirst is the largest frame before a size was agreed on.
+// frameMaxFirst is the largest frame before connection.tune, unless OAuth is enabled.
 const frameMaxFirst = 8192
 
 // closeWaitMax is how long close-ok is awaited.
@@ -73,6 +74,7 @@ type conn struct {
 	failure   error     // what it is cut with then
 
 	user, vhost  string
+	token        *oauth.Token // nil for a local user
 	rights       acl.Rights
 	mechanism    string     // of the login
 	properties   wire.Table // what the client says of itself
@@ -112,7 +114,7 @@ type conn struct {
 }
 
 func newConn(f *Front, w front.Wire) *conn {
-	return &conn{f: f, w: w, limits: f.limits.Load(), frameMax: frameMaxFirst, channels: map[uint16]*channel{}, refused: map[uint16]struct{}{},
+	return &conn{f: f, w: w, limits: f.limits.Load(), frameMax: f.firstFrameMax(), channels: map[uint16]*channel{}, refused: map[uint16]struct{}{},
 		consumers: map[core.ConsumerID]*consumer{}}
 }
 
@@ -395,7 +397,8 @@ func (c *conn) Tick(now core.Now) core.Time {
 		c.readAt = 0
 		c.readAll()
 	}
-	next := earlier(earlier(c.deadline, c.payAt), c.readAt)
+	next := c.closeIfExpired(now.Mono)
+	next = earlier(earlier(next, c.deadline), earlier(c.payAt, c.readAt))
 	next = earlier(earlier(next, c.lookAtAlarms(now)), c.overdue(now.Mono))
 	if c.heartbeat != 0 && c.stage >= running && c.stage < over {
 		if now.Mono-c.heard > 2*c.heartbeat && c.pace == front.Flowing {

@@ -45,6 +45,10 @@ func (c *conn) startOk(m *wire.ConnectionStartOk) error {
 		c.clientBlock = has("connection.blocked")
 	}
 	c.mechanism, c.properties = m.Mechanism, slices.Clone(m.ClientProperties)
+	if token, ok := acl.Token(c.mechanism, m.Response); ok {
+		c.loginWithToken(token, slices.Clone(m.Response))
+		return nil
+	}
 	known := c.f.o.Gate.Revision()
 	err := c.login(m.Response)
 	if err == nil || errors.As(err, new(*wire.Error)) {
@@ -59,11 +63,16 @@ func (c *conn) startOk(m *wire.ConnectionStartOk) error {
 			return err
 		}
 		c.f.log.Info("login refused", "front", "amqp", "client", c.w.Info().Remote, "err", err)
-		front.RefuseLogin(c.w, acl.Named(string(c.mechanism), response), err)
-		return wire.Errorf(wire.AccessRefused, "Login was refused using authentication mechanism %s. "+
-			"For details see the broker logfile.", c.mechanism)
+		return c.loginRefused(acl.Named(c.mechanism, response), err)
 	})
 	return nil
+}
+
+// loginRefused records the reason for a failed login, and returns the reply, which does not reveal it.
+func (c *conn) loginRefused(user string, reason error) error {
+	front.RefuseLogin(c.w, user, reason)
+	return wire.Errorf(wire.AccessRefused, "Login was refused using authentication mechanism %s. "+
+		"For details see the broker logfile.", c.mechanism)
 }
 
 // login lets a client in whose response is right.
@@ -72,18 +81,30 @@ func (c *conn) login(response []byte) error {
 	if err != nil {
 		return err
 	}
+	c.loggedIn(user)
+	return nil
+}
+
+// loggedIn continues the handshake after a successful login.
+func (c *conn) loggedIn(user string) {
 	c.user, c.stage = user, awaitsTuneOk
 	c.send(0, &wire.ConnectionTune{ChannelMax: uint16(c.limits.channels),
 		FrameMax: uint32(c.f.o.FrameMax), Heartbeat: uint16(max(c.limits.heartbeat, 0))})
-	return nil
 }
 
 // sure calls then once this node knows all that was agreed before now: only then is
 // somebody refused. It runs outside of the node's loop, which a login would hold up.
 func (c *conn) sure(then func() error) {
+	resume := c.suspend()
+	c.f.core.Cluster().Sync(func(error) { resume(then) })
+}
+
+// suspend marks the connection as waiting for a result. Call resume without the lock: it runs then in the next Tick,
+// unless the connection has left its current stage.
+func (c *conn) suspend() (resume func(then func() error)) {
 	c.asking = true
 	stage := c.stage
-	c.f.core.Cluster().Sync(func(error) {
+	return func(then func() error) {
 		c.w.Lock()
 		defer c.w.Unlock()
 		c.again = func() {
@@ -96,7 +117,7 @@ func (c *conn) sure(then func() error) {
 			}
 		}
 		c.w.TickAt(c.w.Now().Mono)
-	})
+	}
 }
 
 // refuse ends a connection that was never open, after a delay. Who is not known yet is
@@ -155,7 +176,7 @@ func (c *conn) open(m *wire.ConnectionOpen) error {
 	if err := c.refuseReturning(host); err != nil {
 		return err
 	}
-	if c.f.view.HasHost(host) && c.f.o.Gate.Enter(c.user, host) {
+	if c.f.view.HasHost(host) && c.f.o.Gate.MayEnter(c.principal(), host) {
 		return c.openHost(host)
 	}
 	c.sure(func() error { return c.openHost(host) })
@@ -178,6 +199,9 @@ func (c *conn) openHost(host string) error {
 	c.send(0, &wire.ConnectionOpenOk{})
 	if c.heartbeat != 0 {
 		c.w.TickAt(c.w.Now().Mono + c.heartbeat/2)
+	}
+	if c.token != nil {
+		c.w.TickAt(now.Mono) // to schedule its expiry
 	}
 	return nil
 }

@@ -1,7 +1,6 @@
 package amqp
 
 import (
-	"errors"
 	"fmt"
 
 	"trine/internal/protocol/amqp/acl"
@@ -30,7 +29,7 @@ func (f *Front) hostsGone(names []string) {
 // userChanged closes the connections of a user who was removed or disabled, and tells what is
 // counted where one is newly limited.
 func (f *Front) userChanged(name string, there bool) {
-	of := func(c *conn) bool { return c.user == name }
+	of := func(c *conn) bool { return c.localUser() == name }
 	if a, _ := f.o.Gate.Account(name); a.Disabled {
 		f.closeWhere("user was disabled", fmt.Sprintf("user '%s' is disabled", name), of)
 	}
@@ -50,11 +49,7 @@ func (f *Front) rightsChanged() {
 	go func() { // ends once nothing has changed meanwhile
 		for seen := int64(-1); !f.rights.CompareAndSwap(seen, 0); {
 			seen = f.rights.Load()
-			f.endConsumers(func(cs *consumer) bool {
-				err := cs.ch.c.rights.May(acl.Read, auth.Queue, cs.queue.Name)
-				var e *wire.Error
-				return cs.getting == nil && errors.As(err, &e) && e.Code == wire.AccessRefused
-			})
+			f.endConsumers(lostReadAccess)
 		}
 	}()
 }
@@ -80,11 +75,11 @@ func (c *conn) enter(vhost string) error {
 	if !v.HasHost(vhost) {
 		return refuse("vhost %s not found", vhost)
 	}
-	if !c.f.o.Gate.Enter(c.user, vhost) {
+	if !c.f.o.Gate.MayEnter(c.principal(), vhost) {
 		return refuse("access to vhost '%s' refused for user '%s'", vhost, c.user)
 	}
-	ofHost, ofUser := v.Limit(vhost, topology.ConnectionsMax), c.f.userLimit(c.user, topology.ConnectionsMax)
-	switch c.f.tally.Enter(vhost, c.user, ofHost, ofUser) {
+	ofHost, ofUser := v.Limit(vhost, topology.ConnectionsMax), c.f.userLimit(c.localUser(), topology.ConnectionsMax)
+	switch c.f.tally.Enter(vhost, c.localUser(), ofHost, ofUser) {
 	case HostFull:
 		return refuse("access to vhost '%s' refused for user '%s': connection limit (%d) is reached",
 			vhost, c.user, ofHost)
@@ -100,7 +95,7 @@ func (c *conn) enter(vhost string) error {
 // inHost gives the connection its user's rights in a virtual host.
 func (c *conn) inHost(vhost string) {
 	c.vhost = vhost
-	c.rights = acl.Rights{Gate: c.f.o.Gate, User: c.user, VHost: vhost, Addr: auth.Addr(c.w.Info())}
+	c.rights = acl.Rights{Gate: c.f.o.Gate, Principal: c.principal(), VHost: vhost}
 }
 
 // countOut takes the connection out of the node's tally, before its client may know that
@@ -108,7 +103,7 @@ func (c *conn) inHost(vhost string) {
 func (c *conn) countOut() {
 	if c.counted {
 		c.counted = false
-		c.f.tally.Leave(c.vhost, c.user)
+		c.f.tally.Leave(c.vhost, c.localUser())
 		c.f.publishTally()
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/auth"
 	"trine/internal/protocol/amqp/acl"
 
 	"trine/internal/protocol/amqp/topology"
@@ -84,7 +85,7 @@ func (c *conn) info() ConnectionInfo {
 	peer, peerPort := HostPort(c.w.Info().Remote)
 	received, sent := c.traffic()
 	return ConnectionInfo{Name: c.name(), ID: c.w.Info().ID, Host: host, Port: port, PeerHost: peer,
-		PeerPort: peerPort, Mechanism: c.mechanism, User: c.user, VHost: c.vhost, Client: c.w.Info().Remote.String(),
+		PeerPort: peerPort, Mechanism: c.mechanism, User: c.user, OAuth: c.token != nil, VHost: c.vhost, Client: c.w.Info().Remote.String(),
 		Properties: topology.TableInfo(c.properties), Channels: len(c.channels), ChannelMax: c.chanMax,
 		FrameMax: c.frameMax, HeartbeatS: int(c.heartbeat / core.Second), State: c.state(),
 		TLS: c.w.Info().TLS, Since: c.since, Received: received, Sent: sent, Pending: c.w.Out().Len()}
@@ -176,11 +177,11 @@ func (f *Front) Clock() func() core.Now { return f.o.Clock }
 
 // Enter makes a connection that has one open channel, for a user who was let in
 // already: package direct. It is listed nowhere. Who is "" may do everything.
-func (f *Front) Enter(w front.Wire, user, vhost string) front.Conn {
+func (f *Front) Enter(w front.Wire, who auth.Principal, vhost string) front.Conn {
 	c := newConn(f, w)
-	c.stage, c.user = running, user
+	c.stage, c.user, c.token = running, who.User, who.Token
 	c.inHost(vhost)
-	if user == "" {
+	if who.User == "" {
 		c.rights.Gate = acl.Guest{}
 	}
 	c.frameMax, c.chanMax, c.since = f.o.FrameMax, 1, f.o.Clock().Wall

@@ -6,7 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-
+	"trine/internal/front/auth"
 	"trine/internal/protocol/amqp/wire"
 )
 
@@ -38,11 +38,11 @@ var open atomic.Uint64
 
 // OpenLocal makes a connection for a user who was let in already, in a virtual host that
 // he may enter.
-func OpenLocal(f *Front, user, vhost string, client front.Info) *LocalConn {
+func OpenLocal(f *Front, who auth.Principal, vhost string, client front.Info) *LocalConn {
 	d := &LocalConn{frameMax: f.FrameMax()}
 	client.ID = DirectSpace | open.Add(1)
 	d.wire = front.NewSocketless(client, f.Clock())
-	d.c = f.Enter(d.wire, user, vhost)
+	d.c = f.Enter(d.wire, who, vhost)
 	return d
 }
 

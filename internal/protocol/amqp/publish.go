@@ -218,7 +218,7 @@ func (ch *channel) checkProperties() error {
 
 // impersonates says whether the user may name others as a message's user.
 func (c *conn) impersonates() bool {
-	a, _ := c.f.o.Gate.Account(c.user)
+	a, _ := c.f.o.Gate.AccountOf(c.principal())
 	return slices.Contains(a.Tags, "impersonator")
 }
 

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
+	"trine/internal/protocol/kafka/sasl"
 )
 
 // failureAfter is when a client is told that it may not come in, counted from its last
@@ -21,17 +22,45 @@ func (c *Conn) saslHandshake(r *request, q *kmsg.SASLHandshakeRequest) {
 // saslAuthenticate judges a token. That may take long, and a request that waited for another
 // begins on the node's loop, which waits for nobody.
 func (c *Conn) saslAuthenticate(r *request, q *kmsg.SASLAuthenticateRequest) {
+	c.afterVerification(c.session.Verification(q.SASLAuthBytes), func() {
+		now := c.w.Now().Mono
+		a, err := c.session.Authenticate(now, q)
+		c.logged(now, r, a, err)
+	})
+}
+
+// afterVerification runs v, which may be nil, on another goroutine and without the lock. It then calls then with the
+// lock held.
+func (c *Conn) afterVerification(v *sasl.Verification, then func()) {
 	c.f.cfg.Later(0, func() {
+		if v != nil {
+			v.Run()
+		}
 		c.later(func() {
-			now := c.w.Now().Mono
-			a, err := c.session.Authenticate(now, q)
-			c.logged(now, r, a, err)
+			if c.failed {
+				return
+			}
+			if v != nil {
+				if reason := v.Finish(); reason != nil {
+					c.loginRefused(reason)
+				}
+			}
+			then()
 		})
 	})
 }
 
 // bareToken takes a token that has no request around it.
 func (c *Conn) bareToken(token []byte) error {
+	if v := c.session.Verification(token); v != nil {
+		c.afterVerification(v, func() { c.answerBareToken(token) })
+	} else {
+		c.answerBareToken(token)
+	}
+	return nil
+}
+
+func (c *Conn) answerBareToken(token []byte) {
 	now := c.w.Now().Mono
 	answer, err := c.session.Token(now, token)
 	if err == nil {
@@ -40,7 +69,6 @@ func (c *Conn) bareToken(token []byte) error {
 		o.B = append(o.B, answer...)
 	}
 	c.logged(now, nil, nil, err)
-	return nil
 }
 
 // logged answers a step of a login. One that failed ends the connection.
@@ -55,8 +83,10 @@ func (c *Conn) logged(now core.Time, r *request, a kmsg.Response, err error) {
 		return
 	}
 	c.failed, c.waiting = true, nil
-	c.f.log.Info("login refused", "client", c.w.Info().Remote, "err", err)
-	c.loginRefused(err)
+	if !c.session.Challenged() { // otherwise the reason has been recorded
+		c.f.log.Info("login refused", "client", c.w.Info().Remote, "err", err)
+		c.loginRefused(err)
+	}
 	c.f.cfg.Later(now+failureAfter, func() {
 		c.later(func() {
 			if a != nil {

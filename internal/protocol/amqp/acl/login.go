@@ -2,10 +2,12 @@ package acl
 
 import (
 	"bytes"
+	"context"
 	"crypto/tls"
 
 	"trine/internal/front"
 	"trine/internal/front/auth"
+	"trine/internal/front/auth/oauth"
 	"trine/internal/protocol/amqp/wire"
 )
 
@@ -15,18 +17,24 @@ type Gate interface {
 	Login(user, password string, i front.Info) error
 	// Admit lets in a user whom something else than a password has shown.
 	Admit(user string, i front.Info) error
-	// Enter says whether a user may use a virtual host.
-	Enter(user, vhost string) bool
+	// LoginToken verifies an OAuth token. It may block.
+	LoginToken(ctx context.Context, token string, i front.Info) (auth.Principal, error)
+	// OAuth returns the verifier of tokens, or nil if they are not accepted.
+	OAuth() *oauth.Verifier
+	// MayEnter reports whether a principal may use a virtual host.
+	MayEnter(p auth.Principal, vhost string) bool
 	// Check refuses what a user may not do, with core.Denied.
 	Check(p auth.Principal, needs ...auth.Need) error
-	// Topic gives what a user may do with a topic exchange, nil: what Check says.
-	Topic(user, vhost, exchange string) *auth.Topic
+	// TopicOf returns the routing keys that a principal may use with a topic exchange, or nil for all.
+	TopicOf(p auth.Principal, vhost, exchange string) *auth.Topic
 	// OnUser asks to be told of each user that is made, changed or removed.
 	OnUser(fn func(user string, there bool))
 	// OnChange asks to be told when what Check says may have changed.
 	OnChange(fn func())
 	// Account gives what is known of a user.
 	Account(name string) (auth.Account, bool)
+	// AccountOf returns a principal's tags and limits.
+	AccountOf(p auth.Principal) (auth.Account, bool)
 	// Revision changes with anything that Check rests on.
 	Revision() uint64
 }
@@ -50,9 +58,15 @@ func (Guest) Login(user, password string, i front.Info) error {
 
 func (Guest) Admit(user string, i front.Info) error { return Guest{}.Login(user, "guest", i) }
 
-func (Guest) Enter(string, string) bool { return true }
+func (Guest) LoginToken(context.Context, string, front.Info) (auth.Principal, error) {
+	return auth.Principal{}, refusal("invalid credentials")
+}
 
-func (Guest) Topic(string, string, string) *auth.Topic { return nil }
+func (Guest) OAuth() *oauth.Verifier { return nil }
+
+func (Guest) MayEnter(auth.Principal, string) bool { return true }
+
+func (Guest) TopicOf(auth.Principal, string, string) *auth.Topic { return nil }
 
 func (Guest) OnUser(func(string, bool)) {}
 
@@ -61,6 +75,8 @@ func (Guest) OnChange(func()) {}
 func (Guest) Account(name string) (auth.Account, bool) {
 	return auth.Account{Name: "guest", Super: true, Tags: []string{"administrator"}}, name == "guest"
 }
+
+func (Guest) AccountOf(p auth.Principal) (auth.Account, bool) { return Guest{}.Account(p.User) }
 
 func (Guest) Check(auth.Principal, ...auth.Need) error { return nil }
 
@@ -103,6 +119,12 @@ func Login(g Gate, mechanism string, response []byte, i front.Info, from From) (
 func Named(mechanism string, response []byte) string {
 	user, _, _ := credentials(mechanism, response)
 	return user
+}
+
+// Token returns the password in a mechanism's response, and reports whether it looks like an OAuth token.
+func Token(mechanism string, response []byte) (token string, ok bool) {
+	_, password, ok := credentials(mechanism, response)
+	return password, ok && oauth.IsJWT(password)
 }
 
 // credentials reads a mechanism's response. ok is false where it is malformed.

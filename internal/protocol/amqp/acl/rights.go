@@ -1,8 +1,6 @@
 package acl
 
 import (
-	"net/netip"
-
 	"trine/internal/core"
 	"trine/internal/front/auth"
 	"trine/internal/protocol/amqp/message"
@@ -28,17 +26,16 @@ var accesses = [...]struct {
 
 // Rights are those of a user in a virtual host.
 type Rights struct {
+	auth.Principal
 	Gate  Gate
-	User  string
 	VHost string
-	Addr  netip.Addr
 }
 
 func (r *Rights) check(a Access, typ auth.Type, name string) error {
 	if typ == auth.Exchange && name == "" {
 		name = "amq.default"
 	}
-	return r.Gate.Check(auth.Principal{User: r.User, Addr: r.Addr}, auth.Need{Op: accesses[a].op,
+	return r.Gate.Check(r.Principal, auth.Need{Op: accesses[a].op,
 		Resource: auth.Resource{Type: typ, Tenant: r.VHost, Name: name}})
 }
 
@@ -87,7 +84,7 @@ func (r *Rights) MayAlso(typ auth.Type, name string, args wire.Table, arg string
 // published there, as dead letters do: where the user's rights to it go by topics, the key that
 // they all get, or every key where they keep their own. x is nil where it does not exist yet.
 func (r *Rights) MayFeed(x *topology.Exchange, name string, key *string) error {
-	t := r.Gate.Topic(r.User, r.VHost, name)
+	t := r.Gate.TopicOf(r.Principal, r.VHost, name)
 	switch {
 	case t == nil || x != nil && x.Kind != route.TopicKind || t.MayWriteAll():
 		return nil
@@ -107,7 +104,7 @@ func (r *Rights) MayBind(x *topology.Exchange, key string) error {
 	if x.Kind != route.TopicKind {
 		return nil
 	}
-	if t := r.Gate.Topic(r.User, r.VHost, x.Name); t != nil && !t.MayRead(key) {
+	if t := r.Gate.TopicOf(r.Principal, r.VHost, x.Name); t != nil && !t.MayRead(key) {
 		return r.noTopic(Read, x, key)
 	}
 	return nil
@@ -143,7 +140,7 @@ func (w *Writes) May(r *Rights, exchange []byte) error {
 	if w.names == nil {
 		w.names = map[string]*auth.Topic{}
 	}
-	w.names[name] = r.Gate.Topic(r.User, r.VHost, name)
+	w.names[name] = r.Gate.TopicOf(r.Principal, r.VHost, name)
 	return nil
 }
 

@@ -45,9 +45,23 @@ func (s *server) ownConnections() []object {
 			"recv_oct_details": object{"rate": received}, "send_oct_details": object{"rate": sent},
 			"peer_port": i.PeerPort}
 		maps.Copy(o, tlsDetails(i.TLS))
+		markOAuth(o, &i)
 		all = append(all, o)
 	}
 	return all
+}
+
+// markOAuth marks a connection or channel whose user logged in with a token.
+func markOAuth(o object, i *amqp.ConnectionInfo) {
+	if i.OAuth {
+		o["oauth"] = true
+	}
+}
+
+// owns reports whether a connection or channel belongs to the caller. A token and a local user with the same name are
+// different users.
+func (c *call) owns(o object) bool {
+	return o["user"] == c.User && (o["oauth"] == true) == (c.Token != nil)
 }
 
 // connectionDetails is a connection as its channels show it.
@@ -68,6 +82,7 @@ func (s *server) ownChannels(samples bool) []object {
 			"messages_unconfirmed": i.Unconfirmed, "messages_uncommitted": i.Uncommitted,
 			"acks_uncommitted": i.UncommittedAs, "pending_raft_commands": 0,
 			"connection_details": connectionDetails(i.Connection)}
+		markOAuth(o, i.Connection)
 		if i.Connection.State != "running" { // channels are slowed down together with their connection
 			o["state"] = "flow"
 		}
@@ -103,7 +118,7 @@ func (s *server) seen(c *call, all []object) []object {
 	}
 	return slices.DeleteFunc(all, func(o object) bool {
 		host, _ := o["vhost"].(string)
-		return o["user"] != c.User || !s.enters(c, host)
+		return !c.owns(o) || !s.enters(c, host)
 	})
 }
 
@@ -183,7 +198,7 @@ func (s *server) close(c *call, all []object) error {
 		reason = "Closed via management plugin"
 	}
 	for _, o := range all {
-		if !c.is(administrators) && o["user"] != c.User {
+		if !c.is(administrators) && !c.owns(o) {
 			return called(http.StatusUnauthorized, "not_authorised", "User not authorised to access object")
 		}
 		name, _ := o["name"].(string)

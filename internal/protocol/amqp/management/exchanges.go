@@ -163,7 +163,7 @@ func (s *server) publish(c *call) (any, error) {
 	if len(key) > wire.ShortMax {
 		return nil, bad("routing key is too long")
 	}
-	d := amqp.OpenLocal(s.f, c.User, c.arg(1), c.info())
+	d := amqp.OpenLocal(s.f, c.Principal, c.arg(1), c.info())
 	defer d.Close()
 	ctx, cancel := context.WithTimeout(c.Context(), answerMax)
 	defer cancel()
@@ -215,7 +215,7 @@ func (s *server) get(c *call) (any, error) {
 	if n, ok := number(b, "truncate"); ok {
 		truncate = n
 	}
-	d := amqp.OpenLocal(s.f, c.User, c.arg(1), c.info())
+	d := amqp.OpenLocal(s.f, c.Principal, c.arg(1), c.info())
 	defer d.Close()
 	ctx, cancel := context.WithTimeout(c.Context(), answerMax)
 	defer cancel()

@@ -309,7 +309,7 @@ func (s *server) aliveness(c *call) (any, error) {
 
 // roundTrip publishes a message to alivenessQueue and gets it back.
 func (s *server) roundTrip(ctx context.Context, c *call) (any, error) {
-	d := amqp.OpenLocal(s.f, c.User, c.arg(1), c.info())
+	d := amqp.OpenLocal(s.f, c.Principal, c.arg(1), c.info())
 	defer d.Close()
 	if _, err := d.Call(ctx, &wire.QueueDeclare{Queue: alivenessQueue}); err != nil {
 		return nil, fromChannel(err)

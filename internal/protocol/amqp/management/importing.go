@@ -298,7 +298,7 @@ func (d *declarer) close() {
 func (d *declarer) declare(ctx context.Context, host string, m wire.Method) error {
 	if d.conn == nil || d.host != host {
 		d.close()
-		d.host, d.conn = host, amqp.OpenLocal(d.f, "", host, d.client)
+		d.host, d.conn = host, amqp.OpenLocal(d.f, auth.Principal{}, host, d.client)
 	}
 	ctx, cancel := context.WithTimeout(ctx, answerMax)
 	defer cancel()

@@ -347,7 +347,7 @@ func (s *server) declare(c *call, there bool, m wire.Method) error {
 
 // direct carries out one method for the user.
 func (s *server) direct(c *call, m wire.Method) error {
-	d := amqp.OpenLocal(s.f, c.User, c.arg(1), c.info())
+	d := amqp.OpenLocal(s.f, c.Principal, c.arg(1), c.info())
 	defer d.Close()
 	ctx, cancel := context.WithTimeout(c.Context(), answerMax)
 	defer cancel()

@@ -72,7 +72,7 @@ func (c *call) is(w who) bool {
 }
 
 // enters says whether the user may use a virtual host.
-func (s *server) enters(c *call, vhost string) bool { return s.f.Gate().Enter(c.User, vhost) }
+func (s *server) enters(c *call, vhost string) bool { return s.f.Gate().MayEnter(c.Principal, vhost) }
 
 // sees says whether the user is shown what is in a virtual host.
 func (s *server) sees(c *call, vhost string) bool { return c.is(monitors) || s.enters(c, vhost) }
@@ -101,7 +101,7 @@ func (s *server) login(c *call) error {
 		return called(http.StatusUnauthorized, "not_authorized", "Not_Authorized")
 	}
 	c.Principal = p
-	c.account, _ = s.f.Gate().Account(p.User)
+	c.account, _ = s.f.Gate().AccountOf(p)
 	if !c.is(managers) {
 		return mayNot("Not management user")
 	}

@@ -14,6 +14,7 @@ import (
 	"trine/internal/core"
 
 	"trine/internal/front"
+	"trine/internal/front/auth"
 	"trine/internal/protocol/amqp"
 
 	"trine/internal/front/counters"
@@ -34,7 +35,7 @@ func stage(t *testing.T) *Metrics {
 	m := New(f, Options{Release: "1.2.3", Cluster: func() string { return "id" }, Led: monitor.NewLed(b.Log()), Traffic: n,
 		Disk: func() (free, least int64) { return 5, 1 }})
 	ctx := t.Context()
-	d := amqp.OpenLocal(f, "", "/", front.Info{})
+	d := amqp.OpenLocal(f, auth.Principal{}, "/", front.Info{})
 	defer d.Close()
 	for _, kind := range []string{"classic", "quorum", "stream"} {
 		_, err := d.Call(ctx, &wire.QueueDeclare{Queue: kind, Durable: true,

@@ -5,7 +5,6 @@ import (
 	"crypto/x509/pkix"
 	"encoding/asn1"
 	"fmt"
-	"slices"
 	"strings"
 
 	"trine/internal/core"
@@ -15,8 +14,14 @@ import (
 
 const plain = "PLAIN"
 
-// Mechanisms are those that a client may choose from.
-var Mechanisms = append([]string{plain}, auth.Mechanisms...)
+// Enabled returns the mechanisms that a client may choose from. g may be nil.
+func Enabled(g *auth.Gate) []string {
+	mechanisms := append([]string{plain}, auth.Mechanisms...)
+	if g != nil && g.OAuth() != nil {
+		return append(mechanisms, oauthBearer)
+	}
+	return mechanisms
+}
 
 // TokenBytesMax bounds what a client may send before it has logged in.
 const TokenBytesMax = 64 << 10
@@ -30,13 +35,14 @@ func (r Refusal) Error() string { return string(r) }
 type Exchange struct {
 	Mechanism string
 
-	gate  *auth.Gate
-	info  front.Info
-	scram *auth.Conversation
-	who   auth.Principal
-	done  bool
-	named string // whom a password was for
-	why   error  // it was refused, which the client is not told
+	gate   *auth.Gate
+	info   front.Info
+	scram  *auth.Conversation
+	bearer bearerLogin
+	who    auth.Principal
+	done   bool
+	named  string // whom a password was for
+	why    error  // it was refused, which the client is not told
 }
 
 // Tried gives the name that a client gave, and why it was refused if the client was not told that.
@@ -47,10 +53,10 @@ func (e *Exchange) Tried() (user string, why error) {
 	return e.named, e.why
 }
 
-// Begin begins a login by one of Mechanisms.
+// Begin begins a login by one of the Enabled mechanisms.
 func Begin(g *auth.Gate, mechanism string, i front.Info) (*Exchange, error) {
 	e := &Exchange{Mechanism: mechanism, gate: g, info: i}
-	if mechanism == plain {
+	if mechanism == plain || mechanism == oauthBearer {
 		return e, nil
 	}
 	var err error
@@ -58,14 +64,14 @@ func Begin(g *auth.Gate, mechanism string, i front.Info) (*Exchange, error) {
 	return e, err
 }
 
-// Knows says whether there is such a mechanism.
-func Knows(mechanism string) bool { return slices.Contains(Mechanisms, mechanism) }
-
 // Step takes a client's token and gives the answer to it. A Refusal is told to the
 // client; with any other error it may try again elsewhere.
 func (e *Exchange) Step(token []byte) ([]byte, error) {
-	if e.Mechanism == plain {
+	switch e.Mechanism {
+	case plain:
 		return nil, e.password(string(token))
+	case oauthBearer:
+		return e.bearerStep()
 	}
 	// Whoever is not there is refused with the last token, in the same words.
 	refused := Refusal("Authentication failed during authentication due to invalid credentials " +

@@ -3,6 +3,7 @@ package sasl
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -26,6 +27,9 @@ type Session struct {
 	exchange *Exchange // a login that is under way
 	headless bool      // its tokens come without a request around them
 	began    core.Time // when the client logged in last
+
+	announced core.Time // the lifetime of the last login, as the client is told it; 0: no limit
+	enforced  core.Time // the lifetime after which requests close the connection; 0: no limit
 }
 
 // NewSession begins with what the connection itself says.
@@ -67,11 +71,15 @@ func (s *Session) Bare() bool { return s.exchange != nil && s.headless }
 
 // Sizes gives how short and how long a frame may be, of which usually least and most are.
 func (s *Session) Sizes(least int32, most int) (int32, int) {
+	loginMax := TokenBytesMax
+	if s.exchange != nil && s.exchange.Mechanism == oauthBearer {
+		loginMax = bearerBytesMax
+	}
 	switch {
 	case s.Bare():
-		return 1, TokenBytesMax
+		return 1, loginMax
 	case s.exchange != nil || !s.Admitted():
-		return least, min(most, TokenBytesMax)
+		return least, min(most, loginMax)
 	}
 	return least, most
 }
@@ -85,7 +93,7 @@ func (s *Session) Untimely(key kmsg.Key, now core.Time) string {
 		return ""
 	case !s.Admitted():
 		return "authentication required: the client address is not in --anonymous-from"
-	case s.by != "" && s.max > 0 && now-s.began >= s.max:
+	case s.enforced > 0 && now-s.began >= s.enforced:
 		return "SASL session expired; the client must reauthenticate"
 	}
 	return ""
@@ -94,12 +102,12 @@ func (s *Session) Untimely(key kmsg.Key, now core.Time) string {
 // Handshake begins a login. An error ends the connection, after the answer.
 func (s *Session) Handshake(now core.Time, q *kmsg.SASLHandshakeRequest) (kmsg.Response, error) {
 	a := q.ResponseKind().(*kmsg.SASLHandshakeResponse)
-	if s.gate == nil || s.by != "" && (s.max == 0 || now-s.began < core.Second) {
+	if s.gate == nil || s.by != "" && !s.mayReauthenticate(now) {
 		a.ErrorCode = errcode.IllegalSaslState
 		return a, nil
 	}
-	a.SupportedMechanisms = Mechanisms
-	if !Knows(q.Mechanism) {
+	a.SupportedMechanisms = Enabled(s.gate)
+	if !slices.Contains(a.SupportedMechanisms, q.Mechanism) {
 		a.ErrorCode = errcode.UnsupportedSaslMechanism
 		return a, Refusal("Unsupported SASL mechanism " + q.Mechanism)
 	}
@@ -109,6 +117,12 @@ func (s *Session) Handshake(now core.Time, q *kmsg.SASLHandshakeRequest) (kmsg.R
 	}
 	s.exchange, s.headless = x, q.Version == 0
 	return a, nil
+}
+
+// mayReauthenticate reports whether a client that has logged in may do so again. Passwords are expensive to check, so
+// they are accepted once per second. An OAuth token may have less than a second left.
+func (s *Session) mayReauthenticate(now core.Time) bool {
+	return s.by == oauthBearer || s.max > 0 && now-s.began >= core.Second
 }
 
 // Authenticate takes a token. An error ends the connection, after the answer if there is
@@ -131,7 +145,7 @@ func (s *Session) Authenticate(now core.Time, q *kmsg.SASLAuthenticateRequest) (
 	}
 	a.SASLAuthBytes = append([]byte{}, token...)
 	if s.exchange == nil {
-		a.SessionLifetimeMillis = int64(s.max / core.Millisecond)
+		a.SessionLifetimeMillis = int64(s.announced / core.Millisecond)
 	}
 	return a, nil
 }
@@ -152,5 +166,12 @@ func (s *Session) Token(now core.Time, token []byte) ([]byte, error) {
 			s.Who.User + ": User." + who.User)
 	}
 	s.Who, s.known, s.by, s.exchange, s.began = who, true, x.Mechanism, nil, now
+	s.announced, s.enforced = s.max, s.max
+	if t := x.bearer.principal.Token; t != nil {
+		s.announced, s.enforced = tokenLifetime(t)
+		if s.max > 0 {
+			s.announced, s.enforced = min(s.announced, s.max), min(s.enforced, s.max)
+		}
+	}
 	return answer, nil
 }
