@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"trine/internal/cli/term"
+	"trine/internal/front/auth/oauth"
 	"trine/internal/protocol"
 	amqp "trine/internal/protocol/amqp/setup"
 )
@@ -86,6 +87,9 @@ func (c *config) checkFiles() error {
 		return err
 	}
 	if _, err := c.TLS.clients(log); err != nil {
+		return err
+	}
+	if _, err := oauth.New(c.OAuth, log); err != nil {
 		return err
 	}
 	if _, _, err := c.secret(); err != nil {

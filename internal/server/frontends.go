@@ -12,6 +12,7 @@ import (
 	"trine/internal/admin/backup"
 	"trine/internal/front"
 	"trine/internal/front/auth"
+	"trine/internal/front/auth/oauth"
 	"trine/internal/front/counters"
 	"trine/internal/front/monitor"
 	"trine/internal/protocol"
@@ -43,8 +44,13 @@ func (c *config) addresses() map[string]string {
 // serveProtocols opens all clients' listeners that are wanted.
 func (s *server) serveProtocols(l *live, memory *limits, forClients *tls.Config) error {
 	c, seam := &s.config, seam{s.node}
-	users, err := c.openGate(seam, s.log)
+	verifier, stopOAuth, err := s.startOAuth()
 	if err != nil {
+		return err
+	}
+	users, err := c.openGate(seam, verifier, s.log)
+	if err != nil {
+		stopOAuth()
 		return err
 	}
 	h := &protocol.Host{Node: *c.about(), Release: s.release, Core: seam, Work: seam.Work(), Copying: seam.Copying, Call: seam.Call,
@@ -55,6 +61,7 @@ func (s *server) serveProtocols(l *live, memory *limits, forClients *tls.Config)
 		Led: monitor.NewLed(seam.Log()), HTTP: s.admin, Clock: front.SystemClock(), Log: s.log, Fail: s.fail,
 		Listen: func(flag, at string) (net.Listener, error) { return listen(flag, at, s.log) }}
 	s.host = h
+	h.Closing(stopOAuth)
 	traffic := counters.New()
 	s.admin.Count(traffic)
 	h.Closing(traffic.Follow(seam.Streams()))
@@ -72,7 +79,7 @@ func (s *server) serveProtocols(l *live, memory *limits, forClients *tls.Config)
 }
 
 // openGate lets the node know its users.
-func (c *config) openGate(seam front.Core, log *slog.Logger) (*auth.Gate, error) {
+func (c *config) openGate(seam front.Core, verifier *oauth.Verifier, log *slog.Logger) (*auth.Gate, error) {
 	near := []string{}
 	for _, p := range c.protocols {
 		if u, is := p.(protocol.LoopbackUsers); is {
@@ -87,7 +94,7 @@ func (c *config) openGate(seam front.Core, log *slog.Logger) (*auth.Gate, error)
 		log.Info("anonymous Kafka and RocketMQ clients are allowed (--anonymous-from); they have full access "+
 			"except to user and ACL management", "from", c.AnonymousFrom)
 	}
-	users, err := auth.New(seam.Cluster(), auth.Options{LoopbackUsers: near, Anonymous: from, Log: log})
+	users, err := auth.New(seam.Cluster(), auth.Options{LoopbackUsers: near, Anonymous: from, OAuth: verifier, Log: log})
 	if err != nil {
 		return nil, err
 	}

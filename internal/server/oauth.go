@@ -1,0 +1,19 @@
+package server
+
+import (
+	"context"
+
+	"trine/internal/front/auth/oauth"
+)
+
+// startOAuth returns the verifier of OAuth tokens, or nil if they are not configured. The verifier fetches the
+// provider's keys in the background until stop is called, so a node starts even if the provider is down.
+func (s *server) startOAuth() (v *oauth.Verifier, stop func(), err error) {
+	v, err = oauth.New(s.config.OAuth, s.log)
+	if v == nil {
+		return nil, func() {}, err
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	go v.Run(ctx)
+	return v, cancel, nil
+}
