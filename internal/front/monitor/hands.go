@@ -20,6 +20,8 @@ import (
 // it: their checks hold.
 type Queues interface {
 	ClusterName() string
+	// VHosts returns the names of all virtual hosts.
+	VHosts() []string
 	// Redelivered gives how many of a queue's messages are delivered again, a second.
 	Redelivered(ctx context.Context, vhost, queue string) float64
 	Publish(ctx context.Context, by User, vhost, queue string, m *Publishing) error

@@ -214,3 +214,12 @@ func defaultQueueType(o object) (string, error) {
 	}
 	return kind, nil
 }
+
+// VHosts returns the names of all virtual hosts. It implements monitor.Queues.
+func (s *server) VHosts() []string {
+	var names []string
+	for _, h := range s.f.View().Hosts() {
+		names = append(names, h.Name)
+	}
+	return names
+}
