@@ -97,16 +97,16 @@ var clientNumbers = map[string]func(*Client) (float64, bool){
 
 // FindClients gives the page of clients that a request asks for by protocol, user, group, node, name and sort,
 // of those that the viewer may see. What stands in name is in a client's name, address or user, or names a
-// connection as RabbitMQ does: CLIENT -> SERVER.
+// connection as RabbitMQ does: CLIENT -> SERVER. With merge, the connections of one client are one item.
 func FindClients(all []Client, v *Viewer, q url.Values) (*Page[*Client], error) {
-	var found []*Client
-	total, name := 0, strings.ToLower(q.Get("name"))
+	var visible, found []*Client
+	name := strings.ToLower(q.Get("name"))
 	for i := range all {
 		c := &all[i]
 		if !v.SeesClient(c.User) {
 			continue
 		}
-		total++
+		visible = append(visible, c)
 		if p := q.Get("protocol"); p != "" && p != string(c.Protocol) || q.Get("user") != "" && q.Get("user") != c.User ||
 			q.Get("group") != "" && q.Get("group") != c.Group ||
 			q.Get("node") != "" && q.Get("node") != strconv.Itoa(int(c.Node)) ||
@@ -114,6 +114,10 @@ func FindClients(all []Client, v *Viewer, q url.Values) (*Page[*Client], error) 
 			continue
 		}
 		found = append(found, c)
+	}
+	total := len(visible)
+	if q.Get("merge") != "" {
+		found, total = mergeConnections(found), len(mergeConnections(visible))
 	}
 	by := q.Get("sort")
 	if by == "" {

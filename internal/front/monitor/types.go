@@ -125,4 +125,6 @@ type Client struct {
 	VHost    string           `json:"vhost,omitempty"`
 	Server   string           `json:"server"`          // the node's address that it called
 	Reads    []front.Reading  `json:"reads,omitempty"` // the first hundred
+
+	Connections []Connection `json:"connections,omitempty"` // if several were merged; Address is then the host
 }
