@@ -19,6 +19,9 @@ type Protocol struct {
 	// Settings returns the settings of a node that is told nothing. at returns the address of a port on the
 	// node's own host; there it is, unless another node of the same machine has it.
 	Settings func(at func(port int) string) Settings
+
+	// TopicForms lets the console manage the protocol's topics. It may be nil.
+	TopicForms *TopicForms
 }
 
 var registered []Protocol

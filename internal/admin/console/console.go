@@ -128,13 +128,17 @@ type description struct {
 	ResetsIdle bool              `json:"resets_idle"`
 	Modes      []interop.Mode    `json:"modes,omitempty"`
 	Listeners  map[string]string `json:"listeners"` // titles, by the keys of a node's addresses
+
+	Shared     bool                 `json:"shared"` // its clients can use topics of other protocols
+	TopicForms *protocol.TopicForms `json:"topic_forms,omitempty"`
 }
 
 // protocols returns the descriptions of all protocols as JSON, in the order of registration.
 func protocols() string {
 	var all []description
 	for _, p := range protocol.All() {
-		d := description{p.Protocol, p.Product, p.VHosts, !p.Single, p.ResetsIdle, p.Modes, map[string]string{}}
+		d := description{p.Protocol, p.Product, p.VHosts, !p.Single, p.ResetsIdle, p.Modes, map[string]string{},
+			p.Shared != "", p.TopicForms}
 		defaults := p.Settings(func(port int) string { return ":" + strconv.Itoa(port) })
 		for _, l := range defaults.Listeners(&protocol.Node{}) {
 			if l.Key != "" && l.Title != "" {

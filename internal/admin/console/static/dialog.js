@@ -1,17 +1,21 @@
 // Questions and forms, in the browser's own dialogs, and short reports of what was done.
 import { html, render, nothing } from './lit/lit-html.js';
+import { repeat } from './lit/directives/repeat.js';
 
 /*
  * ask({
  *   title: 'Delete the queue orders',
  *   text: 'Its 3,118 messages go with it.',      may be a template
- *   fields: [{ name, label, type, value, options, help, required, min, rows, when }],
+ *   fields: [{ name, label, type, value, options, help, required, min, rows, when,
+ *     group: 'Limits',                           puts the field in a collapsed section
+ *     input: (value, set) => template }],        draws the field instead of field()
  *   action: 'Delete the queue',                  the button
  *   danger: true,
  *   type: 'orders',                              must be typed before the button works
  *   preview: values => template,                 shown below the fields, after each change
  *   run: async values => …,                      its error is shown and the dialog stays open
  *   wide: true,
+ *   columns: true,                               two columns of fields where there is room
  * }) gives what run gave, or undefined where the answer was no.
  */
 export function ask(question) {
@@ -33,11 +37,12 @@ export function ask(question) {
       } catch (e) {
         Object.assign(now, { busy: false, error: e.message });
         draw();
+        dialog.querySelector('[role=alert]').scrollIntoView({ block: 'nearest' });
       }
     }
     dialog.addEventListener('close', () => { dialog.remove(); back?.focus?.(); resolve(result); });
     dialog.addEventListener('click', e => { if (e.target === dialog) dialog.close(); });
-    dialog.className = question.wide ? 'broad' : '';
+    dialog.className = question.wide ? 'broad' : question.columns ? 'columns' : '';
     dialog.setAttribute('aria-labelledby', 'question');
     draw();
     dialog.showModal();
@@ -50,8 +55,7 @@ function form(q, now, { draw, submit, close }) {
   return html`<form method="dialog" @submit=${submit}>
     <h2 id="question">${q.title}</h2>
     ${q.text ? html`<div class="text">${q.text}</div>` : nothing}
-    ${(q.fields ?? []).filter(f => !f.when || f.when(now.values)).map(f =>
-      field({ ...f, help: typeof f.help === 'function' ? f.help(now.values) : f.help }, now.values[f.name], v => set(f, v)))}
+    ${q.fields?.length ? fields(q.fields.filter(f => !f.when || f.when(now.values)), now.values, set) : nothing}
     ${q.preview ? html`<div class="text">${q.preview(now.values, draw)}</div>` : nothing}
     ${q.type ? html`<label class="field"><span>Type <b>${q.type}</b> to confirm</span>
       <input autocomplete="off" .value=${now.typed} @input=${e => { now.typed = e.target.value; draw(); }}></label>` : nothing}
@@ -60,6 +64,21 @@ function form(q, now, { draw, submit, close }) {
       ${q.action ? html`<button class=${q.danger ? 'danger' : 'main'} ?disabled=${now.busy || !typed}>${
         typeof q.action === 'function' ? q.action(now.values) : q.action}</button>` : nothing}</div>
   </form>`;
+}
+
+/** Draws the fields in order. The fields of a group take the place of its first one. */
+function fields(list, values, set) {
+  const one = f => {
+    const help = typeof f.help === 'function' ? f.help(values) : f.help;
+    const update = value => set(f, value);
+    return f.input ? f.input(values[f.name], update) : field({ ...f, help }, values[f.name], update);
+  };
+  // A browser cannot point at an invalid field while its section is collapsed.
+  const expand = { capture: true, handleEvent: e => { e.currentTarget.open = true; } };
+  const group = name => html`<details @invalid=${expand}><summary>${name}</summary>
+    <div class="fields">${repeat(list.filter(f => f.group === name), f => f.name, one)}</div></details>`;
+  const items = list.filter(f => !f.group || f === list.find(other => other.group === f.group));
+  return html`<div class="fields">${repeat(items, f => f.group ?? f.name, f => (f.group ? group(f.group) : one(f)))}</div>`;
 }
 
 /** One field of a form, with its label and help. */

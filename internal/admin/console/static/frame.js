@@ -5,8 +5,8 @@ import { icon, notice } from './parts.js';
 import { search } from './search.js';
 import { clock } from './text.js';
 
-const screens = [['Overview', '#/', ['']], ['Queues and topics', '#/queues', ['queues', 'topics', 'exchanges']],
-  ['Groups', '#/groups', ['groups']], ['Clients', '#/connections', ['connections', 'events']],
+const screens = [['Overview', '#/', ['']], ['Queues and topics', '#/queues', ['queues', 'topics', 'exchanges', 'shared']],
+  ['Groups', '#/groups', ['groups']], ['Clients', '#/connections', ['connections', 'channels', 'events']],
   ['Durability', '#/durability', ['durability'], 'monitoring'], ['Nodes', '#/nodes', ['nodes'], 'monitoring'],
   ['Admin', '#/vhosts', ['users', 'vhosts', 'policies', 'limits', 'definitions']]];
 

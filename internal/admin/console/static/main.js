@@ -35,6 +35,7 @@ import { search } from './search.js';
 const places = {
   '': ['overview'], queues: ['objects', 'object'], topics: ['objects', 'object'], exchanges: ['exchanges', 'exchange'],
   groups: ['groups', 'group'], connections: ['clients'], events: ['refused'], durability: ['durability'],
+  shared: ['sharing'], channels: ['channels'],
   nodes: ['nodes', 'node'], users: ['users', 'user'], vhosts: ['vhosts', 'vhost'],
   policies: ['policies', 'policy'], limits: ['limits'], definitions: ['definitions'],
 };

@@ -9,6 +9,8 @@
  * @property {boolean} resets_idle
  * @property {{ mode: string, title: string, help: string }[]} [modes]
  * @property {Record<string, string>} listeners
+ * @property {boolean} shared
+ * @property {object} [topic_forms] see protocol.TopicForms
  */
 
 /** @type {Description[]} */

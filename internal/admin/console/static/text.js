@@ -58,6 +58,9 @@ export function moment(at) {
   return `${d.getFullYear()}-${two(d.getMonth() + 1)}-${two(d.getDate())} ${clock(at)}`;
 }
 
+/** Removes the references to command-line flags from an error that is shown next to the equivalent fields. */
+export const withoutFlags = text => text.replace(/ with --\w+( and --\w+| \w+=NAME)?/g, '');
+
 /** JSON with indents, its numbers and texts untouched; other text as it is. */
 export function unfolded(text) {
   if (!/^\s*[[{]/.test(text)) return text;

@@ -21,7 +21,7 @@ const port = 9092
 // Protocol is Kafka's.
 var Protocol = protocol.Protocol{Idiom: &interop.Kafka, Settings: func(at func(port int) string) protocol.Settings {
 	return &Settings{Listen: at(port), ListenTLS: protocol.Off, Copies: 1, MinInSync: 1, Partitions: 1, AutoCreate: true}
-}}
+}, TopicForms: topicForms}
 
 // Settings are those of Kafka's front end.
 type Settings struct {

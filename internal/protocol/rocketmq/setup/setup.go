@@ -37,7 +37,7 @@ var Protocol = protocol.Protocol{Idiom: &interop.RocketMQ, Settings: func(at fun
 		c.GRPC = grpc
 	}
 	return c
-}}
+}, TopicForms: topicForms}
 
 // Settings are those of NameServer, broker and gRPC.
 type Settings struct {

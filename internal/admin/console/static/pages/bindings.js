@@ -10,15 +10,15 @@ const link = (b, end) => (end === 'source' || b.destination_type === 'exchange'
   ? html`<a href=${to('exchanges', b.vhost, b[end])}>${exchangeName(b[end])}</a> <small>exchange</small>`
   : html`<a href=${to('queues', b.vhost, b[end])}>${b[end]}</a> <small>queue</small>`);
 
-/** The bindings with what stands at their other end: 'source' or 'destination'. */
-export const bindingsTable = (page, rows, end, empty = 'No bindings.') => table(page, {
+/** The bindings with what stands at their other end: 'source' or 'destination'. If editable, they can be removed. */
+export const bindingsTable = (page, rows, end, editable, empty = 'No bindings.') => table(page, {
   caption: end === 'source' ? 'Incoming bindings' : 'Outgoing bindings', rows, empty,
   key: b => [b.source, b.destination_type, b.destination, b.properties_key].join('\n'),
   columns: [
     { name: end === 'source' ? 'From' : 'To', cell: b => link(b, end) },
     { name: 'Routing key', cell: b => html`<code>${b.routing_key}</code>` },
     { name: 'Arguments', wide: true, cell: b => (Object.keys(b.arguments ?? {}).length ? html`<code>${JSON.stringify(b.arguments)}</code>` : '') },
-    { name: '', number: true, cell: b => (b.source ? html`<button type="button" class="quiet" @click=${() => drop(page, b)}>Unbind</button>` : '') },
+    { name: '', number: true, cell: b => (editable && b.source ? html`<button type="button" class="quiet" @click=${() => drop(page, b)}>Unbind</button>` : '') },
   ],
 });
 

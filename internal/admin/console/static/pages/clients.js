@@ -3,7 +3,7 @@ import { html, nothing } from '../lit/lit-html.js';
 import { maybe, remove } from '../api.js';
 import { ask } from '../dialog.js';
 import { filter, nothingYet, notice, state, tabs } from '../parts.js';
-import { protocols } from '../protocols.js';
+import { protocols, queueProtocol } from '../protocols.js';
 import { ask as query, to } from '../route.js';
 import { table } from '../table.js';
 import { ago, bytes, count, none, several } from '../text.js';
@@ -13,13 +13,14 @@ export const title = 'Clients';
 const recent = 10 * 60_000;
 
 export async function load(get, { args, query: q }, page) {
-  const [list, events] = await Promise.all([get('trine/v1/clients' + query({ name: args[0], ...q })),
+  const [list, events] = await Promise.all([get('trine/v1/clients' + query({ name: args[0], ...q, merge: q.each ? undefined : 1 })),
     page.may('monitoring') ? maybe(get('trine/v1/events' + query({ kind: 'refused', since: Date.now() - recent }))) : undefined]);
   return { list, refused: (events?.items ?? []).filter(e => e.at > Date.now() - recent) };
 }
 
 /** Connected and refused are two views of who wants something of the broker. */
 export const clientTabs = page => tabs('Clients', [['Connected', '#/connections', page.route.page === 'connections'],
+  ['Channels', '#/channels', page.route.page === 'channels'],
   page.may('monitoring') && ['Rejected', '#/events', page.route.page === 'events']]);
 
 export const flow = n => (n === undefined ? none : `${bytes(n)}/s`);
@@ -34,30 +35,54 @@ export function view({ list, refused }, page) {
       html`<a class="button" href="#/events">View all</a>`) : nothing}
     <div class="tools">${filter(page, 'name', 'Name, address or user')}
       <label>Protocol <select @change=${e => page.ask({ protocol: e.target.value || undefined, page: undefined })}><option value="">All</option>${
-        Object.entries(protocols).map(([id, name]) => html`<option value=${id} ?selected=${page.route.query.protocol === id}>${name}</option>`)}</select></label></div>
+        Object.entries(protocols).map(([id, name]) => html`<option value=${id} ?selected=${page.route.query.protocol === id}>${name}</option>`)}</select></label>
+      <label class="check"><input type="checkbox" .checked=${!!page.route.query.each}
+        @change=${e => page.ask({ each: e.target.checked ? 1 : undefined, page: undefined })}><span>Show each connection</span></label></div>
     ${table(page, {
       caption: 'Connected clients', rows: list.items, list, key: c => `${c.node}\n${c.id ?? c.address}`,
       empty: nothingYet(page, 'name', html`<p>No clients are connected.</p>`),
       columns: [
-        { name: 'Client', sort: 'name', grow: true, cell: c => html`${c.name || c.address}${c.name ? html` <small>${c.address}</small>` : nothing}${
+        { name: 'Client', sort: 'name', grow: true, cell: c => html`${c.name || c.address}${c.name ? html` <small>${origin(c)}</small>` : nothing}${
           c.blocked ? html` ${state('warn', 'blocked')}` : nothing}` },
         { name: 'User', sort: 'user', cell: c => c.user || html`<small>none</small>` },
         { name: 'Protocol', wide: true, sort: 'protocol', cell: c => html`${protocols[c.protocol] ?? c.protocol}${c.tls ? ', TLS' : ''}` },
         { name: 'Software', wide: true, cell: c => c.software ?? none },
-        { name: 'Node', number: true, wide: true, sort: 'node', cell: c => html`<a href=${to('nodes', c.node)}>${c.node}</a>` },
+        { name: 'Channels', number: true, wide: true, cell: channelsLink },
+        { name: 'Node', number: true, wide: true, sort: 'node', cell: nodeLinks },
         { name: 'In', number: true, wide: true, sort: 'in', cell: c => flow(c.in) },
         { name: 'Out', number: true, wide: true, sort: 'out', cell: c => flow(c.out) },
         { name: 'Unacked', number: true, wide: true, sort: 'unacked', cell: c => count(c.unacked) },
         { name: 'Age', number: true, sort: 'since', wide: true, cell: c => ago(c.since) },
-        { name: '', number: true, cell: c => (page.may('administrator') && c.id ? html`<button type="button" class="quiet"
+        { name: '', number: true, cell: c => ((page.may('administrator') || c.user === page.me.name) && c.id ? html`<button type="button" class="quiet"
           aria-label=${`Close connection from ${c.name || c.address}`} @click=${() => close(page, c)}>Close</button>` : nothing) },
       ],
     })}`;
 }
 
+/** Returns the connections that a row stands for. Kafka and RocketMQ clients open several. */
+const connectionsOf = c => c.connections ?? [c];
+
+const origin = c => (c.connections ? `${c.address}, ${several(c.connections.length, 'connection')}` : c.address);
+
+function nodeLinks(c) {
+  const nodes = [...new Set(connectionsOf(c).map(one => one.node))].sort((a, b) => a - b);
+  return nodes.map((node, i) => html`${i ? ', ' : ''}<a href=${to('nodes', node)}>${node}</a>`);
+}
+
+const channelsLink = c => (c.protocol === queueProtocol
+  ? html`<a href=${to('channels', { name: `${c.address} ` })} aria-label=${`Channels of ${c.name || c.address}`}>View</a>` : none);
+
+/** Closes all connections of a row. A client may close some of them itself when it loses the first. */
+async function closeAll(c, reason) {
+  const closeOne = ({ node, id }) => remove('trine/v1/client' + query({ node, id, reason }))
+    .catch(e => { if (e.status !== 404) throw e; });
+  await Promise.all(connectionsOf(c).map(closeOne));
+}
+
 const close = (page, c) => ask({
-  title: `Close connection from ${c.name || c.address}`, action: 'Close connection', danger: true,
+  title: `Close ${c.connections ? several(c.connections.length, 'connection') : 'connection'} from ${c.name || c.address}`,
+  action: c.connections ? 'Close connections' : 'Close connection', danger: true,
   text: `${c.unacked ? `${several(c.unacked, 'unacknowledged message')} will be redelivered. ` : ''}Most clients reconnect automatically.`,
   fields: [{ name: 'reason', label: 'Reason (sent to the client)', value: 'Closed by an operator' }],
-  run: v => remove('trine/v1/client' + query({ node: c.node, id: c.id, reason: v.reason })),
+  run: v => closeAll(c, v.reason),
 }).then(done => done !== undefined && page.refresh());

@@ -1,43 +1,71 @@
-// The dialog that makes a queue.
+// The dialog that creates a queue.
+import { html } from '../lit/lit-html.js';
 import { get, maybe, part, put } from '../api.js';
 import { ask } from '../dialog.js';
 import { to } from '../route.js';
+import { queueArguments } from './arguments.js';
+import { fieldValue, pairsField, typedField, withPairs } from './fields.js';
 
 const types = [['quorum', 'Quorum queue'], ['classic', 'Classic queue'], ['stream', 'Stream']];
-const about = { quorum: 'Replicated across nodes. With three replicas, it tolerates one node failure.', classic: 'One replica on one node.',
-  stream: 'An append-only log. Consumers can start at any offset, and reading does not remove messages.' };
-const plain = v => v.type !== 'stream';
+const about = {
+  quorum: 'Replicated across nodes. With three replicas, it tolerates one node failure.',
+  classic: 'One replica on one node.',
+  stream: 'An append-only log. Consumers can start at any offset, and reading does not remove messages.',
+};
 
-/** The arguments that clients would declare the queue with. */
-const declared = v => Object.fromEntries(Object.entries({
-  'x-queue-type': v.type,
-  'x-max-length': plain(v) && v.length && Number(v.length),
-  'x-message-ttl': plain(v) && v.ttl && Number(v.ttl) * 1000,
-  'x-dead-letter-exchange': plain(v) && v.dead ? '' : false,
-  'x-dead-letter-routing-key': plain(v) && v.dead,
-  'x-max-age': v.type === 'stream' && v.age,
-}).filter(([, value]) => value !== false && value !== undefined && (value !== '' || v.dead)));
+const isClassic = values => values.type === 'classic';
+const accepts = (values, argument) => argument.queues.includes(values.type[0]);
 
-export async function newQueue() {
-  const hosts = (await maybe(get('vhosts?page=1&page_size=500&columns=name')))?.items?.map(h => h.name) ?? ['/'];
-  const made = await ask({
-    title: 'Create a queue', action: 'Create queue',
+/** Returns the field for an argument. Its help text includes the name that clients use. */
+const argumentField = argument => typedField({
+  ...argument,
+  help: html`<code>${argument.name}</code> ${argument.help}`,
+  when: values => accepts(values, argument),
+});
+
+/** Returns the arguments that a client would declare the queue with. */
+function declaredArguments(values) {
+  const declared = { 'x-queue-type': values.type };
+  for (const argument of queueArguments.filter(a => accepts(values, a))) {
+    const value = fieldValue(argument, values[argument.name]);
+    if (value !== undefined) declared[argument.name] = value;
+  }
+  const all = withPairs(declared, values.other);
+  if ('x-dead-letter-routing-key' in all) all['x-dead-letter-exchange'] ??= ''; // the default exchange
+  return all;
+}
+
+/**
+ * Asks for a new queue, creates it and opens its page.
+ * @param {string[]} vhosts the virtual hosts in which the user may create queues
+ * @param {string} [preferred] the virtual host to select
+ */
+export async function newQueue(vhosts, preferred = '/') {
+  const address = await ask({
+    title: 'Create a queue', action: 'Create queue', columns: true,
     fields: [
       { name: 'name', label: 'Name', required: true },
-      hosts.length > 1 && { name: 'vhost', label: 'Virtual host', options: hosts, value: hosts.includes('/') ? '/' : hosts[0] },
-      { name: 'type', label: 'Type', options: types, value: 'quorum', help: v => about[v.type] },
-      { name: 'length', label: 'Maximum length', type: 'number', min: 1, help: 'Number of messages. Leave empty for no limit.', when: plain },
-      { name: 'ttl', label: 'Message TTL (seconds)', type: 'number', min: 1, help: 'Leave empty for no expiration.', when: plain },
-      { name: 'dead', label: 'Dead-letter queue', help: 'Receives expired and rejected messages. Leave empty to discard them.', when: plain },
-      { name: 'age', label: 'Maximum age', placeholder: '7D', help: 'A number followed by Y, M, D, h, m or s. Leave empty for no limit.', when: v => !plain(v) },
-    ].filter(Boolean),
-    run: async v => {
-      const vhost = v.vhost ?? hosts[0];
-      const path = `queues/${part(vhost)}/${part(v.name)}`;
-      if (await maybe(get(path))) throw new Error(`Queue "${v.name}" already exists.`);
-      await put(path, { durable: true, auto_delete: false, arguments: declared(v) });
-      return to('queues', vhost, v.name);
-    },
+      { name: 'vhost', label: 'Virtual host', options: vhosts, value: vhosts.includes(preferred) ? preferred : vhosts[0] },
+      { name: 'type', label: 'Type', options: types, value: 'quorum', help: values => about[values.type] },
+      ...queueArguments.map(argumentField),
+      { name: 'transient', group: 'Lifetime', type: 'checkbox', label: 'Transient', when: isClassic,
+        help: 'Declare the queue as not durable.' },
+      { name: 'autoDelete', group: 'Lifetime', type: 'checkbox', label: 'Auto-delete', when: isClassic,
+        help: 'Delete the queue when its last consumer unsubscribes.' },
+      pairsField({ name: 'other', label: 'Other arguments', noun: 'argument', typed: true }),
+    ],
+    run: createQueue,
   });
-  if (made) location.hash = made;
+  if (address) location.hash = address;
+}
+
+async function createQueue(values) {
+  const path = `queues/${part(values.vhost)}/${part(values.name)}`;
+  if (await maybe(get(path))) throw new Error(`Queue "${values.name}" already exists.`);
+  await put(path, {
+    durable: !(isClassic(values) && values.transient),
+    auto_delete: isClassic(values) && values.autoDelete,
+    arguments: declaredArguments(values),
+  });
+  return to('queues', values.vhost, values.name);
 }

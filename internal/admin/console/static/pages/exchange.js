@@ -5,6 +5,7 @@ import { ask } from '../dialog.js';
 import { crumbs, facts, label, menu, pairs, section } from '../parts.js';
 import { to } from '../route.js';
 import { rate } from '../text.js';
+import { loadAllowed } from './allowed.js';
 import { bind, bindingsTable } from './bindings.js';
 import { exchangeName } from './exchanges.js';
 import { publishTo } from './publish.js';
@@ -13,25 +14,27 @@ export const title = route => `Exchange ${exchangeName(route.args[1])}`;
 
 export async function load(get, { args: [vhost, name = ''] }) {
   const path = `exchanges/${part(vhost)}/${part(name || 'amq.default')}`;
-  const [exchange, from, into] = await Promise.all([get(path), get(path + '/bindings/source'), get(path + '/bindings/destination')]);
-  return { exchange, from, into, path };
+  const [exchange, from, into, allowed] = await Promise.all([get(path), get(path + '/bindings/source'), get(path + '/bindings/destination'),
+    loadAllowed(get, { type: 'exchange', vhost, name: name || 'amq.default' })]);
+  return { exchange, from, into, path, allowed };
 }
 
-export function view({ exchange: x, from, into, path }, page) {
-  const own = x.name && !x.name.startsWith('amq.');
+export function view({ exchange: x, from, into, path, allowed }, page) {
+  const may = operation => allowed.operations.includes(operation);
+  const own = x.name && !x.name.startsWith('amq.') && may('create');
   const drop = () => ask({ title: `Delete exchange ${x.name}`, danger: true, action: 'Delete exchange',
     text: 'Messages published to this exchange will be rejected. Bound queues keep their messages.',
     run: () => remove(path) }).then(done => { if (done !== undefined) location.hash = to('exchanges'); });
   return html`
     ${crumbs(['Exchanges', '#/exchanges'], x.vhost !== '/' && [x.vhost, to('vhosts', x.vhost)])}
     <div class="head"><h1 tabindex="-1">${exchangeName(x.name)}</h1>${label(x.type)}<div class="buttons">
-      ${x.internal ? nothing : html`<button type="button" class="main" @click=${() => publishTo(page, x)}>Publish</button>`}
+      ${x.internal || !may('write') ? nothing : html`<button type="button" class="main" @click=${() => publishTo(page, x)}>Publish</button>`}
       ${own ? menu('More', [['Delete exchange…', drop, true]]) : nothing}</div></div>
     ${x.message_stats ? facts(['In', rate(x.message_stats.publish_in_details?.rate)], ['Out', rate(x.message_stats.publish_out_details?.rate)]) : nothing}
-    ${x.name ? section('Bindings', bindingsTable(page, from, 'destination', 'No bindings. Messages published to this exchange are unroutable.'),
-      html`<button type="button" @click=${() => bind(page, { vhost: x.vhost, source: x.name })}>Bind a queue</button>`)
+    ${x.name ? section('Bindings', bindingsTable(page, from, 'destination', may('read'), 'No bindings. Messages published to this exchange are unroutable.'),
+      may('read') ? html`<button type="button" @click=${() => bind(page, { vhost: x.vhost, source: x.name })}>Bind a queue</button>` : nothing)
       : section('Bindings', html`<p>The default exchange routes each message to the queue whose name equals the routing key.</p>`)}
-    ${into.length ? section('Incoming bindings', bindingsTable(page, into, 'source')) : nothing}
+    ${into.length ? section('Incoming bindings', bindingsTable(page, into, 'source', may('write'))) : nothing}
     ${section('Settings', html`<div class="inside">${pairs({ 'Virtual host': x.vhost, Durable: x.durable,
       'Auto-delete': x.auto_delete, Internal: x.internal, Policy: x.policy || undefined, ...x.arguments })}</div>`)}`;
 }

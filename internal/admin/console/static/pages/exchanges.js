@@ -6,17 +6,21 @@ import { filter, nothingYet } from '../parts.js';
 import { rabbit, to } from '../route.js';
 import { table } from '../table.js';
 import { rate } from '../text.js';
+import { loadAllowed } from './allowed.js';
 import { objectTabs } from './objects.js';
 
 export const title = 'Exchanges';
 
-export const load = (get, { query }) => get('exchanges' + rabbit(query));
+export async function load(get, { query }) {
+  const [list, { vhosts }] = await Promise.all([get('exchanges' + rabbit(query)), loadAllowed(get, { type: 'exchange' })]);
+  return { list, vhosts };
+}
 
 export const exchangeName = name => name || '(default)';
 
-export const view = (list, page) => html`
+export const view = ({ list, vhosts }, page) => html`
   <div class="head"><h1 tabindex="-1">Exchanges</h1><div class="buttons">
-    <button type="button" class="main" @click=${make}>Create exchange</button></div></div>
+    ${vhosts ? html`<button type="button" class="main" @click=${() => make(vhosts)}>Create exchange</button>` : nothing}</div></div>
   ${objectTabs(page)}
   <div class="tools">${filter(page, 'name', 'Name')}</div>
   ${table(page, {
@@ -34,8 +38,7 @@ export const view = (list, page) => html`
 
 export const hostNames = async () => (await maybe(call('vhosts?page=1&page_size=500&columns=name')))?.items?.map(h => h.name) ?? ['/'];
 
-async function make() {
-  const hosts = await hostNames();
+async function make(hosts) {
   const made = await ask({
     title: 'Create an exchange', action: 'Create exchange',
     fields: [{ name: 'name', label: 'Name', required: true },

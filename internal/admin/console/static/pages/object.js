@@ -7,10 +7,13 @@ import { protocols, queueProtocol, topicProtocols } from '../protocols.js';
 import { ask as query, to, toGroup } from '../route.js';
 import { table } from '../table.js';
 import { bytes, change, count, lasting, none, rate, several } from '../text.js';
+import { loadActions } from './allowed.js';
 import { bind, bindingsTable } from './bindings.js';
 import { changeKind, deleteQueue, messagesOf, moveCopies, moveMessages, purge } from './changes.js';
 import { browse, loadMessages, publish } from './messages.js';
 import { durability } from './objects.js';
+import { share, shareable, sharingSection } from './sharing.js';
+import { deleteTopic, formsOf, loadSettings, settingsView, topicChanges } from './topics.js';
 
 /** Which queue or topic an address means. */
 export function idOf({ page, args, query: q }) {
@@ -23,39 +26,47 @@ export const title = route => idOf(route).name;
 export async function load(get, route) {
   const id = idOf(route);
   const path = id.protocol === queueProtocol && `queues/${part(id.vhost)}/${part(id.name)}`;
-  const [object, queue, bindings, messages] = await Promise.all([
+  const [may, config, object, queue, bindings, messages] = await Promise.all([
+    loadActions(get, id), route.query.view === 'settings' && formsOf(id.protocol) && loadSettings(get, id),
     get('trine/v1/object' + query(id)), path && maybe(get(path)), path && maybe(get(path + '/bindings')),
     route.query.view === 'messages' && loadMessages(get, id, route.query)]);
-  return { object, queue: queue || undefined, bindings: bindings || undefined, messages };
+  return { may, config, object, queue: queue || undefined, bindings: bindings || undefined, messages };
 }
 
 export function view(data, page) {
-  const { object: o, queue, messages } = data;
+  const { object: o, queue, messages, may, config } = data;
   const { args, page: place, query: q } = page.route;
   const here = view => to(place, ...args, { protocol: q.protocol, view });
   const list = place === 'queues' ? to('queues', { protocol: queueProtocol, vhost: o.vhost }) : to('queues', { protocol: o.protocol });
   return html`
     ${crumbs(['Queues and topics', '#/queues'], o.vhost !== '/' && [o.vhost || protocols[o.protocol], list])}
     <div class="head"><h1 tabindex="-1">${o.name}</h1>${label(o.type)}${durability(o.promise)}
-      <div class="buttons"><button type="button" class="main" @click=${() => publish(page, o)}>Publish</button>${more(data, page)}</div></div>
-    ${tabs(o.name, [['Overview', here(), !messages], ['Messages', here('messages'), !!messages]])}
-    ${messages ? browse(messages, o, page) : overview(data, page, queue)}`;
+      <div class="buttons">${may.publish && !o.internal ? html`<button type="button" class="main" @click=${() => publish(page, o)}>Publish</button>` : nothing}
+        ${more(data, page)}</div></div>
+    ${tabs(o.name, [['Overview', here(), !messages && !config], may.browse && ['Messages', here('messages'), !!messages],
+      formsOf(o.protocol) && ['Settings', here('settings'), !!config]])}
+    ${config ? settingsView(page, o, config, may.allowed) : nothing}
+    ${messages ? browse(messages, o, page) : nothing}
+    ${messages || config ? nothing : overview(data, page, queue)}`;
 }
 
-function more({ object: o, queue }, page) {
-  const admin = page.may('administrator');
+function more({ object: o, queue, may }, page) {
+  const changeable = !o.internal;
   const kept = o.kind === 'queue' ? o.waiting : o.stored;
   return menu('More', [
-    admin && ['Change type…', () => changeKind(page, o)],
-    admin && ['Move replicas…', () => moveCopies(page, o)],
-    o.kind === 'queue' && ['Move messages…', () => moveMessages(page, o)],
-    kept !== 0 && (o.kind !== 'stream') && [`Delete ${messagesOf(o)}…`, () => purge(page, o), true],
-    queue && [`Delete ${o.kind}…`, () => deleteQueue(page, o), true],
+    ...(changeable ? topicChanges(page, o, may.allowed) : []),
+    may.administer && shareable(o) && ['Share…', () => page.act(() => share(o))],
+    may.administer && ['Change type…', () => changeKind(page, o)],
+    may.administer && ['Move replicas…', () => moveCopies(page, o)],
+    may.move && o.kind === 'queue' && ['Move messages…', () => moveMessages(page, o)],
+    may.purge && changeable && kept !== 0 && o.kind !== 'stream' && [`Delete ${messagesOf(o)}…`, () => purge(page, o), true],
+    may.delete && queue && [`Delete ${o.kind}…`, () => deleteQueue(page, o), true],
+    may.delete && changeable && formsOf(o.protocol) && ['Delete topic…', () => deleteTopic(o), true],
   ]);
 }
 
 function overview(data, page, queue) {
-  const { object: o, bindings } = data;
+  const { object: o, bindings, may } = data;
   const tone = o.promise?.state === 'down' ? 'bad' : o.change > 0.5 ? 'warn' : 'info';
   return html`
     ${o.why ? notice(tone, o.why) : nothing}
@@ -67,9 +78,10 @@ function overview(data, page, queue) {
         lines: [{ name: 'messages', of: p => p.waiting }] })}</div>` : nothing}</div>` : nothing}
     ${o.kind === 'queue' ? consumers(page, o) : nothing}
     ${o.group_list?.length || o.kind === 'topic' ? groups(page, o) : nothing}
-    ${bindings ? section('Bindings', bindingsTable(page, bindings, 'source'),
-      html`<button type="button" @click=${() => bind(page, { vhost: o.vhost, destination: o.name })}>Bind to an exchange</button>`) : nothing}
+    ${bindings ? section('Bindings', bindingsTable(page, bindings, 'source', may.bind),
+      may.bind ? html`<button type="button" @click=${() => bind(page, { vhost: o.vhost, destination: o.name })}>Bind to an exchange</button>` : nothing) : nothing}
     ${o.partition_list?.length > 1 || o.kind === 'topic' ? partitions(page, o) : nothing}
+    ${sharingSection(page, o, may.administer)}
     <div class="two">${copies(page, o)}${settings(o, queue)}</div>`;
 }
 
@@ -150,13 +162,13 @@ const modes = { single: 'none (single replica)', mirror: 'mirrored', majority: '
   primary: 'master with slaves', pair: 'synchronous slaves' };
 
 /** What every protocol's queues and topics have, in words; the rest under the names that clients know. */
-const said = ({ mode, copies, min_in_sync: least, flush, retention_ms: kept, ...rest }) => ({
+const said = ({ mode, copies, min_in_sync: least, flush, retention_ms: kept, compacted, ...rest }) => ({
   Replication: mode && (modes[mode] ?? mode), Replicas: copies, 'Minimum in-sync replicas': copies > 1 ? least : undefined,
-  'Flushed to disk': flush && (flush === 'each' ? 'before each acknowledgment' : 'in the background'), Retention: kept && lasting(kept), ...rest });
+  'Flushed to disk': flush && (flush === 'each' ? 'before each acknowledgment' : 'in the background'), Retention: kept && lasting(kept),
+  Compacted: compacted, ...rest });
 
 function settings(o, queue) {
   const policy = queue?.policy && { Policy: html`<a href=${to('policies', o.vhost, queue.policy)}>${queue.policy}</a>`, ...queue.effective_policy_definition };
-  const shared = o.shared_with?.length ? { 'Shared with': o.shared_with.join(', ') } : {};
-  const known = { ...(queue?.arguments ?? {}), ...policy, ...said(o.settings ?? {}), ...shared };
+  const known = { ...(queue?.arguments ?? {}), ...policy, ...said(o.settings ?? {}) };
   return section('Settings', Object.keys(known).length ? html`<div class="inside">${pairs(known)}</div>` : html`<p class="quiet">All settings have their default values.</p>`);
 }

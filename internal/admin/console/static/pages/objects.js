@@ -1,16 +1,22 @@
 // Queues, streams and topics of all protocols in one list.
 import { html, nothing } from '../lit/lit-html.js';
 import { filter, label, nothingYet, state, tabs } from '../parts.js';
-import { protocols } from '../protocols.js';
+import { protocols, queueProtocol } from '../protocols.js';
 import { ask as query, to, toObject } from '../route.js';
 import { table } from '../table.js';
 import { change, count, rate, several } from '../text.js';
+import { loadAllowed } from './allowed.js';
 import { newQueue } from './create.js';
+import { creatableProtocols, newTopic } from './topics.js';
 
 export const title = 'Queues and topics';
 
-export const load = (get, { page, query: q }) => get('trine/v1/objects' + query({
-  sort: '-waiting', ...q, kind: q.kind ?? (page === 'topics' ? 'topic' : undefined) }));
+export async function load(get, { page, query: q }) {
+  const kind = q.kind ?? (page === 'topics' ? 'topic' : undefined);
+  const [list, allowed] = await Promise.all([
+    get('trine/v1/objects' + query({ sort: '-waiting', ...q, kind })), loadAllowed(get, { type: 'queue' })]);
+  return { list, allowed };
+}
 
 /** What a queue or topic survives now. That it was declared to survive nothing is no fault. */
 export const durability = p => (!p ? nothing : p.state === 'down' ? state('bad', p.read_only ? 'read-only' : 'down') : p.state === 'single' ? state('idle', 'not fault tolerant')
@@ -22,15 +28,26 @@ export function objectTabs(page) {
   const list = ['queues', 'topics'].includes(page.route.page);
   return tabs('Protocols', [['All', '#/queues', list && !protocol],
     ...Object.entries(protocols).map(([id, name]) => [name, to('queues', { protocol: id }), list && protocol === id]),
-    ['Exchanges', '#/exchanges', page.route.page === 'exchanges']]);
+    ['Exchanges', '#/exchanges', page.route.page === 'exchanges'],
+    page.may('monitoring') && ['Shared', '#/shared', page.route.page === 'shared']]);
 }
 
-export function view(list, page) {
+/** Returns the buttons that create what the selected tab lists, if the user may create it. */
+function createButtons(allowed, { protocol, vhost }) {
+  const queues = allowed.vhosts && (!protocol || protocol === queueProtocol);
+  const topics = creatableProtocols(allowed).filter(p => !protocol || p === protocol);
+  const button = (name, open) => html`<button type="button" class="main" @click=${open}>${name}</button>`;
+  return [
+    queues ? button('Create queue', () => newQueue(allowed.vhosts, vhost)) : nothing,
+    topics.length ? button('Create topic', () => newTopic(topics)) : nothing,
+  ];
+}
+
+export function view({ list, allowed }, page) {
   const { query: q } = page.route;
   const set = (key, value) => page.ask({ [key]: value || undefined, page: undefined });
   return html`
-    <div class="head"><h1 tabindex="-1">Queues and topics</h1><div class="buttons">
-      <button type="button" class="main" @click=${newQueue}>Create queue</button></div></div>
+    <div class="head"><h1 tabindex="-1">Queues and topics</h1><div class="buttons">${createButtons(allowed, q)}</div></div>
     ${objectTabs(page)}
     <div class="tools">${filter(page, 'name', 'Name, consumers:0, waiting>1000, state:down')}
       <label class="check"><input type="checkbox" .checked=${!!q.internal} @change=${e => set('internal', e.target.checked ? '1' : '')}>
@@ -38,7 +55,7 @@ export function view(list, page) {
     ${table(page, {
       caption: 'Queues and topics', rows: list.items, list, sort: '-waiting',
       key: o => [o.protocol, o.vhost, o.name].join('\n'),
-      empty: nothingYet(page, 'name', html`<p>No queues or topics yet. Create a queue here, or connect a client.</p>`),
+      empty: nothingYet(page, 'name', html`<p>No queues or topics yet.</p>`),
       columns: [
         { name: 'Name', sort: 'name', grow: true, cell: o => html`<a href=${toObject(o)}>${o.name}</a>${o.vhost && o.vhost !== '/' ? html` <small>${o.vhost}</small>` : nothing}` },
         { name: 'Type', sort: 'type', wide: true, short: true, cell: o => html`${o.type}${o.kind === 'topic' ? html` ${label(protocols[o.protocol])}` : nothing}${

@@ -1,0 +1,160 @@
+// Creating, configuring and deleting topics. Each protocol describes its forms (see protocol.TopicForms).
+import { html, nothing } from '../lit/lit-html.js';
+import { get, maybe, patch, post, remove } from '../api.js';
+import { ask, report } from '../dialog.js';
+import { filter, label, nothingYet, pairs, section } from '../parts.js';
+import { descriptions, protocols, topicProtocols } from '../protocols.js';
+import { ask as query, to, toObject } from '../route.js';
+import { table } from '../table.js';
+import { bytes, lasting, none, several } from '../text.js';
+import { mayOnTopic } from './allowed.js';
+import { fieldValue, pairsField, typedField, withPairs } from './fields.js';
+
+/** Returns the forms of a protocol, or undefined if the console cannot manage its topics. */
+export const formsOf = protocol => descriptions[protocol]?.topic_forms;
+
+const endpoint = (protocol, name) => formsOf(protocol).path.replace(/^\/api\//, '') + query({ name });
+
+/**
+ * Returns the protocols in which the user may create topics.
+ * @param {import('./allowed.js').Allowed} allowed
+ */
+export const creatableProtocols = allowed => topicProtocols.filter(p => formsOf(p) && mayOnTopic(allowed, p, 'create'));
+
+/** Returns the dialog field for one of a form's fields. */
+const formField = field => typedField({ placeholder: 'Default', unit: field.type === 'duration' ? 'days' : undefined,
+  min: field.type === 'number' ? 1 : undefined, ...field });
+
+/** Returns the request body for a form's fields, given a function that returns what was entered in each. */
+function requestBody(fields, entered) {
+  const body = { settings: {} };
+  for (const field of fields) {
+    const value = fieldValue(field, entered(field));
+    if (value === undefined) continue;
+    if (field.setting) body.settings[field.name] = String(value); else body[field.name] = value;
+  }
+  return body;
+}
+
+/**
+ * Asks for a new topic, creates it and opens its page.
+ * @param {string[]} choices the protocols to offer
+ */
+export async function newTopic(choices) {
+  const fieldsOf = protocol => formsOf(protocol).create.map(field =>
+    ({ ...formField(field), name: `${protocol}/${field.name}`, when: values => values.protocol === protocol }));
+  const address = await ask({
+    title: 'Create a topic', action: 'Create topic', columns: true,
+    fields: [
+      { name: 'name', label: 'Name', required: true },
+      { name: 'protocol', label: 'Protocol', options: choices.map(p => [p, protocols[p]]), value: choices[0] },
+      ...choices.flatMap(fieldsOf),
+      pairsField({ name: 'other', label: 'Other settings', noun: 'setting' }),
+    ],
+    async run(values) {
+      const { protocol, name } = values;
+      const body = requestBody(formsOf(protocol).create, field => values[`${protocol}/${field.name}`]);
+      await post(endpoint(protocol), { ...body, name, settings: withPairs(body.settings, values.other) });
+      return toObject({ protocol, name });
+    },
+  });
+  if (address) location.hash = address;
+}
+
+/** Returns the items of a topic's menu that open its protocol's forms. */
+export function topicChanges(page, topic, allowed) {
+  const permitted = formsOf(topic.protocol)?.changes.filter(form => allowed.operations.includes(form.requires));
+  return (permitted ?? []).map(form => [`${form.title}…`, () => page.act(() => changeTopic(topic, form))]);
+}
+
+/** Returns a topic's current properties, by the names that forms use for them. */
+const properties = (topic, config) => ({ partitions: topic.partitions, ...config?.brokers?.[0], ...config });
+
+async function changeTopic(topic, form) {
+  const path = endpoint(topic.protocol, topic.name);
+  const current = properties(topic, await maybe(get(path)));
+  await ask({
+    title: `${form.title}: ${topic.name}`, text: form.text, action: form.title,
+    fields: form.fields.map(field =>
+      ({ ...formField(field), value: current[field.name] ?? field.options?.[0][0], placeholder: undefined, required: true })),
+    async run(values) {
+      await patch(path, requestBody(form.fields, field => values[field.name]));
+      report(`Updated topic "${topic.name}".`);
+    },
+  });
+}
+
+/** Deletes a topic once the user has typed its name. */
+export async function deleteTopic(topic) {
+  const messages = topic.stored === undefined ? 'all of its messages' : several(topic.stored, 'message');
+  const groups = topic.group_list?.length;
+  const deleted = await ask({
+    title: `Delete topic ${topic.name}`, action: 'Delete topic', danger: true, type: topic.name,
+    text: html`<p>This permanently deletes the topic and ${messages}.
+      ${groups ? `It is used by ${several(groups, 'consumer group')}.` : nothing}
+      ${topic.shared_with?.length ? 'It also disappears from the protocols that it is shared with.' : nothing}</p>`,
+    run: () => remove(endpoint(topic.protocol, topic.name)),
+  });
+  if (deleted !== undefined) location.hash = to('queues', { protocol: topic.protocol });
+}
+
+/** Loads a topic's configuration for settingsView. It has no settings if the user may not read them. */
+export const loadSettings = async (load, id) => await maybe(load(endpoint(id.protocol, id.name))) ?? {};
+
+/** Returns a large number of milliseconds or bytes in a readable unit, and '' for other values. */
+function readable(name, value) {
+  const format = (name.endsWith('.ms') && lasting) || (name.endsWith('.bytes') && bytes);
+  return format && Number(value) >= 1024 && Number.isSafeInteger(Number(value)) ? format(Number(value)) : '';
+}
+
+/** Shows all settings of a topic, with the overridden ones first. */
+export function settingsView(page, topic, config, allowed) {
+  if (!config.settings) {
+    return html`<div class="empty"><p>You do not have permission to view the settings of this topic.</p></div>`;
+  }
+  const editable = !topic.internal && allowed.operations.includes(formsOf(topic.protocol).configure);
+  const wanted = (page.route.query.name ?? '').toLowerCase();
+  const rows = config.settings.filter(s => s.name.toLowerCase().includes(wanted));
+  const edit = s => html`<button type="button" aria-label=${`Edit ${s.name}`}
+    @click=${() => page.act(() => editSetting(topic, s))}>Edit</button>`;
+  return html`
+    ${formValues(topic, config)}
+    <div class="tools">${filter(page, 'name', 'Setting name')}</div>
+    ${table(page, {
+      caption: 'Topic settings', class: 'wrapping', key: s => s.name,
+      rows: [...rows.filter(s => s.overridden), ...rows.filter(s => !s.overridden)],
+      empty: nothingYet(page, 'name', 'The topic has no settings.'),
+      columns: [
+        { name: 'Setting', cell: s => html`<code>${s.name}</code>` },
+        { name: 'Value', cell: s => html`${s.value || none} <small>${readable(s.name, s.value)}</small>
+          ${s.overridden ? label('overridden') : nothing} ${s.no_effect ? label('no effect') : nothing}` },
+        { name: 'Description', wide: true, grow: true, cell: s => html`<small>${s.description}</small>` },
+        { name: '', number: true, cell: s => (editable ? edit(s) : nothing) },
+      ],
+    })}`;
+}
+
+/** Shows the current values of the fields of a protocol's forms, such as the message type. */
+function formValues(topic, config) {
+  const current = properties(topic, config);
+  const shown = field => field.options?.find(([value]) => value === current[field.name])?.[1] ?? current[field.name];
+  const values = formsOf(topic.protocol).changes.flatMap(form => form.fields).map(field => [field.label, shown(field)]);
+  const brokers = config.brokers?.map(broker => broker.name).join(', ');
+  return section('Topic', html`<div class="inside">${pairs({ ...Object.fromEntries(values), Brokers: brokers })}</div>`);
+}
+
+function editSetting(topic, setting) {
+  const save = values => ({ settings: { [setting.name]: values.reset ? null : values.value.trim() } });
+  return ask({
+    title: `Edit ${setting.name}`, text: setting.description, action: 'Save',
+    fields: [
+      { name: 'value', label: 'Value', value: setting.value, when: values => !values.reset,
+        help: values => readable(setting.name, values.value) },
+      { name: 'reset', type: 'checkbox', label: 'Reset to the default', help: setting.default, when: () => setting.overridden },
+    ],
+    async run(values) {
+      await patch(endpoint(topic.protocol, topic.name), save(values));
+      report(`Updated ${setting.name}.`);
+    },
+  });
+}

@@ -1,0 +1,34 @@
+package setup
+
+import (
+	"trine/internal/front/auth"
+	"trine/internal/protocol"
+	"trine/internal/protocol/kafka/httpapi"
+)
+
+// topicForms are the console's forms for Kafka topics.
+var topicForms = &protocol.TopicForms{
+	Path: httpapi.Path,
+	Create: []protocol.FormField{
+		{Name: "partitions", Label: "Partitions", Type: "number"},
+		{Name: "copies", Label: "Replication factor", Type: "number",
+			Help: "A topic with one replica is unavailable while its node is down."},
+		{Name: "min.insync.replicas", Setting: true, Label: "Minimum in-sync replicas", Type: "number"},
+		{Name: "cleanup.policy", Setting: true, Label: "Cleanup policy", Options: [][2]string{
+			{"", "Default"},
+			{"delete", "Delete old messages"},
+			{"compact", "Compact (keep the latest per key)"},
+			{"compact,delete", "Compact and delete"},
+		}},
+		{Name: "retention.ms", Setting: true, Label: "Retention time", Type: "duration", Help: "Enter -1 for no limit."},
+		{Name: "retention.bytes", Setting: true, Label: "Retention size per partition", Type: "size"},
+	},
+	Changes: []protocol.TopicForm{{
+		Title:    "Add partitions",
+		Text:     "Partitions cannot be removed. Adding them changes the partition that a key is sent to.",
+		Requires: auth.Alter,
+		Fields:   []protocol.FormField{{Name: "partitions", Label: "Total number of partitions", Type: "number"}},
+	}},
+	Configure:   auth.AlterConfigs,
+	ClusterWide: true,
+}

@@ -1,0 +1,49 @@
+package setup
+
+import (
+	"trine/internal/front/auth"
+	"trine/internal/protocol"
+)
+
+var messageTypeField = protocol.FormField{Name: "message_type", Label: "Message type", Options: [][2]string{
+	{"normal", "Normal"}, {"fifo", "FIFO"}, {"delay", "Delay"}, {"transaction", "Transaction"},
+	{"priority", "Priority"}, {"lite", "Lite"}, {"mixed", "Mixed"},
+}}
+
+var permissionField = protocol.FormField{Name: "permission", Label: "Permission", Options: [][2]string{
+	{"rw", "Read and write"}, {"r", "Read only"}, {"w", "Write only"}, {"none", "None"},
+}}
+
+// topicForms are the console's forms for RocketMQ topics. As in RocketMQ, changing a topic requires the same
+// permission as creating it.
+var topicForms = &protocol.TopicForms{
+	Path: "/api/trine/v1/rocketmq/topics",
+	Create: []protocol.FormField{
+		messageTypeField,
+		{Name: "queues", Label: "Queues per broker", Type: "number"},
+		{Name: "reserve.time", Setting: true, Label: "Retention time (hours)", Type: "number"},
+		permissionField,
+		{Name: "brokers", Label: "Brokers", Type: "list",
+			Help: "Comma-separated names; all brokers by default. A queue has the replicas of its broker."},
+	},
+	Changes: []protocol.TopicForm{{
+		Title:    "Change queues",
+		Text:     "The numbers apply to each broker. Clients are not routed to the queues that you remove.",
+		Requires: auth.Create,
+		Fields: []protocol.FormField{
+			{Name: "write_queues", Label: "Write queues", Type: "number"},
+			{Name: "read_queues", Label: "Read queues", Type: "number"},
+		},
+	}, {
+		Title:    "Change message type",
+		Text:     "gRPC producers can send only messages of the topic's type.",
+		Requires: auth.Create,
+		Fields:   []protocol.FormField{messageTypeField},
+	}, {
+		Title:    "Change permission",
+		Text:     "The permission applies to all RocketMQ clients, in addition to their access rules.",
+		Requires: auth.Create,
+		Fields:   []protocol.FormField{permissionField},
+	}},
+	Configure: auth.Create,
+}
