@@ -8,7 +8,6 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/monitor"
-	"trine/internal/protocol/amqp/topology"
 )
 
 // Connections, channels, consumers and counts are known to the node that clients are
@@ -107,19 +106,9 @@ func (s *server) part(want []string, samples bool) part {
 		case "consumers":
 			p.Consumers = s.ownConsumers()
 		case "queues":
-			p.Queues = map[string]stat{}
-			s.f.View().EachQueue(func(host, name string, t *topology.Tally) {
-				if st := s.sampler.tally(t, samples); !st.Counted.Zero() {
-					p.Queues[host+"\x00"+name] = st
-				}
-			})
+			p.Queues = s.sampler.stats(s.f.View().EachQueue, samples)
 		case "exchanges":
-			p.Exchanges = map[string]stat{}
-			s.f.View().EachExchange(func(host, name string, t *topology.Tally) {
-				if st := s.sampler.tally(t, samples); !st.Counted.Zero() {
-					p.Exchanges[host+"\x00"+name] = st
-				}
-			})
+			p.Exchanges = s.sampler.stats(s.f.View().EachExchange, samples)
 		case "totals":
 			p.Total, p.Churn = s.sampler.node(samples)
 			p.Connected, p.Opened, p.Consuming = s.f.Sizes()

@@ -96,10 +96,17 @@ func statOf(s series, now topology.Tallied, samples bool, period time.Duration) 
 	return st
 }
 
-func (s *sampler) tally(t *topology.Tally, samples bool) stat {
-	s.mu.Lock()
+// stats returns the statistics of the used queues or exchanges that each visits, keyed by virtual host, NUL and name.
+func (s *sampler) stats(each func(func(vhost, name string, t *topology.Tally)), samples bool) map[string]stat {
+	s.mu.Lock() // before the lock that each takes, in the same order as take
 	defer s.mu.Unlock()
-	return statOf(s.tallies.Series[t], t.Read(), samples, objectHistory)
+	all := map[string]stat{}
+	each(func(vhost, name string, t *topology.Tally) {
+		if st := statOf(s.tallies.Series[t], t.Read(), samples, objectHistory); !st.Counted.Zero() {
+			all[vhost+"\x00"+name] = st
+		}
+	})
+	return all
 }
 
 func (s *sampler) channel(k channelKey, now topology.Tallied, samples bool) stat {
