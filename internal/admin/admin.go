@@ -44,6 +44,8 @@ type Admin struct {
 	traffic *counters.Tally
 	pages   pages
 	guarded http.Handler // mux, but for what pages of other sites have browsers send
+
+	historyPath string // see SaveHistory
 }
 
 // New makes the handler.
@@ -83,6 +85,8 @@ func New(log *slog.Logger) *Admin {
 	a.mux.HandleFunc("DELETE /api/trine/v1/shared", a.serve(auth.Alter, a.unshare))
 	a.mux.HandleFunc("GET "+monitor.PartPath, a.answer(a.part))
 	a.routeObjects()
+	a.mux.HandleFunc("POST /api/trine/v1/messages/search", a.view(a.searchMessages))
+	a.mux.HandleFunc("GET /api/trine/v1/history", a.view(a.history))
 	a.mux.HandleFunc("GET /api/trine/v1/streams/risk", a.view(a.risk))
 	a.mux.HandleFunc("GET /api/trine/v1/groups", a.view(a.groups))
 	a.mux.HandleFunc("GET /api/trine/v1/clients", a.view(a.clients))
@@ -111,6 +115,7 @@ func (a *Admin) Begin(c front.Core, g *auth.Gate, call auth.Call) {
 		h, _ := s.judge(s.leaders(ctx), 1)
 		return h, ctx.Err()
 	}
+	a.recordHistory(s.survey)
 	s.survey.JudgeBy(func(ctx context.Context) func(*core.Stream) *core.Survey { return s.leaders(ctx).leader })
 	ctx, cancel := context.WithCancel(context.Background())
 	s.cancel = cancel

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -199,6 +200,7 @@ func (s *server) start(ctx context.Context, l *live) error {
 		return err
 	}
 	s.admin.Disk(func() (total, free int64) { return diskRoom(c.Data) })
+	s.admin.SaveHistory(filepath.Join(c.Data, "history"))
 	s.admin.Begin(seam{s.node}, s.host.Gate, s.node.Call)
 	s.serveBackups()
 	s.http = append(s.http, serveNodes(s.node.Queries(), s.admin.ForNodes(), s.log))

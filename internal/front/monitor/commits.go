@@ -59,6 +59,9 @@ func (s *Survey) sampleCommits() (stop func()) {
 			s.commits.take(now.UnixMilli(), groups)
 		}
 		resume = time.Now().Add(min(samplingShare*time.Since(now), changeMax/2))
+		if err == nil {
+			s.measureLags(ctx, now, groups)
+		}
 	})
 }
 

@@ -15,6 +15,7 @@ import (
 // fieldsOf are the numbers by which objects are sorted and filtered; false: it is not known.
 var fieldsOf = map[string]func(*Object) (float64, bool){
 	"waiting":    func(o *Object) (float64, bool) { return number(o.Waiting) },
+	"ready":      func(o *Object) (float64, bool) { return number(o.Waiting) }, // alias
 	"unacked":    func(o *Object) (float64, bool) { return number(o.Unacked) },
 	"stored":     func(o *Object) (float64, bool) { return number(o.Stored) },
 	"bytes":      func(o *Object) (float64, bool) { return number(o.Bytes) },
@@ -46,7 +47,7 @@ func number[N int | int64 | float64](n *N) (float64, bool) {
 }
 
 // Find gives the page of objects that a request asks for by protocol, vhost, kind, state, name, internal
-// and sort, of those that the viewer may see. In name, state:down, consumers:0 and waiting>1000 compare fields;
+// and sort, of those that the viewer may see. In name, state:down, consumers:0 and ready>1000 compare fields;
 // every other word has to be in the name.
 func Find(all []*Object, v *Viewer, q url.Values) (*Page[*Object], error) {
 	fits := filters(q)

@@ -11,6 +11,7 @@ import (
 	"trine/internal/front/auth"
 	"trine/internal/front/counters"
 	"trine/internal/front/interop/sharing"
+	"trine/internal/front/timeseries"
 )
 
 // Source is a protocol's front end on this node: see the package's comment.
@@ -33,6 +34,7 @@ const (
 	ofQueue    = "queue"   // what is not settled in one that it leads
 	ofHistory  = "history" // of an object's streams that it leads
 	ofReadings = "readings"
+	ofSeries   = "series" // long-term samples for a Chart
 )
 
 // Survey answers for the whole cluster. Safe for any goroutine.
@@ -52,6 +54,10 @@ type Survey struct {
 	totals  historyCache // of the whole cluster
 	stops   []func()     // of the samplers
 
+	recorder atomic.Pointer[recorder] // nil until Record
+	charts   charts
+	searches chan struct{} // has a token for each running search
+
 	mu        sync.Mutex // guards objects and histories
 	objects   objects
 	histories map[core.StreamID]*historyCache // by an object's first stream
@@ -68,13 +74,15 @@ type List[T any] struct {
 func New(c front.Core, nodes *auth.Nodes, sources []Source, traffic *counters.Tally) *Survey {
 	s := &Survey{core: c, nodes: nodes, sources: sources, traffic: traffic, histories: map[core.StreamID]*historyCache{}}
 	s.sampler = &sampler{core: c, given: traffic, led: map[core.StreamID]*track{}}
+	s.charts.store, s.charts.answers = timeseries.New(), map[ChartQuery]map[core.NodeID][]timeseries.Average{}
+	s.searches = make(chan struct{}, searchesMax)
 	c.Streams().Watch("", func(*core.Stream, bool) { s.changes.Add(1) })
 	s.figures.Ask = s.askFigures
 	s.groups.Ask = s.askGroups
 	s.clients.Ask = func(ctx context.Context) (List[Client], error) {
 		return join(ctx, s, ofClients, s.ownClients)
 	}
-	s.stops = append(s.stops, counters.StartSampler(s.sampler.sample))
+	s.stops = append(s.stops, counters.StartSampler(s.sample))
 	if len(sources) > 0 {
 		s.stops = append(s.stops, s.sampleCommits())
 	}
@@ -136,7 +144,12 @@ func (s *Survey) Here(ctx context.Context, q url.Values) (any, error) {
 	case ofClients:
 		return s.ownClients(ctx)
 	case ofFigures:
+		if q.Has("logs") {
+			return s.sampler.logReport(ctx)
+		}
 		return s.report(ctx)
+	case ofSeries:
+		return s.tellSeries(q)
 	case ofReadings:
 		return s.ownReadings(ctx, sharing.Protocol(q.Get("protocol")))
 	case ofQueue:

@@ -1,0 +1,55 @@
+package admin
+
+import (
+	"cmp"
+	"net/http"
+
+	"trine/internal/core"
+	"trine/internal/front/monitor"
+	"trine/internal/front/timeseries"
+)
+
+// SaveHistory sets the file in which the samples for charts are kept across restarts. Call it before Begin.
+func (a *Admin) SaveHistory(path string) { a.historyPath = path }
+
+// recordHistory starts to keep the samples for charts.
+func (a *Admin) recordHistory(survey *monitor.Survey) {
+	diskFree := func() int64 {
+		if a.room != nil {
+			if total, free := a.room(); total > 0 {
+				return free
+			}
+		}
+		return -1
+	}
+	survey.Record(timeseries.File{Path: a.historyPath, DiskFree: diskFree, Log: a.log}, a.queues)
+}
+
+// history answers GET /history, to users who may see the subject.
+func (a *Admin) history(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
+	q, err := monitor.ParseChartQuery(r.URL.Query())
+	if err != nil {
+		return nil, err
+	}
+	switch q.Of {
+	case "object":
+		o, err := c.named(r, v, r.URL.Query())
+		if err != nil {
+			return nil, err
+		}
+		q.VHost = o.VHost
+	case "group":
+		if !v.SeesGroup(q.Name) {
+			return nil, &core.Error{Op: "find group", Name: q.Name, Kind: core.NotExist}
+		}
+	case "exchange":
+		if q.VHost = cmp.Or(q.VHost, "/"); !v.Sees("amqp", q.VHost, q.Name) {
+			return nil, &core.Error{Op: "find exchange", Name: q.Name, Kind: core.NotExist}
+		}
+	default:
+		if !v.Monitors() {
+			return nil, &core.Error{Op: "get history", Name: q.Of, Kind: core.Denied, Detail: "requires the tag monitoring or administrator"}
+		}
+	}
+	return c.survey.Chart(r.Context(), q)
+}
