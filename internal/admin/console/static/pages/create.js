@@ -19,7 +19,7 @@ const accepts = (values, argument) => argument.queues.includes(values.type[0]);
 /** Returns the field for an argument. Its help text includes the name that clients use. */
 const argumentField = argument => typedField({
   ...argument,
-  help: html`<code>${argument.name}</code> ${argument.help}`,
+  help: html`<code>${argument.name}</code><br>${argument.help}`,
   when: values => accepts(values, argument),
 });
 

@@ -2,7 +2,7 @@
 import { html, nothing } from '../lit/lit-html.js';
 import { get, maybe, patch, post, remove } from '../api.js';
 import { ask, report } from '../dialog.js';
-import { filter, label, nothingYet, pairs, section } from '../parts.js';
+import { facts, filter, label, nothingYet } from '../parts.js';
 import { descriptions, protocols, topicProtocols } from '../protocols.js';
 import { ask as query, to, toObject } from '../route.js';
 import { table } from '../table.js';
@@ -107,7 +107,13 @@ function readable(name, value) {
   return format && Number(value) >= 1024 && Number.isSafeInteger(Number(value)) ? format(Number(value)) : '';
 }
 
-/** Shows all settings of a topic, with the overridden ones first. */
+/** Sorts overridden settings first, and those without effect last. */
+const rank = setting => (setting.overridden ? 0 : 1 + Boolean(setting.no_effect));
+
+/** Lets a narrow column break a name after its dots. */
+const breakable = name => name.split(/(?<=\.)/).map(piece => html`${piece}<wbr>`);
+
+/** Shows all settings of a topic. */
 export function settingsView(page, topic, config, allowed) {
   if (!config.settings) {
     return html`<div class="empty"><p>You do not have permission to view the settings of this topic.</p></div>`;
@@ -122,10 +128,10 @@ export function settingsView(page, topic, config, allowed) {
     <div class="tools">${filter(page, 'name', 'Setting name')}</div>
     ${table(page, {
       caption: 'Topic settings', class: 'wrapping', key: s => s.name,
-      rows: [...rows.filter(s => s.overridden), ...rows.filter(s => !s.overridden)],
+      rows: rows.sort((a, b) => rank(a) - rank(b)),
       empty: nothingYet(page, 'name', 'The topic has no settings.'),
       columns: [
-        { name: 'Setting', cell: s => html`<code>${s.name}</code>` },
+        { name: 'Setting', cell: s => html`<code>${breakable(s.name)}</code>` },
         { name: 'Value', cell: s => html`${s.value || none} <small>${readable(s.name, s.value)}</small>
           ${s.overridden ? label('overridden') : nothing} ${s.no_effect ? label('no effect') : nothing}` },
         { name: 'Description', wide: true, grow: true, cell: s => html`<small>${s.description}</small>` },
@@ -140,7 +146,7 @@ function formValues(topic, config) {
   const shown = field => field.options?.find(([value]) => value === current[field.name])?.[1] ?? current[field.name];
   const values = formsOf(topic.protocol).changes.flatMap(form => form.fields).map(field => [field.label, shown(field)]);
   const brokers = config.brokers?.map(broker => broker.name).join(', ');
-  return section('Topic', html`<div class="inside">${pairs({ ...Object.fromEntries(values), Brokers: brokers })}</div>`);
+  return facts(...values, ['Brokers', brokers]);
 }
 
 function editSetting(topic, setting) {
