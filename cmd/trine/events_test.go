@@ -87,12 +87,12 @@ func TestEventsListWhatEachProtocolRefuses(t *testing.T) {
 		{Protocol: "amqp", User: "eve", Asked: "login", Text: "invalid username or password"},
 		{Protocol: "amqp", User: "guest", Asked: "queue.declare", Text: "x-max-length"},
 		{Protocol: "kafka", User: "eve", Asked: "login", Text: "invalid username or password"},
-		{Protocol: "kafka", User: "ann", Asked: "CreateTopics orders", Text: `TOPIC_AUTHORIZATION_FAILED: missing create permission on topic "orders"`},
+		{Protocol: "kafka", User: "ann", Asked: "CreateTopics orders", Text: `TOPIC_AUTHORIZATION_FAILED: user "ann" may not create topic "orders"`},
 		{Protocol: "kafka", Asked: "TLS", Text: "client sent a TLS handshake to a plaintext port"},
 		{Protocol: "rocketmq", User: "eve", Asked: "UPDATE_AND_CREATE_TOPIC", Text: "check signature failed"},
 		{Protocol: "http", User: "eve", Asked: "GET /api/trine/v1/nodes", Text: "invalid username or password"},
-		{Protocol: "http", User: "ann", Asked: "GET /api/trine/v1/nodes", Text: "no access rule allows this operation"},
-		{Protocol: "http", User: "ann", Asked: "PUT /api/users/eve", Text: "Not administrator user"},
+		{Protocol: "http", User: "ann", Asked: "GET /api/trine/v1/nodes", Text: "requires the monitoring or administrator tag"},
+		{Protocol: "http", User: "ann", Asked: "PUT /api/users/eve", Text: "requires the administrator tag"},
 	} {
 		found := 0
 		for _, e := range got {

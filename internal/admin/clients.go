@@ -2,6 +2,7 @@ package admin
 
 import (
 	"cmp"
+	"fmt"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -43,8 +44,7 @@ func (a *Admin) endClient(c *side, v *monitor.Viewer, r *http.Request) (any, err
 			continue
 		}
 		if !v.Administers() && one.User != v.User {
-			auth.Refused(r, v.User, "closing another user's connection requires the administrator tag")
-			return nil, &core.Error{Op: "close connection", Name: one.ID, Kind: core.Denied, Detail: "closing another user's connection requires the administrator tag"}
+			return nil, fmt.Errorf("close another user's connection: %w", v.MissingTag(auth.AdministratorTag))
 		}
 		return done{}, a.end(c, r, one, cmp.Or(q.Get("reason"), endedBy))
 	}

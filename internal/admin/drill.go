@@ -69,9 +69,9 @@ func administer(r *http.Request, v *monitor.Viewer) error {
 	if v.Administers() {
 		return nil
 	}
-	const why = "starting or stopping a drill requires the administrator tag"
-	auth.Refused(r, v.User, why)
-	return &core.Error{Op: "drill", Kind: core.Denied, Detail: why}
+	err := v.MissingTag(auth.AdministratorTag)
+	auth.RecordDenial(r, err)
+	return err
 }
 
 func (a *Admin) startDrill(c *side, v *monitor.Viewer, r *http.Request) (any, error) {

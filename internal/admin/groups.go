@@ -5,7 +5,6 @@ import (
 	"net/http"
 
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/front/auth"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/front/monitor"
@@ -84,9 +83,7 @@ func (a *Admin) changeGroup(c *side, r *http.Request) (any, error) {
 // allows refuses a user who may not do all of something, and remembers that.
 func (s *side) allows(r *http.Request, v *monitor.Viewer, needs ...auth.Need) error {
 	err := s.gate.Check(v.Principal, needs...)
-	if core.KindOf(err) == core.Denied {
-		auth.Refused(r, v.User, front.Why(err))
-	}
+	auth.RecordDenial(r, err)
 	return err
 }
 

@@ -44,9 +44,7 @@ func (s *side) admit(r *http.Request, op auth.Op) error {
 		return err
 	}
 	err = s.gate.Check(p, auth.Need{Resource: auth.Resource{Type: auth.Cluster}, Op: op})
-	if core.KindOf(err) == core.Denied {
-		auth.Refused(r, p.User, front.Why(err))
-	}
+	auth.RecordDenial(r, err)
 	return err
 }
 

@@ -3,6 +3,7 @@ package front
 import (
 	"cmp"
 	"container/list"
+	"log/slog"
 	"maps"
 	"net"
 	"slices"
@@ -27,6 +28,7 @@ type Event struct {
 	Asked    string      `json:"asked,omitempty"` // login, or a request's name
 	Text     string      `json:"text"`
 	Times    int         `json:"times"`
+	Remedy   *Remedy     `json:"remedy,omitempty"` // set if a permission was missing
 }
 
 // The kinds of events.
@@ -50,6 +52,8 @@ const (
 
 // Events remembers what happened on a node lately. Safe for any goroutine; nil remembers nothing.
 type Events struct {
+	Log *slog.Logger // if not nil, receives the first of equal refusals for a missing permission
+
 	now func() core.Stamp
 
 	mu       sync.Mutex
@@ -109,6 +113,14 @@ func (e *Events) Refuse(v Event) {
 	}
 	v.Kind = EventRefused
 	v.clean()
+	if e.add(&v) && v.Remedy != nil && e.Log != nil {
+		e.Log.Info("access denied", "protocol", v.Protocol, "client", v.Client, "user", v.User, "request", v.Asked,
+			"reason", v.Text, "remedy", v.Remedy.Command)
+	}
+}
+
+// add counts a refusal, and reports whether it became a new event.
+func (e *Events) add(v *Event) bool {
 	host, _, err := net.SplitHostPort(v.Client)
 	if err != nil {
 		host = v.Client
@@ -119,22 +131,23 @@ func (e *Events) Refuse(v Event) {
 	v.At, v.Times = e.now(), 1
 	e.count(v.At)
 	e.refusals[v.Protocol]++
-	if e.again(key, &v) {
-		return
+	if e.again(key, v) {
+		return false
 	}
 	if e.hosts[host] >= eventsEach && !e.makeRoom(host, v.At) {
 		key = Event{Client: host}
-		v.User, v.Asked = "", ""
+		v.User, v.Asked, v.Remedy = "", "", nil
 		v.Text = "additional rejected requests from this host (various users or reasons)"
-		if e.again(key, &v) {
-			return
+		if e.again(key, v) {
+			return false
 		}
 	}
-	e.same[key] = e.refused.PushBack(&refusal{v, key, host})
+	e.same[key] = e.refused.PushBack(&refusal{*v, key, host})
 	e.hosts[host]++
 	if e.refused.Len() > eventsMax {
 		e.drop(e.refused.Front())
 	}
+	return true
 }
 
 // again counts v as one more of those before it; false: there were none lately. Lock held.
@@ -151,7 +164,7 @@ func (e *Events) again(key Event, v *Event) bool {
 	if v.At-first >= spanMs {
 		return false
 	}
-	r.First, r.At, r.Client = first, v.At, v.Client
+	r.First, r.At, r.Client, r.Remedy = first, v.At, v.Client, v.Remedy
 	r.Times++
 	e.refused.MoveToBack(at)
 	return true

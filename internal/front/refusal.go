@@ -11,6 +11,8 @@ type Refusal struct {
 	User  string // as far as it is known
 	Asked string // login, or a request's name
 	Text  string // why
+
+	Remedy *Remedy // set if a permission was missing
 }
 
 // Refuser is a Wire that passes refusals on.
@@ -43,8 +45,7 @@ func (c *socket) refuse(r Refusal) {
 	if c.alien {
 		return // all that follows from it was said with that
 	}
-	c.s.o.Events.Refuse(Event{Protocol: c.s.o.Protocol, Client: c.info.Remote.String(), User: r.User,
-		Asked: r.Asked, Text: r.Text})
+	c.s.o.Events.Refuse(r.Event(c.s.o.Protocol, c.info.Remote.String()))
 }
 
 // TLS begins with these bytes, whatever its version.

@@ -113,6 +113,7 @@ func (s *Server) forAdministrators(answer http.HandlerFunc) http.HandlerFunc {
 		if err == nil {
 			err = s.o.Gate.Check(p, auth.Need{Resource: auth.Resource{Type: auth.Cluster}, Op: auth.Alter})
 			if core.KindOf(err) == core.Denied {
+				auth.RecordDenial(r, err)
 				problem(w, http.StatusForbidden, err)
 				return
 			}

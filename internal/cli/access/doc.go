@@ -1,3 +1,3 @@
-// Package access provides the commands `trine user`, `trine vhost` and `trine policy` ([User], [VHost] and
-// [Policy]). They call a node's RabbitMQ management API.
+// Package access provides the commands `trine user`, `trine acl`, `trine vhost` and `trine policy` ([User], [ACL],
+// [VHost] and [Policy]). `trine acl` calls Trine's HTTP API, and the others call RabbitMQ's management API.
 package access

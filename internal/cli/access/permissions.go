@@ -1,13 +1,20 @@
 package access
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
+	"io"
 	"net/http"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
+	"trine/internal/admin/acls"
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
+	"trine/internal/front/auth"
 )
 
 func (c *commands) setPermission(user, vhost string, p permission) error {
@@ -20,11 +27,13 @@ func (c *commands) permissions() *cobra.Command {
 		Use:     "permissions [NAME]",
 		Aliases: []string{"list-permissions"},
 		Short:   "List user permissions",
-		Long: "List the permissions of all users, or of one user. Each permission is a regular expression that is matched\n" +
-			"against the names of queues, exchanges and topics:\n\n" +
+		Long: "List the AMQP permissions and the access rules of all users, or of one user. Each AMQP permission is a\n" +
+			"regular expression that is matched against the names of queues and exchanges:\n\n" +
 			"  CONFIGURE  create and delete\n" +
 			"  WRITE      publish; bind (checked on the destination)\n" +
-			"  READ       consume; bind (checked on the source exchange)",
+			"  READ       consume; bind (checked on the source exchange)\n\n" +
+			"Access rules apply to Kafka and RocketMQ clients. --json prints only the AMQP permissions; for the access\n" +
+			"rules, use trine acl list --json.",
 		Example: "  trine user permissions shop",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -46,7 +55,10 @@ func (c *commands) permissions() *cobra.Command {
 			for _, p := range all {
 				t.Row(p.User, p.VHost, p.Configure, p.Write, p.Read)
 			}
-			return t.End("No permissions.")
+			if err := t.End("No permissions."); err != nil {
+				return err
+			}
+			return c.showRulesOf(cmd.OutOrStdout(), args)
 		},
 		ValidArgsFunction: c.complete("users", 1),
 	}
@@ -54,19 +66,59 @@ func (c *commands) permissions() *cobra.Command {
 	return cmd
 }
 
+// showRulesOf prints the access rules of some users, or of all, if there are any.
+func (c *commands) showRulesOf(w io.Writer, users []string) error {
+	s := &acls.Selector{}
+	for _, name := range users {
+		s.Users = append(s.Users, "User:"+name)
+	}
+	rules, err := c.effectiveRules(s)
+	if remote.NotFound(err) || err == nil && len(rules) == 0 { // nodes of earlier releases do not list rules
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	fmt.Fprintln(w, "\nAccess rules for Kafka and RocketMQ:")
+	return printRules(w, rules)
+}
+
 func (c *commands) grant() *cobra.Command {
 	var p permission
+	var add bool
+	rules := &acls.Selector{Effect: auth.Allow}
 	cmd := &cobra.Command{
 		Use:     "grant NAME",
 		Aliases: []string{"set-permissions"},
-		Short:   "Set a user's permissions in a virtual host",
-		Long: "Set a user's permissions in a virtual host, replacing any existing ones. Each permission is a regular\n" +
-			"expression that must match the whole resource name. Use ^$ to match nothing.",
-		Example: "  trine user grant shop\n  trine user grant reports --vhost shop --configure '^$' --write '^$' --read 'orders.*'",
-		Args:    one("shop --vhost / --read 'orders.*'"),
-		RunE: func(cmd *cobra.Command, args []string) error {
+		Short:   "Grant a user access to a virtual host, or to topics and groups",
+		Long: "Set a user's AMQP permissions in a virtual host, replacing any existing ones. Each permission is a regular\n" +
+			"expression that may match any part of a name, so use ^ and $ to match whole names, and ^$ to match nothing.\n" +
+			"With --add, the given expressions extend the existing permissions, and the others stay unchanged.\n\n" +
+			"With --topic, --group or --transactional-id, add access rules for Kafka and RocketMQ clients instead, like\n" +
+			"trine acl allow. Without --producer or --consumer, the user may both write to and read the topics.",
+		Example: "  trine user grant shop\n" +
+			"  trine user grant reports --vhost shop --configure '^$' --write '^$' --read '^orders'\n" +
+			"  trine user grant reports --vhost shop --add --read '^invoices$'\n" +
+			"  trine user grant shop --topic 'orders*' --group billing",
+		Args: one("shop --vhost / --read '^orders'"),
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if _, err := c.there(args[0]); err != nil {
 				return err
+			}
+			changed := cmd.Flags().Changed
+			if slices.ContainsFunc([]string{"topic", "group", "transactional-id", "producer", "consumer"}, changed) {
+				if slices.ContainsFunc([]string{"vhost", "configure", "write", "read", "add"}, changed) {
+					return errors.New("grant access to a virtual host and to topics or groups in separate commands")
+				}
+				if rules.Users = []string{"User:" + args[0]}; !rules.Producer && !rules.Consumer {
+					rules.Producer, rules.Consumer = true, true
+				}
+				return c.addRules(cmd.OutOrStdout(), rules, false)
+			}
+			if add {
+				if p, err = c.extendPermission(args[0], p, changed); err != nil {
+					return err
+				}
 			}
 			if err := c.setPermission(args[0], c.vhost, p); err != nil {
 				return err
@@ -81,8 +133,32 @@ func (c *commands) grant() *cobra.Command {
 	cmd.Flags().StringVar(&p.Configure, "configure", ".*", "regular expression for resources that the user may create and delete")
 	cmd.Flags().StringVar(&p.Write, "write", ".*", "regular expression for resources that the user may publish to")
 	cmd.Flags().StringVar(&p.Read, "read", ".*", "regular expression for resources that the user may consume from")
+	cmd.Flags().BoolVar(&add, "add", false, "extend the existing permissions instead of replacing them")
+	resourceFlags(cmd, rules, patternHelp)
 	return cmd
 }
+
+// extendPermission returns a user's permission in the virtual host, extended by the expressions whose flags are given.
+func (c *commands) extendPermission(user string, more permission, given func(flag string) bool) (permission, error) {
+	var old permission
+	if err := c.Call(http.MethodGet, remote.Rabbit("permissions", c.vhost, user), nil, nil, &old); err != nil && !remote.NotFound(err) {
+		return old, err
+	}
+	extend := func(flag, existing, added string) string {
+		switch {
+		case !given(flag) || added == "" || strings.HasSuffix("|"+existing, "|"+added):
+			return cmp.Or(existing, matchNothing)
+		case existing == "" || existing == matchNothing:
+			return added
+		}
+		return existing + "|" + added
+	}
+	return permission{Configure: extend("configure", old.Configure, more.Configure),
+		Write: extend("write", old.Write, more.Write), Read: extend("read", old.Read, more.Read)}, nil
+}
+
+// matchNothing is the permission that allows no name.
+const matchNothing = "^$"
 
 func (c *commands) revoke() *cobra.Command {
 	cmd := &cobra.Command{

@@ -44,9 +44,12 @@ func User() *cobra.Command {
 	c := &commands{}
 	cmd := &cobra.Command{Use: "user", Aliases: []string{"users"},
 		Short: "Manage users and permissions",
-		Long: "Manage users and their passwords, tags and permissions. The same accounts work for all three protocols:\n" +
-			"AMQP (PLAIN), Kafka (SASL) and RocketMQ (access keys).",
-		Example: "  trine user create shop --grant /\n  trine user permissions shop"}
+		Long: "Manage users and their passwords, tags and permissions. The same accounts log in with all three protocols:\n" +
+			"AMQP (PLAIN), Kafka (SASL) and RocketMQ (access keys). Access is granted separately:\n\n" +
+			"  AMQP                 permissions in a virtual host (trine user grant)\n" +
+			"  Kafka and RocketMQ   access rules (trine acl allow)\n" +
+			"  console and trine    tags (trine user set-tags)",
+		Example: "  trine user create shop --grant /\n  trine acl allow shop --producer --topic orders\n  trine user permissions shop"}
 	c.Flags(cmd)
 	cmd.AddCommand(c.listUsers(), c.createUser(), c.deleteUser(), c.setPassword(), c.setTags(), c.permissions(),
 		c.grant(), c.revoke(), c.authenticate())
@@ -148,7 +151,8 @@ func (c *commands) createUser() *cobra.Command {
 		Aliases: []string{"add"},
 		Short:   "Create a user",
 		Long: "Create a user. The command prompts for the password or reads it from standard input. A new user has no\n" +
-			"permissions; use --grant to give the user full access to a virtual host.",
+			"permissions. Use --grant to give the user full AMQP access to a virtual host, and trine acl allow\n" +
+			"to give it access to Kafka and RocketMQ topics.",
 		Example: "  trine user create shop --grant /\n  trine user create ops --tags administrator --password-file ops.txt",
 		Args:    one("shop"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -178,7 +182,7 @@ func (c *commands) createUser() *cobra.Command {
 	}
 	p.flags(cmd)
 	cmd.Flags().StringSliceVar(&tags, "tags", nil, tagsHelp)
-	cmd.Flags().StringVar(&grant, "grant", "", "virtual host in which to grant full permissions")
+	cmd.Flags().StringVar(&grant, "grant", "", "virtual host in which to grant full AMQP permissions")
 	_ = cmd.RegisterFlagCompletionFunc("grant", c.complete("vhosts", 100)) // it is there
 	return cmd
 }
@@ -192,7 +196,7 @@ func (c *commands) deleteUser() *cobra.Command {
 		Example: "  trine user delete shop",
 		Args:    one("shop"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := term.Confirm(yes, fmt.Sprintf("This will delete user %q and its permissions. Its clients will lose access.",
+			if err := term.Confirm(yes, fmt.Sprintf("This will delete user %q, its permissions and its access rules. Its clients will lose access.",
 				args[0])); err != nil {
 				return err
 			}

@@ -137,7 +137,7 @@ func (c *command) show(w io.Writer, all []front.Event) error {
 	t := term.NewTable(w, "TIME", "NODE", "KIND", "PROTOCOL", "CLIENT", "USER", "REQUEST", "COUNT", "MESSAGE")
 	for i := range all {
 		e := &all[i]
-		t.Row(moment(e), e.Node, e.Kind, e.Protocol, e.Client, e.User, e.Asked, e.Times, e.Text)
+		t.Row(moment(e), e.Node, e.Kind, e.Protocol, e.Client, e.User, e.Asked, e.Times, e.Remedy.Append(e.Text))
 	}
 	return t.End("No events.")
 }
@@ -190,6 +190,6 @@ func (c *command) line(w io.Writer, e *front.Event) error {
 	if e.Kind == front.EventRefused {
 		who = fmt.Sprintf("%s %s as %s, %s: ", e.Protocol, e.Client, cmp.Or(e.User, "anonymous"), cmp.Or(e.Asked, "connection"))
 	}
-	_, err := fmt.Fprintf(w, "%s  node %d  %-8s  %s\n", moment(e), e.Node, e.Kind, term.Text(who+e.Text))
+	_, err := fmt.Fprintf(w, "%s  node %d  %-8s  %s\n", moment(e), e.Node, e.Kind, term.Text(who+e.Remedy.Append(e.Text)))
 	return err
 }

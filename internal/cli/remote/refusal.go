@@ -49,7 +49,7 @@ var rabbitReasons = map[string]string{
 	NotManagementUser:        "this command requires the management, policymaker, monitoring or administrator tag",
 	"Not monitor user":       "this command requires the monitoring or administrator tag",
 	"Not administrator user": "this command requires the administrator tag",
-	AccessRefused:            "access refused; check the user's permissions with trine user permissions",
+	AccessRefused:            "access refused; an administrator can find the missing permission with trine events",
 
 	"User not authorised to access object":       "this command requires the policymaker or administrator tag",
 	"User not authorised to access virtual host": "the user has no permissions in this virtual host; grant them with trine user grant",
@@ -91,6 +91,8 @@ func (c *Client) refusal(u *url.URL, resp *http.Response) error {
 func (c *Client) accessAdvice(text string) string {
 	needsTag := strings.HasSuffix(text, "administrator tag") || strings.Contains(text, "requires one of the tags")
 	switch {
+	case strings.Contains(text, "; to allow it: "):
+		return ""
 	case needsTag && c.login != nil && c.login.usesToken():
 		return "; a token gets a tag from a scope such as rabbitmq.tag:administrator"
 	case needsTag:

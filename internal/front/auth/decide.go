@@ -4,8 +4,6 @@ import (
 	"net/netip"
 	"slices"
 	"time"
-
-	"trine/internal/core"
 )
 
 // Snapshot is all that a decision rests on, at one moment. It is immutable; the same
@@ -139,13 +137,12 @@ func (s *Snapshot) Anywhere(p Principal, op Op, t Type) bool {
 	return s.Decide(p, Need{Resource{Type: t}, op}).Allowed
 }
 
-// Check asks for all that a request needs: nil, or Denied for the first that may not
+// Check asks for all that a request needs: nil, or a [Denial] for the first that may not
 // be.
 func (s *Snapshot) Check(p Principal, needs ...Need) error {
 	for _, n := range needs {
-		if d := s.Decide(p, n); !d.Allowed {
-			op := string(n.Op) + " " + string(n.Resource.Type)
-			return failure(op, n.Resource.Name, core.Denied, string(d.Why))
+		if d := s.Denial(p, n); d != nil {
+			return d
 		}
 	}
 	return nil

@@ -77,9 +77,7 @@ func (r *Request) Allow(needs ...auth.Need) error {
 	if core.KindOf(err) == core.Denied && front.Agreed(r.Context(), r.api.Cluster) == nil {
 		err = r.api.Gate.Check(r.Caller, needs...)
 	}
-	if core.KindOf(err) == core.Denied {
-		auth.Refused(r.Request, r.Caller.User, front.Why(err))
-	}
+	auth.RecordDenial(r.Request, err)
 	return err
 }
 

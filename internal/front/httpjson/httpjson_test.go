@@ -13,14 +13,16 @@ import (
 func TestMessageOmitsRedundantKind(t *testing.T) {
 	notEmpty := core.Fail("restore", core.Exist, "the cluster is not empty")
 	for want, err := range map[string]error{
-		"restore: the cluster is not empty":                 notEmpty,
-		"node 2: restore: the cluster is not empty":         fmt.Errorf("node 2: %w", notEmpty),
-		`copy "a": restore: the cluster is not empty`:       &core.Error{Op: "copy", Name: "a", Kind: core.Invalid, Err: notEmpty},
-		`find stream "a": not found`:                        &core.Error{Op: "find stream", Name: "a", Kind: core.NotExist},
-		"append: outcome unknown: timed out":                core.Fail("append", core.Unknown, "timed out"),
-		"alter cluster: requires the administrator tag":     core.Fail("alter cluster", core.Denied, "%s", auth.NothingSaid),
+		"restore: the cluster is not empty":           notEmpty,
+		"node 2: restore: the cluster is not empty":   fmt.Errorf("node 2: %w", notEmpty),
+		`copy "a": restore: the cluster is not empty`: &core.Error{Op: "copy", Name: "a", Kind: core.Invalid, Err: notEmpty},
+		`find stream "a": not found`:                  &core.Error{Op: "find stream", Name: "a", Kind: core.NotExist},
+		"append: outcome unknown: timed out":          core.Fail("append", core.Unknown, "timed out"),
+		"back up: an anonymous client may not read group \"g\"; to allow it: trine acl allow ANONYMOUS --group g": fmt.Errorf("back up: %w",
+			new(auth.Snapshot).Check(auth.Principal{}, auth.Need{Resource: auth.Resource{Type: auth.Group, Name: "g"}, Op: auth.Read})),
+
 		"write topic: no access rule allows this operation": core.Fail("write topic", core.Denied, "%s", auth.NothingSaid),
-		"connection reset":                                  errors.New("connection reset"),
+		"connection reset": errors.New("connection reset"),
 		"the cluster has no quorum (no metadata leader is elected); see trine status": core.Fail("read cluster metadata",
 			core.NoLeader, "no metadata leader is elected"),
 	} {

@@ -26,6 +26,9 @@ func WriteProblem(w http.ResponseWriter, status int, kind core.Kind, err error) 
 // Message returns the text of err for a user. It omits the kind of a core.Error whose detail says the same.
 func Message(err error) string {
 	text := err.Error()
+	if d := auth.DenialIn(err); d != nil {
+		return strings.Replace(text, d.Error(), d.ForHTTP().Message(), 1)
+	}
 	for e := (*core.Error)(nil); errors.As(err, &e); err = e.Err {
 		text = strings.Replace(text, e.Error(), reword(e), 1)
 	}
@@ -36,14 +39,6 @@ func Message(err error) string {
 func reword(e *core.Error) string {
 	subject := (&core.Error{Op: e.Op, Name: e.Name}).Error()
 	subject = strings.TrimSuffix(subject, core.OK.String())
-	if e.Detail == string(auth.NothingSaid) {
-		switch e.Op {
-		case string(auth.Describe) + " " + string(auth.Cluster):
-			return subject + "requires the monitoring or administrator tag"
-		case string(auth.Alter) + " " + string(auth.Cluster):
-			return subject + "requires the administrator tag"
-		}
-	}
 	switch e.Kind {
 	case core.NoLeader:
 		if e.Op == "read cluster metadata" {

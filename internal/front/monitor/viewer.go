@@ -24,11 +24,15 @@ type Viewer struct {
 func NewViewer(g *auth.Gate, who auth.Principal) (*Viewer, error) {
 	v := &Viewer{Principal: who, rules: g.Snapshot(), hosts: map[string]bool{}}
 	v.account, _ = v.rules.AccountOf(who)
-	if !v.tagged(auth.AdministratorTag, auth.MonitoringTag, "policymaker", "management") {
-		return nil, &core.Error{Op: "authorize user", Name: who.User, Kind: core.Denied, Detail: "requires one of the " +
-			"tags management, policymaker, monitoring or administrator"}
+	if !v.tagged(auth.AdministratorTag, auth.MonitoringTag, auth.PolicymakerTag, auth.ManagementTag) {
+		return nil, v.MissingTag(auth.ManagementTag)
 	}
 	return v, nil
+}
+
+// MissingTag returns the error for a request that requires a tag that the user does not have.
+func (v *Viewer) MissingTag(tag string) error {
+	return auth.MissingTag(v.Principal, v.account.Tags, tag)
 }
 
 func (v *Viewer) tagged(tags ...string) bool {

@@ -8,6 +8,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/auth"
 	"trine/internal/front/auth/oauth"
 	"trine/internal/protocol/amqp/acl"
 	"trine/internal/protocol/amqp/message"
@@ -182,7 +183,13 @@ func (c *conn) remember(e *wire.Error) {
 	if e.Code == wire.NotFound && (e.ID == wire.IDQueueDeclare || e.ID == wire.IDExchangeDeclare) {
 		return
 	}
-	front.Refuse(c.w, front.Refusal{User: c.user, Asked: cmp.Or(e.ID.Name(), "connection"), Text: e.Error()})
+	refusal := front.Refusal{User: c.user, Asked: cmp.Or(e.ID.Name(), "connection"), Text: e.Error()}
+	if d := auth.DenialIn(e); d != nil {
+		if refusal.Remedy = d.Remedy(); refusal.Remedy.Command == "" {
+			refusal.Text += "; " + d.Reason() // it names the missing scope of a token
+		}
+	}
+	front.Refuse(c.w, refusal)
 }
 
 // asReply gives the reply that an error is. Errors of the core that nobody

@@ -68,7 +68,7 @@ func (f *Front) closeWhere(why, text string, pick func(*conn) bool) {
 
 // enter says whether a connection may open a virtual host, and counts it if so.
 func (c *conn) enter(vhost string) error {
-	refuse := func(format string, args ...any) error {
+	refuse := func(format string, args ...any) *wire.Error {
 		return &wire.Error{Code: wire.NotAllowed, ID: wire.IDConnectionOpen, Text: fmt.Sprintf(format, args...)}
 	}
 	v := c.f.view
@@ -76,7 +76,9 @@ func (c *conn) enter(vhost string) error {
 		return refuse("vhost %s not found", vhost)
 	}
 	if !c.f.o.Gate.MayEnter(c.principal(), vhost) {
-		return refuse("access to vhost '%s' refused for user '%s'", vhost, c.user)
+		refusal := refuse("access to vhost '%s' refused for user '%s'", vhost, c.user)
+		refusal.Cause = c.f.o.Gate.Check(c.principal(), auth.VHostAccess(vhost))
+		return refusal
 	}
 	ofHost, ofUser := v.Limit(vhost, topology.ConnectionsMax), c.f.userLimit(c.localUser(), topology.ConnectionsMax)
 	switch c.f.tally.Enter(vhost, c.localUser(), ofHost, ofUser) {

@@ -3,7 +3,6 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"trine/internal/front/auth"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/settings"
 	"trine/internal/protocol/kafka/wire"
@@ -34,8 +33,7 @@ func on[R kmsg.Request](handle func(c *Conn, r *request, q R)) func(*Conn, *requ
 		}
 		r.body = nil
 		asker := c.asker()
-		r.denied = new(auth.Need)
-		asker.Denied = r.denied
+		asker.Denied = &r.denied
 		refused, amend := asker.Screen(q)
 		if refused != nil {
 			r.reply(refused)

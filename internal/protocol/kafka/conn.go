@@ -85,7 +85,7 @@ type request struct {
 	silent   bool // there is no answer
 	response answer
 	amend    func(kmsg.Response) // puts in what the client may not do; or nil
-	denied   *auth.Need          // the last permission that the client lacked; nil for Produce and Fetch
+	denied   []auth.Need         // permissions that the client lacked; not set for Produce and Fetch
 	began    core.Time           // when its last byte came
 	failed   bool                // it was refused, or part of it: of those that carry messages
 	spent    core.Time           // on it, measured where quotas are

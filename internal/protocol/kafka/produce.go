@@ -96,6 +96,7 @@ func (p *producing) begin(unsure error) {
 		for i := range p.parts {
 			if code := p.parts[i].code; code != errcode.None { // all that can be said without an answer
 				c.f.log.Debug("record batch rejected", "topic", p.topicName(&p.parts[i]), "code", code)
+				p.r.report(p.refusal())
 				c.w.End(nil)
 				return
 			}

@@ -1,7 +1,8 @@
 package kafka
 
 import (
-	"fmt"
+	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -12,57 +13,133 @@ import (
 	"trine/internal/protocol/kafka/errcode"
 )
 
-// remember has the node remember what an answer refuses the client.
+// remember records the first refusal in a response as an event.
 func (r *request) remember() {
-	what, is := Refusal{}, false
 	switch a := r.response.(type) {
 	case *producing:
-		for i := range a.parts {
-			if p := &a.parts[i]; p.code != errcode.None && refusalName(p.code) != "" {
-				what, is = Refusal{Of: a.topicName(p), Text: refusalName(p.code)}, true
-				if p.why != "" {
-					what.Text += ": " + p.why
-				}
-				break
-			}
-		}
+		r.report(a.refusal())
 	case *fetching:
 		for i := range a.parts {
 			if p := &a.parts[i]; p.denied {
-				what, is = Refusal{Of: p.Topic, Text: refusalName(p.code)}, true
-				break
+				name := p.Topic
+				if p.topic != nil {
+					name = p.topic.name
+				}
+				r.report(topicRefusal(auth.Read, name))
+				return
+			}
+		}
+	case *shareAnswer:
+		for i := range a.parts {
+			p := &a.parts[i]
+			if p.Code != errcode.TopicAuthorizationFailed && p.ack != errcode.TopicAuthorizationFailed {
+				continue
+			}
+			if t := r.c.f.topics.getID(p.Topic); t != nil {
+				r.report(topicRefusal(auth.Read, t.name))
+				return
 			}
 		}
 	case kmsg.Response:
-		if r.key != kmsg.ApiVersions { // by which versions are agreed on
-			what, is = refusalsIn(a)
-			what.explain(r.denied)
+		if r.key == kmsg.ApiVersions { // its errors are part of the negotiation
+			return
+		}
+		if what, found := refusalsIn(a); found {
+			what.attribute(r.denied)
+			r.report(what)
 		}
 	}
-	if !is {
-		return
-	}
-	asked := r.key.Name()
-	if what.Of != "" {
-		asked += " " + what.Of
-	}
-	front.Refuse(r.c.w, front.Refusal{User: r.c.session.Who.User, Asked: asked, Text: what.Text})
 }
 
-// explain adds the missing permission to an authorization failure, unless it concerns another resource.
-func (r *Refusal) explain(denied *auth.Need) {
-	if denied == nil || denied.Op == "" || !strings.Contains(r.Text, "_AUTHORIZATION_FAILED") {
+func need(op auth.Op, kind auth.Type, name string) auth.Need {
+	return auth.Need{Resource: auth.Resource{Type: kind, Name: name}, Op: op}
+}
+
+func topicRefusal(op auth.Op, topic string) Refusal {
+	const code = errcode.TopicAuthorizationFailed
+	return Refusal{Of: topic, Text: refusalName(code), code: code, missing: need(op, auth.Queue, topic)}
+}
+
+// refusal returns the first refusal of a batch, or a zero Refusal.
+func (p *producing) refusal() Refusal {
+	for _, t := range p.topics {
+		for i := t.from; i < t.to; i++ {
+			part := &p.parts[i]
+			if part.code == errcode.None || refusalName(part.code) == "" {
+				continue
+			}
+			what := Refusal{Of: cmp.Or(p.topicName(part), t.name), Text: refusalName(part.code), code: part.code}
+			switch {
+			case part.why != "":
+				what.Text += ": " + part.why
+			case part.denied:
+				what.missing = need(auth.Write, auth.Queue, what.Of)
+			case part.code == errcode.TransactionalIDAuthorizationFailed && p.txn != nil:
+				what.missing = need(auth.Write, auth.Transaction, *p.txn)
+			}
+			if t.name != "" { // a client that sent only the ID must not learn the name
+				what.setMessage = func(text string) { part.why = text }
+			}
+			return what
+		}
+	}
+	return Refusal{}
+}
+
+// deniedTypes maps each authorization error to the resource type that it is about.
+var deniedTypes = map[int16]auth.Type{
+	errcode.TopicAuthorizationFailed: auth.Queue, errcode.GroupAuthorizationFailed: auth.Group,
+	errcode.ClusterAuthorizationFailed: auth.Cluster, errcode.TransactionalIDAuthorizationFailed: auth.Transaction,
+}
+
+// attribute finds the permission that caused the refusal among those that were denied during the request.
+func (r *Refusal) attribute(denied []auth.Need) {
+	ofType := func(n auth.Need) bool { return n.Resource.Type == deniedTypes[r.code] }
+	i := slices.IndexFunc(denied, func(n auth.Need) bool { return ofType(n) && n.Resource.Name == r.Of })
+	if i < 0 {
+		if i = slices.IndexFunc(denied, ofType); i < 0 {
+			return
+		}
+		if r.nested && r.code == errcode.TopicAuthorizationFailed {
+			r.setMessage = nil // the client has not named the topic, and may not know it
+		}
+	}
+	r.missing = denied[i]
+}
+
+// report records a refusal, unless it is zero. If a permission is missing, it also explains that in the response.
+func (r *request) report(what Refusal) {
+	if what.Text == "" {
 		return
 	}
-	kind, name := string(denied.Resource.Type), denied.Resource.Name
-	if r.Of != "" && r.Of != name {
-		return
+	refusal := front.Refusal{User: r.c.session.Who.User, Asked: strings.TrimSpace(r.key.Name() + " " + what.Of), Text: what.Text}
+	if d := r.denial(what.missing); d != nil {
+		refusal.Text, refusal.Remedy = refusalName(what.code)+": "+d.Reason(), d.Remedy()
+		if what.setMessage != nil && len(what.missing.Resource.Name) <= explainedNameMax {
+			what.setMessage(refusal.Remedy.Append(d.Reason()))
+		}
 	}
-	if denied.Resource.Type == auth.Queue {
-		kind = "topic"
+	front.Refuse(r.c.w, refusal)
+}
+
+// explainedNameMax keeps an explanation within the length that the protocol allows for a string.
+const explainedNameMax = 1024
+
+// denial returns why the client lacks a permission, or nil.
+func (r *request) denial(missing auth.Need) *auth.Denial {
+	if missing.Op == "" || r.c.f.cfg.Gate == nil {
+		return nil
 	}
-	code, _, _ := strings.Cut(r.Text, ":")
-	r.Text = fmt.Sprintf("%s: missing %s permission on %s %q", code, denied.Op, kind, name)
+	rules, who := r.c.f.cfg.Gate.Snapshot(), r.c.session.Who
+	d := rules.Denial(who, missing)
+	if r.key != kmsg.FindCoordinator || d == nil || d.Why != auth.NothingSaid {
+		return d
+	}
+	// The client is about to join the group or to begin a transaction. That permission includes describe.
+	if missing.Op = auth.Read; missing.Resource.Type == auth.Transaction {
+		missing.Op = auth.Write
+	}
+	return cmp.Or(rules.Denial(who, missing), d)
 }
 
 // misunderstood has the node remember a request that cannot be read, or that came too early.

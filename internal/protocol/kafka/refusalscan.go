@@ -2,11 +2,13 @@ package kafka
 
 import (
 	"reflect"
+	"strings"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"trine/internal/front/auth"
 	"trine/internal/protocol/kafka/errcode"
 )
 
@@ -34,6 +36,11 @@ func refusalName(code int16) string {
 type Refusal struct {
 	Of   string // the topic, group or other thing; "": of the request as a whole
 	Text string // why
+
+	code       int16
+	missing    auth.Need         // the permission that the client lacks, if that is the cause
+	nested     bool              // the error is about a part of the response
+	setMessage func(text string) // adds to the error message in the response; nil if it has none
 }
 
 // refusalsIn looks for a refusal in an answer.
@@ -41,7 +48,7 @@ func refusalsIn(r kmsg.Response) (Refusal, bool) {
 	if m, is := r.(*kmsg.MetadataResponse); is { // often asked for, and may be long
 		for i := range m.Topics {
 			if t := &m.Topics[i]; refusalName(t.ErrorCode) != "" {
-				return Refusal{refusalText(reflect.ValueOf(t.Topic)), refusalName(t.ErrorCode)}, true
+				return Refusal{Of: refusalText(reflect.ValueOf(t.Topic)), Text: refusalName(t.ErrorCode), code: t.ErrorCode}, true
 			}
 		}
 		return Refusal{}, false
@@ -87,24 +94,37 @@ func find(v reflect.Value, of string) (Refusal, bool) {
 		}
 	}
 	if s.code >= 0 {
-		if name := refusalName(int16(v.Field(s.code).Int())); name != "" {
+		if code := int16(v.Field(s.code).Int()); refusalName(code) != "" {
+			r := Refusal{Of: of, Text: refusalName(code), code: code}
 			if s.message >= 0 {
-				if why := refusalText(v.Field(s.message)); why != "" {
-					name += ": " + why
+				message := v.Field(s.message)
+				if why := refusalText(message); why != "" {
+					r.Text += ": " + why
 				}
+				r.setMessage = func(text string) { appendMessage(message, text) }
 			}
-			return Refusal{of, name}, true
+			return r, true
 		}
 	}
 	for _, i := range s.parts {
 		list := v.Field(i)
 		for k := range list.Len() {
 			if r, found := find(list.Index(k), of); found {
+				r.nested = true
 				return r, true
 			}
 		}
 	}
 	return Refusal{}, false
+}
+
+// appendMessage adds a sentence to an ErrorMessage field. Kafka's own text stays in front, where clients expect it.
+func appendMessage(field reflect.Value, text string) {
+	if text = strings.TrimSpace(refusalText(field) + " " + text); field.Kind() == reflect.Pointer {
+		field.Set(reflect.ValueOf(&text))
+	} else {
+		field.SetString(text)
+	}
 }
 
 // refusalText returns the value of a string or of a pointer to a string.

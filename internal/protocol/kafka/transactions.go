@@ -169,7 +169,12 @@ func (c *Conn) addPartitions(r *request, q *kmsg.AddPartitionsToTxnRequest) {
 			for j := range t.Partitions {
 				p := &t.Partitions[j]
 				switch {
-				case ownTopic(t.Topic) || c.denies(auth.Write, t.Topic, known):
+				case ownTopic(t.Topic):
+					p.ErrorCode, fails = errcode.TopicAuthorizationFailed, true
+				case c.denies(auth.Write, t.Topic, known):
+					if len(r.denied) == 0 {
+						r.denied = append(r.denied, need(auth.Write, auth.Queue, t.Topic))
+					}
 					p.ErrorCode, fails = errcode.TopicAuthorizationFailed, true
 				case known.part(p.Partition) == nil && unsure != nil:
 					p.ErrorCode, fails = errcode.CoordinatorNotAvailable, true

@@ -107,7 +107,8 @@ func play(t *testing.T, s *served, file string, otherwise map[string]string) {
 			want = "0 " + a.Answer.Body
 			c.Remark = nil
 		}
-		got := fmt.Sprintf("%d %s%s", c.Code, c.Remark, c.Body)
+		remark, _, _ := strings.Cut(string(c.Remark), " Trine: ") // how to grant a missing permission
+		got := fmt.Sprintf("%d %s%s", c.Code, remark, c.Body)
 		if other, is := otherwise[a.Name]; is {
 			if want = other; !strings.Contains(other, " ") {
 				got = fmt.Sprint(c.Code)

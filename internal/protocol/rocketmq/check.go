@@ -137,7 +137,7 @@ func (t *transactions) ask(q *topology.Queue, at core.Offset, number int64, stam
 	for _, c := range t.f.producersOf(group) {
 		sent := false
 		c.Locked(func(core.Now) {
-			if !c.producers[group] || t.f.acl.Later(&c.guard)(topic, auth.Write) != "" {
+			if !c.producers[group] || t.f.acl.Later(&c.guard)(topic, auth.Write) != nil {
 				return
 			}
 			sent = true

@@ -43,11 +43,11 @@ func (f *Front) HasGroup(name string) bool {
 	return f.offsets.at[name] != nil
 }
 
-// Denial returns why a user may perform none of ops on a topic or group, or "" if one is allowed. Before it denies,
+// Denial returns why a user may perform none of ops on a topic or group, or nil if one is allowed. Before it denies,
 // it waits for rules that were changed through other nodes.
-func (f *Front) Denial(ctx context.Context, who auth.Principal, kind auth.Type, name string, ops ...auth.Op) string {
-	if f.acl.Denial(who, kind, name, ops...) == "" {
-		return ""
+func (f *Front) Denial(ctx context.Context, who auth.Principal, kind auth.Type, name string, ops ...auth.Op) *auth.Denial {
+	if f.acl.Denial(who, kind, name, ops...) == nil {
+		return nil
 	}
 	f.sync(ctx)
 	return f.acl.Denial(who, kind, name, ops...)

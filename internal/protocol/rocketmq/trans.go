@@ -9,6 +9,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/front/auth"
+	"trine/internal/protocol/rocketmq/acl"
 	"trine/internal/protocol/rocketmq/remoting"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
@@ -75,8 +76,8 @@ func (c *Conn) endTransaction(core.Now) {
 	c.f.fetch(q.Stream.Load(), core.Offset(offset), func(m *content, _ core.Stamp, err error) {
 		c.Locked(func(now core.Now) {
 			if err == nil {
-				if why := judge(string(m.prop(wire.PropRealTopic)), auth.Write); why != "" {
-					c.FailTo(a, wire.NoPermission, why)
+				if d := judge(string(m.prop(wire.PropRealTopic)), auth.Write); d != nil {
+					acl.Deny(&c.Conn, a, d)
 					return
 				}
 			}

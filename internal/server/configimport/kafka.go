@@ -58,7 +58,7 @@ var kafkaRules = []rule{
 	{`delete\.topic\.enable|log\.cleaner\.enable`, "true", Skipped, sameBehavior},
 	{`allow\.everyone\.if\.no\.acl\.found|remote\.log\.storage\.system\.enable`, "false", Skipped, sameBehavior},
 	{`ssl\.principal\.mapping\.rules`, "DEFAULT", Skipped, sameBehavior},
-	{`allow\.everyone\.if\.no\.acl\.found`, "", Unresolved, "Trine denies access that no ACL allows; add ACLs with kafka-acls"},
+	{`allow\.everyone\.if\.no\.acl\.found`, "", Unresolved, "Trine denies access that no ACL allows; add ACLs with trine acl allow"},
 	{`super\.users`, ".+", Unresolved, "users are not imported; create each with trine user create NAME --tags administrator"},
 	{`sasl\.jaas\.config|client\.(users|passwords)(\.file)?`, "", Unresolved, createUsers},
 	{`max\.connections\.per\.ip`, "0", Unresolved, "Trine does not filter connections by address; use a firewall"},

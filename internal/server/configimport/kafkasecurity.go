@@ -47,7 +47,7 @@ func (c *converter) kafkaSecurity(all []listener, source *Line) {
 		if l.handled = true; standardAuthorizer.MatchString(l.value) {
 			l.warn("Trine enforces ACLs and requires authentication; " + createUsers)
 		} else {
-			l.fail("Trine cannot run a custom authorizer; it enforces the ACLs that you create with kafka-acls")
+			l.fail("Trine cannot run a custom authorizer; it enforces the ACLs that you create with trine acl")
 		}
 	}
 	for _, l := range c.pending() {

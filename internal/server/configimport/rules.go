@@ -24,7 +24,7 @@ func (r *rule) matches(key, value string) bool {
 
 // Explanations that several rules share.
 const (
-	createUsers  = "users and their permissions are not imported; create them with trine user create, kafka-acls or mqadmin"
+	createUsers  = "users and their permissions are not imported; create them with trine user create and trine acl allow"
 	sameBehavior = "Trine behaves this way by default"
 	nodeLinks    = "Trine nodes connect to each other on a dedicated port, secured with TLS and the cluster secret"
 	dataFormat   = "Trine uses its own storage format; point the data setting at an empty directory"

@@ -49,8 +49,10 @@ func (r *Rights) May(a Access, typ auth.Type, name string) error {
 		if typ == auth.Exchange && name == "" {
 			name = "amq.default"
 		}
-		return wire.Errorf(wire.AccessRefused, "%s access to %s '%s' in vhost '%s' refused for user '%s'",
+		refusal := wire.Errorf(wire.AccessRefused, "%s access to %s '%s' in vhost '%s' refused for user '%s'",
 			accesses[a].name, typ, name, r.VHost, r.User)
+		refusal.Cause = err
+		return refusal
 	}
 	return wire.Errorf(wire.InternalError, "cluster is temporarily unavailable: %v", err)
 }

@@ -19,7 +19,11 @@ type Object = map[string]any
 type Trouble struct {
 	Status int
 	Body   any
+	Cause  error // for operators; it is not sent to the client
 }
+
+// Unwrap returns the cause, if there is one.
+func (t *Trouble) Unwrap() error { return t.Cause }
 
 func (t *Trouble) Error() string { return fmt.Sprint(t.Status, " ", t.Body) }
 
@@ -33,7 +37,7 @@ func (t *Trouble) Reason() string {
 
 // Called gives a failure with its own name.
 func Called(status int, name string, reason any) *Trouble {
-	return &Trouble{status, Object{"error": name, "reason": reason}}
+	return &Trouble{Status: status, Body: Object{"error": name, "reason": reason}}
 }
 
 // NotFound is for what a request names beside its own path.
@@ -52,7 +56,7 @@ func FromBroker(err error) error {
 	case wire.NotFound:
 		return NotFound(e.Text)
 	case wire.AccessRefused, wire.NotAllowed:
-		return Called(http.StatusUnauthorized, "not_authorised", "Access refused.")
+		return mayNot("Access refused.", e.Cause)
 	}
 	return Bad(e.Text)
 }

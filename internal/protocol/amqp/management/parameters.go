@@ -97,7 +97,7 @@ func (s *server) entered(c *call, host string) error {
 		return notFound("vhost_not_found")
 	}
 	if !c.is(administrators) && !s.enters(c, host) {
-		return mayNot("User not authorised to access virtual host")
+		return s.noVHostAccess(c, host)
 	}
 	return nil
 }
@@ -144,7 +144,7 @@ func (s *server) putParameter(c *call) (any, error) {
 // changeLimitsParameter replaces (PUT) or removes (DELETE) all limits of a virtual host.
 func (s *server) changeLimitsParameter(c *call) error {
 	if !c.is(administrators) {
-		return mayNot(lacks[administrators])
+		return c.missingTag(administrators)
 	}
 	var limits object
 	if c.Method == http.MethodPut {

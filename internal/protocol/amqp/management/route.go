@@ -103,13 +103,31 @@ func (s *server) login(c *call) error {
 	c.Principal = p
 	c.account, _ = s.f.Gate().AccountOf(p)
 	if !c.is(managers) {
-		return mayNot("Not management user")
+		err := c.missingTag(managers)
+		auth.RecordDenial(c.Request, err)
+		return err
 	}
 	return nil
 }
 
 // mayNot is the answer to who may not do what was asked.
-func mayNot(why string) error { return called(http.StatusUnauthorized, "not_authorised", why) }
+func mayNot(why string, cause error) error {
+	t := called(http.StatusUnauthorized, "not_authorised", why)
+	t.Cause = cause
+	return t
+}
+
+// missingTag returns the error for a user who lacks the tag that a request requires.
+func (c *call) missingTag(required who) error {
+	tag := map[who]string{managers: auth.ManagementTag, monitors: auth.MonitoringTag,
+		policymakers: auth.PolicymakerTag, administrators: auth.AdministratorTag}[required]
+	return mayNot(lacks[required], auth.MissingTag(c.Principal, c.account.Tags, tag))
+}
+
+// noVHostAccess returns the error for a user who has no permissions in a virtual host.
+func (s *server) noVHostAccess(c *call, vhost string) error {
+	return mayNot("User not authorised to access virtual host", s.f.Gate().Check(c.Principal, auth.VHostAccess(vhost)))
+}
 
 // lacks says what somebody is not whom a route is not for.
 var lacks = map[who]string{managers: "Not management user", monitors: "Not monitor user",
@@ -154,7 +172,9 @@ func (s *server) serve(r *http.Request) (any, error) {
 // answer asks the route that was found.
 func (s *server) answer(c *call, found *route, others bool) (any, error) {
 	v, err := s.answerAllowed(c, found, others)
-	if t := (*trouble)(nil); errors.As(err, &t) && t.Status == http.StatusUnauthorized {
+	if auth.DenialIn(err) != nil {
+		auth.RecordDenial(c.Request, err)
+	} else if t := (*trouble)(nil); errors.As(err, &t) && t.Status == http.StatusUnauthorized {
 		auth.Refused(c.Request, c.User, t.Reason())
 	}
 	return v, err
@@ -168,14 +188,14 @@ func (s *server) answerAllowed(c *call, found *route, others bool) (any, error) 
 	case found == nil:
 		return nil, errNone
 	case !c.is(found.who):
-		return nil, mayNot(lacks[found.who])
+		return nil, c.missingTag(found.who)
 	case found.inHost && !s.f.View().HasHost(c.arg(1)):
 		if c.Method == http.MethodPut || c.Method == http.MethodPost {
 			return nil, notFound("vhost_not_found")
 		}
 		return nil, errNone
 	case found.inHost && !c.is(administrators) && !s.enters(c, c.arg(1)):
-		return nil, mayNot("User not authorised to access virtual host")
+		return nil, s.noVHostAccess(c, c.arg(1))
 	}
 	return found.answer(s, c)
 }

@@ -42,7 +42,12 @@ type Error struct {
 	Text string // without the code's name
 	ID   ID     // the method that caused it; 0: none
 	Hard bool   // it ends the connection although its code ends only a channel
+
+	Cause error // for operators; it is not sent to the client
 }
+
+// Unwrap returns the cause, if there is one.
+func (e *Error) Unwrap() error { return e.Cause }
 
 func errorf(code uint16, format string, args ...any) *Error {
 	return &Error{Code: code, Text: fmt.Sprintf(format, args...)}

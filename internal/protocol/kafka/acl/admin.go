@@ -59,7 +59,7 @@ func Create(c front.Cluster, q *kmsg.CreateACLsRequest, answer func(kmsg.Respons
 			why = fmt.Sprintf("Too many ACL bindings in one request; the maximum is %d.", askedMax)
 		}
 		if why == "" {
-			change, err := auth.PutRules(b.id(), []auth.Rule{r})
+			change, err := auth.PutACL(r)
 			if err == nil {
 				made = append(made, i)
 				changes.add(change)
@@ -82,7 +82,7 @@ func Delete(g *auth.Gate, c front.Cluster, q *kmsg.DeleteACLsRequest, answer fun
 	a := q.ResponseKind().(*kmsg.DeleteACLsResponse)
 	a.Results = make([]kmsg.DeleteACLsResponseResult, len(q.Filters))
 	var changes changeSet
-	bs, ids := known(g.Snapshot())
+	bs, acls := known(g.Snapshot())
 	for i := range q.Filters {
 		n, r := &q.Filters[i], &a.Results[i]
 		f := filter{n.ResourceType, n.ResourceName, n.ResourcePatternType, n.Principal, n.Host,
@@ -104,7 +104,9 @@ func Delete(g *auth.Gate, c front.Cluster, q *kmsg.DeleteACLsRequest, answer fun
 			m.ResourceType, m.ResourceName, m.ResourcePatternType = b.kind, b.name, b.pattern
 			m.Principal, m.Host, m.Operation, m.PermissionType = b.principal, b.host, b.op, b.permission
 			r.MatchingACLs = append(r.MatchingACLs, m)
-			changes.add(auth.RemoveRules(ids[j]))
+			for _, change := range acls[j].Remove() {
+				changes.add(change)
+			}
 		}
 	}
 	put(c, changes.all, func(code int16, why *string) {

@@ -1,9 +1,6 @@
 package acl
 
 import (
-	"cmp"
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -14,13 +11,11 @@ import (
 	"trine/internal/front/auth"
 )
 
-// What stands for all, for who gives no name, and for the cluster.
+// What stands for all, for a user, and for the cluster.
 const (
 	all         = "*"
 	userPrefix  = "User:"
-	anonymous   = "ANONYMOUS"
 	clusterName = "kafka-cluster"
-	rulePrefix  = "acl/" // of the documents that bindings stand in
 )
 
 // binding is one entry of an access control list.
@@ -96,16 +91,10 @@ func (b *binding) rule() (r auth.Rule, wrong string) {
 		return r, fmt.Sprintf("Invalid permissionType %d", b.permission)
 	}
 	user, ok := strings.CutPrefix(b.principal, userPrefix)
-	switch {
-	case !ok || user == "":
+	if !ok || user == "" {
 		return r, "Could not parse principal from `" + b.principal + "`: expected User:NAME"
-	case user == all:
-		r.Everyone = true
-	case user == anonymous:
-		r.Principals = []string{""}
-	default:
-		r.Principals = []string{user}
 	}
+	r.SetUser(user)
 	if b.host != all {
 		a, err := netip.ParseAddr(b.host)
 		if err != nil {
@@ -117,48 +106,27 @@ func (b *binding) rule() (r auth.Rule, wrong string) {
 	return r, ""
 }
 
-// id names the document that a binding stands in.
-func (b *binding) id() string {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%d %q %d %q %q %d %d", b.kind, b.name, b.pattern,
-		b.principal, b.host, b.op, b.permission))
-	return rulePrefix + hex.EncodeToString(sum[:16])
-}
-
-// bound gives the binding that a rule was made of.
-func bound(r *auth.Rule) (b binding, ok bool) {
-	if len(r.Types) != 1 || len(r.Ops) > 1 || len(r.Hosts) > 1 || len(r.Principals) > 1 {
-		return b, false
-	}
+// bound returns an ACL as a binding. It reports false if Kafka has no such resource type.
+func bound(a *auth.ACL) (b binding, ok bool) {
+	r := &a.Rule
 	b = binding{name: r.Pattern.Text, pattern: kmsg.ACLResourcePatternTypeLiteral,
-		principal: userPrefix + all, host: all, op: kmsg.ACLOperationAll,
+		principal: userPrefix + a.User, host: a.Host, op: kmsg.ACLOperationAll,
 		permission: kmsg.ACLPermissionTypeAllow}
 	for k, t := range types {
-		if t == r.Types[0] {
+		if slices.Contains(r.Types, t) {
 			b.kind = k
 		}
 	}
 	if r.Pattern.Kind == auth.Prefix {
 		b.pattern = kmsg.ACLResourcePatternTypePrefixed
 	}
-	if len(r.Ops) == 1 {
-		for k, op := range ops {
-			if op == r.Ops[0] {
-				b.op = k
-			}
+	for k, op := range ops {
+		if slices.Contains(r.Ops, op) {
+			b.op = k
 		}
 	}
 	if r.Effect == auth.Deny {
 		b.permission = kmsg.ACLPermissionTypeDeny
-	}
-	if !r.Everyone && len(r.Principals) == 1 {
-		if b.principal = userPrefix + r.Principals[0]; r.Principals[0] == "" {
-			b.principal = userPrefix + anonymous
-		}
-	}
-	if len(r.Hosts) == 1 {
-		if b.host = r.Hosts[0].Addr().String(); !r.Hosts[0].IsSingleIP() { // another protocol's
-			b.host = r.Hosts[0].String()
-		}
 	}
 	if b.kind == kmsg.ACLResourceTypeCluster && b.name == "" {
 		b.name = clusterName
@@ -209,20 +177,12 @@ func (f *filter) fitsName(b *binding) bool {
 	return f.name == nil || *f.name == b.name
 }
 
-// known are the bindings that there are, in order of their resources, each with the
-// document it stands in.
-func known(s *auth.Snapshot) (bs []binding, ids []string) {
-	rules := s.Rules(rulePrefix)
-	order := func(a, b *auth.Rule) int {
-		return cmp.Or(cmp.Compare(a.Types[0], b.Types[0]), cmp.Compare(a.Pattern.Text, b.Pattern.Text),
-			cmp.Compare(a.Pattern.Kind, b.Pattern.Kind))
-	}
-	rules = slices.DeleteFunc(rules, func(n auth.Named) bool { return len(n.Types) != 1 })
-	slices.SortStableFunc(rules, func(a, b auth.Named) int { return order(&a.Rule, &b.Rule) })
-	for i := range rules {
-		if b, ok := bound(&rules[i].Rule); ok {
-			bs, ids = append(bs, b), append(ids, rules[i].ID)
+// known returns all bindings in the order of their resources, and the ACL of each.
+func known(s *auth.Snapshot) (bs []binding, acls []auth.ACL) {
+	for _, a := range s.ACLs() {
+		if b, ok := bound(&a); ok {
+			bs, acls = append(bs, b), append(acls, a)
 		}
 	}
-	return bs, ids
+	return bs, acls
 }

@@ -28,10 +28,11 @@ func TestABindingComesBackFromItsRule(t *testing.T) {
 			}
 			return
 		}
-		if _, err := auth.PutRules(b.id(), []auth.Rule{r}); err != nil {
+		if _, err := auth.PutACL(r); err != nil {
 			t.Fatal(err)
 		}
-		if back, ok := bound(&r); !ok || back != b {
+		a, _ := auth.ACLOf(r)
+		if back, ok := bound(&a); !ok || back != b {
 			t.Fatalf("%+v comes back as %+v", b, back)
 		}
 	})

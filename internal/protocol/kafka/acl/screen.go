@@ -29,8 +29,11 @@ type Asker struct {
 	Name    func(topic [16]byte) *string // nil: no such topic
 	Creates bool                         // topics are made when they are asked about
 
-	Denied *auth.Need // if not nil, receives the last permission that May denied
+	Denied *[]auth.Need // if not nil, receives the first permissions that May denies
 }
+
+// deniedMax bounds Asker.Denied. Only the first error in a response is explained.
+const deniedMax = 16
 
 // May says whether the asker may do op.
 func (a *Asker) May(op auth.Op, t auth.Type, name string) bool {
@@ -38,8 +41,8 @@ func (a *Asker) May(op auth.Op, t auth.Type, name string) bool {
 	if a.Rules == nil || a.Rules.Decide(a.Who, need).Allowed {
 		return true
 	}
-	if a.Denied != nil {
-		*a.Denied = need
+	if a.Denied != nil && len(*a.Denied) < deniedMax {
+		*a.Denied = append(*a.Denied, need)
 	}
 	return false
 }

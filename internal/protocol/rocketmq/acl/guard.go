@@ -1,6 +1,7 @@
 package acl
 
 import (
+	"cmp"
 	"encoding/base64"
 	"errors"
 	"slices"
@@ -50,7 +51,7 @@ const (
 type Guard struct {
 	free    *auth.Snapshot // by these rules who gives no name may do what is not kept back
 	refused uint64         // the gate's revision when a request was last refused
-	why     string         // that was so
+	last    *refusal       // that was so
 	asks    bool           // it waits to be judged again
 	who     auth.Principal // of the present request
 	nobody  auth.Principal // who gives no name, while free is set
@@ -74,6 +75,25 @@ type refusal struct {
 	code  int
 	why   string
 	named bool // another user or rule, of which this node has not heard yet, may change it
+
+	denial *auth.Denial // the missing permission, if that is the cause
+}
+
+// denied returns the refusal for a missing permission.
+func denied(d *auth.Denial) *refusal { return &refusal{named: true, denial: d} }
+
+// send answers the present request.
+func (r *refusal) send(c *remoting.Conn) {
+	if r.denial != nil {
+		Deny(c, c.Ask(), r.denial)
+		return
+	}
+	c.Fail(r.code, r.why)
+}
+
+// Deny answers a request for which the client lacks a permission, and records the refusal.
+func Deny(c *remoting.Conn, a remoting.Ask, d *auth.Denial) {
+	c.Refuse(a, wire.NoPermission, Remark(d), d.Refusal(""))
 }
 
 // Admit says whether the present request may be served. One that may not be is answered,
@@ -85,7 +105,7 @@ func (s *Server) Admit(g *Guard, c *remoting.Conn) bool {
 	known := s.o.Gate.Revision()
 	if c.Again { // on the node's loop: nothing is hashed there for those who are just refused
 		if g.asks = false; known == g.refused {
-			c.Fail(wire.NoPermission, g.why)
+			g.last.send(c)
 			return false
 		}
 	}
@@ -94,12 +114,11 @@ func (s *Server) Admit(g *Guard, c *remoting.Conn) bool {
 		return true
 	}
 	if r.named && !c.Again && !g.asks && c.FrameBytes() <= againBytesMax {
-		g.asks, g.refused, g.why = true, known, r.why
+		g.asks, g.refused, g.last = true, known, r
 		c.AfterSync()
 		return false
 	}
-
-	c.Fail(r.code, r.why)
+	r.send(c)
 	return false
 }
 
@@ -125,7 +144,7 @@ func (s *Server) judge(g *Guard, c *remoting.Conn) *refusal {
 	case err != nil && len(key) == 0:
 		return &refusal{code: wire.NoPermission, why: noName}
 	case err != nil:
-		return &refusal{wire.NoPermission, refusedAs(string(key), err), true}
+		return &refusal{code: wire.NoPermission, why: refusedAs(string(key), err), named: true}
 	}
 	g.who = who
 	if rules.Free(who) {
@@ -137,42 +156,39 @@ func (s *Server) judge(g *Guard, c *remoting.Conn) *refusal {
 		return &refusal{code: wire.NoPermission, why: badBody}
 	}
 	for _, n := range ns {
-		d := rules.Decide(who, n)
-		if d.Allowed && c.Cmd.Code == wire.QueryMessage && !rules.Explicit(who, n) {
+		d := rules.Denial(who, n)
+		if d == nil && c.Cmd.Code == wire.QueryMessage && !rules.Explicit(who, n) {
 			// The answer contains messages, so the right to describe that comes with Pub is not enough.
-			d = rules.Decide(who, auth.Need{Resource: n.Resource, Op: auth.Read})
+			d = rules.Denial(who, auth.Need{Resource: n.Resource, Op: auth.Read})
 		}
-		if !d.Allowed {
-			return &refusal{wire.NoPermission, s.denied(who, n, d), true}
+		if d != nil {
+			return denied(d)
 		}
 	}
 	return nil
 }
 
-// Later judges who sent the present request once its work has shown the topic that it is
-// about: "" where he may do op with it, else why not.
-func (s *Server) Later(g *Guard) func(topic string, op auth.Op) (why string) {
+// Later returns a function that authorizes the sender of the present request once the topic is known.
+func (s *Server) Later(g *Guard) func(topic string, op auth.Op) *auth.Denial {
 	who := g.who
-	return func(topic string, op auth.Op) string { return s.Denial(who, auth.Queue, topic, op) }
+	return func(topic string, op auth.Op) *auth.Denial { return s.Denial(who, auth.Queue, topic, op) }
 }
 
-// Denial returns why a user may perform none of ops on a topic or group, or "" if one is allowed.
-func (s *Server) Denial(who auth.Principal, kind auth.Type, name string, ops ...auth.Op) (why string) {
+// Denial returns nil if a user may perform one of ops on a topic or group, and otherwise the denial of the last one.
+func (s *Server) Denial(who auth.Principal, kind auth.Type, name string, ops ...auth.Op) (d *auth.Denial) {
 	if s.o.Gate == nil {
-		return ""
+		return nil
 	}
 	for _, op := range ops {
-		why = ""
+		d = nil
 		for _, n := range resource(kind, name, op) {
-			if d := s.o.Gate.Snapshot().Decide(who, n); !d.Allowed {
-				why = s.denied(who, n, d)
-			}
+			d = cmp.Or(d, s.o.Gate.Snapshot().Denial(who, n))
 		}
-		if why == "" {
+		if d == nil {
 			break
 		}
 	}
-	return why
+	return d
 }
 
 // refusedAs says why a user is not let in: whoever does not know the password learns nothing.
@@ -225,12 +241,12 @@ func (g *Guard) signed(c *wire.Command, without string) [][]byte {
 	return append(text, c.Body)
 }
 
-// denied says what may not be, in RocketMQ's words.
-func (s *Server) denied(who auth.Principal, n auth.Need, d auth.Decision) string {
+// Remark returns RocketMQ's text for a missing permission, followed by Trine's explanation.
+func Remark(d *auth.Denial) string {
 	why := "no matched policies."
 	if d.Why == auth.DeniedBy {
 		why = "the decision is deny."
 	}
-	return subjectOf(who.User) + " has no permission to access " + resourceOf(n.Resource) + " from " +
-		who.Addr.String() + ", " + why
+	return subjectOf(d.Who.User) + " has no permission to access " + resourceOf(d.Need.Resource) + " from " +
+		d.Who.Addr.String() + ", " + why + " Trine: " + d.Message()
 }

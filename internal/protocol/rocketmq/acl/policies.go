@@ -78,7 +78,7 @@ func (s *Server) putPolicies(c *remoting.Conn) {
 // replace appends the changes that take old rules away and put new ones.
 func replace(cs, old []core.Change, rules []auth.Rule) []core.Change {
 	for _, r := range rules {
-		put, err := auth.PutRules(idOf(&r), []auth.Rule{r})
+		put, err := auth.PutACL(r)
 		core.Assert(err == nil, "failed to build rule from validated policy: %v", err)
 		same := func(c core.Change) bool { return c.Key == put.Key }
 		old, cs = slices.DeleteFunc(old, same), append(slices.DeleteFunc(cs, same), put)

@@ -2,9 +2,6 @@ package acl
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"encoding/hex"
-	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
@@ -12,16 +9,6 @@ import (
 	"trine/internal/core"
 	"trine/internal/front/auth"
 )
-
-// A rule stands in a document of its own for each action and each network, so that the
-// tools of other protocols show and remove it too, whose entries say no more than that.
-const rulePrefix = "acl/"
-
-func idOf(r *auth.Rule) string {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q", []any{r.Effect, r.Principals, r.Hosts, r.Types, r.Pattern,
-		r.Ops}))
-	return rulePrefix + "rocket-" + hex.EncodeToString(sum[:16])
-}
 
 // What there may be for all.
 const (
@@ -70,18 +57,11 @@ func about(key string) (types []auth.Type, p auth.Pattern, ok bool) {
 		if !strings.EqualFold(k.name, kind) {
 			continue
 		}
-		prefix, starred := strings.CutSuffix(name, all)
-		switch {
+		switch p = auth.ParsePattern(name); {
 		case name == "":
-			return nil, p, false
+			return nil, auth.Pattern{}, false
 		case k.of == auth.Cluster: // there is one
 			p = auth.Pattern{Kind: auth.Any}
-		case name == all:
-			p = auth.Pattern{Kind: auth.Any, Text: all}
-		case starred:
-			p = auth.Pattern{Kind: auth.Prefix, Text: prefix}
-		default:
-			p = auth.Pattern{Kind: auth.Literal, Text: name}
 		}
 		return []auth.Type{k.of}, p, true
 	}
@@ -133,9 +113,9 @@ func (e *entry) rules(user string) (rs []auth.Rule, err error) {
 		hosts = nil
 	}
 	for _, at := range e.From {
-		h, err := network(at)
+		h, err := auth.ParseHost(at)
 		if err != nil {
-			return nil, err
+			return nil, no("The source ip is invalid.")
 		}
 		hosts = append(hosts, []netip.Prefix{h})
 	}
@@ -173,19 +153,6 @@ func (e *entry) ops() (ops []auth.Op, every bool, err error) {
 	return ops, false, nil
 }
 
-// network reads an address, or a network of such.
-func network(at string) (netip.Prefix, error) {
-	if a, err := netip.ParseAddr(at); err == nil {
-		a = a.Unmap()
-		return netip.PrefixFrom(a, a.BitLen()), nil
-	}
-	p, err := netip.ParsePrefix(at)
-	if err != nil {
-		return p, no("The source ip is invalid.")
-	}
-	return p.Masked(), nil
-}
-
 // entriesOf gives what is said of one user alone, whoever's tool said it: an entry for each
 // resource, decision and set of networks.
 func entriesOf(known *auth.Snapshot, user string) (es []entry) {
@@ -195,10 +162,16 @@ func entriesOf(known *auth.Snapshot, user string) (es []entry) {
 	}
 	ops := map[from][]string{}
 	var order []from
-	for _, r := range rulesOf(known, user) {
+	rules := rulesOf(known, user)
+	slices.SortStableFunc(rules, func(a, b auth.Named) int { // the largest network first
+		return slices.CompareFunc(a.Hosts, b.Hosts, func(x, y netip.Prefix) int {
+			return cmp.Or(cmp.Compare(x.Bits(), y.Bits()), x.Addr().Compare(y.Addr()))
+		})
+	})
+	for _, r := range rules {
 		f := from{resource: key(&r.Rule), effect: r.Effect}
 		if len(r.Hosts) == 1 {
-			f.at = hostOf(r.Hosts[0])
+			f.at = auth.FormatHost(r.Hosts[0])
 		}
 		names := namesOf(&r.Rule)
 		if f.resource == "" || len(names) == 0 {
@@ -235,7 +208,7 @@ func entriesOf(known *auth.Snapshot, user string) (es []entry) {
 
 // rulesOf gives the rules that name one user and nobody else.
 func rulesOf(known *auth.Snapshot, user string) []auth.Named {
-	return slices.DeleteFunc(known.Rules(rulePrefix), func(r auth.Named) bool {
+	return slices.DeleteFunc(known.Rules(auth.ACLPrefix), func(r auth.Named) bool {
 		return r.Everyone || len(r.Principals) != 1 || r.Principals[0] != user || len(r.Hosts) > 1
 	})
 }
@@ -255,13 +228,6 @@ func removing(known *auth.Snapshot, user string, resource *string) (cs []core.Ch
 func named(resource string) string {
 	types, p, _ := about(resource)
 	return key(&auth.Rule{Types: types, Pattern: p})
-}
-
-func hostOf(p netip.Prefix) string {
-	if p.IsSingleIP() {
-		return p.Addr().String()
-	}
-	return p.String()
 }
 
 // namesOf gives the actions that a rule is about.

@@ -2,9 +2,12 @@ package proxy
 
 import (
 	"context"
+	"path"
 
-	"trine/internal/front"
+	"google.golang.org/grpc"
+
 	"trine/internal/front/auth"
+	"trine/internal/protocol/rocketmq/acl"
 	"trine/internal/protocol/rocketmq/proxy/v2"
 )
 
@@ -20,13 +23,13 @@ func (c *client) authorize(ctx context.Context, kind auth.Type, name string, ops
 	if err != nil {
 		return status(v2.Code_UNAUTHORIZED, err.Error())
 	}
-	why := c.s.front.Denial(ctx, who, kind, name, ops...)
-	if why == "" {
+	d := c.s.front.Denial(ctx, who, kind, name, ops...)
+	if d == nil {
 		return nil
 	}
-	c.s.o.Events.Refuse(front.Event{Protocol: Name, Client: c.info.Remote.String(), User: c.user,
-		Asked: string(ops[0]) + " " + name, Text: why})
-	return status(v2.Code_FORBIDDEN, why)
+	request, _ := grpc.Method(ctx)
+	c.s.o.Events.Refuse(d.Refusal(path.Base(request)+" "+name).Event(Name, c.info.Remote.String()))
+	return status(v2.Code_FORBIDDEN, acl.Remark(d))
 }
 
 // authorizeConsumer returns FORBIDDEN unless the client may consume all the topics in the group.

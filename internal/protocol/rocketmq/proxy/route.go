@@ -48,7 +48,8 @@ func (s *Server) QueryRoute(ctx context.Context, ask *v2.QueryRouteRequest) (*v2
 	if refused != nil {
 		return &v2.QueryRouteResponse{Status: refused}, nil
 	}
-	if denied := c.authorize(ctx, auth.Queue, s.topicName(ask.GetTopic()), auth.Write, auth.Read); denied != nil {
+	// Both producers and consumers ask for routes, so a refusal names describe, which they have in common.
+	if denied := c.authorize(ctx, auth.Queue, s.topicName(ask.GetTopic()), auth.Write, auth.Read, auth.Describe); denied != nil {
 		return &v2.QueryRouteResponse{Status: denied}, nil
 	}
 	t, wrong := s.topic(ctx, s.topicName(ask.GetTopic()))

@@ -272,8 +272,8 @@ func (s *session) TickAt(t core.Time) {
 
 // Refused has the node remember what the client was refused.
 func (s *session) Refused(r front.Refusal) {
-	s.c.s.o.Events.Refuse(front.Event{Protocol: Name, Client: s.info.Remote.String(), User: s.c.user, Asked: r.Asked,
-		Text: r.Text})
+	r.User = s.c.user
+	s.c.s.o.Events.Refuse(r.Event(Name, s.info.Remote.String()))
 }
 
 // Principal says who the client is. Its login was checked by each call.

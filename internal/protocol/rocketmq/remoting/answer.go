@@ -78,18 +78,24 @@ func (c *Conn) Fail(code int, remark string) { c.FailTo(c.Ask(), code, remark) }
 // FailTo answers a with a code and its reason.
 func (c *Conn) FailTo(a Ask, code int, remark string) {
 	if wire.Refuses(code) {
-		c.remember(a, remark)
-	}
-	if a.Oneway {
+		c.Refuse(a, code, remark, front.Refusal{Text: remark})
 		return
 	}
-	c.AnswerTo(a, code, remark)
-	c.End()
+	c.answerCode(a, code, remark)
 }
 
-// remember has the node remember what the client was refused.
-func (c *Conn) remember(a Ask, remark string) {
-	front.Refuse(c.W, front.Refusal{Asked: wire.RequestName(a.code), User: a.user, Text: remark})
+// Refuse answers a with a code and its reason, and records r as a refusal of that request.
+func (c *Conn) Refuse(a Ask, code int, remark string, r front.Refusal) {
+	r.Asked, r.User = wire.RequestName(a.code), a.user
+	front.Refuse(c.W, r)
+	c.answerCode(a, code, remark)
+}
+
+func (c *Conn) answerCode(a Ask, code int, remark string) {
+	if !a.Oneway {
+		c.AnswerTo(a, code, remark)
+		c.End()
+	}
 }
 
 // OK answers the present request with success and nothing else.

@@ -1,0 +1,155 @@
+package acls
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"trine/internal/core"
+	"trine/internal/front"
+	"trine/internal/front/auth"
+)
+
+// rulesMax bounds the rules that one request creates, and the permissions that one request checks.
+const rulesMax = 1000
+
+// Created is the response to a request that creates rules.
+type Created struct {
+	Items    []auth.ACL `json:"items"`   // all requested rules
+	Created  int        `json:"created"` // how many of them are new
+	Warnings []string   `json:"warnings,omitempty"`
+}
+
+// Create stores a rule for each combination of user, resource, operation and host, all or none of them.
+func Create(ctx context.Context, c front.Cluster, rules *auth.Snapshot, s *Selector) (*Created, error) {
+	requested, err := s.expand()
+	if err != nil {
+		return nil, err
+	}
+	existing := map[string]bool{}
+	for _, a := range rules.ACLs() {
+		existing[a.ID] = true
+	}
+	result := &Created{Warnings: s.warnings(rules)}
+	var changes []core.Change
+	for _, rule := range requested {
+		a, _ := auth.ACLOf(rule)
+		if slices.ContainsFunc(result.Items, func(b auth.ACL) bool { return b.ID == a.ID }) {
+			continue
+		}
+		result.Items = append(result.Items, a)
+		if existing[a.ID] {
+			continue
+		}
+		change, err := auth.PutACL(rule)
+		if err != nil {
+			return nil, invalid("%s", front.Why(err))
+		}
+		changes = append(changes, change)
+	}
+	result.Created = len(changes)
+	return result, apply(ctx, c, changes)
+}
+
+func apply(ctx context.Context, c front.Cluster, changes []core.Change) error {
+	if len(changes) == 0 {
+		return nil
+	}
+	_, err := front.Await(ctx, func(done func(core.Revision, error)) { c.Put(changes, done) })
+	return err
+}
+
+// expand returns the rules that s describes.
+func (s *Selector) expand() (rules []auth.Rule, err error) {
+	resources := s.resources()
+	if err := s.validateNew(resources); err != nil {
+		return nil, err
+	}
+	if s.Effect == auth.Deny && !s.hasOperations() {
+		s.Operations = []string{auth.AllOperations}
+	}
+	ops, err := s.operations(resources)
+	if err != nil {
+		return nil, err
+	}
+	hosts, err := s.hosts()
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range resources {
+		for _, op := range ops[r.kind] {
+			rule := auth.Rule{Effect: s.Effect, Types: []auth.Type{r.kind}, Pattern: r.pattern}
+			if op != everyOp {
+				rule.Ops = []auth.Op{op}
+			}
+			if len(rules)+len(s.Users)*len(hosts) > rulesMax {
+				return nil, invalid("too many rules in one request (maximum %d)", rulesMax)
+			}
+			for _, user := range s.users() {
+				rule.SetUser(user)
+				for _, rule.Hosts = range hosts {
+					rules = append(rules, rule)
+				}
+			}
+		}
+	}
+	return rules, nil
+}
+
+func (s *Selector) validateNew(resources []resource) error {
+	switch {
+	case s.Effect == "":
+		return invalid("an effect is required (allow or deny)")
+	case len(s.Users) == 0:
+		return invalid("a user is required")
+	case len(resources) == 0:
+		return errNoResource
+	}
+	for _, r := range resources {
+		if r.pattern == (auth.Pattern{Kind: auth.Literal, Text: auth.Wildcard}) {
+			return invalid(`the name "*" cannot be literal, because Kafka's tools treat it as a wildcard`)
+		}
+	}
+	return s.validate()
+}
+
+var errNoResource = invalid("a resource is required (use --topic, --group, --transactional-id or --cluster)")
+
+// hosts returns a value for Rule.Hosts for each selected host. The value for any host is nil.
+func (s *Selector) hosts() (all [][]netip.Prefix, err error) {
+	if len(s.Hosts) == 0 {
+		return [][]netip.Prefix{nil}, nil
+	}
+	for _, text := range s.Hosts {
+		if text == auth.Wildcard {
+			all = append(all, nil)
+			continue
+		}
+		host, err := auth.ParseHost(text)
+		if err != nil {
+			return nil, invalid("%v", err)
+		}
+		all = append(all, []netip.Prefix{host})
+	}
+	return all, nil
+}
+
+// warnings returns the reasons why new rules may not have the intended effect.
+func (s *Selector) warnings(rules *auth.Snapshot) (all []string) {
+	for _, user := range s.users() {
+		_, exists := rules.Account(user)
+		switch {
+		case user == auth.Wildcard || user == auth.AnonymousUser:
+		case !exists:
+			all = append(all, fmt.Sprintf("user %q does not exist; the rules apply to a certificate or token with "+
+				"that name, and to the user once it is created", user))
+		case rules.Administers(user):
+			all = append(all, fmt.Sprintf("user %q is an administrator, so access rules do not restrict it", user))
+		}
+	}
+	if s.Effect == auth.Allow && s.Consumer && len(s.Groups) == 0 {
+		all = append(all, "no group is specified; most consumers also need access to their consumer group")
+	}
+	return all
+}

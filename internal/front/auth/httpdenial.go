@@ -1,0 +1,49 @@
+package auth
+
+import (
+	"net/http"
+
+	"trine/internal/front"
+)
+
+// ManagementTag is the least that a user needs for the HTTP API. PolicymakerTag also allows changing policies.
+const (
+	ManagementTag  = "management"
+	PolicymakerTag = "policymaker"
+)
+
+// tagsAtLeast names each tag together with the tags that include it.
+var tagsAtLeast = map[string]string{
+	ManagementTag:    "the management, policymaker, monitoring or administrator tag",
+	PolicymakerTag:   "the policymaker or administrator tag",
+	MonitoringTag:    "the monitoring or administrator tag",
+	AdministratorTag: "the administrator tag",
+}
+
+// MissingTag returns the denial of an HTTP request that requires a tag other than those that p has.
+func MissingTag(p Principal, has []string, required string) *Denial {
+	return &Denial{Who: p, Decision: Decision{Why: NothingSaid}, tag: required, otherTags: has}
+}
+
+// ForHTTP returns the denial as it is reported for an HTTP request. There, access to the cluster is granted by tags.
+func (d *Denial) ForHTTP() *Denial {
+	if d.Why != NothingSaid || d.Need.Resource.Type != Cluster {
+		return d
+	}
+	account, _ := d.rules.AccountOf(d.Who)
+	if d.Need.Op == Describe {
+		return MissingTag(d.Who, account.Tags, MonitoringTag)
+	}
+	return MissingTag(d.Who, account.Tags, AdministratorTag)
+}
+
+// RecordDenial adds an event for a request from [Remembered] if err wraps a Denial that is not recorded yet.
+func RecordDenial(r *http.Request, err error) {
+	d := DenialIn(err)
+	events, ok := r.Context().Value(eventsKey{}).(*front.Events)
+	if !ok || d == nil || d.recorded {
+		return
+	}
+	d.recorded = true
+	events.Refuse(d.ForHTTP().Refusal(r.Method+" "+r.URL.Path).Event(HTTPName, r.RemoteAddr))
+}
