@@ -84,7 +84,7 @@ func (a *Admin) publish(c *side, v *monitor.Viewer, r *http.Request) (any, error
 var errNoQueues = &core.Error{Op: "access queue", Kind: core.Unavailable, Detail: "AMQP is disabled on this node; send the request to another node"}
 
 func by(v *monitor.Viewer, r *http.Request) monitor.User {
-	return monitor.User{Name: v.User, From: auth.InfoOf(r)}
+	return monitor.User{Principal: v.Principal, From: auth.InfoOf(r)}
 }
 
 // Purged counts the messages that are gone.

@@ -12,7 +12,6 @@ import (
 	"net"
 	"net/netip"
 	"runtime"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -307,20 +306,6 @@ func (g *Gate) mark(user, password string, a *account) (m [sha256.Size]byte) {
 	return m
 }
 
-// Enter says whether a user may use a tenant, for front ends that do not pass on
-// where the user comes from: rules for certain hosts allow nothing here.
-func (g *Gate) Enter(user, tenant string) bool {
-	if g.waits("enter") != nil {
-		return false
-	}
-	p := Principal{User: user}
-	s := g.Snapshot()
-	if slices.Contains(s.near, user) { // Login has judged where it comes from
-		p.Addr = netip.IPv6Loopback()
-	}
-	return s.Enter(p, tenant)
-}
-
 // Anonymous gives the principal for one who gives no name: Denied where a name is
 // needed.
 func (g *Gate) Anonymous(i front.Info) (Principal, error) {
@@ -337,12 +322,6 @@ func (g *Gate) Anonymous(i front.Info) (Principal, error) {
 
 // Account gives what is known of a user.
 func (g *Gate) Account(name string) (Account, bool) { return g.Snapshot().Account(name) }
-
-// Topic gives what a user may do with an exchange that goes by topics; nil: whatever
-// Permissions say.
-func (g *Gate) Topic(user, tenant, exchange string) *Topic {
-	return g.Snapshot().Topic(user, tenant, exchange)
-}
 
 // Addr gives the client's address; the zero Addr, which no host fits, where it has
 // none.

@@ -85,7 +85,7 @@ func TestGuestMayComeFromThisMachineOnly(t *testing.T) {
 	if a, ok := g.Account("guest"); !ok || a.Super || a.Tags[0] != "administrator" {
 		t.Errorf("guest is %+v", a)
 	}
-	if !g.Enter("guest", "/") || g.Enter("nobody", "/") {
+	if !g.MayEnter(local("guest"), "/") || g.MayEnter(local("nobody"), "/") {
 		t.Error("guest alone may enter")
 	}
 }
@@ -173,11 +173,11 @@ func TestPermissionsDecideWhatAUserMay(t *testing.T) {
 	if core.KindOf(err) != core.Denied || !strings.Contains(err.Error(), `read exchange "other"`) {
 		t.Errorf("each of several must pass: %v", err)
 	}
-	if !g.Enter("ann", "/") || g.Enter("ann", "second") {
+	if !g.MayEnter(local("ann"), "/") || g.MayEnter(local("ann"), "second") {
 		t.Error("ann may enter one tenant")
 	}
 	put(t, b, auth.Forbid("ann", "/"))
-	if g.Enter("ann", "/") || g.Check(ann, auth.Need{Resource: queue, Op: auth.Read}) == nil {
+	if g.MayEnter(local("ann"), "/") || g.Check(ann, auth.Need{Resource: queue, Op: auth.Read}) == nil {
 		t.Error("ann may do nothing any more")
 	}
 }
@@ -303,7 +303,7 @@ func TestNobodyEntersBeforeTheUsersAreKnown(t *testing.T) {
 		if _, err := g.Conversation(auth.Mechanisms[0], near); core.KindOf(err) != core.Unavailable {
 			t.Errorf("conversation: %v", err)
 		}
-		if err := g.Check(auth.Principal{}); core.KindOf(err) != core.Unavailable || g.Enter("guest", "/") {
+		if err := g.Check(auth.Principal{}); core.KindOf(err) != core.Unavailable || g.MayEnter(local("guest"), "/") {
 			t.Errorf("check: %v", err)
 		}
 	}
@@ -335,3 +335,6 @@ func TestNobodyEntersBeforeTheUsersAreKnown(t *testing.T) {
 		t.Errorf("a node that is alone knows its own copy: %v", err)
 	}
 }
+
+// local returns a local user who connects from this machine.
+func local(name string) auth.Principal { return auth.Principal{User: name, Addr: netip.IPv6Loopback()} }

@@ -88,8 +88,8 @@ func TestNamesInTopicPermissionsAreNoExpressions(t *testing.T) {
 		t.Fatal(err)
 	}
 	put(t, b, user(t, name, "one"), ch)
-	topic := g.Topic(name, `(`, "x/%2F")
-	if topic == nil || g.Topic(name, `(`, "x") != nil || g.Topic("other", `(`, "x/%2F") != nil {
+	topic := g.Snapshot().Topic(name, `(`, "x/%2F")
+	if topic == nil || g.Snapshot().Topic(name, `(`, "x") != nil || g.Snapshot().Topic("other", `(`, "x/%2F") != nil {
 		t.Fatal("it is not where it was put")
 	}
 	if !topic.MayWrite([]byte(`.*.(.k`)) || topic.MayWrite([]byte(`any.(.k`)) || topic.MayRead("") != true ||
@@ -103,7 +103,7 @@ func TestNamesInTopicPermissionsAreNoExpressions(t *testing.T) {
 		t.Errorf("no expression: %v", err)
 	}
 	put(t, b, g.Snapshot().RemoveUsers(name)...)
-	if len(g.Snapshot().Topics()) != 0 || g.Topic(name, `(`, "x/%2F") != nil {
+	if len(g.Snapshot().Topics()) != 0 || g.Snapshot().Topic(name, `(`, "x/%2F") != nil {
 		t.Error("a user's topics stay")
 	}
 }
@@ -117,7 +117,7 @@ func TestWhatGuestMayIsTakenAwayForGood(t *testing.T) {
 		}
 		return strings.Join(all, " ")
 	}
-	if grants() != "guest@/:.*" || !g.Enter("guest", "/") || g.Enter("guest", "/other") {
+	if grants() != "guest@/:.*" || !g.MayEnter(local("guest"), "/") || g.MayEnter(local("guest"), "/other") {
 		t.Fatalf("as installed: %q", grants())
 	}
 	permit, err := auth.Permit("guest", "/", auth.Permission{Configure: "^a"})
@@ -129,16 +129,16 @@ func TestWhatGuestMayIsTakenAwayForGood(t *testing.T) {
 		t.Errorf("narrowed: %q", grants())
 	}
 	put(t, b, auth.Forbid("guest", "/"))
-	if grants() != "" || g.Enter("guest", "/") {
+	if grants() != "" || g.MayEnter(local("guest"), "/") {
 		t.Errorf("taken away: %q", grants())
 	}
 	put(t, b, core.Change{Key: "gate/permission/guest//", Value: []byte(`{"v":99,"configure":".*"}`)})
-	if grants() != "" || g.Enter("guest", "/") {
+	if grants() != "" || g.MayEnter(local("guest"), "/") {
 		t.Errorf("by a document that cannot be read: %q", grants())
 	}
 	put(t, b, g.Snapshot().RemoveUsers("guest")...)
 	put(t, b, user(t, "guest", "other"))
-	if grants() != "" || g.Enter("guest", "/") {
+	if grants() != "" || g.MayEnter(local("guest"), "/") {
 		t.Errorf("guest, made anew, may do what the one as installed might: %q", grants())
 	}
 }
@@ -157,7 +157,7 @@ func TestLimitsOfAUser(t *testing.T) {
 			t.Errorf("%+v", a)
 		}
 	}
-	if g.Login("ann", "one", far) != nil || g.Login("guest", "guest", near) != nil || !g.Enter("guest", "/") {
+	if g.Login("ann", "one", far) != nil || g.Login("guest", "guest", near) != nil || !g.MayEnter(local("guest"), "/") {
 		t.Error("a limit took more than it should")
 	}
 	ch, err := g.Snapshot().LimitUser("ann", auth.ChannelsMax, nil)
@@ -186,7 +186,7 @@ func TestWhoAdministratesRulesWhereThereAreNoTenants(t *testing.T) {
 	if err := g.Check(of("adm"), auth.Need{Resource: topic, Op: auth.Create}); err != nil {
 		t.Error(err)
 	}
-	if g.Check(of("adm"), auth.Need{Resource: queue, Op: auth.Create}) == nil || g.Enter("adm", "/") {
+	if g.Check(of("adm"), auth.Need{Resource: queue, Op: auth.Create}) == nil || g.MayEnter(local("adm"), "/") {
 		t.Error("an administrator needs permissions in a tenant")
 	}
 	if g.Check(of("mon"), auth.Need{Resource: topic, Op: auth.Create}) == nil {
@@ -243,7 +243,7 @@ func TestAUserGoesWithAllThatWasSaidOfHim(t *testing.T) {
 	}
 	put(t, b, g.Snapshot().RemoveUsers("ann", "bob")...)
 	put(t, b, user(t, "ann", "two"), user(t, "bob", "two"))
-	if may("ann") != "all " || may("bob") != "all " || may("carl") != "abc all " || g.Enter("ann", "/") {
+	if may("ann") != "all " || may("bob") != "all " || may("carl") != "abc all " || g.MayEnter(local("ann"), "/") {
 		t.Errorf("later ann may read %s, bob %s, carl %s", may("ann"), may("bob"), may("carl"))
 	}
 }

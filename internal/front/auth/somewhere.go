@@ -1,8 +1,10 @@
 package auth
 
+import "trine/internal/front/auth/oauth"
+
 // Somewhere reports whether p may perform op on at least one resource of type t in a tenant. It is for deciding
-// which actions to offer, and must not authorize a request: it assumes that every regular expression other than
-// the empty one matches a name that no other rule denies.
+// which actions to offer, and must not authorize a request: it assumes that every scope, and every regular
+// expression other than the empty one, matches a name that no other rule denies.
 func (s *Snapshot) Somewhere(p Principal, op Op, t Type, tenant string) bool {
 	p.Addr = p.Addr.Unmap()
 	if d, known := s.known(&p); !known || d.Allowed {
@@ -11,7 +13,7 @@ func (s *Snapshot) Somewhere(p Principal, op Op, t Type, tenant string) bool {
 	need := Need{Resource{Type: t, Tenant: tenant}, op}
 	for _, rules := range [2][]*compiled{s.by[p.User], s.everyone} {
 		for _, r := range rules {
-			anyName := compiled{Rule: r.Rule}
+			anyName := *r
 			anyName.Pattern = Pattern{Kind: Any}
 			if r.Effect != Allow || !anyName.fits(&p, &need) {
 				continue
@@ -28,6 +30,9 @@ func (s *Snapshot) Somewhere(p Principal, op Op, t Type, tenant string) bool {
 				return true
 			}
 		}
+	}
+	if scopeGrants(p.Token, need, func(granted oauth.Permission) bool { return p.Token.AllowsSome(granted, tenant) }) {
+		return true
 	}
 	need.Resource.Name = "\x00"
 	return s.Decide(p, need).Allowed

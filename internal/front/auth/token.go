@@ -67,13 +67,18 @@ func (s *Snapshot) IsAdministrator(p Principal) bool {
 // may not connect from its address, or its token has expired.
 func (s *Snapshot) Admits(p Principal) error { return s.comes(p) }
 
-// scopeAllows reports whether a token's scopes allow a need. Scopes apply to queues and exchanges in virtual hosts.
+// scopeAllows reports whether a token's scopes allow a need. t may be nil.
 func scopeAllows(t *oauth.Token, n Need) bool {
+	return t != nil && scopeGrants(t, n, func(p oauth.Permission) bool { return t.Allows(p, n.Resource.Tenant, n.Resource.Name) })
+}
+
+// scopeGrants calls allows with the permissions that would satisfy a need. Scopes apply only to queues and exchanges
+// in virtual hosts.
+func scopeGrants(t *oauth.Token, n Need, allows func(oauth.Permission) bool) bool {
 	r := n.Resource
 	if t == nil || r.Tenant == "" || r.Type != Queue && r.Type != Exchange {
 		return false
 	}
-	allows := func(p oauth.Permission) bool { return t.Allows(p, r.Tenant, r.Name) }
 	switch n.Op {
 	case Create, Alter, Delete:
 		return allows(oauth.Configure)

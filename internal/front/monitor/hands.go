@@ -31,9 +31,9 @@ type Queues interface {
 	Move(ctx context.Context, by User, vhost, from, to string, until time.Time) (moved, left int64, err error)
 }
 
-// User is for whom something is done, and from where he asks.
+// User is the caller on whose behalf an operation runs, and the caller's connection.
 type User struct {
-	Name string
+	auth.Principal
 	From front.Info
 }
 

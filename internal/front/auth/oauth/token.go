@@ -89,6 +89,11 @@ func (t *Token) Allows(p Permission, vhost, name string) bool {
 	return slices.ContainsFunc(t.grants, func(g grant) bool { return g.covers(p, vhost, name) })
 }
 
+// AllowsSome reports whether a scope grants a permission for any name in a virtual host.
+func (t *Token) AllowsSome(p Permission, vhost string) bool {
+	return slices.ContainsFunc(t.grants, func(g grant) bool { return g.permission == p && g.vhost.match(vhost, vhost) })
+}
+
 func (g *grant) covers(p Permission, vhost, name string) bool {
 	return g.permission == p && g.vhost.match(vhost, vhost) && g.name.match(name, vhost)
 }

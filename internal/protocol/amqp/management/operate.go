@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/front/interop"
 	"trine/internal/front/monitor"
 	"trine/internal/protocol/amqp"
@@ -33,7 +32,7 @@ func (s *server) Redelivered(ctx context.Context, vhost, queue string) (rate flo
 }
 
 func (s *server) open(by monitor.User, vhost string) *amqp.LocalConn {
-	return amqp.OpenLocal(s.f, auth.Principal{User: by.Name}, vhost, by.From)
+	return amqp.OpenLocal(s.f, by.Principal, vhost, by.From)
 }
 
 // Publish puts a message into a queue.

@@ -56,7 +56,7 @@ func TestStreamQueuesShowTheirMessagesAndConsumers(t *testing.T) {
 func operator(name string) monitor.User {
 	r := httptest.NewRequest("GET", "/", nil)
 	r.RemoteAddr = "127.0.0.1:9"
-	return monitor.User{Name: name, From: auth.InfoOf(r)}
+	return monitor.User{Principal: auth.Principal{User: name}, From: auth.InfoOf(r)}
 }
 
 func TestMessagesMoveToAnotherQueue(t *testing.T) {
