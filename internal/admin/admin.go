@@ -66,6 +66,7 @@ func New(log *slog.Logger) *Admin {
 	a.mux.HandleFunc("DELETE /api/login", logOut)
 	a.mux.HandleFunc("GET /api/trine/v1/nodes", a.serve(auth.Describe, a.nodes))
 	a.mux.HandleFunc("GET /api/trine/v1/events", a.serve(auth.Describe, a.recent))
+	a.mux.HandleFunc("GET /api/trine/v1/oauth/keys", a.serve(auth.Describe, a.oauthKeys))
 	a.mux.HandleFunc("GET /api/trine/v1/cluster", a.serve(auth.Describe, a.cluster))
 	a.mux.HandleFunc("POST /api/trine/v1/cluster/version", a.serve(auth.Alter, a.raise))
 	a.mux.HandleFunc("PUT /api/trine/v1/cluster/failure-timeout", a.serve(auth.Alter, a.setFailureTimeout))

@@ -48,11 +48,12 @@ type config struct {
 
 	protocols []protocol.Settings // in the order of protocols; in the file each has a table of its own
 
-	adopted   []*configimport.Line // what became of the variables of other brokers' images
-	unused    []string             // keys of settings without an effect in this role
-	emptyFile bool                 // the configuration file contains no settings
-	volatile  bool                 // the drill's: what is not flushed is lost with the process
-	faultFile string               // for drills: the file that stalls or slows the disk
+	adopted      []*configimport.Line // what became of the variables of other brokers' images
+	unused       []string             // keys of settings without an effect in this role
+	oauthRemarks []*configimport.Line // OAuth settings of other brokers that have no effect, or a different one
+	emptyFile    bool                 // the configuration file contains no settings
+	volatile     bool                 // the drill's: what is not flushed is lost with the process
+	faultFile    string               // for drills: the file that stalls or slows the disk
 }
 
 // The roles that a process may have.

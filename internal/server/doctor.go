@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"log/slog"
 	"maps"
 	"net"
 	"os"
@@ -14,6 +15,7 @@ import (
 
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
+	"trine/internal/front/auth/oauth"
 	"trine/internal/server/doctor"
 )
 
@@ -25,8 +27,8 @@ func DoctorCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "doctor",
 		Short: "Diagnose problems with a node's configuration and host",
-		Long: "Check a node's addresses, ports, certificates, clocks, disk, resource limits and roles, and suggest a fix\n" +
-			"for each problem. The node does not have to be running.\n\n" +
+		Long: "Check a node's addresses, ports, certificates, OAuth keys, clocks, disk, resource limits and roles, and\n" +
+			"suggest a fix for each problem. The node does not have to be running.\n\n" +
 			"Run this command on the node's host, as the user that runs the node, with the same configuration file,\n" +
 			"environment variables and flags as trine serve. The command connects only to the nodes of this cluster.\n" +
 			"As in trine serve, --http specifies the local node's listen address; it cannot be used to check a remote node.\n\n" +
@@ -70,7 +72,11 @@ func (c *config) examine(asking *remote.Client) (found []doctor.Finding) {
 		found = append(found, doctor.Finding{Level: doctor.Warning, About: about, What: "unknown environment variable " + name,
 			Do: "rename it to " + wrong[name]})
 	}
-	if err := errors.Join(c.asWitness(), c.check()); err != nil {
+	err := errors.Join(c.asWitness(), c.check())
+	if err == nil {
+		_, err = oauth.New(c.OAuth, slog.New(slog.DiscardHandler))
+	}
+	if err != nil {
 		return append(found, doctor.Finding{Level: doctor.Problem, About: about, What: "the node cannot start: " + err.Error(),
 			Do: "correct the setting"})
 	}
@@ -85,7 +91,7 @@ func (c *config) patient(asking *remote.Client) *doctor.Node {
 	memory, _ := c.memoryMax() // checked before
 	n := &doctor.Node{Number: c.Node, Data: c.Data, Advertise: c.Advertise, Reserve: diskReserve, Memory: memory,
 		Machine: machineMemory(), Peers: map[int]string{}, Cert: c.TLS.Cert, Key: c.TLS.Key, CA: c.TLS.CA,
-		ClientsCA: c.TLS.ClientsCA}
+		ClientsCA: c.TLS.ClientsCA, OAuth: c.OAuth.Enabled()}
 	peers, _ := c.peers() // likewise
 	for id, at := range peers {
 		n.Peers[int(id)] = at

@@ -74,10 +74,14 @@ func (s *source) flags(cmd *cobra.Command) {
 // read reads the file, where there is one.
 func (s *source) read() (config, error) {
 	c := s.config
-	if s.unread != nil || s.file == "" {
-		return c, s.unread
+	err := s.unread
+	if err == nil && s.file != "" {
+		err = c.load(s.file, s.given)
 	}
-	return c, c.load(s.file, s.given)
+	if err == nil {
+		err = c.adoptOAuthSettings()
+	}
+	return c, err
 }
 
 // misspelled returns the variables that look like a setting and are none, each with the setting. Some are named

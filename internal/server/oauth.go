@@ -9,6 +9,9 @@ import (
 // startOAuth returns the verifier of OAuth tokens, or nil if they are not configured. The verifier fetches the
 // provider's keys in the background until stop is called, so a node starts even if the provider is down.
 func (s *server) startOAuth() (v *oauth.Verifier, stop func(), err error) {
+	for _, l := range s.config.oauthRemarks {
+		s.log.Warn("OAuth setting has no effect or a different effect in Trine", "setting", l.Name, "why", l.Why)
+	}
 	v, err = oauth.New(s.config.OAuth, s.log)
 	if v == nil {
 		return nil, func() {}, err

@@ -18,6 +18,7 @@ func (c *converter) convertRabbitMQ() {
 	c.rabbitHTTP()
 	c.rabbitTLS()
 	c.rabbitUsers()
+	c.rabbitOAuth()
 	c.rabbitMemory()
 	c.rabbitLogLevel()
 	c.passThrough("amqp", func(b protocol.Borrowed) error {
@@ -46,9 +47,9 @@ var rabbitRules = []rule{
 		`(management|prometheus)\.(ssl|tcp)\.(backlog|compress|max_.*|.*_timeout)|(secure|update)\.password`, "", Skipped,
 		"applies only to RabbitMQ's internals"},
 	{`auth_backends\.\d+(\.auth[nz])?`, "internal|rabbit_auth_backend_internal", Skipped, sameBehavior},
-	{`auth_backends\..*|auth_(ldap|http|oauth2)\..*|management\.oauth_.*|ldap\..+|enable\.ldap`, "false|no", Skipped, sameBehavior},
-	{`auth_backends\..*|auth_(ldap|http|oauth2)\..*|management\.oauth_.*|ldap\..+|enable\.ldap`, "", Unresolved,
-		"Trine does not support external authentication backends; create users with trine user create, or load them with --definitions"},
+	{`auth_backends\..*|auth_(ldap|http)\..*|management\.oauth_.*|ldap\..+|enable\.ldap`, "false|no", Skipped, sameBehavior},
+	{`auth_backends\..*|auth_(ldap|http)\..*|management\.oauth_.*|ldap\..+|enable\.ldap`, "", Unresolved,
+		"Trine supports only local users and OAuth 2 tokens; create users with trine user create, or load them with --definitions"},
 	{`definitions\.import_backend`, "local_filesystem|local|rabbit_definitions_import_local_filesystem", Skipped, sameBehavior},
 	{`password_hashing_module`, "rabbit_password_hashing_sha256", Skipped, sameBehavior},
 	{`anonymous_login_(user|pass)`, "guest", Skipped, sameBehavior},

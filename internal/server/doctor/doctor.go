@@ -24,7 +24,7 @@ const (
 // Finding is one thing that was looked at.
 type Finding struct {
 	Level Level  `json:"level"`
-	About string `json:"about"` // configuration, addresses, certificates, clocks, disk, limits, roles
+	About string `json:"about"` // configuration, addresses, certificates, oauth, clocks, disk, limits, roles
 	What  string `json:"what"`
 	Do    string `json:"do,omitempty"` // what to do about it
 }
@@ -50,6 +50,8 @@ type Node struct {
 
 	Cert, Key, CA, ClientsCA string
 
+	OAuth bool // the node accepts OAuth tokens
+
 	HTTP *remote.Client // asks the node; nil: it has no HTTP
 }
 
@@ -66,7 +68,7 @@ type examination struct {
 // Examine looks at everything.
 func Examine(ctx context.Context, n *Node) []Finding {
 	e := &examination{Node: n, ctx: ctx}
-	for _, step := range []func(){e.addresses, e.certificates, e.cluster, e.disk, e.limits} {
+	for _, step := range []func(){e.addresses, e.certificates, e.cluster, e.oauthKeys, e.disk, e.limits} {
 		step()
 	}
 	return e.found
