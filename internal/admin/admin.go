@@ -52,6 +52,7 @@ type Admin struct {
 func New(log *slog.Logger) *Admin {
 	a := &Admin{log: log, mux: http.NewServeMux(), events: front.NewEvents(nil),
 		roster: front.NewRoster()}
+	a.events.Log = log
 	a.parts.Ask = a.askDetails
 	a.guarded = http.NewCrossOriginProtection().Handler(forBrowsers(a.mux))
 	a.mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) {
@@ -94,6 +95,7 @@ func New(log *slog.Logger) *Admin {
 	a.mux.HandleFunc("DELETE /api/trine/v1/client", a.view(a.endClient))
 	a.mux.HandleFunc("POST "+endClientPath, a.answer(a.endForNode))
 	a.routeDrills()
+	a.routeAccessRules()
 	a.mux.HandleFunc("GET /api/trine/v1/group", a.view(a.group))
 	a.mux.HandleFunc("DELETE /api/trine/v1/group", a.view(a.deleteGroup))
 	a.mux.HandleFunc("POST /api/trine/v1/group/offsets", a.view(a.resetGroup))
@@ -207,6 +209,7 @@ func (a *Admin) answer(fn func(*side, *http.Request) (any, error)) http.HandlerF
 		}
 		w.Header().Set("Content-Type", "application/json")
 		if err != nil {
+			auth.RecordDenial(r, err)
 			if errors.As(err, &stranger{}) {
 				w.Header().Set("WWW-Authenticate", `Basic realm="Trine"`)
 			}

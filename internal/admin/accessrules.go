@@ -1,0 +1,69 @@
+package admin
+
+import (
+	"net/http"
+
+	"trine/internal/admin/acls"
+	"trine/internal/front"
+	"trine/internal/front/auth"
+)
+
+// routeAccessRules adds the routes of `trine acl`. They require the same permissions as Kafka's ACL requests.
+func (a *Admin) routeAccessRules() {
+	const path = "/api/trine/v1/acls"
+	a.mux.HandleFunc("GET "+path, a.serve(auth.Describe, readRules(func(rules *auth.Snapshot, s *acls.Selector) (any, error) {
+		return acls.List(rules, s, false)
+	})))
+	a.mux.HandleFunc("GET "+path+"/effective", a.serve(auth.Describe, readRules(func(rules *auth.Snapshot, s *acls.Selector) (any, error) {
+		return acls.List(rules, s, true)
+	})))
+	a.mux.HandleFunc("GET "+path+"/check", a.serve(auth.Describe, readRules(func(rules *auth.Snapshot, s *acls.Selector) (any, error) {
+		return acls.Check(rules, s)
+	})))
+	a.mux.HandleFunc("POST "+path, a.serve(auth.Alter, createRules))
+	a.mux.HandleFunc("DELETE "+path, a.serve(auth.Alter, deleteRules))
+}
+
+// readRules returns a handler that passes the query string and the current rules to read.
+func readRules(read func(*auth.Snapshot, *acls.Selector) (any, error)) func(*side, *http.Request) (any, error) {
+	return func(c *side, r *http.Request) (any, error) {
+		s, err := acls.ParseQuery(r.URL.RawQuery)
+		if err != nil {
+			return nil, err
+		}
+		_ = front.Agreed(r.Context(), c.Cluster()) // without a quorum, this node enforces the rules that it has
+		return read(c.gate.Snapshot(), s)
+	}
+}
+
+func createRules(c *side, r *http.Request) (any, error) {
+	var s acls.Selector
+	if err := decode(r, &s); err != nil {
+		return nil, err
+	}
+	rules, err := c.latestRules(r)
+	if err != nil {
+		return nil, err
+	}
+	return acls.Create(r.Context(), c.Cluster(), rules, &s)
+}
+
+func deleteRules(c *side, r *http.Request) (any, error) {
+	s, err := acls.ParseQuery(r.URL.RawQuery)
+	if err != nil {
+		return nil, err
+	}
+	rules, err := c.latestRules(r)
+	if err != nil {
+		return nil, err
+	}
+	return acls.Delete(r.Context(), c.Cluster(), rules, s)
+}
+
+// latestRules returns the rules after this node has applied all committed changes.
+func (s *side) latestRules(r *http.Request) (*auth.Snapshot, error) {
+	_, err := front.Await(r.Context(), func(done func(struct{}, error)) {
+		s.Cluster().Sync(func(err error) { done(struct{}{}, err) })
+	})
+	return s.gate.Snapshot(), err
+}
