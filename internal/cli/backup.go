@@ -24,9 +24,6 @@ import (
 	"trine/internal/cli/term"
 )
 
-// backupSuffix is what files in a directory of backups end with.
-const backupSuffix = ".trinebackup"
-
 // BackupCommand returns trine backup and its subcommands.
 func BackupCommand() *cobra.Command {
 	cmd := &cobra.Command{
@@ -100,19 +97,16 @@ func backupCreateCommand() *cobra.Command {
 				}
 				return err
 			}
-			return reported(&wrote{File: out.path, contents: contents, Bytes: out.size}, asJSON, out.path == "-")
+			return reported(&wrote{File: out.path, Report: backup.NewReport(contents), Bytes: out.size}, asJSON, out.path == "-")
 		},
 	}
 	c.flags(cmd)
 	only.flags(cmd, "back up")
 	cmd.Flags().BoolVar(&plain, "uncompressed", false, "disable zstd compression")
-	cmd.Flags().IntVar(&rate, "rate", defaultRate, "maximum transfer rate in MB/s, to limit the impact on clients (0: unlimited)")
+	cmd.Flags().IntVar(&rate, "rate", backup.DefaultRate, "maximum transfer rate in MB/s, to limit the impact on clients (0: unlimited)")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	return cmd
 }
-
-// defaultRate is how many MB a second a transfer takes where nobody says.
-const defaultRate = 50
 
 // backUp writes what a node sends, once each piece is checked.
 func (c *client) backUp(ctx context.Context, q url.Values, out io.Writer, compress bool, p *progress) (
@@ -161,7 +155,7 @@ func openBackup(to string, now time.Time) (*backupFile, error) {
 		}
 		dir := to
 		for taken := true; taken; now = now.Add(time.Second) {
-			to = filepath.Join(dir, now.UTC().Format("2006-01-02T15-04-05Z")+backupSuffix)
+			to = filepath.Join(dir, backup.FileName(now))
 			_, err := os.Lstat(to)
 			taken = err == nil
 		}
@@ -212,36 +206,16 @@ func (f *backupFile) discard() {
 
 // wrote is what trine backup says of a backup, with --json too.
 type wrote struct {
-	File     string           `json:"file,omitempty"`
-	Bytes    int64            `json:"bytes,omitempty"`
-	Begun    time.Time        `json:"begun"`
-	Ended    time.Time        `json:"ended"`
-	Release  string           `json:"release"`
-	Only     []string         `json:"only,omitempty"`
-	Topics   []backup.Summary `json:"contents"`
-	Messages int64            `json:"messages"`
-	Lacks    []string         `json:"lacks"`
-
-	contents *archive.Contents
-}
-
-func (w *wrote) fill() {
-	c := w.contents
-	w.Begun, w.Ended = time.UnixMilli(int64(c.At)).UTC(), time.UnixMilli(int64(c.Ended)).UTC()
-	w.Release, w.Only, w.Topics, w.Lacks = c.Release, c.Only, backup.Summarize(c), backup.Lacks(c)
-	if w.Lacks == nil {
-		w.Lacks = []string{}
-	}
-	for i := range w.Topics {
-		w.Messages += w.Topics[i].Messages
-	}
+	File  string `json:"file,omitempty"`
+	Bytes int64  `json:"bytes,omitempty"`
+	*backup.Report
 }
 
 // line says in one line what a backup has.
 func (w *wrote) line() string {
 	var topics, queues int
-	for i := range w.Topics {
-		if w.Topics[i].Kind == "queue" {
+	for i := range w.Contents {
+		if w.Contents[i].Kind == "queue" {
 			queues++
 		} else {
 			topics++
@@ -263,7 +237,6 @@ func counted(n int, what string) string {
 
 // reported says what was written; an error if it lacks something. quiet: the standard output has other uses.
 func reported(w *wrote, asJSON, quiet bool) error {
-	w.fill()
 	if asJSON && !quiet {
 		if err := term.PrintJSON(w); err != nil {
 			return err
@@ -305,7 +278,7 @@ func backupVerifyCommand() *cobra.Command {
 		Short: "Verify a backup and list its contents",
 		Long: "Read an entire backup, verify its checksums and message counts, and list its contents. No cluster is required.\n" +
 			"For a directory, only the newest backup is verified.",
-		Args: term.OneArg("a backup file", "orders"+backupSuffix),
+		Args: term.OneArg("a backup file", "orders"+backup.FileSuffix),
 		RunE: func(_ *cobra.Command, args []string) error {
 			f, err := readBackup(args[0])
 			if err != nil {
@@ -322,8 +295,7 @@ func backupVerifyCommand() *cobra.Command {
 			if err != nil {
 				return fmt.Errorf("%s: %w", f.Name(), err)
 			}
-			w := &wrote{File: f.Name(), contents: contents, Bytes: p.bytes}
-			w.fill()
+			w := &wrote{File: f.Name(), Report: backup.NewReport(contents), Bytes: p.bytes}
 			if asJSON {
 				if err := term.PrintJSON(w); err != nil {
 					return err
@@ -356,7 +328,7 @@ func latest(path string) (string, error) {
 	}
 	all, err := backupsIn(path)
 	if err == nil && len(all) == 0 {
-		err = fmt.Errorf("no backups found in %s (expected *%s files)", path, backupSuffix)
+		err = fmt.Errorf("no backups found in %s (expected *%s files)", path, backup.FileSuffix)
 	}
 	if err != nil {
 		return "", err
@@ -372,7 +344,7 @@ func backupsIn(dir string) ([]string, error) {
 	}
 	var all []string
 	for _, e := range es {
-		if n := e.Name(); strings.HasSuffix(n, backupSuffix) && !strings.HasPrefix(n, ".") {
+		if n := e.Name(); strings.HasSuffix(n, backup.FileSuffix) && !strings.HasPrefix(n, ".") {
 			all = append(all, filepath.Join(dir, n))
 		}
 	}
@@ -411,7 +383,7 @@ func backupListCommand() *cobra.Command {
 			case asJSON:
 				return errors.Join(term.PrintJSON(all), failed)
 			case i.IsDir() && len(files) == 0:
-				term.Printf("No backups found in %s (expected *%s files).\n", args[0], backupSuffix)
+				term.Printf("No backups found in %s (expected *%s files).\n", args[0], backup.FileSuffix)
 			case i.IsDir():
 				for _, w := range all {
 					term.Printf("%s: %s, %s%s\n", w.File, w.line(), sized(w.Bytes), strings.Repeat(" (incomplete)",
@@ -442,7 +414,5 @@ func look(path string) (*wrote, error) {
 	if err != nil {
 		return nil, err
 	}
-	w := &wrote{File: path, contents: c, Bytes: i.Size()}
-	w.fill()
-	return w, nil
+	return &wrote{File: path, Report: backup.NewReport(c), Bytes: i.Size()}, nil
 }

@@ -70,12 +70,12 @@ func (p *progress) end() {
 func (w *wrote) print() {
 	term.Printf("%s: %s, %s\nCreated between %s and %s by release %s.\n", w.File, w.line(), sized(w.Bytes),
 		w.Begun.Format(time.RFC3339), w.Ended.Format(time.RFC3339), w.Release)
-	if len(w.Topics) == 0 {
+	if len(w.Contents) == 0 {
 		return
 	}
 	t := tabwriter.NewWriter(term.Stdout, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(t, "\nKIND\tVHOST\tNAME\tPARTITIONS\tMESSAGES\tSIZE")
-	for _, s := range w.Topics {
+	for _, s := range w.Contents {
 		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%d\t%s\n", s.Kind, term.Text(s.Host), term.Text(s.Name), s.Parts, s.Messages,
 			sized(s.Bytes))
 	}

@@ -87,7 +87,7 @@ func backupRestoreCommand() *cobra.Command {
 	only.flags(cmd, "restore")
 	cmd.Flags().StringVar(&as, "as", "", "new name for the restored topic or queue (select exactly one)")
 	cmd.Flags().BoolVar(&force, "force", false, "overwrite existing topics and queues")
-	cmd.Flags().IntVar(&rate, "rate", defaultRate, "maximum transfer rate in MB/s, to limit the impact on clients (0: unlimited)")
+	cmd.Flags().IntVar(&rate, "rate", backup.DefaultRate, "maximum transfer rate in MB/s, to limit the impact on clients (0: unlimited)")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	return cmd
 }
@@ -115,7 +115,7 @@ func restored(r *backup.Restored, asJSON bool) error {
 		}
 		return lacking(r.Lacks)
 	}
-	w := wrote{Topics: r.Contents, Messages: r.Messages}
+	w := wrote{Report: &backup.Report{Contents: r.Contents, Messages: r.Messages}}
 	term.Printf("Restored %s.\n", w.line())
 	for _, n := range r.Notes {
 		term.Println("Note:", term.Text(n)+".")

@@ -42,14 +42,20 @@ type writing struct {
 
 // Write writes a backup. What cannot be read is named in its contents, and is no error.
 func (s *Server) Write(ctx context.Context, choice Choice, w io.Writer) error {
-	out, err := archive.NewWriter(w, false)
+	_, err := s.write(ctx, choice, w, false)
+	return err
+}
+
+// write writes a backup and returns its index.
+func (s *Server) write(ctx context.Context, choice Choice, w io.Writer, compress bool) (*archive.Contents, error) {
+	out, err := archive.NewWriter(w, compress)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	b := &writing{s: s, choice: choice, out: out, streams: map[core.StreamID]*taken{}}
 	b.contents.Begin = archive.Begin{At: stamp(), Release: s.o.Release, Only: choice.words()}
 	if err := b.put(archive.KindBegin, b.contents.Begin.Fields); err != nil {
-		return err
+		return nil, err
 	}
 	err = b.run(ctx)
 	if err != nil { // who reads it hears why nothing follows
@@ -57,7 +63,7 @@ func (s *Server) Write(ctx context.Context, choice Choice, w io.Writer) error {
 		defer b.mu.Unlock()
 		_ = out.Write(archive.KindFailure, []byte(err.Error()))
 	}
-	return err
+	return &b.contents, err
 }
 
 func stamp() core.Stamp { return core.Stamp(time.Now().UnixMilli()) }

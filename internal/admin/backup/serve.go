@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"bufio"
 	"context"
 	"encoding/json"
 	"errors"
@@ -48,7 +47,7 @@ type Offsets func(ctx context.Context, p sharing.Protocol, group string, at []mo
 //	GET  /api/trine/v1/backup   an archive; ?topic=PATTERN, ?queue=PATTERN, ?vhost=NAME
 //	POST /api/trine/v1/backup   makes what an archive has, gives Restored; the same, ?as=NAME, ?force=1
 //
-// and other nodes' Servers:
+// the console (see transfer.go and inspect.go), and other nodes' Servers:
 //
 //	GET  /api/trine/v1/backup/unsettled?stream=ID&from=OFFSET   Unsettled, of this node's copy
 //	POST /api/trine/v1/backup/keep                              its disk keeps what is settled, for keepFor
@@ -60,6 +59,7 @@ type Server struct {
 	open  context.Context
 	stop  context.CancelCauseFunc
 
+	transfers       transfers
 	transactionWait time.Duration
 	committing      sync.Mutex    // held by the goroutine that may use the cluster's restore lock
 	resumed         chan struct{} // closed when resume has returned
@@ -75,6 +75,11 @@ func New(c Core, o Options) *Server {
 	s.open, s.stop = context.WithCancelCause(context.Background())
 	s.mux.HandleFunc("GET "+Path, s.forAdministrators(s.create))
 	s.mux.HandleFunc("POST "+Path, s.forAdministrators(s.restore))
+	s.mux.HandleFunc("GET "+Path+"/download", s.forAdministrators(withTransferID(s.download)))
+	s.mux.HandleFunc("POST "+Path+"/upload", s.forAdministrators(withTransferID(s.upload)))
+	s.mux.HandleFunc("GET "+Path+"/progress", s.forAdministrators(withTransferID(s.reportProgress)))
+	s.mux.HandleFunc("POST "+Path+"/inspect", s.forAdministrators(s.inspect))
+	s.mux.HandleFunc("GET "+Path+"/progress/local", s.forNodes(s.localProgress))
 	s.mux.HandleFunc("GET "+Path+"/unsettled", s.forNodes(s.tellUnsettled))
 	s.mux.HandleFunc("POST "+Path+"/keep", s.forNodes(s.keep))
 	go s.resume()
@@ -152,24 +157,26 @@ func choiceOf(r *http.Request) (Choice, error) {
 	return c, c.Check()
 }
 
-func (s *Server) create(w http.ResponseWriter, r *http.Request) {
+// checkBackup returns what a request selects, or the reason why that cannot be backed up now.
+func (s *Server) checkBackup(r *http.Request) (Choice, error) {
 	choice, err := choiceOf(r)
 	if err != nil {
-		problem(w, http.StatusBadRequest, err)
-		return
+		return choice, err
 	}
 	if err := s.sync(r.Context()); err != nil {
-		problem(w, http.StatusServiceUnavailable, err)
-		return
+		return choice, err
 	}
 	if !choice.All() && !slices.ContainsFunc(s.c.Streams().List(""), func(st *core.Stream) bool {
 		return choice.takesStream(st.Name) && !positions(st.Name)
 	}) {
-		problem(w, http.StatusNotFound, core.Fail("back up", core.NotExist, "the cluster has no %s",
-			strings.Join(choice.words(), " or ")))
-		return
+		return choice, core.Fail("back up", core.NotExist, "the cluster has no %s", strings.Join(choice.words(), " or "))
 	}
-	if err := s.checkNodes(r.Context()); err != nil { // before any data is sent
+	return choice, s.checkNodes(r.Context())
+}
+
+func (s *Server) create(w http.ResponseWriter, r *http.Request) {
+	choice, err := s.checkBackup(r)
+	if err != nil {
 		problem(w, statusOf(err), err)
 		return
 	}
@@ -182,22 +189,8 @@ func (s *Server) create(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *Server) restore(w http.ResponseWriter, r *http.Request) {
-	choice, err := choiceOf(r)
-	q := r.URL.Query()
-	var done *Restored
-	if err == nil {
-		ctx, cancel := s.untilClosed(r)
-		defer cancel()
-		done, err = s.Restore(ctx, Wish{Choice: choice, As: q.Get("as"), Force: q.Get("force") != ""},
-			bufio.NewReaderSize(r.Body, 64<<10))
-	}
-	if err != nil {
-		s.o.Log.Warn("restore failed", "err", err)
-		problem(w, statusOf(err), err)
-		return
-	}
-	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(done)
+	restored, err := s.restoreFrom(r, r.Body)
+	respond(w, restored, err)
 }
 
 func statusOf(err error) int {

@@ -4,13 +4,36 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"trine/internal/admin/backup/archive"
 )
 
+// Report describes a backup to its users.
+type Report struct {
+	Begun    time.Time `json:"begun"`
+	Ended    time.Time `json:"ended"`
+	Release  string    `json:"release"`
+	Only     []string  `json:"only,omitempty"` // the selection, unless the whole cluster was backed up
+	Contents []Summary `json:"contents"`
+	Messages int64     `json:"messages"`
+	Lacks    []string  `json:"lacks"`
+}
+
+// NewReport returns the Report for a backup's index.
+func NewReport(c *archive.Contents) *Report {
+	r := &Report{Begun: time.UnixMilli(int64(c.At)).UTC(), Ended: time.UnixMilli(int64(c.Ended)).UTC(),
+		Release: c.Release, Only: c.Only, Contents: Summarize(c), Lacks: append([]string{}, Lacks(c)...)}
+	for i := range r.Contents {
+		r.Messages += r.Contents[i].Messages
+	}
+	return r
+}
+
 // Summary is one topic or queue in a backup.
 type Summary struct {
-	Kind     string `json:"kind"` // kafka topic, rocketmq topic, queue
+	Kind     string `json:"kind"` // topic or queue
+	Protocol string `json:"protocol"`
 	Host     string `json:"vhost,omitempty"`
 	Name     string `json:"name"`
 	Parts    int    `json:"parts"` // partitions or queues
@@ -33,7 +56,7 @@ func Summarize(c *archive.Contents) []Summary {
 		if !known {
 			k = len(all)
 			at[t] = k
-			all = append(all, Summary{Kind: t.kind, Host: t.host, Name: t.name})
+			all = append(all, Summary{Kind: t.kind, Protocol: string(t.protocol), Host: t.host, Name: t.name})
 		}
 		s := &all[k]
 		s.Parts++
