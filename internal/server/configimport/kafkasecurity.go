@@ -41,6 +41,7 @@ func (c *converter) kafkaSecurity(all []listener, source *Line) {
 		}
 		source.warn("clients must authenticate, and need ACLs unless they are administrators; " + createUsers)
 	}
+	c.kafkaOAuth()
 	c.kafkaMechanisms()
 	if l := c.byKey["authorizer.class.name"]; l != nil && l.value != "" {
 		c.requireLogin()
@@ -69,10 +70,13 @@ func (c *converter) skipAll(pattern, why string) {
 func (c *converter) kafkaMechanisms() {
 	for _, l := range c.takeAll(anyListener + `sasl\.enabled\.mechanisms`) {
 		c.requireLogin()
-		enabled := split(strings.ToUpper(l.value), ",")
+		all := split(strings.ToUpper(l.value), ",")
+		enabled := slices.DeleteFunc(slices.Clone(all), func(m string) bool { return m == "OAUTHBEARER" })
 		switch {
+		case len(enabled) == 0 && len(all) > 0:
+			l.note(Imported, "Trine accepts both tokens and the passwords of local users")
 		case slices.ContainsFunc(enabled, func(m string) bool { return m != "PLAIN" && !strings.HasPrefix(m, "SCRAM-SHA-") }):
-			l.fail("Trine supports only PLAIN, SCRAM-SHA-256 and SCRAM-SHA-512; switch clients that use other mechanisms to passwords")
+			l.fail("Trine supports only PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and OAUTHBEARER; switch clients that use other mechanisms")
 		case !slices.Contains(enabled, "PLAIN"):
 			l.fail("Trine cannot disable PLAIN, so clients could also send plaintext passwords")
 		default:
