@@ -54,7 +54,9 @@ func New(log *slog.Logger) *Admin {
 		roster: front.NewRoster()}
 	a.events.Log = log
 	a.parts.Ask = a.askDetails
-	a.guarded = http.NewCrossOriginProtection().Handler(forBrowsers(a.mux))
+	protection := http.NewCrossOriginProtection()
+	protection.AddInsecureBypassPattern(portalRoute) // its handler checks the origin
+	a.guarded = protection.Handler(forBrowsers(a.mux))
 	a.mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) {
 		w.Write([]byte("alive\n"))
 	})
@@ -64,7 +66,8 @@ func New(log *slog.Logger) *Admin {
 	a.mux.HandleFunc("GET "+MetricsPath, a.metrics)
 	a.mux.HandleFunc("GET "+MetricsPath+"/", a.metrics)
 	a.mux.HandleFunc("POST /api/login", a.logIn)
-	a.mux.HandleFunc("DELETE /api/login", logOut)
+	a.mux.HandleFunc("DELETE /api/login", a.logOut)
+	a.routeSingleSignOn()
 	a.mux.HandleFunc("GET /api/trine/v1/nodes", a.serve(auth.Describe, a.nodes))
 	a.mux.HandleFunc("GET /api/trine/v1/events", a.serve(auth.Describe, a.recent))
 	a.mux.HandleFunc("GET /api/trine/v1/oauth/keys", a.serve(auth.Describe, a.oauthKeys))

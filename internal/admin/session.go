@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"slices"
 	"time"
@@ -38,11 +39,19 @@ type token struct {
 	Value string `json:"value"`
 }
 
-func (a *Admin) logIn(w http.ResponseWriter, r *http.Request) {
-	r.Body = http.MaxBytesReader(w, r.Body, formMax)
+// parseLoginForm reads a form that arrives before any login, within limits of size and time.
+func parseLoginForm(w http.ResponseWriter, r *http.Request, bytesMax int64) error {
+	r.Body = http.MaxBytesReader(w, r.Body, bytesMax)
 	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(formTimeout)) // fails only without a connection
 	if err := r.ParseForm(); err != nil {
-		refuse(w, http.StatusBadRequest, "bad_request", "invalid login form: "+err.Error())
+		return fmt.Errorf("invalid login form: %w", err)
+	}
+	return nil
+}
+
+func (a *Admin) logIn(w http.ResponseWriter, r *http.Request) {
+	if err := parseLoginForm(w, r, formMax); err != nil {
+		refuse(w, http.StatusBadRequest, "bad_request", err.Error())
 		return
 	}
 	s, err := a.seam()
@@ -64,7 +73,7 @@ func (a *Admin) logIn(w http.ResponseWriter, r *http.Request) {
 		notLoggedIn(w, err)
 		return
 	}
-	http.SetCookie(w, sessionCookie(r, value, int(auth.SessionMax/time.Second)))
+	auth.SetSessionCookies(w, r, r.TLS != nil, value)
 	u.Minutes = int(auth.SessionMax / time.Minute)
 	answer := login{User: u}
 	if r.Header.Get(auth.ConsoleHeader) == "" {
@@ -73,13 +82,14 @@ func (a *Admin) logIn(w http.ResponseWriter, r *http.Request) {
 	write(w, http.StatusOK, answer)
 }
 
-func sessionCookie(r *http.Request, value string, seconds int) *http.Cookie {
-	return &http.Cookie{Name: auth.SessionCookie, Value: value, MaxAge: seconds, Path: "/",
-		HttpOnly: true, Secure: r.TLS != nil, SameSite: http.SameSiteStrictMode}
-}
-
-func logOut(w http.ResponseWriter, r *http.Request) {
-	http.SetCookie(w, sessionCookie(r, "", -1))
+func (a *Admin) logOut(w http.ResponseWriter, r *http.Request) {
+	auth.SetSessionCookies(w, r, r.TLS != nil)
+	if s, err := a.seam(); err == nil {
+		if location := a.endTokenSession(s, r); location != "" {
+			write(w, http.StatusOK, redirect{location})
+			return
+		}
+	}
 	w.WriteHeader(http.StatusNoContent)
 }
 
@@ -108,14 +118,14 @@ var management = []string{"management", "policymaker", auth.MonitoringTag, auth.
 
 // managing returns what is said of a user who may look at the broker: Denied for others.
 func (s *side) managing(p auth.Principal) (user, error) {
-	a, _ := s.gate.Account(p.User)
+	a, _ := s.gate.AccountOf(p)
 	if !a.Super && !slices.ContainsFunc(a.Tags, func(t string) bool { return slices.Contains(management, t) }) {
 		return user{}, &core.Error{Op: "log in", Name: p.User, Kind: core.Denied, Detail: "Not management user"}
 	}
 	if a.Tags == nil {
 		a.Tags = []string{}
 	}
-	return user{Name: p.User, Tags: a.Tags, Internal: true}, nil
+	return user{Name: p.User, Tags: a.Tags, Internal: p.Token == nil}, nil
 }
 
 // notLoggedIn answers in RabbitMQ's form, with the reason where who asks may know it.

@@ -64,3 +64,44 @@ func TestOAuthSettingsAcceptRabbitMQAndKafkaNames(t *testing.T) {
 		}
 	}
 }
+
+func TestConsoleSettingsAcceptRabbitMQNames(t *testing.T) {
+	read := func(settings string) (oauth.Settings, error) {
+		var from source
+		cmd := &cobra.Command{}
+		from.flags(cmd)
+		args := []string{"--oauth-issuer=https://idp.invalid", "--oauth-resource-server-id=rabbitmq"}
+		for setting := range strings.FieldsSeq(settings) {
+			args = append(args, "--amqp-settings=management."+setting)
+		}
+		if err := cmd.ParseFlags(args); err != nil {
+			t.Fatal(err)
+		}
+		c, err := from.read()
+		return c.OAuth, errors.Join(err, c.check())
+	}
+	const enabled = "oauth_enabled=true oauth_client_id=ui "
+	s, err := read(enabled + "oauth_scopes=openid oauth_disable_basic_auth=false oauth_authorization_endpoint_params.audience=a")
+	if err != nil || s.ConsoleClientID != "ui" || s.ConsoleScopes != "openid" || !s.ConsolePasswordForm ||
+		!reflect.DeepEqual(s.ConsoleAuthorizationParams, []string{"audience=a"}) {
+		t.Errorf("code flow: got %+v, %v", s, err)
+	}
+	s, err = read(enabled + "disable_basic_auth=true oauth_initiated_logon_type=idp_initiated oauth_provider_url=https://portal.invalid")
+	if err != nil || s.ConsolePortalURL != "https://portal.invalid" || s.ConsoleClientID != "" || !s.DisableBasicAuth {
+		t.Errorf("portal: got %+v, %v", s, err)
+	}
+	if s, err = read("oauth_enabled=false oauth_client_id=ui"); err != nil || s.SingleSignOn() {
+		t.Errorf("disabled: got %+v, %v", s, err)
+	}
+	for settings, want := range map[string]string{
+		"oauth_enabled=true":                                    "requires a client ID",
+		enabled + "oauth_client_secret=hunter2":                 "console-client-secret-file",
+		enabled + "oauth_response_type=token":                   "only the authorization code flow",
+		enabled + "oauth_authorization_endpoint_params.state=1": "sets it itself",
+		enabled + "oauth_initiated_logon_type=idp_initiated":    "requires the portal's URL",
+	} {
+		if _, err := read(settings); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("%s: got %v, want %q", settings, err, want)
+		}
+	}
+}

@@ -98,6 +98,9 @@ func listCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if _, err := f.Get(f.Active()); err != nil {
+				term.Warn("the current %v", err)
+			}
 			var all []description
 			for _, name := range f.Names() {
 				d, _ := describe(f, name) // it exists

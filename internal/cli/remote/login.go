@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"regexp"
 	"strings"
@@ -67,8 +68,12 @@ func (l Login) check() error {
 	case l.TokenURL == "" || l.ClientID == "" || l.ClientSecret == "":
 		return errors.New("client credentials require token-url, client-id and client-secret")
 	}
-	if err := grant.CheckURL(l.TokenURL); err != nil {
-		return fmt.Errorf("invalid token-url: %w", err)
+	u, err := url.Parse(l.TokenURL)
+	if err != nil || u.Host == "" || u.User != nil || u.Scheme != "https" && u.Scheme != "http" {
+		return errors.New("invalid token-url: expected a URL such as https://login.example.com/token")
+	}
+	if addr, _ := netip.ParseAddr(u.Hostname()); u.Scheme == "http" && u.Hostname() != "localhost" && !addr.IsLoopback() {
+		return errors.New("invalid token-url: http:// is allowed only for loopback addresses; use https://")
 	}
 	return nil
 }

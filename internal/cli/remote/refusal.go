@@ -57,7 +57,7 @@ var rabbitReasons = map[string]string{
 
 // tokenReasons override rabbitReasons for a login with a token, whose permissions come from its scopes.
 var tokenReasons = map[string]string{
-	"Not_Authorized": "the token was refused; trine events shows the reason to an administrator",
+	"Not_Authorized": "the node does not accept OAuth tokens; enable them with --oauth-issuer",
 	AccessRefused:    "access refused; check the token's scopes",
 	"User not authorised to access virtual host": "the token has no scope for this virtual host",
 }
@@ -69,6 +69,9 @@ func (c *Client) refusal(u *url.URL, resp *http.Response) error {
 	if reason == "" {
 		if u.Scheme == "http" && bytes.Contains(body, []byte("HTTP request to an HTTPS server")) {
 			return fmt.Errorf("the node at %s requires TLS; use --http https://%s", c.At, u.Host)
+		}
+		if resp.StatusCode == http.StatusRequestHeaderFieldsTooLarge && c.login != nil && c.login.usesToken() {
+			return fmt.Errorf("the token is too large for the node at %s, which accepts 16 KiB of HTTP headers", c.At)
 		}
 		return &Refusal{Code: resp.StatusCode, text: fmt.Sprintf("request to node at %s failed: %s", c.At, resp.Status)}
 	}

@@ -9,10 +9,15 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/auth/oauth"
 )
 
 // ErrNoLogin says that a request bears no login.
 var ErrNoLogin = failure("log in", "", core.Denied, "username and password are required")
+
+// ErrPasswordsDisabled refuses a password, or a session that began with one.
+var ErrPasswordsDisabled = failure("log in", "", core.Denied,
+	"passwords are disabled by --oauth-disable-basic-auth; log in with a token")
 
 // InfoOf gives what is known of the connection that a request came on.
 func InfoOf(r *http.Request) front.Info {
@@ -44,10 +49,18 @@ type logins interface {
 	Revision() uint64
 }
 
-// Caller says who sends a request, by its basic login or the token of a session. A user who
-// is refused may be one of those that this node has not heard of yet, so it asks the cluster before.
+// Caller authenticates a request by its OAuth token, its password or its session. Before it refuses a local user, it
+// waits for the latest metadata, because the user may be new.
 func Caller(r *http.Request, g logins, c front.Cluster) (Principal, error) {
 	user, password, given := r.BasicAuth()
+	if gate, ok := g.(*Gate); ok {
+		if token, cookie := tokenOf(r); token != "" && !cookie && !sessionSyntax.MatchString(token) {
+			return gate.byToken(r, token)
+		}
+		if given && gate.verifier != nil && oauth.IsJWT(password) { // as in RabbitMQ, the username is ignored
+			return gate.byTokenAsPassword(r, user, password)
+		}
+	}
 	if given {
 		return LogIn(r, user, password, g, c)
 	}
@@ -59,8 +72,35 @@ func Caller(r *http.Request, g logins, c front.Cluster) (Principal, error) {
 	return p, err
 }
 
-// LogIn is Caller where a request says the name and the password elsewhere.
+// byToken authenticates a request by an OAuth token, and records a refusal.
+func (g *Gate) byToken(r *http.Request, token string) (Principal, error) {
+	p, err := g.LoginToken(r.Context(), token, InfoOf(r))
+	if err != nil {
+		Refused(r, "", front.Why(err))
+	}
+	return p, err
+}
+
+// byTokenAsPassword is byToken for a password that looks like a token. It may still be a local user's password.
+func (g *Gate) byTokenAsPassword(r *http.Request, user, password string) (Principal, error) {
+	i := InfoOf(r)
+	p, err := g.LoginToken(r.Context(), password, i)
+	if err == nil {
+		return p, nil
+	}
+	if !g.OAuthSettings().DisableBasicAuth && g.Login(user, password, i) == nil {
+		return Principal{User: user, Addr: Addr(i)}, nil
+	}
+	Refused(r, user, front.Why(err))
+	return p, err
+}
+
+// LogIn authenticates a local user by a password. It does not accept tokens.
 func LogIn(r *http.Request, user, password string, g logins, c front.Cluster) (Principal, error) {
+	if gate, ok := g.(*Gate); ok && gate.OAuthSettings().DisableBasicAuth {
+		Refused(r, user, front.Why(ErrPasswordsDisabled))
+		return Principal{}, ErrPasswordsDisabled
+	}
 	i, known := InfoOf(r), g.Revision()
 	err := g.Login(user, password, i)
 	if err != nil && synced(r.Context(), c) && g.Revision() != known {

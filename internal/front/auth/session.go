@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"net/http"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -25,8 +26,14 @@ const (
 	ConsoleHeader = "X-Trine-Console"
 )
 
+// sessionSyntax distinguishes a session's token, which starts with its expiry, from an OAuth token.
+var sessionSyntax = regexp.MustCompile(`^\d+\.`)
+
 // ErrNoHeader refuses a change that a page elsewhere might have asked for.
 var ErrNoHeader = failure("log in", "", core.Denied, "write requests that use a session cookie require the header "+ConsoleHeader)
+
+// ErrSessionEnded refuses a session that is invalid or has expired.
+var ErrSessionEnded = failure("log in", "", core.Denied, "session expired; log in again")
 
 // NewSession returns a token with which a user, who has just logged in, may come to every
 // node of the cluster until SessionMax has passed or the user's password is another one.
@@ -48,10 +55,9 @@ func (g *Gate) resume(ctx context.Context, token string, i front.Info, now time.
 	if err := g.waits("log in"); err != nil {
 		return Principal{}, err
 	}
-	ended := failure("log in", "", core.Denied, "session expired; log in again")
 	cut := strings.LastIndexByte(token, '.')
 	if cut < 0 {
-		return Principal{}, ended
+		return Principal{}, ErrSessionEnded
 	}
 	until, name, _ := strings.Cut(token[:cut], ".")
 	unix, err := strconv.ParseInt(until, 10, 64)
@@ -59,14 +65,14 @@ func (g *Gate) resume(ctx context.Context, token string, i front.Info, now time.
 	signature, errSignature := base64.RawURLEncoding.DecodeString(token[cut+1:])
 	a := g.Snapshot().users[string(user)]
 	if err != nil || errName != nil || errSignature != nil || a == nil || !now.Before(time.Unix(unix, 0)) {
-		return Principal{}, ended
+		return Principal{}, ErrSessionEnded
 	}
 	secret, err := (&Nodes{cluster: g.cluster}).drawn(ctx)
 	if err != nil && core.KindOf(err) != core.NotExist {
 		return Principal{}, err
 	}
 	if err != nil || !hmac.Equal(signSession(secret, token[:cut], a), signature) {
-		return Principal{}, ended
+		return Principal{}, ErrSessionEnded
 	}
 	p := Principal{User: string(user), Addr: Addr(i)}
 	return p, g.Snapshot().comes(p)
@@ -97,7 +103,7 @@ func signSession(secret []byte, said string, a *account) []byte {
 // tokenOf returns the token that a request bears, and whether it came in a cookie.
 func tokenOf(r *http.Request) (token string, cookie bool) {
 	if kind, token, ok := strings.Cut(r.Header.Get("Authorization"), " "); ok && strings.EqualFold(kind, "Bearer") {
-		return token, false
+		return strings.TrimSpace(token), false
 	}
 	if c, err := r.Cookie(SessionCookie); err == nil {
 		return c.Value, true
@@ -115,6 +121,12 @@ func bySession(r *http.Request, g logins) (Principal, error) {
 	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
 	if cookie && !reads && r.Header.Get(ConsoleHeader) == "" {
 		return Principal{}, ErrNoHeader
+	}
+	if cookie && strings.HasPrefix(token, tokenSessionPrefix) {
+		return keeper.resumeTokenSession(r)
+	}
+	if keeper.OAuthSettings().DisableBasicAuth {
+		return Principal{}, ErrPasswordsDisabled
 	}
 	return keeper.resume(r.Context(), token, InfoOf(r), time.Now())
 }

@@ -18,7 +18,7 @@ const (
 
 // IsOAuthSetting reports whether a name is that of one of RabbitMQ's or Kafka's OAuth settings.
 func IsOAuthSetting(name string) bool {
-	return whole(rabbitOAuthKeys + "|" + kafkaOAuthKeys).MatchString(name)
+	return whole(rabbitOAuthKeys + "|" + consoleOAuthKeys + "|" + kafkaOAuthKeys).MatchString(name)
 }
 
 // OAuthSettings converts OAuth settings that have RabbitMQ's or Kafka's names. Unlike the import of a file, it does
@@ -76,6 +76,7 @@ func (c *converter) rabbitOAuthSettings() {
 	})
 	c.collect(`auth_oauth2\.scope_aliases\.([^.]+|\d+\.alias)`, "oauth.scope-aliases", c.rabbitScopeAlias)
 	c.classifyOAuth(rabbitOAuthKeys, rabbitOAuthRules)
+	c.consoleOAuthSettings()
 }
 
 // rabbitScopeAlias converts scope_aliases.NAME, or scope_aliases.N.alias together with scope_aliases.N.scope.

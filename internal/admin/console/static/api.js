@@ -1,6 +1,9 @@
 // Calls of the HTTP API. All are relative, so that the console also works behind a path prefix.
 
-const waitMax = 15_000;
+export const waitMax = 15_000;
+
+/** session.js sets beforeRequest, which renews the session if necessary. */
+export const hooks = { beforeRequest: async () => {} };
 
 /** What the server answered instead, or that it did not answer (status 0). */
 export class Refusal extends Error {
@@ -15,6 +18,7 @@ async function call(method, path, body, signal) {
   if (path.split('?')[0].split('/').some(name => name === '.' || name === '..')) {
     throw new Refusal(400, 'A browser cannot address an object named "." or "..". Use the trine command instead.');
   }
+  await hooks.beforeRequest();
   const asItIs = body instanceof URLSearchParams || body instanceof Blob; // these know their type
   const signals = [AbortSignal.timeout(waitMax), signal].filter(Boolean);
   const headers = { 'X-Trine-Console': '1' };

@@ -1,8 +1,8 @@
 // What stands around every page: where one can go, how old the figures are, who one is.
 import { html, nothing } from './lit/lit-html.js';
-import * as api from './api.js';
 import { icon, notice } from './parts.js';
 import { search } from './search.js';
+import { logOut } from './session.js';
 import { clock } from './text.js';
 
 const screens = [['Overview', '#/', ['']], ['Queues and topics', '#/queues', ['queues', 'topics', 'exchanges', 'shared']],
@@ -24,7 +24,7 @@ export function frame(app) {
       <button type="button" class="quiet" @click=${() => { theme(); page.draw(); }} aria-label=${`Theme: ${themeNow()}`} title=${`Theme: ${themeNow()}`}>${icon('theme')}</button>
       <details class="menu"><summary>${me.name}${icon('down')}</summary><ul>
         <li class="said">${me.tags.join(', ') || 'no tags'}</li>
-        <li><button type="button" @click=${leave}>Log out</button></li></ul></details>
+        <li><button type="button" @click=${logOut}>Log out</button></li></ul></details>
     </header>
     ${old(app)}
     <main id="content" tabindex="-1" class=${page.problem && page.data ? 'old' : ''} aria-busy=${!page.complete} data-address=${page.address}>
@@ -53,11 +53,6 @@ function skip(e) {
   document.getElementById('content').focus();
 }
 
-async function leave() {
-  await api.remove('login').catch(() => {});
-  location.reload();
-}
-
 const themeNow = () => document.documentElement.dataset.theme ?? 'system';
 
 /** Light, dark, as the system. */
@@ -69,37 +64,4 @@ function theme() {
   try {
     if (chosen) localStorage.setItem('trine-theme', chosen); else localStorage.removeItem('trine-theme');
   } catch { /* storage is off: it holds until the page is loaded again */ }
-}
-
-export function login(app, begin) {
-  const submit = async e => {
-    e.preventDefault();
-    const form = new FormData(e.target);
-    app.busy = true;
-    try {
-      const { user } = await api.post('login', new URLSearchParams(form));
-      app.wrong = '';
-      await begin(user);
-    } catch (problem) {
-      app.wrong = reason(problem, form.get('username'));
-      await begin(undefined);
-    }
-    app.busy = false;
-  };
-  return html`<main class="login"><form @submit=${submit}>
-    <h1>${icon('logo')} Trine</h1>
-    <label class="field"><span>Username</span><input name="username" autocomplete="username" required autofocus spellcheck="false" autocapitalize="off"></label>
-    <label class="field"><span>Password</span><input name="password" type="password" autocomplete="current-password" required></label>
-    <p class="wrong" role="alert">${app.wrong ?? ''}</p>
-    <button class="main">Log in</button>
-  </form></main>`;
-}
-
-function reason(problem, name) {
-  if (/localhost only/.test(problem.message)) return `User "${name}" can only log in from localhost.`;
-  if (/invalid username or password/.test(problem.message)) return 'Invalid username or password.';
-  if (/Not management user/.test(problem.message)) {
-    return `User "${name}" cannot use the console. It requires the management, policymaker, monitoring or administrator tag.`;
-  }
-  return problem.message;
 }

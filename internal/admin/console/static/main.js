@@ -26,10 +26,12 @@
 import { render } from './lit/lit-html.js';
 import * as api from './api.js';
 import { report } from './dialog.js';
-import { frame, login } from './frame.js';
+import { frame } from './frame.js';
 import { listen } from './keys.js';
+import { login } from './login.js';
 import { ask, parse, to } from './route.js';
 import { search } from './search.js';
+import { identify } from './session.js';
 
 /** Which file shows an address: of a list, and of one thing in it. */
 const places = {
@@ -169,7 +171,7 @@ document.addEventListener('visibilitychange', () => {
   if (!document.hidden && app.me && app.page?.module) load(app.page); else clearTimeout(timer);
 });
 listen(() => search(may));
-const known = api.read(window.whoami).then(me => {
+const known = identify().then(me => {
   Object.assign(app, { me, asked: true });
   setTimeout(begin, 0, me); // the page asks for its figures before anything is drawn
 }, problem => {

@@ -3,11 +3,9 @@ package grant
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"net/netip"
 	"net/url"
 	"strings"
 )
@@ -15,7 +13,7 @@ import (
 // responseBytesMax limits a response, which can contain an access token, a refresh token and an ID token.
 const responseBytesMax = 256 << 10
 
-// Client is an OAuth 2 client.
+// Client is an OAuth 2 client. The caller must make sure that the endpoints are safe to receive its secrets.
 type Client struct {
 	HTTP   *http.Client
 	ID     string
@@ -26,6 +24,7 @@ type Client struct {
 type Response struct {
 	AccessToken  string      `json:"access_token"`
 	RefreshToken string      `json:"refresh_token"`
+	IDToken      string      `json:"id_token"`
 	ExpiresIn    json.Number `json:"expires_in"` // seconds; some providers send a string
 }
 
@@ -40,18 +39,6 @@ func (e *Error) Error() string {
 		return fmt.Sprintf("the identity provider refused the request: %.100q", e.Code)
 	}
 	return fmt.Sprintf("the identity provider refused the request: %.100q: %.300q", e.Code, e.Description)
-}
-
-// CheckURL returns an error unless secrets may be sent to the URL, which requires HTTPS or a loopback address.
-func CheckURL(text string) error {
-	u, err := url.Parse(text)
-	if err != nil || u.Host == "" || u.User != nil || u.Scheme != "https" && u.Scheme != "http" {
-		return errors.New("expected a URL such as https://login.example.com/token")
-	}
-	if addr, _ := netip.ParseAddr(u.Hostname()); u.Scheme == "http" && u.Hostname() != "localhost" && !addr.IsLoopback() {
-		return errors.New("http:// is allowed only for loopback addresses; use https://")
-	}
-	return nil
 }
 
 // Request exchanges the grant in form for tokens.
@@ -69,9 +56,6 @@ func (c Client) Request(ctx context.Context, endpoint string, form url.Values) (
 
 // Post sends a form with the client's credentials to an endpoint of the provider, and returns the response body.
 func (c Client) Post(ctx context.Context, endpoint string, form url.Values) ([]byte, error) {
-	if err := CheckURL(endpoint); err != nil {
-		return nil, fmt.Errorf("invalid endpoint %q: %w", endpoint, err)
-	}
 	if c.Secret == "" {
 		form.Set("client_id", c.ID)
 	}

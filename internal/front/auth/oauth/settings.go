@@ -1,6 +1,7 @@
 package oauth
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -33,6 +34,15 @@ type Settings struct {
 	ScopePrefix         string   `toml:"scope-prefix"`
 	AdditionalScopesKey []string `toml:"additional-scopes-key"`
 	ScopeAliases        []string `toml:"scope-aliases"` // ALIAS=SCOPE SCOPE
+
+	DisableBasicAuth           bool     `toml:"disable-basic-auth"`
+	ConsoleClientID            string   `toml:"console-client-id"`
+	ConsoleSecretFile          string   `toml:"console-client-secret-file"`
+	ConsoleScopes              string   `toml:"console-scopes"`
+	ConsoleAuthorizationParams []string `toml:"console-authorization-endpoint-params"` // NAME=VALUE
+	ConsoleTokenParams         []string `toml:"console-token-endpoint-params"`
+	ConsolePortalURL           string   `toml:"console-portal-url"`
+	ConsolePasswordForm        bool     `toml:"console-password-form"`
 }
 
 // idPlaceholder stands for the resource server ID in the scope prefix.
@@ -43,7 +53,7 @@ const clockSkewMax = 10 * time.Minute
 // DefaultSettings returns the defaults, with which token logins are disabled.
 func DefaultSettings() Settings {
 	return Settings{ClockSkew: "30s", JWKSRefresh: "1h", UsernameClaims: []string{"sub", "client_id"},
-		ScopePrefix: idPlaceholder + "."}
+		ScopePrefix: idPlaceholder + ".", ConsoleScopes: "openid profile"}
 }
 
 // Flags registers a flag for each setting.
@@ -72,6 +82,7 @@ func (s *Settings) Flags(f *pflag.FlagSet) {
 		"claims that contain additional scopes, such as realm_access.roles")
 	f.StringSliceVar(&s.ScopeAliases, "oauth-scope-aliases", s.ScopeAliases,
 		"roles or scopes that stand for other scopes, each as 'ALIAS=SCOPE SCOPE'")
+	s.consoleFlags(f)
 }
 
 // Enabled reports whether logins with tokens are configured.
@@ -123,7 +134,7 @@ func (s *Settings) policy() (p policy, err error) {
 	if p.keyFiles, err = parseKeyFiles(s.SigningKeys); err != nil {
 		return p, err
 	}
-	return p, s.checkKeySource(p.keyFiles)
+	return p, cmp.Or(s.checkKeySource(p.keyFiles), s.checkConsole())
 }
 
 // usesKeySet reports whether keys come from a key set, and not only from static files.

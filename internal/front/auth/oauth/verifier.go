@@ -42,6 +42,9 @@ func New(s Settings, log *slog.Logger) (*Verifier, error) {
 	if err != nil || !s.Enabled() {
 		return nil, err
 	}
+	if _, err := s.ConsoleSecret(); err != nil {
+		return nil, err
+	}
 	v := &Verifier{settings: s, policy: p}
 	if v.client, err = newClient(&v.settings); err != nil {
 		return nil, err

@@ -105,7 +105,7 @@ func (s *server) takeHosts(c *call, list []object) error {
 	var cs []core.Change
 	for _, h := range list {
 		flattenMetadata(h)
-		change, err := s.hostChanges(text(h, "name"), h, c.User)
+		change, err := s.hostChanges(text(h, "name"), h, c.Principal)
 		if err != nil {
 			return err
 		}

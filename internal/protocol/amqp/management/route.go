@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/auth"
 )
@@ -91,6 +92,18 @@ func parse(r *http.Request) (*call, error) {
 	return c, nil
 }
 
+// loginFailure returns RabbitMQ's response to a wrong password. With OAuth, other failures state their reason.
+func (s *server) loginFailure(c *call, err error) error {
+	_, _, basic := c.BasicAuth()
+	switch g := s.keeper(); {
+	case g == nil || g.OAuth() == nil || basic && err != auth.ErrPasswordsDisabled:
+		return called(http.StatusUnauthorized, "not_authorized", "Not_Authorized")
+	case core.KindOf(err) != core.Denied:
+		return called(http.StatusServiceUnavailable, "service_unavailable", front.Why(err))
+	}
+	return called(http.StatusUnauthorized, "not_authorized", front.Why(err))
+}
+
 // login finds out who asks.
 func (s *server) login(c *call) error {
 	p, err := auth.Caller(c.Request, s.f.Gate(), s.f.Core().Cluster())
@@ -98,7 +111,7 @@ func (s *server) login(c *call) error {
 		return &failure{status: http.StatusUnauthorized}
 	}
 	if err != nil {
-		return called(http.StatusUnauthorized, "not_authorized", "Not_Authorized")
+		return s.loginFailure(c, err)
 	}
 	c.Principal = p
 	c.account, _ = s.f.Gate().AccountOf(p)

@@ -54,10 +54,15 @@ func madeOr(there bool) *failure {
 }
 
 func (s *server) whoami(c *call) (any, error) {
-	return object{"name": c.User, "tags": List(c.account.Tags), "is_internal_user": true}, nil
+	return object{"name": c.User, "tags": List(c.account.Tags), "is_internal_user": c.Token == nil}, nil
 }
 
-func (s *server) authSettings(*call) (any, error) { return object{"oauth_enabled": false}, nil }
+func (s *server) authSettings(*call) (any, error) {
+	if g := s.keeper(); g != nil {
+		return g.OAuthSettings().DescribeLogins(), nil
+	}
+	return object{"oauth_enabled": false}, nil
+}
 
 func (s *server) users(c *call) (any, error) {
 	known, err := s.known()

@@ -114,7 +114,7 @@ func (s *server) putVHost(c *call) (any, error) {
 	}
 	name := c.arg(1)
 	_, there := s.f.View().Host(name)
-	cs, err := s.hostChanges(name, o, c.User)
+	cs, err := s.hostChanges(name, o, c.Principal)
 	if err != nil {
 		return nil, err
 	}
@@ -127,9 +127,9 @@ func (s *server) putVHost(c *call) (any, error) {
 	return s.put(c, madeOr(there), cs...)
 }
 
-// hostChanges makes a virtual host of what JSON says of it; who makes one may do
-// everything in it.
-func (s *server) hostChanges(name string, o object, by string) ([]core.Change, error) {
+// hostChanges returns the changes that create or update a virtual host. A local user who creates one gets all
+// permissions in it. A token does not, because that would grant them to the local user of the same name.
+func (s *server) hostChanges(name string, o object, by auth.Principal) ([]core.Change, error) {
 	before, there := s.f.View().Host(name)
 	d := topology.HostDoc{Description: text(o, "description"), Tracing: flag(o, "tracing"),
 		QueueType: before.QueueType, Protected: before.Protected}
@@ -158,8 +158,8 @@ func (s *server) hostChanges(name string, o object, by string) ([]core.Change, e
 	}
 	cs := []core.Change{topology.PutHost(name, d)}
 	if known, err := s.known(); err == nil && !there {
-		if _, is := known.Account(by); is {
-			ch, err := auth.Permit(by, name, auth.Permission{Configure: ".*", Write: ".*", Read: ".*"})
+		if _, is := known.Account(by.User); is && by.Token == nil {
+			ch, err := auth.Permit(by.User, name, auth.Permission{Configure: ".*", Write: ".*", Read: ".*"})
 			if err != nil {
 				return nil, err
 			}
