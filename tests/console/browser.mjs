@@ -37,7 +37,7 @@ export async function open() {
   });
   page.on('request', r => {
     page.asked.add(new URL(r.url()).pathname.replace(/^\/static\/\w+\//, ''));
-    if (!r.url().startsWith(home)) page.wrong.push(`asks another host: ${r.url()}`);
+    if (![home, process.env.CONSOLE_PROVIDER ?? home].some(site => r.url().startsWith(site))) page.wrong.push(`asks another host: ${r.url()}`);
   });
   return {
     browser,
