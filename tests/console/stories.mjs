@@ -166,7 +166,7 @@ const stories = {
 
     await go(page, '#/queues');
     await page.getByRole('button', { name: 'Create queue' }).click();
-    await dialog.getByLabel('Name').fill('short lived');
+    await dialog.getByLabel('Name', { exact: true }).fill('short lived');
     await dialog.getByRole('button', { name: 'Create queue' }).click();
     await heading('short lived').waitFor();
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { api, checkPage, checkView, go, login, open, run, until } from './browser.mjs';
 
-const { page, dialog, heading } = await open();
+const { page, dialog, heading, usable } = await open();
 const main = page.locator('main');
 const button = name => main.getByRole('button', { name, exact: true });
 const input = label => dialog.getByLabel(label, { exact: true });
@@ -178,7 +178,8 @@ await run(page, {
     await checkPage(page, '#/channels?sort=-prefetch_count');
     await main.getByRole('row', { name: /channel 1 guest .* 4,321/ }).getByRole('link').click();
     await heading('Clients').waitFor();
-    await main.getByRole('link', { name: 'Channels of' }).click();
+    await usable();
+    await main.getByRole('link', { name: 'View channels of' }).click();
     await main.getByRole('cell', { name: '4,321' }).waitFor();
   },
 

@@ -70,7 +70,7 @@ function nodeLinks(c) {
 }
 
 const channelsLink = c => (c.protocol === queueProtocol
-  ? html`<a href=${to('channels', { name: `${c.address} ` })} aria-label=${`Channels of ${c.name || c.address}`}>View</a>` : none);
+  ? html`<a href=${to('channels', { name: `${c.address} ` })} aria-label=${`View channels of ${c.name || c.address}`}>View</a>` : none);
 
 /** Closes all connections of a row. A client may close some of them itself when it loses the first. */
 async function closeAll(c, reason) {
