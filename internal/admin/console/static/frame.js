@@ -8,7 +8,7 @@ import { clock } from './text.js';
 const screens = [['Overview', '#/', ['']], ['Queues and topics', '#/queues', ['queues', 'topics', 'exchanges', 'shared']],
   ['Groups', '#/groups', ['groups']], ['Clients', '#/connections', ['connections', 'channels', 'events']],
   ['Durability', '#/durability', ['durability'], 'monitoring'], ['Nodes', '#/nodes', ['nodes'], 'monitoring'],
-  ['Admin', '#/vhosts', ['users', 'vhosts', 'policies', 'limits', 'definitions']]];
+  ['Admin', '#/vhosts', ['users', 'vhosts', 'policies', 'limits', 'definitions', 'backups']]];
 
 export function frame(app) {
   const { page, me } = app;

@@ -39,7 +39,7 @@ const places = {
   groups: ['groups', 'group'], connections: ['clients'], events: ['refused'], durability: ['durability'],
   shared: ['sharing'], channels: ['channels'],
   nodes: ['nodes', 'node'], users: ['users', 'user'], vhosts: ['vhosts', 'vhost'],
-  policies: ['policies', 'policy'], limits: ['limits'], definitions: ['definitions'],
+  policies: ['policies', 'policy'], limits: ['limits'], definitions: ['definitions'], backups: ['backups'],
 };
 
 const every = 5_000;

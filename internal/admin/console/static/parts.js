@@ -93,4 +93,5 @@ export const adminTabs = page => tabs('Admin', [
   ['Policies', to('policies'), page.route.page === 'policies'],
   page.may('administrator') && ['Limits', to('limits'), page.route.page === 'limits'],
   page.may('administrator') && ['Definitions', to('definitions'), page.route.page === 'definitions'],
+  page.may('administrator') && ['Backups', to('backups'), page.route.page === 'backups'],
 ]);

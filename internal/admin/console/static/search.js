@@ -24,7 +24,8 @@ const all = [
   ['Virtual hosts', '#/vhosts', 'vhosts permissions'],
   ['Policies', '#/policies', 'ha ttl dead letter limits operator policies retention'],
   ['Limits', '#/limits', 'quotas max-connections', 'administrator'],
-  ['Definitions', '#/definitions', 'export import backup download upload', 'administrator'],
+  ['Definitions', '#/definitions', 'export import download upload', 'administrator'],
+  ['Backups', '#/backups', 'back up restore snapshot download upload disaster recovery', 'administrator'],
 ];
 
 const pages = may => all.filter(([, , , tag]) => !tag || may(tag));
