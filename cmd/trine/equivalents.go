@@ -27,6 +27,7 @@ var elsewhere = map[string]string{
 	"kafka-console-producer": "topic publish NAME", "kafka-console-consumer": "topic read NAME",
 	"kafka-reassign-partitions": "stream move", "kafka-leader-election": "stream elect", "kafka-metadata-quorum": "status",
 	"kafka-server-start": "serve", "kafka-delete-records": "topic purge NAME", "kafka-get-offsets": "topic describe NAME",
+	"kafka-transactions": "transaction list", "kafka-share-groups": "group list",
 	"kafka-cluster": "node list", "kafka-broker-api-versions": "node list", "kafka-log-dirs": "node list",
 	// mqadmin
 	"topiclist": "topic list", "topicstatus": "topic describe NAME", "topicroute": "topic describe NAME",

@@ -17,6 +17,7 @@ import (
 	"trine/internal/cli/queues"
 	"trine/internal/cli/term"
 	"trine/internal/cli/topics"
+	"trine/internal/cli/transactions"
 	"trine/internal/server"
 )
 
@@ -67,7 +68,7 @@ func program() *cobra.Command {
 	}{
 		{"Monitoring and diagnostics:", []*cobra.Command{cli.StatusCommand(), cli.CheckCommand(), clients.Events(), clients.Client(), server.DoctorCommand()}},
 		{"Queues, topics and consumers:", []*cobra.Command{queues.Queue(), queues.Exchange(), topics.Topic(), groups.Group(),
-			brokers.Broker(), cli.StreamCommand()}},
+			transactions.Transaction(), brokers.Broker(), cli.StreamCommand()}},
 		{"Access control and policies:", []*cobra.Command{access.User(), access.ACL(), access.VHost(), access.Policy()}},
 		{"Cluster operations:", []*cobra.Command{server.ServeCommand(version), server.ConfigCommand(), node, cli.ClusterCommand(), server.SecretCommand(),
 			cli.BackupCommand(), server.DevCommand(), drillCommand()}},

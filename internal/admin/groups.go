@@ -37,7 +37,11 @@ func (a *Admin) group(c *side, v *monitor.Viewer, r *http.Request) (any, error) 
 	if !v.SeesGroup(q.Get("name")) {
 		return nil, &core.Error{Op: "find group", Name: q.Get("name"), Kind: core.NotExist}
 	}
-	return c.survey.Group(r.Context(), sharing.Protocol(q.Get("protocol")), q.Get("name"))
+	g, err := c.survey.Group(r.Context(), sharing.Protocol(q.Get("protocol")), q.Get("name"))
+	if err != nil {
+		return nil, err
+	}
+	return g.For(v), nil
 }
 
 // resetGroup has a group go on from elsewhere. That needs what a client needs to commit.

@@ -22,6 +22,7 @@ func (a *Admin) routeObjects() {
 		method, call, _ := strings.Cut(pattern, " ")
 		a.mux.HandleFunc(method+" /api/trine/v1/"+call, a.view(answer))
 	}
+	a.routeTransactions()
 }
 
 // Operate takes what AMQP's front end does with its queues for operators. It is called before Begin.

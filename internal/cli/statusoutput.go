@@ -302,6 +302,11 @@ func (s *clusterStatus) growing(b *bytes.Buffer) {
 			t.Row(what, l.Name, term.Known(l.Waiting), grows, l.Why)
 		}
 		_ = t.End("") // a buffer takes all
+		for _, l := range s.Growing {
+			if l.Command != "" {
+				fmt.Fprintf(b, "To unblock group %q if the producer will not complete its transaction: %s\n", l.Name, l.Command)
+			}
+		}
 	}
 	if s.Refused != nil && *s.Refused > 0 {
 		fmt.Fprintf(b, "\n%s rejected in the last 10 minutes (see trine events --kind refused).\n",

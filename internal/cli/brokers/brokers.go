@@ -161,17 +161,10 @@ func (f *alterFlags) request(cmd *cobra.Command) (*httpapi.BrokerChange, error) 
 	if !slices.ContainsFunc([]string{"mode", "replicas", "flush", "promote", "min-zones", "setting"}, cmd.Flags().Changed) {
 		return nil, errors.New("no changes specified; use a flag such as --mode or --setting")
 	}
-	change := &httpapi.BrokerChange{Mode: topology.Mode(f.mode), Settings: map[string]string{},
-		Replicas: term.IfSet(cmd, "replicas", f.replicas), MinZones: term.IfSet(cmd, "min-zones", f.minZones),
-		Flush: term.IfSet(cmd, "flush", f.flush), Promote: term.IfSet(cmd, "promote", f.promote)}
 	settings, err := term.ParseSettings(f.settings)
-	for name, value := range settings {
-		if value == nil {
-			return nil, fmt.Errorf("--setting %s has no value", term.Text(name))
-		}
-		change.Settings[name] = *value
-	}
-	return change, err
+	return &httpapi.BrokerChange{Mode: topology.Mode(f.mode), Settings: settings,
+		Replicas: term.IfSet(cmd, "replicas", f.replicas), MinZones: term.IfSet(cmd, "min-zones", f.minZones),
+		Flush: term.IfSet(cmd, "flush", f.flush), Promote: term.IfSet(cmd, "promote", f.promote)}, err
 }
 
 func (c *commands) alter() *cobra.Command {
@@ -214,6 +207,7 @@ func (c *commands) alter() *cobra.Command {
 	flags.BoolVar(&f.flush, "flush", false, "flush messages to disk before acknowledging them (SYNC_FLUSH)")
 	flags.BoolVar(&f.promote, "promote", false, "let a synchronous slave take over when its master fails")
 	flags.IntVar(&f.minZones, "min-zones", 0, "number of zones that must have a message before it is acknowledged")
-	flags.StringArrayVar(&f.settings, "setting", nil, "broker setting as NAME=VALUE, such as fileReservedTime=24 (repeatable)")
+	flags.StringArrayVar(&f.settings, "setting", nil, "broker setting as NAME=VALUE, such as fileReservedTime=24 (repeatable); "+
+		"an empty value sets the default")
 	return cmd
 }

@@ -5,6 +5,8 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -25,7 +27,7 @@ func (c *commands) describe() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "describe NAME",
 		Aliases: []string{"show"},
-		Short:   "Show a consumer group's members, offsets and lag",
+		Short:   "Show a consumer group's members, offsets and lag, and why it lags",
 		Example: "  trine group describe billing",
 		Args:    exact("billing"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -57,8 +59,13 @@ func (c *commands) describe() *cobra.Command {
 }
 
 func print(w io.Writer, g *description, allSettings bool) error {
-	fmt.Fprintf(w, "%s group %s: %s, %s\n\n", g.Protocol, term.Text(g.Name), g.State,
+	kind := "group"
+	if g.Type == monitor.ShareGroup {
+		kind = "share group"
+	}
+	fmt.Fprintf(w, "%s %s %s: %s, %s\n\n", g.Protocol, kind, term.Text(g.Name), g.State,
 		term.Count(int64(len(g.Members)), "member", "members"))
+	printDiagnosis(w, &g.Group)
 	if len(g.Settings) > 0 {
 		t := term.NewTable(w)
 		t.SettingRows(g.Settings, allSettings, shortcuts["ordered"], shortcuts["max-retries"])
@@ -67,15 +74,11 @@ func print(w io.Writer, g *description, allSettings bool) error {
 		}
 		fmt.Fprintln(w)
 	}
-	t := term.NewTable(w, "TOPIC", "PARTITION", "OFFSET", "END", "LAG", "LAG AGE", "MEMBER")
-	for _, p := range g.Partitions {
-		t.Row(p.Topic, numbered(p.Broker, p.Partition), term.Offset(p.Offset), term.Offset(p.End), term.Known(p.Lag), term.Age(p.LagMs), p.Member)
-	}
-	if err := t.End("No committed offsets."); err != nil {
+	if err := printPartitions(w, &g.Group); err != nil {
 		return err
 	}
 	fmt.Fprintln(w)
-	t = term.NewTable(w, "MEMBER", "CLIENT", "HOST", "PARTITIONS")
+	t := term.NewTable(w, "MEMBER", "CLIENT", "HOST", "PARTITIONS")
 	for _, m := range g.Members {
 		var partitions any = m.Partitions
 		if g.Protocol == rocketmq.Name {
@@ -84,4 +87,38 @@ func print(w io.Writer, g *description, allSettings bool) error {
 		t.Row(m.ID, m.Client, m.Host, partitions)
 	}
 	return t.End("No members are connected.")
+}
+
+// printDiagnosis prints why a group lags, and the commands that unblock it.
+func printDiagnosis(w io.Writer, g *monitor.Group) {
+	if g.Why == "" {
+		return
+	}
+	fmt.Fprintln(w, term.Text(g.Why))
+	var commands []string
+	for _, b := range g.BlockedBy {
+		if b.Command != "" && !slices.Contains(commands, b.Command) {
+			commands = append(commands, b.Command)
+		}
+	}
+	if len(commands) > 0 {
+		fmt.Fprintf(w, "If the producer will not complete it, abort it:\n  %s\n", strings.Join(commands, "\n  "))
+	}
+	fmt.Fprintln(w)
+}
+
+func printPartitions(w io.Writer, g *monitor.Group) error {
+	if g.Type == monitor.ShareGroup {
+		t := term.NewTable(w, "TOPIC", "PARTITION", "START OFFSET", "END", "LAG", "IN FLIGHT", "LAG AGE", "MEMBER")
+		for _, p := range g.Partitions {
+			t.Row(p.Topic, p.Partition, term.Offset(p.Offset), term.Offset(p.End), term.Known(p.Lag), term.Known(p.InFlight),
+				term.Age(p.LagMs), p.Member)
+		}
+		return t.End("No start offsets.")
+	}
+	t := term.NewTable(w, "TOPIC", "PARTITION", "OFFSET", "END", "LAG", "LAG AGE", "MEMBER")
+	for _, p := range g.Partitions {
+		t.Row(p.Topic, numbered(p.Broker, p.Partition), term.Offset(p.Offset), term.Offset(p.End), term.Known(p.Lag), term.Age(p.LagMs), p.Member)
+	}
+	return t.End("No committed offsets.")
 }

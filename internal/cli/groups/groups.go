@@ -94,7 +94,8 @@ func (c *commands) list() *cobra.Command {
 		Long: "List consumer groups, highest lag first. FILTER selects groups whose name contains it.\n\n" +
 			"  LAG      messages that the group has not consumed\n" +
 			"  GROWTH   change in lag per second, if known\n" +
-			"  LAG AGE  age of the oldest unconsumed message",
+			"  LAG AGE  age of the oldest unconsumed message\n" +
+			"  TYPE     Kafka's group type: classic, consumer or share",
 		Example: "  trine group list\n  trine group list --sort name --json",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -105,9 +106,10 @@ func (c *commands) list() *cobra.Command {
 			if asJSON {
 				return term.JSON(cmd.OutOrStdout(), all)
 			}
-			t := term.NewTable(cmd.OutOrStdout(), "PROTOCOL", "NAME", "STATE", "MEMBERS", "LAG", "GROWTH", "LAG AGE", "TOPICS")
+			t := term.NewTable(cmd.OutOrStdout(), "PROTOCOL", "NAME", "STATE", "MEMBERS", "LAG", "GROWTH", "LAG AGE", "TYPE", "TOPICS")
 			for _, g := range all {
-				t.Row(g.Protocol, g.Name, g.State, g.MemberCount, term.Known(g.Lag), term.Known(g.Change), term.Age(g.LagMs), strings.Join(g.Topics, ", "))
+				t.Row(g.Protocol, g.Name, g.State, g.MemberCount, term.Known(g.Lag), term.Known(g.Change), term.Age(g.LagMs),
+					g.Type, strings.Join(g.Topics, ", "))
 			}
 			return t.End("No groups.")
 		},

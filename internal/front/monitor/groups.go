@@ -46,6 +46,7 @@ type groupList struct {
 
 // askGroups joins what the nodes tell of their groups with where the partitions end.
 func (s *Survey) askGroups(ctx context.Context) (l groupList, err error) {
+	transactions := s.blockingTransactions(ctx)
 	reports, err := join(ctx, s, ofGroups, func(ctx context.Context) ([]groupReport, error) { return s.ownGroups(ctx, true) })
 	if err != nil {
 		return l, err
@@ -67,10 +68,14 @@ func (s *Survey) askGroups(ctx context.Context) (l groupList, err error) {
 	}
 	s.ages(ctx, l.Items)
 	s.assign(ctx, l.Items)
+	s.countInFlight(ctx, l.Items)
+	blocking := transactions()
 	for i := range l.Items {
 		g := &l.Items[i]
 		g.Change = g.growth(rates[g.key()])
 		l.behind[g.key()] = g.fallsBehind(rates[g.key()], f)
+		g.diagnose(rates[g.key()], f)
+		g.findBlockers(blocking)
 	}
 	return l, nil
 }
@@ -254,7 +259,7 @@ var groupNumbers = map[string]func(*Group) (float64, bool){
 var groupTexts = map[string]func(*Group) string{"name": func(g *Group) string { return g.Name },
 	"protocol": func(g *Group) string { return string(g.Protocol) }, "state": func(g *Group) string { return g.State }}
 
-// FindGroups gives the page of groups that a request asks for by protocol, name, topic, state and sort, of those
+// FindGroups gives the page of groups that a request asks for by protocol, name, topic, state, type and sort, of those
 // that the viewer may see, without their members and partitions.
 func FindGroups(all []Group, v *Viewer, q url.Values) (*Page[*Group], error) {
 	var found []*Group
@@ -267,13 +272,13 @@ func FindGroups(all []Group, v *Viewer, q url.Values) (*Page[*Group], error) {
 		total++
 		if p := q.Get("protocol"); p != "" && p != string(g.Protocol) ||
 			q.Get("state") != "" && !strings.EqualFold(q.Get("state"), g.State) ||
-			q.Get("topic") != "" && !slices.Contains(g.Topics, q.Get("topic")) ||
+			differs(q, "type", g.Type) || q.Get("topic") != "" && !slices.Contains(g.Topics, q.Get("topic")) ||
 			!strings.Contains(strings.ToLower(g.Name), strings.ToLower(q.Get("name"))) {
 			continue
 		}
-		short := *g
+		short := g.For(v)
 		short.Members, short.Partitions = nil, nil
-		found = append(found, &short)
+		found = append(found, short)
 	}
 	if err := sortBy(found, q.Get("sort"), groupTexts, groupNumbers); err != nil {
 		return nil, err

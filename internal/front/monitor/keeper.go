@@ -268,7 +268,7 @@ func (s *Survey) change(ctx context.Context, k Keeper, group string, to change) 
 		if n.Self {
 			err = changeHere(ctx, k, group, to)
 		} else {
-			err = s.changeThere(ctx, n, ChangePath+"?"+q.Encode())
+			err = s.changeThere(ctx, n, "change group", ChangePath+"?"+q.Encode())
 		}
 		if err != nil {
 			return err
@@ -289,14 +289,14 @@ func changeHere(ctx context.Context, k Keeper, group string, to change) error {
 }
 
 // changeThere gives the other node's reason where it refuses.
-func (s *Survey) changeThere(ctx context.Context, n core.NodeInfo, path string) error {
+func (s *Survey) changeThere(ctx context.Context, n core.NodeInfo, op, path string) error {
 	b, err := s.nodes.Ask(ctx, n, http.MethodPost, path)
 	if err == nil {
 		return nil
 	}
 	var said struct{ Error, Kind string }
 	if json.Unmarshal(b, &said) != nil || said.Error == "" {
-		return &core.Error{Op: "change group", Kind: core.Unavailable, Err: err}
+		return &core.Error{Op: op, Kind: core.Unavailable, Err: err}
 	}
 	for k := core.OK; k <= core.Unavailable; k++ {
 		if k.String() == said.Kind {

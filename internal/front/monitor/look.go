@@ -20,6 +20,7 @@ type Look struct {
 	Waiting  *int64           `json:"waiting,omitempty"` // messages; of a group those that it has not read
 	Change   *float64         `json:"change,omitempty"`  // of them, a second
 	Since    int64            `json:"since,omitempty"`   // ms since 1970
+	Command  string           `json:"command,omitempty"` // that resolves it
 }
 
 // lookMax is how many queues and groups are named, growsFor for how long a backlog must last before that.
@@ -62,11 +63,15 @@ func (s *Survey) Look(ctx context.Context, v *Viewer, queues Queues) ([]Look, er
 	var behind []Look
 	for i := range groups.Items {
 		g := &groups.Items[i]
-		if !groups.behind[g.key()] || !v.SeesGroup(g.Name) {
+		blocked := len(g.BlockedBy) > 0 && (groups.behind[g.key()] || g.BlockedBy[0].AgeMs >= growsFor.Milliseconds())
+		if !groups.behind[g.key()] && !blocked || !v.SeesGroup(g.Name) {
 			continue
 		}
 		l := Look{Kind: "group", Protocol: g.Protocol, Name: g.Name, Why: "consumers are slower than producers", Waiting: g.Lag, Change: g.Change}
 		switch {
+		case blocked:
+			b := g.For(v).BlockedBy[0]
+			l.Why, l.Command = "blocked by "+b.summary(), b.Command
 		case g.MemberCount == 0:
 			l.Why = "no active consumers"
 		case g.Change == nil && g.LagMs != nil:
@@ -74,7 +79,9 @@ func (s *Survey) Look(ctx context.Context, v *Viewer, queues Queues) ([]Look, er
 		}
 		behind = append(behind, l)
 	}
-	slices.SortStableFunc(behind, func(a, b Look) int { return cmp.Compare(*b.Waiting, *a.Waiting) })
+	slices.SortStableFunc(behind, func(a, b Look) int {
+		return cmp.Compare(*cmp.Or(b.Waiting, new(int64)), *cmp.Or(a.Waiting, new(int64))) // a blocked group may have no offsets
+	})
 	return append(found, behind[:min(len(behind), lookMax)]...), nil
 }
 
@@ -84,18 +91,27 @@ const patienceMax = 5 * time.Minute
 // fallsBehind reports whether a group's lag grows and is more than its commit interval explains. The lag of
 // a healthy group grows between any two commits, so growth alone says nothing.
 func (g *Group) fallsBehind(commits commitRate, f *figures) bool {
-	if g.Lag == nil || g.Change != nil && *g.Change < few {
-		return false
+	return (g.Change == nil || *g.Change >= few) && len(g.latePartitions(commits, f)) > 0
+}
+
+// latePartitions returns the partitions whose lag is more than the group's commit interval explains.
+func (g *Group) latePartitions(commits commitRate, f *figures) (late []*Progress) {
+	if g.Lag == nil {
+		return nil
 	}
 	patience := min(max(growsFor, 2*time.Duration(commits.IntervalMs)*time.Millisecond), patienceMax)
-	return slices.ContainsFunc(g.Partitions, func(p Progress) bool {
+	for i := range g.Partitions {
+		p := &g.Partitions[i]
 		if p.Lag == nil || *p.Lag == 0 || p.LagMs != nil && *p.LagMs < patience.Milliseconds() {
-			return false
+			continue
 		}
 		// Producers set the timestamps, so a record that just arrived can look old: compare with the arrival rate too.
 		rates := f.of[p.Stream].Rates
-		return rates != nil && float64(*p.Lag) >= rates[0]*patience.Seconds() && (p.LagMs != nil || g.Change != nil)
-	})
+		if rates != nil && float64(*p.Lag) >= rates[0]*patience.Seconds() && (p.LagMs != nil || g.Change != nil) {
+			late = append(late, p)
+		}
+	}
+	return late
 }
 
 // History gives how much there was in the last ten minutes, and came and went.

@@ -28,31 +28,34 @@ const PartPath = "/api/trine/v1/part"
 
 // The values of the parameter of.
 const (
-	ofGroups   = "groups"
-	ofClients  = "clients"
-	ofFigures  = "figures" // of the streams that it leads
-	ofQueue    = "queue"   // what is not settled in one that it leads
-	ofHistory  = "history" // of an object's streams that it leads
-	ofReadings = "readings"
-	ofSeries   = "series" // long-term samples for a Chart
+	ofGroups       = "groups"
+	ofClients      = "clients"
+	ofFigures      = "figures" // of the streams that it leads
+	ofQueue        = "queue"   // what is not settled in one that it leads
+	ofHistory      = "history" // of an object's streams that it leads
+	ofReadings     = "readings"
+	ofInFlight     = "inflight"
+	ofTransactions = "transactions"
+	ofSeries       = "series" // long-term samples for a Chart
 )
 
 // Survey answers for the whole cluster. Safe for any goroutine.
 type Survey struct {
-	core    front.Core
-	nodes   *auth.Nodes
-	sources []Source
-	traffic *counters.Tally
-	leaders Leaders
-	sampler *sampler
-	changes atomic.Uint64 // of streams
-	figures Kept[*figures]
-	groups  Kept[groupList]
-	clients Kept[List[Client]]
-	lags    lags // who asks for groups has it
-	commits commitSampler
-	totals  historyCache // of the whole cluster
-	stops   []func()     // of the samplers
+	core         front.Core
+	nodes        *auth.Nodes
+	sources      []Source
+	traffic      *counters.Tally
+	leaders      Leaders
+	sampler      *sampler
+	changes      atomic.Uint64 // of streams
+	figures      Kept[*figures]
+	groups       Kept[groupList]
+	clients      Kept[List[Client]]
+	transactions Kept[*transactionList]
+	lags         lags // who asks for groups has it
+	commits      commitSampler
+	totals       historyCache // of the whole cluster
+	stops        []func()     // of the samplers
 
 	recorder atomic.Pointer[recorder] // nil until Record
 	charts   charts
@@ -79,6 +82,7 @@ func New(c front.Core, nodes *auth.Nodes, sources []Source, traffic *counters.Ta
 	c.Streams().Watch("", func(*core.Stream, bool) { s.changes.Add(1) })
 	s.figures.Ask = s.askFigures
 	s.groups.Ask = s.askGroups
+	s.transactions.Ask = s.askTransactions
 	s.clients.Ask = func(ctx context.Context) (List[Client], error) {
 		return join(ctx, s, ofClients, s.ownClients)
 	}
@@ -152,6 +156,10 @@ func (s *Survey) Here(ctx context.Context, q url.Values) (any, error) {
 		return s.tellSeries(q)
 	case ofReadings:
 		return s.ownReadings(ctx, sharing.Protocol(q.Get("protocol")))
+	case ofInFlight:
+		return s.ownInFlight(ctx)
+	case ofTransactions:
+		return s.ownTransactions(ctx)
 	case ofQueue:
 		return s.tellQueue(ctx, q)
 	case ofHistory:

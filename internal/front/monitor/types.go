@@ -78,7 +78,14 @@ type Group struct {
 	Change      *float64         `json:"change,omitempty"` // of the lag, a second
 	Topics      []string         `json:"topics"`
 	Partitions  []Progress       `json:"partitions,omitempty"`
-	incoming    *float64         // messages a second
+
+	Type          string    `json:"type,omitempty"`           // Kafka: classic, consumer or share
+	ReadCommitted bool      `json:"read_committed,omitempty"` // share groups: only committed records are delivered
+	InFlight      *int64    `json:"in_flight,omitempty"`      // share groups: records acquired and not acknowledged
+	Why           string    `json:"why,omitempty"`            // the reason why it lags; see For
+	BlockedBy     []Blocker `json:"blocked_by,omitempty"`
+
+	incoming *float64 // messages a second
 }
 
 // Member is one consumer of a group.
@@ -103,6 +110,7 @@ type Progress struct {
 	End       *core.Offset  `json:"end,omitempty"`
 	Lag       *int64        `json:"lag,omitempty"`
 	LagMs     *int64        `json:"lag_ms,omitempty"`
+	InFlight  *int64        `json:"in_flight,omitempty"` // of a share group
 }
 
 // Client is a connection.

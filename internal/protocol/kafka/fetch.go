@@ -207,6 +207,9 @@ func (f *fetching) end(as []core.ReadAnswer) {
 				a.Batches, a.Aborted = nil, nil
 			}
 			f.r.c.f.countOut(p.stream.ID, p.From, a.Batches)
+			if f.ask.Stable && a.Stable < a.Committed && p.From >= a.Stable {
+				f.r.c.f.blockedFetches.record(f.r.c, p.stream.ID, a.Stable)
+			}
 			continue
 		}
 		p.code = dataCode(a.Err, core.Epoch(max(p.Epoch, 0)))

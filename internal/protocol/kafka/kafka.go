@@ -114,7 +114,8 @@ type Front struct {
 	shares  *sharegroup.Shares
 	ids     producerIDs
 
-	transactions *driver.Desk
+	transactions   *driver.Desk
+	blockedFetches blockedFetches
 
 	quotas quota.Book
 

@@ -108,6 +108,7 @@ func (f *Front) groupsOf(ctx context.Context, co *host.Leader) ([]monitor.Group,
 // described is a group with its members, whichever protocol they use.
 type described struct {
 	name, state string // no state: the group is gone
+	kind        string // classic or consumer
 	members     []describedMember
 }
 
@@ -119,7 +120,7 @@ type describedMember struct {
 func describedClassic(a *kmsg.DescribeGroupsResponse) (all []described) {
 	for i := range a.Groups {
 		g := &a.Groups[i]
-		d := described{name: g.Group}
+		d := described{name: g.Group, kind: "classic"}
 		if g.ErrorCode == errcode.None && g.State != group.Dead.String() {
 			d.state = g.State
 		}
@@ -140,7 +141,7 @@ func describedClassic(a *kmsg.DescribeGroupsResponse) (all []described) {
 func describedConsumers(a *kmsg.ConsumerGroupDescribeResponse) (all []described) {
 	for i := range a.Groups {
 		g := &a.Groups[i]
-		d := described{name: g.Group}
+		d := described{name: g.Group, kind: "consumer"}
 		if g.ErrorCode == errcode.None {
 			d.state = g.State
 		}
@@ -163,7 +164,8 @@ var states = map[string]string{"PreparingRebalance": "rebalancing", "CompletingR
 
 // survey gives a group as operators see it.
 func (f *Front) survey(d *described, read []kmsg.OffsetFetchResponseGroupTopic) monitor.Group {
-	g := monitor.Group{Protocol: interop.Name, Name: d.name, State: states[d.state], MemberCount: len(d.members), Topics: []string{}}
+	g := monitor.Group{Protocol: interop.Name, Name: d.name, Type: d.kind, State: states[d.state], MemberCount: len(d.members),
+		Topics: []string{}}
 	if g.State == "" {
 		g.State = strings.ToLower(d.state)
 	}

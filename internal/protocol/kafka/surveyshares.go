@@ -57,7 +57,7 @@ func (f *Front) readBy(ctx context.Context, co *host.Leader, name string) ([]sha
 
 func (f *Front) surveyShare(d *kmsg.ShareGroupDescribeResponseGroup, read []shareOffset) monitor.Group {
 	g := monitor.Group{Protocol: interop.Name, Name: d.GroupID, State: strings.ToLower(d.GroupState), MemberCount: len(d.Members),
-		Topics: []string{}}
+		Type: monitor.ShareGroup, ReadCommitted: f.shareGroup(d.GroupID).Stable, Topics: []string{}}
 	type place struct {
 		topic     string
 		partition int32
@@ -91,6 +91,14 @@ func (f *Front) surveyShare(d *kmsg.ShareGroupDescribeResponseGroup, read []shar
 		g.Partitions = append(g.Partitions, p)
 	}
 	return g
+}
+
+// InFlight returns the unacknowledged records of share groups in the partitions that this node leads.
+func (f *Front) InFlight() (all []monitor.InFlight) {
+	f.shares.EachAcquired(func(group string, stream core.StreamID, records int64) {
+		all = append(all, monitor.InFlight{Group: group, Stream: stream, Records: records})
+	})
+	return all
 }
 
 // isShareGroup reports whether a group that this node coordinates is a share group.

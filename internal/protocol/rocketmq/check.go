@@ -66,7 +66,7 @@ func (t *transactions) check(h *halves, now core.Now) {
 	}
 	slices.Sort(exhausted)
 	for _, at := range exhausted {
-		t.abandon(h, at, "transaction is still unresolved after the maximum number of checks (transactionCheckMax)")
+		t.abandon(h, at, "transaction is still unresolved after the maximum number of checks (transactionCheckMax)", func(error) {})
 	}
 }
 
@@ -121,7 +121,7 @@ func (t *transactions) finishCheck(h *halves, c pendingCheck, reached bool) {
 	}
 	t.mu.Unlock()
 	if abandon {
-		t.abandon(h, c.at, "no producer in the group is connected")
+		t.abandon(h, c.at, "no producer in the group is connected", func(error) {})
 	}
 }
 
@@ -160,9 +160,10 @@ func (t *transactions) ask(q *topology.Queue, at core.Offset, number int64, stam
 }
 
 // abandon rolls a transaction back, and keeps its message in CheckMaxTopic for administrators. The transaction stays
-// busy until its op is read, so it is abandoned once; after a failure it is due again.
-func (t *transactions) abandon(h *halves, at core.Offset, reason string) {
+// busy until its op is read, so it is abandoned once; after a failure it is due again. then receives the result.
+func (t *transactions) abandon(h *halves, at core.Offset, reason string, then func(error)) {
 	done := func(err error) {
+		defer then(err)
 		if err == nil {
 			t.f.o.Log.Warn("transaction abandoned", "reason", reason, "broker", h.half.Group, "offset", at, "kept_in", topology.CheckMaxTopic)
 			return

@@ -48,6 +48,8 @@ type openHalf struct {
 	stamp     core.Stamp // when it was stored
 	immunity  core.Stamp // the message's own time until the first check; 0: the broker's
 	producers string     // producer group and topic, which determine who can be asked
+	id        string     // the message ID, for operators; "": it has none, or it is too long
+	queue     int        // that the message is for
 	checked   core.Stamp // when the last check began; 0: none has
 	checks    int64      // that reached a producer
 	busy      bool       // a check or the abandonment is in progress
@@ -250,6 +252,11 @@ func (h *halves) takeHalf(at core.Offset, r *core.Record) {
 	if s, ok := wire.ParseInt(m.prop(wire.PropCheckImmunity)); ok && s > 0 {
 		o.immunity = core.Stamp(min(s, math.MaxInt32) * 1000)
 	}
+	if id := m.prop(wire.PropUniqueKey); len(id) <= halfIDMax {
+		o.id = string(id)
+	}
+	queue, _ := wire.ParseInt(m.prop(wire.PropRealQueue))
+	o.queue = int(queue)
 	h.open[at] = o
 }
 

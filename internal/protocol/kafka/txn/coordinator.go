@@ -109,7 +109,7 @@ func (c *Coordinator) Step(now core.Now, e *statemachine.Event, out *statemachin
 	switch q := e.What.(type) {
 	case nil:
 		c.due(now, e.Key, out)
-	case *Init, *Add, *End:
+	case *Init, *Add, *End, *Abort:
 		c.decide(now, *e, noProducer, out)
 	case *Verify:
 		s := c.status(e.Key)
@@ -147,6 +147,8 @@ func (c *Coordinator) decide(now core.Now, e statemachine.Event, drawn int64, ou
 		}
 	case *End:
 		ch = s.finish(q, now.Wall, drawn)
+	case *Abort:
+		ch = s.forceAbort(q, now.Wall, drawn)
 	case *Add:
 		t := c.ids[e.Key]
 		switch ch = s.join(q, now.Wall); {

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -35,12 +36,12 @@ type BrokerList struct {
 // BrokerChange is the request to change a broker. An omitted field keeps its value, except that a new mode restores
 // that mode's default number of replicas.
 type BrokerChange struct {
-	Mode     topology.Mode     `json:"mode,omitempty"`
-	Replicas *int              `json:"replicas,omitempty"`
-	Flush    *bool             `json:"flush,omitempty"`
-	Promote  *bool             `json:"promote,omitempty"`
-	MinZones *int              `json:"min_zones,omitempty"`
-	Settings map[string]string `json:"settings,omitempty"`
+	Mode     topology.Mode      `json:"mode,omitempty"`
+	Replicas *int               `json:"replicas,omitempty"`
+	Flush    *bool              `json:"flush,omitempty"`
+	Promote  *bool              `json:"promote,omitempty"`
+	MinZones *int               `json:"min_zones,omitempty"`
+	Settings map[string]*string `json:"settings,omitempty"` // null sets the default
 }
 
 var brokerSettingDescriptions = map[string]string{
@@ -153,7 +154,7 @@ func (ask *BrokerChange) configLines(g *topology.Group) (lines []string, err err
 		if !topology.IsSetting(name) {
 			return nil, unknownSetting(name, topology.SettingNames())
 		}
-		add(name, ask.Settings[name])
+		add(name, *cmp.Or(ask.Settings[name], new(topology.DefaultSettings(0).Values()[name])))
 	}
 	return lines, nil
 }

@@ -107,6 +107,16 @@ func (p *Partition) Next() (core.Offset, bool) {
 	return p.End(), p.room() > 0
 }
 
+// Acquired returns the number of records that members have acquired and not acknowledged.
+func (p *Partition) Acquired() (n int64) {
+	for i := range p.runs {
+		if r := &p.runs[i]; r.state == Acquired && r.change == 0 {
+			n += r.len()
+		}
+	}
+	return n
+}
+
 func (r *run) free() bool { return r.state == Available && r.change == 0 }
 
 func (r *run) len() int64 { return int64(r.last - r.first + 1) }

@@ -103,7 +103,7 @@ func (d *Desk) suspect(late []*core.Stream, known map[core.StreamID]oldest, done
 			p := about.Producers[i]
 			d.whose(s, &p, func(unknown bool) {
 				if unknown {
-					d.rollBack(s, &p)
+					d.rollBack(s, &p, func(int16) {})
 				}
 				next()
 			})
@@ -211,8 +211,8 @@ func Shown(d *txn.Description) kmsg.DescribeTransactionsResponseTransactionState
 	return s
 }
 
-// rollBack ends a transaction that nobody else will, unless it has ended meanwhile.
-func (d *Desk) rollBack(s *core.Stream, p *core.ProducerState) {
+// rollBack ends a transaction that nobody else will, unless it has ended meanwhile. done receives the error code.
+func (d *Desk) rollBack(s *core.Stream, p *core.ProducerState, done func(code int16)) {
 	d.cfg.Logger.Warn("aborting hanging transaction that has no coordinator state", "stream", s.Name, "producer", p.Producer,
 		"epoch", p.Epoch, "offset", p.Open)
 	m := &Marker{Producer: p.Producer, Epoch: int16(p.Epoch), Coordinator: max(p.Coordinator, 0),
@@ -221,6 +221,7 @@ func (d *Desk) rollBack(s *core.Stream, p *core.ProducerState) {
 		if what.Code != errcode.None && what.Code != errcode.ConcurrentTransactions {
 			d.cfg.Logger.Warn("failed to abort hanging transaction", "stream", s.Name, "producer", p.Producer, "code", what.Code)
 		}
+		done(what.Code)
 	}
 	if at, named := d.cfg.Name(s); !named || !d.cfg.Groups(at, m, told) {
 		d.cfg.Core.Log().Append([]core.Append{d.marker(s, m, marking(func(_ int, what txn.Marked) { told(what) }), 0)})

@@ -1,0 +1,47 @@
+package admin
+
+import (
+	"net/http"
+	"strconv"
+
+	"trine/internal/core"
+	"trine/internal/front/auth"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/front/monitor"
+)
+
+func (a *Admin) routeTransactions() {
+	a.mux.HandleFunc("GET /api/trine/v1/transactions", a.view(a.transactions))
+	a.mux.HandleFunc("DELETE /api/trine/v1/transaction", a.view(a.abortTransaction))
+	a.mux.HandleFunc("POST "+monitor.AbortPath, a.answer(a.abortForNode))
+}
+
+func (a *Admin) transactions(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
+	return c.survey.Transactions(r.Context(), v, r.URL.Query())
+}
+
+// abortTransaction requires the transaction's start time, so that it never aborts a later one with the same ID.
+func (a *Admin) abortTransaction(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
+	q := r.URL.Query()
+	started, err := strconv.ParseInt(q.Get("started"), 10, 64)
+	if err != nil || q.Get("protocol") == "" || q.Get("id") == "" {
+		return nil, core.Fail("abort transaction", core.Invalid,
+			"the parameters protocol, id and started are required; take them from GET /api/trine/v1/transactions")
+	}
+	t, err := c.survey.FindTransaction(r.Context(), v, sharing.Protocol(q.Get("protocol")), q.Get("id"), started)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.allows(r, v, t.AbortNeed()); err != nil {
+		return nil, err
+	}
+	return done{}, c.survey.Abort(r.Context(), t)
+}
+
+// abortForNode serves only other nodes, which have checked the user's permission.
+func (a *Admin) abortForNode(c *side, r *http.Request) (any, error) {
+	if !c.nodes.Signed(r) {
+		return nil, stranger{auth.ErrNoLogin}
+	}
+	return done{}, c.survey.AbortHere(r.Context(), r.URL.Query())
+}

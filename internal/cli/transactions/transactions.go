@@ -1,0 +1,243 @@
+package transactions
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"trine/internal/cli/remote"
+	"trine/internal/cli/term"
+	"trine/internal/front/interop"
+	"trine/internal/front/monitor"
+)
+
+type commands struct {
+	remote.Client
+	protocol string
+}
+
+// Transaction returns `trine transaction`.
+func Transaction() *cobra.Command {
+	c := &commands{}
+	cmd := &cobra.Command{Use: "transaction", Aliases: []string{"transactions", "txn"},
+		Short:   "List and abort open Kafka and RocketMQ transactions",
+		Example: "  trine transaction list\n  trine transaction abort payments-1"}
+	c.Flags(cmd)
+	cmd.PersistentFlags().StringVar(&c.protocol, "protocol", "", "protocol of the transactions: "+interop.Words(interop.WithTopics(), "or"))
+	_ = cmd.RegisterFlagCompletionFunc("protocol", cobra.FixedCompletions(interop.WithTopics(), cobra.ShellCompDirectiveNoFileComp))
+	cmd.AddCommand(c.list(), c.describe(), c.abort())
+	return cmd
+}
+
+// find returns the transactions that match the filters in q, the oldest first.
+func (c *commands) find(q url.Values) ([]monitor.Transaction, error) {
+	if c.protocol != "" && !slices.Contains(interop.WithTopics(), c.protocol) {
+		return nil, fmt.Errorf("invalid --protocol %q (use %s)", c.protocol, interop.Words(interop.WithTopics(), "or"))
+	}
+	q.Set("protocol", c.protocol)
+	q.Set("page_size", "500")
+	q.Set("fresh", "1")
+	all := []monitor.Transaction{}
+	for number := 1; ; number++ {
+		var page monitor.TransactionPage
+		q.Set("page", strconv.Itoa(number))
+		if err := c.Call(http.MethodGet, "transactions", q, nil, &page); err != nil {
+			return nil, err
+		}
+		q.Del("fresh") // further pages come from the same list
+		if all = append(all, page.Items...); number < page.Pages {
+			continue
+		}
+		if page.Incomplete {
+			term.Warn("some transactions may be missing: a node or coordinator did not respond, or a broker has too many to list")
+		}
+		return all, nil
+	}
+}
+
+// one returns the transaction with an ID. If a RocketMQ message was sent twice, that is the older copy.
+func (c *commands) one(id string) (*monitor.Transaction, error) {
+	if id == "" {
+		return nil, errors.New("the transaction ID must not be empty")
+	}
+	found, err := c.find(url.Values{"id": {id}})
+	switch {
+	case err != nil:
+		return nil, err
+	case len(found) == 0:
+		return nil, fmt.Errorf("no open transaction has the ID %q; see trine transaction list", id)
+	case slices.ContainsFunc(found, func(t monitor.Transaction) bool { return t.Protocol != found[0].Protocol }):
+		return nil, fmt.Errorf("transaction %q exists in both Kafka and RocketMQ; select one with --protocol", id)
+	}
+	return &found[0], nil
+}
+
+func timeout(t *monitor.Transaction) any {
+	if t.TimeoutMs == 0 {
+		return nil
+	}
+	return term.Age(&t.TimeoutMs)
+}
+
+func topics(t *monitor.Transaction) string {
+	var names []string
+	for _, p := range t.Partitions {
+		names = append(names, p.Topic)
+	}
+	return strings.Join(slices.Compact(names), ", ")
+}
+
+func blocked(t *monitor.Transaction) string {
+	var names []string
+	for _, g := range t.Blocks {
+		names = append(names, g.Name)
+	}
+	return strings.Join(names, ", ")
+}
+
+var states = []string{monitor.TransactionOpen, monitor.TransactionCommitting, monitor.TransactionAborting, monitor.TransactionHanging}
+
+func (c *commands) list() *cobra.Command {
+	var asJSON bool
+	var state string
+	cmd := &cobra.Command{
+		Use:     "list [FILTER]",
+		Aliases: []string{"ls"},
+		Short:   "List open transactions and the consumer groups that they block",
+		Long: "List Kafka's open transactions and RocketMQ's pending half messages, the oldest first. FILTER selects\n" +
+			"transactions whose ID contains it. The states are:\n\n" +
+			"  open        the producer has neither committed nor aborted it\n" +
+			"  committing  it is committed, but some partitions do not have its marker yet\n" +
+			"  aborting    it is aborted, but some partitions do not have its marker yet\n" +
+			"  hanging     it is open in a partition, but no coordinator knows it\n\n" +
+			"BLOCKS lists the groups that wait for a transaction that is at least 10 seconds old.",
+		Example: "  trine transaction list\n  trine transaction list --state hanging",
+		Args:    cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if state != "" && !slices.Contains(states, state) {
+				return fmt.Errorf("invalid --state %q (use %s)", state, interop.Words(states, "or"))
+			}
+			all, err := c.find(url.Values{"name": args, "state": {state}})
+			if err != nil {
+				return err
+			}
+			if asJSON {
+				return term.JSON(cmd.OutOrStdout(), all)
+			}
+			table := term.NewTable(cmd.OutOrStdout(), "PROTOCOL", "ID", "STATE", "AGE", "TIMEOUT", "PARTITIONS", "TOPICS", "BLOCKS")
+			for _, t := range all {
+				table.Row(t.Protocol, t.ID, t.State, term.Age(&t.AgeMs), timeout(&t), len(t.Partitions), topics(&t), blocked(&t))
+			}
+			return table.End("No open transactions.")
+		},
+	}
+	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
+	cmd.Flags().StringVar(&state, "state", "", "state of the transactions to list: "+interop.Words(states, "or"))
+	return cmd
+}
+
+func (c *commands) describe() *cobra.Command {
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:     "describe ID",
+		Aliases: []string{"show"},
+		Short:   "Show an open transaction's producer and partitions",
+		Example: "  trine transaction describe payments-1",
+		Args:    term.OneArg("a transaction ID", "payments-1"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			t, err := c.one(args[0])
+			if err != nil {
+				return err
+			}
+			if asJSON {
+				return term.JSON(cmd.OutOrStdout(), t)
+			}
+			return print(cmd.OutOrStdout(), t)
+		},
+	}
+	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
+	return cmd
+}
+
+func print(w io.Writer, t *monitor.Transaction) error {
+	table := term.NewTable(w)
+	table.Row("ID", t.ID)
+	table.Row("Protocol", t.Protocol)
+	table.Row("State", t.State)
+	table.Row("Age", term.Age(&t.AgeMs))
+	if t.Producer != nil {
+		table.Row("Timeout", timeout(t))
+		table.Row("Producer", fmt.Sprintf("ID %d, epoch %d", t.Producer.ID, t.Producer.Epoch))
+		table.Row("Blocks", blocked(t))
+	} else {
+		table.Row("Producer group", t.Group)
+		table.Row("Status checks", term.Known(t.Checks))
+	}
+	table.Row("Node", int(t.Node))
+	if err := table.End(""); err != nil {
+		return err
+	}
+	fmt.Fprintln(w)
+	table = term.NewTable(w, "TOPIC", "PARTITION", "FIRST OFFSET")
+	for _, p := range t.Partitions {
+		table.Row(p.Topic, strings.TrimSpace(p.Broker+" "+strconv.Itoa(p.Partition)), term.Offset(p.FirstOffset))
+	}
+	return table.End("No partitions.")
+}
+
+// consequence explains what aborting a transaction does.
+func consequence(t *monitor.Transaction) string {
+	switch {
+	case t.Producer == nil:
+		return "Its message moves to TRANS_CHECK_MAX_TIME_TOPIC and status checks stop. If its producer commits later, " +
+			"the message is still delivered."
+	case t.State == monitor.TransactionHanging:
+		return "read_committed consumers will never receive its records in this partition."
+	}
+	return "read_committed consumers will never receive its records, and its producer's commit will fail."
+}
+
+func (c *commands) abort() *cobra.Command {
+	var yes bool
+	cmd := &cobra.Command{
+		Use:   "abort ID",
+		Short: "Abort an open transaction",
+		Long: "Abort an open transaction, so that the consumers that wait for it continue.\n\n" +
+			"A Kafka transaction is aborted by its coordinator, as if it had timed out: its records are discarded, and its\n" +
+			"producer is fenced. A transaction that is already committing is never aborted.\n\n" +
+			"A RocketMQ half message moves to TRANS_CHECK_MAX_TIME_TOPIC, as after its last status check. RocketMQ cannot\n" +
+			"fence a producer, so the message is still delivered if its producer commits it later.",
+		Example: "  trine transaction abort payments-1",
+		Args:    term.OneArg("a transaction ID", "payments-1"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			t, err := c.one(args[0])
+			if err != nil {
+				return err
+			}
+			if err := t.Abortable(); err != nil {
+				return err
+			}
+			if !yes {
+				fmt.Fprintf(cmd.ErrOrStderr(), "This will abort transaction %q (%s for %v). %s\n", t.ID, t.State, term.Age(&t.AgeMs), consequence(t))
+				if err := term.RequireYes(cmd.InOrStdin(), cmd.ErrOrStderr()); err != nil {
+					return err
+				}
+			}
+			q := url.Values{"protocol": {string(t.Protocol)}, "id": {t.ID}, "started": {strconv.FormatInt(t.Started, 10)}}
+			if err := c.Call(http.MethodDelete, "transaction", q, nil, nil); err != nil {
+				return err
+			}
+			fmt.Fprintf(cmd.OutOrStdout(), "Aborted transaction %q.\n", t.ID)
+			return nil
+		},
+	}
+	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
+	return cmd
+}
