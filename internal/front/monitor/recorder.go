@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/front/counters"
 	"trine/internal/front/prom"
 	"trine/internal/front/timeseries"
@@ -87,7 +88,8 @@ func (s *Survey) sample(ctx context.Context, now time.Time) {
 		})
 	}
 	r.store.Record(now, r.values)
-	if now.Equal(now.Truncate(pruneEvery)) {
+	// Outdated metadata, as after a restart, would lack streams that exist.
+	if now.Equal(now.Truncate(pruneEvery)) && front.Agreed(ctx, s.core.Cluster()) == nil {
 		exists := map[core.StreamID]bool{}
 		for _, st := range s.core.Streams().List("") {
 			exists[st.ID] = true
