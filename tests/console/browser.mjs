@@ -166,7 +166,7 @@ async function missedByTab(page) {
     const scope = document.querySelector('dialog[open]') ?? document;
     window.controls = () => [...scope.querySelectorAll('a, button, input, select, textarea, summary')]
       .filter(e => e.checkVisibility() && !e.disabled);
-    return window.controls().length;
+    return window.controls().reduce((n, e) => n + (e.type === 'datetime-local' ? 8 : 1), 0); // each part is a stop
   });
   for (let i = 0; i < all + 5; i++) await page.keyboard.press('Tab');
   return page.evaluate(() => window.controls().filter(e => !window.seen.has(e)).map(e => e.outerHTML.slice(0, 200)));

@@ -46,3 +46,14 @@ test('JSON is unfolded without a change to its numbers and texts', () => {
     '{\n  "n": 12345678901234567890,\n  "t": "a, {b}: \\"c\\"",\n  "e": [],\n  "l": [\n    1,\n    2\n  ]\n}');
   for (const text of ['hello', '{broken', '', '12']) assert.equal(unfolded(text), text);
 });
+
+test('chart axes have round ticks that cover the values', async () => {
+  globalThis.document.createTreeWalker = () => ({}); // lit-html calls it when it is loaded
+  const { timeTicks, valueTicks } = await from('chart');
+  assert.deepEqual(valueTicks(0, 1000), [0, 1]);
+  assert.deepEqual(valueTicks(77, 1000), [0, 20, 40, 60, 80]);
+  assert.deepEqual(valueTicks(3999, 1000), [0, 1000, 2000, 3000, 4000]);
+  assert.deepEqual(valueTicks(3 * 2 ** 30, 1024), [0, 1, 2, 3].map(n => n * 2 ** 30));
+  const evening = new Date(2026, 0, 15, 21, 35).getTime();
+  assert.deepEqual(timeTicks(evening - 86_100_000, evening).map(at => new Date(at).getHours()), [0, 4, 8, 12, 16, 20]);
+});

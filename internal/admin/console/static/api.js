@@ -52,7 +52,7 @@ function sentence(answer, said) {
 }
 
 export const get = (path, signal) => call('GET', path, undefined, signal);
-export const post = (path, body) => call('POST', path, body);
+export const post = (path, body, signal) => call('POST', path, body, signal);
 export const put = (path, body) => call('PUT', path, body);
 export const patch = (path, body) => call('PATCH', path, body);
 export const remove = (path, body) => call('DELETE', path, body);

@@ -2,6 +2,7 @@
 import { html, nothing } from '../lit/lit-html.js';
 import { part, remove } from '../api.js';
 import { ask } from '../dialog.js';
+import { charts } from '../history.js';
 import { crumbs, facts, label, menu, pairs, section } from '../parts.js';
 import { to } from '../route.js';
 import { rate } from '../text.js';
@@ -31,6 +32,7 @@ export function view({ exchange: x, from, into, path, allowed }, page) {
       ${x.internal || !may('write') ? nothing : html`<button type="button" class="main" @click=${() => publishTo(page, x)}>Publish</button>`}
       ${own ? menu('More', [['Delete exchange…', drop, true]]) : nothing}</div></div>
     ${x.message_stats ? facts(['In', rate(x.message_stats.publish_in_details?.rate)], ['Out', rate(x.message_stats.publish_out_details?.rate)]) : nothing}
+    ${charts(page, 'exchange', x)}
     ${x.name ? section('Bindings', bindingsTable(page, from, 'destination', may('read'), 'No bindings. Messages published to this exchange are unroutable.'),
       may('read') ? html`<button type="button" @click=${() => bind(page, { vhost: x.vhost, source: x.name })}>Bind a queue</button>` : nothing)
       : section('Bindings', html`<p>The default exchange routes each message to the queue whose name equals the routing key.</p>`)}

@@ -2,6 +2,7 @@
 import { html, nothing } from '../lit/lit-html.js';
 import { post, remove } from '../api.js';
 import { ask, report } from '../dialog.js';
+import { charts } from '../history.js';
 import { crumbs, facts, label, menu, notice, section, state } from '../parts.js';
 import { descriptions, protocols, topicProtocols } from '../protocols.js';
 import { ask as query, to, toObject } from '../route.js';
@@ -27,6 +28,7 @@ export function view(g, page) {
     ${idle && g.lag ? notice('warn', html`The group has no active members and a lag of ${several(g.lag, 'message')}.`) : nothing}
     ${facts(['Lag', count(g.lag), g.change === undefined ? nothing : change(g.change)], g.lag_ms !== undefined && ['Lag age', lasting(g.lag_ms)],
       ['Members', count(g.members?.length ?? g.member_count)], ['Partitions', count(g.partitions?.length)])}
+    ${charts(page, 'group', g)}
     ${section('Partitions', table(page, {
       caption: 'Partitions', rows: g.partitions ?? [], key: p => [p.topic, p.broker, p.partition].join('\n'), sort: '-lag', empty: 'No committed offsets.',
       columns: [

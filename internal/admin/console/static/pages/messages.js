@@ -1,56 +1,90 @@
-// The messages of a queue or topic: looking takes nothing away.
+// The messages of a queue or topic: search, live tail and publishing.
 import { html, nothing } from '../lit/lit-html.js';
+import { repeat } from '../lit/directives/repeat.js';
 import { post } from '../api.js';
 import { ask, report } from '../dialog.js';
 import { notice, pairs, state } from '../parts.js';
-import { ask as query } from '../route.js';
-import { bytes, count, moment, unfolded } from '../text.js';
+import { bytes, count, moment, several, unfolded } from '../text.js';
+import { filtered, requestOf, searchForm } from './messageform.js';
+import { listMax, MessageSearch } from './messagesearch.js';
 import { lines } from './publish.js';
 
-const most = 50;
+const states = { waiting: ['idle', 'ready'], unacked: ['warn', 'unacked'], settled: ['ok', 'acked'] };
 
-export const loadMessages = (get, id, { from = 'first', partition }) =>
-  get('trine/v1/messages' + query({ ...id, partition, from, max: most }));
+/** The search of each page. Every change of the address creates a new page, and so starts a new search. */
+const searches = new WeakMap();
 
-const states = { waiting: ['idle', 'ready'], unacked: ['warn', 'unacked'], settled: ['ok', 'settled'] };
-
-export function browse(list, o, page) {
-  const { from = 'first', partition = '' } = page.route.query;
-  const go = q => page.ask(q);
-  const time = e => e.target.value && go({ from: new Date(e.target.value).toISOString() });
-  const start = ['first', 'last'].includes(from) ? from : 'other';
+/** Draws the Messages tab of a queue or topic. */
+export function browse(o, page) {
+  const { query } = page.route;
+  if (!searches.has(page)) searches.set(page, new MessageSearch(page, requestOf(o, query), Boolean(query.tail)));
+  const search = searches.get(page);
   return html`
-    <div class="tools">
-      <div class="buttons" role="group" aria-label="Start position">
-        <button type="button" aria-pressed=${start === 'first'} @click=${() => go({ from: undefined })}>Oldest</button>
-        <button type="button" aria-pressed=${start === 'last'} @click=${() => go({ from: 'last' })}>Newest</button></div>
-      ${o.kind === 'queue' ? nothing : html`<label>Since <input type="datetime-local" @change=${time}></label>`}
-      ${o.partition_list?.length > 1 ? html`<label>Partition <select @change=${e => go({ partition: e.target.value || undefined, from: undefined })}>
-        <option value="" ?selected=${partition === ''}>All</option>${o.partition_list.map(p =>
-          html`<option value=${p.partition} ?selected=${String(p.partition) === partition}>${p.partition}</option>`)}</select></label>` : nothing}
-      <span class="quiet">Browsing does not consume messages.</span>
-      <div class="buttons"><button type="button" ?disabled=${!list.next || !list.items.length}
-        @click=${() => go({ from: list.next })}>Next ${most}</button></div></div>
-    ${list.open_transactions?.map(t => notice('warn',
+    ${searchForm(page, o)}
+    ${search.problem ? notice('bad', search.problem) : nothing}
+    ${search.openTransactions.map(t => notice('warn',
       `Partition ${t.partition} has an open transaction. Offsets ${count(t.offset)} to ${count(t.end - 1)} are not shown until it ends.`))}
-    ${list.missing?.map(p => notice('warn', `Partition ${p} is unavailable. Its messages are not shown.`))}
-    ${list.items.length ? html`<div class="scroll"><table class="messages"><caption>Messages</caption>
-      <thead><tr><th scope="col" class="number">Offset</th><th scope="col" class="wide">Time</th><th scope="col" class="wide">Key</th><th scope="col" class="grow">Body</th>
-        <th scope="col" class="number wide">Size</th>${o.kind === 'queue' ? html`<th scope="col">State</th>` : nothing}</tr></thead>
-      <tbody>${list.items.map(m => row(m, o, page))}</tbody></table></div>`
-      : html`<div class="empty"><p>${start === 'first' ? 'No messages.' : 'No messages after this position.'}</p></div>`}`;
+    ${search.missing.length ? notice('warn',
+      `The results are incomplete, because these partitions could not be read: ${search.missing.join(', ')}.`) : nothing}
+    ${search.tail ? tailStatus(search) : searchStatus(search)}
+    ${search.items.length ? list(search.items, o, page) : emptyList(search, query)}
+    ${!search.tail && search.items.length > 20 && search.state !== 'complete' ? html`<div class="buttons">${control(search)}</div>` : nothing}`;
 }
 
+/** Draws the button that stops or continues a search. It stays the same element, so that it keeps the focus. */
+function control(search) {
+  const labels = search.tail ? { running: 'Pause', canceled: 'Resume', failed: 'Retry' }
+    : { running: 'Cancel', canceled: 'Continue', more: 'Load more', failed: 'Retry' };
+  const click = () => (search.state === 'running' ? search.cancel() : search.resume());
+  return search.state === 'complete' ? nothing : html`<button type="button" @click=${click}>${labels[search.state]}</button>`;
+}
+
+/** @param {MessageSearch} search */
+function searchStatus(search) {
+  const found = `${search.dropped ? 'Showing the last' : 'Found'} ${several(search.items.length, 'message')}.`;
+  const text = { running: 'Searching…', canceled: `Search canceled. ${found}`, more: found,
+    complete: `Search complete. ${found}`, failed: 'Search failed.' }[search.state];
+  return html`<div class="tools search-status">
+    <span role="status">${text}</span>
+    ${search.state === 'running' ? html`<progress aria-label="Search progress" max=${search.total || 1} value=${search.scanned}></progress>` : nothing}
+    <span class="quiet">${search.total ? `Searched ${count(search.scanned)} of ${several(search.total, 'offset')}.` : nothing}</span>
+    <div class="buttons">${control(search)}</div></div>`;
+}
+
+/** @param {MessageSearch} search */
+function tailStatus(search) {
+  const [tone, text] = { running: ['ok', 'Live, newest first'], canceled: ['idle', 'Paused'], failed: ['bad', 'Stopped'] }[search.state];
+  return html`<div class="tools search-status">
+    <span role="status">${state(tone, text)}</span>
+    <span class="quiet">${search.dropped ? `Showing the latest ${listMax} messages.` : nothing}
+      ${search.skipped ? `Skipped ${several(search.skipped, 'message')} that arrived or were removed too quickly.` : nothing}</span>
+    <div class="buttons">${control(search)}</div></div>`;
+}
+
+function emptyList(search, query) {
+  if (search.tail) return html`<div class="empty"><p>New messages will appear here.</p></div>`;
+  if (search.state !== 'complete') return nothing;
+  return html`<div class="empty"><p>${filtered(query) ? 'No messages match this search.' : 'No messages.'}</p></div>`;
+}
+
+const idOf = m => `${m.partition}/${m.offset}`;
+
+const list = (items, o, page) => html`<div class="scroll"><table class="messages"><caption>Messages</caption>
+  <thead><tr><th scope="col" class="number">${o.partitions > 1 ? 'Partition / offset' : 'Offset'}</th>
+    <th scope="col" class="wide">Time</th><th scope="col" class="wide">Key</th><th scope="col" class="grow">Body</th>
+    <th scope="col" class="number wide">Size</th>${o.kind === 'queue' ? html`<th scope="col">State</th>` : nothing}</tr></thead>
+  <tbody>${repeat(items, idOf, m => row(m, o, page))}</tbody></table></div>`;
+
 function row(m, o, page) {
-  const id = `${m.partition}/${m.offset}`;
-  const open = page.state.open === id;
-  const toggle = () => { page.state.open = open ? undefined : id; page.draw(); };
+  const open = page.state.open === idOf(m);
+  const toggle = () => { page.state.open = open ? undefined : idOf(m); page.draw(); };
+  const columns = (o.kind === 'queue' ? 3 : 2) + (matchMedia('(max-width: 900px)').matches ? 0 : 3);
   return html`<tr>
-    <td class="number">${m.partition && o.kind === 'topic' ? html`<small>${m.partition} / </small>` : nothing}${count(m.offset)}</td>
+    <td class="number">${o.partitions > 1 ? html`<small>${m.partition} / </small>` : nothing}${count(m.offset)}</td>
     <td class="wide">${moment(m.at)}</td><td class="wide">${m.key ?? m.key_base64}</td>
     <td class="grow"><button type="button" class="plain body" aria-expanded=${open} @click=${toggle}>${firstLine(m)}</button></td>
     <td class="number wide">${bytes(m.bytes)}</td>${o.kind === 'queue' ? html`<td>${m.state ? state(...states[m.state]) : nothing}</td>` : nothing}</tr>
-    ${open ? html`<tr class="opened"><td colspan="6">${whole(m)}</td></tr>` : nothing}`;
+    ${open ? html`<tr class="opened"><td colspan=${columns}>${whole(m)}</td></tr>` : nothing}`;
 }
 
 const firstLine = m => (m.body === undefined ? (m.body_base64 ? `(binary data, ${bytes(m.bytes)})` : '(empty)') : m.body.slice(0, 300) || '(empty)');
@@ -60,6 +94,7 @@ const filled = o => o && Object.keys(o).length;
 const whole = m => html`<div class="message">
   ${m.body !== undefined ? html`<pre tabindex="0">${unfolded(m.body)}</pre>` : m.body_base64 ? html`<pre tabindex="0">${hex(m.body_base64)}</pre>` : nothing}
   ${m.cut ? html`<p class="quiet">The body is truncated. Its full size is ${bytes(m.bytes)}.</p>` : nothing}
+  <h2>Time</h2><p>${new Date(m.at).toJSON() ?? m.at}</p>
   ${m.key ? html`<h2>Key</h2><pre>${m.key}</pre>` : nothing}
   ${filled(m.headers) ? html`<h2>Headers</h2>${pairs(m.headers)}` : nothing}
   ${filled(m.properties) ? html`<h2>Properties</h2>${pairs(m.properties)}` : nothing}</div>`;
@@ -85,4 +120,4 @@ export const publish = (page, o) => ask({
     const at = await post('trine/v1/messages', { protocol: o.protocol, vhost: o.vhost, name: o.name, key: v.key || undefined, headers: lines(v.headers), body: v.body });
     report(`Published the message at offset ${count(at.offset)}${o.partitions > 1 ? ` in partition ${at.partition}` : ''}.`);
   },
-}).then(done => done !== undefined && page.refresh());
+}).then(done => done !== undefined && page.ask({}, true)); // reloads the page and repeats its search

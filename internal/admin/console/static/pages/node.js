@@ -2,6 +2,7 @@
 import { html, nothing } from '../lit/lit-html.js';
 import { maybe, post, Refusal } from '../api.js';
 import { ask } from '../dialog.js';
+import { charts } from '../history.js';
 import { crumbs, facts, menu, notice, pairs, section } from '../parts.js';
 import { listeners } from '../protocols.js';
 import { to, toObject } from '../route.js';
@@ -42,6 +43,7 @@ export function view({ node: n, nodes, left }, page) {
     ${facts(['Leaders', count(n.streams_led), 'queues and partitions'], ['Replicas', count(n.copies)], ['Disk free', diskFree(n)],
       m.mem_used && ['Memory', bytes(m.mem_used), `of ${bytes(m.mem_limit)}`], m.fd_used && ['Open files', count(m.fd_used), `of ${count(m.fd_total)}`],
       m.uptime && ['Uptime', lasting(m.uptime)])}
+    ${n.witness || n.state === 'removed' || !page.may('monitoring') ? nothing : charts(page, 'node', { node: n.node })}
     ${n.catching_up ? late(n, page) : nothing}
     <div class="two">
       ${section('Advertised addresses', html`<div class="inside">${pairs(Object.fromEntries(

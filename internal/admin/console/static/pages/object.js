@@ -1,7 +1,7 @@
 // One queue, stream or topic: how it is, and why it grows.
 import { html, nothing } from '../lit/lit-html.js';
 import { maybe, part } from '../api.js';
-import { chart } from '../chart.js';
+import { charts } from '../history.js';
 import { crumbs, facts, label, menu, notice, pairs, section, state, tabs } from '../parts.js';
 import { protocols, queueProtocol, topicProtocols } from '../protocols.js';
 import { ask as query, to, toGroup } from '../route.js';
@@ -10,7 +10,7 @@ import { bytes, change, count, lasting, none, rate, several } from '../text.js';
 import { loadActions } from './allowed.js';
 import { bind, bindingsTable } from './bindings.js';
 import { changeKind, deleteQueue, messagesOf, moveCopies, moveMessages, purge } from './changes.js';
-import { browse, loadMessages, publish } from './messages.js';
+import { browse, publish } from './messages.js';
 import { durability } from './objects.js';
 import { share, shareable, sharingSection } from './sharing.js';
 import { deleteTopic, formsOf, loadSettings, settingsView, topicChanges } from './topics.js';
@@ -26,15 +26,15 @@ export const title = route => idOf(route).name;
 export async function load(get, route) {
   const id = idOf(route);
   const path = id.protocol === queueProtocol && `queues/${part(id.vhost)}/${part(id.name)}`;
-  const [may, config, object, queue, bindings, messages] = await Promise.all([
+  const [may, config, object, queue, bindings] = await Promise.all([
     loadActions(get, id), route.query.view === 'settings' && formsOf(id.protocol) && loadSettings(get, id),
-    get('trine/v1/object' + query(id)), path && maybe(get(path)), path && maybe(get(path + '/bindings')),
-    route.query.view === 'messages' && loadMessages(get, id, route.query)]);
-  return { may, config, object, queue: queue || undefined, bindings: bindings || undefined, messages };
+    get('trine/v1/object' + query(id)), path && maybe(get(path)), path && maybe(get(path + '/bindings'))]);
+  return { may, config, object, queue: queue || undefined, bindings: bindings || undefined };
 }
 
 export function view(data, page) {
-  const { object: o, queue, messages, may, config } = data;
+  const { object: o, queue, may, config } = data;
+  const messages = page.route.query.view === 'messages';
   const { args, page: place, query: q } = page.route;
   const here = view => to(place, ...args, { protocol: q.protocol, view });
   const list = place === 'queues' ? to('queues', { protocol: queueProtocol, vhost: o.vhost }) : to('queues', { protocol: o.protocol });
@@ -43,10 +43,10 @@ export function view(data, page) {
     <div class="head"><h1 tabindex="-1">${o.name}</h1>${label(o.type)}${durability(o.promise)}
       <div class="buttons">${may.publish && !o.internal ? html`<button type="button" class="main" @click=${() => publish(page, o)}>Publish</button>` : nothing}
         ${more(data, page)}</div></div>
-    ${tabs(o.name, [['Overview', here(), !messages && !config], may.browse && ['Messages', here('messages'), !!messages],
+    ${tabs(o.name, [['Overview', here(), !messages && !config], may.browse && ['Messages', here('messages'), messages],
       formsOf(o.protocol) && ['Settings', here('settings'), !!config]])}
     ${config ? settingsView(page, o, config, may.allowed) : nothing}
-    ${messages ? browse(messages, o, page) : nothing}
+    ${messages ? browse(o, page) : nothing}
     ${messages || config ? nothing : overview(data, page, queue)}`;
 }
 
@@ -71,11 +71,7 @@ function overview(data, page, queue) {
   return html`
     ${o.why ? notice(tone, o.why) : nothing}
     ${figures(o, queue)}
-    ${o.history?.length > 2 ? html`<div class="two">
-      <div class="sheet">${chart(page, { name: 'Message rates', points: o.history, format: rate,
-        lines: [{ name: 'in', of: p => p.in }, { name: 'out', of: p => p.out }] })}</div>
-      ${o.kind === 'queue' ? html`<div class="sheet">${chart(page, { name: 'Ready messages', points: o.history, format: count,
-        lines: [{ name: 'messages', of: p => p.waiting }] })}</div>` : nothing}</div>` : nothing}
+    ${charts(page, 'object', o)}
     ${o.kind === 'queue' ? consumers(page, o) : nothing}
     ${o.group_list?.length || o.kind === 'topic' ? groups(page, o) : nothing}
     ${bindings ? section('Bindings', bindingsTable(page, bindings, 'source', may.bind),

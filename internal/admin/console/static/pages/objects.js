@@ -49,7 +49,7 @@ export function view({ list, allowed }, page) {
   return html`
     <div class="head"><h1 tabindex="-1">Queues and topics</h1><div class="buttons">${createButtons(allowed, q)}</div></div>
     ${objectTabs(page)}
-    <div class="tools">${filter(page, 'name', 'Name, consumers:0, waiting>1000, state:down')}
+    <div class="tools">${filter(page, 'name', 'Name, consumers:0, ready>1000, state:down')}
       <label class="check"><input type="checkbox" .checked=${!!q.internal} @change=${e => set('internal', e.target.checked ? '1' : '')}>
         <span>Show internal</span></label></div>
     ${table(page, {

@@ -1,6 +1,6 @@
 // Is anything wrong? First what is broken, then what gets worse, then the totals.
 import { html, nothing } from '../lit/lit-html.js';
-import { chart } from '../chart.js';
+import { charts } from '../history.js';
 import { facts, notice, section, state } from '../parts.js';
 import { protocols } from '../protocols.js';
 import { to, toGroup, toObject } from '../route.js';
@@ -43,11 +43,7 @@ export function view(o, page) {
     ${o.warnings?.length ? notice('warn', o.warnings.map(w => html`<p><b>Warning:</b> ${w.text}.</p>`)) : nothing}
     ${o.missing?.includes('objects') ? nothing : figures(o)}
     ${made ? html`<div class="two">${next(o, page)}${looks(o, page)}</div>` : empty()}
-    ${o.history?.length ? html`<div class="two">
-      <div class="sheet">${chart(page, { name: 'Message rates', points: o.history, format: rate,
-        lines: [{ name: 'in', of: p => p.in }, { name: 'out', of: p => p.out }] })}</div>
-      <div class="sheet">${chart(page, { name: 'Ready messages in queues', points: o.history, format: count,
-        lines: [{ name: 'messages', of: p => p.waiting }] })}</div></div>` : nothing}
+    ${page.may('monitoring') ? charts(page, 'cluster') : nothing}
     ${made && !o.missing?.includes('objects') ? byProtocol(o, page) : nothing}`;
 }
 
