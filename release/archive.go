@@ -66,7 +66,11 @@ func (r *release) deploy() (string, error) {
 
 // pack writes an archive with one directory at its top, which has its name.
 func (r *release) pack(top string, all []entry) (string, error) {
-	name := r.path("%s.tar.gz", top)
+	return r.packAs(r.path("%s.tar.gz", top), top, all)
+}
+
+// packAs writes the archive name, with all entries in the directory top.
+func (r *release) packAs(name, top string, all []entry) (string, error) {
 	f, err := os.Create(name)
 	if err != nil {
 		return "", err

@@ -57,7 +57,11 @@ func (r *release) build(only string) error {
 	if err != nil {
 		return err
 	}
-	made := []string{deploy}
+	chart, err := r.chart()
+	if err != nil {
+		return fmt.Errorf("package the Helm chart: %w", err)
+	}
+	made := []string{deploy, chart}
 	for _, p := range wanted {
 		files, err := r.forPlatform(p)
 		if err != nil {

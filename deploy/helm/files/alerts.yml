@@ -1,0 +1,151 @@
+# Prometheus alerting rules for Trine. Scrape /metrics on every node, and add this file to rule_files in prometheus.yml.
+groups:
+  - name: trine
+    rules:
+      # The first two rules fire even if no node is running. They cover nodes that were scraped within the last day.
+      - alert: TrineNodeDown
+        expr: up == 0 and on (job, instance) max_over_time(trine_node_serving[1d])
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot be scraped"
+          description: "The node is down, or Prometheus cannot reach it."
+      - alert: TrineClusterAbsent
+        expr: >
+          group by (job, namespace) (max_over_time(trine_node_serving[1d]))
+          unless group by (job, namespace) (trine_node_serving)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No node in the cluster is reporting metrics"
+          description: "All nodes are down, or service discovery no longer lists them."
+      - alert: TrineNodeAway
+        expr: max by (job, namespace) (trine_nodes - trine_nodes_alive) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} node(s) are down or unreachable"
+          description: "Run 'trine status' to identify the nodes. If a node is lost permanently, remove it with 'trine node remove'."
+      - alert: TrineNodeNotServing
+        expr: trine_node_serving == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot reach a majority of the cluster"
+          description: "This node cannot serve client requests until it reaches a majority. Check the network between the nodes."
+      # Every node reports on every node, so these rules fire even if the affected node cannot be scraped.
+      - alert: TrineDiskUnusable
+        expr: max by (job, namespace, node_id, condition) (trine_node_condition{condition=~"disk_stalled|disk_full"}) > 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "Node {{ $labels.node_id }} cannot write to its disk ({{ $labels.condition }})"
+          description: "The node cannot store messages or vote. Check the disk, or free up space."
+      - alert: TrineDiskSlow
+        expr: max by (job, namespace, node_id) (trine_node_condition{condition="disk_slow"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of node {{ $labels.node_id }} is much slower than those of the other nodes"
+          description: "The cluster is moving the leaders of queues and partitions to other nodes. Run 'trine status' to see the flush latency."
+      - alert: TrineNodesPartitioned
+        expr: max by (job, namespace, node_id, peer_id) (trine_node_unreachable) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Node {{ $labels.node_id }} cannot reach node {{ $labels.peer_id }}"
+          description: "Both nodes are running. Check the routes and firewalls between them."
+      - alert: TrineNodeFlapping
+        expr: max by (job, namespace, node_id) (trine_node_condition{condition="probation"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Node {{ $labels.node_id }} has had repeated disk or network faults"
+          description: "The cluster temporarily prefers other nodes as leaders. Run 'trine events --kind node' to list the faults."
+      - alert: TrineZoneLossNotSurvived
+        expr: >
+          max by (job, namespace, rack) (trine_zone_streams_at_risk) > 0
+          or max by (job, namespace, rack) (trine_zone_metadata_at_risk) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "A failure of zone {{ $labels.rack }} would cause an outage or message loss"
+          description: "Run 'trine status' to list the affected queues and topics, and to check the placement of nodes in zones."
+      - alert: TrineInSyncInOneZone
+        expr: max by (job, namespace) (trine_streams_in_one_zone) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} queues or partitions have in-sync replicas in only one zone"
+          description: "A failure of that zone would lose the most recent messages of these queues and partitions."
+      - alert: TrineRiskUnknown
+        expr: min by (job, namespace) (trine_streams_risk_unknown) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The fault tolerance of {{ $value }} queues or partitions is unknown"
+          description: "The leaders of these queues and partitions are not reporting replica status. Run 'trine status' to find the unresponsive nodes."
+      - alert: TrineStreamsDown
+        expr: max by (job, namespace) (trine_streams_down) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} queues or partitions are unavailable"
+          description: "Run 'trine status' to list the unavailable queues and partitions and the nodes that they need."
+      - alert: TrineStreamsAtRisk
+        expr: max by (job, namespace) (trine_streams_at_risk) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} queues or partitions would not survive another node failure"
+          description: "Replicas are down, lagging, unable to write, or not yet created. Run 'trine status' to find the cause."
+      - alert: TrineCopiesBehind
+        expr: trine_copy_lag_seconds > 30
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A replica is {{ $value | humanizeDuration }} behind its leader on {{ $labels.instance }}"
+          description: "The node that hosts the replica is overloaded, or its disk or network is slow."
+      - alert: TrineDataDamaged
+        expr: trine_disk_streams_damaged > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} replicas on {{ $labels.instance }} have corrupt or missing data"
+          description: "The node repairs the affected replicas with data from other nodes. If the alert persists, no intact replica is available. Run 'trine status' for details."
+      - alert: TrineDiskFillsUp
+        expr: predict_linear(trine_disk_free_bytes[1h], 4 * 3600) < trine_disk_reserve_bytes
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is predicted to fill up within four hours"
+          description: "Free up or add disk space. When the disk is almost full, queues and partitions that have no replica on another node reject new messages."
+      - alert: TrineFlushesSlow
+        expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(trine_flush_seconds_bucket[5m]))) > 0.5
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The p99 disk flush latency on {{ $labels.instance }} is {{ $value | humanizeDuration }}"
+          description: "Slow flushes delay acknowledgments to publishers. Check the disk."
+      - alert: TrineMemoryShort
+        expr: trine_budget_used_bytes / trine_budget_limit_bytes > 0.75
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is low on memory and is throttling clients"
+          description: "Increase --memory-max, or spread the clients across more nodes."
+      - alert: TrineNothingConsumed
+        expr: >
+          sum by (job, namespace, protocol) (deriv(trine_waiting_messages[30m])) > 0
+          and sum by (job, namespace, protocol) (rate(trine_messages_out_total[30m])) == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.protocol }} backlog is growing and no messages are being consumed"
+          description: "Check the consumers. The console shows the backlog of each queue and the lag of each consumer group."
+      - alert: TrineClientsRefused
+        expr: sum by (job, namespace, protocol) (rate(trine_refusals_total[5m])) > 0.2
+        for: 10m
+        labels: {severity: info}
+        annotations:
+          summary: "Requests from {{ $labels.protocol }} clients are being rejected repeatedly"
+          description: "Run 'trine events --kind refused' to see the clients and the reasons."

@@ -1,0 +1,105 @@
+{{/* trine.flatten copies the nested map "from" into the map "to", with dotted keys that start with "prefix". */}}
+{{- define "trine.flatten" -}}
+{{- range $key, $value := .from }}
+  {{- $name := print $.prefix $key }}
+  {{- if kindIs "map" $value }}
+    {{- include "trine.flatten" (dict "from" $value "to" $.to "prefix" (print $name ".")) }}
+  {{- else if hasKey $.to $name }}
+    {{- fail (printf "config.%s is set twice" $name) }}
+  {{- else if not (kindIs "invalid" $value) }}
+    {{- $_ := set $.to $name $value }}
+  {{- end }}
+{{- end }}
+{{- end }}
+
+{{/* trine.managedKeys maps the settings that `config` cannot change to the way to change them. */}}
+{{- define "trine.managedKeys" -}}
+"node|peers|roles": use replicaCount
+"data": use persistence
+"rack": use zones
+"secret-(file|optional)|tls\\.ca": use clusterSecret
+"amqp\\.(default-pass-file|settings\\.default_(user|pass))": use auth
+"tls\\.(cert|key|clients-ca)|rocketmq\\.settings\\.tls\\.server\\.mode": use tls
+"tls\\.require-client-cert": the kubelet's probes have no client certificate
+"(rocketmq\\.)?advertise|kafka\\.(advertised-)?listeners": use clusterDomain or externalAccess
+"((amqp|kafka|http)\\.)?listen(-tls)?|rocketmq\\.(nameserver|broker|grpc)": use tls or service.ports
+"http\\.metrics": use metrics.enabled
+{{- end }}
+
+{{/* trine.userSettings returns `config` with dotted keys, and the defaults that it can override, as JSON. */}}
+{{- define "trine.userSettings" -}}
+{{- $settings := dict }}
+{{- include "trine.flatten" (dict "from" .Values.config "to" $settings "prefix" "") }}
+{{- range $pattern, $advice := include "trine.managedKeys" . | fromYaml }}
+  {{- range keys $settings }}
+    {{- if regexMatch (printf "(?i)^(%s)$" $pattern) . }}
+      {{- fail (printf "config.%s cannot be set, because the chart manages it: %s" . $advice) }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+{{- $replicas := get $settings "kafka.replicas" | default (get $settings "kafka.copies") }}
+{{- if not $replicas }}
+  {{- $replicas = min 3 .Values.replicaCount }}
+  {{- $_ := set $settings "kafka.replicas" $replicas }}
+{{- end }}
+{{- $defaults := dict "anonymous-from" (list "none") "kafka.min-in-sync" (ge (int $replicas) 3 | ternary 2 1) }}
+{{- range $key, $value := $defaults }}
+  {{- if not (hasKey $settings $key) }}{{ $_ := set $settings $key $value }}{{ end }}
+{{- end }}
+{{- toJson $settings }}
+{{- end }}
+
+{{/* trine.nodeSettings returns the settings that the chart manages, except the peers. It takes root and node. */}}
+{{- define "trine.nodeSettings" -}}
+{{- $values := .root.Values }}
+{{- $pod := printf "%s-%d" (include "trine.fullname" .root) .node }}
+{{- $ports := include "trine.clientPorts" .root | fromYaml -}}
+node: {{ .node }}
+data: /data
+listen: ":7400"
+advertise: {{ $pod }}.{{ include "trine.podDomain" .root }}
+secret-file: /etc/trine/secrets/cluster-secret
+amqp.default-pass-file: /etc/trine/secrets/password
+amqp.settings.default_user: {{ quote $values.auth.username }}
+rocketmq.broker: ":10911"
+{{- range $key, $port := dict "amqp.listen" "amqp" "amqp.listen-tls" "amqps" "kafka.listen" "kafka" "kafka.listen-tls" "kafka-tls"
+  "http.listen" "http" "http.listen-tls" "https" "rocketmq.nameserver" "nameserver" "rocketmq.grpc" "rocketmq-grpc" }}
+{{ $key }}: {{ hasKey $ports $port | ternary (printf ":%v" (get $ports $port)) "off" | quote }}
+{{- end }}
+{{- if $values.metrics.enabled }}
+http.metrics: ":15692"
+{{- end }}
+{{- with $values.zones.racks }}
+rack: {{ index . (mod (sub $.node 1) (len .)) | quote }}
+{{- end }}
+{{- if $values.tls.enabled }}
+tls.cert: /etc/trine/tls/tls.crt
+tls.key: /etc/trine/tls/tls.key
+rocketmq.settings.tls.server.mode: {{ $values.tls.allowPlaintext | ternary "permissive" "enforcing" }}
+{{- end }}
+{{- if $values.tls.clientCASecret }}
+tls.clients-ca: /etc/trine/tls/clients-ca.crt
+{{- end }}
+{{- if include "trine.exposes" (list .root "kafka") }}
+{{- $listener := $values.tls.enabled | ternary "EXTERNAL_SSL" "EXTERNAL" }}
+kafka.listeners: ["{{ $listener }}://:9094"]
+kafka.advertised-listeners: ["{{ $listener }}://{{ $pod }}.{{ $values.externalAccess.domain }}:9094"]
+{{- end }}
+{{- if include "trine.exposes" (list .root "rocketmq") }}
+rocketmq.advertise: {{ $pod }}.{{ $values.externalAccess.domain }}
+{{- end }}
+{{- end }}
+
+{{/*
+trine.toml renders the configuration file of a node, except the peers. It takes root and node.
+Helm's toToml would write integers as floats. JSON's strings, numbers and lists are also valid TOML.
+*/}}
+{{- define "trine.toml" -}}
+{{- $settings := include "trine.userSettings" .root | fromJson }}
+{{- range $key, $value := include "trine.nodeSettings" . | fromYaml }}
+  {{- $_ := set $settings $key $value }}
+{{- end }}
+{{- range $key, $value := $settings }}
+{{ regexReplaceAll "^(\\w+\\.settings)\\.(.+)$" $key "${1}.\"${2}\"" }} = {{ toJson $value }}
+{{- end }}
+{{- end }}

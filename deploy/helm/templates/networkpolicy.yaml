@@ -1,0 +1,46 @@
+{{- define "trine.policyPorts" -}}
+{{- $ports := list }}
+{{- range $_, $number := . }}{{ $ports = append $ports (dict "port" $number "protocol" "TCP") }}{{ end }}
+{{- toJson $ports }}
+{{- end }}
+
+{{- with $policy := .Values.networkPolicy }}
+{{- if $policy.enabled }}
+{{- $nodes := dict "podSelector" (dict "matchLabels" (include "trine.selector" $ | fromYaml)) -}}
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {{- include "trine.metadata" (dict "root" $) | nindent 2 }}
+spec:
+  {{- toYaml $nodes | nindent 2 }}
+  policyTypes: [Ingress, Egress]
+  ingress:
+    # Only the nodes can reach port 7400.
+    - from: [{{ toJson $nodes }}]
+    - ports: {{ include "trine.policyPorts" (merge (include "trine.clientPorts" $ | fromYaml) (include "trine.brokerPorts" $ | fromYaml)) }}
+      {{- if not $policy.allowExternal }}
+      from:
+        - podSelector:
+            matchLabels: {"{{ include "trine.fullname" $ }}-client": "true"}
+      {{- end }}
+    {{- if $.Values.externalAccess.enabled }}
+    # Load balancers can hide the client's address, so this rule has no sources.
+    - ports: {{ include "trine.policyPorts" (merge (include "trine.externalPorts" $ | fromYaml) (include "trine.externalNodePorts" $ | fromYaml)) }}
+    {{- end }}
+    {{- if and $.Values.metrics.enabled $policy.metricsFrom }}
+    - ports: [{port: 15692, protocol: TCP}]
+      from: {{ toJson $policy.metricsFrom }}
+    {{- end }}
+    {{- with $policy.extraIngress }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  egress:
+    - to: [{{ toJson $nodes }}]
+    - ports: [{port: 53, protocol: UDP}, {port: 53, protocol: TCP}]
+    {{- if $policy.allowHTTPSEgress }}
+    - ports: [{port: 443, protocol: TCP}]
+    {{- end }}
+    {{- with $policy.extraEgress }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+{{- end }}
+{{- end }}
