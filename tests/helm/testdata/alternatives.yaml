@@ -1,0 +1,16 @@
+# The values that cannot be combined with features.yaml.
+global: {imageRegistry: mirror.invalid}
+fullnameOverride: mq
+auth: {password: "a long $(password)"}
+tls: {enabled: true, existingSecret: certificate, allowPlaintext: true}
+zones: {enabled: true, source: list, racks: [a, b]}
+persistence: {enabled: false}
+topologySpreadConstraints: [{maxSkew: 2, topologyKey: rack, whenUnsatisfiable: ScheduleAnyway}]
+startupProbe: {enabled: false}
+livenessProbe: {enabled: false}
+pdb: {create: false}
+service: {ports: {amqp: 1, kafka: 2, http: 80}}
+externalAccess: {enabled: true, domain: mq.invalid, protocols: [rocketmq], allowPlaintext: true, service: {type: ClusterIP}}
+networkPolicy: {enabled: false}
+metrics: {enabled: true, serviceMonitor: {enabled: true, interval: 1m, labels: {release: prometheus}}}
+serviceAccount: {create: false}
