@@ -174,6 +174,35 @@ await run(page, {
     });
   },
 
+  async 'a classic queue and a stream get their own arguments'() {
+    const create = async (name, type, fill) => {
+      await go(page, '#/queues');
+      await button('Create queue').click();
+      await input('Name').fill(name);
+      await dialog.getByLabel(/^Type/).selectOption(type);
+      for (const group of await dialog.locator('summary').all()) await group.click();
+      await fill();
+      await submit('Create queue');
+      await heading(name).waitFor();
+      return api('GET', `queues/%2F/${name}`);
+    };
+    const classic = await create('t.urgent', 'classic', async () => {
+      await dialog.getByLabel('Maximum priority').fill('5');
+      await dialog.getByLabel('Transient').check();
+      await dialog.getByLabel('Auto-delete').check();
+    });
+    assert.deepEqual([classic.durable, classic.auto_delete, classic.arguments['x-max-priority']], [false, true, 5]);
+    const stream = await create('t.log', 'stream', async () => {
+      await dialog.getByLabel('Maximum age').fill('7D');
+      await dialog.getByLabel(/^Replicas/).fill('2');
+    });
+    assert.deepEqual(stream.arguments, { 'x-queue-type': 'stream', 'x-max-age': '7D', 'x-initial-cluster-size': 2 });
+    await choose('Share…');
+    await input('Share with Kafka clients').check();
+    await submit('Share');
+    await main.getByRole('row', { name: 'Kafka as t.log' }).waitFor();
+  },
+
   async 'channels are listed'() {
     await checkPage(page, '#/channels?sort=-prefetch_count');
     await main.getByRole('row', { name: /channel 1 guest .* 4,321/ }).getByRole('link').click();
