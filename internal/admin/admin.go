@@ -42,6 +42,7 @@ type Admin struct {
 	sources []monitor.Source // since before Begin, as what follows
 	queues  monitor.Queues   // nil: no AMQP here
 	traffic *counters.Tally
+	bulk    bulkAPI
 	pages   pages
 	guarded http.Handler // mux, but for what pages of other sites have browsers send
 
@@ -90,6 +91,7 @@ func New(log *slog.Logger) *Admin {
 	a.mux.HandleFunc("DELETE /api/trine/v1/shared", a.serve(auth.Alter, a.unshare))
 	a.mux.HandleFunc("GET "+monitor.PartPath, a.answer(a.part))
 	a.routeObjects()
+	a.routeBulk()
 	a.mux.HandleFunc("POST /api/trine/v1/messages/search", a.view(a.searchMessages))
 	a.mux.HandleFunc("GET /api/trine/v1/history", a.view(a.history))
 	a.mux.HandleFunc("GET /api/trine/v1/streams/risk", a.view(a.risk))
@@ -137,6 +139,7 @@ func (a *Admin) Begin(c front.Core, g *auth.Gate, call auth.Call) {
 // End says that the node is stopping: it is ready no longer.
 func (a *Admin) End() {
 	a.ending.Store(true)
+	a.bulk.stop()
 	if w := a.watcher.Swap(nil); w != nil {
 		w.close()
 	}

@@ -12,6 +12,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/auth"
+	"trine/internal/front/bulk"
 	"trine/internal/front/counters"
 	"trine/internal/front/interop"
 	"trine/internal/front/monitor"
@@ -81,6 +82,9 @@ type HTTP interface {
 	Survey() (*monitor.Survey, error)  // of all nodes, once this one serves
 	Events() *front.Events             // what clients are refused
 	Roster() *front.Roster             // who is connected
+
+	// ServeBulk registers a protocol for trine produce and trine consume.
+	ServeBulk(name interop.Protocol, p bulk.Protocol)
 }
 
 // Server is what serves a listener.

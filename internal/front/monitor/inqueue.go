@@ -105,11 +105,19 @@ func (s *Survey) tellQueue(ctx context.Context, q url.Values) (any, error) {
 	return s.ownQueue(ctx, core.StreamID(id), core.Offset(from))
 }
 
-// read reads what a stream has from an offset on, wherever it is led.
-func (s *Survey) read(ctx context.Context, st *core.Stream, from core.Offset) (core.ReadAnswer, error) {
+// checkReadable returns an error if a read of st would only time out.
+func (s *Survey) checkReadable(st *core.Stream) error {
 	servesHere := st.Leader == s.core.Self().Node && !st.Policy.Raft() // such a leader still serves reads without a majority
 	if !servesHere && core.NewOutlook(s.core.Cluster().Nodes()).Service(st) == core.Stopped {
-		return core.ReadAnswer{}, &core.Error{Op: "read", Name: st.Name, Kind: core.NoLeader, Detail: "too many replicas are offline"}
+		return &core.Error{Op: "read", Name: st.Name, Kind: core.NoLeader, Detail: "too many replicas are offline"}
+	}
+	return nil
+}
+
+// read reads what a stream has from an offset on, wherever it is led.
+func (s *Survey) read(ctx context.Context, st *core.Stream, from core.Offset) (core.ReadAnswer, error) {
+	if err := s.checkReadable(st); err != nil {
+		return core.ReadAnswer{}, err
 	}
 	r := core.Read{Parts: []core.ReadPart{{Stream: st.ID, From: from, BytesMax: readBytes}}, BytesMax: readBytes, Stable: true}
 	a, err := front.Await(ctx, func(done func(core.ReadAnswer, error)) {

@@ -23,6 +23,8 @@ type LocalConn struct {
 	frameMax int
 	in       []byte // the beginning of a frame whose end has not been taken
 	replies  []reply
+
+	published uint64 // by PublishAll
 }
 
 // reply is one method that came back, with its content.
@@ -147,7 +149,7 @@ func replyError(code uint16, text string) *wire.Error {
 
 func (r *reply) whole() bool {
 	switch r.method.(type) {
-	case *wire.BasicReturn, *wire.BasicGetOk:
+	case *wire.BasicReturn, *wire.BasicGetOk, *wire.BasicDeliver:
 		return r.size >= 0 && len(r.body) == r.size
 	}
 	return true

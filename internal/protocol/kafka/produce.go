@@ -7,6 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
+	"trine/internal/front"
 	"trine/internal/front/auth"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/recordbatch"
@@ -125,7 +126,8 @@ func (p *producing) begin(unsure error) {
 // append is what the core is asked for a part.
 func (p *producing) append(i int, ack core.Ack) core.Append {
 	part := &p.parts[i]
-	a := core.Append{Stream: part.stream.ID, Ack: ack, Batch: part.batch, Here: true,
+	_, local := p.r.c.w.(*front.Socketless) // its caller cannot connect to the leader, so the batch is forwarded
+	a := core.Append{Stream: part.stream.ID, Ack: ack, Batch: part.batch, Here: !local,
 		WaitMax: core.Time(max(p.timeoutMs, 0)) * core.Millisecond, To: p, Token: uint64(i)}
 	if part.transacts.is {
 		a.Txn, a.Ack = &part.transacts.as, core.AckCommit // its end would not know of what is lost

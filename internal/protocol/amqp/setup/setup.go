@@ -171,6 +171,7 @@ func (c *Settings) front(h *protocol.Host, o amqp.Options) (*amqp.Front, error) 
 		expose(h, a)
 		h.HTTP.Handle("/api/", tools)
 		h.HTTP.Operate(tools)
+		h.HTTP.ServeBulk(h.Protocol, management.Bulk{Front: a})
 	}
 	return a, c.begin(h, tools, o.First) // users apply to all protocols, so also without an AMQP listener
 }

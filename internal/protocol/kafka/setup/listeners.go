@@ -154,6 +154,7 @@ func (c *Settings) Serve(h *protocol.Host) error {
 		Copying: h.Copying, Traffic: h.Traffic, Work: h.Work})
 	h.Closing(k.Close)
 	h.HTTP.Tell(k)
+	h.HTTP.ServeBulk(h.Protocol, kafka.Bulk{Front: k})
 	h.HTTP.Expose("/metrics/kafka", k.Exporter(h.HTTP.Survey))
 	h.HTTP.Handle(httpapi.Path, &httpapi.Server{Front: k, Gate: h.Gate, Cluster: h.Core.Cluster()})
 	all, err := c.doors(&h.Node)

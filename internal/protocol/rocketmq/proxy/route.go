@@ -239,7 +239,7 @@ func (s *Server) writable(ctx context.Context, name, group string) (*topology.To
 		return nil, place{}, status(v2.Code_FORBIDDEN, "topic "+name+" currently has no writable queue")
 	}
 	if group != "" {
-		return r.topic, r.places[bucket(group, len(r.places))], nil
+		return r.topic, r.places[GroupQueue(group, len(r.places))], nil
 	}
 	s.routes.mu.Lock()
 	defer s.routes.mu.Unlock()
@@ -247,9 +247,9 @@ func (s *Server) writable(ctx context.Context, name, group string) (*topology.To
 	return r.topic, r.places[r.next%len(r.places)], nil
 }
 
-// bucket returns the number below n that belongs to a message group, as RocketMQ finds it: a jump
+// GroupQueue returns the number below n that belongs to a message group, as RocketMQ finds it: a jump
 // consistent hash, so that few groups move when a queue is added.
-func bucket(group string, n int) int {
+func GroupQueue(group string, n int) int {
 	state := uint64(int64(wire.TagHash([]byte(group))))
 	at := 0
 	for {

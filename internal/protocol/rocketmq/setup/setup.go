@@ -13,6 +13,7 @@ import (
 	"trine/internal/front/httpjson"
 	"trine/internal/protocol"
 	"trine/internal/protocol/rocketmq"
+	"trine/internal/protocol/rocketmq/bulkapi"
 	"trine/internal/protocol/rocketmq/httpapi"
 	"trine/internal/protocol/rocketmq/interop"
 	"trine/internal/protocol/rocketmq/nameserver/route"
@@ -162,6 +163,7 @@ func (c *Settings) Serve(h *protocol.Host) error {
 	f := rocketmq.New(h.Core, rocketmq.Options{Names: names, Settings: settings, Gate: h.Gate, Nodes: nodes, Log: h.Log,
 		Traffic: h.Traffic, Disk: h.Disk, Unflushed: h.Unflushed, LiteBytes: h.MemoryMax / liteShare})
 	h.HTTP.Tell(f.Survey())
+	h.HTTP.ServeBulk(h.Protocol, &bulkapi.Protocol{Front: f, Clock: h.Clock})
 	h.HTTP.Handle("POST "+rocketmq.CheckPath, f.CheckHandler())
 	httpapi.Register(h.HTTP, f, httpjson.API{Gate: h.Gate, Cluster: h.Core.Cluster()})
 	h.HTTP.Expose("/metrics/rocketmq", f.Exporter(h.HTTP.Survey))

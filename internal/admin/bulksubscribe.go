@@ -1,0 +1,114 @@
+package admin
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"math"
+	"net/http"
+	"strconv"
+	"time"
+
+	"trine/internal/core"
+	"trine/internal/front/auth"
+	"trine/internal/front/bulk"
+	"trine/internal/front/httpjson"
+	"trine/internal/front/monitor"
+)
+
+// stepBytesMax is the length limit of a line in the request body of a subscription.
+const stepBytesMax = 1 << 10
+
+// fullDuplex lets a handler respond while the client is still sending the request body.
+func fullDuplex(h http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		control := http.NewResponseController(w)
+		_ = control.EnableFullDuplex() // all of the node's HTTP servers support it
+		if r.ProtoMajor == 1 {
+			w.Header().Set("Connection", "close")
+		}
+		h(w, r)
+		_ = control.SetReadDeadline(time.Now()) // otherwise the server waits for the end of the request body
+	}
+}
+
+// subscribe consumes from a queue for as long as the request lasts. When it ends, unacknowledged messages are requeued.
+func (a *Admin) subscribe(c *side, v *monitor.Viewer, w http.ResponseWriter, r *http.Request) error {
+	sub, err := a.openSubscription(c, v, r)
+	if err != nil {
+		return err
+	}
+	defer sub.Close()
+	// A stopping node does not wait for the client's next step.
+	defer context.AfterFunc(a.bulk.running, func() { _ = http.NewResponseController(w).SetReadDeadline(time.Now()) })()
+	lines := bufio.NewScanner(r.Body)
+	lines.Buffer(nil, stepBytesMax)
+	for lines.Scan() {
+		if !a.serveStep(w, r, sub, lines.Bytes()) {
+			break
+		}
+	}
+	return nil
+}
+
+func (a *Admin) openSubscription(c *side, v *monitor.Viewer, r *http.Request) (bulk.Subscription, error) {
+	t, err := c.authorizedTarget(r, v, auth.Read)
+	if err != nil {
+		return nil, err
+	}
+	p, err := a.bulk.protocol(t)
+	if err != nil {
+		return nil, err
+	}
+	subscriber, ok := p.(bulk.Subscriber)
+	if !ok || t.Kind != bulk.Queue {
+		return nil, &core.Error{Op: "subscribe to", Name: t.Name, Kind: core.Invalid, Detail: "a " + t.Kind + " is read with seek and fetch"}
+	}
+	if t.Streams[0].Queue.AutoDelete {
+		return nil, &core.Error{Op: "consume from queue", Name: t.Name, Kind: core.Invalid, Detail: "it is an auto-delete queue, " +
+			"which is deleted with its messages when its last consumer exits; use trine consume --peek or trine queue get --take"}
+	}
+	q := r.URL.Query()
+	o := bulk.SubscribeOptions{Max: math.MaxInt, Drain: q.Get("drain") == "1", Attributes: q.Get("attributes") == "1"}
+	if q.Has("max") {
+		if o.Max, err = strconv.Atoi(q.Get("max")); err != nil || o.Max < 1 {
+			return nil, core.Fail("subscribe", core.Invalid, "max %q is not a positive integer", q.Get("max"))
+		}
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), answerMax)
+	defer cancel()
+	return subscriber.Subscribe(ctx, bulk.Caller{Principal: v.Principal, Client: auth.InfoOf(r)}, t, o)
+}
+
+// serveStep responds to one line of the request body, and reports whether the subscription continues.
+func (a *Admin) serveStep(w http.ResponseWriter, r *http.Request, sub bulk.Subscription, line []byte) bool {
+	batch := takeBatch()
+	defer putBatch(batch)
+	header, err := a.step(r, sub, line, batch)
+	if err != nil {
+		_ = writeFrame(w, bulk.Delivered{Error: explain(err), Retry: bulk.Temporary(err)}, &bulk.Batch{})
+		return false
+	}
+	// The batch is sent even if memory is short, because the client's acknowledgments free memory.
+	a.bulk.budget.Keep(len(batch.Data))
+	defer a.bulk.budget.Keep(-len(batch.Data))
+	return writeFrame(w, header, batch) == nil
+}
+
+func (a *Admin) step(r *http.Request, sub bulk.Subscription, line []byte, batch *bulk.Batch) (bulk.Delivered, error) {
+	var step bulk.Step
+	if err := httpjson.Decode(bytes.NewReader(line), &step); err != nil {
+		return bulk.Delivered{}, err
+	}
+	// The user may have been deleted or lost a permission, or the token may have expired.
+	c, v, err := a.authenticate(r)
+	if err == nil {
+		_, err = c.authorizedTarget(r, v, auth.Read)
+	}
+	if err != nil {
+		return bulk.Delivered{}, err
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), answerMax)
+	defer cancel()
+	return sub.Step(ctx, step, batch)
+}

@@ -1,0 +1,298 @@
+package monitor
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"trine/internal/core"
+	"trine/internal/core/record"
+	"trine/internal/front"
+	"trine/internal/front/bulk"
+	"trine/internal/front/httpjson"
+	"trine/internal/front/interop/convert"
+	"trine/internal/front/interop/sharing"
+)
+
+const (
+	fetchWait    = time.Second // for new messages
+	pollInterval = 50 * time.Millisecond
+	readsAtOnce  = 8
+)
+
+// Locate returns a queue or topic from this node's metadata, or nil. Unlike Get, it does not query other nodes.
+func (s *Survey) Locate(p sharing.Protocol, vhost, name string) *bulk.Target {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	streams := s.partsLocked(&Object{Protocol: p, VHost: vhost, Name: name})
+	if len(streams) == 0 {
+		return nil
+	}
+	o := sharing.ObjectOf(streams[0])
+	return &bulk.Target{Protocol: p, Kind: o.Kind, VHost: vhost, Name: name, Partitions: len(streams), Streams: streams,
+		Internal: o.Internal}
+}
+
+// Seek returns the cursors at which a reader of t starts.
+func (s *Survey) Seek(ctx context.Context, t *bulk.Target, req *bulk.Seek) ([]bulk.Cursor, error) {
+	for _, p := range req.Partitions {
+		if p < 0 || p >= t.Partitions {
+			return nil, core.Fail("seek", core.Invalid, "partition %d does not exist (%q has partitions 0 to %d)",
+				p, t.Name, t.Partitions-1)
+		}
+	}
+	var committed map[core.StreamID]core.Offset
+	if req.Group != "" {
+		var err error
+		if committed, err = s.committedOffsets(ctx, t, req.Group); err != nil {
+			return nil, err
+		}
+	}
+	var partitions []*shelf
+	for i, st := range t.Streams {
+		if len(req.Partitions) == 0 || slices.Contains(req.Partitions, i) {
+			partitions = append(partitions, &shelf{number: i, stream: st})
+		}
+	}
+	all := make([]bulk.Cursor, t.Partitions)
+	_ = together(partitions, func(p *shelf) (err error) { // each error is checked below
+		from := req.From
+		if offset, ok := committed[p.stream.ID]; ok {
+			from = bulk.Position{Offset: &offset}
+		}
+		all[p.number], err = s.seekPartition(ctx, p, from, req)
+		return err
+	})
+	var cursors []bulk.Cursor
+	for _, p := range partitions {
+		if p.err != nil {
+			return nil, p.err
+		}
+		cursors = append(cursors, all[p.number])
+	}
+	return cursors, nil
+}
+
+func (s *Survey) seekPartition(ctx context.Context, p *shelf, from bulk.Position, req *bulk.Seek) (bulk.Cursor, error) {
+	a, err := s.read(ctx, p.stream, farAway)
+	if err != nil {
+		return bulk.Cursor{}, err
+	}
+	p.at, p.end = a.Start, a.Stable
+	if req.Uncommitted {
+		p.end = a.Committed
+	}
+	resolve := func(pos bulk.Position) (core.Offset, error) {
+		switch {
+		case pos.Offset != nil:
+			return min(max(*pos.Offset, a.Start), a.Committed), nil
+		case pos.FromEnd != nil:
+			return max(p.end-max(*pos.FromEnd, 0), a.Start), nil
+		case pos.Time != nil:
+			return s.since(ctx, p, *pos.Time)
+		}
+		return a.Start, nil
+	}
+	c := bulk.Cursor{Partition: p.number, Stream: p.stream.ID, End: p.end, Stable: a.Stable, LogEnd: a.Committed}
+	if c.Offset, err = resolve(from); err != nil {
+		return c, err
+	}
+	if from.Offset != nil {
+		c.Moved = c.Offset - *from.Offset
+	}
+	if req.Until != nil {
+		c.End, err = resolve(*req.Until)
+		c.End = min(c.End, p.end)
+	}
+	return c, err
+}
+
+// Fetcher reads the messages after some cursors without affecting any consumer. Call Read, and then Encode.
+type Fetcher struct {
+	survey   *Survey
+	target   *bulk.Target
+	protocol bulk.Protocol
+	request  *bulk.Fetch
+
+	answers []core.ReadAnswer // for the first cursors
+	queue   *inQueue          // nil unless the target is a queue
+	coder   record.Coder
+	batch   *bulk.Batch
+}
+
+// NewFetcher validates a request. The Fetcher advances the request's cursors.
+func (s *Survey) NewFetcher(t *bulk.Target, p bulk.Protocol, req *bulk.Fetch) (*Fetcher, error) {
+	if len(req.Cursors) == 0 || len(req.Cursors) > t.Partitions || req.Max < 1 {
+		return nil, core.Fail("fetch", core.Invalid, "a positive max and 1 to %d cursors are required", t.Partitions)
+	}
+	if err := checkCursors(t, req.Cursors); err != nil {
+		return nil, err
+	}
+	return &Fetcher{survey: s, target: t, protocol: p, request: req}, nil
+}
+
+// checkCursors verifies that the cursors belong to t, which is what the caller is authorized for. It updates their
+// partition numbers, because those of a RocketMQ topic shift when a broker gains queues.
+func checkCursors(t *bulk.Target, cursors []bulk.Cursor) error {
+	numbers := make(map[core.StreamID]int, len(t.Streams))
+	for i, st := range t.Streams {
+		numbers[st.ID] = i
+	}
+	for i := range cursors {
+		c := &cursors[i]
+		number, ok := numbers[c.Stream]
+		if !ok {
+			return core.Fail("check cursor", core.NotExist, "partition %d of %q was deleted or replaced", c.Partition, t.Name)
+		}
+		if c.Offset < 0 {
+			return core.Fail("check cursor", core.Invalid, "offset %d is negative", c.Offset)
+		}
+		c.Partition, c.Moved, c.Error = number, 0, ""
+	}
+	return nil
+}
+
+// Read waits for the records.
+func (f *Fetcher) Read(ctx context.Context) (err error) {
+	if f.target.Kind == bulk.Queue { // skip the acknowledged messages that are still stored
+		c := &f.request.Cursors[0]
+		if f.queue, err = f.survey.inQueue(ctx, f.target.Streams[0], c.Offset); err != nil {
+			return err
+		}
+		c.Offset = max(c.Offset, f.queue.first())
+	}
+	// Only a read of a single partition is forwarded to its leader and can wait there. Several partitions are polled.
+	cursors := len(f.request.Cursors)
+	pause := min(pollInterval+time.Duration(cursors)*time.Millisecond, fetchWait)
+	for end := time.Now().Add(fetchWait); !f.readPartitions(ctx) && f.request.Wait && cursors > 1 && time.Now().Before(end); {
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// readPartitions reads the partitions in order until it has enough for a batch. It reports whether it found any records.
+// It reads more partitions at once for as long as they have few records.
+func (f *Fetcher) readPartitions(ctx context.Context) bool {
+	cursors, bytes := f.request.Cursors, 0
+	f.answers = make([]core.ReadAnswer, 0, len(cursors))
+	for width := 1; len(f.answers) < len(cursors) && bytes < readBytes/2 && ctx.Err() == nil; width = min(2*width, readsAtOnce) {
+		first := len(f.answers)
+		f.answers = f.answers[:min(first+width, len(cursors))]
+		var wait sync.WaitGroup
+		for i := first; i < len(f.answers); i++ {
+			wait.Go(func() { f.answers[i] = f.readPartition(ctx, &cursors[i], readBytes/width) }) // waited for below
+		}
+		wait.Wait()
+		for _, a := range f.answers[first:] {
+			for _, stored := range a.Batches {
+				bytes += len(stored)
+			}
+		}
+	}
+	return bytes > 0
+}
+
+func (f *Fetcher) readPartition(ctx context.Context, c *bulk.Cursor, bytesMax int) core.ReadAnswer {
+	if err := f.survey.checkReadable(f.target.Streams[c.Partition]); err != nil {
+		return core.ReadAnswer{Err: err}
+	}
+	read := core.Read{Parts: []core.ReadPart{{Stream: c.Stream, From: c.Offset, BytesMax: bytesMax}}, BytesMax: bytesMax,
+		Stable: !f.request.Uncommitted, FailFast: true}
+	if f.request.Wait && len(f.request.Cursors) == 1 {
+		read.BytesMin, read.Wait = 1, core.Time(fetchWait)
+	}
+	a, err := front.Await(ctx, func(done func(core.ReadAnswer, error)) {
+		f.survey.core.Log().Read(read, func(answers []core.ReadAnswer) { done(answers[0], nil) })
+	})
+	if err != nil {
+		a.Err = core.Fail("read", core.Unavailable, "no response from the partition's leader")
+	}
+	return a
+}
+
+// Encode adds the messages to b, and returns the new cursors of the partitions that were read.
+func (f *Fetcher) Encode(b *bulk.Batch) (*bulk.Fetched, error) {
+	defer f.coder.Close()
+	f.batch = b
+	for i := range f.answers {
+		a, c := &f.answers[i], &f.request.Cursors[i]
+		outOfRange := core.KindOf(a.Err) == core.OutOfRange
+		if a.Err != nil && !outOfRange {
+			c.Error = httpjson.Message(a.Err)
+			continue
+		}
+		c.Stable, c.LogEnd = a.Stable, a.Committed
+		if outOfRange {
+			c.Moved = min(max(c.Offset, a.Start), a.Committed) - c.Offset
+			c.Offset += c.Moved
+			continue
+		}
+		if err := f.encodePartition(c, a); err != nil {
+			return nil, err
+		}
+	}
+	return &bulk.Fetched{Cursors: f.request.Cursors[:len(f.answers)], Partitions: f.target.Partitions}, nil
+}
+
+func (f *Fetcher) full() bool { return f.batch.Count >= f.request.Max || f.batch.Full() }
+
+func (f *Fetcher) encodePartition(c *bulk.Cursor, a *core.ReadAnswer) error {
+	end, aborted := c.End, convert.Aborted(a.Aborted)
+	if f.request.Uncommitted {
+		aborted = nil
+	}
+	if f.queue != nil {
+		end = min(end, f.queue.Known)
+	}
+	for _, stored := range a.Batches {
+		if c.Offset >= end || f.full() {
+			return nil
+		}
+		h, err := record.Parse(stored)
+		if err != nil {
+			return err
+		}
+		next := min(h.Next(), end)
+		if !aborted.Pass(&h, stored) {
+			if next, err = f.encodeRecords(c, &h, stored, next); err != nil {
+				return err
+			}
+		}
+		c.Offset = max(c.Offset, next)
+	}
+	return nil
+}
+
+// encodeRecords adds the records of a stored batch from the cursor up to end. It returns the offset at which it stopped.
+func (f *Fetcher) encodeRecords(c *bulk.Cursor, h *record.Header, stored []byte, end core.Offset) (core.Offset, error) {
+	var m bulk.Message
+	var encodeErr error
+	err := f.coder.EachFrom(c.Offset, stored, record.UnpackedMax, func(offset core.Offset, r *core.Record) bool {
+		if offset < c.Offset || f.queue.state(offset) == settled {
+			return true
+		}
+		if offset >= end || f.full() {
+			end = min(end, offset)
+			return false
+		}
+		m = bulk.Message{Partition: c.Partition, Offset: offset}
+		if !f.request.Attributes {
+			f.protocol.Present(f.target, h, r, &m, nil)
+		} else {
+			var a bulk.Attributes
+			f.protocol.Present(f.target, h, r, &m, &a)
+			m.Attributes, encodeErr = a.Encode()
+		}
+		f.batch.Add(&m)
+		return encodeErr == nil
+	})
+	if encodeErr != nil {
+		err = core.Fail("fetch", core.Invalid, "failed to encode the headers at offset %d: %v", m.Offset, encodeErr)
+	}
+	return end, err
+}

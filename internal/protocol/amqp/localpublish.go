@@ -1,0 +1,95 @@
+package amqp
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+
+	"trine/internal/front/bulk"
+	"trine/internal/protocol/amqp/wire"
+)
+
+// PublishAll publishes messages in order with the mandatory flag, and waits for their confirmations. The channel must
+// be in confirm mode. It reports the outcomes to results from index first on, and returns whether all were acknowledged.
+func (d *LocalConn) PublishAll(ctx context.Context, exchange string, messages []LocalMessage, first int, results *bulk.Results) bool {
+	size := 0
+	for i := range messages {
+		size += 64 + len(exchange) + len(messages[i].Key) + len(messages[i].Properties) + len(messages[i].Body)
+	}
+	frames, outcomes := make([]byte, 0, size), results.Outcomes[first:first+len(messages)]
+	publish := wire.BasicPublish{Exchange: []byte(exchange), Mandatory: true}
+	for i := range messages {
+		publish.RoutingKey = append(publish.RoutingKey[:0], messages[i].Key...)
+		frames = wire.AppendMethod(frames, 1, &publish)
+		frames = wire.AppendContent(frames, 1, messages[i].Properties, messages[i].Body, d.frameMax)
+		outcomes[i] = bulk.Unknown
+	}
+	c := confirmations{messages: messages, outcomes: outcomes, answered: make([]bool, len(messages)), base: d.published}
+	d.published += uint64(len(messages))
+	ok := true
+	for ; c.oldest < len(messages); frames = nil {
+		r, err := d.await(ctx, frames)
+		if err != nil {
+			if refusal, is := err.(*wire.Error); is && len(messages) == 1 && refusal.Code != wire.InternalError {
+				outcomes[0] = bulk.NotStored
+			}
+			results.Fail(first+c.oldest, err)
+			return false
+		}
+		if i, err := c.handle(&r); err != nil {
+			results.Fail(first+i, err)
+			ok = false
+		}
+	}
+	return ok
+}
+
+// confirmations matches the broker's replies to published messages.
+type confirmations struct {
+	messages []LocalMessage
+	outcomes []bulk.Outcome
+	answered []bool
+	base     uint64 // the delivery tag before that of the first message
+	oldest   int    // the first message without an answer
+	returned int    // the message after the last returned one
+}
+
+// handle records a reply. If the reply reports a failure, handle returns it with the index of its message.
+func (c *confirmations) handle(r *reply) (int, error) {
+	switch m := r.method.(type) {
+	case *wire.BasicAck:
+		c.answer(m.DeliveryTag, m.Multiple, true)
+	case *wire.BasicNack:
+		return c.answer(m.DeliveryTag, m.Multiple, false),
+			errors.New("a queue rejected the message (basic.nack); it may be at its length limit, out of disk space or unavailable")
+	case *wire.BasicReturn: // it has no delivery tag, but returns arrive in order and before their confirmations
+		for ; c.returned < len(c.messages); c.returned++ {
+			i, sent := c.returned, &c.messages[c.returned]
+			if !c.answered[i] && sent.Key == string(m.RoutingKey) && bytes.Equal(sent.Body, r.body) {
+				c.outcomes[i], c.returned = bulk.NotStored, i+1
+				return i, fmt.Errorf("exchange %q did not route the message to any queue (routing key %q)", m.Exchange, m.RoutingKey)
+			}
+		}
+	}
+	return 0, nil
+}
+
+// answer records a confirmation, and returns the first message that it covers.
+func (c *confirmations) answer(tag uint64, multiple, acked bool) int {
+	last := int(tag - c.base - 1)
+	first := last
+	if multiple {
+		first = c.oldest
+	}
+	for i := first; i <= last; i++ {
+		if acked && !c.answered[i] && c.outcomes[i] == bulk.Unknown {
+			c.outcomes[i] = bulk.Acknowledged
+		}
+		c.answered[i] = true
+	}
+	for c.oldest < len(c.answered) && c.answered[c.oldest] {
+		c.oldest++
+	}
+	return first
+}

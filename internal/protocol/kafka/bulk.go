@@ -1,0 +1,202 @@
+package kafka
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"trine/internal/core"
+	"trine/internal/core/record"
+	"trine/internal/front/bulk"
+	"trine/internal/front/interop/convert"
+	"trine/internal/protocol/kafka/errcode"
+)
+
+// Bulk implements bulk.Protocol. It sends Produce requests with acks=all through a local connection.
+type Bulk struct{ Front *Front }
+
+// bulkProduceTimeout is shorter than the HTTP request's timeout, so that each partition reports its own outcome.
+const bulkProduceTimeout = 20 * time.Second
+
+// Present shows a record as Kafka's consumers receive it.
+func (Bulk) Present(_ *bulk.Target, h *record.Header, r *core.Record, m *bulk.Message, a *bulk.Attributes) {
+	plain := *r
+	if convert.Gathered(h) {
+		plain = convert.Of(r)
+	}
+	m.Time, m.Key, m.Body = plain.Stamp, plain.Key, plain.Value
+	if a != nil {
+		a.Headers = bulk.HeaderMap(plain.Headers)
+	}
+}
+
+// bulkPartition is the record batches for one partition, in order.
+type bulkPartition struct {
+	builder record.Builder
+	open    []int // the indexes of the messages in builder
+	batches []bulkBatch
+}
+
+type bulkBatch struct {
+	data    []byte
+	indexes []int
+}
+
+func (p *bulkPartition) finish() {
+	if len(p.open) > 0 {
+		p.batches, p.open = append(p.batches, bulkBatch{p.builder.Finish(), p.open}), nil
+	}
+}
+
+// Produce stores the messages before the first invalid one. Messages without a key or a partition stay together.
+func (b Bulk) Produce(ctx context.Context, by bulk.Caller, target *bulk.Target, messages []bulk.Message, results *bulk.Results) {
+	t := b.Front.topics.get(target.Name)
+	if t == nil || len(t.parts) == 0 {
+		results.Fail(0, &core.Error{Op: "produce to", Name: target.Name, Kind: core.Unavailable,
+			Detail: "this node has not yet received the topic's metadata"})
+		return
+	}
+	partitions := buildBatches(t, messages, b.Front.cfg.Now().Wall, results)
+	for len(partitions) > 0 {
+		if !b.produceRound(ctx, by, t.name, partitions, results) {
+			return
+		}
+	}
+}
+
+// recordOverhead and headerOverhead are upper bounds for the lengths and deltas in the encoding of a record.
+const recordOverhead, headerOverhead = 36, 10
+
+func buildBatches(t *topic, messages []bulk.Message, now core.Stamp, results *bulk.Results) map[int32]*bulkPartition {
+	partitions, sticky := map[int32]*bulkPartition{}, rand.IntN(len(t.parts))
+	var attributes []byte
+	var r core.Record
+	headerBytes := 0
+	for i := range messages {
+		m := &messages[i]
+		err := bulk.CheckPartition(m.Partition, len(t.parts))
+		if err == nil && string(m.Attributes) != string(attributes) {
+			attributes = m.Attributes
+			r.Headers, headerBytes, err = bulkHeaders(attributes)
+		}
+		if err == nil && m.Key == nil && t.settings.Compact {
+			err = errors.New("a message key is required because the topic is compacted")
+		}
+		if err != nil {
+			results.Fail(i, err)
+			break
+		}
+		number := m.Partition
+		if number < 0 && m.Key != nil {
+			number = convert.Partition(m.Key, len(t.parts))
+		} else if number < 0 {
+			number = sticky
+		}
+		p := partitions[int32(number)]
+		if p == nil {
+			p = &bulkPartition{}
+			partitions[int32(number)] = p
+		}
+		if len(p.open) > 0 && p.builder.Size()+recordOverhead+len(m.Key)+len(m.Body)+headerBytes > t.settings.RecordsMax {
+			p.finish()
+		}
+		if len(p.open) == 0 {
+			p.builder.Reset(0, -1, now)
+		}
+		r.Stamp, r.Key, r.Value = max(m.Time, -1), m.Key, m.Body
+		p.builder.Add(&r)
+		if size := p.builder.Size(); size > t.settings.RecordsMax { // the message is alone in its batch
+			results.Fail(i, fmt.Errorf("a record batch of %d bytes exceeds the topic's max.message.bytes of %d", size, t.settings.RecordsMax))
+			break
+		}
+		p.open = append(p.open, i)
+	}
+	for number, p := range partitions {
+		if p.finish(); len(p.batches) == 0 {
+			delete(partitions, number)
+		}
+	}
+	return partitions
+}
+
+// bulkHeaders returns the headers in a message's attributes, and an upper bound for their encoded size.
+func bulkHeaders(attributes []byte) (headers []core.Header, size int, err error) {
+	a, err := bulk.ParseAttributes(attributes, nil)
+	if err != nil {
+		return nil, 0, err
+	}
+	headers = bulk.RecordHeaders(a.Headers)
+	for _, h := range headers {
+		size += headerOverhead + len(h.Key) + len(h.Value)
+	}
+	return headers, size, nil
+}
+
+// produceRound sends and removes the first batch of each partition. It reports whether all were acknowledged.
+func (b Bulk) produceRound(ctx context.Context, by bulk.Caller, topic string, partitions map[int32]*bulkPartition,
+	results *bulk.Results) bool {
+	req := kmsg.NewPtrProduceRequest()
+	req.Version, req.Acks, req.TimeoutMillis = 9, -1, int32(bulkProduceTimeout.Milliseconds())
+	req.Topics = []kmsg.ProduceRequestTopic{{Topic: topic}}
+	sent, first := map[int32][]int{}, len(results.Outcomes)
+	for _, number := range slices.Sorted(maps.Keys(partitions)) {
+		p := partitions[number]
+		batch := p.batches[0]
+		if p.batches = p.batches[1:]; len(p.batches) == 0 {
+			delete(partitions, number)
+		}
+		req.Topics[0].Partitions = append(req.Topics[0].Partitions, kmsg.ProduceRequestTopicPartition{Partition: number, Records: batch.data})
+		sent[number], first = batch.indexes, min(first, batch.indexes[0])
+		results.Set(batch.indexes, bulk.Unknown)
+	}
+	answer, err := AskLocal(ctx, b.Front, by.Principal, by.Client, req)
+	if err != nil {
+		results.Fail(first, err)
+		return false
+	}
+	resp, ok := answer.(*kmsg.ProduceResponse), true
+	for _, p := range resp.Topics[0].Partitions {
+		outcome, err := produceOutcome(&p)
+		results.Set(sent[p.Partition], outcome)
+		if err != nil {
+			results.Fail(sent[p.Partition][0], err)
+			ok = false
+		}
+	}
+	select { // the user's quota
+	case <-time.After(time.Duration(resp.ThrottleMillis) * time.Millisecond):
+	case <-ctx.Done():
+	}
+	return ok
+}
+
+func produceOutcome(p *kmsg.ProduceResponseTopicPartition) (bulk.Outcome, error) {
+	cause := kerr.TypedErrorForCode(p.ErrorCode)
+	if cause == nil {
+		return bulk.Acknowledged, nil
+	}
+	var text string
+	if p.ErrorMessage != nil {
+		text = *p.ErrorMessage
+	}
+	if len(p.ErrorRecords) > 0 && p.ErrorRecords[0].ErrorMessage != nil {
+		text = *p.ErrorRecords[0].ErrorMessage
+	}
+	err := &core.Error{Op: fmt.Sprintf("produce to partition %d", p.Partition), Kind: core.Invalid,
+		Detail: cause.Message + ": " + cmp.Or(text, cause.Description)}
+	switch p.ErrorCode {
+	case errcode.RequestTimedOut, errcode.NotEnoughReplicasAfterAppend, errcode.UnknownServerError:
+		return bulk.Unknown, err
+	case errcode.LeaderNotAvailable, errcode.NotLeaderForPartition, errcode.NotEnoughReplicas:
+		err.Kind = core.Unavailable
+	}
+	return bulk.NotStored, err
+}
