@@ -24,12 +24,14 @@ var elsewhere = map[string]string{
 	"check_if_node_is_quorum_critical": "status --at-risk", "quorum_status": "queue describe NAME", "log_tail": "events --follow",
 	// Kafka's scripts
 	"kafka-topics": "topic list", "kafka-consumer-groups": "group list", "kafka-configs": "topic alter NAME --setting",
-	"kafka-console-producer": "topic publish NAME", "kafka-console-consumer": "topic read NAME",
+	"kafka-console-producer": "produce NAME", "kafka-console-consumer": "consume NAME",
 	"kafka-reassign-partitions": "stream move", "kafka-leader-election": "stream elect", "kafka-metadata-quorum": "status",
 	"kafka-server-start": "serve", "kafka-delete-records": "topic purge NAME", "kafka-get-offsets": "topic describe NAME",
 	"kafka-transactions": "transaction list", "kafka-share-groups": "group list",
 	"kafka-cluster": "node list", "kafka-broker-api-versions": "node list", "kafka-log-dirs": "node list",
+	"kcat": "consume NAME", "kafkacat": "consume NAME",
 	// mqadmin
+	"printmsg":  "consume NAME",
 	"topiclist": "topic list", "topicstatus": "topic describe NAME", "topicroute": "topic describe NAME",
 	"updatetopic": "topic create NAME --protocol rocketmq", "deletetopic": "topic delete NAME --protocol rocketmq",
 	"updatetopicperm": "topic alter NAME --permission", "updatesubgroup": "group create NAME --protocol rocketmq",
@@ -37,7 +39,7 @@ var elsewhere = map[string]string{
 	"clusterlist":       "node list",
 	"brokerstatus":      "status", "consumerprogress": "group list", "consumerconnection": "group describe NAME",
 	"consumerstatus": "group describe NAME", "producerconnection": "client list", "resetoffsetbytime": "group reset NAME --to",
-	"deletesubgroup": "group delete NAME", "sendmessage": "topic publish NAME", "consumemessage": "topic read NAME",
+	"deletesubgroup": "group delete NAME", "sendmessage": "produce NAME", "consumemessage": "consume NAME",
 	"statsall": "topic list --sort in", "mqnamesrv": "serve --roles nameserver", "mqbroker": "serve",
 }
 

@@ -62,7 +62,8 @@ func (c *commands) publish() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "publish NAME [BODY|-]",
 		Short: "Publish a message to a queue",
-		Long:  "Publish a message to a queue. If BODY is omitted or is -, the body is read from standard input.",
+		Long: "Publish a message to a queue. If BODY is omitted or is -, the body is read from standard input.\n" +
+			"To send each line as a separate message, use trine produce.",
 		Example: "  trine queue publish orders '{\"id\": 1}' --property content_type=application/json\n" +
 			"  trine queue publish orders < message",
 		Args: cobra.RangeArgs(1, 2),
@@ -107,7 +108,7 @@ func (c *commands) get() *cobra.Command {
 		Short: "Get messages from a queue and requeue them",
 		Long: "Get messages from the head of a queue. By default, the messages are then requeued and marked as\n" +
 			"redelivered. Use --take to remove them instead. While the command runs, these messages are not\n" +
-			"delivered to consumers.",
+			"delivered to consumers. To look at messages without affecting them, use trine consume --peek.",
 		Example: "  trine queue get orders --count 5\n  trine queue get orders --take --body > message",
 		Args:    one("orders"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -118,13 +119,13 @@ func (c *commands) get() *cobra.Command {
 			if asJSON {
 				all := []any{}
 				if err := c.Call(http.MethodPost, c.queuePath(args[0], "get"), nil, ask, &all); err != nil {
-					return c.named(err, "queue", args[0])
+					return c.getError(err, args[0])
 				}
 				return term.JSON(cmd.OutOrStdout(), all)
 			}
 			var all []message
 			if err := c.Call(http.MethodPost, c.queuePath(args[0], "get"), nil, ask, &all); err != nil {
-				return c.named(err, "queue", args[0])
+				return c.getError(err, args[0])
 			}
 			if len(all) == 0 {
 				return fmt.Errorf("queue %q has no ready messages", args[0])
@@ -143,6 +144,15 @@ func (c *commands) get() *cobra.Command {
 	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	cmd.Flags().BoolVar(&plain, "body", false, "print only the message bodies (raw to a file or pipe, escaped on a terminal)")
 	return cmd
+}
+
+// getError explains why messages could not be taken from a queue.
+func (c *commands) getError(err error, name string) error {
+	var q struct{ Type string }
+	if c.Call(http.MethodGet, c.queuePath(name), nil, nil, &q) == nil && q.Type == "stream" {
+		return fmt.Errorf("queue %q is a stream queue, which is read by offset; use trine consume instead", name)
+	}
+	return c.named(err, "queue", name)
 }
 
 func (m *message) print(w io.Writer, plain bool) error {

@@ -1,0 +1,266 @@
+package messages
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"math"
+	"os"
+	"strings"
+	"unicode/utf8"
+
+	"golang.org/x/text/encoding/unicode"
+
+	"trine/internal/core"
+	"trine/internal/front/bulk"
+)
+
+// input turns standard input or files into messages.
+type input struct {
+	formatFlags
+	files                 []string
+	tombstones, skipEmpty bool
+	overridePartition     bool // the template's partition also applies to JSON lines that have one
+	bytesMax              int
+
+	template   bulk.Message    // the values of the flags
+	attributes bulk.Attributes // the template's, decoded
+}
+
+// emitFunc receives a message and its number in the input, starting at 1. The message is valid during the call.
+type emitFunc func(m *bulk.Message, number int)
+
+// place returns the name of a message's position in the input.
+func (in *input) place(number int) string {
+	switch {
+	case len(in.files) > 0:
+		return fmt.Sprintf("file %q", in.files[number-1])
+	case len(in.delimiter) == 0 || string(in.delimiter) == "\n":
+		return fmt.Sprintf("line %d", number)
+	}
+	return fmt.Sprintf("message %d", number)
+}
+
+// read emits the messages before the first invalid one. If there is one, read returns its number and an error.
+func (in *input) read(emit emitFunc) (number int, err error) {
+	if len(in.files) > 0 {
+		return in.readFiles(emit)
+	}
+	parse := in.parseRaw
+	if in.format == formatJSON {
+		parse = in.parseJSON
+	}
+	scanner, number := in.newScanner(os.Stdin), 1
+	var m bulk.Message
+	for ; scanner.Scan(); number++ {
+		m = in.template
+		skip, err := parse(scanner.Bytes(), &m)
+		if err == nil && m.Size() > in.bytesMax {
+			err = in.tooLarge()
+		}
+		if err != nil {
+			return number, err
+		}
+		if !skip {
+			emit(&m, number)
+		}
+	}
+	if errors.Is(scanner.Err(), bufio.ErrTooLong) {
+		return number, in.tooLarge()
+	}
+	return number, scanner.Err()
+}
+
+func (in *input) tooLarge() error {
+	return fmt.Errorf("the message exceeds the node's request size limit of %d bytes", in.bytesMax)
+}
+
+func (in *input) readFiles(emit emitFunc) (number int, err error) {
+	for i, name := range in.files {
+		m := in.template
+		if m.Body, err = readFile(name, in.bytesMax); err == nil && m.Size() > in.bytesMax {
+			err = in.tooLarge()
+		}
+		if err != nil {
+			return i + 1, err
+		}
+		emit(&m, i+1)
+	}
+	return 0, nil
+}
+
+// readFile returns up to limit bytes of a file, or of standard input if the name is "-".
+func readFile(name string, limit int) ([]byte, error) {
+	f := os.Stdin
+	if name != "-" {
+		var err error
+		if f, err = os.Open(name); err != nil {
+			return nil, err
+		}
+		defer f.Close()
+	}
+	return io.ReadAll(io.LimitReader(f, int64(limit)))
+}
+
+// newScanner splits r at the delimiter. Without one, r is text: it may have a byte order mark and CRLF line endings.
+func (in *input) newScanner(r io.Reader) *bufio.Scanner {
+	delimiter, text := in.delimiter, len(in.delimiter) == 0
+	if text {
+		delimiter, r = []byte("\n"), decodeText(r)
+	}
+	scanner, searched := bufio.NewScanner(r), 0
+	scanner.Buffer(make([]byte, 256<<10), in.bytesMax)
+	scanner.Split(func(data []byte, atEOF bool) (advance int, token []byte, err error) {
+		switch i := bytes.Index(data[searched:], delimiter); {
+		case i >= 0:
+			advance, token = searched+i+len(delimiter), data[:searched+i]
+		case atEOF && len(data) > 0 && scanner.Err() == nil: // a read error must not produce a truncated message
+			advance, token = len(data), data
+		default:
+			searched = max(0, len(data)-len(delimiter)+1)
+			return 0, nil, nil
+		}
+		if searched = 0; text {
+			token = bytes.TrimSuffix(token, []byte("\r"))
+		}
+		return advance, token, nil
+	})
+	return scanner
+}
+
+// decodeText removes a byte order mark, and converts UTF-16 to UTF-8. It never waits for more than a line of input.
+func decodeText(r io.Reader) io.Reader {
+	b := bufio.NewReader(r)
+	startsWith := func(mark string) bool {
+		for n := 1; n <= len(mark); n++ {
+			if got, _ := b.Peek(n); string(got) != mark[:n] {
+				return false
+			}
+		}
+		return true
+	}
+	if first, err := b.Peek(1); len(first) == 0 && err == io.EOF {
+		return strings.NewReader("") // a terminal reports the end of input only once
+	}
+	if startsWith("\xff\xfe") || startsWith("\xfe\xff") {
+		return unicode.UTF16(unicode.LittleEndian, unicode.ExpectBOM).NewDecoder().Reader(b)
+	}
+	if startsWith("\xef\xbb\xbf") {
+		_, _ = b.Discard(3) // they are buffered
+	}
+	return b
+}
+
+func (in *input) parseRaw(text []byte, m *bulk.Message) (skip bool, err error) {
+	if len(text) == 0 && in.skipEmpty {
+		return true, nil
+	}
+	m.Body = text
+	if len(in.keyDelimiter) > 0 {
+		var found bool
+		if m.Key, m.Body, found = bytes.Cut(text, in.keyDelimiter); !found {
+			return false, fmt.Errorf("the key delimiter %q is missing; start with it to send a message without a key", in.keyDelimiter)
+		}
+		if len(m.Key) == 0 {
+			m.Key = nil
+		}
+	}
+	if len(m.Body) == 0 && in.tombstones {
+		m.Body = nil
+	}
+	return false, nil
+}
+
+// jsonMessage is a line of --format json. appendJSON writes the same fields.
+type jsonMessage struct {
+	Partition  *int        `json:"partition"`
+	Offset     *int64      `json:"offset"` // informational
+	At         *core.Stamp `json:"at"`
+	Key        *string     `json:"key"`
+	KeyBase64  []byte      `json:"key_base64"`
+	Body       *string     `json:"body"`
+	BodyBase64 []byte      `json:"body_base64"`
+	bulk.Attributes
+}
+
+const jsonExample = `expected an object such as {"key": "k", "body": "text"}; to send each line as a body, omit --format json`
+
+func (in *input) parseJSON(line []byte, m *bulk.Message) (skip bool, err error) {
+	if line = bytes.TrimSpace(line); len(line) == 0 {
+		return true, nil
+	}
+	j, err := decodeJSON(line)
+	if err != nil {
+		return false, err
+	}
+	if m.Body = j.BodyBase64; j.Body != nil {
+		m.Body = append([]byte{}, *j.Body...)
+	}
+	if m.Key == nil && j.Key != nil {
+		m.Key = append([]byte{}, *j.Key...)
+	} else if m.Key == nil {
+		m.Key = j.KeyBase64
+	}
+	if j.Partition != nil && !in.overridePartition {
+		m.Partition = *j.Partition
+	}
+	if j.At != nil {
+		m.Time = *j.At
+	}
+	a := bulk.Attributes{Headers: merge(j.Headers, in.attributes.Headers), Properties: merge(j.Properties, in.attributes.Properties),
+		RoutingKey: cmp.Or(in.attributes.RoutingKey, j.RoutingKey)}
+	m.Attributes, err = a.Encode()
+	return false, err
+}
+
+func decodeJSON(line []byte) (*jsonMessage, error) {
+	if !utf8.Valid(line) {
+		return nil, errors.New("invalid JSON: the text is not UTF-8; convert it, or use body_base64 for binary data")
+	}
+	absent := new(string)
+	j := &jsonMessage{Body: absent} // null sets the pointer to nil
+	const unset = "\xff"            // no JSON string decodes to this
+	*absent = unset
+	d := json.NewDecoder(bytes.NewReader(line))
+	d.UseNumber()
+	d.DisallowUnknownFields()
+	var typeErr *json.UnmarshalTypeError
+	switch err := d.Decode(j); {
+	case errors.As(err, &typeErr) && typeErr.Field != "":
+		return nil, fmt.Errorf("invalid JSON message: field %q cannot be a JSON %s; %s", typeErr.Field, typeErr.Value, jsonExample)
+	case typeErr != nil:
+		return nil, fmt.Errorf("invalid JSON message: got a JSON %s; %s", typeErr.Value, jsonExample)
+	case err == io.ErrUnexpectedEOF:
+		return nil, errors.New("invalid JSON message: the line ends inside an object; each message must be on one line (jq -c does that)")
+	case err != nil:
+		return nil, fmt.Errorf("invalid JSON message: %s; %s", strings.TrimPrefix(err.Error(), "json: "), jsonExample)
+	case int(d.InputOffset()) < len(line):
+		return nil, errors.New("invalid JSON message: unexpected text after the object; each message must be on its own line")
+	}
+	hasBody := j.Body == nil || *j.Body != unset
+	switch {
+	case hasBody == (j.BodyBase64 != nil):
+		return nil, errors.New(`invalid JSON message: exactly one of body and body_base64 is required; "body": null is a tombstone`)
+	case j.Key != nil && j.KeyBase64 != nil:
+		return nil, errors.New("invalid JSON message: key and key_base64 cannot be combined")
+	case j.Partition != nil && (*j.Partition < 0 || *j.Partition > math.MaxInt32) || j.At != nil && *j.At < 0:
+		return nil, errors.New("invalid JSON message: partition or at is out of range")
+	case !hasBody:
+		j.Body = nil
+	}
+	return j, nil
+}
+
+// merge adds the entries of override to base, which it may modify.
+func merge(base, override map[string]any) map[string]any {
+	if base == nil {
+		return override
+	}
+	maps.Copy(base, override)
+	return base
+}

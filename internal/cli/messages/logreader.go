@@ -1,0 +1,271 @@
+package messages
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"trine/internal/cli/term"
+	"trine/internal/core"
+	"trine/internal/front/bulk"
+)
+
+const (
+	commitInterval = time.Second
+	// blockedAfter is how long an open transaction holds back --follow before the user is told.
+	blockedAfter = 5 * time.Second
+	// cursorsPerRequest keeps requests below the size limit of the HTTP API.
+	cursorsPerRequest = 4000
+)
+
+// offsets maps partitions to the offset of their next message.
+type offsets map[core.StreamID]core.Offset
+
+// logReader reads a topic or a stream queue, or peeks at a queue. The node keeps no state for it, so it can continue on
+// any node.
+type logReader struct {
+	*consumer
+	cursors []bulk.Cursor // after the printed messages
+	printed int
+
+	confirmed   offsets // after the messages that count as written
+	committed   offsets
+	committedAt time.Time
+
+	failing map[core.StreamID]time.Time // since when a partition has been unreadable
+	blocked map[core.StreamID]blockage
+}
+
+// blockage is an open transaction that a reader has reached.
+type blockage struct {
+	offset   core.Offset
+	since    time.Time
+	reported bool
+}
+
+func (r *logReader) run() error {
+	r.failing, r.blocked = map[core.StreamID]time.Time{}, map[core.StreamID]blockage{}
+	if err := r.addCursors(&r.seek); err != nil {
+		return err
+	}
+	r.confirm()
+	err := r.read()
+	if r.seek.Group == "" {
+		return err
+	}
+	if errors.Is(err, errOutputClosed) {
+		term.Warn("%v; the offsets of the last messages were not committed, so group %q will read them again", err, r.seek.Group)
+	}
+	if errors.Is(err, errCommit) {
+		return err
+	}
+	return cmp.Or(r.commit(), err)
+}
+
+// addCursors starts to read the partitions that req selects, unless they are being read already.
+func (r *logReader) addCursors(req *bulk.Seek) error {
+	var found []bulk.Cursor
+	if err := r.request(r.interrupted, "seek", req, func(body io.Reader) error { return json.NewDecoder(body).Decode(&found) }); err != nil {
+		return err
+	}
+	known := r.offsets()
+	for _, c := range found {
+		if _, ok := known[c.Stream]; ok {
+			continue
+		}
+		if r.warnMoved(&c); r.follow {
+			c.End = math.MaxInt64
+		} else if c.Stable < c.LogEnd && c.End == c.Stable && !req.Uncommitted {
+			r.warnBlocked(&c)
+		}
+		r.cursors = append(r.cursors, c)
+	}
+	return nil
+}
+
+func (r *logReader) offsets() offsets {
+	all := make(offsets, len(r.cursors))
+	for _, c := range r.cursors {
+		all[c.Stream] = c.Offset
+	}
+	return all
+}
+
+// confirm records that all printed messages count as written.
+func (r *logReader) confirm() {
+	if r.confirming {
+		r.confirmed = r.offsets()
+	}
+}
+
+// read prints messages until the end, an interruption or an error.
+func (r *logReader) read() error {
+	for r.printed < r.count && r.interrupted.Err() == nil {
+		active := r.activeCursors()
+		if len(active) == 0 {
+			break
+		}
+		fetched, messages, err := r.fetch(active)
+		if r.interrupted.Err() != nil {
+			break
+		}
+		if err != nil {
+			return cmp.Or(r.settleAndConfirm(), err)
+		}
+		if len(messages) > 0 {
+			err = r.write(r.printing, messages)
+		} else {
+			err = r.settle()
+		}
+		if err != nil {
+			return err
+		}
+		r.confirm()
+		r.printed += len(messages)
+		if err := r.advance(fetched, len(messages) == 0); err != nil {
+			return err
+		}
+		if r.confirming && time.Since(r.committedAt) >= commitInterval {
+			if err := r.commit(); err != nil {
+				return err
+			}
+		}
+	}
+	return r.settleAndConfirm()
+}
+
+func (r *logReader) settleAndConfirm() error {
+	err := r.settle()
+	if err == nil {
+		r.confirm()
+	}
+	return err
+}
+
+// activeCursors returns the cursors that have not reached their end.
+func (r *logReader) activeCursors() []bulk.Cursor {
+	active := slices.DeleteFunc(slices.Clone(r.cursors), func(c bulk.Cursor) bool { return c.Offset >= c.End })
+	if r.follow || len(r.failing) > 0 { // the node reads the first cursors, so the same one must not always be first
+		first := rand.IntN(max(len(active), 1))
+		active = slices.Concat(active[first:], active[:first])
+	}
+	return active[:min(len(active), cursorsPerRequest)]
+}
+
+func (r *logReader) fetch(cursors []bulk.Cursor) (fetched *bulk.Fetched, messages []bulk.Message, err error) {
+	req := bulk.Fetch{Cursors: cursors, Max: min(r.count-r.printed, bulk.BatchMessages), Wait: r.follow,
+		Attributes: r.format == formatJSON, Uncommitted: r.seek.Uncommitted}
+	err = r.request(r.interrupted, "fetch", req, func(body io.Reader) (err error) {
+		fetched = &bulk.Fetched{}
+		messages, err = bulk.ReadFrame(body, fetched)
+		return err
+	})
+	return fetched, messages, err
+}
+
+// advance adopts the cursors of a response.
+func (r *logReader) advance(fetched *bulk.Fetched, empty bool) error {
+	index := make(map[core.StreamID]int, len(r.cursors))
+	for i, c := range r.cursors {
+		index[c.Stream] = i
+	}
+	moved := false
+	for _, c := range fetched.Cursors {
+		if err := r.checkAvailable(&c); err != nil {
+			return err
+		}
+		if c.Error != "" {
+			continue
+		}
+		r.warnMoved(&c)
+		if r.follow {
+			r.watchTransaction(&c)
+		} else if c.Moved < 0 {
+			c.End = c.Offset
+		}
+		moved = moved || c.Offset != r.cursors[index[c.Stream]].Offset
+		r.cursors[index[c.Stream]] = c
+	}
+	if empty && !moved && (len(r.failing) > 0 || !r.follow) {
+		sleep(r.interrupted, retryDelay)
+	}
+	if r.follow && len(r.seek.Partitions) == 0 && fetched.Partitions > len(r.cursors) {
+		return r.addCursors(&bulk.Seek{Uncommitted: r.seek.Uncommitted}) // new partitions are read from their start
+	}
+	return nil
+}
+
+// checkAvailable returns an error if a partition has been unreadable for longer than --retry-timeout.
+func (r *logReader) checkAvailable(c *bulk.Cursor) error {
+	since, failing := r.failing[c.Stream]
+	switch {
+	case c.Error == "":
+		delete(r.failing, c.Stream)
+	case !failing:
+		if r.failing[c.Stream] = time.Now(); len(r.failing) == 1 {
+			term.Warn("partition %d is unavailable: %s; retrying for up to %s", c.Partition, term.Text(c.Error), r.retryTimeout)
+		}
+	case time.Since(since) >= r.retryTimeout:
+		return fmt.Errorf("partition %d is unavailable: %s", c.Partition, term.Text(c.Error))
+	}
+	return nil
+}
+
+func (r *logReader) warnMoved(c *bulk.Cursor) {
+	switch {
+	case c.Moved > 0 && r.target.Kind != bulk.Queue:
+		term.Warn("offsets %d to %d of partition %d have been deleted; continuing at offset %d", c.Offset-c.Moved, c.Offset-1, c.Partition, c.Offset)
+	case c.Moved < 0:
+		term.Warn("offset %d is beyond the end of partition %d; continuing at offset %d", c.Offset-c.Moved, c.Partition, c.Offset)
+	}
+}
+
+func (r *logReader) warnBlocked(c *bulk.Cursor) {
+	term.Warn("partition %d has an open transaction; offsets %d to %d cannot be read until it ends "+
+		"(see trine transaction list, or use --isolation read_uncommitted)", c.Partition, c.Stable, c.LogEnd-1)
+}
+
+// watchTransaction reports a transaction that has held back the cursor for blockedAfter.
+func (r *logReader) watchTransaction(c *bulk.Cursor) {
+	b, known := r.blocked[c.Stream]
+	switch {
+	case r.seek.Uncommitted || c.Offset < c.Stable || c.Stable >= c.LogEnd:
+		delete(r.blocked, c.Stream)
+	case !known || b.offset != c.Stable:
+		r.blocked[c.Stream] = blockage{offset: c.Stable, since: time.Now()}
+	case !b.reported && time.Since(b.since) >= blockedAfter:
+		r.warnBlocked(c)
+		b.reported = true
+		r.blocked[c.Stream] = b
+	}
+}
+
+var errCommit = errors.New("failed to commit offsets")
+
+// commit stores the confirmed offsets, if they have changed.
+func (r *logReader) commit() error {
+	if maps.Equal(r.confirmed, r.committed) {
+		return nil
+	}
+	var changed []bulk.Cursor
+	for stream, offset := range r.confirmed {
+		if old, ok := r.committed[stream]; !ok || old != offset {
+			changed = append(changed, bulk.Cursor{Stream: stream, Offset: offset})
+		}
+	}
+	for part := range slices.Chunk(changed, cursorsPerRequest) {
+		err := r.request(r.aborted, "commit", bulk.Commit{Group: r.seek.Group, Cursors: part}, func(io.Reader) error { return nil })
+		if err != nil {
+			return fmt.Errorf("%w, so the group will read the last messages again: %v", errCommit, err)
+		}
+	}
+	r.committed, r.committedAt = r.confirmed, time.Now()
+	return nil
+}

@@ -1,0 +1,192 @@
+package messages
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptrace"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"trine/internal/cli/remote"
+	"trine/internal/cli/term"
+	"trine/internal/front/bulk"
+)
+
+// numberedBatch is a batch with the number of each message in the input.
+type numberedBatch struct {
+	bulk.Batch
+	numbers []int
+}
+
+// producer sends one batch at a time, which keeps the order. Meanwhile, a goroutine reads the next batch.
+// A batch is sent as soon as the previous one is acknowledged, so a single message is not delayed.
+type producer struct {
+	*session
+	input *input
+
+	mu       sync.Mutex
+	changed  *sync.Cond
+	pending  *numberedBatch
+	limit    int // messages in pending
+	finished bool
+	inputErr error
+	inputAt  int // the number of the message that inputErr refers to
+
+	acknowledged, unknown int
+	firstFailed           int // the number of the first message that was not acknowledged, or 0
+	acknowledgedLater     int // messages after that one
+}
+
+func newProducer(s *session, in *input) *producer {
+	p := &producer{session: s, input: in, pending: &numberedBatch{}, limit: bulk.BatchMessages}
+	p.changed = sync.NewCond(&p.mu)
+	if s.target.Kind != bulk.Topic {
+		// AMQP does not say which message of a batch it refused, so the first message tests the permissions alone.
+		p.limit = 1
+	}
+	return p
+}
+
+// run sends the input. After interrupted ends, it only waits for the current batch, unless aborted ends too.
+func (p *producer) run(interrupted, aborted context.Context) error {
+	go p.read() // ends with the input or the process
+	defer context.AfterFunc(interrupted, func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.changed.Broadcast()
+	})()
+	for b := new(numberedBatch); ; {
+		b = p.swap(interrupted, b)
+		switch {
+		case interrupted.Err() != nil:
+			return errors.New("interrupted")
+		case b.Count > 0:
+			if err := p.send(interrupted, aborted, b); err != nil {
+				return err
+			}
+		case p.inputErr != nil:
+			p.firstFailed = p.inputAt
+			return fmt.Errorf("%s: %w", p.input.place(p.inputAt), p.inputErr)
+		default:
+			return nil
+		}
+	}
+}
+
+func (p *producer) read() {
+	at, err := p.input.read(p.add)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.finished, p.inputAt, p.inputErr = true, at, err
+	p.changed.Broadcast()
+}
+
+// add waits until the pending batch has room for m, and appends it. A large message gets a batch of its own.
+func (p *producer) add(m *bulk.Message, number int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for p.pending.Count >= p.limit || p.pending.Count > 0 && len(p.pending.Data)+m.Size() > min(bulk.BatchBytes, p.target.BytesMax) {
+		p.changed.Wait()
+	}
+	p.pending.Add(m)
+	if p.pending.numbers = append(p.pending.numbers, number); p.pending.Count == 1 {
+		p.changed.Broadcast()
+	}
+}
+
+// swap waits for pending messages and returns them. The result is empty at the end of the input.
+func (p *producer) swap(ctx context.Context, used *numberedBatch) *numberedBatch {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for p.pending.Count == 0 && !p.finished && ctx.Err() == nil {
+		p.changed.Wait()
+	}
+	used.Reset()
+	used.numbers = used.numbers[:0]
+	b := p.pending
+	p.pending, p.limit = used, bulk.BatchMessages
+	p.changed.Broadcast()
+	return b
+}
+
+// send produces a batch. It repeats only messages that were certainly not stored, so it never creates duplicates.
+func (p *producer) send(interrupted, aborted context.Context, b *numberedBatch) error {
+	var acknowledged []int // the numbers of the batch's messages, if it fails in part
+	for {
+		result := p.attempt(aborted, b)
+		if result.Error == "" {
+			p.acknowledged, p.failingSince = p.acknowledged+b.Count, time.Time{}
+			return nil
+		}
+		failed := slices.Sorted(slices.Values(slices.Concat(result.NotStored, result.Unknown)))
+		for i, number := range b.numbers {
+			if _, found := slices.BinarySearch(failed, i); !found {
+				p.acknowledged, acknowledged = p.acknowledged+1, append(acknowledged, number)
+			}
+		}
+		err := fmt.Errorf("%s: %s", p.input.place(b.numbers[result.Failed]), term.Text(result.Error))
+		if !result.Retry || !p.backOff(interrupted, err) {
+			p.unknown, p.firstFailed = len(result.Unknown), b.numbers[failed[0]]
+			p.acknowledgedLater = len(slices.DeleteFunc(acknowledged, func(n int) bool { return n < p.firstFailed }))
+			return err
+		}
+		b = b.subset(result.NotStored)
+	}
+}
+
+// attempt sends a batch once. It expresses a failed request in the form of a node's response.
+func (p *producer) attempt(ctx context.Context, b *numberedBatch) *bulk.Produced {
+	var connected atomic.Bool
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
+	defer term.Waiting("waiting for acknowledgments")()
+	var result bulk.Produced
+	err := p.post(ctx, "produce", b.Data, produceTimeout, func(r io.Reader) error { return json.NewDecoder(r).Decode(&result) })
+	if err == nil {
+		return &result
+	}
+	all := make([]int, b.Count)
+	for i := range all {
+		all[i] = i
+	}
+	var refusal *remote.Refusal // a server error without a reason is from a proxy, which may have forwarded the batch
+	if !connected.Load() || errors.As(err, &refusal) && (refusal.Reason != "" || refusal.Code < http.StatusInternalServerError) {
+		return &bulk.Produced{NotStored: all, Error: err.Error(), Retry: temporary(err)}
+	}
+	return &bulk.Produced{Unknown: all, Error: err.Error()}
+}
+
+// subset returns a batch of the messages at the indexes.
+func (b *numberedBatch) subset(indexes []int) *numberedBatch {
+	all, _ := bulk.Decode(nil, b.Data) // Add encoded it
+	part := &numberedBatch{}
+	for _, i := range indexes {
+		part.Add(&all[i])
+		part.numbers = append(part.numbers, b.numbers[i])
+	}
+	return part
+}
+
+// report prints why the command failed and how far it got.
+func (p *producer) report(err error, interrupted bool) error {
+	text := countMessages(p.acknowledged) + " acknowledged"
+	if p.unknown > 0 {
+		text += fmt.Sprintf("; %s not acknowledged but possibly stored", countMessages(p.unknown))
+	}
+	if p.firstFailed > 0 {
+		text += "; the first unacknowledged message is " + p.input.place(p.firstFailed)
+	}
+	if p.acknowledgedLater > 0 {
+		text += fmt.Sprintf(", and the acknowledged messages include %s after it", term.Number(int64(p.acknowledgedLater)))
+	}
+	fmt.Fprintf(term.Stderr, "trine: %v\ntrine: %s\n", err, text)
+	if interrupted {
+		return exitInterrupted
+	}
+	return term.ErrReported
+}
