@@ -22,6 +22,10 @@ type Protocol struct {
 
 	// TopicForms lets the console manage the protocol's topics. It may be nil.
 	TopicForms *TopicForms
+
+	// GroupsEndpoint and BrokersEndpoint let the console configure the protocol's consumer groups and brokers. They are
+	// paths below /api/, and may be empty.
+	GroupsEndpoint, BrokersEndpoint string
 }
 
 var registered []Protocol

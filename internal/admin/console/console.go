@@ -131,6 +131,9 @@ type description struct {
 
 	Shared     bool                 `json:"shared"` // its clients can use topics of other protocols
 	TopicForms *protocol.TopicForms `json:"topic_forms,omitempty"`
+
+	GroupsEndpoint  string `json:"groups_endpoint,omitempty"`
+	BrokersEndpoint string `json:"brokers_endpoint,omitempty"`
 }
 
 // protocols returns the descriptions of all protocols as JSON, in the order of registration.
@@ -138,7 +141,7 @@ func protocols() string {
 	var all []description
 	for _, p := range protocol.All() {
 		d := description{p.Protocol, p.Product, p.VHosts, !p.Single, p.ResetsIdle, p.Modes, map[string]string{},
-			p.Shared != "", p.TopicForms}
+			p.Shared != "", p.TopicForms, p.GroupsEndpoint, p.BrokersEndpoint}
 		defaults := p.Settings(func(port int) string { return ":" + strconv.Itoa(port) })
 		for _, l := range defaults.Listeners(&protocol.Node{}) {
 			if l.Key != "" && l.Title != "" {

@@ -6,8 +6,8 @@ import { logOut } from './session.js';
 import { clock } from './text.js';
 
 const screens = [['Overview', '#/', ['']], ['Queues and topics', '#/queues', ['queues', 'topics', 'exchanges', 'shared']],
-  ['Groups', '#/groups', ['groups']], ['Clients', '#/connections', ['connections', 'channels', 'events']],
-  ['Durability', '#/durability', ['durability'], 'monitoring'], ['Nodes', '#/nodes', ['nodes'], 'monitoring'],
+  ['Groups', '#/groups', ['groups', 'transactions']], ['Clients', '#/connections', ['connections', 'channels', 'events']],
+  ['Durability', '#/durability', ['durability'], 'monitoring'], ['Nodes', '#/nodes', ['nodes', 'brokers'], 'monitoring'],
   ['Admin', '#/vhosts', ['users', 'vhosts', 'policies', 'limits', 'definitions', 'backups']]];
 
 export function frame(app) {

@@ -56,7 +56,8 @@ export function view([nodes, events], page) {
   const gone = there.filter(n => outages[n.state]);
   return html`
     <div class="head"><h1 tabindex="-1">Nodes</h1>
-      ${page.may('administrator') ? html`<div class="buttons"><button type="button" @click=${() => balance(page)}>Rebalance leaders</button></div>` : nothing}</div>
+      <div class="buttons"><a class="button" href=${to('brokers')}>RocketMQ brokers</a>
+        ${page.may('administrator') ? html`<button type="button" @click=${() => balance(page)}>Rebalance leaders</button>` : nothing}</div></div>
     ${gone.length ? notice('bad', html`${gone.length === 1 ? `Node ${gone[0].node} ${outages[gone[0].state]}`
       : `${gone.length} of ${there.length} nodes are unavailable: ${gone.map(n => n.node).join(', ')}`}.`,
       html`<a class="button" href="#/durability?state=down">View affected queues and topics</a>`) : nothing}

@@ -2,13 +2,13 @@
 import { html, nothing } from '../lit/lit-html.js';
 import { get, maybe, patch, post, remove } from '../api.js';
 import { ask, report } from '../dialog.js';
-import { facts, filter, label, nothingYet } from '../parts.js';
+import { facts, filter, nothingYet } from '../parts.js';
 import { descriptions, protocols, topicProtocols } from '../protocols.js';
 import { ask as query, to, toObject } from '../route.js';
-import { table } from '../table.js';
-import { bytes, lasting, none, several } from '../text.js';
+import { several } from '../text.js';
 import { mayOnTopic } from './allowed.js';
 import { fieldValue, pairsField, typedField, withPairs } from './fields.js';
+import { settingsTable } from './settings.js';
 
 /** Returns the forms of a protocol, or undefined if the console cannot manage its topics. */
 export const formsOf = protocol => descriptions[protocol]?.topic_forms;
@@ -101,18 +101,6 @@ export async function deleteTopic(topic) {
 /** Loads a topic's configuration for settingsView. It has no settings if the user may not read them. */
 export const loadSettings = async (load, id) => await maybe(load(endpoint(id.protocol, id.name))) ?? {};
 
-/** Returns a large number of milliseconds or bytes in a readable unit, and '' for other values. */
-function readable(name, value) {
-  const format = (name.endsWith('.ms') && lasting) || (name.endsWith('.bytes') && bytes);
-  return format && Number(value) >= 1024 && Number.isSafeInteger(Number(value)) ? format(Number(value)) : '';
-}
-
-/** Sorts overridden settings first, and those without effect last. */
-const rank = setting => (setting.overridden ? 0 : 1 + Boolean(setting.no_effect));
-
-/** Lets a narrow column break a name after its dots. */
-const breakable = name => name.split(/(?<=\.)/).map(piece => html`${piece}<wbr>`);
-
 /** Shows all settings of a topic. */
 export function settingsView(page, topic, config, allowed) {
   if (!config.settings) {
@@ -120,23 +108,12 @@ export function settingsView(page, topic, config, allowed) {
   }
   const editable = !topic.internal && allowed.operations.includes(formsOf(topic.protocol).configure);
   const wanted = (page.route.query.name ?? '').toLowerCase();
-  const rows = config.settings.filter(s => s.name.toLowerCase().includes(wanted));
-  const edit = s => html`<button type="button" aria-label=${`Edit ${s.name}`}
-    @click=${() => page.act(() => editSetting(topic, s))}>Edit</button>`;
   return html`
     ${formValues(topic, config)}
     <div class="tools">${filter(page, 'name', 'Setting name')}</div>
-    ${table(page, {
-      caption: 'Topic settings', class: 'wrapping', key: s => s.name,
-      rows: rows.sort((a, b) => rank(a) - rank(b)),
-      empty: nothingYet(page, 'name', 'The topic has no settings.'),
-      columns: [
-        { name: 'Setting', cell: s => html`<code>${breakable(s.name)}</code>` },
-        { name: 'Value', cell: s => html`${s.value || none} <small>${readable(s.name, s.value)}</small>
-          ${s.overridden ? label('overridden') : nothing} ${s.no_effect ? label('no effect') : nothing}` },
-        { name: 'Description', wide: true, grow: true, cell: s => html`<small>${s.description}</small>` },
-        { name: '', number: true, cell: s => (editable ? edit(s) : nothing) },
-      ],
+    ${settingsTable(page, {
+      caption: 'Topic settings', settings: config.settings.filter(s => s.name.toLowerCase().includes(wanted)),
+      path: editable && endpoint(topic.protocol, topic.name), empty: nothingYet(page, 'name', 'The topic has no settings.'),
     })}`;
 }
 
@@ -147,20 +124,4 @@ function formValues(topic, config) {
   const values = formsOf(topic.protocol).changes.flatMap(form => form.fields).map(field => [field.label, shown(field)]);
   const brokers = config.brokers?.map(broker => broker.name).join(', ');
   return facts(...values, ['Brokers', brokers]);
-}
-
-function editSetting(topic, setting) {
-  const save = values => ({ settings: { [setting.name]: values.reset ? null : values.value.trim() } });
-  return ask({
-    title: `Edit ${setting.name}`, text: setting.description, action: 'Save',
-    fields: [
-      { name: 'value', label: 'Value', value: setting.value, when: values => !values.reset,
-        help: values => readable(setting.name, values.value) },
-      { name: 'reset', type: 'checkbox', label: 'Reset to the default', help: setting.default, when: () => setting.overridden },
-    ],
-    async run(values) {
-      await patch(endpoint(topic.protocol, topic.name), save(values));
-      report(`Updated ${setting.name}.`);
-    },
-  });
 }

@@ -1,0 +1,90 @@
+// Kafka's open transactions and RocketMQ's pending half messages.
+import { html, nothing } from '../lit/lit-html.js';
+import { remove } from '../api.js';
+import { ask, report } from '../dialog.js';
+import { filter, notice, nothingYet, pairs, state } from '../parts.js';
+import { protocols } from '../protocols.js';
+import { ask as query, toGroup } from '../route.js';
+import { table } from '../table.js';
+import { count, lasting, none } from '../text.js';
+import { groupTabs } from './groups.js';
+
+export const title = 'Transactions';
+
+export const load = (get, route) => get('trine/v1/transactions' + query(route.query));
+
+const tone = t => (t.state === 'hanging' && 'bad') || (t.blocks.length && 'warn') || 'idle';
+
+const topics = t => [...new Set(t.partitions.map(p => p.topic))].join(', ') || none;
+
+/** Links to the groups that a transaction blocks. They may belong to any protocol that shares its topics. */
+const blockedGroups = t => t.blocks.map((group, i) => html`${i ? ', ' : ''}<a href=${toGroup(group)}>${group.name}</a>`);
+
+const idCell = t => html`${t.id} <small>${protocols[t.protocol]}</small>
+  ${t.blocks.length ? html`<div><small>Blocks ${blockedGroups(t)}</small></div>` : nothing}`;
+
+function actions(page, t) {
+  return html`<div class="buttons">
+    <button type="button" aria-label=${`Details of ${t.id}`} @click=${() => showDetails(t)}>Details</button>
+    ${t.may_abort ? html`<button type="button" aria-label=${`Abort ${t.id}`}
+      @click=${() => page.act(() => abort(t))}>Abort</button>` : nothing}</div>`;
+}
+
+export const view = (list, page) => html`
+  <div class="head"><h1 tabindex="-1">${title}</h1></div>
+  ${groupTabs(page)}
+  ${list.incomplete ? notice('warn', html`<p>Some transactions may be missing: a node or coordinator did not respond,
+    or a broker has too many to list.</p>`) : nothing}
+  <div class="tools">${filter(page, 'name', 'Transaction ID')}</div>
+  ${table(page, {
+    caption: 'Open transactions, the oldest first', class: 'wrapping', rows: list.items, list,
+    key: t => [t.protocol, t.id, t.node, t.started].join('\n'),
+    empty: nothingYet(page, 'name', html`<p>No open transactions.</p>`),
+    columns: [
+      { name: 'ID', grow: true, cell: idCell },
+      { name: 'State', cell: t => state(tone(t), t.state) },
+      { name: 'Topics', wide: true, cell: topics },
+      { name: 'Age', number: true, wide: true, cell: t => lasting(t.age_ms) },
+      { name: 'Timeout', number: true, wide: true, cell: t => lasting(t.timeout_ms) },
+      { name: '', number: true, cell: t => actions(page, t) },
+    ],
+  })}`;
+
+function showDetails(t) {
+  const row = p => html`<tr><td>${p.topic}</td><td class="number">${p.broker} ${p.partition}</td>
+    <td class="number">${count(p.first_offset)}</td></tr>`;
+  const properties = {
+    State: t.state, Age: lasting(t.age_ms), Timeout: t.timeout_ms && lasting(t.timeout_ms),
+    Producer: t.producer && `ID ${t.producer.id}, epoch ${t.producer.epoch}`,
+    'Producer group': t.producer_group, 'Status checks': t.checks, Node: t.node,
+  };
+  return ask({
+    title: `Transaction ${t.id}`,
+    text: html`${pairs(properties)}
+      <div class="scroll"><table class="wrapping"><caption>Partitions</caption>
+        <thead><tr><th scope="col">Topic</th><th scope="col" class="number">Partition</th>
+          <th scope="col" class="number">First offset</th></tr></thead>
+        <tbody>${t.partitions.map(row)}</tbody></table></div>`,
+  });
+}
+
+/** Explains what aborting a transaction does. */
+function consequence(t) {
+  if (!t.producer) {
+    return 'Its message moves to TRANS_CHECK_MAX_TIME_TOPIC, and status checks stop. ' +
+      'If its producer commits later, the message is still delivered.';
+  }
+  const records = 'Consumers that read only committed records will never receive its records';
+  return t.state === 'hanging' ? `${records} in this partition.` : `${records}, and its producer's commit will fail.`;
+}
+
+function abort(t) {
+  return ask({
+    title: `Abort transaction ${t.id}`, action: 'Abort transaction', danger: true,
+    text: html`<p>It has been ${t.state} for ${lasting(t.age_ms)}. ${consequence(t)}</p>`,
+    async run() {
+      await remove('trine/v1/transaction' + query({ protocol: t.protocol, id: t.id, started: t.started }));
+      report(`Aborted transaction "${t.id}".`);
+    },
+  });
+}
