@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -13,6 +14,9 @@ const (
 	fetchInterval = 2 * time.Second  // minimum time between fetches, so that clients cannot flood the provider
 	retryMax      = 30 * time.Second // maximum time between fetches while they fail
 	keyWaitMax    = 4 * time.Second  // how long a login waits for a fetch; AMQP clients give up after 5s
+
+	waitingBytesMax = 2 << 20 // total size of the tokens that wait for a fetch
+	waiterBytesMin  = 1 << 10 // what a smaller token counts as
 )
 
 // keyCache holds the last key set that was fetched successfully.
@@ -20,6 +24,8 @@ type keyCache struct {
 	fetch  func(context.Context) ([]key, error)
 	log    *slog.Logger
 	demand chan struct{} // requests a fetch before the scheduled one
+
+	waiting atomic.Int64 // bytes of the tokens that wait for a fetch
 
 	mu        sync.Mutex
 	keys      []key
@@ -101,9 +107,9 @@ func (c *keyCache) current() ([]key, time.Time, error) {
 	return c.keys, c.fetchedAt, c.err
 }
 
-// refresh waits for a fetch that starts after the call, and returns the cached keys. Concurrent callers share the
-// fetch. An error means that the keys may be out of date.
-func (c *keyCache) refresh(ctx context.Context) ([]key, error) {
+// refresh waits for a fetch that starts after the call. Concurrent callers share the fetch. size is the size of the
+// caller's token. An error means that the keys may be out of date.
+func (c *keyCache) refresh(ctx context.Context, size int) error {
 	c.mu.Lock()
 	done := c.next
 	select {
@@ -112,14 +118,19 @@ func (c *keyCache) refresh(ctx context.Context) ([]key, error) {
 	}
 	c.mu.Unlock()
 
+	// Anyone can send a token with an unknown key and disconnect, so the connection limits do not bound the waiters.
+	weight := int64(max(size, waiterBytesMin))
+	defer c.waiting.Add(-weight)
+	if c.waiting.Add(weight) > waitingBytesMax {
+		return errors.New("too many logins are waiting for the provider")
+	}
 	ctx, cancel := context.WithTimeout(ctx, keyWaitMax)
 	defer cancel()
 	select {
 	case <-done:
-		keys, _, err := c.current()
-		return keys, err
+		_, _, err := c.current()
+		return err
 	case <-ctx.Done():
-		keys, _, _ := c.current()
-		return keys, errors.New("timed out waiting for the provider")
+		return ctx.Err()
 	}
 }

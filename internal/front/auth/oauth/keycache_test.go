@@ -3,6 +3,7 @@ package oauth
 import (
 	"context"
 	"crypto/ed25519"
+	"crypto/sha256"
 	"encoding/json"
 	"encoding/pem"
 	"errors"
@@ -28,6 +29,11 @@ func TestKeyCacheFollowsRotationAndSurvivesOutages(t *testing.T) {
 		var published atomic.Value // a key ID, "down" or "hanging"
 		var fetches atomic.Int32
 		published.Store("down")
+		// Each key is derived from its ID.
+		private := func(id string) ed25519.PrivateKey {
+			seed := sha256.Sum256([]byte(id))
+			return ed25519.NewKeyFromSeed(seed[:])
+		}
 		v := &Verifier{policy: policy{refresh: time.Hour}}
 		v.cache = newKeyCache(func(ctx context.Context) ([]key, error) {
 			fetches.Add(1)
@@ -41,15 +47,21 @@ func TestKeyCacheFollowsRotationAndSurvivesOutages(t *testing.T) {
 			case "down":
 				return nil, errors.New("connection refused")
 			default:
-				return []key{{id: id}}, nil
+				k, err := newKey(id, private(id).Public())
+				return []key{k}, err
 			}
 		}, slog.New(slog.DiscardHandler))
 		go v.Run(t.Context())
-		find := func(id string) (took time.Duration, err error) {
+		verify := func(signedBy, kid string, size int) (took time.Duration, err error) {
+			signer, _ := jose.NewSigner(jose.SigningKey{Algorithm: jose.EdDSA, Key: jose.JSONWebKey{Key: private(signedBy), KeyID: kid}}, nil)
+			signed, _ := signer.Sign([]byte("{}"))
+			text, _ := signed.CompactSerialize()
+			signed, _ = jose.ParseSignedCompact(text, allAlgorithms)
 			began := time.Now()
-			_, err = v.findKeys(t.Context(), id)
+			err = v.verifySignature(t.Context(), signed, size)
 			return time.Since(began), err
 		}
+		find := func(id string) (time.Duration, error) { return verify(id, id, 0) }
 
 		if _, err := find("a"); !errors.Is(err, ErrKeysUnavailable) {
 			t.Fatalf("before the first fetch: %v", err)
@@ -74,6 +86,21 @@ func TestKeyCacheFollowsRotationAndSurvivesOutages(t *testing.T) {
 		clients.Wait()
 		if n := fetches.Load() - before; n > 2 {
 			t.Errorf("100 unknown keys caused %d fetches", n)
+		}
+		published.Store("unnamed")
+		if _, err := verify("unnamed", "", 0); err != nil {
+			t.Errorf("new key, in a token without a key ID: %v", err)
+		}
+		var waited atomic.Int32
+		for range 100 {
+			clients.Go(func() {
+				if took, _ := verify("unknown", "unknown", TokenBytesMax); took > 0 {
+					waited.Add(1)
+				}
+			})
+		}
+		if clients.Wait(); waited.Load() != waitingBytesMax/TokenBytesMax {
+			t.Errorf("%d tokens of the maximum size waited at once", waited.Load())
 		}
 		published.Store("b")
 		if _, err := find("b"); err != nil {

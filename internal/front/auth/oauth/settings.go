@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/netip"
 	"net/url"
-	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -106,7 +105,7 @@ type policy struct {
 
 func (s *Settings) policy() (p policy, err error) {
 	if !s.Enabled() {
-		if !reflect.DeepEqual(*s, DefaultSettings()) {
+		if fmt.Sprint(*s) != fmt.Sprint(DefaultSettings()) { // unlike DeepEqual, this treats empty and nil lists alike
 			err = errors.New("--oauth-issuer is required with other OAuth settings: set it to the iss claim of your tokens")
 		}
 		return p, err

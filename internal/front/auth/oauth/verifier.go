@@ -1,6 +1,7 @@
 package oauth
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/json"
@@ -139,54 +140,57 @@ func (v *Verifier) Verify(ctx context.Context, text string) (*Token, error) {
 	if issuer := c.text("iss"); issuer != v.settings.Issuer {
 		return nil, fmt.Errorf("token issuer is %s, expected %q", quote(issuer), v.settings.Issuer)
 	}
-	if err := v.verifySignature(ctx, signed); err != nil {
+	if err := v.verifySignature(ctx, signed, len(text)); err != nil {
 		return nil, err
 	}
 	return v.accept(c, time.Now())
 }
 
-func (v *Verifier) verifySignature(ctx context.Context, signed *jose.JSONWebSignature) error {
-	header := signed.Signatures[0].Header
-	id := header.KeyID
-	if id == "" {
-		id = v.settings.DefaultKey
+// verifySignature checks a signature with the known keys, and again with a new key set if the key may be missing.
+// size is the size of the token.
+func (v *Verifier) verifySignature(ctx context.Context, signed *jose.JSONWebSignature, size int) error {
+	id := cmp.Or(signed.Signatures[0].Header.KeyID, v.settings.DefaultKey)
+	if v.cache == nil {
+		return verifyWith(v.static, id, signed)
 	}
-	keys, err := v.findKeys(ctx, id)
-	if err != nil {
+	fetched, _, _ := v.cache.current()
+	err := verifyWith(slices.Concat(v.static, fetched), id, signed)
+	if err == nil || id != "" && !errors.Is(err, errUnknownKey) { // without an ID, a new key looks like a bad signature
 		return err
 	}
-	err = fmt.Errorf("token algorithm %s does not match signing key %s", header.Algorithm, quote(id))
-	for _, k := range keys {
-		if !slices.Contains(k.algorithms, jose.SignatureAlgorithm(header.Algorithm)) {
-			continue
-		}
-		if _, failed := signed.Verify(k.material); failed == nil {
-			return nil
-		}
-		err = errors.New("token signature is invalid")
+	fetchErr := v.cache.refresh(ctx, size)
+	fetched, _, _ = v.cache.current()
+	if err = verifyWith(slices.Concat(v.static, fetched), id, signed); err != nil && fetchErr != nil {
+		return fmt.Errorf("%w, and %w", err, ErrKeysUnavailable)
 	}
 	return err
 }
 
-// findKeys returns the keys with the given ID, or all keys if the ID is empty.
-func (v *Verifier) findKeys(ctx context.Context, id string) ([]key, error) {
-	matching := func(fetched []key) []key {
-		return slices.DeleteFunc(slices.Concat(v.static, fetched), func(k key) bool { return id != "" && k.id != id })
-	}
-	var fetched []key
-	var err error
-	if v.cache != nil {
-		if fetched, _, _ = v.cache.current(); len(matching(fetched)) == 0 {
-			fetched, err = v.cache.refresh(ctx)
+var errUnknownKey = errors.New("token is signed with unknown key")
+
+// verifyWith checks a signature with the keys that have the given ID, or with all keys if the ID is empty.
+func verifyWith(keys []key, id string, signed *jose.JSONWebSignature) error {
+	algorithm := jose.SignatureAlgorithm(signed.Signatures[0].Header.Algorithm)
+	known, tried := false, false
+	for _, k := range keys {
+		if id != "" && k.id != id {
+			continue
+		}
+		known = true
+		if slices.Contains(k.algorithms, algorithm) {
+			if _, err := signed.Verify(k.material); err == nil {
+				return nil
+			}
+			tried = true
 		}
 	}
-	switch keys := matching(fetched); {
-	case len(keys) > 0:
-		return keys, nil
-	case err != nil:
-		return nil, fmt.Errorf("token is signed with unknown key %s, and %w", quote(id), ErrKeysUnavailable)
+	switch {
+	case tried:
+		return errors.New("token signature is invalid")
+	case known:
+		return fmt.Errorf("token algorithm %s does not match signing key %s", algorithm, quote(id))
 	}
-	return nil, fmt.Errorf("token is signed with unknown key %s", quote(id))
+	return fmt.Errorf("%w %s", errUnknownKey, quote(id))
 }
 
 // quote shortens and quotes untrusted text for an error message.

@@ -258,7 +258,9 @@ func TestInvalidSettingsAreRefused(t *testing.T) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}
-	if v, err := oauth.New(oauth.DefaultSettings(), quiet); v != nil || err != nil {
+	defaults := oauth.DefaultSettings()
+	defaults.Audiences = []string{} // as in the output of trine config show --all
+	if v, err := oauth.New(defaults, quiet); v != nil || err != nil {
 		t.Errorf("the defaults give %v, %v; want no verifier", v, err)
 	}
 }
