@@ -37,7 +37,7 @@ async function addPair(noun, name, value) {
 /** Returns the actions that a page offers in its heading, its menu and its sections. */
 async function offered(address) {
   await go(page, address);
-  const names = await main.locator('.head button, section > header button, td button').allTextContents();
+  const names = await main.locator('.head button, section > header button:not([aria-pressed]), td button').allTextContents();
   return names.map(name => name.trim());
 }
 
@@ -233,6 +233,8 @@ await run(page, {
         '#/exchanges', '#/exchanges/%2F/amq.topic', '#/shared']) {
         assert.deepEqual(await offered(address), [], address);
       }
+      await go(page, '#/topics/t.orders');
+      assert.equal(await main.locator('a[href*="view=messages"]').count(), 0);
       await permit('^other', '^amq\\.default$', '');
       assert.deepEqual(await offered('#/queues'), ['Create queue']);
       assert.deepEqual(await offered('#/queues/%2F/t.jobs'), ['Publish']);

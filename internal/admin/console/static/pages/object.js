@@ -76,7 +76,7 @@ function overview(data, page, queue) {
     ${o.group_list?.length || o.kind === 'topic' ? groups(page, o) : nothing}
     ${bindings ? section('Bindings', bindingsTable(page, bindings, 'source', may.bind),
       may.bind ? html`<button type="button" @click=${() => bind(page, { vhost: o.vhost, destination: o.name })}>Bind to an exchange</button>` : nothing) : nothing}
-    ${o.partition_list?.length > 1 || o.kind === 'topic' ? partitions(page, o) : nothing}
+    ${o.partition_list?.length > 1 || o.kind === 'topic' ? partitions(page, o, may.browse) : nothing}
     ${sharingSection(page, o, may.administer)}
     <div class="two">${copies(page, o)}${settings(o, queue)}</div>`;
 }
@@ -115,10 +115,17 @@ const groups = (page, o) => section('Consumer groups', table(page, {
   ],
 }));
 
-const partitions = (page, o) => section('Partitions', table(page, {
+/** Returns a partition's name, as a link to its messages if the user may read them. */
+function partitionLink({ page: place, args, query: q }, p, browsable) {
+  const name = p.name ?? p.partition;
+  const address = to(place, ...args, { protocol: q.protocol, view: 'messages', partition: p.partition });
+  return browsable ? html`<a href=${address}>${name}</a>` : name;
+}
+
+const partitions = (page, o, browsable) => section('Partitions', table(page, {
   caption: 'Partitions', rows: o.partition_list ?? [], key: p => p.stream ?? p.partition,
   columns: [
-    { name: 'Partition', cell: p => html`<a href=${to(page.route.page, ...page.route.args, { protocol: page.route.query.protocol, view: 'messages', partition: p.partition })}>${p.name ?? p.partition}</a>` },
+    { name: 'Partition', cell: p => partitionLink(page.route, p, browsable) },
     { name: 'Leader', cell: p => (p.leader ? html`<a href=${to('nodes', p.leader)}>node ${p.leader}</a>` : state('bad', 'none')) },
     { name: 'Replicas', wide: true, cell: p => (p.copies ?? []).map((c, i) => html`${i ? ', ' : ''}${copyState(c, `node ${c.node}`)}`) },
     { name: 'First offset', number: true, wide: true, cell: p => count(p.first) },
