@@ -141,6 +141,9 @@ func (s *Selector) warnings(rules *auth.Snapshot) (all []string) {
 		_, exists := rules.Account(user)
 		switch {
 		case user == auth.Wildcard || user == auth.AnonymousUser:
+			if exists {
+				all = append(all, fmt.Sprintf("%q has a special meaning in a rule, and does not refer to the user with that name", user))
+			}
 		case !exists:
 			all = append(all, fmt.Sprintf("user %q does not exist; the rules apply to a certificate or token with "+
 				"that name, and to the user once it is created", user))

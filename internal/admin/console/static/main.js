@@ -38,7 +38,7 @@ const places = {
   '': ['overview'], queues: ['objects', 'object'], topics: ['objects', 'object'], exchanges: ['exchanges', 'exchange'],
   groups: ['groups', 'group'], connections: ['clients'], events: ['refused'], durability: ['durability'],
   transactions: ['transactions'], brokers: ['brokers', 'brokers'], shared: ['sharing'], channels: ['channels'],
-  nodes: ['nodes', 'node'], users: ['users', 'user'], vhosts: ['vhosts', 'vhost'],
+  nodes: ['nodes', 'node'], users: ['users', 'user'], acls: ['acls'], vhosts: ['vhosts', 'vhost'],
   policies: ['policies', 'policy'], limits: ['limits'], definitions: ['definitions'], backups: ['backups'],
 };
 

@@ -89,6 +89,7 @@ export const nothingYet = (page, name, yet) => (page.route.query[name]
 /** The tabs of what administrators and policymakers set. */
 export const adminTabs = page => tabs('Admin', [
   page.may('administrator') && ['Users', to('users'), page.route.page === 'users'],
+  page.may('monitoring') && ['Access rules', to('acls'), page.route.page === 'acls'],
   ['Virtual hosts', to('vhosts'), page.route.page === 'vhosts'],
   ['Policies', to('policies'), page.route.page === 'policies'],
   page.may('administrator') && ['Limits', to('limits'), page.route.page === 'limits'],

@@ -7,6 +7,7 @@ import { protocols, queueProtocol } from '../protocols.js';
 import { ask as query, to } from '../route.js';
 import { table } from '../table.js';
 import { ago, bytes, count, none, several } from '../text.js';
+import { remedyAction } from './aclforms.js';
 
 export const title = 'Clients';
 
@@ -32,7 +33,7 @@ export function view({ list, refused }, page) {
     <div class="head"><h1 tabindex="-1">Clients</h1></div>
     ${clientTabs(page)}
     ${last ? notice('warn', html`${several(times, 'request was', 'requests were')} rejected in the last 10 minutes. Most recent, from ${last.user || last.client}: ${last.text}.`,
-      html`<a class="button" href="#/events">View all</a>`) : nothing}
+      html`${remedyAction(page, last)}<a class="button" href="#/events">View all</a>`) : nothing}
     <div class="tools">${filter(page, 'name', 'Name, address or user')}
       <label>Protocol <select @change=${e => page.ask({ protocol: e.target.value || undefined, page: undefined })}><option value="">All</option>${
         Object.entries(protocols).map(([id, name]) => html`<option value=${id} ?selected=${page.route.query.protocol === id}>${name}</option>`)}</select></label>

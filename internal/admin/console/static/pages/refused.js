@@ -5,6 +5,7 @@ import { protocols } from '../protocols.js';
 import { ask as query, to } from '../route.js';
 import { table } from '../table.js';
 import { count, moment } from '../text.js';
+import { commandLine, remedyAction } from './aclforms.js';
 import { clientTabs } from './clients.js';
 
 export const title = 'Rejected requests';
@@ -14,6 +15,16 @@ const most = 200; // rows that are drawn
 export const load = (get, { query: q }) => get('trine/v1/events' + query({ kind: q.kind ?? 'refused', max: q.name ? undefined : most }));
 
 const fits = (e, text) => [e.client, e.user, e.text, e.asked, e.protocol].join(' ').toLowerCase().includes(text.toLowerCase());
+
+/**
+ * Returns why a request was rejected, and how to allow it.
+ * @param {{ text: string, remedy?: Record<string, string> }} event
+ */
+const reason = (page, event) => html`<div class="narrow">${client(event)}</div>
+  <div class="remedy"><p>${event.text}</p>${commandLine(event.remedy?.command)}${remedyAction(page, event)}</div>`;
+
+/** @param {{ user?: string, client: string }} event */
+const client = event => html`${event.user || 'anonymous'} <small>${event.client}</small>`;
 
 export function view({ items }, page) {
   const { name = '', kind = 'refused' } = page.route.query;
@@ -27,11 +38,11 @@ export function view({ items }, page) {
       empty: nothingYet(page, 'name', html`<p>${kind === 'refused' ? 'No requests have been rejected' : 'No events have occurred'} since the nodes started.</p>`),
       columns: [
         { name: 'Time', short: true, sort: 'at', by: e => e.at, cell: e => html`<time>${moment(e.at)}</time>` },
-        { name: 'Client', cell: e => html`${e.user || 'anonymous'} <small>${e.client}</small>` },
+        { name: 'Client', wide: true, cell: client },
         { name: 'Protocol', wide: true, cell: e => protocols[e.protocol] ?? e.protocol },
         { name: 'Request', wide: true, cell: e => e.asked },
-        { name: 'Reason', grow: true, cell: e => e.text },
-        { name: 'Count', number: true, sort: 'times', by: e => e.times, cell: e => count(e.times ?? 1) },
+        { name: 'Reason', grow: true, cell: e => reason(page, e) },
+        { name: 'Count', number: true, wide: true, sort: 'times', by: e => e.times, cell: e => count(e.times ?? 1) },
         { name: 'Node', number: true, wide: true, cell: e => html`<a href=${to('nodes', e.node)}>${e.node}</a>` },
       ],
     })}

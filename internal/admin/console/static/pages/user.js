@@ -1,10 +1,11 @@
-// One user: tags, password, permissions.
+// One user: tags, password, permissions and access rules.
 import { html, nothing } from '../lit/lit-html.js';
 import { part, put, remove } from '../api.js';
 import { ask } from '../dialog.js';
 import { crumbs, label, menu, section } from '../parts.js';
-import { to } from '../route.js';
+import { ask as query, to } from '../route.js';
 import { table } from '../table.js';
+import { userRules } from './acls.js';
 import { limits } from './limits.js';
 import { permissions } from './permissions.js';
 import { roles } from './users.js';
@@ -13,11 +14,12 @@ export const title = route => `User ${route.args[0]}`;
 
 export async function load(get, { args: [name] }) {
   const path = `users/${part(name)}`;
-  const [user, may, topics] = await Promise.all([get(path), get(path + '/permissions'), get(path + '/topic-permissions')]);
-  return { user, may, topics, path };
+  const [user, may, topics, rules] = await Promise.all([get(path), get(path + '/permissions'),
+    get(path + '/topic-permissions'), get('trine/v1/acls/effective' + query({ user: 'User:' + name }))]);
+  return { user, may, topics, rules: rules.items, path };
 }
 
-export function view({ user: u, may, topics, path }, page) {
+export function view({ user: u, may, topics, rules, path }, page) {
   const done = then => then.then(answer => answer !== undefined && page.refresh());
   const password = () => done(ask({ title: `Change password for ${u.name}`, action: 'Change password',
     text: 'Existing client connections stay open. The user will be logged out of the console.',
@@ -38,5 +40,6 @@ export function view({ user: u, may, topics, path }, page) {
     ${topics.length ? section('Topic permissions', table(page, { caption: 'Topic permissions', rows: topics, key: t => t.vhost + '\n' + t.exchange, columns: [
       { name: 'Virtual host', cell: t => t.vhost }, { name: 'Exchange', cell: t => t.exchange },
       { name: 'Publish', cell: t => html`<code>${t.write}</code>` }, { name: 'Bind', cell: t => html`<code>${t.read}</code>` }] })) : nothing}
+    ${userRules(page, u.name, rules)}
     ${limits(page, [{ user: u.name, value: u.limits ?? {} }], 'user')}`;
 }
