@@ -101,7 +101,8 @@ func (s *Snapshot) ACLs() []ACL {
 	}
 	slices.SortStableFunc(all, func(a, b ACL) int {
 		return cmp.Or(slices.Compare(a.Rule.Types, b.Rule.Types), cmp.Compare(a.Rule.Pattern.Text, b.Rule.Pattern.Text),
-			cmp.Compare(a.Pattern, b.Pattern), cmp.Compare(a.User, b.User), cmp.Compare(a.Operation, b.Operation))
+			cmp.Compare(a.Pattern, b.Pattern), cmp.Compare(a.User, b.User), cmp.Compare(a.Effect, b.Effect),
+			cmp.Compare(a.Operation, b.Operation), cmp.Compare(a.Host, b.Host))
 	})
 	return all
 }
