@@ -240,24 +240,8 @@ func explain(err error) string {
 }
 
 func status(err error) int {
-	var tooLarge *http.MaxBytesError
-	switch k := core.KindOf(err); {
-	case errors.As(err, &tooLarge):
-		return http.StatusRequestEntityTooLarge
-	case errors.As(err, &stranger{}):
+	if errors.As(err, &stranger{}) {
 		return http.StatusUnauthorized
-	case k == core.Denied:
-		return http.StatusForbidden
-	case errors.Is(err, context.DeadlineExceeded):
-		return http.StatusGatewayTimeout
-	case k == core.NotExist:
-		return http.StatusNotFound
-	case k == core.Invalid || k == core.OutOfRange:
-		return http.StatusBadRequest
-	case k == core.Exist || k == core.Conflict || k == core.Locked:
-		return http.StatusConflict
-	case k == core.Unknown:
-		return http.StatusInternalServerError
 	}
-	return http.StatusServiceUnavailable
+	return httpjson.Status(err)
 }

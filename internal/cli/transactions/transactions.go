@@ -199,9 +199,9 @@ func consequence(t *monitor.Transaction) string {
 		return "Its message moves to TRANS_CHECK_MAX_TIME_TOPIC and status checks stop. If its producer commits later, " +
 			"the message is still delivered."
 	case t.State == monitor.TransactionHanging:
-		return "read_committed consumers will never receive its records in this partition."
+		return "Its records will never be delivered to read_committed consumers of this partition."
 	}
-	return "read_committed consumers will never receive its records, and its producer's commit will fail."
+	return "Its records will never be delivered to read_committed consumers, and its producer's commit will fail."
 }
 
 func (c *commands) abort() *cobra.Command {

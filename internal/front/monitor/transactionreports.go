@@ -14,10 +14,11 @@ import (
 // transactionList is the merged reports of all nodes.
 type transactionList struct {
 	List[Transaction]
-	incomplete bool                      // a node or coordinator did not report everything
-	oldest     map[core.StreamID]Blocker // the transaction at each partition's last stable offset
-	fetches    map[core.StreamID][]BlockedFetch
-	unmatched  map[writeKey]Transaction // writes that belong to no listed transaction
+	incomplete      bool                      // a node or coordinator did not report everything
+	allCoordinators bool                      // every transaction that a coordinator knows is listed
+	oldest          map[core.StreamID]Blocker // the transaction at each partition's last stable offset
+	fetches         map[core.StreamID][]BlockedFetch
+	unmatched       map[writeKey]Transaction // writes that belong to no listed transaction
 }
 
 type writeKey struct {
@@ -61,7 +62,7 @@ func findTransactions(gather func() (List[TransactionReport], error)) (*transact
 		}
 		l = mergeReports(reports, time.Now().UnixMilli())
 		for key := range l.unmatched {
-			if _, before := suspects[key]; l.incomplete || round > 0 && !before {
+			if _, before := suspects[key]; !l.allCoordinators || round > 0 && !before {
 				delete(l.unmatched, key)
 			}
 		}
@@ -81,7 +82,9 @@ func findTransactions(gather func() (List[TransactionReport], error)) (*transact
 func mergeReports(reports List[TransactionReport], now int64) *transactionList {
 	l := &transactionList{oldest: map[core.StreamID]Blocker{}, fetches: map[core.StreamID][]BlockedFetch{},
 		unmatched: map[writeKey]Transaction{}}
-	l.Silent, l.incomplete = reports.Silent, !complete(reports)
+	l.Silent, l.allCoordinators = reports.Silent, allCoordinatorsAnswered(reports.Items)
+	l.incomplete = len(l.Silent) > 0 || !l.allCoordinators ||
+		slices.ContainsFunc(reports.Items, func(r TransactionReport) bool { return r.Truncated })
 	byProducer := map[int64]int{} // index in l.Items
 	for _, r := range reports.Items {
 		for _, t := range r.Transactions {
@@ -116,19 +119,15 @@ func mergeReports(reports List[TransactionReport], now int64) *transactionList {
 	return l
 }
 
-// complete reports whether all nodes and all coordinators listed all their transactions.
-func complete(reports List[TransactionReport]) bool {
+func allCoordinatorsAnswered(reports []TransactionReport) bool {
 	answered, coordinators := map[int32]bool{}, 0
-	for _, r := range reports.Items {
-		if r.Truncated {
-			return false
-		}
+	for _, r := range reports {
 		for _, c := range r.Answered {
 			answered[c] = true
 		}
 		coordinators = max(coordinators, r.Coordinators)
 	}
-	return len(reports.Silent) == 0 && len(answered) >= coordinators
+	return len(answered) >= coordinators
 }
 
 // adopt records a write of the transaction's producer, and reports whether it belongs to the transaction.

@@ -36,14 +36,14 @@ func TestOnlyWritesThatNoCoordinatorKnowsAreHanging(t *testing.T) {
 		rounds  []List[TransactionReport] // the last one repeats
 		hanging bool
 	}{
-		"unknown in all rounds":             {[]List[TransactionReport]{orphan}, true},
-		"its producer writes elsewhere":     {[]List[TransactionReport]{known(TransactionOpen, "other")}, true},
-		"it began during the first round":   {[]List[TransactionReport]{orphan, known(TransactionOpen, "orders")}, false},
-		"it ended during the second round":  {[]List[TransactionReport]{orphan, orphan, reportsOf(nil)}, false},
-		"a series of short transactions":    {[]List[TransactionReport]{orphan, reportsOf(nil, openWrite(5, 20)), reportsOf(nil, openWrite(5, 30))}, false},
-		"the previous one is still decided": {[]List[TransactionReport]{known(TransactionCommitting, "other")}, false},
-		"a coordinator is loading later":    {[]List[TransactionReport]{orphan, loading, orphan}, false},
-		"a node is silent":                  {[]List[TransactionReport]{silent}, false},
+		"unknown in all rounds":               {[]List[TransactionReport]{orphan}, true},
+		"its producer writes elsewhere":       {[]List[TransactionReport]{known(TransactionOpen, "other")}, true},
+		"it began during the first round":     {[]List[TransactionReport]{orphan, known(TransactionOpen, "orders")}, false},
+		"it ended during the second round":    {[]List[TransactionReport]{orphan, orphan, reportsOf(nil)}, false},
+		"a series of short transactions":      {[]List[TransactionReport]{orphan, reportsOf(nil, openWrite(5, 20)), reportsOf(nil, openWrite(5, 30))}, false},
+		"the previous one is still decided":   {[]List[TransactionReport]{known(TransactionCommitting, "other")}, false},
+		"a coordinator is loading later":      {[]List[TransactionReport]{orphan, loading, orphan}, false},
+		"a node without coordinators is down": {[]List[TransactionReport]{silent}, true},
 	} {
 		n := 0
 		l, err := findTransactions(func() (List[TransactionReport], error) {

@@ -41,7 +41,7 @@ func (c *converter) convertRocketMQ() {
 	c.warnAnonymous()
 }
 
-const setMode = "set each broker's replication and flush mode with mqadmin updateBrokerConfig (see MODES.md)"
+const setMode = "set each broker's replication and flush mode with trine broker alter (see MODES.md)"
 
 // replicaGroup matches the settings that make a broker or controller one of several that replicate each other.
 var replicaGroup = whole(`(?i)brokerRole=SLAVE|brokerId=[1-9]\d*|` +

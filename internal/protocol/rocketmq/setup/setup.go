@@ -38,7 +38,7 @@ var Protocol = protocol.Protocol{Idiom: &interop.RocketMQ, Settings: func(at fun
 		c.GRPC = grpc
 	}
 	return c
-}, TopicForms: topicForms}
+}, TopicForms: topicForms, GroupsEndpoint: "trine/v1/rocketmq/groups", BrokersEndpoint: "trine/v1/rocketmq/brokers"}
 
 // Settings are those of NameServer, broker and gRPC.
 type Settings struct {

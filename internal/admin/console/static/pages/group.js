@@ -54,7 +54,7 @@ function diagnosis(g) {
   if (blocker) {
     return notice('bad', html`<p>${g.why}</p>
       ${blocker.command ? html`<p>If the producer will not complete it, abort it: <code>${blocker.command}</code></p>` : nothing}
-      ${blocker.id ? html`<p><a class="button" href=${to('transactions', { name: blocker.id })}>View transaction</a></p>` : nothing}`);
+      ${blocker.id ? html`<p><a href=${to('transactions', { name: blocker.id })}>View transaction</a></p>` : nothing}`);
   }
   if (!g.member_count && g.lag) {
     return notice('warn', html`The group has no active members and a lag of ${several(g.lag, 'message')}.`);

@@ -72,7 +72,7 @@ const groupTable = (page, list) => table(page, {
     { name: 'Topics', wide: true, cell: topicNames },
     { name: 'Lag', sort: 'lag', number: true, cell: g => count(g.lag) },
     { name: 'Lag age', sort: 'lag_ms', number: true, cell: g => lasting(g.lag_ms) },
-    { name: 'Growth', sort: 'change', number: true, cell: g => change(g.change) },
+    { name: 'Growth', sort: 'change', number: true, wide: true, cell: g => change(g.change) },
   ],
 });
 

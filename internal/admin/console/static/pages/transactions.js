@@ -42,9 +42,8 @@ export const view = (list, page) => html`
     empty: nothingYet(page, 'name', html`<p>No open transactions.</p>`),
     columns: [
       { name: 'ID', grow: true, cell: idCell },
-      { name: 'State', cell: t => state(tone(t), t.state) },
+      { name: 'State', cell: t => html`${state(tone(t), t.state)}<div><small>${lasting(t.age_ms)} old</small></div>` },
       { name: 'Topics', wide: true, cell: topics },
-      { name: 'Age', number: true, wide: true, cell: t => lasting(t.age_ms) },
       { name: 'Timeout', number: true, wide: true, cell: t => lasting(t.timeout_ms) },
       { name: '', number: true, cell: t => actions(page, t) },
     ],
@@ -74,8 +73,8 @@ function consequence(t) {
     return 'Its message moves to TRANS_CHECK_MAX_TIME_TOPIC, and status checks stop. ' +
       'If its producer commits later, the message is still delivered.';
   }
-  const records = 'Consumers that read only committed records will never receive its records';
-  return t.state === 'hanging' ? `${records} in this partition.` : `${records}, and its producer's commit will fail.`;
+  const records = 'Its records will never be delivered to read_committed consumers';
+  return t.state === 'hanging' ? `${records} of this partition.` : `${records}, and its producer's commit will fail.`;
 }
 
 function abort(t) {
