@@ -40,10 +40,10 @@ func (a *Admin) endClient(c *side, v *monitor.Viewer, r *http.Request) (any, err
 	}
 	for i := range all.Items {
 		one := &all.Items[i]
-		if one.ID != q.Get("id") || strconv.Itoa(int(one.Node)) != q.Get("node") || !v.SeesClient(one.User) {
+		if one.ID != q.Get("id") || strconv.Itoa(int(one.Node)) != q.Get("node") || !v.SeesClient(one) {
 			continue
 		}
-		if !v.Administers() && one.User != v.User {
+		if !v.Administers() && !v.Owns(one) {
 			return nil, fmt.Errorf("close another user's connection: %w", v.MissingTag(auth.AdministratorTag))
 		}
 		return done{}, a.end(c, r, one, cmp.Or(q.Get("reason"), endedBy))

@@ -175,7 +175,7 @@ func plus[N int64 | float64](to **N, n *N) {
 // clients counts the connections that a user sees.
 func (o *Overview) clients(all []monitor.Client, v *monitor.Viewer) {
 	for i := range all {
-		if one := &all[i]; v.SeesClient(one.User) {
+		if one := &all[i]; v.SeesClient(one) {
 			if t := o.Totals[one.Protocol]; t != nil {
 				n := 1
 				if t.Clients != nil {

@@ -22,6 +22,7 @@ type Client struct {
 	// What its protocol knows; see Teller.
 	Name     string // that the client gave itself
 	User     string
+	OAuth    bool // the user logged in with a token
 	Software string
 	Group    string
 	VHost    string

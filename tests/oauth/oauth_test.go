@@ -104,6 +104,7 @@ func TestTokensOfRealProvider(t *testing.T) {
 		keepClientsRunning(t, c, application{p.TokenURL, "app", provider.Secret, "app", tokenLifetime + clockSkew}, p.Rotate)
 	})
 	t.Run("invalid tokens are refused with a logged reason", func(t *testing.T) { testRefusals(t, c, p) })
+	t.Run("a token does not own a local user's connections", func(t *testing.T) { testOwnership(t, c, p) })
 	t.Run("a withdrawn key stops working", func(t *testing.T) {
 		old := p.Token("lasting")
 		check(t, amqpLogin(c.Hosts[0], old))

@@ -47,7 +47,7 @@ func (c *Connected) Clients(context.Context) ([]Client, error) {
 	for i := range here {
 		x := &here[i]
 		one := Client{Protocol: sharing.Protocol(x.Protocol), ID: strconv.FormatUint(x.ID, 10), Name: x.Name, Address: x.Address,
-			User: x.User, Software: x.Software, Node: c.Node, TLS: x.TLS, Since: int64(x.Since), Blocked: x.Paused, State: "running",
+			User: x.User, OAuth: x.OAuth, Software: x.Software, Node: c.Node, TLS: x.TLS, Since: int64(x.Since), Blocked: x.Paused, State: "running",
 			Group: x.Group, VHost: x.VHost, Server: x.Server, Reads: x.Reads}
 		if x.Unacked >= 0 {
 			unacked := int64(x.Unacked)
@@ -103,7 +103,7 @@ func FindClients(all []Client, v *Viewer, q url.Values) (*Page[*Client], error) 
 	name := strings.ToLower(q.Get("name"))
 	for i := range all {
 		c := &all[i]
-		if !v.SeesClient(c.User) {
+		if !v.SeesClient(c) {
 			continue
 		}
 		visible = append(visible, c)

@@ -21,7 +21,7 @@ func mergeConnections(connections []*Client) []*Client {
 	type identity struct {
 		protocol         sharing.Protocol
 		name, host, user string
-		tls              bool
+		tls, oauth       bool
 	}
 	var clients []*Client
 	index := map[identity]int{}
@@ -31,7 +31,7 @@ func mergeConnections(connections []*Client) []*Client {
 			clients = append(clients, c)
 			continue
 		}
-		key := identity{c.Protocol, c.Name, host, c.User, c.TLS}
+		key := identity{c.Protocol, c.Name, host, c.User, c.TLS, c.OAuth}
 		i, found := index[key]
 		if !found {
 			index[key] = len(clients)

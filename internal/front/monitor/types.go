@@ -120,6 +120,7 @@ type Client struct {
 	Name     string           `json:"name,omitempty"` // that it gave itself
 	Address  string           `json:"address"`
 	User     string           `json:"user,omitempty"`
+	OAuth    bool             `json:"oauth,omitempty"` // the user logged in with a token
 	Software string           `json:"software,omitempty"`
 	Node     core.NodeID      `json:"node"`
 	TLS      bool             `json:"tls"`

@@ -146,6 +146,7 @@ func (c *conn) Tell(one *front.Client) {
 		return string(b)
 	}
 	one.User, one.VHost, one.Name = c.user, c.vhost, text("connection_name")
+	one.OAuth = c.token != nil
 	one.Software = strings.TrimSpace(text("product") + " " + text("version"))
 	if one.Since = c.since; c.alarm.told {
 		one.Paused = true
