@@ -3,12 +3,14 @@
 package helm
 
 import (
-	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"errors"
 	"fmt"
+	"io"
 	"net"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -25,6 +27,8 @@ const (
 	service  = "trine.running.svc.cluster.local"
 	external = "trine." + externalDomain
 )
+
+var rocketPorts = []string{"9876", "8081", "10911", "10909", "10916", "10914"}
 
 // cluster is a release whose pods run.
 type cluster struct {
@@ -146,17 +150,28 @@ func (c *cluster) requireTLS(t *testing.T) {
 			t.Errorf("port %s is open", port)
 		}
 	}
-	for _, port := range []string{"9876", "10911", "10909"} {
-		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-		_, _ = rocketclient.Call(ctx, podIP(1)+":"+port, rocketclient.GetRoute, nil, "") // the events tell why it fails
-		cancel()
-	}
-	if events := c.trine("events", "--kind", "refused"); !strings.Contains(events, "plaintext to a port that requires TLS") {
-		t.Errorf("RocketMQ's ports did not refuse plaintext:\n%s", events)
+	c.trine("stream", "share", "kafka/secure", "--with", "rocketmq") // opens ports 10916 and 10914
+	for _, port := range rocketPorts {
+		eventually(t, "port "+port+" to refuse plaintext", func() error { return refusesPlaintext(podIP(1) + ":" + port) })
 	}
 	if status := c.trine("status"); !strings.Contains(status, "https://trine-2.") {
 		t.Errorf("trine status does not show the HTTPS addresses:\n%s", status)
 	}
+}
+
+// refusesPlaintext starts a RocketMQ request, and returns nil if the node closes the connection at once.
+func refusesPlaintext(address string) error {
+	conn, err := net.Dial("tcp", address)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	conn.SetDeadline(time.Now().Add(5 * time.Second)) // less than a node waits for the rest of a request
+	io.WriteString(conn, "\x00\x00\x01\x00\x00\x00\x00\x80{")
+	if got, err := io.ReadAll(conn); len(got) > 0 || errors.Is(err, os.ErrDeadlineExceeded) {
+		return fmt.Errorf("read %q, %v", got, err)
+	}
+	return nil
 }
 
 // scale adds a fourth node, removes it and adds it again, without restarting the others.
@@ -182,9 +197,9 @@ func (c *cluster) scale(t *testing.T) {
 
 func (c *cluster) renewCertificate(t *testing.T) {
 	c.issueCertificate(t, 3)
-	for _, port := range []string{"5671", "9093", "9094", "9876", "10911", "10909", "8081", "15671"} {
+	for _, port := range append([]string{"5671", "9093", "9094", "15671"}, rocketPorts...) {
 		eventually(t, "the new certificate on port "+port, func() error {
-			conn, err := tls.Dial("tcp", "trine-2."+externalDomain+":"+port, c.trust)
+			conn, err := tls.Dial("tcp", "trine-1."+externalDomain+":"+port, c.trust)
 			if err != nil {
 				return err
 			}

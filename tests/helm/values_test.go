@@ -56,14 +56,32 @@ func deletePath(tree map[string]any, path string) bool {
 	return found
 }
 
-func TestEveryValueHasAnEffect(t *testing.T) {
-	generated := regexp.MustCompile(`(?m)^  secret: \S+$`)
-	renderTree := func(tree map[string]any) (string, error) {
-		text, err := yaml.Marshal(tree)
-		check(t, err)
-		out, err := render(string(text))
-		return generated.ReplaceAllString(out, ""), err
+var generatedSecrets = regexp.MustCompile(`(?m)^  (secret|password): \S{60}$`)
+
+// renderTree renders the chart without its random secrets.
+func renderTree(values map[string]any, args ...string) (string, error) {
+	text, err := yaml.Marshal(values)
+	if err != nil {
+		return "", err
 	}
+	out, err := render(string(text), args...)
+	return generatedSecrets.ReplaceAllString(out, ""), err
+}
+
+// In YAML, a key without a value is null. Users write that when they comment out the entries of a map or list.
+func TestNullEqualsAnEmptyValue(t *testing.T) {
+	empty := regexp.MustCompile(`(?m): (""|\[\]|\{\})$`)
+	nulls := parseYAML(t, empty.ReplaceAll(readFile(t, chart+"/values.yaml"), []byte(":")))
+	enable := []string{"--set", "externalAccess.enabled=true,externalAccess.allowPlaintext=true,externalAccess.domain=a.invalid",
+		"--set", "ingress.enabled=true,ingress.hostname=a.invalid,metrics.enabled=true,metrics.podMonitor.enabled=true"}
+	want, err := renderTree(map[string]any{}, enable...)
+	check(t, err)
+	if got, err := renderTree(nulls, enable...); err != nil || got != want {
+		t.Errorf("got %v and\n%s\nwant\n%s", err, got, want)
+	}
+}
+
+func TestEveryValueHasAnEffect(t *testing.T) {
 	untested := valuePaths(parseYAML(t, readFile(t, chart+"/values.yaml")), "")
 	for _, file := range []string{features, alternatives} {
 		text := readFile(t, file)

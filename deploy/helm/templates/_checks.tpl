@@ -51,7 +51,7 @@
   {{- end }}
 {{- end }}
 {{- range $label, $_ := include "trine.selector" . | fromYaml }}
-  {{- if or (hasKey $v.podLabels $label) (hasKey $v.commonLabels $label) }}
+  {{- if or (hasKey ($v.podLabels | default dict) $label) (hasKey ($v.commonLabels | default dict) $label) }}
     {{- fail (printf "podLabels and commonLabels cannot set %s, because the chart selects pods by it" $label) }}
   {{- end }}
 {{- end }}
@@ -65,7 +65,7 @@
 {{/* trine.storage describes the volume claims, which cannot change while the StatefulSet exists. */}}
 {{- define "trine.storage" -}}
 {{- with .Values.persistence }}
-{{- if .enabled }}size={{ .size }} storageClass={{ .storageClass }}{{ else }}enabled=false{{ end }}
+{{- if .enabled }}size={{ .size }} storageClass={{ .storageClass | default "" }}{{ else }}enabled=false{{ end }}
 {{- end }}
 {{- end }}
 

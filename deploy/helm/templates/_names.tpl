@@ -26,7 +26,7 @@ app.kubernetes.io/component: node
 {{- $_ = set $labels "helm.sh/chart" (printf "%s-%s" $root.Chart.Name $root.Chart.Version | replace "+" "_") -}}
 name: {{ .name | default (print (include "trine.fullname" $root) (.suffix | default "")) | quote }}
 namespace: {{ $root.Release.Namespace | quote }}
-labels: {{- merge $labels (.labels | default dict) $root.Values.commonLabels | toYaml | nindent 2 }}
+labels: {{- merge $labels (.labels | default dict) ($root.Values.commonLabels | default dict) | toYaml | nindent 2 }}
 {{- with .annotations }}
 annotations: {{- toYaml . | nindent 2 }}
 {{- end }}

@@ -1,7 +1,7 @@
 {{/* trine.placement renders the fields that determine where the nodes' pods run. */}}
 {{- define "trine.placement" -}}
 {{- $nodes := dict "matchLabels" (include "trine.selector" . | fromYaml) }}
-{{- $affinity := deepCopy .Values.affinity }}
+{{- $affinity := .Values.affinity | default dict | deepCopy }}
 {{- if not $affinity.podAntiAffinity }}
   {{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $nodes }}
   {{- $hard := dict "requiredDuringSchedulingIgnoredDuringExecution" (list $term) }}

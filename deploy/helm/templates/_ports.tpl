@@ -25,7 +25,7 @@ broker: 10911
 broker-vip: 10909
 shared: 10916
 shared-vip: 10914
-{{- range concat (untilStep 1 (add1 .Values.replicaCount | int) 1) .Values.scaleDown.removedNodes }}
+{{- range concat (untilStep 1 (add1 .Values.replicaCount | int) 1) (.Values.scaleDown.removedNodes | default list) }}
 broker-{{ int . }}: {{ add 10911 (mul 10 .) }}
 broker-{{ int . }}-vip: {{ add 10909 (mul 10 .) }}
 {{- end }}

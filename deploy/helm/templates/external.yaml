@@ -14,7 +14,7 @@ apiVersion: v1
 kind: Service
 metadata:
   {{- include "trine.metadata" (dict "root" $ "name" (print .host "-external") "component" "external"
-    "annotations" (merge $dns $options.annotations)) | nindent 2 }}
+    "annotations" (merge $dns ($options.annotations | default dict))) | nindent 2 }}
 spec:
   type: {{ $options.type }}
   {{- with $options.loadBalancerSourceRanges }}

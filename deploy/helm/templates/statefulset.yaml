@@ -3,7 +3,8 @@
 {{- $name := include "trine.fullname" . }}
 {{- $selector := include "trine.selector" . | fromYaml }}
 {{- $http := .Values.tls.enabled | ternary "https" "http" }}
-{{- $record := dict "trine/storage" (include "trine.storage" .) "trine/removed-nodes" (toJson .Values.scaleDown.removedNodes) -}}
+{{- $removed := .Values.scaleDown.removedNodes | default list }}
+{{- $record := dict "trine/storage" (include "trine.storage" .) "trine/removed-nodes" (toJson $removed) -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {{- include "trine.metadata" (dict "root" . "annotations" $record) | nindent 2 }}
@@ -19,9 +20,9 @@ spec:
   # Nothing in the template depends on the peers, so adding or removing a node does not restart the others.
   template:
     metadata:
-      labels: {{- merge (dict) $selector .Values.podLabels .Values.commonLabels | toYaml | nindent 8 }}
-      {{- $settings := print (include "trine.toml" (dict "root" . "node" 1)) .Values.zones.racks }}
-      {{- $annotations := merge (dict "checksum/config" (sha256sum $settings)) .Values.podAnnotations }}
+      labels: {{- merge (dict) $selector (.Values.podLabels | default dict) (.Values.commonLabels | default dict) | toYaml | nindent 8 }}
+      {{- $settings := print (include "trine.toml" (dict "root" . "node" 1)) (join "," .Values.zones.racks) }}
+      {{- $annotations := merge (dict "checksum/config" (sha256sum $settings)) (.Values.podAnnotations | default dict) }}
       {{- if and .Values.metrics.enabled (not .Values.metrics.podMonitor.enabled) (not .Values.metrics.serviceMonitor.enabled) }}
       {{- $annotations = merge $annotations (dict "prometheus.io/scrape" "true" "prometheus.io/port" "15692" "prometheus.io/path" "/metrics/all") }}
       {{- end }}
