@@ -22,7 +22,7 @@ type tlsConfig struct {
 	RequireClientCert bool   `toml:"require-client-cert"`
 	MinVersion        string `toml:"min-version"` // for clients; a key of tlsVersions
 
-	loaded *[]reloader                 // what listeners use of these files; nil: nobody wants to know
+	loaded *[]reloader                 // the files in use, for reloading; nil if they are not reloaded
 	pair   *tlsFiles[*tls.Certificate] // see keyPair
 }
 
