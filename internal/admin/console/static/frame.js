@@ -45,7 +45,7 @@ function old({ page, others }) {
   if (!page.problem || page.data === undefined) return nothing;
   return html`<div class="above" role="alert">${notice('bad', html`${page.problem.message} Showing data from
     <time>${clock(page.at)}</time>. Retrying every 5 seconds.`,
-    page.problem.status ? nothing : others.map(n => html`<a class="button" href=${`//${n.addresses.http}/${location.hash}`}>Open node ${n.node}</a>`))}</div>`;
+    page.problem.status ? nothing : others.map(n => html`<a class="button" href=${`${n.consoleURL}/${location.hash}`}>Open node ${n.node}</a>`))}</div>`;
 }
 
 function skip(e) {

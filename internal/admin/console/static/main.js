@@ -150,6 +150,16 @@ function may(what) {
   return tags.includes('administrator') || enough.some(tag => tags.includes(tag));
 }
 
+/**
+ * Returns the URL of a node's console, preferably with this page's scheme, or '' if the node advertises no host.
+ * @param {{ addresses?: Record<string, string> }} node
+ */
+function consoleURL({ addresses = {} }) {
+  const schemes = [location.protocol.slice(0, -1), 'https', 'http'];
+  const scheme = schemes.find(s => /^[^:]/.test(addresses[s] ?? ''));
+  return scheme ? `${scheme}://${addresses[scheme]}` : '';
+}
+
 /** Once it is known who is there: what stands in the frame of every page. */
 async function begin(me) {
   app.me = me;
@@ -162,7 +172,7 @@ async function begin(me) {
   const [cluster, nodes] = await Promise.all([api.maybe(api.get('cluster-name')), may('monitoring') ? api.maybe(api.get('trine/v1/nodes')) : []])
     .catch(() => []);
   app.cluster = cluster?.name ?? '';
-  app.others = (nodes ?? []).filter(n => !n.self && /^[^:]/.test(n.addresses?.http ?? ''));
+  app.others = (nodes ?? []).map(n => ({ ...n, consoleURL: consoleURL(n) })).filter(n => !n.self && n.consoleURL);
   draw();
 }
 
