@@ -140,7 +140,7 @@ func TestSignaturesAreChecked(t *testing.T) {
 		{"alg none", encode(`{"alg":"none"}`) + "." + valid[1] + ".", "not signed"},
 		{"no alg", encode(`{"typ":"JWT"}`) + "." + valid[1] + ".", "not signed"},
 		{"unknown alg", encode(`{"alg":"RS1"}`) + "." + valid[1] + ".", `"RS1" is not allowed`},
-		{"payload is no object", valid[0] + "." + encode("[1]") + "." + valid[2], "malformed"},
+		{"payload is an array", valid[0] + "." + encode("[1]") + "." + valid[2], "malformed"},
 		{"many dots", valid[0] + strings.Repeat(".", 60000), "not a signed JWT"},
 		{"opaque", "2YotnFZFEjr1zCsicMWpAA", "not a signed JWT"},
 		{"empty", "", "not a signed JWT"},

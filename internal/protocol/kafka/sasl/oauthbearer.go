@@ -80,7 +80,7 @@ func isInvalidToken(err error) bool {
 	return errors.As(err, &e) && e.Kind == core.Denied
 }
 
-// Challenged reports whether the client was told that its token is invalid.
+// Challenged reports whether the challenge for an invalid token has been sent.
 func (s *Session) Challenged() bool { return s.exchange != nil && s.exchange.bearer.challenged }
 
 // bearerStep answers a client's message after its Verification.

@@ -28,7 +28,7 @@ type Session struct {
 	headless bool      // its tokens come without a request around them
 	began    core.Time // when the client logged in last
 
-	announced core.Time // the lifetime of the last login, as the client is told it; 0: no limit
+	announced core.Time // the lifetime of the last login, as sent to the client; 0: no limit
 	enforced  core.Time // the lifetime after which requests close the connection; 0: no limit
 }
 
