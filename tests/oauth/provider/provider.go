@@ -45,9 +45,10 @@ type Identity struct {
 
 // App is a client that uses the authorization code flow. PKCE is required.
 type App struct {
-	Redirects    []string `json:"redirects"`    // after a logout, the root of each is allowed too
-	Confidential bool     `json:"confidential"` // it authenticates with [Secret]
-	Refresh      bool     `json:"refresh"`      // it gets refresh tokens
+	Redirects    []string `json:"redirects"`
+	Logout       []string `json:"logout,omitempty"` // where a browser may go after a logout
+	Confidential bool     `json:"confidential"`     // it authenticates with [Secret]
+	Refresh      bool     `json:"refresh"`          // it gets refresh tokens
 }
 
 // Outage is a way in which the provider fails.

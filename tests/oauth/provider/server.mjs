@@ -7,7 +7,9 @@ import { pathToFileURL } from 'node:url';
 
 const require = createRequire(process.argv[2] + '/from.js');
 const { Provider } = await import(pathToFileURL(require.resolve('oidc-provider')));
+const { createMemoryAdapter } = await import(pathToFileURL(require.resolve('oidc-provider/lib/adapters/memory_adapter.js')));
 
+const adapter = createMemoryAdapter();
 const resource = 'urn:trine:test';
 const hour = 3600;
 
@@ -61,7 +63,7 @@ function clients() {
     ...app.confidential ? { client_secret: settings.secret } : { token_endpoint_auth_method: 'none' },
     grant_types: app.refresh ? ['authorization_code', 'refresh_token'] : ['authorization_code'],
     redirect_uris: app.redirects,
-    post_logout_redirect_uris: app.redirects.map(uri => new URL('/', uri).href),
+    post_logout_redirect_uris: app.logout ?? [],
   }));
   return [...services, ...browsers];
 }
@@ -79,10 +81,11 @@ function confirmLogout(ctx, form) {
   ctx.body = page('Sign out', `${form}<button form="op.logoutForm" name="logout" value="yes">Sign out</button>`);
 }
 
-/** Replaces the provider. Sessions and refresh tokens survive, because the library stores them globally. */
+/** Replaces the provider. Sessions and refresh tokens survive, because they are in the adapter. */
 function configure() {
   const lifetime = (ctx, token) => owner(token).lifetime;
   provider = new Provider(settings.issuer, {
+    adapter,
     jwks: { keys: settings.keys },
     clients: clients(),
     cookies: { keys: ['test'] },
