@@ -30,14 +30,16 @@ export function login(app, begin) {
   if (!methods) return html`<main class="login" aria-busy="true"></main>`;
   const sso = methods.oauth_enabled;
   const password = !methods.disable_basic_auth && !methods.oauth_disable_basic_auth;
+  const error = html`<p class="wrong" role="alert">${app.wrong ?? ''}</p>`;
   return html`<main class="login"><form @submit=${e => submitPassword(e, app, begin)}>
     <h1>${icon('logo')} Trine</h1>
+    ${sso ? error : nothing}
     ${sso ? html`<button type="button" class="main" autofocus @click=${() => signOn(app, begin)}>
       Log in with single sign-on</button>` : nothing}
     ${sso && password ? html`<p class="quiet or">or as a local user</p>` : nothing}
     ${password ? passwordFields(!sso) : nothing}
     ${sso || password ? nothing : html`<p>Passwords are disabled, and single sign-on is not configured.</p>`}
-    <p class="wrong" role="alert">${app.wrong ?? ''}</p>
+    ${sso ? nothing : error}
     ${password ? html`<button class=${sso ? '' : 'main'}>Log in</button>` : nothing}
   </form></main>`;
 }
