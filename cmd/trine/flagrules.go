@@ -24,7 +24,7 @@ var flagRules = []flagRule{
 	{command: "check", flags: []string{"json"}, with: "ready"},
 	{command: "queue list", flags: []string{"vhost"}, with: "all"},
 	{command: "queue get", flags: []string{"body"}, with: "json"},
-	{command: "user authenticate", flags: []string{"user"}},
+	{command: "user authenticate", flags: []string{"user", "token", "token-file"}},
 	{command: "backup create", flags: []string{"vhost"}, without: "queue"},
 	{command: "backup restore", flags: []string{"vhost"}, without: "queue",
 		remedy: "add --queue '*' to restore all queues of the virtual host"},

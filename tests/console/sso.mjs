@@ -60,7 +60,7 @@ await run(page, {
     const refused = [];
     const record = response => response.status() === 401 && refused.push(response.url());
     page.on('response', record);
-    const firstTokenExpired = Date.now() + 6_000;
+    const firstTokenExpired = Date.now() + 7_000; // its lifetime and the clock skew
     await page.waitForResponse(r => r.url().includes('/v1/') && r.ok() && Date.now() > firstTokenExpired);
     await go(page, '#/users');
     page.off('response', record);

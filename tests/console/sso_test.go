@@ -35,7 +35,7 @@ func balancer(t *testing.T, c *nodes.Cluster) string {
 
 func TestSingleSignOn(t *testing.T) {
 	p := provider.Start(t)
-	for name, value := range map[string]string{"ISSUER": p.Issuer, "RESOURCE_SERVER_ID": provider.Audience, "CLOCK_SKEW": "0s",
+	for name, value := range map[string]string{"ISSUER": p.Issuer, "RESOURCE_SERVER_ID": provider.Audience, "CLOCK_SKEW": "2s",
 		"CONSOLE_CLIENT_ID": "console", "CONSOLE_PASSWORD_FORM": "true"} {
 		t.Setenv("TRINE_OAUTH_"+name, value)
 	}
@@ -46,7 +46,7 @@ func TestSingleSignOn(t *testing.T) {
 	t.Cleanup(c.Stop)
 	home := balancer(t, c)
 	p.SetApp("console", provider.App{Redirects: []string{home + "js/oidc-oauth/login-callback.html"}, Logout: []string{home}, Refresh: true})
-	p.SetUser("alice", provider.Identity{Scopes: []string{"rabbitmq.tag:administrator", "rabbitmq.configure:*/*"}, Lifetime: 6 * time.Second})
+	p.SetUser("alice", provider.Identity{Scopes: []string{"rabbitmq.tag:administrator", "rabbitmq.configure:*/*"}, Lifetime: 5 * time.Second})
 	p.SetUser("guest", provider.Identity{Scopes: []string{"rabbitmq.read:*/*"}})
 	runStories(t, c, "sso.mjs", "CONSOLE_AT="+home, "CONSOLE_PROVIDER="+p.Issuer, "CONSOLE_PASSWORD="+provider.Secret)
 }

@@ -3,9 +3,10 @@
 import * as api from './api.js';
 
 const retryDelay = 5_000;
+const expiryMargin = 10_000; // the time that a request may take to reach the node
 
 let renewAt = Infinity;
-let expiresAt = Infinity;
+let waitFrom = Infinity; // from this time, requests wait for the renewal
 let renewing;
 
 /**
@@ -32,10 +33,10 @@ async function requestRenewal() {
       method: 'POST', headers: { 'X-Trine-Console': '1' }, signal: AbortSignal.timeout(api.waitMax),
     }));
     renewAt = Date.now() + (result.renew_in ?? Infinity) * 1000;
-    expiresAt = Date.now() + result.expires_in * 1000;
+    waitFrom = Math.max(renewAt, Date.now() + result.expires_in * 1000 - expiryMargin);
     return result.user;
   } catch (problem) {
-    if (problem.status < 500 && problem.status > 0) renewAt = expiresAt = Infinity; // the session ends with its token
+    if (problem.status < 500 && problem.status > 0) renewAt = waitFrom = Infinity; // the session ends with its token
     throw problem;
   }
 }
@@ -47,19 +48,16 @@ function renew() {
   return renewing;
 }
 
-/** Starts a renewal when it is due. Requests wait for it only if the token has expired. */
+/** Starts a renewal when it is due. Requests wait for it only if the token is about to expire. */
 api.hooks.beforeRequest = async function keepAlive() {
-  const expired = Date.now() >= expiresAt && renewAt !== Infinity;
-  if (!expired && Date.now() < renewAt) return;
-  const renewal = renew();
-  if (expired) await api.maybe(renewal);
-  else renewal.catch(() => {}); // it is retried
+  if (Date.now() >= waitFrom) await api.maybe(renew());
+  else if (Date.now() >= renewAt) renew().catch(() => {}); // it is retried
 };
 
 /** Ends the session, and the session at the identity provider if there is one. */
 export async function logOut() {
   await renewing?.catch(() => {}); // its response would set the cookies again
-  renewAt = Infinity;
+  renewAt = waitFrom = Infinity;
   const result = await api.remove('login').catch(() => {});
   if (result?.location) location.assign(result.location);
   else location.reload();
