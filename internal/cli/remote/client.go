@@ -165,8 +165,8 @@ func parseAddress(address string, secure bool) (url.URL, error) {
 	return u, nil
 }
 
-// Base gives the URL of the node that is asked, and has its authority trusted. An address
-// without http:// or https:// is one of HTTP, or with --ca or --cert of HTTPS.
+// Base returns the node's URL and sets up TLS. An address without a scheme uses HTTPS if there is a CA or a client
+// certificate, and HTTP otherwise.
 func (c *Client) Base() (url.URL, error) {
 	if err := c.resolve(); err != nil {
 		return url.URL{}, err
