@@ -2,6 +2,7 @@ package timeseries
 
 import (
 	"math"
+	"runtime"
 	"testing"
 	"time"
 )
@@ -126,9 +127,18 @@ func BenchmarkRecordIdle(b *testing.B) {
 	for id := range uint64(10_000) {
 		values[Key{Kind: 1, ID: id + 1}] = Values{3: 1}
 	}
+	heap := func() float64 {
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&stats)
+		return float64(stats.HeapAlloc)
+	}
+	before := heap()
 	for b.Loop() {
 		at = at.Add(tick)
 		s.Record(at, values)
 	}
+	b.ReportMetric(heap()-before, "heap-bytes")
+	runtime.KeepAlive(values)
 	b.ReportMetric(float64(len(s.appendBlock(nil, true))), "file-bytes")
 }
