@@ -25,7 +25,7 @@ var chartRanges = map[string]chartRange{
 	"10m": {10 * time.Minute, 0}, "1h": {time.Hour, 1}, "6h": {6 * time.Hour, 2}, "24h": {24 * time.Hour, 2},
 }
 
-// chartFields gives, for each subject, the name of each value in a response and its position in timeseries.Values.
+// chartFields maps, for each subject, the name of each value in a response to its position in timeseries.Values.
 var chartFields = map[string]map[string]int{
 	"cluster":  {"in": valueIn, "out": valueOut, "waiting": valueBacklog},
 	"object":   {"in": valueIn, "out": valueOut, "waiting": valueBacklog},
@@ -193,7 +193,7 @@ func (t *intervalTotal) add(a timeseries.Average) {
 
 // point returns the averages of a subject, or nil if no node observed it.
 func (t *intervalTotal) point(subject string, nodes int) map[string]any {
-	// The nodes' shares add up, but time during which nobody led a queue must not lower its average.
+	// The nodes' shares add up, but time during which a queue had no leader must not lower its average.
 	samples, partial := min(t.samples, t.sums[valueObserved]), t.nodes < nodes
 	switch subject {
 	case "exchange": // every node observes it all the time

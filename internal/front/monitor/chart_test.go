@@ -21,7 +21,7 @@ func TestNodesSamplesAreCombinedBySubject(t *testing.T) {
 	}{
 		{"partitions add up", "object", average(12, 100, 2), average(12, 30, 1), 130.0},
 		{"the leader failed after a third of the interval", "object", average(4, 100, 1), average(12, 50, 0.5), 100.0},
-		{"nobody led the queue", "object", average(12, 0, 0), average(12, 0, 0), nil},
+		{"the queue had no leader", "object", average(12, 0, 0), average(12, 0, 0), nil},
 		{"all nodes know the group", "group", average(12, 40, 1), average(6, 40, 1), 40.0},
 	} {
 		var total intervalTotal
