@@ -124,12 +124,14 @@ func (x *search) open(ctx context.Context, o *Object) error {
 	ends := make([]searchRange, len(x.parts))
 	for i, p := range x.parts {
 		b := &bounds[i]
-		previous, tailing := after[p.Stream]
-		if ends[i] = (searchRange{Stream: p.Stream, To: previous.To}); p.Failed {
+		previous, listed := after[p.Stream]
+		endKnown := listed && !previous.Failed
+		if p.Failed { // a later search begins where this one should have
+			ends[i] = searchRange{Stream: p.Stream, To: previous.To, Failed: !endKnown}
 			continue
 		}
-		ends[i].To = max(previous.To, b.Stable)
-		if tailing {
+		ends[i] = searchRange{Stream: p.Stream, To: max(previous.To, b.Stable)}
+		if endKnown {
 			x.result.Removed += int64(max(0, b.Start-previous.To))
 		}
 		if b.Stable < b.Committed {

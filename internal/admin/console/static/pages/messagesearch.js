@@ -107,7 +107,7 @@ export class MessageSearch {
       last = await this.#step({ order: 'newest', cursor: last.cursor, max: tailSize - found.length }, signal);
       found.push(...last.items);
     }
-    if (this.#end) this.skipped += (first.removed ?? 0) + (last.cursor ? last.total - last.scanned : 0);
+    if (this.#end) this.skipped += (first.removed ?? 0) + last.total - last.scanned;
     this.#end = first.end;
     this.dropped ||= this.items.length + found.length > listMax;
     this.items = [...found, ...this.items].slice(0, listMax);
