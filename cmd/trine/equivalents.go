@@ -30,7 +30,10 @@ var elsewhere = map[string]string{
 	"kafka-transactions": "transaction list", "kafka-share-groups": "group list",
 	"kafka-cluster": "node list", "kafka-broker-api-versions": "node list", "kafka-log-dirs": "node list",
 	"kcat": "consume NAME", "kafkacat": "consume NAME",
+	"kafka-acls": "acl list",
 	// mqadmin
+	"createacl": "acl allow USER", "updateacl": "acl allow USER", "deleteacl": "acl delete USER", "getacl": "acl list USER",
+	"listacl": "acl list", "createuser": "user create NAME",
 	"printmsg":  "consume NAME",
 	"topiclist": "topic list", "topicstatus": "topic describe NAME", "topicroute": "topic describe NAME",
 	"updatetopic": "topic create NAME --protocol rocketmq", "deletetopic": "topic delete NAME --protocol rocketmq",

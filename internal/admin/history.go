@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"trine/internal/core"
+	"trine/internal/front/auth"
 	"trine/internal/front/monitor"
 	"trine/internal/front/timeseries"
 )
@@ -48,7 +49,7 @@ func (a *Admin) history(c *side, v *monitor.Viewer, r *http.Request) (any, error
 		}
 	default:
 		if !v.Monitors() {
-			return nil, &core.Error{Op: "get history", Name: q.Of, Kind: core.Denied, Detail: "requires the tag monitoring or administrator"}
+			return nil, v.MissingTag(auth.MonitoringTag)
 		}
 	}
 	return c.survey.Chart(r.Context(), q)

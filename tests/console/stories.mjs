@@ -93,7 +93,7 @@ const stories = {
       'Rejected requests': ['Rejected requests', 'invalid username or password'], 'Lagging replicas': ['Nodes', 'Node 3'] };
     for (const [words, name] of [['slow consumer', 'Growing queues'], ['unacked', 'Growing queues'],
       ['consumer lag', 'Consumer groups by lag'], ['consumerProgress', 'Consumer groups by lag'],
-      ['access refused', 'Rejected requests'], ['sasl authentication', 'Rejected requests'], ['acl', 'Rejected requests'],
+      ['access refused', 'Rejected requests'], ['sasl authentication', 'Rejected requests'], ['denied', 'Rejected requests'],
       ['unsynchronised mirrors', 'Lagging replicas'], ['under-replicated partitions', 'Lagging replicas'], ['slave fall behind', 'Lagging replicas']]) {
       await page.keyboard.press('/');
       await page.keyboard.type(words);

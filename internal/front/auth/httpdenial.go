@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"context"
 	"net/http"
 
 	"trine/internal/front"
@@ -39,11 +40,15 @@ func (d *Denial) ForHTTP() *Denial {
 
 // RecordDenial adds an event for a request from [Remembered] if err wraps a Denial that is not recorded yet.
 func RecordDenial(r *http.Request, err error) {
-	d := DenialIn(err)
-	events, ok := r.Context().Value(eventsKey{}).(*front.Events)
-	if !ok || d == nil || d.recorded {
-		return
+	if d := DenialIn(err); d != nil && !d.recorded {
+		d.recorded = true
+		RecordRefusal(r.Context(), r.RemoteAddr, d.ForHTTP().Refusal(r.Method+" "+r.URL.Path))
 	}
-	d.recorded = true
-	events.Refuse(d.ForHTTP().Refusal(r.Method+" "+r.URL.Path).Event(HTTPName, r.RemoteAddr))
+}
+
+// RecordRefusal adds an event if ctx belongs to a request from [Remembered].
+func RecordRefusal(ctx context.Context, client string, refusal front.Refusal) {
+	if events, ok := ctx.Value(eventsKey{}).(*front.Events); ok {
+		events.Refuse(refusal.Event(HTTPName, client))
+	}
 }

@@ -73,6 +73,7 @@ type conn struct {
 	said      core.Time // when bytes last left
 	deadline  core.Time // 0, or when the connection is cut
 	failure   error     // what it is cut with then
+	denial    error     // the permission that was last missing, for LocalConn
 
 	user, vhost  string
 	token        *oauth.Token // nil for a local user
@@ -185,6 +186,7 @@ func (c *conn) remember(e *wire.Error) {
 	}
 	refusal := front.Refusal{User: c.user, Asked: cmp.Or(e.ID.Name(), "connection"), Text: e.Error()}
 	if d := auth.DenialIn(e); d != nil {
+		c.denial = d
 		if refusal.Remedy = d.Remedy(); refusal.Remedy.Command == "" {
 			refusal.Text += "; " + d.Reason() // it names the missing scope of a token
 		}

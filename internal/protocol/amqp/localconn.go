@@ -128,9 +128,9 @@ func (d *LocalConn) await(ctx context.Context, b []byte) (reply, error) {
 			d.replies = d.replies[1:]
 			switch m := r.method.(type) {
 			case *wire.ChannelClose:
-				return r, replyError(m.Code, m.Text)
+				return r, d.replyError(m.Code, m.Text)
 			case *wire.ConnectionClose:
-				return r, replyError(m.Code, m.Text)
+				return r, d.replyError(m.Code, m.Text)
 			}
 			return r, nil
 		}
@@ -141,9 +141,14 @@ func (d *LocalConn) await(ctx context.Context, b []byte) (reply, error) {
 }
 
 // replyError takes a reply's text apart again.
-func replyError(code uint16, text string) *wire.Error {
+func (d *LocalConn) replyError(code uint16, text string) *wire.Error {
 	e := wire.Errorf(code, "")
 	e.Text = text[min(len(e.Error()), len(text)):]
+	if c, ok := d.c.(*conn); ok && (code == wire.AccessRefused || code == wire.NotAllowed) {
+		d.wire.Lock()
+		defer d.wire.Unlock()
+		e.Cause = c.denial
+	}
 	return e
 }
 

@@ -11,11 +11,24 @@ import (
 	"trine/internal/front/auth"
 )
 
+// localWire is the connection of a request that came through the HTTP API.
+type localWire struct {
+	*front.Socketless
+	ctx context.Context
+}
+
+// Refused records a missing permission. It skips DescribeConfigs, which the console sends for everyone who views a topic.
+func (w localWire) Refused(r front.Refusal) {
+	if r.Remedy != nil && r.Remedy.Operation != auth.DescribeConfigs.ACLName() {
+		auth.RecordRefusal(w.ctx, w.Info().Remote.String(), r)
+	}
+}
+
 // AskLocal carries out one request for somebody who has logged in elsewhere. The request's version must be set.
 func AskLocal(ctx context.Context, f *Front, who auth.Principal, client front.Info, q kmsg.Request) (
 	kmsg.Response, error) {
 	w := front.NewSocketless(client, f.Clock())
-	c := f.Enter(w, who)
+	c := f.Enter(localWire{w, ctx}, who)
 	defer w.Close(c)
 	w.Feed(c, kmsg.NewRequestFormatter(kmsg.FormatterClientID("trine")).AppendRequest(nil, q, 1))
 	var got []byte

@@ -108,7 +108,7 @@ func (c *converter) rocketAccess() {
 		}
 		c.requireLogin()
 		if l.key == "aclEnable" {
-			l.fail("the accounts and allowed addresses of plain_acl.yml are not imported; create them with mqadmin createUser and createAcl")
+			l.fail("the accounts and allowed addresses of plain_acl.yml are not imported; create them with trine user create and trine acl allow")
 		} else {
 			l.warn("clients must authenticate; " + createUsers)
 		}

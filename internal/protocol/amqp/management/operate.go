@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front/auth"
 	"trine/internal/front/interop"
 	"trine/internal/front/monitor"
 	"trine/internal/protocol/amqp"
@@ -106,6 +107,9 @@ func said(err error) error {
 	var e *wire.Error
 	if !errors.As(err, &e) {
 		return err
+	}
+	if d := auth.DenialIn(e); d != nil {
+		return d
 	}
 	kind := core.Invalid
 	switch e.Code {
