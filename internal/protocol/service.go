@@ -26,6 +26,9 @@ type Protocol struct {
 	// GroupsEndpoint and BrokersEndpoint let the console configure the protocol's consumer groups and brokers. They are
 	// paths below /api/, and may be empty.
 	GroupsEndpoint, BrokersEndpoint string
+
+	// TagHeader is the header in which the console searches for a message's tag. It is empty if there are no tags.
+	TagHeader string
 }
 
 var registered []Protocol

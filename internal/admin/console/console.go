@@ -134,6 +134,7 @@ type description struct {
 
 	GroupsEndpoint  string `json:"groups_endpoint,omitempty"`
 	BrokersEndpoint string `json:"brokers_endpoint,omitempty"`
+	TagHeader       string `json:"tag_header,omitempty"`
 }
 
 // protocols returns the descriptions of all protocols as JSON, in the order of registration.
@@ -141,7 +142,7 @@ func protocols() string {
 	var all []description
 	for _, p := range protocol.All() {
 		d := description{p.Protocol, p.Product, p.VHosts, !p.Single, p.ResetsIdle, p.Modes, map[string]string{},
-			p.Shared != "", p.TopicForms, p.GroupsEndpoint, p.BrokersEndpoint}
+			p.Shared != "", p.TopicForms, p.GroupsEndpoint, p.BrokersEndpoint, p.TagHeader}
 		defaults := p.Settings(func(port int) string { return ":" + strconv.Itoa(port) })
 		for _, l := range defaults.Listeners(&protocol.Node{}) {
 			if l.Key != "" && l.Title != "" {

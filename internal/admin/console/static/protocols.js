@@ -10,6 +10,7 @@
  * @property {{ mode: string, title: string, help: string }[]} [modes]
  * @property {Record<string, string>} listeners
  * @property {boolean} shared
+ * @property {string} [tag_header]
  * @property {object} [topic_forms] see protocol.TopicForms
  */
 

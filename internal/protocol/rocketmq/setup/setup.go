@@ -38,7 +38,8 @@ var Protocol = protocol.Protocol{Idiom: &interop.RocketMQ, Settings: func(at fun
 		c.GRPC = grpc
 	}
 	return c
-}, TopicForms: topicForms, GroupsEndpoint: "trine/v1/rocketmq/groups", BrokersEndpoint: "trine/v1/rocketmq/brokers"}
+}, TopicForms: topicForms, GroupsEndpoint: "trine/v1/rocketmq/groups", BrokersEndpoint: "trine/v1/rocketmq/brokers",
+	TagHeader: "TAGS"}
 
 // Settings are those of NameServer, broker and gRPC.
 type Settings struct {

@@ -1,5 +1,6 @@
 // The form of the message search. Its fields are stored in the page's address.
 import { html, nothing } from '../lit/lit-html.js';
+import { descriptions } from '../protocols.js';
 
 const advanced = ['offset', 'to_offset', 'since', 'until'];
 const conditions = ['text', 'key', 'header', 'tag', 'partition', 'settled', ...advanced];
@@ -20,7 +21,7 @@ export function requestOf({ protocol, vhost, name }, query) {
     const [headerName, value] = query.header.split(/=(.*)/s);
     headers.push({ name: headerName.trim(), value: value?.trim() });
   }
-  if (query.tag) headers.push({ name: 'TAGS', value: query.tag });
+  if (query.tag) headers.push({ name: descriptions[protocol].tag_header, value: query.tag });
   return {
     protocol, vhost, name, headers, text: query.text, key: query.key,
     partition: parsed(query.partition, Number),
@@ -74,7 +75,7 @@ export function searchForm(page, o) {
     <div class="fields">
       ${text('text', 'Body contains', 'Any text')}
       ${text('key', 'Key', 'Exact key')}
-      ${o.protocol === 'rocketmq' ? text('tag', 'Tag', 'Exact tag') : nothing}
+      ${descriptions[o.protocol].tag_header ? text('tag', 'Tag', 'Exact tag') : nothing}
       ${text('header', 'Header or property', 'name=value')}
       ${partitions.length > 1 ? choice('partition', 'Partition', query.partition ?? '', [['', 'All'], ...partitions]) : nothing}
       ${query.tail ? nothing : choice('order', 'Order', newestFirst(query) ? 'newest' : '', [['', 'Oldest first'], ['newest', 'Newest first']])}
