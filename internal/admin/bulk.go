@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
+	"strconv"
 	"sync"
 	"time"
 
@@ -158,6 +159,11 @@ func (a *Admin) produce(c *side, v *monitor.Viewer, w http.ResponseWriter, r *ht
 	if r.ContentLength < 1 || r.ContentLength > int64(a.bulk.requestMax) {
 		return core.Fail("produce", core.Invalid, "the request must have a Content-Length of 1 to %d bytes", a.bulk.requestMax)
 	}
+	sticky, err := strconv.ParseUint(cmp.Or(r.URL.Query().Get("sticky"), "0"), 10, 31)
+	if err != nil {
+		return core.Fail("produce", core.Invalid, "sticky must be a non-negative 32-bit integer")
+	}
+	t.Sticky = int(sticky)
 	release, err := a.bulk.reserve(r.Context(), int(r.ContentLength))
 	if err != nil {
 		return err

@@ -39,8 +39,7 @@ func (a *Admin) subscribe(c *side, v *monitor.Viewer, w http.ResponseWriter, r *
 		return err
 	}
 	defer sub.Close()
-	// A stopping node does not wait for the client's next step.
-	defer context.AfterFunc(a.bulk.running, func() { _ = http.NewResponseController(w).SetReadDeadline(time.Now()) })()
+	defer interruptReads(a.bulk.running, w)() // a stopping node does not wait for the client's next step
 	lines := bufio.NewScanner(r.Body)
 	lines.Buffer(nil, stepBytesMax)
 	for lines.Scan() {
@@ -49,6 +48,20 @@ func (a *Admin) subscribe(c *side, v *monitor.Viewer, w http.ResponseWriter, r *
 		}
 	}
 	return nil
+}
+
+// interruptReads makes reads of the request body fail when ctx ends. The handler must call stop before it returns.
+func interruptReads(ctx context.Context, w http.ResponseWriter) (stop func()) {
+	finished := make(chan struct{})
+	cancel := context.AfterFunc(ctx, func() {
+		defer close(finished)
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now()) // fails only if the client is gone
+	})
+	return func() {
+		if !cancel() {
+			<-finished
+		}
+	}
 }
 
 func (a *Admin) openSubscription(c *side, v *monitor.Viewer, r *http.Request) (bulk.Subscription, error) {

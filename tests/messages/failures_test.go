@@ -1,7 +1,10 @@
+//go:build full
+
 package messages
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -9,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 )
 
 // sources are the ways to consume with acknowledgments. The verb is a name.
@@ -171,8 +175,20 @@ func TestRevokedPermissionEndsASubscription(t *testing.T) {
 	}
 }
 
+// startProducer starts to produce to a queue, and waits until a first message has arrived.
+func startProducer(t *testing.T, queue, flags string) (*process, io.WriteCloser) {
+	t.Helper()
+	p := command(t, "produce "+queue+" "+flags)
+	in, err := p.StdinPipe()
+	must(t, errors.Join(err, p.Start()))
+	_, err = io.WriteString(in, "first\n")
+	must(t, err)
+	run(t, "", "consume "+queue+" --follow --count 1")
+	return p, in
+}
+
 // This test is not parallel, so it runs alone.
-func TestConsumersSurviveTheLossOfTheirNode(t *testing.T) {
+func TestCommandsSurviveTheLossOfTheirNode(t *testing.T) {
 	followers := map[string]*process{}
 	for _, kind := range []string{"quorum", "kafka"} {
 		name := "failover-" + kind
@@ -183,7 +199,26 @@ func TestConsumersSurviveTheLossOfTheirNode(t *testing.T) {
 		eventually(t, "the first messages are printed", func() bool { return missing(p.out.String(), numbers(0, 1000)) == 0 })
 		followers[name] = p
 	}
+	run(t, "", "queue create failover-produced --type quorum")
+	careful, carefulInput := startProducer(t, "failover-produced", "")
+	persistent, persistentInput := startProducer(t, "failover-produced", "--at-least-once")
+	cluster.Do(t, "pause", 1)
+	for i, in := range []io.WriteCloser{carefulInput, persistentInput} {
+		_, err := io.WriteString(in, numbers(i, i+1))
+		must(t, errors.Join(err, in.Close()))
+	}
+	time.Sleep(300 * time.Millisecond) // so that the node probably dies during both requests
 	cluster.Do(t, "kill", 1)
+
+	must(t, persistent.Wait())
+	want := numbers(0, 2)
+	if careful.Wait() != nil {
+		contains(t, careful.log.String(), "1 message not acknowledged but possibly stored")
+		want = numbers(1, 2)
+	}
+	if got := run(t, "", "consume failover-produced"); missing(got, want) > 0 {
+		t.Errorf("got %q, want it to include %q", got, want)
+	}
 	for name, p := range followers {
 		eventually(t, "the cluster accepts messages", func() bool {
 			producer := command(t, "produce "+name)

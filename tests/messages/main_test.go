@@ -1,8 +1,9 @@
+//go:build full
+
 package messages
 
 import (
 	"bytes"
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -17,10 +18,6 @@ import (
 var cluster *nodes.Cluster
 
 func TestMain(m *testing.M) {
-	flag.Parse()
-	if testing.Short() {
-		return
-	}
 	os.Exit(nodes.Main(func() int {
 		dir, err := os.MkdirTemp("", "trine-messages-")
 		if err == nil {

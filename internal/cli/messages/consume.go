@@ -45,7 +45,8 @@ func Consume() *cobra.Command {
 		Short: "Print messages from a queue or topic",
 		Long: "Print the messages that the queue or topic NAME currently contains, and exit. With --follow, wait for more.\n\n" +
 			"Messages of a queue are acknowledged, and thereby removed, after they have been written. Use --peek to keep them.\n" +
-			"Reading a topic or a stream queue changes nothing, except that --group commits the group's offsets.",
+			"Reading a topic or a stream queue changes nothing, except that --group commits the group's offsets.\n" +
+			"The user needs the management tag.",
 		Example: "  trine consume clicks\n" +
 			"  trine consume clicks --offset end --follow --format json\n" +
 			"  trine consume clicks --partition 0 --offset 100:200\n" +
@@ -107,6 +108,8 @@ func (c *consumer) exit(err error) error {
 	switch {
 	case errors.Is(err, errOutputClosed):
 		return nil
+	case c.aborted.Err() != nil:
+		return exitInterrupted
 	case err != nil && !errors.Is(err, context.Canceled):
 		return err
 	case c.interrupted.Err() != nil && !c.follow:

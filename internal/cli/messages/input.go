@@ -30,6 +30,9 @@ type input struct {
 
 	template   bulk.Message    // the values of the flags
 	attributes bulk.Attributes // the template's, decoded
+
+	jsonLine    bytes.Reader
+	jsonDecoder *json.Decoder // reads jsonLine; a new one for each line would be much slower
 }
 
 // emitFunc receives a message and its number in the input, starting at 1. The message is valid during the call.
@@ -163,7 +166,9 @@ func (in *input) parseRaw(text []byte, m *bulk.Message) (skip bool, err error) {
 	m.Body = text
 	if len(in.keyDelimiter) > 0 {
 		var found bool
-		if m.Key, m.Body, found = bytes.Cut(text, in.keyDelimiter); !found {
+		if m.Key, m.Body, found = bytes.Cut(text, in.keyDelimiter); !found && len(bytes.TrimSpace(text)) == 0 {
+			return true, nil
+		} else if !found {
 			return false, fmt.Errorf("the key delimiter %q is missing; start with it to send a message without a key", in.keyDelimiter)
 		}
 		if len(m.Key) == 0 {
@@ -194,7 +199,7 @@ func (in *input) parseJSON(line []byte, m *bulk.Message) (skip bool, err error) 
 	if line = bytes.TrimSpace(line); len(line) == 0 {
 		return true, nil
 	}
-	j, err := decodeJSON(line)
+	j, err := in.decodeJSON(line)
 	if err != nil {
 		return false, err
 	}
@@ -218,17 +223,19 @@ func (in *input) parseJSON(line []byte, m *bulk.Message) (skip bool, err error) 
 	return false, err
 }
 
-func decodeJSON(line []byte) (*jsonMessage, error) {
+func (in *input) decodeJSON(line []byte) (*jsonMessage, error) {
 	if !utf8.Valid(line) {
 		return nil, errors.New("invalid JSON: the text is not UTF-8; convert it, or use body_base64 for binary data")
 	}
-	absent := new(string)
-	j := &jsonMessage{Body: absent} // null sets the pointer to nil
-	const unset = "\xff"            // no JSON string decodes to this
-	*absent = unset
-	d := json.NewDecoder(bytes.NewReader(line))
-	d.UseNumber()
-	d.DisallowUnknownFields()
+	if in.jsonDecoder == nil {
+		in.jsonDecoder = json.NewDecoder(&in.jsonLine)
+		in.jsonDecoder.UseNumber()
+		in.jsonDecoder.DisallowUnknownFields()
+	}
+	in.jsonLine.Reset(line)
+	d, start := in.jsonDecoder, in.jsonDecoder.InputOffset()
+	const unset = "\xff"                // no JSON string decodes to this
+	j := &jsonMessage{Body: new(unset)} // null sets the pointer to nil
 	var typeErr *json.UnmarshalTypeError
 	switch err := d.Decode(j); {
 	case errors.As(err, &typeErr) && typeErr.Field != "":
@@ -239,7 +246,7 @@ func decodeJSON(line []byte) (*jsonMessage, error) {
 		return nil, errors.New("invalid JSON message: the line ends inside an object; each message must be on one line (jq -c does that)")
 	case err != nil:
 		return nil, fmt.Errorf("invalid JSON message: %s; %s", strings.TrimPrefix(err.Error(), "json: "), jsonExample)
-	case int(d.InputOffset()) < len(line):
+	case int(d.InputOffset()-start) < len(line):
 		return nil, errors.New("invalid JSON message: unexpected text after the object; each message must be on its own line")
 	}
 	hasBody := j.Body == nil || *j.Body != unset

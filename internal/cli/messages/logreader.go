@@ -19,7 +19,7 @@ import (
 
 const (
 	commitInterval = time.Second
-	// blockedAfter is how long an open transaction holds back --follow before the user is told.
+	// blockedAfter is how long an open transaction holds back --follow before a warning is printed.
 	blockedAfter = 5 * time.Second
 	// cursorsPerRequest keeps requests below the size limit of the HTTP API.
 	cursorsPerRequest = 4000

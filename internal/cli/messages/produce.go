@@ -25,6 +25,7 @@ type produceCommand struct {
 	tag, messageGroup         string
 	delay                     time.Duration
 	partition                 int
+	atLeastOnce               bool
 	headers, properties       []string
 }
 
@@ -36,7 +37,8 @@ func Produce() *cobra.Command {
 		Short: "Send messages from standard input to a queue or topic",
 		Long: "Send each line of standard input as a message to the queue or topic NAME. If files are specified,\n" +
 			"each file is sent as one message instead; - is standard input. With --exchange, omit NAME.\n\n" +
-			"The exit code is 0 only if every message was acknowledged. Otherwise, the command reports how many were.",
+			"The exit code is 0 only if every message was acknowledged. Otherwise, the command reports how many were.\n" +
+			"The user needs the management tag.",
 		Example: "  seq 1000 | trine produce clicks\n" +
 			"  printf 'user-7:login\\n' | trine produce clicks --key-delimiter : --header source=web\n" +
 			"  trine produce images logo.png icon.png\n" +
@@ -60,6 +62,7 @@ func Produce() *cobra.Command {
 	f.StringVar(&c.tag, "tag", "", "RocketMQ message tag")
 	f.StringVar(&c.messageGroup, "message-group", "", "RocketMQ message group, required for FIFO topics")
 	f.DurationVar(&c.delay, "delay", 0, "RocketMQ delivery delay, such as 30s; required for delay topics")
+	f.BoolVar(&c.atLeastOnce, "at-least-once", false, "resend messages whose outcome is unknown instead of stopping; this can create duplicates")
 	c.session.flags(cmd)
 	return cmd
 }
@@ -89,7 +92,7 @@ func (c *produceCommand) run(cmd *cobra.Command, args []string) error {
 	}
 	interrupted, aborted, stop := interrupts()
 	defer stop()
-	p := newProducer(&c.session, &c.input)
+	p := newProducer(&c.session, &c.input, c.atLeastOnce)
 	if err := p.run(interrupted, aborted); err != nil {
 		return p.report(err, interrupted.Err() != nil)
 	}

@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net/http"
 	"net/http/httptrace"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,6 +20,13 @@ import (
 	"trine/internal/front/bulk"
 )
 
+// After a batch of lingerAfter messages, the next one may fill for the duration linger. Small batches cost the
+// cluster much more per message.
+const (
+	lingerAfter = 100
+	linger      = 20 * time.Millisecond
+)
+
 // numberedBatch is a batch with the number of each message in the input.
 type numberedBatch struct {
 	bulk.Batch
@@ -25,15 +34,20 @@ type numberedBatch struct {
 }
 
 // producer sends one batch at a time, which keeps the order. Meanwhile, a goroutine reads the next batch.
-// A batch is sent as soon as the previous one is acknowledged, so a single message is not delayed.
+// While the input is slow, each message is sent without delay.
 type producer struct {
 	*session
-	input *input
+	input       *input
+	atLeastOnce bool
+
+	sticky      int // see bulk.Target
+	stickyBytes int // sent since sticky changed
 
 	mu       sync.Mutex
 	changed  *sync.Cond
 	pending  *numberedBatch
-	limit    int // messages in pending
+	limit    int  // messages in pending
+	due      bool // pending is full, or has lingered for long enough
 	finished bool
 	inputErr error
 	inputAt  int // the number of the message that inputErr refers to
@@ -43,8 +57,9 @@ type producer struct {
 	acknowledgedLater     int // messages after that one
 }
 
-func newProducer(s *session, in *input) *producer {
-	p := &producer{session: s, input: in, pending: &numberedBatch{}, limit: bulk.BatchMessages}
+func newProducer(s *session, in *input, atLeastOnce bool) *producer {
+	p := &producer{session: s, input: in, atLeastOnce: atLeastOnce, sticky: rand.IntN(1 << 20),
+		pending: &numberedBatch{}, limit: bulk.BatchMessages}
 	p.changed = sync.NewCond(&p.mu)
 	if s.target.Kind != bulk.Topic {
 		// AMQP does not say which message of a batch it refused, so the first message tests the permissions alone.
@@ -56,11 +71,7 @@ func newProducer(s *session, in *input) *producer {
 // run sends the input. After interrupted ends, it only waits for the current batch, unless aborted ends too.
 func (p *producer) run(interrupted, aborted context.Context) error {
 	go p.read() // ends with the input or the process
-	defer context.AfterFunc(interrupted, func() {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		p.changed.Broadcast()
-	})()
+	defer context.AfterFunc(interrupted, p.setDue)()
 	for b := new(numberedBatch); ; {
 		b = p.swap(interrupted, b)
 		switch {
@@ -79,6 +90,13 @@ func (p *producer) run(interrupted, aborted context.Context) error {
 	}
 }
 
+func (p *producer) setDue() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.due = true
+	p.changed.Broadcast()
+}
+
 func (p *producer) read() {
 	at, err := p.input.read(p.add)
 	p.mu.Lock()
@@ -87,11 +105,13 @@ func (p *producer) read() {
 	p.changed.Broadcast()
 }
 
-// add waits until the pending batch has room for m, and appends it. A large message gets a batch of its own.
+// add waits until m fits into the pending batch, and appends it. A large message gets a batch of its own.
 func (p *producer) add(m *bulk.Message, number int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for p.pending.Count >= p.limit || p.pending.Count > 0 && len(p.pending.Data)+m.Size() > min(bulk.BatchBytes, p.target.BytesMax) {
+		p.due = true
+		p.changed.Broadcast()
 		p.changed.Wait()
 	}
 	p.pending.Add(m)
@@ -104,39 +124,53 @@ func (p *producer) add(m *bulk.Message, number int) {
 func (p *producer) swap(ctx context.Context, used *numberedBatch) *numberedBatch {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for p.pending.Count == 0 && !p.finished && ctx.Err() == nil {
+	if used.Count < lingerAfter {
+		p.due = true
+	} else {
+		defer time.AfterFunc(linger, p.setDue).Stop()
+	}
+	for (p.pending.Count == 0 || !p.due) && !p.finished && ctx.Err() == nil {
 		p.changed.Wait()
 	}
 	used.Reset()
 	used.numbers = used.numbers[:0]
 	b := p.pending
-	p.pending, p.limit = used, bulk.BatchMessages
+	p.pending, p.limit, p.due = used, bulk.BatchMessages, false
 	p.changed.Broadcast()
 	return b
 }
 
-// send produces a batch. It repeats only messages that were certainly not stored, so it never creates duplicates.
+// send produces a batch. Without atLeastOnce, it repeats only messages that were certainly not stored.
 func (p *producer) send(interrupted, aborted context.Context, b *numberedBatch) error {
-	var acknowledged []int // the numbers of the batch's messages, if it fails in part
+	var acknowledged []int      // the numbers of the batch's messages, if it fails in part
+	uncertain := map[int]bool{} // the numbers of those whose outcome was unknown in any attempt
 	for {
 		result := p.attempt(aborted, b)
 		if result.Error == "" {
 			p.acknowledged, p.failingSince = p.acknowledged+b.Count, time.Time{}
+			if p.stickyBytes += len(b.Data); p.stickyBytes >= bulk.BatchBytes/2 {
+				p.sticky, p.stickyBytes = p.sticky+1, 0
+			}
 			return nil
 		}
 		failed := slices.Sorted(slices.Values(slices.Concat(result.NotStored, result.Unknown)))
 		for i, number := range b.numbers {
 			if _, found := slices.BinarySearch(failed, i); !found {
 				p.acknowledged, acknowledged = p.acknowledged+1, append(acknowledged, number)
+				delete(uncertain, number)
 			}
 		}
+		for _, i := range result.Unknown {
+			uncertain[b.numbers[i]] = true
+		}
 		err := fmt.Errorf("%s: %s", p.input.place(b.numbers[result.Failed]), term.Text(result.Error))
-		if !result.Retry || !p.backOff(interrupted, err) {
-			p.unknown, p.firstFailed = len(result.Unknown), b.numbers[failed[0]]
+		if !result.Retry || len(uncertain) > 0 && !p.atLeastOnce || !p.backOff(interrupted, err) {
+			p.unknown, p.firstFailed = len(uncertain), b.numbers[failed[0]]
 			p.acknowledgedLater = len(slices.DeleteFunc(acknowledged, func(n int) bool { return n < p.firstFailed }))
 			return err
 		}
-		b = b.subset(result.NotStored)
+		b = b.subset(failed)
+		p.sticky++ // another partition may be available
 	}
 }
 
@@ -146,7 +180,9 @@ func (p *producer) attempt(ctx context.Context, b *numberedBatch) *bulk.Produced
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
 	defer term.Waiting("waiting for acknowledgments")()
 	var result bulk.Produced
-	err := p.post(ctx, "produce", b.Data, produceTimeout, func(r io.Reader) error { return json.NewDecoder(r).Decode(&result) })
+	q := p.query()
+	q.Set("sticky", strconv.Itoa(p.sticky))
+	err := p.post(ctx, "produce", q, b.Data, produceTimeout, func(r io.Reader) error { return json.NewDecoder(r).Decode(&result) })
 	if err == nil {
 		return &result
 	}
@@ -158,7 +194,7 @@ func (p *producer) attempt(ctx context.Context, b *numberedBatch) *bulk.Produced
 	if !connected.Load() || errors.As(err, &refusal) && (refusal.Reason != "" || refusal.Code < http.StatusInternalServerError) {
 		return &bulk.Produced{NotStored: all, Error: err.Error(), Retry: temporary(err)}
 	}
-	return &bulk.Produced{Unknown: all, Error: err.Error()}
+	return &bulk.Produced{Unknown: all, Error: err.Error(), Retry: true}
 }
 
 // subset returns a batch of the messages at the indexes.

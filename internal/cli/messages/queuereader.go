@@ -32,8 +32,13 @@ type temporaryError struct{ error }
 func (r *queueReader) run() error {
 	for {
 		err := r.subscribe()
-		var t temporaryError
-		if !errors.As(err, &t) || !r.backOff(r.interrupted, fmt.Errorf("%w; unacknowledged messages will be printed again", err)) {
+		if !errors.As(err, &temporaryError{}) {
+			return err
+		}
+		if r.reconnected {
+			err = fmt.Errorf("%w; unacknowledged messages will be delivered again", err)
+		}
+		if !r.backOff(r.interrupted, err) {
 			return err
 		}
 	}

@@ -118,9 +118,10 @@ func rejectFlags(cmd *cobra.Command, situation string, names ...string) error {
 	return nil
 }
 
-// post sends a request about the target, and passes the body of a successful response to read.
-func (s *session) post(ctx context.Context, route string, body []byte, timeout time.Duration, read func(io.Reader) error) error {
-	resp, err := s.Send(ctx, &http.Client{Timeout: timeout}, http.MethodPost, "bulk/"+route, s.query(), bytes.NewReader(body))
+// post sends a request, and passes the body of a successful response to read.
+func (s *session) post(ctx context.Context, route string, q url.Values, body []byte, timeout time.Duration,
+	read func(io.Reader) error) error {
+	resp, err := s.Send(ctx, &http.Client{Timeout: timeout}, http.MethodPost, "bulk/"+route, q, bytes.NewReader(body))
 	if err != nil {
 		return err
 	}
@@ -139,7 +140,7 @@ func (s *session) request(ctx context.Context, route string, request any, read f
 		return err
 	}
 	for {
-		err := s.post(ctx, route, body, readTimeout, read)
+		err := s.post(ctx, route, s.query(), body, readTimeout, read)
 		if err == nil {
 			s.failingSince = time.Time{}
 			return nil

@@ -25,7 +25,8 @@ func (c *commands) publish() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "publish NAME [BODY|-]",
 		Short: "Publish a message to a topic",
-		Long:  "Publish a message to a topic. If BODY is omitted or is -, the body is read from standard input.",
+		Long: "Publish a message to a topic. If BODY is omitted or is -, the body is read from standard input.\n" +
+			"To send each line as a separate message, use trine produce.",
 		Example: "  trine topic publish clicks '{\"page\": \"/\"}' --key user-7\n" +
 			"  trine topic publish clicks < message",
 		Args: cobra.RangeArgs(1, 2),
@@ -84,6 +85,7 @@ func (c *commands) read() *cobra.Command {
 		Use:     "read NAME",
 		Aliases: []string{"browse"},
 		Short:   "Read messages from a topic without committing offsets",
+		Long:    "Show up to 500 messages of a topic in a table. To print all messages or follow new ones, use trine consume.",
 		Example: "  trine topic read clicks\n  trine topic read clicks --from 2026-12-24T08:00:00Z --count 10 --json",
 		Args:    exact("clicks"),
 		RunE: func(cmd *cobra.Command, args []string) error {

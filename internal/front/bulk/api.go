@@ -24,6 +24,7 @@ type Target struct {
 
 	Streams  []*core.Stream `json:"-"` // by partition number
 	Internal bool           `json:"-"`
+	Sticky   int            `json:"-"` // selects the partition for produced messages without a key; not negative
 }
 
 // Produced is the response to a produce request. Messages are identified by their index in the batch.
@@ -33,7 +34,7 @@ type Produced struct {
 	Unknown   []int  `json:"unknown,omitempty"` // not acknowledged, but possibly stored
 	Error     string `json:"error,omitempty"`   // the first failure
 	Failed    int    `json:"failed"`            // the message that Error refers to
-	Retry     bool   `json:"retry,omitempty"`   // sending NotStored again may succeed, and keeps the order
+	Retry     bool   `json:"retry,omitempty"`   // the failures are temporary
 }
 
 // Position is a place in a partition. Exactly one field is set, or none for the first message.
@@ -70,7 +71,7 @@ type Cursor struct {
 type Fetch struct {
 	Cursors     []Cursor `json:"cursors"`
 	Max         int      `json:"max"`                  // messages
-	Wait        bool     `json:"wait,omitempty"`       // wait for up to a second if there are no messages
+	Wait        bool     `json:"wait,omitempty"`       // wait for up to a second for new messages
 	Attributes  bool     `json:"attributes,omitempty"` // include headers and properties
 	Uncommitted bool     `json:"uncommitted,omitempty"`
 }

@@ -68,11 +68,10 @@ type Results struct {
 
 // Fail records why the message at an index was not acknowledged.
 func (r *Results) Fail(index int, err error) {
-	temporary := Temporary(err)
 	if r.err == nil || index < r.failed {
 		r.err, r.failed = err, index
 	}
-	r.permanent = r.permanent || !temporary
+	r.permanent = r.permanent || !Temporary(err)
 }
 
 // Set sets the outcome of the messages at the indexes.
@@ -94,7 +93,7 @@ func (r *Results) Response() *Produced {
 		}
 	}
 	if r.err != nil {
-		p.Error, p.Failed, p.Retry = httpjson.Message(r.err), r.failed, !r.permanent && len(p.Unknown) == 0
+		p.Error, p.Failed, p.Retry = httpjson.Message(r.err), r.failed, !r.permanent
 	}
 	if errors.Is(r.err, context.DeadlineExceeded) {
 		p.Error = "timed out waiting for an acknowledgment; see trine status"

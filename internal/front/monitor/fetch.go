@@ -2,6 +2,7 @@ package monitor
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -67,7 +68,7 @@ func (s *Survey) Seek(ctx context.Context, t *bulk.Target, req *bulk.Seek) ([]bu
 	var cursors []bulk.Cursor
 	for _, p := range partitions {
 		if p.err != nil {
-			return nil, p.err
+			return nil, fmt.Errorf("partition %d: %w", p.number, p.err)
 		}
 		cursors = append(cursors, all[p.number])
 	}

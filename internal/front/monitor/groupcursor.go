@@ -98,6 +98,7 @@ func (s *Survey) Commit(ctx context.Context, t *bulk.Target, req *bulk.Commit) e
 		return &core.Error{Op: "commit offsets of group", Name: req.Group, Kind: core.Unavailable,
 			Detail: "this node has not yet received the topic's metadata"}
 	}
+	defer s.groups.Forget()
 	if knownEverywhere(k) { // no coordinator checks for members
 		if _, err := s.idleGroup(ctx, k, req.Group); err != nil {
 			return err

@@ -3,9 +3,9 @@ package amqp
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 
+	"trine/internal/core"
 	"trine/internal/front/bulk"
 	"trine/internal/protocol/amqp/wire"
 )
@@ -61,8 +61,8 @@ func (c *confirmations) handle(r *reply) (int, error) {
 	case *wire.BasicAck:
 		c.answer(m.DeliveryTag, m.Multiple, true)
 	case *wire.BasicNack:
-		return c.answer(m.DeliveryTag, m.Multiple, false),
-			errors.New("a queue rejected the message (basic.nack); it may be at its length limit, out of disk space or unavailable")
+		return c.answer(m.DeliveryTag, m.Multiple, false), core.Fail("publish", core.Unavailable,
+			"a queue rejected the message (basic.nack); it may be at its length limit, out of disk space or unavailable")
 	case *wire.BasicReturn: // it has no delivery tag, but returns arrive in order and before their confirmations
 		for ; c.returned < len(c.messages); c.returned++ {
 			i, sent := c.returned, &c.messages[c.returned]

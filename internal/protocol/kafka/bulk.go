@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -56,7 +55,7 @@ func (p *bulkPartition) finish() {
 	}
 }
 
-// Produce stores the messages before the first invalid one. Messages without a key or a partition stay together.
+// Produce stores the messages before the first invalid one.
 func (b Bulk) Produce(ctx context.Context, by bulk.Caller, target *bulk.Target, messages []bulk.Message, results *bulk.Results) {
 	t := b.Front.topics.get(target.Name)
 	if t == nil || len(t.parts) == 0 {
@@ -64,7 +63,7 @@ func (b Bulk) Produce(ctx context.Context, by bulk.Caller, target *bulk.Target, 
 			Detail: "this node has not yet received the topic's metadata"})
 		return
 	}
-	partitions := buildBatches(t, messages, b.Front.cfg.Now().Wall, results)
+	partitions := buildBatches(t, messages, target.Sticky%len(t.parts), b.Front.cfg.Now().Wall, results)
 	for len(partitions) > 0 {
 		if !b.produceRound(ctx, by, t.name, partitions, results) {
 			return
@@ -75,8 +74,8 @@ func (b Bulk) Produce(ctx context.Context, by bulk.Caller, target *bulk.Target, 
 // recordOverhead and headerOverhead are upper bounds for the lengths and deltas in the encoding of a record.
 const recordOverhead, headerOverhead = 36, 10
 
-func buildBatches(t *topic, messages []bulk.Message, now core.Stamp, results *bulk.Results) map[int32]*bulkPartition {
-	partitions, sticky := map[int32]*bulkPartition{}, rand.IntN(len(t.parts))
+func buildBatches(t *topic, messages []bulk.Message, sticky int, now core.Stamp, results *bulk.Results) map[int32]*bulkPartition {
+	partitions := map[int32]*bulkPartition{}
 	var attributes []byte
 	var r core.Record
 	headerBytes := 0
@@ -194,6 +193,7 @@ func produceOutcome(p *kmsg.ProduceResponseTopicPartition) (bulk.Outcome, error)
 		Detail: cause.Message + ": " + cmp.Or(text, cause.Description)}
 	switch p.ErrorCode {
 	case errcode.RequestTimedOut, errcode.NotEnoughReplicasAfterAppend, errcode.UnknownServerError:
+		err.Kind = core.Unknown
 		return bulk.Unknown, err
 	case errcode.LeaderNotAvailable, errcode.NotLeaderForPartition, errcode.NotEnoughReplicas:
 		err.Kind = core.Unavailable

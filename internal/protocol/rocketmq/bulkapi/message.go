@@ -37,7 +37,7 @@ var properties = []property{
 
 // typeRequirements explains what makes a message of each type.
 var typeRequirements = map[string]string{
-	"NORMAL":          "must not have a message group, delay, priority or lite topic",
+	"NORMAL":          "must not have a message group, delay, priority or lite topic; to change the type, use trine topic alter --type",
 	"FIFO":            "require a message group (--message-group)",
 	"DELAY":           "require a delay (--delay)",
 	"PRIORITY":        "require the property priority",
@@ -132,7 +132,7 @@ func (m *metadata) add(p property, value string) error {
 
 // checkMessage returns an error if a message does not suit its topic.
 func checkMessage(t *topology.Topic, m *bulk.Message, messageType string) error {
-	switch wanted := t.MessageType(); {
+	switch wanted := cmp.Or(t.MessageType(), "NORMAL"); {
 	case m.Body == nil:
 		return errors.New("RocketMQ does not support tombstones")
 	case len(m.Body) == 0:
@@ -143,7 +143,7 @@ func checkMessage(t *topology.Topic, m *bulk.Message, messageType string) error 
 		return errors.New("a message key is required because the topic is compacted")
 	case t.Shared != nil && messageType != "NORMAL" && messageType != "FIFO":
 		return fmt.Errorf("a shared topic does not accept %s messages", messageType)
-	case typeRequirements[wanted] != "" && wanted != messageType:
+	case t.Shared == nil && typeRequirements[wanted] != "" && wanted != messageType:
 		return fmt.Errorf("topic %q accepts only %s messages, which %s", t.Name, wanted, typeRequirements[wanted])
 	}
 	return nil

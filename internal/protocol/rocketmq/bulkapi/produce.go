@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"encoding/binary"
 	"fmt"
-	mathrand "math/rand/v2"
 	"slices"
 
 	"trine/internal/core"
@@ -77,7 +76,7 @@ func (p *Protocol) newRouter(t *topology.Topic, target *bulk.Target) (*router, e
 	case len(reachable) == 0 || slices.Contains(r.all, nil):
 		return nil, &core.Error{Op: "produce to", Name: t.Name, Kind: core.Unavailable, Detail: "no broker of the topic is available"}
 	}
-	r.sticky = reachable[mathrand.IntN(len(reachable))]
+	r.sticky = reachable[target.Sticky%len(reachable)]
 	return r, nil
 }
 
@@ -275,13 +274,16 @@ func (s *session) encode(w *wire.Writer, opaque int32, one *send, now core.Stamp
 
 // finish records the outcome of a request, and reports whether it succeeded.
 func (s *send) finish(response *wire.Command, results *bulk.Results) bool {
+	kind := core.Unknown // with the other codes, the messages may have been stored
 	switch response.Code {
 	case wire.Success:
 		results.Set(s.indexes, bulk.Acknowledged)
 		return true
 	case wire.MessageIllegal, wire.NoPermission, wire.TopicNotExist, wire.InvalidParameter:
 		results.Set(s.indexes, bulk.NotStored)
+		kind = core.Invalid
 	}
-	results.Fail(s.indexes[0], fmt.Errorf("send to queue %d of broker %s: %s (code %d)", s.queue.id, s.queue.broker, response.Remark, response.Code))
+	op := fmt.Sprintf("send to queue %d of broker %s", s.queue.id, s.queue.broker)
+	results.Fail(s.indexes[0], core.Fail(op, kind, "%s (code %d)", response.Remark, response.Code))
 	return false
 }

@@ -1,0 +1,37 @@
+//go:build full
+
+package messages
+
+import (
+	"bufio"
+	"fmt"
+	"os"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+func TestControlCharactersAreEscapedOnlyOnATerminal(t *testing.T) {
+	t.Parallel()
+	const body = "\x1b[2J\xff\n"
+	run(t, "", "queue create controls")
+	run(t, body, "produce controls")
+	if got := run(t, "", "consume controls --peek"); got != body {
+		t.Errorf("a pipe received %q", got)
+	}
+	controller, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
+	must(t, err)
+	defer controller.Close()
+	must(t, unix.IoctlSetPointerInt(int(controller.Fd()), unix.TIOCSPTLCK, 0))
+	number, err := unix.IoctlGetUint32(int(controller.Fd()), unix.TIOCGPTN)
+	must(t, err)
+	terminal, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
+	must(t, err)
+	defer terminal.Close()
+	p := command(t, "consume controls")
+	p.Stdout = terminal
+	must(t, p.Run())
+	if got, err := bufio.NewReader(controller).ReadString('\r'); got != `\u001b[2J\xff`+"\r" {
+		t.Errorf("a terminal received %q, %v", got, err)
+	}
+}
