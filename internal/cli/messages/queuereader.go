@@ -1,6 +1,7 @@
 package messages
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -29,9 +30,15 @@ type queueReader struct {
 // temporaryError is a failure after which a new subscription may succeed.
 type temporaryError struct{ error }
 
+// errTokenRenewed ends a subscription without unacknowledged messages, so that the next one uses the new token.
+var errTokenRenewed = errors.New("token renewed")
+
 func (r *queueReader) run() error {
 	for {
 		err := r.subscribe()
+		if err == errTokenRenewed {
+			continue
+		}
 		if !errors.As(err, &temporaryError{}) {
 			return err
 		}
@@ -51,6 +58,7 @@ func (r *queueReader) subscribe() error {
 	}
 	sub := r.newSubscription()
 	defer sub.close()
+	tokenRenewed := r.WatchToken(sub.ctx)
 	confirmed, unconfirmed := 0, 0 // printed messages that do and do not count as written
 	for received, activeAt := 0, time.Now(); r.interrupted.Err() == nil; {
 		header, messages, err := sub.step(bulk.Step{Ack: confirmed, Receive: true})
@@ -74,6 +82,9 @@ func (r *queueReader) subscribe() error {
 		confirmed, unconfirmed = unconfirmed, len(messages)
 		if received += len(messages); received == header.Max {
 			break
+		}
+		if (len(messages) > 0 || r.follow) && tokenRenewed() {
+			return cmp.Or(r.finish(sub, confirmed, unconfirmed), errTokenRenewed)
 		}
 		if len(messages) > 0 || r.follow {
 			continue

@@ -119,9 +119,9 @@ type credentials struct {
 	source string // the flag, variable or context that specified them; empty for the default
 	ca     string // trusted for the token endpoint, in addition to the system's CAs
 
-	mu      sync.Mutex
-	issued  string // the last token from the file or the token endpoint
-	renewAt time.Time
+	mu                 sync.Mutex
+	issued             string // the last token from the file or the token endpoint
+	renewAt, expiresAt time.Time
 }
 
 func (c *credentials) authorize(r *http.Request) error {
@@ -137,6 +137,19 @@ func (c *credentials) authorize(r *http.Request) error {
 	return nil
 }
 
+// WatchToken returns a function that reports whether the client has a newer token than at the time of this call.
+// A request keeps the token that it started with, so a long request must then be restarted before that token expires.
+func (c *Client) WatchToken(ctx context.Context) (renewed func() bool) {
+	if c.login == nil || !c.login.usesToken() {
+		return func() bool { return false }
+	}
+	first, _ := c.login.token(ctx) // the request reports an error
+	return func() bool {
+		current, err := c.login.token(ctx)
+		return err == nil && current != first
+	}
+}
+
 // token returns the current token. A file is read for every request, so that another program can renew it.
 func (c *credentials) token(ctx context.Context) (string, error) {
 	if c.Token != "" {
@@ -150,7 +163,12 @@ func (c *credentials) token(ctx context.Context) (string, error) {
 	if time.Now().Before(c.renewAt) {
 		return c.issued, nil
 	}
-	return c.requestToken(ctx)
+	token, err := c.requestToken(ctx)
+	if err != nil && time.Now().Before(c.expiresAt) { // an outage of the provider does not affect a valid token
+		c.renewAt = time.Now().Add(providerRetryDelay)
+		return c.issued, nil
+	}
+	return token, err
 }
 
 func (c *credentials) readToken() (string, error) {
@@ -167,8 +185,11 @@ func (c *credentials) readToken() (string, error) {
 	return c.issued, nil
 }
 
-// providerTimeout limits a request to the token endpoint.
-const providerTimeout = 15 * time.Second
+const (
+	providerTimeout        = 15 * time.Second // of a request to the token endpoint
+	providerRetryDelay     = 5 * time.Second
+	assumedLifetimeSeconds = 60 // of a token whose response has no expires_in
+)
 
 // requestToken uses the client credentials grant, and keeps the token for half of its lifetime.
 func (c *credentials) requestToken(ctx context.Context) (string, error) {
@@ -193,7 +214,11 @@ func (c *credentials) requestToken(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	seconds, _ := response.ExpiresIn.Int64() // a token without a lifetime is used once
-	c.issued, c.renewAt = response.AccessToken, time.Now().Add(time.Duration(seconds)*time.Second/2)
+	seconds, err := response.ExpiresIn.Int64()
+	if err != nil {
+		seconds = assumedLifetimeSeconds
+	}
+	lifetime := time.Duration(seconds) * time.Second
+	c.issued, c.renewAt, c.expiresAt = response.AccessToken, time.Now().Add(lifetime/2), time.Now().Add(lifetime)
 	return c.issued, nil
 }

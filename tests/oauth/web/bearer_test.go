@@ -93,6 +93,7 @@ func TestBearerTokens(t *testing.T) {
 		newClient(t, node).expect("POST /api/login username=ops&password="+token(p, "ops", "tag:management"), http.StatusUnauthorized, "")
 	})
 	t.Run("commands", func(t *testing.T) { checkCommands(t, p, node) })
+	t.Run("a consumer renews its token, or stops when it expires", func(t *testing.T) { checkConsumers(t, p, node) })
 }
 
 // sweep sends every method to every path with tokens for ops, who is also a local administrator. Each response must
@@ -206,5 +207,49 @@ func checkCommands(t *testing.T, p *provider.Provider, node string) {
 		if !strings.Contains(out, step[1]) {
 			t.Errorf("%.100s: got %q, want %q", step[0], out, step[1])
 		}
+	}
+}
+
+func checkConsumers(t *testing.T, p *provider.Provider, node string) {
+	const lifetime = 6 * time.Second
+	dir := t.TempDir()
+	t.Setenv("TRINE_CONTEXTS_FILE", filepath.Join(dir, "contexts.toml"))
+	t.Setenv("SSL_CERT_FILE", p.CAFile)
+	p.SetClient("ops", provider.Identity{Scopes: []string{"rabbitmq.tag:management", "rabbitmq.read:%2F/own-*"}, Lifetime: lifetime})
+	guest := basic(t, node, "guest", "guest")
+	if _, err := nodes.Trine("context", "create", "ops", "--use", "--http", node, "--token-url", p.TokenURL, "--client-id", "ops",
+		"--client-secret", provider.Secret); err != nil {
+		t.Fatal(err)
+	}
+	for _, command := range []string{"consume private", "produce private <<<x"} {
+		if out, err := nodes.Shell("$0 " + command + " --protocol amqp"); err == nil || !strings.Contains(out, "ops") {
+			t.Errorf("trine %s was not refused to ops: %s", command, out)
+		}
+	}
+	consume := func(queue string, flags ...string) *nodes.Process {
+		guest.must("PUT /api/queues/%2F/" + queue + " {}")
+		process, err := nodes.Start(filepath.Join(dir, queue), append([]string{"consume", queue, "--follow"}, flags...)...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(process.Stop)
+		return process
+	}
+	renewing, fixed := consume("own-renewing"), consume("own-fixed", "--token="+p.Token("ops"))
+	var want strings.Builder
+	publish := func() {
+		line := fmt.Sprint("message ", want.Len())
+		guest.must(`POST /api/trine/v1/messages {"protocol":"amqp","name":"own-renewing","body":"` + line + `"}`)
+		want.WriteString(line + "\n")
+	}
+	eventually(t, "the consumer with a fixed token stops", func() bool { publish(); return fixed.PID() == 0 })
+	if !strings.Contains(fixed.Output(), "expired") {
+		t.Errorf("the consumer with a fixed token printed %q", fixed.Output())
+	}
+	time.Sleep(time.Second) // the other consumer's first token may be a little newer
+	publish()
+	eventually(t, "all messages are printed", func() bool { return len(renewing.Output()) >= want.Len() || renewing.PID() == 0 })
+	if renewing.Output() != want.String() {
+		t.Errorf("got %q, want each message once", renewing.Output())
 	}
 }
