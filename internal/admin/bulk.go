@@ -177,6 +177,7 @@ func (a *Admin) produce(c *side, v *monitor.Viewer, w http.ResponseWriter, r *ht
 	defer cancel()
 	results := &bulk.Results{Outcomes: make([]bulk.Outcome, len(messages))}
 	p.Produce(ctx, bulk.Caller{Principal: v.Principal, Client: auth.InfoOf(r)}, t, messages, results)
+	auth.RecordDenial(r, results.Err())
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(results.Response()) // fails only if the client is gone
 	return nil

@@ -62,7 +62,7 @@ func (d *Denial) Unwrap() error {
 // Message returns the reason, followed by the command that allows the operation if there is one.
 func (d *Denial) Message() string { return d.Remedy().Append(d.Reason()) }
 
-// Reason names the user, the operation and the resource, and the cause unless it is only that no rule allows it.
+// Reason states the user, the operation and the resource, and the cause unless it is only that no rule allows it.
 func (d *Denial) Reason() string {
 	who := "an anonymous client"
 	if d.Who.User != "" {

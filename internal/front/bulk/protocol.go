@@ -74,6 +74,9 @@ func (r *Results) Fail(index int, err error) {
 	r.permanent = r.permanent || !Temporary(err)
 }
 
+// Err returns the error of the first message that failed, or nil.
+func (r *Results) Err() error { return r.err }
+
 // Set sets the outcome of the messages at the indexes.
 func (r *Results) Set(indexes []int, o Outcome) {
 	for _, i := range indexes {

@@ -27,6 +27,9 @@ func WriteProblem(w http.ResponseWriter, status int, kind core.Kind, err error) 
 func Message(err error) string {
 	text := err.Error()
 	if d := auth.DenialIn(err); d != nil {
+		if !strings.Contains(text, d.Error()) { // a protocol's own error, whose cause is not part of its text
+			return d.Remedy().Append(text)
+		}
 		return strings.Replace(text, d.Error(), d.ForHTTP().Message(), 1)
 	}
 	for e := (*core.Error)(nil); errors.As(err, &e); err = e.Err {

@@ -1,0 +1,57 @@
+package auth_test
+
+import (
+	"testing"
+	"time"
+
+	"trine/internal/front/auth"
+	"trine/internal/front/auth/oauth/oauthtest"
+)
+
+func TestDenialSuggestsOnlyCommandsThatApplyToThePrincipal(t *testing.T) {
+	issuer := oauthtest.New(t)
+	g, b := opened(t, auth.Options{OAuth: issuer.Verifier()})
+	put(t, b, user(t, "ann", "secret"), user(t, "*", "secret"))
+	token, err := g.LoginToken(t.Context(), issuer.Token("ann", time.Hour), far)
+	if err != nil {
+		t.Fatal(err)
+	}
+	group := auth.Need{Resource: auth.Resource{Type: auth.Group, Name: "g"}, Op: auth.Read}
+	queue := auth.Need{Resource: auth.Resource{Type: auth.Queue, Tenant: "/", Name: "amq.gen-x"}, Op: auth.Read}
+	s := g.Snapshot()
+	for want, d := range map[string]*auth.Denial{
+		`user "ann" may not read group "g"; to allow it: trine acl allow ann --group g`: s.Denial(token, group),
+		`user "*" may not read group "g"`:                                               s.Denial(local("*"), group), // the rule would apply to everyone
+		`user "bob" may not read group "g": user not found`:                             s.Denial(local("bob"), group),
+		`user "ann" requires the administrator tag`:                                     auth.MissingTag(token, nil, auth.AdministratorTag),
+
+		`user "ann" may not read queue "amq.gen-x" in virtual host "/": the token lacks the scope read:%2F/amq.gen-x`: s.Denial(token, queue),
+		`user "ann" may not read queue "amq.gen-x" in virtual host "/"; to allow it: ` +
+			`trine user grant ann --vhost / --add --read '^amq\.gen-'`: s.Denial(local("ann"), queue),
+		`user "ann" may not access virtual host "v"; to allow it: trine user grant ann --vhost v --add`: s.Denial(local("ann"), auth.VHostAccess("v")),
+	} {
+		if got := d.Message(); got != want {
+			t.Errorf("got  %s\nwant %s", got, want)
+		}
+	}
+}
+
+func TestRuleStoredUnderEarlierIDsIsOneACL(t *testing.T) {
+	g, b := opened(t, auth.Options{})
+	for id, cluster := range map[string]string{"0123": "kafka-cluster", "rocket-4567": ""} {
+		change, err := auth.PutRules(auth.ACLPrefix+id, []auth.Rule{{Effect: auth.Allow, Principals: []string{"ann"},
+			Types: []auth.Type{auth.Cluster}, Pattern: auth.Pattern{Kind: auth.Any, Text: cluster}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		put(t, b, change)
+	}
+	acls := g.Snapshot().ACLs()
+	if len(acls) != 1 {
+		t.Fatalf("got %+v, want one ACL", acls)
+	}
+	put(t, b, acls[0].Remove()...)
+	if left := g.Snapshot().Rules(auth.ACLPrefix); len(left) > 0 {
+		t.Errorf("%+v remain after the deletion", left)
+	}
+}
