@@ -33,7 +33,7 @@ func Broker() *cobra.Command {
 	return cmd
 }
 
-// find returns the brokers with the given names, or all brokers if there are no names.
+// find returns the brokers with the given names, or all brokers if none is specified.
 func (c *commands) find(names ...string) ([]httpapi.Broker, error) {
 	var list httpapi.BrokerList
 	if err := c.Call(http.MethodGet, route, nil, nil, &list); err != nil || len(names) == 0 {

@@ -142,7 +142,7 @@ func (c *commands) create() *cobra.Command {
 	return cmd
 }
 
-// placement names the brokers of a new RocketMQ topic, which exclude those that are down.
+// placement lists the brokers of a new RocketMQ topic, which exclude those that are down.
 func placement(d *rocketapi.TopicDescription) string {
 	if len(d.Brokers) == 0 {
 		return ""

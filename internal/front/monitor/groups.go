@@ -259,7 +259,7 @@ var groupNumbers = map[string]func(*Group) (float64, bool){
 var groupTexts = map[string]func(*Group) string{"name": func(g *Group) string { return g.Name },
 	"protocol": func(g *Group) string { return string(g.Protocol) }, "state": func(g *Group) string { return g.State }}
 
-// FindGroups gives the page of groups that a request asks for by protocol, name, topic, state, type and sort, of those
+// FindGroups returns the page of groups that a request asks for by protocol, name, topic, state, type and sort, of those
 // that the viewer may see, without their members and partitions.
 func FindGroups(all []Group, v *Viewer, q url.Values) (*Page[*Group], error) {
 	var found []*Group
