@@ -7,7 +7,6 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front"
 	"trine/internal/front/auth"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/recordbatch"
@@ -126,7 +125,7 @@ func (p *producing) begin(unsure error) {
 // append is what the core is asked for a part.
 func (p *producing) append(i int, ack core.Ack) core.Append {
 	part := &p.parts[i]
-	_, local := p.r.c.w.(*front.Socketless) // its caller cannot connect to the leader, so the batch is forwarded
+	_, local := p.r.c.w.(localWire) // its caller cannot connect to the leader, so the batch is forwarded
 	a := core.Append{Stream: part.stream.ID, Ack: ack, Batch: part.batch, Here: !local,
 		WaitMax: core.Time(max(p.timeoutMs, 0)) * core.Millisecond, To: p, Token: uint64(i)}
 	if part.transacts.is {
