@@ -61,6 +61,7 @@ var rabbitRules = []rule{
 	{`default_policies\..*`, "", Unresolved, "Trine applies no default policies; create them with trine policy set or the HTTP API"},
 	{`proxy_protocol|management\.(disable_basic_auth|restrictions\..*)|prometheus\.authentication\.enabled|` +
 		`ssl_allow_poodle_attack`, "false", Skipped, sameBehavior},
+	{`management\.disable_basic_auth`, "", Unresolved, "set oauth.disable-basic-auth, which requires oauth.issuer"},
 	{`proxy_protocol`, "", Unresolved,
 		"Trine does not support the PROXY protocol and would see the proxy's address instead of the client's; disable it in the proxy"},
 	{`management\.allow\.web\.access`, "true|yes", Skipped, sameBehavior},
