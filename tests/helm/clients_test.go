@@ -131,16 +131,14 @@ func amqpClient(t *testing.T, url, queue string, secure *tls.Config) client {
 	}}
 }
 
-// refusalLog records the errors for too few replicas, which franz-go only logs before it retries.
-type refusalLog struct{ last atomic.Pointer[error] }
+// refusalLog records responses that report too few replicas. franz-go retries them, and reveals them only in its debug log.
+type refusalLog struct{ last atomic.Pointer[string] }
 
-func (*refusalLog) Level() kgo.LogLevel { return kgo.LogLevelInfo }
+func (*refusalLog) Level() kgo.LogLevel { return kgo.LogLevelDebug }
 
 func (l *refusalLog) Log(_ kgo.LogLevel, _ string, attributes ...any) {
-	for _, a := range attributes {
-		if err, _ := a.(error); errors.Is(err, kerr.NotEnoughReplicas) || errors.Is(err, kerr.NotEnoughReplicasAfterAppend) {
-			l.last.Store(&err)
-		}
+	if text := fmt.Sprint(attributes); strings.Contains(text, kerr.NotEnoughReplicas.Message) {
+		l.last.Store(&text)
 	}
 }
 
@@ -155,7 +153,7 @@ func kafkaClient(t *testing.T, address, password, topic string, secure *tls.Conf
 	write := func(ctx context.Context, body string) error {
 		err := c.ProduceSync(ctx, &kgo.Record{Topic: topic, Value: []byte(body)}).FirstErr()
 		if refusal := refusals.last.Load(); refusal != nil {
-			return *refusal
+			return errors.New(*refusal)
 		}
 		return err
 	}

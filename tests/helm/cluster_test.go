@@ -105,6 +105,17 @@ func (c *cluster) issueCertificate(t *testing.T, serial int64) {
 	check(t, err)
 }
 
+// slowDownRestarts makes a restarted node fall behind and catch up slowly, until the returned function is called.
+// With a probe that does not wait for the replicas, the next restart then leaves too few of them for writes.
+func (c *cluster) slowDownRestarts(t *testing.T) (undo func()) {
+	check(t, shapeLinks("add", "tbf rate 32mbit burst 64k latency 50ms"))
+	c.startDelay.Store(int64(2 * time.Second))
+	return func() {
+		check(t, shapeLinks("delete", ""))
+		c.startDelay.Store(0)
+	}
+}
+
 // enableFeatures restarts the nodes with zones, TLS and external access while plaintext clients write.
 func (c *cluster) enableFeatures(t *testing.T) {
 	c.issueCertificate(t, 2)
@@ -115,6 +126,7 @@ func (c *cluster) enableFeatures(t *testing.T) {
 		kafkaClient(t, service+":9092", c.password, "plain", nil),
 		rocketClient(t, c.password, "orders"),
 	}, func() {
+		defer c.slowDownRestarts(t)()
 		c.rollOut("--set", "zones.enabled=true,zones.skipVersionCheck=true,metrics.enabled=true",
 			"--set", "tls.enabled=true,tls.existingSecret=certificate,tls.allowPlaintext=true",
 			"--set", "externalAccess.enabled=true,externalAccess.allowPlaintext=true,externalAccess.domain="+externalDomain)

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -23,8 +24,9 @@ const syncInterval = 100 * time.Millisecond
 // kubelet schedules and runs the pods of a release.
 type kubelet struct {
 	*release
-	network *network
-	program string
+	network    *network
+	program    string
+	startDelay atomic.Int64 // nanoseconds until a new pod starts, as if its image were pulled
 
 	mu        sync.Mutex
 	sandboxes map[string]*sandbox // the latest of each pod name
@@ -93,6 +95,7 @@ func (k *kubelet) runPod(ctx context.Context, p pod) error {
 	k.mu.Lock()
 	k.sandboxes[p.Metadata.Name] = s
 	k.mu.Unlock()
+	sleep(ctx, time.Duration(k.startDelay.Load()))
 	for !s.deleted(ctx) {
 		succeeded, err := s.runContainer(ctx)
 		switch {
