@@ -104,7 +104,7 @@ func TestCodeFlow(t *testing.T) {
 	if err := os.WriteFile(secretFile, []byte(provider.Secret+"\r\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cluster := startCluster(t, p, "127.0.23.1", 2, "CONSOLE_CLIENT_ID=console", "CONSOLE_CLIENT_SECRET_FILE="+secretFile,
+	cluster := startCluster(t, p, "127.0.178.1", 2, "CONSOLE_CLIENT_ID=console", "CONSOLE_CLIENT_SECRET_FILE="+secretFile,
 		"CONSOLE_AUTHORIZATION_ENDPOINT_PARAMS=audience=trine")
 	node := cluster.Hosts[0]
 	app := provider.App{Redirects: []string{"http://" + node + ":15672" + callbackPath}, Confidential: true, Refresh: true}
@@ -150,7 +150,7 @@ func TestCodeFlow(t *testing.T) {
 		check(c, callback, "started elsewhere")
 	})
 	t.Run("a login cannot return to another site", func(t *testing.T) {
-		for _, target := range []string{"http://127.0.23.9/", "//127.0.23.9/", "http://" + node + ":15672@127.0.23.9/", ""} {
+		for _, target := range []string{"http://127.0.178.9/", "//127.0.178.9/", "http://" + node + ":15672@127.0.178.9/", ""} {
 			console(t, node).expect("POST /api/login/sso url="+url.QueryEscape(target), http.StatusUnauthorized, "Origin")
 		}
 	})
@@ -209,12 +209,12 @@ func TestCodeFlow(t *testing.T) {
 }
 
 func TestPortalLoginWithoutPasswords(t *testing.T) {
-	const portal = "https://127.0.24.9"
+	const portal = "https://127.0.174.9"
 	p := provider.Start(t)
-	node := startCluster(t, p, "127.0.24.1", 1, "CONSOLE_PORTAL_URL="+portal+":443/apps", "DISABLE_BASIC_AUTH=true").Hosts[0]
+	node := startCluster(t, p, "127.0.174.1", 1, "CONSOLE_PORTAL_URL="+portal+":443/apps", "DISABLE_BASIC_AUTH=true").Hosts[0]
 	valid := token(p, "alice", "tag:management")
 	for _, c := range []struct{ origin, token, reason string }{
-		{"https://127.0.24.8", valid, "not posted by the portal"},
+		{"https://127.0.174.8", valid, "not posted by the portal"},
 		{"null", valid, "not posted by the portal"},
 		{portal, token(p, "guest"), "cannot use the console"},
 		{portal, "x", "not a signed JWT"},
