@@ -4,11 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"strings"
 
 	"github.com/spf13/pflag"
 
+	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/httpjson"
 	"trine/internal/protocol"
 	"trine/internal/protocol/amqp"
 	"trine/internal/protocol/amqp/acl"
@@ -152,6 +155,21 @@ func (c *Settings) Serve(h *protocol.Host) error {
 	return errors.Join(h.Open("amqp", c.Listen, plain), h.Open("amqps", c.ListenTLS, secure))
 }
 
+// userRoutes are the parts of RabbitMQ's API with which trine user and the console manage users. A node without an
+// AMQP listener serves them too, because Kafka and RocketMQ clients log in as the same users.
+var userRoutes = []string{"/api/users", "/api/users/", "/api/permissions", "/api/permissions/", "/api/topic-permissions",
+	"/api/topic-permissions/", "GET /api/vhosts", "GET /api/definitions"}
+
+// disabled answers the other requests to RabbitMQ's API on such a node.
+func disabled(w http.ResponseWriter, r *http.Request) {
+	if strings.HasPrefix(r.URL.Path, "/api/trine/") {
+		http.NotFound(w, r)
+		return
+	}
+	httpjson.WriteProblem(w, http.StatusNotFound, core.NotExist,
+		errors.New("AMQP is disabled on this node; send the request to another node"))
+}
+
 // front makes the front end, with its HTTP API.
 func (c *Settings) front(h *protocol.Host, o amqp.Options) (*amqp.Front, error) {
 	o.Gate, o.LoginFrom, o.Log, o.Traffic = h.Gate, acl.From(c.LoginFrom), h.Log, h.Traffic
@@ -166,6 +184,10 @@ func (c *Settings) front(h *protocol.Host, o amqp.Options) (*amqp.Front, error) 
 	h.Closing(tools.Close)
 	if c.Listen == protocol.Off && c.ListenTLS == protocol.Off {
 		h.HTTP.Handle("GET /api/whoami", h.HTTP.WhoAmI())
+		for _, pattern := range userRoutes {
+			h.HTTP.Handle(pattern, tools)
+		}
+		h.HTTP.Handle("/api/", http.HandlerFunc(disabled))
 	} else {
 		live(h, a)
 		expose(h, a)
