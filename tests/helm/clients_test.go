@@ -137,7 +137,7 @@ type refusalLog struct{ last atomic.Pointer[string] }
 func (*refusalLog) Level() kgo.LogLevel { return kgo.LogLevelDebug }
 
 func (l *refusalLog) Log(_ kgo.LogLevel, _ string, attributes ...any) {
-	if text := fmt.Sprint(attributes); strings.Contains(text, kerr.NotEnoughReplicas.Message) {
+	if text := fmt.Sprint(attributes...); strings.Contains(text, kerr.NotEnoughReplicas.Message) {
 		l.last.Store(&text)
 	}
 }
