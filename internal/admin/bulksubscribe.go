@@ -39,15 +39,49 @@ func (a *Admin) subscribe(c *side, v *monitor.Viewer, w http.ResponseWriter, r *
 		return err
 	}
 	defer sub.Close()
-	defer interruptReads(a.bulk.running, w)() // a stopping node does not wait for the client's next step
+	// Neither a stopping node nor a loss of access waits for the client's next step.
+	authorized, revoke := context.WithCancelCause(a.bulk.running)
+	defer revoke(nil)
+	go a.watchAccess(r.Clone(authorized), revoke)
+	defer interruptReads(authorized, w)()
 	lines := bufio.NewScanner(r.Body)
 	lines.Buffer(nil, stepBytesMax)
 	for lines.Scan() {
 		if !a.serveStep(w, r, sub, lines.Bytes()) {
-			break
+			return nil
 		}
 	}
+	if cause := context.Cause(authorized); cause != nil && cause != context.Canceled {
+		_ = writeFrame(w, bulk.Delivered{Error: explain(cause)}, &bulk.Batch{})
+	}
 	return nil
+}
+
+// accessCheckInterval limits how long a subscriber that has lost access keeps its unacknowledged messages.
+const accessCheckInterval = 2 * time.Second
+
+// watchAccess calls revoke when the subscriber may no longer consume. It returns when the request's context ends.
+func (a *Admin) watchAccess(r *http.Request, revoke context.CancelCauseFunc) {
+	for {
+		select {
+		case <-r.Context().Done():
+			return
+		case <-time.After(accessCheckInterval):
+		}
+		if err := a.reauthorize(r); core.KindOf(err) == core.Denied || core.KindOf(err) == core.NotExist {
+			revoke(err) // NotExist: the queue is no longer visible to the user
+			return
+		}
+	}
+}
+
+// reauthorize returns an error if the subscriber was deleted or has lost its permission, or if its token has expired.
+func (a *Admin) reauthorize(r *http.Request) error {
+	c, v, err := a.authenticate(r)
+	if err == nil {
+		_, err = c.authorizedTarget(r, v, auth.Read)
+	}
+	return err
 }
 
 // interruptReads makes reads of the request body fail when ctx ends. The handler must call stop before it returns.
@@ -113,12 +147,7 @@ func (a *Admin) step(r *http.Request, sub bulk.Subscription, line []byte, batch 
 	if err := httpjson.Decode(bytes.NewReader(line), &step); err != nil {
 		return bulk.Delivered{}, err
 	}
-	// The user may have been deleted or lost a permission, or the token may have expired.
-	c, v, err := a.authenticate(r)
-	if err == nil {
-		_, err = c.authorizedTarget(r, v, auth.Read)
-	}
-	if err != nil {
+	if err := a.reauthorize(r); err != nil {
 		return bulk.Delivered{}, err
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), answerMax)
