@@ -110,6 +110,10 @@ func (c *commands) grant() *cobra.Command {
 				if slices.ContainsFunc([]string{"vhost", "configure", "write", "read", "add"}, changed) {
 					return errors.New("grant access to a virtual host and to topics or groups in separate commands")
 				}
+				if args[0] == auth.Wildcard || args[0] == auth.AnonymousUser {
+					return fmt.Errorf("cannot add access rules for user %q: the name has a special meaning in a rule, "+
+						"and would grant access to other clients; create a user with another name", args[0])
+				}
 				if rules.Users = []string{"User:" + args[0]}; !rules.Producer && !rules.Consumer {
 					rules.Producer, rules.Consumer = true, true
 				}
