@@ -11,28 +11,28 @@ import (
 // routeAccessRules adds the routes of `trine acl`. They require the same permissions as Kafka's ACL requests.
 func (a *Admin) routeAccessRules() {
 	const path = "/api/trine/v1/acls"
-	a.mux.HandleFunc("GET "+path, a.serve(auth.Describe, readRules(func(rules *auth.Snapshot, s *acls.Selector) (any, error) {
-		return acls.List(rules, s, false)
+	a.mux.HandleFunc("GET "+path, a.serve(auth.Describe, readRules(func(g *auth.Gate, s *acls.Selector) (any, error) {
+		return acls.List(g.Snapshot(), s, false)
 	})))
-	a.mux.HandleFunc("GET "+path+"/effective", a.serve(auth.Describe, readRules(func(rules *auth.Snapshot, s *acls.Selector) (any, error) {
-		return acls.List(rules, s, true)
+	a.mux.HandleFunc("GET "+path+"/effective", a.serve(auth.Describe, readRules(func(g *auth.Gate, s *acls.Selector) (any, error) {
+		return acls.List(g.Snapshot(), s, true)
 	})))
-	a.mux.HandleFunc("GET "+path+"/check", a.serve(auth.Describe, readRules(func(rules *auth.Snapshot, s *acls.Selector) (any, error) {
-		return acls.Check(rules, s)
+	a.mux.HandleFunc("GET "+path+"/check", a.serve(auth.Describe, readRules(func(g *auth.Gate, s *acls.Selector) (any, error) {
+		return acls.Check(g.Snapshot(), s, g.OAuth() != nil)
 	})))
 	a.mux.HandleFunc("POST "+path, a.serve(auth.Alter, createRules))
 	a.mux.HandleFunc("DELETE "+path, a.serve(auth.Alter, deleteRules))
 }
 
-// readRules returns a handler that passes the query string and the current rules to read.
-func readRules(read func(*auth.Snapshot, *acls.Selector) (any, error)) func(*side, *http.Request) (any, error) {
+// readRules returns a handler that updates the rules, and then passes the query string to read.
+func readRules(read func(*auth.Gate, *acls.Selector) (any, error)) func(*side, *http.Request) (any, error) {
 	return func(c *side, r *http.Request) (any, error) {
 		s, err := acls.ParseQuery(r.URL.RawQuery)
 		if err != nil {
 			return nil, err
 		}
 		_ = front.Agreed(r.Context(), c.Cluster()) // without a quorum, this node enforces the rules that it has
-		return read(c.gate.Snapshot(), s)
+		return read(c.gate, s)
 	}
 }
 

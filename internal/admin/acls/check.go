@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"time"
 
 	"trine/internal/front/auth"
+	"trine/internal/front/auth/oauth"
 )
 
 // Checked is the response to a request that checks permissions.
@@ -25,8 +27,9 @@ type Decision struct {
 	Command string     `json:"command,omitempty"` // allows it
 }
 
-// Check returns the decisions that the protocols would make for one user.
-func Check(rules *auth.Snapshot, s *Selector) (*Checked, error) {
+// Check returns the decisions that the protocols would make for one user. If acceptsTokens is true, it warns when a
+// token with the user's name would get another result.
+func Check(rules *auth.Snapshot, s *Selector, acceptsTokens bool) (*Checked, error) {
 	if err := s.validate("effect", "id", "resource_type"); err != nil {
 		return nil, err
 	}
@@ -46,7 +49,20 @@ func Check(rules *auth.Snapshot, s *Selector) (*Checked, error) {
 		d := decide(rules, who, need)
 		result.Decisions, result.Allowed = append(result.Decisions, d), result.Allowed && d.Allowed
 	}
+	token := asToken(who)
+	differs := func(n auth.Need) bool {
+		return n.Resource.Tenant == "" && rules.Decide(token, n).Allowed != rules.Decide(who, n).Allowed
+	}
+	if acceptsTokens && who.User != "" && slices.ContainsFunc(needs, differs) {
+		result.Warnings = append(result.Warnings, fmt.Sprintf("the result is different for a token with the name %q; "+
+			"check that with --oauth", who.User))
+	}
 	return result, nil
+}
+
+// asToken returns the principal of a token without scopes that has the name and the address of p.
+func asToken(p auth.Principal) auth.Principal {
+	return auth.Principal{User: p.User, Addr: p.Addr, Token: &oauth.Token{Name: p.User, Expires: time.Now().Add(time.Hour)}}
 }
 
 func decide(rules *auth.Snapshot, who auth.Principal, need auth.Need) Decision {
@@ -76,7 +92,12 @@ func (s *Selector) principal(rules *auth.Snapshot) (who auth.Principal, warnings
 	if len(users) != 1 || users[0] == auth.Wildcard || len(s.Hosts) > 1 {
 		return who, nil, invalid("specify exactly one user, and at most one host")
 	}
-	if users[0] != auth.AnonymousUser {
+	switch {
+	case s.OAuth && len(s.Queues)+len(s.Exchanges) > 0:
+		return who, nil, invalid("a token's access to queues and exchanges depends on its scopes, which cannot be checked by name")
+	case s.OAuth:
+		who = asToken(auth.Principal{User: users[0]})
+	case users[0] != auth.AnonymousUser:
 		who.User = users[0]
 		if _, exists := rules.Account(who.User); !exists && len(s.Queues)+len(s.Exchanges) == 0 {
 			who.Shown = true

@@ -64,7 +64,7 @@ type filter struct {
 }
 
 func newFilter(s *Selector) (*filter, error) {
-	if err := s.validate("vhost", "queue", "exchange"); err != nil {
+	if err := s.validate("vhost", "queue", "exchange", "oauth"); err != nil {
 		return nil, err
 	}
 	for _, name := range s.ResourceTypes {

@@ -36,6 +36,7 @@ type Selector struct {
 	VHost     string   `json:"-"`
 	Queues    []string `json:"-"`
 	Exchanges []string `json:"-"`
+	OAuth     bool     `json:"-"` // check a token with the name instead of the local user
 }
 
 // parameters returns pointers to the fields by their names in a query string.
@@ -43,7 +44,8 @@ func (s *Selector) parameters() map[string]any {
 	return map[string]any{"effect": (*string)(&s.Effect), "user": &s.Users, "host": &s.Hosts, "topic": &s.Topics,
 		"group": &s.Groups, "transactional_id": &s.TransactionalIDs, "cluster": &s.Cluster, "literal": &s.Literal,
 		"operation": &s.Operations, "producer": &s.Producer, "consumer": &s.Consumer, "id": &s.IDs,
-		"resource_type": &s.ResourceTypes, "vhost": &s.VHost, "queue": &s.Queues, "exchange": &s.Exchanges}
+		"resource_type": &s.ResourceTypes, "vhost": &s.VHost, "queue": &s.Queues, "exchange": &s.Exchanges,
+		"oauth": &s.OAuth}
 }
 
 // Query returns s as a query string.

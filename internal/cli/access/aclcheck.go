@@ -25,6 +25,8 @@ func (c *commands) check() *cobra.Command {
 			"that would allow the operation.\n\n" +
 			"For AMQP, specify --queue or --exchange. Their operations are configure, write and read. The default\n" +
 			"is read for a queue (consume), and write for an exchange (publish).\n\n" +
+			"An OAuth token does not get the rights of the local user with the same name. Use --oauth to check a\n" +
+			"token, to which only the access rules apply.\n\n" +
 			"The exit code is 0 if all operations are allowed, 2 if one is denied, and 1 if the check failed.",
 		Example: "  trine acl check app --producer --topic orders\n" +
 			"  trine acl check app --consumer --topic orders --group billing --host 10.0.0.7\n" +
@@ -56,6 +58,7 @@ func (c *commands) check() *cobra.Command {
 	f.StringArrayVar(&s.Queues, "queue", nil, "AMQP queue name (repeatable)")
 	f.StringArrayVar(&s.Exchanges, "exchange", nil, "AMQP exchange name; the default exchange is amq.default (repeatable)")
 	f.StringVarP(&s.VHost, "vhost", "p", "", "virtual host of the queues and exchanges (default /)")
+	f.BoolVar(&s.OAuth, "oauth", false, "check an OAuth token with this username instead of the local user")
 	f.BoolVar(&asJSON, "json", false, "output as JSON")
 	return cmd
 }

@@ -75,6 +75,10 @@ func TestBearerTokens(t *testing.T) {
 		for _, request := range operations {
 			full.must(request)
 		}
+		const deadLetter = `PUT /api/queues/%%2F/source%[1]s {"durable":true,"arguments":{"x-dead-letter-exchange":%[1]q}}`
+		full.must(fmt.Sprintf(deadLetter, ""))
+		full.must(fmt.Sprintf(deadLetter, "amq.direct"))
+		full.expect(fmt.Sprintf(deadLetter, "later"), http.StatusUnauthorized, "") // it may become a topic exchange
 		administrator := bearer(t, node, token(p, "app", "tag:administrator"))
 		for _, request := range topicOperations {
 			administrator.must(request)
@@ -92,6 +96,8 @@ func TestBearerTokens(t *testing.T) {
 		// A password session would belong to the local user.
 		newClient(t, node).expect("POST /api/login username=ops&password="+token(p, "ops", "tag:management"), http.StatusUnauthorized, "")
 	})
+	t.Run("an idle subscription ends when its client loses access", func(t *testing.T) { checkIdleSubscriptions(t, p, node) })
+	t.Run("rules can be checked for a token", func(t *testing.T) { checkRulesForTokens(t, p, node) })
 	t.Run("commands", func(t *testing.T) { checkCommands(t, p, node) })
 	t.Run("a consumer renews its token, or stops when it expires", func(t *testing.T) { checkConsumers(t, p, node) })
 }
