@@ -117,7 +117,7 @@ func (s *side) authorizedTarget(r *http.Request, v *monitor.Viewer, op auth.Op) 
 	if t.Protocol.HasVHosts() && op == auth.Write { // AMQP checks the permission on the exchange instead
 		return t, nil
 	}
-	return t, s.allows(r, v, auth.Need{Resource: auth.Resource{Type: auth.Queue, Tenant: t.VHost, Name: t.Name}, Op: op})
+	return t, s.allows(r, v, monitor.Needs(op, t.Protocol, t.VHost, t.Name)...)
 }
 
 // authorizeGroup checks that the caller may read t as a consumer group.

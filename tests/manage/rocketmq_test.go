@@ -11,8 +11,9 @@ import (
 	"trine/tests/nodes"
 )
 
-// The request codes with which mqadmin reads configurations.
+// The request codes with which mqadmin creates topics and reads configurations.
 const (
+	createTopic     = 17
 	getBrokerConfig = 26
 	getTopicConfig  = 351
 	getGroupConfig  = 352
@@ -70,4 +71,28 @@ func TestAHalfMessageIsListedAndAborted(t *testing.T) {
 	refused(t, 3, "no open transaction", "transaction", "describe", id)
 	await(t, 1, "pending", "topic", "read", "TRANS_CHECK_MAX_TIME_TOPIC")
 	await(t, 1, "No messages", "topic", "read", "payments")
+}
+
+// TestInternalTopicsDoNotBypassAccessRules reads the topics in which RocketMQ keeps the messages of other topics.
+func TestInternalTopicsDoNotBypassAccessRules(t *testing.T) {
+	t.Parallel()
+	trine(t, 1, "topic", "create", "salaries", "--type", "transaction", "--queues", "1", "--broker", "broker-1")
+	cluster.SendHalfMessage(t, "payroll", "salaries", "confidential")
+	const halves, retries = "RMQ_SYS_TRANS_HALF_TOPIC", "%RETRY%payroll"
+	_, err := rocketclient.Call(t.Context(), cluster.Hosts[0]+":10911", createTopic,
+		rocketclient.Fields{"topic": retries, "readQueueNums": "1", "writeQueueNums": "1", "perm": "6"}, "")
+	check(t, err)
+	await(t, 1, "confidential", "topic", "read", halves)
+	await(t, 1, "No messages", "topic", "read", retries)
+
+	trine(t, 1, "user", "create", "reader", "--password", "x", "--tags", "management")
+	trine(t, 1, "acl", "allow", "reader", "--consumer", "--topic", "*")
+	trine(t, 1, "acl", "deny", "reader", "--topic", "salaries")
+	for _, c := range [][2]string{{halves, "administrator tag"}, {retries, `may not read group "payroll"`}} {
+		topic, reason := c[0], c[1]
+		refused(t, 1, reason, "topic", "read", topic, "--user", "reader:x")
+		refused(t, 1, reason, "consume", topic, "--user", "reader:x")
+	}
+	trine(t, 1, "acl", "allow", "reader", "--group", "payroll")
+	trine(t, 1, "topic", "read", retries, "--user", "reader:x")
 }

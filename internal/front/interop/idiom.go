@@ -42,6 +42,10 @@ type Idiom struct {
 	// Object says what a stream is whose name is Streams and rest. nil: part of a topic, NAME/PART.
 	Object func(s *core.Stream, rest string) Object
 
+	// Mixed reports whether a topic contains the messages of other topics, and the consumer group that it belongs to,
+	// if any. It is nil if the protocol has no such topics.
+	Mixed func(topic string) (group string, mixed bool)
+
 	// Place returns what the names of an object's streams begin with, "" where others' do, too. nil: Logs and the
 	// topic's name.
 	Place  func(o Object) string

@@ -6,6 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/auth"
+	"trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
 )
 
@@ -84,9 +85,25 @@ func (v *Viewer) Check(op auth.Op, o *Object) error {
 	if o.Internal && op != auth.Read {
 		return &core.Error{Op: string(op), Name: o.Name, Kind: core.Denied, Detail: "internal queues and topics are read-only"}
 	}
-	tenant := ""
-	if o.Protocol.HasVHosts() {
-		tenant = o.VHost
+	return v.rules.Check(v.Principal, Needs(op, o.Protocol, o.VHost, o.Name)...)
+}
+
+// Needs returns the permissions that an operation on a queue or topic requires. A topic that contains the messages of
+// other topics also requires what the protocol's clients need, because it would otherwise bypass the rules for those.
+func Needs(op auth.Op, p sharing.Protocol, vhost, name string) []auth.Need {
+	if !p.HasVHosts() {
+		vhost = ""
 	}
-	return v.rules.Check(v.Principal, auth.Need{Resource: auth.Resource{Type: auth.Queue, Tenant: tenant, Name: o.Name}, Op: op})
+	needs := []auth.Need{{Resource: auth.Resource{Type: auth.Queue, Tenant: vhost, Name: name}, Op: op}}
+	idiom := interop.Find(p)
+	if idiom == nil || idiom.Mixed == nil {
+		return needs
+	}
+	switch group, mixed := idiom.Mixed(name); {
+	case group != "":
+		return append(needs, auth.Need{Resource: auth.Resource{Type: auth.Group, Name: group}, Op: auth.Read})
+	case mixed:
+		return append(needs, auth.Need{Resource: auth.Resource{Type: auth.Cluster}, Op: auth.Alter})
+	}
+	return needs
 }

@@ -32,6 +32,7 @@ var RocketMQ = interop.Idiom{
 	Topics:   "rocket/topic/",
 	Numbers:  "rocket/numbers",
 	Object:   object,
+	Mixed:    mixed,
 	Backup: interop.Backup{
 		Local:      []string{"rocket/pop", "rocket/lock/", "rocket/member/"}, // who takes what at present
 		Settled:    []string{"rocket/offsets", "rocket/RMQ_SYS_TRANS_OP_HALF_TOPIC/", LiteState},

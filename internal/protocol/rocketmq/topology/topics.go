@@ -15,14 +15,14 @@ import (
 
 // Names of topics that brokers themselves use.
 const (
-	RetryPrefix   = "%RETRY%"
+	RetryPrefix   = interop.RetryPrefix
 	DlqPrefix     = "%DLQ%"
 	TemplateTopic = "TBW102"
-	ScheduleTopic = "SCHEDULE_TOPIC_XXXX"
-	TimerTopic    = "rmq_sys_wheel_timer"
-	HalfTopic     = "RMQ_SYS_TRANS_HALF_TOPIC"
-	OpTopic       = "RMQ_SYS_TRANS_OP_HALF_TOPIC"
-	CheckMaxTopic = "TRANS_CHECK_MAX_TIME_TOPIC"
+	ScheduleTopic = interop.ScheduleTopic
+	TimerTopic    = interop.TimerTopic
+	HalfTopic     = interop.HalfTopic
+	OpTopic       = interop.OpTopic
+	CheckMaxTopic = interop.CheckMaxTopic
 	traceTopic    = "RMQ_SYS_TRACE_TOPIC"
 )
 
@@ -108,10 +108,7 @@ func CheckName(name string) error {
 }
 
 // Internal says whether brokers alone write to a topic of that name.
-func Internal(name string) bool {
-	return name == ScheduleTopic || name == TimerTopic || name == HalfTopic || name == OpTopic ||
-		name == CheckMaxTopic
-}
+func Internal(name string) bool { return interop.Internal(name) }
 
 // Ensure makes what is missing of a topic and calls done on the node's loop. Equal
 // asks that wait are answered together; changes go to the catalog one by one, so
