@@ -97,7 +97,7 @@ func TestTheManualNamesCommandsThatExist(t *testing.T) {
 				continue
 			}
 			seen[line] = true
-			if err := exists(strings.Fields(strings.NewReplacer("'", "", `"`, "", "…", "").Replace(line))); err != nil {
+			if err := exists(strings.Fields(strings.NewReplacer("'", "", `"`, "", "…", "", "$n", "1").Replace(line))); err != nil {
 				t.Errorf("%s: trine %s: %v", filepath.Base(page), line, err)
 			}
 		}
