@@ -54,7 +54,7 @@ func TestBrokersTopicsAndGroupsAreConfigured(t *testing.T) {
 		t.Errorf("after the mode changes: got %q, %v", got, err)
 	}
 
-	trine(t, 3, "topic", "delete", "chats")
+	trine(t, 3, "topic", "delete", "chats", "--protocol", "rocketmq")
 	refused(t, 3, "not found", "topic", "describe", "chats")
 }
 

@@ -77,23 +77,34 @@ func (f *topicFlags) request(cmd *cobra.Command, p sharing.Protocol, name string
 	return t, nil
 }
 
-// protocolOf returns the protocol that --protocol or another flag selects. Otherwise it returns the protocol of the
-// topic with the given name, preferring Kafka. For a new topic, name is empty.
-func (c *commands) protocolOf(cmd *cobra.Command, name string) (sharing.Protocol, error) {
-	switch p := sharing.Protocol(c.protocol); {
+// selectProtocol sets and returns the protocol that --protocol or a RocketMQ flag selects, or else Kafka. It does not
+// depend on which topics exist, so that repeating a command never changes another protocol's topic of the same name.
+func (c *commands) selectProtocol(cmd *cobra.Command) (sharing.Protocol, error) {
+	p := sharing.Protocol(c.protocol)
+	switch {
 	case routes[p] != "":
-		return p, nil
 	case p != "":
 		return "", fmt.Errorf("invalid --protocol %q (use %s)", p, interop.Words(interop.WithTopics(), "or"))
 	case slices.ContainsFunc(rocketFlags, cmd.Flags().Changed):
-		return rocketmq.Name, nil
-	case name == "":
-		return kafka.Name, nil
+		p = rocketmq.Name
+	default:
+		p, c.kafkaByDefault = kafka.Name, true
 	}
-	if o, err := c.one(name); err == nil && o.Protocol == rocketmq.Name {
-		return o.Protocol, nil
+	c.protocol = string(p) // so that prompts and suggestions are about the same topic
+	return p, nil
+}
+
+var errRocketTopic = errors.New("to select the RocketMQ topic with that name, add --protocol rocketmq")
+
+// rocketHint returns an error that suggests --protocol rocketmq if the user may have meant a RocketMQ topic, or nil.
+func (c *commands) rocketHint(name string) error {
+	if !c.kafkaByDefault {
+		return nil
 	}
-	return kafka.Name, nil // the request reports what is wrong, if anything
+	if o, _ := (&commands{Client: c.Client, protocol: string(rocketmq.Name)}).one(name); o == nil {
+		return nil
+	}
+	return fmt.Errorf("topic %q not found in Kafka; %w", name, errRocketTopic)
 }
 
 const settingHelp = "topic setting as NAME=VALUE, such as retention.ms=60000 for Kafka or reserve.time=24 for RocketMQ (repeatable)"
@@ -111,7 +122,7 @@ func (c *commands) create() *cobra.Command {
 			"  trine topic create orders --protocol rocketmq --type fifo --queues 4",
 		Args: exact("clicks --partitions 4"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			p, err := c.protocolOf(cmd, "")
+			p, err := c.selectProtocol(cmd)
 			if err != nil {
 				return err
 			}
@@ -159,7 +170,8 @@ func (c *commands) alter() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "alter NAME",
 		Short: "Change a topic's settings, partitions or queues",
-		Long: "Change a topic's settings, partitions or queues. Anything that you do not specify keeps its value.\n\n" +
+		Long: "Change a topic's settings, partitions or queues. Anything that you do not specify keeps its value.\n" +
+			"A RocketMQ topic requires --protocol rocketmq or a RocketMQ flag.\n\n" +
 			"For a RocketMQ topic, --broker selects the brokers whose queues and permission change, and adds the\n" +
 			"topic to those that do not have it.\n\n" +
 			"To change the replication factor of a Kafka topic, run this for each partition:\n" +
@@ -172,7 +184,7 @@ func (c *commands) alter() *cobra.Command {
 			if f.kafka.Partitions == 0 && len(f.settings) == 0 && !slices.ContainsFunc(rocketFlags, cmd.Flags().Changed) {
 				return errors.New("no changes specified; use --partitions or --setting, or a RocketMQ flag such as --queues")
 			}
-			p, err := c.protocolOf(cmd, args[0])
+			p, err := c.selectProtocol(cmd)
 			if err != nil {
 				return err
 			}
@@ -200,24 +212,20 @@ func (c *commands) delete() *cobra.Command {
 		Use:     "delete NAME...",
 		Aliases: []string{"rm"},
 		Short:   "Delete topics and their messages",
-		Long: "Delete topics and their messages. If Kafka and RocketMQ both have a topic with the name, the Kafka\n" +
-			"topic is deleted unless you specify --protocol rocketmq.",
-		Example: "  trine topic delete clicks",
+		Long:    "Delete topics and their messages. Without --protocol rocketmq, only Kafka topics are deleted.",
+		Example: "  trine topic delete clicks\n  trine topic delete orders --protocol rocketmq",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			protocols := make([]sharing.Protocol, len(args))
-			for i, name := range args {
-				var err error
-				if protocols[i], err = c.protocolOf(cmd, name); err != nil {
-					return err
-				}
+			p, err := c.selectProtocol(cmd)
+			if err != nil {
+				return err
 			}
-			if err := c.ask(yes, "delete topic", args, protocols); err != nil {
+			if err := c.ask(yes, "delete topic", args); err != nil {
 				return err
 			}
 			var all []error
-			for i, name := range args {
-				err := c.missing(c.Call(http.MethodDelete, routes[protocols[i]], url.Values{"name": {name}}, nil, nil), name)
+			for _, name := range args {
+				err := c.missing(c.Call(http.MethodDelete, routes[p], url.Values{"name": {name}}, nil, nil), name)
 				if all = append(all, err); err == nil {
 					fmt.Fprintf(cmd.OutOrStdout(), "Deleted topic %q.\n", name)
 				}

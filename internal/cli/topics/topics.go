@@ -1,6 +1,7 @@
 package topics
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -11,13 +12,13 @@ import (
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
 	"trine/internal/front/interop"
-	"trine/internal/front/interop/sharing"
 	"trine/internal/front/monitor"
 )
 
 type commands struct {
 	remote.Client
-	protocol string
+	protocol       string
+	kafkaByDefault bool // selectProtocol chose Kafka because no flag selected a protocol
 }
 
 // Topic returns `trine topic`.
@@ -27,7 +28,8 @@ func Topic() *cobra.Command {
 		Short:   "Manage Kafka and RocketMQ topics and their messages",
 		Example: "  trine topic create clicks --partitions 4 --replicas 3\n  trine topic read clicks --from first"}
 	c.Flags(cmd)
-	cmd.PersistentFlags().StringVar(&c.protocol, "protocol", "", "protocol of the topic, if the name is ambiguous: "+interop.Words(interop.WithTopics(), "or"))
+	cmd.PersistentFlags().StringVar(&c.protocol, "protocol", "", "protocol of the topic: "+interop.Words(interop.WithTopics(), "or")+
+		" (default: kafka for create, alter and delete; otherwise the one that has the topic)")
 	_ = cmd.RegisterFlagCompletionFunc("protocol", cobra.FixedCompletions(interop.WithTopics(),
 		cobra.ShellCompDirectiveNoFileComp)) // it is there
 	cmd.AddCommand(c.list(), c.describe(), c.create(), c.alter(), c.delete(), c.purge(), c.publish(), c.read())
@@ -63,6 +65,9 @@ func (c *commands) one(name string) (*monitor.Object, error) {
 	}
 	switch len(found) {
 	case 0:
+		if err := c.rocketHint(name); err != nil {
+			return nil, err
+		}
 		if all, err = c.find("", "name", true); err != nil {
 			return nil, err
 		}
@@ -124,24 +129,26 @@ func about(o *monitor.Object) url.Values {
 	return url.Values{"protocol": {string(o.Protocol)}, "name": {o.Name}}
 }
 
-// missing says of a topic that is not there what is like it.
+// missing replaces the error of a request with a suggestion if the topic does not exist.
 func (c *commands) missing(err error, name string) error {
-	if remote.NotFound(err) {
-		if _, near := c.one(name); near != nil {
-			return near
-		}
+	if !errors.As(err, new(*remote.Refusal)) {
+		return err
+	}
+	// Kafka rejects RocketMQ's settings before it looks for the topic.
+	if _, near := c.one(name); errors.Is(near, errRocketTopic) || near != nil && remote.NotFound(err) {
+		return near
 	}
 	return err
 }
 
-// ask shows what the topics contain, and asks for confirmation. An empty protocol matches any.
-func (c *commands) ask(yes bool, does string, args []string, protocols []sharing.Protocol) error {
+// ask shows what the topics contain, and asks for confirmation.
+func (c *commands) ask(yes bool, does string, args []string) error {
 	if yes || !term.Asked() {
 		return nil
 	}
 	var what []string
-	for i, name := range args {
-		o, err := (&commands{Client: c.Client, protocol: string(protocols[i])}).one(name)
+	for _, name := range args {
+		o, err := c.one(name)
 		if err != nil {
 			return err
 		}
@@ -167,7 +174,7 @@ func (c *commands) purge() *cobra.Command {
 		Example: "  trine topic purge clicks",
 		Args:    exact("clicks"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := c.ask(yes, "purge topic", args, []sharing.Protocol{sharing.Protocol(c.protocol)}); err != nil {
+			if err := c.ask(yes, "purge topic", args); err != nil {
 				return err
 			}
 			o, err := c.one(args[0])

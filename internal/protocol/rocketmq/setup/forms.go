@@ -27,8 +27,9 @@ var topicForms = &protocol.TopicForms{
 			Help: "Comma-separated names; all brokers by default. A queue has the replicas of its broker."},
 	},
 	Changes: []protocol.TopicForm{{
-		Title:    "Change queues",
-		Text:     "The numbers apply to each broker. Clients are not routed to the queues that you remove.",
+		Title: "Change queues",
+		Text: "The numbers apply to each broker. Consumers do not receive the messages that remain in a removed " +
+			"read queue, so remove write queues first.",
 		Requires: auth.Create,
 		Fields: []protocol.FormField{
 			{Name: "write_queues", Label: "Write queues", Type: "number"},
