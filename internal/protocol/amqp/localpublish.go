@@ -63,16 +63,24 @@ func (c *confirmations) handle(r *reply) (int, error) {
 	case *wire.BasicNack:
 		return c.answer(m.DeliveryTag, m.Multiple, false), core.Fail("publish", core.Unavailable,
 			"a queue rejected the message (basic.nack); it may be at its length limit, out of disk space or unavailable")
-	case *wire.BasicReturn: // it has no delivery tag, but returns arrive in order and before their confirmations
-		for ; c.returned < len(c.messages); c.returned++ {
-			i, sent := c.returned, &c.messages[c.returned]
-			if !c.answered[i] && sent.Key == string(m.RoutingKey) && bytes.Equal(sent.Body, r.body) {
-				c.outcomes[i], c.returned = bulk.NotStored, i+1
-				return i, fmt.Errorf("exchange %q did not route the message to any queue (routing key %q)", m.Exchange, m.RoutingKey)
-			}
-		}
+	case *wire.BasicReturn:
+		i := c.findReturned(string(m.RoutingKey), r)
+		c.outcomes[i], c.returned = bulk.NotStored, i+1
+		return i, fmt.Errorf("exchange %q did not route the message to any queue (routing key %q)", m.Exchange, m.RoutingKey)
 	}
 	return 0, nil
+}
+
+// findReturned returns the index of the message in a basic.return. It has no delivery tag, but returns arrive in order
+// and before their confirmations. The properties must match too, because headers can affect the routing.
+func (c *confirmations) findReturned(key string, r *reply) int {
+	for i := max(c.returned, c.oldest); i < len(c.messages); i++ {
+		sent := &c.messages[i]
+		if !c.answered[i] && sent.Key == key && bytes.Equal(sent.Body, r.body) && bytes.Equal(sent.Properties, r.props) {
+			return i
+		}
+	}
+	return c.oldest // a return must fail the batch even if it matches no message
 }
 
 // answer records a confirmation, and returns the first message that it covers.

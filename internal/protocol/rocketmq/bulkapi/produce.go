@@ -26,9 +26,10 @@ type Protocol struct {
 
 // queue is one message queue of a topic, with the requests that remain to be sent to it.
 type queue struct {
-	broker string
-	id     int
-	sends  []*send
+	broker   string
+	id       int
+	writable bool
+	sends    []*send
 }
 
 // send is one request: a batch, or a single message of a type that batches do not support.
@@ -65,6 +66,7 @@ func (p *Protocol) newRouter(t *topology.Topic, target *bulk.Target) (*router, e
 			if part.Perm&wire.PermWrite == 0 || q.ID >= part.Write {
 				continue
 			}
+			one.writable = true
 			if r.writable = append(r.writable, one); p.Front.Serves(t, part.Group) {
 				reachable = append(reachable, one)
 			}
@@ -153,6 +155,10 @@ func (p *Protocol) buildSends(t *topology.Topic, r *router, messages []bulk.Mess
 		}
 		props = appendProps(props[:0], meta.props, m.Key, idPrefix, i)
 		q := r.route(m, meta.group)
+		if !q.writable {
+			results.Fail(i, fmt.Errorf("partition %d (queue %d of broker %s) is not writable; see trine topic describe", m.Partition, q.id, q.broker))
+			break
+		}
 		limit := p.Front.BrokerGroup(q.broker).Settings.MessageBytes
 		if len(m.Body) > limit || len(props) > wire.PropsBytesMax {
 			results.Fail(i, fmt.Errorf("the message has a body of %d bytes and properties of %d bytes; the limits are %d (maxMessageSize) and %d",
