@@ -73,6 +73,22 @@ func TestInterruptedConsumerLosesNothing(t *testing.T) {
 	}
 }
 
+func TestClosedPipeReportsTheRemovedMessages(t *testing.T) {
+	t.Parallel()
+	const total = 20_000
+	run(t, "", "queue create closed-pipe")
+	run(t, numbers(0, total), "produce closed-pipe")
+	p, out := startPiped(t, "consume closed-pipe")
+	_, err := io.ReadFull(out, make([]byte, len(numbers(0, total/2))))
+	must(t, errors.Join(err, out.Close(), p.Wait()))
+	match := regexp.MustCompile(`read ([0-9,]+) messages? before it exited`).FindStringSubmatch(p.log.String())
+	if match == nil {
+		t.Fatalf("no count in %q", &p.log)
+	}
+	removed, _ := strconv.Atoi(strings.ReplaceAll(match[1], ",", ""))
+	eventually(t, "the other messages remain", func() bool { return run(t, "", "consume closed-pipe --peek") == numbers(removed, total) })
+}
+
 func TestFollowAcknowledgesWhatItPrintedOnInterrupt(t *testing.T) {
 	t.Parallel()
 	for kind, source := range sources {

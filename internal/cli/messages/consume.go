@@ -45,6 +45,7 @@ func Consume() *cobra.Command {
 		Short: "Print messages from a queue or topic",
 		Long: "Print the messages that the queue or topic NAME currently contains, and exit. With --follow, wait for more.\n\n" +
 			"Messages of a queue are acknowledged, and thereby removed, after they have been written. Use --peek to keep them.\n" +
+			"If the next program in a pipe fails, the messages that it has already read are lost; write to a file to be safe.\n" +
 			"Reading a topic or a stream queue changes nothing, except that --group commits the group's offsets.\n" +
 			"The user needs the management tag.",
 		Example: "  trine consume clicks\n" +

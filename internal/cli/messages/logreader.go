@@ -61,7 +61,8 @@ func (r *logReader) run() error {
 		return err
 	}
 	if errors.Is(err, errOutputClosed) {
-		term.Warn("%v; the offsets of the last messages were not committed, so group %q will read them again", err, r.seek.Group)
+		term.Warn("%v; the offsets of the last messages were not committed, so group %q will read them again. "+
+			"It will not read the earlier ones again, even if the next program did not process them", err, r.seek.Group)
 	}
 	if errors.Is(err, errCommit) {
 		return err

@@ -121,6 +121,10 @@ func (r *queueReader) abandon(n int, err error) error {
 		term.Warn("the output may be incomplete, so the last %s will return to %s; use --count to take an exact number",
 			countMessages(n), r.describe())
 	}
+	if errors.Is(err, errOutputClosed) && r.acked > 0 {
+		term.Warn("the next program read %s before it exited; these were removed from %s, even if it did not process them",
+			countMessages(r.acked), r.describe())
+	}
 	return err
 }
 
