@@ -3,7 +3,8 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 
 globalThis.document = { documentElement: { dataset: { protocols: JSON.stringify([
-  { id: 'amqp', vhosts: true }, { id: 'kafka', topics: true }, { id: 'rocketmq', topics: true }, { id: 'line', topics: true }]) } } };
+  { id: 'amqp', vhosts: true }, { id: 'kafka', product: 'Kafka', topics: true, topic_forms: { path: '/api/topics' } },
+  { id: 'rocketmq', topics: true }, { id: 'line', topics: true }]) } } };
 const from = name => import(`../../internal/admin/console/static/${name}.js`);
 const { parse, to, toObject, toGroup } = await from('route');
 const { bytes, change, count, lasting, rate, unfolded } = await from('text');
@@ -56,4 +57,13 @@ test('chart axes have round ticks that cover the values', async () => {
   assert.deepEqual(valueTicks(3 * 2 ** 30, 1024), [0, 1, 2, 3].map(n => n * 2 ** 30));
   const evening = new Date(2026, 0, 15, 21, 35).getTime();
   assert.deepEqual(timeTicks(evening - 86_100_000, evening).map(at => new Date(at).getHours()), [0, 4, 8, 12, 16, 20]);
+});
+
+test('the Settings tab tells a missing permission from a disabled protocol', async () => {
+  globalThis.document.createTreeWalker = () => ({});
+  const { loadSettings } = await from('pages/topics');
+  const failing = status => loadSettings(() => Promise.reject({ status }), { protocol: 'kafka', name: 'a' });
+  assert.match((await failing(403)).unavailable, /permission/);
+  assert.match((await failing(404)).unavailable, /does not serve Kafka/);
+  await assert.rejects(failing(503));
 });

@@ -98,14 +98,24 @@ export async function deleteTopic(topic) {
   if (deleted !== undefined) location.hash = to('queues', { protocol: topic.protocol });
 }
 
-/** Loads a topic's configuration for settingsView. It has no settings if the user may not read them. */
-export const loadSettings = async (load, id) => await maybe(load(endpoint(id.protocol, id.name))) ?? {};
+/** Loads a topic's configuration for settingsView. If it is unavailable, the result has only the reason. */
+export async function loadSettings(load, { protocol, name }) {
+  try {
+    return await load(endpoint(protocol, name));
+  } catch (problem) {
+    if ([401, 403].includes(problem.status)) {
+      return { unavailable: 'You do not have permission to view the settings of this topic.' };
+    }
+    if ([404, 405].includes(problem.status)) { // for a missing topic, the page fails anyway
+      return { unavailable: `This node does not serve ${protocols[protocol]}. To view the settings, use a node that does.` };
+    }
+    throw problem;
+  }
+}
 
 /** Shows all settings of a topic. */
 export function settingsView(page, topic, config, allowed) {
-  if (!config.settings) {
-    return html`<div class="empty"><p>You do not have permission to view the settings of this topic.</p></div>`;
-  }
+  if (config.unavailable) return html`<div class="empty"><p>${config.unavailable}</p></div>`;
   const editable = !topic.internal && allowed.operations.includes(formsOf(topic.protocol).configure);
   const wanted = (page.route.query.name ?? '').toLowerCase();
   return html`
