@@ -30,22 +30,40 @@ func (s surveyed) MayBlock() bool { return false }
 // Transactions reports the pending half messages of the brokers whose producers connect to this node.
 func (s surveyed) Transactions(context.Context) (r monitor.TransactionReport, _ error) {
 	t := &s.f.trans
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for broker, h := range t.at {
-		offsets := slices.Sorted(maps.Keys(h.open))
+	for h, offsets := range t.pendingOffsets() {
+		slices.Sort(offsets) // without t.mu, which the node's event loop takes
 		if len(offsets) > halvesListed {
 			offsets, r.Truncated = offsets[:halvesListed], true
 		}
-		for _, at := range offsets {
-			o := h.open[at]
-			group, topic, _ := strings.Cut(o.producers, "\x00")
-			r.Transactions = append(r.Transactions, monitor.Transaction{ID: h.idOf(at), State: monitor.TransactionOpen,
-				Started: int64(o.stamp), Group: group, Checks: new(o.checks),
-				Partitions: []monitor.TransactionPartition{{Topic: topic, Broker: broker, Partition: o.queue}}})
-		}
+		r.Transactions = append(r.Transactions, t.describe(h, offsets)...)
 	}
 	return r, nil
+}
+
+// pendingOffsets returns the offsets of each broker's pending half messages, in no order.
+func (t *transactions) pendingOffsets() map[*halves][]core.Offset {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	all := map[*halves][]core.Offset{}
+	for _, h := range t.at {
+		all[h] = slices.AppendSeq(make([]core.Offset, 0, len(h.open)), maps.Keys(h.open))
+	}
+	return all
+}
+
+// describe returns the half messages at the offsets that are still pending.
+func (t *transactions) describe(h *halves, offsets []core.Offset) (all []monitor.Transaction) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, at := range offsets {
+		if o := h.open[at]; o != nil {
+			group, topic, _ := strings.Cut(o.producers, "\x00")
+			all = append(all, monitor.Transaction{ID: h.idOf(at), State: monitor.TransactionOpen,
+				Started: int64(o.stamp), Group: group, Checks: new(o.checks),
+				Partitions: []monitor.TransactionPartition{{Topic: topic, Broker: h.half.Group, Partition: o.queue}}})
+		}
+	}
+	return all
 }
 
 // idOf returns the message ID of a pending half message, or its position if it has none. The caller holds t.mu.
