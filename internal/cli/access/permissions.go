@@ -94,8 +94,8 @@ func (c *commands) grant() *cobra.Command {
 		Long: "Set a user's AMQP permissions in a virtual host, replacing any existing ones. Each permission is a regular\n" +
 			"expression that may match any part of a name, so use ^ and $ to match whole names, and ^$ to match nothing.\n" +
 			"With --add, the given expressions extend the existing permissions, and the others stay unchanged.\n\n" +
-			"With --topic, --group or --transactional-id, add access rules for Kafka and RocketMQ clients instead, like\n" +
-			"trine acl allow. Without --producer or --consumer, the user may both write to and read the topics.",
+			"With --topic, --group or --transactional-id, add access rules for Kafka and RocketMQ clients instead.\n" +
+			"Without --producer or --consumer, the user may both write to and read the topics.",
 		Example: "  trine user grant shop\n" +
 			"  trine user grant reports --vhost shop --configure '^$' --write '^$' --read '^orders'\n" +
 			"  trine user grant reports --vhost shop --add --read '^invoices$'\n" +
