@@ -37,7 +37,7 @@ const followEvery = time.Second
 type command struct {
 	remote.Client
 	kind, protocol, text string
-	since                time.Duration
+	since                time.Time // zero without --since
 	count                int
 	asJSON               bool
 }
@@ -46,6 +46,7 @@ type command struct {
 func Events() *cobra.Command {
 	c := &command{}
 	var follow bool
+	var since string
 	kinds := []string{front.EventRefused, front.EventNode, front.EventElection, front.EventVersion}
 	protocols := append(interop.Names(), proxy.Name, auth.HTTPName)
 	cmd := &cobra.Command{
@@ -74,8 +75,8 @@ func Events() *cobra.Command {
 			if c.count < 0 {
 				return fmt.Errorf("invalid --count %d: must not be negative", c.count)
 			}
-			if c.since < 0 {
-				return fmt.Errorf("invalid --since %v: must not be negative", c.since)
+			if err := c.parseSince(since); err != nil {
+				return err
 			}
 			if follow {
 				return c.follow(cmd.OutOrStdout(), cmd.ErrOrStderr())
@@ -91,7 +92,7 @@ func Events() *cobra.Command {
 	f := cmd.Flags()
 	f.StringVar(&c.kind, "kind", "", "filter by event kind: "+interop.Words(kinds, "or"))
 	f.StringVar(&c.protocol, "protocol", "", "filter by protocol: "+interop.Words(protocols, "or"))
-	f.DurationVar(&c.since, "since", 0, "maximum age of events, such as 10m or 2h (default: no limit)")
+	f.StringVar(&since, "since", "", "maximum age of events, such as 10m or 2d, or a time, such as '2026-12-24 08:00' (default: no limit)")
 	f.IntVarP(&c.count, "count", "n", 50, "maximum number of recent events to show")
 	f.BoolVarP(&follow, "follow", "f", false, "keep printing new events as they occur")
 	f.BoolVar(&c.asJSON, "json", false, "output as JSON (one event per line with --follow)")
@@ -99,12 +100,28 @@ func Events() *cobra.Command {
 	return cmd
 }
 
+// parseSince parses the value of --since. An age of 0 means no limit.
+func (c *command) parseSince(text string) error {
+	age, err := term.ParseDuration(cmp.Or(text, "0"))
+	switch {
+	case err != nil:
+		if c.since, err = term.ParseTime(text); err != nil {
+			return fmt.Errorf("invalid --since %q (expected an age such as 10m or 2d, or a time such as '2026-12-24 08:00')", text)
+		}
+	case age < 0:
+		return fmt.Errorf("invalid --since %v: must not be negative", age)
+	case age > 0:
+		c.since = time.Now().Add(-age)
+	}
+	return nil
+}
+
 // begin returns the time of the first event that is wanted.
 func (c *command) begin() core.Stamp {
-	if c.since == 0 {
+	if c.since.IsZero() {
 		return 0
 	}
-	return core.Stamp(time.Now().Add(-c.since).UnixMilli())
+	return core.Stamp(max(c.since.UnixMilli(), 0))
 }
 
 // find returns the wanted events after a time, the newest last.

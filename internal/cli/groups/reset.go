@@ -31,16 +31,13 @@ func target(r *monitor.Reset, text string) error {
 		r.To, r.Offset = "offset", core.Offset(n)
 		return nil
 	}
-	if ago, err := time.ParseDuration(text); err == nil && ago < 0 {
+	if ago, err := term.ParseDuration(text); err == nil && ago < 0 {
 		r.To, r.Time = "time", time.Now().Add(ago).UnixMilli()
 		return nil
 	}
-	for _, form := range []string{time.RFC3339, "2006-01-02T15:04:05", "2006-01-02T15:04:05.999", "2006-01-02 15:04:05",
-		"2006-01-02"} {
-		if t, err := time.ParseInLocation(form, text, time.Local); err == nil {
-			r.To, r.Time = "time", t.UnixMilli()
-			return nil
-		}
+	if t, err := term.ParseTime(text); err == nil {
+		r.To, r.Time = "time", t.UnixMilli()
+		return nil
 	}
 	return fmt.Errorf("invalid --to %q (use first, last, an offset such as 1200, or a time such as 2026-12-24T08:00:00Z or -2h)", text)
 }

@@ -1,0 +1,32 @@
+package term
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// leadingDays matches the days at the start of a duration. Five digits keep the result within a time.Duration.
+var leadingDays = regexp.MustCompile(`^(-?)(\d{1,5}(?:\.\d+)?)d([^+-]*)$`)
+
+// ParseDuration is time.ParseDuration with an additional leading unit d, which is 24 hours.
+func ParseDuration(text string) (time.Duration, error) {
+	if m := leadingDays.FindStringSubmatch(text); m != nil {
+		days, _ := strconv.ParseFloat(m[2], 64) // the pattern has validated it
+		text = m[1] + strconv.FormatFloat(days*24, 'f', -1, 64) + "h" + m[3]
+	}
+	return time.ParseDuration(text)
+}
+
+// ParseTime parses an RFC 3339 time. A space can replace the T, and the seconds or the time of day can be omitted.
+// Without a time zone, the time is local.
+func ParseTime(text string) (time.Time, error) {
+	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04Z07:00", "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateOnly} {
+		if t, err := time.ParseInLocation(layout, strings.Replace(text, " ", "T", 1), time.Local); err == nil {
+			return t, nil
+		}
+	}
+	return time.Time{}, fmt.Errorf("invalid time %q", text)
+}
