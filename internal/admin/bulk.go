@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -35,6 +36,8 @@ type bulkAPI struct {
 	requestMax int
 	running    context.Context // ends when the node stops
 	stop       context.CancelFunc
+
+	subscribers subscribers
 
 	mu       sync.Mutex
 	reserved int // bytes of the budget
@@ -123,7 +126,11 @@ func (b *bulkAPI) tryReserve(n int) bool {
 
 func (a *Admin) describeTarget(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
 	front.Agreed(r.Context(), c.Cluster()) // without a quorum, the last known metadata is used
-	t, err := c.bulkTargetOrExchange(r, v, c.bulkTarget)
+	op := auth.Op(cmp.Or(r.URL.Query().Get("operation"), string(auth.Read)))
+	if op != auth.Read && op != auth.Write {
+		return nil, core.Fail("find queue or topic", core.Invalid, "invalid operation %q (use read or write)", op)
+	}
+	t, err := c.bulkTargetOrExchange(r, v, op, c.bulkTarget)
 	if err != nil {
 		return nil, err
 	}
@@ -132,23 +139,24 @@ func (a *Admin) describeTarget(c *side, v *monitor.Viewer, r *http.Request) (any
 }
 
 // bulkTargetOrExchange returns the exchange in the request's parameters, or else the result of find.
-func (s *side) bulkTargetOrExchange(r *http.Request, v *monitor.Viewer,
-	find func(*http.Request, *monitor.Viewer) (*bulk.Target, error)) (*bulk.Target, error) {
+func (s *side) bulkTargetOrExchange(r *http.Request, v *monitor.Viewer, op auth.Op,
+	find func(*http.Request, *monitor.Viewer, auth.Op) (*bulk.Target, error)) (*bulk.Target, error) {
 	q := r.URL.Query()
 	if !q.Has("exchange") {
-		return find(r, v)
+		return find(r, v, op)
 	}
 	t := &bulk.Target{Protocol: "amqp", Kind: bulk.Exchange, VHost: cmp.Or(q.Get("vhost"), "/"), Name: q.Get("exchange")}
 	if !v.Sees(t.Protocol, t.VHost, t.Name) {
+		if d := s.visibilityDenial(v, op, t.Protocol, t.VHost, t.Name); d != nil {
+			return nil, d
+		}
 		return nil, &core.Error{Op: "find exchange", Name: t.Name, Kind: core.NotExist}
 	}
 	return t, nil
 }
 
 func (a *Admin) produce(c *side, v *monitor.Viewer, w http.ResponseWriter, r *http.Request) error {
-	t, err := c.bulkTargetOrExchange(r, v, func(r *http.Request, v *monitor.Viewer) (*bulk.Target, error) {
-		return c.authorizedTarget(r, v, auth.Write)
-	})
+	t, err := c.bulkTargetOrExchange(r, v, auth.Write, c.authorizedTarget)
 	if err != nil {
 		return err
 	}
@@ -164,6 +172,9 @@ func (a *Admin) produce(c *side, v *monitor.Viewer, w http.ResponseWriter, r *ht
 		return core.Fail("produce", core.Invalid, "sticky must be a non-negative 32-bit integer")
 	}
 	t.Sticky = int(sticky)
+	if err := c.survey.CheckAvailable(t); err != nil { // unlike a basic.nack, this shows that nothing was stored
+		return err
+	}
 	release, err := a.bulk.reserve(r.Context(), int(r.ContentLength))
 	if err != nil {
 		return err
@@ -201,7 +212,7 @@ func (a *Admin) seek(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
 	}
 	t, err := c.authorizedTarget(r, v, auth.Read)
 	if err == nil && req.Group != "" {
-		err = c.authorizeGroup(r, v, t, req.Group)
+		err = a.authorizeGroup(c, r, v, t, req.Group)
 	}
 	if err != nil {
 		return nil, err
@@ -216,7 +227,7 @@ func (a *Admin) commit(c *side, v *monitor.Viewer, r *http.Request) (any, error)
 	}
 	t, err := c.authorizedTarget(r, v, auth.Read)
 	if err == nil {
-		err = c.authorizeGroup(r, v, t, req.Group)
+		err = a.authorizeGroup(c, r, v, t, req.Group)
 	}
 	if err != nil {
 		return nil, err
@@ -230,6 +241,9 @@ func (a *Admin) fetch(c *side, v *monitor.Viewer, w http.ResponseWriter, r *http
 		return err
 	}
 	t, err := c.authorizedTarget(r, v, auth.Read)
+	if err == nil && req.Group != "" {
+		err = a.authorizeGroup(c, r, v, t, req.Group)
+	}
 	if err != nil {
 		return err
 	}
@@ -256,6 +270,11 @@ func (a *Admin) fetch(c *side, v *monitor.Viewer, w http.ResponseWriter, r *http
 	header, err := fetcher.Encode(batch)
 	if err != nil {
 		return err
+	}
+	if batch.Count == 0 && slices.ContainsFunc(header.Cursors, func(c bulk.Cursor) bool { return c.Error != "" }) {
+		if _, err := c.bulkTarget(r, v, auth.Read); core.KindOf(err) == core.NotExist {
+			return err // it was deleted during the read
+		}
 	}
 	_ = writeFrame(w, header, batch) // fails only if the client is gone
 	return nil

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"context"
 	"math"
+	"net"
 	"net/http"
 	"strconv"
 	"time"
@@ -42,6 +43,7 @@ func (a *Admin) subscribe(c *side, v *monitor.Viewer, w http.ResponseWriter, r *
 	// Neither a stopping node nor a loss of access waits for the client's next step.
 	authorized, revoke := context.WithCancelCause(a.bulk.running)
 	defer revoke(nil)
+	defer a.bulk.subscribers.add(sub, revoke)()
 	go a.watchAccess(r.Clone(authorized), revoke)
 	defer interruptReads(authorized, w)()
 	lines := bufio.NewScanner(r.Body)
@@ -124,7 +126,11 @@ func (a *Admin) openSubscription(c *side, v *monitor.Viewer, r *http.Request) (b
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), answerMax)
 	defer cancel()
-	return subscriber.Subscribe(ctx, bulk.Caller{Principal: v.Principal, Client: auth.InfoOf(r)}, t, o)
+	client := auth.InfoOf(r)
+	if local, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr); ok {
+		client.Local = local
+	}
+	return subscriber.Subscribe(ctx, bulk.Caller{Principal: v.Principal, Client: client}, t, o)
 }
 
 // serveStep responds to one line of the request body, and reports whether the subscription continues.
@@ -152,5 +158,11 @@ func (a *Admin) step(r *http.Request, sub bulk.Subscription, line []byte, batch 
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), answerMax)
 	defer cancel()
-	return sub.Step(ctx, step, batch)
+	header, err := sub.Step(ctx, step, batch)
+	if err != nil { // if the user or the queue was deleted during the step, that is the better explanation
+		if cause := a.reauthorize(r); core.KindOf(cause) == core.Denied || core.KindOf(cause) == core.NotExist {
+			err = cause
+		}
+	}
+	return header, err
 }

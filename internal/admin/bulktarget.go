@@ -16,8 +16,8 @@ import (
 )
 
 // bulkTarget returns the queue or topic that the parameters name, protocol and vhost select. The protocol can be
-// omitted if the name is unique.
-func (s *side) bulkTarget(r *http.Request, v *monitor.Viewer) (*bulk.Target, error) {
+// omitted if the name is unique. The operation only selects the remedy in an error; see authorizedTarget.
+func (s *side) bulkTarget(r *http.Request, v *monitor.Viewer, op auth.Op) (*bulk.Target, error) {
 	q := r.URL.Query()
 	name, protocols := q.Get("name"), interop.Names()
 	if p := q.Get("protocol"); p != "" {
@@ -35,7 +35,7 @@ func (s *side) bulkTarget(r *http.Request, v *monitor.Viewer) (*bulk.Target, err
 	}
 	switch len(found) {
 	case 0:
-		return nil, &core.Error{Op: "find queue or topic", Name: name, Kind: core.NotExist}
+		return nil, s.targetNotFound(r, v, op, protocols)
 	case 1:
 		return found[0], nil
 	}
@@ -107,7 +107,7 @@ func sharedName(view *sharing.View, partition int) string {
 
 // authorizedTarget is bulkTarget for a caller who must be allowed to perform op.
 func (s *side) authorizedTarget(r *http.Request, v *monitor.Viewer, op auth.Op) (*bulk.Target, error) {
-	t, err := s.bulkTarget(r, v)
+	t, err := s.bulkTarget(r, v, op)
 	if err != nil {
 		return nil, err
 	}
@@ -121,9 +121,16 @@ func (s *side) authorizedTarget(r *http.Request, v *monitor.Viewer, op auth.Op) 
 }
 
 // authorizeGroup checks that the caller may read t as a consumer group.
-func (s *side) authorizeGroup(r *http.Request, v *monitor.Viewer, t *bulk.Target, group string) error {
+func (a *Admin) authorizeGroup(c *side, r *http.Request, v *monitor.Viewer, t *bulk.Target, group string) error {
 	if t.Kind != bulk.Topic || group == "" {
 		return core.Fail("consume as group", core.Invalid, "a group name and a Kafka or RocketMQ topic are required")
 	}
-	return s.allows(r, v, auth.Need{Resource: auth.Resource{Type: auth.Group, Name: group}, Op: auth.Read})
+	if err := c.allows(r, v, auth.Need{Resource: auth.Resource{Type: auth.Group, Name: group}, Op: auth.Read}); err != nil {
+		return err
+	}
+	p, err := a.bulk.protocol(t)
+	if checker, ok := p.(bulk.GroupChecker); ok {
+		return checker.CheckGroup(group)
+	}
+	return err
 }

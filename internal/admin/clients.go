@@ -16,6 +16,11 @@ import (
 // Roster is where the node's listeners tell of their clients.
 func (a *Admin) Roster() *front.Roster { return a.roster }
 
+// localClients returns this node's connections and the subscriptions of trine consume.
+func (a *Admin) localClients() []front.Client {
+	return append(a.roster.Clients(), a.bulk.subscribers.clients()...)
+}
+
 func (a *Admin) clients(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
 	all, err := c.survey.Clients(r.Context())
 	if err != nil {
@@ -67,7 +72,7 @@ func (a *Admin) end(c *side, r *http.Request, one *monitor.Client, reason string
 
 func (a *Admin) endHere(q url.Values) error {
 	id, err := strconv.ParseUint(q.Get("id"), 10, 64)
-	if err != nil || !a.roster.End(id, q.Get("reason")) {
+	if err != nil || !a.roster.End(id, q.Get("reason")) && !a.bulk.subscribers.end(id, q.Get("reason")) {
 		return &core.Error{Op: "close connection", Name: q.Get("id"), Kind: core.NotExist}
 	}
 	return nil

@@ -89,6 +89,62 @@ func TestClosedPipeReportsTheRemovedMessages(t *testing.T) {
 	eventually(t, "the other messages remain", func() bool { return run(t, "", "consume closed-pipe --peek") == numbers(removed, total) })
 }
 
+func TestClosedPipeDoesNotCountTowardTheDeliveryLimit(t *testing.T) {
+	t.Parallel()
+	all := numbers(0, 50)
+	run(t, "", "queue create limited --type quorum --argument x-delivery-limit=0")
+	run(t, all, "produce limited")
+	for _, host := range cluster.Hosts { // the leader's node and the others
+		p, out := startPiped(t, "consume limited --http "+host)
+		_, err := io.ReadFull(out, make([]byte, 1))
+		must(t, errors.Join(err, out.Close(), p.Wait()))
+		contains(t, p.log.String(), "will return to", "--peek")
+	}
+	if got := run(t, "", "consume limited"); got != all {
+		t.Errorf("%d messages were dropped", missing(got, all))
+	}
+}
+
+func TestFollowEndsWithTheCause(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ create, flags, cause, want string }{
+		"ended-closed":   {"queue create", "", "client close ADDRESS --reason maintenance --yes", "subscription ended: maintenance"},
+		"ended-user":     {"queue create", "", "user delete ended-user --yes", "invalid username or password"},
+		"ended-topic":    {"topic create", "", "topic delete ended-topic --yes", `"ended-topic": not found`},
+		"ended-disabled": {"topic create --protocol rocketmq", "-g off", "group alter off --setting consumeEnable=false", "consumeEnable"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			run(t, "", c.create+" "+name)
+			run(t, "", "user create "+name+" --password secret --tags administrator --grant /")
+			run(t, "", "acl allow "+name+" --consumer --topic "+name+" --group off")
+			if c.flags != "" {
+				run(t, "", "group create off")
+			}
+			run(t, "a\n", "produce "+name)
+			p := command(t, fmt.Sprintf("consume %[1]s --follow --user %[1]s:secret %[2]s", name, c.flags))
+			must(t, p.Start())
+			eventually(t, "the message is printed", func() bool { return p.out.String() != "" })
+			if strings.Contains(c.cause, "ADDRESS") {
+				row := regexp.MustCompile(`amqp +(\S+) .*trine consume`)
+				eventually(t, "the subscription is listed", func() bool {
+					match := row.FindStringSubmatch(run(t, "", "client list "+name))
+					if match != nil {
+						c.cause = strings.Replace(c.cause, "ADDRESS", match[1], 1)
+					}
+					return match != nil
+				})
+				contains(t, run(t, "", "queue describe "+name), "trine-consume on node")
+			}
+			run(t, "", c.cause)
+			if err := p.Wait(); err == nil || strings.Contains(p.log.String(), "no such stream") {
+				t.Errorf("got %v and %q", err, &p.log)
+			}
+			contains(t, p.log.String(), c.want)
+		})
+	}
+}
+
 func TestFollowAcknowledgesWhatItPrintedOnInterrupt(t *testing.T) {
 	t.Parallel()
 	for kind, source := range sources {
@@ -203,6 +259,40 @@ func startProducer(t *testing.T, queue, flags string) (*process, io.WriteCloser)
 	return p, in
 }
 
+// prepareSingleReplicas creates a queue on node 1, and a topic with one partition and one message on each node.
+func prepareSingleReplicas(t *testing.T) {
+	run(t, "", "queue create single-queue --http "+cluster.Hosts[0])
+	run(t, "", "topic create single-topic --partitions 3 --replicas 1")
+	for i := range 3 {
+		must(t, cluster.Move(fmt.Sprintf("kafka/single-topic/%d", i), i+1))
+		run(t, numbers(i, i+1), fmt.Sprintf("produce single-topic --partition %d", i))
+	}
+}
+
+// checkSingleReplicas uses the objects of prepareSingleReplicas while node 1 is down. Call the result after its restart.
+func checkSingleReplicas(t *testing.T) (checkRecovery func()) {
+	impatient := command(t, "consume single-topic --retry-timeout 1s")
+	if err := impatient.Run(); err == nil || missing(impatient.out.String(), numbers(1, 3)) > 0 {
+		t.Errorf("got %v and %q, want an error and the messages of the available partitions", err, &impatient.out)
+	}
+	contains(t, impatient.log.String(), "partition 0 is unavailable")
+
+	consumer, producer := command(t, "consume single-topic"), command(t, "produce single-queue")
+	producer.Stdin = strings.NewReader("late\n")
+	must(t, errors.Join(consumer.Start(), producer.Start()))
+	eventually(t, "both commands retry", func() bool {
+		return strings.Contains(consumer.log.String(), "retrying") && strings.Contains(producer.log.String(), "node 1, which is down")
+	})
+	return func() {
+		if err := errors.Join(consumer.Wait(), producer.Wait()); err != nil {
+			t.Fatalf("%v: %s%s", err, &consumer.log, &producer.log)
+		}
+		if got := consumer.out.String() + run(t, "", "consume single-queue"); missing(got, numbers(0, 3)+"late\n") > 0 {
+			t.Errorf("got only %q", got)
+		}
+	}
+}
+
 // This test is not parallel, so it runs alone.
 func TestCommandsSurviveTheLossOfTheirNode(t *testing.T) {
 	followers := map[string]*process{}
@@ -215,6 +305,7 @@ func TestCommandsSurviveTheLossOfTheirNode(t *testing.T) {
 		eventually(t, "the first messages are printed", func() bool { return missing(p.out.String(), numbers(0, 1000)) == 0 })
 		followers[name] = p
 	}
+	prepareSingleReplicas(t)
 	run(t, "", "queue create failover-produced --type quorum")
 	careful, carefulInput := startProducer(t, "failover-produced", "")
 	persistent, persistentInput := startProducer(t, "failover-produced", "--at-least-once")
@@ -244,8 +335,10 @@ func TestCommandsSurviveTheLossOfTheirNode(t *testing.T) {
 		eventually(t, name+" is printed completely", func() bool { return missing(p.out.String(), numbers(0, 2000)) == 0 })
 		must(t, p.Process.Signal(os.Interrupt))
 		must(t, p.Wait())
-		contains(t, p.log.String(), "retrying")
+		contains(t, p.log.String(), "retrying", "continuing on the node at")
 	}
+	checkRecovery := checkSingleReplicas(t)
 	cluster.Do(t, "start", 1)
+	checkRecovery()
 	cluster.Until(t, 1, cluster.Whole)
 }

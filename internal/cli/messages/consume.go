@@ -16,6 +16,7 @@ import (
 
 	"trine/internal/cli/term"
 	"trine/internal/core"
+	"trine/internal/front/auth"
 	"trine/internal/front/bulk"
 )
 
@@ -46,6 +47,7 @@ func Consume() *cobra.Command {
 		Long: "Print the messages that the queue or topic NAME currently contains, and exit. With --follow, wait for more.\n\n" +
 			"Messages of a queue are acknowledged, and thereby removed, after they have been written. Use --peek to keep them.\n" +
 			"If the next program in a pipe fails, the messages that it has already read are lost; write to a file to be safe.\n" +
+			"To move messages to another queue, use trine queue move instead of a pipe to trine produce.\n" +
 			"Reading a topic or a stream queue changes nothing, except that --group commits the group's offsets.\n" +
 			"The user needs the management tag.",
 		Example: "  trine consume clicks\n" +
@@ -67,7 +69,8 @@ func Consume() *cobra.Command {
 	f.IntSliceVarP(&c.seek.Partitions, "partition", "p", nil, "partitions to read, separated by commas (default: all)")
 	f.StringVarP(&c.offset, "offset", "o", "start", "position in each partition: start, end, an offset, -N for the last N offsets, "+
 		"or a range FROM:TO that excludes TO")
-	f.StringVar(&c.since, "since", "", "time of the first message, such as 2026-12-24T08:00:00Z, or an age, such as 15m")
+	f.StringVar(&c.since, "since", "", "time of the first message, such as 2026-12-24T08:00:00Z or the local time "+
+		"'2026-12-24 08:00', or an age, such as 15m or 2d")
 	f.StringVar(&c.until, "until", "", "time or age before which to stop")
 	f.StringVarP(&c.seek.Group, "group", "g", "", "consumer group whose offsets are resumed and committed; it must have no active members")
 	f.StringVar(&c.isolation, "isolation", "read_committed", "read_committed, or read_uncommitted to include open and aborted Kafka transactions")
@@ -79,7 +82,7 @@ func (c *consumer) run(cmd *cobra.Command, args []string) error {
 	if err := c.parseFlags(cmd); err != nil {
 		return err
 	}
-	if err := c.find("name", args[0]); err != nil {
+	if err := c.find("name", args[0], auth.Read); err != nil {
 		return err
 	}
 	if err := c.checkTargetFlags(cmd); err != nil {
@@ -89,6 +92,9 @@ func (c *consumer) run(cmd *cobra.Command, args []string) error {
 	c.partitioned, c.confirming = c.target.Kind == bulk.Topic, removes || c.seek.Group != ""
 	if err := c.open(); err != nil {
 		return err
+	}
+	if err := c.checkReader(); err != nil {
+		return c.refuseProducerPipe("Nothing was consumed.")
 	}
 	signal.Ignore(syscall.SIGPIPE)
 	var stop func()
@@ -109,6 +115,8 @@ func (c *consumer) exit(err error) error {
 	switch {
 	case errors.Is(err, errOutputClosed):
 		return nil
+	case errors.Is(err, errProducerPipe):
+		return c.refuseProducerPipe("The messages that trine produce has read were not consumed, but it may have stored copies of them.")
 	case c.aborted.Err() != nil:
 		return exitInterrupted
 	case err != nil && !errors.Is(err, context.Canceled):
@@ -117,6 +125,17 @@ func (c *consumer) exit(err error) error {
 		return exitInterrupted
 	}
 	return nil
+}
+
+// refuseProducerPipe returns the error for errProducerPipe, with the safe alternatives.
+func (c *consumer) refuseProducerPipe(outcome string) error {
+	alternatives := "  To move messages to another queue, use trine queue move.\n  To copy them, add --peek."
+	if c.seek.Group != "" {
+		alternatives = "  To copy the messages, omit --group."
+	}
+	return fmt.Errorf("%w, which would lose messages of %s if it failed. %s\n%s\n"+
+		"  To consume them, write them to a file, and then run trine produce with that file as standard input",
+		errProducerPipe, c.describe(), outcome, alternatives)
 }
 
 func (c *consumer) parseFlags(cmd *cobra.Command) (err error) {
@@ -212,18 +231,18 @@ func parsePosition(text string) (bulk.Position, bool) {
 	return bulk.Position{Offset: &offset}, err == nil
 }
 
-// parseTime parses an RFC 3339 time, an age, or milliseconds since 1970 as --format json prints them.
+// parseTime parses a time, an age, or milliseconds since 1970 as --format json prints them.
 func parseTime(flag, text string) (bulk.Position, error) {
 	const minMillis = 1_000_000_000_000 // smaller numbers are probably seconds
-	at, err := time.Parse(time.RFC3339, text)
-	if age, ageErr := time.ParseDuration(text); ageErr == nil && age >= 0 {
+	at, err := term.ParseTime(text)
+	if age, ageErr := term.ParseDuration(text); ageErr == nil && age >= 0 {
 		at, err = time.Now().Add(-age), nil
 	} else if ms, msErr := strconv.ParseInt(text, 10, 64); msErr == nil && ms >= minMillis {
 		at, err = time.UnixMilli(ms), nil
 	}
 	if err != nil {
-		return bulk.Position{}, fmt.Errorf("invalid --%s %q (expected a time such as 2026-12-24T08:00:00Z, an age such as 15m, "+
-			"or milliseconds since 1970)", flag, text)
+		return bulk.Position{}, fmt.Errorf("invalid --%s %q (expected a time such as 2026-12-24T08:00:00Z or '2026-12-24 08:00', "+
+			"an age such as 15m or 2d, or milliseconds since 1970)", flag, text)
 	}
 	stamp := core.Stamp(max(at.UnixMilli(), 0))
 	return bulk.Position{Time: &stamp}, nil

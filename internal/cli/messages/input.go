@@ -106,6 +106,7 @@ func readFile(name string, limit int) ([]byte, error) {
 			return nil, err
 		}
 		defer f.Close()
+		markProducerPipe(f)
 	}
 	return io.ReadAll(io.LimitReader(f, int64(limit)))
 }

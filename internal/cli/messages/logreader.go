@@ -19,6 +19,8 @@ import (
 
 const (
 	commitInterval = time.Second
+	// seekInterval is how often the reader tries again to find its position in unavailable partitions.
+	seekInterval = time.Second
 	// blockedAfter is how long an open transaction holds back --follow before a warning is printed.
 	blockedAfter = 5 * time.Second
 	// cursorsPerRequest keeps requests below the size limit of the HTTP API.
@@ -35,12 +37,21 @@ type logReader struct {
 	cursors []bulk.Cursor // after the printed messages
 	printed int
 
+	unpositioned int // partitions without a cursor, because they have been unavailable since the start
+	seekedAt     time.Time
+
 	confirmed   offsets // after the messages that count as written
 	committed   offsets
 	committedAt time.Time
 
-	failing map[core.StreamID]time.Time // since when a partition has been unreadable
+	failing map[core.StreamID]outage
 	blocked map[core.StreamID]blockage
+}
+
+// outage is the time since which a partition has been unreadable, and the latest reason.
+type outage struct {
+	since time.Time
+	err   error
 }
 
 // blockage is an open transaction that a reader has reached.
@@ -51,7 +62,8 @@ type blockage struct {
 }
 
 func (r *logReader) run() error {
-	r.failing, r.blocked = map[core.StreamID]time.Time{}, map[core.StreamID]blockage{}
+	r.failing, r.blocked = map[core.StreamID]outage{}, map[core.StreamID]blockage{}
+	r.seek.Partial = true
 	if err := r.addCursors(&r.seek); err != nil {
 		return err
 	}
@@ -77,8 +89,13 @@ func (r *logReader) addCursors(req *bulk.Seek) error {
 		return err
 	}
 	known := r.offsets()
+	r.unpositioned, r.seekedAt = 0, time.Now()
 	for _, c := range found {
 		if _, ok := known[c.Stream]; ok {
+			continue
+		}
+		if r.trackAvailability(&c); c.Error != "" {
+			r.unpositioned++
 			continue
 		}
 		if r.warnMoved(&c); r.follow {
@@ -109,9 +126,16 @@ func (r *logReader) confirm() {
 // read prints messages until the end, an interruption or an error.
 func (r *logReader) read() error {
 	for r.printed < r.count && r.interrupted.Err() == nil {
+		if err := r.retryUnavailable(); err != nil {
+			return cmp.Or(r.settleAndConfirm(), err)
+		}
 		active := r.activeCursors()
-		if len(active) == 0 {
+		if len(active) == 0 && r.unpositioned == 0 {
 			break
+		}
+		if len(active) == 0 {
+			sleep(r.interrupted, retryDelay)
+			continue
 		}
 		fetched, messages, err := r.fetch(active)
 		if r.interrupted.Err() != nil {
@@ -162,7 +186,7 @@ func (r *logReader) activeCursors() []bulk.Cursor {
 
 func (r *logReader) fetch(cursors []bulk.Cursor) (fetched *bulk.Fetched, messages []bulk.Message, err error) {
 	req := bulk.Fetch{Cursors: cursors, Max: min(r.count-r.printed, bulk.BatchMessages), Wait: r.follow,
-		Attributes: r.format == formatJSON, Uncommitted: r.seek.Uncommitted}
+		Attributes: r.format == formatJSON, Uncommitted: r.seek.Uncommitted, Group: r.seek.Group}
 	err = r.request(r.interrupted, "fetch", req, func(body io.Reader) (err error) {
 		fetched = &bulk.Fetched{}
 		messages, err = bulk.ReadFrame(body, fetched)
@@ -179,10 +203,7 @@ func (r *logReader) advance(fetched *bulk.Fetched, empty bool) error {
 	}
 	moved := false
 	for _, c := range fetched.Cursors {
-		if err := r.checkAvailable(&c); err != nil {
-			return err
-		}
-		if c.Error != "" {
+		if r.trackAvailability(&c); c.Error != "" {
 			continue
 		}
 		r.warnMoved(&c)
@@ -197,24 +218,41 @@ func (r *logReader) advance(fetched *bulk.Fetched, empty bool) error {
 	if empty && !moved && (len(r.failing) > 0 || !r.follow) {
 		sleep(r.interrupted, retryDelay)
 	}
-	if r.follow && len(r.seek.Partitions) == 0 && fetched.Partitions > len(r.cursors) {
+	if r.follow && len(r.seek.Partitions) == 0 && r.unpositioned == 0 && fetched.Partitions > len(r.cursors) {
 		return r.addCursors(&bulk.Seek{Uncommitted: r.seek.Uncommitted}) // new partitions are read from their start
 	}
 	return nil
 }
 
-// checkAvailable returns an error if a partition has been unreadable for longer than --retry-timeout.
-func (r *logReader) checkAvailable(c *bulk.Cursor) error {
-	since, failing := r.failing[c.Stream]
-	switch {
-	case c.Error == "":
+// trackAvailability records whether the partition of a cursor from a response is readable.
+func (r *logReader) trackAvailability(c *bulk.Cursor) {
+	if c.Error == "" {
 		delete(r.failing, c.Stream)
-	case !failing:
-		if r.failing[c.Stream] = time.Now(); len(r.failing) == 1 {
-			term.Warn("partition %d is unavailable: %s; retrying for up to %s", c.Partition, term.Text(c.Error), r.retryTimeout)
+		return
+	}
+	o, known := r.failing[c.Stream]
+	if o.err = fmt.Errorf("partition %d is unavailable: %s", c.Partition, term.Text(c.Error)); !known {
+		o.since = time.Now()
+	}
+	if len(r.failing) == 0 {
+		term.Warn("%v; retrying for up to %s", o.err, r.retryTimeout)
+	}
+	r.failing[c.Stream] = o
+}
+
+// retryUnavailable seeks again in the partitions that have no cursor yet. It returns an error if a partition has been
+// unreadable for longer than --retry-timeout, but without --follow only after all other partitions have been read.
+func (r *logReader) retryUnavailable() error {
+	if r.unpositioned > 0 && time.Since(r.seekedAt) >= seekInterval {
+		if err := r.addCursors(&r.seek); err != nil {
+			return err
 		}
-	case time.Since(since) >= r.retryTimeout:
-		return fmt.Errorf("partition %d is unavailable: %s", c.Partition, term.Text(c.Error))
+	}
+	readable := func(c bulk.Cursor) bool { return c.Offset < c.End && r.failing[c.Stream].err == nil }
+	for _, o := range r.failing {
+		if time.Since(o.since) >= r.retryTimeout && (r.follow || !slices.ContainsFunc(r.cursors, readable)) {
+			return o.err
+		}
 	}
 	return nil
 }

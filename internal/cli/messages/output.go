@@ -19,6 +19,10 @@ import (
 // errOutputClosed reports that the program that read standard output has exited.
 var errOutputClosed = errors.New("standard output was closed")
 
+// errProducerPipe reports that trine produce reads standard output. It reads far ahead of what it has stored, so
+// acknowledging what it has read would lose messages if it failed.
+var errProducerPipe = errors.New("standard output is a pipe to trine produce")
+
 // readerGrace is how long the reader of a pipe must keep running after its last read for that data to count as written.
 const readerGrace = 300 * time.Millisecond
 
@@ -52,6 +56,20 @@ func (o *output) open() error {
 }
 
 func (o *output) isPipe() bool { return o.mode&os.ModeNamedPipe != 0 }
+
+// checkReader waits briefly for the reader of a pipe to start, and returns errProducerPipe if it is trine produce.
+// One that starts later is detected by write.
+func (o *output) checkReader() error {
+	for end := time.Now().Add(producerWait); o.confirming && o.isPipe(); time.Sleep(10 * time.Millisecond) {
+		if isProducerPipe(o.file) {
+			return errProducerPipe
+		}
+		if !time.Now().Before(end) {
+			break
+		}
+	}
+	return nil
+}
 
 // write prints messages. If it succeeds, the messages of all earlier calls count as written.
 func (o *output) write(ctx context.Context, messages []bulk.Message) error {
@@ -88,10 +106,14 @@ func (o *output) write(ctx context.Context, messages []bulk.Message) error {
 // awaitDrained waits until the reader of a pipe has read everything.
 func (o *output) awaitDrained(ctx context.Context) error {
 	for delay := 100 * time.Microsecond; o.confirming && o.isPipe(); delay = min(2*delay, 20*time.Millisecond) {
-		if pipeClosed(o.file) {
+		unread := pipeUnread(o.file)
+		if isProducerPipe(o.file) { // checked after unread, because trine produce locks the pipe before it reads
+			return errProducerPipe
+		}
+		if pipeClosed(o.file) { // checked after the lock, which is released when the pipe is closed
 			return errOutputClosed
 		}
-		if pipeUnread(o.file) == 0 {
+		if unread == 0 {
 			break
 		}
 		if !sleep(ctx, delay) {

@@ -12,3 +12,10 @@ func pipeUnread(pipe *os.File) int {
 	}
 	return int(info.Size())
 }
+
+// Other systems do not support locks on pipes, so trine consume cannot detect that trine produce reads its output.
+const producerWait = 0
+
+func markProducerPipe(*os.File) {}
+
+func isProducerPipe(*os.File) bool { return false }

@@ -13,6 +13,7 @@ import (
 
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
+	"trine/internal/front/auth"
 	"trine/internal/front/bulk"
 	rocketmq "trine/internal/protocol/rocketmq/interop"
 )
@@ -68,6 +69,7 @@ func Produce() *cobra.Command {
 }
 
 func (c *produceCommand) run(cmd *cobra.Command, args []string) error {
+	markProducerPipe(os.Stdin)
 	parameter, name := "exchange", c.exchange
 	if c.files = args; !cmd.Flags().Changed("exchange") {
 		if len(args) == 0 {
@@ -78,7 +80,7 @@ func (c *produceCommand) run(cmd *cobra.Command, args []string) error {
 	if err := c.checkInputFlags(cmd); err != nil {
 		return err
 	}
-	if err := c.find(parameter, name); err != nil {
+	if err := c.find(parameter, name, auth.Write); err != nil {
 		return err
 	}
 	if err := c.checkTargetFlags(cmd); err != nil {

@@ -164,6 +164,9 @@ func (p *producer) send(interrupted, aborted context.Context, b *numberedBatch) 
 			uncertain[b.numbers[i]] = true
 		}
 		err := fmt.Errorf("%s: %s", p.input.place(b.numbers[result.Failed]), term.Text(result.Error))
+		if p.hasUnknownPartition(b, result.Failed) {
+			err = fmt.Errorf("%w; to ignore the partitions in the input, add --partition -1", err)
+		}
 		if !result.Retry || len(uncertain) > 0 && !p.atLeastOnce || !p.backOff(interrupted, err) {
 			p.unknown, p.firstFailed = len(uncertain), b.numbers[failed[0]]
 			p.acknowledgedLater = len(slices.DeleteFunc(acknowledged, func(n int) bool { return n < p.firstFailed }))
@@ -172,6 +175,12 @@ func (p *producer) send(interrupted, aborted context.Context, b *numberedBatch) 
 		b = b.subset(failed)
 		p.sticky++ // another partition may be available
 	}
+}
+
+// hasUnknownPartition reports whether the message at an index specifies a partition that the topic does not have.
+func (p *producer) hasUnknownPartition(b *numberedBatch, index int) bool {
+	all, _ := bulk.Decode(nil, b.Data) // Add encoded it
+	return p.target.Kind == bulk.Topic && all[index].Partition >= p.target.Partitions
 }
 
 // attempt sends a batch once. It expresses a failed request in the form of a node's response.

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"strconv"
 	"time"
 
@@ -77,7 +76,7 @@ func (r *queueReader) subscribe() error {
 			err = r.settle()
 		}
 		if err != nil {
-			return r.abandon(unconfirmed+len(messages), err)
+			return r.abandon(sub, unconfirmed+len(messages), err)
 		}
 		confirmed, unconfirmed = unconfirmed, len(messages)
 		if received += len(messages); received == header.Max {
@@ -112,14 +111,17 @@ func (r *queueReader) finish(sub *subscription, confirmed, unconfirmed int) erro
 		return err
 	}
 	r.acked += confirmed
-	return r.abandon(unconfirmed, outputErr)
+	return r.abandon(sub, unconfirmed, outputErr)
 }
 
-// abandon tells the user about messages that may have been printed but are not acknowledged, and returns err.
-func (r *queueReader) abandon(n int, err error) error {
+// abandon requeues n messages that may have been printed but are not acknowledged, tells the user, and returns err.
+func (r *queueReader) abandon(sub *subscription, n int, err error) error {
 	if n > 0 {
-		term.Warn("the output may be incomplete, so the last %s will return to %s; use --count to take an exact number",
-			countMessages(n), r.describe())
+		sub.end()
+	}
+	if n > 0 && !errors.Is(err, errProducerPipe) {
+		term.Warn("the output may be incomplete, so the last %s will return to %s; "+
+			"use --count to take an exact number, or --peek to take none", countMessages(n), r.describe())
 	}
 	if errors.Is(err, errOutputClosed) && r.acked > 0 {
 		term.Warn("the next program read %s before it exited; these were removed from %s, even if it did not process them",
@@ -134,7 +136,7 @@ type subscription struct {
 	ctx      context.Context
 	close    context.CancelFunc
 	body     *io.PipeReader
-	steps    *json.Encoder
+	steps    *io.PipeWriter
 	response io.Reader
 	started  bool // the node has responded to a step
 }
@@ -143,7 +145,7 @@ func (r *queueReader) newSubscription() *subscription {
 	body, steps := io.Pipe()
 	ctx, cancel := context.WithCancel(r.aborted)
 	context.AfterFunc(ctx, func() { steps.Close() })
-	return &subscription{reader: r, ctx: ctx, close: cancel, body: body, steps: json.NewEncoder(steps)}
+	return &subscription{reader: r, ctx: ctx, close: cancel, body: body, steps: steps}
 }
 
 func (s *subscription) open() error {
@@ -156,7 +158,7 @@ func (s *subscription) open() error {
 	if r.format == formatJSON {
 		q.Set("attributes", "1")
 	}
-	resp, err := r.Send(s.ctx, &http.Client{}, http.MethodPost, "bulk/subscribe", q, s.body)
+	resp, err := r.send(s.ctx, 0, "subscribe", q, s.body)
 	if err != nil {
 		return err
 	}
@@ -164,10 +166,17 @@ func (s *subscription) open() error {
 	return nil
 }
 
+// end closes the request body, and waits until the node has requeued the unacknowledged messages.
+func (s *subscription) end() {
+	defer time.AfterFunc(readTimeout, s.close).Stop()
+	s.steps.Close()
+	_, _ = io.Copy(io.Discard, s.response) // if this fails, the node requeues them later
+}
+
 // step sends a step and returns the response. The first step opens the subscription.
 func (s *subscription) step(step bulk.Step) (header bulk.Delivered, messages []bulk.Message, err error) {
 	watchdog := time.AfterFunc(readTimeout, s.close)
-	go s.steps.Encode(step) // ends when the node reads it or the subscription is closed
+	go json.NewEncoder(s.steps).Encode(step) // ends when the node reads it or the subscription is closed
 	if s.response == nil {
 		err = s.open()
 	}

@@ -22,6 +22,8 @@ import (
 
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
+	"trine/internal/core"
+	"trine/internal/front/auth"
 	"trine/internal/front/bulk"
 	"trine/internal/front/interop"
 )
@@ -48,6 +50,7 @@ type session struct {
 	retryTimeout    time.Duration
 
 	target       bulk.Target
+	node         string    // the address of the node that responded last
 	failingSince time.Time // zero unless the last request failed
 }
 
@@ -63,10 +66,11 @@ func (s *session) flags(cmd *cobra.Command) {
 	cmd.ValidArgsFunction = s.Complete(1, func() string { return "/api/trine/v1/objects" })
 }
 
-// find sets the target. The parameter is "name" for a queue or topic, or "exchange".
-func (s *session) find(parameter, name string) error {
-	q := url.Values{parameter: {name}, "protocol": {s.protocol}, "vhost": {s.vhost}}
+// find sets the target, on which the command will perform op. The parameter is "name" for a queue or topic, or "exchange".
+func (s *session) find(parameter, name string, op auth.Op) error {
+	q := url.Values{parameter: {name}, "protocol": {s.protocol}, "vhost": {s.vhost}, "operation": {string(op)}}
 	err := s.Call(http.MethodGet, "bulk/target", q, nil, &s.target)
+	s.node = s.At
 	var refusal *remote.Refusal
 	switch {
 	case !errors.As(err, &refusal):
@@ -78,15 +82,30 @@ func (s *session) find(parameter, name string) error {
 	case !strings.Contains(refusal.Reason, "queue or topic"):
 		return fmt.Errorf("the node at %s does not support this command; upgrade it", s.At)
 	}
-	filter := url.Values{}
+	_, hints, _ := strings.Cut(refusal.Reason, core.NotExist.String()+"; ")
+	err = s.notFound(name, op)
+	for hint := range strings.Lines(hints) {
+		err = fmt.Errorf("%w\n  %s", err, term.Text(strings.TrimSuffix(hint, "\n")))
+	}
+	return err
+}
+
+// notFound returns the error for a missing queue or topic, with what the user may have meant.
+func (s *session) notFound(name string, op auth.Op) error {
+	filter, vhost := url.Values{}, cmp.Or(s.vhost, "/")
 	if s.protocol != "" {
 		filter.Set("protocol", s.protocol)
 	}
 	names := s.Names("/api/trine/v1/objects?"+filter.Encode(), "")
-	if slices.Contains(names, name) {
-		return fmt.Errorf("queue or topic %q not found in virtual host %q; specify its virtual host with --vhost", name, cmp.Or(s.vhost, "/"))
+	switch {
+	case slices.Contains(names, name):
+		return fmt.Errorf("queue or topic %q not found in virtual host %q; specify its virtual host with --vhost", name, vhost)
+	case !slices.Contains(s.Names(remote.Rabbit("exchanges"), name), name):
+		return term.MissingName(fmt.Sprintf("queue or topic %q", name), name, names)
+	case op == auth.Write:
+		return fmt.Errorf("queue or topic %q not found; to publish to the exchange of that name, specify it with --exchange", name)
 	}
-	return term.MissingName(fmt.Sprintf("queue or topic %q", name), name, names)
+	return fmt.Errorf("queue or topic %q not found; an exchange has that name, so consume from a queue that is bound to it", name)
 }
 
 // query returns the parameters that select the target.
@@ -118,10 +137,29 @@ func rejectFlags(cmd *cobra.Command, situation string, names ...string) error {
 	return nil
 }
 
+// send sends a request to a bulk route, and tells the user if another node than before responds. Its errors omit the
+// advice about wrong addresses, because find has already reached a node.
+func (s *session) send(ctx context.Context, timeout time.Duration, route string, q url.Values, body io.Reader) (*http.Response, error) {
+	resp, err := s.Send(ctx, &http.Client{Timeout: timeout}, http.MethodPost, "bulk/"+route, q, body)
+	var transport *url.Error
+	switch {
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return nil, fmt.Errorf("cannot connect to %s: %w", s.At, syscall.ECONNREFUSED)
+	case errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET):
+		if errors.As(err, &transport) {
+			err = fmt.Errorf("lost the connection to the node at %s: %w", s.At, transport.Err)
+		}
+	case err == nil && s.At != s.node:
+		s.node = s.At
+		term.Warn("continuing on the node at %s", s.At)
+	}
+	return resp, err
+}
+
 // post sends a request, and passes the body of a successful response to read.
 func (s *session) post(ctx context.Context, route string, q url.Values, body []byte, timeout time.Duration,
 	read func(io.Reader) error) error {
-	resp, err := s.Send(ctx, &http.Client{Timeout: timeout}, http.MethodPost, "bulk/"+route, q, bytes.NewReader(body))
+	resp, err := s.send(ctx, timeout, route, q, bytes.NewReader(body))
 	if err != nil {
 		return err
 	}

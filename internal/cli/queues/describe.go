@@ -109,7 +109,9 @@ func (d *detail) print(w io.Writer, bound []binding) error {
 			t.Row("Bound to", fmt.Sprintf("exchange %s, key %s", term.Text(b.Source), term.Text(b.Key)))
 		}
 	}
+	listed := map[string]bool{}
 	for _, who := range d.Who {
+		listed[who.Tag] = true
 		text := fmt.Sprintf("%s from %s, prefetch %d", term.Text(who.Tag), term.Text(who.Channel.Connection), who.Prefetch)
 		for i := range d.is.Consuming {
 			if one := &d.is.Consuming[i]; one.Tag == who.Tag {
@@ -121,7 +123,12 @@ func (d *detail) print(w io.Writer, bound []binding) error {
 		}
 		t.Row("Consumer", text)
 	}
-	if len(d.Who) == 0 {
+	for _, one := range d.is.Consuming { // RabbitMQ's API omits consumers without a connection, such as trine consume
+		if !listed[one.Tag] {
+			t.Row("Consumer", fmt.Sprintf("%s on node %d, %s unacknowledged", term.Text(one.Tag), one.Node, term.Number(one.Unacked)))
+		}
+	}
+	if len(d.Who) == 0 && len(d.is.Consuming) == 0 {
 		t.Row("Consumer", "none")
 	}
 	return t.End("")

@@ -114,12 +114,12 @@ func (c *Client) Send(ctx context.Context, h *http.Client, method, path string, 
 	resp, err := h.Do(r)
 	if err != nil {
 		if errors.Is(err, syscall.ECONNREFUSED) && c.context != "" && c.context != LocalContext {
-			return nil, fmt.Errorf("cannot connect to %s of context %q: connection refused; to list the contexts, "+
-				"run trine context list", c.At, c.context)
+			return nil, fmt.Errorf("cannot connect to %s of context %q: %w; to list the contexts, "+
+				"run trine context list", c.At, c.context, syscall.ECONNREFUSED)
 		}
 		if errors.Is(err, syscall.ECONNREFUSED) {
-			return nil, fmt.Errorf("cannot connect to %s: connection refused; start a node with trine serve or trine dev, "+
-				"or specify another address with --http", c.At)
+			return nil, fmt.Errorf("cannot connect to %s: %w; start a node with trine serve or trine dev, "+
+				"or specify another address with --http", c.At, syscall.ECONNREFUSED)
 		}
 		if strings.Contains(err.Error(), "malformed HTTP") { // net/http has no type for this error
 			return nil, fmt.Errorf("%s is not Trine's HTTP port (default %s); specify that port with --http", c.At, defaultPort)

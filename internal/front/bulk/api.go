@@ -51,6 +51,7 @@ type Seek struct {
 	Until       *Position `json:"until,omitempty"` // exclusive; the current end, if nil
 	Group       string    `json:"group,omitempty"` // its committed offsets override From
 	Uncommitted bool      `json:"uncommitted,omitempty"`
+	Partial     bool      `json:"partial,omitempty"` // an unavailable partition gets a cursor with only an Error
 }
 
 // Cursor is a reader's position in one partition. It is valid on every node.
@@ -74,6 +75,7 @@ type Fetch struct {
 	Wait        bool     `json:"wait,omitempty"`       // wait for up to a second for new messages
 	Attributes  bool     `json:"attributes,omitempty"` // include headers and properties
 	Uncommitted bool     `json:"uncommitted,omitempty"`
+	Group       string   `json:"group,omitempty"` // fail if this group may no longer consume
 }
 
 // Fetched is the frame header of the response to a Fetch.

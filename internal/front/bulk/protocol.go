@@ -27,6 +27,12 @@ type Protocol interface {
 	Present(t *Target, h *record.Header, r *core.Record, m *Message, a *Attributes)
 }
 
+// GroupChecker is a Protocol that restricts consumer groups beyond the access rules.
+type GroupChecker interface {
+	// CheckGroup returns an error if the protocol's clients could not consume as the group.
+	CheckGroup(name string) error
+}
+
 // Subscriber is a Protocol that has queues.
 type Subscriber interface {
 	Subscribe(ctx context.Context, by Caller, t *Target, o SubscribeOptions) (Subscription, error)
@@ -39,11 +45,13 @@ type SubscribeOptions struct {
 	Attributes bool // include headers and properties
 }
 
-// Subscription is a consumer of a queue. It is not safe for concurrent use.
+// Subscription is a consumer of a queue. Only Client is safe for concurrent use.
 type Subscription interface {
 	// Step performs s and adds the received messages to b.
 	Step(ctx context.Context, s Step, b *Batch) (Delivered, error)
-	// Close requeues the unacknowledged messages.
+	// Client describes the subscription for the list of clients.
+	Client() front.Client
+	// Close requeues the unacknowledged messages without counting a delivery attempt.
 	Close()
 }
 

@@ -15,8 +15,8 @@ import (
 
 // Connected is the Source of the clients of all protocols: their sockets know them.
 type Connected struct {
-	Node   core.NodeID
-	Roster *front.Roster
+	Node core.NodeID
+	List func() []front.Client
 
 	mu     sync.Mutex
 	at     time.Time // of what follows
@@ -42,7 +42,7 @@ func (c *Connected) Groups(context.Context) ([]Group, error) { return nil, nil }
 // Clients gives those that are connected to this node, with what they send and take.
 func (c *Connected) Clients(context.Context) ([]Client, error) {
 	all := []Client{}
-	here := c.Roster.Clients()
+	here := c.List()
 	rates := c.trace(here, time.Now())
 	for i := range here {
 		x := &here[i]

@@ -35,6 +35,18 @@ func (s *Survey) Locate(p sharing.Protocol, vhost, name string) *bulk.Target {
 		Internal: o.Internal}
 }
 
+// CheckAvailable returns an error if t is a queue or stream queue that is known to be unavailable.
+func (s *Survey) CheckAvailable(t *bulk.Target) error {
+	if t.Kind != bulk.Queue && t.Kind != bulk.Stream || s.checkReadable(t.Streams[0]) == nil {
+		return nil
+	}
+	detail := "too many of its replicas are offline"
+	if st := t.Streams[0]; len(st.Members) == 1 {
+		detail = fmt.Sprintf("its only replica is on node %d, which is down", st.Members[0].Node)
+	}
+	return &core.Error{Op: "access queue", Name: t.Name, Kind: core.Unavailable, Detail: detail + "; see trine status"}
+}
+
 // Seek returns the cursors at which a reader of t starts.
 func (s *Survey) Seek(ctx context.Context, t *bulk.Target, req *bulk.Seek) ([]bulk.Cursor, error) {
 	for _, p := range req.Partitions {
@@ -67,7 +79,9 @@ func (s *Survey) Seek(ctx context.Context, t *bulk.Target, req *bulk.Seek) ([]bu
 	})
 	var cursors []bulk.Cursor
 	for _, p := range partitions {
-		if p.err != nil {
+		if p.err != nil && req.Partial && bulk.Temporary(p.err) {
+			all[p.number] = bulk.Cursor{Partition: p.number, Stream: p.stream.ID, Error: httpjson.Message(p.err)}
+		} else if p.err != nil {
 			return nil, fmt.Errorf("partition %d: %w", p.number, p.err)
 		}
 		cursors = append(cursors, all[p.number])
@@ -224,7 +238,9 @@ func (f *Fetcher) Encode(b *bulk.Batch) (*bulk.Fetched, error) {
 		a, c := &f.answers[i], &f.request.Cursors[i]
 		outOfRange := core.KindOf(a.Err) == core.OutOfRange
 		if a.Err != nil && !outOfRange {
-			c.Error = httpjson.Message(a.Err)
+			if c.Error = httpjson.Message(a.Err); core.KindOf(a.Err) == core.NotExist {
+				c.Error = "it has been deleted, or is still being created"
+			}
 			continue
 		}
 		c.Stable, c.LogEnd = a.Stable, a.Committed

@@ -51,6 +51,16 @@ func OpenLocal(f *Front, who auth.Principal, vhost string, client front.Info) *L
 // Close puts in order what the connection leaves: what it holds goes back.
 func (d *LocalConn) Close() { d.wire.Close(d.c) }
 
+// Client describes the connection for the list of clients. It is safe for concurrent use.
+func (d *LocalConn) Client() front.Client {
+	info := d.wire.Info()
+	client := front.Client{ID: info.ID, Protocol: "amqp", Address: info.Remote.String(), Server: info.Local.String(), TLS: info.TLS != nil}
+	d.wire.Lock()
+	defer d.wire.Unlock()
+	d.c.(*conn).Tell(&client)
+	return client
+}
+
 // Call sends a method and waits for its answer. Where the broker closes the channel
 // or the connection the error is its *wire.Error.
 func (d *LocalConn) Call(ctx context.Context, m wire.Method) (wire.Method, error) {

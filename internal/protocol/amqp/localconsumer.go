@@ -33,6 +33,7 @@ type LocalConsumer struct {
 	bytes    int            // in pending
 	returned int
 	acked    int
+	closed   bool // the broker has closed the channel or the connection
 }
 
 // Consume starts a consumer for at most limit messages. With drain, the number of ready messages is another limit.
@@ -76,6 +77,26 @@ func (c *LocalConsumer) Ack(n int) error {
 	ack := wire.AppendMethod(nil, 1, &wire.BasicAck{DeliveryTag: uint64(c.acked), Multiple: true})
 	c.conn.wire.Feed(c.conn.c, append(frames, ack...))
 	return nil
+}
+
+// Release stops the consumer, and requeues its unacknowledged messages without counting a delivery attempt, so that
+// the delivery limit does not drop them. Closing the connection requeues them too, but counts an attempt.
+func (c *LocalConsumer) Release(ctx context.Context) {
+	if c.acked == c.Max || c.closed {
+		return
+	}
+	d, conn := c.conn, c.conn.c.(*conn)
+	d.wire.Feed(conn, wire.AppendMethod(nil, 1, &wire.BasicCancel{Tag: localTag, NoWait: true}))
+	if _ = c.Sync(ctx); c.closed { // Sync waits for the deliveries in transit
+		return
+	}
+	d.wire.Lock()
+	if ch := conn.channels[1]; ch != nil && conn.running() && !ch.closing && !ch.dead {
+		ch.unacked.Settle(0, true, ch.lastTag, func(m delivery) { ch.settleOne(m, core.Release) })
+		conn.endTurn()
+	}
+	d.wire.Unlock()
+	_ = c.Sync(ctx) // if it fails, the messages return later
 }
 
 // Sync waits until the queue has processed the acknowledgments, and updates Ready.
@@ -137,6 +158,7 @@ func (c *LocalConsumer) poll(ctx context.Context) error {
 func (c *LocalConsumer) next(ctx context.Context) (wire.Method, error) {
 	r, err := c.conn.await(ctx, nil)
 	if err != nil {
+		c.closed = c.closed || errors.As(err, new(*wire.Error))
 		return nil, err
 	}
 	switch m := r.method.(type) {

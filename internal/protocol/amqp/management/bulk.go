@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
+	"time"
 
 	"trine/internal/core"
 	"trine/internal/core/record"
+	"trine/internal/front"
 	"trine/internal/front/bulk"
 	"trine/internal/protocol/amqp"
 	"trine/internal/protocol/amqp/message"
@@ -92,9 +95,24 @@ type subscription struct {
 	conn       *amqp.LocalConn
 	consumer   *amqp.LocalConsumer
 	attributes bool
+	sent       atomic.Uint64 // bytes
 }
 
-func (s *subscription) Close() { s.conn.Close() }
+// releaseTimeout limits how long a subscription that ends waits for its queue.
+const releaseTimeout = 2 * time.Second
+
+func (s *subscription) Close() {
+	ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
+	defer cancel()
+	s.consumer.Release(ctx)
+	s.conn.Close()
+}
+
+func (s *subscription) Client() front.Client {
+	client := s.conn.Client()
+	client.Software, client.Sent = "trine consume", s.sent.Load()
+	return client
+}
 
 func (s *subscription) Step(ctx context.Context, step bulk.Step, b *bulk.Batch) (bulk.Delivered, error) {
 	var received []amqp.LocalMessage
@@ -115,5 +133,6 @@ func (s *subscription) Step(ctx context.Context, step bulk.Step, b *bulk.Batch) 
 		}
 		b.Add(&m)
 	}
+	s.sent.Add(uint64(len(b.Data)))
 	return bulk.Delivered{Max: s.consumer.Max, Ready: s.consumer.Ready}, consumerError(err)
 }
