@@ -54,6 +54,7 @@ func (t *tlsConfig) keyPair(log *slog.Logger) *tlsFiles[*tls.Certificate] {
 			pair, err := tls.X509KeyPair(content[0], content[1])
 			return &pair, err
 		})
+		t.pair.checkDates = checkChainDates
 	}
 	return t.pair
 }
@@ -61,7 +62,7 @@ func (t *tlsConfig) keyPair(log *slog.Logger) *tlsFiles[*tls.Certificate] {
 // caPool returns the CAs in the file that flag specifies. A renewed file must still keep the CAs of nodes and
 // clients apart.
 func (t *tlsConfig) caPool(flag, file string, log *slog.Logger) *tlsFiles[*x509.CertPool] {
-	return newTLSFiles(t, flag, []string{file}, log, func(content [][]byte) (*x509.CertPool, error) {
+	files := newTLSFiles(t, flag, []string{file}, log, func(content [][]byte) (*x509.CertPool, error) {
 		all, err := parseCertificates(content[0])
 		if err != nil {
 			return nil, err
@@ -72,6 +73,36 @@ func (t *tlsConfig) caPool(flag, file string, log *slog.Logger) *tlsFiles[*x509.
 		}
 		return pool, t.separate()
 	})
+	files.checkDates = checkCADates
+	return files
+}
+
+// checkDates returns an error if a certificate has expired or is not valid yet.
+func checkDates(c *x509.Certificate, now time.Time) error {
+	switch {
+	case now.Before(c.NotBefore):
+		return fmt.Errorf("certificate %q is not valid before %s", c.Subject, c.NotBefore.Format(time.RFC3339))
+	case now.After(c.NotAfter):
+		return fmt.Errorf("certificate %q expired at %s", c.Subject, c.NotAfter.Format(time.RFC3339))
+	}
+	return nil
+}
+
+// checkChainDates checks a certificate and its issuer. Peers may not need the rest of the chain, such as a
+// cross-signed root.
+func checkChainDates(chain []*x509.Certificate, now time.Time) error {
+	if err := checkDates(chain[0], now); err != nil || len(chain) == 1 {
+		return err
+	}
+	return checkDates(chain[1], now)
+}
+
+// checkCADates returns an error unless at least one of the CAs is valid.
+func checkCADates(all []*x509.Certificate, now time.Time) error {
+	if slices.ContainsFunc(all, func(c *x509.Certificate) bool { return checkDates(c, now) == nil }) {
+		return nil
+	}
+	return checkDates(all[0], now)
 }
 
 // certificates reads the certificates in the file that flag specifies.
@@ -123,6 +154,9 @@ type tlsFiles[T any] struct {
 	log     *slog.Logger
 	query   fileQuery[loadResult[T]]
 
+	checkDates func([]*x509.Certificate, time.Time) error // for the certificates in the first file
+	now        func() time.Time
+
 	mu      sync.Mutex // guards the fields below
 	value   T
 	content [][]byte // that value was parsed from; nil before the first load
@@ -136,7 +170,7 @@ type loadResult[T any] struct {
 }
 
 func newTLSFiles[T any](t *tlsConfig, subject string, names []string, log *slog.Logger, parse func([][]byte) (T, error)) *tlsFiles[T] {
-	f := &tlsFiles[T]{subject: subject, names: names, parse: parse, log: log}
+	f := &tlsFiles[T]{subject: subject, names: names, parse: parse, log: log, now: time.Now}
 	if t.loaded != nil {
 		*t.loaded = append(*t.loaded, f)
 	}
@@ -193,16 +227,36 @@ func (f *tlsFiles[T]) load() (value T, content [][]byte, err error) {
 	if i := slices.IndexFunc(content, truncatedPEM); i >= 0 && f.content != nil {
 		return value, nil, fmt.Errorf("read %s %q: the file ends in an incomplete PEM block", f.subject, f.names[i])
 	}
-	if value, err = f.parse(content); err != nil {
+	value, err = f.parse(content)
+	if err == nil && f.content != nil && f.checkValidity(f.content) == nil {
+		err = f.checkValidity(content) // the next poll tries again, so a certificate is loaded once it becomes valid
+	}
+	if err != nil {
 		err = fmt.Errorf("read %s %q: %w", f.subject, f.names[0], err)
 	}
 	return value, content, err
 }
 
+// checkValidity returns an error if the certificates in content cannot be used at this time.
+func (f *tlsFiles[T]) checkValidity(content [][]byte) error {
+	all, err := parseCertificates(content[0])
+	if err != nil {
+		return err
+	}
+	return f.checkDates(all, f.now())
+}
+
 // store puts a value into use. The caller holds f.mu.
 func (f *tlsFiles[T]) store(value T, content [][]byte) {
 	if f.content != nil && !slices.EqualFunc(content, f.content, bytes.Equal) {
-		f.log.Info("reloaded TLS certificate", "file", f.names[0])
+		attrs := []any{"file", f.names[0]}
+		if all, err := parseCertificates(content[0]); err == nil {
+			attrs = append(attrs, "subject", all[0].Subject.String(), "expires", all[0].NotAfter)
+		}
+		f.log.Info("reloaded TLS certificate", attrs...)
+		if err := f.checkValidity(content); err != nil {
+			f.log.Warn("TLS certificate is outside its validity period", "file", f.names[0], "err", err)
+		}
 	}
 	f.value, f.content, f.logged = value, content, ""
 }

@@ -140,3 +140,45 @@ func TestRenewedCAsApplyToClientsAndNodes(t *testing.T) {
 	overwrite(t, config.ClientsCA, nil)
 	expect("empty file", nextNodes, nextClients)
 }
+
+func TestValidCertificateIsReplacedOnlyByAValidOne(t *testing.T) {
+	ca, start := certtest.NewAuthority(t, "ca"), time.Now()
+	hour := func(n int) time.Time { return start.Add(time.Duration(n) * time.Hour) }
+	var config tlsConfig
+	config.Cert, config.Key = ca.SignBetween(hour(-1), hour(5), 1, pkix.Name{CommonName: "node"})
+	var log bytes.Buffer
+	logger, now := slog.New(slog.NewTextHandler(&log, nil)), start
+	pair, pool := config.keyPair(logger), config.caPool("--tls-ca", ca.File, logger)
+	pair.now = func() time.Time { return now }
+	renew := func(serial int64, from, until int, issuer ...byte) {
+		cert, key := ca.SignBetween(hour(from), hour(until), serial, pkix.Name{CommonName: "node"})
+		overwrite(t, config.Cert, append(mustRead(t, cert), issuer...))
+		overwrite(t, config.Key, mustRead(t, key))
+	}
+	expect := func(serial int64, logged string) {
+		t.Helper()
+		got := pair.refresh()
+		if got.err != nil || got.value.Leaf.SerialNumber.Int64() != serial || !strings.Contains(log.String(), logged) {
+			t.Fatalf("want certificate %d and %q in the log; got error %v and:\n%s", serial, logged, got.err, &log)
+		}
+		log.Reset()
+	}
+	expect(1, "")
+	renew(2, -2, -1)
+	expect(1, "expired at")
+	renew(3, 2, 6)
+	expect(1, "is not valid before")
+	now = hour(3)
+	expect(3, `subject="CN=node" expires=`)
+	renew(4, 0, 9, mustRead(t, ca.File)...)
+	expect(3, `CN=ca\" expired at`)
+	now = hour(7) // the current certificate has expired too
+	expect(4, "outside its validity period")
+
+	trusted := pool.refresh().value
+	expired, _ := ca.SignBetween(hour(-2), hour(-1), 5, pkix.Name{CommonName: "old"})
+	overwrite(t, ca.File, mustRead(t, expired))
+	if trusted == nil || pool.refresh().value != trusted {
+		t.Error("a file without a valid CA replaced the trusted CAs")
+	}
+}

@@ -55,12 +55,18 @@ func write(t *testing.T, file, kind string, der []byte) {
 // Sign issues a server and client certificate for 127.0.63.1 and the DNS names, and returns the paths of its PEM files.
 func (a *Authority) Sign(serial int64, name pkix.Name, dns ...string) (cert, key string) {
 	a.t.Helper()
+	return a.SignBetween(time.Now().Add(-time.Hour), time.Now().Add(time.Hour), serial, name, dns...)
+}
+
+// SignBetween is like Sign, with a validity period.
+func (a *Authority) SignBetween(from, until time.Time, serial int64, name pkix.Name, dns ...string) (cert, key string) {
+	a.t.Helper()
 	k, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		a.t.Fatal(err)
 	}
 	template := &x509.Certificate{SerialNumber: big.NewInt(serial), Subject: name, DNSNames: dns,
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
+		NotBefore: from, NotAfter: until,
 		IPAddresses: []net.IP{net.ParseIP("127.0.63.1")},
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}}
 	der, err := x509.CreateCertificate(rand.Reader, template, a.Cert, &k.PublicKey, a.key)
