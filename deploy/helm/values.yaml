@@ -182,6 +182,8 @@ ingress:
   annotations: {}
   # Name of a Secret with the certificate for the host name.
   tlsSecret: ""
+  # Allow an Ingress without tlsSecret, for example if a load balancer in front of it terminates TLS.
+  allowPlaintext: false
 
 networkPolicy:
   enabled: true

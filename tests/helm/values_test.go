@@ -73,7 +73,8 @@ func TestNullEqualsAnEmptyValue(t *testing.T) {
 	empty := regexp.MustCompile(`(?m): (""|\[\]|\{\})$`)
 	nulls := parseYAML(t, empty.ReplaceAll(readFile(t, chart+"/values.yaml"), []byte(":")))
 	enable := []string{"--set", "externalAccess.enabled=true,externalAccess.allowPlaintext=true,externalAccess.domain=a.invalid",
-		"--set", "ingress.enabled=true,ingress.hostname=a.invalid,metrics.enabled=true,metrics.podMonitor.enabled=true"}
+		"--set", "ingress.enabled=true,ingress.hostname=a.invalid,ingress.allowPlaintext=true",
+		"--set", "metrics.enabled=true,metrics.podMonitor.enabled=true"}
 	want, err := renderTree(map[string]any{}, enable...)
 	check(t, err)
 	if got, err := renderTree(nulls, enable...); err != nil || got != want {
@@ -112,7 +113,11 @@ func TestInvalidValuesAreRefused(t *testing.T) {
 		"metrics: {podMonitor: {x: 1}}":                            "'x' not allowed",
 		"replicaCount: 0":                                          "/replicaCount",
 		"persistence: {size: 20GB}":                                "/persistence/size",
-		"auth: {username: guest}":                                  "/auth/username",
+		"auth: {username: guest}":                                  "cannot be guest",
+		"replicaCount: 2":                                          "use 1, or at least 3",
+		"pdb: {maxUnavailable: 2}":                                 "less than half",
+		"resources: {limits: {memory: 2GB}}":                       "resources.limits.memory=2GB is not",
+		"ingress: {enabled: true, hostname: a.invalid}":            "set ingress.tlsSecret",
 		"tls: {enabled: true}":                                     "exactly one of",
 		"tls: {existingSecret: a}":                                 "require tls.enabled",
 		"zones: {enabled: true}":                                   "before 1.35",

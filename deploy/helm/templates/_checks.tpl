@@ -6,6 +6,12 @@
 {{- $monitor := or $v.metrics.podMonitor.enabled $v.metrics.serviceMonitor.enabled }}
 {{- $exposesPlaintext := or (not $tls.enabled) (and $tls.allowPlaintext (has "rocketmq" $external.protocols)) }}
 {{- $problems := dict
+  "auth.username cannot be guest, because guest can log in only from localhost: choose another name"
+    (eq $v.auth.username "guest")
+  "replicaCount=2 cannot tolerate a node failure: use 1, or at least 3"
+    (eq (int $v.replicaCount) 2)
+  "pdb.maxUnavailable would let Kubernetes evict a majority: it must be less than half of replicaCount"
+    (and $v.pdb.create (gt (int $v.pdb.maxUnavailable) (max 1 (div (sub $v.replicaCount 1) 2))))
   "set either auth.password or auth.existingPasswordSecret, not both"
     (and $v.auth.password $v.auth.existingPasswordSecret)
   "auth.existingSecretPasswordKey requires auth.existingPasswordSecret"
@@ -31,6 +37,8 @@
     (and $external.enabled $exposesPlaintext (not $external.allowPlaintext))
   "ingress.enabled requires ingress.hostname"
     (and $v.ingress.enabled (not $v.ingress.hostname))
+  "the ingress would accept passwords without TLS: set ingress.tlsSecret, or ingress.allowPlaintext if TLS ends elsewhere"
+    (and $v.ingress.enabled $v.ingress.hostname (not $v.ingress.tlsSecret) (not $v.ingress.allowPlaintext))
   "metrics.podMonitor and metrics.serviceMonitor require metrics.enabled"
     (and $monitor (not $v.metrics.enabled))
   "enable either metrics.podMonitor or metrics.serviceMonitor, not both"
@@ -44,6 +52,13 @@
 }}
 {{- range $message, $found := $problems }}
   {{- if $found }}{{ fail $message }}{{ end }}
+{{- end }}
+{{- range $kind := list "requests" "limits" }}
+  {{- range $name, $amount := get ($v.resources | default dict) $kind | default dict }}
+    {{- if not (regexMatch "^[+]?[0-9.]+([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$" (toString $amount)) }}
+      {{- fail (printf "resources.%s.%s=%v is not a Kubernetes quantity, such as 2Gi or 500m" $kind $name $amount) }}
+    {{- end }}
+  {{- end }}
 {{- end }}
 {{- range $v.extraEnvVars }}
   {{- if regexMatch "^TRINE_(NODE|CONFIG|(AMQP|ROCKETMQ)_SETTINGS)$" .name }}

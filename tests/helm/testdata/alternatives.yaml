@@ -14,3 +14,4 @@ externalAccess: {enabled: true, domain: mq.invalid, protocols: [rocketmq], allow
 networkPolicy: {enabled: false}
 metrics: {enabled: true, serviceMonitor: {enabled: true, interval: 1m, labels: {release: prometheus}}}
 serviceAccount: {create: false}
+ingress: {enabled: true, hostname: console.invalid, allowPlaintext: true}
