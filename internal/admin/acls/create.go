@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"regexp"
 	"slices"
+	"strings"
 
 	"trine/internal/core"
 	"trine/internal/front"
@@ -151,8 +153,35 @@ func (s *Selector) warnings(rules *auth.Snapshot) (all []string) {
 			all = append(all, fmt.Sprintf("user %q is an administrator, so access rules do not restrict it", user))
 		}
 	}
+	for _, r := range s.resources() {
+		if why := s.nameWarning(r); why != "" {
+			all = append(all, why)
+		}
+	}
 	if s.Effect == auth.Allow && s.Consumer && len(s.Groups) == 0 {
 		all = append(all, "no group is specified; most consumers also need access to their consumer group")
 	}
 	return all
+}
+
+// notInTopicName matches a character that neither Kafka nor RocketMQ allows in the name of a topic.
+var notInTopicName = regexp.MustCompile(`[^\w.%|$-]`)
+
+// nameWarning returns a warning if a name looks like a list or an unsupported pattern, or cannot match any topic.
+func (s *Selector) nameWarning(r resource) string {
+	name := r.pattern.Text
+	effect := fmt.Sprintf("the %s name %q is matched literally", r.kind.ACLName(), name)
+	illegal := notInTopicName.FindString(name)
+	if r.kind == auth.Queue && illegal != "" {
+		effect = fmt.Sprintf("the rule for topic %q has no effect, because a topic name cannot contain %q", name, illegal)
+	}
+	switch {
+	case !s.Literal && strings.Contains(name, ","):
+		return effect + "; specify each name separately"
+	case !s.Literal && strings.ContainsAny(name, "*?^["):
+		return effect + `; the only wildcard is a "*" at the end`
+	case r.kind == auth.Queue && illegal != "":
+		return effect
+	}
+	return ""
 }
