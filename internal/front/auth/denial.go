@@ -26,6 +26,16 @@ type Denial struct {
 	// Set instead of Need and rules if an HTTP request requires a tag.
 	tag       string
 	otherTags []string
+
+	routingKey *string // set instead of rules if a token may use a topic exchange, but not with this key
+}
+
+// MissingRoutingKey returns the denial of a routing key on a topic exchange, or nil if p has no token.
+func MissingRoutingKey(p Principal, n Need, key string) error {
+	if p.Token == nil {
+		return nil
+	}
+	return &Denial{Who: p, Need: n, Decision: Decision{Why: NothingSaid}, routingKey: new(strings.Clone(key))}
 }
 
 // Denial returns why p may not do something, or nil if it may.
@@ -68,19 +78,36 @@ func (d *Denial) Reason() string {
 	if d.Who.User != "" {
 		who = fmt.Sprintf("user %q", d.Who.User)
 	}
+	if d.tag != "" && d.Who.Token != nil {
+		return fmt.Sprintf("%s requires %s: the token lacks the scope %stag:%s", who, tagsAtLeast[d.tag], d.Who.Token.Prefix, d.tag)
+	}
 	if d.tag != "" {
 		return who + " requires " + tagsAtLeast[d.tag]
 	}
 	text := who + " may not " + d.Need.String()
+	if d.routingKey != nil {
+		text += fmt.Sprintf(" with routing key %q", *d.routingKey)
+	}
 	switch {
 	case d.Why != NothingSaid:
 		return text + ": " + string(d.Why)
 	case d.Need.Op == Admin:
 		return text + ": authenticate as an administrator"
 	case d.Who.Token != nil && d.Need.Resource.Tenant != "":
-		return fmt.Sprintf("%s: the token lacks the scope %s", text, d.scope())
+		return fmt.Sprintf("%s: the token lacks the scope %s%s%s", text, d.Who.Token.Prefix, d.scope(), d.Need.caveat())
 	}
-	return text
+	return text + d.Need.caveat()
+}
+
+// caveat returns a remark if the permission that satisfies n allows more than the client has requested.
+func (n Need) caveat() string {
+	switch r := n.Resource; {
+	case r.Type == Exchange && r.Name == "amq.default" && n.Op == Write:
+		return " (this permission allows publishing to every queue in the virtual host)"
+	case r.isGeneratedQueue():
+		return " (the name is generated, so the permission must cover every generated name)"
+	}
+	return ""
 }
 
 // String returns a verb and its object, such as `read group "billing"`.
@@ -121,7 +148,14 @@ func (d *Denial) scope() string {
 	if r.Type == Tenant {
 		return "read:" + escape(r.Tenant) + "/NAME or another one for this virtual host"
 	}
-	return permissionName(d.Need.Op) + ":" + escape(r.Tenant) + "/" + escape(r.Name)
+	name := escape(r.Name)
+	switch {
+	case d.routingKey != nil:
+		name += "/" + escape(*d.routingKey)
+	case r.isGeneratedQueue():
+		name = generatedQueuePrefix + "*"
+	}
+	return permissionName(d.Need.Op) + ":" + escape(r.Tenant) + "/" + name
 }
 
 // Refusal returns the denial as a refusal of a request.
@@ -129,7 +163,7 @@ func (d *Denial) Refusal(request string) front.Refusal {
 	return front.Refusal{User: d.Who.User, Asked: request, Text: d.Reason(), Remedy: d.Remedy()}
 }
 
-// Remedy returns how to allow exactly the denied operation. Its command is empty if no command can do that.
+// Remedy returns how to allow the denied operation. Its command is empty if no command can do that.
 func (d *Denial) Remedy() *front.Remedy {
 	r := d.Need.Resource
 	remedy := &front.Remedy{}
@@ -150,12 +184,16 @@ func (d *Denial) Remedy() *front.Remedy {
 // generatedQueuePrefix starts the names that the broker generates for AMQP queues, which differ each time.
 const generatedQueuePrefix = "amq.gen-"
 
+func (r Resource) isGeneratedQueue() bool {
+	return r.Type == Queue && r.Tenant != "" && strings.HasPrefix(r.Name, generatedQueuePrefix)
+}
+
 func (d *Denial) grantCommand() commandLine {
 	r := d.Need.Resource
 	c := command("user grant", "--vhost", r.Tenant, "--add")
 	if r.Type != Tenant {
 		pattern := "^" + regexp.QuoteMeta(r.Name) + "$"
-		if r.Type == Queue && strings.HasPrefix(r.Name, generatedQueuePrefix) {
+		if r.isGeneratedQueue() {
 			pattern = "^" + regexp.QuoteMeta(generatedQueuePrefix)
 		}
 		c = append(c, "--"+permissionName(d.Need.Op), pattern)

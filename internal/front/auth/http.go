@@ -39,7 +39,7 @@ func Remembered(r *http.Request, e *front.Events) *http.Request {
 // Refused remembers why a request was refused to a user, where Remembered gave it.
 func Refused(r *http.Request, user, why string) {
 	if e, ok := r.Context().Value(eventsKey{}).(*front.Events); ok {
-		e.Refuse(front.Event{Protocol: HTTPName, Client: r.RemoteAddr, User: user, Asked: r.Method + " " + r.URL.Path, Text: why})
+		e.Refuse(front.Event{Protocol: HTTPName, Client: r.RemoteAddr, User: user, Asked: r.Method + " " + r.URL.EscapedPath(), Text: why})
 	}
 }
 

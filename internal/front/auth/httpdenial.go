@@ -42,7 +42,7 @@ func (d *Denial) ForHTTP() *Denial {
 func RecordDenial(r *http.Request, err error) {
 	if d := DenialIn(err); d != nil && !d.recorded {
 		d.recorded = true
-		RecordRefusal(r.Context(), r.RemoteAddr, d.ForHTTP().Refusal(r.Method+" "+r.URL.Path))
+		RecordRefusal(r.Context(), r.RemoteAddr, d.ForHTTP().Refusal(r.Method+" "+r.URL.EscapedPath()))
 	}
 }
 
@@ -50,5 +50,15 @@ func RecordDenial(r *http.Request, err error) {
 func RecordRefusal(ctx context.Context, client string, refusal front.Refusal) {
 	if events, ok := ctx.Value(eventsKey{}).(*front.Events); ok {
 		events.Refuse(refusal.Event(HTTPName, client))
+	}
+}
+
+// DenialHeader is the response header that names the scope that a token lacks, where the body must match RabbitMQ's.
+const DenialHeader = "X-Trine-Denial"
+
+// ExplainTokenDenial sets DenialHeader if err wraps the denial of a request with a token.
+func ExplainTokenDenial(h http.Header, err error) {
+	if d := DenialIn(err); d != nil && d.Who.Token != nil {
+		h.Set(DenialHeader, d.ForHTTP().Reason())
 	}
 }

@@ -202,7 +202,8 @@ func checkCommands(t *testing.T, p *provider.Provider, node string) {
 	large := p.Sign(map[string]any{"sub": "ci", "padding": strings.Repeat("x", 30_000)})
 	for _, step := range [][2]string{
 		{"$0 queue list --http $node --token-file $dir/token", "private"},
-		{"TRINE_TOKEN=$(cat $dir/token) $0 user list --http $node", "a token gets a tag from a scope"},
+		{"TRINE_TOKEN=$(cat $dir/token) $0 user list --http $node", "the token lacks the scope rabbitmq.tag:administrator"},
+		{"$0 queue create zz --http $node --token " + token(p, "ci", "tag:management", "read:*/*"), "scope rabbitmq.configure:%2F/zz"},
 		{"$0 queue list --http $node --token " + p.Sign(map[string]any{"sub": "ci", "aud": "other"}), "audience"},
 		{"$0 queue list --http $node --token " + large, "the token is too large"},
 		{fmt.Sprintf("$0 context create ci --use --http http://$node:15672 --token-url %s --client-id ci <<<%s && SSL_CERT_FILE=%s $0 queue list",

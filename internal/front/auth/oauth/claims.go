@@ -1,6 +1,7 @@
 package oauth
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -40,7 +41,7 @@ func (v *Verifier) accept(c claims, now time.Time) (*Token, error) {
 	if !ok {
 		return nil, errors.New("token has no numeric exp claim")
 	}
-	t := &Token{Expires: expiry.Add(v.clockSkew), ClockSkew: v.clockSkew}
+	t := &Token{Expires: expiry.Add(v.clockSkew), ClockSkew: v.clockSkew, Prefix: v.scopePrefix()}
 	if t.Expired(now) {
 		return nil, fmt.Errorf("token expired at %s", expiry.Format(time.RFC3339))
 	}
@@ -76,6 +77,11 @@ func (v *Verifier) username(c claims) (string, error) {
 	return "", fmt.Errorf("token has no username in the claims %q", v.settings.UsernameClaims)
 }
 
+// scopePrefix returns the prefix of the scopes that apply. Without a resource server ID, the placeholder remains.
+func (v *Verifier) scopePrefix() string {
+	return strings.ReplaceAll(v.settings.ScopePrefix, idPlaceholder, cmp.Or(v.settings.ResourceServerID, idPlaceholder))
+}
+
 // scopes collects the scopes from all claims, expands aliases, and keeps those with the prefix. It removes the prefix.
 func (v *Verifier) scopes(c claims) []string {
 	id := v.settings.ResourceServerID
@@ -91,7 +97,7 @@ func (v *Verifier) scopes(c claims) []string {
 	for _, scope := range all { // the range does not include the appended scopes, so aliases are not recursive
 		all = append(all, v.aliases[scope]...)
 	}
-	prefix := strings.ReplaceAll(v.settings.ScopePrefix, idPlaceholder, id)
+	prefix := v.scopePrefix()
 	var scopes []string
 	for _, scope := range all {
 		if rest, ok := strings.CutPrefix(scope, prefix); ok {

@@ -14,6 +14,7 @@ type Token struct {
 	Expires   time.Time         `json:"expires"`             // when access ends: the exp claim plus ClockSkew
 	ClockSkew time.Duration     `json:"skew,omitempty"`      // the tolerance that Expires includes
 	Scopes    []string          `json:"scopes,omitempty"`    // after expanding aliases and removing the prefix
+	Prefix    string            `json:"prefix,omitempty"`    // that was removed from the scopes
 	Variables map[string]string `json:"variables,omitempty"` // the claims that the scopes refer to
 	Tags      []string          `json:"-"`                   // from the scopes of the form tag:NAME
 
@@ -76,7 +77,7 @@ func (t *Token) NominalExpiry() time.Time { return t.Expires.Add(-t.ClockSkew) }
 
 // WithoutScopes returns a token that has the same name and expiry, and grants nothing.
 func (t *Token) WithoutScopes() *Token {
-	return &Token{Name: t.Name, Expires: t.Expires, ClockSkew: t.ClockSkew}
+	return &Token{Name: t.Name, Expires: t.Expires, ClockSkew: t.ClockSkew, Prefix: t.Prefix}
 }
 
 // AllowsVHost reports whether a scope grants any permission in a virtual host.

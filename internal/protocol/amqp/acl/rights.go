@@ -94,8 +94,7 @@ func (r *Rights) MayFeed(x *topology.Exchange, name string, key *string) error {
 		return wire.Errorf(wire.AccessRefused, "write access to all topics in exchange '%s' in vhost '%s' refused "+
 			"for user '%s'", name, r.VHost, r.User)
 	case !t.MayWrite([]byte(*key)):
-		return wire.Errorf(wire.AccessRefused, "write access to topic '%s' in exchange '%s' in vhost '%s' refused "+
-			"for user '%s'", *key, name, r.VHost, r.User)
+		return r.noTopic(Write, name, *key)
 	}
 	return nil
 }
@@ -107,14 +106,17 @@ func (r *Rights) MayBind(x *topology.Exchange, key string) error {
 		return nil
 	}
 	if t := r.Gate.TopicOf(r.Principal, r.VHost, x.Name); t != nil && !t.MayRead(key) {
-		return r.noTopic(Read, x, key)
+		return r.noTopic(Read, x.Name, key)
 	}
 	return nil
 }
 
-func (r *Rights) noTopic(a Access, x *topology.Exchange, key string) error {
-	return wire.Errorf(wire.AccessRefused, "%s access to topic '%s' in exchange '%s' in vhost '%s' "+
-		"refused for user '%s'", accesses[a].name, key, x.Name, r.VHost, r.User)
+func (r *Rights) noTopic(a Access, exchange, key string) error {
+	refusal := wire.Errorf(wire.AccessRefused, "%s access to topic '%s' in exchange '%s' in vhost '%s' "+
+		"refused for user '%s'", accesses[a].name, key, exchange, r.VHost, r.User)
+	refusal.Cause = auth.MissingRoutingKey(r.Principal, auth.Need{Op: accesses[a].op,
+		Resource: auth.Resource{Type: auth.Exchange, Tenant: r.VHost, Name: exchange}}, key)
+	return refusal
 }
 
 // Writes are the exchanges that a channel is known to be allowed to write to.
@@ -157,7 +159,7 @@ func (w *Writes) MayKey(r *Rights, x *topology.Exchange, key []byte, f *wire.Fie
 		return nil
 	}
 	if !t.MayWrite(key) {
-		return r.noTopic(Write, x, string(key))
+		return r.noTopic(Write, x.Name, string(key))
 	}
 	if f.Flags&wire.HasHeaders == 0 {
 		return nil
@@ -168,7 +170,7 @@ func (w *Writes) MayKey(r *Rights, x *topology.Exchange, key []byte, f *wire.Fie
 	}
 	for _, key := range more {
 		if !t.MayWrite(key) {
-			return r.noTopic(Write, x, string(key))
+			return r.noTopic(Write, x.Name, string(key))
 		}
 	}
 	return nil

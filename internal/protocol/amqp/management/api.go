@@ -113,6 +113,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		answer(w, http.StatusOK, v)
 	case errors.As(err, &t):
+		auth.ExplainTokenDenial(w.Header(), err)
 		answer(w, t.Status, t.Body)
 	case errors.As(err, &m):
 		w.Header().Set("Location", m.to)
