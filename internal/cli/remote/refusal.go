@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"trine/internal/cli/term"
+	"trine/internal/front/auth"
 )
 
 // Refusal is an error response from a node.
@@ -29,6 +30,12 @@ func (r *Refusal) Error() string { return r.text }
 func NotFound(err error) bool {
 	var r *Refusal
 	return errors.As(err, &r) && r.Code == http.StatusNotFound
+}
+
+// Forbidden reports whether a node responded that the user lacks a permission.
+func Forbidden(err error) bool {
+	var r *Refusal
+	return errors.As(err, &r) && r.Code == http.StatusForbidden
 }
 
 // RefusedWith reports whether a node responded with the given reason.
@@ -66,6 +73,10 @@ var tokenReasons = map[string]string{
 func (c *Client) refusal(u *url.URL, resp *http.Response) error {
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<20))
 	reason := problem(body)
+	if isUnknownRoute(u, resp.StatusCode, reason) {
+		return &Refusal{resp.StatusCode, reason, fmt.Sprintf("the node at %s is too old for this command (it does not support %s %s); "+
+			"upgrade it, or specify a newer node with --http", c.At, resp.Request.Method, term.Text(u.Path))}
+	}
 	if reason == "" {
 		if u.Scheme == "http" && bytes.Contains(body, []byte("HTTP request to an HTTPS server")) {
 			return fmt.Errorf("the node at %s requires TLS; use --http https://%s", c.At, u.Host)
@@ -82,7 +93,7 @@ func (c *Client) refusal(u *url.URL, resp *http.Response) error {
 	}
 	text := cmp.Or(rabbitReasons[reason], reason)
 	if c.login != nil && c.login.usesToken() {
-		text = cmp.Or(tokenReasons[reason], text)
+		text = cmp.Or(resp.Header.Get(auth.DenialHeader), tokenReasons[reason], text)
 	}
 	if resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden {
 		text = strings.TrimSuffix(text, ".") + c.accessAdvice(text)
@@ -90,20 +101,29 @@ func (c *Client) refusal(u *url.URL, resp *http.Response) error {
 	return &Refusal{resp.StatusCode, reason, fmt.Sprintf("node at %s: %s", c.At, term.Text(text))}
 }
 
+// isUnknownRoute reports whether a node lacks a route of Trine's API. An unknown path falls through to RabbitMQ's API,
+// whose reason does not name an object.
+func isUnknownRoute(u *url.URL, status int, reason string) bool {
+	return strings.HasPrefix(u.Path, "/api/trine/") &&
+		(status == http.StatusMethodNotAllowed || status == http.StatusNotFound && reason == "Not Found")
+}
+
 // accessAdvice returns the remedy for a failed login or a denied request.
 func (c *Client) accessAdvice(text string) string {
 	needsTag := strings.HasSuffix(text, "administrator tag") || strings.Contains(text, "requires one of the tags")
 	switch {
-	case strings.Contains(text, "; to allow it: "):
+	case strings.Contains(text, "; to allow it: "), strings.Contains(text, "the token lacks the scope"):
 		return ""
 	case needsTag && c.login != nil && c.login.usesToken():
-		return "; a token gets a tag from a scope such as rabbitmq.tag:administrator"
+		return "; a token gets a tag from a scope such as rabbitmq.tag:NAME"
 	case needsTag:
 		return "; an administrator can set it with trine user set-tags"
 	case c.login == nil && c.skipped != "":
 		return fmt.Sprintf("; specify credentials with --user (context %q does not list this address)", c.skipped)
 	case c.login == nil:
 		return "; specify credentials with --user"
+	case c.login.User != "" && c.login.Password == "":
+		return fmt.Sprintf("; %s has no password (expected NAME:PASSWORD)", c.login.source)
 	case strings.HasPrefix(c.login.source, "--"):
 		return ""
 	}
