@@ -21,6 +21,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/shard"
 	"trine/internal/front"
+	"trine/internal/front/auth/oauth"
 	"trine/internal/journal"
 	"trine/internal/journal/vfs"
 	"trine/internal/node"
@@ -76,6 +77,10 @@ func serve(c config, read func() (config, error), release string) error {
 	l.manager.starting()
 	if c.alone() {
 		return l.ended(ctx, serveNames(ctx, &c, l), true)
+	}
+	// An invalid key file must be found before the node creates a cluster in its data directory.
+	if _, err := oauth.New(c.OAuth, slog.New(slog.DiscardHandler)); err != nil {
+		return l.ended(ctx, err, true)
 	}
 	running, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
