@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/front/interop"
 )
 
@@ -27,7 +28,11 @@ type Protocol struct {
 	// paths below /api/, and may be empty.
 	GroupsEndpoint, BrokersEndpoint string
 
-	// TagHeader is the header in which the console searches for a message's tag. It is empty if there are no tags.
+	// BrokerMode returns a broker's replication mode and the policy of its queues. It is nil for a protocol whose
+	// replication is not configured per broker.
+	BrokerMode func(c front.Cluster, broker string) (mode string, policy core.Policy)
+
+	// TagHeader is the header in which the console searches for a message's tag. It is empty for a protocol without tags.
 	TagHeader string
 }
 

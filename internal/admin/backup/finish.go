@@ -50,6 +50,8 @@ func (r *restoring) finish(ctx context.Context, c *archive.Contents) (*Restored,
 		return nil, err
 	}
 	r.notes(done)
+	_ = r.s.sync(ctx) // the restore has succeeded; at worst, the notes refer to the previous modes
+	done.Notes = append(done.Notes, r.modeNotes()...)
 	return done, nil
 }
 
@@ -62,7 +64,8 @@ func (r *restoring) changes(revision core.Revision) (cs []core.Change, notes []s
 		d.ids[st.ID] = st.id
 	}
 	docs := d.convert() // first: the others use what it finds
-	return slices.Concat(r.adopt(), docs, d.bindings(), d.pendingOffsets()), d.notes, d.exact
+	cs = slices.Concat(r.adopt(), docs, d.bindings(), d.pendingOffsets())
+	return cs, append(d.notes, r.shareNotes(cs)...), d.exact
 }
 
 // adopt gives the changes that put staged streams in the places of what has their names.

@@ -73,6 +73,15 @@ func nodes(b *httpapi.Broker) string {
 	return strings.Join(ids, ", ")
 }
 
+// warn prints why the brokers' queues are less safe than their modes suggest.
+func warn(brokers []httpapi.Broker) {
+	for _, b := range brokers {
+		for _, text := range b.Warnings {
+			term.Warn("%s: %s", b.Name, term.Text(text))
+		}
+	}
+}
+
 func (c *commands) list() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
@@ -98,6 +107,7 @@ func (c *commands) list() *cobra.Command {
 			for _, b := range all {
 				t.Row(b.Name, string(b.Mode), b.Replicas, yesNo(b.Flush), yesNo(b.Failover), nodes(&b), yesNo(b.Writable))
 			}
+			defer warn(all)
 			return t.End("No RocketMQ brokers.")
 		},
 	}
@@ -132,6 +142,7 @@ func (c *commands) describe() *cobra.Command {
 			t.Row("Nodes", nodes(b))
 			t.Row("Writable", yesNo(b.Writable))
 			t.SettingRows(b.Settings, true)
+			defer warn(found)
 			return t.End("")
 		},
 		ValidArgsFunction: c.complete(),
@@ -196,6 +207,8 @@ func (c *commands) alter() *cobra.Command {
 				}
 				fmt.Fprintf(cmd.OutOrStdout(), "Updated broker %q.\n", b.Name)
 			}
+			brokers, _ = c.find(names...) // the change has succeeded even if this fails
+			warn(brokers)
 			return nil
 		},
 		ValidArgsFunction: c.complete(),

@@ -13,6 +13,7 @@ import (
 	"trine/internal/cli/term"
 	"trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
+	"trine/internal/front/monitor"
 	kafkaapi "trine/internal/protocol/kafka/httpapi"
 	kafka "trine/internal/protocol/kafka/interop"
 	rocketapi "trine/internal/protocol/rocketmq/httpapi"
@@ -98,13 +99,19 @@ var errRocketTopic = errors.New("to select the RocketMQ topic with that name, ad
 
 // rocketHint returns an error that suggests --protocol rocketmq if the user may have meant a RocketMQ topic, or nil.
 func (c *commands) rocketHint(name string) error {
-	if !c.kafkaByDefault {
-		return nil
-	}
-	if o, _ := (&commands{Client: c.Client, protocol: string(rocketmq.Name)}).one(name); o == nil {
+	if !c.mayMeanRocketMQ(name) {
 		return nil
 	}
 	return fmt.Errorf("topic %q not found in Kafka; %w", name, errRocketTopic)
+}
+
+// mayMeanRocketMQ reports whether Kafka was selected by default although RocketMQ has a topic with the name.
+func (c *commands) mayMeanRocketMQ(name string) bool {
+	if !c.kafkaByDefault {
+		return false
+	}
+	o, _ := (&commands{Client: c.Client, protocol: string(rocketmq.Name)}).one(name)
+	return o != nil
 }
 
 const settingHelp = "topic setting as NAME=VALUE, such as retention.ms=60000 for Kafka or reserve.time=24 for RocketMQ (repeatable)"
@@ -142,6 +149,7 @@ func (c *commands) create() *cobra.Command {
 				return err
 			}
 			fmt.Fprintf(cmd.OutOrStdout(), "Created topic %q%s.\n", args[0], placement(&created))
+			c.warnAboutSettings(p, args[0])
 			return nil
 		},
 	}
@@ -151,6 +159,22 @@ func (c *commands) create() *cobra.Command {
 	f.addRocketFlags(cmd, true)
 	cmd.Flags().StringArrayVar(&f.settings, "setting", nil, settingHelp)
 	return cmd
+}
+
+// warnAboutSettings prints the warnings for a Kafka topic's settings, if the user may read them.
+func (c *commands) warnAboutSettings(p sharing.Protocol, name string) {
+	var d kafkaapi.Description
+	if p == kafka.Name && c.Call(http.MethodGet, routes[p], url.Values{"name": {name}}, nil, &d) == nil {
+		printWarnings(d.Settings)
+	}
+}
+
+func printWarnings(settings []monitor.Setting) {
+	for _, s := range settings {
+		if s.Warning != "" {
+			term.Warn("%s", term.Text(s.Warning))
+		}
+	}
 }
 
 // placement lists the brokers of a new RocketMQ topic, which exclude those that are down.
@@ -196,6 +220,7 @@ func (c *commands) alter() *cobra.Command {
 				return c.missing(err, args[0])
 			}
 			fmt.Fprintf(cmd.OutOrStdout(), "Updated topic %q.\n", args[0])
+			c.warnAboutSettings(p, args[0])
 			return nil
 		},
 		ValidArgsFunction: c.complete(1),
@@ -220,7 +245,15 @@ func (c *commands) delete() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := c.ask(yes, "delete topic", args); err != nil {
+			for _, name := range args {
+				if !c.mayMeanRocketMQ(name) {
+					continue
+				}
+				if o, _ := c.one(name); o != nil { // otherwise, the error has the hint
+					fmt.Fprintf(cmd.ErrOrStderr(), "RocketMQ also has a topic named %q, which is not affected; %v.\n", name, errRocketTopic)
+				}
+			}
+			if err := c.ask(yes, "delete", args); err != nil {
 				return err
 			}
 			var all []error

@@ -53,6 +53,9 @@ func (c *commands) describe() *cobra.Command {
 			if asJSON {
 				return term.JSON(cmd.OutOrStdout(), d)
 			}
+			if d.Config != nil {
+				defer printWarnings(d.Config.Settings)
+			}
 			return print(cmd.OutOrStdout(), &d, allSettings)
 		},
 		ValidArgsFunction: c.complete(1),

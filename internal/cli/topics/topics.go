@@ -152,7 +152,7 @@ func (c *commands) ask(yes bool, does string, args []string) error {
 		if err != nil {
 			return err
 		}
-		text := term.Text(name)
+		text := interop.Find(o.Protocol).Product + " topic " + term.Text(name)
 		if o.Stored != nil {
 			text += " with " + term.Count(*o.Stored, "message", "messages")
 		}
@@ -174,7 +174,7 @@ func (c *commands) purge() *cobra.Command {
 		Example: "  trine topic purge clicks",
 		Args:    exact("clicks"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := c.ask(yes, "purge topic", args); err != nil {
+			if err := c.ask(yes, "purge", args); err != nil {
 				return err
 			}
 			o, err := c.one(args[0])

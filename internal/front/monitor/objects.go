@@ -314,10 +314,14 @@ func wording(s *core.Stream) string {
 	if s.Witness.Disk != 0 && len(s.Members) > p.Copies { // see core.Layout.Replicas
 		p.Copies++
 	}
-	if p.MinZones > 1 {
-		return fmt.Sprintf("%s, in at least %d zones", modeWording(p), p.MinZones)
+	text := modeWording(p)
+	if n := len(s.Members); n > 0 && n < p.Copies {
+		text = fmt.Sprintf("%d of %s", n, text)
 	}
-	return modeWording(p)
+	if p.MinZones > 1 {
+		return fmt.Sprintf("%s, in at least %d zones", text, p.MinZones)
+	}
+	return text
 }
 
 func modeWording(p core.Policy) string {

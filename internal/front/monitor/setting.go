@@ -8,4 +8,5 @@ type Setting struct {
 	Overridden  bool   `json:"overridden"` // the object has its own value
 	Description string `json:"description,omitempty"`
 	NoEffect    bool   `json:"no_effect,omitempty"` // accepted only for compatibility
+	Warning     string `json:"warning,omitempty"`   // why the value does not have the effect that it suggests
 }

@@ -52,7 +52,7 @@ type Survey struct {
 	groups       Kept[groupList]
 	clients      Kept[List[Client]]
 	transactions Kept[*transactionList]
-	lags         lags // who asks for groups has it
+	lags         lags // used by requests for groups
 	commits      commitSampler
 	totals       historyCache // of the whole cluster
 	stops        []func()     // of the samplers

@@ -85,7 +85,7 @@ type Group struct {
 	Why           string    `json:"why,omitempty"`            // the reason why it lags; see For
 	BlockedBy     []Blocker `json:"blocked_by,omitempty"`
 
-	incoming *float64 // messages a second
+	incoming *float64 // messages per second
 }
 
 // Member is one consumer of a group.

@@ -2,10 +2,13 @@ package httpapi
 
 import (
 	"fmt"
+	"slices"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"trine/internal/core"
 	"trine/internal/front/monitor"
 	"trine/internal/protocol/kafka/settings"
 )
@@ -50,4 +53,18 @@ func settingOf(c *settings.Config) monitor.Setting {
 		}
 	}
 	return s
+}
+
+// warnAboutMinInSync marks a min.insync.replicas that exceeds the replication factor. As in Kafka, such a value is
+// accepted, and the replication factor applies instead.
+func (d *Description) warnAboutMinInSync(partitions []*core.Stream) {
+	i := slices.IndexFunc(d.Settings, func(s monitor.Setting) bool { return s.Name == settings.MinInSync })
+	if i < 0 || len(partitions) == 0 {
+		return
+	}
+	s := &d.Settings[i]
+	fewest := slices.MinFunc(partitions, func(a, b *core.Stream) int { return a.Policy.Copies - b.Policy.Copies }).Policy.Copies
+	if n, _ := strconv.Atoi(s.Value); n > fewest {
+		s.Warning = fmt.Sprintf("%s is %d, but writes require only %d because that is the replication factor", s.Name, n, fewest)
+	}
 }

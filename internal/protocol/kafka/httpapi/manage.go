@@ -43,7 +43,13 @@ type Server struct {
 	Front   *kafka.Front
 	Gate    *auth.Gate
 	Cluster front.Cluster
+	Streams front.Streams
 }
+
+// Disabled replaces a Server on a node without Kafka listeners.
+var Disabled = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	problem(w, http.StatusNotFound, errors.New("the Kafka protocol is disabled on this node; send the request to another node"))
+})
 
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	p, err := auth.Caller(r, s.Gate, s.Cluster)
@@ -74,6 +80,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case http.MethodGet:
 		var d *Description
 		if d, err = a.describe(name); err == nil {
+			d.warnAboutMinInSync(s.Streams.List("kafka/" + name + "/"))
 			w.Header().Set("Content-Type", "application/json")
 			_ = json.NewEncoder(w).Encode(d) // fails only if the client is gone
 			return

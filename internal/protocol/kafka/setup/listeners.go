@@ -140,6 +140,7 @@ func (c *Settings) names(n *protocol.Node) (listeners, advertised string) {
 func (c *Settings) Serve(h *protocol.Host) error {
 	listeners, advertised := c.names(&h.Node)
 	if listeners == "" {
+		h.HTTP.Handle(httpapi.Path, httpapi.Disabled)
 		return nil
 	}
 	rules, err := c.rules()
@@ -156,7 +157,7 @@ func (c *Settings) Serve(h *protocol.Host) error {
 	h.HTTP.Tell(k)
 	h.HTTP.ServeBulk(h.Protocol, kafka.Bulk{Front: k})
 	h.HTTP.Expose("/metrics/kafka", k.Exporter(h.HTTP.Survey))
-	h.HTTP.Handle(httpapi.Path, &httpapi.Server{Front: k, Gate: h.Gate, Cluster: h.Core.Cluster()})
+	h.HTTP.Handle(httpapi.Path, &httpapi.Server{Front: k, Gate: h.Gate, Cluster: h.Core.Cluster(), Streams: h.Core.Streams()})
 	all, err := c.doors(&h.Node)
 	if err != nil {
 		return err

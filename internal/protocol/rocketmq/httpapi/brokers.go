@@ -26,6 +26,7 @@ type Broker struct {
 	Nodes    []core.NodeID     `json:"nodes"`    // where new queues are placed, the master first; empty: any node
 	Writable bool              `json:"writable"` // new topics get queues here
 	Settings []monitor.Setting `json:"settings"`
+	Warnings []string          `json:"warnings,omitempty"` // why queues are not replicated as the other fields state
 }
 
 // BrokerList is the response that lists all brokers.
@@ -92,6 +93,18 @@ func (s *server) listBrokers(r *httpjson.Request) (any, error) {
 			Promote: g.Promote, Failover: g.Elects(), MinZones: max(1, g.MinZones),
 			Nodes:    append([]core.NodeID{}, g.Places(s.cluster.Nodes())...),
 			Writable: slices.ContainsFunc(writable, func(w topology.Wish) bool { return w.Group == g.Name })}
+		if n := len(b.Nodes); n > 0 && n < b.Replicas {
+			b.Warnings = append(b.Warnings, fmt.Sprintf("only %d of %d replicas can be placed on the available nodes", n, b.Replicas))
+			b.Failover = b.Failover && n > 1 && (!policy.Raft() || n > 2)
+		}
+		converting, unconverted := s.admin.View().TopicsInOtherMode(g)
+		if len(converting) > 0 {
+			b.Warnings = append(b.Warnings, "these topics are still being converted to its mode: "+abbreviate(converting))
+		}
+		if len(unconverted) > 0 {
+			b.Warnings = append(b.Warnings, fmt.Sprintf("these topics do not use its mode: %s; to convert them, run "+
+				"trine broker alter %s --mode %s", abbreviate(unconverted), g.Name, g.Mode))
+		}
 		values := g.Settings.Values()
 		for _, name := range topology.SettingNames() {
 			b.Settings = append(b.Settings, monitor.Setting{Name: name, Value: values[name], Default: defaults[name],
@@ -100,6 +113,15 @@ func (s *server) listBrokers(r *httpjson.Request) (any, error) {
 		list.Items = append(list.Items, b)
 	}
 	return list, nil
+}
+
+// abbreviate lists the first few names.
+func abbreviate(names []string) string {
+	const shown = 10
+	if len(names) <= shown {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
 }
 
 func (s *server) alterBroker(r *httpjson.Request) (any, error) {
@@ -114,6 +136,10 @@ func (s *server) alterBroker(r *httpjson.Request) (any, error) {
 	if err := httpjson.Decode(r.Body, &ask); err != nil {
 		return nil, err
 	}
+	nodes := slices.DeleteFunc(slices.Clone(s.cluster.Nodes()), func(n core.NodeInfo) bool { return n.Witness })
+	if ask.Replicas != nil && *ask.Replicas > len(nodes) {
+		return nil, invalid("replication factor %d exceeds the number of nodes (%d)", *ask.Replicas, len(nodes))
+	}
 	lines, err := ask.configLines(g)
 	if err != nil {
 		return nil, err
@@ -124,10 +150,12 @@ func (s *server) alterBroker(r *httpjson.Request) (any, error) {
 // configLines translates the request to the keys of mqadmin updateBrokerConfig.
 func (ask *BrokerChange) configLines(g *topology.Group) (lines []string, err error) {
 	add := func(key string, value any) { lines = append(lines, fmt.Sprintf("%s=%v", key, value)) }
-	mode := g.Mode
-	if ask.Mode != "" && ask.Mode != mode { // setting the mode resets the number of replicas
-		mode = ask.Mode
+	mode := cmp.Or(ask.Mode, g.Mode)
+	if ask.Mode != "" { // even if it is unchanged, to convert queues that have another mode
 		add("trineMode", mode)
+	}
+	if ask.Mode == g.Mode { // setting the mode resets the number of replicas
+		add("totalReplicas", g.Copies)
 	}
 	if ask.Replicas != nil {
 		if *ask.Replicas < 1 {

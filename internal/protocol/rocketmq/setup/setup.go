@@ -39,7 +39,7 @@ var Protocol = protocol.Protocol{Idiom: &interop.RocketMQ, Settings: func(at fun
 	}
 	return c
 }, TopicForms: topicForms, GroupsEndpoint: "trine/v1/rocketmq/groups", BrokersEndpoint: "trine/v1/rocketmq/brokers",
-	TagHeader: "TAGS"}
+	BrokerMode: topology.BrokerMode, TagHeader: "TAGS"}
 
 // Settings are those of NameServer, broker and gRPC.
 type Settings struct {

@@ -211,7 +211,7 @@ func Shown(d *txn.Description) kmsg.DescribeTransactionsResponseTransactionState
 	return s
 }
 
-// rollBack ends a transaction that nobody else will, unless it has ended meanwhile. done receives the error code.
+// rollBack ends a transaction that no coordinator will end, unless it has ended meanwhile. done receives the error code.
 func (d *Desk) rollBack(s *core.Stream, p *core.ProducerState, done func(code int16)) {
 	d.cfg.Logger.Warn("aborting hanging transaction that has no coordinator state", "stream", s.Name, "producer", p.Producer,
 		"epoch", p.Epoch, "offset", p.Open)
