@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
 	"trine/internal/protocol/rocketmq/httpapi"
 	rocketmq "trine/internal/protocol/rocketmq/interop"
@@ -89,6 +90,9 @@ func (c *commands) alter() *cobra.Command {
 			return errors.New("no changes specified; use a flag such as --max-retries or --setting")
 		}
 		if err := c.Call(http.MethodPatch, rocketRoute, url.Values{"name": args}, g, nil); err != nil {
+			if other, _ := c.one(g.Name); other != nil && other.Protocol != rocketmq.Name && remote.NotFound(err) {
+				return fmt.Errorf("group %q is a Kafka group, and this command changes only RocketMQ groups", g.Name)
+			}
 			return err
 		}
 		fmt.Fprintf(cmd.OutOrStdout(), "Updated group %q.\n", g.Name)

@@ -63,7 +63,7 @@ func print(w io.Writer, g *description, allSettings bool) error {
 	if g.Type == monitor.ShareGroup {
 		kind = "share group"
 	}
-	fmt.Fprintf(w, "%s %s %s: %s, %s\n\n", g.Protocol, kind, term.Text(g.Name), g.State,
+	fmt.Fprintf(w, "%s %s %s: %s, %s\n\n", g.Protocol, kind, term.Text(g.Name), stateOf(&g.Group),
 		term.Count(int64(len(g.Members)), "member", "members"))
 	printDiagnosis(w, &g.Group)
 	if len(g.Settings) > 0 {
@@ -76,6 +76,9 @@ func print(w io.Writer, g *description, allSettings bool) error {
 	}
 	if err := printPartitions(w, &g.Group); err != nil {
 		return err
+	}
+	if len(g.Members) == 0 && g.Why != "" { // the diagnosis has already said so
+		return nil
 	}
 	fmt.Fprintln(w)
 	t := term.NewTable(w, "MEMBER", "CLIENT", "HOST", "PARTITIONS")

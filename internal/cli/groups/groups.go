@@ -108,7 +108,7 @@ func (c *commands) list() *cobra.Command {
 			}
 			t := term.NewTable(cmd.OutOrStdout(), "PROTOCOL", "NAME", "STATE", "MEMBERS", "LAG", "GROWTH", "LAG AGE", "TYPE", "TOPICS")
 			for _, g := range all {
-				t.Row(g.Protocol, g.Name, g.State, g.MemberCount, term.Known(g.Lag), term.Known(g.Change), term.Age(g.LagMs),
+				t.Row(g.Protocol, g.Name, stateOf(&g), g.MemberCount, term.Known(g.Lag), term.Known(g.Change), term.Age(g.LagMs),
 					g.Type, strings.Join(g.Topics, ", "))
 			}
 			return t.End("No groups.")
@@ -117,6 +117,14 @@ func (c *commands) list() *cobra.Command {
 	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	cmd.Flags().StringVar(&sort, "sort", "lag", "sort field: name, protocol, state (ascending) or lag, lag_ms, change, members (descending)")
 	return cmd
+}
+
+// stateOf returns a group's state as the console shows it.
+func stateOf(g *monitor.Group) string {
+	if len(g.BlockedBy) > 0 {
+		return "blocked"
+	}
+	return g.State
 }
 
 // numbered names a partition, for RocketMQ with its broker, which numbers its queues by itself.

@@ -135,6 +135,9 @@ func (c *commands) list() *cobra.Command {
 			for _, t := range all {
 				table.Row(t.Protocol, t.ID, t.State, term.Age(&t.AgeMs), timeout(&t), len(t.Partitions), topics(&t), blocked(&t))
 			}
+			if len(all) == 0 && remote.Forbidden(c.Call(http.MethodGet, "cluster", nil, nil, nil)) {
+				return table.End("No open transactions that this user may see. The monitoring tag shows all of them.")
+			}
 			return table.End("No open transactions.")
 		},
 	}
