@@ -44,6 +44,7 @@ await run(page, {
     await press('Add rule');
     await field('user').fill(markup);
     await field('effect').selectOption('deny');
+    assert.equal(await field('role').inputValue(), 'all');
     await field('role').selectOption('single');
     await field('name').fill('orders*');
     await field('operation-topic').selectOption('all');
@@ -57,7 +58,17 @@ await run(page, {
     await checkView(page, 'rules');
   },
 
+  async 'the tables of a user fit on a phone'() {
+    await checkPage(page, '#/users/app');
+    const desktop = page.viewportSize();
+    await page.setViewportSize({ width: 390, height: 844 });
+    const overflows = await main.locator('.scroll').evaluateAll(all => all.map(e => e.scrollWidth - e.clientWidth));
+    assert.deepEqual(overflows.filter(Boolean), []);
+    await page.setViewportSize(desktop);
+  },
+
   async 'the list is filtered'() {
+    await go(page, '#/acls');
     await main.getByLabel('Resource').selectOption('Group');
     await until('three groups remain', async () => await rows.count() === 3);
     await main.getByRole('searchbox').fill('ledger-grpc');

@@ -8,6 +8,7 @@ import { repeat } from './lit/directives/repeat.js';
  *   text: 'Its 3,118 messages go with it.',      may be a template
  *   fields: [{ name, label, type, value, options, help, required, min, rows, when,
  *     group: 'Limits',                           puts the field in a collapsed section
+ *     changed: values => …,                      may adjust other values after this field has changed
  *     input: (value, set) => template }],        draws the field instead of field()
  *   action: 'Delete the queue',                  the button
  *   danger: true,
@@ -50,7 +51,7 @@ export function ask(question) {
 }
 
 function form(q, now, { draw, submit, close }) {
-  const set = (f, value) => { now.values[f.name] = value; now.error = ''; draw(); };
+  const set = (f, value) => { now.values[f.name] = value; f.changed?.(now.values); now.error = ''; draw(); };
   const typed = !q.type || now.typed === q.type;
   return html`<form method="dialog" @submit=${submit}>
     <h2 id="question">${q.title}</h2>
@@ -93,7 +94,7 @@ export function field(f, value, set) {
     placeholder=${f.placeholder ?? nothing} list=${f.list ? f.name + '-list' : nothing} @input=${typed}>`;
   if (f.options) {
     input = html`<select name=${f.name} @change=${typed}>${f.options.map(o => (Array.isArray(o) ? o : [o, o])).map(([v, name]) =>
-      html`<option value=${v} ?selected=${String(v) === String(value)}>${name}</option>`)}</select>`;
+      html`<option value=${v} .selected=${String(v) === String(value)}>${name}</option>`)}</select>`;
   } else if (f.rows) {
     input = html`<textarea name=${f.name} rows=${f.rows} .value=${value ?? ''} ?required=${f.required}
       spellcheck="false" @input=${typed}></textarea>`;

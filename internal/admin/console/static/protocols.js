@@ -31,3 +31,9 @@ export const queueProtocol = all.find(d => d.vhosts)?.id;
 
 /** @type {string[]} The protocols with topics and groups. The first is the default in addresses. */
 export const topicProtocols = all.filter(d => d.topics).map(d => d.id);
+
+/**
+ * Returns a protocol's term for a part of a topic. A topic that is stored by named brokers consists of queues.
+ * @param {string} protocol
+ */
+export const partitionTerm = protocol => (descriptions[protocol]?.brokers_endpoint ? 'Queue' : 'Partition');

@@ -78,7 +78,7 @@ function accessFields(types, help) {
   });
   return [
     { name: 'role', label: 'Access', value: 'producer', options: [['producer', 'Producer'], ['consumer', 'Consumer'],
-      ['both', 'Producer and consumer'], ['single', 'Single operation']] },
+      ['both', 'Producer and consumer'], ['all', 'All operations on a topic'], ['single', 'Single operation']] },
     { name: 'topic', label: 'Topic', required: true, help, when: v => !single(v) },
     { name: 'group', label: 'Consumer group', when: consumes },
     { name: 'transactional_id', label: 'Transactional ID', placeholder: 'Only for Kafka transactions', when: produces },
@@ -99,9 +99,18 @@ function selector(v) {
     ? { [v.type.replace('-', '_')]: v.type === 'cluster' || v.name, operation: v['operation-' + v.type],
       vhost: v.type in amqpTypes && v.vhost }
     : { producer: produces(v), consumer: consumes(v), topic: v.topic, group: consumes(v) && v.group,
-      transactional_id: produces(v) && v.transactional_id };
+      transactional_id: produces(v) && v.transactional_id, operation: v.role === 'all' && 'all' };
   const all = { user: v.user, host: v.host.trim(), ...access };
   return Object.fromEntries(Object.entries(all).filter(([, value]) => value));
+}
+
+/**
+ * Replaces the default access of one effect with that of the other. As in trine acl deny, denying covers everything.
+ * @param {Record<string, string>} values
+ */
+function selectDefaultRole(values) {
+  const [previous, next] = values.effect === 'deny' ? ['producer', 'all'] : ['all', 'producer'];
+  if (values.role === previous) values.role = next;
 }
 
 const withValues = (fields, values) => fields.map(f => ({ ...f, value: values[f.name] ?? f.value }));
@@ -121,7 +130,8 @@ export async function addRule(page, values) {
     fields: withValues([
       { name: 'user', label: 'User', required: true,
         help: 'A username, a certificate subject, the principal of a token, or * for everyone.' },
-      { name: 'effect', label: 'Effect', value: 'allow', options: [['allow', 'Allow'], ['deny', 'Deny']] },
+      { name: 'effect', label: 'Effect', value: 'allow', options: [['allow', 'Allow'], ['deny', 'Deny']],
+        changed: selectDefaultRole },
       ...accessFields(resourceTypes, 'A name, a prefix such as orders*, or * for all.'),
       { name: 'host', label: 'Host', placeholder: 'Any', help: 'An address, or a network such as 10.0.0.0/8.' },
     ], values),

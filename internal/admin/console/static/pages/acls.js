@@ -88,7 +88,8 @@ function userCell(rule) {
 
 /** @param {Rule} rule */
 function accessCell(rule) {
-  return html`${rule.effect === 'allow' ? state('ok', 'allow') : state('bad', 'deny')} ${rule.operation}`;
+  return html`${rule.effect === 'allow' ? state('ok', 'allow') : state('bad', 'deny')}
+    <span class="words">${rule.operation}</span>`;
 }
 
 /** @param {Rule} rule */

@@ -46,6 +46,7 @@ function modeButton(page, text, brokers) {
 const listView = (page, brokers) => html`
   ${crumbs(['Nodes', to('nodes')])}
   <div class="head"><h1 tabindex="-1">${listTitle}</h1>${modeButton(page, 'Change mode of all', brokers)}</div>
+  ${warnings(brokers)}
   ${table(page, {
     caption: listTitle, rows: brokers, key: b => b.name, empty: `No node serves ${protocol.product} clients.`,
     columns: [
@@ -61,9 +62,13 @@ const listView = (page, brokers) => html`
 
 const writable = broker => (broker.writable ? state('ok', 'writable') : state('warn', 'not writable'));
 
+const warnings = brokers => brokers.flatMap(broker => (broker.warnings ?? []).map(
+  text => html`<p>${state('warn', broker.name)}: ${text}.</p>`));
+
 const brokerView = (page, broker) => html`
   ${crumbs(['Nodes', to('nodes')], [listTitle, to('brokers')])}
   <div class="head"><h1 tabindex="-1">${broker.name}</h1>${writable(broker)}${modeButton(page, 'Change mode', [broker])}</div>
+  ${warnings([broker])}
   ${facts(['Mode', modeTitle(broker)], ['Replicas', count(broker.replicas)], ['Nodes', broker.nodes.join(', ') || none],
     ['Flush', yesNo(broker.flush)], ['Failover', yesNo(broker.failover)])}
   ${section('Settings', settingsTable(page, {

@@ -4,7 +4,7 @@ import { maybe, post, remove } from '../api.js';
 import { ask, report } from '../dialog.js';
 import { charts } from '../history.js';
 import { crumbs, facts, label, menu, notice, section, state } from '../parts.js';
-import { descriptions, topicProtocols } from '../protocols.js';
+import { descriptions, partitionTerm, topicProtocols } from '../protocols.js';
 import { ask as query, to, toObject } from '../route.js';
 import { table } from '../table.js';
 import { change, count, lasting, none, several } from '../text.js';
@@ -39,9 +39,9 @@ export function view({ group: g, operations, settings, path }, page) {
       ['Lag', count(g.lag), g.change === undefined ? nothing : change(g.change)],
       g.lag_ms !== undefined && ['Lag age', lasting(g.lag_ms)],
       g.type === 'share' && ['In flight', count(g.in_flight), 'acquired, not acknowledged'],
-      ['Members', count(g.member_count)], ['Partitions', count(g.partitions?.length)])}
+      ['Members', count(g.member_count)], [partitionTerm(g.protocol) + 's', count(g.partitions?.length)])}
     ${charts(page, 'group', g)}
-    ${section('Partitions', partitionTable(page, g))}
+    ${section(partitionTerm(g.protocol) + 's', partitionTable(page, g))}
     ${section('Members', memberTable(page, g))}
     ${settings ? section('Settings', settingsTable(page, {
       caption: 'Group settings', settings, path: operations.includes('create') && path,
@@ -67,11 +67,11 @@ function partitionTable(page, g) {
   const topicLink = p => html`<a href=${toObject({ protocol: g.protocol, name: p.topic })}>${p.topic}</a>`;
   const number = p => html`${p.broker ? html`<small>${p.broker} </small>` : nothing}${p.partition}`;
   return table(page, {
-    caption: 'Partitions', rows: g.partitions ?? [], key: p => [p.topic, p.broker, p.partition].join('\n'),
+    caption: partitionTerm(g.protocol) + 's', rows: g.partitions ?? [], key: p => [p.topic, p.broker, p.partition].join('\n'),
     sort: '-lag', empty: share ? 'No start offsets.' : 'No committed offsets.',
     columns: [
       { name: 'Topic', sort: 'topic', by: p => p.topic, grow: true, cell: topicLink },
-      { name: 'Partition', number: true, sort: 'partition', by: p => p.partition, cell: number },
+      { name: partitionTerm(g.protocol), number: true, sort: 'partition', by: p => p.partition, cell: number },
       { name: 'Member', wide: true, sort: 'member', by: p => p.member, cell: p => memberName(g, p.member) },
       { name: share ? 'Start offset' : 'Offset', number: true, wide: true, cell: p => count(p.offset) },
       { name: 'End offset', number: true, wide: true, cell: p => count(p.end) },

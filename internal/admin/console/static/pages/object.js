@@ -3,7 +3,7 @@ import { html, nothing } from '../lit/lit-html.js';
 import { maybe, part } from '../api.js';
 import { charts } from '../history.js';
 import { crumbs, facts, label, menu, notice, pairs, section, state, tabs } from '../parts.js';
-import { protocols, queueProtocol, topicProtocols } from '../protocols.js';
+import { partitionTerm, protocols, queueProtocol, topicProtocols } from '../protocols.js';
 import { ask as query, to, toGroup } from '../route.js';
 import { table } from '../table.js';
 import { bytes, change, count, lasting, none, rate, several } from '../text.js';
@@ -122,10 +122,10 @@ function partitionLink({ page: place, args, query: q }, p, browsable) {
   return browsable ? html`<a href=${address}>${name}</a>` : name;
 }
 
-const partitions = (page, o, browsable) => section('Partitions', table(page, {
-  caption: 'Partitions', rows: o.partition_list ?? [], key: p => p.stream ?? p.partition,
+const partitions = (page, o, browsable) => section(partitionTerm(o.protocol) + 's', table(page, {
+  caption: partitionTerm(o.protocol) + 's', rows: o.partition_list ?? [], key: p => p.stream ?? p.partition,
   columns: [
-    { name: 'Partition', cell: p => partitionLink(page.route, p, browsable) },
+    { name: partitionTerm(o.protocol), cell: p => partitionLink(page.route, p, browsable) },
     { name: 'Leader', cell: p => (p.leader ? html`<a href=${to('nodes', p.leader)}>node ${p.leader}</a>` : state('bad', 'none')) },
     { name: 'Replicas', wide: true, cell: p => (p.copies ?? []).map((c, i) => html`${i ? ', ' : ''}${copyState(c, `node ${c.node}`)}`) },
     { name: 'First offset', number: true, wide: true, cell: p => count(p.first) },
@@ -142,7 +142,7 @@ function meaning(p) {
   const kept = p.loses_nothing ? ' No acknowledged messages would be lost.' : ' Messages stored only on that node would be lost if its disk failed.';
   if (p.state === 'unknown') return `Configured with ${p.text}. Fault tolerance is unknown because other nodes did not report their status.`;
   if (p.state === 'down') return `Configured with ${p.text}.`;
-  if (p.state === 'single') return `Configured with ${p.text}. It is unavailable while its node is down.${kept}`;
+  if (p.state === 'single') return `Configured with ${p.text}. The failure of a single node can make it unavailable.${kept}`;
   if (p.state === 'at_risk') return `Configured with ${p.text}. Another node failure would make it unavailable.${kept}`;
   return `Configured with ${p.text}. It can tolerate ${several(p.survives, 'node failure')}.${kept}`;
 }
@@ -161,7 +161,7 @@ function copies(page, o) {
   ${o.promise ? html`<p class="quiet">${meaning(o.promise)}</p>` : nothing}`, drill);
 }
 
-const modes = { single: 'none (single replica)', mirror: 'mirrored', majority: 'majority (Raft)', insync: 'in-sync replicas',
+const modes = { single: 'none (single replica)', mirror: 'all in-sync replicas', majority: 'majority (Raft)', insync: 'in-sync replicas',
   primary: 'master with slaves', pair: 'synchronous slaves' };
 
 /** What every protocol's queues and topics have, in words; the rest under the names that clients know. */

@@ -1,7 +1,7 @@
 // Queues, streams and topics of all protocols in one list.
 import { html, nothing } from '../lit/lit-html.js';
 import { filter, label, nothingYet, state, tabs } from '../parts.js';
-import { protocols, queueProtocol } from '../protocols.js';
+import { partitionTerm, protocols, queueProtocol } from '../protocols.js';
 import { ask as query, to, toObject } from '../route.js';
 import { table } from '../table.js';
 import { change, count, rate, several } from '../text.js';
@@ -57,9 +57,10 @@ export function view({ list, allowed }, page) {
       key: o => [o.protocol, o.vhost, o.name].join('\n'),
       empty: nothingYet(page, 'name', html`<p>No queues or topics yet.</p>`),
       columns: [
-        { name: 'Name', sort: 'name', grow: true, cell: o => html`<a href=${toObject(o)}>${o.name}</a>${o.vhost && o.vhost !== '/' ? html` <small>${o.vhost}</small>` : nothing}` },
+        { name: 'Name', sort: 'name', grow: true, cell: o => html`<a href=${toObject(o)}>${o.name}</a>${o.vhost && o.vhost !== '/' ? html` <small>${o.vhost}</small>` : nothing}
+          <small class="narrow">${o.kind === 'topic' ? `${protocols[o.protocol]} topic` : o.type}</small>` },
         { name: 'Type', sort: 'type', wide: true, short: true, cell: o => html`${o.type}${o.kind === 'topic' ? html` ${label(protocols[o.protocol])}` : nothing}${
-          o.partitions > 1 ? html` <small>${several(o.partitions, 'partition')}</small>` : nothing}` },
+          o.partitions > 1 ? html` <small>${several(o.partitions, partitionTerm(o.protocol).toLowerCase())}</small>` : nothing}` },
         { name: 'Ready', sort: 'waiting', number: true, cell: o => count(o.waiting) },
         { name: 'Growth', sort: 'change', number: true, wide: true, cell: o => change(o.change) },
         { name: 'Stored', sort: 'stored', number: true, wide: true, cell: o => count(o.stored) },

@@ -84,10 +84,11 @@ function verdict(o, page) {
   const link = page.may('monitoring') && (bad || single)
     ? html`<a class="button" href=${to('durability', { state: down ? 'down' : risk ? 'at_risk' : 'single' })}>View details</a>` : nothing;
   if (o.verdict === 'ok') {
-    const lagging = o.look?.some(l => l.kind !== 'node');
+    const lagging = o.look?.find(l => l.kind !== 'node');
+    const details = lagging ? html`<a class="button" href=${lookLink(lagging)}>View details</a>` : link;
     return notice(lagging ? 'warn' : 'ok', html`<p><b>The cluster is healthy${lagging ? ', but consumers are falling behind' : ''}.</b> ${several(o.nodes.length, 'node is', 'nodes are')} up${
       all ? html`, and ${several(all, 'queue or topic is', 'queues and topics are')} available` : nothing}.${
-      single ? html` ${several(single, 'depends', 'depend')} on a single node.` : nothing}</p>${causes}`, link);
+      single ? html` ${several(single, 'depends', 'depend')} on a single node.` : nothing}</p>${causes}`, details);
   }
   return notice(o.verdict === 'degraded' ? 'warn' : 'bad', html`
     ${o.nodes.filter(n => outages[n.state]).map(n => html`<p><b>Node ${n.node} ${outages[n.state]}</b>${n.since ? html` (for ${ago(n.since)})` : nothing}.</p>`)}
@@ -121,14 +122,15 @@ function figures(o) {
       o.refused_10m ? html`<a href="#/events">${count(o.refused_10m)} rejected in the last 10 min</a>` : nothing]);
 }
 
+const lookLink = l => (l.kind === 'node' ? to('nodes', l.name) : l.kind === 'group' ? toGroup(l) : toObject(l));
+
 function looks(o, page) {
   if (!o.look?.length && o.missing?.includes('look')) return section('Needs attention', html`<p class="quiet">The request for consumer lag timed out.</p>`);
   if (!o.look?.length) return section('Needs attention', html`<p class="quiet">No growing queues or lagging consumer groups.</p>`);
-  const link = l => (l.kind === 'node' ? to('nodes', l.name) : l.kind === 'group' ? toGroup(l) : toObject(l));
   const backlog = l => (l.kind === 'node' ? Number.MAX_VALUE : l.waiting ?? 0); // nodes come first
   const rows = o.look.toSorted((a, b) => backlog(b) - backlog(a));
   return section('Needs attention', table(page, { caption: 'Needs attention', rows, key: l => [l.kind, l.protocol, l.vhost, l.name].join('\n'), columns: [
-    { name: 'Name', cell: l => html`<a href=${link(l)}>${l.kind === 'node' ? `Node ${l.name}` : l.name}</a> <small>${l.kind}${
+    { name: 'Name', cell: l => html`<a href=${lookLink(l)}>${l.kind === 'node' ? `Node ${l.name}` : l.name}</a> <small>${l.kind}${
       l.vhost && l.vhost !== '/' ? `, ${l.vhost}` : ''}</small>` },
     { name: 'Reason', grow: true, cell: l => l.why },
     { name: 'Backlog', number: true, cell: l => count(l.waiting) },

@@ -27,11 +27,12 @@ export function permissions(page, rows, { user, vhost }) {
     text: 'The user will lose access to this virtual host.',
     run: () => remove(`permissions/${part(p.vhost)}/${part(p.user)}`) }).then(done => done !== undefined && page.refresh());
   return section('Permissions', table(page, {
-    caption: 'Permissions', rows, key: p => p[other],
+    caption: 'Permissions', class: 'wrapping', rows, key: p => p[other],
     empty: user ? 'This user does not have access to any virtual host.' : 'No users have access to this virtual host.',
     columns: [
-      { name: user ? 'Virtual host' : 'User', cell: p => html`<a href=${to(other + 's', p[other])}>${p[other]}</a>` },
-      ...columns.map(([name, label]) => ({ name: label, cell: p => code(p[name]) })),
+      { name: user ? 'Virtual host' : 'User', cell: p => html`<a href=${to(other + 's', p[other])}>${p[other]}</a>
+        ${columns.map(([name, label]) => html`<span class="narrow"><small>${label}</small> ${code(p[name])}</span>`)}` },
+      ...columns.map(([name, label]) => ({ name: label, wide: true, cell: p => code(p[name]) })),
       { name: '', number: true, cell: p => html`<div class="buttons"><button type="button" class="quiet" @click=${() => set(p)}>Edit</button>
         <button type="button" class="quiet" @click=${() => drop(p)}>Remove</button></div>` },
     ],

@@ -14,10 +14,12 @@ import { bytes, lasting, none } from '../text.js';
  * @property {boolean} overridden
  * @property {string} [description]
  * @property {boolean} [no_effect]
+ * @property {string} [warning]
  */
 
 /** Returns a large number of milliseconds or bytes in a readable unit, and '' for other values. */
 function readable(name, value) {
+  if (value === '9223372036854775807') return 'no limit';
   const format = (name.endsWith('.ms') && lasting) || (name.endsWith('.bytes') && bytes);
   return format && Number(value) >= 1024 && Number.isSafeInteger(Number(value)) ? format(Number(value)) : '';
 }
@@ -42,7 +44,8 @@ export function settingsTable(page, { caption, settings, path, empty }) {
     columns: [
       { name: 'Setting', cell: s => html`<code>${breakable(s.name)}</code>` },
       { name: 'Value', cell: s => html`${s.value || none} <small>${readable(s.name, s.value)}</small>
-        ${s.overridden ? label('overridden') : nothing} ${s.no_effect ? label('no effect') : nothing}` },
+        ${s.overridden ? label('overridden') : nothing} ${s.no_effect ? label('no effect') : nothing}
+        ${s.warning ? html`<p class="wrong">${s.warning}.</p>` : nothing}` },
       { name: 'Description', wide: true, grow: true, cell: s => html`<small>${s.description}</small>` },
       { name: '', number: true, cell: s => (path ? edit(s) : nothing) },
     ],

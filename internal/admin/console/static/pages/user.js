@@ -37,7 +37,7 @@ export function view({ user: u, may, topics, rules, path }, page) {
       <button type="button" @click=${password}>Change password</button><button type="button" @click=${role}>Edit tags</button>
       ${u.name === page.me.name ? nothing : menu('More', [['Delete user…', drop, true]])}</div></div>
     ${permissions(page, may, { user: u.name })}
-    ${topics.length ? section('Topic permissions', table(page, { caption: 'Topic permissions', rows: topics, key: t => t.vhost + '\n' + t.exchange, columns: [
+    ${topics.length ? section('Topic permissions', table(page, { caption: 'Topic permissions', class: 'wrapping', rows: topics, key: t => t.vhost + '\n' + t.exchange, columns: [
       { name: 'Virtual host', cell: t => t.vhost }, { name: 'Exchange', cell: t => t.exchange },
       { name: 'Publish', cell: t => html`<code>${t.write}</code>` }, { name: 'Bind', cell: t => html`<code>${t.read}</code>` }] })) : nothing}
     ${userRules(page, u.name, rules)}
