@@ -102,6 +102,7 @@ function change(route, query, quietly) {
 
 /** Loads a page's data, one request after the other. */
 async function load(page) {
+  if (!page.module) return; // the previous page's timer can fire while this one is being imported
   if (page.loading) { page.again = true; return; }
   clearTimeout(timer);
   page.loading = true;
