@@ -199,7 +199,7 @@ func (c *commands) alter() *cobra.Command {
 			"For a RocketMQ topic, --broker selects the brokers whose queues and permission change, and adds the\n" +
 			"topic to those that do not have it.\n\n" +
 			"To change the replication factor of a Kafka topic, run this for each partition:\n" +
-			"trine stream alter kafka/TOPIC/PARTITION --replicas N",
+			"trine stream alter kafka/TOPIC/PARTITION --replicas 3",
 		Example: "  trine topic alter clicks --partitions 8 --setting retention.ms=3600000\n" +
 			"  trine topic alter clicks --setting retention.ms=\n" +
 			"  trine topic alter orders --queues 8 --setting reserve.time=24",
