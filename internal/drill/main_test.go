@@ -7,7 +7,13 @@ import (
 	testnodes "trine/tests/nodes"
 )
 
-func TestMain(m *testing.M) { os.Exit(testnodes.Main(m.Run)) }
+// download fetches what the tests need from the network, which they cannot reach from their network namespace.
+var download = func() {}
+
+func TestMain(m *testing.M) {
+	download()
+	os.Exit(testnodes.Main(m.Run))
+}
 
 // broker returns the path of this repository's trine, which is built once for all tests.
 func broker(t *testing.T) string {

@@ -18,6 +18,20 @@ var releases = []struct {
 	knows  int
 }{{"b448887", 1}, {"8f2c15e", 2}, {"731bc86", 3}, {"eff709f", 4}}
 
+func init() { download = downloadReleaseModules }
+
+// downloadReleaseModules adds the dependencies of the earlier releases to Go's module cache.
+func downloadReleaseModules() {
+	const script = `dir=$(mktemp -d); trap 'rm -r "$dir"' EXIT
+		for file in go.mod go.sum; do git show "$1:$file" >"$dir/$file"; done
+		go -C "$dir" mod download`
+	for _, r := range releases {
+		if out, err := exec.Command("sh", "-ec", script, "sh", r.commit).CombinedOutput(); err != nil {
+			fmt.Fprintf(os.Stderr, "failed to download the modules of release %s: %v\n%s", r.commit, err, out)
+		}
+	}
+}
+
 // release builds the program of an earlier release from this repository's history.
 func release(t *testing.T, commit string) string {
 	t.Helper()
