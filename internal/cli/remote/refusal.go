@@ -21,6 +21,7 @@ import (
 type Refusal struct {
 	Code   int    // HTTP status
 	Reason string // the node's own text, if it sent one
+	TooOld bool   // the node does not have the route
 	text   string
 }
 
@@ -73,9 +74,10 @@ var tokenReasons = map[string]string{
 func (c *Client) refusal(u *url.URL, resp *http.Response) error {
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<20))
 	reason := problem(body)
-	if isUnknownRoute(u, resp.StatusCode, reason) {
-		return &Refusal{resp.StatusCode, reason, fmt.Sprintf("the node at %s is too old for this command (it does not support %s %s); "+
-			"upgrade it, or specify a newer node with --http", c.At, resp.Request.Method, term.Text(u.Path))}
+	if isUnknownRoute(u, resp, reason) {
+		return &Refusal{Code: resp.StatusCode, Reason: reason, TooOld: true, text: fmt.Sprintf(
+			"the node at %s is too old for this command (it does not support %s %s); upgrade it, or specify a newer node with --http",
+			c.At, resp.Request.Method, term.Text(u.Path))}
 	}
 	if reason == "" {
 		if u.Scheme == "http" && bytes.Contains(body, []byte("HTTP request to an HTTPS server")) {
@@ -98,14 +100,19 @@ func (c *Client) refusal(u *url.URL, resp *http.Response) error {
 	if resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden {
 		text = strings.TrimSuffix(text, ".") + c.accessAdvice(text)
 	}
-	return &Refusal{resp.StatusCode, reason, fmt.Sprintf("node at %s: %s", c.At, term.Text(text))}
+	return &Refusal{Code: resp.StatusCode, Reason: reason, text: fmt.Sprintf("node at %s: %s", c.At, term.Text(text))}
 }
 
 // isUnknownRoute reports whether a node lacks a route of Trine's API. An unknown path falls through to RabbitMQ's API,
 // whose reason does not name an object.
-func isUnknownRoute(u *url.URL, status int, reason string) bool {
-	return strings.HasPrefix(u.Path, "/api/trine/") &&
-		(status == http.StatusMethodNotAllowed || status == http.StatusNotFound && reason == "Not Found")
+func isUnknownRoute(u *url.URL, resp *http.Response, reason string) bool {
+	if !strings.HasPrefix(u.Path, "/api/trine/") {
+		return false
+	}
+	// The previous release treats a GET of the topics route as a change.
+	expectsBody := resp.Request.Method == http.MethodGet && strings.Contains(reason, "the body is empty")
+	return expectsBody || resp.StatusCode == http.StatusMethodNotAllowed ||
+		resp.StatusCode == http.StatusNotFound && reason == "Not Found"
 }
 
 // accessAdvice returns the remedy for a failed login or a denied request.

@@ -131,7 +131,7 @@ func about(o *monitor.Object) url.Values {
 
 // missing replaces the error of a request with a suggestion if the topic does not exist.
 func (c *commands) missing(err error, name string) error {
-	if !errors.As(err, new(*remote.Refusal)) {
+	if r := (*remote.Refusal)(nil); !errors.As(err, &r) || r.TooOld {
 		return err
 	}
 	// Kafka rejects RocketMQ's settings before it looks for the topic.
