@@ -26,6 +26,7 @@ const TakeMax = 30 * time.Second
 type Options struct {
 	Version    string          // 4.0.5: clients read X.Y.Z and decide by it what they may use
 	Cluster    string          // "trine": the cluster's name, as clients see it
+	ClusterID  func() string   // returns "" while the cluster has no ID; optional
 	Gate       acl.Gate        // who may log in; nil: guest from loopback
 	LoginFrom  acl.From        // by which of its names a certificate logs in; "": the distinguished one
 	MessageMax int             // 16 MiB: the largest body
@@ -79,7 +80,7 @@ func New(c front.Core, o Options) *Front {
 		o.Version = "4.0.5"
 	}
 	if o.Cluster == "" {
-		o.Cluster = "trine"
+		o.Cluster = defaultClusterName
 	}
 	if o.Gate == nil {
 		o.Gate = acl.Guest{}

@@ -21,7 +21,7 @@ func (c *conn) start() {
 		caps = caps.PutBool(name, true)
 	}
 	props := wire.Table(nil).PutTable("capabilities", caps).
-		PutString("cluster_name", c.f.ClusterName()).
+		PutString("cluster_name", c.f.UniqueName()).
 		PutString("copyright", "The Trine authors").
 		PutString("information", "Trine AMQP 0-9-1 broker").
 		PutString("platform", "Trine").

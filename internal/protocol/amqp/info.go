@@ -41,6 +41,22 @@ func (f *Front) ClusterName() string {
 	return f.o.Cluster
 }
 
+const defaultClusterName = "trine"
+
+// UniqueName returns the name by which federation tells this cluster from others: the cluster's name, followed by
+// a part of its ID if the name is the default. Clusters with equal names would share their queue on an upstream, and
+// drop each other's messages as loops. UniqueName returns the default name while a new cluster has no ID yet.
+func (f *Front) UniqueName() string {
+	name := f.ClusterName()
+	if name != defaultClusterName || f.o.ClusterID == nil {
+		return name
+	}
+	if id := f.o.ClusterID(); id != "" {
+		return name + "-" + id[:min(len(id), 8)]
+	}
+	return name
+}
+
 // View is what is declared, as this node knows it.
 func (f *Front) View() *topology.View { return f.view }
 

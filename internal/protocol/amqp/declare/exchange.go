@@ -37,6 +37,14 @@ func Exchange(typ string, args wire.Table) error {
 		case there && !route.HashProperty(property.String()):
 			return refuse("Unsupported property: %s", property)
 		}
+	case route.FederationUpstream:
+		v, ok := args.Get(route.MaxHopsArgument)
+		if !ok {
+			return refuse("Argument %s missing", route.MaxHopsArgument)
+		}
+		if _, ok := v.Int(); !ok {
+			return refuse("Argument %s must be of type long", route.MaxHopsArgument)
+		}
 	case route.RecentHistory:
 		if v, ok := args.Get("x-recent-history-length"); ok {
 			if n, ok := v.Int(); !ok || n <= 0 {
@@ -68,6 +76,11 @@ func SameExchange(x *topology.Exchange, m *wire.ExchangeDeclare, vhost string) e
 		return inequivalent("auto_delete", of, truth(m.AutoDelete), truth(x.AutoDelete))
 	case m.Internal != x.Internal:
 		return inequivalent("internal", of, truth(m.Internal), truth(x.Internal))
+	}
+	if x.Kind == route.FederationUpstream {
+		if err := sameArgument(route.MaxHopsArgument, of, m.Arguments, x.Arguments); err != nil {
+			return err
+		}
 	}
 	return sameArgument("alternate-exchange", of, m.Arguments, x.Arguments)
 }

@@ -126,6 +126,12 @@ type setting struct {
 
 func isText(v any) bool { _, ok := v.(string); return ok }
 
+func isPattern(v any) bool {
+	pattern, ok := v.(string)
+	_, err := regexp.Compile(pattern)
+	return ok && err == nil
+}
+
 func atLeast(min int64) func(any) bool {
 	return func(v any) bool {
 		n, ok := v.(json.Number)
@@ -170,6 +176,7 @@ var settings = map[string]setting{
 	"stream-filter-size-bytes":      {"filter size. Valid range is 16-255", false, atLeast(16)},
 	"federation-upstream":           {"federation upstream name", false, isText},
 	"federation-upstream-set":       {"federation upstream set name", false, isText},
+	"federation-upstream-pattern":   {"federation upstream pattern", false, isPattern},
 	"ha-mode":                       {"ha-mode value", false, among("all", "exactly", "nodes")},
 	"ha-params": {"ha-params value", false, func(v any) bool {
 		_, list := v.([]any)
@@ -235,6 +242,10 @@ func checkSettings(d object) string {
 		if s := settings[k]; !s.ok(v) {
 			why = append(why, erlang(v)+" is not a valid "+s.called)
 		}
+	}
+	unset := func(key string) bool { return d[key] == nil }
+	if len(slices.DeleteFunc(slices.Clone(topology.FederationKeys), unset)) > 1 {
+		why = append(why, "cannot specify federation-upstream, federation-upstream-set or federation-upstream-pattern together")
 	}
 	if len(why) == 0 {
 		return ""

@@ -7,6 +7,7 @@ import "trine/internal/protocol/amqp/wire"
 type Bindings[D comparable] struct {
 	Kind   Kind
 	HashOn HashOn
+	Hops   HopLimit         // of FederationUpstream
 	Order  func(a, b D) int // an order that every node has alike
 	Target func(d D) string // names what a binding leads to, whatever its key
 	Near   func(d D) bool   // it is led on this node
@@ -45,7 +46,7 @@ func (b *Bindings[D]) Add(key string, args wire.Table, d D) {
 			b.byKey = map[string][]D{}
 		}
 		b.byKey[key] = append(b.byKey[key], d)
-	case Fanout, Random, LocalRandom, RecentHistory:
+	case Fanout, Random, LocalRandom, RecentHistory, FederationUpstream:
 		b.all = append(b.all, d)
 	case ConsistentHash:
 		weight, _ := Weight(key)
@@ -70,7 +71,7 @@ func (b *Bindings[D]) Remove(key string, args wire.Table, d D) {
 		} else {
 			delete(b.byKey, key)
 		}
-	case Fanout, Random, LocalRandom, RecentHistory:
+	case Fanout, Random, LocalRandom, RecentHistory, FederationUpstream:
 		b.all = without(b.all, d)
 	case ConsistentHash:
 		b.ring.remove(d, b.Target)
@@ -110,6 +111,10 @@ func (b *Bindings[D]) Match(m *Message, s *Scratch, into []D) []D {
 			if h := &b.headers[i]; MatchHeaders(h.kind, h.args, headers) {
 				into = append(into, h.dest)
 			}
+		}
+	case FederationUpstream:
+		if b.Hops.Allows(m.Headers()) {
+			into = append(into, b.all...)
 		}
 	default:
 		into = b.one(m, into)

@@ -14,6 +14,8 @@ const (
 	Random              // to any one
 	LocalRandom         // to any one that is near
 	RecentHistory       // to all; the exchange keeps the last messages for those that come later
+
+	FederationUpstream // to all, if the HopLimit allows it
 )
 
 var kinds = [...]struct {
@@ -23,17 +25,20 @@ var kinds = [...]struct {
 	{"direct", Direct}, {"fanout", Fanout}, {"topic", TopicKind}, {"headers", Headers},
 	{"x-consistent-hash", ConsistentHash}, {"x-modulus-hash", ModulusHash}, {"x-random", Random},
 	{"x-local-random", LocalRandom}, {"x-recent-history", RecentHistory},
+	{FederationUpstreamType, FederationUpstream},
 }
 
 // Delayed is the type of exchanges that keep messages for a while before they route
 // them, as an exchange of another type would.
 const Delayed = "x-delayed-message"
 
-// Names are the types' names.
+// Names returns the names of the types that applications declare.
 func Names() []string {
 	names := make([]string, 0, len(kinds)+1)
 	for _, k := range kinds {
-		names = append(names, k.name)
+		if k.kind != FederationUpstream {
+			names = append(names, k.name)
+		}
 	}
 	return append(names, Delayed)
 }

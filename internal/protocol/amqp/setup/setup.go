@@ -173,6 +173,7 @@ func disabled(w http.ResponseWriter, r *http.Request) {
 // front makes the front end, with its HTTP API.
 func (c *Settings) front(h *protocol.Host, o amqp.Options) (*amqp.Front, error) {
 	o.Gate, o.LoginFrom, o.Log, o.Traffic = h.Gate, acl.From(c.LoginFrom), h.Log, h.Traffic
+	o.ClusterID = h.ClusterID
 	a := amqp.New(h.Core, o)
 	h.Names(a.ClusterName)
 	all := make([]management.Secured, len(h.Secured))

@@ -60,6 +60,6 @@ func (v *View) ApplyRules() (acks bool) {
 			}
 		}
 	}
-	v.revision.Add(1)
+	v.advance()
 	return acks
 }

@@ -17,7 +17,7 @@ import (
 func (v *View) Shared(s *sharing.View, gone bool) (left []*Queue) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	defer v.revision.Add(1)
+	defer v.advance()
 	h := v.host(FirstHost)
 	show := func(name string, stream *core.Stream) *Queue {
 		old := h.queues[name]

@@ -2,7 +2,6 @@ package topology
 
 import (
 	"cmp"
-	"encoding/json"
 
 	"trine/internal/core"
 	"trine/internal/protocol/amqp/route"
@@ -67,6 +66,7 @@ func (x *Exchange) compile(here core.NodeID) bool {
 		Near: func(b *Binding) bool { return b.queue != nil && b.queue.Stream.Leader == here }}
 	x.out.HashOn.Header, _ = textOf(x.Arguments, "hash-header")
 	x.out.HashOn.Property, _ = textOf(x.Arguments, "hash-property")
+	x.out.Hops = route.HopLimitOf(x.Arguments)
 	return x.Kind != 0
 }
 
@@ -107,7 +107,7 @@ func (x *Exchange) stores() []StoreKind {
 
 // DeclareExchange gives what to change for an exchange to be there, with its stores.
 func (v *View) DeclareExchange(vhost, name string, doc ExchangeDoc) ([]core.Change, error) {
-	value, err := json.Marshal(doc)
+	value, err := encodeExchange(doc)
 	if err != nil {
 		return nil, err
 	}
@@ -174,5 +174,5 @@ func (v *View) storeChanged(s *core.Stream, gone bool) {
 	case gone && old != nil && old.Stream.ID == s.ID:
 		delete(h.stores, s.Name)
 	}
-	v.revision.Add(1)
+	v.advance()
 }

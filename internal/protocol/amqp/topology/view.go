@@ -26,6 +26,8 @@ type View struct {
 	policies policies
 	settings settings
 	sweeps   map[string][]func(error) // of virtual hosts: who waits for their end
+
+	nextChange chan struct{} // nil unless a caller of Changed waits
 }
 
 type vhost struct {
@@ -205,7 +207,7 @@ func (h *vhost) setExchange(name string, d core.Document, here core.NodeID) {
 		return
 	}
 	x := &Exchange{Name: name, Revision: d.Revision, Tally: &Tally{}}
-	if json.Unmarshal(d.Value, &x.ExchangeDoc) != nil || !x.compile(here) {
+	if decodeExchange(d.Value, &x.ExchangeDoc) != nil || !x.compile(here) {
 		return // of a newer version
 	}
 	h.putExchange(x)
@@ -372,7 +374,7 @@ func (v *View) Documents(ds []core.Document) (policies bool, gone []string) {
 			gone = append(gone, name)
 		}
 	}
-	v.revision.Add(1)
+	v.advance()
 	return policies, gone
 }
 
@@ -398,7 +400,7 @@ func (v *View) StreamChanged(s *core.Stream, gone bool) (known bool) {
 	case known:
 		h.dropQueue(name)
 	}
-	v.revision.Add(1)
+	v.advance()
 	return known
 }
 
