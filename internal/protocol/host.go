@@ -16,6 +16,7 @@ import (
 	"trine/internal/front/counters"
 	"trine/internal/front/interop"
 	"trine/internal/front/monitor"
+	"trine/internal/front/outbound"
 	"trine/internal/front/prom"
 )
 
@@ -35,12 +36,13 @@ type Host struct {
 	Gate       *auth.Gate                          // the users of all protocols
 	Traffic    *counters.Meter
 	Budget     *front.Budget
-	RequestMax int           // bytes that one request may have
-	MemoryMax  int64         // bytes that the process may use; 0: unknown
-	ClientTLS  *tls.Config   // for listeners with TLS; nil: no certificate is configured
-	Secured    []Secured     // all listeners with TLS
-	ClusterID  func() string // "" while the cluster has none
-	Led        *monitor.Led  // figures of what this node leads
+	Outbound   *outbound.Policy // for connections to other brokers
+	RequestMax int              // bytes that one request may have
+	MemoryMax  int64            // bytes that the process may use; 0: unknown
+	ClientTLS  *tls.Config      // for listeners with TLS; nil: no certificate is configured
+	Secured    []Secured        // all listeners with TLS
+	ClusterID  func() string    // "" while the cluster has none
+	Led        *monitor.Led     // figures of what this node leads
 	HTTP       HTTP
 	Clock      func() core.Now
 	Log        *slog.Logger

@@ -15,6 +15,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/auth/oauth"
+	"trine/internal/front/outbound"
 	"trine/internal/node"
 	"trine/internal/protocol"
 	amqp "trine/internal/protocol/amqp/setup"
@@ -44,7 +45,8 @@ type config struct {
 	HTTP httpConfig `toml:"http"`
 	TLS  tlsConfig  `toml:"tls"`
 
-	OAuth oauth.Settings `toml:"oauth"`
+	OAuth    oauth.Settings    `toml:"oauth"`
+	Outbound outbound.Settings `toml:"outbound"`
 
 	protocols []protocol.Settings // in the order of protocols; in the file each has a table of its own
 
@@ -94,6 +96,7 @@ func standard(host string, shift int) config {
 	c := config{Roles: []string{roleNode}, Node: 1, Data: "trine-data", Listen: at(portPeers), LogLevel: "info",
 		MemoryMax:     memoryShare,
 		OAuth:         oauth.DefaultSettings(),
+		Outbound:      outbound.DefaultSettings(),
 		AnonymousFrom: []string{"127.0.0.0/8", "::1/128"},
 		HTTP:          httpConfig{Listen: at(portHTTP), ListenTLS: off, Metrics: off, Kafka: off, RocketMQ: off}}
 	for _, p := range protocol.All() {
@@ -147,6 +150,7 @@ func (c *config) flags(f *pflag.FlagSet) {
 		"reject TLS clients without a certificate signed by --tls-clients-ca")
 	f.StringVar(&c.TLS.MinVersion, "tls-min-version", c.TLS.MinVersion, "minimum TLS version for clients: 1.2 or 1.3 (default: 1.2)")
 	c.OAuth.Flags(f)
+	c.Outbound.Flags(f)
 	f.BoolVar(&c.volatile, "unsafe-volatile-writes", c.volatile,
 		"keep writes in memory until they are flushed, so that killing the process simulates a power failure")
 	_ = f.MarkHidden("unsafe-volatile-writes") // it is there
@@ -286,6 +290,9 @@ func (c *config) check() error {
 		return err
 	}
 	if err := c.OAuth.Check(); err != nil {
+		return err
+	}
+	if _, err := c.Outbound.Policy(parseSize); err != nil {
 		return err
 	}
 	if _, err := c.peers(); err != nil {

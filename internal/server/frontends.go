@@ -44,6 +44,10 @@ func (c *config) addresses() map[string]string {
 // serveProtocols opens all clients' listeners that are wanted.
 func (s *server) serveProtocols(l *live, memory *limits, forClients *tls.Config) error {
 	c, seam := &s.config, seam{s.node}
+	policy, err := c.Outbound.Policy(parseSize)
+	if err != nil {
+		return err
+	}
 	verifier, stopOAuth, err := s.startOAuth()
 	if err != nil {
 		return err
@@ -56,7 +60,7 @@ func (s *server) serveProtocols(l *live, memory *limits, forClients *tls.Config)
 	h := &protocol.Host{Node: *c.about(), Release: s.release, Core: seam, Work: seam.Work(), Copying: seam.Copying, Call: seam.Call,
 		Disk: func() (total, free int64) { return diskRoom(c.Data) }, Room: c.room,
 		Unflushed: func() int64 { return seam.Disk().Unflushed }, Gate: users, Budget: s.budget,
-		RequestMax: memory.request, MemoryMax: memory.process,
+		RequestMax: memory.request, MemoryMax: memory.process, Outbound: policy,
 		ClientTLS: forClients, Secured: c.secured(), ClusterID: func() string { return clusterID(seam) },
 		Led: monitor.NewLed(seam.Log()), HTTP: s.admin, Clock: front.SystemClock(), Log: s.log, Fail: s.fail,
 		Listen: func(flag, at string) (net.Listener, error) { return listen(flag, at, s.log) }}

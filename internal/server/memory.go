@@ -48,13 +48,24 @@ func (c *config) memoryMax() (int64, error) {
 		}
 		return int64(float64(machineMemory()) * n / 100), nil
 	}
-	size, known := units[unit]
-	if err != nil || !known || math.IsNaN(n) || n < 0 || n*size > 1<<62 {
+	size, err := parseSize(s)
+	if err != nil {
 		return 0, fmt.Errorf("invalid --memory-max %q (use a size such as 2GB, or a percentage such as 60%%)", c.MemoryMax)
 	}
-	if n*size < memoryLeast {
+	if size < memoryLeast {
 		return 0, fmt.Errorf("invalid --memory-max %q: the minimum is %d MiB", c.MemoryMax,
 			memoryLeast>>20)
+	}
+	return size, nil
+}
+
+// parseSize returns the bytes in a size such as 2GB.
+func parseSize(s string) (int64, error) {
+	digits := strings.TrimRight(s, "kKmMgGtTiIbB ")
+	n, err := strconv.ParseFloat(digits, 64)
+	size, known := units[strings.ToLower(strings.TrimSpace(s[len(digits):]))]
+	if err != nil || !known || math.IsNaN(n) || n < 0 || n*size > 1<<62 {
+		return 0, fmt.Errorf("invalid size %q", s)
 	}
 	return int64(n * size), nil
 }

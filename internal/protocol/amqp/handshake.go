@@ -45,6 +45,10 @@ func (c *conn) startOk(m *wire.ConnectionStartOk) error {
 		c.clientBlock = has("connection.blocked")
 	}
 	c.mechanism, c.properties = m.Mechanism, slices.Clone(m.ClientProperties)
+	if user, ok := c.presetLogin(); ok {
+		c.loggedIn(user)
+		return nil
+	}
 	if token, ok := acl.Token(c.mechanism, m.Response); ok {
 		c.loginWithToken(token, slices.Clone(m.Response))
 		return nil
@@ -176,7 +180,7 @@ func (c *conn) open(m *wire.ConnectionOpen) error {
 	if err := c.refuseReturning(host); err != nil {
 		return err
 	}
-	if c.f.view.HasHost(host) && c.f.o.Gate.MayEnter(c.principal(), host) {
+	if c.f.view.HasHost(host) && c.gate().MayEnter(c.principal(), host) {
 		return c.openHost(host)
 	}
 	c.sure(func() error { return c.openHost(host) })

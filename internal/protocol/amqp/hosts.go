@@ -75,7 +75,7 @@ func (c *conn) enter(vhost string) error {
 	if !v.HasHost(vhost) {
 		return refuse("vhost %s not found", vhost)
 	}
-	if !c.f.o.Gate.MayEnter(c.principal(), vhost) {
+	if !c.gate().MayEnter(c.principal(), vhost) {
 		refusal := refuse("access to vhost '%s' refused for user '%s'", vhost, c.user)
 		refusal.Cause = c.f.o.Gate.Check(c.principal(), auth.VHostAccess(vhost))
 		return refusal
@@ -97,7 +97,7 @@ func (c *conn) enter(vhost string) error {
 // inHost gives the connection its user's rights in a virtual host.
 func (c *conn) inHost(vhost string) {
 	c.vhost = vhost
-	c.rights = acl.Rights{Gate: c.f.o.Gate, Principal: c.principal(), VHost: vhost}
+	c.rights = acl.Rights{Gate: c.gate(), Principal: c.principal(), VHost: vhost}
 }
 
 // countOut takes the connection out of the node's tally, before its client may know that

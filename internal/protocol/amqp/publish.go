@@ -219,7 +219,7 @@ func (ch *channel) checkProperties() error {
 // impersonates says whether the user may name others as a message's user.
 func (c *conn) impersonates() bool {
 	a, _ := c.f.o.Gate.AccountOf(c.principal())
-	return slices.Contains(a.Tags, "impersonator")
+	return slices.Contains(a.Tags, "impersonator") || c.unrestricted()
 }
 
 // publication is a message on its way to its queues.

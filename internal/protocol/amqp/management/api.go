@@ -13,6 +13,7 @@ import (
 	"trine/internal/front/auth"
 	"trine/internal/front/monitor"
 	"trine/internal/protocol/amqp"
+	"trine/internal/protocol/amqp/transfer"
 )
 
 // answerMax is how long a request waits for the cluster.
@@ -34,6 +35,9 @@ type Options struct {
 	Call  auth.Call // how other nodes are asked; nil: at their HTTP listeners
 
 	Survey func() (*monitor.Survey, error) // for the progress of replicas; nil: they are judged by the metadata alone
+
+	Transfers *transfer.Supervisor // runs shovels and federation links; nil: none are listed
+	Autostart bool                 // Import starts the transfers that it defines
 }
 
 // Server answers requests, and takes samples of what is counted until it is closed.

@@ -278,7 +278,7 @@ func (s *Server) Import(ctx context.Context, file []byte) error {
 	if err != nil {
 		return &core.Error{Op: "import definitions", Kind: core.Invalid, Err: err}
 	}
-	c := &call{Request: r}
+	c := &call{Request: r, atStartup: true}
 	if err = s.do(c, s.f.Core().Cluster().Sync); err == nil { // stale metadata would make valid definitions fail
 		err = s.take(c, o, "")
 	}

@@ -198,8 +198,7 @@ func (s *server) takeParameters(c *call, list []object, host string) error {
 			if e != nil {
 				return bad(e.Error())
 			}
-			set := topology.Parameter{VHost: h, Component: component, Name: name, Value: raw}
-			err = s.do(c, func(told func(error)) { topology.SetParameter(s.f.Core(), set, told) })
+			err = s.importParameter(c, topology.Parameter{VHost: h, Component: component, Name: name, Value: raw})
 		}
 		if err != nil {
 			return err

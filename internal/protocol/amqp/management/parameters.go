@@ -6,12 +6,13 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 
 	"trine/internal/protocol/amqp/topology"
+	"trine/internal/protocol/amqp/transfer"
 )
 
 // parameterRoutes are the paths of this file. The component vhost-limits sets a virtual host's limits.
-// Parameters of shovels and federation are only stored.
 var parameterRoutes = []route{
 	{"GET", "parameters", policymakers, false, (*server).parameters},
 	{"GET", "parameters/*", policymakers, false, (*server).parameters},
@@ -19,6 +20,7 @@ var parameterRoutes = []route{
 	{"GET", "parameters/*/*/*", policymakers, false, (*server).parameter},
 	{"PUT", "parameters/*/*/*", policymakers, false, (*server).putParameter},
 	{"DELETE", "parameters/*/*/*", policymakers, false, (*server).clearParameter},
+	{"POST", "parameters/*/*/*/start", policymakers, false, (*server).startParameter},
 	{"GET", "global-parameters", policymakers, false, (*server).globals},
 	{"GET", "global-parameters/*", policymakers, false, (*server).global},
 	{"PUT", "global-parameters/*", policymakers, false, (*server).putGlobal},
@@ -53,7 +55,7 @@ func checkAddresses(component, name string, value any) string {
 		for _, v := range list {
 			text, _ := v.(string)
 			if u, err := url.Parse(text); err != nil || u.Scheme != "amqp" && u.Scheme != "amqps" {
-				return fmt.Sprintf("%q not a valid URI", text)
+				return fmt.Sprintf("%q not a valid URI", text[strings.LastIndex(text, "@")+1:]) // without credentials
 			}
 		}
 	}
@@ -72,7 +74,11 @@ func (s *server) listParameters(c *call, host, component string) []object {
 	all := []object{}
 	for _, p := range s.f.View().Parameters(host, component) {
 		if p.Component != limitsComponent && (host != "" || s.sees(c, p.VHost)) { // older releases stored those without effect
-			all = append(all, parameterObject(&p))
+			o := parameterObject(&p)
+			if !c.is(administrators) {
+				o["value"] = withoutCredentials(decodeValue(p.Value), false)
+			}
+			all = append(all, o)
 		}
 	}
 	for _, h := range s.f.View().Hosts() {
@@ -130,15 +136,19 @@ func (s *server) putParameter(c *call) (any, error) {
 	if !slices.Contains(components, c.arg(1)) {
 		return nil, bad("Validation failed\n\ncomponent " + c.arg(1) + " not found\n")
 	}
-	if why := checkAddresses(c.arg(1), c.arg(3), b["value"]); why != "" {
-		return nil, bad("Validation failed\n\n" + why + "\n")
+	if err := s.checkTransfer(c, c.arg(1), c.arg(3), b["value"]); err != nil {
+		return nil, err
 	}
 	value, err := json.Marshal(b["value"])
 	if err != nil {
 		return nil, bad(err.Error())
 	}
-	return nil, s.setParameter(c, topology.Parameter{VHost: c.arg(2), Component: c.arg(1), Name: c.arg(3),
-		Value: value}, len(with(s.listParameters(c, c.arg(2), c.arg(1)), "name", c.arg(3))) > 0)
+	existed := len(with(s.listParameters(c, c.arg(2), c.arg(1)), "name", c.arg(3))) > 0
+	p := topology.Parameter{VHost: c.arg(2), Component: c.arg(1), Name: c.arg(3), Value: value}
+	if err := s.storeParameter(c, p, new(c.author())); err != nil {
+		return nil, err
+	}
+	return nil, madeOr(existed)
 }
 
 // changeLimitsParameter replaces (PUT) or removes (DELETE) all limits of a virtual host.
@@ -181,7 +191,14 @@ func (s *server) clearParameter(c *call) (any, error) {
 	if c.arg(1) == limitsComponent {
 		return nil, s.changeLimitsParameter(c)
 	}
-	return nil, s.removeParameter(c, topology.Parameter{VHost: c.arg(2), Component: c.arg(1), Name: c.arg(3)})
+	return nil, s.removeHostParameter(c, topology.Parameter{VHost: c.arg(2), Component: c.arg(1), Name: c.arg(3)})
+}
+
+func (s *server) removeHostParameter(c *call, p topology.Parameter) error {
+	if err := s.change(c, transfer.Remove(p)); err != nil {
+		return err
+	}
+	return done
 }
 
 func (s *server) removeParameter(c *call, p topology.Parameter) error {

@@ -8,6 +8,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/monitor"
+	"trine/internal/protocol/amqp/transfer"
 )
 
 // Connections, channels, consumers and counts are known to the node that clients are
@@ -41,6 +42,8 @@ type part struct {
 	Connected   int             `json:"connected"` // how many
 	Opened      int             `json:"opened"`
 	Consuming   int             `json:"consuming"`
+
+	Transfers []transfer.Status `json:"transfers,omitempty"`
 }
 
 // gather asks every living node for its part. This node's comes first.
@@ -109,6 +112,8 @@ func (s *server) part(want []string, samples bool) part {
 			p.Queues = s.sampler.stats(s.f.View().EachQueue, samples)
 		case "exchanges":
 			p.Exchanges = s.sampler.stats(s.f.View().EachExchange, samples)
+		case "transfers":
+			p.Transfers = s.ownTransfers()
 		case "totals":
 			p.Total, p.Churn = s.sampler.node(samples)
 			p.Connected, p.Opened, p.Consuming = s.f.Sizes()

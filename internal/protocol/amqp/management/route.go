@@ -44,6 +44,8 @@ type call struct {
 	auth.Principal
 	account auth.Account
 	path    []string
+
+	atStartup bool // the node itself imports --definitions
 }
 
 func (c *call) info() front.Info { return auth.InfoOf(c.Request) }

@@ -38,7 +38,8 @@ type Settings struct {
 	DefaultPassFile string `toml:"default-pass-file"` // its first line is default_pass
 
 	Definitions string            `toml:"definitions"` // RabbitMQ's definitions.json, imported at every start
-	Settings    protocol.Borrowed `toml:"settings"`    // of RabbitMQ, by their names in rabbitmq.conf
+	Autostart   bool              `toml:"definitions-autostart"`
+	Settings    protocol.Borrowed `toml:"settings"` // of RabbitMQ, by their names in rabbitmq.conf
 }
 
 // Flags lets f change c.
@@ -50,6 +51,8 @@ func (c *Settings) Flags(f *pflag.FlagSet) {
 		"users that can connect only from localhost, or none")
 	f.StringVar(&c.Definitions, "definitions", c.Definitions,
 		"RabbitMQ definitions file (JSON) to import at every startup")
+	f.BoolVar(&c.Autostart, "definitions-autostart", c.Autostart,
+		"start the shovels and federation upstreams in --definitions, with all permissions")
 	f.Var(&c.Settings, "amqp-settings",
 		"RabbitMQ settings as named in rabbitmq.conf, for example heartbeat=30,max_message_size=1MB")
 	f.StringVar(&c.LoginFrom, "login-from", c.LoginFrom, "client certificate field to use as the username: "+
@@ -180,8 +183,9 @@ func (c *Settings) front(h *protocol.Host, o amqp.Options) (*amqp.Front, error) 
 	for i, l := range h.Secured {
 		all[i] = management.Secured(l)
 	}
+	transfers := startTransfers(h, a)
 	tools := management.New(a, management.Options{Dir: h.Data, TLS: all, Log: h.Log, Call: h.Call, Disk: h.Room, Short: h.Budget.Short,
-		Survey: h.HTTP.Survey})
+		Survey: h.HTTP.Survey, Transfers: transfers, Autostart: c.Autostart})
 	h.Closing(tools.Close)
 	if c.Listen == protocol.Off && c.ListenTLS == protocol.Off {
 		h.HTTP.Handle("GET /api/whoami", h.HTTP.WhoAmI())

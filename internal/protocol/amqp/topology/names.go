@@ -25,6 +25,9 @@ const (
 	StreamPrefix   = "amqp/q/"
 )
 
+// ParameterPrefix is the prefix of every ParameterKey.
+const ParameterPrefix = settingPrefix
+
 // escape makes a name a part of a path; unescape takes it back.
 var (
 	escaper   = strings.NewReplacer("%", "%25", "/", "%2F")

@@ -1,0 +1,5 @@
+// Package client is the AMQP 0-9-1 client of shovels and federation. Unlike general-purpose libraries, it never
+// decodes message properties, so they pass through byte for byte, and it limits the memory of received messages.
+//
+// Start with ParseURI, Connect and Open.
+package client

@@ -1,0 +1,22 @@
+package setup
+
+import (
+	"net"
+
+	"trine/internal/front"
+	"trine/internal/protocol"
+	"trine/internal/protocol/amqp"
+	"trine/internal/protocol/amqp/transfer"
+)
+
+// startTransfers runs this node's share of the shovels and federation links. They need no AMQP listener.
+func startTransfers(h *protocol.Host, a *amqp.Front) *transfer.Supervisor {
+	local := front.Options{Name: "amqp", Open: a.Open, Budget: h.Budget, Work: h.Work, Clock: h.Clock, Log: h.Log,
+		Events: h.HTTP.Events(), Roster: h.HTTP.Roster()}
+	s := transfer.NewSupervisor(transfer.Options{Core: h.Core, View: a.View(), Gate: h.Gate, Policy: h.Outbound,
+		Budget: h.Budget, Events: h.HTTP.Events(), Log: h.Log,
+		Serve: func(l net.Listener) *front.Server { return front.Serve(l, local) }})
+	s.Start()
+	h.Serving(s)
+	return s
+}

@@ -1,0 +1,139 @@
+package transfer
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"trine/internal/core"
+	"trine/internal/front"
+	"trine/internal/front/outbound"
+)
+
+// A node runs a transfer while it owns the transfer's claim, a document in the cluster metadata. The cluster deletes
+// the claims of a node that it declares failed.
+
+// claimDelay is how long a node leaves an unclaimed transfer to each node that ranks higher. Nodes of an earlier
+// release never claim.
+const claimDelay = 500 * time.Millisecond
+
+var claimValue = []byte("{}")
+
+func (s *Supervisor) owner() core.Owner {
+	self := s.o.Core.Self()
+	return core.Owner{Node: self.Node, Incarnation: self.Incarnation}
+}
+
+func (s *Supervisor) claimedBy(id string) core.NodeID {
+	claim, _ := s.cluster.Get(claimPrefix + id)
+	return claim.Owner.Node
+}
+
+func eligible(n core.NodeInfo) bool {
+	return n.Alive && !n.Doubted && !n.Leaving && !n.Draining && !n.Witness
+}
+
+// mayKeep reports whether this node may run transfers. A node that has lost contact with the majority may not,
+// because the others are about to take its transfers over.
+func mayKeep(nodes []core.NodeInfo) bool { return eligible(*front.SelfIn(nodes)) }
+
+// rank returns how many nodes should claim a transfer before this one. Hashing spreads transfers over the nodes.
+func rank(id string, preferred core.NodeID, nodes []core.NodeInfo) (ahead int) {
+	weight := func(n core.NodeID) uint64 {
+		if n == preferred {
+			return math.MaxUint64
+		}
+		sum := sha256.Sum256(fmt.Appendf(nil, "%d/%s", n, id))
+		return binary.BigEndian.Uint64(sum[:])
+	}
+	own := weight(front.SelfIn(nodes).Node)
+	for _, n := range nodes {
+		if eligible(n) && weight(n.Node) > own {
+			ahead++
+		}
+	}
+	return ahead
+}
+
+// acquire claims a transfer that has no node, and starts a transfer that this node has claimed.
+func (s *Supervisor) acquire(ctx context.Context, id string, spec *Spec, nodes []core.NodeInfo) {
+	claim, claimed := s.cluster.Get(claimPrefix + id)
+	if claimed || !mayKeep(nodes) {
+		delete(s.unclaimed, id)
+		if claim.Owner == s.owner() && mayKeep(nodes) {
+			s.workers[id] = s.startWorker(ctx, spec, claim.Revision)
+		}
+		return
+	}
+	if s.unclaimed[id].IsZero() {
+		s.unclaimed[id] = time.Now()
+	}
+	if time.Since(s.unclaimed[id]) >= time.Duration(rank(id, spec.Node, nodes))*claimDelay {
+		s.put(core.Change{Key: claimPrefix + id, Value: claimValue, Owner: s.owner(), Expect: core.NoRevision})
+	}
+}
+
+// releaseUnused deletes this node's documents about transfers that it does not run.
+func (s *Supervisor) releaseUnused(documents map[string]core.Document, nodes []core.NodeInfo) {
+	owner := s.owner()
+	for key, d := range documents {
+		id := strings.TrimPrefix(strings.TrimPrefix(key, claimPrefix), outbound.FailurePrefix)
+		if d.Owner != owner || s.workers[id] != nil {
+			continue
+		}
+		if spec := s.specs[id]; spec == nil || spec.Stopped != "" || !mayKeep(nodes) {
+			s.put(core.Change{Key: key, Expect: d.Revision})
+		}
+	}
+}
+
+// release gives up the claim of a transfer that has ended on this node.
+func (s *Supervisor) release(id string) {
+	if claim, _ := s.cluster.Get(claimPrefix + id); claim.Owner == s.owner() {
+		s.put(core.Change{Key: claim.Key, Expect: claim.Revision})
+	}
+}
+
+// publishFailure keeps the document up to date from which every node knows that a transfer is failing.
+func (s *Supervisor) publishFailure(id string, w *worker) {
+	var value []byte
+	if reason := w.lastingFailure(); reason != "" {
+		value, _ = json.Marshal(outbound.Failure{Kind: w.spec.Kind, VHost: w.spec.VHost, Name: w.spec.Name,
+			Node: s.o.Core.Self().Node, Reason: reason}) // these types always encode
+	}
+	if stored, _ := s.cluster.Get(outbound.FailurePrefix + id); !bytes.Equal(stored.Value, value) {
+		s.put(core.Change{Key: outbound.FailurePrefix + id, Value: value, Owner: s.owner()})
+	}
+}
+
+// Restart makes a transfer reconnect, on whichever node it runs. It returns core.NotExist for an unknown transfer, and
+// core.Invalid for a stopped one.
+func (s *Supervisor) Restart(ctx context.Context, kind, vhost, name string) error {
+	specs := s.sources[kind]()
+	i := slices.IndexFunc(specs, func(spec Spec) bool { return spec.VHost == vhost && spec.Name == name })
+	if i < 0 {
+		return &core.Error{Op: "restart " + kind, Name: name, Kind: core.NotExist}
+	}
+	if reason := specs[i].Stopped; reason != "" {
+		return &core.Error{Op: "restart " + kind, Name: name, Kind: core.Invalid, Detail: reason}
+	}
+	claim, claimed := s.cluster.Get(claimPrefix + transferID(kind, vhost, name))
+	if !claimed {
+		return nil // it is about to start
+	}
+	// The owner restarts a transfer when the revision of its claim changes.
+	_, err := front.Await(ctx, func(done func(core.Revision, error)) {
+		s.cluster.Put([]core.Change{{Key: claim.Key, Value: claimValue, Owner: claim.Owner, Expect: claim.Revision}}, done)
+	})
+	if core.KindOf(err) == core.Conflict {
+		return nil // it has just been restarted or moved
+	}
+	return err
+}

@@ -1,0 +1,86 @@
+package transfer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"sync/atomic"
+
+	"trine/internal/protocol/amqp"
+	"trine/internal/protocol/amqp/client"
+)
+
+// pipeListener is the listener for connections to the local cluster. The front end serves them like any others, so
+// permissions, limits and the memory budget apply.
+type pipeListener struct {
+	conns  chan net.Conn
+	closed chan struct{}
+	once   sync.Once
+	count  atomic.Uint64
+}
+
+func (l *pipeListener) Accept() (net.Conn, error) {
+	select {
+	case c := <-l.conns:
+		return c, nil
+	case <-l.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+func (l *pipeListener) Close() error {
+	l.once.Do(func() { close(l.closed) })
+	return nil
+}
+
+func (l *pipeListener) Addr() net.Addr { return &amqp.InProcessAddr{Name: "in-process"} }
+
+// pipeEnd is one end of a net.Pipe with meaningful addresses.
+type pipeEnd struct {
+	net.Conn
+	local, remote net.Addr
+}
+
+func (p pipeEnd) LocalAddr() net.Addr  { return p.local }
+func (p pipeEnd) RemoteAddr() net.Addr { return p.remote }
+
+// connectLocal returns a connection to this node's front end. If u has no credentials, it is logged in as the author.
+func (s *Supervisor) connectLocal(ctx context.Context, u client.URI, spec *Spec) (net.Conn, error) {
+	name := fmt.Sprintf("%s.%d.%d", spec.Kind, s.o.Core.Self().Node, s.listener.count.Add(1))
+	server := &amqp.InProcessAddr{Name: name, LoggedIn: !u.HasLogin()}
+	if server.LoggedIn && !spec.Author.Unrestricted {
+		if err := s.checkAuthor(spec.Author); err != nil {
+			return nil, err
+		}
+		server.User = spec.Author.User
+	}
+	from := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}
+	if spec.Author.Addr.IsValid() {
+		from.IP = spec.Author.Addr.AsSlice()
+	}
+	near, far := net.Pipe()
+	select {
+	case s.listener.conns <- pipeEnd{far, server, from}:
+		return pipeEnd{near, from, server}, nil
+	case <-s.listener.closed:
+		return nil, net.ErrClosed
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// ErrTokenAuthor is returned for an author whose permissions end with an OAuth token.
+var ErrTokenAuthor = errors.New("an OAuth token without the administrator tag cannot authorize a lasting connection " +
+	"to the local cluster; log in as a local user, or use a URI such as amqp://USER:PASSWORD@/VHOST")
+
+func (s *Supervisor) checkAuthor(a Author) error {
+	if a.OAuth {
+		return ErrTokenAuthor
+	}
+	if account, exists := s.o.Gate.Account(a.User); !exists || account.Disabled || a.User == "" {
+		return fmt.Errorf("user %q, who started it, was deleted or disabled; start it again as another user", a.User)
+	}
+	return nil
+}

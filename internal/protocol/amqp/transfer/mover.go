@@ -1,0 +1,264 @@
+package transfer
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"trine/internal/protocol/amqp/client"
+	"trine/internal/protocol/amqp/wire"
+)
+
+// AckMode says when a message is acknowledged at the source.
+type AckMode string
+
+// The acknowledgment modes.
+const (
+	OnConfirm AckMode = "on-confirm" // after the destination has confirmed it
+	OnPublish AckMode = "on-publish" // after it was sent to the destination
+	NoAck     AckMode = "no-ack"     // when the source delivers it
+)
+
+// ParseAckMode returns the mode with the given name.
+func ParseAckMode(name string) (AckMode, error) {
+	if m := AckMode(name); m == OnConfirm || m == OnPublish || m == NoAck {
+		return m, nil
+	}
+	return "", fmt.Errorf("invalid ack-mode %q (use on-confirm, on-publish or no-ack)", name)
+}
+
+const (
+	batchBytesMax = 128 << 10 // sent before confirms are read again
+
+	// settleTimeout is how long a transfer that is being stopped waits for confirms, to avoid duplicates.
+	settleTimeout = 1500 * time.Millisecond
+
+	// The pause before rejected messages are published again doubles from the first value to the second.
+	retryPauseMin = 50 * time.Millisecond
+	retryPauseMax = 2 * time.Second
+)
+
+// Mover forwards the messages that are delivered on one channel to another channel, in order.
+type Mover struct {
+	Source, Dest *client.Channel // on different connections
+	AckMode      AckMode
+	Prefetch     int   // 0 is unlimited
+	Limit        int64 // the number of messages after which Move returns; 0 is unlimited
+	Mandatory    bool  // an unroutable message is an error
+
+	// Transform, if set, may change a message. If it returns false, the message is acknowledged and dropped.
+	Transform func(*client.Message) bool
+}
+
+// Consume starts a consumer on the source channel. It may be called while Move runs.
+func (m *Mover) Consume(ctx context.Context, queue, tag string, args wire.Table) error {
+	if m.AckMode != NoAck {
+		if _, err := m.Source.Call(ctx, &wire.BasicQos{PrefetchCount: uint16(min(m.Prefetch, 1<<16-1))}); err != nil {
+			return err
+		}
+	}
+	_, err := m.Source.Call(ctx, &wire.BasicConsume{Queue: queue, Tag: tag, NoAck: m.AckMode == NoAck, Arguments: args})
+	return err
+}
+
+// Move runs m until ctx ends or a channel fails. It returns nil only after it has forwarded m.Limit messages.
+func (r *Run) Move(ctx context.Context, m *Mover) error {
+	if m.AckMode == OnConfirm {
+		if _, err := m.Dest.Call(ctx, &wire.ConfirmSelect{}); err != nil {
+			return fmt.Errorf("destination: %w", err)
+		}
+	}
+	w := r.w
+	w.mu.Lock()
+	w.dest = m.Dest.Conn
+	w.mu.Unlock()
+	defer w.pending.Store(0)
+	defer w.rejected.Store(false)
+	f := &forwarder{Mover: m, w: w}
+	err := f.run(ctx)
+	f.settle(ctx.Err() != nil)
+	return err
+}
+
+// flight is a message between its delivery and its acknowledgment.
+type flight struct {
+	*client.Message
+	sequence uint64 // of its latest publication
+	reserved bool   // it has been counted against the rate limit
+	dropped  bool
+	finished bool
+}
+
+// forwarder is the state of one call of Move.
+type forwarder struct {
+	*Mover
+	w *worker
+
+	unacked     []*flight // in order of delivery
+	unsent      []*flight
+	unconfirmed []*flight // in order of publication
+	rejected    []*flight
+	sequence    uint64
+	accepted    int64 // messages taken from the source
+	retryPause  time.Duration
+	pause       <-chan time.Time // nothing is sent while it is not nil
+}
+
+// always is a channel from which a receive never blocks.
+var always = func() chan struct{} {
+	c := make(chan struct{})
+	close(c)
+	return c
+}()
+
+func (f *forwarder) run(ctx context.Context) error {
+	for f.Limit == 0 || f.accepted < f.Limit || len(f.unacked) > 0 {
+		var sendable <-chan struct{}
+		if len(f.unsent) > 0 && len(f.rejected) == 0 && f.pause == nil {
+			sendable = always
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-f.Source.Done():
+			return fmt.Errorf("source: %w", f.Source.Err())
+		case <-f.Dest.Done():
+			return fmt.Errorf("destination: %w", f.Dest.Err())
+		case <-f.Source.Ready():
+			f.receive()
+		case <-f.Dest.Ready():
+			f.confirm()
+		case <-f.pause:
+			f.pause = nil
+		case <-sendable:
+			if err := f.send(ctx); err != nil {
+				return fmt.Errorf("destination: %w", err)
+			}
+		}
+		f.acknowledge()
+	}
+	return nil
+}
+
+func (f *forwarder) receive() {
+	for _, m := range f.Source.Messages() {
+		if f.Limit > 0 && f.accepted == f.Limit {
+			f.Source.Release(m) // the source requeues it when the channel closes
+			continue
+		}
+		f.accepted++
+		next := &flight{Message: m}
+		f.unacked = append(f.unacked, next)
+		if f.Transform == nil || f.Transform(m) {
+			f.unsent = append(f.unsent, next)
+		} else {
+			next.dropped, next.finished = true, true
+		}
+	}
+}
+
+// send publishes a batch of messages, and waits until it has been written.
+func (f *forwarder) send(ctx context.Context) error {
+	n := 0
+	for bytes := 0; n < len(f.unsent) && bytes < batchBytesMax; n++ {
+		next := f.unsent[n]
+		size := len(next.Properties) + len(next.Body)
+		if !next.reserved {
+			next.reserved = true
+			if wait := f.w.s.o.Policy.Reserve(size); wait > 0 {
+				f.pause = time.After(wait)
+				f.w.throttledAt.Store(time.Now().Add(wait).UnixNano())
+				break
+			}
+		}
+		f.Dest.Publish(next.Message, f.Mandatory)
+		f.sequence++
+		next.sequence, next.reserved = f.sequence, false
+		bytes += size + wire.FrameOverhead
+	}
+	batch := f.unsent[:n]
+	f.unsent = f.unsent[n:]
+	defer clear(batch)
+	if f.AckMode == OnConfirm {
+		f.unconfirmed = append(f.unconfirmed, batch...)
+	}
+	// Publish discards messages once the channel has ended.
+	if err := f.Dest.Conn.Flush(ctx); err != nil || f.Dest.Err() != nil {
+		return cmp.Or(f.Dest.Err(), err)
+	}
+	for _, sent := range batch {
+		sent.finished = f.AckMode != OnConfirm
+	}
+	return nil
+}
+
+// confirm applies the destination's confirms. A rejected message is published again instead of being requeued,
+// because requeuing counts toward the delivery limit of a quorum queue, which would eventually discard it.
+func (f *forwarder) confirm() {
+	for _, c := range f.Dest.Confirms() {
+		end, found := slices.BinarySearchFunc(f.unconfirmed, c.Tag,
+			func(m *flight, tag uint64) int { return cmp.Compare(m.sequence, tag) })
+		start := end
+		if found {
+			end++
+		}
+		if c.Multiple {
+			start = 0
+		}
+		for _, m := range f.unconfirmed[start:end] {
+			if m.finished = !c.Nack; c.Nack {
+				f.rejected = append(f.rejected, m)
+			}
+		}
+		if start == 0 {
+			clear(f.unconfirmed[:end])
+			f.unconfirmed = f.unconfirmed[end:]
+		} else {
+			f.unconfirmed = slices.Delete(f.unconfirmed, start, end)
+		}
+		if !c.Nack {
+			f.retryPause = 0
+		}
+		f.w.rejected.Store(c.Nack)
+	}
+	if len(f.rejected) > 0 && len(f.unconfirmed) == 0 {
+		slices.SortFunc(f.rejected, func(a, b *flight) int { return cmp.Compare(a.Tag, b.Tag) })
+		f.unsent, f.rejected = append(f.rejected, f.unsent...), nil
+		f.retryPause = min(max(2*f.retryPause, retryPauseMin), retryPauseMax)
+		f.pause = time.After(f.retryPause)
+	}
+}
+
+// acknowledge acknowledges the oldest messages, up to the first that is not finished.
+func (f *forwarder) acknowledge() {
+	n, forwarded := 0, int64(0)
+	for ; n < len(f.unacked) && f.unacked[n].finished; n++ {
+		if f.Source.Release(f.unacked[n].Message); !f.unacked[n].dropped {
+			forwarded++
+		}
+	}
+	if n > 0 && f.AckMode != NoAck {
+		f.Source.Send(&wire.BasicAck{DeliveryTag: f.unacked[n-1].Tag, Multiple: true})
+	}
+	clear(f.unacked[:n])
+	f.unacked = f.unacked[n:]
+	f.w.forwarded.Add(forwarded)
+	f.w.pending.Store(int64(len(f.unacked)))
+}
+
+// settle acknowledges what the destination has confirmed. With wait, it allows outstanding confirms to arrive first.
+func (f *forwarder) settle(wait bool) {
+	timeout := time.After(settleTimeout)
+	for f.confirm(); wait && len(f.unconfirmed) > 0; f.confirm() {
+		select {
+		case <-f.Dest.Ready():
+		case <-f.Dest.Done():
+			wait = false
+		case <-timeout:
+			wait = false
+		}
+	}
+	f.acknowledge()
+}
