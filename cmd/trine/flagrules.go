@@ -23,6 +23,7 @@ var flagRules = []flagRule{
 	{command: "status", flags: []string{"all"}, with: "prefix"},
 	{command: "check", flags: []string{"json"}, with: "ready"},
 	{command: "queue list", flags: []string{"vhost"}, with: "all"},
+	{command: "shovel list", flags: []string{"vhost"}, with: "all"},
 	{command: "queue get", flags: []string{"body"}, with: "json"},
 	{command: "user authenticate", flags: []string{"user", "token", "token-file"}},
 	{command: "backup create", flags: []string{"vhost"}, without: "queue"},

@@ -16,6 +16,7 @@ import (
 	"trine/internal/cli/groups"
 	"trine/internal/cli/messages"
 	"trine/internal/cli/queues"
+	"trine/internal/cli/shovels"
 	"trine/internal/cli/term"
 	"trine/internal/cli/topics"
 	"trine/internal/cli/transactions"
@@ -69,7 +70,7 @@ func program() *cobra.Command {
 	}{
 		{"Monitoring and diagnostics:", []*cobra.Command{cli.StatusCommand(), cli.CheckCommand(), clients.Events(), clients.Client(), server.DoctorCommand()}},
 		{"Queues, topics and consumers:", []*cobra.Command{messages.Produce(), messages.Consume(),
-			queues.Queue(), queues.Exchange(), topics.Topic(), groups.Group(),
+			queues.Queue(), queues.Exchange(), shovels.Shovel(), topics.Topic(), groups.Group(),
 			transactions.Transaction(), brokers.Broker(), cli.StreamCommand()}},
 		{"Access control and policies:", []*cobra.Command{access.User(), access.ACL(), access.VHost(), access.Policy()}},
 		{"Cluster operations:", []*cobra.Command{server.ServeCommand(version), server.ConfigCommand(), node, cli.ClusterCommand(), server.SecretCommand(),

@@ -34,7 +34,7 @@ type Health struct {
 
 	Causes     []Cause       `json:"causes"`               // faults of nodes that are still running
 	Zones      []ZoneRisk    `json:"zones,omitempty"`      // if there are several
-	Warnings   []Warning     `json:"warnings,omitempty"`   // about the layout
+	Warnings   []Warning     `json:"warnings,omitempty"`   // about the layout, shovels and federation
 	Unanswered []core.NodeID `json:"unanswered,omitempty"` // running nodes whose replicas are missing from this answer
 
 	// Numbers of streams.
@@ -137,6 +137,7 @@ func (s *side) judge(said *told, names int) (*Health, []Stream) {
 	all := s.describe(found, nodes, said)
 	h := sum(nodes, found, all, said, names)
 	h.Asked, h.FailureTimeout = s.Self().Node, failureTimeoutOf(s.Cluster())
+	h.Warnings = append(h.Warnings, s.transfers.warnings()...)
 	return h, all
 }
 

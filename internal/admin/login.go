@@ -26,6 +26,7 @@ type side struct {
 	cancel   context.CancelFunc  // ends what Begin started
 
 	initialSync *initialSync
+	transfers   transferFailures
 }
 
 // stranger is the error that somebody has not shown who it is.

@@ -95,8 +95,19 @@ func (s *clusterStatus) line() string {
 			why = append(slices.Clip(why), c.Text)
 		}
 	}
-	if n := len(s.Warnings); n > 0 {
-		why = append(slices.Clip(why), count(n, "zone warning")+" (see trine status)")
+	zones, transfers := 0, 0
+	for _, w := range s.Warnings {
+		if w.Kind == "transfer" {
+			transfers += w.Count
+		} else {
+			zones++
+		}
+	}
+	if zones > 0 {
+		why = append(slices.Clip(why), count(zones, "zone warning")+" (see trine status)")
+	}
+	if transfers > 0 {
+		why = append(slices.Clip(why), count(transfers, "shovel or federation warning")+" (see trine status)")
 	}
 	return strings.ToUpper(s.Verdict) + "  " + strings.Join(why, "; ")
 }

@@ -142,6 +142,13 @@ groups:
         annotations:
           summary: "The {{ $labels.protocol }} backlog is growing and no messages are being consumed"
           description: "Check the consumers. The console shows the backlog of each queue and the lag of each consumer group."
+      - alert: TrineTransferFailing
+        expr: sum by (job, namespace, kind) (trine_transfers{state="failed"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A {{ $labels.kind }} transfer keeps failing and moves no messages"
+          description: "Run 'trine status' to see the shovel or federation link and the reason."
       - alert: TrineClientsRefused
         expr: sum by (job, namespace, protocol) (rate(trine_refusals_total[5m])) > 0.2
         for: 10m

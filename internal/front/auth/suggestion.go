@@ -1,7 +1,7 @@
 package auth
 
-// SuggestCommand returns `trine SUBCOMMAND OPERAND` quoted for a POSIX shell, or "" if the operand cannot be displayed.
+// SuggestCommand returns `trine SUBCOMMAND OPERAND FLAGS` quoted for a POSIX shell, or "" if an argument cannot be displayed.
 // The subcommand must have two words.
-func SuggestCommand(subcommand, operand string) string {
-	return command(subcommand).operands(operand).String()
+func SuggestCommand(subcommand, operand string, flags ...string) string {
+	return command(subcommand, flags...).operands(operand).String()
 }

@@ -6,8 +6,6 @@ var featureRoutes = []route{
 	{"PUT", "feature-flags/*/enable", administrators, false, (*server).enableFeature},
 	{"GET", "deprecated-features", managers, false, (*server).deprecated},
 	{"GET", "deprecated-features/used", managers, false, (*server).deprecatedUsed},
-	{"GET", "shovels", monitors, false, (*server).nothing},
-	{"GET", "shovels/*", monitors, true, (*server).nothing},
 	{"GET", "federation-links", monitors, false, (*server).nothing},
 	{"GET", "federation-links/*", monitors, true, (*server).nothing},
 }

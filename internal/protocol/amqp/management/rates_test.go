@@ -120,7 +120,7 @@ func TestAddressesOfShovelsAndUpstreamsAreChecked(t *testing.T) {
 		{"federation-upstream", object{"uri": good}, 201}, {"federation-upstream", object{"uri": []string{good}}, 204},
 		{"federation-upstream", object{}, 400}, {"federation-upstream", object{"uri": nil}, 400},
 		{"federation-upstream", object{"uri": "localhost"}, 400}, {"federation-upstream", "text", 400},
-		{"shovel", object{"src-uri": good, "dest-uri": good}, 201}, {"shovel", object{"src-uri": good}, 400},
+		{"shovel", object{"src-uri": good, "dest-uri": good, "src-queue": "q"}, 201}, {"shovel", object{"src-uri": good}, 400},
 	} {
 		if code, v, _ := s.ask("PUT", "parameters/"+c.component+"/%2F/p", object{"value": c.value}); code != c.want {
 			t.Errorf("%s %v: %d %v", c.component, c.value, code, v)

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strings"
 
@@ -22,64 +21,11 @@ func Table(v any) (wire.Table, error) {
 	if !ok {
 		return nil, Bad("arguments must be an object")
 	}
-	var t wire.Table
-	for _, k := range slices.Sorted(maps.Keys(o)) {
-		if len(k) > wire.ShortMax {
-			return nil, Bad("argument name is too long")
-		}
-		w, err := value(o[k])
-		if err != nil {
-			return nil, err
-		}
-		t = t.Put(k, w)
-	}
-	if err := t.Check(); err != nil {
-		return nil, Bad(err.Text)
+	t, err := wire.TableOf(o)
+	if err != nil {
+		return nil, Bad(err.Error())
 	}
 	return t, nil
-}
-
-func value(v any) (wire.Value, error) {
-	one := func(t wire.Table) wire.Value {
-		w, _ := t.Get("v")
-		return w
-	}
-	switch v := v.(type) {
-	case nil:
-		return wire.Value{Type: wire.TypeVoid}, nil
-	case bool:
-		return one(wire.Table(nil).PutBool("v", v)), nil
-	case string:
-		return wire.Value{Type: wire.TypeString, Raw: []byte(v)}, nil
-	case json.Number:
-		if n, err := v.Int64(); err == nil {
-			return one(wire.Table(nil).PutInt("v", n)), nil
-		}
-		f, err := v.Float64()
-		if err != nil {
-			return wire.Value{}, Bad("number " + v.String() + " is out of range")
-		}
-		return one(wire.Table(nil).PutDouble("v", f)), nil
-	case float64:
-		if v == math.Trunc(v) && math.Abs(v) < 1<<53 {
-			return one(wire.Table(nil).PutInt("v", int64(v))), nil
-		}
-		return one(wire.Table(nil).PutDouble("v", v)), nil
-	case Object:
-		t, err := Table(v)
-		return wire.Value{Type: wire.TypeTable, Raw: t}, err
-	case []any:
-		var a wire.Array
-		for _, e := range v {
-			w, err := value(e)
-			if err != nil {
-				return w, err
-			}
-			a = a.Put(w)
-		}
-		return wire.Value{Type: wire.TypeArray, Raw: a}, nil
-	}
-	return wire.Value{}, Bad("unsupported argument type")
 }
 
 // property is one of a message's properties, by its name in JSON.

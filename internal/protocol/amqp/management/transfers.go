@@ -7,6 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/protocol/amqp/client"
+	"trine/internal/protocol/amqp/shovel"
 	"trine/internal/protocol/amqp/topology"
 	"trine/internal/protocol/amqp/transfer"
 )
@@ -104,6 +105,11 @@ func (s *server) startParameter(c *call) (any, error) {
 func (s *server) checkTransfer(c *call, component, name string, value any) error {
 	if why := checkParameter(component, name, value); why != "" {
 		return bad("Validation failed\n\n" + why + "\n")
+	}
+	if component == shovel.Kind {
+		if err := s.checkShovel(c, name, value); err != nil {
+			return bad("Validation failed\n\n" + err.Error() + "\n")
+		}
 	}
 	return nil
 }

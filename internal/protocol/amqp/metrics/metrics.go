@@ -13,6 +13,7 @@ import (
 	"trine/internal/front/prom"
 	"trine/internal/protocol/amqp"
 	"trine/internal/protocol/amqp/topology"
+	"trine/internal/protocol/amqp/transfer"
 )
 
 // Options are what the metrics say that the front end does not know.
@@ -23,6 +24,8 @@ type Options struct {
 	Short   func() bool                // memory is short: some clients are not read
 	Led     *monitor.Led
 	Traffic *counters.Meter
+
+	Transfers *transfer.Supervisor // optional
 }
 
 // Metrics are one node's.
@@ -51,6 +54,7 @@ func (m *Metrics) page(ctx context.Context, p *prom.Page, endpoint string, sums 
 	m.node(p, "rabbitmq_")
 	m.global(p)
 	m.sizes(p)
+	m.transfers(p)
 	m.latency(p, "rabbitmq_")
 	if err != nil {
 		return err

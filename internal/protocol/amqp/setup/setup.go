@@ -18,6 +18,7 @@ import (
 	"trine/internal/protocol/amqp/interop"
 	"trine/internal/protocol/amqp/management"
 	"trine/internal/protocol/amqp/metrics"
+	"trine/internal/protocol/amqp/transfer"
 )
 
 const port = 5672
@@ -195,7 +196,7 @@ func (c *Settings) front(h *protocol.Host, o amqp.Options) (*amqp.Front, error) 
 		h.HTTP.Handle("/api/", http.HandlerFunc(disabled))
 	} else {
 		live(h, a)
-		expose(h, a)
+		expose(h, a, transfers)
 		h.HTTP.Handle("/api/", tools)
 		h.HTTP.Operate(tools)
 		h.HTTP.ServeBulk(h.Protocol, management.Bulk{Front: a})
@@ -225,9 +226,9 @@ func live(h *protocol.Host, a *amqp.Front) {
 }
 
 // expose shows RabbitMQ's users what their boards ask for.
-func expose(h *protocol.Host, a *amqp.Front) {
+func expose(h *protocol.Host, a *amqp.Front, transfers *transfer.Supervisor) {
 	m := metrics.New(a, metrics.Options{Release: h.Release, Led: h.Led, Traffic: h.Traffic, Short: h.Budget.Short,
-		Cluster: h.ClusterID, Disk: h.Room})
+		Cluster: h.ClusterID, Disk: h.Room, Transfers: transfers})
 	h.ClusterID() // drawn now, it is there for the first who asks
 	h.HTTP.Expose("/metrics", m.Sums)
 	h.HTTP.Expose("/metrics/per-object", m.PerObject)

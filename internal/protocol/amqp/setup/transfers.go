@@ -6,6 +6,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/protocol"
 	"trine/internal/protocol/amqp"
+	"trine/internal/protocol/amqp/shovel"
 	"trine/internal/protocol/amqp/transfer"
 )
 
@@ -16,6 +17,7 @@ func startTransfers(h *protocol.Host, a *amqp.Front) *transfer.Supervisor {
 	s := transfer.NewSupervisor(transfer.Options{Core: h.Core, View: a.View(), Gate: h.Gate, Policy: h.Outbound,
 		Budget: h.Budget, Events: h.HTTP.Events(), Log: h.Log,
 		Serve: func(l net.Listener) *front.Server { return front.Serve(l, local) }})
+	s.Register(shovel.Kind, shovel.Shovels{Front: a}.Specs)
 	s.Start()
 	h.Serving(s)
 	return s

@@ -2,6 +2,7 @@ package transfer
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -88,7 +89,8 @@ func (s *Supervisor) releaseUnused(documents map[string]core.Document, nodes []c
 		if d.Owner != owner || s.workers[id] != nil {
 			continue
 		}
-		if spec := s.specs[id]; spec == nil || spec.Stopped != "" || !mayKeep(nodes) {
+		// Without a worker, a stopped transfer needs only its report, and any other only its claim.
+		if spec := s.specs[id]; spec == nil || (spec.Stopped != "") == (key == claimPrefix+id) || !mayKeep(nodes) {
 			s.put(core.Change{Key: key, Expect: d.Revision})
 		}
 	}
@@ -105,12 +107,27 @@ func (s *Supervisor) release(id string) {
 func (s *Supervisor) publishFailure(id string, w *worker) {
 	var value []byte
 	if reason := w.lastingFailure(); reason != "" {
-		value, _ = json.Marshal(outbound.Failure{Kind: w.spec.Kind, VHost: w.spec.VHost, Name: w.spec.Name,
-			Node: s.o.Core.Self().Node, Reason: reason}) // these types always encode
+		value = w.spec.failure(reason)
 	}
 	if stored, _ := s.cluster.Get(outbound.FailurePrefix + id); !bytes.Equal(stored.Value, value) {
 		s.put(core.Change{Key: outbound.FailurePrefix + id, Value: value, Owner: s.owner()})
 	}
+}
+
+// publishStopped reports a stopped transfer in the same way, unless another node has done so.
+func (s *Supervisor) publishStopped(id string, spec *Spec) {
+	value := spec.failure(spec.Stopped)
+	stored, exists := s.cluster.Get(outbound.FailurePrefix + id)
+	if !exists || stored.Owner == s.owner() && !bytes.Equal(stored.Value, value) {
+		s.put(core.Change{Key: outbound.FailurePrefix + id, Value: value, Owner: s.owner(),
+			Expect: cmp.Or(stored.Revision, core.NoRevision)})
+	}
+}
+
+func (spec *Spec) failure(reason string) []byte {
+	value, _ := json.Marshal(outbound.Failure{Kind: spec.Kind, VHost: spec.VHost, Name: spec.Name, Reason: reason,
+		Stopped: spec.Stopped != ""}) // these types always encode
+	return value
 }
 
 // Restart makes a transfer reconnect, on whichever node it runs. It returns core.NotExist for an unknown transfer, and

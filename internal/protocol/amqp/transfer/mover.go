@@ -245,6 +245,7 @@ func (f *forwarder) acknowledge() {
 	clear(f.unacked[:n])
 	f.unacked = f.unacked[n:]
 	f.w.forwarded.Add(forwarded)
+	f.w.s.forwarded[f.w.spec.Kind].Add(forwarded)
 	f.w.pending.Store(int64(len(f.unacked)))
 }
 

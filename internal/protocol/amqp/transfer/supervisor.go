@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"trine/internal/core"
@@ -65,6 +66,10 @@ type Supervisor struct {
 	stop     context.CancelFunc
 	stopped  chan struct{}
 
+	// These maps do not change after Start.
+	sources   map[string]func() []Spec
+	forwarded map[string]*atomic.Int64
+
 	// Only the loop uses these.
 	revision  uint64               // of the view from which specs were derived
 	unclaimed map[string]time.Time // since when a transfer has had no node
@@ -76,7 +81,6 @@ type Supervisor struct {
 	stale       bool                     // specs must be derived again
 
 	mu      sync.Mutex
-	sources map[string]func() []Spec
 	specs   map[string]*Spec
 	workers map[string]*worker
 }
@@ -86,12 +90,14 @@ func NewSupervisor(o Options) *Supervisor {
 	return &Supervisor{o: o, cluster: o.Core.Cluster(), wake: make(chan struct{}, 1), stopped: make(chan struct{}),
 		listener:  &pipeListener{conns: make(chan net.Conn), closed: make(chan struct{})},
 		unclaimed: map[string]time.Time{}, documents: map[string]core.Document{}, writing: map[string]bool{},
-		sources: map[string]func() []Spec{}, workers: map[string]*worker{}}
+		sources: map[string]func() []Spec{}, forwarded: map[string]*atomic.Int64{}, workers: map[string]*worker{}}
 }
 
 // Register adds a kind of transfer. list is called after the topology has changed, and must return the same
 // transfers on every node.
-func (s *Supervisor) Register(kind string, list func() []Spec) { s.sources[kind] = list }
+func (s *Supervisor) Register(kind string, list func() []Spec) {
+	s.sources[kind], s.forwarded[kind] = list, new(atomic.Int64)
+}
 
 // Kinds returns the registered kinds in order.
 func (s *Supervisor) Kinds() []string { return slices.Sorted(maps.Keys(s.sources)) }
@@ -185,6 +191,8 @@ func (s *Supervisor) reconcile(ctx context.Context) bool {
 	for id, spec := range s.specs {
 		if s.workers[id] == nil && spec.Stopped == "" {
 			s.acquire(ctx, id, spec, nodes)
+		} else if s.workers[id] == nil && mayKeep(nodes) {
+			s.publishStopped(id, spec)
 		}
 	}
 	s.releaseUnused(documents, nodes)
@@ -283,14 +291,26 @@ func (s *Supervisor) Merge(kind string, reported []Status) []Status {
 	return all
 }
 
-// StoppedCount returns how many transfers of one kind are stopped in the whole cluster.
-func (s *Supervisor) StoppedCount(kind string) (n int) {
+// Counts returns how many transfers of one kind this node has in each state. A stopped transfer counts on the node
+// that reports it, and one that keeps failing counts as failed even while it is briefly connected.
+func (s *Supervisor) Counts(kind string) map[State]int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, spec := range s.specs {
-		if spec.Kind == kind && spec.Stopped != "" {
-			n++
+	counts := map[State]int{}
+	for id, spec := range s.specs {
+		report, _ := s.cluster.Get(outbound.FailurePrefix + id)
+		switch w := s.workers[id]; {
+		case spec.Kind != kind:
+		case spec.Stopped != "" && report.Owner == s.owner():
+			counts[Stopped]++
+		case w != nil && w.lastingFailure() != "":
+			counts[Failed]++
+		case w != nil:
+			counts[w.status().State]++
 		}
 	}
-	return n
+	return counts
 }
+
+// Forwarded returns how many messages the transfers of one kind have forwarded on this node since it started.
+func (s *Supervisor) Forwarded(kind string) int64 { return s.forwarded[kind].Load() }

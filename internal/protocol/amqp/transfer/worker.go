@@ -14,6 +14,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/outbound"
 	"trine/internal/protocol/amqp/client"
 )
 
@@ -27,9 +28,6 @@ const (
 	// reportedMax limits the distinct errors that are logged for one outage.
 	reportedMax = 10
 )
-
-// EventKind is the kind of the events that report failing and recovered transfers.
-const EventKind = "transfer"
 
 var errRemoved = errors.New("the transfer was removed")
 
@@ -142,7 +140,7 @@ func (w *worker) fail(err error) {
 }
 
 func (w *worker) addEvent(what string) {
-	w.s.o.Events.Add(front.Event{Kind: EventKind, Node: w.s.o.Core.Self().Node,
+	w.s.o.Events.Add(front.Event{Kind: outbound.EventKind, Node: w.s.o.Core.Self().Node,
 		Text: fmt.Sprintf("%s %q in virtual host %q %s", w.spec.Kind, w.spec.Name, w.spec.VHost, what)})
 }
 

@@ -1,0 +1,32 @@
+package metrics
+
+import (
+	"trine/internal/front/prom"
+	"trine/internal/protocol/amqp/shovel"
+	"trine/internal/protocol/amqp/transfer"
+)
+
+// transfers adds the shovels and federation links of this node.
+func (m *Metrics) transfers(p *prom.Page) {
+	s := m.o.Transfers
+	if s == nil {
+		return
+	}
+	p.Family("trine_transfers", prom.Gauge, "Shovels and federation links on this node, by state.")
+	for _, kind := range s.Kinds() {
+		counts := s.Counts(kind)
+		for _, state := range []transfer.State{transfer.Starting, transfer.Running, transfer.Failed, transfer.Stopped} {
+			p.Add(prom.Labels("kind", kind, "state", string(state)), float64(counts[state]))
+		}
+	}
+	p.Family("trine_transfer_messages_total", prom.Counter, "Messages forwarded by shovels and federation links on this node.")
+	for _, kind := range s.Kinds() {
+		p.Add(prom.Labels("kind", kind), float64(s.Forwarded(kind)))
+	}
+	shovels := s.Counts(shovel.Kind)
+	p.Family("rabbitmq_shovel_dynamic", prom.Gauge, "Dynamic shovels on this node, by status.")
+	p.Add(prom.Labels("status", "starting"), float64(shovels[transfer.Starting]))
+	p.Add(prom.Labels("status", "running"), float64(shovels[transfer.Running]))
+	p.Add(prom.Labels("status", "terminated"), float64(shovels[transfer.Failed]))
+	p.One("rabbitmq_shovel_static", prom.Gauge, "Always 0, because static shovels are not supported.", 0)
+}
