@@ -26,6 +26,7 @@ const all = [
   ['Access rules', '#/acls', 'acls permissions authorization allow deny grant principals createacl', 'monitoring'],
   ['Virtual hosts', '#/vhosts', 'vhosts permissions'],
   ['Policies', '#/policies', 'ha ttl dead letter limits operator policies retention'],
+  ['Shovels', '#/shovels', 'move forward messages remote broker', 'monitoring'],
   ['Limits', '#/limits', 'quotas max-connections', 'administrator'],
   ['Definitions', '#/definitions', 'export import download upload', 'administrator'],
   ['Backups', '#/backups', 'back up restore snapshot download upload disaster recovery', 'administrator'],

@@ -1,0 +1,175 @@
+// Shovels, which move messages between queues and brokers.
+import { html, nothing } from '../lit/lit-html.js';
+import { get as call, maybe, part, post, put, remove } from '../api.js';
+import { ask, report } from '../dialog.js';
+import { adminTabs, filter, nothingYet, pairs, state } from '../parts.js';
+import { table } from '../table.js';
+import { count, none } from '../text.js';
+import { hostNames } from './exchanges.js';
+
+export const title = 'Shovels';
+
+export const load = get => get('shovels');
+
+/** @typedef {Record<string, any>} Shovel an entry of GET /api/shovels */
+
+const tones = { running: 'ok', flow: 'ok', starting: 'idle', blocked: 'warn', stopped: 'warn', terminated: 'bad' };
+
+/** @param {{ vhost: string, name: string }} shovel */
+const path = shovel => `${part(shovel.vhost)}/${part(shovel.name)}`;
+
+/**
+ * Describes the source or the destination.
+ * @param {Shovel} shovel
+ * @param {'src'|'dest'} side
+ */
+function end(shovel, side) {
+  const [uri, queue, exchange] = ['uri', 'queue', 'exchange'].map(key => shovel[`${side}_${key}`]);
+  if (!uri) return none;
+  let target = 'Original exchange';
+  if (exchange !== undefined) target = `Exchange ${exchange || '(default)'}`;
+  if (queue) target = `Queue ${queue}`;
+  return html`${target}<div><small>${uri}</small></div>`;
+}
+
+const nameCell = s => html`${s.name} <small>${s.vhost}</small>
+  ${s.reason ? html`<div><small>${s.reason}</small></div>` : nothing}`;
+
+/**
+ * Returns the buttons for what the user may do with a shovel.
+ * @param {Shovel} shovel
+ */
+function actions(page, shovel) {
+  const button = (label, action) => html`<button type="button" aria-label=${`${label} ${shovel.name}`}
+    @click=${() => page.act(() => action(shovel))}>${label}</button>`;
+  const stopped = shovel.state === 'stopped';
+  const mayChange = page.may('policymaker');
+  return html`<div class="buttons">${button('Details', showDetails)}
+    ${stopped ? nothing : button('Restart', restart)}
+    ${stopped && mayChange && shovel.src_uri ? button('Start', start) : nothing}
+    ${mayChange ? button('Delete', confirmDelete) : nothing}</div>`;
+}
+
+export const view = (shovels, page) => html`
+  <div class="head"><h1 tabindex="-1">${title}</h1>${page.may('policymaker') ? html`<div class="buttons">
+    <button type="button" class="main" @click=${() => page.act(create)}>Create shovel</button></div>` : nothing}</div>
+  ${adminTabs(page)}
+  <div class="tools">${filter(page, 'name', 'Name')}</div>
+  ${table(page, {
+    caption: 'Shovels', class: 'wrapping', key: path,
+    rows: shovels.filter(s => s.name.includes(page.route.query.name ?? '')),
+    empty: nothingYet(page, 'name', html`<p>No shovels yet. A shovel moves messages from a queue or exchange to
+      another one, in this cluster or on another broker.</p>`),
+    columns: [
+      { name: 'Name', grow: true, cell: nameCell },
+      { name: 'State', cell: s => state(tones[s.state], s.state) },
+      { name: 'Source', wide: true, cell: s => end(s, 'src') },
+      { name: 'Destination', wide: true, cell: s => end(s, 'dest') },
+      { name: 'Forwarded', number: true, wide: true, cell: s => count(s.forwarded) },
+      { name: '', number: true, cell: s => actions(page, s) },
+    ],
+  })}`;
+
+/** @param {Shovel} s */
+function showDetails(s) {
+  const activity = s.state === 'stopped' ? {}
+    : { Since: `${s.timestamp} UTC`, Node: s.node, Forwarded: count(s.forwarded), Pending: count(s.pending) };
+  return ask({
+    title: `Shovel ${s.name}`,
+    text: pairs({
+      'Virtual host': s.vhost, State: s.state, Reason: s.reason, ...activity,
+      Source: end(s, 'src'), 'Binding key': s.src_exchange_key,
+      Destination: end(s, 'dest'), 'Routing key': s.dest_exchange_key,
+      Acknowledgment: s.ack_mode, 'Started by': s.started_by,
+    }),
+  });
+}
+
+/** @param {Shovel} shovel */
+async function restart(shovel) {
+  await remove(`shovels/vhost/${path(shovel)}/restart`);
+  report(`Restarted shovel "${shovel.name}".`);
+}
+
+/** @param {Shovel} shovel */
+function start(shovel) {
+  return ask({
+    title: `Start shovel ${shovel.name}`, action: 'Start shovel',
+    text: html`<p>It will move messages with your permissions. Messages leave a source queue when they are moved.</p>
+      ${pairs({ Source: end(shovel, 'src'), Destination: end(shovel, 'dest') })}`,
+    async run() {
+      await post(`parameters/shovel/${path(shovel)}/start`);
+      report(`Started shovel "${shovel.name}".`);
+    },
+  });
+}
+
+/** @param {Shovel} shovel */
+function confirmDelete(shovel) {
+  return ask({
+    title: `Delete shovel ${shovel.name}`, action: 'Delete shovel', danger: true,
+    text: 'It stops moving messages. Its queues and their messages remain.',
+    async run() {
+      await remove(`parameters/shovel/${path(shovel)}`);
+      report(`Deleted shovel "${shovel.name}".`);
+    },
+  });
+}
+
+/**
+ * Returns the form's fields for the source or the destination.
+ * @param {'src'|'dest'} side
+ * @param {string} label
+ */
+function endFields(side, label) {
+  const is = type => values => values[`${side}-type`] === type;
+  return [
+    { name: `${side}-uri`, label: `${label} URI`, placeholder: 'amqps://user:password@host/vhost',
+      help: 'Leave it empty for this cluster.' },
+    { name: `${side}-type`, label: `${label} type`, value: 'queue', options: [['queue', 'Queue'], ['exchange', 'Exchange']] },
+    { name: `${side}-queue`, label: `${label} queue`, required: true, when: is('queue') },
+    { name: `${side}-exchange`, label: `${label} exchange`, required: side === 'src', when: is('exchange'),
+      help: side === 'dest' && 'Leave it empty to keep the exchange of each message.' },
+    { name: `${side}-exchange-key`, label: side === 'src' ? 'Binding key' : 'Routing key', when: is('exchange') },
+  ];
+}
+
+const ackModes = [['on-confirm', 'After the destination confirms (no loss)'],
+  ['on-publish', 'After sending (may lose messages)'], ['no-ack', 'On delivery (may lose messages)']];
+
+/**
+ * Converts the form's values to a shovel's definition.
+ * @param {Record<string, any>} values
+ */
+function definition(values) {
+  const value = { 'ack-mode': values['ack-mode'], 'src-delete-after': values.once ? 'queue-length' : 'never',
+    'dest-add-forward-headers': values.headers };
+  for (const side of ['src', 'dest']) {
+    value[`${side}-uri`] = values[`${side}-uri`].trim() || `amqp:///${part(values.vhost)}`;
+    const keys = values[`${side}-type`] === 'queue' ? ['queue'] : ['exchange', 'exchange-key'];
+    for (const key of keys) value[`${side}-${key}`] = values[`${side}-${key}`] || undefined;
+  }
+  return value;
+}
+
+async function create() {
+  const hosts = await hostNames();
+  return ask({
+    title: 'Create a shovel', action: 'Create shovel', wide: true,
+    fields: [
+      { name: 'name', label: 'Name', required: true },
+      { name: 'vhost', label: 'Virtual host', options: hosts, value: hosts.includes('/') ? '/' : hosts[0] },
+      ...endFields('src', 'Source'), ...endFields('dest', 'Destination'),
+      { name: 'once', type: 'checkbox', label: 'Delete the shovel after it has moved the current messages',
+        when: values => values['src-type'] === 'queue' },
+      { name: 'ack-mode', label: 'Acknowledge at the source', options: ackModes, value: 'on-confirm', group: 'Advanced' },
+      { name: 'headers', type: 'checkbox', label: 'Add the x-shovelled header', group: 'Advanced' },
+    ],
+    async run(values) {
+      const url = `parameters/shovel/${path(values)}`;
+      if (await maybe(call(url))) throw new Error(`Shovel "${values.name}" already exists.`);
+      await put(url, { value: definition({ ...values, once: values.once && values['src-type'] === 'queue' }) });
+      report(`Created shovel "${values.name}".`);
+    },
+  });
+}
