@@ -13,6 +13,7 @@ import (
 	"trine/internal/cli/brokers"
 	"trine/internal/cli/clients"
 	"trine/internal/cli/contexts"
+	"trine/internal/cli/federation"
 	"trine/internal/cli/groups"
 	"trine/internal/cli/messages"
 	"trine/internal/cli/queues"
@@ -70,7 +71,7 @@ func program() *cobra.Command {
 	}{
 		{"Monitoring and diagnostics:", []*cobra.Command{cli.StatusCommand(), cli.CheckCommand(), clients.Events(), clients.Client(), server.DoctorCommand()}},
 		{"Queues, topics and consumers:", []*cobra.Command{messages.Produce(), messages.Consume(),
-			queues.Queue(), queues.Exchange(), shovels.Shovel(), topics.Topic(), groups.Group(),
+			queues.Queue(), queues.Exchange(), shovels.Shovel(), federation.Command(), topics.Topic(), groups.Group(),
 			transactions.Transaction(), brokers.Broker(), cli.StreamCommand()}},
 		{"Access control and policies:", []*cobra.Command{access.User(), access.ACL(), access.VHost(), access.Policy()}},
 		{"Cluster operations:", []*cobra.Command{server.ServeCommand(version), server.ConfigCommand(), node, cli.ClusterCommand(), server.SecretCommand(),

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -15,8 +14,6 @@ import (
 	"trine/internal/protocol/amqp/client"
 	"trine/internal/protocol/amqp/shovel"
 )
-
-const uriFileMax = 64 << 10
 
 // settingFlags are the flags that set one key of the definition.
 var settingFlags = []struct {
@@ -99,12 +96,9 @@ func (c *commands) definition(cmd *cobra.Command, settings []string) (map[string
 func (c *commands) uris(cmd *cobra.Command, flag string) (any, error) {
 	uris, _ := cmd.Flags().GetStringArray(flag) // create defines it
 	if file := cmd.Flag(flag + "-file"); file.Changed {
-		text, err := readURIFile(cmd, file.Value.String())
-		if err != nil {
-			return nil, fmt.Errorf("read --%s: %w", file.Name, err)
-		}
-		if uris = strings.Fields(text); len(uris) == 0 {
-			return nil, fmt.Errorf("--%s %s contains no URI", file.Name, file.Value)
+		var err error
+		if uris, err = term.ReadURIs(cmd, file.Name); err != nil {
+			return nil, err
 		}
 	}
 	switch len(uris) {
@@ -118,23 +112,6 @@ func (c *commands) uris(cmd *cobra.Command, flag string) (any, error) {
 		list[i] = uri
 	}
 	return list, nil
-}
-
-func readURIFile(cmd *cobra.Command, name string) (string, error) {
-	in := cmd.InOrStdin()
-	if name != "-" {
-		f, err := os.Open(name)
-		if err != nil {
-			return "", err
-		}
-		defer f.Close()
-		in = f
-	}
-	text, err := io.ReadAll(io.LimitReader(in, uriFileMax+1))
-	if len(text) > uriFileMax {
-		return "", fmt.Errorf("it is larger than %d KiB", uriFileMax>>10)
-	}
-	return string(text), err
 }
 
 func (c *commands) put(w io.Writer, name string, value map[string]any, replace bool) error {

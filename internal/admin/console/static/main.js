@@ -40,7 +40,7 @@ const places = {
   transactions: ['transactions'], brokers: ['brokers', 'brokers'], shared: ['sharing'], channels: ['channels'],
   nodes: ['nodes', 'node'], users: ['users', 'user'], acls: ['acls'], vhosts: ['vhosts', 'vhost'],
   policies: ['policies', 'policy'], limits: ['limits'], definitions: ['definitions'], backups: ['backups'],
-  shovels: ['shovels'],
+  shovels: ['shovels'], federation: ['federation'],
 };
 
 const every = 5_000;

@@ -27,6 +27,7 @@ const all = [
   ['Virtual hosts', '#/vhosts', 'vhosts permissions'],
   ['Policies', '#/policies', 'ha ttl dead letter limits operator policies retention'],
   ['Shovels', '#/shovels', 'move forward messages remote broker', 'monitoring'],
+  ['Federation', '#/federation', 'upstreams links federated exchanges queues', 'monitoring'],
   ['Limits', '#/limits', 'quotas max-connections', 'administrator'],
   ['Definitions', '#/definitions', 'export import download upload', 'administrator'],
   ['Backups', '#/backups', 'back up restore snapshot download upload disaster recovery', 'administrator'],

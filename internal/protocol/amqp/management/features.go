@@ -6,8 +6,6 @@ var featureRoutes = []route{
 	{"PUT", "feature-flags/*/enable", administrators, false, (*server).enableFeature},
 	{"GET", "deprecated-features", managers, false, (*server).deprecated},
 	{"GET", "deprecated-features/used", managers, false, (*server).deprecatedUsed},
-	{"GET", "federation-links", monitors, false, (*server).nothing},
-	{"GET", "federation-links/*", monitors, true, (*server).nothing},
 }
 
 // flags are RabbitMQ 4.0's feature flags whose feature Trine has: tools ask for them
@@ -99,6 +97,3 @@ func (s *server) deprecatedUsed(*call) (any, error) {
 	}
 	return all, nil
 }
-
-// nothing answers for what Trine has none of.
-func (s *server) nothing(*call) (any, error) { return []object{}, nil }

@@ -7,6 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/protocol/amqp/client"
+	"trine/internal/protocol/amqp/federation"
 	"trine/internal/protocol/amqp/shovel"
 	"trine/internal/protocol/amqp/topology"
 	"trine/internal/protocol/amqp/transfer"
@@ -14,7 +15,10 @@ import (
 
 // parameterChecks validate the value of a parameter, by component. Imports do not use them: one unsupported shovel
 // must not prevent a migration or a node's start, so it is stored and listed as stopped.
-var parameterChecks = map[string]func(name string, value any) error{}
+var parameterChecks = map[string]func(name string, value any) error{
+	federation.UpstreamComponent: federation.CheckUpstream,
+	federation.SetComponent:      federation.CheckUpstreamSet,
+}
 
 // checkParameter returns why a parameter is invalid, or "".
 func checkParameter(component, name string, value any) string {

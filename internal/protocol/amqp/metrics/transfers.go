@@ -2,6 +2,7 @@ package metrics
 
 import (
 	"trine/internal/front/prom"
+	"trine/internal/protocol/amqp/federation"
 	"trine/internal/protocol/amqp/shovel"
 	"trine/internal/protocol/amqp/transfer"
 )
@@ -12,10 +13,11 @@ func (m *Metrics) transfers(p *prom.Page) {
 	if s == nil {
 		return
 	}
+	states := []transfer.State{transfer.Starting, transfer.Running, transfer.Failed, transfer.Stopped}
 	p.Family("trine_transfers", prom.Gauge, "Shovels and federation links on this node, by state.")
 	for _, kind := range s.Kinds() {
 		counts := s.Counts(kind)
-		for _, state := range []transfer.State{transfer.Starting, transfer.Running, transfer.Failed, transfer.Stopped} {
+		for _, state := range states {
 			p.Add(prom.Labels("kind", kind, "state", string(state)), float64(counts[state]))
 		}
 	}
@@ -29,4 +31,9 @@ func (m *Metrics) transfers(p *prom.Page) {
 	p.Add(prom.Labels("status", "running"), float64(shovels[transfer.Running]))
 	p.Add(prom.Labels("status", "terminated"), float64(shovels[transfer.Failed]))
 	p.One("rabbitmq_shovel_static", prom.Gauge, "Always 0, because static shovels are not supported.", 0)
+	links := s.Counts(federation.Kind)
+	p.Family("rabbitmq_federation_links", prom.Gauge, "Federation links on this node, by status.")
+	for _, state := range states {
+		p.Add(prom.Labels("status", federation.StatusName(state)), float64(links[state]))
+	}
 }

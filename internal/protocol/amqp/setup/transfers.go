@@ -6,6 +6,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/protocol"
 	"trine/internal/protocol/amqp"
+	"trine/internal/protocol/amqp/federation"
 	"trine/internal/protocol/amqp/shovel"
 	"trine/internal/protocol/amqp/transfer"
 )
@@ -18,6 +19,8 @@ func startTransfers(h *protocol.Host, a *amqp.Front) *transfer.Supervisor {
 		Budget: h.Budget, Events: h.HTTP.Events(), Log: h.Log,
 		Serve: func(l net.Listener) *front.Server { return front.Serve(l, local) }})
 	s.Register(shovel.Kind, shovel.Shovels{Front: a}.Specs)
+	federation.Register(a, s, h.Log)
+	h.ClusterID() // must exist before the first upstream, because links use it in their names
 	s.Start()
 	h.Serving(s)
 	return s

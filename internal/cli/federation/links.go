@@ -1,0 +1,103 @@
+package federation
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"trine/internal/cli/remote"
+	"trine/internal/cli/term"
+)
+
+type commands struct {
+	remote.Client
+	vhost string
+}
+
+// Command returns `trine federation`.
+func Command() *cobra.Command {
+	c := &commands{}
+	cmd := &cobra.Command{
+		Use:   "federation",
+		Short: "Manage federation upstreams and links",
+		Long: "Manage federation upstreams and links. An upstream is another broker. A policy selects the exchanges and\n" +
+			"queues that receive its messages, and each of them gets a link to the upstream.",
+		Example: "  trine federation set east --uri amqp://app:secret@east.example.com\n" +
+			"  trine policy set federated --pattern '^events' --definition federation-upstream=east\n" +
+			"  trine federation links",
+	}
+	c.Flags(cmd)
+	cmd.PersistentFlags().StringVarP(&c.vhost, "vhost", "p", "/", "virtual host")
+	cmd.AddCommand(c.upstreams(), c.set(), c.delete(), c.start(), c.links(), c.restart())
+	return cmd
+}
+
+// link is an entry of GET /api/federation-links.
+type link map[string]any
+
+func (l link) text(field string) string { s, _ := l[field].(string); return s }
+
+func (c *commands) fetchLinks() ([]link, error) {
+	links := []link{}
+	err := c.Call(http.MethodGet, remote.Rabbit("federation-links", c.vhost), nil, nil, &links)
+	return links, err
+}
+
+func (c *commands) links() *cobra.Command {
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:     "links",
+		Aliases: []string{"status"},
+		Short:   "List federation links and their status",
+		Example: "  trine federation links --vhost shop",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			links, err := c.fetchLinks()
+			if err != nil {
+				return err
+			}
+			if asJSON {
+				return term.JSON(cmd.OutOrStdout(), links)
+			}
+			t := term.NewTable(cmd.OutOrStdout(), "ID", "TYPE", "NAME", "UPSTREAM", "NODE", "STATUS", "ERROR")
+			for _, l := range links {
+				t.Row(l.text("id"), l.text("type"), cmp.Or(l.text("exchange"), l.text("queue")), l.text("upstream"),
+					l.text("node"), l.text("status"), l.text("error"))
+			}
+			return t.End("No federation links. A link needs an upstream and a policy that selects it.")
+		},
+	}
+	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
+	return cmd
+}
+
+func (c *commands) restart() *cobra.Command {
+	return &cobra.Command{
+		Use:     "restart ID|UPSTREAM",
+		Short:   "Restart a link, or all links of an upstream",
+		Example: "  trine federation restart east",
+		Args:    term.OneArg("a link's ID or an upstream's name", "east"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			links, err := c.fetchLinks()
+			if err != nil {
+				return err
+			}
+			links = slices.DeleteFunc(links, func(l link) bool { return l.text("id") != args[0] && l.text("upstream") != args[0] })
+			if len(links) == 0 {
+				return fmt.Errorf("no link in virtual host %q has the ID or upstream %q; to list the links: trine federation links",
+					c.vhost, args[0])
+			}
+			for _, l := range links {
+				path := remote.Rabbit("federation-links", "vhost", c.vhost, l.text("id"), l.text("node"), "restart")
+				if err := c.Call(http.MethodDelete, path, nil, nil, nil); err != nil {
+					return err
+				}
+			}
+			fmt.Fprintf(cmd.OutOrStdout(), "Restarted %s.\n", term.Count(int64(len(links)), "link", "links"))
+			return nil
+		},
+	}
+}

@@ -1,0 +1,249 @@
+package federation
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"trine/internal/cli/remote"
+	"trine/internal/cli/term"
+	"trine/internal/protocol/amqp/client"
+	"trine/internal/protocol/amqp/federation"
+)
+
+// parameter is an upstream or an upstream set.
+type parameter struct {
+	Component string `json:"component"`
+	Name      string `json:"name"`
+	Value     any    `json:"value"`
+}
+
+// component returns the parameter component and the noun for upstreams, or for upstream sets.
+func component(isSet bool) (name, noun string) {
+	if isSet {
+		return federation.SetComponent, "upstream set"
+	}
+	return federation.UpstreamComponent, "upstream"
+}
+
+func (c *commands) upstreams() *cobra.Command {
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:     "upstreams",
+		Aliases: []string{"list", "ls"},
+		Short:   "List upstreams and upstream sets",
+		Long:    "List upstreams and upstream sets. The URIs are shown without credentials.",
+		Example: "  trine federation upstreams --vhost shop",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			all := []parameter{}
+			for _, name := range []string{federation.UpstreamComponent, federation.SetComponent} {
+				var found []parameter
+				if err := c.Call(http.MethodGet, remote.Rabbit("parameters", name, c.vhost), nil, nil, &found); err != nil {
+					return err
+				}
+				all = append(all, found...)
+			}
+			for _, p := range all {
+				removeCredentials(p.Value)
+			}
+			if asJSON {
+				return term.JSON(cmd.OutOrStdout(), all)
+			}
+			t := term.NewTable(cmd.OutOrStdout(), "NAME", "TYPE", "DEFINITION")
+			for _, p := range all {
+				_, noun := component(p.Component == federation.SetComponent)
+				t.Row(p.Name, noun, describe(p.Value))
+			}
+			return t.End("No upstreams.")
+		},
+	}
+	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
+	return cmd
+}
+
+// removeCredentials edits the value of an upstream or an upstream set in place.
+func removeCredentials(value any) {
+	switch value := value.(type) {
+	case []any:
+		for _, member := range value {
+			removeCredentials(member)
+		}
+	case map[string]any:
+		if value["uri"] == nil {
+			return
+		}
+		uris, err := client.ParseURIs(value["uri"])
+		if err != nil {
+			value["uri"] = []string{"(invalid)"}
+			return
+		}
+		texts := make([]string, len(uris))
+		for i, uri := range uris {
+			texts[i] = uri.String()
+		}
+		value["uri"] = texts
+	}
+}
+
+func describe(value any) string {
+	var parts []string
+	switch value := value.(type) {
+	case []string:
+		return strings.Join(value, ",")
+	case []any:
+		for _, member := range value {
+			parts = append(parts, describe(member))
+		}
+		return strings.Join(parts, "; ")
+	case map[string]any:
+		for _, key := range slices.Sorted(maps.Keys(value)) {
+			parts = append(parts, key+"="+describe(value[key]))
+		}
+		return strings.Join(parts, " ")
+	}
+	return term.Value(value)
+}
+
+func (c *commands) set() *cobra.Command {
+	var uris, members, settings []string
+	cmd := &cobra.Command{
+		Use:     "set NAME",
+		Aliases: []string{"create"},
+		Short:   "Create or replace an upstream or an upstream set",
+		Example: "  trine federation set east --uri amqps://app:secret@east.example.com --definition max-hops=2\n" +
+			"  trine federation set coasts --members east,west",
+		Args: term.OneArg("a name", "east --uri amqp://east.example.com"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("uri-file") {
+				var err error
+				if uris, err = term.ReadURIs(cmd, "uri-file"); err != nil {
+					return err
+				}
+			}
+			value, err := buildValue(uris, members, settings)
+			if err != nil {
+				return err
+			}
+			name, noun := component(len(members) > 0)
+			path := remote.Rabbit("parameters", name, c.vhost, args[0])
+			if err := c.Call(http.MethodPut, path, nil, map[string]any{"value": value}, nil); err != nil {
+				return err
+			}
+			fmt.Fprintf(cmd.OutOrStdout(), "Set %s %q.\n", noun, args[0])
+			return nil
+		},
+	}
+	cmd.Flags().StringArrayVar(&uris, "uri", nil, "AMQP URI of the upstream broker (repeatable, one for each of its nodes)")
+	cmd.Flags().String("uri-file", "", "file with the URIs, one per line, or - for standard input")
+	cmd.MarkFlagsMutuallyExclusive("uri", "uri-file")
+	cmd.Flags().StringSliceVar(&members, "members", nil, "comma-separated upstreams; creates an upstream set")
+	cmd.Flags().StringArrayVarP(&settings, "definition", "d", nil, "upstream setting as NAME=VALUE (repeatable)")
+	return cmd
+}
+
+// buildValue returns the value of an upstream, or of a set in which the settings apply to each member.
+func buildValue(uris, members, settings []string) (any, error) {
+	if (len(uris) == 0) == (len(members) == 0) {
+		return nil, errors.New("specify either --uri for an upstream, or --members for an upstream set")
+	}
+	definition := map[string]any{}
+	for i, setting := range settings {
+		key, value, ok := strings.Cut(setting, "=")
+		switch {
+		case !ok:
+			return nil, fmt.Errorf("--definition number %d is invalid (expected NAME=VALUE)", i+1)
+		case key == "exchange", key == "queue", key == "consumer-tag": // names, even if they look like numbers
+			definition[key] = value
+		default:
+			definition[key] = remote.Value(value)
+		}
+	}
+	if len(uris) > 0 {
+		definition["uri"] = uris
+		return definition, nil
+	}
+	var set []any
+	for _, member := range members {
+		definition["upstream"] = member
+		set = append(set, maps.Clone(definition))
+	}
+	return set, nil
+}
+
+func (c *commands) delete() *cobra.Command {
+	var isSet, yes bool
+	cmd := &cobra.Command{
+		Use:     "delete NAME",
+		Aliases: []string{"rm"},
+		Short:   "Delete an upstream or an upstream set",
+		Example: "  trine federation delete east",
+		Args:    term.OneArg("a name", "east"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			name, noun := component(isSet)
+			path, err := c.existing(name, noun, args[0])
+			if err != nil {
+				return err
+			}
+			if err := term.Confirm(yes, fmt.Sprintf("This will delete %s %q and its links. Exchange links will delete "+
+				"their upstream queues, with any messages that they have not copied yet.", noun, args[0])); err != nil {
+				return err
+			}
+			if err := c.Call(http.MethodDelete, path, nil, nil, nil); err != nil {
+				return err
+			}
+			fmt.Fprintf(cmd.OutOrStdout(), "Deleted %s %q.\n", noun, args[0])
+			return nil
+		},
+	}
+	cmd.Flags().BoolVar(&isSet, "upstream-set", false, "delete an upstream set")
+	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
+	return cmd
+}
+
+func (c *commands) start() *cobra.Command {
+	var isSet bool
+	cmd := &cobra.Command{
+		Use:   "start NAME",
+		Short: "Start the links of an upstream that was stored but not started",
+		Long: "Start an upstream or an upstream set that was stored by an earlier release, restored from a backup or read\n" +
+			"from --definitions. Its links then use your permissions in this cluster.",
+		Example: "  trine federation start east",
+		Args:    term.OneArg("a name", "east"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			name, noun := component(isSet)
+			path, err := c.existing(name, noun, args[0])
+			if err != nil {
+				return err
+			}
+			if err := c.Call(http.MethodPost, path+"/start", nil, nil, nil); err != nil {
+				return err
+			}
+			fmt.Fprintf(cmd.OutOrStdout(), "Started %s %q.\n", noun, args[0])
+			return nil
+		},
+	}
+	cmd.Flags().BoolVar(&isSet, "upstream-set", false, "start an upstream set")
+	return cmd
+}
+
+// existing returns the API path of a parameter, or an error that suggests a similar name.
+func (c *commands) existing(component, noun, name string) (string, error) {
+	var found []parameter
+	if err := c.Call(http.MethodGet, remote.Rabbit("parameters", component, c.vhost), nil, nil, &found); err != nil {
+		return "", err
+	}
+	var names []string
+	for _, p := range found {
+		names = append(names, p.Name)
+	}
+	if !slices.Contains(names, name) {
+		return "", term.MissingName(noun, name, names)
+	}
+	return remote.Rabbit("parameters", component, c.vhost, name), nil
+}

@@ -1,0 +1,153 @@
+package federation
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"trine/internal/protocol/amqp/client"
+	"trine/internal/protocol/amqp/route"
+	"trine/internal/protocol/amqp/topology"
+	"trine/internal/protocol/amqp/transfer"
+	"trine/internal/protocol/amqp/wire"
+)
+
+// exchangeLink copies the messages of an upstream exchange that match the bindings of a local exchange:
+//
+//	upstream exchange ──mirrored bindings──▶ internal exchange ──▶ queue ──link──▶ local exchange
+type exchangeLink struct {
+	link
+	cluster string // this cluster's unique name
+}
+
+func exchangeSpec(base link) transfer.Spec {
+	l := &exchangeLink{link: base, cluster: base.front.UniqueName()}
+	l.remote = cmp.Or(l.exchange, l.local)
+	spec := transfer.Spec{
+		// The upstream's queue cannot be renamed or redeclared, so different settings replace the link and its queue.
+		Name: l.id("exchange", l.cluster, l.expires, l.messageTTL, l.queueType),
+		Info: map[string]any{"type": "exchange", "exchange": l.local, "upstream_exchange": l.remote},
+		Run:  l.run,
+	}
+	if !l.keepResources {
+		spec.Cleanup = l.cleanup
+	}
+	return spec
+}
+
+// queueName returns RabbitMQ's name for the link's queue on an upstream.
+func (l *exchangeLink) queueName(conn *client.Conn) string {
+	name := "federation: " + l.remote + " -> " + l.cluster
+	switch {
+	case conn.URI.VHost != l.vhost:
+		return name + ":" + l.vhost + ":" + l.local
+	case l.remote != l.local:
+		return name + ":" + l.local
+	}
+	return name
+}
+
+func (l *exchangeLink) run(ctx context.Context, run *transfer.Run) error {
+	s, err := l.connect(ctx, run, l.local)
+	if err != nil {
+		return err
+	}
+	m := &mirror{exchangeLink: l, session: s, queue: l.queueName(s.upstream), commands: s.mover.Source}
+	if len(m.internalExchange(suffixA)) > wire.ShortMax {
+		return fmt.Errorf("the name of the upstream queue %q exceeds %d bytes; use a shorter exchange or cluster name",
+			m.queue, wire.ShortMax-2)
+	}
+	name, _ := s.upstream.ServerProperties.Get("cluster_name")
+	if text, ok := name.Text(); ok {
+		m.upstreamCluster = string(text)
+	}
+	if !l.singleChannel {
+		if m.commands, err = s.upstream.Channel(ctx); err != nil {
+			return err
+		}
+	}
+	if err := m.declare(ctx); err != nil {
+		return err
+	}
+	s.mover.Transform = l.forwarder(s.upstream.URI, m.upstreamCluster)
+	if err := s.mover.Consume(ctx, m.queue, "federation-link-"+l.id(), nil); err != nil {
+		return err
+	}
+	return s.move(ctx, m.follow)
+}
+
+func (l *exchangeLink) queueArguments() wire.Table {
+	args := wire.Table{}.PutString(topology.PurposeArgument, "federation").PutString("x-queue-type", l.queueType)
+	if l.expires > 0 {
+		args = args.PutInt("x-expires", l.expires)
+	}
+	if l.messageTTL >= 0 {
+		args = args.PutInt("x-message-ttl", l.messageTTL)
+	}
+	return args
+}
+
+// forwarder returns the function that records this hop in a message, and drops messages that must not make it.
+// The upstream's internal exchange drops the same messages, unless it runs on a node of an earlier release.
+func (l *exchangeLink) forwarder(uri client.URI, upstreamCluster string) func(*client.Message) bool {
+	limit := route.HopLimit{MaxHops: l.maxHops, Cluster: l.cluster, VHost: l.vhost}
+	origin := wire.Table{}.PutString("uri", uri.String()).PutString("exchange", l.remote).PutString("vhost", uri.VHost)
+	if upstreamCluster != "" {
+		origin = origin.PutString("cluster-name", upstreamCluster)
+	}
+	origin = slices.Clip(origin)
+	return func(m *client.Message) bool {
+		m.Exchange = l.local
+		return l.rewrite(m, func(headers wire.Table) (wire.Table, bool) {
+			hop := origin.PutBool("redelivered", m.Redelivered)
+			earlier := pathOf(headers, route.ReceivedFromHeader)
+			return withPath(headers, route.ReceivedFromHeader, hop, earlier), limit.Allows(headers)
+		})
+	}
+}
+
+// cleanup deletes the queue and the internal exchanges of a link that was removed.
+func (l *exchangeLink) cleanup(ctx context.Context, run *transfer.Run) {
+	for _, now := range l.sources(l.vhost, topology.UpstreamKey, l.upstreamName) {
+		if now.stopped != "" {
+			return // an import has replaced the upstream with one that cannot run, which must not lose messages
+		}
+	}
+	conn, err := l.dialUpstream(ctx, run)
+	if err == nil {
+		err = deleteUnused(ctx, conn, l.queueName(conn))
+	}
+	if err != nil {
+		l.log.Warn("failed to delete the upstream queue of a removed federation link", "front", "amqp",
+			"vhost", l.vhost, "exchange", l.local, "upstream", l.upstreamName, "err", err)
+	}
+}
+
+// deleteUnused deletes a link's queue unless another link has taken it over, which happens when an upstream is
+// renamed. The upstream then deletes the internal exchanges, because they are auto-delete.
+func deleteUnused(ctx context.Context, conn *client.Conn, queue string) error {
+	// Wait until the upstream has removed the old link's consumer, and a new link has added its own.
+	if !sleep(ctx, time.Second) {
+		return ctx.Err()
+	}
+	reply, err := conn.Try(ctx, &wire.QueueDeclare{Queue: queue, Passive: true})
+	if state, ok := reply.(*wire.QueueDeclareOk); ok && state.Consumers == 0 {
+		_, err = conn.Try(ctx, &wire.QueueDelete{Queue: queue})
+	}
+	if client.IsCode(err, wire.NotFound) {
+		return nil
+	}
+	return err
+}
+
+// sleep waits for d, and returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

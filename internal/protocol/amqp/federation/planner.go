@@ -1,0 +1,125 @@
+package federation
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+
+	"trine/internal/protocol/amqp"
+	"trine/internal/protocol/amqp/topology"
+	"trine/internal/protocol/amqp/transfer"
+)
+
+// Kind is the transfer.Spec.Kind of federation links.
+const Kind = "federation"
+
+// Register makes the supervisor run the links that the front end's parameters and policies define.
+func Register(f *amqp.Front, supervisor *transfer.Supervisor, log *slog.Logger) {
+	p := &planner{front: f, supervisor: supervisor, log: log}
+	supervisor.Register(Kind, p.specs)
+}
+
+// StatusName returns RabbitMQ's name for the state of a link.
+func StatusName(state transfer.State) string {
+	switch state {
+	case transfer.Failed:
+		return "error"
+	case transfer.Stopped:
+		return "shutdown"
+	}
+	return string(state)
+}
+
+// planner derives links from the topology.
+type planner struct {
+	front      *amqp.Front
+	supervisor *transfer.Supervisor
+	log        *slog.Logger
+}
+
+// source is a selected upstream after validation.
+type source struct {
+	*upstream
+	upstreamName string
+	consent      transfer.Consent
+	stopped      string // why its links must not run, or ""
+}
+
+func (p *planner) specs() []transfer.Spec {
+	view := p.front.View()
+	var specs []transfer.Spec
+	for _, host := range view.Hosts() {
+		selections := map[[2]string][]source{} // by the policy's key and value
+		seen := map[string]bool{}              // a set may list an upstream twice
+		for _, object := range view.Federated(host.Name) {
+			selector := [2]string{object.Key, object.Value}
+			if _, ok := selections[selector]; !ok {
+				selections[selector] = p.sources(host.Name, object.Key, object.Value)
+			}
+			for _, from := range selections[selector] {
+				if spec := p.spec(host.Name, object, from); !seen[spec.Name] {
+					seen[spec.Name] = true
+					specs = append(specs, spec)
+				}
+			}
+		}
+	}
+	return specs
+}
+
+// sources returns the upstreams that a policy's federation key selects.
+func (p *planner) sources(vhost, key, value string) (all []source) {
+	for _, m := range selectUpstreams(p.front.View(), vhost, key, value) {
+		u, err := parseUpstream(m.definition)
+		for i := range u.uris {
+			if !u.uris[i].HasVHost {
+				u.uris[i].VHost = vhost
+			}
+		}
+		s := source{upstream: u, upstreamName: m.name, consent: p.combinedConsent(m)}
+		switch {
+		case err != nil:
+			s.stopped = fmt.Sprintf("upstream %q is invalid: %v", m.name, err)
+		case len(u.uris) == 0:
+			s.stopped = fmt.Sprintf("upstream %q has no uri", m.name)
+		case !s.consent.Given:
+			s.stopped = transfer.NoConsent + "; use trine federation start"
+		}
+		all = append(all, s)
+	}
+	return all
+}
+
+// combinedConsent combines the consents for an upstream and its set.
+func (p *planner) combinedConsent(m member) transfer.Consent {
+	all := transfer.Consent{Given: true}
+	for _, parameter := range m.parameters {
+		one := p.supervisor.Consent(parameter)
+		all.Given = all.Given && one.Given
+		all.Author = one.Author // a set can replace the URI, so its author takes precedence
+		all.Version += " " + one.Version
+	}
+	return all
+}
+
+func (p *planner) spec(vhost string, object topology.Federated, from source) transfer.Spec {
+	l := link{planner: p, source: from, vhost: vhost, local: object.Name}
+	var spec transfer.Spec
+	if object.Queue == nil {
+		spec = exchangeSpec(l)
+	} else {
+		spec = queueSpec(l, object.Queue)
+	}
+	spec.Kind, spec.VHost, spec.Stopped = Kind, vhost, from.stopped
+	spec.Author, spec.ReconnectDelay = from.consent.Author, from.reconnectDelay
+	spec.Version += from.consent.Version
+	spec.Info["upstream"] = from.upstreamName
+	if len(from.uris) > 0 {
+		spec.Info["uri"] = from.uris[0].String()
+	}
+	run := spec.Run
+	spec.Run = func(ctx context.Context, r *transfer.Run) error { // logs and events name a link only by its ID
+		return fmt.Errorf("link from %q to %s %q: %w", from.upstreamName, spec.Info["type"], object.Name, run(ctx, r))
+	}
+	return spec
+}

@@ -1,0 +1,73 @@
+package federation
+
+import (
+	"bytes"
+	"encoding/json"
+	"maps"
+	"regexp"
+
+	"trine/internal/protocol/amqp/topology"
+)
+
+// allUpstreams is the predefined set that contains every upstream of a virtual host.
+const allUpstreams = "all"
+
+// member is an upstream that a policy selects.
+type member struct {
+	name       string
+	definition definition
+	parameters []topology.Parameter // the upstream's, followed by the set's if there is one
+}
+
+// selectUpstreams returns the upstreams that a policy's federation key selects. It omits names that are not defined.
+func selectUpstreams(view *topology.View, vhost, key, value string) []member {
+	if key == topology.UpstreamSetKey && value != allUpstreams {
+		return setMembers(view, vhost, value)
+	}
+	selected := func(name string) bool { return key == topology.UpstreamSetKey || name == value }
+	if key == topology.UpstreamPatternKey {
+		pattern, err := regexp.Compile(value)
+		if err != nil {
+			return nil // the management API refuses such a policy
+		}
+		selected = pattern.MatchString
+	}
+	var members []member
+	for _, p := range view.Parameters(vhost, UpstreamComponent) {
+		if selected(p.Name) {
+			members = append(members, member{p.Name, decode[definition](p.Value), []topology.Parameter{p}})
+		}
+	}
+	return members
+}
+
+func setMembers(view *topology.View, vhost, name string) []member {
+	var members []member
+	for _, set := range view.Parameters(vhost, SetComponent) {
+		if set.Name != name {
+			continue
+		}
+		for _, entry := range decode[[]any](set.Value) {
+			upstreamName, overrides := splitMember(entry)
+			for _, m := range selectUpstreams(view, vhost, topology.UpstreamKey, upstreamName) {
+				if m.definition != nil {
+					maps.Copy(m.definition, overrides)
+				}
+				m.parameters = append(m.parameters, set)
+				members = append(members, m)
+			}
+		}
+	}
+	return members
+}
+
+// decode returns a parameter's value, or nil if it has another type. Earlier releases stored values unchecked.
+func decode[T definition | []any](raw json.RawMessage) T {
+	d := json.NewDecoder(bytes.NewReader(raw))
+	d.UseNumber()
+	var value T
+	if d.Decode(&value) != nil {
+		return nil
+	}
+	return value
+}
