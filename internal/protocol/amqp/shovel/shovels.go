@@ -89,7 +89,7 @@ func (s *shovel) run(ctx context.Context, r *transfer.Run) error {
 	if err != nil {
 		return fmt.Errorf("source: %w", err)
 	}
-	m := &transfer.Mover{Source: source, Dest: dest, AckMode: s.ackMode, Prefetch: s.prefetch,
+	m := &transfer.Mover{Source: source, Dest: dest, AckMode: s.ackMode, Prefetch: s.prefetch, RetryRefused: true,
 		Mandatory: s.Dest.queue != nil, Transform: s.transform(source.Conn.URI, dest.Conn.URI)}
 	if s.deleteAfter != never {
 		if m.Limit = s.deleteAfter - r.Forwarded(); s.deleteAfter == queueLength {

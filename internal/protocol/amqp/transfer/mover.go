@@ -3,6 +3,7 @@ package transfer
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -48,6 +49,10 @@ type Mover struct {
 	Limit        int64 // the number of messages after which Move returns; 0 is unlimited
 	Mandatory    bool  // an unroutable message is an error
 
+	// RetryRefused applies to OnConfirm. If the destination closes its channel, Move keeps the unconfirmed messages,
+	// and retries them on a new channel. Reconnecting to the source would use up a quorum queue's delivery limit.
+	RetryRefused bool
+
 	// Transform, if set, may change a message. If it returns false, the message is acknowledged and dropped.
 	Transform func(*client.Message) bool
 }
@@ -76,7 +81,7 @@ func (r *Run) Move(ctx context.Context, m *Mover) error {
 	w.mu.Unlock()
 	defer w.pending.Store(0)
 	defer w.rejected.Store(false)
-	f := &forwarder{Mover: m, w: w}
+	f := &forwarder{Mover: m, w: w, dest: m.Dest}
 	err := f.run(ctx)
 	f.settle(ctx.Err() != nil)
 	return err
@@ -94,7 +99,8 @@ type flight struct {
 // forwarder is the state of one call of Move.
 type forwarder struct {
 	*Mover
-	w *worker
+	w    *worker
+	dest *client.Channel // Mover.Dest, or its replacement
 
 	unacked     []*flight // in order of delivery
 	unsent      []*flight
@@ -104,6 +110,11 @@ type forwarder struct {
 	accepted    int64 // messages taken from the source
 	retryPause  time.Duration
 	pause       <-chan time.Time // nothing is sent while it is not nil
+
+	// After a refusal, the messages up to this delivery tag are sent one at a time, so that those in front of the
+	// refused one are not duplicated by every retry.
+	suspectTag uint64
+	resume     func() // if set, reports that the transfer works again
 }
 
 // always is a channel from which a receive never blocks.
@@ -116,7 +127,7 @@ var always = func() chan struct{} {
 func (f *forwarder) run(ctx context.Context) error {
 	for f.Limit == 0 || f.accepted < f.Limit || len(f.unacked) > 0 {
 		var sendable <-chan struct{}
-		if len(f.unsent) > 0 && len(f.rejected) == 0 && f.pause == nil {
+		if ctx.Err() == nil && f.maySend() {
 			sendable = always
 		}
 		select {
@@ -124,22 +135,27 @@ func (f *forwarder) run(ctx context.Context) error {
 			return ctx.Err()
 		case <-f.Source.Done():
 			return fmt.Errorf("source: %w", f.Source.Err())
-		case <-f.Dest.Done():
-			return fmt.Errorf("destination: %w", f.Dest.Err())
+		case <-f.dest.Done():
+			if err := f.reopen(ctx); err != nil {
+				return err
+			}
 		case <-f.Source.Ready():
 			f.receive()
-		case <-f.Dest.Ready():
+		case <-f.dest.Ready():
 			f.confirm()
 		case <-f.pause:
 			f.pause = nil
 		case <-sendable:
-			if err := f.send(ctx); err != nil {
-				return fmt.Errorf("destination: %w", err)
-			}
+			f.send(ctx)
 		}
 		f.acknowledge()
 	}
 	return nil
+}
+
+func (f *forwarder) maySend() bool {
+	awaitsSuspect := len(f.unconfirmed) > 0 && f.unconfirmed[0].Tag <= f.suspectTag
+	return len(f.unsent) > 0 && len(f.rejected) == 0 && f.pause == nil && !awaitsSuspect
 }
 
 func (f *forwarder) receive() {
@@ -159,8 +175,41 @@ func (f *forwarder) receive() {
 	}
 }
 
-// send publishes a batch of messages, and waits until it has been written.
-func (f *forwarder) send(ctx context.Context) error {
+// reopen replaces a destination channel that the server closed. It returns an error if the attempt must end instead.
+func (f *forwarder) reopen(ctx context.Context) error {
+	err := fmt.Errorf("destination: %w", f.dest.Err())
+	delay, conn := f.w.spec.ReconnectDelay, f.dest.Conn
+	if !f.RetryRefused || f.AckMode != OnConfirm || delay == 0 || conn.Err() != nil || !errors.As(err, new(*wire.Error)) {
+		return err
+	}
+	f.confirm()
+	f.rejected, f.unconfirmed = append(f.rejected, f.unconfirmed...), nil
+	if f.resendRejected(); len(f.unsent) == 0 {
+		return err
+	}
+	f.sequence, f.suspectTag, f.pause = 0, f.unsent[len(f.unsent)-1].Tag, time.After(delay)
+	if resume := f.w.suspend(err); f.resume == nil {
+		f.resume = resume
+	}
+	ch, err := conn.Channel(ctx)
+	if err == nil {
+		f.dest = ch
+		_, err = ch.Call(ctx, &wire.ConfirmSelect{})
+	}
+	if err != nil {
+		return fmt.Errorf("destination: %w", err)
+	}
+	return nil
+}
+
+// resendRejected puts the rejected messages in front of the unsent ones, in their original order.
+func (f *forwarder) resendRejected() {
+	slices.SortFunc(f.rejected, func(a, b *flight) int { return cmp.Compare(a.Tag, b.Tag) })
+	f.unsent, f.rejected = append(f.rejected, f.unsent...), nil
+}
+
+// send publishes a batch of messages, and waits until it has been written. The caller notices a failure by itself.
+func (f *forwarder) send(ctx context.Context) {
 	n := 0
 	for bytes := 0; n < len(f.unsent) && bytes < batchBytesMax; n++ {
 		next := f.unsent[n]
@@ -173,10 +222,12 @@ func (f *forwarder) send(ctx context.Context) error {
 				break
 			}
 		}
-		f.Dest.Publish(next.Message, f.Mandatory)
+		f.dest.Publish(next.Message, f.Mandatory)
 		f.sequence++
 		next.sequence, next.reserved = f.sequence, false
-		bytes += size + wire.FrameOverhead
+		if bytes += size + wire.FrameOverhead; next.Tag <= f.suspectTag {
+			bytes = batchBytesMax
+		}
 	}
 	batch := f.unsent[:n]
 	f.unsent = f.unsent[n:]
@@ -185,19 +236,17 @@ func (f *forwarder) send(ctx context.Context) error {
 		f.unconfirmed = append(f.unconfirmed, batch...)
 	}
 	// Publish discards messages once the channel has ended.
-	if err := f.Dest.Conn.Flush(ctx); err != nil || f.Dest.Err() != nil {
-		return cmp.Or(f.Dest.Err(), err)
+	if f.dest.Conn.Flush(ctx) == nil && f.dest.Err() == nil && f.AckMode != OnConfirm {
+		for _, sent := range batch {
+			sent.finished = true
+		}
 	}
-	for _, sent := range batch {
-		sent.finished = f.AckMode != OnConfirm
-	}
-	return nil
 }
 
 // confirm applies the destination's confirms. A rejected message is published again instead of being requeued,
 // because requeuing counts toward the delivery limit of a quorum queue, which would eventually discard it.
 func (f *forwarder) confirm() {
-	for _, c := range f.Dest.Confirms() {
+	for _, c := range f.dest.Confirms() {
 		end, found := slices.BinarySearchFunc(f.unconfirmed, c.Tag,
 			func(m *flight, tag uint64) int { return cmp.Compare(m.sequence, tag) })
 		start := end
@@ -221,11 +270,14 @@ func (f *forwarder) confirm() {
 		if !c.Nack {
 			f.retryPause = 0
 		}
+		if f.resume != nil {
+			f.resume()
+			f.resume = nil
+		}
 		f.w.rejected.Store(c.Nack)
 	}
 	if len(f.rejected) > 0 && len(f.unconfirmed) == 0 {
-		slices.SortFunc(f.rejected, func(a, b *flight) int { return cmp.Compare(a.Tag, b.Tag) })
-		f.unsent, f.rejected = append(f.rejected, f.unsent...), nil
+		f.resendRejected()
 		f.retryPause = min(max(2*f.retryPause, retryPauseMin), retryPauseMax)
 		f.pause = time.After(f.retryPause)
 	}
@@ -254,8 +306,8 @@ func (f *forwarder) settle(wait bool) {
 	timeout := time.After(settleTimeout)
 	for f.confirm(); wait && len(f.unconfirmed) > 0; f.confirm() {
 		select {
-		case <-f.Dest.Ready():
-		case <-f.Dest.Done():
+		case <-f.dest.Ready():
+		case <-f.dest.Done():
 			wait = false
 		case <-timeout:
 			wait = false

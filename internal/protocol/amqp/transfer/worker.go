@@ -139,6 +139,19 @@ func (w *worker) fail(err error) {
 	}
 }
 
+// suspend reports a failure that does not end the attempt. Call resume when the transfer works again.
+func (w *worker) suspend(err error) (resume func()) {
+	w.mu.Lock()
+	info, dest := w.info, w.dest
+	w.mu.Unlock()
+	w.fail(err)
+	return func() {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.state, w.reason, w.since, w.info, w.dest = Running, "", time.Now(), info, dest
+	}
+}
+
 func (w *worker) addEvent(what string) {
 	w.s.o.Events.Add(front.Event{Kind: outbound.EventKind, Node: w.s.o.Core.Self().Node,
 		Text: fmt.Sprintf("%s %q in virtual host %q %s", w.spec.Kind, w.spec.Name, w.spec.VHost, what)})
