@@ -84,10 +84,13 @@ func (r rule) allows(host string, addr netip.AddrPort) bool {
 		return r.network.Contains(ip) && (first.IsLinkLocalUnicast() || metadataNetwork.Contains(first))
 	case r.name == "":
 		return r.network.Contains(ip)
-	case ip.IsLoopback() && r.name != anyHost && r.name != "localhost":
+	case r.name == anyHost:
+		return true
+	case ip.IsLoopback() && r.name != "localhost":
 		return false // whoever controls the name's DNS record must not reach this machine
 	}
-	return r.matchesName(host)
+	_, err := netip.ParseAddr(host)
+	return err != nil && r.matchesName(host)
 }
 
 // mayResolve reports whether any address of host could be allowed. Other names are not even sent to the resolver.

@@ -128,3 +128,13 @@ tests:
           - {labels: '{alertname="TrineZoneLossNotSurvived",rack="west"}', value: 1}
           - {labels: '{alertname="TrineInSyncInOneZone"}', value: 1}
           - {labels: '{alertname="TrineRiskUnknown"}', value: 1}
+  - name: a failing shovel, and a federation link that is only stopped
+    interval: 30s
+    input_series:
+      - {series: 'trine_transfers{job="trine",instance="a",kind="shovel",state="failed"}', values: '1x20'}
+      - {series: 'trine_transfers{job="trine",instance="a",kind="federation",state="stopped"}', values: '1x20'}
+    promql_expr_test:
+      - expr: 'count by (alertname, kind) (ALERTS{alertstate="firing"})'
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{alertname="TrineTransferFailing",kind="shovel"}', value: 1}

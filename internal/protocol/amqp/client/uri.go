@@ -135,7 +135,7 @@ func parseAddress(text string) (URI, error) {
 	parsed, err := url.Parse(text)
 	// An @ after the host usually means that a password contains a reserved character, and was read as the host.
 	if err != nil || parsed.Opaque != "" || strings.Contains(text, "#") ||
-		parsed.User == nil && strings.Contains(text, "@") || strings.Contains(parsed.EscapedPath(), "@") {
+		strings.Contains(parsed.EscapedPath()+parsed.RawQuery, "@") {
 		return URI{}, errors.New("expected amqp[s]://USER:PASSWORD@HOST:PORT/VHOST with special characters percent-encoded")
 	}
 	if parsed.Scheme != "amqp" && parsed.Scheme != "amqps" {
