@@ -41,7 +41,7 @@ var rabbitRules = []rule{
 	{`disk_free_limit\..*`, "", Skipped, "Trine reserves disk space automatically, and rejects messages when free space falls below the reserve"},
 	{`log\..*`, "", Skipped, "Trine logs to standard error"},
 	{`(web_)?(mqtt|stomp)\..*|stream\.(listeners|advertised_).*`, "", Warning, "Trine does not support this protocol"},
-	{`amqp(10)?_client\..*|shovel\..*|federation\..*`, "", Warning, "Trine does not support shovels or federation"},
+	{`amqp(10)?_client\..*|shovel\..*|federation\..*`, "", Warning, "Trine configures shovels and federation only with runtime parameters"},
 	{`num_acceptors\..*|ssl_handshake_timeout|management\.sample_retention_policies\..*|auth_cache\..*|` +
 		`quorum_queue\.(.*checksums|wal_.*|segment_.*)|definitions\.(skip_if_unchanged|hashing\..*)|` +
 		`(management|prometheus)\.(ssl|tcp)\.(backlog|compress|max_.*|.*_timeout)|(secure|update)\.password`, "", Skipped,
