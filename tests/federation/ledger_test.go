@@ -41,9 +41,19 @@ func background(s *site, work func(context.Context, *amqp.Channel)) (stop func()
 	return func() { cancel(); <-done }
 }
 
+func (l *ledger) backlog() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.confirmed) - len(l.received)
+}
+
 func (l *ledger) publish(s *site, exchange, key string) (stop func()) {
 	return background(s, func(ctx context.Context, ch *amqp.Channel) {
 		for ctx.Err() == nil {
+			time.Sleep(5 * time.Millisecond)
+			if l.backlog() > 3000 {
+				continue // a slow consumer would need too long to catch up
+			}
 			batch := map[string]*amqp.DeferredConfirmation{}
 			for range 50 {
 				id := fmt.Sprint(l.last.Add(1))
@@ -60,7 +70,6 @@ func (l *ledger) publish(s *site, exchange, key string) (stop func()) {
 					l.mu.Unlock()
 				}
 			}
-			time.Sleep(5 * time.Millisecond)
 		}
 	})
 }
@@ -110,7 +119,7 @@ func (l *ledger) awaitAll(s *site) {
 		defer l.mu.Unlock()
 		for _, id := range l.confirmed {
 			if !l.received[id] {
-				return fmt.Errorf("message %s is lost: %d confirmed, %d received", id, len(l.confirmed), len(l.received))
+				return fmt.Errorf("message %s has not arrived: %d confirmed, %d received", id, len(l.confirmed), len(l.received))
 			}
 		}
 		s.t.Logf("%d confirmed, none lost, %d duplicates", len(l.confirmed), l.duplicates)

@@ -71,7 +71,7 @@ func (l *link) connect(ctx context.Context, run *transfer.Run, exchange string) 
 // checkPermissions refuses an author who may not publish the link's messages. Otherwise, each attempt would consume
 // and requeue them, until the delivery limit of a quorum queue on the upstream discards them.
 func (l *link) checkPermissions(exchange string) error {
-	author := l.consent.Author
+	author := l.author
 	if author.Unrestricted {
 		return nil
 	}

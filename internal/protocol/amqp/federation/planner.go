@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 
+	"trine/internal/front/auth"
 	"trine/internal/protocol/amqp"
 	"trine/internal/protocol/amqp/topology"
 	"trine/internal/protocol/amqp/transfer"
@@ -41,7 +42,8 @@ type planner struct {
 type source struct {
 	*upstream
 	upstreamName string
-	consent      transfer.Consent
+	author       transfer.Author
+	version      string // changes with its parameters
 	stopped      string // why its links must not run, or ""
 }
 
@@ -76,30 +78,36 @@ func (p *planner) sources(vhost, key, value string) (all []source) {
 				u.uris[i].VHost = vhost
 			}
 		}
-		s := source{upstream: u, upstreamName: m.name, consent: p.combinedConsent(m)}
+		s := source{upstream: u, upstreamName: m.name}
+		for _, parameter := range m.parameters {
+			consent := p.supervisor.Consent(parameter)
+			s.author = consent.Author // a set can replace the URI, so its author takes precedence
+			s.version += " " + consent.Version
+			if !consent.Given {
+				s.stopped = notStarted(parameter)
+			}
+		}
 		switch {
 		case err != nil:
 			s.stopped = fmt.Sprintf("upstream %q is invalid: %v", m.name, err)
 		case len(u.uris) == 0:
 			s.stopped = fmt.Sprintf("upstream %q has no uri", m.name)
-		case !s.consent.Given:
-			s.stopped = transfer.NoConsent + "; use trine federation start"
 		}
 		all = append(all, s)
 	}
 	return all
 }
 
-// combinedConsent combines the consents for an upstream and its set.
-func (p *planner) combinedConsent(m member) transfer.Consent {
-	all := transfer.Consent{Given: true}
-	for _, parameter := range m.parameters {
-		one := p.supervisor.Consent(parameter)
-		all.Given = all.Given && one.Given
-		all.Author = one.Author // a set can replace the URI, so its author takes precedence
-		all.Version += " " + one.Version
+// notStarted explains how to start a parameter that lacks consent.
+func notStarted(p topology.Parameter) string {
+	subcommand := "federation start"
+	if p.Component == SetComponent {
+		subcommand += " --upstream-set"
 	}
-	return all
+	if command := auth.SuggestCommand(subcommand, p.Name, "--vhost", p.VHost); command != "" {
+		return transfer.NoConsent + "; to start it: " + command
+	}
+	return transfer.NoConsent
 }
 
 func (p *planner) spec(vhost string, object topology.Federated, from source) transfer.Spec {
@@ -111,8 +119,8 @@ func (p *planner) spec(vhost string, object topology.Federated, from source) tra
 		spec = queueSpec(l, object.Queue)
 	}
 	spec.Kind, spec.VHost, spec.Stopped = Kind, vhost, from.stopped
-	spec.Author, spec.ReconnectDelay = from.consent.Author, from.reconnectDelay
-	spec.Version += from.consent.Version
+	spec.Author, spec.ReconnectDelay = from.author, from.reconnectDelay
+	spec.Version += from.version
 	spec.Info["upstream"] = from.upstreamName
 	if len(from.uris) > 0 {
 		spec.Info["uri"] = from.uris[0].String()
