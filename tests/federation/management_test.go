@@ -180,6 +180,29 @@ func TestInvalidImportStopsLinkAndKeepsItsMessages(t *testing.T) {
 	down.expect(inbox, "backlog")
 }
 
+func TestOnlyEligibleObjectsAreFederated(t *testing.T) {
+	t.Parallel()
+	up, down := newSite(t, large.Hosts), newSite(t, small.Hosts)
+	ch := down.channel()
+	down.declareQueue(ch, "plain", "classic")
+	down.declareQueue(ch, "stream", "stream")
+	_, err := ch.QueueDeclare("", false, true, true, false, nil)
+	down.must(err)
+	_, err = ch.QueueDeclare("internal", true, false, false, false, amqp.Table{"x-internal-purpose": "federation"})
+	down.must(err)
+	down.must(ch.ExchangeDeclare("internal", "fanout", true, false, true, false, nil))
+	down.setUpstream("up", up, nil)
+	down.must(down.api("PUT", "policies/"+down.vhost+"/all",
+		object{"pattern": "", "apply-to": "all", "definition": object{"federation-upstream-set": "all"}}, nil))
+	var names []string
+	for _, l := range down.awaitLinks(6, "running") {
+		names = append(names, l.Exchange+l.Queue)
+	}
+	if got, want := strings.Join(names, " "), "amq.direct amq.fanout amq.headers amq.match amq.topic plain"; got != want {
+		t.Errorf("federated: %s; want %s", got, want)
+	}
+}
+
 func TestFederationCommands(t *testing.T) {
 	t.Parallel()
 	up, down := newSite(t, large.Hosts), newSite(t, small.Hosts)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"strings"
 
 	"trine/internal/front/auth"
 	"trine/internal/protocol/amqp"
@@ -59,6 +60,9 @@ func (p *planner) specs() []transfer.Spec {
 				selections[selector] = p.sources(host.Name, object.Key, object.Value)
 			}
 			for _, from := range selections[selector] {
+				if object.Queue != nil && from.queue == "" && strings.HasPrefix(object.Name, "amq.") {
+					continue // the server generated the name, so no upstream can have such a queue
+				}
 				if spec := p.spec(host.Name, object, from); !seen[spec.Name] {
 					seen[spec.Name] = true
 					specs = append(specs, spec)
