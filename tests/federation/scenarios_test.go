@@ -232,4 +232,6 @@ func blueGreen(_ *testing.T, blue, green *site) {
 	l.awaitProgress(green)
 	stopGreenPublisher()
 	l.awaitAll(green)
+	green.must(green.api("DELETE", "parameters/federation-upstream/"+green.vhost+"/up", nil, nil))
+	green.awaitLinks(0, "")
 }

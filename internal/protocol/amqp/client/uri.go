@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -23,6 +24,7 @@ type URI struct {
 	host           string
 	port           uint16
 	explicitPort   bool
+	path           string        // the virtual host as it was written, because tools compare URIs as text
 	login          *url.Userinfo // nil if the URI has none
 	mechanisms     []string
 	heartbeat      int // seconds
@@ -70,7 +72,7 @@ func (u URI) String() string {
 		s += u.host
 	}
 	if u.HasVHost {
-		s += "/" + url.PathEscape(u.VHost)
+		s += cmp.Or(u.path, "/"+url.PathEscape(u.VHost))
 	}
 	return s
 }
@@ -154,7 +156,7 @@ func parseAddress(text string) (URI, error) {
 		u.port, u.explicitPort = uint16(n), true
 	}
 	if u.HasVHost = len(parsed.Path) > 1; u.HasVHost {
-		u.VHost = parsed.Path[1:]
+		u.VHost, u.path = parsed.Path[1:], parsed.EscapedPath()
 	}
 	if strings.Count(parsed.EscapedPath(), "/") > 1 || len(u.VHost) > wire.ShortMax {
 		return URI{}, errors.New("invalid virtual host (write a slash in its name as %2F)")

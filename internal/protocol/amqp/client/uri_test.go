@@ -11,7 +11,7 @@ func TestURIsAreShownWithoutCredentials(t *testing.T) {
 		{"amqp:///shop", "amqp:///shop", "shop"},
 		{"amqp://app:secret@/a%2Fb", "amqp:///a%2Fb", "a/b"},
 		{"amqp://app:secret@mq/?heartbeat=5", "amqp://mq", "/"},
-		{"amqps://app:se%40cret@[::1]:5/%2f?verify=verify_none&auth_mechanism=external", "amqps://[::1]:5/%2F", "/"},
+		{"amqps://app:se%40cret@[::1]:5/%2f?verify=verify_none&auth_mechanism=external", "amqps://[::1]:5/%2f", "/"},
 	} {
 		u, err := ParseURI(c.text)
 		if err != nil || u.String() != c.shown || u.VHost != c.vhost || Redact(c.text) != c.shown {

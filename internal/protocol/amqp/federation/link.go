@@ -48,7 +48,7 @@ type session struct {
 
 // connect opens both ends of a link that publishes to the given local exchange.
 func (l *link) connect(ctx context.Context, run *transfer.Run, exchange string) (*session, error) {
-	s := &session{run: run, mover: &transfer.Mover{AckMode: l.ackMode, Prefetch: int(l.prefetch)}}
+	s := &session{run: run, mover: &transfer.Mover{AckMode: l.ackMode, Prefetch: int(l.prefetch), RetryRefused: true}}
 	var err error
 	if s.local, err = run.Dial(ctx, []client.URI{client.LocalURI(l.vhost)}, l.connectionName()); err != nil {
 		return nil, err
@@ -68,8 +68,8 @@ func (l *link) connect(ctx context.Context, run *transfer.Run, exchange string) 
 	return s, nil
 }
 
-// checkPermissions refuses an author who may not publish the link's messages. Otherwise, each attempt would consume
-// and requeue them, until the delivery limit of a quorum queue on the upstream discards them.
+// checkPermissions refuses an author who may not publish the link's messages, before the link takes any
+// from the upstream.
 func (l *link) checkPermissions(exchange string) error {
 	author := l.author
 	if author.Unrestricted {
