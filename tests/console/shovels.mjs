@@ -38,7 +38,7 @@ await run(page, {
     await field('name').fill('orders-to-archive');
     await field('src-queue').fill('shovel-in');
     await field('dest-queue').fill('shovel-out');
-    await field('dest-uri').fill('http://example.com');
+    await field('dest-uri').fill('http://127.0.2.1');
     await press('Create shovel', dialog);
     await dialog.getByRole('alert').getByText('not a valid URI').waitFor();
     await checkView(page, 'create shovel');
@@ -76,7 +76,7 @@ await run(page, {
     });
     await reaches('orders-to-archive', 'running');
     await press('Start orders-to-archive');
-    await dialog.getByText('Queue shovel-in').waitFor();
+    await dialog.getByText('Queue shovel-in').getByText('this cluster, /').waitFor();
     await submit('Start shovel');
     await page.getByRole('status').getByText('Started shovel').waitFor();
     await page.unrouteAll({ behavior: 'wait' });

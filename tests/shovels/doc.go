@@ -2,6 +2,6 @@
 //
 // The tests against RabbitMQ are not part of any tier. Run them with:
 //
-//	bench/peers/rabbitmq/rabbitmq install -v 4.2
+//	bench/peers/rabbitmq/rabbitmq install 4.2
 //	go test -v -tags full,rabbitmq -run RabbitMQ ./tests/shovels
 package shovels

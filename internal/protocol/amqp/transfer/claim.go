@@ -96,7 +96,7 @@ func (s *Supervisor) releaseUnused(documents map[string]core.Document, nodes []c
 	}
 }
 
-// release gives up the claim of a transfer that has ended on this node.
+// release deletes the claim of a transfer that has ended on this node.
 func (s *Supervisor) release(id string) {
 	if claim, _ := s.cluster.Get(claimPrefix + id); claim.Owner == s.owner() {
 		s.put(core.Change{Key: claim.Key, Expect: claim.Revision})

@@ -43,7 +43,7 @@ func AuthorOf(p auth.Principal, administrator bool) Author {
 	return Author{User: p.User, Addr: p.Addr, OAuth: p.Token != nil, Unrestricted: p.Token != nil && administrator}
 }
 
-// Consent says whether the transfers of a parameter may run.
+// Consent is a user's permission to run the transfers of a parameter.
 type Consent struct {
 	Given   bool
 	Author  Author
@@ -99,7 +99,9 @@ func Remove(p topology.Parameter) []core.Change {
 func (s *Supervisor) removeStaleConsents(documents map[string]core.Document) {
 	for key, d := range documents {
 		if parameter, ok := strings.CutPrefix(key, consentPrefix); ok {
-			if _, exists := s.cluster.Get(parameter); !exists {
+			// Get can lag behind Watch. Once it returns this consent, it also knows the parameter stored with it.
+			current, _ := s.cluster.Get(key)
+			if _, exists := s.cluster.Get(parameter); !exists && current.Revision == d.Revision {
 				s.put(core.Change{Key: key, Expect: d.Revision})
 			}
 		}

@@ -29,7 +29,9 @@ function end(shovel, side) {
   let target = 'Original exchange';
   if (exchange !== undefined) target = `Exchange ${exchange || '(default)'}`;
   if (queue) target = `Queue ${queue}`;
-  return html`${target}<div><small>${uri}</small></div>`;
+  const local = /^amqps?:\/\/(?:\/(.*))?$/.exec(uri);
+  const place = local ? `this cluster, ${decodeURIComponent(local[1] ?? '/')}` : uri;
+  return html`${target}<div><small>${place}</small></div>`;
 }
 
 const nameCell = s => html`${s.name} <small>${s.vhost}</small>
@@ -155,7 +157,7 @@ function definition(values) {
 async function create() {
   const hosts = await hostNames();
   return ask({
-    title: 'Create a shovel', action: 'Create shovel', wide: true,
+    title: 'Create a shovel', action: 'Create shovel', columns: true,
     fields: [
       { name: 'name', label: 'Name', required: true },
       { name: 'vhost', label: 'Virtual host', options: hosts, value: hosts.includes('/') ? '/' : hosts[0] },
