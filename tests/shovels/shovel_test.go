@@ -23,7 +23,8 @@ import (
 func TestShovelsBetweenTwoBrokers(t *testing.T) {
 	ca := certtest.NewAuthority(t, "test")
 	cert, key := ca.Sign(2, pkix.Name{CommonName: "remote"})
-	remote := startCluster(t, []string{"127.0.63.1"}, "--amqps", "127.0.63.1:5671", "--tls-cert", cert, "--tls-key", key)[0]
+	remote := startCluster(t, []string{"127.0.63.1"}, "--amqps", "127.0.63.1:5671", "--tls-cert", cert, "--tls-key", key,
+		"--tls-clients-ca", ca.File, "--login-from", "common_name")[0]
 	local := startCluster(t, []string{"127.0.0.1"}, "--outbound-hosts", "127.0.63.0/24", "--outbound-tls-dir", filepath.Dir(ca.File))[0]
 
 	for _, mode := range []string{"on-confirm", "on-publish", "no-ack"} {
@@ -40,6 +41,14 @@ func TestShovelsBetweenTwoBrokers(t *testing.T) {
 			remote.awaitReady(t, mode, 0, 0)
 		})
 	}
+	t.Run("a client certificate logs in", func(t *testing.T) {
+		cert, key := ca.Sign(3, pkix.Name{CommonName: "guest"})
+		check(t, os.Rename(cert, filepath.Join(filepath.Dir(ca.File), "client.crt")))
+		check(t, os.Rename(key, filepath.Join(filepath.Dir(ca.File), "client.key")))
+		local.shovel(t, guest, "certificate", object{"src-queue": "certificate", "src-uri": "amqps://wrong:wrong@127.0.63.1" +
+			"?auth_mechanism=external&certfile=client.crt&keyfile=client.key&cacertfile=" + ca.File})
+		local.await(t, "certificate", "state:running")
+	})
 	t.Run("an exchange is copied with its keys and properties", func(t *testing.T) {
 		check(t, remote.api(guest, "PUT", "queues/%2F/copied", object{"durable": true}, nil))
 		check(t, remote.api(guest, "POST", "bindings/%2F/e/amq.topic/q/copied", object{"routing_key": "a.b"}, nil))
