@@ -23,16 +23,18 @@ var scenarios = map[string]func(t *testing.T, up, down *site){
 	"upstream settings shape the upstream's queue": upstreamSettings,
 }
 
+// runScenarios runs one scenario at a time. When an upstream is set, RabbitMQ restarts the links of all upstreams
+// with that name in any virtual host, and deletes their queues.
 func runScenarios(t *testing.T, up, down []string) {
 	for name, scenario := range scenarios {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			scenario(t, newSite(t, up), newSite(t, down))
-		})
+		t.Run(name, func(t *testing.T) { scenario(t, newSite(t, up), newSite(t, down)) })
 	}
 }
 
-func TestFederationBetweenClusters(t *testing.T) { runScenarios(t, small.Hosts, large.Hosts) }
+func TestFederationBetweenClusters(t *testing.T) {
+	t.Parallel()
+	runScenarios(t, small.Hosts, large.Hosts)
+}
 
 func isInternal(name string) bool { return strings.HasPrefix(name, "federation: ") }
 

@@ -43,8 +43,8 @@ func TestFederationUpstreamExchangeFiltersByPath(t *testing.T) {
 		"third hop":            {path(hop("other", "/"), hop("third", "/")), 0},
 		"from the downstream":  {path(hop("down", "/")), 0},
 		"another virtual host": {path(hop("down", "v")), 1},
-		"header is no array":   {wire.Table{}.PutString("x-received-from", "down"), 1},
-		"entry is no table":    {path(wire.Array{}.PutString("down")), 1},
+		"invalid header":       {wire.Table{}.PutString("x-received-from", "down"), 1},
+		"invalid entry":        {path(wire.Array{}.PutString("down")), 1},
 	} {
 		m := &route.Message{Fields: &wire.Fields{Flags: wire.HasHeaders, Headers: c.headers}}
 		if r := v.Resolve("/", x, m, &Resolver{}); len(r.Queues) != c.queues || r.ByKey {
