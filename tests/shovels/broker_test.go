@@ -87,6 +87,14 @@ func eventually(t *testing.T, condition func() error) {
 	check(t, err)
 }
 
+// expect returns an error that says what was expected, unless ok is true.
+func expect(ok bool, what string) error {
+	if !ok {
+		return fmt.Errorf("expected %s", what)
+	}
+	return nil
+}
+
 func contains(text string, want ...string) error {
 	for _, w := range want {
 		if !strings.Contains(text, w) {

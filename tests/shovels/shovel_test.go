@@ -102,7 +102,7 @@ func TestShovelsBetweenTwoBrokers(t *testing.T) {
 			for d, ok, _ := ch.Get("full", true); ok; d, ok, _ = ch.Get("full", true) {
 				seen[string(d.Body)] = true
 			}
-			return contains(fmt.Sprint(len(seen)), "30")
+			return expect(len(seen) == 30, "all messages")
 		})
 		local.await(t, "full", "state:running", "forwarded:30")
 	})
@@ -111,7 +111,7 @@ func TestShovelsBetweenTwoBrokers(t *testing.T) {
 		local.shovel(t, guest, "refused", object{"src-queue": "refused", "dest-exchange": "late", "dest-uri": remote.uri()})
 		local.await(t, "refused", "state:terminated", "no exchange 'late'")
 		eventually(t, func() error {
-			return contains(fmt.Sprint(strings.Count(remote.Output(), "no exchange 'late'") > 3), "true")
+			return expect(strings.Count(remote.Output(), "no exchange 'late'") > 3, "several attempts")
 		})
 		// The alternate exchange makes the new exchange route from its first moment.
 		check(t, remote.api(guest, "PUT", "queues/%2F/late", object{"durable": true}, nil))
@@ -147,10 +147,12 @@ func TestShovelsBetweenTwoBrokers(t *testing.T) {
 		for i, m := range mistakes {
 			local.await(t, fmt.Sprint("wrong", i), "state:terminated", m[1])
 		}
-		eventually(t, func() error { // several more attempts
-			return contains(fmt.Sprint(strings.Count(remote.Output(), "login refused") >= 3), "true")
+		eventually(t, func() error {
+			return expect(strings.Count(remote.Output(), "login refused") >= 3, "several attempts")
 		})
-		check(t, contains(local.trine("status"), `WARNING: shovel "wrong0" in virtual host "/" is failing`, "move no messages: 4"))
+		eventually(t, func() error {
+			return contains(local.trine("status"), `WARNING: shovel "wrong0" in virtual host "/" is failing`, "move no messages: 4")
+		})
 		check(t, contains(local.trine("events", "--kind", "transfer"), `shovel "wrong1"`))
 		metrics, err := nodes.Shell("curl -su " + guest + " http://127.0.0.1:15672/metrics")
 		check(t, err)
@@ -179,7 +181,7 @@ func TestShovelsBetweenTwoBrokers(t *testing.T) {
 		check(t, contains(local.trine("shovel", "restart", "cli"), "Restarted"))
 		local.await(t, "cli", "state:running", "forwarded:0")
 		check(t, contains(local.trine("shovel", "delete", "cli", "--yes"), "Deleted"))
-		eventually(t, func() error { return contains(fmt.Sprint(strings.Contains(local.trine("status"), "WARNING")), "false") })
+		eventually(t, func() error { return expect(!strings.Contains(local.trine("status"), "WARNING"), "no warnings") })
 	})
 }
 
@@ -292,7 +294,7 @@ func TestNoMessageIsLostWhenNodesFail(t *testing.T) {
 			node := status["node"].(string)
 			i := int(node[len(node)-1] - '1')
 			on, other = cluster[i], cluster[(i+1)%3]
-			return contains(fmt.Sprint(on != not && status["forwarded"].(float64) > 50), "true")
+			return expect(on != not && status["forwarded"].(float64) > 50, "progress on another node")
 		})
 		return on, other
 	}
@@ -314,10 +316,10 @@ func TestNoMessageIsLostWhenNodesFail(t *testing.T) {
 	id := json.Number(on.host[len(on.host)-1:])
 	check(t, other.api(guest, "POST", "trine/v1/nodes/drain", object{"node": id, "fewer_copies": true}, nil))
 	owner("push", other, on)
-	eventually(t, func() error { // each shovel runs once
+	eventually(t, func() error {
 		var connections []object
 		check(t, remote.api(guest, "GET", "connections", nil, &connections))
-		return contains(fmt.Sprint(strings.Count(fmt.Sprint(connections), "connection_name:Shovel")), "2")
+		return expect(strings.Count(fmt.Sprint(connections), "connection_name:Shovel") == 2, "one connection per shovel")
 	})
 	remote.awaitReady(t, "pushed", 1, int(time.Since(began).Seconds()+2)*rate/size)
 
