@@ -104,18 +104,24 @@ func (ch *Channel) Call(ctx context.Context, m wire.Method) (wire.Method, error)
 	ch.calls = append(ch.calls, reply)
 	ch.send(m)
 	ch.Conn.mu.Unlock()
-	select {
-	case r := <-reply:
-		if r.ID().Class() != m.ID().Class() || r.ID() != m.ID()+1 && r.ID() != wire.IDExchangeUnbindOk {
-			return nil, errMalformed
+	for {
+		select {
+		case r := <-reply:
+			if r.ID().Class() != m.ID().Class() || r.ID() != m.ID()+1 && r.ID() != wire.IDExchangeUnbindOk {
+				return nil, errMalformed
+			}
+			return r, nil
+		case <-ch.done:
+			return nil, ch.Err()
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		case <-time.After(callTimeout):
 		}
-		return r, nil
-	case <-ch.done:
-		return nil, ch.Err()
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	case <-time.After(callTimeout):
-		return nil, fmt.Errorf("no reply to %s within %s", m.ID().Name(), callTimeout)
+		// While the reader waits for memory, the reply is behind unread messages. Giving up would requeue them, and
+		// a long alarm at the destination would exhaust the delivery limit of a quorum queue.
+		if !ch.Conn.pausedWithin(callTimeout) {
+			return nil, fmt.Errorf("no reply to %s within %s", m.ID().Name(), callTimeout)
+		}
 	}
 }
 

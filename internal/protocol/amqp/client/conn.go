@@ -49,6 +49,7 @@ type Conn struct {
 	out      []byte        // frames that the writer has not taken yet
 	written  chan struct{} // closed when out has been written; nil until Flush needs it
 	retained int           // bytes of received messages that have not been released
+	pausedAt time.Time     // when the reader last waited for memory
 }
 
 // LocalName returns the name under which the server lists a connection to the local cluster.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"trine/internal/front"
 	"trine/internal/protocol/amqp/wire"
@@ -99,4 +100,17 @@ func TestMisbehavingServerEndsTheConnection(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestCallWaitsWhileReadingIsPaused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ch, server := openChannel(t, front.NewBudget(1<<30))
+		deliveries := bytes.Repeat(delivery(wire.NoProperties, retainedMax/2), 2)
+		go func() { _, _ = server.Write(wire.AppendMethod(deliveries, 1, &wire.QueueBindOk{})) }()
+		release := time.AfterFunc(callTimeout*3/2, func() { ch.Release(ch.Messages()[0]) })
+		defer release.Stop()
+		if _, err := ch.Call(t.Context(), &wire.QueueBind{}); err != nil {
+			t.Error(err)
+		}
+	})
 }

@@ -130,6 +130,7 @@ func (c *Conn) connectionMethod(f wire.Frame) error {
 // make progress. The caller holds c.mu, which is released while waiting.
 func (c *Conn) awaitMemory(size int) {
 	for !c.closing && c.retained > 0 && (c.retained+size > retainedMax || c.budget.Near()) {
+		c.pausedAt = time.Now()
 		c.mu.Unlock()
 		select {
 		case <-c.released:
@@ -137,6 +138,13 @@ func (c *Conn) awaitMemory(size int) {
 		}
 		c.mu.Lock()
 	}
+}
+
+// pausedWithin reports whether the reader has waited for memory during the last d.
+func (c *Conn) pausedWithin(d time.Duration) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return time.Since(c.pausedAt) < d
 }
 
 // receiveMethod handles a method from the server. Like the other receive functions, it runs with Conn.mu held.
