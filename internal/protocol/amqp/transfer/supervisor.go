@@ -175,8 +175,9 @@ func (s *Supervisor) reconcile(ctx context.Context) bool {
 	documents, stale := maps.Clone(s.documents), s.stale
 	s.stale = false
 	s.documentsMu.Unlock()
+	revision := s.o.View.Revision() // before the view is read, so that no change is missed
 	defined := slices.ContainsFunc(Components, func(c string) bool { return len(s.o.View.Parameters("", c)) > 0 })
-	if revision := s.o.View.Revision(); stale || revision != s.revision {
+	if stale || revision != s.revision {
 		s.revision = revision
 		s.deriveSpecs(defined)
 	}
