@@ -110,10 +110,9 @@ func (l *exchangeLink) forwarder(uri client.URI, upstreamCluster string) func(*c
 
 // cleanup deletes the queue and the internal exchanges of a link that was removed.
 func (l *exchangeLink) cleanup(ctx context.Context, run *transfer.Run) {
-	for _, now := range l.sources(l.vhost, topology.UpstreamKey, l.upstreamName) {
-		if now.stopped != "" {
-			return // an import has replaced the upstream with one that cannot run, which must not lose messages
-		}
+	// Wait until the upstream has removed this link's consumer, and a new link has added its own.
+	if !sleep(ctx, time.Second) || l.queueIsNeeded() {
+		return
 	}
 	conn, err := l.dialUpstream(ctx, run)
 	if err == nil {
@@ -125,13 +124,33 @@ func (l *exchangeLink) cleanup(ctx context.Context, run *transfer.Run) {
 	}
 }
 
-// deleteUnused deletes a link's queue unless another link has taken it over, which happens when an upstream is
-// renamed. The upstream then deletes the internal exchanges, because they are auto-delete.
-func deleteUnused(ctx context.Context, conn *client.Conn, queue string) error {
-	// Wait until the upstream has removed the old link's consumer, and a new link has added its own.
-	if !sleep(ctx, time.Second) {
-		return ctx.Err()
+// queueIsNeeded reports whether a current link of the exchange may take over the queue of this removed link, even if
+// it has not connected yet. That happens when an upstream is renamed, or replaced with one that cannot run.
+func (l *exchangeLink) queueIsNeeded() bool {
+	federated := l.front.View().Federated(l.vhost)
+	i := slices.IndexFunc(federated, func(o topology.Federated) bool { return o.Queue == nil && o.Name == l.local })
+	if i < 0 {
+		return false
 	}
+	return slices.ContainsFunc(l.sources(l.vhost, federated[i].Key, federated[i].Value), func(next source) bool {
+		if next.upstreamName != l.upstreamName && !shareAddress(next.uris, l.uris) {
+			return false
+		}
+		return next.stopped != "" || l.cluster == l.front.UniqueName() && cmp.Or(next.exchange, l.local) == l.remote &&
+			next.expires == l.expires && next.messageTTL == l.messageTTL && next.queueType == l.queueType
+	})
+}
+
+// shareAddress reports whether two lists have a URI in common, regardless of credentials and query parameters.
+func shareAddress(a, b []client.URI) bool {
+	return slices.ContainsFunc(a, func(u client.URI) bool {
+		return slices.ContainsFunc(b, func(v client.URI) bool { return u.String() == v.String() })
+	})
+}
+
+// deleteUnused deletes a link's queue unless another link consumes from it. The upstream then deletes the internal
+// exchanges, because they are auto-delete.
+func deleteUnused(ctx context.Context, conn *client.Conn, queue string) error {
 	reply, err := conn.Try(ctx, &wire.QueueDeclare{Queue: queue, Passive: true})
 	if state, ok := reply.(*wire.QueueDeclareOk); ok && state.Consumers == 0 {
 		_, err = conn.Try(ctx, &wire.QueueDelete{Queue: queue})

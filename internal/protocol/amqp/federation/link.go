@@ -53,8 +53,10 @@ func (l *link) connect(ctx context.Context, run *transfer.Run, exchange string) 
 	if s.local, err = run.Dial(ctx, []client.URI{client.LocalURI(l.vhost)}, l.connectionName()); err != nil {
 		return nil, err
 	}
-	if err := l.checkPermissions(exchange); err != nil {
-		return nil, err
+	for _, author := range l.authors {
+		if err := l.checkPermissions(author, exchange); err != nil {
+			return nil, err
+		}
 	}
 	if s.mover.Dest, err = s.local.Channel(ctx); err != nil {
 		return nil, err
@@ -70,14 +72,14 @@ func (l *link) connect(ctx context.Context, run *transfer.Run, exchange string) 
 
 // checkPermissions refuses an author who may not publish the link's messages, before the link takes any
 // from the upstream.
-func (l *link) checkPermissions(exchange string) error {
-	author := l.author
+func (l *link) checkPermissions(author transfer.Author, exchange string) error {
 	if author.Unrestricted {
 		return nil
 	}
 	gate := l.front.Gate()
 	if account, _ := gate.Account(author.User); l.trustUserID && !slices.Contains(account.Tags, "impersonator") {
-		return fmt.Errorf("trust-user-id requires the tag impersonator for user %q, who started the upstream", author.User)
+		return fmt.Errorf("trust-user-id requires the tag impersonator for user %q, who started the upstream or its set",
+			author.User)
 	}
 	rights := acl.Rights{Principal: auth.Principal{User: author.User, Addr: author.Addr}, Gate: gate, VHost: l.vhost}
 	return rights.May(acl.Write, auth.Exchange, exchange)

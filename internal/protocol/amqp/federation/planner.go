@@ -43,9 +43,10 @@ type planner struct {
 type source struct {
 	*upstream
 	upstreamName string
-	author       transfer.Author
-	version      string // changes with its parameters
-	stopped      string // why its links must not run, or ""
+	authors      []transfer.Author // of its parameters
+	uriAuthor    transfer.Author   // local connections use this user, so that nobody can choose a URI for another user
+	version      string            // changes with its parameters
+	stopped      string            // why its links must not run, or ""
 }
 
 func (p *planner) specs() []transfer.Spec {
@@ -85,12 +86,13 @@ func (p *planner) sources(vhost, key, value string) (all []source) {
 		s := source{upstream: u, upstreamName: m.name}
 		for _, parameter := range m.parameters {
 			consent := p.supervisor.Consent(parameter)
-			s.author = consent.Author // a set can replace the URI, so its author takes precedence
+			s.authors = append(s.authors, consent.Author)
 			s.version += " " + consent.Version
 			if !consent.Given {
 				s.stopped = notStarted(parameter)
 			}
 		}
+		s.uriAuthor = s.authors[m.uriFrom]
 		switch {
 		case err != nil:
 			s.stopped = fmt.Sprintf("upstream %q is invalid: %v", m.name, err)
@@ -123,7 +125,7 @@ func (p *planner) spec(vhost string, object topology.Federated, from source) tra
 		spec = queueSpec(l, object.Queue)
 	}
 	spec.Kind, spec.VHost, spec.Stopped = Kind, vhost, from.stopped
-	spec.Author, spec.ReconnectDelay = from.author, from.reconnectDelay
+	spec.Author, spec.ReconnectDelay = from.uriAuthor, from.reconnectDelay
 	spec.Version += from.version
 	spec.Info["upstream"] = from.upstreamName
 	if len(from.uris) > 0 {

@@ -17,6 +17,7 @@ type member struct {
 	name       string
 	definition definition
 	parameters []topology.Parameter // the upstream's, followed by the set's if there is one
+	uriFrom    int                  // index of the parameter that supplies the URI
 }
 
 // selectUpstreams returns the upstreams that a policy's federation key selects. It omits names that are not defined.
@@ -35,7 +36,8 @@ func selectUpstreams(view *topology.View, vhost, key, value string) []member {
 	var members []member
 	for _, p := range view.Parameters(vhost, UpstreamComponent) {
 		if selected(p.Name) {
-			members = append(members, member{p.Name, decode[definition](p.Value), []topology.Parameter{p}})
+			members = append(members, member{name: p.Name, definition: decode[definition](p.Value),
+				parameters: []topology.Parameter{p}})
 		}
 	}
 	return members
@@ -52,6 +54,9 @@ func setMembers(view *topology.View, vhost, name string) []member {
 			for _, m := range selectUpstreams(view, vhost, topology.UpstreamKey, upstreamName) {
 				if m.definition != nil {
 					maps.Copy(m.definition, overrides)
+				}
+				if _, ok := overrides["uri"]; ok {
+					m.uriFrom = len(m.parameters)
 				}
 				m.parameters = append(m.parameters, set)
 				members = append(members, m)

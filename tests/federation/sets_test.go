@@ -1,0 +1,61 @@
+//go:build full
+
+package federation
+
+import (
+	"testing"
+	"time"
+)
+
+func TestUpstreamSetDoesNotExtendPermissions(t *testing.T) {
+	t.Parallel()
+	private, down := newSite(t, small.Hosts), newSite(t, small.Hosts)
+	down.subscribe("#")
+	down.setPolicy("exchanges", object{"federation-upstream-set": "some"})
+	admin, limited := "guest:guest", down.addUser("policymaker", ".*")
+	setAs := func(login, component, name string, value any) {
+		down.must(down.apiAs(login, "PUT", "parameters/"+component+"/"+down.vhost+"/"+name, object{"value": value}, nil))
+	}
+	uri := "amqp:///" + private.vhost
+
+	setAs(admin, "federation-upstream-set", "some", []object{{"upstream": "up"}})
+	setAs(limited, "federation-upstream", "up", object{"uri": uri})
+	down.awaitError("NOT_ALLOWED")
+
+	setAs(admin, "federation-upstream", "up", object{"uri": uri})
+	down.awaitLinks(1, "running")
+	setAs(limited, "federation-upstream-set", "some", []object{{"upstream": "up", "uri": uri}})
+	down.awaitError("NOT_ALLOWED")
+}
+
+func TestReplacedLinkKeepsQueueForItsSuccessor(t *testing.T) {
+	t.Parallel()
+	up, down := newSite(t, large.Hosts), newSite(t, small.Hosts)
+	_, inbox := down.subscribe("#")
+	remote := up.channel()
+	setMembers := func(member object) {
+		down.must(down.api("POST", "definitions", object{"parameters": []object{{"vhost": down.vhost, "name": "some",
+			"component": "federation-upstream-set", "value": []object{member}}}}, nil))
+	}
+	publishAfterCleanup := func(text string) {
+		time.Sleep(3 * time.Second) // longer than a removed link waits before it deletes its queue
+		up.publish(remote, "fed", "k", body(text))
+	}
+	down.setUpstream("old", up, nil)
+	down.setPolicy("exchanges", object{"federation-upstream-set": "some"})
+	setMembers(object{"upstream": "old", "expires": 600000})
+	down.awaitLinks(1, "running")
+
+	setMembers(object{"upstream": "old", "expires": "soon"})
+	down.awaitLinks(1, "shutdown")
+	publishAfterCleanup("invalid set")
+	setMembers(object{"upstream": "old", "expires": 600000})
+	down.expect(inbox, "invalid set")
+
+	down.setUpstream("new", up, object{"uri": "amqp://guest:wrong@" + up.hosts[0] + "/" + up.vhost})
+	setMembers(object{"upstream": "new", "expires": 600000})
+	down.awaitError("ACCESS_REFUSED")
+	publishAfterCleanup("renamed upstream")
+	down.setUpstream("new", up, nil)
+	down.expect(inbox, "renamed upstream")
+}
