@@ -26,6 +26,8 @@ func TestUpstreamSetDoesNotExtendPermissions(t *testing.T) {
 	down.awaitLinks(1, "running")
 	setAs(limited, "federation-upstream-set", "some", []object{{"upstream": "up", "uri": uri}})
 	down.awaitError("NOT_ALLOWED")
+	setAs(limited, "federation-upstream-set", "some", []object{{"upstream": "up", "exchange": "amq.topic"}})
+	down.awaitError("read access to exchange 'amq.topic'")
 }
 
 func TestReplacedLinkKeepsQueueForItsSuccessor(t *testing.T) {

@@ -64,6 +64,9 @@ func (l *link) connect(ctx context.Context, run *transfer.Run, exchange string) 
 	if s.upstream, err = l.dialUpstream(ctx, run); err != nil {
 		return nil, err
 	}
+	if err := l.checkLocalSource(s.upstream.URI, exchange == ""); err != nil {
+		return nil, err
+	}
 	if s.mover.Source, err = s.upstream.Channel(ctx); err != nil {
 		return nil, err
 	}
@@ -76,13 +79,37 @@ func (l *link) checkPermissions(author transfer.Author, exchange string) error {
 	if author.Unrestricted {
 		return nil
 	}
-	gate := l.front.Gate()
-	if account, _ := gate.Account(author.User); l.trustUserID && !slices.Contains(account.Tags, "impersonator") {
+	account, _ := l.front.Gate().Account(author.User)
+	if l.trustUserID && !slices.Contains(account.Tags, "impersonator") {
 		return fmt.Errorf("trust-user-id requires the tag impersonator for user %q, who started the upstream or its set",
 			author.User)
 	}
-	rights := acl.Rights{Principal: auth.Principal{User: author.User, Addr: author.Addr}, Gate: gate, VHost: l.vhost}
-	return rights.May(acl.Write, auth.Exchange, exchange)
+	return l.rights(author, l.vhost).May(acl.Write, auth.Exchange, exchange)
+}
+
+// checkLocalSource refuses a local URI without credentials unless every author may read the upstream exchange or
+// queue. The connection has the permissions of one author, but another one may have chosen what it reads.
+func (l *link) checkLocalSource(uri client.URI, isQueue bool) error {
+	if !uri.Local() || uri.HasLogin() {
+		return nil
+	}
+	kind := auth.Exchange
+	if isQueue {
+		kind = auth.Queue
+	}
+	for _, author := range l.authors {
+		if author.Unrestricted {
+			continue
+		}
+		if err := l.rights(author, uri.VHost).May(acl.Read, kind, l.remote); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (l *link) rights(author transfer.Author, vhost string) *acl.Rights {
+	return &acl.Rights{Principal: auth.Principal{User: author.User, Addr: author.Addr}, Gate: l.front.Gate(), VHost: vhost}
 }
 
 // move reports the link as running, and moves messages while control runs. It returns the first error of the two.

@@ -44,7 +44,7 @@ type source struct {
 	*upstream
 	upstreamName string
 	authors      []transfer.Author // of its parameters
-	uriAuthor    transfer.Author   // local connections use this user, so that nobody can choose a URI for another user
+	uriAuthor    transfer.Author   // supplied the URI; local connections log in as this user
 	version      string            // changes with its parameters
 	stopped      string            // why its links must not run, or ""
 }
