@@ -12,6 +12,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/pelletier/go-toml/v2"
@@ -94,7 +95,10 @@ func (f *Contexts) Get(name string) (*Context, error) {
 	return nil, term.MissingName(fmt.Sprintf("context %q", name), name, f.Names())
 }
 
-var contextName = regexp.MustCompile(`^[\pL\pN][\pL\pM\pN._@-]{0,63}$`)
+// contextName is compiled on first use, because it takes 2.5 MB that a broker process never needs.
+var contextName = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[\pL\pN][\pL\pM\pN._@-]{0,63}$`)
+})
 
 // Set adds or replaces a context, after checking its settings and the files that they name.
 func (f *Contexts) Set(name string, c *Context) error {
@@ -116,7 +120,7 @@ func checkContext(name string, c *Context) error {
 	if name == LocalContext {
 		return fmt.Errorf("context %q is built in and cannot be changed; choose another name", name)
 	}
-	if !contextName.MatchString(name) {
+	if !contextName().MatchString(name) {
 		return fmt.Errorf("invalid context name %q: start with a letter or digit, and use up to 64 letters, digits and . _ @ -", name)
 	}
 	if err := c.normalize(); err != nil {
