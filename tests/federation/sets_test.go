@@ -35,10 +35,11 @@ func TestReplacedLinkKeepsQueueForItsSuccessor(t *testing.T) {
 	up, down := newSite(t, large.Hosts), newSite(t, small.Hosts)
 	_, inbox := down.subscribe("#")
 	remote := up.channel()
-	setMembers := func(member object) {
+	importSet := func(value any) {
 		down.must(down.api("POST", "definitions", object{"parameters": []object{{"vhost": down.vhost, "name": "some",
-			"component": "federation-upstream-set", "value": []object{member}}}}, nil))
+			"component": "federation-upstream-set", "value": value}}}, nil))
 	}
+	setMembers := func(member object) { importSet([]object{member}) }
 	publishAfterCleanup := func(text string) {
 		time.Sleep(3 * time.Second) // longer than a removed link waits before it deletes its queue
 		up.publish(remote, "fed", "k", body(text))
@@ -53,6 +54,12 @@ func TestReplacedLinkKeepsQueueForItsSuccessor(t *testing.T) {
 	publishAfterCleanup("invalid set")
 	setMembers(object{"upstream": "old", "expires": 600000})
 	down.expect(inbox, "invalid set")
+
+	importSet(object{"upstream": "old"})
+	down.awaitLinks(0, "running")
+	publishAfterCleanup("set is not an array")
+	setMembers(object{"upstream": "old", "expires": 600000})
+	down.expect(inbox, "set is not an array")
 
 	down.setUpstream("new", up, object{"uri": "amqp://guest:wrong@" + up.hosts[0] + "/" + up.vhost})
 	setMembers(object{"upstream": "new", "expires": 600000})

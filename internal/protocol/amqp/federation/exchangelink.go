@@ -132,6 +132,9 @@ func (l *exchangeLink) queueIsNeeded() bool {
 	if i < 0 {
 		return false
 	}
+	if federated[i].Key == topology.UpstreamSetKey && setIsInvalid(l.front.View(), l.vhost, federated[i].Value) {
+		return true // the corrected set may select this upstream again
+	}
 	return slices.ContainsFunc(l.sources(l.vhost, federated[i].Key, federated[i].Value), func(next source) bool {
 		if next.upstreamName != l.upstreamName && !shareAddress(next.uris, l.uris) {
 			return false

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"maps"
 	"regexp"
+	"slices"
 
 	"trine/internal/protocol/amqp/topology"
 )
@@ -64,6 +65,14 @@ func setMembers(view *topology.View, vhost, name string) []member {
 		}
 	}
 	return members
+}
+
+// setIsInvalid reports whether an upstream set exists and has an invalid value, which a definitions import can store.
+func setIsInvalid(view *topology.View, vhost, name string) bool {
+	return slices.ContainsFunc(view.Parameters(vhost, SetComponent), func(set topology.Parameter) bool {
+		members := decode[[]any](set.Value)
+		return set.Name == name && (members == nil || CheckUpstreamSet(name, members) != nil)
+	})
 }
 
 // decode returns a parameter's value, or nil if it has another type. Earlier releases stored values unchecked.
