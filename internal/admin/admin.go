@@ -115,7 +115,7 @@ func (a *Admin) Begin(c front.Core, g *auth.Gate, call auth.Call) {
 	s := &side{Core: c, gate: g, nodes: nodes, shared: sharing.Open(c, a.log), survey: monitor.New(c, nodes,
 		append(a.sources, &monitor.Connected{Node: c.Self().Node, List: a.localClients}), a.traffic), drills: drills.New(c)}
 	s.transfers.watch(c.Cluster())
-	s.initialSync = &initialSync{started: time.Now(), synced: map[core.StreamID]bool{}}
+	s.initialSync = &initialSync{graceStart: time.Now(), synced: map[core.StreamID]bool{}}
 	s.progress.For, s.progress.Ask = progressAge, func(ctx context.Context) (*told, error) {
 		// The result is shared, so it must not depend on the patience of one caller.
 		return s.gather(context.WithoutCancel(ctx), url.Values{"progress": {"1"}}, c.Streams().List("")), nil

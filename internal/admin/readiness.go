@@ -17,7 +17,7 @@ const (
 	probeWait     = 700 * time.Millisecond // below the default timeout of a Kubernetes probe
 	catchUpWait   = time.Second            // for a replica to reach an offset that its leader reported
 	catchUpPoll   = 50 * time.Millisecond
-	electionGrace = 15 * time.Second // after the start, for streams to elect their leaders
+	electionGrace = 15 * time.Second // for streams to elect their leaders
 )
 
 // ready answers GET /readyz: whether the node serves clients and reaches a metadata quorum. With
@@ -45,14 +45,14 @@ func (a *Admin) ready(w http.ResponseWriter, r *http.Request) {
 // initialSync tracks whether this node's replicas have caught up since it started. Once they have, the result
 // stays: a replica that falls behind later must not take a serving node out of its load balancer.
 type initialSync struct {
-	started time.Time
-
 	mu       sync.Mutex
 	complete bool
 	err      error         // of the last check
 	running  chan struct{} // closed when the current check ends; nil if there is none
 
-	synced map[core.StreamID]bool // used only by the running check
+	// Only the running check uses these fields.
+	synced     map[core.StreamID]bool
+	graceStart time.Time // the node's start, or the last time that a pending replica had a leader
 }
 
 // await returns nil if the replicas have caught up. All probes share one check, which continues in the
@@ -98,9 +98,7 @@ func (y *initialSync) check(ctx context.Context, s *side) error {
 	if slices.Contains(pendingVoters(nodes), self.Node) {
 		return fmt.Errorf("node %d is not a metadata voter yet", self.Node)
 	}
-	pending := slices.DeleteFunc(slices.Clone(s.Streams().List("")), func(st *core.Stream) bool {
-		return y.synced[st.ID] || !mustCatchUp(st, self, nodes, time.Since(y.started) < electionGrace)
-	})
+	pending := y.pending(s.Streams().List(""), self, nodes, time.Now())
 	if len(pending) == 0 {
 		return nil
 	}
@@ -123,6 +121,18 @@ func (y *initialSync) check(ctx context.Context, s *side) error {
 			return fmt.Errorf("node %d has replicas that are still catching up (%d); see trine status", self.Node, len(pending))
 		}
 	}
+}
+
+// pending returns the streams whose local replicas have yet to catch up. If a leader fails during a long catch-up,
+// its streams stay pending while they elect another one.
+func (y *initialSync) pending(all []*core.Stream, self core.Peer, nodes []core.NodeInfo, now time.Time) []*core.Stream {
+	pending := slices.DeleteFunc(slices.Clone(all), func(st *core.Stream) bool {
+		return y.synced[st.ID] || !mustCatchUp(st, self, nodes, now.Sub(y.graceStart) < electionGrace)
+	})
+	if slices.ContainsFunc(pending, func(st *core.Stream) bool { return mustCatchUp(st, self, nodes, false) }) {
+		y.graceStart = now
+	}
+	return pending
 }
 
 // roleIn returns a disk's replica of a stream, or its vote as the stream's witness.

@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+	"time"
 
 	"trine/internal/core"
 	"trine/internal/front/fronttest"
@@ -37,6 +38,21 @@ func TestReadinessWaitsOnlyForReplicasThatCanCatchUp(t *testing.T) {
 
 func reportOf(n core.NodeID, committed core.Offset) []from {
 	return []from{{n, copyReport{Local: &Ends{Committed: committed}}}}
+}
+
+func TestReadinessWaitsForAnElectionDuringALongCatchUp(t *testing.T) {
+	self, start := core.Peer{Node: 1, Disk: 1}, time.Now()
+	streams := []*core.Stream{on("amqp/q/%2F/orders", core.Majority(3), true, 2, 1, 3)}
+	y := &initialSync{graceStart: start}
+	for _, step := range []struct {
+		at      time.Duration
+		leader  string
+		pending int
+	}{{time.Minute, "alive", 1}, {time.Minute + time.Second, "dead", 1}, {time.Minute + electionGrace, "dead", 0}} {
+		if got := y.pending(streams, self, three("alive", step.leader, "alive"), start.Add(step.at)); len(got) != step.pending {
+			t.Errorf("after %v, with a leader that is %s: %d pending, want %d", step.at, step.leader, len(got), step.pending)
+		}
+	}
 }
 
 func TestReplicaReadinessIsOptionalAndPermanent(t *testing.T) {
