@@ -34,6 +34,9 @@ type client struct {
 // padding makes restarted replicas take some time to catch up.
 var padding = " " + strings.Repeat("x", 8<<10)
 
+// writeInterval keeps the load far below the link rate of slowDownRestarts, or replicas could never catch up.
+const writeInterval = 40 * time.Millisecond
+
 // underLoad calls change while the clients write. Every write must succeed, and every message must be readable afterwards.
 func underLoad(t *testing.T, clients []client, change func()) {
 	t.Helper()
@@ -42,7 +45,7 @@ func underLoad(t *testing.T, clients []client, change func()) {
 	written := make([]int, len(clients))
 	for i, c := range clients {
 		writers.Go(func() {
-			for ; sleep(running, 10*time.Millisecond); written[i]++ {
+			for ; sleep(running, writeInterval); written[i]++ {
 				ctx, cancel := context.WithTimeout(context.Background(), patience)
 				err := c.write(ctx, fmt.Sprint(written[i], padding))
 				if cancel(); err != nil {
