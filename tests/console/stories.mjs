@@ -210,7 +210,7 @@ const stories = {
     await go(page, '#/');
     await page.getByText('The cluster is healthy').waitFor();
     cluster('kill', 3);
-    await page.getByText(/Node 3 is (down|unreachable)/).waitFor();
+    await page.getByText(/Node 3 is (down|unreachable)/).first().waitFor();
     await go(page, '#/nodes');
     await page.getByRole('row', { name: /Node.3/ }).getByText(/down|unreachable/).waitFor();
     await page.getByRole('link', { name: 'Node 3' }).click();
