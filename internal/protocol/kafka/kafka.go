@@ -141,12 +141,14 @@ func New(c front.Core, cfg Config) *Front {
 	f.groups, f.stores, f.shares = newGroups(f), newStores(f), newShares(f)
 	f.transactions = newTransactions(f)
 	f.ids.Cluster = c.Cluster()
-	c.OnAsk(streamPrefix, f.transactions.Answer)
 	c.Cluster().Watch(settings.BrokerPrefix, f.brokersTold)
 	c.Cluster().Watch(topicPrefix, f.topics.documents)
 	c.Streams().Watch(streamPrefix, f.topics.stream)
 	c.OnAsk(streamPrefix+sharesTopic+"/", f.answerStore)
 	sharing.Follow(c, interop.Name, f.log, f.topics.shared)
+	// This must follow the watches for topics. Until then, a transaction marker would be answered with "unknown topic",
+	// and its coordinator would complete the transaction without that partition.
+	c.OnAsk(streamPrefix, f.transactions.Answer)
 	c.Cluster().Watch(quota.Prefix, func(ds []core.Document) { f.complain(f.quotas.Documents(ds)) })
 	c.Cluster().Watch(settings.GroupPrefix, func(ds []core.Document) { f.complain(f.groupBook.Take(ds)) })
 	f.transactions.Watch()
