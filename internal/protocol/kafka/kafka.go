@@ -143,9 +143,10 @@ func New(c front.Core, cfg Config) *Front {
 	f.ids.Cluster = c.Cluster()
 	c.Cluster().Watch(settings.BrokerPrefix, f.brokersTold)
 	c.Cluster().Watch(topicPrefix, f.topics.documents)
+	// The watch for streams starts the transaction coordinators, which must already know the shared topics.
+	sharing.Follow(c, interop.Name, f.log, f.topics.shared)
 	c.Streams().Watch(streamPrefix, f.topics.stream)
 	c.OnAsk(streamPrefix+sharesTopic+"/", f.answerStore)
-	sharing.Follow(c, interop.Name, f.log, f.topics.shared)
 	// This must follow the watches for topics. Until then, a transaction marker would be answered with "unknown topic",
 	// and its coordinator would complete the transaction without that partition.
 	c.OnAsk(streamPrefix, f.transactions.Answer)
