@@ -106,7 +106,6 @@ func (c *cluster) issueCertificate(t *testing.T, serial int64) {
 }
 
 // slowDownRestarts makes a restarted node fall behind and catch up slowly, until the returned function is called.
-// With a probe that does not wait for the replicas, the next restart then leaves too few of them for writes.
 func (c *cluster) slowDownRestarts(t *testing.T) (undo func()) {
 	check(t, shapeLinks("add", "tbf rate 32mbit burst 64k latency 50ms"))
 	c.startDelay.Store(int64(2 * time.Second))
