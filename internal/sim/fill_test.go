@@ -187,7 +187,7 @@ func TestAFillLacksNothingWhereItsCheckpointChanges(t *testing.T) {
 		stop := false
 		o := writes(w, w.Nodes[0], st, core.Millisecond, &stop)
 		w.Nodes[2].Kill("test")
-		w.Run(300 * core.Millisecond)
+		w.Run(800 * core.Millisecond) // until the leader no longer keeps its tail for the node
 		if err := w.Nodes[2].Start(); err != nil {
 			t.Fatal(err)
 		}
@@ -223,6 +223,9 @@ func TestANodeThatWasAwayFetchesWhatItMissed(t *testing.T) {
 			before := len(o.got)
 			w.Nodes[2].Kill("test")
 			w.Run(2 * core.Second)
+			if p.Raft() {
+				w.Run(2500 * core.Millisecond) // A Raft leader keeps 8 MiB of its tail for the node.
+			}
 			if err := w.Nodes[2].Start(); err != nil {
 				t.Fatal(err)
 			}

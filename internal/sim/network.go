@@ -57,3 +57,9 @@ func (w *World) SetLatency(a, b core.NodeID, d core.Time) {
 	l := w.wire(a, b)
 	l.late, l.slow = d, d
 }
+
+// SetBandwidth limits the bulk connection between two nodes, in each direction. Messages queue up behind each
+// other there, while those on the control connection overtake them.
+func (w *World) SetBandwidth(a, b core.NodeID, bytesPerSecond int) {
+	w.wire(a, b).bandwidth = bytesPerSecond
+}

@@ -24,6 +24,8 @@ type wire struct {
 	sent         int             // counts parcels
 	late         core.Time       // every batch takes so much longer
 	slow         core.Time       // every answer, vote and beat takes so much longer
+	bandwidth    int             // of each direction's bulk connection, in bytes per second; 0: unlimited
+	bulkBytes    [2]int          // sent on the bulk connection, by direction
 	ending       int             // ends that have not noticed yet that the connections ended
 	last         [2][2]core.Time // when the last parcel arrives, by direction and lane
 }
@@ -165,6 +167,10 @@ func (l *wire) carry(p parcel) {
 	at := l.w.now + l.w.between(30*core.Microsecond, 200*core.Microsecond) + core.Time(len(p.data))
 	if p.lane == core.LaneBulk {
 		at += l.late
+		l.bulkBytes[dir] += len(p.data)
+		if l.bandwidth > 0 {
+			at = max(at, l.last[dir][p.lane]) + core.Time(len(p.data))*core.Second/core.Time(l.bandwidth)
+		}
 	} else {
 		at += l.slow
 	}

@@ -7,7 +7,9 @@ import "trine/internal/core"
 func LaneOf(m core.Message) core.Lane {
 	switch m := m.(type) {
 	case *core.Replicate:
-		if len(m.Entries) > 0 || m.Checkpoint != nil {
+		// An empty append must not overtake the entries before it. The follower would reject it, and the
+		// leader would send everything that is in flight again.
+		if m.Type == core.RepAppend || m.Checkpoint != nil {
 			return core.LaneBulk
 		}
 	case *core.Filled, *core.Lends, *core.Holds, *core.Held: // claims in order with lends

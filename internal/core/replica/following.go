@@ -225,7 +225,7 @@ func (c *following) Compact(cp *core.Checkpoint, drop core.Index) {
 	keep := cp.Index
 	if c.leads {
 		for i := range c.peers {
-			if p := &c.peers[i]; !p.down && p.state == flow {
+			if p := &c.peers[i]; !p.down && !p.waiting && p.state == flow {
 				keep = min(keep, p.match)
 			}
 		}

@@ -34,7 +34,8 @@ type peer struct {
 
 	state   uint8
 	down    bool // does not answer: left alone
-	waiting bool // probe, install: for the answer
+	waiting bool // for an answer; in flow, only after a retry
+	probes  int  // sent since the last acknowledgment, and not rejected yet
 	match   core.Index
 	next    core.Index
 	told    core.Index // the committed index that it was sent
@@ -173,7 +174,7 @@ func (c *following) sendAppend(p *peer, es []core.Entry) {
 	c.send(&core.Replicate{Type: core.RepAppend, To: p.disk, Index: p.next - 1, LogEpoch: epoch,
 		Commit: c.committed, Hint: c.start, Entries: es})
 	if p.state == probe {
-		p.waitAt = c.now
+		p.waitAt, p.probes = c.now, min(p.probes+1, retries)
 	}
 }
 
@@ -196,7 +197,9 @@ func (c *following) answered(m *core.Replicate) {
 	}
 	if p.down {
 		p.down = false
-		p.probe(c.tail.Last() + 1)
+		if p.state != flow {
+			p.probe(c.tail.Last() + 1)
+		}
 	}
 	p.tries = 0
 	if m.Reject {
@@ -219,9 +222,9 @@ func (c *following) answered(m *core.Replicate) {
 		p.force = false
 	}
 	p.match = max(p.match, m.Index)
-	p.waitAt = c.now
+	p.waitAt, p.waiting, p.probes = c.now, false, 0
 	if p.state != flow {
-		p.state, p.waiting = flow, false
+		p.state = flow
 		p.next = max(p.match+1, min(p.next, c.tail.Last()+1))
 	}
 	p.next = max(p.next, p.match+1)
@@ -237,7 +240,9 @@ func (c *following) answered(m *core.Replicate) {
 
 // rejected looks for the place where the logs agree.
 func (c *following) rejected(p *peer, m *core.Replicate) {
-	if p.state == install || p.state == probe && m.Index != p.next-1 {
+	earlierProbe := p.state == flow && p.probes > 0 // Its rejection says nothing about the entries sent since.
+	p.probes = max(p.probes-1, 0)
+	if earlierProbe || p.state == install || p.state == probe && m.Index != p.next-1 {
 		return // not the answer to what was asked last
 	}
 	asked := p.state == probe
@@ -336,11 +341,22 @@ func (c *following) tickPeer(p *peer) {
 			p.down = true
 			return
 		}
-		p.probe(c.tail.Last() + 1)
-		p.waitAt = c.now
+		c.retry(p)
 	default:
 		c.inform(p)
 	}
+}
+
+// retry asks a follower that has not answered whether it has what it was sent. It sends no entries again, because
+// they may only be waiting on a slow link. If they are lost, the follower rejects the empty append.
+func (c *following) retry(p *peer) {
+	p.waitAt = c.now
+	if p.state == install || p.next <= c.tail.base {
+		p.probe(c.tail.Last() + 1)
+		return
+	}
+	c.sendAppend(p, nil)
+	p.waiting = true
 }
 
 // inform tells a copy what holds, unless it knows or will hear it with what it lacks.

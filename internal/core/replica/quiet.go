@@ -99,7 +99,7 @@ func (c *group) sleep() {
 		return
 	}
 	c.node, c.views, c.staged, c.waits, c.accounts = nil, nil, nil, nil, nil
-	c.sends, c.sizes, c.owed = nil, nil, nil
+	c.sends, c.sizes, c.owed, c.lastSends = nil, nil, nil, nil
 }
 
 // stand has a copy whose members know it as their leader ask for their votes, as

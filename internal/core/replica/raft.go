@@ -64,6 +64,7 @@ type group struct {
 	repairing core.DiskID   // leads: who lost what it had said to have
 	ticks     int           // leads: since the last look at the members
 	accounts  []account     // leads
+	lastSends []lastSend    // leads
 	recent    recentCommits // leads
 	inquiry   inquiry       // leads
 	fed       feeding       // leads: the witnesses
@@ -338,6 +339,7 @@ func (c *group) Reconnected(now core.Time, disk core.DiskID) {
 	if c.node == nil || !c.leads {
 		return
 	}
+	*c.lastSendTo(disk) = lastSend{disk: disk} // What was in flight is lost.
 	c.node.ReportSnapshot(uint64(disk), raft.SnapshotFailure)
 	c.node.ReportUnreachable(uint64(disk))
 	_ = c.node.Step(aliveMessage(disk, c.epoch()))

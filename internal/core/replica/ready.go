@@ -130,7 +130,7 @@ func (c *group) role(s *raft.SoftState) {
 	}
 	if c.leads = s.RaftState == raft.StateLeader; c.leads {
 		c.start, c.repairing, c.ticks, c.accounts = c.tail.Last(), 0, 0, nil
-		c.owed, c.voters = nil, len(c.members.Voters)
+		c.owed, c.lastSends, c.voters = nil, nil, len(c.members.Voters)
 		c.inquiry, c.confirmed, c.fed = inquiry{}, 0, feeding{}
 		c.busyAt = c.now
 	}

@@ -33,6 +33,9 @@ func (c *group) repair(m *core.Replicate) bool {
 		from = agreeing(&c.tail, min(from, c.tail.Last()), m.LogEpoch)
 	}
 	c.repairing = m.From
+	if c.repeatsRepair(m.From, from+1) {
+		return true
+	}
 	epoch, ok := c.tail.EpochAt(from)
 	if !ok {
 		if cp := c.checkpointFor(m.From); cp != nil {

@@ -29,7 +29,7 @@ func (c *group) send(m *raftMessage) {
 	}
 	switch m.Type {
 	case raftAppend:
-		if n := len(m.Entries); n > 0 {
+		if n := len(m.Entries); n > 0 && !c.repeatsProbe(out) {
 			out.Entries = c.tail.Slice(core.Index(m.Entries[0].Index),
 				core.Index(m.Entries[n-1].Index), 1<<62)
 			if !same(out.Entries, m.Entries) {
