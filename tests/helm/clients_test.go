@@ -34,7 +34,7 @@ type client struct {
 // padding makes restarted replicas take some time to catch up.
 var padding = " " + strings.Repeat("x", 8<<10)
 
-// writeInterval keeps the load far below the link rate of slowDownRestarts, or replicas could never catch up.
+// writeInterval keeps the load far below the link rate of slowDownRestart, or replicas could never catch up.
 const writeInterval = 40 * time.Millisecond
 
 // underLoad calls change while the clients write. Every write must succeed, and every message must be readable afterwards.
@@ -168,6 +168,23 @@ func kafkaClient(t *testing.T, address, password, topic string, secure *tls.Conf
 			}
 		}()
 	}}
+}
+
+// writeBacklog writes 12 MiB to a topic's first partition. That is more than a leader keeps in memory, so a replica
+// that misses it fetches it in small pieces, which do not delay its node's startup.
+func writeBacklog(ctx context.Context, password, topic string) error {
+	c, err := kgo.NewClient(kgo.SeedBrokers(service+":9092"), kgo.SASL(plain.Auth{User: "admin", Pass: password}.AsMechanism()),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()),
+		kgo.MetadataMinAge(20*time.Millisecond), kgo.RecordDeliveryTimeout(patience))
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	records := make([]*kgo.Record, 24)
+	for i := range records {
+		records[i] = &kgo.Record{Topic: topic, Value: make([]byte, 512<<10)}
+	}
+	return c.ProduceSync(ctx, records...).FirstErr()
 }
 
 // rocketClient uses the Go client with its default retries. That client supports neither TLS nor NameServer host names.

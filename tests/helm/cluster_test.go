@@ -105,13 +105,15 @@ func (c *cluster) issueCertificate(t *testing.T, serial int64) {
 	check(t, err)
 }
 
-// slowDownRestarts makes a restarted node fall behind and catch up slowly, until the returned function is called.
-func (c *cluster) slowDownRestarts(t *testing.T) (undo func()) {
-	check(t, shapeLinks("add", "tbf rate 32mbit burst 64k latency 50ms"))
-	c.startDelay.Store(int64(2 * time.Second))
+// slowDownRestart makes the node that restarts first miss a backlog in a Kafka topic and fetch it slowly, until the
+// returned function is called. With a probe that does not wait for that, the next restart leaves too few replicas.
+func (c *cluster) slowDownRestart(t *testing.T, topic string) (undo func()) {
+	check(t, shapeLink(slowPod, "add", "tbf rate 32mbit burst 64k latency 50ms"))
+	fallBehind := func() error { return writeBacklog(t.Context(), c.password, topic) }
+	c.beforeSlowPod.Store(&fallBehind)
 	return func() {
-		check(t, shapeLinks("delete", ""))
-		c.startDelay.Store(0)
+		check(t, shapeLink(slowPod, "delete", ""))
+		c.beforeSlowPod.Store(nil)
 	}
 }
 
@@ -125,7 +127,7 @@ func (c *cluster) enableFeatures(t *testing.T) {
 		kafkaClient(t, service+":9092", c.password, "plain", nil),
 		rocketClient(t, c.password, "orders"),
 	}, func() {
-		defer c.slowDownRestarts(t)()
+		defer c.slowDownRestart(t, "plain")()
 		c.rollOut("--set", "zones.enabled=true,zones.skipVersionCheck=true,metrics.enabled=true",
 			"--set", "tls.enabled=true,tls.existingSecret=certificate,tls.allowPlaintext=true",
 			"--set", "externalAccess.enabled=true,externalAccess.allowPlaintext=true,externalAccess.domain="+externalDomain)

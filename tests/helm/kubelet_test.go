@@ -21,12 +21,15 @@ import (
 // syncInterval is much shorter than the probes' period, so a rolling update continues as soon as a pod reports ready.
 const syncInterval = 100 * time.Millisecond
 
+// slowPod is the ordinal of the pod that a rolling update of three pods replaces first.
+const slowPod = 3
+
 // kubelet schedules and runs the pods of a release.
 type kubelet struct {
 	*release
-	network    *network
-	program    string
-	startDelay atomic.Int64 // nanoseconds until a new pod starts, as if its image were pulled
+	network       *network
+	program       string
+	beforeSlowPod atomic.Pointer[func() error] // if set, it is called before slowPod starts
 
 	mu        sync.Mutex
 	sandboxes map[string]*sandbox // the latest of each pod name
@@ -95,7 +98,11 @@ func (k *kubelet) runPod(ctx context.Context, p pod) error {
 	k.mu.Lock()
 	k.sandboxes[p.Metadata.Name] = s
 	k.mu.Unlock()
-	sleep(ctx, time.Duration(k.startDelay.Load()))
+	if before := k.beforeSlowPod.Load(); before != nil && p.ordinal() == slowPod {
+		if err := (*before)(); err != nil {
+			return err
+		}
+	}
 	for !s.deleted(ctx) {
 		succeeded, err := s.runContainer(ctx)
 		switch {

@@ -61,13 +61,11 @@ func newNetwork(t *testing.T, r *release) *network {
 	return n
 }
 
-// shapeLinks adds or deletes a queueing discipline for the traffic to each node.
-func shapeLinks(verb, discipline string) error {
-	for ordinal := 1; ordinal <= machines; ordinal++ {
-		args := strings.Fields(fmt.Sprintf("qdisc %s dev pod%d root %s", verb, ordinal, discipline))
-		if out, err := exec.Command("tc", args...).CombinedOutput(); err != nil {
-			return fmt.Errorf("tc %q: %w: %s", args, err, out)
-		}
+// shapeLink adds or deletes a queueing discipline for the traffic to a pod.
+func shapeLink(ordinal int, verb, discipline string) error {
+	args := strings.Fields(fmt.Sprintf("qdisc %s dev pod%d root %s", verb, ordinal, discipline))
+	if out, err := exec.Command("tc", args...).CombinedOutput(); err != nil {
+		return fmt.Errorf("tc %q: %w: %s", args, err, out)
 	}
 	return nil
 }

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// The rolling restarts in TestChart also pass with a probe that does not wait, because replicas catch up quickly there.
+// TestChart detects a probe that does not wait only if the next restart begins within seconds, which a busy machine can prevent.
 func TestReadinessProbeWaitsForReplicas(t *testing.T) {
 	field := func(object any, names ...string) any {
 		for _, name := range names {
