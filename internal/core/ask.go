@@ -52,6 +52,7 @@ type Append struct {
 	Batch   []byte   // one finished batch, checked by the front end, owned by the core from here on
 	Records []Record // or records to gather
 	Txn     *TxnAppend
+	Copied  *Copied
 	Here    bool     // NotLeader where this node does not lead, instead of forwarding
 	WaitMax Time     // Unknown after so long without an answer; 0: 30 s
 	Patient bool     // more will come before its outcome is needed: it may be flushed with others
@@ -175,6 +176,7 @@ type Trim struct {
 	Stream StreamID
 	Before Offset
 	Here   bool
+	Copied bool // by a link; other trims of a stream that is not RoleOwn fail with NotWritable
 }
 
 // SurveyAsk asks how a copy of a stream is.

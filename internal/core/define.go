@@ -9,6 +9,9 @@ type Definition struct {
 	At     []NodeID       // where its copies live, the preferred leader first; nil: the catalog places them
 	Owner  Owner          // zero: lives until removed
 	Labels []byte         // the front end's own, returned as given
+
+	Role   Role
+	Origin uint64 // identifies a copied stream across clusters; 0 for a stream that was created by a client
 }
 
 // Owner ties a stream or document to one connection of one run of a node: the
@@ -57,6 +60,7 @@ type Alteration struct {
 	Queue  *QueueSettings
 	At     []NodeID
 	Labels []byte
+	Role   *RoleChange
 }
 
 // Member is one copy of a stream, as the catalog wishes it.
@@ -82,6 +86,8 @@ type Stream struct {
 	From     []NodeID // while its copies move: where they were before, the preferred leader first
 	To       []NodeID // and where they shall be
 	Manual   bool     // an operator's move set At, so a front end must not replace it on its own
+
+	RoleRevision Revision // at which the stream got its role
 }
 
 // InSyncCount gives how many copies count for commit.
@@ -123,6 +129,12 @@ type Change struct {
 	To     string      // its name from now on, if that changes: then nobody owns it any more
 	Alter  *Alteration // nil, and no To: remove Stream
 	IfID   StreamID    // 0, or the id that Stream must have
+
+	// Check makes the change a condition: the document Key must have the revision Expect, and stays as it is.
+	Check bool
+	// Copied marks a change by a link. Only such a change can remove or rename a stream that is not RoleOwn, or pass
+	// ReadOnlyKey.
+	Copied bool
 }
 
 // NeedsLease reports whether the stream stops on a node that has no contact with a majority, because another node

@@ -27,12 +27,14 @@ const (
 	Unknown          // it was sent or appended, and may survive or be lost
 	Unavailable      // not now, and nothing was done: try again
 	NotBegun         // its producer has no transaction open in the stream: see TxnAppend
+	NotWritable      // a link has made the stream or the catalog read-only: see Role and ReadOnlyKey
 )
 
 // kindTexts are the values of the "kind" field in the HTTP API's errors. They must not change.
 var kindTexts = [...]string{"ok", "invalid", "not found", "exists already", "changed meanwhile", "not the leader",
 	"no leader", "fenced", "too few copies in sync", "offset out of range", "sequence out of order",
-	"duplicate sequence", "locked", "too large", "full", "denied", "shutting down", "outcome unknown", "unavailable", "no transaction is open"}
+	"duplicate sequence", "locked", "too large", "full", "denied", "shutting down", "outcome unknown", "unavailable", "no transaction is open",
+	"read-only"}
 
 func (k Kind) String() string {
 	if int(k) < len(kindTexts) {

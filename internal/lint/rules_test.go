@@ -19,7 +19,7 @@ var rules = map[string]rule{
 func within(pkg, top string) bool { return pkg == top || strings.HasPrefix(pkg, top+"/") }
 
 // purePackages must give the same outputs for the same inputs.
-const purePackages = "core/... link/... front/statemachine protocol/*/wire/... protocol/amqp/route " +
+const purePackages = "core/... link/... standby front/statemachine protocol/*/wire/... protocol/amqp/route " +
 	"protocol/kafka/group/... protocol/kafka/sharegroup/* protocol/kafka/txn protocol/rocketmq/filter " +
 	"protocol/rocketmq/lite/dispatch protocol/rocketmq/nameserver/route protocol/rocketmq/pop/ledger"
 

@@ -1,0 +1,115 @@
+package core
+
+// LinksVersion is the cluster version that stream roles, copied appends and a read-only catalog require.
+const LinksVersion = 7
+
+// Role determines who may write to a stream. Links between clusters change it.
+type Role uint8
+
+// The roles. A stream that is not RoleOwn can be read by offset, but makes no decisions: it delivers, expires and
+// dead-letters nothing, and is not removed for being idle. Clients' writes fail with NotWritable.
+const (
+	RoleOwn       Role = iota // clients write to it
+	RoleFollowing             // only a link writes to it, with Append.Copied
+	RoleFenced                // nothing writes to it
+)
+
+// RoleChange gives a stream another role. The stream's leader records the change in the log, so that no later leader
+// can miss it; Progress reports when that entry is committed.
+//
+// A change from RoleFollowing to RoleOwn is a takeover. The other fields apply only to takeovers.
+type RoleChange struct {
+	Role Role
+
+	// EpochMin is the lowest leader epoch after the takeover. Every lower epoch then ends at the takeover offset, so
+	// a client that has read further from the other cluster notices the truncation.
+	EpochMin Epoch
+	// Skip is the number of offsets to leave unused after the takeover offset.
+	Skip Offset
+	// Redeliver marks all of a queue's messages as redelivered, not only those below QueueState.Delivered.
+	Redeliver bool
+}
+
+// ReadOnlyKey is the key of a document that the catalog interprets. While it exists, a change fails with NotWritable
+// unless it is Copied, concerns a stream or document that has an Owner, or concerns a name that begins with one of
+// the lines of the document's value.
+const ReadOnlyKey = "cluster/read-only"
+
+// Copied marks an Append whose Batch comes from another cluster and keeps its offsets, timestamps and producer.
+// Sequences, transactions and queue limits are not checked, but the stream remembers the producer as usual.
+//
+// The batch must begin at the end of the log; record.Continue fills gaps. A batch that ends at or below the end of the
+// log succeeds without effect, once that part of the log is committed. Any other batch fails with OutOfOrder.
+type Copied struct {
+	RoleRevision Revision // must be that of the stream, whose role must be RoleFollowing; otherwise NotWritable
+	SourceEpoch  Epoch    // the leader epoch in which the source appended the batch; 0 if unknown
+}
+
+// ProgressAsk asks a node about the streams that it leads.
+type ProgressAsk struct {
+	Since uint64 // the Cursor of an earlier report from the same process, or 0 for all streams
+
+	// Retain asks the node to keep the messages that queues settle readable for this long. The request applies for
+	// the same duration, so it has to be repeated.
+	Retain Time
+}
+
+// ProgressReport lists the streams that have changed since ProgressAsk.Since. Its cost does not depend on the number
+// of unchanged streams, and it wakes no stream.
+type ProgressReport struct {
+	Cursor  uint64
+	Streams []Progress
+}
+
+// Progress is the committed state of a stream.
+type Progress struct {
+	Stream StreamID
+	// Leads reports whether the node leads the stream and knows everything that earlier leaders committed.
+	// Otherwise, the fields below are zero.
+	Leads bool
+
+	Epoch     Epoch
+	LastEpoch Epoch // of the last committed entry; 0 if there is none
+	Start     Offset
+	Committed Offset
+	Stable    Offset
+
+	// Role and RoleRevision are those of the last committed role change. They equal the catalog's if the stream has
+	// had the same role since its creation.
+	Role         Role
+	RoleRevision Revision
+	SourceEpoch  Epoch // Copied.SourceEpoch of the last batch; 0 if none was copied since the last role change
+
+	// TakenOverAt is the end of the log at its last takeover, before any skipped offsets, or -1.
+	// TakenOverEpoch is the SourceEpoch at that moment.
+	TakenOverAt    Offset
+	TakenOverEpoch Epoch
+
+	Queue *QueueState // nil for a stream without a queue
+}
+
+// QueueStateRangesMax limits the ranges in each list of a QueueState. A queue that has more reports a lower Known.
+const QueueStateRangesMax = 1 << 16
+
+// QueueState describes the messages of a queue below the offset Known. All lists are in ascending order.
+type QueueState struct {
+	Known     Offset
+	Delivered Offset        // no message at or above this offset has been delivered
+	Unsettled []OffsetRange // every other message below Known is settled
+	Returned  []CountedRange
+	GivenUp   []CountedRange // waiting to be dead-lettered; Count is the ForwardReason
+}
+
+// CountedRange is a range of messages that have the same number, such as their count of returns.
+type CountedRange struct {
+	OffsetRange
+	Count int32
+}
+
+// Adoption applies the state of another cluster's queue to a following queue that has all messages below State.Known.
+// It never brings back a settled message or lowers a count, so it can be repeated and reordered.
+type Adoption struct {
+	Stream       StreamID
+	RoleRevision Revision // as in Copied
+	State        QueueState
+}

@@ -1,0 +1,353 @@
+package standby
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"trine/internal/core"
+	"trine/internal/core/record"
+	"trine/internal/core/wire"
+)
+
+const (
+	fetchesMax    = 4   // concurrent fetches
+	fetchPartsMin = 256 // fewer streams than this are not split over several fetches, unless they are far behind
+	farBehind     = 4096
+	appendWait    = 5 * core.Second
+)
+
+// copier fetches batches and appends them at their offsets. The end of the local log is its only cursor.
+type copier struct {
+	f         *follower
+	fetches   int
+	scheduled bool
+	unlocated map[core.StreamID]*stream
+	locating  bool
+}
+
+func (c *copier) init(f *follower) { *c = copier{f: f, unlocated: map[core.StreamID]*stream{}} }
+
+// schedule calls run once for all the events that are already queued.
+func (c *copier) schedule() {
+	if !c.scheduled {
+		c.scheduled = true
+		c.f.after(0, func() {
+			c.scheduled = false
+			c.run()
+			c.f.rounds.advance()
+		})
+	}
+}
+
+// relocate forgets the end of a local log, and asks its leader for it.
+func (c *copier) relocate(s *stream) {
+	s.located, s.verified = false, 0
+	c.unlocated[s.ID], c.f.behind[s.ID] = s, s
+	c.schedule()
+}
+
+func (c *copier) locate() {
+	f := c.f
+	var asked []*stream
+	for _, id := range sortedKeys(c.unlocated) {
+		if s := c.unlocated[id]; f.streams[id] != s || s.local == nil {
+			delete(c.unlocated, id)
+		} else if !s.busy {
+			asked = append(asked, s)
+		}
+	}
+	if len(asked) == 0 {
+		return
+	}
+	c.locating = true
+	f.w.tracker.refresh(func() {
+		for _, s := range asked {
+			if s.local != nil {
+				c.located(s, f.w.tracker.lookup(s.local))
+			}
+		}
+		c.schedule()
+		f.after(retryInterval/2, func() {
+			c.locating = false
+			c.run()
+		})
+	})
+}
+
+func (c *copier) located(s *stream, p core.Progress) {
+	if !p.Leads || p.RoleRevision != s.local.RoleRevision {
+		c.f.setProblem(s, noLeaderHere)
+		return
+	}
+	delete(c.unlocated, s.ID)
+	s.located, s.end, s.sourceEpoch, s.trimmed = true, p.Committed, p.SourceEpoch, p.Start
+	if s.retryAt == 0 && s.known { // after a failed append, the problem lasts until an append succeeds
+		c.f.setProblem(s, "")
+	}
+	if s.known && (s.end == 0 || s.end <= s.progress.Committed && s.sourceEpoch == s.progress.Epoch) {
+		s.verified = s.progress.Epoch
+	}
+	c.f.rounds.reapply(s)
+}
+
+// target returns how far a stream may be copied now.
+func (s *stream) target() core.Offset {
+	if s.class == StateStream {
+		return min(s.limit, s.progress.Committed)
+	}
+	return s.progress.Committed
+}
+
+func (c *copier) run() {
+	f := c.f
+	if f.stopped {
+		return
+	}
+	if !c.locating {
+		c.locate()
+	}
+	if c.fetches == fetchesMax {
+		return
+	}
+	now := f.w.env.Now().Mono
+	var near, far []*stream
+	for _, id := range sortedKeys(f.behind) {
+		switch s := f.behind[id]; {
+		case s.busy || !s.located || !s.known || s.diverged || s.retryAt > now || s.reached(s.target()):
+		case s.target()-s.end > farBehind:
+			far = append(far, s)
+		default:
+			near = append(near, s)
+		}
+	}
+	// Streams that are far behind share the bytes of their own fetches, so they do not delay the others.
+	near = c.start(near, fetchPartsMin, fetchesMax)
+	if len(near) == 0 {
+		c.start(far, 1, fetchesMax-1)
+	}
+}
+
+// start spreads streams over the free fetches, and returns those that have to wait.
+func (c *copier) start(streams []*stream, partsMin, limit int) []*stream {
+	slices.SortStableFunc(streams, func(a, b *stream) int { return cmp.Compare(a.fetchedAt, b.fetchedAt) })
+	for len(streams) > 0 && c.fetches < limit {
+		free := limit - c.fetches
+		n := min(max((len(streams)+free-1)/free, partsMin), fetchPartsMax, len(streams))
+		seeded := streams[0].seeded()
+		if mixed := slices.IndexFunc(streams[:n], func(s *stream) bool { return s.seeded() != seeded }); mixed > 0 {
+			n = mixed
+		}
+		c.fetch(streams[:n], seeded)
+		streams = streams[n:]
+	}
+	return streams
+}
+
+// seeded reports whether the next records can be read from a stream that was set aside.
+func (s *stream) seeded() bool { return s.seed != nil && s.end < s.seed.Reusable }
+
+// fetchedPart is the state of a stream when its fetch began.
+type fetchedPart struct {
+	*stream
+	into   *core.Stream
+	source core.Progress
+	until  core.Offset
+}
+
+func (c *copier) fetch(streams []*stream, seeded bool) {
+	w := c.f.w
+	request := fetchRequest{BytesMax: FetchBytesMax, Parts: make([]fetchPart, len(streams))}
+	parts := make([]fetchedPart, len(streams))
+	for i, s := range streams {
+		s.busy, s.fetchedAt = true, w.env.Now().Mono
+		parts[i] = fetchedPart{s, s.local, s.progress, noLimit}
+		request.Parts[i] = fetchPart{s.Name, s.ID, s.end, s.sourceEpoch}
+		if s.class == StateStream {
+			parts[i].until = s.target()
+		}
+		if seeded {
+			request.Parts[i] = fetchPart{Name: s.seed.StoredAs, Stream: s.seed.Stream, From: s.end}
+			parts[i].until = min(parts[i].until, s.seed.Reusable)
+		}
+	}
+	c.fetches++
+	if seeded {
+		readParts(w.env, &request, func(*core.Stream) bool { return true }, func(r *fetchResponse) {
+			for i := range parts {
+				parts[i].fromSeed(&r.Parts[i])
+			}
+			c.store(parts, r.Parts, true, func() {})
+		})
+		return
+	}
+	w.peer.Fetch(wire.Append(nil, request.fields), func(b []byte, release func(), err error) {
+		var r fetchResponse
+		if err == nil {
+			err = wire.Decode(b, r.fields)
+		}
+		if err == nil && len(r.Parts) != len(parts) {
+			err = core.Fail("fetch", core.Invalid, "received %d results for %d streams", len(r.Parts), len(parts))
+		}
+		if w.fetchError = err; err != nil {
+			r.Parts = make([]fetchResult, len(parts))
+			w.env.After(pollInterval, func() { c.store(parts, r.Parts, false, release) })
+			return
+		}
+		c.store(parts, r.Parts, false, release)
+	})
+}
+
+const noLimit core.Offset = 1<<63 - 1
+
+// fromSeed adapts the result of reading a stream that was set aside. After any error, the rest comes from the primary.
+func (p *fetchedPart) fromSeed(r *fetchResult) {
+	if r.Status != fetchSkipped && (len(r.Batches) == 0 || r.Start > p.end && r.Start > p.source.Start) {
+		p.seed, *r = nil, fetchResult{}
+	}
+	for i, b := range r.Batches {
+		r.Batches[i] = bytes.Clone(b) // an append modifies its batch
+	}
+}
+
+func (c *copier) store(parts []fetchedPart, results []fetchResult, seeded bool, release func()) {
+	stored := join(len(parts), func() {
+		release()
+		c.fetches--
+		c.schedule()
+	})
+	for i := range parts {
+		p := &parts[i]
+		c.storePart(p, &results[i], seeded, func() {
+			p.busy = false
+			stored()
+		})
+	}
+}
+
+func (c *copier) storePart(p *fetchedPart, r *fetchResult, seeded bool, done func()) {
+	f, s := c.f, p.stream
+	switch {
+	case f.stopped || f.streams[s.ID] != s || !s.located || r.Status == fetchSkipped:
+	case r.Status == fetchDiverged:
+		f.diverge(s, r.End, "the primary has lost the records from offset %d that the standby has copied", r.End)
+	case r.Status != fetchOK:
+		c.postpone(s, r.Error)
+	default:
+		appends, end := c.appends(p, r, seeded)
+		if !seeded && !s.diverged {
+			s.verified = r.Epoch
+		}
+		if len(appends) > 0 {
+			c.append(s, appends, end, done)
+			return
+		}
+		if !s.reached(min(p.until, p.source.Committed)) {
+			c.postpone(s, "the primary returned no records")
+		} else {
+			c.succeed(s)
+		}
+	}
+	done()
+}
+
+func (c *copier) append(s *stream, appends []core.Append, end core.Offset, done func()) {
+	epoch := appends[len(appends)-1].Copied.SourceEpoch
+	c.f.w.env.Append(appends, func(err error) {
+		if err != nil {
+			c.postpone(s, err.Error())
+			c.relocate(s)
+		} else if s.located {
+			s.end, s.sourceEpoch = end, epoch
+			c.succeed(s)
+		}
+		done()
+	})
+}
+
+func (c *copier) succeed(s *stream) {
+	if s.retryAt = 0; s.known {
+		c.f.setProblem(s, "")
+	}
+}
+
+func (c *copier) postpone(s *stream, problem string) {
+	c.f.setProblem(s, problem)
+	s.retryAt = c.f.w.env.Now().Mono + retryInterval // the next poll runs the copier
+}
+
+// appends converts a fetch result into the appends that continue the local log, and returns the resulting end.
+func (c *copier) appends(p *fetchedPart, r *fetchResult, seeded bool) (appends []core.Append, end core.Offset) {
+	s := p.stream
+	var batches [][]byte
+	add := func(epoch core.Epoch) {
+		if seeded || epoch < 0 {
+			epoch = 0
+		}
+		copied := &core.Copied{RoleRevision: p.into.RoleRevision, SourceEpoch: epoch}
+		for _, b := range batches {
+			appends = append(appends, core.Append{Stream: p.into.ID, Batch: b, Copied: copied, WaitMax: appendWait})
+		}
+	}
+	end = s.end
+	for _, b := range r.Batches {
+		h, err := record.Check(b)
+		if err != nil || h.Base >= p.until {
+			break
+		}
+		if (h.Base > end || h.Count < h.Span()) && !c.acceptGap(s, end < r.Start) {
+			break
+		}
+		if batches, err = record.Continue(batches[:0], end, &h, b); err != nil {
+			c.f.diverge(s, h.Base, "%v", err)
+			break
+		}
+		if h.Control() && record.MarkerOf(b) == record.Commit {
+			c.f.rounds.sawCommit(s, &h)
+		}
+		add(h.Epoch)
+		end = max(end, h.Next())
+	}
+	if to := min(p.emptyUntil(r), p.until); len(r.Batches) == 0 && to > end && c.acceptGap(s, end < r.Start) {
+		batches = record.Pad(nil, end, to, c.f.w.env.Now().Wall)
+		add(p.source.LastEpoch)
+		end = to
+	}
+	return appends, end
+}
+
+// emptyUntil returns the offset up to which an empty result proves that the source has no messages.
+func (p *fetchedPart) emptyUntil(r *fetchResult) core.Offset {
+	until := min(r.End, p.source.Committed)
+	if q := p.source.Queue; q != nil {
+		for _, unsettled := range q.Unsettled {
+			if unsettled.To >= p.end && unsettled.To >= r.Start {
+				return min(until, unsettled.From)
+			}
+		}
+		return min(until, q.Known)
+	}
+	if p.Keep.Compact || r.Start >= r.End {
+		return until
+	}
+	return p.end
+}
+
+// acceptGap handles records that the source no longer has, and reports whether the copy can continue.
+func (c *copier) acceptGap(s *stream, trimmed bool) bool {
+	if s.Queue != nil || trimmed {
+		c.f.rounds.foundGap()
+	}
+	w := c.f.w
+	complete := max(w.checkpoint.RoundAt, w.state.Since, s.definedAt)
+	if s.Keep.Compact && !trimmed && s.end > 0 && s.Keep.TombstoneMs > 0 &&
+		int64(w.env.Now().Wall-complete) > max(s.Keep.TombstoneMs, tombstoneLagMinMs) {
+		c.f.diverge(s, s.end, "the link lagged for longer than the topic keeps deletions, so it may have missed some")
+		return false
+	}
+	return true
+}
+
+// tombstoneLagMinMs keeps a topic with a very short retention of deletions from being stopped by ordinary lag.
+// No record is compacted sooner than this after it was written.
+const tombstoneLagMinMs = 15_000

@@ -1,0 +1,327 @@
+package standby
+
+import (
+	"fmt"
+
+	"trine/internal/core"
+)
+
+const (
+	pollInterval      = 250 * core.Millisecond
+	switchingInterval = 20 * core.Millisecond
+	retryInterval     = 100 * core.Millisecond
+)
+
+// follower copies the primary. It exists while the cluster is a standby and the link is not paused.
+type follower struct {
+	w       *Worker
+	stopped bool
+
+	// The primary, as of the last poll.
+	session, cursor uint64
+	size            clusterSize
+	streams         map[core.StreamID]*stream
+	byName          map[string]*stream
+	documents       map[string]core.Document
+	lastPoll        pollTime
+	polls           int64 // sent so far
+
+	behind      map[core.StreamID]*stream // a superset of the streams that are not caught up
+	definitions definitions
+	copier      copier
+	rounds      rounds
+}
+
+// pollTime identifies a poll.
+type pollTime struct {
+	number int64
+	sent   core.Now
+	source core.Stamp // pollResponse.At
+}
+
+// stream is a stream of the primary, and its local copy.
+type stream struct {
+	sourceStream
+	class    Class
+	progress core.Progress // the last known; its Leads field is not used
+	known    bool          // progress is from the last poll
+
+	local       *core.Stream // nil until it is defined
+	located     bool         // end and sourceEpoch are valid
+	end         core.Offset
+	sourceEpoch core.Epoch
+	verified    core.Epoch  // the source's epoch in which the copy was found to be a prefix of the source
+	limit       core.Offset // how far a StateStream may be copied
+	trimmed     core.Offset
+	definedAt   core.Stamp // 0 if another worker defined it
+	seed        *Loss      // a local stream with the same first records
+
+	busy      bool // a fetch or append is in progress
+	fetchedAt core.Time
+	retryAt   core.Time
+	problem   string    // why it makes no progress
+	since     core.Time // when the problem began
+	diverged  bool
+	lostFrom  core.Offset // if diverged: where the source's records may differ
+}
+
+const (
+	noLeaderAtSource = "no leader on the primary"
+	noLeaderHere     = "no leader on the standby"
+)
+
+// reached reports whether the local copy matches the source up to end.
+func (s *stream) reached(end core.Offset) bool {
+	return s.located && !s.diverged && s.end >= end && s.verified >= s.progress.Epoch
+}
+
+// validEnd returns the end of the local records that the source has too.
+func (s *stream) validEnd() core.Offset {
+	if s.diverged {
+		return s.lostFrom
+	}
+	return s.end
+}
+
+func (s *stream) caughtUp() bool { return s.known && s.reached(s.progress.Committed) }
+
+func newFollower(w *Worker) *follower {
+	f := &follower{w: w, streams: map[core.StreamID]*stream{}, byName: map[string]*stream{},
+		documents: map[string]core.Document{}, behind: map[core.StreamID]*stream{}}
+	f.definitions.init(f)
+	f.copier.init(f)
+	f.rounds.init(f)
+	w.env.After(0, f.poll)
+	return f
+}
+
+// after is Env.After for a follower that may stop meanwhile.
+func (f *follower) after(d core.Time, do func()) {
+	f.w.env.After(d, func() {
+		if !f.stopped {
+			do()
+		}
+	})
+}
+
+func (f *follower) poll() {
+	if f.stopped {
+		return
+	}
+	f.polls++
+	at := pollTime{number: f.polls, sent: f.w.env.Now()}
+	request := &pollRequest{Session: f.session, Cursor: f.cursor, CopiedAt: f.rounds.copied.source}
+	for _, id := range sortedKeys(f.behind) {
+		if s := f.behind[id]; s.caughtUp() {
+			delete(f.behind, id)
+		} else {
+			request.Behind = append(request.Behind, streamEnd{id, s.validEnd()})
+		}
+	}
+	f.w.call(request, func(r *pollResponse, _ State) {
+		if f.stopped {
+			return
+		}
+		interval := pollInterval
+		if r != nil {
+			at.source = r.At
+			f.receive(r, at)
+			if f.w.state.Phase == Switching {
+				interval = switchingInterval
+			}
+		}
+		f.after(max(at.sent.Mono+interval-f.w.env.Now().Mono, 0), f.poll)
+	})
+}
+
+func (f *follower) receive(r *pollResponse, at pollTime) {
+	full := r.Session != f.session
+	f.session, f.cursor, f.size, f.lastPoll = r.Session, r.Cursor, r.Size, at
+	state := f.rounds.nextState(at)
+	if full {
+		f.addDeletions(r)
+	}
+	for _, id := range r.Removed {
+		if s := f.streams[id]; s != nil {
+			f.remove(s)
+			state.removed[s.Name] = true
+		}
+	}
+	for _, s := range r.Streams {
+		f.define(s)
+	}
+	if full {
+		f.definitions.findExtras(state)
+	}
+	for _, d := range r.Documents {
+		f.receiveDocument(d, state)
+	}
+	for _, p := range r.Progress {
+		if s := f.streams[p.Stream]; s != nil {
+			f.receiveProgress(s, p, state)
+		}
+	}
+	if r.Positions != nil {
+		state.positions = r.Positions
+	}
+	if len(r.Streams)+len(r.Documents) > 0 {
+		f.definitions.retryUnresolved()
+	}
+	if f.w.state.Phase == Switching && r.Refusal != "" {
+		f.w.cancelSwitch(r.Refusal)
+	}
+	f.rounds.polled(r.Final)
+	f.definitions.run()
+	f.copier.run()
+}
+
+// addDeletions adds to a full listing the deletion of everything that it does not contain.
+func (f *follower) addDeletions(r *pollResponse) {
+	streams, documents := map[core.StreamID]bool{}, map[string]bool{}
+	for _, s := range r.Streams {
+		streams[s.ID] = true
+	}
+	for _, d := range r.Documents {
+		documents[d.Key] = true
+	}
+	for _, id := range sortedKeys(f.streams) {
+		if !streams[id] {
+			r.Removed = append(r.Removed, id)
+		}
+	}
+	for _, d := range f.w.selectedDocuments() {
+		if _, known := f.documents[d.Key]; !known {
+			f.documents[d.Key] = core.Document{}
+		}
+	}
+	for _, key := range sortedKeys(f.documents) {
+		if !documents[key] {
+			r.Documents = append(r.Documents, core.Document{Key: key})
+		}
+	}
+}
+
+func (f *follower) remove(s *stream) {
+	if !s.caughtUp() {
+		f.rounds.foundGap()
+	}
+	delete(f.streams, s.ID)
+	delete(f.behind, s.ID)
+	if f.byName[s.Name] == s {
+		delete(f.byName, s.Name)
+	}
+}
+
+func (f *follower) define(source sourceStream) {
+	s := f.streams[source.ID]
+	if s != nil && s.Name != source.Name {
+		f.remove(s)
+		f.definitions.streams[s.Name], s = true, nil
+	}
+	class := classOf(f.w.rules, &core.Stream{Definition: source.Definition})
+	if class == NotCopied {
+		return // the primary runs another release, or is not to be trusted
+	}
+	if s == nil {
+		s = &stream{class: class}
+		f.streams[source.ID], f.byName[source.Name], f.behind[source.ID] = s, s, s
+		f.setProblem(s, "not yet created on the standby")
+	}
+	s.sourceStream = source
+	f.definitions.streams[s.Name] = true
+	f.bind(s)
+}
+
+// bind connects a source stream to the local stream of the same name, if that is its copy.
+func (f *follower) bind(s *stream) {
+	local, previous := f.w.env.Lookup(s.Name), s.local
+	if local != nil && (local.Role != core.RoleFollowing || f.w.originOf(local) != s.Origin) {
+		local = nil
+	}
+	s.local = local
+	switch {
+	case local == nil && previous == nil:
+		return
+	case local == nil || previous == nil || local.ID != previous.ID:
+		s.end, s.trimmed, s.diverged, s.seed = 0, 0, false, f.w.seedFor(s.Origin)
+		f.definitions.streams[s.Name] = true
+		if previous != nil {
+			f.definitions.convertAllDocuments() // some refer to the stream by its ID
+		}
+	case local.Epoch == previous.Epoch && local.RoleRevision == previous.RoleRevision:
+		return
+	}
+	// In some replication modes, a new leader can lack the end of the log.
+	f.copier.relocate(s)
+}
+
+func (f *follower) streamChanged(local *core.Stream) {
+	if s := f.byName[local.Name]; s != nil {
+		f.bind(s)
+	}
+}
+
+func (f *follower) receiveDocument(d core.Document, state *roundState) {
+	if !copiesKey(f.w.rules, d.Key) {
+		return
+	}
+	previous := f.documents[d.Key]
+	if d.Value != nil {
+		f.documents[d.Key] = d
+		f.definitions.documents[d.Key] = previous.Revision != 0 && previous.Revision != d.Revision ||
+			f.definitions.documents[d.Key]
+		f.definitions.sourceRevision = max(f.definitions.sourceRevision, d.Revision)
+		return
+	}
+	delete(f.documents, d.Key)
+	if len(state.removed) > 0 { // it may describe one of these streams, which remain until the round is complete
+		state.deleted[d.Key] = true
+	} else {
+		f.definitions.compareDocument(d.Key)
+	}
+}
+
+func (f *follower) receiveProgress(s *stream, p core.Progress, state *roundState) {
+	f.behind[s.ID] = s
+	if s.known = p.Leads; !s.known {
+		f.setProblem(s, noLeaderAtSource)
+		return
+	}
+	if s.problem == noLeaderAtSource {
+		f.setProblem(s, "")
+	}
+	s.progress, state.progress[s.ID] = p, p
+	f.w.checkpoint.EpochMax = max(f.w.checkpoint.EpochMax, p.Epoch)
+}
+
+// setProblem records why a stream makes no progress, or that it does if problem is empty.
+func (f *follower) setProblem(s *stream, problem string) {
+	if s.diverged {
+		return
+	}
+	if s.problem == "" {
+		s.since = f.w.env.Now().Mono
+	}
+	s.problem = problem
+}
+
+// diverge stops copying a stream until an operator has it copied again.
+func (f *follower) diverge(s *stream, from core.Offset, format string, args ...any) {
+	f.setProblem(s, fmt.Sprintf(format, args...)+"; rejoin the link to copy it again")
+	s.diverged, s.lostFrom = true, from
+	f.behind[s.ID] = s
+}
+
+// SourceDocument implements Resolver.
+func (f *follower) SourceDocument(key string) (core.Document, bool) {
+	d := f.documents[key]
+	return d, d.Value != nil
+}
+
+// LocalStream implements Resolver.
+func (f *follower) LocalStream(source core.StreamID) *core.Stream {
+	if s := f.streams[source]; s != nil {
+		return s.local
+	}
+	return nil
+}

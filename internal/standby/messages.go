@@ -1,0 +1,278 @@
+package standby
+
+import (
+	"math"
+
+	"trine/internal/core"
+	"trine/internal/core/wire"
+)
+
+// The messages between clusters. Releases may differ, so a field number never changes its meaning.
+
+// controlRequest exchanges states, and optionally polls for changes.
+type controlRequest struct {
+	State State
+	Poll  *pollRequest
+}
+
+func (r *controlRequest) fields(c *wire.Coder) {
+	stateField(c, 1, &r.State)
+	wire.Value(c, 2, &r.Poll, (*pollRequest).fields)
+}
+
+type controlResponse struct {
+	State State
+	Poll  *pollResponse // nil if the sender is not the primary of the requester's term
+}
+
+func (r *controlResponse) fields(c *wire.Coder) {
+	stateField(c, 1, &r.State)
+	wire.Value(c, 2, &r.Poll, (*pollResponse).fields)
+}
+
+func stateField(c *wire.Coder, n wire.Number, s *State) {
+	var b []byte
+	if !c.Reading() {
+		b = marshal(s)
+	}
+	if c.Bytes(n, &b); c.Reading() {
+		var err error
+		if *s, err = ParseState(b); err != nil {
+			c.Fail(err)
+		}
+	}
+}
+
+// Greeting returns a request for [Worker.Serve] that only exchanges states. Any node can send it.
+func Greeting(s State) []byte { return wire.Append(nil, (&controlRequest{State: s}).fields) }
+
+// ParseGreeting returns the state in the response to a Greeting.
+func ParseGreeting(response []byte) (State, error) {
+	var r controlResponse
+	err := wire.Decode(response, r.fields)
+	return r.State, err
+}
+
+// pollRequest asks for the changes since the response that had Session and Cursor.
+type pollRequest struct {
+	Session  uint64
+	Cursor   uint64
+	CopiedAt core.Stamp  // the standby has everything that was committed before this time on the primary's clock
+	Behind   []streamEnd // the streams that have not reached their last reported end
+}
+
+func (r *pollRequest) fields(c *wire.Coder) {
+	wire.Name(c, 1, &r.Session)
+	wire.Uint(c, 2, &r.Cursor)
+	wire.Int(c, 3, &r.CopiedAt)
+	wire.List(c, 4, &r.Behind, (*streamEnd).fields)
+}
+
+type streamEnd struct {
+	Stream core.StreamID
+	End    core.Offset
+}
+
+func (e *streamEnd) fields(c *wire.Coder) {
+	wire.Uint(c, 1, &e.Stream)
+	wire.Int(c, 2, &e.End)
+}
+
+// pollResponse lists the changes. If Session differs from the request's, it lists everything.
+type pollResponse struct {
+	Session   uint64
+	Cursor    uint64
+	At        core.Stamp // when the primary began to collect the changes
+	Size      clusterSize
+	Streams   []sourceStream
+	Removed   []core.StreamID
+	Documents []core.Document // a nil Value is a deletion
+	Progress  []core.Progress // Leads is false for a stream without a known leader
+	Positions []byte
+	Final     int64  // the attempt to switch for which nothing can change anymore
+	Refusal   string // why the switch cannot complete
+}
+
+func (r *pollResponse) fields(c *wire.Coder) {
+	wire.Name(c, 1, &r.Session)
+	wire.Uint(c, 2, &r.Cursor)
+	wire.Int(c, 3, &r.At)
+	wire.Int(c, 4, &r.Size.nodes)
+	wire.Int(c, 5, &r.Size.zones)
+	wire.List(c, 6, &r.Streams, (*sourceStream).fields)
+	wire.Uints(c, 7, &r.Removed)
+	wire.List(c, 8, &r.Documents, documentFields)
+	wire.List(c, 9, &r.Progress, progressFields)
+	c.Bytes(10, &r.Positions)
+	wire.Int(c, 11, &r.Final)
+	c.Text(12, &r.Refusal)
+}
+
+// sourceStream is a stream of the primary. Its Origin is always set.
+type sourceStream struct {
+	ID core.StreamID
+	core.Definition
+}
+
+func (s *sourceStream) fields(c *wire.Coder) {
+	wire.Uint(c, 1, &s.ID)
+	wire.Name(c, 2, &s.Origin)
+	c.Text(3, &s.Name)
+	p, k := &s.Policy, &s.Keep
+	wire.Int(c, 4, &p.Copies)
+	wire.Int(c, 5, &p.MinInSync)
+	wire.Uint(c, 6, &p.Commit)
+	wire.Uint(c, 7, &p.Election)
+	wire.Uint(c, 8, &p.Flush)
+	wire.Int(c, 9, &p.MinZones)
+	wire.Int(c, 10, &k.MsMax)
+	wire.Int(c, 11, &k.BytesMax)
+	wire.Int(c, 12, &k.SegmentBytes)
+	wire.Int(c, 13, &k.SegmentMs)
+	c.Flag(14, &k.Compact)
+	wire.Int(c, 15, &k.TombstoneMs)
+	wire.Int(c, 16, &k.CompactLagMs)
+	ratio := math.Float32bits(k.DirtyRatio)
+	wire.Uint(c, 17, &ratio)
+	k.DirtyRatio = math.Float32frombits(ratio)
+	wire.Value(c, 18, &s.Queue, queueSettingsFields)
+	wire.List(c, 19, &s.At, func(n *core.NodeID, c *wire.Coder) { wire.Int(c, 1, n) })
+	c.Bytes(20, &s.Labels)
+}
+
+func queueSettingsFields(q *core.QueueSettings, c *wire.Coder) {
+	wire.Int(c, 1, &q.TTLMs)
+	wire.Int(c, 2, &q.LengthMax)
+	wire.Int(c, 3, &q.BytesMax)
+	wire.Int(c, 4, &q.IdleMs)
+	c.Bytes(5, &q.ForwardTo)
+	wire.Int(c, 6, &q.DeliveryLimit)
+	wire.Uint(c, 7, &q.Priorities)
+	c.Flag(8, &q.DropHead)
+	c.Flag(9, &q.SingleActive)
+	c.Flag(10, &q.AutoDelete)
+	c.Flag(11, &q.ForwardRetry)
+	c.Flag(12, &q.ReturnToBack)
+}
+
+func documentFields(d *core.Document, c *wire.Coder) {
+	c.Text(1, &d.Key)
+	c.Bytes(2, &d.Value)
+	wire.Int(c, 3, &d.Revision)
+	if c.Reading() && d.Revision != 0 && d.Value == nil {
+		d.Value = []byte{} // empty, not deleted
+	}
+}
+
+func progressFields(p *core.Progress, c *wire.Coder) {
+	wire.Uint(c, 1, &p.Stream)
+	c.Flag(2, &p.Leads)
+	wire.Int(c, 3, &p.Epoch)
+	wire.Int(c, 4, &p.LastEpoch)
+	wire.Int(c, 5, &p.Start)
+	wire.Int(c, 6, &p.Committed)
+	wire.Int(c, 7, &p.Stable)
+	wire.Uint(c, 8, &p.Role)
+	wire.Int(c, 9, &p.RoleRevision)
+	wire.Int(c, 10, &p.SourceEpoch)
+	wire.Int(c, 11, &p.TakenOverAt)
+	wire.Int(c, 12, &p.TakenOverEpoch)
+	wire.Value(c, 13, &p.Queue, queueStateFields)
+}
+
+func queueStateFields(q *core.QueueState, c *wire.Coder) {
+	wire.Int(c, 1, &q.Known)
+	wire.Int(c, 2, &q.Delivered)
+	wire.List(c, 3, &q.Unsettled, rangeFields)
+	wire.List(c, 4, &q.Returned, countedRangeFields)
+	wire.List(c, 5, &q.GivenUp, countedRangeFields)
+}
+
+func rangeFields(r *core.OffsetRange, c *wire.Coder) {
+	wire.Int(c, 1, &r.From)
+	wire.Int(c, 2, &r.To)
+}
+
+func countedRangeFields(r *core.CountedRange, c *wire.Coder) {
+	rangeFields(&r.OffsetRange, c)
+	wire.Int(c, 3, &r.Count)
+}
+
+type fetchRequest struct {
+	BytesMax int
+	Parts    []fetchPart
+}
+
+func (r *fetchRequest) fields(c *wire.Coder) {
+	wire.Int(c, 1, &r.BytesMax)
+	wire.List(c, 2, &r.Parts, (*fetchPart).fields)
+}
+
+type fetchPart struct {
+	Name      string
+	Stream    core.StreamID
+	From      core.Offset
+	LastEpoch core.Epoch
+}
+
+func (p *fetchPart) fields(c *wire.Coder) {
+	c.Text(1, &p.Name)
+	wire.Uint(c, 2, &p.Stream)
+	wire.Int(c, 3, &p.From)
+	wire.Int(c, 4, &p.LastEpoch)
+}
+
+// fetchResponse has one result for each part of the request.
+type fetchResponse struct{ Parts []fetchResult }
+
+func (r *fetchResponse) fields(c *wire.Coder) { wire.List(c, 1, &r.Parts, (*fetchResult).fields) }
+
+type fetchStatus uint8
+
+const (
+	fetchSkipped  fetchStatus = iota // the response was full, or the read took too long
+	fetchOK                          // Batches is empty only if the source has nothing to read at that offset
+	fetchFailed                      // see Error
+	fetchDiverged                    // the standby has records from End on that the source does not have
+)
+
+type fetchResult struct {
+	Status  fetchStatus
+	Error   string
+	Epoch   core.Epoch
+	Start   core.Offset
+	End     core.Offset
+	Batches [][]byte
+}
+
+func (r *fetchResult) fields(c *wire.Coder) {
+	wire.Uint(c, 1, &r.Status)
+	c.Text(2, &r.Error)
+	wire.Int(c, 3, &r.Epoch)
+	wire.Int(c, 4, &r.Start)
+	wire.Int(c, 5, &r.End)
+	wire.List(c, 6, &r.Batches, func(b *[]byte, c *wire.Coder) { c.Bytes(1, b) })
+}
+
+// progressRequest and progressResponse are exchanged between the nodes of one cluster.
+type progressRequest struct {
+	Process core.Incarnation // that issued Since
+	core.ProgressAsk
+}
+
+func (r *progressRequest) fields(c *wire.Coder) {
+	wire.Name(c, 1, &r.Process)
+	wire.Uint(c, 2, &r.Since)
+	wire.Int(c, 3, &r.Retain)
+}
+
+type progressResponse struct {
+	Process core.Incarnation
+	core.ProgressReport
+}
+
+func (r *progressResponse) fields(c *wire.Coder) {
+	wire.Name(c, 1, &r.Process)
+	wire.Uint(c, 2, &r.Cursor)
+	wire.List(c, 3, &r.Streams, progressFields)
+}

@@ -1,0 +1,216 @@
+package standby
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+
+	"trine/internal/core"
+)
+
+// Rejoin makes a fenced cluster the standby. It is complete when the phase is Standby. On a standby, Rejoin sets aside
+// the streams that have diverged from the primary, so that they are copied again.
+func (w *Worker) Rejoin(done func(error)) {
+	next := w.state
+	next.Ready = false
+	switch {
+	case next.Phase == Joining:
+		done(nil)
+	case next.Phase == Fenced:
+		next.Phase = Joining
+		w.transition(next, done)
+	case next.Phase == Standby && w.follower != nil:
+		w.setAsideDiverged(w.follower, next, done)
+	default:
+		done(core.Fail("rejoin", core.Conflict, "this cluster is in phase %q; only a fenced cluster or a running standby "+
+			"can rejoin", next.Phase))
+	}
+}
+
+func (w *Worker) setAsideDiverged(f *follower, next State, done func(error)) {
+	w.tracker.refresh(func() {
+		var changes []core.Change
+		for _, id := range sortedKeys(f.behind) {
+			if s := f.behind[id]; s.diverged && s.local != nil && len(changes) < roleBatchMax {
+				if p := w.tracker.lookup(s.local); p.Leads {
+					changes = append(changes, w.setAside(s.local, p, s.lostFrom, 0)...)
+				}
+			}
+		}
+		if len(changes) == 0 || f.stopped || w.state.Sequence != next.Sequence {
+			done(core.Fail("rejoin", core.Conflict, "this cluster is a standby, and no stream has diverged"))
+			return
+		}
+		w.transition(next, func(err error) {
+			w.stopFollower() // the next one begins a new initial copy
+			done(err)
+		}, changes...)
+	})
+}
+
+// comparison is one pass of a joining cluster over its streams.
+type comparison struct {
+	w       *Worker
+	peer    State
+	streams map[uint64]core.Progress // of the primary, by origin
+}
+
+// join compares some local streams with the primary's. When none is left, the cluster becomes the standby.
+func (w *Worker) join(done func(error)) {
+	revision := w.revision
+	w.call(&pollRequest{}, func(r *pollResponse, peer State) {
+		if r == nil {
+			done(w.peerError)
+			return
+		}
+		c := comparison{w: w, peer: peer, streams: map[uint64]core.Progress{}}
+		origins := map[core.StreamID]uint64{}
+		for _, s := range r.Streams {
+			origins[s.ID] = s.Origin
+		}
+		for _, p := range r.Progress {
+			c.streams[origins[p.Stream]] = p
+		}
+		w.tracker.refresh(func() {
+			c.compareAll(func(changes []core.Change, waiting error) {
+				switch {
+				case w.revision != revision:
+					done(nil)
+				case len(changes) > 0:
+					w.put(changes, done)
+				case waiting != nil:
+					done(waiting)
+				case peer.Phase == TakingOver:
+					done(errors.New("the other cluster is still taking over"))
+				default:
+					next := w.state
+					next.Phase, next.Term, next.EpochMin = Standby, peer.Term, max(next.EpochMin, peer.EpochMin)
+					w.checkpoint = checkpoint{ContactAt: w.checkpoint.ContactAt, leftOutSaved: true}
+					w.transition(next, done, append(c.lostDocuments(r.Documents), core.Change{Key: checkpointKey})...)
+				}
+			})
+		})
+	})
+}
+
+// compareAll returns the changes for the streams that can be compared now, and why another one cannot.
+func (c *comparison) compareAll(done func(changes []core.Change, waiting error)) {
+	var results [][]core.Change
+	var waiting error
+	pending := 1
+	compared := func() {
+		if pending--; pending > 0 {
+			return
+		}
+		var changes []core.Change
+		for _, r := range results {
+			changes = append(changes, r...)
+		}
+		done(changes, waiting)
+	}
+	for _, s := range c.w.selectedStreams() {
+		if s.Role == core.RoleFollowing || len(results) == roleBatchMax {
+			continue
+		}
+		local := c.w.tracker.lookup(s)
+		remote, shared := c.streams[c.w.originOf(s)]
+		switch {
+		case !local.Leads || local.Role != core.RoleFenced || local.RoleRevision != s.RoleRevision:
+			waiting = fmt.Errorf("%s: %s", s.Name, noLeaderHere)
+		case shared && (!remote.Leads || remote.Role == core.RoleFollowing):
+			waiting = fmt.Errorf("%s: %s", s.Name, noLeaderAtSource)
+		case !shared:
+			results = append(results, c.w.setAside(s, local, 0, 0))
+		default:
+			i := len(results)
+			results = append(results, nil)
+			pending++
+			c.commonEnd(local, remote, func(end core.Offset, exact bool, err error) {
+				if err != nil {
+					waiting = fmt.Errorf("%s: %w", s.Name, err)
+				} else {
+					results[i] = c.decide(s, local, remote, end, exact)
+				}
+				compared()
+			})
+		}
+	}
+	compared()
+}
+
+// commonEnd finds the offset below which both clusters have the same records: the end of the standby's log when it
+// took over. exact is false if the local log has lost records below that offset.
+func (c *comparison) commonEnd(local, remote core.Progress, done func(end core.Offset, exact bool, err error)) {
+	if c.w.state.TookOver > c.peer.TookOver {
+		done(min(max(local.TakenOverAt, 0), remote.Committed), local.TakenOverAt <= remote.Committed, nil)
+		return
+	}
+	end, epoch := max(remote.TakenOverAt, 0), remote.TakenOverEpoch
+	if epoch == 0 || end == 0 {
+		done(min(end, local.Committed), true, nil)
+		return
+	}
+	c.w.env.Find(core.Find{Stream: local.Stream, Kind: core.FindEpochEnd, Epoch: epoch}, func(found core.Found, err error) {
+		done(min(end, max(found.Offset, 0), local.Committed), found.Epoch == epoch, err)
+	})
+}
+
+func (c *comparison) decide(s *core.Stream, local, remote core.Progress, common core.Offset, exact bool) []core.Change {
+	if exact && local.Committed == common && (local.Queue == nil || keepsUnsettled(local.Queue, remote.Queue, common)) {
+		follow := &core.Alteration{Role: &core.RoleChange{Role: core.RoleFollowing}}
+		return []core.Change{{Stream: s.Name, IfID: s.ID, Alter: follow}}
+	}
+	reusable := common
+	if !exact || s.Queue != nil || s.Keep.Compact { // the lost records may have removed earlier ones
+		reusable = 0
+	}
+	return c.w.setAside(s, local, common, reusable)
+}
+
+// keepsUnsettled reports whether a local queue still has every message below end that the remote queue has.
+func keepsUnsettled(local, remote *core.QueueState, end core.Offset) bool {
+	if remote == nil || local.Known < end || remote.Known < end {
+		return false
+	}
+	have := local.Unsettled
+	for _, r := range remote.Unsettled {
+		if r.From >= end {
+			break
+		}
+		for len(have) > 0 && have[0].To < r.From {
+			have = have[1:]
+		}
+		if len(have) == 0 || have[0].From > r.From || have[0].To < min(r.To, end-1) {
+			return false
+		}
+	}
+	return true
+}
+
+// lostDocuments returns the change that records the local changes of documents that never reached the other cluster.
+func (c *comparison) lostDocuments(remote []core.Document) []core.Change {
+	if c.peer.Term == 1 || c.peer.Switched != 0 && c.peer.Switched == c.w.state.PeerSequence {
+		return nil // a new link, or a switch
+	}
+	copied, own := c.peer.CopiedRevision, c.peer.OwnRevision
+	if c.w.state.TookOver > c.peer.TookOver {
+		copied, own = c.w.state.OwnRevision, c.w.state.CopiedRevision
+	}
+	lost := LostChanges{Term: c.peer.Term, At: c.w.env.Now().Wall}
+	theirs := map[string][]byte{}
+	for _, d := range remote {
+		theirs[d.Key] = d.Value
+		if _, exists := c.w.env.Get(d.Key); !exists && d.Value != nil && d.Revision < own {
+			lost.add(LostChange{Key: d.Key, Deleted: true})
+		}
+	}
+	for _, d := range c.w.selectedDocuments() {
+		if value := theirs[d.Key]; d.Revision > copied && (value == nil || !bytes.Equal(value, d.Value)) {
+			lost.add(LostChange{Key: d.Key, Value: d.Value})
+		}
+	}
+	if lost.Count == 0 {
+		return nil
+	}
+	return []core.Change{{Key: fmt.Sprint(lostChangesPrefix, lost.Term), Value: marshal(lost)}}
+}

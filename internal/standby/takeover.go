@@ -1,0 +1,256 @@
+package standby
+
+import (
+	"cmp"
+	"fmt"
+
+	"trine/internal/core"
+)
+
+const (
+	// epochMargin is added to the highest known leader epoch of the primary, which may have held more elections.
+	epochMargin  = 1024
+	switchLagMax = 10 * core.Second
+	takeOverWait = 2 * core.Second // for streams without a leader
+	roleBatchMax = 2048
+)
+
+// roleChange returns the change that the phase requires of a selected stream, or nil.
+func (w *Worker) roleChange(s *core.Stream) *core.RoleChange {
+	switch state := &w.state; {
+	case state.Phase.writable() && s.Role != core.RoleOwn:
+		change := &core.RoleChange{Role: core.RoleOwn, Redeliver: state.Switched == 0}
+		if s.Queue == nil && s.Role == core.RoleFollowing {
+			if change.EpochMin = state.EpochMin; classOf(w.rules, s) == DataStream {
+				change.Skip = state.Skip
+			}
+		}
+		return change
+	case state.Phase.follows() && s.Role == core.RoleFenced:
+		return &core.RoleChange{Role: core.RoleFollowing}
+	case !state.Phase.writable() && !state.Phase.follows() && s.Role == core.RoleOwn:
+		return &core.RoleChange{Role: core.RoleFenced}
+	}
+	return nil
+}
+
+// changeRoles changes the roles of some streams. It sets rolesValid when none is left.
+func (w *Worker) changeRoles(done func(error)) {
+	w.env.Sync(func(err error) {
+		if w.reload(); err != nil {
+			done(err)
+			return
+		}
+		var changes []core.Change
+		for _, s := range w.selectedStreams() {
+			if change := w.roleChange(s); change != nil && len(changes) < roleBatchMax {
+				changes = append(changes, core.Change{Stream: s.Name, IfID: s.ID, Alter: &core.Alteration{Role: change}})
+			}
+		}
+		if _, readOnly := w.env.Get(core.ReadOnlyKey); readOnly && w.state.Phase.writable() && len(changes) < roleBatchMax {
+			changes = append(changes, core.Change{Key: core.ReadOnlyKey})
+		}
+		if len(changes) == 0 {
+			w.rolesValid = true
+			done(nil)
+			return
+		}
+		w.put(changes, done)
+	})
+}
+
+// Switch begins to exchange the roles of the clusters. It must be called on the standby. The switch is complete when
+// the phase is Primary, and was canceled if the phase returns to Standby; State.SwitchError then has the reason.
+func (w *Worker) Switch(timeout core.Time, done func(error)) {
+	if reason := w.cannotSwitch(); reason != "" {
+		done(core.Fail("switch", core.Conflict, "%s", reason))
+		return
+	}
+	next := w.state
+	next.Phase, next.SwitchTimeoutMs, next.SwitchError = Switching, int64(timeout/core.Millisecond), ""
+	w.transition(next, done)
+}
+
+// cannotSwitch returns why a switch would only pause the clients without completing, or "".
+func (w *Worker) cannotSwitch() string {
+	f, now := w.follower, w.env.Now().Mono
+	switch {
+	case w.state.Phase != Standby:
+		return fmt.Sprintf("this cluster is in phase %q, not %q", w.state.Phase, Standby)
+	case w.state.Paused:
+		return "the link is paused; resume it first"
+	case !w.state.Ready:
+		return "the initial copy is not complete"
+	case f == nil || f.session == 0 || now-f.lastPoll.sent.Mono > contactLost:
+		return "the primary is unreachable; if it is lost, promote this cluster instead"
+	case f.rounds.copied.number == 0 || now-f.rounds.copied.sent.Mono > switchLagMax:
+		return fmt.Sprintf("the standby lags by more than %d s%s", switchLagMax/core.Second, w.firstProblem())
+	}
+	return ""
+}
+
+func (w *Worker) firstProblem() string {
+	var status Status
+	if w.follower != nil {
+		w.follower.backlog(&status)
+	}
+	if len(status.Behind) > 0 && status.Behind[0].Problem != "" {
+		return fmt.Sprintf(" (%s: %s)", status.Behind[0].Name, status.Behind[0].Problem)
+	}
+	if err := cmp.Or(w.peerError, w.fetchError, w.positionsError); err != nil {
+		return fmt.Sprintf(" (%v)", err)
+	}
+	return ""
+}
+
+func (w *Worker) switchTimedOut() string {
+	return fmt.Sprintf("it did not complete within %d ms%s", w.state.SwitchTimeoutMs, w.firstProblem())
+}
+
+// cancelSwitch records that this cluster will not take over, which allows the primary to accept writes again.
+func (w *Worker) cancelSwitch(reason string) {
+	next := w.state
+	next.Phase, next.SwitchError = Standby, reason
+	w.transition(next, func(error) {}) // the next poll or tick retries
+}
+
+// finishSwitch takes over if the local logs still have everything that the final round copied.
+func (w *Worker) finishSwitch(f *follower, attempt int64) {
+	current := func() bool { return !f.stopped && w.state.Phase == Switching && w.state.Sequence == attempt }
+	if w.verifying || !current() {
+		return
+	}
+	w.verifying = true
+	w.tracker.refresh(func() {
+		w.verifying = false
+		complete := current() && f.definitions.idle() && len(f.definitions.failed) == 0
+		for _, id := range sortedKeys(f.streams) {
+			s := f.streams[id]
+			if s.local == nil || !s.caughtUp() {
+				complete = false
+			} else if p := w.tracker.lookup(s.local); !p.Leads || p.Committed != s.progress.Committed {
+				complete = false
+				f.copier.relocate(s)
+			}
+		}
+		if complete {
+			next := w.takingOver(w.state.Term + 1)
+			next.Switched = attempt
+			w.transition(next, func(error) {}) // the next round retries
+		}
+	})
+}
+
+func (w *Worker) takingOver(term int64) State {
+	next := w.state
+	next.Phase, next.Term, next.Ready, next.Paused = TakingOver, term, false, false
+	next.Switched, next.Skip, next.SwitchTimeoutMs, next.SwitchError = 0, 0, 0, ""
+	next.EpochMin = max(next.EpochMin, w.checkpoint.EpochMax) + epochMargin
+	if w.state.Phase.follows() {
+		next.TookOver, next.CopiedRevision, next.OwnRevision = term, w.checkpoint.SourceRevision, 0
+	}
+	return next
+}
+
+// PromoteOptions are the options of [Worker.Promote].
+type PromoteOptions struct {
+	Force bool        // promote even if the copy is incomplete or the other cluster is known to be the primary
+	Skip  core.Offset // see core.RoleChange
+}
+
+// Promote makes this cluster the primary without the other cluster's consent. It is complete when the phase is Primary.
+func (w *Worker) Promote(o PromoteOptions, done func(error)) {
+	s := w.state
+	reachable := w.contact != 0 && w.env.Now().Mono-w.contact < contactLost && w.peerError == nil
+	refusal := ""
+	switch {
+	case s.Phase.writable():
+		done(nil)
+		return
+	case o.Force:
+	case s.Phase == Fenced || s.Phase == Joining:
+		refusal = "the other cluster has taken over, and this one lacks what was written there since; rejoin instead"
+	case s.Phase.follows() && !s.Ready:
+		refusal = "the initial copy is not complete"
+	case reachable && w.peerState.Phase != Fenced:
+		refusal = "the other cluster is reachable; a switch loses no messages"
+	}
+	if refusal != "" {
+		done(core.Fail("promote", core.Conflict, "%s (use --force to promote anyway)", refusal))
+		return
+	}
+	report := w.snapshot()
+	if f := w.follower; f != nil && f.rounds.copied.number != 0 && len(f.rounds.commits) < commitsMax {
+		report.Transactions = []Transaction{}
+		for _, m := range f.rounds.commits {
+			report.Transactions = append(report.Transactions, m.Transaction)
+		}
+	}
+	next := w.takingOver(s.promotedTerm())
+	next.Skip, report.Term = o.Skip, next.Term
+	var changes []core.Change
+	if s.Phase.follows() {
+		changes = append(changes, core.Change{Key: promotionKey, Value: marshal(report)})
+	}
+	w.transition(next, done, changes...)
+}
+
+// takeOver completes the phase TakingOver, once the catalog has given all streams their new role.
+func (w *Worker) takeOver(done func(error)) {
+	revision := w.revision
+	w.greet()
+	w.awaitRoles(w.env.Now().Mono+takeOverWait, func() {
+		w.rules.TakeOver(w.state, func(err error) {
+			if err != nil || w.revision != revision {
+				done(err)
+				return
+			}
+			next := w.state
+			next.Phase, next.OwnRevision = Primary, cmp.Or(next.OwnRevision, revision)
+			w.checkpoint = checkpoint{Term: next.Term, ContactAt: w.checkpoint.ContactAt, leftOutSaved: true}
+			if next.Switched != 0 {
+				w.checkpoint.CopiedAt = next.Since
+			}
+			w.transition(next, done, core.Change{Key: checkpointKey, Value: marshal(w.checkpoint)})
+		})
+	})
+}
+
+// awaitRoles calls done when every stream has committed its role, or at the deadline.
+func (w *Worker) awaitRoles(deadline core.Time, done func()) {
+	w.tracker.refresh(func() {
+		for _, s := range w.selectedStreams() {
+			if p := w.tracker.lookup(s); (!p.Leads || p.RoleRevision != s.RoleRevision) && w.env.Now().Mono < deadline {
+				w.env.After(switchingInterval, func() { w.awaitRoles(deadline, done) })
+				return
+			}
+		}
+		done()
+	})
+}
+
+// SetPaused stops or resumes copying. It must be called on the standby.
+func (w *Worker) SetPaused(paused bool, done func(error)) {
+	if w.state.Phase != Standby {
+		done(core.Fail("pause or resume", core.Conflict, "this cluster is in phase %q, not %q", w.state.Phase, Standby))
+		return
+	}
+	next := w.state
+	next.Paused = paused
+	w.transition(next, done)
+}
+
+// becomeReady records that the initial copy is complete.
+func (w *Worker) becomeReady() {
+	next := w.state
+	next.Ready = true
+	w.saveCheckpoint(func(err error) {
+		if err == nil && w.state.Sequence == next.Sequence {
+			w.transition(next, func(err error) {
+				if err == nil {
+					w.releaseSeeds()
+				}
+			})
+		}
+	})
+}
