@@ -117,6 +117,9 @@ func (s *Server) accept() {
 }
 
 func (s *Server) take(nc net.Conn) {
+	if s.refuseSuspended(nc) {
+		return
+	}
 	if s.o.Wrap != nil {
 		nc = s.o.Wrap(nc)
 	}

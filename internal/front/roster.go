@@ -3,6 +3,7 @@ package front
 import (
 	"maps"
 	"sync"
+	"sync/atomic"
 
 	"trine/internal/core"
 )
@@ -55,6 +56,9 @@ type Roster struct {
 	mu     sync.Mutex
 	conns  map[uint64]*socket
 	counts map[string]Connections // by protocol
+
+	suspension atomic.Pointer[string] // see Suspend
+	refusalLog atomic.Int64           // when a refusal was last logged, in Unix seconds
 }
 
 // Connections are how many one protocol's clients have.

@@ -109,6 +109,9 @@ func (c *socket) run() {
 	c.tick()
 	c.Unlock()
 	c.s.o.Roster.enter(c)
+	if reason := c.s.o.Roster.Suspended(); reason != "" { // since it was accepted
+		c.evict(reason)
+	}
 
 	if d, is := c.conn.(Direct); is {
 		c.serveDirect(d)
