@@ -15,6 +15,7 @@ import (
 	"trine/internal/front/bulk"
 	"trine/internal/front/counters"
 	"trine/internal/front/interop"
+	"trine/internal/front/links"
 	"trine/internal/front/monitor"
 	"trine/internal/front/outbound"
 	"trine/internal/front/prom"
@@ -37,6 +38,7 @@ type Host struct {
 	Traffic    *counters.Meter
 	Budget     *front.Budget
 	Outbound   *outbound.Policy // for connections to other brokers
+	Links      *links.Manager   // runs the links to other clusters
 	RequestMax int              // bytes that one request may have
 	MemoryMax  int64            // bytes that the process may use; 0: unknown
 	ClientTLS  *tls.Config      // for listeners with TLS; nil: no certificate is configured

@@ -14,6 +14,7 @@ import (
 	"trine/internal/front/auth"
 	"trine/internal/front/auth/oauth"
 	"trine/internal/front/counters"
+	"trine/internal/front/links"
 	"trine/internal/front/monitor"
 	"trine/internal/protocol"
 )
@@ -64,6 +65,8 @@ func (s *server) serveProtocols(l *live, memory *limits, forClients *tls.Config)
 		ClientTLS: forClients, Secured: c.secured(), ClusterID: func() string { return clusterID(seam) },
 		Led: monitor.NewLed(seam.Log()), HTTP: s.admin, Clock: front.SystemClock(), Log: s.log, Fail: s.fail,
 		Listen: func(flag, at string) (net.Listener, error) { return listen(flag, at, s.log) }}
+	h.Links = links.NewManager(links.Options{Core: seam, Call: seam.Call, Policy: policy, Budget: s.budget,
+		Events: s.admin.Events(), Log: s.log})
 	s.host = h
 	h.Closing(stopOAuth)
 	traffic := counters.New()
@@ -127,6 +130,13 @@ func awaitMember(ctx context.Context, c front.Core, ended <-chan struct{}) {
 		case <-time.After(2 * time.Millisecond):
 		}
 	}
+}
+
+// runLinks starts the links to other clusters. Their drivers must have been registered.
+func (s *server) runLinks() {
+	s.admin.Handle("POST "+links.NodePath, s.host.Links)
+	s.host.Links.Start()
+	s.host.Serving(s.host.Links)
 }
 
 // serveBackups answers those who back up and restore.

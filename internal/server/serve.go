@@ -208,6 +208,7 @@ func (s *server) start(ctx context.Context, l *live) error {
 	s.admin.SaveHistory(filepath.Join(c.Data, "history"))
 	s.admin.Begin(seam{s.node}, s.host.Gate, s.node.Call)
 	s.serveBackups()
+	s.runLinks()
 	s.http = append(s.http, serveNodes(s.node.Queries(), s.admin.ForNodes(), s.log))
 	c.logServing(s.log)
 	return nil

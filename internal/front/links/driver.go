@@ -27,6 +27,9 @@ type Link struct {
 	Kind    Kind            `json:"kind"`
 	Created core.Stamp      `json:"created"`
 	Config  json.RawMessage `json:"config"` // the driver's own; it can contain credentials, and is never shown
+
+	Selection Selection     `json:"selection"`
+	Revision  core.Revision `json:"-"` // of the document
 }
 
 // Spec is the request to create a link, or to replace its addresses and credentials. A driver refuses the fields that
@@ -79,12 +82,37 @@ type Runner interface {
 	Stop()
 }
 
+// Optional interfaces.
+type (
+	// Describer is a Driver that can describe a link from this node's copy of the cluster metadata, without blocking.
+	// The result is shown when the node that runs the link does not respond.
+	Describer interface {
+		Describe(link Link) Status
+	}
+	// NodeServer is a Driver that serves Manager.CallNode.
+	NodeServer interface {
+		ServeNode(ctx context.Context, request []byte) ([]byte, error)
+	}
+	// Server is a Runner that serves Manager.Send.
+	Server interface {
+		Serve(ctx context.Context, request []byte) ([]byte, error)
+	}
+)
+
+// The phases that have the same meaning for every kind of link.
+const (
+	PhaseUnknown  = "unknown"
+	PhaseComplete = "complete" // a migration has nothing left to do, and the link can be deleted
+)
+
 // Status describes a link. It contains no credentials.
 type Status struct {
 	// The Manager sets these.
 	Name string      `json:"name"`
 	Kind Kind        `json:"kind"`
 	Node core.NodeID `json:"node"` // that runs the link; 0 if none does
+	// Stale reports that the node that runs the link did not respond, so that only stored facts are known.
+	Stale bool `json:"stale,omitempty"`
 
 	Phase     string   `json:"phase"` // defined by the driver
 	Term      int64    `json:"term,omitempty"`
@@ -102,6 +130,7 @@ type Status struct {
 	Backlog   int64      `json:"backlog"`    // messages that are not copied; -1 if unknown
 
 	Total    int      `json:"total"`              // objects that the link covers
+	Problems int      `json:"problems"`           // objects that have a problem; at least those in Objects
 	Objects  []Object `json:"objects,omitempty"`  // the most notable first; the Manager limits them
 	Warnings []string `json:"warnings,omitempty"` // such as settings that could not be copied
 }

@@ -4,11 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/binary"
 	"encoding/json"
-	"fmt"
-	"math"
 	"slices"
 	"strings"
 	"time"
@@ -17,13 +13,6 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/outbound"
 )
-
-// A node runs a transfer while it owns the transfer's claim, a document in the cluster metadata. The cluster deletes
-// the claims of a node that it declares failed.
-
-// claimDelay is how long a node leaves an unclaimed transfer to each node that ranks higher. Nodes of an earlier
-// release never claim.
-const claimDelay = 500 * time.Millisecond
 
 var claimValue = []byte("{}")
 
@@ -37,38 +26,12 @@ func (s *Supervisor) claimedBy(id string) core.NodeID {
 	return claim.Owner.Node
 }
 
-func eligible(n core.NodeInfo) bool {
-	return n.Alive && !n.Doubted && !n.Leaving && !n.Draining && !n.Witness
-}
-
-// mayKeep reports whether this node may run transfers. A node that has lost contact with the majority may not,
-// because the others are about to take its transfers over.
-func mayKeep(nodes []core.NodeInfo) bool { return eligible(*front.SelfIn(nodes)) }
-
-// rank returns how many nodes should claim a transfer before this one. Hashing spreads transfers over the nodes.
-func rank(id string, preferred core.NodeID, nodes []core.NodeInfo) (ahead int) {
-	weight := func(n core.NodeID) uint64 {
-		if n == preferred {
-			return math.MaxUint64
-		}
-		sum := sha256.Sum256(fmt.Appendf(nil, "%d/%s", n, id))
-		return binary.BigEndian.Uint64(sum[:])
-	}
-	own := weight(front.SelfIn(nodes).Node)
-	for _, n := range nodes {
-		if eligible(n) && weight(n.Node) > own {
-			ahead++
-		}
-	}
-	return ahead
-}
-
 // acquire claims a transfer that has no node, and starts a transfer that this node has claimed.
 func (s *Supervisor) acquire(ctx context.Context, id string, spec *Spec, nodes []core.NodeInfo) {
 	claim, claimed := s.cluster.Get(claimPrefix + id)
-	if claimed || !mayKeep(nodes) {
+	if claimed || !outbound.MayRun(nodes) {
 		delete(s.unclaimed, id)
-		if claim.Owner == s.owner() && mayKeep(nodes) {
+		if claim.Owner == s.owner() && outbound.MayRun(nodes) {
 			s.workers[id] = s.startWorker(ctx, spec, claim.Revision)
 		}
 		return
@@ -76,7 +39,7 @@ func (s *Supervisor) acquire(ctx context.Context, id string, spec *Spec, nodes [
 	if s.unclaimed[id].IsZero() {
 		s.unclaimed[id] = time.Now()
 	}
-	if time.Since(s.unclaimed[id]) >= time.Duration(rank(id, spec.Node, nodes))*claimDelay {
+	if time.Since(s.unclaimed[id]) >= outbound.ClaimDelay(id, spec.Node, nodes) {
 		s.put(core.Change{Key: claimPrefix + id, Value: claimValue, Owner: s.owner(), Expect: core.NoRevision})
 	}
 }
@@ -90,7 +53,7 @@ func (s *Supervisor) releaseUnused(documents map[string]core.Document, nodes []c
 			continue
 		}
 		// Without a worker, a stopped transfer needs only its report, and any other only its claim.
-		if spec := s.specs[id]; spec == nil || (spec.Stopped != "") == (key == claimPrefix+id) || !mayKeep(nodes) {
+		if spec := s.specs[id]; spec == nil || (spec.Stopped != "") == (key == claimPrefix+id) || !outbound.MayRun(nodes) {
 			s.put(core.Change{Key: key, Expect: d.Revision})
 		}
 	}

@@ -192,7 +192,7 @@ func (s *Supervisor) reconcile(ctx context.Context) bool {
 	for id, spec := range s.specs {
 		if s.workers[id] == nil && spec.Stopped == "" {
 			s.acquire(ctx, id, spec, nodes)
-		} else if s.workers[id] == nil && mayKeep(nodes) {
+		} else if s.workers[id] == nil && outbound.MayRun(nodes) {
 			s.publishStopped(id, spec)
 		}
 	}
@@ -229,7 +229,7 @@ func (s *Supervisor) superviseWorker(id string, w *worker, nodes []core.NodeInfo
 	switch {
 	case spec == nil:
 		w.cancel(errRemoved)
-	case spec.Stopped != "" || spec.Version != w.spec.Version || claim.Revision != w.claim || !mayKeep(nodes):
+	case spec.Stopped != "" || spec.Version != w.spec.Version || claim.Revision != w.claim || !outbound.MayRun(nodes):
 		w.cancel(nil)
 	default:
 		s.publishFailure(id, w)

@@ -1,0 +1,46 @@
+package outbound
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"math"
+	"time"
+
+	"trine/internal/core"
+	"trine/internal/front"
+)
+
+// A node runs a shovel, a federation link or a link to another cluster while it owns the claim, a document in the
+// cluster metadata. The cluster deletes the claims of a node that it declares failed.
+
+// claimStep is how long a node leaves an unclaimed job to each node that ranks higher. Nodes of an earlier release
+// never claim.
+const claimStep = 500 * time.Millisecond
+
+func eligible(n core.NodeInfo) bool {
+	return n.Alive && !n.Doubted && !n.Leaving && !n.Draining && !n.Witness
+}
+
+// MayRun reports whether this node may hold claims. A node that has lost contact with the majority may not, because
+// the others are about to take its jobs over.
+func MayRun(nodes []core.NodeInfo) bool { return eligible(*front.SelfIn(nodes)) }
+
+// ClaimDelay returns how long this node must wait before it claims a job that has no node. preferred may be 0.
+// Hashing spreads the other jobs over the nodes.
+func ClaimDelay(id string, preferred core.NodeID, nodes []core.NodeInfo) (delay time.Duration) {
+	weight := func(n core.NodeID) uint64 {
+		if n == preferred {
+			return math.MaxUint64
+		}
+		sum := sha256.Sum256(fmt.Appendf(nil, "%d/%s", n, id))
+		return binary.BigEndian.Uint64(sum[:])
+	}
+	own := weight(front.SelfIn(nodes).Node)
+	for _, n := range nodes {
+		if eligible(n) && weight(n.Node) > own {
+			delay += claimStep
+		}
+	}
+	return delay
+}
