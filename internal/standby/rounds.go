@@ -247,6 +247,7 @@ func (r *rounds) applyState() {
 				r.covered.positions = positions
 			}
 			c.failed = c.failed || err != nil
+			f.definitions.retryUnresolved() // the import may have created what they refer to
 			applied()
 		})
 	}

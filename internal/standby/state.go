@@ -9,9 +9,10 @@ import (
 
 // The names that this package uses in the catalog.
 const (
-	Prefix     = "cluster/standby/"
-	StateKey   = Prefix + "state" // a State
-	LostPrefix = "lost/"          // of the streams that were set aside; see Loss
+	Prefix      = "cluster/standby/"
+	StateKey    = Prefix + "state"    // a State
+	InactiveKey = Prefix + "inactive" // exists while a whole cluster is in any phase but Primary
+	LostPrefix  = "lost/"             // of the streams that were set aside; see Loss
 )
 
 // Phase is a cluster's part in the link.
@@ -92,14 +93,18 @@ func Init(phase Phase, rules Rules, now core.Stamp) []core.Change {
 	return append(cs, readOnlyChanges(Primary, phase, rules)...)
 }
 
-// readOnlyChanges returns the change that makes the catalog read-only when a whole cluster stops being writable.
+// readOnlyChanges returns the changes that make a whole cluster's catalog read-only when it stops being writable, and
+// that maintain InactiveKey. Front ends use that key to wait for the end of a takeover.
 func readOnlyChanges(from, to Phase, rules Rules) []core.Change {
-	whole, local := rules.Whole()
-	if !whole || !from.writable() || to.writable() {
-		return nil
+	switch whole, local := rules.Whole(); {
+	case whole && from != Primary && to == Primary:
+		return []core.Change{{Key: InactiveKey, Copied: true}}
+	case whole && from.writable() && !to.writable():
+		exempt := strings.Join(append([]string{"cluster/"}, local...), "\n")
+		return []core.Change{{Key: core.ReadOnlyKey, Value: []byte(exempt), Copied: true},
+			{Key: InactiveKey, Value: []byte("{}"), Copied: true}}
 	}
-	exempt := strings.Join(append([]string{"cluster/"}, local...), "\n")
-	return []core.Change{{Key: core.ReadOnlyKey, Value: []byte(exempt), Copied: true}}
+	return nil
 }
 
 // Superseded reports whether a primary in state s must stop serving clients because of the other cluster's state.

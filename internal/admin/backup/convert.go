@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"crypto/rand"
 	"encoding/hex"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strconv"
@@ -14,6 +13,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
+	"trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
 )
 
@@ -21,46 +21,6 @@ import (
 // revisions. Here they are changed; fields that are not looked at stay as they are.
 
 const unpackedMost = record.UnpackedMax
-
-// fields are those of a document.
-type fields map[string]json.RawMessage
-
-func (f fields) set(name string, v any) {
-	b, err := json.Marshal(v)
-	core.Assert(err == nil, "failed to encode value as JSON: %v", err)
-	f[name] = b
-}
-
-func (f fields) text(name string) (s string) {
-	_ = json.Unmarshal(f[name], &s)
-	return s
-}
-
-func (f fields) number(name string) (n int64) {
-	_ = json.Unmarshal(f[name], &n)
-	return n
-}
-
-// edit gives a document as change leaves it; as it was where it has no fields.
-func edit(value []byte, change func(f fields)) []byte {
-	var f fields
-	if json.Unmarshal(value, &f) != nil || f == nil {
-		return value
-	}
-	change(f)
-	b, err := json.Marshal(f)
-	core.Assert(err == nil, "failed to re-encode JSON document: %v", err)
-	return b
-}
-
-// labels has a queue's label name a node that there is.
-func (r *restoring) labels(b []byte) []byte {
-	return edit(b, func(f fields) {
-		if n := core.NodeID(f.number("node")); n != 0 && r.place(n) != n {
-			f.set("node", r.place(n))
-		}
-	})
-}
 
 // convert changes a batch of Kafka's consumers' offsets: who the members of groups are is not known
 // here, and epochs of leaders count anew.
@@ -115,13 +75,13 @@ func (d *documents) convert() (cs []core.Change) {
 			}
 			id := make([]byte, 16)
 			_, _ = rand.Read(id)
-			ch.Value = edit(doc.Value, func(f fields) { // its epochs begin anew
-				d.topics[f.text("id")] = kafkaTopic{cmp.Or(d.wish.As, name), hex.EncodeToString(id)}
-				f.set("id", hex.EncodeToString(id))
+			ch.Value = interop.Edit(doc.Value, func(f interop.Fields) { // its epochs begin anew
+				d.topics[f.Text("id")] = kafkaTopic{cmp.Or(d.wish.As, name), hex.EncodeToString(id)}
+				f.Set("id", hex.EncodeToString(id))
 			})
 			ch = d.named(ch)
 		case "rocket/topic":
-			ch.Value = edit(doc.Value, d.numbers.give)
+			ch.Value = interop.Edit(doc.Value, d.numbers.give)
 			ch = d.named(ch)
 		case "kafka/producers": // below this all were given out
 			n, _ := strconv.ParseUint(string(doc.Value), 10, 64)
@@ -141,7 +101,7 @@ func (d *documents) convert() (cs []core.Change) {
 			ch.Expect, d.exchanges[doc.Key] = core.NoRevision, true
 		default:
 			if view, is := viewOf(doc.Key); is {
-				ch.Value = edit(doc.Value, func(f fields) { d.shared(view, f); d.numbers.giveLogs(f) })
+				ch.Value = interop.Edit(doc.Value, func(f interop.Fields) { d.shared(view, f); d.numbers.giveLogs(f) })
 			} else if _, is := described(doc.Key); is {
 				ch = d.named(ch)
 			}
@@ -172,21 +132,16 @@ func (d *documents) named(ch core.Change) core.Change {
 	return ch
 }
 
-// shared has a view name the streams that were made.
-func (d *documents) shared(view thing, f fields) {
-	var logs []fields
-	if json.Unmarshal(f["logs"], &logs) != nil || len(logs) == 0 {
-		return
-	}
-	if first := core.StreamID(logs[0].number("id")); view.protocol == kafka {
-		was, is := sharing.TopicID(view.name, first), sharing.TopicID(view.name, d.ids[first])
+// shared makes a view refer to the restored streams.
+func (d *documents) shared(view thing, f interop.Fields) {
+	before, after := sharing.Relink(f, d.restoredID)
+	if view.protocol == kafka && before != 0 {
+		was, is := sharing.TopicID(view.name, before), sharing.TopicID(view.name, after)
 		d.topics[hex.EncodeToString(was[:])] = kafkaTopic{view.name, hex.EncodeToString(is[:])}
 	}
-	for _, l := range logs {
-		l.set("id", d.ids[core.StreamID(l.number("id"))])
-	}
-	f.set("logs", logs)
 }
+
+func (d *documents) restoredID(old core.StreamID) core.StreamID { return d.ids[old] }
 
 // bindings returns the changes for the bindings. Call it after convert.
 func (d *documents) bindings() (cs []core.Change) {
@@ -194,10 +149,8 @@ func (d *documents) bindings() (cs []core.Change) {
 		if d.wish.As != "" {
 			continue // the queue that it is of has its messages already
 		}
-		host, _, _ := strings.Cut(strings.TrimPrefix(ch.Key, "amqp/b/"), "/")
 		missing := ""
-		revision := func(exchange string) core.Revision {
-			key := "amqp/x/" + host + "/" + exchange
+		revision := func(key, exchange string, _ core.Revision) core.Revision {
 			if d.exchanges[key] {
 				d.exact = true
 				return d.revision
@@ -210,16 +163,9 @@ func (d *documents) bindings() (cs []core.Change) {
 			}
 			return 0
 		}
-		ch.Value = edit(ch.Value, func(f fields) {
-			f.set("source_revision", revision(f.text("source")))
-			if f.number("stream") != 0 {
-				f.set("stream", d.ids[core.StreamID(f.number("stream"))])
-			} else {
-				f.set("dest_revision", revision(f.text("destination")))
-			}
-		})
+		t, _ := described(ch.Key)
+		ch.Value = interop.Find(amqp).Backup.Rebind(ch.Key, ch.Value, revision, d.restoredID)
 		if missing != "" {
-			t, _ := described(ch.Key)
 			d.notes = append(d.notes, fmt.Sprintf("the binding of %s to exchange %s was not restored because the exchange does not exist", t, missing))
 			continue
 		}

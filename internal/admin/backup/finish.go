@@ -96,7 +96,7 @@ func (r *restoring) adopt() (cs []core.Change) {
 		if st.merged {
 			continue
 		}
-		a := core.Alteration{Keep: &st.Keep, Queue: st.Queue, Labels: r.labels(st.Labels)}
+		a := core.Alteration{Keep: &st.Keep, Queue: st.Queue, Labels: r.here.Labels(st.Labels)}
 		if !st.Policy.Raft() && st.Policy.MinInSync > 1 || st.Policy.MinZones > 0 {
 			a.Policy = &st.Policy
 		}

@@ -64,8 +64,9 @@ func (t thing) String() string {
 	return kind + " " + t.name
 }
 
-// The protocols whose consumer positions and transactions a restore has to convert.
+// The protocols whose bindings, consumer positions and transactions a restore has to convert.
 const (
+	amqp     interop.Protocol = "amqp"
 	kafka    interop.Protocol = "kafka"
 	rocketMQ interop.Protocol = "rocketmq"
 )
@@ -180,7 +181,8 @@ func local(name string) bool {
 
 // takesStream says whether a stream is wanted. Of topics those with positions are too: see takesPosition.
 func (c *Choice) takesStream(name string) bool {
-	return !strings.HasPrefix(name, staging) && !strings.HasPrefix(name, drills) && !local(name) &&
+	// A topic's streams can have the same prefix as local documents.
+	return !strings.HasPrefix(name, staging) && !strings.HasPrefix(name, drills) && !(local(name) && owner(name).internal()) &&
 		(c.takes(owner(name)) || len(c.Topics) > 0 && positions(name))
 }
 
@@ -200,8 +202,7 @@ func (c *Choice) takesDocument(key string) bool {
 	if c.All() {
 		return true
 	}
-	t, is := described(key)
-	return is && c.takes(t)
+	return c.SelectsDocument(key)
 }
 
 // described gives the thing that a document describes: a topic, or a binding of a queue.

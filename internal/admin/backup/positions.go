@@ -262,7 +262,7 @@ func (d *documents) pendingRocketOffsets() []core.Change {
 	i := slices.IndexFunc(d.order, func(st *staged) bool { return st.Name == rocketOffsets })
 	if i >= 0 && d.s.c.Streams().Lookup(rocketOffsets) == nil {
 		def := d.order[i].Definition
-		def.At = d.places(def.At)
+		def.At = d.here.Nodes(def.At)
 		cs = append(cs, core.Change{Define: &def})
 	}
 	return cs

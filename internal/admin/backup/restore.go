@@ -12,6 +12,7 @@ import (
 	"trine/internal/admin/backup/archive"
 	"trine/internal/core"
 	"trine/internal/core/record"
+	"trine/internal/front/interop"
 	"trine/internal/front/interop/convert"
 )
 
@@ -44,10 +45,10 @@ type staged struct {
 type restoring struct {
 	s        *Server
 	wish     Wish
-	here     []core.NodeID // who may have copies
-	bare     bool          // no client has made anything yet
-	run      string        // what the names of staged streams begin with
-	producer int64         // who writes them, within each range of ids: see plain.Gathered
+	here     interop.Placement // who may have copies
+	bare     bool              // no client has made anything yet
+	run      string            // what the names of staged streams begin with
+	producer int64             // who writes them, within each range of ids: see plain.Gathered
 	streams  map[uint32]*staged
 	order    []*staged
 	fresh    []*staged // to be defined
@@ -220,7 +221,7 @@ func (r *restoring) define(ctx context.Context) error {
 			d := st.Definition
 			d.Name = r.run + st.to
 			d.Owner = r.s.self()
-			d.At = r.places(d.At)
+			d.At = r.here.Nodes(d.At)
 			d.Keep = core.Keep{SegmentBytes: d.Keep.SegmentBytes}
 			if d.Policy.MinZones > 0 && r.s.c.Cluster().Version() < core.ZonesVersion {
 				return core.NeedsVersion("restore the minimum zones of "+owner(st.to).String(), core.ZonesVersion)
@@ -267,23 +268,6 @@ func (s *Server) put(ctx context.Context, cs ...core.Change) (core.Revision, err
 
 // changeMax is how long a change of the catalog may take, of which one may have very many parts.
 const changeMax = time.Minute
-
-// places puts copies where nodes of this cluster are. Those of nodes that it does not have are spread.
-func (r *restoring) places(at []core.NodeID) (here []core.NodeID) {
-	for _, n := range at {
-		if n = r.place(n); !slices.Contains(here, n) {
-			here = append(here, n)
-		}
-	}
-	return here
-}
-
-func (r *restoring) place(n core.NodeID) core.NodeID {
-	if slices.Contains(r.here, n) || n < 1 {
-		return n
-	}
-	return r.here[int(n-1)%len(r.here)]
-}
 
 // clean removes what is left of what was staged. What it cannot reach goes when this node's run ends.
 func (r *restoring) clean() {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/front/interop"
 )
 
 // RocketMQ's queues have numbers, by which messages are known, and belong to broker groups, which have
@@ -46,8 +47,8 @@ func (n *numbers) take() uint32 {
 }
 
 // give numbers a topic's queues.
-func (n *numbers) give(topic fields) {
-	var parts []fields
+func (n *numbers) give(topic interop.Fields) {
+	var parts []interop.Fields
 	if n.keep || json.Unmarshal(topic["parts"], &parts) != nil {
 		return
 	}
@@ -57,24 +58,24 @@ func (n *numbers) give(topic fields) {
 		for i := range of {
 			of[i] = n.take()
 		}
-		p.set("numbers", of)
+		p.Set("numbers", of)
 	}
-	topic.set("parts", parts)
+	topic.Set("parts", parts)
 }
 
 // giveLogs numbers what others share with RocketMQ.
-func (n *numbers) giveLogs(view fields) {
-	var logs []fields
+func (n *numbers) giveLogs(view interop.Fields) {
+	var logs []interop.Fields
 	if n.keep || json.Unmarshal(view["logs"], &logs) != nil {
 		return
 	}
 	for _, l := range logs {
-		if old := l.number("number"); old != 0 {
-			l.set("number", n.take())
+		if old := l.Number("number"); old != 0 {
+			l.Set("number", n.take())
 			n.shared[strconv.FormatInt(old, 10)] = string(l["number"])
 		}
 	}
-	view.set("logs", logs)
+	view.Set("logs", logs)
 }
 
 // change notes which numbers were given out.
@@ -127,49 +128,14 @@ func (d *documents) groups() (cs []core.Change) {
 		if !known {
 			old = []byte("{}")
 		}
-		next := edit(old, func(f fields) { d.group(f, name, policies[name]) })
+		next := interop.Edit(old, func(f interop.Fields) {
+			if home := interop.Find(rocketMQ).Backup.PlaceBroker(f, name, policies[name], d.here); home != 0 {
+				d.back[name] = home
+			}
+		})
 		if known || string(next) != "{}" {
 			cs = append(cs, core.Change{Key: groupPrefix + name, Value: next})
 		}
 	}
 	return cs
-}
-
-// group has a broker group live on nodes that there are. One of a node that this cluster does not have is
-// marked away, so that it finds its node again when it is restored elsewhere.
-func (d *documents) group(f fields, name string, p core.Policy) {
-	var nodes []core.NodeID
-	_ = json.Unmarshal(f["nodes"], &nodes)
-	n, _ := strconv.ParseInt(strings.TrimPrefix(name, "broker-"), 10, 32)
-	home := core.NodeID(n)
-	if string(f["away"]) == "true" && slices.Contains(d.here, home) {
-		delete(f, "nodes")
-		delete(f, "away")
-		nodes, d.back[name] = nil, home
-	}
-	switch {
-	case len(nodes) > 0:
-		f.set("nodes", d.places(nodes))
-	case home > 0 && !slices.Contains(d.here, home):
-		f.set("nodes", d.places([]core.NodeID{home}))
-		f.set("away", true)
-	default:
-		return
-	}
-	if f["mode"] != nil || p.Copies == 0 {
-		return
-	}
-	mode := map[string]string{"single": "single", "primary": "async", "majority": "dledger"}[p.Mode()]
-	if mode == "" {
-		mode = "sync"
-		if p.MinInSync > 1 {
-			mode = "strict"
-		}
-		f.set("promote", p.Election != core.ElectNone)
-	}
-	f.set("mode", mode)
-	f.set("flush", p.Flush == core.FlushEach)
-	if p.Copies > 1 {
-		f.set("copies", p.Copies)
-	}
 }

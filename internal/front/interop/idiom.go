@@ -48,8 +48,9 @@ type Idiom struct {
 
 	// Place returns what the names of an object's streams begin with, "" where others' do, too. nil: Logs and the
 	// topic's name.
-	Place  func(o Object) string
-	Backup Backup
+	Place   func(o Object) string
+	Backup  Backup
+	Standby Standby
 
 	// A record stays as its writer sent it. What only this protocol says of a message is the value of one
 	// header with this name; "": its messages are records that everybody can read.
@@ -94,4 +95,12 @@ type Backup struct {
 	Internal func(o Object) bool
 	// Describes returns the object that a document is about; nil: those below Topics are about topics.
 	Describes func(key string) (o Object, ok bool)
+
+	// Rebind makes the document of a binding refer to this cluster's exchanges and streams. exchange receives the
+	// key and name of an exchange, and its revision in the other cluster.
+	Rebind func(key string, value []byte, exchange func(key, name string, old core.Revision) core.Revision,
+		stream func(old core.StreamID) core.StreamID) []byte
+	// PlaceBroker adapts the document of a broker to this cluster's nodes, and returns the broker's own node if the
+	// other cluster lacked it.
+	PlaceBroker func(f Fields, name string, policy core.Policy, here Placement) core.NodeID
 }

@@ -298,7 +298,7 @@ func (s *Survey) changeThere(ctx context.Context, n core.NodeInfo, op, path stri
 	if json.Unmarshal(b, &said) != nil || said.Error == "" {
 		return &core.Error{Op: op, Kind: core.Unavailable, Err: err}
 	}
-	for k := core.OK; k <= core.Unavailable; k++ {
+	for k := core.OK; k <= core.NotWritable; k++ {
 		if k.String() == said.Kind {
 			return &core.Error{Op: fmt.Sprintf("on node %d", n.Node), Kind: k, Detail: said.Error}
 		}

@@ -47,13 +47,7 @@ func (s *Survey) RestoreOffsets(ctx context.Context, p sharing.Protocol, group s
 	}
 	defer s.groups.Forget()
 	for len(at) > 0 {
-		n, size := 0, 0
-		for n < len(at) && n < placesOnce && size < restoreBytes {
-			b, err := json.Marshal(&at[n])
-			core.Assert(err == nil, "failed to encode offsets: %v", err)
-			size += len(url.QueryEscape(string(b)))
-			n++
-		}
+		n := fitting(at)
 		err := s.change(ctx, k, group, change{at: at[:n], restore: true})
 		if core.KindOf(err) != core.Unavailable {
 			if err != nil {
@@ -69,4 +63,14 @@ func (s *Survey) RestoreOffsets(ctx context.Context, p sharing.Protocol, group s
 		}
 	}
 	return nil
+}
+
+// fitting returns how many of the offsets one node can send to another at once.
+func fitting(at []Progress) (n int) {
+	for size := 0; n < len(at) && n < placesOnce && size < restoreBytes; n++ {
+		b, err := json.Marshal(&at[n])
+		core.Assert(err == nil, "failed to encode offsets: %v", err)
+		size += len(url.QueryEscape(string(b)))
+	}
+	return n
 }

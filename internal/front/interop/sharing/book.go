@@ -134,6 +134,9 @@ func (b *Book) mend(key string) {
 	if b.changed == nil || busy || v == nil {
 		return
 	}
+	if _, standby := b.core.Cluster().Get(core.ReadOnlyKey); standby { // the link copies the document
+		return
+	}
 	cs := v.put(b.core)
 	if len(cs) == 0 {
 		return
@@ -156,7 +159,7 @@ func (b *Book) mended(key string, err error) {
 		delete(b.mending, key)
 		b.mu.Unlock()
 		switch core.KindOf(err) {
-		case core.OK:
+		case core.OK, core.NotWritable:
 		case core.Conflict, core.Unavailable, core.NoLeader, core.Unknown:
 			again = true
 		default:

@@ -27,6 +27,9 @@ type View struct {
 	One     bool     `json:"one,omitempty"` // it had one log when it was shared
 	Logs    []Log    `json:"logs"`
 
+	// First is set in a copied view. It is the ID of the first log in the cluster where the view was created.
+	First core.StreamID `json:"first,omitempty"`
+
 	With     Protocol      `json:"-"` // who shows it
 	Name     string        `json:"-"` // under which name
 	Revision core.Revision `json:"-"` // of its document

@@ -26,7 +26,8 @@ var AMQP = interop.Idiom{
 	Topics:   "amqp/x/%2F/",
 	Object:   object,
 	Place:    place,
-	Backup:   interop.Backup{Local: []string{"amqp/n/"}, Describes: bound},
+	Backup:   interop.Backup{Local: []string{"amqp/n/"}, Describes: bound, Rebind: rebind},
+	Standby:  standby,
 	Header:   LetterHeader,
 	Plain:    plain,
 

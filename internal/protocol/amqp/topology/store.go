@@ -2,6 +2,7 @@ package topology
 
 import (
 	"cmp"
+	"math"
 
 	"trine/internal/core"
 	"trine/internal/protocol/amqp/route"
@@ -70,8 +71,10 @@ func (x *Exchange) compile(here core.NodeID) bool {
 	return x.Kind != 0
 }
 
+// byAge orders bindings by creation. Those that a link has copied come first, in the order that they had originally.
 func byAge(a, b *Binding) int {
-	return cmp.Or(cmp.Compare(a.revision, b.revision), cmp.Compare(a.document, b.document))
+	return cmp.Or(cmp.Compare(cmp.Or(a.Order, math.MaxInt64), cmp.Or(b.Order, math.MaxInt64)),
+		cmp.Compare(a.revision, b.revision), cmp.Compare(a.document, b.document))
 }
 
 func target(b *Binding) string {

@@ -127,6 +127,7 @@ type BindingDoc struct {
 	SourceRevision core.Revision `json:"source_revision,omitempty"`
 	Stream         core.StreamID `json:"stream,omitempty"`
 	DestRevision   core.Revision `json:"dest_revision,omitempty"`
+	Order          int64         `json:"order,omitempty"` // of a binding that a link has copied; see byAge
 }
 
 // NewView gives a view of nothing but the virtual host / and what every one has.

@@ -27,6 +27,7 @@ var Kafka = interop.Idiom{
 			"kafka/topic/__share_group_state", "kafka/started/"},
 		Settled: []string{"kafka/__consumer_offsets/", "kafka/__share_group_state/"},
 	},
+	Standby: standby,
 
 	Transactions: true,
 	ResetsIdle:   true,

@@ -8,7 +8,7 @@ import (
 
 // SharedID gives the id of a topic that another protocol shares: the same on every node, another
 // for another log.
-func SharedID(v *sharing.View) [16]byte { return sharing.TopicID(v.Name, v.Logs[0].ID) }
+func SharedID(v *sharing.View) [16]byte { return v.TopicID() }
 
 // Shared gives what would be written in Kafka for a topic to be kept as its owner keeps it.
 func Shared(v *sharing.View) map[string]string {

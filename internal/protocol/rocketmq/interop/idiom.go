@@ -34,14 +34,16 @@ var RocketMQ = interop.Idiom{
 	Object:   object,
 	Mixed:    mixed,
 	Backup: interop.Backup{
-		Local:      []string{"rocket/pop", "rocket/lock/", "rocket/member/"}, // who takes what at present
-		Settled:    []string{"rocket/offsets", "rocket/RMQ_SYS_TRANS_OP_HALF_TOPIC/", LiteState},
-		Companions: LiteState,
-		Internal:   notChosen,
+		Local:       []string{"rocket/pop", "rocket/lock/", "rocket/member/"}, // who takes what at present
+		Settled:     []string{"rocket/offsets", "rocket/RMQ_SYS_TRANS_OP_HALF_TOPIC/", LiteState},
+		Companions:  LiteState,
+		Internal:    notChosen,
+		PlaceBroker: PlaceBroker,
 	},
-	Header: SentHeader,
-	Plain:  plain,
-	Write:  write,
+	Standby: standby,
+	Header:  SentHeader,
+	Plain:   plain,
+	Write:   write,
 	Modes: []interop.Mode{
 		{Mode: "primary", Title: "Master with slaves", Help: "The master acknowledges each message; slaves replicate asynchronously."},
 		{Mode: "pair", Title: "Synchronous slaves", Help: "Slaves store each message before it is acknowledged. There is no automatic failover."},
