@@ -15,6 +15,7 @@ import (
 	"trine/internal/cli/contexts"
 	"trine/internal/cli/federation"
 	"trine/internal/cli/groups"
+	"trine/internal/cli/links"
 	"trine/internal/cli/messages"
 	"trine/internal/cli/queues"
 	"trine/internal/cli/shovels"
@@ -75,7 +76,7 @@ func program() *cobra.Command {
 			transactions.Transaction(), brokers.Broker(), cli.StreamCommand()}},
 		{"Access control and policies:", []*cobra.Command{access.User(), access.ACL(), access.VHost(), access.Policy()}},
 		{"Cluster operations:", []*cobra.Command{server.ServeCommand(version), server.ConfigCommand(), node, cli.ClusterCommand(), server.SecretCommand(),
-			cli.BackupCommand(), server.DevCommand(), drillCommand()}},
+			cli.BackupCommand(), links.Command(), server.DevCommand(), drillCommand()}},
 	} {
 		root.AddGroup(&cobra.Group{ID: part.title, Title: part.title})
 		for _, cmd := range part.has {

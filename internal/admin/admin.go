@@ -18,6 +18,7 @@ import (
 	"trine/internal/front/counters"
 	"trine/internal/front/httpjson"
 	"trine/internal/front/interop/sharing"
+	"trine/internal/front/links"
 	"trine/internal/front/monitor"
 )
 
@@ -43,6 +44,7 @@ type Admin struct {
 	queues  monitor.Queues   // nil: no AMQP here
 	traffic *counters.Tally
 	bulk    bulkAPI
+	links   *links.Manager // nil on a node without links
 	pages   pages
 	guarded http.Handler // mux, but for what pages of other sites have browsers send
 
@@ -113,7 +115,8 @@ func New(log *slog.Logger) *Admin {
 func (a *Admin) Begin(c front.Core, g *auth.Gate, call auth.Call) {
 	nodes := auth.NewNodes(c.Cluster(), call)
 	s := &side{Core: c, gate: g, nodes: nodes, shared: sharing.Open(c, a.log), survey: monitor.New(c, nodes,
-		append(a.sources, &monitor.Connected{Node: c.Self().Node, List: a.localClients}), a.traffic), drills: drills.New(c)}
+		append(a.sources, &monitor.Connected{Node: c.Self().Node, List: a.localClients}), a.traffic), drills: drills.New(c),
+		links: a.links}
 	s.transfers.watch(c.Cluster())
 	s.initialSync = &initialSync{graceStart: time.Now(), synced: map[core.StreamID]bool{}}
 	s.progress.For, s.progress.Ask = progressAge, func(ctx context.Context) (*told, error) {
@@ -121,7 +124,9 @@ func (a *Admin) Begin(c front.Core, g *auth.Gate, call auth.Call) {
 		return s.gather(context.WithoutCancel(ctx), url.Values{"progress": {"1"}}, c.Streams().List("")), nil
 	}
 	s.judged.For, s.judged.Ask = progressAge, func(ctx context.Context) (*Health, error) {
+		statuses := s.startLinkStatuses(ctx)
 		h, _ := s.judge(s.leaders(ctx), 1)
+		h.addLinks(statuses())
 		return h, ctx.Err()
 	}
 	a.recordHistory(s.survey)

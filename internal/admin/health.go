@@ -30,6 +30,9 @@ type Health struct {
 
 	FailureTimeout FailureTimeout `json:"failure_timeout,omitzero"`
 
+	Links []LinkStatus `json:"links,omitempty"`
+	Role  *SiteRole    `json:"role,omitempty"` // on a standby or a fenced cluster
+
 	Stranded []Stranded `json:"stranded,omitempty"` // need trine stream elect
 
 	Causes     []Cause       `json:"causes"`               // faults of nodes that are still running
@@ -115,6 +118,7 @@ func (a *Admin) health(c *side, r *http.Request) (any, error) {
 	}
 	details := a.startDetails(ctx)
 	synced := c.syncMetadata(ctx)
+	statuses := c.startLinkStatuses(ctx)
 	said := c.gather(ctx, url.Values{}, c.Streams().List(""))
 	_, syncErr := synced.await(ctx)
 	h, all := c.judge(said, names)
@@ -124,6 +128,7 @@ func (a *Admin) health(c *side, r *http.Request) (any, error) {
 	if syncErr != nil && !h.Old && !hasMetadataLeader(c.heard(said), said) {
 		h.noMetadataLeader()
 	}
+	h.addLinks(statuses())
 	parts := details()
 	for i := range h.Nodes {
 		h.Nodes[i].takeRoom(parts)

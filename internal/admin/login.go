@@ -9,6 +9,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/auth"
 	"trine/internal/front/interop/sharing"
+	"trine/internal/front/links"
 	"trine/internal/front/monitor"
 )
 
@@ -21,6 +22,7 @@ type side struct {
 	survey *monitor.Survey
 	judged monitor.Kept[*Health] // without names
 	drills *drills.Drills
+	links  *links.Manager // may be nil
 
 	progress monitor.Kept[*told] // of all replicas, without offsets
 	cancel   context.CancelFunc  // ends what Begin started

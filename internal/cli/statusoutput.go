@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"trine/internal/admin"
+	"trine/internal/cli/links"
 	"trine/internal/cli/term"
 	"trine/internal/core"
 )
@@ -22,6 +23,9 @@ func (s *clusterStatus) screen(o *statusOptions) []byte {
 	if s.Warning != "" {
 		fmt.Fprintf(&b, "WARNING: %s.\n", s.Warning)
 	}
+	if s.Role != nil {
+		fmt.Fprintln(&b, s.Role.Text)
+	}
 	s.causes(&b)
 	t := tabwriter.NewWriter(&b, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(t, "\nNODE\tSTATE\tMETADATA\tRACK\tLEADERS\tREPLICAS\tCATCHING UP\tADDRESS")
@@ -29,6 +33,10 @@ func (s *clusterStatus) screen(o *statusOptions) []byte {
 		s.node(t, &s.Nodes[i])
 	}
 	t.Flush()
+	if len(s.Links) > 0 {
+		b.WriteByte('\n')
+		_ = links.PrintTable(&b, s.Links) // writing to a buffer cannot fail
+	}
 	s.looks(&b, o)
 	if !s.Old { // without a majority, every forecast is unknown
 		s.zones(&b)
@@ -56,6 +64,11 @@ func (s *clusterStatus) causes(w io.Writer) {
 			fmt.Fprintf(w, "The in-sync replicas of %s are all in one zone.\n", count(r.Count, "queue or partition", "queues and partitions"))
 		case "metadata_stalled":
 			fmt.Fprintf(w, "The cluster metadata cannot be updated: %s.\n", r.Because)
+		}
+	}
+	for i := range s.Links {
+		if f := s.Links[i].Finding; f != nil {
+			fmt.Fprintf(w, "The %s.\n", term.Text(f.Text))
 		}
 	}
 	if n := len(s.Unanswered); n > 0 {

@@ -68,6 +68,7 @@ func (s *server) serveProtocols(l *live, memory *limits, forClients *tls.Config)
 	h.Links = links.NewManager(links.Options{Core: seam, Call: seam.Call, Policy: policy, Budget: s.budget,
 		Events: s.admin.Events(), Log: s.log})
 	s.host = h
+	s.admin.ServeLinks(h.Links)
 	h.Closing(stopOAuth)
 	traffic := counters.New()
 	s.admin.Count(traffic)
@@ -134,7 +135,6 @@ func awaitMember(ctx context.Context, c front.Core, ended <-chan struct{}) {
 
 // runLinks starts the links to other clusters. Their drivers must have been registered.
 func (s *server) runLinks() {
-	s.admin.Handle("POST "+links.NodePath, s.host.Links)
 	s.host.Links.Start()
 	s.host.Serving(s.host.Links)
 }

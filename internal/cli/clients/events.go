@@ -23,6 +23,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/auth"
 	"trine/internal/front/interop"
+	"trine/internal/front/links"
 	"trine/internal/front/outbound"
 	"trine/internal/protocol/rocketmq/proxy"
 )
@@ -48,7 +49,7 @@ func Events() *cobra.Command {
 	c := &command{}
 	var follow bool
 	var since string
-	kinds := []string{front.EventRefused, front.EventNode, front.EventElection, front.EventVersion, outbound.EventKind}
+	kinds := []string{front.EventRefused, front.EventNode, front.EventElection, front.EventVersion, outbound.EventKind, links.EventKind}
 	protocols := append(interop.Names(), proxy.Name, auth.HTTPName)
 	cmd := &cobra.Command{
 		Use:        "events [FILTER]",
@@ -64,6 +65,7 @@ func Events() *cobra.Command {
 			"  node      a node failed, recovered, or was drained or removed\n" +
 			"  election  leadership moved to another node\n" +
 			"  transfer  a shovel or federation link failed or recovered\n" +
+			"  link      a link to another cluster changed its phase, failed or recovered\n" +
 			"  version   a node's release or the cluster version changed",
 		Example: "  trine events --kind refused\n  trine events 10.0.0.7 --since 1h\n  trine events --follow",
 		Args:    cobra.MaximumNArgs(1),

@@ -14,19 +14,20 @@ import (
 
 // Environment variables with connection settings.
 const (
-	AddressVariable      = "TRINE_HTTP"
-	UserVariable         = "TRINE_USER"
-	TokenVariable        = "TRINE_TOKEN"
-	TokenFileVariable    = "TRINE_TOKEN_FILE"
-	CAVariable           = "TRINE_CA"
-	CertVariable         = "TRINE_CERT"
-	KeyVariable          = "TRINE_CERT_KEY"
-	ContextVariable      = "TRINE_CONTEXT"
-	ContextsFileVariable = "TRINE_CONTEXTS_FILE"
+	AddressVariable        = "TRINE_HTTP"
+	UserVariable           = "TRINE_USER"
+	TokenVariable          = "TRINE_TOKEN"
+	SourcePasswordVariable = "TRINE_FROM_PASSWORD" // for the source of a link
+	TokenFileVariable      = "TRINE_TOKEN_FILE"
+	CAVariable             = "TRINE_CA"
+	CertVariable           = "TRINE_CERT"
+	KeyVariable            = "TRINE_CERT_KEY"
+	ContextVariable        = "TRINE_CONTEXT"
+	ContextsFileVariable   = "TRINE_CONTEXTS_FILE"
 )
 
 // Variables lists the environment variables that this package reads.
-var Variables = []string{AddressVariable, UserVariable, TokenVariable, TokenFileVariable, CAVariable, CertVariable,
+var Variables = []string{SourcePasswordVariable, AddressVariable, UserVariable, TokenVariable, TokenFileVariable, CAVariable, CertVariable,
 	KeyVariable, ContextVariable, ContextsFileVariable}
 
 const defaultAddress = "127.0.0.1:" + defaultPort

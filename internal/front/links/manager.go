@@ -230,8 +230,7 @@ func complete(s Status, link Link, node core.NodeID) Status {
 	return s
 }
 
-// Command runs a command on the node that runs a link, and returns its result as JSON. It fails with core.Unavailable
-// if the command was not started, and with core.Unknown if it was interrupted.
+// Command runs a command on the node that runs a link, and returns its result as JSON. See also [Interrupted].
 func (m *Manager) Command(ctx context.Context, name, verb string, args json.RawMessage, by auth.Principal) (json.RawMessage, error) {
 	if len(args) == 0 {
 		args = json.RawMessage("{}")

@@ -54,6 +54,8 @@ type call struct {
 type callError struct {
 	Kind core.Kind `json:"kind"`
 	Text string    `json:"text"`
+
+	Interrupted bool `json:"interrupted,omitempty"`
 }
 
 // principal is an auth.Principal in a call.
@@ -112,9 +114,9 @@ func (m *Manager) callOn(ctx context.Context, node core.NodeID, c call) ([]byte,
 	if i < 0 {
 		return nil, Errorf(core.Unavailable, "node %d is not a member of the cluster", node)
 	}
-	client, failure := m.requests, core.Unavailable
+	client := m.requests
 	if c.Op == opCommand || c.Op == opDelete {
-		client, failure = m.commands, core.Unknown
+		client = m.commands
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithCancel(ctx)
 		defer cancel()
@@ -125,14 +127,16 @@ func (m *Manager) callOn(ctx context.Context, node core.NodeID, c call) ([]byte,
 	switch {
 	case core.KindOf(err) == core.Unavailable && c.Op != opNode:
 		return nil, errNotHere // no connection was made, so the node has probably failed
+	case err != nil && client == m.commands:
+		return nil, interruption("no response from node %d, which runs link %q: %v", node, c.Link, Cause(err))
 	case err != nil:
-		return nil, Errorf(failure, "no response from node %d: %v", node, Cause(err))
+		return nil, Errorf(core.Unavailable, "no response from node %d: %v", node, Cause(err))
 	case status == http.StatusOK:
 		return response, nil
 	case status == http.StatusMisdirectedRequest:
 		return nil, errNotHere
 	case status == http.StatusUnprocessableEntity && json.Unmarshal(response, &failed) == nil:
-		return nil, Errorf(failed.Kind, "%s", failed.Text)
+		return nil, &kindError{failed.Text, failed.Kind, failed.Interrupted}
 	}
 	return nil, Errorf(core.Unavailable, "node %d responded with HTTP status %d", node, status)
 }
@@ -178,7 +182,7 @@ func (m *Manager) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusMisdirectedRequest)
 	case err != nil:
 		w.WriteHeader(http.StatusUnprocessableEntity)
-		response = marshal(callError{core.KindOf(err), httpjson.Message(err)})
+		response = marshal(callError{core.KindOf(err), httpjson.Message(err), Interrupted(err)})
 	}
 	_, _ = w.Write(response) // fails only if the caller is gone
 }

@@ -103,7 +103,7 @@ func (w *worker) serve(ctx context.Context, c call) ([]byte, error) {
 	case c.Op == opStatus:
 		return nil, errNotHere
 	}
-	return nil, Errorf(core.Unknown, "link %q stopped on node %d during the request", c.Link, w.m.o.Core.Self().Node)
+	return nil, interruption("link %q stopped on node %d during the request", c.Link, w.m.o.Core.Self().Node)
 }
 
 func (w *worker) dispatch(ctx context.Context, c call) ([]byte, error) {

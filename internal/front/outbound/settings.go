@@ -21,12 +21,12 @@ func DefaultSettings() Settings { return Settings{Hosts: []string{anyHost}} }
 // Flags registers the flags that change s.
 func (s *Settings) Flags(f *pflag.FlagSet) {
 	f.StringSliceVar(&s.Hosts, "outbound-hosts", s.Hosts,
-		"hosts that shovels and federation may connect to: names, *.domain, addresses or networks (CIDR), "+
+		"hosts that links, shovels and federation may connect to: names, *.domain, addresses or networks (CIDR), "+
 			"each with an optional :port, or none; * excludes link-local addresses")
 	f.StringVar(&s.TLSDir, "outbound-tls-dir", s.TLSDir,
-		"directory with the certificate and key files that the URIs of shovels and federation may refer to")
+		"directory with the certificate and key files that links, shovels and federation may refer to")
 	f.StringVar(&s.RateMax, "outbound-rate-max", s.RateMax,
-		"bytes per second that all shovels and federation links on this node may transfer, such as 10MiB (default: unlimited)")
+		"bytes per second that all links, shovels and federation links on this node may transfer, such as 10MiB (default: unlimited)")
 }
 
 // Policy validates s and returns the policy that it describes. parseSize converts a size such as 10MiB to bytes.

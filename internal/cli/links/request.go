@@ -1,0 +1,127 @@
+package links
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"time"
+
+	"trine/internal/admin"
+	"trine/internal/cli/remote"
+	"trine/internal/cli/term"
+	"trine/internal/standby"
+)
+
+const (
+	pollInterval = 200 * time.Millisecond
+	// An interrupted command is given up if the link's status is unavailable for recoveryTimeout, or after
+	// attemptsMax attempts.
+	recoveryTimeout = time.Minute
+	attemptsMax     = 20
+)
+
+// request is a command for a link. Unless it has a goal, it must be safe to repeat.
+type request struct {
+	link, verb string
+	method     string // POST if empty
+	query      url.Values
+	args       any
+
+	// A command that changes the phase of a standby link continues by itself in the phases listed in underway.
+	goal     standby.Phase
+	underway []standby.Phase
+	once     bool // fail instead of starting it again
+}
+
+// run sends a request and waits for its result, however long that takes. If a node fails meanwhile, run waits for
+// the link to move, and then follows or repeats the command.
+func (c *commands) run(r *request) (json.RawMessage, error) {
+	defer term.Waiting(fmt.Sprintf("waiting for link %q", r.link))()
+	for attempt := 1; ; attempt++ {
+		result, err := c.send(cmp.Or(r.method, http.MethodPost), r.path(), r.query, r.args)
+		if !isInterruption(err) || attempt == attemptsMax {
+			return result, err
+		}
+		term.Warn("%v; waiting for the link to recover", err)
+		s, err := c.awaitRecovery(r)
+		switch {
+		case r.method == http.MethodDelete && isMissing(err):
+			return nil, nil
+		case err != nil:
+			return nil, fmt.Errorf("the outcome is unknown; check it with trine link status %s: %w", r.link, err)
+		case r.goal != "" && s.Phase == string(r.goal):
+			return json.Marshal(map[string]any{"phase": s.Phase, "term": s.Term})
+		case r.once:
+			return nil, fmt.Errorf("the %s was interrupted, and link %q is in phase %s; run the command again",
+				r.verb, r.link, s.Phase)
+		}
+	}
+}
+
+func (r *request) path() string {
+	if r.verb == "" {
+		return path(r.link)
+	}
+	return path(r.link, r.verb)
+}
+
+// send is remote.Client.Call without a time limit.
+func (c *commands) send(method, path string, query url.Values, args any) (json.RawMessage, error) {
+	var body io.Reader
+	if args != nil {
+		encoded, err := json.Marshal(args)
+		if err != nil {
+			return nil, err
+		}
+		body = bytes.NewReader(encoded)
+	}
+	response, err := c.Send(context.Background(), &http.Client{}, method, path, query, body)
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+	return io.ReadAll(response.Body)
+}
+
+// isInterruption reports whether err comes from a node or a proxy that failed, and not from the link.
+func isInterruption(err error) bool {
+	var refusal *remote.Refusal
+	if !errors.As(err, &refusal) {
+		return err != nil
+	}
+	return refusal.Code == http.StatusBadGateway || refusal.Code > http.StatusBadGateway && refusal.Reason == ""
+}
+
+// isMissing reports whether a node responded that the link does not exist.
+func isMissing(err error) bool {
+	var refusal *remote.Refusal
+	return errors.As(err, &refusal) && refusal.Code == http.StatusNotFound && !refusal.TooOld
+}
+
+// awaitRecovery waits until a node runs the link, and the command is no longer underway.
+func (c *commands) awaitRecovery(r *request) (*admin.LinkStatus, error) {
+	for seen := time.Now(); ; {
+		time.Sleep(pollInterval)
+		c.Anew()
+		var s admin.LinkStatus
+		err := c.Call(http.MethodGet, path(r.link), nil, nil, &s)
+		if err == nil && s.Stale {
+			err = errors.New(s.Error)
+		}
+		switch {
+		case err == nil && !slices.Contains(r.underway, standby.Phase(s.Phase)):
+			return &s, nil
+		case err == nil:
+			seen = time.Now()
+		case isMissing(err) || time.Since(seen) > recoveryTimeout:
+			return nil, err
+		}
+	}
+}

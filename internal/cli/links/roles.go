@@ -1,0 +1,132 @@
+package links
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"trine/internal/admin"
+	"trine/internal/cli/term"
+	"trine/internal/front/links"
+	"trine/internal/standby"
+)
+
+// getStandby is get for a command that only standby links have.
+func (c *commands) getStandby(name, verb string) (*admin.LinkStatus, error) {
+	s, err := c.get(name)
+	if err == nil && s.Kind != links.Standby {
+		return nil, fmt.Errorf("%s applies only to standby links, but %q is a %s link; see trine link cutover --help",
+			verb, name, s.Kind)
+	}
+	return s, err
+}
+
+// printResult prints the result of a command other than cutover.
+func (c *commands) printResult(result json.RawMessage, summary string) error {
+	if c.asJSON {
+		return term.PrintJSON(result)
+	}
+	var r struct{ Warnings []string }
+	if err := json.Unmarshal(result, &r); err != nil {
+		return err
+	}
+	term.Println(summary)
+	printWarnings(r.Warnings)
+	return nil
+}
+
+func (c *commands) switchRoles() *cobra.Command {
+	var timeout time.Duration
+	cmd := &cobra.Command{Use: "switch NAME", Short: "Exchange the roles of the primary and the standby without data loss",
+		Long: "Exchange the roles of the primary and the standby without data loss. Run this command on the standby.\n\n" +
+			"The primary stops accepting writes, this cluster copies the rest and becomes the primary, and the other\n" +
+			"cluster becomes its standby. If that takes longer than --timeout, the switch is canceled and the primary\n" +
+			"accepts writes again.",
+		Example: "  trine link switch dr"}
+	cmd.Flags().DurationVar(&timeout, "timeout", 30*time.Second, "time after which the switch is canceled")
+	return c.named(cmd, func(name string) error {
+		ms, err := milliseconds(timeout)
+		if err != nil {
+			return err
+		}
+		if _, err := c.getStandby(name, "switch"); err != nil {
+			return err
+		}
+		result, err := c.run(&request{link: name, verb: "switch", args: map[string]any{"timeout_ms": ms}, once: true,
+			goal: standby.Primary, underway: []standby.Phase{standby.Switching, standby.TakingOver}})
+		if err != nil {
+			return err
+		}
+		return c.printResult(result, fmt.Sprintf("Switched link %q. This cluster is now the primary.", name))
+	})
+}
+
+func (c *commands) promote() *cobra.Command {
+	var yes, force bool
+	var skip int64
+	cmd := &cobra.Command{Use: "promote NAME", Short: "Make the standby the primary after a disaster (may lose data)",
+		Long: "Make this cluster the primary without the other cluster's consent. Use it when the primary is lost. If\n" +
+			"both clusters are running, use trine link switch instead, which loses nothing.\n\n" +
+			"Messages that were not copied are missing afterwards, and some messages are delivered again. The former\n" +
+			"primary accepts writes until it hears from this cluster, so make sure that clients no longer use it.",
+		Example: "  trine link promote dr"}
+	yesFlag(cmd, &yes)
+	cmd.Flags().BoolVar(&force, "force", false, "promote even if the copy is incomplete or the primary is reachable")
+	cmd.Flags().Int64Var(&skip, "skip", 0, "number of offsets to leave unused, for consumers that store offsets elsewhere")
+	return c.named(cmd, func(name string) error {
+		if skip < 0 {
+			return errors.New("--skip must not be negative")
+		}
+		s, err := c.getStandby(name, "promote")
+		if err != nil {
+			return err
+		}
+		if err := confirm(cmd, yes, describePromotion(s)); err != nil {
+			return err
+		}
+		result, err := c.run(&request{link: name, verb: "promote", args: map[string]any{"force": force, "skip": skip},
+			goal: standby.Primary, underway: []standby.Phase{standby.TakingOver}})
+		if err != nil {
+			return err
+		}
+		return c.printResult(result, fmt.Sprintf("Promoted link %q. This cluster is now the primary.", name))
+	})
+}
+
+func describePromotion(s *admin.LinkStatus) string {
+	text := fmt.Sprintf("This makes this cluster the primary of link %q. Whatever it has not copied will be missing.\n"+
+		"Last contact with the primary: %s. Lag: %s.", s.Name, contactText(s), admin.LagText(s.LagMs))
+	if s.Connected {
+		text += "\nThe other cluster is reachable, so consider trine link switch, which loses nothing."
+	}
+	return text
+}
+
+func (c *commands) rejoin() *cobra.Command {
+	var yes bool
+	cmd := &cobra.Command{Use: "rejoin NAME", Short: "Make the former primary the standby after a promotion",
+		Long: "Make the former primary the standby after the other cluster was promoted. Run this command on the\n" +
+			"former primary, whose phase is fenced.\n\n" +
+			"Messages that only this cluster has are set aside, not deleted. Its consumer positions, users and\n" +
+			"topology are replaced by those of the new primary.",
+		Example: "  trine link rejoin dr"}
+	yesFlag(cmd, &yes)
+	return c.named(cmd, func(name string) error {
+		if _, err := c.getStandby(name, "rejoin"); err != nil {
+			return err
+		}
+		if err := confirm(cmd, yes, fmt.Sprintf("This makes this cluster the standby of link %q, and replaces what the "+
+			"link covers with the primary's state.\nMessages that only this cluster has are set aside.", name)); err != nil {
+			return err
+		}
+		result, err := c.run(&request{link: name, verb: "rejoin",
+			goal: standby.Standby, underway: []standby.Phase{standby.Joining}})
+		if err != nil {
+			return err
+		}
+		return c.printResult(result, fmt.Sprintf("Rejoined link %q. This cluster is now the standby.", name))
+	})
+}

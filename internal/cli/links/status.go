@@ -1,0 +1,214 @@
+package links
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"trine/internal/admin"
+	"trine/internal/cli/term"
+	"trine/internal/front/links"
+)
+
+// objectsShown is how many objects status lists without --all.
+const objectsShown = 20
+
+func (c *commands) list() *cobra.Command {
+	return &cobra.Command{Use: "list", Aliases: []string{"ls"}, Short: "List links and their lag",
+		Example: "  trine link list", Args: cobra.NoArgs,
+		RunE: func(*cobra.Command, []string) error {
+			var list admin.LinkList
+			if err := c.Call(http.MethodGet, "links", nil, nil, &list); err != nil {
+				return err
+			}
+			if c.asJSON {
+				return term.PrintJSON(list.Items)
+			}
+			return PrintTable(term.Stdout, list.Items)
+		},
+	}
+}
+
+// PrintTable prints one row for each link, and what the loss of this site would lose.
+func PrintTable(w io.Writer, all []admin.LinkStatus) error {
+	t := term.NewTable(w, "LINK", "KIND", "PHASE", "STATE", "LAG", "BACKLOG", "NODE", "PEER")
+	for i := range all {
+		s := &all[i]
+		peer := ""
+		if len(s.Peer) > 0 {
+			peer = s.Peer[0]
+		}
+		if len(s.Peer) > 1 {
+			peer += fmt.Sprintf(" and %d more", len(s.Peer)-1)
+		}
+		t.Row(s.Name, s.Kind, s.Phase, s.State, admin.LagText(s.LagMs), backlogText(s.Backlog), nodeText(s), peer)
+	}
+	err := t.End("No links.")
+	for i := range all {
+		printLoss(w, &all[i])
+	}
+	return err
+}
+
+func printLoss(w io.Writer, s *admin.LinkStatus) {
+	if s.IfLost != nil {
+		fmt.Fprintf(w, "If this site is lost now: %s.\n", term.Text(s.IfLost.Text))
+	}
+}
+
+func backlogText(n int64) string {
+	if n < 0 {
+		return "unknown"
+	}
+	return term.Number(n)
+}
+
+func nodeText(s *admin.LinkStatus) string {
+	if s.Node == 0 {
+		return "none"
+	}
+	return fmt.Sprint(s.Node)
+}
+
+func (c *commands) status() *cobra.Command {
+	var all bool
+	var wait time.Duration
+	cmd := &cobra.Command{Use: "status NAME", Aliases: []string{"describe"}, Short: "Show the lag and the problems of a link",
+		Long: "Show the phase, the lag and the problems of a link. The lag is the age of the oldest write that may not\n" +
+			"have been copied. The backlog is the number of messages that have not been copied.\n\n" +
+			"With --wait, the command waits until the link is connected and has copied everything that was written\n" +
+			"before the command started. A RabbitMQ link moves messages on demand, so it only has to be ready.",
+		Example: "  trine link status dr\n  trine link status dr --wait 10m"}
+	cmd.Flags().BoolVar(&all, "all", false, "list up to 1,000 topics, queues and groups instead of 20")
+	cmd.Flags().DurationVar(&wait, "wait", 0, "maximum time to wait for the link to catch up; fail if it does not")
+	return c.named(cmd, func(name string) error {
+		s, err := c.get(name)
+		if err == nil && wait > 0 {
+			s, err = c.awaitCaughtUp(s, wait)
+		}
+		switch {
+		case s == nil:
+			return err
+		case c.asJSON:
+			return errors.Join(term.PrintJSON(s), err)
+		}
+		return errors.Join(printStatus(term.Stdout, s, all), err)
+	})
+}
+
+// awaitCaughtUp returns the last status that it got, also with an error.
+func (c *commands) awaitCaughtUp(s *admin.LinkStatus, timeout time.Duration) (*admin.LinkStatus, error) {
+	defer term.Waiting(fmt.Sprintf("waiting for link %q to catch up", s.Name))()
+	for start := time.Now(); ; time.Sleep(pollInterval) {
+		var next admin.LinkStatus
+		waited := time.Since(start)
+		err := c.Call(http.MethodGet, path(s.Name), nil, nil, &next)
+		if err == nil {
+			s = &next
+		} else {
+			c.Anew()
+		}
+		switch {
+		case err == nil && caughtUp(s, waited):
+			return s, nil
+		case isMissing(err):
+			return nil, err
+		case waited >= timeout:
+			return s, errors.Join(fmt.Errorf("link %q did not catch up within %v", s.Name, timeout), err)
+		}
+	}
+}
+
+// caughtUp reports whether a link works, and has copied what was written more than age ago.
+func caughtUp(s *admin.LinkStatus, age time.Duration) bool {
+	switch {
+	case s.Finding != nil:
+		return false
+	case s.Phase == links.PhaseComplete:
+		return true
+	case !s.Ready || s.Kind == links.RabbitMQ:
+		return s.Ready
+	case s.LagMs < 0:
+		return s.Kind != links.Standby && s.Backlog == 0
+	}
+	return s.LagMs <= age.Milliseconds()
+}
+
+func printStatus(w io.Writer, s *admin.LinkStatus, all bool) error {
+	t := term.NewTable(w)
+	t.Row("Link:", fmt.Sprintf("%s (%s)", s.Name, s.Kind))
+	if s.Term > 0 {
+		t.Row("Phase:", fmt.Sprintf("%s (term %d)", s.Phase, s.Term))
+	} else {
+		t.Row("Phase:", s.Phase)
+	}
+	t.Row("State:", s.State)
+	t.Row("Node:", nodeText(s))
+	t.Row("Peer:", term.List(s.Peer))
+	if s.PeerPhase != "" {
+		t.Row("Peer's phase:", s.PeerPhase)
+	}
+	t.Row("Selection:", cmp.Or(term.List(s.Selection), "everything"))
+	t.Row("Last contact:", contactText(s))
+	t.Row("Lag:", admin.LagText(s.LagMs))
+	t.Row("Backlog:", backlogText(s.Backlog))
+	if !s.Stale {
+		t.Row("Objects:", term.Number(int64(s.Total)))
+	}
+	if s.Error != "" {
+		t.Row("Error:", s.Error)
+	}
+	if err := t.End(""); err != nil {
+		return err
+	}
+	if s.IfLost != nil {
+		fmt.Fprintln(w)
+		printLoss(w, s)
+	}
+	err := printObjects(w, s.Objects, all)
+	for i, warning := range s.Warnings {
+		if i == 0 {
+			fmt.Fprintln(w)
+		}
+		fmt.Fprintf(w, "WARNING: %s\n", term.Text(warning))
+	}
+	if s.Finding != nil && s.Finding.Next != "" {
+		fmt.Fprintf(w, "\nNext: %s.\n", term.Text(s.Finding.Next))
+	}
+	return err
+}
+
+func contactText(s *admin.LinkStatus) string {
+	switch {
+	case s.ContactAt > 0:
+		return time.UnixMilli(int64(s.ContactAt)).Format(time.RFC3339)
+	case s.Stale:
+		return "unknown"
+	}
+	return "never"
+}
+
+func printObjects(w io.Writer, objects []links.Object, all bool) error {
+	if len(objects) == 0 {
+		return nil
+	}
+	shown := objects
+	if !all {
+		shown = objects[:min(len(objects), objectsShown)]
+	}
+	fmt.Fprintln(w)
+	t := term.NewTable(w, "OBJECT", "STATE", "BACKLOG", "PROBLEM")
+	for _, o := range shown {
+		t.Row(o.Name, o.State, backlogText(o.Backlog), o.Problem)
+	}
+	err := t.End("")
+	if more := len(objects) - len(shown); more > 0 {
+		fmt.Fprintf(w, "Use --all to list %d more.\n", more)
+	}
+	return err
+}
