@@ -13,6 +13,7 @@ import (
 	"trine/internal/front/auth"
 	"trine/internal/front/httpjson"
 	"trine/internal/front/links"
+	"trine/internal/front/monitor"
 )
 
 const linksPath = "/api/trine/v1/links"
@@ -42,6 +43,7 @@ func (a *Admin) ServeLinks(m *links.Manager) {
 	a.mux.HandleFunc("PUT "+linksPath+"/{name}", a.changeLink(http.StatusOK, updateLink))
 	a.mux.HandleFunc("DELETE "+linksPath+"/{name}", a.changeLink(http.StatusNoContent, deleteLink))
 	a.mux.HandleFunc("POST "+linksPath+"/{name}/{verb}", a.changeLink(http.StatusOK, commandLink))
+	a.mux.HandleFunc("GET /api/trine/v1/role", a.view(getRole))
 	a.Expose(MetricsPath, m.Metrics)
 }
 
@@ -53,6 +55,13 @@ func listLinks(s *side, r *http.Request) (any, error) {
 func getLink(s *side, r *http.Request) (any, error) {
 	status, err := s.links.Status(r.Context(), r.PathValue("name"))
 	return assessLink(status), err
+}
+
+func getRole(s *side, _ *monitor.Viewer, _ *http.Request) (any, error) {
+	if role := roleAmong(s.storedLinks()); role != nil {
+		return role, nil
+	}
+	return struct{}{}, nil
 }
 
 // changeLink is serve for administrators, without its time limit.

@@ -33,8 +33,6 @@ type Overview struct {
 	Look    []monitor.Look                 `json:"look"`
 	Refused *int                           `json:"refused_10m,omitempty"` // clients, within ten minutes
 
-	Role *SiteRole `json:"role,omitempty"` // on a standby or a fenced cluster
-
 	Causes     []Cause       `json:"causes,omitempty"`
 	Zones      []string      `json:"zones,omitempty"` // if there are several
 	Warnings   []Warning     `json:"warnings,omitempty"`
@@ -91,13 +89,11 @@ func (a *Admin) overview(c *side, v *monitor.Viewer, r *http.Request) (any, erro
 	o.clients(part(ctx, o, "clients", clients).Items, v)
 	o.Look = append([]monitor.Look{}, part(ctx, o, "look", looks)...)
 	_, alone := synced.await(ctx)
-	stored := c.storedLinks()
-	o.Role = roleAmong(stored)
 	h, err := health.await(ctx)
 	if err != nil || h.Old != (alone != nil) { // the majority was lost or regained since the cached verdict
 		known, _ := said.await(ctx) // nil if it is late: the risks are then unknown
 		h, _ = c.judge(known, 1)
-		h.addLinks(stored)
+		h.addLinks(c.storedLinks())
 	}
 	if o.Verdict, o.Old = h.Verdict, alone != nil; o.Old && o.Verdict != Critical {
 		o.Verdict = unsure

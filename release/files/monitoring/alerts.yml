@@ -149,6 +149,42 @@ groups:
         annotations:
           summary: "A {{ $labels.kind }} transfer keeps failing and moves no messages"
           description: "Run 'trine status' to see the shovel or federation link and the reason."
+      - alert: TrineLinkDown
+        expr: >
+          max by (job, namespace, link) (trine_link_info)
+          unless on (job, namespace, link) (trine_link_connected == 1 or trine_link_paused == 1 or trine_link_phase{phase="complete"})
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Link {{ $labels.link }} has no contact with the other cluster, or runs on no node"
+          description: "Nothing is being copied. Run 'trine link status {{ $labels.link }}' to see the reason."
+      - alert: TrineLinkFenced
+        expr: max by (job, namespace, link) (trine_link_phase{phase="fenced"})
+        labels: {severity: critical}
+        annotations:
+          summary: "This cluster is fenced, because the other cluster of link {{ $labels.link }} was promoted"
+          description: "The new primary has no standby until you run 'trine link rejoin {{ $labels.link }}' on this cluster."
+      - alert: TrineLinkFailing
+        expr: max by (job, namespace, link) (trine_link_problems > 0 and trine_link_connected == 1)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Link {{ $labels.link }} cannot copy some of its data"
+          description: "Run 'trine link status {{ $labels.link }}' to see the objects and the reasons."
+      - alert: TrineLinkLagging
+        expr: max by (job, namespace, link) (trine_link_lag_seconds > 60 and trine_link_ready == 1 and trine_link_paused == 0)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Link {{ $labels.link }} lags by {{ $value | humanizeDuration }}"
+          description: "Writes of that period exist only on the source. Check the network and --outbound-rate-max."
+      - alert: TrineLinkPaused
+        expr: max by (job, namespace, link) (trine_link_paused) == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "Link {{ $labels.link }} has been paused for an hour"
+          description: "Nothing is being copied. Run 'trine link resume {{ $labels.link }}' on the destination."
       - alert: TrineClientsRefused
         expr: sum by (job, namespace, protocol) (rate(trine_refusals_total[5m])) > 0.2
         for: 10m

@@ -138,3 +138,37 @@ tests:
         eval_time: 6m
         exp_samples:
           - {labels: '{alertname="TrineTransferFailing",kind="shovel"}', value: 1}
+  - name: links that are disconnected, unplaced, fenced, failing, lagging and paused, and ones that need no attention
+    interval: 30s
+    input_series:
+      - {series: 'trine_link_info{job="trine",instance="a",link="disconnected"}', values: '1x130'}
+      - {series: 'trine_link_connected{job="trine",instance="a",link="disconnected"}', values: '0x130'}
+      - {series: 'trine_link_problems{job="trine",instance="a",link="disconnected"}', values: '1x130'}
+      - {series: 'trine_link_info{job="trine",instance="a",link="unplaced"}', values: '1x130'}
+      - {series: 'trine_link_phase{job="trine",instance="a",link="fenced",phase="fenced"}', values: '1x130'}
+      - {series: 'trine_link_connected{job="trine",instance="a",link="failing"}', values: '1x130'}
+      - {series: 'trine_link_problems{job="trine",instance="a",link="failing"}', values: '2x130'}
+      - {series: 'trine_link_lag_seconds{job="trine",instance="a",link="lagging"}', values: '90x130'}
+      - {series: 'trine_link_ready{job="trine",instance="a",link="lagging"}', values: '1x130'}
+      - {series: 'trine_link_paused{job="trine",instance="a",link="lagging"}', values: '0x130'}
+      - {series: 'trine_link_info{job="trine",instance="a",link="paused"}', values: '1x130'}
+      - {series: 'trine_link_paused{job="trine",instance="a",link="paused"}', values: '1x130'}
+      - {series: 'trine_link_ready{job="trine",instance="a",link="paused"}', values: '1x130'}
+      - {series: 'trine_link_lag_seconds{job="trine",instance="a",link="paused"}', values: '90x130'}
+      - {series: 'trine_link_info{job="trine",instance="a",link="copying"}', values: '1x130'}
+      - {series: 'trine_link_connected{job="trine",instance="b",link="copying"}', values: '1x130'}
+      - {series: 'trine_link_ready{job="trine",instance="b",link="copying"}', values: '0x130'}
+      - {series: 'trine_link_paused{job="trine",instance="b",link="copying"}', values: '0x130'}
+      - {series: 'trine_link_lag_seconds{job="trine",instance="b",link="copying"}', values: '900x130'}
+      - {series: 'trine_link_info{job="trine",instance="a",link="complete"}', values: '1x130'}
+      - {series: 'trine_link_phase{job="trine",instance="a",link="complete",phase="complete"}', values: '1x130'}
+    promql_expr_test:
+      - expr: 'count by (alertname, link) (ALERTS{alertstate="firing"})'
+        eval_time: 62m
+        exp_samples:
+          - {labels: '{alertname="TrineLinkDown",link="disconnected"}', value: 1}
+          - {labels: '{alertname="TrineLinkDown",link="unplaced"}', value: 1}
+          - {labels: '{alertname="TrineLinkFenced",link="fenced"}', value: 1}
+          - {labels: '{alertname="TrineLinkFailing",link="failing"}', value: 1}
+          - {labels: '{alertname="TrineLinkLagging",link="lagging"}', value: 1}
+          - {labels: '{alertname="TrineLinkPaused",link="paused"}', value: 1}

@@ -1,6 +1,7 @@
 // What stands around every page: where one can go, how old the figures are, who one is.
 import { html, nothing } from './lit/lit-html.js';
 import { icon, notice } from './parts.js';
+import { to } from './route.js';
 import { search } from './search.js';
 import { logOut } from './session.js';
 import { clock } from './text.js';
@@ -8,7 +9,7 @@ import { clock } from './text.js';
 const screens = [['Overview', '#/', ['']], ['Queues and topics', '#/queues', ['queues', 'topics', 'exchanges', 'shared']],
   ['Groups', '#/groups', ['groups', 'transactions']], ['Clients', '#/connections', ['connections', 'channels', 'events']],
   ['Durability', '#/durability', ['durability'], 'monitoring'], ['Nodes', '#/nodes', ['nodes', 'brokers'], 'monitoring'],
-  ['Admin', '#/vhosts', ['users', 'acls', 'vhosts', 'policies', 'shovels', 'federation', 'limits', 'definitions', 'backups']]];
+  ['Admin', '#/vhosts', ['users', 'acls', 'vhosts', 'policies', 'shovels', 'federation', 'links', 'limits', 'definitions', 'backups']]];
 
 export function frame(app) {
   const { page, me } = app;
@@ -26,6 +27,7 @@ export function frame(app) {
         <li class="said">${me.tags.join(', ') || 'no tags'}</li>
         <li><button type="button" @click=${logOut}>Log out</button></li></ul></details>
     </header>
+    ${roleBanner(app)}
     ${old(app)}
     <main id="content" tabindex="-1" class=${page.problem && page.data ? 'old' : ''} aria-busy=${!page.complete} data-address=${page.address}>
       ${content(page)}</main>
@@ -38,6 +40,17 @@ function content(page) {
   if (!page.problem) return html`${title}<p class="quiet">Loading…</p>`;
   return html`${title}<div class="empty"><p>${{ 403: 'You do not have permission to view this page.', 404: 'This page does not exist, or you do not have permission to view it.' }[page.problem.status] ?? page.problem.message}</p>
     <a href="#/">Overview</a></div>`;
+}
+
+/**
+ * Says that a standby link has made the cluster read-only.
+ * @param {{ page: any, role?: { link?: string, phase?: string, text?: string } }} app
+ */
+function roleBanner({ page, role }) {
+  if (!role?.text) return nothing;
+  const details = page.may('monitoring') ? html`<a class="button" href=${to('links', role.link)}>View link</a>` : nothing;
+  return html`<aside class="above" aria-label="Role of this cluster">
+    ${notice(role.phase === 'fenced' ? 'bad' : 'warn', html`<p><b>${role.text}</b></p>`, details)}</aside>`;
 }
 
 /** Says that the figures are old, and where there may be newer ones. */

@@ -40,11 +40,11 @@ const places = {
   transactions: ['transactions'], brokers: ['brokers', 'brokers'], shared: ['sharing'], channels: ['channels'],
   nodes: ['nodes', 'node'], users: ['users', 'user'], acls: ['acls'], vhosts: ['vhosts', 'vhost'],
   policies: ['policies', 'policy'], limits: ['limits'], definitions: ['definitions'], backups: ['backups'],
-  shovels: ['shovels'], federation: ['federation'],
+  shovels: ['shovels'], federation: ['federation'], links: ['links', 'link'],
 };
 
 const every = 5_000;
-const app = { me: undefined, asked: false, cluster: '', others: [], page: undefined };
+const app = { me: undefined, asked: false, cluster: '', others: [], page: undefined, role: undefined };
 let timer;
 
 const draw = () => {
@@ -124,7 +124,16 @@ async function load(page) {
   if (page !== app.page) return;
   draw();
   if (fresh) reveal();
+  if (app.me) loadRole();
   if (page.again) { page.again = false; load(page); } else wait();
+}
+
+/** Learns whether the cluster is a standby or fenced, for the banner on every page. */
+async function loadRole() {
+  const role = await api.get('trine/v1/role').catch(() => app.role);
+  if (role?.text === app.role?.text) return;
+  app.role = role;
+  draw();
 }
 
 function wait() {

@@ -94,6 +94,7 @@ export const adminTabs = page => tabs('Admin', [
   ['Policies', to('policies'), page.route.page === 'policies'],
   page.may('monitoring') && ['Shovels', to('shovels'), page.route.page === 'shovels'],
   (page.may('monitoring') || page.may('policymaker')) && ['Federation', to('federation'), page.route.page === 'federation'],
+  page.may('monitoring') && ['Links', to('links'), page.route.page === 'links'],
   page.may('administrator') && ['Limits', to('limits'), page.route.page === 'limits'],
   page.may('administrator') && ['Definitions', to('definitions'), page.route.page === 'definitions'],
   page.may('administrator') && ['Backups', to('backups'), page.route.page === 'backups'],

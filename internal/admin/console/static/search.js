@@ -28,6 +28,7 @@ const all = [
   ['Policies', '#/policies', 'ha ttl dead letter limits operator policies retention'],
   ['Shovels', '#/shovels', 'move forward messages remote broker', 'monitoring'],
   ['Federation', '#/federation', 'upstreams links federated exchanges queues', 'monitoring'],
+  ['Links', '#/links', 'standby primary site failover switch promote migration cutover mirrormaker', 'monitoring'],
   ['Limits', '#/limits', 'quotas max-connections', 'administrator'],
   ['Definitions', '#/definitions', 'export import download upload', 'administrator'],
   ['Backups', '#/backups', 'back up restore snapshot download upload disaster recovery', 'administrator'],
