@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -78,6 +79,7 @@ func (h *Herald) serve(server string) {
 	posts := map[string]*post{}
 	var failed time.Time     // when it last did; zero: it answers
 	var next <-chan struct{} // closed once topics or groups have changed
+	var conflict bool        // the last round failed with errNameInUse
 	tick := time.NewTicker(heraldEvery)
 	defer tick.Stop()
 	for on := true; on; {
@@ -92,12 +94,14 @@ func (h *Herald) serve(server string) {
 			continue
 		}
 		err := h.round(server, posts, on)
+		conflicted := conflict
+		conflict = errors.Is(err, errNameInUse)
 		switch {
 		case err == nil && !failed.IsZero():
 			h.log.Info("registration with NameServer restored", "nameserver", server)
 			failed = time.Time{}
 		case err != nil:
-			if failed.IsZero() && on {
+			if (failed.IsZero() || conflict && !conflicted) && on {
 				h.log.Warn("failed to register with NameServer; retrying", "nameserver", server,
 					"err", err)
 			}
@@ -171,6 +175,9 @@ func (p *post) tell(h *Herald, name string) error {
 	r, stands := h.own.registration(name, p.conn.LocalAddr().String())
 	if !stands {
 		return nil
+	}
+	if err := p.checkName(h.own, r); err != nil {
+		return err
 	}
 	r.Version = route.Version{Counter: changes, Stamp: h.began}
 	body, sum := r.Body()
