@@ -7,6 +7,9 @@ COMPILE = -trimpath -gcflags=all=-dwarf=false
 # Tests, and the programs that they build, use the flags of `make build`, so that each package is compiled only once.
 test test-full lint-go: export GOFLAGS := $(GOFLAGS) $(COMPILE)
 
+# The linters also check the suites that need a real broker.
+LINT_TAGS = full,rabbitmq,rocketmq
+
 PREFIX ?= /usr/local
 VERSION ?= $(shell sed -n 's/^const release = "\(.*\)"$$/\1/p' cmd/trine/version.go)
 SOURCE = -X main.version=$(VERSION) -X main.commit=$(shell git rev-parse HEAD 2>/dev/null) \
@@ -39,8 +42,8 @@ lint: lint-go ## check the Go, JavaScript, Python, shell and Java sources
 
 lint-go: ## check only the Go sources
 	! gofmt -l bench cmd internal release tests | sed 's/$$/: not formatted; run gofmt -w/' | grep .
-	GOGC=400 $(GO) vet -tags full ./...
-	GOGC=400 $(GO) tool staticcheck -tags full ./...
+	GOGC=400 $(GO) vet -tags $(LINT_TAGS) ./...
+	GOGC=400 $(GO) tool staticcheck -tags $(LINT_TAGS) ./...
 	$(GO) test ./internal/lint
 
 fuzz: ## run each fuzz target for a minute
