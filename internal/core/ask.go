@@ -176,7 +176,7 @@ type Trim struct {
 	Stream StreamID
 	Before Offset
 	Here   bool
-	Copied bool // by a link; other trims of a stream that is not RoleOwn fail with NotWritable
+	Copied bool // by a link; must be set exactly if the stream is not RoleOwn, or the trim fails with NotWritable
 }
 
 // SurveyAsk asks how a copy of a stream is.

@@ -87,7 +87,9 @@ type Stream struct {
 	To       []NodeID // and where they shall be
 	Manual   bool     // an operator's move set At, so a front end must not replace it on its own
 
-	RoleRevision Revision // at which the stream got its role
+	RoleRevision Revision  // at which the stream got its role
+	InitialRole  Role      // the role with which it was created
+	Takeover     *Takeover // the last one, or nil
 }
 
 // InSyncCount gives how many copies count for commit.

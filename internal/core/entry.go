@@ -14,6 +14,7 @@ const (
 	EntryMoved                        // the flush rule changed here: the road to disk is another
 	EntryTrim                         // records below the offset in Data (8 bytes) are no longer wanted
 	EntryCleaned                      // what was rolled back below the offset in Data (8 bytes) has left every copy
+	EntryRole                         // the stream's role, or the source epoch of copied batches: core/stream reads it
 )
 
 // Entry is what is replicated. Data is immutable once the entry was proposed and

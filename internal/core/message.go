@@ -149,6 +149,7 @@ type Enter struct {
 	Agreed  Index
 	Tried   Epoch
 	Batch   []byte
+	Copied  *Copied
 	Txn     *TxnAppend // stays on the node
 }
 
@@ -343,6 +344,7 @@ func (*ReadIndexDone) body() {}
 func (*Done) body()          {}
 func (*Question) body()      {}
 func (*Answered) body()      {}
+func (*Adoption) body()      {}
 
 // StreamOf gives the stream that a request is about; 0 where it is about none or many.
 func StreamOf(b Body) StreamID {
@@ -366,6 +368,8 @@ func StreamOf(b Body) StreamID {
 	case *PurgeAsk:
 		return b.Stream
 	case *Question:
+		return b.Stream
+	case *Adoption:
 		return b.Stream
 	}
 	return 0

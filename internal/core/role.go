@@ -17,6 +17,8 @@ const (
 // RoleChange gives a stream another role. The stream's leader records the change in the log, so that no later leader
 // can miss it; Progress reports when that entry is committed.
 //
+// A change to the present role has no effect.
+//
 // A change from RoleFollowing to RoleOwn is a takeover. The other fields apply only to takeovers.
 type RoleChange struct {
 	Role Role
@@ -28,6 +30,18 @@ type RoleChange struct {
 	Skip Offset
 	// Redeliver marks all of a queue's messages as redelivered, not only those below QueueState.Delivered.
 	Redeliver bool
+}
+
+// The limits of a takeover.
+const (
+	TakeoverEpochMax Epoch  = 1 << 30
+	TakeoverSkipMax  Offset = 1 << 40
+)
+
+// Takeover is a change from RoleFollowing to RoleOwn, as the catalog keeps it for a leader that has yet to record it.
+type Takeover struct {
+	RoleChange
+	Revision Revision
 }
 
 // ReadOnlyKey is the key of a document that the catalog interprets. While it exists, a change fails with NotWritable
@@ -107,6 +121,7 @@ type CountedRange struct {
 }
 
 // Adoption applies the state of another cluster's queue to a following queue that has all messages below State.Known.
+// It fails with OutOfRange if the queue lacks some of them.
 // It never brings back a settled message or lowers a count, so it can be repeated and reordered.
 type Adoption struct {
 	Stream       StreamID

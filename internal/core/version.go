@@ -11,7 +11,8 @@ package core
 //	   every coordinator looks for them
 //	5  the partitions of a new topic are spread over the nodes, whatever else those hold
 //	6  placement by zones, followers that vary, and a minimum number of zones for a write
-const ClusterVersion = 6
+//	7  links between clusters: stream roles, copied appends and a read-only catalog
+const ClusterVersion = 7
 
 // NeedsVersion is the error of an operation that the cluster's version does not allow yet.
 func NeedsVersion(op string, version int) *Error {

@@ -18,6 +18,9 @@ type Streams interface {
 	// Watch tells every stream below prefix that is there, then each change: of its
 	// definition, members, epoch or leader. gone: the stream was removed.
 	Watch(prefix string, changed func(s *core.Stream, gone bool))
+	// ReportUndecodable says that a reader could not decode the stored batch that contains an offset. The node logs
+	// it, and shows its replica of the stream as damaged.
+	ReportUndecodable(s core.StreamID, at core.Offset, cause error)
 }
 
 // Log is a stream by offset.
@@ -38,9 +41,8 @@ type Log interface {
 	// Figures tells of all streams that this node leads, in order of their ids. It costs about as much
 	// as one append for each thousand of them.
 	Figures(done func([]core.Figures))
-	// ReportUndecodable says that a reader could not decode the stored batch that contains an offset. The node logs
-	// it, and shows its replica of the stream as damaged.
-	ReportUndecodable(s core.StreamID, at core.Offset, cause error)
+	// Progress reports the committed state of the streams that this node leads, as far as it has changed.
+	Progress(a core.ProgressAsk, done func(core.ProgressReport, error))
 }
 
 // Queue is a stream that lends its messages.
@@ -54,6 +56,8 @@ type Queue interface {
 	Inspect(s core.StreamID, done func(core.QueueInfo, error))
 	// Purge drops the ready messages and counts them.
 	Purge(s core.StreamID, done func(int64, error))
+	// Adopt applies the state of another cluster's queue to a following queue, and calls done when that is committed.
+	Adopt(a core.Adoption, done func(error))
 }
 
 // Cluster is what the nodes agree on.

@@ -15,7 +15,11 @@ func appendAdded(dst []byte, m core.Message) []byte {
 	}
 	switch b := bodyOf(m).(type) {
 	case *core.Enter:
-		if b.Tried == 0 {
+		if b.Tried == 0 && b.Copied == nil {
+			return dst
+		}
+	case *core.Trim:
+		if !b.Copied {
 			return dst
 		}
 	case *core.SurveyAsk:
@@ -26,7 +30,7 @@ func appendAdded(dst []byte, m core.Message) []byte {
 		if b.Cleaned == 0 {
 			return dst
 		}
-	case *core.Question, *core.Answered:
+	case *core.Question, *core.Answered, *core.Adoption:
 	default:
 		return dst
 	}
@@ -45,6 +49,11 @@ func added(m core.Message) func(*wire.Coder) {
 		switch b := bodyOf(m).(type) {
 		case *core.Enter:
 			wire.Int(c, 1, &b.Tried)
+			wire.Value(c, 2, &b.Copied, copiedFields)
+		case *core.Trim:
+			c.Flag(1, &b.Copied)
+		case *core.Adoption:
+			adoptionFields(b, c)
 		case *core.SurveyAsk:
 			c.Flag(1, &b.Cleaned)
 		case *core.Survey:
@@ -57,6 +66,31 @@ func added(m core.Message) func(*wire.Coder) {
 			c.Bytes(2, &b.Body)
 		}
 	}
+}
+
+func copiedFields(p *core.Copied, c *wire.Coder) {
+	wire.Int(c, 1, &p.RoleRevision)
+	wire.Int(c, 2, &p.SourceEpoch)
+}
+
+func adoptionFields(a *core.Adoption, c *wire.Coder) {
+	wire.Uint(c, 2, &a.Stream)
+	wire.Int(c, 3, &a.RoleRevision)
+	wire.Int(c, 4, &a.State.Known)
+	wire.Int(c, 5, &a.State.Delivered)
+	wire.List(c, 6, &a.State.Unsettled, rangeFields)
+	wire.List(c, 7, &a.State.Returned, countedRangeFields)
+	wire.List(c, 8, &a.State.GivenUp, countedRangeFields)
+}
+
+func rangeFields(r *core.OffsetRange, c *wire.Coder) {
+	wire.Int(c, 1, &r.From)
+	wire.Int(c, 2, &r.To)
+}
+
+func countedRangeFields(r *core.CountedRange, c *wire.Coder) {
+	rangeFields(&r.OffsetRange, c)
+	wire.Int(c, 3, &r.Count)
 }
 
 // bodyOf returns what a message carries, nil where that is nothing.

@@ -36,6 +36,7 @@ const (
 	bodySurvey
 	bodyQuestion
 	bodyAnswered
+	bodyAdoption
 )
 
 // bodies makes a body of each type; the index is the type.
@@ -67,6 +68,7 @@ var bodies = [...]func() core.Body{
 	bodySurvey:        func() core.Body { return new(core.Survey) },
 	bodyQuestion:      func() core.Body { return new(core.Question) },
 	bodyAnswered:      func() core.Body { return new(core.Answered) },
+	bodyAdoption:      func() core.Body { return new(core.Adoption) },
 }
 
 func bodyKind(b core.Body) uint8 {
@@ -125,6 +127,8 @@ func bodyKind(b core.Body) uint8 {
 		return bodyQuestion
 	case *core.Answered:
 		return bodyAnswered
+	case *core.Adoption:
+		return bodyAdoption
 	}
 	return 0
 }
@@ -191,7 +195,7 @@ func (c *coder) bodyFields(b core.Body) {
 		c.bytes(&b.Result)
 	case *core.ReadIndexDone:
 		sig(c, &b.Index)
-	case *core.ReadIndex, *core.Done, *core.Question, *core.Answered:
+	case *core.ReadIndex, *core.Done, *core.Question, *core.Answered, *core.Adoption:
 	default:
 		c.queueBody(b)
 	}

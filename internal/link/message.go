@@ -230,7 +230,7 @@ func (c *coder) entry(e *core.Entry) {
 	sig(c, &e.Index)
 	sig(c, &e.Epoch)
 	uns(c, &e.Gen)
-	enum(c, &e.Kind, core.EntryBatch, core.EntryCleaned)
+	enum(c, &e.Kind, core.EntryBatch, core.EntryRole)
 	sig(c, &e.Base)
 	sig(c, &e.Count)
 	c.kept(&e.Data)
@@ -263,7 +263,7 @@ func (c *coder) filled(m *core.Filled) {
 	c.outcome(&m.Kind)
 }
 
-func (c *coder) outcome(k *core.Kind) { enum(c, k, core.OK, core.NotBegun) }
+func (c *coder) outcome(k *core.Kind) { enum(c, k, core.OK, core.NotWritable) }
 
 func (c *coder) lends(m *core.Lends) {
 	uns(c, &m.Stream)

@@ -229,7 +229,7 @@ func (l *loop) carryOut(t *shard.Turn) {
 		l.n.log.Log(context.Background(), slog.Level(note.Level), note.Text, note.Args...)
 	}
 	for _, u := range t.Undecodable {
-		l.n.Log().ReportUndecodable(u.Stream, u.Offset, u.Err)
+		l.n.Streams().ReportUndecodable(u.Stream, u.Offset, u.Err)
 	}
 	if t.Forgot {
 		l.n.forget()

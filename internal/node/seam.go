@@ -73,6 +73,13 @@ func (s Streams) Watch(prefix string, changed func(s *core.Stream, gone bool)) {
 	s.n.onLoop(func() { s.n.view.watchStreams(streamWatcher{prefix, changed}) })
 }
 
+// ReportUndecodable logs a batch that a reader could not decode, and marks this node's replica as damaged.
+func (s Streams) ReportUndecodable(id core.StreamID, at core.Offset, cause error) {
+	if !s.n.disk.MarkUndecodable(id, at, cause) {
+		s.n.log.Error("stored record batch cannot be decoded", "stream", id, "offset", at, "err", cause)
+	}
+}
+
 // Append hands over appends in order. The slice stays the caller's.
 func (l Log) Append(as []core.Append) {
 	l.n.ask(&shard.Ask{Appends: slices.Clone(as)})
@@ -101,13 +108,6 @@ func (l Log) Survey(a core.SurveyAsk, done func(core.Survey, error)) {
 	}})
 }
 
-// ReportUndecodable logs a batch that a reader could not decode, and marks this node's replica as damaged.
-func (l Log) ReportUndecodable(s core.StreamID, at core.Offset, cause error) {
-	if !l.n.disk.MarkUndecodable(s, at, cause) {
-		l.n.log.Error("stored record batch cannot be decoded", "stream", s, "offset", at, "err", cause)
-	}
-}
-
 // Figures tells of all streams that this node leads.
 func (l Log) Figures(done func([]core.Figures)) {
 	l.n.ask(&shard.Ask{Figures: func(all []core.Figures) {
@@ -116,6 +116,11 @@ func (l Log) Figures(done func([]core.Figures)) {
 		}
 		done(all)
 	}})
+}
+
+// Progress reports the committed state of the streams that this node leads.
+func (l Log) Progress(a core.ProgressAsk, done func(core.ProgressReport, error)) {
+	l.n.ask(&shard.Ask{Progress: &a, ProgressDone: func(r core.ProgressReport) { done(r, nil) }})
 }
 
 // Ask asks the front end of the node that leads a stream.
@@ -151,6 +156,9 @@ func (q Queue) Inspect(s core.StreamID, done func(core.QueueInfo, error)) {
 func (q Queue) Purge(s core.StreamID, done func(int64, error)) {
 	q.n.ask(&shard.Ask{Purge: &core.PurgeAsk{Stream: s}, PurgeDone: done})
 }
+
+// Adopt applies the state of another cluster's queue to a following queue.
+func (q Queue) Adopt(a core.Adoption, done func(error)) { q.n.ask(&shard.Ask{Adopt: &a, Done: done}) }
 
 // Put takes several changes, all or nothing.
 func (c Cluster) Put(cs []core.Change, done func(core.Revision, error)) {

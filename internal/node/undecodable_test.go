@@ -17,7 +17,7 @@ func TestUndecodableBatchCountsAsDamageUntilItIsDeleted(t *testing.T) {
 		}
 	}
 	id := n.Streams().Lookup("t/q").ID
-	n.Log().ReportUndecodable(id, 1, record.ErrForm)
+	n.Streams().ReportUndecodable(id, 1, record.ErrForm)
 	if text := n.Damage(id); !strings.Contains(text, "offset 1 cannot be decoded") || n.Disk().Damaged != 1 {
 		t.Fatalf("damage %q, %d damaged streams", text, n.Disk().Damaged)
 	}

@@ -20,6 +20,9 @@ func (c *Catalog) alter(st *stream, a *core.Alteration) {
 	if a.Labels != nil {
 		s.Labels = a.Labels
 	}
+	if a.Role != nil {
+		c.changeRole(s, a.Role)
+	}
 	if a.At != nil {
 		s.Manual = false
 	}

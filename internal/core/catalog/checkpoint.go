@@ -178,6 +178,7 @@ func (c *Catalog) readStream(r *reader, version byte) {
 	s := &core.Stream{ID: core.StreamID(r.uint())}
 	s.Definition = r.definition()
 	s.Created, s.Revision = core.Revision(r.int()), core.Revision(r.int())
+	s.RoleRevision = s.Created // unless roleFields has another
 	s.Gen, s.Epoch = core.Generation(r.uint32()), core.Epoch(r.int32())
 	s.Leader, s.Members = core.NodeID(r.int32()), r.members()
 	st := &stream{Stream: s, lead: core.DiskID(r.uint()), first: r.members(), to: r.nodes()}

@@ -35,6 +35,7 @@ const (
 	kindRename      kind = 39
 	kindArrange     kind = 40
 	kindTimeout     kind = 50 // from cluster version 6 on
+	kindLinkedPut   kind = 60 // from cluster version 7 on
 )
 
 func begin(k kind) *writer { return &writer{b: []byte{version, byte(k)}} }
@@ -47,6 +48,9 @@ func Put(by core.Peer, cs []core.Change) []byte {
 	w.uint(uint64(len(cs)))
 	for i := range cs {
 		w.change(&cs[i])
+	}
+	if UsesLinks(cs) {
+		return linked(w.b, cs)
 	}
 	if Renames(cs) {
 		return rename(w.b, cs)

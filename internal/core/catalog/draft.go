@@ -16,6 +16,9 @@ type drafted struct {
 	id       core.StreamID // 0: the Put makes it
 	policy   core.Policy
 	changing bool
+	owned    bool
+	role     core.Role
+	newRole  bool // the Put has set the role
 }
 
 func (d *draft) stream(name string) drafted {
@@ -23,7 +26,8 @@ func (d *draft) stream(name string) drafted {
 		return s
 	}
 	if st, ok := d.c.names.get(name); ok {
-		return drafted{true, st.ID, st.Policy, st.Changing}
+		return drafted{there: true, id: st.ID, policy: st.Policy, changing: st.Changing,
+			owned: st.Owner != core.Owner{}, role: st.Role}
 	}
 	return drafted{}
 }
@@ -68,6 +72,9 @@ func (d *draft) document(ch *core.Change) Result {
 		res.Revision = have
 		return res
 	}
+	if ch.Check {
+		return Result{}
+	}
 	if d.documents == nil {
 		d.documents = make(map[string]core.Revision)
 	}
@@ -99,7 +106,10 @@ func (d *draft) define(def *core.Definition) Result {
 	if !d.c.canPlace(def) {
 		return refused(core.Unavailable, def.Name, "no eligible node is available to host a replica")
 	}
-	d.becomes(def.Name, drafted{there: true, policy: def.Policy})
+	if res := checkRole(def.Name, &core.RoleChange{Role: def.Role}); res.Kind != core.OK {
+		return res
+	}
+	d.becomes(def.Name, drafted{there: true, policy: def.Policy, owned: def.Owner != core.Owner{}, role: def.Role, newRole: true})
 	return d.owner(def.Name, def.Owner)
 }
 
@@ -135,6 +145,9 @@ func (d *draft) stands(ch *core.Change) Result {
 			s.policy = *p
 		}
 		d.becomes(name, s)
+	}
+	if res := d.changesRole(name, ch.Alter.Role); res.Kind != core.OK {
+		return res
 	}
 	if ch.Alter.At == nil {
 		return Result{}

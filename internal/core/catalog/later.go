@@ -29,6 +29,7 @@ import (
 //	30 to 39  witnesses
 //	40 to 49  backups
 //	50 to 59  zones
+//	60 to 69  links
 //
 // Equal catalogs must give equal bytes: a map is written in the order of its keys. What stands here
 // belongs also into without (preview.go), where it decides how streams are placed.
@@ -40,6 +41,7 @@ func (c *Catalog) fields(w *wire.Coder) {
 	wire.Uints(w, 30, &c.witnesses)
 	c.votesOfWitnesses(w, 31)
 	c.manualPlacements(w, 50)
+	c.roleFields(w, 60)
 }
 
 // later gives a command of which all fields have numbers.
@@ -71,6 +73,7 @@ var laters = map[kind]func(*Catalog, *reader) Result{
 	kindRemove:      (*Catalog).applyRemove,
 	kindArrange:     (*Catalog).applyArrange,
 	kindTimeout:     (*Catalog).applyTimeout,
+	kindLinkedPut:   (*Catalog).applyLinkedPut,
 }
 
 // Knows says which cluster versions the program knows; without it, all. What came later is passed

@@ -12,19 +12,18 @@ const changesMax = 1 << 16
 
 func (c *Catalog) applyPut(r *reader) Result { return c.applyChanges(r, nil) }
 
-// applyChanges carries out the changes that r has, of which some give streams other names.
-func (c *Catalog) applyChanges(r *reader, names []named) Result {
+// applyChanges carries out the changes that r has, with the fields that later commands add to them.
+func (c *Catalog) applyChanges(r *reader, additions []addition) Result {
 	by := r.peer()
 	cs := make([]core.Change, r.count(3))
 	for i := range cs {
 		cs[i] = r.change()
 	}
-	for _, n := range names {
-		if int(n.at) >= len(cs) || cs[n.at].Alter == nil || n.to == "" {
-			r.fail("rename has an empty name or does not refer to a stream")
+	for _, a := range additions {
+		if int(a.at) >= len(cs) || !a.addTo(&cs[a.at]) {
+			r.fail("a rename, role or condition does not fit its change")
 			break
 		}
-		cs[n.at].To = n.to
 	}
 	if r.bad() {
 		return r.invalid()
@@ -37,8 +36,12 @@ func (c *Catalog) applyChanges(r *reader, names []named) Result {
 	}
 	d := draft{c: c}
 	for i := range cs {
+		protected := d.protects(&cs[i]) // before the draft has the change
 		if res := d.check(&cs[i]); res.Kind != core.OK {
 			return res
+		}
+		if protected.Kind != core.OK {
+			return protected
 		}
 	}
 	var res Result
@@ -63,6 +66,8 @@ func (c *Catalog) change(ch *core.Change, topics spreads) core.StreamID {
 	switch {
 	case ch.Define != nil:
 		return c.define(ch.Define, topics)
+	case ch.Check:
+		return 0
 	case ch.Stream == "":
 		c.putDocument(ch)
 		return 0
@@ -83,7 +88,8 @@ func (c *Catalog) change(ch *core.Change, topics spreads) core.StreamID {
 func (c *Catalog) define(d *core.Definition, topics spreads) core.StreamID {
 	id := core.StreamID(uint64(c.applied)<<16 | c.minted)
 	c.minted++
-	s := &core.Stream{Definition: *d, ID: id, Gen: 1, Created: c.revision(), Revision: c.revision()}
+	s := &core.Stream{Definition: *d, ID: id, Gen: 1, Created: c.revision(), Revision: c.revision(),
+		RoleRevision: c.revision(), InitialRole: d.Role}
 	var topic spread
 	if c.version >= spreadVersion {
 		topic = topics.of(c, d)

@@ -52,6 +52,8 @@ func (c *Catalog) Recover(r *Recovery) (n *Catalog, renewed []core.StreamID, err
 			renewed = append(renewed, id)
 		case !st.Policy.Raft(): // the lost nodes may have agreed on other leaders
 			n.edit(st).Epoch = r.beyond(st.Epoch)
+		case n.version >= core.LinksVersion: // its new revision outranks any role that only its log remembers
+			n.edit(st)
 		}
 	}
 	for _, id := range slices.Clone(n.nodeIDs) {

@@ -9,19 +9,13 @@ import (
 
 // renaming is a Put in which streams get other names: Change.To.
 type renaming struct {
-	put   []byte // a command of kindPut, in which To is missing
-	names []named
-}
-
-// named is the name that the change at place At gives.
-type named struct {
-	at uint32
-	to string
+	put   []byte     // a command of kindPut, in which To is missing
+	names []addition // with only at and to
 }
 
 func (r *renaming) fields(w *wire.Coder) {
 	w.Bytes(1, &r.put)
-	wire.List(w, 2, &r.names, func(n *named, w *wire.Coder) {
+	wire.List(w, 2, &r.names, func(n *addition, w *wire.Coder) {
 		wire.Uint(w, 1, &n.at)
 		w.Text(2, &n.to)
 	})
@@ -37,7 +31,7 @@ func rename(put []byte, cs []core.Change) []byte {
 	r := renaming{put: put}
 	for i := range cs {
 		if cs[i].To != "" {
-			r.names = append(r.names, named{uint32(i), cs[i].To})
+			r.names = append(r.names, addition{at: uint32(i), to: cs[i].To})
 		}
 	}
 	return later(kindRename, r.fields)
@@ -48,11 +42,16 @@ func (c *Catalog) applyRename(in *reader) Result {
 	if !in.fields(r.fields) {
 		return in.invalid()
 	}
-	if len(r.put) < 2 || r.put[0] != version || kind(r.put[1]) != kindPut {
-		in.fail("rename contains no changes")
+	return c.applyEnclosed(in, r.put, r.names)
+}
+
+// applyEnclosed carries out the Put that is inside the command in.
+func (c *Catalog) applyEnclosed(in *reader, put []byte, additions []addition) Result {
+	if len(put) < 2 || put[0] != version || kind(put[1]) != kindPut {
+		in.fail("command contains no changes")
 		return in.invalid()
 	}
-	return c.applyChanges(&reader{b: r.put[2:]}, r.names)
+	return c.applyChanges(&reader{b: put[2:]}, additions)
 }
 
 // renameStream gives a stream another name. Nobody owns it from then on.

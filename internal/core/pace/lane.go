@@ -16,7 +16,7 @@ func LaneOf(m core.Message) core.Lane {
 		return core.LaneBulk
 	case *core.Request:
 		switch m.Body.(type) {
-		case *core.Enter, *core.AttachAsk, *core.SettleAsk, *core.CreditAsk, *core.DetachAsk:
+		case *core.Enter, *core.AttachAsk, *core.SettleAsk, *core.CreditAsk, *core.DetachAsk, *core.Adoption:
 			return core.LaneBulk // in order among themselves
 		}
 	case *core.Response:

@@ -173,7 +173,7 @@ func (q *Queue) Forwarded(o core.Offset, err error) {
 	case err == nil:
 		delete(l.routing, o)
 		l.says().settle(Forwarded, o, o)
-	case q.set.ForwardRetry || core.KindOf(err) == core.Unavailable || core.KindOf(err) == core.NoLeader:
+	case q.set.ForwardRetry || notAttempted(err):
 		a.refused++
 		l.routing[o] = a
 		l.retries = append(l.retries, o)
@@ -181,4 +181,10 @@ func (q *Queue) Forwarded(o core.Offset, err error) {
 		delete(l.routing, o)
 		l.says().settle(Unforwarded, o, o)
 	}
+}
+
+// notAttempted reports whether a forward failed because its target takes no messages at present.
+func notAttempted(err error) bool {
+	k := core.KindOf(err)
+	return k == core.Unavailable || k == core.NoLeader || k == core.NotWritable
 }

@@ -78,7 +78,7 @@ func (q *Queue) batch(e *core.Entry) error {
 		return fmt.Errorf("apply batch %d: %w", e.Index, err)
 	}
 	q.state.next = e.Next()
-	if h.Control() || e.Count == 0 {
+	if h.Control() || e.Count == 0 || h.Count == 0 {
 		return nil
 	}
 	in := q.records

@@ -82,6 +82,11 @@ func (l *leader) redo(now core.Now) {
 		return
 	}
 	l.redoAt = 0
+	l.mergeLost()
+}
+
+// mergeLost puts the lost proposals before what was decided since.
+func (l *leader) mergeLost() {
 	all := new(facts)
 	for _, b := range l.lost {
 		var f facts

@@ -33,3 +33,14 @@ func Continue(batches [][]byte, end core.Offset, h *Header, batch []byte) ([][]b
 	return batches, core.Fail("copy", core.OutOfOrder, "the log ends at offset %d, inside the batch at offsets %d to %d",
 		end, h.Base, h.Last())
 }
+
+// ForeignSessions is the first of as many producer IDs for batches that the nodes of another cluster have gathered.
+const ForeignSessions = 1 << 61
+
+// DetachSession moves a gathered batch's producer ID into the range ForeignSessions, and leaves other batches alone.
+// Otherwise, a local session with the same ID would have its new batches confirmed as duplicates.
+func DetachSession(batch []byte) {
+	if h, err := Parse(batch); err == nil && h.Producer < -1 {
+		SetProducer(batch, ForeignSessions+(-2-h.Producer)%ForeignSessions, h.ProducerEpoch, h.Sequence, h.Transactional())
+	}
+}

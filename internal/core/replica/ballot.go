@@ -26,3 +26,17 @@ func (c *group) noteVote(next raftState) {
 		c.ballotEnds = c.now + ballotWait
 	}
 }
+
+// raiseEpoch makes a leader whose epoch is below Assignment.EpochMin stand for election above it. Its members vote at
+// once, as they do in a leadership transfer.
+func (c *group) raiseEpoch() {
+	switch {
+	case c.node == nil:
+		c.build()
+	case c.changing() || c.Yields():
+		return // Raft would step down without campaigning, or the successor does it
+	default:
+		c.wake()
+	}
+	_ = c.node.Step(standMessage(c.cfg.Self, c.asg.EpochMin))
+}

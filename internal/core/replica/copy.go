@@ -90,6 +90,8 @@ type Assignment struct {
 	Members []core.Member
 	Policy  core.Policy
 
+	// EpochMin is the lowest epoch that a Raft leader may keep.
+	EpochMin core.Epoch
 	// Learners are given everything and never vote (Raft); none is also of Members.
 	Learners []core.DiskID
 	// Witnesses are the disks of nodes that vote and keep no messages (witness.go).

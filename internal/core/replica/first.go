@@ -28,7 +28,7 @@ func (c *group) voteByRule() {
 
 // leadByRule has a copy that was there when its group was made know its leader.
 func (c *group) leadByRule() bool {
-	if c.cfg.First == 0 || !c.cfg.Born {
+	if c.cfg.First == 0 || !c.cfg.Born || c.cfg.Floor > firstEpoch {
 		return false
 	}
 	c.lead, c.leads, c.voters = c.cfg.First, c.cfg.First == c.cfg.Self, len(c.members.Voters)

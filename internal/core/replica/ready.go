@@ -8,6 +8,9 @@ import (
 
 func (c *group) Ready(rd *Ready) bool {
 	rd.Reset()
+	if c.leads && c.epoch() < c.asg.EpochMin {
+		c.raiseEpoch()
+	}
 	if c.node != nil {
 		c.reconfigure()
 		for c.node.HasReady() {

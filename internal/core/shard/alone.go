@@ -89,6 +89,9 @@ func (s *Shard) goOnAlone(e *core.Elect, done func(error)) {
 
 // changeAlone changes the catalog as an operator wants it, whoever has copies.
 func (s *Shard) changeAlone(cs []core.Change, done func(error)) {
+	for i := range cs {
+		cs[i].Copied = s.version >= core.LinksVersion // elections are also held while the catalog is read-only
+	}
 	s.propose(catalog.Put(s.cfg.Self, cs), func(_ core.Index, b []byte, err error) {
 		if err == nil {
 			err = catalog.Outcome("elect", b)

@@ -33,35 +33,30 @@ type ack struct {
 // Unknown after wait.
 func (s *Shard) enter(m *core.Enter, wait core.Time, who asker) {
 	c := s.copies[m.Stream]
-	if c == nil || !c.leads {
-		s.refuse(who, s.notLeader("append", m.Stream))
+	if m.Copied != nil && c != nil && len(c.rising) > 0 {
+		s.waitsToRise(c, m, wait, who)
 		return
 	}
-	if c.sealing != nil {
-		s.refuse(who, &core.Error{Op: "append", Name: c.def.Name, Kind: core.Unavailable,
-			Detail: "a replication mode change is in progress"})
-		return
-	}
-	if m.IfEpoch != 0 && m.IfEpoch != c.epoch {
-		s.refuse(who, &core.Error{Op: "append", Name: c.def.Name, Kind: core.Fenced, Epoch: c.epoch})
-		return
-	}
-	h, err := record.Parse(m.Batch)
-	if err != nil || h.Size() != len(m.Batch) {
-		s.refuse(who, &core.Error{Op: "append", Name: c.def.Name, Kind: core.Invalid, Err: err})
-		return
-	}
-	if c.q != nil && h.Transactional() { // it delivers what is committed, and nobody takes that back
-		s.refuse(who, &core.Error{Op: "append", Name: c.def.Name, Kind: core.Invalid, Detail: "queues do not accept transactional writes"})
+	var h record.Header
+	if err := s.admit(c, m, &h); err != nil {
+		s.refuse(who, err)
 		return
 	}
 	st := c.rep.Status()
 	a := ack{level: m.Ack, until: s.now.Mono + wait, who: who,
 		done: core.Appended{Start: c.start, Stamp: h.Max, Epoch: c.epoch}}
+	if m.Copied != nil {
+		s.enterCopied(c, m, &h, a)
+		return
+	}
 	// Whether it is there already comes first: what is must not be called refused.
 	verdict, base := s.memory(c).Check(&h, m.Batch, m.Txn)
 	if h.Producer < -1 {
 		verdict, base = s.memory(c).CheckEntered(&h, m.After)
+	}
+	if !c.writable() && verdict != stream.Repeated && verdict != stream.RepeatedLost {
+		s.refuse(who, s.refuseWrite(c, m, &h))
+		return
 	}
 	switch verdict {
 	case stream.New:
@@ -100,6 +95,27 @@ func (s *Shard) enter(m *core.Enter, wait core.Time, who asker) {
 	c.entered(m, &e[0])
 	a.index, a.done.Base = e[0].Index, e[0].Base
 	s.await(c, a)
+}
+
+// admit checks that c leads and can look at a batch, and parses the batch's header into h.
+func (s *Shard) admit(c *copyOf, m *core.Enter, h *record.Header) *core.Error {
+	switch {
+	case c == nil || !c.leads:
+		return s.notLeader("append", m.Stream)
+	case c.sealing != nil:
+		return &core.Error{Op: "append", Name: c.def.Name, Kind: core.Unavailable,
+			Detail: "a replication mode change is in progress"}
+	case m.IfEpoch != 0 && m.IfEpoch != c.epoch:
+		return &core.Error{Op: "append", Name: c.def.Name, Kind: core.Fenced, Epoch: c.epoch}
+	}
+	var err error
+	if *h, err = record.Parse(m.Batch); err != nil || h.Size() != len(m.Batch) {
+		return &core.Error{Op: "append", Name: c.def.Name, Kind: core.Invalid, Err: err}
+	}
+	if c.q != nil && h.Transactional() { // it delivers what is committed, and nobody takes that back
+		return &core.Error{Op: "append", Name: c.def.Name, Kind: core.Invalid, Detail: "queues do not accept transactional writes"}
+	}
+	return nil
 }
 
 // refusal says why a stream does not take a batch of this verdict. What this node lacks, a marker for

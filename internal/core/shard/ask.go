@@ -72,6 +72,18 @@ func (s *Shard) asked(a *Ask) {
 			s.answer(func() { a.RemainsDone(r, err) })
 		})
 	default:
+		s.askForLink(a)
+	}
+}
+
+// askForLink takes what only links ask.
+func (s *Shard) askForLink(a *Ask) {
+	switch {
+	case a.Progress != nil:
+		s.reportProgress(a.Progress, a.ProgressDone)
+	case a.Adopt != nil:
+		s.adopt(a.Adopt, func(err error) { s.answer(func() { a.Done(err) }) })
+	default:
 		s.askCatalog(a)
 	}
 }
@@ -123,6 +135,10 @@ func (s *Shard) put(cs []core.Change, done func(catalog.Result, error)) {
 		done(catalog.Result{}, core.NeedsVersion("set minimum zones", core.ZonesVersion))
 		return
 	}
+	if s.machine.Version() < core.LinksVersion && catalog.UsesLinks(cs) {
+		done(catalog.Result{}, core.NeedsVersion("link clusters", core.LinksVersion))
+		return
+	}
 	if err := s.machine.Strands(cs, s.counts); err != nil {
 		done(catalog.Result{}, err)
 		return
@@ -161,7 +177,15 @@ func (s *Shard) trimHere(t *core.Trim, done func(core.Offset, error)) bool {
 	if c == nil || !c.leads || c.sealing != nil {
 		return false
 	}
-	before := t.Before
+	if t.Copied == (c.role == core.RoleOwn) {
+		done(c.start, c.notWritable("trim"))
+		return true
+	}
+	return s.proposeTrim(c, t.Before, done)
+}
+
+// proposeTrim appends a trim to a copy that leads, and reports false if that must be tried again.
+func (s *Shard) proposeTrim(c *copyOf, before core.Offset, done func(core.Offset, error)) bool {
 	if before == -1 {
 		before = c.next
 	}
@@ -233,8 +257,8 @@ func (s *Shard) began(id core.StreamID, o core.Offset) {
 	if c == nil || o <= c.start || o > c.next {
 		return
 	}
-	if c.leads {
-		s.trimHere(&core.Trim{Stream: id, Before: o}, func(core.Offset, error) {})
+	if c.leads && c.sealing == nil {
+		s.proposeTrim(c, o, func(core.Offset, error) {})
 	}
 	c.start = o
 	s.mark(c)
@@ -247,7 +271,7 @@ func (s *Shard) removeUnused(c *copyOf) {
 		return
 	}
 	c.ending = true
-	epoch := c.epoch
+	epoch, lender := c.epoch, c.lender
 	s.put([]core.Change{{Stream: c.def.Name, IfID: c.id}}, func(_ catalog.Result, err error) {
 		if err == nil || !s.hosts(c) || !c.leads || c.epoch != epoch {
 			c.ending = false
@@ -255,7 +279,7 @@ func (s *Shard) removeUnused(c *copyOf) {
 		}
 		s.timers.Add(s.now.Mono+core.Second, func() { // nobody else sees that it is unused
 			c.ending = false
-			if s.hosts(c) && c.leads && c.epoch == epoch {
+			if s.hosts(c) && c.leads && c.lender == lender && c.writable() {
 				s.removeUnused(c)
 			}
 		})

@@ -80,9 +80,8 @@ func (s *Shard) makeCheckpoint(c *copyOf) {
 	}
 	cp := s.checkpointOf(c)
 	w := core.Write{ID: s.id(), Stream: c.id, Road: c.road, Checkpoint: cp}
-	if c.q != nil && s.now.Mono >= s.keepsUntil {
-		r := c.q.Reclaim(c.next)
-		w.Reclaim = &r
+	if c.q != nil {
+		w.Reclaim = s.reclaimOrDefer(c)
 	}
 	c.making, c.bytesSince, c.tailSince, c.checkpointAt = true, 0, 0, s.now.Mono
 	s.writes[w.ID] = writeRef{c: c, checkpoint: cp, write: w}

@@ -52,7 +52,7 @@ func (s *Shard) forgetAborted(c *copyOf) {
 }
 
 func (s *Shard) forgetBelow(c *copyOf, o core.Offset) {
-	if c.sealing != nil || c.mem.AbortedBelow(o) < forgetLeast {
+	if c.sealing != nil || c.role == core.RoleFenced || c.mem.AbortedBelow(o) < forgetLeast {
 		return
 	}
 	e := []core.Entry{{Kind: core.EntryCleaned, Data: binary.BigEndian.AppendUint64(nil, uint64(o))}}

@@ -91,6 +91,10 @@ type copyOf struct {
 
 	electedIn uint64    // Raft: the number of the lease in which it began to lead
 	confirmAt core.Time // not asked again before
+
+	roleState // while it leads
+	reclaims  []deferredReclaim
+	progress  *progressEntry // nil: not tracked
 }
 
 type writeRef struct {
@@ -191,7 +195,7 @@ func (s *Shard) take(c *copyOf, cp *core.Checkpoint) error {
 		return err
 	}
 	c.mem, c.done, c.doneEpoch, c.next = mem, cp.Index, cp.Epoch, cp.Next
-	c.forgot++
+	c.forgot, c.reclaims = c.forgot+1, nil
 	c.checkpoint, c.lastCheckpoint, c.bytesSince = cp.Index, cp, 0
 	if cp.Start > c.start {
 		c.start = cp.Start
@@ -219,6 +223,7 @@ func (s *Shard) assign(c *copyOf) {
 	a := s.assignment(d)
 	a.Leader = leader
 	c.rep.Assign(s.now.Mono, a)
+	c.resolveRole()
 	if c.q != nil && d.Queue != nil {
 		c.q.Set(*d.Queue)
 	}
@@ -259,6 +264,9 @@ func (s *Shard) work(c *copyOf) {
 	s.led(c)
 	s.finishHeal(c)
 	s.apply(c)
+	if c.leads && !c.writable() {
+		s.tendRole(c)
+	}
 	s.tendChange(c)
 	if c.yielding != nil {
 		s.tendYield(c)
@@ -268,6 +276,7 @@ func (s *Shard) work(c *copyOf) {
 	s.acknowledge(c)
 	s.tellPosed(c)
 	s.wake(c)
+	s.trackProgress(c)
 	s.checkpointIfDue(c)
 	s.dropReleased(c)
 }
@@ -310,7 +319,7 @@ func (s *Shard) submit(w writeRef) {
 func (s *Shard) rewind(c *copyOf, cut core.Index) {
 	s.note(8, "truncating applied entries to match the leader's shorter log", "stream", s.nameOf(c), "from", cut)
 	s.dropHeal(c)
-	c.filling, c.paused = nil, nil
+	c.filling, c.paused, c.reclaims = nil, nil, nil
 	cp := c.lastCheckpoint
 	c.mem, c.done, c.doneEpoch, c.next = stream.NewMemory(), 0, 0, 0
 	if c.q != nil {
@@ -383,63 +392,6 @@ func (s *Shard) failed(id uint64, err error) {
 	}
 	s.note(8, "disk failed; stopping this node so that other nodes can take over", "err", err)
 	s.out.Stop = err
-}
-
-// led looks whether the copy began or ended to lead, or knows another leader.
-func (s *Shard) led(c *copyOf) {
-	st := c.rep.Status()
-	if c.leads && (!st.Leads || st.Epoch != c.epoch) {
-		s.unlead(c)
-	}
-	if st.Leads && !c.leads {
-		c.leads, c.ready, c.epoch, c.leadFrom = true, false, st.Epoch, st.Last
-		c.ahead, c.electedIn, c.sealing = nil, s.lease.Number(), sealed(c)
-		if c.raft && st.Last == 0 {
-			c.electedIn = 0 // it leads by rule, and since its making another may have been elected
-		}
-		if c == s.agreed {
-			s.leadsCatalog(st.Epoch)
-		} else if c.raft {
-			s.announced(core.Lead{Stream: c.id, Gen: c.gen, Epoch: st.Epoch, Leader: s.cfg.Self.Node})
-		}
-		s.lookHeir(c, false)
-	}
-	s.risen(c)
-	if c == s.agreed && c.leads && st.Confirmed != s.confirmedSeen {
-		s.confirmedSeen = st.Confirmed
-		s.askSync()
-	}
-	if c == s.agreed && (st.Leader != s.leaderSeen || st.Epoch != s.epochSeen) {
-		s.leaderSeen, s.epochSeen = st.Leader, st.Epoch
-		s.showNodes()
-		s.catalogLed()
-	}
-}
-
-// unlead ends what the copy did as leader. What was not answered is not known.
-func (s *Shard) unlead(c *copyOf) {
-	c.leads, c.ready, c.ahead, c.again, c.sealing, c.yielding = false, false, nil, nil, nil, nil
-	if c != s.agreed {
-		s.detector.LeadershipMoved()
-	}
-	acks := c.acks
-	c.acks = nil
-	for i := range acks {
-		s.reply(&acks[i], core.Appended{}, &core.Error{Op: "append", Name: s.nameOf(c), Kind: core.Unknown,
-			Detail: "leadership was lost before the write was committed"})
-	}
-	trims := c.trims
-	c.trims = nil
-	for _, w := range trims {
-		w.done(-1, &core.Error{Op: "trim", Name: s.nameOf(c), Kind: core.Unknown,
-			Detail: "leadership was lost before the write was committed"})
-	}
-	if c.lender != nil {
-		s.endLender(c)
-	}
-	if c != s.agreed && c.raft {
-		s.announced(core.Lead{Stream: c.id, Gen: c.gen, Epoch: c.epoch, Leader: 0})
-	}
 }
 
 func (s *Shard) nameOf(c *copyOf) string {

@@ -33,7 +33,7 @@ func (s *Shard) eager(id core.StreamID) bool {
 // repeated has a queue's leader take that messages which were just appended may have been delivered
 // by an earlier one, whose log lacked them after a crash.
 func (c *copyOf) repeated(from, to core.Offset) {
-	if c.lender == nil { // it becomes ready first
+	if c.lender == nil || c.lender.suspended { // it becomes ready first
 		c.again = append(c.again, core.OffsetRange{From: from, To: to})
 		return
 	}

@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"cmp"
 	"slices"
 
 	"trine/internal/core"
@@ -107,6 +108,10 @@ func (s *Shard) touch(t *target) {
 func (s *Shard) appends(as []core.Append) {
 	for i := range as {
 		a := &as[i]
+		if a.Copied != nil {
+			s.appendCopied(a)
+			continue
+		}
 		if a.Batch != nil {
 			s.appendBatch(a)
 			continue
@@ -342,12 +347,9 @@ func (s *Shard) retarget(t *target) {
 // appendBatch takes a finished batch, which is sent once.
 func (s *Shard) appendBatch(a *core.Append) {
 	who := asker{to: a.To, token: a.Token}
-	m := &core.Enter{Stream: a.Stream, Ack: a.Ack, IfEpoch: a.IfEpoch, Batch: a.Batch, After: -1, Txn: a.Txn}
+	m := &core.Enter{Stream: a.Stream, Ack: a.Ack, IfEpoch: a.IfEpoch, Batch: a.Batch, After: -1, Txn: a.Txn, Copied: a.Copied}
+	wait := cmp.Or(a.WaitMax, appendWait)
 	if c := s.copies[a.Stream]; c != nil && (c.leads || len(c.rising) > 0) {
-		wait := a.WaitMax
-		if wait == 0 {
-			wait = appendWait
-		}
 		if len(c.rising) > 0 {
 			s.waitsToRise(c, m, wait, who)
 		} else {
@@ -360,11 +362,14 @@ func (s *Shard) appendBatch(a *core.Append) {
 		s.refuse(who, err)
 		return
 	}
-	s.request(err.Leader, m, func(r *core.Response) {
+	id := s.request(err.Leader, m, func(r *core.Response) {
 		if b, ok := r.Body.(*core.Entered); ok && r.Err == nil {
 			s.reply(&ack{who: who}, b.Appended, nil)
 			return
 		}
 		s.refuse(who, orUnknown(r.Err))
 	})
+	if m.Copied != nil {
+		s.timers.Add(s.now.Mono+wait, func() { s.unanswered(id) })
+	}
 }

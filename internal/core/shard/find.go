@@ -205,6 +205,10 @@ func (s *Shard) findLastest(c *copyOf, done func(core.Found, error)) {
 
 // trim moves a stream's first offset.
 func (s *Shard) trim(t *core.Trim, done func(core.Offset, error)) {
+	if t.Copied && s.version < core.LinksVersion {
+		done(-1, core.NeedsVersion("trim", core.LinksVersion))
+		return
+	}
 	s.run(&errand{op: "trim", id: t.Stream, body: t, here: t.Here,
 		try:  func() bool { return s.trimHere(t, done) },
 		done: told(func(t core.Trimmed, err error) { done(t.Start, err) }, core.Trimmed{Start: -1})})
@@ -213,7 +217,7 @@ func (s *Shard) trim(t *core.Trim, done func(core.Offset, error)) {
 func (s *Shard) inspect(m *core.InspectAsk, done func(core.QueueInfo, error)) {
 	s.run(&errand{op: "inspect", id: m.Stream, body: m,
 		try: func() bool {
-			c, err := s.lending("inspect", m.Stream)
+			c, err := s.leadingQueue("inspect", m.Stream)
 			if err == nil {
 				done(c.inspectQueue(), nil)
 			}

@@ -91,7 +91,10 @@ func (s *Shard) ended(from core.NodeID, e core.EndedAttachment) {
 		return
 	}
 	s.drop(hd)
-	s.out.Lends = append(s.out.Lends, Lent{Holder: hd.holder, Ended: &e})
+	if !hd.gone {
+		s.attachFailed(hd, &core.Error{Op: "consume", Kind: e.Kind})
+	}
+	s.detach(s.target(hd.stream), hd.id, nil) // it may have been attached again since the queue ended it
 }
 
 // holds attaches this node's consumers of some streams to the sender, who leads them

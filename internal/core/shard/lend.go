@@ -23,6 +23,8 @@ type lender struct {
 	claim   map[core.NodeID]struct{} // who has not yet said what its consumers hold
 	tries   map[core.Consumer]uint32 // the present attachment of each consumer
 	agreed  core.Index               // of the catalog: what those who wrote and settled knew
+
+	suspended bool // the queue decides nothing, because of the stream's role: see role.go
 }
 
 // handing is one decided lend, forward, drained credit or ended attachment.
@@ -66,6 +68,9 @@ func (s *Shard) decide(c *copyOf) {
 		s.becomeReady(c)
 	}
 	if c.q == nil || !c.ready || c.sealing != nil {
+		return
+	}
+	if c.lender.suspended && !s.resumeQueue(c) {
 		return
 	}
 	if !s.certain(c) {
@@ -140,8 +145,17 @@ func (s *Shard) becomeReady(c *copyOf) {
 	if c.q == nil {
 		return
 	}
+	if !c.writable() || c.done < c.roleIndex {
+		c.lender = &lender{suspended: true}
+		return
+	}
+	s.startLending(c, s.succession(c))
+}
+
+// startLending lets a queue decide.
+func (s *Shard) startLending(c *copyOf, succession *queue.Succession) {
 	c.lender = &lender{}
-	c.q.Succeeds(s.succession(c))
+	c.q.Succeeds(succession)
 	c.q.Lead(s.now)
 	for _, r := range c.again {
 		c.q.Again(r.From, r.To)
@@ -223,24 +237,6 @@ func (s *Shard) endLender(c *copyOf) {
 	for _, w := range l.purges {
 		w.done(0, &core.Error{Op: "purge", Name: s.nameOf(c), Kind: core.Unknown, Detail: "leadership was lost"})
 	}
-}
-
-// leader gives the copy of a queue that decides here, or why there is none.
-func (s *Shard) lending(op string, id core.StreamID) (*copyOf, *core.Error) {
-	c := s.copies[id]
-	if c == nil || !c.leads {
-		return nil, s.notLeader(op, id)
-	}
-	if c.q == nil {
-		return nil, &core.Error{Op: op, Name: c.def.Name, Kind: core.Invalid, Detail: "not a queue"}
-	}
-	if !c.ready {
-		return nil, &core.Error{Op: op, Name: c.def.Name, Kind: core.Unavailable, Detail: "the new leader is not ready yet"}
-	}
-	if c.ending {
-		return nil, &core.Error{Op: op, Name: c.def.Name, Kind: core.Unavailable, Detail: "the queue is being deleted"}
-	}
-	return c, nil
 }
 
 func (s *Shard) attachHere(m *core.AttachAsk, node core.NodeID) (core.Epoch, *core.Error) {

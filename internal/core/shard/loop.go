@@ -113,12 +113,14 @@ type Shard struct {
 	elections   election.Scheduler[*copyOf]
 	electionsAt core.Time // when they run next; 0: no group is leaderless
 
-	lane       pace.Lane  // what this node fetches of streams' bodies
-	laneAt     core.Time  // when it is looked at next; 0: not by time
-	liveAt     core.Time  // when an entry was last written that is no part of a body
-	keepsUntil core.Time  // no disk is told before then that messages were settled
+	lane       pace.Lane // what this node fetches of streams' bodies
+	laneAt     core.Time // when it is looked at next; 0: not by time
+	liveAt     core.Time // when an entry was last written that is no part of a body
+	keepsUntil core.Time // no disk is told before then that messages were settled
+	retention  retention
 	giving     pace.Limit // what others fetch of it
 
+	progress  progressLog
 	claims    claims
 	wishes    []catalog.InSyncChange
 	heirs     []*copyOf // led here, and to be handed over
@@ -272,6 +274,7 @@ func (s *Shard) finish() {
 		s.cleaned = core.Emptied(dirty)
 	}
 	s.sendLends()
+	s.answerProgress()
 	s.sendWishes()
 	s.proposeTransfers()
 	s.relayMetadata()

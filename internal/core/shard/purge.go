@@ -15,7 +15,11 @@ func (s *Shard) purge(m *core.PurgeAsk, done func(int64, error)) {
 	e := &errand{op: "purge", id: m.Stream, body: m, until: s.now.Mono + errandWait,
 		done: told(func(p core.Purged, err error) { done(p.Messages, err) }, core.Purged{})}
 	e.try = func() bool {
-		if c, err := s.lending("purge", m.Stream); err != nil || c.lender.claim != nil {
+		switch c, err := s.lending("purge", m.Stream); {
+		case err != nil && err.Kind == core.NotWritable:
+			done(0, err)
+			return true
+		case err != nil || c.lender.claim != nil:
 			return false
 		}
 		open := true

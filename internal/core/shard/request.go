@@ -36,7 +36,7 @@ func (s *Shard) request(to core.NodeID, b core.Body, done func(*core.Response)) 
 // mayTurn reports whether another node may be able to answer once this one falls silent.
 func mayTurn(b core.Body) bool {
 	switch b := b.(type) {
-	case *core.Read, *core.Question, *core.Propose, *core.ReadIndex, *core.Find, *core.SurveyAsk, *core.InspectAsk:
+	case *core.Read, *core.Question, *core.Propose, *core.ReadIndex, *core.Find, *core.SurveyAsk, *core.InspectAsk, *core.Adoption:
 		return true
 	case *core.Enter: // a client's own batch; a node's batches follow the leader by themselves
 		h, err := record.Parse(b.Batch)
@@ -126,7 +126,7 @@ func (s *Shard) requested(p *peer, m *core.Request) {
 		s.respond(p, id, s.detachHere(b), nil)
 	case *core.InspectAsk:
 		var info core.QueueInfo
-		c, err := s.lending("inspect", b.Stream)
+		c, err := s.leadingQueue("inspect", b.Stream)
 		if err == nil {
 			info = c.inspectQueue()
 		}
@@ -139,6 +139,8 @@ func (s *Shard) requested(p *peer, m *core.Request) {
 		s.respond(p, id, s.notLeader("answer", b.Stream), nil)
 	case *core.PurgeAsk:
 		s.purgeHere(b, func(n int64, err *core.Error) { answer(err.OrNil(), &core.Purged{Messages: n}) })
+	case *core.Adoption:
+		s.adoptHere(b, func(err *core.Error) { answer(err.OrNil(), nil) })
 	case *core.Propose:
 		s.proposed(p, id, b)
 	case *core.ReadIndex:

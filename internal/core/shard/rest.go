@@ -50,7 +50,7 @@ func (s *Shard) tickCopy(c *copyOf) bool {
 	if missing {
 		s.wishVoters(c)
 	}
-	if c.def != nil && c.def.Changing && c.leads {
+	if c.def != nil && c.leads && (c.def.Changing || c.rolePending) {
 		s.mark(c) // the change may wait for what no message says
 		return true
 	}

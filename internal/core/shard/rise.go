@@ -20,7 +20,7 @@ type rising struct {
 
 // risesOr keeps a batch that its copy cannot take because it slept; else it is refused.
 func (s *Shard) risesOr(c *copyOf, m *core.Enter, wait core.Time, who asker, err error) {
-	if who.flight != nil || who.peer != nil || !c.raft || !c.leads || c.rep.Status().Leads {
+	if who.flight != nil || who.peer != nil && m.Copied == nil || !c.raft || !c.leads || c.rep.Status().Leads {
 		s.refuse(who, core.AsError("append", err))
 		return
 	}

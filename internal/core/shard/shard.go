@@ -47,11 +47,13 @@ type Ask struct {
 	Find     *core.Find
 	FindDone func(core.Found, error)
 
-	Survey     *core.SurveyAsk
-	SurveyDone func(core.Survey, error)
-	Figures    func([]core.Figures) // of all streams that this node leads
-	Trim       *core.Trim
-	TrimDone   func(core.Offset, error)
+	Survey       *core.SurveyAsk
+	SurveyDone   func(core.Survey, error)
+	Figures      func([]core.Figures) // of all streams that this node leads
+	Progress     *core.ProgressAsk
+	ProgressDone func(core.ProgressReport)
+	Trim         *core.Trim
+	TrimDone     func(core.Offset, error)
 
 	Attach *core.Attach
 	Holder core.Holder
@@ -63,6 +65,8 @@ type Ask struct {
 
 	Purge     *core.PurgeAsk
 	PurgeDone func(int64, error)
+
+	Adopt *core.Adoption
 
 	Define     *core.Definition
 	Name       string // of the stream to alter or remove
@@ -100,7 +104,7 @@ type Ask struct {
 	ForwardDone *ForwardDone // the front end has routed what a queue gave up
 	Answered    *Answered    // the front end has answered one of Turn.Questions
 
-	Done func(error) // of Attach, Detach, Remove, Move, Operate, Sync, Stop
+	Done func(error) // of Attach, Detach, Adopt, Remove, Move, Operate, Sync, Stop
 }
 
 // ForwardDone says that a Forward was routed, or why not.

@@ -328,6 +328,7 @@ func (s *Shard) newCopy(st *core.Stream) *copyOf {
 	s.listed(c, true)
 	if c.unwritten = rec == nil; !c.unwritten {
 		s.writeRules(c, cut)
+		s.reclaimAfterRestart(c, rec.Bytes)
 	}
 	if led := c.rep.Status().Leader; c.raft && (led == 0 || !s.living(s.nodeOf(led))) {
 		c.rep.Forget(s.now.Mono, led)
@@ -370,6 +371,7 @@ func (s *Shard) gone(st *core.Stream) {
 	}
 	delete(s.views, st.ID)
 	delete(s.hints, st.ID)
+	s.progress.forget(st.ID)
 	s.out.View.Gone = append(s.out.View.Gone, v)
 	t := s.targets[st.ID]
 	if t == nil {

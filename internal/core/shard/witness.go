@@ -76,6 +76,9 @@ func (s *Shard) assignment(d *core.Stream) replica.Assignment {
 	if d.Policy.Raft() {
 		a.Witnesses = s.machine.Witnesses()
 	}
+	if d.Takeover != nil {
+		a.EpochMin = d.Takeover.EpochMin
+	}
 	if d.Policy.MinZones > 0 {
 		a.Zone = func(n core.NodeID) string { return s.machine.Zone(n) } // a checkpoint replaces s.machine
 	}

@@ -15,7 +15,7 @@ import (
 //	producers n { id, epoch, open or -1, stamp, index, n { first, last, base } }
 //	aborted   n { producer, first, last }
 //
-// and then, as numbered fields, what streams without transactions do not have.
+// and then, as numbered fields, what streams without transactions and roles do not have.
 const version = 1
 
 // Encode gives the memory's bytes for a checkpoint. Equal memories have equal
@@ -47,7 +47,7 @@ func (m *Memory) Encode() []byte {
 	for _, a := range m.aborted {
 		put(a.producer, int64(a.first), int64(a.last))
 	}
-	return wire.Append(b, added(&endings))
+	return wire.Append(b, m.added(&endings))
 }
 
 // decoder reads varints; the first that is out of bounds makes bad true.
@@ -116,7 +116,7 @@ func DecodeMemory(b []byte) (*Memory, error) {
 		m.aborted = append(m.aborted, a)
 	}
 	var endings []ending
-	if d.bad || wire.Decode(d.b, added(&endings)) != nil || !m.restoreEndings(endings) {
+	if d.bad || wire.Decode(d.b, m.added(&endings)) != nil || !m.restoreEndings(endings) {
 		return nil, &core.Error{Op: "decode producer state", Kind: core.Invalid, Detail: "malformed"}
 	}
 	m.restoreOpen()

@@ -65,6 +65,7 @@ type Memory struct {
 	open      int       // producers with an open span
 	opened    []opened  // all of them, in order, and some that have ended
 	aborted   []aborted // in order of their markers
+	roles     *Roles    // nil until the first core.EntryRole
 }
 
 // NewMemory is the memory of a stream without entries.
@@ -80,6 +81,12 @@ func (m *Memory) Append(e *core.Entry) {
 	}
 	if n := len(m.epochs); n == 0 || e.Epoch > m.epochs[n-1].Epoch {
 		m.epochs = append(m.epochs, core.EpochStart{Epoch: e.Epoch, Index: e.Index, Base: e.Base})
+	}
+	if e.Kind == core.EntryRole && m.roles == nil {
+		m.roles = new(Roles)
+	}
+	if m.roles != nil {
+		m.roles.Append(e)
 	}
 	if e.Kind == core.EntryCleaned {
 		m.cleaned(e.Data)
@@ -103,7 +110,7 @@ func (m *Memory) Append(e *core.Entry) {
 	if h.Sequence >= 0 {
 		p.push(span{h.Sequence, lastSequence(&h), e.Base})
 	}
-	if h.Transactional() && p.open == closed {
+	if h.Transactional() && p.open == closed && h.Count > 0 { // a copied batch may have been emptied by compaction
 		m.begin(h.Producer, p, e.Base)
 	}
 }
@@ -314,7 +321,12 @@ func (m *Memory) EpochAt(index core.Index) core.Epoch {
 // EndOf gives the greatest known epoch that is not above epoch, and where it ends:
 // the index and offset at which the following one began, or those after the last
 // entry. Epoch -1 where epoch is above all that are known, or none is.
+//
+// Every epoch below the EpochMin of a takeover ends at that takeover, since it may be one of the other cluster.
 func (m *Memory) EndOf(epoch core.Epoch, last core.Index, next core.Offset) core.EpochStart {
+	if r := m.roles; r != nil && epoch >= 0 && epoch < r.Takeover.EpochMin {
+		return core.EpochStart{Epoch: epoch, Index: r.Takeover.Index, Base: r.Takeover.At}
+	}
 	n := len(m.epochs)
 	if n == 0 || epoch < 0 || epoch > m.epochs[n-1].Epoch {
 		return core.EpochStart{Epoch: -1, Index: -1, Base: -1}
@@ -367,6 +379,10 @@ func (m *Memory) Trim(start core.Offset) {
 func (m *Memory) Clone() *Memory {
 	c := &Memory{epochs: slices.Clone(m.epochs), open: m.open, opened: slices.Clone(m.opened),
 		aborted: slices.Clone(m.aborted)}
+	if m.roles != nil {
+		roles := *m.roles
+		c.roles = &roles
+	}
 	if len(m.producers) > 0 {
 		c.producers = make(map[int64]*producer, len(m.producers))
 		for id, p := range m.producers {

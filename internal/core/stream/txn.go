@@ -214,8 +214,11 @@ func (e *ending) fields(c *wire.Coder) {
 }
 
 // added is what checkpoints have since there are transactions.
-func added(endings *[]ending) func(*wire.Coder) {
-	return func(c *wire.Coder) { wire.List(c, 1, endings, (*ending).fields) }
+func (m *Memory) added(endings *[]ending) func(*wire.Coder) {
+	return func(c *wire.Coder) {
+		wire.List(c, 1, endings, (*ending).fields)
+		wire.Value(c, 2, &m.roles, (*Roles).fields)
+	}
 }
 
 // restoreEndings gives the producers their last markers; false where that cannot be.

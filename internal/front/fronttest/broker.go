@@ -30,6 +30,7 @@ type Broker struct {
 	nodes    []core.NodeInfo
 	version  int // of the cluster; 0: the newest
 	revision core.Revision
+	reports  uint64 // of progress
 	streams  map[string]*log
 	byID     map[core.StreamID]*log
 	docs     map[string]core.Document

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/core/catalog"
 )
 
 type (
@@ -95,6 +96,8 @@ func (s streams) Watch(prefix string, changed func(*core.Stream, bool)) {
 	})
 }
 
+func (s streams) ReportUndecodable(core.StreamID, core.Offset, error) { s.b.reported.Add(1) }
+
 // names gives the names below prefix, in order.
 func (b *Broker) names(prefix string) []string {
 	var out []string
@@ -161,7 +164,8 @@ func (c cluster) Version() int {
 func (c cluster) Move(name string, to []core.NodeID, done func(error)) {
 	b := c.b
 	b.post(func() {
-		_, err := b.put([]core.Change{{Stream: name, Alter: &core.Alteration{At: to}}})
+		_, err := b.put([]core.Change{{Stream: name, Alter: &core.Alteration{At: to},
+			Copied: b.docs[core.ReadOnlyKey].Value != nil}})
 		b.call(func() { done(err) })
 	})
 }
@@ -180,11 +184,15 @@ func (c cluster) Sync(done func(error)) {
 
 // put carries out changes, all or none.
 func (b *Broker) put(cs []core.Change) (core.Revision, error) {
+	if cmp.Or(b.version, core.ClusterVersion) < core.LinksVersion && catalog.UsesLinks(cs) {
+		return 0, core.NeedsVersion("link clusters", core.LinksVersion)
+	}
 	docs, kept := maps.Clone(b.docs), maps.Clone(b.streams)
 	b.revision++
 	var changed []core.Document
 	for i := range cs {
-		if err := b.change(&cs[i], core.StreamID(b.revision)<<16+core.StreamID(i), &changed); err != nil {
+		protected := b.protects(&cs[i], docs[core.ReadOnlyKey].Value)
+		if err := cmp.Or(b.change(&cs[i], core.StreamID(b.revision)<<16+core.StreamID(i), &changed), protected); err != nil {
 			b.docs, b.streams = docs, kept
 			b.revision--
 			return 0, err
@@ -216,15 +224,20 @@ func (b *Broker) change(c *core.Change, id core.StreamID, changed *[]core.Docume
 			return failed("change stream", c.Stream, core.NotExist, "")
 		case c.IfID != 0 && c.IfID != l.stream.ID:
 			return failed("change stream", c.Stream, core.Conflict, "it is another one")
-		case c.Alter == nil:
+		case c.To != "" && b.streams[c.To] != nil:
+			return failed("change stream", c.To, core.Exist, "")
+		case c.Alter == nil && c.To == "":
 			delete(b.streams, c.Stream)
 			return nil
 		}
-		return b.alter(l, c.Alter)
+		return b.alter(l, cmp.Or(c.Alter, &core.Alteration{}), c.To)
 	}
 	old, there := b.docs[c.Key]
 	if c.Expect == core.NoRevision && there || c.Expect > 0 && old.Revision != c.Expect {
 		return failed("put document", c.Key, core.Conflict, "")
+	}
+	if c.Check {
+		return nil
 	}
 	d := core.Document{Key: c.Key, Value: c.Value, Revision: b.revision, Owner: c.Owner}
 	if c.Value == nil {
@@ -244,7 +257,7 @@ func (b *Broker) define(d core.Definition, id core.StreamID) error {
 		return err
 	}
 	s := &core.Stream{Definition: d, ID: id, Created: b.revision, Revision: b.revision, Gen: 1,
-		Epoch: 1}
+		Epoch: 1, RoleRevision: b.revision, InitialRole: d.Role}
 	b.place(s, int(id))
 	b.streams[d.Name] = newLog(s)
 	return nil
@@ -263,7 +276,7 @@ func (b *Broker) place(s *core.Stream, first int) {
 	s.Leader = at[0]
 }
 
-func (b *Broker) alter(l *log, a *core.Alteration) error {
+func (b *Broker) alter(l *log, a *core.Alteration, to string) error {
 	s := *l.stream
 	s.Revision = b.revision
 	if a.Policy != nil {
@@ -286,6 +299,10 @@ func (b *Broker) alter(l *log, a *core.Alteration) error {
 		b.place(&s, 0)
 		s.Epoch++
 	}
+	if b.changeRole(&s, a.Role); to != "" {
+		delete(b.streams, s.Name)
+		s.Name, s.Owner = to, core.Owner{}
+	}
 	altered := *l
 	altered.stream = &s
 	b.streams[s.Name] = &altered
@@ -301,15 +318,23 @@ func (b *Broker) settleStreams(old map[string]*log) {
 			}
 		}
 	}
+	current := map[core.StreamID]*log{}
+	for _, l := range b.streams {
+		current[l.stream.ID] = l
+	}
 	for _, name := range slices.Sorted(maps.Keys(old)) {
-		was, is := old[name], b.streams[name]
+		was, is := old[name], current[old[name].stream.ID]
 		if is == was {
 			continue
 		}
-		if is != nil && is.stream.ID == was.stream.ID {
+		if is != nil {
+			if is.stream.Name != name {
+				tell(was.stream, true)
+			}
 			was.stream = is.stream
-			b.streams[name] = was
+			b.streams[is.stream.Name] = was
 			was.setQueue(b.now)
+			b.recordRole(was)
 			tell(was.stream, false)
 			b.turn(was)
 			continue

@@ -27,6 +27,9 @@ type log struct {
 	settlers []settler
 	seq      int64
 	sequence int32 // of gathered batches
+
+	progress  core.Progress // as last reported
+	changedIn uint64        // the report that first had it
 }
 
 type waiting struct {
@@ -109,7 +112,16 @@ func (b *Broker) appended(a *core.Append) (core.Appended, error) {
 	if l.queue != nil && h.Transactional() {
 		return out, failed(op, s.Name, core.Invalid, "queues do not accept transactional writes")
 	}
-	switch v, base := l.memory.Check(&h, batch, a.Txn); v {
+	if a.Copied != nil {
+		out.Base = h.Base
+		return out, l.appendCopied(a, &h)
+	}
+	v, base := l.memory.Check(&h, batch, a.Txn)
+	if s.Role != core.RoleOwn && v != stream.Repeated && v != stream.RepeatedLost {
+		l.sequence -= int32(len(a.Records)) // the next takes its place
+		return out, failed(op, s.Name, core.NotWritable, "")
+	}
+	switch v {
 	case stream.New:
 	case stream.Repeated:
 		out.Base = base
@@ -311,6 +323,8 @@ func (l logs) Trim(t core.Trim, done func(core.Offset, error)) {
 		start := core.Offset(-1)
 		switch {
 		case err != nil:
+		case t.Copied == (l.stream.Role == core.RoleOwn):
+			err = failed("trim", l.stream.Name, core.NotWritable, "")
 		case t.Before > l.next:
 			err = failed("trim", l.stream.Name, core.OutOfRange, "")
 		default:
@@ -372,5 +386,3 @@ func (l logs) Survey(a core.SurveyAsk, done func(core.Survey, error)) {
 		b.call(func() { done(out, err) })
 	})
 }
-
-func (l logs) ReportUndecodable(core.StreamID, core.Offset, error) { l.b.reported.Add(1) }

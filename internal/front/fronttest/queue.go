@@ -32,7 +32,9 @@ func (l *log) setQueue(now core.Now) {
 			err := l.queue.Apply(&l.entries[i])
 			core.Assert(err == nil, "a queue takes its entries: %v", err)
 		}
-		l.queue.Lead(now)
+		if l.stream.Role == core.RoleOwn {
+			l.queue.Lead(now)
+		}
 	}
 }
 
@@ -145,7 +147,7 @@ func (b *Broker) forward(l *log, f queue.Forwarding) {
 func (b *Broker) drop(l *log) {
 	if b.byID[l.stream.ID] == l {
 		_, err := b.put([]core.Change{{Stream: l.stream.Name, IfID: l.stream.ID}})
-		core.Assert(err == nil, "what is there can be removed: %v", err)
+		core.Assert(err == nil || core.KindOf(err) == core.NotWritable, "what is there can be removed: %v", err)
 	}
 }
 
@@ -165,7 +167,7 @@ func (b *Broker) consumer(id core.ConsumerID) core.Consumer {
 func (q queues) Attach(a core.Attach, h core.Holder, done func(error)) {
 	b := q.b
 	b.post(func() {
-		l, err := b.machine("attach", a.Stream)
+		l, err := b.deciding("attach", a.Stream)
 		if err == nil {
 			if k := l.queue.Attach(b.consumer(a.Consumer), b.self.Node, &a, nil); k != core.OK {
 				err = failed("attach", l.stream.Name, k, "")
@@ -193,7 +195,7 @@ func (q queues) Settle(ss []core.Settle) {
 	b := q.b
 	b.post(func() {
 		for _, s := range ss {
-			l, err := b.machine("settle", s.Stream)
+			l, err := b.deciding("settle", s.Stream)
 			if err != nil {
 				if s.To != nil {
 					b.call(func() { s.To.Settled(s.Token, err) })
@@ -244,7 +246,7 @@ func (q queues) Inspect(s core.StreamID, done func(core.QueueInfo, error)) {
 func (q queues) Purge(s core.StreamID, done func(int64, error)) {
 	b := q.b
 	b.post(func() {
-		l, err := b.machine("purge", s)
+		l, err := b.deciding("purge", s)
 		n := int64(0)
 		if err == nil {
 			n = l.queue.Purge()

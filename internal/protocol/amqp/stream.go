@@ -114,7 +114,7 @@ func (c *conn) readBack(cs *consumer, o streamOpened) {
 		cs.ch.ended(cs)
 	default:
 		if o.Damaged {
-			c.f.core.Log().ReportUndecodable(cs.queue.Stream.ID, o.Last(), err)
+			c.f.core.Streams().ReportUndecodable(cs.queue.Stream.ID, o.Last(), err)
 		}
 		c.readAt = c.w.Now().Mono + readRetry
 		c.w.TickAt(c.readAt)

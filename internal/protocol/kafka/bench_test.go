@@ -105,4 +105,4 @@ func sizeName(n int) string {
 	return "100B"
 }
 
-func (*instant) ReportUndecodable(core.StreamID, core.Offset, error) {}
+func (*instant) Progress(core.ProgressAsk, func(core.ProgressReport, error)) {}

@@ -42,6 +42,6 @@ func (f *Front) plain(asked *core.Read, as []core.ReadAnswer) {
 	coder := coders.Get().(*record.Coder)
 	defer coders.Put(coder)
 	recordbatch.Plain(asked, as, coder, func(s core.StreamID, at core.Offset, err error) {
-		f.core.Log().ReportUndecodable(s, at, err)
+		f.core.Streams().ReportUndecodable(s, at, err)
 	})
 }

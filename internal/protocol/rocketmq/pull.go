@@ -314,7 +314,7 @@ func (p *pull) collect(b *bodies) (next core.Offset, found int) {
 			return true
 		})
 		if s := p.queue.Stream.Load(); err != nil && s != nil {
-			p.c.f.core.Log().ReportUndecodable(s.ID, h.Last(), err)
+			p.c.f.core.Streams().ReportUndecodable(s.ID, h.Last(), err)
 		}
 		if full {
 			p.rest = p.answer.Batches[i:]

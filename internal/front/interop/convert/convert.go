@@ -85,7 +85,7 @@ func Gathered(h *record.Header) bool {
 // were gathered, and likewise from RestoredPlain for those that clients sent.
 const (
 	RestoredPlain    = 1 << 60
-	RestoredGathered = 1 << 61
+	RestoredGathered = record.ForeignSessions
 )
 
 // Keyed gives a record the key that its writer gave it in his protocol's words, and no value

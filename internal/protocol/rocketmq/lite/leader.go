@@ -184,7 +184,7 @@ func (s *Service) each(q *topology.Queue, a *core.ReadAnswer, from core.Offset, 
 		return do(&m)
 	})
 	if st := q.Stream.Load(); err != nil && st != nil {
-		s.core.Log().ReportUndecodable(st.ID, next-1, err)
+		s.core.Streams().ReportUndecodable(st.ID, next-1, err)
 	}
 	return next, epoch, err
 }

@@ -121,7 +121,7 @@ func (p *pop) collectAgain(coder *record.Coder, t *part, a *core.ReadAnswer, mos
 		return true
 	})
 	if err != nil { // they were read once, so they stay held
-		p.s.core.Log().ReportUndecodable(t.d.Stream, next-1, err)
+		p.s.core.Streams().ReportUndecodable(t.d.Stream, next-1, err)
 	} else {
 		missing(next)
 	}
@@ -157,7 +157,7 @@ func (p *pop) collectNew(coder *record.Coder, t *part, a *core.ReadAnswer, most 
 		return p.takeNew(t, b, at, r, most, &scratch)
 	})
 	if err != nil {
-		p.s.core.Log().ReportUndecodable(t.d.Stream, next-1, err)
+		p.s.core.Streams().ReportUndecodable(t.d.Stream, next-1, err)
 	}
 	if t.end = next; next > t.from {
 		t.take.Next, t.take.Epoch = next, epoch

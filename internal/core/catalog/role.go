@@ -1,0 +1,182 @@
+package catalog
+
+import (
+	"fmt"
+	"slices"
+
+	"trine/internal/core"
+	"trine/internal/core/wire"
+)
+
+// linkedPut is a Put whose changes have fields that came with core.LinksVersion.
+type linkedPut struct {
+	put       []byte // a command of kindPut, which lacks them
+	additions []addition
+}
+
+// addition has the fields of one change that a command of kindPut cannot encode.
+type addition struct {
+	at     uint32 // the index of the change
+	to     string
+	check  bool
+	copied bool
+	role   core.Role // of a definition
+	origin uint64
+	change *core.RoleChange
+}
+
+func (p *linkedPut) fields(w *wire.Coder) {
+	w.Bytes(1, &p.put)
+	wire.List(w, 2, &p.additions, func(a *addition, w *wire.Coder) {
+		wire.Uint(w, 1, &a.at)
+		w.Text(2, &a.to)
+		w.Flag(3, &a.check)
+		w.Flag(4, &a.copied)
+		wire.Uint(w, 5, &a.role)
+		wire.Name(w, 6, &a.origin)
+		wire.Value(w, 7, &a.change, roleChangeFields)
+	})
+}
+
+func roleChangeFields(r *core.RoleChange, w *wire.Coder) {
+	wire.Uint(w, 1, &r.Role)
+	wire.Int(w, 2, &r.EpochMin)
+	wire.Int(w, 3, &r.Skip)
+	w.Flag(4, &r.Redeliver)
+}
+
+func additionOf(ch *core.Change) addition {
+	a := addition{to: ch.To, check: ch.Check, copied: ch.Copied}
+	if ch.Define != nil {
+		a.role, a.origin = ch.Define.Role, ch.Define.Origin
+	}
+	if ch.Alter != nil {
+		a.change = ch.Alter.Role
+	}
+	return a
+}
+
+// addTo sets the fields in ch, and reports whether they belong to that kind of change.
+func (a *addition) addTo(ch *core.Change) bool {
+	ch.To, ch.Check, ch.Copied = a.to, a.check, a.copied
+	if ch.Define != nil {
+		ch.Define.Role, ch.Define.Origin = a.role, a.origin
+	}
+	if ch.Alter != nil {
+		ch.Alter.Role = a.change
+	}
+	return *a != addition{at: a.at} && (ch.Alter != nil || a.to == "" && a.change == nil) &&
+		(!a.check || ch.Define == nil && ch.Stream == "")
+}
+
+// UsesLinks reports whether changes require core.LinksVersion.
+func UsesLinks(cs []core.Change) bool {
+	return slices.ContainsFunc(cs, func(ch core.Change) bool {
+		return additionOf(&ch) != addition{to: ch.To} || ch.Key == core.ReadOnlyKey
+	})
+}
+
+// linked returns the command for changes of which UsesLinks is true.
+func linked(put []byte, cs []core.Change) []byte {
+	p := linkedPut{put: put}
+	for i := range cs {
+		if a := additionOf(&cs[i]); a != (addition{}) {
+			a.at = uint32(i)
+			p.additions = append(p.additions, a)
+		}
+	}
+	return later(kindLinkedPut, p.fields)
+}
+
+func (c *Catalog) applyLinkedPut(in *reader) Result {
+	var p linkedPut
+	if !in.fields(p.fields) {
+		return in.invalid()
+	}
+	if c.version < core.LinksVersion {
+		return refused(core.Invalid, "", "%s", core.NeedsVersion("", core.LinksVersion).Detail)
+	}
+	return c.applyEnclosed(in, p.put, p.additions)
+}
+
+func checkRole(name string, r *core.RoleChange) Result {
+	switch {
+	case r.Role > core.RoleFenced:
+		return refused(core.Invalid, name, "unknown role %d", r.Role)
+	case r.EpochMin < 0 || r.EpochMin > core.TakeoverEpochMax:
+		return refused(core.Invalid, name, "invalid leader epoch %d (maximum %d)", r.EpochMin, core.TakeoverEpochMax)
+	case r.Skip < 0 || r.Skip > core.TakeoverSkipMax:
+		return refused(core.Invalid, name, "cannot skip %d offsets (maximum %d)", r.Skip, core.TakeoverSkipMax)
+	}
+	return Result{}
+}
+
+// changesRole checks a role change, which may be nil.
+func (d *draft) changesRole(name string, r *core.RoleChange) Result {
+	if r == nil {
+		return Result{}
+	}
+	s := d.stream(name)
+	if s.newRole && s.role != r.Role { // a revision must identify one role
+		return refused(core.Invalid, name, "a stream cannot get two roles in one update")
+	}
+	s.newRole, s.role = s.newRole || s.role != r.Role, r.Role
+	d.becomes(name, s)
+	return checkRole(name, r)
+}
+
+// changeRole changes the role of a stream that is being edited. A higher epoch keeps a leader-follower stream's
+// leader. Under Raft, it is the lowest term that the leader may keep.
+func (c *Catalog) changeRole(s *core.Stream, r *core.RoleChange) {
+	if s.Role == r.Role {
+		return
+	}
+	if s.Role == core.RoleFollowing && r.Role == core.RoleOwn {
+		s.Takeover = &core.Takeover{RoleChange: *r, Revision: c.revision()}
+		s.Epoch = max(s.Epoch, r.EpochMin)
+	}
+	s.Role, s.RoleRevision = r.Role, c.revision()
+}
+
+// streamRole is what a checkpoint has about a stream that a link has created or changed.
+type streamRole struct {
+	id            core.StreamID
+	role, initial core.Role
+	revision      core.Revision
+	origin        uint64
+	takeover      *core.Takeover
+}
+
+func (r *streamRole) fields(w *wire.Coder) {
+	wire.Uint(w, 1, &r.id)
+	wire.Uint(w, 2, &r.role)
+	wire.Uint(w, 3, &r.initial)
+	wire.Int(w, 4, &r.revision)
+	wire.Name(w, 5, &r.origin)
+	wire.Value(w, 6, &r.takeover, func(t *core.Takeover, w *wire.Coder) {
+		roleChangeFields(&t.RoleChange, w)
+		wire.Int(w, 10, &t.Revision)
+	})
+}
+
+func (c *Catalog) roleFields(w *wire.Coder, n wire.Number) {
+	var all []streamRole
+	if !w.Reading() {
+		for _, id := range c.ids.list() {
+			if s := c.streams[id]; s.Role != core.RoleOwn || s.RoleRevision != s.Created || s.Origin != 0 {
+				all = append(all, streamRole{id, s.Role, s.InitialRole, s.RoleRevision, s.Origin, s.Takeover})
+			}
+		}
+	}
+	if wire.List(w, n, &all, (*streamRole).fields); !w.Reading() {
+		return
+	}
+	for _, r := range all {
+		s := c.streams[r.id]
+		if s == nil || max(r.role, r.initial) > core.RoleFenced {
+			w.Fail(fmt.Errorf("stream %d is unknown, or has the unknown role %d", r.id, r.role))
+			return
+		}
+		s.Role, s.InitialRole, s.RoleRevision, s.Origin, s.Takeover = r.role, r.initial, r.revision, r.origin, r.takeover
+	}
+}

@@ -1,0 +1,152 @@
+package queue
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"trine/internal/core"
+)
+
+// State returns the facts that another cluster's queue needs in order to follow this one.
+func (q *Queue) State() *core.QueueState {
+	s, out := &q.state, &core.QueueState{}
+	out.Unsettled, out.Known = q.Unsettled(0, core.QueueStateRangesMax)
+	for _, o := range slices.Sorted(maps.Keys(s.returns)) {
+		if n := len(out.Returned); n > 0 && out.Returned[n-1].To+1 == o && out.Returned[n-1].Count == s.returns[o] {
+			out.Returned[n-1].To = o
+		} else {
+			out.Returned = append(out.Returned, core.CountedRange{OffsetRange: core.OffsetRange{From: o, To: o}, Count: s.returns[o]})
+		}
+	}
+	for why := range s.given {
+		for _, r := range s.given[why].all() {
+			out.GivenUp = append(out.GivenUp, core.CountedRange{OffsetRange: r, Count: int32(why)})
+		}
+	}
+	slices.SortFunc(out.GivenUp, func(a, b core.CountedRange) int { return cmp.Compare(a.From, b.From) })
+	for _, list := range [][]core.CountedRange{out.Returned, out.GivenUp} {
+		if len(list) > core.QueueStateRangesMax {
+			out.Known = min(out.Known, list[core.QueueStateRangesMax].From)
+		}
+	}
+	counted := func(r *core.CountedRange) *core.OffsetRange { return &r.OffsetRange }
+	out.Unsettled = clip(out.Unsettled, out.Known, func(r *core.OffsetRange) *core.OffsetRange { return r })
+	out.Returned, out.GivenUp = clip(out.Returned, out.Known, counted), clip(out.GivenUp, out.Known, counted)
+	out.Delivered = min(s.ceiling, s.next)
+	return out
+}
+
+// clip removes the offsets at and above end from ascending ranges.
+func clip[T any](list []T, end core.Offset, offsets func(*T) *core.OffsetRange) []T {
+	for n := len(list); n > 0; n-- {
+		if r := offsets(&list[n-1]); r.From < end {
+			r.To = min(r.To, end-1)
+			return list[:n]
+		}
+	}
+	return nil
+}
+
+// CheckState returns why a state cannot be adopted by a queue whose log ends at end, or nil.
+func CheckState(s *core.QueueState, end core.Offset) *core.Error {
+	const op = "adopt queue state"
+	if s.Known > end {
+		return core.Fail(op, core.OutOfRange, "the state covers the offsets below %d, but the queue ends at %d", s.Known, end)
+	}
+	valid, next := s.Known >= 0, core.Offset(0)
+	check := func(r core.OffsetRange) {
+		valid, next = valid && next <= r.From && r.From <= r.To && r.To < s.Known, r.To+1
+	}
+	for _, r := range s.Unsettled {
+		check(r)
+	}
+	next = 0
+	for _, r := range s.Returned {
+		check(r.OffsetRange)
+	}
+	next = 0
+	for _, r := range s.GivenUp {
+		check(r.OffsetRange)
+		valid = valid && r.Count > 0 && r.Count < int32(reasons)
+	}
+	if !valid {
+		return core.Fail(op, core.Invalid, "ranges must ascend, lie below offset %d and have a known reason", s.Known)
+	}
+	return nil
+}
+
+// Adopt returns the entries that make this queue's facts include a state that CheckState has accepted, or none if they
+// already do. The queue must not lead, and the entries of an earlier call must have been applied.
+func (q *Queue) Adopt(state *core.QueueState) []core.Entry {
+	s, f := &q.state, new(facts)
+	if delivered := min(state.Delivered, s.next); delivered > s.ceiling {
+		f.ceiling = delivered
+	}
+	from := core.Offset(0)
+	settleBelow := func(end core.Offset) {
+		if from < end {
+			f.settled[Accepted] = append(f.settled[Accepted], s.live.list(from, end-1)...)
+		}
+	}
+	for _, r := range state.Unsettled {
+		settleBelow(r.From)
+		from = r.To + 1
+	}
+	settleBelow(state.Known)
+	for _, r := range state.Returned {
+		for _, live := range s.live.list(r.From, r.To) {
+			for o := live.From; o <= live.To; o++ {
+				if s.returns[o] < r.Count {
+					f.giveBack(o, o, r.Count)
+				}
+			}
+		}
+	}
+	for _, r := range state.GivenUp {
+		for _, part := range s.notGivenUp(r.OffsetRange) {
+			f.give(core.ForwardReason(r.Count), part.From, part.To)
+		}
+	}
+	return f.entries()
+}
+
+// notGivenUp returns the live messages in r that are not waiting to be forwarded.
+func (s *state) notGivenUp(r core.OffsetRange) []core.OffsetRange {
+	var open ranges
+	for _, part := range s.live.list(r.From, r.To) {
+		open.add(part.From, part.To)
+	}
+	for why := range s.given {
+		for _, part := range s.given[why].list(r.From, r.To) {
+			open.remove(part.From, part.To)
+		}
+	}
+	return open.all()
+}
+
+// Redeliver returns the entries that mark every message below end as possibly delivered.
+func (q *Queue) Redeliver(end core.Offset) []core.Entry { return (&facts{ceiling: end}).entries() }
+
+// Suspend ends all attachments and makes the queue follow. It returns the attachments, and entries with the decisions
+// that were not proposed yet, such as acknowledgments.
+func (q *Queue) Suspend() ([]Ended, []core.Entry) {
+	l := q.lead
+	q.End(core.NotWritable)
+	if q.Follow(); l == nil {
+		return nil, nil
+	}
+	l.mergeLost()
+	return l.ended, l.next.entries()
+}
+
+// entries encodes f as entries of a bounded size, and may modify it.
+func (f *facts) entries() (all []core.Entry) {
+	for f.count() > rangesMax {
+		all = append(all, core.Entry{Kind: core.EntryQueue, Data: f.cut(rangesMax).encode(nil)})
+	}
+	if !f.empty() {
+		all = append(all, core.Entry{Kind: core.EntryQueue, Data: f.encode(nil)})
+	}
+	return all
+}
