@@ -1,0 +1,111 @@
+package links
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"trine/internal/cli/remote"
+	"trine/internal/cli/term"
+)
+
+// exchange is a request that the mock node expects, and its response. Status 0 drops the connection.
+type exchange struct {
+	request  string // the beginning of "METHOD URL BODY", without the API's prefix
+	status   int
+	response string
+}
+
+func phase(kind, phase, more string) exchange {
+	return exchange{"GET links/a", 200, fmt.Sprintf(`{"name":"a","kind":%q,"phase":%q%s}`, kind, phase, more)}
+}
+
+// execute runs a command against a node that follows a script, and returns the output followed by the error.
+func execute(t *testing.T, line string, script []exchange) string {
+	var mu sync.Mutex
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		mu.Lock()
+		defer mu.Unlock()
+		body, _ := io.ReadAll(r.Body)
+		request := fmt.Sprintf("%s %s %s", r.Method, strings.TrimPrefix(r.URL.String(), "/api/trine/v1/"), body)
+		if len(script) == 0 || !strings.HasPrefix(request, script[0].request) {
+			t.Errorf("unexpected request %s; remaining: %v", request, script)
+			w.WriteHeader(http.StatusNotFound)
+			return
+		}
+		next := script[0]
+		if script = script[1:]; next.status == 0 {
+			panic(http.ErrAbortHandler)
+		}
+		w.WriteHeader(next.status)
+		_, _ = io.WriteString(w, next.response)
+	}))
+	var out bytes.Buffer
+	stdout, stderr := term.Stdout, term.Stderr
+	term.Stdout, term.Stderr = &out, &out
+	defer func() { term.Stdout, term.Stderr = stdout, stderr }()
+	cmd := Command()
+	cmd.SilenceErrors, cmd.SilenceUsage = true, true
+	cmd.SetIn(strings.NewReader("yes\n"))
+	cmd.SetArgs(append(strings.Fields(line), "--http", node.URL))
+	err := cmd.Execute()
+	if node.Close(); len(script) > 0 {
+		t.Errorf("missing requests: %v", script)
+	}
+	return fmt.Sprintf("%serror: %v", &out, err)
+}
+
+func TestCommands(t *testing.T) {
+	t.Setenv("TRINE_CONTEXTS_FILE", filepath.Join(t.TempDir(), "none.toml"))
+	t.Setenv(remote.SourcePasswordVariable, "hunter2")
+	standby, kafka := phase("standby", "standby", ""), phase("kafka", "following", "")
+	const dryRun, cutover = `POST links/a/cutover {"dry_run":true`, `POST links/a/cutover {"consent":true`
+	const moved = `{"error":"link stopped on node 2"}`
+	for name, c := range map[string]struct {
+		line   string
+		script []exchange
+		want   string
+	}{
+		"create infers the kind": {"create a --from kafka+tls://k:9093 --from-user u", []exchange{
+			{`POST links {"name":"a","kind":"kafka","from":["kafka+tls://k:9093"],"user":"u","password":"hunter2"}`, 201, kafka.response},
+		}, `Created kafka link "a"`},
+		"mixed kinds":         {"create a --from kafka://k,amqp://r", nil, "different kinds of source"},
+		"password in a URL":   {"create a --from amqp://u:hunter2@r", nil, "must not contain credentials"},
+		"switch a migration":  {"switch a", []exchange{kafka}, "only to standby links"},
+		"promote unconfirmed": {"promote a", []exchange{standby}, "confirm with --yes"},
+		"rejoin unconfirmed":  {"rejoin a", []exchange{standby}, "confirm with --yes"},
+		"delete unconfirmed":  {"delete a", []exchange{kafka}, "confirm with --yes"},
+		"cutover unconfirmed": {"cutover a", []exchange{kafka, {dryRun, 200, `{"source_changes":["deny writes"]}`}},
+			"  deny writes\nA completed cutover cannot be undone.\nerror: no changes were made"},
+		"cutover with an obstacle": {"cutover a --yes", []exchange{kafka, {dryRun, 200, `{"obstacles":["group g\u001b"]}`}},
+			`  "group g\x1b"`},
+		"cutover finds a late obstacle": {"cutover a --yes", []exchange{kafka, {dryRun, 200, "{}"},
+			{cutover, 200, `{"obstacles":["producer"]}`}}, "is not complete"},
+		"cutover is repeated after a move": {"cutover a --yes", []exchange{kafka, {dryRun, 200, "{}"}, {cutover, 502, moved},
+			phase("kafka", "unknown", `,"stale":true`), kafka, {cutover, 200, `{"completed":["orders"]}`}},
+			"  orders\nCompleted the cutover of link \"a\".\nerror: <nil>"},
+		"abort": {"cutover a --abort", []exchange{kafka, {`POST links/a/cutover {"abort":true`, 200, "{}"}}, "Aborted"},
+		"switch is followed after a lost connection": {"switch a", []exchange{standby, {"POST links/a/switch", 0, ""},
+			phase("standby", "taking-over", ""), phase("standby", "primary", "")}, "now the primary"},
+		"switch is not started twice": {"switch a", []exchange{standby, {"POST links/a/switch", 502, moved}, standby},
+			"error: the switch was interrupted"},
+		"a refusal is not repeated": {"pause a", []exchange{kafka, {"POST links/a/pause", 503, `{"error":"no quorum"}`}}, "no quorum"},
+		"delete succeeded before the interruption": {"delete a --yes", []exchange{kafka, {"DELETE links/a?force=false", 502, moved},
+			{"GET links/a", 404, `{"error":"link not found"}`}}, `Deleted link "a"`},
+		"wait outlasts the initial copy and old lag": {"status a --wait 1h", []exchange{standby, standby,
+			phase("standby", "standby", `,"ready":true,"lag_ms":7200000`), phase("standby", "standby", `,"ready":true,"lag_ms":100`)},
+			"0.1 s"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if out := execute(t, c.line, c.script); !strings.Contains(out, c.want) || strings.Contains(out, "hunter2") {
+				t.Errorf("the output lacks %q, or has the password:\n%s", c.want, out)
+			}
+		})
+	}
+}
