@@ -12,6 +12,7 @@ import (
 
 	"trine/internal/admin/drills"
 	"trine/internal/admin/metrics"
+	"trine/internal/admin/sites"
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/auth"
@@ -48,7 +49,8 @@ type Admin struct {
 	pages   pages
 	guarded http.Handler // mux, but for what pages of other sites have browsers send
 
-	historyPath string // see SaveHistory
+	historyPath string        // see SaveHistory
+	sites       *sites.Driver // see ServeSites
 }
 
 // New makes the handler.

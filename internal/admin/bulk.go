@@ -156,6 +156,9 @@ func (s *side) bulkTargetOrExchange(r *http.Request, v *monitor.Viewer, op auth.
 }
 
 func (a *Admin) produce(c *side, v *monitor.Viewer, w http.ResponseWriter, r *http.Request) error {
+	if err := a.checkWritable("produce"); err != nil {
+		return err
+	}
 	t, err := c.bulkTargetOrExchange(r, v, auth.Write, c.authorizedTarget)
 	if err != nil {
 		return err
@@ -221,6 +224,9 @@ func (a *Admin) seek(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
 }
 
 func (a *Admin) commit(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
+	if err := a.checkWritable("commit offsets"); err != nil {
+		return nil, err
+	}
 	var req bulk.Commit
 	if err := decode(r, &req); err != nil {
 		return nil, err

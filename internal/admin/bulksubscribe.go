@@ -35,6 +35,9 @@ func fullDuplex(h http.HandlerFunc) http.HandlerFunc {
 
 // subscribe consumes from a queue for as long as the request lasts. When it ends, unacknowledged messages are requeued.
 func (a *Admin) subscribe(c *side, v *monitor.Viewer, w http.ResponseWriter, r *http.Request) error {
+	if err := a.checkWritable("consume from queue"); err != nil {
+		return err
+	}
 	sub, err := a.openSubscription(c, v, r)
 	if err != nil {
 		return err

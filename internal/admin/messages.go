@@ -51,6 +51,9 @@ type Publish struct {
 }
 
 func (a *Admin) publish(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
+	if err := a.checkWritable("publish"); err != nil {
+		return nil, err
+	}
 	var ask Publish
 	if err := decode(r, &ask); err != nil {
 		return nil, err

@@ -21,16 +21,24 @@ const (
 )
 
 // ready answers GET /readyz: whether the node serves clients and reaches a metadata quorum. With
-// ?replicas=in-sync, its replicas must also have been in sync once since the node started.
+// ?replicas=in-sync, its replicas must also have been in sync once since the node started. With ?role=primary,
+// the cluster must not be a standby.
 func (a *Admin) ready(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
 	if v := query.Get("replicas"); query.Has("replicas") && v != "in-sync" {
 		http.Error(w, fmt.Sprintf("invalid value replicas=%q (use replicas=in-sync)", v), http.StatusBadRequest)
 		return
 	}
+	if v := query.Get("role"); query.Has("role") && v != "primary" {
+		http.Error(w, fmt.Sprintf("invalid value role=%q (use role=primary)", v), http.StatusBadRequest)
+		return
+	}
 	c, err := a.seam()
 	if err == nil {
 		err = front.Agreed(r.Context(), c.Cluster())
+	}
+	if err == nil {
+		err = a.checkRole(query)
 	}
 	if err == nil && query.Has("replicas") {
 		err = c.initialSync.await(c)

@@ -76,6 +76,7 @@ func (s *server) serveProtocols(l *live, memory *limits, forClients *tls.Config)
 	h.Closing(traffic.Follow(seam.Streams()))
 	h.Closing(front.RedirectStranded(seam.Cluster(), s.admin.Roster(), h.Clock, s.log))
 	s.exposeMetrics(traffic)
+	s.serveStandby()
 	for i, p := range c.protocols {
 		h.Protocol = protocol.All()[i].Protocol
 		h.Traffic = traffic.For(h.Protocol)

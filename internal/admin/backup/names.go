@@ -9,6 +9,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
+	"trine/internal/standby"
 )
 
 // What the front ends' streams and documents are called, and which belong together, stands in their idioms.
@@ -182,7 +183,8 @@ func local(name string) bool {
 // takesStream says whether a stream is wanted. Of topics those with positions are too: see takesPosition.
 func (c *Choice) takesStream(name string) bool {
 	// A topic's streams can have the same prefix as local documents.
-	return !strings.HasPrefix(name, staging) && !strings.HasPrefix(name, drills) && !(local(name) && owner(name).internal()) &&
+	return !strings.HasPrefix(name, staging) && !strings.HasPrefix(name, drills) && !strings.HasPrefix(name, standby.LostPrefix) &&
+		!(local(name) && owner(name).internal()) &&
 		(c.takes(owner(name)) || len(c.Topics) > 0 && positions(name))
 }
 

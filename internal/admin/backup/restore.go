@@ -69,6 +69,10 @@ func (s *Server) Restore(ctx context.Context, wish Wish, in io.Reader) (*Restore
 	if err := s.sync(ctx); err != nil {
 		return nil, err
 	}
+	if _, readOnly := s.c.Cluster().Get(core.ReadOnlyKey); readOnly {
+		return nil, core.Fail("restore", core.Conflict, "this cluster is read-only, because it is not the primary of its standby link; "+
+			"restore the backup on the primary")
+	}
 	r := &restoring{s: s, wish: wish, run: fmt.Sprintf("%s%016x/", staging, rand.Uint64()),
 		producer: rand.Int64N(convert.RestoredPlain), streams: map[uint32]*staged{}, checked: map[thing]bool{},
 		at: gathered{rocket: map[string][]byte{}, kafka: map[string]map[kafkaPart]groupOffset{},

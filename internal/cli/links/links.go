@@ -36,7 +36,7 @@ func Command() *cobra.Command {
 	c.Flags(cmd)
 	cmd.PersistentFlags().BoolVar(&c.asJSON, "json", false, "output as JSON")
 	cmd.AddCommand(c.create(), c.update(), c.list(), c.status(), c.pause(), c.resume(),
-		c.switchRoles(), c.promote(), c.rejoin(), c.cutover(), c.delete())
+		c.switchRoles(), c.promote(), c.report(), c.rejoin(), c.lost(), c.cutover(), c.delete())
 	return cmd
 }
 

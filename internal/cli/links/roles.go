@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"trine/internal/admin"
+	"trine/internal/admin/sites"
 	"trine/internal/cli/term"
 	"trine/internal/front/links"
 	"trine/internal/standby"
@@ -29,11 +30,14 @@ func (c *commands) printResult(result json.RawMessage, summary string) error {
 	if c.asJSON {
 		return term.PrintJSON(result)
 	}
-	var r struct{ Warnings []string }
+	var r sites.Result
 	if err := json.Unmarshal(result, &r); err != nil {
 		return err
 	}
 	term.Println(summary)
+	if r.Report != nil {
+		printReportSummary(r.Report)
+	}
 	printWarnings(r.Warnings)
 	return nil
 }

@@ -182,7 +182,7 @@ func (in *input) parseRaw(text []byte, m *bulk.Message) (skip bool, err error) {
 	return false, nil
 }
 
-// jsonMessage is a line of --format json. appendJSON writes the same fields.
+// jsonMessage is a line of --format json. bulk.Message.AppendJSON writes the same fields.
 type jsonMessage struct {
 	Partition  *int        `json:"partition"`
 	Offset     *int64      `json:"offset"` // informational

@@ -2,15 +2,12 @@ package messages
 
 import (
 	"context"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"strconv"
 	"syscall"
 	"time"
-	"unicode/utf8"
 
 	"trine/internal/cli/term"
 	"trine/internal/front/bulk"
@@ -76,7 +73,7 @@ func (o *output) write(ctx context.Context, messages []bulk.Message) error {
 	b := o.buffer[:0]
 	for i := range messages {
 		if o.format == formatJSON {
-			b = o.appendJSON(b, &messages[i])
+			b = messages[i].AppendJSON(b, o.partitioned)
 		} else {
 			b = o.appendRaw(b, &messages[i])
 		}
@@ -143,54 +140,4 @@ func (o *output) appendRaw(b []byte, m *bulk.Message) []byte {
 		b = append(append(b, m.Key...), o.keyDelimiter...)
 	}
 	return append(append(b, m.Body...), o.delimiter...)
-}
-
-// appendJSON appends a jsonMessage. It avoids encoding/json, which would take most of the command's time.
-func (o *output) appendJSON(b []byte, m *bulk.Message) []byte {
-	b = append(b, '{')
-	number := func(name string, n int64) {
-		if n >= 0 {
-			b = append(strconv.AppendInt(append(b, name...), n, 10), ',')
-		}
-	}
-	if o.partitioned {
-		number(`"partition":`, int64(m.Partition))
-	}
-	number(`"offset":`, int64(m.Offset))
-	number(`"at":`, int64(m.Time))
-	if m.Key != nil {
-		b = append(appendBytesField(b, "key", m.Key), ',')
-	}
-	if len(m.Attributes) > len("{}") {
-		b = append(append(b, m.Attributes[1:len(m.Attributes)-1]...), ',')
-	}
-	if m.Body == nil {
-		return append(b, "\"body\":null}\n"...)
-	}
-	return append(appendBytesField(b, "body", m.Body), "}\n"...)
-}
-
-// appendBytesField appends the JSON field name if value is text, and otherwise the field name_base64.
-func appendBytesField(b []byte, name string, value []byte) []byte {
-	b = append(append(b, '"'), name...)
-	if !utf8.Valid(value) {
-		return append(base64.StdEncoding.AppendEncode(append(b, `_base64":"`...), value), '"')
-	}
-	b = append(b, `":"`...)
-	start := 0
-	for i, c := range value {
-		if c >= ' ' && c != '"' && c != '\\' {
-			continue
-		}
-		b, start = append(b, value[start:i]...), i+1
-		switch c {
-		case '"', '\\':
-			b = append(b, '\\', c)
-		case '\n':
-			b = append(b, `\n`...)
-		default:
-			b = fmt.Appendf(b, `\u%04x`, c)
-		}
-	}
-	return append(append(b, value[start:]...), '"')
 }

@@ -52,7 +52,7 @@ func write(t *testing.T, file, kind string, der []byte) {
 	}
 }
 
-// Sign issues a server and client certificate for 127.0.63.1 and the DNS names, and returns the paths of its PEM files.
+// Sign issues a server and client certificate for 127.0.63.1 and the given hosts, and returns the paths of its PEM files.
 func (a *Authority) Sign(serial int64, name pkix.Name, dns ...string) (cert, key string) {
 	a.t.Helper()
 	return a.SignBetween(time.Now().Add(-time.Hour), time.Now().Add(time.Hour), serial, name, dns...)
@@ -69,6 +69,11 @@ func (a *Authority) SignBetween(from, until time.Time, serial int64, name pkix.N
 		NotBefore: from, NotAfter: until,
 		IPAddresses: []net.IP{net.ParseIP("127.0.63.1")},
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}}
+	for _, name := range dns {
+		if ip := net.ParseIP(name); ip != nil {
+			template.IPAddresses = append(template.IPAddresses, ip)
+		}
+	}
 	der, err := x509.CreateCertificate(rand.Reader, template, a.Cert, &k.PublicKey, a.key)
 	if err != nil {
 		a.t.Fatal(err)

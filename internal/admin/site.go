@@ -1,0 +1,48 @@
+package admin
+
+import (
+	"errors"
+	"net/url"
+
+	"trine/internal/admin/sites"
+	"trine/internal/core"
+	"trine/internal/front/bulk"
+	"trine/internal/front/interop"
+)
+
+// ServeSites serves the routes of standby links, and applies the cluster's role to other routes. It must be called
+// before Begin.
+func (a *Admin) ServeSites(d *sites.Driver) {
+	a.sites = d
+	a.mux.Handle(sites.Path, d)
+}
+
+// BulkProtocol returns a protocol that was registered with ServeBulk, or nil.
+func (a *Admin) BulkProtocol(name interop.Protocol) bulk.Protocol { return a.bulk.protocols[name] }
+
+func (a *Admin) role() sites.Role {
+	if a.sites == nil {
+		return sites.Role{}
+	}
+	return a.sites.Role()
+}
+
+// checkWritable returns an error if a standby link has made the whole cluster read-only.
+func (a *Admin) checkWritable(op string) error {
+	if role := a.role(); role.ReadOnly {
+		return core.Fail(op, core.NotWritable, "%s", role.NotPrimary)
+	}
+	return nil
+}
+
+// checkRole returns why the cluster's role fails a readiness probe. The probe needs no login, so the error does not
+// name the link.
+func (a *Admin) checkRole(probe url.Values) error {
+	switch role := a.role(); {
+	case probe.Has("role") && role.NotPrimary != "":
+		return errors.New("this cluster is not the primary; see trine link list")
+	case role.Fenced && !probe.Has("replicas"): // a fenced cluster must still be able to restart and rejoin
+		return errors.New("this cluster is fenced, because its standby was promoted; see trine link list")
+	}
+	return nil
+}

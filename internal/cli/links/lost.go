@@ -1,0 +1,202 @@
+package links
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"trine/internal/admin/sites"
+	"trine/internal/cli/term"
+)
+
+const lostPath = sites.Path + "lost"
+
+func (c *commands) lost() *cobra.Command {
+	cmd := &cobra.Command{Use: "lost", Short: "List, export or discard what a rejoin has set aside",
+		Long: "List what this cluster had accepted as the primary, but the other cluster did not have when it was promoted.\n" +
+			"Run this command on the former primary, after trine link rejoin. The messages stay on disk until you\n" +
+			"discard them. Lost changes of users and topology are only listed; repeat them on the new primary.",
+		Example: "  trine link lost\n  trine link lost export orders > orders.jsonl",
+		Args:    cobra.NoArgs,
+		RunE: func(*cobra.Command, []string) error {
+			lost, err := c.getLost()
+			switch {
+			case err != nil:
+				return err
+			case c.asJSON:
+				return term.PrintJSON(lost)
+			}
+			return printLost(lost)
+		},
+	}
+	cmd.AddCommand(c.exportLost(), c.discardLost())
+	return cmd
+}
+
+func (c *commands) getLost() (*sites.Lost, error) {
+	var lost sites.Lost
+	return &lost, c.Call(http.MethodGet, lostPath, nil, nil, &lost)
+}
+
+func printLost(lost *sites.Lost) error {
+	t := term.NewTable(term.Stdout, "QUEUE OR PARTITION", "MESSAGES", "OFFSETS", "SET ASIDE")
+	for _, m := range lost.Messages {
+		t.Row(m.Description, m.Count, fmt.Sprintf("%d-%d", m.From, m.End-1), timeText(m.At))
+	}
+	err := t.End("No lost messages.")
+	for _, changes := range lost.Changes {
+		term.Printf("\nLost changes, found at %s:\n", timeText(changes.At))
+		for _, change := range changes.Changes {
+			verb := "created or changed"
+			if change.Deleted {
+				verb = "deleted"
+			}
+			term.Printf("  %s: %s\n", verb, term.Text(change.Description))
+		}
+		if more := changes.Count - len(changes.Changes); more > 0 {
+			term.Printf("  and up to %d more\n", more)
+		}
+	}
+	return err
+}
+
+// lostFilter selects the lost messages of one queue or topic.
+type lostFilter struct{ protocol, vhost string }
+
+func (f *lostFilter) flags(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&f.protocol, "protocol", "", "protocol of the queue or topic, if the name is ambiguous: amqp, kafka or rocketmq")
+	cmd.Flags().StringVar(&f.vhost, "vhost", "", "virtual host of the queue, if the name is ambiguous")
+}
+
+func (f *lostFilter) find(lost *sites.Lost, name string) ([]sites.LostMessages, error) {
+	var found []sites.LostMessages
+	var names []string
+	for _, m := range lost.Messages {
+		names = append(names, m.Name)
+		if m.Name != name || cmp.Or(f.protocol, string(m.Protocol)) != string(m.Protocol) || cmp.Or(f.vhost, m.VHost) != m.VHost {
+			continue
+		}
+		if len(found) > 0 && (found[0].Protocol != m.Protocol || found[0].VHost != m.VHost) {
+			return nil, fmt.Errorf("%q matches both %s and %s; specify --protocol or --vhost", name, found[0].Description, m.Description)
+		}
+		found = append(found, m)
+	}
+	if len(found) == 0 {
+		return nil, term.MissingName(fmt.Sprintf("queue or topic %q with lost messages", name), name, slices.Compact(names))
+	}
+	return found, nil
+}
+
+func lostMessagesPath(m *sites.LostMessages) string {
+	return fmt.Sprintf("%s/messages/%d", lostPath, m.ID)
+}
+
+func (c *commands) exportLost() *cobra.Command {
+	var filter lostFilter
+	var openTransactions bool
+	cmd := &cobra.Command{Use: "export NAME", Short: "Print the lost messages of a queue or topic",
+		Long: "Print the lost messages of the queue or topic NAME, in the format that trine produce --format json reads.\n" +
+			"Acknowledged messages of a queue and aborted Kafka transactions are omitted. The messages are kept.",
+		Example: "  trine link lost export orders --context east > orders.jsonl\n" +
+			"  trine produce orders --format json --context west < orders.jsonl",
+		Args: term.OneArg("the name of a queue or topic", "orders"),
+		RunE: func(_ *cobra.Command, args []string) error {
+			lost, err := c.getLost()
+			if err != nil {
+				return err
+			}
+			found, err := filter.find(lost, args[0])
+			if err != nil {
+				return err
+			}
+			for i := range found {
+				if err := c.copyLost(&found[i], openTransactions); err != nil {
+					return fmt.Errorf("the export is incomplete: %s: %w", found[i].Description, err)
+				}
+			}
+			return nil
+		},
+	}
+	filter.flags(cmd)
+	cmd.Flags().BoolVar(&openTransactions, "open-transactions", false, "include Kafka transactions that were neither committed nor aborted")
+	return cmd
+}
+
+func (c *commands) copyLost(m *sites.LostMessages, openTransactions bool) error {
+	query := url.Values{"open_transactions": {fmt.Sprint(openTransactions)}}
+	response, err := c.Send(context.Background(), &http.Client{}, http.MethodGet, lostMessagesPath(m), query, nil)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	out := term.Stdout
+	if file, redirected := term.Binary(); redirected {
+		out = file
+	}
+	_, err = io.Copy(out, response.Body)
+	return err
+}
+
+func (c *commands) discardLost() *cobra.Command {
+	var filter lostFilter
+	var all, yes bool
+	cmd := &cobra.Command{Use: "discard [NAME]", Short: "Delete lost messages permanently",
+		Long: "Delete the lost messages of the queue or topic NAME permanently. With --all, delete all lost messages and\n" +
+			"the list of lost changes.",
+		Example: "  trine link lost discard orders\n  trine link lost discard --all",
+		Args:    cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if all == (len(args) == 1) || all && filter != (lostFilter{}) {
+				return errors.New("specify either the name of a queue or topic, or only --all")
+			}
+			lost, err := c.getLost()
+			if err == nil && !all {
+				lost.Changes = nil
+				lost.Messages, err = filter.find(lost, args[0])
+			}
+			if err != nil {
+				return err
+			}
+			return c.discard(cmd, lost, yes)
+		},
+	}
+	filter.flags(cmd)
+	cmd.Flags().BoolVar(&all, "all", false, "discard everything that was set aside")
+	yesFlag(cmd, &yes)
+	return cmd
+}
+
+func (c *commands) discard(cmd *cobra.Command, lost *sites.Lost, yes bool) error {
+	var paths []string
+	var count int64
+	for i := range lost.Messages {
+		paths, count = append(paths, lostMessagesPath(&lost.Messages[i])), count+lost.Messages[i].Count
+	}
+	for _, changes := range lost.Changes {
+		paths = append(paths, fmt.Sprintf("%s/changes/%d", lostPath, changes.Term))
+	}
+	what := term.Count(count, "lost message", "lost messages")
+	if len(lost.Changes) > 0 {
+		what += " and the list of lost changes"
+	}
+	if err := confirm(cmd, yes || len(paths) == 0, fmt.Sprintf("This permanently deletes %s.", what)); err != nil {
+		return err
+	}
+	for _, path := range paths {
+		if err := c.Call(http.MethodDelete, path, nil, nil, nil); err != nil && !isMissing(err) {
+			return err
+		}
+	}
+	if c.asJSON {
+		return term.PrintJSON(map[string]any{"discarded": count})
+	}
+	term.Printf("Discarded %s.\n", what)
+	return nil
+}
