@@ -95,7 +95,7 @@ func Status(err error) int {
 		return http.StatusNotFound
 	case k == core.Invalid || k == core.OutOfRange:
 		return http.StatusBadRequest
-	case k == core.Exist || k == core.Conflict || k == core.Locked:
+	case k == core.Exist || k == core.Conflict || k == core.Locked || k == core.NotWritable:
 		return http.StatusConflict
 	case k == core.Unknown:
 		return http.StatusInternalServerError

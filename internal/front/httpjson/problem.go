@@ -47,7 +47,7 @@ func reword(e *core.Error) string {
 		if e.Op == "read cluster metadata" {
 			return "the cluster has no quorum (no metadata leader is elected); see trine status"
 		}
-	case core.Invalid, core.NotExist, core.Exist, core.Conflict, core.Locked, core.Denied, core.Unavailable:
+	case core.Invalid, core.NotExist, core.Exist, core.Conflict, core.Locked, core.Denied, core.Unavailable, core.NotWritable:
 		withKind := (&core.Error{Op: e.Op, Name: e.Name, Kind: e.Kind}).Error()
 		if detail, ok := strings.CutPrefix(e.Error(), withKind+": "); ok {
 			return subject + detail

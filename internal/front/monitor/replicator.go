@@ -2,7 +2,10 @@ package monitor
 
 import (
 	"context"
+	"math"
 
+	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/front/interop/sharing"
 )
 
@@ -43,4 +46,30 @@ func (s *Survey) SetOffsets(ctx context.Context, p sharing.Protocol, group strin
 		err, at = s.change(ctx, k, group, change{at: at[:n]}), at[n:]
 	}
 	return err
+}
+
+// Ends limits consumer positions to the ends of their streams. It looks up each end once.
+type Ends struct {
+	log  front.Log
+	ends map[core.StreamID]core.Offset // -1 if the stream is unavailable
+}
+
+// NewEnds returns an Ends for one pass over the positions.
+func NewEnds(log front.Log) *Ends { return &Ends{log, map[core.StreamID]core.Offset{}} }
+
+// Clamp returns at, or the end of the stream if that is lower. It reports false if the stream is unavailable.
+func (e *Ends) Clamp(ctx context.Context, s core.StreamID, at core.Offset) (core.Offset, bool) {
+	end, known := e.ends[s]
+	if !known {
+		read := core.Read{Parts: []core.ReadPart{{Stream: s, From: math.MaxInt64}}, FailFast: true}
+		var err error
+		end, err = front.Await(ctx, func(done func(core.Offset, error)) {
+			e.log.Read(read, func(as []core.ReadAnswer) { done(as[0].Committed, as[0].Err) }) // returns only the offsets
+		})
+		if core.KindOf(err) != core.OutOfRange {
+			end = -1
+		}
+		e.ends[s] = end
+	}
+	return min(at, end), end >= 0
 }

@@ -127,7 +127,7 @@ func (t *topic) conform(to *settings.Topic) []core.Change {
 	var cs []core.Change
 	for _, p := range t.parts {
 		s := p.stream.Load()
-		if s == nil || t.shared != nil {
+		if s == nil || t.shared != nil || s.Role != core.RoleOwn {
 			continue
 		}
 		change := core.Alteration{}

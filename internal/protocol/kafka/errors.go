@@ -29,6 +29,8 @@ var dataCodes = [...]int16{
 	core.Shut:        errcode.NotLeaderForPartition,
 	core.Unknown:     errcode.RequestTimedOut,
 	core.Unavailable: errcode.LeaderNotAvailable,
+	core.NotBegun:    errcode.UnknownServerError,
+	core.NotWritable: errcode.PolicyViolation,
 }
 
 // dataCode gives the code for an error about a partition. asked is the epoch that
@@ -57,6 +59,8 @@ func produceCode(err error, fewer bool) int16 {
 		return errcode.InvalidProducerEpoch
 	case core.Conflict:
 		return errcode.NotLeaderForPartition
+	case core.NotWritable:
+		return errcode.NotEnoughReplicas // retriable, because a switch may be canceled
 	case core.Unknown:
 		if fewer {
 			return errcode.NotEnoughReplicasAfterAppend
@@ -76,7 +80,7 @@ func adminCode(err error) int16 {
 		return errcode.TopicAlreadyExists
 	case core.Invalid:
 		return errcode.InvalidRequest
-	case core.TooLarge:
+	case core.TooLarge, core.NotWritable:
 		return errcode.PolicyViolation
 	case core.Denied:
 		return errcode.TopicAuthorizationFailed

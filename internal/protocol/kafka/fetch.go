@@ -147,6 +147,9 @@ func (f *fetching) begin(unsure error) {
 		}
 		part := core.ReadPart{Stream: p.stream.ID, From: p.From, BytesMax: int(max(p.BytesMax, 0)),
 			IfEpoch: core.Epoch(max(p.Epoch, 0)), LastEpoch: core.Epoch(max(p.LastEpoch, 0))}
+		if p.stream.Role == core.RoleFollowing {
+			part.LastEpoch = 0 // the consumer may have it from the other cluster
+		}
 		if c.f.cfg.NearestCopy {
 			p.nearer = fetchsession.Nearest(nodes, p.stream, f.ask.Rack)
 		}
@@ -193,7 +196,7 @@ func (f *fetching) readsFollower() bool {
 
 // end takes in what was read.
 func (f *fetching) end(as []core.ReadAnswer) {
-	n := 0
+	n, ahead, news := 0, false, false
 	for i := range f.parts {
 		p := &f.parts[i]
 		if p.code != errcode.None || n >= len(as) {
@@ -202,7 +205,10 @@ func (f *fetching) end(as []core.ReadAnswer) {
 		p.answer = as[n]
 		n++
 		a := &p.answer
-		if a.Err == nil {
+		if core.KindOf(a.Err) == core.OutOfRange && p.From > a.Committed && p.stream.Role != core.RoleOwn {
+			a.Err, ahead = nil, true // the link has yet to copy these records; an error would reset the consumer
+		}
+		if news = news || len(a.Batches) > 0; a.Err == nil {
 			if p.nearer != 0 {
 				a.Batches, a.Aborted = nil, nil
 			}
@@ -221,8 +227,16 @@ func (f *fetching) end(as []core.ReadAnswer) {
 			a.Leader, a.Epoch = f.r.c.f.leaderOf(a.Err, p.p.stream.Load())
 		}
 	}
+	if c := f.r.c; ahead && !news {
+		wait := min(core.Time(max(f.ask.WaitMs, 0))*core.Millisecond, aheadWaitMax)
+		c.f.cfg.Later(c.w.Now().Mono+wait, func() { c.later(f.finish) })
+		return
+	}
 	f.finish()
 }
+
+// aheadWaitMax is how long a fetch beyond the end of a copied partition waits. It also delays the other partitions.
+const aheadWaitMax = 250 * core.Millisecond
 
 // finish tells the session what became of its partitions, and answers.
 func (f *fetching) finish() {

@@ -273,6 +273,9 @@ func (c *Conn) deleteGroups(r *request, q *kmsg.DeleteGroupsRequest) {
 // listGroups gives the groups that this node coordinates: clients ask every node.
 func (c *Conn) listGroups(r *request, q *kmsg.ListGroupsRequest) {
 	a := answerTo[*kmsg.ListGroupsResponse](q)
+	if c.f.topics.get(offsetsTopic).readOnly() { // an empty list would be wrong
+		a.ErrorCode = errcode.CoordinatorNotAvailable
+	}
 	cos := c.f.groups.All()
 	open := len(cos) + 1
 	end := func() {

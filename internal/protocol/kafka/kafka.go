@@ -14,6 +14,7 @@ import (
 	"trine/internal/protocol/kafka/quota"
 
 	"trine/internal/front/counters"
+	shared "trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/front/statemachine/host"
 	"trine/internal/protocol/kafka/interop"
@@ -141,6 +142,8 @@ func New(c front.Core, cfg Config) *Front {
 	f.groups, f.stores, f.shares = newGroups(f), newStores(f), newShares(f)
 	f.transactions = newTransactions(f)
 	f.ids.Cluster = c.Cluster()
+	c.Cluster().Watch(producersKey, f.ids.Changed)
+	c.Cluster().Watch(shared.InactiveKey, f.inactiveChanged)
 	c.Cluster().Watch(settings.BrokerPrefix, f.brokersTold)
 	c.Cluster().Watch(topicPrefix, f.topics.documents)
 	// The watch for streams starts the transaction coordinators, which must already know the shared topics.

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"math"
 
 	"trine/internal/core"
 	"trine/internal/protocol/kafka/errcode"
@@ -150,6 +151,10 @@ func (c *Conn) offsetForLeaderEpoch(r *request, q *kmsg.OffsetForLeaderEpochRequ
 				asked, p := &q.Topics[i].Partitions[j], &a.Topics[i].Partitions[j]
 				s, code := c.streamOf(known, asked.Partition, unsure)
 				if p.ErrorCode = code; code != errcode.None {
+					continue
+				}
+				if s.Role == core.RoleFollowing { // the epochs of two clusters are unrelated, and nothing was truncated
+					p.LeaderEpoch, p.EndOffset = asked.LeaderEpoch, math.MaxInt64
 					continue
 				}
 				open++

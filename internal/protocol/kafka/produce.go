@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"fmt"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -80,6 +81,10 @@ func (p *producing) begin(unsure error) {
 		part.code, part.why = p.judge(part, coder, now, unsure)
 		if part.code != errcode.None {
 			p.r.failed = true
+			continue
+		}
+		if p.acks == 0 && part.stream.Role != core.RoleOwn { // closing the connection is the only way to tell
+			part.code, p.r.failed = errcode.NotEnoughReplicas, true
 			continue
 		}
 		part.weigh()
@@ -199,6 +204,9 @@ func (p *producing) Appended(token uint64, a core.Appended, err error) {
 			fewer := s != nil && s.InSyncCount() < s.Policy.MinInSync
 			part.code = part.transacts.code(err, produceCode(err, fewer))
 			part.stamp = -1
+			if core.KindOf(err) == core.NotWritable {
+				part.why = fmt.Sprintf(readOnlyReason, part.topic.name)
+			}
 			if part.code == errcode.NotLeaderForPartition {
 				part.leader, part.epoch = p.r.c.f.leaderOf(err, s)
 			}

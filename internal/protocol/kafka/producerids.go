@@ -6,10 +6,11 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/protocol/kafka/interop"
 )
 
 const (
-	producersKey = "kafka/producers"
+	producersKey = interop.ProducersKey
 	producerStep = 1000 // ids that a node takes at a time
 	idTriesMax   = 20   // when other nodes take blocks at the same moment
 )
@@ -43,6 +44,25 @@ func (p *producerIDs) Take(then func(int64, error)) (int64, bool) {
 		p.block(0)
 	}
 	return -1, false
+}
+
+// Discard drops the rest of this node's block.
+func (p *producerIDs) Discard() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.next = p.end
+}
+
+// Changed drops this node's block when a link has moved the IDs to another base; see interop.MoveProducerIDs.
+func (p *producerIDs) Changed(ds []core.Document) {
+	const jump = 1 << 32 // a block that is so far behind is not worth keeping either
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, d := range ds {
+		if n, _ := strconv.ParseInt(string(d.Value), 10, 64); d.Key == producersKey && max(n-p.end, p.end-n) > jump {
+			p.next = p.end
+		}
+	}
 }
 
 // block takes the next block. Another node may have taken it first: then Get

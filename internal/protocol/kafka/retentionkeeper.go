@@ -29,7 +29,7 @@ func (k *retentionKeeper) Begin() { k.Later(k.Now().Mono+k.Each, k.look) }
 func (k *retentionKeeper) look() {
 	var led []*core.Stream
 	for _, s := range k.Core.Streams().List(k.Prefix) {
-		if s.Leader == k.Core.Self().Node && s.Keep.MsMax > 0 {
+		if s.Leader == k.Core.Self().Node && s.Keep.MsMax > 0 && s.Role == core.RoleOwn {
 			led = append(led, s)
 		}
 	}

@@ -32,9 +32,13 @@ func (c *Conn) Tell(one *front.Client) {
 // Clients are told by their sockets.
 func (f *Front) Clients(context.Context) ([]monitor.Client, error) { return nil, nil }
 
-// Groups gives those that this node coordinates.
+// Groups returns the groups that this node coordinates, or would coordinate if the cluster were not a standby.
 func (f *Front) Groups(ctx context.Context) ([]monitor.Group, error) {
-	all := []monitor.Group{}
+	copied, err := f.storedGroups(ctx, func(s *core.Stream) bool { return s.Role != core.RoleOwn && s.Leader == f.self() })
+	if err != nil {
+		return nil, err
+	}
+	all := append([]monitor.Group{}, copied...)
 	for _, co := range f.groups.All() {
 		gs, err := f.groupsOf(ctx, co)
 		if err != nil {
@@ -261,7 +265,10 @@ func refusedBy(op, name string, code int16) error {
 
 // SetOffsets commits for a group that has no members.
 func (f *Front) SetOffsets(ctx context.Context, name string, at []monitor.Progress) error {
-	if is, err := f.isShareGroup(ctx, name); is || err != nil {
+	if f.topics.get(offsetsTopic).readOnly() {
+		return errStandby
+	}
+	if is, err := f.isShareGroup(ctx, name); is || err != nil || len(at) > 0 && at[0].TopicID != "" {
 		if err != nil {
 			return err
 		}
@@ -331,6 +338,9 @@ func (f *Front) commitFor(ctx context.Context, op string, e group.Request, name 
 
 // DeleteGroup deletes a group that has no members.
 func (f *Front) DeleteGroup(ctx context.Context, name string) error {
+	if f.topics.get(offsetsTopic).readOnly() {
+		return errStandby
+	}
 	const op = "delete group"
 	co, code := f.coordinator(name)
 	if code != errcode.None {

@@ -73,6 +73,8 @@ func (t *topic) unchangeable() error {
 		return faultf(errcode.InvalidTopicException, "Topic '%s' is internal and cannot be modified or deleted.", t.name)
 	case t.shared != nil:
 		return faultf(errcode.PolicyViolation, "%s", t.shared.Refusal())
+	case t.readOnly():
+		return faultf(errcode.PolicyViolation, readOnlyReason, t.name)
 	}
 	return nil
 }

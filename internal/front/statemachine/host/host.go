@@ -48,10 +48,16 @@ type Hosts struct {
 	mu     sync.Mutex
 	parts  map[int32]*Leader
 	closed bool
+
+	observer observer
 }
 
 // New hosts nothing until Led is called.
-func New(cfg Config) *Hosts { return &Hosts{cfg: cfg, parts: map[int32]*Leader{}} }
+func New(cfg Config) *Hosts {
+	hs := &Hosts{cfg: cfg, parts: map[int32]*Leader{}}
+	hs.observer = observer{cfg: &hs.cfg, machines: map[core.StreamID]*observed{}}
+	return hs
+}
 
 // Get returns the leader of a partition, nil where it is not this node.
 func (hs *Hosts) Get(i int32) *Leader {
@@ -74,7 +80,8 @@ func (hs *Hosts) All() []*Leader {
 	return out
 }
 
-// Led is told each change of a partition's stream; nil: it was removed.
+// Led is told each change of a partition's stream; nil: it was removed. No machine runs on a stream that a link has
+// made read-only, so the next one loads whatever the link has appended.
 //
 // A quiet stream that wakes has no leader for a moment, and then the same node in the next epoch. Nobody
 // else can have written in between, so what the machine knows is still right: it waits, and continues.
@@ -82,7 +89,7 @@ func (hs *Hosts) Led(i int32, s *core.Stream) {
 	hs.mu.Lock()
 	defer hs.mu.Unlock()
 	old := hs.parts[i]
-	if s == nil || hs.closed || s.Leader != 0 && s.Leader != hs.cfg.Self() {
+	if s == nil || hs.closed || s.Role != core.RoleOwn || s.Leader != 0 && s.Leader != hs.cfg.Self() {
 		if old != nil {
 			hs.over(i, old)
 		}
@@ -96,7 +103,7 @@ func (hs *Hosts) Led(i int32, s *core.Stream) {
 		return
 	}
 	if old != nil {
-		if old.stream == s.ID && old.resume(s.Epoch) {
+		if old.stream == s.ID && old.role == s.RoleRevision && old.resume(s.Epoch) {
 			return
 		}
 		hs.over(i, old)

@@ -17,6 +17,7 @@ type Leader struct {
 	cfg    *Config
 	part   int32
 	stream core.StreamID
+	role   core.Revision // the stream's RoleRevision
 
 	mu      sync.Mutex // guards what follows
 	epoch   core.Epoch
@@ -69,7 +70,7 @@ type outgoing struct {
 }
 
 func newLeader(cfg *Config, part int32, s *core.Stream) *Leader {
-	return &Leader{cfg: cfg, part: part, stream: s.ID, epoch: s.Epoch, calls: map[uint64]call{},
+	return &Leader{cfg: cfg, part: part, stream: s.ID, role: s.RoleRevision, epoch: s.Epoch, calls: map[uint64]call{},
 		runner: statemachine.NewRunner(cfg.Machine(part))}
 }
 

@@ -52,7 +52,7 @@ func (l barrier) Appended(_ uint64, a core.Appended, err error) {
 	switch core.KindOf(err) {
 	case core.OK:
 		l.c.cfg.Later(0, func() { l.c.read(a.Start, a.Base) })
-	case core.NotLeader, core.NoLeader, core.Fenced, core.Conflict, core.NotExist, core.Shut:
+	case core.NotLeader, core.NoLeader, core.Fenced, core.Conflict, core.NotExist, core.Shut, core.NotWritable:
 		l.c.loadLater(l.c.load) // the watch tells whether it is still this node's business
 	default:
 		l.c.cfg.Logger.Warn("failed to load coordinator state; retrying", "coordinator", l.c.cfg.Name,

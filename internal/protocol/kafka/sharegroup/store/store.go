@@ -237,3 +237,10 @@ func readKey(b []byte) (k Key, ok bool) {
 	k.Partition = int32(binary.BigEndian.Uint32(b[4+n+16:]))
 	return k, true
 }
+
+// Each calls visit for each key, in no particular order.
+func (s *Store) Each(visit func(Key, *State)) {
+	for k, state := range s.states {
+		visit(k, state)
+	}
+}

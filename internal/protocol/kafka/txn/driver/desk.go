@@ -2,6 +2,7 @@ package driver
 
 import (
 	"log/slog"
+	"sync"
 
 	"trine/internal/core"
 	"trine/internal/front"
@@ -45,6 +46,9 @@ type Desk struct {
 	hosts *host.Hosts
 	open  open
 	known map[core.StreamID]oldest // what the last look found
+
+	leading sync.Mutex // guards paused, and orders the calls of hosts.Led
+	paused  bool
 }
 
 // New hosts nothing until Led is called.
@@ -73,7 +77,18 @@ func Code(why error) int16 {
 }
 
 // Led is told each change of a stream of the topic of transactional ids.
-func (d *Desk) Led(partition int32, s *core.Stream) { d.hosts.Led(partition, s) }
+func (d *Desk) Led(partition int32, s *core.Stream) {
+	d.leading.Lock()
+	defer d.leading.Unlock()
+	d.lead(partition, s)
+}
+
+func (d *Desk) lead(partition int32, s *core.Stream) {
+	if d.paused {
+		s = nil
+	}
+	d.hosts.Led(partition, s)
+}
 
 // Close ends all coordination here.
 func (d *Desk) Close() { d.hosts.Close() }

@@ -44,7 +44,7 @@ func (d *Desk) look() {
 	var led []*core.Stream
 	if d.cfg.Partitions() > 0 {
 		for _, s := range d.cfg.Core.Streams().List("") {
-			if s.Leader == self && s.Queue == nil {
+			if s.Leader == self && s.Queue == nil && s.Role == core.RoleOwn {
 				led = append(led, s)
 			}
 		}

@@ -170,6 +170,9 @@ func (d *Desk) write(m *Marker, ps []txn.Partition, after []core.Offset, told ma
 		case s == nil:
 			d.cfg.Later(0, func() { told(i, txn.Marked{Code: errcode.NotLeaderForPartition, Last: unmarked}) })
 		case d.cfg.Groups(p, &one, func(what txn.Marked) { told(i, what) }):
+		case s.Role != core.RoleOwn:
+			d.ended(s.ID, m.Producer)
+			d.markReadOnly(s, m.Producer, func(what txn.Marked) { told(i, what) })
 		default:
 			d.ended(s.ID, m.Producer)
 			as = append(as, d.marker(s, &one, told, i))

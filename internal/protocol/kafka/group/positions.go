@@ -1,0 +1,30 @@
+package group
+
+import "trine/internal/core"
+
+// Position is an offset that a group has committed.
+type Position struct {
+	Topic     string
+	Partition int32
+	Offset    core.Offset
+	Metadata  string
+}
+
+// Positions calls visit for each group, in the order of their names. kind is "classic", "consumer" or "share". It
+// needs only the applied records, so the coordinator does not have to lead.
+func (c *Coordinator) Positions(visit func(name, kind string, committed []Position)) {
+	for _, name := range c.names() {
+		g, kind := c.groups[name], "classic"
+		if g.shares() != nil {
+			kind = "share"
+		} else if g.consumers() != nil {
+			kind = "consumer"
+		}
+		var committed []Position
+		for _, p := range g.places() {
+			o := g.offsets[p]
+			committed = append(committed, Position{p.topic, p.partition, core.Offset(o.at), o.metadata})
+		}
+		visit(name, kind, committed)
+	}
+}
