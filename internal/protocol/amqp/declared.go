@@ -55,6 +55,9 @@ func (f *Front) documents(ds []core.Document) {
 // streamChanged takes a change of a stream, on the node's loop.
 func (f *Front) streamChanged(s *core.Stream, gone bool) {
 	known := f.view.StreamChanged(s, gone)
+	if gone && s.Role != core.RoleOwn {
+		return // the link removes its bindings
+	}
 	if gone {
 		f.sweep(s.Name, sweepTries, func() []core.Change { return f.view.Sweep(s) })
 	} else if known {
@@ -98,7 +101,7 @@ func (f *Front) sweep(name string, tries int, find func() []core.Change) {
 		switch k := core.KindOf(err); {
 		case k == core.Conflict && tries > 0: // some were made anew, for another of that name
 			f.core.Cluster().Sync(func(error) { f.sweep(name, tries-1, find) })
-		case k != core.OK && k != core.Conflict && k != core.NotExist:
+		case k != core.OK && k != core.Conflict && k != core.NotExist && k != core.NotWritable:
 			f.log.Warn("failed to remove bindings of deleted queue or exchange", "front", "amqp", "name", name, "err", err)
 		}
 	})
@@ -152,7 +155,7 @@ func (f *Front) alter(a topology.Alteration) {
 			}
 			f.later[a.Stream] = true
 		}
-		if err != nil && core.KindOf(err) != core.NotExist {
+		if k := core.KindOf(err); err != nil && k != core.NotExist && k != core.NotWritable {
 			f.log.Warn("failed to apply policy", "front", "amqp", "stream", a.Stream, "err", err)
 		}
 	})

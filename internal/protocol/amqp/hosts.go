@@ -3,6 +3,7 @@ package amqp
 import (
 	"fmt"
 
+	"trine/internal/core"
 	"trine/internal/protocol/amqp/acl"
 
 	"trine/internal/front/auth"
@@ -18,7 +19,7 @@ func (f *Front) hostsGone(names []string) {
 			func(c *conn) bool { return c.vhost == name })
 		if f.caretaker() {
 			f.view.SweepHost(f.core, name, func(err error) {
-				if err != nil {
+				if err != nil && core.KindOf(err) != core.NotWritable { // on a standby, the link cleans up
 					f.log.Warn("failed to clean up deleted virtual host", "front", "amqp", "vhost", name, "err", err)
 				}
 			})

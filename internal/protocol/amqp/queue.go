@@ -228,6 +228,8 @@ func (c *conn) queueTrouble(q *queue, err error) error {
 		return declare.NoQueue(q.Name, q.VHost)
 	case core.Locked:
 		return declare.InExclusiveUse(q)
+	case core.NotWritable:
+		return readOnlyQueue(q)
 	case core.NoLeader, core.Unavailable, core.Unknown:
 		if c.f.down(q) {
 			return declare.HomeDown(q)

@@ -146,10 +146,7 @@ func (f *fetching) begin(unsure error) {
 			continue
 		}
 		part := core.ReadPart{Stream: p.stream.ID, From: p.From, BytesMax: int(max(p.BytesMax, 0)),
-			IfEpoch: core.Epoch(max(p.Epoch, 0)), LastEpoch: core.Epoch(max(p.LastEpoch, 0))}
-		if p.stream.Role == core.RoleFollowing {
-			part.LastEpoch = 0 // the consumer may have it from the other cluster
-		}
+			IfEpoch: core.Epoch(max(p.Epoch, 0)), LastEpoch: p.lastEpoch()}
 		if c.f.cfg.NearestCopy {
 			p.nearer = fetchsession.Nearest(nodes, p.stream, f.ask.Rack)
 		}
@@ -179,6 +176,15 @@ func (f *fetching) begin(unsure error) {
 		}
 		c.later(func() { f.end(as) })
 	})
+}
+
+// lastEpoch returns the epoch against which the log is checked for truncation, or 0. A consumer of a copied partition
+// may have its epoch from the other cluster.
+func (p *fetched) lastEpoch() core.Epoch {
+	if p.stream.Role == core.RoleFollowing {
+		return 0
+	}
+	return core.Epoch(max(p.LastEpoch, 0))
 }
 
 // readsFollower reports whether another node leads one of the partitions.

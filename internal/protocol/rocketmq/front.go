@@ -167,8 +167,8 @@ func (f *Front) watch() {
 
 func (f *Front) streamChanged(s *core.Stream, gone bool) {
 	f.view.StreamChanged(s, gone)
-	if s.Name == offsetsName && !gone {
-		f.offsets.stream.Found(s.ID)
+	if s.Name == offsetsName {
+		f.offsets.streamChanged(s, gone)
 	}
 }
 

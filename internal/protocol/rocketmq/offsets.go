@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"trine/internal/core"
 	"trine/internal/core/record"
@@ -27,7 +28,7 @@ import (
 type offsets struct {
 	f *Front
 
-	stream *front.LazyStream
+	stream atomic.Pointer[front.LazyStream] // see reset
 
 	mu    sync.Mutex
 	next  core.Offset                 // of the stream: at has all below
@@ -37,12 +38,36 @@ type offsets struct {
 
 type offsetsWait struct {
 	end core.Offset
-	do  func()
+	do  func(err error)
 }
 
 func (o *offsets) init(f *Front) {
-	o.f, o.at = f, map[string]map[string]int64{}
-	o.stream = front.NewLazyStream(f.core, offsetsDefinition(), f.after, o.read)
+	o.f = f
+	o.reset()
+}
+
+// reset starts without a stream. A link replaces the stream with a copy of the other cluster's.
+func (o *offsets) reset() {
+	var stream *front.LazyStream
+	stream = front.NewLazyStream(o.f.core, offsetsDefinition(), o.f.after, func() { o.read(stream) })
+	o.mu.Lock()
+	waits := o.waits
+	o.next, o.at, o.waits = 0, map[string]map[string]int64{}, nil
+	o.stream.Store(stream)
+	o.mu.Unlock()
+	for _, w := range waits {
+		o.current(w.do)
+	}
+}
+
+// streamChanged is called for each change of a stream with the name offsetsName.
+func (o *offsets) streamChanged(s *core.Stream, gone bool) {
+	if id := o.stream.Load().ID(); gone && id == s.ID || !gone && id != 0 && id != s.ID {
+		o.reset()
+	}
+	if !gone {
+		o.stream.Load().Found(s.ID)
+	}
 }
 
 const offsetSeparator = 0
@@ -73,23 +98,30 @@ const (
 	offsetsRetry = 100 * core.Millisecond
 )
 
-func (o *offsets) read() {
+func (o *offsets) read(stream *front.LazyStream) {
+	if o.stream.Load() != stream {
+		return
+	}
 	o.mu.Lock()
-	r := core.Read{Parts: []core.ReadPart{{Stream: o.stream.ID(), From: o.next, BytesMax: offsetsBytes}},
+	r := core.Read{Parts: []core.ReadPart{{Stream: stream.ID(), From: o.next, BytesMax: offsetsBytes}},
 		BytesMin: 1, BytesMax: offsetsBytes, Wait: offsetsWaitT, Copy: true}
 	o.mu.Unlock()
 	o.f.core.Log().Read(r, func(as []core.ReadAnswer) {
-		if o.take(&as[0]) {
-			o.read()
+		if o.take(stream, &as[0]) {
+			o.read(stream)
 			return
 		}
-		o.f.after(offsetsRetry, func(core.Now) { o.read() })
+		o.f.after(offsetsRetry, func(core.Now) { o.read(stream) })
 	})
 }
 
 // take brings at forward; false asks for a pause.
-func (o *offsets) take(a *core.ReadAnswer) bool {
+func (o *offsets) take(stream *front.LazyStream, a *core.ReadAnswer) bool {
 	o.mu.Lock()
+	if o.stream.Load() != stream {
+		o.mu.Unlock()
+		return true
+	}
 	if core.KindOf(a.Err) == core.OutOfRange && o.next < a.Start {
 		o.next = a.Start
 		o.mu.Unlock()
@@ -120,7 +152,7 @@ func (o *offsets) take(a *core.ReadAnswer) bool {
 	if len(a.Batches) == 0 {
 		o.next = max(o.next, a.Committed) // what compaction left empty
 	}
-	var due []func()
+	var due []func(error)
 	kept := o.waits[:0]
 	for _, w := range o.waits {
 		if w.end <= o.next {
@@ -132,7 +164,7 @@ func (o *offsets) take(a *core.ReadAnswer) bool {
 	o.waits = kept
 	o.mu.Unlock()
 	for _, do := range due {
-		do()
+		do(nil)
 	}
 	return true
 }
@@ -178,7 +210,7 @@ func (o *offsets) current(do func(err error)) {
 			}
 			o.mu.Lock()
 			if found.Offset > o.next {
-				o.waits = append(o.waits, offsetsWait{found.Offset, func() { do(nil) }})
+				o.waits = append(o.waits, offsetsWait{found.Offset, do})
 				o.mu.Unlock()
 				return
 			}
@@ -240,7 +272,12 @@ func (o *offsets) forget(group, place string, done func(error)) {
 // append puts records into the stream, which is made by the first.
 func (o *offsets) append(a core.Append) {
 	a.Ack = core.AckCommit
-	o.stream.Append(a)
+	if stream := o.stream.Load(); stream.ID() != 0 || !o.f.readOnly() {
+		stream.Append(a)
+	} else if a.To != nil { // not at once, because the caller may hold a lock
+		err := core.Fail("commit offsets", core.NotWritable, "this cluster is not the primary; see trine link status")
+		o.f.after(0, func(core.Now) { a.To.Appended(a.Token, core.Appended{}, err) })
+	}
 }
 
 // offsetsDefinition is the stream of consumers' offsets.

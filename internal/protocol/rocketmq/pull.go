@@ -215,6 +215,10 @@ func (p *pull) answered(now core.Now) {
 	switch kind := core.KindOf(a.Err); kind {
 	case core.OK:
 	case core.OutOfRange:
+		if p.from > a.Committed && p.queue.ReadOnly() { // moving the consumer back would repeat messages
+			p.unavailable(now, "the link has not copied this offset yet; retry the request")
+			return
+		}
 		p.moved()
 		return
 	case core.NotExist:

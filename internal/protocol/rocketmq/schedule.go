@@ -1,6 +1,7 @@
 package rocketmq
 
 import (
+	"cmp"
 	"encoding/binary"
 	"maps"
 	"strings"
@@ -49,13 +50,13 @@ func (s *schedule) tick(now core.Now) {
 	if t == nil {
 		return
 	}
-	self := s.f.core.Self().Node
+	self, inactive := s.f.core.Self().Node, s.f.view.Inactive()
 	var start []*level
 	s.mu.Lock()
 	for _, p := range t.Parts {
 		for _, q := range p.Queues {
 			st := q.Stream.Load()
-			if st == nil || st.Leader != self {
+			if st == nil || st.Leader != self || inactive {
 				delete(s.at, q.Name)
 				continue
 			}
@@ -142,6 +143,7 @@ func (s *schedule) read(l *level) {
 type moved struct {
 	s      *schedule
 	l      *level
+	to     *topology.Queue
 	append core.Append
 	next   core.Offset // of the level, once all of the turn hold
 }
@@ -242,7 +244,7 @@ func (s *schedule) target(l *level, r *core.Record) (m *moved, topic string) {
 	if q == nil {
 		return nil, topic
 	}
-	return &moved{s: s, l: l, append: core.Append{Stream: q.Stream.Load().ID, Ack: core.AckCommit,
+	return &moved{s: s, l: l, to: q, append: core.Append{Stream: q.Stream.Load().ID, Ack: core.AckCommit,
 		Records: c.record(&slab{})}}, topic
 }
 
@@ -251,6 +253,7 @@ func (m *moved) Appended(_ uint64, _ core.Appended, err error) {
 	if err != nil {
 		m.s.f.after(200*core.Millisecond, func(core.Now) {
 			if m.s.current(m.l) {
+				m.postponeIfCopied()
 				m.s.f.core.Log().Append([]core.Append{m.append})
 			}
 		})
@@ -263,6 +266,19 @@ func (m *moved) Appended(_ uint64, _ core.Appended, err error) {
 	m.s.mu.Unlock()
 	if last {
 		m.s.placed(m.l, m.next)
+	}
+}
+
+// postponeIfCopied sends a message to the longest delay level if its topic now follows another cluster. It waits
+// there for the topic to return, and does not hold up the messages behind it.
+func (m *moved) postponeIfCopied() {
+	if s := m.to.Stream.Load(); s == nil || s.Role != core.RoleFollowing {
+		return
+	}
+	levels := len(m.s.f.view.Group(m.l.q.Group).Settings.Delays)
+	last := cmp.Or(m.s.f.queueAt(topology.ScheduleTopic, m.l.q.Group, levels-1), m.l.q)
+	if s := last.Stream.Load(); s != nil {
+		m.append.Stream = s.ID
 	}
 }
 

@@ -13,6 +13,10 @@ const (
 // startSettings tells the cluster with which settings this node's broker was started, until it knows. Topics
 // that other protocols share have what a node was started with last.
 func (f *Front) startSettings(now core.Now) {
+	if f.readOnly() { // a standby has the primary's settings
+		f.after(settingsRetry, f.startSettings)
+		return
+	}
 	f.core.Cluster().Sync(func(err error) {
 		left := 1
 		told := func(again error) {

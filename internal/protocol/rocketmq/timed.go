@@ -82,6 +82,9 @@ func (m *content) waitUntil(at core.Stamp, topic string, queue int) string {
 	return time
 }
 
+// readOnlyDelayMs is how much longer a message waits whose topic a link has made read-only.
+const readOnlyDelayMs = 30_000
+
 // due routes a message whose time has come.
 func (f *Front) due(fw core.Forward, done func(error)) {
 	f.offsets.current(func(err error) {
@@ -103,10 +106,15 @@ func (f *Front) due(fw core.Forward, done func(error)) {
 			done(nil)
 			return
 		}
+		group := strings.Split(strings.TrimPrefix(fw.Stream.Name, topology.Prefix), "/")[1]
+		if timer := f.queueAt(topology.TimerTopic, group, 0); timer != nil && t.RefuseReadOnly("deliver") != nil && !f.view.Inactive() {
+			m.expires = f.clock().Wall + readOnlyDelayMs
+			f.core.Log().Append([]core.Append{f.moving(timer, m.record(&slab{}), done)})
+			return
+		}
 		m.props = wire.WithoutProps(nil, m.props, wire.PropTimerEnqueue, wire.PropTimerDequeue)
 		m.props = wire.AppendProp(m.props, wire.PropTimerEnqueue, strconv.FormatInt(int64(fw.Record.Stamp), 10))
 		m.props = wire.AppendProp(m.props, wire.PropTimerDequeue, strconv.FormatInt(int64(f.clock().Wall), 10))
-		group := strings.Split(strings.TrimPrefix(fw.Stream.Name, topology.Prefix), "/")[1]
 		q := f.reachable(t, group, int(id))
 		if q == nil {
 			done(&core.Error{Op: "deliver", Name: t.Name, Kind: core.NoLeader})

@@ -141,7 +141,7 @@ func (t *transactions) tick(now core.Now) {
 	var check, begin, ops []*halves
 	ours := make([]bool, len(topic.Parts))
 	for i, p := range topic.Parts {
-		ours[i] = t.f.own.Speaks(t.f.view.Group(p.Group))
+		ours[i] = !t.f.view.Inactive() && t.f.own.Speaks(t.f.view.Group(p.Group))
 	}
 	t.mu.Lock()
 	for i, p := range topic.Parts {

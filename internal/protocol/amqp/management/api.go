@@ -132,6 +132,8 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(f.status)
 	case errors.As(err, &f):
 		answer(w, f.status, problem(f.status, f.reason))
+	case core.KindOf(err) == core.NotWritable:
+		answer(w, http.StatusConflict, problem(http.StatusConflict, err.Error()))
 	default:
 		answer(w, http.StatusInternalServerError, problem(http.StatusInternalServerError, err.Error()))
 	}

@@ -32,7 +32,10 @@ func (c *Settings) begin(h *protocol.Host, tools *management.Server, first amqp.
 		first.VHost = cmp.Or(first.VHost, "/")
 		h.Gate.SetFirstUserPending(true)
 		create := func(ctx context.Context) error {
-			err := makeFirst(ctx, tools, first, log)
+			var err error
+			if !readOnly(h) { // a standby has the primary's users
+				err = makeFirst(ctx, tools, first, log)
+			}
 			h.Gate.SetFirstUserPending(err != nil)
 			return err
 		}
@@ -44,6 +47,10 @@ func (c *Settings) begin(h *protocol.Host, tools *management.Server, first amqp.
 	}
 	if definitions != nil {
 		steps = append(steps, func(ctx context.Context) error {
+			if readOnly(h) {
+				log.Info("--definitions ignored because this cluster is not the primary", "front", "amqp")
+				return nil
+			}
 			if err := tools.Import(ctx, definitions); err != nil {
 				return fmt.Errorf("--definitions %q: %w", c.Definitions, err)
 			}
@@ -67,6 +74,12 @@ func (c *Settings) begin(h *protocol.Host, tools *management.Server, first amqp.
 	}()
 	h.Closing(func() { cancel(); <-ended })
 	return nil
+}
+
+// readOnly reports whether a link has made the cluster metadata read-only.
+func readOnly(h *protocol.Host) bool {
+	_, readOnly := h.Core.Cluster().Get(core.ReadOnlyKey)
+	return readOnly
 }
 
 // persist retries do until it succeeds or ctx ends. It returns an error only if retrying cannot help.

@@ -273,7 +273,7 @@ func (v *View) Alterations() []Alteration {
 		h := v.vhosts[host]
 		for _, name := range sortedKeys(h.queues) {
 			q := h.queues[name]
-			if q.Reply {
+			if q.Reply || q.Stream.Role != core.RoleOwn { // a link keeps the settings of its copies
 				continue
 			}
 			a, changed := v.policies.effective(host, name, q.Label).alter(q, false)

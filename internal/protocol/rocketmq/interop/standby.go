@@ -135,7 +135,7 @@ func convertBroker(name string, source []byte, local interop.Fields, t *interop.
 		if local["nodes"] != nil && local["away"] == nil {
 			f["nodes"] = local["nodes"]
 			delete(f, "away")
-		} else if local != nil && local["nodes"] == nil {
+		} else if local != nil && local["nodes"] == nil || local == nil && displaced(f, name, t.Members) {
 			delete(f, "nodes")
 			delete(f, "away")
 		}
@@ -147,6 +147,13 @@ func convertBroker(name string, source []byte, local interop.Fields, t *interop.
 			}
 		}
 	})
+}
+
+// displaced reports whether the other cluster runs a broker without its own node, which this cluster has.
+func displaced(f interop.Fields, name string, here interop.Placement) bool {
+	var nodes []core.NodeID
+	f.Get("nodes", &nodes)
+	return slices.Contains(here, homeOf(name)) && !slices.Contains(nodes, homeOf(name))
 }
 
 // A selection shares the cluster with other topics, so its queues get new numbers. Topics that clients create count

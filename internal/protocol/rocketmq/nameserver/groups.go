@@ -351,6 +351,9 @@ func (gs *Groups) has(name string) bool {
 
 // stands gives the groups for which this node stands at present.
 func (gs *Groups) stands() (names []string) {
+	if gs.view.Inactive() { // the primary registers the same names
+		return nil
+	}
 	for _, p := range gs.places(":0") {
 		if p.node == gs.core.Self().Node {
 			names = append(names, p.group.Name)

@@ -118,6 +118,8 @@ func (s *Service) request(c *remoting.Conn, home string, kind purpose) *pop {
 		c.Fail(wire.GroupNotExist, fmt.Sprintf("subscription group [%.255s] does not exist", p.group))
 	case !consumes:
 		c.Fail(wire.NoPermission, "subscription group no permission, "+p.group)
+	case kind == taking && t.RefuseReadOnly("pop") != nil:
+		c.Outcome(p.Ask, t.RefuseReadOnly("pop from topic"))
 	case everywhere:
 		return s.counted(p, s.reachable(t)...)
 	default:

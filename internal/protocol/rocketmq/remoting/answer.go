@@ -119,6 +119,8 @@ func CodeOf(err error) int {
 		return wire.NoPermission
 	case core.NotExist:
 		return wire.QueryNotFound
+	case core.NotWritable:
+		return wire.ServiceNotAvailable
 	}
 	return wire.SystemError
 }

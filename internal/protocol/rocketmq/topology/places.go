@@ -148,7 +148,7 @@ func (v *View) ZoneRepairs(g *Group) (changes []core.Change) {
 		}
 		for _, q := range t.Part(g.Name).Queues {
 			switch s := q.Stream.Load(); {
-			case s == nil:
+			case s == nil || s.Role != core.RoleOwn:
 			case placer(nodes).copying(s):
 				moving++
 			case len(changes) < repairsMax:

@@ -341,7 +341,7 @@ func (v *View) appendRetention(puts []core.Change, t *Topic, p *Part) []core.Cha
 	}
 	keep := v.Group(p.Group).Settings.keep(t.Name, &t.Doc)
 	for _, q := range p.Queues {
-		if st := q.Stream.Load(); st != nil && st.Queue == nil && st.Keep != keep {
+		if st := q.Stream.Load(); st != nil && st.Queue == nil && st.Role == core.RoleOwn && st.Keep != keep {
 			puts = append(puts, core.Change{Stream: q.Name, IfID: st.ID, Alter: &core.Alteration{Keep: &keep}})
 		}
 	}

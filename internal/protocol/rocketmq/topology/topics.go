@@ -219,6 +219,9 @@ func (v *View) topicPuts(c *Change) ([]core.Change, error) {
 	if expect != core.NoRevision && string(after) == string(before) {
 		return nil, nil
 	}
+	if err := v.Topic([]byte(c.Topic)).RefuseReadOnly("change topic"); err != nil {
+		return nil, err
+	}
 	puts = append(puts, core.Change{Key: topicPrefix + c.Topic, Value: after, Expect: expect})
 	if expect == core.NoRevision {
 		puts = append(puts, sharing.Untaken(interop.Name, c.Topic))
@@ -387,7 +390,7 @@ func (v *View) queueAlters(g *Group) (puts []core.Change) {
 		}
 		for _, q := range t.Part(g.Name).Queues {
 			s := q.Stream.Load()
-			if s == nil {
+			if s == nil || s.Role != core.RoleOwn {
 				continue
 			}
 			if topicName == TimerTopic {

@@ -21,6 +21,7 @@
 //	4 seek    key, from, next, epoch
 //	5 forget  key; an empty part matches all streams of the group, or all groups of the stream
 //	6 sum     a snapshot of the entries below an offset, in parts
+//	7 import  key, next, epoch, attempt, held with times and counts: the state of a queue in another cluster
 //
 // Here, key is a group and a stream, and held is an offset and the time at which it was taken. The entries below a
 // snapshot's offset may be trimmed. A new copy buffers the entries that it reads until it has a complete snapshot.

@@ -16,6 +16,7 @@ const (
 	kindSeek
 	kindForget
 	kindSum
+	kindImport // requires core.LinksVersion
 )
 
 // Key names a queue: a stream as one group consumes it.

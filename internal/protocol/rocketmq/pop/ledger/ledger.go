@@ -111,6 +111,10 @@ func (l *Ledger) apply(kind byte, in *input) (out Outcome, ok bool) {
 		if !in.bad && s.Next >= 0 && (s.From == Anywhere || s.From == l.Next(s.Key)) {
 			l.queue(s.Key).seek(&s)
 		}
+	case kindImport:
+		if k, q := readQueue(in); q != nil {
+			out.Key, *l.queue(k) = k, *q
+		}
 	case kindForget:
 		if k := in.key(); !in.bad {
 			l.forget(k)
