@@ -13,22 +13,14 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/monitor"
-	"trine/internal/protocol/rocketmq/admin"
 	"trine/internal/protocol/rocketmq/pop/ledger"
 	"trine/internal/protocol/rocketmq/topology"
 )
 
-// Replicator is the front end's monitor.Source, with its part in links to a standby cluster. A whole link copies
-// the offsets as a stream, so it transfers only the state of pop consumers. A selection transfers both.
-type Replicator struct {
-	admin.Survey
-	f *Front
-}
+// This file implements monitor.Replicator. A whole link copies the offsets as a stream, so it transfers only the
+// state of pop consumers. A selection transfers both.
 
-var _ monitor.Replicator = Replicator{}
-
-// Replicator returns the front end's source of groups.
-func (f *Front) Replicator() Replicator { return Replicator{admin.Survey{Service: f.admin}, f} }
+var _ monitor.Replicator = surveyed{}
 
 // readOnly reports whether a link has made the cluster metadata read-only.
 func (f *Front) readOnly() bool {
@@ -47,7 +39,7 @@ type position struct {
 }
 
 // queues returns the queues of the selected topics by the IDs of their streams.
-func (r Replicator) queues(l monitor.Link) map[core.StreamID]*topology.Queue {
+func (r surveyed) queues(l monitor.Link) map[core.StreamID]*topology.Queue {
 	queues := map[core.StreamID]*topology.Queue{}
 	for _, name := range r.f.view.Topics() {
 		if t := r.f.view.Topic([]byte(name)); t != nil && l.Selects(name) {
@@ -64,7 +56,7 @@ func (r Replicator) queues(l monitor.Link) map[core.StreamID]*topology.Queue {
 }
 
 // committed returns the current offsets in the given queues, including those of the broker's own readers.
-func (r Replicator) committed(ctx context.Context, queues map[core.StreamID]*topology.Queue) (map[ledger.Key]core.Offset, error) {
+func (r surveyed) committed(ctx context.Context, queues map[core.StreamID]*topology.Queue) (map[ledger.Key]core.Offset, error) {
 	all, places := map[ledger.Key]core.Offset{}, map[string]core.StreamID{}
 	if len(queues) == 0 {
 		return all, nil
@@ -90,7 +82,7 @@ func (r Replicator) committed(ctx context.Context, queues map[core.StreamID]*top
 }
 
 // ExportPositions implements monitor.Replicator.
-func (r Replicator) ExportPositions(ctx context.Context, l monitor.Link) ([]byte, error) {
+func (r surveyed) ExportPositions(ctx context.Context, l monitor.Link) ([]byte, error) {
 	states, err := r.f.pops.States(ctx)
 	if err != nil || l.Whole && len(states) == 0 {
 		return []byte("[]"), err
@@ -119,7 +111,7 @@ func (r Replicator) ExportPositions(ctx context.Context, l monitor.Link) ([]byte
 }
 
 // ImportPositions implements monitor.Replicator.
-func (r Replicator) ImportPositions(ctx context.Context, l monitor.Link, positions []byte) error {
+func (r surveyed) ImportPositions(ctx context.Context, l monitor.Link, positions []byte) error {
 	var all []position
 	if err := json.Unmarshal(positions, &all); err != nil {
 		return err
@@ -164,7 +156,7 @@ func (r Replicator) ImportPositions(ctx context.Context, l monitor.Link, positio
 }
 
 // commit stores each offset as adjust returns it, unless adjust returns false.
-func (r Replicator) commit(ctx context.Context, queues map[core.StreamID]*topology.Queue, offsets map[ledger.Key]core.Offset,
+func (r surveyed) commit(ctx context.Context, queues map[core.StreamID]*topology.Queue, offsets map[ledger.Key]core.Offset,
 	adjust func(ledger.Key, core.Offset) (core.Offset, bool)) error {
 	var records []core.Record
 	for k, offset := range offsets {
@@ -185,7 +177,7 @@ func (r Replicator) commit(ctx context.Context, queues map[core.StreamID]*topolo
 }
 
 // TakeOver implements monitor.Replicator.
-func (r Replicator) TakeOver(ctx context.Context, l monitor.Link, promoted bool) error {
+func (r surveyed) TakeOver(ctx context.Context, l monitor.Link, promoted bool) error {
 	if changes := r.f.view.AdoptBrokers(l.Selects); len(changes) > 0 {
 		if _, err := front.Await(ctx, func(done func(core.Revision, error)) { r.f.core.Cluster().Put(changes, done) }); err != nil {
 			return err

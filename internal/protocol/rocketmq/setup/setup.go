@@ -163,7 +163,7 @@ func (c *Settings) Serve(h *protocol.Host) error {
 	h.Closing(nodes.Close)
 	f := rocketmq.New(h.Core, rocketmq.Options{Names: names, Settings: settings, Gate: h.Gate, Nodes: nodes, Log: h.Log,
 		Traffic: h.Traffic, Disk: h.Disk, Unflushed: h.Unflushed, LiteBytes: h.MemoryMax / liteShare})
-	h.HTTP.Tell(f.Replicator())
+	h.HTTP.Tell(f.Survey())
 	h.HTTP.ServeBulk(h.Protocol, &bulkapi.Protocol{Front: f, Clock: h.Clock})
 	h.HTTP.Handle("POST "+rocketmq.CheckPath, f.CheckHandler())
 	httpapi.Register(h.HTTP, f, httpjson.API{Gate: h.Gate, Cluster: h.Core.Cluster()})
