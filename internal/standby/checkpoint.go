@@ -33,15 +33,16 @@ type checkpoint struct {
 
 	// Transactions is nil in a saved checkpoint, because it would be out of date.
 	Transactions []Transaction `json:"transactions"`
+}
 
-	leftOutSaved bool
+// leavesOut reports whether a stream may have been left out since the last complete round.
+func (c *checkpoint) leavesOut(name string) bool {
+	_, found := slices.BinarySearch(c.LeftOut, name)
+	return found || c.LeftOutMore
 }
 
 // leaveOut adds a stream to LeftOut, and reports whether that changed the checkpoint.
 func (c *checkpoint) leaveOut(name string) bool {
-	if len(c.LeftOut) == 0 {
-		c.LeftOutMore = false
-	}
 	switch i, found := slices.BinarySearch(c.LeftOut, name); {
 	case found || c.LeftOutMore:
 		return false
@@ -50,7 +51,6 @@ func (c *checkpoint) leaveOut(name string) bool {
 	default:
 		c.LeftOut = slices.Insert(c.LeftOut, i, name)
 	}
-	c.leftOutSaved = false
 	return true
 }
 
@@ -71,7 +71,7 @@ func (w *Worker) snapshot() checkpoint {
 }
 
 func (w *Worker) saveCheckpoint(done func(error)) {
-	c := w.snapshot()
+	c, version := w.snapshot(), w.leftOutVersion
 	w.savedAt = w.env.Now().Mono
 	// The condition keeps a delayed write from replacing a later one, which may name more streams.
 	previous, exists := w.env.Get(checkpointKey)
@@ -79,8 +79,8 @@ func (w *Worker) saveCheckpoint(done func(error)) {
 		previous.Revision = core.NoRevision
 	}
 	w.put([]core.Change{{Key: checkpointKey, Value: marshal(c), Expect: previous.Revision}}, func(err error) {
-		if err == nil && len(c.LeftOut) == len(w.checkpoint.LeftOut) && c.LeftOutMore == w.checkpoint.LeftOutMore {
-			w.checkpoint.leftOutSaved = true
+		if err == nil {
+			w.leftOutSaved = max(w.leftOutSaved, version)
 		}
 		done(err)
 	})

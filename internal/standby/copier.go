@@ -15,6 +15,7 @@ const (
 	fetchPartsMin = 256 // fewer streams than this are not split over several fetches, unless they are far behind
 	farBehind     = 4096
 	appendWait    = 5 * core.Second
+	padMax        = 1 << 40 // offsets that one fetch may fill with blank batches
 )
 
 // copier fetches batches and appends them at their offsets. The end of the local log is its only cursor.
@@ -44,11 +45,24 @@ func (c *copier) schedule() {
 func (c *copier) relocate(s *stream) {
 	s.located, s.verified = false, 0
 	c.unlocated[s.ID], c.f.behind[s.ID] = s, s
-	c.schedule()
+	c.scheduleLocate(0)
+}
+
+// scheduleLocate starts the loop that runs while any stream is not located.
+func (c *copier) scheduleLocate(d core.Time) {
+	if !c.locating {
+		c.locating = true
+		c.f.after(d, c.locate)
+	}
 }
 
 func (c *copier) locate() {
 	f := c.f
+	again := func() {
+		if c.locating = false; len(c.unlocated) > 0 {
+			c.scheduleLocate(retryInterval / 2)
+		}
+	}
 	var asked []*stream
 	for _, id := range sortedKeys(c.unlocated) {
 		if s := c.unlocated[id]; f.streams[id] != s || s.local == nil {
@@ -58,9 +72,9 @@ func (c *copier) locate() {
 		}
 	}
 	if len(asked) == 0 {
+		again()
 		return
 	}
-	c.locating = true
 	f.w.tracker.refresh(func() {
 		for _, s := range asked {
 			if s.local != nil {
@@ -68,10 +82,7 @@ func (c *copier) locate() {
 			}
 		}
 		c.schedule()
-		f.after(retryInterval/2, func() {
-			c.locating = false
-			c.run()
-		})
+		again()
 	})
 }
 
@@ -104,9 +115,6 @@ func (c *copier) run() {
 	if f.stopped {
 		return
 	}
-	if !c.locating {
-		c.locate()
-	}
 	if c.fetches == fetchesMax {
 		return
 	}
@@ -114,7 +122,10 @@ func (c *copier) run() {
 	var near, far []*stream
 	for _, id := range sortedKeys(f.behind) {
 		switch s := f.behind[id]; {
-		case s.busy || !s.located || !s.known || s.diverged || s.retryAt > now || s.reached(s.target()):
+		case s.busy || !s.located || !s.known || s.diverged:
+		case s.reached(s.target()):
+			c.succeed(s) // an append with an unknown outcome may have succeeded
+		case s.retryAt > now:
 		case s.target()-s.end > farBehind:
 			far = append(far, s)
 		default:
@@ -189,7 +200,7 @@ func (c *copier) fetch(streams []*stream, seeded bool) {
 		if err == nil && len(r.Parts) != len(parts) {
 			err = core.Fail("fetch", core.Invalid, "received %d results for %d streams", len(r.Parts), len(parts))
 		}
-		if w.fetchError = err; err != nil {
+		if c.f.fetchError = err; err != nil {
 			r.Parts = make([]fetchResult, len(parts))
 			w.env.After(pollInterval, func() { c.store(parts, r.Parts, false, release) })
 			return
@@ -229,22 +240,26 @@ func (c *copier) storePart(p *fetchedPart, r *fetchResult, seeded bool, done fun
 	f, s := c.f, p.stream
 	switch {
 	case f.stopped || f.streams[s.ID] != s || !s.located || r.Status == fetchSkipped:
+	case r.Status == fetchDiverged && r.Epoch < max(p.source.Epoch, s.sourceEpoch):
+		c.postpone(s, "a former leader responded")
 	case r.Status == fetchDiverged:
 		f.diverge(s, r.End, "the primary has lost the records from offset %d that the standby has copied", r.End)
 	case r.Status != fetchOK:
-		c.postpone(s, r.Error)
+		c.postpone(s, cmp.Or(r.Error, "invalid response from the primary"))
 	default:
-		appends, end := c.appends(p, r, seeded)
+		appends, end, err := c.appends(p, r, seeded)
 		if !seeded && !s.diverged {
 			s.verified = r.Epoch
 		}
-		if len(appends) > 0 {
+		switch {
+		case len(appends) > 0:
 			c.append(s, appends, end, done)
 			return
-		}
-		if !s.reached(min(p.until, p.source.Committed)) {
+		case err != nil:
+			c.postpone(s, err.Error())
+		case !s.reached(min(p.until, p.source.Committed)):
 			c.postpone(s, "the primary returned no records")
-		} else {
+		default:
 			c.succeed(s)
 		}
 	}
@@ -276,11 +291,11 @@ func (c *copier) postpone(s *stream, problem string) {
 	s.retryAt = c.f.w.env.Now().Mono + retryInterval // the next poll runs the copier
 }
 
-// appends converts a fetch result into the appends that continue the local log, and returns the resulting end.
-func (c *copier) appends(p *fetchedPart, r *fetchResult, seeded bool) (appends []core.Append, end core.Offset) {
+// appends converts a fetch result into the appends that continue the local log, and returns the resulting end. After
+// an error, it returns what precedes the invalid batch.
+func (c *copier) appends(p *fetchedPart, r *fetchResult, seeded bool) (appends []core.Append, end core.Offset, err error) {
 	s := p.stream
-	var batches [][]byte
-	add := func(epoch core.Epoch) {
+	add := func(batches [][]byte, epoch core.Epoch) {
 		if seeded || epoch < 0 {
 			epoch = 0
 		}
@@ -290,9 +305,16 @@ func (c *copier) appends(p *fetchedPart, r *fetchResult, seeded bool) (appends [
 		}
 	}
 	end = s.end
+	until := min(p.until, s.end+padMax)
+	padTo := min(p.emptyUntil(r), until)
+	var batches [][]byte
 	for _, b := range r.Batches {
 		h, err := record.Check(b)
-		if err != nil || h.Base >= p.until {
+		if err != nil {
+			return appends, end, err
+		}
+		if padTo = 0; h.Base >= until {
+			padTo = until
 			break
 		}
 		if (h.Base > end || h.Count < h.Span()) && !c.acceptGap(s, end < r.Start) {
@@ -305,15 +327,17 @@ func (c *copier) appends(p *fetchedPart, r *fetchResult, seeded bool) (appends [
 		if h.Control() && record.MarkerOf(b) == record.Commit {
 			c.f.rounds.sawCommit(s, &h)
 		}
-		add(h.Epoch)
+		if h.Count == 0 && h.Next() <= p.source.Committed { // an empty batch can span several epochs
+			h.Epoch = max(h.Epoch, p.source.LastEpoch)
+		}
+		add(batches, h.Epoch)
 		end = max(end, h.Next())
 	}
-	if to := min(p.emptyUntil(r), p.until); len(r.Batches) == 0 && to > end && c.acceptGap(s, end < r.Start) {
-		batches = record.Pad(nil, end, to, c.f.w.env.Now().Wall)
-		add(p.source.LastEpoch)
-		end = to
+	if padTo > end && c.acceptGap(s, end < r.Start) {
+		add(record.Pad(nil, end, padTo, c.f.w.env.Now().Wall), p.source.LastEpoch)
+		end = padTo
 	}
-	return appends, end
+	return appends, end, nil
 }
 
 // emptyUntil returns the offset up to which an empty result proves that the source has no messages.
@@ -339,7 +363,7 @@ func (c *copier) acceptGap(s *stream, trimmed bool) bool {
 		c.f.rounds.foundGap()
 	}
 	w := c.f.w
-	complete := max(w.checkpoint.RoundAt, w.state.Since, s.definedAt)
+	complete := max(cmp.Or(s.leftOutAt, w.checkpoint.RoundAt), w.state.Since, s.definedAt)
 	if s.Keep.Compact && !trimmed && s.end > 0 && s.Keep.TombstoneMs > 0 &&
 		int64(w.env.Now().Wall-complete) > max(s.Keep.TombstoneMs, tombstoneLagMinMs) {
 		c.f.diverge(s, s.end, "the link lagged for longer than the topic keeps deletions, so it may have missed some")

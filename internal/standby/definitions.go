@@ -25,9 +25,18 @@ type definitions struct {
 	unresolved map[string]bool
 	failed     map[string]string // names and keys that cannot be written, with the reason
 
+	queue           []stagedKey // the keys of documents, in the order of writing; nil after a key was added
+	retryUnresolved bool        // something that a document can refer to has changed
+	convertAll      bool        // a local stream has another ID now
+
 	sourceRevision core.Revision // the highest that was received
 	batchSize      int           // shrinks after an error, to isolate the change that causes it
 	busy           bool
+}
+
+type stagedKey struct {
+	stage int
+	key   string
 }
 
 // edit is a change, and the function that marks it as still to be done.
@@ -49,7 +58,9 @@ func (d *definitions) init(f *follower) {
 }
 
 // idle reports whether nothing is left to write, except for what has failed.
-func (d *definitions) idle() bool { return !d.busy && len(d.streams)+len(d.documents) == 0 }
+func (d *definitions) idle() bool {
+	return !d.busy && len(d.streams)+len(d.documents) == 0 && !d.retryUnresolved && !d.convertAll
+}
 
 // findExtras schedules the removal of the local copies of streams that the primary no longer has.
 func (d *definitions) findExtras(state *roundState) {
@@ -60,23 +71,35 @@ func (d *definitions) findExtras(state *roundState) {
 	}
 }
 
-func (d *definitions) compareDocument(key string) {
-	if !d.documents[key] {
-		d.documents[key] = false
-	}
+func (d *definitions) compareDocument(key string, rewritten bool) {
+	d.documents[key], d.queue = rewritten || d.documents[key], nil
 }
 
-func (d *definitions) retryUnresolved() {
-	for key := range d.unresolved {
-		d.compareDocument(key)
-	}
-	clear(d.unresolved)
+// streamReplaced notes that a source stream has another local copy. Documents can refer to that by its ID.
+func (d *definitions) streamReplaced(name string, hadCopy bool) {
+	d.streams[name], d.retryUnresolved, d.convertAll = true, true, d.convertAll || hadCopy
 }
 
-func (d *definitions) convertAllDocuments() {
-	for key := range d.f.documents {
-		d.compareDocument(key)
+// fillQueue lists the documents to compare.
+func (d *definitions) fillQueue() {
+	if d.convertAll {
+		for key := range d.f.documents {
+			d.compareDocument(key, false)
+		}
 	}
+	if d.retryUnresolved {
+		for key := range d.unresolved {
+			d.compareDocument(key, false)
+		}
+		clear(d.unresolved)
+	}
+	if d.retryUnresolved, d.convertAll = false, false; d.queue != nil {
+		return
+	}
+	for key := range d.documents {
+		d.queue = append(d.queue, stagedKey{d.f.w.rules.Stage(key), key})
+	}
+	slices.SortFunc(d.queue, func(a, b stagedKey) int { return cmp.Or(cmp.Compare(a.stage, b.stage), cmp.Compare(a.key, b.key)) })
 }
 
 func (d *definitions) run() {
@@ -149,10 +172,11 @@ func (d *definitions) streamEdits() (edits []edit) {
 		case s == nil && (local == nil || local.Role != core.RoleFollowing):
 		case local == nil:
 			def := d.localDefinition(s, size)
-			s.definedAt = d.f.w.env.Now().Wall
+			s.definedAt, s.blocked = d.f.w.env.Now().Wall, false
 			edits = append(edits, edit{core.Change{Define: &def}, again})
 		case local.Role != core.RoleFollowing:
 			d.fail(name, "the standby has a stream of its own with this name", again)
+		case s != nil && s.blocked:
 		case s == nil || d.f.w.originOf(local) != s.Origin:
 			edits = append(edits, edit{core.Change{Stream: name, IfID: local.ID}, again})
 			if s != nil {
@@ -198,13 +222,14 @@ func (d *definitions) alteration(s *stream, local *core.Stream, size clusterSize
 
 // documentEdits returns changes to documents of the lowest stage that has any.
 func (d *definitions) documentEdits() (edits []edit) {
-	rules, keys := d.f.w.rules, sortedKeys(d.documents)
-	slices.SortStableFunc(keys, func(a, b string) int { return cmp.Compare(rules.Stage(a), rules.Stage(b)) })
-	size := 0
-	for _, key := range keys {
-		if len(edits) > 0 && (len(edits) == d.batchSize || size > putBytesMax || rules.Stage(key) != rules.Stage(edits[0].Key)) {
+	d.fillQueue()
+	size, stage := 0, 0
+	for ; len(d.queue) > 0; d.queue = d.queue[1:] {
+		if len(edits) > 0 && (len(edits) == d.batchSize || size > putBytesMax || d.queue[0].stage != stage) {
 			break
 		}
+		key := d.queue[0].key
+		stage = d.queue[0].stage
 		rewritten := d.documents[key]
 		delete(d.documents, key)
 		delete(d.failed, key)
@@ -212,7 +237,7 @@ func (d *definitions) documentEdits() (edits []edit) {
 		if doc, found := d.f.SourceDocument(key); found {
 			source = &doc
 		}
-		value, resolved := rules.Document(key, source, d.f)
+		value, resolved := d.f.w.rules.Document(key, source, d.f)
 		if !resolved {
 			d.unresolved[key], value = true, nil
 		}
@@ -222,7 +247,7 @@ func (d *definitions) documentEdits() (edits []edit) {
 		}
 		// The condition stops a write with an unknown outcome from taking effect after its retry.
 		change := core.Change{Key: key, Value: value, Expect: cmp.Or(local.Revision, core.NoRevision)}
-		edits = append(edits, edit{change, func() { d.documents[key] = rewritten || d.documents[key] }})
+		edits = append(edits, edit{change, func() { d.compareDocument(key, rewritten) }})
 		size += len(key) + len(value)
 	}
 	return edits

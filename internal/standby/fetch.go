@@ -107,8 +107,9 @@ func (r *partReader) next() {
 
 func (r *partReader) finish() {
 	if done := r.done; done != nil {
-		r.done = nil
-		done(&fetchResponse{r.results})
+		response := &fetchResponse{r.results}
+		r.done, r.results = nil, nil // the timer must not keep the batches in memory
+		done(response)
 	}
 }
 
@@ -135,12 +136,12 @@ func (r *partReader) take(i int, a *core.ReadAnswer, together bool) {
 	outOfRange := core.KindOf(a.Err) == core.OutOfRange
 	switch {
 	case a.Diverging != nil:
-		*result = fetchResult{Status: fetchDiverged, End: min(max(a.Diverging.Base, 0), p.From)}
+		*result = fetchResult{Status: fetchDiverged, Epoch: a.Epoch, End: min(max(a.Diverging.Base, 0), p.From)}
 	case outOfRange && p.From < a.Start:
 		p.From, p.LastEpoch = a.Start, 0
 		r.single = append(r.single, i)
 	case outOfRange:
-		*result = fetchResult{Status: fetchDiverged, End: a.Committed}
+		*result = fetchResult{Status: fetchDiverged, Epoch: a.Epoch, End: a.Committed}
 	case together && (a.Err != nil || len(a.Batches) == 0 && p.From < a.Committed):
 		r.single = append(r.single, i) // the leader has changed, or other parts used up the bytes
 	case a.Err != nil:

@@ -26,10 +26,14 @@ type follower struct {
 	lastPoll        pollTime
 	polls           int64 // sent so far
 
+	seeds map[uint64]*Loss // see Worker.seeds
+
 	behind      map[core.StreamID]*stream // a superset of the streams that are not caught up
 	definitions definitions
 	copier      copier
 	rounds      rounds
+
+	fetchError, positionsError error
 }
 
 // pollTime identifies a poll.
@@ -53,8 +57,14 @@ type stream struct {
 	verified    core.Epoch  // the source's epoch in which the copy was found to be a prefix of the source
 	limit       core.Offset // how far a StateStream may be copied
 	trimmed     core.Offset
-	definedAt   core.Stamp // 0 if another worker defined it
-	seed        *Loss      // a local stream with the same first records
+	seed        *Loss // a local stream with the same first records
+
+	// A stream that was deleted and created again replaces its predecessor's copy only when a round allows it,
+	// because messages may have moved from there to other streams.
+	blocked bool
+
+	definedAt core.Stamp // 0 if another worker defined it
+	leftOutAt core.Stamp // checkpoint.RoundAt when rounds began to leave it out; 0 if the last round included it
 
 	busy      bool // a fetch or append is in progress
 	fetchedAt core.Time
@@ -87,7 +97,7 @@ func (s *stream) caughtUp() bool { return s.known && s.reached(s.progress.Commit
 
 func newFollower(w *Worker) *follower {
 	f := &follower{w: w, streams: map[core.StreamID]*stream{}, byName: map[string]*stream{},
-		documents: map[string]core.Document{}, behind: map[core.StreamID]*stream{}}
+		documents: map[string]core.Document{}, behind: map[core.StreamID]*stream{}, seeds: w.seeds()}
 	f.definitions.init(f)
 	f.copier.init(f)
 	f.rounds.init(f)
@@ -143,12 +153,11 @@ func (f *follower) receive(r *pollResponse, at pollTime) {
 	}
 	for _, id := range r.Removed {
 		if s := f.streams[id]; s != nil {
-			f.remove(s)
-			state.removed[s.Name] = true
+			f.remove(s, state)
 		}
 	}
 	for _, s := range r.Streams {
-		f.define(s)
+		f.define(s, state)
 	}
 	if full {
 		f.definitions.findExtras(state)
@@ -164,8 +173,8 @@ func (f *follower) receive(r *pollResponse, at pollTime) {
 	if r.Positions != nil {
 		state.positions = r.Positions
 	}
-	if len(r.Streams)+len(r.Documents) > 0 {
-		f.definitions.retryUnresolved()
+	if len(r.Documents) > 0 {
+		f.definitions.retryUnresolved = true
 	}
 	if f.w.state.Phase == Switching && r.Refusal != "" {
 		f.w.cancelSwitch(r.Refusal)
@@ -201,10 +210,10 @@ func (f *follower) addDeletions(r *pollResponse) {
 	}
 }
 
-func (f *follower) remove(s *stream) {
-	if !s.caughtUp() {
-		f.rounds.foundGap()
-	}
+// remove forgets a source stream. Its copy is deleted in the round that applies state.
+func (f *follower) remove(s *stream, state *roundState) {
+	state.removed[s.Name] = true
+	f.rounds.foundRemoval()
 	delete(f.streams, s.ID)
 	delete(f.behind, s.ID)
 	if f.byName[s.Name] == s {
@@ -212,11 +221,11 @@ func (f *follower) remove(s *stream) {
 	}
 }
 
-func (f *follower) define(source sourceStream) {
+func (f *follower) define(source sourceStream, state *roundState) {
 	s := f.streams[source.ID]
-	if s != nil && s.Name != source.Name {
-		f.remove(s)
-		f.definitions.streams[s.Name], s = true, nil
+	if s != nil && (s.Name != source.Name || s.Origin != source.Origin) {
+		f.remove(s, state)
+		s = nil
 	}
 	class := classOf(f.w.rules, &core.Stream{Definition: source.Definition})
 	if class == NotCopied {
@@ -226,6 +235,14 @@ func (f *follower) define(source sourceStream) {
 		s = &stream{class: class}
 		f.streams[source.ID], f.byName[source.Name], f.behind[source.ID] = s, s, s
 		f.setProblem(s, "not yet created on the standby")
+		if local := f.w.env.Lookup(source.Name); local != nil && local.Role == core.RoleFollowing {
+			if s.blocked = f.w.originOf(local) != source.Origin; s.blocked {
+				f.rounds.foundRemoval()
+			}
+		}
+		if c := &f.w.checkpoint; c.leavesOut(source.Name) {
+			s.leftOutAt = max(c.CopiedAt, 1)
+		}
 	}
 	s.sourceStream = source
 	f.definitions.streams[s.Name] = true
@@ -243,11 +260,8 @@ func (f *follower) bind(s *stream) {
 	case local == nil && previous == nil:
 		return
 	case local == nil || previous == nil || local.ID != previous.ID:
-		s.end, s.trimmed, s.diverged, s.seed = 0, 0, false, f.w.seedFor(s.Origin)
-		f.definitions.streams[s.Name] = true
-		if previous != nil {
-			f.definitions.convertAllDocuments() // some refer to the stream by its ID
-		}
+		s.end, s.trimmed, s.diverged, s.seed = 0, 0, false, f.seeds[s.Origin]
+		f.definitions.streamReplaced(s.Name, previous != nil)
 	case local.Epoch == previous.Epoch && local.RoleRevision == previous.RoleRevision:
 		return
 	}
@@ -268,8 +282,7 @@ func (f *follower) receiveDocument(d core.Document, state *roundState) {
 	previous := f.documents[d.Key]
 	if d.Value != nil {
 		f.documents[d.Key] = d
-		f.definitions.documents[d.Key] = previous.Revision != 0 && previous.Revision != d.Revision ||
-			f.definitions.documents[d.Key]
+		f.definitions.compareDocument(d.Key, previous.Revision != 0 && previous.Revision != d.Revision)
 		f.definitions.sourceRevision = max(f.definitions.sourceRevision, d.Revision)
 		return
 	}
@@ -277,7 +290,7 @@ func (f *follower) receiveDocument(d core.Document, state *roundState) {
 	if len(state.removed) > 0 { // it may describe one of these streams, which remain until the round is complete
 		state.deleted[d.Key] = true
 	} else {
-		f.definitions.compareDocument(d.Key)
+		f.definitions.compareDocument(d.Key, false)
 	}
 }
 

@@ -21,6 +21,7 @@ type Loss struct {
 	StoredAs string        `json:"stored_as"` // its name now
 	Stream   core.StreamID `json:"stream"`
 	Origin   uint64        `json:"origin,string"`
+	Term     int64         `json:"term"` // of the primary that it was compared with
 	At       core.Stamp    `json:"at"`
 	Queue    bool          `json:"queue,omitempty"`
 	State    bool          `json:"state,omitempty"` // it is a StateStream
@@ -84,15 +85,10 @@ func parseAll[T any](documents []core.Document) (all []T) {
 	return all
 }
 
-func lostName(id core.StreamID) string { return fmt.Sprint(LostPrefix, id) }
-
-// isLostName reports whether a stream exists under the name that setAside gives it.
-func isLostName(env Env, id core.StreamID) bool { return env.Lookup(lostName(id)) != nil }
-
 // setAside returns the changes that rename a stream, stop its retention, and record the loss of the offsets from from.
 func (w *Worker) setAside(s *core.Stream, p core.Progress, from, reusable core.Offset) []core.Change {
-	l := Loss{Name: s.Name, StoredAs: lostName(s.ID), Stream: s.ID, Origin: w.originOf(s), At: w.env.Now().Wall,
-		Queue: s.Queue != nil, State: classOf(w.rules, s) == StateStream,
+	l := Loss{Name: s.Name, StoredAs: fmt.Sprint(LostPrefix, s.ID), Stream: s.ID, Origin: w.originOf(s),
+		Term: w.peerState.Term, At: w.env.Now().Wall, Queue: s.Queue != nil, State: classOf(w.rules, s) == StateStream,
 		From: min(max(from, p.Start), p.Committed), End: p.Committed, Reusable: reusable}
 	l.Messages = int64(l.End - l.From)
 	if q := p.Queue; q != nil {
@@ -101,7 +97,6 @@ func (w *Worker) setAside(s *core.Stream, p core.Progress, from, reusable core.O
 			l.Messages += int64(max(r.To+1-max(r.From, l.From), 0))
 		}
 	}
-	w.losses = nil
 	alter := &core.Alteration{Keep: &core.Keep{SegmentBytes: s.Keep.SegmentBytes}}
 	if s.Role != core.RoleFenced {
 		alter.Role = &core.RoleChange{Role: core.RoleFenced}
@@ -109,21 +104,20 @@ func (w *Worker) setAside(s *core.Stream, p core.Progress, from, reusable core.O
 	return []core.Change{{Stream: s.Name, IfID: s.ID, To: l.StoredAs, Alter: alter}, {Key: l.key(), Value: marshal(l)}}
 }
 
-// seedFor returns the set-aside stream from which the first records of a stream can be copied, or nil.
-func (w *Worker) seedFor(origin uint64) *Loss {
+// seeds returns the set-aside streams from which the first records of a stream can be copied, by their origin.
+// Those of earlier terms do not qualify, because a later primary may have other records at the same offsets.
+func (w *Worker) seeds() map[uint64]*Loss {
 	if w.state.Ready {
 		return nil
 	}
-	if w.losses == nil {
-		w.losses = map[uint64]*Loss{}
-		losses, _ := Losses(w.env.Documents)
-		for _, l := range losses {
-			if other := w.losses[l.Origin]; other == nil || other.Stream < l.Stream {
-				w.losses[l.Origin] = &l
-			}
+	seeds := map[uint64]*Loss{}
+	losses, _ := Losses(w.env.Documents)
+	for _, l := range losses {
+		if other := seeds[l.Origin]; l.Term == w.state.Term && (other == nil || other.Stream < l.Stream) {
+			seeds[l.Origin] = &l
 		}
 	}
-	return w.losses[origin]
+	return seeds
 }
 
 // releaseSeeds frees what the set-aside streams hold besides lost messages, now that it has been copied again.
@@ -145,7 +139,7 @@ func (w *Worker) releaseSeeds() {
 			changes = nil
 		}
 	}
-	if w.losses = nil; len(changes) > 0 {
+	if len(changes) > 0 {
 		w.put(changes, func(error) {})
 	}
 }

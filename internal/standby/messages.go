@@ -1,6 +1,7 @@
 package standby
 
 import (
+	"fmt"
 	"math"
 
 	"trine/internal/core"
@@ -178,6 +179,35 @@ func progressFields(p *core.Progress, c *wire.Coder) {
 	wire.Int(c, 11, &p.TakenOverAt)
 	wire.Int(c, 12, &p.TakenOverEpoch)
 	wire.Value(c, 13, &p.Queue, queueStateFields)
+	if c.Reading() && !validProgress(p) {
+		c.Fail(fmt.Errorf("invalid offsets for stream %d", p.Stream))
+	}
+}
+
+// validProgress reports whether all offsets are within the log, and the ranges are in ascending order.
+func validProgress(p *core.Progress) bool {
+	if p.Start < 0 || p.Committed < 0 {
+		return false
+	}
+	q := p.Queue
+	if q == nil {
+		return true
+	}
+	counted := func(r core.CountedRange) core.OffsetRange { return r.OffsetRange }
+	return q.Known >= 0 && ascending(q.Returned, q.Known, counted) && ascending(q.GivenUp, q.Known, counted) &&
+		ascending(q.Unsettled, q.Known, func(r core.OffsetRange) core.OffsetRange { return r })
+}
+
+func ascending[T any](list []T, end core.Offset, offsets func(T) core.OffsetRange) bool {
+	next := core.Offset(0)
+	for _, item := range list {
+		r := offsets(item)
+		if r.From < next || r.To < r.From || r.To >= end {
+			return false
+		}
+		next = r.To + 1
+	}
+	return true
 }
 
 func queueStateFields(q *core.QueueState, c *wire.Coder) {

@@ -41,10 +41,9 @@ func (w *Worker) setAsideDiverged(f *follower, next State, done func(error)) {
 			done(core.Fail("rejoin", core.Conflict, "this cluster is a standby, and no stream has diverged"))
 			return
 		}
-		w.transition(next, func(err error) {
-			w.stopFollower() // the next one begins a new initial copy
-			done(err)
-		}, changes...)
+		w.stopFollower() // the next one begins a new initial copy
+		w.checkpoint.CopiedAt = 0
+		w.transition(next, done, append(changes, core.Change{Key: checkpointKey, Value: marshal(w.checkpoint)})...)
 	})
 }
 
@@ -52,7 +51,13 @@ func (w *Worker) setAsideDiverged(f *follower, next State, done func(error)) {
 type comparison struct {
 	w       *Worker
 	peer    State
-	streams map[uint64]core.Progress // of the primary, by origin
+	streams map[identity]core.Progress // of the primary
+}
+
+// identity is the same for a stream and its copy.
+type identity struct {
+	name   string
+	origin uint64
 }
 
 // join compares some local streams with the primary's. When none is left, the cluster becomes the standby.
@@ -63,13 +68,13 @@ func (w *Worker) join(done func(error)) {
 			done(w.peerError)
 			return
 		}
-		c := comparison{w: w, peer: peer, streams: map[uint64]core.Progress{}}
-		origins := map[core.StreamID]uint64{}
+		c := comparison{w: w, peer: peer, streams: map[identity]core.Progress{}}
+		identities := map[core.StreamID]identity{}
 		for _, s := range r.Streams {
-			origins[s.ID] = s.Origin
+			identities[s.ID] = identity{s.Name, s.Origin}
 		}
 		for _, p := range r.Progress {
-			c.streams[origins[p.Stream]] = p
+			c.streams[identities[p.Stream]] = p
 		}
 		w.tracker.refresh(func() {
 			c.compareAll(func(changes []core.Change, waiting error) {
@@ -85,7 +90,7 @@ func (w *Worker) join(done func(error)) {
 				default:
 					next := w.state
 					next.Phase, next.Term, next.EpochMin = Standby, peer.Term, max(next.EpochMin, peer.EpochMin)
-					w.checkpoint = checkpoint{ContactAt: w.checkpoint.ContactAt, leftOutSaved: true}
+					w.checkpoint = checkpoint{ContactAt: w.checkpoint.ContactAt}
 					w.transition(next, done, append(c.lostDocuments(r.Documents), core.Change{Key: checkpointKey})...)
 				}
 			})
@@ -113,7 +118,7 @@ func (c *comparison) compareAll(done func(changes []core.Change, waiting error))
 			continue
 		}
 		local := c.w.tracker.lookup(s)
-		remote, shared := c.streams[c.w.originOf(s)]
+		remote, shared := c.streams[identity{s.Name, c.w.originOf(s)}]
 		switch {
 		case !local.Leads || local.Role != core.RoleFenced || local.RoleRevision != s.RoleRevision:
 			waiting = fmt.Errorf("%s: %s", s.Name, noLeaderHere)

@@ -1,6 +1,7 @@
 package standby
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -13,6 +14,10 @@ const (
 	// that was left out, so it is named in the checkpoint before they are applied.
 	leaveOutAfter = 5 * core.Second
 	commitsMax    = 1000
+
+	// extensionsMax limits how often the removal of streams prolongs one round, which would otherwise never end in a
+	// cluster that deletes streams all the time. Each extension follows a message through one more deleted stream.
+	extensionsMax = 3
 )
 
 // roundState is state that marks messages as processed, merged from one or more polls.
@@ -49,6 +54,8 @@ type round struct {
 	step    roundStep
 	busy    bool
 	failed  bool // some state was not applied
+
+	extensions int
 }
 
 type roundStep uint8
@@ -56,6 +63,7 @@ type roundStep uint8
 const (
 	copyingData roundStep = iota
 	copyingState
+	trimmingState
 	writingCatalog
 )
 
@@ -68,10 +76,13 @@ type rounds struct {
 	final   int64
 
 	gapAt     int64    // the number of polls that had been sent when the last gap was found
+	removalAt int64    // the same for the last removal of a stream
 	started   int64    // the poll that the last round began with
 	completed int      // rounds
 	copied    pollTime // everything that was committed before this poll has been copied
+
 	commits   []commitMarker
+	droppedAt int64 // commitMarker.polls of the last marker that did not fit into commits
 }
 
 // commitMarker is a copied commit marker whose transaction may not be complete in other streams.
@@ -102,10 +113,27 @@ func (r *rounds) polled(final int64) {
 // ends of the current round, which therefore needs the ends from a later poll.
 func (r *rounds) foundGap() { r.gapAt = r.f.polls }
 
+// foundRemoval is foundGap for a stream that was removed, possibly with messages that no poll has reported.
+func (r *rounds) foundRemoval() { r.removalAt = r.f.polls }
+
 func (r *rounds) sawCommit(s *stream, h *record.Header) {
 	if len(r.commits) < commitsMax {
 		r.commits = append(r.commits, commitMarker{Transaction{h.Producer, s.Name, h.Base}, r.f.polls})
+	} else {
+		r.droppedAt = r.f.polls
 	}
+}
+
+// openCommits returns the commit markers that no complete round covers, or nil if they are not all known.
+func (r *rounds) openCommits() []Transaction {
+	if r.copied.number == 0 || r.droppedAt != 0 {
+		return nil
+	}
+	open := []Transaction{}
+	for _, m := range r.commits {
+		open = append(open, m.Transaction)
+	}
+	return open
 }
 
 // reapply schedules a stream's state again, because its local copy may have lost it.
@@ -134,21 +162,32 @@ func (r *rounds) advance() {
 	}
 	switch c.step {
 	case copyingData:
-		if c.poll.number <= r.gapAt && c.final == 0 {
-			if f.lastPoll.number > r.gapAt {
-				r.setEnds()
-				r.advance()
-			}
-			return
+		switch after := r.pollNeeded(); {
+		case c.poll.number > after || c.final != 0:
+			r.recordLeftOut(r.dataCopied)
+		case f.lastPoll.number > after:
+			c.extensions++
+			r.setEnds()
+			r.advance()
 		}
-		r.recordLeftOut(r.applyState)
 	case copyingState:
+		c.step = trimmingState
+		r.settleAll(StateStream)
+	case trimmingState:
 		r.deleteRemoved()
 	case writingCatalog:
 		if f.definitions.idle() || c.final == 0 && f.w.state.Ready {
 			r.complete()
 		}
 	}
+}
+
+// pollNeeded returns the number of the last poll whose ends are too early for the current round.
+func (r *rounds) pollNeeded() int64 {
+	if r.current.extensions < extensionsMax {
+		return max(r.gapAt, r.removalAt)
+	}
+	return r.gapAt
 }
 
 func (r *rounds) setEnds() {
@@ -161,13 +200,15 @@ func (r *rounds) setEnds() {
 			c.ends[id] = -1
 		case s.class == DataStream:
 			c.ends[id] = s.progress.Committed
+		case s.blocked:
+			c.ends[id] = 0
 		}
 	}
 }
 
-// reachedEnds reports whether every stream has reached its end in the current round, or was left out.
+// reachedEnds reports whether every stream has reached its end in the current round, was left out, or is blocked.
 func (r *rounds) reachedEnds() bool {
-	c := r.current
+	c, blocked := r.current, 0
 	for id, end := range c.ends {
 		s := r.f.streams[id]
 		if s == nil {
@@ -181,26 +222,28 @@ func (r *rounds) reachedEnds() bool {
 			c.ends[id] = end
 		}
 		switch {
+		case s.blocked:
+			blocked++
 		case end >= 0 && s.reached(min(end, s.progress.Committed)):
 			delete(c.ends, id)
+			s.leftOutAt = 0
 		case s.diverged || s.problem != "" && r.f.lastPoll.sent.Mono-s.since > leaveOutAfter:
 			delete(c.ends, id)
-			c.leftOut[id] = true
+			c.leftOut[id], s.leftOutAt = true, cmp.Or(s.leftOutAt, r.f.w.checkpoint.RoundAt)
 		}
 	}
-	return len(c.ends) == 0
+	return len(c.ends) == blocked
 }
 
 // recordLeftOut calls next when the checkpoint names every stream that the round has left out.
 func (r *rounds) recordLeftOut(next func()) {
 	c, w := r.current, r.f.w
-	missing := false
 	for _, id := range sortedKeys(c.leftOut) {
-		if s := r.f.streams[id]; s != nil {
-			missing = w.checkpoint.leaveOut(s.Name) || missing
+		if s := r.f.streams[id]; s != nil && w.checkpoint.leaveOut(s.Name) {
+			w.leftOutVersion++
 		}
 	}
-	if !missing && w.checkpoint.leftOutSaved {
+	if len(c.leftOut) == 0 || w.leftOutSaved == w.leftOutVersion {
 		next()
 		return
 	}
@@ -213,10 +256,33 @@ func (r *rounds) recordLeftOut(next func()) {
 	})
 }
 
-// applyState settles and trims the data streams, and lets the copier continue the state streams.
-func (r *rounds) applyState() {
+// dataCopied lets the blocked streams replace their predecessors. When none is left, it applies the state.
+func (r *rounds) dataCopied() {
 	f, c := r.f, r.current
-	c.step, c.busy = copyingState, true
+	if len(c.ends) > 0 {
+		for id := range c.ends {
+			if s := f.streams[id]; s != nil {
+				s.blocked, s.since, f.definitions.streams[s.Name] = false, f.w.env.Now().Mono, true
+			}
+		}
+		f.definitions.run()
+		return
+	}
+	c.step = copyingState
+	for id, p := range c.state.progress {
+		if s := f.streams[id]; s != nil && s.class == StateStream && !s.blocked {
+			s.limit, c.ends[id], f.behind[id] = p.Committed, p.Committed, s
+		}
+	}
+	f.copier.run()
+	r.settleAll(DataStream)
+}
+
+// settleAll applies the state of one class of streams, and with the data streams the positions. State streams are
+// trimmed only after they have been copied, because the new records may be a snapshot that replaces the trimmed ones.
+func (r *rounds) settleAll(class Class) {
+	f, c := r.f, r.current
+	c.busy = true
 	pending := 1
 	applied := func() {
 		if pending--; pending == 0 {
@@ -225,14 +291,8 @@ func (r *rounds) applyState() {
 		}
 	}
 	for _, id := range sortedKeys(c.state.progress) {
-		s, p := f.streams[id], c.state.progress[id]
-		switch {
-		case s == nil:
-		case s.class == StateStream:
-			s.limit, c.ends[id], f.behind[id] = p.Committed, p.Committed, s
-			p.Start = min(p.Start, s.end)
-			pending++
-			r.settle(s, p, applied)
+		switch s, p := f.streams[id], c.state.progress[id]; {
+		case s == nil || s.class != class:
 		case c.leftOut[id] || !s.reached(p.Committed):
 			r.postpone(p)
 		default:
@@ -240,18 +300,17 @@ func (r *rounds) applyState() {
 			r.settle(s, p, applied)
 		}
 	}
-	if positions := c.state.positions; positions != nil {
+	if positions := c.state.positions; positions != nil && class == DataStream {
 		pending++
 		f.w.rules.ImportPositions(positions, func(err error) {
-			if f.w.positionsError = err; err != nil && r.covered.positions == nil {
+			if f.positionsError = err; err != nil && r.covered.positions == nil {
 				r.covered.positions = positions
 			}
 			c.failed = c.failed || err != nil
-			f.definitions.retryUnresolved() // the import may have created what they refer to
+			f.definitions.retryUnresolved = true // the import may have created what they refer to
 			applied()
 		})
 	}
-	f.copier.run()
 	applied()
 }
 
@@ -291,7 +350,7 @@ func (r *rounds) deleteRemoved() {
 		d.streams[name] = true
 	}
 	for key := range c.state.deleted {
-		d.compareDocument(key)
+		d.compareDocument(key, false)
 	}
 	if d.run(); r.current == c {
 		r.advance()
@@ -310,8 +369,14 @@ func (r *rounds) complete() {
 	complete := len(c.leftOut) == 0 && len(f.definitions.failed) == 0
 	if complete {
 		r.copied = c.poll
-		w.checkpoint.CopiedAt, w.checkpoint.LeftOut = c.poll.sent.Wall, nil
+		if len(f.behind) == 0 {
+			f.fetchError = nil // no further fetch would clear it
+		}
+		w.checkpoint.CopiedAt, w.checkpoint.LeftOut, w.checkpoint.LeftOutMore = c.poll.sent.Wall, nil, false
 		r.commits = slices.DeleteFunc(r.commits, func(m commitMarker) bool { return m.polls < c.state.poll.number })
+		if r.droppedAt < c.state.poll.number {
+			r.droppedAt = 0
+		}
 	}
 	switch {
 	case complete && !c.failed && c.final != 0:

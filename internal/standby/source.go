@@ -39,13 +39,24 @@ type source struct {
 	positions        []byte
 	positionsVersion uint64
 
-	sent   []streamEnd                   // the ends in the last response
-	behind map[core.StreamID]core.Offset // from the last request
+	received uint64                        // the cursor of the last response that the standby has received
+	behind   map[core.StreamID]core.Offset // as of that response
 }
 
+// exported is a stream that the link covers.
 type exported struct {
 	*core.Stream
-	reported core.Offset // the last end that the standby is known to have received
+	sent    core.Offset // the last end that was reported
+	sentIn  uint64      // the cursor of that response
+	earlier core.Offset // an end that the standby had received before
+}
+
+// receivedEnd returns the last end that the standby has received, given the cursor of its last response.
+func (x *exported) receivedEnd(cursor uint64) core.Offset {
+	if x.sentIn <= cursor {
+		return x.sent
+	}
+	return x.earlier
 }
 
 func newSource(w *Worker, session uint64) *source {
@@ -130,15 +141,10 @@ func (s *source) poll(request *pollRequest, done func(*pollResponse, error)) {
 
 // acknowledge records how far the standby has copied.
 func (s *source) acknowledge(request *pollRequest) {
-	if request.Cursor != s.version-1 {
-		return // the last response was lost
+	if request.Cursor < s.received {
+		return // a delayed request
 	}
-	for _, e := range s.sent {
-		if x := s.streams[e.Stream]; x != nil {
-			x.reported = e.End
-		}
-	}
-	s.sent, s.behind = nil, make(map[core.StreamID]core.Offset, len(request.Behind))
+	s.received, s.behind = request.Cursor, make(map[core.StreamID]core.Offset, len(request.Behind))
 	for _, e := range request.Behind {
 		s.behind[e.Stream] = e.End
 	}
@@ -179,12 +185,11 @@ func (s *source) changes(cursor uint64) *pollResponse {
 		}
 		r.Documents = append(r.Documents, d)
 	}
-	s.sent = nil
 	for _, id := range s.progress.since(cursor) {
 		if x := s.streams[id]; x != nil {
 			p := w.tracker.lookup(x.Stream)
 			if r.Progress = append(r.Progress, p); p.Leads {
-				s.sent = append(s.sent, streamEnd{id, p.Committed})
+				x.earlier, x.sent, x.sentIn = x.receivedEnd(s.received), p.Committed, s.version
 			}
 		}
 	}
@@ -202,7 +207,7 @@ func (s *source) backlog(status *Status) {
 		x := s.streams[id]
 		end, behind := s.behind[id]
 		if !behind {
-			end = x.reported
+			end = x.receivedEnd(s.received)
 		}
 		lag := StreamLag{Name: x.Name, End: end, SourceEnd: -1}
 		if p := s.w.tracker.lookup(x.Stream); p.Leads {

@@ -52,7 +52,7 @@ func (w *Worker) Status(done func(Status)) {
 	report := func() {
 		s := Status{State: w.state, Peer: w.peerState, ContactAt: w.checkpoint.ContactAt, CopiedAt: w.checkpoint.CopiedAt,
 			Connected: w.contact != 0 && w.env.Now().Mono-w.contact < contactLost, Backlog: -1,
-			Error: cmp.Or(w.stepError, w.fetchError, w.positionsError)}
+			Error: cmp.Or(w.stepError, w.copyError())}
 		if !s.Connected || !w.state.Phase.leads() {
 			s.Error = cmp.Or(w.peerError, s.Error)
 		}
@@ -71,17 +71,18 @@ func (w *Worker) Status(done func(Status)) {
 	}
 }
 
+// backlog fills in the streams that the local cluster lacks parts of, as of the last poll.
 func (f *follower) backlog(status *Status) {
+	status.Backlog, status.Streams = 0, len(f.streams)
 	for _, id := range sortedKeys(f.behind) {
 		s := f.behind[id]
+		if s.caughtUp() {
+			continue
+		}
 		lag := StreamLag{Name: s.Name, End: max(s.validEnd(), s.progress.Start), SourceEnd: -1, Problem: s.problem}
 		if s.progress.Leads {
 			lag.SourceEnd = s.progress.Committed
 		}
-		if s.caughtUp() {
-			continue
-		}
-		status.Backlog = max(status.Backlog, 0)
 		status.add(lag, s.class)
 	}
 	for _, name := range sortedKeys(f.definitions.failed) {
@@ -89,7 +90,6 @@ func (f *follower) backlog(status *Status) {
 			status.add(StreamLag{Name: name, End: -1, SourceEnd: -1, Problem: f.definitions.failed[name]}, NotCopied)
 		}
 	}
-	status.Backlog, status.Streams = max(status.Backlog, 0), len(f.streams)
 	slices.SortStableFunc(status.Behind, StreamLag.compare)
 }
 
@@ -128,7 +128,7 @@ func (w *Worker) Promotion(done func(*Promotion)) {
 	}
 	w.tracker.refresh(func() {
 		p := &Promotion{Term: c.Term, ContactAt: c.ContactAt, CopiedAt: c.CopiedAt, LeftOut: c.LeftOut,
-			LeftOutMore: c.LeftOutMore && len(c.LeftOut) > 0, Transactions: c.Transactions}
+			LeftOutMore: c.LeftOutMore, Transactions: c.Transactions}
 		behind := map[string]StreamLag{}
 		for _, l := range c.Behind {
 			behind[l.Name] = l

@@ -18,6 +18,9 @@ const (
 // roleChange returns the change that the phase requires of a selected stream, or nil.
 func (w *Worker) roleChange(s *core.Stream) *core.RoleChange {
 	switch state := &w.state; {
+	case s.Role == core.RoleFenced && (state.Phase.follows() || state.Phase == TakingOver && state.TookOver == state.Term):
+		// A former primary can be promoted before its streams follow. Only a following stream records a takeover.
+		return &core.RoleChange{Role: core.RoleFollowing}
 	case state.Phase.writable() && s.Role != core.RoleOwn:
 		change := &core.RoleChange{Role: core.RoleOwn, Redeliver: state.Switched == 0}
 		if s.Queue == nil && s.Role == core.RoleFollowing {
@@ -26,8 +29,6 @@ func (w *Worker) roleChange(s *core.Stream) *core.RoleChange {
 			}
 		}
 		return change
-	case state.Phase.follows() && s.Role == core.RoleFenced:
-		return &core.RoleChange{Role: core.RoleFollowing}
 	case !state.Phase.writable() && !state.Phase.follows() && s.Role == core.RoleOwn:
 		return &core.RoleChange{Role: core.RoleFenced}
 	}
@@ -97,7 +98,7 @@ func (w *Worker) firstProblem() string {
 	if len(status.Behind) > 0 && status.Behind[0].Problem != "" {
 		return fmt.Sprintf(" (%s: %s)", status.Behind[0].Name, status.Behind[0].Problem)
 	}
-	if err := cmp.Or(w.peerError, w.fetchError, w.positionsError); err != nil {
+	if err := cmp.Or(w.peerError, w.copyError()); err != nil {
 		return fmt.Sprintf(" (%v)", err)
 	}
 	return ""
@@ -179,12 +180,11 @@ func (w *Worker) Promote(o PromoteOptions, done func(error)) {
 		done(core.Fail("promote", core.Conflict, "%s (use --force to promote anyway)", refusal))
 		return
 	}
+	f := w.follower
+	w.stopFollower() // so that nothing is copied that the report does not cover
 	report := w.snapshot()
-	if f := w.follower; f != nil && f.rounds.copied.number != 0 && len(f.rounds.commits) < commitsMax {
-		report.Transactions = []Transaction{}
-		for _, m := range f.rounds.commits {
-			report.Transactions = append(report.Transactions, m.Transaction)
-		}
+	if f != nil {
+		report.Transactions = f.rounds.openCommits()
 	}
 	next := w.takingOver(s.promotedTerm())
 	next.Skip, report.Term = o.Skip, next.Term
@@ -207,7 +207,7 @@ func (w *Worker) takeOver(done func(error)) {
 			}
 			next := w.state
 			next.Phase, next.OwnRevision = Primary, cmp.Or(next.OwnRevision, revision)
-			w.checkpoint = checkpoint{Term: next.Term, ContactAt: w.checkpoint.ContactAt, leftOutSaved: true}
+			w.checkpoint = checkpoint{Term: next.Term, ContactAt: w.checkpoint.ContactAt}
 			if next.Switched != 0 {
 				w.checkpoint.CopiedAt = next.Since
 			}

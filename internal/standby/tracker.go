@@ -1,12 +1,18 @@
 package standby
 
 import (
+	"slices"
+
 	"trine/internal/core"
 	"trine/internal/core/wire"
 )
 
 // nodeWait is how long a refresh waits for a node before it treats the node's streams as unknown.
 const nodeWait = core.Second
+
+// forgetAfter is how long the progress of a removed stream is kept. A renamed stream is reported as removed first, and
+// its leader does not repeat progress that has not changed.
+const forgetAfter = 10 * core.Second
 
 // tracker collects the progress of all streams from the nodes of the local cluster.
 type tracker struct {
@@ -16,6 +22,7 @@ type tracker struct {
 
 	nodes   map[core.NodeID]*trackedNode
 	streams map[core.StreamID]*trackedStream
+	removed map[core.StreamID]core.Time
 	running bool
 	waiting []func() // for the next refresh
 }
@@ -33,7 +40,7 @@ type trackedStream struct {
 }
 
 func newTracker(env Env, changed func(core.StreamID)) *tracker {
-	return &tracker{env: env, changed: changed,
+	return &tracker{env: env, changed: changed, removed: map[core.StreamID]core.Time{},
 		nodes: map[core.NodeID]*trackedNode{}, streams: map[core.StreamID]*trackedStream{}}
 }
 
@@ -45,8 +52,23 @@ func (t *tracker) lookup(s *core.Stream) core.Progress {
 	return core.Progress{Stream: s.ID}
 }
 
-// forget drops a stream that was removed.
-func (t *tracker) forget(id core.StreamID) { delete(t.streams, id) }
+func (t *tracker) streamChanged(id core.StreamID, gone bool) {
+	if gone {
+		t.removed[id] = t.env.Now().Mono
+	} else {
+		delete(t.removed, id)
+	}
+}
+
+// prune drops the progress of the streams that were removed some time ago.
+func (t *tracker) prune(now core.Time) {
+	for id, at := range t.removed {
+		if now-at > forgetAfter {
+			delete(t.removed, id)
+			delete(t.streams, id)
+		}
+	}
+}
 
 // refresh asks all nodes, and calls done when lookup reflects everything that they committed before this call.
 func (t *tracker) refresh(done func()) {
@@ -151,11 +173,12 @@ func (t *tracker) setCurrent(n *trackedNode, current bool) {
 }
 
 func (t *tracker) ledBy(n *trackedNode) (ids []core.StreamID) {
-	for _, id := range sortedKeys(t.streams) {
-		if t.streams[id].node == n {
+	for id, s := range t.streams {
+		if s.node == n {
 			ids = append(ids, id)
 		}
 	}
+	slices.Sort(ids)
 	return ids
 }
 

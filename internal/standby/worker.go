@@ -1,6 +1,7 @@
 package standby
 
 import (
+	"cmp"
 	"fmt"
 
 	"trine/internal/core"
@@ -41,11 +42,13 @@ type Worker struct {
 	checkpoint checkpoint
 	savedAt    core.Time
 
+	// leftOutVersion counts the additions to checkpoint.LeftOut, and leftOutSaved those that are durable.
+	leftOutVersion, leftOutSaved int
+
 	tracker  *tracker
 	source   *source
 	sessions uint64
 	follower *follower
-	losses   map[uint64]*Loss // by origin; see seedFor
 
 	stepping   bool // roles are being changed, or a takeover or rejoin is in progress
 	rolesValid bool
@@ -55,7 +58,7 @@ type Worker struct {
 	peerState State     // the newest that was heard
 	contact   core.Time // when it was heard; 0 if never
 
-	peerError, fetchError, positionsError, stepError error
+	peerError, stepError error
 }
 
 // Start starts a worker. The document StateKey must exist. From then on, the host reports every change of the catalog
@@ -68,7 +71,6 @@ func Start(c Config) *Worker {
 		}
 	})
 	w.load(checkpointKey, &w.checkpoint)
-	w.checkpoint.leftOutSaved = true
 	w.savedAt = w.env.Now().Mono
 	w.reload()
 	w.tick()
@@ -89,9 +91,7 @@ func (w *Worker) StreamChanged(s *core.Stream, gone bool) {
 	if w.stopped {
 		return
 	}
-	if gone && !isLostName(w.env, s.ID) {
-		w.tracker.forget(s.ID)
-	}
+	w.tracker.streamChanged(s.ID, gone)
 	if w.source != nil {
 		w.source.streamChanged(s, gone)
 	}
@@ -142,8 +142,16 @@ func (w *Worker) reload() {
 func (w *Worker) stopFollower() {
 	if f := w.follower; f != nil {
 		w.snapshot()
-		f.stopped, w.follower, w.fetchError, w.positionsError = true, nil, nil, nil
+		f.stopped, w.follower = true, nil
 	}
+}
+
+// copyError returns why the follower makes no progress, although it may be able to poll.
+func (w *Worker) copyError() error {
+	if f := w.follower; f != nil {
+		return cmp.Or(f.fetchError, f.positionsError)
+	}
+	return nil
 }
 
 func (w *Worker) tick() {
@@ -160,6 +168,7 @@ func (w *Worker) tick() {
 	if now-w.savedAt >= checkpointInterval && w.contact > w.savedAt {
 		w.saveCheckpoint(func(error) {}) // the next interval retries
 	}
+	w.tracker.prune(now)
 	w.step()
 	w.env.After(tickInterval, w.tick)
 }
@@ -178,7 +187,7 @@ func (w *Worker) step() {
 	case phase == Joining:
 		work = w.join
 	default:
-		if phase.follows() && !w.state.Paused && w.follower == nil {
+		if phase.follows() && !w.state.Paused && w.follower == nil && !w.writing {
 			w.follower = newFollower(w)
 		}
 		return
@@ -232,6 +241,7 @@ func (w *Worker) transition(next State, done func(error), changes ...core.Change
 	w.writing = true
 	w.put(changes, func(err error) {
 		w.writing = false
+		w.env.After(0, w.step)
 		done(err)
 	})
 }
@@ -248,8 +258,8 @@ func (w *Worker) hear(peer State, done func()) {
 		done()
 		return
 	}
-	if w.state.Phase == Yielding && next.Phase == Standby { // both clusters have the same messages
-		w.checkpoint.CopiedAt, w.checkpoint.RoundAt = w.checkpoint.ContactAt, w.checkpoint.ContactAt
+	if w.state.Phase == Yielding && next.Phase == Standby { // the other cluster took over after this phase began
+		w.checkpoint.CopiedAt, w.checkpoint.RoundAt = w.state.Since, w.state.Since
 	}
 	w.transition(next, func(error) { done() }) // the next message retries
 }
@@ -308,7 +318,8 @@ func (w *Worker) Serve(request []byte, done func([]byte, error)) {
 		if w.source == nil || w.source.session != r.Poll.Session {
 			w.sessions++
 			w.source = newSource(w, uint64(w.env.Self().Incarnation)+uint64(w.claim.Expect)<<20+w.sessions)
-		} else {
+		}
+		if r.Poll.CopiedAt != 0 || !r.State.Ready { // a new worker has no such time until its first round ends
 			w.checkpoint.CopiedAt = r.Poll.CopiedAt
 		}
 		source := w.source
