@@ -64,7 +64,7 @@ type Node struct {
 	restAt  core.Time // no write ended since restAfter before
 	// What the disk was found to lack in this run, as an operator reads it.
 	complaints []string
-	done       map[string]core.Index // what each copy of this run has applied
+	done       map[core.StreamID]core.Index // what each copy of this run has applied
 	answers    func(shard.Question) ([]byte, error)
 }
 
@@ -95,8 +95,11 @@ func firstDisk(id core.NodeID) core.DiskID { return core.DiskID(1000 + id) }
 func (n *Node) runs() bool { return n.up && !n.paused }
 
 func (n *Node) now() core.Now {
-	return core.Now{Mono: n.w.now + n.drift + n.w.now/1_000_000*n.rate, Wall: core.Stamp(1_700_000_000_000+int64(n.w.now)/int64(core.Millisecond)) + n.skew}
+	return core.Now{Mono: n.w.now + n.drift + n.w.now/1_000_000*n.rate, Wall: stampAt(n.w.now) + n.skew}
 }
+
+// stampAt returns the reading of a correct wall clock.
+func stampAt(t core.Time) core.Stamp { return 1_700_000_000_000 + core.Stamp(t/core.Millisecond) }
 
 // Start begins a run of the node's process on its disk.
 func (n *Node) Start() error {
@@ -114,7 +117,7 @@ func (n *Node) Start() error {
 	n.lanes, n.flight, n.sums = [3]lane{}, map[core.StreamID]flight{}, sums{}
 	n.Streams, n.Docs, n.Member = map[string]*core.Stream{}, map[string]core.Document{}, false
 	n.drift = n.w.between(0, 3600*core.Second)
-	n.rate, n.stall, n.done, n.lost = n.w.rates(), 0, map[string]core.Index{}, false
+	n.rate, n.stall, n.done, n.lost = n.w.rates(), 0, map[core.StreamID]core.Index{}, false
 	n.Infos, n.Version = nil, 0
 	n.self = core.Peer{Node: n.ID, Disk: rep.Disk, Incarnation: core.Incarnation(n.w.rng.Int64N(1<<61) + 1)}
 	var peers []core.NodeID
@@ -270,6 +273,7 @@ func (n *Node) step() {
 		}
 	}
 	n.show(&t.View)
+	n.notifyFrontEnd(t)
 	for i := range t.Writes {
 		if !t.Writes[i].Patient {
 			n.hurried++

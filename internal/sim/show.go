@@ -7,6 +7,17 @@ import (
 	"trine/internal/core/shard"
 )
 
+// notifyFrontEnd passes a turn's metadata changes and dead letters to the world's hooks.
+func (n *Node) notifyFrontEnd(t *shard.Turn) {
+	if n.w.onView == nil {
+		return
+	}
+	n.w.onView(n, &t.View)
+	for _, f := range t.Forwards {
+		n.w.onForward(n, f)
+	}
+}
+
 // show takes what the node can answer at once.
 func (n *Node) show(v *shard.View) {
 	for _, s := range v.Gone { // in the node's order
@@ -21,7 +32,7 @@ func (n *Node) show(v *shard.View) {
 			n.w.trace("node %d shows %s: epoch %d, leader %d, replicas %v", n.ID, s.Name, s.Epoch, s.Leader, placement(s))
 		}
 		if !slices.ContainsFunc(s.Members, func(m core.Member) bool { return m.Disk == n.self.Disk }) {
-			delete(n.done, s.Name) // if it comes back it begins anew
+			delete(n.done, s.ID) // if it comes back it begins anew
 		}
 	}
 	for _, d := range v.Documents {

@@ -20,12 +20,10 @@ type World struct {
 	Fired map[string]int
 	Trace io.Writer // nil: none
 
-	now    core.Time
-	rng    *rand.Rand
-	events eventHeap
-	seq    uint64
-	links  map[[2]core.NodeID]*wire
-	hash   interface {
+	*timeline
+	rng   *rand.Rand
+	links map[[2]core.NodeID]*wire
+	hash  interface {
 		io.Writer
 		Sum64() uint64
 	}
@@ -46,6 +44,10 @@ type World struct {
 	filled   int             // bytes of bodies that copies were sent
 	ended    func(n *Node)   // a node stopped by itself
 
+	// These stand in for the nodes' front ends, if they are set.
+	onView    func(*Node, *shard.View)
+	onForward func(*Node, core.Forward)
+
 	founders int // the first so many nodes form the cluster, and the others join it; 0: all form it
 
 	recovered *recovery.Outcome // of the last recovery from a lost majority; nil: there was none
@@ -54,7 +56,8 @@ type World struct {
 // NewWorld makes a cluster of n empty nodes that know each other. They start at once.
 func NewWorld(seed uint64, n int) *World {
 	w := &World{Seed: seed, rng: rand.New(rand.NewPCG(seed, 0x7472696e65)), Fired: map[string]int{},
-		links: map[[2]core.NodeID]*wire{}, leaders: map[string]core.NodeID{}, unsure: map[string]bool{}, hash: fnv.New64a(), now: core.Second}
+		links: map[[2]core.NodeID]*wire{}, leaders: map[string]core.NodeID{}, unsure: map[string]bool{}, hash: fnv.New64a(),
+		timeline: &timeline{now: core.Second}}
 	seedJitter(seed)
 	for i := 1; i <= n; i++ {
 		w.Nodes = append(w.Nodes, newNode(w, core.NodeID(i)))
@@ -65,6 +68,13 @@ func NewWorld(seed uint64, n int) *World {
 		}
 	}
 	return w
+}
+
+// timeline is the clock and the pending events. Several worlds can share one.
+type timeline struct {
+	now    core.Time
+	events eventHeap
+	seq    uint64
 }
 
 type event struct {
@@ -168,20 +178,20 @@ func (w *World) check(n *Node) {
 	if w.sums == nil {
 		w.sums = map[string]uint64{}
 	}
-	here := map[string]core.Index{} // a copy that moved away and comes back begins anew
+	here := map[core.StreamID]core.Index{} // a copy that moved away and comes back begins anew
 	defer func() { n.done = here }()
 	for _, d := range n.sh.Digests() {
 		if d.Bare {
 			continue
 		}
-		if d.Done < n.done[d.Name] && !w.unsure[d.Name] {
-			w.bad(WentBack, "node %d: %s was applied through %d, and now through %d", n.ID, d.Name, n.done[d.Name], d.Done)
+		if d.Done < n.done[d.Stream] && !w.unsure[d.Name] {
+			w.bad(WentBack, "node %d: %s was applied through %d, and now through %d", n.ID, d.Name, n.done[d.Stream], d.Done)
 		}
-		here[d.Name] = d.Done
+		here[d.Stream] = d.Done
 		if w.unsure[d.Name] {
 			continue
 		}
-		k := fmt.Sprintf("%s@%d", d.Name, d.Done)
+		k := fmt.Sprintf("%s#%d@%d", d.Name, d.Stream, d.Done)
 		if x, ok := w.sums[k]; ok && x != d.Sum {
 			w.bad(Differs, "node %d: copies of %s differ", n.ID, k)
 		} else {
