@@ -131,7 +131,8 @@ var (
 
 func clients(files []*file) (bad []string) {
 	for _, f := range files {
-		if f.test() || within(f.pkg(), "drill") || f.pkg() == "bench" || strings.HasPrefix(f.path, "tests/") {
+		if f.test() || within(f.pkg(), "drill") || within(f.pkg(), "protocol/kafka/migration") ||
+			f.pkg() == "bench" || strings.HasPrefix(f.path, "tests/") {
 			continue
 		}
 		for _, i := range f.imports() {

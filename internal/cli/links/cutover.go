@@ -29,7 +29,7 @@ func (c *commands) cutover() *cobra.Command {
 	f.BoolVar(&args.DryRun, "dry-run", false, "only check; fail if there are obstacles")
 	f.BoolVar(&args.Force, "force", false, "proceed even if clients remain on the source")
 	f.BoolVar(&args.Abort, "abort", false, "undo an unfinished cutover, including its changes on the source")
-	f.DurationVar(&timeout, "timeout", 5*time.Minute, "maximum time to wait for the remaining messages")
+	f.DurationVar(&timeout, "timeout", 5*time.Minute, "maximum time to wait for the remaining messages; for Kafka, which holds writes meanwhile, the default is 30s")
 	yesFlag(cmd, &yes)
 	cmd.MarkFlagsMutuallyExclusive("abort", "dry-run")
 	cmd.MarkFlagsMutuallyExclusive("abort", "force")
@@ -45,6 +45,8 @@ func (c *commands) cutover() *cobra.Command {
 			return fmt.Errorf("%q is a standby link; use trine link switch or trine link promote", name)
 		case args.Abort:
 			return c.finishCutover(name, args)
+		case s.Kind == links.Kafka && !f.Changed("timeout"):
+			args.TimeoutMs = 0
 		}
 		plan, err := c.planCutover(name, args)
 		if err != nil || args.DryRun {

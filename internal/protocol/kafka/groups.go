@@ -44,7 +44,7 @@ func (c *Conn) askGroup(r *request, name string, q kmsg.Request, answer func(kms
 		e.Random = group.Suffix(c.f.cfg.NewID())
 	}
 	c.abreast(co, q, func() {
-		if c.f.awaitsRestore(name, q) {
+		if c.f.awaitsRestore(name, q) || c.f.awaitsMigration(name, q) {
 			answer(refusal(q, errcode.CoordinatorLoadInProgress))
 			return
 		}

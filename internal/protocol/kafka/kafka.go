@@ -118,7 +118,8 @@ type Front struct {
 	transactions   *driver.Desk
 	blockedFetches blockedFetches
 
-	quotas quota.Book
+	quotas    quota.Book
+	migration Migration // may be nil
 
 	groupBook settings.GroupStore
 	abreast   sync.Map // by partition of the groups' topic: the last *host.Leader that Conn.abreast knows to be

@@ -62,6 +62,9 @@ func (p *producing) resolve() bool {
 // begin judges the batches and appends those that pass. unsure prevented that the
 // catalog was asked.
 func (p *producing) begin(unsure error) {
+	if p.forward(unsure) {
+		return
+	}
 	c := p.r.c
 	now := c.w.Now().Wall
 	ack := core.AckCommit
@@ -78,9 +81,10 @@ func (p *producing) begin(unsure error) {
 	}
 	for i := range p.parts {
 		part := &p.parts[i]
-		part.code, part.why = p.judge(part, coder, now, unsure)
-		if part.code != errcode.None {
-			p.r.failed = true
+		if !part.decided {
+			part.code, part.why = p.judge(part, coder, now, unsure)
+		}
+		if p.r.failed = p.r.failed || part.code != errcode.None; part.decided || part.code != errcode.None {
 			continue
 		}
 		if p.acks == 0 && part.stream.Role != core.RoleOwn { // closing the connection is the only way to tell
@@ -164,6 +168,8 @@ func (p *producing) judge(part *produced, coder *record.Coder, now core.Stamp,
 		return errcode.TransactionalIDAuthorizationFailed, noTransactions
 	case part.topic.internal():
 		return errcode.InvalidTopicException, "Cannot produce to an internal topic."
+	case p.ambiguousProducer(part):
+		return errcode.PolicyViolation, ambiguousProducerMessage
 	}
 	if part.stream = part.p.stream.Load(); part.stream == nil {
 		return errcode.LeaderNotAvailable, ""

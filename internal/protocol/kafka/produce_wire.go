@@ -27,6 +27,7 @@ type producing struct {
 	begins    []int // parts whose transaction has not begun in their partition
 	rounds    int   // of asking its coordinator
 	holds     bool  // requests behind it wait
+	forwarded bool  // its batches for following topics have been sent to their source
 
 	throttled
 
@@ -55,6 +56,7 @@ type produced struct {
 	topic       *topic
 	stream      *core.Stream
 	denied      bool // the client may not write to the topic
+	decided     bool // its topic follows another cluster, and it has its outcome
 	code        int16
 	why         string
 	faults      []recordbatch.Fault // the records that are to blame

@@ -67,6 +67,9 @@ func (c *Conn) sendOffsets(r *request, q *kmsg.TxnOffsetCommitRequest) {
 // commit hands the offsets to the group's coordinator.
 func (s *sending) commit(as core.TxnAppend) {
 	co, code := s.c.f.coordinator(s.q.Group)
+	if code == errcode.None && s.c.f.awaitsMigration(s.q.Group, &s.known) {
+		code = errcode.CoordinatorLoadInProgress
+	}
 	if code != errcode.None {
 		s.end(code)
 		return

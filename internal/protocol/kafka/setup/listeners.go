@@ -10,6 +10,7 @@ import (
 	"trine/internal/protocol"
 	"trine/internal/protocol/kafka"
 	"trine/internal/protocol/kafka/httpapi"
+	"trine/internal/protocol/kafka/migration"
 )
 
 // The names that the listeners of --kafka and --kafka-tls have, and the end of those of others with TLS.
@@ -154,6 +155,7 @@ func (c *Settings) Serve(h *protocol.Host) error {
 		Groups: rules.groups, Transactions: rules.transactions, Balance: rules.balance, Topics: rules.topics,
 		Copying: h.Copying, Traffic: h.Traffic, Work: h.Work})
 	h.Closing(k.Close)
+	h.Closing(migration.New(migration.Options{Core: h.Core, Front: k, Links: h.Links, ClusterID: h.ClusterID, Log: h.Log}).Close)
 	h.HTTP.Tell(k)
 	h.HTTP.ServeBulk(h.Protocol, kafka.Bulk{Front: k})
 	h.HTTP.Expose("/metrics/kafka", k.Exporter(h.HTTP.Survey))

@@ -1,0 +1,171 @@
+package migration
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"trine/internal/protocol/kafka/errcode"
+)
+
+// sourceGroup is the state of a group on the source.
+type sourceGroup struct {
+	members    int
+	standalone bool            // its clients assign partitions themselves, so they do not appear as members
+	topics     map[string]bool // that its members subscribe to
+	offsets    map[topicPartition]committedOffset
+	unstable   bool  // an open transaction has committed offsets
+	err        error // nil only if the other fields are complete
+}
+
+type committedOffset struct {
+	offset   int64
+	metadata string
+}
+
+// listGroups returns the names of the source's consumer groups and share groups. With an error, they are incomplete.
+func (s *source) listGroups(ctx context.Context) (groups, shareGroups []string, err error) {
+	r, err := request[*kmsg.ListGroupsResponse](ctx, s, "list groups", kmsg.NewPtrListGroupsRequest())
+	if r == nil {
+		return nil, nil, err
+	}
+	for _, g := range r.Groups {
+		if g.ProtocolType == "share" {
+			shareGroups = append(shareGroups, g.Group)
+		} else {
+			groups = append(groups, g.Group)
+		}
+	}
+	return groups, shareGroups, cmp.Or(err, s.explain("list groups", kerr.ErrorForCode(r.ErrorCode)))
+}
+
+// describeGroups reads the members of groups, and then their offsets. The offsets of a group without members
+// therefore include the last commits of the members that have left.
+func (s *source) describeGroups(ctx context.Context, names []string) map[string]*sourceGroup {
+	groups := map[string]*sourceGroup{}
+	if len(names) == 0 {
+		return groups
+	}
+	for _, name := range names {
+		groups[name] = &sourceGroup{topics: map[string]bool{}, offsets: map[topicPartition]committedOffset{}}
+	}
+	if others := s.describeClassicGroups(ctx, names, groups); len(others) > 0 {
+		s.describeConsumerGroups(ctx, others, groups)
+	}
+	s.fetchOffsets(ctx, names, groups)
+	return groups
+}
+
+// checkAnswered gives an error to the groups for which a request has not returned a result.
+func checkAnswered(groups map[string]*sourceGroup, names []string, answered map[string]bool, err error) {
+	for _, name := range names {
+		if g := groups[name]; !answered[name] {
+			g.err = cmp.Or(g.err, err, errors.New("the source did not describe the group"))
+		}
+	}
+}
+
+// describeClassicGroups returns the names of the groups that do not exist, or that use the new consumer protocol.
+func (s *source) describeClassicGroups(ctx context.Context, names []string, groups map[string]*sourceGroup) (others []string) {
+	q, answered := kmsg.NewPtrDescribeGroupsRequest(), map[string]bool{}
+	q.Groups = names
+	r, err := request[*kmsg.DescribeGroupsResponse](ctx, s, "describe groups", q)
+	for _, d := range cmp.Or(r, &kmsg.DescribeGroupsResponse{}).Groups {
+		g := groups[d.Group]
+		switch {
+		case g == nil:
+			continue
+		case d.ErrorCode == errcode.GroupIDNotFound || d.ErrorCode == errcode.None && d.State == "Dead":
+			others = append(others, d.Group)
+		default:
+			g.err = s.explain("describe the group", kerr.ErrorForCode(d.ErrorCode))
+			g.members, g.standalone = len(d.Members), d.ProtocolType == ""
+		}
+		answered[d.Group] = true
+		for _, m := range d.Members {
+			var subscription kmsg.ConsumerMemberMetadata
+			if d.ProtocolType == "consumer" && subscription.ReadFrom(m.ProtocolMetadata) == nil {
+				for _, topic := range subscription.Topics {
+					g.topics[topic] = true
+				}
+			}
+		}
+	}
+	checkAnswered(groups, names, answered, err)
+	return others
+}
+
+func (s *source) describeConsumerGroups(ctx context.Context, names []string, groups map[string]*sourceGroup) {
+	versions, err := request[*kmsg.ApiVersionsResponse](ctx, s, "list API versions", s.apiVersionsRequest())
+	if err != nil {
+		checkAnswered(groups, names, nil, err)
+		return
+	}
+	supported := false
+	for _, key := range versions.ApiKeys {
+		supported = supported || key.ApiKey == kmsg.ConsumerGroupDescribe.Int16()
+	}
+	if !supported && versions.ErrorCode == errcode.None {
+		return
+	}
+	q, answered := kmsg.NewPtrConsumerGroupDescribeRequest(), map[string]bool{}
+	q.Groups = names
+	r, err := request[*kmsg.ConsumerGroupDescribeResponse](ctx, s, "describe groups", q)
+	for _, d := range cmp.Or(r, &kmsg.ConsumerGroupDescribeResponse{}).Groups {
+		g := groups[d.Group]
+		if g == nil {
+			continue
+		}
+		answered[d.Group], g.members = true, len(d.Members)
+		if d.ErrorCode != errcode.GroupIDNotFound && d.ErrorCode != errcode.UnsupportedVersion {
+			g.err = s.explain("describe the group", kerr.ErrorForCode(d.ErrorCode))
+		}
+		for _, m := range d.Members {
+			for _, t := range m.Assignment.TopicPartitions {
+				g.topics[t.Topic] = true
+			}
+		}
+	}
+	checkAnswered(groups, names, answered, err)
+}
+
+func (s *source) apiVersionsRequest() *kmsg.ApiVersionsRequest {
+	q := kmsg.NewPtrApiVersionsRequest()
+	q.ClientSoftwareName, q.ClientSoftwareVersion = clientID, "1"
+	return q
+}
+
+func (s *source) fetchOffsets(ctx context.Context, names []string, groups map[string]*sourceGroup) {
+	q, answered := kmsg.NewPtrOffsetFetchRequest(), map[string]bool{}
+	q.RequireStable = true
+	for _, name := range names {
+		g := kmsg.NewOffsetFetchRequestGroup()
+		g.Group = name
+		q.Groups = append(q.Groups, g)
+	}
+	r, err := request[*kmsg.OffsetFetchResponse](ctx, s, "fetch committed offsets", q)
+	for _, fetched := range cmp.Or(r, &kmsg.OffsetFetchResponse{}).Groups {
+		g := groups[fetched.Group]
+		if g == nil {
+			continue
+		}
+		answered[fetched.Group] = true
+		g.err = cmp.Or(g.err, s.explain("fetch the group's offsets", kerr.ErrorForCode(fetched.ErrorCode)))
+		for _, t := range fetched.Topics {
+			for _, p := range t.Partitions {
+				switch {
+				case p.ErrorCode == errcode.UnstableOffsetCommit:
+					g.unstable, g.topics[t.Topic] = true, true
+				case p.ErrorCode != errcode.None:
+					g.err = cmp.Or(g.err, s.explain("fetch the group's offsets", kerr.ErrorForCode(p.ErrorCode)))
+				case p.Offset >= 0:
+					g.offsets[topicPartition{t.Topic, p.Partition}] = committedOffset{p.Offset, *cmp.Or(p.Metadata, new(string))}
+				}
+			}
+		}
+	}
+	checkAnswered(groups, names, answered, err)
+}
