@@ -3,6 +3,9 @@
 package federation
 
 import (
+	"fmt"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -67,4 +70,38 @@ func TestReplacedLinkKeepsQueueForItsSuccessor(t *testing.T) {
 	publishAfterCleanup("renamed upstream")
 	down.setUpstream("new", up, nil)
 	down.expect(inbox, "renamed upstream")
+}
+
+func TestTwoUpstreamsOnOneBrokerKeepEachOthersBindings(t *testing.T) {
+	t.Parallel()
+	up, down := newSite(t, large.Hosts), newSite(t, small.Hosts)
+	local, inbox := down.subscribe("a")
+	remote := up.channel()
+	awaitInternalExchanges := func(want int) {
+		up.eventually(func() error {
+			names := slices.DeleteFunc(up.names("exchanges"), func(n string) bool { return !strings.HasPrefix(n, "federation: ") })
+			if len(names) != want {
+				return fmt.Errorf("internal exchanges: %q, want %d", names, want)
+			}
+			return nil
+		})
+	}
+	down.setPolicy("exchanges", object{"federation-upstream-set": "all"})
+	down.setUpstream("first", up, object{"uri": up.uris()[0]})
+	up.awaitMirrored("fed", "a")
+	down.setUpstream("second", up, object{"uri": up.uris()[1]})
+	down.awaitLinks(2, "running")
+	down.must(local.QueueBind("inbox", "b", "fed", false, nil))
+	up.awaitMirrored("fed", "a", "a", "b", "b")
+	awaitInternalExchanges(2)
+	for _, key := range []string{"a", "b"} { // each arrives once, because the links share their queue
+		up.publish(remote, "fed", key, body(key))
+		down.expect(inbox, key)
+	}
+
+	down.must(down.api("DELETE", "parameters/federation-upstream/"+down.vhost+"/first", nil, nil))
+	awaitInternalExchanges(1)
+	up.awaitMirrored("fed", "a", "b")
+	up.publish(remote, "fed", "b", body("last"))
+	down.expect(inbox, "last")
 }

@@ -20,16 +20,26 @@ import (
 type exchangeLink struct {
 	link
 	cluster string // this cluster's unique name
+
+	// mayShare is set if another upstream of the exchange reads from an exchange with the same name. Their URIs can
+	// lead to the same broker, where they share a queue, but must not replace each other's internal exchange.
+	mayShare bool
 }
 
-func exchangeSpec(base link) transfer.Spec {
+// exchangeSpec returns the link to one of all the upstreams of an exchange.
+func exchangeSpec(base link, all []source) transfer.Spec {
 	l := &exchangeLink{link: base, cluster: base.front.UniqueName()}
 	l.remote = cmp.Or(l.exchange, l.local)
+	l.mayShare = slices.ContainsFunc(all, func(other source) bool {
+		return other.upstreamName != l.upstreamName && cmp.Or(other.exchange, l.local) == l.remote
+	})
 	spec := transfer.Spec{
 		// The upstream's queue cannot be renamed or redeclared, so different settings replace the link and its queue.
 		Name: l.id("exchange", l.cluster, l.expires, l.messageTTL, l.queueType),
 		Info: map[string]any{"type": "exchange", "exchange": l.local, "upstream_exchange": l.remote},
 		Run:  l.run,
+
+		Version: fmt.Sprint(l.mayShare),
 	}
 	if !l.keepResources {
 		spec.Cleanup = l.cleanup
@@ -49,15 +59,35 @@ func (l *exchangeLink) queueName(conn *client.Conn) string {
 	return name
 }
 
+// internalName returns the name of an internal exchange: RabbitMQ's, or with private, one that only this link uses.
+func (l *exchangeLink) internalName(queue, suffix string, private bool) string {
+	if private {
+		return queue + " " + suffix + " " + l.id()[8:]
+	}
+	return queue + " " + suffix
+}
+
+// deleteInternal deletes both internal exchanges with one form of name.
+func (l *exchangeLink) deleteInternal(ctx context.Context, conn *client.Conn, private bool) error {
+	for _, suffix := range []string{suffixA, suffixB} {
+		if name := l.internalName(l.queueName(conn), suffix, private); len(name) <= wire.ShortMax {
+			if _, err := conn.Try(ctx, &wire.ExchangeDelete{Exchange: name}); err != nil {
+				return fmt.Errorf("delete exchange %q on the upstream: %w", name, err)
+			}
+		}
+	}
+	return nil
+}
+
 func (l *exchangeLink) run(ctx context.Context, run *transfer.Run) error {
 	s, err := l.connect(ctx, run, l.local)
 	if err != nil {
 		return err
 	}
 	m := &mirror{exchangeLink: l, session: s, queue: l.queueName(s.upstream), commands: s.mover.Source}
-	if len(m.internalExchange(suffixA)) > wire.ShortMax {
+	if length := len(m.internalExchange(suffixA)); length > wire.ShortMax {
 		return fmt.Errorf("the name of the upstream queue %q exceeds %d bytes; use a shorter exchange or cluster name",
-			m.queue, wire.ShortMax-2)
+			m.queue, wire.ShortMax-length+len(m.queue))
 	}
 	name, _ := s.upstream.ServerProperties.Get("cluster_name")
 	if text, ok := name.Text(); ok {
@@ -71,6 +101,8 @@ func (l *exchangeLink) run(ctx context.Context, run *transfer.Run) error {
 	if err := m.declare(ctx); err != nil {
 		return err
 	}
+	// These remain from before another upstream was added or removed. A failure only leaves outdated bindings.
+	_ = l.deleteInternal(ctx, s.upstream, !l.mayShare)
 	s.mover.Transform = l.forwarder(s.upstream.URI, m.upstreamCluster)
 	if err := s.mover.Consume(ctx, m.queue, "federation-link-"+l.id(), nil); err != nil {
 		return err
@@ -111,12 +143,16 @@ func (l *exchangeLink) forwarder(uri client.URI, upstreamCluster string) func(*c
 // cleanup deletes the queue and the internal exchanges of a link that was removed.
 func (l *exchangeLink) cleanup(ctx context.Context, run *transfer.Run) {
 	// Wait until the upstream has removed this link's consumer, and a new link has added its own.
-	if !sleep(ctx, time.Second) || l.queueIsNeeded() {
+	if !sleep(ctx, time.Second) {
+		return
+	}
+	keepQueue := l.queueIsNeeded()
+	if keepQueue && (!l.mayShare || l.isSelected()) {
 		return
 	}
 	conn, err := l.dialUpstream(ctx, run)
 	if err == nil {
-		err = deleteUnused(ctx, conn, l.queueName(conn))
+		err = l.deleteUnused(ctx, conn, keepQueue)
 	}
 	if err != nil {
 		l.log.Warn("failed to delete the upstream queue of a removed federation link", "front", "amqp",
@@ -144,6 +180,14 @@ func (l *exchangeLink) queueIsNeeded() bool {
 	})
 }
 
+// isSelected reports whether the exchange's policy selects the upstream of this removed link again.
+func (l *exchangeLink) isSelected() bool {
+	return slices.ContainsFunc(l.front.View().Federated(l.vhost), func(o topology.Federated) bool {
+		return o.Queue == nil && o.Name == l.local && slices.ContainsFunc(l.sources(l.vhost, o.Key, o.Value),
+			func(next source) bool { return next.upstreamName == l.upstreamName })
+	})
+}
+
 // shareAddress reports whether two lists have a URI in common, regardless of credentials and query parameters.
 func shareAddress(a, b []client.URI) bool {
 	return slices.ContainsFunc(a, func(u client.URI) bool {
@@ -151,11 +195,14 @@ func shareAddress(a, b []client.URI) bool {
 	})
 }
 
-// deleteUnused deletes a link's queue unless another link consumes from it. The upstream then deletes the internal
-// exchanges, because they are auto-delete.
-func deleteUnused(ctx context.Context, conn *client.Conn, queue string) error {
+// deleteUnused deletes the link's queue, and with it the internal exchanges, which are auto-delete. If another link
+// consumes from the queue, it deletes only the link's private exchanges.
+func (l *exchangeLink) deleteUnused(ctx context.Context, conn *client.Conn, keepQueue bool) error {
+	queue := l.queueName(conn)
 	reply, err := conn.Try(ctx, &wire.QueueDeclare{Queue: queue, Passive: true})
-	if state, ok := reply.(*wire.QueueDeclareOk); ok && state.Consumers == 0 {
+	if state, ok := reply.(*wire.QueueDeclareOk); ok && state.Consumers > 0 {
+		err = l.deleteInternal(ctx, conn, true)
+	} else if ok && !keepQueue {
 		_, err = conn.Try(ctx, &wire.QueueDelete{Queue: queue})
 	}
 	if client.IsCode(err, wire.NotFound) {

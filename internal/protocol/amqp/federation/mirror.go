@@ -39,7 +39,9 @@ type mirror struct {
 	bound           map[binding]bool // its bindings
 }
 
-func (m *mirror) internalExchange(suffix string) string { return m.queue + " " + suffix }
+func (m *mirror) internalExchange(suffix string) string {
+	return m.internalName(m.queue, suffix, m.mayShare)
+}
 
 // declare creates what the link needs on the upstream. AMQP cannot list bindings, so the link removes outdated ones
 // by replacing its internal exchange. It binds the new exchange before it deletes the old one, and misses no message.

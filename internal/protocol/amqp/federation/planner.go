@@ -64,7 +64,7 @@ func (p *planner) specs() []transfer.Spec {
 				if object.Queue != nil && from.queue == "" && strings.HasPrefix(object.Name, "amq.") {
 					continue // the server generated the name, so no upstream can have such a queue
 				}
-				if spec := p.spec(host.Name, object, from); !seen[spec.Name] {
+				if spec := p.spec(host.Name, object, from, selections[selector]); !seen[spec.Name] {
 					seen[spec.Name] = true
 					specs = append(specs, spec)
 				}
@@ -116,11 +116,11 @@ func notStarted(p topology.Parameter) string {
 	return transfer.NoConsent
 }
 
-func (p *planner) spec(vhost string, object topology.Federated, from source) transfer.Spec {
+func (p *planner) spec(vhost string, object topology.Federated, from source, all []source) transfer.Spec {
 	l := link{planner: p, source: from, vhost: vhost, local: object.Name}
 	var spec transfer.Spec
 	if object.Queue == nil {
-		spec = exchangeSpec(l)
+		spec = exchangeSpec(l, all)
 	} else {
 		spec = queueSpec(l, object.Queue)
 	}
