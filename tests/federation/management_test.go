@@ -93,6 +93,7 @@ func TestLinkUsesPermissionsOfUpstreamAuthor(t *testing.T) {
 	up, down := newSite(t, large.Hosts), newSite(t, small.Hosts)
 	_, inbox := down.subscribe("#")
 	down.setPolicy("exchanges", object{"federation-upstream-pattern": "^u"})
+	account := "amqp://" + up.addUser("management", ".*") + "@" + up.hosts[0] + "/" + up.vhost
 	setAs := func(login string, value object) {
 		value["reconnect-delay"] = 1
 		down.must(down.apiAs(login, "PUT", "parameters/federation-upstream/"+down.vhost+"/up", object{"value": value}, nil))
@@ -104,10 +105,12 @@ func TestLinkUsesPermissionsOfUpstreamAuthor(t *testing.T) {
 	down.addUser("policymaker", ".*")
 	setAs(limited, object{"uri": "amqp:///" + newSite(t, small.Hosts).vhost})
 	down.awaitError("NOT_ALLOWED")
-	setAs(limited, object{"uri": up.uris(), "trust-user-id": true})
+	setAs(limited, object{"uri": up.uris()})
+	down.awaitError(`may not log in over loopback as "guest"`)
+	setAs(limited, object{"uri": account, "trust-user-id": true})
 	down.awaitError("requires the tag impersonator")
 
-	setAs(down.addUser("policymaker,impersonator", ".*"), object{"uri": up.uris(), "trust-user-id": true})
+	setAs(down.addUser("policymaker,impersonator", ".*"), object{"uri": account, "trust-user-id": true})
 	down.awaitLinks(1, "running")
 	up.publish(up.channel(), "fed", "k", amqp.Publishing{Body: []byte("signed"), UserId: "guest"})
 	if d := down.expect(inbox, "signed"); d.UserId != "guest" {

@@ -214,7 +214,7 @@ func queueLink(t *testing.T, up, down *site) {
 	}
 }
 
-// blueGreen follows the procedure in docs/MIGRATION.md while a publisher and a consumer keep running.
+// blueGreen moves a consumer and then a publisher to another broker while both keep running.
 func blueGreen(_ *testing.T, blue, green *site) {
 	blue.declareQueue(blue.channel(), "fed", "quorum")
 	green.declareQueue(green.channel(), "fed", "quorum")

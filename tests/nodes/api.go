@@ -17,6 +17,7 @@ func (c *Cluster) API(method, user, path, body string, answer any) error {
 	}
 	name, password, _ := strings.Cut(user, ":")
 	r.SetBasicAuth(name, password)
+	r.Header.Set("Content-Type", "application/json")
 	a, err := http.DefaultClient.Do(r)
 	if err != nil {
 		return err

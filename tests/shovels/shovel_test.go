@@ -197,6 +197,10 @@ func testAccess(t *testing.T, b broker) {
 	b.await(t, "steal", "state:terminated", "refused for user 'author'")
 	b.shovel(t, author, "allowed", object{"src-queue": "own", "dest-queue": "own2"})
 	b.await(t, "allowed", "state:running", "started_by:author")
+	for name, uri := range map[string]string{"named": "amqp://guest:guest@127.0.63.1", "default": "amqp://127.0.63.1"} {
+		b.shovel(t, author, name, object{"src-queue": "own", "dest-uri": uri, "dest-queue": "own3"})
+		b.await(t, name, "state:terminated", `may not log in over loopback as "guest"`)
+	}
 	b.shovel(t, guest, "login", object{"src-uri": "amqp://viewer:viewer@", "src-queue": "secret"})
 	b.await(t, "login", "refused for user 'viewer'")
 	b.shovel(t, guest, "password", object{"src-uri": "amqp://guest:hunter2@", "src-queue": "secret"})

@@ -211,8 +211,8 @@ func (c *commands) start() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "start NAME",
 		Short: "Start the links of an upstream that was stored but not started",
-		Long: "Start an upstream or an upstream set that was stored by an earlier release, restored from a backup or read\n" +
-			"from --definitions. Its links then use your permissions in this cluster.",
+		Long: "Start an upstream or an upstream set that was stored by an earlier release, restored from a backup, copied\n" +
+			"by a link or read from --definitions. Its links then use your permissions in this cluster.",
 		Example: "  trine federation start east",
 		Args:    term.OneArg("a name", "east"),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -212,9 +212,9 @@ func (c *commands) action(cmd *cobra.Command, result string, request func(name s
 
 func (c *commands) start() *cobra.Command {
 	return c.action(&cobra.Command{Use: "start NAME", Short: "Start a stopped shovel",
-		Long: "Start a shovel that was stored by an earlier release, restored from a backup or read from --definitions.\n" +
-			"Its connections to this cluster get your permissions. You can also use this command to take over a shovel\n" +
-			"from another user.",
+		Long: "Start a shovel that was stored by an earlier release, restored from a backup, copied by a link or read\n" +
+			"from --definitions. Its connections to this cluster get your permissions. You can also use this command to\n" +
+			"take over a shovel from another user.",
 	}, "Started", func(name string) error { return c.Call(http.MethodPost, c.parameter(name, "start"), nil, nil, nil) })
 }
 

@@ -87,6 +87,7 @@ type conn struct {
 	clientCloses bool       // capability authentication_failure_close
 	clientCancel bool       // capability consumer_cancel_notify
 	clientBlock  bool       // capability connection.blocked
+	migrating    bool       // see InProcessAddr.Migrating
 
 	channels  map[uint16]*channel
 	refused   map[uint16]struct{} // channels closed for an error: what a thread of the client still sent is dropped

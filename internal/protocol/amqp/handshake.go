@@ -46,6 +46,7 @@ func (c *conn) startOk(m *wire.ConnectionStartOk) error {
 	}
 	c.mechanism, c.properties = m.Mechanism, slices.Clone(m.ClientProperties)
 	if user, ok := c.presetLogin(); ok {
+		c.migrating = c.w.Info().Local.(*InProcessAddr).Migrating
 		c.loggedIn(user)
 		return nil
 	}

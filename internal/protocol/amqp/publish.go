@@ -162,6 +162,9 @@ func (ch *channel) exchange(name []byte) *exchange {
 
 // arrived takes a whole message.
 func (ch *channel) arrived(now core.Now) error {
+	if ch.c.migrating {
+		return ch.enqueueMigrated(now)
+	}
 	t := &ch.content
 	if err := ch.writes.May(&ch.c.rights, t.exchange); err != nil {
 		return err

@@ -159,6 +159,13 @@ func (ch *Channel) Release(m *Message) {
 	}
 }
 
+// Idle reports whether every message that has arrived was released.
+func (ch *Channel) Idle() bool {
+	ch.Conn.mu.Lock()
+	defer ch.Conn.mu.Unlock()
+	return ch.retained == 0
+}
+
 // Confirms returns the confirms that have arrived since the last call.
 func (ch *Channel) Confirms() (confirms []Confirm) {
 	ch.Conn.mu.Lock()

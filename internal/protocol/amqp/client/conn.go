@@ -57,6 +57,9 @@ func (c *Conn) LocalName() string {
 	return c.socket.LocalAddr().String() + " -> " + c.socket.RemoteAddr().String()
 }
 
+// ChannelMax returns how many channels can be open at once.
+func (c *Conn) ChannelMax() int { return c.channelMax }
+
 // Done returns a channel that is closed when the connection has ended.
 func (c *Conn) Done() <-chan struct{} { return c.done }
 

@@ -57,6 +57,18 @@ func (u URI) Local() bool { return u.host == "" }
 // HasLogin reports whether u contains a username.
 func (u URI) HasLogin() bool { return u.login != nil }
 
+// MayLogInAs reports whether a connection to u can belong to the given user. With EXTERNAL, the server decides that.
+func (u URI) MayLogInAs(user string) bool {
+	if slices.Contains(u.mechanisms, "EXTERNAL") {
+		return true
+	}
+	if u.login == nil {
+		return user == "guest"
+	}
+	name, _, _ := strings.Cut(u.login.Username(), "\x00") // a server may read the rest as the password
+	return name == user
+}
+
 // String returns u without its credentials and query parameters.
 func (u URI) String() string {
 	s := "amqp://"

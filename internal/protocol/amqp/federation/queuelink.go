@@ -92,7 +92,7 @@ func (l *queueLink) consumeOnDemand(ctx context.Context, mover *transfer.Mover, 
 	consuming, interval, lastReady := false, pollMin, int64(0)
 	for {
 		info, err := l.inspect(ctx)
-		demand := err == nil && hasDemand(info) // a queue without a leader has no demand
+		demand := err == nil && HasDemand(info) // a queue without a leader has no demand
 		if demand != consuming || info.Ready != lastReady {
 			interval = pollMin
 		}
@@ -136,9 +136,9 @@ func (l *queueLink) inspect(ctx context.Context) (core.QueueInfo, error) {
 	}
 }
 
-// hasDemand reports whether a queue is empty and has a consumer that can take a message. Consumers with a negative
+// HasDemand reports whether a queue is empty and has a consumer that can take a message. Consumers with a negative
 // priority do not count: they are other clusters' links, and two clusters would pass messages back and forth.
-func hasDemand(info core.QueueInfo) bool {
+func HasDemand(info core.QueueInfo) bool {
 	return info.Ready == 0 && slices.ContainsFunc(info.Consumers, func(c core.ConsumerInfo) bool {
 		return c.Active && c.Priority >= 0 && c.Credit != 0
 	})

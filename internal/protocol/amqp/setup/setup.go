@@ -12,12 +12,14 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/httpjson"
+	"trine/internal/front/links"
 	"trine/internal/protocol"
 	"trine/internal/protocol/amqp"
 	"trine/internal/protocol/amqp/acl"
 	"trine/internal/protocol/amqp/interop"
 	"trine/internal/protocol/amqp/management"
 	"trine/internal/protocol/amqp/metrics"
+	"trine/internal/protocol/amqp/migration"
 	"trine/internal/protocol/amqp/transfer"
 )
 
@@ -184,10 +186,12 @@ func (c *Settings) front(h *protocol.Host, o amqp.Options) (*amqp.Front, error) 
 	for i, l := range h.Secured {
 		all[i] = management.Secured(l)
 	}
-	transfers := startTransfers(h, a)
+	transfers := startTransfers(h, a, c.LoopbackUsers())
 	tools := management.New(a, management.Options{Dir: h.Data, TLS: all, Log: h.Log, Call: h.Call, Disk: h.Room, Short: h.Budget.Short,
 		Survey: h.HTTP.Survey, Transfers: transfers, Autostart: c.Autostart})
 	h.Closing(tools.Close)
+	h.Links.Register(links.RabbitMQ, &migration.Driver{Front: a, Management: tools, Transfers: transfers, Links: h.Links,
+		Budget: h.Budget, Log: h.Log})
 	if c.Listen == protocol.Off && c.ListenTLS == protocol.Off {
 		h.HTTP.Handle("GET /api/whoami", h.HTTP.WhoAmI())
 		for _, pattern := range userRoutes {

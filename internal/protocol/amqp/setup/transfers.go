@@ -12,11 +12,11 @@ import (
 )
 
 // startTransfers runs this node's share of the shovels and federation links. They need no AMQP listener.
-func startTransfers(h *protocol.Host, a *amqp.Front) *transfer.Supervisor {
+func startTransfers(h *protocol.Host, a *amqp.Front, loopbackUsers []string) *transfer.Supervisor {
 	local := front.Options{Name: "amqp", Open: a.Open, Budget: h.Budget, Work: h.Work, Clock: h.Clock, Log: h.Log,
 		Events: h.HTTP.Events(), Roster: h.HTTP.Roster()}
 	s := transfer.NewSupervisor(transfer.Options{Core: h.Core, View: a.View(), Gate: h.Gate, Policy: h.Outbound,
-		Budget: h.Budget, Events: h.HTTP.Events(), Log: h.Log,
+		Budget: h.Budget, Events: h.HTTP.Events(), Log: h.Log, LoopbackUsers: loopbackUsers,
 		Serve: func(l net.Listener) *front.Server { return front.Serve(l, local) }})
 	s.Register(shovel.Kind, shovel.Shovels{Front: a}.Specs)
 	federation.Register(a, s, h.Log)

@@ -25,7 +25,8 @@ const (
 var Components = []string{"shovel", "federation-upstream", "federation-upstream-set"}
 
 // NoConsent is the reason why a transfer without consent is stopped.
-const NoConsent = "not started because it was stored by an earlier release, restored from a backup or read from --definitions"
+const NoConsent = "not started because it was stored by an earlier release, restored from a backup, " +
+	"copied by a link or read from --definitions"
 
 // Author is who started a transfer. Its connections to the local cluster have the author's permissions.
 type Author struct {

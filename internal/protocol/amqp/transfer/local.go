@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 
+	"trine/internal/front/auth"
 	"trine/internal/protocol/amqp"
 	"trine/internal/protocol/amqp/client"
 )
@@ -47,9 +49,10 @@ func (p pipeEnd) LocalAddr() net.Addr  { return p.local }
 func (p pipeEnd) RemoteAddr() net.Addr { return p.remote }
 
 // connectLocal returns a connection to this node's front end. If u has no credentials, it is logged in as the author.
-func (s *Supervisor) connectLocal(ctx context.Context, u client.URI, spec *Spec) (net.Conn, error) {
+func (r *Run) connectLocal(ctx context.Context, u client.URI) (net.Conn, error) {
+	s, spec := r.w.s, r.w.spec
 	name := fmt.Sprintf("%s.%d.%d", spec.Kind, s.o.Core.Self().Node, s.listener.count.Add(1))
-	server := &amqp.InProcessAddr{Name: name, LoggedIn: !u.HasLogin()}
+	server := &amqp.InProcessAddr{Name: name, LoggedIn: !u.HasLogin(), Migrating: r.migrating}
 	if server.LoggedIn && !spec.Author.Unrestricted {
 		if err := s.checkAuthor(spec.Author); err != nil {
 			return nil, err
@@ -81,6 +84,25 @@ func (s *Supervisor) checkAuthor(a Author) error {
 	}
 	if account, exists := s.o.Gate.Account(a.User); !exists || account.Disabled || a.User == "" {
 		return fmt.Errorf("user %q, who started it, was deleted or disabled; start it again as another user", a.User)
+	}
+	return nil
+}
+
+// checkLoopbackLogin refuses to lend this machine's address to an author who could not otherwise log in as a user
+// who is restricted to it.
+func (s *Supervisor) checkLoopbackLogin(socket net.Conn, u client.URI, a Author) error {
+	if peer, ok := socket.RemoteAddr().(*net.TCPAddr); !ok || !peer.IP.IsLoopback() || a.Unrestricted {
+		return nil
+	}
+	account, _ := s.o.Gate.Account(a.User)
+	if !a.OAuth && !account.Disabled && slices.Contains(account.Tags, auth.AdministratorTag) {
+		return nil
+	}
+	for _, user := range s.o.LoopbackUsers {
+		if u.MayLogInAs(user) && (a.OAuth || a.User != user) {
+			return fmt.Errorf("user %q may not log in over loopback as %q, who is in --loopback-users; "+
+				"specify another user and password in the URI, or have an administrator start it", a.User, user)
+		}
 	}
 	return nil
 }

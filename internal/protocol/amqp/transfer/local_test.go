@@ -27,7 +27,7 @@ func TestLocalEndLogsInAsItsAuthor(t *testing.T) {
 		"token with a local user's name": {AuthorOf(token, false), false, ""},
 		"administrator's token":          {AuthorOf(token, true), true, ""},
 	} {
-		conn, err := s.connectLocal(t.Context(), client.LocalURI("/"), &Spec{Author: c.author})
+		conn, err := (&Run{w: s.newWorker(&Spec{Author: c.author}, 0)}).connectLocal(t.Context(), client.LocalURI("/"))
 		if (err == nil) != c.allowed {
 			t.Errorf("%s: error %v", name, err)
 		}

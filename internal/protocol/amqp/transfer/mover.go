@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"trine/internal/protocol/amqp/client"
@@ -39,6 +40,9 @@ const (
 	// The pause before rejected messages are published again doubles from the first value to the second.
 	retryPauseMin = 50 * time.Millisecond
 	retryPauseMax = 2 * time.Second
+
+	// capacityPause is the time between two checks of a full destination.
+	capacityPause = 100 * time.Millisecond
 )
 
 // Mover forwards the messages that are delivered on one channel to another channel, in order.
@@ -55,6 +59,26 @@ type Mover struct {
 
 	// Transform, if set, may change a message. If it returns false, the message is acknowledged and dropped.
 	Transform func(*client.Message) bool
+
+	// Setup, if set, is sent on each destination channel before its first message. It must have no reply.
+	Setup wire.Method
+
+	// Capacity, if set, returns how many messages and body bytes the destination can take. Move keeps the others. It
+	// requires OnConfirm, and is called only while no message is unconfirmed.
+	Capacity func(context.Context) (messages, bytes int64)
+
+	// Progress, if set, leaves the acknowledgments to the caller, who can thus slow the source down without keeping
+	// messages in memory. It is signaled when Acknowledge has something to do, and needs a capacity of 1.
+	Progress chan struct{}
+
+	finishedTag atomic.Uint64 // for Acknowledge
+}
+
+// Acknowledge acknowledges the messages that have been forwarded. See Progress.
+func (m *Mover) Acknowledge() {
+	if tag := m.finishedTag.Swap(0); tag != 0 {
+		m.Source.Send(&wire.BasicAck{DeliveryTag: tag, Multiple: true})
+	}
 }
 
 // Consume starts a consumer on the source channel. It may be called while Move runs.
@@ -75,6 +99,9 @@ func (r *Run) Move(ctx context.Context, m *Mover) error {
 			return fmt.Errorf("destination: %w", err)
 		}
 	}
+	if m.Setup != nil {
+		m.Dest.Send(m.Setup)
+	}
 	w := r.w
 	w.mu.Lock()
 	w.dest = m.Dest.Conn
@@ -83,7 +110,9 @@ func (r *Run) Move(ctx context.Context, m *Mover) error {
 	defer w.rejected.Store(false)
 	f := &forwarder{Mover: m, w: w, dest: m.Dest}
 	err := f.run(ctx)
-	f.settle(ctx.Err() != nil)
+	if f.settle(ctx.Err() != nil); f.dest != m.Dest {
+		f.dest.Close() // the connection may outlive this call
+	}
 	return err
 }
 
@@ -110,6 +139,8 @@ type forwarder struct {
 	accepted    int64 // messages taken from the source
 	retryPause  time.Duration
 	pause       <-chan time.Time // nothing is sent while it is not nil
+
+	roomMessages, roomBytes int64 // what is left of the last result of Capacity
 
 	// After a refusal, the messages up to this delivery tag are sent one at a time, so that those in front of the
 	// refused one are not duplicated by every retry.
@@ -155,7 +186,12 @@ func (f *forwarder) run(ctx context.Context) error {
 
 func (f *forwarder) maySend() bool {
 	awaitsSuspect := len(f.unconfirmed) > 0 && f.unconfirmed[0].Tag <= f.suspectTag
-	return len(f.unsent) > 0 && len(f.rejected) == 0 && f.pause == nil && !awaitsSuspect
+	return len(f.unsent) > 0 && len(f.rejected) == 0 && f.pause == nil && !awaitsSuspect &&
+		(f.fits(f.unsent[0]) || len(f.unconfirmed) == 0)
+}
+
+func (f *forwarder) fits(m *flight) bool {
+	return f.Capacity == nil || f.roomMessages > 0 && f.roomBytes >= int64(len(m.Body))
 }
 
 func (f *forwarder) receive() {
@@ -199,6 +235,9 @@ func (f *forwarder) reopen(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("destination: %w", err)
 	}
+	if f.Setup != nil {
+		ch.Send(f.Setup)
+	}
 	return nil
 }
 
@@ -210,8 +249,16 @@ func (f *forwarder) resendRejected() {
 
 // send publishes a batch of messages, and waits until it has been written. The caller notices a failure by itself.
 func (f *forwarder) send(ctx context.Context) {
+	if f.Capacity != nil && len(f.unconfirmed) == 0 {
+		f.roomMessages, f.roomBytes = f.Capacity(ctx)
+		if !f.fits(f.unsent[0]) {
+			f.w.rejected.Store(true)
+			f.pause = time.After(capacityPause)
+			return
+		}
+	}
 	n := 0
-	for bytes := 0; n < len(f.unsent) && bytes < batchBytesMax; n++ {
+	for bytes := 0; n < len(f.unsent) && bytes < batchBytesMax && f.fits(f.unsent[n]); n++ {
 		next := f.unsent[n]
 		size := len(next.Properties) + len(next.Body)
 		if !next.reserved {
@@ -223,6 +270,7 @@ func (f *forwarder) send(ctx context.Context) {
 			}
 		}
 		f.dest.Publish(next.Message, f.Mandatory)
+		f.roomMessages, f.roomBytes = f.roomMessages-1, f.roomBytes-int64(len(next.Body))
 		f.sequence++
 		next.sequence, next.reserved = f.sequence, false
 		if bytes += size + wire.FrameOverhead; next.Tag <= f.suspectTag {
@@ -292,12 +340,20 @@ func (f *forwarder) acknowledge() {
 		}
 	}
 	if n > 0 && f.AckMode != NoAck {
-		f.Source.Send(&wire.BasicAck{DeliveryTag: f.unacked[n-1].Tag, Multiple: true})
+		if f.finishedTag.Store(f.unacked[n-1].Tag); f.Progress == nil {
+			f.Acknowledge()
+		}
+		select {
+		case f.Progress <- struct{}{}:
+		default:
+		}
 	}
 	clear(f.unacked[:n])
 	f.unacked = f.unacked[n:]
 	f.w.forwarded.Add(forwarded)
-	f.w.s.forwarded[f.w.spec.Kind].Add(forwarded)
+	if total := f.w.s.forwarded[f.w.spec.Kind]; total != nil { // migrations are not a registered kind
+		total.Add(forwarded)
+	}
 	f.w.pending.Store(int64(len(f.unacked)))
 }
 

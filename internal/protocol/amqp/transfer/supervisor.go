@@ -52,6 +52,8 @@ type Options struct {
 	Events *front.Events
 	Log    *slog.Logger
 
+	LoopbackUsers []string // users who can log in only from this machine
+
 	// Serve serves the connections of a listener with the AMQP front end.
 	Serve func(net.Listener) *front.Server
 }

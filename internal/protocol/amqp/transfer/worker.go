@@ -81,9 +81,13 @@ type worker struct {
 	reported map[string]bool // the errors of the current outage
 }
 
-func (s *Supervisor) startWorker(ctx context.Context, spec *Spec, claim core.Revision) *worker {
-	w := &worker{s: s, spec: spec, claim: claim, done: make(chan struct{}), state: Starting, since: time.Now(),
+func (s *Supervisor) newWorker(spec *Spec, claim core.Revision) *worker {
+	return &worker{s: s, spec: spec, claim: claim, done: make(chan struct{}), state: Starting, since: time.Now(),
 		info: spec.Info, reported: map[string]bool{}}
+}
+
+func (s *Supervisor) startWorker(ctx context.Context, spec *Spec, claim core.Revision) *worker {
+	w := s.newWorker(spec, claim)
 	ctx, w.cancel = context.WithCancelCause(ctx)
 	go func() {
 		defer s.wakeUp()
@@ -185,11 +189,25 @@ func (w *worker) status() Status {
 
 // Run is one attempt to run a transfer. Its methods are safe for concurrent use.
 type Run struct {
-	w *worker
+	w         *worker
+	migrating bool
 
 	mu    sync.Mutex
 	conns []*client.Conn
 }
+
+// NewMigration returns a run that the supervisor neither places, restarts nor lists. Its local connections have all
+// permissions and do not route; see amqp.InProcessAddr.Migrating. The caller must close them. retryDelay is the
+// time between attempts to publish a message that was refused.
+func (s *Supervisor) NewMigration(vhost, name string, retryDelay time.Duration) *Run {
+	spec := &Spec{Kind: "migration", VHost: vhost, Name: name, Author: Author{Unrestricted: true}, ReconnectDelay: retryDelay}
+	w := s.newWorker(spec, 0)
+	w.state = Running
+	return &Run{w: w, migrating: true}
+}
+
+// Status returns the status of the run's transfer.
+func (r *Run) Status() Status { return r.w.status() }
 
 // Dial connects to one of uris, which it tries in random order. The server lists the connection under name. It is
 // closed when the attempt ends.
@@ -212,12 +230,18 @@ func (r *Run) dial(ctx context.Context, u client.URI, name string) (_ *client.Co
 	s := r.w.s
 	var socket net.Conn
 	if u.Local() {
-		socket, err = s.connectLocal(ctx, u, r.w.spec)
+		socket, err = r.connectLocal(ctx, u)
 	} else {
 		socket, err = client.Connect(ctx, u, s.o.Policy)
 	}
 	if err != nil {
 		return nil, err
+	}
+	if !u.Local() {
+		if err := s.checkLoopbackLogin(socket, u, r.w.spec.Author); err != nil {
+			_ = socket.Close()
+			return nil, err
+		}
 	}
 	return client.Open(ctx, socket, u, name, s.o.Budget)
 }
