@@ -55,6 +55,7 @@ type flight struct {
 	parts []gathered
 	after int32 // what the leader was told comes before it
 	sent  bool
+	sends int        // how often it was sent
 	tried core.Epoch // see core.Enter
 	lent  bool       // to this node's leader, who writes into it and keeps it
 	until core.Time  // its askers wait
@@ -230,7 +231,7 @@ func (s *Shard) sendTarget(t *target) {
 		if f.sent {
 			continue
 		}
-		f.sent = true
+		f.sent, f.sends = true, f.sends+1
 		m := &core.Enter{Stream: t.id, Ack: f.ack, Agreed: s.agreed.done, Batch: f.batch, After: t.landed}
 		if i > 0 {
 			m.After = t.flights[i-1].last()
@@ -250,12 +251,13 @@ func (s *Shard) sendTarget(t *target) {
 			i -= n - len(t.flights)
 			continue
 		}
+		sends := f.sends
 		s.request(t.leader, m, func(r *core.Response) {
 			if b, ok := r.Body.(*core.Entered); ok && r.Err == nil {
 				s.landed(f, b.Appended, nil)
-				return
+			} else if f.sends == sends { // otherwise, the leader may still accept a later attempt
+				s.landed(f, core.Appended{}, orUnknown(r.Err))
 			}
-			s.landed(f, core.Appended{}, orUnknown(r.Err))
 		})
 	}
 	s.sendSettles(t)
@@ -303,6 +305,9 @@ func (s *Shard) landed(f *flight, done core.Appended, err *core.Error) {
 		t.flights = slices.Delete(t.flights, at, at+1)
 		if !f.told {
 			s.tellParts(f, done, err)
+		}
+		if kind == core.NotWritable {
+			return // the leader refuses each of the others by itself, or reports the gap
 		}
 		for _, g := range t.flights[at:] {
 			g.sent = false
