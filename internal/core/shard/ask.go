@@ -217,7 +217,12 @@ func (s *Shard) trimmed(c *copyOf, e *core.Entry) {
 	if len(e.Data) != 8 {
 		return
 	}
-	s.beginAt(c, core.Offset(binary.BigEndian.Uint64(e.Data)))
+	start, roles := core.Offset(binary.BigEndian.Uint64(e.Data)), c.mem.Roles()
+	s.beginAt(c, start)
+	if role, _ := roles.Current(c.def); role == core.RoleFollowing {
+		c.mem.ForgetOpenBelow(start)
+		c.ahead = nil
+	}
 }
 
 // tellTrimmed answers the trims that hold.

@@ -99,6 +99,19 @@ func (m *Memory) Aborted(from, to core.Offset) (out []core.Span) {
 	return out
 }
 
+// ForgetOpenBelow ends the open transactions that have no records at or above start. A following log needs this,
+// because its source may have deleted their markers before they were copied.
+func (m *Memory) ForgetOpenBelow(start core.Offset) {
+	for _, o := range m.opened {
+		if p := m.producers[o.producer]; !m.over(o) && p.n > 0 {
+			if last := p.window[p.n-1]; last.base+core.Offset((last.last-last.first)&math.MaxInt32) < start {
+				p.open = closed
+				m.open--
+			}
+		}
+	}
+}
+
 // cleaned takes in that nothing is left of the transactions that were rolled back before an offset.
 func (m *Memory) cleaned(data []byte) {
 	if len(data) == 8 {

@@ -333,7 +333,9 @@ func (l logs) Trim(t core.Trim, done func(core.Offset, error)) {
 			}
 			l.start = max(l.start, t.Before)
 			l.entries = l.from(l.start)
-			l.memory.Trim(l.start)
+			if l.memory.Trim(l.start); l.stream.Role == core.RoleFollowing {
+				l.memory.ForgetOpenBelow(l.start)
+			}
 			start = l.start
 			b.answerReads()
 		}
