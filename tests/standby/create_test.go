@@ -1,8 +1,11 @@
 package standby
 
 import (
+	"crypto/tls"
+	"crypto/x509/pkix"
 	"io"
 	"io/fs"
+	"log"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -12,6 +15,7 @@ import (
 	"testing"
 
 	"trine/internal/admin/sites"
+	"trine/internal/server/certtest"
 	"trine/tests/standby/site"
 	"trine/tests/tier"
 )
@@ -66,6 +70,7 @@ func createWithMistakes(t *testing.T, east, west *site.Site) {
 	defer redirect.Close()
 	stranger := httptest.NewServer(http.NotFoundHandler())
 	defer stranger.Close()
+	misnamed, misnamedCA := serveWithOtherName(t)
 	here, there := west.Hosts[0], east.Hosts[0]
 	for _, c := range []struct {
 		want, password string
@@ -75,6 +80,7 @@ func createWithMistakes(t *testing.T, east, west *site.Site) {
 		{"not an administrator of the primary", "viewer", map[string]string{"--from-user": "viewer"}},
 		{"specify the authority with --from-ca", "guest", map[string]string{"--from-ca": west.CA}},
 		{"specify the authority with --advertise-ca", "guest", map[string]string{"--advertise-ca": east.CA}},
+		{"certificate is valid for", "guest", map[string]string{"--from": misnamed, "--from-ca": misnamedCA}},
 		{"connection refused", "guest", map[string]string{"--from": "https://" + there + ":1"}},
 		{"does not use TLS", "guest", map[string]string{"--from": "https://" + there + ":15672"}},
 		{"requires TLS", "guest", map[string]string{"--from": "http://" + there + ":15671"}},
@@ -98,6 +104,20 @@ func createWithMistakes(t *testing.T, east, west *site.Site) {
 	for _, s := range []*site.Site{east, west} {
 		mustContain(t, s.Run(t, "link", "list"), "No links.")
 	}
+}
+
+// serveWithOtherName starts an HTTPS server whose certificate is not for its address.
+func serveWithOtherName(t *testing.T) (url, caFile string) {
+	authority := certtest.NewAuthority(t, "other")
+	pair, err := tls.LoadX509KeyPair(authority.Sign(1, pkix.Name{}, "other.test"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := httptest.NewUnstartedServer(http.NotFoundHandler())
+	server.TLS, server.Config.ErrorLog = &tls.Config{Certificates: []tls.Certificate{pair}}, log.New(io.Discard, "", 0)
+	server.StartTLS()
+	t.Cleanup(server.Close)
+	return server.URL, authority.File
 }
 
 // call sends a request to a site's first node, and returns the status and the body of the response.

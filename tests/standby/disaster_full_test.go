@@ -117,11 +117,11 @@ func checkRefusesClients(t *testing.T, s *site.Site) {
 
 func checkBackupOfStandby(t *testing.T, standby *site.Site) {
 	file := filepath.Join(t.TempDir(), "backup")
-	standby.Run(t, "backup", file)
-	mustFail(t, standby, "", "restore the backup on the primary", "restore", file, "--force")
+	standby.Run(t, "backup", "create", file)
+	mustFail(t, standby, "", "restore the backup on the primary", "backup", "restore", file, "--force")
 	restored := site.Start(t, site.Options{Nodes: 1})
 	defer restored.Kill()
-	restored.Run(t, "restore", file)
+	restored.Run(t, "backup", "restore", file)
 	for name, want := range map[string]string{"clicks": "1 2 3", "events": "1 2 3", "jobs": "2 3"} {
 		restored.Feed(t, "3\n", "produce", name)
 		mustHave(t, restored, want, name)

@@ -4,7 +4,13 @@ package standby
 
 import (
 	"context"
+	"crypto/rand"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
+	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -68,5 +74,31 @@ func TestStandbyServesReadsOnRequest(t *testing.T) {
 	}
 	if west.Ready(1, "?role=primary") == nil {
 		t.Error("a standby that serves reads passes /readyz?role=primary")
+	}
+}
+
+func TestCopyingObeysTheRateAndMemoryLimits(t *testing.T) {
+	t.Parallel()
+	const messages, size, rate = 6, 6 << 20, 12 << 20 // each message is larger than a fetch
+	east := site.Start(t, site.Options{Nodes: 1, Flags: []string{"--memory-max", "128MiB"}})
+	west := site.Start(t, site.Options{Nodes: 1, Flags: []string{"--memory-max", "128MiB", "--outbound-rate-max", fmt.Sprint(rate)}})
+	east.Run(t, "queue", "create", "large")
+	file := filepath.Join(t.TempDir(), "body")
+	body := make([]byte, size)
+	_, _ = rand.Read(body) // never fails
+	if err := os.WriteFile(file, body, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for range messages {
+		east.Run(t, "produce", "large", file)
+	}
+	began := time.Now()
+	west.Follow(t, east)
+	if took, least := time.Since(began), (messages-1)*size/rate*time.Second; took < least {
+		t.Errorf("the copy took %v, but the rate limit requires at least %v", took, least)
+	}
+	west.Run(t, "link", "switch", site.Link)
+	if west.Run(t, "consume", "large", "--delimiter", "") != strings.Repeat(string(body), messages) {
+		t.Error("the standby has different messages")
 	}
 }
