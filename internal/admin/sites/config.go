@@ -21,8 +21,6 @@ import (
 // It outlives links, because the origins of copied streams are derived from it.
 const siteKey = "cluster/site"
 
-const addressesMax = 16
-
 // config is links.Link.Config. The two ends have the same secret and selection.
 type config struct {
 	Site     uint64   `json:"site,string"`
@@ -70,8 +68,8 @@ func (c *config) accepts(header string) bool {
 
 // normalize validates e, and brings its URLs into one form. flag is the name under which users know the URLs.
 func (e *endpoint) normalize(flag string) error {
-	if len(e.URLs) == 0 || len(e.URLs) > addressesMax {
-		return fmt.Errorf("%s requires 1 to %d URLs of HTTP listeners, such as https://node1.example.com:15671", flag, addressesMax)
+	if len(e.URLs) == 0 {
+		return fmt.Errorf("%s is required; specify the URLs of HTTP listeners, such as https://node1.example.com:15671", flag)
 	}
 	var urls []string
 	for _, text := range e.URLs {

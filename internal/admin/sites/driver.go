@@ -69,7 +69,7 @@ func New(o Options) *Driver {
 	d := &Driver{o: o, cluster: o.Core.Cluster(), mux: http.NewServeMux()}
 	d.running, d.stop = context.WithCancel(context.Background())
 	d.env = &env{core: o.Core, clock: o.Clock, post: new(executor).post, callNode: d.callProgress}
-	d.gate.started, d.gate.checked = o.Clock().Wall, make(chan struct{})
+	d.gate.checked = make(chan struct{})
 	d.routePeer()
 	d.routeLost()
 	for _, prefix := range []string{standby.StateKey, links.Prefix, core.ReadOnlyKey} {

@@ -17,13 +17,13 @@ const startCheckTimeout = 2 * time.Second
 // gate decides whether this node serves clients. The roles of streams prevent writes in any case. The gate makes
 // clients move to the other cluster, and covers the time until a restarted primary has fenced itself.
 type gate struct {
-	started core.Stamp    // of this process
 	checked chan struct{} // closed when the start check has ended
 
 	mu       sync.Mutex
-	seen     bool  // a link has been found in the catalog
-	checking bool  // the start check is in progress
-	peerTerm int64 // from the start check
+	started  core.Stamp // when the catalog was first read
+	asked    bool       // the start check has begun
+	checking bool       // the start check is in progress
+	peerTerm int64      // from the start check
 	closed   bool
 }
 
@@ -32,12 +32,13 @@ func (d *Driver) adjustGate(l *localLink) {
 	g := &d.gate
 	if l == nil {
 		g.peerTerm = 0
-	} else if !g.seen {
-		// Without a quorum, the link can appear in this node's catalog long after the start.
-		g.seen, g.checking = true, l.state.Phase == standby.Primary && l.state.Since < g.started
-		if g.checking {
-			go d.checkAtStart(l)
-		}
+	} else if !g.asked && l.state.Phase == standby.Primary && (g.started == 0 || l.state.Since < g.started) {
+		// Without a quorum, this node can learn of an earlier phase long after its start.
+		g.asked, g.checking = true, true
+		go d.checkAtStart(l)
+	}
+	if g.started == 0 {
+		g.started = d.o.Clock().Wall
 	}
 	reason := g.refusal(l)
 	d.o.Roster.Suspend(reason)

@@ -21,7 +21,9 @@ func describeObject(o interop.Object) string {
 	if o.VHost != "" && o.VHost != "/" {
 		text += " in virtual host " + o.VHost
 	}
-	if o.Part != "" {
+	if strings.Contains(o.Part, "/") { // a RocketMQ broker and its queue
+		text += ", queue " + o.Part
+	} else if o.Part != "" {
 		text += ", partition " + o.Part
 	}
 	return text

@@ -26,12 +26,8 @@ func (r *runner) Status(ctx context.Context) (links.Status, error) {
 	case standby.Primary, standby.Yielding, standby.TakingOver: // only the standby stores these
 		status.Paused = s.Peer.Paused
 		status.Ready = s.Peer.Ready && s.Peer.Term == s.State.Term || s.Peer.Phase == "" && s.CopiedAt != 0
-		if s.Peer.Phase == standby.Fenced {
-			status.Warnings = append(status.Warnings, "The other cluster is fenced. Run trine link rejoin there to make it the standby.")
-		}
 	case standby.Fenced:
 		s.CopiedAt = 0
-		status.Warnings = append(status.Warnings, "The other cluster was promoted. Run trine link rejoin here to become its standby.")
 	}
 	if r.config.whole() && !s.State.Ready && s.State.Term == 1 && (s.State.Phase == standby.Joining || s.State.Phase == standby.Standby) {
 		status.Warnings = append(status.Warnings, usersReplaced)

@@ -132,7 +132,7 @@ func (c *commands) create() *cobra.Command {
 	var s source
 	cmd := &cobra.Command{Use: "create NAME --from URL", Short: "Create a link that copies from another cluster",
 		Long: "Create a link that copies from another cluster to this one. Without --topic or --queue, it copies\n" +
-			"everything.\n\n" + sourceHelp,
+			"everything. A standby of a whole cluster must be empty, and the primary's users replace its own.\n\n" + sourceHelp,
 		Example: "  trine link create dr --from https://east.example.com:15671 --from-user admin \\\n" +
 			"      --advertise https://west.example.com:15671\n" +
 			"  trine link create old-kafka --from kafka+tls://kafka.example.com:9093 --topic 'orders-*'\n" +
