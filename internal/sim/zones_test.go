@@ -204,16 +204,23 @@ func TestMinZonesWritesSurviveTheirZone(t *testing.T) {
 			!z.open("no-minimum", core.Majority(3), true, 1) || !z.awaitCalm() {
 			return false
 		}
+		// A write that one node of the second site has may be acknowledged after the other has left the in-sync set.
+		replicated := map[*subject]core.Offset{}
+		for _, s := range z.subjects {
+			for _, n := range z.nodesIn("b") {
+				replicated[s] = max(replicated[s], n.survey(s).End)
+			}
+		}
 		z.lose("b", true)
 		z.w.Run(200 * core.Millisecond) // for what the second site had confirmed
 		for _, refuses := range []bool{true, false} {
 			var before []int
 			for _, s := range z.subjects {
-				before = append(before, len(s.acked))
+				before = append(before, s.ackedFrom(replicated[s]))
 			}
 			z.w.Run(5 * core.Second)
 			for i, s := range z.subjects {
-				if acked := len(s.acked) - before[i]; (acked == 0) != (refuses && s.policy.MinZones > 0) {
+				if acked := s.ackedFrom(replicated[s]) - before[i]; (acked == 0) != (refuses && s.policy.MinZones > 0) {
 					s.broken(Lost, "%d writes acknowledged (second site down: %v)", acked, refuses)
 				}
 			}
@@ -223,6 +230,16 @@ func TestMinZonesWritesSurviveTheirZone(t *testing.T) {
 		}
 		return true
 	})
+}
+
+// ackedFrom counts the acknowledged writes that are not known to lie below an offset.
+func (s *subject) ackedFrom(from core.Offset) (n int) {
+	for value := range s.acked {
+		if at, known := s.offsets[value]; !known || at >= from {
+			n++
+		}
+	}
+	return n
 }
 
 // refusesAndDelivers checks the streams with a minimum of zones while they have too few.
