@@ -402,3 +402,18 @@ func TestProgressReportsOnlyChanges(t *testing.T) {
 		}
 	})
 }
+
+func TestProgressReportsALeadershipThatReturns(t *testing.T) {
+	t.Parallel()
+	l := newLinkedStream(t, start(t, 1, 3), core.Definition{Policy: core.Mirror(3, core.FlushEach)})
+	l.progress()
+	report := l.report(l.w.Nodes[0], core.ProgressAsk{})
+	for _, order := range [][]core.NodeID{{2, 1, 3}, {1, 2, 3}} {
+		l.expect("move", l.call(func(done func(error)) *shard.Ask { return &shard.Ask{Name: "s", Move: order, Done: done} }), core.OK)
+		l.w.Run(3 * core.Second)
+		report = l.report(l.w.Nodes[0], core.ProgressAsk{Since: report.Cursor})
+		if len(report.Streams) != 1 || report.Streams[0].Leads != (order[0] == 1) {
+			t.Fatalf("node %d leads, and node 1 reports %+v", order[0], report.Streams)
+		}
+	}
+}

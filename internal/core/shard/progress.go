@@ -27,6 +27,7 @@ type progressEntry struct {
 	element *list.Element // nil once the stream is deleted
 	changed uint64
 
+	epoch  core.Epoch
 	done   core.Index
 	start  core.Offset
 	steady bool
@@ -94,10 +95,10 @@ func (s *Shard) trackProgress(c *copyOf) {
 			e.element, l.entries[c.id] = l.order.PushBack(e), e
 		}
 		c.progress = e
-	} else if e.done == c.done && e.start == c.start && e.steady == steady {
+	} else if e.epoch == c.epoch && e.done == c.done && e.start == c.start && e.steady == steady {
 		return
 	}
-	e.done, e.start, e.steady = c.done, c.start, steady
+	e.epoch, e.done, e.start, e.steady = c.epoch, c.done, c.start, steady
 	l.touch(e)
 }
 
