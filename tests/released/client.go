@@ -15,7 +15,7 @@ import (
 
 // channel opens a connection of its own.
 func (c *cluster) channel(user, vhost string) (*amqp.Channel, func(), error) {
-	con, err := amqp.DialConfig("amqp://"+user+"@"+host(c.n)+":5672/", amqp.Config{Vhost: vhost, Heartbeat: 10 * time.Second})
+	con, err := amqp.DialConfig("amqp://"+user+"@"+c.host(c.n)+":5672/", amqp.Config{Vhost: vhost, Heartbeat: 10 * time.Second})
 	if err != nil {
 		return nil, nil, err
 	}

@@ -4,7 +4,7 @@
 //	released check BINARY [FILE...] opens a copy of each archive with BINARY and looks for all of it
 //	released open  BINARY FILE      opens one to look at it by hand, until its standard input ends
 //
-// Nodes listen on the standard ports of 127.0.0.1 to .3. Archives are named COMMIT-NODES-END, in testdata. With
+// Nodes listen on the standard ports of 127.0.0.1 to .4. Archives are named COMMIT-NODES-END, in testdata. With
 // each release, add some (make) and, for what is new, a feature.
 package main
 
@@ -32,7 +32,7 @@ func features() (all []feature) {
 	all = append(all, kafkaFeatures...)
 	all = append(all, coordinatedFeatures...)
 	all = append(all, rocketFeatures...)
-	all = append(all, liteTopics, storedSettings, minZones, failureTimeout)
+	all = append(all, liteTopics, storedSettings, minZones, failureTimeout, takenOver, rejoined)
 	return append(all, packed) // the last: it moves what the others wrote
 }
 
