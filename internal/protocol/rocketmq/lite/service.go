@@ -146,6 +146,10 @@ func (s *Service) ask(topic string, q dispatch.Request, done func(*dispatch.Answ
 		s.after(retryEvery, try)
 	}
 	try = func() {
+		if err := s.o.View.Topic([]byte(topic)).RefuseReadOnly("use lite topics of"); err != nil {
+			s.after(0, func() { done(nil, err) })
+			return
+		}
 		state := s.core.Streams().Lookup(interop.LiteState + topic)
 		if state == nil {
 			s.o.View.EnsureLiteState(topic, retry)

@@ -36,6 +36,10 @@ func (s *Service) settling(c *remoting.Conn, home string) (*topology.Queue, wire
 		}
 		return nil, r
 	}
+	if part.Queues[id].ReadOnly() { // the link would overwrite the acknowledgment
+		c.Outcome(c.Ask(), t.RefuseReadOnly("acknowledge in topic"))
+		return nil, r
+	}
 	return part.Queues[id], r
 }
 
@@ -144,6 +148,10 @@ func (s *Service) ackBatch(c *remoting.Conn, home string, _ core.Now) {
 				return
 			}
 			continue // as RocketMQ, which tells nobody
+		}
+		if part.Queues[id].ReadOnly() {
+			c.Outcome(c.Ask(), t.RefuseReadOnly("acknowledge in topic"))
+			return
 		}
 		var hs []ledger.Held
 		for n := range len(bits) * 8 {
