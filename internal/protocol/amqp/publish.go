@@ -255,6 +255,11 @@ func (ch *channel) route(p *publication, x *exchange, sure bool) error {
 			return ch.route(q, x, true)
 		})
 	}
+	if p.seq == 0 && ch.mode != transactional { // without confirms, only an error tells the publisher
+		if q := firstReadOnly(to.Queues, to.Stores); q != nil {
+			return readOnlyQueue(q)
+		}
+	}
 	c.heedFullDisks(p.now.Mono)
 	ch.countRoute(p, x, len(to.Queues)+len(to.Stores))
 	if !to.Routed() && p.mandatory {
@@ -340,5 +345,8 @@ func (ch *channel) whenSure(id wire.ID, then func() error) error {
 
 // unsure is the reply where the catalog could not be asked.
 func unsure(err error) error {
+	if core.KindOf(err) == core.NotWritable {
+		return readOnly(err)
+	}
 	return wire.Errorf(wire.InternalError, "cluster is temporarily unavailable: %v", err)
 }

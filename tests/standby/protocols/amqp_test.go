@@ -1,3 +1,5 @@
+//go:build full
+
 package protocols
 
 import (
@@ -9,11 +11,16 @@ import (
 	"trine/tests/standby/site"
 )
 
-func channel(t *testing.T, s *site.Site, vhost string) *amqp.Channel {
+func connect(t *testing.T, s *site.Site, vhost string) *amqp.Connection {
 	t.Helper()
 	conn := must(amqp.Dial("amqp://guest:guest@" + s.Hosts[len(s.Hosts)-1] + "/" + vhost))(t)
 	t.Cleanup(func() { _ = conn.Close() })
-	ch := must(conn.Channel())(t)
+	return conn
+}
+
+func channel(t *testing.T, s *site.Site, vhost string) *amqp.Channel {
+	t.Helper()
+	ch := must(connect(t, s, vhost).Channel())(t)
 	check(t, ch.Confirm(false))
 	return ch
 }

@@ -1,3 +1,5 @@
+//go:build full
+
 package protocols
 
 import (
@@ -5,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"net"
 	"strings"
 	"testing"
 	"time"
@@ -34,8 +37,17 @@ func kafka(t *testing.T, s *site.Site, options ...kgo.Opt) *kgo.Client {
 	return client
 }
 
-// bothSites makes a client find whichever cluster is the primary.
+// bothSites makes a client find whichever cluster is the primary. The standby of a selection accepts clients too, so
+// they must not try it before the takeover.
 func (o *takeover) bothSites() kgo.Opt {
+	if strings.HasPrefix(o.name, "copied-") {
+		return kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
+			if o.from.Nodes[0].PID() == 0 && o.to.Ready(1, "?role=primary") == nil {
+				address = o.to.Hosts[0] + ":9092"
+			}
+			return new(net.Dialer).DialContext(ctx, network, address)
+		})
+	}
 	return kgo.SeedBrokers(strings.Split(o.from.Addresses("9092", 0)+","+o.to.Addresses("9092", 0), ",")...)
 }
 
@@ -223,7 +235,7 @@ func usersAndQuotas(t *testing.T, o *takeover) func(*testing.T) {
 // readLostRecords pauses the link, and lets a consumer read records that the standby lacks. The function that it
 // returns checks, after the promotion, that the consumer notices.
 func readLostRecords(t *testing.T, o *takeover) (noticed func()) {
-	const topic = "truncated"
+	topic := o.name + "-truncated"
 	producer := createTopic(t, o.from, topic, 2)
 	o.to.AwaitCopied(t)
 	time.Sleep(1500 * time.Millisecond) // positions outside of streams are exported once per second

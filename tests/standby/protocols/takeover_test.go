@@ -1,9 +1,12 @@
+//go:build full
+
 package protocols
 
 import (
 	"fmt"
 	"maps"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -11,7 +14,6 @@ import (
 
 	"trine/tests/nodes"
 	"trine/tests/standby/site"
-	"trine/tests/tier"
 )
 
 func TestMain(m *testing.M) { os.Exit(nodes.Main(m.Run)) }
@@ -117,51 +119,52 @@ func expectQuiet(t *testing.T, s *site.Site) {
 }
 
 func TestWholeClusterKeepsItsStateAcrossTakeovers(t *testing.T) {
-	tier.Slow(t)
 	large, small := site.Start(t, site.Options{Nodes: 3}), site.Start(t, site.Options{Nodes: 1})
 	small.RocketTopic(t, "before", 1, 1) // so that the standby has offsets and producer IDs of its own to forget
 	rocket(t, small, "broker-1", updateOffset, fields("consumerGroup", "before", "topic", "before", "queueId", 0, "commitOffset", 0), "")
 	small.Run(t, "topic", "delete", "before", "--protocol", "rocketmq", "--yes")
 	small.Follow(t, large)
-	var before map[string]string
-	steps := []func() bool{func() bool {
-		return t.Run("switch to one node", func(t *testing.T) {
-			o := &takeover{from: large, to: small, name: "first"}
-			o.run(t, features, func(t *testing.T) {
-				before = metadata(t, large)
-				small.AwaitCopied(t)
-				showsGroupsAndQueues(t, o)
-				o.switchOver(t)
-			})
-		})
-	}, func() bool {
-		return t.Run("switch back to three nodes", func(t *testing.T) {
-			o := &takeover{from: small, to: large, name: "second"}
-			o.run(t, features, o.switchOver)
-			expectSameMetadata(t, before, metadata(t, large))
-		})
-	}, func() bool {
-		return t.Run("promote one node", func(t *testing.T) {
-			o := &takeover{from: large, to: small, name: "third", promoted: true, skip: 1000}
-			o.run(t, features, func(t *testing.T) {
-				noticed := readLostRecords(t, o)
-				o.promote(t)
-				noticed()
-			})
-		})
-	}}
-	for _, step := range steps {
-		if !step() {
-			return
+	step := func(name string, run func(t *testing.T)) {
+		if !t.Run(name, run) {
+			t.FailNow()
 		}
 	}
+	step("standby", func(t *testing.T) {
+		for name, prepare := range map[string]feature{"view-group": consumerGroup, "view-share": shareGroup, "view-queue": bindings, "view-pop": pop} {
+			prepare(t, &takeover{from: large, to: small, name: name})
+		}
+		showsGroupsAndQueues(t, small)
+	})
+	var before map[string]string
+	step("switch to one node", func(t *testing.T) {
+		o := &takeover{from: large, to: small, name: "first"}
+		o.run(t, features, func(t *testing.T) {
+			before = metadata(t, large)
+			o.switchOver(t)
+		})
+	})
+	step("switch back to three nodes", func(t *testing.T) {
+		o := &takeover{from: small, to: large, name: "second"}
+		o.run(t, features, o.switchOver)
+		expectSameMetadata(t, before, metadata(t, large))
+	})
+	step("promote one node", func(t *testing.T) {
+		o := &takeover{from: large, to: small, name: "third", promoted: true, skip: 1000}
+		o.run(t, features, func(t *testing.T) {
+			noticed := readLostRecords(t, o)
+			o.promote(t)
+			noticed()
+		})
+	})
 	expectQuiet(t, large)
 	expectQuiet(t, small)
 }
 
-// showsGroupsAndQueues checks what operators see on a standby, after the features are prepared.
-func showsGroupsAndQueues(t *testing.T, o *takeover) {
-	want := map[string]int64{"first-consumer-group": 6, "first-share-group": 3}
+var namesLink = regexp.MustCompile(`link|not the primary`)
+
+// showsGroupsAndQueues checks what operators see on a standby, and that it refuses changes.
+func showsGroupsAndQueues(t *testing.T, s *site.Site) {
+	want := map[string]int64{"view-group": 6, "view-share": 3}
 	site.Eventually(t, func() error {
 		var groups struct {
 			Items []struct {
@@ -169,7 +172,7 @@ func showsGroupsAndQueues(t *testing.T, o *takeover) {
 				Lag  int64
 			}
 		}
-		err, got := o.to.API("GET", "guest:guest", "trine/v1/groups", "", &groups), map[string]int64{}
+		err, got := s.API("GET", "guest:guest", "trine/v1/groups", "", &groups), map[string]int64{}
 		for _, g := range groups.Items {
 			if want[g.Name] != 0 {
 				got[g.Name] = g.Lag
@@ -182,21 +185,21 @@ func showsGroupsAndQueues(t *testing.T, o *takeover) {
 	})
 	site.Eventually(t, func() error {
 		var queue struct{ Messages int }
-		err := o.to.API("GET", "guest:guest", "queues/%2F/first-bindings", "", &queue)
+		err := s.API("GET", "guest:guest", "queues/%2F/view-queue", "", &queue)
 		if err == nil && queue.Messages != 1 {
 			err = fmt.Errorf("the standby shows %d messages, want 1", queue.Messages)
 		}
 		return err
 	})
-	equal(t, "browsed queue", o.to.Run(t, "consume", "first-bindings", "--peek"), "before\n")
-	equal(t, "browsed topic", o.to.Run(t, "consume", "first-consumer-group", "--count", "2"), "0\n1\n")
+	equal(t, "browsed queue", s.Run(t, "consume", "view-queue", "--peek"), "before\n")
+	equal(t, "browsed topic", s.Run(t, "consume", "view-group", "--count", "2"), "0\n1\n")
 	for _, change := range [][]string{{"topic", "create", "refused"}, {"queue", "create", "refused"},
-		{"topic", "create", "refused", "--protocol", "rocketmq"}, {"queue", "purge", "first-bindings", "--yes"},
-		{"produce", "first-bindings", "--retry-timeout", "1s"}, {"produce", "first-consumer-group", "--retry-timeout", "1s"},
-		{"produce", "first-pop", "--retry-timeout", "1s"}, {"user", "create", "refused"},
-		{"group", "delete", "first-consumer-group", "--yes"}} {
-		if _, err := o.to.Try("text\n", change...); err == nil || !strings.Contains(strings.SplitN(err.Error(), ":", 2)[1], "link") {
-			t.Errorf("%v on the standby: got %v, want an error that mentions the link", change, err)
+		{"topic", "create", "refused", "--protocol", "rocketmq"}, {"queue", "purge", "view-queue", "--yes"},
+		{"produce", "view-queue", "--retry-timeout", "1s"}, {"produce", "view-group", "--retry-timeout", "1s"},
+		{"produce", "view-pop", "--retry-timeout", "1s"}, {"user", "create", "refused"},
+		{"group", "delete", "view-group", "--yes"}} {
+		if _, err := s.Try("text\n", change...); err == nil || !namesLink.MatchString(err.Error()) {
+			t.Errorf("%v on the standby: got %v, want an error that names the reason", change, err)
 		}
 	}
 }
