@@ -102,3 +102,30 @@ func TestCopyingObeysTheRateAndMemoryLimits(t *testing.T) {
 		t.Error("the standby has different messages")
 	}
 }
+
+func TestShovelsRunOnlyOnThePrimary(t *testing.T) {
+	t.Parallel()
+	east, west := site.Start(t, site.Options{Nodes: 1}), site.Start(t, site.Options{Nodes: 1})
+	east.Run(t, "shovel", "create", "move", "--src-queue", "from", "--dest-queue", "to", "--set", "reconnect-delay=0")
+	awaitShovel := func(s *site.Site, want string) {
+		t.Helper()
+		site.Eventually(t, func() error {
+			if out := s.Run(t, "shovel", "list"); !strings.Contains(out, want) {
+				return fmt.Errorf("%q is missing in: %s", want, out)
+			}
+			return nil
+		})
+	}
+	awaitShovel(east, " running  ")
+	west.Follow(t, east)
+	west.Run(t, "link", "switch", site.Link)
+	awaitShovel(east, "not the primary")
+	awaitShovel(west, "trine shovel start move")
+	if out := east.Run(t, "status"); strings.Contains(out, "shovel") {
+		t.Errorf("a standby warns about its shovel: %s", out)
+	}
+	east.Run(t, "link", "switch", site.Link)
+	awaitShovel(east, " running  ")
+	east.Feed(t, "1\n", "produce", "from")
+	mustHave(t, east, "1", "to", "--follow", "--count", "1")
+}

@@ -46,14 +46,14 @@ func (s *Supervisor) acquire(ctx context.Context, id string, spec *Spec, nodes [
 
 // releaseUnused deletes this node's documents about transfers that it does not run.
 func (s *Supervisor) releaseUnused(documents map[string]core.Document, nodes []core.NodeInfo) {
-	owner := s.owner()
+	owner, idle := s.owner(), !outbound.MayRun(nodes) || s.onStandby()
 	for key, d := range documents {
 		id := strings.TrimPrefix(strings.TrimPrefix(key, claimPrefix), outbound.FailurePrefix)
 		if d.Owner != owner || s.workers[id] != nil {
 			continue
 		}
 		// Without a worker, a stopped transfer needs only its report, and any other only its claim.
-		if spec := s.specs[id]; spec == nil || (spec.Stopped != "") == (key == claimPrefix+id) || !outbound.MayRun(nodes) {
+		if spec := s.specs[id]; spec == nil || (spec.Stopped != "") == (key == claimPrefix+id) || idle {
 			s.put(core.Change{Key: key, Expect: d.Revision})
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/interop"
 	"trine/internal/front/outbound"
 	"trine/internal/protocol/amqp/acl"
 	"trine/internal/protocol/amqp/topology"
@@ -98,7 +99,22 @@ func NewSupervisor(o Options) *Supervisor {
 // Register adds a kind of transfer. list is called after the topology has changed, and must return the same
 // transfers on every node.
 func (s *Supervisor) Register(kind string, list func() []Spec) {
-	s.sources[kind], s.forwarded[kind] = list, new(atomic.Int64)
+	s.forwarded[kind] = new(atomic.Int64)
+	s.sources[kind] = func() []Spec {
+		specs := list()
+		if s.onStandby() {
+			for i := range specs {
+				specs[i].Stopped = "not running because this cluster is not the primary of its standby link"
+			}
+		}
+		return specs
+	}
+}
+
+// onStandby reports whether a standby link has made the cluster inactive. That stops all transfers, and is no failure.
+func (s *Supervisor) onStandby() bool {
+	_, inactive := s.cluster.Get(interop.InactiveKey)
+	return inactive
 }
 
 // Kinds returns the registered kinds in order.
@@ -109,6 +125,7 @@ func (s *Supervisor) Start() {
 	ctx, cancel := context.WithCancel(context.Background())
 	s.stop, s.server = cancel, s.o.Serve(s.listener)
 	s.cluster.Watch(topology.ParameterPrefix, func([]core.Document) { s.changed(nil) })
+	s.cluster.Watch(interop.InactiveKey, func([]core.Document) { s.changed(nil) })
 	s.cluster.Watch(documentPrefix, s.changed)
 	go s.loop(ctx)
 }
@@ -194,7 +211,7 @@ func (s *Supervisor) reconcile(ctx context.Context) bool {
 	for id, spec := range s.specs {
 		if s.workers[id] == nil && spec.Stopped == "" {
 			s.acquire(ctx, id, spec, nodes)
-		} else if s.workers[id] == nil && outbound.MayRun(nodes) {
+		} else if s.workers[id] == nil && outbound.MayRun(nodes) && !s.onStandby() {
 			s.publishStopped(id, spec)
 		}
 	}
