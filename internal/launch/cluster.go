@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
 	"syscall"
@@ -46,7 +47,8 @@ func (c Cluster) WaitReady(ctx context.Context, timeout time.Duration) error {
 	return nil
 }
 
-// isReady reports whether the node at an HTTP address serves clients.
+// isReady reports whether the node at an HTTP address serves clients, or has started in a fenced cluster, which has to
+// keep running so that it can rejoin its standby link.
 func isReady(ctx context.Context, addr string) bool {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
@@ -58,8 +60,9 @@ func isReady(ctx context.Context, addr string) bool {
 	if err != nil {
 		return false
 	}
-	resp.Body.Close()
-	return resp.StatusCode == http.StatusOK
+	defer resp.Body.Close()
+	reason, _ := io.ReadAll(io.LimitReader(resp.Body, 100))
+	return resp.StatusCode == http.StatusOK || strings.HasPrefix(string(reason), "this cluster is fenced")
 }
 
 // checkRunning returns an error with the last log line of the first process that has exited.

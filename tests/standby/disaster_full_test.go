@@ -147,6 +147,9 @@ func restartWithoutServing(t *testing.T, s *site.Site) {
 	}
 	s.Restart(t)
 	s.AwaitPhase(t, "fenced")
+	if err := s.Nodes.WaitReady(t.Context(), site.Timeout); err != nil {
+		t.Errorf("trine dev could not start a fenced cluster: %v", err)
+	}
 	if err := s.Ready(1, ""); !strings.Contains(fmt.Sprint(err), "fenced") {
 		t.Errorf("/readyz on a fenced cluster: %v", err)
 	}

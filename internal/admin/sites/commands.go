@@ -177,7 +177,7 @@ func (r *runner) switchOver(ctx context.Context, a SwitchArgs, result *Result) e
 	}
 	if !r.awaitFollower(ctx, state.Term) {
 		result.Warnings = append(result.Warnings, "The former primary is read-only, but has not confirmed that it follows this "+
-			"cluster. Until it does, there is no standby.")
+			"cluster. Until it does, the loss of this site loses all new messages.")
 	}
 	return nil
 }
