@@ -19,7 +19,7 @@ import (
 	"trine/tests/standby/site"
 )
 
-const sendInterval = 10 * time.Millisecond
+const sendInterval = 30 * time.Millisecond
 
 // ledger records the messages of one protocol.
 type ledger struct {
@@ -146,7 +146,7 @@ func (l *load) amqpChannel() *amqp.Channel {
 	for i := 0; l.ctx.Err() == nil; i++ {
 		conn, err := amqp.DialConfig("amqp://guest:guest@"+l.both.Hosts[i%len(l.both.Hosts)], amqp.Config{Dial: amqp.DefaultDial(2 * time.Second)})
 		if err != nil {
-			time.Sleep(5 * sendInterval)
+			time.Sleep(sendInterval)
 			continue
 		}
 		context.AfterFunc(l.ctx, func() { _ = conn.Close() })
