@@ -3,6 +3,7 @@
 package fromrabbitmq
 
 import (
+	"crypto/x509/pkix"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -16,6 +17,7 @@ import (
 
 	"trine/internal/front/links"
 	"trine/internal/launch"
+	"trine/internal/server/certtest"
 	"trine/tests/nodes"
 )
 
@@ -26,13 +28,14 @@ const patience = 2 * time.Minute
 type object = map[string]any
 
 // startCluster starts a node on each host.
-func startCluster(t *testing.T, hosts ...string) (cluster launch.Cluster) {
+func startCluster(t *testing.T, hosts []string, flags ...string) (cluster launch.Cluster) {
 	t.Helper()
 	program, err := nodes.Program()
 	check(t, err)
 	for i, host := range hosts {
 		peers := launch.Peers(i+1, len(hosts), func(n int) string { return launch.Address(hosts[n-1], "listen") })
-		cluster = append(cluster, launch.Node{ID: i + 1, Host: host, Data: filepath.Join(t.TempDir(), "data"), Peers: peers}.Process(program))
+		node := launch.Node{ID: i + 1, Host: host, Data: filepath.Join(t.TempDir(), "data"), Peers: peers}
+		cluster = append(cluster, node.Process(program, flags...))
 	}
 	t.Cleanup(func() {
 		cluster.Kill()
@@ -45,6 +48,13 @@ func startCluster(t *testing.T, hosts ...string) (cluster launch.Cluster) {
 	check(t, cluster.Start())
 	check(t, cluster.WaitReady(t.Context(), patience))
 	return cluster
+}
+
+// certificate returns a certificate for host, which the nodes that the test starts afterwards trust.
+func certificate(t *testing.T, host string) (cert, key string) {
+	ca := certtest.NewAuthority(t, "test")
+	t.Setenv("SSL_CERT_FILE", ca.File)
+	return ca.Sign(2, pkix.Name{CommonName: "source"}, host)
 }
 
 func check(t *testing.T, err error) {

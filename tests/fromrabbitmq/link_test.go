@@ -16,7 +16,8 @@ import (
 
 func TestMigrationFromTrine(t *testing.T) {
 	const source = "127.0.81.1"
-	startCluster(t, source)
+	cert, key := certificate(t, source)
+	startCluster(t, []string{source}, "--amqps", source+":5671", "--https", source+":15671", "--tls-cert", cert, "--tls-key", key)
 	testFeatures(t, source, 250)
 	t.Run("procedure under load", func(t *testing.T) { testProcedure(t, source, 1000, nil) })
 }
@@ -24,7 +25,7 @@ func TestMigrationFromTrine(t *testing.T) {
 // testFeatures runs the tests that need one node on each side.
 func testFeatures(t *testing.T, source string, queues int) {
 	const dest = "127.0.82.1"
-	startCluster(t, dest)
+	startCluster(t, []string{dest}, "--amqp-settings", "max_message_size=1MB")
 	var running sync.WaitGroup // the tests mostly wait for statistics, so they all run at once
 	for name, test := range map[string]func(t *testing.T, from, to site){
 		"refusals":    testRefusals,
@@ -34,6 +35,8 @@ func testFeatures(t *testing.T, source string, queues int) {
 		"demand":      testDemand,
 		"consumers":   testSoleConsumers,
 		"limits":      testLengthLimits,
+		"refused":     testRefusedMessage,
+		"expiry":      testExpiringQueue,
 		"cutover":     testCutover,
 		"many":        func(t *testing.T, from, to site) { testManyQueues(t, from, to, queues) },
 	} {
@@ -58,6 +61,7 @@ func testRefusals(t *testing.T, from, to site) {
 		"connection refused":        {"management": "http://" + from.host + ":1"},
 		"with --vhost":              {"from": []string{"amqp://" + from.host + "/refusals"}},
 		"is a node of this cluster": {"from": []string{"amqp://" + to.host}, "vhost": "/"},
+		"does not use TLS":          {"management": "https://" + from.host + ":15672"},
 		"has no topics":             {"topics": []string{"a"}},
 		"unknown mechanism":         {"mechanism": "SCRAM-SHA-256"},
 	} {
@@ -118,7 +122,7 @@ func testDefinitions(t *testing.T, from, to site) {
 	for _, path := range []string{"users/leaver", "permissions/VHOST/app", "policies/VHOST/ttl", "bindings/VHOST/e/events/q/orders/first"} {
 		check(t, to.api("DELETE", path, nil, nil))
 	}
-	to.put("trine/v1/links/VHOST", object{"from": []string{"amqp://" + from.host + ":1", "amqp://" + from.host}})
+	to.put("trine/v1/links/VHOST", object{"from": []string{"amqp://127.0.81.9", "amqp://" + from.host}, "user": "guest", "password": "guest"})
 	from.bind("events", "orders", "second")
 	eventually(t, func() error { return contains(to.show("bindings/VHOST"), "routing_key:second") })
 	for _, path := range []string{"users/leaver", "permissions/VHOST/app", "policies/VHOST/ttl", "bindings/VHOST/e/events/q/orders/first"} {
@@ -143,6 +147,11 @@ func testSelection(t *testing.T, from, to site) {
 	if obstacles := to.refresh(); len(obstacles) != 1 || contains(obstacles, `queue "a-2" cannot be moved: a stream`) != nil {
 		t.Errorf("obstacles: %q", obstacles)
 	}
+	eventually(t, func() error { // no connection stays open
+		from.publish("", "a-1", numbered(1)...)
+		time.Sleep(time.Second)
+		return contains(to.refresh(), `queue "a-1" has active publishers`)
+	})
 }
 
 // sample has every property, and headers of several types.
@@ -289,6 +298,44 @@ func testLengthLimits(t *testing.T, from, to site) {
 	to.awaitReady("dead", 0, 0)
 }
 
+func testRefusedMessage(t *testing.T, from, to site) {
+	from.declare("large", object{"x-queue-type": "quorum", "x-delivery-limit": 1})
+	from.declare("small", nil)
+	from.publish("", "large", append(numbered(3), amqp.Publishing{Body: make([]byte, 2<<20)})...)
+	to.link(from)
+	large, _ := to.consume("large", 10, false)
+	to.await("Problems:1", "larger than configured max size")
+	expectNumbered(t, large, 0, 3)
+	small, _ := to.consume("small", 10, false)
+	from.publish("", "small", numbered(3)...)
+	expectNumbered(t, small, 0, 3)
+	time.Sleep(5 * time.Second) // two retries, which would exceed the delivery limit if they requeued the message
+	_, err := to.command("pause", nil)
+	check(t, err)
+	from.awaitReady("large", 1, 4)
+}
+
+func testExpiringQueue(t *testing.T, from, to site) {
+	from.declare("jobs", object{"x-queue-type": "quorum"})
+	from.publish("", "jobs", numbered(600)...)
+	to.link(from)
+	deliveries, _ := to.consume("jobs", 1, false)
+	first := next(t, deliveries)
+	_, disconnect := from.consume("jobs", 1, false)
+	for _, s := range []site{from, to} {
+		s.put("policies/VHOST/expiry", object{"pattern": "", "apply-to": "queues", "definition": object{"expires": 2000}})
+	}
+	check(t, first.Ack(false))
+	for range 299 { // more than the link has moved so far, so that it is consuming again
+		check(t, next(t, deliveries).Ack(false))
+	}
+	disconnect()
+	time.Sleep(5 * time.Second) // the local consumer is busy
+	for range 300 {
+		check(t, next(t, deliveries).Ack(false))
+	}
+}
+
 func testCutover(t *testing.T, from, to site) {
 	from.declare("orders", object{"x-queue-type": "quorum"})
 	from.declare("held", nil)
@@ -350,12 +397,18 @@ func testManyQueues(t *testing.T, from, to site, queues int) {
 	}
 	ch, _ = to.channel()
 	for i := range queues {
-		if q, err := ch.QueueDeclarePassive(fmt.Sprint("q", i), true, false, false, false, nil); err != nil || q.Messages != 2 {
-			t.Fatalf("queue q%d has %d messages: %v", i, q.Messages, err)
+		eventually(t, func() error {
+			q, err := ch.QueueDeclarePassive(fmt.Sprint("q", i), true, false, false, false, nil)
+			check(t, err)
+			return contains(q, "Messages:2 ")
+		})
+	}
+	eventually(t, func() error { // the list of connections lags
+		n := strings.Count(fmt.Sprint(from.show("vhosts/VHOST/connections")), "connection_name:Trine link")
+		if n < queues/100 || n > queues/100+2 {
+			return fmt.Errorf("%d queues use %d connections", queues, n)
 		}
-	}
-	connections := strings.Count(fmt.Sprint(from.show("vhosts/VHOST/connections")), "connection_name:Trine link")
-	if t.Logf("%d queues use %d connections", queues, connections); connections < 1 || connections > queues/100+2 {
-		t.Fail()
-	}
+		t.Logf("%d queues use %d connections", queues, n)
+		return nil
+	})
 }

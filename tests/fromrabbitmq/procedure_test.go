@@ -149,7 +149,7 @@ func documented(t *testing.T, prefix string) (commands []string) {
 // rabbitmqctl commands; if it is nil, the test uses the HTTP API instead.
 func testProcedure(t *testing.T, source string, rate int, createUser func(commands []string, dir string)) {
 	hosts := []string{"127.0.83.1", "127.0.83.2", "127.0.83.3"}
-	cluster, dir := startCluster(t, hosts...), t.TempDir()
+	cluster, dir := startCluster(t, hosts), t.TempDir()
 	from, to := newSites(t, source, hosts[0], "shop")
 	from.put("users/shopper", object{"password": "secret", "tags": ""})
 	from.put("permissions/VHOST/shopper", allPermissions)
@@ -171,19 +171,20 @@ func testProcedure(t *testing.T, source string, rate int, createUser func(comman
 	run := func(want string) { // the first remaining command of the manual that contains want
 		t.Helper()
 		i := slices.IndexFunc(steps, func(step string) bool { return strings.Contains(step, want) })
-		line := strings.NewReplacer("trine ", `"$0" `, "amqps://rabbit.example.com", "amqp://"+source).Replace(steps[i])
+		line := strings.NewReplacer("trine ", `"$0" `, "rabbit.example.com", source).Replace(steps[i])
 		out, err := nodes.Shell("cd " + dir + " && " + line + " --http " + to.host)
 		t.Logf("$ %s\n%s", steps[i], out)
 		check(t, err)
 		steps = slices.Delete(steps, i, i+1)
 	}
-	// killLinkNode returns when the link works on another node.
-	killLinkNode := func(want ...string) (restart func()) {
+	// killLinkNode kills the node as soon as prepare returns, and waits until the link works on another one.
+	killLinkNode := func(prepare func()) (restart func()) {
 		i := int(to.await("Connected:true").Node) - 1
+		prepare()
 		cluster[i].Signal(syscall.SIGKILL)
 		_ = cluster[i].Wait(t.Context()) // a killed process reports an error
 		to.host = hosts[(i+1)%len(hosts)]
-		to.await(append(want, "Stale:false", "Connected:true")...)
+		to.await("Stale:false", "Connected:true")
 		return func() {
 			check(t, cluster[i].Start())
 			check(t, launch.Cluster{cluster[i]}.WaitReady(t.Context(), patience))
@@ -208,7 +209,7 @@ func testProcedure(t *testing.T, source string, rate int, createUser func(comman
 	run("link resume")
 	l.awaitTraffic(t, rate)
 	run("link status")
-	restart := killLinkNode("Phase:following")
+	restart := killLinkNode(func() { l.awaitTraffic(t, 1) })
 	l.awaitTraffic(t, 2*rate)
 	restart()
 
@@ -216,9 +217,21 @@ func testProcedure(t *testing.T, source string, rate int, createUser func(comman
 	stopPublisher()
 	to.awaitNoObstacles()
 	run("--dry-run")
-	_, err := to.command("cutover", object{"timeout_ms": 1})
-	check(t, contains(err, "is not complete"))
-	killLinkNode()()
+	killLinkNode(func() { // while it drains a backlog
+		ch, disconnect := from.channel()
+		defer disconnect()
+		backlog := func() int {
+			q, err := ch.QueueDeclarePassive("unread", true, false, false, false, nil)
+			check(t, err)
+			return q.Messages
+		}
+		before := backlog()
+		_, err := to.command("cutover", object{"timeout_ms": 1})
+		check(t, contains(err, "is not complete"))
+		for end := time.Now().Add(patience); backlog() == before && time.Now().Before(end); {
+			time.Sleep(time.Millisecond)
+		}
+	})()
 	to.await("Phase:complete") // without another command
 	run("link cutover")
 	stopMovedPublisher()

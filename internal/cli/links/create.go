@@ -41,7 +41,8 @@ func (s *source) flags(cmd *cobra.Command) {
 	f.StringSliceVar(&s.From, "from", nil, "URLs of the source's nodes, separated by commas (required)")
 	f.StringVar(&s.User, "from-user", "", "username for the source")
 	f.StringVar(&s.passwordFile, "from-password-file", "", "file whose first line is the password of --from-user")
-	f.StringVar(&s.Mechanism, "from-mechanism", "", "Kafka: SASL mechanism (PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512)")
+	f.StringVar(&s.Mechanism, "from-mechanism", "",
+		"SASL mechanism (Kafka: PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512; RabbitMQ: PLAIN, AMQPLAIN or EXTERNAL)")
 	f.StringVar(&s.caFile, "from-ca", "", "PEM file with the source's CA certificate (default: the nodes' trust store)")
 	f.StringVar(&s.CertFile, "from-cert", "", "client certificate for the source, in every node's --outbound-tls-dir")
 	f.StringVar(&s.KeyFile, "from-key", "", "private key for --from-cert, in every node's --outbound-tls-dir")

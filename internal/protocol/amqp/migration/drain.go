@@ -78,7 +78,7 @@ type drainProgress struct {
 }
 
 // advanceCutover completes a cutover when two checks in a row have found the source empty, and nothing has moved in
-// between. One check could miss a message that is being dead-lettered.
+// between. One check could miss a message that is being dead-lettered or delivered.
 func (r *runner) advanceCutover(ctx context.Context, p *drainProgress) {
 	v := r.view()
 	if v.state.Phase != phaseDraining || v.state.Paused {
@@ -95,7 +95,7 @@ func (r *runner) advanceCutover(ctx context.Context, p *drainProgress) {
 	}
 	r.publish(func(v *view) { v.remaining = remaining })
 	moved := v.moved()
-	if remaining == "" && (v.state.Forced || p.wasEmpty && moved == p.moved) {
+	if remaining == "" && p.wasEmpty && (v.state.Forced || moved == p.moved) {
 		_ = r.setPhase(ctx, phaseDraining, links.PhaseComplete, v.state.Forced) // the next check tries again
 	}
 	p.wasEmpty, p.moved = remaining == "", moved

@@ -47,6 +47,8 @@ func newConfig(spec links.Spec) (config, error) {
 	c := config{From: spec.From, Management: spec.Management, VHost: cmp.Or(spec.VHost, "/"), User: spec.User,
 		Password: spec.Password, Mechanism: strings.ToUpper(spec.Mechanism), Security: spec.Security()}
 	switch {
+	case len(spec.From) == 0:
+		return c, links.Errorf(core.Invalid, "the address of the source is required")
 	case len(spec.Topics) > 0:
 		return c, links.Errorf(core.Invalid, "a link from RabbitMQ has no topics; use --queue")
 	case len(spec.Advertise) > 0 || spec.AdvertiseCA != "" || spec.ServeReads:
@@ -78,21 +80,13 @@ func (d *Driver) Create(ctx context.Context, name string, spec links.Spec, by au
 	return encoded, append(changes, deleteState(name)...), err
 }
 
-// Update implements links.Driver. Addresses and the login stay as they are unless spec has new ones.
+// Update implements links.Driver.
 func (d *Driver) Update(ctx context.Context, link links.Link, spec links.Spec) (json.RawMessage, error) {
 	c, err := newConfig(spec)
 	if err != nil {
 		return nil, err
 	}
-	old := configOf(link)
-	c.VHost, c.Management = old.VHost, cmp.Or(c.Management, old.Management)
-	c.User, c.Password, c.Mechanism = cmp.Or(c.User, old.User), cmp.Or(c.Password, old.Password), cmp.Or(c.Mechanism, old.Mechanism)
-	if len(c.From) == 0 {
-		c.From = old.From
-	}
-	if c.Security == (links.Security{}) {
-		c.Security = old.Security
-	}
+	c.VHost = configOf(link).VHost
 	if _, err := d.probe(ctx, link.Name, c); err != nil {
 		return nil, err
 	}

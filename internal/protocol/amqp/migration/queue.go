@@ -1,7 +1,6 @@
 package migration
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,12 +29,15 @@ const (
 
 	// holdMax is how long acknowledgments are withheld before the consumer on the source is canceled.
 	holdMax = time.Second
+	// expiringHoldMax is the same for a queue that expires without consumers. The link then acknowledges instead of
+	// canceling, so that it reaches neither the queue's expiry nor the source's consumer timeout.
+	expiringHoldMax = 30 * time.Second
 
 	retryDelay  = 2 * time.Second
 	stopTimeout = 2 * time.Second // for messages in flight
 )
 
-var errExclusiveConsumer = errors.New("waiting for the exclusive consumer on the source to disconnect")
+var errExclusiveConsumer = errors.New("waiting for the exclusive consumer on the source")
 
 // queueMover moves the messages of one queue.
 type queueMover struct {
@@ -47,6 +49,7 @@ type queueMover struct {
 
 	consuming atomic.Bool
 	failure   atomic.Pointer[error]
+	lastSeen  atomic.Pointer[demand]
 	consumers int // how many it has started on the source
 }
 
@@ -74,11 +77,14 @@ func (r *runner) startMover(name string) *queueMover {
 type demand struct {
 	wanted          bool // more messages should be moved now
 	hasConsumers    bool
+	expires         bool // the queue is deleted when it has been unused for some time
+	available       bool
 	ready           int64
 	messages, bytes int64 // that fit without exceeding a length limit
 }
 
-func (q *queueMover) demand(ctx context.Context) demand {
+func (q *queueMover) demand(ctx context.Context) (d demand) {
+	defer func() { q.lastSeen.Store(&d) }()
 	local := q.r.Front.View().Queue(q.r.config.VHost, q.name)
 	if local == nil || local.Stream.Queue == nil {
 		return demand{}
@@ -99,7 +105,7 @@ func (q *queueMover) demand(ctx context.Context) demand {
 		return demand{}
 	}
 	limits, idleConsumer := local.Stream.Queue, federation.HasDemand(*info)
-	d := demand{hasConsumers: len(info.Consumers) > 0, ready: info.Ready,
+	d = demand{available: true, hasConsumers: len(info.Consumers) > 0, expires: limits.IdleMs > 0, ready: info.Ready,
 		messages: room(limits.LengthMax, info.Ready), bytes: room(limits.BytesMax, info.Bytes)}
 	if idleConsumer { // it takes one message at once, whatever the limits are
 		d.messages = max(d.messages, 1)
@@ -168,26 +174,33 @@ func (q *queueMover) move(ctx context.Context) error {
 // cancels its consumer only after that has stopped the deliveries. A quorum queue would requeue those in transit.
 func (q *queueMover) control(ctx context.Context, m *transfer.Mover) error {
 	var last demand
-	var wantedAt time.Time
+	var ackedAt time.Time
 	for interval := pollMin; ctx.Err() == nil; {
 		d := q.demand(ctx)
+		consuming := q.consuming.Load()
+		open := d.wanted && (!consuming || d.messages >= int64(m.Prefetch)) // the source may send that many
 		var err error
-		switch consuming := q.consuming.Load(); {
-		case d.wanted:
-			wantedAt = time.Now()
+		switch {
+		case open:
+			ackedAt = time.Now()
 			if m.Acknowledge(); !consuming && m.Source.Idle() {
 				err = q.consume(ctx, m, d)
 			}
 		case !consuming:
 			m.Acknowledge()
-		case !d.hasConsumers || time.Since(wantedAt) > holdMax:
+		case d.expires && d.hasConsumers:
+			if time.Since(ackedAt) > expiringHoldMax {
+				ackedAt = time.Now()
+				m.Acknowledge()
+			}
+		case !d.hasConsumers || time.Since(ackedAt) > holdMax:
 			err = q.cancel(ctx, m)
 			m.Acknowledge()
 		}
 		if err != nil {
 			return err
 		}
-		if interval = min(2*interval, pollIdle); d.hasConsumers && !d.wanted {
+		if interval = min(2*interval, pollIdle); d.hasConsumers && !open {
 			interval = min(interval, pollBusy)
 		}
 		if d.ready < last.ready && d.ready < demandPrefetch {
@@ -245,16 +258,21 @@ func (q *queueMover) finish(ctx context.Context, m *transfer.Mover) {
 	}
 }
 
-// problem returns why the mover does not work, or "". waiting is set if that is a normal part of a migration.
-func (q *queueMover) problem() (reason string, waiting bool) {
-	status := q.run.Status()
-	if err := q.failure.Load(); err != nil {
+// problem returns why the mover does not work, or "". normal is set if that is an ordinary part of a migration.
+func (q *queueMover) problem() (reason string, normal bool) {
+	switch status, d, err := q.run.Status(), q.lastSeen.Load(), q.failure.Load(); {
+	case err != nil:
 		return (*err).Error(), errors.Is(*err, errExclusiveConsumer)
+	case status.Reason != "":
+		return status.Reason, false
+	case d != nil && !d.available:
+		return "the local queue is unavailable", true // the cluster's own status reports it
+	case d != nil && (d.messages == 0 || d.bytes == 0):
+		return "the local queue is full", true
+	case status.Blocked && status.Pending > 0:
+		return "the local queue is full or rejects messages", false
 	}
-	if status.Blocked && status.Pending > 0 {
-		return cmp.Or(status.Reason, "the local queue is full or rejects messages"), false
-	}
-	return status.Reason, false
+	return "", false
 }
 
 // sleep waits for d, and returns false if ctx ends first.

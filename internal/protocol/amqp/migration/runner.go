@@ -84,7 +84,12 @@ func (d *Driver) Start(link links.Link, claim core.Change) links.Runner {
 		loaded: make(chan struct{}), done: make(chan struct{}), wake: make(chan struct{}, 1)}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	r.current.Store(&view{state: d.loadState(link.Name)})
-	r.remote.dial = func(ctx context.Context) (*client.Conn, error) { return r.source.dial(ctx) }
+	r.remote.dial = func(ctx context.Context) (*client.Conn, error) {
+		if err := r.ctx.Err(); err != nil { // nothing would close the connection
+			return nil, err
+		}
+		return r.source.dial(ctx)
+	}
 	r.local.dial = func(ctx context.Context) (*client.Conn, error) {
 		return d.Transfers.NewMigration(r.config.VHost, link.Name, 0).
 			Dial(ctx, []client.URI{client.LocalURI(r.config.VHost)}, "Link "+link.Name)

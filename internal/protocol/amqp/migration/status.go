@@ -64,8 +64,7 @@ func (r *runner) describeQueue(v *view, name string, q *sourceQueue) links.Objec
 		if mover.consuming.Load() {
 			o.State = "consuming"
 		}
-		reason, waiting := mover.problem()
-		if waiting {
+		if reason, normal := mover.problem(); normal {
 			o.State = reason
 		} else {
 			o.Problem = reason
