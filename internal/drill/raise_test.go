@@ -119,7 +119,10 @@ func refusedOnceRaised(t *testing.T, older, program string, knows int) {
 	c.ready(1, 2, 3)
 	c.stop(3)
 	c.start(older, 3)
-	if said := c.ends(3); !strings.Contains(said, fmt.Sprintf("its format version is %d, this program knows 1", core.ClusterVersion)) {
+	// The wording depends on the older release.
+	early := fmt.Sprintf("its format version is %d, this program knows 1", core.ClusterVersion)
+	later := fmt.Sprintf("unsupported format version %d (this release supports 1 to %d", core.ClusterVersion, knows)
+	if said := c.ends(3); !strings.Contains(said, early) && !strings.Contains(said, later) {
 		t.Errorf("on data that has seen the newer version: %s", said)
 	}
 	if err := os.RemoveAll(c.data(3)); err != nil {
