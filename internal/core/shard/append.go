@@ -112,7 +112,7 @@ func (s *Shard) admit(c *copyOf, m *core.Enter, h *record.Header) *core.Error {
 	if *h, err = record.Parse(m.Batch); err != nil || h.Size() != len(m.Batch) {
 		return &core.Error{Op: "append", Name: c.def.Name, Kind: core.Invalid, Err: err}
 	}
-	if c.q != nil && h.Transactional() { // it delivers what is committed, and nobody takes that back
+	if c.q != nil && h.Transactional() { // a delivery cannot be rolled back
 		return &core.Error{Op: "append", Name: c.def.Name, Kind: core.Invalid, Detail: "queues do not accept transactional writes"}
 	}
 	return nil
