@@ -22,8 +22,9 @@ type amqpLoad struct {
 
 	p     *plan
 	queue string
-	stop  context.CancelFunc // of the consumer
-	again context.CancelFunc // of its session, guarded by mu: another follows
+	route func(producer int, seq int64) (queue string) // nil: all messages go to queue
+	stop  context.CancelFunc                           // of the consumer
+	again context.CancelFunc                           // of its session, guarded by mu: another follows
 	ended chan struct{}
 
 	mu   sync.Mutex
@@ -253,7 +254,11 @@ func (a *amqpLoad) publish(ctx, within context.Context, producer int) {
 			case o.room <- struct{}{}:
 			}
 			seq, body := o.next()
-			err := ch.PublishWithContext(sending, "", a.queue, true, false, amqp.Publishing{
+			queue := a.queue
+			if a.route != nil {
+				queue = a.route(producer, seq)
+			}
+			err := ch.PublishWithContext(sending, "", queue, true, false, amqp.Publishing{
 				DeliveryMode: amqp.Persistent, Body: body, MessageId: fmt.Sprint(seq)})
 			if err != nil {
 				failed = err

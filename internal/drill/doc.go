@@ -23,6 +23,12 @@
 // repair (impact.go), and status is polled for the cause (observer.go). These drills also run on larger clusters
 // with zones (topology.go).
 //
+// # Loss of a site
+//
+// [RunSiteLoss] (siteloss.go) tests a standby link between two clusters ([Sites]) under a load of all three protocols
+// ([SiteLoad]). It measures the lag (sitelag.go), switches, kills the primary, promotes the standby and rejoins.
+// siteverdict.go then accounts for every acknowledged message. The benchmarks use the same clusters and load.
+//
 // # Other brokers
 //
 // The same drills run against other brokers, called "peers" (peer.go, rabbitpeer.go, rocketpeer.go): three processes

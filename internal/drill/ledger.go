@@ -29,7 +29,9 @@ type Send struct {
 	Outcome  Outcome
 	At       time.Duration // of the outcome
 	sent     time.Duration
-	got      bool // it was read back
+	got      bool   // it was read back
+	part     string // its queue or partition, if Place was called
+	offset   int64
 }
 
 // Got is one message read back, or one delivery from a queue.
@@ -47,6 +49,7 @@ type Got struct {
 type Ledger struct {
 	run   string
 	start time.Time
+	size  int // to which bodies are padded
 
 	mu      sync.Mutex
 	sends   map[int][]Send // by producer; Seq-1 is the place
@@ -58,11 +61,14 @@ type Ledger struct {
 	stalled int // messages that a consumer was not given, another was
 	readers map[string]*reader
 	drop    func(Send) bool // tests plant a loss with it
+
+	partAcks map[string]time.Duration // the last acknowledgment of each queue or partition
 }
 
 // NewLedger begins a ledger. The run's name tells its messages from others.
 func NewLedger(run string) *Ledger {
-	return &Ledger{run: run, start: time.Now(), sends: map[int][]Send{}, errors: map[string]int{}}
+	return &Ledger{run: run, start: time.Now(), sends: map[int][]Send{}, errors: map[string]int{},
+		partAcks: map[string]time.Duration{}}
 }
 
 // Now is the time since the load began.
@@ -74,7 +80,27 @@ func (l *Ledger) Next(producer int) (int64, []byte) {
 	defer l.mu.Unlock()
 	seq := int64(len(l.sends[producer])) + 1
 	l.sends[producer] = append(l.sends[producer], Send{Producer: producer, Seq: seq, sent: l.Now()})
-	return seq, fmt.Appendf(nil, "%s %d %d", l.run, producer, seq)
+	return seq, fmt.Appendf(nil, "%-*s", l.size, fmt.Sprint(l.run, " ", producer, " ", seq))
+}
+
+// Place records where a message is stored. It must be called before Told.
+func (l *Ledger) Place(producer int, seq int64, part string, offset int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s := &l.sends[producer][seq-1]
+	s.part, s.offset = part, offset
+}
+
+// PartsAckedSince returns the number of queues or partitions that have acknowledged a message since a given time.
+func (l *Ledger) PartsAckedSince(since time.Duration) (n int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, at := range l.partAcks {
+		if at >= since {
+			n++
+		}
+	}
+	return n
 }
 
 // Told notes the outcome of a message. An error is Unknown unless refused says that
@@ -122,6 +148,7 @@ func (l *Ledger) outcome(producer int, seq int64, o Outcome) {
 		l.acks = append(l.acks, s.At)
 	}
 	if o == Acked {
+		l.partAcks[s.part] = s.At
 		l.owe(message{producer, seq}, s.At)
 		if !s.got {
 			l.missing++

@@ -237,11 +237,24 @@ func (c *local) Crashed() (all []int) {
 
 // call asks one node over HTTP.
 func (c *local) call(ctx context.Context, node int, method, path string, q url.Values, body, answer any) error {
+	response, err := c.open(ctx, node, method, path, q, body)
+	if err != nil {
+		return err
+	}
+	defer response.Close()
+	if answer == nil {
+		return nil
+	}
+	return json.NewDecoder(response).Decode(answer)
+}
+
+// open sends an HTTP request to one node, and returns the body of a successful response.
+func (c *local) open(ctx context.Context, node int, method, path string, q url.Values, body any) (io.ReadCloser, error) {
 	var b io.Reader
 	if body != nil {
 		j, err := json.Marshal(body)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		b = bytes.NewReader(j)
 	}
@@ -251,22 +264,19 @@ func (c *local) call(ctx context.Context, node int, method, path string, q url.V
 	}
 	r, err := http.NewRequestWithContext(ctx, method, u, b)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	r.SetBasicAuth("guest", "guest")
 	resp, err := c.client.Do(r)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	defer resp.Body.Close()
 	if resp.StatusCode/100 != 2 {
+		defer resp.Body.Close()
 		said, _ := io.ReadAll(io.LimitReader(resp.Body, 300))
-		return fmt.Errorf("%s %s: %s: %s", method, path, resp.Status, bytes.TrimSpace(said))
+		return nil, fmt.Errorf("%s %s: %s: %s", method, path, resp.Status, bytes.TrimSpace(said))
 	}
-	if answer == nil {
-		return nil
-	}
-	return json.NewDecoder(resp.Body).Decode(answer)
+	return resp.Body, nil
 }
 
 // ask asks the first node that answers.

@@ -199,6 +199,10 @@ func (r *rocketLoad) send(ctx context.Context, sender int) {
 		}
 		err = fmt.Errorf("send failed with status %d", res.Status)
 	}
+	if err == nil {
+		q := res.MessageQueue
+		r.p.ledger.Place(sender, seq, fmt.Sprint(r.topic, "/", q.BrokerName, "/", q.QueueId), res.QueueOffset)
+	}
 	r.p.ledger.Told(sender, seq, err, false)
 	if err != nil {
 		sleep(ctx, backOffMax)

@@ -1,0 +1,103 @@
+package drill
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+)
+
+// siteAMQP has two publishers, each with its own quorum queues. The first publisher's queues are consumed during the
+// load. The second one's build up a backlog, which only readBack consumes.
+type siteAMQP struct {
+	amqpLoad
+	queues       [amqpPublishers][]string
+	delivered    *receipts
+	stopConsumer func()
+}
+
+func newSiteAMQP(p *plan, queuesEach int) *siteAMQP {
+	a := &siteAMQP{amqpLoad: amqpLoad{p: p}, delivered: newReceipts(p.ledger), stopConsumer: func() {}}
+	for publisher := range a.queues {
+		for i := range queuesEach {
+			a.queues[publisher] = append(a.queues[publisher], fmt.Sprintf("%squeue-%d-%d", sitePrefix, publisher, i))
+		}
+	}
+	a.route = func(publisher int, seq int64) string {
+		// AMQP does not report offsets. This one is correct as long as all earlier messages were confirmed.
+		offset, queue := (seq-1)/int64(queuesEach), a.queues[publisher][(seq-1)%int64(queuesEach)]
+		p.ledger.Place(publisher, seq, queue, offset)
+		return queue
+	}
+	return a
+}
+
+func (a *siteAMQP) create(_ context.Context, primary *site) error {
+	declarer := amqpLoad{p: a.p.only(primary), defaults: true}
+	var errs [amqpPublishers]error
+	var declaring sync.WaitGroup
+	for publisher, queues := range a.queues {
+		declaring.Go(func() { errs[publisher] = declareQueues(&declarer, 1+publisher%primary.joined, queues) })
+	}
+	declaring.Wait()
+	return errors.Join(errs[:]...)
+}
+
+func declareQueues(a *amqpLoad, node int, queues []string) error {
+	c, ch, err := a.dial(node)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	for _, queue := range queues {
+		if _, err := ch.QueueDeclare(queue, true, false, false, false, amqp.Table{"x-queue-type": "quorum"}); err != nil {
+			return fmt.Errorf("declare queue %q: %w", queue, err)
+		}
+	}
+	return nil
+}
+
+func (a *siteAMQP) connect(context.Context) error {
+	a.stopConsumer = a.startConsumer(&a.amqpLoad, a.queues[0])
+	return nil
+}
+
+// readBack returns all deliveries since the start, because a queue no longer has the messages that were consumed.
+func (a *siteAMQP) readBack(from *site) (*receipts, func(), error) {
+	return a.delivered, a.startConsumer(&amqpLoad{p: a.p.only(from)}, a.queues[1]), nil
+}
+
+func (a *siteAMQP) startConsumer(client *amqpLoad, queues []string) (stop func()) {
+	return background(func(ctx context.Context) {
+		client.each(ctx, func(ctx context.Context, ch *amqp.Channel) error { return a.consumeAll(ctx, ch, queues) })
+	})
+}
+
+// consumeAll consumes until ctx ends or one of the consumers fails.
+func (a *siteAMQP) consumeAll(ctx context.Context, ch *amqp.Channel, queues []string) error {
+	if err := ch.Qos(amqpPrefetch, 0, false); err != nil {
+		return fmt.Errorf("set prefetch count: %w", err)
+	}
+	session, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	for _, queue := range queues {
+		// Without waiting, so that hundreds of consumers start in one round trip. An error closes the channel.
+		deliveries, err := ch.Consume(queue, "", false, false, false, true, nil)
+		if err != nil {
+			return fmt.Errorf("consume: %w", err)
+		}
+		go func() { // ends when the caller closes the connection
+			for d := range deliveries {
+				a.delivered.add(d.Body)
+				_ = d.Ack(false) // fails only if the channel is closed, which ends the loop
+			}
+			fail(errors.New("consumer was canceled"))
+		}()
+	}
+	<-session.Done()
+	return context.Cause(session)
+}
+
+func (a *siteAMQP) close() { a.stopConsumer() }

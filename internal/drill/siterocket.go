@@ -1,0 +1,68 @@
+package drill
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/apache/rocketmq-client-go/v2/primitive"
+
+	"trine/internal/rocketclient"
+)
+
+// siteRocket sends to one topic whose queues are spread over all brokers.
+type siteRocket struct {
+	rocketLoad
+	queues  int
+	readers int
+}
+
+func newSiteRocket(p *plan, queues int) *siteRocket {
+	quietLog()
+	return &siteRocket{rocketLoad: rocketLoad{p: p, topic: sitePrefix + "rocketmq"}, queues: queues}
+}
+
+func (r *siteRocket) create(ctx context.Context, primary *site) error {
+	for _, n := range firstNodes(min(primary.joined, r.queues)) {
+		fields := rocketclient.TopicFields(r.topic, (r.queues+primary.joined-n)/primary.joined)
+		if _, err := rocketclient.Call(ctx, primary.Address(n, Broker), rocketclient.CreateTopic, fields, ""); err != nil {
+			return fmt.Errorf("create topic on broker %d: %w", n, err)
+		}
+	}
+	return nil
+}
+
+func (r *siteRocket) load(ctx, within context.Context) {
+	defer background(r.followPrimary)()
+	r.rocketLoad.load(ctx, within)
+}
+
+// followPrimary replaces the producer when all its sends fail. The Go client would otherwise keep the routes of the
+// former primary until its next refresh, up to 30 s later.
+func (r *siteRocket) followPrimary(ctx context.Context) {
+	const failingMax = 100 * time.Millisecond
+	for l := r.p.ledger; ctx.Err() == nil; sleep(ctx, pollInterval) {
+		if l.Measured(Window{Quiet: l.LastAck(), Fault: l.LastAck() + failingMax, End: l.Now()}).Errors == 0 {
+			continue
+		}
+		r.mu.Lock()
+		for connected := false; !connected && ctx.Err() == nil; {
+			_ = r.producer.Shutdown() // it is not used again
+			attempt, cancel := context.WithTimeout(ctx, requestMax)
+			connected = r.connect(attempt) == nil
+			cancel()
+		}
+		r.mu.Unlock()
+		sleep(ctx, requestMax) // the sends that waited for the lock can still time out
+	}
+}
+
+func (r *siteRocket) readBack(from *site) (*receipts, func(), error) {
+	r.readers++
+	read, reader := newReceipts(r.p.ledger), rocketLoad{p: r.p.only(from), topic: r.topic}
+	c, err := reader.subscribe(fmt.Sprint("reader-", r.p.id, "-", r.readers), func(m *primitive.MessageExt) { read.add(m.Body) })
+	if err != nil {
+		return nil, nil, err
+	}
+	return read, func() { _ = c.Shutdown() }, nil // it is not used again
+}
