@@ -268,21 +268,22 @@ func (c *cluster) profiles(span time.Duration) (wait func()) {
 	if c.o.profile == "" || !c.trine {
 		return all.Wait
 	}
-	os.MkdirAll(c.o.profile, 0o755)
 	for i := range c.nodes {
-		all.Go(func() { // waited for
-			url := fmt.Sprintf("http://%s:6060/debug/pprof/profile?seconds=%d", trineHost(i),
-				int(span.Seconds()))
-			r, err := http.Get(url)
-			if err != nil {
-				fmt.Fprintln(os.Stderr, "bench: profile:", err)
-				return
-			}
-			defer r.Body.Close()
-			b, _ := io.ReadAll(r.Body)
-			name := fmt.Sprintf("%s-node%d.pprof", c.row.name, i+1)
-			os.WriteFile(filepath.Join(c.o.profile, name), b, 0o644)
-		})
+		name := fmt.Sprintf("%s-node%d.pprof", c.row.name, i+1)
+		all.Go(func() { saveProfile(trineHost(i), span, filepath.Join(c.o.profile, name)) })
 	}
 	return all.Wait
+}
+
+// saveProfile writes a CPU profile of the node on host to a file.
+func saveProfile(host string, span time.Duration, file string) {
+	r, err := http.Get(fmt.Sprintf("http://%s:6060/debug/pprof/profile?seconds=%d", host, int(span.Seconds())))
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "bench: profile:", err)
+		return
+	}
+	defer r.Body.Close()
+	b, _ := io.ReadAll(r.Body)
+	os.MkdirAll(filepath.Dir(file), 0o755)
+	os.WriteFile(file, b, 0o644)
 }

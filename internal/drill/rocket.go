@@ -28,7 +28,8 @@ type rocketLoad struct {
 
 	mu       sync.RWMutex
 	producer rocketmq.Producer
-	made     int // producers
+	made     int   // producers
+	at       []int // the nodes whose NameServers new clients use; nil: those of the plan
 }
 
 // senders of one mode: each waits for its answer, so that as many as fail to get one
@@ -156,7 +157,11 @@ func (r *rocketLoad) home(ctx context.Context) error {
 }
 
 func (r *rocketLoad) servers() (at primitive.NamesrvAddr) {
-	for _, n := range r.p.at {
+	nodes := r.at
+	if nodes == nil {
+		nodes = r.p.at
+	}
+	for _, n := range nodes {
 		at = append(at, r.p.cluster.Address(n, NameServer))
 	}
 	return at

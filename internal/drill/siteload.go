@@ -51,11 +51,12 @@ type SiteLoad struct {
 // CreateStreams creates the queues and partitions, a third for each protocol. It does not start the load.
 func (s *Sites) CreateStreams(ctx context.Context) (*SiteLoad, error) {
 	l := &SiteLoad{start: time.Now(), stop: func() {}, abandon: func() {}}
+	both := bothSites{s.primary.local, s.standby.local}
 	add := func(name string, streams int, clients func(*plan) siteClients) {
 		ledger := NewLedger(name)
 		ledger.start, ledger.size = l.start, siteMessageBytes
 		p := &plan{id: fmt.Sprint(name, l.start.UnixNano()), at: firstNodes(2 * s.o.Nodes), rate: s.o.Rate * streams / s.o.Streams,
-			cluster: bothSites{s.primary.local, s.standby.local}, ledger: ledger}
+			cluster: both, ledger: ledger}
 		l.protocols = append(l.protocols, &protocolLoad{clients(p), name, streams, ledger})
 	}
 	half := s.o.Streams / 6 // of a protocol's streams
@@ -65,7 +66,7 @@ func (s *Sites) CreateStreams(ctx context.Context) (*SiteLoad, error) {
 		return l.kafka
 	})
 	add("amqp", 2*half, func(p *plan) siteClients { return newSiteAMQP(p, half) })
-	add("rocketmq", rest, func(p *plan) siteClients { return newSiteRocket(p, rest) })
+	add("rocketmq", rest, func(p *plan) siteClients { return newSiteRocket(p, both, rest) })
 	ctx, cancel := context.WithTimeout(ctx, siteStepMax)
 	defer cancel()
 	for _, p := range l.protocols {

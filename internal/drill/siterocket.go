@@ -2,6 +2,7 @@ package drill
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -13,13 +14,14 @@ import (
 // siteRocket sends to one topic whose queues are spread over all brokers.
 type siteRocket struct {
 	rocketLoad
+	sites   bothSites
 	queues  int
 	readers int
 }
 
-func newSiteRocket(p *plan, queues int) *siteRocket {
+func newSiteRocket(p *plan, sites bothSites, queues int) *siteRocket {
 	quietLog()
-	return &siteRocket{rocketLoad: rocketLoad{p: p, topic: sitePrefix + "rocketmq"}, queues: queues}
+	return &siteRocket{rocketLoad: rocketLoad{p: p, topic: sitePrefix + "rocketmq"}, sites: sites, queues: queues}
 }
 
 func (r *siteRocket) create(ctx context.Context, primary *site) error {
@@ -30,6 +32,23 @@ func (r *siteRocket) create(ctx context.Context, primary *site) error {
 		}
 	}
 	return nil
+}
+
+// connect creates a producer that uses the NameServers of the primary. It selects them by their health checks, as a
+// load balancer would, because the Go client waits 6 s for each NameServer that resets its connection.
+func (r *siteRocket) connect(ctx context.Context) error {
+	return poll(ctx, "connect to the primary", func() error {
+		attempt, cancel := context.WithTimeout(ctx, requestMax)
+		defer cancel()
+		if r.at = r.sites.writableNodes(attempt); r.at == nil {
+			return errors.New("neither site is the primary")
+		}
+		err := r.rocketLoad.connect(attempt)
+		if err != nil && r.producer != nil {
+			_ = r.producer.Shutdown() // it is not used again
+		}
+		return err
+	})
 }
 
 func (r *siteRocket) load(ctx, within context.Context) {
@@ -46,12 +65,8 @@ func (r *siteRocket) followPrimary(ctx context.Context) {
 			continue
 		}
 		r.mu.Lock()
-		for connected := false; !connected && ctx.Err() == nil; {
-			_ = r.producer.Shutdown() // it is not used again
-			attempt, cancel := context.WithTimeout(ctx, requestMax)
-			connected = r.connect(attempt) == nil
-			cancel()
-		}
+		_ = r.producer.Shutdown() // it is not used again
+		_ = r.connect(ctx)        // after an error, sends fail and cause another attempt
 		r.mu.Unlock()
 		sleep(ctx, requestMax) // the sends that waited for the lock can still time out
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/url"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -251,6 +252,18 @@ func (b bothSites) Address(node int, service string) string {
 		return b.second.Address(node-b.joined, service)
 	}
 	return b.local.Address(node, service)
+}
+
+// writableNodes returns the nodes whose health check reports that their site is the primary.
+func (b bothSites) writableNodes(ctx context.Context) (writable []int) {
+	for i, c := range []*local{b.local, b.second} {
+		for _, n := range firstNodes(c.joined) {
+			if c.call(ctx, n, "GET", "/readyz", url.Values{"role": {"primary"}}, nil, nil) == nil {
+				writable = append(writable, i*b.joined+n)
+			}
+		}
+	}
+	return writable
 }
 
 // poll calls check until it succeeds. After siteStepMax, it returns the last error.
