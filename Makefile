@@ -54,6 +54,7 @@ sim: ## run the simulator with 10,000 seeds
 
 drill: build ## run every fault drill and upgrade from every earlier release (about an hour)
 	bin/trine drill run --all --runs 20
+	bin/trine drill site-loss
 	UPGRADES=all $(GO) test -tags full -count=1 -run Upgraded ./internal/drill
 
 drill-short: ## run only the drills of test-full

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/apache/rocketmq-client-go/v2/primitive"
@@ -75,7 +76,12 @@ func (r *siteRocket) followPrimary(ctx context.Context) {
 func (r *siteRocket) readBack(from *site) (*receipts, func(), error) {
 	r.readers++
 	read, reader := newReceipts(r.p.ledger), rocketLoad{p: r.p.only(from), topic: r.topic}
-	c, err := reader.subscribe(fmt.Sprint("reader-", r.p.id, "-", r.readers), func(m *primitive.MessageExt) { read.add(m.Body) })
+	var seen sync.Map // the client can deliver an offset twice while it assigns the queues
+	c, err := reader.subscribe(fmt.Sprint("reader-", r.p.id, "-", r.readers), func(m *primitive.MessageExt) {
+		if _, again := seen.LoadOrStore(fmt.Sprint(m.Queue, m.QueueOffset), true); !again {
+			read.add(m.Body)
+		}
+	})
 	if err != nil {
 		return nil, nil, err
 	}
