@@ -95,6 +95,8 @@ func TestCommands(t *testing.T) {
 			phase("standby", "taking-over", ""), phase("standby", "primary", "")}, "now the primary"},
 		"switch is not started twice": {"switch a", []exchange{standby, {"POST links/a/switch", 502, moved}, standby},
 			"error: the switch was interrupted"},
+		"switch on a primary is never reported as done": {"switch a", []exchange{phase("standby", "primary", ""),
+			{"POST links/a/switch", 502, moved}, phase("standby", "primary", "")}, "error: the switch was interrupted"},
 		"a refusal is not repeated": {"pause a", []exchange{kafka, {"POST links/a/pause", 503, `{"error":"no quorum"}`}}, "no quorum"},
 		"delete succeeded before the interruption": {"delete a --yes", []exchange{kafka, {"DELETE links/a?force=false", 502, moved},
 			{"GET links/a", 404, `{"error":"link not found"}`}}, `Deleted link "a"`},

@@ -36,6 +36,7 @@ type request struct {
 
 	// A command that changes the phase of a standby link continues by itself in the phases listed in underway.
 	goal     standby.Phase
+	before   standby.Phase // the phase when the command was sent
 	underway []standby.Phase
 	once     bool // fail instead of starting it again
 }
@@ -56,7 +57,7 @@ func (c *commands) run(r *request) (json.RawMessage, error) {
 			return nil, nil
 		case err != nil:
 			return nil, fmt.Errorf("the outcome is unknown; check it with trine link status %s: %w", r.link, err)
-		case r.goal != "" && s.Phase == string(r.goal):
+		case r.goal != r.before && s.Phase == string(r.goal):
 			return json.Marshal(map[string]any{"phase": s.Phase, "term": s.Term})
 		case r.once:
 			return nil, fmt.Errorf("the %s was interrupted, and link %q is in phase %s; run the command again",

@@ -56,11 +56,12 @@ func (c *commands) switchRoles() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if _, err := c.getStandby(name, "switch"); err != nil {
+		s, err := c.getStandby(name, "switch")
+		if err != nil {
 			return err
 		}
 		result, err := c.run(&request{link: name, verb: "switch", args: map[string]any{"timeout_ms": ms}, once: true,
-			goal: standby.Primary, underway: []standby.Phase{standby.Switching, standby.TakingOver}})
+			before: standby.Phase(s.Phase), goal: standby.Primary, underway: []standby.Phase{standby.Switching, standby.TakingOver}})
 		if err != nil {
 			return err
 		}
@@ -92,7 +93,7 @@ func (c *commands) promote() *cobra.Command {
 			return err
 		}
 		result, err := c.run(&request{link: name, verb: "promote", args: map[string]any{"force": force, "skip": skip},
-			goal: standby.Primary, underway: []standby.Phase{standby.TakingOver}})
+			before: standby.Phase(s.Phase), goal: standby.Primary, underway: []standby.Phase{standby.TakingOver}})
 		if err != nil {
 			return err
 		}
@@ -119,7 +120,8 @@ func (c *commands) rejoin() *cobra.Command {
 		Example: "  trine link rejoin dr"}
 	yesFlag(cmd, &yes)
 	return c.named(cmd, func(name string) error {
-		if _, err := c.getStandby(name, "rejoin"); err != nil {
+		s, err := c.getStandby(name, "rejoin")
+		if err != nil {
 			return err
 		}
 		if err := confirm(cmd, yes, fmt.Sprintf("This makes this cluster the standby of link %q, and replaces what the "+
@@ -127,7 +129,7 @@ func (c *commands) rejoin() *cobra.Command {
 			return err
 		}
 		result, err := c.run(&request{link: name, verb: "rejoin",
-			goal: standby.Standby, underway: []standby.Phase{standby.Joining}})
+			before: standby.Phase(s.Phase), goal: standby.Standby, underway: []standby.Phase{standby.Joining}})
 		if err != nil {
 			return err
 		}

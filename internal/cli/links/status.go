@@ -157,7 +157,7 @@ func printStatus(w io.Writer, s *admin.LinkStatus, all bool) error {
 	t.Row("Last contact:", contactText(s))
 	t.Row("Lag:", admin.LagText(s.LagMs))
 	t.Row("Backlog:", backlogText(s.Backlog))
-	if !s.Stale {
+	if s.Total > 0 {
 		t.Row("Objects:", term.Number(int64(s.Total)))
 	}
 	if s.Error != "" {

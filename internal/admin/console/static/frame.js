@@ -48,7 +48,8 @@ function content(page) {
  */
 function roleBanner({ page, role }) {
   if (!role?.text) return nothing;
-  const details = page.may('monitoring') ? html`<a class="button" href=${to('links', role.link)}>View link</a>` : nothing;
+  const elsewhere = page.may('monitoring') && page.route.page !== 'links';
+  const details = elsewhere ? html`<a class="button" href=${to('links', role.link)}>View link</a>` : nothing;
   return html`<aside class="above" aria-label="Role of this cluster">
     ${notice(role.phase === 'fenced' ? 'bad' : 'warn', html`<p><b>${role.text}</b></p>`, details)}</aside>`;
 }

@@ -28,7 +28,7 @@ export const view = (link, page) => html`
     ['Phase', link.phase, link.term && `term ${link.term}`],
     ['Lag', lag(link.lag_ms)],
     ['Backlog', backlog(link.backlog), 'messages'],
-    ['Objects', link.stale ? 'unknown' : count(link.total), link.problems && `${count(link.problems)} with problems`])}
+    ['Objects', link.total ? count(link.total) : undefined, link.problems && `${count(link.problems)} with problems`])}
   <div class="two">
     ${section('Connection', html`<div class="inside">${connection(link)}</div>`)}
     ${page.may('administrator') ? commandSection(link) : nothing}
@@ -100,24 +100,26 @@ async function resume(link) {
 
 const switchCommand = ['switch', 'Exchange the roles of the clusters without data loss.'];
 const promoteCommand = ['promote', 'Take over after the primary is lost. Whatever was not copied will be missing.'];
-const commandsByPhase = {
+const deleteCommand = ['delete', 'Delete the link.'];
+const cutoverCommand = ['cutover', 'Check the source, and finish the migration after a confirmation.'];
+const standbyCommands = {
+  primary: [deleteCommand],
   standby: [switchCommand, promoteCommand],
   switching: [promoteCommand],
   fenced: [['rejoin', 'Make this cluster the standby. Messages that only it has are set aside.']],
 };
-const migrationCommands = [['cutover', 'Check the source, and finish the migration after a confirmation.']];
 
 /**
  * Lists the commands that apply in the link's phase. Names of links need no quoting in a shell.
  * @param {Link} link
  */
 function commandSection(link) {
-  const migrating = link.kind !== 'standby' && link.phase !== 'complete';
-  const commands = [...(migrating ? migrationCommands : commandsByPhase[link.phase] ?? []), ['delete', 'Delete the link.']];
+  const migrationCommands = link.phase === 'complete' ? [deleteCommand] : [cutoverCommand, deleteCommand];
+  const commands = link.kind === 'standby' ? standbyCommands[link.phase] : migrationCommands;
+  if (!commands) return nothing;
   const row = ([verb, text]) => html`<p>${text}</p>${copyable(`trine link ${verb} ${link.name}`)}`;
-  return section('Commands', html`<div class="inside">
-    <p class="quiet">Run them against this cluster, which you select with <code>--http</code> or <code>--context</code>.</p>
-    ${commands.map(row)}</div>`);
+  return section('Commands', html`<div class="inside">${commands.map(row)}
+    <p class="quiet">Select this cluster with <code>--http</code> or <code>--context</code>.</p></div>`);
 }
 
 /** @param {string} command */

@@ -11,7 +11,7 @@ export const load = get => get('trine/v1/links');
 
 /** @typedef {Record<string, any>} Link an entry of GET /api/trine/v1/links */
 
-export const kindNames = { standby: 'Standby', kafka: 'Migration from Kafka', rabbitmq: 'Migration from RabbitMQ' };
+export const kindNames = { standby: 'standby link', kafka: 'migration from Kafka', rabbitmq: 'migration from RabbitMQ' };
 
 const tones = { ok: 'ok', copying: 'idle', paused: 'warn', no_standby: 'warn', unknown: 'warn' };
 
