@@ -98,23 +98,18 @@ func TestMigrationsRunSideBySide(t *testing.T) {
 		create := append([]string{"link", "create", name, "--from-user", "operator"}, flags...)
 		if _, err := target.Try("wrong-"+password+"\n", create...); err == nil || strings.Contains(err.Error(), password) {
 			t.Errorf("%s with a wrong password: %v", name, err)
-		} else {
-			t.Log(err)
 		}
-		t.Log(target.Feed(t, password+"\n", create...))
-		create[1] = "update"
-		t.Log(target.Feed(t, password+"\n", create...))
-		t.Log(target.Run(t, "link", "status", name, "--wait", site.Timeout.String()))
+		target.Feed(t, password+"\n", create...)
+		target.Feed(t, password+"\n", "link", "update", name, "--from-user", "operator")
+		target.Run(t, "link", "status", name, "--wait", site.Timeout.String())
 		wantNoCredentials(t, target, name)
 	}
-	t.Log(target.Run(t, "status"))
 	if _, err := target.Try("guest\n", target.CreateArgs(source)...); err == nil || !strings.Contains(err.Error(), "only link") {
 		t.Errorf("a standby link next to migrations: %v", err)
 	}
 	for _, name := range []string{"from-kafka", "from-rabbit"} {
-		t.Log(target.Run(t, "link", "cutover", name, "--yes"))
+		target.Run(t, "link", "cutover", name, "--yes")
 		awaitStatus(t, target, `^OK`, name+` +\w+ +complete +ok`)
-		t.Log(target.Run(t, "link", "status", name))
 		target.Run(t, "link", "delete", name, "--yes")
 	}
 }

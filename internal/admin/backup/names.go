@@ -9,6 +9,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
+	"trine/internal/front/links"
 	"trine/internal/standby"
 )
 
@@ -156,15 +157,11 @@ func (c *Choice) takes(t thing) bool {
 	if c.All() {
 		return true
 	}
-	match := func(patterns []string, names ...string) bool {
-		return slices.ContainsFunc(patterns, func(p string) bool {
-			return slices.ContainsFunc(names, func(n string) bool { ok, _ := path.Match(p, n); return ok })
-		})
-	}
+	selection := links.Selection{Topics: c.Topics, Queues: c.Queues, VHost: c.Host}
 	if t.kind == "queue" {
-		return (c.Host == "" || c.Host == t.host) && match(c.Queues, t.name)
+		return selection.HasQueue(t.host, t.name)
 	}
-	return t.kind == "topic" && match(c.Topics, t.name, string(t.protocol)+"/"+t.name) && !t.internal()
+	return t.kind == "topic" && selection.HasTopic(string(t.protocol), t.name) && !t.internal()
 }
 
 // listed reports whether a name is on the list of any protocol: see idiom.Backup.

@@ -38,7 +38,7 @@ type source struct {
 
 func (s *source) flags(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringSliceVar(&s.From, "from", nil, "URLs of the source's nodes, separated by commas (required)")
+	f.StringSliceVar(&s.From, "from", nil, "URLs of the source's nodes, separated by commas")
 	f.StringVar(&s.User, "from-user", "", "username for the source")
 	f.StringVar(&s.passwordFile, "from-password-file", "", "file whose first line is the password of --from-user")
 	f.StringVar(&s.Mechanism, "from-mechanism", "",
@@ -48,15 +48,16 @@ func (s *source) flags(cmd *cobra.Command) {
 	f.StringVar(&s.KeyFile, "from-key", "", "private key for --from-cert, in every node's --outbound-tls-dir")
 	f.BoolVar(&s.AllowPlaintext, "allow-plaintext", false, "allow connections without TLS to other machines")
 	f.StringVar(&s.Management, "management", "", "RabbitMQ: URL of the source's management API")
-	f.StringSliceVar(&s.Advertise, "advertise", nil, "standby: URLs at which the other cluster reaches this one")
-	f.StringVar(&s.advertiseCAFile, "advertise-ca", "", "standby: PEM file with this cluster's CA certificate")
 	f.BoolVar(&s.ServeReads, "serve-reads", false, "standby: accept clients while this cluster is read-only")
 }
 
-// resolve completes the spec with the kind, the contents of the files and the password.
+// resolve completes the spec with the kind, the contents of the files and the password. Only the update of a migration
+// link needs no addresses.
 func (s *source) resolve() (err error) {
-	if s.Kind, err = kindOf(s.From); err != nil {
-		return err
+	if len(s.From) > 0 || s.Kind == "" || s.Kind == links.Standby {
+		if s.Kind, err = kindOf(s.From); err != nil {
+			return err
+		}
 	}
 	if s.CA, err = readPEM(s.caFile); err != nil {
 		return err
@@ -149,6 +150,8 @@ func (c *commands) create() *cobra.Command {
 	}
 	s.flags(cmd)
 	f := cmd.Flags()
+	f.StringSliceVar(&s.Advertise, "advertise", nil, "standby: URLs at which the other cluster reaches this one")
+	f.StringVar(&s.advertiseCAFile, "advertise-ca", "", "standby: PEM file with this cluster's CA certificate")
 	f.StringArrayVar(&s.Topics, "topic", nil, "pattern of the topics to copy, such as 'orders-*' (repeatable)")
 	f.StringArrayVar(&s.Queues, "queue", nil, "pattern of the queues to copy (repeatable)")
 	f.StringVar(&s.VHost, "vhost", "", "virtual host of the queues to copy")
@@ -157,16 +160,20 @@ func (c *commands) create() *cobra.Command {
 
 func (c *commands) update() *cobra.Command {
 	var s source
-	cmd := &cobra.Command{Use: "update NAME --from URL", Short: "Replace the addresses and credentials of a link",
-		Long: "Replace the addresses and credentials of a link. Specify all connection flags again, as for create.\n" +
-			"The link restarts, and continues where it stopped. Its selection cannot be changed.\n\n" + sourceHelp,
-		Example: "  trine link update old-kafka --from kafka+tls://kafka.example.com:9093 --from-user mirror \\\n" +
-			"      --from-mechanism SCRAM-SHA-512 --from-password-file password.txt"}
+	cmd := &cobra.Command{Use: "update NAME", Short: "Change the addresses and credentials of a link",
+		Long: "Change the addresses and credentials of a link. The link restarts, and continues where it stopped. Its\n" +
+			"selection cannot be changed.\n\n" +
+			"A migration link keeps the settings that you omit. For a standby link, specify --from, the TLS flags and\n" +
+			"--serve-reads again; it needs no login.\n\n" + sourceHelp,
+		Example: "  trine link update old-kafka --from-user mirror --from-password-file password.txt\n" +
+			"  trine link update dr --from https://east.example.com:15671 --from-ca new-ca.pem"}
 	s.flags(cmd)
 	return c.named(cmd, func(name string) error {
-		if _, err := c.get(name); err != nil {
+		current, err := c.get(name)
+		if err != nil {
 			return err
 		}
+		s.Kind = current.Kind
 		if err := s.resolve(); err != nil {
 			return err
 		}
