@@ -82,7 +82,7 @@ func wantNoCredentials(t *testing.T, s *site.Site, link string) {
 	}
 }
 
-// A Trine cluster stands in for both Kafka and RabbitMQ.
+// A Trine cluster is the source of both the Kafka and the RabbitMQ link.
 func TestMigrationsRunSideBySide(t *testing.T) {
 	source, target := site.Start(t, site.Options{Nodes: 1}), site.Start(t, site.Options{Nodes: 1})
 	source.Feed(t, password+"\n", "user", "create", "operator", "--tags", "administrator", "--grant", "/")

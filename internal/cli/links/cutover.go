@@ -128,7 +128,7 @@ func (c *commands) finishCutover(name string, args links.CutoverArgs) error {
 	return err
 }
 
-// printList prints items below a heading, or the line none if there are no items.
+// printList prints items below a heading, or the line none if items is empty.
 func printList(w io.Writer, heading, none string, items []string) {
 	lines := []string{heading}
 	for _, item := range items {

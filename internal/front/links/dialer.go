@@ -104,7 +104,7 @@ func (d *Dialer) TLSConfig(host string) (*tls.Config, error) {
 }
 
 // Dial connects to address, which has the form host:port. Without useTLS, the host must be loopback or plaintext must
-// be allowed. The text of an error names the address, and is the same for every attempt that fails in the same way.
+// be allowed. The text of an error includes the address, and is the same for every attempt that fails in the same way.
 func (d *Dialer) Dial(ctx context.Context, address string, useTLS bool) (net.Conn, error) {
 	host, portText, err := net.SplitHostPort(address)
 	port, portErr := strconv.ParseUint(portText, 10, 16)

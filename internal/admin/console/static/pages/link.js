@@ -6,7 +6,7 @@ import { crumbs, facts, label, notice, pairs, section } from '../parts.js';
 import { to } from '../route.js';
 import { table } from '../table.js';
 import { count, moment, sentence } from '../text.js';
-import { backlog, kindNames, lag, linkState, lossNotice, tone } from './links.js';
+import { backlog, lag, linkState, lossNotice, tone } from './links.js';
 
 /** @typedef {import('./links.js').Link} Link */
 
@@ -19,7 +19,7 @@ export const load = (get, route) => get(path(route.args[0]));
 
 export const view = (link, page) => html`
   ${crumbs(['Links', to('links')])}
-  <div class="head"><h1 tabindex="-1">${link.name}</h1>${label(kindNames[link.kind])}
+  <div class="head"><h1 tabindex="-1">${link.name}</h1>${label(`${link.kind} link`)}
     <div class="buttons">${pauseButton(link, page)}</div></div>
   ${findingNotice(link)}
   ${lossNotice(link)}

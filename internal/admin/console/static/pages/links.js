@@ -11,8 +11,6 @@ export const load = get => get('trine/v1/links');
 
 /** @typedef {Record<string, any>} Link an entry of GET /api/trine/v1/links */
 
-export const kindNames = { standby: 'standby link', kafka: 'migration from Kafka', rabbitmq: 'migration from RabbitMQ' };
-
 const tones = { ok: 'ok', copying: 'idle', paused: 'warn', no_standby: 'warn', unknown: 'warn' };
 
 /** @param {Link} link */
@@ -48,7 +46,7 @@ export function lossNotice(link) {
 
 /** @param {Link} link */
 function nameCell(link) {
-  return html`<a href=${to('links', link.name)}>${link.name}</a> <small>${kindNames[link.kind]}</small>
+  return html`<a href=${to('links', link.name)}>${link.name}</a> <small>${link.kind} link</small>
     ${link.finding ? html`<div><small>${sentence(link.finding.text)}</small></div>` : nothing}`;
 }
 
