@@ -122,7 +122,10 @@ func testDefinitions(t *testing.T, from, to site) {
 	for _, path := range []string{"users/leaver", "permissions/VHOST/app", "policies/VHOST/ttl", "bindings/VHOST/e/events/q/orders/first"} {
 		check(t, to.api("DELETE", path, nil, nil))
 	}
-	to.put("trine/v1/links/VHOST", object{"from": []string{"amqp://127.0.81.9", "amqp://" + from.host}, "user": "guest", "password": "guest"})
+	addresses := []string{"amqp://127.0.81.9", "amqp://" + from.host} // the first one is down
+	check(t, contains(to.api("PUT", "trine/v1/links/VHOST", object{"from": addresses}, nil), "password again"))
+	to.put("trine/v1/links/VHOST", object{"from": addresses, "password": "guest"})
+	to.put("trine/v1/links/VHOST", object{"mechanism": "amqplain"})
 	from.bind("events", "orders", "second")
 	eventually(t, func() error { return contains(to.show("bindings/VHOST"), "routing_key:second") })
 	for _, path := range []string{"users/leaver", "permissions/VHOST/app", "policies/VHOST/ttl", "bindings/VHOST/e/events/q/orders/first"} {

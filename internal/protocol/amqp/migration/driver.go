@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"log/slog"
+	"slices"
 	"strings"
 
 	"trine/internal/core"
@@ -47,8 +48,6 @@ func newConfig(spec links.Spec) (config, error) {
 	c := config{From: spec.From, Management: spec.Management, VHost: cmp.Or(spec.VHost, "/"), User: spec.User,
 		Password: spec.Password, Mechanism: strings.ToUpper(spec.Mechanism), Security: spec.Security()}
 	switch {
-	case len(spec.From) == 0:
-		return c, links.Errorf(core.Invalid, "the address of the source is required")
 	case len(spec.Topics) > 0:
 		return c, links.Errorf(core.Invalid, "a link from RabbitMQ has no topics; use --queue")
 	case len(spec.Advertise) > 0 || spec.AdvertiseCA != "" || spec.ServeReads:
@@ -80,13 +79,26 @@ func (d *Driver) Create(ctx context.Context, name string, spec links.Spec, by au
 	return encoded, append(changes, deleteState(name)...), err
 }
 
-// Update implements links.Driver.
+// Update implements links.Driver. It keeps the settings that spec omits, but sends the stored password only to the
+// stored addresses.
 func (d *Driver) Update(ctx context.Context, link links.Link, spec links.Spec) (json.RawMessage, error) {
 	c, err := newConfig(spec)
 	if err != nil {
 		return nil, err
 	}
-	c.VHost = configOf(link).VHost
+	old := configOf(link)
+	if len(c.From) == 0 {
+		c.From = old.From
+	}
+	c.VHost, c.Management = old.VHost, cmp.Or(c.Management, old.Management)
+	if c.Password == "" && (!slices.Equal(c.From, old.From) || c.Management != old.Management) {
+		return nil, links.Errorf(core.Invalid, "to change the addresses of link %q, specify --from-user and its password again", link.Name)
+	}
+	c.User, c.Password = cmp.Or(c.User, old.User), cmp.Or(c.Password, old.Password)
+	c.Mechanism = cmp.Or(c.Mechanism, old.Mechanism)
+	s, before := &c.Security, old.Security
+	s.CA, s.CertFile, s.KeyFile = cmp.Or(s.CA, before.CA), cmp.Or(s.CertFile, before.CertFile), cmp.Or(s.KeyFile, before.KeyFile)
+	s.AllowPlaintext = s.AllowPlaintext || before.AllowPlaintext
 	if _, err := d.probe(ctx, link.Name, c); err != nil {
 		return nil, err
 	}

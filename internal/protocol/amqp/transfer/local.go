@@ -88,8 +88,8 @@ func (s *Supervisor) checkAuthor(a Author) error {
 	return nil
 }
 
-// checkLoopbackLogin refuses to lend this machine's address to an author who could not otherwise log in as a user
-// who is restricted to it.
+// checkLoopbackLogin refuses a loopback connection that would log in as a loopback-only user, unless the author is
+// that user or an administrator.
 func (s *Supervisor) checkLoopbackLogin(socket net.Conn, u client.URI, a Author) error {
 	if peer, ok := socket.RemoteAddr().(*net.TCPAddr); !ok || !peer.IP.IsLoopback() || a.Unrestricted {
 		return nil
