@@ -52,6 +52,20 @@ await run(page, {
     await checkPage(page, '#/links');
   },
 
+  async 'a primary lists the queues that its standby lacks'() {
+    const markup = '<img src=x onerror=alert(1)>';
+    link(other, 'pause', 'dr');
+    await api('PUT', `queues/%2F/${encodeURIComponent(markup)}`, { durable: true });
+    await api('POST', 'exchanges/%2F/amq.default/publish',
+      { routing_key: markup, payload: 'hello', payload_encoding: 'string', properties: {} });
+    await reaches('paused');
+    await main.getByText('If this site is lost now: 1 message,').waitFor();
+    await main.getByRole('row').getByText(markup).waitFor();
+    await checkView(page, 'lagging link');
+    link(other, 'resume', 'dr');
+    link(other, 'status', 'dr', '--wait', '1m');
+  },
+
   async 'a standby has a banner, and is paused and resumed'() {
     link(other, 'switch', 'dr');
     await until('it is the standby', async () => (await api('GET', 'trine/v1/role')).phase === 'standby');

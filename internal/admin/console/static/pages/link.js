@@ -66,7 +66,7 @@ function objectTable(link, page) {
     caption: 'Objects', class: 'wrapping', rows: link.objects, key: o => o.name,
     columns: [
       { name: 'Name', grow: true, cell: nameCell },
-      { name: 'State', short: true, cell: o => o.state ?? (o.problem ? 'failing' : 'copying') },
+      { name: 'State', short: true, wide: true, cell: o => o.state ?? (o.problem ? 'failing' : 'lagging') },
       { name: 'Backlog', number: true, sort: 'backlog', by: o => o.backlog, cell: o => backlog(o.backlog) },
     ],
   });
