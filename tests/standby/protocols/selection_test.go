@@ -104,7 +104,7 @@ func refusesWrites(t *testing.T, primary, standby *site.Site) {
 	declare(t, channel(t, primary, ""), name, nil)
 	standby.AwaitCopied(t)
 
-	err := kafka(t, standby, kgo.RecordRetries(1)).ProduceSync(timeout(t), &kgo.Record{Topic: name}).FirstErr()
+	err := kafka(t, standby, kgo.RecordRetries(1), kgo.DisableIdempotentWrite()).ProduceSync(timeout(t), &kgo.Record{Topic: name}).FirstErr()
 	if !errors.Is(err, kerr.NotEnoughReplicas) {
 		t.Errorf("Kafka producer: got %v, want a retriable error", err)
 	}

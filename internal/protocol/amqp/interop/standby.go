@@ -95,7 +95,10 @@ func routesByHash(exchange []byte) bool {
 // keepOrder records when a binding was created, which its revision in this cluster does not tell.
 func keepOrder(binding interop.Fields, key string, t *interop.Target) {
 	const revisionBits = 40
-	if original, _ := t.Source(key); binding["order"] == nil {
+	original, _ := t.Source(key)
+	if local, exists := t.Document(key); exists && !t.Whole && interop.ParseFields(local.Value)["order"] == nil {
+		delete(binding, "order") // it was created here, and keeps its place among the bindings that are not selected
+	} else if binding["order"] == nil {
 		binding.Set("order", t.Term<<revisionBits|int64(original.Revision))
 	}
 }
