@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
+	"trine/internal/front/interop"
 )
 
 func TestStreamsAndDocumentsBelongToWhatClientsKnow(t *testing.T) {
@@ -95,9 +96,13 @@ func TestAChoiceTakesThePositionsInItsTopics(t *testing.T) {
 // TestBrokerGroupsFindTheirNodesAgain: a group whose node is missing goes to another one, and back.
 func TestBrokerGroupsFindTheirNodesAgain(t *testing.T) {
 	on := func(doc string, name string, here ...core.NodeID) string {
-		d := &documents{restoring: &restoring{here: here, back: map[string]core.NodeID{}}}
-		b := edit([]byte(doc), func(f fields) { d.group(f, name, core.Single(core.FlushLazy)) })
-		return fmt.Sprint(string(b), d.back)
+		back := map[string]core.NodeID{}
+		b := interop.Edit([]byte(doc), func(f interop.Fields) {
+			if home := interop.Find(rocketMQ).Backup.PlaceBroker(f, name, core.Single(core.FlushLazy), here); home != 0 {
+				back[name] = home
+			}
+		})
+		return fmt.Sprint(string(b), back)
 	}
 	away := on("{}", "broker-3", 1, 2)
 	if away != `{"away":true,"flush":false,"mode":"single","nodes":[1]}map[]` {
@@ -108,5 +113,14 @@ func TestBrokerGroupsFindTheirNodesAgain(t *testing.T) {
 	}
 	if own := on(`{"mode":"sync","nodes":[2,1]}`, "broker-1", 1, 2); own != `{"mode":"sync","nodes":[2,1]}map[]` {
 		t.Errorf("what an operator chose became %s", own)
+	}
+}
+
+func TestTopicsNamedLikeLocalDocumentsAreBackedUp(t *testing.T) {
+	for stream, want := range map[string]bool{"rocket/lock/broker-1/0": true, "rocket/member/broker-1/0": true,
+		"kafka/started/0": true, "rocket/pop": false, "kafka/__transaction_state/0": false} {
+		if got := new(Choice).takesStream(stream); got != want {
+			t.Errorf("%s: backed up is %v, want %v", stream, got, want)
+		}
 	}
 }

@@ -53,10 +53,14 @@ func TestEveryKindHasItsCodes(t *testing.T) {
 			kerr.RequestTimedOut, true, true},
 		{core.Unavailable, kerr.LeaderNotAvailable, kerr.LeaderNotAvailable,
 			kerr.CoordinatorNotAvailable, kerr.RequestTimedOut, true, true},
+		{core.NotBegun, kerr.UnknownServerError, kerr.UnknownServerError, kerr.CoordinatorNotAvailable,
+			kerr.RequestTimedOut, false, true},
+		{core.NotWritable, kerr.PolicyViolation, kerr.NotEnoughReplicas, kerr.CoordinatorNotAvailable,
+			kerr.PolicyViolation, true, true},
 	}
-	if n := int(core.Unavailable) + 1; n != len(dataCodes) || n != len(table) {
+	if n := int(core.NotWritable) + 1; n != len(dataCodes) || n != len(table) {
 		t.Fatalf("%d kinds in the test, %d in the table, %d in core", len(table), len(dataCodes),
-			core.Unavailable+1)
+			core.NotWritable+1)
 	}
 	for i, row := range table {
 		if int(row.kind) != i {

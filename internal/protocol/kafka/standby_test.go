@@ -123,7 +123,7 @@ func transact(t *testing.T, producer *kgo.Client, value string, offset int64) {
 	if succeed(t, err); response.Topics[0].Partitions[0].ErrorCode != 0 {
 		t.Fatalf("TxnOffsetCommit: %+v", response)
 	}
-	time.Sleep(20 * time.Millisecond) // version 1 is told apart by timestamps
+	time.Sleep(20 * time.Millisecond) // timestamps distinguish the transactions of version 1
 }
 
 func TestPromotionEndsTransactionsThatTheCoordinatorStateLacks(t *testing.T) {

@@ -69,13 +69,13 @@ func PlaceBroker(f interop.Fields, name string, policy core.Policy, here interop
 		return returned
 	}
 	if f["mode"] == nil && policy.Copies != 0 {
-		SetMode(f, policy)
+		setMode(f, policy)
 	}
 	return returned
 }
 
-// SetMode gives the document of a broker the mode that results in a policy.
-func SetMode(f interop.Fields, p core.Policy) {
+// setMode stores in the document of a broker the mode that results in a policy.
+func setMode(f interop.Fields, p core.Policy) {
 	mode := map[string]string{"single": "single", "primary": "async", "majority": "dledger"}[p.Mode()]
 	if mode == "" {
 		mode = "sync"
@@ -160,7 +160,7 @@ func displaced(f interop.Fields, name string, here interop.Placement) bool {
 // up from 1, and copies count down from the highest number.
 const copiedNumberMin = wire.QueueNumberMax / 2
 
-// renumber gives a topic's queues the numbers that they have here, or unused ones. It reports false if none is left.
+// renumber replaces the numbers of a topic's queues with their local or unused ones. It reports false if none is left.
 func renumber(topic, local interop.Fields, t *interop.Target) bool {
 	if len(t.Numbers) == 0 {
 		for _, d := range t.Documents(topicPrefix) {

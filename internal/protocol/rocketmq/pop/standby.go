@@ -38,7 +38,7 @@ func (s *Service) States(ctx context.Context) (map[ledger.Key][]byte, error) {
 	return nil, err
 }
 
-// Adopt gives groups the states that they have in another cluster. A nil state removes a group from a queue. end
+// Adopt applies the states that groups have in another cluster. A nil state removes a group from a queue. end
 // returns how many offsets of a stream are here, or false to leave its states as they are.
 func (s *Service) Adopt(ctx context.Context, local, states map[ledger.Key][]byte, end func(core.StreamID) (core.Offset, bool)) error {
 	var entries [][]byte
