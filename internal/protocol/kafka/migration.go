@@ -118,6 +118,7 @@ func (f *Front) NextProducerID() int64 {
 }
 
 // PlanFollowingTopic returns the ID of a new topic that follows another cluster, and the changes that create it.
+// The topic has at least the default number of replicas.
 func (f *Front) PlanFollowingTopic(name string, partitions, replicas int, values map[string]string) (
 	id [16]byte, changes []core.Change, err error) {
 	p, err := f.planTopic(newTopic{name: name, partitions: partitions, copies: -1, written: values})
@@ -127,7 +128,7 @@ func (f *Front) PlanFollowingTopic(name string, partitions, replicas int, values
 	id = f.cfg.NewID()
 	changes = []core.Change{{Key: topicKey(name), Value: encodeTopic(id, partitions, values), Expect: core.NoRevision},
 		sharing.Untaken(interop.Name, name)}
-	return id, f.defineFollowing(changes, name, 0, partitions, min(replicas, copiesMax), &p.settings), nil
+	return id, f.defineFollowing(changes, name, 0, partitions, min(max(replicas, p.copies), copiesMax), &p.settings), nil
 }
 
 // PlanFollowingUpdate returns the changes that give a following topic at least the number of partitions, and the

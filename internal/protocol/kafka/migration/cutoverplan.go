@@ -162,10 +162,12 @@ func (r *runner) checkGroups(ctx context.Context, plan *cutoverPlan) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, name := range slices.Sorted(maps.Keys(r.report.groups)) {
-		g, problem := r.groups.byName[name], r.report.groups[name].problem
+		g, report := r.groups.byName[name], r.report.groups[name]
 		switch {
-		case g == nil:
-			plan.obstacle("group %q could not be checked: %s", name, problem)
+		case g == nil || report.unknown:
+			plan.obstacle("group %q could not be checked: %s", name, report.problem)
+		case g.rebalancing && len(g.offsets) == 0:
+			plan.obstacle("group %q could not be checked, because it is rebalancing on the source", name)
 		case g.activity() != "" && g.usesAny(func(topic string) bool { return topics[topic] }):
 			plan.obstacle("group %q %s", name, g.activity())
 		}

@@ -114,8 +114,8 @@ func (f *fetcher) fail(err error) {
 	defer f.r.mu.Unlock()
 	for _, p := range f.partitions {
 		p.park(problem)
+		f.r.retrySoon(p)
 	}
-	signal(f.r.refreshNeeded)
 }
 
 // handle stores a response, and returns when the next fetch may start.
@@ -203,7 +203,7 @@ func (f *fetcher) begin(tp topicPartition, fetched *kmsg.FetchResponseTopicParti
 		}
 		return &write{r: f.r, p: p, group: f.previous, before: p.cursor, after: p.cursor, sourceEnd: p.sourceEnd}
 	}
-	signal(f.r.refreshNeeded)
+	f.r.retrySoon(p)
 	return nil
 }
 

@@ -146,7 +146,7 @@ func (r *runner) copyGroups(ctx context.Context, described map[string]*sourceGro
 	updates, reports := map[string]groupUpdate{}, map[string]groupReport{}
 	for name, now := range described {
 		if now.err != nil {
-			reports[name] = groupReport{problem: now.err.Error()}
+			reports[name] = groupReport{problem: now.err.Error(), unknown: true}
 			continue
 		}
 		maps.DeleteFunc(now.offsets, func(tp topicPartition, _ committedOffset) bool { return !r.selects(tp.topic) })
@@ -194,12 +194,10 @@ func (r *runner) reappearance(g *trackedGroup, state groupState) string {
 // planGroup decides what to do for a group that has not moved. The error explains why it cannot move yet.
 func (r *runner) planGroup(ctx context.Context, name string, g *trackedGroup, wanted bool) (u groupUpdate, err error) {
 	_, known := r.store.group(r.link.Name, name)
-	relevant := g.usesAny(r.selects) || g.members > 0 && (wanted || known || r.link.Selection.All())
+	linked := func(topic string) bool { return r.selects(topic) && !r.isOwnTopic(topic) }
+	relevant := g.usesAny(linked) || g.members > 0 && (wanted || known || r.link.Selection.All())
 	// A group moves without a client once it needs nothing more from the source, so that the source can be shut down.
-	finished := len(g.offsets) > 0 && !g.usesAny(func(topic string) bool {
-		t, _ := r.store.topic(topic)
-		return r.selects(topic) && t.Phase != moved && !r.isOwnTopic(topic)
-	})
+	finished := g.usesAny(r.hasMoved) && !g.usesAny(func(topic string) bool { return linked(topic) && !r.hasMoved(topic) })
 	key := groupKey(r.link.Name, name)
 	var complete bool
 	if u.offsets, complete = r.localOffsets(g); g.idle() && (wanted || finished) {
@@ -218,6 +216,11 @@ func (r *runner) planGroup(ctx context.Context, name string, g *trackedGroup, wa
 		u.document = &core.Change{Key: key}
 	}
 	return u, err
+}
+
+func (r *runner) hasMoved(topic string) bool {
+	t, _ := r.store.topic(topic)
+	return t.Phase == moved && t.link == r.link.Name
 }
 
 // isOwnTopic reports whether this cluster has a topic that no link has created.

@@ -183,7 +183,7 @@ func (w *write) Appended(_ uint64, _ core.Appended, err error) {
 		if p.positioned { // otherwise, this is the consequence of an earlier failure
 			p.positioned, p.problem = false, "failed to store records: "+err.Error()
 		}
-		signal(w.r.refreshNeeded)
+		w.r.retrySoon(p)
 		return
 	}
 	p.copied = max(p.copied, w.after.end)

@@ -6,9 +6,13 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"trine/internal/core"
 )
+
+// fastRetryTime covers a leader election on the source.
+const fastRetryTime = 20 * time.Second
 
 // position sets the cursors of new partitions, and of those with a failed write, to the end of the local log.
 func (r *runner) position(ctx context.Context) {
@@ -22,11 +26,20 @@ func (r *runner) position(ctx context.Context) {
 	for _, p := range partitions {
 		local, ok := progress[p.stream]
 		if !ok {
-			signal(r.refreshNeeded)
+			p.problem = "the partition has no leader in this cluster"
+			r.retrySoon(p)
 			continue
 		}
 		p.cursor = cursor{end: local.Committed, from: local.Committed, lastEpoch: int32(local.SourceEpoch) - 1}
 		p.copied, p.start, p.positioned, p.outOfRange = local.Committed, local.Start, true, false
+	}
+}
+
+// retrySoon requests a refresh for a partition that has failed, unless that has been of no use for some time. The caller
+// holds r.mu.
+func (r *runner) retrySoon(p *partition) {
+	if p.behindSince.IsZero() || time.Since(p.behindSince) < fastRetryTime {
+		signal(r.refreshNeeded)
 	}
 }
 

@@ -13,12 +13,13 @@ import (
 
 // sourceGroup is the state of a group on the source.
 type sourceGroup struct {
-	members    int
-	standalone bool            // its clients assign partitions themselves, so they do not appear as members
-	topics     map[string]bool // that its members subscribe to
-	offsets    map[topicPartition]committedOffset
-	unstable   bool  // an open transaction has committed offsets
-	err        error // nil only if the other fields are complete
+	members     int
+	standalone  bool            // its clients assign partitions themselves, so they do not appear as members
+	topics      map[string]bool // that its members subscribe to
+	rebalancing bool            // its members may subscribe to other topics, which the source does not show meanwhile
+	offsets     map[topicPartition]committedOffset
+	unstable    bool  // an open transaction has committed offsets
+	err         error // nil only if the other fields are complete
 }
 
 type committedOffset struct {
@@ -83,6 +84,7 @@ func (s *source) describeClassicGroups(ctx context.Context, names []string, grou
 		default:
 			g.err = s.explain("describe the group", kerr.ErrorForCode(d.ErrorCode))
 			g.members, g.standalone = len(d.Members), d.ProtocolType == ""
+			g.rebalancing = d.ProtocolType == "consumer" && g.members > 0 && d.State != "Stable"
 		}
 		answered[d.Group] = true
 		for _, m := range d.Members {
@@ -124,6 +126,9 @@ func (s *source) describeConsumerGroups(ctx context.Context, names []string, gro
 			g.err = s.explain("describe the group", kerr.ErrorForCode(d.ErrorCode))
 		}
 		for _, m := range d.Members {
+			for _, topic := range m.SubscribedTopics {
+				g.topics[topic] = true
+			}
 			for _, t := range m.Assignment.TopicPartitions {
 				g.topics[t.Topic] = true
 			}

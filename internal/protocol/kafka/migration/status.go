@@ -47,7 +47,10 @@ type report struct {
 	groups        map[string]groupReport
 }
 
-type groupReport struct{ activity, problem string }
+type groupReport struct {
+	activity, problem string
+	unknown           bool // the source did not describe the group
+}
 
 func newReport() report {
 	return report{warnings: map[string][]string{}, alarms: map[string]string{}, groups: map[string]groupReport{}}

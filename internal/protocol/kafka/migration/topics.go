@@ -155,9 +155,10 @@ func (r *runner) createTopics(ctx context.Context, names []string, selected sour
 			continue
 		}
 		described := selected[name]
-		replicas := max(len(described.Partitions[0].Replicas), 1)
+		replicas := len(described.Partitions[0].Replicas)
 		if replicas > nodes {
-			r.warn("replicas", fmt.Sprintf("the replication factor of new topics is limited to this cluster's number of nodes (%d)", nodes))
+			r.warn("replicas", fmt.Sprintf("some topics have fewer replicas than on the source, because this cluster "+
+				"has too few nodes (%d)", nodes))
 		}
 		id, planned, err := r.Front.PlanFollowingTopic(name, len(described.Partitions), min(replicas, nodes), values)
 		if err != nil {
