@@ -117,7 +117,7 @@ func main() {
 	defer cancel()
 	if other := map[string]func(context.Context, *options, []string) error{
 		"streams": streamsMain, "calm": calmMain, "declare": declareMain, "queues": queuesMain,
-		"backlog": backlogMain, "mirror": mirrorMain, "move": moveMain, "standby": standbyMain}[flag.Arg(0)]; other != nil {
+		"backlog": backlogMain, "mirror": mirrorMain, "move": moveMain, "kafka-link": kafkaLinkMain, "standby": standbyMain}[flag.Arg(0)]; other != nil {
 		if err := other(ctx, &o, flag.Args()[1:]); err != nil {
 			fmt.Fprintln(os.Stderr, "bench:", err)
 			os.Exit(1)
@@ -180,6 +180,7 @@ func usage() {
 		"       bench queues [OPTION]...      many queues with one message per second each\n"+
 		"       bench backlog [OPTION]...     memory and disk usage of queue backlogs\n"+
 		"       bench mirror [OPTION]...      adding a replica to a large mirrored queue under load\n"+
+		"       bench kafka-link [OPTION]...  CPU usage of a link from Kafka, compared with MirrorMaker 2\n"+
 		"       bench move [OPTION]...        moving a large Kafka partition to another node under load\n"+
 		"       bench standby [OPTION]...     CPU cost of a standby link, under load and idle")
 	flag.PrintDefaults()
