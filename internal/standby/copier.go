@@ -96,6 +96,7 @@ func (c *copier) located(s *stream, p core.Progress) {
 	if s.retryAt == 0 && s.known { // after a failed append, the problem lasts until an append succeeds
 		c.f.setProblem(s, "")
 	}
+	c.f.checkTakeover(s)
 	if s.known && (s.end == 0 || s.end <= s.progress.Committed && s.sourceEpoch == s.progress.Epoch) {
 		s.verified = s.progress.Epoch
 	}
@@ -243,7 +244,7 @@ func (c *copier) storePart(p *fetchedPart, r *fetchResult, seeded bool, done fun
 	case r.Status == fetchDiverged && r.Epoch < max(p.source.Epoch, s.sourceEpoch):
 		c.postpone(s, "a former leader responded")
 	case r.Status == fetchDiverged:
-		f.diverge(s, r.End, "the primary has lost the records from offset %d that the standby has copied", r.End)
+		f.diverge(s, r.End, lostAtSource, r.End)
 	case r.Status != fetchOK:
 		c.postpone(s, cmp.Or(r.Error, "invalid response from the primary"))
 	default:

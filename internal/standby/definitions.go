@@ -63,10 +63,10 @@ func (d *definitions) idle() bool {
 }
 
 // findExtras schedules the removal of the local copies of streams that the primary no longer has.
-func (d *definitions) findExtras(state *roundState) {
+func (d *definitions) findExtras() {
 	for _, local := range d.f.w.selectedStreams() {
 		if d.f.byName[local.Name] == nil && local.Role != core.RoleOwn {
-			state.removed[local.Name] = true
+			d.f.rounds.foundRemoval(local.Name)
 		}
 	}
 }

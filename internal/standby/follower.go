@@ -77,6 +77,7 @@ type stream struct {
 
 const (
 	noLeaderAtSource = "no leader on the primary"
+	lostAtSource     = "the primary has lost the records from offset %d that the standby has copied"
 	noLeaderHere     = "no leader on the standby"
 )
 
@@ -153,17 +154,17 @@ func (f *follower) receive(r *pollResponse, at pollTime) {
 	}
 	for _, id := range r.Removed {
 		if s := f.streams[id]; s != nil {
-			f.remove(s, state)
+			f.remove(s)
 		}
 	}
 	for _, s := range r.Streams {
-		f.define(s, state)
+		f.define(s)
 	}
 	if full {
-		f.definitions.findExtras(state)
+		f.definitions.findExtras()
 	}
 	for _, d := range r.Documents {
-		f.receiveDocument(d, state)
+		f.receiveDocument(d)
 	}
 	for _, p := range r.Progress {
 		if s := f.streams[p.Stream]; s != nil {
@@ -210,10 +211,9 @@ func (f *follower) addDeletions(r *pollResponse) {
 	}
 }
 
-// remove forgets a source stream. Its copy is deleted in the round that applies state.
-func (f *follower) remove(s *stream, state *roundState) {
-	state.removed[s.Name] = true
-	f.rounds.foundRemoval()
+// remove forgets a source stream. A round deletes its copy.
+func (f *follower) remove(s *stream) {
+	f.rounds.foundRemoval(s.Name)
 	delete(f.streams, s.ID)
 	delete(f.behind, s.ID)
 	if f.byName[s.Name] == s {
@@ -221,10 +221,10 @@ func (f *follower) remove(s *stream, state *roundState) {
 	}
 }
 
-func (f *follower) define(source sourceStream, state *roundState) {
+func (f *follower) define(source sourceStream) {
 	s := f.streams[source.ID]
 	if s != nil && (s.Name != source.Name || s.Origin != source.Origin) {
-		f.remove(s, state)
+		f.remove(s)
 		s = nil
 	}
 	class := classOf(f.w.rules, &core.Stream{Definition: source.Definition})
@@ -237,7 +237,7 @@ func (f *follower) define(source sourceStream, state *roundState) {
 		f.setProblem(s, "not yet created on the standby")
 		if local := f.w.env.Lookup(source.Name); local != nil && local.Role == core.RoleFollowing {
 			if s.blocked = f.w.originOf(local) != source.Origin; s.blocked {
-				f.rounds.foundRemoval()
+				f.rounds.foundRemoval(source.Name)
 			}
 		}
 		if c := &f.w.checkpoint; c.leavesOut(source.Name) {
@@ -275,7 +275,7 @@ func (f *follower) streamChanged(local *core.Stream) {
 	}
 }
 
-func (f *follower) receiveDocument(d core.Document, state *roundState) {
+func (f *follower) receiveDocument(d core.Document) {
 	if !copiesKey(f.w.rules, d.Key) {
 		return
 	}
@@ -287,8 +287,8 @@ func (f *follower) receiveDocument(d core.Document, state *roundState) {
 		return
 	}
 	delete(f.documents, d.Key)
-	if len(state.removed) > 0 { // it may describe one of these streams, which remain until the round is complete
-		state.deleted[d.Key] = true
+	if r := &f.rounds; len(r.removedStreams) > 0 { // it may describe one of these streams, which still exist here
+		r.removedDocuments[d.Key] = f.polls
 	} else {
 		f.definitions.compareDocument(d.Key, false)
 	}
@@ -305,6 +305,21 @@ func (f *follower) receiveProgress(s *stream, p core.Progress, state *roundState
 	}
 	s.progress, state.progress[s.ID] = p, p
 	f.w.checkpoint.EpochMax = max(f.w.checkpoint.EpochMax, p.Epoch)
+	f.checkTakeover(s)
+}
+
+// checkTakeover validates a log that has copied nothing since the source took over, so that it has no source epoch for
+// a fetch to validate. In some replication modes, the source can lose records from before its takeover.
+func (f *follower) checkTakeover(s *stream) {
+	p, peer := &s.progress, &f.w.peerState
+	switch {
+	case !s.located || !s.known || s.sourceEpoch != 0 || peer.TookOver != f.w.state.Term:
+	case p.Role == core.RoleFollowing || p.TakenOverAt < 0:
+	case s.end > p.TakenOverAt:
+		f.diverge(s, p.TakenOverAt, lostAtSource, p.TakenOverAt)
+	default:
+		s.sourceEpoch = p.LastEpoch
+	}
 }
 
 // setProblem records why a stream makes no progress, or that it does if problem is empty.

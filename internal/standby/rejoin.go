@@ -152,6 +152,9 @@ func (c *comparison) commonEnd(local, remote core.Progress, done func(end core.O
 	}
 	end, epoch := max(remote.TakenOverAt, 0), remote.TakenOverEpoch
 	if epoch == 0 || end == 0 {
+		if s := &c.w.state; s.TookOver == s.Term && local.TakenOverAt >= 0 {
+			end = min(end, local.TakenOverAt) // it has copied nothing since the local takeover
+		}
 		done(min(end, local.Committed), true, nil)
 		return
 	}

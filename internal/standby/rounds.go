@@ -24,21 +24,16 @@ const (
 type roundState struct {
 	poll      pollTime // the last of them
 	progress  map[core.StreamID]core.Progress
-	removed   map[string]bool // streams
-	deleted   map[string]bool // documents
 	positions []byte
 }
 
 func newRoundState(poll pollTime) *roundState {
-	return &roundState{poll: poll, progress: map[core.StreamID]core.Progress{}, removed: map[string]bool{},
-		deleted: map[string]bool{}}
+	return &roundState{poll: poll, progress: map[core.StreamID]core.Progress{}}
 }
 
 func (r *roundState) merge(later *roundState) {
 	r.poll = later.poll
 	maps.Copy(r.progress, later.progress)
-	maps.Copy(r.removed, later.removed)
-	maps.Copy(r.deleted, later.deleted)
 	if later.positions != nil {
 		r.positions = later.positions
 	}
@@ -55,7 +50,9 @@ type round struct {
 	busy    bool
 	failed  bool // some state was not applied
 
+	after      int64 // the round needs the ends from a later poll than this
 	extensions int
+	deleting   []string // the streams whose copies must be gone before the state is applied
 }
 
 type roundStep uint8
@@ -81,6 +78,10 @@ type rounds struct {
 	completed int      // rounds
 	copied    pollTime // everything that was committed before this poll has been copied
 
+	// What the source has deleted, with the poll that reported it. The local copies remain until a round has the ends
+	// of a later poll, because messages may have moved from a deleted stream to another one.
+	removedStreams, removedDocuments map[string]int64
+
 	commits   []commitMarker
 	droppedAt int64 // commitMarker.polls of the last marker that did not fit into commits
 }
@@ -92,7 +93,8 @@ type commitMarker struct {
 }
 
 func (r *rounds) init(f *follower) {
-	*r = rounds{f: f, latest: newRoundState(pollTime{}), covered: newRoundState(pollTime{})}
+	*r = rounds{f: f, latest: newRoundState(pollTime{}), covered: newRoundState(pollTime{}),
+		removedStreams: map[string]int64{}, removedDocuments: map[string]int64{}}
 }
 
 // nextState returns the state into which a new poll is merged.
@@ -114,7 +116,9 @@ func (r *rounds) polled(final int64) {
 func (r *rounds) foundGap() { r.gapAt = r.f.polls }
 
 // foundRemoval is foundGap for a stream that was removed, possibly with messages that no poll has reported.
-func (r *rounds) foundRemoval() { r.removalAt = r.f.polls }
+func (r *rounds) foundRemoval(name string) {
+	r.removalAt, r.removedStreams[name] = r.f.polls, r.f.polls
+}
 
 func (r *rounds) sawCommit(s *stream, h *record.Header) {
 	if len(r.commits) < commitsMax {
@@ -162,11 +166,13 @@ func (r *rounds) advance() {
 	}
 	switch c.step {
 	case copyingData:
-		switch after := r.pollNeeded(); {
-		case c.poll.number > after || c.final != 0:
+		if after := r.pollNeeded(); c.poll.number > c.after && c.poll.number <= after {
+			c.after, c.extensions = after, c.extensions+1
+		}
+		switch {
+		case c.poll.number > c.after || c.final != 0:
 			r.recordLeftOut(r.dataCopied)
-		case f.lastPoll.number > after:
-			c.extensions++
+		case f.lastPoll.number > c.after:
 			r.setEnds()
 			r.advance()
 		}
@@ -174,7 +180,11 @@ func (r *rounds) advance() {
 		c.step = trimmingState
 		r.settleAll(StateStream)
 	case trimmingState:
-		r.deleteRemoved()
+		c.step = writingCatalog
+		f.definitions.run()
+		if r.current == c {
+			r.advance()
+		}
 	case writingCatalog:
 		if f.definitions.idle() || c.final == 0 && f.w.state.Ready {
 			r.complete()
@@ -256,16 +266,19 @@ func (r *rounds) recordLeftOut(next func()) {
 	})
 }
 
-// dataCopied lets the blocked streams replace their predecessors. When none is left, it applies the state.
+// dataCopied applies the state, once the streams that the source has deleted or replaced are gone here too. Their
+// copies may be incomplete, so positions could be ahead of them.
 func (r *rounds) dataCopied() {
 	f, c := r.f, r.current
-	if len(c.ends) > 0 {
-		for id := range c.ends {
-			if s := f.streams[id]; s != nil {
-				s.blocked, s.since, f.definitions.streams[s.Name] = false, f.w.env.Now().Mono, true
-			}
-		}
-		f.definitions.run()
+	if r.releaseDeletions() {
+		f.definitions.run() // it calls advance
+		return
+	}
+	c.deleting = slices.DeleteFunc(c.deleting, func(name string) bool {
+		local := f.w.env.Lookup(name)
+		return local == nil || local.Role != core.RoleFollowing || f.byName[name] != nil || f.definitions.failed[name] != ""
+	})
+	if len(c.ends)+len(c.deleting) > 0 {
 		return
 	}
 	c.step = copyingState
@@ -276,6 +289,30 @@ func (r *rounds) dataCopied() {
 	}
 	f.copier.run()
 	r.settleAll(DataStream)
+}
+
+// releaseDeletions schedules the deletions that the current round's ends cover, and reports whether there are any.
+func (r *rounds) releaseDeletions() (released bool) {
+	f, c, d := r.f, r.current, &r.f.definitions
+	for id := range c.ends {
+		if s := f.streams[id]; s != nil && s.blocked {
+			s.blocked, s.since, d.streams[s.Name], released = false, f.w.env.Now().Mono, true, true
+		}
+	}
+	for name, poll := range r.removedStreams {
+		if poll < c.poll.number || c.final != 0 {
+			delete(r.removedStreams, name)
+			d.streams[name], c.deleting, released = true, append(c.deleting, name), true
+		}
+	}
+	for key, poll := range r.removedDocuments {
+		if poll < c.poll.number || c.final != 0 {
+			delete(r.removedDocuments, key)
+			d.compareDocument(key, false)
+			released = true
+		}
+	}
+	return released
 }
 
 // settleAll applies the state of one class of streams, and with the data streams the positions. State streams are
@@ -341,20 +378,6 @@ func (r *rounds) postpone(p core.Progress) {
 		r.covered.progress[p.Stream] = p
 	}
 	r.current.failed = true
-}
-
-func (r *rounds) deleteRemoved() {
-	c, d := r.current, &r.f.definitions
-	c.step = writingCatalog
-	for name := range c.state.removed {
-		d.streams[name] = true
-	}
-	for key := range c.state.deleted {
-		d.compareDocument(key, false)
-	}
-	if d.run(); r.current == c {
-		r.advance()
-	}
 }
 
 func (r *rounds) complete() {
