@@ -15,4 +15,8 @@
 // zone. To trace one seed:
 //
 //	SIM_SEED=17 SIM_TRACE=1 go test -run SeedsStayAvailable ./internal/sim
+//
+// [RunStandby] runs two clusters on one clock, with the production standby link between them. Its files begin with
+// "site": sitehost.go, sitewan.go and siterules.go adapt the link, siteoperator.go switches, promotes and rejoins,
+// siteaudit.go checks the running standby, and siteverify.go checks the outcome of each operation.
 package sim

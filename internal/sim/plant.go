@@ -135,6 +135,9 @@ func (p *Plant) send(from, to *Node, m core.Message) core.Message {
 		if x, ok := m.Body.(*core.Propose); ok && p.is(ForgottenEnd) {
 			return &core.Request{ID: m.ID, Body: p.shorten(from, x)}
 		}
+		if e, ok := m.Body.(*core.Enter); ok && p.is(SessionsKept) {
+			return &core.Request{ID: m.ID, Body: p.restoreSession(e)}
+		}
 		if e, ok := m.Body.(*core.Enter); ok && p.is(LostDedupe) {
 			p.Times++
 			y := *e

@@ -92,7 +92,7 @@ func (x *sites) checkConsistency(r *snapshot) {
 	for _, s := range r.streams {
 		for _, stored := range s.records {
 			if m := stored.message; m != nil && !available[m] && !m.consumed && !m.excused && !x.destroyed(m) {
-				x.fail(Vanished, "%s has settled %v, and no later queue has the message", name, stored.write)
+				x.fail(Vanished, "%s has settled %v, and no later queue has the message: %v", name, stored.write, m.writes)
 			}
 		}
 	}
@@ -109,7 +109,7 @@ func (x *sites) checkStatus(s *site, status *standby.Status, knownAt core.Time, 
 	for _, w := range x.load.confirmed {
 		t := w.topic
 		if copied := r.byTopic[t]; copied != nil && w.offset < copied.Committed || w.done || w.site == r.host.s ||
-			w.term != w.site.ledTerm || t.name == positionsName || t.deleted || x.lossy(t) {
+			w.term != w.site.ledTerm || (siteRules{r.host}).Class(t.name) != standby.DataStream || t.deleted || x.lossy(t) {
 			continue
 		}
 		if !x.skewed && stampAt(w.confirmedAt) < status.CopiedAt {
@@ -130,13 +130,14 @@ func (x *sites) checkStatus(s *site, status *standby.Status, knownAt core.Time, 
 
 // diverged reports whether the standby has stopped copying a stream. Only a source that loses records may cause that.
 func (s *site) diverged() (diverged bool) {
+	h := s.workerHost()
 	for _, l := range s.status().Behind {
 		if !strings.Contains(l.Problem, "rejoin the link") {
 			continue
 		}
 		diverged = true
 		s.x.count("stream diverged")
-		if _, t := s.workerHost().topic(l.Name); t != nil && !s.x.lossy(t) {
+		if _, t := h.topic(l.Name); t != nil && !t.mayDiverge && !s.x.lossy(t) {
 			s.x.fail(Differs, "%s has stopped copying %s: %s", s.name, l.Name, l.Problem)
 		}
 	}

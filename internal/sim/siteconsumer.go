@@ -55,7 +55,11 @@ func (c *siteConsumer) Lent(deliveries []core.Lend) {
 			c.x.fail(Foreign, "%s: %s delivered %q", c.s.name, c.stream.Name, d.Record.Value)
 			continue
 		}
-		c.after(pick(c.x, core.Millisecond, 30*core.Millisecond, 400*core.Millisecond), func() { c.handle(d.Offset, w) })
+		delay := pick(c.x, core.Millisecond, 30*core.Millisecond, 400*core.Millisecond)
+		if c.stream.Name == workQueue || c.stream.Name == deadQueue { // a message can vanish only until it is consumed
+			delay *= 5
+		}
+		c.after(delay, func() { c.handle(d.Offset, w) })
 	}
 }
 
@@ -63,6 +67,7 @@ func (c *siteConsumer) handle(offset core.Offset, w *write) {
 	x, name := c.x, c.stream.Name
 	settle := func(outcome core.Outcome) {
 		w.settled = w.settled || outcome != core.Return
+		w.message.excused = w.message.excused || w.topic.deleted
 		verdict := core.Verdict{From: offset, To: offset, Outcome: outcome}
 		c.ask(&shard.Ask{Settles: []core.Settle{{Stream: c.stream.ID, Consumer: c.id, Verdicts: []core.Verdict{verdict}}}})
 	}

@@ -31,6 +31,7 @@ type topic struct {
 	name, label string
 	policy      core.Policy
 	deleted     bool                  // a client has tried to delete it
+	mayDiverge  bool                  // the story lets the link miss deletions
 	late        bool                  // it was created while its site was yielding
 	ends        map[*site]core.Offset // after the last write that was confirmed in the site's current term
 	endTerms    map[*site]int64
@@ -61,7 +62,7 @@ type write struct {
 type message struct {
 	writes   []*write
 	consumed bool // by the last consumer
-	excused  bool // it was under way when a queue was left out of a promotion
+	excused  bool // it was under way when its queue was deleted, or when a queue was left out of a promotion
 }
 
 type position struct {
@@ -103,6 +104,9 @@ func (l *siteLoad) definition(s *site, name string) (*core.Definition, *topic) {
 	if (name == otherLog || name == otherQueue) && l.x.chance(70) {
 		d.Policy = pick(l.x, core.InSync(3, 2, core.FlushLazy), core.Single(core.FlushEach), core.Single(core.FlushLazy),
 			core.Primary(2, core.FlushLazy), core.Primary(3, core.FlushEach), core.Pair(2, 1, core.FlushEach))
+	}
+	if l.x.fragile && name != otherLog && name != otherQueue && l.x.chance(40) {
+		d.Policy = pick(l.x, core.Single(core.FlushEach), core.Pair(2, 1, core.FlushEach))
 	}
 	d.Policy.MinInSync = min(d.Policy.MinInSync, len(s.hosts))
 	d.Keep.Compact = name == compactedLog || name == positionsName

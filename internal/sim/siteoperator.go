@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"maps"
+	"strings"
 
 	"trine/internal/core"
 	"trine/internal/standby"
@@ -75,9 +76,7 @@ func (s *site) status() (status standby.Status) {
 // takes long, it ends the faults. It then checks what the primary has, and what was set aside.
 func (x *sites) settle() bool {
 	ready := func() bool {
-		for _, s := range x.both {
-			s.repairLink()
-		}
+		x.repairLink()
 		_, follower := x.roles()
 		return follower != nil && follower.state.Ready && !follower.state.Paused
 	}
@@ -102,12 +101,14 @@ func (x *sites) stuck(what string) {
 }
 
 // repairLink resumes a paused link, and rejoins a fenced site or a standby with diverged streams.
-func (s *site) repairLink() {
-	switch {
-	case s.state.Paused:
-		s.x.log("%s: resume: %v", s.name, s.command(func(w *standby.Worker, done func(error)) { w.SetPaused(false, done) }))
-	case s.state.Phase == standby.Fenced || s.state.Phase == standby.Standby && s.diverged():
-		s.x.log("%s: rejoin: %v", s.name, s.command((*standby.Worker).Rejoin))
+func (x *sites) repairLink() {
+	for _, s := range x.both {
+		switch {
+		case s.state.Paused:
+			x.log("%s: resume: %v", s.name, s.command(func(w *standby.Worker, done func(error)) { w.SetPaused(false, done) }))
+		case s.state.Phase == standby.Fenced || s.state.Phase == standby.Standby && s.diverged():
+			x.log("%s: rejoin: %v", s.name, s.command((*standby.Worker).Rejoin))
+		}
 	}
 }
 
@@ -123,6 +124,9 @@ func (x *sites) switchOver() bool {
 	x.Until(15*core.Second, func() bool { return follower.state.Phase != standby.Switching })
 	if !follower.writable() {
 		x.count("switch canceled")
+		if strings.Contains(follower.state.SwitchError, "a transaction is open") {
+			x.count("switch refused for an open transaction")
+		}
 		return false
 	}
 	x.count("switch completed")
@@ -153,6 +157,10 @@ func (x *sites) pause() {
 func (x *sites) promote() {
 	primary, follower := x.roles()
 	promoted := follower
+	if x.fragile && x.chance(60) { // rounds leave some streams out
+		pick(x, primary, follower).stopNode(8 * core.Second)
+		x.Run(6 * core.Second)
+	}
 	if x.chance(60) { // the streams lag by different amounts
 		x.wan.slowUntil = x.now + 2*core.Second
 		x.Run(x.between(500*core.Millisecond, 1500*core.Millisecond))

@@ -17,6 +17,7 @@ const (
 	RejoinKeepsTail    = "rejoin without setting aside"
 	RejoinDiscardsTail = "rejoin discards the lost messages"
 	GapIgnored         = "gap ignored"
+	SessionsKept       = "session IDs not rewritten"
 	StaleProgress      = "lag understated"
 
 	// CorruptResponses is not a bug of the link: the other cluster sends garbage.
@@ -25,9 +26,8 @@ const (
 
 // sitePlant plants a bug in the adapters between the link and the clusters.
 type sitePlant struct {
-	name  string
-	times int
-	ends  map[streamOfSite]core.Offset // the last that were reported truthfully
+	name string
+	ends map[streamOfSite]core.Offset // the last that were reported truthfully
 }
 
 type streamOfSite struct {
@@ -43,10 +43,8 @@ func (p *sitePlant) put(h *host, changes []core.Change) []core.Change {
 	for _, c := range changes {
 		switch {
 		case p.name == RejoinKeepsTail && isLost(c.To):
-			p.times++
 			c.To, c.Alter = "", &core.Alteration{Role: &core.RoleChange{Role: core.RoleFollowing}}
 		case p.name == RejoinDiscardsTail && isLost(c.To):
-			p.times++
 			c.To, c.Alter = "", nil
 		case (p.name == RejoinKeepsTail || p.name == RejoinDiscardsTail) && strings.HasPrefix(c.Key, "cluster/lost/streams/"):
 			continue
@@ -61,11 +59,23 @@ func (p *sitePlant) put(h *host, changes []core.Change) []core.Change {
 // cancelSwitch tells the primary that a switch was canceled, although the standby continues it.
 func (p *sitePlant) cancelSwitch(s *site) {
 	if h := s.other.workerHost(); h != nil {
-		p.times++
 		canceled := s.state
 		canceled.Phase, canceled.Sequence = standby.Standby, canceled.Sequence+1
 		h.worker.Serve(standby.Greeting(canceled), func([]byte, error) {})
 	}
+}
+
+// restoreSession undoes record.DetachSession in a copied batch on its way to the leader.
+func (p *Plant) restoreSession(e *core.Enter) *core.Enter {
+	h, err := record.Parse(e.Batch)
+	if err != nil || h.Producer < record.ForeignSessions {
+		return e
+	}
+	p.Times++
+	restored := *e
+	restored.Batch = slices.Clone(e.Batch)
+	record.SetProducer(restored.Batch, -2-(h.Producer-record.ForeignSessions), h.ProducerEpoch, h.Sequence, false)
+	return &restored
 }
 
 // append returns the operation that replaces the one that makes appends.
@@ -73,14 +83,12 @@ func (p *sitePlant) append(h *host, appends []core.Append, operation func(done f
 	isStream := func(name string) bool { s := h.n.Streams[name]; return s != nil && s.ID == appends[0].Stream }
 	switch {
 	case p.name == StateBeforeData && !isStream(positionsName) && !isStream(inQueue):
-		p.times++
 		return func(done func(error)) {
 			h.after(0, func() { done(nil) })
 			h.after(core.Second, func() { operation(func(error) {}) })
 		}
 	case p.name == GapIgnored && len(appends) > 1:
 		if gap, _ := record.Parse(appends[0].Batch); gap.Count == 0 { // the next batch moves into the gap
-			p.times++
 			next, _ := record.Parse(appends[1].Batch)
 			record.SetBase(appends[1].Batch, gap.Base, next.Epoch)
 			appends[0].Batch = record.Pad(nil, gap.Base+core.Offset(next.Span()), next.Next(), gap.Max)[0]
@@ -103,7 +111,6 @@ func (p *sitePlant) progress(h *host, r *core.ProgressReport) {
 		switch end, known := p.ends[key]; {
 		case !s.Leads || s.Queue != nil:
 		case known && p.hides(h):
-			p.times++
 			s.Committed, s.Stable, s.Start = end, min(s.Stable, end), min(s.Start, end)
 		default:
 			p.ends[key] = s.Committed
@@ -134,7 +141,6 @@ func (p *sitePlant) corrupt(x *sites, response []byte) []byte {
 	if p.name != CorruptResponses || len(response) == 0 || x.chance(60) {
 		return response
 	}
-	p.times++
 	for range 1 + x.rng.IntN(3) {
 		response[x.rng.IntN(len(response))] ^= 1 << x.rng.IntN(8)
 	}

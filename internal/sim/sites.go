@@ -30,6 +30,7 @@ type sites struct {
 
 	calm       bool // no new faults begin
 	skewed     bool // wall clocks jump, so times in reports cannot be checked
+	fragile    bool // some queues and logs stop while a node is down
 	forgetful  bool // nodes ignore requests to keep settled messages, so the standby finds gaps
 	trap       *trap
 	load       siteLoad
@@ -63,17 +64,16 @@ type site struct {
 // siteSizes lists the numbers of nodes. Small clusters are frequent because they are cheap.
 var siteSizes = [][2]int{{3, 3}, {1, 1}, {3, 1}, {3, 3}, {1, 3}, {1, 1}, {4, 3}}
 
-// RunStandby runs one seed with two clusters. plant is the name of a deliberate bug, or "".
-func RunStandby(seed uint64, plant string, trace io.Writer) *Report {
-	return runSites(seed, plant, trace, (*sites).operate)
+// RunStandby runs one seed with two clusters.
+func RunStandby(seed uint64, trace io.Writer) *Report {
+	return newSites(seed, "", trace).run((*sites).operate)
 }
 
-// runSites creates the link, runs a story, and checks that the clusters converge afterward.
-func runSites(seed uint64, plant string, trace io.Writer, story func(*sites)) (report *Report) {
-	x := newSites(seed, plant, trace)
+// run creates the link, runs a story, and checks that the clusters converge afterward.
+func (x *sites) run(story func(*sites)) (report *Report) {
 	defer func() {
 		if e := recover(); e != nil {
-			if trace != nil {
+			if x.out != nil {
 				panic(e)
 			}
 			x.fail(Ended, "%v", e)
@@ -87,6 +87,7 @@ func runSites(seed uint64, plant string, trace io.Writer, story func(*sites)) (r
 	return nil
 }
 
+// newSites returns the sites of a seed. plant is the name of a deliberate bug, or "".
 func newSites(seed uint64, plant string, trace io.Writer) *sites {
 	x := &sites{reached: map[string]int{}, digest: fnv.New64a(), out: trace, plant: sitePlant{name: plant}}
 	for i, nodes := range siteSizes[seed%uint64(len(siteSizes))] {
@@ -98,7 +99,9 @@ func newSites(seed uint64, plant string, trace io.Writer) *sites {
 			x: x, name: string(rune('A' + i)), hosts: make([]*host, nodes),
 			epochs: map[core.StreamID]core.Epoch{}, positions: map[*topic]core.Offset{}}
 		w.timeline, w.light, w.drifts = x.timeline, true, x.chance(50)
-		w.onView = s.viewChanged
+		if w.onView = s.viewChanged; plant == SessionsKept {
+			w.lies = &Plant{Name: plant}
+		}
 		w.onForward = func(n *Node, f core.Forward) { s.host(n).deadLetter(f) }
 		if w.tiny = x.chance(50); w.tiny {
 			w.opt.TailBytes = 2 << 10
@@ -106,14 +109,14 @@ func newSites(seed uint64, plant string, trace io.Writer) *sites {
 		x.both[i] = s
 	}
 	x.both[0].other, x.both[1].other = x.both[1], x.both[0]
-	x.whole, x.skewed, x.forgetful = x.chance(65), x.chance(15), x.chance(40)
+	x.whole, x.skewed, x.fragile, x.forgetful = x.chance(65), x.chance(15), x.chance(25), x.chance(40)
 	x.wan.latency = x.between(core.Millisecond, 60*core.Millisecond)
 	x.load.init(x)
 	return x
 }
 
 func (x *sites) report() *Report {
-	r := &Report{Seed: x.Seed / 2, Fired: x.reached, Broken: x.findings, Lies: x.plant.times, Acked: len(x.load.confirmed)}
+	r := &Report{Seed: x.Seed / 2, Fired: x.reached, Broken: x.findings, Acked: len(x.load.confirmed)}
 	for _, s := range x.both {
 		r.Steps += s.w.steps
 		r.Broken = slices.Concat(r.Broken, s.broken, s.w.diverged)

@@ -47,7 +47,7 @@ func (s *streamSnapshot) replaces(w *write) bool {
 	return w.key != "" && slices.ContainsFunc(s.records, func(r storedRecord) bool { return r.key == w.key && r.offset > w.offset })
 }
 
-// snapshot reads the streams that want selects. It calls done with nil if one cannot be read, and not at all if the
+// snapshot reads the streams for which want returns true. It calls done with nil if one cannot be read, and not at all if the
 // node fails.
 func (s *site) snapshot(want func(name string) (include, withRecords bool), done func(*snapshot)) {
 	h := s.anyHost()
@@ -116,7 +116,7 @@ func (r *snapshot) read(name string, want func(string) (bool, bool), done func(o
 			return
 		}
 		s := &streamSnapshot{Progress: report.Streams[i], stream: stream, topic: t, offsets: map[*write]core.Offset{}}
-		if r.streams = append(r.streams, s); !strings.HasPrefix(name, standby.LostPrefix) {
+		if r.streams = append(r.streams, s); isLive(name) {
 			r.byTopic[t] = s
 		}
 		if withRecords {
@@ -155,7 +155,7 @@ func (s *streamSnapshot) readRecords(leader *host, from core.Offset, done func(o
 	}})
 }
 
-// readSite lets time pass until it has a snapshot of the streams with a prefix. It returns nil after a failure.
+// readSite lets time pass until it has a snapshot of some streams. It returns nil after a failure.
 func (s *site) readSite(include func(name string) bool) (result *snapshot) {
 	s.x.await(func(done func(error)) {
 		s.snapshot(func(name string) (bool, bool) { return include(name), true }, func(r *snapshot) {

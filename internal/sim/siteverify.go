@@ -60,6 +60,11 @@ func (p *promotion) fetchReport() bool {
 	}
 	x.log("%s: %+v", s.name, *report)
 	p.report, p.ends = report, map[*topic]core.Offset{}
+	if !slices.Equal(report.LeftOut, leftOut(h.n.Docs[standby.Prefix+"promotion"])) {
+		x.fail(Misreported, "%+v does not name the streams that were left out", *report)
+	} else if len(report.LeftOut) > 0 {
+		x.count("promotion with a stream left out")
+	}
 	for _, l := range report.Streams {
 		if stream, t := h.topic(l.Name); t != nil && l.End >= 0 && stream.Origin != 0 && !t.deleted {
 			p.ends[t] = l.End
@@ -240,17 +245,18 @@ func (x *sites) checkReport(w *write, lost []*streamSnapshot) {
 func (x *sites) converge() bool {
 	difference := ""
 	equal := x.eventually(20*core.Second, 500*core.Millisecond, func() bool {
-		difference = "no backlog is reported"
+		x.repairLink()
+		difference = ""
 		for _, s := range x.both {
-			s.repairLink()
 			if status := s.status(); status.Backlog != 0 || len(status.Behind) > 0 || status.Error != nil || !status.Connected {
-				difference = ""
 				return false
 			}
 		}
-		if a, b := x.both[0].readSite(isLive), x.both[1].readSite(isLive); a != nil && b != nil {
-			difference = compareSites(a, b)
+		a, b := x.both[0].readSite(isLive), x.both[1].readSite(isLive)
+		if a == nil || b == nil {
+			return false
 		}
+		difference = compareSites(a, b)
 		return difference == ""
 	})
 	switch {

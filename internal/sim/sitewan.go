@@ -10,6 +10,7 @@ import (
 // wan is the network between the sites. A request that times out may still arrive, also after its retry.
 type wan struct {
 	latency    core.Time
+	bytes      int          // of all requests and responses
 	cutUntil   [2]core.Time // by the sending site
 	lossyUntil core.Time    // messages are lost or delayed for seconds
 	slowUntil  core.Time    // fetches take much longer than polls
@@ -20,8 +21,9 @@ const forever core.Time = 1 << 62
 func (w *wan) cut(until core.Time) { w.cutUntil = [2]core.Time{until, until} }
 
 // send delivers a message from one site to the other, unless it is lost.
-func (x *sites) send(from *site, bulk bool, deliver func()) {
+func (x *sites) send(from *site, size int, bulk bool, deliver func()) {
 	w := &x.wan
+	w.bytes += size
 	delay := w.latency + x.between(0, w.latency/4)
 	switch {
 	case x.now < w.cutUntil[slices.Index(x.both[:], from)] || x.now < w.lossyUntil && x.chance(15):
@@ -38,13 +40,13 @@ func (x *sites) send(from *site, bulk bool, deliver func()) {
 type sitePeer struct{ *host }
 
 // call has a node of the other site serve a request.
-func (p sitePeer) call(bulk bool, callee func() *host, serve func(*host, func([]byte, error)), done func([]byte, error)) {
+func (p sitePeer) call(bulk bool, callee func() *host, request []byte, serve func(*host, func([]byte, error)), done func([]byte, error)) {
 	finish := p.withTimeout(done)
-	respond := func(b []byte, err error) { p.x.send(p.s.other, bulk, func() { finish(b, err) }) }
+	respond := func(b []byte, err error) { p.x.send(p.s.other, len(b), bulk, func() { finish(b, err) }) }
 	if !p.alive() {
 		return
 	}
-	p.x.send(p.s, bulk, func() {
+	p.x.send(p.s, len(request), bulk, func() {
 		if h := callee(); h != nil {
 			h.post(func() { serve(h, respond) })
 		} else {
@@ -55,7 +57,7 @@ func (p sitePeer) call(bulk bool, callee func() *host, serve func(*host, func([]
 
 func (p sitePeer) Control(request []byte, done func([]byte, error)) {
 	lost, sent := p.intercept("Control"), p.x.now
-	p.call(false, p.s.other.controlHost, func(h *host, respond func([]byte, error)) {
+	p.call(false, p.s.other.controlHost, request, func(h *host, respond func([]byte, error)) {
 		if h.worker == nil {
 			respond(nil, errRefused)
 			return
@@ -75,7 +77,7 @@ func (p sitePeer) Control(request []byte, done func([]byte, error)) {
 
 func (p sitePeer) Fetch(request []byte, done func([]byte, func(), error)) {
 	lost := p.intercept("Fetch")
-	p.call(true, p.s.other.anyHost, func(h *host, respond func([]byte, error)) {
+	p.call(true, p.s.other.anyHost, request, func(h *host, respond func([]byte, error)) {
 		if !lost {
 			standby.ServeFetch(siteEnv{host: h}, siteRules{h}, request, respond)
 		}

@@ -1,0 +1,197 @@
+package sim
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"trine/internal/core"
+	"trine/internal/journal/vfs"
+	"trine/internal/standby"
+)
+
+// runSiteStory runs a story without faults, once the initial copy of a whole cluster is complete.
+func runSiteStory(t *testing.T, sizes int, story func(x *sites, primary, follower *site)) {
+	t.Helper()
+	x := newSites(storySeed(sizes, 1), "", siteTrace())
+	x.whole, x.fragile, x.skewed = true, false, false
+	for _, s := range x.both {
+		s.w.tiny = true
+	}
+	expectClean(t, x.run(func(x *sites) {
+		if x.settle() {
+			story(x, x.both[0], x.both[1])
+		}
+	}))
+}
+
+func (s *site) mustPut(t *testing.T, changes ...core.Change) {
+	t.Helper()
+	if err := s.x.await(s.anyHost().putting(changes)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestRenamedStreamIsCopiedUnderItsNewName(t *testing.T) {
+	t.Parallel()
+	runSiteStory(t, threeAndOne, func(x *sites, primary, _ *site) {
+		d, _ := x.load.definition(primary, faultPrefix+"restored") // not copied, as during a restore
+		primary.mustPut(t, core.Change{Define: d})
+		for _, name := range []string{logPrefix + "first", logPrefix + "second"} {
+			x.Run(200 * core.Millisecond)
+			primary.anyHost().produce(d.Name, &write{}, nil)
+			x.Run(core.Second)
+			primary.mustPut(t, core.Change{Stream: d.Name, To: name})
+			d.Name = name
+		}
+	})
+}
+
+func TestRoundsContinueWhileStreamsAreDeletedConstantly(t *testing.T) {
+	t.Parallel()
+	runSiteStory(t, oneAndOne, func(x *sites, primary, follower *site) {
+		for range 60 {
+			primary.anyHost().recreate(tempLog)
+			x.Run(20 * core.Millisecond)
+			primary.anyHost().produce(tempLog, &write{}, nil)
+			x.Run(80 * core.Millisecond)
+		}
+		if lag := stampAt(x.now) - follower.status().CopiedAt; lag > 3000 {
+			t.Errorf("the standby lags by %d ms", lag)
+		}
+	})
+}
+
+func TestCompactedTopicIsCopiedAgainAfterMissingDeletions(t *testing.T) {
+	t.Parallel()
+	runSiteStory(t, oneAndOne, func(x *sites, primary, follower *site) {
+		primary.mustPut(t, core.Change{Stream: compactedLog, Alter: &core.Alteration{Keep: &core.Keep{Compact: true, TombstoneMs: 1000}}})
+		_, compacted := primary.anyHost().topic(compactedLog)
+		compacted.mayDiverge = true
+		x.Run(core.Second)
+		x.pause()
+		x.Run(20 * core.Second)
+		x.repairLink()
+		if !x.eventually(5*core.Second, 200*core.Millisecond, follower.diverged) {
+			t.Error("the link continued although it may have missed deletions")
+		}
+	})
+}
+
+// A new primary can lose unflushed records that it had copied, and then reuse their offsets.
+func TestTailLostRightAfterATakeoverIsDetected(t *testing.T) {
+	t.Parallel()
+	for _, promote := range []bool{false, true} {
+		runSiteStory(t, oneAndOne, func(x *sites, primary, follower *site) {
+			d, _ := x.load.definition(primary, logPrefix+"lazy")
+			d.Policy = core.Single(core.FlushLazy)
+			x.load.topics[string(d.Labels)].policy = d.Policy
+			primary.mustPut(t, core.Change{Define: d})
+			write := func(s *site, records int) {
+				for range records {
+					x.await(func(done func(error)) { s.anyHost().produce(d.Name, &write{}, done) })
+				}
+			}
+			x.Run(core.Second)
+			write(primary, 5)
+			x.switchOver()
+			x.Until(core.Second, func() bool { return primary.state.Phase == standby.Standby })
+			x.wan.cut(forever)
+			n := follower.w.Nodes[0]
+			follower.cuts[n.ID] = true
+			n.end("power cut", func() *vfs.MemFS { return n.fs.Crash(1, 0) })
+			follower.start(n)
+			x.Run(3 * core.Second)
+			write(follower, 8)
+			if promote {
+				primary.takeOver()
+			}
+		})
+	}
+}
+
+func TestDeletedTopicNeverHasAPositionAheadOfItsCopy(t *testing.T) {
+	t.Parallel()
+	runSiteStory(t, oneAndOne, func(x *sites, primary, follower *site) {
+		x.load.stopped = true
+		for round := range core.Time(5) {
+			h := primary.anyHost()
+			if h.n.Streams[tempLog] == nil {
+				h.recreate(tempLog)
+			}
+			x.Run(2*core.Second + round*50*core.Millisecond)
+			x.await(func(done func(error)) { h.produce(tempLog, &write{}, done) })
+			h.commitPosition(tempLog)
+			x.wan.slowUntil = x.now + 500*core.Millisecond // so that the topic is deleted before it is fetched
+			x.Run(300 * core.Millisecond)
+			h.recreate(tempLog)
+			for range 100 {
+				if r := follower.readSite(isLive); r != nil {
+					x.checkConsistency(r)
+				}
+				x.Run(15 * core.Millisecond)
+			}
+		}
+	})
+}
+
+func TestUnsafeLinkCommandsAreRefused(t *testing.T) {
+	t.Parallel()
+	promote := func(w *standby.Worker, done func(error)) { w.Promote(standby.PromoteOptions{}, done) }
+	switchOver := func(w *standby.Worker, done func(error)) { w.Switch(core.Second, done) }
+	runSiteStory(t, oneAndOne, func(x *sites, primary, follower *site) {
+		refused := func(s *site, command func(*standby.Worker, func(error)), reason string) {
+			t.Helper()
+			if err := s.command(command); core.KindOf(err) != core.Conflict || !strings.Contains(err.Error(), reason) {
+				t.Errorf("got %v, want a conflict with %q", err, reason)
+			}
+		}
+		refused(follower, promote, "the other cluster is reachable")
+		refused(follower, (*standby.Worker).Rejoin, "no stream has diverged")
+		refused(primary, (*standby.Worker).Rejoin, "only a fenced cluster")
+		refused(primary, switchOver, `in phase "primary"`)
+		x.pause()
+		refused(follower, switchOver, "paused")
+		x.settle()
+		x.wan.cut(forever)
+		x.Run(4 * core.Second)
+		refused(follower, switchOver, "the primary is unreachable")
+		if err := follower.command(promote); err != nil {
+			t.Errorf("failed to promote while the primary is unreachable: %v", err)
+		}
+		x.wan.cut(0)
+		x.Until(5*core.Second, func() bool { return primary.state.Phase == standby.Fenced })
+		x.Run(100 * core.Millisecond)
+		refused(primary, promote, "rejoin instead")
+	})
+}
+
+func TestIdleStreamsCauseNoTrafficBetweenSites(t *testing.T) {
+	t.Parallel()
+	runSiteStory(t, oneAndOne, func(x *sites, primary, follower *site) {
+		x.load.stopped = true
+		traffic := func() int {
+			x.Run(4 * core.Second)
+			before := x.wan.bytes
+			x.Run(2 * core.Second)
+			return x.wan.bytes - before
+		}
+		few, streams := traffic(), 200
+		var changes []core.Change
+		for i := range streams {
+			d, _ := x.load.definition(primary, fmt.Sprint(logPrefix, i))
+			d.Policy = core.Single(core.FlushEach)
+			if changes = append(changes, core.Change{Define: d}); len(changes) == 100 {
+				primary.mustPut(t, changes...)
+				changes = nil
+			}
+		}
+		if many := traffic(); many > few+few/4 {
+			t.Errorf("%d idle streams raised the traffic from %d to %d bytes", streams, few, many)
+		}
+		if status := follower.status(); status.Streams < streams || len(status.Behind) > 0 {
+			t.Errorf("the standby has %d streams, of which %d are behind", status.Streams, len(status.Behind))
+		}
+		x.switchOver()
+	})
+}
