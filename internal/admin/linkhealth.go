@@ -221,6 +221,13 @@ func roleAmong(all []LinkStatus) *SiteRole {
 	return nil
 }
 
+// OKExceptLinks reports whether the cluster is healthy, or is degraded only by the findings of its links. These do not
+// make it unsafe to restart a node.
+func (h *Health) OKExceptLinks() bool {
+	local := func(r Reason) bool { return !strings.HasPrefix(r.Kind, "link_") }
+	return h.Verdict == OK || h.Verdict == Degraded && len(h.Reasons) > 0 && !slices.ContainsFunc(h.Reasons, local)
+}
+
 // addLinks adds the links and their findings to the cluster's health.
 func (h *Health) addLinks(all []LinkStatus) {
 	h.Links, h.Role = all, roleAmong(all)

@@ -51,3 +51,24 @@ func TestLinksAreAssessed(t *testing.T) {
 		}
 	}
 }
+
+func TestLinkFindingsDoNotBlockRestarts(t *testing.T) {
+	paused := links.Status{Kind: links.Standby, Phase: "standby", Paused: true}
+	for name, c := range map[string]struct {
+		link       links.Status
+		downNodes  int
+		mayRestart bool
+	}{
+		"paused":           {paused, 0, true},
+		"disconnected":     {links.Status{Kind: links.Kafka, Phase: "following"}, 0, true},
+		"fenced":           {links.Status{Kind: links.Standby, Phase: "fenced"}, 0, false},
+		"paused, one down": {paused, 1, false},
+	} {
+		h := &Health{Verdict: OK}
+		h.addReason(Degraded, "nodes_down", c.downNodes, "a node is down")
+		h.addLinks([]LinkStatus{assessLink(c.link)})
+		if h.Verdict == OK || h.OKExceptLinks() != c.mayRestart {
+			t.Errorf("%s: verdict %s, OKExceptLinks %t", name, h.Verdict, h.OKExceptLinks())
+		}
+	}
+}

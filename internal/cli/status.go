@@ -114,7 +114,7 @@ func StatusCommand() *cobra.Command {
 	cmd.Flags().BoolVar(&o.all, "all", false, "list all queues and partitions")
 	cmd.Flags().BoolVar(&o.atRisk, "at-risk", false, "list every queue and topic that would not survive a node failure")
 	cmd.Flags().StringVar(&o.prefix, "prefix", "", "list the queues and partitions whose names start with this prefix")
-	cmd.Flags().DurationVar(&o.wait, "wait", 0, "maximum time to wait for the cluster to become healthy; fail if it does not")
+	cmd.Flags().DurationVar(&o.wait, "wait", 0, "maximum time to wait for the cluster to become healthy, apart from its links; fail if it does not")
 	cmd.MarkFlagsMutuallyExclusive("watch", "wait")
 	return cmd
 }
@@ -158,7 +158,7 @@ func (c *client) untilOK(most time.Duration, o *statusOptions) (*clusterStatus, 
 		previous = s
 		late := !time.Now().Before(end)
 		switch {
-		case err == nil && s.Verdict == admin.OK:
+		case err == nil && s.OKExceptLinks():
 			return s, nil
 		case late && err != nil:
 			return nil, fmt.Errorf("timed out after %v: %w", most, err)
