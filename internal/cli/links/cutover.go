@@ -33,6 +33,7 @@ func (c *commands) cutover() *cobra.Command {
 	yesFlag(cmd, &yes)
 	cmd.MarkFlagsMutuallyExclusive("abort", "dry-run")
 	cmd.MarkFlagsMutuallyExclusive("abort", "force")
+	cmd.MarkFlagsMutuallyExclusive("abort", "topic")
 	return c.named(cmd, func(name string) (err error) {
 		if args.TimeoutMs, err = milliseconds(timeout); err != nil {
 			return err
@@ -58,7 +59,9 @@ func (c *commands) cutover() *cobra.Command {
 		if err := confirm(cmd, yes, "A completed cutover cannot be undone."); err != nil {
 			return err
 		}
-		args.Consent = true
+		if args.Consent = true; s.Kind == links.Kafka {
+			args.Confirmed = append([]string{}, plan.Planned...) // not nil, even if the plan is empty
+		}
 		return c.finishCutover(name, args)
 	})
 }
@@ -93,6 +96,7 @@ func (c *commands) planCutover(name string, args links.CutoverArgs) (*links.Cuto
 }
 
 func printPlan(w io.Writer, plan *links.CutoverResult) {
+	printList(w, "Topics to take over:", "", plan.Planned)
 	printList(w, "Obstacles:", "No obstacles were found.", plan.Obstacles)
 	printList(w, "The cutover will make these changes on the source:", "The cutover will not change the source.",
 		plan.SourceChanges)
@@ -106,6 +110,9 @@ func (c *commands) finishCutover(name string, args links.CutoverArgs) error {
 	}
 	if len(result.Obstacles) > 0 && (!args.Force || len(result.Completed) == 0) {
 		err = fmt.Errorf("the cutover of link %q is not complete", name)
+	} else if len(result.Unconfirmed) > 0 {
+		err = fmt.Errorf("the cutover of link %q is not complete, because new topics appeared after the check; "+
+			"run the command again", name)
 	}
 	if c.asJSON {
 		return errors.Join(term.PrintJSON(result), err)
@@ -115,6 +122,7 @@ func (c *commands) finishCutover(name string, args links.CutoverArgs) error {
 	}
 	printList(term.Stdout, "Changed on the source:", "", result.SourceChanges)
 	printList(term.Stdout, "Taken over:", "", result.Completed)
+	printList(term.Stdout, "New topics that still follow the source:", "", result.Unconfirmed)
 	printWarnings(result.Warnings)
 	switch {
 	case err != nil:

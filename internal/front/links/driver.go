@@ -151,6 +151,10 @@ type CutoverArgs struct {
 	Force     bool     `json:"force,omitempty"`   // proceed although clients remain on the source
 	Abort     bool     `json:"abort,omitempty"`   // undo an unfinished cutover
 	TimeoutMs int64    `json:"timeout_ms,omitempty"`
+
+	// Confirmed is CutoverResult.Planned of the dry run that the operator has seen. Unless it is nil, no other topic
+	// is cut over.
+	Confirmed []string `json:"confirmed,omitzero"`
 }
 
 // CutoverResult is the result of the command "cutover".
@@ -159,4 +163,7 @@ type CutoverResult struct {
 	SourceChanges []string `json:"source_changes,omitempty"` // that need consent, or were made
 	Completed     []string `json:"completed,omitempty"`      // the topics or queues that were taken over
 	Warnings      []string `json:"warnings,omitempty"`
+
+	Planned     []string `json:"planned,omitempty"`     // Kafka: the topics that the cutover covers
+	Unconfirmed []string `json:"unconfirmed,omitempty"` // Kafka: the topics that CutoverArgs.Confirmed has excluded
 }

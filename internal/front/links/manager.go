@@ -1,6 +1,7 @@
 package links
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -235,7 +236,28 @@ func (m *Manager) Command(ctx context.Context, name, verb string, args json.RawM
 	if len(args) == 0 {
 		args = json.RawMessage("{}")
 	}
+	if verb == "cutover" {
+		if err := checkCutoverArgs(args); err != nil {
+			return nil, err
+		}
+	}
 	return m.route(ctx, call{Op: opCommand, Link: name, Verb: verb, By: encodePrincipal(by), body: args})
+}
+
+// checkCutoverArgs refuses arguments that a driver would ignore. A misspelled dry_run or topics would otherwise start a
+// cutover of everything.
+func checkCutoverArgs(encoded json.RawMessage) error {
+	var args CutoverArgs
+	switch err := httpjson.Decode(bytes.NewReader(encoded), &args); {
+	case err != nil:
+		return err
+	case args.TimeoutMs < 0:
+		return Errorf(core.Invalid, "invalid timeout_ms %d: it must not be negative", args.TimeoutMs)
+	case args.Abort && (args.DryRun || args.Force || len(args.Topics) > 0 || args.Confirmed != nil):
+		return Errorf(core.Invalid, "abort undoes the whole unfinished cutover, and cannot be combined with topics, "+
+			"confirmed, dry_run or force")
+	}
+	return nil
 }
 
 // Delete deletes a link, unless its runner refuses.

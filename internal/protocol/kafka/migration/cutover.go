@@ -36,7 +36,7 @@ func (r *runner) cutover(ctx context.Context, args links.CutoverArgs) (result li
 		if err := r.abortCutover(ctx); err != nil {
 			return err
 		}
-		plan, err := r.planCutover(ctx, args.Topics)
+		plan, err := r.planCutover(ctx, args.Topics, args.Confirmed)
 		if err != nil {
 			return err
 		}

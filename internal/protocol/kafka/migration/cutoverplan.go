@@ -28,7 +28,7 @@ type cutoverPlan struct {
 }
 
 // planCutover selects the topics, and checks whether they can be cut over. It changes nothing on the source.
-func (r *runner) planCutover(ctx context.Context, patterns []string) (*cutoverPlan, error) {
+func (r *runner) planCutover(ctx context.Context, patterns, confirmed []string) (*cutoverPlan, error) {
 	selection := links.Selection{Topics: patterns}
 	if err := selection.Check(); err != nil {
 		return nil, err
@@ -40,7 +40,7 @@ func (r *runner) planCutover(ctx context.Context, patterns []string) (*cutoverPl
 		return nil, err
 	}
 	plan := &cutoverPlan{}
-	if matched := r.selectTopics(plan, selection); !matched && len(patterns) > 0 {
+	if matched := r.selectTopics(plan, selection, confirmed); !matched && len(patterns) > 0 {
 		return nil, links.Errorf(core.NotExist, "no topic of link %q matches %q", r.link.Name, patterns)
 	}
 	if len(plan.topics) == 0 {
@@ -53,7 +53,9 @@ func (r *runner) planCutover(ctx context.Context, patterns []string) (*cutoverPl
 }
 
 // selectTopics adds the selected topics to the plan, and reports whether there are any, including finished ones.
-func (r *runner) selectTopics(plan *cutoverPlan, selection links.Selection) (matched bool) {
+// See links.CutoverArgs for confirmed.
+func (r *runner) selectTopics(plan *cutoverPlan, selection links.Selection, confirmed []string) (matched bool) {
+	isConfirmed := setOf(confirmed)
 	r.mu.Lock()
 	problems := maps.Clone(r.report.topicProblems)
 	r.mu.Unlock()
@@ -64,6 +66,8 @@ func (r *runner) selectTopics(plan *cutoverPlan, selection links.Selection) (mat
 		matched = true
 		switch problem := problems[t.name]; {
 		case t.Phase == moved:
+		case confirmed != nil && !isConfirmed[t.name]:
+			plan.Unconfirmed = append(plan.Unconfirmed, t.name)
 		case t.Phase == stopped || problem == missingProblem:
 			plan.detached = append(plan.detached, t)
 			plan.obstacle("topic %q can only be taken over as it is: %s", t.name, cmp.Or(t.Problem, problem))
@@ -74,6 +78,7 @@ func (r *runner) selectTopics(plan *cutoverPlan, selection links.Selection) (mat
 			plan.topics = append(plan.topics, t)
 		}
 	}
+	plan.Planned = namesOf(slices.Concat(plan.topics, plan.detached))
 	for _, name := range slices.Sorted(maps.Keys(problems)) {
 		if !r.Covers(name) && selection.HasTopic(kafka.Name, name) {
 			plan.Warnings = append(plan.Warnings, fmt.Sprintf("topic %q is left out: %s", name, problems[name]))
