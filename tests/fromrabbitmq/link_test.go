@@ -376,10 +376,13 @@ func testCutover(t *testing.T, from, to site) {
 	check(t, contains(result, "Obstacles:[]", "Completed:[queue held queue orders]"))
 	to.awaitReady("held", 1, 1)
 
+	from.put("users/latecomer", object{"password": "secret", "tags": "administrator"})
+	from.put("permissions/VHOST/latecomer", allPermissions)
 	from.declare("late", nil)
 	from.publish("", "late", numbered(3)...)
 	to.await("Phase:complete", "moved 3 messages that arrived on the source after the cutover")
 	to.awaitReady("late", 3, 3)
+	check(t, contains(to.show("users/latecomer"), "404"))
 	eventually(t, func() error { return to.api("DELETE", "trine/v1/links/VHOST", nil, nil) })
 }
 

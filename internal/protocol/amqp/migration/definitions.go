@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"trine/internal/front/links"
 	"trine/internal/protocol/amqp/topology"
 )
 
@@ -44,6 +45,9 @@ func (r *runner) importDefinitions(ctx context.Context, s *snapshot) ([]string, 
 	}
 	warnings := r.checkExchanges(lists)
 	omitExcluded(lists, s)
+	if r.view().state.Phase == links.PhaseComplete { // a retired broker must not grant access or change policies
+		lists = map[string][]object{"exchanges": lists["exchanges"], "queues": lists["queues"], "bindings": lists["bindings"]}
+	}
 	merged, err := r.Management.Merge(ctx, r.config.VHost, lists, r.imported)
 	if err != nil {
 		return nil, err

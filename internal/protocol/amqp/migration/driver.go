@@ -98,7 +98,7 @@ func (d *Driver) Update(ctx context.Context, link links.Link, spec links.Spec) (
 	c.Mechanism = cmp.Or(c.Mechanism, old.Mechanism)
 	s, before := &c.Security, old.Security
 	s.CA, s.CertFile, s.KeyFile = cmp.Or(s.CA, before.CA), cmp.Or(s.CertFile, before.CertFile), cmp.Or(s.KeyFile, before.KeyFile)
-	s.AllowPlaintext = s.AllowPlaintext || before.AllowPlaintext
+	s.AllowPlaintext = s.AllowPlaintext || before.AllowPlaintext && len(spec.From) == 0
 	if _, err := d.probe(ctx, link.Name, c); err != nil {
 		return nil, err
 	}
