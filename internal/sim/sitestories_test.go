@@ -78,36 +78,58 @@ func TestCompactedTopicIsCopiedAgainAfterMissingDeletions(t *testing.T) {
 	})
 }
 
-// A new primary can lose unflushed records that it had copied, and then reuse their offsets.
-func TestTailLostRightAfterATakeoverIsDetected(t *testing.T) {
+const lazyLog = logPrefix + "lazy"
+
+// createLazyLog creates a log that a power cut empties, and waits until the standby has its first records.
+func (s *site) createLazyLog(t *testing.T) {
+	d, created := s.x.load.definition(s, lazyLog)
+	d.Policy, created.policy = core.Single(core.FlushLazy), core.Single(core.FlushLazy)
+	s.mustPut(t, core.Change{Define: d})
+	s.writeLazily(5)
+	s.x.Run(core.Second)
+}
+
+func (s *site) writeLazily(records int) {
+	for range records {
+		s.x.await(func(done func(error)) { s.anyHost().produce(lazyLog, &write{}, done) })
+	}
+}
+
+// reuseOffsets cuts the link, lets the site lose all unflushed records, and writes others at their offsets.
+func (s *site) reuseOffsets() {
+	n := s.w.Nodes[0]
+	s.x.wan.cut(forever)
+	s.cuts[n.ID] = true
+	n.end("power cut", func() *vfs.MemFS { return n.fs.Crash(1, 0) })
+	s.start(n)
+	s.x.Run(3 * core.Second)
+	s.writeLazily(8)
+}
+
+func TestClustersConvergeAfterANewPrimaryLosesCopiedRecords(t *testing.T) {
 	t.Parallel()
-	for _, promote := range []bool{false, true} {
-		runSiteStory(t, oneAndOne, func(x *sites, primary, follower *site) {
-			d, _ := x.load.definition(primary, logPrefix+"lazy")
-			d.Policy = core.Single(core.FlushLazy)
-			x.load.topics[string(d.Labels)].policy = d.Policy
-			primary.mustPut(t, core.Change{Define: d})
-			write := func(s *site, records int) {
-				for range records {
-					x.await(func(done func(error)) { s.anyHost().produce(d.Name, &write{}, done) })
-				}
-			}
-			x.Run(core.Second)
-			write(primary, 5)
+	for _, promoteAgain := range []bool{false, true} {
+		runSiteStory(t, oneAndOne, func(x *sites, a, b *site) {
+			a.createLazyLog(t)
 			x.switchOver()
-			x.Until(core.Second, func() bool { return primary.state.Phase == standby.Standby })
-			x.wan.cut(forever)
-			n := follower.w.Nodes[0]
-			follower.cuts[n.ID] = true
-			n.end("power cut", func() *vfs.MemFS { return n.fs.Crash(1, 0) })
-			follower.start(n)
-			x.Run(3 * core.Second)
-			write(follower, 8)
-			if promote {
-				primary.takeOver()
+			x.Until(core.Second, func() bool { return a.state.Phase == standby.Standby })
+			if b.reuseOffsets(); promoteAgain {
+				a.takeOver()
 			}
 		})
 	}
+	runSiteStory(t, oneAndOne, func(x *sites, a, b *site) { // between a rejoin's comparison and its copy
+		a.createLazyLog(t)
+		x.wan.cut(forever)
+		a.writeLazily(2)
+		b.takeOver()
+		x.wan.cut(0)
+		x.Until(5*core.Second, func() bool { return a.state.Phase == standby.Fenced })
+		x.Run(10 * core.Millisecond)
+		x.repairLink()
+		x.Until(core.Second, func() bool { return a.state.Phase == standby.Standby })
+		b.reuseOffsets()
+	})
 }
 
 func TestDeletedTopicNeverHasAPositionAheadOfItsCopy(t *testing.T) {

@@ -157,7 +157,10 @@ func (c *copier) start(streams []*stream, partsMin, limit int) []*stream {
 }
 
 // seeded reports whether the next records can be read from a stream that was set aside.
-func (s *stream) seeded() bool { return s.seed != nil && s.end < s.seed.Reusable }
+func (s *stream) seeded() bool { return s.seed != nil && s.end < s.seedEnd() }
+
+// seedEnd returns the end of the reusable records. The source may have lost some since they were compared.
+func (s *stream) seedEnd() core.Offset { return min(s.seed.Reusable, s.progress.TakenOverAt) }
 
 // fetchedPart is the state of a stream when its fetch began.
 type fetchedPart struct {
@@ -180,7 +183,7 @@ func (c *copier) fetch(streams []*stream, seeded bool) {
 		}
 		if seeded {
 			request.Parts[i] = fetchPart{Name: s.seed.StoredAs, Stream: s.seed.Stream, From: s.end}
-			parts[i].until = min(parts[i].until, s.seed.Reusable)
+			parts[i].until = min(parts[i].until, s.seedEnd())
 		}
 	}
 	c.fetches++
@@ -276,6 +279,7 @@ func (c *copier) append(s *stream, appends []core.Append, end core.Offset, done 
 		} else if s.located {
 			s.end, s.sourceEpoch = end, epoch
 			c.succeed(s)
+			c.f.checkTakeover(s)
 		}
 		done()
 	})
