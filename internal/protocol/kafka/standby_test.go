@@ -138,6 +138,10 @@ func TestPromotionEndsTransactionsThatTheCoordinatorStateLacks(t *testing.T) {
 				producer := primary.client(t, options...)
 				transact(t, producer, "decided", 1)
 				succeed(t, producer.EndTransaction(within(t), kgo.TryCommit))
+				for range 3 { // each raises the epoch in version 2
+					transact(t, producer, "aborted", 2)
+					succeed(t, producer.EndTransaction(within(t), kgo.TryAbort))
+				}
 				transact(t, producer, "open", 2)
 				primary.hang(t, "hangs", time.Now())
 				standby.follow(t, primary, func(stream string, batches [][]byte) [][]byte {
