@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"trine/internal/core"
+	shared "trine/internal/front/interop"
 	"trine/internal/front/monitor"
 	"trine/internal/front/statemachine"
 	"trine/internal/protocol/kafka/group"
@@ -41,6 +42,19 @@ func (f *Front) inactiveChanged(ds []core.Document) {
 	for _, d := range ds {
 		f.ids.Discard() // this cluster may have reserved them before it became a standby
 		f.transactions.Pause(d.Value != nil)
+	}
+}
+
+// dropCopiedMembers empties the groups of a coordinator that starts during a promotion. Members that were lost with
+// the primary's site would otherwise keep their partitions until their sessions expire. The others join again.
+func (f *Front) dropCopiedMembers(partition int32, s *core.Stream) {
+	if s.Takeover == nil || !s.Takeover.Redeliver || s.Takeover.Revision != s.RoleRevision {
+		return
+	}
+	if _, inactive := f.core.Cluster().Get(shared.InactiveKey); inactive {
+		if coordinator := f.groups.Get(partition); coordinator != nil {
+			coordinator.Tell(statemachine.Event{What: group.EndSessions{}, Early: true})
+		}
 	}
 }
 

@@ -43,7 +43,7 @@ func (s *server) putCopied(t *testing.T, changes ...core.Change) {
 func (s *server) setRole(t *testing.T, prefix string, role core.Role) {
 	t.Helper()
 	for _, stream := range s.core.Streams().List(prefix) {
-		s.putCopied(t, core.Change{Stream: stream.Name, Alter: &core.Alteration{Role: &core.RoleChange{Role: role, EpochMin: 1024}}})
+		s.putCopied(t, core.Change{Stream: stream.Name, Alter: &core.Alteration{Role: &core.RoleChange{Role: role, EpochMin: 1024, Redeliver: true}}})
 	}
 }
 
@@ -201,6 +201,32 @@ func TestPromotionMovesGroupsBackToTheEndOfTheirPartitions(t *testing.T) {
 			t.Errorf("group %s: got %v, %v; want offset %d", group, offsets, err, want)
 		}
 	}
+}
+
+func TestPromotionRemovesTheMembersOfGroups(t *testing.T) {
+	cfg := Config{OffsetsPartitions: 1}
+	cfg.Groups.Consumers.SessionMs = 600_000
+	primary, standby := serve(t, cfg), serve(t, cfg)
+	primary.topic(t, "t", 1, nil)
+	succeed(t, primary.client(t).ProduceSync(within(t), &kgo.Record{Topic: "t"}).FirstErr())
+	groups := [][]kgo.Opt{{kgo.ConsumerGroup("classic"), kgo.SessionTimeout(10 * time.Minute)}, {kgo.ConsumerGroup("consumer"), kgo.ServerSideBalancer()}}
+	consume := func(s *server) {
+		for _, options := range groups {
+			succeed(t, s.client(t, append(options, kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())...).PollFetches(within(t)).Err())
+		}
+	}
+	consume(primary)
+	standby.follow(t, primary, func(_ string, batches [][]byte) [][]byte { return batches })
+	standby.promote(t)
+	for ctx, members := within(t), 1; members > 0; time.Sleep(time.Millisecond) {
+		all, err := standby.front.Groups(ctx)
+		succeed(t, err)
+		members = 0
+		for _, g := range all {
+			members += g.MemberCount
+		}
+	}
+	consume(standby)
 }
 
 func TestCoordinatorsContinueAfterACanceledSwitch(t *testing.T) {

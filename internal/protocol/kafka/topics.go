@@ -277,6 +277,7 @@ func (ts *topics) stream(s *core.Stream, gone bool) {
 	switch name {
 	case offsetsTopic:
 		ts.f.groups.Led(index, now)
+		ts.f.dropCopiedMembers(index, s)
 	case sharesTopic:
 		ts.f.stores.Led(index, now)
 	case transactionsTopic:

@@ -70,6 +70,8 @@ func (c *Coordinator) Step(now core.Now, e *statemachine.Event, out *statemachin
 		c.request(&q)
 	case TopicGone:
 		c.topicGone(string(q))
+	case EndSessions:
+		c.endSessions()
 	case ReadBy:
 		c.readBy(e.ID, q)
 	case *Ending:

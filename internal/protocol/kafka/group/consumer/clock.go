@@ -67,6 +67,13 @@ func (g *Group) Settle(w *World) (next core.Time) {
 	return next
 }
 
+// EndSessions makes the sessions of all members expire at the given time.
+func (g *Group) EndSessions(at core.Time) {
+	for _, c := range g.clocks {
+		c.session = at
+	}
+}
+
 // Late is a member that did not do in time what it had to.
 type Late struct{ ID, Why string }
 

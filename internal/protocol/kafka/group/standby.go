@@ -28,3 +28,20 @@ func (c *Coordinator) Positions(visit func(name, kind string, committed []Positi
 		visit(name, kind, committed)
 	}
 }
+
+// EndSessions is an event that removes the members of all groups, as if their sessions had expired.
+type EndSessions struct{}
+
+func (c *Coordinator) endSessions() {
+	at := c.now.Mono + core.Millisecond
+	for _, name := range c.names() {
+		g := c.groups[name]
+		for _, m := range g.members {
+			m.deadline = at
+		}
+		if g.modern != nil {
+			g.modern.EndSessions(at)
+		}
+		g.reschedule(c)
+	}
+}
