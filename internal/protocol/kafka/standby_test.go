@@ -242,8 +242,11 @@ func TestCoordinatorsContinueAfterACanceledSwitch(t *testing.T) {
 	s.putCopied(t, core.Change{Key: shared.InactiveKey})
 	s.setRole(t, streamPrefix, core.RoleOwn)
 	succeed(t, producer.EndTransaction(within(t), kgo.TryCommit))
-	if offsets, err := kadm.NewClient(s.client(t)).FetchOffsets(kadm.RequireStable(within(t)), "g"); err != nil || offsets["t"][0].At != 1 {
-		t.Errorf("got %v, %v; want the transaction's offset", offsets, err)
+	admin, ctx := kadm.NewClient(s.client(t)), within(t)
+	for at := int64(0); at != 1; time.Sleep(time.Millisecond) { // the marker follows the response
+		offsets, err := admin.FetchOffsets(ctx, "g")
+		succeed(t, err)
+		at = offsets["t"][0].At
 	}
 }
 
