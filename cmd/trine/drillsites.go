@@ -65,7 +65,7 @@ func siteLossCommand() *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.IntVar(&o.Nodes, "nodes", 3, "number of nodes in each site, 1 to 9")
-	f.IntVar(&o.Streams, "streams", 18, "total number of queues and partitions, a third for each protocol")
+	f.IntVar(&o.Streams, "streams", 18, "total number of queues and partitions, shared among the three protocols")
 	f.IntVar(&o.Rate, "rate", 900, "total messages per second")
 	f.DurationVar(&o.RoundTrip, "round-trip", 50*time.Millisecond, "network round-trip time between the sites")
 	f.DurationVar(&o.Duration, "duration", 10*time.Second, "duration of the lag measurement")

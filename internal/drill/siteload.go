@@ -12,6 +12,7 @@ import (
 const (
 	sitePrefix       = "drill-" // of the names of all queues and topics
 	siteMessageBytes = 100
+	rocketQueuesMax  = 1024 // of one topic on one broker
 
 	// streamRateMin bounds the interval between two messages to a stream, which is part of every measured pause.
 	streamRateMin = 5
@@ -48,7 +49,7 @@ type SiteLoad struct {
 	sending       sync.WaitGroup
 }
 
-// CreateStreams creates the queues and partitions, a third for each protocol. It does not start the load.
+// CreateStreams creates the queues and partitions, about a third for each protocol. It does not start the load.
 func (s *Sites) CreateStreams(ctx context.Context) (*SiteLoad, error) {
 	l := &SiteLoad{start: time.Now(), stop: func() {}, abandon: func() {}}
 	both := bothSites{s.primary.local, s.standby.local}
@@ -59,7 +60,7 @@ func (s *Sites) CreateStreams(ctx context.Context) (*SiteLoad, error) {
 			cluster: both, ledger: ledger}
 		l.protocols = append(l.protocols, &protocolLoad{clients(p), name, streams, ledger})
 	}
-	half := s.o.Streams / 6 // of a protocol's streams
+	half := max(s.o.Streams/6, (s.o.Streams-rocketQueuesMax+3)/4) // of the streams of Kafka, and of AMQP
 	rest := s.o.Streams - 4*half
 	add("kafka", 2*half, func(p *plan) siteClients {
 		l.kafka = newSiteKafka(p, half)

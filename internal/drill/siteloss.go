@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net/http"
 	"os"
 	"time"
@@ -18,6 +19,9 @@ type SiteLossOptions struct {
 	Keep     string            `json:"-"`           // the directory for data and logs; by default, they are kept only after a failure
 	Progress func(line string) `json:"-"`
 }
+
+// killDelayMax spreads the kill over the link's cycle. The end of a round is the moment with the least to lose.
+const killDelayMax = 500 * time.Millisecond
 
 // siteLoss is one run of the drill.
 type siteLoss struct {
@@ -170,6 +174,7 @@ func (d *siteLoss) losePrimary(ctx context.Context) error {
 			return err
 		}
 	}
+	sleep(ctx, rand.N(killDelayMax))
 	d.primary.kill()
 	t.killed = d.load.now()
 	kafka.stopRestarted()
