@@ -30,13 +30,14 @@ type siteKafka struct {
 
 	mu        sync.Mutex
 	committed map[int32]int64 // the acknowledged commits in restartedTopic
+	attempted map[int32]int64 // the highest commits that were sent, whatever their outcome
 	floor     map[int32]int64 // where its current consumer may begin at the earliest
-	rewound   int             // partitions in which a consumer began earlier
+	misplaced int             // partitions in which a consumer began below floor or above attempted
 }
 
 func newSiteKafka(p *plan, partitions int) *siteKafka {
 	return &siteKafka{kafkaLoad: kafkaLoad{p: p, idempotent: true}, partitions: partitions, delivered: newReceipts(p.ledger),
-		stopRunning: func() {}, stopRestarted: func() {}, committed: map[int32]int64{}}
+		stopRunning: func() {}, stopRestarted: func() {}, committed: map[int32]int64{}, attempted: map[int32]int64{}}
 }
 
 func (k *siteKafka) create(ctx context.Context, primary *site) error {
@@ -102,17 +103,19 @@ func (k *siteKafka) consume(opts []kgo.Opt, handle func(*kgo.Record)) (stop func
 	}), nil
 }
 
-// restartConsumer starts a new consumer of restartedTopic, which must not read records below floor.
+// restartConsumer starts a new consumer of restartedTopic, and checks where it begins in the partitions of floor.
 func (k *siteKafka) restartConsumer(floor map[int32]int64) error {
 	k.mu.Lock()
 	k.floor = maps.Clone(floor)
 	k.mu.Unlock()
-	stop, err := k.consume(append(k.groupOptions(restartedTopic), kgo.AutoCommitCallback(k.recordCommit)), func(r *kgo.Record) {
+	skipCommit := func(context.Context, *kgo.Client, map[string][]int32) {} // which the client would attempt as it stops
+	opts := append(k.groupOptions(restartedTopic), kgo.AutoCommitCallback(k.recordCommit), kgo.OnPartitionsRevoked(skipCommit))
+	stop, err := k.consume(opts, func(r *kgo.Record) {
 		k.delivered.add(r.Value)
 		k.mu.Lock()
 		defer k.mu.Unlock()
-		if r.Offset < k.floor[r.Partition] {
-			k.rewound++
+		if floor, first := k.floor[r.Partition]; first && (r.Offset < floor || r.Offset > k.attempted[r.Partition]) {
+			k.misplaced++
 		}
 		delete(k.floor, r.Partition)
 	})
@@ -123,18 +126,22 @@ func (k *siteKafka) restartConsumer(floor map[int32]int64) error {
 }
 
 func (k *siteKafka) recordCommit(_ *kgo.Client, request *kmsg.OffsetCommitRequest, response *kmsg.OffsetCommitResponse, err error) {
-	if err != nil || len(request.Topics) != 1 || len(response.Topics) != 1 {
-		return
-	}
 	accepted := map[int32]bool{}
-	for _, p := range response.Topics[0].Partitions {
-		accepted[p.Partition] = p.ErrorCode == 0
+	if err == nil {
+		for _, t := range response.Topics {
+			for _, p := range t.Partitions {
+				accepted[p.Partition] = p.ErrorCode == 0
+			}
+		}
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	for _, p := range request.Topics[0].Partitions {
-		if accepted[p.Partition] {
-			k.committed[p.Partition] = p.Offset
+	for _, t := range request.Topics {
+		for _, p := range t.Partitions {
+			k.attempted[p.Partition] = max(k.attempted[p.Partition], p.Offset)
+			if accepted[p.Partition] {
+				k.committed[p.Partition] = p.Offset
+			}
 		}
 	}
 }
@@ -160,10 +167,10 @@ func (k *siteKafka) awaitCommits(ctx context.Context) error {
 	})
 }
 
-func (k *siteKafka) rewinds() int {
+func (k *siteKafka) misplacedStarts() int {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return k.rewound
+	return k.misplaced
 }
 
 func (k *siteKafka) load(ctx, within context.Context) {

@@ -296,19 +296,19 @@ func (d *siteLoss) judge(ctx context.Context) error {
 			return err
 		}
 		e.final = final
-		rewound := 0
+		misplaced := 0
 		switch clients := p.siteClients.(type) {
 		case *siteKafka:
 			stored := acknowledged(e.sends, func(m Send) bool { return final[message{m.Producer, m.Seq}] })
 			e.delivered, repeated = clients.delivered.await(ctx, stored)
-			logs, rewound = append(logs, e.sends...), clients.rewinds()
+			logs, misplaced = append(logs, e.sends...), clients.misplacedStarts()
 		case *siteAMQP:
 			queues = confirmedPrefixes(e.sends)
 		default:
 			logs = append(logs, e.sends...)
 		}
 		v := e.judge(t, &d.report)
-		v.Protocol, v.Repeated, v.Rewound, v.Errors = p.name, repeated, rewound, ledger.Errors
+		v.Protocol, v.Repeated, v.Misplaced, v.Errors = p.name, repeated, misplaced, ledger.Errors
 		r.Protocols = append(r.Protocols, v)
 	}
 	r.Lag = measureLag(d.samples, logs, queues)

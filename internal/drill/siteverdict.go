@@ -22,7 +22,7 @@ type SiteVerdict struct {
 	LostAfterPromotion int `json:"lost_after_promotion"`
 	Unreported         int `json:"unreported"` // set aside, although the promotion report ruled that out
 	Skipped            int `json:"skipped"`    // on the new primary, but never delivered to their consumer group
-	Rewound            int `json:"rewound"`    // partitions in which a consumer began before its committed offset
+	Misplaced          int `json:"misplaced"`  // partitions in which a consumer did not begin at a committed offset
 
 	LostFirst []Send         `json:"lost_first,omitempty"`
 	Errors    map[string]int `json:"client_errors"`
@@ -132,7 +132,7 @@ func (v *SiteVerdict) violations() (all []string) {
 		{v.LostAfterPromotion, "messages that were acknowledged after the promotion and lost"},
 		{v.Unreported, "lost messages that the promotion report does not cover"},
 		{v.Skipped, "messages that a consumer group skipped"},
-		{v.Rewound, "partitions in which a consumer group did not continue at its committed offset"},
+		{v.Misplaced, "partitions in which a consumer group did not continue at its committed offset"},
 	} {
 		if check.count > 0 {
 			all = append(all, fmt.Sprintf("%s: %s: %d", v.Protocol, check.text, check.count))
