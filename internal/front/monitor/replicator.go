@@ -1,8 +1,10 @@
 package monitor
 
 import (
+	"cmp"
 	"context"
 	"math"
+	"slices"
 
 	"trine/internal/core"
 	"trine/internal/front"
@@ -52,10 +54,11 @@ func (s *Survey) SetOffsets(ctx context.Context, p sharing.Protocol, group strin
 type Ends struct {
 	log  front.Log
 	ends map[core.StreamID]core.Offset // -1 if the stream is unavailable
+	err  error
 }
 
 // NewEnds returns an Ends for one pass over the positions.
-func NewEnds(log front.Log) *Ends { return &Ends{log, map[core.StreamID]core.Offset{}} }
+func NewEnds(log front.Log) *Ends { return &Ends{log: log, ends: map[core.StreamID]core.Offset{}} }
 
 // Clamp returns at, or the end of the stream if that is lower. It reports false if the stream is unavailable.
 func (e *Ends) Clamp(ctx context.Context, s core.StreamID, at core.Offset) (core.Offset, bool) {
@@ -67,9 +70,30 @@ func (e *Ends) Clamp(ctx context.Context, s core.StreamID, at core.Offset) (core
 			e.log.Read(read, func(as []core.ReadAnswer) { done(as[0].Committed, as[0].Err) }) // returns only the offsets
 		})
 		if core.KindOf(err) != core.OutOfRange {
-			end = -1
+			if end = -1; core.KindOf(err) != core.NotExist {
+				e.err = cmp.Or(e.err, err)
+			}
 		}
 		e.ends[s] = end
 	}
 	return min(at, end), end >= 0
+}
+
+// Err returns why the first stream that exists was unavailable, or nil.
+func (e *Ends) Err() error { return e.err }
+
+// Unchecked is Err for a takeover, which must not wait for a node that is down. It returns the names of the
+// unavailable streams that have no reachable leader, and an error if any other one was unavailable.
+func (e *Ends) Unchecked(c front.Core) (names []string, err error) {
+	nodes := c.Cluster().Nodes()
+	for _, s := range c.Streams().List("") {
+		if e.ends[s.ID] >= 0 {
+			continue
+		}
+		if slices.ContainsFunc(nodes, func(n core.NodeInfo) bool { return n.Node == s.Leader && n.Reachable() }) {
+			err = e.err
+		}
+		names = append(names, s.Name)
+	}
+	return names, err
 }

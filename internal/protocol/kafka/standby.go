@@ -170,18 +170,24 @@ func (f *Front) ImportPositions(ctx context.Context, l monitor.Link, positions [
 		local[stored[i].Name] = &stored[i]
 	}
 	ends := monitor.NewEnds(f.core.Log())
-	for i := range groups {
-		groups[i].Partitions = f.differences(ctx, l, &groups[i], local[groups[i].Name], ends)
+	var missing, changed []copiedGroup
+	for _, g := range groups {
+		first, later := f.differences(ctx, l, &g, local[g.Name], ends)
+		missing, changed = append(missing, copiedGroup{g.Name, g.Share, first}), append(changed, copiedGroup{g.Name, g.Share, later})
 	}
-	return f.setPositions(groups, func(g *copiedGroup) error { return l.Survey.SetOffsets(ctx, interop.Name, g.Name, g.Partitions) })
+	// A group with members keeps the offsets that it has. Without any, it would start at the end and skip records.
+	return errors.Join(ends.Err(),
+		f.setPositions(missing, func(g *copiedGroup) error { return l.Survey.RestoreOffsets(ctx, interop.Name, g.Name, g.Partitions) }),
+		f.setPositions(changed, func(g *copiedGroup) error { return l.Survey.SetOffsets(ctx, interop.Name, g.Name, g.Partitions) }))
 }
 
-// differences returns the positions of a copied group that its local counterpart, if any, does not have yet.
-func (f *Front) differences(ctx context.Context, l monitor.Link, g *copiedGroup, local *monitor.Group, ends *monitor.Ends) (at []monitor.Progress) {
+// differences returns the positions of a copied group that its local counterpart, if any, lacks or has at other offsets.
+func (f *Front) differences(ctx context.Context, l monitor.Link, g *copiedGroup, local *monitor.Group,
+	ends *monitor.Ends) (missing, changed []monitor.Progress) {
 	has := map[core.StreamID]monitor.Progress{}
 	if local != nil {
 		if g.Share != (local.Type == monitor.ShareGroup) {
-			return nil
+			return nil, nil
 		}
 		for _, p := range local.Partitions {
 			has[p.Stream] = p
@@ -199,12 +205,14 @@ func (f *Front) differences(ctx context.Context, l monitor.Link, g *copiedGroup,
 		if old := has[s.ID]; old.Offset != nil && *old.Offset == *p.Offset && old.Metadata == p.Metadata {
 			continue
 		}
-		if offset, known := ends.Clamp(ctx, s.ID, *p.Offset); known {
-			p.Offset = &offset
-			at = append(at, p)
+		offset, known := ends.Clamp(ctx, s.ID, *p.Offset)
+		if p.Offset = &offset; known && has[s.ID].Offset == nil {
+			missing = append(missing, p)
+		} else if known {
+			changed = append(changed, p)
 		}
 	}
-	return at
+	return missing, changed
 }
 
 // setPositions calls set for the groups that have partitions. It ignores groups that have members or another type.
@@ -276,7 +284,11 @@ func (f *Front) clampPositions(ctx context.Context, l monitor.Link) error {
 		}
 		groups = append(groups, ahead)
 	}
-	return errors.Join(ctx.Err(), f.setPositions(groups, func(g *copiedGroup) error {
+	unchecked, err := ends.Unchecked(f.core)
+	if err == nil && len(unchecked) > 0 {
+		f.log.Warn("partitions are unavailable; consumer offsets may be beyond their ends", "streams", unchecked)
+	}
+	return errors.Join(err, ctx.Err(), f.setPositions(groups, func(g *copiedGroup) error {
 		return l.Survey.RestoreOffsets(ctx, interop.Name, g.Name, g.Partitions)
 	}))
 }

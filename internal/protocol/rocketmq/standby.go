@@ -132,7 +132,7 @@ func (r surveyed) ImportPositions(ctx context.Context, l monitor.Link, positions
 			continue
 		}
 		k := ledger.Key{Group: p.Group, Stream: q.Stream.Load().ID}
-		if states[k] = p.Pop; p.Offset != nil && !l.Whole && len(r.f.clients(p.Group)) == 0 {
+		if states[k] = p.Pop; p.Offset != nil && !l.Whole {
 			offsets[k] = *p.Offset
 		}
 	}
@@ -140,7 +140,7 @@ func (r surveyed) ImportPositions(ctx context.Context, l monitor.Link, positions
 	if err := r.f.pops.Adopt(ctx, local, states, func(s core.StreamID) (core.Offset, bool) {
 		return ends.Clamp(ctx, s, math.MaxInt64)
 	}); err != nil || len(offsets) == 0 {
-		return err
+		return cmp.Or(err, ends.Err())
 	}
 	current, err := r.committed(ctx, queues)
 	if err != nil {
@@ -148,11 +148,12 @@ func (r surveyed) ImportPositions(ctx context.Context, l monitor.Link, positions
 	}
 	maps.DeleteFunc(offsets, func(k ledger.Key, offset core.Offset) bool {
 		old, known := current[k]
-		return known && old == offset || queues[k.Stream] == nil
+		return known && (old == offset || len(r.f.clients(k.Group)) > 0) || queues[k.Stream] == nil
 	})
-	return r.commit(ctx, queues, offsets, func(k ledger.Key, offset core.Offset) (core.Offset, bool) {
+	err = r.commit(ctx, queues, offsets, func(k ledger.Key, offset core.Offset) (core.Offset, bool) {
 		return ends.Clamp(ctx, k.Stream, offset)
 	})
+	return cmp.Or(err, ends.Err())
 }
 
 // commit stores each offset as adjust returns it, unless adjust returns false.
@@ -192,8 +193,13 @@ func (r surveyed) TakeOver(ctx context.Context, l monitor.Link, promoted bool) e
 	if err != nil {
 		return err
 	}
-	return r.commit(ctx, queues, offsets, func(k ledger.Key, offset core.Offset) (core.Offset, bool) {
+	failed := r.commit(ctx, queues, offsets, func(k ledger.Key, offset core.Offset) (core.Offset, bool) {
 		clamped, known := ends.Clamp(ctx, k.Stream, offset)
 		return clamped, known && clamped < offset
 	})
+	unchecked, err := ends.Unchecked(r.f.core)
+	if err == nil && len(unchecked) > 0 {
+		r.f.o.Log.Warn("queues are unavailable; consumer offsets may be beyond their ends", "streams", unchecked)
+	}
+	return cmp.Or(failed, err)
 }

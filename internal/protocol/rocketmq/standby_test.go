@@ -137,3 +137,18 @@ func TestDelayedMessagesOfACopiedTopicAreKeptAndDoNotHoldUpOthers(t *testing.T) 
 		t.Errorf("the last delay level has %+v", ms)
 	}
 }
+
+func TestTakeOverIsRepeatedIfAQueueCannotBeRead(t *testing.T) {
+	s := serve(t, Options{})
+	s.makeTopic(t, "topic", 1)
+	s.raw(t).commitOffset(5)
+	s.broker.Fail(func(verb, name string) error {
+		if verb == "read" && strings.HasPrefix(name, "rocket/topic/") {
+			return core.Fail(verb, core.Unavailable, "injected")
+		}
+		return nil
+	})
+	if err := s.Survey().(monitor.Replicator).TakeOver(t.Context(), wholeLink, true); core.KindOf(err) != core.Unavailable {
+		t.Errorf("got %v, want the error of the read", err)
+	}
+}

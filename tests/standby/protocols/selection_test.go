@@ -165,5 +165,14 @@ func keepsActiveGroups(t *testing.T, primary, standby *site.Site) {
 		return nil
 	})
 	standby.AwaitCopied(t)
+	other := topic + "-other" // the group has no offset in it here
+	createTopic(t, primary, other, 2)
+	check(t, source.CommitAllOffsets(timeout(t), "active", kadm.Offsets{other: {0: {Topic: other, At: 1, LeaderEpoch: -1}}}))
+	site.Eventually(t, func() error {
+		if offsets, err := copied.FetchOffsets(timeout(t), "active"); err != nil || offsets[other][0].At != 1 {
+			return fmt.Errorf("got %v, %v; want the offset that the group lacked", offsets, err)
+		}
+		return nil
+	})
 	equal(t, "offset of the active group", must(copied.FetchOffsets(timeout(t), "active"))(t)[topic][0].At, 5)
 }

@@ -166,12 +166,14 @@ func TestSelectionsLeaveTheStandbysOwnTopicsAlone(t *testing.T) {
 func TestSelectionsCreateOnlyMissingRequirements(t *testing.T) {
 	_, b := newPair(t, 1, 1)
 	b.put("amqp/x/%2F/own", "the standby's")
-	err := New(Options{Core: b}).provide(t.Context(), requirements{Documents: map[string][]byte{
-		"amqp/x/%2F/own": []byte("copied"), "amqp/x/%2F/new": []byte("copied"), "gate/user/intruder": []byte("copied")}})
+	err := New(Options{Core: b, Choice: backup.Choice{Queues: []string{"*"}, Host: "/"}}).provide(t.Context(), requirements{Documents: map[string][]byte{
+		"amqp/x/%2F/own": []byte("copied"), "amqp/x/%2F/new": []byte("copied"),
+		"gate/user/intruder": []byte("copied"), "amqp/x/other/new": []byte("copied")}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	for key, want := range map[string]string{"amqp/x/%2F/own": "the standby's", "amqp/x/%2F/new": "copied", "gate/user/intruder": ""} {
+	for key, want := range map[string]string{"amqp/x/%2F/own": "the standby's", "amqp/x/%2F/new": "copied",
+		"gate/user/intruder": "", "amqp/x/other/new": ""} {
 		d, _ := b.Cluster().Get(key)
 		expect(t, string(d.Value), "%s", want)
 	}

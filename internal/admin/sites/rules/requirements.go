@@ -3,7 +3,9 @@ package rules
 import (
 	"context"
 	"maps"
+	"net/url"
 	"slices"
+	"strings"
 
 	"trine/internal/core"
 	"trine/internal/front"
@@ -53,14 +55,14 @@ func (r *Rules) requirements() requirements {
 func (r *Rules) provide(ctx context.Context, all requirements) error {
 	var changes []core.Change
 	for _, name := range slices.Sorted(maps.Keys(all.Streams)) {
-		if r.o.Core.Streams().Lookup(name) == nil && mayRequire(name) {
+		if r.o.Core.Streams().Lookup(name) == nil && r.mayRequire(name) {
 			d := all.Streams[name]
 			d = core.Definition{Name: name, Policy: d.Policy.WithMinZones(0), Keep: d.Keep, Queue: d.Queue, Labels: d.Labels}
 			changes = append(changes, core.Change{Define: &d})
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(all.Documents)) {
-		if _, exists := r.o.Core.Cluster().Get(key); !exists && mayRequire(key) {
+		if _, exists := r.o.Core.Cluster().Get(key); !exists && r.mayRequire(key) {
 			changes = append(changes, core.Change{Key: key, Value: all.Documents[key], Expect: core.NoRevision})
 		}
 	}
@@ -74,6 +76,13 @@ func (r *Rules) provide(ctx context.Context, all requirements) error {
 }
 
 // mayRequire reports whether a selection may create a stream or document. It must not create users, for example.
-func mayRequire(name string) bool {
+func (r *Rules) mayRequire(name string) bool {
+	parts := strings.SplitN(name, "/", 4) // the protocol, the kind, the escaped virtual host, and a name
+	if len(r.o.Choice.Queues) == 0 || len(parts) < 3 {
+		return false
+	}
+	if host, _ := url.PathUnescape(parts[2]); r.o.Choice.Host != "" && host != r.o.Choice.Host {
+		return false
+	}
 	return slices.ContainsFunc(interop.All(), func(i *interop.Idiom) bool { return i.Standby.Required.Of(name) != interop.Unlisted })
 }
