@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -43,7 +44,7 @@ func (x *sites) auditRegularly() {
 }
 
 func auditedStreams(name string) (include, withRecords bool) {
-	return isLive(name), name == positionsName || slices.Contains(pipeline, name)
+	return isLive(name), name == positionsName || strings.HasPrefix(name, queuePrefix)
 }
 
 // leftOut returns the streams that a checkpoint or the record of a promotion names as left out.
@@ -68,32 +69,33 @@ func (s *site) checkpointChanged(d core.Document) {
 	}
 }
 
-// checkConsistency checks that no position is ahead of its log, and that no message was settled in one queue before
-// the next one has it.
+// checkConsistency checks that no position is ahead of its log, and that no message has left one queue before the
+// next one has it.
 func (x *sites) checkConsistency(r *snapshot) {
-	name, positions := r.host.s.name, r.positions
+	site, positions := r.host.s, r.positions
 	available := map[*message]bool{}
 	for _, s := range r.streams {
 		for _, stored := range s.records {
 			if stored.position != nil {
 				positions = append(positions, *stored.position)
 			}
-			if stored.message != nil && s.pending(stored.offset) {
-				available[stored.message] = true
+			if m := stored.message; m != nil {
+				available[m] = available[m] || s.pending(stored.offset)
+				site.seenAt[m] = cmp.Or(site.seenAt[m], x.now)
 			}
 		}
 	}
 	for _, p := range positions {
 		if s := r.byTopic[p.topic]; !p.topic.excused && !x.lossy(p.topic) &&
 			(s == nil && !p.topic.deleted || s != nil && p.offset > s.Committed) {
-			x.fail(Ahead, "%s has the position %d in %s, but not the records before it", name, p.offset, p.topic.label)
+			x.fail(Ahead, "%s has the position %d in %s, but not the records before it", site.name, p.offset, p.topic.label)
 		}
 	}
-	for _, s := range r.streams {
-		for _, stored := range s.records {
-			if m := stored.message; m != nil && !available[m] && !m.consumed && !m.excused && !x.destroyed(m) {
-				x.fail(Vanished, "%s has settled %v, and no later queue has the message: %v", name, stored.write, m.writes)
-			}
+	for _, m := range x.load.messages {
+		pending, stored := available[m]
+		seenEarlier := site.seenAt[m] != 0 && site.seenAt[m] < r.began
+		if (stored || seenEarlier) && !pending && !m.consumed && !m.excused && !x.destroyed(m) {
+			x.fail(Vanished, "%s has had a message that none of its queues has now: %v", site.name, m.writes)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"strings"
 
 	"trine/internal/core"
@@ -72,7 +73,7 @@ func (c *siteConsumer) handle(offset core.Offset, w *write) {
 		c.ask(&shard.Ask{Settles: []core.Settle{{Stream: c.stream.ID, Consumer: c.id, Verdicts: []core.Verdict{verdict}}}})
 	}
 	switch {
-	case x.load.consumersPause:
+	case slices.Contains(x.load.heldQueues, name):
 		c.after(200*core.Millisecond, func() { c.handle(offset, w) })
 	case x.chance(5):
 		settle(core.Return)

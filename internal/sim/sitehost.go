@@ -77,6 +77,11 @@ func (h *host) putting(changes []core.Change) func(done func(error)) {
 	}
 }
 
+func (h *host) isStream(name string, id core.StreamID) bool {
+	s := h.n.Streams[name]
+	return s != nil && s.ID == id
+}
+
 func (h *host) sync(done func(error)) { h.ask(&shard.Ask{Sync: true, Done: h.posted(done)}) }
 
 // appendFunc adapts a function to core.Appender.
@@ -220,6 +225,11 @@ func (e siteEnv) Adopt(a core.Adoption, done func(error)) {
 func (e siteEnv) Read(r core.Read, done func([]core.ReadAnswer)) {
 	e.ask(&shard.Ask{Read: &r, ReadDone: func(answers []core.ReadAnswer) {
 		e.x.plant.read(e.host, &r, answers)
+		for i, part := range r.Parts {
+			if slices.ContainsFunc(e.x.wan.stalled, func(name string) bool { return e.isStream(name, part.Stream) }) {
+				answers[i] = core.ReadAnswer{Err: errRefused}
+			}
+		}
 		e.post(func() { done(answers) })
 	}})
 }

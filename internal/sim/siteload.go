@@ -82,7 +82,7 @@ type siteLoad struct {
 	sequence  int
 
 	stopped        bool
-	consumersPause bool
+	heldQueues     []string // their consumers keep what they receive
 	noTransactions bool
 }
 

@@ -230,9 +230,9 @@ func (x *sites) finish() {
 		}
 		x.Run(500 * core.Millisecond)
 	}
-	x.load.stopped, x.load.consumersPause = true, true
+	x.load.stopped, x.load.heldQueues = true, append([]string{otherQueue}, pipeline...)
 	if x.converge() {
-		x.load.consumersPause = false
+		x.load.heldQueues = nil
 		x.drain()
 	}
 }

@@ -80,9 +80,8 @@ func (p *Plant) restoreSession(e *core.Enter) *core.Enter {
 
 // append returns the operation that replaces the one that makes appends.
 func (p *sitePlant) append(h *host, appends []core.Append, operation func(done func(error))) func(done func(error)) {
-	isStream := func(name string) bool { s := h.n.Streams[name]; return s != nil && s.ID == appends[0].Stream }
-	switch {
-	case p.name == StateBeforeData && !isStream(positionsName) && !isStream(inQueue):
+	switch id := appends[0].Stream; {
+	case p.name == StateBeforeData && !h.isStream(positionsName, id) && !h.isStream(inQueue, id):
 		return func(done func(error)) {
 			h.after(0, func() { done(nil) })
 			h.after(core.Second, func() { operation(func(error) {}) })

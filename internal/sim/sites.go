@@ -56,6 +56,7 @@ type site struct {
 	changedAt  core.Time // of the state
 	leftOutAt  core.Time // the last time at which its checkpoint named a stream as left out
 	checkpoint core.Revision
+	seenAt     map[*message]core.Time // when an audit first found a message, since the last rejoin
 	epochs     map[core.StreamID]core.Epoch
 
 	positions map[*topic]core.Offset // of a selection, which keeps them outside the copied streams
@@ -97,7 +98,7 @@ func newSites(seed uint64, plant string, trace io.Writer) *sites {
 		}
 		s := &site{runner: &runner{w: w, calm: true, cuts: map[core.NodeID]bool{}, churn: map[string]bool{}},
 			x: x, name: string(rune('A' + i)), hosts: make([]*host, nodes),
-			epochs: map[core.StreamID]core.Epoch{}, positions: map[*topic]core.Offset{}}
+			epochs: map[core.StreamID]core.Epoch{}, positions: map[*topic]core.Offset{}, seenAt: map[*message]core.Time{}}
 		w.timeline, w.light, w.drifts = x.timeline, true, x.chance(50)
 		if w.onView = s.viewChanged; plant == SessionsKept {
 			w.lies = &Plant{Name: plant}
@@ -230,6 +231,9 @@ func (s *site) stateChanged(state standby.State) {
 	x.log("%s: %+v", s.name, state)
 	if state.Phase != s.state.Phase {
 		x.count(fmt.Sprintf("phase %s > %s", s.state.Phase, state.Phase))
+	}
+	if state.Phase == standby.Standby && !state.Ready {
+		clear(s.seenAt)
 	}
 	if s.state, s.changedAt = state, x.now; !s.writable() {
 		return

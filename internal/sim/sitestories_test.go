@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -34,7 +35,7 @@ func (s *site) mustPut(t *testing.T, changes ...core.Change) {
 
 func TestRenamedStreamIsCopiedUnderItsNewName(t *testing.T) {
 	t.Parallel()
-	runSiteStory(t, threeAndOne, func(x *sites, primary, _ *site) {
+	runSiteStory(t, threeAndOne, func(x *sites, primary, follower *site) {
 		d, _ := x.load.definition(primary, faultPrefix+"restored") // not copied, as during a restore
 		primary.mustPut(t, core.Change{Define: d})
 		for _, name := range []string{logPrefix + "first", logPrefix + "second"} {
@@ -43,6 +44,10 @@ func TestRenamedStreamIsCopiedUnderItsNewName(t *testing.T) {
 			x.Run(core.Second)
 			primary.mustPut(t, core.Change{Stream: d.Name, To: name})
 			d.Name = name
+			x.Run(2 * core.Second)
+			if status := follower.status(); slices.ContainsFunc(status.Behind, func(l standby.StreamLag) bool { return l.Name == name }) {
+				t.Errorf("%s is not copied: %v", name, status.Behind)
+			}
 		}
 	})
 }
@@ -122,8 +127,8 @@ func TestClustersConvergeAfterANewPrimaryLosesCopiedRecords(t *testing.T) {
 		a.createLazyLog(t)
 		x.wan.cut(forever)
 		a.writeLazily(2)
-		b.takeOver()
 		x.wan.cut(0)
+		b.takeOver()
 		x.Until(5*core.Second, func() bool { return a.state.Phase == standby.Fenced })
 		x.Run(10 * core.Millisecond)
 		x.repairLink()
@@ -132,11 +137,75 @@ func TestClustersConvergeAfterANewPrimaryLosesCopiedRecords(t *testing.T) {
 	})
 }
 
+// auditClosely checks the standby's consistency continuously for a while.
+func (s *site) auditClosely() {
+	for range 60 {
+		if r := s.readSite(isLive); r != nil {
+			s.x.checkConsistency(r)
+		}
+		s.x.Run(25 * core.Millisecond)
+	}
+}
+
+// fillTempQueue stops the load, and sends messages that stay in tempQueue or workQueue.
+func (s *site) fillTempQueue(messages int) {
+	l, h := &s.x.load, s.anyHost()
+	l.stopped, l.heldQueues = true, []string{tempQueue, workQueue}
+	if h.n.Streams[tempQueue] == nil {
+		h.recreate(tempQueue)
+		s.x.Run(core.Second)
+	}
+	for range messages {
+		l.messages = append(l.messages, &message{})
+		h.produce(inQueue, &write{message: l.messages[len(l.messages)-1]}, nil)
+	}
+}
+
+func TestMessageDoesNotVanishWithAQueueThatIsCreatedAgain(t *testing.T) {
+	t.Parallel()
+	runSiteStory(t, oneAndOne, func(x *sites, primary, follower *site) {
+		primary.fillTempQueue(12)
+		follower.auditClosely()
+		x.wan.stalled, x.load.heldQueues = []string{workQueue}, []string{workQueue}
+		x.Run(core.Second)
+		_, deleted := primary.anyHost().topic(tempQueue)
+		deleted.deleted = true
+		primary.mustPut(t, core.Change{Stream: tempQueue})
+		primary.anyHost().recreate(tempQueue)
+		follower.auditClosely()
+	})
+}
+
+func TestMessageDoesNotVanishInAGap(t *testing.T) {
+	t.Parallel()
+	runSiteStory(t, oneAndOne, func(x *sites, primary, follower *site) {
+		x.forgetful = true
+		primary.fillTempQueue(0)
+		x.Run(11 * core.Second) // until settled messages are no longer kept
+
+		// One round waits for the log, so that the next one has the acknowledgments and waits for tempQueue.
+		x.wan.stalled = []string{plainLog}
+		primary.anyHost().produce(plainLog, &write{}, nil)
+		x.Run(400 * core.Millisecond)
+		x.wan.stalled = []string{plainLog, tempQueue}
+		primary.fillTempQueue(120)
+		x.Run(1500 * core.Millisecond)
+		x.wan.stalled = []string{tempQueue}
+		x.Run(500 * core.Millisecond)
+
+		// The messages move beyond the ends of that round, and tempQueue releases them.
+		x.wan.stalled, x.load.heldQueues = []string{tempQueue, workQueue}, []string{workQueue}
+		x.Run(2500 * core.Millisecond)
+		x.wan.stalled = []string{workQueue}
+		follower.auditClosely()
+	})
+}
+
 func TestDeletedTopicNeverHasAPositionAheadOfItsCopy(t *testing.T) {
 	t.Parallel()
 	runSiteStory(t, oneAndOne, func(x *sites, primary, follower *site) {
 		x.load.stopped = true
-		for round := range core.Time(5) {
+		for round := range core.Time(8) {
 			h := primary.anyHost()
 			if h.n.Streams[tempLog] == nil {
 				h.recreate(tempLog)
@@ -146,13 +215,10 @@ func TestDeletedTopicNeverHasAPositionAheadOfItsCopy(t *testing.T) {
 			h.commitPosition(tempLog)
 			x.wan.slowUntil = x.now + 500*core.Millisecond // so that the topic is deleted before it is fetched
 			x.Run(300 * core.Millisecond)
-			h.recreate(tempLog)
-			for range 100 {
-				if r := follower.readSite(isLive); r != nil {
-					x.checkConsistency(r)
-				}
-				x.Run(15 * core.Millisecond)
-			}
+			_, deleted := h.topic(tempLog)
+			deleted.deleted = true
+			primary.mustPut(t, core.Change{Stream: tempLog})
+			follower.auditClosely()
 		}
 	})
 }

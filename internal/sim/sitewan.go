@@ -13,6 +13,7 @@ type wan struct {
 	bytes      int          // of all requests and responses
 	cutUntil   [2]core.Time // by the sending site
 	lossyUntil core.Time    // messages are lost or delayed for seconds
+	stalled    []string     // the streams that cannot be fetched
 	slowUntil  core.Time    // fetches take much longer than polls
 }
 

@@ -44,7 +44,7 @@ type World struct {
 	filled   int             // bytes of bodies that copies were sent
 	ended    func(n *Node)   // a node stopped by itself
 
-	// These stand in for the nodes' front ends, if they are set.
+	// These replace the nodes' front ends, if they are set.
 	onView    func(*Node, *shard.View)
 	onForward func(*Node, core.Forward)
 

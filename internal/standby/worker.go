@@ -83,7 +83,7 @@ func (w *Worker) Stop() {
 	w.stopFollower()
 }
 
-// State returns the state as of the last change that the worker was told about.
+// State returns the state as of the last change that the host has reported.
 func (w *Worker) State() State { return w.state }
 
 // StreamChanged reports a change of a local stream, as front.Streams.Watch does.
