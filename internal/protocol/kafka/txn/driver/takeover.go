@@ -226,11 +226,17 @@ func (d *Desk) deleteIDs(ctx context.Context, stored map[core.StreamID][]txn.Sto
 
 // markReadOnly handles a marker for a partition that a link has made read-only. The coordinator has to wait only
 // while the producer's records are open there, which also makes the link cancel its switch.
+//
+// Only a leader that has applied its whole log knows that they are not. Records that missed their commit marker would
+// later be aborted as a hanging transaction.
 func (d *Desk) markReadOnly(s *core.Stream, producer int64, done func(txn.Marked)) {
 	d.cfg.Core.Log().Survey(core.SurveyAsk{Stream: s.ID, Producers: true}, func(about core.Survey, err error) {
 		open := slices.ContainsFunc(about.Producers, func(p core.ProducerState) bool { return p.Producer == producer && p.Open >= 0 })
 		code := errcode.UnknownTopicOrPartition // needs no marker
-		if s.Role == core.RoleFenced && (open || err != nil) {
+		switch {
+		case err != nil || !about.Leads:
+			code = errcode.NotLeaderForPartition
+		case s.Role == core.RoleFenced && (open || about.Committed < about.End):
 			code = errcode.NotEnoughReplicas
 		}
 		done(txn.Marked{Code: code, Last: unmarked})
