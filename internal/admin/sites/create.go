@@ -62,7 +62,7 @@ func (d *Driver) Create(ctx context.Context, name string, spec links.Spec, _ aut
 		return nil, nil, invalid("create link", err)
 	}
 	// The offer lets the primary verify that the advertised URLs lead to this cluster.
-	if err := d.put(ctx, core.Change{Key: offerKey, Value: marshal(offer{Name: name, Config: c})}); err != nil {
+	if err := d.putOffer(ctx, offer{Name: name, Config: c}); err != nil {
 		return nil, nil, err
 	}
 	theirs := c

@@ -1,6 +1,7 @@
 package sites
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"sync"
@@ -14,6 +15,9 @@ import (
 // because the loss of the standby must not stop the primary.
 const startCheckTimeout = 2 * time.Second
 
+// announceRetry is the pause between attempts to pass the result of the start check to the worker.
+const announceRetry = 500 * time.Millisecond
+
 // gate decides whether this node serves clients. The roles of streams prevent writes in any case. The gate makes
 // clients move to the other cluster, and covers the time until a restarted primary has fenced itself.
 type gate struct {
@@ -24,15 +28,14 @@ type gate struct {
 	asked    bool       // the start check has begun
 	checking bool       // the start check is in progress
 	peerTerm int64      // from the start check
+	secret   []byte     // of the link that peerTerm belongs to; a link that replaces it begins with the first term
 	closed   bool
 }
 
 // adjustGate suspends or resumes the node's listeners. The caller holds d.gate.mu.
 func (d *Driver) adjustGate(l *localLink) {
 	g := &d.gate
-	if l == nil {
-		g.peerTerm = 0
-	} else if !g.asked && l.state.Phase == standby.Primary && (g.started == 0 || l.state.Since < g.started) {
+	if l != nil && !g.asked && l.state.Phase == standby.Primary && (g.started == 0 || l.state.Since < g.started) {
 		// Without a quorum, this node can learn of an earlier phase long after its start.
 		g.asked, g.checking = true, true
 		go d.checkAtStart(l)
@@ -64,7 +67,7 @@ func (g *gate) refusal(l *localLink) string {
 }
 
 func (g *gate) superseded(l *localLink) bool {
-	return l.state.Superseded(standby.State{Term: g.peerTerm})
+	return bytes.Equal(l.Secret, g.secret) && l.state.Superseded(standby.State{Term: g.peerTerm})
 }
 
 // notPrimary returns why the cluster does not accept writes to what the link covers, or "".
@@ -91,10 +94,27 @@ func (d *Driver) checkAtStart(l *localLink) {
 		d.o.Log.Warn("failed to ask the standby whether it was promoted; continuing as the primary", "link", l.Name, "err", err)
 	}
 	d.gate.mu.Lock()
-	d.gate.checking, d.gate.peerTerm = false, state.Term
+	d.gate.checking, d.gate.peerTerm, d.gate.secret = false, state.Term, l.Secret
 	d.gate.mu.Unlock()
 	d.refresh()
 	close(d.gate.checked)
+	d.announce(l, state)
+}
+
+// announce passes the other cluster's state to the worker until this cluster has stepped down. The worker may never
+// reach that cluster itself, and until it does, this node also refuses the clients that a selection does not concern.
+func (d *Driver) announce(checked *localLink, peer standby.State) {
+	for {
+		if l := d.link.Load(); l == nil || !bytes.Equal(l.Secret, checked.Secret) || !l.state.Superseded(peer) {
+			return
+		}
+		ctx, cancel := context.WithTimeout(d.running, catalogTimeout)
+		_, _ = d.o.Manager.Send(ctx, checked.Name, standby.Greeting(peer)) // the link's state shows the result
+		cancel()
+		if sleep(d.running, announceRetry) != nil {
+			return
+		}
+	}
 }
 
 // peerState asks all nodes of the other cluster for its state, and returns the first answer.

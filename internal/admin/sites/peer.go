@@ -27,7 +27,8 @@ const (
 	stallTimeoutMin = 5 * time.Second
 	stallTimeoutMax = 40 * time.Second
 
-	responseBytesMax = 512 << 20
+	responseBytesMax = 512 << 20 // for polls and fetches, which can contain the whole catalog or the largest batches
+	probeBytesMax    = 64 << 10  // for all other responses
 	problemBytesMax  = 4 << 10
 	chunkBytes       = 64 << 10
 )
@@ -162,9 +163,13 @@ func (r *caller) exchange(ctx context.Context, base string, body []byte, progres
 	if response.StatusCode/100 != 2 {
 		return nil, readRefusal(response)
 	}
+	limit := int64(probeBytesMax)
+	if r.route == controlRoute || r.route == fetchRoute {
+		limit = responseBytesMax
+	}
 	var data bytes.Buffer
-	data.Grow(int(min(max(response.ContentLength, 0), 16<<20)) + bytes.MinRead)
-	for data.Len() <= responseBytesMax && response.ContentLength <= responseBytesMax {
+	data.Grow(int(min(max(response.ContentLength, 0), limit, 16<<20)) + bytes.MinRead)
+	for int64(data.Len()) <= limit && response.ContentLength <= limit {
 		n, err := io.CopyN(&data, response.Body, chunkBytes)
 		if stopped := progress(int(n)); stopped != nil {
 			return nil, stopped
@@ -175,7 +180,7 @@ func (r *caller) exchange(ctx context.Context, base string, body []byte, progres
 			return nil, err
 		}
 	}
-	return nil, fmt.Errorf("the response exceeds the limit of %d MiB", responseBytesMax>>20)
+	return nil, fmt.Errorf("the response exceeds the limit of %d bytes", limit)
 }
 
 // readRefusal converts an error response. It repeats only the text of Trine's own errors.

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"trine/internal/admin/sites/rules"
 	"trine/internal/core"
@@ -21,11 +22,21 @@ import (
 // offerKey is the document that contains an offer. Each attempt to create a link replaces it.
 const offerKey = standby.Prefix + "offer"
 
+// offerLifetime limits how long the secret of an offer is accepted. No command lists offers, so one that a failed
+// attempt leaves behind must not remain a credential.
+const offerLifetime = time.Hour
+
+var errOfferExpired = &core.Error{Op: "authenticate link", Kind: core.Denied,
+	Detail: "the standby did not connect within an hour after the link was created; on the standby, " +
+		"promote with --force, delete the link, and create it again"}
+
 // offer is one end of a link that is being created.
 type offer struct {
 	Name    string `json:"name"`
 	Config  config `json:"config"`
 	Primary bool   `json:"primary,omitempty"` // the link begins when the other cluster uses the secret
+
+	Expires core.Stamp `json:"expires"`
 
 	revision core.Revision
 }
@@ -84,7 +95,13 @@ func (d *Driver) register(r *http.Request) (any, error) {
 			strings.ReplaceAll(err.Error(), "--from-ca", "--advertise-ca"))
 	}
 	o.Primary = true
-	return nil, d.put(r.Context(), core.Change{Key: offerKey, Value: marshal(o)})
+	return nil, d.putOffer(r.Context(), o)
+}
+
+// putOffer stores an offer that is valid for offerLifetime.
+func (d *Driver) putOffer(ctx context.Context, o offer) error {
+	o.Expires = d.o.Clock().Wall + core.Stamp(offerLifetime.Milliseconds())
+	return d.put(ctx, core.Change{Key: offerKey, Value: marshal(o)})
 }
 
 // replacedBy returns the existing link that an offer may replace, or nil if there is none, or why the offer is refused.

@@ -67,11 +67,15 @@ func (d *Driver) authenticate(r *http.Request) (*localLink, *offer, error) {
 	if l := d.readLink(); l != nil && l.accepts(header) {
 		return l, nil, nil
 	}
-	if o != nil && o.Config.accepts(header) {
-		return nil, o, nil
+	switch {
+	case o == nil || !o.Config.accepts(header):
+		auth.Refused(r, "", "invalid secret for a standby link")
+		return nil, nil, errCredential
+	case d.o.Clock().Wall > o.Expires:
+		auth.Refused(r, "", "expired secret for a standby link")
+		return nil, nil, errOfferExpired
 	}
-	auth.Refused(r, "", "invalid secret for a standby link")
-	return nil, nil, errCredential
+	return nil, o, nil
 }
 
 // serveState returns this cluster's state. It needs no worker, so it also works while the cluster is starting.

@@ -112,6 +112,15 @@ func TestCallerRefusesBadResponses(t *testing.T) {
 	}
 }
 
+func TestProbesRefuseLargeResponses(t *testing.T) {
+	c := newCaller(t, func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(make([]byte, 4*probeBytesMax)) })
+	for _, c.route = range []string{stateRoute, identifyRoute, registerRoute} {
+		if _, err := c.call(t.Context(), nil); err == nil || !strings.Contains(err.Error(), "exceeds") {
+			t.Errorf("%s: got %v", c.route, err)
+		}
+	}
+}
+
 func TestGateFollowsThePhase(t *testing.T) {
 	selection, reads := config{Topics: []string{"a"}}, config{ServeReads: true}
 	for _, c := range []struct {
