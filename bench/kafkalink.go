@@ -175,7 +175,11 @@ func (c *linkComparison) measure(ctx context.Context, producer *kgo.Client) erro
 	report("Trine node with the link", link, b.linkRecords-a.linkRecords)
 	report("MirrorMaker 2", mirrorMaker, b.mirroredRecords-a.mirroredRecords)
 	report("Trine node that MirrorMaker fills", filled, b.mirroredRecords-a.mirroredRecords)
-	fmt.Printf("ratio of CPU time: %.3f to MirrorMaker with its destination, %.3f to MirrorMaker alone\n",
-		link.Seconds()/(mirrorMaker+filled).Seconds(), link.Seconds()/mirrorMaker.Seconds())
+	scaled := link.Seconds() // to the records that MirrorMaker has copied, in case one side has fallen behind
+	if copied := b.linkRecords - a.linkRecords; copied > 0 {
+		scaled *= float64(b.mirroredRecords-a.mirroredRecords) / float64(copied)
+	}
+	fmt.Printf("ratio of CPU time per record: %.3f to MirrorMaker with its destination, %.3f to MirrorMaker alone\n",
+		scaled/(mirrorMaker+filled).Seconds(), scaled/mirrorMaker.Seconds())
 	return nil
 }

@@ -1,7 +1,8 @@
 // Package kafkamigration tests links from Kafka between real processes. In the full tier, the source is a second Trine
 // cluster.
 //
-// The test of the procedure in docs/MIGRATION-KAFKA.md against Apache Kafka is not part of any tier. Run it with:
+// The tests against Apache Kafka, which run the commands in docs/MIGRATION-KAFKA.md, are not part of any tier. They also
+// need kcat. Run them with:
 //
 //	bench/peers/kafka/kafka install
 //	go test -v -timeout 20m -tags full,kafka -run ApacheKafka ./tests/kafkamigration

@@ -17,16 +17,18 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 )
 
+const kafkaScript = "../../bench/peers/kafka/kafka"
+
 // kafka runs a command of the script that manages Apache Kafka on 127.0.0.1 to 127.0.0.3.
 func kafka(t *testing.T, args ...string) {
 	t.Helper()
-	if out, err := exec.Command("../../bench/peers/kafka/kafka", args...).CombinedOutput(); err != nil {
+	if out, err := exec.Command(kafkaScript, args...).CombinedOutput(); err != nil {
 		t.Fatalf("kafka %v: %v: %s", args, err, out)
 	}
 }
 
-// startKafka starts three brokers that require a login, and that compact topics within seconds.
-func startKafka(t *testing.T) *cluster {
+// prepareKafka gives the script a private directory and small JVMs.
+func prepareKafka(t *testing.T) {
 	lib := "kafka/lib-" + cmp.Or(os.Getenv("KAFKA_VERSION"), "4.1.0")
 	installed, private := cmp.Or(os.Getenv("PEERS_DIR"), "/tmp/trine-peers"), t.TempDir()
 	check(t, os.Mkdir(filepath.Join(private, "kafka"), 0o750))
@@ -35,6 +37,12 @@ func startKafka(t *testing.T) *cluster {
 	t.Setenv("KAFKA_HEAP", "400m")
 	t.Setenv("KAFKA_WAIT", "300")
 	t.Setenv("JAVA_TOOL_OPTIONS", "-XX:TieredStopAtLevel=1")
+	t.Cleanup(func() { kafka(t, "clean") })
+}
+
+// startKafka starts three brokers that require a login, and that compact topics within seconds.
+func startKafka(t *testing.T) *cluster {
+	prepareKafka(t)
 	args := []string{"start", "-n", "3"}
 	for _, setting := range []string{
 		"listeners=CLIENT://127.0.0.@N:9092,CONTROLLER://127.0.0.@N:9093,BROKER://127.0.0.@N:9094",
@@ -50,7 +58,6 @@ func startKafka(t *testing.T) *cluster {
 	} {
 		args = append(args, "-c", setting)
 	}
-	t.Cleanup(func() { kafka(t, "clean") })
 	kafka(t, args...)
 	return newCluster(t, "127.0.0.1:9092,127.0.0.2:9092,127.0.0.3:9092", kgo.SASL(plain.Auth{User: "admin", Pass: "admin"}.AsMechanism()))
 }

@@ -43,6 +43,12 @@ func (b binding) creation() kmsg.CreateACLsRequestCreation {
 
 func (b binding) allows() bool { return b.permission == kmsg.ACLPermissionTypeAllow }
 
+// administrative reports whether the binding concerns more than producing and consuming.
+func (b binding) administrative() bool {
+	return b.resource != kmsg.ACLResourceTypeTopic && b.resource != kmsg.ACLResourceTypeGroup &&
+		b.resource != kmsg.ACLResourceTypeTransactionalId && b.operation != kmsg.ACLOperationIdempotentWrite
+}
+
 // single reports whether the binding applies to only one resource.
 func (b binding) single() bool {
 	return b.pattern == kmsg.ACLResourcePatternTypeLiteral && b.name != wildcard
@@ -87,7 +93,7 @@ func (s *source) describeACLs(ctx context.Context, broker kmsg.Requestor) (all [
 	return all, nil
 }
 
-// aclScope decides which ACLs a link copies. They must not give access to anything that the link has not created.
+// aclScope decides which ACLs a link copies. They must not give access to topics that the link has not created.
 type aclScope struct {
 	everything bool                    // the link has no selection
 	selects    func(topic string) bool // whether the link selects a topic
@@ -121,6 +127,9 @@ func (s *aclScope) convert(all []binding) (changes map[string]core.Change, topic
 			warnings = append(warnings, fmt.Sprintf("the ACL %v was not copied: %v", b, err))
 			continue
 		}
+		if reason := s.sideEffect(narrowed[0]); reason != "" {
+			warnings = append(warnings, fmt.Sprintf("the ACL %v was copied, and also applies to %s", b, reason))
+		}
 		for _, n := range narrowed {
 			creation := n.creation()
 			if change, err := acl.Import(&creation); err == nil {
@@ -134,6 +143,18 @@ func (s *aclScope) convert(all []binding) (changes map[string]core.Change, topic
 	return changes, topics, warnings
 }
 
+// sideEffect names what else a copied binding applies to. Unlike topics, users, groups and transactional IDs are not
+// assigned to a link, so such a binding cannot be narrowed.
+func (s *aclScope) sideEffect(b binding) string {
+	switch {
+	case b.principal == allUsers && !b.single():
+		return "this cluster's other users"
+	case b.allows() && !b.single() && b.resource != kmsg.ACLResourceTypeTopic && len(s.own) > 0:
+		return "matching names that this cluster's other applications use"
+	}
+	return ""
+}
+
 // checkAllowance returns an error if b would allow more here than it does on the source.
 func checkAllowance(b binding, lostDenials []binding) error {
 	switch {
@@ -143,17 +164,18 @@ func checkAllowance(b binding, lostDenials []binding) error {
 		return errors.New("it would also apply to this cluster's other users")
 	case slices.ContainsFunc(lostDenials, b.overlaps):
 		return errors.New("a DENY ACL that may limit it could not be copied")
-	case b.resource == kmsg.ACLResourceTypeTopic, b.resource == kmsg.ACLResourceTypeGroup,
-		b.resource == kmsg.ACLResourceTypeTransactionalId,
-		b.resource == kmsg.ACLResourceTypeCluster && b.operation == kmsg.ACLOperationIdempotentWrite:
-		return nil
+	case b.administrative():
+		return errors.New("administrative permissions are not copied")
 	}
-	return errors.New("administrative permissions are not copied")
+	return nil
 }
 
 // narrow returns the bindings that have the effect of b for the link's topics. A pattern that could match other topics
 // becomes one binding for each topic.
 func (s *aclScope) narrow(b binding) (narrowed []binding) {
+	if !b.allows() && b.administrative() && b.operation != kmsg.ACLOperationAll {
+		return nil // it limits only bindings that are not copied
+	}
 	if b.resource != kmsg.ACLResourceTypeTopic {
 		return []binding{b}
 	}

@@ -25,6 +25,8 @@ func TestCopiedACLsNeverWidenAccess(t *testing.T) {
 	deny := func(topic string) binding { return writeACL(kmsg.ACLPermissionTypeDeny, "User:app", topic) }
 	alterCluster := binding{kmsg.ACLResourceTypeCluster, "kafka-cluster", kmsg.ACLResourcePatternTypeLiteral, "User:app",
 		wildcard, kmsg.ACLOperationAlter, kmsg.ACLPermissionTypeAllow}
+	allGroups := allow("*")
+	allGroups.resource = kmsg.ACLResourceTypeGroup
 	topics := map[string]topicState{"a-1": {Phase: following}, "a-2": {Phase: holding, Fence: true}, "a-3": {Phase: moved, Fence: true}}
 	for name, c := range map[string]struct {
 		selection    bool
@@ -39,6 +41,7 @@ func TestCopiedACLsNeverWidenAccess(t *testing.T) {
 		"denial for a future topic":   {source: []binding{deny("a-9")}, want: []binding{deny("a-9")}},
 		"fences":                      {source: []binding{fenceOf("a-1"), fenceOf("a-2"), fenceOf("a-3"), fenceOf("own")}, want: []binding{fenceOf("a-1")}},
 		"all users":                   {source: []binding{writeACL(kmsg.ACLPermissionTypeAllow, allUsers, "a-1")}, warnings: 1},
+		"all groups":                  {source: []binding{allGroups}, want: []binding{allGroups}, warnings: 1},
 		"cluster":                     {source: []binding{alterCluster}, warnings: 1},
 		"denial that cannot be copied": {warnings: 3, want: []binding{allow("a-2")},
 			source: []binding{allow("a-"), allow("a-1"), allow("a-2"), writeACL(kmsg.ACLPermissionTypeDeny, "Group:interns", "a-1")}},

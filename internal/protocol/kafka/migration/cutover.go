@@ -166,7 +166,7 @@ func (r *runner) checkSilence(ctx context.Context, plan *cutoverPlan) error {
 	var ends [2]map[topicPartition]core.Offset
 	for i, wait := range []time.Duration{settleTime, silenceTime} {
 		err := cmp.Or(sleep(ctx, wait), retry(ctx, func() (err error) {
-			ends[i], err = r.source.listOffsets(ctx, endOffset, partitions)
+			ends[i], err = r.source.listOffsets(ctx, writtenOffset, partitions)
 			return err
 		}))
 		if err != nil {
@@ -194,7 +194,8 @@ func (r *runner) checkCopiedToEnd(ctx context.Context, topics []topicState) (map
 	if err = cmp.Or(err, sleep(ctx, settleTime)); err != nil {
 		return nil, err
 	}
-	ends, err := r.source.listOffsets(ctx, endOffset, keysOf(partitions))
+	// With acks=1, a record is acknowledged before it is replicated and can be fetched.
+	ends, err := r.source.listOffsets(ctx, writtenOffset, keysOf(partitions))
 	if err != nil {
 		return nil, err
 	}
@@ -211,7 +212,7 @@ func (r *runner) checkCopiedToEnd(ctx context.Context, topics []topicState) (map
 		local, known := progress[p.stream]
 		switch end := ends[p.topicPartition]; {
 		case stable[p.topicPartition] != end:
-			return nil, fmt.Errorf("%v has an open transaction on the source, or is still being written to", p.topicPartition)
+			return nil, fmt.Errorf("%v has an open transaction or unreplicated records on the source", p.topicPartition)
 		case !known:
 			return nil, fmt.Errorf("%v has no leader in this cluster", p.topicPartition)
 		case local.Committed != end:

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -118,6 +119,10 @@ func (d *Driver) Update(ctx context.Context, link links.Link, spec links.Spec) (
 		return nil, err
 	}
 	c := configOf(link)
+	redirected := len(spec.From) > 0 && !slices.Equal(spec.From, c.From) || spec.CA != "" && spec.CA != c.Security.CA
+	if redirected && c.Password != "" && spec.Password == "" { // the stored one must not reach another server
+		return nil, links.Errorf(core.Invalid, "changing the source's addresses or CA requires --from-user and the password")
+	}
 	if len(spec.From) > 0 {
 		c.From = spec.From
 	}

@@ -18,7 +18,7 @@ const (
 	partitionBytesMax = 2 << 20
 	// After a response that is smaller than lingerBytes, the next fetch starts fetchLinger after the previous one.
 	// Most of the cost of a fetch does not depend on its size.
-	fetchLinger = 25 * time.Millisecond
+	fetchLinger = 50 * time.Millisecond
 	lingerBytes = 512 << 10
 	// stallTime is how long a fetcher waits for its previous writes before it continues with the other partitions.
 	stallTime = time.Second
@@ -172,7 +172,10 @@ func (f *fetcher) store(ctx context.Context, response *kmsg.FetchResponse, size 
 		f.r.Core.Log().Append(appends)
 	}
 	f.previous.finishOne()
-	return f.r.Links.Throttle(ctx, size)
+	if err := f.r.Links.Throttle(ctx, size); err != nil {
+		return err
+	}
+	return f.r.Links.Throttle(ctx, 0) // the next fetch must also wait for this one's bytes
 }
 
 // begin handles the status of a fetched partition, and returns a write for its records, or nil.

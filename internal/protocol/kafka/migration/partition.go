@@ -137,7 +137,7 @@ func (w *write) addBatch(batch []byte) error {
 	if err != nil {
 		return err
 	}
-	if h.Base < 0 || h.LastDelta < 0 || h.Base > maxOffset || h.Base-w.after.end > gapMax {
+	if h.Base < 0 || h.LastDelta < 0 || h.Base > maxOffset || h.Base-w.before.end > gapMax {
 		return core.Fail("copy", core.Invalid, "invalid batch at offset %d", h.Base)
 	}
 	var buffer [2][]byte
@@ -161,7 +161,7 @@ func (w *write) addBatch(batch []byte) error {
 // Limits that keep a faulty source from making the link pad without end.
 const (
 	maxOffset = 1 << 62
-	gapMax    = 1 << 46
+	gapMax    = 1 << 43 // per response
 )
 
 func (w *write) add(batches [][]byte, epoch int32) {

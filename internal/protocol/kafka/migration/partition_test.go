@@ -57,21 +57,21 @@ func TestFetchedRecordsKeepTheirOffsets(t *testing.T) {
 		end     core.Offset
 		fails   bool
 	}{
-		"gaps":                  {records: slices.Concat(batchAt(3, 2), batchAt(9, 1)), want: []core.Offset{3, 4, 9}, end: 10},
-		"partial last batch":    {records: slices.Concat(batchAt(0, 1), batchAt(1, 1)[:40]), want: []core.Offset{0}, end: 1},
-		"repeated batch":        {at: cursor{end: 2, from: 2}, records: slices.Concat(batchAt(0, 2), batchAt(2, 1)), want: []core.Offset{2}, end: 3},
-		"start within a batch":  {at: cursor{from: 6}, records: batchAt(5, 2), want: []core.Offset{5, 6}, end: 7},
-		"all records deleted":   {at: cursor{from: 100}, end: 100},
-		"no room in a response": {at: cursor{from: 50}},
-		"different boundaries":  {at: cursor{end: 1, from: 1}, records: batchAt(0, 2), end: 1, fails: true},
-		"wrong checksum":        {records: slices.Concat(batchAt(0, 2), corrupt), want: []core.Offset{0, 1}, end: 2, fails: true},
-		"absurd offset":         {records: batchAt(1<<61, 1), fails: true},
+		"gaps":                 {records: slices.Concat(batchAt(3, 2), batchAt(9, 1)), want: []core.Offset{3, 4, 9}, end: 10},
+		"partial last batch":   {records: slices.Concat(batchAt(0, 1), batchAt(1, 1)[:40]), want: []core.Offset{0}, end: 1},
+		"repeated batch":       {at: cursor{end: 2, from: 2}, records: slices.Concat(batchAt(0, 2), batchAt(2, 1)), want: []core.Offset{2}, end: 3},
+		"start within a batch": {at: cursor{from: 6}, records: batchAt(5, 2), want: []core.Offset{5, 6}, end: 7},
+		"all records deleted":  {at: cursor{from: 100}, end: 100},
+		"response is full":     {at: cursor{from: 50}},
+		"different boundaries": {at: cursor{end: 1, from: 1}, records: batchAt(0, 2), end: 1, fails: true},
+		"wrong checksum":       {records: slices.Concat(batchAt(0, 2), corrupt), want: []core.Offset{0, 1}, end: 2, fails: true},
+		"absurd offset":        {records: batchAt(1<<61, 1), fails: true},
 		"legacy formats": {at: cursor{end: 2, from: 2}, want: []core.Offset{2, 5, 6, 10, 11, 14, 15}, end: 16,
 			records: slices.Concat(legacySet(t, 0, 1, 2, 5), legacyMessage(1, record.None, 6, []byte("6")),
 				legacySet(t, 1, 10, 11, 14), batchAt(15, 1))},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := &write{p: &partition{}, after: c.at, sourceEnd: 100}
+			w := &write{p: &partition{}, before: c.at, after: c.at, sourceEnd: 100}
 			if err := w.addRecords(c.records, 1<<20); (err != nil) != c.fails {
 				t.Errorf("got error %v, want one: %t", err, c.fails)
 			}

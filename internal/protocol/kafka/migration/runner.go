@@ -162,7 +162,7 @@ func (r *runner) Stop() {
 	r.tasks.Wait()
 }
 
-// Serve is told the name of a group whose client is waiting.
+// Serve receives the name of a group whose client is waiting.
 func (r *runner) Serve(_ context.Context, group []byte) ([]byte, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -193,8 +193,12 @@ type offsetKind int
 const (
 	startOffset offsetKind = iota
 	endOffset
-	stableOffset // the end, or the start of the first open transaction
+	writtenOffset // the end, including records that the leader has not yet replicated
+	stableOffset  // the end, or the start of the first open transaction
 )
+
+// debuggingReplicaID makes a broker report the end of its log instead of the high watermark.
+const debuggingReplicaID = -2
 
 // listOffsets returns the offsets of the partitions. The error is nil only if it returns all of them.
 func (s *source) listOffsets(ctx context.Context, kind offsetKind, partitions []topicPartition) (
@@ -208,6 +212,8 @@ func (s *source) listOffsets(ctx context.Context, kind offsetKind, partitions []
 	switch kind {
 	case startOffset:
 		p.Timestamp = -2
+	case writtenOffset:
+		q.ReplicaID = debuggingReplicaID
 	case stableOffset:
 		q.IsolationLevel = 1
 	}

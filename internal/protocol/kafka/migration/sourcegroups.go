@@ -60,7 +60,7 @@ func (s *source) describeGroups(ctx context.Context, names []string) map[string]
 	return groups
 }
 
-// checkAnswered gives an error to the groups for which a request has not returned a result.
+// checkAnswered sets an error for the groups for which a request has not returned a result.
 func checkAnswered(groups map[string]*sourceGroup, names []string, answered map[string]bool, err error) {
 	for _, name := range names {
 		if g := groups[name]; !answered[name] {

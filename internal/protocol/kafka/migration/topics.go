@@ -180,7 +180,7 @@ func (r *runner) createTopics(ctx context.Context, names []string, selected sour
 	return r.put(ctx, changes...)
 }
 
-// assign gives each partition that is being copied to the fetcher for its leader.
+// assign adds each partition that is being copied to the fetcher for its leader.
 func (r *runner) assign(selected sourceTopics) {
 	topics := map[string]kafka.TopicInfo{}
 	for _, t := range r.store.topicsOf(r.link.Name, following, holding, aborting) {
