@@ -103,6 +103,9 @@ type posting struct {
 }
 
 func (p *posting) add(q *topology.Queue, r core.Record) {
+	if q.Stream.Role != core.RoleOwn {
+		p.err = &core.Error{Op: "forward to queue", Name: q.Name, Kind: core.NotWritable}
+	}
 	if q.Shared != nil {
 		r = convert.Keyed(r)
 	}
@@ -112,6 +115,11 @@ func (p *posting) add(q *topology.Queue, r core.Record) {
 
 // post appends all that was added: at least one.
 func (p *posting) post(f *Router) {
+	// A link can keep a target read-only indefinitely, and each retry would duplicate the message in the others.
+	if p.err != nil {
+		p.done(p.err)
+		return
+	}
 	p.left, p.to = len(p.as), f.Traffic
 	f.Core.Log().Append(p.as)
 }
