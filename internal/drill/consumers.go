@@ -53,9 +53,9 @@ func (k *kafkaLoad) startConsumer(ctx context.Context) error {
 }
 
 // subscribe starts a push consumer that passes the topic's messages to handle, from the first one on.
-func (r *rocketLoad) subscribe(group string, handle func(*primitive.MessageExt)) (rocketmq.PushConsumer, error) {
-	c, err := rocketmq.NewPushConsumer(consumer.WithNameServer(r.servers()), consumer.WithGroupName(group),
-		consumer.WithInstance(group), consumer.WithConsumeFromWhere(consumer.ConsumeFromFirstOffset))
+func (r *rocketLoad) subscribe(group string, handle func(*primitive.MessageExt), opts ...consumer.Option) (rocketmq.PushConsumer, error) {
+	c, err := rocketmq.NewPushConsumer(append(opts, consumer.WithNameServer(r.servers()), consumer.WithGroupName(group),
+		consumer.WithInstance(group), consumer.WithConsumeFromWhere(consumer.ConsumeFromFirstOffset))...)
 	if err != nil {
 		return nil, err
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 )
@@ -163,16 +164,17 @@ func (r *receipts) add(body []byte) {
 	r.received[message{producer, seq}] = true
 }
 
-// receiptsPatience is how long await waits for the next expected message.
+// receiptsPatience is how long await waits for another expected message.
 const receiptsPatience = 30 * time.Second
 
 // await waits until all expected messages have arrived, or until they stop arriving. It returns the messages that
-// were received, and the number of repeated deliveries.
+// were received, and the number of repeated deliveries. It modifies expected.
 func (r *receipts) await(ctx context.Context, expected []message) (received map[message]bool, repeated int) {
-	for progress := time.Now(); ; sleep(ctx, pollInterval) {
+	for progress := time.Now(); ; sleep(ctx, readInterval) {
 		r.mu.Lock()
-		for len(expected) > 0 && r.received[expected[0]] {
-			expected, progress = expected[1:], time.Now()
+		missing := len(expected)
+		if expected = slices.DeleteFunc(expected, func(m message) bool { return r.received[m] }); len(expected) < missing {
+			progress = time.Now()
 		}
 		if len(expected) == 0 || time.Since(progress) > receiptsPatience || ctx.Err() != nil {
 			defer r.mu.Unlock()

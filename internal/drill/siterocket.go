@@ -7,9 +7,16 @@ import (
 	"sync"
 	"time"
 
+	"github.com/apache/rocketmq-client-go/v2/consumer"
 	"github.com/apache/rocketmq-client-go/v2/primitive"
 
 	"trine/internal/rocketclient"
+)
+
+// Readers work in large batches, so that they take little CPU time from the load.
+const (
+	readBatch    = 1024
+	readInterval = 250 * time.Millisecond
 )
 
 // siteRocket sends to one topic whose queues are spread over all brokers.
@@ -81,7 +88,7 @@ func (r *siteRocket) readBack(from *site) (*receipts, func(), error) {
 		if _, again := seen.LoadOrStore(fmt.Sprint(m.Queue, m.QueueOffset), true); !again {
 			read.add(m.Body)
 		}
-	})
+	}, consumer.WithPullBatchSize(readBatch), consumer.WithConsumeMessageBatchMaxSize(readBatch), consumer.WithPullInterval(readInterval))
 	if err != nil {
 		return nil, nil, err
 	}
