@@ -17,7 +17,7 @@ import (
 )
 
 const siteLossHelp = "Start two test clusters with a standby link between them. Kafka, AMQP and RocketMQ clients that know\n" +
-	"both sites send messages during all of the following steps:\n\n" +
+	"both sites send messages while the drill performs these steps:\n\n" +
 	"  1. Measure the lag of the standby for --duration, and compare it with the link's status.\n" +
 	"  2. Switch the roles, and read all messages from the new primary.\n" +
 	"  3. Kill all nodes of the primary, and promote the standby.\n" +

@@ -89,6 +89,12 @@ func (l *SiteLoad) Start(ctx context.Context) error {
 			return fmt.Errorf("%s: %w", p.name, err)
 		}
 	}
+	return l.send(ctx)
+}
+
+// send starts the producers, also after a flush, and waits until every stream has acknowledged a message.
+func (l *SiteLoad) send(ctx context.Context) error {
+	l.abandon()
 	within, abandon := context.WithCancel(ctx)
 	sending, stop := context.WithCancel(within)
 	l.stop, l.abandon = stop, abandon

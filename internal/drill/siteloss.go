@@ -97,7 +97,7 @@ func (d *siteLoss) run(ctx context.Context, dir string) (err error) {
 	} {
 		d.o.Progress(step.name)
 		if err := step.run(ctx); ctx.Err() != nil {
-			return ctx.Err()
+			return errors.New("the drill was interrupted")
 		} else if err = errors.Join(d.checkCrashes(), err); err != nil {
 			return err
 		}
@@ -130,15 +130,16 @@ func (d *siteLoss) switchOver(ctx context.Context) error {
 }
 
 // readAfterSwitch is needed because the final primary is the site that acknowledged the messages before the switch.
-// Reading from that site alone would not reveal a loss.
+// Reading from that site alone would not reveal a loss. The producers pause, so that the readers are not starved.
 func (d *siteLoss) readAfterSwitch(ctx context.Context) (err error) {
+	d.load.flush()
 	for i, p := range d.load.protocols {
 		expected := acknowledged(p.ledger.Evidence().Sends, func(m Send) bool { return m.At < d.timeline.resumed })
 		if d.evidence[i].afterSwitch, _, err = p.read(ctx, d.primary, expected); err != nil {
 			return err
 		}
 	}
-	return nil
+	return d.load.send(ctx)
 }
 
 // read reads from a site until it has the expected messages. See receipts.await.
