@@ -39,6 +39,8 @@ func TestMigrationFromTrine(t *testing.T) {
 	s.source.prepareSource(t)
 	s.target.createUser(t, "app")
 	s.oldProducer = s.target.client(t)
+	s.target.createTopic(t, "taken", 1)
+	produce(t, s.oldProducer, "taken", 1)
 	for _, step := range []struct {
 		name string
 		run  func(*testing.T)
@@ -65,9 +67,15 @@ func (s *scenario) badLinks(t *testing.T) {
 	s.expect(t, false, "TRINE_FROM_PASSWORD=wrong "+createLink+"kafka://127.0.1.1", `refused the login of user "link"`)
 	s.expect(t, false, createLink+"kafka://127.0.1.1:1", "failed to connect to 127.0.1.1:1: connection refused")
 	s.expect(t, false, createLink+"kafka+tls://127.0.1.1", "TLS handshake with 127.0.1.1:9092 failed")
+	s.expect(t, false, createLink+"kafka://127.0.1.1:5672", "check that the address is a Kafka listener")
 	s.expect(t, false, createLink+"kafka://127.0.1.1 --from-mechanism GSSAPI", "unknown SASL mechanism")
 	s.expect(t, false, createLink+"kafka://127.0.1.1 --queue orders", "does not use --queue")
 	s.expect(t, false, "TRINE_FROM_PASSWORD= trine link create self --from kafka://127.0.0.1", "same cluster ID")
+
+	s.expect(t, true, createLink+"kafka://127.0.1.1 --topic misspelled")
+	s.awaitStatus(t, "the link copies no topics")
+	s.expect(t, false, cutover, "has no topics to cut over")
+	s.expect(t, true, "trine link delete "+linkName+" --yes")
 }
 
 func (s *scenario) copyTopics(t *testing.T) {
@@ -78,8 +86,6 @@ func (s *scenario) copyTopics(t *testing.T) {
 	s.source.createTopic(t, "app-transactions", 2)
 	s.source.createTopic(t, "app-stamped", 1, "message.timestamp.type=LogAppendTime")
 	s.source.createTopic(t, "taken", 1)
-	s.target.createTopic(t, "taken", 1)
-	produce(t, s.oldProducer, "taken", 1)
 	for _, topic := range []string{"app-plain", "app-trimmed", "app-emptied"} {
 		produce(t, direct, topic, 100)
 	}
@@ -377,6 +383,7 @@ func (s *scenario) cutoverUnderLoad(t *testing.T) {
 		t.Errorf("retention.ms is %s, want the source's new value", got)
 	}
 	s.expect(t, true, cutover+"--topic app-plain") // again
+	s.expect(t, false, cutover+"--abort", "nothing was aborted")
 
 	err = s.source.client(t, as("app")).ProduceSync(ctx, &kgo.Record{Topic: "app-plain"}).FirstErr()
 	if !errors.Is(err, kerr.TopicAuthorizationFailed) {

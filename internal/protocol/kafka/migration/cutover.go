@@ -29,8 +29,7 @@ func (r *runner) cutover(ctx context.Context, args links.CutoverArgs) (result li
 		return result, err
 	}
 	if args.Abort {
-		r.setCutover(nil)
-		return result, r.exclusive(r.abortCutover)(ctx)
+		return result, r.abortOnRequest(ctx)
 	}
 	err = r.exclusive(func(ctx context.Context) error {
 		if err := r.abortCutover(ctx); err != nil {
@@ -48,6 +47,25 @@ func (r *runner) cutover(ctx context.Context, args links.CutoverArgs) (result li
 		return err
 	})(ctx)
 	return result, err
+}
+
+// abortOnRequest cancels and undoes a cutover. It fails if there is none, or if it is too late.
+func (r *runner) abortOnRequest(ctx context.Context) error {
+	topics := r.interruptedTopics()
+	if len(topics) == 0 {
+		return links.Errorf(core.Conflict, "link %q has no unfinished cutover, so nothing was aborted; "+
+			"a completed cutover cannot be undone", r.link.Name)
+	}
+	r.setCutover(nil)
+	if err := r.exclusive(r.abortCutover)(ctx); err != nil {
+		return err
+	}
+	for _, t := range topics {
+		if r.hasMoved(t.name) {
+			return links.Errorf(core.Conflict, "the cutover of topic %q was completed before it could be aborted", t.name)
+		}
+	}
+	return nil
 }
 
 // setCutover cancels the cutover that is running, and sets the function that cancels the next one.
@@ -287,22 +305,14 @@ func (r *runner) takeoverChanges(topic string) (changes []core.Change) {
 
 // abortCutover undoes the cutover of all topics that have not been taken over. The caller holds r.commands.
 func (r *runner) abortCutover(ctx context.Context) error {
-	interrupted := func() (topics []topicState) {
-		for _, t := range r.store.unfinished(r.link.Name) {
-			if t.Phase == holding || t.Phase == aborting || t.Fence {
-				topics = append(topics, t)
-			}
-		}
-		return topics
-	}
-	if err := front.Agreed(ctx, r.Core.Cluster()); err != nil || len(interrupted()) == 0 {
+	if err := front.Agreed(ctx, r.Core.Cluster()); err != nil || len(r.interruptedTopics()) == 0 {
 		return err
 	}
 	// After this change, a takeover that is still on its way fails. Only then may the fences be removed.
-	if err := r.setPhase(ctx, interrupted(), aborting); err != nil {
+	if err := r.setPhase(ctx, r.interruptedTopics(), aborting); err != nil {
 		return err
 	}
-	topics := interrupted()
+	topics := r.interruptedTopics()
 	if err := r.source.deleteFences(ctx, fencedNames(topics)); err != nil {
 		return err
 	}
@@ -311,4 +321,14 @@ func (r *runner) abortCutover(ctx context.Context) error {
 		r.Log.Warn("cutover was aborted", "link", r.link.Name, "topics", len(topics))
 	}
 	return err
+}
+
+// interruptedTopics returns the topics whose cutover has begun, and has been neither completed nor undone.
+func (r *runner) interruptedTopics() (topics []topicState) {
+	for _, t := range r.store.unfinished(r.link.Name) {
+		if t.Phase == holding || t.Phase == aborting || t.Fence {
+			topics = append(topics, t)
+		}
+	}
+	return topics
 }

@@ -42,6 +42,8 @@ func (r *runner) planCutover(ctx context.Context, patterns, confirmed []string) 
 	plan := &cutoverPlan{}
 	if matched := r.selectTopics(plan, selection, confirmed); !matched && len(patterns) > 0 {
 		return nil, links.Errorf(core.NotExist, "no topic of link %q matches %q", r.link.Name, patterns)
+	} else if len(r.store.topicsOf(r.link.Name)) == 0 {
+		return nil, links.Errorf(core.NotExist, "link %q has no topics to cut over; %s", r.link.Name, noTopicsAdvice)
 	}
 	if len(plan.topics) == 0 {
 		return plan, nil

@@ -21,6 +21,9 @@ import (
 // cluster issues once it has a link.
 const sequentialProducerIDs = 1 << 40
 
+// localProducersKey is the document that keeps config.LocalProducerIDs for later links.
+const localProducersKey = "cluster/kafka-local-producers"
+
 // Options are the dependencies of a Driver.
 type Options struct {
 	Core      front.Core
@@ -104,13 +107,12 @@ func (d *Driver) Create(ctx context.Context, _ string, spec links.Spec, _ auth.P
 	if err := d.login(ctx, c); err != nil {
 		return nil, nil, err
 	}
+	earlier, _ := d.Core.Cluster().Get(localProducersKey)
+	_ = json.Unmarshal(earlier.Value, &c.LocalProducerIDs) // there is none before the first link
 	if next := d.Front.NextProducerID(); next < sequentialProducerIDs {
 		c.LocalProducerIDs = next
 	}
-	for _, other := range d.Links.List(links.Kafka) {
-		c.LocalProducerIDs = max(c.LocalProducerIDs, configOf(other).LocalProducerIDs)
-	}
-	return marshal(c), []core.Change{interop.MoveProducerIDs()}, nil
+	return marshal(c), []core.Change{interop.MoveProducerIDs(), {Key: localProducersKey, Value: marshal(c.LocalProducerIDs)}}, nil
 }
 
 // Update replaces the settings that spec contains. The addresses must belong to the same cluster as before.

@@ -19,7 +19,7 @@ const (
 	// After a response that is smaller than lingerBytes, the next fetch starts fetchLinger after the previous one.
 	// Most of the cost of a fetch does not depend on its size.
 	fetchLinger = 50 * time.Millisecond
-	lingerBytes = 512 << 10
+	lingerBytes = 1 << 20
 	// stallTime is how long a fetcher waits for its previous writes before it continues with the other partitions.
 	stallTime = time.Second
 )

@@ -138,6 +138,9 @@ func (s *source) explain(action string, err error) error {
 	case errors.As(err, new(*kgo.ErrFirstReadEOF)):
 		return links.Errorf(core.Unavailable, "the source closed the connection; check whether its listener requires "+
 			"TLS (%s://) or a login (--from-user)", tlsScheme)
+	case strings.Contains(err.Error(), "response size"): // the library has no type for these errors
+		return links.Errorf(core.Unavailable, "the source's response is not in Kafka's protocol, or exceeds 100 MiB; "+
+			"check that the address is a Kafka listener, and whether it requires TLS (%s://)", tlsScheme)
 	case errors.As(err, &code) && strings.HasSuffix(code.Message, "AUTHORIZATION_FAILED"):
 		return links.Errorf(core.Invalid, "user %q is not allowed to %s on the source (%s)",
 			cmp.Or(s.config.User, "ANONYMOUS"), action, code.Message)

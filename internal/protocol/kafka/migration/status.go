@@ -21,6 +21,8 @@ const (
 // problemDelay is how long a partition may fail before that is reported. Leader elections take less.
 const problemDelay = 5 * time.Second
 
+const noTopicsAdvice = "check its --topic patterns, and that its user may read the source's topics"
+
 // task identifies a background task of a runner. The error of the first one that fails is the link's error.
 type task int
 
@@ -104,6 +106,9 @@ func (r *runner) Status(context.Context) (links.Status, error) {
 	}
 	r.addTopics(&s, topics)
 	r.addGroups(&s, groups)
+	if r.report.refreshed && len(topics) == 0 {
+		s.Warnings = append(s.Warnings, "the link copies no topics; "+noTopicsAdvice)
+	}
 	for _, subject := range slices.Sorted(maps.Keys(r.report.warnings)) {
 		s.Warnings = append(s.Warnings, r.report.warnings[subject]...)
 	}
