@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/url"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -168,7 +169,22 @@ func (a *Admin) Handle(pattern string, h http.Handler) { a.mux.Handle(pattern, h
 // ServeHTTP answers one request. A browser that knows a login sends it with whatever any page
 // asks for, so changes are refused that come from pages elsewhere.
 func (a *Admin) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if _, err := a.seam(); err != nil && a.lacksAPIRoute(r) { // a starting node has not added all routes yet
+		httpjson.WriteProblem(w, http.StatusServiceUnavailable, core.KindOf(err), err)
+		return
+	}
 	a.guarded.ServeHTTP(w, auth.Remembered(r, a.events))
+}
+
+// lacksAPIRoute reports whether a request is for an API, and only a fallback handler matches it.
+func (a *Admin) lacksAPIRoute(r *http.Request) bool {
+	_, pattern := a.mux.Handler(r)
+	for _, prefix := range []string{"/api/trine/", "/api/"} {
+		if strings.HasPrefix(r.URL.Path, prefix) {
+			return !strings.Contains(pattern, prefix)
+		}
+	}
+	return false
 }
 
 // ForNodes gives the handler for the port where nodes call each other. It answers nobody

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"log/slog"
+	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
@@ -102,5 +103,18 @@ func TestLinkRoutesCheckPermissionsAndHideCredentials(t *testing.T) {
 	}
 	if status, _ := askAs(t, "admin", server.URL, "POST", links.NodePath, `{"op":"status"}`); status != 401 {
 		t.Errorf("a user's request to the nodes' route: %d", status)
+	}
+}
+
+func TestStartingNodeDoesNotReportMissingRoutes(t *testing.T) {
+	a := New(slog.New(slog.DiscardHandler))
+	for _, fallback := range []string{"/", "/api/"} {
+		a.Handle(fallback, http.NotFoundHandler())
+		for _, method := range []string{"GET", "POST"} {
+			w := httptest.NewRecorder()
+			if a.ServeHTTP(w, httptest.NewRequest(method, linksPath+"/dr", nil)); w.Code != http.StatusServiceUnavailable {
+				t.Errorf("%s with the fallback %s: status %d", method, fallback, w.Code)
+			}
+		}
 	}
 }
