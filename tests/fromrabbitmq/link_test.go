@@ -371,6 +371,9 @@ func testCutover(t *testing.T, from, to site) {
 	check(t, err)
 	to.await("Phase:following")
 	disconnectGetter()
+	if _, err = to.command("cutover", object{"abort": true}); err == nil || !strings.Contains(err.Error(), "nothing was aborted") {
+		t.Errorf("a second abort: %v", err)
+	}
 	result, err = to.command("cutover", nil)
 	check(t, err)
 	check(t, contains(result, "Obstacles:[]", "Completed:[queue held queue orders]"))

@@ -62,7 +62,8 @@ func (c *confirmations) handle(r *reply) (int, error) {
 		c.answer(m.DeliveryTag, m.Multiple, true)
 	case *wire.BasicNack:
 		return c.answer(m.DeliveryTag, m.Multiple, false), core.Fail("publish", core.Unavailable,
-			"a queue rejected the message (basic.nack); it may be at its length limit, out of disk space or unavailable")
+			"a queue rejected the message (basic.nack); it may be at its length limit, out of disk space, unavailable, "+
+				"or a read-only copy on a standby (see trine link list)")
 	case *wire.BasicReturn:
 		i := c.findReturned(string(m.RoutingKey), r)
 		c.outcomes[i], c.returned = bulk.NotStored, i+1

@@ -25,6 +25,8 @@ func (r *runner) cutover(ctx context.Context, args links.CutoverArgs) (result li
 		return result, links.Errorf(core.Invalid, "a cutover from RabbitMQ applies to all queues of link %q", r.link.Name)
 	case args.Abort && st.Phase == links.PhaseComplete:
 		return result, links.Errorf(core.Conflict, "the cutover of link %q is complete and cannot be aborted", r.link.Name)
+	case args.Abort && st.Phase != phaseDraining:
+		return result, links.Errorf(core.Conflict, "link %q has no cutover in progress, so nothing was aborted", r.link.Name)
 	case args.Abort && args.DryRun:
 		return result, nil
 	case args.Abort:
