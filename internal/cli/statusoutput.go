@@ -370,6 +370,9 @@ func (s *streamStatus) print(w io.Writer) {
 		leader = fmt.Sprint(s.Leader)
 	}
 	mode := s.Mode
+	if mode == "mirror" && strings.HasPrefix(s.Name, "kafka/") {
+		mode = "insync (min 1)" // Kafka has no mirrors; this is min.insync.replicas=1
+	}
 	if s.Changing {
 		mode += " (changing)"
 	}

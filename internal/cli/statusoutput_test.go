@@ -3,6 +3,7 @@ package cli
 import (
 	"bytes"
 	"regexp"
+	"strings"
 	"testing"
 
 	"trine/internal/admin"
@@ -27,5 +28,15 @@ queue /  jobs                                lagging         becomes unavailable
 `
 	if got := regexp.MustCompile(` +\n`).ReplaceAllString(b.String(), "\n"); got != want {
 		t.Errorf("got:%s\nwant:%s", got, want)
+	}
+}
+
+func TestKafkaPartitionIsNotShownAsAMirror(t *testing.T) {
+	for name, want := range map[string]string{"kafka/clicks/0": "\tinsync (min 1)\t", "amqp/q/%2F/jobs": "\tmirror\t"} {
+		var line strings.Builder
+		s := streamStatus{Stream: admin.Stream{Name: name, Mode: "mirror"}}
+		if s.print(&line); !strings.Contains(line.String(), want) {
+			t.Errorf("got %q, want %q", line.String(), want)
+		}
 	}
 }

@@ -228,6 +228,9 @@ func TestFederationCommands(t *testing.T) {
 	run("upstreams", "exchange=7 upstream=east")
 	down.awaitLinks(1, "running")
 	run("links", "running")
+	if out, _ := nodes.Trine("federation", "links", "--http", down.hosts[0]+":15672"); !strings.Contains(out, down.vhost) {
+		t.Errorf("the list for another virtual host does not mention %q: %s", down.vhost, out)
+	}
 	run("restart east", "Restarted 1 link.")
 	run("restart west", "no link")
 	run("start easy", "east")

@@ -62,16 +62,34 @@ func (c *commands) links() *cobra.Command {
 			if asJSON {
 				return term.JSON(cmd.OutOrStdout(), links)
 			}
+			if len(links) == 0 {
+				fmt.Fprintf(cmd.OutOrStdout(), "No federation links in virtual host %q. %s\n", c.vhost, c.adviceWithoutLinks())
+				return nil
+			}
 			t := term.NewTable(cmd.OutOrStdout(), "ID", "TYPE", "NAME", "UPSTREAM", "NODE", "STATUS", "ERROR")
 			for _, l := range links {
 				t.Row(l.text("id"), l.text("type"), cmp.Or(l.text("exchange"), l.text("queue")), l.text("upstream"),
 					l.text("node"), l.text("status"), l.text("error"))
 			}
-			return t.End("No federation links. A link needs an upstream and a policy that selects it.")
+			return t.End("")
 		},
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	return cmd
+}
+
+// adviceWithoutLinks names the other virtual hosts that have links, or else explains how to get a link.
+func (c *commands) adviceWithoutLinks() string {
+	var all []link
+	if c.Call(http.MethodGet, remote.Rabbit("federation-links"), nil, nil, &all) != nil || len(all) == 0 {
+		return "A link needs an upstream and a policy that selects it."
+	}
+	var vhosts []string
+	for _, l := range all {
+		vhosts = append(vhosts, l.text("vhost"))
+	}
+	slices.Sort(vhosts)
+	return fmt.Sprintf("Use --vhost to list the links in: %s.", term.List(slices.Compact(vhosts)))
 }
 
 func (c *commands) restart() *cobra.Command {
