@@ -82,6 +82,8 @@ func linkFinding(s *links.Status) *LinkFinding {
 		return finding(linkUnknown, "is in an unknown state", "")
 	case s.Phase == links.PhaseComplete && s.Error == "" && s.Problems == 0:
 		return nil
+	case s.PeerPhase == links.PhaseUnlinked && inPhase(s.Phase, standby.Primary):
+		return finding(linkNoStandby, "has no standby", "create the link again on an empty cluster, or delete it here")
 	case s.Paused && isStandby && inPhase(s.Phase, standby.Primary):
 		return finding(linkPaused, "is paused", "run trine link resume "+s.Name+" on the standby")
 	case s.Paused:
@@ -108,6 +110,9 @@ func siteLoss(s *links.Status) *SiteLoss {
 	switch {
 	case s.Stale:
 		loss.Text = "unknown, because the link's status is not available"
+	case s.PeerPhase == links.PhaseUnlinked:
+		loss.Text = "everything, because there is no standby"
+		return loss
 	case s.PeerPhase == "" && !s.Connected:
 		loss.Text = "unknown, because there is no contact with the standby"
 	case !inPhase(s.PeerPhase, standby.Standby, standby.Switching, standby.Joining):
@@ -117,6 +122,9 @@ func siteLoss(s *links.Status) *SiteLoss {
 	default:
 		loss.Messages, loss.LagMs = s.Backlog, s.LagMs
 		loss.Text = loss.describe()
+		if !s.Connected {
+			loss.Text += ", assuming that the unreachable standby still has its data"
+		}
 		if s.Problems > 0 {
 			loss.Messages = -1
 			loss.Text += fmt.Sprintf("; possibly more, because %d of the link's objects cannot be copied", s.Problems)

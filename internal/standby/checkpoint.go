@@ -27,6 +27,7 @@ type checkpoint struct {
 	RoundAt        core.Stamp    `json:"round_at"`  // the same, except for the streams that were left out
 	EpochMax       core.Epoch    `json:"epoch_max"`
 	SourceRevision core.Revision `json:"source_revision"`
+	PolledAt       core.Stamp    `json:"polled_at,omitempty"` // the time that Behind describes
 	Behind         []StreamLag   `json:"behind,omitempty"`
 	LeftOut        []string      `json:"left_out,omitempty"`
 	LeftOutMore    bool          `json:"left_out_more,omitempty"` // LeftOut is incomplete
@@ -65,6 +66,7 @@ func (w *Worker) snapshot() checkpoint {
 		var status Status
 		f.backlog(&status)
 		w.checkpoint.Behind = status.Behind[:min(len(status.Behind), listedStreamsMax)]
+		w.checkpoint.PolledAt = f.lastPoll.sent.Wall
 	}
 	w.checkpoint.Term = w.state.Term
 	return w.checkpoint

@@ -25,6 +25,7 @@ type Loss struct {
 	At       core.Stamp    `json:"at"`
 	Queue    bool          `json:"queue,omitempty"`
 	State    bool          `json:"state,omitempty"` // it is a StateStream
+	Keep     core.Keep     `json:"keep,omitzero"`   // before its retention was stopped
 
 	// The primary lacks the offsets from From up to, but not including, End. Messages counts them. In a queue, it
 	// counts only those that no consumer has settled; core.Survey lists them.
@@ -42,8 +43,8 @@ func (l *Loss) Discard() []core.Change {
 
 func (l *Loss) key() string { return fmt.Sprint(lossPrefix, l.Stream) }
 
-// LostChanges lists the changes of documents, such as users and bindings, that a former primary made and the new
-// primary does not have.
+// LostChanges lists the changes of streams and of documents, such as users and bindings, that a former primary made
+// and the new primary does not have.
 type LostChanges struct {
 	Term    int64        `json:"term"`
 	At      core.Stamp   `json:"at"`
@@ -58,6 +59,10 @@ type LostChange struct {
 	Key     string `json:"key"`
 	Value   []byte `json:"value,omitempty"`
 	Deleted bool   `json:"deleted,omitempty"`
+
+	Stream  bool `json:"stream,omitempty"` // Key is the name of a stream, and Value encodes its StreamSettings
+	Queue   bool `json:"queue,omitempty"`
+	Differs bool `json:"differs,omitempty"` // both clusters have the stream, and either may have changed its settings
 }
 
 func (l *LostChanges) add(c LostChange) {
@@ -89,7 +94,7 @@ func parseAll[T any](documents []core.Document) (all []T) {
 func (w *Worker) setAside(s *core.Stream, p core.Progress, from, reusable core.Offset) []core.Change {
 	l := Loss{Name: s.Name, StoredAs: fmt.Sprint(LostPrefix, s.ID), Stream: s.ID, Origin: w.originOf(s),
 		Term: w.peerState.Term, At: w.env.Now().Wall, Queue: s.Queue != nil, State: classOf(w.rules, s) == StateStream,
-		From: min(max(from, p.Start), p.Committed), End: p.Committed, Reusable: reusable}
+		From: min(max(from, p.Start), p.Committed), End: p.Committed, Reusable: reusable, Keep: s.Keep}
 	l.Messages = int64(l.End - l.From)
 	if q := p.Queue; q != nil {
 		l.Messages = int64(l.End - max(q.Known, l.From))

@@ -88,14 +88,29 @@ func (w *Worker) join(done func(error)) {
 				case peer.Phase == TakingOver:
 					done(errors.New("the other cluster is still taking over"))
 				default:
-					next := w.state
-					next.Phase, next.Term, next.EpochMin = Standby, peer.Term, max(next.EpochMin, peer.EpochMin)
-					w.checkpoint = checkpoint{ContactAt: w.checkpoint.ContactAt}
-					w.transition(next, done, append(c.lostDocuments(r.Documents), core.Change{Key: checkpointKey})...)
+					c.finish(r, done)
 				}
 			})
 		})
 	})
+}
+
+// finish makes the cluster the standby.
+func (c *comparison) finish(r *pollResponse, done func(error)) {
+	w, next := c.w, c.w.state
+	// After a switch, the cluster has everything that the primary had when it took over, unless it set something aside.
+	next.Ready = c.switched() && next.Term == c.peer.Term && len(c.losses()) == 0
+	next.Phase, next.Term, next.EpochMin = Standby, c.peer.Term, max(next.EpochMin, c.peer.EpochMin)
+	previous := w.checkpoint
+	if w.checkpoint = (checkpoint{ContactAt: previous.ContactAt}); next.Ready {
+		w.checkpoint.CopiedAt, w.checkpoint.RoundAt = previous.CopiedAt, previous.RoundAt
+	}
+	w.transition(next, done, append(c.lostChanges(r), core.Change{Key: checkpointKey})...)
+}
+
+// switched reports whether the other cluster took over in a switch that this one had accepted.
+func (c *comparison) switched() bool {
+	return c.peer.Switched != 0 && c.peer.Switched == c.w.state.PeerSequence
 }
 
 // compareAll returns the changes for the streams that can be compared now, and why another one cannot.
@@ -195,9 +210,9 @@ func keepsUnsettled(local, remote *core.QueueState, end core.Offset) bool {
 	return true
 }
 
-// lostDocuments returns the change that records the local changes of documents that never reached the other cluster.
-func (c *comparison) lostDocuments(remote []core.Document) []core.Change {
-	if c.peer.Term == 1 || c.peer.Switched != 0 && c.peer.Switched == c.w.state.PeerSequence {
+// lostChanges returns the change that records the local changes of the catalog that never reached the other cluster.
+func (c *comparison) lostChanges(r *pollResponse) []core.Change {
+	if c.peer.Term == 1 || c.switched() {
 		return nil // a new link, or a switch
 	}
 	copied, own := c.peer.CopiedRevision, c.peer.OwnRevision
@@ -206,7 +221,7 @@ func (c *comparison) lostDocuments(remote []core.Document) []core.Change {
 	}
 	lost := LostChanges{Term: c.peer.Term, At: c.w.env.Now().Wall}
 	theirs := map[string][]byte{}
-	for _, d := range remote {
+	for _, d := range r.Documents {
 		theirs[d.Key] = d.Value
 		if _, exists := c.w.env.Get(d.Key); !exists && d.Value != nil && d.Revision < own {
 			lost.add(LostChange{Key: d.Key, Deleted: true})
@@ -217,7 +232,7 @@ func (c *comparison) lostDocuments(remote []core.Document) []core.Change {
 			lost.add(LostChange{Key: d.Key, Value: d.Value})
 		}
 	}
-	if lost.Count == 0 {
+	if c.addLostStreams(&lost, r, copied); lost.Count == 0 {
 		return nil
 	}
 	return []core.Change{{Key: fmt.Sprint(lostChangesPrefix, lost.Term), Value: marshal(lost)}}

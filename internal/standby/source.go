@@ -202,6 +202,9 @@ func (s *source) changes(cursor uint64) *pollResponse {
 
 // backlog fills in the streams that the standby is not known to have completely.
 func (s *source) backlog(status *Status) {
+	if status.Streams = len(s.streams); s.received == 0 {
+		return // the standby has not reported what it has
+	}
 	status.Backlog = 0
 	for _, id := range sortedKeys(s.streams) {
 		x := s.streams[id]
@@ -217,6 +220,5 @@ func (s *source) backlog(status *Status) {
 		}
 		status.add(lag, classOf(s.w.rules, x.Stream))
 	}
-	status.Streams = len(s.streams)
 	slices.SortStableFunc(status.Behind, StreamLag.compare)
 }

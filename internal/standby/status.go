@@ -74,11 +74,13 @@ func (w *Worker) Status(done func(Status)) {
 // backlog fills in the streams that the local cluster lacks parts of, as of the last poll.
 func (f *follower) backlog(status *Status) {
 	status.Backlog, status.Streams = 0, len(f.streams)
+	locating := false // the end of a local copy is not known yet, as directly after a switch
 	for _, id := range sortedKeys(f.behind) {
 		s := f.behind[id]
 		if s.caughtUp() {
 			continue
 		}
+		locating = locating || s.local != nil && s.known && !s.located && s.problem != noLeaderHere
 		lag := StreamLag{Name: s.Name, End: max(s.validEnd(), s.progress.Start), SourceEnd: -1, Problem: s.problem}
 		if s.progress.Leads {
 			lag.SourceEnd = s.progress.Committed
@@ -89,6 +91,9 @@ func (f *follower) backlog(status *Status) {
 		if s := f.byName[name]; s == nil || s.local != nil {
 			status.add(StreamLag{Name: name, End: -1, SourceEnd: -1, Problem: f.definitions.failed[name]}, NotCopied)
 		}
+	}
+	if locating {
+		status.Backlog = -1
 	}
 	slices.SortStableFunc(status.Behind, StreamLag.compare)
 }
@@ -107,6 +112,9 @@ type Promotion struct {
 	Term      int64
 	ContactAt core.Stamp // the last contact with the former primary
 	CopiedAt  core.Stamp // nothing that it committed before this time is missing; 0 if there is no such time
+	// PolledAt is when the former primary last reported the ends of its streams, or 0. It can be long before ContactAt,
+	// because a paused link only exchanges states.
+	PolledAt core.Stamp
 
 	// Streams lists all data streams. End is the offset at the promotion: anything that the former primary had from
 	// there on is missing.
@@ -127,8 +135,8 @@ func (w *Worker) Promotion(done func(*Promotion)) {
 		return
 	}
 	w.tracker.refresh(func() {
-		p := &Promotion{Term: c.Term, ContactAt: c.ContactAt, CopiedAt: c.CopiedAt, LeftOut: c.LeftOut,
-			LeftOutMore: c.LeftOutMore, Transactions: c.Transactions}
+		p := &Promotion{Term: c.Term, ContactAt: c.ContactAt, CopiedAt: c.CopiedAt, PolledAt: c.PolledAt,
+			LeftOut: c.LeftOut, LeftOutMore: c.LeftOutMore, Transactions: c.Transactions}
 		behind := map[string]StreamLag{}
 		for _, l := range c.Behind {
 			behind[l.Name] = l

@@ -258,7 +258,7 @@ func (w *Worker) hear(peer State, done func()) {
 		done()
 		return
 	}
-	if w.state.Phase == Yielding && next.Phase == Standby { // the other cluster took over after this phase began
+	if w.state.Phase == Yielding && (next.Phase == Standby || next.Phase == Joining) { // the other cluster took over after this phase began
 		w.checkpoint.CopiedAt, w.checkpoint.RoundAt = w.state.Since, w.state.Since
 	}
 	w.transition(next, func(error) { done() }) // the next message retries

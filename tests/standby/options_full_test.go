@@ -41,10 +41,17 @@ func TestSelectionLeavesTheRestAlone(t *testing.T) {
 	mustHave(t, east, "1", "pay-jobs", "--count", "1")
 	mustFail(t, west, "guest", "local", west.CreateArgs(east, "--topic", "*")...)
 
-	west.Follow(t, east, "--topic", "pay-*", "--queue", "pay-*")
+	west.Follow(t, east, "--topic", "pay-*", "--queue", "pay-*", "--topic", "typo-*")
+	west.Run(t, "topic", "create", "pay-own")
+	mustContain(t, west.Run(t, "link", "status", site.Link), `"typo-*" matches no topic`, "Conflict:", "pay-own")
+	west.Run(t, "topic", "delete", "pay-own", "--yes")
+	mustFail(t, west, "x\n", "copy on a standby", "produce", "pay-jobs", "--retry-timeout", "1ms")
 	mustFail(t, west, "x\n", "0 messages acknowledged", "produce", "pay-log", "--retry-timeout", "1ms")
 	west.Feed(t, "west\n", "produce", "local")
 	west.Run(t, "link", "switch", site.Link)
+	if !east.AwaitPhase(t, "standby").Ready {
+		t.Error("the former primary does not count as a complete copy after the switch")
+	}
 	mustFail(t, east, "x\n", "0 messages acknowledged", "produce", "pay-log", "--retry-timeout", "1ms")
 	east.Feed(t, "east\n", "produce", "local")
 	west.Feed(t, "3\n", "produce", "pay-log")

@@ -39,10 +39,11 @@ type PromoteArgs struct {
 
 // Result is the result of every command except "report".
 type Result struct {
-	Phase    standby.Phase `json:"phase"`
-	Term     int64         `json:"term"`
-	Warnings []string      `json:"warnings,omitempty"`
-	Report   *Report       `json:"report,omitempty"` // after a promotion
+	Phase     standby.Phase `json:"phase"`
+	Term      int64         `json:"term"`
+	Unchanged bool          `json:"unchanged,omitempty"` // the cluster already had the requested role
+	Warnings  []string      `json:"warnings,omitempty"`
+	Report    *Report       `json:"report,omitempty"` // after a promotion
 }
 
 // Command implements links.Runner.
@@ -202,8 +203,9 @@ func (r *runner) promote(ctx context.Context, a PromoteArgs, result *Result) err
 	if a.Skip < 0 || a.Skip > core.TakeoverSkipMax {
 		return core.Fail(op, core.Invalid, "the number of offsets to skip must be between 0 and %d", int64(core.TakeoverSkipMax))
 	}
-	if r.state().Phase == standby.Primary {
-		result.Warnings = append(result.Warnings, "This cluster was already the primary. Nothing was changed.")
+	before := r.state().Phase
+	if result.Unchanged = before == standby.Primary; result.Unchanged {
+		return nil
 	}
 	err := r.begin(ctx, func(w *standby.Worker, done func(error)) {
 		w.Promote(standby.PromoteOptions{Force: a.Force, Skip: a.Skip}, done)
@@ -221,6 +223,10 @@ func (r *runner) promote(ctx context.Context, a PromoteArgs, result *Result) err
 	if result.Report, err = r.report(ctx); err != nil {
 		result.Warnings = append(result.Warnings, "Failed to create the report: "+httpjson.Message(err))
 	}
+	if before == standby.Fenced || before == standby.Joining {
+		result.Warnings = append(result.Warnings, "This cluster lacks everything that the other one accepted as the primary. "+
+			"That cluster is fenced when they have contact. To find these messages, rejoin it and run trine link lost there.")
+	}
 	return nil
 }
 
@@ -230,7 +236,7 @@ func (r *runner) rejoin(ctx context.Context, result *Result) error {
 		s := w.State()
 		w.Rejoin(func(err error) {
 			if s.Phase == standby.Standby && !s.Paused && core.KindOf(err) == core.Conflict {
-				result.Warnings, err = []string{"This cluster was already the standby. Nothing was changed."}, nil
+				result.Unchanged, err = true, nil
 			}
 			done(err)
 		})

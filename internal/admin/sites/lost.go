@@ -18,6 +18,11 @@ import (
 type Lost struct {
 	Messages []LostMessages `json:"messages"`
 	Changes  []LostChanges  `json:"changes"`
+
+	// Incomplete reports that the cluster is fenced or joining, so that the last promotion's losses are not known yet.
+	Incomplete bool `json:"incomplete"`
+	// Promoted reports that the cluster became the primary by a promotion, whose losses are in the other cluster.
+	Promoted bool `json:"promoted,omitempty"`
 }
 
 // LostMessages describes the lost messages of one queue or partition.
@@ -28,27 +33,13 @@ type LostMessages struct {
 	VHost       string           `json:"vhost,omitempty"`
 	Name        string           `json:"name"` // of the queue or topic
 	Partition   string           `json:"partition,omitempty"`
-	At          core.Stamp       `json:"at"` // of the rejoin
+	Term        int64            `json:"term"` // that the promotion began; it identifies the incident
+	At          core.Stamp       `json:"at"`   // of the rejoin
 
 	From core.Offset `json:"from"`
 	End  core.Offset `json:"end"` // exclusive
 	// Count omits the acknowledged messages of a queue. In a topic, it includes transaction markers and aborted messages.
 	Count int64 `json:"count"`
-}
-
-// LostChanges lists the changes of users, topology and settings that were lost in one promotion. It omits their
-// values, which can contain credentials.
-type LostChanges struct {
-	Term    int64        `json:"term"`
-	At      core.Stamp   `json:"at"`
-	Count   int          `json:"count"` // can exceed the length of Changes
-	Changes []LostChange `json:"changes"`
-}
-
-// LostChange is one of LostChanges.
-type LostChange struct {
-	Description string `json:"description"`
-	Deleted     bool   `json:"deleted,omitempty"` // otherwise, it was created or changed
 }
 
 func (d *Driver) routeLost() {
@@ -63,6 +54,11 @@ func (d *Driver) routeLost() {
 
 func (d *Driver) lost() *Lost {
 	lost := &Lost{Messages: []LostMessages{}, Changes: []LostChanges{}}
+	if l := d.link.Load(); l != nil {
+		s := &l.state
+		lost.Incomplete = s.Phase == standby.Fenced || s.Phase == standby.Joining && s.PeerTerm > s.Term
+		lost.Promoted = s.Phase == standby.Primary && s.Term > 1 && s.Switched == 0
+	}
 	losses, changes := standby.Losses(d.o.Core.Documents)
 	for _, l := range losses {
 		if l.State || l.Messages == 0 { // the link discards these itself
@@ -70,22 +66,14 @@ func (d *Driver) lost() *Lost {
 		}
 		o, _ := d.lostObject(&l)
 		lost.Messages = append(lost.Messages, LostMessages{ID: l.Stream, Description: describeObject(o), Protocol: o.Protocol,
-			VHost: o.VHost, Name: o.Name, Partition: o.Part, At: l.At, From: l.From, End: l.End, Count: l.Messages})
+			VHost: o.VHost, Name: o.Name, Partition: o.Part, Term: l.Term, At: l.At, From: l.From, End: l.End, Count: l.Messages})
 	}
 	slices.SortFunc(lost.Messages, func(a, b LostMessages) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Protocol, b.Protocol), cmp.Compare(a.VHost, b.VHost),
 			cmp.Compare(len(a.Partition), len(b.Partition)), cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.At, b.At))
 	})
 	for _, c := range changes {
-		listed := LostChanges{Term: c.Term, At: c.At, Count: c.Count}
-		for _, change := range c.Changes {
-			if text, known := describeDocument(change.Key); known {
-				listed.Changes = append(listed.Changes, LostChange{text, change.Deleted})
-			} else {
-				listed.Count-- // the brokers' own bookkeeping
-			}
-		}
-		if listed.Count > 0 {
+		if listed := describeChanges(c); listed.Count > 0 {
 			lost.Changes = append(lost.Changes, listed)
 		}
 	}

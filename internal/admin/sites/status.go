@@ -2,6 +2,7 @@ package sites
 
 import (
 	"context"
+	"net/http"
 
 	"trine/internal/core"
 	"trine/internal/front/httpjson"
@@ -28,6 +29,14 @@ func (r *runner) Status(ctx context.Context) (links.Status, error) {
 		status.Ready = s.Peer.Ready && s.Peer.Term == s.State.Term || s.Peer.Phase == "" && s.CopiedAt != 0
 	case standby.Fenced:
 		s.CopiedAt = 0
+	}
+	if refusedWith(s.Error, http.StatusUnauthorized) {
+		if status.PeerPhase = links.PhaseUnlinked; s.State.Phase == standby.Primary { // what it had copied may be gone
+			status.Paused, status.Ready, status.Backlog, s.CopiedAt, s.Behind = false, false, -1, 0, nil
+		}
+	}
+	if !r.config.whole() {
+		status.Warnings = append(status.Warnings, selectionWarnings(&r.config, s.State, r.d.o.Core.Streams().List(""))...)
 	}
 	if r.config.whole() && !s.State.Ready && s.State.Term == 1 && (s.State.Phase == standby.Joining || s.State.Phase == standby.Standby) {
 		status.Warnings = append(status.Warnings, usersReplaced)
@@ -70,8 +79,11 @@ type Report struct {
 	ContactAt core.Stamp `json:"contact_at"` // the last contact with the former primary; 0 if there was none
 	CopiedAt  core.Stamp `json:"copied_at"`  // nothing that was confirmed before this time is missing; 0 if unknown
 
-	Missing int64          `json:"missing"` // the sum for all objects, as far as it is known
-	Objects []ReportObject `json:"objects"` // every queue and partition, the most affected first
+	// EndsAt is when the former primary last reported its end offsets; 0 if unknown. What it confirmed later is missing
+	// too, but is not counted here.
+	EndsAt  core.Stamp     `json:"ends_at"`
+	Missing int64          `json:"missing_at_least"` // the sum for all objects
+	Objects []ReportObject `json:"objects"`          // every queue and partition, the most affected first
 
 	// PositionsAhead lists the objects whose consumer positions may be ahead of their messages.
 	PositionsAhead    []string `json:"positions_ahead,omitempty"`
@@ -85,9 +97,9 @@ type Report struct {
 // ReportObject is a queue or partition in a Report.
 type ReportObject struct {
 	Name      string      `json:"name"`
-	End       core.Offset `json:"end"`        // at the promotion; anything from here on is missing; -1 if unknown
-	SourceEnd core.Offset `json:"source_end"` // on the former primary, at the last contact; -1 if unknown
-	Missing   int64       `json:"missing"`    // at least; -1 if unknown
+	End       core.Offset `json:"end"`              // at the promotion; anything from here on is missing; -1 if unknown
+	SourceEnd core.Offset `json:"source_end"`       // on the former primary, at Report.EndsAt; -1 if unknown
+	Missing   int64       `json:"missing_at_least"` // -1 if unknown
 	Problem   string      `json:"problem,omitempty"`
 }
 
@@ -103,11 +115,11 @@ func (r *runner) report(ctx context.Context) (*Report, error) {
 	p, err := withWorker(ctx, r, func(w *standby.Worker, done func(*standby.Promotion, error)) {
 		w.Promotion(func(p *standby.Promotion) { done(p, nil) })
 	})
-	if p == nil {
+	if state := r.state(); p == nil || state.Phase == standby.Primary && state.Term != p.Term {
 		return nil, err
 	}
-	report := &Report{Term: p.Term, ContactAt: p.ContactAt, CopiedAt: p.CopiedAt, Objects: []ReportObject{},
-		AllPositionsAhead: p.LeftOutMore, TransactionsUnknown: p.Transactions == nil}
+	report := &Report{Term: p.Term, ContactAt: p.ContactAt, CopiedAt: p.CopiedAt, EndsAt: p.PolledAt,
+		Objects: []ReportObject{}, AllPositionsAhead: p.LeftOutMore, TransactionsUnknown: p.Transactions == nil}
 	for _, lag := range p.Streams {
 		report.Missing += max(missing(lag), 0)
 		report.Objects = append(report.Objects, ReportObject{r.d.describe(lag.Name), lag.End, lag.SourceEnd, missing(lag), lag.Problem})
@@ -124,7 +136,8 @@ func (r *runner) report(ctx context.Context) (*Report, error) {
 func (r *runner) lastReport(ctx context.Context) (*Report, error) {
 	report, err := r.report(ctx)
 	if report == nil && err == nil {
-		err = core.Fail("report on promotion", core.NotExist, "this cluster did not become the primary of link %q by a promotion", r.name)
+		err = core.Fail("report on promotion", core.NotExist, "this cluster did not become the primary of link %q by the "+
+			"promotion of a standby", r.name)
 	}
 	return report, err
 }

@@ -6,16 +6,19 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
 )
 
-// exchange is a request that the mock node expects, and its response. Status 0 drops the connection.
+// exchange is a request that the mock node expects, and its response. Status 0 drops the connection,
+// and status -1 interrupts the command.
 type exchange struct {
 	request  string // the beginning of "METHOD URL BODY", without the API's prefix
 	status   int
@@ -29,6 +32,7 @@ func phase(kind, phase, more string) exchange {
 // execute runs a command against a node that follows a script, and returns the output followed by the error.
 func execute(t *testing.T, line string, script []exchange) string {
 	var mu sync.Mutex
+	returned := make(chan struct{})
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		mu.Lock()
 		defer mu.Unlock()
@@ -42,6 +46,10 @@ func execute(t *testing.T, line string, script []exchange) string {
 		next := script[0]
 		if script = script[1:]; next.status == 0 {
 			panic(http.ErrAbortHandler)
+		} else if next.status < 0 {
+			_ = syscall.Kill(os.Getpid(), syscall.SIGINT)
+			<-returned
+			return
 		}
 		w.WriteHeader(next.status)
 		_, _ = io.WriteString(w, next.response)
@@ -55,6 +63,7 @@ func execute(t *testing.T, line string, script []exchange) string {
 	cmd.SetIn(strings.NewReader("yes\n"))
 	cmd.SetArgs(append(strings.Fields(line), "--http", node.URL))
 	err := cmd.Execute()
+	close(returned)
 	if node.Close(); len(script) > 0 {
 		t.Errorf("missing requests: %v", script)
 	}
@@ -67,6 +76,8 @@ func TestCommands(t *testing.T) {
 	standby, kafka := phase("standby", "standby", ""), phase("kafka", "following", "")
 	const dryRun, cutover = `POST links/a/cutover {"dry_run":true`, `POST links/a/cutover {"consent":true`
 	const moved = `{"error":"link stopped on node 2"}`
+	incidents := exchange{"GET standby/lost", 200, `{"messages":[{"id":7,"name":"q","term":2},{"id":9,"name":"q","term":4}]}`}
+	fenced := exchange{"GET standby/lost", 200, `{"incomplete":true}`}
 	for name, c := range map[string]struct {
 		line   string
 		script []exchange
@@ -102,6 +113,22 @@ func TestCommands(t *testing.T) {
 			"error: the switch was interrupted"},
 		"switch on a primary is never reported as done": {"switch a", []exchange{phase("standby", "primary", ""),
 			{"POST links/a/switch", 502, moved}, phase("standby", "primary", "")}, "error: the switch was interrupted"},
+		"switch outlasts a node that is starting": {"switch a", []exchange{standby, {"POST links/a/switch", 0, ""},
+			{"GET links/a", 404, ""}, {"GET links/a", 503, `{"error":"starting"}`}, phase("standby", "primary", "")}, "now the primary"},
+		"interrupted switch": {"switch a", []exchange{standby, {"POST links/a/switch", -1, ""}}, "has begun continues"},
+		"interrupted cutover": {"cutover a --yes", []exchange{kafka, {dryRun, 200, "{}"}, {cutover, -1, ""}},
+			"abort it with trine link cutover a --abort"},
+		"report without known losses": {"report a", []exchange{standby, {"POST links/a/report", 200, `{"ends_at":1000}`}},
+			"known only as of 1970-01-01 00:00:01.000 UTC"},
+		"phase of a lost peer":    {"status a", []exchange{phase("standby", "primary", `,"peer_phase":"primary"`)}, "primary (last heard)"},
+		"lost before a rejoin":    {"lost --json", []exchange{fenced}, "rejoin first"},
+		"export before a rejoin":  {"lost export q", []exchange{fenced}, "rejoin first"},
+		"discard before a rejoin": {"lost discard --all --yes", []exchange{fenced}, "rejoin first"},
+		"ambiguous export":        {"lost export q", []exchange{incidents}, "select one with --term"},
+		"unknown incident":        {"lost --term 3", []exchange{incidents}, "nothing is set aside for term 3"},
+		"export of one incident":  {"lost export q --term 4", []exchange{incidents, {"GET standby/lost/messages/9", 200, ""}}, "<nil>"},
+		"discard of one incident": {"lost discard --all --term 2 --yes", []exchange{incidents,
+			{"DELETE standby/lost/messages/7", 204, ""}}, "Discarded"},
 		"a refusal is not repeated": {"pause a", []exchange{kafka, {"POST links/a/pause", 503, `{"error":"no quorum"}`}}, "no quorum"},
 		"delete succeeded before the interruption": {"delete a --yes", []exchange{kafka, {"DELETE links/a?force=false", 502, moved},
 			{"GET links/a", 404, `{"error":"link not found"}`}}, `Deleted link "a"`},

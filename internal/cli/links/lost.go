@@ -3,9 +3,11 @@ package links
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -18,53 +20,95 @@ import (
 
 const lostPath = sites.Path + "lost"
 
+var errRejoinFirst = errors.New("the losses of the last promotion are not known until this cluster has rejoined; " +
+	"run trine link rejoin first, or wait for it to complete")
+
 func (c *commands) lost() *cobra.Command {
 	cmd := &cobra.Command{Use: "lost", Short: "List, export or discard what a rejoin has set aside",
 		Long: "List what this cluster had accepted as the primary, but the other cluster did not have when it was promoted.\n" +
 			"Run this command on the former primary, after trine link rejoin. The messages stay on disk until you\n" +
-			"discard them. Lost changes of users and topology are only listed; repeat them on the new primary.",
+			"discard them. Lost changes of queues, topics, users and topology are only listed; repeat them on the new\n" +
+			"primary. Each promotion is a separate incident, which is identified by its term.",
 		Example: "  trine link lost\n  trine link lost export orders > orders.jsonl",
 		Args:    cobra.NoArgs,
-		RunE: func(*cobra.Command, []string) error {
-			lost, err := c.getLost()
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			lost, err := c.getLost(cmd)
 			switch {
-			case err != nil:
+			case lost == nil:
 				return err
 			case c.asJSON:
-				return term.PrintJSON(lost)
+				return errors.Join(term.PrintJSON(lost), err)
 			}
-			return printLost(lost)
+			return errors.Join(printLost(lost), err)
 		},
 	}
+	cmd.PersistentFlags().Int64("term", 0, "term of the promotion, to select one incident (default: all)")
 	cmd.AddCommand(c.exportLost(), c.discardLost())
 	return cmd
 }
 
-func (c *commands) getLost() (*sites.Lost, error) {
+// getLost returns what was lost in the incidents that --term selects. It returns an incomplete result together with
+// errRejoinFirst, unless the user has selected an incident.
+func (c *commands) getLost(cmd *cobra.Command) (*sites.Lost, error) {
 	var lost sites.Lost
-	return &lost, c.Call(http.MethodGet, lostPath, nil, nil, &lost)
+	if err := c.Call(http.MethodGet, lostPath, nil, nil, &lost); err != nil {
+		return nil, err
+	}
+	if !cmd.Flags().Changed("term") {
+		if lost.Incomplete {
+			return &lost, errRejoinFirst
+		}
+		return &lost, nil
+	}
+	selected, _ := cmd.Flags().GetInt64("term") // the flag has this type
+	lost.Messages = slices.DeleteFunc(lost.Messages, func(m sites.LostMessages) bool { return m.Term != selected })
+	lost.Changes = slices.DeleteFunc(lost.Changes, func(l sites.LostChanges) bool { return l.Term != selected })
+	if lost.Incomplete {
+		term.Warn("%v", errRejoinFirst)
+	}
+	if len(lost.Messages)+len(lost.Changes) == 0 {
+		return nil, fmt.Errorf("nothing is set aside for term %d; to list the terms, run trine link lost", selected)
+	}
+	return &lost, nil
 }
 
 func printLost(lost *sites.Lost) error {
-	t := term.NewTable(term.Stdout, "QUEUE OR PARTITION", "MESSAGES", "OFFSETS", "SET ASIDE")
+	t := term.NewTable(term.Stdout, "QUEUE OR PARTITION", "MESSAGES", "OFFSETS", "TERM", "SET ASIDE")
 	for _, m := range lost.Messages {
-		t.Row(m.Description, m.Count, fmt.Sprintf("%d-%d", m.From, m.End-1), timeText(m.At))
+		t.Row(m.Description, m.Count, fmt.Sprintf("%d-%d", m.From, m.End-1), fmt.Sprint(m.Term), timeText(m.At))
 	}
-	err := t.End("No lost messages.")
+	none := "No lost messages."
+	if lost.Incomplete || lost.Promoted {
+		none = "This cluster has not set aside any messages."
+	}
+	err := t.End(none)
 	for _, changes := range lost.Changes {
-		term.Printf("\nLost changes, found at %s:\n", timeText(changes.At))
+		term.Printf("\nLost changes of term %d, found at %s:\n", changes.Term, timeText(changes.At))
 		for _, change := range changes.Changes {
-			verb := "created or changed"
-			if change.Deleted {
-				verb = "deleted"
-			}
-			term.Printf("  %s: %s\n", verb, term.Text(change.Description))
+			printLostChange(&change)
 		}
 		if more := changes.Count - len(changes.Changes); more > 0 {
 			term.Printf("  and up to %d more\n", more)
 		}
 	}
+	if lost.Promoted {
+		term.Println("\nThis cluster was promoted. For the losses of that promotion, run this command on the former primary.")
+	}
 	return err
+}
+
+func printLostChange(change *sites.LostChange) {
+	verb := "created or changed"
+	if change.Deleted {
+		verb = "deleted"
+	} else if change.Differs {
+		verb = "has other settings on the primary"
+	}
+	term.Printf("  %s: %s\n", verb, term.Text(change.Description))
+	for _, name := range slices.Sorted(maps.Keys(change.Settings)) {
+		value, _ := json.Marshal(change.Settings[name]) // it was decoded from JSON
+		term.Printf("      %s: %s\n", term.Text(name), term.Text(string(value)))
+	}
 }
 
 // lostFilter selects the lost messages of one queue or topic.
@@ -85,6 +129,10 @@ func (f *lostFilter) find(lost *sites.Lost, name string) ([]sites.LostMessages, 
 		}
 		if len(found) > 0 && (found[0].Protocol != m.Protocol || found[0].VHost != m.VHost) {
 			return nil, fmt.Errorf("%q matches both %s and %s; specify --protocol or --vhost", name, found[0].Description, m.Description)
+		}
+		if len(found) > 0 && found[0].Term != m.Term {
+			return nil, fmt.Errorf("%q has lost messages from the promotions of term %d and term %d; select one with --term",
+				name, found[0].Term, m.Term)
 		}
 		found = append(found, m)
 	}
@@ -107,8 +155,8 @@ func (c *commands) exportLost() *cobra.Command {
 		Example: "  trine link lost export orders --context east > orders.jsonl\n" +
 			"  trine produce orders --format json --context west < orders.jsonl",
 		Args: term.OneArg("the name of a queue or topic", "orders"),
-		RunE: func(_ *cobra.Command, args []string) error {
-			lost, err := c.getLost()
+		RunE: func(cmd *cobra.Command, args []string) error {
+			lost, err := c.getLost(cmd)
 			if err != nil {
 				return err
 			}
@@ -154,9 +202,9 @@ func (c *commands) discardLost() *cobra.Command {
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if all == (len(args) == 1) || all && filter != (lostFilter{}) {
-				return errors.New("specify either the name of a queue or topic, or only --all")
+				return errors.New("specify either the name of a queue or topic, or --all without --protocol and --vhost")
 			}
-			lost, err := c.getLost()
+			lost, err := c.getLost(cmd)
 			if err == nil && !all {
 				lost.Changes = nil
 				lost.Messages, err = filter.find(lost, args[0])

@@ -17,8 +17,8 @@ func (c *commands) report() *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{Use: "report NAME", Short: "Show what may be missing after a promotion",
 		Long: "Show what may be missing after a promotion. Run this command on the cluster that was promoted.\n\n" +
-			"This cluster cannot know what the former primary confirmed after their last contact. For the exact loss,\n" +
-			"rejoin the former primary and run trine link lost there.",
+			"This cluster cannot know what the former primary confirmed after the link last copied from it. For the\n" +
+			"exact loss, rejoin the former primary and run trine link lost there.",
 		Example: "  trine link report dr --all"}
 	cmd.Flags().BoolVar(&all, "all", false, "list the end offset of every queue and partition, not only of those that lagged")
 	return c.named(cmd, func(name string) error {
@@ -36,6 +36,7 @@ func (c *commands) report() *cobra.Command {
 		if err := json.Unmarshal(response, &r); err != nil {
 			return err
 		}
+		term.Printf("Promotion to term %d.\n", r.Term)
 		printReportSummary(&r)
 		return printReportDetails(&r, all)
 	})
@@ -55,7 +56,13 @@ func printReportSummary(r *sites.Report) {
 		term.Printf("Messages that it confirmed before %s are present. Later ones may be missing.\n", timeText(r.CopiedAt))
 	}
 	if r.Missing > 0 {
-		term.Printf("Known to be missing: %s.\n", term.Count(r.Missing, "message", "messages"))
+		term.Printf("Missing: at least %s.\n", term.Count(r.Missing, "message", "messages"))
+	}
+	if r.EndsAt == 0 {
+		term.Println("Its end offsets are not known, so the number of missing messages is unknown.")
+	} else {
+		term.Printf("Its end offsets are known only as of %s. Everything that it confirmed later may be missing, "+
+			"and is not counted.\n", timeText(r.EndsAt))
 	}
 	if n := int64(len(r.PositionsAhead)); r.AllPositionsAhead {
 		term.Println("Consumer positions may be ahead of the messages in any queue or partition.")
@@ -78,13 +85,13 @@ func printReportDetails(r *sites.Report, all bool) error {
 		return fmt.Sprint(n)
 	}
 	term.Println()
-	t := term.NewTable(term.Stdout, "QUEUE OR PARTITION", "END HERE", "LAST KNOWN END THERE", "MISSING", "PROBLEM")
+	t := term.NewTable(term.Stdout, "QUEUE OR PARTITION", "END HERE", "LAST KNOWN END THERE", "MISSING AT LEAST", "PROBLEM")
 	for _, o := range r.Objects {
 		if all || o.Missing != 0 || o.Problem != "" {
 			t.Row(o.Name, known(int64(o.End)), known(int64(o.SourceEnd)), known(o.Missing), o.Problem)
 		}
 	}
-	err := t.End("No queue or partition lagged at the last contact.")
+	err := t.End("It is unknown which queues and partitions lack messages. Use --all to list where each one ends here.")
 	for _, name := range r.PositionsAhead {
 		term.Printf("Positions may be ahead in %s.\n", term.Text(name))
 	}

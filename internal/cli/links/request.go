@@ -10,12 +10,16 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"os"
+	"os/signal"
 	"slices"
+	"syscall"
 	"time"
 
 	"trine/internal/admin"
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
+	"trine/internal/front/links"
 	"trine/internal/standby"
 )
 
@@ -41,10 +45,46 @@ type request struct {
 	once     bool // fail instead of starting it again
 }
 
-// run sends a request and waits for its result, however long that takes. If a node fails meanwhile, run waits for
-// the link to move, and then follows or repeats the command.
+// run sends a request and waits for its result, however long that takes, or until the user interrupts it.
 func (c *commands) run(r *request) (json.RawMessage, error) {
+	interrupt, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
 	defer term.Waiting(fmt.Sprintf("waiting for link %q", r.link))()
+	var result json.RawMessage
+	done := make(chan error, 1)
+	go func() { // after an interrupt, it ends with the process
+		var err error
+		result, err = c.await(r)
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return result, err
+	case <-interrupt.Done():
+		return nil, r.interrupted()
+	}
+}
+
+// interrupted returns the error that tells what becomes of a command when the user stops waiting for it.
+func (r *request) interrupted() error {
+	effect, abort := "the command may still take effect", ""
+	switch cutover, isCutover := r.args.(links.CutoverArgs); {
+	case cutover.DryRun:
+		return errors.New("interrupted; no changes were made")
+	case isCutover && !cutover.Abort:
+		effect = "the cutover may continue in the cluster"
+		abort = fmt.Sprintf(", or abort it with trine link cutover %s --abort", r.link)
+	case r.verb == "switch":
+		effect = "a switch that has begun continues until it completes, or its timeout cancels it"
+	case r.goal != "":
+		effect = "the change of roles continues if it has begun"
+	}
+	return fmt.Errorf("stopped waiting, but %s; check it with trine link status %s%s", effect, r.link, abort)
+}
+
+// await sends a request. If a node fails before it responds, await waits for the link to move, and then follows or
+// repeats the command.
+func (c *commands) await(r *request) (json.RawMessage, error) {
 	for attempt := 1; ; attempt++ {
 		result, err := c.send(cmp.Or(r.method, http.MethodPost), r.path(), r.query, r.args)
 		if !isInterruption(err) || attempt == attemptsMax {
@@ -103,7 +143,7 @@ func isInterruption(err error) bool {
 // isMissing reports whether a node responded that the link does not exist.
 func isMissing(err error) bool {
 	var refusal *remote.Refusal
-	return errors.As(err, &refusal) && refusal.Code == http.StatusNotFound && !refusal.TooOld
+	return errors.As(err, &refusal) && refusal.Code == http.StatusNotFound && refusal.Reason != "" && !refusal.TooOld
 }
 
 // awaitRecovery waits until a node runs the link, and the command is no longer underway.

@@ -34,6 +34,9 @@ func (c *commands) printResult(result json.RawMessage, summary string) error {
 	if err := json.Unmarshal(result, &r); err != nil {
 		return err
 	}
+	if r.Unchanged {
+		summary = fmt.Sprintf("This cluster is already the %s. Nothing was changed.", r.Phase)
+	}
 	term.Println(summary)
 	if r.Report != nil {
 		printReportSummary(r.Report)

@@ -150,8 +150,10 @@ func printStatus(w io.Writer, s *admin.LinkStatus, all bool) error {
 	t.Row("State:", s.State)
 	t.Row("Node:", nodeText(s))
 	t.Row("Peer:", term.List(s.Peer))
-	if s.PeerPhase != "" {
+	if s.PeerPhase == links.PhaseUnlinked || s.PeerPhase != "" && s.Connected {
 		t.Row("Peer's phase:", s.PeerPhase)
+	} else if s.PeerPhase != "" {
+		t.Row("Peer's phase:", s.PeerPhase+" (last heard)")
 	}
 	t.Row("Selection:", cmp.Or(term.List(s.Selection), "everything"))
 	t.Row("Last contact:", contactText(s))

@@ -78,6 +78,8 @@ type Standby struct {
 	Required Treatments
 	// Separate returns the change that keeps the IDs which this cluster issues apart from the other cluster's.
 	Separate func() core.Change
+	// Declaration adds to settings what a client has declared for the stream with these labels.
+	Declaration func(labels []byte, settings map[string]any)
 }
 
 // Target is the cluster that receives copies, as a conversion sees it.

@@ -103,6 +103,7 @@ type (
 const (
 	PhaseUnknown  = "unknown"
 	PhaseComplete = "complete" // a migration has nothing left to do, and the link can be deleted
+	PhaseUnlinked = "unlinked" // of a peer that responds, but no longer has the link
 )
 
 // Status describes a link. It contains no credentials.

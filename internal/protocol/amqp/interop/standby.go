@@ -1,10 +1,12 @@
 package interop
 
 import (
+	"encoding/json"
 	"strings"
 
 	"trine/internal/core"
 	"trine/internal/front/interop"
+	"trine/internal/protocol/amqp/wire"
 )
 
 const (
@@ -17,7 +19,8 @@ const (
 )
 
 var standby = interop.Standby{
-	Streams: interop.Treatments{queuePrefix: interop.Data, delayPrefix: interop.Data, historyPrefix: interop.Data},
+	Declaration: declaration,
+	Streams:     interop.Treatments{queuePrefix: interop.Data, delayPrefix: interop.Data, historyPrefix: interop.Data},
 	Documents: interop.Treatments{
 		vhostPrefix:    interop.Data,
 		exchangePrefix: interop.Data,
@@ -117,4 +120,20 @@ func requires(name string) (documents, streams []string) {
 		}
 	}
 	return nil, nil
+}
+
+// declaration adds the type and the arguments of a queue to settings.
+func declaration(labels []byte, settings map[string]any) {
+	var queue struct { // a part of topology.Label
+		Kind       string     `json:"kind"`
+		AutoDelete bool       `json:"auto_delete"`
+		Arguments  wire.Table `json:"arguments"`
+	}
+	if json.Unmarshal(labels, &queue) != nil {
+		return
+	}
+	settings["type"], settings["arguments"] = queue.Kind, queue.Arguments.Any()
+	if queue.AutoDelete {
+		settings["auto_delete"] = true
+	}
 }

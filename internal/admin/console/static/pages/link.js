@@ -50,9 +50,10 @@ function findingNotice(link) {
 function connection(link) {
   const lines = list => list.map(line => html`<div>${line}</div>`);
   const noContact = link.stale ? 'unknown' : 'never';
+  const outdated = link.peer_phase && link.peer_phase !== 'unlinked' && !link.connected;
   return pairs({
     Peer: lines(link.peer),
-    "Peer's phase": link.peer_phase,
+    "Peer's phase": outdated ? `${link.peer_phase} (last heard)` : link.peer_phase,
     'Last contact': link.contact_at ? moment(link.contact_at) : noContact,
     Selection: link.selection ? lines(link.selection) : 'everything',
     'Runs on': link.node ? html`<a href=${to('nodes', link.node)}>node ${link.node}</a>` : 'no node',
