@@ -179,7 +179,11 @@ func (c *comparison) commonEnd(local, remote core.Progress, done func(end core.O
 }
 
 func (c *comparison) decide(s *core.Stream, local, remote core.Progress, common core.Offset, exact bool) []core.Change {
-	if exact && local.Committed == common && (local.Queue == nil || keepsUnsettled(local.Queue, remote.Queue, common)) {
+	complete := local.Start <= remote.Start // a log that was trimmed further lacks records that the primary has
+	if local.Queue != nil {
+		complete = keepsUnsettled(local.Queue, remote.Queue, common)
+	}
+	if exact && local.Committed == common && complete {
 		follow := &core.Alteration{Role: &core.RoleChange{Role: core.RoleFollowing}}
 		return []core.Change{{Stream: s.Name, IfID: s.ID, Alter: follow}}
 	}
