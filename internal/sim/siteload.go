@@ -229,7 +229,7 @@ func (h *host) produce(name string, w *write, done func(error)) {
 	if w.key != "" {
 		r.Key = []byte(w.key)
 	}
-	sent := h.x.now
+	sent, entry := h.x.now, h
 	a := core.Append{Stream: stream.ID, Records: []core.Record{r}, WaitMax: 3 * core.Second}
 	if w.txn != nil {
 		var b record.Builder
@@ -237,6 +237,10 @@ func (h *host) produce(name string, w *write, done func(error)) {
 		b.Add(&r)
 		a.Records, a.Batch = nil, b.Finish()
 		record.SetProducer(a.Batch, w.txn.producer, 0, 0, true)
+		a.Txn, a.Here = &core.TxnAppend{Begin: true, Marker: -1}, true
+		if stream.Leader != 0 {
+			entry = h.s.host(h.s.w.Nodes[stream.Leader-1])
+		}
 	}
 	a.To = appendFunc(func(result core.Appended, err error) {
 		if err == nil {
@@ -246,7 +250,7 @@ func (h *host) produce(name string, w *write, done func(error)) {
 			h.posted(done)(err)
 		}
 	})
-	h.ask(&shard.Ask{Appends: []core.Append{a}})
+	entry.ask(&shard.Ask{Appends: []core.Append{a}})
 }
 
 func (l *siteLoad) confirm(w *write, sent core.Time, offset core.Offset) {
@@ -335,6 +339,7 @@ func (l *siteLoad) endTransaction(txn *siteTxn, name string, marker record.Marke
 					return
 				}
 				if writtenInTerm = term; marker == record.Commit {
+					x.reached["transaction committed"]++
 					txn.commits = append(txn.commits, &write{topic: t, site: s, term: term, offset: a.Base})
 				}
 			})}}})

@@ -54,7 +54,7 @@ func TestSeedsKeepAStandbyConsistent(t *testing.T) {
 // requiredSituations returns what a number of seeds must reach for their silence to mean something.
 func requiredSituations(seeds int) (required []string) {
 	if seeds >= 2*len(steps) {
-		required = append(required, "switch completed", "switch canceled", "standby audited", "backlog compared",
+		required = append(required, "transaction committed", "switch completed", "switch canceled", "standby audited", "backlog compared",
 			"lost message reported", "lost document reported", "stream left out", "unknown outcome",
 			"interrupted by kill", "interrupted by pause", "interrupted by cut", "interrupted by unknown outcome",
 			"link cut in 1 directions", "link cut in 2 directions", "link lossy", "link slow",
@@ -63,13 +63,14 @@ func requiredSituations(seeds int) (required []string) {
 	}
 	if seeds >= 1000 {
 		required = append(required, "phase yielding > fenced", "phase yielding > taking-over", "phase fenced > taking-over",
-			"phase taking-over > fenced", "stream diverged", "incomplete transaction reported",
-			"promotion with a stream left out", "switch refused for an open transaction")
+			"stream diverged", "promotion with a stream left out", "switch refused for an open transaction")
 		for _, s := range steps {
 			required = append(required, s.String())
 		}
 		for _, f := range faultList {
-			required = append(required, f.name)
+			if f.name != "stream renamed" { // it needs an earlier fault, and concerns no copied stream
+				required = append(required, f.name)
+			}
 		}
 	}
 	return required

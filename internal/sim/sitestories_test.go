@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/shard"
 	"trine/internal/journal/vfs"
 	"trine/internal/standby"
 )
@@ -219,6 +220,42 @@ func TestDeletedTopicNeverHasAPositionAheadOfItsCopy(t *testing.T) {
 			deleted.deleted = true
 			primary.mustPut(t, core.Change{Stream: tempLog})
 			follower.auditClosely()
+		}
+	})
+}
+
+func TestPromotionReportsIncompleteTransactions(t *testing.T) {
+	t.Parallel()
+	runSiteStory(t, oneAndOne, func(x *sites, primary, follower *site) {
+		x.wan.stalled = []string{trimmedLog}
+		for range 5 {
+			primary.anyHost().transact()
+		}
+		x.load.stopped = true
+		x.Run(1500 * core.Millisecond)
+		follower.takeOver()
+		x.wan.stalled = nil
+		if x.settle(); x.reached["incomplete transaction reported"] == 0 {
+			t.Error("no transaction was incomplete")
+		}
+	})
+}
+
+func TestRejoinRestoresWhatOnlyTheFormerPrimaryTrimmed(t *testing.T) {
+	t.Parallel()
+	runSiteStory(t, oneAndOne, func(x *sites, primary, follower *site) {
+		x.load.stopped = true
+		h := primary.anyHost()
+		h.produce(trimmedLog, &write{}, nil)
+		x.Run(2 * core.Second)
+		x.wan.cut(forever)
+		stream, trimmed := h.topic(trimmedLog)
+		trimmed.trimmed[primary] = trimmed.ends[primary]
+		h.ask(&shard.Ask{Trim: &core.Trim{Stream: stream.ID, Before: -1}, TrimDone: func(core.Offset, error) {}})
+		follower.takeOver()
+		x.wan.cut(0)
+		if x.settle() {
+			x.converge()
 		}
 	})
 }
