@@ -101,8 +101,12 @@ func (x *sites) checkConsistency(r *snapshot) {
 }
 
 // destroyed reports whether a message may have been in a queue that was deleted, or that may lose messages.
+// A promotion can bring back a message that was settled before.
 func (x *sites) destroyed(m *message) bool {
-	return slices.ContainsFunc(m.writes, func(w *write) bool { return w.topic.deleted && !w.settled || x.lossy(w.topic) })
+	return slices.ContainsFunc(m.writes, func(w *write) bool {
+		mayBeBack := slices.ContainsFunc(x.promotions, func(p *promotion) bool { return p.term > w.settledIn })
+		return w.topic.deleted && (!w.settled || mayBeBack) || x.lossy(w.topic)
+	})
 }
 
 // checkStatus compares a site's status, whose backlog is as of knownAt, with a later snapshot of the standby.

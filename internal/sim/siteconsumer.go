@@ -67,7 +67,9 @@ func (c *siteConsumer) Lent(deliveries []core.Lend) {
 func (c *siteConsumer) handle(offset core.Offset, w *write) {
 	x, name := c.x, c.stream.Name
 	settle := func(outcome core.Outcome) {
-		w.settled = w.settled || outcome != core.Return
+		if outcome != core.Return {
+			w.settled, w.settledIn = true, c.s.ledTerm
+		}
 		w.message.excused = w.message.excused || w.topic.deleted
 		verdict := core.Verdict{From: offset, To: offset, Outcome: outcome}
 		c.ask(&shard.Ask{Settles: []core.Settle{{Stream: c.stream.ID, Consumer: c.id, Verdicts: []core.Verdict{verdict}}}})

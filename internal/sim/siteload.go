@@ -53,9 +53,10 @@ type write struct {
 
 	offset      core.Offset // -1 if the confirmation did not have it
 	confirmedAt core.Time
-	settled     bool // a consumer has tried to settle it
-	setAside    bool // it was found in a Loss
-	done        bool // it need not be on the primary anymore
+	settled     bool  // a consumer has tried to settle it
+	settledIn   int64 // the term of that consumer's site
+	setAside    bool  // it was found in a Loss
+	done        bool  // it need not be on the primary anymore
 }
 
 // message is what the writes to successive queues have in common.
