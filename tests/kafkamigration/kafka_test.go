@@ -27,7 +27,7 @@ func kafka(t *testing.T, args ...string) {
 	}
 }
 
-// prepareKafka gives the script a private directory and small JVMs.
+// prepareKafka makes the script use a private directory and small JVMs.
 func prepareKafka(t *testing.T) {
 	lib := "kafka/lib-" + cmp.Or(os.Getenv("KAFKA_VERSION"), "4.1.0")
 	installed, private := cmp.Or(os.Getenv("PEERS_DIR"), "/tmp/trine-peers"), t.TempDir()
