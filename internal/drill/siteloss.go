@@ -58,16 +58,19 @@ func RunSiteLoss(ctx context.Context, o SiteLossOptions) (*SiteLossResult, error
 	}
 	d := &siteLoss{o: &o, result: SiteLossResult{Options: o, Violations: []string{}}}
 	err = d.run(ctx, dir)
-	logs, _ := os.ReadDir(dir) // without any, there is nothing to keep
-	if failed := err != nil || len(d.result.Violations) > 0; o.Keep == "" && (!failed || len(logs) == 0 || ctx.Err() != nil) {
+	failed := (err != nil || len(d.result.Violations) > 0) && ctx.Err() == nil
+	if files, _ := os.ReadDir(dir); len(files) > 0 && (failed || o.Keep != "") {
+		d.result.Kept = dir
+	} else {
 		os.RemoveAll(dir)
-	} else if d.result.Kept = dir; err != nil {
-		err = fmt.Errorf("%w\ndata and logs: %s", err, dir)
 	}
-	if err != nil {
-		return nil, err
+	switch {
+	case err == nil:
+		return &d.result, nil
+	case d.result.Kept != "":
+		return nil, fmt.Errorf("%w\ndata and logs: %s", err, dir)
 	}
-	return &d.result, nil
+	return nil, err
 }
 
 func (d *siteLoss) run(ctx context.Context, dir string) (err error) {

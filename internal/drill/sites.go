@@ -18,7 +18,7 @@ import (
 type SiteOptions struct {
 	Program string `json:"-"`
 	Address string `json:"-"` // node N listens on this address plus N in site A, and plus 100+N in site B
-	Profile bool   `json:"-"` // nodes serve profiles on port 6060
+	Profile bool   `json:"-"` // a site with one node serves profiles on port 6060
 
 	Nodes     int           `json:"nodes"`   // in each site
 	Streams   int           `json:"streams"` // queues and partitions of all protocols together
