@@ -3,6 +3,7 @@ package standby
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"trine/internal/core"
@@ -206,8 +207,16 @@ func (s *source) backlog(status *Status) {
 		return // the standby has not reported what it has
 	}
 	status.Backlog = 0
-	for _, id := range sortedKeys(s.streams) {
+	// Any other stream is unchanged since a response that the standby has caught up with. Idle streams thus cost nothing.
+	candidates := maps.Clone(s.progress)
+	for id := range s.behind {
+		candidates[id] = 0
+	}
+	for _, id := range sortedKeys(candidates) {
 		x := s.streams[id]
+		if x == nil {
+			continue
+		}
 		end, behind := s.behind[id]
 		if !behind {
 			end = x.receivedEnd(s.received)
