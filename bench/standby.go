@@ -131,6 +131,8 @@ func (b *standbyCost) measure(ctx context.Context, r standbyRow, link bool) (u s
 	defer load.Close()
 	if link {
 		err = sites.Link(ctx)
+	} else {
+		sites.StopStandby()
 	}
 	settle := b.rest
 	if err == nil && r.rate > 0 {
@@ -142,7 +144,7 @@ func (b *standbyCost) measure(ctx context.Context, r standbyRow, link bool) (u s
 	if err != nil {
 		return u, err
 	}
-	defer b.profiles(sites, fmt.Sprintf("standby-%s-link-%v", r.name, link))()
+	defer b.profiles(sites, fmt.Sprintf("standby-%s-link-%v", r.name, link), link)()
 	if u, err = b.usage(ctx, sites, load); err != nil || !link {
 		return u, err
 	}
@@ -167,13 +169,15 @@ func (b *standbyCost) usage(ctx context.Context, sites *drill.Sites, load *drill
 		rate: float64(load.Acknowledged()-acknowledged) / seconds, others: max(0, others.Seconds()/seconds/processors)}, nil
 }
 
-// profiles starts CPU profiles of both sites, if they were requested. wait returns when they are written.
-func (b *standbyCost) profiles(sites *drill.Sites, name string) (wait func()) {
+// profiles starts CPU profiles of the running sites, if they were requested. wait returns when they are written.
+func (b *standbyCost) profiles(sites *drill.Sites, name string, link bool) (wait func()) {
 	var all sync.WaitGroup
 	if b.o.profile != "" {
 		primary, standby := sites.Hosts()
 		all.Go(func() { saveProfile(primary, b.span, filepath.Join(b.o.profile, name+"-primary.pprof")) })
-		all.Go(func() { saveProfile(standby, b.span, filepath.Join(b.o.profile, name+"-standby.pprof")) })
+		if link {
+			all.Go(func() { saveProfile(standby, b.span, filepath.Join(b.o.profile, name+"-standby.pprof")) })
+		}
 	}
 	return all.Wait
 }

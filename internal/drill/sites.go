@@ -131,6 +131,9 @@ func (s *Sites) Close() {
 	s.standby.close()
 }
 
+// StopStandby kills the second site, for a load without a link. Clients could otherwise connect to it and stay there.
+func (s *Sites) StopStandby() { s.standby.kill() }
+
 // PIDs returns the process IDs of both sites.
 func (s *Sites) PIDs() (primary, standby []int) {
 	for _, n := range firstNodes(s.o.Nodes) {
