@@ -203,7 +203,7 @@ func (s *source) changes(cursor uint64) *pollResponse {
 
 // backlog fills in the streams that the standby is not known to have completely.
 func (s *source) backlog(status *Status) {
-	if status.Streams = len(s.streams); s.received == 0 {
+	if status.Streams = len(s.streams); s.received == 0 && s.w.state.Switched != 0 {
 		return // the standby has not reported what it has
 	}
 	status.Backlog = 0
