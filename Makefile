@@ -8,7 +8,7 @@ COMPILE = -trimpath -gcflags=all=-dwarf=false
 test test-full lint-go: export GOFLAGS := $(GOFLAGS) $(COMPILE)
 
 # The linters also check the suites that need a real broker.
-LINT_TAGS = full,rabbitmq,rocketmq
+LINT_TAGS = full,kafka,rabbitmq,rocketmq
 
 PREFIX ?= /usr/local
 VERSION ?= $(shell sed -n 's/^const release = "\(.*\)"$$/\1/p' cmd/trine/version.go)
