@@ -157,7 +157,8 @@ func markCopied(changes []core.Change) []core.Change {
 // Stop returns when the link has stopped on this node. The next node aborts an unfinished cutover.
 func (r *runner) Stop() {
 	r.stop()
-	r.refreshing.Lock() // refresh, which a command may be running, starts no fetcher after this
+	r.refreshing.Lock()
+	//lint:ignore SA2001 This waits for a refresh that a command is running. Later ones start no fetcher.
 	r.refreshing.Unlock()
 	r.tasks.Wait()
 }
