@@ -128,6 +128,10 @@ var metric = regexp.MustCompile(`\btrine_[a-z_]+`)
 // zoneMetrics exist only in clusters with several zones. TestMetricsReportZonesAndCauses in admin checks them.
 var zoneMetrics = []string{"trine_zone_streams_at_risk", "trine_zone_metadata_at_risk"}
 
+// linkMetrics is the prefix of the metrics that exist only with a link. TestAlertRulesUseExportedMetrics in front/links
+// checks them.
+const linkMetrics = "trine_link_"
+
 // knowsRules looks whether all alert rules are worked out, from metrics that there are.
 func (p prometheus) knowsRules(t *testing.T) {
 	t.Helper()
@@ -149,7 +153,7 @@ func (p prometheus) knowsRules(t *testing.T) {
 			t.Errorf("alert %s is %s: %s", r.Name, r.Health, r.LastError)
 		}
 		for _, name := range metric.FindAllString(r.Query, -1) {
-			if p.values(t, name) == 0 && !slices.Contains(zoneMetrics, name) {
+			if p.values(t, name) == 0 && !slices.Contains(zoneMetrics, name) && !strings.HasPrefix(name, linkMetrics) {
 				t.Errorf("alert %s asks for %s, which no node has", r.Name, name)
 			}
 		}

@@ -108,7 +108,11 @@ func sweep(t *testing.T, p *provider.Provider, node string) {
 	var routes []string
 	probe := bearer(t, node, token(p, "probe", "tag:management"))
 	for _, path := range apiPaths(t) {
-		target := strings.ReplaceAll(strings.Replace(path, "*", "%2F", 1), "*", "private")
+		first := "%2F" // a virtual host
+		if strings.HasPrefix(path, "/api/trine/v1/standby/") {
+			first = "1" // a stream ID or a term
+		}
+		target := strings.ReplaceAll(strings.Replace(path, "*", first, 1), "*", "private")
 		for _, method := range methods {
 			if probe.do(method+" "+target).StatusCode != http.StatusMethodNotAllowed {
 				routes = append(routes, method+" "+target)
