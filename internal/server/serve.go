@@ -268,7 +268,7 @@ func serveHTTP(c *config, answers http.Handler, forClients *tls.Config, conns in
 			return open, err
 		}
 		h := newHTTPServer(answers, APIHeaderBytes, places, log)
-		h.TLSConfig = one.tls
+		h.TLSConfig = one.tls.Clone() // net/http modifies it, and the protocols use it too
 		open = append(open, h)
 		if one.tls == nil {
 			go h.Serve(l) // ends with endHTTP
