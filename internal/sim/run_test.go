@@ -30,6 +30,9 @@ func scaled(full int) int {
 	return tier.Pick((full+quickDivisor-1)/quickDivisor, full)
 }
 
+// removalSeedsMax limits the search for a seed that removes a node.
+const removalSeedsMax = 1000
+
 func TestSeedsLoseNothing(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -41,7 +44,12 @@ func TestSeedsLoseNothing(t *testing.T) {
 	}
 	fired := map[string]int{}
 	acked, lost, steps := 0, 0, 0
-	for seed := from; seed < from+n; seed++ {
+	// Few drains end before the faults do, so a full run continues with four-node seeds until a node was removed.
+	needsRemoval := func(seed int) bool { return n >= 100 && fired["node removed"] == 0 && seed < from+n+removalSeedsMax }
+	for seed := from; seed < from+n || needsRemoval(seed); seed++ {
+		if seed >= from+n && nodesOf(uint64(seed)) != roomy {
+			continue
+		}
 		var trace io.Writer
 		if os.Getenv("SIM_TRACE") != "" {
 			trace = os.Stdout
