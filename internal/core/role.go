@@ -14,7 +14,7 @@ const (
 	RoleFenced                // nothing writes to it
 )
 
-// RoleChange gives a stream another role. The stream's leader records the change in the log, so that no later leader
+// RoleChange changes the role of a stream. The stream's leader records the change in the log, so that no later leader
 // can miss it; Progress reports when that entry is committed.
 //
 // A change to the present role has no effect.

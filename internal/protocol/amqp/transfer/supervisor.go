@@ -111,7 +111,7 @@ func (s *Supervisor) Register(kind string, list func() []Spec) {
 	}
 }
 
-// onStandby reports whether a standby link has made the cluster inactive. That stops all transfers, and is no failure.
+// onStandby reports whether a standby link has made the cluster inactive. Transfers then stop without an error.
 func (s *Supervisor) onStandby() bool {
 	_, inactive := s.cluster.Get(interop.InactiveKey)
 	return inactive
