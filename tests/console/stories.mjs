@@ -104,6 +104,18 @@ const stories = {
     }
   },
 
+  async 'a shortcut works immediately after the search closes'() {
+    await page.evaluate(() => document.activeElement.blur());
+    await page.keyboard.press('/');
+    await page.getByRole('combobox', { name: 'Search' }).evaluate(input => {
+      input.closest('dialog').close();
+      input.dispatchEvent(new KeyboardEvent('keydown', { key: '?', bubbles: true }));
+    });
+    await dialog.getByText('Show keyboard shortcuts').waitFor();
+    await page.keyboard.press('Escape');
+    await dialog.waitFor({ state: 'hidden' });
+  },
+
   async 'a classic queue becomes a quorum queue while clients use it'() {
     await go(page, '#/queues/%2F/live');
     await page.locator('main').getByText('More').click();

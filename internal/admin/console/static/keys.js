@@ -31,7 +31,9 @@ export function listen(search) {
   addEventListener('keydown', e => {
     if (e.ctrlKey || e.metaKey || e.altKey) return;
     if (e.key === 'Escape') document.querySelectorAll('details.menu[open]').forEach(close);
-    if (document.querySelector('dialog[open]') || writes(e.target) || !document.querySelector('main')) return;
+    // A dialog that has just closed can keep the focus until the browser draws the next frame.
+    if (e.target.closest('dialog:not([open])')) e.target.blur();
+    if (document.querySelector('dialog[open]') || writes(document.activeElement) || !document.querySelector('main')) return;
     const screen = Date.now() - went < 1500 && screens[e.key];
     went = e.key === 'g' && !screen ? Date.now() : 0;
     if (screen) location.hash = screen[1];
