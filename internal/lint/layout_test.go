@@ -104,6 +104,8 @@ var plants = []planted{
 
 	{"clients", "internal/node/a.go", `import "github.com/twmb/franz-go/pkg/kgo"`, "client of the drill's"},
 	{"clients", "cmd/trine/a.go", `import "github.com/rabbitmq/amqp091-go"`, "client of the drill's"},
+	{"clients", "internal/protocol/amqp/a.go", `import "github.com/Azure/go-amqp"`, "client of"},
+	{"clients", "cmd/trine/a.go", `import "github.com/rabbitmq/rabbitmq-stream-go-client/pkg/amqp"`, "client of"},
 	{"clients", "internal/sim/a.go", `import "github.com/apache/rocketmq-client-go/v2/producer"`, "client of"},
 	{"clients", "internal/protocol/kafka/a.go", `import "github.com/twmb/franz-go/pkg/kmsg"`, ""},
 	{"clients", "internal/drill/a.go", `import "github.com/twmb/franz-go/pkg/kgo"`, ""},

@@ -125,7 +125,8 @@ func seam(files []*file) (bad []string) {
 // The clients of the drill, the tests and the benchmarks, and what of them is no client: the messages' own codec.
 var (
 	client = regexp.MustCompile(
-		`^github\.com/(rabbitmq/amqp091-go|michaelklishin/rabbit-hole|apache/rocketmq-client-go|twmb/franz-go)(/|$)`)
+		`^github\.com/(rabbitmq/(amqp091-go|rabbitmq-amqp-go-client|rabbitmq-stream-go-client)|Azure/go-amqp|` +
+			`michaelklishin/rabbit-hole|apache/rocketmq-client-go|twmb/franz-go)(/|$)`)
 	codec = regexp.MustCompile(`^github\.com/twmb/franz-go/pkg/(kmsg|kbin|kerr)(/|$)`)
 )
 
