@@ -220,3 +220,16 @@ func (j *Journal) syncAll(hs []*handle, atOnce bool) error {
 	all.Wait()
 	return cmp.Or(errs...)
 }
+
+// flushTrimmed flushes the open segment if it has records below start. A trim is durable at once. If a power failure
+// then lost those records, the stream would end before its start, and nobody could read the next records.
+func (g *group) flushTrimmed(s *stream, start core.Offset) error {
+	if start == 0 {
+		return nil
+	}
+	g.hold()
+	if p, _ := g.j.openPart(s, false); p.kind != 0 && p.base < start {
+		return g.j.syncSegment(p.file)
+	}
+	return nil
+}

@@ -139,6 +139,9 @@ func (r *round) plan(w *core.Write) error {
 	if err := r.replace(s, lw, w); err != nil {
 		return err
 	}
+	if err := r.flushTrimmed(s, w.Trim); err != nil {
+		return err
+	}
 	r.notes(lw, w)
 	if len(w.Entries) > 0 {
 		if l := (lazyList{w.Stream, w.Fill}); !r.has[l] {

@@ -221,3 +221,21 @@ func TestFlushLimitsBoundWhatAPowerCutLoses(t *testing.T) {
 		}
 	}
 }
+
+func TestPowerCutDoesNotMoveTheEndBeforeATrim(t *testing.T) {
+	fs := vfs.NewMemFS()
+	j, _ := open(t, fs, tiny())
+	refused, err := j.WriteLazy([]core.Write{
+		{Stream: 3, Road: core.FlushLazy, Entries: []core.Entry{batchEntry(1, 0, 1, 5, 10)}},
+		{Stream: 3, Road: core.FlushLazy, Trim: 5},
+	})
+	must(t, refused, err)
+
+	_, report := open(t, fs.Crash(1, 0), tiny())
+	if len(report.Streams) != 1 {
+		t.Fatalf("recovered %d streams, want 1", len(report.Streams))
+	}
+	if s := report.Streams[0]; s.Start != 5 || len(s.Tail) != 1 {
+		t.Errorf("recovered start %d and %d entries, want start 5 and the entry that ends there", s.Start, len(s.Tail))
+	}
+}

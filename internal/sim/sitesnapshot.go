@@ -119,8 +119,7 @@ func (r *snapshot) read(name string, want func(string) (bool, bool), done func(o
 		if r.streams = append(r.streams, s); isLive(name) {
 			r.byTopic[t] = s
 		}
-		// After a power cut, a stream without flushes can have kept a trim and lost the records before it.
-		if withRecords && (s.Start <= s.Committed || !site.x.lossy(t)) {
+		if withRecords {
 			s.readRecords(leader, s.Start, done)
 		} else {
 			done(true)
