@@ -20,6 +20,7 @@ func within(pkg, top string) bool { return pkg == top || strings.HasPrefix(pkg, 
 
 // purePackages must give the same outputs for the same inputs.
 const purePackages = "core/... link/... standby front/statemachine protocol/*/wire/... protocol/amqp/route " +
+	"protocol/amqp/*/wire/... protocol/amqp/amqp10/encoding protocol/amqp/amqp10/filter " +
 	"protocol/kafka/group/... protocol/kafka/sharegroup/* protocol/kafka/txn protocol/rocketmq/filter " +
 	"protocol/rocketmq/lite/dispatch protocol/rocketmq/nameserver/route protocol/rocketmq/pop/ledger"
 
