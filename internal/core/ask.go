@@ -27,9 +27,10 @@ type Record struct {
 
 	// For queues: what the machine reads. It stands in the record's first header
 	// on disk (core/record), and is zero in records that others wrote.
-	Priority  uint8
-	Expires   Stamp // 0: never
-	NotBefore Stamp // 0: at once
+	Priority    uint8
+	HasPriority bool  // the publisher set Priority, possibly to 0; stored only with QueueOptions.StrictPriorities
+	Expires     Stamp // 0: never
+	NotBefore   Stamp // 0: at once
 }
 
 // Header is one header of a record.

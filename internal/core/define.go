@@ -48,6 +48,35 @@ type QueueSettings struct {
 	AutoDelete    bool   // removed when the last consumer that it had has left
 	ForwardRetry  bool   // at least once, else at most once
 	ReturnToBack  bool   // a returned message goes behind the ready ones
+
+	QueueOptions
+}
+
+// QueueOptions are the queue settings that require QueueTrackingVersion, unless they are all zero.
+type QueueOptions struct {
+	// StrictPriorities replaces QueueSettings.Priorities with the levels 0 to StrictPriorityMax. A message has
+	// StrictPriorityDefault if it lacks Record.HasPriority, or was appended before the queue had this option.
+	StrictPriorities bool
+	// TrackReturns delivers returned messages before all others, in the order of their return. It also enables the
+	// outcomes Requeue and RejectFailed, Verdict.Modify and Retry.
+	TrackReturns bool
+	Retry        RetryDelay
+	// DisconnectedMs is how long the consumers of an unreachable node keep their messages, in addition to the time
+	// that it takes to detect the failure.
+	DisconnectedMs int64
+}
+
+// The priorities of a queue with QueueOptions.StrictPriorities. A higher one counts as the maximum.
+const (
+	StrictPriorityMax     = 31
+	StrictPriorityDefault = 4
+)
+
+// RetryDelay delays the next delivery of a returned message by min(MinMs * max(1, failed deliveries), MaxMs).
+type RetryDelay struct {
+	Failed       bool // applies after Return
+	Requeued     bool // applies after Requeue
+	MinMs, MaxMs int64
 }
 
 // LimitNothing is a limit of 0: the queue keeps only what it can deliver at once.

@@ -22,17 +22,28 @@ type Attach struct {
 	Priority  int32  // higher first, while it has credit
 	Aside     bool   // takes single messages with Credit: no rule and no count of consumers sees it
 	Tag       string // shown by Inspect
+
+	// WatchActive asks for calls to ActiveHolder.Activated. The consumer's Holder must implement that interface.
+	WatchActive bool
+	// Paused attaches the consumer as if Credit.Pause had been sent.
+	Paused bool
 }
 
 // Lend is one message in a consumer's hands.
 type Lend struct {
 	Consumer ConsumerID
 	Offset   Offset
-	Returned int32  // how often it was returned before
+	Returned int32  // failed deliveries so far; QueueSettings.DeliveryLimit applies to this count
+	Requeued int32  // earlier deliveries that ended with Requeue; 0 without QueueOptions.TrackReturns
 	Again    bool   // it may have been lent before: "redelivered"
 	Try      uint32 // the attachment it was lent to: the nodes' own, not for front ends
 	Record   Record
+
+	Annotations []byte // from the latest Modification, or nil; must not be modified
 }
+
+// Acquired returns the number of earlier deliveries that a consumer gave back, whether they failed or not.
+func (l *Lend) Acquired() int32 { return l.Returned + l.Requeued }
 
 // Holder is told what one consumer gets, in order, by the node's loop; it must
 // not block.
@@ -46,6 +57,15 @@ type Holder interface {
 	Ended(c ConsumerID, err error)
 }
 
+// ActiveHolder is a Holder that can use Attach.WatchActive.
+type ActiveHolder interface {
+	Holder
+	// Activated reports whether the consumer may receive messages under QueueSettings.SingleActive. Without that
+	// setting, every consumer is active. It is called once after the attachment, and then for each change, in order
+	// with Lent.
+	Activated(c ConsumerID, active bool)
+}
+
 // Credit gives a consumer more to be lent.
 type Credit struct {
 	Stream   StreamID
@@ -54,6 +74,11 @@ type Credit struct {
 	Bytes    int64 // added, up to what the attachment had or 1 MiB
 	Drain    bool  // lend what can be lent now, take back the rest of the credit, say Drained
 	Stop     bool  // it is a consumer no longer, but keeps what it holds until it settles or detaches
+
+	// Pause stops deliveries until Resume, for example after a consumer has timed out. The consumer keeps its credit
+	// and its messages, but another one replaces it as the single active consumer. Deliveries that are in flight
+	// still arrive.
+	Pause, Resume bool
 }
 
 // Outcome is what became of a lent message.
@@ -65,12 +90,35 @@ const (
 	Return                     // give it to anyone again, in its old place; counted
 	Release                    // the same, not counted: it was never looked at
 	Reject                     // given up: forwarded where the queue forwards, else gone
+
+	// Requeue gives back a message whose delivery did not fail. It increments Lend.Requeued, and does not count toward
+	// the delivery limit. Without QueueOptions.TrackReturns, it is the same as Release.
+	Requeue
+	// RejectFailed is Reject for a delivery that failed, so it increments Forward.Count. Without
+	// QueueOptions.TrackReturns, it is the same as Reject.
+	RejectFailed
 )
+
+// Final reports whether a message with this outcome is never delivered again.
+func (o Outcome) Final() bool { return o == Accept || o == Reject || o == RejectFailed }
 
 // Verdict settles the lent messages among the offsets From to To, both included.
 type Verdict struct {
 	From, To Offset
 	Outcome  Outcome
+	Modify   *Modification // nil for none; has no effect with Accept, or without QueueOptions.TrackReturns
+}
+
+// AnnotationsMax limits the size of a message's annotations in bytes. A front end must refuse larger ones.
+const AnnotationsMax = 16 << 10
+
+// Modification changes each message of a Verdict. It is immutable once it has been passed to the core.
+type Modification struct {
+	// Annotations, unless empty, replace those of the message. They are opaque to the core, so a front end that wants
+	// to add to them merges them with Lend.Annotations first.
+	Annotations []byte
+	// NotBefore, unless 0, is the time of the next delivery after Return or Requeue. It overrides QueueOptions.Retry.
+	NotBefore Stamp
 }
 
 // Settle settles what a consumer holds. Messages that it does not hold, or no
@@ -93,6 +141,7 @@ type QueueInfo struct {
 	Ready     int64
 	Lent      int64
 	Bytes     int64 // of ready messages
+	Delayed   int64 // messages that are not ready because their delivery time has not come
 	Consumers []ConsumerInfo
 }
 
@@ -119,6 +168,8 @@ type Forward struct {
 	Count  int32 // returns so far
 	Sure   bool
 	Record Record
+
+	Annotations []byte // as in Lend
 }
 
 // ForwardReason says why a message is given up.

@@ -205,6 +205,7 @@ type SettleDone struct{ Seq int64 }
 type DetachAsk struct {
 	Stream   StreamID
 	Consumer Consumer
+	Graceful bool // its messages go back as with Requeue instead of Return
 }
 
 // InspectAsk asks for a QueueInfo.
@@ -242,6 +243,14 @@ type Lends struct {
 	Lends   []Lend
 	Drained []DrainedCredit
 	Ended   []EndedAttachment
+	Active  []Activation // applies before Lends
+}
+
+// Activation tells a consumer with Attach.WatchActive whether it is active.
+type Activation struct {
+	Consumer ConsumerID
+	Try      uint32 // as in Lend
+	Active   bool
 }
 
 // DrainedCredit answers a Credit with Drain.

@@ -12,7 +12,11 @@ package core
 //	5  the partitions of a new topic are spread over the nodes, whatever else those hold
 //	6  placement by zones, followers that vary, and a minimum number of zones for a write
 //	7  links between clusters: stream roles, copied appends and a read-only catalog
-const ClusterVersion = 7
+//	8  queues with strict priorities, tracked returns and retry delays; new record formats of the front ends
+const ClusterVersion = 8
+
+// QueueTrackingVersion is the cluster version that the settings in QueueOptions require.
+const QueueTrackingVersion = 8
 
 // NeedsVersion is the error of an operation that the cluster's version does not allow yet.
 func NeedsVersion(op string, version int) *Error {

@@ -53,6 +53,8 @@ type Queue interface {
 	Settle(ss []core.Settle)
 	// Detach ends an attachment: what it held goes back, in its old place.
 	Detach(s core.StreamID, c core.ConsumerID, done func(error))
+	// DetachGracefully is Detach for a consumer that has not failed: its messages go back as with core.Requeue.
+	DetachGracefully(s core.StreamID, c core.ConsumerID, done func(error))
 	Inspect(s core.StreamID, done func(core.QueueInfo, error))
 	// Purge drops the ready messages and counts them.
 	Purge(s core.StreamID, done func(int64, error))

@@ -147,6 +147,12 @@ func (q Queue) Detach(s core.StreamID, c core.ConsumerID, done func(error)) {
 	q.n.ask(&shard.Ask{Detach: &core.DetachAsk{Stream: s, Consumer: who}, Done: done})
 }
 
+// DetachGracefully ends an attachment without counting its deliveries as failed.
+func (q Queue) DetachGracefully(s core.StreamID, c core.ConsumerID, done func(error)) {
+	who := core.Consumer{Incarnation: q.n.self.Incarnation, ID: c}
+	q.n.ask(&shard.Ask{Detach: &core.DetachAsk{Stream: s, Consumer: who, Graceful: true}, Done: done})
+}
+
 // Inspect asks a queue of itself.
 func (q Queue) Inspect(s core.StreamID, done func(core.QueueInfo, error)) {
 	q.n.ask(&shard.Ask{Inspect: &core.InspectAsk{Stream: s}, InspectDone: done})

@@ -349,6 +349,13 @@ func (q *Queue) Detach(id core.Consumer) {
 	}
 }
 
+// DetachGracefully ends an attachment without counting its deliveries as failed.
+func (q *Queue) DetachGracefully(id core.Consumer) {
+	if l := q.lead; l != nil && l.byName[id] != nil {
+		l.detach(q, l.byName[id], false)
+	}
+}
+
 // DetachNode ends the attachments of a run of a node that cannot be reached. What
 // they held goes back uncounted: their clients did nothing.
 func (q *Queue) DetachNode(i core.Incarnation) {

@@ -219,11 +219,19 @@ func (q queues) Settle(ss []core.Settle) {
 }
 
 func (q queues) Detach(s core.StreamID, c core.ConsumerID, done func(error)) {
+	q.detach(s, c, (*queue.Queue).Detach, done)
+}
+
+func (q queues) DetachGracefully(s core.StreamID, c core.ConsumerID, done func(error)) {
+	q.detach(s, c, (*queue.Queue).DetachGracefully, done)
+}
+
+func (q queues) detach(s core.StreamID, c core.ConsumerID, end func(*queue.Queue, core.Consumer), done func(error)) {
 	b := q.b
 	b.post(func() {
 		l, err := b.machine("detach", s)
 		if err == nil {
-			l.queue.Detach(b.consumer(c))
+			end(l.queue, b.consumer(c))
 			delete(l.holders, c)
 			b.turn(l)
 		}
