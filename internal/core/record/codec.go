@@ -51,6 +51,9 @@ type Coder struct {
 	unlz4  *lz4.Reader
 	unzstd *zstd.Decoder
 
+	unsnappy     *snappy.Reader // for UnpackInto
+	unzstdCapped *zstd.Decoder
+
 	out  bytes.Buffer
 	gz   *gzip.Writer
 	lz   *lz4.Writer

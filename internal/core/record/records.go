@@ -309,6 +309,9 @@ func (c *Coder) Close() {
 	if c.unzstd != nil {
 		c.unzstd.Close()
 	}
+	if c.unzstdCapped != nil {
+		c.unzstdCapped.Close()
+	}
 	if c.zenc != nil {
 		c.zenc.Close()
 	}

@@ -1,0 +1,93 @@
+package record
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/klauspost/compress/snappy"
+	"github.com/klauspost/compress/zstd"
+
+	"trine/internal/core"
+)
+
+func FuzzScannerAgreesWithEach(f *testing.F) {
+	var b Builder
+	b.Reset(0, 0, 5)
+	for i := range 70 {
+		b.Add(&core.Record{Stamp: core.Stamp(i * i), Value: make([]byte, i)})
+	}
+	b.Add(&core.Record{Key: []byte("k"), Priority: 3, Headers: []core.Header{{Key: "h", Value: []byte("v")}}})
+	b.Add(&core.Record{Key: []byte{}, Value: make([]byte, 9000)})
+	batch := b.Finish()
+	f.Add(batch)
+	for i := HeaderSize; i < HeaderSize+40; i++ {
+		damaged := slices.Clone(batch)
+		damaged[i] ^= 0x83
+		f.Add(damaged)
+	}
+	f.Fuzz(func(t *testing.T, batch []byte) {
+		var c Coder
+		defer c.Close()
+		if h, err := Parse(batch); err != nil || h.Base < 0 || h.Base > 1<<62 {
+			return
+		}
+		var want, got []string
+		wantErr := c.Each(batch, 1<<20, func(o core.Offset, r *core.Record) bool {
+			want = append(want, fmt.Sprint(o, r.Value, *r))
+			return true
+		})
+		var s Scanner
+		err := c.Scan(&s, batch, 1<<20)
+		for err == nil && s.Next() {
+			if r := s.Record(); r != nil {
+				got = append(got, fmt.Sprint(s.Offset, s.Value, *r))
+			}
+		}
+		if err = errors.Join(err, s.Err()); (err == nil) != (wantErr == nil) || !slices.Equal(got, want) {
+			t.Fatalf("scanned %d records (%v), want %d (%v)", len(got), err, len(want), wantErr)
+		}
+	})
+}
+
+func TestUnpackIntoRequiresTheExactSize(t *testing.T) {
+	plain := bytes.Repeat([]byte("0123456789"), 30_000)
+	for _, codec := range []Codec{Gzip, Snappy, LZ4, Zstd} {
+		var c Coder
+		var packed bytes.Buffer
+		switch codec {
+		case Snappy:
+			w := snappy.NewBufferedWriter(&packed)
+			w.Write(plain)
+			w.Close()
+		case Zstd: // as a stream, which does not declare its size
+			w, _ := zstd.NewWriter(&packed, zstd.WithEncoderConcurrency(1))
+			w.Write(plain)
+			w.Close()
+		default:
+			b, _ := c.Pack(codec, plain)
+			packed.Write(b)
+		}
+		src, dst := packed.Bytes(), make([]byte, len(plain)+1)
+		if err := c.UnpackInto(dst[:100], codec, src); err == nil {
+			t.Errorf("%s: a small buffer was accepted", codec)
+		}
+		if err := c.UnpackInto(dst[:len(plain)-1], codec, src); err == nil {
+			t.Errorf("%s: the last byte was dropped", codec)
+		}
+		if err := c.UnpackInto(dst, codec, src); !errors.Is(err, ErrForm) {
+			t.Errorf("%s into a large buffer: %v", codec, err)
+		}
+		dst = dst[:len(plain)]
+		if err := c.UnpackInto(dst, codec, src[1:]); !errors.Is(err, ErrForm) {
+			t.Errorf("%s with corrupt input: %v", codec, err)
+		}
+		clear(dst)
+		if err := c.UnpackInto(dst, codec, src); err != nil || !bytes.Equal(dst, plain) {
+			t.Errorf("%s: wrong result (%v)", codec, err)
+		}
+		c.Close()
+	}
+}
