@@ -54,11 +54,12 @@ type Append struct {
 	Records []Record // or records to gather
 	Txn     *TxnAppend
 	Copied  *Copied
-	Here    bool     // NotLeader where this node does not lead, instead of forwarding
-	WaitMax Time     // Unknown after so long without an answer; 0: 30 s
-	Patient bool     // more will come before its outcome is needed: it may be flushed with others
-	To      Appender // told the outcome; nil: nobody
-	Token   uint64   // the caller's own
+	Named   *NamedBatch // with Records
+	Here    bool        // NotLeader where this node does not lead, instead of forwarding
+	WaitMax Time        // Unknown after so long without an answer; 0: 30 s
+	Patient bool        // more will come before its outcome is needed: it may be flushed with others
+	To      Appender    // told the outcome; nil: nobody
+	Token   uint64      // the caller's own
 }
 
 // TxnAppend is what is known of the transaction that a finished batch belongs to, or that a marker ends.

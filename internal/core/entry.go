@@ -5,16 +5,17 @@ type EntryKind uint8
 
 // The kinds of Entry. All but EntryBatch take no offset.
 const (
-	EntryBatch   EntryKind = 1 + iota // one record batch v2, of Count records
-	EntryQueue                        // facts of a queue: core/queue reads them
-	EntryEmpty                        // what a new leader under Raft writes first
-	EntryMembers                      // a change of Raft's members
-	EntrySeal                         // the last entry under a kind of replication
-	EntryCatalog                      // a change of the catalog: core/catalog reads it
-	EntryMoved                        // the flush rule changed here: the road to disk is another
-	EntryTrim                         // records below the offset in Data (8 bytes) are no longer wanted
-	EntryCleaned                      // what was rolled back below the offset in Data (8 bytes) has left every copy
-	EntryRole                         // the stream's role, or the source epoch of copied batches: core/stream reads it
+	EntryBatch    EntryKind = 1 + iota // one record batch v2, of Count records
+	EntryQueue                         // facts of a queue: core/queue reads them
+	EntryEmpty                         // what a new leader under Raft writes first
+	EntryMembers                       // a change of Raft's members
+	EntrySeal                          // the last entry under a kind of replication
+	EntryCatalog                       // a change of the catalog: core/catalog reads it
+	EntryMoved                         // the flush rule changed here: the road to disk is another
+	EntryTrim                          // records below the offset in Data (8 bytes) are no longer wanted
+	EntryCleaned                       // what was rolled back below the offset in Data (8 bytes) has left every copy
+	EntryRole                          // the stream's role, or the source epoch of copied batches: core/stream reads it
+	EntryTracking                      // changes to the stream's Tracking: core/stream reads it
 )
 
 // Entry is what is replicated. Data is immutable once the entry was proposed and

@@ -378,6 +378,8 @@ func StreamOf(b Body) StreamID {
 		return b.Stream
 	case *Question:
 		return b.Stream
+	case *TrackRequest:
+		return b.Stream
 	case *Adoption:
 		return b.Stream
 	}

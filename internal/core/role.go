@@ -99,7 +99,8 @@ type Progress struct {
 	TakenOverAt    Offset
 	TakenOverEpoch Epoch
 
-	Queue *QueueState // nil for a stream without a queue
+	Queue    *QueueState // nil for a stream without a queue
+	Tracking *Tracking   // nil if it is empty
 }
 
 // QueueStateRangesMax limits the ranges in each list of a QueueState. A queue that has more reports a lower Known.

@@ -18,6 +18,8 @@ type Streams interface {
 	// Watch tells every stream below prefix that is there, then each change: of its
 	// definition, members, epoch or leader. gone: the stream was removed.
 	Watch(prefix string, changed func(s *core.Stream, gone bool))
+	// Track updates and reads the IDs of a stream's named producers and its stored offsets.
+	Track(r core.TrackRequest, done func(core.Tracking, error))
 	// ReportUndecodable says that a reader could not decode the stored batch that contains an offset. The node logs
 	// it, and shows its replica of the stream as damaged.
 	ReportUndecodable(s core.StreamID, at core.Offset, cause error)

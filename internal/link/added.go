@@ -30,7 +30,7 @@ func appendAdded(dst []byte, m core.Message) []byte {
 		if b.Cleaned == 0 {
 			return dst
 		}
-	case *core.Question, *core.Answered, *core.Adoption:
+	case *core.Question, *core.Answered, *core.Adoption, *core.TrackRequest, *core.Tracking:
 	default:
 		return dst
 	}
@@ -54,6 +54,10 @@ func added(m core.Message) func(*wire.Coder) {
 			c.Flag(1, &b.Copied)
 		case *core.Adoption:
 			adoptionFields(b, c)
+		case *core.TrackRequest:
+			trackRequestFields(b, c)
+		case *core.Tracking:
+			b.Fields(c)
 		case *core.SurveyAsk:
 			c.Flag(1, &b.Cleaned)
 		case *core.Survey:
@@ -81,6 +85,14 @@ func adoptionFields(a *core.Adoption, c *wire.Coder) {
 	wire.List(c, 6, &a.State.Unsettled, rangeFields)
 	wire.List(c, 7, &a.State.Returned, countedRangeFields)
 	wire.List(c, 8, &a.State.GivenUp, countedRangeFields)
+}
+
+func trackRequestFields(r *core.TrackRequest, c *wire.Coder) {
+	r.Update.Fields(c) // 2 and 3
+	wire.Uint(c, 10, &r.Stream)
+	wire.Int(c, 11, &r.RoleRevision)
+	c.Text(12, &r.Name)
+	c.Flag(13, &r.All)
 }
 
 func rangeFields(r *core.OffsetRange, c *wire.Coder) {

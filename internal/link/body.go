@@ -37,6 +37,8 @@ const (
 	bodyQuestion
 	bodyAnswered
 	bodyAdoption
+	bodyTrackRequest
+	bodyTracking
 )
 
 // bodies makes a body of each type; the index is the type.
@@ -69,6 +71,8 @@ var bodies = [...]func() core.Body{
 	bodyQuestion:      func() core.Body { return new(core.Question) },
 	bodyAnswered:      func() core.Body { return new(core.Answered) },
 	bodyAdoption:      func() core.Body { return new(core.Adoption) },
+	bodyTrackRequest:  func() core.Body { return new(core.TrackRequest) },
+	bodyTracking:      func() core.Body { return new(core.Tracking) },
 }
 
 func bodyKind(b core.Body) uint8 {
@@ -129,6 +133,10 @@ func bodyKind(b core.Body) uint8 {
 		return bodyAnswered
 	case *core.Adoption:
 		return bodyAdoption
+	case *core.TrackRequest:
+		return bodyTrackRequest
+	case *core.Tracking:
+		return bodyTracking
 	}
 	return 0
 }
@@ -195,7 +203,7 @@ func (c *coder) bodyFields(b core.Body) {
 		c.bytes(&b.Result)
 	case *core.ReadIndexDone:
 		sig(c, &b.Index)
-	case *core.ReadIndex, *core.Done, *core.Question, *core.Answered, *core.Adoption:
+	case *core.ReadIndex, *core.Done, *core.Question, *core.Answered, *core.Adoption, *core.TrackRequest, *core.Tracking:
 	default:
 		c.queueBody(b)
 	}

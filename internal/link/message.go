@@ -230,7 +230,7 @@ func (c *coder) entry(e *core.Entry) {
 	sig(c, &e.Index)
 	sig(c, &e.Epoch)
 	uns(c, &e.Gen)
-	enum(c, &e.Kind, core.EntryBatch, core.EntryRole)
+	enum(c, &e.Kind, core.EntryBatch, core.EntryTracking)
 	sig(c, &e.Base)
 	sig(c, &e.Count)
 	c.kept(&e.Data)

@@ -52,6 +52,11 @@ func (s Streams) Define(d core.Definition, done func(*core.Stream, error)) {
 	s.n.ask(&shard.Ask{Define: &d, StreamDone: done})
 }
 
+// Track updates and reads the IDs of a stream's named producers and its stored offsets.
+func (s Streams) Track(r core.TrackRequest, done func(core.Tracking, error)) {
+	s.n.ask(&shard.Ask{Track: &r, TrackDone: done})
+}
+
 // Alter changes a stream.
 func (s Streams) Alter(name string, a core.Alteration, done func(*core.Stream, error)) {
 	s.n.ask(&shard.Ask{Name: name, Alter: &a, StreamDone: done})

@@ -16,11 +16,13 @@ func LaneOf(m core.Message) core.Lane {
 		return core.LaneBulk
 	case *core.Request:
 		switch m.Body.(type) {
-		case *core.Enter, *core.AttachAsk, *core.SettleAsk, *core.CreditAsk, *core.DetachAsk, *core.Adoption:
+		case *core.Enter, *core.AttachAsk, *core.SettleAsk, *core.CreditAsk, *core.DetachAsk, *core.Adoption,
+			*core.TrackRequest:
 			return core.LaneBulk // in order among themselves
 		}
 	case *core.Response:
-		if _, ok := m.Body.(*core.ReadDone); ok {
+		switch m.Body.(type) {
+		case *core.ReadDone, *core.Tracking:
 			return core.LaneBulk
 		}
 	}

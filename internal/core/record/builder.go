@@ -17,6 +17,8 @@ type Builder struct {
 	count    int32
 	session  core.Session
 	sequence int32
+
+	attributes int16
 }
 
 // Reset begins a batch. session is 0 for none, or whose batch it is and with
@@ -28,7 +30,7 @@ func (b *Builder) Reset(session core.Session, sequence int32, now core.Stamp) {
 	}
 	b.buf = b.buf[:HeaderSize]
 	b.now, b.count, b.session, b.sequence = now, 0, session, sequence
-	b.first, b.max = now, -1
+	b.first, b.max, b.attributes = now, -1, 0
 }
 
 // Len gives how many records the batch has, Size how many bytes.
@@ -136,7 +138,7 @@ func (b *Builder) Finish() []byte {
 	if b.session != 0 {
 		producer, pepoch, sequence = int64(b.session), 0, b.sequence
 	}
-	putHeader(out, Header{Length: int32(len(out) - atEpoch), Epoch: -1, Magic: MagicNow,
+	putHeader(out, Header{Length: int32(len(out) - atEpoch), Epoch: -1, Magic: MagicNow, Attributes: b.attributes,
 		LastDelta: b.count - 1, First: b.first, Max: b.max,
 		Producer: producer, ProducerEpoch: pepoch, Sequence: sequence, Count: b.count})
 	sum(out)
@@ -254,7 +256,7 @@ func (c *Coder) Rewrite(batch []byte, bytesMax int, from core.Offset, most int,
 	if h.AppendTime() {
 		h.Max = w.h.Max
 	}
-	h.Producer, h.ProducerEpoch, h.Sequence = -1, -1, -1
+	h.Producer, h.ProducerEpoch, h.Sequence, h.Attributes = -1, -1, -1, h.Attributes&^bitNamed
 	out, err = c.pack(h, h.Codec(), body)
 	return out, whole, err
 }

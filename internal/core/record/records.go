@@ -76,6 +76,7 @@ type walk struct {
 	stamp  int64 // delta
 	r      core.Record
 	queue  []byte // the value of its queue header, if it has one
+	named  []byte // the value of its namedHeader, if it has one
 	thin   bool   // records may be missing, as after compaction
 	seen   int32
 	failed string
@@ -161,6 +162,10 @@ func (w *walk) headers(c *cursor, full bool) {
 		if i == 0 && string(key) == QueueHeader {
 			w.queue = value
 		}
+		if w.h.Attributes&bitNamed != 0 && w.delta == 0 && i == n-1 && string(key) == namedHeader {
+			w.named = value
+			continue
+		}
 		if !full || w.queue != nil && i == 0 && readQueue(value, &w.r) {
 			continue
 		}
@@ -234,6 +239,9 @@ func (c *Coder) Survey(batch []byte, bytesMax int) (Surveyed, error) {
 	w, err := c.records(op, batch, bytesMax, false)
 	if err != nil {
 		return Surveyed{}, err
+	}
+	if w.h.Named() {
+		return Surveyed{}, broken(op, ErrForm, "reserved attribute bit %#x is set", bitNamed)
 	}
 	if w.h.Span() != w.h.Count {
 		return Surveyed{}, broken(op, ErrForm, "%d records, last offset delta %d", w.h.Count, w.h.LastDelta)

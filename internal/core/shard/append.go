@@ -52,7 +52,9 @@ func (s *Shard) enter(m *core.Enter, wait core.Time, who asker) {
 	// Whether it is there already comes first: what is must not be called refused.
 	verdict, base := s.memory(c).Check(&h, m.Batch, m.Txn)
 	if h.Producer < -1 {
-		verdict, base = s.memory(c).CheckEntered(&h, m.After)
+		if verdict, base = s.memory(c).CheckEntered(&h, m.After); verdict == stream.New {
+			verdict = s.memory(c).CheckNamed(&h, m.Batch)
+		}
 	}
 	if !c.writable() && verdict != stream.Repeated && verdict != stream.RepeatedLost {
 		s.refuse(who, s.refuseWrite(c, m, &h))
@@ -136,6 +138,8 @@ func (s *Shard) refusal(c *copyOf, v stream.Verdict, m *core.Enter, h *record.He
 	case stream.Deposed:
 		e.Kind, e.Detail = core.Conflict, "a newer coordinator has ended a transaction of this producer"
 		return e
+	case stream.Mismatch:
+		e.Kind, e.Detail = core.Conflict, "the named producer has another highest ID"
 	case stream.Crowded:
 		e.Kind, e.Detail = core.Unavailable, "too many open or aborted transactions"
 	default:

@@ -76,9 +76,11 @@ func (s *Shard) asked(a *Ask) {
 	}
 }
 
-// askForLink takes what only links ask.
+// askForLink takes the requests that copy or track the state of a stream.
 func (s *Shard) askForLink(a *Ask) {
 	switch {
+	case a.Track != nil:
+		s.track(a.Track, func(t core.Tracking, err error) { s.answer(func() { a.TrackDone(t, err) }) })
 	case a.Progress != nil:
 		s.reportProgress(a.Progress, a.ProgressDone)
 	case a.Adopt != nil:

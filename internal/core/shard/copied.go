@@ -85,7 +85,7 @@ func (s *Shard) adopt(a *core.Adoption, done func(error)) {
 			return false
 		}
 		s.adoptHere(a, func(err *core.Error) {
-			if k := core.KindOf(err.OrNil()); k == core.NotLeader || k == core.NoLeader || k == core.Unavailable || k == core.Unknown {
+			if core.LeaderUnavailable(err.OrNil()) {
 				s.later(e, err)
 			} else {
 				done(err.OrNil())
@@ -106,23 +106,7 @@ func (s *Shard) adoptHere(a *core.Adoption, done func(*core.Error)) {
 		done(err)
 		return
 	}
-	answered := false
-	answer := func(_ core.Offset, err error) {
-		if answered {
-			return
-		}
-		if answered = true; err == nil {
-			done(nil)
-			return
-		}
-		done(&core.Error{Op: adoptOp, Name: c.def.Name, Kind: core.Unknown, Detail: "the leader did not commit it in time"})
-	}
-	if c.roleIndex <= c.held() {
-		answer(0, nil)
-		return
-	}
-	c.trims = append(c.trims, trimWait{c.roleIndex, answer})
-	s.timers.Add(s.now.Mono+errandWait, func() { answer(0, &core.Error{Kind: core.Unknown}) })
+	s.whenCommitted(c, adoptOp, c.roleIndex, done)
 }
 
 func (s *Shard) proposeAdoption(c *copyOf, a *core.Adoption) *core.Error {

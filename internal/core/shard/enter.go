@@ -122,6 +122,10 @@ func (s *Shard) appends(as []core.Append) {
 				&core.Error{Op: "append", Kind: core.NotExist, Detail: "no such stream"})
 			continue
 		}
+		if a.Named != nil {
+			s.gatherNamed(a)
+			continue
+		}
 		s.gather(s.target(a.Stream), a)
 	}
 }
@@ -147,9 +151,7 @@ func (s *Shard) gather(t *target, a *core.Append) {
 		t.patient = true
 	}
 	t.patient = t.patient && a.Patient
-	for i := range a.Records {
-		t.builder.Add(&a.Records[i])
-	}
+	t.builder.AddAll(a.Records, a.Named)
 	t.ack = stronger(t.ack, a.Ack)
 	t.gathered = append(t.gathered, gathered{a.To, a.Token, int32(len(a.Records))})
 	s.touch(t)

@@ -217,13 +217,21 @@ func (s *Shard) trim(t *core.Trim, done func(core.Offset, error)) {
 func (s *Shard) inspect(m *core.InspectAsk, done func(core.QueueInfo, error)) {
 	s.run(&errand{op: "inspect", id: m.Stream, body: m,
 		try: func() bool {
-			c, err := s.leadingQueue("inspect", m.Stream)
+			info, err := s.inspectHere(m)
 			if err == nil {
-				done(c.inspectQueue(), nil)
+				done(info, nil)
 			}
 			return err == nil
 		},
 		done: told(done, core.QueueInfo{})})
+}
+
+func (s *Shard) inspectHere(m *core.InspectAsk) (core.QueueInfo, *core.Error) {
+	c, err := s.leadingQueue("inspect", m.Stream)
+	if err != nil {
+		return core.QueueInfo{}, err
+	}
+	return c.inspectQueue(), nil
 }
 
 // survey says how this node's copy is; of the catalog, how its leader's is.

@@ -141,6 +141,7 @@ func (c *copyOf) applied() core.Progress {
 	if roles.Describe(c.def, &p); c.q != nil {
 		p.Queue = c.q.State()
 	}
+	p.Tracking = c.mem.AllTracking()
 	return p
 }
 

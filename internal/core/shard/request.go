@@ -36,7 +36,8 @@ func (s *Shard) request(to core.NodeID, b core.Body, done func(*core.Response)) 
 // mayTurn reports whether another node may be able to answer once this one falls silent.
 func mayTurn(b core.Body) bool {
 	switch b := b.(type) {
-	case *core.Read, *core.Question, *core.Propose, *core.ReadIndex, *core.Find, *core.SurveyAsk, *core.InspectAsk, *core.Adoption:
+	case *core.Read, *core.Question, *core.Propose, *core.ReadIndex, *core.Find, *core.SurveyAsk, *core.InspectAsk, *core.Adoption,
+		*core.TrackRequest:
 		return true
 	case *core.Enter: // a client's own batch; a node's batches follow the leader by themselves
 		h, err := record.Parse(b.Batch)
@@ -125,11 +126,7 @@ func (s *Shard) requested(p *peer, m *core.Request) {
 	case *core.DetachAsk:
 		s.respond(p, id, s.detachHere(b), nil)
 	case *core.InspectAsk:
-		var info core.QueueInfo
-		c, err := s.leadingQueue("inspect", b.Stream)
-		if err == nil {
-			info = c.inspectQueue()
-		}
+		info, err := s.inspectHere(b)
 		s.respond(p, id, err, &info)
 	case *core.Question:
 		if c := s.copies[b.Stream]; c != nil && c.leads {
@@ -141,6 +138,8 @@ func (s *Shard) requested(p *peer, m *core.Request) {
 		s.purgeHere(b, func(n int64, err *core.Error) { answer(err.OrNil(), &core.Purged{Messages: n}) })
 	case *core.Adoption:
 		s.adoptHere(b, func(err *core.Error) { answer(err.OrNil(), nil) })
+	case *core.TrackRequest:
+		s.trackHere(b, func(t core.Tracking, err *core.Error) { answer(err.OrNil(), &t) })
 	case *core.Propose:
 		s.proposed(p, id, b)
 	case *core.ReadIndex:

@@ -47,6 +47,9 @@ type Ask struct {
 	Find     *core.Find
 	FindDone func(core.Found, error)
 
+	Track     *core.TrackRequest
+	TrackDone func(core.Tracking, error)
+
 	Survey       *core.SurveyAsk
 	SurveyDone   func(core.Survey, error)
 	Figures      func([]core.Figures) // of all streams that this node leads

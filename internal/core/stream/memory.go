@@ -2,6 +2,7 @@ package stream
 
 import (
 	"cmp"
+	"maps"
 	"math"
 	"slices"
 
@@ -31,10 +32,11 @@ const (
 	InTransaction                // its producer has a transaction open that it is no part of
 	Deposed                      // a marker of a coordinator that has a successor
 	Crowded                      // too many transactions are open, or were rolled back
+	Mismatch                     // its named producer has another highest ID than it expects
 )
 
 var verdictTexts = [...]string{"new", "repeated", "repeated, offset unknown", "gap", "fenced", "not begun",
-	"in a transaction", "stale coordinator epoch", "too many transactions"}
+	"in a transaction", "stale coordinator epoch", "too many transactions", "unexpected highest ID"}
 
 func (v Verdict) String() string { return verdictTexts[v] }
 
@@ -66,6 +68,8 @@ type Memory struct {
 	opened    []opened  // all of them, in order, and some that have ended
 	aborted   []aborted // in order of their markers
 	roles     *Roles    // nil until the first core.EntryRole
+
+	named, offsets table // see core.Tracking
 }
 
 // NewMemory is the memory of a stream without entries.
@@ -91,12 +95,18 @@ func (m *Memory) Append(e *core.Entry) {
 	if e.Kind == core.EntryCleaned {
 		m.cleaned(e.Data)
 	}
+	if e.Kind == core.EntryTracking {
+		m.track(e)
+	}
 	if e.Kind != core.EntryBatch {
 		return
 	}
 	h, err := record.Parse(e.Data)
 	if err != nil || h.Producer == -1 {
 		return
+	}
+	if h.Named() {
+		m.trackBatch(&h, e)
 	}
 	p := m.producer(h.Producer)
 	if p.epoch != h.ProducerEpoch {
@@ -378,7 +388,7 @@ func (m *Memory) Trim(start core.Offset) {
 // Clone gives a memory of its own with the same content.
 func (m *Memory) Clone() *Memory {
 	c := &Memory{epochs: slices.Clone(m.epochs), open: m.open, opened: slices.Clone(m.opened),
-		aborted: slices.Clone(m.aborted)}
+		aborted: slices.Clone(m.aborted), named: maps.Clone(m.named), offsets: maps.Clone(m.offsets)}
 	if m.roles != nil {
 		roles := *m.roles
 		c.roles = &roles

@@ -231,6 +231,8 @@ func (m *Memory) added(endings *[]ending) func(*wire.Coder) {
 	return func(c *wire.Coder) {
 		wire.List(c, 1, endings, (*ending).fields)
 		wire.Value(c, 2, &m.roles, (*Roles).fields)
+		m.named.code(c, 3)
+		m.offsets.code(c, 4)
 	}
 }
 

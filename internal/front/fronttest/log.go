@@ -103,7 +103,12 @@ func (b *Broker) appended(a *core.Append) (core.Appended, error) {
 		if len(a.Records) == 0 {
 			return out, failed(op, s.Name, core.Invalid, "neither batch nor records")
 		}
-		batch = l.gather(b, a.Records)
+		if a.Named != nil {
+			if err := cmp.Or(b.checkTrackingVersion(op), a.Named.Validate().OrNil()); err != nil {
+				return out, err
+			}
+		}
+		batch = l.gather(b, a)
 	}
 	h, err := record.Check(batch)
 	if err != nil {
@@ -116,7 +121,17 @@ func (b *Broker) appended(a *core.Append) (core.Appended, error) {
 		out.Base = h.Base
 		return out, l.appendCopied(a, &h)
 	}
-	v, base := l.memory.Check(&h, batch, a.Txn)
+	return b.appendChecked(l, a, &h, batch, out)
+}
+
+// appendChecked appends a client's batch unless the stream's state forbids that.
+func (b *Broker) appendChecked(l *log, a *core.Append, h *record.Header, batch []byte, out core.Appended) (core.Appended, error) {
+	const op = "append"
+	s := l.stream
+	v, base := l.memory.Check(h, batch, a.Txn)
+	if a.Named != nil && v == stream.New {
+		v = l.memory.CheckNamed(h, batch)
+	}
 	if s.Role != core.RoleOwn && v != stream.Repeated && v != stream.RepeatedLost {
 		l.sequence -= int32(len(a.Records)) // the next takes its place
 		return out, failed(op, s.Name, core.NotWritable, "")
@@ -136,6 +151,9 @@ func (b *Broker) appended(a *core.Append) (core.Appended, error) {
 		return out, failed(op, s.Name, core.NotBegun, "")
 	case stream.InTransaction, stream.Deposed:
 		return out, failed(op, s.Name, core.Conflict, v.String())
+	case stream.Mismatch:
+		l.sequence -= int32(len(a.Records))
+		return out, failed(op, s.Name, core.Conflict, v.String())
 	case stream.Crowded:
 		return out, failed(op, s.Name, core.Unavailable, v.String())
 	default:
@@ -153,13 +171,11 @@ func (b *Broker) appended(a *core.Append) (core.Appended, error) {
 	return out, nil
 }
 
-func (l *log) gather(b *Broker, rs []core.Record) []byte {
+func (l *log) gather(b *Broker, a *core.Append) []byte {
 	var builder record.Builder
 	builder.Reset(core.SessionOf(b.self.Incarnation), l.sequence, b.now.Wall)
-	for i := range rs {
-		builder.Add(&rs[i])
-	}
-	l.sequence += int32(len(rs))
+	builder.AddAll(a.Records, a.Named)
+	l.sequence += int32(len(a.Records))
 	return builder.Finish()
 }
 

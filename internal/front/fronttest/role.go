@@ -147,7 +147,7 @@ func (l logs) Progress(a core.ProgressAsk, done func(core.ProgressReport, error)
 
 func (l *log) currentProgress() core.Progress {
 	p := core.Progress{Stream: l.stream.ID, Leads: true, Epoch: l.stream.Epoch, LastEpoch: l.memory.EpochAt(l.index),
-		Start: l.start, Committed: l.next, Stable: l.stable()}
+		Start: l.start, Committed: l.next, Stable: l.stable(), Tracking: l.memory.AllTracking()}
 	roles := l.memory.Roles()
 	if roles.Describe(l.stream, &p); l.queue != nil {
 		p.Queue = l.queue.State()

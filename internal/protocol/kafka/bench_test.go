@@ -105,4 +105,5 @@ func sizeName(n int) string {
 	return "100B"
 }
 
+func (*instant) Track(core.TrackRequest, func(core.Tracking, error))         {}
 func (*instant) Progress(core.ProgressAsk, func(core.ProgressReport, error)) {}

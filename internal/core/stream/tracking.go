@@ -1,0 +1,143 @@
+package stream
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"trine/internal/core"
+	"trine/internal/core/record"
+	"trine/internal/core/wire"
+)
+
+// table is one of the two tables of core.Tracking.
+type table map[string]tracked
+
+type tracked struct {
+	name    string
+	value   uint64
+	changed core.Index
+}
+
+func (t *tracked) fields(c *wire.Coder) {
+	c.Text(1, &t.name)
+	wire.Uint(c, 2, &t.value)
+	wire.Int(c, 3, &t.changed)
+}
+
+func (t *table) set(name string, value uint64, at core.Index) {
+	if *t == nil {
+		*t = table{}
+	}
+	(*t)[name] = tracked{name, value, at}
+}
+
+// evict enforces core.TrackedMax. It drops many names at once, so that new names do not sort the table each time.
+func (t table) evict() {
+	if len(t) <= core.TrackedMax {
+		return
+	}
+	all := t.sorted()
+	slices.SortStableFunc(all, func(a, b tracked) int { return cmp.Compare(a.changed, b.changed) })
+	for _, old := range all[:len(all)-core.TrackedMax*7/8] {
+		delete(t, old.name)
+	}
+}
+
+func (t table) sorted() []tracked {
+	return slices.SortedFunc(maps.Values(t), func(a, b tracked) int { return cmp.Compare(a.name, b.name) })
+}
+
+// list returns all values, or that of one name.
+func (t table) list(all bool, name string) (out []core.Tracked) {
+	if one, ok := t[name]; ok && !all {
+		return []core.Tracked{{Name: name, Value: one.value}}
+	}
+	if all && len(t) > 0 {
+		for _, one := range t.sorted() {
+			out = append(out, core.Tracked{Name: one.name, Value: one.value})
+		}
+	}
+	return out
+}
+
+// code encodes or decodes the table as field n of a checkpoint.
+func (t *table) code(c *wire.Coder, n wire.Number) {
+	all := t.sorted()
+	if wire.List(c, n, &all, (*tracked).fields); c.Reading() {
+		for _, one := range all {
+			t.set(one.name, one.value, one.changed)
+		}
+	}
+}
+
+// trackBatch records the ID of a named producer's batch.
+func (m *Memory) trackBatch(h *record.Header, e *core.Entry) {
+	if n, ok := record.NamedBatchOf(h, e.Data); ok {
+		m.named.set(n.Producer, n.Last, e.Index)
+		m.named.evict()
+	}
+}
+
+// track applies a core.EntryTracking.
+func (m *Memory) track(e *core.Entry) {
+	var t core.Tracking
+	if wire.Decode(e.Data, t.Fields) != nil {
+		return // not written by this package; every replica ignores it
+	}
+	for _, p := range t.Producers {
+		m.named.set(p.Name, p.Value, e.Index)
+	}
+	for _, o := range t.Offsets {
+		m.offsets.set(o.Name, o.Value, e.Index)
+	}
+	m.named.evict()
+	m.offsets.evict()
+}
+
+// CheckNamed returns Mismatch if a named producer's batch does not continue at the producer's highest ID, and New for
+// all other batches.
+func (m *Memory) CheckNamed(h *record.Header, batch []byte) Verdict {
+	if n, ok := record.NamedBatchOf(h, batch); ok && n.After != m.highest(n.Producer) {
+		return Mismatch
+	}
+	return New
+}
+
+func (m *Memory) highest(producer string) core.HighestID {
+	t, ok := m.named[producer]
+	return core.HighestID{ID: t.value, Set: ok}
+}
+
+// TrackingEntries returns the entry that applies an update, or none if the update changes nothing.
+func (m *Memory) TrackingEntries(update *core.Tracking) []core.Entry {
+	var changes core.Tracking
+	for _, p := range update.Producers {
+		if !m.highest(p.Name).Covers(p.Value) {
+			changes.Producers = append(changes.Producers, p)
+		}
+	}
+	for _, o := range update.Offsets {
+		if old, ok := m.offsets[o.Name]; !ok || old.value != o.Value {
+			changes.Offsets = append(changes.Offsets, o)
+		}
+	}
+	if changes.Empty() {
+		return nil
+	}
+	return []core.Entry{{Kind: core.EntryTracking, Data: wire.Append(nil, changes.Fields)}}
+}
+
+// Tracking returns the values of all names, or those of one name.
+func (m *Memory) Tracking(all bool, name string) core.Tracking {
+	return core.Tracking{Producers: m.named.list(all, name), Offsets: m.offsets.list(all, name)}
+}
+
+// AllTracking returns the values of all names, or nil if there are none.
+func (m *Memory) AllTracking() *core.Tracking {
+	if len(m.named) == 0 && len(m.offsets) == 0 {
+		return nil
+	}
+	t := m.Tracking(true, "")
+	return &t
+}

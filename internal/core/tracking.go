@@ -1,0 +1,115 @@
+package core
+
+import "trine/internal/core/wire"
+
+// TrackingVersion is the cluster version that named producers and stored offsets require.
+const TrackingVersion = 8
+
+// The limits of Tracking.
+const (
+	TrackedNameMax = 255 // bytes
+
+	// TrackedMax limits each of a stream's two tables. When a table exceeds it, the eighth of the names that has been
+	// unchanged the longest is dropped.
+	TrackedMax = 4096
+)
+
+// Tracking is the state that a stream keeps for its named clients. It is replicated with the stream's records, uses no
+// offsets, outlasts retention, and is deleted with the stream. Results are sorted by name.
+type Tracking struct {
+	Producers []Tracked // the highest ID that each named producer has stored
+	Offsets   []Tracked // the offset that each named consumer has stored last
+}
+
+// Empty reports whether t contains no names.
+func (t *Tracking) Empty() bool { return len(t.Producers) == 0 && len(t.Offsets) == 0 }
+
+// Fields encodes or decodes t. Log entries, messages between nodes, links and backups share this format.
+func (t *Tracking) Fields(c *wire.Coder) {
+	wire.List(c, 2, &t.Producers, (*Tracked).fields)
+	wire.List(c, 3, &t.Offsets, (*Tracked).fields)
+}
+
+func (t *Tracked) fields(c *wire.Coder) {
+	c.Text(1, &t.Name)
+	wire.Uint(c, 2, &t.Value)
+}
+
+// Tracked is the value of one name.
+type Tracked struct {
+	Name  string
+	Value uint64
+}
+
+// TrackRequest updates and then reads the Tracking of a stream without a queue. The response arrives when the update
+// and everything that it reports are committed. Repeating a request has no further effect.
+type TrackRequest struct {
+	Stream StreamID
+
+	// Update replaces stored offsets, and raises the IDs of producers. Producers normally change with their records
+	// (see NamedBatch); only restores and links set them here, after they have copied those records.
+	Update Tracking
+	// RoleRevision is set by a link, as in Copied. If it is 0, an update requires RoleOwn.
+	RoleRevision Revision
+
+	Name string // return the values of this name
+	All  bool   // return the values of all names
+}
+
+// Validate returns an error if r exceeds the limits.
+func (r *TrackRequest) Validate() *Error {
+	for _, table := range [...][]Tracked{r.Update.Producers, r.Update.Offsets} {
+		if len(table) > TrackedMax {
+			return Fail("update tracking", Invalid, "too many names: %d (maximum %d)", len(table), TrackedMax)
+		}
+		for i := range table {
+			if err := CheckTrackedName("update tracking", table[i].Name); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// CheckTrackedName returns an error if a stream cannot track name.
+func CheckTrackedName(op, name string) *Error {
+	if name == "" || len(name) > TrackedNameMax {
+		return Fail(op, Invalid, "the name has %d bytes (must be 1 to %d)", len(name), TrackedNameMax)
+	}
+	return nil
+}
+
+// HighestID is the highest ID that a named producer has stored. The zero value means that it has stored none.
+type HighestID struct {
+	ID  uint64
+	Set bool
+}
+
+// Covers reports whether id is a duplicate.
+func (h HighestID) Covers(id uint64) bool { return h.Set && id <= h.ID }
+
+// NamedBatch makes an Append of Records a compare-and-set on the highest ID of a named producer. The records are
+// stored in one batch, which also sets the ID to Last. If the ID is not After, the append fails with Conflict.
+type NamedBatch struct {
+	Producer string
+	After    HighestID
+	Last     uint64
+}
+
+// Validate returns an error if n is malformed.
+func (n *NamedBatch) Validate() *Error {
+	if n.After.Covers(n.Last) {
+		return Fail("append", Invalid, "ID %d of producer %q is not above %d", n.Last, n.Producer, n.After.ID)
+	}
+	return CheckTrackedName("append", n.Producer)
+}
+
+// LeaderUnavailable reports whether err means that no leader has responded, so that an idempotent request may be
+// repeated.
+func LeaderUnavailable(err error) bool {
+	k := KindOf(err)
+	return k == NotLeader || k == NoLeader || k == Unavailable || k == Unknown
+}
+
+func (*TrackRequest) body() {}
+func (*Tracking) body()     {}

@@ -1,0 +1,43 @@
+package fronttest
+
+import (
+	"cmp"
+
+	"trine/internal/core"
+)
+
+// Track updates and reads the named producers and stored offsets of a stream.
+func (s streams) Track(r core.TrackRequest, done func(core.Tracking, error)) {
+	b := s.b
+	b.post(func() {
+		t, err := b.track(&r)
+		b.call(func() { done(t, err) })
+	})
+}
+
+func (b *Broker) track(r *core.TrackRequest) (core.Tracking, error) {
+	const op = "track"
+	l, err := b.present(op, r.Stream, 0, false)
+	switch err = cmp.Or(b.checkTrackingVersion(op), r.Validate().OrNil(), err); {
+	case err != nil:
+	case l.queue != nil:
+		err = failed(op, l.stream.Name, core.Invalid, "the stream is a queue")
+	case r.Update.Empty():
+	case r.RoleRevision != 0:
+		err = l.follows(op, r.RoleRevision)
+	case l.stream.Role != core.RoleOwn:
+		err = failed(op, l.stream.Name, core.NotWritable, "")
+	}
+	if err != nil {
+		return core.Tracking{}, err
+	}
+	l.takeAll(l.memory.TrackingEntries(&r.Update))
+	return l.memory.Tracking(r.All, r.Name), nil
+}
+
+func (b *Broker) checkTrackingVersion(op string) error {
+	if cmp.Or(b.version, core.ClusterVersion) < core.TrackingVersion {
+		return core.NeedsVersion(op, core.TrackingVersion)
+	}
+	return nil
+}
