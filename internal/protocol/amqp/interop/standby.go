@@ -31,6 +31,7 @@ var standby = interop.Standby{
 		"amqp/r/":      interop.Data,  // runtime parameters
 		"amqp/g/":      interop.Data,  // global parameters
 		"amqp/n/":      interop.Local, // connection counts
+		"amqp/sac/":    interop.Local, // single active consumer groups
 	},
 	Convert:  convert,
 	Requires: requires,
