@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"slices"
@@ -21,6 +22,7 @@ type taken struct {
 	at          core.Offset // what is read next
 	fromReplica bool        // the last read found no leader
 	omitted     omissions
+	untracked   string // why its core.Tracking is missing
 }
 
 // writing is one backup under way.
@@ -107,6 +109,9 @@ func (b *writing) last(ctx context.Context) ([]core.Document, error) {
 		return nil, err
 	}
 	if err := b.pass(ctx, func(t *taken) bool { return !messages(t) }, reader{final: true}); err != nil {
+		return nil, err
+	}
+	if err := b.writeTracking(ctx); err != nil {
 		return nil, err
 	}
 	documents, err := b.look(ctx)
@@ -248,6 +253,7 @@ func (b *writing) end(ds []core.Document) error {
 		return err
 	}
 	for _, t := range b.order {
+		t.Lacks = cmp.Or(t.Lacks, t.untracked)
 		b.contents.Streams = append(b.contents.Streams, t.Held)
 	}
 	slices.SortFunc(b.contents.Streams, func(x, y archive.Held) int { return strings.Compare(x.Name, y.Name) })

@@ -39,6 +39,8 @@ type staged struct {
 	next   core.Offset     // its end
 	seqs   map[int64]int32 // the next sequence of each producer
 	merged bool            // its records are added to those that are there
+
+	tracking core.Tracking
 }
 
 // restoring is one restore under way.
@@ -147,6 +149,14 @@ func (r *restoring) take(ctx context.Context, k archive.Kind, data []byte) error
 			return err
 		}
 		return r.batches(ctx, st, b.Data)
+	case archive.KindTracking:
+		var t archive.Tracking
+		if err := archive.Decode(data, t.Fields); err != nil {
+			return err
+		}
+		if st := r.streams[t.Stream]; st != nil {
+			st.tracking = t.Tracking
+		}
 	case archive.KindDocuments:
 		var d archive.Documents
 		if err := archive.Decode(slices.Clone(data), d.Fields); err != nil {

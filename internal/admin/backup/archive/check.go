@@ -43,6 +43,8 @@ func (c *Checker) Take(k Kind, data []byte) error {
 		}
 	case KindBatches:
 		return c.batches(data)
+	case KindTracking:
+		return c.tracking(data)
 	case KindDocuments:
 		var d Documents
 		err := Decode(data, d.Fields)
@@ -82,6 +84,20 @@ func (c *Checker) batches(data []byte) error {
 		}
 		s.next = h.Next()
 		s.records += int64(h.Count)
+	}
+	return nil
+}
+
+func (c *Checker) tracking(data []byte) error {
+	var t Tracking
+	if err := Decode(data, t.Fields); err != nil {
+		return err
+	}
+	if c.streams[t.Stream] == nil {
+		return damaged(nil, "corrupt backup: stored offsets refer to unknown stream %d", t.Stream)
+	}
+	if err := (&core.TrackRequest{Update: t.Tracking}).Validate(); err != nil {
+		return damaged(err, "corrupt backup: invalid stored offsets in %s", c.streams[t.Stream].name)
 	}
 	return nil
 }

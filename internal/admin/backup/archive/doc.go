@@ -5,6 +5,7 @@
 //	header, Begin, then in any order:
 //	  Stream      a stream's definition; repeated if it changed during the backup
 //	  Batches     records of one stream, in order
+//	  Tracking    the IDs of a stream's named producers and its stored offsets; the last one applies
 //	  Documents   entries of the cluster metadata
 //	Contents      a list of what the archive contains, and of what is missing
 //	trailer       the position of Contents

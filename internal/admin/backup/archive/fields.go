@@ -90,6 +90,18 @@ func (b *Batches) Head() []byte {
 	return binary.AppendUvarint(append(h, 2<<3|2), uint64(len(b.Data)))
 }
 
+// Tracking is the core.Tracking of one stream.
+type Tracking struct {
+	Stream uint32
+	core.Tracking
+}
+
+// Fields encodes or decodes t.
+func (t *Tracking) Fields(c *wire.Coder) {
+	wire.Uint(c, 1, &t.Stream)
+	t.Tracking.Fields(c)
+}
+
 // Documents is some of the catalog's documents.
 type Documents struct{ All []Document }
 

@@ -24,6 +24,7 @@ const (
 	KindDocuments
 	KindContents
 	KindFailure // why nothing follows: text. Only a node that sends an archive writes it
+	KindTracking
 )
 
 const (

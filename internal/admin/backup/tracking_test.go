@@ -1,0 +1,72 @@
+package backup
+
+import (
+	"bytes"
+	"log/slog"
+	"reflect"
+	"testing"
+	"time"
+
+	"trine/internal/core"
+	"trine/internal/node"
+)
+
+func TestRestoredStreamKeepsItsPublishingIDsAndStoredOffsets(t *testing.T) {
+	quiet := slog.New(slog.DiscardHandler)
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	start := func() *Server {
+		n, err := node.Start(t.Context(), node.Config{Node: 1, Dir: t.TempDir(), Listen: "127.0.0.1:0", Log: quiet})
+		must(err)
+		t.Cleanup(func() { n.Close() })
+		for n.Cluster().Version() < core.TrackingVersion { // a new cluster raises it in a moment
+			time.Sleep(time.Millisecond)
+		}
+		return New(plainNode{n}, Options{Log: quiet})
+	}
+	publish := func(s *Server, id core.StreamID, batch core.NamedBatch) error {
+		o := &outcomes{left: 1, errs: make([]error, 1), done: make(chan struct{})}
+		s.c.Log().Append([]core.Append{{Stream: id, To: o, Named: &batch, Records: []core.Record{{Stamp: -1, Value: []byte("x")}}}})
+		<-o.done
+		return o.errs[0]
+	}
+
+	from := start()
+	st, err := await(t.Context(), func(done func(*core.Stream, error)) {
+		from.c.Streams().Define(core.Definition{Name: "amqp/q/%2F/events", Policy: core.Single(core.FlushEach)}, done)
+	})
+	must(err)
+	must(publish(from, st.ID, core.NamedBatch{Producer: "deleted", Last: 5}))
+	must(publish(from, st.ID, core.NamedBatch{Producer: "kept", Last: 9}))
+	_, err = await(t.Context(), func(done func(core.Offset, error)) { from.c.Log().Trim(core.Trim{Stream: st.ID, Before: 1}, done) })
+	must(err)
+	want := core.Tracking{Offsets: []core.Tracked{{Name: "billing", Value: 1}}}
+	_, err = from.track(t.Context(), core.TrackRequest{Stream: st.ID, Update: want})
+	must(err)
+	want.Producers = []core.Tracked{{Name: "deleted", Value: 5}, {Name: "kept", Value: 9}}
+	var file bytes.Buffer
+	must(from.Write(t.Context(), Choice{}, &file))
+
+	for name, c := range map[string]struct {
+		into *Server
+		wish Wish
+	}{
+		"events": {start(), Wish{}},
+		"copy":   {from, Wish{Choice: Choice{Queues: []string{"events"}}, As: "copy"}},
+	} {
+		_, err := c.into.Restore(t.Context(), c.wish, bytes.NewReader(file.Bytes()))
+		must(err)
+		id := c.into.c.Streams().Lookup("amqp/q/%2F/" + name).ID
+		got, err := c.into.track(t.Context(), core.TrackRequest{Stream: id, All: true})
+		if must(err); !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: got %v, want %v", name, got, want)
+		}
+		if err := publish(c.into, id, core.NamedBatch{Producer: "deleted", Last: 5}); core.KindOf(err) != core.Conflict {
+			t.Errorf("%s: a duplicate returned %v, want a conflict", name, err)
+		}
+	}
+}
