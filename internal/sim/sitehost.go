@@ -222,6 +222,12 @@ func (e siteEnv) Adopt(a core.Adoption, done func(error)) {
 	e.write("Adopt", func(done func(error)) { e.ask(&shard.Ask{Adopt: &a, Done: e.posted(done)}) }, done)
 }
 
+func (e siteEnv) Track(r core.TrackRequest, done func(error)) {
+	e.write("Track", func(done func(error)) {
+		e.ask(&shard.Ask{Track: &r, TrackDone: func(_ core.Tracking, err error) { e.posted(done)(err) }})
+	}, done)
+}
+
 func (e siteEnv) Read(r core.Read, done func([]core.ReadAnswer)) {
 	e.ask(&shard.Ask{Read: &r, ReadDone: func(answers []core.ReadAnswer) {
 		e.x.plant.read(e.host, &r, answers)

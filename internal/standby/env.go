@@ -30,6 +30,7 @@ type Env interface {
 	Find(f core.Find, done func(core.Found, error))
 	Trim(t core.Trim, done func(error))
 	Adopt(a core.Adoption, done func(error))
+	Track(r core.TrackRequest, done func(error))
 	Progress(a core.ProgressAsk, done func(core.ProgressReport, error))
 
 	// CallNode passes a request to [ServeProgress] on another node of this cluster.

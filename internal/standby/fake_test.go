@@ -130,13 +130,14 @@ func (c *fakeCluster) ExportPositions(_ bool, done func([]byte, error)) {
 	c.soon(func() { done(nil, nil) })
 }
 
-func (c *fakeCluster) Now() core.Now                           { return core.Now{Mono: c.now} }
-func (c *fakeCluster) Self() core.Peer                         { return core.Peer{Node: 1} }
-func (c *fakeCluster) Nodes() []core.NodeInfo                  { return []core.NodeInfo{{Peer: c.Self(), Self: true}} }
-func (c *fakeCluster) Lookup(name string) *core.Stream         { return c.streams[name] }
-func (c *fakeCluster) Sync(done func(error))                   { c.succeed(done) }
-func (c *fakeCluster) Trim(_ core.Trim, done func(error))      { c.succeed(done) }
-func (c *fakeCluster) Adopt(_ core.Adoption, done func(error)) { c.succeed(done) }
+func (c *fakeCluster) Now() core.Now                               { return core.Now{Mono: c.now} }
+func (c *fakeCluster) Self() core.Peer                             { return core.Peer{Node: 1} }
+func (c *fakeCluster) Nodes() []core.NodeInfo                      { return []core.NodeInfo{{Peer: c.Self(), Self: true}} }
+func (c *fakeCluster) Lookup(name string) *core.Stream             { return c.streams[name] }
+func (c *fakeCluster) Sync(done func(error))                       { c.succeed(done) }
+func (c *fakeCluster) Trim(_ core.Trim, done func(error))          { c.succeed(done) }
+func (c *fakeCluster) Adopt(_ core.Adoption, done func(error))     { c.succeed(done) }
+func (c *fakeCluster) Track(_ core.TrackRequest, done func(error)) { c.succeed(done) }
 func (c *fakeCluster) CallNode(core.NodeID, []byte, func([]byte, error)) {
 	panic("there is only one node")
 }

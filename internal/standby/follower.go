@@ -33,7 +33,7 @@ type follower struct {
 	copier      copier
 	rounds      rounds
 
-	fetchError, positionsError error
+	fetchError, positionsError, trackingError error
 }
 
 // pollTime identifies a poll.

@@ -179,6 +179,7 @@ func progressFields(p *core.Progress, c *wire.Coder) {
 	wire.Int(c, 11, &p.TakenOverAt)
 	wire.Int(c, 12, &p.TakenOverEpoch)
 	wire.Value(c, 13, &p.Queue, queueStateFields)
+	wire.Value(c, 14, &p.Tracking, (*core.Tracking).Fields)
 	if c.Reading() && !validProgress(p) {
 		c.Fail(fmt.Errorf("invalid offsets for stream %d", p.Stream))
 	}

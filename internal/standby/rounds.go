@@ -50,6 +50,8 @@ type round struct {
 	busy    bool
 	failed  bool // some state was not applied
 
+	trackingError error
+
 	after      int64 // the round needs the ends from a later poll than this
 	extensions int
 	deleting   []string // the streams whose copies must be gone before the state is applied
@@ -335,6 +337,10 @@ func (r *rounds) settleAll(class Class) {
 		default:
 			pending++
 			r.settle(s, p, applied)
+			if s.local != nil && p.Tracking != nil {
+				pending++
+				r.track(s, p, applied)
+			}
 		}
 	}
 	if positions := c.state.positions; positions != nil && class == DataStream {
@@ -372,6 +378,19 @@ func (r *rounds) settle(s *stream, p core.Progress, done func()) {
 	}
 }
 
+// track applies a log's stored offsets, and the IDs of named producers whose last batch was deleted before it could be
+// copied.
+func (r *rounds) track(s *stream, p core.Progress, done func()) {
+	update := core.TrackRequest{Stream: s.local.ID, RoleRevision: s.local.RoleRevision, Update: *p.Tracking}
+	r.f.w.env.Track(update, func(err error) {
+		if err != nil {
+			r.current.trackingError = err
+			r.postpone(p)
+		}
+		done()
+	})
+}
+
 // postpone passes a stream's state to the next round, unless that has a newer one.
 func (r *rounds) postpone(p core.Progress) {
 	if _, newer := r.covered.progress[p.Stream]; !newer {
@@ -383,7 +402,7 @@ func (r *rounds) postpone(p core.Progress) {
 func (r *rounds) complete() {
 	f, c := r.f, r.current
 	w := f.w
-	r.current = nil
+	r.current, f.trackingError = nil, c.trackingError
 	r.completed++
 	w.checkpoint.RoundAt = c.state.poll.sent.Wall
 	if f.definitions.idle() {

@@ -149,7 +149,7 @@ func (w *Worker) stopFollower() {
 // copyError returns why the follower makes no progress, although it may be able to poll.
 func (w *Worker) copyError() error {
 	if f := w.follower; f != nil {
-		return cmp.Or(f.fetchError, f.positionsError)
+		return cmp.Or(f.fetchError, f.positionsError, f.trackingError)
 	}
 	return nil
 }

@@ -129,6 +129,11 @@ func (e *env) Adopt(a core.Adoption, done func(error)) {
 	e.core.Queue().Adopt(a, errorWithDeadline(e, "copy acknowledgments", streamTimeout, done))
 }
 
+func (e *env) Track(r core.TrackRequest, done func(error)) {
+	finish := errorWithDeadline(e, "copy stored offsets", streamTimeout, done)
+	e.core.Streams().Track(r, func(_ core.Tracking, err error) { finish(err) })
+}
+
 func (e *env) Progress(a core.ProgressAsk, done func(core.ProgressReport, error)) {
 	e.core.Log().Progress(a, withDeadline(e, "report progress", streamTimeout, done))
 }
