@@ -22,6 +22,7 @@ const (
 	CommitOff       = "committed index off by one"
 	LostDedupe      = "lost dedupe window"
 	LostSettlement  = "settlement forgotten"
+	LostOffset      = "stored offset forgotten"
 	UnfencedLeaders = "two leaders"
 	ShorterWins     = "the shorter copy goes on"
 	TrustedCopy     = "older copy trusted"
@@ -120,11 +121,11 @@ func (p *Plant) send(from, to *Node, m core.Message) core.Message {
 			x := *m
 			x.Commit = m.Entries[len(m.Entries)-1].Index
 			return &x
-		case p.is(LostSettlement) && to.ID == 3 && len(m.Entries) > 0:
+		case (p.is(LostSettlement) || p.is(LostOffset)) && to.ID == 3 && len(m.Entries) > 0:
 			x := *m
 			x.Entries = append([]core.Entry(nil), m.Entries...)
 			for i := range x.Entries {
-				if x.Entries[i].Kind == core.EntryQueue {
+				if k := x.Entries[i].Kind; k == core.EntryQueue && p.is(LostSettlement) || k == core.EntryTracking && p.is(LostOffset) {
 					p.Times++
 					x.Entries[i].Kind, x.Entries[i].Data = core.EntryEmpty, nil
 				}

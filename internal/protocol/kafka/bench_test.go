@@ -105,5 +105,4 @@ func sizeName(n int) string {
 	return "100B"
 }
 
-func (*instant) Track(core.TrackRequest, func(core.Tracking, error))         {}
 func (*instant) Progress(core.ProgressAsk, func(core.ProgressReport, error)) {}

@@ -1,0 +1,66 @@
+package stream
+
+import (
+	"bytes"
+	"fmt"
+	"testing"
+
+	"trine/internal/core"
+	"trine/internal/core/record"
+)
+
+func namedBatch(n core.NamedBatch) (record.Header, []byte) {
+	var b record.Builder
+	b.Reset(core.SessionOf(1), 0, 1)
+	b.AddAll([]core.Record{{Value: []byte("a")}, {Value: []byte("b")}}, &n)
+	data := b.Finish()
+	h, _ := record.Parse(data)
+	return h, data
+}
+
+func TestTrackingSurvivesTrimsAndCheckpoints(t *testing.T) {
+	m := NewMemory()
+	_, data := namedBatch(core.NamedBatch{Producer: "p", Last: 9})
+	m.Append(&core.Entry{Index: 1, Epoch: 1, Kind: core.EntryBatch, Count: 2, Data: data})
+	if err := record.CheckRecords(data, len(data)); err == nil {
+		t.Error("a client may send a named batch of its own")
+	}
+	update := core.Tracking{Producers: []core.Tracked{{Name: "p", Value: 8}, {Name: "q", Value: 0}}, Offsets: []core.Tracked{{Name: "p", Value: 0}}}
+	before := m.Clone()
+	m.Append(&m.TrackingEntries(&update)[0])
+	m.Trim(2)
+	restored, err := DecodeMemory(m.Encode())
+	if err != nil || !bytes.Equal(restored.Encode(), m.Encode()) {
+		t.Fatalf("the checkpoint does not round-trip: %v", err)
+	}
+	if got := fmt.Sprint(*restored.AllTracking(), *before.AllTracking()); got != "{[{p 9} {q 0}] [{p 0}]} {[{p 9}] []}" {
+		t.Errorf("got %s", got)
+	}
+	if entries := restored.TrackingEntries(&update); entries != nil {
+		t.Errorf("a repeated update needs the entries %v", entries)
+	}
+	for after, want := range map[core.HighestID]Verdict{{ID: 9, Set: true}: New, {ID: 8, Set: true}: Mismatch, {ID: 10, Set: true}: Mismatch, {}: Mismatch} {
+		h, data := namedBatch(core.NamedBatch{Producer: "p", After: after, Last: 20})
+		if got := restored.CheckNamed(&h, data); got != want {
+			t.Errorf("batch after %v: got %v, want %v", after, got, want)
+		}
+	}
+}
+
+func TestFullTableDropsTheOldestNames(t *testing.T) {
+	m := NewMemory()
+	for i := range core.TrackedMax + 1 {
+		_, data := namedBatch(core.NamedBatch{Producer: fmt.Sprint(i), Last: 1})
+		m.Append(&core.Entry{Index: core.Index(2*i + 1), Kind: core.EntryBatch, Data: data})
+		e := m.TrackingEntries(&core.Tracking{Offsets: []core.Tracked{{Name: fmt.Sprint(i)}, {Name: "busy", Value: uint64(i)}}})[0]
+		e.Index = core.Index(2*i + 2)
+		m.Append(&e)
+	}
+	all := m.AllTracking()
+	if len(all.Producers) != core.TrackedMax*7/8 || len(all.Offsets) > core.TrackedMax {
+		t.Errorf("got %d producers and %d offsets", len(all.Producers), len(all.Offsets))
+	}
+	if got := fmt.Sprint(m.Tracking(false, "0"), m.Tracking(false, "4096"), m.Tracking(false, "busy")); got != "{[] []} {[{4096 1}] [{4096 0}]} {[] [{busy 4096}]}" {
+		t.Errorf("got %s", got)
+	}
+}
