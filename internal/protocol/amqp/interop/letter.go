@@ -63,24 +63,34 @@ func KeyOf(f *wire.Fields, exchange, routing []byte) []byte {
 func plain(r *core.Record, header []byte) (p core.Record, said int, ok bool) {
 	l, ok := ReadLetter(header)
 	if !ok {
-		return p, 0, false
+		var m Message10
+		if ok = m.Read(header, r.Value); ok {
+			p, said = m.plain(r)
+		}
+		return p, said, ok
 	}
-	p = core.Record{Key: r.Key, Value: interop.Body(r.Value), Stamp: r.Stamp}
 	var f wire.Fields
 	if _, err := f.Read(l.Props); err != nil {
 		f = wire.Fields{}
 	}
+	p, said = plainFields(core.Record{Key: r.Key, Value: r.Value, Stamp: r.Stamp}, l.Exchange, l.Key, &f)
+	return p, said, true
+}
+
+// plainFields adds a message's exchange, routing key and properties to the plain record p.
+func plainFields(p core.Record, exchange, key []byte, f *wire.Fields) (_ core.Record, said int) {
+	p.Value = interop.Body(p.Value)
 	if p.Key == nil {
-		p.Key = KeyOf(&f, l.Exchange, l.Key)
+		p.Key = KeyOf(f, exchange, key)
 	}
 	add := func(name string, v []byte) { p.Headers = append(p.Headers, core.Header{Key: name, Value: v}) }
-	if len(l.Exchange) > 0 {
-		add("amqp.exchange", l.Exchange)
-		add("amqp.routing_key", l.Key)
+	if len(exchange) > 0 {
+		add("amqp.exchange", exchange)
+		add("amqp.routing_key", key)
 	}
 	for _, t := range names {
 		if f.Flags&t.flag != 0 {
-			add(t.name, *t.of(&f))
+			add(t.name, *t.of(f))
 		}
 	}
 	if f.Flags&wire.HasUserID != 0 {
@@ -99,7 +109,7 @@ func plain(r *core.Record, header []byte) (p core.Record, said int, ok bool) {
 	for t := f.Headers; ; {
 		name, v, rest, ok := t.Next()
 		if !ok {
-			return p, said, true
+			return p, said
 		}
 		t = rest
 		switch string(name) {
@@ -154,6 +164,12 @@ func text(v wire.Value) []byte {
 
 // Properties gives the properties under which AMQP's clients are shown a plain record.
 func Properties(r *core.Record) wire.Properties {
+	f := PlainFields(r)
+	return f.Append(nil)
+}
+
+// PlainFields is like [Properties], but returns the properties in decoded form.
+func PlainFields(r *core.Record) wire.Fields {
 	f := wire.Fields{Flags: wire.HasDeliveryMode, DeliveryMode: wire.Persistent}
 	var long wire.Array
 	for _, h := range interop.ByName(r.Headers) {
@@ -184,7 +200,7 @@ func Properties(r *core.Record) wire.Properties {
 	if len(f.Headers) > 0 {
 		f.Flags |= wire.HasHeaders
 	}
-	return f.Append(nil)
+	return f
 }
 
 // reserved reports whether the broker sets a header of this name when it delivers r.

@@ -2,6 +2,7 @@ package message
 
 import (
 	"trine/internal/core"
+	"trine/internal/protocol/amqp/interop"
 	"trine/internal/protocol/amqp/wire"
 )
 
@@ -16,6 +17,26 @@ type Buried struct {
 	Props  wire.Properties
 	Fields wire.Fields // of Props
 	deaths []death     // the latest first
+	body   []byte
+
+	message10 *interop.Message10 // replaces Props if the message was published with AMQP 1.0
+}
+
+// Record returns the record of the dead letter for the given exchange. The argument source is its previous record.
+func (b *Buried) Record(source *core.Record, exchange string) core.Record {
+	r := core.Record{Stamp: -1, Key: source.Key, Value: b.body, Priority: source.Priority,
+		HasPriority: source.HasPriority}
+	if m := b.message10; m != nil {
+		m.Exchange = []byte(exchange)
+		r.Value, r.Priority, r.HasPriority = m.Value, m.Header.Priority, m.Header.HasPriority
+		r.Headers = []core.Header{{Key: header, Value: m.AppendStored(make([]byte, 0, m.StoredSize()))}}
+		return r
+	}
+	if b.Fields.Flags&wire.HasPriority != 0 { // the source queue may not have stored it
+		r.Priority, r.HasPriority = b.Fields.Priority, true
+	}
+	r.Headers = Headers(Forwarded, []byte(exchange), b.Key, b.Props)
+	return r
 }
 
 // death is one element of x-death.
@@ -41,17 +62,25 @@ func (b *Buried) Cycles(queue string) bool {
 // Bury writes a message's death into its headers. key is the routing key that its queue
 // says, nil: the message's own.
 func Bury(now core.Stamp, fw *core.Forward, m *Message, queue string, key *string) *Buried {
+	if Version(&fw.Record) == interop.Sectioned {
+		if m10 := new(interop.Message10); m10.Read(storedHeader(&fw.Record), fw.Record.Value) {
+			return bury10(now, fw, m10, queue, key)
+		}
+	}
 	var f wire.Fields
 	if _, err := f.Read(m.Props); err != nil {
 		f = wire.Fields{}
 	}
-	b := &Buried{Key: m.Key}
+	b := &Buried{Key: m.Key, body: m.Body}
 	more, _ := Copies(f.Headers)
 	reason := deathReasons[fw.Why]
 	if ours(&fw.Record) {
 		b.deaths = deathsOf(f.Headers)
 	}
 	b.die(now, m, &f, queue, reason)
+	if len(fw.Annotations) > 0 {
+		f.Headers = withAnnotationHeaders(f.Headers, fw.Annotations)
+	}
 
 	headers := f.Headers.Without("x-death", "x-last-death-queue", "x-last-death-reason",
 		"x-last-death-exchange")

@@ -68,9 +68,33 @@ func Of(r *core.Record, queue string) Message {
 			m.Body = r.Value
 			return m
 		}
+		if m, ok := convertTo091(r.Headers[i].Value, r.Value, queue); ok {
+			return m
+		}
 	}
 	p := convert.Of(r)
 	return Message{Key: []byte(queue), Props: interop.Properties(&p), Body: p.Value}
+}
+
+// convertTo091 converts a record that was published with AMQP 1.0 or the stream protocol.
+func convertTo091(header, value []byte, queue string) (Message, bool) {
+	var m interop.Message10
+	if !m.Read(header, value) {
+		return Message{}, false
+	}
+	if header[0] == interop.Opaque {
+		m.Key = []byte(queue)
+	}
+	return messageOf(&m), true
+}
+
+func messageOf(m *interop.Message10) Message {
+	// One allocation usually suffices: its first half receives the headers, and its second half the properties.
+	size := 32 + len(m.Properties) + 2*(len(m.Annotations)+len(m.ApplicationProperties))
+	buffer := make([]byte, 2*size)
+	f := wire.Fields{Headers: buffer[:0:size]}
+	m.Fields(&f)
+	return Message{Exchange: m.Exchange, Key: m.Key, Props: f.Append(buffer[size:size]), Body: m.Body()}
 }
 
 // In reads a record of a stream's batch. What a client of Kafka's sent is plain, whatever its
@@ -90,12 +114,20 @@ func In(h *record.Header, r *core.Record, queue string) Message {
 
 // Version gives the version of a record's header, or 0.
 func Version(r *core.Record) byte {
-	for i := range r.Headers {
-		if h := &r.Headers[i]; h.Key == header && len(h.Value) > 0 {
-			return h.Value[0]
-		}
+	if h := storedHeader(r); h != nil {
+		return h[0]
 	}
 	return 0
+}
+
+// storedHeader returns the value of the record's AMQP header, or nil if it is missing or empty.
+func storedHeader(r *core.Record) []byte {
+	for i := range r.Headers {
+		if h := &r.Headers[i]; h.Key == header && len(h.Value) > 0 {
+			return h.Value
+		}
+	}
+	return nil
 }
 
 func decode(b []byte) (m Message, ok bool) {

@@ -44,7 +44,7 @@ func (s *Slab) Record(now core.Stamp, exchange, key, props []byte, f *wire.Field
 	r := core.Record{Stamp: -1, Value: body, Headers: s.header(core.Header{Key: header,
 		Value: encode(b, exchange, key, props)})}
 	if f.Flags&wire.HasPriority != 0 {
-		r.Priority = f.Priority
+		r.Priority, r.HasPriority = f.Priority, true
 	}
 	if f.Flags&wire.HasExpiration != 0 {
 		if ms, err := Expiration(f.Expiration); err == nil { // checked when it arrived
