@@ -131,6 +131,9 @@ func (d *detail) print(w io.Writer, bound []binding) error {
 	if len(d.Who) == 0 && len(d.is.Consuming) == 0 {
 		t.Row("Consumer", "none")
 	}
+	for _, o := range d.is.StoredOffsets {
+		t.Row("Stored offset", fmt.Sprintf("%s at %d, lag %s", term.Text(o.Name), o.Offset, term.Number(o.Lag)))
+	}
 	return t.End("")
 }
 

@@ -25,6 +25,8 @@ type Detail struct {
 	OldestMs   *int64         `json:"oldest_ms,omitempty"` // how old the first message is
 	History    []Moment       `json:"history"`
 	SharedWith []string       `json:"shared_with"` // protocol/name
+
+	StoredOffsets []StoredOffset `json:"stored_offsets,omitempty"`
 }
 
 // Partition is one of an object's streams. First and End are from where to where it can be read.
@@ -108,6 +110,7 @@ func (s *Survey) Describe(ctx context.Context, o *Object, queues Queues) *Detail
 	var wait sync.WaitGroup
 	wait.Go(func() { d.History = s.history(ctx, o) }) // all are waited for below
 	wait.Go(func() { d.Reading = s.readingOf(ctx, o) })
+	wait.Go(func() { d.StoredOffsets = s.storedOffsets(ctx, o) })
 	wait.Go(func() {
 		if len(s.Parts(o)) > 64 || o.Promise.unavailable() {
 			return

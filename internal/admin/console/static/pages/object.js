@@ -74,6 +74,7 @@ function overview(data, page, queue) {
     ${charts(page, 'object', o)}
     ${o.kind === 'queue' ? consumers(page, o) : nothing}
     ${o.group_list?.length || o.kind === 'topic' ? groups(page, o) : nothing}
+    ${o.stored_offsets ? storedOffsets(page, o.stored_offsets) : nothing}
     ${bindings ? section('Bindings', bindingsTable(page, bindings, 'source', may.bind),
       may.bind ? html`<button type="button" @click=${() => bind(page, { vhost: o.vhost, destination: o.name })}>Bind to an exchange</button>` : nothing) : nothing}
     ${o.partition_list?.length > 1 || o.kind === 'topic' ? partitions(page, o, may.browse) : nothing}
@@ -114,6 +115,22 @@ const groups = (page, o) => section('Consumer groups', table(page, {
     { name: 'Lag age', number: true, cell: g => lasting(g.lag_ms) },
   ],
 }));
+
+/**
+ * Returns the section with the offsets that a stream's consumers have stored.
+ * @param {object} page
+ * @param {{name: string, offset: number, lag: number}[]} rows
+ */
+function storedOffsets(page, rows) {
+  return section('Stored offsets', table(page, {
+    caption: 'Stored offsets', rows, key: row => row.name,
+    columns: [
+      { name: 'Consumer name', grow: true, cell: row => row.name },
+      { name: 'Offset', number: true, cell: row => count(row.offset) },
+      { name: 'Lag', number: true, cell: row => count(row.lag) },
+    ],
+  }));
+}
 
 /** Returns a partition's name, as a link to its messages if the user may read them. */
 function partitionLink({ page: place, args, query: q }, p, browsable) {

@@ -1,0 +1,50 @@
+package monitor
+
+import (
+	"context"
+
+	"trine/internal/core"
+	"trine/internal/front"
+)
+
+// StoredOffset is the offset that a consumer of a RabbitMQ stream has stored under its name.
+type StoredOffset struct {
+	Name   string `json:"name"`
+	Offset uint64 `json:"offset"`
+	Lag    int64  `json:"lag"` // the readable messages after Offset
+}
+
+// storedOffsets returns the stored offsets of a RabbitMQ stream, or nil if its leader does not respond.
+func (s *Survey) storedOffsets(ctx context.Context, o *Object) (all []StoredOffset) {
+	parts := s.Parts(o)
+	if o.Kind != "stream" || len(parts) != 1 || o.Promise.unavailable() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, inspectMax)
+	defer cancel()
+	t, err := front.Await(ctx, func(done func(core.Tracking, error)) {
+		s.core.Streams().Track(core.TrackRequest{Stream: parts[0].ID, All: true}, done)
+	})
+	if err != nil || len(t.Offsets) == 0 {
+		return nil
+	}
+	var bounds [2]core.Offset
+	for i, kind := range []core.FindKind{core.FindStart, core.FindEnd} {
+		found, err := front.Await(ctx, func(done func(core.Found, error)) {
+			s.core.Log().Find(core.Find{Stream: parts[0].ID, Kind: kind}, done)
+		})
+		if err != nil {
+			return nil
+		}
+		bounds[i] = found.Offset
+	}
+	start, end := bounds[0], bounds[1]
+	for _, stored := range t.Offsets {
+		one := StoredOffset{Name: stored.Name, Offset: stored.Value}
+		if stored.Value < uint64(end) {
+			one.Lag = int64(end - max(start, core.Offset(stored.Value)+1))
+		}
+		all = append(all, one)
+	}
+	return all
+}
