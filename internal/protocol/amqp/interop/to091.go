@@ -219,8 +219,7 @@ func (m *Message10) plain(r *core.Record) (p core.Record, said int) {
 	}
 	for _, extra := range plainProperties {
 		if v := properties[extra.property]; !v.IsNull() {
-			if b, ok := appendValue(nil, v, 1); ok {
-				converted, _, _ := wire.Array(b).Next()
+			if converted, ok := TableValue(v); ok {
 				p.Headers = append(p.Headers, core.Header{Key: extra.name, Value: text(converted)})
 			}
 		}

@@ -22,6 +22,14 @@ func appendField(t, name []byte, v encoding.Value, depth int) []byte {
 	return t
 }
 
+// TableValue converts an AMQP 1.0 value, which must have been validated, to the value of a 0-9-1 field. It returns
+// false if AMQP 0-9-1 cannot represent the value.
+func TableValue(v encoding.Value) (wire.Value, bool) {
+	b, _ := appendValue(nil, v, 1)
+	converted, _, ok := wire.Array(b).Next()
+	return converted, ok
+}
+
 // integerTypes gives the 0-9-1 type and the width in bytes of each AMQP 1.0 integer type.
 var integerTypes = [...]struct{ typ, width byte }{
 	encoding.TypeUbyte: {wire.TypeUint8, 1}, encoding.TypeByte: {wire.TypeInt8, 1},

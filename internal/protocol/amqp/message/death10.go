@@ -47,13 +47,23 @@ func bury10(now core.Stamp, fw *core.Forward, m *interop.Message10, queue string
 	}
 	m.Annotations = withAnnotations(m.Annotations, mapOf(added), remove...)
 	m.DeadLettered, m.Header.HasTTL, m.Header.TTL = true, false, 0
-	if fw.Count > 0 && fw.Stream != nil && fw.Stream.Queue != nil && fw.Stream.Queue.TrackReturns {
-		m.Header.DeliveryCount = uint32(fw.Count)
+	if count := failedDeliveries(fw); count > 0 {
+		m.Header.DeliveryCount = count
 	}
 	m.RoutingFields(&b.Fields)
 	b.Key = m.Key
 	b.More, _ = Copies(b.Fields.Headers)
 	return b
+}
+
+// failedDeliveries returns the delivery-count that a dead letter takes from its queue. A classic queue does not
+// record whether the delivery that rejected the message failed, so that is assumed if no earlier one did.
+func failedDeliveries(fw *core.Forward) uint32 {
+	exact := fw.Stream != nil && fw.Stream.Queue != nil && fw.Stream.Queue.TrackReturns
+	if !exact && fw.Count == 0 && fw.Why == core.ForwardRejected {
+		return 1
+	}
+	return uint32(max(fw.Count, 0))
 }
 
 // addDeath moves the element for this queue and reason to the front, creating it if necessary, and counts the death.

@@ -3,6 +3,7 @@ package message
 import (
 	"trine/internal/core"
 	"trine/internal/core/record"
+	frontinterop "trine/internal/front/interop"
 	"trine/internal/front/interop/convert"
 	"trine/internal/protocol/amqp/amqp10/encoding"
 	"trine/internal/protocol/amqp/interop"
@@ -12,10 +13,15 @@ import (
 // Delivery contains what a queue or stream adds to a message that it delivers with AMQP 1.0.
 type Delivery struct {
 	Redelivered   bool
-	DeliveryCount uint32 // failed deliveries from a quorum queue; otherwise 0
+	DeliveryCount uint32 // failed deliveries
 	Annotations   []byte // core.Lend.Annotations
-	HasOffset     bool   // adds the annotation x-stream-offset
-	Offset        core.Offset
+
+	// AcquiredCount is the number of earlier deliveries from a quorum queue. Unless it is 0, it is sent as the
+	// annotation x-acquired-count, and a DeliveryCount other than 0 as x-delivery-count.
+	AcquiredCount uint32
+
+	HasOffset bool // adds the annotation x-stream-offset
+	Offset    core.Offset
 }
 
 // Encoder encodes records of any protocol as AMQP 1.0 messages. Load a record, and then call the other methods. Their
@@ -80,6 +86,9 @@ func (e *Encoder) reset(queue string) {
 
 func (e *Encoder) loadPlain(r *core.Record) {
 	f := interop.PlainFields(r)
+	if r.Stamp > 0 { // creation-time has milliseconds
+		f.Headers = f.Headers.Without(frontinterop.StampHeader)
+	}
 	f.Headers = withLastValues(f.Headers)
 	e.message = interop.Message10{Key: e.queue}
 	e.convert(&f, r.Value, max(int64(r.Stamp), 0))
@@ -126,7 +135,27 @@ func (e *Encoder) Parts(b []byte, d *Delivery) (head, value, footer []byte) {
 	return m.AppendBare(b), m.Value, m.Footer
 }
 
-const offsetAnnotation = "x-stream-offset"
+// The annotations that a delivery may add.
+const (
+	offsetAnnotation        = "x-stream-offset"
+	acquiredCountAnnotation = "x-acquired-count"
+	deliveryCountAnnotation = "x-delivery-count"
+)
+
+// sets reports whether the delivery has its own value for an annotation.
+func (d *Delivery) sets(name string) bool {
+	switch name {
+	case interop.AnnotationExchange, interop.AnnotationRoutingKey:
+		return true
+	case offsetAnnotation:
+		return d.HasOffset
+	case acquiredCountAnnotation:
+		return d.AcquiredCount > 0
+	case deliveryCountAnnotation:
+		return d.AcquiredCount > 0 && d.DeliveryCount > 0
+	}
+	return false
+}
 
 func (e *Encoder) appendAnnotations(b []byte, d *Delivery) []byte {
 	m := &e.message
@@ -134,10 +163,16 @@ func (e *Encoder) appendAnnotations(b []byte, d *Delivery) []byte {
 	b = appendText(encoding.AppendSymbol(b, interop.AnnotationExchange), m.Exchange)
 	b = appendText(encoding.AppendSymbol(b, interop.AnnotationRoutingKey), m.Key)
 	pairs := 2
-	if d.HasOffset {
-		b = encoding.AppendLong(encoding.AppendSymbol(b, offsetAnnotation), int64(d.Offset))
-		pairs++
+	number := func(name string, n int64) {
+		if d.sets(name) {
+			b = encoding.AppendLong(encoding.AppendSymbol(b, name), n)
+			pairs++
+		}
 	}
+	number(offsetAnnotation, int64(d.Offset))
+	number(acquiredCountAnnotation, int64(d.AcquiredCount))
+	number(deliveryCountAnnotation, int64(d.DeliveryCount))
+
 	annotations := m.Annotations
 	if len(d.Annotations) > 0 {
 		annotations = withAnnotations(annotations, mapOf(d.Annotations))
@@ -146,13 +181,11 @@ func (e *Encoder) appendAnnotations(b []byte, d *Delivery) []byte {
 		return encoding.EndMap(b, start, pairs)
 	}
 	for key, v := range annotations.Value().Pairs {
-		name, _ := key.Text()
-		if string(name) == interop.AnnotationExchange || string(name) == interop.AnnotationRoutingKey ||
-			d.HasOffset && string(name) == offsetAnnotation {
-			continue
+		// The length check keeps the conversion to a string free of allocations.
+		if name, _ := key.Text(); len(name) > len(acquiredCountAnnotation) || !d.sets(string(name)) {
+			b = encoding.AppendValue(encoding.AppendValue(b, key), v)
+			pairs++
 		}
-		b = encoding.AppendValue(encoding.AppendValue(b, key), v)
-		pairs++
 	}
 	return encoding.EndMap(b, start, pairs)
 }

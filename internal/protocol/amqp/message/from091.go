@@ -198,6 +198,15 @@ func isUnreserved(c byte) bool {
 		c == '-' || c == '.' || c == '_' || c == '~'
 }
 
+// AppendTableValue appends the AMQP 1.0 equivalent of the value of a 0-9-1 field, or null if there is none. The
+// inverse is [interop.TableValue].
+func AppendTableValue(b []byte, v wire.Value) []byte {
+	if !isConvertible(nil, v, 1) {
+		return encoding.AppendNull(b)
+	}
+	return appendConverted(b, v, 1)
+}
+
 // isConvertible reports whether AMQP 1.0 can represent a field of a table at the given depth.
 func isConvertible(name []byte, v wire.Value, depth int) bool {
 	switch v.Type {

@@ -94,7 +94,21 @@ func messageOf(m *interop.Message10) Message {
 	buffer := make([]byte, 2*size)
 	f := wire.Fields{Headers: buffer[:0:size]}
 	m.Fields(&f)
-	return Message{Exchange: m.Exchange, Key: m.Key, Props: f.Append(buffer[size:size]), Body: m.Body()}
+	if len(f.Headers) <= convertedHeadersMax {
+		return Message{Exchange: m.Exchange, Key: m.Key, Props: f.Append(buffer[size:size]), Body: m.Body()}
+	}
+	f.Flags, f.Type = f.Flags&^wire.HasHeaders|wire.HasType, []byte(interop.EncodedBodyType)
+	return Message{Exchange: m.Exchange, Key: m.Key, Props: f.Append(nil), Body: appendSections(nil, m)}
+}
+
+// convertedHeadersMax limits the headers of a converted message. AMQP 0-9-1 sends all properties in one frame, which
+// by default has at most 128 KiB, including what a delivery adds. If the headers are larger, the body contains the
+// whole encoded message instead.
+const convertedHeadersMax = 96 << 10
+
+// appendSections appends all sections of m except the header.
+func appendSections(b []byte, m *interop.Message10) []byte {
+	return append(append(m.AppendBare(append(b, m.Annotations...)), m.Value...), m.Footer...)
 }
 
 // In reads a record of a stream's batch. What a client of Kafka's sent is plain, whatever its
