@@ -8,55 +8,42 @@ import (
 // cancel ends a consumer. What it holds stays with the client.
 func (ch *channel) cancel(m *wire.BasicCancel) error {
 	cs := ch.consumers[m.Tag]
-	ok := func() {
-		if !m.NoWait {
-			ch.c.send(ch.id, &wire.BasicCancelOk{Tag: m.Tag})
-		}
+	ok := func() { ch.answer(nil, m.NoWait, &wire.BasicCancelOk{Tag: m.Tag}) }
+	okLater := func() func() {
+		resume := ch.Suspend()
+		return func() { resume(ok) }
 	}
-	if ch.reply != nil && ch.reply.tag == m.Tag {
-		ch.awaitLocked(m.ID(), func(done func()) { ch.c.dropReply(ch, done) }, ok)
-		return nil
-	}
-	if cs == nil {
+	switch {
+	case ch.reply != nil && ch.reply.tag == m.Tag:
+		cs, ch.reply = ch.reply, nil
+		done := okLater()
+		ch.deliverRest(cs, func() { ch.DeleteTemporaryQueue(cs.Queue, done) })
+	case cs == nil:
 		ok()
-		return nil
-	}
-	ch.c.endTurn()
-	if !cs.holds() && cs.reader == nil {
-		ch.awaitLocked(m.ID(), func(done func()) { ch.deliverRest(cs, done) }, ok)
-		return nil
-	}
-	ch.giveUpWaiting(cs)
-	if cs.reader != nil {
+	case cs.readsStream():
 		ch.unacked.Orphan(cs)
 		ch.tx.orphan(cs)
 		ch.drop(cs)
+		cs.Detach(ok)
+	case !cs.holds():
+		ch.deliverRest(cs, okLater())
+	default:
+		cs.releaseWaiting()
+		if ch.drop(cs); cs.held == 0 {
+			cs.Detach(okLater())
+			return nil
+		}
+		cs.stopped = true
+		cs.Stop(cs.window)
 		ok()
-		return nil
 	}
-	if cs.held == 0 {
-		ch.drop(cs)
-		ch.awaitLocked(m.ID(), func(done func()) { ch.c.detach(cs, done) }, ok)
-		return nil
-	}
-	ch.stop(cs)
-	ch.c.f.core.Queue().Credit(core.Credit{Stream: cs.queue.Stream.ID, Consumer: cs.id,
-		Messages: -cs.window, Stop: true})
-	ok()
 	return nil
 }
 
-// stop takes a consumer out of the channel's, while it still holds messages.
-func (ch *channel) stop(cs *consumer) {
-	ch.drop(cs)
-	cs.stopped, cs.detached = true, false
-	ch.c.consumers[cs.id] = cs
-}
-
-// giveUpWaiting gives back what was lent and not delivered.
-func (ch *channel) giveUpWaiting(cs *consumer) {
+// releaseWaiting gives back the messages that were not delivered.
+func (cs *consumer) releaseWaiting() {
 	for i := range cs.waiting {
-		ch.c.verdict(cs, cs.waiting[i].Offset, core.Release)
+		cs.Settle(cs.waiting[i].Offset, core.Release)
 		cs.held--
 	}
 	cs.waiting = nil
@@ -65,14 +52,9 @@ func (ch *channel) giveUpWaiting(cs *consumer) {
 // deliverRest detaches a consumer that acknowledges nothing. What its queue has lent it by then is
 // nobody else's, and is delivered before cancel-ok.
 func (ch *channel) deliverRest(cs *consumer, done func()) {
-	c := ch.c
-	c.f.core.Queue().Detach(cs.queue.Stream.ID, cs.id, func(error) {
-		c.w.Lock()
-		defer c.w.Unlock()
-		for i := range cs.waiting {
-			if !ch.dead && !ch.closing && c.running() {
-				ch.deliver(cs, &cs.waiting[i])
-			}
+	cs.DetachAfterDelivery(func() {
+		for i := 0; i < len(cs.waiting) && ch.Active(); i++ {
+			ch.deliver(cs, &cs.waiting[i])
 		}
 		cs.waiting = nil
 		ch.drop(cs)

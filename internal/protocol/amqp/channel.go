@@ -1,26 +1,11 @@
 package amqp
 
 import (
-	"fmt"
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/protocol/amqp/acl"
-
-	"trine/internal/protocol/amqp/route"
-
-	"trine/internal/front/auth"
-	"trine/internal/protocol/amqp/topology"
+	"trine/internal/protocol/amqp/model"
 	"trine/internal/protocol/amqp/wire"
-)
-
-// mode is how a channel publishes.
-type mode uint8
-
-const (
-	unconfirmed mode = iota
-	confirming
-	transactional
 )
 
 // channel is one channel of a connection.
@@ -29,30 +14,24 @@ const (
 //	  │          │
 //	  └──────────┴──▶ dead (no longer in conn.channels)
 type channel struct {
+	*model.Channel
 	c       *conn
 	id      uint16
 	closing bool
 	dead    bool
 
-	waits   int          // answers that the channel stands still for
+	current wire.ID      // the method in progress, which errors refer to
 	then    func() error // what goes on once nothing is awaited, before the backlog
 	backlog []byte       // whole frames that came meanwhile
 	queued  bool         // in conn.due
 
-	awaited   int       // calls of await that have no outcome
-	awaitedAt core.Time // when the last one was made
-	inspected *queue    // the queue whose counts it asked for, if any
-
-	lastQueue string // what "" means in most methods
-	mode      mode
-	content   content
-	resolver  topology.Resolver
-	message   route.Message // what resolver is asked for
-	routes    routes
-	writes    acl.Writes
-	target    target
-	confirms  Confirms
-	tx        tx
+	lastQueue        string // what "" means in most methods
+	mode             model.Mode
+	content          content
+	message          model.Message // reused for each publish
+	publisher        *model.Publisher
+	confirmedThrough uint64
+	tx               tx
 
 	lastTag     uint64 // the delivery tag given out last
 	unacked     Deliveries[consumer]
@@ -60,13 +39,11 @@ type channel struct {
 	notices     []string             // tags of those that ended, and whose client is to be told
 	order       []*consumer          // the same, as they came
 	getters     map[getterKey]*consumer
-	prefetch    int  // of consumers to come; 0: no limit
-	shared      int  // of all consumers together; 0: no limit
-	outstanding int  // delivered to consumers and not settled, where shared limits
-	keeps       bool // a consumer has messages that were kept back
-	reply       *replyTo
-	counter     topology.Counter
-	published   published
+	prefetch    int       // of consumers to come; 0: no limit
+	shared      int       // of all consumers together; 0: no limit
+	outstanding int       // delivered to consumers and not settled, where shared limits
+	keeps       bool      // a consumer has messages that were kept back
+	reply       *consumer // of direct reply-to
 }
 
 // channelFrame takes a frame of a channel other than 0.
@@ -88,7 +65,7 @@ func (c *conn) channelFrame(now core.Now, f wire.Frame) error {
 		}
 		return nil
 	}
-	if ch.waits > 0 || len(ch.backlog) > 0 {
+	if ch.Busy() || len(ch.backlog) > 0 {
 		ch.keep(f)
 		return nil
 	}
@@ -125,18 +102,21 @@ func (c *conn) firstFrame(f wire.Frame) error {
 	if _, err := wire.ParseMethod(f.Payload); err != nil {
 		return err
 	}
-	limit := c.f.userLimit(c.localUser(), auth.ChannelsMax)
-	if c.f.tally.Open(c.localUser(), limit) != Enough {
-		return &wire.Error{Code: wire.NotAllowed, ID: wire.IDChannelOpen, Text: fmt.Sprintf("number of "+
-			"channels opened for user '%s' has reached the maximum allowed user limit of (%d)",
-			c.user, limit)}
+	if err := c.openChannel(f.Channel); err != nil {
+		return withID(err, wire.IDChannelOpen)
 	}
-	if limit >= 0 {
-		c.f.publishTally()
-	}
-	c.channels[f.Channel] = &channel{c: c, id: f.Channel, consumers: map[string]*consumer{}}
-	c.f.counts.churn.ChannelsOpened.Add(1)
 	c.send(f.Channel, &wire.ChannelOpenOk{})
+	return nil
+}
+
+func (c *conn) openChannel(id uint16) (err error) {
+	ch := &channel{c: c, id: id, consumers: map[string]*consumer{}}
+	if ch.Channel, err = c.OpenChannel(id, ch); err != nil {
+		return err
+	}
+	ch.publisher = ch.NewPublisher(model.PublisherOptions{OnOutcomes: ch.confirm, OnReturn: ch.giveBack,
+		OnError: func(_ uint64, err error) { ch.abort(err) }})
+	c.channels[id] = ch
 	return nil
 }
 
@@ -157,7 +137,7 @@ func (ch *channel) workOff(now core.Now) error {
 	b := ch.backlog
 	ch.backlog = nil
 	done := 0
-	for done < len(b) && ch.waits == 0 && !ch.dead && !ch.closing {
+	for done < len(b) && !ch.Busy() && !ch.dead && !ch.closing {
 		f, n, err := wire.Cut(b[done:], ch.c.frameMax)
 		if err != nil || n == 0 {
 			return err // what was kept was whole
@@ -184,7 +164,7 @@ func (ch *channel) settle(err error) error {
 	if err == nil {
 		return nil
 	}
-	e := asReply(err)
+	e := model.AsReply(err)
 	if e.Connection() {
 		return e
 	}
@@ -197,14 +177,14 @@ func (ch *channel) fail(e *wire.Error) {
 	if ch.dead || ch.closing {
 		return
 	}
-	ch.c.f.log.Info("channel closed due to client error", "front", "amqp",
+	ch.c.f.Log().Info("channel closed due to client error", "front", "amqp",
 		"client", ch.c.w.Info().Remote, "channel", ch.id, "reply", e.Code, "text", e.Text)
 	ch.c.remember(e)
-	ch.closing = true
+	ch.discard()
 	ch.c.endTurn()
 	ch.c.send(ch.id, &wire.ChannelClose{Code: e.Code, Text: e.ReplyText(), Class: e.ID.Class(),
 		Method: e.ID.Method()})
-	ch.release(func() {})
+	ch.Close(nil)
 }
 
 // frame takes a frame of an open channel. Its error is one of a channel or of a
@@ -217,6 +197,7 @@ func (ch *channel) frame(now core.Now, f wire.Frame) error {
 	if ch.content.expects != 0 {
 		return ch.content.unexpected()
 	}
+	ch.current = id
 	switch id { // what must not allocate
 	case wire.IDBasicPublish:
 		return ch.publish(f.Payload)
@@ -239,7 +220,7 @@ func withID(err error, id wire.ID) error {
 	if err == nil {
 		return nil
 	}
-	e := asReply(err)
+	e := model.AsReply(err)
 	if e.ID == 0 {
 		e.ID = id
 	}
@@ -264,14 +245,6 @@ func (ch *channel) method(m wire.Method) error {
 	case *wire.AccessRequest:
 		c.send(ch.id, &wire.AccessRequestOk{Ticket: 1})
 		return nil
-	case *wire.ExchangeDeclare:
-		return ch.exchangeDeclare(m)
-	case *wire.ExchangeDelete:
-		return ch.exchangeDelete(m)
-	case *wire.ExchangeBind:
-		return ch.exchangeBind(m)
-	case *wire.ExchangeUnbind:
-		return ch.exchangeUnbind(m)
 	case *wire.QueueDeclare:
 		return ch.queueDeclare(m)
 	case *wire.QueueBind:
@@ -290,6 +263,9 @@ func (ch *channel) method(m wire.Method) error {
 		return ch.txCommit()
 	case *wire.TxRollback:
 		return ch.txRollback()
+	}
+	if ch.exchangeMethod(m) {
+		return nil
 	}
 	return ch.basicMethod(m)
 }
@@ -314,143 +290,69 @@ func (ch *channel) basicMethod(m wire.Method) error {
 	return wire.Errorf(wire.CommandInvalid, "unimplemented method")
 }
 
-// await gives a way to go on with a channel once something was answered: it is
-// called on the node's loop. Until then the channel stands still.
-func (ch *channel) await(id wire.ID) func(then func() error) {
-	ch.waits++
-	ch.awaited++
-	ch.awaitedAt, ch.inspected = ch.c.w.Now().Mono, nil
-	called := false
-	return func(then func() error) {
-		c := ch.c
-		c.w.Lock()
-		defer c.w.Unlock()
-		core.Assert(!called, "channel operation completed twice")
-		called = true
-		ch.waits--
-		ch.awaited--
-		if ch.dead || ch.closing || !c.running() {
-			return
-		}
-		ch.after(withID(then(), id))
-		c.endTurn()
-		c.w.Wake()
+// abort closes the channel or the connection because the current method has failed. It does nothing if err is nil.
+func (ch *channel) abort(err error) {
+	if err := ch.settle(withID(err, ch.current)); err != nil {
+		ch.c.broken(model.AsReply(err))
 	}
 }
 
-// after carries an outcome to its end: an error is sent, and what was put off is
-// taken up again.
-func (ch *channel) after(err error) {
+// Resume implements model.ChannelHandler. It continues with the work that was put off.
+func (ch *channel) Resume() {
 	c := ch.c
-	if err := ch.settle(err); err != nil {
-		c.broken(asReply(err))
-		return
-	}
-	for ch.waits == 0 && ch.then != nil && !ch.closing {
+	for !ch.Busy() && ch.then != nil && !ch.closing {
 		then := ch.then
 		ch.then = nil
-		if err := ch.settle(then()); err != nil {
-			c.broken(asReply(err))
-			return
-		}
+		ch.abort(then())
 	}
 	if !ch.closing {
 		ch.tellCancelled()
 	}
-	if ch.waits == 0 && len(ch.backlog) > 0 && !ch.queued {
+	if !ch.Busy() && len(ch.backlog) > 0 && !ch.queued {
 		ch.queued = true
 		c.due = append(c.due, ch)
 		c.w.TickAt(c.w.Now().Mono)
 	}
 	c.leaveWhenDone()
+	c.endTurn()
 }
 
 // close answers the client's channel.close once all is in order.
 func (ch *channel) close() {
-	c := ch.c
-	ch.closing = true
-	c.endTurn()
-	ch.release(func() {
-		if !ch.dead && c.running() {
-			c.send(ch.id, &wire.ChannelCloseOk{})
+	ch.discard()
+	ch.Close(func() {
+		if !ch.dead && ch.c.stage < closing {
+			ch.c.send(ch.id, &wire.ChannelCloseOk{})
 			ch.forget()
-			c.w.Wake()
 		}
 	})
 }
 
-// leave ends the channel with its connection.
-func (ch *channel) leave(done func()) {
-	if ch.dead {
-		done()
-		return
-	}
-	first := !ch.closing
-	ch.closing = true
-	if first {
-		ch.release(done)
-	} else {
-		done()
-	}
-	ch.forget()
-}
-
-// release gives back all that the channel holds of the core; done is called with
-// the lock held, perhaps at once.
-func (ch *channel) release(done func()) {
+// discard marks the channel as closing, and frees its buffers and deliveries.
+func (ch *channel) discard() {
 	c := ch.c
-	open := 1
-	one := func() {
-		if open--; open == 0 {
-			done()
-		}
-	}
-	for _, cs := range ch.allConsumers() {
-		open++
-		c.detach(cs, one)
-	}
-	ch.consumers, ch.order, ch.getters = map[string]*consumer{}, nil, nil
-	if ch.reply != nil {
-		open++
-		c.dropReply(ch, one)
-	}
+	ch.closing = true
+	ch.consumers, ch.order, ch.getters, ch.reply = nil, nil, nil, nil
 	c.w.Owe(-len(ch.backlog))
 	ch.backlog = nil
 	c.coming -= ch.content.lacks()
 	c.partial -= ch.content.drop()
 	ch.unacked = Deliveries[consumer]{}
 	ch.tx.clear(c)
-	one()
-}
-
-// allConsumers are those with a tag, the stopped ones, and those of basic.get.
-func (ch *channel) allConsumers() []*consumer {
-	all := slices.Clone(ch.order)
-	for _, cs := range ch.getters {
-		all = append(all, cs)
-	}
-	for _, cs := range ch.c.consumers {
-		if cs.ch == ch && cs.stopped {
-			all = append(all, cs)
-		}
-	}
-	slices.SortFunc(all, func(a, b *consumer) int { return int(a.id>>4) - int(b.id>>4) })
-	return all
 }
 
 // forget takes the channel out of its connection: its number is free again.
 func (ch *channel) forget() {
-	if !ch.dead {
-		ch.tell()
-		ch.c.f.counts.churn.ChannelsClosed.Add(1)
-		if !ch.c.direct() {
-			ch.c.f.tally.Shut(ch.c.localUser())
-		}
-	}
 	ch.dead = true
-	if ch.c.channels[ch.id] == ch {
-		delete(ch.c.channels, ch.id)
-	}
+	ch.Release()
+	delete(ch.c.channels, ch.id)
+}
+
+// Describe implements model.ChannelHandler.
+func (ch *channel) Describe(info *model.ChannelInfo) {
+	info.Confirms, info.Transactional = ch.mode == model.Confirmed, ch.mode == model.Transactional
+	info.Prefetch, info.GlobalPrefetch, info.Unacked = ch.prefetch, ch.shared, ch.unacked.Len()
+	info.Uncommitted, info.UncommittedAcks = len(ch.tx.messages), len(ch.tx.settles)
 }
 
 func (c *conn) sortedChannels() []*channel {

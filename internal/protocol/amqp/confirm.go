@@ -1,48 +1,51 @@
 package amqp
 
 import (
-	"trine/internal/protocol/amqp/topology"
+	"trine/internal/protocol/amqp/model"
 	"trine/internal/protocol/amqp/wire"
 )
 
 // confirmSelect takes confirm.select.
 func (ch *channel) confirmSelect(m *wire.ConfirmSelect) error {
-	if ch.mode == transactional {
+	if ch.mode == model.Transactional {
 		return wire.Errorf(wire.PreconditionFailed, "cannot switch from tx to confirm mode")
 	}
-	ch.mode = confirming
-	if !m.NoWait {
-		ch.c.send(ch.id, &wire.ConfirmSelectOk{})
-	}
+	ch.mode = model.Confirmed
+	ch.answer(nil, m.NoWait, &wire.ConfirmSelectOk{})
 	return nil
 }
 
-// confirmed counts a group's outcome against its messages and answers those that
-// are done.
-func (c *conn) confirmed(g *group, ok bool) {
-	var ch *channel
-	for _, w := range g.confirm {
-		if w.ch.dead || w.ch.closing {
-			continue
+// confirm handles the outcomes of published messages.
+func (ch *channel) confirm(outcomes []model.Outcome) {
+	if ch.mode == model.Transactional {
+		for i := range outcomes {
+			ch.tx.lost = ch.tx.lost || outcomes[i].Status.Refused()
 		}
-		if ch != nil && ch != w.ch {
-			ch.tellConfirms()
-		}
-		if ch = w.ch; w.seq == 0 { // of a transaction
-			ch.tx.lost = ch.tx.lost || !ok
-			continue
-		}
-		ch.confirms.Answer(w.seq, ok)
+		return
 	}
-	if ch != nil {
-		ch.tellConfirms()
-		c.w.Wake()
-	}
+	out, through := ch.c.w.Out(), ch.publisher.ConfirmedThrough()
+	out.B = appendConfirms(out.B, ch.id, outcomes, ch.confirmedThrough, through)
+	ch.confirmedThrough = through
 }
 
-// tellConfirms tells the publisher what was answered.
-func (ch *channel) tellConfirms() {
-	o, taken := ch.c.w.Out(), 0
-	o.B, taken = ch.confirms.Tell(o.B, ch.id)
-	ch.counter.Add(topology.Confirmed, taken)
+// appendConfirms appends a basic.nack for each refused message, one basic.ack for the accepted messages up to the
+// sequence number through, and one for each later message. previous is the value of through in the previous call.
+func appendConfirms(b []byte, channel uint16, outcomes []model.Outcome, previous, through uint64) []byte {
+	last := uint64(0)
+	for i := range outcomes {
+		if o := &outcomes[i]; o.Status.Refused() {
+			b = wire.AppendConfirm(b, channel, o.Sequence, false, true)
+		} else if o.Sequence <= through {
+			last = max(last, o.Sequence)
+		}
+	}
+	if last > 0 {
+		b = wire.AppendConfirm(b, channel, last, last > previous+1, false)
+	}
+	for i := range outcomes {
+		if o := &outcomes[i]; o.Sequence > through && !o.Status.Refused() {
+			b = wire.AppendConfirm(b, channel, o.Sequence, false, false)
+		}
+	}
+	return b
 }

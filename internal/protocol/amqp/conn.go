@@ -1,17 +1,13 @@
 package amqp
 
 import (
-	"cmp"
 	"errors"
-	"io"
-	"sync/atomic"
 
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/auth"
 	"trine/internal/front/auth/oauth"
-	"trine/internal/protocol/amqp/acl"
-	"trine/internal/protocol/amqp/message"
+	"trine/internal/protocol/amqp/model"
 	"trine/internal/protocol/amqp/wire"
 )
 
@@ -50,20 +46,16 @@ const frameMaxFirst = 8192
 // closeWaitMax is how long close-ok is awaited.
 const closeWaitMax = 10 * core.Second
 
-// loginDelay is how long a refused login is kept waiting, so that nobody guesses
-// passwords quickly.
-const loginDelay = core.Second
-
 // partialBytesMax bounds the bytes of messages that have not arrived whole, over
 // all channels of a connection.
 const partialBytesMax = 64 << 20
 
 // conn is one connection. The Wire's lock guards all of it.
 type conn struct {
+	*model.Client
 	f *Front
 	w front.Wire
 
-	limits    *limits
 	stage     stage
 	in        []byte // the beginning of a frame whose end has not arrived
 	frameMax  int
@@ -75,55 +67,33 @@ type conn struct {
 	failure   error     // what it is cut with then
 	denial    error     // the permission that was last missing, for LocalConn
 
-	user, vhost  string
-	token        *oauth.Token // nil for a local user
-	rights       acl.Rights
-	mechanism    string     // of the login
-	properties   wire.Table // what the client says of itself
-	since        core.Stamp // when it opened
-	counted      bool       // in the node's tally
-	asking       bool       // whether what refuses the client is all that was agreed
-	again        func()     // asks anew then
-	clientCloses bool       // capability authentication_failure_close
-	clientCancel bool       // capability consumer_cancel_notify
-	clientBlock  bool       // capability connection.blocked
-	migrating    bool       // see InProcessAddr.Migrating
+	clientCloses bool // capability authentication_failure_close
+	clientCancel bool // capability consumer_cancel_notify
+	clientBlock  bool // capability connection.blocked
+	migrating    bool // see InProcessAddr.Migrating
 
-	channels  map[uint16]*channel
-	refused   map[uint16]struct{} // channels closed for an error: what a thread of the client still sent is dropped
-	consumers map[core.ConsumerID]*consumer
-	unpaid    []*consumer // those with delivered bytes to give back as credit
-	payAt     core.Time   // 0, or when all of them are given it back
-	left      bool        // its channels are being put in order, or are
-	departed  atomic.Bool // the same, for who does not have the lock
-	readers   []*consumer // of streams
-	readAt    core.Time   // 0, or when those that were refused ask again
-	due       []*channel  // answers came: their backlog is to be worked off
-	partial   int         // bytes of unfinished messages
-	coming    int         // that they lack
-
-	now     core.Time // of the last event, about
-	ackAt   core.Time // 0, or when a message may be with the client for too long
-	alarm   alarm
-	tracing tracing
-	pace    front.Pace
-
-	openedAt     core.Time // when the handshake ended
-	lastRemote   *queue    // the last queue it published to that depends on other nodes
-	lastRemoteAt core.Time
-
-	turn turn
-	slab message.Slab
+	channels map[uint16]*channel
+	refused  map[uint16]struct{} // channels closed for an error: what a thread of the client still sent is dropped
+	left     bool                // its channels are being put in order, or are
+	due      []*channel          // answers came: their backlog is to be worked off
+	partial  int                 // bytes of unfinished messages
+	coming   int                 // that they lack
+	ackAt    core.Time           // 0, or when a message may be with the client for too long
 }
 
+// newConn returns a connection whose Client the caller must set.
 func newConn(f *Front, w front.Wire) *conn {
-	return &conn{f: f, w: w, limits: f.limits.Load(), frameMax: f.firstFrameMax(), channels: map[uint16]*channel{}, refused: map[uint16]struct{}{},
-		consumers: map[core.ConsumerID]*consumer{}}
+	c := &conn{f: f, w: w, frameMax: frameMaxFirst, channels: map[uint16]*channel{}, refused: map[uint16]struct{}{}}
+	if f.Gate().OAuth() != nil { // connection.start-ok may contain a token
+		c.frameMax += oauth.TokenBytesMax
+	}
+	return c
 }
 
 // Feed takes what arrived.
 func (c *conn) Feed(now core.Now, b []byte) error {
-	c.heard, c.now = now.Mono, now.Mono
+	c.heard = now.Mono
+	c.SetEventTime(now.Mono)
 	if len(c.in) > 0 {
 		c.in = append(c.in, b...)
 		b = c.in
@@ -132,6 +102,12 @@ func (c *conn) Feed(now core.Now, b []byte) error {
 	c.keep(rest)
 	c.endTurn()
 	return err
+}
+
+// endTurn submits the collected publishes and settlements, and reports the memory of incomplete messages.
+func (c *conn) endTurn() {
+	c.w.Gathered(c.partial, min(c.partial+c.coming, partialBytesMax))
+	c.Flush()
 }
 
 // keep holds on to what did not make a frame.
@@ -165,7 +141,7 @@ func (c *conn) frames(now core.Now, b []byte) (rest []byte, err error) {
 	for c.stage != over {
 		f, n, err := wire.Cut(b, c.frameMax)
 		if err != nil {
-			c.broken(asReply(err))
+			c.broken(model.AsReply(err))
 			return nil, nil
 		}
 		if n == 0 {
@@ -173,7 +149,7 @@ func (c *conn) frames(now core.Now, b []byte) (rest []byte, err error) {
 		}
 		b = b[n:]
 		if err := c.frame(now, f); err != nil {
-			c.broken(asReply(err))
+			c.broken(model.AsReply(err))
 		}
 	}
 	return nil, nil
@@ -185,24 +161,10 @@ func (c *conn) remember(e *wire.Error) {
 	if e.Code == wire.NotFound && (e.ID == wire.IDQueueDeclare || e.ID == wire.IDExchangeDeclare) {
 		return
 	}
-	refusal := front.Refusal{User: c.user, Asked: cmp.Or(e.ID.Name(), "connection"), Text: e.Error()}
 	if d := auth.DenialIn(e); d != nil {
 		c.denial = d
-		if refusal.Remedy = d.Remedy(); refusal.Remedy.Command == "" {
-			refusal.Text += "; " + d.Reason() // it names the missing scope of a token
-		}
 	}
-	front.Refuse(c.w, refusal)
-}
-
-// asReply gives the reply that an error is. Errors of the core that nobody
-// translated end the connection.
-func asReply(err error) *wire.Error {
-	var e *wire.Error
-	if errors.As(err, &e) {
-		return e
-	}
-	return wire.Errorf(wire.InternalError, "%v", err)
+	c.RecordRefusal(e.ID.Name(), e)
 }
 
 // frame takes one frame. Its error ends the connection.
@@ -256,19 +218,21 @@ func (c *conn) method(now core.Now, m wire.Method) error {
 	case *wire.ConnectionClose:
 		return c.clientLeaves()
 	case *wire.ConnectionStartOk:
-		if c.stage == awaitsStartOk && !c.asking {
-			return c.startOk(m)
+		if c.stage == awaitsStartOk && !c.Waiting() {
+			c.startOk(m)
+			return nil
 		}
 	case *wire.ConnectionTuneOk:
 		if c.stage == awaitsTuneOk {
 			return c.tuneOk(now, m)
 		}
 	case *wire.ConnectionOpen:
-		if c.stage == awaitsOpen && !c.asking {
-			return c.open(m)
+		if c.stage == awaitsOpen && !c.Waiting() {
+			c.open(m)
+			return nil
 		}
 	case *wire.ConnectionUpdateSecret:
-		if c.stage == running && !c.asking {
+		if c.stage == running && !c.Waiting() {
 			c.updateSecret(m)
 			return nil
 		}
@@ -293,29 +257,18 @@ func (c *conn) broken(e *wire.Error) {
 		c.refuse(e)
 		return
 	}
-	c.f.log.Info("connection closed due to client error", "front", "amqp",
-		"client", c.w.Info().Remote, "user", c.user, "reply", e.Code, "text", e.Text)
+	c.f.Log().Info("connection closed due to client error", "front", "amqp",
+		"client", c.w.Info().Remote, "user", c.User(), "reply", e.Code, "text", e.Text)
 	c.remember(e)
-	c.closeWith(e)
+	c.ForceClose(e)
 }
 
-// forced ends a connection that runs though its client did nothing wrong.
-func (c *conn) forced(why, text string) {
-	if c.stage >= closing {
-		return
-	}
-	c.f.log.Info("connection closed by broker", "front", "amqp", "reason", why,
-		"client", c.w.Info().Remote, "user", c.user, "text", text)
-	c.closeWith(wire.Errorf(wire.ConnectionForced, "%s", text))
-}
-
-// closeWith sends connection.close and puts all channels in order.
-func (c *conn) closeWith(e *wire.Error) {
+// ForceClose implements model.ClientHandler. It sends connection.close and closes all channels.
+func (c *conn) ForceClose(e *wire.Error) {
 	c.send(0, &wire.ConnectionClose{Code: e.Code, Text: e.ReplyText(), Class: e.ID.Class(),
 		Method: e.ID.Method()})
 	c.stage = closing
 	c.failure = e
-	c.countOut()
 	c.cutAt(c.w.Now().Mono + closeWaitMax)
 	c.leaveAll(nil)
 }
@@ -328,13 +281,14 @@ func (c *conn) cutAt(t core.Time) {
 
 func (c *conn) end(err error) {
 	c.stage = over
-	c.w.End(err)
+	c.End(err)
 }
 
 // clientLeaves answers connection.close once everything of the connection is in
 // order: what its consumers held is back, its exclusive queues are gone.
 func (c *conn) clientLeaves() error {
 	c.stage = leaving
+	c.BeginClose()
 	c.cutAt(c.w.Now().Mono + closeWaitMax)
 	c.leaveWhenDone()
 	return nil
@@ -346,13 +300,12 @@ func (c *conn) leaveWhenDone() {
 		return
 	}
 	for _, ch := range c.channels {
-		if !ch.closing && (ch.waits > 0 || len(ch.backlog) > 0) {
+		if !ch.closing && (ch.Busy() || len(ch.backlog) > 0) {
 			return
 		}
 	}
 	c.leaveAll(func() {
 		if c.stage == leaving {
-			c.countOut()
 			c.send(0, &wire.ConnectionCloseOk{})
 			c.end(nil)
 			c.w.Wake()
@@ -360,58 +313,32 @@ func (c *conn) leaveWhenDone() {
 	})
 }
 
-// running says whether the client may still be told something of its channels.
-func (c *conn) running() bool { return c.stage == running || c.stage == leaving }
-
 // leaveAll ends every channel and removes the exclusive queues, then calls done
 // with the lock held.
 func (c *conn) leaveAll(done func()) {
 	c.left = true
-	c.departed.Store(true)
+	for _, ch := range c.channels {
+		ch.discard()
+		ch.dead = true
+	}
+	clear(c.channels)
 	c.endTurn()
-	open := 1
-	one := func() {
-		if open--; open == 0 && done != nil {
-			done()
-		}
-	}
-	for _, ch := range c.sortedChannels() {
-		open++
-		ch.leave(one)
-	}
-	open++
-	c.removeExclusive(one)
-	one()
+	c.Close(done)
 }
 
 // Tick sends and expects heartbeats, works off what waited for answers, and ends
 // what took too long.
 func (c *conn) Tick(now core.Now) core.Time {
-	c.now = now.Mono
+	c.SetEventTime(now.Mono)
 	c.workOff(now)
-	if again := c.again; again != nil {
-		c.again = nil
-		again()
-	}
-	if c.payAt != 0 && now.Mono >= c.payAt {
-		c.payAt = 0
-		if c.pay(true); len(c.unpaid) > 0 {
-			c.payAt = now.Mono + payWait
-		}
-	}
+	next := c.Client.Tick(now)
 	if c.deadline != 0 && now.Mono >= c.deadline {
 		c.end(c.failure)
 		return 0
 	}
-	if c.readAt != 0 && now.Mono >= c.readAt {
-		c.readAt = 0
-		c.readAll()
-	}
-	next := c.closeIfExpired(now.Mono)
-	next = earlier(earlier(next, c.deadline), earlier(c.payAt, c.readAt))
-	next = earlier(earlier(next, c.lookAtAlarms(now)), c.overdue(now.Mono))
+	next = model.Earlier(model.Earlier(next, c.deadline), c.overdue(now.Mono))
 	if c.heartbeat != 0 && c.stage >= running && c.stage < over {
-		if now.Mono-c.heard > 2*c.heartbeat && c.pace == front.Flowing {
+		if now.Mono-c.heard > 2*c.heartbeat && !c.Throttled() {
 			c.end(wire.Errorf(wire.ConnectionForced, "missed heartbeats from client, timeout: %ds",
 				c.heartbeat/core.Second))
 			return 0
@@ -420,28 +347,20 @@ func (c *conn) Tick(now core.Now) core.Time {
 			c.w.Out().B = wire.AppendHeartbeat(c.w.Out().B)
 			c.said = now.Mono
 		}
-		next = earlier(next, now.Mono+c.heartbeat/2)
+		next = model.Earlier(next, now.Mono+c.heartbeat/2)
 	}
 	return next
 }
 
-// earlier gives the earlier of two times, of which 0 is none.
-func earlier(a, b core.Time) core.Time {
-	if a == 0 || b != 0 && b < a {
-		return b
-	}
-	return a
-}
-
 // workOff goes on with channels whose answers came.
 func (c *conn) workOff(now core.Now) {
-	for len(c.due) > 0 && c.running() {
+	for len(c.due) > 0 && c.stage < closing {
 		ch := c.due[0]
 		c.due = c.due[1:]
 		ch.queued = false
-		if !ch.dead && ch.waits == 0 {
+		if !ch.dead && !ch.Busy() {
 			if err := ch.workOff(now); err != nil {
-				c.broken(asReply(err))
+				c.broken(model.AsReply(err))
 			}
 		}
 	}
@@ -455,33 +374,44 @@ func (c *conn) workOff(now core.Now) {
 // Drained gives consumers back the credit of the bytes that have left.
 func (c *conn) Drained(now core.Now) {
 	c.said = now.Mono
-	c.pay(false)
-	c.readAll()
+	c.Client.Drained(now)
 }
 
-// Shut says goodbye because the node stops.
-func (c *conn) Shut(core.Now) {
-	if c.stage < running {
-		c.end(nil)
-		return
+// SetPace implements front.Paced. A client does not miss heartbeats while its socket is not read.
+func (c *conn) SetPace(now core.Now, p front.Pace) {
+	c.heard = now.Mono
+	c.Client.SetPace(now, p)
+}
+
+// Blocked implements model.ClientHandler.
+func (c *conn) Blocked(reason string) {
+	switch {
+	case !c.clientBlock:
+	case reason == "":
+		c.send(0, &wire.ConnectionUnblocked{})
+	default:
+		c.send(0, &wire.ConnectionBlocked{Reason: reason})
 	}
-	c.forced("node is shutting down", "broker forced connection closure with reason 'shutdown'")
+}
+
+// Describe implements model.ClientHandler.
+func (c *conn) Describe(info *model.ConnectionInfo) {
+	info.ChannelMax, info.FrameMax, info.HeartbeatS = c.chanMax, c.frameMax, int(c.heartbeat/core.Second)
+}
+
+// Shut implements front.Conn.
+func (c *conn) Shut(now core.Now) {
+	if c.stage < running {
+		c.stage = over
+	}
+	c.Client.Shut(now)
 }
 
 // Closed puts in order what an ended connection leaves.
-func (c *conn) Closed(_ core.Now, err error) {
-	if c.stage == running && err != nil && !errors.Is(err, io.ErrUnexpectedEOF) {
-		c.f.log.Info("connection lost", "front", "amqp", "client", c.w.Info().Remote,
-			"user", c.user, "err", err)
-	}
-	entered := c.stage >= running && c.vhost != ""
-	if entered && !c.direct() {
-		c.f.counts.churn.ConnectionsClosed.Add(1)
-	}
+func (c *conn) Closed(now core.Now, err error) {
 	c.stage = over
-	if entered && !c.left {
-		c.leaveAll(nil)
+	for _, ch := range c.channels {
+		ch.discard()
 	}
-	c.countOut()
-	c.f.forget(c)
+	c.Client.Closed(now, err)
 }

@@ -1,15 +1,12 @@
 package amqp
 
 import (
-	"bytes"
+	"slices"
 
 	"trine/internal/core"
-	"trine/internal/protocol/amqp/acl"
 	"trine/internal/protocol/amqp/declare"
 	"trine/internal/protocol/amqp/message"
-
-	"trine/internal/front/auth"
-	"trine/internal/front/counters"
+	"trine/internal/protocol/amqp/model"
 	"trine/internal/protocol/amqp/topology"
 	"trine/internal/protocol/amqp/wire"
 )
@@ -20,34 +17,17 @@ import (
 //	    │             │            │ settled all
 //	    └─────────────┴────────────┴──▶ detached, or ended by its queue
 type consumer struct {
-	id                core.ConsumerID
+	*model.Consumer
 	ch                *channel
-	queue             *queue
 	tag               string
 	noAck, rationed   bool // rationed: the channel's shared limit decides when what is delivered is accepted
-	attached          bool
-	stopped, detached bool
-	window            int32 // messages that it may hold
-	prefetch          int   // its own limit; 0: none
-	held              int   // delivered or waiting, not settled
-	unpaid            int64 // bytes delivered whose credit was not given back
-	seen              int64 // the same a payWait ago
-	owing             bool  // in conn.unpaid
-	verdicts          []core.Verdict
-	dirty             bool        // in turn.dirty
-	waiting           []core.Lend // before consume-ok, or above the channel's shared limit
-	getting           *wire.BasicGet
-	reader            *streamCursor // of a stream: nothing is lent to it
-	exclusive         bool
-	arguments         wire.Table
-	counter           topology.Counter
-	sent              counters.Sum // that the front end's traffic was not told of yet
-	timeout           core.Time    // how long a message may be in its hands; 0: for ever
-	leader            core.NodeID  // of its queue, where it is to end with that; 0: it goes on
+	attached, stopped bool
+	window            int32             // messages that it may hold
+	prefetch          int               // its own limit; 0: none
+	held              int               // delivered or waiting, not settled
+	waiting           []core.Lend       // before consume-ok, or above the channel's shared limit
+	getting           func(then func()) // resumes the channel during a basic.get
 }
-
-// windowBytes is how much a consumer may have on its way to the client's socket.
-const windowBytes = 1 << 20
 
 // windowAll stands for no limit of messages: the bytes limit.
 const windowAll = 1 << 30
@@ -72,9 +52,8 @@ func (ch *channel) qos(m *wire.BasicQos) error {
 	} else {
 		ch.shared = int(m.PrefetchCount)
 		for _, cs := range ch.order {
-			if w := windowOf(cs.prefetch, ch.shared); w != cs.window && cs.holds() && cs.reader == nil {
-				ch.c.f.core.Queue().Credit(core.Credit{Stream: cs.queue.Stream.ID, Consumer: cs.id,
-					Messages: w - cs.window})
+			if w := windowOf(cs.prefetch, ch.shared); w != cs.window && cs.holds() && !cs.readsStream() {
+				cs.AddCredit(w-cs.window, false)
 				cs.window = w
 			}
 		}
@@ -88,157 +67,89 @@ func (ch *channel) consume(m *wire.BasicConsume) error {
 	if m.Tag != "" && ch.consumers[m.Tag] != nil {
 		return wire.Errorf(wire.NotAllowed, "attempt to reuse consumer tag '%s'", m.Tag)
 	}
-	if m.Queue == replyQueue {
+	if m.Queue == model.ReplyQueue {
 		return ch.consumeReplies(m)
 	}
-	name, err := ch.queueName(m.Queue)
-	if err != nil {
-		return err
-	}
-	if err := ch.c.rights.May(acl.Read, auth.Queue, name); err != nil {
-		return err
-	}
-	return ch.withQueue(m.ID(), name, func(q *queue) error {
+	return ch.withReadableQueue(m.Queue, func(q *model.Queue) error {
 		if err := declare.Consumer(m.Arguments, q.Kind, declare.OfQueue(q)); err != nil {
 			return err
 		}
-		if q.Kind == streamed {
+		if q.Kind == topology.Stream {
 			return ch.consumeStream(m, q)
 		}
 		if m.Exclusive && declare.Flag(q.Arguments, "x-single-active-consumer") {
 			return declare.InExclusiveUse(q)
 		}
-		if q.Kind == quorum && ch.shared > 0 {
+		if q.Kind == topology.Quorum && ch.shared > 0 {
 			return wire.Errorf(wire.NotImplemented, "queue '%s' in vhost '%s' does not support global qos",
 				q.Name, q.VHost)
 		}
-		return ch.attach(m, q)
+		ch.attach(m, q)
+		return nil
 	})
 }
 
-func (ch *channel) attach(m *wire.BasicConsume, q *queue) error {
-	c := ch.c
-	tag := m.Tag
-	if tag == "" {
-		tag = generated(c.f.o.Rand, "amq.ctag-")
+// addConsumer adds a consumer to the channel. The caller must set its model.Consumer.
+func (ch *channel) addConsumer(m *wire.BasicConsume) *consumer {
+	cs := &consumer{ch: ch, tag: m.Tag, noAck: m.NoAck}
+	if cs.tag == "" {
+		cs.tag = ch.c.f.GenerateName("amq.ctag-")
 	}
-	cs := &consumer{id: c.f.nextConsumer(), ch: ch, queue: q, tag: tag, noAck: m.NoAck,
-		timeout:   c.f.timeoutOf(q),
-		exclusive: m.Exclusive, arguments: bytes.Clone(m.Arguments)}
-	cs.rationed = m.NoAck && ch.shared > 0
 	if !m.NoAck {
 		cs.prefetch = ch.prefetch
 	}
+	ch.consumers[cs.tag] = cs
+	ch.order = append(ch.order, cs)
+	return cs
+}
+
+// options returns the options that all kinds of consumers share.
+func (cs *consumer) options() model.ConsumerOptions {
+	return model.ConsumerOptions{NoAck: cs.noAck, Prefetch: cs.prefetch, OnMessage: cs.receive, OnCancel: cs.canceled,
+		OnTimeoutChange: cs.ch.c.lookAtAcks}
+}
+
+func (ch *channel) attach(m *wire.BasicConsume, q *model.Queue) *consumer {
+	cs := ch.addConsumer(m)
+	cs.rationed = m.NoAck && ch.shared > 0
 	if cs.window = windowOf(cs.prefetch, ch.shared); !cs.holds() {
 		cs.window = -1 // any number: no settlement gives credit back
 	}
-	if declare.Flag(m.Arguments, "x-cancel-on-ha-failover") {
-		cs.leader = q.Stream.Leader
-		c.f.followers.Store(true)
-	}
-	ch.consumers[tag] = cs
-	ch.order = append(ch.order, cs)
-	c.consumers[cs.id] = cs
-	c.endTurn()
-	resume := ch.await(m.ID())
-	c.f.core.Queue().Attach(core.Attach{Stream: q.Stream.ID, Consumer: cs.id, Messages: cs.window,
-		Bytes: windowBytes, Renew: true, Settled: !cs.holds(), Exclusive: m.Exclusive,
-		Priority: int32(declare.Number(m.Arguments, "x-priority", 0)), Tag: tag}, (*holder)(c), func(err error) {
-		resume(func() error {
-			if err != nil {
-				ch.drop(cs)
-				return c.queueTrouble(q, err)
-			}
-			cs.attached = true
-			if !m.NoWait {
-				c.send(ch.id, &wire.BasicConsumeOk{Tag: tag})
-			}
+	options := cs.options()
+	options.Attach = core.Attach{Messages: cs.window, Renew: true, Settled: !cs.holds(), Exclusive: m.Exclusive,
+		Priority: int32(declare.Number(m.Arguments, "x-priority", 0)), Tag: cs.tag}
+	options.Arguments, options.CancelOnFailover = m.Arguments, declare.Flag(m.Arguments, "x-cancel-on-ha-failover")
+	cs.Consumer = ch.Consume(q, options, func(err error) {
+		if ch.consumeOk(cs, m.NoWait, err) {
 			ch.deliverWaiting()
-			return nil
-		})
+		}
 	})
-	return nil
+	return cs
+}
+
+// consumeOk completes basic.consume, and reports whether it has succeeded.
+func (ch *channel) consumeOk(cs *consumer, noWait bool, err error) bool {
+	cs.attached = err == nil
+	ch.answer(err, noWait, &wire.BasicConsumeOk{Tag: cs.tag})
+	return cs.attached
 }
 
 // holds says whether what the queue lends to a consumer is its own until it is settled.
 func (cs *consumer) holds() bool { return !cs.noAck || cs.rationed }
 
-// drop forgets a consumer.
+// drop removes a consumer from the channel, which frees its tag.
 func (ch *channel) drop(cs *consumer) {
-	cs.detached = true
-	cs.tell()
-	if cs.reader != nil {
-		ch.c.unread(cs)
-	}
-	delete(ch.c.consumers, cs.id)
 	if ch.consumers[cs.tag] == cs {
 		delete(ch.consumers, cs.tag)
 	}
-	for i, o := range ch.order {
-		if o == cs {
-			ch.order = append(ch.order[:i:i], ch.order[i+1:]...)
-			break
-		}
+	if i := slices.Index(ch.order, cs); i >= 0 {
+		ch.order = append(ch.order[:i:i], ch.order[i+1:]...)
 	}
 }
 
-// awaitLocked lets the channel stand still until begin's done was called, with the
-// lock held.
-func (ch *channel) awaitLocked(id wire.ID, begin func(done func()), then func()) {
-	ch.waits++
-	begin(func() {
-		ch.waits--
-		if !ch.dead && !ch.closing && ch.c.running() {
-			then()
-			ch.after(nil)
-			ch.c.endTurn()
-			ch.c.w.Wake()
-		}
-	})
-}
-
-// detach ends an attachment; done is called with the lock held.
-func (c *conn) detach(cs *consumer, done func()) {
-	delete(c.consumers, cs.id)
-	cs.detached = true
-	cs.tell()
-	if cs.reader != nil {
-		c.unread(cs)
-		done()
-		return
-	}
-	c.f.core.Queue().Detach(cs.queue.Stream.ID, cs.id, func(error) {
-		c.w.Lock()
-		defer c.w.Unlock()
-		done()
-	})
-}
-
-// lent takes messages for consumers of this connection.
-func (c *conn) lent(lends []core.Lend) {
-	c.w.Lock()
-	defer c.w.Unlock()
-	c.now = c.w.Now().Mono
-	var cs *consumer
-	for i := range lends {
-		l := &lends[i]
-		if cs == nil || cs.id != l.Consumer {
-			cs = c.consumers[l.Consumer]
-		}
-		switch {
-		case cs == nil: // detached meanwhile: the queue has it back
-		case cs.stopped:
-			c.verdict(cs, l.Offset, core.Release)
-		default:
-			cs.ch.lent(cs, l)
-		}
-	}
-	c.endTurn()
-	c.w.Wake()
-}
-
-// lent takes one message for a consumer.
-func (ch *channel) lent(cs *consumer, l *core.Lend) {
+// receive handles a message from the queue.
+func (cs *consumer) receive(l *core.Lend) {
+	ch := cs.ch
 	if cs.holds() {
 		cs.held++
 	}
@@ -285,36 +196,24 @@ func (ch *channel) deliverWaiting() {
 // deliver sends one message.
 func (ch *channel) deliver(cs *consumer, l *core.Lend) {
 	c := ch.c
-	m := message.Of(&l.Record, cs.queue.Name)
-	ch.countDelivery(cs, topology.Delivered, len(m.Body), l.Again)
+	m := message.Of(&l.Record, cs.Queue.Name)
 	ch.lastTag++
 	if !cs.noAck {
 		ch.handOut(delivery{Tag: ch.lastTag, By: cs, Offset: l.Offset, Counted: true})
 		ch.outstanding++
 	} else if cs.rationed {
-		c.verdict(cs, l.Offset, core.Accept)
+		cs.Settle(l.Offset, core.Accept)
 		cs.held--
 	}
 	o := c.w.Out()
 	o.B = wire.AppendDeliver(o.B, ch.id, cs.tag, ch.lastTag, l.Again, m.Exchange, m.Key)
-	c.content(ch.id, countedProperties(m.Props, cs.queue, l.Returned), m.Body)
-	if c.traced() {
-		ch.tapOut(m, cs.queue.Name, l.Again)
-	}
-	cs.unpaid += int64(len(m.Body))
-	if !cs.owing {
-		cs.owing, cs.seen = true, -1
-		if len(c.unpaid) == 0 {
-			c.payAt = c.w.Now().Mono + payWait
-			c.w.TickAt(c.payAt)
-		}
-		c.unpaid = append(c.unpaid, cs)
-	}
+	c.content(ch.id, countedProperties(m.Props, cs.Queue, l.Returned), m.Body)
+	cs.Delivered(l)
 }
 
 // countedProperties adds how often a quorum queue's message came back.
-func countedProperties(p wire.Properties, q *queue, returned int32) wire.Properties {
-	if returned == 0 || q.Kind != quorum {
+func countedProperties(p wire.Properties, q *model.Queue, returned int32) wire.Properties {
+	if returned == 0 || q.Kind != topology.Quorum {
 		return p
 	}
 	n := wire.Table(nil).PutInt("n", int64(returned))
@@ -342,100 +241,31 @@ func (c *conn) content(channel uint16, p wire.Properties, body []byte) {
 	}
 }
 
-// payBytesMin is how much a consumer gathers before its credit is given back.
-const payBytesMin = windowBytes / 8
-
-// payWait is after how long without a delivery a consumer gets a whole window: what the queue
-// counted may be more than what was sent.
-const payWait = 20 * core.Millisecond
-
-// pay gives consumers back the credit of what has left, while the socket keeps up. idle is asked
-// every payWait.
-func (c *conn) pay(idle bool) {
-	if c.w.Out().Len() > windowBytes/2 {
-		return
-	}
-	kept := c.unpaid[:0]
-	for _, cs := range c.unpaid {
-		switch {
-		case cs.detached || cs.stopped:
-			cs.owing = false
-		case idle && cs.unpaid == cs.seen:
-			cs.repay(windowBytes)
-			cs.owing = false
-		default:
-			if cs.unpaid >= payBytesMin {
-				cs.repay(0)
-			}
-			if kept = append(kept, cs); idle {
-				cs.seen = cs.unpaid
-			}
-		}
-	}
-	clear(c.unpaid[len(kept):])
-	c.unpaid = kept
-}
-
-// repay gives a consumer the credit back of what it was sent, and more.
-func (cs *consumer) repay(more int64) {
-	cs.ch.c.f.core.Queue().Credit(core.Credit{Stream: cs.queue.Stream.ID, Consumer: cs.id,
-		Bytes: cs.unpaid + more})
-	cs.unpaid, cs.seen = 0, -1
-}
-
-// creditDrained takes that all was lent that could be, to a basic.get.
-func (c *conn) creditDrained(id core.ConsumerID, ready int64) {
-	if cs := c.consumers[id]; cs != nil && cs.getting != nil {
-		cs.ch.got(cs, ready)
-		c.endTurn()
-		c.w.Wake()
-	}
-}
-
-// ended takes the end of an attachment that nobody detached.
-func (c *conn) ended(id core.ConsumerID, err error) {
-	c.w.Lock()
-	defer c.w.Unlock()
-	cs := c.consumers[id]
-	if cs == nil {
-		return
-	}
+// canceled forgets a consumer that the broker has canceled, and tells the client.
+func (cs *consumer) canceled(err error) {
 	ch := cs.ch
-	ch.ended(cs)
-	if cs.getting != nil {
-		cs.getting = nil
-		ch.waits--
-		ch.after(withID(c.queueTrouble(cs.queue, err), wire.IDBasicGet))
-	}
-	c.endTurn()
-	c.w.Wake()
-}
-
-// ended forgets a consumer whose queue let it go, and tells its client.
-func (ch *channel) ended(cs *consumer) {
-	c := ch.c
-	named := ch.consumers[cs.tag] == cs && !cs.stopped
+	named := ch.consumers[cs.tag] == cs
 	ch.drop(cs)
-	for k, g := range ch.getters {
-		if g == cs {
-			delete(ch.getters, k)
-		}
+	if key := (getterKey{cs.Queue.Stream.ID, cs.noAck}); ch.getters[key] == cs {
+		delete(ch.getters, key)
 	}
 	cs.waiting, cs.held = nil, 0
 	ch.outstanding -= ch.unacked.Orphan(cs) + ch.tx.orphan(cs)
-	if named && cs.attached && c.clientCancel && !ch.closing && c.running() {
+	if !ch.Active() {
+		return
+	}
+	if named && ch.c.clientCancel { // if consume-ok is pending, the notice follows it
 		ch.notices = append(ch.notices, cs.tag)
 		ch.tellCancelled()
 	}
-	if !ch.closing && c.running() {
-		ch.deliverWaiting()
-	}
+	ch.deliverWaiting()
+	cs.finishGet(func() { ch.abort(err) })
 }
 
 // tellCancelled tells the client which consumers are over; what the channel stands
 // still for is answered first, since it may be what ended them.
 func (ch *channel) tellCancelled() {
-	if ch.waits > 0 {
+	if ch.Busy() {
 		return
 	}
 	for _, tag := range ch.notices {

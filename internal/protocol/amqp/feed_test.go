@@ -15,6 +15,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/fronttest"
 	"trine/internal/front/fronttest/leaks"
+	"trine/internal/protocol/amqp/model"
 	"trine/internal/protocol/amqp/wire"
 )
 
@@ -34,7 +35,7 @@ type hand struct {
 
 func (h *hand) Out() *front.Output { return &h.out }
 func (h *hand) Wake()              {}
-func (h *hand) TickAt(t core.Time) { h.tick = earlier(h.tick, t) }
+func (h *hand) TickAt(t core.Time) { h.tick = model.Earlier(h.tick, t) }
 func (h *hand) Owe(n int)          { h.owed += n }
 func (h *hand) Gathered(int, int)  {}
 func (h *hand) Hold(on bool)       { h.held = on }

@@ -24,7 +24,7 @@ func TestOnlyAClientsOwnErrorIsCalledItsError(t *testing.T) {
 			}},
 		{"an operator", `"connection closed by broker" front=amqp reason="closed by an operator"`, wire.ConnectionForced,
 			func(f *Front, h *hand) {
-				if !f.CloseConnection(h.conn.(*conn).name(), "maintenance") {
+				if !f.CloseConnection(h.conn.(*conn).Name(), "maintenance") {
 					t.Error("the connection was not found")
 				}
 			}},

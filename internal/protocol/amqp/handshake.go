@@ -1,13 +1,10 @@
 package amqp
 
 import (
-	"errors"
-	"fmt"
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/front"
-	"trine/internal/protocol/amqp/acl"
+	"trine/internal/protocol/amqp/model"
 	"trine/internal/protocol/amqp/wire"
 )
 
@@ -20,19 +17,16 @@ func (c *conn) start() {
 		"authentication_failure_close", "per_consumer_qos", "direct_reply_to"} {
 		caps = caps.PutBool(name, true)
 	}
-	props := wire.Table(nil).PutTable("capabilities", caps).
-		PutString("cluster_name", c.f.UniqueName()).
-		PutString("copyright", "The Trine authors").
-		PutString("information", "Trine AMQP 0-9-1 broker").
-		PutString("platform", "Trine").
-		PutString("product", "RabbitMQ").
-		PutString("version", c.f.o.Version)
+	props := wire.Table(nil).PutTable("capabilities", caps)
+	for _, p := range c.f.ServerProperties(model.AMQP091) {
+		props = props.PutString(p.Name, p.Value)
+	}
 	c.send(0, &wire.ConnectionStart{VersionMajor: 0, VersionMinor: 9, ServerProperties: props,
-		Mechanisms: []byte(acl.Mechanisms(c.w.Info().TLS, c.f.o.LoginFrom)), Locales: []byte("en_US")})
+		Mechanisms: []byte(c.Mechanisms()), Locales: []byte("en_US")})
 }
 
 // startOk checks who the client is.
-func (c *conn) startOk(m *wire.ConnectionStartOk) error {
+func (c *conn) startOk(m *wire.ConnectionStartOk) {
 	if v, ok := m.ClientProperties.Get("capabilities"); ok {
 		caps, _ := v.Table()
 		has := func(name string) bool {
@@ -44,85 +38,25 @@ func (c *conn) startOk(m *wire.ConnectionStartOk) error {
 		c.clientCancel = has("consumer_cancel_notify")
 		c.clientBlock = has("connection.blocked")
 	}
-	c.mechanism, c.properties = m.Mechanism, slices.Clone(m.ClientProperties)
-	if user, ok := c.presetLogin(); ok {
-		c.migrating = c.w.Info().Local.(*InProcessAddr).Migrating
-		c.loggedIn(user)
-		return nil
+	c.Properties = slices.Clone(m.ClientProperties)
+	if a, ok := c.w.Info().Local.(*InProcessAddr); ok && a.LoggedIn {
+		c.migrating = a.Migrating
+		c.LoginTrusted(m.Mechanism, a.User)
+		c.loggedIn(nil)
+		return
 	}
-	if token, ok := acl.Token(c.mechanism, m.Response); ok {
-		c.loginWithToken(token, slices.Clone(m.Response))
-		return nil
-	}
-	known := c.f.o.Gate.Revision()
-	err := c.login(m.Response)
-	if err == nil || errors.As(err, new(*wire.Error)) {
-		return err
-	}
-	response := slices.Clone(m.Response)
-	c.sure(func() error {
-		if c.f.o.Gate.Revision() != known { // the user may be one of those that came meanwhile
-			err = c.login(response)
-		}
-		if err == nil || errors.As(err, new(*wire.Error)) {
-			return err
-		}
-		c.f.log.Info("login refused", "front", "amqp", "client", c.w.Info().Remote, "err", err)
-		return c.loginRefused(acl.Named(c.mechanism, response), err)
-	})
-	return nil
+	c.Login(m.Mechanism, m.Response, c.loggedIn)
 }
 
-// loginRefused records the reason for a failed login, and returns the reply, which does not reveal it.
-func (c *conn) loginRefused(user string, reason error) error {
-	front.RefuseLogin(c.w, user, reason)
-	return wire.Errorf(wire.AccessRefused, "Login was refused using authentication mechanism %s. "+
-		"For details see the broker logfile.", c.mechanism)
-}
-
-// login lets a client in whose response is right.
-func (c *conn) login(response []byte) error {
-	user, err := acl.Login(c.f.o.Gate, c.mechanism, response, c.w.Info(), c.f.o.LoginFrom)
+// loggedIn continues the handshake with the result of the login.
+func (c *conn) loggedIn(err error) {
 	if err != nil {
-		return err
+		c.broken(model.AsReply(err))
+		return
 	}
-	c.loggedIn(user)
-	return nil
-}
-
-// loggedIn continues the handshake after a successful login.
-func (c *conn) loggedIn(user string) {
-	c.user, c.stage = user, awaitsTuneOk
-	c.send(0, &wire.ConnectionTune{ChannelMax: uint16(c.limits.channels),
-		FrameMax: uint32(c.f.o.FrameMax), Heartbeat: uint16(max(c.limits.heartbeat, 0))})
-}
-
-// sure calls then once this node knows all that was agreed before now: only then is
-// somebody refused. It runs outside of the node's loop, which a login would hold up.
-func (c *conn) sure(then func() error) {
-	resume := c.suspend()
-	c.f.core.Cluster().Sync(func(error) { resume(then) })
-}
-
-// suspend marks the connection as waiting for a result. Call resume without the lock: it runs then in the next Tick,
-// unless the connection has left its current stage.
-func (c *conn) suspend() (resume func(then func() error)) {
-	c.asking = true
-	stage := c.stage
-	return func(then func() error) {
-		c.w.Lock()
-		defer c.w.Unlock()
-		c.again = func() {
-			c.asking = false
-			if c.stage != stage {
-				return
-			}
-			if err := then(); err != nil {
-				c.broken(asReply(err))
-			}
-		}
-		c.w.TickAt(c.w.Now().Mono)
-	}
+	c.stage = awaitsTuneOk
+	c.send(0, &wire.ConnectionTune{ChannelMax: uint16(c.Limits.ChannelMax),
+		FrameMax: uint32(c.f.FrameMax()), Heartbeat: uint16(c.Limits.Heartbeat)})
 }
 
 // refuse ends a connection that was never open, after a delay. Who is not known yet is
@@ -133,8 +67,9 @@ func (c *conn) refuse(e *wire.Error) {
 	told := c.stage == awaitsOpen || c.stage == awaitsTuneOk && e.Code == wire.NotAllowed ||
 		login && c.clientCloses
 	c.stage = closing
+	c.Close(nil)
 	if !login {
-		c.f.log.Info("connection refused during handshake", "front", "amqp",
+		c.f.Log().Info("connection refused during handshake", "front", "amqp",
 			"client", c.w.Info().Remote, "reply", e.Code, "text", e.Text)
 		c.remember(e)
 	}
@@ -143,7 +78,7 @@ func (c *conn) refuse(e *wire.Error) {
 			Method: e.ID.Method()})
 	}
 	c.failure = e
-	c.cutAt(c.w.Now().Mono + loginDelay)
+	c.cutAt(c.w.Now().Mono + model.LoginDelay)
 }
 
 // tuneOk takes what the client agreed to.
@@ -152,8 +87,8 @@ func (c *conn) tuneOk(now core.Now, m *wire.ConnectionTuneOk) error {
 		name             string
 		asked, ours, low uint32
 	}{
-		{"frame_max", m.FrameMax, uint32(c.f.o.FrameMax), wire.FrameMin},
-		{"channel_max", uint32(m.ChannelMax), uint32(c.limits.channels), 1},
+		{"frame_max", m.FrameMax, uint32(c.f.FrameMax()), wire.FrameMin},
+		{"channel_max", uint32(m.ChannelMax), uint32(c.Limits.ChannelMax), 1},
 	}
 	for _, l := range limits {
 		switch {
@@ -176,37 +111,27 @@ func (c *conn) tuneOk(now core.Now, m *wire.ConnectionTuneOk) error {
 }
 
 // open enters a virtual host.
-func (c *conn) open(m *wire.ConnectionOpen) error {
-	host := m.VHost
-	if err := c.refuseReturning(host); err != nil {
-		return err
-	}
-	if c.f.view.HasHost(host) && c.gate().MayEnter(c.principal(), host) {
-		return c.openHost(host)
-	}
-	c.sure(func() error { return c.openHost(host) })
-	return nil
+func (c *conn) open(m *wire.ConnectionOpen) {
+	c.OpenVHost(m.VHost, func(err error) {
+		if err != nil {
+			c.broken(model.AsReply(withID(err, wire.IDConnectionOpen)))
+			return
+		}
+		c.stage = running
+		c.send(0, &wire.ConnectionOpenOk{})
+		if c.heartbeat != 0 {
+			c.w.TickAt(c.w.Now().Mono + c.heartbeat/2)
+		}
+	})
 }
 
-func (c *conn) openHost(host string) error {
-	if most := c.f.limits.Load().conns; most != 0 && c.f.clients() > max(most, 0) {
-		return &wire.Error{Code: wire.NotAllowed, ID: wire.IDConnectionOpen,
-			Text: fmt.Sprintf("connection refused: node connection limit (%d) is reached", max(most, 0))}
-	}
-	if err := c.enter(host); err != nil {
-		return err
-	}
-	now := c.w.Now()
-	c.stage, c.since, c.openedAt = running, now.Wall, now.Mono
-	c.inHost(host)
-	c.w.Ready()
-	c.f.counts.churn.ConnectionsOpened.Add(1)
-	c.send(0, &wire.ConnectionOpenOk{})
-	if c.heartbeat != 0 {
-		c.w.TickAt(c.w.Now().Mono + c.heartbeat/2)
-	}
-	if c.token != nil {
-		c.w.TickAt(now.Mono) // to schedule its expiry
-	}
-	return nil
+// updateSecret answers connection.update-secret. A refused secret closes the connection.
+func (c *conn) updateSecret(m *wire.ConnectionUpdateSecret) {
+	c.UpdateSecret(string(m.Secret), func(err error) {
+		if err != nil {
+			c.broken(model.AsReply(withID(err, wire.IDConnectionUpdateSecret)))
+			return
+		}
+		c.send(0, &wire.ConnectionUpdateSecretOk{})
+	})
 }

@@ -2,7 +2,6 @@ package amqp
 
 import (
 	"trine/internal/core"
-	"trine/internal/protocol/amqp/acl"
 	"trine/internal/protocol/amqp/declare"
 	"trine/internal/protocol/amqp/message"
 )
@@ -27,50 +26,18 @@ func (*InProcessAddr) Network() string { return "in-process" }
 
 func (a *InProcessAddr) String() string { return a.Name }
 
-// presetLogin returns the user of an in-process connection that needs no login.
-func (c *conn) presetLogin() (user string, ok bool) {
-	if a, is := c.w.Info().Local.(*InProcessAddr); is && a.LoggedIn {
-		return a.User, true
-	}
-	return "", false
-}
-
-// unrestricted reports whether the connection is exempt from permission checks.
-func (c *conn) unrestricted() bool {
-	user, ok := c.presetLogin()
-	return ok && user == ""
-}
-
-// gate returns what decides the connection's permissions.
-func (c *conn) gate() acl.Gate {
-	if c.unrestricted() {
-		return acl.Guest{}
-	}
-	return c.f.o.Gate
-}
-
 // enqueueMigrated stores the message that has arrived on a migrating connection.
 func (ch *channel) enqueueMigrated(now core.Now) error {
-	c, t := ch.c, &ch.content
-	q := c.f.view.Queue(c.vhost, ch.lastQueue)
+	c := ch.c
+	q := c.f.View().Queue(c.VHost(), ch.lastQueue)
 	if q == nil {
-		return declare.NoQueue(ch.lastQueue, c.vhost)
+		return declare.NoQueue(ch.lastQueue, c.VHost())
 	}
-	if err := c.mayUse(q); err != nil {
+	if err := c.CheckOwner(q); err != nil {
 		return err
 	}
-	p := publication{now: now, exchange: t.exchange, key: t.key, props: t.props, fields: &t.fields, body: t.body}
-	t.body, t.props = nil, nil
-	if ch.mode == confirming {
-		p.seq = ch.confirms.Next()
-		ch.confirms.Routed(p.seq, 1, false)
-	}
-	c.heedFullDisks(now.Mono)
-	r := ch.record(&p)
-	r.Headers[0].Value[0] = message.Forwarded // dead-lettering continues the source's x-death counts
-	ch.append(&p, q, r)
-	if p.seq != 0 && ch.confirms.Unasked(p.seq) {
-		ch.tellConfirms()
-	}
+	m := ch.buildMessage(&ch.content, now)
+	m.Record.Headers[0].Value[0] = message.Forwarded // dead-lettering continues the source's x-death counts
+	ch.publisher.Enqueue(m, q)
 	return nil
 }

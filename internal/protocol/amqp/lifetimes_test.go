@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"trine/internal/protocol/amqp/model"
 	"trine/internal/protocol/amqp/topology"
 	"trine/internal/protocol/amqp/wire"
 )
@@ -84,7 +85,7 @@ func (c *client) policy(definition string) {
 // kinds are the arguments of a classic and of a quorum queue.
 func kinds(more func(wire.Table) wire.Table) map[string]wire.Table {
 	all := map[string]wire.Table{}
-	for _, kind := range []string{classic, quorum} {
+	for _, kind := range []string{topology.Classic, topology.Quorum} {
 		all[kind] = more(wire.Table(nil).PutString("x-queue-type", kind))
 	}
 	return all
@@ -160,7 +161,7 @@ func TestAnEmptyQueueTakesAPolicysTimeToLiveAsItsOwn(t *testing.T) {
 	c := newClient(t)
 	dates := func(name string, want bool) {
 		t.Helper()
-		if got := c.conn.(*conn).f.view.Queue("/", name).Dates(); got != want {
+		if got := c.conn.(*conn).f.View().Queue("/", name).Dates(); got != want {
 			t.Errorf("messages of %s must say when they expire: %v", name, got)
 		}
 	}
@@ -284,7 +285,7 @@ func TestAConsumerThatStopsReadingIsSentAWindow(t *testing.T) {
 		c.rest()
 	}
 	publish(100) // and stops
-	if n := len(c.said()); n > 3*windowBytes {
+	if n := len(c.said()); n > 3*model.WindowBytes {
 		t.Errorf("%d bytes wait for it", n)
 	}
 }

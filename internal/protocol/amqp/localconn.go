@@ -7,6 +7,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/auth"
+	"trine/internal/protocol/amqp/model"
 	"trine/internal/protocol/amqp/wire"
 )
 
@@ -42,9 +43,13 @@ var open atomic.Uint64
 // he may enter.
 func OpenLocal(f *Front, who auth.Principal, vhost string, client front.Info) *LocalConn {
 	d := &LocalConn{frameMax: f.FrameMax()}
-	client.ID = DirectSpace | open.Add(1)
+	client.ID = model.LocalSpace | open.Add(1)
 	d.wire = front.NewSocketless(client, f.Clock())
-	d.c = f.Enter(d.wire, who, vhost)
+	c := newConn(f, d.wire)
+	c.Client = f.ConnectLocal(d.wire, c, who, vhost)
+	c.stage, c.frameMax, c.chanMax = running, d.frameMax, 1
+	_ = c.openChannel(1) // no limit applies to a local connection
+	d.c = c
 	return d
 }
 

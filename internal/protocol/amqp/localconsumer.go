@@ -91,7 +91,7 @@ func (c *LocalConsumer) Release(ctx context.Context) {
 		return
 	}
 	d.wire.Lock()
-	if ch := conn.channels[1]; ch != nil && conn.running() && !ch.closing && !ch.dead {
+	if ch := conn.channels[1]; ch != nil && ch.Active() {
 		ch.unacked.Settle(0, true, ch.lastTag, func(m delivery) { ch.settleOne(m, core.Release) })
 		conn.endTurn()
 	}

@@ -146,7 +146,7 @@ func TestChannelThatWaitsForOtherNodesIsClosed(t *testing.T) {
 	f, b := threeNodes(t)
 	h, isolated := connect(f, b), &front.Reach{Self: 1, Isolated: true}
 	h.Lock()
-	h.conn.(*conn).channels[1].await(wire.IDQueueDeclare) // never answered
+	h.conn.(*conn).channels[1].Await() // never answered
 	h.Unlock()
 	if h.redirect(isolated) {
 		t.Error("closed as soon as it asked")
@@ -162,7 +162,7 @@ func TestNewQueuesAvoidNodesThatAreDemotedOrUnreachable(t *testing.T) {
 	nodes[0].Health = core.Health{Demoted: true, Unreachable: []core.NodeID{2}}
 	b.SetNodes(nodes)
 	connect(f, b).feed(wire.AppendMethod(nil, 1, &wire.QueueDeclare{Queue: "new", Durable: true}))
-	if got := f.view.Queue("/", "new").Stream.Leader; got != 3 {
+	if got := f.View().Queue("/", "new").Stream.Leader; got != 3 {
 		t.Errorf("the queue is on node %d, want 3", got)
 	}
 }

@@ -2,8 +2,7 @@ package amqp
 
 import (
 	"trine/internal/core"
-
-	"trine/internal/protocol/amqp/topology"
+	"trine/internal/protocol/amqp/model"
 	"trine/internal/protocol/amqp/wire"
 )
 
@@ -16,7 +15,7 @@ func unknownTag(tag uint64) error {
 
 // settlement takes basic.ack, nack or reject.
 func (ch *channel) settlement(s wire.Settlement) error {
-	if ch.mode == transactional {
+	if ch.mode == model.Transactional {
 		return ch.tx.settle(ch, s)
 	}
 	return ch.settleNow(s)
@@ -50,36 +49,16 @@ func (ch *channel) settleOne(d delivery, o core.Outcome) {
 	if cs == nil {
 		return
 	}
-	if cs.reader != nil { // whatever the outcome: it may be given one more
+	if cs.readsStream() { // whatever the outcome: it may be given one more
 		cs.held--
-		ch.c.readOn(cs)
+		cs.readStream()
 		return
 	}
-	ch.c.verdict(cs, d.Offset, o)
-	if o == core.Accept {
-		cs.counter.One(topology.Acked)
-		ch.counter.One(topology.Acked)
-	}
+	cs.Settle(d.Offset, o)
 	cs.held--
 	if cs.stopped && cs.held == 0 {
-		ch.c.endTurn()
-		ch.c.detach(cs, func() {})
+		cs.Detach(nil)
 	}
-}
-
-// verdict adds to what the turn settles: neighbours become one range.
-func (c *conn) verdict(cs *consumer, at core.Offset, o core.Outcome) {
-	if !cs.dirty {
-		cs.dirty = true
-		c.turn.dirty = append(c.turn.dirty, cs)
-	}
-	if n := len(cs.verdicts); n > 0 {
-		if v := &cs.verdicts[n-1]; v.Outcome == o && v.To+1 == at {
-			v.To = at
-			return
-		}
-	}
-	cs.verdicts = append(cs.verdicts, core.Verdict{From: at, To: at, Outcome: o})
 }
 
 // recover gives everything that the channel holds back to its queues.

@@ -1,14 +1,16 @@
 package amqp
 
 import (
+	"bytes"
+
 	"trine/internal/core"
-	"trine/internal/protocol/amqp/declare"
+	"trine/internal/protocol/amqp/model"
 	"trine/internal/protocol/amqp/wire"
 )
 
 // tx is what a transaction has gathered: nothing of it happens before its commit.
 type tx struct {
-	messages []*publication
+	messages []*content
 	settles  []outcome
 	bytes    int
 	lost     bool // a queue refused a message of the commit under way
@@ -21,24 +23,22 @@ type outcome struct {
 }
 
 func (ch *channel) txSelect() error {
-	if ch.mode == confirming {
+	if ch.mode == model.Confirmed {
 		return wire.Errorf(wire.PreconditionFailed, "cannot switch from confirm to tx mode")
 	}
-	ch.mode = transactional
+	ch.mode = model.Transactional
 	ch.c.send(ch.id, &wire.TxSelectOk{})
 	return nil
 }
 
 // keep puts a message off until the commit.
-func (t *tx) keep(c *conn, p *publication) {
-	q := *p
-	q.exchange = append([]byte(nil), p.exchange...)
-	q.key = append([]byte(nil), p.key...)
-	fields := *p.fields
-	q.fields = &fields
-	t.messages = append(t.messages, &q)
-	t.bytes += len(p.body)
-	c.partial += len(p.body)
+func (t *tx) keep(c *conn, arrived *content) {
+	kept := *arrived
+	kept.exchange, kept.key = bytes.Clone(kept.exchange), bytes.Clone(kept.key)
+	arrived.body, arrived.props = nil, nil
+	t.messages = append(t.messages, &kept)
+	t.bytes += len(kept.body)
+	c.partial += len(kept.body)
 }
 
 // settle puts a settlement off. What it names is settled for the client from now on: it can't
@@ -74,7 +74,7 @@ func (t *tx) clear(c *conn) {
 }
 
 func (ch *channel) txCommit() error {
-	if ch.mode != transactional {
+	if ch.mode != model.Transactional {
 		return wire.Errorf(wire.PreconditionFailed, "channel is not transactional")
 	}
 	messages, settles := ch.tx.messages, ch.tx.settles
@@ -84,18 +84,13 @@ func (ch *channel) txCommit() error {
 
 // commitFrom carries out messages, then settlements, then answers. A message whose
 // route is not sure interrupts it. A message's time to live and its delay begin here.
-func (ch *channel) commitFrom(messages []*publication, settles []outcome) error {
+func (ch *channel) commitFrom(messages []*content, settles []outcome) error {
 	c := ch.c
-	for i, p := range messages {
-		x := c.f.view.Exchange(c.vhost, string(p.exchange))
-		if x == nil {
-			return declare.NoExchange(string(p.exchange), c.vhost)
+	for i, m := range messages {
+		if ch.route(m, c.w.Now()); ch.closing {
+			return nil
 		}
-		p.now = c.w.Now()
-		if err := ch.route(p, x, false); err != nil {
-			return err
-		}
-		if ch.waits > 0 {
+		if ch.Busy() {
 			rest := messages[i+1:]
 			ch.then = func() error { return ch.commitFrom(rest, settles) }
 			return nil
@@ -105,18 +100,18 @@ func (ch *channel) commitFrom(messages []*publication, settles []outcome) error 
 		ch.settleOne(s.delivery, s.what)
 	}
 	ch.deliverWaiting()
-	return ch.afterSettled(wire.IDTxCommit, func() error {
+	ch.Barrier(func() {
 		if ch.tx.lost {
-			ch.tx.lost = false
-			return wire.Errorf(wire.PreconditionFailed, "partial tx completion")
+			ch.abort(wire.Errorf(wire.PreconditionFailed, "partial tx completion"))
+			return
 		}
 		c.send(ch.id, &wire.TxCommitOk{})
-		return nil
 	})
+	return nil
 }
 
 func (ch *channel) txRollback() error {
-	if ch.mode != transactional {
+	if ch.mode != model.Transactional {
 		return wire.Errorf(wire.PreconditionFailed, "channel is not transactional")
 	}
 	back := make([]delivery, len(ch.tx.settles))

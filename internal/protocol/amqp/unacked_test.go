@@ -7,6 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"trine/internal/core"
+	"trine/internal/protocol/amqp/model"
 	"trine/internal/protocol/amqp/wire"
 )
 
@@ -39,90 +40,36 @@ func read(t *rapid.T, b []byte) (all []told) {
 	return all
 }
 
-// TestEveryMessageIsConfirmedOnceByWhatItsQueuesSaid plays a publisher that counts.
-func TestEveryMessageIsConfirmedOnceByWhatItsQueuesSaid(t *testing.T) {
+func TestConfirmsCoverEachMessageOnce(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		var cs Confirms
-		waits := map[uint64]int{}  // answers that are to come
-		lost := map[uint64]bool{}  // some queue refused it
-		client := map[uint64]int{} // what the client waits for
-		tell := func() {
-			b, taken := cs.Tell(nil, 1)
-			for _, m := range read(t, b) {
-				for seq := range client {
-					if seq != m.seq && !(m.multiple && seq < m.seq) {
-						continue
-					}
-					if waits[seq] > 0 || lost[seq] != m.nack {
-						t.Fatalf("%d is told by %+v, waits for %d, lost %v", seq, m, waits[seq], lost[seq])
-					}
-					delete(client, seq)
-					if !m.nack {
-						taken--
-					}
-				}
-			}
-			if taken != 0 {
-				t.Fatalf("%d more were counted than told", taken)
-			}
+		pending := make([]uint64, rapid.IntRange(1, 40).Draw(t, "messages"))
+		for i := range pending {
+			pending[i] = uint64(i + 1)
 		}
-		for range rapid.IntRange(1, 60).Draw(t, "steps") {
-			open := []uint64{}
-			for seq, n := range waits {
-				if n > 0 {
-					open = append(open, seq)
-				}
+		order, previous := rapid.Permutation(slices.Clone(pending)).Draw(t, "order"), uint64(0)
+		for total := uint64(len(order)); len(order) > 0; {
+			n := rapid.IntRange(1, len(order)).Draw(t, "batch")
+			outcomes, refused := []model.Outcome{}, map[uint64]bool{}
+			for _, seq := range order[:n] {
+				status := rapid.SampledFrom([]model.Status{model.Accepted, model.Unroutable, model.QueueFull}).Draw(t, "status")
+				outcomes, refused[seq] = append(outcomes, model.Outcome{Sequence: seq, Status: status}), status.Refused()
 			}
-			slices.Sort(open)
-			if len(open) == 0 || rapid.Bool().Draw(t, "publish") {
-				seq, n := cs.Next(), rapid.IntRange(0, 3).Draw(t, "queues")
-				lost[seq] = rapid.IntRange(0, 4).Draw(t, "missing") == 0
-				waits[seq], client[seq] = n, 1
-				cs.Routed(seq, n, lost[seq])
-				if cs.Unasked(seq) != (n == 0) {
-					t.Fatalf("%d goes to %d queues", seq, n)
-				}
-			} else {
-				for _, seq := range open[:rapid.IntRange(1, len(open)).Draw(t, "answers")] {
-					ok := rapid.IntRange(0, 4).Draw(t, "ok") > 0
-					waits[seq]--
-					lost[seq] = lost[seq] || !ok
-					cs.Answer(seq, ok)
-				}
+			order = order[n:]
+			through := slices.Min(append([]uint64{total + 1}, order...)) - 1
+			for _, m := range read(t, appendConfirms(nil, 1, outcomes, previous, through)) {
+				pending = slices.DeleteFunc(pending, func(seq uint64) bool {
+					covered := seq == m.seq || m.multiple && seq < m.seq
+					if nack, known := refused[seq]; covered && (!known || nack != m.nack) {
+						t.Fatalf("%+v covers message %d, but the outcomes are %+v", m, seq, outcomes)
+					}
+					return covered
+				})
 			}
-			if rapid.Bool().Draw(t, "tell") {
-				tell()
-			}
-		}
-		tell()
-		if cs.Waiting() != len(client) {
-			t.Fatalf("%d wait, the client for %d", cs.Waiting(), len(client))
-		}
-		for seq := range client {
-			if waits[seq] == 0 {
-				t.Fatalf("%d was never told", seq)
+			if previous = through; len(pending) != len(order) {
+				t.Fatalf("the client waits for %v, want %v", pending, order)
 			}
 		}
 	})
-}
-
-// TestOthersSaysWhetherThePublisherSendsOn: it waits for a message alone when all before are told.
-func TestOthersSaysWhetherThePublisherSendsOn(t *testing.T) {
-	var cs Confirms
-	for _, want := range []bool{false, true, true} {
-		seq := cs.Next()
-		cs.Routed(seq, 1, false)
-		if cs.Others(seq) != want {
-			t.Errorf("message %d: others %v", seq, !want)
-		}
-	}
-	for seq := range uint64(3) {
-		cs.Answer(seq+1, true)
-	}
-	cs.Tell(nil, 1)
-	if cs.Others(cs.Next()) {
-		t.Error("others wait, though all were told")
-	}
 }
 
 type receiptConsumer struct{ name string }

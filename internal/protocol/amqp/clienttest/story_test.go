@@ -118,7 +118,7 @@ func gatedHouse(t *testing.T, with ...fronttest.Option) *house {
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
 	ok(t, g.Await(ctx))
-	return houseOver(t, b, amqp.Options{Gate: g})
+	return houseOver(t, b, amqp.Options{Gate: g, Version: "4.0.5"}) // the version of the recorded answers
 }
 
 // api serves RabbitMQ's HTTP API of a house, and gives its host:port.

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/protocol/amqp"
+	"trine/internal/protocol/amqp/model"
 	"trine/internal/protocol/amqp/topology"
 )
 
@@ -52,7 +52,7 @@ func (s *server) ownConnections() []object {
 }
 
 // markOAuth marks a connection or channel whose user logged in with a token.
-func markOAuth(o object, i *amqp.ConnectionInfo) {
+func markOAuth(o object, i *model.ConnectionInfo) {
 	if i.OAuth {
 		o["oauth"] = true
 	}
@@ -65,7 +65,7 @@ func (c *call) owns(o object) bool {
 }
 
 // connectionDetails is a connection as its channels show it.
-func connectionDetails(i *amqp.ConnectionInfo) object {
+func connectionDetails(i *model.ConnectionInfo) object {
 	return object{"name": i.Name, "peer_host": i.PeerHost, "peer_port": i.PeerPort}
 }
 
@@ -77,10 +77,10 @@ func (s *server) ownChannels(samples bool) []object {
 		o := object{"name": i.Name(), "number": i.Number, "node": node, "user": i.Connection.User,
 			"user_who_performed_action": i.Connection.User, "vhost": i.Connection.VHost,
 			"state": "running", "confirm": i.Confirms, "transactional": i.Transactional,
-			"prefetch_count": i.Prefetch, "global_prefetch_count": i.Shared,
+			"prefetch_count": i.Prefetch, "global_prefetch_count": i.GlobalPrefetch,
 			"consumer_count": i.Consumers, "messages_unacknowledged": i.Unacked,
 			"messages_unconfirmed": i.Unconfirmed, "messages_uncommitted": i.Uncommitted,
-			"acks_uncommitted": i.UncommittedAs, "pending_raft_commands": 0,
+			"acks_uncommitted": i.UncommittedAcks, "pending_raft_commands": 0,
 			"connection_details": connectionDetails(i.Connection)}
 		markOAuth(o, i.Connection)
 		if i.Connection.State != "running" { // channels are slowed down together with their connection

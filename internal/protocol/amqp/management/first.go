@@ -5,12 +5,12 @@ import (
 	"crypto/rand"
 	"net/http"
 
-	"trine/internal/protocol/amqp"
+	"trine/internal/protocol/amqp/model"
 )
 
 // First makes the first user and its virtual host, in a cluster that has no user but the installed one. It
 // reports whether it did.
-func (s *Server) First(ctx context.Context, u amqp.FirstUser) (bool, error) {
+func (s *Server) First(ctx context.Context, u model.FirstUser) (bool, error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodPut, "/api/users", nil)
 	if err != nil {
 		return false, err

@@ -37,7 +37,7 @@ func TestEveryHealthCheckCanFail(t *testing.T) {
 	draining := func(s *stage) { s.changeNodes(func(n []core.NodeInfo) { n[0].Draining = true }) }
 	noMemory := func(s *stage) { s.api.o.Short = func() bool { return true } }
 	noListener := func(s *stage) { s.api.o.TLS = nil }
-	atLimit := func(s *stage) { s.api.f.Limit(amqp.Options{ConnsMax: 1}); s.dial() }
+	atLimit := func(s *stage) { s.api.f.SetLimits(amqp.Options{ConnsMax: 1}); s.dial() }
 	fullDisk := func(node int) func(*stage) {
 		return func(s *stage) { s.changeNodes(func(n []core.NodeInfo) { n[node].Cramped = true }) }
 	}

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/protocol/amqp"
+	"trine/internal/protocol/amqp/model"
 	kinds "trine/internal/protocol/amqp/route"
 	"trine/internal/protocol/amqp/topology"
 )
@@ -181,7 +181,7 @@ func (s *server) putClusterName(c *call) (any, error) {
 	}
 	value, _ := json.Marshal(text(b, "name"))
 	return nil, s.wait(c, func(told func(error)) {
-		topology.SetParameter(s.f.Core(), topology.Parameter{Name: amqp.ClusterNameKey, Value: value}, told)
+		topology.SetParameter(s.f.Core(), topology.Parameter{Name: model.ClusterNameKey, Value: value}, told)
 	}, done)
 }
 

@@ -95,7 +95,7 @@ func (s *server) peer(w http.ResponseWriter, r *http.Request) bool {
 // part gives this node's.
 func (s *server) part(want []string, samples bool) part {
 	p := part{Node: s.f.Core().Self().Node}
-	s.f.Tell(nil)
+	s.f.CollectCounters(nil)
 	for _, w := range want {
 		switch w {
 		case "info":

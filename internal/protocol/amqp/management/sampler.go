@@ -61,7 +61,7 @@ func (s *sampler) take(now time.Time) {
 	}
 	s.last = at
 	s.channels.Sample(at, objectHistory, func(add func(channelKey, topology.Tallied)) {
-		s.f.Tell(func(conn uint64, number int, all *topology.Tallied) { add(channelKey{conn, number}, *all) })
+		s.f.CollectCounters(func(conn uint64, number int, all *topology.Tallied) { add(channelKey{conn, number}, *all) })
 	})
 	s.tallies.Sample(at, objectHistory, func(add func(*topology.Tally, topology.Tallied)) {
 		s.f.View().Tallies(func(t *topology.Tally) { add(t, t.Read()) })

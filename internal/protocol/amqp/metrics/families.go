@@ -6,7 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/prom"
-	"trine/internal/protocol/amqp"
+	"trine/internal/protocol/amqp/model"
 	"trine/internal/protocol/amqp/topology"
 )
 
@@ -100,12 +100,12 @@ var ofPassed = slices.Concat(taken("queue_delivery_metrics", "queue", passed, pa
 	taken("channel_queue_metrics", "channel", channels, func(r *rows) []row { return r.consumed }))
 
 // ofChannel makes a metric of channels, ofConn one of connections.
-func ofChannel(name, help string, value func(*amqp.ChannelInfo) int) family {
+func ofChannel(name, help string, value func(*model.ChannelInfo) int) family {
 	return family{[]string{"channel_metrics"}, name, prom.Gauge, help, func(r *rows) []row { return r.channels },
 		func(r *row) (float64, bool) { return float64(value(r.channel)), true }}
 }
 
-func ofConn(of, name string, t prom.Type, help string, value func(*amqp.ConnectionInfo) uint64) family {
+func ofConn(of, name string, t prom.Type, help string, value func(*model.ConnectionInfo) uint64) family {
 	return family{[]string{of}, name, t, help, func(r *rows) []row { return r.conns },
 		func(r *row) (float64, bool) { return float64(value(r.conn)), true }}
 }
@@ -113,16 +113,16 @@ func ofConn(of, name string, t prom.Type, help string, value func(*amqp.Connecti
 func channels(r *rows) []row { return r.channels }
 
 var ofClients = []family{
-	ofChannel("channel_consumers", "Number of consumers on the channel.", func(c *amqp.ChannelInfo) int { return c.Consumers }),
-	ofChannel("channel_messages_unacked", "Messages delivered but not yet acknowledged.", func(c *amqp.ChannelInfo) int { return c.Unacked }),
+	ofChannel("channel_consumers", "Number of consumers on the channel.", func(c *model.ChannelInfo) int { return c.Consumers }),
+	ofChannel("channel_messages_unacked", "Messages delivered but not yet acknowledged.", func(c *model.ChannelInfo) int { return c.Unacked }),
 	ofChannel("channel_messages_unconfirmed", "Messages published but not yet confirmed.",
-		func(c *amqp.ChannelInfo) int { return c.Unconfirmed }),
+		func(c *model.ChannelInfo) int { return c.Unconfirmed }),
 	ofChannel("channel_messages_uncommitted", "Messages published in an uncommitted transaction.",
-		func(c *amqp.ChannelInfo) int { return c.Uncommitted }),
+		func(c *model.ChannelInfo) int { return c.Uncommitted }),
 	ofChannel("channel_acks_uncommitted", "Acknowledgments in an uncommitted transaction.",
-		func(c *amqp.ChannelInfo) int { return c.UncommittedAs }),
-	ofChannel("consumer_prefetch", "Prefetch limit per consumer.", func(c *amqp.ChannelInfo) int { return c.Prefetch }),
-	ofChannel("channel_prefetch", "Prefetch limit shared by all consumers on the channel.", func(c *amqp.ChannelInfo) int { return c.Shared }),
+		func(c *model.ChannelInfo) int { return c.UncommittedAcks }),
+	ofChannel("consumer_prefetch", "Prefetch limit per consumer.", func(c *model.ChannelInfo) int { return c.Prefetch }),
+	ofChannel("channel_prefetch", "Prefetch limit shared by all consumers on the channel.", func(c *model.ChannelInfo) int { return c.GlobalPrefetch }),
 	counted("channel_exchange_metrics", "channel_messages_published_total", "Messages published.", channels, topology.Published),
 	counted("channel_exchange_metrics", "channel_messages_confirmed_total", "Messages confirmed.", channels, topology.Confirmed),
 	counted("channel_exchange_metrics", "channel_messages_unroutable_returned_total", "Unroutable messages returned to the publisher.",
@@ -130,11 +130,11 @@ var ofClients = []family{
 	counted("channel_exchange_metrics", "channel_messages_unroutable_dropped_total", "Unroutable messages dropped.",
 		channels, topology.Dropped),
 	ofConn("connection_coarse_metrics", "connection_incoming_bytes_total", prom.Counter, "Bytes received on the connection.",
-		func(c *amqp.ConnectionInfo) uint64 { return c.Received }),
+		func(c *model.ConnectionInfo) uint64 { return c.Received }),
 	ofConn("connection_coarse_metrics", "connection_outgoing_bytes_total", prom.Counter, "Bytes sent on the connection.",
-		func(c *amqp.ConnectionInfo) uint64 { return c.Sent }),
+		func(c *model.ConnectionInfo) uint64 { return c.Sent }),
 	ofConn("connection_metrics", "connection_channels", prom.Gauge, "Number of channels on the connection.",
-		func(c *amqp.ConnectionInfo) uint64 { return uint64(c.Channels) }),
+		func(c *model.ConnectionInfo) uint64 { return uint64(c.Channels) }),
 }
 
 var ofRaft = slices.Concat(

@@ -7,6 +7,7 @@ import (
 
 	"trine/internal/front/counters"
 	"trine/internal/front/prom"
+	"trine/internal/protocol/amqp/model"
 	"trine/internal/protocol/amqp/topology"
 )
 
@@ -103,62 +104,6 @@ func (m *Metrics) process(p *prom.Page, prefix string) {
 	p.One(prefix+"erlang_uptime_seconds", prom.Gauge, "Node uptime in seconds.", time.Since(m.since).Seconds())
 }
 
-// The labels of what all clients of this protocol did.
-const protocol = `protocol="amqp091"`
-
-var ofKind = [3]string{protocol + `,queue_type="rabbit_classic_queue"`, protocol + `,queue_type="rabbit_quorum_queue"`,
-	protocol + `,queue_type="rabbit_stream_queue"`}
-
-// global adds what was counted since the node started.
-func (m *Metrics) global(p *prom.Page) {
-	const prefix = "rabbitmq_global_"
-	_, _, consumers := m.f.Sizes()
-	p.Family(prefix+"consumers", prom.Gauge, "Connected consumers.")
-	p.Add(protocol, float64(consumers))
-	p.Family(prefix+"publishers", prom.Gauge, "Channels that have published at least one message.")
-	p.Add(protocol, float64(m.f.Publishers()))
-	kinds := m.f.Delivered()
-	for _, one := range []struct {
-		name, help string
-		of         []topology.Count
-	}{{"delivered", "Messages delivered to consumers or fetched with basic.get.",
-		[]topology.Count{topology.Delivered, topology.DeliveredAll, topology.Got, topology.GotAll}},
-		{"delivered_consume_manual_ack", "Messages delivered to consumers in manual acknowledgment mode.", []topology.Count{topology.Delivered}},
-		{"delivered_consume_auto_ack", "Messages delivered to consumers in automatic acknowledgment mode.",
-			[]topology.Count{topology.DeliveredAll}},
-		{"delivered_get_manual_ack", "Messages fetched with basic.get in manual acknowledgment mode.", []topology.Count{topology.Got}},
-		{"delivered_get_auto_ack", "Messages fetched with basic.get in automatic acknowledgment mode.", []topology.Count{topology.GotAll}},
-		{"get_empty", "Number of basic.get requests that returned no message.", []topology.Count{topology.GotNothing}},
-		{"redelivered", "Messages redelivered to consumers.", []topology.Count{topology.Again}},
-		{"acknowledged", "Messages acknowledged by consumers.", []topology.Count{topology.Acked}}} {
-		p.Family(prefix+"messages_"+one.name+"_total", prom.Counter, one.help)
-		for i := range kinds {
-			p.Add(ofKind[i], sum(&kinds[i], one.of))
-		}
-	}
-	all := m.f.Counted()
-	routed, sure := m.f.Routed()
-	for _, one := range []struct {
-		name, help string
-		n          uint64
-	}{{"received", "Messages received from publishers.", all[topology.Published]},
-		{"received_confirm", "Messages received from publishers that use confirms.", sure},
-		{"routed", "Messages routed to queues, counted once per queue.", routed},
-		{"confirmed", "Messages confirmed to publishers.", all[topology.Confirmed]},
-		{"unroutable_dropped", "Unroutable messages dropped.", all[topology.Dropped]},
-		{"unroutable_returned", "Unroutable messages returned to the publisher.", all[topology.Returned]}} {
-		p.Family(prefix+"messages_"+one.name+"_total", prom.Counter, one.help)
-		p.Add(protocol, float64(one.n))
-	}
-}
-
-func sum(t *topology.Tallied, of []topology.Count) (n float64) {
-	for _, c := range of {
-		n += float64(t[c])
-	}
-	return n
-}
-
 // latency adds how long publishers lately waited for what they sent to be safe, on average.
 func (m *Metrics) latency(p *prom.Page, prefix string) {
 	v := m.o.Traffic.CommitLatency()
@@ -171,7 +116,7 @@ func (m *Metrics) latency(p *prom.Page, prefix string) {
 func (m *Metrics) sizes(p *prom.Page) {
 	s := m.o.Traffic.Sizes()
 	p.Family("rabbitmq_message_size_bytes", prom.Histogram, "Body size of published messages in bytes.")
-	p.Buckets(protocol, counters.SizeBounds[:], s.Counts[:], float64(s.Bytes))
+	p.Buckets(protocolLabel(model.AMQP091), counters.SizeBounds[:], s.Counts[:], float64(s.Bytes))
 }
 
 // Memory adds where the memory is, as far as this runtime knows it.

@@ -7,7 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/prom"
-	"trine/internal/protocol/amqp"
+	"trine/internal/protocol/amqp/model"
 	"trine/internal/protocol/amqp/topology"
 )
 
@@ -18,8 +18,8 @@ type row struct {
 	leads   *core.Figures
 	readers int // of a stream, on this node
 	counted topology.Tallied
-	channel *amqp.ChannelInfo
-	conn    *amqp.ConnectionInfo
+	channel *model.ChannelInfo
+	conn    *model.ConnectionInfo
 }
 
 // rows are all things of a node, by kind.
@@ -40,7 +40,7 @@ func (m *Metrics) gather(ctx context.Context, of all, sums bool) (*rows, error) 
 	if err != nil {
 		return nil, err
 	}
-	m.f.Tell(nil)
+	m.f.CollectCounters(nil)
 	r, labels := &rows{}, prom.Labels
 	if sums {
 		labels = func(...string) string { return "" }

@@ -9,8 +9,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/protocol"
-	"trine/internal/protocol/amqp"
 	"trine/internal/protocol/amqp/management"
+	"trine/internal/protocol/amqp/model"
 )
 
 // firstMax is how long clients wait for the first user of a cluster that has no majority.
@@ -18,7 +18,7 @@ const firstMax = 3 * time.Second
 
 // begin makes what a new cluster is to have: its first user, then definitions. What the cluster does not take
 // yet is tried again until it does. What it can never take stops the node.
-func (c *Settings) begin(h *protocol.Host, tools *management.Server, first amqp.FirstUser) error {
+func (c *Settings) begin(h *protocol.Host, tools *management.Server, first model.FirstUser) error {
 	log := h.Log
 	definitions, err := c.definitions()
 	if err != nil {
@@ -27,7 +27,7 @@ func (c *Settings) begin(h *protocol.Host, tools *management.Server, first amqp.
 	var steps []func(context.Context) error
 	if user := c.UserWithoutPassword(); user != "" {
 		log.Warn("default_user was not created because no password is set; existing users, including guest, are unchanged", "user", user)
-	} else if first != (amqp.FirstUser{}) {
+	} else if first != (model.FirstUser{}) {
 		first.Name, first.Password = cmp.Or(first.Name, "guest"), cmp.Or(first.Password, "guest")
 		first.VHost = cmp.Or(first.VHost, "/")
 		h.Gate.SetFirstUserPending(true)
@@ -99,7 +99,7 @@ func persist(ctx context.Context, do func(context.Context) error, log *slog.Logg
 }
 
 // makeFirst makes the first user of a new cluster, and says so. An older one keeps its users.
-func makeFirst(ctx context.Context, tools *management.Server, u amqp.FirstUser, log *slog.Logger) error {
+func makeFirst(ctx context.Context, tools *management.Server, u model.FirstUser, log *slog.Logger) error {
 	made, err := tools.First(ctx, u)
 	switch {
 	case err != nil:

@@ -20,6 +20,7 @@ import (
 	"trine/internal/protocol/amqp/management"
 	"trine/internal/protocol/amqp/metrics"
 	"trine/internal/protocol/amqp/migration"
+	"trine/internal/protocol/amqp/model"
 	"trine/internal/protocol/amqp/transfer"
 )
 
@@ -129,7 +130,7 @@ func (c *Settings) definitions() ([]byte, error) {
 
 // Listeners are those without and with TLS.
 func (c *Settings) Listeners(*protocol.Node) []protocol.Listener {
-	return []protocol.Listener{{Flag: "amqp", At: &c.Listen, Title: "AMQP 0-9-1", Key: amqp.AddressName},
+	return []protocol.Listener{{Flag: "amqp", At: &c.Listen, Title: "AMQP 0-9-1", Key: model.AddressName},
 		{Flag: "amqps", At: &c.ListenTLS, Title: "AMQP 0-9-1 over TLS", Key: "amqps", Secured: true}}
 }
 
@@ -155,7 +156,7 @@ func (c *Settings) Serve(h *protocol.Host) error {
 	if err != nil {
 		return err
 	}
-	plain := front.Options{Open: a.Open, Handshake: o.Handshake, TakeMax: amqp.TakeMax}
+	plain := front.Options{Open: a.Open, Handshake: o.Handshake, TakeMax: model.SendTimeout}
 	secure := plain
 	secure.TLS = h.ClientTLS
 	return errors.Join(h.Open("amqp", c.Listen, plain), h.Open("amqps", c.ListenTLS, secure))
@@ -210,11 +211,11 @@ func (c *Settings) front(h *protocol.Host, o amqp.Options) (*amqp.Front, error) 
 
 // live lets the limits of clients change.
 func live(h *protocol.Host, a *amqp.Front) {
-	for _, name := range amqp.LiveSettings() {
+	for _, name := range model.LiveSettings() {
 		h.Live("settings."+name, func(now, next protocol.Settings) {
 			to, from := now.(*Settings), next.(*Settings)
 			if o, err := from.options(); err == nil { // it was checked
-				a.Limit(o)
+				a.SetLimits(o)
 			}
 			changed := maps.Clone(to.Settings)
 			if changed == nil {

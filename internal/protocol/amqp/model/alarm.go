@@ -1,0 +1,148 @@
+package model
+
+import (
+	"slices"
+
+	"trine/internal/core"
+	"trine/internal/front"
+)
+
+// alarm tracks why a connection is blocked: the node is low on memory, every disk is full, or the only disk of a
+// queue that it publishes to is full. In the last case, a confirmed message is refused immediately. An unconfirmed one
+// is parked and the socket is not read, because its publisher would not notice a loss.
+type alarm struct {
+	blocked   bool          // as last reported to the handler
+	disks     []core.NodeID // full disks that it has published to
+	allFull   bool          // it has published while every disk was full
+	lowMemory bool
+	parked    []parkedRecord
+	pace      front.Pace
+
+	lowMemoryAt core.Time // when lowMemory becomes true, or 0
+	recheckAt   core.Time // when the disks are checked again, or 0
+}
+
+type parkedRecord struct {
+	queue  *Queue
+	record core.Record
+}
+
+const (
+	diskCheckInterval = 100 * core.Millisecond
+	lowMemoryDelay    = core.Second // shorter shortages are not reported
+)
+
+// fullDisks is a snapshot of the nodes that are low on disk space.
+type fullDisks struct {
+	takenAt core.Time
+	nodes   []core.NodeID
+	all     bool // every live data node is
+}
+
+// fullDisksAt returns a recent snapshot. It is called for every message.
+func (b *Broker) fullDisksAt(now core.Time) *fullDisks {
+	d := b.fullDisks.Load()
+	if d != nil && now >= d.takenAt && now-d.takenAt <= diskCheckInterval {
+		return d
+	}
+	d = &fullDisks{takenAt: now}
+	live := 0
+	for _, n := range b.core.Cluster().Nodes() {
+		if !n.Alive || n.Witness {
+			continue
+		}
+		if live++; n.Cramped {
+			d.nodes = append(d.nodes, n.Node)
+		}
+	}
+	d.all = live > 0 && len(d.nodes) == live
+	b.fullDisks.Store(d)
+	return d
+}
+
+// checkQueueDisk reports whether a queue's only disk is full, and blocks the connection if so.
+func (c *Client) checkQueueDisk(now core.Time, q *Queue) bool {
+	full := c.broker.fullDisksAt(now).nodes
+	if len(full) == 0 || len(q.Stream.Members) != 1 || !slices.Contains(full, q.Stream.Members[0].Node) {
+		return false
+	}
+	if node := q.Stream.Members[0].Node; !slices.Contains(c.alarm.disks, node) {
+		c.alarm.disks = append(c.alarm.disks, node)
+	}
+	c.raiseDiskAlarm(now)
+	return true
+}
+
+// checkClusterDisks blocks a publishing connection if every disk is full.
+func (c *Client) checkClusterDisks(now core.Time) {
+	if !c.alarm.allFull && c.broker.fullDisksAt(now).all {
+		c.alarm.allFull = true
+		c.raiseDiskAlarm(now)
+	}
+}
+
+func (c *Client) raiseDiskAlarm(now core.Time) {
+	c.alarm.recheckAt = now + diskCheckInterval
+	c.wire.TickAt(c.alarm.recheckAt)
+	c.reportAlarm()
+}
+
+func (c *Client) park(q *Queue, r core.Record) {
+	c.alarm.parked = append(c.alarm.parked, parkedRecord{q, r})
+	c.wire.Hold(true)
+}
+
+func (c *Client) reportAlarm() {
+	a := &c.alarm
+	blocked := len(a.disks) > 0 || a.allFull || a.lowMemory
+	if blocked == a.blocked || c.state != open {
+		return
+	}
+	switch a.blocked = blocked; {
+	case !blocked:
+		c.handler.Blocked("")
+	case a.lowMemory:
+		c.handler.Blocked("low on memory")
+	default:
+		c.handler.Blocked("low on disk")
+	}
+}
+
+// checkAlarms updates the alarms, and returns when to call it again, or 0.
+func (c *Client) checkAlarms(now core.Time) core.Time {
+	a := &c.alarm
+	if a.lowMemoryAt != 0 && now >= a.lowMemoryAt {
+		a.lowMemoryAt, a.lowMemory = 0, true
+	}
+	if a.recheckAt != 0 && now >= a.recheckAt {
+		full := c.broker.fullDisksAt(now)
+		a.recheckAt, a.allFull = 0, a.allFull && full.all
+		a.disks = slices.DeleteFunc(a.disks, func(n core.NodeID) bool { return !slices.Contains(full.nodes, n) })
+		if len(a.disks) == 0 && len(a.parked) > 0 {
+			for _, p := range a.parked {
+				c.appendRecord(p.queue, p.record, false)
+			}
+			a.parked = nil
+			c.wire.Hold(false)
+		}
+		if len(a.disks) > 0 || a.allFull {
+			a.recheckAt = now + diskCheckInterval
+		}
+	}
+	c.reportAlarm()
+	return Earlier(a.lowMemoryAt, a.recheckAt)
+}
+
+// SetPace implements front.Paced. A protocol with heartbeats wraps it to restart its idle timer.
+func (c *Client) SetPace(now core.Now, p front.Pace) {
+	a := &c.alarm
+	a.pace, a.lowMemoryAt, a.lowMemory = p, 0, a.lowMemory && p == front.Short
+	if p == front.Short && !a.lowMemory {
+		a.lowMemoryAt = now.Mono + lowMemoryDelay
+		c.wire.TickAt(a.lowMemoryAt)
+	}
+	c.reportAlarm()
+}
+
+// Throttled reports whether the node has stopped reading the socket. Missing heartbeats are then not the peer's fault.
+func (c *Client) Throttled() bool { return c.alarm.pace != front.Flowing }

@@ -1,0 +1,166 @@
+package model
+
+import (
+	"trine/internal/core"
+	"trine/internal/core/record"
+	"trine/internal/front"
+	"trine/internal/front/interop/convert"
+)
+
+// cursor is a consumer's position in a stream. The connection's lock guards it, except while it is busy: its
+// position must then stay unchanged, so that decode can run without the lock.
+type cursor struct {
+	ReadOptions
+	stream   core.StreamID
+	busy     bool // seeking or reading
+	position position
+	minimum  core.Offset // records before this offset are skipped
+	entries  []Entry     // read but not delivered
+}
+
+type position struct {
+	next   core.Offset // the offset to read next, or endUnknown
+	rewind bool        // start at the last batch that has messages at or before next
+}
+
+// endUnknown stands for the end of the stream, until it was looked up.
+const endUnknown = core.Offset(-1)
+
+const (
+	readBytes      = 256 << 10
+	readWait       = 10 * core.Second
+	decodeBytesMax = 4 << 20 // limits the result of one read, because compressed batches can expand
+)
+
+// seek resolves the start position, and calls done on the event loop.
+func (cur *cursor) seek(log front.Log, done func(error)) {
+	start := cur.Start
+	find := core.Find{Stream: cur.stream, Kind: core.FindEnd}
+	switch start.Kind {
+	case StartFirst:
+		find.Kind = core.FindStart
+	case StartLast:
+		find.Kind = core.FindStable
+	case StartTime:
+		find.Kind, find.Stamp = core.FindStamp, start.Time
+	case StartOffset:
+		cur.minimum = start.Offset
+	}
+	log.Find(find, func(found core.Found, err error) {
+		switch start.Kind {
+		case StartLast:
+			cur.position = position{max(found.Offset-1, 0), found.Offset > 0}
+		case StartOffset, StartOffsetOrNext:
+			cur.position.next = min(max(start.Offset, 0), found.Offset)
+		default:
+			cur.position.next = max(found.Offset, endUnknown)
+		}
+		done(err)
+	})
+}
+
+// read fetches the next batches, from this node's replica if local is set. Pass the answer to decode and apply.
+func (cur *cursor) read(log front.Log, local bool, done func(core.ReadAnswer)) {
+	cur.busy = true
+	if cur.position.next == endUnknown {
+		log.Find(core.Find{Stream: cur.stream, Kind: core.FindEnd}, func(end core.Found, err error) {
+			if err == nil {
+				err = &core.Error{Op: "read stream", Kind: core.OutOfRange}
+			}
+			done(core.ReadAnswer{Err: err, Start: end.Offset})
+		})
+		return
+	}
+	log.Read(core.Read{Parts: []core.ReadPart{{Stream: cur.stream, From: cur.position.next, BytesMax: readBytes}},
+		BytesMin: 1, BytesMax: readBytes, Wait: readWait, Copy: local, Stable: true},
+		func(answers []core.ReadAnswer) { done(answers[0]) })
+}
+
+// readResult is a decoded core.ReadAnswer.
+type readResult struct {
+	position
+	entries []Entry
+	headers []core.Header // memory for the entries' headers
+	size    int
+	err     error
+	corrupt bool // the batch with the offset before next cannot be decoded
+}
+
+// decode extracts the committed records of an answer, up to decodeBytesMax.
+func (cur *cursor) decode(a core.ReadAnswer) (r readResult) {
+	r.position = cur.position
+	if core.KindOf(a.Err) == core.OutOfRange && r.next < a.Start {
+		r.position = position{next: a.Start} // retention has removed the earlier records
+		return r
+	}
+	aborted := convert.Aborted(a.Aborted)
+	headers := make([]record.Header, len(a.Batches))
+	for i, data := range a.Batches {
+		h := &headers[i]
+		if *h, r.err = record.Parse(data); r.err != nil {
+			r.corrupt = true
+			return r
+		}
+		if aborted.Pass(h, data) || h.Count == 0 {
+			if r.rewind && h.Base > a.Start && h.Base <= r.next {
+				r.next = h.Base - 1 // the last messages are in an earlier batch
+				return r
+			}
+			r.position = position{next: max(r.next, h.Next())}
+			continue
+		}
+		if r.rewind {
+			r.position = position{next: h.Base}
+		}
+		if r.err = cur.decodeBatch(&r, h, data); r.err != nil {
+			r.next, r.corrupt = max(r.next, h.Next()), true
+			return r
+		}
+		if r.size >= decodeBytesMax {
+			return r // the rest is read again
+		}
+		r.next = max(r.next, h.Next())
+	}
+	r.err = a.Err
+	return r
+}
+
+func (cur *cursor) decodeBatch(r *readResult, h *record.Header, data []byte) error {
+	from := max(r.next, cur.minimum)
+	if from >= h.Next() {
+		return nil
+	}
+	if cur.OnBatch != nil {
+		size, err := cur.OnBatch(Batch{Header: h, Data: data, From: from})
+		r.next, r.size = h.Next(), r.size+size
+		return err
+	}
+	return record.Each(data, record.UnpackedMax, func(offset core.Offset, rec *core.Record) bool {
+		if offset < from {
+			return true
+		}
+		if r.size >= decodeBytesMax {
+			return false
+		}
+		r.next, r.entries = offset+1, append(r.entries, Entry{offset, h, *rec})
+		e := &r.entries[len(r.entries)-1]
+		if cur.Filter != nil && !cur.Filter(e) {
+			r.entries = r.entries[:len(r.entries)-1]
+			return true
+		}
+		r.headers = append(r.headers, rec.Headers...) // Each reuses the slice
+		e.Record.Headers = r.headers[len(r.headers)-len(rec.Headers) : len(r.headers) : len(r.headers)]
+		r.size += core.EntryOverhead + len(rec.Key) + len(rec.Value)
+		for _, header := range rec.Headers {
+			r.size += headerOverhead + len(header.Key) + len(header.Value)
+		}
+		return true
+	})
+}
+
+// headerOverhead is the size of a core.Header in memory.
+const headerOverhead = 48
+
+func (cur *cursor) apply(r readResult) {
+	cur.busy, cur.entries, cur.position = false, r.entries, r.position
+}

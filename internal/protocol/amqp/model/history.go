@@ -1,0 +1,109 @@
+package model
+
+import (
+	"slices"
+
+	"trine/internal/core"
+	"trine/internal/core/record"
+	"trine/internal/protocol/amqp/message"
+	"trine/internal/protocol/amqp/topology"
+	"trine/internal/protocol/amqp/wire"
+)
+
+const historyReadBytes = 1 << 20
+
+// replayHistory sends the messages that a recent history exchange has kept to a new binding, oldest first.
+func (f *forwarder) replayHistory(vhost string, ends bindingEnds, done func(error)) {
+	store := f.view.Store(topology.History, vhost, ends.source.Name)
+	if store == nil {
+		done(nil)
+		return
+	}
+	f.core.Log().Find(core.Find{Stream: store.Stream.ID, Kind: core.FindEnd}, func(end core.Found, err error) {
+		if err != nil || end.Offset <= 0 {
+			done(err)
+			return
+		}
+		r := &historyReplay{forwarder: f, vhost: vhost, store: store, ends: ends, end: end.Offset, done: done}
+		r.read(max(end.Offset-core.Offset(ends.source.HistoryLength()), 0))
+	})
+}
+
+// historyReplay is a replayHistory in progress.
+type historyReplay struct {
+	*forwarder
+	vhost   string
+	store   *Queue
+	ends    bindingEnds
+	end     core.Offset
+	records []core.Record
+	done    func(error)
+}
+
+func (h *historyReplay) read(from core.Offset) {
+	if from >= h.end {
+		h.deliver()
+		return
+	}
+	part := core.ReadPart{Stream: h.store.Stream.ID, From: from, BytesMax: historyReadBytes}
+	h.core.Log().Read(core.Read{Parts: []core.ReadPart{part}, BytesMax: historyReadBytes}, func(answers []core.ReadAnswer) {
+		a := &answers[0]
+		switch {
+		case core.KindOf(a.Err) == core.OutOfRange && from < a.Start:
+			h.read(a.Start)
+			return
+		case a.Err != nil || len(a.Batches) == 0:
+			h.done(a.Err)
+			return
+		}
+		next := from
+		for _, batch := range a.Batches {
+			err := record.Each(batch, record.UnpackedMax, func(offset core.Offset, r *core.Record) bool {
+				if offset >= next {
+					h.records = append(h.records, core.Record{Stamp: -1, Value: r.Value, Headers: slices.Clone(r.Headers)})
+					next = offset + 1
+				}
+				return true
+			})
+			if err != nil {
+				h.done(err)
+				return
+			}
+		}
+		h.read(next)
+	})
+}
+
+func (h *historyReplay) deliver() {
+	now, slab := h.clock().Wall, &message.Slab{}
+	out := &fanout{now: now, dropOverflow: true, done: h.done}
+	for i := range h.records {
+		m := message.Of(&h.records[i], h.store.Name)
+		var fields wire.Fields
+		if _, err := fields.Read(m.Props); err != nil {
+			continue
+		}
+		queues := []*Queue{h.ends.queue}
+		if x := h.ends.exchange; x != nil {
+			extraKeys, _ := message.Copies(fields.Headers)
+			queues = h.resolve(h.vhost, x, m.Key, extraKeys, &fields).Queues
+		}
+		r := slab.Record(now, m.Exchange, m.Key, message.WithoutBCC(m.Props, &fields), &fields, m.Body)
+		for _, q := range queues {
+			out.add(q, r)
+		}
+	}
+	out.submit(h.forwarder)
+}
+
+// trimHistory occasionally removes the messages that an exchange no longer needs to keep.
+func (f *forwarder) trimHistory(store *Queue, a core.Appended) {
+	x := f.view.Exchange(store.VHost, store.Name)
+	if x == nil || a.Base < 0 {
+		return
+	}
+	length := core.Offset(x.HistoryLength())
+	if before := a.Base - length; before-a.Start > 2*length+256 {
+		f.core.Log().Trim(core.Trim{Stream: store.Stream.ID, Before: before}, func(core.Offset, error) {})
+	}
+}

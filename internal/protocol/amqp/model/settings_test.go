@@ -1,0 +1,52 @@
+package model
+
+import (
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"trine/internal/core"
+)
+
+func TestSettingsAreThoseOfRabbitMQ(t *testing.T) {
+	var o Options
+	for name, value := range map[string]string{"heartbeat": "0", "max_channels_per_connection": "0", "frame_max": "64KB",
+		"max_message_size": "33554432", "consumer_timeout": "7200000", "handshake_timeout": "5000", "connection_max": "3",
+		"default_queue_type": "quorum", "queue_leader_locator": "balanced"} {
+		if err := o.Set(name, value); err != nil {
+			t.Error(err)
+		}
+	}
+	if o.Heartbeat != -1 || o.ChannelMax != 65535 || o.FrameMax != 64<<10 || o.MessageMax != 32<<20 ||
+		o.AckTimeout != 2*3600*core.Second || o.Handshake != 5*time.Second || o.ConnsMax != 3 || o.QueueType != "quorum" ||
+		o.Locator != "balanced" {
+		t.Errorf("%+v", o)
+	}
+	if o.Set("consumer_timeout", "undefined") != nil || o.AckTimeout != -1 ||
+		o.Set("connection_max", "infinity") != nil || o.ConnsMax != 0 {
+		t.Errorf("%+v", o)
+	}
+	for _, c := range [][3]string{{"heartbeat", "70000", "from 0"}, {"heartbeat", "", "from 0"}, {"frame_max", "2MB", "to 1048576"},
+		{"max_message_size", "1GB", "to 62914560"}, {"max_message_size", "99999999999999999999", "to 62914560"},
+		{"channel_max", "1.5", "to 65535"}, {"consumer_timeout", "0", "a positive number"}, {"default_queue_type", "mirrored", "classic"},
+		{"heart_beat", "7", "unknown setting \"heart_beat\" (did you mean \"heartbeat\"?)"},
+		{"loopback_users.guest", "false", "use --loopback-users"}} {
+		if err := o.Set(c[0], c[1]); err == nil || !strings.Contains(err.Error(), c[2]) {
+			t.Errorf("%s = %s: %v", c[0], c[1], err)
+		}
+	}
+}
+
+func TestEverySettingChangesAnOption(t *testing.T) {
+	for name := range settings {
+		changed := false
+		for _, value := range []string{"8192", "quorum", "balanced"} {
+			var o Options
+			changed = changed || o.Set(name, value) == nil && !reflect.DeepEqual(o, Options{})
+		}
+		if !changed {
+			t.Errorf("%s is accepted and changes nothing", name)
+		}
+	}
+}

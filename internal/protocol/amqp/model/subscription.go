@@ -1,0 +1,201 @@
+package model
+
+import (
+	"slices"
+
+	"trine/internal/core"
+	"trine/internal/core/record"
+	"trine/internal/front/interop/convert"
+	"trine/internal/protocol/amqp/message"
+)
+
+// StartKind specifies where a consumer starts to read a stream.
+type StartKind uint8
+
+// The kinds of start positions.
+const (
+	StartNext         StartKind = iota // after the last message
+	StartFirst                         // at the oldest message
+	StartLast                          // at the last batch
+	StartOffset                        // at Offset, even if that is beyond the end
+	StartOffsetOrNext                  // at Offset, or after the last message if that comes first
+	StartTime                          // at the first message that is not older than Time
+)
+
+// Start is a position in a stream.
+type Start struct {
+	Kind   StartKind
+	Offset core.Offset
+	Time   core.Stamp
+}
+
+// Entry is one record of a stream.
+type Entry struct {
+	Offset core.Offset
+	Batch  *record.Header
+	Record core.Record
+}
+
+// Batch is a stored batch of committed records.
+type Batch struct {
+	Header *record.Header
+	Data   []byte      // for record.Each
+	From   core.Offset // skip the records before this offset
+}
+
+// ReadOptions specifies what a consumer reads from a stream. Its functions run without the lock, possibly on another
+// goroutine, between Read and OnReadable.
+type ReadOptions struct {
+	Start Start
+	// Filter selects entries. It must not keep the entry, and is optional.
+	Filter func(*Entry) bool
+	// OnBatch, if set, receives whole batches, and Entries stays empty. It returns how much memory its result uses,
+	// or an error if the batch is corrupt. It is called for a few megabytes at most per Read.
+	OnBatch func(Batch) (size int, err error)
+}
+
+// rereadDelay is the time before a failed read is repeated.
+const rereadDelay = 200 * core.Millisecond
+
+// Subscribe adds a consumer of a stream, which reads nothing until Seek. Get the stream from FindQueue with acl.Read.
+func (ch *Channel) Subscribe(q *Queue, o ConsumerOptions) *Consumer {
+	c, cs := ch.client, ch.newConsumer(q, o)
+	cs.attached = true
+	c.readers = append(c.readers, cs)
+	c.broker.registry.watch(q.Stream.ID, c)
+	return cs
+}
+
+// Seek positions the consumer of a stream, and discards what it has read. After done, call Read, or Detach on an
+// error. A read in progress may still call the functions of the previous options.
+func (cs *Consumer) Seek(o ReadOptions, done func(error)) {
+	b, resume := cs.channel.client.broker, cs.channel.Await()
+	cur := &cursor{ReadOptions: o, stream: cs.Queue.Stream.ID, busy: true}
+	cs.cursor = cur
+	cur.seek(b.core.Log(), func(err error) {
+		resume(func() {
+			if cur.busy = err != nil; err != nil {
+				err = b.QueueError(cs.Queue, err)
+			}
+			done(err)
+		})
+	})
+}
+
+// Entries returns the entries that were read but not delivered.
+func (cs *Consumer) Entries() []Entry {
+	if cs.cursor == nil {
+		return nil
+	}
+	return cs.cursor.entries
+}
+
+// Advance removes the first n Entries, and counts and traces them as delivered.
+func (cs *Consumer) Advance(n int) {
+	if n == 0 || cs.cursor == nil {
+		return
+	}
+	cur, traced, size := cs.cursor, cs.channel.client.traced(), 0
+	for i := range n {
+		e := &cur.entries[i]
+		if size += len(e.Record.Value); traced {
+			cs.channel.traceDelivery(message.In(e.Batch, &e.Record, cs.Queue.Name), cs.Queue.Name, false)
+		}
+	}
+	cs.CountDelivered(n, size)
+	clear(cur.entries[:n])
+	if cur.entries = cur.entries[n:]; len(cur.entries) == 0 {
+		cur.entries = nil
+	}
+}
+
+// Reading reports whether a Seek or a Read is in progress.
+func (cs *Consumer) Reading() bool { return cs.cursor != nil && cs.cursor.busy }
+
+// Position returns the offset from which the consumer of a stream continues. It is negative while that is unknown.
+func (cs *Consumer) Position() core.Offset {
+	switch cur := cs.cursor; {
+	case cur == nil:
+		return -1
+	case len(cur.entries) > 0:
+		return cur.entries[0].Offset
+	default:
+		return cur.position.next
+	}
+}
+
+// FindEnd returns the offset after the last message that the consumer of a stream can read now.
+func (cs *Consumer) FindEnd(done func(core.Offset, error)) {
+	b, resume := cs.channel.client.broker, cs.channel.Await()
+	b.core.Log().Find(core.Find{Stream: cs.Queue.Stream.ID, Kind: core.FindStable}, func(end core.Found, err error) {
+		if err != nil {
+			err = b.QueueError(cs.Queue, err)
+		}
+		resume(func() { done(end.Offset, err) })
+	})
+}
+
+// OutputFull reports whether stream consumers should stop delivering. OnReadable is called when there is room again.
+func (c *Client) OutputFull() bool { return c.wire.Out().Len() >= WindowBytes }
+
+// Read waits for more of the stream, and then calls OnReadable. It does nothing while Entries is not empty, a read is
+// in progress or the output is full.
+func (cs *Consumer) Read() {
+	c, cur := cs.channel.client, cs.cursor
+	if cur == nil || cur.busy || len(cur.entries) > 0 || c.OutputFull() {
+		return
+	}
+	b := c.broker
+	cur.read(b.core.Log(), b.hasReplica(cs.Queue.Stream.Name), func(a core.ReadAnswer) {
+		if convert.Weight(a.Batches) <= convert.InlineMax {
+			cs.finishRead(cur, cur.decode(a))
+			return
+		}
+		go func() { // decompression must not delay the event loop
+			b.decodeSlots <- struct{}{}
+			result := cur.decode(a)
+			<-b.decodeSlots
+			cs.finishRead(cur, result)
+		}()
+	})
+}
+
+// hasReplica reports whether this node has a replica of a stream, so that reads need not go to its leader.
+func (b *Broker) hasReplica(stream string) bool {
+	s := b.core.Streams().Lookup(stream)
+	return s != nil && slices.ContainsFunc(s.Members, func(m core.Member) bool { return m.Node == b.view.Here })
+}
+
+func (cs *Consumer) finishRead(cur *cursor, result readResult) {
+	c := cs.channel.client
+	c.wire.Lock()
+	defer c.wire.Unlock()
+	c.eventTime = c.wire.Now().Mono
+	cur.apply(result)
+	if cs.cursor != cur || !cs.channel.Active() {
+		return
+	}
+	switch core.KindOf(result.err) {
+	case core.OK:
+		cs.opts.OnReadable()
+	case core.NotExist:
+		cs.cancel(c.broker.QueueError(cs.Queue, result.err))
+	default:
+		if result.corrupt {
+			c.broker.core.Streams().ReportUndecodable(cur.stream, result.next-1, result.err)
+		}
+		c.rereadAt = c.eventTime + rereadDelay
+		c.wire.TickAt(c.rereadAt)
+	}
+	c.Flush()
+	c.wire.Wake()
+}
+
+// notifyReaders lets the consumers of streams continue.
+func (c *Client) notifyReaders() {
+	for _, cs := range c.readers {
+		if cs.cursor != nil && !cs.cursor.busy && cs.channel.Active() {
+			cs.opts.OnReadable()
+		}
+	}
+}
