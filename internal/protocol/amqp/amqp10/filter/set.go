@@ -23,7 +23,7 @@ type Set struct {
 	Arguments wire.Table
 	// Expression selects messages by their properties. It is nil if there is no such filter.
 	Expression *Expression
-	// Ignored explains why the first filter that is not in force was left out.
+	// Ignored explains why a filter was left out. It is nil if all filters are in force.
 	Ignored error
 
 	expressions []encoding.Descriptor // the filters that Expression contains
@@ -43,9 +43,14 @@ func Parse(filterSet []byte) (s Set) {
 	if err != nil {
 		return Set{Ignored: err}
 	}
+	var entries [][2]encoding.Value
+	for key, filter := range filters.Pairs {
+		entries = append(entries, [2]encoding.Value{key, filter})
+	}
 	effective, start := encoding.BeginCompound(nil)
 	count := 0
-	for key, filter := range filters.Pairs {
+	for _, entry := range slices.Backward(entries) { // as in RabbitMQ, the last of two conflicting filters applies
+		key, filter := entry[0], entry[1]
 		if err := s.add(key, filter); err == nil {
 			effective = encoding.AppendValue(encoding.AppendValue(effective, key), filter)
 			count++
