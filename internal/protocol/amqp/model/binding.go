@@ -2,7 +2,6 @@ package model
 
 import (
 	"encoding/json"
-	"slices"
 
 	"trine/internal/core"
 	"trine/internal/front/auth"
@@ -185,20 +184,18 @@ func (op operation) unbind(b *Binding, synced bool) error {
 	})
 }
 
-// ListBindings returns the current bindings from an exchange. The user needs any permission on that exchange.
-func (ch *Channel) ListBindings(source string, done func([]Binding, error)) {
+// FindBindings returns the bindings that have the ends and the key of b, with any arguments. It requires the same
+// permissions as Bind.
+func (ch *Channel) FindBindings(b Binding, done func([]Binding, error)) {
 	op, ok := newOperation(ch, done)
 	c := ch.client
-	if err := c.rights.MayKnow(auth.Exchange, source); err != nil {
-		op.fail(err)
-		return
-	}
 	op.check(op.afterSync(func() error {
+		if err := c.checkBinding(&b); err != nil {
+			return err
+		}
 		var found []Binding
-		for _, b := range c.broker.view.Bindings(c.vhost) {
-			if b.Source == source {
-				found = append(found, Binding{b.Source, b.Destination, b.ToQueue, b.Key, slices.Clone(b.Table)})
-			}
+		for _, b.Arguments = range c.broker.view.BindingArguments(c.vhost, b.Source, b.ToQueue, b.Destination, b.Key) {
+			found = append(found, b)
 		}
 		return ok(found)
 	}))

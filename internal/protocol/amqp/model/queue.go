@@ -85,6 +85,22 @@ func (ch *Channel) InspectQueue(name string, skipCounts bool, done func(QueueSta
 	op.check(op.withQueue(name, func(q *Queue) error { return op.reportStatus(q, skipCounts, nil, ok) }))
 }
 
+// DescribeQueue is like InspectQueue, but also accepts a queue that is exclusive to another connection. The result's
+// Queue is never nil.
+func (ch *Channel) DescribeQueue(name string, done func(QueueStatus, error)) {
+	op, ok := newOperation(ch, done)
+	if err := ch.client.rights.MayKnow(auth.Queue, name); err != nil {
+		op.fail(err)
+		return
+	}
+	op.check(op.lookupQueue(name, func(q *Queue) error {
+		if ch.client.broker.Down(q) {
+			return nodeDownError(q)
+		}
+		return op.reportStatus(q, false, nil, ok)
+	}))
+}
+
 // reportStatus renews a queue's lease and passes its status to ok. See readCounts for deleted.
 func (op operation) reportStatus(q *Queue, skipCounts bool, deleted func() error, ok func(QueueStatus) error) error {
 	op.client.renewLease(q)

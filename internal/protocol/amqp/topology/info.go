@@ -108,6 +108,21 @@ func (v *View) Bindings(host string) []BindingInfo {
 	return all
 }
 
+// BindingArguments returns the arguments of each binding with these ends and this key, in no particular order. The
+// caller must not modify them.
+func (v *View) BindingArguments(host, source string, toQueue bool, destination, key string) (all []wire.Table) {
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	v.each(host, func(h *vhost) {
+		for _, b := range h.bindings {
+			if b.linked && b.Source == source && b.ToQueue == toQueue && b.Destination == destination && b.Key == key {
+				all = append(all, b.Arguments)
+			}
+		}
+	})
+	return all
+}
+
 // Policies gives the policies of a virtual host, or of all where it is "", the
 // strongest first.
 func (v *View) Policies(vhost string) []Policy {
