@@ -227,6 +227,7 @@ type Figures struct {
 	Queue     bool  // the rest is known: it lends, and its leader has taken over
 	Ready     int64
 	Lent      int64
+	Delayed   int64 // as in QueueInfo
 	Waiting   int64 // bytes of the ready messages
 	Consumers int
 }

@@ -112,6 +112,19 @@ type Verdict struct {
 // AnnotationsMax limits the size of a message's annotations in bytes. A front end must refuse larger ones.
 const AnnotationsMax = 16 << 10
 
+// QueueAnnotationsMax limits the annotations of all messages in a queue, which are kept in memory and in checkpoints.
+// At the limit, a message keeps its previous annotations.
+const QueueAnnotationsMax = 8 << 20
+
+// TrackedMessage is what a queue with QueueOptions.TrackReturns remembers about a returned message.
+type TrackedMessage struct {
+	Offset      Offset
+	Order       int64 // increases with each return
+	Requeued    int32 // as in Lend
+	NotBefore   Stamp // 0 for no delay
+	Annotations []byte
+}
+
 // Modification changes each message of a Verdict. It is immutable once it has been passed to the core.
 type Modification struct {
 	// Annotations, unless empty, replace those of the message. They are opaque to the core, so a front end that wants
@@ -141,7 +154,7 @@ type QueueInfo struct {
 	Ready     int64
 	Lent      int64
 	Bytes     int64 // of ready messages
-	Delayed   int64 // messages that are not ready because their delivery time has not come
+	Delayed   int64 // returned messages that wait for their retry; not included in Ready
 	Consumers []ConsumerInfo
 }
 

@@ -106,6 +106,9 @@ type Progress struct {
 // QueueStateRangesMax limits the ranges in each list of a QueueState. A queue that has more reports a lower Known.
 const QueueStateRangesMax = 1 << 16
 
+// QueueStateAnnotationsMax limits the bytes of annotations in a QueueState.
+const QueueStateAnnotationsMax = 2 << 20
+
 // QueueState describes the messages of a queue below the offset Known. All lists are in ascending order.
 type QueueState struct {
 	Known     Offset
@@ -113,6 +116,8 @@ type QueueState struct {
 	Unsettled []OffsetRange // every other message below Known is settled
 	Returned  []CountedRange
 	GivenUp   []CountedRange // waiting to be dead-lettered; Count is the ForwardReason
+
+	Tracked []TrackedMessage // the first QueueStateRangesMax, as far as QueueStateAnnotationsMax permits
 }
 
 // CountedRange is a range of messages that have the same number, such as their count of returns.

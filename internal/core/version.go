@@ -12,7 +12,8 @@ package core
 //	5  the partitions of a new topic are spread over the nodes, whatever else those hold
 //	6  placement by zones, followers that vary, and a minimum number of zones for a write
 //	7  links between clusters: stream roles, copied appends and a read-only catalog
-//	8  queues with strict priorities, tracked returns and retry delays; new record formats of the front ends
+//	8  queues with strict priorities, tracked returns and retry delays; named producers and stored
+//	   offsets in streams; new record formats of the front ends
 const ClusterVersion = 8
 
 // QueueTrackingVersion is the cluster version that the settings in QueueOptions require.

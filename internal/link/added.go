@@ -13,6 +13,9 @@ func appendAdded(dst []byte, m core.Message) []byte {
 	if a, ok := m.(*core.BeatAnswer); ok && a.Duration != 0 {
 		return wire.Append(dst, added(m))
 	}
+	if l, ok := m.(*core.Lends); ok && (len(l.Active) > 0 || len(trackedLendsOf(l)) > 0) {
+		return wire.Append(dst, added(m))
+	}
 	switch b := bodyOf(m).(type) {
 	case *core.Enter:
 		if b.Tried == 0 && b.Copied == nil {
@@ -32,7 +35,9 @@ func appendAdded(dst []byte, m core.Message) []byte {
 		}
 	case *core.Question, *core.Answered, *core.Adoption, *core.TrackRequest, *core.Tracking:
 	default:
-		return dst
+		if !hasQueueFields(b) {
+			return dst
+		}
 	}
 	return wire.Append(dst, added(m))
 }
@@ -45,6 +50,9 @@ func added(m core.Message) func(*wire.Coder) {
 		}
 		if a, ok := m.(*core.BeatAnswer); ok {
 			wire.Int(c, 1, &a.Duration)
+		}
+		if l, ok := m.(*core.Lends); ok {
+			lendsFields(l, c)
 		}
 		switch b := bodyOf(m).(type) {
 		case *core.Enter:
@@ -68,6 +76,8 @@ func added(m core.Message) func(*wire.Coder) {
 			c.Bytes(4, &b.Body)
 		case *core.Answered:
 			c.Bytes(2, &b.Body)
+		default:
+			queueFields(b, c)
 		}
 	}
 }
@@ -85,6 +95,7 @@ func adoptionFields(a *core.Adoption, c *wire.Coder) {
 	wire.List(c, 6, &a.State.Unsettled, rangeFields)
 	wire.List(c, 7, &a.State.Returned, countedRangeFields)
 	wire.List(c, 8, &a.State.GivenUp, countedRangeFields)
+	wire.List(c, 9, &a.State.Tracked, (*core.TrackedMessage).Fields)
 }
 
 func trackRequestFields(r *core.TrackRequest, c *wire.Coder) {

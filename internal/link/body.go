@@ -340,7 +340,7 @@ func (c *coder) settle(s *core.Settle) {
 func (c *coder) verdict(v *core.Verdict) {
 	sig(c, &v.From)
 	sig(c, &v.To)
-	enum(c, &v.Outcome, core.Accept, core.Reject)
+	enum(c, &v.Outcome, core.Accept, core.RejectFailed)
 }
 
 func (c *coder) survey(s *core.Survey) {

@@ -22,13 +22,14 @@ var ranges = map[reflect.Type][2]uint64{
 	reflect.TypeFor[core.Kind]():          {0, uint64(core.NotWritable)},
 	reflect.TypeFor[core.Ack]():           {0, uint64(core.AckNone)},
 	reflect.TypeFor[core.FindKind]():      {0, uint64(core.FindEpochEnd)},
-	reflect.TypeFor[core.Outcome]():       {uint64(core.Accept), uint64(core.Reject)},
+	reflect.TypeFor[core.Outcome]():       {uint64(core.Accept), uint64(core.RejectFailed)},
 }
 
 // stays is the fields that mean something only to the node that has them.
 var stays = map[reflect.Type][]string{
 	reflect.TypeFor[core.Settle]():     {"To", "Token"},
 	reflect.TypeFor[core.Error]():      {"Err"},
+	reflect.TypeFor[core.Record]():     {"HasPriority"},
 	reflect.TypeFor[core.Read]():       {"Borrow", "FailFast"},
 	reflect.TypeFor[core.ReadAnswer](): {"Lent"},
 	reflect.TypeFor[core.Enter]():      {"Txn"},
@@ -39,7 +40,8 @@ var stays = map[reflect.Type][]string{
 }
 
 // numbered is the bodies whose fields are numbered: empty bytes come back as none.
-var numbered = []reflect.Type{reflect.TypeFor[core.Question](), reflect.TypeFor[core.Answered]()}
+var numbered = []reflect.Type{reflect.TypeFor[core.Lend](), reflect.TypeFor[core.Modification](),
+	reflect.TypeFor[core.TrackedMessage](), reflect.TypeFor[core.Question](), reflect.TypeFor[core.Answered]()}
 
 // fill draws a value for everything that travels.
 func fill(t *rapid.T, v reflect.Value, path string) {

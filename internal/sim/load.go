@@ -179,6 +179,10 @@ func (b *batcher) Appended(token uint64, a core.Appended, err error) {
 	}
 }
 
+// trackedQueue has the options of the simulated queues that track their returns.
+var trackedQueue = core.QueueOptions{StrictPriorities: true, TrackReturns: true,
+	Retry: core.RetryDelay{Failed: true, MinMs: 10, MaxMs: 30}}
+
 // taker consumes at a node, and accepts what it is lent after a while.
 type taker struct {
 	s    *subject
@@ -233,6 +237,9 @@ func (t *taker) Lent(ls []core.Lend) {
 		if t.s.lent[v] > 1 && !l.Again && l.Returned == 0 {
 			t.s.broken(CameAgain, "%s came again without saying so", v)
 		}
+		if a := string(l.Annotations); a != "" && a != v || l.Requeued > 0 && !l.Again {
+			t.s.broken(CameAgain, "%s came with the annotations %q, requeued %d times, again %v", v, a, l.Requeued, l.Again)
+		}
 		t.hold[l.Offset] = v
 		t.s.w.After(t.s.w.between(0, 20*core.Millisecond), func() {
 			if !t.n.up || t.n.run != t.run || t.hold[l.Offset] != v {
@@ -241,7 +248,8 @@ func (t *taker) Lent(ls []core.Lend) {
 			delete(t.hold, l.Offset)
 			verdict := core.Verdict{From: l.Offset, To: l.Offset, Outcome: core.Accept}
 			if t.s.w.chance(5) {
-				verdict.Outcome = core.Return
+				verdict.Outcome = []core.Outcome{core.Return, core.Requeue}[l.Offset%2]
+				verdict.Modify = &core.Modification{Annotations: []byte(v)}
 			} else {
 				t.next++
 				t.open[t.next] = v

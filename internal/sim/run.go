@@ -253,6 +253,9 @@ func (r *runner) define(s *subject) bool {
 	d := core.Definition{Name: s.name, Policy: s.policy, At: s.at, Keep: s.keep}
 	if s.queue {
 		d.Queue = &core.QueueSettings{TTLMs: -1, DeliveryLimit: -1}
+		if r.w.older == 0 && s.policy.Raft() {
+			d.Queue.QueueOptions = trackedQueue
+		}
 	}
 	done := false
 	var err error

@@ -117,6 +117,7 @@ func (l *siteLoad) definition(s *site, name string) (*core.Definition, *topic) {
 		d.Queue = &core.QueueSettings{TTLMs: -1, DeliveryLimit: -1}
 	}
 	if name == workQueue {
+		d.Queue.QueueOptions = trackedQueue
 		d.Queue.ForwardTo, d.Queue.ForwardRetry = []byte(deadQueue), true
 	}
 	l.topics[t.label], l.ordered = t, append(l.ordered, t)

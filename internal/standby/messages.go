@@ -154,6 +154,7 @@ func queueSettingsFields(q *core.QueueSettings, c *wire.Coder) {
 	c.Flag(10, &q.AutoDelete)
 	c.Flag(11, &q.ForwardRetry)
 	c.Flag(12, &q.ReturnToBack)
+	q.QueueOptions.Field(c, 13)
 }
 
 func documentFields(d *core.Document, c *wire.Coder) {
@@ -217,6 +218,7 @@ func queueStateFields(q *core.QueueState, c *wire.Coder) {
 	wire.List(c, 3, &q.Unsettled, rangeFields)
 	wire.List(c, 4, &q.Returned, countedRangeFields)
 	wire.List(c, 5, &q.GivenUp, countedRangeFields)
+	wire.List(c, 6, &q.Tracked, (*core.TrackedMessage).Fields)
 }
 
 func rangeFields(r *core.OffsetRange, c *wire.Coder) {

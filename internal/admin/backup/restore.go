@@ -245,7 +245,7 @@ func (r *restoring) define(ctx context.Context) error {
 			}
 			if d.Queue != nil { // nothing is dropped, and nothing goes on from there yet
 				d.Queue = &core.QueueSettings{TTLMs: -1, DeliveryLimit: -1, ForwardTo: d.Queue.ForwardTo,
-					ForwardRetry: true, Priorities: d.Queue.Priorities}
+					ForwardRetry: true, Priorities: d.Queue.Priorities, QueueOptions: d.Queue.QueueOptions}
 			}
 			cs = append(cs, core.Change{Define: &d})
 		}

@@ -2,9 +2,11 @@ package catalog
 
 import (
 	"math"
+	"slices"
 	"sort"
 
 	"trine/internal/core"
+	"trine/internal/core/wire"
 )
 
 func (w *writer) peer(p core.Peer) {
@@ -74,6 +76,18 @@ func (r *reader) keep() core.Keep {
 		DirtyRatio: math.Float32frombits(r.uint32())}
 }
 
+// hasQueueOptions is a bit in the last byte of a queue's settings. It announces the fields of core.QueueOptions, which
+// are never written before core.QueueTrackingVersion.
+const hasQueueOptions = 0x80
+
+// SetsQueueOptions reports whether changes require core.QueueTrackingVersion.
+func SetsQueueOptions(cs []core.Change) bool {
+	sets := func(q *core.QueueSettings) bool { return q != nil && q.QueueOptions != core.QueueOptions{} }
+	return slices.ContainsFunc(cs, func(ch core.Change) bool {
+		return ch.Define != nil && sets(ch.Define.Queue) || ch.Alter != nil && sets(ch.Alter.Queue)
+	})
+}
+
 func (w *writer) queue(q *core.QueueSettings) {
 	w.byte(q.Priorities)
 	w.int(q.TTLMs)
@@ -86,14 +100,26 @@ func (w *writer) queue(q *core.QueueSettings) {
 	w.bool(q.AutoDelete)
 	w.optional(q.ForwardTo)
 	w.bool(q.ForwardRetry)
-	w.bool(q.ReturnToBack)
+	if w.bool(q.ReturnToBack); q.QueueOptions != (core.QueueOptions{}) {
+		w.b[len(w.b)-1] |= hasQueueOptions
+		w.bytes(wire.Append(nil, q.QueueOptions.Fields))
+	}
 }
 
 func (r *reader) queue() *core.QueueSettings {
-	return &core.QueueSettings{Priorities: r.byte(), TTLMs: r.int(), LengthMax: r.int(),
+	q := &core.QueueSettings{Priorities: r.byte(), TTLMs: r.int(), LengthMax: r.int(),
 		BytesMax: r.int(), DropHead: r.bool(), DeliveryLimit: r.int32(), SingleActive: r.bool(),
-		IdleMs: r.int(), AutoDelete: r.bool(), ForwardTo: r.optional(), ForwardRetry: r.bool(),
-		ReturnToBack: r.bool()}
+		IdleMs: r.int(), AutoDelete: r.bool(), ForwardTo: r.optional(), ForwardRetry: r.bool()}
+	last := r.byte()
+	if q.ReturnToBack = last&1 != 0; last&^hasQueueOptions > 1 {
+		r.fail("invalid boolean value")
+	}
+	if last&hasQueueOptions != 0 {
+		if err := wire.Decode(r.bytes(), q.QueueOptions.Fields); err != nil {
+			r.fail(err.Error())
+		}
+	}
+	return q
 }
 
 func (w *writer) nodes(ns []core.NodeID) {

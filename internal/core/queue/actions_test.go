@@ -44,7 +44,7 @@ func (w *world) reattach(t *rapid.T, c *client, held []core.OffsetRange) {
 		if m.place == atHands && m.holder == c && !has[m.offset] {
 			m.place, m.holder = atReady, nil
 		}
-		if has[m.offset] && m.place == atReady {
+		if has[m.offset] && (m.place == atReady || m.place == atRetrying) {
 			m.place, m.holder = atHands, c
 		}
 		if m.place == atHands && m.holder == c {
@@ -96,10 +96,14 @@ func (w *world) settle(t *rapid.T) {
 			continue
 		}
 		v := core.Verdict{From: m.offset, To: m.offset, Outcome: rapid.SampledFrom([]core.Outcome{
-			core.Accept, core.Accept, core.Return, core.Release, core.Reject}).Draw(t, "outcome")}
+			core.Accept, core.Accept, core.Return, core.Release, core.Reject, core.Requeue, core.RejectFailed}).Draw(t, "outcome")}
+		if rapid.Bool().Draw(t, "modifies") {
+			v.Modify = &core.Modification{Annotations: rapid.SliceOfN(rapid.Byte(), 0, 2).Draw(t, "annotations"),
+				NotBefore: rapid.SampledFrom([]core.Stamp{0, 0, 1, w.now.Wall + 30}).Draw(t, "time")}
+		}
 		st.Verdicts = append(st.Verdicts, v)
 		delete(c.holds, m.offset)
-		if v.Outcome == core.Accept || v.Outcome == core.Reject {
+		if v.Outcome.Final() {
 			m.done = true
 		}
 	}
@@ -153,9 +157,7 @@ func (w *world) attachAll(t *rapid.T, nd *node) {
 	for _, s := range nd.unconfirmed {
 		for i := range s.settles {
 			st := &s.settles[i]
-			st.Verdicts = slices.DeleteFunc(st.Verdicts, func(v core.Verdict) bool {
-				return v.Outcome == core.Return || v.Outcome == core.Release
-			})
+			st.Verdicts = slices.DeleteFunc(st.Verdicts, func(v core.Verdict) bool { return !v.Outcome.Final() })
 		}
 	}
 	for _, c := range nd.clients {
@@ -169,7 +171,7 @@ func (w *world) attachAll(t *rapid.T, nd *node) {
 	w.send(t, nd)
 	for _, c := range nd.ghosts {
 		w.q().Detach(c.id)
-		w.gone(c, true)
+		w.gone(c, core.Return)
 	}
 	nd.broken = false
 }
@@ -193,22 +195,23 @@ func (w *world) detach(t *rapid.T) {
 	if nd.broken {
 		t.Skip("its link is broken")
 	}
-	w.q().Detach(c.id)
-	w.gone(c, true)
+	if rapid.Bool().Draw(t, "graceful") {
+		w.q().DetachGracefully(c.id)
+		w.gone(c, core.Requeue)
+	} else {
+		w.q().Detach(c.id)
+		w.gone(c, core.Return)
+	}
 	nd.ghosts = append(nd.ghosts, c)
 	nd.clients = slices.DeleteFunc(nd.clients, func(x *client) bool { return x == c })
 }
 
-func (w *world) gone(c *client, counted bool) {
+func (w *world) gone(c *client, outcome core.Outcome) {
 	c.attached = false
 	clear(c.holds)
 	for _, m := range w.msgs {
 		if m.place == atHands && m.holder == c {
-			if counted {
-				w.giveBack(m)
-			} else {
-				m.place, m.holder = atReady, nil
-			}
+			w.giveBack(m, outcome, nil)
 		}
 	}
 }
@@ -251,7 +254,8 @@ func (w *world) takeover(t *rapid.T) {
 	w.holding, w.under = true, min(w.ceiling, w.next)
 	clear(w.routing)
 	for _, m := range w.msgs {
-		m.holder, m.counts, m.place = nil, m.count, atReady
+		m.holder, m.counts, m.place, m.tracked = nil, m.count, atReady, m.trackedFact
+		w.returns = max(w.returns, m.tracked.Order)
 		switch {
 		case m.fate != 0:
 			m.place = atGone
@@ -259,6 +263,8 @@ func (w *world) takeover(t *rapid.T) {
 			m.place = atGiven
 		case m.notBefore > w.now.Wall:
 			m.place = atDelayed
+		case m.tracked.NotBefore > w.now.Wall:
+			m.place = atRetrying
 		}
 	}
 	for range rapid.IntRange(0, 2).Draw(t, "turns") {
@@ -306,9 +312,16 @@ func (w *world) outcast(t *rapid.T) {
 }
 
 func (w *world) cutOff(nd *node) {
+	order := slices.Clone(nd.clients)
+	if l := w.q().lead; l != nil {
+		slices.SortStableFunc(order, func(a, b *client) int {
+			return slices.Index(l.consumers, l.byName[a.id]) - slices.Index(l.consumers, l.byName[b.id])
+		})
+	}
 	w.q().Over(nd.incarnation)
-	for _, c := range nd.clients {
-		w.gone(c, false)
+	// Messages return in the order in which their consumers were attached, which may not be that of nd.clients.
+	for _, c := range order {
+		w.gone(c, core.Requeue)
 	}
 	for _, u := range nd.unconfirmed {
 		for _, st := range u.settles {
@@ -333,5 +346,17 @@ func (w *world) forwarded(t *rapid.T) {
 			}
 			m.given = true
 		}
+	}
+}
+
+// upgrade enables strict priorities and tracked returns, as a raise of the cluster version does.
+func (w *world) upgrade(t *rapid.T) {
+	if w.set.ReturnToBack {
+		t.Skip("the model does not know the order of these messages")
+	}
+	w.set.QueueOptions = core.QueueOptions{StrictPriorities: true, TrackReturns: true, Retry: core.RetryDelay{
+		Failed: rapid.Bool().Draw(t, "failed"), Requeued: rapid.Bool().Draw(t, "requeued"), MinMs: 20, MaxMs: 50}}
+	for _, q := range w.copies {
+		q.Set(w.set)
 	}
 }

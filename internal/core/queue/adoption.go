@@ -33,6 +33,13 @@ func (q *Queue) State() *core.QueueState {
 	counted := func(r *core.CountedRange) *core.OffsetRange { return &r.OffsetRange }
 	out.Unsettled = clip(out.Unsettled, out.Known, func(r *core.OffsetRange) *core.OffsetRange { return r })
 	out.Returned, out.GivenUp = clip(out.Returned, out.Known, counted), clip(out.GivenUp, out.Known, counted)
+	room := core.QueueStateAnnotationsMax
+	for _, t := range s.trackedList() {
+		if room -= len(t.Annotations); room < 0 || t.Offset >= out.Known || len(out.Tracked) == core.QueueStateRangesMax {
+			break
+		}
+		out.Tracked = append(out.Tracked, t)
+	}
 	out.Delivered = min(s.ceiling, s.next)
 	return out
 }
@@ -47,6 +54,9 @@ func clip[T any](list []T, end core.Offset, offsets func(*T) *core.OffsetRange) 
 	}
 	return nil
 }
+
+// orderMax limits an adopted core.TrackedMessage.Order, so that later ones can still be encoded.
+const orderMax = 1 << 60
 
 // CheckState returns why a state cannot be adopted by a queue whose log ends at end, or nil.
 func CheckState(s *core.QueueState, end core.Offset) *core.Error {
@@ -69,6 +79,14 @@ func CheckState(s *core.QueueState, end core.Offset) *core.Error {
 	for _, r := range s.GivenUp {
 		check(r.OffsetRange)
 		valid = valid && r.Count > 0 && r.Count < int32(reasons)
+	}
+	next = 0
+	for _, t := range s.Tracked {
+		check(core.OffsetRange{From: t.Offset, To: t.Offset})
+		if t.Order <= 0 || t.Order > orderMax || t.Requeued < 0 || t.NotBefore < 0 || t.NotBefore > 2*stampMax ||
+			len(t.Annotations) > core.AnnotationsMax {
+			return core.Fail(op, core.Invalid, "invalid state of the returned message at offset %d", t.Offset)
+		}
 	}
 	if !valid {
 		return core.Fail(op, core.Invalid, "ranges must ascend, lie below offset %d and have a known reason", s.Known)
@@ -101,6 +119,11 @@ func (q *Queue) Adopt(state *core.QueueState) []core.Entry {
 					f.giveBack(o, o, r.Count)
 				}
 			}
+		}
+	}
+	for _, t := range state.Tracked {
+		if s.live.has(t.Offset) && s.tracked[t.Offset].Order < t.Order {
+			f.tracked = append(f.tracked, t)
 		}
 	}
 	for _, r := range state.GivenUp {

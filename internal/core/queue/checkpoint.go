@@ -9,8 +9,12 @@ import (
 	"trine/internal/core"
 )
 
-// stateVersion is the first byte of an encoded Queue.
-const stateVersion = 1
+// The first byte of an encoded Queue. The second version is written only for facts that the first cannot express,
+// which exist from core.QueueTrackingVersion on.
+const (
+	stateVersion        = 1
+	stateVersionTracked = 2
+)
 
 // Encode gives the facts that the entries so far made: the same bytes on every
 // copy that applied the same entries.
@@ -25,11 +29,18 @@ const stateVersion = 1
 //	uvarint n { varint session | uvarint seq } ...    and notes: see notes.go
 //	uvarint n { uvarint gone } ...                    by fate, from 1
 //
+// In version 2, a priority is a uvarint, and these follow up to the end:
+//
+//	{ varint offset | uvarint order | uvarint requeued | uvarint not before | uvarint n | annotations } ...
+//
 // A list is uvarint n and n times {varint from | uvarint more}, each less the end of
 // the one before.
 func (q *Queue) Encode() []byte {
 	s := &q.state
 	b := []byte{stateVersion}
+	if len(s.tracked) > 0 || slices.ContainsFunc(s.raised, func(r raised) bool { return r.priority >= explicit && !r.live.empty() }) {
+		b[0] = stateVersionTracked
+	}
 	b = binary.AppendUvarint(b, uint64(s.next))
 	b = binary.AppendUvarint(b, uint64(s.ceiling))
 	b = appendSet(b, &s.live)
@@ -41,8 +52,12 @@ func (q *Queue) Encode() []byte {
 	}
 	b = binary.AppendUvarint(b, uint64(n))
 	for i := range s.raised {
-		if !s.raised[i].live.empty() {
-			b = appendSet(append(b, s.raised[i].priority), &s.raised[i].live)
+		switch r := &s.raised[i]; {
+		case r.live.empty():
+		case b[0] == stateVersion:
+			b = appendSet(append(b, byte(r.priority)), &r.live)
+		default:
+			b = appendSet(binary.AppendUvarint(b, uint64(r.priority)), &r.live)
 		}
 	}
 	b = s.spans.encode(b)
@@ -66,7 +81,7 @@ func (q *Queue) Encode() []byte {
 	for i := 1; i < int(fates); i++ {
 		b = binary.AppendUvarint(b, uint64(s.gone[i]))
 	}
-	return b
+	return appendTracked(b, s.trackedList())
 }
 
 func appendSet(b []byte, s *ranges) []byte {
@@ -109,7 +124,7 @@ func (s *spans) encode(b []byte) []byte {
 
 // Decode gives the machine that Encode described. It follows.
 func Decode(b []byte, set core.QueueSettings) (*Queue, error) {
-	if len(b) == 0 || b[0] != stateVersion {
+	if len(b) == 0 || b[0] != stateVersion && b[0] != stateVersionTracked {
 		return nil, fmt.Errorf("read queue checkpoint: data is truncated or has an unsupported version (length %d)", len(b))
 	}
 	q := New(set)
@@ -119,9 +134,7 @@ func Decode(b []byte, set core.QueueSettings) (*Queue, error) {
 	s.ceiling = core.Offset(in.int())
 	in.set(&s.live)
 	for range in.count(2) {
-		priority := in.byte()
-		in.set(s.lane(priority))
-		in.bad = in.bad || priority == 0
+		in.set(s.withPriority(in.priority(b[0])))
 	}
 	in.spans(&s.spans)
 	readMap(in, &s.expires)
@@ -151,6 +164,9 @@ func Decode(b []byte, set core.QueueSettings) (*Queue, error) {
 		}
 		s.gone[i+1] = in.int()
 	}
+	for last := core.Offset(0); b[0] == stateVersionTracked && in.more(); {
+		s.applyTracked(in.tracked(&last))
+	}
 	if in.bad || len(in.b) != 0 {
 		return nil, fmt.Errorf("read queue checkpoint: malformed data (%d bytes)", len(b))
 	}
@@ -159,6 +175,20 @@ func Decode(b []byte, set core.QueueSettings) (*Queue, error) {
 		return true
 	})
 	return q, nil
+}
+
+// priority reads a priority other than 0.
+func (in *input) priority(version byte) priority {
+	var p uint64
+	if version == stateVersion {
+		p = uint64(in.byte())
+	} else {
+		p = in.uvarint()
+	}
+	if p == 0 || p >= 2*uint64(explicit) {
+		in.fail()
+	}
+	return priority(p)
 }
 
 // count reads how many things of at least bytesMin bytes follow.

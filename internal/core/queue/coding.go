@@ -3,6 +3,7 @@ package queue
 import (
 	"encoding/binary"
 	"math"
+	"slices"
 
 	"trine/internal/core"
 )
@@ -105,4 +106,28 @@ func appendRanges(b []byte, rs []core.OffsetRange) []byte {
 		b, last = appendRange(b, last, r)
 	}
 	return b
+}
+
+// appendTracked writes each message's offset as the difference from the previous one.
+func appendTracked(b []byte, all []core.TrackedMessage) []byte {
+	last := core.Offset(0)
+	for _, t := range all {
+		b = binary.AppendVarint(b, int64(t.Offset-last))
+		b = binary.AppendUvarint(b, uint64(t.Order))
+		b = binary.AppendUvarint(b, uint64(t.Requeued))
+		b = binary.AppendUvarint(b, uint64(max(t.NotBefore, 0))) // Suspend does not wait for scheduleRetries
+		b = binary.AppendUvarint(b, uint64(len(t.Annotations)))
+		b, last = append(b, t.Annotations...), t.Offset
+	}
+	return b
+}
+
+// tracked reads one message that appendTracked wrote. The result does not alias the input.
+func (in *input) tracked(last *core.Offset) core.TrackedMessage {
+	*last += core.Offset(in.varint())
+	t := core.TrackedMessage{Offset: *last, Order: in.int(), Requeued: in.int32(), NotBefore: core.Stamp(in.int())}
+	if n := in.uvarint(); n > 0 {
+		t.Annotations = slices.Clone(in.take(n))
+	}
+	return t
 }

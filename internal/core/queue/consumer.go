@@ -23,12 +23,19 @@ type consumer struct {
 	after   core.Offset // with drain: what lies below it comes first; -1: all that is coming
 	stopped bool
 	counted bool // the rules for consumers see it
+
+	reported, reportedActive bool // what Effects.Activations said last
+
+	disconnected   bool      // its node is unreachable, but it keeps its messages
+	disconnectedAt core.Time // 0 until the next Turn
 }
 
 const noLimit = math.MaxInt64
 
 // hungry says whether it may be lent a message.
-func (c *consumer) hungry() bool { return c.credit > 0 && c.bytes > 0 && !c.stopped }
+func (c *consumer) hungry() bool {
+	return c.credit > 0 && c.bytes > 0 && !c.stopped && !c.Paused && !c.disconnected
+}
 
 // group is the consumers of one priority that may be lent something, in turns.
 type group struct {
@@ -74,7 +81,9 @@ func (q *Queue) Attach(
 		l.discount(c)
 	}
 	c.Attach, c.node = *a, node
-	c.stopped, c.drain = false, false
+	c.stopped, c.drain, c.reported = false, false, false
+	l.reconnect(c)
+	l.activityChanged = l.activityChanged || a.WatchActive
 	for _, r := range held {
 		l.keep(q, c, r)
 	}
@@ -99,8 +108,10 @@ func (q *Queue) Attach(
 	return core.OK
 }
 
-// Has says whether a consumer is attached.
-func (q *Queue) Has(id core.Consumer) bool { return q.lead != nil && q.lead.byName[id] != nil }
+// Has says whether a consumer is attached. A disconnected one has to attach again.
+func (q *Queue) Has(id core.Consumer) bool {
+	return q.lead != nil && q.lead.byName[id] != nil && !q.lead.byName[id].disconnected
+}
 
 // locked says whether an attachment is refused because of others. Who stands aside
 // and holds something comes back to settle that.
@@ -139,12 +150,11 @@ func (l *leader) keep(q *Queue, c *consumer, r core.OffsetRange) {
 	s := &q.state
 	for _, part := range s.live.list(r.From, r.To) {
 		for o := part.From; o <= part.To; o++ {
-			if o >= l.under && !l.again.has(o) || !l.pull(s, o) {
+			if o >= l.under && !l.again.has(o) || !l.pull(s, o) && l.retrying.remove(o, o) == 0 {
 				continue
 			}
 			l.again.add(o, o)
-			size := s.spans.bytes(o, o)
-			c.held.add(loan{o, int32(min(size, math.MaxInt32)), min(s.priority(o), q.set.Priorities), false})
+			c.held.add(s.loan(o))
 			l.lent++
 		}
 	}
@@ -181,7 +191,7 @@ func (l *leader) restore(q *Queue, h loan) {
 		l.fleeting.add(h.offset, h.offset)
 	}
 	l.dueAgain(q, h.offset)
-	l.enter(h.offset, h.offset, min(h.priority, q.set.Priorities), int64(h.size))
+	l.enterOne(q, h.offset, int64(h.size))
 }
 
 // dueAgain sees to it that a message expires whose time ended where it could not.
@@ -260,7 +270,7 @@ func (l *leader) rotate(q *Queue, c *consumer) {
 func (l *leader) best() *consumer {
 	var best *consumer
 	for _, c := range l.consumers {
-		if c.counted && (best == nil || c.Priority > best.Priority) {
+		if c.counted && !c.Paused && (best == nil || c.Priority > best.Priority) {
 			best = c
 		}
 	}
@@ -281,10 +291,11 @@ func (l *leader) elect(q *Queue) {
 		return
 	}
 	l.first = l.best()
-	stays := l.active != nil && l.active.counted
+	stays := l.active != nil && l.active.counted && !l.active.Paused
 	if l.hold || stays && (!l.yields() || l.active.held.len() > 0) {
 		return
 	}
+	l.activityChanged = true
 	if l.active = l.oldest(); l.active == nil {
 		l.active = l.first
 	}
@@ -298,7 +309,7 @@ func (l *leader) elect(q *Queue) {
 func (l *leader) oldest() *consumer {
 	var oldest *consumer
 	for _, c := range l.consumers {
-		if c.counted && c.held.len() > 0 &&
+		if c.counted && !c.Paused && c.held.len() > 0 &&
 			(oldest == nil || c.held.items()[0].offset < oldest.held.items()[0].offset) {
 			oldest = c
 		}
@@ -324,6 +335,10 @@ func (q *Queue) Credit(id core.Consumer, cr *core.Credit) {
 		c.drain, c.after = true, -1
 		l.drains = append(l.drains, c)
 	}
+	if cr.Pause || cr.Resume {
+		c.Paused = cr.Pause
+		l.elect(q)
+	}
 	if cr.Stop {
 		c.stopped = true
 		l.left(q, c)
@@ -345,14 +360,14 @@ func (l *leader) left(q *Queue, c *consumer) {
 // old place, and counts as returned.
 func (q *Queue) Detach(id core.Consumer) {
 	if l := q.lead; l != nil && l.byName[id] != nil {
-		l.detach(q, l.byName[id], true)
+		l.detach(q, l.byName[id], core.Return)
 	}
 }
 
 // DetachGracefully ends an attachment without counting its deliveries as failed.
 func (q *Queue) DetachGracefully(id core.Consumer) {
 	if l := q.lead; l != nil && l.byName[id] != nil {
-		l.detach(q, l.byName[id], false)
+		l.detach(q, l.byName[id], core.Requeue)
 	}
 }
 
@@ -364,7 +379,7 @@ func (q *Queue) DetachNode(i core.Incarnation) {
 	}
 	for _, c := range slices.Clone(q.lead.consumers) {
 		if c.id.Incarnation == i {
-			q.lead.detach(q, c, false)
+			q.lead.disconnect(q, c)
 		}
 	}
 }
@@ -393,20 +408,18 @@ func (q *Queue) End(why core.Kind) {
 	}
 	for _, c := range slices.Clone(q.lead.consumers) {
 		q.lead.ended = append(q.lead.ended, Ended{c.id, c.node, why})
-		q.lead.detach(q, c, false)
+		q.lead.detach(q, c, core.Release)
 	}
 }
 
-func (l *leader) detach(q *Queue, c *consumer, counted bool) {
+// detach removes a consumer. Its messages go back with the given outcome.
+func (l *leader) detach(q *Queue, c *consumer, outcome core.Outcome) {
 	for _, h := range c.held.items() {
-		switch {
-		case h.gap:
-		case counted:
-			l.giveBack(q, h, false)
-		default:
-			l.release(q, h)
+		if !h.gap {
+			l.giveBack(q, h, outcome, nil, false)
 		}
 	}
+	l.reconnect(c)
 	l.unqueue(c)
 	delete(l.byName, c.id)
 	l.consumers = slices.DeleteFunc(l.consumers, func(x *consumer) bool { return x == c })

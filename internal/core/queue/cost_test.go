@@ -231,7 +231,7 @@ func TestIdleQueueIsSmall(t *testing.T) {
 		name string
 		left bool
 		most int64
-	}{{"with a consumer", false, 2100}, {"without one", true, 700}} {
+	}{{"with a consumer", false, 2300}, {"without one", true, 700}} {
 		t.Run(c.name, func(t *testing.T) { idle(t, c.left, c.most) })
 	}
 }

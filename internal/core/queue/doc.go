@@ -32,6 +32,12 @@
 // A requeued message is ready immediately, while its new count is still being replicated. A message that was settled
 // or given up is neither ready nor delivered until that is committed. Dead-lettering begins only after the commit.
 //
+// # Priorities and tracked returns
+//
+// The leader keeps ready messages in one "lane" per priority (priority.go). With core.QueueOptions.TrackReturns,
+// returned messages have a lane above all others, and their order, counters, retry time and annotations are facts
+// (returns.go).
+//
 // # Encoding
 //
 // An entry (core.EntryQueue) is a version byte followed by sections of {tag byte, uvarint length, body}; see

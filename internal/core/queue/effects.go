@@ -13,6 +13,16 @@ type Effects struct {
 	Used     bool      // a consumer came, or one that stands aside asked for a message
 	Unused   bool      // the last consumer left
 	Idle     bool      // the queue was not used for as long as its settings say: it is to go
+
+	Activations        []Activation // to be delivered before Lends
+	DroppedAnnotations int          // modifications that exceeded a limit on annotations
+}
+
+// Activation tells a consumer with core.Attach.WatchActive whether it is active.
+type Activation struct {
+	Consumer core.Consumer
+	Node     core.NodeID
+	Active   bool
 }
 
 // Lending is a message that a consumer gets. Who carries it out fetches its bytes.
@@ -22,6 +32,9 @@ type Lending struct {
 	Offset   core.Offset
 	Returned int32 // how often it was returned
 	Again    bool  // it may have been lent before
+
+	Requeued    int32 // as in core.Lend
+	Annotations []byte
 }
 
 // Drained says that a consumer's credit was taken back, as it asked.
@@ -43,9 +56,11 @@ type Forwarding struct {
 	Offset core.Offset
 	Why    core.ForwardReason
 	Count  int32 // how often it was returned
+
+	Annotations []byte
 }
 
 func (e *Effects) reset() {
 	*e = Effects{Lends: e.Lends[:0], Drained: e.Drained[:0], Ended: e.Ended[:0],
-		Forwards: e.Forwards[:0]}
+		Forwards: e.Forwards[:0], Activations: e.Activations[:0]}
 }

@@ -1,10 +1,6 @@
 package queue
 
-import (
-	"math"
-
-	"trine/internal/core"
-)
+import "trine/internal/core"
 
 // ripen makes ready what was not to be lent before now.
 func (l *leader) ripen(q *Queue, now core.Now) {
@@ -18,7 +14,7 @@ func (l *leader) ripen(q *Queue, now core.Now) {
 		if l.mine(o, s.notBefore[o]) != at || !s.live.has(o) {
 			continue
 		}
-		l.restore(q, loan{o, int32(min(s.spans.bytes(o, o), math.MaxInt32)), s.priority(o), false})
+		l.restore(q, s.loan(o))
 	}
 }
 

@@ -22,6 +22,7 @@ const (
 	tagSessions = 6 // {session, seq}: taken up to here
 	tagOver     = 7 // sessions that send nothing more
 	tagExtended = 8 // {from, to, bytes, stamp}: messages of another stream, taken in first
+	tagTracked  = 9 // {offset, order, requeued, not before, annotations}: applied after tagReturned
 	tagSkip     = 128
 )
 
@@ -73,6 +74,7 @@ type facts struct {
 	extended []extended
 	ceiling  core.Offset // 0: as it was
 	returned []returned
+	tracked  []core.TrackedMessage // without annotations, a message keeps those that it has
 	delayed  []delayed
 	given    []given
 	settled  [fates][]core.OffsetRange
@@ -86,6 +88,7 @@ func (f *facts) reset() {
 	for i := range f.settled {
 		f.settled[i] = f.settled[i][:0]
 	}
+	f.tracked = core.Emptied(f.tracked)
 	f.sessions, f.over = f.sessions[:0], f.over[:0]
 }
 
@@ -99,7 +102,7 @@ func (f *facts) empty() bool {
 		}
 	}
 	return f.ceiling == 0 && len(f.extended) == 0 && len(f.returned) == 0 && len(f.delayed) == 0 && len(f.given) == 0 &&
-		len(f.sessions) == 0 && len(f.over) == 0
+		len(f.tracked) == 0 && len(f.sessions) == 0 && len(f.over) == 0
 }
 
 // rangesMax bounds the ranges of one entry: about 100 KiB.
@@ -111,8 +114,14 @@ func (f *facts) count() int {
 	for _, s := range f.settled {
 		n += len(s)
 	}
+	for i := range f.tracked {
+		n += weight(&f.tracked[i])
+	}
 	return n
 }
+
+// weight returns the number of ranges that take as much room in an entry as t.
+func weight(t *core.TrackedMessage) int { return 2 + len(t.Annotations)/8 }
 
 // cut takes the first n ranges out, in the order in which they are applied. What
 // sessions contributed stays with the last: it holds only with all that it settled.
@@ -121,6 +130,10 @@ func (f *facts) cut(n int) *facts {
 	f.ceiling = 0
 	out.extended = cutFirst(&f.extended, &n)
 	out.returned = cutFirst(&f.returned, &n)
+	for n > 0 && len(f.tracked) > 0 {
+		n = max(n-weight(&f.tracked[0]), 0)
+		out.tracked, f.tracked = append(out.tracked, f.tracked[0]), f.tracked[1:]
+	}
 	out.delayed = cutFirst(&f.delayed, &n)
 	out.given = cutFirst(&f.given, &n)
 	for i := range f.settled {
@@ -181,6 +194,7 @@ func (f *facts) then(n *facts) {
 	f.extended = append(f.extended, n.extended...)
 	f.ceiling = max(f.ceiling, n.ceiling)
 	f.returned = append(f.returned, n.returned...)
+	f.tracked = append(f.tracked, n.tracked...)
 	f.delayed = append(f.delayed, n.delayed...)
 	f.given = append(f.given, n.given...)
 	for i := range f.settled {
@@ -231,6 +245,9 @@ func (f *facts) encode(b []byte) []byte {
 	}
 	if len(f.returned) > 0 {
 		b = section(b, tagReturned, f.encodeReturned)
+	}
+	if len(f.tracked) > 0 {
+		b = section(b, tagTracked, func(b []byte) []byte { return appendTracked(b, f.tracked) })
 	}
 	if len(f.delayed) > 0 {
 		b = section(b, tagDelayed, f.encodeDelayed)
@@ -357,6 +374,10 @@ func (f *facts) section(tag byte, in *input) error {
 	case tagReturned:
 		for in.more() {
 			f.returned = append(f.returned, returned{in.offsets(&last), in.int32()})
+		}
+	case tagTracked:
+		for in.more() {
+			f.tracked = append(f.tracked, in.tracked(&last))
 		}
 	case tagDelayed:
 		for in.more() {

@@ -2,6 +2,7 @@ package queue
 
 import (
 	"trine/internal/core"
+	"trine/internal/core/record"
 )
 
 // Bounds of forwarding.
@@ -52,11 +53,23 @@ func (q *Queue) Full(messages, bytes int64) bool {
 	return limited && l.ready+messages > length || sized && l.bytes+bytes > size
 }
 
+// ValueBytes returns how many bytes the messages of a batch add to a queue.
+func ValueBytes(c *record.Coder, h *record.Header, batch []byte) int64 {
+	n := int64(0)
+	if h.Codec() != record.None || c.Each(batch, len(batch), func(_ core.Offset, r *core.Record) bool {
+		n += int64(len(r.Value))
+		return true
+	}) != nil {
+		return int64(len(batch) - record.HeaderSize)
+	}
+	return n
+}
+
 // discardHead gives up what would be lent next, and up to most-1 that follow.
 func (l *leader) discardHead(q *Queue, why core.ForwardReason, most int64) {
-	lane, o, back := l.head()
-	if back {
-		l.take(&q.state, lane, o, true)
+	lane, o, back := l.head(q)
+	if back || lane == q.returnsLane() {
+		l.take(&q.state, lane, o, back)
 		l.giveUp(q, why, o, o)
 		return
 	}
@@ -76,14 +89,14 @@ func (l *leader) discard(q *Queue, lane int, from, to core.Offset, why core.Forw
 	}
 }
 
-// Purge drops the ready messages, with the next proposal, and counts them: during a
+// Purge drops the ready messages and those that wait for a retry, with the next proposal, and counts them: during a
 // Hold only those that cannot be in anybody's hands. They are gone once Purged says so.
 func (q *Queue) Purge() int64 {
 	l := q.lead
 	if l == nil {
 		return 0
 	}
-	n, from := l.ready, core.Offset(0)
+	n, from := l.ready+l.retrying.n, core.Offset(0)
 	if l.hold {
 		from = l.under
 	}
@@ -98,7 +111,11 @@ func (q *Queue) Purge() int64 {
 			l.purge(o, o)
 		}
 	}
-	return n - l.ready
+	for _, r := range l.retrying.list(from, offsetMax) {
+		l.retrying.remove(r.From, r.To)
+		l.purge(r.From, r.To)
+	}
+	return n - l.ready - l.retrying.n
 }
 
 func (l *leader) purge(from, to core.Offset) {
@@ -134,7 +151,7 @@ func (l *leader) forward(q *Queue, now core.Now, out *Effects) {
 		case a.at <= now.Mono:
 			a.at = 0
 			l.routing[o] = a
-			out.Forwards = append(out.Forwards, Forwarding{o, a.why, l.returns(&q.state, o)})
+			out.Forwards = append(out.Forwards, l.forwarding(q, o, a.why))
 			continue
 		}
 		l.routing[o] = a
@@ -156,8 +173,12 @@ func (l *leader) forward(q *Queue, now core.Now, out *Effects) {
 			l.routing = make(map[core.Offset]attempt)
 		}
 		l.routing[o] = attempt{why: f.why}
-		out.Forwards = append(out.Forwards, Forwarding{o, f.why, l.returns(&q.state, o)})
+		out.Forwards = append(out.Forwards, l.forwarding(q, o, f.why))
 	}
+}
+
+func (l *leader) forwarding(q *Queue, o core.Offset, why core.ForwardReason) Forwarding {
+	return Forwarding{o, why, l.returns(&q.state, o), l.tracked[o].Annotations}
 }
 
 // Forwarded says what became of a Forwarding: routed, or refused. A refused one is tried again

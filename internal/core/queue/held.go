@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"math"
 	"slices"
 	"sort"
 
@@ -17,10 +18,14 @@ type held struct {
 
 // loan is one message in a consumer's hands.
 type loan struct {
-	offset   core.Offset
-	size     int32
-	priority uint8 // its lane
-	gap      bool  // it is held no longer
+	offset core.Offset
+	size   int32
+	gap    bool // it is held no longer
+}
+
+// loan returns the loan of a live message.
+func (s *state) loan(o core.Offset) loan {
+	return loan{offset: o, size: int32(min(s.spans.bytes(o, o), math.MaxInt32))}
 }
 
 func (h *held) len() int { return len(h.list) - h.head - h.gaps }

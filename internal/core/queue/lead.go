@@ -14,7 +14,7 @@ import (
 const lendAhead = 4096
 
 // leader is what the leader decided and its copies do not know. Every live message
-// is in exactly one of these places: a lane, the delays, a consumer's hands, given
+// is in exactly one of these places: a lane, the delays, retrying, a consumer's hands, given
 // up, or decided upon and on its way through the log.
 type leader struct {
 	taken    map[core.Session]int64 // settlements, whether they hold or not
@@ -32,6 +32,8 @@ type leader struct {
 	fleeting ranges // ready, and to be given up where they can't be lent at once
 	purged   ranges // purged, and not yet gone: that is on its way through the log
 
+	tracking
+
 	lives     []since   // how long messages live by the queue's rule
 	clocks    []since   // whose clock stamped them; nil: this node's
 	livesTold int32     // how many of lives are noted
@@ -47,6 +49,9 @@ type leader struct {
 	active    *consumer // of a queue with one active consumer
 	first     *consumer // who should be it
 	lent      int64
+
+	disconnected    []*consumer // in the order of their disconnection
+	activityChanged bool        // since the last reportActivity
 
 	forwards deque[forward] // given up, not yet handed out
 	routing  map[core.Offset]attempt
@@ -116,18 +121,8 @@ func (q *Queue) Lead(now core.Now) {
 	}
 	l.delays.sort()
 	l.expiries.sort()
-	l.lanes = make([]lane, int(q.set.Priorities)+1)
-	for _, r := range s.raised {
-		for _, part := range r.live.all() {
-			for _, p := range open.list(part.From, part.To) {
-				open.remove(p.From, p.To)
-				l.enter(p.From, p.To, min(r.priority, q.set.Priorities), s.spans.bytes(p.From, p.To))
-			}
-		}
-	}
-	for _, p := range open.all() {
-		l.enter(p.From, p.To, 0, s.spans.bytes(p.From, p.To))
-	}
+	l.resumeTracking(s, &open, now)
+	l.fillLanes(q, &open)
 }
 
 // says gives what is to be proposed next, to be added to.
@@ -201,9 +196,10 @@ func (q *Queue) Set(s core.QueueSettings) {
 	if old.TTLMs != s.TTLMs {
 		l.live(q.state.next+l.coming, s.TTLMs)
 	}
-	if old.Priorities != s.Priorities {
-		l.relane(&q.state, s.Priorities)
+	if old.Priorities != s.Priorities || old.StrictPriorities != s.StrictPriorities || old.TrackReturns != s.TrackReturns {
+		l.relane(q)
 	}
+	l.activityChanged = true
 	l.elect(q)
 	for _, c := range l.consumers {
 		l.enqueue(q, c)
@@ -212,7 +208,7 @@ func (q *Queue) Set(s core.QueueSettings) {
 
 // relane sorts ready messages into other lanes. What stood at the back goes to its
 // old place.
-func (l *leader) relane(s *state, priorities uint8) {
+func (l *leader) relane(q *Queue) {
 	var open ranges
 	for i := range l.lanes {
 		for _, r := range l.lanes[i].all() {
@@ -223,22 +219,11 @@ func (l *leader) relane(s *state, priorities uint8) {
 			open.add(o, o)
 		}
 	}
-	l.lanes, l.top, l.ready, l.bytes = make([]lane, int(priorities)+1), 0, 0, 0
-	for _, r := range s.raised {
-		for _, part := range r.live.all() {
-			for _, p := range open.list(part.From, part.To) {
-				open.remove(p.From, p.To)
-				l.enter(p.From, p.To, min(r.priority, priorities), s.spans.bytes(p.From, p.To))
-			}
-		}
-	}
-	for _, p := range open.all() {
-		l.enter(p.From, p.To, 0, s.spans.bytes(p.From, p.To))
-	}
+	l.fillLanes(q, &open)
 }
 
 // arrive takes messages that were just applied.
-func (l *leader) arrive(q *Queue, from, to core.Offset, priority uint8, bytes int64) {
+func (l *leader) arrive(q *Queue, from, to core.Offset, lane int, bytes int64) {
 	s := &q.state
 	l.came = true
 	if len(s.expires) > 0 || len(s.notBefore) > 0 {
@@ -254,17 +239,17 @@ func (l *leader) arrive(q *Queue, from, to core.Offset, priority uint8, bytes in
 				l.delays.push(timed{l.mine(o, at), o})
 				continue
 			}
-			l.enter(o, o, priority, s.spans.bytes(o, o))
+			l.enter(o, o, lane, s.spans.bytes(o, o))
 		}
 		return
 	}
-	l.enter(from, to, priority, bytes)
+	l.enter(from, to, lane, bytes)
 }
 
 // enter makes messages ready, in the place that their offsets give them.
-func (l *leader) enter(from, to core.Offset, priority uint8, bytes int64) {
-	l.lanes[priority].add(from, to)
-	l.top = max(l.top, int(priority))
+func (l *leader) enter(from, to core.Offset, lane int, bytes int64) {
+	l.laneAt(lane).add(from, to)
+	l.top = max(l.top, lane)
 	l.ready += int64(to - from + 1)
 	l.bytes += bytes
 }
@@ -346,6 +331,7 @@ func (l *leader) forget(q *Queue, from, to core.Offset) {
 	for i := range l.lanes {
 		l.leave(&q.state, i, from, to)
 	}
+	l.retrying.remove(from, to)
 	for o := from; o <= min(to, q.state.next-1); o++ {
 		l.pull(&q.state, o)
 	}

@@ -20,6 +20,7 @@ type place uint8
 const (
 	atReady place = iota
 	atDelayed
+	atRetrying
 	atHands
 	atDecided // on its way through the log
 	atGiven
@@ -29,14 +30,18 @@ const (
 type message struct {
 	offset    core.Offset
 	priority  uint8
+	explicit  bool // it was appended with a priority, under strict priorities
 	expires   core.Stamp
 	notBefore core.Stamp
 	stamp     core.Stamp
 	size      int64
 
-	fate  Fate // fact
-	given bool // fact
-	count int32
+	fate        Fate // fact
+	given       bool // fact
+	count       int32
+	trackedFact core.TrackedMessage
+
+	tracked core.TrackedMessage // as this leader sees it
 
 	place  place // as this leader sees it
 	counts int32
@@ -88,6 +93,7 @@ type world struct {
 	out     Effects
 	lost    bool // a proposal waits to be made again
 	active  *client
+	returns int64 // the last TrackedMessage.Order
 }
 
 func (w *world) q() *Queue { return w.copies[w.leader] }
@@ -100,10 +106,22 @@ func (w *world) ready() []*message {
 		}
 	}
 	slices.SortFunc(out, func(a, b *message) int {
-		pa, pb := min(a.priority, w.set.Priorities), min(b.priority, w.set.Priorities)
-		return cmp.Or(cmp.Compare(pb, pa), cmp.Compare(a.offset, b.offset))
+		return cmp.Or(cmp.Compare(w.rank(a), w.rank(b)), cmp.Compare(a.offset, b.offset))
 	})
 	return out
+}
+
+// rank is lower for a message that is delivered earlier.
+func (w *world) rank(m *message) int64 {
+	switch {
+	case w.set.TrackReturns && m.tracked.Order != 0:
+		return m.tracked.Order - 1<<40
+	case !w.set.StrictPriorities:
+		return -int64(min(m.priority, w.set.Priorities))
+	case !m.explicit:
+		return -4
+	}
+	return -int64(min(m.priority, 31))
 }
 
 func (w *world) clients(attached bool) []*client {
@@ -122,10 +140,15 @@ func (w *world) append(t *rapid.T) {
 	var b record.Builder
 	n := rapid.IntRange(1, 6).Draw(t, "records")
 	b.Reset(0, 0, w.now.Wall)
+	b.For(&w.set)
 	for i := range n {
 		m := &message{offset: w.next + core.Offset(i), stamp: w.now.Wall}
+		hasPriority := rapid.IntRange(0, 2).Draw(t, "prioritized") == 0
+		if hasPriority {
+			m.priority = rapid.SampledFrom([]uint8{0, 1, 2, 4, 5, 31, 200}).Draw(t, "priority")
+			m.explicit = w.set.StrictPriorities
+		}
 		if rapid.IntRange(0, 3).Draw(t, "plain") == 0 {
-			m.priority = rapid.Uint8Range(0, 3).Draw(t, "priority")
 			if rapid.Bool().Draw(t, "expires") {
 				m.expires = w.now.Wall + core.Stamp(rapid.IntRange(1, 80).Draw(t, "in"))
 			}
@@ -138,7 +161,7 @@ func (w *world) append(t *rapid.T) {
 			m.place = atDelayed
 		}
 		w.msgs = append(w.msgs, m)
-		b.Add(&core.Record{Stamp: -1, Value: make([]byte, m.size), Priority: m.priority,
+		b.Add(&core.Record{Stamp: -1, Value: make([]byte, m.size), Priority: m.priority, HasPriority: hasPriority,
 			Expires: m.expires, NotBefore: m.notBefore})
 	}
 	batch := b.Finish()
@@ -174,6 +197,13 @@ func (w *world) facts(t *rapid.T, data []byte) {
 			}
 			w.msgs[o].count = r.count
 		}
+	}
+	for _, x := range f.tracked {
+		m := w.msgs[x.Offset]
+		if len(x.Annotations) == 0 {
+			x.Annotations = m.trackedFact.Annotations
+		}
+		m.trackedFact = x
 	}
 	for _, g := range f.given {
 		for o := g.From; o <= g.To; o++ {
@@ -222,13 +252,15 @@ func (w *world) settled(c *client, st core.Settle) {
 			continue
 		}
 		m.holder = nil
-		switch v.Outcome {
-		case core.Accept, core.Reject:
-			m.place = atDecided
-		case core.Release:
-			m.place = atReady
-		default:
-			w.giveBack(m)
+		if !v.Outcome.Final() {
+			w.giveBack(m, v.Outcome, v.Modify)
+		} else if m.place = atDecided; v.Outcome != core.Accept && w.set.TrackReturns {
+			if v.Outcome == core.RejectFailed {
+				m.counts++
+			}
+			if v.Modify != nil && len(v.Modify.Annotations) > 0 {
+				m.tracked.Annotations = v.Modify.Annotations
+			}
 		}
 		if c.attach.Renew && c.credit != noLimit {
 			c.credit++
@@ -236,10 +268,34 @@ func (w *world) settled(c *client, st core.Settle) {
 	}
 }
 
-func (w *world) giveBack(m *message) {
+func (w *world) giveBack(m *message, outcome core.Outcome, modify *core.Modification) {
 	m.holder, m.place = nil, atReady
-	if m.counts++; w.set.DeliveryLimit >= 0 && m.counts > w.set.DeliveryLimit {
+	failed := outcome == core.Return
+	if failed {
+		m.counts++
+	}
+	if w.set.TrackReturns && outcome != core.Release {
+		w.track(m, failed, cmp.Or(modify, &core.Modification{}))
+	}
+	if failed && w.set.DeliveryLimit >= 0 && m.counts > w.set.DeliveryLimit {
 		m.place = atDecided
+	}
+}
+
+func (w *world) track(m *message, failed bool, modify *core.Modification) {
+	w.returns++
+	m.tracked.Order, m.tracked.NotBefore = w.returns, modify.NotBefore
+	if !failed {
+		m.tracked.Requeued++
+	}
+	if len(modify.Annotations) > 0 {
+		m.tracked.Annotations = modify.Annotations
+	}
+	if r := w.set.Retry; modify.NotBefore == 0 && (failed && r.Failed || !failed && r.Requeued) {
+		m.tracked.NotBefore = w.now.Wall + core.Stamp(min(r.MinMs*int64(max(1, m.counts)), r.MaxMs))
+	}
+	if m.tracked.NotBefore != 0 {
+		m.place = atRetrying
 	}
 }
 
@@ -269,6 +325,9 @@ func (w *world) turn(t *rapid.T) {
 		if m := w.msgs[f.Offset]; m.fate != 0 || !m.given || w.routing[f.Offset] {
 			t.Fatalf("message %d is forwarded, and was not given up, or twice", f.Offset)
 		}
+		if m := w.msgs[f.Offset]; f.Count != m.counts || !bytes.Equal(f.Annotations, m.tracked.Annotations) {
+			t.Fatalf("forwarded %+v, want %d failures and the annotations %q", f, m.counts, m.tracked.Annotations)
+		}
 		w.routing[f.Offset] = true
 	}
 	if w.out.Propose != nil {
@@ -281,7 +340,8 @@ func (w *world) turn(t *rapid.T) {
 // ripen and expire do in the model what time does.
 func (w *world) ripen() {
 	for _, m := range w.msgs {
-		if m.place == atDelayed && m.notBefore <= w.now.Wall {
+		if m.place == atDelayed && m.notBefore <= w.now.Wall ||
+			m.place == atRetrying && m.tracked.NotBefore <= w.now.Wall {
 			m.place = atReady
 		}
 	}
@@ -329,6 +389,9 @@ func (w *world) lent(t *rapid.T, l Lending) {
 	if l.Returned != m.counts || m.everLent && !l.Again || !l.Again && m.offset < w.under {
 		t.Fatalf("message %d was returned %d times, lent %v: %+v", l.Offset, m.counts, m.everLent, l)
 	}
+	if l.Requeued != m.tracked.Requeued || !bytes.Equal(l.Annotations, m.tracked.Annotations) {
+		t.Fatalf("delivered %+v, want %+v", l, m.tracked)
+	}
 	if m.done {
 		t.Fatalf("message %d is lent, and a living client was done with it", l.Offset)
 	}
@@ -373,7 +436,7 @@ func (w *world) limit() {
 
 func (w *world) compare(t *rapid.T) {
 	info := w.q().Inspect()
-	ready, lent, size := int64(0), int64(0), int64(0)
+	var ready, lent, size, delayed int64
 	for _, m := range w.msgs {
 		switch m.place {
 		case atReady:
@@ -381,10 +444,12 @@ func (w *world) compare(t *rapid.T) {
 			size += m.size
 		case atHands:
 			lent++
+		case atRetrying:
+			delayed++
 		}
 	}
-	if info.Ready != ready || info.Lent != lent || info.Bytes != size {
-		t.Fatalf("%d ready, %d lent, %d bytes; the queue says %+v", ready, lent, size, info)
+	if info.Ready != ready || info.Lent != lent || info.Bytes != size || info.Delayed != delayed {
+		t.Fatalf("%d ready, %d lent, %d bytes, %d delayed; the queue says %+v", ready, lent, size, delayed, info)
 	}
 }
 

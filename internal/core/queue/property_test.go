@@ -22,6 +22,7 @@ func (w *world) finish(t *rapid.T) {
 	c.attach = core.Attach{Messages: -1, Bytes: 1 << 40, Settled: true}
 	w.nodes[0].clients = []*client{c}
 	w.reattach(t, c, nil)
+	w.turn(t) // starts the retry delays of the dead nodes' messages
 	for range 400 {
 		w.now.Mono += 100 * core.Millisecond
 		w.now.Wall += 100
@@ -72,6 +73,9 @@ func TestNothingIsLostNorSettledTwice(t *testing.T) {
 		w.copies = []*Queue{New(w.set), New(w.set), New(w.set)}
 		w.q().Lead(w.now)
 		w.nodes = []*node{{incarnation: 1}, {incarnation: 2}}
+		if !w.set.ReturnToBack && rapid.Bool().Draw(t, "upgraded") {
+			w.upgrade(t)
+		}
 		step := func(do func(*rapid.T)) func(*rapid.T) {
 			return func(t *rapid.T) {
 				do(t)
@@ -89,6 +93,7 @@ func TestNothingIsLostNorSettledTwice(t *testing.T) {
 			"commitAll": step(w.commitAll),
 			"lose":      step(w.lose),
 			"takeover":  step(w.takeover),
+			"upgrade":   step(w.upgrade),
 			"relink":    step(w.relink),
 			"die":       step(w.die),
 			"outcast":   step(w.outcast),

@@ -36,15 +36,10 @@ type state struct {
 	expires   map[core.Offset]core.Stamp
 	notBefore map[core.Offset]core.Stamp
 	returns   map[core.Offset]int32
+	tracked   map[core.Offset]core.TrackedMessage
 	given     []ranges               // given up and not yet forwarded, by reason; nil: never any
 	sessions  map[core.Session]int64 // and notes
 	gone      [fates]int64
-}
-
-// raised is the live messages of one priority above 0.
-type raised struct {
-	priority uint8
-	live     ranges
 }
 
 // New gives the machine of an empty stream.
@@ -122,20 +117,20 @@ type run struct {
 	from     core.Offset
 	n        int64
 	size     int64
-	priority uint8
+	priority priority
 	stamp    core.Stamp
 }
 
 func (q *Queue) message(run *run, o core.Offset, r *core.Record) {
-	size := int64(len(r.Value))
+	size, priority := int64(len(r.Value)), priorityOf(r)
 	if r.Expires != 0 || r.NotBefore != 0 {
 		q.flush(run)
 		put(&q.state.expires, o, r.Expires)
 		put(&q.state.notBefore, o, r.NotBefore)
 	}
-	if run.n == 0 || run.size != size || run.priority != r.Priority || run.from+core.Offset(run.n) != o {
+	if run.n == 0 || run.size != size || run.priority != priority || run.from+core.Offset(run.n) != o {
 		q.flush(run)
-		run.from, run.size, run.priority = o, size, r.Priority
+		run.from, run.size, run.priority = o, size, priority
 	}
 	run.n++
 	if r.Expires != 0 || r.NotBefore != 0 {
@@ -163,12 +158,12 @@ func (q *Queue) flush(run *run) {
 	from, to := run.from, run.from+core.Offset(run.n-1)
 	s.live.add(from, to)
 	if run.priority > 0 {
-		s.lane(run.priority).add(from, to)
+		s.withPriority(run.priority).add(from, to)
 	}
 	s.bytes += run.size * run.n
 	full := s.spans.append(span{from: from, to: to, sum: run.size * run.n, stamp: run.stamp})
 	if q.lead != nil {
-		q.lead.arrive(q, from, to, min(run.priority, q.set.Priorities), run.size*run.n)
+		q.lead.arrive(q, from, to, q.lane(run.priority), run.size*run.n)
 	}
 	if full {
 		q.merge()
@@ -188,7 +183,7 @@ func (q *Queue) extend(x extended) {
 	s.bytes += x.bytes
 	full := s.spans.append(span{from: x.From, to: x.To, sum: x.bytes, stamp: x.stamp})
 	if q.lead != nil {
-		q.lead.arrive(q, x.From, x.To, 0, x.bytes)
+		q.lead.arrive(q, x.From, x.To, q.lane(0), x.bytes)
 	}
 	if full {
 		q.merge()
@@ -208,27 +203,6 @@ func (q *Queue) merge() {
 	if q.lead != nil {
 		q.lead.weigh(s)
 	}
-}
-
-// lane gives the set of live messages of a priority above 0.
-func (s *state) lane(priority uint8) *ranges {
-	i, ok := slices.BinarySearchFunc(s.raised, priority, func(r raised, p uint8) int {
-		return int(r.priority) - int(p)
-	})
-	if !ok {
-		s.raised = slices.Insert(s.raised, i, raised{priority: priority})
-	}
-	return &s.raised[i].live
-}
-
-// priority gives a live message's priority.
-func (s *state) priority(o core.Offset) uint8 {
-	for i := range s.raised {
-		if s.raised[i].live.has(o) {
-			return s.raised[i].priority
-		}
-	}
-	return 0
 }
 
 // gives gives the set of what was given up for a reason, to be added to.
@@ -264,6 +238,9 @@ func (q *Queue) facts(data []byte) error {
 		if q.lead != nil {
 			q.lead.counted(s, r)
 		}
+	}
+	for _, t := range f.tracked {
+		s.applyTracked(t)
 	}
 	for _, d := range f.delayed {
 		s.live.each(d.From, d.To, func(from, to core.Offset) bool {
@@ -327,6 +304,7 @@ func (q *Queue) settle(fate Fate, from, to core.Offset) {
 	erase(&s.expires, from, to)
 	erase(&s.notBefore, from, to)
 	erase(&s.returns, from, to)
+	erase(&s.tracked, from, to)
 	if s.live.empty() {
 		s.spans.trim(offsetMax)
 	} else {
@@ -338,23 +316,32 @@ func (q *Queue) settle(fate Fate, from, to core.Offset) {
 		l.fleeting.remove(from, to)
 		l.forgetExpiries(s)
 		l.purged.remove(from, to)
+		l.untrack(from, to)
 	}
 }
 
 // erase takes the offsets from to to out of a map, walking whichever is shorter. An
 // empty map is let go, since maps never shrink.
 func erase[V any](p *map[core.Offset]V, from, to core.Offset) {
+	if len(*p) > 0 {
+		eraseEach(p, from, to, func(V) {})
+	}
+}
+
+// eraseEach is erase, and calls erased with each value that it removes.
+func eraseEach[V any](p *map[core.Offset]V, from, to core.Offset, erased func(V)) {
 	m := *p
-	switch {
-	case len(m) == 0:
-		return
-	case int64(to-from) < int64(len(m)):
+	if int64(to-from) < int64(len(m)) {
 		for o := from; o <= to; o++ {
-			delete(m, o)
+			if v, ok := m[o]; ok {
+				erased(v)
+				delete(m, o)
+			}
 		}
-	default:
-		for o := range m {
+	} else {
+		for o, v := range m {
 			if o >= from && o <= to {
+				erased(v)
 				delete(m, o)
 			}
 		}
@@ -411,10 +398,14 @@ func (q *Queue) Rest() {
 		c.held.compact()
 		c.held.list = slices.Clone(c.held.list)
 	}
+	if l.ready == 0 {
+		l.lanes, l.top = nil, 0
+	}
 	for i := range l.lanes {
 		l.lanes[i].rest()
 	}
 	l.again.rest()
+	l.retrying.rest()
 	l.overdue.rest()
 	q.sleep()
 }

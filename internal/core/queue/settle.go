@@ -58,45 +58,78 @@ func (l *leader) verdict(q *Queue, c *consumer, v core.Verdict) {
 		case v.Outcome == core.Accept:
 			l.lent--
 			l.says().settle(Accepted, h.offset, h.offset)
-		case v.Outcome == core.Reject:
-			l.lent--
-			l.giveUp(q, core.ForwardRejected, h.offset, h.offset)
-		case v.Outcome == core.Release:
-			l.release(q, h)
+		case v.Outcome.Final():
+			l.reject(q, h.offset, v)
 		default:
-			l.giveBack(q, h, q.set.ReturnToBack)
+			l.giveBack(q, h, v.Outcome, v.Modify, q.set.ReturnToBack)
 		}
 	}
 	c.held.cut(i, j)
 }
 
-// giveBack makes a message that was lent ready again, counted, unless it was
-// returned too often.
-func (l *leader) giveBack(q *Queue, h loan, back bool) {
-	s := &q.state
+// reject gives up a message that was lent.
+func (l *leader) reject(q *Queue, o core.Offset, v core.Verdict) {
 	l.lent--
-	count := l.returns(s, h.offset) + 1
-	put(&l.counts, h.offset, count)
-	l.says().giveBack(h.offset, h.offset, count)
-	if q.set.DeliveryLimit >= 0 && count > q.set.DeliveryLimit {
-		l.giveUp(q, core.ForwardDeliveryLimit, h.offset, h.offset)
+	if q.set.TrackReturns && len(q.set.ForwardTo) > 0 {
+		if v.Outcome == core.RejectFailed {
+			l.countFailure(&q.state, o)
+		}
+		if v.Modify != nil {
+			l.track(o, false, 0, v.Modify)
+		}
+	}
+	l.giveUp(q, core.ForwardRejected, o, o)
+}
+
+// countFailure increments and returns the number of failed deliveries of a message.
+func (l *leader) countFailure(s *state, o core.Offset) int32 {
+	count := l.returns(s, o) + 1
+	put(&l.counts, o, count)
+	l.says().giveBack(o, o, count)
+	return count
+}
+
+// giveBack takes back a message that was lent, with the outcome Return, Requeue or Release. The message becomes ready,
+// waits for its retry, or is given up. With back, it goes behind the ready messages unless returns are tracked.
+func (l *leader) giveBack(q *Queue, h loan, outcome core.Outcome, m *core.Modification, back bool) {
+	s, o, failed := &q.state, h.offset, outcome == core.Return
+	if outcome == core.Release || !failed && !q.set.TrackReturns {
+		l.release(q, h)
 		return
 	}
-	if l.ttl(h.offset) == 0 || s.expires[h.offset] == core.ExpiresAtOnce { // it had its chance
-		l.giveUp(q, core.ForwardExpired, h.offset, h.offset)
+	l.lent--
+	failures, retry := l.returns(s, o), core.Stamp(0)
+	if failed {
+		failures = l.countFailure(s, o)
+	}
+	if q.set.TrackReturns {
+		retry = q.retryTime(failed, failures, m)
+		l.track(o, !failed, retry, m)
+	}
+	if failed && q.set.DeliveryLimit >= 0 && failures > q.set.DeliveryLimit {
+		l.giveUp(q, core.ForwardDeliveryLimit, o, o)
 		return
 	}
-	l.again.add(h.offset, h.offset)
-	if !back {
+	if l.ttl(o) == 0 || s.expires[o] == core.ExpiresAtOnce { // it had its chance
+		l.giveUp(q, core.ForwardExpired, o, o)
+		return
+	}
+	l.again.add(o, o)
+	switch {
+	case retry != 0:
+		if l.retrying.add(o, o); retry > 0 {
+			l.retryTimes.push(timed{retry, o})
+		}
+	case !back || q.set.TrackReturns:
 		l.restore(q, h)
-		return
+	default:
+		l.dueAgain(q, o)
+		lane := q.lane(s.priority(o))
+		l.laneAt(lane).back.push(behind{o, s.next, int64(h.size)})
+		l.top = max(l.top, lane)
+		l.ready++
+		l.bytes += int64(h.size)
 	}
-	l.dueAgain(q, h.offset)
-	p := min(h.priority, q.set.Priorities)
-	l.lanes[p].back.push(behind{h.offset, s.next, int64(h.size)})
-	l.top = max(l.top, int(p))
-	l.ready++
-	l.bytes += int64(h.size)
 }
 
 // giveUp ends messages that are in no place any longer: they are forwarded where

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"reflect"
 	"strconv"
 	"strings"
 	"testing"
@@ -311,7 +312,7 @@ func (s *story) print() {
 		for i++; i < len(o.Lends); i++ { // neighbours that are alike are one line
 			next := last
 			next.Offset++
-			if o.Lends[i] != next {
+			if !reflect.DeepEqual(o.Lends[i], next) {
 				break
 			}
 			last = next
@@ -329,7 +330,7 @@ func (s *story) print() {
 		for i++; i < len(o.Forwards); i++ {
 			next := last
 			next.Offset++
-			if o.Forwards[i] != next {
+			if !reflect.DeepEqual(o.Forwards[i], next) {
 				break
 			}
 			last = next

@@ -17,9 +17,14 @@ func (q *Queue) Turn(now core.Now, out *Effects) {
 	if l == nil {
 		return
 	}
+	disconnectAt := l.expireDisconnected(q, now)
+	l.scheduleRetries(now)
 	l.redo(now)
 	l.blocked = false
 	l.ripen(q, now)
+	l.retryDue(q, now)
+	l.reportActivity(q, out)
+	out.DroppedAnnotations, l.dropped = l.dropped, 0
 	if !l.hold { // what may be in hands is not given up
 		l.expire(q, now)
 	}
@@ -49,7 +54,7 @@ func (q *Queue) Turn(now core.Now, out *Effects) {
 		out.Propose, more = l.propose()
 	}
 	out.WakeAt = l.wake(q, now)
-	for _, at := range []core.Time{idleAt, l.removeAt} {
+	for _, at := range []core.Time{idleAt, l.removeAt, disconnectAt} {
 		if at > now.Mono && (out.WakeAt == 0 || at < out.WakeAt) {
 			out.WakeAt = at
 		}
@@ -67,7 +72,7 @@ func (l *leader) idleAt(q *Queue) core.Time {
 	if q.set.IdleMs <= 0 || l.counting > 0 {
 		return 0
 	}
-	return l.usedAt + core.Time(q.set.IdleMs)*core.Millisecond
+	return after(l.usedAt, q.set.IdleMs)
 }
 
 // redo puts lost proposals, when their time has come, before what was decided since.
@@ -120,7 +125,7 @@ func (l *leader) lendAll(q *Queue, now core.Now, out *Effects) {
 		if c == nil {
 			return
 		}
-		ln, o, back := l.head()
+		ln, o, back := l.head(q)
 		if o >= s.ceiling || l.hold && o < l.under {
 			l.blocked = true
 			return
@@ -130,8 +135,13 @@ func (l *leader) lendAll(q *Queue, now core.Now, out *Effects) {
 			l.giveUp(q, core.ForwardExpired, o, o)
 			continue
 		}
-		out.Lends = append(out.Lends, Lending{Consumer: c.id, Node: c.node, Offset: o,
-			Returned: l.returns(s, o), Again: o < l.under || l.again.has(o)})
+		lend := Lending{Consumer: c.id, Node: c.node, Offset: o,
+			Returned: l.returns(s, o), Again: o < l.under || l.again.has(o)}
+		if len(l.tracked) > 0 {
+			t := l.tracked[o]
+			lend.Requeued, lend.Annotations = t.Requeued, t.Annotations
+		}
+		out.Lends = append(out.Lends, lend)
 		c.bytes -= int64(h.size)
 		if c.credit != noLimit {
 			c.credit--
@@ -148,12 +158,14 @@ func (l *leader) lendAll(q *Queue, now core.Now, out *Effects) {
 
 // head gives the message that is lent next: its lane, itself, and whether it stands
 // at the lane's back.
-func (l *leader) head() (lane int, o core.Offset, back bool) {
+func (l *leader) head(q *Queue) (lane int, o core.Offset, back bool) {
 	for {
 		ln := &l.lanes[l.top]
 		switch {
 		case ln.back.len() > 0 && (ln.empty() || ln.back.front().before <= ln.first()):
 			return l.top, ln.back.front().offset, true
+		case !ln.empty() && l.top == q.returnsLane():
+			return l.top, l.firstReturned(ln), false
 		case !ln.empty():
 			return l.top, ln.first(), false
 		}
@@ -174,7 +186,7 @@ func (l *leader) take(s *state, lane int, o core.Offset, back bool) loan {
 		ln.remove(o, o)
 	}
 	l.bytes -= size
-	return loan{o, int32(min(size, 1<<31-1)), uint8(lane), false}
+	return loan{offset: o, size: int32(min(size, 1<<31-1))}
 }
 
 // raise asks for a higher ceiling in good time, where there is somebody to lend to.
@@ -184,7 +196,7 @@ func (l *leader) raise(q *Queue) {
 	}
 	base := q.state.next
 	if l.ready > 0 {
-		_, base, _ = l.head()
+		_, base, _ = l.head(q)
 	}
 	if l.ceiling < base+lendAhead/2 {
 		l.ceiling = base + lendAhead
@@ -230,6 +242,9 @@ func (l *leader) wake(q *Queue, now core.Now) core.Time {
 	if s, ok := l.delays.first(); ok {
 		sooner(s)
 	}
+	if s, ok := l.retryTimes.first(); ok {
+		sooner(s)
+	}
 	if s, ok := l.expiries.first(); ok && !l.hold {
 		sooner(s)
 	}
@@ -238,7 +253,7 @@ func (l *leader) wake(q *Queue, now core.Now) core.Time {
 	}
 	wake := core.Time(0)
 	if at != 0 && now.Wall >= 0 {
-		wake = now.Mono + core.Time(max(at-now.Wall, 1))*core.Millisecond
+		wake = after(now.Mono, int64(max(at-now.Wall, 1)))
 	}
 	for _, o := range l.retries {
 		if a := l.routing[o]; a.at != 0 && (wake == 0 || a.at < wake) {
@@ -266,10 +281,19 @@ func (q *Queue) Count() (ready, lent, bytes int64, consumers int) {
 	return l.ready, l.lent, l.bytes, consumers
 }
 
+// Delayed returns the number of returned messages that wait for their retry. Only the leader knows it.
+func (q *Queue) Delayed() int64 {
+	if q.lead == nil {
+		return 0
+	}
+	return q.lead.retrying.n
+}
+
 // Inspect says how the queue is.
 func (q *Queue) Inspect() core.QueueInfo {
 	var info core.QueueInfo
 	info.Ready, info.Lent, info.Bytes, _ = q.Count()
+	info.Delayed = q.Delayed()
 	l := q.lead
 	if l == nil {
 		return info
@@ -284,7 +308,7 @@ func (q *Queue) Inspect() core.QueueInfo {
 		}
 		info.Consumers = append(info.Consumers, core.ConsumerInfo{
 			Consumer: c.id, Node: c.node, Tag: c.Tag, Credit: credit, Settled: c.Settled,
-			Active: !q.set.SingleActive || c == l.active,
+			Active: l.isActive(q, c),
 			Lent:   int64(c.held.len()), Priority: c.Priority})
 	}
 	return info

@@ -19,6 +19,7 @@ type Builder struct {
 	sequence int32
 
 	attributes int16
+	strict     bool // see For
 }
 
 // Reset begins a batch. session is 0 for none, or whose batch it is and with
@@ -30,8 +31,12 @@ func (b *Builder) Reset(session core.Session, sequence int32, now core.Stamp) {
 	}
 	b.buf = b.buf[:HeaderSize]
 	b.now, b.count, b.session, b.sequence = now, 0, session, sequence
-	b.first, b.max, b.attributes = now, -1, 0
+	b.first, b.max, b.attributes, b.strict = now, -1, 0, false
 }
+
+// For names the settings of the queue that the following records are for, or nil. Until it is called after Reset, and
+// for queues without strict priorities, the Builder does not store core.Record.HasPriority.
+func (b *Builder) For(q *core.QueueSettings) { b.strict = q != nil && q.StrictPriorities }
 
 // Len gives how many records the batch has, Size how many bytes.
 func (b *Builder) Len() int { return int(b.count) }
@@ -49,15 +54,17 @@ func (b *Builder) Add(r *core.Record) {
 		b.first = stamp
 	}
 	b.max = max(b.max, stamp)
-	b.buf = appendRecord(b.buf, r, int64(stamp-b.first), b.count)
+	b.buf = appendRecord(b.buf, r, int64(stamp-b.first), b.count, b.strict && r.HasPriority)
 	b.count++
 }
 
-func appendRecord(b []byte, r *core.Record, stampDelta int64, delta int32) []byte {
+func appendRecord(b []byte, r *core.Record, stampDelta int64, delta int32, hasPriority bool) []byte {
 	var queue [1 + 3*binary.MaxVarintLen64]byte
 	q, headers := queue[:0], len(r.Headers)
-	if r.Priority != 0 || r.Expires != 0 || r.NotBefore != 0 {
-		q = append(q, queueVersion)
+	if hasPriority || r.Priority != 0 || r.Expires != 0 || r.NotBefore != 0 {
+		if q = append(q, queueVersion); hasPriority {
+			q[0] = queueVersionPriority
+		}
 		q = binary.AppendUvarint(q, uint64(r.Priority))
 		q = binary.AppendUvarint(q, uint64(r.Expires))
 		q = binary.AppendUvarint(q, uint64(r.NotBefore))
@@ -243,7 +250,7 @@ func (c *Coder) Rewrite(batch []byte, bytesMax int, from core.Offset, most int,
 		r := w.r
 		changed = change(&r) || changed
 		h.Max, h.LastDelta = max(h.Max, r.Stamp), w.delta
-		body = appendRecord(body, &r, int64(r.Stamp-h.First), w.delta)
+		body = appendRecord(body, &r, int64(r.Stamp-h.First), w.delta, r.HasPriority)
 	}
 	if err := w.err(op); err != nil {
 		return nil, false, err

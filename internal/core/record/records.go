@@ -13,7 +13,10 @@ const QueueHeader = "trine.q"
 
 const (
 	queueVersion = 1
-	recordMin    = 7 // length, attributes, two deltas, two lengths, count of headers
+	// queueVersionPriority is the same header for a record with core.Record.HasPriority.
+	queueVersionPriority = 2
+
+	recordMin = 7 // length, attributes, two deltas, two lengths, count of headers
 )
 
 // cursor reads a record's parts. The first fault makes bad true; all that is read
@@ -146,7 +149,7 @@ func (w *walk) pass(delta core.Offset) {
 
 func (w *walk) headers(c *cursor, full bool) {
 	w.r.Headers = w.r.Headers[:0]
-	w.r.Priority, w.r.Expires, w.r.NotBefore = 0, 0, 0
+	w.r.Priority, w.r.HasPriority, w.r.Expires, w.r.NotBefore = 0, false, 0, 0
 	w.queue = nil
 	n := c.varint()
 	if n < 0 || int(n) > len(c.b)/2 {
@@ -176,9 +179,10 @@ func (w *walk) headers(c *cursor, full bool) {
 
 // readQueue reads a queue header's value; false where it is none that is known.
 func readQueue(b []byte, r *core.Record) bool {
-	if len(b) == 0 || b[0] != queueVersion {
+	if !knownQueueHeader(b) {
 		return false
 	}
+	hasPriority := b[0] == queueVersionPriority
 	b = b[1:]
 	var v [3]uint64
 	for i := range v {
@@ -192,7 +196,12 @@ func readQueue(b []byte, r *core.Record) bool {
 		return false
 	}
 	r.Priority, r.Expires, r.NotBefore = uint8(v[0]), core.Stamp(v[1]), core.Stamp(v[2])
+	r.HasPriority = hasPriority
 	return true
+}
+
+func knownQueueHeader(b []byte) bool {
+	return len(b) > 0 && (b[0] == queueVersion || b[0] == queueVersionPriority)
 }
 
 // records unpacks a batch and begins a walk over its records.

@@ -32,7 +32,7 @@ func (c *Coder) Shift(batch []byte, d core.Stamp) error {
 
 // shiftQueue moves the times in a queue header's value. Each keeps the room that it has.
 func shiftQueue(b []byte, d core.Stamp) {
-	if len(b) == 0 || b[0] != queueVersion {
+	if !knownQueueHeader(b) {
 		return
 	}
 	b = b[1:]

@@ -95,6 +95,9 @@ func (s *Shard) enter(m *core.Enter, wait core.Time, who asker) {
 	}
 	c.ahead.Append(&e[0])
 	c.entered(m, &e[0])
+	if n := s.limitedBytes(c, &h, m.Batch); n > 0 && c.lender != nil {
+		c.lender.unapplied.add(e[0].Index, n)
+	}
 	a.index, a.done.Base = e[0].Index, e[0].Base
 	s.await(c, a)
 }
@@ -213,10 +216,8 @@ func (s *Shard) closed(c *copyOf, m *core.Enter, h *record.Header, st *replica.S
 	case m.Ack == core.AckCommit && st.FewZones:
 		return &core.Error{Op: "append", Name: c.def.Name, Kind: core.Refused, Epoch: c.epoch,
 			Detail: fmt.Sprintf("the in-sync replicas span fewer than %d zones", c.def.Policy.MinZones)}
-	case c.q != nil && c.ready && c.q.Full(int64(h.Count)+int64(c.rep.Status().LogEnd-c.next), int64(len(m.Batch))-record.HeaderSize):
-		return &core.Error{Op: "append", Name: c.def.Name, Kind: core.Full, Detail: core.LimitReached}
 	}
-	return nil
+	return s.checkLimit(c, h, m.Batch)
 }
 
 // proposes appends to a copy, which may have slept: also one that refuses because it

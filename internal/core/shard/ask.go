@@ -34,7 +34,7 @@ func (s *Shard) asked(a *Ask) {
 	case a.Credit != nil:
 		s.creditAsked(a.Credit)
 	case a.Detach != nil:
-		s.detachAsked(a.Detach.Stream, a.Detach.Consumer.ID, a.Done)
+		s.detachAsked(a.Detach, a.Done)
 	case a.Inspect != nil:
 		done := a.InspectDone
 		s.inspect(a.Inspect, func(i core.QueueInfo, err error) { s.answer(func() { done(i, err) }) })
@@ -139,6 +139,10 @@ func (s *Shard) put(cs []core.Change, done func(catalog.Result, error)) {
 	}
 	if s.machine.Version() < core.LinksVersion && catalog.UsesLinks(cs) {
 		done(catalog.Result{}, core.NeedsVersion("link clusters", core.LinksVersion))
+		return
+	}
+	if s.machine.Version() < core.QueueTrackingVersion && catalog.SetsQueueOptions(cs) {
+		done(catalog.Result{}, core.NeedsVersion("set queue options", core.QueueTrackingVersion))
 		return
 	}
 	if err := s.machine.Strands(cs, s.counts); err != nil {

@@ -11,19 +11,20 @@ import (
 
 // detaching is a consumer that has left, until the leader has heard of it.
 type detaching struct {
-	id   core.ConsumerID
-	sent bool
-	done func() // nil: nobody waits, or was told that nobody leads now
+	id       core.ConsumerID
+	sent     bool
+	graceful bool
+	done     func() // nil: nobody waits, or was told that nobody leads now
 }
 
 // detach has the leader told that a consumer is gone. done is called once it knows, or at
 // once where nobody is known to lead.
-func (s *Shard) detach(t *target, id core.ConsumerID, done func()) {
+func (s *Shard) detach(t *target, hd *holding, done func()) {
 	if t.stale && done != nil {
 		done()
 		done = nil
 	}
-	t.detaches = append(t.detaches, &detaching{id: id, done: done})
+	t.detaches = append(t.detaches, &detaching{id: hd.id, graceful: hd.graceful, done: done})
 	s.sendDetaches(t)
 	s.pend(t)
 }
@@ -34,7 +35,8 @@ func (s *Shard) sendDetaches(t *target) {
 			continue
 		}
 		d.sent = true
-		m := &core.DetachAsk{Stream: t.id, Consumer: core.Consumer{Incarnation: s.cfg.Self.Incarnation, ID: d.id}}
+		m := &core.DetachAsk{Stream: t.id, Graceful: d.graceful,
+			Consumer: core.Consumer{Incarnation: s.cfg.Self.Incarnation, ID: d.id}}
 		if t.leader == s.cfg.Self.Node {
 			s.detached(t, d, s.detachHere(m))
 			continue
@@ -92,7 +94,11 @@ func (s *Shard) detachHere(m *core.DetachAsk) *core.Error {
 	if err != nil {
 		return err
 	}
-	c.q.Detach(m.Consumer)
+	if m.Graceful {
+		c.q.DetachGracefully(m.Consumer)
+	} else {
+		c.q.Detach(m.Consumer)
+	}
 	delete(c.lender.tries, m.Consumer)
 	s.mark(c)
 	return nil

@@ -109,6 +109,8 @@ func (h *handing) goesTo() core.Incarnation {
 		return h.lend.Consumer.Incarnation
 	case handDrained:
 		return h.drained.Consumer.Incarnation
+	case handActivation:
+		return h.activation.Consumer.Incarnation
 	case handEnded:
 		return h.ended.Consumer.Incarnation
 	}

@@ -131,8 +131,8 @@ func (s *Shard) appends(as []core.Append) {
 }
 
 func (s *Shard) gather(t *target, a *core.Append) {
-	if v := s.views[t.id]; t.open && v != nil && v.Queue != nil && !v.Queue.DropHead &&
-		(v.Queue.LengthMax != 0 || v.Queue.BytesMax != 0) {
+	v := s.views[t.id]
+	if t.open && refusesAtLimit(v) {
 		s.closeBatch(t) // each is taken or refused alone
 	}
 	wait := a.WaitMax
@@ -151,6 +151,9 @@ func (s *Shard) gather(t *target, a *core.Append) {
 		t.patient = true
 	}
 	t.patient = t.patient && a.Patient
+	if v != nil {
+		t.builder.For(v.Queue)
+	}
 	t.builder.AddAll(a.Records, a.Named)
 	t.ack = stronger(t.ack, a.Ack)
 	t.gathered = append(t.gathered, gathered{a.To, a.Token, int32(len(a.Records))})

@@ -17,6 +17,9 @@ func (s *Shard) lent(p *peer, m *core.Lends) {
 		s.pend(t)
 		return
 	}
+	for _, a := range m.Active {
+		s.activated(p.node, m.Epoch, a)
+	}
 	for i := range m.Lends {
 		s.hand(m.Stream, p.node, m.Epoch, &m.Lends[i])
 	}
@@ -94,7 +97,7 @@ func (s *Shard) ended(from core.NodeID, e core.EndedAttachment) {
 	if !hd.gone {
 		s.attachFailed(hd, &core.Error{Op: "consume", Kind: e.Kind})
 	}
-	s.detach(s.target(hd.stream), hd.id, nil) // it may have been attached again since the queue ended it
+	s.detach(s.target(hd.stream), hd, nil) // it may have been attached again since the queue ended it
 }
 
 // holds attaches this node's consumers of some streams to the sender, who leads them

@@ -23,6 +23,9 @@ type holding struct {
 	drain   bool
 	stopped bool
 	gone    bool // detached, but settlements of it are under way
+
+	graceful   bool             // see core.DetachAsk
+	activation *core.Activation // the last one that the holder got
 }
 
 // settleFlight is one turn's settlements for one queue, under way.
@@ -44,7 +47,7 @@ func (f *settleFlight) keepFinal(id core.ConsumerID) {
 		}
 		var keep []core.Verdict
 		for _, v := range x.Verdicts {
-			if v.Outcome == core.Accept || v.Outcome == core.Reject {
+			if v.Outcome.Final() {
 				keep = append(keep, v)
 			}
 		}
@@ -203,7 +206,7 @@ func (t *target) heldBy(hd *holding) []core.OffsetRange {
 				continue
 			}
 			for _, v := range f.settles[i].Verdicts {
-				if v.Outcome == core.Return || v.Outcome == core.Release {
+				if !v.Outcome.Final() {
 					continue // others may have it since
 				}
 				for o := v.From; o <= v.To; o++ {
@@ -249,6 +252,9 @@ func (s *Shard) creditAsked(c *core.Credit) {
 	}
 	hd.attach.Bytes = min(hd.attach.Bytes+c.Bytes, max(hd.attach.Bytes, 1<<20))
 	hd.drain = hd.drain || c.Drain
+	if c.Pause || c.Resume {
+		hd.attach.Paused = c.Pause
+	}
 	if c.Stop {
 		hd.stopped = true
 		hd.attach.Messages, hd.attach.Renew, hd.attach.Aside = 0, false, true
@@ -265,15 +271,16 @@ func (s *Shard) creditAsked(c *core.Credit) {
 	s.request(t.leader, m, nil)
 }
 
-func (s *Shard) detachAsked(stream core.StreamID, id core.ConsumerID, done func(error)) {
-	hd := s.holdings[id]
+func (s *Shard) detachAsked(a *core.DetachAsk, done func(error)) {
+	hd := s.holdings[a.Consumer.ID]
 	if hd == nil {
 		if done != nil {
 			s.answer(func() { done(nil) })
 		}
 		return
 	}
-	t := s.target(stream)
+	hd.graceful = a.Graceful
+	t := s.target(a.Stream)
 	s.closeSettles(t)
 	if !t.stale {
 		s.sendSettles(t)
@@ -288,7 +295,7 @@ func (s *Shard) detachAsked(stream core.StreamID, id core.ConsumerID, done func(
 	} else {
 		s.drop(hd)
 	}
-	s.detach(t, id, func() {
+	s.detach(t, hd, func() {
 		if done != nil {
 			s.answer(func() { done(nil) })
 		}
@@ -309,6 +316,9 @@ func (s *Shard) settlesAsked(ss []core.Settle) {
 		t := s.target(x.Stream)
 		one := core.Settle{Stream: x.Stream, Consumer: x.Consumer}
 		for _, v := range x.Verdicts {
+			if s.version < core.QueueTrackingVersion {
+				v = compatible(v)
+			}
 			one.Verdicts = hd.held.Release(one.Verdicts, v)
 		}
 		if len(one.Verdicts) > 0 {
@@ -400,6 +410,6 @@ func (s *Shard) dropGone(t *target) {
 			continue
 		}
 		s.drop(hd)
-		s.detach(t, hd.id, nil)
+		s.detach(t, hd, nil)
 	}
 }

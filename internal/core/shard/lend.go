@@ -2,7 +2,6 @@ package shard
 
 import (
 	"slices"
-	"sort"
 
 	"trine/internal/core"
 	"trine/internal/core/queue"
@@ -24,6 +23,9 @@ type lender struct {
 	tries   map[core.Consumer]uint32 // the present attachment of each consumer
 	agreed  core.Index               // of the catalog: what those who wrote and settled knew
 
+	unapplied unapplied // only with a byte limit: see limit.go
+	warnedAt  core.Time // of discarded annotations
+
 	suspended bool // the queue decides nothing, because of the stream's role: see role.go
 }
 
@@ -36,6 +38,8 @@ type handing struct {
 	forward queue.Forwarding
 	drained queue.Drained
 	ended   queue.Ended
+
+	activation queue.Activation
 }
 
 type handingKind uint8
@@ -45,6 +49,7 @@ const (
 	handForward
 	handDrained
 	handEnded
+	handActivation
 )
 
 // settleWait is who is told once the settlements of a session up to seq hold.
@@ -93,6 +98,14 @@ func (s *Shard) decide(c *copyOf) {
 		return // the group slept, and elects its leader again: who decides then does so anew
 	}
 	l := c.lender
+	if eff.DroppedAnnotations > 0 && (l.warnedAt == 0 || s.now.Mono-l.warnedAt >= core.Minute) {
+		l.warnedAt = s.now.Mono
+		s.note(4, "queue has reached its limit on message annotations; new annotations are discarded",
+			"stream", s.nameOf(c), "limit_bytes", core.QueueAnnotationsMax)
+	}
+	for _, a := range eff.Activations {
+		l.out = append(l.out, handing{what: handActivation, after: c.done, activation: a, try: l.tries[a.Consumer]})
+	}
 	for i := range eff.Lends {
 		l.out = append(l.out, handing{after: c.done, lend: eff.Lends[i], try: l.tries[eff.Lends[i].Consumer]})
 	}
@@ -351,8 +364,10 @@ func (s *Shard) release(c *copyOf, h *handing) bool {
 			return false
 		}
 		s.out.Forwards = append(s.out.Forwards, core.Forward{Stream: s.views[c.id], Offset: h.forward.Offset,
-			Why: h.forward.Why, Count: h.forward.Count, Record: *r,
+			Why: h.forward.Why, Count: h.forward.Count, Record: *r, Annotations: h.forward.Annotations,
 			Sure: l.agreed > 0 && l.agreed <= s.agreed.done})
+	case handActivation:
+		s.sendActivation(c, &h.activation, h.try)
 	case handDrained:
 		s.handDrained(c, &h.drained)
 	default:
@@ -363,7 +378,8 @@ func (s *Shard) release(c *copyOf, h *handing) bool {
 
 func (s *Shard) handOut(c *copyOf, h *handing, r *core.Record) {
 	g := &h.lend
-	l := core.Lend{Try: h.try, Consumer: g.Consumer.ID, Offset: g.Offset, Returned: g.Returned, Again: g.Again, Record: *r}
+	l := core.Lend{Try: h.try, Consumer: g.Consumer.ID, Offset: g.Offset, Returned: g.Returned, Again: g.Again, Record: *r,
+		Requeued: g.Requeued, Annotations: g.Annotations}
 	if g.Consumer.Incarnation == s.cfg.Self.Incarnation {
 		s.hand(c.id, s.cfg.Self.Node, c.epoch, &l)
 		return
@@ -417,68 +433,4 @@ func (s *Shard) sendLends() {
 	}
 	clear(s.lends)
 	s.lends = s.lends[:0]
-}
-
-// recordAt gives a record whose bytes are in memory.
-func (s *Shard) recordAt(c *copyOf, o core.Offset) (*core.Record, bool) {
-	l := c.lender
-	for i := len(l.batches) - 1; i >= 0; i-- {
-		if r := l.batches[i].At(o); r != nil {
-			return r, true
-		}
-	}
-	t := c.rep.Tail()
-	e := t.Entry(t.AtOffset(o))
-	if e == nil || e.Base > o || e.Kind != core.EntryBatch {
-		if e = l.loadedAt(o); e == nil {
-			return nil, false
-		}
-	}
-	u, err := record.Unpack(e)
-	if err != nil {
-		s.out.Undecodable = append(s.out.Undecodable, Undecodable{c.id, e.Next() - 1, err})
-	}
-	if len(l.batches) >= unpackedMax {
-		l.batches = append(l.batches[:0], l.batches[1:]...)
-	}
-	l.batches = append(l.batches, u)
-	r := l.batches[len(l.batches)-1].At(o)
-	return r, r != nil
-}
-
-// lendLoadBytes is how much is read from the disk at once for lends.
-const lendLoadBytes = 256 << 10
-
-// loadRecords fetches from the disk the batch that holds an offset, with those behind
-// it; the lends that wait go on when it is there.
-func (s *Shard) loadRecords(c *copyOf, o core.Offset) {
-	l := c.lender
-	l.loading = true
-	s.load(core.Load{Stream: c.id, From: o, BytesMax: lendLoadBytes, Past: s.past(c)}, func(es []core.Entry, err error) {
-		if c.lender != l {
-			return
-		}
-		if err != nil { // it may be there yet: it is not given up
-			s.note(8, "failed to read message from disk", "stream", s.nameOf(c), "offset", o, "err", err)
-			s.timers.Add(s.now.Mono+s.harmedFor(c, err), func() {
-				l.loading = false
-				s.mark(c)
-			})
-			return
-		}
-		l.loading, l.loaded = false, es
-		if _, ok := s.recordAt(c, o); !ok {
-			s.passOver(c, o)
-		}
-		s.mark(c) // decide pumps, if this node still may
-	})
-}
-
-// loadedAt gives the loaded batch that holds an offset, nil where none does.
-func (l *lender) loadedAt(o core.Offset) *core.Entry {
-	i := sort.Search(len(l.loaded), func(i int) bool { return l.loaded[i].Next() > o })
-	if i < len(l.loaded) && l.loaded[i].Base <= o && l.loaded[i].Kind == core.EntryBatch {
-		return &l.loaded[i]
-	}
-	return nil
 }

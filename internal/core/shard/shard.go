@@ -153,6 +153,8 @@ type Lent struct {
 	Lends   []core.Lend
 	Drained *core.DrainedCredit
 	Ended   *core.EndedAttachment
+
+	Activation *core.Activation
 }
 
 // Deliver calls the holder.
@@ -160,6 +162,8 @@ func (l *Lent) Deliver() {
 	switch {
 	case l.Drained != nil:
 		l.Holder.Drained(l.Drained.Consumer, l.Drained.Ready)
+	case l.Activation != nil:
+		l.Holder.(core.ActiveHolder).Activated(l.Activation.Consumer, l.Activation.Active)
 	case l.Ended != nil:
 		l.Holder.Ended(l.Ended.Consumer, &core.Error{Op: "consume", Kind: l.Ended.Kind})
 	default:

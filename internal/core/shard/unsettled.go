@@ -31,10 +31,10 @@ func (h *Hand) Release(vs []core.Verdict, v core.Verdict) []core.Verdict {
 	to := from
 	for ; to < len(all) && all[to] <= v.To; to++ {
 		o := all[to]
-		if n := len(vs); n > 0 && vs[n-1].To == o-1 && vs[n-1].Outcome == v.Outcome {
+		if n := len(vs); n > 0 && vs[n-1].To == o-1 && vs[n-1].Outcome == v.Outcome && vs[n-1].Modify == v.Modify {
 			vs[n-1].To = o
 		} else {
-			vs = append(vs, core.Verdict{From: o, To: o, Outcome: v.Outcome})
+			vs = append(vs, core.Verdict{From: o, To: o, Outcome: v.Outcome, Modify: v.Modify})
 		}
 	}
 	*h = append(all[:from], all[to:]...)

@@ -187,6 +187,9 @@ func (b *Broker) put(cs []core.Change) (core.Revision, error) {
 	if cmp.Or(b.version, core.ClusterVersion) < core.LinksVersion && catalog.UsesLinks(cs) {
 		return 0, core.NeedsVersion("link clusters", core.LinksVersion)
 	}
+	if cmp.Or(b.version, core.ClusterVersion) < core.QueueTrackingVersion && catalog.SetsQueueOptions(cs) {
+		return 0, core.NeedsVersion("set queue options", core.QueueTrackingVersion)
+	}
 	docs, kept := maps.Clone(b.docs), maps.Clone(b.streams)
 	b.revision++
 	var changed []core.Document

@@ -159,7 +159,7 @@ func (b *Broker) appendChecked(l *log, a *core.Append, h *record.Header, batch [
 	default:
 		return out, failed(op, s.Name, core.Fenced, "")
 	}
-	if l.queue != nil && l.queue.Full(int64(h.Count), int64(len(batch))) {
+	if l.queue != nil && l.queue.Full(int64(h.Count), queue.ValueBytes(new(record.Coder), h, batch)) {
 		if a.Batch == nil {
 			l.sequence -= int32(len(a.Records)) // the next takes its place
 		}
@@ -174,6 +174,7 @@ func (b *Broker) appendChecked(l *log, a *core.Append, h *record.Header, batch [
 func (l *log) gather(b *Broker, a *core.Append) []byte {
 	var builder record.Builder
 	builder.Reset(core.SessionOf(b.self.Incarnation), l.sequence, b.now.Wall)
+	builder.For(l.stream.Queue)
 	builder.AddAll(a.Records, a.Named)
 	l.sequence += int32(len(a.Records))
 	return builder.Finish()
@@ -371,6 +372,7 @@ func (l logs) Figures(done func([]core.Figures)) {
 			if l.queue != nil {
 				f.Queue = true
 				f.Ready, f.Lent, f.Waiting, f.Consumers = l.queue.Count()
+				f.Delayed = l.queue.Delayed()
 			}
 			all = append(all, f)
 		}

@@ -50,6 +50,11 @@ func (l *log) end(b *Broker) {
 func (b *Broker) turn(l *log) {
 	for more := true; more && l.queue != nil; {
 		l.queue.Turn(b.now, &l.out)
+		for _, a := range l.out.Activations {
+			if h := l.holders[a.Consumer.ID]; h != nil {
+				b.call(func() { h.(core.ActiveHolder).Activated(a.Consumer.ID, a.Active) })
+			}
+		}
 		b.lend(l)
 		for _, d := range l.out.Drained {
 			if h := l.holders[d.Consumer.ID]; h != nil {
@@ -97,7 +102,7 @@ func (b *Broker) lend(l *log) {
 		}
 		id := n.Consumer.ID
 		byConsumer[id] = append(byConsumer[id], core.Lend{Consumer: id, Offset: n.Offset,
-			Returned: n.Returned, Again: n.Again, Record: r})
+			Returned: n.Returned, Again: n.Again, Record: r, Requeued: n.Requeued, Annotations: n.Annotations})
 	}
 	for _, id := range slices.Sorted(maps.Keys(byConsumer)) {
 		if h := l.holders[id]; h != nil {
@@ -139,7 +144,8 @@ func (b *Broker) forward(l *log, f queue.Forwarding) {
 	best := slices.MaxFunc(to, func(a, b forwarder) int {
 		return cmp.Compare(len(a.prefix), len(b.prefix))
 	})
-	msg := core.Forward{Stream: l.stream, Offset: f.Offset, Why: f.Why, Count: f.Count, Record: r, Sure: true}
+	msg := core.Forward{Stream: l.stream, Offset: f.Offset, Why: f.Why, Count: f.Count, Record: r, Sure: true,
+		Annotations: f.Annotations}
 	b.call(func() { best.route(msg, done) })
 }
 

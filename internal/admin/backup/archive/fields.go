@@ -70,6 +70,7 @@ func queueFields(q *core.QueueSettings, c *wire.Coder) {
 	c.Flag(10, &q.AutoDelete)
 	c.Flag(11, &q.ForwardRetry)
 	c.Flag(12, &q.ReturnToBack)
+	q.QueueOptions.Field(c, 13)
 }
 
 // Batches is records of one stream: whole batches behind each other.

@@ -1,0 +1,34 @@
+package core
+
+import "trine/internal/core/wire"
+
+// Fields encodes or decodes o, in the cluster metadata, on links between clusters and in backups.
+func (o *QueueOptions) Fields(c *wire.Coder) {
+	c.Flag(1, &o.StrictPriorities)
+	c.Flag(2, &o.TrackReturns)
+	c.Flag(3, &o.Retry.Failed)
+	c.Flag(4, &o.Retry.Requeued)
+	wire.Int(c, 5, &o.Retry.MinMs)
+	wire.Int(c, 6, &o.Retry.MaxMs)
+	wire.Int(c, 7, &o.DisconnectedMs)
+}
+
+// Field encodes or decodes o as the nested field n, which is omitted if o is zero.
+func (o *QueueOptions) Field(c *wire.Coder, n wire.Number) {
+	var p *QueueOptions
+	if *o != (QueueOptions{}) {
+		p = o
+	}
+	if wire.Value(c, n, &p, (*QueueOptions).Fields); c.Reading() && p != nil {
+		*o = *p
+	}
+}
+
+// Fields encodes or decodes t, between nodes and between clusters.
+func (t *TrackedMessage) Fields(c *wire.Coder) {
+	wire.Int(c, 1, &t.Offset)
+	wire.Int(c, 2, &t.Order)
+	wire.Int(c, 3, &t.Requeued)
+	wire.Int(c, 4, &t.NotBefore)
+	c.Bytes(5, &t.Annotations)
+}
