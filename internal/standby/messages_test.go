@@ -18,11 +18,14 @@ func samplePoll() *controlResponse {
 		Keep: core.Keep{MsMax: 1, BytesMax: 2, SegmentBytes: 3, SegmentMs: 4, Compact: true, TombstoneMs: 5, CompactLagMs: 6,
 			DirtyRatio: 0.5},
 		Queue: &core.QueueSettings{TTLMs: -1, LengthMax: 2, BytesMax: 3, IdleMs: 4, ForwardTo: []byte("x"), DeliveryLimit: 5,
-			Priorities: 6, DropHead: true, SingleActive: true, AutoDelete: true, ForwardRetry: true, ReturnToBack: true}}
+			Priorities: 6, DropHead: true, SingleActive: true, AutoDelete: true, ForwardRetry: true, ReturnToBack: true,
+			QueueOptions: core.QueueOptions{StrictPriorities: true, TrackReturns: true, DisconnectedMs: 7,
+				Retry: core.RetryDelay{Failed: true, Requeued: true, MinMs: 8, MaxMs: 9}}}}
 	progress := core.Progress{Stream: 5, Leads: true, Epoch: 3, LastEpoch: 2, Start: 1, Committed: 9, Stable: 8,
 		Role: core.RoleFenced, RoleRevision: 7, SourceEpoch: 6, TakenOverAt: -1, TakenOverEpoch: 4,
 		Queue: &core.QueueState{Known: 9, Delivered: 5, Unsettled: []core.OffsetRange{span(1, 2), span(4, 8)},
 			Returned: []core.CountedRange{{OffsetRange: span(1, 1), Count: 2}},
+			Tracked:  []core.TrackedMessage{{Offset: 1, Order: 2, Requeued: 3, NotBefore: 4, Annotations: []byte("a")}},
 			GivenUp:  []core.CountedRange{{OffsetRange: span(4, 4), Count: 1}}}}
 	return &controlResponse{State: State{Phase: Primary, Term: 1, Sequence: 2}, Poll: &pollResponse{Session: 1 << 60, Cursor: 2,
 		At: 3, Size: clusterSize{3, 2}, Streams: []sourceStream{{5, definition}}, Removed: []core.StreamID{4},
@@ -64,7 +67,7 @@ func TestMessagesSurviveEncoding(t *testing.T) {
 func TestSampleHasEverySetting(t *testing.T) {
 	poll := samplePoll().Poll
 	d, p := poll.Streams[0].Definition, poll.Progress[0]
-	for _, settings := range []any{d.Policy, d.Keep, *d.Queue, p, *p.Queue} {
+	for _, settings := range []any{d.Policy, d.Keep, *d.Queue, d.Queue.QueueOptions, p, *p.Queue} {
 		for field, value := range reflect.ValueOf(settings).Fields() {
 			if value.IsZero() {
 				t.Errorf("samplePoll has no value for %T.%s", settings, field.Name)

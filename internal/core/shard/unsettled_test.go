@@ -20,7 +20,7 @@ func TestAHandKnowsWhatItHolds(t *testing.T) {
 	vs := h.Release(nil, core.Verdict{From: 0, To: 4, Outcome: core.Accept})
 	vs = h.Release(vs, core.Verdict{From: 5, To: 5, Outcome: core.Accept})
 	vs = h.Release(vs, core.Verdict{From: 6, To: 8, Outcome: core.Return})
-	if got := fmt.Sprint(vs, h); got != "[{1 1 1} {4 5 1} {6 6 2}] [9]" {
+	if got := fmt.Sprint(vs, h); got != "[{1 1 1 <nil>} {4 5 1 <nil>} {6 6 2 <nil>}] [9]" {
 		t.Errorf("verdicts and what is left: %s", got)
 	}
 }
