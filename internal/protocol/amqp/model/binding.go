@@ -1,6 +1,7 @@
 package model
 
 import (
+	"bytes"
 	"encoding/json"
 
 	"trine/internal/core"
@@ -26,6 +27,35 @@ const bindAttempts = 4
 
 func (b *Binding) documentKey(vhost string) string {
 	return topology.BindingKey(vhost, b.Source, b.ToQueue, b.Destination, b.Key, b.Arguments)
+}
+
+// matchStoredOrder replaces b's arguments with those of an existing binding that differs only in their order. A
+// document's key depends on that order, but many clients send a table in a different order each time.
+func (c *Client) matchStoredOrder(b *Binding) {
+	view := c.broker.view
+	if b.Arguments.Count() < 2 || view.Bound(c.vhost, b.documentKey(c.vhost)) {
+		return
+	}
+	values := map[string]wire.Value{}
+	for name, v, rest, ok := b.Arguments.Next(); ok; name, v, rest, ok = rest.Next() {
+		values[string(name)] = v
+	}
+	for _, stored := range view.BindingArguments(c.vhost, b.Source, b.ToQueue, b.Destination, b.Key) {
+		if len(stored) == len(b.Arguments) && hasOnly(stored, values) {
+			b.Arguments = stored
+			return
+		}
+	}
+}
+
+// hasOnly reports whether each field of t is among values.
+func hasOnly(t wire.Table, values map[string]wire.Value) bool {
+	for name, v, rest, ok := t.Next(); ok; name, v, rest, ok = rest.Next() {
+		if want := values[string(name)]; want.Type != v.Type || !bytes.Equal(want.Raw, v.Raw) {
+			return false
+		}
+	}
+	return true
 }
 
 // checkBinding checks the permissions for adding or removing a binding. The default exchange can have none.
@@ -113,6 +143,7 @@ func (op operation) bind(b *Binding, attempt int) error {
 	if err := declare.Binding(ends.source, ends.queue, b.Key, b.Arguments); err != nil {
 		return err
 	}
+	c.matchStoredOrder(b)
 	key := b.documentKey(c.vhost)
 	if view.Bound(c.vhost, key) {
 		return op.succeed()
@@ -166,6 +197,7 @@ func (op operation) unbind(b *Binding, synced bool) error {
 		}
 	}
 	retry := func() error { return op.afterSync(func() error { return op.unbind(b, true) }) }
+	c.matchStoredOrder(b)
 	changes := view.RemoveBinding(c.vhost, b.documentKey(c.vhost))
 	switch {
 	case len(changes) == 0 && synced:

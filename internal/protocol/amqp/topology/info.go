@@ -114,8 +114,12 @@ func (v *View) BindingArguments(host, source string, toQueue bool, destination, 
 	v.mu.RLock()
 	defer v.mu.RUnlock()
 	v.each(host, func(h *vhost) {
-		for _, b := range h.bindings {
-			if b.linked && b.Source == source && b.ToQueue == toQueue && b.Destination == destination && b.Key == key {
+		byDestination := h.byTarget
+		if toQueue {
+			byDestination = h.byQueue
+		}
+		for _, b := range byDestination[destination] {
+			if b.linked && b.Source == source && b.Key == key {
 				all = append(all, b.Arguments)
 			}
 		}

@@ -47,8 +47,7 @@ func (r *request) decodeBody(into fields) error {
 	return nil
 }
 
-// decodeArguments converts a map to a table. It sorts the keys, because the arguments are part of a binding's identity
-// and many clients send maps in a random order.
+// decodeArguments converts a map to a table with sorted, unique keys.
 func decodeArguments(arguments encoding.Value) (table wire.Table, err error) {
 	if arguments.Type() != encoding.TypeMap && !arguments.IsNull() {
 		return nil, errorf(statusBadRequest, "the arguments must be a map, not %s", arguments.Type())
