@@ -14,8 +14,13 @@ import (
 var ports = map[string]string{"listen": "7400", "amqp": "5672", "kafka": "9092", "nameserver": "9876",
 	"broker": "10911", "http": "15672"}
 
+// impliedPorts are opened on the host of another listener. Their flags are not passed, because earlier releases lack them.
+var impliedPorts = map[string]string{"stream": "5552"}
+
 // Address returns the standard address on host of the listener that a flag such as "kafka" configures.
-func Address(host, flag string) string { return net.JoinHostPort(host, ports[flag]) }
+func Address(host, flag string) string {
+	return net.JoinHostPort(host, cmp.Or(ports[flag], impliedPorts[flag]))
+}
 
 // Peers returns the entries of --peers for node self in a cluster of nodes 1 to size.
 func Peers(self, size int, address func(node int) string) (peers []string) {

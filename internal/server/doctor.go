@@ -97,14 +97,18 @@ func (c *config) patient(asking *remote.Client) *doctor.Node {
 		n.Peers[int(id)] = at
 	}
 	for _, l := range c.listeners() {
-		if *l.At == off || l.Optional {
+		if *l.At == off || l.Optional && l.Key == "" {
 			continue
 		}
 		one := doctor.Listener{Flag: l.Flag, At: *l.At, Told: cmp.Or(l.Told, c.about().Told(*l.At)), TLS: l.Secured}
 		if l.Flag == "listen" {
 			one.Told = c.linkAddress()
 		}
-		n.Listeners = append(n.Listeners, one)
+		if l.Optional {
+			n.Optional = append(n.Optional, one)
+		} else {
+			n.Listeners = append(n.Listeners, one)
+		}
 	}
 	if c.HTTP.Listen != off {
 		host, port, _ := net.SplitHostPort(byNumber(c.HTTP.Listen))

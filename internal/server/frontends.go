@@ -34,7 +34,8 @@ func (c *config) addresses() map[string]string {
 	}
 	for _, p := range c.protocols {
 		for _, l := range p.Listeners(c.about()) {
-			if l.Key != "" && *l.At != off {
+			// An optional listener is skipped if its port is in use, and clients must not be sent there.
+			if l.Key != "" && *l.At != off && (!l.Optional || bound(byNumber(*l.At)) == nil) {
 				as[l.Key] = cmp.Or(l.Told, c.about().Told(*l.At))
 			}
 		}

@@ -37,7 +37,7 @@ func (t *tlsConfig) check(clients bool) error {
 	case t.CA != "" && t.Cert == "":
 		return errors.New("--tls-ca requires --tls-cert and --tls-key")
 	case clients && t.Cert == "":
-		return errors.New("--amqps, --kafka-tls and --https require --tls-cert and --tls-key, and so does RocketMQ's tls.server.mode=enforcing")
+		return errors.New("--stream-tls, --amqps, --kafka-tls and --https require --tls-cert and --tls-key, and so does RocketMQ's tls.server.mode=enforcing")
 	case tlsVersions[t.MinVersion] == 0:
 		return fmt.Errorf("invalid --tls-min-version %q (use 1.2 or 1.3)", t.MinVersion)
 	case t.RequireClientCert && t.ClientsCA == "":

@@ -15,6 +15,7 @@ func (c *converter) convertRabbitMQ() {
 	c.rabbitListeners("listeners.tcp", "amqp.listen")
 	c.rabbitListeners("listeners.ssl", "amqp.listen-tls")
 	c.warnLoopback("listeners.tcp", "amqp.listen")
+	c.rabbitStreams()
 	c.rabbitHTTP()
 	c.rabbitTLS()
 	c.rabbitUsers()
@@ -40,7 +41,7 @@ var rabbitRules = []rule{
 	{`cluster_name`, "", Skipped, "set the cluster name with the HTTP API: PUT /api/cluster-name"},
 	{`disk_free_limit\..*`, "", Skipped, "Trine reserves disk space automatically, and rejects messages when free space falls below the reserve"},
 	{`log\..*`, "", Skipped, "Trine logs to standard error"},
-	{`(web_)?(mqtt|stomp)\..*|stream\.(listeners|advertised_).*`, "", Warning, "Trine does not support this protocol"},
+	{`(web_)?(mqtt|stomp)\..*`, "", Warning, "Trine does not support this protocol"},
 	{`amqp(10)?_client\..*|shovel\..*|federation\..*`, "", Warning, "Trine configures shovels and federation only with runtime parameters"},
 	{`num_acceptors\..*|ssl_handshake_timeout|management\.sample_retention_policies\..*|auth_cache\..*|` +
 		`quorum_queue\.(.*checksums|wal_.*|segment_.*)|definitions\.(skip_if_unchanged|hashing\..*)|` +
@@ -89,6 +90,16 @@ func (c *converter) rabbitListeners(group, key string) {
 			c.setAddress(l, key, host, port)
 		}
 	}
+}
+
+// rabbitStreams converts the listeners of the stream plugin.
+func (c *converter) rabbitStreams() {
+	c.rabbitListeners("stream.listeners.tcp", "amqp.stream-listen")
+	c.rabbitListeners("stream.listeners.ssl", "amqp.stream-listen-tls")
+	c.copyString("stream.advertised_host", "amqp.stream-advertised-host")
+	c.copyInt("stream.advertised_port", "amqp.stream-advertised-port")
+	c.copyString("stream.advertised_tls_host", "amqp.stream-advertised-tls-host")
+	c.copyInt("stream.advertised_tls_port", "amqp.stream-advertised-tls-port")
 }
 
 // rabbitHTTP converts the listeners of the management and Prometheus plugins.

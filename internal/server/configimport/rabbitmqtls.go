@@ -8,7 +8,8 @@ import (
 // rabbitTLS converts the TLS options of the AMQP and management listeners, which share one set of options in Trine.
 func (c *converter) rabbitTLS() {
 	var groups []string
-	if at := c.assigned["amqp.listen-tls"]; at != "" && at != `"off"` {
+	enabled := func(key string) bool { return c.assigned[key] != "" && c.assigned[key] != `"off"` }
+	if enabled("amqp.listen-tls") || enabled("amqp.stream-listen-tls") {
 		groups = append(groups, "ssl_options")
 	}
 	if c.assigned["http.listen-tls"] != "" && c.value("management.listener.ssl") == "true" {

@@ -56,6 +56,21 @@ func (e *examination) addresses() {
 	}
 }
 
+// optionalAddresses checks the listeners without which the node still starts.
+func (e *examination) optionalAddresses() {
+	for _, l := range e.Optional {
+		switch h := e.listens(l); {
+		case h == nil:
+		case h.process != 0 && h.process != e.running:
+			e.warn(ofAddresses, fmt.Sprintf("stop the process that uses the port, or set --%s to another address or to off", l.Flag),
+				"%s (--%s) is in use by %s, so the node does not open this listener", l.At, l.Flag, h)
+		default:
+			e.ok(ofAddresses, "%s (--%s) is served by %s", l.At, l.Flag, h)
+			e.told(l)
+		}
+	}
+}
+
 // restart is the remedy when the running node differs from the configuration that doctor was given.
 const restart = "run trine doctor with the node's own configuration file and flags, or restart the node if its configuration has changed"
 

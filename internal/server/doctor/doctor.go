@@ -42,6 +42,7 @@ type Node struct {
 	Number    int
 	Data      string
 	Listeners []Listener
+	Optional  []Listener // skipped if their port is in use
 	Advertise string
 	Peers     map[int]string
 	Reserve   int64 // bytes that must stay free on the disk
@@ -68,7 +69,7 @@ type examination struct {
 // Examine looks at everything.
 func Examine(ctx context.Context, n *Node) []Finding {
 	e := &examination{Node: n, ctx: ctx}
-	for _, step := range []func(){e.addresses, e.certificates, e.cluster, e.oauthKeys, e.disk, e.limits} {
+	for _, step := range []func(){e.addresses, e.optionalAddresses, e.certificates, e.cluster, e.oauthKeys, e.disk, e.limits} {
 		step()
 	}
 	return e.found

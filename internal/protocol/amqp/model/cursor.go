@@ -1,6 +1,8 @@
 package model
 
 import (
+	"cmp"
+
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/front"
@@ -71,8 +73,9 @@ func (cur *cursor) read(log front.Log, local bool, done func(core.ReadAnswer)) {
 		})
 		return
 	}
-	log.Read(core.Read{Parts: []core.ReadPart{{Stream: cur.stream, From: cur.position.next, BytesMax: readBytes}},
-		BytesMin: 1, BytesMax: readBytes, Wait: readWait, Copy: local, Stable: true},
+	size := cmp.Or(cur.Bytes, readBytes)
+	log.Read(core.Read{Parts: []core.ReadPart{{Stream: cur.stream, From: cur.position.next, BytesMax: size}},
+		BytesMin: 1, BytesMax: size, Wait: readWait, Copy: local, Stable: true, Borrow: cur.OnBatch != nil},
 		func(answers []core.ReadAnswer) { done(answers[0]) })
 }
 
@@ -88,6 +91,7 @@ type readResult struct {
 
 // decode extracts the committed records of an answer, up to decodeBytesMax.
 func (cur *cursor) decode(a core.ReadAnswer) (r readResult) {
+	defer a.Lent.Free()
 	r.position = cur.position
 	if core.KindOf(a.Err) == core.OutOfRange && r.next < a.Start {
 		r.position = position{next: a.Start} // retention has removed the earlier records
@@ -112,7 +116,7 @@ func (cur *cursor) decode(a core.ReadAnswer) (r readResult) {
 		if r.rewind {
 			r.position = position{next: h.Base}
 		}
-		if r.err = cur.decodeBatch(&r, h, data); r.err != nil {
+		if r.err = cur.decodeBatch(&r, h, data, a.Stable); r.err != nil {
 			r.next, r.corrupt = max(r.next, h.Next()), true
 			return r
 		}
@@ -125,14 +129,16 @@ func (cur *cursor) decode(a core.ReadAnswer) (r readResult) {
 	return r
 }
 
-func (cur *cursor) decodeBatch(r *readResult, h *record.Header, data []byte) error {
+func (cur *cursor) decodeBatch(r *readResult, h *record.Header, data []byte, end core.Offset) error {
 	from := max(r.next, cur.minimum)
 	if from >= h.Next() {
 		return nil
 	}
 	if cur.OnBatch != nil {
-		size, err := cur.OnBatch(Batch{Header: h, Data: data, From: from})
-		r.next, r.size = h.Next(), r.size+size
+		next, size, err := cur.OnBatch(Batch{Header: h, Data: data, From: from, End: end})
+		if r.next, r.size = max(next, from), r.size+size; next < h.Next() {
+			r.size = decodeBytesMax
+		}
 		return err
 	}
 	return record.Each(data, record.UnpackedMax, func(offset core.Offset, rec *core.Record) bool {

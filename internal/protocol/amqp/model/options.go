@@ -37,6 +37,9 @@ type Options struct {
 	Clock      func() core.Now // default is the system clock
 	Traffic    *counters.Meter // optional
 	Log        *slog.Logger
+
+	StreamFrameMax  int // largest frame of the stream protocol; default 1 MiB
+	StreamHeartbeat int // like Heartbeat, for the stream protocol
 }
 
 // FirstUser is the administrator that a new cluster creates instead of guest.

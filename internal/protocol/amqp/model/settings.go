@@ -43,6 +43,12 @@ var settings = map[string]setting{
 	"frame_max": {"a size in bytes from 4096 to 1048576", func(o *Options, v string) bool {
 		return size(&o.FrameMax, v, wire.FrameMin, frameBytesMax)
 	}},
+	"stream.heartbeat": {"a number of seconds from 0 (disabled) to 65535", func(o *Options, v string) bool {
+		return number(&o.StreamHeartbeat, v, 0, 65535) && orNone(&o.StreamHeartbeat)
+	}},
+	"stream.frame_max": {"a size in bytes from 8192 to 62914560", func(o *Options, v string) bool {
+		return size(&o.StreamFrameMax, v, 8192, messageBytesMax)
+	}},
 	"max_message_size": {"a size in bytes from 1 to 62914560", func(o *Options, v string) bool {
 		return size(&o.MessageMax, v, 1, messageBytesMax)
 	}},

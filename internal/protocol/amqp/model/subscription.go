@@ -41,6 +41,7 @@ type Batch struct {
 	Header *record.Header
 	Data   []byte      // for record.Each
 	From   core.Offset // skip the records before this offset
+	End    core.Offset // the offset after the last message that could be read
 }
 
 // ReadOptions specifies what a consumer reads from a stream. Its functions run without the lock, possibly on another
@@ -49,9 +50,12 @@ type ReadOptions struct {
 	Start Start
 	// Filter selects entries. It must not keep the entry, and is optional.
 	Filter func(*Entry) bool
-	// OnBatch, if set, receives whole batches, and Entries stays empty. It returns how much memory its result uses,
-	// or an error if the batch is corrupt. It is called for a few megabytes at most per Read.
-	OnBatch func(Batch) (size int, err error)
+	// OnBatch, if set, receives whole batches, which it must not keep, and Entries stays empty. It returns the offset
+	// at which to continue and how much memory its result uses, or an error if the batch is corrupt. An offset within
+	// the batch ends the read, and so does a result of a few megabytes.
+	OnBatch func(Batch) (next core.Offset, size int, err error)
+	// Bytes is the size of a read. The default is 256 KiB.
+	Bytes int
 }
 
 // rereadDelay is the time before a failed read is repeated.
@@ -107,6 +111,11 @@ func (cs *Consumer) Advance(n int) {
 	if cur.entries = cur.entries[n:]; len(cur.entries) == 0 {
 		cur.entries = nil
 	}
+}
+
+// Rewind makes the next Read start at an offset that was read before. No read may be in progress.
+func (cs *Consumer) Rewind(offset core.Offset) {
+	cs.cursor.position, cs.cursor.entries = position{next: offset}, nil
 }
 
 // Reading reports whether a Seek or a Read is in progress.

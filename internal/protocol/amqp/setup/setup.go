@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -28,8 +29,12 @@ const port = 5672
 
 // Protocol is AMQP 0-9-1.
 var Protocol = protocol.Protocol{Idiom: &interop.AMQP, Settings: func(at func(port int) string) protocol.Settings {
-	return &Settings{Listen: at(port), ListenTLS: protocol.Off, Loopback: []string{"guest"},
+	c := &Settings{Listen: at(port), ListenTLS: protocol.Off, Loopback: []string{"guest"},
 		LoginFrom: string(acl.DistinguishedName)}
+	if address := at(streamPort); address != onHostOf(c.Listen, streamPort) { // several nodes share the host
+		c.Stream = address
+	}
+	return c
 }}
 
 // Settings are those of AMQP's front end.
@@ -38,6 +43,13 @@ type Settings struct {
 	ListenTLS string   `toml:"listen-tls"`
 	Loopback  []string `toml:"loopback-users"` // who may come from this machine only
 	LoginFrom string   `toml:"login-from"`     // the name of a certificate that is the user's
+
+	Stream        string `toml:"stream-listen"`     // "": on the host of Listen, if the port is free
+	StreamTLS     string `toml:"stream-listen-tls"` // "": likewise on the host of ListenTLS
+	StreamHost    string `toml:"stream-advertised-host"`
+	StreamPort    int    `toml:"stream-advertised-port"`
+	StreamHostTLS string `toml:"stream-advertised-tls-host"`
+	StreamPortTLS int    `toml:"stream-advertised-tls-port"`
 
 	DefaultPassFile string `toml:"default-pass-file"` // its first line is default_pass
 
@@ -51,6 +63,7 @@ func (c *Settings) Flags(f *pflag.FlagSet) {
 	f.StringVar(&c.Listen, "amqp", c.Listen, "listen address (host:port) for AMQP 0-9-1 clients, or off")
 	f.StringVar(&c.ListenTLS, "amqps", c.ListenTLS,
 		"listen address (host:port) for AMQP 0-9-1 over TLS (conventionally port 5671), or off")
+	c.streamFlags(f)
 	f.StringSliceVar(&c.Loopback, "loopback-users", c.Loopback,
 		"users that can connect only from localhost, or none")
 	f.StringVar(&c.Definitions, "definitions", c.Definitions,
@@ -93,6 +106,9 @@ func (c *Settings) Check(*protocol.Node) error {
 	if _, err := c.options(); err != nil {
 		return err
 	}
+	if err := c.checkStreams(); err != nil {
+		return err
+	}
 	switch acl.From(c.LoginFrom) {
 	case acl.DistinguishedName, acl.CommonName, acl.AlternativeName, acl.NoName:
 		return nil
@@ -128,14 +144,17 @@ func (c *Settings) definitions() ([]byte, error) {
 	return file, nil
 }
 
-// Listeners are those without and with TLS.
-func (c *Settings) Listeners(*protocol.Node) []protocol.Listener {
-	return []protocol.Listener{{Flag: "amqp", At: &c.Listen, Title: "AMQP 0-9-1", Key: model.AddressName},
-		{Flag: "amqps", At: &c.ListenTLS, Title: "AMQP 0-9-1 over TLS", Key: "amqps", Secured: true}}
+// Listeners returns those of AMQP and of the stream protocol, each without and with TLS.
+func (c *Settings) Listeners(n *protocol.Node) []protocol.Listener {
+	return append([]protocol.Listener{{Flag: "amqp", At: &c.Listen, Title: "AMQP 0-9-1", Key: model.AddressName},
+		{Flag: "amqps", At: &c.ListenTLS, Title: "AMQP 0-9-1 over TLS", Key: "amqps", Secured: true}},
+		c.streamListeners(n)...)
 }
 
 // Off turns all listeners off, and imports no definitions.
-func (c *Settings) Off() { c.Listen, c.ListenTLS, c.Definitions = protocol.Off, protocol.Off, "" }
+func (c *Settings) Off() {
+	c.Listen, c.ListenTLS, c.Stream, c.StreamTLS, c.Definitions = protocol.Off, protocol.Off, protocol.Off, protocol.Off, ""
+}
 
 // LoopbackUsers are those who may come from this machine only, under every protocol.
 func (c *Settings) LoopbackUsers() []string {
@@ -159,7 +178,7 @@ func (c *Settings) Serve(h *protocol.Host) error {
 	plain := front.Options{Open: a.Open, Handshake: o.Handshake, TakeMax: model.SendTimeout}
 	secure := plain
 	secure.TLS = h.ClientTLS
-	return errors.Join(h.Open("amqp", c.Listen, plain), h.Open("amqps", c.ListenTLS, secure))
+	return errors.Join(h.Open("amqp", c.Listen, plain), h.Open("amqps", c.ListenTLS, secure), c.serveStreams(h, a.Broker, o))
 }
 
 // userRoutes are the parts of RabbitMQ's API with which trine user and the console manage users. A node without an
@@ -185,7 +204,9 @@ func (c *Settings) front(h *protocol.Host, o amqp.Options) (*amqp.Front, error) 
 	h.Names(a.ClusterName)
 	all := make([]management.Secured, len(h.Secured))
 	for i, l := range h.Secured {
-		all[i] = management.Secured(l)
+		if all[i] = management.Secured(l); l.At == *c.streamListeners(&h.Node)[1].At {
+			all[i].Protocol = "stream/ssl"
+		}
 	}
 	transfers := startTransfers(h, a, c.LoopbackUsers())
 	tools := management.New(a, management.Options{Dir: h.Data, TLS: all, Log: h.Log, Call: h.Call, Disk: h.Room, Short: h.Budget.Short,
@@ -193,7 +214,7 @@ func (c *Settings) front(h *protocol.Host, o amqp.Options) (*amqp.Front, error) 
 	h.Closing(tools.Close)
 	h.Links.Register(links.RabbitMQ, &migration.Driver{Front: a, Management: tools, Transfers: transfers, Links: h.Links,
 		Budget: h.Budget, Log: h.Log})
-	if c.Listen == protocol.Off && c.ListenTLS == protocol.Off {
+	if !slices.ContainsFunc(c.Listeners(&h.Node), func(l protocol.Listener) bool { return *l.At != protocol.Off }) {
 		h.HTTP.Handle("GET /api/whoami", h.HTTP.WhoAmI())
 		for _, pattern := range userRoutes {
 			h.HTTP.Handle(pattern, tools)

@@ -27,6 +27,9 @@ type Config struct {
 	// what Done has written. It is called on the node's event loop, never from within a method of the Publisher.
 	Locked func(do func())
 
+	// Append, if set, is used instead of Core's log. It calls done with the lock held, but not before it has returned.
+	Append func(a core.Append, done func(error))
+
 	// Done reports the outcome of entries, in the order in which they were added, with the lock held. size is the sum
 	// of their sizes, and ids is valid only during the call.
 	//
@@ -138,8 +141,13 @@ func (p *Publisher) send() {
 		case len(records) > 0:
 			b := &batch{p: p, entries: n}
 			p.batches = append(p.batches, b)
-			appends = append(appends, core.Append{Stream: p.cfg.Stream, Ack: core.AckCommit, Records: records, To: b,
-				Named: &core.NamedBatch{Producer: p.cfg.Reference, After: after, Last: p.highest.ID}})
+			a := core.Append{Stream: p.cfg.Stream, Ack: core.AckCommit, Records: records, To: b,
+				Named: &core.NamedBatch{Producer: p.cfg.Reference, After: after, Last: p.highest.ID}}
+			if p.cfg.Append != nil {
+				p.cfg.Append(a, func(err error) { p.appended(b, err) })
+			} else {
+				appends = append(appends, a)
+			}
 		case len(p.batches) > 0:
 			p.batches[len(p.batches)-1].entries += n // the originals may not be committed yet
 		default:
