@@ -1,6 +1,7 @@
 package message
 
 import (
+	"bytes"
 	"errors"
 
 	"trine/internal/core"
@@ -43,7 +44,7 @@ func (in *Incoming) Parse(payload []byte) (err error) {
 	in.message.Header = in.Header
 	in.message.Header.DeliveryCount = 0
 	in.message.SetSections(s)
-	if len(s.MessageAnnotations) == 0 {
+	if !bytes.Contains(s.MessageAnnotations, []byte(interop.AnnotationCC)) { // faster than walking the map
 		return nil
 	}
 	cc, ok := s.MessageAnnotations.Value().Get(interop.AnnotationCC)

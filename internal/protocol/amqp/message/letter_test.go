@@ -34,9 +34,13 @@ func TestARecordGivesBackWhatItWasMadeOf(t *testing.T) {
 func FuzzOf(f *testing.F) {
 	f.Add([]byte{1, 1, 'x', 1, 'k', 0, 0})
 	f.Add([]byte{2, 255, 0})
+	f.Add([]byte("\x03\x01x\x01k\x07\x00\x01\x00\x0c\x00\x53\x72\xc1\x07\x02\xa3\x03x-a\x40\x00\x00\x00"))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		m := Of(&core.Record{Value: []byte{}, Headers: []core.Header{{Key: header, Value: b}}}, "q")
-		if len(m.Exchange)+len(m.Key)+len(m.Props) > len(b)+20 {
+		r := core.Record{Value: []byte{}, Headers: []core.Header{{Key: header, Value: b}}}
+		var e Encoder
+		e.Load(&r, "q")
+		e.Append(nil, &Delivery{})
+		if m := Of(&r, "q"); Version(&r) <= Forwarded && len(m.Exchange)+len(m.Key)+len(m.Props) > len(b)+20 {
 			t.Fatal("more came out than went in")
 		}
 	})

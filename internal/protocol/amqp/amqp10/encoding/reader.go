@@ -87,6 +87,23 @@ func (r *Reader) Next() (v Value) {
 	return v
 }
 
+// skipSimple skips the next elements of a list or map, as long as they are well formed and have no elements or
+// descriptors of their own. This is much faster than Next.
+func (r *Reader) skipSimple() {
+	if r.element.code != 0 {
+		return
+	}
+	b := r.rest
+	for ; r.count > 0 && len(b) > 0; r.count-- {
+		_, end := extent(b[0], b[1:])
+		if f := formats[b[0]]; !f.valid || f.typ >= TypeList || end >= uint64(len(b)) {
+			break
+		}
+		b = b[1+end:]
+	}
+	r.rest = b
+}
+
 // Typed returns the next element, which must be null or of type t.
 func (r *Reader) Typed(t Type) Value {
 	v := r.Next()

@@ -6,9 +6,32 @@ type Section []byte
 
 // Value returns the list, map or other value in the section, or null if the section is empty.
 func (s Section) Value() Value {
+	if hasShortDescriptor(s) {
+		data, _, err := cutData(s[3], s[4:])
+		if err != nil {
+			return Value{}
+		}
+		return Value{code: s[3], data: data}
+	}
 	v, _, _ := Cut(s)
 	_, v = v.Described()
 	return v
+}
+
+// hasShortDescriptor reports whether b starts with a one-byte numeric descriptor and a format code. Nearly all
+// sections do, so they have a fast path.
+func hasShortDescriptor(b []byte) bool {
+	return len(b) >= 4 && b[0] == codeDescribed && b[1] == codeSmallUlong && formats[b[3]].valid
+}
+
+// cutSection returns the descriptor, type and data of the value at the start of b.
+func cutSection(b []byte) (d Descriptor, t Type, data, rest []byte, err error) {
+	if hasShortDescriptor(b) {
+		data, rest, err = cutData(b[3], b[4:])
+		return Descriptor(b[2]), formats[b[3]].typ, data, rest, err
+	}
+	v, rest, err := Cut(b)
+	return v.Descriptor(), v.Type(), v.data, rest, err
 }
 
 // Sections are the sections of a message. They refer to the buffer that was split.
@@ -23,7 +46,7 @@ type Sections struct {
 
 	BodyType  Descriptor // SectionData, SectionSequence or SectionValue; 0 if there is no body
 	BodyCount int        // the number of body sections
-	Data      []byte     // the content of the first data section
+	Data      []byte     // the content of the first data section; nil if that is null
 }
 
 // ErrNoBody is the error of [Sections.Validate] for a message without a body.
@@ -44,16 +67,15 @@ func (s *Sections) Split(b []byte) error {
 	*s = Sections{}
 	var previous Descriptor
 	for len(b) > 0 {
-		v, rest, err := Cut(b)
+		d, t, data, rest, err := cutSection(b)
 		if err != nil {
 			return err
 		}
-		d := v.Descriptor()
 		if d < SectionHeader || d > SectionFooter {
-			return errorf("expected a message section, got a value of type %s with descriptor 0x%x", v.Type(), uint64(d))
+			return errorf("expected a message section, got a value of type %s with descriptor 0x%x", t, uint64(d))
 		}
 		want := &sectionTypes[d-SectionHeader]
-		if t := v.Type(); t != want.typ && t != TypeNull && d != SectionValue {
+		if t != want.typ && t != TypeNull && d != SectionValue {
 			return errorf("%s section must contain a %s, got %s", want.name, want.typ, t)
 		}
 		isBody := d >= SectionData && d <= SectionValue
@@ -61,7 +83,10 @@ func (s *Sections) Split(b []byte) error {
 		if d < previous || d == previous && !repeatable || isBody && s.BodyCount > 0 && d != previous {
 			return errorf("unexpected %s section after %s section", want.name, sectionTypes[previous-SectionHeader].name)
 		}
-		s.add(d, v.data, b[:len(b)-len(rest)])
+		if t == TypeNull {
+			data = nil
+		}
+		s.add(d, data, b[:len(b)-len(rest)])
 		previous, b = d, rest
 	}
 	return nil
@@ -96,9 +121,9 @@ func (s *Sections) add(d Descriptor, data, section []byte) {
 // Validate checks that the message has a body, and validates the contents of all other sections. The contents of
 // the body are the application's concern.
 func (s *Sections) Validate() error {
-	for _, section := range [...]Section{s.Header, s.DeliveryAnnotations, s.MessageAnnotations, s.Properties,
-		s.ApplicationProperties, s.Footer} {
-		if len(section) == 0 {
+	for _, section := range [...]*Section{&s.Header, &s.DeliveryAnnotations, &s.MessageAnnotations, &s.Properties,
+		&s.ApplicationProperties, &s.Footer} {
+		if len(*section) == 0 {
 			continue
 		}
 		if err := section.Value().Validate(); err != nil {

@@ -50,17 +50,24 @@ func (v *Value) cutConstructor(b []byte) (rest []byte, err error) {
 }
 
 func cutData(code byte, b []byte) (data, rest []byte, err error) {
-	f := formats[code]
-	n := uint64(f.width)
-	if n > uint64(len(b)) {
+	start, end := extent(code, b)
+	if end > uint64(len(b)) {
 		return nil, nil, errTruncated
 	}
-	if f.sized {
-		if n, b = unsigned(b[:n]), b[n:]; n > uint64(len(b)) {
-			return nil, nil, errTruncated
-		}
+	return b[start:end:end], b[end:], nil
+}
+
+// extent returns the position of the data in b, which follows a format code. If b is truncated, end exceeds its length.
+func extent(code byte, b []byte) (start, end uint64) {
+	f := formats[code]
+	width := uint64(f.width)
+	switch {
+	case !f.sized || width > uint64(len(b)):
+		return 0, width
+	case width == 1:
+		return 1, 1 + uint64(b[0])
 	}
-	return b[:n:n], b[n:], nil
+	return 4, 4 + uint64(binary.BigEndian.Uint32(b))
 }
 
 // unsigned decodes a big-endian integer of 0, 1, 2, 4 or 8 bytes.
@@ -242,7 +249,7 @@ func (v Value) validate(depth int, empty *int) error {
 			return errEmpty
 		}
 	}
-	for r.More() {
+	for r.skipSimple(); r.More(); r.skipSimple() {
 		if element := r.Next(); element.Type() >= TypeList {
 			if err := element.validate(depth+1, empty); err != nil {
 				return err
