@@ -71,6 +71,7 @@ type conn struct {
 	clientCancel bool // capability consumer_cancel_notify
 	clientBlock  bool // capability connection.blocked
 	migrating    bool // see InProcessAddr.Migrating
+	envelopes    bool // see InProcessAddr.Envelopes
 
 	channels map[uint16]*channel
 	refused  map[uint16]struct{} // channels closed for an error: what a thread of the client still sent is dropped

@@ -196,7 +196,7 @@ func (ch *channel) deliverWaiting() {
 // deliver sends one message.
 func (ch *channel) deliver(cs *consumer, l *core.Lend) {
 	c := ch.c
-	m := message.Of(&l.Record, cs.Queue.Name)
+	m := c.queuedMessage(l, cs.Queue.Name)
 	ch.lastTag++
 	if !cs.noAck {
 		ch.handOut(delivery{Tag: ch.lastTag, By: cs, Offset: l.Offset, Counted: true})

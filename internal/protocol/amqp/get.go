@@ -4,7 +4,6 @@ import (
 	"trine/internal/core"
 	"trine/internal/protocol/amqp/acl"
 	"trine/internal/protocol/amqp/declare"
-	"trine/internal/protocol/amqp/message"
 	"trine/internal/protocol/amqp/model"
 	"trine/internal/protocol/amqp/topology"
 	"trine/internal/protocol/amqp/wire"
@@ -96,7 +95,7 @@ func (ch *channel) answerGet(cs *consumer, ready int64) {
 	}
 	l := &cs.waiting[0]
 	cs.waiting = nil
-	m := message.Of(&l.Record, cs.Queue.Name)
+	m := c.queuedMessage(l, cs.Queue.Name)
 	ch.lastTag++
 	if !cs.noAck {
 		ch.handOut(delivery{Tag: ch.lastTag, By: cs, Offset: l.Offset})

@@ -39,7 +39,9 @@ func (c *conn) startOk(m *wire.ConnectionStartOk) {
 		c.clientBlock = has("connection.blocked")
 	}
 	c.Properties = slices.Clone(m.ClientProperties)
-	if a, ok := c.w.Info().Local.(*InProcessAddr); ok && a.LoggedIn {
+	a, inProcess := c.w.Info().Local.(*InProcessAddr)
+	c.envelopes = inProcess && a.Envelopes
+	if inProcess && a.LoggedIn {
 		c.migrating = a.Migrating
 		c.LoginTrusted(m.Mechanism, a.User)
 		c.loggedIn(nil)

@@ -19,6 +19,10 @@ type InProcessAddr struct {
 	// Migrating is set, together with LoggedIn, for messages that another broker has already routed and authorized.
 	// A channel stores them unchanged in the queue that it declared last, with their exchange and routing key.
 	Migrating bool
+
+	// Envelopes is set if every message that the connection receives is published, unmodified, on another connection
+	// that has it set. AMQP 1.0 messages then travel in envelopes (see message.Envelop) instead of being converted.
+	Envelopes bool
 }
 
 // Network implements net.Addr.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/protocol/amqp/message"
 	"trine/internal/protocol/amqp/wire"
 )
 
@@ -19,6 +20,9 @@ const (
 // that is confirmed: what is interrupted in between is in both. It counts those that it moved, and begins
 // with no others after until. What the other queue refuses stays, and is the error.
 func (d *LocalConn) Move(ctx context.Context, from, to string, most int, until time.Time) (moved int, err error) {
+	d.wire.Lock()
+	d.c.(*conn).envelopes = true
+	d.wire.Unlock()
 	if _, err := d.Call(ctx, &wire.ConfirmSelect{}); err != nil {
 		return 0, err
 	}
@@ -73,7 +77,8 @@ func (d *LocalConn) pass(ctx context.Context, to string, ms []LocalMessage, afte
 	var b []byte
 	for i := range ms {
 		b = append(b, wire.AppendMethod(nil, 1, &wire.BasicPublish{RoutingKey: []byte(to), Mandatory: true})...)
-		b = wire.AppendContent(b, 1, unsigned(ms[i].Properties), ms[i].Body, d.frameMax)
+		props, body := unsigned(ms[i].Properties, ms[i].Body)
+		b = wire.AppendContent(b, 1, props, body, d.frameMax)
 	}
 	took, answered, gone := make([]bool, len(ms)), make([]bool, len(ms)), false
 	for left := len(ms); left > 0; b = nil {
@@ -122,13 +127,16 @@ func (d *LocalConn) settle(ctx context.Context, queue string, ms []LocalMessage,
 	return done, err
 }
 
-// unsigned gives properties without the name of the user who published them first: who publishes them
-// now is another one.
-func unsigned(p wire.Properties) wire.Properties {
+// unsigned returns a message without its user ID, because another user publishes it now.
+func unsigned(p wire.Properties, body []byte) (wire.Properties, []byte) {
 	var f wire.Fields
-	if _, err := f.Read(p); err != nil || f.Flags&wire.HasUserID == 0 {
-		return p
+	_, err := f.Read(p)
+	switch {
+	case message.IsEnvelope(&f):
+		return p, message.WithoutUserID(body)
+	case err != nil || f.Flags&wire.HasUserID == 0:
+		return p, body
 	}
 	f.Flags &^= wire.HasUserID
-	return f.Append(nil)
+	return f.Append(nil), body
 }

@@ -144,6 +144,9 @@ func (ch *channel) arrived(now core.Now) error {
 		return ch.enqueueMigrated(now)
 	}
 	t, m := &ch.content, &ch.message
+	if ch.c.envelopes && message.IsEnvelope(&t.fields) {
+		return ch.publishEnvelope(now)
+	}
 	m.Exchange, m.Key, m.Fields = t.exchange, t.key, &t.fields
 	known, err := ch.publisher.Authorize(m)
 	if err != nil {

@@ -23,10 +23,7 @@ func (ch *channel) consumeStream(m *wire.BasicConsume, q *model.Queue) error {
 	cs.Consumer = ch.Subscribe(q, options)
 	read := model.ReadOptions{Start: streamStart(m.Arguments, ch.c.w.Now().Wall)}
 	if filter := message.FilterOf(m.Arguments); filter != nil {
-		read.Filter = func(e *model.Entry) bool {
-			stored := message.In(e.Batch, &e.Record, q.Name)
-			return filter.Takes(&stored)
-		}
+		read.Filter = func(e *model.Entry) bool { return filter.Matches(e.Batch, &e.Record) }
 	}
 	cs.Seek(read, func(err error) {
 		if ch.consumeOk(cs, m.NoWait, err) {
@@ -75,7 +72,7 @@ func (cs *consumer) readStream() {
 
 // deliverEntry sends one message of a stream.
 func (ch *channel) deliverEntry(cs *consumer, e *model.Entry) {
-	m := message.In(e.Batch, &e.Record, cs.Queue.Name)
+	m := ch.c.streamMessage(e, cs.Queue.Name)
 	ch.lastTag++
 	ch.handOut(delivery{Tag: ch.lastTag, By: cs, Offset: e.Offset})
 	cs.held++

@@ -30,13 +30,8 @@ func Envelop(m Message, r *core.Record, annotations []byte) Message {
 		m.Props, m.Body = envelopeProperties, appendSections(m10.Header.Append(nil), &m10)
 		return m
 	}
-	return WithoutEnvelopeMarker(m)
-}
-
-// WithoutEnvelopeMarker returns m without a marker that its publisher has forged.
-func WithoutEnvelopeMarker(m Message) Message {
 	var f wire.Fields
-	if _, err := f.Read(m.Props); err == nil && IsEnvelope(&f) {
+	if _, err := f.Read(m.Props); err == nil && IsEnvelope(&f) { // its publisher has forged the marker
 		f.Flags &^= wire.HasClusterID
 		m.Props = f.Append(nil)
 	}

@@ -54,23 +54,6 @@ func FilterOf(args wire.Table) *Filter {
 	return f
 }
 
-// Takes says whether a message is one of those.
-func (f *Filter) Takes(m *Message) bool {
-	if f == nil {
-		return true
-	}
-	var fields wire.Fields
-	if _, err := fields.Read(m.Props); err != nil || fields.Flags&wire.HasHeaders == 0 {
-		return f.unfiltered
-	}
-	v, ok := fields.Headers.Get("x-stream-filter-value")
-	if !ok {
-		return f.unfiltered
-	}
-	b, _ := v.Text()
-	return f.values[string(b)]
-}
-
 // Matches reports whether a record of the batch h passes the filter. A nil filter passes every record.
 func (f *Filter) Matches(h *record.Header, r *core.Record) bool {
 	if f == nil {

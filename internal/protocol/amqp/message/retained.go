@@ -40,6 +40,15 @@ func ReadRetained(r *core.Record, exchange string) (*Retained, error) {
 	return m, nil
 }
 
+// RoutingFields returns the properties by which exchanges route a record.
+func RoutingFields(r *core.Record) *wire.Fields {
+	m, err := ReadRetained(r, "")
+	if err != nil {
+		return &wire.Fields{}
+	}
+	return &m.Fields
+}
+
 // EndDelay negates x-delay, so that the message is not delayed again. In an AMQP 1.0 message, it sets the annotation
 // even if the publisher used an application property, because the bare message must not change.
 func (m *Retained) EndDelay() {

@@ -63,8 +63,7 @@ func (f *forwarder) deadLetter(fw *core.Forward, synced bool, done func(error)) 
 	now, m := f.clock().Wall, message.Of(&fw.Record, name)
 	d := message.Bury(now, fw, &m, name, target.Key)
 	to := f.resolve(vhost, x, d.Key, d.More, &d.Fields)
-	r := core.Record{Stamp: -1, Key: fw.Record.Key, Value: m.Body, Priority: fw.Record.Priority,
-		HasPriority: fw.Record.HasPriority, Headers: message.Headers(message.Forwarded, []byte(target.Exchange), d.Key, d.Props)}
+	r := d.Record(&fw.Record, target.Exchange)
 	out := &fanout{now: now, done: done}
 	for _, q := range to.Queues {
 		if !d.Cycles(q.Name) {
@@ -98,28 +97,23 @@ func (f *forwarder) routeDelayed(vhost, exchange string, fw *core.Forward, done 
 		done(nil)
 		return
 	}
-	m := message.Of(&fw.Record, exchange)
-	var fields wire.Fields
-	if _, err := fields.Read(m.Props); err != nil {
+	m, err := message.ReadRetained(&fw.Record, exchange)
+	if err != nil {
 		f.log.Error("dropped delayed message with invalid properties", "front", "amqp", "vhost", vhost,
 			"exchange", exchange, "err", err)
 		done(nil)
 		return
 	}
-	fields.Headers = route.Undelayed(fields.Headers)
-	extraKeys, _ := message.Copies(fields.Headers) // validated when it was published
-	to := f.resolve(vhost, x, m.Key, extraKeys, &fields)
-	now, props := f.clock().Wall, fields.Append(nil)
+	m.EndDelay()
+	to := f.resolve(vhost, x, m.Key, m.More, &m.Fields)
+	now, slab := f.clock().Wall, &message.Slab{}
 	out := &fanout{now: now, dropOverflow: true, done: done}
-	r := (&message.Slab{}).Record(now, m.Exchange, m.Key, message.WithoutBCC(props, &fields), &fields, m.Body)
-	r.Headers[0].Value[0] = message.Version(&fw.Record)
+	r := m.Record(slab, now)
 	for _, q := range to.Queues {
 		out.add(q, r)
 	}
 	for _, q := range to.Stores {
-		r := (&message.Slab{}).Record(0, m.Exchange, m.Key, props, &fields, m.Body)
-		r.Expires, r.Priority = 0, 0
-		out.add(q, r)
+		out.add(q, m.RetainedRecord(slab))
 	}
 	out.submit(f)
 }

@@ -7,7 +7,6 @@ import (
 	"trine/internal/core/record"
 	"trine/internal/protocol/amqp/message"
 	"trine/internal/protocol/amqp/topology"
-	"trine/internal/protocol/amqp/wire"
 )
 
 const historyReadBytes = 1 << 20
@@ -78,17 +77,15 @@ func (h *historyReplay) deliver() {
 	now, slab := h.clock().Wall, &message.Slab{}
 	out := &fanout{now: now, dropOverflow: true, done: h.done}
 	for i := range h.records {
-		m := message.Of(&h.records[i], h.store.Name)
-		var fields wire.Fields
-		if _, err := fields.Read(m.Props); err != nil {
+		m, err := message.ReadRetained(&h.records[i], h.store.Name)
+		if err != nil {
 			continue
 		}
 		queues := []*Queue{h.ends.queue}
 		if x := h.ends.exchange; x != nil {
-			extraKeys, _ := message.Copies(fields.Headers)
-			queues = h.resolve(h.vhost, x, m.Key, extraKeys, &fields).Queues
+			queues = h.resolve(h.vhost, x, m.Key, m.More, &m.Fields).Queues
 		}
-		r := slab.Record(now, m.Exchange, m.Key, message.WithoutBCC(m.Props, &fields), &fields, m.Body)
+		r := m.Record(slab, now)
 		for _, q := range queues {
 			out.add(q, r)
 		}

@@ -61,9 +61,7 @@ func (m *Message) fields() *wire.Fields {
 	if m.Fields != nil {
 		return m.Fields
 	}
-	fields := &wire.Fields{}
-	_, _ = fields.Read(message.Of(&m.Record, "").Props) // Of returns valid properties
-	return fields
+	return message.RoutingFields(&m.Record)
 }
 
 // PublisherOptions configures a Publisher. Its functions are called with the lock held.

@@ -77,6 +77,7 @@ type shovel struct {
 }
 
 func (s *shovel) run(ctx context.Context, r *transfer.Run) error {
+	r.Envelopes = s.keepsFormat()
 	// The destination comes first: without it, a queue bound to the source exchange would only collect messages.
 	dest, _, err := s.open(ctx, r, &s.Dest)
 	if err != nil {

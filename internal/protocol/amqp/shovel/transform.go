@@ -13,6 +13,14 @@ const (
 	timestampHeader = "x-shovelled-timestamp"
 )
 
+// keepsFormat reports whether AMQP 1.0 messages can be moved without a conversion, which requires that they stay in
+// this cluster and that the shovel does not change their properties.
+func (s *shovel) keepsFormat() bool {
+	remote := func(u client.URI) bool { return !u.Local() }
+	return !slices.ContainsFunc(s.Source.URIs, remote) && !slices.ContainsFunc(s.Dest.URIs, remote) &&
+		len(s.properties) == 0 && !s.forwardHeaders && !s.timestampHeader
+}
+
 // transform returns the function that prepares a message for the destination.
 func (s *shovel) transform(source, dest client.URI) func(*client.Message) bool {
 	exchange, key := s.Dest.exchange, s.Dest.key

@@ -52,7 +52,7 @@ func (p pipeEnd) RemoteAddr() net.Addr { return p.remote }
 func (r *Run) connectLocal(ctx context.Context, u client.URI) (net.Conn, error) {
 	s, spec := r.w.s, r.w.spec
 	name := fmt.Sprintf("%s.%d.%d", spec.Kind, s.o.Core.Self().Node, s.listener.count.Add(1))
-	server := &amqp.InProcessAddr{Name: name, LoggedIn: !u.HasLogin(), Migrating: r.migrating}
+	server := &amqp.InProcessAddr{Name: name, LoggedIn: !u.HasLogin(), Migrating: r.migrating, Envelopes: r.Envelopes}
 	if server.LoggedIn && !spec.Author.Unrestricted {
 		if err := s.checkAuthor(spec.Author); err != nil {
 			return nil, err

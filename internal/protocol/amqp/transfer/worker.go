@@ -189,6 +189,10 @@ func (w *worker) status() Status {
 
 // Run is one attempt to run a transfer. Its methods are safe for concurrent use.
 type Run struct {
+	// Envelopes may be set before the first Dial if all connections are local and no message is modified. See
+	// amqp.InProcessAddr.Envelopes.
+	Envelopes bool
+
 	w         *worker
 	migrating bool
 
