@@ -3,7 +3,6 @@ package amqp
 import (
 	"encoding/binary"
 
-	"trine/internal/core"
 	"trine/internal/protocol/amqp/declare"
 	"trine/internal/protocol/amqp/message"
 	"trine/internal/protocol/amqp/model"
@@ -21,7 +20,7 @@ func (ch *channel) consumeStream(m *wire.BasicConsume, q *model.Queue) error {
 	options := cs.options()
 	options.Attach.Tag, options.Arguments, options.OnReadable = cs.tag, m.Arguments, cs.readStream
 	cs.Consumer = ch.Subscribe(q, options)
-	read := model.ReadOptions{Start: streamStart(m.Arguments, ch.c.w.Now().Wall)}
+	read := model.ReadOptions{Start: model.StartOf(m.Arguments, ch.c.w.Now().Wall)}
 	if filter := message.FilterOf(m.Arguments); filter != nil {
 		read.Filter = func(e *model.Entry) bool { return filter.Matches(e.Batch, &e.Record) }
 	}
@@ -31,27 +30,6 @@ func (ch *channel) consumeStream(m *wire.BasicConsume, q *model.Queue) error {
 		}
 	})
 	return nil
-}
-
-// streamStart returns the position in a consumer's x-stream-offset argument, which has been validated.
-func streamStart(args wire.Table, now core.Stamp) model.Start {
-	v, ok := args.Get("x-stream-offset")
-	text, _ := v.Text()
-	offset, isOffset := v.Int()
-	switch {
-	case !ok || string(text) == "next":
-		return model.Start{Kind: model.StartNext}
-	case string(text) == "first":
-		return model.Start{Kind: model.StartFirst}
-	case string(text) == "last":
-		return model.Start{Kind: model.StartLast}
-	case isOffset:
-		return model.Start{Kind: model.StartOffset, Offset: core.Offset(offset)}
-	case v.Type == wire.TypeTimestamp:
-		return model.Start{Kind: model.StartTime, Time: core.Stamp(binary.BigEndian.Uint64(v.Raw)) * 1000}
-	}
-	ms, _ := topology.MaxAge(string(text))
-	return model.Start{Kind: model.StartTime, Time: now - core.Stamp(ms)}
 }
 
 func (cs *consumer) readsStream() bool { return cs.Queue.Kind == topology.Stream }

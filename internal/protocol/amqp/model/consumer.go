@@ -113,6 +113,16 @@ func (cs *Consumer) AddCredit(n int32, drain bool) {
 	cs.credit(core.Credit{Messages: n, Drain: drain})
 }
 
+// Drain is AddCredit with drain. With refill, it first restores the consumer's window of bytes, so that the queue sends
+// at least one message if it has any for this consumer.
+func (cs *Consumer) Drain(n int32, refill bool) {
+	credit := core.Credit{Messages: n, Drain: true}
+	if refill {
+		credit.Bytes = cs.refund.bytes + WindowBytes
+	}
+	cs.credit(credit)
+}
+
 func (cs *Consumer) credit(credit core.Credit) {
 	credit.Stream, credit.Consumer = cs.Queue.Stream.ID, cs.ID
 	cs.channel.client.broker.core.Queue().Credit(credit)

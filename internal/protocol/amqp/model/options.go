@@ -26,6 +26,8 @@ type Options struct {
 	MessageMax int             // largest message body; default 16 MiB
 	FrameMax   int             // largest AMQP frame; default 128 KiB
 	ChannelMax int             // channels per connection; default 2047
+	SessionMax int             // AMQP 1.0 sessions per connection; default 64
+	LinkMax    int             // AMQP 1.0 links per session; default 256
 	Heartbeat  int             // proposed interval in seconds; default 60, negative for none
 	ConnsMax   int             // connections on this node; 0 for no limit, negative to refuse all
 	Handshake  time.Duration   // time limit of the handshake; the listeners have a default
@@ -45,10 +47,15 @@ type Options struct {
 // FirstUser is the administrator that a new cluster creates instead of guest.
 type FirstUser struct{ Name, Password, VHost string }
 
+// DefaultVHost returns the virtual host of an AMQP 1.0 client that does not name one.
+func (b *Broker) DefaultVHost() string { return cmp.Or(b.opts.First.VHost, "/") }
+
 // Limits holds the options that can change at run time. A connection keeps the values that it started with.
 type Limits struct {
 	MessageMax  int
 	ChannelMax  int
+	SessionMax  int
+	LinkMax     int
 	Heartbeat   int // seconds; 0 for none
 	connections int
 }
@@ -56,12 +63,13 @@ type Limits struct {
 // LiveSettings returns the settings that SetLimits applies, by their names in rabbitmq.conf.
 func LiveSettings() []string {
 	return []string{"heartbeat", "channel_max", "max_channels_per_connection", "max_message_size",
-		"connection_max", "max_connections"}
+		"connection_max", "max_connections", "session_max_per_connection", "link_max_per_session"}
 }
 
 // SetLimits changes the limits for new connections.
 func (b *Broker) SetLimits(o Options) {
 	b.limits.Store(&Limits{MessageMax: cmp.Or(o.MessageMax, 16<<20), ChannelMax: cmp.Or(o.ChannelMax, 2047),
+		SessionMax: cmp.Or(o.SessionMax, 64), LinkMax: cmp.Or(o.LinkMax, 256),
 		Heartbeat: max(cmp.Or(o.Heartbeat, 60), 0), connections: o.ConnsMax})
 }
 

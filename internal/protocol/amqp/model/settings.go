@@ -40,6 +40,12 @@ var settings = map[string]setting{
 		}
 		return ok
 	}},
+	"session_max_per_connection": {"a number from 1 to 65535", func(o *Options, v string) bool {
+		return number(&o.SessionMax, v, 1, 65535)
+	}},
+	"link_max_per_session": {"a number from 1 to 4294967295", func(o *Options, v string) bool {
+		return number(&o.LinkMax, v, 1, 1<<32-1)
+	}},
 	"frame_max": {"a size in bytes from 4096 to 1048576", func(o *Options, v string) bool {
 		return size(&o.FrameMax, v, wire.FrameMin, frameBytesMax)
 	}},

@@ -1,12 +1,15 @@
 package model
 
 import (
+	"encoding/binary"
 	"slices"
 
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/front/interop/convert"
 	"trine/internal/protocol/amqp/message"
+	"trine/internal/protocol/amqp/topology"
+	"trine/internal/protocol/amqp/wire"
 )
 
 // StartKind specifies where a consumer starts to read a stream.
@@ -27,6 +30,27 @@ type Start struct {
 	Kind   StartKind
 	Offset core.Offset
 	Time   core.Stamp
+}
+
+// StartOf returns the position in a consumer's x-stream-offset argument, which has been validated.
+func StartOf(args wire.Table, now core.Stamp) Start {
+	v, ok := args.Get("x-stream-offset")
+	text, _ := v.Text()
+	offset, isOffset := v.Int()
+	switch {
+	case !ok || string(text) == "next":
+		return Start{Kind: StartNext}
+	case string(text) == "first":
+		return Start{Kind: StartFirst}
+	case string(text) == "last":
+		return Start{Kind: StartLast}
+	case isOffset:
+		return Start{Kind: StartOffset, Offset: core.Offset(offset)}
+	case v.Type == wire.TypeTimestamp:
+		return Start{Kind: StartTime, Time: core.Stamp(binary.BigEndian.Uint64(v.Raw)) * 1000}
+	}
+	ms, _ := topology.MaxAge(string(text))
+	return Start{Kind: StartTime, Time: now - core.Stamp(ms)}
 }
 
 // Entry is one record of a stream.

@@ -17,12 +17,14 @@ import (
 	"trine/internal/protocol"
 	"trine/internal/protocol/amqp"
 	"trine/internal/protocol/amqp/acl"
+	"trine/internal/protocol/amqp/amqp10"
 	"trine/internal/protocol/amqp/interop"
 	"trine/internal/protocol/amqp/management"
 	"trine/internal/protocol/amqp/metrics"
 	"trine/internal/protocol/amqp/migration"
 	"trine/internal/protocol/amqp/model"
 	"trine/internal/protocol/amqp/transfer"
+	"trine/internal/protocol/amqp/wire"
 )
 
 const port = 5672
@@ -60,9 +62,9 @@ type Settings struct {
 
 // Flags lets f change c.
 func (c *Settings) Flags(f *pflag.FlagSet) {
-	f.StringVar(&c.Listen, "amqp", c.Listen, "listen address (host:port) for AMQP 0-9-1 clients, or off")
+	f.StringVar(&c.Listen, "amqp", c.Listen, "listen address (host:port) for AMQP 0-9-1 and 1.0 clients, or off")
 	f.StringVar(&c.ListenTLS, "amqps", c.ListenTLS,
-		"listen address (host:port) for AMQP 0-9-1 over TLS (conventionally port 5671), or off")
+		"listen address (host:port) for AMQP 0-9-1 and 1.0 over TLS (conventionally port 5671), or off")
 	c.streamFlags(f)
 	f.StringSliceVar(&c.Loopback, "loopback-users", c.Loopback,
 		"users that can connect only from localhost, or none")
@@ -175,10 +177,20 @@ func (c *Settings) Serve(h *protocol.Host) error {
 	if err != nil {
 		return err
 	}
-	plain := front.Options{Open: a.Open, Handshake: o.Handshake, TakeMax: model.SendTimeout}
+	plain := front.Options{Open: openByHeader(a), Handshake: o.Handshake, TakeMax: model.SendTimeout}
 	secure := plain
 	secure.TLS = h.ClientTLS
 	return errors.Join(h.Open("amqp", c.Listen, plain), h.Open("amqps", c.ListenTLS, secure), c.serveStreams(h, a.Broker, o))
+}
+
+// openByHeader serves AMQP 1.0 and AMQP 0-9-1 on one port. The latter also answers unknown protocol headers.
+func openByHeader(a *amqp.Front) func(front.Wire) front.Conn {
+	return front.ByHeader(wire.ProtocolHeaderSize, func(w front.Wire, header []byte) front.Conn {
+		if amqp10.IsHeader(header) {
+			return amqp10.Open(a.Broker, w)
+		}
+		return a.Open(w)
+	})
 }
 
 // userRoutes are the parts of RabbitMQ's API with which trine user and the console manage users. A node without an

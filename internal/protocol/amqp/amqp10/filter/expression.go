@@ -41,7 +41,12 @@ func (e *Expression) Match(sections []byte, now int64) bool {
 	if message.Split(sections) != nil {
 		message = encoding.Sections{}
 	}
-	e.load(&message)
+	return e.MatchSections(&message, now)
+}
+
+// MatchSections is like Match, for a message that was already split. e must not be nil.
+func (e *Expression) MatchSections(message *encoding.Sections, now int64) bool {
+	e.load(message)
 	result := e.root.eval(now)
 	e.unload()
 	return result.is(true)
