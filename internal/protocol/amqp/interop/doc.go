@@ -1,4 +1,4 @@
-// Package interop describes AMQP 0-9-1 to the rest of the broker (see front/interop): how its queues are named and
-// stored, and how its messages are converted for other protocols. A [Letter] is the AMQP metadata of a message,
-// which is stored in one record header.
+// Package interop describes RabbitMQ's protocols to the rest of the broker (see front/interop): how queues are named
+// and stored, and how messages are converted for other protocols. The metadata of a message is stored in one record
+// header: a [Letter] for AMQP 0-9-1, and a [Message10] for AMQP 1.0 and the stream protocol.
 package interop
