@@ -37,7 +37,7 @@ type queueSource struct {
 
 func (l *outgoingLink) attachConsumer() {
 	q := &queueSource{link: l}
-	attach := core.Attach{Tag: strconv.Itoa(int(l.handle)), WatchActive: l.queue.Kind == topology.Quorum}
+	attach := core.Attach{Tag: strconv.Itoa(int(l.handle))}
 	properties := l.request.Properties
 	if v, _ := properties.Get("rabbitmq:priority"); v.Type() == encoding.TypeInt {
 		priority, _ := v.Int()
@@ -49,14 +49,19 @@ func (l *outgoingLink) attachConsumer() {
 	}
 	c := l.session.conn
 	l.source = q
-	q.consumer = l.session.ch.Consume(l.queue, model.ConsumerOptions{
-		Attach: attach, NoAck: l.settled, OnMessage: q.onMessage, OnDrained: q.onDrained, OnActive: q.onActive,
+	options := model.ConsumerOptions{
+		Attach: attach, NoAck: l.settled, OnMessage: q.onMessage, OnDrained: q.onDrained,
 		OnCancel:        func(err error) { l.fail(cancelError(err)) },
 		OnTimeoutChange: func() { c.checkTimeoutsAt(c.wire.Now().Mono) },
 		Describe:        func(info *model.ConsumerInfo) { info.TimeoutMs = int64(q.deliveryTimeout() / core.Millisecond) },
-	}, func(err error) {
+	}
+	if l.queue.Kind == topology.Quorum {
+		options.OnActive = q.onActive
+	}
+	q.consumer = l.session.ch.Consume(l.queue, options, func(err error) {
 		if !l.failed(err) {
 			l.accept("move", nil)
+			q.reportActive()
 		}
 	})
 }
@@ -117,7 +122,14 @@ func (q *queueSource) onDrained(ready int64) {
 
 func (q *queueSource) onActive(active bool) {
 	q.active, q.activeChanged = active, true
-	if q.link.flowed {
+	q.reportActive()
+}
+
+// reportActive sends a change of activity. As in RabbitMQ, it waits for the client's first flow, unless the link has
+// become the single active consumer.
+func (q *queueSource) reportActive() {
+	l := q.link
+	if q.activeChanged && l.request == nil && (l.flowed || q.active && l.queue.Stream.Queue.SingleActive) {
 		q.serve()
 	}
 }
@@ -201,7 +213,14 @@ func (q *queueSource) releaseHeld() {
 
 func (q *queueSource) stop() { q.releaseHeld() }
 
-func (q *queueSource) detach(done func()) { q.consumer.DetachGracefully(done) }
+// detach requeues the unsettled messages. As in RabbitMQ, only a classic queue counts that as a failed delivery.
+func (q *queueSource) detach(done func()) {
+	if q.link.queue.Kind == topology.Classic {
+		q.consumer.Detach(done)
+	} else {
+		q.consumer.DetachGracefully(done)
+	}
+}
 
 const (
 	// A connection that holds more than heldBytesMax for heldTimeout without sending any of it gives those messages

@@ -2,6 +2,7 @@ package management
 
 import (
 	"errors"
+	"slices"
 	"strings"
 
 	"trine/internal/protocol/amqp/amqp10/encoding"
@@ -112,6 +113,9 @@ func encodeQueue(s model.QueueStatus) []byte {
 	if label.Reply {
 		label = topology.Label{Kind: "rabbit_volatile_queue", AutoDelete: true}
 	} else {
+		if _, ok := label.Arguments.Get("x-queue-type"); !ok {
+			label.Arguments = slices.Clip(label.Arguments).PutString("x-queue-type", label.Kind)
+		}
 		for _, member := range q.Stream.Members {
 			replicas = append(replicas, topology.NodeName(member.Node))
 		}
