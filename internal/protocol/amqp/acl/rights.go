@@ -1,6 +1,9 @@
 package acl
 
 import (
+	"errors"
+	"strings"
+
 	"trine/internal/core"
 	"trine/internal/front/auth"
 	"trine/internal/protocol/amqp/message"
@@ -117,6 +120,13 @@ func (r *Rights) noTopic(a Access, exchange, key string) error {
 	refusal.Cause = auth.MissingRoutingKey(r.Principal, auth.Need{Op: accesses[a].op,
 		Resource: auth.Resource{Type: auth.Exchange, Tenant: r.VHost, Name: exchange}}, key)
 	return refusal
+}
+
+// IsDenial reports whether err is a refusal of Rights. Other errors also have the code wire.AccessRefused, for example
+// those for reserved names.
+func IsDenial(err error) bool {
+	e, ok := errors.AsType[*wire.Error](err)
+	return ok && e.Code == wire.AccessRefused && strings.Contains(e.Text, "' refused for user '")
 }
 
 // Writes are the exchanges that a channel is known to be allowed to write to.

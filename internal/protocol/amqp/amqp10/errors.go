@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/protocol/amqp/acl"
 	"trine/internal/protocol/amqp/amqp10/wire"
 	"trine/internal/protocol/amqp/model"
 	amqpwire "trine/internal/protocol/amqp/wire"
@@ -42,7 +43,7 @@ func convertError(err error) *wire.Error {
 // isDenial reports whether err is about a missing permission.
 func isDenial(err error) bool {
 	var reply *amqpwire.Error
-	return errors.As(err, &reply) && core.KindOf(reply.Cause) == core.Denied
+	return errors.As(err, &reply) && (acl.IsDenial(reply) || core.KindOf(reply.Cause) == core.Denied)
 }
 
 // cancelError returns the reason for detaching a link whose queue can no longer be used.

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"trine/internal/protocol/amqp/acl"
 	"trine/internal/protocol/amqp/amqp10/encoding"
 	"trine/internal/protocol/amqp/model"
 	"trine/internal/protocol/amqp/wire"
@@ -167,7 +168,7 @@ func (r *request) fail(err error) {
 		return
 	}
 	reply := model.AsReply(err)
-	if reply.Code == wire.AccessRefused && strings.Contains(reply.Text, " refused for user ") {
+	if acl.IsDenial(reply) {
 		r.done(nil, reply)
 		return
 	}
