@@ -2,6 +2,7 @@ package interop
 
 import (
 	"encoding/binary"
+	"fmt"
 
 	"trine/internal/protocol/amqp/amqp10/encoding"
 )
@@ -40,8 +41,11 @@ type Message10 struct {
 	Footer          encoding.Section
 }
 
-// longData is the constructor of a data section with a 4-byte size.
-var longData = []byte{0x00, 0x53, 0x75, 0xb0}
+// The constructors of data sections with a 1-byte and a 4-byte size.
+var (
+	shortData = []byte{0x00, 0x53, 0x75, shortBinary}
+	longData  = []byte{0x00, 0x53, 0x75, 0xb0}
+)
 
 // shortBinary is the format code of a binary with a 1-byte size.
 const shortBinary = 0xa0
@@ -54,15 +58,42 @@ func (m *Message10) SetData(data []byte) {
 	}
 }
 
-var shortData = []byte{0x00, 0x53, 0x75, shortBinary}
+// Limits on the sections that are converted to headers or routing keys, which take much more memory.
+const (
+	annotationsMax = 128 << 10
+	propertiesMax  = 1 << 20 // properties and application properties together
+)
 
-// SetSections sets the annotations, the bare message and the footer. A missing body becomes an empty data section.
-func (m *Message10) SetSections(s *encoding.Sections) {
+// Parse splits an encoded message into s, validates it, and sets the header and all sections of m. If the error is
+// [encoding.ErrNoBody], the body is an empty data section. After any other error, m is unchanged.
+func (m *Message10) Parse(payload []byte, s *encoding.Sections) error {
+	if err := s.Split(payload); err != nil {
+		return err
+	}
+	if n := len(s.MessageAnnotations); n > annotationsMax {
+		return tooLarge("message annotations", n, annotationsMax)
+	}
+	if n := len(s.Properties) + len(s.ApplicationProperties); n > propertiesMax {
+		return tooLarge("properties and application properties", n, propertiesMax)
+	}
+	header, err := encoding.ParseHeader(s.Header)
+	if err != nil {
+		return err
+	}
+	if err = s.Validate(); err != nil && err != encoding.ErrNoBody {
+		return err
+	}
+	m.Header, m.Header.DeliveryCount = header, 0
 	m.Annotations, m.Properties, m.ApplicationProperties = s.MessageAnnotations, s.Properties, s.ApplicationProperties
 	m.SetBody(s)
+	return err
 }
 
-// SetBody sets the body and the footer.
+func tooLarge(sections string, size, limit int) error {
+	return encoding.Error(fmt.Sprintf("%s are too large: %d bytes, the limit is %d", sections, size, limit))
+}
+
+// SetBody sets the body and the footer. A missing body becomes an empty data section.
 func (m *Message10) SetBody(s *encoding.Sections) {
 	if s.BodyCount == 0 {
 		m.SetData(nil)
@@ -164,18 +195,9 @@ func (m *Message10) Read(header, value []byte) bool {
 
 func (m *Message10) readOpaque(value []byte) {
 	var s encoding.Sections
-	err := s.Split(value)
-	if err == nil {
-		if err = s.Validate(); err == nil || err == encoding.ErrNoBody {
-			m.Header, err = encoding.ParseHeader(s.Header)
-		}
-	}
-	if err != nil {
+	if err := m.Parse(value, &s); err != nil && err != encoding.ErrNoBody {
 		m.SetData(value)
-		return
 	}
-	m.Header.DeliveryCount = 0
-	m.SetSections(&s)
 }
 
 // AppendOpaque appends the header of an Opaque record that has a filter value. Without a filter value, the header

@@ -42,12 +42,24 @@ func TestOnlyTheAnnotationAddsRoutingKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	expectEqual(t, "keys", in.CC, [][]byte{[]byte("a")})
-	expectEqual(t, "headers", in.Fields().Headers, table("CC", []any{"a"}, "n", true))
 	r := publish10(t, payload)
+	expectEqual(t, "headers", RoutingFields(&r).Headers, table("CC", []any{"a"}, "n", true))
 	expectEqual(t, "keys of the dead letter", Bury(0, &core.Forward{Record: r}, nil, "q", nil).More, in.CC)
 	for _, invalid := range []any{"a", []any{int64(1)}} {
 		if err := in.Parse(encode10(t, annotations("x-cc", invalid), data(""))); !errors.Is(err, ErrInvalidCC) {
 			t.Errorf("x-cc = %v: %v", invalid, err)
+		}
+	}
+}
+
+func TestOversizedMetadataIsRefused(t *testing.T) {
+	for _, metadata := range []any{annotations("x-a", make([]byte, 128<<10)), application("a", make([]byte, 1<<20))} {
+		payload := encode10(t, metadata, data(""))
+		if err := new(Incoming).Parse(payload); err == nil || !strings.Contains(err.Error(), "too large") {
+			t.Errorf("got %v, want an error about the size", err)
+		}
+		if m := Of(new(new(Slab).OpaqueRecord(payload, nil)), "q"); !bytes.Equal(m.Body, payload) {
+			t.Error("the message of a stream publisher did not become the body")
 		}
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"trine/internal/core"
 	"trine/internal/protocol/amqp/amqp10/encoding"
 	"trine/internal/protocol/amqp/interop"
-	"trine/internal/protocol/amqp/wire"
 )
 
 // Incoming is a message that a client publishes with AMQP 1.0. It refers to the payload that was parsed. Reuse it to
@@ -20,30 +19,20 @@ type Incoming struct {
 	// Owned may be set after Parse if the payload is never overwritten. Records then share the body with it.
 	Owned bool
 
-	message   interop.Message10
-	fields    wire.Fields
-	converted bool
+	message interop.Message10
 }
 
 // ErrInvalidCC is the error of [Incoming.Parse] that AMQP 1.0 reports with the condition amqp:invalid-field.
 var ErrInvalidCC = errors.New("invalid message annotation x-cc: expected a list of strings")
 
 // Parse validates an encoded message. It returns [ErrInvalidCC] or an [encoding.Error].
-func (in *Incoming) Parse(payload []byte) (err error) {
-	in.CC, in.Owned, in.converted = in.CC[:0], false, false
+func (in *Incoming) Parse(payload []byte) error {
+	in.CC, in.Owned = in.CC[:0], false
 	s := &in.Sections
-	if err := s.Split(payload); err != nil {
+	if err := in.message.Parse(payload, s); err != nil {
 		return err
 	}
-	if err := s.Validate(); err != nil {
-		return err
-	}
-	if in.Header, err = encoding.ParseHeader(s.Header); err != nil {
-		return err
-	}
-	in.message.Header = in.Header
-	in.message.Header.DeliveryCount = 0
-	in.message.SetSections(s)
+	in.Header = in.message.Header
 	if !bytes.Contains(s.MessageAnnotations, []byte(interop.AnnotationCC)) { // faster than walking the map
 		return nil
 	}
@@ -61,26 +50,8 @@ func (in *Incoming) Parse(payload []byte) (err error) {
 	return nil
 }
 
-// Fields returns the properties that exchanges route by. Application properties and annotations are headers, and x-cc
-// is the header CC. The first call converts the message, so call it only if routing needs more than the keys. The
-// result is valid until the next Parse.
-func (in *Incoming) Fields() *wire.Fields {
-	if !in.converted {
-		in.message.RoutingFields(&in.fields)
-		in.converted = true
-	}
-	return &in.fields
-}
-
-// Message converts the message to AMQP 0-9-1, for tracing and for direct replies.
-func (in *Incoming) Message(exchange, key []byte) Message {
-	m := in.message
-	m.Exchange, m.Key = exchange, key
-	return messageOf(&m)
-}
-
 // Record10 returns the record of an AMQP 1.0 message that is enqueued now. It copies the message, unless in.Owned is
-// set. The exchange and the routing key must be at most [wire.ShortMax] bytes long.
+// set. The exchange and the routing key must be at most 255 bytes long.
 func (s *Slab) Record10(now core.Stamp, exchange, key []byte, in *Incoming) core.Record {
 	m := &in.message
 	m.Exchange, m.Key = exchange, key
