@@ -30,7 +30,7 @@ func TableValue(v encoding.Value) (wire.Value, bool) {
 	return converted, ok
 }
 
-// integerTypes gives the 0-9-1 type and the width in bytes of each AMQP 1.0 integer type.
+// integerTypes lists the 0-9-1 type and the width in bytes of each AMQP 1.0 integer type.
 var integerTypes = [...]struct{ typ, width byte }{
 	encoding.TypeUbyte: {wire.TypeUint8, 1}, encoding.TypeByte: {wire.TypeInt8, 1},
 	encoding.TypeUshort: {wire.TypeUint16, 2}, encoding.TypeShort: {wire.TypeInt16, 2},

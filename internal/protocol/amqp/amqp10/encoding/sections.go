@@ -44,7 +44,7 @@ type Sections struct {
 	Body                  []byte // all body sections
 	Footer                Section
 
-	BodyType  Descriptor // SectionData, SectionSequence or SectionValue; 0 if there is no body
+	BodyType  Descriptor // SectionData, SectionSequence or SectionValue; 0 without a body
 	BodyCount int        // the number of body sections
 	Data      []byte     // the content of the first data section; nil if that is null
 }
