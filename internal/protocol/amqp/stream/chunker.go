@@ -18,6 +18,9 @@ const (
 	// A chunk ends at one of these limits, unless its first message is larger.
 	chunkBytesMax    = 512 << 10
 	chunkMessagesMax = 8192
+	// firstChunkMessages limits a subscription's first chunk. The limit doubles whenever a chunk reaches it. Credit
+	// counts chunks, and applications expect a few credits to yield about as few messages as they do in RabbitMQ.
+	firstChunkMessages = 64
 	// chunkSpanMax is how much younger than its chunk a message may be, in milliseconds. Only chunks have a timestamp.
 	chunkSpanMax = 50
 
@@ -54,9 +57,10 @@ func (f *frames) recycle() {
 // chunker turns stored batches into Deliver frames for one subscription. It runs without the connection's lock, so
 // nothing else may use it while a read is in progress.
 type chunker struct {
-	stream   string
-	filter   *message.Filter
-	frameMax int
+	stream    string
+	filter    *message.Filter
+	frameMax  int
+	doublings int // of the limit on the messages in a chunk
 
 	out   *frames     // nil until there is a message
 	open  wire.Chunk  // the unfinished frame at the end of out, if it has messages
@@ -132,7 +136,11 @@ func (k *chunker) addRecords(s *record.Scanner, h *record.Header, from, to core.
 			}
 		}
 		n := k.open.Messages
-		if n == 0 || n == chunkMessagesMax || uint64(s.Offset) != k.open.First+uint64(n) ||
+		full := int(n) == firstChunkMessages<<k.doublings
+		if full && n < chunkMessagesMax {
+			k.doublings++
+		}
+		if n == 0 || full || uint64(s.Offset) != k.open.First+uint64(n) ||
 			len(k.out.buf)-k.start+4+len(value) > k.frameMax {
 			if k.seal(); len(k.out.buf) >= chunkerBytesMax {
 				return s.Offset

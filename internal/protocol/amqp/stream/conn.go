@@ -1,7 +1,6 @@
 package stream
 
 import (
-	"errors"
 	"fmt"
 
 	"trine/internal/core"
@@ -19,12 +18,12 @@ const (
 	tuning
 	opening
 	running
-	closing // the broker has sent Close, and waits for the response
+	closing // the broker waits for the response to its Close, or for the last confirmations
 	ended
 )
 
 const (
-	// closeWait is how long the broker waits for the response to its Close.
+	// closeWait is how long the broker stays in the stage closing.
 	closeWait = 5 * core.Second
 	// queriesMax limits the queries of a connection that wait for their result.
 	queriesMax = 64
@@ -281,8 +280,28 @@ func (c *conn) fail(request string, err error) {
 	c.closeWith(codeOf(err), err)
 }
 
-// ForceClose implements model.ClientHandler.
-func (c *conn) ForceClose(e *amqpwire.Error) { c.closeWith(wire.OK, errors.New(e.Text)) }
+// ForceClose implements model.ClientHandler. It sends no Close frame, because the Java client reconnects only if the
+// socket closes without one. Messages that are being stored are confirmed first, so that the client need not resend them.
+func (c *conn) ForceClose(*amqpwire.Error) {
+	if c.stage >= closing {
+		return
+	}
+	c.stage = closing
+	end := func() {
+		c.release()
+		c.end(nil)
+	}
+	if c.blocking > 0 || c.ingest.publisher != nil || c.ingest.unpacking { // an unfinished command must not continue
+		end()
+		return
+	}
+	c.BeginClose()
+	for _, s := range c.subscriptions {
+		s.close()
+	}
+	c.after(closeWait, end)
+	c.afterConfirms(&c.ingest.unconfirmed, end)
+}
 
 // closeWith sends Close, and ends the connection when the client has responded.
 func (c *conn) closeWith(code wire.Code, reason error) {
