@@ -25,43 +25,33 @@ type nodeAPI struct {
 	n *Node
 }
 
-type (
-	nodeLog struct {
-		front.Log
-		n *Node
-	}
-	nodeStreams struct {
-		front.Streams
-		n *Node
-	}
-)
+type nodeStreams struct {
+	front.Streams
+	n *Node
+}
 
-func (a nodeAPI) Log() front.Log         { return nodeLog{n: a.n} }
 func (a nodeAPI) Streams() front.Streams { return nodeStreams{n: a.n} }
 
 func (s nodeStreams) Track(r core.TrackRequest, done func(core.Tracking, error)) {
 	s.n.Ask(&shard.Ask{Track: &r, TrackDone: done})
 }
 
-func (l nodeLog) Append(as []core.Append) {
-	w := l.n.w
-	for i := range as {
-		to := as[i].To
-		if w.lies.is(unconditionalAppend) && w.chance(5) {
-			w.lies.Times++
-			as[i].Named = nil
-		}
-		as[i].To = appendFunc(func(a core.Appended, err error) {
-			if core.KindOf(err) == core.Conflict {
-				if w.fired("conflict"); w.lies.is(ignoredConflict) {
-					w.lies.Times++
-					err = nil
-				}
-			}
-			to.Appended(0, a, err)
-		})
+func (a nodeAPI) append(batch core.Append, done func(error)) {
+	w := a.n.w
+	if w.lies.is(unconditionalAppend) && w.chance(5) {
+		w.lies.Times++
+		batch.Named = nil
 	}
-	l.n.Ask(&shard.Ask{Appends: as})
+	batch.To = appendFunc(func(_ core.Appended, err error) {
+		if core.KindOf(err) == core.Conflict {
+			if w.fired("conflict"); w.lies.is(ignoredConflict) {
+				w.lies.Times++
+				err = nil
+			}
+		}
+		done(err)
+	})
+	a.n.Ask(&shard.Ask{Appends: []core.Append{batch}})
 }
 
 // namedClient is an application with a deduplicating producer and a consumer that stores offsets. It often moves to
@@ -96,7 +86,8 @@ func (c *namedClient) connect() {
 	c.n = w.Nodes[w.rng.IntN(len(w.Nodes))]
 	c.run, c.next = c.n.run, max(c.confirmed-w.rng.IntN(5), 0)
 	var p *dedup.Publisher
-	p = dedup.NewPublisher(dedup.Config{Core: nodeAPI{n: c.n}, Stream: c.s.id, Reference: c.name,
+	api := nodeAPI{n: c.n}
+	p = dedup.NewPublisher(dedup.Config{Core: api, Append: api.append, Stream: c.s.id, Reference: c.name,
 		Locked: func(do func()) { do() },
 		Done: func(ids []uint64, _ int, err error) {
 			if err == nil {

@@ -27,7 +27,7 @@ type Config struct {
 	// what Done has written. It is called on the node's event loop, never from within a method of the Publisher.
 	Locked func(do func())
 
-	// Append, if set, is used instead of Core's log. It calls done with the lock held, but not before it has returned.
+	// Append passes a batch to the stream. It calls done with the lock held, but not before it has returned.
 	Append func(a core.Append, done func(error))
 
 	// Done reports the outcome of entries, in the order in which they were added, with the lock held. size is the sum
@@ -62,7 +62,6 @@ type entry struct{ records, size int }
 
 // batch is an append that has no outcome yet.
 type batch struct {
-	p       *Publisher
 	entries int // including duplicates, which have no records in it
 }
 
@@ -132,30 +131,22 @@ func (p *Publisher) query(attempt int) {
 
 // send appends the unsent entries, as far as inFlightMax allows.
 func (p *Publisher) send() {
-	var appends []core.Append
 	duplicates := 0 // that follow no batch
 	for p.sent < len(p.entries) && len(p.batches) < inFlightMax {
 		first, after := p.sent, p.highest
 		records := p.nextBatch()
 		switch n := p.sent - first; {
 		case len(records) > 0:
-			b := &batch{p: p, entries: n}
+			b := &batch{entries: n}
 			p.batches = append(p.batches, b)
-			a := core.Append{Stream: p.cfg.Stream, Ack: core.AckCommit, Records: records, To: b,
-				Named: &core.NamedBatch{Producer: p.cfg.Reference, After: after, Last: p.highest.ID}}
-			if p.cfg.Append != nil {
-				p.cfg.Append(a, func(err error) { p.appended(b, err) })
-			} else {
-				appends = append(appends, a)
-			}
+			named := &core.NamedBatch{Producer: p.cfg.Reference, After: after, Last: p.highest.ID}
+			p.cfg.Append(core.Append{Stream: p.cfg.Stream, Ack: core.AckCommit, Records: records, Named: named},
+				func(err error) { p.appended(b, err) })
 		case len(p.batches) > 0:
 			p.batches[len(p.batches)-1].entries += n // the originals may not be committed yet
 		default:
 			duplicates = n
 		}
-	}
-	if len(appends) > 0 {
-		p.cfg.Core.Log().Append(appends)
 	}
 	p.finish(duplicates, nil)
 }
@@ -179,11 +170,7 @@ func (p *Publisher) nextBatch() (records []core.Record) {
 	return records
 }
 
-// Appended receives the outcome of the batch.
-func (b *batch) Appended(_ uint64, _ core.Appended, err error) {
-	b.p.cfg.Locked(func() { b.p.appended(b, err) })
-}
-
+// appended receives the outcome of a batch.
 func (p *Publisher) appended(b *batch, err error) {
 	at, entries := 0, 0
 	for ; at < len(p.batches) && p.batches[at] != b; at++ {

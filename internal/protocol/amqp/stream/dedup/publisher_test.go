@@ -21,6 +21,16 @@ type client struct {
 	owed              int
 }
 
+func (c *client) locked(do func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	do()
+}
+
+type outcome func(error)
+
+func (o outcome) Appended(_ uint64, _ core.Appended, err error) { o(err) }
+
 type fixture struct {
 	*fronttest.Broker
 	t      *testing.T
@@ -42,7 +52,11 @@ func setup(t *testing.T) *fixture {
 func (f *fixture) connect(reference string) *client {
 	c := &client{}
 	c.p = NewPublisher(Config{Core: f.Broker, Stream: f.stream, Reference: reference,
-		Locked: func(do func()) { c.mu.Lock(); defer c.mu.Unlock(); do() },
+		Locked: c.locked,
+		Append: func(a core.Append, done func(error)) {
+			a.To = outcome(func(err error) { c.locked(func() { done(err) }) })
+			f.Log().Append([]core.Append{a})
+		},
 		Done: func(ids []uint64, size int, err error) {
 			if c.owed -= size; err == nil {
 				c.confirmed = append(c.confirmed, ids...)
