@@ -23,6 +23,7 @@ func samplePoll() *controlResponse {
 				Retry: core.RetryDelay{Failed: true, Requeued: true, MinMs: 8, MaxMs: 9}}}}
 	progress := core.Progress{Stream: 5, Leads: true, Epoch: 3, LastEpoch: 2, Start: 1, Committed: 9, Stable: 8,
 		Role: core.RoleFenced, RoleRevision: 7, SourceEpoch: 6, TakenOverAt: -1, TakenOverEpoch: 4,
+		Tracking: &core.Tracking{Producers: []core.Tracked{{Name: "p", Value: 1}}, Offsets: []core.Tracked{{Name: "c", Value: 2}}},
 		Queue: &core.QueueState{Known: 9, Delivered: 5, Unsettled: []core.OffsetRange{span(1, 2), span(4, 8)},
 			Returned: []core.CountedRange{{OffsetRange: span(1, 1), Count: 2}},
 			Tracked:  []core.TrackedMessage{{Offset: 1, Order: 2, Requeued: 3, NotBefore: 4, Annotations: []byte("a")}},
