@@ -6,7 +6,6 @@ import (
 
 	"trine/internal/admin/backup/archive"
 	"trine/internal/core"
-	"trine/internal/front/interop/sharing"
 )
 
 // writeTracking records the stored offsets and the IDs of named producers. The messages that they refer to are copied
@@ -16,13 +15,14 @@ func (b *writing) writeTracking(ctx context.Context) error {
 		return nil
 	}
 	for _, t := range b.order {
-		if t.Gone || t.Stream.Queue != nil || sharing.ObjectOf(t.Stream).Kind != "stream" {
+		if t.Gone || t.Stream.Queue != nil || owner(t.Stream.Name).internal() { // stream clients can use shared topics too
 			continue
 		}
 		tracking, err := b.readTracking(ctx, t)
 		switch t.untracked = ""; {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
+		case core.KindOf(err) == core.NotExist: // look finds that it was deleted
 		case err != nil:
 			t.untracked = "failed to read the stored offsets and publishing IDs: " + err.Error()
 		case !tracking.Empty():

@@ -48,6 +48,12 @@ func TestRestoredStreamKeepsItsPublishingIDsAndStoredOffsets(t *testing.T) {
 	_, err = from.track(t.Context(), core.TrackRequest{Stream: st.ID, Update: want})
 	must(err)
 	want.Producers = []core.Tracked{{Name: "deleted", Value: 5}, {Name: "kept", Value: 9}}
+	topic, err := await(t.Context(), func(done func(*core.Stream, error)) {
+		from.c.Streams().Define(core.Definition{Name: "kafka/shared/0", Policy: core.Single(core.FlushEach)}, done)
+	})
+	must(err)
+	_, err = from.track(t.Context(), core.TrackRequest{Stream: topic.ID, Update: want})
+	must(err)
 	var file bytes.Buffer
 	must(from.Write(t.Context(), Choice{}, &file))
 
@@ -55,12 +61,13 @@ func TestRestoredStreamKeepsItsPublishingIDsAndStoredOffsets(t *testing.T) {
 		into *Server
 		wish Wish
 	}{
-		"events": {start(), Wish{}},
-		"copy":   {from, Wish{Choice: Choice{Queues: []string{"events"}}, As: "copy"}},
+		"amqp/q/%2F/events": {start(), Wish{}},
+		"kafka/shared/0":    {start(), Wish{Choice: Choice{Topics: []string{"shared"}}}},
+		"amqp/q/%2F/copy":   {from, Wish{Choice: Choice{Queues: []string{"events"}}, As: "copy"}},
 	} {
 		_, err := c.into.Restore(t.Context(), c.wish, bytes.NewReader(file.Bytes()))
 		must(err)
-		id := c.into.c.Streams().Lookup("amqp/q/%2F/" + name).ID
+		id := c.into.c.Streams().Lookup(name).ID
 		got, err := c.into.track(t.Context(), core.TrackRequest{Stream: id, All: true})
 		if must(err); !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: got %v, want %v", name, got, want)

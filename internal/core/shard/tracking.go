@@ -63,6 +63,10 @@ func (s *Shard) trackHere(r *core.TrackRequest, done func(core.Tracking, *core.E
 		return
 	}
 	result := s.memory(c).Tracking(r.All, r.Name)
+	if result.Empty() && r.Update.Empty() { // no uncommitted entry affects it
+		done(result, nil)
+		return
+	}
 	s.whenCommitted(c, trackOp, c.rep.Tail().Last(), func(err *core.Error) {
 		if err != nil {
 			result = core.Tracking{}
