@@ -169,6 +169,9 @@ func (c *cluster) startPeer(ctx context.Context) error {
 	if c.row.version != "" && c.row.peer != "kafka" { // whose script is told by its environment
 		args = append(args, "-v", c.row.version)
 	}
+	if c.row.plugins != "" {
+		args = append(args, "-p", c.row.plugins)
+	}
 	_, err := c.script(ctx, args...)
 	if err != nil {
 		c.stop()

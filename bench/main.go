@@ -29,6 +29,7 @@ type options struct {
 type row struct {
 	name, what, peer string
 	version          string // of the peer; "": its script's default
+	plugins          string // of RabbitMQ, comma-separated
 	nodes            int
 	layout           *layout // of a broker group of RocketMQ's
 	run              func(ctx context.Context, o *options, r *row) (outcome, error)
@@ -90,7 +91,29 @@ func rows() []*row {
 			nodes: 1, run: restart},
 		{name: "restart-amqp", what: "restart after SIGKILL, many classic queues", peer: "rabbitmq",
 			nodes: 1, run: restart},
-	}, rocketRows()...)
+	}, slices.Concat(rabbitMQ4Rows(), rocketRows())...)
+}
+
+// rabbitMQ4Rows returns the rows for AMQP 1.0 and the stream protocol.
+func rabbitMQ4Rows() []*row {
+	rs := []*row{
+		{name: "amqp10-classic-1", what: "AMQP 1.0, 100 B durable, each message settled, classic, one node",
+			nodes: 1, load: amqp10Load("classic")},
+		{name: "amqp10-quorum-3", what: "AMQP 1.0, 100 B durable, each message settled, quorum, three nodes",
+			nodes: 3, load: amqp10Load("quorum")},
+		{name: "stream-both-1", what: "Stream protocol, 100 B in batches of 100, published and consumed, one node",
+			plugins: "stream", nodes: 1, load: streamLoad(true)},
+		{name: "stream-both-3", what: "Stream protocol, 100 B in batches of 100, published and consumed, three nodes",
+			plugins: "stream", nodes: 3, load: streamLoad(true)},
+		{name: "stream-publish-1", what: "Stream protocol, 100 B in batches of 100, published, one node",
+			plugins: "stream", nodes: 1, load: streamLoad(false)},
+		{name: "stream-replay-1", what: "Stream protocol, 100 B, consumed from the start, one node",
+			plugins: "stream", nodes: 1, load: streamReplay},
+	}
+	for _, r := range rs {
+		r.peer, r.version = "rabbitmq", "4.2"
+	}
+	return rs
 }
 
 func main() {
