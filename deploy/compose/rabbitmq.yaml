@@ -10,8 +10,10 @@ services:
     environment:
       RABBITMQ_DEFAULT_USER: shop
       RABBITMQ_DEFAULT_PASS: ${RABBITMQ_PASSWORD:?set the password that clients will use}
+      TRINE_AMQP_STREAM_ADVERTISED_HOST: ${STREAM_HOST:-localhost} # the name by which stream clients reach this machine
     ports:
       - "5672:5672"
+      - "5552:5552" # stream protocol
       - "15672:15672" # web console and HTTP API
       - "15692:15692" # Prometheus metrics
     volumes:

@@ -153,6 +153,8 @@ service:
   ports:
     amqp: 5672
     amqps: 5671
+    stream: 5552
+    streamTls: 5551
     kafka: 9092
     kafkaTls: 9093
     nameserver: 9876
@@ -161,10 +163,11 @@ service:
     https: 15671
 
 # Access from outside the Kubernetes cluster. Clients connect to NAME.DOMAIN, where NAME is the release's full name.
-# Kafka and RocketMQ clients then connect to node N at NAME-N.DOMAIN. Each of these names has its own Service.
+# Kafka, RocketMQ and stream clients then connect to node N at NAME-N.DOMAIN. Each of these names has its own Service.
 externalAccess:
   enabled: false
   domain: ""
+  # Add stream for RabbitMQ's stream protocol.
   protocols: [amqp, kafka, rocketmq]
   # Allow external connections without TLS.
   allowPlaintext: false

@@ -9,7 +9,7 @@
 # If the Secret of an existing cluster lacks the key, the cluster keeps its users and access rules. Any pod can then connect as
 # guest:guest, or anonymously over Kafka and RocketMQ. See docs/UPGRADING.md to restrict access.
 #
-# Clients connect to trine:5672, trine:9092, trine:9876 and trine:8081.
+# Clients connect to trine:5672, trine:5552, trine:9092, trine:9876 and trine:8081.
 # Push the image to a registry that the cluster can pull from, and set the image field below.
 apiVersion: v1
 kind: Service
@@ -20,6 +20,7 @@ spec:
   selector: {app.kubernetes.io/name: trine}
   ports:
     - {name: amqp, port: 5672, targetPort: amqp}
+    - {name: stream, port: 5552, targetPort: stream}
     - {name: kafka, port: 9092, targetPort: kafka}
     - {name: nameserver, port: 9876, targetPort: nameserver}
     - {name: rocketmq-grpc, port: 8081, targetPort: rocketmq-grpc}
@@ -109,6 +110,7 @@ spec:
             - {name: TRINE_HTTP_METRICS, value: "0.0.0.0:15692"}
           ports:
             - {name: amqp, containerPort: 5672}
+            - {name: stream, containerPort: 5552}
             - {name: kafka, containerPort: 9092}
             - {name: nameserver, containerPort: 9876}
             - {name: broker, containerPort: 10911}

@@ -130,11 +130,13 @@ func (c *cluster) enableFeatures(t *testing.T) {
 		defer c.slowDownRestart(t, "plain")()
 		c.rollOut("--set", "zones.enabled=true,zones.skipVersionCheck=true,metrics.enabled=true",
 			"--set", "tls.enabled=true,tls.existingSecret=certificate,tls.allowPlaintext=true",
-			"--set", "externalAccess.enabled=true,externalAccess.allowPlaintext=true,externalAccess.domain="+externalDomain)
+			"--set", "externalAccess.enabled=true,externalAccess.allowPlaintext=true,externalAccess.domain="+externalDomain,
+			"--set", "externalAccess.protocols={amqp,stream,kafka,rocketmq}")
 	})
 	c.expectStarts(2)
 	list := c.trine("node", "list", "--json")
-	for _, want := range []string{`"zone-a"`, `"zone-b"`, `"zone-c"`, `"trine-2.mq.invalid:9094"`, `"trine-2.mq.invalid:10911"`} {
+	for _, want := range []string{`"zone-a"`, `"zone-b"`, `"zone-c"`, `"trine-2.mq.invalid:9094"`, `"trine-2.mq.invalid:10911"`,
+		`"trine-2.mq.invalid:5551"`} {
 		if !strings.Contains(list, want) {
 			t.Errorf("%s not found in\n%s", want, list)
 		}
@@ -157,7 +159,7 @@ func (c *cluster) requireTLS(t *testing.T) {
 	})
 	c.expectStarts(3)
 	c.run("helm", "test", "trine")
-	for _, port := range []string{"5672", "9092", "15672"} {
+	for _, port := range []string{"5672", "5552", "9092", "15672"} {
 		if conn, err := net.Dial("tcp", external+":"+port); err == nil {
 			conn.Close()
 			t.Errorf("port %s is open", port)

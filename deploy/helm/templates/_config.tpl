@@ -21,8 +21,8 @@
 "amqp\\.(default-pass-file|settings\\.default_(user|pass))": use auth
 "tls\\.(cert|key|clients-ca)|rocketmq\\.settings\\.tls\\.server\\.mode": use tls
 "tls\\.require-client-cert": the kubelet's probes have no client certificate
-"(rocketmq\\.)?advertise|kafka\\.(advertised-)?listeners": use clusterDomain or externalAccess
-"((amqp|kafka|http)\\.)?listen(-tls)?|rocketmq\\.(nameserver|broker|grpc)": use tls or service.ports
+"(rocketmq\\.)?advertise|kafka\\.(advertised-)?listeners|amqp\\.stream-advertised-.*": use clusterDomain or externalAccess
+"((amqp|kafka|http)\\.)?listen(-tls)?|amqp\\.stream-listen(-tls)?|rocketmq\\.(nameserver|broker|grpc)": use tls or service.ports
 "http\\.metrics": use metrics.enabled
 {{- end }}
 
@@ -84,6 +84,9 @@ tls.clients-ca: /etc/trine/tls/clients-ca.crt
 {{- $listener := $values.tls.enabled | ternary "EXTERNAL_SSL" "EXTERNAL" }}
 kafka.listeners: ["{{ $listener }}://:9094"]
 kafka.advertised-listeners: ["{{ $listener }}://{{ $pod }}.{{ $values.externalAccess.domain }}:9094"]
+{{- end }}
+{{- if include "trine.exposes" (list .root "stream") }}
+amqp.stream-advertised-{{ $values.tls.enabled | ternary "tls-host" "host" }}: {{ $pod }}.{{ $values.externalAccess.domain }}
 {{- end }}
 {{- if include "trine.exposes" (list .root "rocketmq") }}
 rocketmq.advertise: {{ $pod }}.{{ $values.externalAccess.domain }}

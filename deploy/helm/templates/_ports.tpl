@@ -6,11 +6,13 @@ nameserver: 9876
 rocketmq-grpc: 8081
 {{- if or (not .Values.tls.enabled) .Values.tls.allowPlaintext }}
 amqp: 5672
+stream: 5552
 kafka: 9092
 http: 15672
 {{- end }}
 {{- if .Values.tls.enabled }}
 amqps: 5671
+stream-tls: 5551
 kafka-tls: 9093
 https: 15671
 {{- end }}
@@ -42,6 +44,9 @@ broker-{{ int . }}-vip: {{ add 10909 (mul 10 .) }}
 {{- if include "trine.exposes" (list . "amqp") }}
 {{ .Values.tls.enabled | ternary "amqps: 5671" "amqp: 5672" }}
 {{- end }}
+{{- if include "trine.exposes" (list . "stream") }}
+{{ .Values.tls.enabled | ternary "stream-tls: 5551" "stream: 5552" }}
+{{- end }}
 {{- if include "trine.exposes" (list . "kafka") }}
 kafka-external: 9094
 {{- end }}
@@ -53,6 +58,9 @@ rocketmq-grpc: 8081
 
 {{/* trine.externalNodePorts are the ports of each node's own external Service. */}}
 {{- define "trine.externalNodePorts" -}}
+{{- if include "trine.exposes" (list . "stream") }}
+{{ .Values.tls.enabled | ternary "stream-tls: 5551" "stream: 5552" }}
+{{- end }}
 {{- if include "trine.exposes" (list . "kafka") }}
 kafka-external: 9094
 {{- end }}

@@ -51,7 +51,7 @@ pdb: {maxUnavailable: 2}
 service:
   type: NodePort
   annotations: {purpose: clients}
-  ports: {amqps: 1, kafkaTls: 2, nameserver: 3, rocketmqGrpc: 4, https: 443}
+  ports: {amqps: 1, streamTls: 5, kafkaTls: 2, nameserver: 3, rocketmqGrpc: 4, https: 443}
 externalAccess:
   enabled: true
   domain: mq.invalid
