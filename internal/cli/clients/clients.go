@@ -39,6 +39,7 @@ func (c *commands) list() *cobra.Command {
 		Short:   "List client connections",
 		Long: "List the client connections of all protocols. If you specify FILTER, only clients whose name, address\n" +
 			"or user contains that text are listed.\n\n" +
+			"  PROTOCOL   \"amqp\" is AMQP 0-9-1; RabbitMQ's other protocols are \"amqp/1.0\" and \"amqp/stream\"\n" +
 			"  IN, OUT    bytes per second received from and sent to the client\n" +
 			"  UNACKED    messages delivered to the client but not yet acknowledged\n" +
 			"  STATE      \"blocked\" means that the client is throttled because it publishes faster than messages are stored",
@@ -67,7 +68,7 @@ func (c *commands) list() *cobra.Command {
 				if one.Blocked {
 					state = "blocked"
 				}
-				t.Row(one.Protocol, one.Address, one.Node, one.User, one.Name, one.Software, one.Group, since(one.Since),
+				t.Row(one.FullProtocol(), one.Address, one.Node, one.User, one.Name, one.Software, one.Group, since(one.Since),
 					term.Rate(one.In), term.Rate(one.Out), term.Known(one.Unacked), state)
 			}
 			return t.End("No clients are connected.")

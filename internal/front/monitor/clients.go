@@ -48,7 +48,7 @@ func (c *Connected) Clients(context.Context) ([]Client, error) {
 		x := &here[i]
 		one := Client{Protocol: sharing.Protocol(x.Protocol), ID: strconv.FormatUint(x.ID, 10), Name: x.Name, Address: x.Address,
 			User: x.User, OAuth: x.OAuth, Software: x.Software, Node: c.Node, TLS: x.TLS, Since: int64(x.Since), Blocked: x.Paused, State: "running",
-			Group: x.Group, VHost: x.VHost, Server: x.Server, Reads: x.Reads}
+			Group: x.Group, VHost: x.VHost, Server: x.Server, Reads: x.Reads, Variant: x.Variant}
 		if x.Unacked >= 0 {
 			unacked := int64(x.Unacked)
 			one.Unacked = &unacked
@@ -83,8 +83,16 @@ func (c *Connected) trace(here []front.Client, now time.Time) map[uint64]traffic
 	return is
 }
 
+// FullProtocol returns the protocol with its variant, such as "amqp/1.0".
+func (c *Client) FullProtocol() string {
+	if c.Variant == "" {
+		return string(c.Protocol)
+	}
+	return string(c.Protocol) + "/" + c.Variant
+}
+
 var clientTexts = map[string]func(*Client) string{"name": func(c *Client) string { return c.Name + c.Address },
-	"user": func(c *Client) string { return c.User }, "protocol": func(c *Client) string { return string(c.Protocol) },
+	"user": func(c *Client) string { return c.User }, "protocol": (*Client).FullProtocol,
 	"software": func(c *Client) string { return c.Software }, "group": func(c *Client) string { return c.Group }}
 
 var clientNumbers = map[string]func(*Client) (float64, bool){

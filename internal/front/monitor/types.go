@@ -116,8 +116,9 @@ type Progress struct {
 // Client is a connection.
 type Client struct {
 	Protocol sharing.Protocol `json:"protocol"`
-	ID       string           `json:"id"`             // on its node, to close it by
-	Name     string           `json:"name,omitempty"` // that it gave itself
+	Variant  string           `json:"variant,omitempty"` // see front.Client
+	ID       string           `json:"id"`                // on its node, to close it by
+	Name     string           `json:"name,omitempty"`    // that it gave itself
 	Address  string           `json:"address"`
 	User     string           `json:"user,omitempty"`
 	OAuth    bool             `json:"oauth,omitempty"` // the user logged in with a token

@@ -76,6 +76,16 @@ func (d *LocalConn) Call(ctx context.Context, m wire.Method) (wire.Method, error
 	return r.method, nil
 }
 
+// Run starts an operation of the model on the connection's channel, and waits for its result.
+func (d *LocalConn) Run(ctx context.Context, start func(ch *model.Channel, done func(error))) error {
+	_, err := front.Await(ctx, func(done func(struct{}, error)) {
+		d.wire.Lock()
+		defer d.wire.Unlock()
+		start(d.c.(*conn).channels[1].Channel, func(err error) { done(struct{}{}, err) })
+	})
+	return err
+}
+
 // Publish sends one message and waits until it is confirmed. routed is false where
 // no queue was found for it; the error is Refused where a queue refused it.
 func (d *LocalConn) Publish(ctx context.Context, exchange, key string, props wire.Properties,

@@ -38,6 +38,10 @@ type Options struct {
 
 	Transfers *transfer.Supervisor // runs shovels and federation links; nil: none are listed
 	Autostart bool                 // Import starts the transfers that it defines
+
+	// StreamAddress returns the address on which one of this node's stream listeners is open, or "". The metadata has
+	// only the advertised address, also if the port was in use. It is optional.
+	StreamAddress func(key string) string
 }
 
 // Server answers requests, and takes samples of what is counted until it is closed.

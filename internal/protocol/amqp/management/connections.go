@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strings"
 
 	"trine/internal/core"
 	"trine/internal/protocol/amqp/model"
@@ -19,6 +18,7 @@ var connectionRoutes = []route{
 	{"GET", "connections/*", managers, false, (*server).connection},
 	{"DELETE", "connections/*", managers, false, (*server).closeConnection},
 	{"GET", "connections/*/channels", managers, false, (*server).channels},
+	{"GET", "connections/*/sessions", managers, false, (*server).sessions},
 	{"GET", "connections/username/*", managers, false, (*server).connectionsOf},
 	{"DELETE", "connections/username/*", managers, false, (*server).closeConnectionsOf},
 	{"GET", "vhosts/*/connections", managers, true, (*server).connections},
@@ -39,11 +39,14 @@ func (s *server) ownConnections() []object {
 			"user_who_performed_action": i.User, "client_properties": i.Properties,
 			"user_provided_name": name, "channels": i.Channels, "channel_max": i.ChannelMax,
 			"frame_max": i.FrameMax, "timeout": i.HeartbeatS, "state": i.State, "ssl": i.TLS != nil,
-			"protocol": "AMQP 0-9-1", "type": "network", "auth_mechanism": i.Mechanism,
+			"protocol": i.Protocol.String(), "type": "network", "auth_mechanism": i.Mechanism,
 			"connected_at": i.Since, "host": i.Host, "port": i.Port, "peer_host": i.PeerHost,
 			"recv_oct": i.Received, "send_oct": i.Sent, "send_pend": i.Pending,
 			"recv_oct_details": object{"rate": received}, "send_oct_details": object{"rate": sent},
 			"peer_port": i.PeerPort}
+		if i.Protocol == model.AMQP10 {
+			o["container_id"] = i.ContainerID
+		}
 		maps.Copy(o, tlsDetails(i.TLS))
 		markOAuth(o, &i)
 		all = append(all, o)
@@ -99,15 +102,55 @@ func (s *server) ownConsumers() []object {
 	node := topology.NodeName(s.f.Core().Self().Node)
 	for _, i := range s.f.Consumers() {
 		ch := i.Channel
-		all = append(all, object{"consumer_tag": i.Tag, "ack_required": i.Acks, "exclusive": i.Exclusive,
-			"prefetch_count": i.Prefetch, "arguments": i.Arguments, "active": true, "activity_status": "up",
-			"consumer_timeout": i.TimeoutMs, "queue": object{"name": i.Queue, "vhost": i.VHost},
-			"single": i.Single, "id": i.ID, "delivered": i.Counted,
-			"channel_details": object{"name": ch.Name(), "number": ch.Number, "node": node,
-				"user": ch.Connection.User, "connection_name": ch.Connection.Name,
-				"peer_host": ch.Connection.PeerHost, "peer_port": ch.Connection.PeerPort}})
+		details := object{"name": ch.Name(), "number": ch.Number, "node": node, "user": ch.Connection.User,
+			"connection_name": ch.Connection.Name, "peer_host": ch.Connection.PeerHost, "peer_port": ch.Connection.PeerPort}
+		o := object{"consumer_tag": i.Tag, "ack_required": i.Acks, "exclusive": i.Exclusive,
+			"prefetch_count": i.Prefetch, "arguments": i.Arguments, "consumer_timeout": i.TimeoutMs,
+			"queue": object{"name": i.Queue, "vhost": i.VHost}, "channel_details": details,
+			"single": i.Single, "id": uint64(i.ID), "delivered": i.Counted}
+		setActivity(o, i.Single, !i.Inactive)
+		if ch.Connection.Protocol == model.Stream { // it has no channel, and knows itself whether it is active
+			details["name"], o["single"] = ch.Connection.Name, false
+		}
+		all = append(all, o)
 	}
 	return all
+}
+
+// setActivity sets the fields that show whether a consumer is, or waits to be, the single active consumer.
+func setActivity(consumer object, single, active bool) {
+	status := "up"
+	if !active {
+		status = "waiting"
+	} else if single {
+		status = "single_active"
+	}
+	consumer["active"], consumer["activity_status"] = active, status
+}
+
+func (s *server) ownSessions(connection string) (all []any) {
+	for _, i := range s.f.Sessions(connection) {
+		all = append(all, i.Session)
+	}
+	return all
+}
+
+// sessions lists the sessions of an AMQP 1.0 connection, with their links.
+func (s *server) sessions(c *call) (any, error) {
+	found := with(s.allConnections(c), "name", c.arg(1))
+	if len(found) == 0 {
+		return nil, errNone
+	}
+	if found[0]["protocol"] != model.AMQP10.String() {
+		return nil, bad("connection does not use AMQP 1.0")
+	}
+	all := []any{}
+	for _, p := range s.gather(c, wantSessions+c.arg(1)) {
+		if topology.NodeName(p.Node) == found[0]["node"] {
+			all = append(all, p.Sessions...)
+		}
+	}
+	return all, nil
 }
 
 // seen keeps what the user may see: monitors all, others what is their own, in
@@ -271,7 +314,7 @@ func (s *server) channel(c *call) (any, error) {
 // a single active consumer it says who that is.
 func (s *server) allConsumers(c *call) []object {
 	all := []object{}
-	active := map[string]map[string]bool{}
+	active := map[core.StreamID][]core.ConsumerInfo{}
 	for _, p := range s.gather(c, "consumers") {
 		for _, o := range p.Consumers {
 			host, _ := dotted(o, "queue.vhost").(string)
@@ -279,7 +322,7 @@ func (s *server) allConsumers(c *call) []object {
 				continue
 			}
 			if o["single"] == true {
-				s.activity(c, o, active)
+				setActivity(o, true, s.isActive(c, o, p.Node, active))
 			}
 			delete(o, "single")
 			delete(o, "id")
@@ -291,29 +334,21 @@ func (s *server) allConsumers(c *call) []object {
 	return all
 }
 
-// activity asks a queue which consumer is the active one.
-func (s *server) activity(c *call, o object, known map[string]map[string]bool) {
-	host, _ := dotted(o, "queue.vhost").(string)
-	name, _ := dotted(o, "queue.name").(string)
-	tags, ok := known[host+"\x00"+name]
+// isActive asks a queue whether a consumer on a node is its single active one. It caches the answers in known.
+func (s *server) isActive(c *call, consumer object, node core.NodeID, known map[core.StreamID][]core.ConsumerInfo) bool {
+	vhost, _ := dotted(consumer, "queue.vhost").(string)
+	name, _ := dotted(consumer, "queue.name").(string)
+	q := s.f.View().Queue(vhost, name)
+	if q == nil {
+		return false
+	}
+	attached, ok := known[q.Stream.ID]
 	if !ok {
-		tags = map[string]bool{}
-		known[host+"\x00"+name] = tags
-		if q := s.f.View().Queue(host, name); q != nil {
-			infos := s.inspectAll(c, []*core.Stream{q.Stream})
-			for _, i := range infos[q.Stream.ID].Consumers {
-				if i.Active {
-					tags[strings.Clone(i.Tag)+"\x00"+topology.NodeName(i.Node)] = true
-				}
-			}
-		}
+		attached = s.inspectAll(c, []*core.Stream{q.Stream})[q.Stream.ID].Consumers
+		known[q.Stream.ID] = attached
 	}
-	node, _ := dotted(o, "channel_details.node").(string)
-	tag, _ := o["consumer_tag"].(string)
-	o["active"], o["activity_status"] = false, "waiting"
-	if tags[tag+"\x00"+node] {
-		o["active"], o["activity_status"] = true, "single_active"
-	}
+	id, _ := numeric(consumer["id"])
+	return slices.ContainsFunc(attached, func(i core.ConsumerInfo) bool { return i.Active && i.Node == node && float64(i.ID) == id })
 }
 
 func (s *server) consumers(c *call) (any, error) {

@@ -1,5 +1,7 @@
 package management
 
+import "slices"
+
 // featureRoutes are the paths of this file.
 var featureRoutes = []route{
 	{"GET", "feature-flags", managers, false, (*server).featureFlags},
@@ -8,9 +10,11 @@ var featureRoutes = []route{
 	{"GET", "deprecated-features/used", managers, false, (*server).deprecatedUsed},
 }
 
+type featureFlag struct{ name, desc string }
+
 // flags are RabbitMQ 4.0's feature flags whose feature Trine has: tools ask for them
 // before they use it.
-var flags = []struct{ name, desc string }{
+var flags = []featureFlag{
 	{"classic_queue_type_delivery_support", "Bug fix for classic queue deliveries using mixed versions"},
 	{"detailed_queues_endpoint", "/api/queues/detailed"},
 	{"direct_exchange_routing_v2", "Direct exchange routing by key lookup"},
@@ -32,9 +36,26 @@ var flags = []struct{ name, desc string }{
 	{"virtual_host_metadata", "Virtual host descriptions and tags"},
 }
 
+// rabbitMQ4Flags are the further flags from model.RabbitMQ4Version on.
+var rabbitMQ4Flags = []featureFlag{
+	{"message_containers", "Messages are stored in the format of their protocol"},
+	{"rabbitmq_4.0.0", "Features of RabbitMQ 4.0"},
+	{"rabbitmq_4.1.0", "Features of RabbitMQ 4.1"},
+	{"rabbitmq_4.2.0", "Features of RabbitMQ 4.2"},
+	{"rabbitmq_4.3.0", "Features of RabbitMQ 4.3"},
+	{"stream_single_active_consumer", "Single active consumer for streams"},
+}
+
+func (s *server) enabledFlags() []featureFlag {
+	if s.f.RabbitMQ4() {
+		return slices.Concat(flags, rabbitMQ4Flags)
+	}
+	return flags
+}
+
 func (s *server) featureFlags(*call) (any, error) {
 	all := []object{}
-	for _, f := range flags {
+	for _, f := range s.enabledFlags() {
 		all = append(all, object{"name": f.name, "desc": f.desc, "doc_url": "", "state": "enabled",
 			"stability": "required", "provided_by": "rabbit"})
 	}
@@ -46,7 +67,7 @@ func (s *server) enableFeature(c *call) (any, error) {
 	if _, err := c.body(); err != nil {
 		return nil, err
 	}
-	for _, f := range flags {
+	for _, f := range s.enabledFlags() {
 		if f.name == c.arg(1) || c.arg(1) == "all" {
 			return nil, done
 		}
@@ -55,7 +76,7 @@ func (s *server) enableFeature(c *call) (any, error) {
 }
 
 // deprecations are features of RabbitMQ that it will drop, and that Trine keeps.
-var deprecations = []string{"classic_queue_mirroring", "global_qos", "management_metrics_collection",
+var deprecations = []string{"amqp_address_v1", "classic_queue_mirroring", "global_qos", "management_metrics_collection",
 	"queue_master_locator", "ram_node_type", "transient_nonexcl_queues"}
 
 func deprecation(name string) object {

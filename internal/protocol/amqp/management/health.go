@@ -158,7 +158,8 @@ func (s *server) portListener(c *call) (any, error) {
 
 // sameProtocol are names that mean the same listener.
 var sameProtocol = map[string]string{"amqp091": "amqp", "amqp0.9.1": "amqp", "amqp-0-9-1": "amqp",
-	"amqp0-9-1": "amqp", "amqps": "amqp/ssl", "distribution": "clustering", "management": "http"}
+	"amqp0-9-1": "amqp", "amqp0_9_1": "amqp", "amqp10": "amqp", "amqp1.0": "amqp", "amqp1-0": "amqp", "amqp1_0": "amqp",
+	"amqps": "amqp/ssl", "distribution": "clustering", "management": "http"}
 
 func (s *server) protocolListener(c *call) (any, error) {
 	have := []string{}

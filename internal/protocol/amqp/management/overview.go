@@ -11,6 +11,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/protocol/amqp/model"
 	kinds "trine/internal/protocol/amqp/route"
+	"trine/internal/protocol/amqp/stream"
 	"trine/internal/protocol/amqp/topology"
 )
 
@@ -104,7 +105,7 @@ func exchangeTypes() []object {
 
 // protocols are the names that RabbitMQ has for listeners.
 var protocols = map[string]string{"amqp": "amqp", "amqps": "amqp/ssl", "http": "http",
-	"https": "https", "link": "clustering"}
+	"https": "https", "link": "clustering", stream.AddressNameTLS: "stream/ssl"}
 
 // listener is one listener of a node.
 type listener struct {
@@ -121,6 +122,9 @@ func (s *server) allListeners() []listener {
 			continue
 		}
 		for name, at := range n.Addresses {
+			if n.Self && s.o.StreamAddress != nil && (name == stream.AddressName || name == stream.AddressNameTLS) {
+				at = s.o.StreamAddress(name)
+			}
 			host, port, err := net.SplitHostPort(at)
 			if err != nil {
 				continue
@@ -140,7 +144,8 @@ func (s *server) allListeners() []listener {
 	for _, l := range s.o.TLS { // nodes do not publish all their TLS listeners, so only this node's are known
 		host, port, _ := net.SplitHostPort(l.At)
 		number, _ := strconv.Atoi(port)
-		if !slices.ContainsFunc(all, func(o listener) bool { return o.node == self && o.protocol == l.Protocol && o.port == number }) {
+		if l.Protocol != protocols[stream.AddressNameTLS] &&
+			!slices.ContainsFunc(all, func(o listener) bool { return o.node == self && o.protocol == l.Protocol && o.port == number }) {
 			all = append(all, listener{self, l.Protocol, cmp.Or(host, "::"), number})
 		}
 	}

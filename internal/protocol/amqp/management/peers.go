@@ -27,6 +27,9 @@ const (
 	closePath = "/api/trine/close"
 )
 
+// wantSessions, followed by a connection's name, asks for the sessions of that connection.
+const wantSessions = "sessions:"
+
 // part is what one node knows by itself. Only what was wanted is there.
 type part struct {
 	Node        core.NodeID     `json:"node"`
@@ -44,6 +47,9 @@ type part struct {
 	Consuming   int             `json:"consuming"`
 
 	Transfers []transfer.Status `json:"transfers,omitempty"`
+
+	StreamClients []object `json:"stream_clients,omitempty"` // publishers or consumers
+	Sessions      []any    `json:"sessions,omitempty"`       // of one AMQP 1.0 connection
 }
 
 // gather asks every living node for its part. This node's comes first.
@@ -117,6 +123,14 @@ func (s *server) part(want []string, samples bool) part {
 		case "totals":
 			p.Total, p.Churn = s.sampler.node(samples)
 			p.Connected, p.Opened, p.Consuming = s.f.Sizes()
+		case "stream-publishers":
+			p.StreamClients = s.ownStreamPublishers()
+		case "stream-consumers":
+			p.StreamClients = s.ownStreamConsumers()
+		default:
+			if connection, ok := strings.CutPrefix(w, wantSessions); ok {
+				p.Sessions = s.ownSessions(connection)
+			}
 		}
 	}
 	return p

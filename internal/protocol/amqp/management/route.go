@@ -36,7 +36,7 @@ type route struct {
 // routes are all tables.
 var routes = slices.Concat(overviewRoutes, nodeRoutes, connectionRoutes, exchangeRoutes, queueRoutes,
 	bindingRoutes, policyRoutes, parameterRoutes, healthRoutes, featureRoutes, userRoutes,
-	permissionRoutes, hostRoutes, limitRoutes, definitionRoutes, shovelRoutes, federationRoutes)
+	permissionRoutes, hostRoutes, limitRoutes, definitionRoutes, shovelRoutes, federationRoutes, streamRoutes)
 
 // call is one request: who asks, and the parts of its path behind /api/, unescaped.
 type call struct {

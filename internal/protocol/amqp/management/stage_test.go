@@ -104,6 +104,12 @@ func (s *stage) dial() *amqp091.Channel {
 // ask gives status, body and Location.
 func (s *stage) ask(method, path string, body any) (int, any, string) {
 	s.t.Helper()
+	return s.askAs("guest", method, path, body)
+}
+
+// askAs is like ask, for a user whose password is the same as the name.
+func (s *stage) askAs(user, method, path string, body any) (int, any, string) {
+	s.t.Helper()
 	sent := ""
 	if body != nil {
 		b, err := json.Marshal(body)
@@ -114,7 +120,7 @@ func (s *stage) ask(method, path string, body any) (int, any, string) {
 	}
 	r := httptest.NewRequest(method, "/api/"+path, strings.NewReader(sent))
 	r.RemoteAddr = "127.0.0.1:9"
-	r.SetBasicAuth("guest", "guest")
+	r.SetBasicAuth(user, user)
 	w := httptest.NewRecorder()
 	s.api.ServeHTTP(w, r)
 	var v any = ""

@@ -12,6 +12,7 @@ import (
 	"trine/internal/front/monitor"
 	"trine/internal/front/prom"
 	"trine/internal/protocol/amqp"
+	"trine/internal/protocol/amqp/stream/wire"
 	"trine/internal/protocol/amqp/topology"
 	"trine/internal/protocol/amqp/transfer"
 )
@@ -25,7 +26,8 @@ type Options struct {
 	Led     *monitor.Led
 	Traffic *counters.Meter
 
-	Transfers *transfer.Supervisor // optional
+	Transfers    *transfer.Supervisor   // optional
+	StreamErrors func(wire.Code) uint64 // counts the stream protocol's error responses; optional
 }
 
 // Metrics are one node's.
@@ -53,6 +55,8 @@ func (m *Metrics) page(ctx context.Context, p *prom.Page, endpoint string, sums 
 	m.identity(p, endpoint)
 	m.node(p, "rabbitmq_")
 	m.global(p)
+	m.streamErrors(p)
+	m.streamLag(ctx, p, "rabbitmq_", all{}, sums)
 	m.sizes(p)
 	m.transfers(p)
 	m.latency(p, "rabbitmq_")
@@ -92,6 +96,9 @@ func (m *Metrics) Detailed(ctx context.Context, q url.Values, p *prom.Page) erro
 	}
 	if slices.Contains(wanted, "ra_metrics") {
 		m.latency(p, "rabbitmq_detailed_")
+	}
+	if slices.Contains(wanted, "stream_consumer_metrics") {
+		m.streamLag(ctx, p, "rabbitmq_detailed_", of, false)
 	}
 	if slices.Contains(wanted, "connection_churn_metrics") {
 		m.churn(p, "rabbitmq_detailed_")

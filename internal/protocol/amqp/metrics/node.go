@@ -114,9 +114,11 @@ func (m *Metrics) latency(p *prom.Page, prefix string) {
 
 // sizes adds how large messages were.
 func (m *Metrics) sizes(p *prom.Page) {
-	s := m.o.Traffic.Sizes()
 	p.Family("rabbitmq_message_size_bytes", prom.Histogram, "Body size of published messages in bytes.")
-	p.Buckets(protocolLabel(model.AMQP091), counters.SizeBounds[:], s.Counts[:], float64(s.Bytes))
+	for _, protocol := range []model.Protocol{model.AMQP091, model.AMQP10} {
+		s := m.f.Counters(protocol).Sizes
+		p.Buckets(protocolLabel(protocol), counters.SizeBounds[:], s.Counts[:], float64(s.Bytes))
+	}
 }
 
 // Memory adds where the memory is, as far as this runtime knows it.

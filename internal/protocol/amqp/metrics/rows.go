@@ -84,6 +84,9 @@ func (m *Metrics) gather(ctx context.Context, of all, sums bool) (*rows, error) 
 	}
 	at := map[string]int{}
 	for _, cs := range consumers {
+		if cs.Channel.Connection.Protocol != model.AMQP091 {
+			continue
+		}
 		labels := prom.Labels("channel", cs.Channel.Name(), "vhost", cs.VHost, "queue", cs.Queue)
 		i, known := at[labels]
 		if !known {

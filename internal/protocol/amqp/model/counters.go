@@ -2,6 +2,7 @@ package model
 
 import (
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"trine/internal/front/counters"
@@ -20,12 +21,16 @@ type Counters struct {
 	ByQueueType [len(QueueTypes)]topology.Tallied // deliveries and acknowledgments
 	Routed      uint64                            // messages, counted once per queue
 	Confirmable uint64                            // messages that were published with confirms
+	Sizes       counters.Sizes                    // of published bodies
 }
 
 type protocolCounters struct {
 	total               topology.Tally
 	byQueueType         [len(QueueTypes)]topology.Tally
 	routed, confirmable atomic.Uint64
+
+	mu    sync.Mutex
+	sizes counters.Sizes
 }
 
 // publishCounters holds a channel's counts that have no topology.Count.
@@ -41,7 +46,19 @@ func (b *Broker) Counters(p Protocol) Counters {
 	for i := range c.ByQueueType {
 		c.ByQueueType[i] = from.byQueueType[i].Read()
 	}
+	from.mu.Lock()
+	defer from.mu.Unlock()
+	c.Sizes = from.sizes
 	return c
+}
+
+func (c *protocolCounters) addSizes(sizes *counters.Sizes) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.sizes.Bytes += sizes.Bytes
+	for i, n := range sizes.Counts {
+		c.sizes.Counts[i] += n
+	}
 }
 
 // Counted returns the totals of all protocols as of the last CollectCounters.
@@ -94,6 +111,7 @@ func (ch *Channel) collectCounters() {
 	to.routed.Add(ch.published.routed)
 	to.confirmable.Add(ch.published.confirmable)
 	b.opts.Traffic.AddSizes(&ch.published.sizes)
+	to.addSizes(&ch.published.sizes)
 	ch.published = publishCounters{}
 	ch.exchange.collectCounters()
 }

@@ -87,6 +87,8 @@ type ConsumerInfo struct {
 	Credits        int
 	Offset         core.Offset // of the last delivered message
 	Inactive       bool        // it waits to become the single active consumer
+
+	Lag int64 // messages after Offset; only StreamConsumers sets it
 }
 
 // PublisherInfo describes a Publisher.
@@ -261,7 +263,10 @@ func (c *Client) Tell(info *front.Client) {
 	info.Name = cmp.Or(c.property("connection_name"), c.ContainerID)
 	info.Software = strings.TrimSpace(c.property("product") + " " + c.property("version"))
 	info.Paused = info.Paused || c.alarm.blocked
-	info.Unacked = c.unacked()
+	info.Variant = [...]string{AMQP10: "1.0", Stream: "stream"}[c.protocol]
+	if c.protocol != Stream {
+		info.Unacked = c.unacked()
+	}
 	for id, cs := range c.consumers {
 		if len(info.Reads) < front.ReadsMax {
 			info.Reads = append(info.Reads, front.Reading{Name: cs.Queue.Name, Tag: cs.opts.Attach.Tag, ConsumerID: id})

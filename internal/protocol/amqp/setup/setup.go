@@ -173,14 +173,14 @@ func (c *Settings) Serve(h *protocol.Host) error {
 	if err != nil {
 		return err
 	}
-	a, err := c.front(h, o)
+	a, streams, err := c.front(h, o)
 	if err != nil {
 		return err
 	}
 	plain := front.Options{Open: openByHeader(a), Handshake: o.Handshake, TakeMax: model.SendTimeout}
 	secure := plain
 	secure.TLS = h.ClientTLS
-	return errors.Join(h.Open("amqp", c.Listen, plain), h.Open("amqps", c.ListenTLS, secure), c.serveStreams(h, a.Broker, o))
+	return errors.Join(h.Open("amqp", c.Listen, plain), h.Open("amqps", c.ListenTLS, secure), c.serveStreams(h, streams, o))
 }
 
 // openByHeader serves AMQP 1.0 and AMQP 0-9-1 on one port. The latter also answers unknown protocol headers.
@@ -209,10 +209,11 @@ func disabled(w http.ResponseWriter, r *http.Request) {
 }
 
 // front makes the front end, with its HTTP API.
-func (c *Settings) front(h *protocol.Host, o amqp.Options) (*amqp.Front, error) {
+func (c *Settings) front(h *protocol.Host, o amqp.Options) (*amqp.Front, *streamService, error) {
 	o.Gate, o.LoginFrom, o.Log, o.Traffic = h.Gate, acl.From(c.LoginFrom), h.Log, h.Traffic
 	o.ClusterID = h.ClusterID
 	a := amqp.New(h.Core, o)
+	streams := newStreamService(h, a.Broker, o)
 	h.Names(a.ClusterName)
 	all := make([]management.Secured, len(h.Secured))
 	for i, l := range h.Secured {
@@ -222,7 +223,7 @@ func (c *Settings) front(h *protocol.Host, o amqp.Options) (*amqp.Front, error) 
 	}
 	transfers := startTransfers(h, a, c.LoopbackUsers())
 	tools := management.New(a, management.Options{Dir: h.Data, TLS: all, Log: h.Log, Call: h.Call, Disk: h.Room, Short: h.Budget.Short,
-		Survey: h.HTTP.Survey, Transfers: transfers, Autostart: c.Autostart})
+		Survey: h.HTTP.Survey, Transfers: transfers, Autostart: c.Autostart, StreamAddress: streams.listenAddress})
 	h.Closing(tools.Close)
 	h.Links.Register(links.RabbitMQ, &migration.Driver{Front: a, Management: tools, Transfers: transfers, Links: h.Links,
 		Budget: h.Budget, Log: h.Log})
@@ -234,12 +235,12 @@ func (c *Settings) front(h *protocol.Host, o amqp.Options) (*amqp.Front, error) 
 		h.HTTP.Handle("/api/", http.HandlerFunc(disabled))
 	} else {
 		live(h, a)
-		expose(h, a, transfers)
+		expose(h, a, transfers, streams)
 		h.HTTP.Handle("/api/", tools)
 		h.HTTP.Operate(tools)
 		h.HTTP.ServeBulk(h.Protocol, management.Bulk{Front: a})
 	}
-	return a, c.begin(h, tools, o.First) // users apply to all protocols, so also without an AMQP listener
+	return a, streams, c.begin(h, tools, o.First) // users apply to all protocols, so also without an AMQP listener
 }
 
 // live lets the limits of clients change.
@@ -264,9 +265,9 @@ func live(h *protocol.Host, a *amqp.Front) {
 }
 
 // expose shows RabbitMQ's users what their boards ask for.
-func expose(h *protocol.Host, a *amqp.Front, transfers *transfer.Supervisor) {
+func expose(h *protocol.Host, a *amqp.Front, transfers *transfer.Supervisor, streams *streamService) {
 	m := metrics.New(a, metrics.Options{Release: h.Release, Led: h.Led, Traffic: h.Traffic, Short: h.Budget.Short,
-		Cluster: h.ClusterID, Disk: h.Room, Transfers: transfers})
+		Cluster: h.ClusterID, Disk: h.Room, Transfers: transfers, StreamErrors: streams.Errors})
 	h.ClusterID() // drawn now, it is there for the first who asks
 	h.HTTP.Expose("/metrics", m.Sums)
 	h.HTTP.Expose("/metrics/per-object", m.PerObject)

@@ -6,6 +6,7 @@ import (
 	"net"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/spf13/pflag"
 
@@ -92,13 +93,29 @@ func advertised(n *protocol.Node, listener, host string, port int) string {
 	return net.JoinHostPort(cmp.Or(host, defaultHost), portText)
 }
 
-// serveStreams opens the stream protocol's listeners. The node starts without one that was not configured and whose
-// port is in use.
-func (c *Settings) serveStreams(h *protocol.Host, b *model.Broker, o model.Options) error {
+// streamService is the stream protocol on one node.
+type streamService struct {
+	*stream.Server
+	listening sync.Map // the address of each open listener, by its key
+}
+
+func newStreamService(h *protocol.Host, b *model.Broker, o model.Options) *streamService {
 	groups := coordinator.New(h.Core, h.Log)
 	h.Closing(groups.Close)
-	server := stream.NewServer(b, stream.Options{Coordinator: groups, Budget: h.Budget, FrameMax: o.StreamFrameMax,
-		Heartbeat: o.StreamHeartbeat})
+	return &streamService{Server: stream.NewServer(b, stream.Options{Coordinator: groups, Budget: h.Budget,
+		FrameMax: o.StreamFrameMax, Heartbeat: o.StreamHeartbeat})}
+}
+
+// listenAddress returns the address of the listener with a key, or "" if it is not open.
+func (s *streamService) listenAddress(key string) string {
+	value, _ := s.listening.Load(key)
+	address, _ := value.(string)
+	return address
+}
+
+// serveStreams opens the stream protocol's listeners. The node starts without one that was not configured and whose
+// port is in use.
+func (c *Settings) serveStreams(h *protocol.Host, server *streamService, o model.Options) error {
 	for _, l := range c.streamListeners(&h.Node) {
 		options := server.ListenerOptions()
 		if options.Handshake = o.Handshake; l.Secured {
@@ -109,8 +126,11 @@ func (c *Settings) serveStreams(h *protocol.Host, b *model.Broker, o model.Optio
 			return err
 		case err != nil:
 			h.Log.Warn("failed to listen for RabbitMQ stream clients; starting without this listener", "err", err)
-		case l.Optional && *l.At != protocol.Off: // the node's own list of listeners omits it
-			h.Log.Info("listening for RabbitMQ stream clients", "address", *l.At, "tls", l.Secured)
+		case *l.At != protocol.Off:
+			server.listening.Store(l.Key, *l.At)
+			if l.Optional { // the node's own list of listeners omits it
+				h.Log.Info("listening for RabbitMQ stream clients", "address", *l.At, "tls", l.Secured)
+			}
 		}
 	}
 	return nil
