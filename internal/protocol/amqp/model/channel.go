@@ -88,13 +88,15 @@ func (ch *Channel) Close(done func()) {
 	if !ch.closed {
 		ch.closed = true
 		ch.client.Flush()
-		for _, p := range slices.Clone(ch.publishers) {
+		publishers, consumers, temporary := ch.publishers, ch.consumers, ch.temporary
+		ch.publishers, ch.consumers, ch.temporary = nil, nil, nil // or each one would search its list
+		for _, p := range publishers {
 			p.Close()
 		}
-		for _, cs := range slices.Clone(ch.consumers) {
+		for _, cs := range consumers {
 			cs.Detach(pending.add())
 		}
-		for _, q := range slices.Clone(ch.temporary) {
+		for _, q := range temporary {
 			ch.DeleteTemporaryQueue(q, pending.add())
 		}
 	}

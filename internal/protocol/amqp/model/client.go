@@ -208,6 +208,7 @@ func (c *Client) Close(done func()) {
 		c.Flush()
 		c.releaseUsage()
 		for _, ch := range c.sortedChannels() {
+			ch.temporary = nil // they are deleted below
 			ch.Close(pending.add())
 			ch.Release()
 		}
