@@ -88,7 +88,8 @@ const anonymous = "ANONYMOUS"
 // Mechanisms are the SASL mechanisms that a client is offered: EXTERNAL where it has
 // shown a certificate, unless from is NoName.
 func Mechanisms(s *tls.ConnectionState, from From) string {
-	offered := "AMQPLAIN PLAIN " + anonymous
+	// Qpid Proton finds PLAIN only if it precedes AMQPLAIN. Otherwise it ignores its password and chooses ANONYMOUS.
+	offered := "PLAIN AMQPLAIN " + anonymous
 	if certificate(s) != nil && from != NoName {
 		offered += " " + external
 	}

@@ -123,7 +123,9 @@ func (p *peer) login(init *wire.SASLInit, open wire.Open) wire.SASLCode {
 	p.t.Helper()
 	p.write(handshake(init, open))
 	p.expectHeader(wire.SASLHeader)
-	expect[*wire.SASLMechanisms](p)
+	if offered := expect[*wire.SASLMechanisms](p).Mechanisms; offered[0] != "PLAIN" {
+		p.t.Fatalf("got mechanisms %q, but Qpid Proton needs PLAIN before AMQPLAIN", offered)
+	}
 	code := expect[*wire.SASLOutcome](p).Code
 	if code == wire.SASLOK {
 		p.expectHeader(wire.AMQPHeader)
