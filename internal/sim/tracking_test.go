@@ -204,7 +204,7 @@ func runNamedClients(seed uint64, plant string) *Report {
 		w.After(w.between(100*core.Millisecond, core.Second), r.fault)
 		w.Run(faultTime)
 		if r.heal(); !w.Until(20*core.Second, r.allMembers) {
-			r.fail(Stuck, "the survivors are no cluster")
+			r.fail(Stuck, "the cluster did not recover")
 			return
 		}
 		w.Run(2 * core.Second)

@@ -124,7 +124,7 @@ func (a *streamApp) publish(env *stream.Environment, first, last int64, fault fu
 	fault()
 }
 
-// storedOffset asks the first node that responds. It returns -1 if there is no offset.
+// storedOffset asks the first node that responds. It returns -1 if none is stored.
 func (a *streamApp) storedOffset() int64 {
 	for i := 0; a.t.Context().Err() == nil; i++ {
 		env, err := stream.NewEnvironment(stream.NewEnvironmentOptions().SetHost(a.c.Hosts[i%len(a.c.Hosts)]))

@@ -51,7 +51,7 @@ func (b *writing) readTracking(ctx context.Context, t *taken) (core.Tracking, er
 	}
 }
 
-// restoreTracking gives a staged stream its stored offsets and the IDs of its named producers.
+// restoreTracking writes the stored offsets and the IDs of named producers to a staged stream.
 func (r *restoring) restoreTracking(ctx context.Context, st *staged) error {
 	if st.tracking.Empty() {
 		return nil
