@@ -87,6 +87,10 @@ func floodPorts() []floodPort {
 		elements: join(amqpHeader, []byte{1, 0, 0}, number(8026, 0, 10, 0, 11), number(8000), bytes.Repeat([]byte{0, 'V'}, 4000),
 			[]byte("\x05PLAIN\x00\x00\x00\x04\x00a\x00b\x03en_\xce")),
 		pipelined: join(amqpHeader, bytes.Repeat([]byte{8, 0, 0, 0, 0, 0, 0, 0xce}, 1<<15))}
+	stream := map[string][]byte{
+		largest:   join(number(1<<20), zeros),
+		elements:  bytes.Repeat(join(number(8012, 0, 17, 0, 1), number(1), number(2000), zeros[:8000]), 100),
+		pipelined: bytes.Repeat(join(number(8, 0, 18, 0, 1), number(1)), 1<<16)}
 	kafka := map[string][]byte{
 		largest:   join(number(64<<20), zeros),
 		elements:  kafkaRequest(3, 1, number(32000, zeros[:64000]...)...),
@@ -121,7 +125,8 @@ func floodPorts() []floodPort {
 	hello := join([]byte{22, 3, 1, 0x40, 0, 1, 0, 0xff, 0xff}, zeros[:16380], // an unfinished ClientHello of 64 KiB
 		bytes.Repeat(join([]byte{22, 3, 1, 0x40, 0}, zeros[:16384]), 2))
 	nodes := map[string][]byte{largest: join([]byte("TRIN\xff\xff"), zeros), elements: hello, pipelined: hello}
-	return []floodPort{{"5672", "", amqp}, {"5671", anyProtocol, amqp}, {"9092", "", kafka}, {"9093", anyProtocol, kafka},
+	return []floodPort{{"5672", "", amqp}, {"5671", anyProtocol, amqp},
+		{"5552", "", stream}, {"5551", anyProtocol, stream}, {"9092", "", kafka}, {"9093", anyProtocol, kafka},
 		{"9876", "", rocket}, {"9876", anyProtocol, rocket}, {"10911", "", rocket}, {"10911", anyProtocol, rocket},
 		{"10909", "", rocket}, {"10909", anyProtocol, rocket}, {"8081", "", rpc}, {"8081", "h2", rpc},
 		{"15672", "", web("/api/login", headers.Len())}, {"15671", "http/1.1", web("/api/definitions", server.APIHeaderBytes)},

@@ -224,7 +224,7 @@ func (c *conn) Tick(now core.Now) core.Time {
 		t.fn()
 	}
 	c.process(c.in)
-	next = model.Earlier(next, model.Earlier(c.checkHeartbeats(now.Mono), c.checkConsumerUpdates(now.Mono)))
+	next = model.Earlier(next, model.Earlier(c.checkConsumerUpdates(now.Mono), c.checkHeartbeats(now.Mono)))
 	return model.Earlier(next, c.timer.at)
 }
 
@@ -271,13 +271,17 @@ func (c *conn) closeRequested(m *wire.Command) {
 
 // fail closes the connection because of an error of the client.
 func (c *conn) fail(request string, err error) {
-	if c.stage >= closing {
-		return
+	if c.stage < closing {
+		c.report(request, err)
+		c.closeWith(codeOf(err), err)
 	}
+}
+
+// report logs the error of a client whose connection is being closed.
+func (c *conn) report(request string, err error) {
 	c.server.broker.Log().Info("connection closed due to client error", "front", "stream",
 		"client", c.w.Info().Remote, "user", c.User(), "err", err)
 	c.RecordRefusal(request, err)
-	c.closeWith(codeOf(err), err)
 }
 
 // ForceClose implements model.ClientHandler. It sends no Close frame, because the Java client reconnects only if the

@@ -1,6 +1,7 @@
 package stream
 
 import (
+	"fmt"
 	"slices"
 
 	"trine/internal/core"
@@ -97,8 +98,9 @@ func (c *conn) checkConsumerUpdates(now core.Time) (next core.Time) {
 		switch {
 		case s.group == nil || s.group.deadline == 0:
 		case now >= s.group.deadline:
-			c.fail("ConsumerUpdate", wire.Errorf(wire.PreconditionFailed, "subscription %d did not respond to ConsumerUpdate "+
-				"within %ds", s.id, updateTimeout/core.Second))
+			err := fmt.Errorf("subscription %d did not respond within %ds", s.id, updateTimeout/core.Second)
+			c.report("ConsumerUpdate", err)
+			c.ForceClose(nil)
 			return 0
 		default:
 			next = model.Earlier(next, s.group.deadline)
