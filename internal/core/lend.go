@@ -158,6 +158,9 @@ type QueueInfo struct {
 	Consumers []ConsumerInfo
 }
 
+// Messages returns the number of messages that are ready, unacknowledged or delayed.
+func (i *QueueInfo) Messages() int64 { return i.Ready + i.Lent + i.Delayed }
+
 // ConsumerInfo is one attachment.
 type ConsumerInfo struct {
 	Consumer

@@ -77,6 +77,9 @@ type Cluster interface {
 	// Version gives the cluster's version. What another release has to understand is written only
 	// from the version on that brought it; before, core.NeedsVersion says why not.
 	Version() int
+	// WatchVersion calls changed with the cluster's version, and again whenever it is raised. That happens before
+	// the watchers of streams and documents learn of anything that requires the new version.
+	WatchVersion(changed func(version int))
 	// Move puts a stream's copies on other nodes, the preferred leader first; with
 	// the same nodes in another order it only moves the leadership.
 	Move(name string, to []core.NodeID, done func(error))

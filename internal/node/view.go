@@ -23,6 +23,7 @@ type view struct {
 
 	streamWatchers   []streamWatcher
 	documentWatchers []documentWatcher
+	versionWatchers  []func(int)
 }
 
 type streamWatcher struct {
@@ -43,6 +44,9 @@ func newView() *view {
 func (v *view) publish(c *shard.View) {
 	if c.Version != 0 {
 		v.version.Store(int64(c.Version))
+		for _, changed := range v.versionWatchers {
+			changed(c.Version)
+		}
 	}
 	if len(c.Streams)+len(c.Gone)+len(c.Documents) == 0 && c.Nodes == nil {
 		return

@@ -91,7 +91,11 @@ func (d *detail) print(w io.Writer, bound []binding) error {
 	t.Row("Virtual host", d.VHost)
 	t.Row("Type", kind)
 	t.Row("State", d.State)
-	t.Row("Messages", fmt.Sprintf("%v ready, %v unacknowledged", known(d.Ready), known(d.Unacked)))
+	messages := fmt.Sprintf("%v ready, %v unacknowledged", known(d.Ready), known(d.Unacked))
+	if d.Delayed > 0 {
+		messages += fmt.Sprintf(", %s delayed", term.Number(d.Delayed))
+	}
+	t.Row("Messages", messages)
 	t.Row("Messages/s", fmt.Sprintf("%v in, %v out, %v acknowledged", d.Stats.In, d.Stats.Out, d.Stats.Ack))
 	if d.is.Why != "" {
 		t.Row("Diagnosis", d.is.Why)

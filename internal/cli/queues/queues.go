@@ -46,6 +46,7 @@ type queue struct {
 	State     string `json:"state"`
 	Ready     *int64 `json:"messages_ready"`
 	Unacked   *int64 `json:"messages_unacknowledged"`
+	Delayed   int64  `json:"messages_delayed"`
 	Messages  *int64 `json:"messages"`
 	Consumers *int64 `json:"consumers"`
 	Policy    string `json:"policy"`

@@ -150,7 +150,7 @@ func (l *leader) keep(q *Queue, c *consumer, r core.OffsetRange) {
 	s := &q.state
 	for _, part := range s.live.list(r.From, r.To) {
 		for o := part.From; o <= part.To; o++ {
-			if o >= l.under && !l.again.has(o) || !l.pull(s, o) && l.retrying.remove(o, o) == 0 {
+			if o >= l.under && !l.again.has(o) || !l.pull(s, o) && !l.undelay(s, o, o) {
 				continue
 			}
 			l.again.add(o, o)

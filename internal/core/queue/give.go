@@ -20,18 +20,18 @@ type attempt struct {
 }
 
 // limit gives up the oldest ready messages above the queue's limits, where it does
-// not refuse the newest.
+// not refuse the newest. Messages that wait for a retry count, but stay.
 func (l *leader) limit(q *Queue) {
 	if !q.set.DropHead {
 		return
 	}
 	if most, limited := limitOf(q.set.LengthMax); limited {
-		for l.ready > most {
+		for most = max(most-l.retrying.n, 0); l.ready > most; {
 			l.discardHead(q, core.ForwardOverLength, l.ready-most)
 		}
 	}
 	if most, limited := limitOf(q.set.BytesMax); limited {
-		for l.ready > 0 && l.bytes > most {
+		for l.ready > 0 && l.bytes+l.retryBytes > most {
 			l.discardHead(q, core.ForwardOverLength, 1)
 		}
 	}
@@ -50,7 +50,7 @@ func (q *Queue) Full(messages, bytes int64) bool {
 	}
 	length, limited := limitOf(s.LengthMax)
 	size, sized := limitOf(s.BytesMax)
-	return limited && l.ready+messages > length || sized && l.bytes+bytes > size
+	return limited && l.ready+l.retrying.n+messages > length || sized && l.bytes+l.retryBytes+bytes > size
 }
 
 // ValueBytes returns how many bytes the messages of a batch add to a queue.
@@ -112,7 +112,7 @@ func (q *Queue) Purge() int64 {
 		}
 	}
 	for _, r := range l.retrying.list(from, offsetMax) {
-		l.retrying.remove(r.From, r.To)
+		l.undelay(&q.state, r.From, r.To)
 		l.purge(r.From, r.To)
 	}
 	return n - l.ready - l.retrying.n

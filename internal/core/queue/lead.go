@@ -285,7 +285,7 @@ func (l *leader) pull(s *state, o core.Offset) bool {
 
 // weigh sums the ready messages' bytes anew.
 func (l *leader) weigh(s *state) {
-	l.bytes = 0
+	l.bytes, l.retryBytes = 0, s.bytesIn(&l.retrying, 0, offsetMax)
 	for i := range l.lanes {
 		l.lanes[i].each(0, offsetMax, func(from, to core.Offset) bool {
 			l.bytes += s.spans.bytes(from, to)
@@ -331,7 +331,7 @@ func (l *leader) forget(q *Queue, from, to core.Offset) {
 	for i := range l.lanes {
 		l.leave(&q.state, i, from, to)
 	}
-	l.retrying.remove(from, to)
+	l.undelay(&q.state, from, to)
 	for o := from; o <= min(to, q.state.next-1); o++ {
 		l.pull(&q.state, o)
 	}

@@ -429,7 +429,13 @@ func (w *world) blocked() bool {
 }
 
 func (w *world) limit() {
-	for ready := w.ready(); w.set.LengthMax > 0 && int64(len(ready)) > w.set.LengthMax; ready = ready[1:] {
+	room := w.set.LengthMax
+	for _, m := range w.msgs {
+		if m.place == atRetrying && room > 0 {
+			room--
+		}
+	}
+	for ready := w.ready(); w.set.LengthMax > 0 && int64(len(ready)) > room; ready = ready[1:] {
 		ready[0].place = atDecided
 	}
 }

@@ -195,14 +195,19 @@ func (q *Queue) extend(x extended) {
 func (q *Queue) merge() {
 	s := &q.state
 	s.spans.merge(&s.live)
-	s.bytes = 0
-	s.live.each(0, offsetMax, func(from, to core.Offset) bool {
-		s.bytes += s.spans.bytes(from, to)
-		return true
-	})
+	s.bytes = s.bytesIn(&s.live, 0, offsetMax)
 	if q.lead != nil {
 		q.lead.weigh(s)
 	}
+}
+
+// bytesIn returns the size of the messages of a set between two offsets.
+func (s *state) bytesIn(set *ranges, from, to core.Offset) (n int64) {
+	set.each(from, to, func(from, to core.Offset) bool {
+		n += s.spans.bytes(from, to)
+		return true
+	})
+	return n
 }
 
 // gives gives the set of what was given up for a reason, to be added to.
@@ -286,10 +291,7 @@ func (q *Queue) give(g given) {
 // settle ends messages.
 func (q *Queue) settle(fate Fate, from, to core.Offset) {
 	s := &q.state
-	s.live.each(from, to, func(from, to core.Offset) bool {
-		s.bytes -= s.spans.bytes(from, to)
-		return true
-	})
+	s.bytes -= s.bytesIn(&s.live, from, to)
 	n := s.live.remove(from, to)
 	if n == 0 {
 		return

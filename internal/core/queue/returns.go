@@ -21,6 +21,7 @@ type tracking struct {
 	// Entries of the two heaps are not removed with their message, so they must be checked before use.
 	returnOrder due    // of the lane of returned messages; the stamp is TrackedMessage.Order
 	retrying    ranges // returned messages that wait for their NotBefore
+	retryBytes  int64  // of retrying
 	retryTimes  due
 }
 
@@ -31,7 +32,7 @@ func (l *leader) resumeTracking(s *state, open *ranges, now core.Now) {
 		l.lastOrder = max(l.lastOrder, t.Order)
 		l.annotationBytes += len(t.Annotations)
 		if t.NotBefore > max(now.Wall, 0) && open.remove(o, o) == 1 {
-			l.retrying.add(o, o)
+			l.delay(s, o)
 			l.retryTimes.list = append(l.retryTimes.list, timed{t.NotBefore, o})
 		}
 	}
@@ -86,6 +87,18 @@ func (q *Queue) retryTime(failed bool, failures int32, m *core.Modification) cor
 // stampMax limits delivery times and delays, so that sums of them can still be encoded.
 const stampMax = core.Stamp(1) << 50
 
+// delay adds a message to those that wait for their retry.
+func (l *leader) delay(s *state, o core.Offset) {
+	l.retrying.add(o, o)
+	l.retryBytes += s.spans.bytes(o, o)
+}
+
+// undelay removes messages from those that wait for their retry, and reports whether there were any.
+func (l *leader) undelay(s *state, from, to core.Offset) bool {
+	l.retryBytes -= s.bytesIn(&l.retrying, from, to)
+	return l.retrying.remove(from, to) > 0
+}
+
 // scheduleRetries sets the timers of the messages that were returned since the last Turn.
 func (l *leader) scheduleRetries(now core.Now) {
 	if l.next == nil {
@@ -115,7 +128,7 @@ func (l *leader) retryDue(q *Queue, now core.Now) {
 		if !ok || at > now.Wall {
 			return
 		}
-		if o := l.retryTimes.pop().offset; l.tracked[o].NotBefore == at && l.retrying.remove(o, o) == 1 {
+		if o := l.retryTimes.pop().offset; l.tracked[o].NotBefore == at && l.undelay(&q.state, o, o) {
 			l.restore(q, q.state.loan(o))
 		}
 	}
@@ -152,7 +165,7 @@ func (l *leader) untrack(from, to core.Offset) {
 		return
 	}
 	eraseEach(&l.tracked, from, to, func(t core.TrackedMessage) { l.annotationBytes -= len(t.Annotations) })
-	if l.retrying.remove(from, to); l.tracked == nil {
+	if l.tracked == nil {
 		l.returnOrder.list = nil
 	}
 }

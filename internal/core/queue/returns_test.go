@@ -112,6 +112,22 @@ func TestExtremeDelaysDoNotOverflow(t *testing.T) {
 	}
 }
 
+func TestDelayedMessagesCountTowardLimits(t *testing.T) {
+	for _, set := range []core.QueueSettings{{LengthMax: 2}, {BytesMax: 2}} {
+		set.TTLMs, set.DeliveryLimit, set.TrackReturns = -1, -1, true
+		d := newDriver(t, set, 2)
+		d.Attach(consumerOn(1), 1, &core.Attach{Messages: -1}, nil)
+		d.want(0, 2)
+		d.settle(1, core.Verdict{To: 1, Outcome: core.Return, Modify: &core.Modification{NotBefore: d.now.Wall + 10}})
+		if d.want(0, 0); !d.Full(1, 1) {
+			t.Errorf("%+v: there is room besides two delayed messages", set)
+		}
+		if d.want(10, 2); d.Full(2, 2) {
+			t.Errorf("%+v: there is no room after their delivery", set)
+		}
+	}
+}
+
 func TestAnnotationsAreBounded(t *testing.T) {
 	const fit = core.QueueAnnotationsMax / core.AnnotationsMax
 	d := newDriver(t, quorumSettings, fit+5)

@@ -117,7 +117,7 @@ func (l *leader) giveBack(q *Queue, h loan, outcome core.Outcome, m *core.Modifi
 	l.again.add(o, o)
 	switch {
 	case retry != 0:
-		if l.retrying.add(o, o); retry > 0 {
+		if l.delay(s, o); retry > 0 {
 			l.retryTimes.push(timed{retry, o})
 		}
 	case !back || q.set.TrackReturns:

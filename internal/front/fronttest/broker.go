@@ -23,26 +23,27 @@ type Broker struct {
 	ended   chan struct{}
 	ticking chan struct{}
 
-	self     core.Peer
-	now      core.Now
-	began    time.Time // when the real clock was read first; zero: it is not the broker's
-	first    core.Now  // the time then
-	nodes    []core.NodeInfo
-	version  int // of the cluster; 0: the newest
-	revision core.Revision
-	reports  uint64 // of progress
-	streams  map[string]*log
-	byID     map[core.StreamID]*log
-	docs     map[string]core.Document
-	reads    []*waiting
-	onStream []streamWatch
-	onDoc    []docWatch
-	forwards []forwarder
-	answers  []answerer
-	fail     func(verb, name string) error
-	garbled  string
-	reported atomic.Int64 // undecodable batches
-	diverged map[string]string
+	self      core.Peer
+	now       core.Now
+	began     time.Time // when the real clock was read first; zero: it is not the broker's
+	first     core.Now  // the time then
+	nodes     []core.NodeInfo
+	version   int // of the cluster; 0: the newest
+	revision  core.Revision
+	reports   uint64 // of progress
+	streams   map[string]*log
+	byID      map[core.StreamID]*log
+	docs      map[string]core.Document
+	reads     []*waiting
+	onStream  []streamWatch
+	onDoc     []docWatch
+	onVersion []func(int)
+	forwards  []forwarder
+	answers   []answerer
+	fail      func(verb, name string) error
+	garbled   string
+	reported  atomic.Int64 // undecodable batches
+	diverged  map[string]string
 }
 
 type forwarder struct {
@@ -255,8 +256,12 @@ func (b *Broker) SetNodes(nodes []core.NodeInfo) {
 // SetVersion says which version the cluster has.
 func (b *Broker) SetVersion(v int) {
 	b.mu.Lock()
-	defer b.mu.Unlock()
 	b.version = v
+	watchers := b.onVersion
+	b.mu.Unlock()
+	for _, changed := range watchers {
+		changed(cluster{b}.Version())
+	}
 }
 
 // tick does what time alone does.

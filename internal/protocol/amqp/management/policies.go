@@ -154,6 +154,10 @@ var age = regexp.MustCompile(`^[0-9]+[YMDhms]$`)
 var settings = map[string]setting{
 	"alternate-exchange":            {"alternate exchange name", false, isText},
 	"consumer-timeout":              {"consumer timeout", false, atLeast(0)},
+	"consumer-disconnected-timeout": {"consumer disconnected timeout", false, atLeast(0)},
+	"delayed-retry-type":            {"delayed retry type. Must be one of: all, failed, returned, disabled", true, among(topology.RetryTypes...)},
+	"delayed-retry-min":             {"delayed retry minimum delay. Must be a positive integer", true, atLeast(1)},
+	"delayed-retry-max":             {"delayed retry maximum delay. Must be a positive integer", true, atLeast(1)},
 	"dead-letter-exchange":          {"dead letter exchange name", false, isText},
 	"dead-letter-routing-key":       {"dead letter routing key", false, isText},
 	"dead-letter-strategy":          {"dead letter strategy", false, among("at-most-once", "at-least-once")},
@@ -246,6 +250,9 @@ func checkSettings(d object) string {
 	unset := func(key string) bool { return d[key] == nil }
 	if len(slices.DeleteFunc(slices.Clone(topology.FederationKeys), unset)) > 1 {
 		why = append(why, "cannot specify federation-upstream, federation-upstream-set or federation-upstream-pattern together")
+	}
+	if kind := d["delayed-retry-type"]; among("all", "failed", "returned")(kind) && unset("delayed-retry-min") {
+		why = append(why, fmt.Sprint("delayed-retry-min is required when delayed-retry-type is ", kind))
 	}
 	if len(why) == 0 {
 		return ""

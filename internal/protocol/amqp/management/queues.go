@@ -163,7 +163,7 @@ func (k *known) totals(all []object) {
 	k.inspect(all)
 	for _, o := range all {
 		if i, ok := k.infos[k.streams[keyOf(o)].ID]; ok {
-			o["messages"], o["messages_ready"] = i.Ready+i.Lent, i.Ready
+			o["messages"], o["messages_ready"] = i.Messages(), i.Ready
 			o["messages_unacknowledged"] = i.Lent
 		}
 	}
@@ -218,12 +218,15 @@ const (
 // counts adds what a queue says of itself.
 func (s *server) counts(o object, id core.StreamID, i *core.QueueInfo, single bool, want span) {
 	o["messages_ready"], o["messages_unacknowledged"] = i.Ready, i.Lent
-	o["messages"], o["consumers"] = i.Ready+i.Lent, len(i.Consumers)
+	o["messages"], o["consumers"] = i.Messages(), len(i.Consumers)
+	if o["type"] == topology.Quorum || i.Delayed > 0 {
+		o["messages_delayed"] = i.Delayed
+	}
 	o["message_bytes_ready"], o["message_bytes"] = i.Bytes, i.Bytes
 	o["memory"] = queueBytes + int64(len(i.Consumers))*consumerBytes + i.Lent*lentBytes
 	o["messages_persistent"] = 0
 	if o["durable"] == true {
-		o["messages_persistent"] = i.Ready + i.Lent
+		o["messages_persistent"] = i.Messages()
 	}
 	capacity := 0.0
 	for _, c := range i.Consumers {

@@ -23,15 +23,27 @@ type probe struct {
 	with  object // policy keys that the setting needs
 }
 
+// policy returns a definition with the probe's value for key, and the keys that it needs.
+func (p probe) policy(key string) object {
+	definition := object{}
+	maps.Copy(definition, p.with)
+	definition[key] = p.value
+	return definition
+}
+
 // probes has an entry for each policy key, and for each queue argument without its "x-".
 var probes = map[string]probe{
 	"message-ttl": {"classic", 5000, nil}, "expires": {"classic", 500_000, nil}, "max-length": {"classic", 5, nil},
 	"max-length-bytes": {"stream", 5000, nil}, "overflow": {"classic", "reject-publish", nil}, "max-priority": {"classic", 5, nil},
 	"single-active-consumer": {"classic", true, nil}, "consumer-timeout": {"classic", 5000, nil},
-	"dead-letter-exchange":    {"classic", "dlx", nil},
-	"dead-letter-routing-key": {"classic", "key", object{"dead-letter-exchange": "dlx"}},
-	"dead-letter-strategy":    {"quorum", "at-least-once", object{"dead-letter-exchange": "dlx", "overflow": "reject-publish"}},
-	"delivery-limit":          {"quorum", 5, nil}, "quorum-initial-group-size": {"quorum", 1, nil},
+	"consumer-disconnected-timeout": {"quorum", 5000, nil},
+	"delayed-retry-type":            {"quorum", "all", object{"delayed-retry-min": 100}},
+	"delayed-retry-min":             {"quorum", 50, object{"delayed-retry-type": "all", "delayed-retry-min": 100}},
+	"delayed-retry-max":             {"quorum", 500, object{"delayed-retry-type": "all", "delayed-retry-min": 100}},
+	"dead-letter-exchange":          {"classic", "dlx", nil},
+	"dead-letter-routing-key":       {"classic", "key", object{"dead-letter-exchange": "dlx"}},
+	"dead-letter-strategy":          {"quorum", "at-least-once", object{"dead-letter-exchange": "dlx", "overflow": "reject-publish"}},
+	"delivery-limit":                {"quorum", 5, nil}, "quorum-initial-group-size": {"quorum", 1, nil},
 	"target-group-size": {"quorum", 5, nil}, "quorum-target-group-size": {"quorum", 5, nil},
 	"trine-copies": {"quorum", 5, nil}, "trine-kind": {"classic", "quorum", nil},
 	"trine-min-zones": {"classic", 2, object{"ha-mode": "all"}},
@@ -89,13 +101,11 @@ func TestEverySettingHasAnEffectOrIsDocumented(t *testing.T) {
 	}
 	for key, setting := range settings {
 		check(key, key, func(p probe) (string, string) {
-			policy := object{key: p.value}
-			maps.Copy(policy, p.with)
-			return behavior(t, p.kind, nil, p.with, nil), behavior(t, p.kind, nil, policy, nil)
+			return behavior(t, p.kind, nil, p.with, nil), behavior(t, p.kind, nil, p.policy(key), nil)
 		})
 		if setting.operator {
 			check(key, key, func(p probe) (string, string) {
-				return behavior(t, p.kind, nil, p.with, nil), behavior(t, p.kind, nil, p.with, object{key: p.value})
+				return behavior(t, p.kind, nil, p.with, nil), behavior(t, p.kind, nil, p.with, p.policy(key))
 			})
 		}
 	}
@@ -122,6 +132,9 @@ func TestConflictingSettingsAreResolvedAsInRabbitMQ(t *testing.T) {
 		args, policy, operator object
 		want                   string
 	}{
+		{object{"x-delayed-retry-type": "failed", "x-delayed-retry-min": 5, "x-delayed-retry-max": 90},
+			object{"delayed-retry-type": "returned", "delayed-retry-min": 10}, object{"delayed-retry-max": 70},
+			`{"Failed":false,"Requeued":true,"MinMs":5,"MaxMs":70}`},
 		{safe, object{"dead-letter-strategy": "at-most-once"}, nil, `"ForwardRetry":true`},
 		{nil, object{"delivery-limit": -1}, object{"delivery-limit": 10}, `"DeliveryLimit":10,`},
 		{nil, object{"delivery-limit": 10}, object{"delivery-limit": -1}, `"DeliveryLimit":10,`},

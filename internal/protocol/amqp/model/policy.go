@@ -23,7 +23,7 @@ func (b *Broker) applyPolicies() {
 // applyTTLIfEmpty makes a policy's message TTL a setting of the queue, which is possible only while it is empty.
 func (b *Broker) applyTTLIfEmpty(q *Queue) {
 	b.core.Queue().Inspect(q.Stream.ID, func(info core.QueueInfo, err error) {
-		if err != nil || info.Ready+info.Lent > 0 {
+		if err != nil || info.Messages() > 0 {
 			return
 		}
 		if a, changed := b.view.Emptied(q); changed {

@@ -108,7 +108,7 @@ func (op operation) reportStatus(q *Queue, skipCounts bool, deleted func() error
 		return ok(QueueStatus{Name: q.Name, Queue: q})
 	}
 	return op.readCounts(q, deleted, func(info core.QueueInfo) error {
-		if info.Ready+info.Lent == 0 && q.Dates() {
+		if info.Messages() == 0 && q.Dates() {
 			op.client.broker.applyTTLIfEmpty(q)
 		}
 		return ok(QueueStatus{Name: q.Name, Queue: q, Messages: info.Ready, Consumers: len(info.Consumers)})
@@ -235,7 +235,7 @@ func (op operation) deleteQueue(d QueueDeletion, ok func(int64) error) error {
 		switch {
 		case d.IfUnused && len(info.Consumers) > 0:
 			return wire.Errorf(wire.PreconditionFailed, "queue '%s' in vhost '%s' in use", q.Name, q.VHost)
-		case d.IfEmpty && info.Ready > 0:
+		case d.IfEmpty && info.Ready+info.Delayed > 0:
 			return wire.Errorf(wire.PreconditionFailed, "queue '%s' in vhost '%s' not empty", q.Name, q.VHost)
 		}
 		return op.removeQueue(q, d, info.Ready, ok)

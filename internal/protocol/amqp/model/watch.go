@@ -90,6 +90,9 @@ func (b *Broker) rightsChanged() {
 func (b *Broker) streamChanged(s *core.Stream, deleted bool) {
 	known := b.view.StreamChanged(s, deleted)
 	vhost, name, _ := topology.CutName(s.Name, topology.StreamPrefix)
+	if !deleted {
+		b.upgradeQueue(s)
+	}
 	switch {
 	case deleted:
 		b.queueDeleted(s.ID)

@@ -38,6 +38,11 @@ type PolicyDefinition struct {
 	Alternate     *string         `json:"alternate-exchange,omitempty"`
 	AckTimeout    *int64          `json:"consumer-timeout,omitempty"`
 
+	RetryType           *string `json:"delayed-retry-type,omitempty"`
+	RetryMin            *int64  `json:"delayed-retry-min,omitempty"`
+	RetryMax            *int64  `json:"delayed-retry-max,omitempty"`
+	DisconnectedTimeout *int64  `json:"consumer-disconnected-timeout,omitempty"`
+
 	Given map[string]any `json:"-"` // all that was said, as it was said
 }
 
@@ -62,13 +67,14 @@ func (d *PolicyDefinition) UnmarshalJSON(b []byte) error {
 // caps says how what an operator allows bounds what a policy says.
 var caps = map[string]bool{"message-ttl": true, "expires": true, "max-length": true,
 	"max-length-bytes": true, "max-in-memory-length": true, "max-in-memory-bytes": true,
-	"delivery-limit": true}
+	"delivery-limit": true, "delayed-retry-min": true, "delayed-retry-max": true}
 
 // cap bounds a policy by an operator's: numbers to the smaller, the rest by the
 // operator's word.
 func (d *PolicyDefinition) cap(o *PolicyDefinition) {
 	for _, n := range []struct{ to, by **int64 }{{&d.MessageTTL, &o.MessageTTL},
-		{&d.Expires, &o.Expires}, {&d.MaxLength, &o.MaxLength}, {&d.MaxBytes, &o.MaxBytes}} {
+		{&d.Expires, &o.Expires}, {&d.MaxLength, &o.MaxLength}, {&d.MaxBytes, &o.MaxBytes},
+		{&d.RetryMin, &o.RetryMin}, {&d.RetryMax, &o.RetryMax}} {
 		if *n.by != nil && (*n.to == nil || **n.by < **n.to) {
 			*n.to = *n.by
 		}
@@ -83,6 +89,7 @@ func (d *PolicyDefinition) cap(o *PolicyDefinition) {
 	if o.Overflow != nil {
 		d.Overflow = o.Overflow
 	}
+	d.RetryType = cmp.Or(o.RetryType, d.RetryType)
 }
 
 // Definition gives what the policies in force say together, as they say it.
@@ -113,6 +120,7 @@ func (e *Effective) Definition() map[string]any {
 type policies struct {
 	list      []*Policy // of those who use the broker
 	operators []*Policy // of those who run it: they bound the others
+	version   int       // of the cluster
 }
 
 func setIn(list []*Policy, vhost, name string, d core.Document) []*Policy {

@@ -57,11 +57,12 @@ func boolOf(args wire.Table, name string) bool {
 type Effective struct {
 	PolicyDefinition
 	user, operator *Policy // nil: none matches
+	version        int     // of the cluster
 }
 
 func (p *policies) effective(vhost, queue string, l Label) *Effective {
 	e := &Effective{user: strongest(p.list, vhost, queue, l.Kind),
-		operator: strongest(p.operators, vhost, queue, l.Kind)}
+		operator: strongest(p.operators, vhost, queue, l.Kind), version: p.version}
 	if e.user != nil {
 		e.PolicyDefinition = e.user.Definition
 	}
@@ -223,6 +224,7 @@ func (e *Effective) Settings(l Label) core.QueueSettings {
 	}
 	if e.kind(l) == Quorum {
 		s.DeliveryLimit = int32(min(max(e.deliveryLimit(a), -1), math.MaxInt32))
+		s.QueueOptions = e.quorumOptions(a)
 	} else {
 		s.Priorities = uint8(intOf(a, "x-max-priority", 0))
 	}
@@ -349,5 +351,5 @@ func sameSettings(a, b core.QueueSettings) bool {
 	return same && a.TTLMs == b.TTLMs && a.Priorities == b.Priorities && a.LengthMax == b.LengthMax &&
 		a.BytesMax == b.BytesMax && a.DropHead == b.DropHead && a.DeliveryLimit == b.DeliveryLimit &&
 		a.SingleActive == b.SingleActive && a.IdleMs == b.IdleMs && a.AutoDelete == b.AutoDelete &&
-		a.ForwardRetry == b.ForwardRetry && a.ReturnToBack == b.ReturnToBack
+		a.ForwardRetry == b.ForwardRetry && a.ReturnToBack == b.ReturnToBack && a.QueueOptions == b.QueueOptions
 }

@@ -24,6 +24,15 @@ export const queueArguments = [
   { name: 'x-max-priority', queues: 'c', group: 'Delivery', label: 'Maximum priority', type: 'number', min: 1, max: 255 },
   { name: 'x-consumer-timeout', queues: 'cq', group: 'Delivery', label: 'Consumer timeout', type: 'duration', unit: 'minutes' },
   { name: 'x-single-active-consumer', queues: 'cq', group: 'Delivery', label: 'Single active consumer', type: 'checkbox' },
+  { name: 'x-consumer-disconnected-timeout', queues: 'q', group: 'Delivery', label: 'Disconnected consumer timeout', type: 'duration',
+    help: 'How long the consumers of an unreachable node keep their messages.' },
+
+  { name: 'x-delayed-retry-type', queues: 'q', group: 'Delayed retry', label: 'Messages to delay',
+    options: [['', 'Default (disabled)'], 'all', 'failed', 'returned'],
+    help: 'failed: after a failed delivery. returned: after any other requeue.' },
+  { name: 'x-delayed-retry-min', queues: 'q', group: 'Delayed retry', label: 'Minimum delay', type: 'duration',
+    help: 'Required for delayed retry. It is multiplied by the number of failed deliveries.' },
+  { name: 'x-delayed-retry-max', queues: 'q', group: 'Delayed retry', label: 'Maximum delay', type: 'duration' },
 
   { name: 'x-quorum-initial-group-size', queues: 'q', group: 'Replication', label: 'Replicas', type: 'number', min: 1 },
   { name: 'x-initial-cluster-size', queues: 's', group: 'Replication', label: 'Replicas', type: 'number', min: 1 },

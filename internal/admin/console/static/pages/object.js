@@ -87,6 +87,7 @@ function figures(o, queue) {
   return facts(
     o.waiting !== undefined && ['Ready', count(o.waiting), o.change === undefined ? nothing : change(o.change)],
     o.unacked !== undefined && ['Unacked', count(o.unacked)],
+    queue?.messages_delayed > 0 && ['Delayed', count(queue.messages_delayed)],
     o.kind !== 'queue' && ['Stored', count(o.stored)],
     ['In', rate(o.in)], ['Out', rate(o.out)],
     stats && o.kind === 'queue' && ['Redelivered', rate(stats.redeliver_details?.rate)],

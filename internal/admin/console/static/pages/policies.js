@@ -27,6 +27,10 @@ const columns = linked => [
   { name: 'Priority', number: true, sort: linked && 'priority', cell: p => p.priority },
 ];
 
+const settingsHelp = 'One setting per line. Common settings: max-length, max-length-bytes, overflow, message-ttl, expires, '
+  + 'dead-letter-exchange, dead-letter-routing-key, max-age, consumer-timeout. For quorum queues: delivery-limit, '
+  + 'delayed-retry-type (all, failed or returned), delayed-retry-min, delayed-retry-max. Durations are in milliseconds.';
+
 const applies = { queues: 'queues', classic_queues: 'classic queues', quorum_queues: 'quorum queues', streams: 'streams',
   exchanges: 'exchanges', all: 'queues and exchanges' };
 
@@ -76,7 +80,7 @@ export async function edit(policy) {
       { name: 'pattern', label: 'Pattern', required: true, value: policy?.pattern ?? '', placeholder: '^orders\\.', help: 'Regular expression that matches queue or exchange names.' },
       { name: 'apply', label: 'Applies to', options: Object.entries(applies), value: policy?.['apply-to'] ?? 'queues' },
       { name: 'definition', label: 'Settings', rows: 4, required: true, value: policy ? settings(policy) : '', placeholder: 'max-length: 100000\noverflow: reject-publish',
-        help: 'One setting per line. Common settings: max-length, max-length-bytes, overflow, message-ttl, expires, dead-letter-exchange, dead-letter-routing-key, delivery-limit, max-age.' },
+        help: settingsHelp },
       { name: 'priority', label: 'Priority', type: 'number', value: policy?.priority ?? 0, help: 'If several policies match, the one with the highest priority applies.' }].filter(Boolean),
     run: async v => {
       const name = policy?.name ?? v.name;
