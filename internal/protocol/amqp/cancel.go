@@ -33,11 +33,16 @@ func (ch *channel) cancel(m *wire.BasicCancel) error {
 			cs.Detach(okLater())
 			return nil
 		}
-		cs.stopped = true
-		cs.Stop(cs.window)
+		cs.stop()
 		ok()
 	}
 	return nil
+}
+
+// stop ends deliveries to a consumer that has unacknowledged messages. It is detached with its last settlement.
+func (cs *consumer) stop() {
+	cs.stopped = true
+	cs.Stop(cs.window)
 }
 
 // releaseWaiting gives back the messages that were not delivered.

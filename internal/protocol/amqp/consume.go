@@ -24,6 +24,7 @@ type consumer struct {
 	attached, stopped bool
 	window            int32             // messages that it may hold
 	prefetch          int               // its own limit; 0: none
+	ownTimeout        core.Time         // from x-consumer-timeout; 0 if the queue's applies
 	held              int               // delivered or waiting, not settled
 	waiting           []core.Lend       // before consume-ok, or above the channel's shared limit
 	getting           func(then func()) // resumes the channel during a basic.get
@@ -91,7 +92,8 @@ func (ch *channel) consume(m *wire.BasicConsume) error {
 
 // addConsumer adds a consumer to the channel. The caller must set its model.Consumer.
 func (ch *channel) addConsumer(m *wire.BasicConsume) *consumer {
-	cs := &consumer{ch: ch, tag: m.Tag, noAck: m.NoAck}
+	cs := &consumer{ch: ch, tag: m.Tag, noAck: m.NoAck,
+		ownTimeout: core.Time(declare.Number(m.Arguments, "x-consumer-timeout", 0)) * core.Millisecond}
 	if cs.tag == "" {
 		cs.tag = ch.c.f.GenerateName("amq.ctag-")
 	}
@@ -106,7 +108,8 @@ func (ch *channel) addConsumer(m *wire.BasicConsume) *consumer {
 // options returns the options that all kinds of consumers share.
 func (cs *consumer) options() model.ConsumerOptions {
 	return model.ConsumerOptions{NoAck: cs.noAck, Prefetch: cs.prefetch, OnMessage: cs.receive, OnCancel: cs.canceled,
-		OnTimeoutChange: cs.ch.c.lookAtAcks}
+		OnTimeoutChange: cs.ch.c.lookAtAcks,
+		Describe:        func(info *model.ConsumerInfo) { info.TimeoutMs = int64(cs.timeout() / core.Millisecond) }}
 }
 
 func (ch *channel) attach(m *wire.BasicConsume, q *model.Queue) *consumer {
@@ -207,18 +210,28 @@ func (ch *channel) deliver(cs *consumer, l *core.Lend) {
 	}
 	o := c.w.Out()
 	o.B = wire.AppendDeliver(o.B, ch.id, cs.tag, ch.lastTag, l.Again, m.Exchange, m.Key)
-	c.content(ch.id, countedProperties(m.Props, cs.Queue, l.Returned), m.Body)
+	c.content(ch.id, cs.withCounters(m.Props, l), m.Body)
 	cs.Delivered(l)
 }
 
-// countedProperties adds how often a quorum queue's message came back.
-func countedProperties(p wire.Properties, q *model.Queue, returned int32) wire.Properties {
-	if returned == 0 || q.Kind != topology.Quorum {
+// withCounters adds the headers that tell how often a quorum queue's message came back.
+func (cs *consumer) withCounters(p wire.Properties, l *core.Lend) wire.Properties {
+	if l.Acquired() == 0 {
 		return p
 	}
-	n := wire.Table(nil).PutInt("n", int64(returned))
-	v, _ := n.Get("n")
-	return message.WithHeader(p, "x-delivery-count", v)
+	tracked := cs.ch.c.f.TracksReturns(cs.Queue)
+	if tracked {
+		p = withNumber(p, "x-acquired-count", l.Acquired())
+	}
+	if l.Returned > 0 && (tracked || cs.Queue.Kind == topology.Quorum) {
+		p = withNumber(p, "x-delivery-count", l.Returned)
+	}
+	return p
+}
+
+func withNumber(p wire.Properties, header string, n int32) wire.Properties {
+	v, _ := wire.Table(nil).PutInt("n", int64(n)).Get("n")
+	return message.WithHeader(p, header, v)
 }
 
 // shareBytesMin is the size from which a body is sent without being copied.

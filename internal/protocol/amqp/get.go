@@ -102,6 +102,6 @@ func (ch *channel) answerGet(cs *consumer, ready int64) {
 	}
 	c.send(ch.id, &wire.BasicGetOk{DeliveryTag: ch.lastTag, Redelivered: l.Again, Exchange: m.Exchange,
 		RoutingKey: m.Key, Messages: uint32(ready)})
-	c.content(ch.id, countedProperties(m.Props, cs.Queue, l.Returned), m.Body)
+	c.content(ch.id, cs.withCounters(m.Props, l), m.Body)
 	cs.Delivered(l)
 }

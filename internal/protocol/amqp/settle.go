@@ -21,19 +21,25 @@ func (ch *channel) settlement(s wire.Settlement) error {
 	return ch.settleNow(s)
 }
 
-func outcomeOf(s wire.Settlement) core.Outcome {
-	switch {
-	case s.ID == wire.IDBasicAck:
+// outcome returns what a settlement means for a delivery.
+func (ch *channel) outcome(s wire.Settlement, d delivery) core.Outcome {
+	if s.ID == wire.IDBasicAck {
 		return core.Accept
-	case s.Requeue:
+	}
+	failed := s.ID == wire.IDBasicReject || d.By == nil || !ch.c.f.QuorumOptions(d.By.Queue).NackIsNotFailure
+	switch {
+	case s.Requeue && failed:
 		return core.Return
+	case s.Requeue:
+		return core.Requeue
+	case failed:
+		return core.RejectFailed
 	}
 	return core.Reject
 }
 
 func (ch *channel) settleNow(s wire.Settlement) error {
-	outcome := outcomeOf(s)
-	if !ch.unacked.Settle(s.Tag, s.Multiple, ch.lastTag, func(d delivery) { ch.settleOne(d, outcome) }) {
+	if !ch.unacked.Settle(s.Tag, s.Multiple, ch.lastTag, func(d delivery) { ch.settleOne(d, ch.outcome(s, d)) }) {
 		return unknownTag(s.Tag)
 	}
 	ch.deliverWaiting()
@@ -66,7 +72,8 @@ func (ch *channel) recover(requeue, answer bool) error {
 	if !requeue {
 		return wire.Errorf(wire.NotImplemented, "requeue=false")
 	}
-	ch.unacked.Settle(0, true, ch.lastTag, func(d delivery) { ch.settleOne(d, core.Return) })
+	nack := wire.Settlement{ID: wire.IDBasicNack, Requeue: true}
+	ch.unacked.Settle(0, true, ch.lastTag, func(d delivery) { ch.settleOne(d, ch.outcome(nack, d)) })
 	if answer {
 		ch.c.send(ch.id, &wire.BasicRecoverOk{})
 	}

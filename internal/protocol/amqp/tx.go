@@ -44,9 +44,8 @@ func (t *tx) keep(c *conn, arrived *content) {
 // settle puts a settlement off. What it names is settled for the client from now on: it can't
 // be settled again, and basic.recover leaves it.
 func (t *tx) settle(ch *channel, s wire.Settlement) error {
-	what := outcomeOf(s)
 	if !ch.unacked.Settle(s.Tag, s.Multiple, ch.lastTag, func(d delivery) {
-		t.settles = append(t.settles, outcome{d, what})
+		t.settles = append(t.settles, outcome{d, ch.outcome(s, d)})
 	}) {
 		return unknownTag(s.Tag)
 	}

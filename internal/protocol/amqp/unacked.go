@@ -93,14 +93,13 @@ func (u *Deliveries[C]) Restore(ds []Delivery[C]) {
 	u.list, u.head, u.gaps = all, 0, 0
 }
 
-// Oldest gives the first that its queue still waits for, or nil.
-func (u *Deliveries[C]) Oldest() *Delivery[C] {
+// Pending yields the deliveries that their queues still wait for, oldest first. The caller may change By and Counted.
+func (u *Deliveries[C]) Pending(yield func(*Delivery[C]) bool) {
 	for i := u.head; i < len(u.list); i++ {
-		if d := &u.list[i]; !d.settled && d.By != nil {
-			return d
+		if d := &u.list[i]; !d.settled && d.By != nil && !yield(d) {
+			return
 		}
 	}
-	return nil
 }
 
 // advance passes over what is settled, and gives memory back.

@@ -118,8 +118,12 @@ func TestEveryDeliveryIsSettledOnce(t *testing.T) {
 			}
 		}
 		u.Orphan(a)
-		if o := u.Oldest(); o != nil && o.By != b || o == nil && slices.ContainsFunc(held, u.heldBy(b)) {
-			t.Fatalf("the oldest is %+v", o)
+		var pending []uint64
+		for d := range u.Pending {
+			pending = append(pending, d.Tag)
+		}
+		if want := slices.DeleteFunc(held, u.heldBy(nil)); !slices.Equal(pending, want) {
+			t.Fatalf("pending: %v, want %v", pending, want)
 		}
 	})
 }

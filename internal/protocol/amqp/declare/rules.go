@@ -49,6 +49,7 @@ var rules = []rule{
 // consumerRules are those for the arguments of basic.consume.
 var consumerRules = []rule{
 	{"x-priority", integer, "cq"},
+	{"x-consumer-timeout", lease, "cqs"},
 	{"x-stream-offset", streamOffset, "s"},
 	{"x-stream-filter", anything, "s"},
 	{"x-stream-match-unfiltered", anything, "s"},

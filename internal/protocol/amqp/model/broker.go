@@ -84,8 +84,10 @@ func NewBroker(c front.Core, o Options) *Broker {
 	b.forwarder.random.seed(o.Rand)
 	o.Gate.OnUser(b.userChanged)
 	o.Gate.OnChange(b.rightsChanged)
+	b.view.SetClusterVersion(c.Cluster().Version())
 	c.Cluster().Watch(topology.DocumentPrefix, b.documentsChanged)
 	c.Streams().Watch(topology.DocumentPrefix, b.streamChanged)
+	c.Cluster().WatchVersion(b.versionChanged)
 	sharing.Follow(c, interop.Name, b.log, b.sharingChanged)
 	c.OnForward(topology.DocumentPrefix, b.forwarder.forward)
 	return b

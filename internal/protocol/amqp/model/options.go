@@ -40,8 +40,32 @@ type Options struct {
 	Traffic    *counters.Meter // optional
 	Log        *slog.Logger
 
+	Quorum QuorumOptions
+
 	StreamFrameMax  int // largest frame of the stream protocol; default 1 MiB
 	StreamHeartbeat int // like Heartbeat, for the stream protocol
+}
+
+// QuorumOptions selects the behavior of RabbitMQ 4.3 for AMQP 0-9-1 consumers of quorum queues, where it differs
+// from earlier releases. It applies from RabbitMQ4Version on.
+type QuorumOptions struct {
+	NackIsNotFailure bool // basic.nack and basic.recover do not count toward the delivery limit
+	CancelOnTimeout  bool // a consumer timeout cancels the consumer instead of closing its channel
+}
+
+// QuorumOptions returns the options that apply to the consumers of q. They are zero for other types of queues.
+func (b *Broker) QuorumOptions(q *Queue) QuorumOptions {
+	if b.opts.Quorum == (QuorumOptions{}) || !b.TracksReturns(q) {
+		return QuorumOptions{}
+	}
+	return b.opts.Quorum
+}
+
+// TracksReturns reports whether q is a quorum queue with the features of RabbitMQ 4.3. It also works for a Queue that
+// was looked up before the cluster version was raised.
+func (b *Broker) TracksReturns(q *Queue) bool {
+	s := q.Stream
+	return s.Queue != nil && (s.Queue.TrackReturns || s.Policy.Raft() && b.RabbitMQ4())
 }
 
 // FirstUser is the administrator that a new cluster creates instead of guest.

@@ -67,6 +67,14 @@ var settings = map[string]setting{
 		o.AckTimeout = core.Time(ms) * core.Millisecond
 		return ok
 	}},
+	"quorum_queue.nack_counts_as_failure": {"true or false", func(o *Options, v string) bool {
+		o.Quorum.NackIsNotFailure = v == "false"
+		return v == "true" || v == "false"
+	}},
+	"quorum_queue.consumer_timeout_action": {"close_channel or cancel_consumer", func(o *Options, v string) bool {
+		o.Quorum.CancelOnTimeout = v == "cancel_consumer"
+		return v == "close_channel" || v == "cancel_consumer"
+	}},
 	"handshake_timeout": {"a positive number of milliseconds", func(o *Options, v string) bool {
 		ms := 0
 		ok := number(&ms, v, 1, 1<<31)
