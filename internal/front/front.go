@@ -77,9 +77,6 @@ type Cluster interface {
 	// Version gives the cluster's version. What another release has to understand is written only
 	// from the version on that brought it; before, core.NeedsVersion says why not.
 	Version() int
-	// WatchVersion calls changed with the cluster's version, and again whenever it is raised. That happens before
-	// the watchers of streams and documents learn of anything that requires the new version.
-	WatchVersion(changed func(version int))
 	// Move puts a stream's copies on other nodes, the preferred leader first; with
 	// the same nodes in another order it only moves the leadership.
 	Move(name string, to []core.NodeID, done func(error))
@@ -113,6 +110,9 @@ type Core interface {
 	// OnAsk names who answers Log.Ask, for streams below prefix that this node leads. Questions come on
 	// the loop, which must not be held up. done is called once, from any goroutine.
 	OnAsk(prefix string, answer func(s *core.Stream, body []byte, done func([]byte, error)))
+	// OnVersion calls changed on the loop with the cluster's version, and again whenever that is raised. The call
+	// comes before watchers learn of any stream or document that requires the new version.
+	OnVersion(changed func(version int))
 }
 
 // Work is what the node has to do. The goroutine that brings it may take part, so that what

@@ -53,6 +53,14 @@ func (n *Node) OnAsk(prefix string, answer func(s *core.Stream, body []byte, don
 	n.answers.add(prefix, answer)
 }
 
+// OnVersion reports the cluster's version and each change of it, on the loop.
+func (n *Node) OnVersion(changed func(version int)) {
+	n.onLoop(func() {
+		n.view.versionWatchers = append(n.view.versionWatchers, changed)
+		changed(int(n.view.version.Load()))
+	})
+}
+
 // forward has a front end route what a queue gives up, and tells the shard what became of it.
 func (n *Node) forward(f core.Forward) {
 	done := func(err error) {

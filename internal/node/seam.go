@@ -190,14 +190,6 @@ func (c Cluster) Nodes() []core.NodeInfo { return c.n.view.allNodes(false) }
 // Version gives the cluster's version, as agreed.
 func (c Cluster) Version() int { return int(c.n.view.version.Load()) }
 
-// WatchVersion reports the cluster's version and each change of it, on the loop.
-func (c Cluster) WatchVersion(changed func(version int)) {
-	c.n.onLoop(func() {
-		c.n.view.versionWatchers = append(c.n.view.versionWatchers, changed)
-		changed(c.Version())
-	})
-}
-
 // Move puts a stream's copies on other nodes.
 func (c Cluster) Move(name string, to []core.NodeID, done func(error)) {
 	c.n.ask(&shard.Ask{Name: name, Move: to, Done: done})

@@ -40,7 +40,7 @@ func TestDelayedRetrySurvivesFailover(t *testing.T) {
 	must(err)
 	rejected := time.Now()
 	must(first.Reject(true))
-	// A later message of the queue is confirmed only after the rejection has been committed.
+	// Once the leader has the rejection, it is committed before any later message is confirmed.
 	for delayedMessages(t, c.Hosts[1]) != 1 && time.Since(rejected) < delay {
 		time.Sleep(20 * time.Millisecond)
 	}

@@ -264,6 +264,14 @@ func (b *Broker) SetVersion(v int) {
 	}
 }
 
+// OnVersion reports the version now and after each SetVersion.
+func (b *Broker) OnVersion(changed func(version int)) {
+	b.post(func() {
+		b.onVersion = append(b.onVersion, changed)
+		b.call(func() { changed(cluster{b}.Version()) })
+	})
+}
+
 // tick does what time alone does.
 func (b *Broker) tick() {
 	for _, name := range b.names("") {

@@ -149,14 +149,6 @@ func (c cluster) Watch(prefix string, changed func([]core.Document)) {
 	})
 }
 
-func (c cluster) WatchVersion(changed func(version int)) {
-	b := c.b
-	b.post(func() {
-		b.onVersion = append(b.onVersion, changed)
-		b.call(func() { changed(c.Version()) })
-	})
-}
-
 func (c cluster) Nodes() []core.NodeInfo {
 	c.b.mu.Lock()
 	defer c.b.mu.Unlock()

@@ -87,7 +87,7 @@ func NewBroker(c front.Core, o Options) *Broker {
 	b.view.SetClusterVersion(c.Cluster().Version())
 	c.Cluster().Watch(topology.DocumentPrefix, b.documentsChanged)
 	c.Streams().Watch(topology.DocumentPrefix, b.streamChanged)
-	c.Cluster().WatchVersion(b.versionChanged)
+	c.OnVersion(b.versionChanged)
 	sharing.Follow(c, interop.Name, b.log, b.sharingChanged)
 	c.OnForward(topology.DocumentPrefix, b.forwarder.forward)
 	return b
