@@ -26,7 +26,7 @@ func TestHandshakeWorksByteByByte(t *testing.T) {
 		}
 	}
 	equal(t, "version", c.result(wire.PeerProperties, wire.OK).Properties().Get("version"), "4.3.0")
-	equal(t, "mechanisms", c.result(wire.SaslHandshake, wire.OK).Texts(), []string{"AMQPLAIN", "PLAIN", "ANONYMOUS"})
+	equal(t, "mechanisms", c.result(wire.SaslHandshake, wire.OK).Texts(), []string{"PLAIN", "AMQPLAIN", "ANONYMOUS"})
 	c.result(wire.SaslAuthenticate, wire.OK)
 	tune := c.expect(wire.Tune)
 	equal(t, "proposed limits", []uint32{tune.Uint32(), tune.Uint32()}, []uint32{1 << 20, 60})
