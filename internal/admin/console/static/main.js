@@ -37,7 +37,7 @@ import { identify } from './session.js';
 const places = {
   '': ['overview'], queues: ['objects', 'object'], topics: ['objects', 'object'], exchanges: ['exchanges', 'exchange'],
   groups: ['groups', 'group'], connections: ['clients'], events: ['refused'], durability: ['durability'],
-  transactions: ['transactions'], brokers: ['brokers', 'brokers'], shared: ['sharing'], channels: ['channels'],
+  transactions: ['transactions'], brokers: ['brokers', 'brokers'], shared: ['sharing'], channels: ['channels', 'connection'],
   nodes: ['nodes', 'node'], users: ['users', 'user'], acls: ['acls'], vhosts: ['vhosts', 'vhost'],
   policies: ['policies', 'policy'], limits: ['limits'], definitions: ['definitions'], backups: ['backups'],
   shovels: ['shovels'], federation: ['federation'], links: ['links', 'link'],

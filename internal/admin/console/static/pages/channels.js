@@ -1,4 +1,4 @@
-// The channels of AMQP connections.
+// The channels of AMQP 0-9-1 connections.
 import { html } from '../lit/lit-html.js';
 import { filter, nothingYet, state } from '../parts.js';
 import { rabbit, to } from '../route.js';
@@ -30,7 +30,7 @@ export const view = (list, page) => html`
   <div class="tools">${filter(page, 'name', 'Client address')}</div>
   ${table(page, {
     caption: title, rows: list.items, list, sort: 'name', key: channel => channel.name,
-    empty: nothingYet(page, 'name', html`<p>No channels are open. Only AMQP connections have channels.</p>`),
+    empty: nothingYet(page, 'name', html`<p>No channels are open. Only AMQP 0-9-1 connections have channels.</p>`),
     columns: [
       { name: 'Channel', sort: 'name', cell: nameCell },
       { name: 'User', sort: 'user', cell: channel => channel.user },

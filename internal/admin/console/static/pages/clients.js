@@ -43,10 +43,10 @@ export function view({ list, refused }, page) {
       caption: 'Connected clients', rows: list.items, list, key: c => `${c.node}\n${c.id ?? c.address}`,
       empty: nothingYet(page, 'name', html`<p>No clients are connected.</p>`),
       columns: [
-        { name: 'Client', sort: 'name', grow: true, cell: c => html`${c.name || c.address}${c.name ? html` <small>${origin(c)}</small>` : nothing}${
+        { name: 'Client', sort: 'name', grow: true, cell: c => html`${nameLink(c)}${c.name ? html` <small>${origin(c)}</small>` : nothing}${
           c.blocked ? html` ${state('warn', 'blocked')}` : nothing}` },
         { name: 'User', sort: 'user', cell: c => c.user || html`<small>none</small>` },
-        { name: 'Protocol', wide: true, sort: 'protocol', cell: c => html`${protocols[c.protocol] ?? c.protocol}${c.tls ? ', TLS' : ''}` },
+        { name: 'Protocol', wide: true, short: true, sort: 'protocol', cell: protocolOf },
         { name: 'Software', wide: true, cell: c => c.software ?? none },
         { name: 'Channels', number: true, wide: true, cell: channelsLink },
         { name: 'Node', number: true, wide: true, sort: 'node', cell: nodeLinks },
@@ -70,7 +70,20 @@ function nodeLinks(c) {
   return nodes.map((node, i) => html`${i ? ', ' : ''}<a href=${to('nodes', node)}>${node}</a>`);
 }
 
-const channelsLink = c => (c.protocol === queueProtocol
+/** @type {Record<string, string>} RabbitMQ's protocols other than AMQP 0-9-1. */
+const variants = { '1.0': 'AMQP 1.0', stream: 'stream' };
+
+/** @param {object} c a client */
+const protocolOf = c => [protocols[c.protocol] ?? c.protocol, variants[c.variant], c.tls && 'TLS'].filter(Boolean).join(', ');
+
+/**
+ * Returns a client's name. For AMQP 1.0 and the stream protocol, it links to the connection's publishers and consumers.
+ * @param {object} c
+ */
+const nameLink = c => (c.variant
+  ? html`<a href=${to('channels', `${c.address} -> ${c.server}`)}>${c.name || c.address}</a>` : c.name || c.address);
+
+const channelsLink = c => (c.protocol === queueProtocol && !c.variant
   ? html`<a href=${to('channels', { name: `${c.address} ` })} aria-label=${`View channels of ${c.name || c.address}`}>View</a>` : none);
 
 /** Closes all connections of a row. A client may close some of them itself when it loses the first. */

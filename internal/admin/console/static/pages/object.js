@@ -73,6 +73,7 @@ function overview(data, page, queue) {
     ${figures(o, queue)}
     ${charts(page, 'object', o)}
     ${o.kind === 'queue' ? consumers(page, o) : nothing}
+    ${o.kind === 'stream' && queue?.consumer_details ? streamConsumers(page, queue.consumer_details) : nothing}
     ${o.group_list?.length || o.kind === 'topic' ? groups(page, o) : nothing}
     ${o.stored_offsets ? storedOffsets(page, o.stored_offsets) : nothing}
     ${bindings ? section('Bindings', bindingsTable(page, bindings, 'source', may.bind),
@@ -107,6 +108,23 @@ const consumers = (page, o) => section('Consumers', table(page, {
     { name: 'Unacked', number: true, cell: c => html`${count(c.unacked)}${c.free === undefined ? nothing : html`<small> of ${count(c.unacked + c.free)}</small>`}` },
   ],
 }));
+
+/**
+ * Returns the section with a stream's consumers of all RabbitMQ protocols.
+ * @param {object} page
+ * @param {object[]} rows consumers as in the management API
+ */
+function streamConsumers(page, rows) {
+  const connection = c => c.channel_details.connection_name;
+  return section('Consumers', table(page, {
+    caption: 'Consumers', rows, key: c => `${c.channel_details.name}\n${c.consumer_tag}`, empty: 'No consumers.',
+    columns: [
+      { name: 'Client', grow: true, cell: c => html`<a href=${to('channels', connection(c))}>${connection(c).split(' -> ')[0]}</a>` },
+      { name: 'Consumer tag', wide: true, cell: c => html`<code>${c.consumer_tag}</code>` },
+      { name: 'State', cell: c => (c.active ? state('ok', 'active') : state('idle', 'standby')) },
+    ],
+  }));
+}
 
 const groups = (page, o) => section('Consumer groups', table(page, {
   caption: 'Groups', rows: o.group_list ?? [], key: g => g.name, empty: 'No consumer groups have committed offsets.',

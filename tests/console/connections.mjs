@@ -1,0 +1,63 @@
+// The connections of AMQP 1.0 and stream clients, which connections_test.go opens.
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { api, checkView, go, home, login, open, run, until } from './browser.mjs';
+
+const { page, dialog, heading } = await open();
+const main = page.locator('main');
+const rows = caption => main.getByRole('table', { name: caption }).locator('tbody tr');
+const client = name => rows('Connected clients').filter({ hasText: name });
+
+/**
+ * Opens a connection from the list of clients, by keyboard.
+ * @param {string} name
+ */
+async function openConnection(name) {
+  await go(page, '#/connections');
+  await main.getByRole('link', { name, exact: true }).press('Enter');
+  await heading(name).waitFor();
+}
+
+await login(page);
+await run(page, {
+  async 'the console and the command line show the wire protocol'() {
+    await go(page, '#/connections');
+    await client('amqp10-worker').getByText('RabbitMQ, AMQP 1.0').waitFor();
+    await client('stream-consumer').getByText('RabbitMQ, stream').waitFor();
+    const list = execFileSync(process.env.CONSOLE_TRINE, ['client', 'list', '--http', new URL(home).host], { encoding: 'utf8' });
+    assert.match(list, /^amqp\/1\.0 .* amqp10-worker /m);
+    assert.match(list, /^amqp\/stream .* stream-consumer /m);
+  },
+
+  async 'an AMQP 1.0 connection shows its sessions and links'() {
+    await openConnection('amqp10-worker');
+    await rows('Sessions').first().waitFor();
+    await rows('Publishers').getByText('/queues/connection-events').waitFor();
+    await rows('Consumers').getByText('<b>reader</b>').waitFor();
+    await checkView(page, 'AMQP 1.0 connection');
+  },
+
+  async 'a stream connection shows its publishers and consumers'() {
+    await openConnection('stream-publisher');
+    await rows('Publishers').getByText('<b>writer</b>').waitFor();
+    await openConnection('stream-consumer');
+    await rows('Consumers').getByText('3', { exact: true }).waitFor();
+    await checkView(page, 'stream connection');
+  },
+
+  async 'a stream lists the consumers of both protocols'() {
+    await rows('Consumers').getByRole('link', { name: 'connection-events' }).press('Enter');
+    await heading('connection-events').waitFor();
+    await rows('Consumers').getByText('stream.subid-0').waitFor();
+    await checkView(page, 'stream with consumers');
+    await rows('Consumers').filter({ hasNotText: 'stream.subid' }).getByRole('link').press('Enter');
+    await heading('amqp10-worker').waitFor();
+  },
+
+  async 'an AMQP 1.0 connection is closed'() {
+    await go(page, '#/connections');
+    await client('amqp10-worker').getByRole('button').press('Enter');
+    await dialog.getByRole('button', { name: 'Close connection' }).press('Enter');
+    await until('it is gone', async () => !(await api('GET', 'connections')).some(c => c.container_id === 'amqp10-worker'));
+  },
+});
