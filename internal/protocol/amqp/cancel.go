@@ -45,7 +45,7 @@ func (cs *consumer) stop() {
 	cs.Stop(cs.window)
 }
 
-// releaseWaiting gives back the messages that were not delivered.
+// releaseWaiting requeues the messages that were not delivered.
 func (cs *consumer) releaseWaiting() {
 	for i := range cs.waiting {
 		cs.Settle(cs.waiting[i].Offset, core.Release)

@@ -20,8 +20,8 @@ type Mode uint8
 
 // The publishing modes.
 const (
-	Unconfirmed   Mode = iota // there is no Outcome
-	Confirmed                 // there is one Outcome
+	Unconfirmed   Mode = iota // without an Outcome
+	Confirmed                 // with one Outcome
 	Transactional             // like Confirmed, but for a commit that waits for a Barrier
 )
 

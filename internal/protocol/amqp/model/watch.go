@@ -110,7 +110,7 @@ func (b *Broker) streamChanged(s *core.Stream, deleted bool) {
 	}
 }
 
-// queueDeleted cancels the publishers and stream consumers of a queue. Other consumers are told by their queue.
+// queueDeleted cancels the publishers and stream consumers of a queue. The queue itself ends the others.
 func (b *Broker) queueDeleted(id core.StreamID) {
 	for _, c := range b.registry.watching(id) {
 		c.locked(func() {
