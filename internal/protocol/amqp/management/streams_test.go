@@ -228,7 +228,8 @@ func TestStreamClientsAreListed(t *testing.T) {
 			`{"activity_status":"single_active"},{"activity_status":"waiting"}]`)
 	}
 	s.wantAs("app", 204, "DELETE", connection, nil)
-	c.receive(wire.Close)
+	_, err := io.Copy(io.Discard, c) // until the broker closes the socket
+	s.must(err)
 	s.await("guest", "stream/publishers", "[]")
 }
 
