@@ -1,6 +1,7 @@
 // Command released guards the promise that what users stored opens in every later release.
 //
-//	released make  BINARY LABEL     fills data directories with BINARY and packs them: LABEL-*.tar.zst
+//	released make  BINARY LABEL [FEATURE...]
+//	                                fills data directories with BINARY and packs them: LABEL-*.tar.zst
 //	released check BINARY [FILE...] opens a copy of each archive with BINARY and looks for all of it
 //	released open  BINARY FILE      opens one to look at it by hand, until its standard input ends
 //
@@ -14,6 +15,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -33,19 +35,20 @@ func features() (all []feature) {
 	all = append(all, coordinatedFeatures...)
 	all = append(all, rocketFeatures...)
 	all = append(all, liteTopics, storedSettings, minZones, failureTimeout, takenOver, rejoined)
+	all = append(all, rabbitMQ4Features...)
 	return append(all, packed) // the last: it moves what the others wrote
 }
 
 func main() {
-	if len(os.Args) < 3 || os.Args[1] == "make" && len(os.Args) != 4 {
-		fmt.Fprintln(os.Stderr, "released make BINARY LABEL | released check BINARY [ARCHIVE...]")
+	if len(os.Args) < 3 || os.Args[1] == "make" && len(os.Args) < 4 {
+		fmt.Fprintln(os.Stderr, "released make BINARY LABEL [FEATURE...] | released check BINARY [ARCHIVE...]")
 		os.Exit(2)
 	}
 	program, err := filepath.Abs(os.Args[2])
 	switch {
 	case err != nil:
 	case os.Args[1] == "make":
-		err = makeAll(program, os.Args[3])
+		err = makeAll(program, os.Args[3], os.Args[4:])
 	case os.Args[1] == "open":
 		err = opened(program, os.Args[3], func(c *cluster, _ map[string]bool) error {
 			fmt.Println(c.dir)
@@ -65,11 +68,12 @@ func main() {
 	}
 }
 
-func makeAll(program, label string) error {
+// makeAll creates archives with the named features, or with all of them if none is named.
+func makeAll(program, label string, only []string) error {
 	for _, n := range []int{1, 3} {
 		for end, signal := range map[string]syscall.Signal{"stopped": syscall.SIGTERM, "killed": syscall.SIGKILL} {
 			name := fmt.Sprintf("%s-%d-%s.tar.zst", label, n, end)
-			if err := makeOne(program, name, n, signal); err != nil {
+			if err := makeOne(program, name, n, signal, only); err != nil {
 				return fmt.Errorf("%s: %w", name, err)
 			}
 		}
@@ -77,7 +81,7 @@ func makeAll(program, label string) error {
 	return nil
 }
 
-func makeOne(program, name string, n int, end syscall.Signal) error {
+func makeOne(program, name string, n int, end syscall.Signal, only []string) error {
 	dir, err := os.MkdirTemp("", "released-")
 	if err != nil {
 		return err
@@ -90,7 +94,12 @@ func makeOne(program, name string, n int, end syscall.Signal) error {
 	}
 	var names []string
 	for _, f := range features() {
-		if err := f.fill(c); err != nil {
+		if len(only) > 0 && !slices.Contains(only, f.name) {
+			continue
+		}
+		if err := f.fill(c); errors.Is(err, errOtherVersion) {
+			continue
+		} else if err != nil {
 			return fmt.Errorf("fill %s: %w\n%s", f.name, err, c.said())
 		}
 		names = append(names, f.name)

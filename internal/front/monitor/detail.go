@@ -288,9 +288,11 @@ func settingsOf(parts []*core.Stream) map[string]any {
 	set("bytes_max", q.BytesMax)
 	set("expires_ms", q.IdleMs)
 	set("delivery_limit", int64(q.DeliveryLimit))
+	set("retry_delay_min_ms", q.Retry.MinMs)
+	set("retry_delay_max_ms", q.Retry.MaxMs)
 	set("priorities", int64(q.Priorities))
 	for name, is := range map[string]bool{"dead_letters": q.ForwardTo != nil, "single_active_consumer": q.SingleActive,
-		"auto_delete": q.AutoDelete} {
+		"auto_delete": q.AutoDelete, "strict_priorities": q.StrictPriorities} {
 		if is {
 			all[name] = true
 		}
