@@ -73,14 +73,12 @@ func fillPriorities(name string) func(*cluster) error {
 // checkBacklogAfterRaise expects the stored messages in their order of arrival, between new ones of a higher and a
 // lower priority than the default. It raises the cluster version, so it must come after the checks of old behavior.
 func checkBacklogAfterRaise(c *cluster) error {
-	err := within(time.Minute, func() error { _, err := c.run("cluster raise"); return err })
-	if err != nil {
-		return err
-	}
-	err = within(time.Minute, func() error {
+	if err := within(time.Minute, func() error {
+		if _, err := c.run("cluster raise"); err != nil {
+			return err
+		}
 		return c.shows("trine/v1/object?protocol=amqp&vhost=%2F&name=quorum-backlog", `"strict_priorities":true`)
-	})
-	if err != nil {
+	}); err != nil {
 		return err
 	}
 	return errors.Join(
@@ -195,7 +193,7 @@ func checkReturns(c *cluster) error {
 		}
 		return r.AcceptMessage(ctx, m)
 	})
-	return errors.Join(err, within(20*time.Second, func() error { return c.shows("queues/%2F/returns", `"messages_delayed":1,`) }))
+	return errors.Join(err, c.shows("queues/%2F/returns", `"messages_delayed":1,`))
 }
 
 func (c *cluster) withStreams(do func(*stream.Environment) error) error {
