@@ -82,7 +82,14 @@ func Handle(ch *model.Channel, message []byte, done func(response []byte, err *w
 	}
 }
 
+// nullBody is an amqp-value section that contains null.
+const nullBody = "\x00\x53\x77\x40"
+
 func parse(s *encoding.Sections, message []byte) error {
+	// RabbitMQ's Python client puts a null body in front of the other sections.
+	if rest, ok := bytes.CutPrefix(message, []byte(nullBody)); ok {
+		message = append(rest, nullBody...)
+	}
 	if err := s.Split(message); err != nil {
 		return err
 	}

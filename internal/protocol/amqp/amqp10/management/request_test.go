@@ -113,6 +113,15 @@ func TestInvalidRequestsAreExplained(t *testing.T) {
 	s.expect("404 queue", "GET", "/queues/q", nil)
 }
 
+func TestNullBodyMayPrecedeTheProperties(t *testing.T) {
+	s := newSession(t)
+	s.expect("201", "PUT", "/queues/q", object{})
+	properties := strings.TrimSuffix(string(encodeRequest(t, "GET", "/queues/q", nil)), nullBody)
+	if status, body := s.send([]byte(nullBody + properties)); status != "200" {
+		t.Errorf("got %s %v, want 200", status, body)
+	}
+}
+
 func TestOrderOfArgumentsDoesNotDistinguishBindings(t *testing.T) {
 	s := newSession(t)
 	a, b := encoding.Pair{Key: "a", Value: 1}, encoding.Pair{Key: "b", Value: 2}
