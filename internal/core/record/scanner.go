@@ -63,6 +63,55 @@ func (s *Scanner) Next() bool {
 	return true
 }
 
+// AppendSimilar is a fast path for runs of small records. It advances over up to limit records that have no key, the
+// next offset and the same headers as the current one, and appends their values to the spare capacity of dst, each
+// after a 32-bit big-endian length. It returns their number, and may stop early. Call Next before using s again.
+func (s *Scanner) AppendSimilar(dst []byte, limit int) (_ []byte, n int) {
+	limit = min(limit, int(s.left))
+	if s.w.h.Count != s.w.h.Span() || s.Offset != s.w.h.Base+core.Offset(s.w.h.Count-s.left-1) { // gaps are possible
+		return dst, 0
+	}
+	const prefixMax = 16 // of the fields before the value
+	rest, headers, delta := s.body[s.to:], s.Headers, uint(s.Offset-s.w.h.Base)
+	for ; n < limit && len(rest) >= prefixMax; n++ {
+		b := (*[prefixMax]byte)(rest)
+		size, i := shortVarint(b, 0)
+		end := i + size
+		_, i = shortVarint(b, i+1) // the timestamp, after the attributes
+		offset, key := shortVarint(b, i)
+		length, start := shortVarint(b, key+1)
+		if b[key&15] != 1 || offset != delta+1 || end > uint(len(rest)) || start+length+uint(len(headers)) != end ||
+			int(length)+4 > cap(dst)-len(dst) || (size|length|offset) >= notShort || b[(i-1)&15] >= 0x80 ||
+			!equalShort(rest[start+length:end], headers) {
+			break
+		}
+		dst = append(binary.BigEndian.AppendUint32(dst, uint32(length)), rest[start:start+length]...)
+		rest, delta = rest[end:], offset
+	}
+	s.Offset, s.to, s.left = s.Offset+core.Offset(n), len(s.body)-len(rest), s.left-int32(n)
+	return dst, n
+}
+
+// notShort is a lower bound for the result of shortVarint if the varint is negative or has more than two bytes.
+const notShort = 1 << 13
+
+// shortVarint decodes the varint at b[i:], and returns the index after its first or second byte.
+func shortVarint(b *[16]byte, i uint) (v, next uint) {
+	u := uint(b[i&15])
+	if i++; u >= 0x80 {
+		u, i = u&0x7f|uint(b[i&15])<<7, i+1
+	}
+	return u>>1 | u&1<<14, i
+}
+
+// equalShort compares slices of equal length. It avoids a call for the eight bytes of one minimal header.
+func equalShort(a, b []byte) bool {
+	if len(a) == 8 && len(b) == 8 {
+		return [8]byte(a) == [8]byte(b)
+	}
+	return string(a) == string(b)
+}
+
 func (s *Scanner) fail() bool {
 	s.bad, s.left = true, 0
 	return false

@@ -2,6 +2,7 @@ package record
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -49,7 +50,46 @@ func FuzzScannerAgreesWithEach(f *testing.F) {
 		if err = errors.Join(err, s.Err()); (err == nil) != (wantErr == nil) || !slices.Equal(got, want) {
 			t.Fatalf("scanned %d records (%v), want %d (%v)", len(got), err, len(want), wantErr)
 		}
+		slow, slowLast := scanValues(batch, 0)
+		if fast, last := scanValues(batch, 50); !bytes.Equal(fast, slow) || last != slowLast {
+			t.Fatalf("AppendSimilar yields %d bytes up to offset %d, want %d up to %d", len(fast), last, len(slow), slowLast)
+		}
 	})
+}
+
+// scanValues returns the values of a batch with their lengths, and its last offset.
+func scanValues(batch []byte, limit int) (values []byte, last core.Offset) {
+	var c Coder
+	defer c.Close()
+	var s Scanner
+	if c.Scan(&s, batch, 1<<20) != nil {
+		return nil, 0
+	}
+	for values = make([]byte, 0, 1000); s.Next(); {
+		values = append(binary.BigEndian.AppendUint32(values, uint32(len(s.Value))), s.Value...)
+		values, _ = s.AppendSimilar(values, limit)
+	}
+	return values, s.Offset
+}
+
+func TestAppendSimilarStopsAtADifferentRecord(t *testing.T) {
+	header := func(value string) []core.Header { return []core.Header{{Key: "name", Value: []byte(value)}} }
+	same := core.Record{Value: make([]byte, 100), Headers: header("a")}
+	for name, other := range map[string]core.Record{"header": {Value: same.Value, Headers: header("b")},
+		"key": {Key: []byte{}, Value: same.Value, Headers: same.Headers}, "no header": {Value: same.Value}} {
+		var b Builder
+		b.Reset(0, 0, 0)
+		for range 100 {
+			b.Add(&same)
+		}
+		b.Add(&other)
+		var s Scanner
+		new(Coder).Scan(&s, b.Finish(), 1<<20)
+		s.Next()
+		if _, n := s.AppendSimilar(make([]byte, 0, 1<<20), 1000); n != 99 || !s.Next() || s.Offset != 100 {
+			t.Errorf("%s: appended %d records, and continued at offset %d", name, n, s.Offset)
+		}
+	}
 }
 
 func TestUnpackIntoRequiresTheExactSize(t *testing.T) {

@@ -122,13 +122,13 @@ func (k *chunker) addRecords(s *record.Scanner, h *record.Header, from, to core.
 		if s.Offset < from {
 			continue
 		}
-		value := s.Value
-		if !bytes.Equal(s.Headers, opaque) {
+		value, unchanged := s.Value, bytes.Equal(s.Headers, opaque)
+		if !unchanged {
 			r := s.Record()
 			if r == nil {
 				break
 			}
-			if message.IsOpaque(h, r) {
+			if unchanged = message.IsOpaque(h, r); unchanged {
 				opaque = s.Headers
 			} else {
 				converted = k.convert(converted[:0], h, r)
@@ -148,9 +148,21 @@ func (k *chunker) addRecords(s *record.Scanner, h *record.Header, from, to core.
 			k.begin(h, s.Offset)
 		}
 		k.out.buf = append(binary.BigEndian.AppendUint32(k.out.buf, uint32(len(value))), value...)
-		k.open.Messages++
+		if k.open.Messages++; unchanged {
+			k.addSimilar(s, to)
+		}
 	}
 	return h.Next()
+}
+
+// addSimilar adds the following records while they need no conversion either, and fit into the unfinished frame.
+func (k *chunker) addSimilar(s *record.Scanner, to core.Offset) {
+	buf := k.out.buf
+	room := max(min(cap(buf), k.start+k.frameMax), len(buf))
+	limit := min(firstChunkMessages<<k.doublings-int(k.open.Messages), int(to-s.Offset-1))
+	added, n := s.AppendSimilar(buf[:len(buf):room], limit)
+	k.out.buf = buf[:len(added)]
+	k.open.Messages += uint16(n)
 }
 
 // convert appends a record of another protocol as an AMQP 1.0 message.
