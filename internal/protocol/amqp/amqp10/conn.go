@@ -383,6 +383,7 @@ func (c *conn) Closed(now core.Now, err error) {
 	c.state = ended
 	for _, s := range c.sortedSessions() {
 		s.abandon()
+		s.dropBacklog()
 	}
 	c.Client.Closed(now, err)
 }

@@ -3,7 +3,7 @@
 // protocol header satisfies [IsHeader]. Start reading at conn.go and session.go.
 //
 //	conn ── session ─┬─ incomingLink ── target: publisher, managementTarget
-//	                 └─ outgoingLink ── source: queueSource, streamSource, browser, managementSource
+//	                 └─ outgoingLink ── source: queueSource, streamSource, managementSource
 //
 // Links are named from the server's point of view: a client sends on an incoming link. Everything is guarded by the
 // lock of the connection's front.Wire, and nothing blocks. While a session waits for the broker, its frames are kept

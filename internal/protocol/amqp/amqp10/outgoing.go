@@ -1,6 +1,8 @@
 package amqp10
 
 import (
+	"strconv"
+
 	"trine/internal/protocol/amqp/acl"
 	"trine/internal/protocol/amqp/amqp10/encoding"
 	"trine/internal/protocol/amqp/amqp10/management"
@@ -86,6 +88,9 @@ func (l *outgoingLink) startSource(q *model.Queue) {
 		l.attachConsumer()
 	}
 }
+
+// tag returns the link's consumer tag in listings.
+func (l *outgoingLink) tag() string { return strconv.FormatUint(uint64(l.handle), 10) }
 
 // accept completes the attachment to a queue or stream.
 func (l *outgoingLink) accept(distributionMode string, capabilities []string) {

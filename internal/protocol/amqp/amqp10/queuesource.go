@@ -1,8 +1,6 @@
 package amqp10
 
 import (
-	"strconv"
-
 	"trine/internal/core"
 	"trine/internal/protocol/amqp/amqp10/encoding"
 	"trine/internal/protocol/amqp/amqp10/wire"
@@ -37,7 +35,7 @@ type queueSource struct {
 
 func (l *outgoingLink) attachConsumer() {
 	q := &queueSource{link: l}
-	attach := core.Attach{Tag: strconv.Itoa(int(l.handle))}
+	attach := core.Attach{Tag: l.tag()}
 	properties := l.request.Properties
 	if v, _ := properties.Get("rabbitmq:priority"); v.Type() == encoding.TypeInt {
 		priority, _ := v.Int()

@@ -1,8 +1,6 @@
 package amqp10
 
 import (
-	"strconv"
-
 	"trine/internal/core"
 	"trine/internal/protocol/amqp/amqp10/encoding"
 	"trine/internal/protocol/amqp/amqp10/filter"
@@ -10,14 +8,16 @@ import (
 	"trine/internal/protocol/amqp/declare"
 	"trine/internal/protocol/amqp/message"
 	"trine/internal/protocol/amqp/model"
+	amqpwire "trine/internal/protocol/amqp/wire"
 )
 
-// streamSource reads a stream.
+// streamSource reads a stream, or browses a queue without removing its messages.
 type streamSource struct {
 	link     *outgoingLink
 	consumer *model.Consumer
 	end      core.Offset // of the stream, when the client last asked to drain or echo
 	finding  bool        // end is being determined
+	browsing bool        // end is fixed
 }
 
 func (l *outgoingLink) attachStream() {
@@ -31,12 +31,7 @@ func (l *outgoingLink) attachStream() {
 		return
 	}
 	l.filter, _, _ = encoding.Cut(filters.Effective)
-	src := &streamSource{link: l}
-	l.source = src
-	src.consumer = l.session.ch.Subscribe(q, model.ConsumerOptions{
-		Attach: core.Attach{Tag: strconv.Itoa(int(l.handle))}, NoAck: l.settled, Arguments: filters.Arguments,
-		OnReadable: src.serve, OnCancel: func(err error) { l.fail(cancelError(err)) },
-	})
+	src := l.newStreamSource(filters.Arguments)
 	options := model.ReadOptions{Start: model.StartOf(filters.Arguments, c.wire.Now().Wall),
 		Filter: entryFilter(&filters, q.Name, c.Broker().Clock())}
 	src.consumer.Seek(options, func(err error) {
@@ -44,6 +39,25 @@ func (l *outgoingLink) attachStream() {
 			l.accept("copy", filter.Capabilities())
 		}
 	})
+}
+
+func (l *outgoingLink) attachBrowser() {
+	src := l.newStreamSource(nil)
+	src.consumer.Browse(func(end core.Offset, err error) {
+		if src.browsing, src.end = true, end; !l.failed(err) {
+			l.accept("copy", nil)
+		}
+	})
+}
+
+func (l *outgoingLink) newStreamSource(arguments amqpwire.Table) *streamSource {
+	src := &streamSource{link: l}
+	src.consumer = l.session.ch.Subscribe(l.queue, model.ConsumerOptions{
+		Attach: core.Attach{Tag: l.tag()}, NoAck: l.settled, Arguments: arguments,
+		OnReadable: src.serve, OnCancel: func(err error) { l.fail(cancelError(err)) },
+	})
+	l.source = src
+	return src
 }
 
 // entryFilter returns the function that selects the entries of a stream, or nil to select all.
@@ -86,7 +100,7 @@ func (src *streamSource) serve() {
 	switch {
 	case !s.canSend():
 		l.schedule()
-	case l.credit > 0:
+	case l.credit > 0 && !(src.browsing && caughtUp):
 		src.consumer.Read()
 	}
 }
@@ -97,7 +111,7 @@ func (src *streamSource) deliver() (err *wire.Error) {
 	for ; n < len(entries) && l.credit > 0 && s.canSend(); n++ {
 		e := &entries[n]
 		s.conn.encoder.LoadFromBatch(e.Batch, &e.Record, l.queue.Name)
-		if err = l.sendLoaded(&message.Delivery{HasOffset: true, Offset: e.Offset}); err != nil {
+		if err = l.sendLoaded(&message.Delivery{HasOffset: !src.browsing, Offset: e.Offset}); err != nil {
 			break
 		}
 	}
@@ -106,7 +120,10 @@ func (src *streamSource) deliver() (err *wire.Error) {
 }
 
 func (src *streamSource) findEnd() {
-	src.finding, src.link.requested = true, false
+	if src.link.requested = false; src.browsing {
+		return
+	}
+	src.finding = true
 	src.consumer.FindEnd(func(end core.Offset, err error) {
 		if src.finding, src.end = false, end; err != nil {
 			src.link.fail(cancelError(err))
