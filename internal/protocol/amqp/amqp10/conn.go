@@ -57,6 +57,7 @@ type conn struct {
 	timeoutsDue  core.Time // of the next check for consumer timeouts, or 0
 
 	backlogBytes int // in the backlogs of all sessions
+	attachBytes  int // see attachBytesMax
 	partialBytes int // of incomplete incoming messages
 	held         heldMessages
 	scheduled    []*outgoingLink // links that have something to send, or whose credit has changed
@@ -270,9 +271,6 @@ func (c *conn) Drained(now core.Now) {
 	c.Client.Drained(now)
 	if len(c.scheduled) > 0 {
 		c.finishTurn()
-	}
-	if c.wire.Out().Len() > 0 {
-		c.wire.Wake()
 	}
 }
 

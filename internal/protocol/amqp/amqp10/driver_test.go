@@ -164,8 +164,8 @@ func FuzzConnection(f *testing.F) {
 			output = output[size:]
 		}
 		d.close()
-		if c := d.conn; c.partialBytes != 0 || c.held.bytes != 0 || d.owed != 0 {
-			t.Errorf("left %d partial, %d held and %d owed bytes", c.partialBytes, c.held.bytes, d.owed)
+		if c := d.conn; c.partialBytes != 0 || c.held.bytes != 0 || c.attachBytes != 0 || d.owed != 0 {
+			t.Errorf("left %d partial, %d held, %d attach and %d owed bytes", c.partialBytes, c.held.bytes, c.attachBytes, d.owed)
 		}
 	})
 }

@@ -110,7 +110,7 @@ func messageTooLarge(size int, limit uint64) *wire.Error {
 // track starts or continues the current delivery.
 func (l *incomingLink) track(t *wire.Transfer) *wire.Error {
 	switch {
-	case t.ReceiverSettleMode == wire.Second && !t.Settled && !l.current.settled:
+	case t.ReceiverSettleMode == wire.Second && !t.Settled && !(l.incomplete && l.current.settled):
 		return notImplemented("rcv-settle-mode second not supported")
 	case l.incomplete && t.DeliveryID.Set && t.DeliveryID.Value != l.current.id:
 		return wire.Errorf(wire.InvalidField, "delivery-id of continuation transfer (%d) differs from delivery-id on "+
@@ -158,7 +158,7 @@ func (l *incomingLink) settle(first, last uint32, outcome wire.State) {
 }
 
 func (l *incomingLink) stop() {
-	l.stopped = true
+	l.endpoint.stop()
 	l.dropPartial()
 	if l.target != nil {
 		l.target.close()

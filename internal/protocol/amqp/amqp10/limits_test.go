@@ -113,6 +113,46 @@ func TestIncompleteMessagesAreCountedAndLimited(t *testing.T) {
 	}
 }
 
+func TestLargeLinksAreLimited(t *testing.T) {
+	d := newDriver(t, model.Options{})
+	d.feed(greeting(100))
+	a := senderTo(0, "/exchanges/amq.fanout")
+	a.Name = strings.Repeat("x", 100<<10)
+	for ; !strings.Contains(d.output(), string(wire.ResourceLimitExceeded)); a.Handle++ {
+		if int(a.Handle) > attachBytesMax/len(a.Name)+2 {
+			t.Fatalf("%d links were attached", a.Handle)
+		}
+		d.feed(frames(a))
+	}
+	if d.feed(frames(&wire.Detach{Handle: 0}, a)); strings.Contains(d.output(), string(wire.ResourceLimitExceeded)) {
+		t.Error("a link was refused after another was detached")
+	}
+}
+
+func TestPipelinedSessionsTakeEffectInOrder(t *testing.T) {
+	s := newServer(t, model.Options{})
+	p := s.connect()
+	var input []byte
+	for _, body := range numbered(3) {
+		input = append(input, frames(senderTo(0, "q"))...)
+		input = appendTransfer(input, 0, wire.Transfer{DeliveryID: wire.Some(0), Settled: true}, data(body))
+		input = append(input, frames(&wire.End{}, &wire.Begin{HandleMax: 1})...)
+	}
+	p.write(append(input, frames(&wire.Close{})...))
+	for range 3 {
+		expect[*wire.Attach](p)
+		expect[*wire.End](p)
+		expect[*wire.Begin](p)
+	}
+	if e := expect[*wire.Close](p).Error; e != nil {
+		t.Error(e)
+	}
+	p.expectEOF()
+	if n := s.connect().ready("q"); n != 3 {
+		t.Errorf("the queue has %d of 3 messages", n)
+	}
+}
+
 func TestClientWithAClosedWindowGivesMessagesBack(t *testing.T) {
 	d := newDriver(t, model.Options{})
 	d.feed(greeting(1))

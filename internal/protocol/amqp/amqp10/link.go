@@ -25,6 +25,7 @@ type endpoint struct {
 	address       []byte       // of the server's terminus; nil for the anonymous relay
 	request       *wire.Attach // the client's attach, until it is answered
 	temporary     *model.Queue // deleted with the link
+	size          int          // counted in conn.attachBytes
 	stopped       bool
 	deliveryCount uint32
 	credit        uint32
@@ -32,9 +33,21 @@ type endpoint struct {
 
 func (e *endpoint) common() *endpoint { return e }
 
+func (e *endpoint) stop() {
+	e.stopped = true
+	e.session.conn.attachBytes -= e.size
+}
+
 var supportedOutcomes = []string{"amqp:accepted:list", "amqp:rejected:list", "amqp:released:list", "amqp:modified:list"}
 
-func (s *session) onAttach(a *wire.Attach) {
+// A link keeps its attach frame and what was parsed from it. The bytes beyond attachBytesFree of each frame are limited
+// to attachBytesMax per connection.
+const (
+	attachBytesFree = 1 << 10
+	attachBytesMax  = 8 << 20
+)
+
+func (s *session) onAttach(a *wire.Attach, size int) {
 	if a.Handle > s.handleMax {
 		s.fail(wire.Errorf(wire.FramingError, "link handle value (%d) exceeds maximum link handle value (%d)",
 			a.Handle, s.handleMax))
@@ -44,7 +57,7 @@ func (s *session) onAttach(a *wire.Attach) {
 		s.fail(wire.Errorf(wire.HandleInUse, "handle %d is already associated with a link", a.Handle))
 		return
 	}
-	e := endpoint{session: s, name: a.Name, handle: a.Handle, request: a}
+	e := endpoint{session: s, name: a.Name, handle: a.Handle, request: a, size: max(size-attachBytesFree, 0)}
 	var start func()
 	if a.Role == wire.Sender {
 		l := &incomingLink{endpoint: e}
@@ -53,7 +66,12 @@ func (s *session) onAttach(a *wire.Attach) {
 		l := &outgoingLink{endpoint: e}
 		s.links[a.Handle], start = l, l.attach
 	}
-	if err := checkAttach(a); err != nil {
+	err := checkAttach(a)
+	if s.conn.attachBytes += e.size; s.conn.attachBytes > attachBytesMax {
+		err = wire.Errorf(wire.ResourceLimitExceeded, "the names, properties and filters of the connection's links "+
+			"exceed %d bytes", attachBytesMax)
+	}
+	if err != nil {
 		s.links[a.Handle].common().fail(err)
 		return
 	}

@@ -166,7 +166,7 @@ func (c *conn) serveScheduled() {
 
 func (l *outgoingLink) stop() {
 	s := l.session
-	l.stopped = true
+	l.endpoint.stop()
 	if s.unfinished.link == l {
 		s.unfinished = unfinishedDelivery{}
 	}

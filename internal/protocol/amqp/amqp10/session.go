@@ -93,20 +93,25 @@ func (s *session) Resume() {
 }
 
 func (s *session) processBacklog() {
-	c := s.conn
 	for len(s.backlog) > 0 && !s.busy() {
-		f, size, _ := wire.Cut(s.backlog, len(s.backlog)) // checked on arrival
-		fields, payload, _ := f.Performative()
-		if s.backlog = s.backlog[size:]; len(s.backlog) == 0 {
-			s.backlog = nil
+		s.synced = s.syncedBytes > 0
+		if err := s.onFrame(s.takeFrame()); err != nil {
+			s.conn.fail(err)
 		}
-		c.countBacklog(-size)
-		s.synced, s.syncedBytes = s.syncedBytes > 0, max(s.syncedBytes-size, 0)
-		if err := s.onFrame(fields, payload); err != nil {
-			c.fail(err)
-		}
-		s.synced = false
 	}
+	s.synced = false
+}
+
+// takeFrame removes the first frame from the backlog.
+func (s *session) takeFrame() (fields encoding.Value, payload []byte) {
+	f, size, _ := wire.Cut(s.backlog, len(s.backlog)) // checked on arrival
+	fields, payload, _ = f.Performative()
+	if s.backlog = s.backlog[size:]; len(s.backlog) == 0 {
+		s.backlog = nil
+	}
+	s.syncedBytes = max(s.syncedBytes-size, 0)
+	s.conn.countBacklog(-size)
+	return fields, payload
 }
 
 // onFrame handles a frame. It returns an error only if that closes the connection.
@@ -128,10 +133,11 @@ func (s *session) onFrame(fields encoding.Value, payload []byte) (err *wire.Erro
 			s.onFlow(&f)
 		}
 	case encoding.Attach:
-		fields, _, _ = encoding.Cut(encoding.AppendValue(nil, fields)) // a copy, because the reply may be sent later
+		kept := encoding.AppendValue(nil, fields) // a copy, because the link refers to it
+		fields, _, _ = encoding.Cut(kept)
 		var a wire.Attach
 		if err = a.Parse(fields); err == nil {
-			s.onAttach(&a)
+			s.onAttach(&a, len(kept))
 		}
 	case encoding.Detach:
 		var d wire.Detach
@@ -248,19 +254,22 @@ func (s *session) abandon() {
 	clear(s.links)
 }
 
-// remove frees the session's channel number. The backlog may contain a new session that uses it.
+// remove frees the session's channel number. If the backlog begins another session, that one gets the rest of it.
 func (s *session) remove() {
-	c, backlog := s.conn, s.backlog
-	s.dropBacklog()
+	c := s.conn
 	s.ch.Release()
 	delete(c.sessions, s.channel)
-	for len(backlog) > 0 && c.state <= finishing {
-		f, size, _ := wire.Cut(backlog, len(backlog))
-		fields, payload, _ := f.Performative()
-		if err := c.dispatch(s.channel, fields, payload, backlog[:size]); err != nil {
-			c.fail(err)
+	for len(s.backlog) > 0 {
+		fields, _ := s.takeFrame()
+		if fields.Descriptor() != encoding.Begin {
+			continue
 		}
-		backlog = backlog[size:]
+		if err := c.onBegin(s.channel, fields); err != nil {
+			s.dropBacklog()
+			c.fail(err)
+			return
+		}
+		c.sessions[s.channel].backlog, s.backlog = s.backlog, nil
 	}
 	s.Resume()
 }

@@ -27,6 +27,7 @@ type unsettledList struct {
 	entries []unsettled // at least half of those from head on are not settled
 	head    int
 	count   int // of entries that are not settled
+	skipped int // settled entries that dispositions have visited since the last compaction
 }
 
 func (u *unsettledList) add(d unsettled) {
@@ -63,7 +64,8 @@ func (u *unsettledList) compact() {
 	switch {
 	case u.count == 0 && cap(u.entries) > queueCreditMax:
 		*u = unsettledList{}
-	case len(u.entries) > 2*u.count:
+	case len(u.entries) > 2*u.count || u.skipped > len(u.entries):
+		u.skipped = 0
 		u.entries, u.head = slices.DeleteFunc(u.entries, func(d unsettled) bool { return d.source == nil }), 0
 	}
 }
@@ -107,12 +109,15 @@ func (s *session) settle(d *wire.Disposition) *wire.Error {
 	}
 	entries := s.unsettled.between(uint64(max(first, 0)), uint64(last))
 	for i := range entries {
-		if u := &entries[i]; u.source != nil {
-			if err := u.source.settle(u, outcome, d.State.Annotations); err != nil {
-				return err
-			}
-			s.unsettled.remove(u)
+		u := &entries[i]
+		if u.source == nil {
+			s.unsettled.skipped++
+			continue
 		}
+		if err := u.source.settle(u, outcome, d.State.Annotations); err != nil {
+			return err
+		}
+		s.unsettled.remove(u)
 	}
 	s.unsettled.compact()
 	return nil

@@ -23,9 +23,9 @@ type unfinishedDelivery struct {
 	rest payload
 }
 
-// canSend reports whether the session can start another delivery.
+// canSend reports whether the session can start another delivery. A client that has sent close would drop it.
 func (s *session) canSend() bool {
-	return s.peerWindow > 0 && s.unfinished.link == nil && !s.conn.OutputFull()
+	return s.peerWindow > 0 && s.unfinished.link == nil && s.conn.state == opened && !s.conn.OutputFull()
 }
 
 // sendLoaded sends the message that the connection's encoder has loaded. See send.
