@@ -90,6 +90,11 @@ func (c *socket) feed(b []byte) (ready, replaced bool) {
 		return false, true
 	}
 	c.finishFeed()
+	if co, ok := c.conn.(Coalescer); ok && !c.ending && co.Coalesce() {
+		c.Unlock()
+		c.coalesce()
+		c.Lock()
+	}
 	return c.ready, false
 }
 
