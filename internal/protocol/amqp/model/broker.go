@@ -89,6 +89,7 @@ func NewBroker(c front.Core, o Options) *Broker {
 	c.Streams().Watch(topology.DocumentPrefix, b.streamChanged)
 	c.OnVersion(b.versionChanged)
 	sharing.Follow(c, interop.Name, b.log, b.sharingChanged)
+	c.OnAsk(topology.StreamPrefix, b.answerSnapshot)
 	c.OnForward(topology.DocumentPrefix, b.forwarder.forward)
 	return b
 }

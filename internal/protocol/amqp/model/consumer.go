@@ -55,7 +55,9 @@ type Consumer struct {
 	attached bool
 	stopped  bool
 	detached bool
-	cursor   *cursor // of a stream, after Seek
+
+	subscribed bool    // it reads with a cursor, and its queue does not know it
+	cursor     *cursor // of a stream, after Seek
 
 	verdicts  []core.Verdict // not flushed yet
 	mergeable bool           // the last verdict has nothing but an outcome
@@ -212,7 +214,7 @@ func (cs *Consumer) detach(graceful bool, done func()) {
 		return
 	}
 	cs.remove()
-	if cs.Queue.Kind == topology.Stream {
+	if cs.subscribed {
 		finish()
 		return
 	}
@@ -249,7 +251,7 @@ func (cs *Consumer) remove() {
 	cs.collectCounters()
 	delete(c.consumers, cs.ID)
 	ch.consumers = slices.DeleteFunc(ch.consumers, isThis)
-	if cs.Queue.Kind == topology.Stream {
+	if cs.subscribed {
 		c.readers = slices.DeleteFunc(slices.Clone(c.readers), isThis) // notifyReaders may be iterating
 		c.broker.registry.unwatch(cs.Queue.Stream.ID, c)
 	}

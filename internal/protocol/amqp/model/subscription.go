@@ -88,7 +88,7 @@ const rereadDelay = 200 * core.Millisecond
 // Subscribe adds a consumer of a stream, which reads nothing until Seek. Get the stream from FindQueue with acl.Read.
 func (ch *Channel) Subscribe(q *Queue, o ConsumerOptions) *Consumer {
 	c, cs := ch.client, ch.newConsumer(q, o)
-	cs.attached = true
+	cs.attached, cs.subscribed = true, true
 	c.readers = append(c.readers, cs)
 	c.broker.registry.watch(q.Stream.ID, c)
 	return cs

@@ -115,7 +115,7 @@ func (b *Broker) queueDeleted(id core.StreamID) {
 	for _, c := range b.registry.watching(id) {
 		c.locked(func() {
 			c.cancelConsumers(func(cs *Consumer) error {
-				if q := cs.Queue; q.Stream.ID == id && q.Kind == topology.Stream {
+				if q := cs.Queue; q.Stream.ID == id && cs.subscribed {
 					return declare.NoQueue(q.Name, q.VHost)
 				}
 				return nil
