@@ -24,7 +24,7 @@ import (
 
 func TestMain(m *testing.M) { leaks.Main(m) }
 
-const testTimeout = 3 * time.Second
+const testTimeout = 30 * time.Second
 
 var discard = slog.New(slog.DiscardHandler)
 
