@@ -168,7 +168,7 @@ func (cs *Consumer) FindEnd(done func(core.Offset, error)) {
 	})
 }
 
-// OutputFull reports whether stream consumers should stop delivering. OnReadable is called when there is room again.
+// OutputFull reports whether stream consumers should stop delivering. OnReadable is called once the output has drained.
 func (c *Client) OutputFull() bool { return c.wire.Out().Len() >= WindowBytes }
 
 // Read waits for more of the stream, and then calls OnReadable. It does nothing while Entries is not empty, a read is
