@@ -128,6 +128,7 @@ func BenchmarkMessage(b *testing.B) {
 			})
 		}
 	}
+	b.Run("strict", func(b *testing.B) { benchMessage(b, quorumSettings, 10, false) })
 	b.Run("ttl,limit,priorities", func(b *testing.B) {
 		benchMessage(b, core.QueueSettings{TTLMs: 1 << 40, DeliveryLimit: 20, LengthMax: 1 << 20,
 			DropHead: true, Priorities: 5}, 10, false)
