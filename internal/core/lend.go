@@ -91,7 +91,7 @@ const (
 	Release                    // the same, not counted: it was never looked at
 	Reject                     // given up: forwarded where the queue forwards, else gone
 
-	// Requeue gives back a message whose delivery did not fail. It increments Lend.Requeued, and does not count toward
+	// Requeue returns a message whose delivery did not fail. It increments Lend.Requeued, and does not count toward
 	// the delivery limit. Without QueueOptions.TrackReturns, it is the same as Release.
 	Requeue
 	// RejectFailed is Reject for a delivery that failed, so it increments Forward.Count. Without

@@ -108,7 +108,7 @@ func (q *Queue) Attach(
 	return core.OK
 }
 
-// Has says whether a consumer is attached. A disconnected one has to attach again.
+// Has reports whether a consumer is attached. A disconnected one has to attach again.
 func (q *Queue) Has(id core.Consumer) bool {
 	return q.lead != nil && q.lead.byName[id] != nil && !q.lead.byName[id].disconnected
 }

@@ -120,10 +120,10 @@ func TestDelayedMessagesCountTowardLimits(t *testing.T) {
 		d.want(0, 2)
 		d.settle(1, core.Verdict{To: 1, Outcome: core.Return, Modify: &core.Modification{NotBefore: d.now.Wall + 10}})
 		if d.want(0, 0); !d.Full(1, 1) {
-			t.Errorf("%+v: there is room besides two delayed messages", set)
+			t.Errorf("%+v: accepts a message in addition to two delayed ones", set)
 		}
 		if d.want(10, 2); d.Full(2, 2) {
-			t.Errorf("%+v: there is no room after their delivery", set)
+			t.Errorf("%+v: still full after their delivery", set)
 		}
 	}
 }

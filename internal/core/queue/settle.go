@@ -67,7 +67,7 @@ func (l *leader) verdict(q *Queue, c *consumer, v core.Verdict) {
 	c.held.cut(i, j)
 }
 
-// reject gives up a message that was lent.
+// reject dead-letters or drops a delivered message.
 func (l *leader) reject(q *Queue, o core.Offset, v core.Verdict) {
 	l.lent--
 	if q.set.TrackReturns && len(q.set.ForwardTo) > 0 {
@@ -89,7 +89,7 @@ func (l *leader) countFailure(s *state, o core.Offset) int32 {
 	return count
 }
 
-// giveBack takes back a message that was lent, with the outcome Return, Requeue or Release. The message becomes ready,
+// giveBack takes back a delivered message, with the outcome Return, Requeue or Release. The message becomes ready,
 // waits for its retry, or is given up. With back, it goes behind the ready messages unless returns are tracked.
 func (l *leader) giveBack(q *Queue, h loan, outcome core.Outcome, m *core.Modification, back bool) {
 	s, o, failed := &q.state, h.offset, outcome == core.Return

@@ -7,7 +7,7 @@ import (
 	"trine/internal/core/record"
 )
 
-// recordAt gives a record whose bytes are in memory.
+// recordAt returns a record whose bytes are in memory.
 func (s *Shard) recordAt(c *copyOf, o core.Offset) (*core.Record, bool) {
 	l := c.lender
 	for i := len(l.batches) - 1; i >= 0; i-- {
@@ -34,11 +34,11 @@ func (s *Shard) recordAt(c *copyOf, o core.Offset) (*core.Record, bool) {
 	return r, r != nil
 }
 
-// lendLoadBytes is how much is read from the disk at once for lends.
+// lendLoadBytes is how much is read from the disk at once for deliveries.
 const lendLoadBytes = 256 << 10
 
-// loadRecords fetches from the disk the batch that holds an offset, with those behind
-// it; the lends that wait go on when it is there.
+// loadRecords reads the batch that contains an offset, and the following ones, from the disk. Deliveries continue
+// when it has arrived.
 func (s *Shard) loadRecords(c *copyOf, o core.Offset) {
 	l := c.lender
 	l.loading = true
@@ -62,7 +62,7 @@ func (s *Shard) loadRecords(c *copyOf, o core.Offset) {
 	})
 }
 
-// loadedAt gives the loaded batch that holds an offset, nil where none does.
+// loadedAt returns the loaded batch that contains an offset, or nil.
 func (l *lender) loadedAt(o core.Offset) *core.Entry {
 	i := sort.Search(len(l.loaded), func(i int) bool { return l.loaded[i].Next() > o })
 	if i < len(l.loaded) && l.loaded[i].Base <= o && l.loaded[i].Kind == core.EntryBatch {

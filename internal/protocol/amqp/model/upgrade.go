@@ -13,7 +13,7 @@ func (b *Broker) versionChanged(version int) {
 	}
 }
 
-// upgradeQueue gives a quorum queue the options that it lacks because it was created at an earlier cluster version.
+// upgradeQueue adds the options that a quorum queue lacks because it was created at an earlier cluster version.
 // That is the job of the queue's leader, so after a failure the next leader does it.
 func (b *Broker) upgradeQueue(s *core.Stream) {
 	if s.Queue == nil || s.Queue.TrackReturns || !s.Policy.Raft() || s.Changing || s.Role != core.RoleOwn ||
