@@ -23,19 +23,19 @@ type amqpLoad struct {
 	p     *plan
 	queue string
 	route func(producer int, seq int64) (queue string) // nil: all messages go to queue
-	stop  context.CancelFunc                           // of the consumer
-	again context.CancelFunc                           // of its session, guarded by mu: another follows
-	ended chan struct{}
 
-	mu   sync.Mutex
-	away map[int]context.CancelFunc // ends sessions that are not with the first node
-	next int
+	sessions     sessions
+	stopConsumer func()
+
+	mu    sync.Mutex
+	again context.CancelFunc // ends the consumer's session, after which it reconnects
 }
 
 const (
 	amqpPublishers = 2
 	amqpPrefetch   = 200
 	amqpWindow     = 4000 // unconfirmed messages of one publisher
+	heartbeat      = 2 * time.Second
 )
 
 var (
@@ -65,7 +65,7 @@ func said(err error) error {
 
 func (a *amqpLoad) dial(node int) (*amqp.Connection, *amqp.Channel, error) {
 	url := "amqp://guest:guest@" + a.p.cluster.Address(node, AMQP) + "/"
-	config := amqp.Config{Heartbeat: 2 * time.Second, Dial: func(network, addr string) (net.Conn, error) {
+	config := amqp.Config{Heartbeat: heartbeat, Dial: func(network, addr string) (net.Conn, error) {
 		return amqp.DefaultDial(requestMax)(network, addr)
 	}}
 	if a.defaults {
@@ -84,6 +84,15 @@ func (a *amqpLoad) dial(node int) (*amqp.Connection, *amqp.Channel, error) {
 }
 
 func (a *amqpLoad) prepare(ctx context.Context, p *plan) error {
+	if err := a.declare(ctx, p); err != nil {
+		return err
+	}
+	a.stopConsumer = background(a.consume)
+	return nil
+}
+
+// declare creates the queue, and waits until it has the planned leader.
+func (a *amqpLoad) declare(ctx context.Context, p *plan) error {
 	a.p, a.queue = p, "drill-"+p.id
 	if a.mirrored {
 		definition := map[string]any{"ha-mode": "all"}
@@ -106,13 +115,7 @@ func (a *amqpLoad) prepare(ctx context.Context, p *plan) error {
 	if err := p.cluster.Lead(ctx, a.queue, p.leader); err != nil {
 		return err
 	}
-	if err := p.cluster.Healthy(ctx, a.wants()); err != nil {
-		return err
-	}
-	consume, stop := context.WithCancel(context.Background())
-	a.stop, a.ended = stop, make(chan struct{})
-	go a.consume(consume) // close waits
-	return nil
+	return p.cluster.Healthy(ctx, a.wants())
 }
 
 func (a *amqpLoad) wants() []Want {
@@ -126,66 +129,33 @@ func (a *amqpLoad) wants() []Want {
 // each connects to the first node that takes it and runs fn on the connection, until
 // ctx ends. fn returns when the connection is of no more use or its context ends.
 func (a *amqpLoad) each(ctx context.Context, fn func(context.Context, *amqp.Channel) error) {
-	for i := 0; ctx.Err() == nil; i++ {
-		place := i % len(a.p.at)
-		c, ch, err := a.dial(a.p.at[place])
-		if err == nil {
-			session, end := context.WithCancel(ctx)
-			id := a.began(place, end)
-			err = fn(session, ch)
-			a.mu.Lock()
-			delete(a.away, id)
-			a.mu.Unlock()
-			end()
-			c.CloseDeadline(time.Now().Add(requestMax))
-			i = -1
+	a.sessions.repeat(ctx, a.p, func(node int) (*session, error) {
+		c, ch, err := a.dial(node)
+		if err != nil {
+			return nil, err
 		}
-		if err != nil && ctx.Err() == nil {
-			a.p.ledger.Fail(said(err))
-			sleep(ctx, backOffMax)
-		}
-	}
-}
-
-// began notes a session that home shall end.
-func (a *amqpLoad) began(place int, end context.CancelFunc) int {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.next++
-	if place > 0 {
-		if a.away == nil {
-			a.away = map[int]context.CancelFunc{}
-		}
-		a.away[a.next] = end
-	}
-	return a.next
+		return &session{address: a.p.cluster.Address(node, AMQP),
+			run:   func(ctx context.Context) error { return fn(ctx, ch) },
+			close: func() { c.CloseDeadline(time.Now().Add(requestMax)) }}, nil
+	})
 }
 
 func (a *amqpLoad) home(ctx context.Context) error {
-	for {
-		a.mu.Lock()
-		n := len(a.away)
-		for _, end := range a.away {
-			end()
-		}
-		a.mu.Unlock()
-		if n == 0 {
-			return nil
-		}
-		if sleep(ctx, backOffMax); ctx.Err() != nil {
-			return fmt.Errorf("%d clients have not reconnected to node %d: %w", n, a.p.at[0], ctx.Err())
-		}
-	}
+	return a.sessions.moveTo(ctx, a.p.cluster.Address(a.p.at[0], AMQP))
+}
+
+// restartable returns the context for a session of the consumer, which drain can end.
+func (a *amqpLoad) restartable(ctx context.Context) (context.Context, context.CancelFunc) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	ctx, a.again = context.WithCancel(ctx)
+	return ctx, a.again
 }
 
 func (a *amqpLoad) consume(ctx context.Context) {
-	defer close(a.ended)
 	a.each(ctx, func(ctx context.Context, ch *amqp.Channel) error {
-		ctx, end := context.WithCancel(ctx)
+		ctx, end := a.restartable(ctx)
 		defer end()
-		a.mu.Lock()
-		a.again = end
-		a.mu.Unlock()
 		closed := ch.NotifyClose(make(chan *amqp.Error, 1))
 		if err := ch.Qos(amqpPrefetch, 0, false); err != nil {
 			return fmt.Errorf("set prefetch count: %w", err)
@@ -394,8 +364,7 @@ func (a *amqpLoad) drain(ctx context.Context) error {
 }
 
 func (a *amqpLoad) close() {
-	if a.stop != nil {
-		a.stop()
-		<-a.ended
+	if a.stopConsumer != nil {
+		a.stopConsumer()
 	}
 }

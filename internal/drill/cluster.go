@@ -63,11 +63,12 @@ type Change struct {
 
 // The services of a node.
 const (
-	AMQP       = "amqp"
-	Kafka      = "kafka"
-	NameServer = "nameserver"
-	Broker     = "broker"
-	HTTP       = "http"
+	AMQP         = "amqp"
+	RabbitStream = "stream"
+	Kafka        = "kafka"
+	NameServer   = "nameserver"
+	Broker       = "broker"
+	HTTP         = "http"
 )
 
 // nodes is the default size of a cluster, and the default replication factor.

@@ -18,7 +18,7 @@ type fleet struct {
 // The fleets of the whole table. What is judged gets all runs, the rest fewer.
 var (
 	judgedModes = []string{"kafka-insync", "kafka-insync-plain", "kafka-majority", "amqp-quorum",
-		"amqp-mirrored", "amqp-classic", "rocket-sync", "rocket-dledger"}
+		"amqp-mirrored", "amqp-classic", "amqp10-quorum", "stream-dedup", "rocket-sync", "rocket-dledger"}
 	judgedFaults = []string{"kill", "kill-catalog", "kill-other", "term", "pause", "cut", "reset"}
 )
 
@@ -51,7 +51,8 @@ func table(runs int) []fleet {
 		{modes: named("kafka-min3", "rocket-masters"), runs: fewer(runs, 7),
 			faults: []string{"kill", "kill-other", "power-one"}},
 		{modes: named("kafka-defaults", "amqp-defaults", "rocket-defaults", "amqp-quorum-dead",
-			"rocket-dledger-dead"), faults: []string{"kill", "term", "pause", "cut"}, runs: fewer(runs, 7)},
+			"amqp10-quorum-dead", "stream-dedup-dead", "rocket-dledger-dead"),
+			faults: []string{"kill", "term", "pause", "cut"}, runs: fewer(runs, 7)},
 	}
 }
 

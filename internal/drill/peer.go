@@ -69,6 +69,9 @@ func (o *Options) checkPeer(ctx context.Context) error {
 		if o.All || of != first || strings.HasSuffix(m, "-majority") {
 			return fmt.Errorf("mode %q cannot be used with --peer: it is specific to Trine or uses a different protocol", m)
 		}
+		if of == "amqp10" || of == "stream" {
+			return fmt.Errorf("mode %q cannot be used with --peer: RabbitMQ is tested only with AMQP 0-9-1", m)
+		}
 		if o.MetadataLeader && of != "kafka" {
 			return fmt.Errorf("--metadata-leader cannot be used with --peer in mode %q: only Kafka reports its controller", m)
 		}

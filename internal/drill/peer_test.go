@@ -49,7 +49,7 @@ func TestABrokerIsDrilledThroughItsProgram(t *testing.T) {
 		}
 	}
 	for _, c := range []struct{ modes, fault string }{{"amqp-quorum,kafka-insync", "kill"}, {"kafka-majority", "kill"},
-		{"kafka-insync", "power"}, {"kafka-insync,rocket-masters", "kill"}} {
+		{"stream-dedup", "kill"}, {"kafka-insync", "power"}, {"kafka-insync,rocket-masters", "kill"}} {
 		o.Modes, o.Faults = strings.Split(c.modes, ","), []string{c.fault}
 		if _, err := Run(t.Context(), o); err == nil || !strings.Contains(err.Error(), "cannot be used with --peer") {
 			t.Errorf("%s under %s: %v", c.modes, c.fault, err)

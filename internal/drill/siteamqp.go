@@ -13,13 +13,12 @@ import (
 // load. The second one's build up a backlog, which only readBack consumes.
 type siteAMQP struct {
 	amqpLoad
-	queues       [amqpPublishers][]string
-	delivered    *receipts
-	stopConsumer func()
+	queues    [amqpPublishers][]string
+	delivered *receipts
 }
 
 func newSiteAMQP(p *plan, queuesEach int) *siteAMQP {
-	a := &siteAMQP{amqpLoad: amqpLoad{p: p}, delivered: newReceipts(p.ledger), stopConsumer: func() {}}
+	a := &siteAMQP{amqpLoad: amqpLoad{p: p}, delivered: newReceipts(p.ledger)}
 	for publisher := range a.queues {
 		for i := range queuesEach {
 			a.queues[publisher] = append(a.queues[publisher], fmt.Sprintf("%squeue-%d-%d", sitePrefix, publisher, i))
@@ -99,5 +98,3 @@ func (a *siteAMQP) consumeAll(ctx context.Context, ch *amqp.Channel, queues []st
 	<-session.Done()
 	return context.Cause(session)
 }
-
-func (a *siteAMQP) close() { a.stopConsumer() }
