@@ -7,6 +7,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"strings"
 	"testing"
 
 	amqp10 "github.com/Azure/go-amqp"
@@ -184,5 +185,25 @@ func TestKafkaAndAMQP10ShareATopic(t *testing.T) {
 	}
 	if r := records[1]; string(r.Key) != "k2" || string(r.Value) != "text" || len(r.Headers) != 0 {
 		t.Errorf("got %s=%s with headers %v", r.Key, r.Value, r.Headers)
+	}
+}
+
+func TestMovedMessagesAreNotCopiedToTheirCCQueues(t *testing.T) {
+	t.Parallel()
+	c := newAMQP10Client(t)
+	for _, queue := range []string{"cc-source", "cc-copy", "cc-target"} {
+		c.declare(queue, "")
+	}
+	m := amqp10.NewMessage([]byte("1.0"))
+	m.Annotations = amqp10.Annotations{"x-cc": []any{"cc-copy"}}
+	c.send("/queues/cc-source", m)
+	c.api("POST", "exchanges/%2F/amq.default/publish",
+		`{"routing_key":"cc-source","properties":{"headers":{"CC":["cc-copy"]}},"payload":"0-9-1","payload_encoding":"string"}`)
+	contains(t, c.query("trine/v1/move-messages", `{"vhost":"/","from":"cc-source","to":"cc-target"}`), `"moved": 2`)
+	for _, queue := range []string{"cc-copy", "cc-target"} {
+		got := c.query("queues/%2F/"+queue+"/get", `{"count":10,"ackmode":"ack_requeue_false","encoding":"auto"}`)
+		if strings.Count(got, `"payload":`) != 2 || strings.Count(got, `"CC":`) != 2 {
+			t.Errorf("queue %s has %s, want two messages with their CC headers", queue, got)
+		}
 	}
 }

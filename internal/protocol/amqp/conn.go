@@ -72,6 +72,7 @@ type conn struct {
 	clientBlock  bool // capability connection.blocked
 	migrating    bool // see InProcessAddr.Migrating
 	envelopes    bool // see InProcessAddr.Envelopes
+	moving       bool // see LocalConn.Move
 
 	channels map[uint16]*channel
 	refused  map[uint16]struct{} // channels closed for an error: what a thread of the client still sent is dropped

@@ -19,9 +19,11 @@ const (
 // Move takes up to most messages out of a queue, publishes each to another one, and acknowledges it once
 // that is confirmed: what is interrupted in between is in both. It counts those that it moved, and begins
 // with no others after until. What the other queue refuses stays, and is the error.
+// A message keeps its CC header or x-cc annotation, but is not copied to the queues that they name.
 func (d *LocalConn) Move(ctx context.Context, from, to string, most int, until time.Time) (moved int, err error) {
 	d.wire.Lock()
-	d.c.(*conn).envelopes = true
+	c := d.c.(*conn)
+	c.envelopes, c.moving = true, true
 	d.wire.Unlock()
 	if _, err := d.Call(ctx, &wire.ConfirmSelect{}); err != nil {
 		return 0, err

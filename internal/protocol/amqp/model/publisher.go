@@ -30,6 +30,7 @@ const (
 type Message struct {
 	Exchange, Key []byte
 	ExtraKeys     [][]byte // further routing keys; if Fields is set, its CC and BCC headers are used instead
+	OnlyKey       bool     // the message is not routed by ExtraKeys, CC or BCC
 	Mode          Mode
 	Mandatory     bool   // an unroutable message is counted as returned and passed to OnReturn
 	Tag           uint64 // the caller's identifier, repeated in the Outcome

@@ -50,7 +50,7 @@ func (ch *Channel) resolve(m *Message, x *Exchange) (to topology.Resolved, err e
 			return to, err
 		}
 	}
-	if len(extraKeys) > 0 {
+	if len(extraKeys) > 0 && !m.OnlyKey {
 		return ch.resolveUncached(m, x, extraKeys), nil
 	}
 	cache := &ch.routes
