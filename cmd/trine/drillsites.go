@@ -16,8 +16,8 @@ import (
 	"trine/internal/drill"
 )
 
-const siteLossHelp = "Start two test clusters with a standby link between them. Kafka, AMQP and RocketMQ clients that know\n" +
-	"both sites send messages while the drill performs these steps:\n\n" +
+const siteLossHelp = "Start two test clusters with a standby link between them. Kafka, RabbitMQ and RocketMQ clients that\n" +
+	"know both sites send messages while the drill performs these steps:\n\n" +
 	"  1. Measure the lag of the standby for --duration, and compare it with the link's status.\n" +
 	"  2. Switch the roles, and read all messages from the new primary.\n" +
 	"  3. Kill all nodes of the primary, and promote the standby.\n" +
@@ -28,6 +28,7 @@ const siteLossHelp = "Start two test clusters with a standby link between them. 
 	"  - The promotion report does not cover a message that was set aside.\n" +
 	"  - A message that was acknowledged after the promotion is not on the new primary.\n" +
 	"  - A Kafka consumer group skips a message, or does not continue at its committed offsets.\n" +
+	"  - A stream stores a message of a deduplicating producer twice.\n" +
 	"  - The link's status understates the lag.\n" +
 	"  - With --judge-gaps, a target is missed: 2s for the lag at p99, 3s for the pause of writes in the\n" +
 	"    switch, or 5s for the promotion."

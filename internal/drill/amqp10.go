@@ -81,7 +81,7 @@ func (a *amqp10Load) consume(ctx context.Context, s *amqp10.Session) error {
 func (a *amqp10Load) load(ctx, within context.Context) {
 	var wait sync.WaitGroup
 	for producer := range amqpPublishers {
-		wait.Go(func() { a.publish(ctx, within, producer) })
+		wait.Go(func() { a.publish(ctx, within, producer, a.queue) })
 	}
 	wait.Wait()
 }
@@ -93,9 +93,9 @@ type pendingTransfer struct {
 }
 
 // publish sends until ctx ends, and waits for outcomes until within ends. It does not resend messages.
-func (a *amqp10Load) publish(ctx, within context.Context, producer int) {
+func (a *amqp10Load) publish(ctx, within context.Context, producer int, queue string) {
 	a.each(ctx, func(ctx context.Context, s *amqp10.Session) error {
-		sender, err := s.NewSender(ctx, "/queues/"+a.queue, nil)
+		sender, err := s.NewSender(ctx, "/queues/"+queue, nil)
 		if err != nil {
 			return fmt.Errorf("attach publisher: %w", err)
 		}
@@ -110,6 +110,7 @@ func (a *amqp10Load) publish(ctx, within context.Context, producer int) {
 		defer stop()
 		paced(sending, a.p.rate/amqpPublishers, func() {
 			seq, body := a.p.ledger.Next(producer)
+			a.p.ledger.Place(producer, seq, queue, -1)
 			m := amqp10.NewMessage(body)
 			m.Header = &amqp10.MessageHeader{Durable: true}
 			var receipt amqp10.SendReceipt

@@ -17,11 +17,11 @@ type siteAMQP struct {
 	delivered *receipts
 }
 
-func newSiteAMQP(p *plan, queuesEach int) *siteAMQP {
+func newSiteAMQP(p *plan, name string, queuesEach int) *siteAMQP {
 	a := &siteAMQP{amqpLoad: amqpLoad{p: p}, delivered: newReceipts(p.ledger)}
 	for publisher := range a.queues {
 		for i := range queuesEach {
-			a.queues[publisher] = append(a.queues[publisher], fmt.Sprintf("%squeue-%d-%d", sitePrefix, publisher, i))
+			a.queues[publisher] = append(a.queues[publisher], fmt.Sprintf("%s%s-%d-%d", sitePrefix, name, publisher, i))
 		}
 	}
 	a.route = func(publisher int, seq int64) string {

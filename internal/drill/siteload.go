@@ -52,14 +52,23 @@ type SiteLoad struct {
 
 // CreateStreams creates the queues and partitions, about a third for each protocol. It does not start the load.
 func (s *Sites) CreateStreams(ctx context.Context) (*SiteLoad, error) {
+	l := s.newLoad()
+	return l, s.create(ctx, l)
+}
+
+func (s *Sites) addProtocol(l *SiteLoad, name string, streams, rate int, clients func(*plan) siteClients) {
+	ledger := NewLedger(name)
+	ledger.start, ledger.size = l.start, siteMessageBytes
+	p := &plan{id: fmt.Sprint(name, l.start.UnixNano()), at: firstNodes(2 * s.o.Nodes), rate: rate,
+		cluster: bothSites{s.primary.local, s.standby.local}, ledger: ledger}
+	l.protocols = append(l.protocols, &protocolLoad{clients(p), name, streams, ledger})
+}
+
+func (s *Sites) newLoad() *SiteLoad {
 	l := &SiteLoad{start: time.Now(), stop: func() {}, abandon: func() {}}
 	both := bothSites{s.primary.local, s.standby.local}
 	add := func(name string, streams int, clients func(*plan) siteClients) {
-		ledger := NewLedger(name)
-		ledger.start, ledger.size = l.start, siteMessageBytes
-		p := &plan{id: fmt.Sprint(name, l.start.UnixNano()), at: firstNodes(2 * s.o.Nodes), rate: s.o.Rate * streams / s.o.Streams,
-			cluster: both, ledger: ledger}
-		l.protocols = append(l.protocols, &protocolLoad{clients(p), name, streams, ledger})
+		s.addProtocol(l, name, streams, s.o.Rate*streams/s.o.Streams, clients)
 	}
 	half := max(s.o.Streams/6, (s.o.Streams-rocketQueuesMax+3)/4) // of the streams of Kafka, and of AMQP
 	rest := s.o.Streams - 4*half
@@ -67,16 +76,20 @@ func (s *Sites) CreateStreams(ctx context.Context) (*SiteLoad, error) {
 		l.kafka = newSiteKafka(p, half)
 		return l.kafka
 	})
-	add("amqp", 2*half, func(p *plan) siteClients { return newSiteAMQP(p, half) })
+	add("amqp", 2*half, func(p *plan) siteClients { return newSiteAMQP(p, "queue", half) })
 	add("rocketmq", rest, func(p *plan) siteClients { return newSiteRocket(p, both, rest) })
+	return l
+}
+
+func (s *Sites) create(ctx context.Context, l *SiteLoad) error {
 	ctx, cancel := context.WithTimeout(ctx, siteStepMax)
 	defer cancel()
 	for _, p := range l.protocols {
 		if err := p.create(ctx, s.primary); err != nil {
-			return nil, fmt.Errorf("%s: %w", p.name, err)
+			return fmt.Errorf("%s: %w", p.name, err)
 		}
 	}
-	return l, s.primary.Healthy(ctx, []Want{{Part: sitePrefix, Copies: 1}})
+	return s.primary.Healthy(ctx, []Want{{Part: sitePrefix, Copies: 1}})
 }
 
 // Start starts the clients, and waits until every stream has acknowledged a message. The caller must call Close,

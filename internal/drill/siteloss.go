@@ -79,7 +79,9 @@ func (d *siteLoss) run(ctx context.Context, dir string) (err error) {
 		return err
 	}
 	defer d.Close()
-	if d.load, err = d.CreateStreams(ctx); err != nil {
+	d.load = d.newLoad()
+	d.addRabbitMQ4(d.load)
+	if err := d.create(ctx, d.load); err != nil {
 		return err
 	}
 	defer d.load.Close()
@@ -300,7 +302,7 @@ func (d *siteLoss) judge(ctx context.Context) error {
 			return err
 		}
 		e.final = final
-		misplaced := 0
+		misplaced, duplicated := 0, 0
 		switch clients := p.siteClients.(type) {
 		case *siteKafka:
 			stored := acknowledged(e.sends, func(m Send) bool { return final[message{m.Producer, m.Seq}] })
@@ -308,11 +310,15 @@ func (d *siteLoss) judge(ctx context.Context) error {
 			logs, misplaced = append(logs, e.sends...), clients.misplacedStarts()
 		case *siteAMQP:
 			queues = confirmedPrefixes(e.sends)
+		case *siteAMQP10:
+		case *siteStream:
+			duplicated = repeated
 		default:
 			logs = append(logs, e.sends...)
 		}
 		v := e.judge(t, &d.report)
 		v.Protocol, v.Repeated, v.Misplaced, v.Errors = p.name, repeated, misplaced, ledger.Errors
+		v.Duplicated = duplicated
 		r.Protocols = append(r.Protocols, v)
 	}
 	r.Lag = measureLag(d.samples, logs, queues)

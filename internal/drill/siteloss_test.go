@@ -26,7 +26,7 @@ func TestSiteLossAccountsForEveryMessage(t *testing.T) {
 	for _, violation := range r.Violations {
 		t.Error(violation)
 	}
-	if len(r.Protocols) != 3 || r.Lag.Messages == 0 {
+	if len(r.Protocols) != 5 || r.Lag.Messages == 0 {
 		t.Errorf("judged %d protocols, and measured the lag of %d messages", len(r.Protocols), r.Lag.Messages)
 	}
 }

@@ -23,6 +23,7 @@ type SiteVerdict struct {
 	Unreported         int `json:"unreported"` // set aside, although the promotion report ruled that out
 	Skipped            int `json:"skipped"`    // on the new primary, but never delivered to their consumer group
 	Misplaced          int `json:"misplaced"`  // partitions in which a consumer did not begin at a committed offset
+	Duplicated         int `json:"duplicated"` // stored twice, although their producer uses deduplication
 
 	LostFirst []Send         `json:"lost_first,omitempty"`
 	Errors    map[string]int `json:"client_errors"`
@@ -133,6 +134,7 @@ func (v *SiteVerdict) violations() (all []string) {
 		{v.Unreported, "lost messages that the promotion report does not cover"},
 		{v.Skipped, "messages that a consumer group skipped"},
 		{v.Misplaced, "partitions in which a consumer group did not continue at its committed offset"},
+		{v.Duplicated, "messages of a deduplicating producer that were stored twice"},
 	} {
 		if check.count > 0 {
 			all = append(all, fmt.Sprintf("%s: %s: %d", v.Protocol, check.text, check.count))

@@ -18,6 +18,7 @@ type streamLoad struct {
 	p            *plan
 	name         string
 	sessions     sessions
+	producers    [amqpPublishers]streamProducer
 	consumer     *streamConsumer
 	stopConsumer func()
 }
@@ -26,14 +27,8 @@ var streamOptions = streamclient.Options{Request: requestMax, Heartbeat: heartbe
 
 func (l *streamLoad) prepare(ctx context.Context, p *plan) error {
 	l.p, l.name = p, "drill-"+p.id
-	c, err := streamclient.Dial(p.cluster.Address(cmp.Or(p.leader, p.at[0]), RabbitStream), streamOptions)
-	if err != nil {
+	if err := l.createAt(ctx, p.cluster.Address(cmp.Or(p.leader, p.at[0]), RabbitStream)); err != nil {
 		return err
-	}
-	defer c.Close()
-	defer context.AfterFunc(ctx, c.Close)()
-	if err := c.Create(l.name); err != nil {
-		return fmt.Errorf("create stream %q: %w", l.name, err)
 	}
 	if err := p.cluster.Lead(ctx, l.name, p.leader); err != nil {
 		return err
@@ -43,6 +38,19 @@ func (l *streamLoad) prepare(ctx context.Context, p *plan) error {
 	}
 	l.consumer = newStreamConsumer(l.name, p.ledger)
 	l.stopConsumer = background(func(ctx context.Context) { l.each(ctx, l.consumer.run) })
+	return nil
+}
+
+func (l *streamLoad) createAt(ctx context.Context, address string) error {
+	c, err := streamclient.Dial(address, streamOptions)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	defer context.AfterFunc(ctx, c.Close)()
+	if err := c.Create(l.name); err != nil {
+		return fmt.Errorf("create stream %q: %w", l.name, err)
+	}
 	return nil
 }
 
@@ -100,11 +108,12 @@ func (l *streamLoad) home(ctx context.Context) error {
 
 func (l *streamLoad) load(ctx, within context.Context) {
 	var wait sync.WaitGroup
-	for id := range amqpPublishers {
+	for id := range l.producers {
+		producer := &l.producers[id]
+		producer.id, producer.stream, producer.plan = id, l.name, l.p
 		wait.Go(func() {
 			running, finish := context.WithCancel(within)
 			defer finish()
-			producer := &streamProducer{id: id, stream: l.name, rate: l.p.rate / amqpPublishers, ledger: l.p.ledger}
 			l.each(running, func(session context.Context, c *streamclient.Conn) error {
 				err := producer.run(ctx, session, c)
 				if ctx.Err() != nil && producer.unconfirmed() == 0 {
@@ -117,23 +126,29 @@ func (l *streamLoad) load(ctx, within context.Context) {
 	wait.Wait()
 }
 
-// drain reads the stream from its beginning, and counts the messages that the live consumer has not received.
-func (l *streamLoad) drain(ctx context.Context) error {
-	ledger, next := l.p.ledger, int64(0)
-	stop := background(func(ctx context.Context) {
+// startReader passes each message of the stream to handle once, from the first one on.
+func (l *streamLoad) startReader(handle func(body []byte, offset int64)) (stop func()) {
+	next := int64(0)
+	return background(func(ctx context.Context) {
 		l.each(ctx, func(_ context.Context, c *streamclient.Conn) error {
 			err := c.Subscribe(l.name, next)
 			for err == nil {
 				var e streamclient.Event
 				e, err = c.Receive()
 				for i, body := range e.Messages {
-					ledger.Read(body, l.name, e.Offset+int64(i), false)
 					next = e.Offset + int64(i) + 1
+					handle(body, next-1)
 				}
 			}
 			return err
 		})
 	})
+}
+
+// drain reads the whole stream, and counts the messages that the live consumer has not received.
+func (l *streamLoad) drain(ctx context.Context) error {
+	ledger := l.p.ledger
+	stop := l.startReader(func(body []byte, offset int64) { ledger.Read(body, l.name, offset, false) })
 	quiet(ctx, ledger, time.Second)
 	stop()
 	var stored []message

@@ -19,8 +19,7 @@ const resendOverlap = 50
 type streamProducer struct {
 	id     int
 	stream string
-	rate   int
-	ledger *Ledger
+	plan   *plan
 
 	mu        sync.Mutex
 	bodies    [][]byte // by publishing ID, from 1
@@ -50,7 +49,7 @@ func (p *streamProducer) run(load, session context.Context, c *streamclient.Conn
 	sending, stop := context.WithCancel(session)
 	defer stop()
 	defer context.AfterFunc(load, stop)()
-	paced(sending, p.rate, func() {
+	paced(sending, p.plan.rate/amqpPublishers, func() {
 		if p.unconfirmed() >= amqpWindow {
 			return
 		}
@@ -67,7 +66,8 @@ func (p *streamProducer) run(load, session context.Context, c *streamclient.Conn
 
 // add creates the next message and returns its index.
 func (p *streamProducer) add() int {
-	_, body := p.ledger.Next(p.id)
+	seq, body := p.plan.ledger.Next(p.id)
+	p.plan.ledger.Place(p.id, seq, p.stream, -1)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.bodies, p.confirmed = append(p.bodies, body), append(p.confirmed, false)
@@ -99,7 +99,7 @@ func (p *streamProducer) confirm(ids []uint64) error {
 		}
 		if !p.confirmed[id-1] {
 			p.confirmed[id-1] = true
-			p.ledger.Told(p.id, int64(id), nil, false)
+			p.plan.ledger.Told(p.id, int64(id), nil, false)
 		}
 		for p.prefix < len(p.confirmed) && p.confirmed[p.prefix] {
 			p.prefix++
