@@ -371,12 +371,6 @@ func (c *conn) endStream(name string) {
 	}
 }
 
-// Stranded implements front.Redirectable. Clients also keep a connection only for Metadata requests, which an isolated
-// node cannot answer correctly.
-func (c *conn) Stranded(now core.Now, r *front.Reach) bool {
-	return c.stage == running && (r.Isolated && !r.QuorumLost || c.Client.Stranded(now, r))
-}
-
 // Blocked implements model.ClientHandler. The protocol has no way to report an alarm.
 func (c *conn) Blocked(string) {}
 

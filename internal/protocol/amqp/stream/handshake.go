@@ -136,6 +136,9 @@ func (r *request) open() {
 	c := r.conn
 	c.OpenVHost(r.Name, func(err error) {
 		if err == nil {
+			err = c.server.checkIsolation()
+		}
+		if err == nil {
 			c.channel, err = c.OpenChannel(0, channelHandler{})
 		}
 		if err != nil {

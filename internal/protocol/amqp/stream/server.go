@@ -33,6 +33,7 @@ type Server struct {
 
 	errors      [wire.CannotChangeUsername + 1]atomic.Uint64 // by code
 	unconfirmed atomic.Int64                                 // bytes of all connections
+	isolation   atomic.Pointer[front.Reach]                  // see checkIsolation
 	unpackSlots chan struct{}                                // limits the goroutines that decompress sub-entry batches
 }
 
