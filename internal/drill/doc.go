@@ -16,6 +16,9 @@
 // became healthy again after each injection. modes.go lists what each mode guarantees under each fault, goals.go the
 // target failover times, and fleet.go the whole matrix.
 //
+// Each protocol has a workload: kafka.go, amqp.go, amqp10.go, stream.go and rocket.go. The RabbitMQ clients do not
+// reconnect by themselves, so sessions.go does that for them.
+//
 // # Partial faults
 //
 // Partial faults (partial.go) break a disk, a link or a zone, and stay in place while clients are expected to
