@@ -7,8 +7,8 @@ COMPILE = -trimpath -gcflags=all=-dwarf=false
 # Tests, and the programs that they build, use the flags of `make build`, so that each package is compiled only once.
 test test-full lint-go: export GOFLAGS := $(GOFLAGS) $(COMPILE)
 
-# The linters also check the suites that need a real broker.
-LINT_TAGS = full,kafka,rabbitmq,rocketmq
+# The linters also check the long suites, and those that need a real broker.
+LINT_TAGS = full,kafka,long,rabbitmq,rocketmq
 
 PREFIX ?= /usr/local
 VERSION ?= $(shell sed -n 's/^const release = "\(.*\)"$$/\1/p' cmd/trine/version.go)
@@ -60,7 +60,9 @@ drill: build ## run every fault drill and upgrade from every earlier release (ab
 drill-short: ## run only the drills of test-full
 	$(GO) test -tags full -count=1 ./internal/drill
 
-suites: ## run public test suites against Trine; tests/suites/run describes the options
+suites: ## run all AMQP 1.0 and stream clients, and public test suites; tests/suites/run describes the options
+	./tests/install --long
+	$(GO) test -tags full,long -count=1 -timeout 30m ./tests/rabbitmqclients
 	./tests/suites/run
 
 bench: build ## run the benchmarks

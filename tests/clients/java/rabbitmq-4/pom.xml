@@ -1,0 +1,10 @@
+<project xmlns="http://maven.apache.org/POM/4.0.0">
+  <modelVersion>4.0.0</modelVersion>
+  <groupId>trine</groupId><artifactId>rabbitmq-4</artifactId><version>1</version><packaging>pom</packaging>
+  <dependencies>
+    <dependency><groupId>com.rabbitmq.client</groupId><artifactId>amqp-client</artifactId><version>1.7.0</version></dependency>
+    <dependency><groupId>com.rabbitmq</groupId><artifactId>stream-client</artifactId><version>1.13.1</version></dependency>
+    <dependency><groupId>org.apache.qpid</groupId><artifactId>qpid-jms-client</artifactId><version>2.10.0</version></dependency>
+    <dependency><groupId>org.springframework.amqp</groupId><artifactId>spring-rabbitmq-client</artifactId><version>4.2.0</version></dependency>
+  </dependencies>
+</project>

@@ -1,0 +1,183 @@
+//go:build full
+
+package rabbitmqclients
+
+import (
+	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/pem"
+	"fmt"
+	"math/big"
+	"net"
+	"net/netip"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"trine/internal/launch"
+	"trine/tests/nodes"
+	"trine/tests/oauth/provider"
+)
+
+const (
+	timeout       = 90 * time.Second
+	tokenLifetime = 5 * time.Second
+	clockSkew     = 15 * time.Second // the time that a stalled client has to renew its token
+)
+
+// broker is a cluster of Trine or RabbitMQ that accepts TLS connections and OAuth tokens.
+type broker struct {
+	hosts             []string
+	certFile, keyFile string
+	provider          *provider.Provider
+	tokenValidity     time.Duration     // the lifetime of a token, plus the time that the nodes tolerate after it
+	processes         []*launch.Process // of Trine's nodes
+}
+
+// newBroker creates a certificate for the hosts in dir, and starts an identity provider.
+func newBroker(t *testing.T, dir string, hosts []string, lifetime, skew time.Duration) *broker {
+	b := &broker{hosts: hosts, provider: provider.Start(t), tokenValidity: lifetime + skew + time.Second}
+	b.provider.SetClient("app", provider.Identity{Lifetime: lifetime,
+		Scopes: []string{"rabbitmq.configure:*/*", "rabbitmq.read:*/*", "rabbitmq.write:*/*"}})
+
+	key := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))(t)
+	template := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "broker"},
+		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour)}
+	for _, host := range hosts {
+		template.IPAddresses = append(template.IPAddresses, net.ParseIP(host))
+		template.DNSNames = append(template.DNSNames, host) // Qpid Proton ignores IP addresses in certificates
+	}
+	write := func(name, blockType string, der []byte) string {
+		file := filepath.Join(dir, name)
+		check(t, os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: blockType, Bytes: der}), 0o600))
+		return file
+	}
+	b.certFile = write("cert.pem", "CERTIFICATE", must(x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key))(t))
+	b.keyFile = write("key.pem", "PRIVATE KEY", must(x509.MarshalPKCS8PrivateKey(key))(t))
+	return b
+}
+
+// startTrine starts a cluster whose first node has an address that is offset above that of [nodes.Host].
+func startTrine(t *testing.T, offset, size int) *broker {
+	var hosts []string
+	for address := netip.MustParseAddr(nodes.Host()); len(hosts) < offset+size; address = address.Next() {
+		hosts = append(hosts, address.String())
+	}
+	dir := t.TempDir()
+	b := newBroker(t, dir, hosts[offset:], tokenLifetime, clockSkew)
+	for i, host := range b.hosts {
+		peers := launch.Peers(i+1, size, func(n int) string { return launch.Address(b.hosts[n-1], "listen") })
+		node := launch.Node{ID: i + 1, Host: host, Data: filepath.Join(dir, host), Peers: peers}
+		process := node.Process(must(nodes.Program())(t), "--log-level", "warn",
+			"--amqp-settings", fmt.Sprint("handshake_timeout=", timeout.Milliseconds()),
+			"--amqps", host+":5671", "--tls-cert", b.certFile, "--tls-key", b.keyFile, "--oauth-issuer", b.provider.Issuer,
+			"--oauth-resource-server-id", provider.Audience, "--oauth-clock-skew", clockSkew.String())
+		check(t, process.Start())
+		b.processes = append(b.processes, process)
+		t.Cleanup(func() {
+			process.Signal(syscall.SIGKILL)
+			process.Wait(context.Background())
+			if t.Failed() {
+				t.Logf("log of %s:\n%s", host, tail(process.Output()))
+			}
+		})
+	}
+	check(t, b.awaitHealthy())
+	return b
+}
+
+// awaitHealthy waits until every node sees that all nodes vote and that all replicas are in sync.
+func (b *broker) awaitHealthy() error {
+	cluster := &nodes.Cluster{Hosts: b.hosts}
+	deadline := time.Now().Add(timeout)
+	for node := 1; node <= len(b.hosts); time.Sleep(50 * time.Millisecond) {
+		status, err := cluster.Status(node)
+		if err == nil {
+			err = cluster.Whole(status)
+		}
+		if err == nil {
+			node++
+		} else if time.Now().After(deadline) {
+			return err
+		}
+	}
+	return nil
+}
+
+// host returns the address of a node. The numbers wrap around, so every number is valid.
+func (b *broker) host(node int) string { return b.hosts[node%len(b.hosts)] }
+
+func (b *broker) api(method, path, body string, answer any) error {
+	return (&nodes.Cluster{Hosts: b.hosts}).API(method, "guest:guest", path, body, answer)
+}
+
+func (b *broker) tlsConfig(t *testing.T) *tls.Config {
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(must(os.ReadFile(b.certFile))(t))
+	return &tls.Config{RootCAs: roots}
+}
+
+// vhost is the virtual host of one client. Guest and a user with the virtual host's name may do everything in it.
+type vhost struct {
+	*broker
+	name string
+}
+
+func (b *broker) createVhost(t *testing.T, name string) vhost {
+	check(t, b.api("PUT", "vhosts/"+name, "{}", nil))
+	check(t, b.api("PUT", "users/"+name, `{"password":"guest","tags":"management"}`, nil))
+	for _, user := range []string{"guest", name} {
+		check(t, b.api("PUT", "permissions/"+name+"/"+user, `{"configure":".*","write":".*","read":".*"}`, nil))
+	}
+	return vhost{b, name}
+}
+
+// declare creates queues for a client that cannot do so itself.
+func (v vhost) declare(t *testing.T, queueType string, names ...string) {
+	body := fmt.Sprintf(`{"durable":true,"arguments":{"x-queue-type":%q}}`, queueType)
+	for _, name := range names {
+		check(t, v.api("PUT", "queues/"+v.name+"/"+name, body, nil))
+	}
+}
+
+// closeConnections waits until the virtual host's own user has count connections, closes them, and waits until they
+// are gone.
+func (v vhost) closeConnections(count int) error {
+	var closed []string
+	for deadline := time.Now().Add(timeout); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
+		var connections []struct{ Name, User string }
+		if err := v.api("GET", "connections", "", &connections); err != nil {
+			return err
+		}
+		var open []string
+		for _, c := range connections {
+			if c.User == v.name {
+				open = append(open, c.Name)
+			}
+		}
+		switch {
+		case closed == nil && len(open) >= count:
+			closed = open
+			for _, name := range closed {
+				err := v.api("DELETE", "connections/"+url.PathEscape(name), "", nil)
+				// A client may close its other connections when it loses the first one.
+				if err != nil && (name == closed[0] || !strings.Contains(err.Error(), "404")) {
+					return err
+				}
+			}
+		case closed != nil && !slices.ContainsFunc(open, func(name string) bool { return slices.Contains(closed, name) }):
+			return nil
+		}
+	}
+	return fmt.Errorf("timed out closing %d connections of user %q (requested for %q)", count, v.name, closed)
+}
