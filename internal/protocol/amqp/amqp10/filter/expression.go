@@ -6,7 +6,7 @@ import "trine/internal/protocol/amqp/amqp10/encoding"
 type Expression struct {
 	root *node
 
-	// The fields that the tree refers to. Match reads each section once, however many fields there are.
+	// The fields that the tree refers to. Each section is read once, however many fields there are.
 	priority    field
 	properties  map[encoding.Property]*field
 	application map[string]*field
@@ -31,20 +31,7 @@ func intern[K comparable](fields *map[K]*field, key K) *field {
 	return (*fields)[key]
 }
 
-// Match reports whether an encoded message passes the filter. now is the result of UTC(), in milliseconds since 1970.
-// A nil Expression matches every message. Data that is not an AMQP message is treated as a message without properties.
-func (e *Expression) Match(sections []byte, now int64) bool {
-	if e == nil {
-		return true
-	}
-	var message encoding.Sections
-	if message.Split(sections) != nil {
-		message = encoding.Sections{}
-	}
-	return e.MatchSections(&message, now)
-}
-
-// MatchSections is like Match, for a message that was already split. e must not be nil.
+// MatchSections reports whether a message passes the filter. now is the result of UTC(), in milliseconds since 1970.
 func (e *Expression) MatchSections(message *encoding.Sections, now int64) bool {
 	e.load(message)
 	result := e.root.eval(now)

@@ -55,7 +55,7 @@ func TestPropertyFiltersSelectMessages(t *testing.T) {
 			confirmed := bytes.Equal(s.Effective, filterSet)
 			clear(filterSet)
 			got := "no match"
-			if s.Expression.Match(sampleMessage(t), testNow) {
+			if match(s.Expression, sampleMessage(t)) {
 				got = "match"
 			}
 			if s.Ignored != nil && s.Effective == nil && s.Expression == nil {
@@ -83,7 +83,7 @@ func TestLastOfConflictingFiltersApplies(t *testing.T) {
 		reversed := slices.Clone(c.filters)
 		slices.Reverse(reversed)
 		s := Parse(encode(t, reversed))
-		if !bytes.Equal(s.Effective, encode(t, c.filters[:c.kept])) || !s.Expression.Match(sampleMessage(t), testNow) {
+		if !bytes.Equal(s.Effective, encode(t, c.filters[:c.kept])) || !match(s.Expression, sampleMessage(t)) {
 			t.Errorf("%v: the last %d filters are not the ones in force", reversed, c.kept)
 		}
 	}
@@ -102,7 +102,7 @@ func TestStreamFiltersBecomeConsumerArguments(t *testing.T) {
 
 func TestFieldsOfOneMessageDoNotAffectTheNext(t *testing.T) {
 	e, err := compileSQL("n IS NULL AND p.subject IS NULL AND h.priority = 4")
-	if err != nil || e.Match(sampleMessage(t), testNow) || !e.Match([]byte("not AMQP"), testNow) {
+	if err != nil || match(e, sampleMessage(t)) || !match(e, []byte("not AMQP")) {
 		t.Errorf("wrong result or error %v", err)
 	}
 }
@@ -115,7 +115,7 @@ func FuzzFilterSet(f *testing.F) {
 		s := Parse(filterSet)
 		again := Parse(s.Effective)
 		if again.Ignored != nil || len(again.Effective) != len(s.Effective) || s.Arguments.Check() != nil ||
-			again.Expression.Match(message, testNow) != s.Expression.Match(message, testNow) {
+			match(again.Expression, message) != match(s.Expression, message) {
 			t.Errorf("the confirmed filters are not the ones in force: %v", again.Ignored)
 		}
 	})

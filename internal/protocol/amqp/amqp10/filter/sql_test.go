@@ -23,6 +23,15 @@ func encode(t testing.TB, values ...any) (b []byte) {
 	return b
 }
 
+// match treats data that is not a message as one without properties, and a nil filter as true.
+func match(e *Expression, message []byte) bool {
+	var sections encoding.Sections
+	if sections.Split(message) != nil {
+		sections = encoding.Sections{}
+	}
+	return e == nil || e.MatchSections(&sections, testNow)
+}
+
 func described(d encoding.Descriptor, v any) encoding.Described {
 	return encoding.Described{Descriptor: uint64(d), Value: v}
 }
@@ -46,7 +55,7 @@ func TestSQLHasThreeValuedResults(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", sql, err)
 		}
-		return e.Match(message, testNow)
+		return match(e, message)
 	}
 	for want, expressions := range map[string][]string{
 		"true": {"yes", "NOT no", "n = 10", "a.n = 10.0", "application_properties.n >= 10", "n <> 9", "n != 's'",
@@ -136,10 +145,10 @@ func TestLikeDoesNotBacktrack(t *testing.T) {
 func TestMatchDoesNotAllocate(t *testing.T) {
 	message := sampleMessage(t)
 	e, err := compileSQL("p.subject LIKE '%r_er%' AND n + 1 IN (11) AND h.priority > 4")
-	if err != nil || !e.Match(message, testNow) {
+	if err != nil || !match(e, message) {
 		t.Fatalf("no match: %v", err)
 	}
-	if n := testing.AllocsPerRun(10, func() { e.Match(message, testNow) }); n > 0 {
+	if n := testing.AllocsPerRun(10, func() { match(e, message) }); n > 0 {
 		t.Errorf("%v allocations", n)
 	}
 }
@@ -151,8 +160,8 @@ func FuzzSQL(f *testing.F) {
 		if err != nil {
 			return
 		}
-		matches := e.Match(message, testNow)
-		if negated, err := compileSQL("NOT (" + sql + ")"); err == nil && matches && negated.Match(message, testNow) {
+		matches := match(e, message)
+		if negated, err := compileSQL("NOT (" + sql + ")"); err == nil && matches && match(negated, message) {
 			t.Error("the expression and its negation both match")
 		}
 	})
