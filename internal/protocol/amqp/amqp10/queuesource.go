@@ -28,6 +28,7 @@ type queueSource struct {
 	ready    int64 // messages in the queue after the last round
 
 	active, activeChanged bool
+	reportedInactive      bool // the client knows that it is not the single active consumer
 
 	timeout  core.Time // from the link's properties, or 0 for the queue's
 	timedOut int       // deliveries that were requeued after a timeout, and that the client has not settled
@@ -119,6 +120,14 @@ func (q *queueSource) onDrained(ready int64) {
 }
 
 func (q *queueSource) onActive(active bool) {
+	l := q.link
+	if active && q.reportedInactive && !l.stopped && len(q.held) == 0 && !l.sending() {
+		// A round would put this flow behind the first deliveries, for which the client may have to prepare.
+		q.active, q.activeChanged, q.reportedInactive = true, false, false
+		l.session.sendFlow(wire.Flow{Handle: wire.Some(l.handle), DeliveryCount: wire.Some(l.deliveryCount),
+			LinkCredit: wire.Some(l.credit), Properties: wire.Fields("rabbitmq:active", true)})
+		return
+	}
 	q.active, q.activeChanged = active, true
 	q.reportActive()
 }
@@ -170,7 +179,7 @@ func (q *queueSource) report() {
 	}
 	var properties encoding.Value
 	if q.activeChanged {
-		properties = wire.Fields("rabbitmq:active", q.active)
+		properties, q.reportedInactive = wire.Fields("rabbitmq:active", q.active), !q.active
 	}
 	q.finished, q.activeChanged = false, false
 	l.answer(q.ready, properties)
