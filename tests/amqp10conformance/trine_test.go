@@ -1,0 +1,30 @@
+//go:build full
+
+package amqp10conformance
+
+import (
+	"os"
+	"testing"
+
+	"trine/tests/nodes"
+)
+
+func TestMain(m *testing.M) { os.Exit(nodes.Main(m.Run)) }
+
+func TestTrineMatchesTheRecording(t *testing.T) {
+	cluster, err := nodes.Dev(t.TempDir(), 3)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cluster.Stop()
+	forEachScenario(t, loadTranscripts(t), func(t *testing.T, file *transcript, s *scenario) {
+		r := newRun(t, cluster.Hosts[0], s.name)
+		for _, step := range s.steps {
+			want := step.rabbitMQ
+			if step.reason != "" {
+				want = step.trine
+			}
+			r.replay(file, step, want)
+		}
+	})
+}
