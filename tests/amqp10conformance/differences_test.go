@@ -26,7 +26,7 @@ var differences = map[string]string{
 	"refused-open":      "RabbitMQ closes the socket without saying why.",
 	"reply-queues":      "Replies go through a temporary queue, which keeps those that RabbitMQ drops for lack of credit.",
 	"retry-arguments":   "RabbitMQ accepts invalid arguments for delayed retry, and ignores them.",
-	"single-capability": "The standard allows one symbol in place of an array.",
+	"single-capability": "The standard allows one symbol instead of an array.",
 	"stack-traces":      "RabbitMQ ends the session with an internal error and a stack trace.",
 	"target-echo":       "A null target means a refused link to some clients.",
 	"uuid-and-char":     "RabbitMQ closes the connection of the 0-9-1 consumer.",
