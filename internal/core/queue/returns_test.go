@@ -241,3 +241,17 @@ func TestBacklogOfOnePriorityStaysSmall(t *testing.T) {
 		}
 	}
 }
+
+func TestRepeatedReleasesUseNoMemory(t *testing.T) {
+	d := newDriver(t, quorumSettings, 1)
+	d.Attach(consumerOn(1), 1, &core.Attach{Messages: -1}, nil)
+	d.want(0, 1)
+	d.settle(1, core.Verdict{Outcome: core.Return})
+	for range 100 {
+		d.want(0, 1)
+		d.settle(1, core.Verdict{Outcome: core.Release})
+	}
+	if n := len(d.lead.returnOrder.list); n != 1 {
+		t.Errorf("the order of returned messages has %d entries for one message", n)
+	}
+}

@@ -185,6 +185,10 @@ func (l *leader) take(s *state, lane int, o core.Offset, back bool) loan {
 		size = s.spans.bytes(o, o)
 		ln.remove(o, o)
 	}
+	// A release adds the same entry again, so firstReturned would never find this one to be stale.
+	if order := l.returnOrder.list; len(order) > 0 && order[0].offset == o {
+		l.returnOrder.pop()
+	}
 	l.bytes -= size
 	return loan{offset: o, size: int32(min(size, 1<<31-1))}
 }
