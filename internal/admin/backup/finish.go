@@ -30,7 +30,7 @@ func (r *restoring) finish(ctx context.Context, c *archive.Contents) (*Restored,
 		if err := r.passTo(ctx, st, h.Next); err != nil {
 			return nil, err
 		}
-		if err := r.restoreTracking(ctx, st); err != nil {
+		if err := r.restoreTracking(ctx, st, h.Lacks == ""); err != nil {
 			return nil, err
 		}
 		if st.Queue == nil && h.Start > 0 {

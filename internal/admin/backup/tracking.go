@@ -51,8 +51,13 @@ func (b *writing) readTracking(ctx context.Context, t *taken) (core.Tracking, er
 	}
 }
 
-// restoreTracking writes the stored offsets and the IDs of named producers to a staged stream.
-func (r *restoring) restoreTracking(ctx context.Context, st *staged) error {
+// restoreTracking writes the stored offsets and the IDs of named producers to a staged stream. If the backup of the
+// stream is not complete, the stream gets only the IDs in its restored batches. A higher ID would make it discard the
+// missing messages as duplicates when they are sent again.
+func (r *restoring) restoreTracking(ctx context.Context, st *staged, complete bool) error {
+	if !complete {
+		st.tracking.Producers = nil
+	}
 	if st.tracking.Empty() {
 		return nil
 	}

@@ -2,12 +2,15 @@ package backup
 
 import (
 	"bytes"
+	"errors"
 	"log/slog"
 	"reflect"
 	"testing"
 	"time"
 
+	"trine/internal/admin/backup/archive"
 	"trine/internal/core"
+	"trine/internal/core/wire"
 	"trine/internal/node"
 )
 
@@ -75,5 +78,43 @@ func TestRestoredStreamKeepsItsPublishingIDsAndStoredOffsets(t *testing.T) {
 		if err := publish(c.into, id, core.NamedBatch{Producer: "deleted", Last: 5}); core.KindOf(err) != core.Conflict {
 			t.Errorf("%s: a duplicate returned %v, want a conflict", name, err)
 		}
+	}
+}
+
+// With the ID, the stream would confirm the missing messages as duplicates when their producer resends them.
+func TestIncompleteStreamIsRestoredWithoutIDsOfMissingMessages(t *testing.T) {
+	quiet := slog.New(slog.DiscardHandler)
+	n, err := node.Start(t.Context(), node.Config{Node: 1, Dir: t.TempDir(), Listen: "127.0.0.1:0", Log: quiet})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.Close()
+	for n.Cluster().Version() < core.TrackingVersion {
+		time.Sleep(time.Millisecond)
+	}
+	const name = "amqp/q/%2F/events"
+	offsets := []core.Tracked{{Name: "billing"}}
+	tracking := archive.Tracking{Stream: 1, Tracking: core.Tracking{Producers: []core.Tracked{{Name: "p", Value: 9}}, Offsets: offsets}}
+	stream := archive.Stream{Number: 1, Definition: core.Definition{Name: name, Policy: core.Single(core.FlushEach)}}
+	contents := archive.Contents{Streams: []archive.Held{{Number: 1, Name: name, Lacks: "every node with a replica is down"}}}
+	var file bytes.Buffer
+	w, err := archive.NewWriter(&file, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(
+		w.Write(archive.KindBegin, wire.Append(nil, contents.Begin.Fields)),
+		w.Write(archive.KindStream, wire.Append(nil, stream.Fields)),
+		w.Write(archive.KindTracking, wire.Append(nil, tracking.Fields)),
+		w.End(wire.Append(nil, contents.Fields))); err != nil {
+		t.Fatal(err)
+	}
+	s := New(plainNode{n}, Options{Log: quiet})
+	if _, err := s.Restore(t.Context(), Wish{}, &file); err != nil {
+		t.Fatal(err)
+	}
+	got, err := s.track(t.Context(), core.TrackRequest{Stream: n.Streams().Lookup(name).ID, All: true})
+	if want := (core.Tracking{Offsets: offsets}); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %v, %v; want %v", got, err, want)
 	}
 }
