@@ -1,7 +1,7 @@
 // Package stream tracks the state that a replica derives from a stream's entries: the first index of each epoch, the
-// latest batches of each producer and session, and the open and aborted transactions, and the values of
-// named producers and consumers (tracking.go). Package shard uses this [Memory] to detect duplicate writes and to
-// serve read-committed consumers.
+// latest batches of each producer and session, the open and aborted transactions, the IDs of named producers, and
+// stored offsets (tracking.go). Package shard uses this [Memory] to detect duplicate writes and to serve
+// read-committed consumers.
 //
 //	producer ──▶ epoch, last 5 batches {first and last sequence, base offset}, open span
 //	span     ──▶ opened by its first batch; ended by a marker, then dropped or recorded as aborted

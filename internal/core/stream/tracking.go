@@ -32,16 +32,42 @@ func (t *table) set(name string, value uint64, at core.Index) {
 	(*t)[name] = tracked{name, value, at}
 }
 
-// evict enforces core.TrackedMax. It drops many names at once, so that new names do not sort the table each time.
-func (t table) evict() {
+// evict enforces core.TrackedMax after the entry at index has been applied, and keeps the names that this entry has
+// set. It drops many names at once, so that new names do not sort the table each time.
+func (t table) evict(index core.Index) {
 	if len(t) <= core.TrackedMax {
 		return
 	}
 	all := t.sorted()
 	slices.SortStableFunc(all, func(a, b tracked) int { return cmp.Compare(a.changed, b.changed) })
 	for _, old := range all[:len(all)-core.TrackedMax*7/8] {
-		delete(t, old.name)
+		if old.changed < index {
+			delete(t, old.name)
+		}
 	}
+}
+
+// changes returns what an entry must set to apply an update. merge returns the new value of an existing name.
+//
+// If the update overflows the table, the result also contains the unchanged names, which protects them from eviction.
+// Otherwise, a standby could evict names that its primary still has.
+func (t table) changes(update []core.Tracked, merge func(old, value uint64) uint64) (changes []core.Tracked) {
+	size := len(t)
+	for _, u := range update {
+		if _, exists := t[u.Name]; !exists {
+			size++
+		}
+	}
+	for _, u := range update {
+		old, exists := t[u.Name]
+		if exists {
+			u.Value = merge(old.value, u.Value)
+		}
+		if !exists || u.Value != old.value || size > core.TrackedMax {
+			changes = append(changes, u)
+		}
+	}
+	return changes
 }
 
 func (t table) sorted() []tracked {
@@ -75,7 +101,7 @@ func (t *table) code(c *wire.Coder, n wire.Number) {
 func (m *Memory) trackBatch(h *record.Header, e *core.Entry) {
 	if n, ok := record.NamedBatchOf(h, e.Data); ok {
 		m.named.set(n.Producer, n.Last, e.Index)
-		m.named.evict()
+		m.named.evict(e.Index)
 	}
 }
 
@@ -91,8 +117,8 @@ func (m *Memory) track(e *core.Entry) {
 	for _, o := range t.Offsets {
 		m.offsets.set(o.Name, o.Value, e.Index)
 	}
-	m.named.evict()
-	m.offsets.evict()
+	m.named.evict(e.Index)
+	m.offsets.evict(e.Index)
 }
 
 // CheckNamed returns Mismatch if a named producer's batch does not continue at the producer's highest ID, and New for
@@ -111,16 +137,9 @@ func (m *Memory) highest(producer string) core.HighestID {
 
 // TrackingEntries returns the entry that applies an update, or none if the update changes nothing.
 func (m *Memory) TrackingEntries(update *core.Tracking) []core.Entry {
-	var changes core.Tracking
-	for _, p := range update.Producers {
-		if !m.highest(p.Name).Covers(p.Value) {
-			changes.Producers = append(changes.Producers, p)
-		}
-	}
-	for _, o := range update.Offsets {
-		if old, ok := m.offsets[o.Name]; !ok || old.value != o.Value {
-			changes.Offsets = append(changes.Offsets, o)
-		}
+	changes := core.Tracking{
+		Producers: m.named.changes(update.Producers, func(old, value uint64) uint64 { return max(old, value) }),
+		Offsets:   m.offsets.changes(update.Offsets, func(_, value uint64) uint64 { return value }),
 	}
 	if changes.Empty() {
 		return nil

@@ -3,6 +3,7 @@ package stream
 import (
 	"bytes"
 	"fmt"
+	"reflect"
 	"testing"
 
 	"trine/internal/core"
@@ -62,5 +63,27 @@ func TestFullTableDropsTheOldestNames(t *testing.T) {
 	}
 	if got := fmt.Sprint(m.Tracking(false, "0"), m.Tracking(false, "4096"), m.Tracking(false, "busy")); got != "{[] []} {[{4096 1}] [{4096 0}]} {[] [{busy 4096}]}" {
 		t.Errorf("got %s", got)
+	}
+}
+
+// A standby's tables also contain names that the primary has evicted, so they overflow at other times.
+func TestUpdateDoesNotEvictItsOwnNames(t *testing.T) {
+	m, index := NewMemory(), core.Index(0)
+	update := func(from int) core.Tracking {
+		var all []core.Tracked
+		for i := from; i < from+core.TrackedMax; i++ {
+			all = append(all, core.Tracked{Name: fmt.Sprintf("%05d", i), Value: 7})
+		}
+		u := core.Tracking{Producers: all, Offsets: all}
+		for _, e := range m.TrackingEntries(&u) {
+			index++
+			e.Index = index
+			m.Append(&e)
+		}
+		return u
+	}
+	update(100)
+	if want, got := update(0), m.Tracking(true, ""); !reflect.DeepEqual(got, want) {
+		t.Errorf("got %d producers and %d offsets, want the %d of the update", len(got.Producers), len(got.Offsets), core.TrackedMax)
 	}
 }
