@@ -10,7 +10,7 @@ const (
 	TrackedNameMax = 255 // bytes
 
 	// TrackedMax limits each of a stream's two tables. When a table exceeds it, the eighth of the names that has been
-	// unchanged the longest is dropped.
+	// unchanged the longest is dropped, except for those that the same update contains.
 	TrackedMax = 4096
 )
 
@@ -54,6 +54,10 @@ type TrackRequest struct {
 
 	Name string // return the values of this name
 	All  bool   // return the values of all names
+
+	// Acknowledges is set if the caller acknowledges messages because a returned ID covers them. Like an append, the
+	// request then waits for Policy.MinZones, and fails with Refused while the stream has too few zones.
+	Acknowledges bool
 }
 
 // Validate returns an error if r exceeds the limits.

@@ -104,6 +104,7 @@ func trackRequestFields(r *core.TrackRequest, c *wire.Coder) {
 	wire.Int(c, 11, &r.RoleRevision)
 	c.Text(12, &r.Name)
 	c.Flag(13, &r.All)
+	c.Flag(14, &r.Acknowledges)
 }
 
 func rangeFields(r *core.OffsetRange, c *wire.Coder) {

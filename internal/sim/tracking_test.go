@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -291,4 +292,43 @@ func TestStandbyHasTheTrackingOfItsPrimary(t *testing.T) {
 			t.Errorf("the new primary has %v, want %v", got, want)
 		}
 	})
+}
+
+// A resend is confirmed without an append, so it must wait for the same zones as the original did.
+func TestDuplicateIsNotConfirmedWithTooFewZones(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	for _, policy := range []core.Policy{core.Majority(3), core.InSync(3, 2, core.FlushEach)} {
+		runZoned(t, 1, "aab", 3, 5*core.Millisecond, func(z zonedRun) bool {
+			w, api := z.w, nodeAPI{n: z.w.Nodes[1]}
+			st := define(t, w, api.n, core.Definition{Name: "log", Policy: policy.WithMinZones(2), At: []core.NodeID{1, 2, 3}})
+			ledEverywhere(w, "log")
+			confirmed := func(id uint64) (ok bool) {
+				p := dedup.NewPublisher(dedup.Config{Core: api, Append: api.append, Stream: st.ID, Reference: "p",
+					Locked: func(do func()) { do() }, Done: func(_ []uint64, _ int, err error) { ok = err == nil }})
+				p.Add(id, []core.Record{{Stamp: -1}}, 1)
+				p.Flush()
+				w.Run(5 * core.Second)
+				p.Close()
+				return ok
+			}
+			if !confirmed(1) {
+				t.Errorf("%s: the first message was not confirmed", policy.Mode())
+			}
+			z.lose("b", true)
+			if original, resent := confirmed(2), confirmed(2); original || resent {
+				t.Errorf("%s: confirmed in one zone: the original %v, its resend %v", policy.Mode(), original, resent)
+			}
+			offsetErr := errors.New("no response")
+			api.Streams().Track(core.TrackRequest{Stream: st.ID, Name: "p"}, func(_ core.Tracking, err error) { offsetErr = err })
+			if w.Run(core.Second); offsetErr != nil {
+				t.Errorf("%s: a consumer cannot query its offset: %v", policy.Mode(), offsetErr)
+			}
+			w.Repair()
+			if z.startNodes(z.nodesIn("b")); !w.Until(core.Minute, func() bool { return confirmed(2) }) {
+				t.Errorf("%s: the resend is not confirmed after the zone has returned", policy.Mode())
+			}
+			return true
+		})
+	}
 }

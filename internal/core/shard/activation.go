@@ -33,15 +33,3 @@ func (s *Shard) activated(from core.NodeID, epoch core.Epoch, a core.Activation)
 		s.out.Lends = append(s.out.Lends, Lent{Holder: hd.holder, Activation: &a})
 	}
 }
-
-// compatible returns the verdict that has the effect of v in a queue without tracked returns. Nodes that do not know
-// core.QueueTrackingVersion cannot decode the others.
-func compatible(v core.Verdict) core.Verdict {
-	switch v.Modify = nil; v.Outcome {
-	case core.Requeue:
-		v.Outcome = core.Release
-	case core.RejectFailed:
-		v.Outcome = core.Reject
-	}
-	return v
-}

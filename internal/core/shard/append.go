@@ -214,10 +214,14 @@ func (s *Shard) closed(c *copyOf, m *core.Enter, h *record.Header, st *replica.S
 	case m.Ack == core.AckCommit && !st.MinOK && !c.raft: // under Raft it waits for a majority
 		return &core.Error{Op: "append", Name: c.def.Name, Kind: core.Refused, Epoch: c.epoch}
 	case m.Ack == core.AckCommit && st.FewZones:
-		return &core.Error{Op: "append", Name: c.def.Name, Kind: core.Refused, Epoch: c.epoch,
-			Detail: fmt.Sprintf("the in-sync replicas span fewer than %d zones", c.def.Policy.MinZones)}
+		return c.tooFewZones("append")
 	}
 	return s.checkLimit(c, h, m.Batch)
+}
+
+func (c *copyOf) tooFewZones(op string) *core.Error {
+	return &core.Error{Op: op, Name: c.def.Name, Kind: core.Refused, Epoch: c.epoch,
+		Detail: fmt.Sprintf("the in-sync replicas span fewer than %d zones", c.def.Policy.MinZones)}
 }
 
 // proposes appends to a copy, which may have slept: also one that refuses because it

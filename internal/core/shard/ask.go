@@ -72,12 +72,12 @@ func (s *Shard) asked(a *Ask) {
 			s.answer(func() { a.RemainsDone(r, err) })
 		})
 	default:
-		s.askForLink(a)
+		s.askedAboutState(a)
 	}
 }
 
-// askForLink takes the requests that copy or track the state of a stream.
-func (s *Shard) askForLink(a *Ask) {
+// askedAboutState handles the requests that report, copy or track the state of a stream.
+func (s *Shard) askedAboutState(a *Ask) {
 	switch {
 	case a.Track != nil:
 		s.track(a.Track, func(t core.Tracking, err error) { s.answer(func() { a.TrackDone(t, err) }) })
@@ -208,14 +208,15 @@ func (s *Shard) proposeTrim(c *copyOf, before core.Offset, done func(core.Offset
 		return false
 	}
 	c.ahead.Append(&e[0])
-	c.trims = append(c.trims, trimWait{e[0].Index, done})
+	c.commitWaits = append(c.commitWaits, commitWait{op: "trim", index: e[0].Index, done: func(err *core.Error) {
+		if err != nil {
+			done(-1, err)
+			return
+		}
+		done(c.start, nil)
+	}})
 	s.mark(c)
 	return true
-}
-
-type trimWait struct {
-	index core.Index
-	done  func(core.Offset, error)
 }
 
 // trimmed takes a trim.
@@ -229,22 +230,6 @@ func (s *Shard) trimmed(c *copyOf, e *core.Entry) {
 		c.mem.ForgetOpenBelow(start)
 		c.ahead = nil
 	}
-}
-
-// tellTrimmed answers the trims that hold.
-func (s *Shard) tellTrimmed(c *copyOf) {
-	if len(c.trims) == 0 {
-		return
-	}
-	keep, held := c.trims[:0], c.held()
-	for _, w := range c.trims {
-		if w.index <= held {
-			w.done(c.start, nil)
-		} else {
-			keep = append(keep, w)
-		}
-	}
-	c.trims = keep
 }
 
 // beginAt moves the first offset of a stream: every copy does at the same entry.

@@ -106,7 +106,7 @@ func (s *Shard) adoptHere(a *core.Adoption, done func(*core.Error)) {
 		done(err)
 		return
 	}
-	s.whenCommitted(c, adoptOp, c.roleIndex, done)
+	s.whenCommitted(c, commitWait{op: adoptOp, index: c.roleIndex, done: done})
 }
 
 func (s *Shard) proposeAdoption(c *copyOf, a *core.Adoption) *core.Error {

@@ -73,21 +73,21 @@ type copyOf struct {
 	again    []core.OffsetRange // see repeated
 	ledBy    core.NodeID        // who sent this copy entries last, in this run
 
-	rising     []rising   // wait for its group to have a leader: see rise.go
-	refused    []writeRef // found no room, to be written again in this order
-	waiters    []*reader
-	woken      core.Offset
-	trims      []trimWait
-	posed      []posed
-	voteAt     core.Time // when the catalog may be told next who votes
-	dozes      core.Time // when it will be awake again; 0: not by time
-	wokenLeads bool
-	dirty      bool
-	awake      bool       // in Shard.awake
-	untold     bool       // in Shard.untold
-	known      core.Index // what held when it was put there last
-	toldAt     core.Time
-	withheld   bool // in Shard.withheld
+	rising      []rising   // wait for its group to have a leader: see rise.go
+	refused     []writeRef // found no room, to be written again in this order
+	waiters     []*reader
+	woken       core.Offset
+	commitWaits []commitWait
+	posed       []posed
+	voteAt      core.Time // when the catalog may be told next who votes
+	dozes       core.Time // when it will be awake again; 0: not by time
+	wokenLeads  bool
+	dirty       bool
+	awake       bool       // in Shard.awake
+	untold      bool       // in Shard.untold
+	known       core.Index // what held when it was put there last
+	toldAt      core.Time
+	withheld    bool // in Shard.withheld
 
 	electedIn uint64    // Raft: the number of the lease in which it began to lead
 	confirmAt core.Time // not asked again before
@@ -272,7 +272,7 @@ func (s *Shard) work(c *copyOf) {
 		s.tendYield(c)
 	}
 	s.decide(c)
-	s.tellTrimmed(c)
+	c.answerCommitWaits()
 	s.acknowledge(c)
 	s.tellPosed(c)
 	s.wake(c)

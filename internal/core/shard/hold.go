@@ -317,7 +317,7 @@ func (s *Shard) settlesAsked(ss []core.Settle) {
 		one := core.Settle{Stream: x.Stream, Consumer: x.Consumer}
 		for _, v := range x.Verdicts {
 			if s.version < core.QueueTrackingVersion {
-				v = compatible(v)
+				v = untrackedVerdict(v)
 			}
 			one.Verdicts = hd.held.Release(one.Verdicts, v)
 		}
@@ -412,4 +412,16 @@ func (s *Shard) dropGone(t *target) {
 		s.drop(hd)
 		s.detach(t, hd, nil)
 	}
+}
+
+// untrackedVerdict returns the verdict that has the effect of v in a queue without tracked returns. Nodes that do not
+// know core.QueueTrackingVersion cannot decode the others.
+func untrackedVerdict(v core.Verdict) core.Verdict {
+	switch v.Modify = nil; v.Outcome {
+	case core.Requeue:
+		v.Outcome = core.Release
+	case core.RejectFailed:
+		v.Outcome = core.Reject
+	}
+	return v
 }

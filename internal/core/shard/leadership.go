@@ -48,12 +48,7 @@ func (s *Shard) unlead(c *copyOf) {
 		s.reply(&acks[i], core.Appended{}, &core.Error{Op: "append", Name: s.nameOf(c), Kind: core.Unknown,
 			Detail: "leadership was lost before the write was committed"})
 	}
-	trims := c.trims
-	c.trims = nil
-	for _, w := range trims {
-		w.done(-1, &core.Error{Op: "trim", Name: s.nameOf(c), Kind: core.Unknown,
-			Detail: "leadership was lost before the write was committed"})
-	}
+	s.failCommitWaits(c)
 	if c.lender != nil {
 		s.endLender(c)
 	}

@@ -67,12 +67,17 @@ func (s *Shard) trackHere(r *core.TrackRequest, done func(core.Tracking, *core.E
 		done(result, nil)
 		return
 	}
-	s.whenCommitted(c, trackOp, c.rep.Tail().Last(), func(err *core.Error) {
+	zoned := r.Acknowledges && len(result.Producers) > 0
+	if zoned && c.rep.Status().FewZones {
+		done(core.Tracking{}, c.tooFewZones(trackOp))
+		return
+	}
+	s.whenCommitted(c, commitWait{op: trackOp, index: c.rep.Tail().Last(), zoned: zoned, done: func(err *core.Error) {
 		if err != nil {
 			result = core.Tracking{}
 		}
 		done(result, err)
-	})
+	}})
 }
 
 // proposeTracking checks that c can answer r, and appends r's update.
@@ -105,26 +110,4 @@ func (s *Shard) proposeTracking(c *copyOf, r *core.TrackRequest) *core.Error {
 		return err
 	}
 	return core.AsError(trackOp, s.proposeAll(c, entries))
-}
-
-// whenCommitted calls done when the leader c has committed an index, or with Unknown if that takes too long or c stops
-// leading.
-func (s *Shard) whenCommitted(c *copyOf, op string, index core.Index, done func(*core.Error)) {
-	if index <= c.held() {
-		done(nil)
-		return
-	}
-	answer := func(_ core.Offset, err error) {
-		call := done
-		if done = nil; call == nil {
-			return
-		}
-		if err == nil {
-			call(nil)
-			return
-		}
-		call(&core.Error{Op: op, Name: c.def.Name, Kind: core.Unknown, Detail: "the leader did not commit it in time"})
-	}
-	c.trims = append(c.trims, trimWait{index, answer})
-	s.timers.Add(s.now.Mono+errandWait, func() { answer(0, &core.Error{Kind: core.Unknown}) })
 }
