@@ -16,7 +16,7 @@ type source interface {
 	// serve sends what the link's credit allows, and answers a request to drain or echo. If the session cannot take
 	// more, it schedules the link.
 	serve()
-	// stop gives back the messages that were not sent.
+	// stop requeues the messages that were not sent.
 	stop()
 	detach(done func())
 }

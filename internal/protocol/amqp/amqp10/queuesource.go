@@ -209,7 +209,7 @@ func (q *queueSource) startRound(credit int32, refill bool) {
 	q.progress = !refill // without a full window, an empty round does not show that the queue has nothing to send
 }
 
-// releaseHeld gives the messages that were not sent back to the queue.
+// releaseHeld requeues the messages that were not sent.
 func (q *queueSource) releaseHeld() {
 	for i := range q.held {
 		q.link.session.conn.unhold(&q.held[i])
@@ -265,7 +265,7 @@ func (c *conn) unhold(m *core.Lend) {
 	}
 }
 
-// checkHeldMessages gives back the held messages if that is due. It returns when to call it again, or 0.
+// checkHeldMessages requeues the held messages if that is due. It returns when to call it again, or 0.
 func (c *conn) checkHeldMessages(now core.Time) core.Time {
 	if c.held.due == 0 || now < c.held.due {
 		return c.held.due
