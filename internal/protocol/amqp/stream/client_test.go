@@ -29,10 +29,10 @@ import (
 
 const patience = 30 * time.Second
 
-// gate admits guest, and tokens of the form eyJh.USER.LIFETIME. It refuses the operations in denied.
+// gate admits guest, and tokens of the form eyJh.USER.LIFETIME. It refuses what is in denied.
 type gate struct {
 	acl.Guest
-	denied   sync.Map // of auth.Op
+	denied   sync.Map // of auth.Op values and names
 	revision atomic.Uint64
 	changed  func()
 }
@@ -48,7 +48,8 @@ func (g *gate) deny(op auth.Op) {
 
 func (g *gate) Check(_ auth.Principal, needs ...auth.Need) error {
 	for _, n := range needs {
-		if _, denied := g.denied.Load(n.Op); denied {
+		_, operation := g.denied.Load(n.Op)
+		if _, name := g.denied.Load(n.Resource.Name); operation || name {
 			return core.Fail("check", core.Denied, "denied by the test")
 		}
 	}

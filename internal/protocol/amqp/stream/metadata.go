@@ -8,6 +8,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/auth"
 	"trine/internal/protocol/amqp/model"
 	"trine/internal/protocol/amqp/stream/wire"
 )
@@ -51,17 +52,24 @@ func parseEndpoint(node core.NodeID, address string) endpoint {
 	return endpoint{node, host, port}
 }
 
+// metadata requires some permission on each stream, like a passive declaration, so that other users cannot find out
+// whether it exists.
 func (r *request) metadata() {
 	c := r.conn
-	if slices.ContainsFunc(r.Streams, func(name string) bool { return c.stream(name) == nil }) {
-		c.channel.Sync(r.sendMetadata)
+	refused, missing := make([]bool, len(r.Streams)), false
+	for i, name := range r.Streams {
+		refused[i] = c.Rights().MayKnow(auth.Queue, name) != nil
+		missing = missing || !refused[i] && c.stream(name) == nil
+	}
+	if missing {
+		c.channel.Sync(func(err error) { r.sendMetadata(refused, err) })
 	} else {
-		r.sendMetadata(nil)
+		r.sendMetadata(refused, nil)
 	}
 }
 
 // sendMetadata responds from this node's metadata. If that could not be synchronized, unknown streams may exist.
-func (r *request) sendMetadata(syncErr error) {
+func (r *request) sendMetadata(refused []bool, syncErr error) {
 	c, endpoints := r.conn, r.conn.endpoints()
 	r.finish()
 	w := c.begin(wire.Metadata | wire.Response).Uint32(r.Correlation).Count(len(endpoints))
@@ -69,8 +77,10 @@ func (r *request) sendMetadata(syncErr error) {
 		w = w.Uint16(uint16(i)).Text(e.host).Uint32(uint32(e.port))
 	}
 	w = w.Count(len(r.Streams))
-	for _, name := range r.Streams {
+	for i, name := range r.Streams {
 		switch q := c.stream(name); {
+		case refused[i]:
+			w = w.Text(name).Code(wire.AccessRefused).Uint16(noLeader).Count(0)
 		case q == nil && syncErr == nil:
 			w = w.Text(name).Code(wire.StreamDoesNotExist).Uint16(noLeader).Count(0)
 		case q == nil || c.server.broker.Down(q):

@@ -146,15 +146,26 @@ func (r *request) deleteSuperStream() {
 func (r *request) withSuperStream(next func(*model.Exchange)) {
 	c := r.conn
 	c.channel.Sync(func(err error) {
-		switch x := c.server.broker.View().Exchange(c.VHost(), r.Name); {
+		switch x, denial := c.server.broker.View().Exchange(c.VHost(), r.Name), c.mayKnowSuperStream(r.Name); {
 		case err != nil:
 			r.reply(wire.Errorf(wire.StreamNotAvailable, "look up super stream %q: %v", r.Name, err))
+		case denial != nil:
+			r.reply(denial)
 		case x == nil || r.Name == "":
 			r.reply(wire.Errorf(wire.StreamDoesNotExist, "no super stream %q in vhost %q", r.Name, c.VHost()))
 		default:
 			next(x)
 		}
 	})
+}
+
+// mayKnowSuperStream returns an error unless the user has some permission on the exchange or on one of its partitions.
+func (c *conn) mayKnowSuperStream(exchange string) error {
+	known := func(partition string) bool { return c.Rights().MayKnow(auth.Queue, partition) == nil }
+	if err := c.Rights().MayKnow(auth.Exchange, exchange); err != nil && !slices.ContainsFunc(c.partitionsOf(exchange), known) {
+		return err
+	}
+	return nil
 }
 
 // partitionsOf returns the names of a super stream's partitions, in order.
