@@ -97,7 +97,8 @@ func (c *Client) suspend() (resume func(then func())) {
 		c.wire.Lock()
 		defer c.wire.Unlock()
 		c.resume = func() {
-			if c.waiting = false; c.state == state {
+			// A renewal also finishes while the connection drains, because earlier frames may wait for it.
+			if c.waiting = false; c.state == state || state == open && c.state == draining {
 				then()
 			}
 		}
