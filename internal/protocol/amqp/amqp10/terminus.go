@@ -2,11 +2,13 @@ package amqp10
 
 import (
 	"slices"
+	"unicode/utf8"
 
 	"trine/internal/front/auth"
 	"trine/internal/protocol/amqp/acl"
 	"trine/internal/protocol/amqp/amqp10/encoding"
 	"trine/internal/protocol/amqp/amqp10/wire"
+	"trine/internal/protocol/amqp/declare"
 	"trine/internal/protocol/amqp/model"
 	"trine/internal/protocol/amqp/topology"
 	amqpwire "trine/internal/protocol/amqp/wire"
@@ -45,8 +47,8 @@ func (e *endpoint) declareDynamic(t *wire.Terminus, then func(*model.Queue)) {
 		e.session.ch.DeclareReplyQueue(done)
 	case t.Address == nil && slices.Contains(t.Capabilities, temporaryQueue):
 		prefix := "amq.dyn.gen-"
-		if len(c.ContainerID)+len(e.name) < 150 {
-			prefix = "amq.dyn-" + c.ContainerID + "-" + e.name + "-"
+		if label := declare.Name(c.ContainerID + "-" + e.name); len(label) <= 150 && utf8.ValidString(label) {
+			prefix = "amq.dyn-" + label + "-"
 		}
 		e.session.ch.DeclareTemporaryQueue(c.Broker().GenerateName(prefix), done)
 	case a.Role == wire.Receiver:
