@@ -72,6 +72,7 @@ type Client struct {
 	consumers map[core.ConsumerID]*Consumer
 	readers   []*Consumer // of streams
 	rereadAt  core.Time   // when failed reads are repeated, or 0
+	keptBytes int         // of the entries that readers have not delivered
 	refunds   refunds
 	batch     batch
 	alarm     alarm

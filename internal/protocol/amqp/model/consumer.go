@@ -58,6 +58,7 @@ type Consumer struct {
 
 	subscribed bool    // it reads with a cursor, and its queue does not know it
 	cursor     *cursor // of a stream, after Seek
+	keptBytes  int     // its share of Client.keptBytes
 
 	verdicts  []core.Verdict // not flushed yet
 	mergeable bool           // the last verdict has nothing but an outcome
@@ -248,6 +249,7 @@ func (cs *Consumer) remove() {
 	ch, c := cs.channel, cs.channel.client
 	isThis := func(other *Consumer) bool { return other == cs }
 	cs.detached, cs.cursor = true, nil
+	cs.setKeptBytes(0)
 	cs.collectCounters()
 	delete(c.consumers, cs.ID)
 	ch.consumers = slices.DeleteFunc(ch.consumers, isThis)

@@ -100,6 +100,7 @@ func (cs *Consumer) Seek(o ReadOptions, done func(error)) {
 	b, resume := cs.channel.client.broker, cs.channel.Await()
 	cur := &cursor{ReadOptions: o, stream: cs.Queue.Stream.ID, busy: true}
 	cs.cursor = cur
+	cs.setKeptBytes(0)
 	cur.seek(b.core.Log(), func(err error) {
 		resume(func() {
 			if cur.busy = err != nil; err != nil {
@@ -134,12 +135,14 @@ func (cs *Consumer) Advance(n int) {
 	clear(cur.entries[:n])
 	if cur.entries = cur.entries[n:]; len(cur.entries) == 0 {
 		cur.entries = nil
+		cs.setKeptBytes(0)
 	}
 }
 
 // Rewind makes the next Read start at an offset that was read before. No read may be in progress.
 func (cs *Consumer) Rewind(offset core.Offset) {
 	cs.cursor.position, cs.cursor.entries = position{next: offset}, nil
+	cs.setKeptBytes(0)
 }
 
 // Reading reports whether a Seek or a Read is in progress.
@@ -180,15 +183,16 @@ func (cs *Consumer) Read() {
 	}
 	b := c.broker
 	cur.read(b.core.Log(), b.hasReplica(cs.Queue.Stream.Name), func(a core.ReadAnswer) {
-		if convert.Weight(a.Batches) <= convert.InlineMax {
-			cs.finishRead(cur, cur.decode(a))
+		weight := convert.Weight(a.Batches)
+		if weight <= convert.InlineMax {
+			cs.finishRead(cur, cur.decode(a), weight)
 			return
 		}
 		go func() { // decompression must not delay the event loop
 			b.decodeSlots <- struct{}{}
 			result := cur.decode(a)
 			<-b.decodeSlots
-			cs.finishRead(cur, result)
+			cs.finishRead(cur, result, weight)
 		}()
 	})
 }
@@ -199,7 +203,8 @@ func (b *Broker) hasReplica(stream string) bool {
 	return s != nil && slices.ContainsFunc(s.Members, func(m core.Member) bool { return m.Node == b.view.Here })
 }
 
-func (cs *Consumer) finishRead(cur *cursor, result readResult) {
+// finishRead passes on the result of a read. weight is the approximate size of its batches.
+func (cs *Consumer) finishRead(cur *cursor, result readResult, weight int) {
 	c := cs.channel.client
 	c.wire.Lock()
 	defer c.wire.Unlock()
@@ -220,8 +225,29 @@ func (cs *Consumer) finishRead(cur *cursor, result readResult) {
 		c.rereadAt = c.eventTime + rereadDelay
 		c.wire.TickAt(c.rereadAt)
 	}
+	// After a corrupt batch, another read would fail before the entries are delivered.
+	if cs.cursor == cur && len(cur.entries) > 0 && result.err == nil {
+		cs.keepEntries(max(result.size, weight)) // a few entries keep their whole batches in memory
+	}
 	c.Flush()
 	c.wire.Wake()
+}
+
+// keptBytesMax limits the entries that the stream consumers of one connection have read but cannot deliver yet.
+const keptBytesMax = 64 << 20
+
+// keepEntries counts the undelivered entries of a read. Beyond keptBytesMax, it drops them to be read again.
+func (cs *Consumer) keepEntries(size int) {
+	if kept := cs.channel.client.keptBytes; kept > 0 && kept+size > keptBytesMax {
+		cs.Rewind(cs.Position())
+		return
+	}
+	cs.setKeptBytes(size)
+}
+
+func (cs *Consumer) setKeptBytes(n int) {
+	cs.channel.client.keptBytes += n - cs.keptBytes
+	cs.keptBytes = n
 }
 
 // notifyReaders lets the consumers of streams continue.
