@@ -26,8 +26,9 @@ type Buried struct {
 func (b *Buried) Record(source *core.Record, exchange string) core.Record {
 	r := core.Record{Stamp: -1, Key: source.Key, Value: b.body, Priority: source.Priority,
 		HasPriority: source.HasPriority}
+	key := b.Key[:min(len(b.Key), wire.ShortMax)] // x-dead-letter-routing-key may be longer than a record can store
 	if m := b.message10; m != nil {
-		m.Exchange = []byte(exchange)
+		m.Exchange, m.Key = []byte(exchange), key
 		r.Value, r.Priority, r.HasPriority = m.Value, m.Header.Priority, m.Header.HasPriority
 		r.Headers = []core.Header{{Key: header, Value: m.AppendStored(make([]byte, 0, m.StoredSize()))}}
 		return r
@@ -35,7 +36,7 @@ func (b *Buried) Record(source *core.Record, exchange string) core.Record {
 	if b.Fields.Flags&wire.HasPriority != 0 { // the source queue may not have stored it
 		r.Priority, r.HasPriority = b.Fields.Priority, true
 	}
-	r.Headers = Headers(Forwarded, []byte(exchange), b.Key, b.Props)
+	r.Headers = Headers(Forwarded, []byte(exchange), key, b.Props)
 	return r
 }
 
