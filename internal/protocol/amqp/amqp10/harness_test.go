@@ -220,7 +220,7 @@ func (p *peer) next() wire.Performative {
 	p.t.Helper()
 	for {
 		frame := p.read()
-		if f, isFlow := frame.(*wire.Flow); frame != nil && !(isFlow && p.skipFlows && !f.Available.Set) {
+		if f, isFlow := frame.(*wire.Flow); frame != nil && !(isFlow && p.skipFlows && !f.Available.Set && f.Properties.IsNull()) {
 			return frame
 		}
 	}
