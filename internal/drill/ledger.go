@@ -8,6 +8,10 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	amqp10 "github.com/Azure/go-amqp"
+
+	"trine/internal/drill/streamclient"
 )
 
 // Outcome is what a producer was told of one message.
@@ -190,6 +194,12 @@ func label(err error) string {
 	var coded interface{ code() string }
 	if errors.As(err, &coded) {
 		return coded.code()
+	}
+	if e, ok := errors.AsType[*streamclient.Error](err); ok {
+		return e.Error() // with its numbers
+	}
+	if e, ok := errors.AsType[*amqp10.Error](err); ok {
+		err = errors.New(e.Description)
 	}
 	s := err.Error()
 	if i := strings.LastIndex(s, ": "); i > 0 && len(s)-i > 12 {
