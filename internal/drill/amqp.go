@@ -103,7 +103,8 @@ func (a *amqpLoad) declare(ctx context.Context, p *plan) error {
 			return err
 		}
 	}
-	c, ch, err := a.dial(cmp.Or(p.leader, p.at[0]))
+	declarer := amqpLoad{p: p, defaults: true} // the first login can take longer than requestMax
+	c, ch, err := declarer.dial(cmp.Or(p.leader, p.at[0]))
 	if err != nil {
 		return err
 	}

@@ -230,12 +230,18 @@ func (s *series) catalog(ctx context.Context) error {
 		if s.fault != "kill-catalog" && n != s.seats.target {
 			return nil
 		}
+		stopped := s.now()
 		s.c.End(n, syscall.SIGTERM)
 		if err := s.c.Start(n); err != nil {
 			return err
 		}
 		if err := s.c.Healthy(ctx, s.wants(false)); err != nil {
 			return err
+		}
+		for _, t := range s.track {
+			if t.p.at[0] == n {
+				t.restarts = append(t.restarts, Window{Fault: stopped, End: s.now()})
+			}
 		}
 		sleep(ctx, quietFor)
 	}

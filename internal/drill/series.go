@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -64,6 +65,8 @@ type track struct {
 	res  Result
 	last *Injection
 	step int // of Mode.Changes
+
+	restarts []Window // of the clients' node between injections, to move the metadata leader
 }
 
 // The lengths of what surrounds a fault.
@@ -213,8 +216,8 @@ func (t *track) judge(err error, crashed []int) Result {
 	}
 	e := t.p.ledger.Evidence()
 	if t.m.Queue {
-		r.Verdict = CheckQueue(e, ws)
-		if t.m.Dead {
+		r.Verdict = CheckQueue(e, slices.Concat(ws, t.restarts))
+		if t.m.Dead || len(t.restarts) > 0 {
 			r.Verdict.Reordered = reordered(firmly(e))
 		}
 	} else {

@@ -42,7 +42,7 @@ func (l *streamLoad) prepare(ctx context.Context, p *plan) error {
 }
 
 func (l *streamLoad) createAt(ctx context.Context, address string) error {
-	c, err := streamclient.Dial(address, streamOptions)
+	c, err := streamclient.Dial(address, streamclient.Options{Request: readyMax, Heartbeat: readyMax}) // not retried
 	if err != nil {
 		return err
 	}
