@@ -21,12 +21,9 @@ type cursor struct {
 }
 
 type position struct {
-	next   core.Offset // the offset to read next, or endUnknown
+	next   core.Offset // the offset to read next
 	rewind bool        // start at the last batch that has messages at or before next
 }
-
-// endUnknown stands for the end of the stream, until it was looked up.
-const endUnknown = core.Offset(-1)
 
 const (
 	readBytes      = 256 << 10
@@ -43,8 +40,6 @@ func (cur *cursor) seek(log front.Log, done func(error)) {
 		find.Kind = core.FindStart
 	case StartLast:
 		find.Kind = core.FindStable
-	case StartTime:
-		find.Kind, find.Stamp = core.FindStamp, start.Time
 	case StartOffset:
 		cur.minimum = start.Offset
 	}
@@ -55,7 +50,22 @@ func (cur *cursor) seek(log front.Log, done func(error)) {
 		case StartOffset, StartOffsetOrNext:
 			cur.position.next = min(max(start.Offset, 0), found.Offset)
 		default:
-			cur.position.next = max(found.Offset, endUnknown)
+			cur.position.next = found.Offset
+		}
+		if start.Kind == StartTime && err == nil {
+			cur.seekTime(log, done)
+			return
+		}
+		done(err)
+	})
+}
+
+// seekTime moves the cursor from the end to the first message that is recent enough, if there is one. The end is
+// looked up first, so that a message that arrives between the two lookups is not skipped.
+func (cur *cursor) seekTime(log front.Log, done func(error)) {
+	log.Find(core.Find{Stream: cur.stream, Kind: core.FindStamp, Stamp: cur.Start.Time}, func(found core.Found, err error) {
+		if found.Offset >= 0 {
+			cur.position.next = found.Offset
 		}
 		done(err)
 	})
@@ -64,15 +74,6 @@ func (cur *cursor) seek(log front.Log, done func(error)) {
 // read fetches the next batches, from this node's replica if local is set. Pass the answer to decode and apply.
 func (cur *cursor) read(log front.Log, local bool, done func(core.ReadAnswer)) {
 	cur.busy = true
-	if cur.position.next == endUnknown {
-		log.Find(core.Find{Stream: cur.stream, Kind: core.FindEnd}, func(end core.Found, err error) {
-			if err == nil {
-				err = &core.Error{Op: "read stream", Kind: core.OutOfRange}
-			}
-			done(core.ReadAnswer{Err: err, Start: end.Offset})
-		})
-		return
-	}
 	size := cmp.Or(cur.Bytes, readBytes)
 	log.Read(core.Read{Parts: []core.ReadPart{{Stream: cur.stream, From: cur.position.next, BytesMax: size}},
 		BytesMin: 1, BytesMax: size, Wait: readWait, Copy: local, Stable: true, Borrow: cur.OnBatch != nil},

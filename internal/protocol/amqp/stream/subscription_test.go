@@ -55,10 +55,11 @@ func TestSubscriptionStartsAtTheResolvedOffset(t *testing.T) {
 	for spec, want := range starts {
 		equal(t, "resolved offset", c.resolve("s", spec), want)
 		clients[spec] = n.connect()
-		clients[spec].call(wire.OK, subscribe(0, "s", spec, 1))
+		clients[spec].call(wire.OK, subscribe(0, "s", spec, 0))
 	}
 	c.store("s", "new")
 	for spec, want := range starts {
+		clients[spec].send(credit(0, 1))
 		d := clients[spec].expectChunk()
 		if d.First != want || want < 6 && (d.Timestamp != int64(want/2+1)*1000 || len(d.messages) != int(2-want%2)) {
 			t.Errorf("%v: got %d messages from offset %d at %d, want offset %d", spec, len(d.messages), d.First, d.Timestamp, want)
