@@ -311,3 +311,27 @@ func TestMetadataNamesOnlyUsableNodes(t *testing.T) {
 		equal(t, name, lookup(change), []string{"two", "three"})
 	}
 }
+
+func TestRequestsWaitWhileResponsesAreUnread(t *testing.T) {
+	t.Parallel()
+	n := startNode(t)
+	n.connect().call(wire.OK, createSuperStream("super", numbered(50, 250)...))
+	m := newManualConn(t, n, 0)
+	const requests = 1000
+	m.Feed(m.conn, bytes.Repeat(command(wire.Partitions).Text("super").End(), requests))
+	for received := 0; received < requests; {
+		for range 10 { // the client reads nothing meanwhile
+			n.core.Idle()
+			m.Lock()
+			m.conn.Tick(m.Now())
+			m.Unlock()
+		}
+		out, _ := m.advance(0)
+		if len(out) == 0 || len(out) > unsentBytesMax+1<<20 {
+			t.Fatalf("%d bytes were waiting after %d responses", len(out), received)
+		}
+		for ; len(out) > 0; received++ {
+			_, out, _ = wire.Cut(out, len(out))
+		}
+	}
+}

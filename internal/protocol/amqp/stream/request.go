@@ -52,20 +52,32 @@ type request struct {
 	wire.Command
 	conn    *conn
 	pending *int // the connection's counter that includes it
+	size    int  // of its lists, which counts toward the memory budget
 }
+
+// stringOverhead is the size of a string without its bytes.
+const stringOverhead = 16
 
 func (c *conn) newRequest(m *wire.Command, query bool) *request {
 	r := &request{Command: *m, conn: c, pending: &c.blocking}
 	if query {
 		r.pending = &c.queries
 	}
+	for _, name := range m.Streams {
+		r.size += stringOverhead + len(name)
+	}
+	for _, p := range m.Properties {
+		r.size += 2*stringOverhead + len(p.Key) + len(p.Value)
+	}
 	*r.pending++
+	c.w.Owe(r.size)
 	return r
 }
 
 // finish ends the request without a response.
 func (r *request) finish() {
 	*r.pending--
+	r.conn.w.Owe(-r.size)
 	r.conn.resume()
 }
 
