@@ -51,7 +51,7 @@ func unpack(e *wire.Entry) ([]byte, error) {
 	return data, coder.UnpackInto(data, record.Codec(e.Codec), e.Data)
 }
 
-// unpackInBackground decompresses a batch without the lock, once the memory budget has room. It does not wait if
+// unpackInBackground decompresses a batch without the lock, once the memory budget allows it. It does not wait if
 // little is unconfirmed on the whole node, because the budget may then be taken up by input that waits itself.
 func (c *conn) unpackInBackground(p *publisher, e *wire.Entry) {
 	s := c.server

@@ -93,7 +93,7 @@ func TestFilterOmitsMessagesOutsideTheMatches(t *testing.T) {
 	n := startNode(t)
 	c := n.connect("s")
 	c.call(wire.OK, declarePublisher(0, "", "s"))
-	for _, values := range []string{"bb", "babcb", "b-b", "a"} { // a batch for each; - is no value
+	for _, values := range []string{"bb", "babcb", "b-b", "a"} { // a batch for each; - stands for none
 		w := wire.BeginVersion(nil, wire.Publish, 2).Uint8(0).Count(len(values))
 		for i, value := range strings.Split(values, "") {
 			if w = w.Uint64(uint64(i)); value == "-" {
