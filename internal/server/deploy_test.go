@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -77,13 +78,16 @@ func TestFilesForContainersDescribeNodesThatStart(t *testing.T) {
 	}
 }
 
+// composeDefault matches a variable with a default value, which Docker Compose substitutes.
+var composeDefault = regexp.MustCompile(`\$\{\w+:-([^}]*)\}`)
+
 func starts(t *testing.T, c *container, settings string) {
 	if name, _, _ := strings.Cut(c.Image, ":"); name != "trine" {
 		t.Errorf("it runs %q", c.Image)
 	}
 	given := map[string]string{imageVariable: "1"}
 	for name, value := range c.Environment {
-		given[name] = fmt.Sprint(value)
+		given[name] = composeDefault.ReplaceAllString(fmt.Sprint(value), "$1")
 	}
 	for _, e := range c.Env {
 		if given[e.Name] = e.Value; e.Value == "" {
