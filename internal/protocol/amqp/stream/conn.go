@@ -27,6 +27,8 @@ const (
 	closeWait = 5 * core.Second
 	// queriesMax limits the queries of a connection that wait for their result.
 	queriesMax = 64
+	// unsentBytesMax is the output above which no further request is handled, because a response can be large.
+	unsentBytesMax = 4 << 20
 	// inputKeepMax is the largest input buffer that an idle connection keeps.
 	inputKeepMax = 128 << 10
 )
@@ -119,7 +121,8 @@ func (c *conn) process(b []byte) {
 
 // waiting reports whether the next frame has to wait for earlier ones.
 func (c *conn) waiting() bool {
-	return c.stage < closing && (c.blocking > 0 || c.queries >= queriesMax || c.ingest.paused())
+	return c.stage < closing && (c.blocking > 0 || c.queries >= queriesMax || c.ingest.paused() ||
+		c.w.Out().Len() >= unsentBytesMax)
 }
 
 // keep stores unprocessed input, and counts it toward the memory budget.
@@ -254,7 +257,9 @@ func (c *conn) SetPace(now core.Now, p front.Pace) {
 
 // Drained implements front.Conn.
 func (c *conn) Drained(now core.Now) {
-	c.sentAt = now.Mono
+	if c.sentAt = now.Mono; !c.waiting() {
+		c.resume()
+	}
 	c.serveSubscriptions()
 	c.Client.Drained(now)
 }

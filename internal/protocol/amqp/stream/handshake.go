@@ -147,7 +147,7 @@ func (r *request) open() {
 			text := model.AsReply(err).Text
 			c.server.broker.Log().Info("connection refused during handshake", "front", "stream",
 				"client", c.w.Info().Remote, "text", text)
-			c.closeWith(wire.VirtualHostAccessFailure, errors.New(text)) // the response has no room for the reason
+			c.closeWith(wire.VirtualHostAccessFailure, errors.New(text)) // the response cannot contain the reason
 			return
 		}
 		c.stage, c.frameMax = running, c.tunedFrameMax
