@@ -81,7 +81,7 @@ func fromGo(x any) (v value) {
 // channel091 returns the scenario's AMQP 0-9-1 channel, which is in confirm mode.
 func (r *run) channel091() *amqp091.Channel {
 	if r.channel == nil {
-		conn := must(amqp091.Dial("amqp://guest:guest@" + r.host + "/" + r.vhost))
+		conn := must(amqp091.Dial("amqp://guest:guest@" + r.hosts[0] + "/" + r.vhost))
 		r.t.Cleanup(func() { _ = conn.Close() })
 		r.channel = must(conn.Channel())
 		check(r.channel.Confirm(false))

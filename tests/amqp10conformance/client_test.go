@@ -61,8 +61,8 @@ type link struct {
 	messages          [][]value
 }
 
-func (r *run) dial(name string) *connection {
-	c := &connection{run: r, name: name, socket: must(net.Dial("tcp", r.host+":5672")),
+func (r *run) dial(name string, node uint32) *connection {
+	c := &connection{run: r, name: name, socket: must(net.Dial("tcp", r.hosts[max(node, 1)-1]+":5672")),
 		sessions: map[uint16]*session{}}
 	r.t.Cleanup(func() { _ = c.socket.Close() })
 	r.connections[name] = c

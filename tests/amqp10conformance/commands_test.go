@@ -38,13 +38,13 @@ var commands = map[string]func(*run, command){
 	"sender": (*run).attach, "receiver": (*run).attach, "detach": (*run).detach,
 	"send": (*run).send, "credit": (*run).credit, "settle": (*run).settle, "select": (*run).selectMessages,
 	"GET": (*run).manage, "PUT": (*run).manage, "POST": (*run).manage, "DELETE": (*run).manage,
-	"queue": (*run).queue, "count": (*run).count, "http": (*run).http,
+	"queue": (*run).queue, "count": (*run).count, "http": (*run).http, "kill": (*run).kill,
 	"publish091": (*run).publish091, "consume091": (*run).consume091,
 }
 
 // header sends the bytes of a protocol header, and prints the one that the broker returns.
 func (r *run) header(c command) {
-	conn := r.dial(c.connection)
+	conn := r.dial(c.connection, c.option("node").uint())
 	conn.closed = true
 	must(io.WriteString(conn.socket, c.arg(0).text))
 	r.await(func() bool { return len(conn.inbox) > 0 })
@@ -59,7 +59,7 @@ func (r *run) connect(c command) *connection {
 	return r.connections[c.connection]
 }
 
-// open takes the fields of the open frame, and user, password, mechanism and verbose.
+// open takes the fields of the open frame, and node, user, password, mechanism and verbose.
 func (r *run) open(c command) {
 	user, password, mechanism := c.option("user"), c.option("password"), c.option("mechanism")
 	verbose := c.option("verbose").isTrue()
@@ -73,7 +73,7 @@ func (r *run) open(c command) {
 	if !mechanism.null() {
 		init = parse("sasl-init(mechanism=%s)", mechanism)
 	}
-	conn := r.dial(c.connection)
+	conn := r.dial(c.connection, c.option("node").uint())
 	open := parse("open(container-id=%q hostname=%q)", c.connection, "vhost:"+r.vhost).with(c.named)
 	for _, frame := range conn.handshake(init, open) {
 		if frame.kind == "open" {
@@ -111,6 +111,8 @@ func (r *run) drop(c command) {
 	conn.closed = true
 	check(conn.socket.Close())
 }
+
+func (r *run) kill(c command) { r.killNode(int(c.arg(0).uint())) }
 
 func (r *run) frame(c command) { r.session(c).write(c.arg(0)) }
 
@@ -267,7 +269,7 @@ func (r *run) count(c command) {
 
 // http sends a request to the management API: a method, a path and an optional body. It must succeed.
 func (r *run) http(c command) {
-	url := "http://guest:guest@" + r.host + ":15672/api/" + c.arg(1).text
+	url := "http://guest:guest@" + r.hosts[0] + ":15672/api/" + c.arg(1).text
 	request := must(http.NewRequest(c.arg(0).text, url, strings.NewReader(c.arg(2).text)))
 	request.Header.Set("Content-Type", "application/json")
 	response := must(http.DefaultClient.Do(request))

@@ -35,7 +35,7 @@ var differences = map[string]string{
 
 func TestEveryListedDifferenceOccurs(t *testing.T) {
 	unused := maps.Clone(differences)
-	for _, file := range loadTranscripts(t) {
+	for _, file := range append(loadTranscripts(t, sharedTranscripts), loadTranscripts(t, failureTranscript)...) {
 		for _, s := range file.scenarios {
 			for _, step := range s.steps {
 				delete(unused, step.reason)

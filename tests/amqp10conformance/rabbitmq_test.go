@@ -20,9 +20,14 @@ var record = flag.Bool("record", false, "rewrite RabbitMQ's answers in testdata"
 const quietPeriod = 300 * time.Millisecond
 
 func TestRabbitMQMatchesTheRecording(t *testing.T) {
-	files, host := loadTranscripts(t), startRabbitMQ(t)
+	t.Run("shared", func(t *testing.T) { runRabbitMQ(t, loadTranscripts(t, sharedTranscripts), 1) })
+	t.Run("failure", func(t *testing.T) { runRabbitMQ(t, loadTranscripts(t, failureTranscript), 3) })
+}
+
+func runRabbitMQ(t *testing.T, files []*transcript, size int) {
+	c := startRabbitMQ(t, size)
 	forEachScenario(t, files, func(t *testing.T, file *transcript, s *scenario) {
-		r := newRun(t, host, s.name)
+		r := newRun(t, c, s.name)
 		for _, step := range s.steps {
 			if *record {
 				r.record(file, step)
@@ -39,7 +44,7 @@ func TestRabbitMQMatchesTheRecording(t *testing.T) {
 	}
 }
 
-func startRabbitMQ(t *testing.T) (host string) {
+func startRabbitMQ(t *testing.T, size int) cluster {
 	script := func(args ...string) {
 		if out, err := exec.Command("../../bench/peers/rabbitmq/rabbitmq", args...).CombinedOutput(); err != nil {
 			t.Fatalf("rabbitmq %v: %v: %s", args, err, out)
@@ -54,8 +59,9 @@ func startRabbitMQ(t *testing.T) (host string) {
 	check(os.WriteFile(conf, []byte("deprecated_features.permit.amqp_address_v1 = true\n"), 0o644))
 	t.Setenv("RABBITMQ_EXTRA_CONF", conf)
 	t.Cleanup(func() { script("clean") })
-	script("start", "-v", "4.3")
-	return "127.0.0.1"
+	script("start", "-v", "4.3", "-n", fmt.Sprint(size))
+	hosts := []string{"127.0.0.1", "127.0.0.2", "127.0.0.3"}
+	return cluster{hosts[:size], func(number int) { script("kill", fmt.Sprint(number)) }}
 }
 
 func (r *run) awaitSilence() {

@@ -39,8 +39,11 @@ type transcript struct {
 	scenarios []*scenario
 }
 
-func loadTranscripts(t *testing.T) (all []*transcript) {
-	for _, path := range must(filepath.Glob("testdata/*.txt")) {
+// The transcripts whose scenarios can share a broker, and the one that kills a node of three.
+const sharedTranscripts, failureTranscript = "testdata/*.txt", "testdata/failure/*.txt"
+
+func loadTranscripts(t *testing.T, pattern string) (all []*transcript) {
+	for _, path := range must(filepath.Glob(pattern)) {
 		file := &transcript{path: path}
 		var comments []string
 		var current *scenario
@@ -89,10 +92,17 @@ func forEachScenario(t *testing.T, files []*transcript, f func(*testing.T, *tran
 	}
 }
 
+// cluster is a running Trine or RabbitMQ.
+type cluster struct {
+	hosts    []string
+	killNode func(number int)
+}
+
 // run is the state of a running scenario. Only the goroutine of its test uses it; others call post.
 type run struct {
+	cluster
 	t           *testing.T
-	host, vhost string
+	vhost       string
 	events      chan func()
 	output      []string
 	variables   map[string]string
@@ -104,8 +114,8 @@ type run struct {
 }
 
 // newRun creates the scenario's virtual host.
-func newRun(t *testing.T, host, vhost string) *run {
-	r := &run{t: t, host: host, vhost: vhost, events: make(chan func(), 1000), published: map[string]bool{},
+func newRun(t *testing.T, c cluster, vhost string) *run {
+	r := &run{cluster: c, t: t, vhost: vhost, events: make(chan func(), 1000), published: map[string]bool{},
 		variables: map[string]string{"vhost": vhost}, connections: map[string]*connection{}, links: map[string]*link{}}
 	r.execute(`http PUT "vhosts/${vhost}"`)
 	r.execute("http PUT \"permissions/${vhost}/guest\" `" + `{"configure":".*","write":".*","read":".*"}` + "`")
@@ -226,15 +236,15 @@ func normalize(line string) string {
 }
 
 var (
-	errorText = regexp.MustCompile(`(description=|^[45]\d\d )"(?:[^"\\]|\\.)*"(?:\.\.\.\d+)?`)
+	errorText = regexp.MustCompile(`(?: description=|^([45]\d\d) )"(?:[^"\\]|\\.)*"(?:\.\.\.\d+)?`)
 
 	// matchedText finds the error texts that clients are known to match, which are those of AMQP 0-9-1.
 	matchedText = regexp.MustCompile(`^[^"]*"(no queue|no exchange|queue '.*' not found|cannot obtain exclusive|` +
 		`\w+ access to |inequivalent arg|invalid arg)`)
 )
 
-// equivalent compares a line with the expected one. It ignores the wording of errors that clients do not match, because
-// RabbitMQ prints Erlang terms in many of them.
+// equivalent compares a line with the expected one. It ignores the text of errors that clients do not match, because
+// RabbitMQ prints Erlang terms in many of them, and omits others.
 func equivalent(got, want string) bool {
 	if matchedText.MatchString(errorText.FindString(want)) {
 		return got == want

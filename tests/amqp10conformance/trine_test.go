@@ -12,13 +12,13 @@ import (
 func TestMain(m *testing.M) { os.Exit(nodes.Main(m.Run)) }
 
 func TestTrineMatchesTheRecording(t *testing.T) {
-	cluster, err := nodes.Dev(t.TempDir(), 3)
+	dev, err := nodes.Dev(t.TempDir(), 3)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer cluster.Stop()
-	forEachScenario(t, loadTranscripts(t), func(t *testing.T, file *transcript, s *scenario) {
-		r := newRun(t, cluster.Hosts[0], s.name)
+	defer dev.Stop()
+	replay := func(t *testing.T, file *transcript, s *scenario) {
+		r := newRun(t, cluster{dev.Hosts, func(number int) { dev.Do(t, "kill", number) }}, s.name)
 		for _, step := range s.steps {
 			want := step.rabbitMQ
 			if step.reason != "" {
@@ -26,5 +26,7 @@ func TestTrineMatchesTheRecording(t *testing.T) {
 			}
 			r.replay(file, step, want)
 		}
-	})
+	}
+	forEachScenario(t, loadTranscripts(t, sharedTranscripts), replay)
+	forEachScenario(t, loadTranscripts(t, failureTranscript), replay)
 }
