@@ -21,7 +21,10 @@ import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.LongConsumer;
 import java.util.stream.IntStream;
 
-/** RabbitMQ's Java clients keep publishing and consuming while each node is killed and restarted in turn. */
+/**
+ * RabbitMQ's Java clients keep publishing and consuming while each node is killed and restarted in turn. The scenarios are
+ * synchronized, so that one does not kill a node while the other is connecting.
+ */
 final class FailoverScenarios extends Scenarios {
     private static final Duration RETRY_DELAY = Duration.ofSeconds(1);
 
@@ -40,8 +43,8 @@ final class FailoverScenarios extends Scenarios {
         return IntStream.range(0, nodes()).mapToObj(n -> scheme + "://guest:guest@" + host(n) + ":" + port + "/" + VHOST).toList();
     }
 
-    /** Publishes numbers during the failures, and checks that all confirmed ones arrive. Only one scenario runs it at a time. */
-    private static synchronized void failEachNode(Progress progress, LongConsumer publish) throws Exception {
+    /** Publishes numbers during the failures, and checks that all confirmed ones arrive. */
+    private static void failEachNode(Progress progress, LongConsumer publish) throws Exception {
         AtomicLong sent = new AtomicLong();
         ScheduledExecutorService publisher = Executors.newSingleThreadScheduledExecutor();
         publisher.scheduleWithFixedDelay(() -> publish.accept(sent.incrementAndGet()), 0, 2, TimeUnit.MILLISECONDS);
@@ -66,7 +69,7 @@ final class FailoverScenarios extends Scenarios {
                 .connectionBuilder().build();
     }
 
-    private static void quorumQueue(String name) throws Exception {
+    private static synchronized void quorumQueue(String name) throws Exception {
         Progress progress = new Progress();
         Connection connection = connect();
         connection.management().queue(name).type(Management.QueueType.QUORUM).declare();
@@ -95,7 +98,7 @@ final class FailoverScenarios extends Scenarios {
     }
 
     /** The producer resends unconfirmed messages after a failure, so the stream must deduplicate them. */
-    private static void stream(String name) throws Exception {
+    private static synchronized void stream(String name) throws Exception {
         Progress progress = new Progress();
         Environment environment = environment();
         environment.streamCreator().stream(name).create();
