@@ -27,6 +27,8 @@ auth_oauth2.resource_server_id = %s
 auth_oauth2.jwks_uri = %s/jwks
 auth_oauth2.https.peer_verification = verify_none
 deprecated_features.permit.amqp_address_v1 = true
+handshake_timeout = 90000
+ssl_handshake_timeout = 90000
 collect_statistics_interval = 1000
 `
 

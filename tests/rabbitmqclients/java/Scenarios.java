@@ -14,6 +14,7 @@ import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.IntStream;
 import javax.net.ssl.SSLContext;
+import javax.net.ssl.SSLSocket;
 import javax.net.ssl.TrustManagerFactory;
 
 /** The base class of the programs: it has their runner, settings and assertions. doc.go describes the environment. */
@@ -152,9 +153,16 @@ class Scenarios {
         return factory;
     }
 
+    /**
+     * Returns a context that has completed one handshake. The first handshake of a process loads many classes, which on a
+     * busy machine can take longer than the 10 seconds that Netty allows.
+     */
     static SSLContext sslContext() throws Exception {
         SSLContext context = SSLContext.getInstance("TLS");
         context.init(null, trustManagers().getTrustManagers(), null);
+        try (SSLSocket socket = (SSLSocket) context.getSocketFactory().createSocket(host(1), 5671)) {
+            socket.startHandshake();
+        }
         return context;
     }
 }

@@ -282,6 +282,7 @@ final class StreamScenarios extends Scenarios {
     }
 
     private static void tls(String name) throws Exception {
+        sslContext(); // to warm up
         Environment environment = builder(1).port(5551)
                 .tls().sslContext(SslContextBuilder.forClient().trustManager(trustManagers()).build()).environmentBuilder()
                 .build();
