@@ -228,7 +228,7 @@ type Figures struct {
 	Ready     int64
 	Lent      int64
 	Delayed   int64 // as in QueueInfo
-	Waiting   int64 // bytes of the ready messages
+	Waiting   int64 // bytes of the ready and delayed messages
 	Consumers int
 }
 

@@ -153,7 +153,7 @@ type Settler interface {
 type QueueInfo struct {
 	Ready     int64
 	Lent      int64
-	Bytes     int64 // of ready messages
+	Bytes     int64 // of ready and delayed messages
 	Delayed   int64 // returned messages that wait for their retry; not included in Ready
 	Consumers []ConsumerInfo
 }

@@ -31,6 +31,8 @@ await run(page, {
     await go(page, '#/queues/%2F/retry.jobs');
     await main.getByText('Delayed', { exact: true }).waitFor();
     await checkView(page, 'delayed messages');
+    await main.getByText('More', { exact: true }).click();
+    await main.getByRole('button', { name: 'Delete 1 message…' }).waitFor();
     await api('DELETE', queue);
   },
 

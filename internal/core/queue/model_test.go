@@ -452,6 +452,7 @@ func (w *world) compare(t *rapid.T) {
 			lent++
 		case atRetrying:
 			delayed++
+			size += m.size
 		}
 	}
 	if info.Ready != ready || info.Lent != lent || info.Bytes != size || info.Delayed != delayed {

@@ -282,7 +282,7 @@ func (q *Queue) Count() (ready, lent, bytes int64, consumers int) {
 			consumers++
 		}
 	}
-	return l.ready, l.lent, l.bytes, consumers
+	return l.ready, l.lent, l.bytes + l.retryBytes, consumers
 }
 
 // Delayed returns the number of returned messages that wait for their retry. Only the leader knows it.

@@ -180,7 +180,7 @@ func (s *Survey) evidence(ctx context.Context, o *Object, queues Queues) *eviden
 	if e.known = err == nil; e.known {
 		n := len(i.Consumers)
 		o.Waiting, o.Unacked, o.Bytes, o.Consumers = &i.Ready, &i.Lent, &i.Bytes, &n
-		e.consumers = i.Consumers
+		o.Delayed, e.consumers = i.Delayed, i.Consumers
 	}
 	if queues != nil && o.Protocol.HasVHosts() && e.settled >= few {
 		e.redelivered = queues.Redelivered(ctx, o.VHost, o.Name)

@@ -20,6 +20,7 @@ type Object struct {
 	Internal   bool             `json:"internal,omitempty"` // no client made it
 	Waiting    *int64           `json:"waiting,omitempty"`  // messages that a queue has not given to a consumer
 	Unacked    *int64           `json:"unacked,omitempty"`  // that consumers have and did not acknowledge
+	Delayed    int64            `json:"delayed,omitempty"`  // that wait for a retry; not set in lists
 	Stored     *int64           `json:"stored,omitempty"`   // that can be read
 	Bytes      *int64           `json:"bytes,omitempty"`
 	In         *float64         `json:"in,omitempty"`  // messages a second

@@ -78,14 +78,24 @@ export const moveMessages = (page, o) => done(page, ask({
 
 const sureFrom = 1000; // from so many messages on, the name must be typed
 
+/**
+ * Returns how many messages a purge would delete.
+ * @param {{kind: string, waiting?: number, delayed?: number, stored?: number}} o a queue or topic
+ * @returns {number|undefined} undefined if the number is unknown
+ */
+export function deletable(o) {
+  if (o.kind !== 'queue') return o.stored;
+  return o.waiting === undefined ? undefined : o.waiting + (o.delayed ?? 0);
+}
+
 /** What a purge deletes: "3 ready messages". */
 export function messagesOf(o) {
-  const n = o.kind === 'queue' ? o.waiting : o.stored;
-  return n === undefined ? 'all messages' : several(n, o.kind === 'queue' ? 'ready message' : 'message');
+  const n = deletable(o);
+  return n === undefined ? 'all messages' : several(n, o.kind === 'queue' && !o.delayed ? 'ready message' : 'message');
 }
 
 export function purge(page, o) {
-  const n = o.kind === 'queue' ? o.waiting : o.stored;
+  const n = deletable(o);
   return done(page, ask({
     title: `Purge ${o.name}`, action: `Delete ${messagesOf(o)}`, danger: true,
     type: n === undefined || n > sureFrom ? o.name : undefined,
@@ -101,7 +111,7 @@ export function purge(page, o) {
 
 export async function deleteQueue(page, o) {
   const bindings = await maybe(get(`queues/${part(o.vhost)}/${part(o.name)}/bindings`));
-  const n = o.waiting ?? o.stored;
+  const n = deletable(o) ?? o.stored;
   const bound = (bindings ?? []).filter(b => b.source).length;
   const gone = await ask({
     title: `Delete ${o.kind} ${o.name}`, action: `Delete ${o.kind}`, danger: true, type: n === undefined || n > sureFrom ? o.name : undefined,

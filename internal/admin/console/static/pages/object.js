@@ -9,7 +9,7 @@ import { table } from '../table.js';
 import { bytes, change, count, lasting, none, rate, several } from '../text.js';
 import { loadActions } from './allowed.js';
 import { bind, bindingsTable } from './bindings.js';
-import { changeKind, deleteQueue, messagesOf, moveCopies, moveMessages, purge } from './changes.js';
+import { changeKind, deletable, deleteQueue, messagesOf, moveCopies, moveMessages, purge } from './changes.js';
 import { browse, publish } from './messages.js';
 import { durability } from './objects.js';
 import { share, shareable, sharingSection } from './sharing.js';
@@ -52,14 +52,13 @@ export function view(data, page) {
 
 function more({ object: o, queue, may }, page) {
   const changeable = !o.internal;
-  const kept = o.kind === 'queue' ? o.waiting : o.stored;
   return menu('More', [
     ...(changeable ? topicChanges(page, o, may.allowed) : []),
     may.administer && shareable(o) && ['Share…', () => page.act(() => share(o))],
     may.administer && ['Change type…', () => changeKind(page, o)],
     may.administer && ['Move replicas…', () => moveCopies(page, o)],
     may.move && o.kind === 'queue' && ['Move messages…', () => moveMessages(page, o)],
-    may.purge && changeable && kept !== 0 && o.kind !== 'stream' && [`Delete ${messagesOf(o)}…`, () => purge(page, o), true],
+    may.purge && changeable && deletable(o) !== 0 && o.kind !== 'stream' && [`Delete ${messagesOf(o)}…`, () => purge(page, o), true],
     may.delete && queue && [`Delete ${o.kind}…`, () => deleteQueue(page, o), true],
     may.delete && changeable && formsOf(o.protocol) && ['Delete topic…', () => deleteTopic(o), true],
   ]);
@@ -88,7 +87,7 @@ function figures(o, queue) {
   return facts(
     o.waiting !== undefined && ['Ready', count(o.waiting), o.change === undefined ? nothing : change(o.change)],
     o.unacked !== undefined && ['Unacked', count(o.unacked)],
-    queue?.messages_delayed > 0 && ['Delayed', count(queue.messages_delayed)],
+    o.delayed > 0 && ['Delayed', count(o.delayed)],
     o.kind !== 'queue' && ['Stored', count(o.stored)],
     ['In', rate(o.in)], ['Out', rate(o.out)],
     stats && o.kind === 'queue' && ['Redelivered', rate(stats.redeliver_details?.rate)],
