@@ -149,6 +149,7 @@ type siteEnv struct {
 func (e siteEnv) Now() core.Now               { return e.n.now() }
 func (e siteEnv) After(d core.Time, f func()) { e.after(d, f) }
 func (e siteEnv) Self() core.Peer             { return e.n.self }
+func (e siteEnv) Version() int                { return e.n.Version }
 func (e siteEnv) Nodes() []core.NodeInfo      { return e.n.Infos }
 
 func (e siteEnv) Lookup(name string) *core.Stream { return e.n.Streams[name] }

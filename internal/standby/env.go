@@ -15,6 +15,7 @@ type Env interface {
 	After(d core.Time, f func())
 	Self() core.Peer
 	Nodes() []core.NodeInfo
+	Version() int // the cluster version
 
 	Lookup(name string) *core.Stream
 	List(prefix string) []*core.Stream

@@ -132,6 +132,7 @@ func (c *fakeCluster) ExportPositions(_ bool, done func([]byte, error)) {
 
 func (c *fakeCluster) Now() core.Now                               { return core.Now{Mono: c.now} }
 func (c *fakeCluster) Self() core.Peer                             { return core.Peer{Node: 1} }
+func (c *fakeCluster) Version() int                                { return core.ClusterVersion }
 func (c *fakeCluster) Nodes() []core.NodeInfo                      { return []core.NodeInfo{{Peer: c.Self(), Self: true}} }
 func (c *fakeCluster) Lookup(name string) *core.Stream             { return c.streams[name] }
 func (c *fakeCluster) Sync(done func(error))                       { c.succeed(done) }

@@ -60,6 +60,7 @@ type pollRequest struct {
 	Cursor   uint64
 	CopiedAt core.Stamp  // the standby has everything that was committed before this time on the primary's clock
 	Behind   []streamEnd // the streams that have not reached their last reported end
+	Version  int         // the standby's cluster version; a standby of version 7 sends none
 }
 
 func (r *pollRequest) fields(c *wire.Coder) {
@@ -67,6 +68,7 @@ func (r *pollRequest) fields(c *wire.Coder) {
 	wire.Uint(c, 2, &r.Cursor)
 	wire.Int(c, 3, &r.CopiedAt)
 	wire.List(c, 4, &r.Behind, (*streamEnd).fields)
+	wire.Int(c, 5, &r.Version)
 }
 
 type streamEnd struct {

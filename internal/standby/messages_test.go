@@ -51,7 +51,7 @@ func TestMessagesSurviveEncoding(t *testing.T) {
 	for _, m := range []message{
 		samplePoll(),
 		sampleFetch(1),
-		&controlRequest{State{Phase: Switching, Term: 2, Ready: true}, &pollRequest{1 << 60, 2, 3, []streamEnd{{4, 5}}}},
+		&controlRequest{State{Phase: Switching, Term: 2, Ready: true}, &pollRequest{1 << 60, 2, 3, []streamEnd{{4, 5}}, 8}},
 		&controlRequest{Poll: &pollRequest{}},
 		&fetchRequest{100, []fetchPart{{"log", 2, 3, 4}}},
 		&progressRequest{1 << 60, core.ProgressAsk{Since: 2, Retain: 3}},

@@ -107,6 +107,12 @@ func (s *source) documentChanged(key string) {
 // poll collects the changes since a request's cursor. Everything that it reports is read after the request arrived.
 func (s *source) poll(request *pollRequest, done func(*pollResponse, error)) {
 	w, at := s.w, s.w.env.Now().Wall
+	// A standby would silently drop the state that its cluster version cannot store.
+	if theirs, ours := max(request.Version, core.LinksVersion), w.env.Version(); theirs < ours {
+		done(nil, core.Fail("serve link", core.Invalid, "the standby has cluster version %d, and the primary has %d; "+
+			"upgrade the standby's nodes, then run `trine cluster raise` there", theirs, ours))
+		return
+	}
 	cursor := uint64(0)
 	if request.Session == s.session {
 		cursor = request.Cursor

@@ -272,6 +272,9 @@ func (w *Worker) greet() {
 
 // call sends the state and an optional poll. The response is nil unless the other cluster can be followed.
 func (w *Worker) call(poll *pollRequest, done func(*pollResponse, State)) {
+	if poll != nil {
+		poll.Version = w.env.Version()
+	}
 	request := controlRequest{State: w.state, Poll: poll}
 	w.peer.Control(wire.Append(nil, request.fields), func(b []byte, err error) {
 		var r controlResponse

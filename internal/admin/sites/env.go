@@ -50,6 +50,7 @@ func errorWithDeadline(e *env, op string, timeout time.Duration, done func(error
 
 func (e *env) Now() core.Now                           { return e.clock() }
 func (e *env) Self() core.Peer                         { return e.core.Self() }
+func (e *env) Version() int                            { return e.core.Cluster().Version() }
 func (e *env) Nodes() []core.NodeInfo                  { return e.core.Cluster().Nodes() }
 func (e *env) Lookup(name string) *core.Stream         { return e.core.Streams().Lookup(name) }
 func (e *env) List(prefix string) []*core.Stream       { return e.core.Streams().List(prefix) }
