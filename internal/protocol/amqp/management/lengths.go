@@ -27,8 +27,8 @@ type lengths struct {
 	older  time.Time
 }
 
-// length is how many messages are ready, and how many are not acknowledged.
-type length [2]int64
+// length counts the messages that are ready, unacknowledged and delayed.
+type length [3]int64
 
 // lengthSeries is a queue's last lengths, the newest last: each value holds those of lengthOf.
 type lengthSeries struct {
@@ -102,18 +102,18 @@ func (s *server) totals(c *call, host *string) object {
 		l.totals, l.asked = map[string]length{}, now
 		for id, i := range s.inspectAll(c, all) {
 			t := l.totals[of[id]]
-			l.totals[of[id]] = length{t[0] + i.Ready, t[1] + i.Lent}
+			l.totals[of[id]] = length{t[0] + i.Ready, t[1] + i.Lent, t[2] + i.Delayed}
 		}
 	}
 	now, before := summed(l.totals, host), summed(l.before, host)
-	var r [2]float64
+	var r [3]float64
 	if t := l.asked.Sub(l.older).Seconds(); !l.older.IsZero() && t > 0 {
 		for i := range r {
 			r[i] = float64(now[i]-before[i]) / t
 		}
 	}
-	return object{"messages": now[0] + now[1], "messages_ready": now[0],
-		"messages_unacknowledged": now[1], "messages_details": object{"rate": r[0] + r[1]},
+	return object{"messages": now[0] + now[1] + now[2], "messages_ready": now[0],
+		"messages_unacknowledged": now[1], "messages_details": object{"rate": r[0] + r[1] + r[2]},
 		"messages_ready_details":          object{"rate": r[0]},
 		"messages_unacknowledged_details": object{"rate": r[1]}}
 }
@@ -123,7 +123,9 @@ func summed(all map[string]length, host *string) (t length) {
 		return all[*host]
 	}
 	for _, one := range all {
-		t[0], t[1] = t[0]+one[0], t[1]+one[1]
+		for i, n := range one {
+			t[i] += n
+		}
 	}
 	return t
 }
