@@ -134,12 +134,15 @@ func floodPorts() []floodPort {
 		{"5557", "", web("/", server.MetricsHeaderBytes)}, {"7400", "", nodes}}
 }
 
-// flood has 50 clients send one kind of request to each port, and returns when all are connected. They read nothing.
+// floodClients is the number of clients per port. All together must stay below the 1,024 logins that the node admits at once.
+const floodClients = 45
+
+// flood has clients send one kind of request to each port, and returns when all are connected. They read nothing.
 func flood(t *testing.T, host string, roots *x509.CertPool, ports []floodPort, kind string) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var connected, ended sync.WaitGroup
 	for _, port := range ports {
-		for range 50 {
+		for range floodClients {
 			c, err := net.Dial("tcp", net.JoinHostPort(host, port.port))
 			if err != nil {
 				t.Fatal(err)
@@ -185,7 +188,7 @@ func TestUnauthenticatedClientsOnEveryPortStayWithinTheMemoryLimit(t *testing.T)
 		}
 		peak := p.peakBytes(t)
 		stop()
-		t.Logf("peak memory after %q from %d clients: %d MiB", kind, 50*len(ports), peak>>20)
+		t.Logf("peak memory after %q from %d clients: %d MiB", kind, floodClients*len(ports), peak>>20)
 		if peak > limit {
 			t.Fatalf("the node exceeded its limit of %d MiB", limit>>20)
 		}
