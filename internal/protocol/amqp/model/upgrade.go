@@ -20,7 +20,14 @@ func (b *Broker) upgradeQueue(s *core.Stream) {
 		s.Leader != b.view.Here || b.core.Cluster().Version() < core.QueueTrackingVersion {
 		return
 	}
-	if vhost, name, ok := topology.CutName(s.Name, topology.StreamPrefix); ok {
-		b.recheckPolicy(vhost, name)
+	vhost, name, ok := topology.CutName(s.Name, topology.StreamPrefix)
+	if !ok {
+		return
 	}
+	b.core.Cluster().Sync(func(err error) {
+		if a, _ := b.view.Alteration(vhost, name); err == nil && a.Queue != nil && a.Queue.TrackReturns {
+			a.Policy, a.At = nil, nil // keep a replication mode that the operator has changed
+			b.alter(a)
+		}
+	})
 }
