@@ -135,7 +135,7 @@ func floodPorts() []floodPort {
 }
 
 // floodClients is the number of clients per port. All together must stay below the 1,024 logins that the node admits at once.
-const floodClients = 45
+const floodClients = 40
 
 // flood has clients send one kind of request to each port, and returns when all are connected. They read nothing.
 func flood(t *testing.T, host string, roots *x509.CertPool, ports []floodPort, kind string) (stop func()) {

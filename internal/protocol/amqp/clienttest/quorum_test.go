@@ -93,6 +93,7 @@ func TestNackCountsTowardTheDeliveryLimitUnlessConfigured(t *testing.T) {
 		wantCounters(t, d, int64(1), int64(1))
 		if ok(t, d.Nack(false, true)); !counts {
 			wantCounters(t, mustGet(t, ch, "q"), int64(2), int64(1))
+			//lint:ignore SA1019 clients in use still call it
 			ok(t, ch.Recover(true))
 			d = mustGet(t, ch, "q")
 			wantCounters(t, d, int64(3), int64(1))
