@@ -331,6 +331,9 @@ func (ch *channel) close() {
 // discard marks the channel as closing, and frees its buffers and deliveries.
 func (ch *channel) discard() {
 	c := ch.c
+	if c.local && ch.Active() {
+		ch.releaseUnacked()
+	}
 	ch.closing = true
 	ch.consumers, ch.order, ch.getters, ch.reply = nil, nil, nil, nil
 	c.w.Owe(-len(ch.backlog))

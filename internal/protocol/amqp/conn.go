@@ -72,6 +72,7 @@ type conn struct {
 	clientBlock  bool // capability connection.blocked
 	migrating    bool // see InProcessAddr.Migrating
 	envelopes    bool // see InProcessAddr.Envelopes
+	local        bool // the connection is a LocalConn
 	moving       bool // see LocalConn.Move
 
 	channels map[uint16]*channel

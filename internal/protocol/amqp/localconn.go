@@ -47,14 +47,27 @@ func OpenLocal(f *Front, who auth.Principal, vhost string, client front.Info) *L
 	d.wire = front.NewSocketless(client, f.Clock())
 	c := newConn(f, d.wire)
 	c.Client = f.ConnectLocal(d.wire, c, who, vhost)
-	c.stage, c.frameMax, c.chanMax = running, d.frameMax, 1
+	c.stage, c.frameMax, c.chanMax, c.local = running, d.frameMax, 1, true
 	_ = c.openChannel(1) // no limit applies to a local connection
 	d.c = c
 	return d
 }
 
-// Close puts in order what the connection leaves: what it holds goes back.
-func (d *LocalConn) Close() { d.wire.Close(d.c) }
+// Close closes the connection. Its unacknowledged messages are requeued without counting a delivery.
+func (d *LocalConn) Close() {
+	d.releaseUnacked()
+	d.wire.Close(d.c)
+}
+
+func (d *LocalConn) releaseUnacked() {
+	d.wire.Lock()
+	defer d.wire.Unlock()
+	c := d.c.(*conn)
+	if ch := c.channels[1]; ch != nil && ch.Active() {
+		ch.releaseUnacked()
+		c.endTurn()
+	}
+}
 
 // Client describes the connection for the list of clients. It is safe for concurrent use.
 func (d *LocalConn) Client() front.Client {

@@ -80,7 +80,7 @@ func (c *LocalConsumer) Ack(n int) error {
 }
 
 // Release stops the consumer, and requeues its unacknowledged messages without counting a delivery attempt, so that
-// the delivery limit does not drop them. Closing the connection requeues them too, but counts an attempt.
+// the delivery limit does not drop them. Unlike closing the connection, it also covers deliveries in transit.
 func (c *LocalConsumer) Release(ctx context.Context) {
 	if c.acked == c.Max || c.closed {
 		return
@@ -90,12 +90,7 @@ func (c *LocalConsumer) Release(ctx context.Context) {
 	if _ = c.Sync(ctx); c.closed { // Sync waits for the deliveries in transit
 		return
 	}
-	d.wire.Lock()
-	if ch := conn.channels[1]; ch != nil && ch.Active() {
-		ch.unacked.Settle(0, true, ch.lastTag, func(m delivery) { ch.settleOne(m, core.Release) })
-		conn.endTurn()
-	}
-	d.wire.Unlock()
+	d.releaseUnacked()
 	_ = c.Sync(ctx) // if it fails, the messages return later
 }
 

@@ -28,6 +28,8 @@ func (ch *channel) outcome(s wire.Settlement, d delivery) core.Outcome {
 	}
 	failed := s.ID == wire.IDBasicReject || d.By == nil || !ch.c.f.QuorumOptions(d.By.Queue).NackIsNotFailure
 	switch {
+	case s.Requeue && ch.c.local: // an operator's tool does not process messages, so it cannot fail to
+		return core.Release
 	case s.Requeue && failed:
 		return core.Return
 	case s.Requeue:
@@ -65,6 +67,11 @@ func (ch *channel) settleOne(d delivery, o core.Outcome) {
 	if cs.stopped && cs.held == 0 {
 		cs.Detach(nil)
 	}
+}
+
+// releaseUnacked requeues the channel's messages without counting a delivery or starting a retry delay.
+func (ch *channel) releaseUnacked() {
+	ch.unacked.Settle(0, true, ch.lastTag, func(d delivery) { ch.settleOne(d, core.Release) })
 }
 
 // recover gives everything that the channel holds back to its queues.

@@ -47,6 +47,8 @@ var ofQueues = []family{
 	led(coarse, "queue_messages_ready", "Messages ready for delivery to consumers.", ready),
 	led(coarse, "queue_messages_unacked", "Messages delivered to consumers but not yet acknowledged.",
 		func(f *core.Figures) int64 { return f.Lent }),
+	led(coarse, "queue_messages_delayed", "Returned messages that wait for a delayed retry.",
+		func(f *core.Figures) int64 { return f.Delayed }),
 	led(coarse, "queue_messages", "Sum of ready, unacknowledged and delayed messages.",
 		func(f *core.Figures) int64 { return ready(f) + f.Lent + f.Delayed }),
 	{[]string{"queue_metrics", "queue_consumer_count"}, "queue_consumers", prom.Gauge, "Number of consumers.",
