@@ -22,6 +22,7 @@ var differences = map[string]string{
 	"exact-length":      "A quorum queue in RabbitMQ accepts messages beyond its length limit.",
 	"filters-on-queues": "RabbitMQ confirms filters that only streams apply, so the client cannot notice.",
 	"hidden-queues":     "A user without permission must not find out whether a queue exists.",
+	"ignored-arguments": "Earlier releases of Trine accepted the arguments for delayed retry on any queue.",
 	"implicit-queues":   "The type overrides the virtual host's default. A dynamic queue never outlives its link.",
 	"refused-open":      "RabbitMQ closes the socket without saying why.",
 	"reply-queues":      "Replies go through a temporary queue, which keeps those that RabbitMQ drops for lack of credit.",

@@ -93,7 +93,7 @@ func (ch *channel) consume(m *wire.BasicConsume) error {
 // addConsumer adds a consumer to the channel. The caller must set its model.Consumer.
 func (ch *channel) addConsumer(m *wire.BasicConsume) *consumer {
 	cs := &consumer{ch: ch, tag: m.Tag, noAck: m.NoAck,
-		ownTimeout: core.Time(declare.Number(m.Arguments, "x-consumer-timeout", 0)) * core.Millisecond}
+		ownTimeout: core.Time(min(declare.Number(m.Arguments, "x-consumer-timeout", 0), message.ExpiryMsMax)) * core.Millisecond}
 	if cs.tag == "" {
 		cs.tag = ch.c.f.GenerateName("amq.ctag-")
 	}

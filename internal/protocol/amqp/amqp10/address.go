@@ -134,6 +134,11 @@ func invalidSource(text []byte) *wire.Error {
 }
 
 func invalidTarget(text []byte) *wire.Error {
+	rest, isExchange := bytes.CutPrefix(text, []byte(exchangesPrefix))
+	if name, _, _ := bytes.Cut(rest, []byte{'/'}); isExchange && (len(name) == 0 || string(name) == "amq.default") {
+		return wire.Errorf(wire.InvalidField, "Attach refused: invalid target address %.300q "+
+			"(the default exchange has no address; use /queues/QUEUE)", text)
+	}
 	return wire.Errorf(wire.InvalidField, "Attach refused: invalid target address %.300q "+
 		"(use /queues/QUEUE or /exchanges/EXCHANGE/KEY with percent-encoded names)", text)
 }

@@ -51,3 +51,11 @@ func TestParseAddress(t *testing.T) {
 		t.Errorf("address %s refers to %q", queueAddress(name), a.key)
 	}
 }
+
+func TestTargetOnTheDefaultExchangeIsExplained(t *testing.T) {
+	for text, want := range map[string]bool{"/exchanges/amq.default/q": true, "/exchanges//q": true, "/exchanges/x/%": false, "/x": false} {
+		if err := invalidTarget([]byte(text)); strings.Contains(err.Error(), "default exchange") != want {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+}

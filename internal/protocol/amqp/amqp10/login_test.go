@@ -69,7 +69,8 @@ func TestRefusedConnectionsAreToldWhy(t *testing.T) {
 		{handshake(guest, wire.Open{Hostname: "vhost:missing"}), 0, "vhost missing not found"},
 		{handshake(guest, wire.Open{MaxFrameSize: 511}), 0, "minimum maximum frame size"},
 		{handshake(guest, wire.Open{IdleTimeout: 999}), 0, "minimum idle-time-out"},
-		{handshake(guest, wire.Open{}), model.RabbitMQ4Version - 1, "trine cluster raise"},
+		{handshake(guest, wire.Open{}), model.RabbitMQ4Version - 1,
+			"AMQP 1.0 requires cluster version 8; upgrade all nodes to a release that supports it, then run `trine cluster raise`"},
 	} {
 		d := newDriver(t, model.Options{})
 		d.core.SetVersion(c.version)

@@ -96,11 +96,20 @@ func SameQueue(q *topology.Queue, m *wire.QueueDeclare, kind string) error {
 		return inequivalent("x-queue-type", of, quoted(kind), quoted(q.Kind))
 	}
 	for _, r := range rules {
+		if r.ignoredBy(kind) {
+			continue
+		}
 		if err := sameArgument(r.name, of, m.Arguments, q.Arguments); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// Repeats reports whether m declares q, which may be nil, exactly as it exists. Such a declaration needs no
+// validation: the release that created the queue may have accepted more.
+func Repeats(q *topology.Queue, m *wire.QueueDeclare, kind string) bool {
+	return q != nil && q.Exclusive == m.Exclusive && SameQueue(q, m, kind) == nil
 }
 
 func sameArgument(name string, of Subject, received, current wire.Table) error {

@@ -46,10 +46,17 @@ var rules = []rule{
 	{"x-max-in-memory-bytes", natural, "q"},
 }
 
+// ignoredBy reports whether a type of queue accepts the argument without validating or comparing it. Earlier releases
+// ignored these arguments, so clients may send them for any queue.
+func (r *rule) ignoredBy(kind string) bool {
+	return kind != topology.Quorum &&
+		(strings.HasPrefix(r.name, "x-delayed-retry-") || r.name == "x-consumer-disconnected-timeout")
+}
+
 // consumerRules are those for the arguments of basic.consume.
 var consumerRules = []rule{
 	{"x-priority", integer, "cq"},
-	{"x-consumer-timeout", lease, "cqs"},
+	{"x-consumer-timeout", natural, "cqs"},
 	{"x-stream-offset", streamOffset, "s"},
 	{"x-stream-filter", anything, "s"},
 	{"x-stream-match-unfiltered", anything, "s"},
@@ -92,7 +99,7 @@ func follows(rs []rule, args wire.Table, kind string, of Subject) error {
 		}
 		args = rest
 		for i := range rs {
-			if rs[i].name == string(name) && !takes(&rs[i]) {
+			if rs[i].name == string(name) && !takes(&rs[i]) && !rs[i].ignoredBy(kind) {
 				return wire.Errorf(wire.PreconditionFailed,
 					"invalid arg '%s' for %s of queue type rabbit_%s_queue", name, of, kind)
 			}

@@ -164,7 +164,7 @@ func (c *Client) checkAccess(vhost string) error {
 	switch {
 	case c.protocol != AMQP091 && !b.RabbitMQ4():
 		cause := core.NeedsVersion([...]string{AMQP10: "AMQP 1.0", Stream: "the stream protocol"}[c.protocol], RabbitMQ4Version)
-		e = notAllowed("%v", cause)
+		e = notAllowed("%s %s", cause.Op, cause.Detail)
 		e.Cause = cause
 	case !b.view.HasHost(vhost):
 		e = notAllowed("vhost %s not found", vhost)

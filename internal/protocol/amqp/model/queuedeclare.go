@@ -47,7 +47,7 @@ func (d *queueDeclaration) start() (err error) {
 	if d.kind, err = declare.KindOf(m.Arguments, subject); err != nil {
 		return err
 	}
-	if err := declare.Queue(m, d.kind, subject); err != nil {
+	if err := declare.Queue(m, d.kind, subject); err != nil && !declare.Repeats(b.view.Queue(c.vhost, d.name), m, d.kind) {
 		return err
 	}
 	if d.name == "" {

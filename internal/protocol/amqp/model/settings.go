@@ -117,6 +117,10 @@ func (o *Options) Set(name, value string) error {
 	if group, _, _ := strings.Cut(name, "."); !ok && flags[group] != "" {
 		return fmt.Errorf("setting %q is not supported; use %s instead", name, flags[group])
 	}
+	if name == "consumer_disconnected_timeout" {
+		return fmt.Errorf("setting %q is not supported; use the policy key consumer-disconnected-timeout instead "+
+			"(see docs/QUORUM-QUEUES.md#unreachable-consumers)", name)
+	}
 	if !ok {
 		accepted := slices.AppendSeq(slices.Collect(maps.Keys(settings)), maps.Keys(aliases))
 		return protocol.UnknownSetting(name, accepted, "docs/COMPATIBILITY.md#rabbitmq")

@@ -31,6 +31,7 @@ func TestSettingsAreThoseOfRabbitMQ(t *testing.T) {
 		{"max_message_size", "1GB", "to 62914560"}, {"max_message_size", "99999999999999999999", "to 62914560"},
 		{"channel_max", "1.5", "to 65535"}, {"consumer_timeout", "0", "a positive number"}, {"default_queue_type", "mirrored", "classic"},
 		{"heart_beat", "7", "unknown setting \"heart_beat\" (did you mean \"heartbeat\"?)"},
+		{"consumer_disconnected_timeout", "5000", "use the policy key"},
 		{"loopback_users.guest", "false", "use --loopback-users"}} {
 		if err := o.Set(c[0], c[1]); err == nil || !strings.Contains(err.Error(), c[2]) {
 			t.Errorf("%s = %s: %v", c[0], c[1], err)

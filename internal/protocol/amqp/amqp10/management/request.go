@@ -10,6 +10,7 @@ import (
 
 	"trine/internal/protocol/amqp/acl"
 	"trine/internal/protocol/amqp/amqp10/encoding"
+	"trine/internal/protocol/amqp/declare"
 	"trine/internal/protocol/amqp/model"
 	"trine/internal/protocol/amqp/wire"
 )
@@ -179,7 +180,7 @@ func (r *request) fail(err error) {
 		r.done(nil, reply)
 		return
 	}
-	r.fail(&statusError{statusOf(reply), reply.Text})
+	r.fail(&statusError{statusOf(reply), declare.PlainText(reply.Text)})
 }
 
 // statusOf returns the status with which RabbitMQ reports an error of the model.

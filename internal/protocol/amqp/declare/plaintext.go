@@ -1,0 +1,32 @@
+package declare
+
+import (
+	"regexp"
+	"strings"
+)
+
+// plainReasons translate the Erlang terms that end RabbitMQ's errors about invalid arguments.
+var plainReasons = []struct {
+	term *regexp.Regexp
+	text string
+}{
+	{regexp.MustCompile(`(?s): \{invalid_stream_offset_arg,\{\w+,(?:<<)?(.*?)(?:>>)?\}\}$`),
+		": invalid offset $1 (use first, last, next, a number, a timestamp, or an age such as 7D with the unit Y, M, D, h, m or s)"},
+	{regexp.MustCompile(`: \{value_negative,(-\d+)\}$`), ": $1 is negative"},
+	{regexp.MustCompile(`: \{value_zero,0\}$`), ": the value must be positive"},
+	{regexp.MustCompile(`: \{(?:value_too_large|max_value_exceeded),(\d+)\}$`), ": $1 is too large"},
+	{regexp.MustCompile(`: \{unacceptable_type,(\w+)\}$`), ": a value of type $1 is not allowed"},
+	{regexp.MustCompile(`: invalid_\w+$`), ": unsupported value"},
+	{regexp.MustCompile(`: routing_key_but_no_dlx_defined$`), ": it requires x-dead-letter-exchange"},
+}
+
+// PlainText returns the text of an error from this package without Erlang terms, which only AMQP 0-9-1 clients expect.
+func PlainText(text string) string {
+	if !strings.HasPrefix(text, "invalid arg") {
+		return text
+	}
+	for _, r := range plainReasons {
+		text = r.term.ReplaceAllString(text, r.text)
+	}
+	return text
+}
