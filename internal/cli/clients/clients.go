@@ -48,6 +48,9 @@ func (c *commands) list() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			q := url.Values{"sort": {remote.Sort(sort, "name", "user", "protocol", "software", "group", "node")}}
 			if protocol != "" {
+				if !slices.Contains(protocols(), protocol) {
+					return fmt.Errorf("unknown protocol %q (use %s)", protocol, interop.Words(protocols(), "or"))
+				}
 				q.Set("protocol", protocol)
 			}
 			if len(args) > 0 {
@@ -71,14 +74,20 @@ func (c *commands) list() *cobra.Command {
 				t.Row(one.FullProtocol(), one.Address, one.Node, one.User, one.Name, one.Software, one.Group, since(one.Since),
 					term.Rate(one.In), term.Rate(one.Out), term.Known(one.Unacked), state)
 			}
+			if protocol != "" || len(args) > 0 {
+				return t.End("No clients match the filter.")
+			}
 			return t.End("No clients are connected.")
 		},
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
-	cmd.Flags().StringVar(&protocol, "protocol", "", "filter by protocol: "+interop.Words(interop.Names(), "or"))
+	cmd.Flags().StringVar(&protocol, "protocol", "", "filter by protocol: "+interop.Words(protocols(), "or"))
 	cmd.Flags().StringVar(&sort, "sort", "name", "sort field: name, user, protocol, software, group, node (ascending) or in, out, unacked, since (descending)")
 	return cmd
 }
+
+// protocols returns the values of --protocol. A protocol without a variant includes all its variants.
+func protocols() []string { return append(interop.Names(), "amqp/1.0", "amqp/stream") }
 
 // since writes for how long a client has been connected.
 func since(ms int64) any {

@@ -2,7 +2,7 @@ package queues
 
 import (
 	"encoding/base64"
-
+	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
@@ -91,13 +91,24 @@ func (c *commands) publish() *cobra.Command {
 
 // message is what the API gives of one.
 type message struct {
-	Payload     string         `json:"payload"`
-	Encoding    string         `json:"payload_encoding"`
-	Exchange    string         `json:"exchange"`
-	Key         string         `json:"routing_key"`
-	Redelivered bool           `json:"redelivered"`
-	Remaining   int64          `json:"message_count"`
-	Properties  map[string]any `json:"properties"`
+	Payload     string     `json:"payload"`
+	Encoding    string     `json:"payload_encoding"`
+	Exchange    string     `json:"exchange"`
+	Key         string     `json:"routing_key"`
+	Redelivered bool       `json:"redelivered"`
+	Remaining   int64      `json:"message_count"`
+	Properties  properties `json:"properties"`
+}
+
+// properties are a message's AMQP properties.
+type properties map[string]any
+
+// UnmarshalJSON also accepts an empty array, which RabbitMQ's API returns for a message without properties.
+func (p *properties) UnmarshalJSON(b []byte) error {
+	if string(b) == "[]" {
+		return nil
+	}
+	return json.Unmarshal(b, (*map[string]any)(p))
 }
 
 func (c *commands) get() *cobra.Command {
@@ -107,8 +118,9 @@ func (c *commands) get() *cobra.Command {
 		Use:   "get NAME",
 		Short: "Get messages from a queue and requeue them",
 		Long: "Get messages from the head of a queue. By default, the messages are then requeued and marked as\n" +
-			"redelivered. Use --take to remove them instead. While the command runs, these messages are not\n" +
-			"delivered to consumers. To look at messages without affecting them, use trine consume --peek.",
+			"redelivered, which does not count toward a delivery limit. Use --take to remove them instead.\n" +
+			"While the command runs, these messages are not delivered to consumers.\n" +
+			"To look at messages without affecting them, use trine consume --peek.",
 		Example: "  trine queue get orders --count 5\n  trine queue get orders --take --body > message",
 		Args:    one("orders"),
 		RunE: func(cmd *cobra.Command, args []string) error {

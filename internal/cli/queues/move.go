@@ -31,6 +31,11 @@ func (c *commands) move() *cobra.Command {
 				return err
 			}
 			fmt.Fprintf(cmd.OutOrStdout(), "Moved %s from queue %q to queue %q.\n", count, args[0], args[1])
+			var source queue
+			if c.Call(http.MethodGet, c.queuePath(args[0]), nil, nil, &source) == nil && source.Delayed > 0 {
+				fmt.Fprintf(cmd.OutOrStdout(), "Queue %q still has %s. Run the command again after the retry delay.\n",
+					args[0], term.Count(source.Delayed, "delayed message", "delayed messages"))
+			}
 			return nil
 		},
 		ValidArgsFunction: c.completeQueue(2),

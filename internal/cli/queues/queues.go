@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -95,6 +96,7 @@ func (c *commands) list() *cobra.Command {
 		Long: "List the queues in a virtual host. FILTER selects queues whose name contains it.\n\n" +
 			"  READY      messages ready for delivery\n" +
 			"  UNACKED    messages delivered but not yet acknowledged\n" +
+			"  DELAYED    messages that wait for a retry; shown only if there are any\n" +
 			"  IN, OUT    messages published and delivered per second",
 		Example: "  trine queue list\n  trine queue list --all --sort ready --limit 10",
 		Args:    cobra.MaximumNArgs(1),
@@ -156,10 +158,20 @@ func pages[T any](c *remote.Client, path string, q url.Values, limit int) (all [
 }
 
 func printQueues(w io.Writer, all []queue, more int) error {
-	t := term.NewTable(w, "VHOST", "NAME", "TYPE", "READY", "UNACKED", "CONSUMERS", "IN", "OUT", "STATE")
+	const delayedColumn = 5
+	columns := []string{"VHOST", "NAME", "TYPE", "READY", "UNACKED", "CONSUMERS", "IN", "OUT", "STATE"}
+	anyDelayed := slices.ContainsFunc(all, func(q queue) bool { return q.Delayed > 0 })
+	if anyDelayed {
+		columns = slices.Insert(columns, delayedColumn, "DELAYED")
+	}
+	t := term.NewTable(w, columns...)
 	for _, q := range all {
-		t.Row(q.VHost, q.Name, q.Type, number(q.Ready), number(q.Unacked), number(q.Consumers), q.Stats.In,
-			q.Stats.Out, q.State)
+		row := []any{q.VHost, q.Name, q.Type, number(q.Ready), number(q.Unacked), number(q.Consumers), q.Stats.In,
+			q.Stats.Out, q.State}
+		if anyDelayed {
+			row = slices.Insert(row, delayedColumn, number(&q.Delayed))
+		}
+		t.Row(row...)
 	}
 	if err := t.End("No queues."); err != nil || more == 0 {
 		return err

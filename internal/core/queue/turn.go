@@ -312,7 +312,7 @@ func (q *Queue) Inspect() core.QueueInfo {
 		}
 		info.Consumers = append(info.Consumers, core.ConsumerInfo{
 			Consumer: c.id, Node: c.node, Tag: c.Tag, Credit: credit, Settled: c.Settled,
-			Active: l.isActive(q, c),
+			Active: l.isActive(q, c) && !c.Paused,
 			Lent:   int64(c.held.len()), Priority: c.Priority})
 	}
 	return info

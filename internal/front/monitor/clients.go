@@ -115,7 +115,8 @@ func FindClients(all []Client, v *Viewer, q url.Values) (*Page[*Client], error) 
 			continue
 		}
 		visible = append(visible, c)
-		if p := q.Get("protocol"); p != "" && p != string(c.Protocol) || q.Get("user") != "" && q.Get("user") != c.User ||
+		if p := q.Get("protocol"); p != "" && p != string(c.Protocol) && p != c.FullProtocol() ||
+			q.Get("user") != "" && q.Get("user") != c.User ||
 			q.Get("group") != "" && q.Get("group") != c.Group ||
 			q.Get("node") != "" && q.Get("node") != strconv.Itoa(int(c.Node)) ||
 			!strings.Contains(strings.ToLower(strings.Join([]string{c.Name, c.Address + " -> " + c.Server, c.User}, "\n")), name) {

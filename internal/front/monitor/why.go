@@ -72,6 +72,8 @@ func (e *evidence) reason() string {
 		return "consumer information is unavailable"
 	case len(e.consumers) == 0:
 		return "no consumers"
+	case active == 0:
+		return "no consumer is active; after a consumer timeout, deliveries resume when the client settles the overdue messages"
 	case e.redelivered >= few && e.redelivered > (e.settled+e.redelivered)/10:
 		return fmt.Sprintf("%s/s are redelivered: consumers requeue them or disconnect before acknowledging", rate(e.redelivered))
 	case full == active && held == 0: // that is nothing to hold

@@ -32,6 +32,8 @@ func TestAQueueSaysWhyItGrows(t *testing.T) {
 			"Growing by 1/s: 9/s published, 8/s acknowledged. " +
 				"4/s are redelivered: consumers requeue them or disconnect before acknowledging."},
 		{evidence{Object: at(600, 0, -2.5), known: true}, "Shrinking by 2.5/s: empty in about 4 minutes."},
+		{evidence{Object: at(7, 0, 0), known: true, consumers: []core.ConsumerInfo{standby}},
+			"No consumer is active; after a consumer timeout, deliveries resume when the client settles the overdue messages."},
 		{evidence{Object: at(7, 0, 0), known: true}, "No consumers."},
 		{evidence{Object: at(0, 50, 0), known: true}, ""},
 		{evidence{Object: &Object{Promise: Promise{State: ok}}}, ""},

@@ -83,8 +83,18 @@ function row(m, o, page) {
     <td class="number">${o.partitions > 1 ? html`<small>${m.partition} / </small>` : nothing}${count(m.offset)}</td>
     <td class="wide">${moment(m.at)}</td><td class="wide">${m.key ?? m.key_base64}</td>
     <td class="grow"><button type="button" class="plain body" aria-expanded=${open} @click=${toggle}>${firstLine(m)}</button></td>
-    <td class="number wide">${bytes(m.bytes)}</td>${o.kind === 'queue' ? html`<td>${m.state ? state(...states[m.state]) : nothing}</td>` : nothing}</tr>
+    <td class="number wide">${bytes(m.bytes)}</td>${o.kind === 'queue' ? html`<td>${m.state ? messageState(m, o) : nothing}</td>` : nothing}</tr>
     ${open ? html`<tr class="opened"><td colspan=${columns}>${whole(m)}</td></tr>` : nothing}`;
+}
+
+/**
+ * Returns the state of a queue's message. The API does not tell delayed messages from ready ones.
+ * @param {{state: string}} message
+ * @param {{delayed?: number, waiting?: number}} queue
+ */
+function messageState(message, queue) {
+  if (message.state !== 'waiting' || !queue.delayed) return state(...states[message.state]);
+  return state('idle', queue.waiting ? 'ready or delayed' : 'delayed');
 }
 
 const firstLine = m => (m.body === undefined ? (m.body_base64 ? `(binary data, ${bytes(m.bytes)})` : '(empty)') : m.body.slice(0, 300) || '(empty)');
