@@ -4,7 +4,8 @@ import { api, checkView, go, login, open, run, until } from './browser.mjs';
 
 const { page, dialog, heading } = await open();
 const main = page.locator('main');
-const queue = 'queues/%2F/retry.jobs';
+const created = 'queues/%2F/retry.jobs';
+const queue = 'queues/%2F/retry.failed'; // has one delayed message
 
 await login(page);
 await run(page, {
@@ -19,20 +20,22 @@ await run(page, {
     await checkView(page, 'delayed retry');
     await dialog.getByRole('button', { name: 'Create queue', exact: true }).press('Enter');
     await heading('retry.jobs').waitFor();
-    assert.deepEqual((await api('GET', queue)).arguments,
+    assert.deepEqual((await api('GET', created)).arguments,
       { 'x-queue-type': 'quorum', 'x-delayed-retry-type': 'all', 'x-delayed-retry-min': 3_600_000 });
+    await go(page, '#/queues?protocol=amqp');
+    await api('DELETE', created);
   },
 
   async 'the page of a queue counts its delayed messages'() {
-    await api('POST', 'exchanges/%2F/amq.default/publish',
-      { routing_key: 'retry.jobs', payload: 'job', payload_encoding: 'string', properties: {} });
-    await api('POST', `${queue}/get`, { count: 1, ackmode: 'reject_requeue_true', encoding: 'auto' });
     await until('the message is delayed', async () => (await api('GET', queue)).messages_delayed === 1);
-    await go(page, '#/queues/%2F/retry.jobs');
+    await go(page, '#/queues/%2F/retry.failed');
     await main.getByText('Delayed', { exact: true }).waitFor();
     await checkView(page, 'delayed messages');
     await main.getByText('More', { exact: true }).click();
     await main.getByRole('button', { name: 'Delete 1 message…' }).waitFor();
+    await page.keyboard.press('Escape');
+    await go(page, '#/queues/%2F/retry.failed?view=messages');
+    await main.getByRole('cell', { name: 'delayed', exact: true }).waitFor();
     await api('DELETE', queue);
   },
 
