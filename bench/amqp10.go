@@ -29,11 +29,11 @@ func amqp10Load(queueType string) func(context.Context, *cluster) (*load, error)
 			func() error { return awaitReceipts(ctx, receipts) },
 			func() error { return receiveAMQP10(ctx, l, receiver) },
 		} {
-			l.wait.Go(func() {
+			go func() { // not awaited: a call of the client can block permanently if its connection closes meanwhile
 				if err := run(); ctx.Err() == nil {
 					l.fail(err)
 				}
-			})
+			}()
 		}
 		return l, nil
 	}
