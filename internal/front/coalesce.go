@@ -14,7 +14,7 @@ type Coalescer interface {
 }
 
 const (
-	coalesceDelay = time.Millisecond
+	coalesceDelay = 2 * time.Millisecond
 	// coalesceLowWater is the amount of unread data below which the kernel wakes no thread during the delay.
 	coalesceLowWater = 32 << 10
 )
