@@ -135,7 +135,7 @@ func (c *conn) frames(now core.Now, b []byte) (rest []byte, err error) {
 		}
 		if !wire.SpokenHeader(b) {
 			c.w.Out().B = append(c.w.Out().B, wire.ProtocolHeader[:]...)
-			front.Refuse(c.w, front.Refusal{Asked: "connection", Text: "unsupported protocol header; expected AMQP 0-9-1"})
+			front.Refuse(c.w, front.Refusal{Asked: "connection", Text: "unsupported protocol header; expected AMQP 0-9-1 or 1.0"})
 			return nil, errProtocol
 		}
 		b = b[wire.ProtocolHeaderSize:]

@@ -148,8 +148,8 @@ func (c *Settings) definitions() ([]byte, error) {
 
 // Listeners returns those of AMQP and of the stream protocol, each without and with TLS.
 func (c *Settings) Listeners(n *protocol.Node) []protocol.Listener {
-	return append([]protocol.Listener{{Flag: "amqp", At: &c.Listen, Title: "AMQP 0-9-1", Key: model.AddressName},
-		{Flag: "amqps", At: &c.ListenTLS, Title: "AMQP 0-9-1 over TLS", Key: "amqps", Secured: true}},
+	return append([]protocol.Listener{{Flag: "amqp", At: &c.Listen, Title: "AMQP", Key: model.AddressName},
+		{Flag: "amqps", At: &c.ListenTLS, Title: "AMQP over TLS", Key: "amqps", Secured: true}},
 		c.streamListeners(n)...)
 }
 
