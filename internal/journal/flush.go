@@ -222,7 +222,7 @@ func (j *Journal) syncAll(hs []*handle, atOnce bool) error {
 }
 
 // flushTrimmed flushes the open segment if it has records below start. A trim is durable at once. If a power failure
-// then lost those records, the stream would end before its start, and nobody could read the next records.
+// then lost those records, the stream would end before its start, and the next records could not be read.
 func (g *group) flushTrimmed(s *stream, start core.Offset) error {
 	if start == 0 {
 		return nil

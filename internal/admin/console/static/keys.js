@@ -31,7 +31,7 @@ export function listen(search) {
   addEventListener('keydown', e => {
     if (e.ctrlKey || e.metaKey || e.altKey) return;
     if (e.key === 'Escape') document.querySelectorAll('details.menu[open]').forEach(close);
-    // A dialog that has just closed can keep the focus until the browser draws the next frame.
+    // A dialog that has just closed can keep the focus until the browser renders the next frame.
     if (e.target.closest('dialog:not([open])')) e.target.blur();
     if (document.querySelector('dialog[open]') || writes(document.activeElement) || !document.querySelector('main')) return;
     const screen = Date.now() - went < 1500 && screens[e.key];
