@@ -1,5 +1,4 @@
 // The connections of AMQP 1.0 and stream clients, which connections_test.go opens.
-import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { api, checkView, go, home, login, open, run, until } from './browser.mjs';
 
@@ -24,9 +23,10 @@ await run(page, {
     await go(page, '#/connections');
     await client('amqp10-worker').getByText('RabbitMQ, AMQP 1.0').waitFor();
     await client('stream-consumer').getByText('RabbitMQ, stream').waitFor();
-    const list = execFileSync(process.env.CONSOLE_TRINE, ['client', 'list', '--http', new URL(home).host], { encoding: 'utf8' });
-    assert.match(list, /^amqp\/1\.0 .* amqp10-worker /m);
-    assert.match(list, /^amqp\/stream .* stream-consumer /m);
+    const list = () => execFileSync(process.env.CONSOLE_TRINE, ['client', 'list', '--http', new URL(home).host], { encoding: 'utf8' });
+    for (const line of [/^amqp\/1\.0 .* amqp10-worker /m, /^amqp\/stream .* stream-consumer /m]) {
+      await until(`trine client list matches ${line}`, () => line.test(list()));
+    }
   },
 
   async 'an AMQP 1.0 connection shows its sessions and links'() {

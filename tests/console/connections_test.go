@@ -4,6 +4,7 @@ package console
 
 import (
 	"testing"
+	"time"
 
 	"github.com/Azure/go-amqp"
 	streamamqp "github.com/rabbitmq/rabbitmq-stream-go-client/pkg/amqp"
@@ -19,7 +20,7 @@ func TestAMQP10AndStreamConnectionsAreShown(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	env, err := stream.NewEnvironment(stream.NewEnvironmentOptions().SetHost(c.Hosts[1]))
+	env, err := stream.NewEnvironment(stream.NewEnvironmentOptions().SetHost(c.Hosts[1]).SetRPCTimeout(time.Minute))
 	must(err)
 	defer env.Close()
 	const name = "connection-events"

@@ -58,6 +58,7 @@ func sharedCluster(t *testing.T) *nodes.Cluster {
 			t.Fatal(err)
 		}
 		shared = c
+		c.SetFailureTimeout(t, nodes.LongFailureTimeout)
 	}
 	return shared
 }

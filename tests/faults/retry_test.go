@@ -10,6 +10,8 @@ import (
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	"trine/tests/nodes"
 )
 
 // TestDelayedRetrySurvivesFailover kills the leader of a quorum queue that has a delayed message and messages of
@@ -23,6 +25,7 @@ func TestDelayedRetrySurvivesFailover(t *testing.T) {
 		}
 	}
 	c := dev(t, 3)
+	c.SetFailureTimeout(t, nodes.LongFailureTimeout)
 	_, err := channel(t, c.Hosts[0]).QueueDeclare("jobs", true, false, false, false, amqp.Table{"x-queue-type": "quorum",
 		"x-delayed-retry-type": "all", "x-delayed-retry-min": delay.Milliseconds()})
 	must(err)

@@ -3,7 +3,6 @@
 package faults
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -38,13 +37,13 @@ func TestPauseCausesElectionsOnlyIfItExceedsTheFailureTimeout(t *testing.T) {
 		}
 		return changed
 	}
-	setFailureTimeout(t, c, "5s")
+	c.SetFailureTimeout(t, 5*time.Second)
 	for _, name := range modeTopics {
 		if changed := pause(name); len(changed) > 0 {
 			t.Errorf("at 5 s, a pause of the leader of %q caused elections: %v", name, changed)
 		}
 	}
-	setFailureTimeout(t, c, "1s")
+	c.SetFailureTimeout(t, time.Second)
 	if len(pause("majority")) == 0 {
 		t.Error("at 1 s, a pause of 3 s caused no election")
 	}
@@ -71,21 +70,4 @@ func leaderships(s *nodes.Status) map[string]leadership {
 		}
 	}
 	return all
-}
-
-// setFailureTimeout waits until the change is complete on every node.
-func setFailureTimeout(t *testing.T, c *nodes.Cluster, d string) {
-	t.Helper()
-	if out, err := nodes.Trine("cluster", "failure-timeout", d, "--http", c.Hosts[0]+":15672"); err != nil {
-		t.Fatal(out, err)
-	}
-	for i, host := range c.Hosts {
-		c.Until(t, i+1, func(*nodes.Status) error {
-			out, err := nodes.Trine("cluster", "failure-timeout", "--http", host+":15672")
-			if err == nil && strings.TrimSpace(out) != "The failure timeout is "+d+"." {
-				err = fmt.Errorf("the change is not complete: %s", out)
-			}
-			return err
-		})
-	}
 }

@@ -93,6 +93,7 @@ func startTrine(t *testing.T, offset, size int) *broker {
 		})
 	}
 	check(t, b.awaitHealthy())
+	(&nodes.Cluster{Hosts: b.hosts}).SetFailureTimeout(t, nodes.LongFailureTimeout)
 	return b
 }
 

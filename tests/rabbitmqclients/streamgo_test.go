@@ -172,9 +172,11 @@ func (c streamGo) singleActive(t *testing.T, name string) {
 			func(string, bool) stream.OffsetSpecification { return stream.OffsetSpecification{}.Offset(offset) }))
 	}
 	active, first := subscribe(t, env, name, member(0))
+	sendBodies(t, env, name, "0")
+	equal(t, []string{"0"}, take(t, first, 1)) // Until then, a member on another node could still become the oldest.
 	_, second := subscribe(t, c.connect(t, 1), name, member(7))
-	sendBodies(t, env, name, numbers(0, 10)...)
-	equal(t, numbers(0, 10), take(t, first, 10))
+	sendBodies(t, env, name, numbers(1, 10)...)
+	equal(t, numbers(1, 10), take(t, first, 9))
 	equal(t, 0, len(second))
 	check(t, active.Close())
 	equal(t, numbers(7, 10), take(t, second, 3))

@@ -81,11 +81,15 @@ func checkBacklogAfterRaise(c *cluster) error {
 	}); err != nil {
 		return err
 	}
+	// A declaration makes a node catch up with the metadata. Any of them may be the queue's leader.
+	for n := 1; n <= c.n; n++ {
+		declare := func(ch *amqp.Channel) error { return queue(ch, fmt.Sprint("quorum-backlog.sync-", n), nil) }
+		if err := (&cluster{n: n}).with(declare); err != nil { // with connects to the last node
+			return err
+		}
+	}
 	return errors.Join(
-		c.with(func(ch *amqp.Channel) error {
-			// The declaration makes this node catch up with the metadata.
-			return errors.Join(queue(ch, "quorum-backlog.sync", nil), publish(ch, "", "quorum-backlog", withPriorities(3, 5)...))
-		}),
+		c.with(func(ch *amqp.Channel) error { return publish(ch, "", "quorum-backlog", withPriorities(3, 5)...) }),
 		holds("quorum-backlog", []string{"5 1", "1 0", "9 1", "0 2", "200 3", "1 4", "9 5", "3 0"})(c))
 }
 
@@ -197,8 +201,11 @@ func checkReturns(c *cluster) error {
 }
 
 func (c *cluster) withStreams(do func(*stream.Environment) error) error {
-	env, err := stream.NewEnvironment(stream.NewEnvironmentOptions().SetHost(c.host(c.n)))
-	if err != nil {
+	var env *stream.Environment
+	if err := within(30*time.Second, func() (err error) {
+		env, err = stream.NewEnvironment(stream.NewEnvironmentOptions().SetHost(c.host(c.n)).SetRPCTimeout(30 * time.Second))
+		return err
+	}); err != nil {
 		return err
 	}
 	defer env.Close()
@@ -220,7 +227,11 @@ func publishDeduplicated(env *stream.Environment, n int) error {
 		}
 	}
 	for n > 0 {
-		for _, status := range <-confirmations { // the client reports a timeout as a failure
+		statuses, open := <-confirmations // the client reports a timeout as a failure
+		if !open {
+			return fmt.Errorf("the producer was closed with %d unconfirmed messages", n)
+		}
+		for _, status := range statuses {
 			if n--; !status.IsConfirmed() {
 				return fmt.Errorf("message %d: %w", status.GetPublishingId(), status.GetError())
 			}

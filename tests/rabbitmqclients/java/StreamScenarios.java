@@ -204,9 +204,11 @@ final class StreamScenarios extends Scenarios {
         BlockingQueue<String> first = new LinkedBlockingQueue<>();
         Consumer active = consumer(ENVIRONMENT, name).name("group").singleActiveConsumer()
                 .autoTrackingStrategy().messageCountBeforeStorage(10).builder().messageHandler(into(first)).build();
+        send(producer, List.of("0"));
+        equal("0", take(first)); // Until then, a member on another node could still become the oldest.
         BlockingQueue<String> second = bodies(consumer(builder(1).build(), name).name("group").singleActiveConsumer());
-        send(producer, numbers(0, 10));
-        equal(numbers(0, 10), take(first, 10));
+        send(producer, numbers(1, 10));
+        equal(numbers(1, 10), take(first, 9));
         eventually(9L, () -> storedOffset(active));
         equal(0, second.size());
         active.close();
@@ -232,6 +234,10 @@ final class StreamScenarios extends Scenarios {
         BlockingQueue<String> bodies = new LinkedBlockingQueue<>();
         List<Set<String>> assigned = new ArrayList<>();
         List<Consumer> members = new ArrayList<>();
+        List<List<Set<String>>> afterEachJoin = List.of(
+                List.of(Set.of(name + "-0", name + "-1", name + "-2")),
+                List.of(Set.of(name + "-0", name + "-2"), Set.of(name + "-1")),
+                List.of(Set.of(name + "-0"), Set.of(name + "-1"), Set.of(name + "-2")));
         for (int node = 0; node < 3; node++) {
             Set<String> partitions = ConcurrentHashMap.newKeySet();
             assigned.add(partitions);
@@ -244,8 +250,8 @@ final class StreamScenarios extends Scenarios {
                         }
                         return OffsetSpecification.first();
                     }).messageHandler(into(bodies)).build());
+            eventually(afterEachJoin.get(node), () -> assigned);
         }
-        eventually(List.of(Set.of(name + "-0"), Set.of(name + "-1"), Set.of(name + "-2")), () -> assigned);
         send(ENVIRONMENT.producerBuilder().superStream(name).routing(StreamScenarios::body).producerBuilder().build(),
                 numbers(0, 90));
         equal(Set.copyOf(numbers(0, 90)), Set.copyOf(take(bodies, 90)));

@@ -136,9 +136,12 @@ async def single_active(name):
 
     producer = await create(name)
     active = Consumer(**settings(0))
-    first, second = await join(active, 0), await join(None, 7)
-    await send(producer, name, numbers(0, 10))
-    equal(numbers(0, 10), await take(first, 10))
+    first = await join(active, 0)
+    await send(producer, name, [b"0"])
+    equal([b"0"], await take(first, 1))  # Until then, a member on another node could still become the oldest.
+    second = await join(None, 7)
+    await send(producer, name, numbers(1, 10))
+    equal(numbers(1, 10), await take(first, 9))
     equal(0, second.qsize())
     await active.close()
     equal(numbers(7, 10), await take(second, 3))

@@ -206,7 +206,9 @@ func TestAlarmClosesTheIncomingWindow(t *testing.T) {
 		}
 	}
 	p.send(p.credit(1, 0, 1))
+	p.skipFlows = true       // the last outcome may have renewed the sender's credit
 	p.expectBodies("before") // consumers continue
+	p.skipFlows = false
 	setFull(false)
 	if f := expect[*wire.Flow](p); f.IncomingWindow != incomingWindow {
 		t.Errorf("flow after the alarm: %+v", f)
