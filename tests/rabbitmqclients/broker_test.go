@@ -119,7 +119,11 @@ func (b *broker) awaitHealthy() error {
 func (b *broker) host(node int) string { return b.hosts[node%len(b.hosts)] }
 
 func (b *broker) api(method, path, body string, answer any) error {
-	return (&nodes.Cluster{Hosts: b.hosts}).API(method, "guest:guest", path, body, answer)
+	return apiAt(b.hosts[0], method, path, body, answer)
+}
+
+func apiAt(host, method, path, body string, answer any) error {
+	return (&nodes.Cluster{Hosts: []string{host}}).API(method, "guest:guest", path, body, answer)
 }
 
 func (b *broker) tlsConfig(t *testing.T) *tls.Config {
@@ -151,32 +155,45 @@ func (v vhost) declare(t *testing.T, queueType string, names ...string) {
 	}
 }
 
+// connection is a client's connection to the node at host.
+type connection struct{ host, name string }
+
+// connections returns those of the virtual host's own user. It asks each node for its own, because a node omits the
+// connections of a peer that responds slowly.
+func (v vhost) connections() (open []connection, err error) {
+	for _, host := range v.hosts {
+		var listed []struct{ Name, User string }
+		if err := apiAt(host, "GET", "connections", "", &listed); err != nil {
+			return nil, err
+		}
+		for _, c := range listed {
+			if c.User == v.name && strings.Contains(c.Name, "-> "+host+":") {
+				open = append(open, connection{host, c.Name})
+			}
+		}
+	}
+	return open, nil
+}
+
 // closeConnections waits until the virtual host's own user has count connections, closes them, and waits until they
 // are gone.
 func (v vhost) closeConnections(count int) error {
-	var closed []string
+	var closed []connection
 	for deadline := time.Now().Add(timeout); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
-		var connections []struct{ Name, User string }
-		if err := v.api("GET", "connections", "", &connections); err != nil {
-			return err
-		}
-		var open []string
-		for _, c := range connections {
-			if c.User == v.name {
-				open = append(open, c.Name)
-			}
-		}
+		open, err := v.connections()
 		switch {
+		case err != nil:
+			return err
 		case closed == nil && len(open) >= count:
 			closed = open
-			for _, name := range closed {
-				err := v.api("DELETE", "connections/"+url.PathEscape(name), "", nil)
+			for _, c := range closed {
+				err := apiAt(c.host, "DELETE", "connections/"+url.PathEscape(c.name), "", nil)
 				// A client may close its other connections when it loses the first one.
-				if err != nil && (name == closed[0] || !strings.Contains(err.Error(), "404")) {
+				if err != nil && (c == closed[0] || !strings.Contains(err.Error(), "404")) {
 					return err
 				}
 			}
-		case closed != nil && !slices.ContainsFunc(open, func(name string) bool { return slices.Contains(closed, name) }):
+		case closed != nil && !slices.ContainsFunc(open, func(c connection) bool { return slices.Contains(closed, c) }):
 			return nil
 		}
 	}
