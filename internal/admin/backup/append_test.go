@@ -10,16 +10,12 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/front/interop/convert"
-	"trine/internal/node"
 )
 
 // Readers look for the properties of AMQP and RocketMQ messages only in batches that were gathered.
 func TestRestoredBatchesStillSayWhetherTheyWereGathered(t *testing.T) {
 	ctx, quiet := t.Context(), slog.New(slog.DiscardHandler)
-	n, err := node.Start(ctx, node.Config{Node: 1, Dir: t.TempDir(), Listen: "127.0.0.1:0", Log: quiet})
-	if err != nil {
-		t.Fatal(err)
-	}
+	n := startNode(t, t.TempDir())
 	defer n.Close()
 	const name = "kafka/shared/0"
 	st, err := await(ctx, func(done func(*core.Stream, error)) {

@@ -21,7 +21,6 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/front/monitor"
-	"trine/internal/node"
 )
 
 // fault is what happens to one call of a restore.
@@ -56,11 +55,7 @@ func startFaulty(t *testing.T) *faulty {
 	return f
 }
 
-func (f *faulty) start() {
-	n, err := node.Start(f.t.Context(), node.Config{Node: 1, Dir: f.dir, Listen: "127.0.0.1:0", Log: slog.New(slog.DiscardHandler)})
-	f.must(err)
-	f.Node = n
-}
+func (f *faulty) start() { f.Node = startNode(f.t, f.dir) }
 
 func (f *faulty) must(err error) {
 	f.t.Helper()

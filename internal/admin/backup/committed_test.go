@@ -27,10 +27,7 @@ func TestABackupHasWhatWasCommittedAndNothingElse(t *testing.T) {
 	tier.Slow(t)
 	quiet := slog.New(slog.DiscardHandler)
 	start := func() *node.Node {
-		n, err := node.Start(t.Context(), node.Config{Node: 1, Dir: t.TempDir(), Listen: "127.0.0.1:0", Log: quiet})
-		if err != nil {
-			t.Fatal(err)
-		}
+		n := startNode(t, t.TempDir())
 		t.Cleanup(func() { n.Close() })
 		return n
 	}

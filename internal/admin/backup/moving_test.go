@@ -64,12 +64,10 @@ func (h *hunted) put() {
 }
 
 func TestAMessageThatAlwaysMovesAwayIsBackedUp(t *testing.T) {
-	n, err := node.Start(t.Context(), node.Config{Node: 1, Dir: t.TempDir(), Listen: "127.0.0.1:0", Log: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		t.Fatal(err)
-	}
+	n := startNode(t, t.TempDir())
 	defer n.Close()
 	h := &hunted{Node: n, t: t}
+	var err error
 	for i, name := range []string{"amqp/q/%2F/a", "amqp/q/%2F/b"} {
 		if h.queues[i], err = await(t.Context(), func(done func(*core.Stream, error)) {
 			n.Streams().Define(core.Definition{Name: name, Policy: core.Single(core.FlushEach),

@@ -6,12 +6,10 @@ import (
 	"log/slog"
 	"reflect"
 	"testing"
-	"time"
 
 	"trine/internal/admin/backup/archive"
 	"trine/internal/core"
 	"trine/internal/core/wire"
-	"trine/internal/node"
 )
 
 func TestRestoredStreamKeepsItsPublishingIDsAndStoredOffsets(t *testing.T) {
@@ -23,12 +21,8 @@ func TestRestoredStreamKeepsItsPublishingIDsAndStoredOffsets(t *testing.T) {
 		}
 	}
 	start := func() *Server {
-		n, err := node.Start(t.Context(), node.Config{Node: 1, Dir: t.TempDir(), Listen: "127.0.0.1:0", Log: quiet})
-		must(err)
+		n := startNode(t, t.TempDir())
 		t.Cleanup(func() { n.Close() })
-		for n.Cluster().Version() < core.TrackingVersion { // a new cluster raises it in a moment
-			time.Sleep(time.Millisecond)
-		}
 		return New(plainNode{n}, Options{Log: quiet})
 	}
 	publish := func(s *Server, id core.StreamID, batch core.NamedBatch) error {
@@ -84,14 +78,8 @@ func TestRestoredStreamKeepsItsPublishingIDsAndStoredOffsets(t *testing.T) {
 // With the ID, the stream would confirm the missing messages as duplicates when their producer resends them.
 func TestIncompleteStreamIsRestoredWithoutIDsOfMissingMessages(t *testing.T) {
 	quiet := slog.New(slog.DiscardHandler)
-	n, err := node.Start(t.Context(), node.Config{Node: 1, Dir: t.TempDir(), Listen: "127.0.0.1:0", Log: quiet})
-	if err != nil {
-		t.Fatal(err)
-	}
+	n := startNode(t, t.TempDir())
 	defer n.Close()
-	for n.Cluster().Version() < core.TrackingVersion {
-		time.Sleep(time.Millisecond)
-	}
 	const name = "amqp/q/%2F/events"
 	offsets := []core.Tracked{{Name: "billing"}}
 	tracking := archive.Tracking{Stream: 1, Tracking: core.Tracking{Producers: []core.Tracked{{Name: "p", Value: 9}}, Offsets: offsets}}
