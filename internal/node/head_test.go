@@ -31,6 +31,9 @@ func TestTheOnlyCopyKeepsItsMessagesWithoutItsCheckpoint(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		for !n.view.registered(n.self) && ctx.Err() == nil { // metadata updates are refused until then
+			time.Sleep(time.Millisecond)
+		}
 		return n
 	}
 	n := start(func(*core.DiskReport) {})
