@@ -343,7 +343,7 @@ func calmAMQP(ctx context.Context, c *cluster, kind string) (*calmLoad, error) {
 }
 
 func calmRocket(ctx context.Context, c *cluster) (*calmLoad, error) {
-	if err := updateBrokerConfig(ctx, "enableDLegerCommitLog=true"); err != nil {
+	if err := updateBrokerConfig(ctx, 0, "enableDLegerCommitLog=true"); err != nil {
 		return nil, err
 	}
 	topic, err := rocketTopic(ctx, c)

@@ -125,7 +125,7 @@ func kafkaFetch(setup context.Context, c *cluster) (*load, error) {
 }
 
 // amqpLoad is a publisher and a consumer of one queue, each with its connection to
-// the first node. A message is done when its delivery is acknowledged. A mirrored queue is a
+// the home node. A message is done when its delivery is acknowledged. A mirrored queue is a
 // classic one that a policy gives a copy on every node.
 func amqpLoad(kind string) func(context.Context, *cluster) (*load, error) {
 	return func(setup context.Context, c *cluster) (*load, error) {
@@ -148,7 +148,7 @@ func amqpLoad(kind string) func(context.Context, *cluster) (*load, error) {
 		var chans [2]*amqp.Channel
 		var err error
 		for i := range conns {
-			if conns[i], err = amqp.Dial("amqp://guest:guest@" + c.amqp[0] + "/"); err == nil {
+			if conns[i], err = amqp.Dial("amqp://guest:guest@" + c.amqp[c.home] + "/"); err == nil {
 				chans[i], err = conns[i].Channel()
 			}
 			if err != nil {

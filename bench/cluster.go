@@ -28,6 +28,7 @@ type cluster struct {
 	dir   string
 	log   string // level of Trine's logs
 	pprof bool   // its profiles are to be had, though none is asked for
+	home  int    // index of the node on which a load creates its queue or RocketMQ topic
 
 	kafka, amqp, rocket []string  // where clients connect first
 	at                  time.Time // when first had its acknowledgement
@@ -67,7 +68,7 @@ func (c *cluster) start(ctx context.Context) (*cluster, error) {
 	}
 	err := c.startTrine(ctx)
 	if l := c.row.layout; err == nil && l != nil && l.trine != "" {
-		err = updateBrokerConfig(ctx, l.trine)
+		err = updateBrokerConfig(ctx, 0, l.trine)
 	}
 	if err != nil {
 		c.stop()

@@ -140,7 +140,8 @@ func main() {
 	defer cancel()
 	if other := map[string]func(context.Context, *options, []string) error{
 		"streams": streamsMain, "calm": calmMain, "declare": declareMain, "queues": queuesMain,
-		"backlog": backlogMain, "mirror": mirrorMain, "move": moveMain, "kafka-link": kafkaLinkMain, "standby": standbyMain}[flag.Arg(0)]; other != nil {
+		"backlog": backlogMain, "mirror": mirrorMain, "move": moveMain, "kafka-link": kafkaLinkMain, "standby": standbyMain,
+		"ceiling": ceilingMain}[flag.Arg(0)]; other != nil {
 		if err := other(ctx, &o, flag.Args()[1:]); err != nil {
 			fmt.Fprintln(os.Stderr, "bench:", err)
 			os.Exit(1)
@@ -199,6 +200,7 @@ func usage() {
 	fmt.Fprintln(os.Stderr, "usage: bench [OPTION]... [ROW]...   (default: all rows)\n"+
 		"       bench streams [OPTION]...     cost of many idle streams, and their failover time\n"+
 		"       bench calm [OPTION]...        spurious elections while other processes saturate the CPUs\n"+
+		"       bench ceiling [OPTION]...     CPU time in serial sections, which limits the rate on many cores\n"+
 		"       bench declare [OPTION]...     queues declared per second\n"+
 		"       bench queues [OPTION]...      many queues with one message per second each\n"+
 		"       bench backlog [OPTION]...     memory and disk usage of queue backlogs\n"+

@@ -63,12 +63,13 @@ func rocketRows() (rs []*row) {
 		row{run: rocketCalls(v2.ClientType_PUSH_CONSUMER), cpu: true})
 	add(oneProxy, "5.3.3", "simple", "1,000/s over gRPC, 1 KiB, simple consumer, p99",
 		row{run: rocketCalls(v2.ClientType_SIMPLE_CONSUMER), cpu: true})
+	add(oneProxy, "5.3.3", "saturated", "at saturation over gRPC, 1 KiB, push consumer", row{load: grpcSaturation})
 	for _, l := range layouts {
 		for _, v := range []string{"4.9.7", "5.3.3"} {
 			for _, threads := range []int{rocketThreads, 1} {
 				for _, bytes := range []int{rocketBytes, 1024} {
 					add(l, v, fmt.Sprintf("%dx%d", threads, bytes), fmt.Sprintf("sync send %d B, threads: %d", bytes, threads),
-						row{load: rocketSends(threads, bytes)})
+						row{load: rocketSends(1, threads, bytes)})
 				}
 			}
 			if l == oneBroker {
@@ -107,9 +108,9 @@ func rocketRoute(ctx context.Context, c *cluster, name string) (t topic, err err
 	return topic{name, string(broker[1]), string(master[1])}, nil
 }
 
-// updateBrokerConfig changes the settings of Trine's first broker group, as mqadmin does.
-func updateBrokerConfig(ctx context.Context, settings string) error {
-	_, err := rocketclient.Call(ctx, trineHost(0)+":10911", rocketclient.UpdateBrokerConfig, nil, settings)
+// updateBrokerConfig changes the settings of the broker group on one of Trine's nodes, as mqadmin does.
+func updateBrokerConfig(ctx context.Context, node int, settings string) error {
+	_, err := rocketclient.Call(ctx, trineHost(node)+":10911", rocketclient.UpdateBrokerConfig, nil, settings)
 	return err
 }
 
@@ -127,10 +128,10 @@ func retryBusy(by *rocketclient.Caller, code int, body []byte, format string, ar
 	}
 }
 
-// rocketMaster is where topics are made: at Trine's first group, or the peer's only one.
+// rocketMaster is where topics are made: at the group of Trine's home node, or the peer's only one.
 func rocketMaster(ctx context.Context, c *cluster) (string, error) {
 	if c.trine {
-		return trineHost(0) + ":10911", nil
+		return trineHost(c.home) + ":10911", nil
 	}
 	t, err := rocketRoute(ctx, c, "TBW102")
 	return t.at, err
@@ -186,21 +187,31 @@ func (t *topic) sendBatch(by *rocketclient.Caller, queue, count, bytes int) erro
 		t.name, queue, time.Now().UnixMilli(), by.ID, 0, true, t.broker)
 }
 
-// rocketSends is a producer whose threads share a connection, each with one send in flight.
-func rocketSends(threads, bytes int) func(context.Context, *cluster) (*load, error) {
+// rocketSends is a producer with a number of threads on each connection. Each thread has one send in flight.
+func rocketSends(connections, threads, bytes int) func(context.Context, *cluster) (*load, error) {
 	return func(setup context.Context, c *cluster) (*load, error) {
 		t, err := rocketTopic(setup, c)
 		if err != nil {
 			return nil, err
 		}
-		r, err := dialRocket(t.at, threads)
-		if err != nil {
-			return nil, err
-		}
+		var conns []*rocketclient.Conn
+		var callers []*rocketclient.Caller
 		l, ctx := newLoad(context.WithoutCancel(setup))
-		l.close = r.Close
+		l.close = func() {
+			for _, r := range conns {
+				r.Close()
+			}
+		}
+		for range connections {
+			r, err := dialRocket(t.at, threads)
+			if err != nil {
+				l.end()
+				return nil, err
+			}
+			conns, callers = append(conns, r), append(callers, r.Callers...)
+		}
 		body := make([]byte, bytes)
-		for _, by := range r.Callers {
+		for _, by := range callers {
 			l.wait.Go(func() { // ends with l.end
 				for n := by.ID; ctx.Err() == nil; n++ {
 					if err := t.send(by, n, body); err != nil {
