@@ -31,7 +31,6 @@ var differences = map[string]string{
 	"stack-traces":      "RabbitMQ ends the session with an internal error and a stack trace.",
 	"target-echo":       "A null target means a refused link to some clients.",
 	"uuid-and-char":     "RabbitMQ closes the connection of the 0-9-1 consumer.",
-	"wrong-secret":      "RabbitMQ ignores the new secret of a local user. Trine checks it, as in 0-9-1.",
 }
 
 func TestEveryListedDifferenceOccurs(t *testing.T) {

@@ -94,13 +94,20 @@ func TestTokenLogins(t *testing.T) {
 			{token("read:*/*"), issuer.Token("ops", -time.Second, "read:*/*")},
 			{token("read:*/*"), token("read:elsewhere/*")},
 			{token("read:*/*"), password},
-			{"guest", issuer.Token("guest", time.Hour, "read:*/*")},
 		} {
 			c := connect(t, "guest", secrets[0])
 			closed := c.NotifyClose(make(chan *amqp091.Error, 1))
 			_ = c.UpdateSecret(secrets[1], "renewal") // the close has the error
 			expectClose(t, closed, 530, "New secret was refused")
 		}
+	})
+	t.Run("a local user does not get the rights of a token", func(t *testing.T) {
+		c := connect(t, "guest", "guest")
+		ok(t, c.UpdateSecret(issuer.Token("guest", time.Hour, "read:*/*"), "renewal"))
+		ch, err := c.Channel()
+		ok(t, err)
+		_, err = ch.QueueDeclare("", false, true, true, false, nil) // the token has no configure scope
+		ok(t, err)
 	})
 	t.Run("expiry follows the latest token", func(t *testing.T) {
 		c := connect(t, "", token("read:*/*"))

@@ -11,8 +11,6 @@ import (
 	"testing"
 	"time"
 
-	amqp091 "github.com/rabbitmq/amqp091-go"
-
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/fronttest"
@@ -154,15 +152,13 @@ func TestTLSDetailsUseRabbitMQsNames(t *testing.T) {
 	}
 }
 
-func TestUpdateSecretAcceptsOnlyTheCurrentPassword(t *testing.T) {
+func TestUpdateSecretAcceptsAnySecretOfALocalUser(t *testing.T) {
 	s := newStageWithUsers(t)
 	s.dial()
-	s.must(s.conn.UpdateSecret("guest", "unchanged"))
-	s.want(204, "PUT", "users/guest", object{"password": "rotated", "tags": "administrator"})
-	s.must(s.conn.UpdateSecret("rotated", "rotation"))
-	if e, ok := s.conn.UpdateSecret("guest", "outdated").(*amqp091.Error); !ok || e.Code != amqp091.NotAllowed {
-		t.Errorf("an outdated password got %v, want reply code 530", e)
-	}
+	s.must(s.conn.UpdateSecret("not the password", "rotation"))
+	_, err := s.conn.Channel()
+	s.must(err)
+	s.want(200, "GET", "whoami", nil) // the password is unchanged
 }
 
 func TestSamplesOfARestartedNodeDoNotShortenTheHistory(t *testing.T) {

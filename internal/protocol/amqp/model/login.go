@@ -85,7 +85,7 @@ func (c *Client) refuseLogin(user string, reason error) error {
 	return e
 }
 
-// Waiting reports whether Login, OpenVHost or UpdateSecret is in progress. Only one of them may be at a time.
+// Waiting reports whether Login, OpenVHost, UpdateSecret or Reauthenticate is in progress. Only one may be at a time.
 func (c *Client) Waiting() bool { return c.waiting }
 
 // suspend returns a function, to be called without the lock, that runs then in the next Tick. Password hashing
@@ -219,11 +219,20 @@ func (c *Client) releaseUsage() {
 	}
 }
 
-// UpdateSecret renews the credentials of an open connection. A client that logged in with a token must send a token
-// for the same user; any other must send its user's current password. Consumers that lose access are canceled.
+// UpdateSecret replaces the token of an open connection with one for the same user, and cancels the consumers that
+// lose access. A local user's rights do not depend on a secret, so any secret is accepted and ignored, as in RabbitMQ.
 func (c *Client) UpdateSecret(secret string, done func(error)) {
 	if c.token != nil {
 		c.verifyToken(secret, func(p auth.Principal, err error) { done(c.replaceSecret(p, err)) })
+		return
+	}
+	c.afterSync(func() { done(c.replaceSecret(c.Principal(), nil)) })
+}
+
+// Reauthenticate is like UpdateSecret, but a local user must send the current password.
+func (c *Client) Reauthenticate(secret string, done func(error)) {
+	if c.token != nil {
+		c.UpdateSecret(secret, done)
 		return
 	}
 	c.afterSync(func() { // the password may just have been changed on another node

@@ -119,7 +119,7 @@ func (r *request) reauthenticate() {
 	case !isToken && acl.Named(r.Name, r.Data) != c.User():
 		refuse(wire.Errorf(wire.CannotChangeUsername, "cannot change the user of a connection"))
 	default:
-		c.UpdateSecret(secret, func(err error) {
+		c.Reauthenticate(secret, func(err error) {
 			switch {
 			case errors.Is(err, model.ErrUserChanged):
 				r.refuseLogin(wire.CannotChangeUsername, err)
