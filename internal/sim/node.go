@@ -332,6 +332,9 @@ func (n *Node) wakeAt(at core.Time) {
 func (n *Node) write(wr core.Write) {
 	n.w.lies.write(n, &wr)
 	n.sums.handed(&wr)
+	if n.w.onAppend != nil {
+		n.w.onAppend(wr.Entries)
+	}
 	n.submit(wr)
 }
 

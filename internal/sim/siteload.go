@@ -45,13 +45,16 @@ func (t *topic) queue() bool { return strings.HasPrefix(t.name, queuePrefix) }
 type write struct {
 	topic      *topic
 	site       *site
-	term       int64 // site.ledTerm when it was sent
+	term       int64 // site.ledTerm when it was sent or, once it is confirmed, when it was appended
 	key, value string
 	message    *message
 	txn        *siteTxn
 	position   *position
 
-	offset      core.Offset // -1 if the confirmation did not have it
+	// appended has each offset at which a leader has stored the write, with the term. It is nil after the confirmation.
+	appended map[core.Offset]int64
+
+	offset      core.Offset // -1 if it is unknown
 	confirmedAt core.Time
 	settled     bool  // a consumer has tried to settle it
 	settledIn   int64 // the term of that consumer's site
@@ -224,6 +227,7 @@ func (h *host) produce(name string, w *write, done func(error)) {
 		return
 	}
 	w.topic, w.site, w.term, w.value = t, h.s, max(h.s.ledTerm, 1), fmt.Sprintf("%s%-60d", h.s.name, l.next())
+	w.appended = map[core.Offset]int64{}
 	if l.writes[w.value] = w; w.message != nil {
 		w.message.writes = append(w.message.writes, w)
 	}
@@ -257,10 +261,11 @@ func (h *host) produce(name string, w *write, done func(error)) {
 
 func (l *siteLoad) confirm(w *write, sent core.Time, offset core.Offset) {
 	s, t := w.site, w.topic
-	w.offset, w.confirmedAt = offset, l.x.now
+	w.locate(offset)
+	w.confirmedAt = l.x.now
 	l.confirmed = append(l.confirmed, w)
 	if w.term == s.ledTerm {
-		t.ends[s], t.endTerms[s] = offset+1, w.term
+		t.ends[s], t.endTerms[s] = w.offset+1, w.term
 	}
 	if s.other.switchedFrom(s) && s.other.tookOverAt < sent && !t.late {
 		l.x.fail(TwoWritable, "%s confirmed %v after the switch to %s", s.name, w, s.other.name)

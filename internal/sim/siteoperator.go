@@ -2,7 +2,6 @@ package sim
 
 import (
 	"fmt"
-	"maps"
 	"strings"
 
 	"trine/internal/core"
@@ -114,7 +113,7 @@ func (x *sites) repairLink() {
 
 // switchOver reports whether the sites have exchanged their roles.
 func (x *sites) switchOver() bool {
-	primary, follower := x.roles()
+	_, follower := x.roles()
 	if !x.calm {
 		x.setTrap(opSwitch)
 	}
@@ -130,9 +129,6 @@ func (x *sites) switchOver() bool {
 		return false
 	}
 	x.count("switch completed")
-	if !x.whole && follower.state.Phase == standby.TakingOver && !maps.Equal(primary.positions, follower.positions) {
-		x.fail(Lost, "the switch changed the consumer positions")
-	}
 	return true
 }
 

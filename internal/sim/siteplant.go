@@ -19,6 +19,7 @@ const (
 	GapIgnored         = "gap ignored"
 	SessionsKept       = "session IDs not rewritten"
 	StaleProgress      = "lag understated"
+	StalePositions     = "positions not copied during a switch"
 
 	// CorruptResponses is not a bug of the link: the other cluster sends garbage.
 	CorruptResponses = "corrupt responses"

@@ -57,6 +57,7 @@ func TestPlantedStandbyBugsAreCaught(t *testing.T) {
 		{StateBeforeData, oneAndOne, justCopy, []Class{Ahead}},
 		{StateBeforeData, oneAndOne, justCopy, []Class{Vanished}},
 		{FenceNotAwaited, oneAndOne, switchTwice, []Class{Lost}},
+		{StalePositions, oneAndOne, switchTwice, []Class{Lost}},
 		{UnrecordedCancel, oneAndOne, switchTwice, []Class{TwoWritable}},
 		{RejoinKeepsTail, oneAndOne, promoteAndRejoin, []Class{Lost, Differs}},
 		{RejoinDiscardsTail, oneAndOne, promoteAndRejoin, []Class{Lost}},

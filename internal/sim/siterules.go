@@ -98,7 +98,8 @@ func (r siteRules) ImportPositions(exported []byte, done func(error)) {
 	if r.intercept("ImportPositions") {
 		err = errTimeout
 	}
-	if err == nil && !r.s.writable() {
+	ignored := r.x.plant.name == StalePositions && r.s.state.Phase == standby.Switching
+	if err == nil && !r.s.writable() && !ignored {
 		clear(r.s.positions)
 		for label, offset := range positions {
 			if t := r.x.load.topics[label]; t != nil {

@@ -5,6 +5,7 @@ import (
 	"hash"
 	"hash/fnv"
 	"io"
+	"maps"
 	"slices"
 
 	"trine/internal/core"
@@ -104,6 +105,7 @@ func newSites(seed uint64, plant string, trace io.Writer) *sites {
 			w.lies = &Plant{Name: plant}
 		}
 		w.onForward = func(n *Node, f core.Forward) { s.host(n).deadLetter(f) }
+		w.onAppend = s.observeAppends
 		if w.tiny = x.chance(50); w.tiny {
 			w.opt.TailBytes = 2 << 10
 		}
@@ -245,6 +247,10 @@ func (s *site) stateChanged(state standby.State) {
 		}
 		if state.Term > 1 && state.Switched == 0 {
 			x.promotions = append(x.promotions, &promotion{site: s, term: state.Term})
+		}
+		// This is the last moment at which the site's own consumers cannot have committed a position.
+		if s.switchedFrom(s.other) && !maps.Equal(s.positions, s.other.positions) {
+			x.fail(Lost, "the switch changed the consumer positions")
 		}
 	}
 	for _, newer := range x.both {

@@ -51,6 +51,19 @@ func TestSeedsKeepAStandbyConsistent(t *testing.T) {
 	}
 }
 
+// These seeds reach rare situations that are easily mistaken for a loss.
+func TestRareStandbySituationsLoseNothing(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	for _, seed := range []uint64{
+		417, // a consumer commits a position while its site is taking over
+		581, // writes are confirmed without an offset, and then trimmed
+		993, // writes are sent to a standby, appended after its promotion, and then compacted
+	} {
+		expectClean(t, RunStandby(seed, siteTrace()))
+	}
+}
+
 // requiredSituations returns what a number of seeds must reach for their silence to mean something.
 func requiredSituations(seeds int) (required []string) {
 	if seeds >= 2*len(steps) {
@@ -63,7 +76,8 @@ func requiredSituations(seeds int) (required []string) {
 	}
 	if seeds >= 1000 {
 		required = append(required, "phase yielding > fenced", "phase yielding > taking-over", "phase fenced > taking-over",
-			"stream diverged", "promotion with a stream left out", "switch refused for an open transaction")
+			"stream diverged", "promotion with a stream left out", "switch refused for an open transaction",
+			"write confirmed without an offset", "write appended in a later term")
 		for _, s := range steps {
 			required = append(required, s.String())
 		}

@@ -47,6 +47,7 @@ type World struct {
 	// These replace the nodes' front ends, if they are set.
 	onView    func(*Node, *shard.View)
 	onForward func(*Node, core.Forward)
+	onAppend  func([]core.Entry)
 
 	founders int // the first so many nodes form the cluster, and the others join it; 0: all form it
 
