@@ -19,6 +19,9 @@
 // Each stream uses one path for its entries. Votes, truncations, retention rules and other state that must be
 // durable always go through the write-ahead log.
 //
+// The unsynced path may have several writers ([Journal.NewLazyWriter]), each with its own streams. They wait for
+// each other only in the write-ahead log.
+//
 // Flushed data that cannot be read back is corrupt. The journal reports the file and offset, and leaves the affected
 // streams to be repaired from other replicas; it never truncates them silently. Invalid data that was never flushed
 // is a torn write, and is truncated. To tell the two apart, every write to the log records the highest sequence

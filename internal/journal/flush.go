@@ -122,8 +122,32 @@ func (j *Journal) flushOpen(ss []*stream, atOnce bool) error {
 	if err := j.syncAll(hs, atOnce); err != nil {
 		return err
 	}
-	j.shape.Lock()
-	defer j.shape.Unlock()
+	for len(all) > 0 { // streams whose writer is closing a segment do not delay the others
+		ids := make([]core.StreamID, len(all))
+		for i := range all {
+			ids[i] = all[i].s.id
+		}
+		locked := j.shape.lockFree(ids)
+		var ready, busy []openFlush
+		for _, o := range all {
+			if slices.Contains(locked, o.s.id) {
+				ready = append(ready, o)
+			} else {
+				busy = append(busy, o)
+			}
+		}
+		err := j.noteFlushed(ready)
+		j.shape.unlock(locked...)
+		if err != nil {
+			return err
+		}
+		all = busy
+	}
+	return nil
+}
+
+// noteFlushed records flushes in the log. Call it with the streams' shape locks held.
+func (j *Journal) noteFlushed(all []openFlush) error {
 	j.ownMu.Lock()
 	defer j.ownMu.Unlock()
 	j.own.Reset()
@@ -227,7 +251,7 @@ func (g *group) flushTrimmed(s *stream, start core.Offset) error {
 	if start == 0 {
 		return nil
 	}
-	g.hold()
+	g.hold(s)
 	if p, _ := g.j.openPart(s, false); p.kind != 0 && p.base < start {
 		return g.j.syncSegment(p.file)
 	}

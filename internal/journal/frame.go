@@ -94,11 +94,16 @@ const (
 
 // AppendFrame appends a frame. It sets length, the CRC and flagWhole itself.
 func AppendFrame(b []byte, h Head, data []byte) []byte {
-	if h.Kind != uint8(core.EntryBatch) || !isBatch(data) {
-		h.Flags |= flagWhole
-	}
 	if len(data) > largeData {
 		b = roomFor(b, HeadBytes+len(data)+largeRoom)
+	}
+	return append(appendHead(b, h, data), data...)
+}
+
+// appendHead appends the header of the frame that holds data.
+func appendHead(b []byte, h Head, data []byte) []byte {
+	if h.Kind != uint8(core.EntryBatch) || !isBatch(data) {
+		h.Flags |= flagWhole
 	}
 	at := len(b)
 	be := binary.BigEndian
@@ -111,14 +116,17 @@ func AppendFrame(b []byte, h Head, data []byte) []byte {
 	b = be.AppendUint32(b, uint32(len(data)))
 	b = append(b, h.Kind, h.Flags, frameVersion, 0)
 	crc := crc32.Update(0, Castagnoli, b[at:])
-	b = be.AppendUint32(b, crc32.Update(crc, Castagnoli, covered(h.Flags, data)))
-	return append(b, data...)
+	return be.AppendUint32(b, crc32.Update(crc, Castagnoli, covered(h.Flags, data)))
 }
 
 // AppendEntry appends an entry's frame.
 func AppendEntry(b []byte, s core.StreamID, e *core.Entry, flags uint8) []byte {
-	return AppendFrame(b, Head{Stream: s, Index: e.Index, Base: e.Base, Epoch: e.Epoch,
-		gen: e.Gen, Count: e.Count, Kind: uint8(e.Kind), Flags: flags}, e.Data)
+	return AppendFrame(b, entryHead(s, e, flags), e.Data)
+}
+
+func entryHead(s core.StreamID, e *core.Entry, flags uint8) Head {
+	return Head{Stream: s, Index: e.Index, Base: e.Base, Epoch: e.Epoch, gen: e.Gen, Count: e.Count,
+		Length: uint32(len(e.Data)), Kind: uint8(e.Kind), Flags: flags}
 }
 
 // isBatch says whether data has the shape of one batch, so that its own CRC can be

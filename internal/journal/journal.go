@@ -66,10 +66,9 @@ func (o *Options) fill() {
 	}
 }
 
-// Journal is everything that one data disk holds. One goroutine calls WriteEach,
-// one WriteLazy, one WriteFill, one Clean; they may be four, and no two write to one
-// stream at a time. Load, FindStamp, Rest, Bytes and
-// Stats may be called by anyone.
+// Journal is everything that one data disk holds. WriteEach, WriteLazy, WriteFill, Clean and each [LazyWriter]
+// have one caller at a time. They may run concurrently, but no two may write to the same stream at a time. Load,
+// FindStamp, Rest, Bytes and Stats may be called from any goroutine.
 //
 // What is in memory is what is flushed: a write to the log is applied, in the
 // order of its sequence, once its flush is done. Only what the lazy road wrote
@@ -84,14 +83,14 @@ type Journal struct {
 	boot  string
 	wal   wal
 
-	each       group // of WriteEach
-	lazy, fill round // of WriteLazy and WriteFill
-	ownMu      sync.Mutex
-	own        logWrite // and of everyone else
+	each  group       // of WriteEach
+	lazy  *LazyWriter // of WriteLazy
+	fill  round       // of WriteFill
+	ownMu sync.Mutex
+	own   logWrite // and of everyone else
 
-	// shape is held by whoever notes that a segment of the lazy road begins, was
-	// flushed, or ends, from looking to applying.
-	shape sync.Mutex
+	shape     *shapeLocks
+	appending atomic.Int64 // bytes that running calls append to segments; not counted as free space
 
 	failed atomic.Pointer[core.Error] // why nothing is written any more
 	cards  sync.Mutex                 // held by who writes the files disk and run
@@ -161,7 +160,7 @@ func Open(fs vfs.FS, dir string, opt Options) (*Journal, *core.DiskReport, error
 	j := &Journal{dir: dir, opt: opt, streams: map[core.StreamID]*stream{},
 		logs: map[uint64]*logFile{}, files: newFiles(opt.FilesMax), opened: map[core.StreamID]opened{},
 		local: map[core.StreamID]core.LocalRules{}, unflushed: map[core.StreamID]backlog{}}
-	j.fs = guardFS{fs, j}
+	j.fs, j.shape, j.lazy = guardFS{fs, j}, newShapeLocks(), j.NewLazyWriter()
 	j.turn = sync.NewCond(&j.mu)
 	j.wal = wal{fs: j.fs, dir: path.Join(dir, logDir), limit: opt.LogBytes}
 	for _, d := range []string{dir, path.Join(dir, logDir), path.Join(dir, packDir),

@@ -3,7 +3,6 @@ package journal
 import (
 	"fmt"
 	"path"
-	"slices"
 	"syscall"
 
 	"trine/internal/core"
@@ -17,7 +16,22 @@ import (
 // checkpoint is noted by the cleaner once what it covers was flushed. Refusals are
 // as WriteEach gives them.
 func (j *Journal) WriteLazy(ws []core.Write) ([]Refusal, error) {
-	return j.lazy.carryOut(j, ws, false)
+	return j.lazy.Write(ws)
+}
+
+// LazyWriter writes to the unsynced path. Different writers may run concurrently if no two of them, and no call of
+// WriteEach, WriteLazy or WriteFill, write to the same stream at a time. A writer needs no cleanup.
+type LazyWriter struct {
+	j     *Journal
+	round round
+}
+
+// NewLazyWriter returns an additional writer for the unsynced path.
+func (j *Journal) NewLazyWriter() *LazyWriter { return &LazyWriter{j: j} }
+
+// Write is like [Journal.WriteLazy]. Only one goroutine may call it at a time.
+func (w *LazyWriter) Write(ws []core.Write) ([]Refusal, error) {
+	return w.round.carryOut(w.j, ws, false)
 }
 
 // WriteFill carries out Writes that do nothing but fill in entries below a checkpoint
@@ -32,7 +46,12 @@ func (r *round) carryOut(j *Journal, ws []core.Write, fills bool) ([]Refusal, er
 	if err := j.writable(); err != nil {
 		return nil, err
 	}
-	r.begin(j)
+	size := int64(0)
+	for i := range ws {
+		size += int64(framesOf(&ws[i]) - largeRoom)
+	}
+	r.begin(j, j.appending.Add(size)-size)
+	defer j.appending.Add(-size)
 	defer r.leave()
 	r.fills, r.newFile = fills, false
 	if r.has == nil || len(r.has)+len(r.later) > core.KeptMost { // a map keeps what it had at most
@@ -50,6 +69,14 @@ func (r *round) carryOut(j *Journal, ws []core.Write, fills bool) ([]Refusal, er
 	}
 	err := r.finish()
 	return r.refused, err
+}
+
+// leave ends a call. Control records are rarely large on this path, so a large buffer for them is not kept.
+func (r *round) leave() {
+	r.group.leave()
+	if len(r.writes) > 0 && cap(r.writes[0].buf) > largeData {
+		r.writes = nil
+	}
 }
 
 // inOrder parts a Write where its notes and its entries go another way than its
@@ -95,7 +122,6 @@ type round struct {
 	newFile bool
 	fills   bool // for WriteFill
 	buf     []byte
-	small   uint8
 }
 
 type lazyList struct {
@@ -167,12 +193,12 @@ func (r *round) plan(w *core.Write) error {
 
 // segment sees to it that the stream has an open segment with room.
 func (r *round) segment(s *stream, lw *logWrite, w *core.Write) error {
+	r.j.mu.Lock()
 	if !w.Fill {
-		r.j.mu.Lock()
 		s.writing = true // until this round is over: the segment that is open now stays open
-		r.j.mu.Unlock()
 	}
-	old, roll := r.j.openPart(s, w.Fill)
+	old, roll := r.j.openPartLocked(s, w.Fill)
+	r.j.mu.Unlock()
 	if old.kind != 0 && !r.ended[lazyList{s.id, w.Fill}] {
 		if !roll && old.last < w.Entries[0].Index {
 			return nil
@@ -181,7 +207,7 @@ func (r *round) segment(s *stream, lw *logWrite, w *core.Write) error {
 			return err
 		}
 	}
-	r.hold()
+	r.hold(s)
 	n, err := r.j.newSegment(s.id)
 	if err != nil {
 		return err
@@ -205,6 +231,10 @@ func (r *round) segment(s *stream, lw *logWrite, w *core.Write) error {
 func (j *Journal) openPart(s *stream, fill bool) (p part, roll bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	return j.openPartLocked(s, fill)
+}
+
+func (j *Journal) openPartLocked(s *stream, fill bool) (p part, roll bool) {
 	if o := s.open(fill); o != nil {
 		p = *o
 	}
@@ -218,7 +248,7 @@ func (g *group) closeOpen(s *stream, lw *logWrite, fill bool) error {
 	if p.kind == 0 || g.ended[l] {
 		return nil
 	}
-	g.hold()
+	g.hold(s)
 	g.end(l)
 	if p, _ = g.j.openPart(s, fill); p.kind == 0 {
 		return nil // the cleaner gave it up meanwhile
@@ -292,20 +322,6 @@ func (j *Journal) sync(h *handle) error {
 	return err
 }
 
-func (g *group) hold() {
-	if !g.held {
-		g.j.shape.Lock()
-		g.held = true
-	}
-}
-
-func (g *group) letGo() {
-	if g.held {
-		g.held = false
-		g.j.shape.Unlock()
-	}
-}
-
 // takeRoad notes that a stream takes another road from here on. The old one is
 // flushed first.
 func (g *group) takeRoad(s *stream, lw *logWrite, w *core.Write, road core.Flush) error {
@@ -313,7 +329,7 @@ func (g *group) takeRoad(s *stream, lw *logWrite, w *core.Write, road core.Flush
 		(s.tipKnown || w.State == nil) {
 		return nil
 	}
-	g.hold()
+	g.hold(s)
 	if road == core.FlushEach {
 		for _, fill := range []bool{false, true} {
 			if err := g.closeOpen(s, lw, fill); err != nil {
@@ -400,81 +416,6 @@ func (r *round) flush() error {
 		}
 	}
 	return nil
-}
-
-// append writes a Write's entries to the open segment.
-func (r *round) append(s *stream, w *core.Write) error {
-	if r.barred[s.id] {
-		return &core.Error{Op: "write journal", Kind: core.Full, Err: errBarred}
-	}
-	flags := uint8(0)
-	if w.Fill {
-		flags = FlagFill
-	}
-	b := roomFor(r.buf[:0], framesOf(w))
-	for i := range w.Entries {
-		b = AppendEntry(b, s.id, &w.Entries[i], flags)
-	}
-	if r.buf = b; !spares(b, len(b), &r.small) {
-		r.buf = nil
-	}
-	j := r.j
-	p, _ := j.openPart(s, w.Fill)
-	core.Assert(p.kind != 0, "stream has entries but no open segment")
-	pos := p.end
-	h, f, err := j.use(inSegment, p.file)
-	if err == nil {
-		err = s.place(f, p.file, b, pos)
-	}
-	j.release([]*handle{h})
-	if err != nil {
-		return fmt.Errorf("write segment %q at byte offset %d: %w", h.name, pos, err)
-	}
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.stats.SegmentBytes += int64(len(b))
-	for len(b) > 0 {
-		hd, _ := ParseHead(b)
-		s.entered(&hd, b[HeadBytes:hd.Size()], place{inSegment, p.file, pos})
-		b, pos = b[hd.Size():], pos+hd.Size()
-	}
-	s.known = true
-	if !r.fills {
-		j.wait(s) // to be flushed when it rests
-	}
-	if len(j.local) > 0 && !w.Fill && j.countUnflushed(s.id, w.Entries) && !slices.Contains(r.toFlush, s.id) {
-		r.toFlush = append(r.toFlush, s.id)
-	}
-	return nil
-}
-
-// place writes b at the end of a segment. Where the disk is full, nothing of it stays.
-func (s *stream) place(f vfs.File, file uint64, b []byte, pos int64) error {
-	if s.torn == file { // else a shorter write would leave remains behind it
-		if err := cutOff(f, pos); err != nil {
-			return err
-		}
-		s.torn = 0
-	}
-	_, err := f.WriteAt(b, pos)
-	if !vfs.Full(err) {
-		return err
-	}
-	s.torn = file
-	if e := cutOff(f, pos); e == nil {
-		s.torn = 0
-	} else if !vfs.Full(e) {
-		err = e
-	}
-	return err
-}
-
-// cutOff ends a file there, so that nothing of what stood behind comes back.
-func cutOff(f vfs.File, end int64) error {
-	if err := f.Truncate(end); err != nil {
-		return err
-	}
-	return f.Sync()
 }
 
 // postpone keeps a checkpoint until the entries that it covers are flushed.

@@ -52,8 +52,8 @@ func (j *Journal) rollAged(s *stream, now core.Stamp) (bool, error) {
 
 	// A writer that sees roll waits for shape before it touches the segment. One that is
 	// appending already closes the segment itself with its next write.
-	j.shape.Lock()
-	defer j.shape.Unlock()
+	j.shape.lock(s.id)
+	defer j.shape.unlock(s.id)
 	j.mu.Lock()
 	p, start := s.open(false), s.start
 	if p != nil && p.file == flushed.file {

@@ -50,7 +50,7 @@ func TestLargeMessagesGoToDiskInTheSameMemory(t *testing.T) {
 		for range spareTimes {
 			write(1, 100)
 		}
-		kept := cap(j.lazy.buf)
+		kept := cap(j.lazy.round.buf)
 		for _, w := range j.each.writes[:cap(j.each.writes)] {
 			kept = max(kept, cap(w.buf))
 		}

@@ -97,8 +97,8 @@ func (j *Journal) vacate(s *stream) (bool, error) {
 	if j.vacant(s, false) == nil {
 		return false, nil
 	}
-	j.shape.Lock() // who appends next, and finds no open segment, waits until this is noted
-	defer j.shape.Unlock()
+	j.shape.lock(s.id) // who appends next, and finds no open segment, waits until this is noted
+	defer j.shape.unlock(s.id)
 	old := j.vacant(s, true)
 	if old == nil {
 		return false, nil

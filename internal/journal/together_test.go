@@ -51,11 +51,11 @@ func (c *crowd) report(err error) {
 	}
 }
 
-func (c *crowd) write(road core.Flush) {
+func (c *crowd) write(road core.Flush, ids ...core.StreamID) {
 	defer c.writers.Done()
-	call, ids := c.j.WriteEach, []core.StreamID{1, 2, 3, 4}
+	call := c.j.WriteEach
 	if road == core.FlushLazy {
-		call, ids = c.j.WriteLazy, []core.StreamID{5, 6, 7, 8}
+		call = c.j.NewLazyWriter().Write
 	}
 	for i := core.Index(1); i <= crowdTurns; i++ {
 		if r, err := call(busyTurn(i, road, ids)); err != nil || len(r) > 0 {
@@ -101,9 +101,11 @@ func TestWritersReadersAndTheCleanerMayRunAtOnce(t *testing.T) {
 	fs := vfs.NewMemFS()
 	j, _ := open(t, fs, tiny())
 	c := &crowd{j: j, fail: make(chan error, 1)}
-	c.writers.Add(2)
-	go c.write(core.FlushEach)
-	go c.write(core.FlushLazy)
+	c.writers.Add(4)
+	go c.write(core.FlushEach, 1, 2, 3, 4)
+	go c.write(core.FlushLazy, 5, 6)
+	go c.write(core.FlushLazy, 7)
+	go c.write(core.FlushLazy, 8)
 	c.others.Add(10)
 	for id := core.StreamID(1); id <= 8; id++ {
 		go c.read(id)

@@ -28,7 +28,7 @@ func (j *Journal) WriteEach(ws []core.Write) ([]Refusal, error) {
 		return nil, err
 	}
 	g := &j.each
-	g.begin(j)
+	g.begin(j, j.appending.Load())
 	defer g.leave()
 	for i := range ws {
 		g.split()
@@ -52,10 +52,10 @@ func (j *Journal) draw(n *uint64) uint64 {
 	return *n
 }
 
-// room says whether the disk has more than its reserve.
-func (j *Journal) room() bool {
+// room reports whether the disk has more than its reserve left once pending bytes are written.
+func (j *Journal) room(pending int64) bool {
 	n, err := j.fs.FreeBytes(j.dir)
-	return err != nil || n > j.opt.ReserveBytes
+	return err != nil || n-pending > j.opt.ReserveBytes
 }
 
 // Cramped says whether little more than the reserve is free. Whoever has a choice appends
@@ -73,12 +73,13 @@ type group struct {
 	room    bool
 	refused []Refusal
 	barred  map[core.StreamID]bool
-	ended   map[lazyList]bool // open segments that end with these notes
-	held    bool              // journal.shape, until the notes are applied
+	ended   map[lazyList]bool      // open segments that end with these notes
+	held    map[core.StreamID]bool // shape locks, until the notes are applied
 }
 
-func (g *group) begin(j *Journal) {
-	*g = group{j: j, writes: g.writes[:0], turn: j.draw(&j.turns), room: j.room()}
+// begin starts a call. pending is how many bytes other calls are appending to segments.
+func (g *group) begin(j *Journal, pending int64) {
+	*g = group{j: j, writes: g.writes[:0], turn: j.draw(&j.turns), room: j.room(pending)}
 }
 
 // leave lets go of what the call held, and of memory that grew large.
