@@ -169,7 +169,7 @@ func (c *coder) bodyFields(b core.Body) {
 		sig(c, &b.IfEpoch)
 		sig(c, &b.After)
 		sig(c, &b.Agreed)
-		c.kept(&b.Batch)
+		c.kept(&b.Batch) // not immutable: if the sender becomes the leader, it writes offsets into it
 	case *core.Entered:
 		c.appended(&b.Appended)
 	case *core.Read:
@@ -277,7 +277,11 @@ func (c *coder) readPart(p *core.ReadPart) {
 
 func (c *coder) readAnswer(a *core.ReadAnswer) {
 	c.cause(&a.Err)
-	list(c, &a.Batches, 1, (*coder).bytes)
+	if a.Lent == nil {
+		list(c, &a.Batches, 1, (*coder).immutable)
+	} else { // the batches are in a pooled buffer
+		list(c, &a.Batches, 1, (*coder).bytes)
+	}
 	sig(c, &a.Start)
 	sig(c, &a.Committed)
 	sig(c, &a.Stable)

@@ -19,6 +19,10 @@ type coder struct {
 	b    []byte // writing: what was written; reading: what is left
 	read bool
 	err  error
+
+	refers     bool // writing: large immutable bytes are listed in references instead of being copied
+	references []reference
+	transient  bool // reading: b will be overwritten, so nothing may alias it
 }
 
 func (c *coder) fail(err error) {
@@ -116,7 +120,7 @@ func (c *coder) flag(p *bool) {
 	}
 }
 
-// bytes aliases what is read.
+// bytes aliases what is read. Transient input is first copied, once for the rest of the message.
 func (c *coder) bytes(p *[]byte) {
 	if !c.read {
 		if *p == nil {
@@ -127,17 +131,36 @@ func (c *coder) bytes(p *[]byte) {
 		c.b = append(c.b, *p...)
 		return
 	}
+	if c.transient && len(c.b) > 0 && c.b[0] != 0 { // 0 is nil
+		c.b, c.transient = bytes.Clone(c.b), false
+	}
+	*p = c.readBytes()
+}
+
+// readBytes returns the next byte field as a slice of the input.
+func (c *coder) readBytes() []byte {
 	n := c.uvarint()
 	switch {
 	case c.err != nil || n == 0:
-		return
+		return nil
 	case n-1 > uint64(len(c.b)):
 		c.fail(errShort)
-		return
+		return nil
 	}
 	n--
-	*p = c.b[:n:n]
+	b := c.b[:n:n]
 	c.b = c.b[n:]
+	return b
+}
+
+// immutable is bytes that are never modified or reused, so that a Buffer may refer to them.
+func (c *coder) immutable(p *[]byte) {
+	if !c.refers || len(*p) < referenceMin {
+		c.bytes(p)
+		return
+	}
+	c.b = binary.AppendUvarint(c.b, uint64(len(*p))+1)
+	c.references = append(c.references, reference{len(c.b), *p})
 }
 
 // keptLeast is how long bytes are that keep alive what they were read with.
@@ -146,7 +169,9 @@ const keptLeast = 16 << 10
 // kept is bytes that may stay for long: a few get memory of their own, since a stream with
 // little to say would else hold on to all that others said beside it.
 func (c *coder) kept(p *[]byte) {
-	if c.bytes(p); c.read && len(*p) < keptLeast {
+	if !c.read {
+		c.bytes(p)
+	} else if *p = c.readBytes(); c.transient || len(*p) < keptLeast {
 		*p = bytes.Clone(*p)
 	}
 }

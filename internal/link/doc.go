@@ -25,6 +25,7 @@
 // fields (core/wire) may follow, and a receiver skips those that it does not know. Callbacks and the caller's token
 // are not transmitted.
 //
-// Decoded byte slices alias the input, so the caller must not modify or reuse it. Strings are copied. Every length
-// is checked against the input before memory is allocated for it.
+// A connection's sender collects messages in a [Buffer], and its receiver passes frames to an [Assembler], whose
+// messages have memory of their own. With [Decode], byte slices alias the input, so the caller must not modify or
+// reuse it. Every length is checked against the input before memory is allocated for it.
 package link

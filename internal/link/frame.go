@@ -1,6 +1,7 @@
 package link
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
@@ -43,61 +44,27 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// seal writes the header of the frame that f is.
-func seal(f []byte, version uint8, k frameKind) {
-	binary.BigEndian.PutUint32(f, uint32(len(f)-4))
-	f[4], f[5] = version, byte(k)
-	binary.BigEndian.PutUint32(f[6:], checksum(f))
-}
-
 func checksum(f []byte) uint32 {
 	return crc32.Update(crc32.Checksum(f[4:6], castagnoli), castagnoli, f[HeaderSize:])
 }
 
 // AppendGo appends the frame that ends a handshake.
 func AppendGo(dst []byte, version uint8) []byte {
-	n := len(dst)
-	dst = append(dst, make([]byte, HeaderSize)...)
-	seal(dst[n:], version, frameGo)
-	return dst
+	header := make([]byte, HeaderSize)
+	new(sealer).sealFrame(header, version, frameGo, 0)
+	return append(dst, header...)
 }
 
 // AppendFrames appends m as one frame, or as several where it is larger than a
 // frame of the lane may be. A message above MessageMax is refused and dst comes
 // back as it was.
 func AppendFrames(dst []byte, version uint8, l core.Lane, m core.Message) ([]byte, error) {
-	var room [HeaderSize]byte
-	start := len(dst)
-	dst = appendFor(append(dst, room[:]...), version, m)
-	size := len(dst) - start - HeaderSize
-	if size > MessageMax {
-		return dst[:start], fmt.Errorf("send %T: message is too large: %d bytes (maximum %d)", m, size, MessageMax)
+	var b Buffer
+	err := b.Add(version, m)
+	for _, part := range b.Seal(version, l) {
+		dst = append(dst, part...)
 	}
-	share := FrameMax(l) - HeaderSize
-	if size <= share {
-		seal(dst[start:], version, frameWhole)
-		return dst, nil
-	}
-	return split(dst, version, start, size, share), nil
-}
-
-// split makes room for the headers of the frames after the first, from the end on,
-// so that every byte moves once.
-func split(dst []byte, version uint8, start, size, share int) []byte {
-	frames := (size + share - 1) / share
-	dst = append(dst, make([]byte, (frames-1)*HeaderSize)...)
-	for i := frames - 1; i >= 0; i-- {
-		n := min(share, size-i*share)
-		from := start + HeaderSize + i*share
-		to := start + i*(share+HeaderSize)
-		copy(dst[to+HeaderSize:to+HeaderSize+n], dst[from:from+n])
-		k := framePart
-		if i == frames-1 {
-			k = frameLast
-		}
-		seal(dst[to:to+HeaderSize+n], version, k)
-	}
-	return dst
+	return dst, err
 }
 
 // Frame is one frame. Its payload aliases the bytes that it was cut from.
@@ -138,30 +105,37 @@ func Cut(b []byte, version uint8, l core.Lane) (f Frame, size, need int, err err
 	return f, int(n), 0, nil
 }
 
+// partsMax bounds the frames of one message. Senders fill every frame but the last.
+const partsMax = MessageMax/(ControlMax-HeaderSize) + 1
+
 // Assembler joins the parts of messages. It serves one connection.
 type Assembler struct {
 	Version uint8 // which the connection speaks
-	parts   []byte
-	open    bool
+	parts   [][]byte
+	size    int
 }
 
-// Add takes the next frame and gives the message that it completes, or nil where
-// there is more to come.
+// Incomplete reports whether a message has begun and not ended. Until it ends, the Assembler refers to its frames.
+func (a *Assembler) Incomplete() bool { return len(a.parts) > 0 }
+
+// Add takes the next frame and returns the message that it completes, or nil if more frames must follow. The message
+// does not alias any frame, so the caller may reuse their memory unless the Assembler is Incomplete.
 func (a *Assembler) Add(f Frame) (core.Message, error) {
 	switch {
-	case f.kind == frameWhole && !a.open:
-		return Decode(f.payload, a.Version)
-	case f.kind == framePart || f.kind == frameLast && a.open:
-		if len(a.parts)+len(f.payload) > MessageMax {
+	case f.kind == frameWhole && !a.Incomplete():
+		return decode(f.payload, a.Version, true)
+	case f.kind == framePart || f.kind == frameLast && a.Incomplete():
+		if a.size += len(f.payload); a.size > MessageMax {
 			return nil, fmt.Errorf("read message: total size exceeds the limit of %d bytes", MessageMax)
 		}
-		a.parts = append(a.parts, f.payload...)
-		a.open = f.kind == framePart
-		if a.open {
+		if len(a.parts) == partsMax {
+			return nil, fmt.Errorf("read message: more than %d frames", partsMax)
+		}
+		if a.parts = append(a.parts, f.payload); f.kind == framePart {
 			return nil, nil
 		}
-		b := a.parts
-		a.parts = nil
+		b := bytes.Join(a.parts, nil)
+		a.parts, a.size = core.Emptied(a.parts), 0
 		return Decode(b, a.Version)
 	}
 	return nil, fmt.Errorf("read message: unexpected frame type %d", f.kind)

@@ -197,6 +197,7 @@ func TestEveryBodyHasItsKind(t *testing.T) {
 func cutAll(t require, b []byte, l core.Lane, step int) (ms []core.Message, frames int) {
 	a := Assembler{Version: Version}
 	var have []byte
+	var used [][]byte
 	for len(b) > 0 || len(have) > 0 {
 		f, size, need, err := Cut(have, Version, l)
 		if err != nil {
@@ -213,7 +214,7 @@ func cutAll(t require, b []byte, l core.Lane, step int) (ms []core.Message, fram
 		if size > FrameMax(l) {
 			t.Fatalf("a frame of %d bytes", size)
 		}
-		have = have[size:]
+		used, have = append(used, have[:size]), have[size:]
 		frames++
 		m, err := a.Add(f)
 		if err != nil {
@@ -221,6 +222,10 @@ func cutAll(t require, b []byte, l core.Lane, step int) (ms []core.Message, fram
 		}
 		if m != nil {
 			ms = append(ms, m)
+			for _, frame := range used { // a connection reuses its buffer
+				clear(frame)
+			}
+			used = nil
 		}
 	}
 	return ms, frames
@@ -262,9 +267,13 @@ func TestAMessageAboveTheLimitIsRefusedAndNothingIsSent(t *testing.T) {
 }
 
 func TestPartsAboveTheLimitAreRefused(t *testing.T) {
-	a := Assembler{Version: Version, parts: make([]byte, MessageMax), open: true}
-	if _, err := a.Add(Frame{framePart, []byte{1}}); err == nil {
-		t.Error("accepted")
+	for _, c := range []struct{ size, accepted int }{{1 << 20, MessageMax >> 20}, {0, partsMax}} {
+		a, part := Assembler{Version: Version}, Frame{framePart, make([]byte, c.size)}
+		for i := range c.accepted + 1 {
+			if _, err := a.Add(part); (err == nil) != (i < c.accepted) {
+				t.Fatalf("part %d of %d bytes: error %v", i+1, c.size, err)
+			}
+		}
 	}
 }
 

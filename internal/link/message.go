@@ -1,6 +1,7 @@
 package link
 
 import (
+	"bytes"
 	"fmt"
 
 	"trine/internal/core"
@@ -35,14 +36,19 @@ func Append(dst []byte, m core.Message) []byte { return appendFor(dst, Version, 
 // appendFor appends the bytes of m for a peer that speaks a version.
 func appendFor(dst []byte, version uint8, m core.Message) []byte {
 	c := coder{b: dst}
+	c.encode(version, m)
+	return c.b
+}
+
+// encode writes the type and all fields of m.
+func (c *coder) encode(version uint8, m core.Message) {
 	k := messageKind(m)
 	core.Assert(k != 0, "no encoding for message type %T", m)
 	c.b = append(c.b, k)
 	c.message(m)
 	if version >= versionAdded {
-		return appendAdded(c.b, m)
+		c.b = appendAdded(c.b, m)
 	}
-	return c.b
 }
 
 // versionAdded is the first version in which a message may end with fields by their numbers
@@ -51,7 +57,10 @@ const versionAdded = 7
 
 // Decode gives the message that b holds and nothing else. Its byte fields alias b. Added fields
 // that this program does not know are skipped.
-func Decode(b []byte, version uint8) (core.Message, error) {
+func Decode(b []byte, version uint8) (core.Message, error) { return decode(b, version, false) }
+
+// decode is like Decode, but if transient is set, the message does not alias b.
+func decode(b []byte, version uint8, transient bool) (core.Message, error) {
 	if len(b) == 0 {
 		return nil, fmt.Errorf("decode message: %w", errShort)
 	}
@@ -62,10 +71,13 @@ func Decode(b []byte, version uint8) (core.Message, error) {
 	if m == nil {
 		return nil, fmt.Errorf("decode message: unknown type %d", b[0])
 	}
-	c := coder{b: b[1:], read: true}
+	c := coder{b: b[1:], read: true, transient: transient}
 	c.message(m)
 	err := c.end()
 	if c.err == nil && version >= versionAdded && len(c.b) > 0 {
+		if c.transient {
+			c.b = bytes.Clone(c.b)
+		}
 		err = wire.Decode(c.b, added(m))
 	}
 	if err != nil {
@@ -233,7 +245,11 @@ func (c *coder) entry(e *core.Entry) {
 	enum(c, &e.Kind, core.EntryBatch, core.EntryTracking)
 	sig(c, &e.Base)
 	sig(c, &e.Count)
-	c.kept(&e.Data)
+	if c.read {
+		c.kept(&e.Data)
+	} else {
+		c.immutable(&e.Data)
+	}
 }
 
 func (c *coder) checkpoint(p *core.Checkpoint) {
@@ -285,7 +301,7 @@ func (c *coder) lend(l *core.Lend) {
 func (c *coder) record(r *core.Record) {
 	sig(c, &r.Stamp)
 	c.bytes(&r.Key)
-	c.bytes(&r.Value)
+	c.immutable(&r.Value)
 	list(c, &r.Headers, 2, (*coder).header)
 	c.octet(&r.Priority)
 	sig(c, &r.Expires)

@@ -248,17 +248,17 @@ func (n *Node) voters() []core.Member {
 // readMessage reads one message that stands alone on a connection.
 func readMessage(c net.Conn, version uint8) (core.Message, error) {
 	a := wire.Assembler{Version: version}
-	b := make([]byte, wire.HeaderSize)
 	for {
-		if _, err := io.ReadFull(c, b[:wire.HeaderSize]); err != nil {
+		b := make([]byte, wire.HeaderSize) // the assembler refers to earlier frames
+		if _, err := io.ReadFull(c, b); err != nil {
 			return nil, err
 		}
-		_, size, need, err := wire.Cut(b[:wire.HeaderSize], version, core.LaneBulk)
+		_, size, need, err := wire.Cut(b, version, core.LaneBulk)
 		if err != nil {
 			return nil, err
 		}
 		size += need
-		b = append(b[:wire.HeaderSize], make([]byte, size-wire.HeaderSize)...)
+		b = append(b, make([]byte, size-wire.HeaderSize)...)
 		if _, err := io.ReadFull(c, b[wire.HeaderSize:]); err != nil {
 			return nil, err
 		}

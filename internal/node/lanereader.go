@@ -1,20 +1,26 @@
 package node
 
 import (
+	"context"
 	"errors"
+	"runtime/trace"
+	"sync"
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
 	wire "trine/internal/link"
 )
 
-// The sizes of the buffers that lanes read into. Decoded messages alias them, so
-// a buffer is left to the garbage collector, never reused.
+// A lane reads into one buffer again and again, so that the buffer stays in the CPU cache. It starts small, and is
+// replaced by a large one once a frame or a read fills it.
 const (
-	slabControl = 16 << 10
-	slabBulk    = 256 << 10
-	slabRest    = 2 << 10 // with less room than this a new one is begun
+	smallBuffer = wire.ControlMax
+	largeBuffer = wire.BulkMax
+	readMin     = 2 << 10 // the least room that is worth a read
 )
+
+// largeBuffers has read buffers that no lane uses.
+var largeBuffers = sync.Pool{New: func() any { return new([largeBuffer]byte) }}
 
 // errTakenOver ends the goroutine of a laneReader that another goroutine has taken over.
 var errTakenOver = errors.New("connection reader was replaced")
@@ -26,16 +32,17 @@ type laneReader struct {
 	helper    helper
 	assembler wire.Assembler
 	events    []shard.Event
-	slabBytes int
-	slab      []byte
-	from, to  int // what was read and not yet cut
-	need      int // bytes of the incomplete frame at from
+	buffer    []byte
+	retained  []*[largeBuffer]byte // earlier buffers with frames of the incomplete message
+	filled    bool                 // the last read found more than the buffer had room for
+	from, to  int                  // what was read and not yet cut
+	need      int                  // bytes of the incomplete frame at from
 }
 
 func newLaneReader(l *lane) *laneReader {
-	r := &laneReader{lane: l, assembler: wire.Assembler{Version: l.link.version}, slabBytes: slabControl}
-	if l.id == core.LaneBulk { // the control lane carries heartbeats, which must never wait for the disk
-		r.slabBytes, r.helper = slabBulk, helper{writes: true, takeOver: r.run}
+	r := &laneReader{lane: l, assembler: wire.Assembler{Version: l.link.version}, buffer: make([]byte, smallBuffer)}
+	if l.kind == core.LaneBulk { // the control lane carries heartbeats, which must never wait for the disk
+		r.helper = helper{writes: true, takeOver: r.run}
 	}
 	return r
 }
@@ -51,21 +58,11 @@ func (r *laneReader) run() {
 func (r *laneReader) readAll() error {
 	unowed := 0 // bytes read since messages were delivered last
 	for r.awaitWindow() {
-		if r.from+r.need > len(r.slab) || len(r.slab)-r.to < slabRest {
-			next := make([]byte, max(r.slabBytes, r.need))
-			r.to = copy(next, r.slab[r.from:r.to])
-			r.slab, r.from = next, 0
-		}
-		n, err := r.conn.Read(r.slab[r.to:])
-		if n == 0 && err != nil {
+		n, err := r.read()
+		if err != nil {
 			return err
 		}
-		r.link.heard.Store(int64(r.link.n.mono()))
-		r.to += n
 		unowed += n
-		if err := r.decode(); err != nil {
-			return err
-		}
 		if len(r.events) == 0 {
 			continue
 		}
@@ -82,11 +79,48 @@ func (r *laneReader) readAll() error {
 	return errEnded
 }
 
-// decode replaces r.events with the messages that the buffered frames complete.
+// read waits for more bytes, decodes them into r.events, and returns their number.
+func (r *laneReader) read() (int, error) {
+	defer trace.StartRegion(context.Background(), r.readerRegion).End()
+	r.events = core.Emptied(r.events)
+	r.makeRoom()
+	n, err := r.conn.Read(r.buffer[r.to:])
+	if n == 0 && err != nil {
+		return 0, err
+	}
+	r.link.heard.Store(int64(r.link.n.mono()))
+	r.to += n
+	r.filled = n >= smallBuffer/2 && r.to == len(r.buffer)
+	return n, r.decode()
+}
+
+// makeRoom ensures that the buffer has room for the next read and for the rest of the current frame.
+func (r *laneReader) makeRoom() {
+	inUse := r.assembler.Incomplete()
+	if !inUse && r.from == r.to {
+		r.from, r.to = 0, 0
+	}
+	grow := len(r.buffer) < largeBuffer && (r.need > len(r.buffer) || r.filled && r.kind == core.LaneBulk)
+	if !grow && r.from+max(r.need, readMin) <= len(r.buffer) {
+		return
+	}
+	unread := r.buffer[r.from:r.to]
+	switch {
+	case r.kind == core.LaneControl && inUse:
+		r.buffer = make([]byte, smallBuffer)
+	case grow || inUse:
+		if len(r.buffer) == largeBuffer {
+			r.retained = append(r.retained, (*[largeBuffer]byte)(r.buffer))
+		}
+		r.buffer = largeBuffers.Get().(*[largeBuffer]byte)[:]
+	}
+	r.from, r.to = 0, copy(r.buffer, unread)
+}
+
+// decode adds the messages that the buffered frames complete to r.events.
 func (r *laneReader) decode() error {
-	r.events = r.events[:0]
 	for {
-		f, cut, more, err := wire.Cut(r.slab[r.from:r.to], r.link.version, r.id)
+		f, cut, more, err := wire.Cut(r.buffer[r.from:r.to], r.link.version, r.kind)
 		if err != nil || cut == 0 {
 			r.need = more
 			return err
@@ -96,16 +130,21 @@ func (r *laneReader) decode() error {
 		if err != nil {
 			return err
 		}
-		if m != nil {
-			r.events = append(r.events, shard.Event{Kind: shard.Message, Peer: r.link.peer, Msg: m})
+		if m == nil {
+			continue
 		}
+		r.events = append(r.events, shard.Event{Kind: shard.Message, Peer: r.link.peer, Msg: m})
+		for _, b := range r.retained {
+			largeBuffers.Put(b)
+		}
+		r.retained = core.Emptied(r.retained)
 	}
 }
 
 // awaitWindow waits while too much of the lane waits for the loop, and returns false if the link ends
 // meanwhile. The control lane never waits: it must not be held up by batches.
 func (r *laneReader) awaitWindow() bool {
-	for r.id != core.LaneControl && r.owed.Load() > windowBytes {
+	for r.kind != core.LaneControl && r.owed.Load() > windowBytes {
 		select {
 		case <-r.paid:
 		case <-r.link.done:

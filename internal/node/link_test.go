@@ -250,7 +250,7 @@ func TestAReaderWaitsForALoopThatIsBehind(t *testing.T) {
 		n, beats := waiting()
 		return n > windowBytes-400_000 && beats == 1
 	}, a, b)
-	if n, _ := waiting(); n > windowBytes+2*slabBulk {
+	if n, _ := waiting(); n > windowBytes+2*largeBuffer {
 		t.Errorf("%d bytes wait, the window is %d", n, windowBytes)
 	}
 	close(hold)

@@ -34,7 +34,7 @@ type loop struct {
 	turn      shard.Turn
 	batch     batch                 // emptied, for the inbox
 	links     map[core.NodeID]*link // as the shard knows them
-	touched   []*lane               // lanes that were given something this turn
+	outbox    outbox
 	wakeAt    core.Time
 	sleeps    core.Time // when its goroutine wakes by itself; 0: it is awake
 	ended     bool
@@ -189,17 +189,11 @@ func (l *loop) carryOut(t *shard.Turn) {
 		l.n.peers.learn(t.View.Nodes)
 	}
 	for i := range t.Sends {
-		l.send(&t.Sends[i])
-	}
-	for i, k := range l.touched {
-		if l.n.disks.helped {
-			k.help()
-		} else {
-			k.flush()
+		if k := l.links[t.Sends[i].To]; k != nil { // otherwise the shard is about to learn that the link ended
+			l.outbox.send(k, &t.Sends[i])
 		}
-		l.touched[i] = nil
 	}
-	l.touched = l.touched[:0]
+	l.outbox.flush(l.n.disks.helped)
 	l.n.disks.submit(t.Writes)
 	if t.ProbeDisk {
 		l.n.monitor.Probe()
@@ -246,23 +240,5 @@ func (l *loop) relink(version int) {
 		if k := l.links[id]; k.told < version {
 			k.end(errRaised)
 		}
-	}
-}
-
-// send encodes on the loop: what a message refers to may change with the next turn.
-func (l *loop) send(s *shard.Send) {
-	k := l.links[s.To]
-	if k == nil {
-		return // the link ended in this turn; the shard is told with the next
-	}
-	lane := k.lanes[s.Lane]
-	if err := lane.add(s.Msg); err != nil {
-		l.n.log.Error("failed to send message to peer", "to", k.peer.String(), "err", err)
-		k.end(err)
-		return
-	}
-	if !lane.touched {
-		lane.touched = true
-		l.touched = append(l.touched, lane)
 	}
 }

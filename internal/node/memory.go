@@ -41,14 +41,17 @@ const unsentMin = 1 << 20
 func (l *lane) count(n int) {
 	if n-l.counted >= unsentMin && !l.over {
 		l.link.n.memory.unsent.Add(int64(n - l.counted))
+		l.link.pending.Add(int64(n - l.counted))
 		l.counted = n
 	}
 }
 
 // taken has the writer hold what was counted, until sent. Call it with mu held.
 func (l *lane) taken() {
-	l.writing += l.counted
-	l.counted = 0
+	if l.counted > 0 && !l.over {
+		l.link.pending.Add(int64(-l.counted))
+		l.writing, l.counted = l.writing+l.counted, 0
+	}
 }
 
 // sent says that what was taken has left; over: and that nothing will any more.
@@ -56,7 +59,8 @@ func (l *lane) sent(over bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	n := l.writing
-	if l.writing, l.over = 0, over; over {
+	if l.writing = 0; over {
+		l.over = true
 		n += l.counted
 	}
 	l.link.n.memory.unsent.Add(int64(-n))

@@ -1,0 +1,39 @@
+package node
+
+import (
+	"slices"
+
+	"trine/internal/core/shard"
+)
+
+// An outbox sends the messages of one event loop's turns. Several outboxes may use the same link at once.
+// The zero value is ready to use.
+type outbox struct {
+	lanes []*lane // those that were given a message since the last flush
+}
+
+// send encodes a message at once, because the next turn may change what it refers to. It ends the link if the
+// message cannot be queued. Messages leave in the order of the calls to send, whoever flushes them.
+func (o *outbox) send(k *link, s *shard.Send) {
+	l := k.lanes[s.Lane]
+	if err := l.add(s.Msg); err != nil {
+		k.n.log.Error("failed to send message to peer", "to", k.peer.String(), "err", err)
+		k.end(err)
+		return
+	}
+	if !slices.Contains(o.lanes, l) {
+		o.lanes = append(o.lanes, l)
+	}
+}
+
+// flush starts to write what send has queued, and never waits for a peer. If inline is set, the caller writes small
+// amounts itself, which is cheaper than waking a goroutine.
+func (o *outbox) flush(inline bool) {
+	for _, l := range o.lanes {
+		if !inline || !l.tryWrite() {
+			l.wakeWriter()
+		}
+	}
+	clear(o.lanes)
+	o.lanes = o.lanes[:0]
+}
