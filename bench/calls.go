@@ -20,13 +20,11 @@ const (
 
 // rocketCalls measures messages that are sent, received and acknowledged one by one by clients of gRPC, in an open
 // loop: how long each takes from when it was due until its consumer has it, and the broker's CPU.
-func rocketCalls(kind v2.ClientType) func(context.Context, *options, *row) (outcome, error) {
-	return func(ctx context.Context, o *options, r *row) (outcome, error) {
-		return delayed(ctx, o, r, func(ctx context.Context, c *cluster, warm time.Duration) (measured, error) {
-			ctx, cancel := context.WithTimeout(ctx, warm+c.o.span+90*time.Second)
-			defer cancel()
-			return c.calls(ctx, kind, warm)
-		})
+func rocketCalls(kind v2.ClientType) sampler {
+	return func(ctx context.Context, c *cluster, warm time.Duration) (measured, error) {
+		ctx, cancel := context.WithTimeout(ctx, warm+c.o.span+90*time.Second)
+		defer cancel()
+		return c.calls(ctx, kind, warm)
 	}
 }
 

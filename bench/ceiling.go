@@ -50,6 +50,7 @@ func ceilingMain(ctx context.Context, o *options, args []string) error {
 	f := flag.NewFlagSet("ceiling", flag.ExitOnError)
 	span := f.Duration("for", 20*time.Second, "duration of each measurement, in whole seconds")
 	least := f.Float64("min", 1, "smallest share of a node's CPU time to list, in percent")
+	cores := f.Int("cores", 16, "number of cores that each node is configured for, through GOMAXPROCS")
 	f.Usage = func() {
 		fmt.Fprintln(os.Stderr, "usage: bench/run ceiling [OPTION]... [WORKLOAD]...   (default: all workloads)\n"+
 			"Measures the serial sections of three nodes with 64 busy queues or partitions, and the rate that they allow.")
@@ -65,6 +66,9 @@ func ceilingMain(ctx context.Context, o *options, args []string) error {
 	if *span < time.Second || *span%time.Second != 0 {
 		return fmt.Errorf("invalid -for %v: must be a whole number of seconds, at least 1s", *span)
 	}
+	if *cores < 1 {
+		return fmt.Errorf("invalid -cores %d: must be at least 1", *cores)
+	}
 	var chosen []ceilingWorkload
 	for _, prefix := range f.Args() {
 		found := slices.DeleteFunc(slices.Clone(all), func(w ceilingWorkload) bool { return !strings.HasPrefix(w.name, prefix) })
@@ -76,23 +80,32 @@ func ceilingMain(ctx context.Context, o *options, args []string) error {
 	if len(chosen) == 0 {
 		chosen = all
 	}
-	fmt.Printf("%s, %s\n", machine(), time.Now().UTC().Format(time.RFC3339))
+	fmt.Printf("%s, nodes configured for %d cores, %s\n", machine(), *cores, time.Now().UTC().Format(time.RFC3339))
 	var failed error
+	var summary [][]string
 	for _, w := range chosen {
-		result, err := w.measure(ctx, o, *span)
+		result, err := w.measure(ctx, o, *span, *cores)
 		if err != nil {
 			failed = errors.Join(failed, fmt.Errorf("%s: %w", w.name, err))
 			continue
 		}
 		fmt.Printf("\n%s: %s\n", w.name, w.what)
 		result.print(os.Stdout, *least/100)
+		summary = append(summary, result.summary(w.name))
+	}
+	fmt.Println()
+	printMarkdownHeader(os.Stdout, "Workload", "Busiest serial section", "Share of a node's CPU time",
+		"CPU time per message, all nodes", "Ceiling in messages per second")
+	for _, cells := range summary {
+		printMarkdownRow(os.Stdout, cells...)
 	}
 	return failed
 }
 
-func (w ceilingWorkload) measure(ctx context.Context, o *options, span time.Duration) (*ceilingResult, error) {
-	c, err := startProfiled(ctx, o, &row{name: "ceiling-" + w.name, nodes: ceilingNodes})
-	if err != nil {
+func (w ceilingWorkload) measure(ctx context.Context, o *options, span time.Duration, cores int) (*ceilingResult, error) {
+	c := &cluster{o: o, row: &row{name: "ceiling-" + w.name, nodes: ceilingNodes}, trine: true, log: "warn", pprof: true,
+		cores: cores}
+	if _, err := c.start(ctx); err != nil {
 		return nil, err
 	}
 	defer c.stop()
@@ -115,7 +128,7 @@ func (w ceilingWorkload) measure(ctx context.Context, o *options, span time.Dura
 		n := &result.nodes[i]
 		if n.attribution = attribute(samples); n.busiest[loopSection] == nil {
 			return nil, fmt.Errorf("none of the %d samples of node %d is in the event loop; "+
-				"increase -for, or update sharedSections in bench/sections.go", len(samples), i+1)
+				"increase -for, or update sectionFuncs in bench/sections.go", len(samples), i+1)
 		}
 		if n.mutexes, err = mutexes.count(n.samples); err != nil {
 			return nil, fmt.Errorf("read the broker's source code: %w", err)

@@ -1,9 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"math"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -92,6 +94,23 @@ func (r *ceilingResult) describe(name string) (instances, parts string) {
 	return instances, strings.Join(list, ", ")
 }
 
+// slowestRow returns the row that allows the lowest rate.
+func slowestRow(rows []ceilingRow) ceilingRow {
+	return slices.MaxFunc(rows, func(a, b ceilingRow) int { return cmp.Compare(a.perMessage, b.perMessage) })
+}
+
+// summary returns the workload's row in the table of docs/BENCHMARKS.md.
+func (r *ceilingResult) summary(workload string) []string {
+	sections, micros := r.rows(sectionSamples), 0.0
+	for _, n := range r.nodes {
+		micros += n.micros(len(n.samples))
+	}
+	top := sections[0]
+	return []string{"`" + workload + "`", top.name,
+		fmt.Sprintf("%.1f%% ± %.1f (1/%.1f)", 100*top.share, 100*top.margin, 1/top.share),
+		significant(micros/float64(r.Messages), 3) + " µs", significant(1e6/slowestRow(sections).perMessage, 2)}
+}
+
 // print writes the sections and mutexes that have at least the given share of a node's CPU time.
 func (r *ceilingResult) print(w io.Writer, least float64) {
 	fmt.Fprintf(w, "%.0f messages/s, load %.1f, other processes %.0f %%\n", r.Rate, r.LoadAvg, 100*r.Others)
@@ -105,11 +124,8 @@ func (r *ceilingResult) print(w io.Writer, least float64) {
 	fmt.Fprintf(t, "| serial section\t| instances\t%s| per message\t| allows\t| main parts |\n", header)
 	fmt.Fprintln(t, strings.Repeat("|---\t", len(r.nodes)+4)+"|---|")
 	sections := r.rows(sectionSamples)
-	slowest := sections[0]
+	slowest := slowestRow(sections)
 	for _, row := range sections {
-		if row.perMessage > slowest.perMessage {
-			slowest = row
-		}
 		if instances, parts := r.describe(row.name); row.share >= least {
 			fmt.Fprintf(t, "| %s\t| %s\t| %s\t| %.3g us\t| %.0f/s\t| %s |\n", row.name, instances,
 				strings.Join(row.shares, "\t| "), row.perMessage, 1e6/row.perMessage, parts)

@@ -28,6 +28,7 @@ type cluster struct {
 	dir   string
 	log   string // level of Trine's logs
 	pprof bool   // its profiles are to be had, though none is asked for
+	cores int    // GOMAXPROCS of Trine's nodes; 0 leaves the default
 	home  int    // index of the node on which a load creates its queue or RocketMQ topic
 
 	kafka, amqp, rocket []string  // where clients connect first
@@ -104,7 +105,7 @@ func (c *cluster) startTrine(ctx context.Context) error {
 	if err := os.MkdirAll(c.dir, 0o750); err != nil {
 		return err
 	}
-	n := c.row.nodes
+	n, replicas := c.row.nodes, min(c.row.nodes, 3)
 	for i := range n {
 		if at := trineHost(i) + ":7400"; reach(at) == nil {
 			return fmt.Errorf("%s is in use; another benchmark may be running", at)
@@ -112,13 +113,18 @@ func (c *cluster) startTrine(ctx context.Context) error {
 	}
 	for i := range n {
 		host := trineHost(i)
-		flags := []string{"--log-level", c.log, "--kafka-copies", strconv.Itoa(n), "--kafka-min-in-sync", strconv.Itoa(n/2 + 1)}
+		flags := []string{"--log-level", c.log, "--kafka-copies", strconv.Itoa(replicas),
+			"--kafka-min-in-sync", strconv.Itoa(replicas/2 + 1)}
 		if c.o.profile != "" || c.pprof {
 			flags = append(flags, "--pprof", host+":6060")
 		}
 		peers := launch.Peers(i+1, n, func(id int) string { return launch.Address(trineHost(id-1), "listen") })
 		node := launch.Node{ID: i + 1, Host: host, Data: filepath.Join(c.dir, host), Peers: peers}
-		c.nodes = append(c.nodes, node.Process(c.o.trine, flags...))
+		p := node.Process(c.o.trine, flags...)
+		if c.cores > 0 { // env replaces itself with the node, so the process ID is the node's
+			p.Program, p.Args = "env", append([]string{fmt.Sprint("GOMAXPROCS=", c.cores), p.Program}, p.Args...)
+		}
+		c.nodes = append(c.nodes, p)
 	}
 	if err := c.nodes.Start(); err != nil {
 		return err
@@ -164,6 +170,9 @@ func (c *cluster) empty(ctx context.Context) error {
 
 func (c *cluster) startPeer(ctx context.Context) error {
 	args := []string{"start", "-n", strconv.Itoa(c.row.nodes)}
+	if c.row.peer == "kafka" { // so that reset frees the disk space and page cache of deleted topics
+		args = append(args, "-c", "log.segment.delete.delay.ms=100", "-c", "log.initial.task.delay.ms=1000")
+	}
 	if c.row.layout != nil {
 		args = append([]string{"start"}, c.row.layout.peer...)
 	}
@@ -219,6 +228,7 @@ func (c *cluster) stop() {
 		defer cancel()
 		verb := "clean"
 		if c.row.peer == "rocketmq" {
+			c.kill() // a graceful shutdown takes up to 40 s
 			verb = "stop"
 		}
 		if _, err := c.script(ctx, verb); err != nil {

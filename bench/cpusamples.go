@@ -20,6 +20,8 @@ import (
 type cpuSample struct {
 	goroutine trace.GoID         // trace.NoGoroutine in the scheduler
 	stack     []trace.StackFrame // innermost first
+	regions   []string           // the trace regions that the goroutine is in, outermost first
+	owner     string             // the section that the goroutine exists to run, if any
 }
 
 // in reports whether the stack contains a function whose name starts with one of the prefixes.
@@ -79,15 +81,31 @@ func readCPUSamples(path string) ([]cpuSample, error) {
 	}
 	defer f.Close()
 	var samples []cpuSample
+	owners := map[trace.GoID]string{}
+	regions := map[trace.GoID][]string{}
 	r, err := trace.NewReader(bufio.NewReader(f))
 	for err == nil {
 		var e trace.Event
-		if e, err = r.ReadEvent(); err == nil && e.Kind() == trace.EventStackSample {
-			samples = append(samples, cpuSample{e.Goroutine(), slices.Collect(e.Stack().Frames())})
+		if e, err = r.ReadEvent(); err != nil {
+			break
+		}
+		switch id := e.Goroutine(); e.Kind() {
+		case trace.EventStackSample:
+			samples = append(samples, cpuSample{id, slices.Collect(e.Stack().Frames()), slices.Clone(regions[id]), ""})
+		case trace.EventRegionBegin:
+			regions[id] = append(regions[id], e.Region().Type)
+			if owners[id] == "" {
+				owners[id] = ownedSection(e.Region().Type, cpuSample{stack: slices.Collect(e.Stack().Frames())})
+			}
+		case trace.EventRegionEnd:
+			regions[id] = regions[id][:max(len(regions[id])-1, 0)] // it may have begun before the trace
 		}
 	}
 	if err != io.EOF {
 		return nil, fmt.Errorf("read trace %s: %w", path, err)
+	}
+	for i := range samples {
+		samples[i].owner = owners[samples[i].goroutine]
 	}
 	return samples, nil
 }

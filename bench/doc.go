@@ -2,8 +2,8 @@
 // which builds it and the broker, and ensures that only one benchmark runs on the machine. docs/BENCHMARKS.md has
 // the results. Start reading at main.go.
 //
-// Each benchmark uses the same client and options for both brokers. It runs Trine, the other broker (the "peer")
-// twice, and Trine again, with only one broker running at a time. The main result is the broker's CPU time per
-// message: the user and system time of all its processes, from /proc/PID/stat, divided by the messages acknowledged
-// in the same period.
+// Each comparison uses the same client and options for both brokers. It runs Trine, the other broker (the "peer")
+// twice, and Trine again, with only one broker running at a time (comparison.go). The main result is the broker's CPU
+// time per message: the user and system time of all its processes, from /proc/PID/stat, divided by the messages
+// acknowledged in the same period.
 package main

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -57,8 +56,7 @@ type measured struct {
 	Rate     float64 `json:"messages_per_second,omitempty"` // in rows about a restart: streams made
 	RSS      float64 `json:"rss_mib,omitempty"`
 	Peak     float64 `json:"rss_peak_mib,omitempty"`
-	Seconds  float64 `json:"seconds,omitempty"`  // of a start
-	IdleCPU  float64 `json:"idle_cpu,omitempty"` // of one core
+	Seconds  float64 `json:"seconds,omitempty"` // of a start
 	LoadAvg  float64 `json:"load_average"`
 	Others   float64 `json:"others_cpu,omitempty"` // of all processors: neither broker nor client
 	Messages int64   `json:"messages,omitempty"`
@@ -69,8 +67,8 @@ type measured struct {
 	Unowned  float64 `json:"unowned_ms,omitempty"`          // in a rebalance: the mean time in which a revoked partition has no consumer
 }
 
-// measure runs a row's load against a broker: warm-up, then the measured span.
-func (c *cluster) measure(ctx context.Context, warm time.Duration) (m measured, err error) {
+// sampleLoad runs the row's load for the warm-up time, and then measures it for the span.
+func sampleLoad(ctx context.Context, c *cluster, warm time.Duration) (m measured, err error) {
 	setup, cancel := context.WithTimeout(ctx, 60*time.Second)
 	l, err := c.row.load(setup, c)
 	if err != nil {
@@ -79,12 +77,16 @@ func (c *cluster) measure(ctx context.Context, warm time.Duration) (m measured, 
 	}
 	defer cancel()
 	defer l.end()
-	time.Sleep(warm)
+	if err := pause(ctx, warm); err != nil {
+		return m, err
+	}
 	pids := c.pids()
 	profiled := c.profiles(c.o.span)
 	defer profiled()
 	used, n := spending(pids), l.done.Load()
-	time.Sleep(c.o.span)
+	if err := pause(ctx, c.o.span); err != nil {
+		return m, err
+	}
 	n = l.done.Load() - n
 	if used.until(&m, n); n < 10 {
 		err = fmt.Errorf("only %d messages were acknowledged in %v", n, time.Since(used.began))
@@ -117,62 +119,4 @@ func (s *spent) until(m *measured, messages int64) {
 	m.CPU = float64(broker.Microseconds()) / float64(max(messages, 1))
 	m.Client = float64(own.Microseconds()) / float64(max(messages, 1))
 	m.Rate = float64(messages) / took
-}
-
-// throughput measures the loads of rows that share a cluster, each twice on the peer: forwards and backwards,
-// so that none gains by what was compiled for those before it.
-func throughput(ctx context.Context, o *options, rs []*row) []outcome {
-	outs := make([]outcome, len(rs))
-	order := make([]int, len(rs))
-	for i := range order {
-		order[i] = i
-	}
-	err := inTurn(ctx, o, rs[0], func(ctx context.Context, c *cluster, warm time.Duration) error {
-		for _, i := range order {
-			c.row = rs[i]
-			m, err := c.measure(ctx, warm)
-			if err == nil {
-				outs[i].add(c.trine, m)
-			} else if outs[i].Error == "" { // the other rows go on
-				outs[i].Error = side(c.trine) + ": " + err.Error()
-			}
-			warm = o.warm
-		}
-		slices.Reverse(order)
-		return nil
-	})
-	for i, r := range rs {
-		outs[i] = outs[i].of(r, err)
-	}
-	return outs
-}
-
-// inTurn measures in the order A B B A.
-func inTurn(ctx context.Context, o *options, r *row,
-	measure func(ctx context.Context, c *cluster, warm time.Duration) error) error {
-	for _, turn := range []struct {
-		trine bool
-		times int
-	}{{true, 1}, {false, 2}, {true, 1}} {
-		if turn.trine && o.only == "peer" || !turn.trine && o.only == "trine" {
-			continue
-		}
-		c, err := start(ctx, o, r, turn.trine)
-		if err != nil {
-			return err
-		}
-		warm := o.warm
-		if !turn.trine {
-			warm = o.warmPeer
-		}
-		for range turn.times {
-			if err := measure(ctx, c, warm); err != nil {
-				c.stop()
-				return fmt.Errorf("%s: %w", side(turn.trine), err)
-			}
-			warm = o.warm // it has compiled by now
-		}
-		c.stop()
-	}
-	return nil
 }

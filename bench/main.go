@@ -1,8 +1,8 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"flag"
 	"fmt"
 	"os"
@@ -19,26 +19,43 @@ import (
 // options are what a run is told.
 type options struct {
 	trine, peers, work   string
-	profile              string
+	profile, json        string
 	span, warm, warmPeer time.Duration
 	only                 string
 	streams              int
 }
 
-// row is one line of the table: a load, the policy it needs, and how many nodes.
+// row is a benchmark that compares Trine with another broker, the peer. It has one of load, sample and run.
 type row struct {
 	name, what, peer string
-	version          string // of the peer; "": its script's default
+	version          string // of the peer
 	plugins          string // of RabbitMQ, comma-separated
 	nodes            int
-	layout           *layout // of a broker group of RocketMQ's
-	run              func(ctx context.Context, o *options, r *row) (outcome, error)
-	load             func(ctx context.Context, c *cluster) (*load, error) // measured by throughput, where run is nil
-	cpu              bool                                                 // run measures that too: it has a line of its own
+	layout           *layout // of a RocketMQ broker group
+
+	load   func(ctx context.Context, c *cluster) (*load, error)           // measures CPU time and rate
+	sample sampler                                                        // measures latency
+	run    func(ctx context.Context, o *options, r *row) (outcome, error) // starts and stops the brokers itself
+
+	measure string        // what sample measures, if it is not the p99 latency; see outcome.main
+	cpu     bool          // sample also measures CPU time
+	warm    time.Duration // for a peer that has just started; 0 selects the default of its kind
+	spans   int           // length of a measurement as a multiple of -span, if more than one
 }
 
+// defaultVersions are the versions of the peers in rows that specify none.
+var defaultVersions = map[string]string{"kafka": "4.1.0", "rabbitmq": "4.2"}
+
 func rows() []*row {
-	return append([]*row{
+	all := slices.Concat(kafkaAndAMQPRows(), rabbitMQ4Rows(), rocketRows())
+	for _, r := range all {
+		r.version = cmp.Or(r.version, defaultVersions[r.peer])
+	}
+	return all
+}
+
+func kafkaAndAMQPRows() []*row {
+	return []*row{
 		{name: "kafka-record-1", what: "Kafka 1 KiB, one record per batch, one node, acks=all",
 			peer: "kafka", nodes: 1, load: kafkaLoad(oneRecord)},
 		{name: "kafka-record-3", what: "Kafka 1 KiB, one record per batch, three nodes, acks=all",
@@ -56,15 +73,15 @@ func rows() []*row {
 		{name: "kafka-share-1", what: "Kafka 1 KiB produced, then acknowledged by a share group of ten, 16 KiB batches, one node",
 			peer: "kafka", version: "4.2.0", nodes: 1, load: kafkaShare},
 		{name: "kafka-paced1000-3", what: "Kafka end to end at 1,000/s, acks=all, three nodes, p99",
-			peer: "kafka", nodes: 3, run: kafkaPaced(1000)},
+			peer: "kafka", nodes: 3, sample: kafkaPaced(1000)},
 		{name: "kafka-paced3000-3", what: "Kafka end to end at 3,000/s, acks=all, three nodes, p99",
-			peer: "kafka", nodes: 3, run: kafkaPaced(3000)},
+			peer: "kafka", nodes: 3, sample: kafkaPaced(3000)},
 		{name: "kafka-txn-1", what: "Kafka transactions of 100 records, one node, p99", peer: "kafka", nodes: 1,
-			version: "4.2.0", run: kafkaTransactions, cpu: true},
+			version: "4.2.0", sample: kafkaTransactions, cpu: true, warm: slowWarmUp},
 		{name: "kafka-txn-3", what: "Kafka transactions of 100 records, three nodes, p99", peer: "kafka", nodes: 3,
-			version: "4.2.0", run: kafkaTransactions, cpu: true},
+			version: "4.2.0", sample: kafkaTransactions, cpu: true, warm: slowWarmUp},
 		{name: "kafka-rebalance-1", what: "Kafka consumer group of ten (KIP-848), rebalance time", peer: "kafka",
-			nodes: 1, version: "4.2.0", run: kafkaRebalance},
+			nodes: 1, version: "4.2.0", sample: kafkaRebalance, measure: "seconds", warm: noWarmUp},
 		{name: "amqp-classic-1", what: "AMQP 100 B persistent, confirms and acks, classic, one node",
 			peer: "rabbitmq", nodes: 1, load: amqpLoad("classic")},
 		{name: "amqp-quorum-3", what: "AMQP 100 B persistent, confirms and acks, quorum, three nodes",
@@ -76,13 +93,13 @@ func rows() []*row {
 		{name: "amqp310-mirror-3", what: "AMQP 100 B persistent, confirms and acks, mirrored (ha-mode all), three nodes",
 			peer: "rabbitmq", version: "3.10", nodes: 3, load: amqpLoad("mirrored")},
 		{name: "amqp-paced-1", what: "AMQP end to end at 3,000/s, classic, one node, p99", peer: "rabbitmq",
-			nodes: 1, run: paced("classic")},
+			nodes: 1, sample: paced("classic")},
 		{name: "amqp-paced-3", what: "AMQP end to end at 3,000/s, quorum, three nodes, p99", peer: "rabbitmq",
-			nodes: 3, run: paced("quorum")},
+			nodes: 3, sample: paced("quorum"), spans: 3},
 		{name: "amqp310-paced-3", what: "AMQP end to end at 3,000/s, mirrored, three nodes, p99", peer: "rabbitmq",
-			version: "3.10", nodes: 3, run: paced("mirrored")},
-		{name: "idle-kafka", what: "idle memory, compared with Kafka", peer: "kafka", nodes: 1, run: idle},
-		{name: "idle-amqp", what: "idle memory, compared with RabbitMQ", peer: "rabbitmq", nodes: 1, run: idle},
+			version: "3.10", nodes: 3, sample: paced("mirrored")},
+		{name: "idle-kafka", what: "idle memory after a cold start, compared with Kafka", peer: "kafka", nodes: 1, run: idle},
+		{name: "idle-amqp", what: "idle memory after a cold start, compared with RabbitMQ", peer: "rabbitmq", nodes: 1, run: idle},
 		{name: "start-kafka", what: "cold start to first acknowledgment, Kafka", peer: "kafka",
 			nodes: 1, run: coldStart},
 		{name: "start-amqp", what: "cold start to first acknowledgment, AMQP", peer: "rabbitmq",
@@ -91,7 +108,7 @@ func rows() []*row {
 			nodes: 1, run: restart},
 		{name: "restart-amqp", what: "restart after SIGKILL, many classic queues", peer: "rabbitmq",
 			nodes: 1, run: restart},
-	}, slices.Concat(rabbitMQ4Rows(), rocketRows())...)
+	}
 }
 
 // rabbitMQ4Rows returns the rows for AMQP 1.0 and the stream protocol.
@@ -111,7 +128,7 @@ func rabbitMQ4Rows() []*row {
 			plugins: "stream", nodes: 1, load: streamReplay},
 	}
 	for _, r := range rs {
-		r.peer, r.version = "rabbitmq", "4.2"
+		r.peer = "rabbitmq"
 	}
 	return rs
 }
@@ -122,17 +139,16 @@ func main() {
 		return
 	}
 	var o options
-	var asJSON string
 	flag.StringVar(&o.trine, "trine", "bin/trine", "path to the trine binary")
 	flag.StringVar(&o.peers, "peers", "bench/peers", "directory of the scripts that run the real brokers")
 	flag.StringVar(&o.work, "work", filepath.Join(os.TempDir(), "trine-bench"), "working directory for data (its contents are deleted)")
 	flag.StringVar(&o.profile, "profile", "", "directory for CPU profiles of Trine's nodes")
-	flag.DurationVar(&o.span, "span", 6*time.Second, "duration of each measurement")
-	flag.DurationVar(&o.warm, "warm", 2*time.Second, "warm-up time for Trine")
-	flag.DurationVar(&o.warmPeer, "warm-peer", 6*time.Second, "warm-up time for the other broker, to allow for JIT compilation")
+	flag.DurationVar(&o.span, "span", 4*time.Second, "duration of each measurement")
+	flag.DurationVar(&o.warm, "warm", 2*time.Second, "time for which the load runs before each measurement")
+	flag.DurationVar(&o.warmPeer, "warm-peer", 0, "additional warm-up time for the other broker in each row (default: depends on the row)")
 	flag.StringVar(&o.only, "only", "", "run only one side: trine or peer")
 	flag.IntVar(&o.streams, "streams", 5000, "number of queues or partitions in the restart benchmarks")
-	flag.StringVar(&asJSON, "json", "", "output file for results in JSON format")
+	flag.StringVar(&o.json, "json", "", "file for the results in JSON format, updated after each measurement")
 	flag.Usage = usage
 	flag.Parse()
 	rlog.SetLogLevel("fatal")
@@ -141,7 +157,7 @@ func main() {
 	if other := map[string]func(context.Context, *options, []string) error{
 		"streams": streamsMain, "calm": calmMain, "declare": declareMain, "queues": queuesMain,
 		"backlog": backlogMain, "mirror": mirrorMain, "move": moveMain, "kafka-link": kafkaLinkMain, "standby": standbyMain,
-		"ceiling": ceilingMain}[flag.Arg(0)]; other != nil {
+		"ceiling": ceilingMain, "table": tableMain, "nodes": nodesMain, "bytes": bytesMain}[flag.Arg(0)]; other != nil {
 		if err := other(ctx, &o, flag.Args()[1:]); err != nil {
 			fmt.Fprintln(os.Stderr, "bench:", err)
 			os.Exit(1)
@@ -153,51 +169,19 @@ func main() {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 		os.Exit(2)
 	}
-	rep := report{Machine: machine(), Began: time.Now().UTC().Format(time.RFC3339)}
-	failed := false
-	for len(chosen) > 0 && ctx.Err() == nil {
-		var outs []outcome
-		outs, chosen = next(ctx, &o, chosen)
-		for i := range outs {
-			failed = failed || outs[i].Error != ""
-			fmt.Fprintln(os.Stderr, outs[i].line())
-		}
-		rep.Rows = append(rep.Rows, outs...)
-		if asJSON != "" {
-			b, _ := json.MarshalIndent(&rep, "", "  ")
-			if err := os.WriteFile(asJSON, append(b, '\n'), 0o644); err != nil {
-				fmt.Fprintln(os.Stderr, "bench:", err)
-			}
-		}
-	}
+	rep := newReport(&o)
+	rep.measure(ctx, &o, chosen)
 	rep.print(os.Stdout)
-	if failed {
+	if err := rep.err(); err != nil {
 		os.Exit(1)
 	}
 }
 
-// next runs the first of the rows, with those behind it whose load is measured on the same cluster, and gives
-// those that are left.
-func next(ctx context.Context, o *options, rs []*row) ([]outcome, []*row) {
-	first, n := rs[0], 1
-	if first.run != nil {
-		out, err := first.run(ctx, o, first)
-		outs := []outcome{out.of(first, err)}
-		if first.cpu && err == nil {
-			also := outs[0]
-			also.Row, also.What, also.Measure = also.Row+"-cpu", "CPU usage of the previous row", ""
-			outs = append(outs, also)
-		}
-		return outs, rs[1:]
-	}
-	for first.layout != nil && n < len(rs) && rs[n].run == nil && rs[n].layout == first.layout && rs[n].version == first.version {
-		n++
-	}
-	return throughput(ctx, o, rs[:n]), rs[n:]
-}
-
 func usage() {
 	fmt.Fprintln(os.Stderr, "usage: bench [OPTION]... [ROW]...   (default: all rows)\n"+
+		"       bench table [ROW]...          the comparison table of docs/BENCHMARKS.md, in Markdown\n"+
+		"       bench nodes [OPTION]...       idle cost of a node in clusters of different sizes\n"+
+		"       bench bytes [OPTION]...       disk and network bytes per message\n"+
 		"       bench streams [OPTION]...     cost of many idle streams, and their failover time\n"+
 		"       bench calm [OPTION]...        spurious elections while other processes saturate the CPUs\n"+
 		"       bench ceiling [OPTION]...     CPU time in serial sections, which limits the rate on many cores\n"+
@@ -215,7 +199,7 @@ func usage() {
 	}
 }
 
-// choose gives the rows that are named, also by a prefix.
+// choose returns the rows with the given names. A name that no row has is used as a prefix.
 func choose(names []string) ([]*row, error) {
 	all := rows()
 	if len(names) == 0 {
@@ -224,6 +208,9 @@ func choose(names []string) ([]*row, error) {
 	var chosen []*row
 	for _, n := range names {
 		found := slices.DeleteFunc(slices.Clone(all), func(r *row) bool { return !strings.HasPrefix(r.name, n) })
+		if i := slices.IndexFunc(found, func(r *row) bool { return r.name == n }); i >= 0 {
+			found = found[i : i+1]
+		}
 		if len(found) == 0 {
 			return nil, fmt.Errorf("unknown row %q; see bench -help", n)
 		}

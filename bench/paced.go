@@ -13,27 +13,11 @@ import (
 // pacedRate is how many messages a second are due in the rows that measure delays.
 const pacedRate = 3000
 
-// delayed runs a row that is about how long messages take.
-func delayed(ctx context.Context, o *options, r *row,
-	measure func(context.Context, *cluster, time.Duration) (measured, error)) (out outcome, err error) {
-	out.Measure = "p99"
-	err = inTurn(ctx, o, r, func(ctx context.Context, c *cluster, warm time.Duration) error {
-		m, err := measure(ctx, c, warm)
-		if err == nil {
-			out.add(c.trine, m)
-		}
-		return err
-	})
-	return out, err
-}
-
 // paced measures how long a message takes from when it was due to be published until its
 // consumer has it: persistent, confirmed, acknowledged one by one, in an open loop.
-func paced(kind string) func(context.Context, *options, *row) (outcome, error) {
-	return func(ctx context.Context, o *options, r *row) (outcome, error) {
-		return delayed(ctx, o, r, func(ctx context.Context, c *cluster, warm time.Duration) (measured, error) {
-			return c.pace(ctx, kind, warm)
-		})
+func paced(kind string) sampler {
+	return func(ctx context.Context, c *cluster, warm time.Duration) (measured, error) {
+		return c.pace(ctx, kind, warm)
 	}
 }
 
@@ -118,29 +102,27 @@ func receive(ds <-chan amqp.Delivery, clk clock, skip, total int64, all *delays)
 
 // kafkaPaced measures how long a record of 1 KiB takes from when it was due until its
 // consumer has it, and until it is acknowledged, in an open loop.
-func kafkaPaced(rate float64) func(context.Context, *options, *row) (outcome, error) {
-	return func(ctx context.Context, o *options, r *row) (outcome, error) {
-		return delayed(ctx, o, r, func(ctx context.Context, c *cluster, warm time.Duration) (m measured, err error) {
-			cl, topic, err := kafkaTopic(ctx, c, nil)
-			if err != nil {
-				return m, err
-			}
-			cl.Close()
-			at := moving{topic: topic, size: kafkaBytes, rate: rate, warm: warm, span: o.span,
-				noise: make([]byte, 1<<20+kafkaBytes)}
-			u, err := at.load(ctx, c, func(ctx context.Context) error { return pause(ctx, o.span) })
-			if err != nil {
-				return m, err
-			}
-			n := u.consumed.count()
-			if sent := u.produced.count(); n < sent*99/100 {
-				return m, fmt.Errorf("received only %d of %d records", n, sent)
-			}
-			q := u.consumed.at(0.5, 0.99)
-			m.P50, m.P99, m.Most, m.Messages = ms(q[0]), ms(q[1]), ms(q[2]), int64(n)
-			m.Acked99, m.LoadAvg = ms(u.produced.at(0.99)[0]), loadAverage()
-			m.RSS, m.Peak = memory(c.pids())
-			return m, nil
-		})
+func kafkaPaced(rate float64) sampler {
+	return func(ctx context.Context, c *cluster, warm time.Duration) (m measured, err error) {
+		cl, topic, err := kafkaTopic(ctx, c, nil)
+		if err != nil {
+			return m, err
+		}
+		cl.Close()
+		at := moving{topic: topic, size: kafkaBytes, rate: rate, warm: warm, span: c.o.span,
+			noise: make([]byte, 1<<20+kafkaBytes)}
+		u, err := at.load(ctx, c, func(ctx context.Context) error { return pause(ctx, c.o.span) })
+		if err != nil {
+			return m, err
+		}
+		n := u.consumed.count()
+		if sent := u.produced.count(); n < sent*99/100 {
+			return m, fmt.Errorf("received only %d of %d records", n, sent)
+		}
+		q := u.consumed.at(0.5, 0.99)
+		m.P50, m.P99, m.Most, m.Messages = ms(q[0]), ms(q[1]), ms(q[2]), int64(n)
+		m.Acked99, m.LoadAvg = ms(u.produced.at(0.99)[0]), loadAverage()
+		m.RSS, m.Peak = memory(c.pids())
+		return m, nil
 	}
 }

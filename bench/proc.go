@@ -41,8 +41,8 @@ func cpu(pids []int) (sum time.Duration) {
 	return sum
 }
 
-// busy is the time that all processors have worked so far, for whomever, without what the
-// host took.
+// busy returns the CPU time of all processes so far. It excludes steal time, and kernel threads, which write the
+// measured broker's files to disk.
 func busy() time.Duration {
 	b, _ := os.ReadFile("/proc/stat")
 	line, _, _ := strings.Cut(string(b), "\n")
@@ -52,7 +52,15 @@ func busy() time.Duration {
 			sum += n
 		}
 	}
-	return time.Duration(sum) * tick
+	return time.Duration(sum)*tick - cpu(kernelThreads())
+}
+
+// kernelThreads returns the IDs of the kernel's threads. None are visible in a container.
+func kernelThreads() []int {
+	if name, _ := os.ReadFile("/proc/2/comm"); string(name) != "kthreadd\n" {
+		return nil
+	}
+	return descendants([]int{2})
 }
 
 // switches counts the context switches of processes so far, of all their threads.
@@ -140,3 +148,14 @@ func loadAverage() float64 {
 
 // processors is how many there are.
 var processors = float64(runtime.NumCPU())
+
+// bytesWritten returns how many bytes a process has caused to be written to disk, in whole pages.
+func bytesWritten(pid int) (float64, error) {
+	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid))
+	if err != nil {
+		return 0, err
+	}
+	_, rest, _ := strings.Cut(string(b), "\nwrite_bytes: ")
+	value, _, _ := strings.Cut(rest, "\n")
+	return strconv.ParseFloat(value, 64)
+}

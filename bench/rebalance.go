@@ -82,19 +82,7 @@ func (o *owners) join(c *cluster, topic string, member int) (*kgo.Client, error)
 
 // kafkaRebalance has a tenth member join and leave a consumer group, with the default heartbeat interval of 5 s. It
 // measures how long it takes until the members have equal shares, and how long a partition has no consumer when one joins.
-func kafkaRebalance(ctx context.Context, o *options, r *row) (out outcome, err error) {
-	out.Measure = "seconds"
-	err = inTurn(ctx, o, r, func(ctx context.Context, c *cluster, _ time.Duration) error {
-		m, err := c.rebalances(ctx)
-		if err == nil {
-			out.add(c.trine, m)
-		}
-		return err
-	})
-	return out, err
-}
-
-func (c *cluster) rebalances(ctx context.Context) (m measured, err error) {
+func kafkaRebalance(ctx context.Context, c *cluster, _ time.Duration) (m measured, err error) {
 	topic := fresh("rebalance")
 	admin, err := kadm.NewOptClient(kgo.SeedBrokers(c.kafka...))
 	if err != nil {

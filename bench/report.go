@@ -1,17 +1,69 @@
 package main
 
 import (
+	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
+	"math"
+	"os"
+	"os/exec"
 	"slices"
+	"strconv"
+	"strings"
 	"text/tabwriter"
+	"time"
 )
 
-// report is all that a run gave.
+// report holds the results of the comparisons.
 type report struct {
 	Machine string    `json:"machine"`
+	Version string    `json:"version"` // of Trine
 	Began   string    `json:"began"`
 	Rows    []outcome `json:"rows"`
+}
+
+func newReport(o *options) *report {
+	out, _ := exec.Command(o.trine, "version").Output() // starting the nodes reports a missing binary
+	version, _, _ := strings.Cut(strings.TrimPrefix(string(out), "trine "), "\n")
+	return &report{Machine: machine(), Version: version, Began: time.Now().UTC().Format(time.RFC3339)}
+}
+
+// index returns the position of a row's outcome, or -1.
+func (r *report) index(name string) int {
+	return slices.IndexFunc(r.Rows, func(o outcome) bool { return o.Row == name })
+}
+
+// put adds or replaces an outcome, and saves the report to path unless that is empty.
+func (r *report) put(out outcome, path string) {
+	if i := r.index(out.Row); i >= 0 {
+		r.Rows[i] = out
+	} else {
+		r.Rows = append(r.Rows, out)
+	}
+	if path == "" {
+		return
+	}
+	b, err := json.MarshalIndent(r, "", "  ")
+	if err == nil {
+		err = os.WriteFile(path+".tmp", append(b, '\n'), 0o644)
+	}
+	if err == nil {
+		err = os.Rename(path+".tmp", path)
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "bench: failed to save the results:", err)
+	}
+}
+
+// err returns the errors of all rows.
+func (r *report) err() (all error) {
+	for _, out := range r.Rows {
+		if out.Error != "" {
+			all = errors.Join(all, fmt.Errorf("%s: %s", out.Row, out.Error))
+		}
+	}
+	return all
 }
 
 // outcome is one row: the measurements of both sides, in the order they were made.
@@ -23,15 +75,14 @@ type outcome struct {
 	Trine   []measured `json:"trine"`
 	Other   []measured `json:"other"`
 	Error   string     `json:"error,omitempty"`
+	Done    bool       `json:"done"` // false if the run was interrupted
 }
 
-// of says which row the outcome is of, and why it is none.
-func (o outcome) of(r *row, err error) outcome {
-	o.Row, o.What, o.Peer = r.name, r.what, r.peer
-	if err != nil {
+// fail records err unless it is nil or the row has already failed.
+func (o *outcome) fail(err error) {
+	if err != nil && o.Error == "" {
 		o.Error = err.Error()
 	}
-	return o
 }
 
 func side(trine bool) string {
@@ -58,58 +109,80 @@ func mean(ms []measured, of func(measured) float64) float64 {
 	return sum / float64(max(len(ms), 1))
 }
 
-func cpuOf(m measured) float64     { return m.CPU }
-func rateOf(m measured) float64    { return m.Rate }
-func rssOf(m measured) float64     { return m.RSS }
-func secondsOf(m measured) float64 { return m.Seconds }
-func p99Of(m measured) float64     { return m.P99 }
-
-// main gives the figure that the row is about, with its unit.
-func (o *outcome) main() (func(measured) float64, string) {
-	switch o.Measure {
-	case "rss":
-		return rssOf, "MiB"
-	case "seconds":
-		return secondsOf, "s"
-	case "p99":
-		return p99Of, "ms"
-	}
-	return cpuOf, "us"
+// metric is a figure that the brokers are compared by.
+type metric struct {
+	name, unit     string
+	of             func(measured) float64
+	higherIsBetter bool
 }
 
-// cells are the row's figures: of each side, the ratio Trine to peer, the rates, memory
-// and the highest load average.
-func (o *outcome) cells() []string {
-	of, unit := o.main()
-	show := func(ms []measured, of func(measured) float64, format string) string {
-		if len(ms) == 0 {
-			return "-"
+var (
+	cpuMetric     = metric{name: "CPU time", unit: "µs", of: func(m measured) float64 { return m.CPU }}
+	rateMetric    = metric{name: "rate", of: func(m measured) float64 { return m.Rate }, higherIsBetter: true}
+	p99Metric     = metric{name: "p99 latency", unit: "ms", of: func(m measured) float64 { return m.P99 }}
+	memoryMetric  = metric{name: "memory", unit: "MiB", of: func(m measured) float64 { return m.RSS }}
+	secondsMetric = metric{name: "time", unit: "s", of: func(m measured) float64 { return m.Seconds }}
+)
+
+// main returns the metric that the row is about.
+func (o *outcome) main() metric {
+	switch o.Measure {
+	case "rss":
+		return memoryMetric
+	case "seconds":
+		return secondsMetric
+	case "p99":
+		return p99Metric
+	}
+	return cpuMetric
+}
+
+// compare returns three cells: the mean of Trine's runs, the peer's better run, and their ratio. A missing figure is
+// a dash. The ratio is in parentheses if other processes disturbed one of these runs.
+func (o *outcome) compare(m metric) []string {
+	cells := []string{"-", "-", "-"}
+	trine, best := mean(o.Trine, m.of), measured{}
+	for i, run := range o.Other {
+		if i == 0 || m.of(run) > m.of(best) == m.higherIsBetter {
+			best = run
 		}
-		return fmt.Sprintf(format, mean(ms, of))
 	}
-	ratio := "-"
-	if len(o.Trine) > 0 && len(o.Other) > 0 && mean(o.Other, of) > 0 {
-		ratio = fmt.Sprintf("%.3f", mean(o.Trine, of)/mean(o.Other, of))
+	peer := m.of(best)
+	for i, value := range []float64{trine, peer} {
+		if value > 0 {
+			cells[i] = strings.TrimSpace(significant(value, 3) + " " + m.unit)
+		}
 	}
-	load := 0.0
+	if trine > 0 && peer > 0 {
+		cells[2] = significant(trine/peer, 2)
+		if best.disturbed() || slices.ContainsFunc(o.Trine, measured.disturbed) {
+			cells[2] = "(" + cells[2] + ")"
+		}
+	}
+	return cells
+}
+
+func (m measured) disturbed() bool { return m.Others > othersMax }
+
+// significant formats a positive number with that many significant digits and with thousands separators.
+func significant(value float64, digits int) string {
+	rounded, _ := strconv.ParseFloat(strconv.FormatFloat(value, 'g', digits, 64), 64)
+	decimals := digits - 1 - int(math.Floor(math.Log10(rounded)+1e-9))
+	s := strconv.FormatFloat(rounded, 'f', max(decimals, 0), 64)
+	for i := len(s) - 3; i > 0 && decimals <= 0; i -= 3 {
+		s = s[:i] + "," + s[i:]
+	}
+	return s
+}
+
+// cells returns the row's line in the summary.
+func (o *outcome) cells() []string {
+	load, others := 0.0, 0.0
 	for _, m := range slices.Concat(o.Trine, o.Other) {
-		load = max(load, m.LoadAvg)
+		load, others = max(load, m.LoadAvg), max(others, m.Others)
 	}
-	others := 0.0
-	for _, m := range slices.Concat(o.Trine, o.Other) {
-		others = max(others, m.Others)
-	}
-	if others > othersMax && ratio != "-" {
-		ratio = "(" + ratio + ")"
-	}
-	cells := []string{o.What, show(o.Trine, of, "%.3g "+unit), show(o.Other, of, "%.3g "+unit), ratio}
-	if o.Measure == "" || mean(o.Trine, rateOf)+mean(o.Other, rateOf) > 0 {
-		cells = append(cells, show(o.Trine, rateOf, "%.0f/s"), show(o.Other, rateOf, "%.0f/s"))
-	} else {
-		cells = append(cells, "", "")
-	}
-	cells = append(cells, show(o.Trine, rssOf, "%.0f"), show(o.Other, rssOf, "%.0f"),
-		fmt.Sprintf("%.1f", load), fmt.Sprintf("%.0f %%", 100*others))
+	cells := slices.Concat([]string{o.What}, o.compare(o.main()), o.compare(rateMetric)[:2], o.compare(memoryMetric)[:2],
+		[]string{fmt.Sprintf("%.1f", load), fmt.Sprintf("%.0f %%", 100*others)})
 	if o.Error != "" {
 		cells = append(cells, "FAILED: "+o.Error)
 	}
@@ -118,7 +191,7 @@ func (o *outcome) cells() []string {
 
 // line is the row for who watches.
 func (o *outcome) line() string {
-	of, unit := o.main()
+	main := o.main()
 	s := o.Row + ":"
 	for _, side := range []struct {
 		name string
@@ -126,7 +199,7 @@ func (o *outcome) line() string {
 	}{{"trine", o.Trine}, {o.Peer, o.Other}} {
 		s += " " + side.name
 		for _, m := range side.ms {
-			s += fmt.Sprintf(" %.3g %s", of(m), unit)
+			s += fmt.Sprintf(" %.3g %s", main.of(m), main.unit)
 			if o.Measure == "" {
 				s += fmt.Sprintf(" (%.0f/s)", m.Rate)
 			} else if m.CPU > 0 {
@@ -146,7 +219,7 @@ func (o *outcome) line() string {
 func (r *report) print(w io.Writer) {
 	fmt.Fprintf(w, "%s, %s\n", r.Machine, r.Began)
 	t := tabwriter.NewWriter(w, 0, 4, 1, ' ', 0)
-	fmt.Fprintln(t, "| row\t| Trine\t| peer\t| ratio\t| Trine rate\t| peer rate\t| Trine MiB\t| peer MiB\t| load\t| others\t|")
+	fmt.Fprintln(t, "| row\t| Trine\t| peer\t| ratio\t| Trine rate\t| peer rate\t| Trine memory\t| peer memory\t| load\t| others\t|")
 	fmt.Fprintln(t, "|---\t|---\t|---\t|---\t|---\t|---\t|---\t|---\t|---\t|---\t|")
 	for _, o := range r.Rows {
 		for _, c := range o.cells() {
@@ -155,8 +228,9 @@ func (r *report) print(w io.Writer) {
 		fmt.Fprintln(t, "|")
 	}
 	t.Flush()
-	fmt.Fprintf(w, "load: the highest load average. others: the highest CPU share of processes other than the broker and\n"+
-		"the client. A ratio in brackets is unreliable because other processes used more than %.0f %%.\n", 100*othersMax)
+	fmt.Fprintf(w, "Trine: the mean of its runs. peer: its better run. load: the highest load average.\n"+
+		"others: the highest CPU share of processes other than the broker and the client.\n"+
+		"A ratio in parentheses is unreliable because other processes used more than %.0f %%.\n", 100*othersMax)
 }
 
 // othersMax is how much of the processors others may use while something is compared.

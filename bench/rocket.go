@@ -57,12 +57,15 @@ func rocketRows() (rs []*row) {
 		r.name = fmt.Sprintf("rocket-%s-%s-%s", l.name, version, name)
 		r.what = fmt.Sprintf("RocketMQ %s, %s, compared with %s", what, l.what, version)
 		r.peer, r.version, r.nodes, r.layout = "rocketmq", version, l.nodes, l
+		if l == oneProxy {
+			r.warm = slowWarmUp
+		}
 		rs = append(rs, &r)
 	}
 	add(oneProxy, "5.3.3", "push", "1,000/s over gRPC, 1 KiB, push consumer, p99",
-		row{run: rocketCalls(v2.ClientType_PUSH_CONSUMER), cpu: true})
+		row{sample: rocketCalls(v2.ClientType_PUSH_CONSUMER), cpu: true})
 	add(oneProxy, "5.3.3", "simple", "1,000/s over gRPC, 1 KiB, simple consumer, p99",
-		row{run: rocketCalls(v2.ClientType_SIMPLE_CONSUMER), cpu: true})
+		row{sample: rocketCalls(v2.ClientType_SIMPLE_CONSUMER), cpu: true})
 	add(oneProxy, "5.3.3", "saturated", "at saturation over gRPC, 1 KiB, push consumer", row{load: grpcSaturation})
 	for _, l := range layouts {
 		for _, v := range []string{"4.9.7", "5.3.3"} {
@@ -75,12 +78,12 @@ func rocketRows() (rs []*row) {
 			if l == oneBroker {
 				add(l, v, "go", "sync send 128 B, threads: 64, with rocketmq-client-go", row{load: rocketClientGo})
 				add(l, v, "push", "128 B consumed with a push consumer's request pattern", row{load: rocketPush})
-				add(l, v, "idle", "idle memory", row{run: idle})
+				add(l, v, "idle", "idle memory after a cold start", row{run: idle})
 				add(l, v, "start", "cold start to first acknowledgment", row{run: coldStart})
 				add(l, v, "restart", "restart after SIGKILL, many topics", row{run: restart})
 			}
 			if l == oneBroker || l.name == "dledger" {
-				add(l, v, "paced", "end to end at 1,000/s, 1 KiB, p99", row{run: rocketPaced})
+				add(l, v, "paced", "end to end at 1,000/s, 1 KiB, p99", row{sample: rocketPaced})
 			}
 		}
 	}
@@ -299,13 +302,7 @@ func rocketPush(setup context.Context, c *cluster) (*load, error) {
 
 // rocketPaced measures how long a message of 1 KiB takes from when it was due to be sent until a
 // push consumer has it, and until it is acknowledged, in an open loop.
-func rocketPaced(ctx context.Context, o *options, r *row) (outcome, error) {
-	return delayed(ctx, o, r, func(ctx context.Context, c *cluster, warm time.Duration) (measured, error) {
-		return c.rocketPace(ctx, warm)
-	})
-}
-
-func (c *cluster) rocketPace(ctx context.Context, warm time.Duration) (m measured, err error) {
+func rocketPaced(ctx context.Context, c *cluster, warm time.Duration) (m measured, err error) {
 	ctx, cancel := context.WithTimeout(ctx, warm+c.o.span+60*time.Second)
 	defer cancel()
 	t, err := rocketTopic(ctx, c)

@@ -2,18 +2,36 @@ package main
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"path"
 	"slices"
+	"strings"
 
 	"golang.org/x/exp/trace"
 )
 
+// The node marks the sections that different goroutines run in turn with trace regions named KIND#INSTANCE, for example
+// "unsynced writer#2". All other work is attributed to the goroutine that does it.
 const (
-	nodePackage = "trine/internal/node."
-	helperFunc  = nodePackage + "(*Node).help" // runs the loop or a write path on another goroutine
-	loopSection = "event loop"
+	loopSection     = "event loop"
+	exclusiveRegion = loopSection + "#0" // no other loop can run at the same time
+	everyInstance   = "#*"               // suffix for work that counts toward all instances of its kind
+
+	nodePackage    = "trine/internal/node."
+	journalPackage = "trine/internal/journal."
+	helperFunc     = nodePackage + "(*Node).help" // runs a loop or a writer on another goroutine
+	stepFunc       = "trine/internal/core/shard.(*Shard).Step"
 )
+
+// ownerFuncs are the main functions of the goroutines that exist to run one section, with that section's possible
+// kinds. All work of such a goroutine counts toward its section, also if the goroutine replaces an earlier one.
+var ownerFuncs = map[string][]string{
+	nodePackage + "(*loop).run":       {loopSection},
+	nodePackage + "(*road).run":       {"synced writer", "unsynced writer", "catch-up writer"},
+	nodePackage + "(*laneReader).run": {"peer reader"},
+	nodePackage + "(*lane).write":     {"peer writer"},
+}
 
 // stackRule names the samples whose stack contains a function that starts with one of the prefixes.
 type stackRule struct {
@@ -21,18 +39,17 @@ type stackRule struct {
 	prefixes []string
 }
 
-// sharedSections are the sections that different goroutines run in turn, under a lock. All other work is attributed
-// to the goroutine that does it, so it needs no entry here.
-var sharedSections = []stackRule{
-	{loopSection, []string{nodePackage + "(*loop).serve", nodePackage + "(*loop).helped"}},
-	{"synced writer", []string{"trine/internal/journal.(*Journal).WriteEach"}},
-	{"catch-up writer", []string{"trine/internal/journal.(*Journal).WriteFill"}},
-	{"unsynced writer", []string{"trine/internal/journal.(*Journal).WriteLazy"}},
+// sectionFuncs can run only in a section. Outside a region of that kind, they count toward every instance.
+var sectionFuncs = []stackRule{
+	{loopSection, []string{stepFunc}},
+	{"synced writer", []string{journalPackage + "(*Journal).WriteEach"}},
+	{"catch-up writer", []string{journalPackage + "(*Journal).WriteFill"}},
+	{"unsynced writer", []string{journalPackage + "(*LazyWriter).Write"}},
 }
 
 // sectionParts divide the time of a section. The first matching rule applies.
 var sectionParts = []stackRule{
-	{"Step", []string{"trine/internal/core/shard.(*Shard).Step"}},
+	{"Step", []string{stepFunc}},
 	{"checksums", []string{"hash/crc32."}},
 	{"encoding", []string{"trine/internal/link.AppendFrames"}},
 	{"socket writes", []string{"trine/internal/node/rawsys.(*Conn).TryWrite", "net.(*conn).Write", "net.(*Buffers).WriteTo"}},
@@ -60,15 +77,34 @@ func matchRule(rules []stackRule, s cpuSample) string {
 // section is work that only one goroutine can run at a time.
 type section struct {
 	samples int
-	parts   map[string]int // samples by the names in sectionParts, and "other"
+	parts   map[string]int // samples by the result of partOf
 }
 
-func (sec *section) add(s cpuSample) {
-	if sec.parts == nil {
-		sec.parts = map[string]int{}
+func kindOf(instance string) string {
+	kind, _, _ := strings.Cut(instance, "#")
+	return kind
+}
+
+// ownedSection returns region if the goroutine that enters it with this stack is the one that exists to run it.
+func ownedSection(region string, entering cpuSample) string {
+	for _, f := range entering.stack {
+		if slices.Contains(ownerFuncs[f.Func], kindOf(region)) && !entering.in(helperFunc) {
+			return region
+		}
 	}
-	sec.samples++
-	sec.parts[cmp.Or(matchRule(sectionParts, s), "other")]++
+	return ""
+}
+
+// partOf names what a sample of the given instance is spent on.
+func partOf(s cpuSample, instance string) string {
+	switch {
+	case len(s.regions) == 0 || slices.Contains(s.regions, instance):
+	case kindOf(instance) == loopSection && slices.Contains(s.regions, exclusiveRegion):
+		return "exclusive step"
+	default:
+		return "running " + kindOf(s.regions[0])
+	}
+	return cmp.Or(matchRule(sectionParts, s), "other")
 }
 
 // attribution divides the CPU samples of one node among its serial sections.
@@ -80,60 +116,94 @@ type attribution struct {
 	totals    map[string]int      // samples of all instances
 }
 
-// attribute assigns each sample to the shared section that it is in, or else to its goroutine. The scheduler and
-// the garbage collector's workers run on all cores, so they count only toward the total.
+// attribute counts each sample toward every section that it occupies: its goroutine, and the sections that this
+// goroutine is running. The scheduler and the garbage collector's workers run on all cores, so they count only toward
+// the total.
 func attribute(all []cpuSample) *attribution {
 	a := &attribution{busiest: map[string]*section{}, instances: map[string]int{}, totals: map[string]int{}}
 	a.samples = slices.DeleteFunc(slices.Clone(all), func(s cpuSample) bool { return s.in(tracerFuncs...) })
 	a.tracer = len(all) - len(a.samples)
 
 	names := goroutineNames(a.samples)
-	byGoroutine := map[trace.GoID]*section{}
-	helped := map[string][]cpuSample{}
-	for _, s := range a.samples {
-		if name := matchRule(sharedSections, s); name != "" && s.in(helperFunc) {
-			helped[name] = append(helped[name], s)
-		} else if s.goroutine != trace.NoGoroutine && names[s.goroutine] != "goroutine runtime.gcBgMarkWorker" {
-			byGoroutine[s.goroutine] = cmp.Or(byGoroutine[s.goroutine], &section{})
-			byGoroutine[s.goroutine].add(s)
+	occupied := make([][]string, len(a.samples))
+	instances := map[string]bool{}
+	for i, s := range a.samples {
+		occupied[i] = occupiedSections(s, names[s.goroutine])
+		for _, instance := range occupied[i] {
+			instances[instance] = true
 		}
 	}
-	for _, id := range slices.Sorted(maps.Keys(byGoroutine)) {
-		name, sec := names[id], byGoroutine[id]
-		a.instances[name]++
-		a.totals[name] += sec.samples
-		if a.busiest[name] == nil || sec.samples > a.busiest[name].samples {
-			a.busiest[name] = sec
-		}
+	byKind := map[string][]string{}
+	for _, instance := range slices.Sorted(maps.Keys(instances)) {
+		byKind[kindOf(instance)] = append(byKind[kindOf(instance)], instance)
 	}
-	// A stack does not show which instance a helper ran, so assume the worst case.
-	for name, samples := range helped {
-		a.busiest[name], a.instances[name] = cmp.Or(a.busiest[name], &section{}), max(a.instances[name], 1)
-		a.totals[name] += len(samples)
-		for _, s := range samples {
-			a.busiest[name].add(s)
+	for kind, list := range byKind {
+		if separate := slices.DeleteFunc(slices.Clone(list), affectsAll); len(separate) > 0 {
+			list = separate
+		} else {
+			list = list[:1]
 		}
+		a.count(kind, list, occupied)
 	}
 	return a
 }
 
-// goroutineNames names each goroutine after the shared section that it owns, or else after its entry function.
+// affectsAll reports whether the work of an instance counts toward all instances of its kind.
+func affectsAll(instance string) bool {
+	return instance == exclusiveRegion || strings.HasSuffix(instance, everyInstance)
+}
+
+// occupiedSections returns the instances that cannot do other work during a sample.
+func occupiedSections(s cpuSample, goroutine string) []string {
+	if s.goroutine == trace.NoGoroutine || goroutine == "goroutine runtime.gcBgMarkWorker" {
+		return nil
+	}
+	list := append(slices.Clone(s.regions), cmp.Or(s.owner, fmt.Sprintf("%s#%d", goroutine, s.goroutine)))
+	kind := matchRule(sectionFuncs, s)
+	if kind != "" && !slices.ContainsFunc(s.regions, func(r string) bool { return kindOf(r) == kind }) {
+		list = append(list, kind+everyInstance)
+	}
+	return list
+}
+
+// count records the figures for one kind of section. occupied has the result of occupiedSections for each sample.
+func (a *attribution) count(kind string, instances []string, occupied [][]string) {
+	sections := map[string]*section{}
+	for i, s := range a.samples {
+		counted := slices.DeleteFunc(slices.Clone(occupied[i]), func(name string) bool { return kindOf(name) != kind })
+		if len(counted) == 0 {
+			continue
+		}
+		a.totals[kind]++
+		if slices.ContainsFunc(counted, affectsAll) {
+			counted = instances
+		}
+		for _, instance := range slices.Compact(slices.Sorted(slices.Values(counted))) {
+			sections[instance] = cmp.Or(sections[instance], &section{parts: map[string]int{}})
+			sections[instance].samples++
+			sections[instance].parts[partOf(s, instance)]++
+		}
+	}
+	a.instances[kind] = len(instances)
+	for _, instance := range instances {
+		if sec := sections[instance]; a.busiest[kind] == nil || sec.samples > a.busiest[kind].samples {
+			a.busiest[kind] = sec
+		}
+	}
+}
+
+// goroutineNames names each goroutine after its entry function.
 func goroutineNames(samples []cpuSample) map[trace.GoID]string {
-	names := map[trace.GoID]string{}
 	entries := map[trace.GoID]map[string]int{}
 	for _, s := range samples {
-		if name := matchRule(sharedSections, s); name != "" && !s.in(helperFunc) {
-			names[s.goroutine] = name
-		}
 		if entries[s.goroutine] == nil {
 			entries[s.goroutine] = map[string]int{}
 		}
 		entries[s.goroutine][s.entry()]++
 	}
-	for id, counts := range entries {
-		if names[id] == "" { // The profiler truncates some stacks, so take the most frequent entry.
-			names[id] = "goroutine " + path.Base(keysByValue(counts)[0])
-		}
+	names := map[trace.GoID]string{}
+	for id, counts := range entries { // The profiler truncates some stacks, so take the most frequent entry.
+		names[id] = "goroutine " + path.Base(keysByValue(counts)[0])
 	}
 	return names
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"maps"
 	"os"
 	"path/filepath"
@@ -16,20 +17,24 @@ import (
 
 const (
 	loopRun    = nodePackage + "(*loop).run"
-	loopServe  = nodePackage + "(*loop).serve"
-	loopHelped = nodePackage + "(*loop).helped"
 	roadRun    = nodePackage + "(*road).run"
-	writeLazy  = "trine/internal/journal.(*Journal).WriteLazy"
-	writeEach  = "trine/internal/journal.(*Journal).WriteEach"
-	shardStep  = "trine/internal/core/shard.(*Shard).Step"
+	peerRun    = nodePackage + "(*laneReader).run"
+	writeLazy  = journalPackage + "(*LazyWriter).Write"
 	readClient = "trine/internal/front.read"
 )
 
-// samplesOf returns n samples of a goroutine. The functions are listed outermost first.
-func samplesOf(n int, id trace.GoID, funcs ...string) []cpuSample {
+// samplesOf returns n samples of a goroutine. Frames are listed outermost first. One that contains # is a region, and
+// one that starts with = is the section that the goroutine owns.
+func samplesOf(n int, id trace.GoID, frames ...string) []cpuSample {
 	s := cpuSample{goroutine: id}
-	for _, f := range slices.Backward(funcs) {
-		s.stack = append(s.stack, trace.StackFrame{Func: f})
+	for _, f := range frames {
+		if owner, ok := strings.CutPrefix(f, "="); ok {
+			s.owner = owner
+		} else if strings.Contains(f, "#") {
+			s.regions = append(s.regions, f)
+		} else {
+			s.stack = slices.Insert(s.stack, 0, trace.StackFrame{Func: f})
+		}
 	}
 	return slices.Repeat([]cpuSample{s}, n)
 }
@@ -40,14 +45,25 @@ func TestAttributeFindsBusiestInstances(t *testing.T) {
 		samples [][]cpuSample
 		want    map[string]int
 	}{
-		{"a lock counts all of its holders", [][]cpuSample{
-			samplesOf(5, 1, loopRun, loopServe, shardStep),
-			samplesOf(1, 1, loopRun, "runtime.selectgo"),
-			samplesOf(3, 2, readClient, helperFunc, loopHelped),
+		{"a loop counts all of its holders, and so do their goroutines", [][]cpuSample{
+			samplesOf(5, 1, "=event loop#0", loopRun, "event loop#0", stepFunc),
+			samplesOf(1, 1, "=event loop#0", loopRun, "runtime.selectgo"),
+			samplesOf(3, 2, readClient, helperFunc, "event loop#0"),
 			samplesOf(2, 2, readClient),
-			samplesOf(4, 3, roadRun, helperFunc, loopHelped),
-			samplesOf(7, 3, roadRun, writeEach),
-		}, map[string]int{loopSection: 13, "synced writer": 7, "goroutine front.read": 2}},
+			samplesOf(4, 3, "=synced writer#0", roadRun, helperFunc, "event loop#0"),
+			samplesOf(7, 3, "=synced writer#0", roadRun, "synced writer#0"),
+		}, map[string]int{loopSection: 13, "synced writer": 11, "goroutine front.read": 5}},
+		{"the exclusive step counts toward every loop", [][]cpuSample{
+			samplesOf(3, 1, "=event loop#0", loopRun, "event loop#0", stepFunc),
+			samplesOf(5, 2, "=event loop#1", loopRun, "event loop#1", stepFunc),
+			samplesOf(4, 3, "=event loop#2", loopRun, "event loop#2", stepFunc),
+			samplesOf(2, 4, readClient, helperFunc, "event loop#2", stepFunc),
+		}, map[string]int{loopSection: 9, "goroutine front.read": 2}},
+		{"a replaced reader is one instance", [][]cpuSample{
+			samplesOf(3, 1, "=peer reader#2.1", peerRun),
+			samplesOf(4, 2, "=peer reader#2.1", peerRun, "peer reader#2.1"),
+			samplesOf(5, 3, "=peer reader#2.2", peerRun),
+		}, map[string]int{"peer reader": 7}},
 		{"an unlisted goroutine appears", [][]cpuSample{
 			samplesOf(9, 1, "runtime.goexit", "sync.(*WaitGroup).Go.func1", nodePackage+"encodeAll", "runtime.memmove"),
 			samplesOf(1, 1, "truncated.stack"),
@@ -55,11 +71,11 @@ func TestAttributeFindsBusiestInstances(t *testing.T) {
 		{"goroutines that run the same code are separate", [][]cpuSample{
 			samplesOf(3, 1, readClient), samplesOf(4, 2, readClient), samplesOf(2, 3, readClient),
 		}, map[string]int{"goroutine front.read": 4}},
-		{"helpers count toward the busiest of several writers", [][]cpuSample{
-			samplesOf(5, 1, roadRun, writeLazy),
-			samplesOf(6, 2, roadRun, writeLazy),
+		{"a write outside a region counts toward every writer", [][]cpuSample{
+			samplesOf(5, 1, "=unsynced writer#0", roadRun, "unsynced writer#0", writeLazy),
+			samplesOf(6, 2, "=unsynced writer#1", roadRun, "unsynced writer#1", writeLazy),
 			samplesOf(2, 3, readClient, helperFunc, writeLazy),
-		}, map[string]int{"unsynced writer": 8}},
+		}, map[string]int{"unsynced writer": 8, "goroutine front.read": 2}},
 		{"the parallel runtime is not a section", [][]cpuSample{
 			samplesOf(5, trace.NoGoroutine, "runtime.schedule"),
 			samplesOf(5, 1, "runtime.gcBgMarkWorker", "runtime.gcDrain"),
@@ -75,11 +91,29 @@ func TestAttributeFindsBusiestInstances(t *testing.T) {
 	}
 }
 
+func TestOwnedSectionExcludesOtherSections(t *testing.T) {
+	for _, tt := range []struct {
+		region string
+		stack  []string
+		owned  bool
+	}{
+		{"event loop#1", []string{loopRun}, true},
+		{"peer writer#2.1", []string{loopRun}, false},
+		{"unsynced writer#1", []string{roadRun}, true},
+		{"unsynced writer#1", []string{roadRun, helperFunc}, false},
+		{"event loop#1", []string{readClient, loopRun + "Queued"}, false},
+	} {
+		if got := ownedSection(tt.region, samplesOf(1, 1, tt.stack...)[0]); (got != "") != tt.owned {
+			t.Errorf("%v entering %q owns %q, want owned = %t", tt.stack, tt.region, got, tt.owned)
+		}
+	}
+}
+
 func TestCeilingReportExcludesTracer(t *testing.T) {
 	a := attribute(slices.Concat(
-		samplesOf(15, 1, loopRun, loopServe, shardStep, "runtime.memmove"),
-		samplesOf(5, 1, loopRun, loopServe, "trine/internal/link.AppendFrames", "hash/crc32.Update"),
-		samplesOf(20, 1, loopRun, loopServe, "runtime.traceStack"),
+		samplesOf(15, 1, "=event loop#0", loopRun, "event loop#0", stepFunc, "runtime.memmove"),
+		samplesOf(5, 1, "=event loop#0", loopRun, "event loop#0", "hash/crc32.Update"),
+		samplesOf(20, 1, "=event loop#0", loopRun, "event loop#0", "runtime.traceStack"),
 		samplesOf(60, trace.NoGoroutine, "runtime.schedule"),
 	))
 	r := ceilingResult{measured{Messages: 100_000}, []ceilingNode{{attribution: a, cpu: time.Second}}}
@@ -138,7 +172,8 @@ func (s *Store) wait() {
 
 // TestRulesNameExistingFunctions fails if a function of the broker is renamed, which would silently change the results.
 func TestRulesNameExistingFunctions(t *testing.T) {
-	for _, rule := range slices.Concat(sharedSections, sectionParts, []stackRule{{"helper", []string{helperFunc}}}) {
+	others := []stackRule{{"helper", []string{helperFunc}}, {"owner", slices.Collect(maps.Keys(ownerFuncs))}}
+	for _, rule := range slices.Concat(sectionFuncs, sectionParts, others) {
 		for _, prefix := range rule.prefixes {
 			name, ok := strings.CutPrefix(prefix, "trine/")
 			if !ok {
@@ -157,8 +192,8 @@ func TestRulesNameExistingFunctions(t *testing.T) {
 	}
 }
 
-// TestReadCPUSamplesIdentifiesGoroutines also checks that the trace reader supports this version of Go.
-func TestReadCPUSamplesIdentifiesGoroutines(t *testing.T) {
+// TestReadCPUSamplesIdentifiesGoroutinesAndRegions also checks that the trace reader supports this version of Go.
+func TestReadCPUSamplesIdentifiesGoroutinesAndRegions(t *testing.T) {
 	f, err := os.Create(filepath.Join(t.TempDir(), "trace"))
 	if err != nil {
 		t.Fatal(err)
@@ -183,11 +218,15 @@ func TestReadCPUSamplesIdentifiesGoroutines(t *testing.T) {
 	if !slices.ContainsFunc(keysByValue(got), func(name string) bool { return strings.HasSuffix(name, ".burnCPU") }) {
 		t.Errorf("burnCPU is not among the sections %v", got)
 	}
+	if got["test section"] == 0 {
+		t.Errorf("the region of burnCPU is not among the sections %v", got)
+	}
 }
 
 // burnCPU uses 300 ms of CPU time, however busy the machine is.
 func burnCPU(done chan<- struct{}) {
 	defer close(done)
+	defer runtimetrace.StartRegion(context.Background(), "test section#1").End()
 	for start := cpu(self); statOf(self[0]) != nil && cpu(self)-start < 300*time.Millisecond; {
 	}
 }

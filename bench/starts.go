@@ -32,30 +32,23 @@ func sides(o *options, out *outcome, fn func(trine bool) (measured, error)) erro
 	return nil
 }
 
-// idle measures the memory and CPU of a broker that nobody uses.
-func idle(ctx context.Context, o *options, r *row) (out outcome, err error) {
+// idle measures a cold start, and then the memory of the broker once it has settled.
+func idle(ctx context.Context, o *options, r *row) (outcome, error) {
+	out, err := measureStart(ctx, o, r, settle)
 	out.Measure = "rss"
-	return out, sides(o, &out, func(trine bool) (m measured, err error) {
-		c, err := start(ctx, o, r, trine)
-		if err != nil {
-			return m, err
-		}
-		defer c.stop()
-		time.Sleep(settle)
-		pids := c.pids()
-		before, began := cpu(pids), time.Now()
-		time.Sleep(o.span)
-		m.IdleCPU = (cpu(pids) - before).Seconds() / time.Since(began).Seconds()
-		m.RSS, m.Peak = memory(pids)
-		return m, nil
-	})
+	return out, err
 }
 
-// coldStart measures from the start of an empty broker to the first acknowledgement.
-// A peer's script ends when the peer says that it serves: the client tries meanwhile.
-func coldStart(ctx context.Context, o *options, r *row) (out outcome, err error) {
+// coldStart measures the time from the start of an empty broker to the first acknowledgment.
+func coldStart(ctx context.Context, o *options, r *row) (outcome, error) {
+	return measureStart(ctx, o, r, 0)
+}
+
+// measureStart times a cold start, and measures memory after the given rest. The client retries while the peer's
+// script is still waiting for the peer to report that it is ready.
+func measureStart(ctx context.Context, o *options, r *row, rest time.Duration) (out outcome, err error) {
 	out.Measure = "seconds"
-	return out, sides(o, &out, func(trine bool) (m measured, err error) {
+	err = sides(o, &out, func(trine bool) (m measured, err error) {
 		began := time.Now()
 		name := fresh("start")
 		acked := make(chan error, 1)
@@ -77,9 +70,11 @@ func coldStart(ctx context.Context, o *options, r *row) (out outcome, err error)
 			return m, err
 		}
 		m.Seconds = probe.at.Sub(began).Seconds()
+		err = pause(ctx, rest)
 		m.RSS, m.Peak = memory(c.pids())
-		return m, nil
+		return m, err
 	})
+	return out, err
 }
 
 // restart measures from the SIGKILL of a broker with many streams, and its start at

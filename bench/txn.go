@@ -2,8 +2,6 @@ package main
 
 import (
 	"context"
-	"os"
-	"runtime"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -17,62 +15,55 @@ const (
 
 // kafkaTransactions measures transactions of 100 records of 1 KiB to three partitions, one after the other: how long
 // each takes from its beginning until the client knows that it is committed, and the broker's CPU for it.
-func kafkaTransactions(ctx context.Context, o *options, r *row) (outcome, error) {
-	return delayed(ctx, o, r, func(ctx context.Context, c *cluster, warm time.Duration) (m measured, err error) {
-		topic := fresh("txn")
-		cl, err := kgo.NewClient(kgo.SeedBrokers(c.kafka...), kgo.DefaultProduceTopic(topic), kgo.TransactionalID(topic),
-			kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
-		if err != nil {
-			return m, err
-		}
-		defer cl.Close()
-		if _, err = kadm.NewClient(cl).CreateTopic(ctx, txnPartitions, int16(c.row.nodes), nil, topic); err != nil {
-			return m, err
-		}
-		body := make([]byte, kafkaBytes)
-		run := func(span time.Duration, all *delays) error {
-			for end := time.Now().Add(span); time.Now().Before(end); {
-				began := time.Now()
-				if err := cl.BeginTransaction(); err != nil {
-					return err
-				}
-				var failed error
-				for range txnRecords {
-					cl.Produce(ctx, &kgo.Record{Value: body}, func(_ *kgo.Record, err error) {
-						if err != nil {
-							failed = err
-						}
-					})
-				}
-				if err := cl.Flush(ctx); err != nil {
-					return err
-				}
-				if failed != nil {
-					return failed
-				}
-				if err := cl.EndTransaction(ctx, kgo.TryCommit); err != nil {
-					return err
-				}
-				all.add(time.Since(began))
+func kafkaTransactions(ctx context.Context, c *cluster, warm time.Duration) (m measured, err error) {
+	topic := fresh("txn")
+	cl, err := kgo.NewClient(kgo.SeedBrokers(c.kafka...), kgo.DefaultProduceTopic(topic), kgo.TransactionalID(topic),
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+	if err != nil {
+		return m, err
+	}
+	defer cl.Close()
+	if _, err = kadm.NewClient(cl).CreateTopic(ctx, txnPartitions, int16(c.row.nodes), nil, topic); err != nil {
+		return m, err
+	}
+	body := make([]byte, kafkaBytes)
+	run := func(span time.Duration, all *delays) error {
+		for end := time.Now().Add(span); time.Now().Before(end); {
+			began := time.Now()
+			if err := cl.BeginTransaction(); err != nil {
+				return err
 			}
-			return nil
+			var failed error
+			for range txnRecords {
+				cl.Produce(ctx, &kgo.Record{Value: body}, func(_ *kgo.Record, err error) {
+					if err != nil {
+						failed = err
+					}
+				})
+			}
+			if err := cl.Flush(ctx); err != nil {
+				return err
+			}
+			if failed != nil {
+				return failed
+			}
+			if err := cl.EndTransaction(ctx, kgo.TryCommit); err != nil {
+				return err
+			}
+			all.add(time.Since(began))
 		}
-		if err := run(warm, new(delays)); err != nil {
-			return m, err
-		}
-		defer c.profiles(o.span)()
-		all, pids := new(delays), c.pids()
-		used, worked, ours, began := cpu(pids), busy(), cpu([]int{os.Getpid()}), time.Now()
-		if err := run(o.span, all); err != nil {
-			return m, err
-		}
-		used, worked, ours = cpu(pids)-used, busy()-worked, cpu([]int{os.Getpid()})-ours
-		n, took, q := all.count(), time.Since(began), all.at(0.5, 0.99)
-		m.P50, m.P99, m.Most, m.Messages = ms(q[0]), ms(q[1]), ms(q[2]), int64(n)
-		m.CPU, m.Rate = float64(used.Microseconds())/float64(n), float64(n)/took.Seconds()
-		m.Others = max(0, (worked-ours-used).Seconds()/took.Seconds()/float64(runtime.NumCPU()))
-		m.LoadAvg = loadAverage()
-		m.RSS, m.Peak = memory(pids)
-		return m, nil
-	})
+		return nil
+	}
+	if err := run(warm, new(delays)); err != nil {
+		return m, err
+	}
+	defer c.profiles(c.o.span)()
+	all, used := new(delays), spending(c.pids())
+	if err := run(c.o.span, all); err != nil {
+		return m, err
+	}
+	used.until(&m, int64(all.count()))
+	q := all.at(0.5, 0.99)
+	m.P50, m.P99, m.Most = ms(q[0]), ms(q[1]), ms(q[2])
+	return m, nil
 }

@@ -1,0 +1,132 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+)
+
+// tableRow is a row of the comparison table in docs/BENCHMARKS.md.
+type tableRow struct{ name, workload string }
+
+// tableRows lists the first row of each peer configuration before the others, because it gets the longest warm-up.
+var tableRows = []tableRow{
+	{"kafka-record-1", "Produce, one record per batch"},
+	{"kafka-batch-1", "Produce, 16 KiB batches"},
+	{"kafka-mebibyte-1", "Produce, 1 MiB batches"},
+	{"kafka-fetch-1", "Consume, 16 KiB batches"},
+	{"kafka-batch-3", "Produce, 16 KiB batches, three nodes"},
+	{"kafka-paced1000-3", "1,000 records per second, three nodes"},
+	{"idle-kafka", "Empty node"},
+	{"amqp-classic-1", "Classic queue"},
+	{"amqp-paced-1", "Classic queue, 3,000 messages per second"},
+	{"amqp-quorum-3", "Quorum queue, three nodes"},
+	{"amqp-paced-3", "Quorum queue, 3,000 messages per second, three nodes"},
+	{"amqp10-classic-1", "AMQP 1.0, classic queue"},
+	{"stream-both-1", "Stream, publish and consume"},
+	{"stream-both-3", "Stream, publish and consume, three nodes"},
+	{"stream-replay-1", "Stream, consume a backlog"},
+	{"idle-amqp", "Empty node"},
+	{"rocket-grpc-5.3.3-saturated", "gRPC at saturation"},
+	{"rocket-grpc-5.3.3-push", "gRPC, 1,000 messages per second"},
+	{"rocket-dledger-5.3.3-64x128", "Send from 64 threads, DLedger on three nodes"},
+	{"rocket-one-4.9.7-64x128", "Send from 64 threads"},
+	{"rocket-one-4.9.7-1x128", "Send from one thread"},
+	{"rocket-one-4.9.7-push", "Consume"},
+	{"rocket-one-4.9.7-idle", "Empty node"},
+}
+
+var peerNames = map[string]string{"kafka": "Kafka", "rabbitmq": "RabbitMQ", "rocketmq": "RocketMQ"}
+
+func (t tableRow) row() *row {
+	all := rows()
+	return all[slices.IndexFunc(all, func(r *row) bool { return r.name == t.name })]
+}
+
+// tableMain is bench/run table. If the -json file exists, it keeps the results in it, and measures only the rows that
+// are missing or have failed. Rows that are named are always measured, and no others.
+func tableMain(ctx context.Context, o *options, names []string) error {
+	rep, err := loadReport(o)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		if !slices.ContainsFunc(tableRows, func(t tableRow) bool { return t.name == name }) {
+			return fmt.Errorf("the table has no row %q; see docs/BENCHMARKS.md for the names", name)
+		}
+	}
+	var pending []*row
+	for _, t := range tableRows {
+		i := rep.index(t.name)
+		complete := i >= 0 && rep.Rows[i].Done && rep.Rows[i].Error == ""
+		if slices.Contains(names, t.name) || len(names) == 0 && !complete {
+			pending = append(pending, t.row())
+		}
+	}
+	rep.measure(ctx, o, pending)
+	rep.printTable(os.Stdout)
+	return errors.Join(ctx.Err(), rep.err())
+}
+
+// loadReport returns the report in the -json file, or a new one if there is no such file.
+func loadReport(o *options) (*report, error) {
+	now := newReport(o)
+	b, err := os.ReadFile(o.json)
+	if errors.Is(err, fs.ErrNotExist) {
+		return now, nil
+	}
+	var saved report
+	if err == nil {
+		err = json.Unmarshal(b, &saved)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read earlier results from %s: %w", o.json, err)
+	}
+	if saved.Machine != now.Machine || saved.Version != now.Version {
+		return nil, fmt.Errorf("%s has results for Trine %s on %s; delete it or specify another -json file",
+			o.json, saved.Version, saved.Machine)
+	}
+	return &saved, nil
+}
+
+// printTable writes the measured rows of the table in Markdown.
+func (r *report) printTable(w io.Writer) {
+	fmt.Fprintf(w, "Measured with Trine %s on %s.\n\n", r.Version, r.Machine)
+	printMarkdownHeader(w, "Compared with", "Workload", "Measurement", "Trine", "Other broker", "Ratio",
+		"Trine's rate", "Other broker's rate", "Rate ratio", "Benchmark")
+	for _, t := range tableRows {
+		i := r.index(t.name)
+		if i < 0 {
+			continue
+		}
+		row, out := t.row(), &r.Rows[i]
+		metrics, rates := []metric{out.main()}, []string{"", "", ""}
+		switch {
+		case row.load != nil:
+			rates = out.compare(rateMetric)
+		case row.cpu:
+			metrics = append(metrics, cpuMetric)
+		case out.Measure == "rss":
+			metrics = append(metrics, metric{name: "startup time", unit: "s", of: secondsMetric.of})
+		}
+		for _, m := range metrics {
+			printMarkdownRow(w, slices.Concat([]string{peerNames[row.peer] + " " + row.version, t.workload, m.name},
+				out.compare(m), rates, []string{"`" + t.name + "`"})...)
+		}
+	}
+}
+
+func printMarkdownHeader(w io.Writer, columns ...string) {
+	printMarkdownRow(w, columns...)
+	fmt.Fprintln(w, strings.Repeat("|---", len(columns))+"|")
+}
+
+func printMarkdownRow(w io.Writer, cells ...string) {
+	fmt.Fprintln(w, "|", strings.Join(cells, " | "), "|")
+}
