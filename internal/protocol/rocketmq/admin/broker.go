@@ -92,14 +92,14 @@ func (s *Service) haStatus(c *remoting.Conn, group string, _ core.Now) {
 		slaves[n.Node] = &copyState{Addr: addr, InSync: n.Reachable() && n.Health.Disk < core.DiskFull}
 	}
 	sts := streamsOf(s.queuesOf(group))
-	left := len(sts) + 1 // counted on the node's loop alone
-	finish := func(error) {
+	left := len(sts) + 1
+	finish := func() { // the connection's lock guards left, end and slaves
 		if left--; left > 0 {
 			return
 		}
 		list, in := []*copyState{}, 0
 		for _, n := range s.core.Cluster().Nodes() {
-			if one := slaves[n.Node]; one.copies > 0 {
+			if one := slaves[n.Node]; one != nil && one.copies > 0 {
 				one.From = one.Ack
 				list = append(list, one)
 				if one.InSync {
@@ -107,21 +107,21 @@ func (s *Service) haStatus(c *remoting.Conn, group string, _ core.Now) {
 				}
 			}
 		}
-		c.Locked(func(core.Now) {
-			c.AnswerTo(a, wire.Success, "")
-			c.EndBody(wire.Encode(map[string]any{"master": true, "masterCommitLogMaxOffset": end,
-				"inSyncSlaveNums": in, "haConnectionInfo": list}))
-		})
+		c.AnswerTo(a, wire.Success, "")
+		c.EndBody(wire.Encode(map[string]any{"master": true, "masterCommitLogMaxOffset": end,
+			"inSyncSlaveNums": in, "haConnectionInfo": list}))
 	}
 	for _, st := range sts {
 		s.core.Log().Survey(core.SurveyAsk{Stream: st.ID}, func(about core.Survey, err error) {
-			if err == nil {
-				end += follow(st, &about, slaves)
-			}
-			finish(nil)
+			c.Locked(func(core.Now) {
+				if err == nil {
+					end += follow(st, &about, slaves)
+				}
+				finish()
+			})
 		})
 	}
-	s.core.Cluster().Sync(finish)
+	finish()
 }
 
 // follow adds how far a stream's copies are, and gives how far its leader is. Who leads a

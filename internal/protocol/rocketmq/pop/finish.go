@@ -57,7 +57,7 @@ func (s *Service) finish(p *pop) {
 	case found:
 		s.answer(p, parts)
 	case now.Mono >= p.until:
-		if s.leave(p, false) {
+		if s.leave(p, true) { // if another goroutine has begun a new try, that one responds
 			p.c.Locked(func(core.Now) { p.none(false) })
 		}
 	case pause: // until the ledger has what was found

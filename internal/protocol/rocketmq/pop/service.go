@@ -139,16 +139,15 @@ func (s *Service) wake(d *counter) {
 	var first *pop
 	if !d.busy {
 		for _, p := range d.line {
-			if !p.working {
+			if p.reserve() { // under the lock, so that the request cannot time out and take the wakeup with it
 				first = p
 				break
 			}
-			p.again = true
 		}
 	}
 	s.mu.Unlock()
 	if first != nil {
-		s.try(first)
+		s.search(first)
 	}
 }
 

@@ -98,10 +98,19 @@ func (s *Service) place(p *pop, ds []*counter) {
 // try looks at the counters that are free. What it finds none of, it stays in line for.
 func (s *Service) try(p *pop) {
 	s.mu.Lock()
+	reserved := p.reserve()
+	s.mu.Unlock()
+	if reserved { // otherwise, the request that uses a counter wakes its line
+		s.search(p)
+	}
+}
+
+// reserve marks the request and its free counters as busy. If it returns true, the caller must call search.
+// The caller holds Service.mu.
+func (p *pop) reserve() bool {
 	if p.told || p.working {
 		p.again = true
-		s.mu.Unlock()
-		return
+		return false
 	}
 	p.parts, p.again = nil, false
 	for _, d := range p.counters {
@@ -111,10 +120,11 @@ func (s *Service) try(p *pop) {
 		}
 	}
 	p.working = len(p.parts) > 0
-	s.mu.Unlock()
-	if !p.working {
-		return // who is busy there wakes the line
-	}
+	return p.working
+}
+
+// search looks for messages at the counters that a request has reserved.
+func (s *Service) search(p *pop) {
 	p.at = p.c.W.Now().Wall
 	if !s.clerk.With(func(l *ledger.Ledger) { p.look(l) }) {
 		s.host.After(retryEvery, func(core.Now) { s.finish(p) })
