@@ -17,34 +17,16 @@ type bodies struct {
 // bodiesKeepMax bounds what an unused one keeps.
 const bodiesKeepMax = 1 << 20
 
-// bodyPool lends bodies.
-type bodyPool struct {
-	mu   sync.Mutex
-	free []*bodies
-}
+var bodyPool = sync.Pool{New: func() any { return new(bodies) }}
 
-const bodiesMax = 8
-
-func (p *bodyPool) with(do func(b *bodies)) {
-	p.mu.Lock()
-	var b *bodies
-	if n := len(p.free); n > 0 {
-		b, p.free = p.free[n-1], p.free[:n-1]
-	} else {
-		b = &bodies{}
-	}
-	p.mu.Unlock()
+// withBodies calls do with buffers that it must not keep.
+func withBodies(do func(b *bodies)) {
+	b := bodyPool.Get().(*bodies)
 	do(b)
 	if cap(b.out) > bodiesKeepMax {
 		b.out = nil
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if len(p.free) < bodiesMax {
-		p.free = append(p.free, b)
-		return
-	}
-	b.coder.Close()
+	bodyPool.Put(b)
 }
 
 // fetch reads one message and calls done on the node's loop. m is done's to keep.

@@ -76,7 +76,6 @@ type Front struct {
 	groups  *admin.Groups
 	mu      sync.RWMutex
 	members members
-	bodies  bodyPool
 	ahead   readAheadBudget
 
 	searches   atomic.Int64               // for messages by key, at present

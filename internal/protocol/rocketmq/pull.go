@@ -237,7 +237,7 @@ func (p *pull) answered(now core.Now) {
 	next := p.from
 	var found, size int
 	c := p.c
-	c.f.bodies.with(func(b *bodies) {
+	withBodies(func(b *bodies) {
 		next, found = p.collect(b)
 		if found > 0 {
 			p.found(next, b.out)

@@ -16,15 +16,21 @@ type watchers struct {
 	timeMu sync.Mutex
 	now    core.Now
 	timers []timer
-	living map[core.NodeID]bool
-	alone  bool // this node has no lease: it cannot leave a slave out
-	picks  uint32
 
 	returns int // of nodes, as Tick saw them
 	tracker front.ReachTracker
 
-	reach   atomic.Pointer[front.Reach]
-	stalled atomic.Pointer[[]core.NodeID] // nodes whose disk is stalled; nil if there is none
+	// Every send and pull uses these, so they have no lock.
+	picks    atomic.Uint32
+	liveness atomic.Pointer[liveness] // nil before the first Tick
+	reach    atomic.Pointer[front.Reach]
+	stalled  atomic.Pointer[[]core.NodeID] // nodes whose disk is stalled; nil if there is none
+}
+
+// liveness is the state of the nodes at the last Tick.
+type liveness struct {
+	living map[core.NodeID]bool
+	alone  bool // this node has no lease, so it cannot remove a slave from the in-sync replicas
 }
 
 // Tick does what is due; call it at least every 100 ms, from one goroutine.
@@ -48,11 +54,12 @@ func (f *Front) Tick(now core.Now) {
 	reach := f.tracker.Observe(now.Mono, nodes, front.FailureTimeout(f.core.Cluster()).Wait)
 	f.reach.Store(reach)
 	f.own.SetCutOff(reach != nil && reach.Isolated && !reach.QuorumLost)
-	f.timeMu.Lock()
-	back := f.living != nil && slices.ContainsFunc(nodes, func(n core.NodeInfo) bool {
-		return living[n.Node] && !f.living[n.Node]
+	before := f.liveness.Swap(&liveness{living, alone})
+	back := before != nil && slices.ContainsFunc(nodes, func(n core.NodeInfo) bool {
+		return living[n.Node] && !before.living[n.Node]
 	})
-	f.now, f.living, f.alone = now, living, alone
+	f.timeMu.Lock()
+	f.now = now
 	var due []timer
 	f.timers = slices.DeleteFunc(f.timers, func(l timer) bool {
 		if l.at > now.Mono {
@@ -110,26 +117,22 @@ func (f *Front) after(d core.Time, do func(now core.Now)) {
 // waitsInVain says whether what this node appends to a stream can not hold before the
 // other nodes are back: its slave does not answer, and only they could leave that out.
 func (f *Front) waitsInVain(s *core.Stream) bool {
-	f.timeMu.Lock()
-	defer f.timeMu.Unlock()
-	return f.alone && s.Leader == f.core.Self().Node && s.Policy.Election == core.ElectNone &&
+	l := f.liveness.Load()
+	return l != nil && l.alone && s.Leader == f.core.Self().Node && s.Policy.Election == core.ElectNone &&
 		s.Policy.Commit == core.CommitInSync && s.InSyncCount() > 1
 }
 
 // alive says whether a node lived, and was heard of, when Tick last looked.
 func (f *Front) alive(n core.NodeID) bool {
-	f.timeMu.Lock()
-	defer f.timeMu.Unlock()
-	alive, known := f.living[n]
+	l := f.liveness.Load()
+	if l == nil {
+		return true
+	}
+	alive, known := l.living[n]
 	return alive || !known
 }
 
-func (f *Front) pick() uint32 {
-	f.timeMu.Lock()
-	defer f.timeMu.Unlock()
-	f.picks++
-	return f.picks
-}
+func (f *Front) pick() uint32 { return f.picks.Add(1) }
 
 // clock gives the time of the last Tick.
 func (f *Front) clock() core.Now {

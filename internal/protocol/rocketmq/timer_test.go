@@ -18,10 +18,7 @@ func TestConsumersDivideTheirQueuesAgainOnceANodeIsBack(t *testing.T) {
 	nodes := append(s.broker.Cluster().Nodes(), core.NodeInfo{Peer: core.Peer{Node: 2}, Alive: true, Doubted: true})
 	s.broker.SetNodes(nodes)
 	await(t, "the other node to be missed", func() bool {
-		s.timeMu.Lock()
-		defer s.timeMu.Unlock()
-		living, seen := s.living[2]
-		return seen && !living
+		return !s.alive(2)
 	})
 	r.ask(wire.ConsumerList, fields{"consumerGroup": "cg"}, "") // that it came itself is read by now
 	nodes = slices.Clone(nodes)
