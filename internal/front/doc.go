@@ -3,9 +3,26 @@
 //
 // Start with front.go. [Core] gives access to four protocol-neutral interfaces, each with at most eight methods:
 // [Streams], [Log], [Queue] and [Cluster]. Every call works on every node. No call blocks, or invokes its callback
-// before it returns. Callbacks run on the node's event loop, and must not block it. The argument types are in
-// package core, so package node provides the API without importing this package. Package fronttest provides it in
-// memory.
+// before it returns. The argument types are in package core, so package node provides the API without importing this
+// package. Package fronttest provides it in memory.
+//
+// # Callbacks
+//
+// Callbacks run on an event loop of the node, and must not block it. A node may have several loops, so a front end
+// can rely only on these rules:
+//
+//   - Requests for one stream are processed in the order of the calls, and its callbacks run one at a time. This
+//     covers Append, Find, Trim, Survey, Ask, Track, Attach, Credit, Settle, Detach, Inspect, Purge, a Read of one
+//     stream, and the handlers of OnAsk and OnForward.
+//   - Requests for different streams can overtake each other, and their callbacks can run concurrently. The callback
+//     of a Read of several streams can run concurrently with any of them. State that they share needs a lock, usually
+//     the connection's. To order two requests for different streams, make the second in the callback of the first.
+//   - A callback that makes a request for another stream must not assume that it returns before that request's
+//     callback starts.
+//   - All other requests are ordered with every request. Their callbacks, and those of Watch and OnVersion, run while
+//     no other callback does. They pause all loops, so avoid making one for each message.
+//
+// # Connections
 //
 // A [Server] accepts client sockets and feeds their bytes to a protocol's [Conn], which responds through a [Wire].
 // All listeners of a node share one memory [Budget].

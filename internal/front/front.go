@@ -96,7 +96,7 @@ type Members interface {
 	Remains(stream string, done func(core.Remains, error))
 }
 
-// Core is the whole seam.
+// Core is the whole broker API. The package comment describes the order and concurrency of its callbacks.
 type Core interface {
 	Streams() Streams
 	Log() Log
@@ -107,8 +107,8 @@ type Core interface {
 	// OnForward names who routes what queues give up, for streams below prefix.
 	// done is called once, from any goroutine.
 	OnForward(prefix string, route func(f core.Forward, done func(error)))
-	// OnAsk names who answers Log.Ask, for streams below prefix that this node leads. Questions come on
-	// the loop, which must not be held up. done is called once, from any goroutine.
+	// OnAsk names who answers Log.Ask, for streams below prefix that this node leads. It runs on the
+	// stream's loop, and must not block. done is called once, from any goroutine.
 	OnAsk(prefix string, answer func(s *core.Stream, body []byte, done func([]byte, error)))
 	// OnVersion calls changed on the loop with the cluster's version, and again whenever that is raised. The call
 	// comes before watchers learn of any stream or document that requires the new version.

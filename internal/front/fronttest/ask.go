@@ -22,7 +22,7 @@ func (b *Broker) OnAsk(prefix string, answer func(s *core.Stream, body []byte, d
 func (l logs) Ask(q core.Question, done func([]byte, error)) {
 	b := l.b
 	reply := func(body []byte, err error) {
-		b.post(func() { b.call(func() { done(body, err) }) })
+		b.post(func() { b.callFor(q.Stream, func() { done(body, err) }) })
 	}
 	b.post(func() {
 		at, err := b.present("ask", q.Stream, 0, false)
@@ -30,7 +30,7 @@ func (l logs) Ask(q core.Question, done func([]byte, error)) {
 			err = failed("ask", at.stream.Name, core.TooLarge, "")
 		}
 		if err != nil {
-			b.call(func() { done(nil, err) })
+			b.callFor(q.Stream, func() { done(nil, err) })
 			return
 		}
 		s, best := *at.stream, (*answerer)(nil)
@@ -41,10 +41,10 @@ func (l logs) Ask(q core.Question, done func([]byte, error)) {
 			}
 		}
 		if best == nil {
-			b.call(func() { done(nil, failed("ask", s.Name, core.Unavailable, "this node is still starting")) })
+			b.callFor(q.Stream, func() { done(nil, failed("ask", s.Name, core.Unavailable, "this node is still starting")) })
 			return
 		}
 		answer := best.answer
-		b.call(func() { answer(&s, q.Body, reply) })
+		b.callFor(q.Stream, func() { answer(&s, q.Body, reply) })
 	})
 }

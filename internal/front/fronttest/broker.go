@@ -17,8 +17,8 @@ var _ front.Core = (*Broker)(nil)
 type Broker struct {
 	mu      sync.Mutex // held while state changes, not while callbacks run
 	wake    *sync.Cond
-	todo    []func() // by the loop, in order
-	calls   []func() // out to whoever waits, once mu is free
+	todo    []func()   // by the loop, in order
+	calls   []callback // out to whoever waits, once mu is free
 	closed  bool
 	ended   chan struct{}
 	ticking chan struct{}
@@ -129,6 +129,8 @@ func (b *Broker) look() {
 // loop does what was asked, in order, and calls back.
 func (b *Broker) loop() {
 	defer close(b.ended)
+	var order callOrder
+	defer order.join()
 	b.mu.Lock()
 	for {
 		for len(b.todo) == 0 && !b.closed {
@@ -145,7 +147,7 @@ func (b *Broker) loop() {
 		b.calls = nil
 		b.mu.Unlock()
 		for _, c := range calls {
-			c()
+			order.run(c)
 		}
 		b.mu.Lock()
 	}
@@ -162,9 +164,6 @@ func (b *Broker) post(do func()) bool {
 	b.wake.Signal()
 	return true
 }
-
-// call makes a callback once the present event is done.
-func (b *Broker) call(f func()) { b.calls = append(b.calls, f) }
 
 // Idle waits until all that was asked before, and all that its callbacks asked, is
 // done.

@@ -4,6 +4,7 @@
 //	b := fronttest.New() // the clock moves only with Advance; or pass fronttest.RealTime()
 //	defer b.Close()
 //
-// As in a real node, one goroutine processes all calls in order and runs all callbacks. A callback never runs inside
-// the call that requested it.
+// One goroutine processes all calls in order, and callbacks run one at a time. A callback never runs inside the call
+// that requested it. The race detector treats the callbacks of different streams as concurrent, as they may be in a
+// real node.
 package fronttest

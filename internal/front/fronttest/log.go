@@ -56,7 +56,7 @@ func (l logs) Append(as []core.Append) {
 func (b *Broker) append(a *core.Append) {
 	out, err := b.appended(a)
 	if a.To != nil {
-		b.call(func() { a.To.Appended(a.Token, out, err) })
+		b.callFor(a.Stream, func() { a.To.Appended(a.Token, out, err) })
 	}
 	if l := b.byID[a.Stream]; err == nil && l != nil {
 		b.turn(l)
@@ -223,7 +223,7 @@ func (b *Broker) answerReads() {
 			rest = append(rest, w)
 			continue
 		}
-		b.call(func() { w.done(answers) })
+		b.callFor(onlyStream(&w.read), func() { w.done(answers) })
 	}
 	clear(b.reads[len(rest):])
 	b.reads = rest
@@ -289,7 +289,7 @@ func (l logs) Find(f core.Find, done func(core.Found, error)) {
 	b := l.b
 	b.post(func() {
 		found, err := b.find(&f)
-		b.call(func() { done(found, err) })
+		b.callFor(f.Stream, func() { done(found, err) })
 	})
 }
 
@@ -356,7 +356,7 @@ func (l logs) Trim(t core.Trim, done func(core.Offset, error)) {
 			start = l.start
 			b.answerReads()
 		}
-		b.call(func() { done(start, err) })
+		b.callFor(t.Stream, func() { done(start, err) })
 	})
 }
 
@@ -403,6 +403,6 @@ func (l logs) Survey(a core.SurveyAsk, done func(core.Survey, error)) {
 				out.Lent = l.queue.Unacked(a.From, out.Known-1)
 			}
 		}
-		b.call(func() { done(out, err) })
+		b.callFor(a.Stream, func() { done(out, err) })
 	})
 }

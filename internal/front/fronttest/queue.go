@@ -52,20 +52,20 @@ func (b *Broker) turn(l *log) {
 		l.queue.Turn(b.now, &l.out)
 		for _, a := range l.out.Activations {
 			if h := l.holders[a.Consumer.ID]; h != nil {
-				b.call(func() { h.(core.ActiveHolder).Activated(a.Consumer.ID, a.Active) })
+				b.callFor(l.stream.ID, func() { h.(core.ActiveHolder).Activated(a.Consumer.ID, a.Active) })
 			}
 		}
 		b.lend(l)
 		for _, d := range l.out.Drained {
 			if h := l.holders[d.Consumer.ID]; h != nil {
-				b.call(func() { h.Drained(d.Consumer.ID, d.Ready) })
+				b.callFor(l.stream.ID, func() { h.Drained(d.Consumer.ID, d.Ready) })
 			}
 		}
 		for _, e := range l.out.Ended {
 			if h := l.holders[e.Consumer.ID]; h != nil {
 				delete(l.holders, e.Consumer.ID)
 				err := failed("consume", l.stream.Name, e.Why, "")
-				b.call(func() { h.Ended(e.Consumer.ID, err) })
+				b.callFor(l.stream.ID, func() { h.Ended(e.Consumer.ID, err) })
 			}
 		}
 		for _, f := range l.out.Forwards {
@@ -88,7 +88,7 @@ func (b *Broker) settled(l *log) {
 	for len(l.settlers) > 0 && l.settlers[0].seq <= through {
 		s := l.settlers[0]
 		l.settlers = l.settlers[1:]
-		b.call(func() { s.to.Settled(s.token, nil) })
+		b.callFor(l.stream.ID, func() { s.to.Settled(s.token, nil) })
 	}
 }
 
@@ -106,7 +106,7 @@ func (b *Broker) lend(l *log) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(byConsumer)) {
 		if h := l.holders[id]; h != nil {
-			b.call(func() { h.Lent(byConsumer[id]) })
+			b.callFor(l.stream.ID, func() { h.Lent(byConsumer[id]) })
 		}
 	}
 }
@@ -138,7 +138,7 @@ func (b *Broker) forward(l *log, f queue.Forwarding) {
 	}
 	r, ok := l.record(f.Offset)
 	if !ok || len(to) == 0 {
-		b.call(func() { done(failed("forward", l.stream.Name, core.Unavailable, "this node is still starting")) })
+		b.callFor(l.stream.ID, func() { done(failed("forward", l.stream.Name, core.Unavailable, "this node is still starting")) })
 		return
 	}
 	best := slices.MaxFunc(to, func(a, b forwarder) int {
@@ -146,7 +146,7 @@ func (b *Broker) forward(l *log, f queue.Forwarding) {
 	})
 	msg := core.Forward{Stream: l.stream, Offset: f.Offset, Why: f.Why, Count: f.Count, Record: r, Sure: true,
 		Annotations: f.Annotations}
-	b.call(func() { best.route(msg, done) })
+	b.callFor(l.stream.ID, func() { best.route(msg, done) })
 }
 
 // drop removes a stream by a queue's own rule.
@@ -179,7 +179,7 @@ func (q queues) Attach(a core.Attach, h core.Holder, done func(error)) {
 				err = failed("attach", l.stream.Name, k, "")
 			}
 		}
-		b.call(func() { done(err) })
+		b.callFor(a.Stream, func() { done(err) })
 		if err == nil {
 			l.holders[a.Consumer] = h
 			b.turn(l)
@@ -204,7 +204,7 @@ func (q queues) Settle(ss []core.Settle) {
 			l, err := b.deciding("settle", s.Stream)
 			if err != nil {
 				if s.To != nil {
-					b.call(func() { s.To.Settled(s.Token, err) })
+					b.callFor(s.Stream, func() { s.To.Settled(s.Token, err) })
 				}
 				continue
 			}
@@ -241,7 +241,7 @@ func (q queues) detach(s core.StreamID, c core.ConsumerID, end func(*queue.Queue
 			delete(l.holders, c)
 			b.turn(l)
 		}
-		b.call(func() { done(err) })
+		b.callFor(s, func() { done(err) })
 	})
 }
 
@@ -253,7 +253,7 @@ func (q queues) Inspect(s core.StreamID, done func(core.QueueInfo, error)) {
 		if err == nil {
 			info = l.queue.Inspect()
 		}
-		b.call(func() { done(info, err) })
+		b.callFor(s, func() { done(info, err) })
 	})
 }
 
@@ -266,6 +266,6 @@ func (q queues) Purge(s core.StreamID, done func(int64, error)) {
 			n = l.queue.Purge()
 			b.turn(l)
 		}
-		b.call(func() { done(n, err) })
+		b.callFor(s, func() { done(n, err) })
 	})
 }

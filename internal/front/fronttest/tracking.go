@@ -11,7 +11,7 @@ func (s streams) Track(r core.TrackRequest, done func(core.Tracking, error)) {
 	b := s.b
 	b.post(func() {
 		t, err := b.track(&r)
-		b.call(func() { done(t, err) })
+		b.callFor(r.Stream, func() { done(t, err) })
 	})
 }
 
