@@ -38,7 +38,7 @@ type Peer struct {
 }
 
 // Heard records that a message from the peer has arrived.
-func (p *Peer) Heard(now core.Time) { p.heard = now }
+func (p *Peer) Heard(now core.Time) { p.heard = max(p.heard, now) }
 
 // Silent reports whether there has been no two-way contact for the failure timeout.
 func (p *Peer) Silent() bool { return p.silent }

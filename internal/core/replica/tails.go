@@ -23,3 +23,9 @@ func (s *Tails) Bytes() int { return s.bytes }
 
 // Share gives what each may have of so many bytes.
 func (s *Tails) Share(bytes int) int { return bytes / max(s.n, 1) }
+
+// Plus returns the total of two sets of tails.
+func (s *Tails) Plus(o Tails) Tails { return Tails{s.bytes + o.bytes, s.n + o.n} }
+
+// Minus returns what remains without a subset of the tails.
+func (s *Tails) Minus(o Tails) Tails { return Tails{s.bytes - o.bytes, s.n - o.n} }

@@ -26,6 +26,7 @@ const proposeWait = 30 * core.Second
 
 // propose has the catalog take a command; done is called once it is applied here.
 func (s *Shard) propose(command []byte, done func(core.Index, []byte, error)) {
+	s = s.control()
 	s.proposals.seq++
 	p := &proposal{seq: s.proposals.seq, data: stream.Enclose(s.session, s.proposals.seq, command), done: done}
 	s.proposals.flight = append(s.proposals.flight, p)

@@ -299,6 +299,12 @@ func (s *Shard) releaseHeld() {
 	if !s.leased() {
 		return
 	}
+	for _, d := range s.shards {
+		d.resumeWithLease()
+	}
+}
+
+func (s *Shard) resumeWithLease() {
 	for _, t := range s.pending {
 		if t.missed && s.sure() {
 			t.missed = false

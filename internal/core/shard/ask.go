@@ -268,6 +268,11 @@ func (s *Shard) removeUnused(c *copyOf) {
 	}
 	c.ending = true
 	epoch, lender := c.epoch, c.lender
+	s.exclusively(func() { s.proposeRemoval(c, epoch, lender) })
+}
+
+// proposeRemoval is the part of removeUnused that changes the metadata.
+func (s *Shard) proposeRemoval(c *copyOf, epoch core.Epoch, lender *lender) {
 	s.put([]core.Change{{Stream: c.def.Name, IfID: c.id}}, func(_ catalog.Result, err error) {
 		if err == nil || !s.hosts(c) || !c.leads || c.epoch != epoch {
 			c.ending = false

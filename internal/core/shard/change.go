@@ -135,7 +135,7 @@ func (s *Shard) regenerate(c *copyOf, st *core.Stream) {
 		w.Cut = last + 1
 	}
 	s.out.Writes = append(s.out.Writes, w)
-	s.forgetWrites(c)
+	s.of(c.id).forgetWrites(c)
 	c.sealed, c.unwritten, c.alone = false, false, false
 	s.dropHeal(c)
 	c.raft, c.gen, c.road, c.def, c.making = st.Policy.Raft(), st.Gen, st.Policy.Flush, st, false
@@ -147,9 +147,10 @@ func (s *Shard) regenerate(c *copyOf, st *core.Stream) {
 
 // renew gives the copy what replicates it under its present kind.
 func (s *Shard) renew(c *copyOf, rec *core.Recovered) {
+	owner := s.of(c.id) // the replica calls back during its steps
 	cfg := replica.Config{Stream: c.id, Self: s.cfg.Self.Disk, LagMax: s.opt.LagMax, Policy: c.def.Policy,
-		Gen: c.gen, Members: s.machine.First(c.id), Floor: c.def.Epoch, Failed: s.failedDisk, FailureTimeout: s.failureTimeout,
-		Exclusion: s.excludes}
+		Gen: c.gen, Members: s.machine.First(c.id), Floor: c.def.Epoch, Failed: owner.failedDisk, FailureTimeout: owner.failureTimeout,
+		Exclusion: owner.excludes}
 	if !c.raft {
 		c.rep = replica.NewFollowing(cfg, rec)
 		c.rep.Hurt(s.now.Mono, c.hurt)

@@ -52,10 +52,11 @@ func (s *Shard) tailOlderThan(c *copyOf, extra core.Time) bool {
 // much. Those at work do so one by one, as fast as the tails grow. A checkpoint that is
 // larger than a share is not made anew for so little.
 func (s *Shard) crowded(c *copyOf) bool {
-	if s.tails.Bytes() <= s.opt.TailsBytes || s.now.Mono-c.checkpointAt < crowdedAfter {
+	all := s.tails.Plus(s.otherTails)
+	if all.Bytes() <= s.opt.TailsBytes || s.now.Mono-c.checkpointAt < crowdedAfter {
 		return false
 	}
-	share := max(s.tails.Share(s.opt.TailsBytes), crowdedLeast)
+	share := max(all.Share(s.opt.TailsBytes), crowdedLeast)
 	if cp := c.lastCheckpoint; cp != nil {
 		share = max(share, len(cp.Machine)+len(cp.Memory))
 	}
@@ -65,7 +66,8 @@ func (s *Shard) crowded(c *copyOf) bool {
 // makeCheckpoint writes down what the copy has applied, after which its entries up
 // to there may leave memory.
 func (s *Shard) makeCheckpoint(c *copyOf) {
-	short := s.tails.Bytes() > 4*s.opt.TailsBytes && s.now.Mono-c.checkpointAt >= crowdedAfter
+	all := s.tails.Plus(s.otherTails)
+	short := all.Bytes() > 4*s.opt.TailsBytes && s.now.Mono-c.checkpointAt >= crowdedAfter
 	if c.making || c.filling != nil || c.done == c.checkpoint || c.sealed || !short && s.behind(c) {
 		return
 	}

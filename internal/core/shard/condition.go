@@ -47,8 +47,7 @@ type condition struct {
 	penalized bool      // some node has a penalty, or a reachable peer is low on space
 	settledAt core.Time // see settleTime; 0 once the leaderships have been reviewed
 	shownAt   core.Time
-	woken     int          // quiesced groups that were due for a transfer since the last beat
-	loads     []clientLoad // to redirect if the disk stalls
+	woken     int // quiesced groups that were due for a transfer since the last beat
 }
 
 // ownHealth returns this node's report.
@@ -59,7 +58,9 @@ func (s *Shard) evaluateHealth() {
 	s.detector.Evaluate(s.now, health.Cluster{Voters: s.machine.Voters(), Nodes: s.machine.Nodes()})
 	s.out.ProbeDisk = s.out.ProbeDisk || s.detector.WantsProbe(s.now.Mono)
 	s.detector.SetLoneMetadata(s.agreed.leads && s.agreed.rep.Status().Lone)
-	s.redirectLoads()
+	for _, d := range s.shards {
+		d.redirectLoads()
+	}
 	if at := s.condition.settledAt; at != 0 && s.now.Mono >= at {
 		s.condition.settledAt = 0
 		s.reviewLeaderships()

@@ -88,6 +88,7 @@ type copyOf struct {
 	known       core.Index // what held when it was put there last
 	toldAt      core.Time
 	withheld    bool // in Shard.withheld
+	progressed  bool // in handoff.progressed
 
 	electedIn uint64    // Raft: the number of the lease in which it began to lead
 	confirmAt core.Time // not asked again before
@@ -112,6 +113,7 @@ func (s *Shard) hosts(c *copyOf) bool { return c == s.agreed || s.copies[c.id] =
 // mark has the copy looked at before the turn ends.
 func (s *Shard) mark(c *copyOf) {
 	if !c.dirty {
+		core.Assert(s.exclusive || s.of(c.id) == s, "a data shard changed a replica that it does not own")
 		c.dirty = true
 		s.dirty = append(s.dirty, c)
 	}
@@ -139,8 +141,9 @@ func (s *Shard) membersOf(c *copyOf) []core.Member {
 // openCopy makes a copy of a stream, from what the disk has of it, if anything.
 func (s *Shard) openCopy(id core.StreamID, def *core.Stream, rec *core.Recovered) (*copyOf, error) {
 	c := &copyOf{id: id, def: def, mem: stream.NewMemory(), lastWork: s.now.Mono}
+	owner := s.of(id) // the replica calls back during its steps
 	cfg := replica.Config{Stream: id, Self: s.cfg.Self.Disk, LagMax: s.opt.LagMax,
-		Witness: s.cfg.Witness, Failed: s.failedDisk, FailureTimeout: s.failureTimeout, Exclusion: s.excludes}
+		Witness: s.cfg.Witness, Failed: owner.failedDisk, FailureTimeout: owner.failureTimeout, Exclusion: owner.excludes}
 	if def == nil {
 		c.raft, c.gen, c.road = true, 1, core.FlushEach
 		cfg.Policy, cfg.Gen, cfg.Members = core.Majority(3), 1, s.cfg.Voters
@@ -244,6 +247,7 @@ func (s *Shard) work(c *copyOf) {
 	if !s.hosts(c) {
 		return
 	}
+	s = s.of(c.id)
 	s.rouse(c)
 	rd := &s.ready
 	for c.rep.Ready(rd) {
@@ -260,6 +264,10 @@ func (s *Shard) work(c *copyOf) {
 		for _, w := range rd.InSync {
 			s.wish(c, w)
 		}
+	}
+	if !s.exclusive && !c.routine() {
+		s.exclusively(func() { s.mark(c) })
+		return
 	}
 	s.led(c)
 	s.finishHeal(c)
@@ -287,7 +295,7 @@ func (s *Shard) write(c *copyOf, w *core.Write) {
 	}
 	s.markFor(c, w)
 	ref := writeRef{c: c, id: w.ID, write: *w}
-	ref.write.ID, ref.write.Stream, ref.write.Road = s.id(), c.id, c.road
+	ref.write.Stream, ref.write.Road = c.id, c.road
 	ref.write.Patient, c.urgent = c.patient(w), false
 	if c.unwritten {
 		ref.write.Keep, c.unwritten = &c.def.Keep, false
@@ -306,6 +314,8 @@ func (s *Shard) write(c *copyOf, w *core.Write) {
 
 // submit gives a write to the disk, or has it wait behind those that found no room.
 func (s *Shard) submit(w writeRef) {
+	s = s.of(w.c.id)
+	w.write.ID = s.id()
 	if len(w.c.refused) > 0 {
 		w.c.refused = append(w.c.refused, w)
 		return
@@ -343,12 +353,7 @@ func (s *Shard) flushed(id uint64, err error) {
 		s.writes, s.writesFrom = map[uint64]writeRef{}, s.nextID // a map keeps what it had at most
 	}
 	if w.part != nil {
-		w.part.left--
-		s.fetched(w.id, sizeOf(w.write.Entries))
-		if s.hosts(w.c) {
-			s.goOn(w.c, w.part)
-			s.mark(w.c)
-		}
+		s.pieceFlushed(w.c, w.part, w.id, sizeOf(w.write.Entries))
 		return
 	}
 	if w.c == nil || !s.hosts(w.c) {
@@ -370,6 +375,18 @@ func (s *Shard) flushed(id uint64, err error) {
 		s.healed(w.c)
 	}
 	s.mark(w.c)
+}
+
+// pieceFlushed continues a catch-up or a repair after one of its pieces has been written.
+func (s *Shard) pieceFlushed(c *copyOf, f *fetching, piece uint64, bytes int) {
+	s.exclusively(func() {
+		f.left--
+		s.fetched(piece, bytes)
+		if s.hosts(c) {
+			s.goOn(c, f)
+			s.mark(c)
+		}
+	})
 }
 
 // failed is a write or load that did not succeed. A disk that refused a write is

@@ -27,6 +27,7 @@ func (s *Shard) leaderLost(d core.DiskID) {
 
 // seek starts an election in a group after a delay, unless it has a leader by then.
 func (s *Shard) seek(c *copyOf, wait core.Time) {
+	s = s.control()
 	if due := s.elections.Add(c, s.now.Mono+wait, c == s.agreed); wait == 0 {
 		s.runElections()
 	} else {

@@ -214,12 +214,13 @@ func (s *Shard) enterGathered() {
 		ts := s.touched
 		s.touched = s.untouched
 		for _, t := range ts {
+			owner := s.of(t.id)
 			t.touched = false
 			if t.open {
-				s.closeBatch(t)
+				owner.closeBatch(t)
 			}
-			s.closeSettles(t)
-			s.sendTarget(t)
+			owner.closeSettles(t)
+			owner.sendTarget(t)
 		}
 		s.untouched = core.Emptied(ts)
 	}

@@ -1,6 +1,8 @@
 package shard
 
 import (
+	"slices"
+
 	"trine/internal/core"
 	"trine/internal/core/pace"
 	"trine/internal/core/stream"
@@ -68,6 +70,7 @@ func (c *copyOf) fetches(f *fetching) bool {
 
 // runLane lets those copies ask whose turn it is.
 func (s *Shard) runLane() {
+	s = s.control()
 	if at := s.lane.Run(s.now.Mono); at != 0 {
 		s.timers.Soonest(&s.laneAt, at, s.runLane)
 	}
@@ -75,7 +78,8 @@ func (s *Shard) runLane() {
 
 // fetched takes that a piece is on disk, or came to nothing.
 func (s *Shard) fetched(piece uint64, bytes int) {
-	s.lane.Done(s.now.Mono, piece, bytes, s.now.Mono-s.liveAt < liveFor)
+	live := slices.ContainsFunc(s.shards, func(d *Shard) bool { return s.now.Mono-d.liveAt < liveFor })
+	s.lane.Done(s.now.Mono, piece, bytes, live)
 	s.runLane()
 }
 
@@ -102,7 +106,7 @@ func (s *Shard) replicate(p *peer, m *core.Replicate) {
 		s.spare(m)
 	}
 	if c == nil || c != s.agreed && m.Gen > c.gen {
-		s.early(p, m)
+		s.of(m.Stream).early(p, m)
 		return
 	}
 	if c.alone || s.abstains(c, m) {

@@ -105,7 +105,8 @@ func (s *Shard) ended(from core.NodeID, e core.EndedAttachment) {
 func (s *Shard) holds(p *peer, m *core.Holds) {
 	streams := make([]core.StreamID, 0, len(m.Leads))
 	for _, l := range m.Leads {
-		t := s.targets[l.Stream]
+		owner := s.of(l.Stream)
+		t := owner.targets[l.Stream]
 		if t == nil || l.Epoch < t.epoch {
 			streams = append(streams, l.Stream)
 			continue
@@ -124,8 +125,8 @@ func (s *Shard) holds(p *peer, m *core.Holds) {
 		if t.claims == 0 {
 			streams = append(streams, l.Stream)
 		}
-		s.stray(t)
-		s.aimAt(t, p.node, l.Epoch)
+		owner.stray(t)
+		owner.aimAt(t, p.node, l.Epoch)
 	}
 	if len(streams) > 0 {
 		s.send(p.node, &core.Held{Streams: streams})

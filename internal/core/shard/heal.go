@@ -185,7 +185,7 @@ func (s *Shard) fillIn(c *copyOf, m *core.Filled, through core.Index, f *fetchin
 		s.writeRules(c, 0)
 	}
 	f.left++
-	s.submit(writeRef{c: c, id: m.ID, part: f, write: core.Write{ID: s.id(), Stream: c.id, Road: c.road,
+	s.submit(writeRef{c: c, id: m.ID, part: f, write: core.Write{Stream: c.id, Road: c.road,
 		Fill: true, Anew: !f.begun, Aside: f.aside, Entries: es}})
 	f.begun = true
 	return es

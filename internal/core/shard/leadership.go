@@ -37,6 +37,7 @@ func (s *Shard) led(c *copyOf) {
 
 // unlead ends what the copy did as leader. What was not answered is not known.
 func (s *Shard) unlead(c *copyOf) {
+	s = s.control().of(c.id)
 	c.leads, c.ready, c.ahead, c.again, c.sealing, c.yielding = false, false, nil, nil, nil, nil
 	if c != s.agreed {
 		s.detector.LeadershipMoved()

@@ -165,7 +165,9 @@ func (s *Shard) beat() {
 	}
 	s.showDoubts()
 	s.showMeasurements()
-	s.tickCopies()
+	for _, d := range s.shards {
+		d.tickCopies()
+	}
 	s.tendMetadataLeader()
 	s.tendHeirs()
 	s.tendStranded()
@@ -175,7 +177,9 @@ func (s *Shard) beat() {
 	s.tendMembers()
 	s.register()
 	s.resendProposals(false)
-	s.retryTargets()
+	for _, d := range s.shards {
+		d.retryTargets()
+	}
 	s.releaseHeld()
 	s.askSure()
 	s.askSync() // what was asked before there was a lease, or a leader

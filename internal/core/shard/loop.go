@@ -4,16 +4,9 @@ import (
 	"cmp"
 
 	"trine/internal/core"
-	"trine/internal/core/catalog"
-	"trine/internal/core/election"
 	"trine/internal/core/health"
 	"trine/internal/core/lease"
 	"trine/internal/core/pace"
-	"trine/internal/core/queue"
-	"trine/internal/core/record"
-	"trine/internal/core/replica"
-	"trine/internal/core/shard/timer"
-	"trine/internal/core/stream"
 )
 
 // The defaults of Options.
@@ -26,133 +19,28 @@ const (
 // TailsBytes is what all tails have together unless Options say otherwise.
 const TailsBytes = 64 << 20
 
-// Shard is one loop's state. See the package doc for its rules.
-type Shard struct {
-	cfg  Config
-	opt  Options
-	now  core.Now
-	out  *Turn
-	rand uint64
-
-	timers timer.Timers
-	beatAt core.Time
-
-	// Who is there.
-	peers   map[core.NodeID]*peer
-	sights  map[core.NodeID]sight
-	order   []*peer // by node
-	session core.Session
-
-	detector  *health.Detector
-	condition condition
-	relay     core.NodeID                                        // the peer that relays the metadata to this node; 0: none
-	relayed   core.Index                                         // the metadata has been relayed to others up to here
-	transfers []transfer                                         // to be proposed at the end of the turn
-	excludes  func(core.StreamID, core.DiskID) replica.Exclusion // exclusion, shared by all copies
-
-	// What is agreed: the machine as applied here, and who waits for it.
-	machine       *catalog.Catalog
-	agreed        *copyOf     // the catalog's own copy on this disk
-	leaderSeen    core.DiskID // of that, as it was told
-	epochSeen     core.Epoch
-	confirmedSeen uint64
-	seen          stream.Results
-	applied       timer.Waits // for an index of the catalog to be applied here
-	changes       catalog.Changes
-	version       int // of the cluster, as it was shown
-	raising       raising
-	views         map[core.StreamID]*core.Stream
-	hints         map[core.StreamID]core.Lead // who leads what Raft elects
-	member        bool                        // the catalog shows this run as alive
-	joining       bool                        // a registration is under way
-	older         bool                        // it is to be one of the first release
-
-	// Copies on this disk.
-	copies         map[core.StreamID]*copyOf
-	list           []*copyOf // in order of their streams
-	recovered      map[core.StreamID]*core.Recovered
-	votes          map[core.StreamID]core.HardState // as they were found; nil once this run is a member
-	anews          []core.Write                     // with which the disk forgets copies that begin anew
-	tails          replica.Tails
-	unasked        int       // bytes of batches under way elsewhere that nobody waits for, as of the last beat
-	dirty, cleaned []*copyOf // of the second the memory is used
-	awake          []*copyOf // whom every beat looks at
-	untold         []*copyOf // whose other copies may not know yet what holds: see tell.go
-	tellAt         core.Time // when they are looked at next; 0: there are none
-	withheld       []*copyOf // would answer or lend, and wait for this node's lease
-	announce       []core.Lead
-
-	// Writes and loads under way.
-	nextID     uint64
-	writes     map[uint64]writeRef
-	writesFrom uint64 // nextID when the map was made
-	loads      map[uint64]func([]core.Entry, error)
-
-	// What this node asked of others, and entered for its clients.
-	requests           map[uint64]*request
-	targets            map[core.StreamID]*target
-	touched, untouched []*target         // as dirty and cleaned
-	builders           []*record.Builder // free
-	coder              record.Coder
-	pending            []*target // which every beat looks at: with something under way, or owed
-	holdings           map[core.ConsumerID]*holding
-	proposals          proposals
-	syncs              syncs
-	syncTimed          bool // a timer for them runs
-	leaving            *leaving
-	doubtsSelf         bool // as it was shown: this node doubts itself
-	cramped            bool // its disk has hardly room for more
-	congested          bool // see the event Congested
-	beganAt            core.Time
-
-	lease            lease.Holder
-	grantor          lease.Grantor
-	timeout          lease.Timeout
-	advancingTimeout bool // a proposal is in flight
-
-	elections   election.Scheduler[*copyOf]
-	electionsAt core.Time // when they run next; 0: no group is leaderless
-
-	lane       pace.Lane // what this node fetches of streams' bodies
-	laneAt     core.Time // when it is looked at next; 0: not by time
-	liveAt     core.Time // when an entry was last written that is no part of a body
-	keepsUntil core.Time // no disk is told before then that messages were settled
-	retention  retention
-	giving     pace.Limit // what others fetch of it
-
-	progress  progressLog
-	claims    claims
-	wishes    []catalog.InSyncChange
-	heirs     []*copyOf // led here, and to be handed over
-	lends     []lendsOut
-	ready     replica.Ready // reused, as is effects
-	effects   queue.Effects
-	earlies   []earlyMessage
-	restored  bool // a checkpoint of the catalog was taken and is not followed yet
-	growing   bool
-	reporting bool
-	strandeds map[core.StreamID]*stranded // while this node leads the catalog
-	arranging arranging                   // the same
-
-	aloneAsked bool // a step of tendAlone is under way
-}
-
-// New makes the shard of a node's run. Nothing is sent before the first Step.
+// New returns the control shard of a node's run. Nothing is sent before its first Step, which must precede those of
+// the data shards.
 func New(cfg Config) (*Shard, error) {
 	if cfg.Self.Node <= 0 || cfg.Self.Disk == 0 || cfg.Self.Incarnation == 0 {
 		return nil, &core.Error{Op: "start", Kind: core.Invalid, Detail: "node, disk and process IDs are required"}
 	}
-	s := &Shard{
-		cfg: cfg, opt: cfg.Options.withDefaults(), rand: cfg.Seed | 1,
+	if cfg.Shards < 0 || cfg.Shards > DataShardsMax {
+		return nil, core.Fail("start", core.Invalid, "invalid number of data shards %d (maximum %d)", cfg.Shards, DataShardsMax)
+	}
+	n := &nodeState{
+		cfg: cfg, opt: cfg.Options.withDefaults(), rand: cfg.Seed | 1, router: Router{uint64(cfg.Shards)},
 		peers: map[core.NodeID]*peer{}, sights: map[core.NodeID]sight{}, session: core.SessionOf(cfg.Self.Incarnation),
 		views: map[core.StreamID]*core.Stream{}, hints: map[core.StreamID]core.Lead{},
 		copies: map[core.StreamID]*copyOf{}, recovered: map[core.StreamID]*core.Recovered{},
-		writes: map[uint64]writeRef{}, loads: map[uint64]func([]core.Entry, error){},
-		requests: map[uint64]*request{}, targets: map[core.StreamID]*target{},
-		holdings: map[core.ConsumerID]*holding{}, votes: map[core.StreamID]core.HardState{},
+		votes: map[core.StreamID]core.HardState{},
 	}
+	for index := range cfg.Shards + 1 {
+		n.shards = append(n.shards, newShard(n, index))
+	}
+	s := n.shards[Control]
 	s.lease, s.grantor = lease.NewHolder(cfg.Self.Disk), lease.NewGrantor(cfg.Self, leasePeers{s})
-	s.detector, s.excludes = health.New(cfg.Self.Node, core.FailureTimeoutMin), s.exclusion
+	s.detector = health.New(cfg.Self.Node, core.FailureTimeoutMin)
 	if cfg.Witness {
 		s.opt.TailBytes = min(s.opt.TailBytes, witnessTail)
 	}
@@ -174,28 +62,69 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// Step takes what happened since the last call and says what to do.
+// Step processes the events since the last call, runs the timers that are due, and adds the resulting actions to out.
+//
+// A data shard takes only the events that the Router assigns to it, and may step while other data shards do. The
+// control shard takes any event, and no other shard may step at the same time.
 func (s *Shard) Step(now core.Now, in []Event, out *Turn) {
 	s.now, s.out = now, out
+	if s.exclusive {
+		s.controlStep(in)
+	} else {
+		s.dataStep(in)
+	}
+	out.WakeAt, out.Held = s.WakeAt(), s.Held()
+	s.out = nil
+}
+
+func (s *Shard) controlStep(in []Event) {
+	s.beginControlStep()
 	if s.beatAt == 0 {
 		s.begin()
 	}
 	for i := range in {
-		s.event(&in[i])
+		s.dispatch(&in[i])
 	}
 	s.timers.Run(s.now.Mono)
-	if now.Mono >= s.beatAt {
+	if s.now.Mono >= s.beatAt {
 		s.beat()
 	}
 	s.finish()
+	s.answerProgress()
+	s.sendWishes()
+	s.proposeTransfers()
+	s.relayMetadata()
+	s.sendClaims()
+	s.sendAnnouncements()
+	s.checkLeaving()
 	s.showWhatIsLeft()
-	out.WakeAt = s.beatAt
-	if t, ok := s.timers.Next(); ok && t < out.WakeAt {
-		out.WakeAt = t
-	}
-	out.Held = s.tails.Bytes() + s.unasked
-	s.out = nil
+	s.endControlStep()
 }
+
+func (s *Shard) dataStep(in []Event) {
+	for i := range in {
+		s.event(&in[i])
+	}
+	s.timers.Run(s.now.Mono)
+	s.finish()
+	s.sendClaims()
+	if len(s.progress.waiting) > 0 || s.leaving != nil && s.leaving.done != nil { // they wait for writes and commits
+		s.requestControlStep()
+	}
+}
+
+// WakeAt returns when the shard must step even without events, or 0 if it need not. A control step can change that
+// for every shard.
+func (s *Shard) WakeAt() core.Time {
+	at, ok := s.timers.Next()
+	if s.index == Control && (!ok || s.beatAt < at) {
+		return s.beatAt
+	}
+	return at
+}
+
+// Held returns the memory that the shard uses for log tails, and for batches in flight that no caller waits for.
+func (s *Shard) Held() int { return s.tails.Bytes() + s.unasked }
 
 // begin starts the clocks of the run.
 func (s *Shard) begin() {
@@ -228,7 +157,9 @@ func (s *Shard) event(e *Event) {
 	case Flushed:
 		s.flushed(e.ID, nil)
 	case Failed:
-		s.failed(e.ID, e.Err)
+		s.shards[s.router.issuer(e.ID)].failed(e.ID, e.Err)
+	case Posted:
+		e.call()
 	case Room:
 		s.cramped = e.Gone
 		s.showNodes()
@@ -256,11 +187,9 @@ func (s *Shard) event(e *Event) {
 func (s *Shard) finish() {
 	for round := 0; ; round++ {
 		core.Assert(round < 1000, "event loop step did not finish within 1000 iterations")
-		if s.restored {
-			s.restored = false
-			s.catalogChanged()
+		if s.exclusive {
+			s.catchUpWithMetadata()
 		}
-		s.lateDelivery()
 		s.enterGathered()
 		if len(s.dirty) == 0 && len(s.touched) == 0 {
 			break
@@ -274,13 +203,17 @@ func (s *Shard) finish() {
 		s.cleaned = core.Emptied(dirty)
 	}
 	s.sendLends()
-	s.answerProgress()
-	s.sendWishes()
-	s.proposeTransfers()
-	s.relayMetadata()
-	s.sendClaims()
-	s.sendAnnouncements()
-	s.checkLeaving()
+}
+
+// catchUpWithMetadata applies a restored checkpoint of the metadata, and the messages that waited for new streams.
+func (s *Shard) catchUpWithMetadata() {
+	if s.restored {
+		s.restored = false
+		s.catalogChanged()
+	}
+	for _, d := range s.shards {
+		d.lateDelivery()
+	}
 }
 
 func (s *Shard) message(from core.Peer, m core.Message) {
@@ -288,7 +221,7 @@ func (s *Shard) message(from core.Peer, m core.Message) {
 	if p == nil || !p.up || p.id != from {
 		return // of an earlier run or connection
 	}
-	p.Heard(s.now.Mono)
+	s.heard(p)
 	switch m := m.(type) {
 	case *core.Beat:
 		s.beaten(p, m)
@@ -318,10 +251,10 @@ func (s *Shard) message(from core.Peer, m core.Message) {
 	}
 }
 
-// id gives the next number for a write, load or request of this run.
+// id returns the next ID for a write, load or request of this run. Its result is routed back to this shard.
 func (s *Shard) id() uint64 {
 	s.nextID++
-	return s.nextID
+	return s.nextID*uint64(len(s.shards)) + uint64(s.index)
 }
 
 // random gives the next pseudo-random number of this run (xorshift).

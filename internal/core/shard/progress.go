@@ -88,6 +88,12 @@ func (s *Shard) trackProgress(c *copyOf) {
 	if l.entries == nil || !c.leads || c.def == nil {
 		return
 	}
+	if !s.exclusive {
+		if !c.progressed {
+			c.progressed, s.handoff.progressed = true, append(s.handoff.progressed, c)
+		}
+		return
+	}
 	e, steady := c.progress, c.steady()
 	if e == nil {
 		if e = l.entries[c.id]; e == nil {

@@ -17,6 +17,7 @@ type reader struct {
 	over  bool
 	waits bool // for more
 	hangs bool // on its streams: they wake it, until it is over
+	split bool // it reads one group of a splitRead, whose coordinator keeps the time
 
 	mends   bool      // what it asked for is being fetched from a peer
 	patient core.Time // it waits for that until then
@@ -24,6 +25,10 @@ type reader struct {
 
 // read answers a Read here, or has the leader answer it: see readElsewhere.
 func (s *Shard) read(r *core.Read, until core.Time, done func([]core.ReadAnswer)) {
+	if s.spansShards(r) {
+		s.readAcrossShards(r, done)
+		return
+	}
 	if !s.reads(r) {
 		s.readElsewhere(r, until, done)
 		return
@@ -106,16 +111,32 @@ func (s *Shard) copyElsewhere(r *core.Read) (at core.NodeID) {
 func (s *Shard) tryRead(r *reader) {
 	r.parts = make([]core.ReadAnswer, len(r.ask.Parts))
 	r.waits, r.mends = false, false
-	left := r.ask.BytesMax
-	if left <= 0 {
-		left = 1 << 30
-	}
+	left := bytesLimit(&r.ask)
 	for i := range r.ask.Parts {
 		left -= s.readPart(r, i, left)
 	}
 	if r.loads == 0 {
 		s.readDone(r)
 	}
+}
+
+// bytesLimit returns the limit on the size of a Read's answer.
+func bytesLimit(r *core.Read) int {
+	if r.BytesMax <= 0 {
+		return 1 << 30
+	}
+	return r.BytesMax
+}
+
+// measure returns the size of the batches in an answer, and whether it reports something that must not wait.
+func measure(parts []core.ReadAnswer) (size int, final bool) {
+	for i := range parts {
+		for _, b := range parts[i].Batches {
+			size += len(b)
+		}
+		final = final || parts[i].Err != nil || parts[i].Diverging != nil
+	}
+	return size, final
 }
 
 // readPart fills one part and gives the bytes it took.
@@ -280,20 +301,14 @@ func (s *Shard) readDone(r *reader) {
 		s.timers.Add(s.now.Mono+hurtRetry, func() { s.readAgain(r) })
 		return
 	}
-	size, final := 0, false
-	for i := range r.parts {
-		for _, b := range r.parts[i].Batches {
-			size += len(b)
-		}
-		final = final || r.parts[i].Err != nil || r.parts[i].Diverging != nil
-	}
+	size, final := measure(r.parts)
 	if final || size >= max(r.ask.BytesMin, 0) || s.now.Mono >= r.until || r.ask.BytesMin == 0 ||
-		s.readsElsewhere(&r.ask) {
+		!r.split && s.readsElsewhere(&r.ask) {
 		r.over = true
 		r.done(r.parts)
 		return
 	}
-	first := r.until == s.now.Mono+r.ask.Wait
+	first := !r.hangs && !r.split
 	r.waits = true
 	for i := range r.ask.Parts {
 		if c := s.copies[r.ask.Parts[i].Stream]; c != nil && !r.hangs {

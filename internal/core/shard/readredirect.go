@@ -28,8 +28,8 @@ func (s *Shard) readsElsewhere(r *core.Read) bool {
 func (s *Shard) releaseReaders() {
 	for _, c := range s.list {
 		for _, r := range slices.Clone(c.waiters) {
-			if !r.over && r.waits && s.readsElsewhere(&r.ask) {
-				s.tryRead(r)
+			if !r.over && r.waits && !r.split && s.readsElsewhere(&r.ask) {
+				s.of(c.id).tryRead(r)
 			}
 		}
 	}
@@ -45,17 +45,17 @@ type clientLoad struct {
 // the disk stalls and another node leads the stream.
 func (s *Shard) loadForClient(c *copyOf, l core.Load, done func([]core.Entry, error)) {
 	s.load(l, done)
-	s.condition.loads = append(s.condition.loads, clientLoad{s.out.Loads[len(s.out.Loads)-1].ID, c.id})
+	s.clientLoads = append(s.clientLoads, clientLoad{s.out.Loads[len(s.out.Loads)-1].ID, c.id})
 }
 
 // redirectLoads fails the clients' reads from a stalled disk that another leader can answer, and
 // forgets those that have finished.
 func (s *Shard) redirectLoads() {
-	s.condition.loads = slices.DeleteFunc(s.condition.loads, func(l clientLoad) bool { return s.loads[l.id] == nil })
+	s.clientLoads = slices.DeleteFunc(s.clientLoads, func(l clientLoad) bool { return s.loads[l.id] == nil })
 	if s.ownHealth().Disk != core.DiskStalled {
 		return
 	}
-	for _, l := range s.condition.loads {
+	for _, l := range s.clientLoads {
 		if err := s.notLeader("read", l.stream); err.Leader != 0 {
 			s.failed(l.id, err)
 		}

@@ -78,7 +78,7 @@ func (s *Shard) reclaimIfDue(c *copyOf) {
 		s.scheduleReclaim(c, max(due, s.now.Mono+core.Second))
 		return
 	}
-	s.submit(writeRef{c: c, write: core.Write{ID: s.id(), Stream: c.id, Road: c.road, Reclaim: &oldest.Reclaim}})
+	s.submit(writeRef{c: c, write: core.Write{Stream: c.id, Road: c.road, Reclaim: &oldest.Reclaim}})
 	if c.reclaims = c.reclaims[1:]; len(c.reclaims) == 0 {
 		c.reclaims = nil
 		return

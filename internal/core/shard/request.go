@@ -65,9 +65,11 @@ func (s *Shard) responded(p *peer, r *core.Response) {
 
 // dropRequests fails the open requests to a node: all, or only those that another node can answer.
 func (s *Shard) dropRequests(p *peer, all bool) {
-	for _, id := range slices.Sorted(maps.Keys(s.requests)) {
-		if q := s.requests[id]; q != nil && q.to == p.node && (all || mayTurn(q.body)) {
-			s.unanswered(id)
+	for _, d := range s.shards {
+		for _, id := range slices.Sorted(maps.Keys(d.requests)) {
+			if q := d.requests[id]; q != nil && q.to == p.node && (all || mayTurn(q.body)) {
+				d.unanswered(id)
+			}
 		}
 	}
 }

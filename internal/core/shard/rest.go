@@ -15,7 +15,8 @@ const idleCheckpoint = 5 * core.Second
 func (s *Shard) rouse(c *copyOf) {
 	if !c.awake {
 		c.awake = true
-		s.awake = append(s.awake, c)
+		owner := s.of(c.id)
+		owner.awake = append(owner.awake, c)
 	}
 }
 
@@ -132,7 +133,8 @@ func (s *Shard) missesVoters(c *copyOf) bool {
 func (s *Shard) withhold(c *copyOf) {
 	if !c.withheld {
 		c.withheld = true
-		s.withheld = append(s.withheld, c)
+		owner := s.of(c.id)
+		owner.withheld = append(owner.withheld, c)
 	}
 }
 
@@ -145,6 +147,7 @@ func (s *Shard) stray(t *target) {
 // pend has every beat look at a target until nothing of it is under way.
 func (s *Shard) pend(t *target) {
 	if !t.pending {
+		core.Assert(s.of(t.id) == s, "a shard used the outbox of a stream that it does not own")
 		t.pending = true
 		s.pending = append(s.pending, t)
 	}

@@ -16,5 +16,5 @@ func (s *Shard) writeRules(c *copyOf, cut core.Index) {
 		}
 		keep = nil
 	}
-	s.submit(writeRef{c: c, write: core.Write{ID: s.id(), Stream: c.id, Road: c.road, Keep: keep, Cut: cut}})
+	s.submit(writeRef{c: c, write: core.Write{Stream: c.id, Road: c.road, Keep: keep, Cut: cut}})
 }

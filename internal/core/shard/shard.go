@@ -20,6 +20,7 @@ const (
 	Room                  // the disk has hardly room for more (Gone), or room again
 	Measured              // the node measured its disk: Disk. It does so at least once per heartbeat
 	Congested             // the disk is stalled, and as much waits for it as memory allows (Gone); or that is over
+	Posted                // another shard has work for shard ID; see Turn.Posts
 )
 
 // Event is one thing that happened. It is a value: logged, counted, replayed.
@@ -34,6 +35,8 @@ type Event struct {
 	Start core.Offset
 	Err   error
 	Disk  *core.DiskStats
+
+	call func() // of Posted
 }
 
 // Ask is what a front end asks, one of its groups of fields set, with whom to tell.
@@ -197,6 +200,9 @@ type Turn struct {
 
 	Undecodable []Undecodable
 
+	// Posts are events for this node's other shards. The caller routes them in order, like any other event.
+	Posts []Event
+
 	// ProbeDisk asks for a small write and a flush, so that the next DiskStats are fresh although
 	// the node is idle. It is ignored while an earlier probe is pending, and has no answer.
 	ProbeDisk bool
@@ -207,7 +213,7 @@ type Turn struct {
 	Stop   error         // not nil: this process must end, for this reason
 	Forgot bool          // with Stop: the disk was put back from an older copy, and is another one from now on
 	WakeAt core.Time     // a Tick is due then; 0: none
-	Held   int           // bytes of tails, and of batches under way that nobody waits for, in memory now
+	Held   int           // see Shard.Held
 }
 
 // Undecodable is a stored batch whose records could not be decoded for a delivery.
@@ -228,7 +234,7 @@ type Note struct {
 func (t *Turn) Reset() {
 	*t = Turn{Writes: core.Emptied(t.Writes), Loads: core.Emptied(t.Loads), Sends: core.Emptied(t.Sends),
 		Answers: core.Emptied(t.Answers), Lends: core.Emptied(t.Lends), Forwards: core.Emptied(t.Forwards),
-		Questions: core.Emptied(t.Questions), Dials: t.Dials[:0], Log: core.Emptied(t.Log)}
+		Questions: core.Emptied(t.Questions), Posts: core.Emptied(t.Posts), Dials: t.Dials[:0], Log: core.Emptied(t.Log)}
 }
 
 // Config is what a shard starts with.
@@ -245,6 +251,7 @@ type Config struct {
 	Born      int               // the cluster's version when it was formed or found; 0: not known
 	Disk      core.DiskReport
 	Seed      uint64 // of the shard's own pseudo-random numbers
+	Shards    int    // number of data shards, up to DataShardsMax; with 0, the control shard owns all streams
 	Options   Options
 }
 

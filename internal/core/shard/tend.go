@@ -14,8 +14,8 @@ import (
 
 // wish gathers a leader's wish for the catalog. A turn's wishes go in one entry.
 func (s *Shard) wish(c *copyOf, w replica.InSyncChange) {
-	s.wishes = append(s.wishes, catalog.InSyncChange{Stream: c.id, Gen: c.gen, Epoch: w.Epoch,
-		Disk: w.Disk, Add: w.Add})
+	change := catalog.InSyncChange{Stream: c.id, Gen: c.gen, Epoch: w.Epoch, Disk: w.Disk, Add: w.Add}
+	s.exclusively(func() { s.wishes = append(s.wishes, change) })
 }
 
 // voteAgain is between two wishes for the same copy.
@@ -145,13 +145,18 @@ func (s *Shard) reattachTo(p *peer) {
 			for _, hd := range t.holdings {
 				hd.asked = 0
 			}
-			s.again(t)
+			s.of(t.id).again(t)
 		}
 	}
 }
 
 func (s *Shard) sortedTargets() []*target {
-	return slices.SortedFunc(maps.Values(s.targets), func(a, b *target) int { return cmp.Compare(a.id, b.id) })
+	var all []*target
+	for _, d := range s.shards {
+		all = slices.AppendSeq(all, maps.Values(d.targets))
+	}
+	slices.SortFunc(all, func(a, b *target) int { return cmp.Compare(a.id, b.id) })
+	return all
 }
 
 // leaving is a node that hands over what it leads before it ends.

@@ -236,7 +236,7 @@ func (s *Shard) memberNow() {
 		for _, hd := range t.holdings {
 			hd.asked = 0
 		}
-		s.again(t)
+		s.of(t.id).again(t)
 	}
 	s.askSync()
 }
@@ -346,13 +346,13 @@ func (s *Shard) seesMade(st *core.Stream) bool {
 func (s *Shard) dropCopy(c *copyOf) {
 	delete(s.copies, c.id)
 	s.listed(c, false)
-	s.tails.Weigh(&c.tailBytes, 0)
+	s.of(c.id).tails.Weigh(&c.tailBytes, 0)
 	if c.leads {
 		s.unlead(c)
 	}
 	for _, r := range c.waiters {
 		if !r.over && r.loads == 0 {
-			s.tryRead(r)
+			s.of(c.id).tryRead(r)
 		}
 	}
 	if !c.unwritten {
@@ -373,6 +373,11 @@ func (s *Shard) gone(st *core.Stream) {
 	delete(s.hints, st.ID)
 	s.progress.forget(st.ID)
 	s.out.View.Gone = append(s.out.View.Gone, v)
+	s.of(st.ID).dropTarget(st)
+}
+
+// dropTarget fails what this node has in flight to a stream that was removed.
+func (s *Shard) dropTarget(st *core.Stream) {
 	t := s.targets[st.ID]
 	if t == nil {
 		return
@@ -421,8 +426,9 @@ func (s *Shard) show(st *core.Stream) {
 	}
 	s.views[st.ID] = v
 	s.out.View.Streams = append(s.out.View.Streams, v)
-	if t := s.targets[st.ID]; t != nil && (old == nil || old.Leader != v.Leader || old.Epoch != v.Epoch) {
-		s.relead(t, v)
+	owner := s.of(st.ID)
+	if t := owner.targets[st.ID]; t != nil && (old == nil || old.Leader != v.Leader || old.Epoch != v.Epoch) {
+		owner.relead(t, v)
 	}
 }
 

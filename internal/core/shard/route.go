@@ -1,0 +1,188 @@
+package shard
+
+import "trine/internal/core"
+
+// Destinations of an event other than a data shard. The control shard processes both kinds.
+const (
+	// Control events are not ordered with the events of data shards.
+	Control = 0
+	// Barrier events are ordered with all events. The step that processes one must first process what has been
+	// routed to the data shards, and later events must not be processed before it.
+	Barrier = -1
+)
+
+// DataShardsMax limits Config.Shards.
+const DataShardsMax = 64
+
+// Router assigns streams and events to shards. It is immutable, so any goroutine may use it.
+type Router struct {
+	data uint64 // number of data shards
+}
+
+// Router returns the router of this shard's node.
+func (s *Shard) Router() Router { return s.router }
+
+// Of returns the index of the shard that owns a stream. The control shard owns the metadata, and all other streams
+// if there are no data shards.
+func (r Router) Of(id core.StreamID) int {
+	if r.data == 0 || id <= core.CatalogStream {
+		return Control
+	}
+	// Leaders are placed in rotation, so the IDs that a node leads form a progression. A remainder could send them all
+	// to the same shard; Fibonacci hashing spreads them.
+	return 1 + int(uint64(id)*0x9e3779b97f4a7c15>>32*r.data>>32)
+}
+
+// issuer returns the index of the shard that generated the ID of a write, load or request.
+func (r Router) issuer(id uint64) int {
+	if r.data == 0 {
+		return Control
+	}
+	return int(id % (r.data + 1))
+}
+
+// Route calls to with the destination of an event: the index of a data shard, Control or Barrier. It splits an Ask
+// whose appends or settlements belong to several shards, and calls to once for each of them.
+func (r Router) Route(e Event, to func(shard int, e Event)) {
+	switch {
+	case r.data == 0:
+		to(Control, e)
+	case e.Kind == Asked && len(e.Ask.Appends) > 0:
+		routeParts(r, e, e.Ask.Appends, to, func(a *core.Append) core.StreamID { return a.Stream },
+			func(part []core.Append) *Ask { return &Ask{Appends: part} })
+	case e.Kind == Asked && len(e.Ask.Settles) > 0:
+		routeParts(r, e, e.Ask.Settles, to, func(x *core.Settle) core.StreamID { return x.Stream },
+			func(part []core.Settle) *Ask { return &Ask{Settles: part} })
+	default:
+		to(r.destination(&e), e)
+	}
+}
+
+// routeParts routes the items of an Ask. Those of one shard keep their order.
+func routeParts[T any](r Router, e Event, items []T, to func(int, Event), stream func(*T) core.StreamID, ask func([]T) *Ask) {
+	var counts [DataShardsMax + 1]int32
+	for i := range items {
+		counts[r.Of(stream(&items[i]))]++
+	}
+	if first := stream(&items[0]); int(counts[r.Of(first)]) == len(items) {
+		to(r.streamDestination(first), e)
+		return
+	}
+	var next [DataShardsMax + 1]int32
+	for k := range r.data {
+		next[k+1] = next[k] + counts[k]
+	}
+	sorted := make([]T, len(items))
+	for i := range items {
+		k := r.Of(stream(&items[i]))
+		sorted[next[k]] = items[i]
+		next[k]++
+	}
+	for k, n := range counts[:r.data+1] {
+		if end := next[k]; n > 0 {
+			part := sorted[end-n : end : end]
+			to(r.streamDestination(stream(&part[0])), Event{Kind: Asked, Ask: ask(part)})
+		}
+	}
+}
+
+// streamDestination returns the data shard of a stream, or Barrier if it has none.
+func (r Router) streamDestination(id core.StreamID) int { return orBarrier(r.Of(id)) }
+
+func orBarrier(shard int) int {
+	if shard == Control {
+		return Barrier
+	}
+	return shard
+}
+
+// destination is Route for an event that concerns one shard. Anything that is not listed is a barrier, which is
+// always correct and only costs parallelism.
+func (r Router) destination(e *Event) int {
+	switch e.Kind {
+	case Tick, Measured:
+		return Control
+	case Flushed, Loaded:
+		return r.issuer(e.ID)
+	case Posted:
+		return int(e.ID)
+	case Began:
+		return r.streamDestination(core.StreamID(e.ID))
+	case Message:
+		return r.messageDestination(e.Msg)
+	case Asked:
+		if e.Ask.Figures != nil || e.Ask.Progress != nil {
+			return Control
+		}
+		return r.streamDestination(e.Ask.stream())
+	}
+	return Barrier
+}
+
+func (r Router) messageDestination(m core.Message) int {
+	switch m := m.(type) {
+	case *core.Beat, *core.BeatAnswer:
+		return Control
+	case *core.Replicate:
+		switch m.Type {
+		case core.RepVote, core.RepPreVote, core.RepCheckpoint: // these need the lease grantor, or start a catch-up
+			return Barrier
+		}
+		return r.Of(m.Stream)
+	case *core.Request:
+		return r.streamDestination(requestStream(m.Body))
+	case *core.Response:
+		return orBarrier(r.issuer(m.ID))
+	case *core.Lends:
+		return r.streamDestination(m.Stream)
+	}
+	return Barrier
+}
+
+// requestStream returns the stream that a peer's request concerns, or 0.
+func requestStream(b core.Body) core.StreamID {
+	switch b := b.(type) {
+	case *core.CreditAsk:
+		return b.Stream
+	case *core.DetachAsk:
+		return b.Stream
+	case *core.SurveyAsk:
+		return b.Stream
+	}
+	return core.StreamOf(b)
+}
+
+// stream returns the stream whose shard handles a request other than appends and settlements, or 0 if there is none.
+func (a *Ask) stream() core.StreamID {
+	switch {
+	case a.Read != nil && len(a.Read.Parts) > 0:
+		return a.Read.Parts[0].Stream
+	case a.Credit != nil:
+		return a.Credit.Stream
+	case a.Question != nil:
+		return a.Question.Stream
+	case a.Answered != nil:
+		return a.Answered.Question.Stream.ID
+	case a.Attach != nil:
+		return a.Attach.Stream
+	case a.Detach != nil:
+		return a.Detach.Stream
+	case a.Find != nil:
+		return a.Find.Stream
+	case a.Track != nil:
+		return a.Track.Stream
+	case a.Survey != nil:
+		return a.Survey.Stream
+	case a.Trim != nil:
+		return a.Trim.Stream
+	case a.Inspect != nil:
+		return a.Inspect.Stream
+	case a.Purge != nil:
+		return a.Purge.Stream
+	case a.Adopt != nil:
+		return a.Adopt.Stream
+	case a.ForwardDone != nil:
+		return a.ForwardDone.Stream
+	}
+	return 0
+}
