@@ -44,7 +44,10 @@ type Node struct {
 	without map[core.NodeID]core.Time
 	lost    bool // its disk was deleted: nothing links to it before its last run is fenced
 
-	in     []shard.Event
+	loops   []*dataLoop
+	barrier bool // n.in has an event of the class shard.Barrier
+
+	in     []shard.Event // for the control shard
 	turn   shard.Turn
 	due    bool    // a step is scheduled
 	lanes  [3]lane // by core.Flush, and aside
@@ -138,12 +141,14 @@ func (n *Node) Start() error {
 		opt.TailsBytes = tailsLittle
 	}
 	born, knows := n.release()
+	shards := n.w.drawShards()
 	n.sh, err = shard.New(shard.Config{Self: n.self, Peers: peers, Disk: *rep, Cluster: n.w.cluster(), Voters: n.w.voters(),
 		Rack: n.Rack, Born: born, Knows: knows, Witness: n.ID == n.w.witness || n.ID == n.w.spare,
-		Seed: n.w.rng.Uint64(), Options: opt})
+		Seed: n.w.rng.Uint64(), Shards: shards, Options: opt})
 	if err != nil {
 		return fmt.Errorf("start node %d: %w", n.ID, err)
 	}
+	n.startLoops(shards)
 	n.w.trace("node %d starts, run %d", n.ID, n.run)
 	n.complaints = append([]string(nil), rep.Damage...)
 	for i := range rep.Streams {
@@ -212,6 +217,9 @@ func (n *Node) Resume() {
 	if n.paused && !n.held {
 		n.paused = false
 		n.schedule()
+		for _, l := range n.loops {
+			n.scheduleLoop(l)
+		}
 	}
 }
 
@@ -222,11 +230,6 @@ func (n *Node) redial(l *wire, after core.Time) {
 			l.dial(n)
 		}
 	})
-}
-
-func (n *Node) push(e shard.Event) {
-	n.in = append(n.in, e)
-	n.schedule()
 }
 
 // Ask has the node's shard asked something.
@@ -242,7 +245,7 @@ func (n *Node) schedule() {
 	}
 	n.due = true
 	run := n.run
-	n.w.After(n.w.between(0, 20*core.Microsecond), func() {
+	n.w.After(n.stepDelay(), func() {
 		if n.run == run {
 			n.due = false
 			n.step()
@@ -254,17 +257,25 @@ func (n *Node) step() {
 	if !n.runs() {
 		return
 	}
-	in := n.measure(n.in)
-	n.in = nil
+	in := n.measure(n.takeControlEvents())
 	n.turn.Reset()
 	n.sh.Step(n.now(), in, &n.turn)
+	for _, l := range n.loops {
+		n.wakeLoop(l)
+	}
+	n.carryOut(len(in), n.turn.WakeAt)
+}
+
+// carryOut performs the actions of a step that had a number of events. It wakes the control shard at wake, unless
+// that is 0.
+func (n *Node) carryOut(events int, wake core.Time) {
 	n.w.steps++
 	if n.w.steps%500 == 0 {
 		n.w.check(n)
 	}
 	t := &n.turn
 	if n.w.Trace != nil || !n.w.light {
-		n.w.trace("node %d step in=%d writes=%d sends=%d answers=%d", n.ID, len(in), len(t.Writes), len(t.Sends), len(t.Answers))
+		n.w.trace("node %d step in=%d writes=%d sends=%d answers=%d", n.ID, events, len(t.Writes), len(t.Sends), len(t.Answers))
 	}
 	for _, note := range t.Log {
 		n.w.trace("node %d says %s %v", n.ID, note.Text, note.Args)
@@ -294,8 +305,11 @@ func (n *Node) step() {
 	}
 	answers, lends := append([]shard.Answer(nil), t.Answers...), append([]shard.Lent(nil), t.Lends...)
 	stop := t.Stop
-	if t.WakeAt != 0 {
-		n.wakeAt(t.WakeAt)
+	if wake != 0 {
+		n.wakeAt(wake)
+	}
+	for _, e := range t.Posts {
+		n.push(e)
 	}
 	for i := range answers {
 		answers[i].Deliver()

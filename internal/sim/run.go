@@ -27,6 +27,9 @@ func Run(seed uint64, trace io.Writer) *Report {
 			r.w.witness = 3
 			r.w.fired("witness")
 		}
+		if seed%shardsEvery == 1 {
+			r.w.useShards()
+		}
 		if seed%olderEvery == 2 {
 			r.w.older, r.w.opt.RaiseAfter = 1+int(seed/olderEvery)%(core.ClusterVersion-1), core.Second
 		}
@@ -73,6 +76,9 @@ func runWith(nodes int, seed uint64, trace io.Writer, plant string, play func(*r
 	}
 	return rep
 }
+
+// shardsEvery: in one of so many seeds, the nodes have data shards.
+const shardsEvery = 3
 
 // witnessEvery: of so many seeds, one has two nodes and a witness.
 const witnessEvery = 5

@@ -34,6 +34,8 @@ type World struct {
 	leaders  map[string]core.NodeID
 	unsure   map[string]bool // streams that may lose by their kind: copies are compared at the end
 	tiny     bool            // files are small and the cleaner is at work
+	sharded  bool            // nodes have data shards
+	audited  bool            // each data step is checked for changes to shared state
 	drifts   bool            // clocks gain and lose
 	even     bool            // nothing takes longer than it must: for measurements
 	light    bool            // for long runs: one timer for each node, fewer redials, and no hash of the trace
@@ -60,6 +62,9 @@ func NewWorld(seed uint64, n int) *World {
 		links: map[[2]core.NodeID]*wire{}, leaders: map[string]core.NodeID{}, unsure: map[string]bool{}, hash: fnv.New64a(),
 		timeline: &timeline{now: core.Second}}
 	seedJitter(seed)
+	if alwaysSharded {
+		w.useShards()
+	}
 	for i := 1; i <= n; i++ {
 		w.Nodes = append(w.Nodes, newNode(w, core.NodeID(i)))
 	}

@@ -1,0 +1,125 @@
+package sim
+
+import (
+	"trine/internal/core"
+	"trine/internal/core/shard"
+)
+
+// alwaysSharded makes every world call useShards.
+var alwaysSharded bool
+
+// dataLoop drives one data shard of a node, by the rules of shard.Router.
+type dataLoop struct {
+	sh   *shard.Shard
+	in   []shard.Event
+	due  bool      // a step is scheduled
+	wake core.Time // of its timer, on the node's clock; 0: none
+}
+
+// useShards lets each process draw its number of data shards, so that nodes differ, and change when they restart.
+func (w *World) useShards() {
+	w.sharded, w.audited = true, w.Seed%auditEvery == 1
+}
+
+// auditEvery is the fraction of seeds in which data steps are audited, which is slow.
+const auditEvery = 9
+
+func (w *World) drawShards() int {
+	if !w.sharded {
+		return 0
+	}
+	return w.rng.IntN(5)
+}
+
+func (n *Node) startLoops(count int) {
+	n.loops, n.barrier = nil, count > 0 // the control shard takes the first step
+	for i := range count {
+		n.loops = append(n.loops, &dataLoop{sh: n.sh.Data(i + 1)})
+	}
+}
+
+// push queues an event for the shard that must process it.
+func (n *Node) push(e shard.Event) {
+	if len(n.loops) == 0 {
+		n.in = append(n.in, e)
+		n.schedule()
+		return
+	}
+	n.sh.Router().Route(e, func(to int, e shard.Event) {
+		if n.barrier = n.barrier || to == shard.Barrier; n.barrier || to == shard.Control {
+			n.in = append(n.in, e)
+			n.schedule()
+			return
+		}
+		l := n.loops[to-1]
+		l.in = append(l.in, e)
+		n.scheduleLoop(l)
+	})
+}
+
+// takeControlEvents returns the events of a control step. Those that precede a barrier come first.
+func (n *Node) takeControlEvents() []shard.Event {
+	in := n.in
+	if n.barrier {
+		in = nil
+		for _, l := range n.loops {
+			in, l.in = append(in, l.in...), nil
+		}
+		in = append(in, n.in...)
+	}
+	n.in, n.barrier = nil, false
+	return in
+}
+
+// stepDelay returns how long a shard waits for a processor. Long waits let the other shards overtake it.
+func (n *Node) stepDelay() core.Time {
+	if n.w.sharded && !n.w.even && n.w.chance(2) {
+		return n.w.between(0, 3*core.Millisecond)
+	}
+	return n.w.between(0, 20*core.Microsecond)
+}
+
+func (n *Node) scheduleLoop(l *dataLoop) {
+	if l.due || !n.runs() {
+		return
+	}
+	l.due = true
+	run := n.run
+	n.w.After(n.stepDelay(), func() {
+		if l.due = false; n.run == run && n.runs() {
+			n.stepLoop(l)
+		}
+	})
+}
+
+func (n *Node) stepLoop(l *dataLoop) {
+	in := l.in
+	l.in = nil
+	n.turn.Reset()
+	var before uint64
+	if n.w.audited {
+		before = fingerprintAround(l.sh)
+	}
+	l.sh.Step(n.now(), in, &n.turn)
+	if n.w.audited && fingerprintAround(l.sh) != before {
+		n.w.bad(Differs, "node %d: a data step changed state that other shards use, with the events %+v", n.ID, in)
+	}
+	n.wakeLoop(l)
+	n.carryOut(len(in), 0)
+}
+
+// wakeLoop schedules a step for a data shard's next timer.
+func (n *Node) wakeLoop(l *dataLoop) {
+	at := l.sh.WakeAt()
+	if at == 0 || l.wake != 0 && l.wake <= at {
+		return
+	}
+	l.wake = at
+	run := n.run
+	n.w.After((at-n.now().Mono)*1001/1000+1, func() {
+		if n.run == run && l.wake == at {
+			l.wake = 0
+			n.scheduleLoop(l)
+		}
+	})
+}

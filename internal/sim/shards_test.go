@@ -1,0 +1,5 @@
+package sim
+
+import "os"
+
+func init() { alwaysSharded = os.Getenv("SIM_SHARDS") != "" }
