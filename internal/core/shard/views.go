@@ -376,36 +376,6 @@ func (s *Shard) gone(st *core.Stream) {
 	s.of(st.ID).dropTarget(st)
 }
 
-// dropTarget fails what this node has in flight to a stream that was removed.
-func (s *Shard) dropTarget(st *core.Stream) {
-	t := s.targets[st.ID]
-	if t == nil {
-		return
-	}
-	delete(s.targets, st.ID)
-	err := &core.Error{Op: "append", Name: st.Name, Kind: core.NotExist, Detail: "the stream was deleted"}
-	for _, f := range t.flights {
-		if !f.told {
-			s.tellParts(f, core.Appended{}, err)
-		}
-	}
-	for _, f := range t.settles {
-		for _, w := range f.to {
-			s.out.Answers = append(s.out.Answers, Answer{Settler: w.to, Token: w.token, Err: err})
-		}
-	}
-	for _, d := range t.detaches {
-		if done := d.done; done != nil {
-			d.done = nil // its leader may answer yet
-			done()
-		}
-	}
-	for _, hd := range t.holdings {
-		delete(s.holdings, hd.id)
-		s.attachFailed(hd, &core.Error{Op: "consume", Name: st.Name, Kind: core.NotExist})
-	}
-}
-
 // show makes what this node answers about a stream: the catalog's word, and under
 // Raft the leader that was announced.
 func (s *Shard) show(st *core.Stream) {
