@@ -1,6 +1,7 @@
 package management
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"net/http"
@@ -139,7 +140,7 @@ func (s *server) ownSessions(connection string) (all []any) {
 func (s *server) sessions(c *call) (any, error) {
 	found := with(s.allConnections(c), "name", c.arg(1))
 	if len(found) == 0 {
-		return nil, errNone
+		return nil, c.notFound()
 	}
 	if found[0]["protocol"] != model.AMQP10.String() {
 		return nil, bad("connection does not use AMQP 1.0")
@@ -202,7 +203,7 @@ func (s *server) connections(c *call) (any, error) {
 }
 
 func (s *server) connection(c *call) (any, error) {
-	return one(with(s.allConnections(c), "name", c.arg(1)))
+	return c.first(with(s.allConnections(c), "name", c.arg(1)))
 }
 
 // one gives the only one, or says that there is none.
@@ -225,13 +226,16 @@ func (s *server) connectionsOf(c *call) (any, error) {
 func (s *server) closeConnection(c *call) (any, error) {
 	all := with(s.allConnections(c), "name", c.arg(1))
 	if len(all) == 0 {
-		return nil, errNone
+		return nil, c.notFound()
 	}
 	return nil, s.close(c, all)
 }
 
 func (s *server) closeConnectionsOf(c *call) (any, error) {
-	return nil, s.close(c, with(s.allConnections(c), "user", c.arg(2)))
+	if err := s.close(c, with(s.allConnections(c), "user", c.arg(2))); err != done {
+		return nil, err
+	}
+	return nil, cmp.Or[error](c.incomplete(), done)
 }
 
 // close ends connections, each on its node. Who does not administer may end their own.
@@ -290,7 +294,7 @@ func (s *server) channels(c *call) (any, error) {
 		all = with(all, "vhost", c.arg(1))
 	case "connections":
 		if len(with(s.allConnections(c), "name", c.arg(1))) == 0 {
-			return nil, errNone
+			return nil, c.notFound()
 		}
 		all = slices.DeleteFunc(all,
 			func(o object) bool { return dotted(o, "connection_details.name") != c.arg(1) })
@@ -301,7 +305,7 @@ func (s *server) channels(c *call) (any, error) {
 func (s *server) channel(c *call) (any, error) {
 	all := with(s.allChannels(c), "name", c.arg(1))
 	if len(all) == 0 {
-		return nil, errNone
+		return nil, c.notFound()
 	}
 	o := all[0]
 	o["consumer_details"] = slices.DeleteFunc(s.allConsumers(c),

@@ -1,13 +1,17 @@
 package management
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"trine/internal/core"
 	"trine/internal/front/monitor"
+	"trine/internal/protocol/amqp/topology"
 	"trine/internal/protocol/amqp/transfer"
 )
 
@@ -21,7 +25,8 @@ import (
 //	                    └──▶ node 3
 //
 // The asking node judges what its user may see. A node that does not answer in time
-// is left out.
+// is left out of lists, and an object that it may have is reported as unavailable
+// instead of not found.
 const (
 	partPath  = "/api/trine/part"
 	closePath = "/api/trine/close"
@@ -54,7 +59,34 @@ type part struct {
 
 // gather asks every living node for its part. This node's comes first.
 func (s *server) gather(c *call, want ...string) []part {
-	return s.parts(c.Context(), c.URL.Query().Has("msg_rates_age"), want...)
+	parts := s.parts(c.Context(), c.URL.Query().Has("msg_rates_age"), want...)
+	c.silent = nil
+	for _, n := range s.f.Core().Cluster().Nodes() {
+		if n.Alive && !n.Gone && !n.Witness && !slices.ContainsFunc(parts, func(p part) bool { return p.Node == n.Node }) {
+			c.silent = append(c.silent, n.Node)
+		}
+	}
+	return parts
+}
+
+// incomplete returns an error if a running node did not respond to the last gather.
+func (c *call) incomplete() error {
+	if len(c.silent) == 0 {
+		return nil
+	}
+	return called(http.StatusServiceUnavailable, "service_unavailable",
+		fmt.Sprintf("node %s did not respond, so its connections are unknown; retry", topology.NodeName(c.silent[0])))
+}
+
+// notFound returns the error for a connection or channel that the last gather did not find.
+func (c *call) notFound() error { return cmp.Or[error](c.incomplete(), errNone) }
+
+// first returns the first of the connections or channels that the last gather found.
+func (c *call) first(found []object) (any, error) {
+	if len(found) == 0 {
+		return nil, c.notFound()
+	}
+	return found[0], nil
 }
 
 func (s *server) parts(ctx context.Context, samples bool, want ...string) []part {
@@ -91,7 +123,8 @@ func (s *server) peer(w http.ResponseWriter, r *http.Request) bool {
 		return true
 	}
 	status := http.StatusNotFound
-	if r.Method == http.MethodPost && s.f.CloseConnection(q.Get("name"), q.Get("reason")) {
+	if r.Method == http.MethodPost {
+		s.f.CloseConnection(q.Get("name"), q.Get("reason")) // it is no error if the client has just closed it
 		status = http.StatusNoContent
 	}
 	w.WriteHeader(status)

@@ -45,7 +45,8 @@ type call struct {
 	account auth.Account
 	path    []string
 
-	atStartup bool // the node itself imports --definitions
+	atStartup bool          // the node itself imports --definitions
+	silent    []core.NodeID // running nodes whose part the last gather lacks
 }
 
 func (c *call) info() front.Info { return auth.InfoOf(c.Request) }

@@ -92,13 +92,13 @@ func (s *server) streamConnections(c *call) (any, error) {
 }
 
 func (s *server) streamConnection(c *call) (any, error) {
-	return one(with(s.visibleStreamConnections(c), "name", c.arg(3)))
+	return c.first(with(s.visibleStreamConnections(c), "name", c.arg(3)))
 }
 
 func (s *server) closeStreamConnection(c *call) (any, error) {
 	all := with(s.visibleStreamConnections(c), "name", c.arg(3))
 	if len(all) == 0 {
-		return nil, errNone
+		return nil, c.notFound()
 	}
 	return nil, s.close(c, all)
 }
