@@ -61,8 +61,13 @@ func TestDynamicQueueNameHasNoLineBreak(t *testing.T) {
 }
 
 func TestStreamLinksWithoutCreditKeepLimitedEntries(t *testing.T) {
-	const links, size = 700, 120 << 10
-	s := newServer(t, model.Options{LinkMax: links})
+	t.Run("per connection", func(t *testing.T) { testKeptEntries(t, 700, front.NewBudget(front.NodeBytesMax), 64<<20) })
+	t.Run("per node", func(t *testing.T) { testKeptEntries(t, 20, front.NewBudget(4<<20), 1<<20) })
+}
+
+func testKeptEntries(t *testing.T, links uint32, budget *front.Budget, limit int) {
+	const size = 120 << 10
+	s := newServer(t, model.Options{LinkMax: 1000, Budget: budget})
 	s.declare("log", "stream", "small", strings.Repeat("x", size))
 	loopback := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}
 	d := &driver{core: s.core, info: front.Info{ID: 1 << 20, Local: loopback, Remote: loopback}}
@@ -70,7 +75,7 @@ func TestStreamLinksWithoutCreditKeepLimitedEntries(t *testing.T) {
 	defer d.close()
 	d.feed(append(handshake(plain("guest", "guest"), wire.Open{}), frames(&wire.Begin{HandleMax: links})...))
 	receive := func(credit uint32) {
-		for handle := range uint32(links) {
+		for handle := range links {
 			d.feed(frames(linkCredit(handle, credit)))
 		}
 		s.eventually("every link has used its credit", func() (done bool) {
@@ -82,7 +87,7 @@ func TestStreamLinksWithoutCreditKeepLimitedEntries(t *testing.T) {
 			return done
 		})
 	}
-	for handle := range uint32(links) {
+	for handle := range links {
 		d.feed(frames(fromFirst(receiverFrom(handle, "/queues/log"))))
 	}
 	receive(1)
@@ -92,8 +97,13 @@ func TestStreamLinksWithoutCreditKeepLimitedEntries(t *testing.T) {
 			kept += size * len(l.(*outgoingLink).source.(*streamSource).consumer.Entries())
 		}
 	})
-	if kept == 0 || kept > 64<<20 {
-		t.Errorf("the links keep %d bytes, want up to 64 MiB", kept)
+	if charged := int(budget.Used()); kept == 0 || charged < kept || charged > limit {
+		t.Errorf("the links keep %d bytes and the budget counts %d, want both up to %d", kept, charged, limit)
 	}
 	receive(2) // some links read the message again
+	d.feed(frames(fromFirst(receiverFrom(links, "/queues/log")), linkCredit(links, 1)))
+	s.eventually("another link keeps the second message", func() bool { return budget.Used() >= size && budget.Used() < 2*size })
+	if d.close(); budget.Used() != 0 {
+		t.Errorf("the budget counts %d bytes after the connection was closed", budget.Used())
+	}
 }

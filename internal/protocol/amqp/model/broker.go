@@ -67,6 +67,7 @@ type Broker struct {
 	lastConsumerID atomic.Uint64
 	failoverUsed   atomic.Bool   // a consumer has set CancelOnFailover
 	rightsChanges  atomic.Int64  // permission changes that were not applied to consumers yet
+	keptBytes      atomic.Int64  // the sum of Client.keptBytes
 	decodeSlots    chan struct{} // limits concurrent decompression, which can need much memory
 
 	deferredPolicies map[string]bool // streams whose policy must wait for a leader; only the event loop uses it
@@ -103,6 +104,9 @@ func (o *Options) setDefaults() {
 	}
 	if o.Rand == nil {
 		o.Rand = rand.Reader
+	}
+	if o.Budget == nil {
+		o.Budget = front.NewBudget(front.NodeBytesMax)
 	}
 	if o.Clock == nil {
 		o.Clock = front.SystemClock()

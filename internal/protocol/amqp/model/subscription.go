@@ -236,18 +236,32 @@ func (cs *Consumer) finishRead(cur *cursor, result readResult, weight int) {
 // keptBytesMax limits the entries that the stream consumers of one connection have read but cannot deliver yet.
 const keptBytesMax = 64 << 20
 
-// keepEntries counts the undelivered entries of a read. Beyond keptBytesMax, it drops them to be read again.
+// keepEntries charges the undelivered entries of a read to the memory budget. If the connection already keeps others
+// and there is no room for more, it drops them to be read again.
 func (cs *Consumer) keepEntries(size int) {
-	if kept := cs.channel.client.keptBytes; kept > 0 && kept+size > keptBytesMax {
+	if c := cs.channel.client; c.keptBytes > 0 && !c.canKeep(size) {
 		cs.Rewind(cs.Position())
 		return
 	}
 	cs.setKeptBytes(size)
 }
 
+// canKeep reports whether the connection and the node have room for more undelivered entries. The node needs its own
+// limit, because kept bytes count for at most half of the budget, and so never make it Near by themselves.
+func (c *Client) canKeep(size int) bool {
+	budget := c.broker.opts.Budget
+	return c.keptBytes+size <= keptBytesMax && c.broker.keptBytes.Load()+int64(size) <= budget.Max()/4 && !budget.Near()
+}
+
 func (cs *Consumer) setKeptBytes(n int) {
-	cs.channel.client.keptBytes += n - cs.keptBytes
+	c, change := cs.channel.client, n-cs.keptBytes
+	if change == 0 {
+		return
+	}
 	cs.keptBytes = n
+	c.keptBytes += change
+	c.broker.keptBytes.Add(int64(change))
+	c.broker.opts.Budget.Keep(change)
 }
 
 // notifyReaders lets the consumers of streams continue.

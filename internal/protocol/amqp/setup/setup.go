@@ -211,7 +211,7 @@ func disabled(w http.ResponseWriter, r *http.Request) {
 // front makes the front end, with its HTTP API.
 func (c *Settings) front(h *protocol.Host, o amqp.Options) (*amqp.Front, *streamService, error) {
 	o.Gate, o.LoginFrom, o.Log, o.Traffic = h.Gate, acl.From(c.LoginFrom), h.Log, h.Traffic
-	o.ClusterID = h.ClusterID
+	o.ClusterID, o.Budget = h.ClusterID, h.Budget
 	a := amqp.New(h.Core, o)
 	streams := newStreamService(h, a.Broker, o)
 	h.Names(a.ClusterName)
