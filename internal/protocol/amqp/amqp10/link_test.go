@@ -42,6 +42,26 @@ func TestCloseDuringRenewalKeepsEarlierMessages(t *testing.T) {
 	}
 }
 
+func TestManagementResponsesWaitForCredit(t *testing.T) {
+	d := newDriver(t, model.Options{})
+	d.feed(append(greeting(1<<20), frames(managementLinks())...))
+	request := settledTransfer(requestHandle, managementRequest("PUT", "/queues/q", map[string]any{}))
+	expect := func(responses int, refused bool) {
+		t.Helper()
+		out := d.output()
+		if got := strings.Count(out, "http:response"); got != responses || strings.Contains(out, "has no credit") != refused {
+			t.Fatalf("got %d responses, want %d (refused: %v): %q", got, responses, refused, out)
+		}
+	}
+	d.feed(request)
+	expect(0, false)
+	d.feed(frames(linkCredit(responseHandle, 1)))
+	expect(1, false)
+	// A client that grants no more credit gets none either, so responses cannot accumulate.
+	d.feed(bytes.Repeat(request, 2*managementCredit))
+	expect(0, true)
+}
+
 func TestDynamicQueueNameHasNoLineBreak(t *testing.T) {
 	d, _ := pairedDriver(t)
 	for handle, name := range []string{"two\r\nlines", "not UTF-8 \xff"} {

@@ -20,7 +20,7 @@ type managementTarget struct {
 type managementSource struct {
 	link      *outgoingLink
 	requests  *incomingLink // the other half, as of the last request
-	responses [][]byte      // waiting for the session's window
+	responses [][]byte      // waiting for credit or for the session's window
 }
 
 // checkPairing returns an error unless the link can be one half of a link pair.
@@ -75,9 +75,6 @@ func (t *managementTarget) receive(d delivery, request []byte) {
 	case replies == nil:
 		s.fail(wire.Errorf(wire.PreconditionFailed, "received transfer on half open management link pair"))
 		return
-	case int(replies.link.credit) <= len(replies.responses):
-		s.fail(wire.Errorf(wire.PreconditionFailed, "insufficient credit (0) for management link from RabbitMQ to client"))
-		return
 	case !d.settled:
 		t.link.settle(d.id, d.id, wire.State{Kind: encoding.Accepted})
 	}
@@ -110,7 +107,7 @@ func (t *managementTarget) close() {}
 
 func (src *managementSource) serve() {
 	l := src.link
-	for len(src.responses) > 0 && l.session.canSend() {
+	for len(src.responses) > 0 && l.credit > 0 && l.session.canSend() {
 		response := src.responses[0]
 		src.responses = src.responses[1:]
 		if err := l.send(payload{1: response}); err != nil {
@@ -118,12 +115,15 @@ func (src *managementSource) serve() {
 			return
 		}
 	}
-	if len(src.responses) > 0 || l.sending() {
+	if len(src.responses) > 0 && l.credit > 0 || l.sending() {
 		l.schedule()
 		return
 	}
+	// RabbitMQ's Go client can send its first request before it has granted credit for the response.
+	if l.answer(int64(len(src.responses)), encoding.Value{}); len(src.responses) > 0 {
+		return
+	}
 	src.responses = nil
-	l.answer(0, encoding.Value{})
 	if src.requests != nil {
 		src.requests.grantCredit()
 	}
