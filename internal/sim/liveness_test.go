@@ -26,9 +26,9 @@ func eachSeed(t *testing.T, count int, play func(uint64, Variant) *Report) (fire
 	}
 	fired, played = map[string]int{}, seeds(t, count)
 	for seed := first; seed < first+uint64(played); seed++ {
-		rep := play(seed, v)
+		rep := play(mixedSeed(seed), v)
 		if len(rep.Broken) > 0 {
-			t.Errorf("SIM_SEED=%d (%s): %d findings, first: %s", seed, topologyOf(seed).name, len(rep.Broken), rep.Broken[0])
+			t.Errorf("SIM_SEED=%d (%s): %d findings, first: %s", rep.Seed, topologyOf(rep.Seed).name, len(rep.Broken), rep.Broken[0])
 		}
 		for name, times := range rep.Fired {
 			fired[name] += times

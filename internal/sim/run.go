@@ -27,9 +27,6 @@ func Run(seed uint64, trace io.Writer) *Report {
 			r.w.witness = 3
 			r.w.fired("witness")
 		}
-		if seed%shardsEvery == 1 {
-			r.w.useShards()
-		}
 		if seed%olderEvery == 2 {
 			r.w.older, r.w.opt.RaiseAfter = 1+int(seed/olderEvery)%(core.ClusterVersion-1), core.Second
 		}
@@ -76,9 +73,6 @@ func runWith(nodes int, seed uint64, trace io.Writer, plant string, play func(*r
 	}
 	return rep
 }
-
-// shardsEvery: in one of so many seeds, the nodes have data shards.
-const shardsEvery = 3
 
 // witnessEvery: of so many seeds, one has two nodes and a witness.
 const witnessEvery = 5
@@ -130,6 +124,9 @@ func (r *runner) storm(faults core.Time) bool {
 		if !s.queue {
 			s.batches(1000)
 		}
+	}
+	if w.sharded {
+		r.readAllStreams()
 	}
 	w.After(w.between(100*core.Millisecond, core.Second), r.fault)
 	w.Run(faults)

@@ -54,18 +54,18 @@ func TestSeedsLoseNothing(t *testing.T) {
 		if os.Getenv("SIM_TRACE") != "" {
 			trace = os.Stdout
 		}
-		r := Run(uint64(seed), trace)
+		r := Run(mixedSeed(uint64(seed)), trace)
 		for k, v := range r.Fired {
 			fired[k] += v
 		}
 		acked += r.Acked
 		lost += r.Lost
 		steps += r.Steps
-		if why, open := openSeeds[uint64(seed)]; open && len(r.Broken) > 0 {
-			t.Logf("OPEN seed %d, %s: %q", seed, why, r.Broken[0])
+		if why, open := openSeeds[r.Seed]; open && len(r.Broken) > 0 {
+			t.Logf("OPEN seed %d, %s: %q", r.Seed, why, r.Broken[0])
 		} else if len(r.Broken) > 0 {
 			t.Errorf("seed %d (SIM_SEED=%d go test -run SeedsLoseNothing ./internal/sim): %d broken, first: %q",
-				seed, seed, len(r.Broken), r.Broken[:min(3, len(r.Broken))])
+				r.Seed, r.Seed, len(r.Broken), r.Broken[:min(3, len(r.Broken))])
 		}
 	}
 	t.Logf("%d seeds, %d steps, %d acknowledged, %d lost where the kind of stream allows it", n, steps, acked, lost)

@@ -5,8 +5,14 @@ import (
 	"trine/internal/core/shard"
 )
 
-// alwaysSharded makes every world call useShards.
-var alwaysSharded bool
+// In worlds with a seed from shardedSeeds on, each process draws a number of data shards. Thus nodes differ, and change
+// when they restart. The number is a multiple of everything that seeds are divided by to select a scenario.
+const shardedSeeds = 27720 * 23 * 100
+
+var (
+	alwaysSharded bool // also in the other worlds
+	auditEvery    = 32 // one in so many data steps is checked for changes to shared state, which is slow
+)
 
 // dataLoop drives one data shard of a node, by the rules of shard.Router.
 type dataLoop struct {
@@ -15,14 +21,6 @@ type dataLoop struct {
 	due  bool      // a step is scheduled
 	wake core.Time // of its timer, on the node's clock; 0: none
 }
-
-// useShards lets each process draw its number of data shards, so that nodes differ, and change when they restart.
-func (w *World) useShards() {
-	w.sharded, w.audited = true, w.Seed%auditEvery == 1
-}
-
-// auditEvery is the fraction of seeds in which data steps are audited, which is slow.
-const auditEvery = 9
 
 func (w *World) drawShards() int {
 	if !w.sharded {
@@ -96,12 +94,12 @@ func (n *Node) stepLoop(l *dataLoop) {
 	in := l.in
 	l.in = nil
 	n.turn.Reset()
-	var before uint64
-	if n.w.audited {
+	before, audited := uint64(0), n.w.steps%auditEvery == 0
+	if audited {
 		before = fingerprintAround(l.sh)
 	}
 	l.sh.Step(n.now(), in, &n.turn)
-	if n.w.audited && fingerprintAround(l.sh) != before {
+	if audited && fingerprintAround(l.sh) != before {
 		n.w.bad(Differs, "node %d: a data step changed state that other shards use, with the events %+v", n.ID, in)
 	}
 	n.wakeLoop(l)

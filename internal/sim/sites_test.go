@@ -29,13 +29,13 @@ func TestSeedsKeepAStandbyConsistent(t *testing.T) {
 	}
 	reached, confirmed := map[string]int{}, 0
 	for seed := from; seed < from+n; seed++ {
-		r := RunStandby(uint64(seed), siteTrace())
+		r := RunStandby(mixedSeed(uint64(seed)), siteTrace())
 		for situation, times := range r.Fired {
 			reached[situation] += times
 		}
 		confirmed += r.Acked
 		if len(r.Broken) > 0 {
-			t.Errorf("SIM_SEED=%d go test -run SeedsKeepAStandby ./internal/sim: %d findings, first: %s", seed, len(r.Broken), r.Broken[0])
+			t.Errorf("SIM_SEED=%d go test -run SeedsKeepAStandby ./internal/sim: %d findings, first: %s", r.Seed, len(r.Broken), r.Broken[0])
 		}
 	}
 	t.Logf("%d seeds, %d confirmed writes", n, confirmed)

@@ -27,9 +27,9 @@ func TestTransactionsAreReadWholeOrNotAtAll(t *testing.T) {
 		if os.Getenv("SIM_TRACE") != "" {
 			trace = os.Stdout
 		}
-		r := RunTransactions(uint64(seed), trace, "")
+		r := RunTransactions(mixedSeed(uint64(seed)), trace, "")
 		if len(r.Broken) > 0 {
-			t.Errorf("seed %d: %d broken, first: %q", seed, len(r.Broken), r.Broken[:min(3, len(r.Broken))])
+			t.Errorf("seed %d: %d broken, first: %q", r.Seed, len(r.Broken), r.Broken[:min(3, len(r.Broken))])
 		}
 		for k, v := range r.Fired {
 			fired[k] += v

@@ -35,7 +35,6 @@ type World struct {
 	unsure   map[string]bool // streams that may lose by their kind: copies are compared at the end
 	tiny     bool            // files are small and the cleaner is at work
 	sharded  bool            // nodes have data shards
-	audited  bool            // each data step is checked for changes to shared state
 	drifts   bool            // clocks gain and lose
 	even     bool            // nothing takes longer than it must: for measurements
 	light    bool            // for long runs: one timer for each node, fewer redials, and no hash of the trace
@@ -62,9 +61,7 @@ func NewWorld(seed uint64, n int) *World {
 		links: map[[2]core.NodeID]*wire{}, leaders: map[string]core.NodeID{}, unsure: map[string]bool{}, hash: fnv.New64a(),
 		timeline: &timeline{now: core.Second}}
 	seedJitter(seed)
-	if alwaysSharded {
-		w.useShards()
-	}
+	w.sharded = alwaysSharded || seed >= shardedSeeds
 	for i := 1; i <= n; i++ {
 		w.Nodes = append(w.Nodes, newNode(w, core.NodeID(i)))
 	}
