@@ -20,13 +20,14 @@ type cluster struct {
 	disks  map[core.NodeID]*vfs.MemFS
 	faults map[core.NodeID]*vfs.FaultFS // around the disks of the running nodes
 	nodes  map[core.NodeID]*Node
+	starts map[core.NodeID]int
 	log    *lines
 }
 
 func newCluster(t *testing.T, n int) *cluster {
 	t.Helper()
 	c := &cluster{t: t, at: map[core.NodeID]string{}, disks: map[core.NodeID]*vfs.MemFS{},
-		faults: map[core.NodeID]*vfs.FaultFS{}, nodes: map[core.NodeID]*Node{}, log: &lines{}}
+		faults: map[core.NodeID]*vfs.FaultFS{}, nodes: map[core.NodeID]*Node{}, starts: map[core.NodeID]int{}, log: &lines{}}
 	for i, a := range freeAddresses(t, n) {
 		id := core.NodeID(i + 1)
 		c.at[id], c.disks[id] = a, vfs.NewMemFS()
@@ -77,7 +78,7 @@ func (c *cluster) start(id core.NodeID) {
 	log := slog.New(slog.NewTextHandler(c.log, nil)).With("node", id)
 	fs := vfs.NewFaultFS(c.disks[id])
 	n, err := Start(c.t.Context(), Config{Node: id, Dir: "disk", FS: fs, Listen: c.at[id],
-		Peers: c.at, Log: log})
+		Peers: c.at, Log: log, EventLoops: c.eventLoops(id)})
 	if err != nil {
 		c.t.Errorf("start node %d: %v", id, err)
 		return
@@ -85,6 +86,14 @@ func (c *cluster) start(id core.NodeID) {
 	clusterMu.Lock()
 	defer clusterMu.Unlock()
 	c.nodes[id], c.faults[id] = n, fs
+}
+
+// eventLoops returns a different number for each node of three, and for each start of a node.
+func (c *cluster) eventLoops(id core.NodeID) int {
+	clusterMu.Lock()
+	defer clusterMu.Unlock()
+	c.starts[id]++
+	return [...]int{1, 2, 8}[(int(id)+c.starts[id])%3]
 }
 
 // define makes a stream and gives it as node id knows it.

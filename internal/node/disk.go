@@ -1,7 +1,12 @@
 package node
 
 import (
+	"context"
+	"fmt"
+	"runtime/trace"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"trine/internal/core"
@@ -35,69 +40,44 @@ func roadOf(w *core.Write) core.Flush {
 	return w.Road
 }
 
-// disks are the roads to the disk. Its fields belong to the loop.
+// disks are the roads to the disk: one for the unsynced writes of each data shard, and two that all
+// shards share.
 type disks struct {
-	helped bool // who is the loop now looks after the lazy road himself
-	roads  [aside + 1]*road
-	flight map[core.StreamID]flight
-	ended  int                            // streams that left it since it was made
-	held   map[core.StreamID][]core.Write // wait until the stream's other road is empty
-
-	waiters diskWaiters // has its own lock
-}
-
-// flight is what a stream has on its way to disk.
-type flight struct {
-	road   core.Flush
-	writes int
+	roads    []*road // the unsynced ones, then that of core.FlushEach, then aside
+	unsynced []*road
+	waiters  diskWaiters
 }
 
 func newDisks(n *Node, s store) *disks {
-	d := &disks{flight: map[core.StreamID]flight{}, held: map[core.StreamID][]core.Write{}}
-	d.roads[core.FlushLazy] = newRoad(n, s.WriteLazy, nil)
-	d.roads[core.FlushEach] = newRoad(n, s.WriteEach, s.Rest)
-	d.roads[aside] = newRoad(n, s.WriteFill, nil)
+	d := &disks{}
+	for i := range n.cfg.EventLoops {
+		write := s.WriteLazy
+		if j, ok := s.(*journal.Journal); ok && i > 0 {
+			write = j.NewLazyWriter().Write
+		}
+		d.unsynced = append(d.unsynced, newRoad(n, fmt.Sprintf("unsynced writer#%d", i+1), write, nil))
+	}
+	d.roads = append(slices.Clone(d.unsynced),
+		newRoad(n, "synced writer#0", s.WriteEach, s.Rest), newRoad(n, "catch-up writer#0", s.WriteFill, nil))
 	return d
 }
 
-// submit sends a turn's writes down their roads. A stream whose road changes waits
-// until the old one has nothing of it left, so that its writes keep their order.
-func (d *disks) submit(ws []core.Write) {
-	for i := range ws {
-		w := &ws[i]
-		f, flying := d.flight[w.Stream]
-		if held := d.held[w.Stream]; len(held) > 0 || flying && f.road != roadOf(w) {
-			d.held[w.Stream] = append(held, *w)
-			continue
-		}
-		d.launch(w, f.writes)
+// indexOf returns the index in roads for a write of the given shard.
+func (d *disks) indexOf(w *core.Write, shard int) int {
+	switch roadOf(w) {
+	case core.FlushLazy:
+		return max(shard, 1) - 1
+	case core.FlushEach:
+		return len(d.unsynced)
 	}
-	for _, r := range d.roads {
-		r.start(d.helped && r == d.roads[core.FlushLazy])
-	}
+	return len(d.unsynced) + 1
 }
 
-func (d *disks) launch(w *core.Write, before int) {
-	r := roadOf(w)
-	d.flight[w.Stream] = flight{r, before + 1}
-	d.roads[r].batch = append(d.roads[r].batch, *w)
-}
-
-// wrote takes note of ended writes, one element for each, and sends what waited.
-func (d *disks) wrote(streams []core.StreamID) {
-	for _, s := range streams {
-		f := d.flight[s]
-		if f.writes--; f.writes > 0 {
-			d.flight[s] = f
-			continue
-		}
-		delete(d.flight, s)
-		if d.ended++; len(d.flight) == 0 && d.ended > core.KeptMost {
-			d.flight, d.ended = map[core.StreamID]flight{}, 0 // a map keeps what it had at most
-		}
-		if ws := d.held[s]; len(ws) > 0 {
-			delete(d.held, s)
-			d.submit(ws)
+// wakeUnsynced wakes the goroutine of each unsynced road that has writes.
+func (d *disks) wakeUnsynced() {
+	for _, r := range d.unsynced {
+		if r.ready.Load() {
+			r.signal()
 		}
 	}
 }
@@ -105,49 +85,47 @@ func (d *disks) wrote(streams []core.StreamID) {
 // road carries writes to disk, everything that queued during one call in the next:
 // group commit without a timer. Who holds its lock writes, as with the loop.
 type road struct {
-	n     *Node
-	write func([]core.Write) ([]journal.Refusal, error)
-	rest  func() error // nil: needs none
-	batch []core.Write // the loop's, until start
+	n      *Node
+	write  func([]core.Write) ([]journal.Refusal, error)
+	rest   func() error // nil: needs none
+	region string       // names it in execution traces
 
 	sync.Mutex
 	spare []core.Write // emptied, for the queue; the writer's
 
 	mu      sync.Mutex
 	queue   []core.Write
+	ready   atomic.Bool // queue is not empty; read without mu
 	closed  bool
 	spacing spacing       // of the synced road
 	spaced  bool          // run waits for the end of a gap
 	wake    chan struct{} // of one
 }
 
-func newRoad(n *Node, write func([]core.Write) ([]journal.Refusal, error),
+func newRoad(n *Node, region string, write func([]core.Write) ([]journal.Refusal, error),
 	rest func() error) *road {
-	return &road{n: n, write: write, rest: rest, wake: make(chan struct{}, 1)}
+	return &road{n: n, region: region, write: write, rest: rest, wake: make(chan struct{}, 1)}
 }
 
-// start hands the loop's batch over. helped: the caller writes it, if it is not much.
-func (r *road) start(helped bool) {
-	if len(r.batch) == 0 {
-		return
-	}
+// start queues writes. helped: the caller writes them, if they are not much.
+func (r *road) start(ws []core.Write, helped bool) {
 	size := 0
-	for i := range r.batch {
-		size += sizeOf(&r.batch[i])
+	for i := range ws {
+		size += sizeOf(&ws[i])
 	}
 	r.n.memory.queued.Add(int64(size))
 	now := r.n.now().Mono
 	r.mu.Lock()
-	r.queue = append(r.queue, r.batch...)
-	for i := range r.batch {
-		r.spacing.adds(now, &r.batch[i])
+	r.queue = append(r.queue, ws...)
+	r.ready.Store(true)
+	for i := range ws {
+		r.spacing.adds(now, &ws[i])
 	}
 	sleeps := r.spaced && r.spacing.gap(now, len(r.queue)) != 0
 	r.mu.Unlock()
-	if !sleeps && (!helped || !few(r.batch)) {
+	if !sleeps && (!helped || !few(ws)) {
 		r.signal()
 	}
-	r.batch = core.Emptied(r.batch)
 }
 
 func (r *road) signal() {
@@ -186,7 +164,7 @@ func (r *road) run() {
 		r.Unlock()
 		switch waits, closed := r.state(); {
 		case wrote && waits:
-			r.n.inbox.signal()
+			r.n.loops.wake(nil)
 		case wrote:
 			r.n.help(helper{writes: true})
 		case waits: // somebody left it to us
@@ -206,9 +184,11 @@ func (r *road) carry() bool {
 		r.mu.Unlock()
 		return false
 	}
+	defer trace.StartRegion(context.Background(), r.region).End()
 	portion, size := portion(all)
 	ws := all[:portion]
 	r.queue = append(r.spare, all[len(ws):]...)
+	r.ready.Store(len(r.queue) > 0)
 	now := r.n.now().Mono
 	r.spacing.flushes(now, len(r.queue))
 	r.mu.Unlock()
@@ -218,7 +198,8 @@ func (r *road) carry() bool {
 		refused, err = r.write(ws)
 	}
 	r.n.memory.queued.Add(int64(-size))
-	r.n.inbox.leave(func(b *batch) { report(b, ws, refused, err) })
+	r.n.loops.queueAll(len(ws), func(i int) shard.Event { return outcome(ws[i].ID, refused, err) },
+		func(i int, b *batch) { b.wrote = append(b.wrote, ws[i].Stream) })
 	r.spare = core.Emptied(all)
 	return true
 }
@@ -263,30 +244,27 @@ func (r *road) idle(timer *time.Timer) {
 	<-r.wake
 }
 
-// report tells the outcome of one call: what was refused was not touched.
-func report(b *batch, ws []core.Write, refused []journal.Refusal, err error) {
-	for i := range ws {
-		e := shard.Event{Kind: shard.Flushed, ID: ws[i].ID}
-		if err != nil {
-			e.Kind, e.Err = shard.Failed, err
+// outcome returns the event for one write of a call that returned refused and err.
+func outcome(id uint64, refused []journal.Refusal, err error) shard.Event {
+	for _, r := range refused {
+		if r.ID == id {
+			return shard.Event{Kind: shard.Failed, ID: id, Err: r.Err}
 		}
-		for _, r := range refused {
-			if r.ID == ws[i].ID {
-				e.Kind, e.Err = shard.Failed, r.Err
-			}
-		}
-		b.events = append(b.events, e)
-		b.wrote = append(b.wrote, ws[i].Stream)
 	}
+	if err != nil {
+		return shard.Event{Kind: shard.Failed, ID: id, Err: err}
+	}
+	return shard.Event{Kind: shard.Flushed, ID: id}
 }
 
-// loadersMax is how many loads run at once.
-const loadersMax = 4
+// loadersMin is how many loads run at once on a node with few event loops.
+const loadersMin = 4
 
 // loads reads what is no longer in memory.
 type loads struct {
-	n    *Node
-	load func(core.Load) ([]core.Entry, error)
+	n       *Node
+	load    func(core.Load) ([]core.Entry, error)
+	loaders int
 
 	mu     sync.Mutex
 	queue  []core.Load
@@ -295,7 +273,7 @@ type loads struct {
 }
 
 func newLoads(n *Node, s store) *loads {
-	l := &loads{n: n, load: s.Load}
+	l := &loads{n: n, load: s.Load, loaders: max(loadersMin, 2*n.cfg.EventLoops)}
 	l.wake = sync.NewCond(&l.mu)
 	return l
 }
@@ -307,7 +285,7 @@ func (l *loads) submit(ls []core.Load) {
 	l.mu.Lock()
 	l.queue = append(l.queue, ls...)
 	l.mu.Unlock()
-	for range min(len(ls), loadersMax) { // no more loaders than there is work for
+	for range min(len(ls), l.loaders) { // no more loaders than there is work for
 		l.wake.Signal()
 	}
 }
@@ -347,7 +325,7 @@ func (l *loads) carry(q core.Load) {
 	if err != nil {
 		e = shard.Event{Kind: shard.Failed, ID: q.ID, Err: err}
 	}
-	l.n.inbox.leave(func(b *batch) { b.events = append(b.events, e) })
+	l.n.loops.queue(e)
 }
 
 // help has the caller read what he, as the loop, was asked to read. Close waits for him too.

@@ -7,23 +7,24 @@ import (
 	"trine/internal/core"
 )
 
-// To wake a goroutine costs more than what a client's request makes it do. So whoever brings work
-// may carry it out himself: he becomes the loop for a turn, writes what the turn gave the lazy
-// road, and becomes the loop again for the outcome, all unless somebody does it already.
+// Waking a goroutine costs more than processing a client's request. So a goroutine that brings work
+// may do it itself, as a helper: it runs the loop for a turn, performs the turn's unsynced writes, and
+// runs the loop again for their outcome. It skips whatever another goroutine is doing already.
 //
-//	Begin ── asks, which wake nobody ── End: loop ──▶ lazy road ──▶ loop ──▶ answers
+//	Begin ── requests, which wake nobody ── End: loop ──▶ unsynced writer ──▶ loop ──▶ responses
 //
-// Answers to others are sent by him too, once he has let go of the loop (afterwards).
+// A helper writes to the sockets of peers and clients after it has released the loop.
 //
-// Nothing stays behind: who finds a lock taken may leave, for its holder looks again after he
-// released it; who has done his share wakes the goroutines whose work it is.
+// No work is missed. A helper that finds a lock taken may leave, because the holder looks again after
+// releasing it. A helper that has done its share wakes the goroutines that own the remaining work.
 //
 // The reader of a connection uses the disk only if it can be replaced when the disk hangs (takeover.go).
 
 const (
-	helpTurnsMax = 8        // then the helper's own client comes first
-	helpBytesMax = 64 << 10 // with more to write the caller does not wait for the disk's cache
-	laterMax     = 16       // answers that one helper sends: more are sent side by side
+	helpRoundsMax   = 8        // then the helper's own client comes first
+	helpMessagesMax = 4        // with more messages for different loops, these run in parallel
+	helpBytesMax    = 64 << 10 // with more to write the caller does not wait for the disk's cache
+	laterMax        = 16       // answers that one helper sends: more are sent side by side
 )
 
 // Work lets the goroutines of front ends take part.
@@ -34,14 +35,14 @@ func (n *Node) Work() Work { return Work{n} }
 
 // Begin says that the caller will call End soon. Until then asks wake nobody.
 func (w Work) Begin() {
-	w.n.inbox.coming.Add(1)
+	w.n.coming.Add(1)
 	w.n.done.Add(1)
 }
 
 // End works off what was asked. The caller must hold no lock, because callbacks run in here. See
 // front.Work for takeOver and the result.
 func (w Work) End(takeOver func()) (replaced bool) {
-	w.n.inbox.coming.Add(-1)
+	w.n.coming.Add(-1)
 	return w.n.help(helper{writes: takeOver != nil, reads: takeOver != nil, takeOver: takeOver})
 }
 
@@ -108,27 +109,26 @@ type helper struct {
 // help has the caller, who holds no lock, carry out what waits. It reports whether the caller was
 // replaced through h.takeOver.
 func (n *Node) help(h helper) (replaced bool) {
-	lazy := n.disks.roads[core.FlushLazy]
-	for turns := 0; turns < helpTurnsMax && !replaced; turns++ {
-		turned, load := n.loop.help(h.reads)
+	for round := 0; round < helpRoundsMax && !replaced && !n.loops.needParallel(); round++ {
+		turned, load := n.loops.help(h.reads)
 		switch {
 		case load != nil:
 			replaced = n.useDisk(h, func() { n.loads.help(*load) })
 		case turned:
-		case !lazy.waits():
-			return false
 		case !h.writes:
-			lazy.signal()
-			return false
-		case !lazy.TryLock():
+			n.disks.wakeUnsynced()
 			return false
 		default:
-			replaced = n.useDisk(h, func() { lazy.carry() })
-			lazy.Unlock()
+			r := n.disks.tryLockUnsynced()
+			if r == nil {
+				return false
+			}
+			replaced = n.useDisk(h, func() { r.carry() })
+			r.Unlock()
 		}
 	}
-	n.inbox.signal()
-	lazy.signal()
+	n.loops.wake(nil)
+	n.disks.wakeUnsynced()
 	return replaced
 }
 
@@ -143,41 +143,59 @@ func (n *Node) useDisk(h helper, use func()) (replaced bool) {
 	return n.disks.waiters.leave(slot)
 }
 
-// help is the loop for a turn; false: there is nothing to do, or somebody else is it. If reads is set
-// and the turn needs a single read from the disk, help returns it for the caller to carry out.
-func (l *loop) help(reads bool) (turned bool, load *core.Load) {
-	if !l.n.inbox.waits() || !l.TryLock() {
+// needParallel reports whether several loops have enough work to be worth waking. A helper would run
+// them one after another, and would itself limit the node's throughput.
+func (s *loops) needParallel() bool {
+	busy, messages := 0, 0
+	for _, l := range s.data {
+		if m := l.inbox.messages.Load(); m > 0 {
+			busy, messages = busy+1, messages+int(m)
+		}
+	}
+	return busy > 1 && messages > helpMessagesMax
+}
+
+// helperRunners saves helpers from allocating an outbox for each round.
+var helperRunners = sync.Pool{New: func() any { return &runner{helps: true} }}
+
+// help runs each loop that has events and is free, and reports whether there was any. If mayRead is set
+// and a turn needs a single read from the disk, help returns it for the caller to carry out.
+func (s *loops) help(mayRead bool) (turned bool, load *core.Load) {
+	var r *runner
+	for _, l := range s.all {
+		if !l.inbox.ready.Load() || !l.tryAcquire() {
+			continue
+		}
+		if !s.ended {
+			if r == nil {
+				r = helperRunners.Get().(*runner)
+				r.mayRead = mayRead
+				s.n.after.begin()
+			}
+			if l.inbox.ready.Load() {
+				l.runQueued(r)
+			}
+		}
+		l.release()
+	}
+	if r == nil {
 		return false, nil
 	}
-	if l.ended {
-		l.Unlock()
-		return false, nil
-	}
-	l.n.after.begin()
-	l.reads = reads
-	l.helped()
-	load = l.own
-	l.reads, l.own = false, nil
-	l.Unlock()
-	l.n.after.run(&l.n.inbox.coming)
+	r.outbox.flush(true)
+	load, r.load = r.load, nil
+	helperRunners.Put(r)
+	s.n.after.run(&s.n.coming)
 	return true, load
 }
 
-// helped is a turn by who is not the loop's goroutine. Lock held.
-func (l *loop) helped() {
-	l.n.disks.helped = true
-	l.take()
-	l.n.disks.helped = false
-	if l.wakeAt != 0 && l.wakeAt < l.sleeps {
-		l.sleeps = l.wakeAt
-		l.n.inbox.signal()
+// tryLockUnsynced locks and returns an unsynced road that has writes and is free, or returns nil.
+func (d *disks) tryLockUnsynced() *road {
+	for _, r := range d.unsynced {
+		if r.ready.Load() && r.TryLock() {
+			return r
+		}
 	}
-}
-
-// waits reports whether writes are queued.
-func (r *road) waits() bool {
-	waits, _ := r.state()
-	return waits
+	return nil
 }
 
 // few says whether writes are done soon.

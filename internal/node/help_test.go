@@ -49,8 +49,8 @@ func TestALoneAskNeedsNoOtherGoroutine(t *testing.T) {
 	m := mustStart(t, setup{id: 1})
 	told, free := false, false
 	later := func() {
-		if free = m.loop.TryLock(); free {
-			m.loop.Unlock()
+		if free = m.loops.control.tryAcquire(); free {
+			m.loops.control.release()
 		}
 	}
 	m.script.mu.Lock()
@@ -65,11 +65,7 @@ func TestALoneAskNeedsNoOtherGoroutine(t *testing.T) {
 		}
 	}
 	m.script.mu.Unlock()
-	eventually(t, "the loop sleeps", func() bool {
-		m.loop.Lock()
-		defer m.loop.Unlock()
-		return m.loop.sleeps == never
-	})
+	m.awaitIdleLoops(t)
 	m.Work().Begin()
 	m.Cluster().Put(nil, nil)
 	m.Work().End(func() {})
@@ -97,11 +93,7 @@ func TestWhoAsksReadsTheDiskHimself(t *testing.T) {
 		}
 	}
 	m.script.mu.Unlock()
-	eventually(t, "the loop sleeps", func() bool {
-		m.loop.Lock()
-		defer m.loop.Unlock()
-		return m.loop.sleeps == never
-	})
+	m.awaitIdleLoops(t)
 	m.Work().Begin()
 	m.Cluster().Put(nil, nil)
 	m.Work().End(func() {})

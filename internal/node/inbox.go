@@ -8,23 +8,27 @@ import (
 	"trine/internal/core/shard"
 )
 
-// inbox is where events wait for the loop. Whoever puts does not wait for room:
-// lanes are held back by their link's window, front ends by their own budgets.
+// inbox is where events wait for one loop. Adding never waits for room: lanes are held back by their
+// link's window, and front ends by their own budgets.
 type inbox struct {
 	mu     sync.Mutex
 	now    batch
 	closed bool
 	wake   chan struct{} // of one: to wake the loop never blocks
-	coming atomic.Int32  // goroutines that will look after what is asked: see help.go
+
+	// These are written with mu held, and read without it.
+	ready    atomic.Bool  // now is not empty
+	messages atomic.Int32 // now.messages
 }
 
-// batch is what the loop takes at once.
+// batch is what a loop takes at once.
 type batch struct {
-	events []shard.Event
-	links  []*link         // of the LinkUp and LinkDown among events, in their order
-	wrote  []core.StreamID // of the Flushed and Failed writes among them
-	debts  []debt
-	calls  []func()
+	events   []shard.Event
+	links    []*link         // of the LinkUp and LinkDown among events, in their order
+	wrote    []core.StreamID // of the Flushed and Failed writes among them
+	debts    []debt
+	calls    []func()
+	messages int // estimates the work: appends, settlements, messages from peers and completed writes
 }
 
 // debt is what a lane may read again once the batch was worked off.
@@ -33,28 +37,52 @@ type debt struct {
 	bytes int
 }
 
+func (b *batch) add(e shard.Event) {
+	b.events = append(b.events, e)
+	switch e.Kind {
+	case shard.Asked:
+		b.messages += len(e.Ask.Appends) + len(e.Ask.Settles)
+	case shard.Message, shard.Flushed:
+		b.messages++
+	}
+}
+
+// owe records that the batch contains so many more bytes of a lane.
+func (b *batch) owe(l *lane, bytes int) {
+	if last := len(b.debts) - 1; last >= 0 && b.debts[last].lane == l {
+		b.debts[last].bytes += bytes
+		return
+	}
+	b.debts = append(b.debts, debt{l, bytes})
+}
+
+// moveTo appends the batch to another one, and empties it.
+func (b *batch) moveTo(to *batch) {
+	to.events = append(to.events, b.events...)
+	to.links = append(to.links, b.links...)
+	to.wrote = append(to.wrote, b.wrote...)
+	to.debts = append(to.debts, b.debts...)
+	to.calls = append(to.calls, b.calls...)
+	b.reset()
+}
+
 func (b *batch) reset() {
-	*b = batch{core.Emptied(b.events), core.Emptied(b.links), core.Emptied(b.wrote), core.Emptied(b.debts), core.Emptied(b.calls)}
+	*b = batch{events: core.Emptied(b.events), links: core.Emptied(b.links), wrote: core.Emptied(b.wrote),
+		debts: core.Emptied(b.debts), calls: core.Emptied(b.calls)}
 }
 
-// change lets fill add to what waits and wakes the loop. It is false, and fill is
-// not called, once the inbox was closed.
-func (i *inbox) change(fill func(b *batch)) bool {
-	if !i.leave(fill) {
-		return false
+// unlock publishes the state of the inbox and releases mu. A closed inbox drops what was added.
+func (i *inbox) unlock() {
+	if i.closed {
+		i.now.reset()
 	}
-	i.signal()
-	return true
-}
-
-// leave is change for who looks after it himself: the loop is not woken.
-func (i *inbox) leave(fill func(b *batch)) bool {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	if !i.closed {
-		fill(&i.now)
+	if ready := len(i.now.events)+len(i.now.calls) > 0; ready != i.ready.Load() {
+		i.ready.Store(ready)
 	}
-	return !i.closed
+	if messages := int32(i.now.messages); messages != i.messages.Load() {
+		i.messages.Store(messages)
+	}
+	i.mu.Unlock()
 }
 
 func (i *inbox) signal() {
@@ -64,29 +92,9 @@ func (i *inbox) signal() {
 	}
 }
 
-// waits says whether there is something for the loop.
-func (i *inbox) waits() bool {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	return len(i.now.events)+len(i.now.calls) > 0
-}
-
-func (i *inbox) put(e shard.Event) bool {
-	return i.change(func(b *batch) { b.events = append(b.events, e) })
-}
-
-// take swaps what waits for the empty batch spare.
-func (i *inbox) take(spare batch) batch {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	b := i.now
-	i.now = spare
-	return b
-}
-
-// close refuses what comes from here on.
+// close drops all events from now on.
 func (i *inbox) close() {
 	i.mu.Lock()
 	i.closed = true
-	i.mu.Unlock()
+	i.unlock()
 }

@@ -234,9 +234,9 @@ func TestAReaderWaitsForALoopThatIsBehind(t *testing.T) {
 		out.Sends = append(out.Sends, shard.Send{To: 2, Lane: core.LaneControl, Msg: &core.Beat{Seq: 9}})
 	})
 	waiting := func() (n, beats int) {
-		b.inbox.mu.Lock()
-		defer b.inbox.mu.Unlock()
-		for _, e := range b.inbox.now.events {
+		b.loops.control.inbox.mu.Lock()
+		defer b.loops.control.inbox.mu.Unlock()
+		for _, e := range b.loops.control.inbox.now.events {
 			switch e.Msg.(type) {
 			case *core.Request:
 				n += 200_000

@@ -43,9 +43,13 @@ type Config struct {
 	PlainToo  bool                  // nodes that speak no TLS are taken and called, too
 	NoCluster error                 // why this node must not form a new cluster; nil: it may
 
+	// EventLoops is how many event loops and unsynced writers share the node's streams, up to
+	// EventLoopsMax. 0 means 1. It may differ between nodes, and change with every start.
+	EventLoops int
+
 	// Tests stand in for the shard, the disk and the name server.
 	lookup   func(ctx context.Context, network, host string) ([]netip.Addr, error)
-	newShard func(shard.Config) (stepper, error)
+	newShard func(shard.Config) (shards, error)
 	openDisk func() (disk, *core.DiskReport, error)
 }
 
@@ -77,7 +81,7 @@ type Node struct {
 	timeout  atomic.Int64 // see failureTimeout
 	began    time.Time
 
-	inbox  inbox
+	coming atomic.Int32 // goroutines between Work.Begin and Work.End
 	after  afterwards
 	done   atomic.Int64 // requests of clients and turns of the loop
 	memory memory
@@ -91,7 +95,7 @@ type Node struct {
 	peers    *peers
 	disks    *disks
 	loads    *loads
-	loop     *loop
+	loops    *loops
 
 	cluster     atomic.Uint64                 // 0: none yet
 	bornVersion atomic.Int64                  // found.born
@@ -122,12 +126,13 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	if cfg.Node <= 0 {
 		return nil, &core.Error{Op: "start node", Kind: core.Invalid, Detail: "node ID must be at least 1"}
 	}
+	cfg.EventLoops = min(max(cfg.EventLoops, 1), EventLoopsMax)
 	n := &Node{cfg: cfg, log: cfg.Log, began: time.Now(), view: newView(), stop: make(chan struct{})}
 	if n.log == nil {
 		n.log = slog.New(slog.DiscardHandler)
 	}
 	n.monitorDisk()
-	n.inbox.wake = make(chan struct{}, 1)
+	n.loops = newLoops(n, cfg.EventLoops)
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	n.resolver = &resolver{ctx: n.ctx, log: n.log, lookup: cfg.lookup, hosts: map[string]*resolvedHost{}}
 	if cfg.lookup == nil {
@@ -244,16 +249,17 @@ func (n *Node) begin(ctx context.Context, report *core.DiskReport) error {
 	}
 	start := n.cfg.newShard
 	if start == nil {
-		start = newShard
+		start = newShards
 	}
 	s, err := start(shard.Config{Self: n.self, Witness: n.cfg.Witness, Rack: n.cfg.Rack, Release: n.cfg.Release, Addresses: addresses,
 		Peers: n.namedPeers(), Cluster: f.cluster, Voters: f.voters, Born: f.born, Disk: *report,
-		Seed: drawID(), Options: n.cfg.Options})
+		Seed: drawID(), Shards: len(n.loops.data), Options: n.cfg.Options})
 	if err != nil {
 		return err
 	}
 	n.log.Info("starting node", "node", n.self.Node, "disk", fmt.Sprintf("%016x", uint64(n.self.Disk)),
-		"cluster", fmt.Sprintf("%016x", f.cluster), "streams", len(report.Streams), "clean", report.Clean)
+		"cluster", fmt.Sprintf("%016x", f.cluster), "streams", len(report.Streams), "clean", report.Clean,
+		"event_loops", n.cfg.EventLoops)
 	n.complain(report)
 	n.run(f, s)
 	return nil
@@ -285,19 +291,19 @@ func (n *Node) recall(report *core.DiskReport) found {
 }
 
 // run starts the goroutines of a node that has a shard.
-func (n *Node) run(f found, s stepper) {
-	n.diskWait.Add(len(n.disks.roads) + loadersMax + 1) // Close waits for all of them
+func (n *Node) run(f found, s shards) {
+	n.loops.attach(s)
+	n.diskWait.Add(len(n.disks.roads) + n.loads.loaders + 1) // Close waits for all of them
 	for _, r := range n.disks.roads {
 		go r.run()
 	}
-	for range loadersMax {
+	for range n.loads.loaders {
 		go n.loads.run()
 	}
 	go n.clean()
 	n.diskWait.Go(n.probeDisk)
 	n.loopDone = make(chan struct{})
-	n.loop = &loop{n: n, shard: s, links: map[core.NodeID]*link{}}
-	go n.loop.run() // Close waits for loopDone
+	go n.loops.run() // Close waits for loopDone
 	n.bornVersion.Store(int64(f.born))
 	n.cluster.Store(f.cluster)
 	for id, address := range n.cfg.Peers {
@@ -336,7 +342,7 @@ func (n *Node) HandOver(ctx context.Context) error {
 	}
 }
 
-// Turn returns nil once the loop has taken a turn: a node whose loop is stuck does not serve.
+// Turn returns nil once no event loop is in a turn that began earlier: a node with a stuck loop does not serve.
 func (n *Node) Turn(ctx context.Context) error {
 	done := make(chan struct{})
 	n.onLoop(func() { close(done) })
@@ -404,7 +410,7 @@ func (n *Node) close() error {
 	n.acceptWait.Wait()
 	n.peers.close()
 	n.resolver.close()
-	n.inbox.close()
+	n.loops.close()
 	if n.loopDone != nil {
 		n.loads.close()
 		for _, r := range n.disks.roads {

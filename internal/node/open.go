@@ -20,15 +20,13 @@ const (
 	flushesAtOnce = 32 // of segments, when the node stops
 )
 
-func newShard(cfg shard.Config) (stepper, error) { return shard.New(cfg) }
-
 func (n *Node) openJournal() (disk, *core.DiskReport, error) {
 	opt := n.cfg.Journal
 	opt.Began = func(id core.StreamID, o core.Offset) {
-		n.inbox.put(shard.Event{Kind: shard.Began, ID: uint64(id), Start: o})
+		n.loops.put(shard.Event{Kind: shard.Began, ID: uint64(id), Start: o})
 	}
 	opt.Damaged = func(id core.StreamID, err error) {
-		n.inbox.put(shard.Event{Kind: shard.Harmed, ID: uint64(id), Err: &core.Error{Op: "read",
+		n.loops.put(shard.Event{Kind: shard.Harmed, ID: uint64(id), Err: &core.Error{Op: "read",
 			Name: fmt.Sprintf("stream %d", id), Kind: core.Unavailable, Err: err}})
 	}
 	opt.Failed, opt.FlushesAtOnce = n.fail, flushesAtOnce
@@ -70,7 +68,7 @@ func (n *Node) clean() {
 				event = "disk space is low"
 			}
 			n.log.Warn(event, "dir", n.cfg.Dir, "cramped", c)
-			n.inbox.put(shard.Event{Kind: shard.Room, Gone: c})
+			n.loops.put(shard.Event{Kind: shard.Room, Gone: c})
 		}
 		select {
 		case <-n.stop:

@@ -222,10 +222,7 @@ func (p *peer) joined(k *link) bool {
 	p.link, p.last, p.told = k, k.peer, false
 	p.refusal = refusal{}
 	p.n.linked.Store(true)
-	p.n.inbox.change(func(b *batch) {
-		b.events = append(b.events, shard.Event{Kind: shard.LinkUp, Peer: k.peer})
-		b.links = append(b.links, k)
-	})
+	p.n.loops.putLink(shard.Event{Kind: shard.LinkUp, Peer: k.peer}, k)
 	k.start()
 	p.n.log.Info("connected to peer", "peer", k.peer.String(), "address", p.address)
 	return true
@@ -239,10 +236,7 @@ func (p *peer) lost(k *link, why error) {
 		return
 	}
 	p.link = nil
-	p.n.inbox.change(func(b *batch) {
-		b.events = append(b.events, shard.Event{Kind: shard.LinkDown, Peer: k.peer})
-		b.links = append(b.links, k)
-	})
+	p.n.loops.putLink(shard.Event{Kind: shard.LinkDown, Peer: k.peer}, k)
 	p.mu.Unlock()
 	p.hurry()
 	if !p.n.stopped() {
@@ -263,10 +257,7 @@ func (p *peer) tellGone() {
 	}
 	p.told = true
 	last := p.last
-	p.n.inbox.change(func(b *batch) {
-		b.events = append(b.events, shard.Event{Kind: shard.LinkDown, Peer: last, Gone: true})
-		b.links = append(b.links, nil)
-	})
+	p.n.loops.putLink(shard.Event{Kind: shard.LinkDown, Peer: last, Gone: true}, nil)
 	p.n.log.Warn("peer process has exited", "peer", last.String())
 }
 
@@ -278,10 +269,8 @@ func (p *peer) deliver(l *lane, es []shard.Event, bytes int) bool {
 	if p.link != l.link {
 		return false
 	}
-	return p.n.inbox.leave(func(b *batch) {
-		b.events = append(b.events, es...)
-		b.debts = append(b.debts, debt{l, bytes})
-	})
+	p.n.loops.deliver(l, es, bytes)
+	return true
 }
 
 // call is the goroutine that calls the peer while its link is down; peers.close

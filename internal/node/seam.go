@@ -36,16 +36,14 @@ func (n *Node) Self() core.Peer { return n.self }
 
 // ask hands an ask to the loop. After Close it is dropped: no outcome comes.
 func (n *Node) ask(a *shard.Ask) {
-	n.inbox.leave(func(b *batch) { b.events = append(b.events, shard.Event{Kind: shard.Asked, Ask: a}) })
-	if n.inbox.coming.Load() == 0 {
-		n.inbox.signal()
+	n.loops.queue(shard.Event{Kind: shard.Asked, Ask: a})
+	if n.coming.Load() == 0 {
+		n.loops.wake(nil)
 	}
 }
 
-// onLoop has the loop call fn.
-func (n *Node) onLoop(fn func()) {
-	n.inbox.change(func(b *batch) { b.calls = append(b.calls, fn) })
-}
+// onLoop has the control loop call fn, while no other loop runs.
+func (n *Node) onLoop(fn func()) { n.loops.call(fn) }
 
 // Define makes a stream.
 func (s Streams) Define(d core.Definition, done func(*core.Stream, error)) {

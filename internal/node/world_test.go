@@ -211,6 +211,7 @@ type setup struct {
 	listen  string
 	fs      vfs.FS // has the directory "test"
 	peers   map[core.NodeID]string
+	shards  shards // instead of a script
 	ctx     context.Context
 	lookup  func(ctx context.Context, network, host string) ([]netip.Addr, error)
 }
@@ -247,10 +248,13 @@ func startLogged(t *testing.T, m *member, s setup) (*member, error) {
 		s.fs = vfs.NewMemFS()
 		s.fs.MkdirAll("test")
 	}
-	cfg := Config{Node: s.id, Dir: "test", FS: s.fs, Listen: s.listen, Peers: s.peers, lookup: s.lookup,
+	if s.shards.control == nil {
+		s.shards.control = m.script
+	}
+	cfg := Config{EventLoops: len(s.shards.data), Node: s.id, Dir: "test", FS: s.fs, Listen: s.listen, Peers: s.peers, lookup: s.lookup,
 		Log:      slog.New(slog.NewTextHandler(m.logged, nil)),
 		openDisk: func() (disk, *core.DiskReport, error) { return m.disk, &m.disk.report, nil },
-		newShard: func(c shard.Config) (stepper, error) { m.script.cfg = c; return m.script, nil }}
+		newShard: func(c shard.Config) (shards, error) { m.script.cfg = c; return s.shards, nil }}
 	n, err := Start(s.ctx, cfg)
 	if err != nil {
 		return nil, err
@@ -333,4 +337,16 @@ func (m *member) sync() {
 	done := make(chan struct{})
 	m.onLoop(func() { close(done) })
 	<-done
+}
+
+// awaitIdleLoops waits until the goroutines of all loops sleep without a timer.
+func (m *member) awaitIdleLoops(t *testing.T) {
+	t.Helper()
+	for _, l := range m.loops.all {
+		eventually(t, "the loop sleeps", func() bool {
+			l.acquire()
+			defer l.release()
+			return l.sleeps == never && len(l.inbox.wake) == 0
+		})
+	}
 }
