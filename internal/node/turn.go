@@ -45,14 +45,16 @@ func (l *loop) carryOut(r *runner, t *shard.Turn) {
 	for _, id := range t.Dials {
 		l.n.peers.dial(id)
 	}
+	// Dead letters come before the answers: a client that has been told of a rejection may ask for the
+	// message in another queue, and that request must not overtake the message.
+	for i := range t.Forwards {
+		l.n.forward(t.Forwards[i])
+	}
 	for i := range t.Answers {
 		t.Answers[i].Deliver()
 	}
 	for i := range t.Lends {
 		t.Lends[i].Deliver()
-	}
-	for i := range t.Forwards {
-		l.n.forward(t.Forwards[i])
 	}
 	for i := range t.Questions {
 		l.n.question(t.Questions[i])
