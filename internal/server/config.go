@@ -35,6 +35,8 @@ type config struct {
 	Pprof     string   `toml:"pprof"` // loopback address for profiles; none if empty
 	MemoryMax string   `toml:"memory-max"`
 
+	EventLoops int `toml:"event-loops"` // 0: by the number of cores
+
 	AnonymousFrom []string `toml:"anonymous-from"` // where clients of Kafka and RocketMQ need no name
 
 	SecretFile     string `toml:"secret-file"`     // by which the nodes know each other
@@ -123,6 +125,7 @@ func (c *config) flags(f *pflag.FlagSet) {
 	f.StringVar(&c.LogLevel, "log-level", c.LogLevel, "log level: debug, info, warn or error")
 	f.StringVar(&c.Pprof, "pprof", c.Pprof, "loopback address (host:port) for Go's pprof profiler (default: disabled)")
 	c.memoryFlag(f)
+	c.eventLoopsFlag(f)
 	f.StringSliceVar(&c.AnonymousFrom, "anonymous-from", c.AnonymousFrom,
 		"networks (CIDR) from which Kafka and RocketMQ clients may connect without authentication, or none")
 	f.StringSliceVar(&c.IgnoreVariables, "ignore-variables", c.IgnoreVariables,
@@ -260,6 +263,9 @@ func (c *config) check() error {
 		return errors.New("--data must not be empty: specify a data directory")
 	}
 	if err := setLevel(&slog.LevelVar{}, c.LogLevel); err != nil {
+		return err
+	}
+	if err := c.checkEventLoops(); err != nil {
 		return err
 	}
 	if _, err := c.memoryMax(); err != nil {

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -184,7 +185,7 @@ func (s *server) start(ctx context.Context, l *live) error {
 		Node: core.NodeID(c.Node), Witness: c.witness(), Dir: c.Data, Listen: c.Listen,
 		Advertise: c.linkAddress(), Peers: peers, Rack: c.Rack, Release: s.release, Addresses: c.addresses(), Log: s.log,
 		ServerTLS: guard.server, ClientTLS: guard.client, Roots: guard.roots,
-		PlainToo: guard.plain, NoCluster: guard.noCluster,
+		PlainToo: guard.plain, NoCluster: guard.noCluster, EventLoops: c.eventLoops(runtime.GOMAXPROCS(0)),
 		Options: shard.Options{Return: c.returns(), TailsBytes: memory.tails}})
 	if err == nil {
 		err = guard.keep(c.Data)
