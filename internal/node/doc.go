@@ -1,6 +1,6 @@
 // Package node performs the I/O for a node's state machine (package shard). It owns the clock, the disk, the
 // connections to other nodes and the goroutines. Package server calls [Start], and passes the [Node] to the front
-// ends as their broker API (seam.go). Start reading at node.go and loop.go.
+// ends as their broker API (seam.go). Start reading at node.go, loops.go and loop.go.
 //
 //	front ends ───┐                       ┌─> view (readable from any goroutine)
 //	other nodes ──┼─> inbox ─> loop: Step ┼─> other nodes: one write per turn
@@ -8,14 +8,19 @@
 //	disk reads ───┘     │                 ├─> disk reads
 //	                    └── completions ──┴─> responses, deliveries, dead letters, watchers
 //
-// # The event loop
+// # Event loops
 //
-// The loop owns the shard. It takes a batch of events from the inbox, calls Step, and performs the resulting turn.
-// It first publishes the view, a snapshot of the metadata, so that a client never sees older state than a response
-// implied. It then starts the I/O that others wait for, and finally runs the callbacks, still on the loop.
+// A loop owns one shard. It takes a batch of events from its inbox, calls Step, and performs the resulting turn
+// (turn.go). It first publishes the view, a snapshot of the metadata, so that a client never sees older state than a
+// response implied. It then starts the I/O that others wait for, and finally runs the callbacks, still on the loop.
 //
-// The loop is a lock rather than a fixed goroutine, and so is each disk write path ("road"). A goroutine that
-// submits an event may run a turn itself (help.go). A background goroutine is woken for any remaining work.
+// If [Config.EventLoops] is above 1, that many data loops share the streams and run in parallel. The control loop then
+// handles metadata and heartbeats, and excludes all data loops while it runs (loops.go). dispatch.go selects the inbox
+// for each event. Each data loop has its own disk write path ("road") for unsynced writes. The roads for synced writes
+// and for catch-up are shared.
+//
+// A loop is a lock rather than a fixed goroutine, and so is each road. A goroutine that submits an event may run a
+// turn itself (help.go). A background goroutine is woken for any remaining work.
 //
 // # Connections between nodes
 //
