@@ -19,8 +19,8 @@ func (testRouter) Of(s core.StreamID) int { return int(s) }
 
 func (testRouter) Route(e shard.Event, to func(int, shard.Event)) {
 	switch m := e.Msg.(type) {
-	case *core.Replicate:
-		to(int(m.Stream), e)
+	case *core.Request:
+		to(int(m.ID), e)
 	case nil:
 		if e.Kind == shard.Harmed {
 			to(shard.Barrier, e)
@@ -86,6 +86,7 @@ func startLoops(t *testing.T, s setup, set *shardSet) *member {
 	s.id = max(s.id, 1)
 	m := mustStart(t, s)
 	m.sync()
+	m.awaitIdleLoops(t)
 	return m
 }
 
@@ -275,7 +276,6 @@ func TestControlStepSetsTimersAndMemoryOfDataShards(t *testing.T) {
 		set.wakeAt[3], set.held = core.Time(e.Start), [...]int{1000, 200, 0, 30, 0}
 	}
 	m := startLoops(t, setup{}, set)
-	m.awaitIdleLoops(t)
 	m.submitAndHelp(eventFor(shard.Control, int(m.mono()+core.Millisecond)))
 	eventually(t, "the timer of shard 3, and the sum of all shards' memory", func() bool {
 		held, _ := m.Memory()
@@ -354,7 +354,7 @@ func TestMessagesReachDataShardsBetweenLinkUpAndLinkDown(t *testing.T) {
 	}})
 	send := func(out *turn) {
 		for i := range messages {
-			m := &core.Replicate{Stream: core.StreamID(1 + i%testLoops), Entries: []core.Entry{{Data: make([]byte, size)}}}
+			m := &core.Request{ID: uint64(1 + i%testLoops), Body: &core.Propose{Command: make([]byte, size)}}
 			out.Sends = append(out.Sends, shard.Send{To: 2, Lane: core.LaneBulk, Msg: m})
 		}
 	}

@@ -60,14 +60,21 @@ func (l *loop) run() {
 	}
 	for !l.n.stopped() {
 		busy := l.serve(&r)
-		l.loops.wake(l)
-		if busy || l.inbox.ready.Load() {
-			continue
+		if l.loops.wake(l); !busy {
+			l.await()
 		}
+	}
+}
+
+// await waits until the loop has events, its timer fires, or the node stops.
+func (l *loop) await() {
+	for !l.inbox.ready.Load() {
 		select {
-		case <-l.inbox.wake:
+		case <-l.inbox.wake: // a helper may have taken the events already
 		case <-l.timer.C:
+			return
 		case <-l.n.stop:
+			return
 		}
 	}
 }
