@@ -21,10 +21,9 @@ import (
 // The reader of a connection uses the disk only if it can be replaced when the disk hangs (takeover.go).
 
 const (
-	helpRoundsMax   = 8        // then the helper's own client comes first
-	helpMessagesMax = 4        // with more messages for different loops, these run in parallel
-	helpBytesMax    = 64 << 10 // with more to write the caller does not wait for the disk's cache
-	laterMax        = 16       // answers that one helper sends: more are sent side by side
+	helpRoundsMax = 8        // then the helper's own client comes first
+	helpBytesMax  = 64 << 10 // with more to write the caller does not wait for the disk's cache
+	laterMax      = 16       // answers that one helper sends: more are sent side by side
 )
 
 // Work lets the goroutines of front ends take part.
@@ -43,7 +42,7 @@ func (w Work) Begin() {
 // front.Work for takeOver and the result.
 func (w Work) End(takeOver func()) (replaced bool) {
 	w.n.coming.Add(-1)
-	return w.n.help(helper{writes: takeOver != nil, reads: takeOver != nil, takeOver: takeOver})
+	return w.n.help(helper{client: true, writes: takeOver != nil, reads: takeOver != nil, takeOver: takeOver})
 }
 
 // Later has who takes part call do once he has let go of the loop; false: nobody takes part, or
@@ -99,8 +98,9 @@ func (a *afterwards) run(coming *atomic.Int32) {
 	}
 }
 
-// helper describes what a goroutine that takes part in the node's work may do with the disk.
+// helper describes what a goroutine that takes part in the node's work may do.
 type helper struct {
+	client   bool   // it serves a single client
 	writes   bool   // it may write what is not flushed
 	reads    bool   // it may carry out a single read, which is most likely its own
 	takeOver func() // replaces it if the disk keeps it (see diskWaiters); nil for the disk's own goroutines
@@ -109,7 +109,7 @@ type helper struct {
 // help has the caller, who holds no lock, carry out what waits. It reports whether the caller was
 // replaced through h.takeOver.
 func (n *Node) help(h helper) (replaced bool) {
-	for round := 0; round < helpRoundsMax && !replaced && !n.loops.needParallel(); round++ {
+	for round := 0; round < helpRoundsMax && !replaced && !n.loops.pressure.handOff(n.loops.data, h.client); round++ {
 		turned, load := n.loops.help(h.reads)
 		switch {
 		case load != nil:
@@ -141,18 +141,6 @@ func (n *Node) useDisk(h helper, use func()) (replaced bool) {
 	slot := n.disks.waiters.enter(n.mono(), h.takeOver)
 	use()
 	return n.disks.waiters.leave(slot)
-}
-
-// needParallel reports whether several loops have enough work to be worth waking. A helper would run
-// them one after another, and would itself limit the node's throughput.
-func (s *loops) needParallel() bool {
-	busy, messages := 0, 0
-	for _, l := range s.data {
-		if m := l.inbox.messages.Load(); m > 0 {
-			busy, messages = busy+1, messages+int(m)
-		}
-	}
-	return busy > 1 && messages > helpMessagesMax
 }
 
 // helperRunners saves helpers from allocating an outbox for each round.

@@ -59,7 +59,8 @@ type loops struct {
 	router  router                 // nil before start, and without data shards
 	addFunc func(int, shard.Event) // add, which would be allocated at each use
 
-	barrier atomic.Bool // see dispatch.go; changed only with the control loop's inbox locked
+	barrier  atomic.Bool // see dispatch.go; changed only with the control loop's inbox locked
+	pressure pressure
 
 	// Data loops hold gate for reading, and the control loop for writing. A waiting writer blocks new
 	// readers, so busy data loops cannot starve heartbeats.
