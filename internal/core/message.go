@@ -4,7 +4,7 @@ package core
 // Package link gives each its bytes.
 type Message interface{ message() }
 
-// Lane is one of the two connections between a pair of nodes.
+// Lane is a kind of connection between two nodes. They have one for control, and one or more for bulk data.
 type Lane uint8
 
 // The lanes. One connection for both makes false elections: a vote behind 1 MiB

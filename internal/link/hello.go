@@ -16,7 +16,7 @@ type Purpose uint8
 // The purposes of a connection.
 const (
 	ForControl Purpose = iota // the control lane of a link
-	ForBulk                   // the bulk lane
+	ForBulk                   // one of its bulk lanes
 	ForJoin                   // a node without a cluster asks: one Join, one JoinAnswer
 	ForProbe                  // is anybody there, and which run: only the two Hellos
 	ForQueries                // HTTP follows: the caller's front ends ask this side's
@@ -57,7 +57,7 @@ func (r Refusal) String() string {
 //	8   8  cluster, 0: none yet
 //	16  4  node   20  8  disk   28  8  incarnation
 //	36  4  the node that it calls; 0 in an answer
-//	40  8  link: drawn by the caller, the same for both connections of a link
+//	40  8  link: drawn by the caller, the same for all connections of a link
 //	48  1  purpose   49  1  refusal
 //	50  1  length n of the text, and n bytes   ..  1  length of the address, and it
 //	    4  CRC32C of all that stands before
@@ -79,13 +79,23 @@ type Hello struct {
 
 	Disk    core.DiskID  // the other side's, as the sender knows it; 0: not known
 	DiskRun core.DiskRun // and the last run of that
+
+	// Bulk is a number of bulk connections; see BulkCount. With ForControl, the caller offers a number, and the
+	// answer has the agreed one, which is not higher. With ForBulk, the caller repeats the agreed number.
+	Bulk      int
+	BulkIndex int // with ForBulk: which of them this is, from 0
 }
+
+// BulkCount returns h.Bulk, or 1 if the sender's release does not know that field.
+func (h Hello) BulkCount() int { return max(h.Bulk, 1) }
 
 func (h *Hello) fields(c *wire.Coder) {
 	wire.Int(c, 1, &h.Knows)
 	wire.Int(c, 2, &h.Version)
 	wire.Name(c, 3, &h.Disk)
 	wire.Name(c, 4, &h.DiskRun)
+	wire.Int(c, 5, &h.Bulk)
+	wire.Int(c, 6, &h.BulkIndex)
 }
 
 // The lengths of a Hello, in bytes. HelloPrefix are enough to know the length.

@@ -24,7 +24,7 @@ var importRules = []struct{ folder, may string }{
 	{"front/fronttest", "front core/..."},
 	{"front", coreTypes},
 	{"standby", coreTypes},
-	{"node", "journal/... link core core/recovery core/shard"},
+	{"node", "journal/... link core core/pace core/recovery core/shard"},
 	{"journal", "core/..."},
 	{"link", "core/..."},
 	{"core", ""},

@@ -24,12 +24,15 @@
 //
 // # Connections between nodes
 //
-// A link between two nodes consists of two connections, the control lane and the bulk lane (package link). The node
-// with the lower ID dials both. While the link is down, the other node only sends probes, which also ask the peer to
-// dial. The link is up once each side has read the other's Hello and the dialer has sent "go" on both lanes; an
-// accepted connection alone does not prove that the process is running.
+// A link between two nodes consists of several connections, called lanes: one for control messages, and one or more
+// for bulk data. The node with the lower ID dials all of them (connect.go). While the link is down, the other node
+// only sends probes, which also ask the peer to dial. The link is up once each side has read the other's Hello and
+// the dialer has sent "go" on all lanes; an accepted connection alone does not prove that the process is running.
 //
-// When either connection closes, the link is down, and both sides redial every 5 ms before backing off (peers.go). A
+// An event loop sends through an outbox, which only encodes. Checksums and socket writes are left to the lane's
+// writer, or to a helper that has released the loop (lanewriter.go).
+//
+// When any connection closes, the link is down, and both sides redial every 5 ms before backing off (peers.go). A
 // refused connection, or a response from a new process, proves that the old process has ended.
 //
 // HTTP requests between the front ends of different nodes use the same port, on separate connections that bypass the

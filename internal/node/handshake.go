@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/core/pace"
 	wire "trine/internal/link"
 )
 
@@ -53,15 +54,6 @@ func (r *refused) Error() string {
 		s += ": " + r.text
 	}
 	return s
-}
-
-// half is a link of which one lane stands.
-type half struct {
-	id   uint64 // wire.Hello.Link
-	peer core.Peer
-	lane core.Lane
-	told int // see link
-	conn net.Conn
 }
 
 func drawID() uint64 {
@@ -165,40 +157,6 @@ func (n *Node) sayHello(address string, h wire.Hello, cfg *tls.Config) (net.Conn
 	return c, back, nil
 }
 
-// connect makes the link: both lanes, a Hello each way on each, go on both.
-func (p *peer) connect(address string) {
-	h := p.n.hello(wire.ForControl)
-	h.Calls, h.Link = p.id, drawID()
-	var conns [2]net.Conn
-	var backs [2]wire.Hello
-	var version uint8
-	for i := range conns {
-		h.Purpose = wire.Purpose(i)
-		c, back, err := p.n.dialHello(address, h)
-		if err == nil && i > 0 && back.Peer != backs[0].Peer {
-			c.Close()
-			err = fmt.Errorf("the peer restarted while its connections were being established")
-		}
-		if err != nil {
-			if conns[0] != nil {
-				conns[0].Close()
-			}
-			p.failed(back, err)
-			return
-		}
-		conns[i], backs[i] = c, back
-		version, _ = back.Common()
-	}
-	for _, c := range conns {
-		c.Write(wire.AppendGo(nil, version)) // an error shows at once on reading
-		c.SetDeadline(time.Time{})
-	}
-	k := newLink(p.n, p, backs[0].Peer, version, h.Version, conns)
-	if !p.joined(k) {
-		k.end(errEnded)
-	}
-}
-
 // probe asks whether the run last linked is still there, and to be called.
 func (p *peer) probe(address string) {
 	h := p.n.hello(wire.ForProbe)
@@ -286,6 +244,9 @@ func (n *Node) greet(c net.Conn) {
 				"why", back.Refusal.String(), "detail", back.Text, "times", times)
 		}
 	}
+	if back.Refusal == wire.Accepted && h.Purpose == wire.ForControl {
+		back.Bulk = min(h.BulkCount(), n.bulkOffer())
+	}
 	if back.Cluster != 0 {
 		n.remind(&back, h.Peer.Node)
 	}
@@ -295,7 +256,7 @@ func (n *Node) greet(c net.Conn) {
 	}
 	switch h.Purpose {
 	case wire.ForControl, wire.ForBulk:
-		n.pair(c, h, back.Version)
+		n.acceptLane(c, h, back)
 	case wire.ForJoin:
 		n.answerJoin(c, h)
 	case wire.ForQueries:
@@ -353,6 +314,11 @@ func (n *Node) judge(h wire.Hello) (wire.Refusal, string) {
 		}
 		k.end(errReplaced)
 	}
+	return n.judgePurpose(h, mine)
+}
+
+// judgePurpose decides whether this node accepts the kind of connection that h asks for. mine is its cluster.
+func (n *Node) judgePurpose(h wire.Hello, mine uint64) (wire.Refusal, string) {
 	switch h.Purpose {
 	case wire.ForControl, wire.ForBulk:
 		if mine == 0 || h.Cluster == 0 || n.stopped() {
@@ -364,6 +330,10 @@ func (n *Node) judge(h wire.Hello) (wire.Refusal, string) {
 		if h.Peer.Node > n.self.Node {
 			return wire.Misplaced, "the node with the lower ID must initiate the connection"
 		}
+		if count := h.BulkCount(); h.Purpose == wire.ForBulk && (count > pace.BulkMax || h.BulkIndex < 0 || h.BulkIndex >= count) {
+			return wire.Misplaced, fmt.Sprintf("invalid bulk connection index %d for %d connections (maximum %d)",
+				h.BulkIndex, count, pace.BulkMax)
+		}
 	case wire.ForQueries:
 		if mine == 0 || h.Cluster == 0 || !n.queries.taken.Load() {
 			return wire.NotReady, "not accepting queries yet"
@@ -373,45 +343,4 @@ func (n *Node) judge(h wire.Hello) (wire.Refusal, string) {
 		return wire.Misplaced, fmt.Sprintf("unknown connection purpose %d", h.Purpose)
 	}
 	return wire.Accepted, ""
-}
-
-// pair waits for go and joins the two lanes of one link. told is the version that this side said.
-func (n *Node) pair(c net.Conn, h wire.Hello, told int) {
-	b := make([]byte, wire.HeaderSize)
-	version, _ := h.Common()
-	_, err := io.ReadFull(c, b)
-	var f wire.Frame
-	if err == nil {
-		f, _, _, err = wire.Cut(b, version, core.LaneControl)
-	}
-	p := n.peers.get(h.Peer.Node, h.Address, false)
-	if err != nil || !f.Go() || p == nil {
-		c.Close()
-		return
-	}
-	c.SetDeadline(time.Time{})
-	p.mu.Lock()
-	other := p.half
-	lane := core.Lane(h.Purpose)
-	if p.closed {
-		p.mu.Unlock()
-		c.Close()
-		return
-	}
-	if other == nil || other.id != h.Link || other.lane == lane || other.peer != h.Peer {
-		p.half = &half{h.Link, h.Peer, lane, told, c}
-		p.mu.Unlock()
-		if other != nil {
-			other.conn.Close()
-		}
-		return
-	}
-	p.half = nil
-	p.mu.Unlock()
-	var conns [2]net.Conn
-	conns[lane], conns[other.lane] = c, other.conn
-	k := newLink(n, p, h.Peer, version, min(told, other.told), conns)
-	if !p.joined(k) {
-		k.end(errEnded)
-	}
 }

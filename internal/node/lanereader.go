@@ -144,7 +144,7 @@ func (r *laneReader) decode() error {
 // awaitWindow waits while too much of the lane waits for the loop, and returns false if the link ends
 // meanwhile. The control lane never waits: it must not be held up by batches.
 func (r *laneReader) awaitWindow() bool {
-	for r.kind != core.LaneControl && r.owed.Load() > windowBytes {
+	for r.kind != core.LaneControl && r.owed.Load() > r.link.window {
 		select {
 		case <-r.paid:
 		case <-r.link.done:

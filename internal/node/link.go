@@ -12,15 +12,20 @@ import (
 	"trine/internal/node/rawsys"
 )
 
-// windowBytes is how much of a lane may wait for the loop before it is read no further.
-const windowBytes = 4 << 20
+// windowBytes is how much may wait for the event loops before a link is read no further. Its bulk lanes have equal
+// shares, but at least windowMin.
+const (
+	windowBytes = 4 << 20
+	windowMin   = 1 << 20
+)
 
-// link is two connections to one run of a peer. It is made up and ends once.
+// link is the connections to one run of a peer. It is established once, and ends as a whole.
 type link struct {
 	n       *Node
 	of      *peer
 	peer    core.Peer
-	lanes   [2]*lane
+	lanes   []*lane      // the control lane, and then the bulk lanes
+	window  int64        // of each bulk lane
 	version uint8        // of frames and messages, as agreed
 	told    int          // the cluster's version, as this side's Hello said
 	heard   atomic.Int64 // core.Time at which the peer last said anything
@@ -29,24 +34,26 @@ type link struct {
 	done    chan struct{}
 }
 
-func newLink(n *Node, of *peer, p core.Peer, version uint8, told int, conns [2]net.Conn) *link {
-	k := &link{n: n, of: of, peer: p, version: version, told: told, done: make(chan struct{})}
+func newLink(n *Node, of *peer, p core.Peer, version uint8, told int, conns []net.Conn) *link {
+	k := &link{n: n, of: of, peer: p, version: version, told: told, done: make(chan struct{}),
+		window: int64(max(windowBytes/(len(conns)-1), windowMin))}
 	for i, c := range conns {
-		c = rawsys.Wrap(c)
-		k.lanes[i] = &lane{link: k, kind: core.Lane(i), conn: c, wake: make(chan struct{}, 1),
-			paid: make(chan struct{}, 1), readerRegion: fmt.Sprintf("peer reader#%d.%d", p.Node, i),
+		l := &lane{link: k, kind: min(core.Lane(i), core.LaneBulk), conn: rawsys.Wrap(c),
+			wake: make(chan struct{}, 1), paid: make(chan struct{}, 1),
+			readerRegion: fmt.Sprintf("peer reader#%d.%d", p.Node, i),
 			writerRegion: fmt.Sprintf("peer writer#%d.%d", p.Node, i)}
-		k.lanes[i].raw, _ = c.(*rawsys.Conn)
+		l.raw, _ = l.conn.(*rawsys.Conn)
+		k.lanes = append(k.lanes, l)
 	}
 	k.heard.Store(int64(n.now().Mono))
 	return k
 }
 
-// start begins to read and write; the peer's wait group knows the four goroutines,
+// start begins to read and write; the peer's wait group knows the goroutines,
 // and Node.Close waits for it.
 func (k *link) start() {
 	k.tune() // The failure timeout may have changed since the handshake.
-	k.of.wait.Add(4)
+	k.of.wait.Add(2 * len(k.lanes))
 	for _, l := range k.lanes {
 		go newLaneReader(l).run()
 		go l.write()
@@ -95,7 +102,7 @@ var (
 
 // pay says that the loop has worked off so many bytes.
 func (l *lane) pay(bytes int) {
-	if l.owed.Add(-int64(bytes)) <= windowBytes {
+	if l.owed.Add(-int64(bytes)) <= l.link.window {
 		select {
 		case l.paid <- struct{}{}:
 		default:

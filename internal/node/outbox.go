@@ -3,6 +3,8 @@ package node
 import (
 	"slices"
 
+	"trine/internal/core"
+	"trine/internal/core/pace"
 	"trine/internal/core/shard"
 )
 
@@ -13,12 +15,15 @@ type outbox struct {
 }
 
 // send encodes a message at once, because the next turn may change what it refers to. It ends the link if the
-// message cannot be queued. Messages leave in the order of the calls to send, whoever flushes them.
+// message cannot be queued. Each connection keeps the order of the calls, whoever flushes them.
 func (o *outbox) send(k *link, s *shard.Send) {
-	l := k.lanes[s.Lane]
-	if err := l.add(s.Msg); err != nil {
-		k.n.log.Error("failed to send message to peer", "to", k.peer.String(), "err", err)
-		k.end(err)
+	pace.Route(s.Lane, s.Msg, len(k.lanes)-1, func(i int, m core.Message) { o.add(k.lanes[i], m) })
+}
+
+func (o *outbox) add(l *lane, m core.Message) {
+	if err := l.add(m); err != nil {
+		l.link.n.log.Error("failed to send message to peer", "to", l.link.peer.String(), "err", err)
+		l.link.end(err)
 		return
 	}
 	if !slices.Contains(o.lanes, l) {

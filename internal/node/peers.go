@@ -39,11 +39,11 @@ type peer struct {
 	kick chan struct{} // of one: call at once
 	wait sync.WaitGroup
 
-	mu      sync.Mutex
+	mu      sync.RWMutex
 	address string
 	named   bool // the configuration gave the address: it outweighs all others
 	link    *link
-	half    *half
+	partial *partialLink
 	last    core.Peer // the run last linked
 	told    bool      // that last is gone
 	closed  bool
@@ -170,14 +170,14 @@ func (s *peers) close() {
 	for _, p := range s.all {
 		p.mu.Lock()
 		p.closed = true
-		k, h := p.link, p.half
-		p.half = nil
+		k, partial := p.link, p.partial
+		p.partial = nil
 		p.mu.Unlock()
 		if k != nil {
 			k.end(errEnded)
 		}
-		if h != nil {
-			h.conn.Close()
+		if partial != nil {
+			closeAll(partial.conns)
 		}
 		p.wait.Wait()
 	}
@@ -224,7 +224,7 @@ func (p *peer) joined(k *link) bool {
 	p.n.linked.Store(true)
 	p.n.loops.putLink(shard.Event{Kind: shard.LinkUp, Peer: k.peer}, k)
 	k.start()
-	p.n.log.Info("connected to peer", "peer", k.peer.String(), "address", p.address)
+	p.n.log.Info("connected to peer", "peer", k.peer.String(), "address", p.address, "connections", len(k.lanes))
 	return true
 }
 
@@ -264,8 +264,8 @@ func (p *peer) tellGone() {
 // deliver puts messages of the lane's link into the inbox while it is the peer's, for the caller to
 // work off.
 func (p *peer) deliver(l *lane, es []shard.Event, bytes int) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+	p.mu.RLock() // the link's readers deliver in parallel
+	defer p.mu.RUnlock()
 	if p.link != l.link {
 		return false
 	}

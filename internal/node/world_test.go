@@ -21,6 +21,7 @@ import (
 	"trine/internal/front/fronttest/leaks"
 	"trine/internal/journal"
 	"trine/internal/journal/vfs"
+	"trine/internal/node/secret"
 )
 
 func TestMain(m *testing.M) { leaks.Main(m) }
@@ -214,6 +215,7 @@ type setup struct {
 	shards  shards // instead of a script
 	ctx     context.Context
 	lookup  func(ctx context.Context, network, host string) ([]netip.Addr, error)
+	secret  string // the cluster secret
 }
 
 func start(t *testing.T, s setup) (*member, error) {
@@ -255,6 +257,9 @@ func startLogged(t *testing.T, m *member, s setup) (*member, error) {
 		Log:      slog.New(slog.NewTextHandler(m.logged, nil)),
 		openDisk: func() (disk, *core.DiskReport, error) { return m.disk, &m.disk.report, nil },
 		newShard: func(c shard.Config) (shards, error) { m.script.cfg = c; return s.shards, nil }}
+	if s.secret != "" {
+		cfg.ServerTLS, cfg.ClientTLS = secret.TLS(s.secret)
+	}
 	n, err := Start(s.ctx, cfg)
 	if err != nil {
 		return nil, err

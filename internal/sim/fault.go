@@ -125,7 +125,7 @@ var faultList = []fault{
 
 // faultNames gives what must have fired once all seeds have run.
 func faultNames() []string {
-	names := []string{"clock drift", "witness", "node removed", "copies moved by themselves"}
+	names := []string{"clock drift", "witness", "node removed", "copies moved by themselves", connectionDelayed}
 	for _, f := range faultList {
 		names = append(names, f.name)
 	}

@@ -1,6 +1,19 @@
 package sim
 
-import "trine/internal/core"
+import (
+	"math/rand/v2"
+
+	"trine/internal/core"
+	"trine/internal/core/pace"
+)
+
+// varyConnections gives the links of every other world up to pace.BulkMax bulk connections. It does not draw from
+// the world's generator, so the remaining seeds are unaffected.
+func (w *World) varyConnections() {
+	if rng := rand.New(rand.NewPCG(w.Seed, 0x6c616e6573)); rng.IntN(2) == 0 {
+		w.bulkMax = 2 + rng.IntN(pace.BulkMax-1)
+	}
+}
 
 // Drop silently withholds everything that one node sends to another, until Reconnect. Their
 // connections stay up and the other direction works, but no new connection can be established.
@@ -58,7 +71,7 @@ func (w *World) SetLatency(a, b core.NodeID, d core.Time) {
 	l.late, l.slow = d, d
 }
 
-// SetBandwidth limits the bulk connection between two nodes, in each direction. Messages queue up behind each
+// SetBandwidth limits each bulk connection between two nodes, in each direction. Messages queue up behind each
 // other there, while those on the control connection overtake them.
 func (w *World) SetBandwidth(a, b core.NodeID, bytesPerSecond int) {
 	w.wire(a, b).bandwidth = bytesPerSecond

@@ -15,6 +15,7 @@ import (
 // goes on without them. A witness is lost with them: it has nothing to go on with.
 func RunRecovery(seed uint64, trace io.Writer) *Report {
 	return run(seed, trace, "", func(r *runner) {
+		r.w.varyConnections()
 		if seed%3 == 0 {
 			r.w.witness = 3
 			r.w.fired("witness")

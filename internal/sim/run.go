@@ -23,6 +23,7 @@ type Report struct {
 // what the clients know against what is there.
 func Run(seed uint64, trace io.Writer) *Report {
 	return runWith(nodesOf(seed), seed, trace, "", func(r *runner) {
+		r.w.varyConnections()
 		if seed%witnessEvery == 0 {
 			r.w.witness = 3
 			r.w.fired("witness")

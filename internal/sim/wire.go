@@ -5,15 +5,17 @@ import (
 	"slices"
 
 	"trine/internal/core"
+	"trine/internal/core/pace"
 	"trine/internal/core/shard"
 	"trine/internal/link"
 )
 
-// wire is the network between two nodes: both connections, in order within each.
+// wire is the network between two nodes: a control connection and bulk connections, in order within each.
 type wire struct {
 	w    *World
 	a, b *Node
 	up   bool
+	bulk int // the number of bulk connections
 	gen  int // of the connections; what is of an older one is lost
 	// Cuts are silent: what is sent waits, as it does in a TCP connection, until the
 	// cut ends or the connection is given up.
@@ -21,20 +23,20 @@ type wire struct {
 	refuse       bool    // a cut that resets and refuses
 	dropped      [2]bool // by direction: a cut that lasts until World.Reconnect
 	held         []parcel
-	sent         int             // counts parcels
-	late         core.Time       // every batch takes so much longer
-	slow         core.Time       // every answer, vote and beat takes so much longer
-	bandwidth    int             // of each direction's bulk connection, in bytes per second; 0: unlimited
-	bulkBytes    [2]int          // sent on the bulk connection, by direction
-	ending       int             // ends that have not noticed yet that the connections ended
-	last         [2][2]core.Time // when the last parcel arrives, by direction and lane
+	sent         int                            // counts parcels
+	late         core.Time                      // every batch takes so much longer
+	slow         core.Time                      // every answer, vote and beat takes so much longer
+	bandwidth    int                            // of each bulk connection and direction, in bytes per second; 0: unlimited
+	bulkBytes    [2]int                         // sent on the bulk connections, by direction
+	ending       int                            // ends that have not noticed yet that the connections ended
+	last         [2][1 + pace.BulkMax]core.Time // when the last parcel arrives, by direction and connection
 }
 
 type parcel struct {
-	from, to *Node
-	lane     core.Lane
-	data     []byte
-	n        int // its place among all that were sent
+	from, to   *Node
+	connection int // see pace.Route
+	data       []byte
+	n          int // its place among all that were sent
 }
 
 func (l *wire) other(n *Node) *Node {
@@ -95,7 +97,10 @@ func (l *wire) dial(from *Node) {
 		from.redial(l, 5*core.Millisecond) // the node that has just ended will be back
 		return
 	}
-	l.up = true
+	l.up, l.bulk = true, 1
+	if l.w.bulkMax > 1 { // nodes may offer another number with every handshake
+		l.bulk += l.w.rng.IntN(l.w.bulkMax)
+	}
 	l.gen++
 	l.w.trace("link %d-%d up", l.a.ID, l.b.ID)
 	from.push(shard.Event{Kind: shard.LinkUp, Peer: to.self})
@@ -144,8 +149,12 @@ func (l *wire) send(from *Node, lane core.Lane, m core.Message) {
 		return
 	}
 	m = l.w.lies.send(from, l.other(from), m)
+	pace.Route(lane, m, l.bulk, func(connection int, m core.Message) { l.sendOn(from, connection, m) })
+}
+
+func (l *wire) sendOn(from *Node, connection int, m core.Message) {
 	l.sent++
-	p := parcel{from, l.other(from), lane, link.Append(nil, m), l.sent}
+	p := parcel{from, l.other(from), connection, link.Append(nil, m), l.sent}
 	switch m := m.(type) {
 	case *core.Filled:
 		l.w.filled += len(p.data)
@@ -162,14 +171,24 @@ func (l *wire) send(from *Node, lane core.Lane, m core.Message) {
 	l.carry(p)
 }
 
+// If a link has several bulk connections, one of retransmitEvery messages on them is delayed as by a lost packet.
+const (
+	retransmitEvery   = 500
+	connectionDelayed = "bulk connection delayed"
+)
+
 func (l *wire) carry(p parcel) {
 	dir := l.direction(p.from)
 	at := l.w.now + l.w.between(30*core.Microsecond, 200*core.Microsecond) + core.Time(len(p.data))
-	if p.lane == core.LaneBulk {
+	if p.connection > 0 {
 		at += l.late
 		l.bulkBytes[dir] += len(p.data)
 		if l.bandwidth > 0 {
-			at = max(at, l.last[dir][p.lane]) + core.Time(len(p.data))*core.Second/core.Time(l.bandwidth)
+			at = max(at, l.last[dir][p.connection]) + core.Time(len(p.data))*core.Second/core.Time(l.bandwidth)
+		}
+		if l.bulk > 1 && l.w.rng.IntN(retransmitEvery) == 0 { // the other connections overtake this one
+			l.w.Fired[connectionDelayed]++
+			at += l.w.between(0, 200*core.Millisecond)
 		}
 	} else {
 		at += l.slow
@@ -177,8 +196,8 @@ func (l *wire) carry(p parcel) {
 	if !l.w.even && l.w.chance(2) {
 		at += l.w.between(0, 20*core.Millisecond)
 	}
-	at = max(at, l.last[dir][p.lane]+1)
-	l.last[dir][p.lane] = at
+	at = max(at, l.last[dir][p.connection]+1)
+	l.last[dir][p.connection] = at
 	gen := l.gen
 	l.w.After(at-l.w.now, func() {
 		if l.gen != gen || !l.up || !p.to.up {

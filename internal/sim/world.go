@@ -50,6 +50,8 @@ type World struct {
 	onForward func(*Node, core.Forward)
 	onAppend  func([]core.Entry)
 
+	bulkMax int // the most bulk connections between two nodes; 0 means 1
+
 	founders int // the first so many nodes form the cluster, and the others join it; 0: all form it
 
 	recovered *recovery.Outcome // of the last recovery from a lost majority; nil: there was none

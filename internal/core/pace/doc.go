@@ -7,4 +7,6 @@
 // replicas are waiting, the smaller each request is. While clients are writing, the lane pauses after each request
 // for as long as the request took, so it uses at most half of the disk's time. Otherwise it does not pause. An
 // operator's rate [Limit] applies in addition.
+//
+// The package also decides which connection between two nodes carries a message; see [LaneOf] and [Route].
 package pace

@@ -2,8 +2,8 @@ package pace
 
 import "trine/internal/core"
 
-// LaneOf says on which connection a message travels: small ones that others wait
-// for never stand behind batches.
+// LaneOf returns the kind of connection on which a message travels: small ones that others wait
+// for never stand behind batches. Route selects one of the bulk connections.
 func LaneOf(m core.Message) core.Lane {
 	switch m := m.(type) {
 	case *core.Replicate:
@@ -18,7 +18,7 @@ func LaneOf(m core.Message) core.Lane {
 		switch m.Body.(type) {
 		case *core.Enter, *core.AttachAsk, *core.SettleAsk, *core.CreditAsk, *core.DetachAsk, *core.Adoption,
 			*core.TrackRequest:
-			return core.LaneBulk // in order among themselves
+			return core.LaneBulk // in order within a stream
 		}
 	case *core.Response:
 		switch m.Body.(type) {

@@ -1,6 +1,9 @@
 package shard
 
-import "trine/internal/core"
+import (
+	"trine/internal/core"
+	"trine/internal/core/pace"
+)
 
 // Destinations of an event other than a data shard. The control shard processes both kinds.
 const (
@@ -28,9 +31,7 @@ func (r Router) Of(id core.StreamID) int {
 	if r.data == 0 || id <= core.CatalogStream {
 		return Control
 	}
-	// Leaders are placed in rotation, so the IDs that a node leads form a progression. A remainder could send them all
-	// to the same shard; Fibonacci hashing spreads them.
-	return 1 + int(uint64(id)*0x9e3779b97f4a7c15>>32*r.data>>32)
+	return 1 + pace.Bucket(id, int(r.data)) // as for bulk connections, so that a shard uses few of them
 }
 
 // issuer returns the index of the shard that generated the ID of a write, load or request.

@@ -1,0 +1,160 @@
+package node
+
+import (
+	"errors"
+	"io"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"trine/internal/core"
+	"trine/internal/core/pace"
+	wire "trine/internal/link"
+)
+
+// The node with the lower ID establishes a link. It opens the control connection, on which both sides agree on the
+// number of bulk connections, and then opens those. When all are accepted, it sends a go frame on each. The other
+// side starts the link once it has received all go frames.
+
+// bulkTotal limits the bulk connections to all peers together, although each peer gets at least one. It bounds
+// their buffers, and lets all peers connect to a restarted node at once without exceeding greetingMax.
+const bulkTotal = greetingMax / 2
+
+// bulkOffer returns how many bulk connections this node wants for a new link.
+func (n *Node) bulkOffer() int {
+	return bulkConnections(n.cfg.EventLoops, len(n.peers.addresses())-1)
+}
+
+// bulkConnections returns the number of bulk connections per peer that suits a node's event loops.
+func bulkConnections(loops, peers int) int {
+	return max(1, min(loops/2, pace.BulkMax, bulkTotal/max(peers, 1)))
+}
+
+// A handshake is the outcome of opening one connection.
+type handshake struct {
+	conn   net.Conn
+	answer wire.Hello
+	err    error
+}
+
+var errPeerRestarted = errors.New("the peer restarted while its connections were being established")
+
+// connect tries once to establish the link.
+func (p *peer) connect(address string) {
+	h := p.n.hello(wire.ForControl)
+	h.Calls, h.Link, h.Bulk = p.id, drawID(), p.n.bulkOffer()
+	control, answer, err := p.n.dialHello(address, h)
+	if err != nil {
+		p.failed(answer, err)
+		return
+	}
+	h.Purpose, h.Bulk = wire.ForBulk, min(h.Bulk, answer.BulkCount())
+	conns := []net.Conn{control}
+	var failure *handshake
+	for _, s := range p.n.dialBulk(address, h) {
+		if conns = append(conns, s.conn); s.err == nil && s.answer.Peer != answer.Peer {
+			s.err = errPeerRestarted
+		}
+		if s.err != nil && failure == nil {
+			failure = &s
+		}
+	}
+	if failure != nil {
+		closeAll(conns)
+		p.failed(failure.answer, failure.err)
+		return
+	}
+	version, _ := answer.Common()
+	for _, c := range conns {
+		c.Write(wire.AppendGo(nil, version)) // an error shows at once on reading
+		c.SetDeadline(time.Time{})
+	}
+	if k := newLink(p.n, p, answer.Peer, version, h.Version, conns); !p.joined(k) {
+		k.end(errEnded)
+	}
+}
+
+// dialBulk opens a link's bulk connections in parallel, so that their number does not prolong the handshake.
+func (n *Node) dialBulk(address string, h wire.Hello) []handshake {
+	all := make([]handshake, h.Bulk)
+	var wait sync.WaitGroup
+	for i := range all {
+		s, h := &all[i], h
+		h.BulkIndex = i
+		wait.Go(func() { s.conn, s.answer, s.err = n.dialHello(address, h) })
+	}
+	wait.Wait()
+	return all
+}
+
+// closeAll closes the connections that are not nil.
+func closeAll(conns []net.Conn) {
+	for _, c := range conns {
+		if c != nil {
+			c.Close()
+		}
+	}
+}
+
+// partialLink is an incoming link of which some connections are still missing.
+type partialLink struct {
+	id    uint64 // wire.Hello.Link
+	peer  core.Peer
+	told  int        // see link
+	conns []net.Conn // as link.lanes; nil where missing
+}
+
+// acceptLane waits for the go frame of an accepted connection, and starts the link if that completes it. h is the
+// caller's Hello, and answer is this node's.
+func (n *Node) acceptLane(c net.Conn, h, answer wire.Hello) {
+	b := make([]byte, wire.HeaderSize)
+	version, _ := h.Common()
+	_, err := io.ReadFull(c, b)
+	var f wire.Frame
+	if err == nil {
+		f, _, _, err = wire.Cut(b, version, core.LaneControl)
+	}
+	p := n.peers.get(h.Peer.Node, h.Address, false)
+	if err != nil || !f.Go() || p == nil {
+		c.Close()
+		return
+	}
+	c.SetDeadline(time.Time{})
+	complete, obsolete := p.collect(c, h, answer)
+	closeAll(obsolete)
+	if complete == nil {
+		return
+	}
+	if k := newLink(n, p, h.Peer, version, complete.told, complete.conns); !p.joined(k) {
+		k.end(errEnded)
+	}
+}
+
+// collect adds c to the peer's partial link, and returns that if it is now complete. A connection that does not
+// belong to the partial link replaces it. The caller must close the obsolete connections.
+func (p *peer) collect(c net.Conn, h, answer wire.Hello) (complete *partialLink, obsolete []net.Conn) {
+	index, count := 0, 1+answer.BulkCount()
+	if h.Purpose == wire.ForBulk {
+		index, count = 1+h.BulkIndex, 1+h.BulkCount()
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.closed {
+		return nil, []net.Conn{c}
+	}
+	k := p.partial
+	if k != nil && (k.id != h.Link || k.peer != h.Peer || len(k.conns) != count || k.conns[index] != nil) {
+		k, obsolete = nil, k.conns
+	}
+	if k == nil {
+		k = &partialLink{id: h.Link, peer: h.Peer, told: answer.Version, conns: make([]net.Conn, count)}
+	}
+	k.conns[index], k.told = c, min(k.told, answer.Version)
+	if slices.Contains(k.conns, nil) {
+		p.partial = k
+		return nil, obsolete
+	}
+	p.partial = nil
+	return k, obsolete
+}
