@@ -58,6 +58,7 @@ type Append struct {
 	Here    bool        // NotLeader where this node does not lead, instead of forwarding
 	WaitMax Time        // Unknown after so long without an answer; 0: 30 s
 	Patient bool        // more will come before its outcome is needed: it may be flushed with others
+	Linger  bool        // the publisher keeps sending meanwhile, so Records may wait briefly for a larger batch
 	To      Appender    // told the outcome; nil: nobody
 	Token   uint64      // the caller's own
 }

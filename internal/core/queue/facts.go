@@ -105,6 +105,13 @@ func (f *facts) empty() bool {
 		len(f.tracked) == 0 && len(f.sessions) == 0 && len(f.over) == 0
 }
 
+// onlyAcks reports whether f contains acknowledged messages, and nothing else but the sequence numbers of sessions.
+func (f *facts) onlyAcks() bool {
+	rest := *f
+	rest.settled[Accepted], rest.sessions = nil, nil
+	return len(f.settled[Accepted]) > 0 && rest.empty()
+}
+
 // rangesMax bounds the ranges of one entry: about 100 KiB.
 const rangesMax = 16384
 

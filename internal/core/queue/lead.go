@@ -63,6 +63,8 @@ type leader struct {
 	redoAt  core.Time     // when to propose them again; 0: to be timed
 	scratch []byte
 
+	deferUntil core.Time // see DeferAcks
+
 	drains  []*consumer
 	coming  core.Offset // see Coming
 	ended   []Ended

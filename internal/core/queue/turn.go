@@ -49,12 +49,16 @@ func (q *Queue) Turn(now core.Now, out *Effects) {
 	l.used, l.unused = false, false
 	idleAt := l.idleAt(q)
 	out.Idle = idleAt != 0 && idleAt <= now.Mono
-	more := false
-	if !l.next.empty() && len(l.lost) == 0 {
+	more, proposeAt := false, core.Time(0)
+	switch {
+	case l.next.empty() || len(l.lost) > 0:
+	case now.Mono < l.deferUntil && l.next.onlyAcks():
+		proposeAt = l.deferUntil
+	default:
 		out.Propose, more = l.propose()
 	}
 	out.WakeAt = l.wake(q, now)
-	for _, at := range []core.Time{idleAt, l.removeAt, disconnectAt} {
+	for _, at := range []core.Time{idleAt, l.removeAt, disconnectAt, proposeAt} {
 		if at > now.Mono && (out.WakeAt == 0 || at < out.WakeAt) {
 			out.WakeAt = at
 		}
@@ -213,6 +217,14 @@ func (l *leader) raise(q *Queue) {
 func (q *Queue) Coming(n core.Offset) {
 	if q.lead != nil {
 		q.lead.coming = n
+	}
+}
+
+// DeferAcks lets Turn postpone a proposal that contains only acknowledgments until the given time.
+// Consumers get their credit back immediately in any case.
+func (q *Queue) DeferAcks(until core.Time) {
+	if q.lead != nil {
+		q.lead.deferUntil = until
 	}
 }
 

@@ -228,6 +228,9 @@ func (c *copyOf) tooFewZones(op string) *core.Error {
 // wakes has something to say, and nobody else asks it.
 func (s *Shard) proposes(c *copyOf, es []core.Entry) error {
 	err := c.rep.Propose(s.now.Mono, es)
+	if err == nil && c.lender != nil && len(c.def.Members) > 1 {
+		c.lender.acks.proposed(s.now.Mono, es)
+	}
 	s.mark(c)
 	return err
 }

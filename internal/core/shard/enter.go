@@ -23,6 +23,7 @@ type target struct {
 	builder  *record.Builder // of the batch that is open
 	open     bool
 	patient  bool // nobody waits for what was gathered alone
+	linger   linger
 	flights  []*flight
 
 	settleSeq int64
@@ -148,9 +149,9 @@ func (s *Shard) gather(t *target, a *core.Append) {
 	if !t.open {
 		t.open, t.ack, t.wait, t.builder = true, core.AckNone, wait, s.freeBuilder()
 		t.builder.Reset(s.session, t.seq, s.now.Wall)
-		t.patient = true
+		t.patient, t.linger.allowed = true, mayLinger(v)
 	}
-	t.patient = t.patient && a.Patient
+	t.patient, t.linger.allowed = t.patient && a.Patient, t.linger.allowed && a.Linger
 	if v != nil {
 		t.builder.For(v.Queue)
 	}
@@ -188,6 +189,7 @@ func (s *Shard) closeBatch(t *target) {
 	t.gathered, t.open, t.builder = t.gathered[:0], false, nil
 	t.seq = nextSequence(t.seq, f.count)
 	t.flights = append(t.flights, f)
+	t.linger.sent(s.now.Mono)
 }
 
 // nextSequence counts records as producers do: it wraps at 2^31.
@@ -216,7 +218,7 @@ func (s *Shard) enterGathered() {
 		for _, t := range ts {
 			owner := s.of(t.id)
 			t.touched = false
-			if t.open {
+			if t.open && !owner.lingers(t) {
 				owner.closeBatch(t)
 			}
 			owner.closeSettles(t)
@@ -393,6 +395,9 @@ func (s *Shard) dropTarget(st *core.Stream) {
 	}
 	delete(s.targets, st.ID)
 	err := &core.Error{Op: "append", Name: st.Name, Kind: core.NotExist, Detail: "the stream was deleted"}
+	if t.open {
+		s.closeBatch(t)
+	}
 	for _, f := range t.flights {
 		if !f.told {
 			s.tellParts(f, core.Appended{}, err)
@@ -403,6 +408,7 @@ func (s *Shard) dropTarget(st *core.Stream) {
 			s.out.Answers = append(s.out.Answers, Answer{Settler: w.to, Token: w.token, Err: err})
 		}
 	}
+	t.flights, t.settles = nil, nil // so that a late response is not reported again
 	for _, d := range t.detaches {
 		if done := d.done; done != nil {
 			d.done = nil // its leader may answer yet

@@ -17,6 +17,7 @@ type lender struct {
 	batches []record.Unpacked // lately read, newest last
 	loaded  []core.Entry      // what the disk gave last, in order
 	waits   []settleWait
+	acks    ackBatching
 	purges  []purgeWait
 	wakeAt  core.Time
 	claim   map[core.NodeID]struct{} // who has not yet said what its consumers hold
@@ -90,6 +91,7 @@ func (s *Shard) decide(c *copyOf) {
 	s.tellPurged(c)
 	eff := &s.effects
 	c.q.Coming(c.rep.Tail().Next() - c.next)
+	c.q.DeferAcks(c.lender.acks.deadline(s.now.Mono))
 	c.q.Turn(s.now, eff)
 	if eff.Unused && c.def.Queue.AutoDelete || eff.Idle {
 		s.removeUnused(c)
@@ -301,6 +303,7 @@ func (s *Shard) settleHere(m *core.SettleAsk, run core.Incarnation, done func(*c
 	c.lender.agreed = max(c.lender.agreed, m.Agreed)
 	c.q.Resume(m.Session, m.Known)
 	c.q.Settle(m.Session, m.Seq, run, m.Settles)
+	c.lender.acks.settled(s.now.Mono, run, m.Settles, len(c.lender.waits) > 0)
 	c.lender.waits = append(c.lender.waits, settleWait{session: m.Session, seq: m.Seq, done: done})
 	s.mark(c)
 }

@@ -120,7 +120,7 @@ func (c *Client) checkAlarms(now core.Time) core.Time {
 		a.disks = slices.DeleteFunc(a.disks, func(n core.NodeID) bool { return !slices.Contains(full.nodes, n) })
 		if len(a.disks) == 0 && len(a.parked) > 0 {
 			for _, p := range a.parked {
-				c.appendRecord(p.queue, p.record, false)
+				c.appendRecord(p.queue, p.record, urgent)
 			}
 			a.parked = nil
 			c.wire.Hold(false)

@@ -73,12 +73,22 @@ func (b *batch) release(g *group) {
 	b.inFlight--
 }
 
+// urgency says how long a record may wait for later ones.
+type urgency uint8
+
+const (
+	urgent    urgency = iota // its publisher waits for it
+	patient                  // it may be flushed to disk with later records; see core.Append.Patient
+	lingering                // it may also be replicated with them; see core.Append.Linger
+)
+
 // appendRecord adds a record to the batch, and returns its group. A queue that rejects messages at its length limit
-// gets one append per record, because each needs its own result. A patient record's publisher does not wait for it
-// alone, so it may be flushed to disk with later ones.
-func (c *Client) appendRecord(q *Queue, r core.Record, patient bool) *group {
+// gets one append per record, because each needs its own result.
+func (c *Client) appendRecord(q *Queue, r core.Record, u urgency) *group {
 	b, rejects := &c.batch, q.Refuses()
-	patient = patient && q.Stream.Queue != nil // a stream's consumers wait for the disk
+	if q.Stream.Queue == nil { // a stream's consumers wait for the disk
+		u = urgent
+	}
 	for i := len(b.appends) - 1; i >= 0 && !rejects; i-- {
 		a, g := &b.appends[i], b.open[i]
 		if a.Stream != q.Stream.ID {
@@ -87,11 +97,12 @@ func (c *Client) appendRecord(q *Queue, r core.Record, patient bool) *group {
 		if g.bytes+len(r.Value) > appendBytesMax || len(a.Records) >= appendRecordsMax || g.done != nil {
 			break
 		}
-		a.Records, a.Patient = append(a.Records, r), a.Patient && patient
+		a.Records = append(a.Records, r)
+		a.Patient, a.Linger = a.Patient && u >= patient, a.Linger && u == lingering
 		c.addToGroup(g, 1, len(r.Value))
 		return g
 	}
-	g := c.startAppend(q, core.Append{Records: []core.Record{r}, Patient: patient})
+	g := c.startAppend(q, core.Append{Records: []core.Record{r}, Patient: u >= patient, Linger: u == lingering})
 	if rejects && q.Stream.Queue.ForwardTo != nil {
 		g.overflow = new(r)
 	}

@@ -36,7 +36,13 @@ type confirmTracker struct {
 	retired  uint64    // the sequence number before that of entries[head]
 	pending  int       // messages without an Outcome
 	outcomes []Outcome // not reported yet
+
+	// The highest values of pending in the current and the previous period of windowPeriod messages.
+	peak, previousPeak int
 }
+
+// windowPeriod is the number of messages after which the estimate of a publisher's window is renewed.
+const windowPeriod = 1024
 
 type confirmEntry struct {
 	tag    uint64
@@ -60,6 +66,10 @@ func (t *confirmTracker) add(m *Message, to *topology.Resolved) uint64 {
 	t.entries = append(t.entries, e)
 	t.pending++
 	seq := t.retired + uint64(len(t.entries)-t.head)
+	if seq%windowPeriod == 0 {
+		t.peak, t.previousPeak = 0, t.peak
+	}
+	t.peak = max(t.peak, t.pending)
 	if e.left == 0 {
 		t.finish(seq, &e)
 	}
@@ -68,6 +78,10 @@ func (t *confirmTracker) add(m *Message, to *topology.Resolved) uint64 {
 
 // pipelined reports whether an earlier message is still pending, so that the client does not wait for each one.
 func (t *confirmTracker) pipelined(seq uint64) bool { return seq > t.retired+1 }
+
+// windowOpen reports whether the client has recently had more pending messages than now. If not, it may have reached
+// its limit, and may send nothing more until it receives an outcome.
+func (t *confirmTracker) windowOpen() bool { return t.pending < max(t.peak, t.previousPeak) }
 
 // answer records the result of one queue. A queue that was deleted counts as having stored the message.
 func (t *confirmTracker) answer(seq uint64, q *Queue, err error) {

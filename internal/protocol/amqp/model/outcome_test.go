@@ -54,3 +54,36 @@ func TestEachMessageHasOneOutcomeAfterAllQueuesAnswered(t *testing.T) {
 		}
 	})
 }
+
+func TestWindowIsClosedWhenAPublisherReachesItsRecentLimit(t *testing.T) {
+	var tracker confirmTracker
+	to := &topology.Resolved{Queues: make([]*Queue, 1)}
+	// round publishes n messages and then waits for all of them. It returns after how many the window was open.
+	round := func(n int) (open int) {
+		var seqs []uint64
+		for range n {
+			if seqs = append(seqs, tracker.add(&Message{}, to)); tracker.windowOpen() {
+				open++
+			}
+		}
+		for _, seq := range seqs {
+			tracker.answer(seq, nil, nil)
+		}
+		return open
+	}
+	if open := round(100); open != 0 {
+		t.Errorf("the window was open after %d messages of the first round, want 0", open)
+	}
+	if open := round(100); open != 99 {
+		t.Errorf("the window was open after %d of 100 messages, want all but the last", open)
+	}
+	if open := round(4); open != 4 {
+		t.Errorf("the window was open after %d of 4 messages, want all", open)
+	}
+	for range 2 * windowPeriod / 4 {
+		round(4)
+	}
+	if open := round(4); open != 3 {
+		t.Errorf("after the window has shrunk, it was open after %d of 4 messages, want 3", open)
+	}
+}

@@ -275,7 +275,7 @@ func (p *Publisher) appendTo(q *Queue, m *Message, r core.Record, seq uint64) {
 		}
 		return
 	}
-	g := c.appendRecord(q, r, m.Mode == Unconfirmed || m.Mode == Confirmed && p.confirms.pipelined(seq))
+	g := c.appendRecord(q, r, p.urgency(m, seq))
 	if m.Mode != Unconfirmed {
 		g.waiters = append(g.waiters, waiter{p, seq})
 	}
@@ -356,4 +356,18 @@ func (p *Publisher) writableQueue() (*Queue, error) {
 		return nil, errDiskFull
 	}
 	return q, nil
+}
+
+// urgency returns how long a message may wait for later ones. Only publisher confirms show whether the client keeps
+// sending: without them, it might be waiting for a consumer's reply.
+func (p *Publisher) urgency(m *Message, seq uint64) urgency {
+	switch {
+	case m.Mode == Unconfirmed:
+		return patient
+	case m.Mode != Confirmed || !p.confirms.pipelined(seq):
+		return urgent
+	case p.confirms.windowOpen():
+		return lingering
+	}
+	return patient
 }

@@ -61,6 +61,6 @@ func (ch *Channel) trace(m message.Message, key string, before, after wire.Table
 	fields := wire.Fields{Flags: wire.HasHeaders, Headers: append(headers, after...)}
 	r := c.Slab.Record(c.wire.Now().Wall, []byte(traceExchange), []byte(key), fields.Append(nil), &fields, m.Body)
 	for _, q := range to.Queues {
-		c.appendRecord(q, r, true)
+		c.appendRecord(q, r, patient)
 	}
 }
