@@ -29,5 +29,5 @@ func (c *config) eventLoops(cores int) int {
 	case c.witness(): // it stores no messages
 		return 1
 	}
-	return min(1, node.DefaultEventLoops(cores))
+	return node.DefaultEventLoops(cores)
 }

@@ -10,7 +10,8 @@ func TestEventLoopsFollowTheCoresUnlessSet(t *testing.T) {
 		role              string
 		set, cores, loops int
 	}{
-		{roleNode, 0, 1, 1}, {roleNode, 0, 3, 1}, {roleNode, 3, 2, 3}, {roleNode, 1, 16, 1}, {roleWitness, 0, 16, 1},
+		{roleNode, 0, 1, 1}, {roleNode, 0, 3, 1}, {roleNode, 0, 4, 2}, {roleNode, 0, 16, 8}, {roleNode, 0, 192, 32},
+		{roleNode, 3, 2, 3}, {roleNode, 1, 16, 1}, {roleWitness, 0, 16, 1},
 	} {
 		c := config{Roles: []string{want.role}, EventLoops: want.set}
 		if got := c.eventLoops(want.cores); got != want.loops {
