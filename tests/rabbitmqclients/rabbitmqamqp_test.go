@@ -186,16 +186,22 @@ func (c rabbitMQAMQP) singleActive(t *testing.T, name string) {
 
 // recovery checks that the client declares its exclusive queue again, and reattaches its links.
 func (c rabbitMQAMQP) recovery(t *testing.T, name string) {
+	const backOff = 2 * time.Second
 	conn := c.dial(t, c.name+":guest@", 1, &rmq.AmqpConnOptions{RecoveryConfiguration: &rmq.RecoveryConfiguration{
-		ActiveRecovery: true, BackOffReconnectInterval: 2 * time.Second, MaxReconnectAttempts: 5}})
+		ActiveRecovery: true, BackOffReconnectInterval: backOff, MaxReconnectAttempts: 5}})
 	must(conn.Management().DeclareQueue(bounded(t), &rmq.ClassicQueueSpecification{Name: name, IsExclusive: true}))(t)
 	publisher := must(conn.NewPublisher(bounded(t), &rmq.QueueAddress{Queue: name}, nil))(t)
 	consumer := must(conn.NewConsumer(bounded(t), name, nil))(t)
 	changes := make(chan *rmq.StateChanged, 10)
 	conn.NotifyStatusChange(changes)
-	check(t, c.closeConnections(1))
-	for open := false; !open; {
-		_, open = take(t, changes, 1)[0].To.(*rmq.StateOpen)
+	// The client allows 3 seconds to reattach a link, and reports success even if a stall of the machine took longer.
+	for attempt, stalled := 1, true; stalled && attempt <= 3; attempt++ {
+		start := time.Now()
+		check(t, c.closeConnections(1))
+		for open := false; !open; {
+			_, open = take(t, changes, 1)[0].To.(*rmq.StateOpen)
+		}
+		stalled = time.Since(start) > backOff+3*time.Second
 	}
 	publish(t, publisher, "after")
 	equal(t, []string{"after"}, consume(t, consumer, 1))

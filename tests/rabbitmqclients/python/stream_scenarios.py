@@ -3,6 +3,8 @@
 import asyncio
 import ssl
 
+import rstream.connection
+import rstream.constants
 from rstream import (
     AMQPMessage,
     CompressionType,
@@ -31,6 +33,10 @@ from scenarios import (
     numbers,
     run,
 )
+
+# The client has no settings for these timeouts. Their defaults, 3 and 10 seconds, are too short for a busy machine.
+rstream.connection.CONNECT_TIMEOUT = TIMEOUT
+rstream.constants.DEFAULT_REQUEST_TIMEOUT = TIMEOUT
 
 FIRST = ConsumerOffsetSpecification(OffsetType.FIRST, None)
 
