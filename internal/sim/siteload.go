@@ -248,8 +248,10 @@ func (h *host) produce(name string, w *write, done func(error)) {
 			entry = h.s.host(h.s.w.Nodes[stream.Leader-1])
 		}
 	}
+	completed := false
 	a.To = appendFunc(func(result core.Appended, err error) {
-		if err == nil {
+		core.Assert(!completed, "the append of %v completed twice", w)
+		if completed = true; err == nil {
 			l.confirm(w, sent, result.Base)
 		}
 		if done != nil {

@@ -398,6 +398,7 @@ func (s *Shard) dropTarget(st *core.Stream) {
 	if t.open {
 		s.closeBatch(t)
 	}
+	s.closeSettles(t)
 	for _, f := range t.flights {
 		if !f.told {
 			s.tellParts(f, core.Appended{}, err)
