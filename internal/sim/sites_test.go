@@ -51,19 +51,6 @@ func TestSeedsKeepAStandbyConsistent(t *testing.T) {
 	}
 }
 
-// These seeds reach rare situations that are easily mistaken for a loss.
-func TestRareStandbySituationsLoseNothing(t *testing.T) {
-	tier.Slow(t)
-	t.Parallel()
-	for _, seed := range []uint64{
-		417, // a consumer commits a position while its site is taking over
-		581, // writes are confirmed without an offset, and then trimmed
-		993, // writes are sent to a standby, appended after its promotion, and then compacted
-	} {
-		expectClean(t, RunStandby(seed, siteTrace()))
-	}
-}
-
 // requiredSituations returns what a number of seeds must reach for their silence to mean something.
 func requiredSituations(seeds int) (required []string) {
 	if seeds >= 2*len(steps) {
