@@ -137,6 +137,15 @@ func TestReadOfSeveralStreamsExceedsItsLimitByOneBatchAtMost(t *testing.T) {
 	})
 }
 
+func TestReadOfSeveralStreamsGivesItsLimitToTheOneWithABacklog(t *testing.T) {
+	eachShardCount(t, func(p *partitions) {
+		for range 12 {
+			p.write(3)
+		}
+		p.expect(p.read(core.Read{BytesMin: 5000, BytesMax: 9000, Wait: core.Minute})(moment), "00080000")
+	})
+}
+
 func TestReadOfSeveralStreamsReportsADeletedOne(t *testing.T) {
 	eachShardCount(t, func(p *partitions) {
 		answer := p.read(core.Read{BytesMin: 1, Wait: core.Minute})

@@ -97,6 +97,11 @@ func (s *Shard) controlStep(in []Event) {
 	s.sendClaims()
 	s.sendAnnouncements()
 	s.checkLeaving()
+	if len(s.shards) > 1 { // A data step does not finish what the calls above have begun, as a single shard's would.
+		s.finish()
+		s.sendClaims()
+		s.sendAnnouncements()
+	}
 	s.showWhatIsLeft()
 	s.endControlStep()
 }

@@ -91,6 +91,7 @@ func (s *Shard) endControlStep() {
 	if len(s.shards) == 1 {
 		return
 	}
+	core.Assert(len(s.dirty)+len(s.touched) == 0, "a control step left work that data shards cannot see")
 	s.machine.Nodes() // fills its cache, which a data step must not do
 	var all replica.Tails
 	for _, d := range s.shards {

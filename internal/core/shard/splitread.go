@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"math"
 	"slices"
 
 	"trine/internal/core"
@@ -26,6 +27,7 @@ type readGroup struct {
 	parts    []core.ReadPart
 	at       []int // their positions in the whole Read
 	bytesMax int   // their share of its limit
+	enough   int   // with so many bytes, that share may be what keeps the Read from reaching its minimum
 	size     int   // bytes that the last round found
 	reader   *reader
 }
@@ -53,12 +55,24 @@ func (s *Shard) readAcrossShards(r *core.Read, done func([]core.ReadAnswer)) {
 		wanted += max(p.BytesMax, 1)
 	}
 	for i := range x.groups {
-		g := &x.groups[i]
-		g.bytesMax = max(1, int(float64(bytesLimit(r))*float64(g.bytesMax)/float64(wanted)))
+		x.groups[i].limit(bytesLimit(r), wanted)
 	}
 	s.beginRound(x, r.BytesMin)
 	if x.parts != nil && x.waits(s.now.Mono) {
 		s.timers.Add(x.until, func() { s.stopRound(x) })
+	}
+}
+
+// limit reduces bytesMax from the sum of the group's parts to its share of the Read's limit, so that the groups do not
+// load much more than is returned. all is the sum for all groups. Any one part can still be read in full.
+func (g *readGroup) limit(limit, all int) {
+	unshared := min(g.bytesMax, limit)
+	share := int(float64(limit) * float64(g.bytesMax) / float64(all))
+	for _, p := range g.parts {
+		share = max(share, p.BytesMax, 1)
+	}
+	if g.bytesMax, g.enough = min(share, limit), math.MaxInt; share < unshared {
+		g.enough = share/2 + 1 // whole batches rarely fill it exactly
 	}
 }
 
@@ -72,7 +86,7 @@ func (s *Shard) beginRound(x *splitRead, missing int) {
 		g, r := &x.groups[i], &readers[i]
 		*r = reader{ask: x.ask, until: x.until, patient: s.now.Mono + hurtPatient, split: true}
 		r.ask.Parts, r.ask.BytesMax, r.ask.Here = g.parts, g.bytesMax, true
-		r.ask.BytesMin = min(g.size+(missing+len(x.groups)-1)/len(x.groups), g.bytesMax)
+		r.ask.BytesMin = min(g.size+(missing+len(x.groups)-1)/len(x.groups), g.enough)
 		r.done = func(parts []core.ReadAnswer) { g.shard.post(s, func() { s.joinGroup(x, g, parts) }) }
 		g.reader = r
 	}
@@ -110,7 +124,7 @@ func (s *Shard) joinGroup(x *splitRead, g *readGroup, parts []core.ReadAnswer) {
 		return
 	}
 	size, final := measure(x.parts)
-	full := slices.ContainsFunc(x.groups, func(g readGroup) bool { return g.size >= g.bytesMax })
+	full := slices.ContainsFunc(x.groups, func(g readGroup) bool { return g.size >= g.enough })
 	if !final && !full && size < x.ask.BytesMin && x.waits(s.now.Mono) {
 		s.beginRound(x, x.ask.BytesMin-size)
 		return
