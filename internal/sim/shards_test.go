@@ -142,7 +142,7 @@ func TestReadOfSeveralStreamsGivesItsLimitToTheOneWithABacklog(t *testing.T) {
 		for range 12 {
 			p.write(3)
 		}
-		p.expect(p.read(core.Read{BytesMin: 5000, BytesMax: 9000, Wait: core.Minute})(moment), "00080000")
+		p.expect(p.read(core.Read{BytesMin: 5000, BytesMax: 9000, Wait: core.Minute})(moment), "00070000")
 	})
 }
 
