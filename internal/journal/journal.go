@@ -14,6 +14,9 @@ import (
 	"trine/internal/journal/vfs"
 )
 
+// LogGrowBytesMax is the largest value of Options.LogGrowBytes.
+const LogGrowBytesMax = 256 << 10
+
 // Options bound a journal. Zero fields take the defaults.
 type Options struct {
 	NewDiskID    func() core.DiskID // draws the id of an empty directory; required
@@ -24,6 +27,10 @@ type Options struct {
 	ReserveBytes int64              // 64 MiB: kept for settlements, trims and checkpoints
 	FilesMax     int                // 512: segments and packs held open while unused
 	PurgeMs      int64              // 10 minutes: how long deleted records may stay in the log and in packs
+
+	// LogGrowBytes is the step in which small writes extend a file of the log with zeros, which makes their
+	// flushes cheaper. With 0, a file grows with each write.
+	LogGrowBytes int64
 
 	// FlushesAtOnce is how many segments Close and flush limits flush at a time, each in a goroutine of its
 	// own; 0 or 1: one after the other, in the caller's.
@@ -162,7 +169,7 @@ func Open(fs vfs.FS, dir string, opt Options) (*Journal, *core.DiskReport, error
 		local: map[core.StreamID]core.LocalRules{}, unflushed: map[core.StreamID]backlog{}}
 	j.fs, j.shape, j.lazy = guardFS{fs, j}, newShapeLocks(), j.NewLazyWriter()
 	j.turn = sync.NewCond(&j.mu)
-	j.wal = wal{fs: j.fs, dir: path.Join(dir, logDir), limit: opt.LogBytes}
+	j.wal = wal{fs: j.fs, dir: path.Join(dir, logDir), limit: opt.LogBytes, grow: min(opt.LogGrowBytes, LogGrowBytesMax)}
 	for _, d := range []string{dir, path.Join(dir, logDir), path.Join(dir, packDir),
 		path.Join(dir, segmentDir)} {
 		if err := fs.MkdirAll(d); err != nil {

@@ -19,6 +19,7 @@ type logFile struct {
 	gen  uint64
 	f    vfs.File
 	end  int64 // of its writes; guarded by wal.mu while it is the current one
+	size int64 // up to which writes do not grow the current file; guarded by wal.mu
 
 	streams  []*stream // that have something in it
 	inflight int       // writes not yet applied
@@ -33,6 +34,7 @@ type wal struct {
 	dir   string
 	disk  core.DiskID
 	limit int64
+	grow  int64 // see Options.LogGrowBytes
 
 	mu    sync.Mutex
 	cur   *logFile
@@ -95,6 +97,7 @@ func (w *wal) write(b *logWrite, taken func(*logFile)) error {
 			if e := f.f.Truncate(f.end); e != nil && !vfs.Full(e) {
 				err = e
 			}
+			f.size = f.end
 		}
 		return fmt.Errorf("write log %q at byte offset %d: %w", f.name, f.end, err)
 	}
@@ -107,8 +110,27 @@ func (w *wal) write(b *logWrite, taken func(*logFile)) error {
 		w.meat = w.seq
 	}
 	w.countWrite(b.Size())
+	w.extend(f, b.Size())
 	return nil
 }
+
+// extend fills the file with zeros beyond a small write that has reached its end. The following writes then change
+// neither the file's size nor its allocation, so that their flushes need not write the file system's metadata.
+// After a large write, the zeros would cost more than they save.
+func (w *wal) extend(f *logFile, wrote int64) {
+	if f.end <= f.size || f.end >= w.limit || wrote*smallWritesMin > w.grow {
+		return
+	}
+	f.size = min((f.end/w.grow+1)*w.grow, w.limit)
+	// A full disk only costs the optimization. Any other error fails the journal, and thus the flush that follows.
+	_, _ = f.f.WriteAt(zeros[:f.size-f.end], f.end)
+}
+
+// smallWritesMin is how many writes must fit into Options.LogGrowBytes to count as small.
+const smallWritesMin = 8
+
+// zeros is never modified, so it occupies no physical memory.
+var zeros [LogGrowBytesMax]byte
 
 // end lets the next write begin another file, where this one has any.
 func (w *wal) end() error {
@@ -149,6 +171,7 @@ func (w *wal) begin(before, last uint64) (*logFile, error) {
 		f.name = w.free[n-1]
 		if f.f, err = w.fs.Open(f.name); err == nil {
 			w.free = w.free[:n-1]
+			f.size, err = f.f.Size()
 		}
 	} else {
 		f.name = path.Join(w.dir, fmt.Sprintf("%08d.wal", w.slots))

@@ -37,7 +37,9 @@ func (w *world) start(fs *vfs.MemFS) {
 		vfs.OpCreate, vfs.OpTruncate} {
 		w.faults.Inject(vfs.Fault{Op: op, Kind: "seen", Delay: func() { w.snap("before " + op.String()) }})
 	}
-	j, _, err := Open(w.faults, "d", tiny())
+	opt := tiny()
+	opt.LogGrowBytes = int64(w.seed%2) * 6 << 10
+	j, _, err := Open(w.faults, "d", opt)
 	if err != nil {
 		w.t.Fatal(err)
 	}

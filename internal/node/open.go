@@ -29,7 +29,7 @@ func (n *Node) openJournal() (disk, *core.DiskReport, error) {
 		n.loops.put(shard.Event{Kind: shard.Harmed, ID: uint64(id), Err: &core.Error{Op: "read",
 			Name: fmt.Sprintf("stream %d", id), Kind: core.Unavailable, Err: err}})
 	}
-	opt.Failed, opt.FlushesAtOnce = n.fail, flushesAtOnce
+	opt.Failed, opt.FlushesAtOnce, opt.LogGrowBytes = n.fail, flushesAtOnce, journal.LogGrowBytesMax
 	if opt.NewDiskID == nil {
 		opt.NewDiskID = func() core.DiskID { return core.DiskID(drawID()) }
 	}
