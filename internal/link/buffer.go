@@ -33,7 +33,7 @@ type reference struct {
 // Len returns the size of the messages, including references and one frame header each.
 func (b *Buffer) Len() int { return b.size }
 
-// Cap returns how many bytes of encoded messages the buffer has room for.
+// Cap returns the capacity of the buffer for encoded messages, in bytes.
 func (b *Buffer) Cap() int { return cap(b.coder.b) }
 
 // Reset empties the buffer and releases the payloads that it refers to.

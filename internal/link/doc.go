@@ -16,7 +16,7 @@
 //	         4 go:    no payload; the dialer has accepted the peer's Hello
 //	CRC32C   of version, kind and payload
 //
-// A frame is limited to 16 KiB on the control lane and 256 KiB on the bulk lane, so a small message never waits long
+// A frame is limited to 16 KiB on the control lane and 256 KiB on a bulk lane, so a small message never waits long
 // behind a large one. A message is limited to [MessageMax].
 //
 // A message is a type byte followed by its fields, in the order of their declaration in package core. Integers are

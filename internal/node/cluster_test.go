@@ -93,7 +93,7 @@ func (c *cluster) eventLoops(id core.NodeID) int {
 	clusterMu.Lock()
 	defer clusterMu.Unlock()
 	c.starts[id]++
-	return [...]int{1, 2, 8}[(int(id)+c.starts[id])%3]
+	return [...]int{1, 4, 8}[(int(id)+c.starts[id])%3]
 }
 
 // define makes a stream and gives it as node id knows it.

@@ -94,7 +94,8 @@ func (r *laneReader) read() (int, error) {
 	return n, r.decode()
 }
 
-// makeRoom ensures that the buffer has room for the next read and for the rest of the current frame.
+// makeRoom ensures that the next read and the rest of the current frame fit into the buffer. It does not overwrite
+// frames that the assembler still refers to.
 func (r *laneReader) makeRoom() {
 	inUse := r.assembler.Incomplete()
 	if !inUse && r.from == r.to {

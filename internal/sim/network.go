@@ -7,7 +7,7 @@ import (
 	"trine/internal/core/pace"
 )
 
-// varyConnections gives the links of every other world up to pace.BulkMax bulk connections. It does not draw from
+// varyConnections allows up to pace.BulkMax bulk connections per link for half of all seeds. It does not draw from
 // the world's generator, so the remaining seeds are unaffected.
 func (w *World) varyConnections() {
 	if rng := rand.New(rand.NewPCG(w.Seed, 0x6c616e6573)); rng.IntN(2) == 0 {

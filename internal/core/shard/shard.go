@@ -9,7 +9,7 @@ type Kind uint8
 const (
 	Tick      Kind = iota // WakeAt has come
 	Message               // Peer said Msg
-	LinkUp                // both connections to Peer stand, handshake done
+	LinkUp                // all connections to Peer are established
 	LinkDown              // they ended; Gone says whether a redial was refused or met another run
 	Asked                 // a front end asks
 	Flushed               // write ID is complete, as its road says
