@@ -185,7 +185,7 @@ func TestBlockedLoopDelaysOnlyItsOwnEventsUntilABarrier(t *testing.T) {
 	expect("6 by 2")
 }
 
-// No shard has a timer here, so an event or a write that was left to nobody stays queued. Each request is
+// No shard has a timer here, so an event or a write that no goroutine picks up stays queued. Each request is
 // posted to another shard, which writes. The client waits for the outcome, so no later request hides a loss.
 func TestNothingStaysBehindWithSeveralLoops(t *testing.T) {
 	const clients, rounds = 8, 300
@@ -250,6 +250,22 @@ func TestLoneRequestWakesNoLoop(t *testing.T) {
 	if steps := set.steps[3].Load() + set.steps[4].Load(); steps != 0 {
 		t.Errorf("idle shards made %d steps", steps)
 	}
+}
+
+func TestPostsAndWritesDoNotWaitForAnInlineRead(t *testing.T) {
+	var done atomic.Int64
+	m := startLoops(t, setup{}, &shardSet{react: func(by int, e shard.Event, out *turn) {
+		if by != 2 || e.Kind != shard.Began {
+			done.Add(1)
+			return
+		}
+		out.Loads = append(out.Loads, core.Load{ID: 2, Stream: 2})
+		out.Writes = append(out.Writes, writeOf(2, core.FlushLazy))
+		out.Posts = append(out.Posts, eventFor(1, 0))
+	}})
+	m.loads.load = hungLoads{m.disk, newStall(t)}.Load
+	go m.submitAndHelp(eventFor(2, 0))
+	eventually(t, "the post and the write", func() bool { return done.Load() == 2 })
 }
 
 func TestHelperLeavesWorkForSeveralLoopsToTheirGoroutines(t *testing.T) {

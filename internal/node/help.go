@@ -113,6 +113,7 @@ func (n *Node) help(h helper) (replaced bool) {
 		turned, load := n.loops.help(h.reads)
 		switch {
 		case load != nil:
+			n.wakeOwners() // other work must not wait for the read
 			replaced = n.useDisk(h, func() { n.loads.help(*load) })
 		case turned:
 		case !h.writes:
@@ -127,9 +128,14 @@ func (n *Node) help(h helper) (replaced bool) {
 			r.Unlock()
 		}
 	}
+	n.wakeOwners()
+	return replaced
+}
+
+// wakeOwners passes the work that was left for helpers to the goroutines of the loops and writers.
+func (n *Node) wakeOwners() {
 	n.loops.wake(nil)
 	n.disks.wakeUnsynced()
-	return replaced
 }
 
 // useDisk calls use, and reports whether the helper was replaced in the meantime.

@@ -89,7 +89,7 @@ func newLoops(n *Node, count int) *loops {
 	return s
 }
 
-// attach gives each loop its shard. It must be called before other goroutines queue events.
+// attach assigns a shard to each loop. It must be called before other goroutines queue events.
 func (s *loops) attach(to shards) {
 	s.control.shard, s.shards = to.control, to.data
 	for i, l := range s.data {

@@ -53,7 +53,7 @@ func (n *Node) OnAsk(prefix string, answer func(s *core.Stream, body []byte, don
 	n.answers.add(prefix, answer)
 }
 
-// OnVersion reports the cluster's version and each change of it, on the loop.
+// OnVersion reports the cluster's version and each change of it, on the control loop.
 func (n *Node) OnVersion(changed func(version int)) {
 	n.onLoop(func() {
 		n.view.versionWatchers = append(n.view.versionWatchers, changed)

@@ -34,7 +34,7 @@ func (n *Node) Cluster() Cluster { return Cluster{n} }
 // Self is this run of this node.
 func (n *Node) Self() core.Peer { return n.self }
 
-// ask hands an ask to the loop. After Close it is dropped: no outcome comes.
+// ask hands an ask to its loop. After Close it is dropped: no outcome comes.
 func (n *Node) ask(a *shard.Ask) {
 	n.loops.queue(shard.Event{Kind: shard.Asked, Ask: a})
 	if n.coming.Load() == 0 {
@@ -71,7 +71,7 @@ func (s Streams) Remove(name string, ifID core.StreamID, done func(error)) {
 // List gives the streams below prefix in the order of their names.
 func (s Streams) List(prefix string) []*core.Stream { return s.n.view.list(prefix) }
 
-// Watch tells every stream below prefix and each change, on the loop.
+// Watch tells every stream below prefix and each change, on the control loop.
 func (s Streams) Watch(prefix string, changed func(s *core.Stream, gone bool)) {
 	s.n.onLoop(func() { s.n.view.watchStreams(streamWatcher{prefix, changed}) })
 }
@@ -177,7 +177,7 @@ func (c Cluster) Put(cs []core.Change, done func(core.Revision, error)) {
 // Get gives a document of this node's copy of the catalog.
 func (c Cluster) Get(key string) (core.Document, bool) { return c.n.view.document(key) }
 
-// Watch tells every document below prefix and each change, on the loop.
+// Watch tells every document below prefix and each change, on the control loop.
 func (c Cluster) Watch(prefix string, changed func([]core.Document)) {
 	c.n.onLoop(func() { c.n.view.watchDocuments(documentWatcher{prefix, changed}) })
 }

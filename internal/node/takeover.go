@@ -7,7 +7,7 @@ import (
 )
 
 // takeOverAfter is how long a connection's reader may wait for the disk before another goroutine
-// continues to read. The loop checks this at least once per heartbeat.
+// continues to read. The control loop checks this at least once per heartbeat.
 const takeOverAfter = 20 * core.Millisecond
 
 // diskWaiters tracks the readers of connections that are writing or reading the disk themselves

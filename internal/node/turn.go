@@ -21,7 +21,7 @@ func (l *loop) carryOut(r *runner, t *shard.Turn) {
 		l.n.peers.learn(t.View.Nodes)
 	}
 	for i := range t.Sends {
-		// If the link ended in this turn, the shard is told with the next.
+		// If the link ended in this turn, the shard learns that in the next one.
 		if k := l.loops.links[t.Sends[i].To]; k != nil {
 			r.outbox.send(k, &t.Sends[i])
 		}

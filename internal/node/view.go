@@ -10,8 +10,8 @@ import (
 	"trine/internal/core/shard"
 )
 
-// view is this node's copy of the catalog, for every goroutine. Only the loop
-// writes to it; the watchers belong to the loop alone.
+// view is this node's copy of the catalog, for every goroutine. Only the control loop
+// writes to it and uses the watchers.
 type view struct {
 	version atomic.Int64 // of the cluster
 
@@ -40,7 +40,7 @@ func newView() *view {
 	return &view{streams: map[string]*core.Stream{}, documents: map[string]core.Document{}}
 }
 
-// publish takes over what changed and tells the watchers. The loop calls it.
+// publish takes over what changed and tells the watchers. Only turns of the control loop have changes.
 func (v *view) publish(c *shard.View) {
 	if c.Version != 0 {
 		v.version.Store(int64(c.Version))
@@ -202,7 +202,7 @@ func (v *view) former(d core.DiskID) bool {
 	return slices.ContainsFunc(v.nodes, func(i core.NodeInfo) bool { return slices.Contains(i.Former, d) })
 }
 
-// watchStreams runs on the loop.
+// watchStreams runs on the control loop.
 func (v *view) watchStreams(w streamWatcher) {
 	v.streamWatchers = append(v.streamWatchers, w)
 	for _, s := range v.list(w.prefix) {
@@ -210,7 +210,7 @@ func (v *view) watchStreams(w streamWatcher) {
 	}
 }
 
-// watchDocuments runs on the loop.
+// watchDocuments runs on the control loop.
 func (v *view) watchDocuments(w documentWatcher) {
 	v.documentWatchers = append(v.documentWatchers, w)
 	if ds := v.documentsBelow(w.prefix); len(ds) > 0 {
