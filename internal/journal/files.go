@@ -86,6 +86,7 @@ type handle struct {
 	indexed int64  // up to here
 	stamp   core.Stamp
 	sound   sound
+	resume  []mark // where recent loads of a segment have stopped, oldest first
 }
 
 // files keeps the segments and packs that are open: those in use, and the last used.

@@ -87,8 +87,8 @@ func (j *Journal) load(l *core.Load) (es []core.Entry, changed bool, err error) 
 		p := &ps[i]
 		r.expect(hs[i], p)
 		at := p.pos
-		if p.kind == inSegment && p.bytes() >= indexBytesMin {
-			at, err = j.seek(hs[i], p, l, from)
+		if r.exact = p.kind == inSegment; r.exact {
+			at, r.exact, err = j.start(hs[i], p, l, from)
 		}
 		if err == nil {
 			err = r.through(hs[i], p, at, func(h *Head, data []byte) bool {
@@ -96,6 +96,9 @@ func (j *Journal) load(l *core.Load) (es []core.Entry, changed bool, err error) 
 			})
 		}
 		r.keepSound(hs[i])
+		if r.full && p.kind == inSegment {
+			hs[i].saveResumePoint(r.next)
+		}
 		if r.passes(err) {
 			err = nil
 		}
@@ -165,6 +168,8 @@ type reader struct {
 	full     bool
 	lent     *core.Lent // as core.Load's
 	sound    sound
+	exact    bool // the current part is read from the first entry that is wanted
+	next     mark // if full is set, the frame that did not fit
 }
 
 func (r *reader) take(h *Head, data []byte, l *core.Load, from core.Offset) bool {
@@ -188,7 +193,10 @@ func (r *reader) take(h *Head, data []byte, l *core.Load, from core.Offset) bool
 // chunk is how much to read next: what may still be taken, and what may stand before it.
 func (r *reader) chunk() int64 {
 	left := int64(max(0, r.bytesMax-r.bytes))
-	return min(max(left+markSpacing, readBytesMin), readBytesMax)
+	if !r.exact {
+		left += markSpacing
+	}
+	return min(max(left+HeadBytes, readBytesMin), readBytesMax)
 }
 
 // sated says, by the head of an entry alone, that no more is to be taken.
@@ -233,6 +241,7 @@ func (r *reader) part(h *handle, p *part, pos int64, fn func(*Head, []byte) bool
 			}
 			mine := hd.Stream == r.s && hd.Entry() && hd.Index > seen &&
 				(hd.Flags&FlagFill != 0) == (p.flags&partFill != 0)
+			r.next = mark{pos: pos + at, index: hd.Index, base: hd.Base}
 			if hd.Size() > int64(len(b))-at {
 				if mine && r.sated(&hd) {
 					return nil
