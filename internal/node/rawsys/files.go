@@ -2,6 +2,7 @@ package rawsys
 
 import (
 	"sync/atomic"
+	"time"
 
 	"trine/internal/journal/vfs"
 )
@@ -12,6 +13,8 @@ const (
 	// littleElse is how many requests and turns of the loop a node may handle during a flush and still
 	// count as serving one client at a time.
 	littleElse = 4
+	// quickRead is the longest time that a read from the page cache typically takes.
+	quickRead = time.Millisecond
 )
 
 // Files returns the machine's file system. done returns how many requests and turns of its loop the
@@ -20,7 +23,7 @@ func Files(done func() int64) vfs.FS {
 	return &files{FS: vfs.OSFS(), done: done, placeholder: &processPlaceholder}
 }
 
-// files tells the placeholder about writes and flushes.
+// files tells the placeholder about reads, writes and flushes.
 type files struct {
 	vfs.FS
 	done        func() int64
@@ -47,6 +50,13 @@ type file struct {
 func (f *file) WriteAt(b []byte, at int64) (int, error) {
 	f.fs.placeholder.count(len(b) <= smallWrite)
 	return f.File.WriteAt(b, at)
+}
+
+func (f *file) ReadAt(b []byte, at int64) (int, error) {
+	began := time.Now()
+	n, err := f.File.ReadAt(b, at)
+	f.fs.placeholder.count(time.Since(began) <= quickRead)
+	return n, err
 }
 
 func (f *file) Sync() error {

@@ -64,3 +64,25 @@ func TestPlaceholderAllowsCollectionsAndEndsWithTheWrites(t *testing.T) {
 		t.Errorf("GOMAXPROCS = %d afterwards, want %d", got, processors)
 	}
 }
+
+// slowFile is a file whose reads wait for a disk.
+type slowFile struct{ vfs.File }
+
+func (slowFile) ReadAt(b []byte, _ int64) (int, error) {
+	time.Sleep(2 * quickRead)
+	return len(b), nil
+}
+
+func TestOnlyQuickReadsAreLight(t *testing.T) {
+	f, p := newFile(t, func() int64 { return 0 })
+	slow := &file{slowFile{f}, f.(*file).fs}
+	slow.ReadAt(make([]byte, 1), 0)
+	if light, heavy := p.light.Load(), p.heavy.Load(); light != 0 || heavy != 1 {
+		t.Errorf("%d light and %d heavy calls after a slow read, want 0 and 1", light, heavy)
+	}
+	for deadline := time.Now().Add(30 * time.Second); p.light.Load() == 0; {
+		if f.ReadAt(make([]byte, 1), 0); time.Now().After(deadline) {
+			t.Fatal("no read counted as light")
+		}
+	}
+}

@@ -23,8 +23,8 @@ const (
 // its slowest rate, every 10 ms, and system calls have no need to wake it.
 //
 // The price is that a blocking call keeps its processor for up to 20 ms. So the placeholder runs only
-// while file calls are frequent and light: small writes, and flushes during which the node has little
-// else to do.
+// while file calls are frequent and light: quick reads, small writes, and flushes during which the node
+// has little else to do.
 type placeholder struct {
 	light, heavy atomic.Int64 // calls in the current window
 	watching     atomic.Bool  // the goroutine exists
