@@ -71,3 +71,30 @@ func TestWhoBringsAnAnswerSendsIt(t *testing.T) {
 		t.Fatalf("what the client did not take at once comes differently: %v", err)
 	}
 }
+
+func TestWriterFinishesALargeResponseThatTheReaderBegan(t *testing.T) {
+	h := serve(t, Options{OutMax: 64 << 20})
+	c := h.dial(t)
+	_ = c.SetDeadline(time.Now().Add(30 * time.Second))
+	say(t, c, "x")
+	hear(t, c, "x")
+	s := (<-h.conns).w.(*socket)
+	if err := s.as.(interface{ SetWriteBuffer(int) error }).SetWriteBuffer(128 << 10); err != nil {
+		t.Fatal(err)
+	}
+	var want []byte
+	s.Lock()
+	for i := range 100 { // without Wake, so that the reader finds it
+		batch := bytes.Repeat([]byte{byte(i)}, 15_001)
+		s.Out().B = append(s.Out().B, "header"...)
+		s.Out().Share(batch)
+		want = append(append(want, "header"...), batch...)
+	}
+	s.Unlock()
+	say(t, c, "y")
+	want = append(want, 'y')
+	got := make([]byte, len(want))
+	if _, err := io.ReadFull(c, got); err != nil || !bytes.Equal(got, want) {
+		t.Fatalf("the response differs from the output (error: %v)", err)
+	}
+}

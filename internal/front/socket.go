@@ -1,7 +1,6 @@
 package front
 
 import (
-	"bytes"
 	"container/list"
 	"crypto/tls"
 	"errors"
@@ -47,7 +46,7 @@ type socket struct {
 	turning  bool      // the reader takes part in the node's work, and then sends what there is
 	now      tryWriter // nil: he does not send himself
 	writing  int       // bytes in the hands of who writes: the writer or the reader
-	rest     []byte    // of these, what the socket did not take from the reader
+	rest     bool      // the socket has not accepted all of them from the reader; the writer sends what is left in parts
 	parts    [][]byte  // of who writes, as memory is
 	memory   []byte
 	received uint64
@@ -147,7 +146,7 @@ func (c *socket) write() {
 	c.Lock()
 	defer c.Unlock()
 	for {
-		for (c.out.Len()+c.writing == 0 && !c.ending || c.writing > len(c.rest)) && !c.gone {
+		for (c.out.Len()+c.writing == 0 && !c.ending || c.writing > 0 && !c.rest) && !c.gone {
 			c.writable.Wait() // while there is nothing, or the reader writes
 		}
 		if c.gone || c.out.Len()+c.writing == 0 {
@@ -155,10 +154,8 @@ func (c *socket) write() {
 		}
 		if c.writing == 0 {
 			c.take()
-		} else {
-			c.parts = append(c.parts[:0], c.rest)
 		}
-		c.rest = nil
+		c.rest = false
 		c.patient()
 		c.Unlock()
 		err := c.send(c.parts)
@@ -205,14 +202,23 @@ func (c *socket) written(n int) {
 // tryWriter is a connection that can be given what it takes at once, and says how much that was.
 type tryWriter interface{ TryWrite(parts ...[]byte) int }
 
-// sendNowMax is how much is sent by others than the writer: what sockets take at once as a rule.
-const sendNowMax = 64 << 10
+const (
+	// sendNowMax is the most that a goroutine other than the writer sends. A socket usually accepts that at once.
+	sendNowMax = 64 << 10
+	// sendIdleMax replaces it for the reader while no request is pending, because the reader then has nothing else to
+	// do. It covers a typical fetch response, whose data the reader has just loaded into its CPU's cache.
+	sendIdleMax = 2 << 20
+)
 
 // sendNow is called by the reader, and by who takes part in the node's work. It sends a little
 // without waiting: the client may not read before it has written all, so what the socket does not
 // take is the writer's. Lock held.
 func (c *socket) sendNow() {
-	if c.now == nil || c.out.Len() == 0 || c.out.Len() > sendNowMax || c.writing > 0 || c.ending || c.gone {
+	limit := sendNowMax
+	if c.owed == 0 {
+		limit = sendIdleMax
+	}
+	if c.now == nil || c.out.Len() == 0 || c.out.Len() > limit || c.writing > 0 || c.ending || c.gone {
 		return
 	}
 	c.take()
@@ -220,7 +226,11 @@ func (c *socket) sendNow() {
 	n := c.now.TryWrite(c.parts...) // an error comes again, to the writer
 	c.Lock()
 	if n < c.writing {
-		c.rest = bytes.Join(c.parts, nil)[n:]
+		c.rest = true
+		for i, sent := 0, n; sent > 0; i++ {
+			k := min(sent, len(c.parts[i]))
+			c.parts[i], sent = c.parts[i][k:], sent-k
+		}
 	}
 	c.written(n)
 	if c.writing > 0 || c.ending {
@@ -232,8 +242,9 @@ func (c *socket) sendNow() {
 func (c *socket) sendLater() {
 	c.Lock()
 	defer c.Unlock()
-	c.promised = false
-	c.sendNow()
+	if c.promised = false; c.out.Len() <= sendNowMax {
+		c.sendNow()
+	}
 	if c.out.Len() > 0 {
 		c.writable.Signal()
 	}
