@@ -216,8 +216,7 @@ func (r *reader) part(h *handle, p *part, pos int64, fn func(*Head, []byte) bool
 	seen, bad := core.Index(0), (*Damage)(nil)
 	for pos < p.end {
 		b, lack := readSome(f, r.memory(min(chunk, p.end-pos)), pos)
-		at := int64(0)
-		need := int64(0)
+		var at, need int64
 		for at < int64(len(b)) {
 			n, more := skip(p.kind, b[at:], pos+at)
 			if more > 0 {

@@ -18,7 +18,7 @@ type Broker struct {
 	mu      sync.Mutex // held while state changes, not while callbacks run
 	wake    *sync.Cond
 	todo    []func()   // by the loop, in order
-	calls   []callback // out to whoever waits, once mu is free
+	calls   []callback // run once mu is released
 	closed  bool
 	ended   chan struct{}
 	ticking chan struct{}
