@@ -12,13 +12,15 @@
 // can rely only on these rules:
 //
 //   - Requests for one stream are processed in the order of the calls, and its callbacks run one at a time. This
-//     covers Append, Find, Trim, Survey, Ask, Track, Attach, Credit, Settle, Detach, Inspect, Purge, a Read of one
-//     stream, and the handlers of OnAsk and OnForward.
+//     covers Append, Find, Trim, Survey, Ask, Track, Attach, Credit, Settle, Detach, Inspect, Purge, Adopt, a Read
+//     of one stream, and the handlers of OnAsk and OnForward.
 //   - Requests for different streams can overtake each other, and their callbacks can run concurrently. The callback
 //     of a Read of several streams can run concurrently with any of them. State that they share needs a lock, usually
 //     the connection's. To order two requests for different streams, make the second in the callback of the first.
 //   - A callback that makes a request for another stream must not assume that it returns before that request's
 //     callback starts.
+//   - Figures and Progress report committed state, and can overtake earlier requests for streams. To see the effect of
+//     a request in them, wait for its callback first. Their own callbacks run while no other callback does.
 //   - All other requests are ordered with every request. Their callbacks, and those of Watch and OnVersion, run while
 //     no other callback does. They pause all loops, so avoid making one for each message.
 //
