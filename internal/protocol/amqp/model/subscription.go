@@ -237,7 +237,7 @@ func (cs *Consumer) finishRead(cur *cursor, result readResult, weight int) {
 const keptBytesMax = 64 << 20
 
 // keepEntries charges the undelivered entries of a read to the memory budget. If the connection already keeps others
-// and there is no room for more, it drops them to be read again.
+// and a limit is reached, it drops them to be read again.
 func (cs *Consumer) keepEntries(size int) {
 	if c := cs.channel.client; c.keptBytes > 0 && !c.canKeep(size) {
 		cs.Rewind(cs.Position())
@@ -246,7 +246,7 @@ func (cs *Consumer) keepEntries(size int) {
 	cs.setKeptBytes(size)
 }
 
-// canKeep reports whether the connection and the node have room for more undelivered entries. The node needs its own
+// canKeep reports whether the connection and the node may keep more undelivered entries. The node needs its own
 // limit, because kept bytes count for at most half of the budget, and so never make it Near by themselves.
 func (c *Client) canKeep(size int) bool {
 	budget := c.broker.opts.Budget
