@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"syscall"
+	"time"
 )
 
 // OSFS gives the machine's own files.
@@ -18,7 +19,17 @@ type osFS struct{}
 // ownerOnly is the mode of all files: among messages there is what users log in with.
 const ownerOnly = 0o600
 
-type osFile struct{ *os.File }
+type osFile struct {
+	*os.File
+	writeback *writeback // nil unless the file is a segment
+}
+
+func newOSFile(f *os.File) osFile {
+	if filepath.Base(filepath.Dir(f.Name())) == SegmentDir {
+		return osFile{f, &writeback{}}
+	}
+	return osFile{File: f}
+}
 
 func (osFS) MkdirAll(dir string) error {
 	_, missing := os.Stat(dir)
@@ -35,7 +46,7 @@ func (osFS) Create(name string) (File, error) {
 		return nil, err
 	}
 	InheritOwner(name)
-	return osFile{f}, nil
+	return newOSFile(f), nil
 }
 
 func (osFS) Open(name string) (File, error) {
@@ -46,7 +57,7 @@ func (osFS) Open(name string) (File, error) {
 	if i, err := f.Stat(); err == nil && i.Mode().Perm()&^ownerOnly != 0 {
 		_ = f.Chmod(ownerOnly) // of an earlier release; who is not its owner reads it all the same
 	}
-	return osFile{f}, nil
+	return newOSFile(f), nil
 }
 
 func (osFS) Rename(from, to string) error { return os.Rename(from, to) }
@@ -105,6 +116,17 @@ func (osFS) FreeBytes(dir string) (int64, error) {
 }
 
 func (osFS) BootID() (string, error) { return bootID() }
+
+// WriteAt implements File.
+func (f osFile) WriteAt(b []byte, pos int64) (int, error) {
+	n, err := f.File.WriteAt(b, pos)
+	if err == nil && f.writeback != nil {
+		if offset, size := f.writeback.due(pos, pos+int64(n), time.Now); size > 0 {
+			startWriteback(f.Fd(), offset, size)
+		}
+	}
+	return n, err
+}
 
 // Sync is File's.
 func (f osFile) Sync() error {

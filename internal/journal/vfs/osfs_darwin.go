@@ -18,3 +18,6 @@ func flushData(fd uintptr) error {
 	}
 	return err
 }
+
+// startWriteback does nothing: macOS has no call that starts writing a range without waiting for it.
+func startWriteback(uintptr, int64, int64) {}

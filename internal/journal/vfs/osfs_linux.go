@@ -4,6 +4,8 @@ import (
 	"os"
 	"strings"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // bootID is new with each start of the machine.
@@ -14,3 +16,9 @@ func bootID() (string, error) {
 
 // flushData writes an open file's content and size to the disk, not its times.
 func flushData(fd uintptr) error { return syscall.Fdatasync(int(fd)) }
+
+// startWriteback starts writing a range of a file to the disk, and does not wait for the result. The kernel reports a
+// failed write to the next flush.
+func startWriteback(fd uintptr, offset, n int64) {
+	_ = unix.SyncFileRange(int(fd), offset, n, unix.SYNC_FILE_RANGE_WRITE)
+}
