@@ -41,11 +41,16 @@ func (c *socket) resumeReading() {
 func (c *socket) read() error {
 	buf := make([]byte, readBytesMin)
 	small := 0
+	var offered []byte // by a Receiver
 	for {
-		n, err := c.nc.Read(buf)
+		into := buf
+		if len(offered) > 0 {
+			into = offered
+		}
+		n, err := c.nc.Read(into)
 		var ready, replaced bool
 		if n > 0 {
-			if ready, replaced = c.feed(buf[:n]); replaced {
+			if offered, ready, replaced = c.feed(into[:n]); replaced {
 				return errReplaced
 			}
 		}
@@ -71,12 +76,13 @@ func (c *socket) read() error {
 // feed hands bytes over, then waits while more is owed or unsent than may be. What a
 // client said before it left is taken in too, as far as there is room for it: it may
 // have settled or committed something and closed without awaiting an answer.
-// It reports whether the client has logged in, and whether another goroutine reads from now on.
-func (c *socket) feed(b []byte) (ready, replaced bool) {
+// It returns the memory that a Receiver offers for the next read, whether the client has logged in, and whether
+// another goroutine reads from now on.
+func (c *socket) feed(b []byte) (offered []byte, ready, replaced bool) {
 	c.Lock()
 	defer c.Unlock()
 	if c.ending {
-		return c.ready, false
+		return nil, c.ready, false
 	}
 	if !c.heard {
 		c.heard = true
@@ -87,7 +93,7 @@ func (c *socket) feed(b []byte) (ready, replaced bool) {
 	}
 	c.received += uint64(len(b))
 	if c.work(b) {
-		return false, true
+		return nil, false, true
 	}
 	c.finishFeed()
 	if co, ok := c.conn.(Coalescer); ok && !c.ending && co.Coalesce() {
@@ -95,7 +101,7 @@ func (c *socket) feed(b []byte) (ready, replaced bool) {
 		c.coalesce()
 		c.Lock()
 	}
-	return c.ready, false
+	return c.receiveBuffer(), c.ready, false
 }
 
 // finishFeed sends what the reader's work has brought, and waits until more may be read. Lock held.

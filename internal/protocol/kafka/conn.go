@@ -20,9 +20,10 @@ import (
 
 const (
 	// frameFirst is the least memory that a frame in pieces begins with, and frameStep what it gets
-	// once that is full: nobody gets memory for bytes that he only announces.
+	// next, so that a client cannot reserve much memory by announcing a size.
+	// frameStep holds a request with a batch of the default maximum size.
 	frameFirst = 64 << 10
-	frameStep  = 1 << 20
+	frameStep  = 1<<20 + frameFirst
 	// frameMin is the shortest request: key, version and correlation id.
 	frameMin = 8
 	// plainBytesMax bounds requests other than Produce: read, they take many times
@@ -148,15 +149,17 @@ func (c *Conn) cut(now core.Time, b []byte) error {
 			continue
 		}
 		if c.frame == nil {
-			c.frame = make([]byte, 0, min(c.size, max(frameFirst, 4*len(b))))
+			c.frame = front.UnclearedBuffer(min(c.size, max(frameFirst, 2*len(b))))
 		}
 		n := min(len(b), c.size-len(c.frame))
 		if free := cap(c.frame) - len(c.frame); free < n {
-			grown := make([]byte, len(c.frame), min(c.size, max(frameStep, 2*cap(c.frame)+n)))
-			copy(grown, c.frame)
-			c.frame = grown
+			c.growFrame(n)
 		}
-		c.frame, b = append(c.frame, b[:n]...), b[n:]
+		rest := c.frame[len(c.frame) : len(c.frame)+n]
+		if &rest[0] != &b[0] { // not read into ReceiveBuffer
+			copy(rest, b)
+		}
+		c.frame, b = c.frame[:len(c.frame)+n], b[n:]
 		if len(c.frame) < c.size {
 			return nil
 		}
@@ -167,6 +170,24 @@ func (c *Conn) cut(now core.Time, b []byte) error {
 		}
 	}
 	return nil
+}
+
+// growFrame makes room for at least n more bytes of the frame.
+func (c *Conn) growFrame(n int) {
+	c.frame = append(front.UnclearedBuffer(min(c.size, max(frameStep, 2*cap(c.frame)+n))), c.frame...)
+}
+
+// ReceiveBuffer implements front.Receiver. A frame with more memory than frameFirst is counted in the node's budget,
+// which has admitted it by the time of this call.
+func (c *Conn) ReceiveBuffer() []byte {
+	if cap(c.frame) <= frameFirst {
+		return nil
+	}
+	if cap(c.frame) < min(c.size, frameStep) || len(c.frame) == cap(c.frame) {
+		c.growFrame(0)
+		c.w.Gathered(cap(c.frame), c.size)
+	}
+	return c.frame[len(c.frame):cap(c.frame)]
 }
 
 // fault gives the error that ends the connection, and tells the operator.
