@@ -50,7 +50,7 @@ type Node struct {
 	in     []shard.Event // for the control shard
 	turn   shard.Turn
 	due    bool    // a step is scheduled
-	lanes  [3]lane // by core.Flush, and aside
+	lanes  []lane  // by core.Flush, aside, and then the unsynced lane of each data shard
 	device *device // to which it flushes; nil: flushes take what the seed draws
 	flight map[core.StreamID]flight
 	sums   sums
@@ -73,6 +73,7 @@ type Node struct {
 
 // lane is one road to disk: everything queued while the last write ran goes in one.
 type lane struct {
+	write func([]core.Write) ([]journal.Refusal, error)
 	queue []core.Write
 	busy  bool
 	begun core.Time // of what is being written
@@ -117,7 +118,7 @@ func (n *Node) Start() error {
 	n.monitor = diskMonitor{flushed: n.w.now}
 	n.run++
 	n.j, n.up, n.paused, n.in, n.due, n.stopped = j, true, false, nil, false, nil
-	n.lanes, n.flight, n.sums = [3]lane{}, map[core.StreamID]flight{}, sums{}
+	n.flight, n.sums = map[core.StreamID]flight{}, sums{}
 	n.Streams, n.Docs, n.Member = map[string]*core.Stream{}, map[string]core.Document{}, false
 	n.drift = n.w.between(0, 3600*core.Second)
 	n.rate, n.stall, n.done, n.lost = n.w.rates(), 0, map[core.StreamID]core.Index{}, false
@@ -149,6 +150,7 @@ func (n *Node) Start() error {
 		return fmt.Errorf("start node %d: %w", n.ID, err)
 	}
 	n.startLoops(shards)
+	n.startLanes(shards)
 	n.w.trace("node %d starts, run %d", n.ID, n.run)
 	n.complaints = append([]string(nil), rep.Damage...)
 	for i := range rep.Streams {
@@ -365,8 +367,9 @@ func (n *Node) submit(wr core.Write) {
 		return
 	}
 	n.flight[wr.Stream] = flight{lane: by, writes: f.writes + 1}
-	n.lanes[by].queue = append(n.lanes[by].queue, wr)
-	n.drain(by)
+	l := n.laneOf(by, wr.Stream)
+	l.queue = append(l.queue, wr)
+	n.drain(l, by)
 }
 
 // landed takes note of an ended write, and sends what waited for it.
@@ -404,8 +407,7 @@ func (d *device) flush(now core.Time, ws []core.Write) core.Time {
 }
 
 // drain writes what is queued on a road, all in one.
-func (n *Node) drain(by core.Flush) {
-	l := &n.lanes[by]
+func (n *Node) drain(l *lane, by core.Flush) {
 	if l.busy || len(l.queue) == 0 {
 		return
 	}
@@ -430,8 +432,7 @@ func (n *Node) drain(by core.Flush) {
 			n.recordFlush(l.begun)
 		}
 		n.sums.written(ws)
-		write := [3]func([]core.Write) ([]journal.Refusal, error){n.j.WriteLazy, n.j.WriteEach, n.j.WriteFill}[by]
-		refused, err := write(ws)
+		refused, err := l.write(ws)
 		told := n.w.between(10*core.Microsecond, 500*core.Microsecond)
 		if n.w.even {
 			told = 0
@@ -457,7 +458,7 @@ func (n *Node) drain(by core.Flush) {
 				n.push(e)
 				n.landed(ws[i].Stream)
 			}
-			n.drain(by)
+			n.drain(l, by)
 		})
 	})
 }

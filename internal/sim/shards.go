@@ -36,6 +36,22 @@ func (n *Node) startLoops(count int) {
 	}
 }
 
+func (n *Node) startLanes(shards int) {
+	n.lanes = []lane{core.FlushLazy: {write: n.j.WriteLazy}, core.FlushEach: {write: n.j.WriteEach},
+		aside: {write: n.j.WriteFill}}
+	for range shards {
+		n.lanes = append(n.lanes, lane{write: n.j.NewLazyWriter().Write})
+	}
+}
+
+// laneOf returns the lane for a stream's writes on the given path. Each data shard has its own unsynced writer.
+func (n *Node) laneOf(by core.Flush, s core.StreamID) *lane {
+	if i := n.sh.Router().Of(s); by == core.FlushLazy && i != shard.Control {
+		return &n.lanes[int(aside)+i]
+	}
+	return &n.lanes[by]
+}
+
 // push queues an event for the shard that must process it.
 func (n *Node) push(e shard.Event) {
 	if len(n.loops) == 0 {
