@@ -56,3 +56,23 @@ func TestAVoteUnderTheNextKindIsKept(t *testing.T) {
 		}
 	}
 }
+
+// Node 3 hears only node 2, with which it has a majority of its group. Its messages still reach both followers, and do
+// so sooner than they can elect a successor.
+func TestFailedLeaderThatStillSendsIsReplaced(t *testing.T) {
+	t.Parallel()
+	w := start(t, 1, 5)
+	st := define(t, w, w.Nodes[0], core.Definition{Name: "s", Policy: core.Majority(3), At: []core.NodeID{3, 2, 5}})
+	if err := serves(w, w.Nodes[1], st, core.Second); err != nil {
+		t.Fatal(err)
+	}
+	w.wire(2, 5).slow = 60 * core.Millisecond
+	w.wire(1, 3).cutAB, w.wire(3, 4).cutBA, w.wire(3, 5).cutBA = true, true, true
+	for range 1000 {
+		w.Nodes[2].Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, Records: []core.Record{{Stamp: -1}}}}})
+		w.Run(3 * core.Millisecond)
+	}
+	if err := serves(w, w.Nodes[0], st, 2*core.Second); err != nil {
+		t.Errorf("node 1 cannot append: %v", err)
+	}
+}

@@ -80,3 +80,10 @@ func (h electionHost) Random() uint64 { return h.s.random() }
 func (s *Shard) abstains(c *copyOf, m *core.Replicate) bool {
 	return (m.Type == core.RepVote || m.Type == core.RepPreVote) && c.unwritten && !s.member
 }
+
+// obstructsElection reports whether a message is from a group's leader that has been declared failed, but whose
+// messages still arrive. Accepting it would end the search for a successor, and nothing would start it again.
+func (s *Shard) obstructsElection(p *peer, c *copyOf, m *core.Replicate) bool {
+	fromLeader := m.Type == core.RepAppend || m.Type == core.RepHeartbeat || m.Type == core.RepQuiet
+	return fromLeader && p.Failed() && c.raft && c != s.agreed && c.rep.Status().Leader != m.From
+}

@@ -109,7 +109,7 @@ func (s *Shard) replicate(p *peer, m *core.Replicate) {
 		s.of(m.Stream).early(p, m)
 		return
 	}
-	if c.alone || s.abstains(c, m) {
+	if c.alone || s.abstains(c, m) || s.obstructsElection(p, c, m) {
 		return
 	}
 	if !s.forgets(c, m) && !s.asksRelease(c, m) {
