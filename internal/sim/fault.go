@@ -113,6 +113,7 @@ var faultList = []fault{
 	{"older copy put back", 9, func(r *runner, n, _ *Node) bool { return r.putBack(n) }},
 	{"clock step", 5, func(r *runner, n, _ *Node) bool {
 		n.skew += core.Stamp(r.w.between(-3600_000, 3600_000))
+		r.skewMax = max(r.skewMax, n.skew)
 		return true
 	}},
 	{"kind changed", 6, func(r *runner, n, _ *Node) bool { return r.alter(n) }},

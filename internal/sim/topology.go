@@ -162,5 +162,6 @@ func (w *World) reaches(a, b *Node) bool {
 // ask has the node answer a request that needs neither its disk nor the network, without letting time pass.
 func (n *Node) ask(a *shard.Ask) {
 	n.Ask(a)
+	n.barrier = true // so that the control step takes it from its data shard
 	n.step()
 }
