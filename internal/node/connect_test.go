@@ -36,7 +36,11 @@ func pairOffering(t *testing.T, first, second int, secret string) (a, b *member)
 	at := map[core.NodeID]string{1: free[0], 2: free[1]}
 	a = mustStart(t, setup{id: 1, listen: at[1], peers: at, shards: offering(first), secret: secret})
 	b = mustStart(t, setup{id: 2, listen: at[2], peers: at, shards: offering(second), secret: secret})
-	eventually(t, "the link is up", func() bool { return a.script.count("up 2") == 1 && b.script.count("up 1") == 1 }, a, b)
+	// On a slow machine the first attempt may time out after the dialer has reported the link as up.
+	up := func(m *member, peer int) bool {
+		return m.script.count(fmt.Sprint("up ", peer)) > m.script.count(fmt.Sprintf("down %d gone=false", peer))
+	}
+	eventually(t, "the link is up", func() bool { return up(b, 1) && up(a, 2) }, a, b)
 	return a, b
 }
 

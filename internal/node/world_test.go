@@ -196,11 +196,13 @@ func (l *lines) Write(b []byte) (int, error) {
 	return l.b.Write(b)
 }
 
-func (l *lines) has(s string) bool {
+func (l *lines) text() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return strings.Contains(l.b.String(), s)
+	return l.b.String()
 }
+
+func (l *lines) has(s string) bool { return strings.Contains(l.text(), s) }
 
 // setup is what a test's node starts with beside its defaults: node id, disk
 // 100+id, cluster 5.
@@ -321,7 +323,7 @@ func eventually(t *testing.T, what string, ok func() bool, ms ...*member) {
 	for end := time.Now().Add(30 * time.Second); !ok(); {
 		if time.Now().After(end) {
 			for i, m := range ms {
-				t.Logf("node %d saw:\n%s\nlogged:\n%s", i+1, m.script.log(), m.logged.b.String())
+				t.Logf("node %d saw:\n%s\nlogged:\n%s", i+1, m.script.log(), m.logged.text())
 			}
 			t.Fatalf("not within 30 s: %s", what)
 		}
