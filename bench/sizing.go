@@ -17,7 +17,7 @@ func nodesMain(ctx context.Context, o *options, args []string) error {
 	f := flag.NewFlagSet("nodes", flag.ExitOnError)
 	sizes := f.String("sizes", "3,9,15,30", "comma-separated cluster sizes")
 	cores := f.Int("cores", 0, "number of cores that each node is configured for (default: this machine's)")
-	rest := f.Duration("rest", 5*time.Second, "time after which a new cluster is considered idle")
+	rest := f.Duration("rest", settle, "time after which a new cluster is considered idle")
 	span := f.Duration("for", 10*time.Second, "duration of each measurement")
 	if err := f.Parse(args); err != nil {
 		return err

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	settle   = 8 * time.Second // until a broker that began is idle
+	settle   = 15 * time.Second // until a new broker is idle and has returned the memory of its start
 	startMax = 3 * time.Minute
 )
 
