@@ -24,6 +24,7 @@ const (
 	noWarmUp     = -1
 	// laterWarmUp is the limit for a row that follows others on the same peer, because rows share most of its code.
 	laterWarmUp = 10 * time.Second
+	warmUpPart  = 20 * time.Second
 )
 
 // runTimeout is how much longer than planned a run may take before it is abandoned.
@@ -134,11 +135,7 @@ func (p *comparison) measurePeer(ctx context.Context) {
 	}
 	defer c.stop()
 	for i, r := range p.rows {
-		if warm := cmp.Or(p.o.warmPeer, r.warmUp(i == 0)); warm > 0 && ctx.Err() == nil {
-			if _, err := c.runRow(ctx, r, 0, warm); err != nil { // a cold broker may time out
-				fmt.Fprintf(os.Stderr, "bench: %s: warm-up failed: %v\n", r.name, err)
-			}
-		}
+		c.warmUpPeer(ctx, r, cmp.Or(p.o.warmPeer, r.warmUp(i == 0)))
 	}
 	for range 2 {
 		for i := range p.rows {
@@ -170,6 +167,15 @@ func (r *row) warmUp(first bool) time.Duration {
 		return warm
 	}
 	return min(warm, laterWarmUp)
+}
+
+// warmUpPeer runs the row's workload in parts, because a cold broker may reject requests, which ends the workload.
+func (c *cluster) warmUpPeer(ctx context.Context, r *row, total time.Duration) {
+	for left := total; left > 0 && ctx.Err() == nil; left -= warmUpPart {
+		if _, err := c.runRow(ctx, r, 0, min(left, warmUpPart)); err != nil {
+			fmt.Fprintf(os.Stderr, "bench: %s: error during warm-up: %v\n", r.name, err)
+		}
+	}
 }
 
 // runRow makes one measurement. It gives up on a client that hangs; stopping the cluster then ends that client.
