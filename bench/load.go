@@ -69,7 +69,7 @@ type measured struct {
 
 // sampleLoad runs the row's load for the warm-up time, and then measures it for the span.
 func sampleLoad(ctx context.Context, c *cluster, warm time.Duration) (m measured, err error) {
-	setup, cancel := context.WithTimeout(ctx, 60*time.Second)
+	setup, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	l, err := c.row.load(setup, c)
 	if err != nil {
 		cancel()

@@ -13,7 +13,7 @@ import (
 // documents are the pages whose names of files, functions and tests must exist.
 var documents = []string{
 	"CONTRIBUTING.md", "docs/ARCHITECTURE.md", "docs/BENCHMARKS.md", "docs/COMPATIBILITY.md", "docs/INVARIANTS.md",
-	"docs/FORMAT.md", "docs/JOURNEY.md", "docs/LIMITS.md", "docs/REPLICATION.md",
+	"docs/FORMAT.md", "docs/JOURNEY.md", "docs/LIMITS.md", "docs/REPLICATION.md", "docs/SIZING.md",
 }
 
 var (
