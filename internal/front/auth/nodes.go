@@ -134,9 +134,19 @@ func (n *Nodes) Ask(ctx context.Context, to core.NodeInfo, method, path string) 
 	defer a.Body.Close()
 	b, err := io.ReadAll(io.LimitReader(a.Body, nodeBytesMax))
 	if err == nil && a.StatusCode >= 300 {
-		err = fmt.Errorf("node %d answered %s", to.Node, a.Status)
+		err = &StatusError{to.Node, a.StatusCode}
 	}
 	return b, err
+}
+
+// StatusError is the error of Ask for a response that does not report success.
+type StatusError struct {
+	Node core.NodeID
+	Code int
+}
+
+func (e *StatusError) Error() string {
+	return fmt.Sprintf("node %d answered %d %s", e.Node, e.Code, http.StatusText(e.Code))
 }
 
 func sign(secret []byte, at int64, r *http.Request) string {

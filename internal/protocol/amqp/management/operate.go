@@ -24,7 +24,8 @@ func (s *server) ClusterName() string { return s.f.ClusterName() }
 
 // Redelivered gives how many messages of a queue are delivered again, a second.
 func (s *server) Redelivered(ctx context.Context, vhost, queue string) (rate float64) {
-	for _, p := range s.parts(ctx, false, "queues") {
+	parts, _ := s.parts(ctx, false, "queues")
+	for _, p := range parts {
 		if st, ok := p.Queues[vhost+"\x00"+queue]; ok {
 			rate += st.Rates[topology.Again]
 		}

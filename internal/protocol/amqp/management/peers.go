@@ -3,6 +3,7 @@ package management
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -10,6 +11,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/front/auth"
 	"trine/internal/front/monitor"
 	"trine/internal/protocol/amqp/topology"
 	"trine/internal/protocol/amqp/transfer"
@@ -59,10 +61,11 @@ type part struct {
 
 // gather asks every living node for its part. This node's comes first.
 func (s *server) gather(c *call, want ...string) []part {
-	parts := s.parts(c.Context(), c.URL.Query().Has("msg_rates_age"), want...)
+	parts, withoutAMQP := s.parts(c.Context(), c.URL.Query().Has("msg_rates_age"), want...)
 	c.silent = nil
 	for _, n := range s.f.Core().Cluster().Nodes() {
-		if n.Alive && !n.Gone && !n.Witness && !slices.ContainsFunc(parts, func(p part) bool { return p.Node == n.Node }) {
+		responded := slices.Contains(withoutAMQP, n.Node) || slices.ContainsFunc(parts, func(p part) bool { return p.Node == n.Node })
+		if n.Alive && !n.Gone && !n.Witness && !responded {
 			c.silent = append(c.silent, n.Node)
 		}
 	}
@@ -89,8 +92,9 @@ func (c *call) first(found []object) (any, error) {
 	return found[0], nil
 }
 
-func (s *server) parts(ctx context.Context, samples bool, want ...string) []part {
-	parts := []part{s.part(want, samples)}
+// parts returns the parts of the nodes that respond, and the nodes that have none because they do not serve AMQP.
+func (s *server) parts(ctx context.Context, samples bool, want ...string) (parts []part, withoutAMQP []core.NodeID) {
+	parts = []part{s.part(want, samples)}
 	q := url.Values{"want": {strings.Join(want, ",")}}
 	if samples {
 		q.Set("samples", "1")
@@ -99,13 +103,17 @@ func (s *server) parts(ctx context.Context, samples bool, want ...string) []part
 		func(n core.NodeInfo) (part, error) {
 			return monitor.Decode[part](s.others.Ask(ctx, n, http.MethodGet, partPath+"?"+q.Encode()))
 		}) {
+		if status := new(auth.StatusError); errors.As(p.Err, &status) && status.Code == http.StatusNotFound {
+			withoutAMQP = append(withoutAMQP, p.Node)
+			continue
+		}
 		if p.Err != nil {
 			s.log.Warn("failed to get management data from peer", "front", "amqp api", "node", p.Node, "err", p.Err)
 			continue
 		}
 		parts = append(parts, p.V)
 	}
-	return parts
+	return parts, withoutAMQP
 }
 
 // peer answers other nodes; false: the request is none of theirs.

@@ -1,10 +1,13 @@
 package management
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"testing"
 	"time"
 
+	"trine/internal/front/auth"
 	"trine/internal/front/fronttest"
 )
 
@@ -33,6 +36,17 @@ func TestConnectionOfASilentNodeIsUnavailableInsteadOfMissing(t *testing.T) {
 		s.want(c.closeAll, "DELETE", "connections/username/app", nil)
 		s.want(200, "GET", "connections", nil)
 	}
+}
+
+func TestNodeWithoutAMQPHasNoConnections(t *testing.T) {
+	other := httptest.NewServer(http.NotFoundHandler())
+	defer other.Close()
+	s := newStage(t, fronttest.Nodes(2))
+	nodes := s.core.Cluster().Nodes()
+	nodes[1].Addresses = map[string]string{auth.HTTPName: other.Listener.Addr().String()}
+	s.core.SetNodes(nodes)
+	s.want(404, "GET", "connections/x", nil)
+	s.want(204, "DELETE", "connections/username/app", nil)
 }
 
 func TestConnectionIsClosedWhileAnotherNodeIsSilent(t *testing.T) {
