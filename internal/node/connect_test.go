@@ -36,12 +36,14 @@ func pairOffering(t *testing.T, first, second int, secret string) (a, b *member)
 	at := map[core.NodeID]string{1: free[0], 2: free[1]}
 	a = mustStart(t, setup{id: 1, listen: at[1], peers: at, shards: offering(first), secret: secret})
 	b = mustStart(t, setup{id: 2, listen: at[2], peers: at, shards: offering(second), secret: secret})
-	// On a slow machine the first attempt may time out after the dialer has reported the link as up.
-	up := func(m *member, peer int) bool {
-		return m.script.count(fmt.Sprint("up ", peer)) > m.script.count(fmt.Sprintf("down %d gone=false", peer))
-	}
-	eventually(t, "the link is up", func() bool { return up(b, 1) && up(a, 2) }, a, b)
+	eventually(t, "the link is up", func() bool { return b.linkedTo(1) && a.linkedTo(2) }, a, b)
 	return a, b
+}
+
+// linkedTo reports whether the member's shard has a link to a peer. On a slow machine, an attempt may time out after
+// the dialer has reported the link as up, so tests cannot count on the number of such events.
+func (m *member) linkedTo(peer int) bool {
+	return m.script.count(fmt.Sprint("up ", peer)) > m.script.count(fmt.Sprintf("down %d gone=false", peer))
 }
 
 // onlyLink waits for the member's link and returns it.
@@ -142,9 +144,10 @@ func TestLinkEndsAndReturnsWhenAnyConnectionBreaks(t *testing.T) {
 	a, b := pairOffering(t, 3, 3, "")
 	for i := range 4 {
 		old := []*link{a.onlyLink(t), b.onlyLink(t)}
+		upA, upB := a.script.count("up 2"), b.script.count("up 1")
 		old[i%2].lanes[i].conn.Close()
 		eventually(t, "the link is up again", func() bool {
-			return a.script.count("up 2") == i+2 && b.script.count("up 1") == i+2
+			return a.script.count("up 2") > upA && b.script.count("up 1") > upB && b.linkedTo(1) && a.linkedTo(2)
 		}, a, b)
 		for _, k := range old {
 			for j, l := range k.lanes {

@@ -374,7 +374,7 @@ func TestMessagesReachDataShardsBetweenLinkUpAndLinkDown(t *testing.T) {
 			out.Sends = append(out.Sends, shard.Send{To: 2, Lane: core.LaneBulk, Msg: m})
 		}
 	}
-	eventually(t, "the link is up", func() bool { return a.script.count("up 2") == 1 }, a)
+	eventually(t, "the link is up", func() bool { return len(b.peers.links()) == 1 && a.linkedTo(2) }, a)
 	a.run(send)
 	eventually(t, "all messages", func() bool { return received.Load() == messages }, a)
 	link := b.peers.links()[0]
