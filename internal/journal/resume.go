@@ -34,7 +34,8 @@ func (h *handle) takeResumePoint(p *part, l *core.Load, from core.Offset) (pos i
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for i, m := range h.resume {
-		if m.pos >= p.pos && m.pos < p.end && (l.ByIndex && m.index == l.Index || !l.ByIndex && m.base == from) {
+		inPart := m.pos >= p.pos && m.pos < p.end && m.index <= p.last // a truncation lowers only p.last
+		if inPart && (l.ByIndex && m.index == l.Index || !l.ByIndex && m.base == from) {
 			h.resume = slices.Delete(h.resume, i, i+1)
 			return m.pos, true
 		}
