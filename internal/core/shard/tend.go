@@ -232,7 +232,23 @@ func (s *Shard) handOver() {
 				s.mark(c)
 			}
 		}
+		s.timers.Add(s.now.Mono+s.opt.Beat, s.retryTransfers)
 	})
+}
+
+// retryTransfers transfers the groups that a stopping node still leads. A quiesced group first elects its leader again
+// when it wakes up, and ignores the request that woke it.
+func (s *Shard) retryTransfers() {
+	if s.leaving.done == nil {
+		return
+	}
+	for _, c := range s.groupsToTransfer() {
+		if !c.rep.Yields() {
+			c.rep.Yield(s.now.Mono, 0)
+			s.mark(c)
+		}
+	}
+	s.timers.Add(s.now.Mono+s.opt.Beat, s.retryTransfers)
 }
 
 // alone says whether there is nobody to hand over to.
@@ -253,19 +269,32 @@ func (s *Shard) checkLeaving() {
 	if !l.asked && (s.now.Mono >= l.drain || s.allHave()) {
 		s.handOver()
 	}
-	if l.handed && s.now.Mono < l.until && !s.alone() {
-		for _, c := range s.list {
-			if c.raft && c.leads && len(s.membersOf(c)) > 1 {
-				return
-			}
-		}
-	} else if !l.handed && s.now.Mono < l.until {
+	remaining := s.groupsToTransfer()
+	if s.now.Mono < l.until && (!l.handed || len(remaining) > 0) {
 		return
+	}
+	if !l.handed {
+		s.note(4, "timed out transferring leadership; the cluster metadata could not be updated")
+	} else if len(remaining) > 0 {
+		s.note(4, "timed out transferring leadership", "streams", len(remaining), "first", s.nameOf(remaining[0]))
 	}
 	done := l.done
 	l.done = nil
 	s.keepCommitted()
 	s.answer(func() { done(nil) })
+}
+
+// groupsToTransfer returns the Raft groups that this node leads and that another node could lead.
+func (s *Shard) groupsToTransfer() (groups []*copyOf) {
+	if s.alone() {
+		return nil
+	}
+	for _, c := range s.list {
+		if c.raft && c.leads && len(s.membersOf(c)) > 1 {
+			groups = append(groups, c)
+		}
+	}
+	return groups
 }
 
 // full takes that a write found no room. Nothing of it was written, nor of what came
