@@ -10,7 +10,8 @@ import (
 
 func (c *config) eventLoopsFlag(f *pflag.FlagSet) {
 	f.IntVar(&c.EventLoops, "event-loops", c.EventLoops,
-		"number of event loops that process queues and partitions in parallel; 0 uses one for every two CPU cores")
+		"number of event loops that process queues and partitions in parallel, from 1 to 64; "+
+			"0 uses one for every two CPU cores, at most 32")
 }
 
 func (c *config) checkEventLoops() error {

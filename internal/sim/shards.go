@@ -5,7 +5,7 @@ import (
 	"trine/internal/core/shard"
 )
 
-// In worlds with a seed from shardedSeeds on, each process draws a number of data shards. Thus nodes differ, and change
+// In worlds with a seed from shardedSeeds on, each process has a random number of data shards. Thus nodes differ, and change
 // when they restart. The number is a multiple of everything that seeds are divided by to select a scenario.
 const shardedSeeds = 27720 * 23 * 100
 

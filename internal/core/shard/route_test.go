@@ -37,12 +37,14 @@ func TestStreamsOfOneLeaderSpreadOverTheShards(t *testing.T) {
 	const perShard = 16
 	for _, shards := range []int{2, 3, 6, 8, 16} {
 		for nodes := 1; nodes <= 12; nodes++ {
-			counts := make([]int, shards+1)
-			for i := range shards * perShard {
-				counts[Router{uint64(shards)}.Of(core.StreamID(2+i*nodes))]++
-			}
-			if counts[Control] > 0 || slices.Max(counts) > perShard*3/2 {
-				t.Errorf("%d shards, one of %d nodes: streams per shard %v", shards, nodes, counts)
+			for _, step := range []int{1, 1 << 16} { // the partitions of one topic, and queues that are created singly
+				counts := make([]int, shards+1)
+				for i := range shards * perShard {
+					counts[Router{uint64(shards)}.Of(core.StreamID(1<<16+i*nodes*step))]++
+				}
+				if counts[Control] > 0 || slices.Max(counts) > perShard*3/2 {
+					t.Errorf("%d shards, one of %d nodes, step %d: streams per shard %v", shards, nodes, step, counts)
+				}
 			}
 		}
 	}
