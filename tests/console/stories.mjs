@@ -27,6 +27,7 @@ const stories = {
     await fresh.goto(home);
     await fresh.locator('main[aria-busy=false]').waitFor();
     const ms = Date.now() - begun;
+    fresh.removeAllListeners('requestfinished'); // the size of a later poll would be requested from a closed page
     const bytes = (await Promise.all(answers)).reduce((n, s) => n + s.responseHeadersSize + s.responseBodySize, 0);
     await context.close();
     if (bytes > 150_000 || ms > 30_000) throw new Error(`${bytes} bytes in ${ms} ms`);
