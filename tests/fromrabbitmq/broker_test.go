@@ -176,6 +176,19 @@ func (s site) awaitNoObstacles() {
 	})
 }
 
+// cutoverWhenClear repeats a cutover while the source reports a publish rate. The source computes rates periodically,
+// so one can first appear after its publisher has left.
+func (s site) cutoverWhenClear(args object) (result links.CutoverResult, err error) {
+	s.t.Helper()
+	eventually(s.t, func() error {
+		if result, err = s.command("cutover", args); err == nil && contains(result.Obstacles, "active publishers") == nil {
+			return fmt.Errorf("obstacles: %q", result.Obstacles)
+		}
+		return nil
+	})
+	return result, err
+}
+
 // dial returns a channel in confirm mode, and a function that closes its connection.
 func (s site) dial(login string) (*amqp.Channel, func(), error) {
 	conn, err := amqp.Dial("amqp://" + login + "@" + s.host + "/" + s.vhost)

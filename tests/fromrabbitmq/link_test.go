@@ -363,7 +363,7 @@ func testCutover(t *testing.T, from, to site) {
 	to.awaitNoObstacles()
 
 	// The message that basic.get left unacknowledged delays the cutover until it is ready again.
-	_, err = to.command("cutover", object{"timeout_ms": 1000})
+	_, err = to.cutoverWhenClear(object{"timeout_ms": 1000})
 	check(t, contains(err, "is not complete"))
 	to.awaitReady("orders", 2500, 2500)
 	to.await("Phase:draining", `1 message in queue "held"`)
@@ -374,7 +374,7 @@ func testCutover(t *testing.T, from, to site) {
 	if _, err = to.command("cutover", object{"abort": true}); err == nil || !strings.Contains(err.Error(), "nothing was aborted") {
 		t.Errorf("a second abort: %v", err)
 	}
-	result, err = to.command("cutover", nil)
+	result, err = to.cutoverWhenClear(nil)
 	check(t, err)
 	check(t, contains(result, "Obstacles:[]", "Completed:[queue held queue orders]"))
 	to.awaitReady("held", 1, 1)

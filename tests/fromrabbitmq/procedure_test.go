@@ -226,7 +226,7 @@ func testProcedure(t *testing.T, source string, rate int, createUser func(comman
 			return q.Messages
 		}
 		before := backlog()
-		_, err := to.command("cutover", object{"timeout_ms": 1})
+		_, err := to.cutoverWhenClear(object{"timeout_ms": 1})
 		check(t, contains(err, "is not complete"))
 		for end := time.Now().Add(patience); backlog() == before && time.Now().Before(end); {
 			time.Sleep(time.Millisecond)

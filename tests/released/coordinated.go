@@ -149,12 +149,14 @@ var coordinatedFeatures = []feature{
 		if err != nil || first != 20 {
 			return fmt.Errorf("it goes on at %d: %w", first, err)
 		}
-		return c.admin(func(ctx context.Context, a *kadm.Client) error {
-			all, err := a.ListGroupsByType(ctx, []string{"consumer"})
-			if _, has := all["balancers"]; err != nil || !has {
-				return fmt.Errorf("it is no group of the consumer protocol: %w", err)
-			}
-			return nil
+		return within(30*time.Second, func() error { // no broker lists a group while its coordinator moves
+			return c.admin(func(ctx context.Context, a *kadm.Client) error {
+				all, err := a.ListGroupsByType(ctx, []string{"consumer"})
+				if _, has := all["balancers"]; err == nil && !has {
+					return errors.New("it is not listed as a group of the consumer protocol")
+				}
+				return err
+			})
 		})
 	}},
 	{"kafka-share-group", func(c *cluster) error {
