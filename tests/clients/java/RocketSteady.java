@@ -17,6 +17,10 @@ public class RocketSteady {
     record Sent(String broker, long at) {}
 
     public static void main(String[] args) throws Exception {
+        Thread.currentThread().setUncaughtExceptionHandler((thread, e) -> {
+            e.printStackTrace();
+            System.exit(1); // the client's threads would keep the process alive
+        });
         Map<String, Sent> sent = new ConcurrentHashMap<>();
         Map<String, Long> came = new ConcurrentHashMap<>();
         AtomicInteger twice = new AtomicInteger();
@@ -24,7 +28,7 @@ public class RocketSteady {
         p.setNamesrvAddr(args[0]);
         p.setPollNameServerInterval(1000);
         p.start();
-        p.send(new Message(args[1], "first".getBytes()));
+        p.send(new Message(args[1], "first".getBytes()), 60_000); // includes loading the client's classes
         DefaultMQPushConsumer c = new DefaultMQPushConsumer("steady-consumer");
         c.setNamesrvAddr(args[0]);
         c.setPollNameServerInterval(1000);
