@@ -1,0 +1,24 @@
+package main
+
+import (
+	"testing"
+
+	"trine/tests/tier"
+)
+
+func TestNodeRunsTheConfiguredNumberOfEventLoops(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	sixteenCores := []string{"env", "GOMAXPROCS=16"}
+	for _, c := range []struct {
+		host, want string
+		flags      []string
+	}{
+		{"127.0.231.1", "event_loops=8\n", nil},
+		{"127.0.231.2", "event_loops=3\n", []string{"--event-loops", "3"}},
+	} {
+		p := startIn(t, sixteenCores, c.host, c.flags...)
+		p.awaitLog(t, c.want, 1)
+		p.serves(t)
+	}
+}
