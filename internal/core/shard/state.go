@@ -27,10 +27,10 @@ type Shard struct {
 	// The replicas of the streams that this shard owns.
 	tails      replica.Tails
 	otherTails replica.Tails // of the other shards, as of the last control step
-	awake      []*copyOf     // whom every beat looks at
+	awake      []*copyOf     // checked at every heartbeat
 	untold     []*copyOf     // whose other copies may not know yet what holds: see tell.go
 	tellAt     core.Time     // when they are looked at next; 0: there are none
-	withheld   []*copyOf     // would answer or lend, and wait for this node's lease
+	withheld   []*copyOf     // their responses and deliveries wait for this node's lease
 	earlies    []earlyMessage
 	liveAt     core.Time                                          // when an entry was last written that is no part of a body
 	excludes   func(core.StreamID, core.DiskID) replica.Exclusion // exclusion, shared by all copies
@@ -47,7 +47,7 @@ type Shard struct {
 	targets  map[core.StreamID]*target
 	pending  []*target // which every beat looks at: with something under way, or owed
 	holdings map[core.ConsumerID]*holding
-	unasked  int // bytes of batches under way elsewhere that nobody waits for, as of the last beat
+	unasked  int // bytes of batches in flight that no caller waits for, as of the last heartbeat
 }
 
 func newShard(n *nodeState, index int) *Shard {
@@ -83,7 +83,7 @@ type nodeState struct {
 	rand   uint64
 	beatAt core.Time
 
-	// Who is there.
+	// The peers and their health.
 	peers   map[core.NodeID]*peer
 	sights  map[core.NodeID]sight
 	order   []*peer // by node
@@ -95,10 +95,10 @@ type nodeState struct {
 	relayed   core.Index  // the metadata has been relayed to others up to here
 	transfers []transfer  // to be proposed at the end of the turn
 
-	// What is agreed: the machine as applied here, and who waits for it.
+	// The cluster metadata as applied on this node, and the callers that wait for it.
 	machine       *catalog.Catalog
 	agreed        *copyOf     // the catalog's own copy on this disk
-	leaderSeen    core.DiskID // of that, as it was told
+	leaderSeen    core.DiskID // its leader when it was last checked
 	epochSeen     core.Epoch
 	confirmedSeen uint64
 	seen          stream.Results
@@ -117,7 +117,7 @@ type nodeState struct {
 	list      []*copyOf // in order of their streams
 	recovered map[core.StreamID]*core.Recovered
 	votes     map[core.StreamID]core.HardState // as they were found; nil once this run is a member
-	anews     []core.Write                     // with which the disk forgets copies that begin anew
+	anews     []core.Write                     // remove the data of replicas that are recreated
 	announce  []core.Lead
 
 	proposals  proposals
@@ -125,7 +125,7 @@ type nodeState struct {
 	syncTimed  bool // a timer for them runs
 	leaving    *leaving
 	doubtsSelf bool // as it was shown: this node doubts itself
-	cramped    bool // its disk has hardly room for more
+	cramped    bool // its disk is low on space
 	congested  bool // see the event Congested
 	beganAt    core.Time
 
@@ -139,7 +139,7 @@ type nodeState struct {
 
 	lane       pace.Lane // what this node fetches of streams' bodies
 	laneAt     core.Time // when it is looked at next; 0: not by time
-	keepsUntil core.Time // no disk is told before then that messages were settled
+	keepsUntil core.Time // until then, the space of acknowledged messages is not freed
 	retention  retention
 	giving     pace.Limit // what others fetch of it
 
