@@ -15,7 +15,8 @@ package core
 //	8  queues with strict priorities, tracked returns and retry delays; named producers and stored
 //	   offsets in streams; new record formats of the front ends
 //	9  the progress of forwarded messages in queues; larger entries; history marks for standby links
-const ClusterVersion = 9
+//	10 automatic repair; probes of bulk connections
+const ClusterVersion = 10
 
 // QueueTrackingVersion is the cluster version that the settings in QueueOptions require.
 const QueueTrackingVersion = 8
