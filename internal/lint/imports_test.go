@@ -14,7 +14,7 @@ const coreTypes = "core core/record core/wire"
 // package applies. Every row refers only to rows below it, so no import runs upward. Tests may import anything.
 var importRules = []struct{ folder, may string }{
 	{"lint", ""},
-	{"drill", "admin journal/... node/secret launch rocketclient"},
+	{"drill", "admin journal/... node/secret launch/... rocketclient"},
 	{"sim", "standby journal/... link core/..."},
 	{"server", "cli/... admin/... protocol/... front/... standby node/... journal/... core/... launch"},
 	{"cli", "admin/... protocol/... front/... standby " + coreTypes},

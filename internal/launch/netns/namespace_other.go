@@ -1,0 +1,25 @@
+//go:build !linux
+
+package netns
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"time"
+)
+
+var errNotLinux = fmt.Errorf("test networks require Linux: %w", errors.ErrUnsupported)
+
+// Available returns an error, because only Linux has network namespaces.
+func Available() error { return errNotLinux }
+
+// Isolate returns an error, because only Linux has network namespaces.
+func Isolate() error { return errNotLinux }
+
+func checkPrivate() error                 { return nil }
+func newNamespace() (*os.File, error)     { return nil, errNotLinux }
+func join(*os.File) error                 { return errNotLinux }
+func within(*os.File, func() error) error { return errNotLinux }
+func openTap(string) (*os.File, error)    { return nil, errNotLinux }
+func sleepUntil(due time.Time)            { time.Sleep(time.Until(due)) }

@@ -1,0 +1,49 @@
+package nodes
+
+import (
+	"testing"
+	"time"
+
+	"trine/internal/launch"
+	"trine/internal/launch/netns"
+)
+
+// Networked is a cluster whose nodes run on the hosts of a test network. Cluster.Do and Cluster.Stop require
+// `trine dev`, so control the nodes through Nodes instead.
+type Networked struct {
+	*Cluster
+	Network *netns.Network
+	Nodes   launch.Cluster // node n is at index n-1
+}
+
+// StartNetworked starts a node with the given flags on each host of a new network, and waits until all are ready. The
+// nodes and the network end with the test, which must be in the full tier.
+func StartNetworked(t *testing.T, config netns.Config, flags ...string) *Networked {
+	t.Helper()
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	program, err := Program()
+	check(err)
+	c := &Networked{Cluster: &Cluster{Data: t.TempDir()}}
+	c.Network, err = netns.New(config)
+	check(err)
+	t.Cleanup(c.Network.Close)
+	for _, host := range c.Network.Others() {
+		c.Hosts = append(c.Hosts, c.Network.IP(host))
+	}
+	c.Nodes, err = c.Network.Cluster(program, c.Data, flags...)
+	check(err)
+	t.Cleanup(func() {
+		c.Nodes.Kill()
+		if t.Failed() {
+			t.Log(c.Complaints())
+		}
+	})
+	check(c.Nodes.Start())
+	check(c.Nodes.WaitReady(t.Context(), time.Minute))
+	return c
+}
