@@ -40,12 +40,13 @@ func (w *World) Isolate(id core.NodeID) {
 	}
 }
 
-// Reconnect ends the effects of Drop and Disconnect between two nodes. What was withheld on
+// Reconnect ends all lasting loss between two nodes; their latency and bandwidth remain. What was withheld on
 // connections that are still up arrives now.
 func (w *World) Reconnect(a, b core.NodeID) {
 	l := w.wire(a, b)
 	l.dropped = [2]bool{}
 	l.heal()
+	l.clearPathFaults()
 }
 
 // Repair ends the lasting faults of all disks and links.
@@ -65,14 +66,43 @@ func (w *World) SetRacks(racks ...string) {
 	}
 }
 
-// SetLatency adds a one-way delay to everything that two nodes send to each other.
+// SetLatency sets the one-way delay between two nodes. It also delays handshakes, refusals and resets.
 func (w *World) SetLatency(a, b core.NodeID, d core.Time) {
 	l := w.wire(a, b)
-	l.late, l.slow = d, d
+	l.latency, l.physical = d, l.physical || d > 0
 }
 
-// SetBandwidth limits each bulk connection between two nodes, in each direction. Messages queue up behind each
-// other there, while those on the control connection overtake them.
+// SetBandwidth limits the link between two nodes, in each direction; 0 removes the limit. Its connections have equal
+// shares while they have data to send. A full link delays the control connection by about routerQueue.
 func (w *World) SetBandwidth(a, b core.NodeID, bytesPerSecond int) {
-	w.wire(a, b).bandwidth = bytesPerSecond
+	w.path(a, b).bandwidth, w.path(b, a).bandwidth = bytesPerSecond, bytesPerSecond
+}
+
+// Carried returns how many bytes one node has sent to another since their link got a latency, a bandwidth or loss.
+func (w *World) Carried(from, to core.NodeID) int {
+	l := w.wire(from, to)
+	return l.paths[l.direction(w.Nodes[from-1])].carried
+}
+
+// DropLarger drops the packets of more than size bytes that one node sends to another, until Reconnect. Messages
+// that a node sends at the same moment share a packet. The first large one blocks its connection, and the sender ends
+// the link after the failure timeout and writeGrace. New connections work until they send a large packet.
+func (w *World) DropLarger(from, to core.NodeID, size int) { w.path(from, to).largest = size }
+
+// StallConnection drops what one node sends to another on one connection, until Reconnect. Connection 0 is the
+// control connection, and the bulk connections follow. The link ends as with DropLarger. Handshakes succeed, and
+// the new connection with that number stalls too.
+func (w *World) StallConnection(from, to core.NodeID, connection int) {
+	w.path(from, to).stalled[connection] = true
+}
+
+// LosePackets drops perMille in a thousand packets that one node sends to another, until Reconnect. They arrive
+// after a retransmission.
+func (w *World) LosePackets(from, to core.NodeID, perMille int) { w.path(from, to).loss = perMille }
+
+// path returns one direction of a wire, and makes that wire physical.
+func (w *World) path(from, to core.NodeID) *netPath {
+	l := w.wire(from, to)
+	l.physical = true
+	return &l.paths[l.direction(w.Nodes[from-1])]
 }

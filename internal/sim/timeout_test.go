@@ -48,10 +48,6 @@ func (l *leaseWatch) violated() bool {
 	return false
 }
 
-func (n *Node) failureTimeout() core.FailureTimeout {
-	return core.DecodeFailureTimeout(n.Docs[core.FailureTimeoutKey].Value)
-}
-
 func (n *Node) setFailureTimeout(d core.Time) {
 	n.Ask(&shard.Ask{Operate: &core.Operation{FailureTimeoutMs: int64(d / core.Millisecond)}, Done: func(error) {}})
 }

@@ -26,10 +26,16 @@ type wire struct {
 	sent         int                            // counts parcels
 	late         core.Time                      // every batch takes so much longer
 	slow         core.Time                      // every answer, vote and beat takes so much longer
-	bandwidth    int                            // of each bulk connection and direction, in bytes per second; 0: unlimited
 	bulkBytes    [2]int                         // sent on the bulk connections, by direction
 	ending       int                            // ends that have not noticed yet that the connections ended
 	last         [2][1 + pace.BulkMax]core.Time // when the last parcel arrives, by direction and connection
+
+	// A physical wire has a latency, a bandwidth or packet loss, and sends its parcels through paths.
+	physical      bool
+	paths         [2]netPath // by direction
+	latency       core.Time
+	handshakeEnds core.Time
+	handshakeRuns [2]int // of the nodes in that handshake
 }
 
 type parcel struct {
@@ -37,6 +43,11 @@ type parcel struct {
 	connection int // see pace.Route
 	data       []byte
 	n          int // its place among all that were sent
+
+	// These are set on a physical wire.
+	seq    int // its place on the connection, from 1
+	write  int // the size of the write that contains it, up to its end
+	unsent int // bytes
 }
 
 func (l *wire) other(n *Node) *Node {
@@ -77,7 +88,7 @@ func (l *wire) dial(from *Node) {
 	}
 	if l.refuse || !to.up {
 		run := from.run
-		l.w.After(l.w.between(100*core.Microsecond, core.Millisecond), func() {
+		l.w.After(2*l.latency+l.w.between(100*core.Microsecond, core.Millisecond), func() {
 			if from.up && from.run == run && !l.up && (!to.up && !l.refuse) && to.was.Incarnation != 0 {
 				from.push(shard.Event{Kind: shard.LinkDown, Peer: to.was, Gone: true})
 			}
@@ -97,6 +108,11 @@ func (l *wire) dial(from *Node) {
 		from.redial(l, 5*core.Millisecond) // the node that has just ended will be back
 		return
 	}
+	if wait := l.handshakeLeft(); wait > 0 {
+		from.redial(l, wait)
+		return
+	}
+	l.resetConnections()
 	l.up, l.bulk = true, 1
 	if l.w.bulkMax > 1 { // nodes may offer another number with every handshake
 		l.bulk += l.w.rng.IntN(l.w.bulkMax)
@@ -123,6 +139,7 @@ func (l *wire) end(why string) {
 	l.up = false
 	l.gen++
 	l.held = nil
+	l.resetConnections()
 	l.w.trace("link %d-%d down: %s", l.a.ID, l.b.ID, why)
 	gen := l.gen
 	l.w.After(3*core.Second, func() {
@@ -133,7 +150,7 @@ func (l *wire) end(why string) {
 	for _, n := range []*Node{l.a, l.b} {
 		n, other, run := n, l.other(n).self, n.run
 		l.ending++
-		l.w.After(l.w.between(50*core.Microsecond, 2*core.Millisecond), func() {
+		l.w.After(l.latency+l.w.between(50*core.Microsecond, 2*core.Millisecond), func() {
 			l.ending--
 			if n.up && n.run == run {
 				n.push(shard.Event{Kind: shard.LinkDown, Peer: other})
@@ -154,7 +171,10 @@ func (l *wire) send(from *Node, lane core.Lane, m core.Message) {
 
 func (l *wire) sendOn(from *Node, connection int, m core.Message) {
 	l.sent++
-	p := parcel{from, l.other(from), connection, link.Append(nil, m), l.sent}
+	p := parcel{from: from, to: l.other(from), connection: connection, data: link.Append(nil, m), n: l.sent}
+	if l.physical {
+		l.write(&p)
+	}
 	if len(p.data) > link.MessageMax {
 		_, knows := p.to.release()
 		core.Assert(knows >= core.LargeEntriesVersion, "%T of %d bytes is too large for node %d", m, len(p.data), p.to.ID)
@@ -182,14 +202,25 @@ const (
 )
 
 func (l *wire) carry(p parcel) {
+	if p.connection > 0 {
+		l.bulkBytes[l.direction(p.from)] += len(p.data)
+	}
+	if l.physical {
+		l.enqueue(p)
+	} else {
+		l.propagate(p, l.w.now)
+	}
+}
+
+// propagate schedules the arrival of a parcel whose last packet departs at the given time.
+func (l *wire) propagate(p parcel, departs core.Time) {
 	dir := l.direction(p.from)
-	at := l.w.now + l.w.between(30*core.Microsecond, 200*core.Microsecond) + core.Time(len(p.data))
+	at := departs + l.latency + l.w.between(30*core.Microsecond, 200*core.Microsecond)
+	if l.paths[dir].bandwidth == 0 {
+		at += core.Time(len(p.data))
+	}
 	if p.connection > 0 {
 		at += l.late
-		l.bulkBytes[dir] += len(p.data)
-		if l.bandwidth > 0 {
-			at = max(at, l.last[dir][p.connection]) + core.Time(len(p.data))*core.Second/core.Time(l.bandwidth)
-		}
 		if l.bulk > 1 && l.w.rng.IntN(retransmitEvery) == 0 { // the other connections overtake this one
 			l.w.Fired[connectionDelayed]++
 			at += l.w.between(0, 200*core.Millisecond)
@@ -207,16 +238,23 @@ func (l *wire) carry(p parcel) {
 		if l.gen != gen || !l.up || !p.to.up {
 			return
 		}
-		if l.cut(p.from) {
+		switch {
+		case l.cut(p.from):
 			l.held = append(l.held, p)
-			return
+		case p.seq > 0:
+			l.receive(p)
+		default:
+			p.deliver()
 		}
-		m, err := link.Decode(p.data, link.Version)
-		if err != nil {
-			panic(fmt.Sprintf("what link encoded it must decode: %v", err))
-		}
-		p.to.push(shard.Event{Kind: shard.Message, Peer: p.from.self, Msg: m})
 	})
+}
+
+func (p *parcel) deliver() {
+	m, err := link.Decode(p.data, link.Version)
+	if err != nil {
+		panic(fmt.Sprintf("what link encoded it must decode: %v", err))
+	}
+	p.to.push(shard.Event{Kind: shard.Message, Peer: p.from.self, Msg: m})
 }
 
 // heal ends a cut: what was held arrives now.
