@@ -2,8 +2,9 @@
 //
 // Raft's own randomized timeouts take seconds and let voters split the vote. The failure detector knows
 // sooner that a leader is lost, so the voters campaign in a fixed order instead ([Rank]): the first at
-// once, and each further one a little later. A node that has many leaderless groups limits the number of
-// concurrent campaigns, so that no vote waits behind thousands of others ([Scheduler]):
+// once, and each further one a little later, or as soon as it has refused a candidate with a shorter log.
+// A node that has many leaderless groups limits the number of concurrent campaigns, so that no vote waits
+// behind thousands of others ([Scheduler]):
 //
 //	no leader ──▶ waiting ── its turn has come ──▶ campaigning ──▶ has a leader
 //	                 ▲                                  │ no leader in time

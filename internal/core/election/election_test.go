@@ -112,3 +112,39 @@ func TestAddAdvancesOnlyTheFirstCampaign(t *testing.T) {
 		t.Errorf("after %d campaigns the next is due at %v, want 1 and %v", len(h.started), due, retryDelay)
 	}
 }
+
+func TestAdvanceShortensTheWaitForOnesTurn(t *testing.T) {
+	const now, unchanged = 10 * core.Millisecond, core.Time(-1)
+	for _, tt := range []struct {
+		name string
+		host host
+		want core.Time
+	}{
+		{"vote is needed", host{voters: []Voter{unable, peer, self}}, now},
+		{"vote is needed, third rank", host{voters: []Voter{unable, unable, peer, peer, self}}, now + retryDelay},
+		{"candidate can win without it", host{voters: []Voter{unable, peer, self, peer, peer}}, now + retryDelay},
+		{"damaged", host{voters: []Voter{unable, peer, self}, handicap: 3}, unchanged},
+		{"has campaigned", host{voters: []Voter{unable, self, peer}}, unchanged},
+		{"no majority", host{voters: []Voter{unable, unable, self}}, unchanged},
+	} {
+		var s Scheduler[int]
+		if _, advanced := s.Advance(1, now, &tt.host); advanced {
+			t.Errorf("%s: advanced a group that seeks no leader", tt.name)
+		}
+		s.Add(1, 0, false)
+		s.Run(0, &tt.host)
+		due, advanced := s.Advance(1, now, &tt.host)
+		if !advanced {
+			due = unchanged
+		}
+		if due != tt.want {
+			t.Errorf("%s: due at %v, want %v", tt.name, due, tt.want)
+		}
+		if _, again := s.Advance(1, now+core.Millisecond, &tt.host); again {
+			t.Errorf("%s: a repeated request postponed the campaign", tt.name)
+		}
+		if s.Run(due, &tt.host); advanced && len(tt.host.started) != 1 {
+			t.Errorf("%s: %d campaigns when one is due", tt.name, len(tt.host.started))
+		}
+	}
+}

@@ -1,5 +1,7 @@
 package election
 
+import "slices"
+
 // Voter is a voting member of a Raft group, as this node sees it.
 type Voter struct {
 	Self    bool
@@ -12,17 +14,8 @@ type Voter struct {
 // same penalty that precede it in the list. It returns false if this node should not campaign, because
 // it cannot lead or because no majority is able to vote.
 func Rank(voters []Voter) (rank int, ok bool) {
-	self, able := -1, 0
-	for i, v := range voters {
-		if v.Unable {
-			continue
-		}
-		able++
-		if v.Self && !v.Witness {
-			self = i
-		}
-	}
-	if self < 0 || able <= len(voters)/2 {
+	self := slices.IndexFunc(voters, func(v Voter) bool { return v.Self && !v.Unable && !v.Witness })
+	if self < 0 || ableVoters(voters) <= len(voters)/2 {
 		return 0, false
 	}
 	own := voters[self].Penalty
@@ -32,4 +25,13 @@ func Rank(voters []Voter) (rank int, ok bool) {
 		}
 	}
 	return rank, true
+}
+
+func ableVoters(voters []Voter) (n int) {
+	for _, v := range voters {
+		if !v.Unable {
+			n++
+		}
+	}
+	return n
 }

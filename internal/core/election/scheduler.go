@@ -71,6 +71,29 @@ func (s *Scheduler[G]) Add(group G, from core.Time, urgent bool) (due core.Time)
 	return from
 }
 
+// Advance shortens this node's wait for its turn. Call it when a candidate has a shorter log than this node, which
+// therefore refuses its vote. It returns when the next campaign is due, or false if nothing has changed.
+func (s *Scheduler[G]) Advance(group G, now core.Time, host Host[G]) (due core.Time, advanced bool) {
+	a := s.byGroup[group]
+	if a == nil || a.campaigns > 0 || host.Handicap(group) > 0 {
+		return 0, false
+	}
+	voters := host.Voters(group)
+	rank, ok := Rank(voters)
+	if !ok || rank == 0 {
+		return 0, false
+	}
+	if ableVoters(voters) == len(voters)/2+1 {
+		rank-- // the candidate cannot win without this vote
+	}
+	due = now + core.Time(rank)*retryDelay
+	if a.deferred && a.due <= due {
+		return 0, false
+	}
+	a.deferred, a.due = true, due
+	return due, true
+}
+
 // Run starts the campaigns that are due. It returns when to call it again, or false if every group has a leader.
 func (s *Scheduler[G]) Run(now core.Time, host Host[G]) (next core.Time, pending bool) {
 	keep, running := s.queue[:0], 0

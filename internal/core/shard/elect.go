@@ -1,6 +1,8 @@
 package shard
 
 import (
+	"cmp"
+
 	"trine/internal/core"
 	"trine/internal/core/election"
 )
@@ -31,6 +33,18 @@ func (s *Shard) seek(c *copyOf, wait core.Time) {
 	if due := s.elections.Add(c, s.now.Mono+wait, c == s.agreed); wait == 0 {
 		s.runElections()
 	} else {
+		s.timers.Soonest(&s.electionsAt, due, s.runElections)
+	}
+}
+
+// advanceElection lets this node campaign sooner if a candidate lacks entries that it has.
+func (s *Shard) advanceElection(c *copyOf, preVote *core.Replicate) {
+	log := c.rep.Tail()
+	if cmp.Or(cmp.Compare(preVote.LogEpoch, log.LastEpoch()), cmp.Compare(preVote.Index, log.Last())) >= 0 {
+		return
+	}
+	s = s.control()
+	if due, advanced := s.elections.Advance(c, s.now.Mono, electionHost{s}); advanced {
 		s.timers.Soonest(&s.electionsAt, due, s.runElections)
 	}
 }

@@ -129,6 +129,9 @@ func (s *Shard) replicate(p *peer, m *core.Replicate) {
 	}
 	c.rep.Step(s.now.Mono, m)
 	s.mark(c)
+	if m.Type == core.RepPreVote && c.raft {
+		s.advanceElection(c, m)
+	}
 }
 
 // early keeps what is said of a stream that this node has not applied yet: its
