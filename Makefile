@@ -1,6 +1,5 @@
 # `make` builds bin/trine. The comment after each target says what it does.
 GO ?= go
-GOTEST ?= $(GO) test
 export CGO_ENABLED = 0
 
 COMPILE = -trimpath -gcflags=all=-dwarf=false
@@ -27,9 +26,8 @@ install: build ## install the binary, the manual, man pages and shell completion
 dist: ## build archives, deb and rpm packages, container images and checksums in dist/
 	cd release && $(GO) run . -out ../dist
 
-# -count=1, because the test cache does not track the programs that tests build and start. `make lint` runs go vet.
 test: ## run the tests that need only Go and no privileges
-	$(GOTEST) -count=1 -vet=off ./...
+	GO=$(GO) ./tests/quick
 
 test-full: test ## also run the linters, the race detector, other languages' clients, and the privileged and slow tests
 	./tests/run
