@@ -159,7 +159,7 @@ func (c *local) process(program, dir string, node int, peers, own []string) *lau
 	p := launch.Node{ID: node, Host: c.host(node), Data: filepath.Join(dir, fmt.Sprintf("node-%d", node)), Peers: peers,
 		Overrides: map[string]string{"listen": net.JoinHostPort(c.host(node), fmt.Sprint(c.portOf(node)))},
 	}.Process(program, append(args, own...)...)
-	p.Env = []string{launch.CrashOnPanic}
+	p.Env = append(p.Env, launch.CrashOnPanic)
 	p.OnCrash = func(*os.ProcessState) { c.crashed[node].Store(true) }
 	return p
 }

@@ -61,5 +61,5 @@ func (n Node) Process(program string, flags ...string) *Process {
 		args = append(args, "--peers", strings.Join(n.Peers, ","))
 	}
 	return &Process{Name: fmt.Sprint("node ", n.ID), Program: program, Args: append(args, flags...),
-		Log: n.Data + ".log", HTTP: listeners["http"]}
+		Env: TestLoops(n.ID), Log: n.Data + ".log", HTTP: listeners["http"]}
 }

@@ -235,7 +235,7 @@ func (d *devCluster) args(i int) []string {
 func (d *devCluster) process(program string, i int) *launch.Process {
 	c := &d.configs[i]
 	p := &launch.Process{Name: fmt.Sprint("node ", c.Node), Program: program, Args: d.args(i), Log: c.Data + ".log",
-		HTTP: c.HTTP.Listen, OrphanSignal: syscall.SIGTERM}
+		Env: launch.TestLoops(c.Node), HTTP: c.HTTP.Listen, OrphanSignal: syscall.SIGTERM}
 	p.OnCrash = func(state *os.ProcessState) {
 		select {
 		case d.crashes <- fmt.Sprintf("Node %d exited (%v). See %s.", c.Node, state, p.Log):

@@ -25,7 +25,7 @@ import (
 // go test runs packages in parallel.
 var elsewhere = fmt.Sprintf("127.%d.%d.1", 10+os.Getpid()/250%50, 1+os.Getpid()%250)
 
-// Main runs a package's tests in a network of their own.
+// Main runs a package's tests in a network of their own. The nodes of each cluster get 4, 1 and 8 event loops.
 func Main(run func() int) int {
 	if code, entered := enter(); entered {
 		return code
@@ -33,12 +33,14 @@ func Main(run func() int) int {
 	// The commands that tests run must not use the developer's saved contexts.
 	os.Setenv("TRINE_CONTEXTS_FILE", os.DevNull)
 	os.Unsetenv("TRINE_CONTEXT")
+	// By default, a node has several event loops only on a machine with four or more cores.
+	os.Setenv(launch.TestLoopsVariable, cmp.Or(os.Getenv(launch.TestLoopsVariable), "4,1,8"))
 	defer func() {
 		if built.dir != "" {
 			os.RemoveAll(built.dir)
 		}
 	}()
-	return run()
+	return failOnDataRaces(run)
 }
 
 var built struct {
