@@ -30,6 +30,11 @@ func TestSampleOfCopiesKeepsState(t *testing.T) {
 	runColumns(t, sample[:sampleSize])
 }
 
+// TestFailoverAndSwitchKeepState runs the two columns that the full tier runs with the race detector.
+func TestFailoverAndSwitchKeepState(t *testing.T) {
+	runColumns(t, slices.DeleteFunc(slices.Clone(columns), func(c column) bool { return c.name != "failover" && c.name != "switch" }))
+}
+
 // runColumns does not use t.Parallel, whose limit is the number of cores: a column mostly waits.
 func runColumns(t *testing.T, selected []column) {
 	var running sync.WaitGroup
