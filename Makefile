@@ -4,7 +4,7 @@ export CGO_ENABLED = 0
 
 COMPILE = -trimpath -gcflags=all=-dwarf=false
 # Tests, and the programs that they build, use the flags of `make build`, so that each package is compiled only once.
-test test-full lint-go: export GOFLAGS := $(GOFLAGS) $(COMPILE)
+test test-full lint-go mutants: export GOFLAGS := $(GOFLAGS) $(COMPILE)
 
 # The linters also check the long suites, and those that need a real broker.
 LINT_TAGS = full,kafka,long,rabbitmq,rocketmq
@@ -14,7 +14,7 @@ VERSION ?= $(shell sed -n 's/^const release = "\(.*\)"$$/\1/p' cmd/trine/version
 SOURCE = -X main.version=$(VERSION) -X main.commit=$(shell git rev-parse HEAD 2>/dev/null) \
 	-X main.date=$(shell git log -1 --format=%cI 2>/dev/null)
 
-.PHONY: install dist build test test-full race lint lint-go fuzz sim drill drill-short suites bench scale calm year
+.PHONY: install dist build test test-full race lint lint-go fuzz sim mutants drill drill-short suites bench scale calm year
 build: ## build the static binary bin/trine
 	$(GO) build $(COMPILE) -ldflags '-w $(SOURCE)' -o bin/trine ./cmd/trine
 
@@ -49,6 +49,9 @@ fuzz: ## run each fuzz target for a minute
 
 sim: ## run the simulator with 10,000 seeds
 	SIM_SEEDS=10000 $(GO) test -tags full -timeout 0 -run 'Seeds|TransactionsAreRead' ./internal/sim
+
+mutants: ## check that the tests catch planted bugs; MUTANTS passes options, and MUTANTS=-h lists them
+	$(GO) run ./tests/mutants $(MUTANTS)
 
 drill: build ## run every fault drill and upgrade from every earlier release (about an hour)
 	bin/trine drill run --all --runs 20

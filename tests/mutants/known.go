@@ -1,0 +1,66 @@
+package main
+
+import (
+	"fmt"
+	"go/ast"
+)
+
+// knownBug replaces a condition with another one. Both are evaluated, so neither may have side effects.
+type knownBug struct {
+	name              string
+	file, function    string
+	original, mutated string
+}
+
+// knownBugs are liveness and status bugs of the kind that random seeds miss most easily.
+var knownBugs = []knownBug{
+	{
+		"leaders on data loops ignore a change of health",
+		"internal/core/shard/demotion.go", "Shard.reviewLeaderships",
+		"!c.leads", "!c.leads || s.of(c.id) != s.shards[Control]",
+	},
+	{
+		"a leader keeps an unreachable follower",
+		"internal/core/shard/demotion.go", "Shard.hindrance",
+		"slices.Contains(s.ownHealth().Unreachable, n)", "false",
+	},
+	{
+		"an unhealthy metadata leader stays",
+		"internal/core/shard/demotion.go", "Shard.tendMetadataLeader",
+		"!a.leads", "true",
+	},
+	{
+		"status says that the failure of an asynchronous leader loses nothing",
+		"internal/core/risk.go", "scenario.inSyncLoss",
+		"s.Policy.Commit == CommitLeader && has(c.failed, s.home())", "false",
+	},
+	{
+		"status counts a lagging replica in a forecast",
+		"internal/core/risk.go", "scenario.stores",
+		"r.lagging || r.damaged", "r.damaged",
+	},
+	{
+		"status ignores the minimum of in-sync replicas",
+		"internal/core/risk.go", "scenario.ledBy",
+		"s.count(follows) >= s.quorum", "s.count(follows) >= s.quorum || !s.Policy.Raft()",
+	},
+}
+
+// locate finds the bug's condition, which must occur exactly once in its function.
+func (b knownBug) locate(t *tree) (*mutant, error) {
+	f, err := t.file(b.file)
+	if err != nil {
+		return nil, err
+	}
+	var found []ast.Expr
+	f.expressions(func(function string, e ast.Expr) {
+		if function == b.function && f.between(e.Pos(), e.End()) == b.original {
+			found = append(found, e)
+		}
+	})
+	if len(found) != 1 {
+		return nil, fmt.Errorf("known bug %q: %s in %s contains %q %d times instead of once; update tests/mutants/known.go",
+			b.name, b.function, b.file, b.original, len(found))
+	}
+	return &mutant{name: "known: " + b.name, file: f, expr: found[0], call: call{function: "Replace", after: ", " + b.mutated}}, nil
+}

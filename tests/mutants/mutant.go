@@ -1,0 +1,97 @@
+package main
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+// mutant is a change to one expression.
+type mutant struct {
+	name  string // identifies it without a line number: file, function and changed expression
+	area  string // empty for a known bug
+	file  *sourceFile
+	expr  ast.Expr
+	call  call
+	index int // its number in the test binaries
+
+	equivalent bool   // listed in equivalent.txt
+	caughtBy   string // the test that failed, if any
+	failure    string // the beginning of that test's output
+	reached    bool   // it made a difference to an expression in some test
+}
+
+func (m *mutant) known() bool { return m.area == "" }
+
+// id returns a short form of the name, for the command line and equivalent.txt.
+func (m *mutant) id() string { return fmt.Sprintf("%.4x", sha256.Sum256([]byte(m.name))) }
+
+func (m *mutant) String() string { return m.id() + " " + m.name }
+
+// sourceFile is a parsed file of the product.
+type sourceFile struct {
+	path   string // relative to the root of the module
+	text   string
+	syntax *ast.File
+	tokens *token.File
+}
+
+// tree parses the files of a module, each only once.
+type tree struct {
+	root  string
+	set   *token.FileSet
+	files map[string]*sourceFile
+
+	packages map[string]*types.Package // by directory; typeCheck adds them
+}
+
+func newTree(root string) *tree {
+	return &tree{root, token.NewFileSet(), map[string]*sourceFile{}, map[string]*types.Package{}}
+}
+
+func (t *tree) file(path string) (*sourceFile, error) {
+	if f := t.files[path]; f != nil {
+		return f, nil
+	}
+	text, err := os.ReadFile(filepath.Join(t.root, path))
+	if err != nil {
+		return nil, err
+	}
+	syntax, err := parser.ParseFile(t.set, path, text, parser.SkipObjectResolution)
+	if err != nil {
+		return nil, err
+	}
+	t.files[path] = &sourceFile{path, string(text), syntax, t.set.File(syntax.Pos())}
+	return t.files[path], nil
+}
+
+// between returns the source between two positions, on one line.
+func (f *sourceFile) between(from, to token.Pos) string {
+	return strings.Join(strings.Fields(f.text[f.tokens.Offset(from):f.tokens.Offset(to)]), " ")
+}
+
+// expressions calls visit for each expression in a function, outer ones first.
+func (f *sourceFile) expressions(visit func(function string, e ast.Expr)) {
+	for _, decl := range f.syntax.Decls {
+		fn, ok := decl.(*ast.FuncDecl)
+		if !ok || fn.Body == nil {
+			continue
+		}
+		name := fn.Name.Name
+		if fn.Recv != nil {
+			name = strings.TrimPrefix(types.ExprString(fn.Recv.List[0].Type), "*") + "." + name
+		}
+		ast.Inspect(fn.Body, func(n ast.Node) bool {
+			if e, ok := n.(ast.Expr); ok {
+				visit(name, e)
+			}
+			return true
+		})
+	}
+}

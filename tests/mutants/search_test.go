@@ -1,0 +1,126 @@
+package main
+
+import (
+	"go/ast"
+	"io"
+	"log"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"trine/tests/tier"
+)
+
+// The simulator of a small module. The two mutants of Offset hide each other, and one mutant of Steps never returns.
+const (
+	exampleSource = `package sim
+
+const limit = 2 * 5
+
+func Quorum(votes, voters int, alone bool) bool {
+	return votes > voters/2 ||
+		alone
+}
+
+func Offset(a, b int) int { return a + b - b }
+
+func Steps(n int) (steps int) {
+	for i := 0; i < n; i = i + 1 {
+		steps++
+	}
+	return steps
+}
+
+func Untested(name string, n int) (string, bool) { return name + "!", n == limit*2 }
+
+func Safe(lagging bool) bool { return !lagging }
+
+func Live(stalled bool) bool { return !stalled }
+`
+	exampleTests = `package sim
+
+import "testing"
+
+func check(t *testing.T, ok bool) {
+	if !ok {
+		t.Error("wrong result")
+	}
+}
+
+func TestQuorum(t *testing.T) { check(t, Quorum(2, 3, false) && !Quorum(0, 3, false)) }
+func TestOffset(t *testing.T) { check(t, Offset(5, 1) == 5) }
+func TestSteps(t *testing.T)  { check(t, Steps(3) == 3) }
+func TestSafe(t *testing.T)   { check(t, !Safe(true)) }
+func TestSeeds(t *testing.T)  { check(t, !Live(true)) }
+`
+)
+
+// everySite returns the sites of all types for each operator in a file, as Gremlins would.
+func everySite(f *sourceFile) (sites []site) {
+	ast.Inspect(f.syntax, func(n ast.Node) bool {
+		if b, ok := n.(*ast.BinaryExpr); ok {
+			at := f.tokens.Position(b.OpPos)
+			for kind := range operators {
+				sites = append(sites, site{kind, at.Line, at.Column})
+			}
+		}
+		return true
+	})
+	return sites
+}
+
+func TestSearchNamesTheTestThatCatchesEachMutant(t *testing.T) {
+	tier.Slow(t)
+	log.SetOutput(io.Discard)
+	defer log.SetOutput(os.Stderr)
+	const path = "internal/sim/sim.go"
+	source, scratch := newTree(t.TempDir()), t.TempDir()
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	for name, text := range map[string]string{"go.mod": "module trine\ngo 1.26\n", path: exampleSource, "internal/sim/sim_test.go": exampleTests} {
+		must(writeFile(filepath.Join(source.root, name), text))
+	}
+	info, err := source.typeCheck([]string{path})
+	must(err)
+	mutants := mutantsAt(source.files[path], everySite(source.files[path]), info, "example")
+	for _, bug := range []knownBug{{"unsafe", path, "Safe", "!lagging", "true"}, {"stalled", path, "Live", "!stalled", "true"}} {
+		m, err := bug.locate(source)
+		must(err)
+		mutants = append(mutants, m)
+	}
+	overlay, err := writeOverlay(source.root, scratch, mutants)
+	must(err)
+	s := search{builder: builder{source.root, overlay, scratch}, mutants: mutants, selected: regexp.MustCompile(""), retry: time.Minute}
+	must(s.run())
+
+	want := map[string]string{
+		"Quorum: votes > voters/2 {|| to &&} alone": "sim TestQuorum",
+		"Quorum: votes {> to <=} voters/2":          "sim TestQuorum",
+		"Quorum: votes {> to >=} voters/2":          "",
+		"Quorum: voters {/ to *} 2":                 "sim TestQuorum",
+		"Offset: a + b {- to +} b":                  "sim TestOffset",
+		"Offset: a {+ to -} b":                      "sim TestOffset",
+		"Steps: i {< to >=} n":                      "sim TestSteps",
+		"Steps: i {< to <=} n":                      "sim TestSteps",
+		"Steps: i {+ to -} 1":                       "sim TestSteps",
+		"Untested: n {== to !=} limit*2":            "",
+		"known: unsafe":                             "", // only seeds count for a known bug
+		"known: stalled":                            "sim TestSeeds",
+	}
+	for _, m := range mutants {
+		name := strings.TrimPrefix(m.name, "sim/sim.go ")
+		if test, ok := want[name]; !ok || m.caughtBy != test {
+			t.Errorf("%s: caught by %q (%s), want %q", name, m.caughtBy, m.failure, test)
+		}
+	}
+	if len(mutants) != len(want) {
+		t.Errorf("got %d mutants, want %d", len(mutants), len(want))
+	}
+}
