@@ -181,6 +181,9 @@ func (c *Coordinator) groupTimers(g *group) {
 	if g.syncDeadline != 0 && g.syncDeadline <= now {
 		c.syncExpired(g)
 	}
+	if g.departuresDue != 0 && g.departuresDue <= now {
+		c.writeDepartures(g)
+	}
 }
 
 // get gives a group, or nil.
@@ -245,6 +248,7 @@ func (g *group) reschedule(c *Coordinator) {
 	}
 	earlier(g.joinDeadline)
 	earlier(g.syncDeadline)
+	earlier(g.departuresDue)
 	if g.modern != nil {
 		earlier(g.modern.Settle(c.world(g.name)))
 	}

@@ -49,6 +49,10 @@ type group struct {
 	syncDeadline core.Time
 	assigned     int32 // the last generation whose assignment was given out to be written
 
+	stored        *kmsg.GroupMetadataValue // the group's last record
+	loaded        bool                     // the current generation is from an earlier coordinator
+	departuresDue core.Time                // when to call writeDepartures; 0: never
+
 	writes int      // that have no outcome yet: until then the group stays
 	idle   []func() // wait until there are none
 	due    core.Time

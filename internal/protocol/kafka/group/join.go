@@ -246,6 +246,7 @@ func (c *Coordinator) completeJoin(g *group) {
 		return // only static members, of whom none has come back yet
 	}
 	g.generation++
+	g.loaded = false
 	if len(g.members) == 0 {
 		g.protocol, g.leader = "", ""
 		g.set(c, Empty)
@@ -343,6 +344,7 @@ func (c *Coordinator) replaceStatic(g *group, old, m *member) {
 func (c *Coordinator) removeMember(g *group, m *member) {
 	m.answerJoin(c, errcode.UnknownMemberID)
 	m.answerSync(c, errcode.UnknownMemberID)
+	c.noteDeparture(g, m)
 	for i := range g.members {
 		if g.members[i] == m {
 			g.members = append(g.members[:i:i], g.members[i+1:]...)

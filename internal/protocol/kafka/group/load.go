@@ -106,6 +106,7 @@ func (c *Coordinator) loadGroup(k *kmsg.GroupMetadataKey, value []byte) {
 	}
 	g.protocolType, g.generation, g.since = v.ProtocolType, v.Generation,
 		core.Stamp(v.CurrentStateTimestamp)
+	g.stored, g.loaded = &v, true
 	if v.Protocol != nil {
 		g.protocol = *v.Protocol
 	}
@@ -158,7 +159,7 @@ func groupKey(name string) []byte {
 	return k.AppendTo(nil)
 }
 
-// groupRecord gives the record of a group as it stands, with these assignments.
+// groupRecord gives the record of a group as it stands, with these assignments. The caller must write it.
 func (c *Coordinator) groupRecord(g *group, assignments map[string][]byte) core.Record {
 	v := kmsg.NewGroupMetadataValue()
 	v.Version, v.ProtocolType, v.Generation = groupValueVersion, g.protocolType, g.generation
@@ -179,6 +180,7 @@ func (c *Coordinator) groupRecord(g *group, assignments map[string][]byte) core.
 		}
 		v.Members = append(v.Members, o)
 	}
+	g.stored, g.departuresDue = &v, 0
 	return core.Record{Stamp: c.now.Wall, Key: groupKey(g.name), Value: v.AppendTo(nil)}
 }
 

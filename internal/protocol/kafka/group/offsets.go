@@ -121,11 +121,12 @@ func (c *Coordinator) committer(q *kmsg.OffsetCommitRequest, restore bool) (*gro
 		return g, errcode.None
 	}
 	m, code := g.validate(q.MemberID, q.InstanceID)
+	if code == errcode.None {
+		code = c.checkGeneration(g, q.Generation)
+	}
 	switch {
 	case code != errcode.None:
 		return nil, code
-	case q.Generation != g.generation:
-		return nil, errcode.IllegalGeneration
 	case g.state == CompletingRebalance:
 		return nil, errcode.RebalanceInProgress
 	}

@@ -25,12 +25,12 @@ func (c *Coordinator) sync(id uint64, q *kmsg.SyncGroupRequest) {
 		return
 	}
 	m, code := g.validate(q.MemberID, q.InstanceID)
+	if code == errcode.None {
+		code = c.checkGeneration(g, q.Generation)
+	}
 	switch {
 	case code != errcode.None:
 		fail(code)
-		return
-	case q.Generation != g.generation:
-		fail(errcode.IllegalGeneration)
 		return
 	case q.ProtocolType != nil && *q.ProtocolType != g.protocolType, q.Protocol != nil &&
 		*q.Protocol != g.protocol:
@@ -137,11 +137,12 @@ func (c *Coordinator) heartbeatCode(q *kmsg.HeartbeatRequest) int16 {
 		return errcode.UnknownMemberID
 	}
 	m, code := g.validate(q.MemberID, q.InstanceID)
+	if code == errcode.None {
+		code = c.checkGeneration(g, q.Generation)
+	}
 	switch {
 	case code != errcode.None:
 		return code
-	case q.Generation != g.generation:
-		return errcode.IllegalGeneration
 	case g.state == Empty:
 		return errcode.UnknownMemberID
 	}
