@@ -14,7 +14,7 @@ VERSION ?= $(shell sed -n 's/^const release = "\(.*\)"$$/\1/p' cmd/trine/version
 SOURCE = -X main.version=$(VERSION) -X main.commit=$(shell git rev-parse HEAD 2>/dev/null) \
 	-X main.date=$(shell git log -1 --format=%cI 2>/dev/null)
 
-.PHONY: install dist build test test-full race lint lint-go fuzz sim mutants drill drill-short suites bench scale calm year
+.PHONY: install dist build test test-full race lint lint-go fuzz sim mutants drill drill-short soak suites bench scale calm year
 build: ## build the static binary bin/trine
 	$(GO) build $(COMPILE) -ldflags '-w $(SOURCE)' -o bin/trine ./cmd/trine
 
@@ -60,6 +60,9 @@ drill: build ## run every fault drill and upgrade from every earlier release (ab
 
 drill-short: ## run only the drills of test-full
 	$(GO) test -tags full -count=1 ./internal/drill
+
+soak: build ## run all protocols under random faults, as root; SEED and DURATION (default 10m) are optional
+	bin/trine drill soak $(if $(SEED),--seed $(SEED)) $(if $(DURATION),--duration $(DURATION))
 
 suites: ## run all AMQP 1.0 and stream clients, all copy tests, and public test suites; tests/suites/run describes the options
 	./tests/install --long

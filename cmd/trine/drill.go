@@ -76,7 +76,7 @@ func drillCommand() *cobra.Command {
 	f.BoolVar(&asJSON, "json", false, "output the summary and all runs as JSON")
 	f.BoolVar(&markdown, "markdown", false, "output the results as Markdown")
 	f.StringVar(&from, "from", "", "print a report from saved --json results (comma-separated files) instead of running a drill")
-	cmd.AddCommand(run, rowsCommand(), siteLossCommand())
+	cmd.AddCommand(run, rowsCommand(), siteLossCommand(), soakCommand())
 	return cmd
 }
 

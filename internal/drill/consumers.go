@@ -26,7 +26,7 @@ func (k *kafkaLoad) startConsumer(ctx context.Context) error {
 	if !k.defaults { // with the drill's short backoff, the default of 20 retries would last only 400 ms
 		opts = append(opts, kgo.FetchMaxWait(fetchMaxWait), kgo.RequestRetries(int(answerMax/backOffMax)))
 	}
-	c, err := kgo.NewClient(opts...)
+	c, err := kgo.NewClient(append(opts, k.groupTimeouts()...)...)
 	if err != nil {
 		return err
 	}
@@ -50,6 +50,14 @@ func (k *kafkaLoad) startConsumer(ctx context.Context) error {
 		c.Close()
 	}
 	return nil
+}
+
+// groupTimeouts returns the options for plan.groupTimeout.
+func (k *kafkaLoad) groupTimeouts() []kgo.Opt {
+	if k.p.groupTimeout == 0 {
+		return nil
+	}
+	return []kgo.Opt{kgo.SessionTimeout(k.p.groupTimeout), kgo.RebalanceTimeout(k.p.groupTimeout), kgo.HeartbeatInterval(time.Second)}
 }
 
 // subscribe starts a push consumer that passes the topic's messages to handle, from the first one on.

@@ -32,6 +32,13 @@
 // ([SiteLoad]). It measures the lag (sitelag.go), switches, kills the primary, promotes the standby and rejoins.
 // siteverdict.go then accounts for every acknowledged message. The benchmarks use the same clusters and load.
 //
+// # Soak test
+//
+// [RunSoak] (soak.go) runs the workloads of all protocols for a long time, on nodes in network namespaces
+// (soakcluster.go). A seed selects the cluster and a schedule of overlapping faults (soakschedule.go). In addition to
+// the checks above, it limits the stops of each client (soakstops.go) and compares status with the faults that are in
+// place (soakstatus.go).
+//
 // # Other brokers
 //
 // The same drills run against other brokers, called "peers" (peer.go, rabbitpeer.go, rocketpeer.go): three processes

@@ -36,6 +36,9 @@ func (k *kafkaLoad) options() []kgo.Opt {
 		seeds = append(seeds, k.p.cluster.Address(n, Kafka))
 	}
 	opts := []kgo.Opt{kgo.SeedBrokers(seeds...)}
+	if k.p.ledger != nil && k.p.ledger.log != nil {
+		opts = append(opts, kgo.WithLogger(kgo.BasicLogger(k.p.ledger.log, kgo.LogLevelInfo, func() string { return logTime() + " " })))
+	}
 	if k.defaults {
 		return opts
 	}
@@ -105,6 +108,9 @@ func (k *kafkaLoad) create(ctx context.Context, topic string, leader int) error 
 		"unclean.leader.election.enable": fmt.Sprint(k.unclean)}
 	if k.majority {
 		settings["trine.mode"] = "majority"
+	}
+	if k.p.flush {
+		settings["flush.messages"] = "1"
 	}
 	for name, value := range settings {
 		t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: &value})

@@ -55,6 +55,9 @@ const (
 func (k *txnLoad) prepare(ctx context.Context, p *plan) error {
 	k.acks, k.idempotent = "all", true
 	k.p, k.fed = p, NewLedger(p.id+"-in")
+	if k.fed.log = p.ledger.log; p.consumers {
+		k.fed.Readers(liveConsumer)
+	}
 	name := "drill-" + p.id
 	k.in, k.out, k.group = name+"-in", name+"-out", name
 	k.topics = []string{name + "-a", name + "-b", name + "-c"}
@@ -188,7 +191,7 @@ func (k *txnLoad) transacts(ctx, within context.Context, i int) {
 		now := time.Now()
 		owed, last = min(owed+now.Sub(last).Seconds()*rate, max(rate/5, float64(len(k.topics)))), now
 		if owed < float64(len(k.topics)) {
-			sleep(ctx, 5*time.Millisecond)
+			sleep(ctx, max(5*time.Millisecond, time.Duration((float64(len(k.topics))-owed)/rate*float64(time.Second))))
 			continue
 		}
 		n := max(int(owed), len(k.topics))
@@ -243,7 +246,9 @@ func (k *txnLoad) transact(within context.Context, c *kgo.Client, i, n, dice int
 
 // ended notes what became of a transaction.
 func (k *txnLoad) ended(t transaction, o Outcome, err error) {
-	t.outcome = o
+	if t.outcome = o; err == nil {
+		t.completed = k.p.ledger.Now()
+	}
 	k.mu.Lock()
 	k.began = append(k.began, t)
 	k.mu.Unlock()
@@ -264,18 +269,19 @@ func (k *txnLoad) ended(t transaction, o Outcome, err error) {
 // member is one member of the group, begun anew where its client gives up.
 func (k *txnLoad) member(n int) {
 	rng := rand.New(rand.NewPCG(uint64(n), 2))
-	var assignor []kgo.Opt
+	options := k.groupTimeouts()
 	if n%2 == 1 {
-		assignor = append(assignor, kgo.ServerSideBalancer()) // the consumer protocol, in one group with the classic one
+		options = append(options, kgo.ServerSideBalancer()) // the consumer protocol, in one group with the classic one
 	}
 	for k.copying.Err() == nil {
-		s, err := kgo.NewGroupTransactSession(append(append(k.patient(), assignor...), kgo.TransactionalID(fmt.Sprintf("%s-copy-%d", k.group, n)),
+		s, err := kgo.NewGroupTransactSession(append(append(k.patient(), options...), kgo.TransactionalID(fmt.Sprintf("%s-copy-%d", k.group, n)),
 			kgo.TransactionTimeout(txnTimeout), kgo.ConsumerGroup(k.group), kgo.ConsumeTopics(k.in),
 			kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 			kgo.FetchMaxWait(100*time.Millisecond), kgo.SessionTimeout(6*time.Second), kgo.HeartbeatInterval(500*time.Millisecond))...)
 		if err == nil {
 			for err == nil && k.copying.Err() == nil {
 				err = k.copy(s, rng.IntN(100) >= 10)
+				sleep(k.copying, k.p.copyInterval)
 			}
 			s.Close()
 		}
@@ -303,10 +309,14 @@ func (k *txnLoad) copy(s *kgo.GroupTransactSession, commit bool) error {
 	if err := s.Begin(); err != nil {
 		return fmt.Errorf("begin transaction: %w", err)
 	}
-	fs.EachRecord(func(r *kgo.Record) { // where one fails, the end of the transaction does
-		s.Produce(ctx, &kgo.Record{Topic: k.out, Value: r.Value}, nil)
-	})
-	_, err := s.End(ctx, kgo.TransactionEndTry(commit))
+	// The client can give up on a record without failing the transaction, so the caller has to abort.
+	produced := kgo.AbortingFirstErrPromise(s.Client())
+	fs.EachRecord(func(r *kgo.Record) { s.Produce(ctx, &kgo.Record{Topic: k.out, Value: r.Value}, produced.Promise()) })
+	failed := produced.Err()
+	if failed != nil {
+		k.fed.Fail(failed)
+	}
+	_, err := s.End(ctx, kgo.TransactionEndTry(commit && failed == nil))
 	return err
 }
 
@@ -339,6 +349,7 @@ func (k *txnLoad) read(ctx context.Context) {
 				}
 			case k.out:
 				k.fed.Read(r.Value, r.Topic, r.Offset, false)
+				k.fed.Came(liveConsumer, r.Value)
 			default:
 				k.p.ledger.Read(r.Value, r.Topic, r.Offset, false)
 				k.p.ledger.Came(liveConsumer, r.Value)
@@ -349,11 +360,19 @@ func (k *txnLoad) read(ctx context.Context) {
 
 // drain lets the group copy the rest, ends it, and reads everything once more.
 func (k *txnLoad) drain(ctx context.Context) error {
+	k.finishCopying(ctx)
+	return k.readAgain(ctx)
+}
+
+func (k *txnLoad) finishCopying(ctx context.Context) {
 	for wait := time.Now().Add(txnGhost); k.fed.Missing() > 0 && time.Now().Before(wait) && ctx.Err() == nil; {
 		sleep(ctx, 50*time.Millisecond)
 	}
 	quiet(ctx, k.fed, time.Second)
 	k.halt()
+}
+
+func (k *txnLoad) readAgain(ctx context.Context) error {
 	k.input = nil
 	if err := k.settled(ctx); err != nil {
 		return err

@@ -3,6 +3,7 @@ package drill
 import (
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strconv"
 	"strings"
@@ -53,7 +54,8 @@ type Got struct {
 type Ledger struct {
 	run   string
 	start time.Time
-	size  int // to which bodies are padded
+	size  int       // to which bodies are padded
+	log   io.Writer // optional; receives the clients' errors
 
 	mu      sync.Mutex
 	sends   map[int][]Send // by producer; Seq-1 is the place
@@ -170,6 +172,33 @@ func (l *Ledger) Fail(err error) {
 func (l *Ledger) fail(err error) {
 	l.fails = append(l.fails, l.Now())
 	l.errors[label(err)]++
+	if l.log != nil {
+		fmt.Fprintln(l.log, logTime(), "client error:", err)
+	}
+}
+
+// logTime returns the current time in the format of the nodes' logs.
+func logTime() string { return time.Now().Format("2006-01-02T15:04:05.000Z07:00") }
+
+// begin sets the time from which the ledger counts. Consumers may already be running.
+func (l *Ledger) begin(start time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.start = start
+}
+
+// expectAgain makes all acknowledged messages missing until they are read once more.
+func (l *Ledger) expectAgain() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.missing = 0
+	for _, sends := range l.sends {
+		for i := range sends {
+			if sends[i].got = false; sends[i].Outcome == Acked {
+				l.missing++
+			}
+		}
+	}
 }
 
 // LastAck is when the latest acknowledgement came; -1: none did.

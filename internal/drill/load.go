@@ -18,6 +18,10 @@ type plan struct {
 	consumers bool // a consumer reads during the load, as the ledger's reader liveConsumer
 	cluster   Cluster
 	ledger    *Ledger
+
+	flush        bool          // Kafka topics flush each batch
+	groupTimeout time.Duration // session and rebalance timeout of Kafka groups; 0: the workload's default
+	copyInterval time.Duration // pause between the transactions of a group member
 }
 
 // workload is one mode's clients. load runs while wants and home are called; the
@@ -43,9 +47,9 @@ const (
 )
 
 // paced calls send rate times a second until ctx ends. What send is late by is
-// caught up, at most a fifth of a second.
+// caught up, at most a fifth of a second or two messages.
 func paced(ctx context.Context, rate int, send func()) {
-	tick := time.NewTicker(5 * time.Millisecond)
+	tick := time.NewTicker(max(5*time.Millisecond, time.Second/time.Duration(max(1, rate))))
 	defer tick.Stop()
 	last, owed := time.Now(), 0.0
 	for {
@@ -53,7 +57,7 @@ func paced(ctx context.Context, rate int, send func()) {
 		case <-ctx.Done():
 			return
 		case now := <-tick.C:
-			owed = min(owed+now.Sub(last).Seconds()*float64(rate), float64(rate)/5)
+			owed = min(owed+now.Sub(last).Seconds()*float64(rate), max(2, float64(rate)/5))
 			last = now
 			for ; owed >= 1 && ctx.Err() == nil; owed-- {
 				send()

@@ -18,9 +18,9 @@ type Observation struct {
 
 // causePattern returns the pattern of a status reason that names the fault, or nil if the
 // fault is no single node's.
-func (s *series) causePattern() *regexp.Regexp {
-	node := fmt.Sprintf(`nodes? (\d+(, | and ))*%d\b`, s.seats.target)
-	switch s.fault {
+func causePattern(fault string, target int, t Topology) *regexp.Regexp {
+	node := fmt.Sprintf(`nodes? (\d+(, | and ))*%d\b`, target)
+	switch fault {
 	case "disk-stall", "disk-flap":
 		return regexp.MustCompile(node + `.*disk.* stalled`)
 	case "disk-slow":
@@ -30,7 +30,7 @@ func (s *series) causePattern() *regexp.Regexp {
 	case "disk-slow-all":
 		return nil
 	}
-	return regexp.MustCompile(fmt.Sprintf(`%s|\b%s\b`, node, zoneName(s.o.Topology.zone(s.seats.target))))
+	return regexp.MustCompile(fmt.Sprintf(`%s|\b%s\b`, node, zoneName(t.zone(target))))
 }
 
 func zoneName(zone int) string { return fmt.Sprintf("zone-%d", zone) }
@@ -50,7 +50,7 @@ func (s *series) observe(ctx context.Context) (stop func() *Observation) {
 			o.Moves += s.countMoves(ctx, leaders)
 		}
 	})
-	if cause := s.causePattern(); cause != nil {
+	if cause := causePattern(s.fault, s.seats.target, s.o.Topology); cause != nil {
 		running.Go(func() { o.Cause, o.Named = s.awaitCause(ctx, s.seats.client, cause) })
 		running.Go(func() { _, o.NamedBySick = s.awaitCause(ctx, s.seats.target, cause) })
 	}

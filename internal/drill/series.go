@@ -98,7 +98,7 @@ func (s *series) run(ctx context.Context, id string) []Result {
 		}
 	}()
 	if err == nil {
-		err = s.load(ctx)
+		err = s.load(ctx, s.inject)
 	}
 	crashed := s.c.Crashed()
 	var all []Result
@@ -117,7 +117,6 @@ func (s *series) prepare(ctx context.Context, id string) error {
 	if s.seats, err = s.seat(ctx); err != nil {
 		err = fmt.Errorf("assign clients to nodes: %w", err)
 	}
-	errs := make([]error, len(s.f.modes))
 	rate := max(1, s.o.Rate/len(s.f.modes))
 	for i, m := range s.f.modes {
 		t := &track{m: m, w: m.open(), res: Result{Broker: s.o.broker, Mode: m.Name, Fault: s.fault,
@@ -137,6 +136,12 @@ func (s *series) prepare(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
+	return s.prepareClients(ctx)
+}
+
+// prepareClients creates the queues and topics of all tracks, and connects their clients.
+func (s *series) prepareClients(ctx context.Context) error {
+	errs := make([]error, len(s.track))
 	ready, cancel := context.WithTimeout(ctx, s.o.patience(readyMax))
 	defer cancel()
 	var wait sync.WaitGroup
@@ -152,7 +157,7 @@ func (s *series) prepare(ctx context.Context, id string) error {
 }
 
 // load runs all clients, injects the faults, and reads everything back.
-func (s *series) load(ctx context.Context) error {
+func (s *series) load(ctx context.Context, inject func(context.Context) error) error {
 	s.start = time.Now()
 	loading, stop := context.WithCancel(ctx)
 	defer stop()
@@ -160,11 +165,12 @@ func (s *series) load(ctx context.Context) error {
 	defer give()
 	var wait sync.WaitGroup
 	for _, t := range s.track {
-		t.p.ledger.start, t.res.Began = s.start, s.start
+		t.p.ledger.begin(s.start)
+		t.res.Began = s.start
 		wait.Go(func() { t.w.load(loading, within) }) // ends after stop, with give at the latest
 	}
 	sleep(ctx, s.o.patience(warmUp))
-	err := s.inject(ctx)
+	err := inject(ctx)
 	stop()
 	late := time.AfterFunc(outcomeMax, give)
 	wait.Wait()

@@ -1,9 +1,13 @@
 package drill
 
+import "time"
+
 // transaction is what its producer knows of one.
 type transaction struct {
 	messages []message
 	outcome  Outcome // Refused: it was aborted, or its commit was never asked for
+
+	completed time.Duration // when its last request succeeded; 0: it failed
 }
 
 // torn counts the transactions of which readers got a part. It does not matter what their producers were told.

@@ -1,0 +1,170 @@
+package drill
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"regexp"
+	"sync/atomic"
+	"time"
+
+	"trine/internal/rocketclient"
+)
+
+// masterAddress finds the master in a route, whose numeric keys may lack quotes.
+var masterAddress = regexp.MustCompile(`[{,]"?0"?:"([^"]+)"`)
+
+// rocketPullLoad is a synchronous producer and a pull consumer of one queue in a DLedger group. They use rocketclient,
+// and look up the route again after each error. The producer does not resend messages.
+type rocketPullLoad struct {
+	p            *plan
+	topic        string
+	lookups      atomic.Int64 // that have failed; selects the NameServer
+	stopConsumer func()
+}
+
+// rocketCall sends a request to the master. It fails if there is no response within the timeout.
+type rocketCall func(timeout time.Duration, code int, fields rocketclient.Fields, body []byte) (rocketclient.Response, error)
+
+func (r *rocketPullLoad) prepare(ctx context.Context, p *plan) error {
+	r.p, r.topic = p, "drill-"+p.id
+	if err := p.cluster.Topic(ctx, r.topic, "dledger", p.groups); err != nil {
+		return err
+	}
+	if err := p.cluster.Healthy(ctx, r.wants()); err != nil {
+		return err
+	}
+	r.stopConsumer = r.startReader("live", func(body []byte, _ int64) { p.ledger.Came(liveConsumer, body) })
+	return nil
+}
+
+func (r *rocketPullLoad) wants() []Want { return []Want{{Part: r.topic, Copies: r.p.replicas}} }
+
+// home does nothing, because the clients follow the route.
+func (r *rocketPullLoad) home(context.Context) error { return nil }
+
+// each runs fn with a new connection to the master whenever it returns, until ctx ends.
+func (r *rocketPullLoad) each(ctx context.Context, fn func(rocketCall) error) {
+	for ctx.Err() == nil {
+		if err := r.connect(ctx, fn); err != nil && ctx.Err() == nil {
+			r.p.ledger.Fail(err)
+			sleep(ctx, backOffMax)
+		}
+	}
+}
+
+func (r *rocketPullLoad) connect(ctx context.Context, fn func(rocketCall) error) error {
+	address, err := r.master(ctx)
+	if err != nil {
+		return err
+	}
+	ctx, disconnect := context.WithCancel(ctx)
+	defer disconnect()
+	deadline := time.AfterFunc(requestMax, disconnect)
+	defer deadline.Stop()
+	c, err := rocketclient.Dial(ctx, address, 1)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	deadline.Stop()
+	return fn(func(timeout time.Duration, code int, fields rocketclient.Fields, body []byte) (rocketclient.Response, error) {
+		deadline.Reset(timeout)
+		defer deadline.Stop()
+		return c.Callers[0].Call(code, fields, body)
+	})
+}
+
+// master asks a NameServer for the master's address. As in the Java client, only a failure changes the NameServer.
+func (r *rocketPullLoad) master(ctx context.Context) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestMax)
+	defer cancel()
+	failed := r.lookups.Load()
+	server := r.p.cluster.Address(r.p.at[int(failed)%len(r.p.at)], NameServer)
+	route, err := rocketclient.Call(ctx, server, rocketclient.GetRoute, rocketclient.Fields{"topic": r.topic}, "")
+	if err != nil {
+		r.lookups.CompareAndSwap(failed, failed+1)
+		return "", err
+	}
+	master := masterAddress.FindSubmatch(route.Body)
+	if master == nil {
+		return "", fmt.Errorf("the route from %s has no master", server)
+	}
+	return string(master[1]), nil
+}
+
+func (r *rocketPullLoad) load(ctx, _ context.Context) {
+	r.each(ctx, func(call rocketCall) (err error) {
+		sending, stop := context.WithCancel(ctx)
+		defer stop()
+		paced(sending, r.p.rate, func() {
+			seq, body := r.p.ledger.Next(0)
+			_, err = call(requestMax, rocketclient.SendMessage, rocketclient.Fields{"producerGroup": "drill", "topic": r.topic,
+				"defaultTopic": "TBW102", "defaultTopicQueueNums": "1", "queueId": "0", "sysFlag": "0", "flag": "0",
+				"bornTimestamp": fmt.Sprint(time.Now().UnixMilli()), "properties": "WAIT\x01true\x02"}, body)
+			if err != nil { // the outcome stays unknown
+				stop()
+				return
+			}
+			r.p.ledger.Told(0, seq, nil, false)
+		})
+		return err
+	})
+}
+
+// startReader passes each message of the queue to handle once, from the first one on.
+func (r *rocketPullLoad) startReader(group string, handle func(body []byte, offset int64)) (stop func()) {
+	var next int64
+	pull := func(call rocketCall) error {
+		for {
+			response, err := call(fetchMaxWait+requestMax, rocketclient.PullMessage, rocketclient.Fields{"consumerGroup": group,
+				"topic": r.topic, "queueId": "0", "queueOffset": fmt.Sprint(next), "commitOffset": fmt.Sprint(next),
+				"maxMsgNums": "32", "suspendTimeoutMillis": fmt.Sprint(fetchMaxWait.Milliseconds()),
+				"sysFlag":      "7", // commit the offset, wait for messages, and use the subscription in this request
+				"subscription": "*", "expressionType": "TAG", "subVersion": "0"}, nil)
+			switch response.Code {
+			case rocketclient.PullNotFound, rocketclient.PullRetryImmediately, rocketclient.PullOffsetMoved:
+				response.Body, err = nil, nil
+			}
+			if err == nil {
+				err = eachRocketMessage(response.Body, handle)
+			}
+			if err != nil {
+				return err
+			}
+			if offset := response.Int("nextBeginOffset"); offset >= 0 {
+				next = offset
+			}
+		}
+	}
+	return background(func(ctx context.Context) { r.each(ctx, pull) })
+}
+
+// eachRocketMessage decodes the messages of a pull response. Their hosts must have IPv4 addresses.
+func eachRocketMessage(b []byte, handle func(body []byte, offset int64)) error {
+	const offsetAt, bodyAt = 20, 88
+	for len(b) > 0 {
+		if len(b) < bodyAt {
+			return fmt.Errorf("invalid pull response: message of %d bytes", len(b))
+		}
+		size, bodySize := int(binary.BigEndian.Uint32(b)), int(binary.BigEndian.Uint32(b[bodyAt-4:]))
+		if size > len(b) || bodyAt+bodySize > size {
+			return fmt.Errorf("invalid pull response: message of %d bytes with a body of %d bytes in %d bytes", size, bodySize, len(b))
+		}
+		handle(b[bodyAt:bodyAt+bodySize], int64(binary.BigEndian.Uint64(b[offsetAt:])))
+		b = b[size:]
+	}
+	return nil
+}
+
+func (r *rocketPullLoad) drain(ctx context.Context) error {
+	defer r.startReader("final", func(body []byte, offset int64) { r.p.ledger.Read(body, r.topic, offset, false) })()
+	quiet(ctx, r.p.ledger, time.Second)
+	return nil
+}
+
+func (r *rocketPullLoad) close() {
+	if r.stopConsumer != nil {
+		r.stopConsumer()
+	}
+}
