@@ -126,7 +126,8 @@ var faultList = []fault{
 
 // faultNames gives what must have fired once all seeds have run.
 func faultNames() []string {
-	names := []string{"clock drift", "witness", "node removed", "copies moved by themselves", connectionDelayed}
+	names := []string{"clock drift", "witness", "node removed", "copies moved by themselves", connectionDelayed,
+		longLinks, lossyLinks, fullLink, faultLarge, faultConnection, faultLossy}
 	for _, f := range faultList {
 		names = append(names, f.name)
 	}

@@ -29,7 +29,8 @@ type lastingFault struct {
 	node  *Node
 	flush core.Time // of faultSlow
 	free  int64     // of faultFull
-	cuts  []linkCut // of faultCut
+	cuts  []linkCut // of faultCut and the pathKinds
+	path  pathFault // of the pathKinds
 	flaps bool      // it ends and begins again every few seconds
 }
 
@@ -56,6 +57,8 @@ func (f *lastingFault) String() string {
 		s += fmt.Sprintf(" (%d bytes)", f.free)
 	case faultCut:
 		s += fmt.Sprint(" ", f.cuts)
+	case faultLarge, faultConnection, faultLossy:
+		s += fmt.Sprintf(" (%s) %v", f.path, f.cuts)
 	}
 	if f.flaps {
 		s += ", flapping"
@@ -68,15 +71,22 @@ const slowFlushMin = 300 * core.Millisecond
 
 // drawFault returns a random fault of a node.
 func (r *runner) drawFault(n *Node) *lastingFault {
+	return r.drawFaultOf(cmp.Or(r.lasting, lastingKinds[r.w.rng.IntN(len(lastingKinds))]), n)
+}
+
+func (r *runner) drawFaultOf(kind string, n *Node) *lastingFault {
 	w := r.w
-	f := &lastingFault{kind: cmp.Or(r.lasting, lastingKinds[w.rng.IntN(len(lastingKinds))]), node: n}
+	f := &lastingFault{kind: kind, node: n}
 	switch f.kind {
 	case faultSlow:
 		f.flush = w.between(slowFlushMin, 1500*core.Millisecond)
 	case faultFull:
 		f.free = []int64{NoSpace, OnlyReserve}[w.rng.IntN(2)]
-	case faultCut:
+	case faultCut, faultLarge, faultConnection, faultLossy:
 		ways := []string{cutOutgoing, cutIncoming, cutSilent, cutBroken}
+		if f.dropsSome() {
+			ways, f.path = ways[:3], w.drawPathFault(kind)
+		}
 		how, mixed := ways[w.rng.IntN(len(ways))], w.chance(25)
 		count := 1 + w.rng.IntN(len(w.Nodes)-1)
 		if w.chance(40) {
@@ -117,15 +127,19 @@ func (r *runner) inject(f *lastingFault) {
 		n.held = true
 		n.Pause()
 	}
+	drop := w.Drop
+	if f.dropsSome() {
+		drop = func(from, to core.NodeID) { f.path.apply(w, from, to) }
+	}
 	for _, c := range f.cuts {
 		if c.how == cutBroken {
 			w.Disconnect(n.ID, c.peer)
 		}
 		if c.how != cutIncoming {
-			w.Drop(n.ID, c.peer)
+			drop(n.ID, c.peer)
 		}
 		if c.how != cutOutgoing {
-			w.Drop(c.peer, n.ID)
+			drop(c.peer, n.ID)
 		}
 	}
 	r.active = append(r.active, f)
@@ -150,6 +164,9 @@ func (r *runner) repair(f *lastingFault) {
 func (f *lastingFault) stopsProcess() bool {
 	return f.kind == faultKilled || f.kind == faultVanished || f.kind == faultPaused
 }
+
+// dropsSome reports whether the fault lets some packets pass on the links that it affects.
+func (f *lastingFault) dropsSome() bool { return slices.Contains(pathKinds, f.kind) }
 
 // severs reports whether the fault affects the link between two nodes.
 func (f *lastingFault) severs(a, b *Node) bool {

@@ -11,10 +11,14 @@ import (
 // The bounds of the liveness check.
 const (
 	resumeWithin     = 3 * core.Second // after one node's fault began
-	resumeSlowWithin = 5 * core.Second // after its disk became slow
+	resumeSlowWithin = 5 * core.Second // after its disk became slow, or its links began to drop some packets
 	answerWithin     = core.Second     // any request, once service has resumed
 	redeliverWithin  = 4 * core.Second // in addition, a message that was sent to an unreachable consumer
 	observeAtLeast   = 5 * core.Second // after service has resumed
+
+	// Long links add so many one-way trips to resumeWithin and to answerWithin.
+	failoverTrips = 12
+	answerTrips   = 6
 
 	// stormAllowance is added if the cluster had no time to recover from the random faults. A healthy node's
 	// last slow flush may take 3 s more, and for 5 s after it the detector does not count that disk as fast.
@@ -49,7 +53,11 @@ func RunLiveness(seed uint64, v Variant) *Report {
 	return topologyOf(seed).run(seed, v, func(r *runner) {
 		l := &liveness{runner: r, recovered: seed%3 != 0}
 		if l.stir() {
-			l.pickFaults()
+			if isNetworkSeed(seed) {
+				l.aimFaults()
+			} else {
+				l.pickFaults()
+			}
 			l.check()
 		}
 	})
@@ -196,11 +204,12 @@ func (l *liveness) begin() {
 		if f.flaps {
 			l.flap(f)
 		}
-		if f.kind == faultSlow {
+		if f.kind == faultSlow || f.dropsSome() {
 			l.deadline += resumeSlowWithin
 		} else {
 			l.deadline += resumeWithin
 		}
+		l.deadline += failoverTrips * w.network.latency
 	}
 	l.contact = map[[2]*Node]bool{}
 	for _, a := range w.Nodes {

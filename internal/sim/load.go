@@ -84,7 +84,7 @@ func (p *producer) send() {
 	p.s.sent[v] = true
 	p.s.meter.begin(opPublish, p.n, v)
 	p.n.Ask(&shard.Ask{Appends: []core.Append{{Stream: p.s.id, Token: uint64(p.seq), To: p,
-		Records: []core.Record{{Stamp: -1, Value: []byte(v)}}}}})
+		Records: []core.Record{{Stamp: -1, Key: p.s.w.padding(), Value: []byte(v)}}}}})
 }
 
 // Appended takes an outcome.

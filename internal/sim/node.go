@@ -138,7 +138,7 @@ func (n *Node) Start() error {
 		}
 	}
 	opt := n.w.opt
-	if n.w.Seed%2 == 0 { // hardly any memory: checkpoints all the time
+	if n.w.Seed%2 == 0 && !n.w.ampleMemory { // hardly any memory: checkpoints all the time
 		opt.TailsBytes = tailsLittle
 	}
 	born, knows := n.release()

@@ -13,6 +13,7 @@ const (
 	packetBytes   = 1448                  // the payload of a full packet
 	routerQueue   = 20 * core.Millisecond // the router queues at most what it can send in this time
 	retransmitMin = 200 * core.Millisecond
+	heartbeatEvery = 100 * core.Millisecond
 	writeGrace    = 2 * core.Second // what a node adds to the failure timeout before it gives up a connection
 
 	// handshakeTrips counts one-way trips: a round trip to connect and one to greet, first for the control connection
@@ -126,7 +127,7 @@ func (l *wire) transmitPacket(h *netPath, index int) bool {
 	}
 	h.carried += size
 	if p.unsent -= size; p.unsent == 0 {
-		l.propagate(*p, h.idleAt+l.retransmissions(h, len(p.data)))
+		l.propagate(*p, h.idleAt+l.retransmissions(h, p))
 		*p = parcel{}
 		c.queue = c.queue[1:]
 	}
@@ -150,20 +151,24 @@ func (n *Node) failureTimeout() core.FailureTimeout {
 	return core.DecodeFailureTimeout(n.Docs[core.FailureTimeoutKey].Value)
 }
 
-// retransmissions returns how long random loss delays a message. The sender notices a lost packet after a round trip
-// if three more follow it. Otherwise it waits for a timeout, which doubles with every further loss.
-func (l *wire) retransmissions(h *netPath, size int) (longest core.Time) {
+// retransmissions returns how long random loss delays a parcel. The sender notices the first two losses of a packet
+// from the acknowledgments of later ones, which on the control connection come with the next heartbeat. Otherwise it
+// waits for a timeout, which doubles with every further loss.
+func (l *wire) retransmissions(h *netPath, p *parcel) (longest core.Time) {
 	if h.loss == 0 {
 		return 0
 	}
 	roundTrip := 2*l.latency + core.Millisecond
-	for following := (size - 1) / packetBytes; following >= 0; following-- {
+	for following := (len(p.data) - 1) / packetBytes; following >= 0; following-- {
 		delay, timeout := core.Time(0), retransmitMin+roundTrip
-		for delay < core.FailureTimeoutMax && l.w.rng.IntN(1000) < h.loss {
+		for losses := 0; delay < core.FailureTimeoutMax && l.w.rng.IntN(1000) < h.loss; losses++ {
 			l.w.Fired[packetLost]++
-			if delay == 0 && following >= 3 {
-				delay = roundTrip
-			} else {
+			switch {
+			case losses < 2 && following >= 3:
+				delay += roundTrip
+			case losses < 2 && p.connection == 0:
+				delay += roundTrip + heartbeatEvery
+			default:
 				delay, timeout = delay+timeout, 2*timeout
 			}
 		}
@@ -193,7 +198,7 @@ func (l *wire) receive(p parcel) {
 func (l *wire) clearPathFaults() {
 	for dir := range l.paths {
 		h := &l.paths[dir]
-		h.pathFaults = pathFaults{}
+		h.pathFaults = pathFaults{loss: l.w.network.loss}
 		for i := range h.connections {
 			h.connections[i].blocked = false
 		}

@@ -24,7 +24,10 @@ type Report struct {
 // what the clients know against what is there.
 func Run(seed uint64, trace io.Writer) *Report {
 	return runWith(nodesOf(seed), seed, trace, "", func(r *runner) {
-		r.w.varyConnections()
+		if r.w.varyConnections(); isNetworkSeed(seed) {
+			r.w.drawNetwork()
+			r.w.network.large = 2
+		}
 		if seed%witnessEvery == 0 {
 			r.w.witness = 3
 			r.w.fired("witness")
@@ -132,6 +135,10 @@ func (r *runner) storm(faults core.Time) bool {
 		r.readAllStreams()
 	}
 	w.After(w.between(100*core.Millisecond, core.Second), r.fault)
+	if isNetworkSeed(w.Seed) {
+		w.After(w.between(0, core.Second), r.pathStorm)
+		defer w.endPathStorm()
+	}
 	w.Run(faults)
 	return true
 }

@@ -30,6 +30,14 @@ func scaled(full int) int {
 	return tier.Pick((full+quickDivisor-1)/quickDivisor, full)
 }
 
+// safetySeed returns the seed for the nth safety run. Three of eleven are network seeds.
+func safetySeed(n uint64) uint64 {
+	if os.Getenv("SIM_SEED") == "" && n%11%4 == 1 {
+		return mixedSeed(n) + networkSeeds
+	}
+	return mixedSeed(n)
+}
+
 // removalSeedsMax limits the search for a seed that removes a node.
 const removalSeedsMax = 1000
 
@@ -54,7 +62,7 @@ func TestSeedsLoseNothing(t *testing.T) {
 		if os.Getenv("SIM_TRACE") != "" {
 			trace = os.Stdout
 		}
-		r := Run(mixedSeed(uint64(seed)), trace)
+		r := Run(safetySeed(uint64(seed)), trace)
 		for k, v := range r.Fired {
 			fired[k] += v
 		}

@@ -102,6 +102,10 @@ func (l *liveness) mustServe(s *subject) (nodes []*Node) {
 			nodes = append(nodes, n)
 		}
 	}
+	if len(nodes) == 0 && slices.ContainsFunc(l.faults, (*lastingFault).dropsSome) && !l.isHealthy(v.Leader) {
+		// The leader may stay if its traffic avoids the fault.
+		return slices.DeleteFunc(slices.Clone(l.healthy), func(n *Node) bool { return n.ID == w.witness })
+	}
 	if len(nodes) == 0 && v.Leader != 0 && l.quorate(l.contacts(w.Nodes[v.Leader-1])) {
 		return []*Node{w.Nodes[v.Leader-1]} // of two nodes that only a witness connects, either may lead
 	}
@@ -143,6 +147,10 @@ func (l *liveness) slowestNeeded(v *core.Stream) (flush core.Time) {
 // answerLimit returns how long a request may take after the deadline.
 func (l *liveness) answerLimit(v *core.Stream) core.Time {
 	limit := answerWithin + 3*l.slowestNeeded(v) // the flush under way, its own, and a vote or checkpoint
+	limit += answerTrips * l.w.network.latency
+	if l.w.network.loss > 0 { // a packet may be lost twice
+		limit += 3 * (retransmitMin + 2*l.w.network.latency)
+	}
 	for _, f := range l.faults {
 		switch {
 		case f.flaps && f.kind == faultSlow:
@@ -179,7 +187,7 @@ func (l *liveness) checkService(s *subject) {
 				return
 			}
 		}
-		if took := s.meter.median(l.deadline, n); l.slowestNeeded(v) == 0 && took >= slowFlushMin && !l.flapping() {
+		if took := s.meter.median(l.deadline, n); l.slowestNeeded(v) == 0 && took >= slowFlushMin+answerTrips*l.w.network.latency && !l.flapping() {
 			fail("the median publish on node %d takes %s", n.ID, seconds(took))
 			return
 		}

@@ -61,6 +61,9 @@ func (t topology) run(seed uint64, v Variant, play func(*runner)) *Report {
 				}
 			}
 		}
+		if isNetworkSeed(seed) {
+			w.drawNetwork()
+		}
 		if r.begin() && r.openMetered() && r.awaitHealth(20*core.Second, "after its start") {
 			play(r)
 		}
@@ -154,9 +157,9 @@ func (w *World) zones() (zones [][]*Node) {
 	return zones
 }
 
-// reaches reports whether two nodes run and no lasting cut separates them in either direction.
+// reaches reports whether two nodes run and no lasting fault separates them in either direction.
 func (w *World) reaches(a, b *Node) bool {
-	return a.runs() && b.runs() && (a == b || w.wire(a.ID, b.ID).dropped == [2]bool{})
+	return a.runs() && b.runs() && (a == b || !w.wire(a.ID, b.ID).faulty())
 }
 
 // ask has the node answer a request that needs neither its disk nor the network, without letting time pass.

@@ -72,6 +72,12 @@ func (l *wire) cut(from *Node) bool {
 	return l.cutBA || l.dropped[1]
 }
 
+// faulty reports whether the wire has a lasting fault in either direction.
+func (l *wire) faulty() bool {
+	healthy := pathFaults{loss: l.w.network.loss}
+	return l.dropped != [2]bool{} || l.paths[0].pathFaults != healthy || l.paths[1].pathFaults != healthy
+}
+
 // dial tries to set the connections up.
 func (l *wire) dial(from *Node) {
 	to := l.other(from)

@@ -27,29 +27,31 @@ type World struct {
 		io.Writer
 		Sum64() uint64
 	}
-	steps    int
-	sums     map[string]uint64 // what was applied, by stream and index
-	diverged []Finding
-	lies     *Plant // the planted bug of this run; nil: none
-	leaders  map[string]core.NodeID
-	unsure   map[string]bool // streams that may lose by their kind: copies are compared at the end
-	tiny     bool            // files are small and the cleaner is at work
-	sharded  bool            // nodes have data shards
-	drifts   bool            // clocks gain and lose
-	even     bool            // nothing takes longer than it must: for measurements
-	light    bool            // for long runs: one timer for each node, fewer redials, and no hash of the trace
-	opt      shard.Options   // of every node
-	older    int             // the newest cluster version that each node's first run knows; 0: it knows all
-	witness  core.NodeID     // the node that votes and keeps no messages; 0: none
-	spare    core.NodeID     // a second witness; 0: none
-	filled   int             // bytes of bodies that copies were sent
-	ended    func(n *Node)   // a node stopped by itself
+	steps       int
+	sums        map[string]uint64 // what was applied, by stream and index
+	diverged    []Finding
+	lies        *Plant // the planted bug of this run; nil: none
+	leaders     map[string]core.NodeID
+	unsure      map[string]bool // streams that may lose by their kind: copies are compared at the end
+	tiny        bool            // files are small and the cleaner is at work
+	sharded     bool            // nodes have data shards
+	drifts      bool            // clocks gain and lose
+	even        bool            // nothing takes longer than it must: for measurements
+	light       bool            // for long runs: one timer for each node, fewer redials, and no hash of the trace
+	ampleMemory bool            // tails have their default size, whatever the seed
+	opt         shard.Options   // of every node
+	older       int             // the newest cluster version that each node's first run knows; 0: it knows all
+	witness     core.NodeID     // the node that votes and keeps no messages; 0: none
+	spare       core.NodeID     // a second witness; 0: none
+	filled      int             // bytes of bodies that copies were sent
+	ended       func(n *Node)   // a node stopped by itself
 
 	// These replace the nodes' front ends, if they are set.
 	onView    func(*Node, *shard.View)
 	onForward func(*Node, core.Forward)
 	onAppend  func([]core.Entry)
 
+	network network
 	bulkMax int // the most bulk connections between two nodes; 0 means 1
 
 	founders int // the first so many nodes form the cluster, and the others join it; 0: all form it

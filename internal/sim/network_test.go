@@ -1,0 +1,53 @@
+package sim
+
+import (
+	"os"
+	"strconv"
+	"testing"
+
+	"trine/tests/tier"
+)
+
+// eachNetworkSeed is like eachSeed for the seeds from networkSeeds on. In three of five, the nodes have data shards.
+// It requires that each of the situations occurs in a full run.
+func eachNetworkSeed(t *testing.T, count int, play func(uint64, Variant) *Report, situations ...string) {
+	var v Variant
+	if os.Getenv("SIM_TRACE") != "" {
+		v.Trace = os.Stdout
+	}
+	var all []uint64
+	for n := range uint64(seeds(t, count)) {
+		if all = append(all, networkSeeds+n); n%5 < 3 {
+			all[n] += shardedSeeds
+		}
+	}
+	if s := os.Getenv("SIM_SEED"); s != "" {
+		seed, err := strconv.ParseUint(s, 10, 64)
+		if err != nil {
+			t.Fatalf("invalid SIM_SEED: %v", err)
+		}
+		all = []uint64{seed}
+	}
+	fired := map[string]int{}
+	for _, seed := range all {
+		rep := play(seed, v)
+		if len(rep.Broken) > 0 {
+			t.Errorf("SIM_SEED=%d: %d findings, first: %s", seed, len(rep.Broken), rep.Broken[0])
+		}
+		for name, times := range rep.Fired {
+			fired[name] += times
+		}
+	}
+	for _, name := range situations {
+		if t.Logf("%s: %d times", name, fired[name]); len(all) >= count && fired[name] == 0 {
+			t.Errorf("%q never occurred", name)
+		}
+	}
+}
+
+// The full tier combines every aim with every topology.
+func TestSeedsStayAvailableUnderAimedFaults(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	eachNetworkSeed(t, len(aims)*len(topologies), RunLiveness, longLinks, lossyLinks, packetLost, faultStalled, faultCut)
+}
