@@ -12,9 +12,13 @@
 //
 // Two further checks use permanent faults. [RunLiveness] requires a healthy majority to serve clients while the
 // other nodes stay broken. [RunStatus] compares each node's predictions with the real effect of losing a node or a
-// zone. To trace one seed:
+// zone. [RunSaturated] loads links to 90 %, and restarts a follower. To trace one seed:
 //
 //	SIM_SEED=17 SIM_TRACE=1 go test -run SeedsStayAvailable ./internal/sim
+//
+// Links can have a bandwidth, a latency, and loss that depends on the size of a packet, its direction or its
+// connection: path.go has the model, and network.go its settings. Only network seeds draw them (pathfaults.go), so that
+// the other seeds keep their traces. In the liveness check, network seeds also aim their faults at one stream (aim.go).
 //
 // [RunStandby] runs two clusters on one clock, with the production standby link between them. Its files begin with
 // "site": sitehost.go, sitewan.go and siterules.go adapt the link, siteoperator.go switches, promotes and rejoins,

@@ -115,6 +115,9 @@ func (x *sites) injectFaults(pauseMax core.Time) {
 	x.After(x.between(0, pauseMax), func() { x.injectFaults(pauseMax) })
 	switch n := x.rng.IntN(100); {
 	case x.calm:
+	case n < 10 && x.wan.bandwidth > 0:
+		x.log("the link drops large packets")
+		x.wan.largeUntil[x.rng.IntN(2)] = x.now + x.between(core.Second, 8*core.Second)
 	case n < 65:
 		pick(x, x.both[:]...).injectFault()
 	case n < 72:
@@ -178,7 +181,7 @@ func (s *site) stopNode(d core.Time) {
 // heal ends all faults.
 func (x *sites) heal() {
 	x.log("all faults end")
-	x.calm, x.trap, x.wan = true, nil, wan{latency: x.wan.latency}
+	x.calm, x.trap, x.wan = true, nil, wan{latency: x.wan.latency, bandwidth: x.wan.bandwidth}
 	for _, s := range x.both {
 		for _, n := range s.w.Nodes {
 			n.held = false

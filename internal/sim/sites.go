@@ -114,6 +114,9 @@ func newSites(seed uint64, plant string, trace io.Writer) *sites {
 	x.both[0].other, x.both[1].other = x.both[1], x.both[0]
 	x.whole, x.skewed, x.fragile, x.forgetful = x.chance(65), x.chance(15), x.chance(25), x.chance(40)
 	x.wan.latency = x.between(core.Millisecond, 60*core.Millisecond)
+	if isNetworkSeed(seed) {
+		x.wan.latency, x.wan.bandwidth = x.between(60*core.Millisecond, latencyMax), 100_000<<x.rng.IntN(4)
+	}
 	x.load.init(x)
 	return x
 }

@@ -29,7 +29,7 @@ func TestSeedsKeepAStandbyConsistent(t *testing.T) {
 	}
 	reached, confirmed := map[string]int{}, 0
 	for seed := from; seed < from+n; seed++ {
-		r := RunStandby(mixedSeed(uint64(seed)), siteTrace())
+		r := RunStandby(safetySeed(uint64(seed)), siteTrace())
 		for situation, times := range r.Fired {
 			reached[situation] += times
 		}
@@ -57,7 +57,7 @@ func requiredSituations(seeds int) (required []string) {
 		required = append(required, "transaction committed", "switch completed", "switch canceled", "standby audited", "backlog compared",
 			"lost message reported", "lost document reported", "stream left out", "unknown outcome",
 			"interrupted by kill", "interrupted by pause", "interrupted by cut", "interrupted by unknown outcome",
-			"link cut in 1 directions", "link cut in 2 directions", "link lossy", "link slow",
+			"link cut in 1 directions", "link cut in 2 directions", "link lossy", "link slow", faultLarge,
 			"phase primary > fenced", "phase fenced > joining", "phase joining > standby", "phase yielding > primary",
 			"phase yielding > standby", "phase yielding > joining", "phase standby > taking-over")
 	}

@@ -15,6 +15,11 @@ type wan struct {
 	lossyUntil core.Time    // messages are lost or delayed for seconds
 	stalled    []string     // the streams that cannot be fetched
 	slowUntil  core.Time    // fetches take much longer than polls
+
+	// These are set in network seeds.
+	bandwidth  int          // of fetches, in bytes per second; 0: unlimited
+	idleAt     [2]core.Time // by the sending site: when it will have sent all earlier fetches
+	largeUntil [2]core.Time // by the sending site: messages that fill a packet are lost
 }
 
 const forever core.Time = 1 << 62
@@ -26,8 +31,16 @@ func (x *sites) send(from *site, size int, bulk bool, deliver func()) {
 	w := &x.wan
 	w.bytes += size
 	delay := w.latency + x.between(0, w.latency/4)
+	dir := slices.Index(x.both[:], from)
+	if w.bandwidth > 0 && bulk {
+		w.idleAt[dir] = max(w.idleAt[dir], x.now) + core.Time(size)*core.Second/core.Time(w.bandwidth)
+		delay += w.idleAt[dir] - x.now
+	}
 	switch {
-	case x.now < w.cutUntil[slices.Index(x.both[:], from)] || x.now < w.lossyUntil && x.chance(15):
+	case x.now < w.cutUntil[dir] || x.now < w.lossyUntil && x.chance(15):
+		return
+	case x.now < w.largeUntil[dir] && size >= packetBytes:
+		x.reached[faultLarge]++
 		return
 	case x.now < w.lossyUntil && x.chance(15):
 		delay += x.between(0, 5*core.Second)
