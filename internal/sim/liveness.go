@@ -16,7 +16,7 @@ const (
 	redeliverWithin  = 4 * core.Second // in addition, a message that was sent to an unreachable consumer
 	observeAtLeast   = 5 * core.Second // after service has resumed
 
-	// Long links add so many one-way trips to resumeWithin and to answerWithin.
+	// Long links add one-way trips: to a request that meets a failover or a leadership transfer, and to any other.
 	failoverTrips = 12
 	answerTrips   = 6
 

@@ -10,11 +10,11 @@ import (
 // A path models what TCP makes of a network: connections share the bandwidth packet by packet, and a lost packet
 // delays everything behind it on its connection. It has no congestion window, so loss does not lower the throughput.
 const (
-	packetBytes   = 1448                  // the payload of a full packet
-	routerQueue   = 20 * core.Millisecond // the router queues at most what it can send in this time
-	retransmitMin = 200 * core.Millisecond
+	packetBytes    = 1448                  // the payload of a full packet
+	routerQueue    = 20 * core.Millisecond // the router queues at most what it can send in this time
+	retransmitMin  = 200 * core.Millisecond
 	heartbeatEvery = 100 * core.Millisecond
-	writeGrace    = 2 * core.Second // what a node adds to the failure timeout before it gives up a connection
+	writeGrace     = 2 * core.Second // what a node adds to the failure timeout before it gives up a connection
 
 	// handshakeTrips counts one-way trips: a round trip to connect and one to greet, first for the control connection
 	// and then for the bulk connections, and the final frame.

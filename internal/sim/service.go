@@ -147,7 +147,7 @@ func (l *liveness) slowestNeeded(v *core.Stream) (flush core.Time) {
 // answerLimit returns how long a request may take after the deadline.
 func (l *liveness) answerLimit(v *core.Stream) core.Time {
 	limit := answerWithin + 3*l.slowestNeeded(v) // the flush under way, its own, and a vote or checkpoint
-	limit += answerTrips * l.w.network.latency
+	limit += failoverTrips * l.w.network.latency
 	if l.w.network.loss > 0 { // a packet may be lost twice
 		limit += 3 * (retransmitMin + 2*l.w.network.latency)
 	}
