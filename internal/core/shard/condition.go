@@ -48,6 +48,7 @@ type condition struct {
 	settledAt core.Time // see settleTime; 0 once the leaderships have been reviewed
 	shownAt   core.Time
 	woken     int // quiesced groups that were due for a transfer since the last beat
+	cutEpoch uint32 // counts the changes of own.unreachable
 }
 
 // ownHealth returns this node's report.
@@ -67,6 +68,9 @@ func (s *Shard) evaluateHealth() {
 	}
 	if v, was := verdictOf(s.ownHealth()), s.condition.own; !v.equal(&was) {
 		s.condition.own = v
+		if !slices.Equal(v.unreachable, was.unreachable) {
+			s.condition.cutEpoch++
+		}
 		s.logVerdict(&was, &v)
 		s.verdictsChanged()
 		if v.penalty > 0 {

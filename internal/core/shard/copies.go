@@ -50,6 +50,7 @@ type copyOf struct {
 	sealAt         core.Time // when the last try to seal was refused: the next tick tries again
 	yielding       *yielding
 	yieldAt        core.Time // not handed over before; 0: there is no heir
+	gaveWayIn      uint32    // the condition.cutEpoch in which it last gave way to an unreachable follower
 	making         bool      // a checkpoint is being written
 	pausing        bool      // nothing is applied early, until a checkpoint is begun
 	hurt           bool      // this disk lacks something of it, or may

@@ -87,6 +87,9 @@ func (s *Shard) heir(c *copyOf) (core.DiskID, bool) {
 	if d := s.fitterReplica(c); d != 0 {
 		return d, true
 	}
+	if d := s.cutOffSuccessor(c); d != 0 {
+		return d, true
+	}
 	d, now := s.plannedHeir(c)
 	if d == 0 || !s.welcomes(d, now) {
 		return 0, false
@@ -178,6 +181,10 @@ func (s *Shard) tendYield(c *copyOf) {
 			}
 		}
 		c.yieldAt = s.now.Mono + yieldRetry
+		if s.leased() && heir == s.cutOffSuccessor(c) {
+			s.giveWay(c, heir)
+			return
+		}
 		if !s.leased() || !s.fit(c, heir) {
 			if now {
 				c.yieldAt = s.now.Mono + transferRetry
@@ -208,7 +215,7 @@ func (s *Shard) tendYield(c *copyOf) {
 
 // endYield takes appends again.
 func (s *Shard) endYield(c *copyOf) {
-	c.yielding = nil
+	c.yielding, c.gaveWayIn = nil, 0
 	c.yieldAt = s.now.Mono + yieldRetry
 	c.rep.Yield(s.now.Mono, s.cfg.Self.Disk)
 	s.mark(c)
