@@ -18,15 +18,16 @@ import (
 var equivalentList string
 
 var (
-	source  = flag.String("source", ".", "root `directory` of the source to mutate")
-	seed    = flag.Int("seed", 1, "seed of the sample")
-	perArea = flag.Int("per-area", 17, "number of generated mutants in each area; 0 selects only the known bugs")
-	only    = flag.String("run", "", "`regexp` for the IDs or names of the mutants to test")
-	tests   = flag.String("tests", "", "`regexp` for the tests to use, such as 'core/lease' or 'full.*Status'")
-	full    = flag.Bool("full", false, "also try the seeds of the full tier on generated mutants")
-	retry   = flag.Duration("retry", 5*time.Second, "CPU time for retrying each survivor without other mutants")
-	list    = flag.Bool("list", false, "print the mutants without testing them")
-	verbose = flag.Bool("v", false, "log each test run")
+	source   = flag.String("source", ".", "root `directory` of the source to mutate")
+	seed     = flag.Int("seed", 1, "seed of the sample")
+	perArea  = flag.Int("per-area", 17, "number of generated mutants in each area; 0 selects only the known bugs")
+	only     = flag.String("run", "", "`regexp` for the IDs or names of the mutants to test")
+	packages = flag.String("packages", "", "`regexp` for the packages whose tests are used, such as 'core/lease' or 'sim$'")
+	tests    = flag.String("tests", "", "`regexp` for the names of the tests to use")
+	full     = flag.Bool("full", false, "also try the seeds of the full tier on generated mutants")
+	retry    = flag.Duration("retry", 5*time.Second, "CPU time for retrying each survivor without other mutants")
+	list     = flag.Bool("list", false, "print the mutants without testing them")
+	verbose  = flag.Bool("v", false, "log each test run")
 )
 
 func main() {
@@ -44,8 +45,9 @@ func run() error {
 	}
 	selectedMutants, err1 := regexp.Compile(*only)
 	selectedTests, err2 := regexp.Compile(*tests)
-	root, err3 := filepath.Abs(*source)
-	if err := errors.Join(err1, err2, err3); err != nil {
+	selectedPackages, err3 := regexp.Compile(*packages)
+	root, err4 := filepath.Abs(*source)
+	if err := errors.Join(err1, err2, err3, err4); err != nil {
 		return err
 	}
 	scratch, err := os.MkdirTemp("", "trine-mutants-")
@@ -90,7 +92,8 @@ func run() error {
 		}
 		return stale
 	}
-	s := search{builder: builder{root, overlay, scratch}, mutants: mutants, selected: selectedTests, full: *full, retry: *retry, verbose: *verbose}
+	s := search{builder: builder{root, overlay, scratch}, mutants: mutants, packages: selectedPackages, names: selectedTests,
+		full: *full, retry: *retry, verbose: *verbose}
 	if err := s.run(); err != nil {
 		return err
 	}

@@ -19,7 +19,8 @@ const simulator = "./internal/sim"
 type search struct {
 	builder
 	mutants  []*mutant
-	selected *regexp.Regexp // the tests to use
+	packages *regexp.Regexp // selects the tests by the result of packageLabel
+	names    *regexp.Regexp // selects the tests by name
 	full     bool           // whether to use the seeds of the full tier for generated mutants
 	retry    time.Duration  // the CPU time for retrying each survivor
 	verbose  bool
@@ -73,7 +74,7 @@ func (s *search) stage(pkg, tags string, seeds bool) error {
 		known, generated := s.candidates(tags, seeds)
 		return len(known)+len(generated) == 0
 	}
-	if finished() {
+	if finished() || !s.packages.MatchString(packageLabel(pkg, tags)) {
 		return nil
 	}
 	tests, err := s.tests(pkg, tags)
@@ -81,7 +82,7 @@ func (s *search) stage(pkg, tags string, seeds bool) error {
 		return err
 	}
 	tests = slices.DeleteFunc(tests, func(t *test) bool {
-		return !s.selected.MatchString(t.label) || seeds != (pkg == simulator && strings.HasPrefix(t.name, "TestSeeds"))
+		return !s.names.MatchString(t.name) || seeds != (pkg == simulator && strings.HasPrefix(t.name, "TestSeeds"))
 	})
 	if !seeds {
 		for _, t := range tests {

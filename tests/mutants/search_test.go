@@ -97,7 +97,8 @@ func TestSearchNamesTheTestThatCatchesEachMutant(t *testing.T) {
 	}
 	overlay, err := writeOverlay(source.root, scratch, mutants)
 	must(err)
-	s := search{builder: builder{source.root, overlay, scratch}, mutants: mutants, selected: regexp.MustCompile(""), retry: time.Minute}
+	all := regexp.MustCompile("")
+	s := search{builder: builder{source.root, overlay, scratch}, mutants: mutants, packages: all, names: all, retry: time.Minute}
 	must(s.run())
 
 	want := map[string]string{

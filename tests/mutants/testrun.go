@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -34,12 +35,18 @@ type result struct {
 // builder compiles test binaries with an overlay.
 type builder struct{ root, overlay, scratch string }
 
-// tests compiles a package, and returns its tests. tags is empty for the tier of `make test`.
-func (b builder) tests(pkg, tags string) ([]*test, error) {
+// packageLabel returns a name such as "core/lease" or "sim (full)".
+func packageLabel(pkg, tags string) string {
 	label := strings.TrimPrefix(pkg, "./internal/")
 	if tags != "" {
 		label += " (" + tags + ")"
 	}
+	return label
+}
+
+// tests compiles a package, and returns its tests. tags is empty for the tier of `make test`.
+func (b builder) tests(pkg, tags string) ([]*test, error) {
+	label := packageLabel(pkg, tags)
 	binary := filepath.Join(b.scratch, strings.ReplaceAll(label, "/", "-")+".test")
 	if _, err := goCommand(b.root, "test", "-c", "-vet=off", "-overlay", b.overlay, "-tags", tags, "-o", binary, pkg); err != nil {
 		return nil, err
@@ -102,10 +109,10 @@ func (t *test) run(mutants []*mutant, limit time.Duration) (result, error) {
 	case err == nil:
 	case cmd.ProcessState.Exited():
 		r.failure = summarize(string(output))
-	case r.cpu > limit*9/10:
+	case r.cpu > limit/2: // the kernel enforces the limit by samples, which are inexact under load
 		r.failure = fmt.Sprintf("exceeded %v of CPU time", limit)
 	default:
-		return result{}, fmt.Errorf("%s was interrupted: %w", t.label, err)
+		return result{}, fmt.Errorf("%s was interrupted after %v of CPU time: %w", t.label, r.cpu, err)
 	}
 	numbers, err := os.ReadFile(reached)
 	for _, field := range strings.Fields(string(numbers)) {
@@ -115,12 +122,17 @@ func (t *test) run(mutants []*mutant, limit time.Duration) (result, error) {
 	return r, err
 }
 
-// summarize returns the first line of a failed test's own output.
+// testMessage matches a panic, and what a test has logged or reported.
+var testMessage = regexp.MustCompile(`(?m)(^panic: |^fatal error: |\w+\.go:\d+: ).*`)
+
+// summarize returns the first and the last message of a failed test. Either can be a mere log entry.
 func summarize(output string) string {
-	for line := range strings.Lines(output) {
-		if line = strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, "--- ") {
-			return fmt.Sprintf("%.200s", line)
-		}
+	switch all := testMessage.FindAllString(output, -1); len(all) {
+	case 0:
+		return fmt.Sprintf("%.150q", output)
+	case 1:
+		return fmt.Sprintf("%.150s", all[0])
+	default:
+		return fmt.Sprintf("%.150s ... %.150s", all[0], all[len(all)-1])
 	}
-	return "failed without output"
 }
