@@ -30,11 +30,8 @@ func (s *Shard) leaderLost(d core.DiskID) {
 // seek starts an election in a group after a delay, unless it has a leader by then.
 func (s *Shard) seek(c *copyOf, wait core.Time) {
 	s = s.control()
-	if due := s.elections.Add(c, s.now.Mono+wait, c == s.agreed); wait == 0 {
-		s.runElections()
-	} else {
-		s.timers.Soonest(&s.electionsAt, due, s.runElections)
-	}
+	due := s.elections.Add(c, s.now.Mono+wait, c == s.agreed)
+	s.timers.Soonest(&s.electionsAt, due, s.runElections)
 }
 
 // advanceElection lets this node campaign sooner if a candidate lacks entries that it has.
