@@ -1,0 +1,48 @@
+package election
+
+import (
+	"testing"
+
+	"trine/internal/core"
+)
+
+func TestRunsAreSpacedWhileGroupsWaitForTheLimit(t *testing.T) {
+	var s Scheduler[int]
+	for group := range campaignsMax + 1 {
+		s.Add(group, 0, false)
+	}
+	if next, _ := s.Run(core.Second, &host{voters: []Voter{self, peer, peer}}); next != core.Second+runInterval {
+		t.Errorf("the next run is due at %v, want %v", next, core.Second+runInterval)
+	}
+}
+
+func TestLaterRankWaitsLongerForManyGroups(t *testing.T) {
+	const groups = 1000
+	var s Scheduler[int]
+	for group := range groups {
+		s.Add(group, 0, false)
+	}
+	h := &host{voters: []Voter{peer, peer, self}}
+	if next, _ := s.Run(0, h); next != 2*(rankDelay+groups*campaignCost) || len(h.started) > 0 {
+		t.Errorf("after %d campaigns the next is due at %v, want none and %v", len(h.started), next, 2*(rankDelay+groups*campaignCost))
+	}
+}
+
+func TestRetriesBackOffSoonerAndFurtherForManyGroups(t *testing.T) {
+	for groups, doubled := range map[int]bool{fewGroups - 1: false, fewGroups: true} {
+		var s Scheduler[int]
+		for group := range groups {
+			s.Add(group, 0, false)
+		}
+		h := &host{voters: []Voter{self, peer, peer}}
+		s.Run(0, h)
+		s.Run(core.Second, h)
+		want := core.Second + retryDelay + core.Time(groups-1)*campaignCost
+		if doubled {
+			want += retryDelay
+		}
+		if due := s.Add(groups-1, 0, false); due != want {
+			t.Errorf("the third campaign of the last of %d groups is due at %v, want %v", groups, due, want)
+		}
+	}
+}

@@ -1,0 +1,194 @@
+package core
+
+import (
+	"fmt"
+	"testing"
+)
+
+type change = func(*world)
+
+// newWorld returns a cluster as node 1 sees it, with a stream on its first nodes.
+func newWorld(nodes int, p Policy, changes ...change) world {
+	w := world{nodes: cluster(nodes, 1)}
+	w.s = kept(p, w.nodes, 0)
+	for _, change := range changes {
+		change(&w)
+	}
+	return w
+}
+
+func nearlyFull(n NodeID) change   { return func(w *world) { w.nodes[n-1].Cramped = true } }
+func unheard(n NodeID) change      { return func(w *world) { w.nodes[n-1].Silent = true } }
+func diskReplaced(n NodeID) change { return func(w *world) { w.nodes[n-1].Disk += 100 } }
+func leaderOn(n NodeID) change     { return func(w *world) { w.s.Leader = n } }
+func minZones(n int) change        { return func(w *world) { w.s.Policy.MinZones = n } }
+
+func TestOutlookDescribesNodesAndZones(t *testing.T) {
+	w := newWorld(5, Majority(3), allVote, racks("abaab"), dead(2), dead(3), dead(4), dead(5), diskReplaced(2))
+	w.nodes[3].Rack = ""
+	o := NewOutlook(w.nodes)
+	if got, want := fmt.Sprint(o.Zones()), "[{a [1 3]} {b [2 5]}]"; got != want {
+		t.Errorf("got the zones %s, want %s", got, want)
+	}
+	if o.Missing() != 2 || o.Majority() {
+		t.Errorf("with one of five voters, %d are missing and majority = %v; want 2 and false", o.Missing(), o.Majority())
+	}
+	if !o.Replaced(2) || o.Replaced(3) {
+		t.Error("disk 2, and not disk 3, must count as replaced")
+	}
+}
+
+func TestOnlyTheLeadersDiskPutsAStreamOutOfSpace(t *testing.T) {
+	for n := NodeID(1); n <= 3; n++ {
+		for _, fill := range []change{disk(n, DiskFull), nearlyFull(n)} {
+			w := newWorld(3, Majority(3), leaderOn(2), fill)
+			if got := NewOutlook(w.nodes).OutOfSpace(w.s); got != (n == 2) {
+				t.Errorf("node 2 leads and node %d lacks space: got %v", n, got)
+			}
+		}
+	}
+}
+
+func TestPromiseCountsTheFailuresThatAStreamSurvives(t *testing.T) {
+	threeVote := func(*world) {}
+	for _, tt := range []struct {
+		name           string
+		world          world
+		survives, full int
+	}{
+		{"three replicas", newWorld(5, Majority(3), allVote), 1, 1},
+		{"four replicas", newWorld(5, Majority(4), allVote), 1, 1},
+		{"five replicas", newWorld(5, Majority(5), allVote), 2, 2},
+		{"four replicas and a witness", newWorld(5, Majority(4), witnessed), 2, 2},
+		{"five replicas and three voters", newWorld(5, Majority(5), threeVote), 1, 1},
+		{"five mirrors and four voters", newWorld(5, Mirror(5, FlushEach), func(w *world) { w.nodes[3].Voter = true }), 1, 1},
+		{"two of three in sync", newWorld(5, InSync(3, 2, FlushEach), allVote), 1, 1},
+		{"three mirrors", newWorld(5, Mirror(3, FlushEach), allVote), 2, 2},
+		{"a voter is down", newWorld(5, Mirror(3, FlushEach), allVote, dead(5)), 1, 2},
+		{"a link is cut", newWorld(7, Majority(5), allVote, cut(7, 6)), 1, 2},
+		{"one zone suffices", newWorld(5, Majority(5), allVote, racks("abcde"), minZones(1)), 2, 2},
+		{"two zones are required", newWorld(5, Majority(5), allVote, racks("abcde"), minZones(2)), 1, 2},
+	} {
+		if p := NewOutlook(tt.world.nodes).Promise(tt.world.s, quiesced); p.Survives != tt.survives || p.Full != tt.full {
+			t.Errorf("%s: survives %d failures and %d when healthy, want %d and %d", tt.name, p.Survives, p.Full, tt.survives, tt.full)
+		}
+	}
+}
+
+func TestPromiseWarnsIfOnlyOneOfSeveralZonesIsCurrent(t *testing.T) {
+	for _, tt := range []struct {
+		name  string
+		world world
+		want  bool
+	}{
+		{"no zones", newWorld(3, Majority(3), dead(3)), false},
+		{"all in one zone", newWorld(3, Majority(3), racks("aaa")), false},
+		{"two zones", newWorld(3, Majority(3), racks("aab")), false},
+		{"the second zone is down", newWorld(3, Majority(3), racks("aab"), dead(3)), true},
+		{"the disk in the second zone is gone", newWorld(3, Majority(3), racks("aab"), diskReplaced(3)), false},
+	} {
+		if got := NewOutlook(tt.world.nodes).Promise(tt.world.s, quiesced).OneZone; got != tt.want {
+			t.Errorf("%s: got %v, want %v", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestPromiseSaysWhichNodesMustReturn(t *testing.T) {
+	for _, tt := range []struct {
+		name  string
+		world world
+		want  string
+	}{
+		{"metadata lacks one voter", newWorld(5, Majority(3), allVote, dead(3), dead(4), dead(5)), "1 of [3 4 5]"},
+		{"metadata lacks two voters", newWorld(5, Majority(3), allVote, dead(2), dead(3), dead(4), dead(5)), "2 of [2 3 4 5]"},
+		{"one more in-sync replica", newWorld(5, InSync(5, 4, FlushEach), dead(4), dead(5)), "1 of [4 5]"},
+		{"two more in-sync replicas", newWorld(5, InSync(5, 5, FlushEach), dead(4), dead(5), outOfSync(4), outOfSync(5)), "2 of [4 5]"},
+	} {
+		p := NewOutlook(tt.world.nodes).Promise(tt.world.s, quiesced)
+		if got := fmt.Sprint(p.Needs, " of ", p.WaitsFor); got != tt.want {
+			t.Errorf("%s: waits for %s, want %s", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestForecastAdmitsWhatTheAskedNodeCannotKnow(t *testing.T) {
+	mirror, quorum := Mirror(3, FlushEach), Majority(3)
+	silent := func(version int) change { return func(w *world) { w.nodes[2].Newest = version } }
+	for _, tt := range []struct {
+		name    string
+		world   world
+		leader  *Survey
+		unknown bool
+		loses   Loss
+	}{
+		{"a peer has not reported yet", newWorld(3, quorum, silent(healthReportsSince)), quiesced, true, LosesNothing},
+		{"an older peer never reports", newWorld(3, quorum, silent(healthReportsSince-1)), quiesced, false, LosesNothing},
+		{"a failed peer does not report", newWorld(3, mirror, silent(ClusterVersion), dead(3)), quiesced, false, LosesNothing},
+		{"a peer has reported", newWorld(3, quorum, silent(ClusterVersion), disk(3, DiskHealthy)), quiesced, false, LosesNothing},
+		{"only others reach a replica", newWorld(3, mirror, cut(1, 3), unheard(3)), quiesced, true, LosesNothing},
+		{"no node reaches a replica", newWorld(3, mirror, unheard(3)), quiesced, false, LosesNothing},
+		{"the leader is not asked", newWorld(3, mirror), nil, true, LosesNothing},
+		{"only others reach the leader", newWorld(3, mirror, leaderOn(3), cut(1, 3), unheard(3)), nil, true, LosesUnknown},
+		{"only others reach a Raft leader", newWorld(3, quorum, leaderOn(3), cut(1, 3), unheard(3)), nil, true, LosesNothing},
+	} {
+		if f := NewOutlook(tt.world.nodes).Forecast(tt.world.s, tt.leader, []NodeID{2}); f.Unknown != tt.unknown || f.Loses != tt.loses {
+			t.Errorf("%s: got %+v, want unknown = %v and the loss %d", tt.name, f, tt.unknown, tt.loses)
+		}
+	}
+}
+
+func TestLossDependsOnTheRemainingReplicas(t *testing.T) {
+	unclean := func(w *world) { w.s.Policy.Election = ElectAny }
+	manual := func(w *world) { w.s.Policy.Election = ElectNone }
+	secondLags := progress(voter(1), lagging(2), voter(3))
+	for _, tt := range []struct {
+		name   string
+		world  world
+		leader *Survey
+		failed []NodeID
+		want   Loss
+	}{
+		{"a flushed replica is down", newWorld(5, InSync(2, 2, FlushEach), allVote, dead(2)), quiesced, []NodeID{1}, LosesNothing},
+		{"an unflushed replica lacks entries", newWorld(3, InSync(2, 2, FlushLazy)), progress(voter(1), inFlight(2)), []NodeID{1}, LosesLatest},
+		{"the failing replicas commit alone", newWorld(5, InSync(3, 2, FlushEach)), secondLags, []NodeID{1, 3}, LosesLatest},
+		{"they need the lagging replica", newWorld(5, InSync(3, 3, FlushEach)), secondLags, []NodeID{1, 3}, LosesNothing},
+		{"they need its zone", newWorld(5, InSync(3, 2, FlushEach), racks("abacc"), minZones(2)), secondLags, []NodeID{1, 3}, LosesNothing},
+		{"they span two zones", newWorld(5, InSync(3, 2, FlushEach), racks("abccc"), minZones(2)), secondLags, []NodeID{1, 3}, LosesLatest},
+		{"the leader commits alone without failover", newWorld(3, Mirror(2, FlushEach), manual), progress(voter(1), lagging(2)), []NodeID{1}, LosesLatest},
+		{"a stale replica cannot be elected", newWorld(5, InSync(3, 2, FlushEach), outOfSync(3)), secondLags, []NodeID{1}, LosesNothing},
+		{"a stale replica can be elected", newWorld(5, InSync(3, 2, FlushEach), outOfSync(3), unclean), secondLags, []NodeID{1}, LosesLatest},
+		{"no replica is stale", newWorld(5, InSync(2, 2, FlushEach), unclean), progress(voter(1), lagging(2)), []NodeID{1}, LosesNothing},
+		{"only the witness remains", newWorld(3, Majority(2), witnessed), quiesced, []NodeID{1, 2}, LosesAll},
+		{"the other disk is gone", newWorld(3, Mirror(2, FlushEach), diskReplaced(2)), quiesced, []NodeID{1}, LosesAll},
+		{"the other voter lacks entries", newWorld(3, Majority(2), witnessed), progress(voter(1), inFlight(2), voter(3)), []NodeID{1}, LosesLatest},
+		{"the other voter's position is unknown", newWorld(3, Majority(2), witnessed),
+			progress(voter(1), CopyState{Disk: 2, InSync: true}, voter(3)), []NodeID{1}, LosesUnknown},
+	} {
+		if got := NewOutlook(tt.world.nodes).Forecast(tt.world.s, tt.leader, tt.failed).Loses; got != tt.want {
+			t.Errorf("%s: got the loss %d, want %d", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestServiceWhileTheMetadataCannotChange(t *testing.T) {
+	// The voters still grant leases, because that needs no disk.
+	stalled := func(w *world) { disk(1, DiskStalled)(w); disk(2, DiskStalled)(w) }
+	elsewhere := func(w *world) { w.s = kept(w.s.Policy, w.nodes, 2) }
+	for _, tt := range []struct {
+		name   string
+		world  world
+		failed []NodeID
+		want   Service
+	}{
+		{"the leader continues", newWorld(6, Majority(3), elsewhere, stalled), nil, Serving},
+		{"a forecast does not rely on it", newWorld(6, Majority(3), elsewhere, stalled), []NodeID{6}, Stopped},
+		{"no leader can be elected", newWorld(6, Mirror(3, FlushEach), elsewhere, stalled, leaderOn(0)), nil, Stopped},
+		{"a follower cannot be removed", newWorld(6, Pair(2, 1, FlushEach), elsewhere, stalled, dead(4)), nil, ReadOnly},
+		{"an asynchronous leader needs no follower", newWorld(6, Primary(2, FlushEach), elsewhere, stalled, dead(4)), nil, Serving},
+		{"otherwise, the follower is removed", newWorld(6, Pair(2, 1, FlushEach), elsewhere, dead(4)), nil, Serving},
+	} {
+		if got := NewOutlook(tt.world.nodes).Forecast(tt.world.s, quiesced, tt.failed).Service; got != tt.want {
+			t.Errorf("%s: got the service %d, want %d", tt.name, got, tt.want)
+		}
+	}
+}

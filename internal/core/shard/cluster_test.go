@@ -1,0 +1,136 @@
+package shard
+
+import (
+	"slices"
+	"testing"
+
+	"trine/internal/core"
+)
+
+// testCluster connects shards whose messages and writes take no time. It is for tests of single decisions that
+// clients can hardly observe. Tests of what clients observe belong in the simulator.
+type testCluster struct {
+	t     *testing.T
+	now   core.Time
+	nodes []*testNode // by ID - 1
+	drop  func(from core.NodeID, s Send) bool
+}
+
+type testNode struct {
+	*Shard
+	inbox []Event
+	log   []string
+}
+
+// newTestCluster returns a running cluster in which all nodes vote. Node n has the disk 10n.
+func newTestCluster(t *testing.T, size int) *testCluster {
+	c := &testCluster{t: t, now: core.Second}
+	var voters []core.Member
+	for id := core.NodeID(1); int(id) <= size; id++ {
+		voters = append(voters, core.Member{Node: id, Disk: diskID(id), InSync: true})
+	}
+	for _, v := range voters {
+		cfg := Config{Self: runOf(v.Node), Cluster: 1, Voters: voters, Born: core.ClusterVersion, Seed: uint64(v.Disk)}
+		n := &testNode{}
+		for _, other := range voters {
+			if other != v {
+				cfg.Peers, n.inbox = append(cfg.Peers, other.Node), append(n.inbox, Event{Kind: LinkUp, Peer: runOf(other.Node)})
+			}
+		}
+		var err error
+		if n.Shard, err = New(cfg); err != nil {
+			t.Fatal(err)
+		}
+		c.nodes = append(c.nodes, n)
+	}
+	c.run(3 * core.Second)
+	if slices.ContainsFunc(c.nodes, func(n *testNode) bool { return !n.member }) {
+		t.Fatal("the cluster did not form")
+	}
+	return c
+}
+
+func diskID(n core.NodeID) core.DiskID { return core.DiskID(10 * n) }
+
+func runOf(n core.NodeID) core.Peer {
+	return core.Peer{Node: n, Disk: diskID(n), Incarnation: core.Incarnation(n)}
+}
+
+// step passes events to a node, and returns its actions without performing them.
+func (c *testCluster) step(n *testNode, events ...Event) *Turn {
+	turn := &Turn{}
+	n.Step(core.Now{Mono: c.now, Wall: core.Stamp(c.now / core.Millisecond)}, events, turn)
+	n.out = &Turn{} // for tests that call the node's methods directly
+	return turn
+}
+
+func (c *testCluster) run(d core.Time) {
+	for end := c.now + d; c.now < end; {
+		c.now += 10 * core.Millisecond
+		for busy := true; busy; {
+			for _, n := range c.nodes {
+				events := n.inbox
+				n.inbox = nil
+				c.perform(n, c.step(n, events...))
+			}
+			busy = slices.ContainsFunc(c.nodes, func(n *testNode) bool { return len(n.inbox) > 0 })
+		}
+	}
+}
+
+func (c *testCluster) perform(n *testNode, turn *Turn) {
+	if turn.Stop != nil || len(turn.Loads) > 0 {
+		c.t.Fatalf("node %d stopped (%v) or reads from its disk", n.cfg.Self.Node, turn.Stop)
+	}
+	for _, w := range turn.Writes {
+		n.inbox = append(n.inbox, Event{Kind: Flushed, ID: w.ID})
+	}
+	for _, s := range turn.Sends {
+		if to := c.nodes[s.To-1]; c.drop == nil || !c.drop(n.cfg.Self.Node, s) {
+			to.inbox = append(to.inbox, Event{Kind: Message, Peer: n.cfg.Self, Msg: s.Msg})
+		}
+	}
+	for _, note := range turn.Log {
+		n.log = append(n.log, note.Text)
+	}
+	for _, a := range turn.Answers {
+		a.Deliver()
+	}
+}
+
+// define creates a stream with one record on some nodes. The first of them leads it.
+func (c *testCluster) define(name string, p core.Policy, at ...core.NodeID) core.StreamID {
+	var id core.StreamID
+	n := c.nodes[at[0]-1]
+	n.inbox = append(n.inbox, Event{Kind: Asked, Ask: &Ask{Define: &core.Definition{Name: name, Policy: p, At: at},
+		StreamDone: func(s *core.Stream, err error) {
+			if err != nil {
+				c.t.Fatal(err)
+			}
+			id = s.ID
+		}}})
+	c.run(200 * core.Millisecond)
+	c.write(n, id)
+	if replica := n.copies[id]; replica == nil || !replica.leads {
+		c.t.Fatalf("node %d does not lead %s", at[0], name)
+	}
+	return id
+}
+
+func (c *testCluster) write(n *testNode, id core.StreamID) {
+	n.inbox = append(n.inbox, Event{Kind: Asked, Ask: &Ask{Appends: []core.Append{{Stream: id, Records: []core.Record{{Stamp: -1}}}}}})
+	c.run(50 * core.Millisecond)
+}
+
+// report makes a node believe that a peer has the given health, until the next heartbeat.
+func (n *testNode) report(peer core.NodeID, h core.Health) {
+	h.Reported = true
+	n.detector.Heartbeat(n.now.Mono, n.peers[peer].Peer, &h)
+	n.condition.penalized = true
+}
+
+// exited returns the events from which a node learns that a peer's process has ended, and that a third node agrees.
+func exited(peer, third core.NodeID) []Event {
+	return []Event{{Kind: LinkDown, Peer: runOf(peer), Gone: true},
+		{Kind: Message, Peer: runOf(third), Msg: &core.Suspect{Peer: runOf(peer), Evidence: true}}}
+}

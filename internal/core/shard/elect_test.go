@@ -1,0 +1,52 @@
+package shard
+
+import (
+	"slices"
+	"testing"
+
+	"trine/internal/core"
+)
+
+func TestMetadataElectionPrecedesTheOthers(t *testing.T) {
+	c := newTestCluster(t, 3)
+	first, second := c.define("first", core.Majority(3), 1, 2, 3), c.define("second", core.Majority(3), 1, 2, 3)
+	if !c.nodes[0].agreed.leads {
+		t.Fatal("node 1 does not lead the metadata")
+	}
+	n := c.nodes[1]
+	c.step(n, exited(1, 3)...)
+	// The retries show the order of the queue, because the first campaigns share a step with other work.
+	var campaigns []core.StreamID
+	for range 50 {
+		c.now += core.Millisecond
+		for _, s := range c.step(n).Sends {
+			if m, ok := s.Msg.(*core.Replicate); ok && m.Type == core.RepPreVote {
+				campaigns = append(campaigns, m.Stream)
+			}
+		}
+	}
+	if want := []core.StreamID{core.CatalogStream, first, second}; !slices.Equal(campaigns, want) {
+		t.Errorf("campaigned in the streams %v, want %v", campaigns, want)
+	}
+}
+
+func TestOnlyLeaderMessagesOfAFailedNodeAreIgnored(t *testing.T) {
+	c := newTestCluster(t, 3)
+	n, id := c.nodes[1], c.define("log", core.Majority(3), 1, 2, 3)
+	ignored := func(replica *copyOf, kind core.ReplicateType) bool {
+		return n.obstructsElection(n.peers[1], replica, &core.Replicate{Type: kind, From: diskID(1)})
+	}
+	if ignored(n.copies[id], core.RepAppend) {
+		t.Error("a healthy leader is ignored")
+	}
+	c.step(n, exited(1, 3)...)
+	for kind, want := range map[core.ReplicateType]bool{core.RepAppend: true, core.RepHeartbeat: true, core.RepQuiet: true,
+		core.RepPreVote: false, core.RepVoteAnswer: false} {
+		if got := ignored(n.copies[id], kind); got != want {
+			t.Errorf("message type %v: ignored = %v, want %v", kind, got, want)
+		}
+	}
+	if ignored(n.agreed, core.RepAppend) {
+		t.Error("the metadata is ignored, although it is needed to fence the node")
+	}
+}

@@ -1,0 +1,83 @@
+package standby
+
+import (
+	"fmt"
+	"testing"
+
+	"trine/internal/core"
+	"trine/internal/core/wire"
+)
+
+func TestSkippedOffsetsDoNotCountAsLostMessages(t *testing.T) {
+	// A takeover has skipped the offsets from 100 to 149, and the log ends at 300.
+	s := &core.Stream{Definition: core.Definition{Name: "log"}, Takeover: &core.Takeover{RoleChange: core.RoleChange{Skip: 50}}}
+	for _, tt := range []struct {
+		common, start core.Offset
+		expired       int64
+	}{{80, 200, 70}, {120, 200, 50}, {160, 200, 40}, {80, 120, 20}, {80, 90, 10}, {200, 160, 0}} {
+		c := comparison{w: newFakeCluster(Joining, nil, nil).worker}
+		l := c.lossAfter(s, core.Progress{Start: tt.start, Committed: 300, TakenOverAt: 100}, tt.common)
+		if want := int64(300-max(tt.start, tt.common)) + tt.expired; l.Expired != tt.expired || l.Messages != want {
+			t.Errorf("common end %d, start %d: %d lost messages of which %d expired, want %d and %d",
+				tt.common, tt.start, l.Messages, l.Expired, want, tt.expired)
+		}
+	}
+}
+
+// putRecorder records the batches of changes to the metadata.
+type putRecorder struct {
+	Env
+	batches [][]core.Change
+}
+
+func (r *putRecorder) Put(changes []core.Change, done func(error)) {
+	r.batches = append(r.batches, changes)
+	r.Env.Put(changes, done)
+}
+
+func TestLargeRejoinRecordsEachLossTogetherWithItsStream(t *testing.T) {
+	c := newFakeCluster(Standby, nil, nil)
+	c.run(core.Second)
+	puts := &putRecorder{Env: c}
+	c.worker.env = puts
+	changes := []core.Change{{Key: "lost changes", Value: []byte("x")}} // so that the limit falls within a pair
+	for i := range roleBatchMax {
+		changes = append(changes, core.Change{Stream: fmt.Sprint("log", i)}, core.Change{Key: fmt.Sprint("loss of log", i), Value: []byte("x")})
+	}
+	result := fmt.Errorf("no result")
+	newForkResolution(c.worker, &pollResponse{}, 1).apply(changes, func(err error) { result = err })
+	if c.run(core.Second); result != nil || len(puts.batches) < 2 {
+		t.Fatalf("got %v after %d batches, want success after several", result, len(puts.batches))
+	}
+	streams := 0
+	for _, batch := range puts.batches {
+		for i, change := range batch {
+			if change.Stream == "" {
+				continue
+			}
+			if streams++; batch[i+1].Key != "loss of "+change.Stream {
+				t.Errorf("%s was set aside without the record of its loss", change.Stream)
+			}
+		}
+	}
+	if streams != roleBatchMax {
+		t.Errorf("set aside %d streams, want %d", streams, roleBatchMax)
+	}
+}
+
+func TestPrimarySendsItsReceiptsOnlyToAJoiningCluster(t *testing.T) {
+	for phase, want := range map[Phase]bool{Joining: true, Standby: false} {
+		c := newFakeCluster(Primary, nil, nil)
+		c.run(core.Second)
+		var r controlResponse
+		request := &controlRequest{State: State{Phase: phase}, Poll: &pollRequest{Version: core.ClusterVersion}}
+		c.worker.Serve(encode(request), func(b []byte, err error) {
+			if err != nil || wire.Decode(b, r.fields) != nil {
+				t.Fatalf("%s: invalid response, or error %v", phase, err)
+			}
+		})
+		if c.run(core.Second); r.Poll == nil || (r.Poll.Receipts != nil) != want {
+			t.Errorf("%s: got %+v, want receipts = %v", phase, r.Poll, want)
+		}
+	}
+}
