@@ -15,7 +15,7 @@ import (
 var masterAddress = regexp.MustCompile(`[{,]"?0"?:"([^"]+)"`)
 
 // rocketPullLoad is a synchronous producer and a pull consumer of one queue in a DLedger group. They use rocketclient,
-// and look up the route again after each error. The producer does not resend messages.
+// and look up the route again after each error or empty pull. The producer does not resend messages.
 type rocketPullLoad struct {
 	p            *plan
 	topic        string
@@ -44,7 +44,7 @@ func (r *rocketPullLoad) wants() []Want { return []Want{{Part: r.topic, Copies: 
 func (r *rocketPullLoad) home(context.Context) error { return nil }
 
 // each runs fn with a new connection to the master whenever it returns, until ctx ends.
-func (r *rocketPullLoad) each(ctx context.Context, fn func(rocketCall) error) {
+func (r *rocketPullLoad) each(ctx context.Context, fn func(master string, call rocketCall) error) {
 	for ctx.Err() == nil {
 		if err := r.connect(ctx, fn); err != nil && ctx.Err() == nil {
 			r.p.ledger.Fail(err)
@@ -53,7 +53,7 @@ func (r *rocketPullLoad) each(ctx context.Context, fn func(rocketCall) error) {
 	}
 }
 
-func (r *rocketPullLoad) connect(ctx context.Context, fn func(rocketCall) error) error {
+func (r *rocketPullLoad) connect(ctx context.Context, fn func(master string, call rocketCall) error) error {
 	address, err := r.master(ctx)
 	if err != nil {
 		return err
@@ -68,7 +68,7 @@ func (r *rocketPullLoad) connect(ctx context.Context, fn func(rocketCall) error)
 	}
 	defer c.Close()
 	deadline.Stop()
-	return fn(func(timeout time.Duration, code int, fields rocketclient.Fields, body []byte) (rocketclient.Response, error) {
+	return fn(address, func(timeout time.Duration, code int, fields rocketclient.Fields, body []byte) (rocketclient.Response, error) {
 		deadline.Reset(timeout)
 		defer deadline.Stop()
 		return c.Callers[0].Call(code, fields, body)
@@ -94,7 +94,7 @@ func (r *rocketPullLoad) master(ctx context.Context) (string, error) {
 }
 
 func (r *rocketPullLoad) load(ctx, _ context.Context) {
-	r.each(ctx, func(call rocketCall) (err error) {
+	r.each(ctx, func(_ string, call rocketCall) (err error) {
 		sending, stop := context.WithCancel(ctx)
 		defer stop()
 		paced(sending, r.p.rate, func() {
@@ -115,7 +115,7 @@ func (r *rocketPullLoad) load(ctx, _ context.Context) {
 // startReader passes each message of the queue to handle once, from the first one on.
 func (r *rocketPullLoad) startReader(group string, handle func(body []byte, offset int64)) (stop func()) {
 	var next int64
-	pull := func(call rocketCall) error {
+	pull := func(ctx context.Context, master string, call rocketCall) error {
 		for {
 			response, err := call(fetchMaxWait+requestMax, rocketclient.PullMessage, rocketclient.Fields{"consumerGroup": group,
 				"topic": r.topic, "queueId": "0", "queueOffset": fmt.Sprint(next), "commitOffset": fmt.Sprint(next),
@@ -135,9 +135,16 @@ func (r *rocketPullLoad) startReader(group string, handle func(body []byte, offs
 			if offset := response.Int("nextBeginOffset"); offset >= 0 {
 				next = offset
 			}
+			if response.Code == rocketclient.PullNotFound { // an isolated node answers this too
+				if current, err := r.master(ctx); err == nil && current != master {
+					return nil
+				}
+			}
 		}
 	}
-	return background(func(ctx context.Context) { r.each(ctx, pull) })
+	return background(func(ctx context.Context) {
+		r.each(ctx, func(master string, call rocketCall) error { return pull(ctx, master, call) })
+	})
 }
 
 // eachRocketMessage decodes the messages of a pull response. Their hosts must have IPv4 addresses.

@@ -52,6 +52,7 @@ type soak struct {
 	cluster *soakCluster
 	auditor *statusAuditor
 	end     time.Duration // of the load
+	cpuWait time.Duration // see SoakResult.CPUWait
 
 	mu      sync.Mutex
 	periods []faultPeriod
@@ -166,7 +167,8 @@ func (s *soak) closeClients() {
 
 // injectAll runs the schedule while it audits status. It ends early if a node crashes or a fault cannot be repaired.
 func (s *soak) injectAll(ctx context.Context) error {
-	defer func() { s.end = s.now() }()
+	waited := totalCPUWait()
+	defer func() { s.end, s.cpuWait = s.now(), totalCPUWait()-waited }()
 	for _, node := range firstNodes(s.plan.topology.size()) {
 		defer background(func(ctx context.Context) { s.auditor.poll(ctx, s.cluster.local, node) })()
 	}

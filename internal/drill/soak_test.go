@@ -157,6 +157,17 @@ func TestSoakReportsTornTransactionsAndLossesAfterDelivery(t *testing.T) {
 	}
 }
 
+func TestTransactionStopsLastFromTheFirstAttemptToTheNextSuccess(t *testing.T) {
+	k := &txnLoad{kafkaLoad: kafkaLoad{p: &plan{ledger: NewLedger("run")}}}
+	for i, attempt := range []interval{seconds(1, 2), seconds(10, 0), seconds(15, 30), seconds(40, 0)} {
+		k.p.ledger.sends[0] = append(k.p.ledger.sends[0], Send{sent: attempt.from})
+		k.began = append(k.began, transaction{messages: []message{{0, int64(i + 1)}}, completed: attempt.to})
+	}
+	if got, want := k.transactionGaps(0, time.Minute), []interval{seconds(1, 2), seconds(10, 30), seconds(40, 60)}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
 func TestDeadLettersMayRepeatOnlyAroundFaults(t *testing.T) {
 	gots := []Got{{Seq: 1, At: 10 * time.Second}, {Seq: 1, At: 12 * time.Second}, {Seq: 2, At: time.Minute}, {Seq: 2, At: time.Minute}}
 	windows := []Window{{Fault: 10 * time.Second, End: 20 * time.Second}}
@@ -192,6 +203,20 @@ func TestStatusThatContradictsAFaultIsReported(t *testing.T) {
 		if a.audit(h, time.Now().Add(time.Hour)); a.compared != 1 {
 			t.Errorf("%d answers were compared with the fault, want 1", a.compared)
 		}
+	}
+}
+
+func TestRecentFaultMayHideTheCauseInStatus(t *testing.T) {
+	a := newStatusAuditor(Topology{}, time.Hour)
+	stall := &soakFault{kind: faultDiskStall, nodes: []int{2}}
+	a.active[stall] = time.Now().Add(-2 * time.Hour)
+	a.track(&soakFault{kind: faultCut, nodes: []int{3}})()
+	isolated := &admin.Health{Verdict: admin.Critical, Asked: 3, Old: true}
+	if a.audit(isolated, time.Now()); len(a.wrong) > 0 {
+		t.Errorf("got %q just after node 3 was reconnected", a.wrong)
+	}
+	if a.audit(isolated, time.Now().Add(time.Hour)); len(a.wrong) != 1 {
+		t.Errorf("got %q long after node 3 was reconnected, want one complaint", a.wrong)
 	}
 }
 

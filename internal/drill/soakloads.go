@@ -10,8 +10,8 @@ import (
 // The load of a soak test is light, so that several runs can share a machine.
 const (
 	soakRate         = 6  // messages per second in each mode
-	soakTxnRate      = 18 // one transaction per second for each producer
-	soakCopyInterval = 500 * time.Millisecond
+	soakTxnRate      = 12 // one transaction every 1.5 s for each producer
+	soakCopyInterval = 750 * time.Millisecond
 	soakGroupTimeout = 6 * time.Second // the shortest session timeout that Kafka allows by default
 )
 
@@ -91,17 +91,31 @@ func (m *soakMode) gaps(t *track, end time.Duration) (all []clientGaps) {
 	return all
 }
 
-// transactionGaps returns the times in which a producer completed no transaction. An intended abort is progress too.
+// transactionGaps returns the times until end in which a producer tried to complete a transaction. An intended abort
+// is progress too.
 func (k *txnLoad) transactionGaps(producer int, end time.Duration) []interval {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	var completed []time.Duration
 	for _, t := range k.began {
-		if t.messages[0].producer == producer {
+		if t.messages[0].producer == producer && t.completed > 0 {
 			completed = append(completed, t.completed)
 		}
 	}
-	return gapsBetween(completed, end)
+	gaps := gapsBetween(completed, end)
+	l := k.p.ledger
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	sends := l.sends[producer]
+	for i := range gaps { // the producer pauses between transactions
+		for len(sends) > 0 && sends[0].sent < gaps[i].from {
+			sends = sends[1:]
+		}
+		if len(sends) > 0 {
+			gaps[i].from = sends[0].sent
+		}
+	}
+	return gaps
 }
 
 // verdict checks a track's messages. Acknowledgments of deliveries may be lost in the windows.

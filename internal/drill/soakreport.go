@@ -3,6 +3,7 @@ package drill
 import (
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -14,6 +15,7 @@ type SoakResult struct {
 	Seed            uint64
 	Duration        time.Duration // of the load
 	WithoutMajority time.Duration
+	CPUWait         time.Duration // how long some process of the machine waited for a CPU during the load; 0: unknown
 	Faults          int
 	Modes           []SoakModeResult
 	StatusAnswers   int
@@ -31,7 +33,7 @@ type SoakModeResult struct {
 
 // judge checks the evidence of a run that ended with err.
 func (s *soak) judge(err error) *SoakResult {
-	r := &SoakResult{Seed: s.options.Seed, Duration: s.end, Faults: len(s.periods), StatusAnswers: s.auditor.answers,
+	r := &SoakResult{Seed: s.options.Seed, Duration: s.end, CPUWait: s.cpuWait, Faults: len(s.periods), StatusAnswers: s.auditor.answers,
 		StatusCompared: s.auditor.compared, Violations: slices.Concat(s.cluster.crashes(), s.auditor.wrong)}
 	if err != nil {
 		r.Violations = append(r.Violations, strings.ReplaceAll(err.Error(), "\n", "; "))
@@ -107,6 +109,16 @@ func (s *soak) faultsAround(i interval) string {
 	return strings.Join(faults, "; ")
 }
 
+// totalCPUWait returns how long some process has waited for a CPU since the machine started, or 0 if the kernel does not
+// count that.
+func totalCPUWait() time.Duration {
+	pressure, _ := os.ReadFile("/proc/pressure/cpu")
+	_, total, _ := strings.Cut(string(pressure), "total=")
+	var microseconds int64
+	_, _ = fmt.Sscan(total, &microseconds)
+	return time.Duration(microseconds) * time.Microsecond
+}
+
 // Print writes the report.
 func (r *SoakResult) Print(w io.Writer) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
@@ -123,6 +135,9 @@ func (r *SoakResult) Print(w io.Writer) error {
 		}
 	}
 	fmt.Fprintf(t, "\nStatus: %d answers, of which %d had to reflect a fault.\n", r.StatusAnswers, r.StatusCompared)
+	if r.CPUWait > 0 {
+		fmt.Fprintf(t, "CPU pressure: processes on this machine waited for a CPU %.0f%% of the time.\n", 100*r.CPUWait.Seconds()/r.Duration.Seconds())
+	}
 	if r.Kept != "" {
 		fmt.Fprintf(t, "Data and logs: %s\n", r.Kept)
 	}

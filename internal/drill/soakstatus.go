@@ -20,6 +20,7 @@ type statusAuditor struct {
 
 	mu       sync.Mutex
 	active   map[*soakFault]time.Time // since when
+	repaired time.Time                // when the last fault ended
 	answers  int
 	compared int      // answers that had to reflect a fault
 	wrong    []string // the first wrong claim for each fault
@@ -39,6 +40,7 @@ func (a *statusAuditor) track(f *soakFault) (ending func()) {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		delete(a.active, f)
+		a.repaired = time.Now()
 	}
 }
 
@@ -68,7 +70,7 @@ func (a *statusAuditor) audit(h *admin.Health, asked time.Time) {
 	}
 	a.compared++
 	claim := falseClaim(h, evident)
-	if claim == "" && len(a.active) == 1 {
+	if claim == "" && len(a.active) == 1 && asked.Sub(a.repaired) >= a.grace { // another fault can hide the cause
 		claim = missingCause(h, evident[0], a.topology)
 	}
 	if claim != "" && !a.reported[evident[0]] {
