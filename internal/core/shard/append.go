@@ -127,9 +127,10 @@ func (s *Shard) refusal(c *copyOf, v stream.Verdict, m *core.Enter, h *record.He
 	switch v {
 	case stream.Gap:
 		// A stream that accepts nothing refused the batch before this one too, and so caused the gap. A producer
-		// that gets a sequence error starts a new epoch, in which it resends what is already stored.
+		// that gets a sequence error starts a new epoch, in which it resends what is already stored. A node would
+		// resend its batches, and need one round trip for each refusal.
 		st := c.rep.Status()
-		if err := s.closed(c, m, h, &st); err != nil && h.Producer >= 0 {
+		if err := s.closed(c, m, h, &st); err != nil && (h.Producer >= 0 || refusesEachBatch(err.Kind)) {
 			return err
 		}
 		e.Kind, e.Detail = core.OutOfOrder, ""
@@ -151,6 +152,12 @@ func (s *Shard) refusal(c *copyOf, v stream.Verdict, m *core.Enter, h *record.He
 		return leaseOver(c, core.NoLeader)
 	}
 	return e
+}
+
+// refusesEachBatch reports whether a leader that refuses a node's batch with this error also answers each batch behind
+// it: with the same error while its cause lasts, and otherwise by reporting the gap.
+func refusesEachBatch(kind core.Kind) bool {
+	return kind == core.NotWritable || kind == core.Full || kind == core.Refused
 }
 
 // entered notes what a queue is to know of a batch that was just appended.

@@ -317,8 +317,8 @@ func (s *Shard) landed(f *flight, done core.Appended, err *core.Error) {
 		if !f.told {
 			s.tellParts(f, done, err)
 		}
-		if kind == core.NotWritable {
-			return // the leader refuses each of the others by itself, or reports the gap
+		if refusesEachBatch(kind) {
+			return
 		}
 		for _, g := range t.flights[at:] {
 			g.sent = false

@@ -21,11 +21,17 @@ import (
 // relayAgain is how long a relay waits for progress before it sends entries again.
 const relayAgain = 500 * core.Millisecond
 
+// relayWindow limits the full messages that a peer has not applied yet. Together they hold 4 MiB.
+const relayWindow = 16
+
 // relaying is a relay's account of a peer.
 type relaying struct {
 	wanted     bool       // the peer has chosen this node
 	sent       core.Index // it has been sent the entries up to here
 	progressAt core.Time  // when it last applied something, or had everything
+
+	inflight []core.Index // the last entry of each full message that it has not applied
+	stalled  bool         // entries were sent again, so only one message is in flight until it makes progress
 }
 
 // chooseRelay decides which peer relays the metadata to this node, if it needs one.
@@ -72,11 +78,12 @@ func (s *Shard) directLeader() core.NodeID {
 func (s *Shard) relayRequested(p *peer, b *core.Beat) {
 	r := &p.relaying
 	if b.Applied != p.applied || b.Applied >= r.sent {
-		r.progressAt = s.now.Mono
+		r.progressAt, r.stalled = s.now.Mono, false
 	}
-	if !r.wanted || b.Applied > r.sent || s.now.Mono-r.progressAt > relayAgain {
-		r.sent, r.progressAt = b.Applied, s.now.Mono
+	if late := s.now.Mono-r.progressAt > relayAgain; !r.wanted || b.Applied > r.sent || late {
+		r.sent, r.progressAt, r.inflight, r.stalled = b.Applied, s.now.Mono, nil, late && r.wanted
 	}
+	r.inflight = slices.DeleteFunc(r.inflight, func(last core.Index) bool { return last <= b.Applied })
 	p.applied, p.follows, r.wanted = b.Applied, b.OffersRelay, b.WantsRelay
 	s.relayTo(p)
 }
@@ -97,8 +104,18 @@ func (s *Shard) relayTo(p *peer) {
 	if !r.wanted || r.sent >= s.agreed.done || !p.Reachable() || s.directLeader() == 0 {
 		return
 	}
-	if m, through := replica.Relay(s.agreed.rep, p.id.Disk, r.sent); m != nil {
-		r.sent = through
+	window := relayWindow
+	if r.stalled {
+		window = 1
+	}
+	for r.sent < s.agreed.done && len(r.inflight) < window {
+		m, through := replica.Relay(s.agreed.rep, p.id.Disk, r.sent)
+		if m == nil {
+			return
+		}
+		if r.sent = through; through < s.agreed.done {
+			r.inflight = append(r.inflight, through)
+		}
 		s.send(p.node, m)
 	}
 }
