@@ -128,7 +128,8 @@ func (h *host) followClaim() {
 		h.x.log("%s: node %d runs the link", h.s.name, h.n.ID)
 		h.claim, h.polledAt = claim.Revision, 0
 		h.worker = standby.Start(standby.Config{Env: siteEnv{h, true}, Peer: sitePeer{h}, Rules: siteRules{h},
-			Cluster: h.s.w.Seed, Claim: core.Change{Key: claimKey, Expect: claim.Revision, Check: true}})
+			FetchBytesMax: standby.LargeFetchBytes, Cluster: h.s.w.Seed,
+			Claim: core.Change{Key: claimKey, Expect: claim.Revision, Check: true}})
 	case !claimed && !h.claiming && h.n.Member:
 		h.claiming = true
 		h.putting([]core.Change{{Key: claimKey, Value: []byte{1}, Expect: core.NoRevision, Owner: owner}})(func(error) {

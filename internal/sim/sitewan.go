@@ -93,7 +93,7 @@ func (p sitePeer) Fetch(request []byte, done func([]byte, func(), error)) {
 	lost := p.intercept("Fetch")
 	p.call(true, p.s.other.anyHost, request, func(h *host, respond func([]byte, error)) {
 		if !lost {
-			standby.ServeFetch(siteEnv{host: h}, siteRules{h}, request, respond)
+			standby.ServeFetch(siteEnv{host: h}, siteRules{h}, request, standby.LargeFetchBytes, respond)
 		}
 	}, func(b []byte, err error) { done(p.x.plant.corrupt(p.x, b), func() {}, err) })
 }

@@ -22,6 +22,7 @@ const (
 type copier struct {
 	f         *follower
 	fetches   int
+	large     bool // one of the fetches exceeds FetchBytes
 	scheduled bool
 	unlocated map[core.StreamID]*stream
 	locating  bool
@@ -169,7 +170,7 @@ type fetchedPart struct {
 
 func (c *copier) fetch(streams []*stream, seeded bool) {
 	w := c.f.w
-	request := fetchRequest{BytesMax: FetchBytesMax, Parts: make([]fetchPart, len(streams)), Mark: c.f.mark}
+	request := fetchRequest{BytesMax: FetchBytes, Parts: make([]fetchPart, len(streams)), Mark: c.f.mark}
 	parts := make([]fetchedPart, len(streams))
 	for i, s := range streams {
 		s.busy, s.fetchedAt = true, w.env.Now().Mono
@@ -193,7 +194,16 @@ func (c *copier) fetch(streams []*stream, seeded bool) {
 		})
 		return
 	}
-	w.peer.Fetch(wire.Append(nil, request.fields), func(b []byte, release func(), err error) {
+	// Only one fetch is large, because concurrent fetches fill each other's pauses. It has no stream that it would delay.
+	large := !c.large && !slices.ContainsFunc(streams, func(s *stream) bool { return !s.backlog })
+	if large {
+		c.large, request.BytesMax = true, w.fetchBytesMax
+	}
+	w.peer.Fetch(wire.Append(nil, request.fields), func(b []byte, releaseMemory func(), err error) {
+		release := func() {
+			c.large = c.large && !large
+			releaseMemory()
+		}
 		var r fetchResponse
 		if err == nil {
 			err = wire.Decode(b, r.fields)
@@ -239,6 +249,7 @@ func (c *copier) store(parts []fetchedPart, results []fetchResult, seeded bool, 
 
 func (c *copier) storePart(p *fetchedPart, r *fetchResult, seeded bool, done func()) {
 	f, s := c.f, p.stream
+	s.backlog = false
 	switch {
 	case f.stopped || f.streams[s.ID] != s || !s.located || r.Status == fetchSkipped:
 	case r.Status == fetchDiverged && r.Epoch < max(p.source.Epoch, s.sourceEpoch):
@@ -256,6 +267,7 @@ func (c *copier) storePart(p *fetchedPart, r *fetchResult, seeded bool, done fun
 		}
 		switch {
 		case len(appends) > 0:
+			s.backlog = end < min(r.End, p.until)
 			c.append(s, appends, end, done)
 			return
 		case err != nil:

@@ -5,9 +5,14 @@ import (
 	"trine/internal/core/wire"
 )
 
-// FetchBytesMax limits the batches in one response. The reads that are in progress when the limit is reached can
-// add up to fetchExcessMax, and one more batch.
-const FetchBytesMax = 4 << 20
+// These sizes limit the batches in one response. The reads that are in progress when the limit is reached can add up
+// to fetchExcessMax, and one more batch.
+const (
+	FetchBytes = 4 << 20
+	// LargeFetchBytes is the limit for streams with a backlog. A stream has one fetch in flight, because the next one
+	// starts at its result, so the link is idle for one round trip per fetch. Releases before 0.5.0 return FetchBytes.
+	LargeFetchBytes = 12 << 20
+)
 
 const (
 	fetchPartsMax    = 1024
@@ -18,8 +23,15 @@ const (
 	fetchOverheadMax = 64 // bytes of encoding for each part and batch
 )
 
-// ServeFetch answers a request that the other cluster made with Peer.Fetch.
-func ServeFetch(env Env, rules Rules, request []byte, done func([]byte, error)) {
+// FetchSize returns the memory to reserve for the response to a request of Peer.Fetch.
+func FetchSize(request []byte) int {
+	var r fetchRequest
+	_ = wire.Decode(request, r.fields) // ServeFetch reports a malformed request
+	return min(max(r.BytesMax, FetchBytes), LargeFetchBytes)
+}
+
+// ServeFetch answers a request that the other cluster made with Peer.Fetch, with about bytesMax at most.
+func ServeFetch(env Env, rules Rules, request []byte, bytesMax int, done func([]byte, error)) {
 	var r fetchRequest
 	if err := wire.Decode(request, r.fields); err != nil {
 		done(nil, core.Fail("fetch", core.Invalid, "malformed request: %v", err))
@@ -29,6 +41,7 @@ func ServeFetch(env Env, rules Rules, request []byte, done func([]byte, error)) 
 		done(nil, core.Fail("fetch", core.Invalid, "%d streams requested (the limit is %d)", len(r.Parts), fetchPartsMax))
 		return
 	}
+	r.BytesMax = min(r.BytesMax, bytesMax)
 	allowed := func(s *core.Stream) bool { return classOf(rules, s) != NotCopied }
 	requireMark(env, r.Mark, func(err error) {
 		if err != nil {
@@ -66,7 +79,7 @@ type partReader struct {
 
 func readParts(env Env, request *fetchRequest, allowed func(*core.Stream) bool, done func(*fetchResponse)) {
 	r := &partReader{env: env, request: request, results: make([]fetchResult, len(request.Parts)), done: done,
-		left: min(max(request.BytesMax, 1), FetchBytesMax)}
+		left: max(request.BytesMax, 1)}
 	r.share = max(r.left/len(request.Parts), fetchPartBytes)
 	var local []int
 	for i, p := range request.Parts {

@@ -19,7 +19,7 @@ func (c largeBatches) Read(_ core.Read, done func([]core.ReadAnswer)) {
 
 func TestFetchResponseHasOneLargestBatchAtMost(t *testing.T) {
 	c := largeBatches{newFakeCluster(Primary, nil, nil), make([]byte, core.BatchBytesMax)}
-	request := &fetchRequest{BytesMax: FetchBytesMax}
+	request := &fetchRequest{BytesMax: FetchBytes}
 	for id := range core.StreamID(fetchReadsMax) {
 		name := fmt.Sprint("stream-", id)
 		c.streams[name] = &core.Stream{ID: id, Leader: 2}

@@ -69,6 +69,7 @@ type stream struct {
 	leftOutAt core.Stamp // checkpoint.RoundAt when rounds began to leave it out; 0 if the last round included it
 
 	busy      bool // a fetch or append is in progress
+	backlog   bool // the last fetch ended before the end of the source
 	fetchedAt core.Time
 	retryAt   core.Time
 	problem   string    // why it makes no progress

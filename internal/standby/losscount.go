@@ -171,7 +171,7 @@ func (w *Worker) findCompleted(l *Loss, remote core.Progress, producers map[int6
 		done(nil)
 		return
 	}
-	request := fetchRequest{BytesMax: FetchBytesMax, Parts: []fetchPart{{Name: l.Name, Stream: remote.Stream, From: from}}}
+	request := fetchRequest{BytesMax: FetchBytes, Parts: []fetchPart{{Name: l.Name, Stream: remote.Stream, From: from}}}
 	w.peer.Fetch(wire.Append(nil, request.fields), func(b []byte, release func(), err error) {
 		defer release()
 		var r fetchResponse

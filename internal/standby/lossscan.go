@@ -202,7 +202,7 @@ func readBatches(env Env, id core.StreamID, from, end core.Offset, visit func(*r
 		env.After(0, func() { done(nil) })
 		return
 	}
-	read := core.Read{BytesMax: FetchBytesMax, FailFast: true, Parts: []core.ReadPart{{Stream: id, From: from, BytesMax: FetchBytesMax}}}
+	read := core.Read{BytesMax: FetchBytes, FailFast: true, Parts: []core.ReadPart{{Stream: id, From: from, BytesMax: FetchBytes}}}
 	env.Read(read, func(answers []core.ReadAnswer) {
 		a := &answers[0]
 		if core.KindOf(a.Err) == core.OutOfRange && from < a.Start {

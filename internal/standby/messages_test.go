@@ -111,7 +111,7 @@ func FuzzPeer(f *testing.F) {
 			c.run(core.Second)
 			responses := 0
 			c.worker.Serve(request, func([]byte, error) { responses++ })
-			ServeFetch(c, c, request, func([]byte, error) { responses++ })
+			ServeFetch(c, c, request, FetchBytes, func([]byte, error) { responses++ })
 			c.worker.Status(func(Status) { responses++ })
 			if c.run(core.Second); responses != 3 {
 				t.Errorf("%d of 3 requests got a response", responses)

@@ -25,6 +25,9 @@ type Config struct {
 
 	// Claim is a condition (core.Change.Check) that holds only while this node may run the worker.
 	Claim core.Change
+
+	// FetchBytesMax limits the largest fetch, between FetchBytes and LargeFetchBytes.
+	FetchBytesMax int
 }
 
 // Worker runs one end of a link. One node of each cluster has a worker. Another node can replace it at any moment,
@@ -36,6 +39,8 @@ type Worker struct {
 	cluster uint64
 	claim   core.Change
 	stopped bool
+
+	fetchBytesMax int
 
 	state      State
 	revision   core.Revision // of state
@@ -74,7 +79,8 @@ type Worker struct {
 // Start starts a worker. The document StateKey must exist. From then on, the host reports every change of the catalog
 // with StreamChanged and DocumentChanged.
 func Start(c Config) *Worker {
-	w := &Worker{env: c.Env, peer: c.Peer, rules: c.Rules, cluster: c.Cluster, claim: c.Claim}
+	w := &Worker{env: c.Env, peer: c.Peer, rules: c.Rules, cluster: c.Cluster, claim: c.Claim,
+		fetchBytesMax: max(c.FetchBytesMax, FetchBytes)}
 	w.tracker = newTracker(w.env, func(id core.StreamID) {
 		if w.source != nil {
 			w.source.progressChanged(id)

@@ -242,18 +242,24 @@ func (p *peer) Control(request []byte, done func([]byte, error)) {
 func (p *peer) Fetch(request []byte, done func([]byte, func(), error)) {
 	go func() {
 		var response []byte
-		release, err := p.manager.Acquire(p.running, standby.FetchBytesMax)
+		size := standby.FetchSize(request)
+		release, err := p.manager.Acquire(p.running, size)
 		if err == nil {
 			response, err = p.fetch.call(p.running, request)
 		}
-		releaseExcess := countExcess(p.budget, 2*len(response)) // Append copies the batches
+		releaseExcess := countExcess(p.budget, 2*len(response), size) // Append copies the batches
 		p.post(func() { done(response, func() { release(); releaseExcess() }, err) })
 	}()
 }
 
-// countExcess counts the memory that a fetch uses beyond the standby.FetchBytesMax that it has acquired.
-func countExcess(budget *front.Budget, used int) (release func()) {
-	excess := max(used-standby.FetchBytesMax, 0)
+// fetchBytesMax returns the size of the largest fetch for a budget. It leaves half of the links' share to other fetches.
+func fetchBytesMax(budget *front.Budget) int {
+	return int(min(max(budget.Max()/8, standby.FetchBytes), standby.LargeFetchBytes))
+}
+
+// countExcess counts the memory that a fetch uses beyond what it has acquired.
+func countExcess(budget *front.Budget, used, acquired int) (release func()) {
+	excess := max(used-acquired, 0)
 	budget.Keep(excess)
 	return func() { budget.Keep(-excess) }
 }

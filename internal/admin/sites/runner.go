@@ -46,7 +46,7 @@ func (d *Driver) Start(link links.Link, claim core.Change) links.Runner {
 	d.env.Sync(func(error) { // the watches are in place now; the worker tolerates an outdated catalog
 		if r.running.Err() == nil {
 			r.worker = standby.Start(standby.Config{Env: d.env, Peer: d.newPeer(r.running, r.client), Rules: r.rules,
-				Cluster: r.config.Site, Claim: claim})
+				Cluster: r.config.Site, Claim: claim, FetchBytesMax: fetchBytesMax(d.o.Budget)})
 			close(r.started)
 		}
 	})

@@ -162,15 +162,18 @@ func (r *runner) Serve(ctx context.Context, request []byte) ([]byte, error) {
 func (d *Driver) serveFetch(ctx context.Context, w http.ResponseWriter, l *localLink, request []byte) error {
 	waiting, cancel := context.WithTimeout(ctx, memoryWait)
 	defer cancel()
-	release, err := d.o.Manager.Acquire(waiting, standby.FetchBytesMax)
+	size := min(standby.FetchSize(request), fetchBytesMax(d.o.Budget))
+	release, err := d.o.Manager.Acquire(waiting, size)
 	if err != nil {
 		return core.Fail("fetch", core.Unavailable, "the node is low on memory (--memory-max)")
 	}
 	defer release()
 	selection := rules.New(rules.Options{Choice: l.choice()})
-	response, err := onExecutor(ctx, d.env, func(done func([]byte, error)) { standby.ServeFetch(d.env, selection, request, done) })
+	response, err := onExecutor(ctx, d.env, func(done func([]byte, error)) {
+		standby.ServeFetch(d.env, selection, request, size, done)
+	})
 	if err == nil {
-		defer countExcess(d.o.Budget, len(response))()
+		defer countExcess(d.o.Budget, len(response), size)()
 		respond(w, response, nil)
 	}
 	return err
