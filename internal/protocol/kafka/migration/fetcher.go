@@ -13,9 +13,10 @@ import (
 )
 
 const (
-	fetchWait         = 500 * time.Millisecond
-	fetchBytesMax     = 8 << 20
-	partitionBytesMax = 2 << 20
+	fetchWait = 500 * time.Millisecond
+	// fetchBytesMax limits a response. One partition may fill it, because the connection is idle for a round trip after
+	// each fetch. The broker moves a partition that has returned records to the end of the fetch session.
+	fetchBytesMax = 8 << 20
 	// After a response that is smaller than lingerBytes, the next fetch starts fetchLinger after the previous one.
 	// Most of the cost of a fetch does not depend on its size.
 	fetchLinger = 50 * time.Millisecond
@@ -87,7 +88,7 @@ func (f *fetcher) nextRequest() *kmsg.FetchRequest {
 		f.session[tp] = at
 		changed[tp.topic] = append(changed[tp.topic], kmsg.FetchRequestTopicPartition{Partition: tp.index,
 			FetchOffset: int64(at.from), CurrentLeaderEpoch: at.leaderEpoch, LastFetchedEpoch: at.lastEpoch,
-			LogStartOffset: -1, PartitionMaxBytes: partitionBytesMax, HighWatermark: 1<<63 - 1})
+			LogStartOffset: -1, PartitionMaxBytes: fetchBytesMax, HighWatermark: 1<<63 - 1})
 	}
 	f.r.mu.Unlock()
 	if len(f.session) == 0 {
