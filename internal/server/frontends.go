@@ -144,7 +144,7 @@ func (s *server) runLinks() {
 // serveBackups answers those who back up and restore.
 func (s *server) serveBackups() {
 	b := backup.New(seam{s.node}, backup.Options{Release: s.release, Gate: s.host.Gate, Call: s.node.Call, Log: s.log,
-		Offsets: s.admin.RestoreOffsets})
+		Offsets: s.admin.RestoreOffsets, Budget: s.budget})
 	s.host.Closing(b.Close)
 	s.admin.Handle(backup.Path, b)
 	s.admin.Handle(backup.Path+"/", b)

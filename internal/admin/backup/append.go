@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"trine/internal/admin/backup/archive"
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/front/interop/convert"
@@ -21,8 +22,7 @@ func (r *restoring) batches(ctx context.Context, st *staged, data []byte) error 
 	if st.merged {
 		return r.gather(st.Name, all)
 	}
-	var out []core.Append
-	var last int64
+	var next run
 	for _, b := range all {
 		h, err := record.Parse(b)
 		if err != nil {
@@ -35,21 +35,33 @@ func (r *restoring) batches(ctx context.Context, st *staged, data []byte) error 
 		if convert.Gathered(&h) {
 			producer = convert.RestoredGathered + r.producer
 		}
-		if producer != last { // sequences keep the order of one producer only
-			if err := r.append(ctx, st.to, out); err != nil {
+		if producer != next.producer {
+			if err := r.queue.add(ctx, st, next); err != nil {
 				return err
 			}
-			out, last = nil, producer
+			next = run{producer: producer}
 		}
-		out = st.skip(out, producer, h.Base, h.Max)
-		out = append(out, st.numbered(b, producer, h.Span()))
+		next.offsets += h.Next() - st.next
+		next.appends = st.skip(next.appends, producer, h.Base, h.Max)
+		next.appends = append(next.appends, st.numbered(b, producer, h.Span()))
 	}
-	return r.append(ctx, st.to, out)
+	return r.queue.add(ctx, st, next)
 }
 
-// passTo has a stream end at an offset.
-func (r *restoring) passTo(ctx context.Context, st *staged, end core.Offset) error {
-	return r.append(ctx, st.to, st.skip(nil, convert.RestoredPlain+r.producer, end, stamp()))
+// padStreams makes each stream end at the offset at which it ended in the backup.
+func (r *restoring) padStreams(ctx context.Context, c *archive.Contents) error {
+	for _, h := range c.Streams {
+		st := r.streams[h.Number]
+		if h.Gone || st == nil || st.merged {
+			continue
+		}
+		padding := run{producer: convert.RestoredPlain + r.producer, offsets: h.Next - st.next}
+		padding.appends = st.skip(nil, padding.producer, h.Next, stamp())
+		if err := r.queue.add(ctx, st, padding); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // skip adds empty batches up to an offset, as compaction leaves them.

@@ -38,6 +38,9 @@ type writing struct {
 	order    []*taken
 	waited   atomic.Int64 // how long streams without a leader were waited for
 
+	remoteBytes   int          // see remoteReadBytes; less if memory is low
+	remoteReaders atomic.Int32 // that share remoteBytes
+
 	firstTransaction    sync.Once // sets transactionDeadline
 	transactionDeadline time.Time
 }
@@ -55,6 +58,9 @@ func (s *Server) write(ctx context.Context, choice Choice, w io.Writer, compress
 		return nil, err
 	}
 	b := &writing{s: s, choice: choice, out: out, streams: map[core.StreamID]*taken{}}
+	reserved, release := s.memory.reserve(2 * remoteReadBytes) // for the reads in flight and those being written
+	defer release()
+	b.remoteBytes = reserved / 2
 	b.contents.Begin = archive.Begin{At: stamp(), Release: s.o.Release, Only: choice.words()}
 	if err := b.put(archive.KindBegin, b.contents.Begin.Fields); err != nil {
 		return nil, err

@@ -27,9 +27,6 @@ func (r *restoring) finish(ctx context.Context, c *archive.Contents) (*Restored,
 		if st.merged {
 			continue
 		}
-		if err := r.passTo(ctx, st, h.Next); err != nil {
-			return nil, err
-		}
 		if err := r.restoreTracking(ctx, st, h.Lacks == ""); err != nil {
 			return nil, err
 		}

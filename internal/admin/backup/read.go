@@ -26,13 +26,20 @@ type reader struct {
 	all         bool // what is settled too
 	uncommitted bool // reads continue behind open transactions
 	coder       record.Coder
+
+	remote bool // another node leads the stream, and there is memory to read ahead
+	ahead  *readAhead
 }
 
 // read continues reading a stream up to the end that it has at first. What cannot be read is noted in t.Lacks.
 // An error comes from the archive, or from the end of ctx.
 func (r *reader) read(ctx context.Context, t *taken) error {
 	t.Lacks, r.uncommitted = "", false
-	defer func() { t.Next = t.at }()
+	defer func() { t.Next, r.ahead = t.at, nil }()
+	if r.remote = t.Leader != r.s.c.Self().Node && r.remoteBytes > 0; r.remote {
+		r.remoteReaders.Add(1)
+		defer r.remoteReaders.Add(-1)
+	}
 	for end := core.Offset(-1); end < 0 || t.at < end; {
 		a, unsettled, known, err := r.some(ctx, t)
 		if err != nil {
@@ -149,7 +156,8 @@ func (r *reader) attempt(ctx context.Context, t *taken, st *core.Stream, replica
 			t.at = max(t.at, known)
 		}
 	}
-	a, err = r.s.read(ctx, st.ID, t.at, core.Read{Copy: replica, Stable: !r.uncommitted})
+	needed := func(o core.Offset) bool { return o >= known || within(rs, o) || st.Queue == nil || r.all }
+	a, err = r.readBatches(ctx, t, core.Read{Copy: replica, Stable: !r.uncommitted}, needed)
 	return a, rs, known, err
 }
 
@@ -208,6 +216,12 @@ func (r *reader) take(t *taken, a *core.ReadAnswer, rs []core.OffsetRange, known
 		if len(a.Batches) == 1 {
 			some = b // large ones are not copied
 			break
+		}
+		if len(some)+len(b) > readBytes { // a restore needs memory for a whole block
+			if err := write(); err != nil {
+				return err
+			}
+			some = some[:0]
 		}
 		some = append(some, b...)
 	}

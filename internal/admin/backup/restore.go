@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -38,6 +39,7 @@ type staged struct {
 	id     core.StreamID   // 0: not made yet
 	next   core.Offset     // its end
 	seqs   map[int64]int32 // the next sequence of each producer
+	begun  map[int64]bool  // the producers that it has a batch of; used only by the appendQueue
 	merged bool            // its records are added to those that are there
 
 	tracking    core.Tracking
@@ -61,6 +63,7 @@ type restoring struct {
 	at       gathered               // where consumer groups were
 	back     map[string]core.NodeID // RocketMQ's broker groups whose node is there again
 	coder    record.Coder
+	queue    *appendQueue
 }
 
 // Restore reads an archive and creates what it contains. If it returns an error, nothing that clients can see has
@@ -94,17 +97,34 @@ func (s *Server) Restore(ctx context.Context, wish Wish, in io.Reader) (*Restore
 		return nil, exists(s.things(), "the cluster is not empty", "restore individual topics and queues with --topic and --queue, "+
 			"or overwrite existing ones with --force")
 	}
+	reserved, release := s.memory.reserve(queuedBytesMax * 3 / 2) // an append copies the batches in flight
+	defer release()
+	r.queue = newAppendQueue(reserved*2/3, r.append)
+	defer r.clean()
+	c, err := r.load(ctx, in)
+	if err != nil {
+		return nil, err
+	}
+	return r.finish(ctx, c)
+}
+
+// load reads the archive, and stores its messages in staged streams.
+func (r *restoring) load(ctx context.Context, in io.Reader) (*archive.Contents, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	c, err := archive.Verify(in, func(_ *archive.Reader, k archive.Kind, data []byte) error {
 		return r.take(ctx, k, data)
 	})
 	if err == nil {
 		err = r.define(ctx)
 	}
-	defer r.clean()
-	if err != nil {
-		return nil, err
+	if err == nil {
+		err = r.padStreams(ctx, c)
 	}
-	return r.finish(ctx, c)
+	if err != nil {
+		cancel()
+	}
+	return c, cmp.Or(err, r.queue.flush())
 }
 
 // things gives what clients have made.
@@ -189,7 +209,7 @@ func (r *restoring) stream(st *staged) {
 		old.Definition = st.Definition
 		return
 	}
-	r.streams[st.Number] = st
+	r.streams[st.Number], st.begun = st, map[int64]bool{}
 	r.order = append(r.order, st)
 	r.fresh = append(r.fresh, st)
 	st.merged = positions(st.Name) && (!strings.HasPrefix(st.Name, consumerOffsets) || r.gathers())

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -36,6 +37,7 @@ type Options struct {
 	Gate    *auth.Gate
 	Call    auth.Call // how other nodes are asked
 	Offsets Offsets
+	Budget  *front.Budget // the node's memory budget; the default is a separate one
 	Log     *slog.Logger
 }
 
@@ -59,6 +61,7 @@ type Server struct {
 	open  context.Context
 	stop  context.CancelCauseFunc
 
+	memory          memory
 	transfers       transfers
 	transactionWait time.Duration
 	committing      sync.Mutex    // held by the goroutine that may use the cluster's restore lock
@@ -72,6 +75,7 @@ const Path = "/api/trine/v1/backup"
 func New(c Core, o Options) *Server {
 	s := &Server{c: c, o: o, nodes: auth.NewNodes(c.Cluster(), o.Call), mux: http.NewServeMux(),
 		transactionWait: transactionWait, resumed: make(chan struct{})}
+	s.memory.budget = cmp.Or(o.Budget, front.NewBudget(front.NodeBytesMax))
 	s.open, s.stop = context.WithCancelCause(context.Background())
 	s.mux.HandleFunc("GET "+Path, s.forAdministrators(s.create))
 	s.mux.HandleFunc("POST "+Path, s.forAdministrators(s.restore))
@@ -233,7 +237,8 @@ func (s *Server) sync(ctx context.Context) error {
 // read reads some batches of a stream, with the options set in r. It is not an error if from lies outside the
 // stream: the answer says where the stream begins and ends.
 func (s *Server) read(ctx context.Context, id core.StreamID, from core.Offset, r core.Read) (core.ReadAnswer, error) {
-	r.Parts, r.BytesMax = []core.ReadPart{{Stream: id, From: from, BytesMax: readBytes}}, readBytes
+	r.BytesMax = cmp.Or(r.BytesMax, readBytes)
+	r.Parts = []core.ReadPart{{Stream: id, From: from, BytesMax: r.BytesMax}}
 	a, err := await(ctx, func(done func(core.ReadAnswer, error)) {
 		s.c.Log().Read(r, func(as []core.ReadAnswer) { done(as[0], as[0].Err) })
 	})
