@@ -114,6 +114,18 @@ func (b *bulkAPI) reserve(ctx context.Context, n int) (release func(), err error
 	}, nil
 }
 
+// batchSize returns the size of a batch for a client that wants the given size. A batch exceeds bulk.BatchBytes only
+// while the node has memory to spare.
+func (b *bulkAPI) batchSize(want int) int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.budget.Near() {
+		return bulk.BatchBytes
+	}
+	spare := int(b.budget.Max()/4) - b.reserved
+	return max(min(want, bulk.LargeBatchBytes, spare/batchCopies), bulk.BatchBytes)
+}
+
 func (b *bulkAPI) tryReserve(n int) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -261,14 +273,19 @@ func (a *Admin) fetch(c *side, v *monitor.Viewer, w http.ResponseWriter, r *http
 	if err != nil {
 		return err
 	}
+	size, err := strconv.ParseUint(cmp.Or(r.URL.Query().Get("bytes"), "0"), 10, 31)
+	if err != nil {
+		return core.Fail("fetch", core.Invalid, "bytes must be a non-negative 32-bit integer")
+	}
+	fetcher.BytesMax = a.bulk.batchSize(int(size))
 	ctx, cancel := context.WithTimeout(r.Context(), answerMax)
 	defer cancel()
-	release, err := fetcher.ReadReserved(ctx, func() (func(), error) { return a.bulk.reserve(ctx, bulk.BatchBytes) })
+	release, err := fetcher.ReadReserved(ctx, func() (func(), error) { return a.bulk.reserve(ctx, fetcher.BytesMax) })
 	if err != nil {
 		return err
 	}
 	defer release()
-	batch := takeBatch()
+	batch := takeBatch(fetcher.BytesMax)
 	defer putBatch(batch)
 	header, err := fetcher.Encode(batch)
 	if err != nil {
@@ -285,7 +302,11 @@ func (a *Admin) fetch(c *side, v *monitor.Viewer, w http.ResponseWriter, r *http
 
 var batchPool = sync.Pool{New: func() any { return new(bulk.Batch) }}
 
-func takeBatch() *bulk.Batch { return batchPool.Get().(*bulk.Batch) }
+func takeBatch(bytesMax int) *bulk.Batch {
+	b := batchPool.Get().(*bulk.Batch)
+	b.BytesMax = bytesMax
+	return b
+}
 
 func putBatch(b *bulk.Batch) {
 	if b.Reset(); cap(b.Data) <= 2*bulk.BatchBytes {

@@ -51,8 +51,12 @@ func (a *Admin) subscribe(c *side, v *monitor.Viewer, w http.ResponseWriter, r *
 	defer interruptReads(authorized, w)()
 	lines := bufio.NewScanner(r.Body)
 	lines.Buffer(nil, stepBytesMax)
-	for lines.Scan() {
-		if !a.serveStep(w, r, sub, lines.Bytes()) {
+	var sizer bulk.Sizer
+	for sent, began := 0, time.Now(); lines.Scan(); {
+		sizer.Observe(sent, time.Since(began)) // the next step shows that the client has received the batch
+		began = time.Now()
+		var ok bool
+		if sent, ok = a.serveStep(w, r, sub, lines.Bytes(), a.bulk.batchSize(sizer.Bytes())); !ok {
 			return nil
 		}
 	}
@@ -136,19 +140,20 @@ func (a *Admin) openSubscription(c *side, v *monitor.Viewer, r *http.Request) (b
 	return subscriber.Subscribe(ctx, bulk.Caller{Principal: v.Principal, Client: client}, t, o)
 }
 
-// serveStep responds to one line of the request body, and reports whether the subscription continues.
-func (a *Admin) serveStep(w http.ResponseWriter, r *http.Request, sub bulk.Subscription, line []byte) bool {
-	batch := takeBatch()
+// serveStep responds to one line of the request body. It returns the size of the batch, and whether the subscription
+// continues.
+func (a *Admin) serveStep(w http.ResponseWriter, r *http.Request, sub bulk.Subscription, line []byte, bytesMax int) (int, bool) {
+	batch := takeBatch(bytesMax)
 	defer putBatch(batch)
 	header, err := a.step(r, sub, line, batch)
 	if err != nil {
 		_ = writeFrame(w, bulk.Delivered{Error: explain(err), Retry: bulk.Temporary(err)}, &bulk.Batch{})
-		return false
+		return 0, false
 	}
 	// The batch is sent even if memory is short, because the client's acknowledgments free memory.
 	a.bulk.budget.Keep(len(batch.Data))
 	defer a.bulk.budget.Keep(-len(batch.Data))
-	return writeFrame(w, header, batch) == nil
+	return len(batch.Data), writeFrame(w, header, batch) == nil
 }
 
 func (a *Admin) step(r *http.Request, sub bulk.Subscription, line []byte, batch *bulk.Batch) (bulk.Delivered, error) {

@@ -65,7 +65,7 @@ func backupRestoreCommand() *cobra.Command {
 				q.Set("force", "1")
 			}
 			p := newProgress("restored", rate).of(f)
-			resp, err := c.send(ctx, &http.Client{}, http.MethodPost, "backup", q, &sending{f, ctx, p, 0})
+			resp, err := c.send(ctx, c.Uploader(0), http.MethodPost, "backup", q, &sending{f, ctx, p, 0})
 			p.end()
 			if err != nil {
 				if ctx.Err() != nil {

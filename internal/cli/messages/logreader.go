@@ -187,11 +187,17 @@ func (r *logReader) activeCursors() []bulk.Cursor {
 func (r *logReader) fetch(cursors []bulk.Cursor) (fetched *bulk.Fetched, messages []bulk.Message, err error) {
 	req := bulk.Fetch{Cursors: cursors, Max: min(r.count-r.printed, bulk.BatchMessages), Wait: r.follow,
 		Attributes: r.format == formatJSON, Uncommitted: r.seek.Uncommitted, Group: r.seek.Group}
+	began := time.Now()
 	err = r.request(r.interrupted, "fetch", req, func(body io.Reader) (err error) {
 		fetched = &bulk.Fetched{}
 		messages, err = bulk.ReadFrame(body, fetched)
 		return err
 	})
+	size := 0
+	for i := range messages {
+		size += messages[i].Size()
+	}
+	r.sizer.Observe(size, time.Since(began))
 	return fetched, messages, err
 }
 

@@ -47,6 +47,7 @@ type producer struct {
 	changed  *sync.Cond
 	pending  *numberedBatch
 	limit    int  // messages in pending
+	bytesMax int  // of pending
 	due      bool // pending is full, or has lingered for long enough
 	finished bool
 	inputErr error
@@ -60,6 +61,7 @@ type producer struct {
 func newProducer(s *session, in *input, atLeastOnce bool) *producer {
 	p := &producer{session: s, input: in, atLeastOnce: atLeastOnce, sticky: rand.IntN(1 << 20),
 		pending: &numberedBatch{}, limit: bulk.BatchMessages}
+	p.bytesMax = p.batchBytes()
 	p.changed = sync.NewCond(&p.mu)
 	if s.target.Kind != bulk.Topic {
 		// AMQP does not say which message of a batch it refused, so the first message tests the permissions alone.
@@ -109,7 +111,7 @@ func (p *producer) read(interrupted context.Context) {
 func (p *producer) add(m *bulk.Message, number int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for p.pending.Count >= p.limit || p.pending.Count > 0 && len(p.pending.Data)+m.Size() > min(bulk.BatchBytes, p.target.BytesMax) {
+	for p.pending.Count >= p.limit || p.pending.Count > 0 && len(p.pending.Data)+m.Size() > p.bytesMax {
 		p.due = true
 		p.changed.Broadcast()
 		p.changed.Wait()
@@ -118,6 +120,12 @@ func (p *producer) add(m *bulk.Message, number int) {
 	if p.pending.numbers = append(p.pending.numbers, number); p.pending.Count == 1 {
 		p.changed.Broadcast()
 	}
+}
+
+// batchBytes returns the size of the next batch. The node needs several times that much memory, so a batch stays far
+// below the node's limit for requests.
+func (p *producer) batchBytes() int {
+	return min(p.sizer.Bytes(), max(p.target.BytesMax/8, bulk.BatchBytes), p.target.BytesMax)
 }
 
 // swap waits for pending messages and returns them. The result is empty at the end of the input.
@@ -135,7 +143,7 @@ func (p *producer) swap(ctx context.Context, used *numberedBatch) *numberedBatch
 	used.Reset()
 	used.numbers = used.numbers[:0]
 	b := p.pending
-	p.pending, p.limit, p.due = used, bulk.BatchMessages, false
+	p.pending, p.limit, p.bytesMax, p.due = used, bulk.BatchMessages, p.batchBytes(), false
 	p.changed.Broadcast()
 	return b
 }
@@ -145,8 +153,10 @@ func (p *producer) send(interrupted, aborted context.Context, b *numberedBatch) 
 	var acknowledged []int      // the numbers of the batch's messages, if it fails in part
 	uncertain := map[int]bool{} // the numbers of those whose outcome was unknown in any attempt
 	for {
+		began := time.Now()
 		result := p.attempt(aborted, b)
 		if result.Error == "" {
+			p.sizer.Observe(len(b.Data), time.Since(began))
 			p.acknowledged, p.failingSince = p.acknowledged+b.Count, time.Time{}
 			if p.stickyBytes += len(b.Data); p.stickyBytes >= bulk.BatchBytes/2 {
 				p.sticky, p.stickyBytes = p.sticky+1, 0

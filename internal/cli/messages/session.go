@@ -52,6 +52,7 @@ type session struct {
 	target       bulk.Target
 	node         string    // the address of the node that responded last
 	failingSince time.Time // zero unless the last request failed
+	sizer        bulk.Sizer
 }
 
 func (s *session) flags(cmd *cobra.Command) {
@@ -140,7 +141,11 @@ func rejectFlags(cmd *cobra.Command, situation string, names ...string) error {
 // send sends a request to a bulk route, and tells the user if another node than before responds. Its errors omit the
 // advice about wrong addresses, because find has already reached a node.
 func (s *session) send(ctx context.Context, timeout time.Duration, route string, q url.Values, body io.Reader) (*http.Response, error) {
-	resp, err := s.Send(ctx, &http.Client{Timeout: timeout}, http.MethodPost, "bulk/"+route, q, body)
+	client := &http.Client{Timeout: timeout}
+	if route == "produce" {
+		client = s.Uploader(timeout)
+	}
+	resp, err := s.Send(ctx, client, http.MethodPost, "bulk/"+route, q, body)
 	var transport *url.Error
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
@@ -178,7 +183,11 @@ func (s *session) request(ctx context.Context, route string, request any, read f
 		return err
 	}
 	for {
-		err := s.post(ctx, route, s.query(), body, readTimeout, read)
+		q := s.query()
+		if route == "fetch" { // not in the body, where an older node would reject it
+			q.Set("bytes", strconv.Itoa(s.sizer.Bytes()))
+		}
+		err := s.post(ctx, route, q, body, readTimeout, read)
 		if err == nil {
 			s.failingSince = time.Time{}
 			return nil
@@ -197,6 +206,7 @@ func temporary(err error) bool {
 
 // backOff waits after a temporary failure, and selects a node again. It returns false if the command should give up.
 func (s *session) backOff(ctx context.Context, err error) bool {
+	s.sizer.Reset()
 	first := s.failingSince.IsZero()
 	if first {
 		s.failingSince = time.Now()

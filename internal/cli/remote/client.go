@@ -28,9 +28,10 @@ type Client struct {
 	any     string // all of them, where there are several
 	options options
 	tls     tlsFiles
-	login   *credentials // nil for guest
-	context string       // the name of the context that applies, if any
-	skipped string       // the name of the current context, if it does not list the address
+	uploads *http.Transport // see Uploader
+	login   *credentials    // nil for guest
+	context string          // the name of the context that applies, if any
+	skipped string          // the name of the current context, if it does not list the address
 }
 
 // As returns a client that asks the same node as another user.
@@ -110,7 +111,9 @@ func (c *Client) Send(ctx context.Context, h *http.Client, method, path string, 
 	} else if err := c.login.authorize(r); err != nil {
 		return nil, err
 	}
-	h.Transport = c.HTTP.Transport // Base has made it
+	if _, upload := h.Transport.(uploadTransport); !upload {
+		h.Transport = c.HTTP.Transport // Base has made it
+	}
 	resp, err := h.Do(r)
 	if err != nil {
 		if hint := portAdvice(&u, err); hint != "" {

@@ -13,6 +13,7 @@ import (
 const ContentType = "application/vnd.trine.batch"
 
 // A batch is full when it has reached one of these sizes, so its last message can exceed BatchBytes.
+// On a link with a long round trip, a Sizer replaces BatchBytes.
 const (
 	BatchMessages = 16384
 	BatchBytes    = 1 << 20
@@ -40,6 +41,8 @@ func (m *Message) Size() int { return fixedSize + len(m.Key) + len(m.Body) + len
 type Batch struct {
 	Data  []byte
 	Count int
+
+	BytesMax int // replaces BatchBytes if it is larger
 }
 
 // Add appends a copy of m.
@@ -59,7 +62,10 @@ func (b *Batch) Add(m *Message) {
 }
 
 // Full reports whether the batch should be sent before another message is added.
-func (b *Batch) Full() bool { return b.Count >= BatchMessages || len(b.Data) >= BatchBytes }
+func (b *Batch) Full() bool { return b.Count >= BatchMessages || len(b.Data) >= b.Limit() }
+
+// Limit returns the size at which the batch is full.
+func (b *Batch) Limit() int { return max(b.BytesMax, BatchBytes) }
 
 // Reset empties the batch and keeps its memory.
 func (b *Batch) Reset() { b.Data, b.Count = b.Data[:0], 0 }

@@ -126,6 +126,8 @@ func (s *Survey) seekPartition(ctx context.Context, p *shelf, from bulk.Position
 // Fetcher reads the messages after some cursors without affecting any consumer. Call Read or ReadReserved, and
 // then Encode.
 type Fetcher struct {
+	BytesMax int // to read; may be raised before the first call
+
 	survey   *Survey
 	target   *bulk.Target
 	protocol bulk.Protocol
@@ -145,7 +147,7 @@ func (s *Survey) NewFetcher(t *bulk.Target, p bulk.Protocol, req *bulk.Fetch) (*
 	if err := checkCursors(t, req.Cursors); err != nil {
 		return nil, err
 	}
-	return &Fetcher{survey: s, target: t, protocol: p, request: req}, nil
+	return &Fetcher{BytesMax: readBytes, survey: s, target: t, protocol: p, request: req}, nil
 }
 
 // checkCursors verifies that the cursors belong to t, which is what the caller is authorized for. It updates their
@@ -234,12 +236,12 @@ func (f *Fetcher) awaitRecords(ctx context.Context, deadline time.Time) error {
 func (f *Fetcher) readPartitions(ctx context.Context) bool {
 	cursors, bytes := f.request.Cursors, 0
 	f.answers = make([]core.ReadAnswer, 0, len(cursors))
-	for width := 1; len(f.answers) < len(cursors) && bytes < readBytes/2 && ctx.Err() == nil; width = min(2*width, readsAtOnce) {
+	for width := 1; len(f.answers) < len(cursors) && bytes < f.BytesMax/2 && ctx.Err() == nil; width = min(2*width, readsAtOnce) {
 		first := len(f.answers)
 		f.answers = f.answers[:min(first+width, len(cursors))]
 		var wait sync.WaitGroup
 		for i := first; i < len(f.answers); i++ {
-			wait.Go(func() { f.answers[i] = f.readPartition(ctx, &cursors[i], readBytes/width, 0) }) // waited for below
+			wait.Go(func() { f.answers[i] = f.readPartition(ctx, &cursors[i], f.BytesMax/width, 0) }) // waited for below
 		}
 		wait.Wait()
 		for _, a := range f.answers[first:] {

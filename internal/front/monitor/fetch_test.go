@@ -44,3 +44,16 @@ func TestFetchReleasesItsMemoryWhileItWaits(t *testing.T) {
 		t.Errorf("got error %v, %d reservations and answers %v, want one reservation and one batch", err, reserved, f.answers)
 	}
 }
+
+func TestFetchReadsTheRequestedSize(t *testing.T) {
+	s := newShop(t)
+	st := s.define("kafka/t/0", nil)
+	for range 10 {
+		s.publish(st, core.Record{Value: make([]byte, bulk.BatchBytes-1024)})
+	}
+	f := newTestFetcher(s, st)
+	f.BytesMax = bulk.LargeBatchBytes
+	if err := f.Read(t.Context()); err != nil || len(f.answers[0].Batches) != 8 {
+		t.Errorf("read %d batches, want 8 (%v)", len(f.answers[0].Batches), err)
+	}
+}

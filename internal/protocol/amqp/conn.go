@@ -74,6 +74,7 @@ type conn struct {
 	envelopes    bool // see InProcessAddr.Envelopes
 	local        bool // the connection is a LocalConn
 	moving       bool // see LocalConn.Move
+	getBatch     int  // if not 0, basic.get returns up to this many messages, followed by basic.get-empty
 
 	origins []Origin // of the next messages; see LocalConn.PublishAll
 

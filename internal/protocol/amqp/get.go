@@ -2,6 +2,7 @@ package amqp
 
 import (
 	"trine/internal/core"
+	"trine/internal/front/bulk"
 	"trine/internal/protocol/amqp/acl"
 	"trine/internal/protocol/amqp/declare"
 	"trine/internal/protocol/amqp/model"
@@ -49,12 +50,15 @@ func (ch *channel) withReadableQueue(name string, then func(*model.Queue) error)
 func (ch *channel) getFrom(q *model.Queue, noAck bool) {
 	key := getterKey{q.Stream.ID, noAck}
 	if cs := ch.getters[key]; cs != nil {
-		cs.requestOne()
+		cs.request()
 		return
 	}
 	cs := &consumer{ch: ch, noAck: noAck}
 	options := cs.options()
 	options.Attach = core.Attach{Settled: noAck, Aside: true}
+	if ch.c.getBatch > 0 {
+		options.Attach.Bytes = bulk.LargeBatchBytes
+	}
 	options.OnDrained = func(ready int64) { cs.finishGet(func() { ch.answerGet(cs, ready) }) }
 	cs.Consumer = ch.Consume(q, options, func(err error) {
 		if err == nil && cs.Detached() {
@@ -68,14 +72,14 @@ func (ch *channel) getFrom(q *model.Queue, noAck bool) {
 			ch.getters = map[getterKey]*consumer{}
 		}
 		ch.getters[key] = cs
-		cs.requestOne()
+		cs.request()
 	})
 }
 
-// requestOne asks the queue for one message, and suspends the channel until finishGet.
-func (cs *consumer) requestOne() {
+// request asks the queue for the messages of one basic.get, and suspends the channel until finishGet.
+func (cs *consumer) request() {
 	cs.getting = cs.ch.Suspend()
-	cs.AddCredit(1, true)
+	cs.Take(int32(max(cs.ch.c.getBatch, 1)))
 }
 
 // finishGet completes the consumer's basic.get with then, if one is in progress.
@@ -88,13 +92,21 @@ func (cs *consumer) finishGet(then func()) {
 
 func (ch *channel) answerGet(cs *consumer, ready int64) {
 	c := ch.c
-	if len(cs.waiting) == 0 {
-		cs.CountEmptyGet()
-		c.send(ch.id, &wire.BasicGetEmpty{})
-		return
-	}
-	l := &cs.waiting[0]
+	taken := cs.waiting[:min(len(cs.waiting), max(c.getBatch, 1))]
 	cs.waiting = nil
+	if len(taken) == 0 {
+		cs.CountEmptyGet()
+	}
+	for i := range taken {
+		ch.sendGetOk(cs, &taken[i], ready)
+	}
+	if len(taken) == 0 || c.getBatch > 0 {
+		c.send(ch.id, &wire.BasicGetEmpty{})
+	}
+}
+
+func (ch *channel) sendGetOk(cs *consumer, l *core.Lend, ready int64) {
+	c := ch.c
 	m := c.queuedMessage(l, cs.Queue.Name)
 	ch.lastTag++
 	if !cs.noAck {

@@ -15,10 +15,9 @@ const (
 	localBatch    = 2048
 	localPrefetch = 3 * localBatch
 
-	localBatchBytes = 1 << 20
-	localIdleWait   = 200 * time.Millisecond // for the first message of a batch
-	localLinger     = time.Millisecond       // for each further one
-	localTag        = "trine-consume"
+	localIdleWait = 200 * time.Millisecond // for the first message of a batch
+	localLinger   = time.Millisecond       // for each further one
+	localTag      = "trine-consume"
 )
 
 // LocalConsumer consumes a limited number of messages on a LocalConn. It never takes more than that number from the
@@ -109,9 +108,9 @@ func (c *LocalConsumer) Sync(ctx context.Context) error {
 	}
 }
 
-// Receive waits briefly and returns the next messages. If there are none, Ready is up to date.
-func (c *LocalConsumer) Receive(ctx context.Context) ([]LocalMessage, error) {
-	for len(c.pending) < min(localBatch, c.Max-c.returned) && c.bytes < localBatchBytes {
+// Receive waits briefly and returns the next messages, until they reach bytesMax. If there are none, Ready is up to date.
+func (c *LocalConsumer) Receive(ctx context.Context, bytesMax int) ([]LocalMessage, error) {
+	for len(c.pending) < min(localBatch, c.Max-c.returned) && c.bytes < bytesMax {
 		err := c.poll(ctx)
 		if errors.Is(err, context.DeadlineExceeded) {
 			break
@@ -126,7 +125,7 @@ func (c *LocalConsumer) Receive(ctx context.Context) ([]LocalMessage, error) {
 		}
 	}
 	n, bytes := 0, 0
-	for ; n < min(len(c.pending), localBatch) && bytes < localBatchBytes; n++ {
+	for ; n < min(len(c.pending), localBatch) && bytes < bytesMax; n++ {
 		bytes += len(c.pending[n].Body) + len(c.pending[n].Properties)
 	}
 	batch := c.pending[:n]

@@ -5,15 +5,18 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front/bulk"
 	"trine/internal/protocol/amqp/message"
 	"trine/internal/protocol/amqp/wire"
 )
 
-// How many messages Move has in hands at once: at first, and then as many as make up moveBytes.
 const (
-	moveFirst = 8
-	moveMax   = 256
-	moveBytes = 4 << 20
+	// The number of messages in a batch of Move grows from moveFirst to moveMax, as far as a bulk.Sizer allows.
+	moveFirst  = 8
+	moveGrowth = 8
+	moveMax    = 8192
+
+	moveCopies = 3 // of a batch that are in memory while it is published
 )
 
 // Move takes up to most messages out of a queue, publishes each to another one, and acknowledges it once
@@ -24,54 +27,66 @@ func (d *LocalConn) Move(ctx context.Context, from, to string, most int, until t
 	d.wire.Lock()
 	c := d.c.(*conn)
 	c.envelopes, c.moving = true, true
+	budget := c.f.Budget()
 	d.wire.Unlock()
 	if _, err := d.Call(ctx, &wire.ConfirmSelect{}); err != nil {
 		return 0, err
 	}
-	published := uint64(0)
+	var sizer bulk.Sizer
 	for n := moveFirst; moved < most && time.Now().Before(until); {
-		ms, err := d.gets(ctx, from, min(n, most-moved))
+		began := time.Now()
+		ms, err := d.getBatch(ctx, from, min(n, most-moved))
 		if err != nil || len(ms) == 0 {
 			return moved, err
 		}
-		took, err := d.pass(ctx, to, ms, published)
-		if err != nil {
-			return moved, err
+		size := 0
+		for i := range ms {
+			size += len(ms[i].Properties) + len(ms[i].Body)
 		}
-		published += uint64(len(ms))
-		done, err := d.settle(ctx, from, ms, took)
+		budget.Keep(moveCopies * size)
+		done, err := d.moveBatch(ctx, from, to, ms, uint64(moved))
+		budget.Keep(-moveCopies * size)
 		if moved += done; err != nil {
 			return moved, err
 		}
-		if done < len(ms) {
-			return moved, &core.Error{Op: "move messages", Name: to, Kind: core.Refused, Detail: "the destination queue rejected a message"}
+		if sizer.Observe(size, time.Since(began)); budget.Near() {
+			sizer.Reset()
 		}
-		bytes := 0
-		for i := range ms {
-			bytes += len(ms[i].Body)
-		}
-		n = min(moveMax, max(1, moveBytes*len(ms)/max(1, bytes)))
+		limit := min(sizer.Bytes(), int(budget.Max()/4/moveCopies))
+		n = max(min(moveMax, moveGrowth*n, limit*len(ms)/max(size, 1)), 1)
 	}
 	return moved, nil
 }
 
-// gets takes so many messages, or as many as there are, and acknowledges none.
-func (d *LocalConn) gets(ctx context.Context, queue string, n int) (ms []LocalMessage, err error) {
-	var ask []byte
-	for range n {
-		ask = append(ask, wire.AppendMethod(nil, 1, &wire.BasicGet{Queue: queue})...)
+// moveBatch publishes and settles messages that follow the given number of published ones. It returns how many it moved.
+func (d *LocalConn) moveBatch(ctx context.Context, from, to string, ms []LocalMessage, published uint64) (int, error) {
+	took, err := d.pass(ctx, to, ms, published)
+	if err != nil {
+		return 0, err
 	}
-	for range n {
+	done, err := d.settle(ctx, from, ms, took)
+	if err == nil && done < len(ms) {
+		err = &core.Error{Op: "move messages", Name: to, Kind: core.Refused, Detail: "the destination queue rejected a message"}
+	}
+	return done, err
+}
+
+// getBatch takes up to n messages with one request to the queue's leader, and acknowledges none.
+func (d *LocalConn) getBatch(ctx context.Context, queue string, n int) (ms []LocalMessage, err error) {
+	d.wire.Lock()
+	d.c.(*conn).getBatch = n
+	d.wire.Unlock()
+	for ask := wire.AppendMethod(nil, 1, &wire.BasicGet{Queue: queue}); ; ask = nil {
 		r, err := d.await(ctx, ask)
 		if err != nil {
 			return nil, err
 		}
-		ask = nil
-		if ok, got := r.method.(*wire.BasicGetOk); got {
-			ms = append(ms, LocalMessage{Tag: ok.DeliveryTag, Properties: r.props, Body: r.body})
+		ok, got := r.method.(*wire.BasicGetOk)
+		if !got {
+			return ms, nil
 		}
+		ms = append(ms, LocalMessage{Tag: ok.DeliveryTag, Properties: r.props, Body: r.body})
 	}
-	return ms, nil
 }
 
 // pass publishes messages to a queue, after so many others, and says which of them it took.

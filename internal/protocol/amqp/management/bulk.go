@@ -128,7 +128,7 @@ func (s *subscription) Step(ctx context.Context, step bulk.Step, b *bulk.Batch) 
 	var received []amqp.LocalMessage
 	err := s.consumer.Ack(step.Ack)
 	if err == nil && step.Receive {
-		received, err = s.consumer.Receive(ctx)
+		received, err = s.consumer.Receive(ctx, b.Limit())
 	} else if err == nil {
 		err = s.consumer.Sync(ctx)
 	}

@@ -63,13 +63,14 @@ type Broker struct {
 	usage     *usageTracker
 	returning front.Returning // clients that were redirected to other nodes
 
-	limits         atomic.Pointer[Limits]
-	fullDisks      atomic.Pointer[fullDisks]
-	lastConsumerID atomic.Uint64
-	failoverUsed   atomic.Bool   // a consumer has set CancelOnFailover
-	rightsChanges  atomic.Int64  // permission changes that were not applied to consumers yet
-	keptBytes      atomic.Int64  // the sum of Client.keptBytes
-	decodeSlots    chan struct{} // limits concurrent decompression, which can need much memory
+	limits          atomic.Pointer[Limits]
+	fullDisks       atomic.Pointer[fullDisks]
+	lastConsumerID  atomic.Uint64
+	failoverUsed    atomic.Bool   // a consumer has set CancelOnFailover
+	rightsChanges   atomic.Int64  // permission changes that were not applied to consumers yet
+	remoteReadBytes atomic.Int64  // of the large reads from other nodes that are in progress
+	keptBytes       atomic.Int64  // the sum of Client.keptBytes
+	decodeSlots     chan struct{} // limits concurrent decompression, which can need much memory
 
 	deferredPolicies map[string]bool // streams whose policy must wait for a leader; only the event loop uses it
 }
@@ -126,6 +127,9 @@ func (b *Broker) View() *topology.View { return b.view }
 
 // Gate returns the source of users and permissions.
 func (b *Broker) Gate() acl.Gate { return b.opts.Gate }
+
+// Budget returns the node's memory budget.
+func (b *Broker) Budget() *front.Budget { return b.opts.Budget }
 
 // Log returns the logger.
 func (b *Broker) Log() *slog.Logger { return b.log }

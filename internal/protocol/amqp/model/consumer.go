@@ -2,6 +2,7 @@ package model
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"slices"
 
@@ -17,7 +18,8 @@ import (
 // ConsumerOptions configures a Consumer. Its functions are called with the lock held.
 type ConsumerOptions struct {
 	// Attach holds the request to the queue: the initial credit, Renew, Settled, Exclusive, Priority, Aside and Tag.
-	// The model sets Stream, Consumer and Bytes. Subscribe uses only Tag.
+	// The model sets Stream and Consumer, and Bytes unless it limits a Take.
+	// Subscribe uses only Tag.
 	Attach core.Attach
 
 	NoAck            bool       // the client does not acknowledge deliveries; for counters and listings
@@ -88,8 +90,8 @@ func (ch *Channel) Consume(q *Queue, o ConsumerOptions, done func(error)) *Consu
 	attach := o.Attach
 	attach.Stream, attach.Consumer, attach.Bytes = q.Stream.ID, cs.ID, WindowBytes
 	attach.WatchActive = o.OnActive != nil
-	if attach.Aside { // it takes single messages, so it needs no flow control
-		attach.Bytes = 1 << 40
+	if attach.Aside { // it requests each delivery, so it needs no flow control
+		attach.Bytes = cmp.Or(o.Attach.Bytes, unlimitedBytes)
 	}
 	c.Flush()
 	resume := ch.Await()
@@ -114,6 +116,14 @@ func (cs *Consumer) Detached() bool { return cs.detached }
 // what it has, discards the remaining credit, and calls OnDrained.
 func (cs *Consumer) AddCredit(n int32, drain bool) {
 	cs.credit(core.Credit{Messages: n, Drain: drain})
+}
+
+const unlimitedBytes = 1 << 40
+
+// Take asks the queue for up to n messages that are ready, or fewer if they reach Attach.Bytes. OnDrained follows them.
+// The consumer must have Attach.Aside.
+func (cs *Consumer) Take(n int32) {
+	cs.credit(core.Credit{Messages: n, Bytes: unlimitedBytes, Drain: true}) // the queue caps the bytes
 }
 
 // Drain is AddCredit with drain. With refill, it first restores the consumer's window of bytes, so that the queue sends

@@ -13,11 +13,12 @@ import (
 // position must then stay unchanged, so that decode can run without the lock.
 type cursor struct {
 	ReadOptions
-	stream   core.StreamID
-	busy     bool // seeking or reading
-	position position
-	minimum  core.Offset // records before this offset are skipped
-	entries  []Entry     // read but not delivered
+	stream       core.StreamID
+	busy         bool // seeking or reading
+	position     position
+	minimum      core.Offset // records before this offset are skipped
+	entries      []Entry     // read but not delivered
+	backlogBytes int         // see readResult
 }
 
 type position struct {
@@ -29,6 +30,8 @@ const (
 	readBytes      = 256 << 10
 	readWait       = 10 * core.Second
 	decodeBytesMax = 4 << 20 // limits the result of one read, because compressed batches can expand
+	// remoteReadBytesMax limits a read of a backlog from another node. It leaves room in decodeBytesMax for variation.
+	remoteReadBytesMax = decodeBytesMax * 7 / 8
 )
 
 // seek resolves the start position, and calls done on the event loop.
@@ -71,14 +74,17 @@ func (cur *cursor) seekTime(log front.Log, done func(error)) {
 	})
 }
 
-// read fetches the next batches, from this node's replica if local is set. Pass the answer to decode and apply.
-func (cur *cursor) read(log front.Log, local bool, done func(core.ReadAnswer)) {
+// read fetches the next batches, from this node's replica if local is set. It reads extra bytes more than usual.
+// Pass the answer to decode and apply.
+func (cur *cursor) read(log front.Log, local bool, extra int, done func(core.ReadAnswer)) {
 	cur.busy = true
-	size := cmp.Or(cur.Bytes, readBytes)
+	size := cur.usualBytes() + extra
 	log.Read(core.Read{Parts: []core.ReadPart{{Stream: cur.stream, From: cur.position.next, BytesMax: size}},
 		BytesMin: 1, BytesMax: size, Wait: readWait, Copy: local, Stable: true, Borrow: cur.OnBatch != nil},
 		func(answers []core.ReadAnswer) { done(answers[0]) })
 }
+
+func (cur *cursor) usualBytes() int { return cmp.Or(cur.Bytes, readBytes) }
 
 // readResult is a decoded core.ReadAnswer.
 type readResult struct {
@@ -88,6 +94,9 @@ type readResult struct {
 	size    int
 	err     error
 	corrupt bool // the batch with the offset before next cannot be decoded
+
+	// backlogBytes is how much the next read can fetch without exceeding decodeBytesMax, or 0 at the end of the stream.
+	backlogBytes int
 }
 
 // decode extracts the committed records of an answer, up to decodeBytesMax.
@@ -126,7 +135,13 @@ func (cur *cursor) decode(a core.ReadAnswer) (r readResult) {
 		}
 		r.next = max(r.next, h.Next())
 	}
-	r.err = a.Err
+	if r.err = a.Err; r.next < a.Stable {
+		stored := 0
+		for _, data := range a.Batches {
+			stored += len(data)
+		}
+		r.backlogBytes = remoteReadBytesMax * stored / max(r.size, stored, 1)
+	}
 	return r
 }
 
@@ -169,5 +184,5 @@ func (cur *cursor) decodeBatch(r *readResult, h *record.Header, data []byte, end
 const headerOverhead = 48
 
 func (cur *cursor) apply(r readResult) {
-	cur.busy, cur.entries, cur.position = false, r.entries, r.position
+	cur.busy, cur.entries, cur.position, cur.backlogBytes = false, r.entries, r.position, r.backlogBytes
 }

@@ -183,8 +183,13 @@ func (cs *Consumer) Read() {
 		return
 	}
 	b := c.broker
-	cur.read(b.core.Log(), b.hasReplica(cs.Queue.Stream.Name), func(a core.ReadAnswer) {
+	local, extra := b.hasReplica(cs.Queue.Stream.Name), 0
+	if !local { // each read takes a round trip
+		extra = b.reserveRemoteRead(cur.backlogBytes - cur.usualBytes())
+	}
+	cur.read(b.core.Log(), local, extra, func(a core.ReadAnswer) {
 		defer front.CloseOnPanic(cs.channel.client.wire)
+		defer b.releaseRemoteRead(extra)
 		weight := convert.Weight(a.Batches)
 		if weight <= convert.InlineMax {
 			cs.finishRead(cur, cur.decode(a), weight)
@@ -197,6 +202,28 @@ func (cs *Consumer) Read() {
 			cs.finishRead(cur, cur.decode(a), weight)
 		}()
 	})
+}
+
+// reserveRemoteRead counts the bytes by which a read exceeds its usual size against the budget, and returns them. It
+// returns 0 if memory is low, or if such reads would take more than a sixteenth of the budget.
+func (b *Broker) reserveRemoteRead(extra int) int {
+	budget := b.opts.Budget
+	if extra <= 0 || budget.Near() {
+		return 0
+	}
+	if b.remoteReadBytes.Add(int64(extra)) > budget.Max()/16 {
+		b.remoteReadBytes.Add(-int64(extra))
+		return 0
+	}
+	budget.Keep(extra)
+	return extra
+}
+
+func (b *Broker) releaseRemoteRead(extra int) {
+	if extra > 0 {
+		b.remoteReadBytes.Add(-int64(extra))
+		b.opts.Budget.Keep(-extra)
+	}
 }
 
 // hasReplica reports whether this node has a replica of a stream, so that reads need not go to its leader.
