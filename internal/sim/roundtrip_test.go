@@ -36,7 +36,7 @@ func TestFullQueueRefusesForwardedMessagesInOneRoundTrip(t *testing.T) {
 		t.Fatalf("got %v, want the first %d messages accepted and the others refused", got, limit)
 	}
 
-	// The refused messages must not block those that follow once the queue has room.
+	// The refused messages must not block those that follow once the queue is below its limit.
 	c := watch(w, w.Nodes[0], st, 1, limit)
 	c.settle(core.Verdict{From: 0, To: limit - 1, Outcome: core.Accept})
 	w.Run(core.Second)

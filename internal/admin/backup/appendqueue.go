@@ -43,7 +43,7 @@ func newAppendQueue(bytesMax int, append func(context.Context, string, []core.Ap
 	return q
 }
 
-// add waits until the queue has room for a run, and adds it. The caller may then reuse the memory of its batches.
+// add waits until a run fits into the queue, and adds it. The caller may then reuse the memory of its batches.
 // The error may be that of an earlier run.
 func (q *appendQueue) add(ctx context.Context, st *staged, next run) error {
 	if len(next.appends) == 0 {

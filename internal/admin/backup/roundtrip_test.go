@@ -88,7 +88,7 @@ func newDistantCluster(t *testing.T, budget *front.Budget) (*distantCluster, *Se
 	s := New(c, Options{Log: slog.New(slog.DiscardHandler), Budget: budget})
 	t.Cleanup(func() {
 		s.Close()
-		time.Sleep(time.Minute) // for reads that nobody waits for
+		time.Sleep(time.Minute) // for abandoned reads
 		c.Close()
 	})
 	return c, s

@@ -32,7 +32,7 @@ func newOptions(t *testing.T) Options {
 	log := slog.New(slog.DiscardHandler)
 	manager := links.NewManager(links.Options{Core: b, Policy: policy, Events: front.NewEvents(nil), Log: log})
 	return Options{Core: testNode{b}, Manager: manager, Roster: new(front.Roster), Clock: b.Now, Log: log,
-		Resume: func() {}}
+		Resume: func() {}, Budget: front.NewBudget(front.NodeBytesMax)}
 }
 
 func succeed(t *testing.T, err error) {

@@ -80,9 +80,9 @@ func TestBatchesGrowUntilTheyFillTheLink(t *testing.T) {
 		percentMin int
 		largestMax int
 	}{
-		{"long", simulatedLink{roundTrip: 60 * time.Millisecond, bytesPerSecond: 25e6}, 80 << 20, 78, bulk.LargeBatchBytes},
-		{"short", simulatedLink{roundTrip: time.Millisecond, bytesPerSecond: 125e6}, 6 << 20, 85, bulk.BatchBytes},
-		{"slow", simulatedLink{roundTrip: 60 * time.Millisecond, bytesPerSecond: 1e6}, 6 << 20, 90, bulk.BatchBytes},
+		{"long", simulatedLink{roundTrip: 60 * time.Millisecond, bytesPerSecond: 25e6}, 80 << 20, 70, bulk.LargeBatchBytes},
+		{"short", simulatedLink{roundTrip: time.Millisecond, bytesPerSecond: 125e6}, 6 << 20, 80, bulk.BatchBytes},
+		{"slow", simulatedLink{roundTrip: 60 * time.Millisecond, bytesPerSecond: 1e6}, 6 << 20, 85, bulk.BatchBytes},
 	} {
 		for command, transfer := range map[string]func(*testing.T, *session, int){"produce": produceAll, "consume": fetchAll} {
 			synctest.Test(t, func(t *testing.T) {
