@@ -77,6 +77,9 @@ type Member struct {
 	BehindMs  int64        `json:"behind_ms,omitempty"` // since it last had everything, likewise
 	Committed *core.Offset `json:"committed,omitempty"` // its end, if that was asked for and it said
 	Damage    string       `json:"damage,omitempty"`    // what it lacks, likewise
+
+	CatchingUp bool  `json:"catching_up,omitempty"` // see core.CopyState.Lagging
+	StalledMs  int64 `json:"stalled_ms,omitempty"`  // see core.CopyState.Stuck
 }
 
 // Ends is from where to where a copy may be read.
@@ -255,7 +258,7 @@ func (s *side) heard(said *told) []core.NodeInfo {
 
 // describe tells of streams what the catalog and their copies say.
 func (s *side) describe(found []*core.Stream, nodes []core.NodeInfo, said *told) []Stream {
-	o, all := core.NewOutlook(nodes), make([]Stream, len(found))
+	o, all := core.NewSurveyedOutlook(nodes, said.leader), make([]Stream, len(found))
 	for i, st := range found {
 		all[i] = describe(st, o, said.leader(st))
 		if said != nil {
@@ -310,6 +313,7 @@ func describe(s *core.Stream, o *core.Outlook, leader *core.Survey) Stream {
 	}
 	d.leader, d.verdict = leader, o.Promise(s, leader)
 	d.Promise = promise(d.verdict)
+	d.takeProgress(s)
 	return d
 }
 

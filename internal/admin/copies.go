@@ -60,6 +60,10 @@ type copyReport struct {
 
 	Progress  *progress `json:"progress,omitempty"`
 	NotLeader bool      `json:"not_leader,omitempty"` // it knows of no leader, or does not lead although the metadata says so
+
+	// Led lists the replicated streams that the node leads. Only the report on core.CatalogStream has it, which
+	// releases before 0.5.0 do not send.
+	Led []core.StreamID `json:"led,omitempty"`
 }
 
 type behind struct {
@@ -103,7 +107,7 @@ func (s *side) reports(ctx context.Context, found []*core.Stream, offsets bool) 
 	if err != nil {
 		return nil, err
 	}
-	rs := []copyReport{}
+	rs := []copyReport{metadataReport(led, s.Cluster().Nodes())}
 	for _, st := range found {
 		r := copyReport{ID: st.ID, Local: local[st.ID], NotLeader: st.Leader == 0 && len(st.Members) > 1}
 		if about := led[st.ID]; about != nil {
@@ -121,6 +125,9 @@ type told struct {
 	by       map[core.StreamID][]from
 	answered []core.NodeID
 	mute     []core.NodeID // they seemed to run
+
+	listers []core.NodeID          // nodes that listed the streams that they lead
+	led     map[core.StreamID]bool // by any of them
 }
 
 // unanswered returns the nodes that seemed to run and did not answer. The receiver may be nil.
@@ -139,6 +146,9 @@ type from struct {
 func (t *told) add(n core.NodeID, rs []copyReport) {
 	for _, r := range rs {
 		t.by[r.ID] = append(t.by[r.ID], from{n, r})
+		if r.ID == core.CatalogStream {
+			t.addLed(n, r.Led)
+		}
 	}
 }
 
@@ -200,5 +210,5 @@ func (s *Stream) take(all *told, self core.NodeID) {
 
 // late reports whether a copy that lives still has to catch up.
 func (m *Member) late() bool {
-	return m.Alive && (!m.InSync || m.BehindMs >= behindFrom.Milliseconds())
+	return m.Alive && (!m.InSync || m.CatchingUp || m.BehindMs >= behindFrom.Milliseconds())
 }

@@ -47,6 +47,7 @@ type Health struct {
 	damaged    int
 	outOfSpace int // read-only for that reason
 
+	stalls        stalls
 	pendingVoters []core.NodeID // running, and not metadata voters yet
 	pendingVotes  int           // streams whose witness is running and does not vote yet
 }
@@ -148,7 +149,7 @@ func (s *side) judge(said *told, names int) (*Health, []Stream) {
 
 // sum judges from what was gathered. said may be nil.
 func sum(nodes []core.NodeInfo, found []*core.Stream, all []Stream, said *told, names int) *Health {
-	o, now := core.NewOutlook(nodes), time.Now()
+	o, now := core.NewSurveyedOutlook(nodes, said.leader), time.Now()
 	h := &Health{Verdict: OK, Reasons: []Reason{}, At: core.Stamp(now.UnixMilli()), Old: !o.Majority(), Look: []Look{},
 		Next: []string{}, Causes: joinZoneCuts(causesOf(nodes, now), nodes), Unanswered: said.unanswered()}
 	for _, n := range describeNodes(nodes) {
@@ -159,6 +160,7 @@ func sum(nodes []core.NodeInfo, found []*core.Stream, all []Stream, said *told, 
 		is := &all[i]
 		h.count(is)
 		l.add(st, is)
+		h.stalls.addStream(is)
 		h.pendingVotes += one(o.Alive(st.Witness.Disk) && !st.Witness.InSync)
 		h.damaged += one(is.damage() != "")
 		h.unknown += one(is.Promise.State == stateUnknown)
@@ -170,6 +172,7 @@ func sum(nodes []core.NodeInfo, found []*core.Stream, all []Stream, said *told, 
 	h.Counts.Streams = len(found)
 	h.Zones, h.Warnings = zoneRisks(o, nodes, found, said, names), layoutWarnings(nodes, found)
 	h.pendingVoters = pendingVoters(nodes)
+	h.stalls.addMetadata(o.Metadata())
 	h.reasons(l)
 	h.findStranded(nodes, found, all)
 	h.steps(nodes)

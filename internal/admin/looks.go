@@ -88,7 +88,9 @@ func (l *looks) add(st *core.Stream, is *Stream) {
 	case state == stateAtRisk:
 		why = l.short(is)
 	case state == stateUnknown:
-		why = whyUnknown(is)
+		why = l.whyUnknown(is)
+	case p.Stalled:
+		why = whyStalled(is)
 	case state != stateOK:
 		why = l.why(st, &p)
 	}
@@ -117,12 +119,18 @@ func (l *looks) add(st *core.Stream, is *Stream) {
 }
 
 // whyUnknown says which information about a stream is missing.
-func whyUnknown(s *Stream) string {
+func (l *looks) whyUnknown(s *Stream) string {
 	switch {
 	case s.Changing:
 		return "a replication mode change is in progress"
 	case s.leader == nil || !s.leader.Leads:
 		return fmt.Sprintf("the leader, node %d, did not report replica status", s.Leader)
+	}
+	switch metadata := l.o.Metadata(); {
+	case metadata.Unknown:
+		return fmt.Sprintf("the metadata leader, node %d, did not report the status of its voters", metadata.Leader)
+	case len(metadata.Lagging) > 0:
+		return metadataLagsOn(metadata.Lagging)
 	}
 	return "the health of another node is unknown"
 }
@@ -141,7 +149,7 @@ func (l *looks) await(st *core.Stream, p *core.Promise) {
 
 // short says which replicas do not count, and why.
 func (l *looks) short(s *Stream) string {
-	var away, behind []core.NodeID
+	var away, stalled, behind []core.NodeID
 	var all []string
 	for i := range s.Members {
 		switch m := &s.Members[i]; {
@@ -149,20 +157,21 @@ func (l *looks) short(s *Stream) string {
 			away = append(away, m.Node)
 		case l.unable[m.Node] != "":
 			all = append(all, l.unable[m.Node])
+		case m.StalledMs > 0:
+			stalled = append(stalled, m.Node)
 		case m.Damage != "" || m.late():
 			behind = append(behind, m.Node)
 		}
 	}
-	missing := s.verdict.Short - len(away) - len(behind) - len(all)
+	missing := s.verdict.Short - len(away) - len(stalled) - len(behind) - len(all)
 	if len(away) > 0 {
 		all = append(all, listed("node", away)+" "+isAre(len(away))+" down")
 	}
+	if len(stalled) > 0 {
+		all = append(all, noProgressOn(stalled))
+	}
 	if len(behind) > 0 {
-		is := "the replica on %s is lagging"
-		if len(behind) > 1 {
-			is = "the replicas on %s are lagging"
-		}
-		all = append(all, fmt.Sprintf(is, listed("node", behind)))
+		all = append(all, replicasOn(behind, "is lagging", "are lagging"))
 	}
 	if missing > 0 {
 		all = append(all, fmt.Sprintf("replicas not created yet: %d", missing))
@@ -174,6 +183,8 @@ func (l *looks) short(s *Stream) string {
 	case len(all) > 0:
 	case len(l.links) > 0:
 		return l.links[0].Text
+	case len(l.o.Metadata().Lagging) > 0:
+		return metadataLagsOn(l.o.Metadata().Lagging)
 	default:
 		return "a metadata voter or a witness is unavailable"
 	}

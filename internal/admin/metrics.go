@@ -21,7 +21,7 @@ func (a *Admin) healthMetrics(ctx context.Context, _ url.Values, p *prom.Page) e
 	if c, err := a.seam(); err == nil {
 		said := c.leaders(ctx) // ends within statusWait
 		nodes, streams := c.heard(said), c.Streams().List("")
-		o := core.NewOutlook(nodes)
+		o := core.NewSurveyedOutlook(nodes, said.leader)
 		h.Serving, h.Nodes, h.Streams = one(o.Majority()), len(nodes), len(streams)
 		countNodes(&h, nodes, c.Self().Node)
 		countLeaders(&h, o, streams, c.Self().Node)

@@ -97,10 +97,11 @@ func lagging(ctx context.Context, c front.Core) map[string]CatchingUp {
 		if led[s.ID] == nil {
 			continue
 		}
-		for _, b := range behinds(led[s.ID]) {
-			if b.Ms < behindFrom.Milliseconds() {
+		for _, replica := range led[s.ID].Copies {
+			if !replica.Lagging() {
 				continue
 			}
+			b := behind{hex(replica.Disk), int64(replica.Lag / core.Millisecond), lacking(led[s.ID].Held, replica)}
 			is, sum := sharing.ObjectOf(s), all[b.Disk]
 			sum.add(&CatchingUp{1, b.Entries, b.Ms, []LateCopy{{is.Protocol, is.Kind, is.VHost, is.Name, is.Part, b.Entries, b.Ms}}})
 			all[b.Disk] = sum

@@ -14,6 +14,7 @@ import (
 type progress struct {
 	Committed core.Index        `json:"committed"`
 	Lone      bool              `json:"lone,omitempty"`
+	Stalled   core.Time         `json:"stalled,omitempty"`
 	Replicas  []replicaProgress `json:"replicas"`
 }
 
@@ -22,18 +23,23 @@ type replicaProgress struct {
 	Last   core.Index  `json:"last"`
 	InSync bool        `json:"in_sync"`
 	Lag    core.Time   `json:"lag,omitempty"`
+
+	CatchingUp bool      `json:"catching_up,omitempty"`
+	Restoring  bool      `json:"restoring,omitempty"`
+	Stalled    core.Time `json:"stalled,omitempty"`
 }
 
 // progressOf returns the report on a stream that this node leads, or nil if the metadata says it all.
 func progressOf(st *core.Stream, about *core.Survey) *progress {
-	p, regular, voters := &progress{Committed: about.Held, Lone: about.Lone}, !about.Lone, st.InSyncCount()
+	p := &progress{Committed: about.Held, Lone: about.Lone, Stalled: about.Stalled}
+	regular, voters := !about.Lone && about.Stalled < core.StallLimit, st.InSyncCount()
 	if st.Witness.InSync {
 		voters++
 	}
 	for _, c := range about.Copies {
-		p.Replicas = append(p.Replicas, replicaProgress{c.Disk, c.Last, c.InSync, c.Lag})
+		p.Replicas = append(p.Replicas, replicaProgress(c))
 		m, known := roleIn(st, c.Disk)
-		regular = regular && known && m.InSync == c.InSync && c.Lag == 0 && c.Last >= about.Held
+		regular = regular && known && m.InSync == c.InSync && c.Lag == 0 && !c.CatchingUp && c.Last >= about.Held
 		if c.InSync {
 			voters--
 		}
@@ -45,19 +51,61 @@ func progressOf(st *core.Stream, about *core.Survey) *progress {
 }
 
 func (p *progress) survey() *core.Survey {
-	s := &core.Survey{Leads: true, Held: p.Committed, Lone: p.Lone}
+	s := &core.Survey{Leads: true, Held: p.Committed, Lone: p.Lone, Stalled: p.Stalled}
 	for _, r := range p.Replicas {
-		s.Copies = append(s.Copies, core.CopyState{Disk: r.Disk, Last: r.Last, InSync: r.InSync, Lag: r.Lag})
+		s.Copies = append(s.Copies, core.CopyState(r))
 	}
 	return s
 }
 
-// wakeWait is how long a quiesced Raft leader may take to be confirmed again after it wakes.
+// metadataReport returns a node's report on the cluster metadata, given the result of surveyLed.
+func metadataReport(led map[core.StreamID]*core.Survey, nodes []core.NodeInfo) copyReport {
+	r := copyReport{ID: core.CatalogStream}
+	for id, about := range led {
+		if about.Leads {
+			r.Led = append(r.Led, id)
+		}
+	}
+	if about := led[core.CatalogStream]; about != nil {
+		r.Progress = progressOf(core.MetadataStream(nodes), about)
+	}
+	return r
+}
+
+// addLed records the streams that a node leads.
+func (t *told) addLed(n core.NodeID, ids []core.StreamID) {
+	if t.led == nil {
+		t.led = make(map[core.StreamID]bool, len(ids))
+	}
+	t.listers = append(t.listers, n)
+	for _, id := range ids {
+		t.led[id] = true
+	}
+}
+
+// missed reports whether no node led a stream when it was asked, because the leadership was moving. The absence of
+// a report then says nothing about the replicas. A stream in its first epoch may simply be newer than the reports.
+func (t *told) missed(st *core.Stream) bool {
+	return len(st.Members) > 1 && (st.Epoch > 1 || st.ID == core.CatalogStream) && !t.led[st.ID] && slices.Contains(t.listers, st.Leader)
+}
+
+// settling reports whether a survey was taken during an election, or before a new leader's followers had answered.
+func settling(about *core.Survey) bool {
+	return !about.Leads || slices.ContainsFunc(about.Copies, func(c core.CopyState) bool {
+		return c.InSync && c.CatchingUp && c.Last == 0 && c.Lag < core.LagLimit
+	})
+}
+
+// wakeWait is how long a new leader, or a quiesced Raft leader that wakes, may take to hear from its followers.
 const wakeWait = 150 * time.Millisecond
 
-// surveyLed surveys the replicated streams that this node leads according to the metadata.
+// surveyLed surveys the replicated streams that this node leads according to the metadata, and the metadata
+// itself if this node leads it.
 func surveyLed(ctx context.Context, c front.Core, found []*core.Stream) (map[core.StreamID]*core.Survey, error) {
 	var led []core.StreamID
+	if core.MetadataStream(c.Cluster().Nodes()).Leader == c.Self().Node {
+		led = append(led, core.CatalogStream)
+	}
 	for _, s := range found {
 		if s.Leader == c.Self().Node && len(s.Members) > 1 {
 			led = append(led, s.ID)
@@ -67,7 +115,7 @@ func surveyLed(ctx context.Context, c front.Core, found []*core.Stream) (map[cor
 	if err := surveyInto(ctx, c, led, all); err != nil {
 		return nil, err
 	}
-	if led = slices.DeleteFunc(led, func(id core.StreamID) bool { return all[id].Leads }); len(led) == 0 {
+	if led = slices.DeleteFunc(led, func(id core.StreamID) bool { return !settling(all[id]) }); len(led) == 0 {
 		return all, nil
 	}
 	time.Sleep(wakeWait)
@@ -118,6 +166,9 @@ func (t *told) leader(st *core.Stream) *core.Survey {
 				damaged = append(damaged, m.Disk)
 			}
 		}
+	}
+	if about.Leads && about.Copies == nil && t.missed(st) {
+		return nil
 	}
 	about.Damaged = damaged
 	return about

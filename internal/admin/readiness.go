@@ -164,6 +164,14 @@ func mustCatchUp(st *core.Stream, self core.Peer, nodes []core.NodeInfo, awaitEl
 
 // caughtUp reports whether the local replica is in sync and has everything that its leader reported as committed.
 func caughtUp(st *core.Stream, self core.Peer, nodes []core.NodeInfo, local *Ends, reports []from) bool {
+	for _, r := range reports {
+		if r.Progress == nil {
+			continue
+		}
+		if own := r.Progress.survey().Replica(self.Disk); own != nil && own.CatchingUp {
+			return false // it may lack entries that have no offsets, such as acknowledgments
+		}
+	}
 	if m, _ := roleIn(st, self.Disk); !m.InSync || st.Witness.Disk == self.Disk {
 		return m.InSync
 	}

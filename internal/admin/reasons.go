@@ -24,6 +24,8 @@ func (h *Health) reasons(l *looks) {
 	switch {
 	case !l.o.Majority():
 		h.addReason(Critical, "no_majority", 1, "node %d cannot reach a majority of the metadata voters", h.self())
+	case l.o.Metadata().Stalled:
+		h.addReason(Critical, "metadata_stalled", 1, "the metadata leader, node %d, cannot commit changes", l.o.Metadata().Leader)
 	case !l.o.MetadataCommits(nil):
 		h.addReason(Critical, "metadata_stalled", 1, "too few metadata voters can write to their disks and reach each other")
 	}
@@ -36,6 +38,9 @@ func (h *Health) reasons(l *looks) {
 		"node %d cannot reach their leaders, which have not been declared failed", h.self())
 	for _, c := range h.Causes {
 		h.addReason(Degraded, c.Kind, one(c.Kind != causeProbation), "%s", c.Text)
+	}
+	if stalled := h.stalls.nodes(); len(stalled) > 0 {
+		h.addReason(Degraded, "no_progress", h.stalls.replicas, "replicas on %s make no progress", listed("node", stalled))
 	}
 	if h.outOfSpace > 0 {
 		h.addReason(Degraded, "read_only", h.Counts.ReadOnly, "disks are full, or too few replicas are in sync")
@@ -61,6 +66,9 @@ func (h *Health) reasons(l *looks) {
 		behind, short = behind+h.Nodes[i].Behind, short+one(h.Nodes[i].DiskShort)
 	}
 	h.addReason(Degraded, "behind", behind, "replicas are catching up")
+	if lagging := l.o.Metadata().Lagging; len(lagging) > 0 {
+		h.addReason(Degraded, "metadata_behind", len(lagging), "%s", metadataLagsOn(lagging))
+	}
 	h.addReason(Degraded, "damaged", h.damaged, "some stored data is corrupt or missing")
 	h.addReason(Degraded, "disk_short", short, "nodes with low disk space reject new messages")
 }
@@ -93,6 +101,9 @@ func (h *Health) whyDown(l *looks) string {
 	}
 	if len(replaced) > 0 {
 		why = append(why, "replicas were lost when a disk was replaced on "+listed("node", replaced))
+	}
+	if len(h.stalls.leaders) > 0 {
+		why = append(why, "leaders on "+listed("node", h.stalls.leaders)+" cannot commit writes")
 	}
 	if len(why) == 0 {
 		return "they have no leader"
@@ -149,6 +160,9 @@ func (h *Health) steps(nodes []core.NodeInfo) {
 		if n := &h.Nodes[i]; n.DiskShort {
 			add((&Cause{Node: n.Node.Node, Kind: causeFull}).remedy())
 		}
+	}
+	for _, step := range h.stalls.remedies(h.Causes) {
+		add(step)
 	}
 	if len(h.Next) == 0 && h.unknown > 0 && len(h.Unanswered) > 0 {
 		add("retry, or run trine status on " + listed("node", h.Unanswered))

@@ -57,7 +57,7 @@ func (a *Admin) risk(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
 		return nil, err
 	}
 	said := c.leaders(r.Context())
-	risk := riskOf(core.NewOutlook(c.heard(said)), failed, c.Streams().List(""), said, v.Sees)
+	risk := riskOf(core.NewSurveyedOutlook(c.heard(said), said.leader), failed, c.Streams().List(""), said, v.Sees)
 	risk.truncate(int(max(most, 0)))
 	risk.Unanswered = said.unanswered()
 	return risk, nil

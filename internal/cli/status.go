@@ -72,7 +72,7 @@ func StatusCommand() *cobra.Command {
 			"  METADATA        the node's role in the cluster metadata: leader, voter or none (-)\n" +
 			"  LEADERS         number of queues and partitions that the node leads\n" +
 			"  REPLICAS        number of replicas on the node\n" +
-			"  CATCHING UP     replicas that have been lagging for at least 2 s, and their lag\n" +
+			"  CATCHING UP     replicas that have not caught up or lag by at least 2 s, and their lag\n" +
 			"  BACKLOG         queues and consumer groups whose consumers are not keeping up\n\n" +
 			"Individual queues and partitions are listed if you specify --all or --prefix, or if the cluster has\n" +
 			"at most 20 of them. The list includes these columns:\n\n" +

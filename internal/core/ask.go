@@ -211,6 +211,7 @@ type Survey struct {
 	// These are not sent between nodes, so they need SurveyAsk.Here.
 	Leads    bool     // this replica is the leader; a quiesced one lists no Copies, because all are complete
 	Lone     bool     // too few other replicas have every entry, so that commits depend on a witness's vote
+	Stalled  Time     // how long the leader has had uncommitted entries without committing any
 	Damaged  []DiskID // replicas that lost entries to a disk error; added by callers that have asked their nodes
 	Forwards          // among Unsettled
 	TTLRules []TTLRule
@@ -243,6 +244,11 @@ type CopyState struct {
 	Last   Index // it has the leader's log up to here
 	InSync bool
 	Lag    Time // how long ago it last had everything
+
+	// These are not sent between nodes, so they need SurveyAsk.Here.
+	CatchingUp bool // it has not acknowledged the entries that existed when it connected or the leader was elected
+	Restoring  bool // it is fetching a checkpoint, during which Last does not advance
+	Stalled    Time // how long it has lacked entries without acknowledging any
 }
 
 // ProducerState is what a stream remembers of one producer.

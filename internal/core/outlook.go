@@ -8,6 +8,7 @@ type Outlook struct {
 	absent   []NodeID             // voters that are down
 	zones    []Zone
 	layout   Layout
+	metadata MetadataProgress
 	nodes    int  // that store messages
 	alone    bool // the asked node reaches no majority
 	unheard  bool // a node counts as alive, but it is not known yet whom it reaches
@@ -41,8 +42,10 @@ type Zone struct {
 }
 
 // NewOutlook returns the outlook for nodes as Cluster.Nodes returns them.
-func NewOutlook(nodes []NodeInfo) *Outlook {
-	o := &Outlook{disks: make(map[DiskID]*nodeView, len(nodes)), layout: LayoutOf(nodes)}
+func NewOutlook(nodes []NodeInfo) *Outlook { return newOutlook(nodes, MetadataProgress{}) }
+
+func newOutlook(nodes []NodeInfo, metadata MetadataProgress) *Outlook {
+	o := &Outlook{disks: make(map[DiskID]*nodeView, len(nodes)), layout: LayoutOf(nodes), metadata: metadata}
 	var unreachable []NodeID
 	for i := range nodes {
 		if n := &nodes[i]; n.Self {
@@ -167,6 +170,11 @@ func (c scenario) writes(v *nodeView) bool {
 	return c.runs(v) && !v.stalled && !v.full && !(c.future() && v.cramped && !v.reported)
 }
 
+// votes reports whether a voter can take part in a commit of the metadata.
+func (c scenario) votes(v *nodeView) bool {
+	return c.writes(v) && !(c.future() && has(c.metadata.Lagging, v.id))
+}
+
 // connected reports whether two running nodes have two-way contact.
 func (o *Outlook) connected(a, b *nodeView) bool {
 	return !o.cuts || !has(a.cut, b.id) && !has(b.cut, a.id)
@@ -187,13 +195,16 @@ func (c scenario) reachesVoters(from *nodeView, counts func(scenario, *nodeView)
 func (c scenario) leased(v *nodeView) bool { return c.reachesVoters(v, scenario.runs) }
 
 func (c scenario) metadataCommits() bool {
+	if c.metadata.Stalled {
+		return false
+	}
 	for _, v := range c.voters {
 		if v.lone && c.fails(v) {
 			return false
 		}
 	}
 	for _, v := range c.voters {
-		if !v.witness && c.writes(v) && c.reachesVoters(v, scenario.writes) {
+		if !v.witness && c.votes(v) && c.reachesVoters(v, scenario.votes) {
 			return true
 		}
 	}
@@ -207,7 +218,7 @@ func (o *Outlook) spareVoters() int {
 	}
 	n, c := 0, o.after([]NodeID{0})
 	for _, v := range o.voters {
-		if c.writes(v) {
+		if c.votes(v) {
 			n++
 		}
 	}

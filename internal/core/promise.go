@@ -5,6 +5,7 @@ type Promise struct {
 	Now      Service
 	Next     Service  // after one more node has failed
 	Loses    Loss     // if that node never comes back
+	Stalled  bool     // Now is Stopped although the leader runs, because it commits nothing
 	Unknown  bool     // Next, Survives and Short are estimates from the metadata alone
 	Survives int      // so many more nodes may fail, whichever they are, and it serves
 	Full     int      // the same with all nodes healthy and all replicas in sync
@@ -27,7 +28,7 @@ func (o *Outlook) Promise(s *Stream, leader *Survey) Promise {
 	var buf [8]replicaView
 	set, now := o.replicaSet(s, leader, buf[:0]), o.after(nil)
 	p := Promise{Now: now.service(&set), Unknown: o.unknown(&set)}
-	p.Next = p.Now
+	p.Next, p.Stalled = p.Now, p.Now == Stopped && now.serviceByHealth(&set) == Serving
 	var one [1]NodeID
 	try := func(n NodeID, up bool) {
 		one[0] = n

@@ -4,12 +4,33 @@ package core
 // merely in flight, however distant the node, do not count as lag.
 const LagLimit = 2 * Second
 
+// StallLimit is how long a replica or a leader must have made no progress on pending entries to count as stalled.
+const StallLimit = 5 * Second
+
+// Lagging reports whether the replica has yet to catch up, or has fallen behind by LagLimit.
+func (c *CopyState) Lagging() bool { return c.CatchingUp || c.Lag >= LagLimit }
+
+// Stuck reports whether the replica has acknowledged none of the entries that it was sent for StallLimit.
+func (c *CopyState) Stuck() bool { return c.Stalled >= StallLimit && !c.Restoring }
+
+// Replica returns the state of the replica on a disk, or nil if the survey does not list it.
+func (s *Survey) Replica(d DiskID) *CopyState {
+	for i := range s.Copies {
+		if s.Copies[i].Disk == d {
+			return &s.Copies[i]
+		}
+	}
+	return nil
+}
+
 // replicaView is what the metadata and the leader know of one replica, or of a witness's vote.
 type replicaView struct {
 	*nodeView
 	member   bool // it is in the metadata; a Raft group may still count a disk that is not
 	inSync   bool // it counts for commit; Raft: it votes
-	lagging  bool // for LagLimit or longer
+	lagging  bool // see CopyState.Lagging
+	distant  bool // it lags by LagLimit or more, so it cannot take part in the next commits
+	inactive bool // it has acknowledged nothing for StallLimit, for whatever reason
 	damaged  bool
 	complete bool // it is known to have every committed entry
 	unplaced bool // the leader has not learned its position yet
@@ -30,6 +51,7 @@ type replicaSet struct {
 	lone       bool          // see Survey.Lone
 	deposed    bool          // the node that the metadata names as the leader says that it is not
 	reported   bool          // the leader's progress is known
+	stalled    bool          // the leader has committed none of its pending entries for StallLimit
 }
 
 // replicaSet combines the metadata of a stream with its leader's survey. It appends to buf.
@@ -46,6 +68,7 @@ func (o *Outlook) replicaSet(s *Stream, leader *Survey, buf []replicaView) repli
 	}
 	if set.reported {
 		buf, set.lone = o.withProgress(s, leader, buf), leader.Lone
+		set.stalled = leader.Stalled >= StallLimit
 	}
 	for i := range s.Members {
 		buf[i].damaged = leader != nil && has(leader.Damaged, s.Members[i].Disk)
@@ -91,7 +114,8 @@ func (o *Outlook) withProgress(s *Stream, leader *Survey, replicas []replicaView
 		}
 		r := &replicas[i]
 		r.inSync = c.InSync && (r.inSync || s.Policy.Raft())
-		r.lagging, r.complete, r.unplaced = c.Lag >= LagLimit, c.Last >= leader.Held, c.Last == 0
+		r.lagging, r.complete, r.unplaced = c.Lagging(), c.Last >= leader.Held, c.Last == 0
+		r.distant, r.inactive = c.Lag >= LagLimit, c.Stalled >= StallLimit
 	}
 	return replicas
 }

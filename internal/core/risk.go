@@ -45,7 +45,13 @@ func (o *Outlook) Forecast(s *Stream, leader *Survey, failed []NodeID) Forecast 
 // unknown reports whether the asked node lacks information on which the stream's prospects depend.
 func (o *Outlook) unknown(s *replicaSet) bool {
 	hidden := s.count(func(r *replicaView) bool { return r.hidden && !r.heard }) > 0
-	return hidden || o.unheard || !o.Majority() || len(s.Members) > 1 && (!s.reported || s.Changing)
+	// A leader that lags in the metadata may be unable to renew its lease, and learns late of elections and of
+	// changes to the in-sync set.
+	outdated := s.count(func(r *replicaView) bool {
+		return has(o.metadata.Lagging, r.id) && (r.id == s.Leader || r.inSync && !s.Policy.Raft()) && len(s.Members) > 1
+	}) > 0
+	return hidden || outdated || o.unheard || !o.Majority() || o.metadata.Unknown && s.NeedsLease() ||
+		len(s.Members) > 1 && (!s.reported || s.Changing)
 }
 
 // settled returns the service after any election.
@@ -63,6 +69,27 @@ func (c scenario) stores(r *replicaView) bool {
 
 // service returns what clients can do with a stream.
 func (c scenario) service(s *replicaSet) Service {
+	is := c.serviceByHealth(s)
+	if is == Serving && c.stalls(s) {
+		return Stopped
+	}
+	return is
+}
+
+// stalls reports whether the current leader acknowledges nothing for lack of followers that make progress.
+func (c scenario) stalls(s *replicaSet) bool {
+	if s.stalled || !s.Policy.Raft() {
+		return s.stalled
+	}
+	if s.count(func(r *replicaView) bool { return r.inactive }) == 0 {
+		return false
+	}
+	active := func(r *replicaView) bool { return r.inSync && c.runs(r.nodeView) && !r.inactive }
+	return s.count(active) < s.quorum || s.zones(active) < s.Policy.MinZones
+}
+
+// serviceByHealth is service on the assumption that healthy nodes with working connections make progress.
+func (c scenario) serviceByHealth(s *replicaSet) Service {
 	var leader *replicaView
 	for i := range s.Members {
 		if r := &s.replicas[i]; r.id == s.Leader && c.runs(r.nodeView) && !r.stalled {
@@ -183,7 +210,7 @@ func (c scenario) raftLoss(s *replicaSet) Loss {
 		holders--
 	}
 	// The next entries may be committed by the failed nodes alone.
-	if s.count(func(r *replicaView) bool { return voter(r) && c.fails(r.nodeView) && !r.fenced && !r.lagging }) >= holders &&
+	if s.count(func(r *replicaView) bool { return voter(r) && c.fails(r.nodeView) && !r.fenced && !r.distant }) >= holders &&
 		c.spansMinZones(s) {
 		return LosesLatest
 	}
@@ -210,9 +237,15 @@ func (c scenario) inSyncLoss(s *replicaSet) Loss {
 		return r.inSync && c.keeps(r) && !r.damaged && kept
 	}
 	follows := func(r *replicaView) bool { return whole(r) && r.up && !r.stalled && !r.full && !r.lagging }
+	// Without its leader's data, an asynchronous stream depends on whichever follower has the most.
+	incomplete := func(r *replicaView) bool {
+		return r.id == s.home() && !c.fails(r.nodeView) && (!whole(r) || s.Policy.Flush == FlushLazy && !r.up)
+	}
 	failing := s.count(func(r *replicaView) bool { return r.inSync && r.up && c.fails(r.nodeView) })
 	switch {
 	case s.count(whole) == 0, s.Policy.Commit == CommitLeader && has(c.failed, s.home()):
+		return LosesLatest
+	case s.Policy.Commit == CommitLeader && s.count(incomplete) > 0:
 		return LosesLatest
 	case s.Policy.Commit == CommitLeader || s.count(follows) > 0:
 		return LosesNothing
@@ -228,7 +261,7 @@ func (c scenario) inSyncLoss(s *replicaSet) Loss {
 func (c scenario) waitsFor(s *replicaSet, is Service) (nodes []NodeID, needs int) {
 	if s.NeedsLease() && !c.metadataCommits() {
 		for _, v := range c.voters {
-			if !c.writes(v) {
+			if !c.votes(v) {
 				nodes = append(nodes, v.id)
 			}
 		}
@@ -241,10 +274,10 @@ func (c scenario) waitsFor(s *replicaSet, is Service) (nodes []NodeID, needs int
 		if !s.Policy.elects() {
 			helps = led || m.Node == home
 		}
-		if helps && !c.stores(&s.replicas[i]) {
+		if r := &s.replicas[i]; helps && (!c.stores(r) || r.inactive) {
 			nodes = append(nodes, m.Node)
 		}
 	}
-	have := s.count(func(r *replicaView) bool { return r.inSync && c.stores(r) })
+	have := s.count(func(r *replicaView) bool { return r.inSync && c.stores(r) && !r.inactive })
 	return nodes, min(len(nodes), max(1, s.quorum-have))
 }

@@ -74,6 +74,8 @@ type Copy interface {
 	// Progress gives what a leader knows of each copy, in the order of Members;
 	// nil on a follower. It allocates: not for every turn.
 	Progress(now core.Time) []Progress
+	// CommitStall returns how long a leader has had uncommitted entries without committing any.
+	CommitStall(now core.Time) core.Time
 	// Tail is the log above the checkpoint. It belongs to the copy: read only.
 	Tail() *Tail
 }
@@ -160,6 +162,10 @@ type Progress struct {
 	InSync bool       // counts for commit; Raft: votes
 	Late   bool       // Raft: it lacks too much to be waited for, and a witness votes in its place
 	Lag    core.Time  // how long ago it last had everything
+
+	CatchingUp bool      // it has not acknowledged what it missed; see progress.go
+	Restoring  bool      // it was sent a checkpoint, and Match does not advance until it has installed it
+	Stalled    core.Time // how long it has lacked entries without acknowledging any
 }
 
 // Exclusion is how a leader treats a follower on an unhealthy node.

@@ -51,6 +51,8 @@ type following struct {
 	yield  core.Time  // 0, or: no proposals until then
 	peers  []peer
 	wishes []InSyncChange
+
+	commits stallTimer
 }
 
 // NewFollowing makes a copy under leader-follower replication from what its disk
@@ -102,7 +104,7 @@ func (c *following) begin() {
 	c.peers, c.wishes, c.stated, c.yield = nil, nil, 0, 0
 	again := c.asg.Epoch <= c.floor && len(c.asg.Members) > 1
 	c.leads = c.asg.Leader == c.cfg.Self && !again && c.tail.LastEpoch() <= c.asg.Epoch
-	c.start = c.tail.Last()
+	c.start, c.commits = c.tail.Last(), stallTimer{}
 }
 
 // state makes sure that the disk knows of this leadership before another copy sees
@@ -286,6 +288,7 @@ func (c *following) Tick(now core.Time) {
 	if c.yield != 0 && c.now >= c.yield {
 		c.yield, c.changed = 0, true
 	}
+	c.commits.observe(c.now, c.committed, c.tail.Last())
 	for i := range c.peers {
 		c.tickPeer(&c.peers[i])
 	}

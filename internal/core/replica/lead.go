@@ -50,6 +50,9 @@ type peer struct {
 	markAt   core.Time
 	hurt     bool // it says that its disk lacks something
 	force    bool // its log departs from the leader's below its checkpoint
+
+	target core.Index // it is catching up until it has this entry
+	stall  stallTimer
 }
 
 type flight struct {
@@ -73,13 +76,16 @@ func (c *following) setPeers() {
 		if m.Disk == c.cfg.Self {
 			continue
 		}
-		p := peer{disk: m.Disk, next: c.tail.Last() + 1, caughtAt: c.now, waitAt: c.now}
+		p := peer{disk: m.Disk, next: c.tail.Last() + 1, caughtAt: c.now, waitAt: c.now, target: c.tail.Last()}
 		if old := c.peer(m.Disk); old != nil {
 			p = *old
 		}
 		if m.InSync != p.inSync || p.took && p.asked == 0 {
 			p.adding, p.wishAt, p.denied = false, 0, 0
 			p.caughtAt = c.now
+		}
+		if p.inSync && !m.InSync {
+			p.target = c.tail.Last()
 		}
 		p.took = false
 		p.inSync = m.InSync
@@ -308,7 +314,7 @@ func (c *following) caughtUp(p *peer) bool {
 		return false
 	}
 	return p.match >= max(c.committed, c.applied) || // a queue's only copy may have applied more than holds
-		c.asg.Policy.Commit == core.CommitLeader && c.lag(p) < caughtWithin
+		c.asg.Policy.Commit == core.CommitLeader && p.match >= p.target && c.lag(p) < caughtWithin
 }
 
 func (c *following) Wished(w InSyncChange, taken bool) {
@@ -326,6 +332,7 @@ func (c *following) Wished(w InSyncChange, taken bool) {
 
 // tickPeer asks again what was not answered, and tells what holds.
 func (c *following) tickPeer(p *peer) {
+	p.stall.observe(c.now, p.match, c.tail.Last())
 	c.endJoin(p)
 	c.wish(p)
 	if p.down {
@@ -380,7 +387,7 @@ func (c *following) Reconnected(now core.Time, disk core.DiskID) {
 	c.now = max(c.now, now)
 	if p := c.peer(disk); p != nil {
 		p.down, p.tries, p.match, p.waitAt, p.mark = false, 0, 0, c.now, 0
-		p.denied = 0
+		p.denied, p.target = 0, c.tail.Last()
 		p.probe(c.tail.Last() + 1)
 	}
 }
@@ -410,7 +417,9 @@ func (c *following) Progress(now core.Time) []Progress {
 		if m.Disk == c.cfg.Self {
 			ps = append(ps, Progress{Disk: m.Disk, Match: c.disk.persisted, InSync: true})
 		} else if p := c.peer(m.Disk); p != nil {
-			ps = append(ps, Progress{Disk: m.Disk, Match: p.match, InSync: p.inSync, Lag: c.lag(p)})
+			ps = append(ps, Progress{Disk: m.Disk, Match: p.match, InSync: p.inSync, Lag: c.lag(p),
+				CatchingUp: p.match < p.target || p.state == install, Restoring: p.state == install,
+				Stalled: p.stall.elapsed(c.now, p.match, c.tail.Last())})
 		}
 	}
 	return ps

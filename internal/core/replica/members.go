@@ -70,9 +70,11 @@ func (c *group) look() {
 	voters := 0
 	c.recent = recentCommits{c.recent[1], c.committed}
 	last := c.tail.Last()
+	c.commits.observe(c.now, c.committed, last)
 	c.eachPeer(func(p peerView) {
 		a := c.account(p.disk)
 		a.advance(c.now, p.match, last)
+		a.stall.observe(c.now, p.match, last)
 		if p.active || p.disk == c.cfg.Self {
 			a.heardAt = c.now
 		}
@@ -114,7 +116,7 @@ func (c *group) account(d core.DiskID) *account {
 			return &c.accounts[i]
 		}
 	}
-	c.accounts = append(c.accounts, account{disk: d, caughtAt: c.now, heardAt: c.now})
+	c.accounts = append(c.accounts, account{disk: d, caughtAt: c.now, heardAt: c.now, target: c.initialTarget()})
 	return &c.accounts[len(c.accounts)-1]
 }
 
@@ -336,8 +338,11 @@ func (c *group) Progress(now core.Time) []Progress {
 	c.eachPeer(func(p peerView) {
 		out := Progress{Disk: p.disk, Match: p.match, InSync: !p.learner, Late: slices.Contains(c.fed.lagging, p.disk)}
 		if p.match < last {
-			out.Lag = c.account(p.disk).lag(c.now, p.match)
+			a := c.account(p.disk)
+			out.Lag, out.Stalled = a.lag(c.now, p.match), a.stall.elapsed(c.now, p.match, last)
+			out.CatchingUp, out.Restoring = p.disk != c.cfg.Self && (p.match < a.target || p.behind), p.behind
 		}
+		out.CatchingUp = out.CatchingUp || p.disk == c.repairing // it has less than Match
 		ps = append(ps, out)
 	})
 	return ps

@@ -21,7 +21,7 @@ func (c *group) maybeQuiet() {
 	if !all {
 		return
 	}
-	c.quiet = true
+	c.quiet, c.quiescedAt = true, last
 	c.eachPeer(func(p peerView) {
 		if p.disk != c.cfg.Self {
 			c.post(&core.Replicate{Type: core.RepQuiet, From: c.cfg.Self, To: p.disk,
@@ -49,7 +49,7 @@ func (c *group) hush(m *core.Replicate) {
 	if c.committed < m.Commit {
 		_ = c.node.Step(beatMessage(m.From, m.Epoch, m.Commit))
 	}
-	c.quiet, c.busyAt = true, c.now-c.cfg.QuietAfter
+	c.quiet, c.busyAt, c.quiescedAt = true, c.now-c.cfg.QuietAfter, m.Index
 }
 
 func (c *group) Remind(now core.Time) {

@@ -70,6 +70,9 @@ type group struct {
 	fed       feeding       // leads: the witnesses
 	silent    int           // ticks without a message from the leader; on the leader, from a majority
 	confirmed uint64        // leads: the number under which a majority was heard last
+
+	quiescedAt core.Index // every member had the log up to here when the group was last quiesced
+	commits    stallTimer // leads
 }
 
 // wait is what raft wants told once a write is complete.
@@ -87,6 +90,9 @@ type account struct {
 	// last one at markAt, it has everything up to that time. mark is 0 while it lacks nothing.
 	mark   core.Index
 	markAt core.Time
+
+	target core.Index // it is catching up until it has this entry
+	stall  stallTimer
 }
 
 // NewRaft makes a copy under Raft from what its disk has; rec is nil for a new
@@ -340,6 +346,9 @@ func (c *group) Reconnected(now core.Time, disk core.DiskID) {
 		return
 	}
 	*c.lastSendTo(disk) = lastSend{disk: disk} // What was in flight is lost.
+	if isMember(c.members, uint64(disk)) {
+		c.account(disk).target = c.tail.Last()
+	}
 	c.node.ReportSnapshot(uint64(disk), raft.SnapshotFailure)
 	c.node.ReportUnreachable(uint64(disk))
 	_ = c.node.Step(aliveMessage(disk, c.epoch()))

@@ -256,16 +256,29 @@ func (s *Shard) survey(a *core.SurveyAsk, done func(core.Survey, error)) {
 	st := c.rep.Status()
 	out := core.Survey{Start: c.start, Committed: c.readable(), End: st.LogEnd, Epoch: st.Epoch, Leader: st.Leader,
 		Held: st.Committed, Producers: c.mem.Clients(a.Producers), Leads: c.leads, Lone: c.leads && st.Lone}
-	for _, p := range c.rep.Progress(s.now.Mono) {
-		if p.Late {
-			p.Lag = max(p.Lag, core.LagLimit) // a witness votes in its place
-		}
-		out.Copies = append(out.Copies, core.CopyState{Disk: p.Disk, Last: p.Match, InSync: p.InSync, Lag: p.Lag})
-	}
+	out.Copies, out.Stalled = s.replicaStates(c, st.Last), c.rep.CommitStall(s.now.Mono)
 	if c.q != nil && a.Unsettled > 0 {
 		out.Unsettled, out.Known = c.q.Unsettled(a.From, a.Unsettled)
 		out.Lent, out.Forwards = c.q.Unacked(a.From, out.Known-1), c.q.Forwards(a.From, out.Known-1)
 		out.TTLRules = c.q.TTLRules()
 	}
 	done(out, nil)
+}
+
+// replicaStates returns what a leader whose log ends at last knows of each replica.
+func (s *Shard) replicaStates(c *copyOf, last core.Index) (all []core.CopyState) {
+	for _, p := range c.rep.Progress(s.now.Mono) {
+		if p.Late {
+			p.Lag = max(p.Lag, core.LagLimit) // a witness votes in its place
+		}
+		node := s.nodeOf(p.Disk)
+		if peer := s.peers[node]; peer != nil {
+			p.Stalled = min(p.Stalled, s.now.Mono-peer.firstSeen) // the time before a restart does not count
+		}
+		// Other nodes may see a follower return before its leader does. It may also have lost unflushed entries.
+		missed := p.InSync && (p.Match < last || c.road == core.FlushLazy && last > 0) && !s.living(node)
+		all = append(all, core.CopyState{Disk: p.Disk, Last: p.Match, InSync: p.InSync, Lag: p.Lag,
+			CatchingUp: p.CatchingUp || missed, Restoring: p.Restoring, Stalled: p.Stalled})
+	}
+	return all
 }

@@ -31,6 +31,8 @@ type peer struct {
 	applied  core.Index // of the metadata, by its last heartbeat
 	follows  bool       // it can relay the metadata
 	relaying relaying
+
+	firstSeen core.Time // when its current process first connected
 }
 
 // leaseGrace returns how long attachments outlive the link to their node.
@@ -97,6 +99,7 @@ func (s *Shard) linkUp(id core.Peer) {
 	}
 	if again.Incarnation != id.Incarnation { // what was held of the run before is not held of this one
 		s.grantor.Forget(p.node)
+		p.firstSeen = s.now.Mono
 	}
 	s.detector.ForgetSuspicionsOf(p.node)
 	for _, q := range s.order { // what either holds of others is said anew

@@ -233,7 +233,7 @@ func (s *Shard) fit(c *copyOf, d core.DiskID) bool {
 			if c.raft {
 				needs = c.rep.Status().Committed
 			}
-			return p.InSync && (p.Lag < yieldWait || p.Match >= needs)
+			return p.InSync && (p.Lag < yieldWait && !p.CatchingUp || p.Match >= needs)
 		}
 	}
 	return c.raft && all == nil // at rest, it knows of nobody until it is woken, and nobody waits

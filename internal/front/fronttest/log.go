@@ -385,7 +385,7 @@ func (l logs) Survey(a core.SurveyAsk, done func(core.Survey, error)) {
 	b := l.b
 	b.post(func() {
 		if a.Stream == core.CatalogStream {
-			out := core.Survey{Epoch: 1, Leader: b.self.Disk, Held: core.Index(b.revision),
+			out := core.Survey{Epoch: 1, Leader: b.self.Disk, Leads: true, Held: core.Index(b.revision),
 				Copies: []core.CopyState{{Disk: b.self.Disk, Last: core.Index(b.revision), InSync: true}}}
 			b.call(func() { done(out, nil) })
 			return

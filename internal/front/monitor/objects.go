@@ -189,7 +189,7 @@ func (s *Survey) readers(ctx context.Context) map[topic]int {
 // list gives the objects with what their leaders say and what they promise.
 func list(shapes []shape, of *figures, readers map[topic]int, nodes []core.NodeInfo,
 	leader func(*core.Stream) *core.Survey) []*Object {
-	seen, distant := core.NewOutlook(nodes), NewDistant(nodes, nil)
+	seen, distant := core.NewSurveyedOutlook(nodes, leader), NewDistant(nodes, nil)
 	all, found := make([]counted, len(shapes)), make([]*Object, len(shapes))
 	for i := range shapes {
 		from, o := &shapes[i], &all[i]

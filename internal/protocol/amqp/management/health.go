@@ -177,16 +177,21 @@ func (s *server) protocolListener(c *call) (any, error) {
 	return object{"status": "ok", "protocol": c.arg(3)}, nil
 }
 
+// surveys returns a function that returns the survey of a stream's leader.
+func (s *server) surveys(c *call) func(*core.Stream) *core.Survey {
+	if s.o.Survey != nil {
+		if all, err := s.o.Survey(); err == nil {
+			return all.Leaders(c.Context())
+		}
+	}
+	return func(*core.Stream) *core.Survey { return &core.Survey{Leads: true} }
+}
+
 // critical returns the queues of some kinds that have a replica here, and for which the forecast
 // without this node is bad.
 func (s *server) critical(c *call, bad func(core.Forecast) bool, kinds ...string) []object {
-	leader := func(*core.Stream) *core.Survey { return &core.Survey{Leads: true} }
-	if s.o.Survey != nil {
-		if all, err := s.o.Survey(); err == nil {
-			leader = all.Leaders(c.Context())
-		}
-	}
-	self, seen := []core.NodeID{s.f.Core().Self().Node}, s.outlook()
+	leader := s.surveys(c)
+	self, seen := []core.NodeID{s.f.Core().Self().Node}, core.NewSurveyedOutlook(s.f.Core().Cluster().Nodes(), leader)
 	all := []object{}
 	for _, q := range s.f.View().Queues("") {
 		here := slices.ContainsFunc(q.Stream.Members, func(m core.Member) bool { return m.Node == self[0] })
@@ -203,7 +208,7 @@ func (s *server) quorumCritical(c *call) (any, error) {
 		return object{"status": "ok", "reason": "single node cluster"}, nil
 	}
 	qs := s.critical(c, func(f core.Forecast) bool { return f.Service < core.Serving || f.Unknown }, topology.Quorum, topology.Stream)
-	if s.criticalForMetadata() {
+	if s.criticalForMetadata(c) {
 		qs = append(qs, object{"name": "rabbitmq_metadata", "virtual_host": "(not applicable)", "type": "process",
 			"readable_name": "cluster metadata"})
 	}
@@ -215,10 +220,13 @@ func (s *server) quorumCritical(c *call) (any, error) {
 }
 
 // criticalForMetadata reports whether the cluster metadata would have no majority without this node.
-func (s *server) criticalForMetadata() bool {
-	for _, n := range s.f.Core().Cluster().Nodes() {
-		if n.Self {
-			return n.Voter && !s.outlook().MetadataCommits([]core.NodeID{n.Node})
+func (s *server) criticalForMetadata(c *call) bool {
+	surveys := s.surveys(c)
+	nodes := s.f.Core().Cluster().Nodes()
+	for _, n := range nodes {
+		if n.Self && n.Voter {
+			o := core.NewSurveyedOutlook(nodes, surveys)
+			return o.Metadata().Unknown || !o.MetadataCommits([]core.NodeID{n.Node})
 		}
 	}
 	return false

@@ -141,7 +141,7 @@ func follow(st *core.Stream, about *core.Survey, slaves map[core.NodeID]*copySta
 			at = about.Copies[i]
 		}
 		one.copies++
-		one.InSync = one.InSync && at.InSync && at.Lag < core.LagLimit
+		one.InSync = one.InSync && at.InSync && !at.Lagging()
 		if at.Last == 0 && about.Held > 0 {
 			// A leader learns positions only from answers, so it has none for a slave that has been
 			// down since the election. Counting that as 0 would report the whole log as missing.
