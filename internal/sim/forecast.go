@@ -27,20 +27,24 @@ type Accuracy struct {
 	Kept        int // it lost nothing
 	FalseLosses int // of Kept: it was predicted to lose messages
 	Lost        int // it lost acknowledged messages
+
+	AsyncLost  int // of Lost: its mode is asynchronous
+	LagStopped int // of Stopped: it is a Raft stream with a follower that lagged on a healthy node
 }
 
 // Add adds the counts of another run.
 func (a *Accuracy) Add(b Accuracy) {
 	*a = Accuracy{a.Unknown + b.Unknown, a.Served + b.Served, a.FalseStops + b.FalseStops, a.AfterRepair + b.AfterRepair,
-		a.Stopped + b.Stopped, a.Kept + b.Kept, a.FalseLosses + b.FalseLosses, a.Lost + b.Lost}
+		a.Stopped + b.Stopped, a.Kept + b.Kept, a.FalseLosses + b.FalseLosses, a.Lost + b.Lost,
+		a.AsyncLost + b.AsyncLost, a.LagStopped + b.LagStopped}
 }
 
 // RunStatus plays one seed of the status check.
 //
 // It runs a cluster through lasting faults and repairs up to a random moment, and records what
 // every running node predicts for each stream: as things are, and if one node or one zone fails.
-// That run continues unchanged. A second run replays the seed to the same moment and destroys the
-// node or zone. In both, whatever stops or loses an acknowledged message must have been predicted
+// That run continues unchanged. For each of a few nodes or zones, another run replays the seed to the
+// same moment and destroys them. In all runs, whatever stops or loses an acknowledged message must have been predicted
 // by every node that claimed to know. The opposite mistakes are counted as false alarms.
 //
 // What is fair:
@@ -48,57 +52,66 @@ func (a *Accuracy) Add(b Accuracy) {
 //   - No fault begins in the last statusDelay before the moment, because status may take that long
 //     to show one. Repairs happen up to the last millisecond: a node that has just returned is the
 //     most dangerous case, and status must not count on it before it has evidence.
+//     A stalled connection begins stallDelay before the moment.
 //   - Faults that are active at the moment stay, and no other begins. Status cannot know of a repair to come.
 //   - A stream has stopped if no node's clients are served for stoppedFor. A failover is not a stop.
 //   - A message is lost if it was acknowledged before the moment and not consumed, and the stream serves
 //     without it, or has stopped and no remaining disk has it. Disks of nodes that are merely down count.
 //     What the first run loses too was not lost by the failure.
+//   - A backlog fills the link to its follower. Status cannot foresee how that delays other streams, so their
+//     stops are not judged.
 //   - A node claims to know unless it reports that it has no majority, or that the answer is unknown.
 func RunStatus(seed uint64, v Variant) (*Report, Accuracy) {
-	var first, second statusRun
+	var first statusRun
 	t := topologyOf(seed)
 	rep := t.run(seed, v, func(r *runner) {
-		first.approach(r)
-		first.record()
-		first.observe()
-	})
-	if len(rep.Broken) > 0 {
-		return rep, Accuracy{}
-	}
-	var accuracy Accuracy
-	rep = t.run(seed, v, func(r *runner) {
-		if second.approach(r); second.fingerprint != first.fingerprint {
-			r.fail(Differs, "the replay reached the moment in state %v, not %v", second.fingerprint, first.fingerprint)
-			return
+		if first.approach(r) {
+			first.record()
+			first.observe()
 		}
-		second.destroy()
-		second.observe()
-		accuracy = second.compare(&first)
 	})
+	var accuracy Accuracy
+	for failure := 0; failure < len(first.failures) && len(rep.Broken) == 0; failure++ {
+		rep = t.run(seed, v, func(r *runner) {
+			var replay statusRun
+			if replay.approach(r); replay.fingerprint != first.fingerprint {
+				r.fail(Differs, "the replay reached the moment in state %v, not %v", replay.fingerprint, first.fingerprint)
+				return
+			}
+			replay.destroy(replay.failures[failure])
+			replay.observe()
+			accuracy.Add(replay.compare(&first, failure))
+		})
+	}
 	return rep, accuracy
 }
 
-// statusRun is one of the two runs of a seed.
+// statusRun is one of the runs of a seed.
 type statusRun struct {
 	*runner
-	history     []string
-	repaired    bool // a fault ends shortly before the moment
-	moment      core.Time
-	fingerprint [4]uint64
-	victims     []core.NodeID
-	acked       []map[string]bool // by subject, at the moment
-	forecasts   []forecast
-	outcomes    []outcomeOfStream // by subject
+	history       []string
+	repaired      bool // a fault ends shortly before the moment
+	moment        core.Time
+	fingerprint   [4]uint64
+	failures      [][]core.NodeID   // the nodes that each replay destroys
+	async, strict *subject          // see openExtremes
+	laggard       *Node             // see planLag; nil: none
+	acked         []map[string]bool // by subject, at the moment
+	forecasts     []forecast
+	outcomes      []outcomeOfStream // by subject
 }
 
 // forecast is what one node predicted for one stream.
 type forecast struct {
 	node    core.NodeID
 	subject int
-	failure bool // for the failure of the victims; otherwise for things as they are
+	failure int // an index of statusRun.failures, or noFailure
 	verdict
 	inputs string
 }
+
+// noFailure marks a forecast for things as they are.
+const noFailure = -1
 
 type outcomeOfStream struct {
 	serves bool
@@ -106,14 +119,35 @@ type outcomeOfStream struct {
 }
 
 // approach plays faults and repairs up to the moment, and chooses the victims.
-func (c *statusRun) approach(r *runner) {
+func (c *statusRun) approach(r *runner) bool {
 	c.runner = r
 	w := r.w
+	if !c.openExtremes() {
+		return false
+	}
 	w.Run(w.between(500*core.Millisecond, core.Second))
+	focus := r.subjects[w.rng.IntN(meteredStreams)]
+	if kind := lagFaultOf(w.Seed); kind != lagNone && r.lasting == "" {
+		w.Run(c.planLag(kind))
+	} else {
+		w.Run(c.planFaults(focus))
+	}
+	c.publishLast()
+	c.moment = w.now
+	c.pickFailures(focus)
+	for _, s := range r.subjects {
+		c.acked = append(c.acked, maps.Clone(s.acked))
+	}
+	c.fingerprint = [4]uint64{uint64(w.now), w.seq, uint64(w.steps), w.rng.Uint64()}
+	w.trace("the moment: failures %v", c.failures)
+	return true
+}
+
+// planFaults schedules random faults, and returns the time until the moment.
+func (c *statusRun) planFaults(focus *subject) core.Time {
+	r, w := c.runner, c.w
 	const faultsBegin = 1500 * core.Millisecond
 	length := faultsBegin + statusDelay + w.between(0, 2*core.Second)
-	c.moment = w.now + length
-	focus := r.subjects[w.rng.IntN(meteredStreams)]
 	for _, n := range c.pickFaulty(focus) {
 		c.plan(c.drawFault(n), w.between(0, faultsBegin), length)
 	}
@@ -124,13 +158,7 @@ func (c *statusRun) approach(r *runner) {
 		n := w.Nodes[w.rng.IntN(len(w.Nodes))]
 		w.After(w.between(0, length-statusDelay), func() { r.move(n) })
 	}
-	w.Run(length)
-	c.pickVictims(focus)
-	for _, s := range r.subjects {
-		c.acked = append(c.acked, maps.Clone(s.acked))
-	}
-	c.fingerprint = [4]uint64{uint64(w.now), w.seq, uint64(w.steps), w.rng.Uint64()}
-	w.trace("the moment: victims %v", c.victims)
+	return length
 }
 
 // pickFaulty chooses a few nodes, mostly among the replicas of one stream.
@@ -149,8 +177,30 @@ func (c *statusRun) pickFaulty(focus *subject) (nodes []*Node) {
 	return nodes
 }
 
+// pickFailures chooses what the replays destroy: a random node or zone, the leader of the asynchronous stream,
+// a follower of the stream that needs all replicas, and the replicas that let a Raft stream do without a lagging one.
+func (c *statusRun) pickFailures(focus *subject) {
+	c.failures = [][]core.NodeID{c.pickVictims(focus)}
+	add := func(nodes ...core.NodeID) {
+		if len(nodes) > 0 && nodes[0] != 0 && !slices.ContainsFunc(c.failures, func(f []core.NodeID) bool { return slices.Equal(f, nodes) }) {
+			c.failures = append(c.failures, nodes)
+		}
+	}
+	add(newestView(c.w.Nodes, c.async).Leader)
+	if c.laggard != nil {
+		add(c.spareVoters()...)
+	}
+	strict := newestView(c.w.Nodes, c.strict)
+	for _, m := range strict.Members {
+		if m.Node != strict.Leader {
+			add(m.Node)
+			break
+		}
+	}
+}
+
 // pickVictims chooses a node, mostly the leader of one stream, and often adds the rest of its zone.
-func (c *statusRun) pickVictims(focus *subject) {
+func (c *statusRun) pickVictims(focus *subject) (victims []core.NodeID) {
 	w := c.w
 	victim := w.Nodes[w.rng.IntN(len(w.Nodes))]
 	if v := newestView(w.Nodes, focus); v != nil && v.Leader != 0 && w.chance(60) {
@@ -159,9 +209,10 @@ func (c *statusRun) pickVictims(focus *subject) {
 	zone := victim.Rack != "" && w.chance(60)
 	for _, n := range w.Nodes {
 		if n == victim || zone && n.Rack == victim.Rack {
-			c.victims = append(c.victims, n.ID)
+			victims = append(victims, n.ID)
 		}
 	}
+	return victims
 }
 
 // plan schedules a fault, and often its repair, shortly before the moment.
@@ -193,18 +244,18 @@ func (c *statusRun) record() {
 			if !n.runs() || n.Streams[s.name] == nil {
 				continue
 			}
-			for _, failed := range [][]core.NodeID{nil, c.victims} {
+			for k, failed := range append([][]core.NodeID{nil}, c.failures...) {
 				v, inputs := n.predict(s, failed)
-				c.forecasts = append(c.forecasts, forecast{n.ID, i, failed != nil, v, inputs})
+				c.forecasts = append(c.forecasts, forecast{n.ID, i, noFailure + k, v, inputs})
 			}
 		}
 	}
 }
 
 // destroy removes the victims permanently. Their peers see either a reset or only silence.
-func (c *statusRun) destroy() {
+func (c *statusRun) destroy(victims []core.NodeID) {
 	silently := c.w.chance(50)
-	for _, id := range c.victims {
+	for _, id := range victims {
 		n := c.w.Nodes[id-1]
 		if n.held = true; silently {
 			c.w.Isolate(id)
@@ -263,13 +314,19 @@ func (c *statusRun) stored(n *Node, s *subject) map[string]bool {
 	return (&Node{j: j}).values(s)
 }
 
-// compare judges the forecasts of the first run by the outcomes of both.
-func (c *statusRun) compare(first *statusRun) (a Accuracy) {
+// compare judges the forecasts of the first run for one failure by the outcomes of this replay. The first replay
+// also judges the forecasts for things as they are.
+func (c *statusRun) compare(first *statusRun, destroyed int) (a Accuracy) {
 	for _, f := range first.forecasts {
+		if max(f.failure, 0) != destroyed {
+			continue
+		}
 		s, out, failure := c.subjects[f.subject], first.outcomes[f.subject], "no further failure"
-		if f.failure {
+		var victims []core.NodeID
+		if f.failure != noFailure {
+			victims = c.failures[destroyed]
 			anyway := out.lost
-			out, failure = c.outcomes[f.subject], fmt.Sprint("the loss of nodes ", c.victims)
+			out, failure = c.outcomes[f.subject], fmt.Sprint("the loss of nodes ", victims)
 			out.lost = slices.DeleteFunc(slices.Clone(out.lost), func(v string) bool { return slices.Contains(anyway, v) })
 		}
 		fail := func(class Class, what string) {
@@ -286,13 +343,17 @@ func (c *statusRun) compare(first *statusRun) (a Accuracy) {
 				}
 				c.w.trace("false alarm: %s serves with %s, node %d; faults %q; %s", s.name, failure, f.node, c.history, f.inputs)
 			}
+		case c.sharesBacklogLink(s, victims):
 		default:
 			if a.Stopped++; f.serves {
 				fail(UnpredictedStop, "stopped")
 			}
+			if c.laggard != nil && f.subject == 0 {
+				a.LagStopped++
+			}
 		}
 		switch {
-		case !f.failure || !f.knowsLoss:
+		case f.failure == noFailure || !f.knowsLoss:
 		case len(out.lost) == 0:
 			if a.Kept++; f.loses {
 				a.FalseLosses++
@@ -300,6 +361,9 @@ func (c *statusRun) compare(first *statusRun) (a Accuracy) {
 		default:
 			if a.Lost++; !f.loses {
 				fail(UnpredictedLoss, fmt.Sprintf("lost %d of %d acknowledged messages", len(out.lost), len(c.acked[f.subject])))
+			}
+			if s == c.async {
+				a.AsyncLost++
 			}
 		}
 	}

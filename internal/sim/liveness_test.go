@@ -78,6 +78,9 @@ func TestSeedsConfirmWhatStatusPredicts(t *testing.T) {
 		return rep
 	})
 	t.Logf("%d seeds: %+v", played, all)
+	if played >= scaled(ciSeeds) && (all.AsyncLost == 0 || all.LagStopped == 0) {
+		t.Error("no asynchronous leader lost a message, or no lagging follower stopped a stream")
+	}
 	if played < ciSeeds {
 		return
 	}
@@ -88,6 +91,19 @@ func TestSeedsConfirmWhatStatusPredicts(t *testing.T) {
 	}
 	if all.Stopped == 0 || all.Lost == 0 {
 		t.Error("no failure stopped a stream, or none lost a message")
+	}
+}
+
+func TestRareCombinationsOfFaultsArePredicted(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	for seed, what := range map[uint64]string{
+		29:       "the follower of an asynchronous leader that has lost power",
+		63756016: "a leader that cannot learn of changes to its in-sync set",
+	} {
+		if rep, _ := RunStatus(seed, Variant{}); len(rep.Broken) > 0 {
+			t.Errorf("%s (seed %d): %s", what, seed, rep.Broken[0])
+		}
 	}
 }
 

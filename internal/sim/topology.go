@@ -81,30 +81,35 @@ func (r *runner) openMetered() bool {
 		core.InSync(3, 2, core.FlushLazy), core.InSync(4, 2, core.FlushEach)}
 	fixed := []core.Policy{core.Single(core.FlushEach), core.Primary(2, core.FlushLazy), core.Pair(2, 1, core.FlushEach),
 		core.Pair(2, 2, core.FlushEach)}
-	for i, from := range [meteredStreams][]core.Policy{raft, inSync, slices.Concat(raft, inSync, fixed)} {
-		p := from[w.rng.IntN(len(from))]
-		queue, kind := p.Flush == core.FlushEach && w.chance(50), "log"
-		if queue {
-			kind = "queue"
-		}
-		s := r.subject(fmt.Sprintf("%s%d-%s-%d", kind, i, p.Mode(), p.Copies), p, queue)
-		s.meter = &serviceMeter{w: w, pending: map[operationKey]*operation{}}
-		if p.Flush == core.FlushLazy {
-			s.name += "-lazy"
-			w.unsure[s.name] = true
-			s.lossy = func() bool { return len(r.cuts) > 1 || len(r.cuts) > 0 && p.Commit == core.CommitLeader }
-		}
-		if clients := w.clients(); p.Copies <= len(clients) && w.chance(50) {
-			for _, k := range w.rng.Perm(len(clients))[:p.Copies] {
-				s.at = append(s.at, clients[k].ID)
-			}
-			s.moves = w.witness == 0
-		}
-		if !r.load(s) {
+	for _, from := range [meteredStreams][]core.Policy{raft, inSync, slices.Concat(raft, inSync, fixed)} {
+		if !r.openMeteredStream(from[w.rng.IntN(len(from))]) {
 			return false
 		}
 	}
 	return true
+}
+
+// openMeteredStream defines one stream, and starts its clients.
+func (r *runner) openMeteredStream(p core.Policy) bool {
+	w := r.w
+	queue, kind := p.Flush == core.FlushEach && w.chance(50), "log"
+	if queue {
+		kind = "queue"
+	}
+	s := r.subject(fmt.Sprintf("%s%d-%s-%d", kind, len(r.subjects), p.Mode(), p.Copies), p, queue)
+	s.meter = &serviceMeter{w: w, pending: map[operationKey]*operation{}}
+	if p.Flush == core.FlushLazy {
+		s.name += "-lazy"
+		w.unsure[s.name] = true
+		s.lossy = func() bool { return len(r.cuts) > 1 || len(r.cuts) > 0 && p.Commit == core.CommitLeader }
+	}
+	if clients := w.clients(); p.Copies <= len(clients) && w.chance(50) {
+		for _, k := range w.rng.Perm(len(clients))[:p.Copies] {
+			s.at = append(s.at, clients[k].ID)
+		}
+		s.moves = w.witness == 0
+	}
+	return r.load(s)
 }
 
 // awaitHealth waits until trouble finds nothing, and fails the run if that takes too long.

@@ -18,12 +18,7 @@ type verdict struct {
 // about the failure of any one node. An assurance from either counts.
 func (n *Node) predict(s *subject, failed []core.NodeID) (verdict, string) {
 	nodes, stream := n.w.lies.health(n.Infos), n.Streams[s.name]
-	var leader *core.Survey
-	if i := n.info(stream.Leader); i.Reachable() && n.w.reaches(n, n.w.Nodes[i.Node-1]) {
-		survey := n.w.Nodes[i.Node-1].survey(s)
-		leader = n.w.lies.progress(&survey)
-	}
-	outlook := core.NewOutlook(nodes)
+	leader, outlook := n.surveyLeader(stream), core.NewSurveyedOutlook(nodes, n.surveyLeader)
 	f, p := outlook.Forecast(stream, leader, failed), outlook.Promise(stream, leader)
 	v := verdict{knowsService: !f.Unknown, serves: f.Service == core.Serving,
 		knowsLoss: f.Loses != core.LosesUnknown, loses: f.Loses > core.LosesUnknown}
@@ -33,15 +28,26 @@ func (n *Node) predict(s *subject, failed []core.NodeID) (verdict, string) {
 	if len(failed) == 1 && p.Loses == core.LosesNothing {
 		v.knowsLoss, v.loses = true, false
 	}
-	return v, fmt.Sprintf("forecast %+v; replicas %v, leader %d; %s; nodes %s", f, placement(stream), stream.Leader,
-		describeProgress(leader), describeNodes(nodes))
+	return v, fmt.Sprintf("forecast %+v; replicas %v, leader %d; %s; metadata %+v; nodes %s", f, placement(stream), stream.Leader,
+		describeProgress(leader), outlook.Metadata(), describeNodes(nodes))
+}
+
+// surveyLeader returns the survey of a stream on its leader's node, or nil if this node cannot ask it.
+func (n *Node) surveyLeader(stream *core.Stream) *core.Survey {
+	i := n.info(stream.Leader)
+	if !i.Reachable() || !n.w.reaches(n, n.w.Nodes[i.Node-1]) {
+		return nil
+	}
+	survey := n.w.Nodes[i.Node-1].survey(&subject{id: stream.ID})
+	return n.w.lies.progress(&survey)
 }
 
 func describeProgress(leader *core.Survey) string {
 	if leader == nil {
 		return "no survey"
 	}
-	return fmt.Sprintf("leads %v, lone %v, committed %d, progress %v", leader.Leads, leader.Lone, leader.Held, leader.Copies)
+	return fmt.Sprintf("leads %v, lone %v, committed %d, stalled %s, progress %v", leader.Leads, leader.Lone, leader.Held,
+		seconds(leader.Stalled), leader.Copies)
 }
 
 func describeNodes(nodes []core.NodeInfo) string {
