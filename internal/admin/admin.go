@@ -81,6 +81,7 @@ func New(log *slog.Logger) *Admin {
 	a.mux.HandleFunc("GET /api/trine/v1/cluster", a.serve(auth.Describe, a.cluster))
 	a.mux.HandleFunc("POST /api/trine/v1/cluster/version", a.serve(auth.Alter, a.raise))
 	a.mux.HandleFunc("PUT /api/trine/v1/cluster/failure-timeout", a.serve(auth.Alter, a.setFailureTimeout))
+	a.mux.HandleFunc("PUT /api/trine/v1/cluster/repair-after", a.serve(auth.Alter, a.setRepairAfter))
 	a.mux.HandleFunc("GET /api/trine/v1/health", a.serve(auth.Describe, a.health))
 	a.mux.HandleFunc("GET "+nodePartPath, a.answer(a.nodePart))
 	a.mux.HandleFunc("GET /api/trine/v1/nodes/leaving", a.serve(auth.Describe, a.leaving))

@@ -14,6 +14,7 @@ type Cluster struct {
 	Nodes   []Knows `json:"nodes"`
 
 	FailureTimeout FailureTimeout `json:"failure_timeout"`
+	RepairAfter    *RepairAfter   `json:"repair_after,omitempty"` // releases before 0.5.0 omit it
 }
 
 // Knows is what a node's last run said of its program.
@@ -31,7 +32,8 @@ type Raise struct {
 }
 
 func (a *Admin) cluster(c *side, _ *http.Request) (any, error) {
-	v := Cluster{Version: c.Cluster().Version(), Nodes: []Knows{}, FailureTimeout: failureTimeoutOf(c.Cluster())}
+	v := Cluster{Version: c.Cluster().Version(), Nodes: []Knows{}, FailureTimeout: failureTimeoutOf(c.Cluster()),
+		RepairAfter: new(repairAfterOf(c.Cluster()))}
 	if v.Version < core.ClusterVersion {
 		v.Next = core.ClusterVersion
 	}

@@ -29,6 +29,7 @@ type Health struct {
 	Streams []Stream     `json:"streams,omitempty"`
 
 	FailureTimeout FailureTimeout `json:"failure_timeout,omitzero"`
+	Repairs        []Repair       `json:"repairs,omitempty"` // of nodes that are down
 
 	Links []LinkStatus `json:"links,omitempty"`
 	Role  *SiteRole    `json:"role,omitempty"` // on a standby or a fenced cluster
@@ -143,6 +144,7 @@ func (s *side) judge(said *told, names int) (*Health, []Stream) {
 	all := s.describe(found, nodes, said)
 	h := sum(nodes, found, all, said, names)
 	h.Asked, h.FailureTimeout = s.Self().Node, failureTimeoutOf(s.Cluster())
+	h.Repairs = repairsOf(s.Cluster(), nodes, found, time.Now())
 	h.Warnings = append(h.Warnings, s.transfers.warnings()...)
 	return h, all
 }

@@ -26,6 +26,7 @@ func (a *Admin) healthMetrics(ctx context.Context, _ url.Values, p *prom.Page) e
 		countNodes(&h, nodes, c.Self().Node)
 		countLeaders(&h, o, streams, c.Self().Node)
 		countPromises(&h, o, streams, said)
+		countRepairs(&h.Repairs, c.Cluster(), nodes, streams)
 		if o.Majority() { // otherwise every forecast is unknown
 			countZones(&h, o, streams, said)
 		}

@@ -35,6 +35,7 @@ type Overview struct {
 	Refused *int                           `json:"refused_10m,omitempty"` // clients, within ten minutes
 
 	Causes     []Cause       `json:"causes,omitempty"`
+	Repairs    []Repair      `json:"repairs,omitempty"`
 	Zones      []string      `json:"zones,omitempty"` // if there are several
 	Warnings   []Warning     `json:"warnings,omitempty"`
 	Unanswered []core.NodeID `json:"unanswered,omitempty"` // running nodes whose figures are missing
@@ -110,7 +111,7 @@ func (a *Admin) overview(c *side, v *monitor.Viewer, r *http.Request) (any, erro
 	if o.Unanswered = h.Unanswered; !v.Monitors() {
 		return o, nil
 	}
-	o.Reasons, o.Causes, o.Warnings = h.Reasons, h.Causes, h.Warnings
+	o.Reasons, o.Causes, o.Warnings, o.Repairs = h.Reasons, h.Causes, h.Warnings, h.Repairs
 	for _, cause := range slices.Backward(h.Causes) {
 		if remedy, name := cause.remedy(), fmt.Sprint(cause.Node); remedy != "" &&
 			!slices.ContainsFunc(o.Look, func(l monitor.Look) bool { return l.Kind == "node" && l.Name == name }) {

@@ -15,9 +15,9 @@ import (
 // ClusterCommand returns trine cluster and its subcommands.
 func ClusterCommand() *cobra.Command {
 	var c client
-	cmd := &cobra.Command{Use: "cluster", Short: "Manage the cluster version and the failure timeout"}
+	cmd := &cobra.Command{Use: "cluster", Short: "Manage the cluster version, the failure timeout and automatic repair"}
 	c.flags(cmd)
-	cmd.AddCommand(c.versionCommand(), c.raiseCommand(), c.failureTimeoutCommand())
+	cmd.AddCommand(c.versionCommand(), c.raiseCommand(), c.failureTimeoutCommand(), c.repairAfterCommand())
 	return cmd
 }
 

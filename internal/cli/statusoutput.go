@@ -41,6 +41,7 @@ func (s *clusterStatus) screen(o *statusOptions) []byte {
 	if !s.Old { // without a majority, every forecast is unknown
 		s.zones(&b)
 	}
+	s.repairs(&b)
 	s.growing(&b)
 	if len(s.Next) > 0 {
 		fmt.Fprintf(&b, "\nNext: %s.\n", term.Text(strings.Join(s.Next, "; ")))

@@ -7,7 +7,8 @@ type Operation struct {
 	Drain  *Draining
 	Remove *Removal
 
-	FailureTimeoutMs int64 // sets the cluster's failure timeout
+	FailureTimeoutMs int64  // sets the cluster's failure timeout
+	RepairAfterMs    *int64 // sets the repair delay; 0 turns automatic repair off
 }
 
 // Raise asks for a newer version of the cluster.
@@ -15,6 +16,8 @@ type Raise struct {
 	To int
 	// Without names nodes that are down and do not count. They come back with a newer release only.
 	Without []NodeID
+	// New marks a cluster that was formed with version To, instead of being upgraded to it. It gets that version's defaults.
+	New bool
 }
 
 // Elect has the copy of a stream on a node lead, whatever it lacks. Under Raft the node itself is asked.

@@ -76,6 +76,11 @@ type (
 	// Return tells how long the preferred leader of the protocol's streams must have been in sync until it leads
 	// again; below 0: it does not by itself.
 	Return interface{ Return() core.Time }
+	// Placement is for a protocol that fills in Definition.At by itself. Automatic repair leaves the replicas that At
+	// lists alone, unless Replaceable reports true. It runs on the event loop, and reads the metadata with document.
+	Placement interface {
+		Replaceable(s *core.Stream, node core.NodeID, document func(key string) (core.Document, bool)) bool
+	}
 	// LoopbackUsers are users who may log in from this machine only, under every protocol.
 	LoopbackUsers interface{ LoopbackUsers() []string }
 )

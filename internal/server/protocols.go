@@ -91,6 +91,20 @@ func (c *config) returns() func(stream string) core.Time {
 	}
 }
 
+// replaceable asks a stream's protocol whether automatic repair may replace a replica that Stream.At lists.
+func (c *config) replaceable() func(*core.Stream, core.NodeID, func(string) (core.Document, bool)) bool {
+	placements := map[string]protocol.Placement{} // by the prefix of the streams' names
+	for i, p := range c.protocols {
+		if placement, ok := p.(protocol.Placement); ok {
+			placements[protocol.All()[i].Streams] = placement
+		}
+	}
+	return func(s *core.Stream, node core.NodeID, document func(string) (core.Document, bool)) bool {
+		placement := placements[s.Name[:strings.IndexByte(s.Name, '/')+1]]
+		return placement != nil && placement.Replaceable(s, node, document)
+	}
+}
+
 // tables are what a configuration file sets: the node's settings by their names, and for each protocol a struct
 // with the protocol's name as its only key.
 func (c *config) tables() (all []reflect.Value) {

@@ -188,7 +188,7 @@ func (s *server) start(ctx context.Context, l *live) error {
 		Advertise: c.linkAddress(), Peers: peers, Rack: c.Rack, Release: s.release, Addresses: c.addresses(), Log: s.log,
 		ServerTLS: guard.server, ClientTLS: guard.client, Roots: guard.roots,
 		PlainToo: guard.plain, NoCluster: guard.noCluster, EventLoops: c.eventLoops(runtime.GOMAXPROCS(0)),
-		Options: shard.Options{Return: c.returns(), TailsBytes: memory.tails, PauseKey: standby.StateKey}})
+		Options: shard.Options{Return: c.returns(), Replaceable: c.replaceable(), TailsBytes: memory.tails, PauseKey: standby.StateKey}})
 	if err == nil {
 		err = guard.keep(c.Data)
 	}

@@ -35,7 +35,7 @@ func features() (all []feature) {
 	all = append(all, coordinatedFeatures...)
 	all = append(all, rocketFeatures...)
 	all = append(all, liteTopics, storedSettings, minZones, failureTimeout, takenOver, lostTransactions, rejoined)
-	all = append(all, waitingDeadLetter)
+	all = append(all, waitingDeadLetter, repairAfter)
 	all = append(all, rabbitMQ4Features...)
 	return append(all, packed) // the last: it moves what the others wrote
 }
@@ -146,6 +146,10 @@ func checkAll(program string, files []string) error {
 
 func checkOne(program, name string) (failed []string, n int, err error) {
 	err = opened(program, name, func(c *cluster, has map[string]bool) error {
+		checkRepair, err := repairStaysOff(c)
+		if err != nil {
+			return err
+		}
 		for _, f := range features() {
 			if !has[f.name] {
 				continue
@@ -162,6 +166,9 @@ func checkOne(program, name string) (failed []string, n int, err error) {
 			if err != nil {
 				failed = append(failed, f.name+": "+err.Error())
 			}
+		}
+		if err := checkRepair(); err != nil {
+			return fmt.Errorf("automatic repair after the upgrade: %w", err)
 		}
 		if n != len(has) {
 			return fmt.Errorf("%d features of the archive are not known here", len(has)-n)

@@ -13,6 +13,8 @@ type Health struct {
 	Unreachable  []Sample // node_id, peer_id
 	ZoneStreams  []Sample // rack
 	ZoneMetadata []Sample // rack
+
+	Repairs Repairs
 }
 
 // Sample is one series of a gauge. Labels is a result of prom.Labels.
@@ -54,4 +56,5 @@ func (h *Health) AddTo(p *prom.Page) {
 	gauges("trine_zone_streams_at_risk", "Number of queues and partitions with automatic failover that would become unavailable "+
 		"or lose messages if the zone failed.", h.ZoneStreams...)
 	gauges("trine_zone_metadata_at_risk", "Whether the cluster metadata would lose quorum if the zone failed (1) or not (0).", h.ZoneMetadata...)
+	h.Repairs.addTo(p)
 }

@@ -24,6 +24,7 @@ func (c *Catalog) alter(st *stream, a *core.Alteration) {
 		c.changeRole(s, a.Role)
 	}
 	if a.At != nil {
+		c.notePlacement(st, a.At)
 		s.Manual = false
 	}
 	if a.At != nil || a.Policy != nil {

@@ -13,12 +13,16 @@ type Arrangement struct {
 	Moves  []Relocation
 	Voters []core.NodeID // who shall vote in the catalog; nil: as now
 	Even   bool          // nothing is left to be balanced
+
+	// Repairs are the records that have changed. One without a state is deleted. They require core.RepairVersion.
+	Repairs []core.Repair
 }
 
 func (a *Arrangement) fields(w *wire.Coder) {
 	wire.List(w, 1, &a.Moves, (*Relocation).fields)
 	nodes(w, 2, &a.Voters)
 	w.Flag(3, &a.Even)
+	wire.List(w, 4, &a.Repairs, (*core.Repair).Fields)
 }
 
 // Relocation puts the copies of one stream on other nodes, the preferred leader first. It counts only
@@ -27,12 +31,14 @@ type Relocation struct {
 	Stream   core.StreamID
 	Revision core.Revision
 	To       []core.NodeID
+	Repair   bool // it replaces the replica of a node that is down; requires core.RepairVersion
 }
 
 func (l *Relocation) fields(w *wire.Coder) {
 	wire.Uint(w, 1, &l.Stream)
 	wire.Int(w, 2, &l.Revision)
 	nodes(w, 3, &l.To)
+	w.Flag(4, &l.Repair)
 }
 
 // Arrange carries out a plan. A relocation is refused alone, where its stream has changed; Result.IDs
@@ -57,6 +63,9 @@ func (c *Catalog) applyArrange(r *reader) Result {
 	if a.Even {
 		c.uneven = false
 	}
+	for i := range a.Repairs {
+		c.recordRepair(&a.Repairs[i])
+	}
 	return res
 }
 
@@ -77,7 +86,10 @@ func (c *Catalog) relocate(l *Relocation) bool {
 	if st == nil || st.ID == core.CatalogStream || st.Revision != l.Revision || !c.mayMove(st, l.To) {
 		return false
 	}
-	c.moveTo(st, c.placedAt(st, l.To), l.To)
+	if l.Repair && !c.mayRepair(st, l.To) {
+		return false
+	}
+	c.beginMove(st, c.placedAt(st, l.To), l.To, l.Repair)
 	return true
 }
 
@@ -94,6 +106,9 @@ func (c *Catalog) placedAt(st *stream, to []core.NodeID) []core.NodeID {
 func (c *Catalog) goesWithout(st *stream, m core.Member) bool {
 	if c.version < 2 || st.Policy.Raft() || c.standing(m.Disk) {
 		return false
+	}
+	if st.repairing && !slices.Contains(st.From, m.Node) {
+		return false // the replacement has failed, so the replica that it was to replace is still needed
 	}
 	had, has := 0, 0
 	for _, m := range st.Members {

@@ -70,6 +70,9 @@ type stream struct {
 	doubt []core.DiskID // copies of the in-sync set that may lack something
 	told  []told        // while doubt: what copies have reported
 
+	repairing bool // the move in progress belongs to an automatic repair
+	reordered bool // At only orders the replicas; see notePlacement
+
 	dirty bool // in changed.streams
 }
 

@@ -36,6 +36,7 @@ const (
 	kindArrange     kind = 40
 	kindTimeout     kind = 50 // from cluster version 6 on
 	kindLinkedPut   kind = 60 // from cluster version 7 on
+	kindRepairDelay kind = 70 // from cluster version 10 on
 )
 
 func begin(k kind) *writer { return &writer{b: []byte{version, byte(k)}} }

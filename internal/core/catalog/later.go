@@ -30,6 +30,7 @@ import (
 //	40 to 49  backups
 //	50 to 59  zones
 //	60 to 69  links
+//	70 to 79  automatic repair
 //
 // Equal catalogs must give equal bytes: a map is written in the order of its keys. What stands here
 // belongs also into without (preview.go), where it decides how streams are placed.
@@ -42,6 +43,7 @@ func (c *Catalog) fields(w *wire.Coder) {
 	c.votesOfWitnesses(w, 31)
 	c.manualPlacements(w, 50)
 	c.roleFields(w, 60)
+	c.repairFields(w, 70)
 }
 
 // later gives a command of which all fields have numbers.
@@ -74,6 +76,7 @@ var laters = map[kind]func(*Catalog, *reader) Result{
 	kindArrange:     (*Catalog).applyArrange,
 	kindTimeout:     (*Catalog).applyTimeout,
 	kindLinkedPut:   (*Catalog).applyLinkedPut,
+	kindRepairDelay: (*Catalog).applyRepairDelay,
 }
 
 // Knows says which cluster versions the program knows; without it, all. What came later is passed

@@ -58,6 +58,7 @@ func (c *Catalog) applyMove(name string, to []core.NodeID) Result {
 	if res := c.checkZones(name, st.Policy, to, len(to)); res.Kind != core.OK {
 		return res
 	}
+	c.notePlacement(st, to)
 	c.move(st, to)
 	c.edit(st).Manual = c.zoned()
 	return Result{IDs: []core.StreamID{st.ID}}
@@ -100,7 +101,7 @@ func (c *Catalog) move(st *stream, to []core.NodeID) {
 // where that did.
 func (c *Catalog) heads(st *stream, to []core.NodeID) {
 	s := c.edit(st)
-	st.to, s.To = slices.Clone(to), slices.Clone(to)
+	st.to, s.To, st.repairing = slices.Clone(to), slices.Clone(to), false
 	c.moving.set(st.ID, to != nil)
 	switch {
 	case to == nil:
@@ -146,10 +147,15 @@ func (c *Catalog) complete(st *stream, at []core.NodeID) []core.NodeID {
 
 // moveTo adds copies on the nodes that have none; copies elsewhere stay while they
 // count, until those that shall be are in sync.
-func (c *Catalog) moveTo(st *stream, at, to []core.NodeID) {
+func (c *Catalog) moveTo(st *stream, at, to []core.NodeID) { c.beginMove(st, at, to, false) }
+
+// beginMove implements moveTo. A repair also keeps the original replicas that are out of sync, so that a node that
+// returns deletes its data only after the replacement is complete.
+func (c *Catalog) beginMove(st *stream, at, to []core.NodeID, repair bool) {
 	s := c.edit(st)
 	s.At = slices.Clone(at)
 	c.heads(st, to)
+	st.repairing = repair
 	ms := make([]core.Member, 0, len(to)+len(s.Members))
 	for _, id := range to {
 		if i := st.memberOn(id); i >= 0 {
@@ -159,7 +165,7 @@ func (c *Catalog) moveTo(st *stream, at, to []core.NodeID) {
 		}
 	}
 	for _, m := range s.Members {
-		if !slices.Contains(to, m.Node) && (m.InSync || m.Disk == st.lead) {
+		if !slices.Contains(to, m.Node) && (m.InSync || m.Disk == st.lead || repair && slices.Contains(s.From, m.Node)) {
 			ms = append(ms, m)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 //
 //	votes    on 1, 3 or 5 nodes, spread over zones (voters.go)
 //	drains   every copy leaves a node that is drained, if another can take it
+//	replace  the replicas of a node that stays down (autorepairplan.go)
 //	repair   after nodes came, returned or left: each stream's replicas are spread over zones (repair.go)
 //	balance  then replicas, preferred leaders and their successors, until no step makes the fullest
 //	         and the emptiest node more alike. What is placed by name stays (Stream.At)
@@ -29,6 +30,12 @@ type Planning struct {
 
 	Penalized func(core.NodeID) bool      // a running node should not be given leaderships
 	Cut       func(a, b core.NodeID) bool // one of two running nodes cannot reach the other
+
+	Now     core.Stamp
+	DownFor func(core.NodeID) core.Time // how much of the repair delay has elapsed for a node
+	// Replaceable reports whether a front end listed a node in Stream.At without being told to, so that automatic
+	// repair may choose another one. It may be nil.
+	Replaceable func(*core.Stream, core.NodeID) bool
 }
 
 type planner struct {
@@ -43,6 +50,7 @@ type planner struct {
 	penalties      bool                     // some node has one
 	moves          []Relocation
 	waits          bool // some copies are not in sync yet
+	reserved       bool // see reserveInProgress
 }
 
 // Plan gives the next steps; false: there is nothing to do now.
@@ -53,7 +61,7 @@ func (c *Catalog) Plan(with Planning) (Arrangement, bool) {
 	p := c.planner(with)
 	a := Arrangement{Voters: p.voters()}
 	if c.uneven || slices.ContainsFunc(c.nodeIDs, func(id core.NodeID) bool { return c.nodes[id].draining }) {
-		p.Most -= p.inProgress()
+		p.reserveInProgress()
 	}
 	draining := false
 	for _, id := range c.nodeIDs {
@@ -62,13 +70,14 @@ func (c *Catalog) Plan(with Planning) (Arrangement, bool) {
 			draining = draining || p.takesAnother(id)
 		}
 	}
+	a.Repairs = p.repairNodes()
 	if c.uneven && with.Even && !draining && len(p.moves) == 0 && !p.exhausted() {
 		p.repairZones()
 		p.balance()
 		a.Even = len(p.moves) == 0 && !p.waits && c.moving.size() == 0 && a.Voters == nil
 	}
 	a.Moves = p.moves
-	return a, a.Voters != nil || len(a.Moves) > 0 || a.Even
+	return a, a.Voters != nil || len(a.Moves) > 0 || a.Even || len(a.Repairs) > 0
 }
 
 func (c *Catalog) planner(with Planning) *planner {
@@ -100,6 +109,13 @@ func (p *planner) takesAnother(id core.NodeID) bool {
 	return slices.ContainsFunc(p.moving.list(), func(s core.StreamID) bool {
 		return p.streams[s].memberOn(id) >= 0 && !p.awaitsAbsent(p.streams[s])
 	})
+}
+
+// reserveInProgress deducts the moves in progress from Planning.Most, once per plan.
+func (p *planner) reserveInProgress() {
+	if !p.reserved {
+		p.Most, p.reserved = p.Most-p.inProgress(), true
+	}
 }
 
 // inProgress counts the streams that use up Planning.Most. A move that only adds a replica to a Raft
@@ -156,7 +172,7 @@ func (p *planner) drain(id core.NodeID) {
 			if (p.Leader(s) == id) != led || p.planned(s) {
 				continue
 			}
-			if to, _ := p.leave(st, id); to != nil {
+			if to, _ := p.leave(st, id, p.usable); to != nil {
 				p.move(st, to)
 			}
 			if p.exhausted() {
@@ -192,8 +208,8 @@ func (p *planner) move(st *stream, to []core.NodeID) {
 }
 
 // leave gives the nodes on which a stream's copies shall be once it has none on node id, or why
-// that cannot be; neither: it is on its way.
-func (p *planner) leave(st *stream, id core.NodeID) (to []core.NodeID, why string) {
+// that cannot be; neither: it is on its way. Only an eligible node gets a new replica.
+func (p *planner) leave(st *stream, id core.NodeID, eligible func(core.NodeID) bool) (to []core.NodeID, why string) {
 	at := nodesOf(st.Members)
 	if st.to != nil {
 		at = st.to
@@ -210,7 +226,7 @@ func (p *planner) leave(st *stream, id core.NodeID) (to []core.NodeID, why strin
 		return nil, "too few replicas are available"
 	}
 	others := slices.Delete(slices.Clone(at), i, i+1)
-	if next := p.next(st, others, p.usable); next != 0 && len(others) < p.replicas(st.Policy, st.At, others) {
+	if next := p.next(st, others, eligible); next != 0 && len(others) < p.replicas(st.Policy, st.At, others) {
 		to = append(others, next)
 	} else if to, why = p.leaveFewer(st, others, p.nodes[id].fewer); why != "" {
 		return nil, why
@@ -268,7 +284,7 @@ func (c *Catalog) Leaving(id core.NodeID, with Planning) (l core.Leaving) {
 		if p.Leader(s) == id {
 			l.Leads++
 		}
-		to, why := p.leave(st, id)
+		to, why := p.leave(st, id, p.usable)
 		switch {
 		case why != "":
 			l.Held++

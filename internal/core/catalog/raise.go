@@ -19,6 +19,7 @@ type raising core.Raise
 func (r *raising) fields(w *wire.Coder) {
 	wire.Int(w, 1, &r.To)
 	nodes(w, 2, &r.Without)
+	w.Flag(3, &r.New)
 }
 
 // nodes is a list of nodes as a numbered field.
@@ -66,6 +67,9 @@ func (c *Catalog) applyRaise(in *reader) Result {
 	}
 	if c.version < core.ZonesVersion && r.To >= core.ZonesVersion {
 		c.uneven = true // existing streams get the new placement
+	}
+	if r.New && c.version < core.RepairVersion && r.To >= core.RepairVersion {
+		c.setRepairDelay(core.RepairDelayDefault)
 	}
 	c.version = r.To
 	c.changedNodes()

@@ -165,22 +165,5 @@ func (c *Catalog) forcedElection(id core.StreamID) bool {
 
 // manualPlacements writes or reads which streams have core.Stream.Manual set.
 func (c *Catalog) manualPlacements(w *wire.Coder, n wire.Number) {
-	var ids []core.StreamID
-	if !w.Reading() {
-		for _, id := range c.ids.list() {
-			if c.streams[id].Manual {
-				ids = append(ids, id)
-			}
-		}
-	}
-	if wire.Uints(w, n, &ids); !w.Reading() {
-		return
-	}
-	for _, id := range ids {
-		if c.streams[id] == nil {
-			w.Fail(fmt.Errorf("unknown stream %d is marked as placed manually", id))
-			return
-		}
-		c.streams[id].Manual = true
-	}
+	c.streamFlag(w, n, func(st *stream) *bool { return &st.Manual })
 }

@@ -37,6 +37,7 @@ type arranging struct {
 // tendMembers has copies and votes follow the nodes that there are.
 func (s *Shard) tendMembers() {
 	s.tendDrained()
+	s.measureOutages()
 	a := &s.arranging
 	if !s.agreed.leads || !s.member || !s.leased() {
 		*a = arranging{at: s.now.Mono + planIdle, nodes: s.now.Mono}
@@ -51,6 +52,9 @@ func (s *Shard) tendMembers() {
 		return
 	}
 	a.asked = true
+	for i := range plan.Repairs {
+		s.logRepair(&plan.Repairs[i])
+	}
 	for _, m := range plan.Moves {
 		s.note(0, SaysMoved, "stream", s.machine.Stream(m.Stream).Name, "to", m.To)
 	}
@@ -83,6 +87,10 @@ func (s *Shard) planning() catalog.Planning {
 		Leader: s.leaderOf,
 		Most:   movesMost,
 		Even:   s.now.Mono-a.nodes > s.opt.EvenAfter,
+
+		Now:         s.now.Wall,
+		DownFor:     s.downFor,
+		Replaceable: s.replaceable,
 
 		Penalized: func(n core.NodeID) bool { return s.living(n) && s.penaltyOf(n) > 0 },
 		Cut: func(a, b core.NodeID) bool {

@@ -17,6 +17,8 @@ func (s *Shard) operate(o *core.Operation, done func(error)) {
 		s.command("elect", 1, catalog.Decide(o.Elect.Stream, s.diskOf(o.Elect.Node)), done)
 	case o.FailureTimeoutMs != 0:
 		s.command("set failure timeout", catalog.TimeoutVersion, catalog.SetTimeout(o.FailureTimeoutMs), done)
+	case o.RepairAfterMs != nil:
+		s.command("set repair delay", core.RepairVersion, catalog.SetRepairDelay(*o.RepairAfterMs), done)
 	case o.Drain != nil:
 		s.command("drain node", 2, catalog.Drain(*o.Drain), done)
 	case o.Remove != nil && !s.isDraining(o.Remove.Node) && s.supportsForLong(o.Remove.Node):

@@ -269,6 +269,10 @@ type Options struct {
 	// below 0: only where that is asked for, which holds for leader-follower streams. nil: 10 s.
 	Return func(stream string) core.Time
 
+	// Replaceable reports whether a front end chose a node in Stream.At by itself, so that automatic repair may replace
+	// the replica there. It can read the metadata with document, and must not block. If it is nil, no front end does.
+	Replaceable func(s *core.Stream, node core.NodeID, document func(key string) (core.Document, bool)) bool
+
 	// RaiseAfter is how long every node must know a newer version of the cluster until it is raised.
 	RaiseAfter core.Time // 24 h
 

@@ -153,6 +153,7 @@ type nodeState struct {
 	reporting bool
 	strandeds map[core.StreamID]*stranded // while this node leads the catalog
 	arranging arranging                   // the same
+	outages   outages
 
 	aloneAsked bool // a step of tendAlone is under way
 }

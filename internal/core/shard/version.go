@@ -62,10 +62,16 @@ func (s *Shard) markFor(c *copyOf, w *core.Write) {
 // the first of them registers.
 func (s *Shard) leadsCatalog(epoch core.Epoch) {
 	s.note(0, "became metadata leader", "epoch", epoch)
-	r := core.Raise{To: min(s.cfg.Born, s.knows())}
+	r := s.raiseTo(min(s.cfg.Born, s.knows()))
 	if r.To > s.machine.Version() && len(s.machine.Against(r)) == 0 {
 		s.propose(catalog.Raise(r), func(core.Index, []byte, error) {})
 	}
+}
+
+// raiseTo returns the raise that this node proposes by itself. If the cluster is still below the version with which
+// it was formed, it is a new one.
+func (s *Shard) raiseTo(version int) core.Raise {
+	return core.Raise{To: version, New: s.cfg.Born >= core.RepairVersion}
 }
 
 // saySupport says what this run knows. The first release does not, and so counts as version 1.
@@ -107,7 +113,7 @@ func (s *Shard) raise(r *core.Raise, done func(error)) {
 // tendVersion raises the version once every node has known a newer one for long enough.
 func (s *Shard) tendVersion() {
 	s.saySupport()
-	k, r := &s.raising, core.Raise{To: s.knows()}
+	k, r := &s.raising, s.raiseTo(s.knows())
 	if s.version >= r.To || !s.member {
 		return
 	}

@@ -26,6 +26,20 @@ groups:
         annotations:
           summary: "{{ $value }} node(s) are down or unreachable"
           description: "Run 'trine status' to identify the nodes. If a node is lost permanently, remove it with 'trine node remove'."
+      - alert: TrineRepairPending
+        expr: max by (job, namespace) (trine_repair_replicas{state="pending"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} replicas of a node that is down will be recreated on other nodes"
+          description: "Run 'trine status' to see when the repair begins. To prevent it, restart the node or run 'trine cluster repair-after off'."
+      - alert: TrineRepairBlocked
+        expr: max by (job, namespace) (trine_repair_replicas{state="blocked"}) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} replicas of a node that is down cannot be replaced automatically"
+          description: "Run 'trine status' to see why the repair is blocked."
       - alert: TrineNodeNotServing
         expr: trine_node_serving == 0
         for: 1m

@@ -37,6 +37,19 @@ tests:
             exp_annotations:
               summary: "7 queues or partitions are unavailable"
               description: "Run 'trine status' to list the unavailable queues and partitions and the nodes that they need."
+  - name: a repair is pending, and then runs except for two replicas
+    interval: 30s
+    input_series:
+      - {series: 'trine_repair_replicas{job="trine",instance="a",state="pending"}', values: '12x60 0x20'}
+      - {series: 'trine_repair_replicas{job="trine",instance="a",state="blocked"}', values: '2x80'}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertstate="firing"}) or vector(0)', eval_time: 4m, exp_samples: [{labels: '{}', value: 0}]}
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 10m
+        exp_samples: [{labels: '{alertname="TrineRepairPending"}', value: 1}]
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 35m
+        exp_samples: [{labels: '{alertname="TrineRepairBlocked"}', value: 1}]
   - name: a disk fills up, and nobody consumes
     interval: 30s
     input_series:

@@ -335,7 +335,12 @@ func (s *server) place(c *call, q *core.Stream, node string) error {
 				to = append(to, m.Node)
 			}
 		}
-		return s.do(c, func(told func(error)) { s.f.Core().Cluster().Move(q.Name, to, told) })
+		// Listing the followers too would fix their nodes, and exclude the queue from automatic repair. Without the
+		// policy, a shorter list would lower the replication factor.
+		change := core.Change{Stream: q.Name, IfID: q.ID, Alter: &core.Alteration{Policy: &q.Policy, At: to[:min(len(to), max(1, len(q.At)))]}}
+		return s.do(c, func(told func(error)) {
+			s.f.Core().Cluster().Put([]core.Change{change}, func(_ core.Revision, err error) { told(err) })
+		})
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"trine/internal/core"
 	"trine/internal/front/auth"
 	"trine/internal/front/httpjson"
 	"trine/internal/protocol"
@@ -211,4 +212,9 @@ func (c *Settings) beside() string {
 		return protocol.Off
 	}
 	return net.JoinHostPort(host, strconv.Itoa(portGRPC))
+}
+
+// Replaceable implements protocol.Placement.
+func (*Settings) Replaceable(s *core.Stream, node core.NodeID, document func(string) (core.Document, bool)) bool {
+	return topology.Replaceable(s, node, document)
 }

@@ -39,6 +39,7 @@ export function view(o, page) {
   return html`
     <h1 tabindex="-1" class="unseen">Overview</h1>
     ${verdict(o, page)}
+    ${repairs(o)}
     ${incomplete(o)}
     ${o.warnings?.length ? notice('warn', o.warnings.map(w => html`<p><b>Warning:</b> ${w.text}.</p>`)) : nothing}
     ${o.missing?.includes('objects') ? nothing : figures(o)}
@@ -46,6 +47,10 @@ export function view(o, page) {
     ${page.may('monitoring') ? charts(page, 'cluster') : nothing}
     ${made && !o.missing?.includes('objects') ? byProtocol(o, page) : nothing}`;
 }
+
+/** The automatic repair of nodes that are down: when it begins, that it is running, or why it cannot. */
+const repairs = o => (o.repairs ?? []).map(r => notice(r.state === 'completed' ? 'ok' : 'warn', html`<p><b>${sentence(r.text)}</b></p>
+  ${(r.obstacles ?? []).map(obstacle => html`<p>${sentence(obstacle.text)}</p>`)}`));
 
 const partNames = { objects: 'queues and topics', clients: 'clients', look: 'consumer lag', history: 'history', refused_10m: 'rejected requests' };
 

@@ -1,0 +1,97 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"trine/internal/admin"
+	"trine/internal/cli/term"
+	"trine/internal/core"
+)
+
+func (c *client) repairAfterCommand() *cobra.Command {
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:   "repair-after [DURATION|off]",
+		Short: "Show or set the delay of automatic repair",
+		Long: fmt.Sprintf("Show or set how long a node must be down before its replicas are recreated on other nodes.\n\n"+
+			"The default is %s in a new cluster, and off in a cluster that was upgraded from a release before 0.5.0.\n"+
+			"The delay must be between %s and %s. Turn automatic repair off before maintenance that takes longer than the delay.\n"+
+			"The node remains a member, and can return at any time. Nothing is repaired while several nodes or a whole\n"+
+			"zone are down. Run trine status to see when a repair begins, or why it is blocked.\n\n"+
+			"The setting applies to all nodes, takes effect without a restart, and is stored in the cluster metadata.",
+			shortDuration(core.RepairDelayDefault), shortDuration(core.RepairDelayMin), shortDuration(core.RepairDelayMax)),
+		Example: "  trine cluster repair-after\n  trine cluster repair-after 15m\n  trine cluster repair-after off",
+		Args:    cobra.MaximumNArgs(1),
+		RunE: func(_ *cobra.Command, args []string) error {
+			r, err := c.repairAfter(args)
+			switch {
+			case err != nil:
+				return err
+			case asJSON:
+				return term.PrintJSON(r)
+			case r.Enabled:
+				term.Printf("Automatic repair begins after a node has been down for %s.\n", shortDuration(core.Time(r.AfterMs)*core.Millisecond))
+			default:
+				term.Printf("Automatic repair is off.\n")
+			}
+			return nil
+		},
+	}
+	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
+	return cmd
+}
+
+// repairAfter returns the repair delay, after setting it if args has a value.
+func (c *client) repairAfter(args []string) (r admin.RepairAfter, err error) {
+	ask := admin.SetRepairAfter{AfterMs: new(int64)}
+	if len(args) > 0 && args[0] != "off" {
+		d, err := time.ParseDuration(args[0])
+		if err != nil || d == 0 || d%time.Millisecond != 0 {
+			return r, fmt.Errorf("invalid duration %q (use a positive number with a unit, such as 30m or 2h, or off)", args[0])
+		}
+		*ask.AfterMs = d.Milliseconds()
+	}
+	var v admin.Cluster
+	if err := c.call("GET", "cluster", nil, nil, &v); err != nil {
+		return r, err
+	}
+	if v.RepairAfter == nil {
+		return r, errors.New("the node runs an older release without automatic repair; upgrade the node first")
+	}
+	if len(args) == 0 {
+		return *v.RepairAfter, nil
+	}
+	err = c.call("PUT", "cluster/repair-after", nil, ask, &r)
+	return r, err
+}
+
+// shortDuration formats a duration without trailing zero units, such as 30m instead of 30m0s.
+func shortDuration(d core.Time) string {
+	text := time.Duration(d).String()
+	if d%core.Minute == 0 {
+		text = strings.TrimSuffix(text, "0s")
+	}
+	if d%core.Hour == 0 {
+		text = strings.TrimSuffix(text, "0m")
+	}
+	return text
+}
+
+// repairs prints the state of automatic repair for each node that is down.
+func (s *clusterStatus) repairs(w io.Writer) {
+	for i, r := range s.Repairs {
+		if i == 0 {
+			fmt.Fprintln(w)
+		}
+		fmt.Fprintf(w, "REPAIR: %s.\n", term.Text(r.Text))
+		for _, o := range r.Obstacles {
+			fmt.Fprintf(w, "  - %s\n", term.Text(o.Text))
+		}
+	}
+}

@@ -1,0 +1,166 @@
+package catalog
+
+import (
+	"bytes"
+	"slices"
+
+	"trine/internal/core"
+	"trine/internal/core/wire"
+)
+
+// Automatic repair treats a node that has been down for the repair delay like a drained one, with stricter rules:
+// it never lowers the replication factor or the spread over zones, and it leaves explicit placements alone.
+// Nothing marks the node itself, so its return ends the repair, apart from the moves in progress.
+
+// scheduleTolerance is how far a recorded Repair.BeginsAt may be off before it is corrected.
+const scheduleTolerance = 2000 // ms
+
+// repairNodes plans the replacement of replicas on nodes that are down, and returns the records that have changed.
+func (p *planner) repairNodes() (changed []core.Repair) {
+	if p.version < core.RepairVersion {
+		return nil
+	}
+	p.documents.each(core.RepairPrefix, func(_ string, d *core.Document) {
+		if r := core.DecodeRepair(d.Value); r.Node != 0 && !p.needsRepair(r.Node) {
+			changed = append(changed, core.Repair{Node: r.Node})
+		}
+	})
+	for _, id := range p.nodeIDs {
+		if !p.needsRepair(id) {
+			continue
+		}
+		old := p.Repair(id)
+		r := p.repairNode(id, old.Started)
+		if off := r.BeginsAt - old.BeginsAt; max(off, -off) <= scheduleTolerance {
+			r.BeginsAt = old.BeginsAt
+		}
+		if (r.State != "" || old.State != "") && !bytes.Equal(wire.Append(nil, r.Fields), wire.Append(nil, old.Fields)) {
+			changed = append(changed, r)
+		}
+	}
+	return changed
+}
+
+// needsRepair reports whether a node is down, and the operator has not taken over by draining it.
+func (p *planner) needsRepair(id core.NodeID) bool {
+	n := p.nodes[id]
+	return n != nil && p.isDown(n) && !n.draining
+}
+
+// repairNode plans the next moves off a node, and returns the new record. That has no state if there is nothing to record.
+func (p *planner) repairNode(id core.NodeID, started bool) core.Repair {
+	r := core.Repair{Node: id, Failure: p.nodes[id].revision, Started: started}
+	delay := p.RepairDelay()
+	if delay == 0 {
+		if started { // the record must last until the node returns
+			r.State = core.RepairOff
+		}
+		return r
+	}
+	wait, wider := delay-p.DownFor(id), p.widerOutage(id)
+	if wait <= 0 && wider == "" {
+		p.reserveInProgress()
+	}
+	replaceable, moving := 0, 0
+	for _, s := range p.copiesOn(id) {
+		st := p.streams[s]
+		r.Replicas++
+		if p.planned(s) || st.to != nil && !slices.Contains(st.to, id) {
+			moving++
+			continue
+		}
+		to, reason := []core.NodeID(nil), wider
+		if reason == "" {
+			to, reason = p.replacement(st, id)
+		}
+		if reason != "" {
+			addObstacle(&r, reason, st.Name)
+			continue
+		}
+		if replaceable++; wait <= 0 && !p.exhausted() {
+			p.move(st, to)
+			p.moves[len(p.moves)-1].Repair, r.Started = true, true
+		}
+	}
+	switch {
+	case replaceable > 0 && wait > 0:
+		r.State, r.BeginsAt = core.RepairPending, p.Now+core.Stamp(wait/core.Millisecond)
+	case replaceable > 0 || moving > 0 && r.Started && wider == "":
+		r.State = core.RepairRunning
+	case len(r.Obstacles) > 0:
+		r.State = core.RepairBlocked
+	case moving > 0 && r.Started:
+		r.State = core.RepairRunning
+	case r.Started:
+		r.State = core.RepairCompleted
+	}
+	return r
+}
+
+func addObstacle(r *core.Repair, reason core.RepairReason, stream string) {
+	for i := range r.Obstacles {
+		if o := &r.Obstacles[i]; o.Reason == reason {
+			o.Replicas++
+			return
+		}
+	}
+	r.Obstacles = append(r.Obstacles, core.RepairObstacle{Reason: reason, Replicas: 1, Example: stream})
+}
+
+// widerOutage returns a reason if the failure of a node may be a network fault, which copying data would not help.
+func (p *planner) widerOutage(id core.NodeID) core.RepairReason {
+	zoneRuns := slices.ContainsFunc(p.nodeIDs, func(other core.NodeID) bool {
+		n := p.nodes[other]
+		return n.alive && n.rack == p.Zone(id) && !p.IsWitness(n.Disk)
+	})
+	switch sole, _ := p.SoleFailure(); {
+	case !zoneRuns && p.zones > 1:
+		return core.RepairZoneDown
+	case sole != id:
+		return core.RepairSeveralDown
+	}
+	return ""
+}
+
+// replacement returns the nodes of a stream's replicas after the one on node id has been replaced, or the reason
+// why it must stay.
+func (p *planner) replacement(st *stream, id core.NodeID) ([]core.NodeID, core.RepairReason) {
+	leader := p.Leader(st.ID)
+	switch {
+	case len(st.Members) == 1:
+		return nil, core.RepairOnlyReplica
+	case p.pinned(st, id):
+		return nil, core.RepairPinned
+	case st.Changing:
+		return nil, core.RepairModeChange
+	case leader == 0 || leader == id || !p.Living(leader) || len(st.doubt) > 0 || p.serving(st, st.Members, p.Living) != servesAll:
+		return nil, core.RepairNoLeader // the node may have the only copy of acknowledged messages
+	}
+	at := st.to
+	if at == nil {
+		at = nodesOf(st.Members)
+	}
+	eligible := func(n core.NodeID) bool { return p.usable(n) && p.Stores(n) && !(p.penalties && p.Cut(leader, n)) }
+	if !slices.ContainsFunc(p.nodeIDs, func(n core.NodeID) bool { return !slices.Contains(at, n) && eligible(n) }) {
+		return nil, core.RepairNoTarget
+	}
+	to, why := p.leave(st, id, eligible)
+	if why != "" || p.crowding(to) > p.crowding(at) || p.countZones(to) < p.countZones(at) {
+		return nil, core.RepairZoneSpread
+	}
+	return to, ""
+}
+
+// pinned reports whether a stream's replica on a node was placed there on purpose.
+func (p *planner) pinned(st *stream, id core.NodeID) bool {
+	return st.hasExplicitPlacement() && slices.Contains(st.At, id) &&
+		(st.Manual || p.Replaceable == nil || !p.Replaceable(st.Stream, id))
+}
+
+// crowding counts the pairs of nodes in at that share a zone.
+func (c *Catalog) crowding(at []core.NodeID) (n int) {
+	for i, id := range at {
+		n += c.inZone(at[:i], id)
+	}
+	return n
+}

@@ -1,0 +1,16 @@
+// Stories about automatic repair. autorepair_test.go kills node 4, which has a quorum queue and a classic queue.
+import { api, checkView, go, login, open, run } from './browser.mjs';
+
+const { page } = await open();
+await login(page);
+
+await run(page, {
+  async 'the overview shows when a repair begins, and what it cannot replace'() {
+    await go(page, '#/');
+    await page.getByText(/Automatic repair of \d+ replicas? on node 4 begins in \d+ min unless the node returns/).waitFor();
+    await page.getByText('Cannot repair amqp/q/%2F/mails: there is no other replica to copy from.').waitFor();
+    await checkView(page, 'pending repair');
+    await api('PUT', 'trine/v1/cluster/repair-after', { after_ms: 0 });
+    await page.getByText(/Automatic repair is off, so \d+ replicas? on node 4 will not be replaced/).waitFor();
+  },
+});
