@@ -128,3 +128,11 @@ func TestFenceWaitsForThePromisesOfAnEarlierRun(t *testing.T) {
 		t.Error("the fence of node 2, and only that, must wait until 5 s")
 	}
 }
+
+func TestInheritedSupportDoesNotBlockTheSupportedCandidate(t *testing.T) {
+	g := NewGrantor(run(1), cluster{})
+	g.Inherit([]core.Peer{run(2)}, 2*second)
+	if !g.MayVote(second, Ballot{Candidate: 20}) || g.MayVote(second, Ballot{Candidate: 30}) {
+		t.Error("only node 2 must get a vote while an earlier run of this node may support it")
+	}
+}

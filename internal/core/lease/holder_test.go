@@ -39,6 +39,7 @@ func TestLeaseIsValidWhileAMajoritySupportsIt(t *testing.T) {
 		{"counted from the heartbeat", three, []Answer{{2, now - 400*ms, second}}, now + 600*ms},
 		{"answer came too late", three, []Answer{{2, now - second, second}}, 0},
 		{"answer from the future", three, []Answer{{2, now + 1, second}}, 0},
+		{"answer without a time", three, []Answer{{2, 0, 20 * second}}, 0},
 		{"reordered answers", three, []Answer{{2, now, second}, {2, now - 500*ms, second}}, now + second},
 		{"shorter promise follows", three, []Answer{{2, now - second, 5 * second}, {2, now, second}}, now + 4*second},
 		{"answer of a non-voter", three, []Answer{{4, now, second}}, 0},
@@ -80,7 +81,7 @@ func TestLeaseEndsEarly(t *testing.T) {
 
 func TestSoleVoterNeedsNoAnswers(t *testing.T) {
 	h := NewHolder(10)
-	if !h.Valid(second, voters(1)) || !h.Current(second, voters(1)) || h.Valid(second, voters(2)) {
+	if !h.Valid(second, voters(1)) || !h.Current(second, voters(1)) || h.Valid(second, voters(2)) || h.Current(second, voters(2)) {
 		t.Error("only the sole voter itself must have a lease without answers")
 	}
 }
