@@ -259,6 +259,35 @@ func TestReplicaSurvivesTheFailureOfItsReplacement(t *testing.T) {
 	}
 }
 
+func TestRecentReviewPostponesOnlyRepairsThatAreWaiting(t *testing.T) {
+	r := newRepairCluster(t, "-----")
+	r.with.RecentlyReviewed = true
+	r.define("s", core.Majority(3), 1)
+	r.kill(1)
+	r.downFor(0)
+	r.planOnly(r.with)
+	r.wantRepair(1, core.RepairPending)
+
+	r.must(SetRepairDelay(60_000))
+	r.planOnly(r.with)
+	if got := r.c.Repair(1).BeginsAt - r.with.Now; got != 60_000 {
+		t.Errorf("the repair begins in %d ms after the delay was set to a minute", got)
+	}
+	r.with.Roomy = func(core.NodeID) bool { return false }
+	r.planOnly(r.with)
+	r.wantRepair(1, core.RepairPending)
+
+	r.downFor(core.Minute)
+	r.with.Now += 60_000
+	r.planOnly(r.with)
+	r.wantRepair(1, core.RepairBlocked, core.RepairNoTarget)
+	r.with.Roomy, r.with.RecentlyReviewed = planning(r.c).Roomy, false
+	r.planOnly(r.with)
+	r.with.RecentlyReviewed = true
+	r.convergeWith(r.with)
+	r.wantRepair(1, core.RepairCompleted)
+}
+
 func TestTurningRepairOffStopsIt(t *testing.T) {
 	r := newRepairCluster(t, "-----")
 	r.addPartitions(0, 20, core.Majority(3))
@@ -306,7 +335,7 @@ func TestRepairIsOnByDefaultOnlyInNewClusters(t *testing.T) {
 	}
 }
 
-// BenchmarkPendingRepair measures the plan that the metadata leader makes every two seconds while a node is down.
+// BenchmarkPendingRepair measures one examination of the replicas of a node that is down.
 func BenchmarkPendingRepair(b *testing.B) {
 	for _, zones := range []string{"---", "-----"} {
 		b.Run(fmt.Sprint(len(zones), "nodes"), func(b *testing.B) {

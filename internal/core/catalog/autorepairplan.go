@@ -30,6 +30,9 @@ func (p *planner) repairNodes() (changed []core.Repair) {
 			continue
 		}
 		old := p.Repair(id)
+		if p.RecentlyReviewed && p.isWaiting(&old) {
+			continue
+		}
 		r := p.repairNode(id, old.Started)
 		if off := r.BeginsAt - old.BeginsAt; max(off, -off) <= scheduleTolerance {
 			r.BeginsAt = old.BeginsAt
@@ -39,6 +42,17 @@ func (p *planner) repairNodes() (changed []core.Repair) {
 		}
 	}
 	return changed
+}
+
+// isWaiting reports whether a recorded repair has nothing to do now, as far as is known without examining the replicas.
+func (p *planner) isWaiting(r *core.Repair) bool {
+	delay := p.RepairDelay()
+	if delay == 0 || r.Node == 0 || r.Failure != p.nodes[r.Node].revision {
+		return false
+	}
+	wait := delay - p.DownFor(r.Node)
+	off := p.Now + core.Stamp(wait/core.Millisecond) - r.BeginsAt
+	return r.State == core.RepairBlocked || r.State == core.RepairPending && wait > 0 && max(off, -off) <= scheduleTolerance
 }
 
 // needsRepair reports whether a node is down, and the operator has not taken over by draining it.

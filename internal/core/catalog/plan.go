@@ -33,6 +33,8 @@ type Planning struct {
 
 	Now     core.Stamp
 	DownFor func(core.NodeID) core.Time // how much of the repair delay has elapsed for a node
+	// RecentlyReviewed spares the planner another examination of every replica of a pending or blocked repair.
+	RecentlyReviewed bool
 	// Replaceable reports whether a front end listed a node in Stream.At without being told to, so that automatic
 	// repair may choose another one. It may be nil.
 	Replaceable func(*core.Stream, core.NodeID) bool

@@ -50,6 +50,20 @@ func (s *Shard) downFor(id core.NodeID) core.Time {
 	return 0
 }
 
+// reviewPause is the time per stream between two examinations of a repair that is waiting. They block the event loops,
+// and a node may be down for days, so a large cluster makes them less often.
+const reviewPause = core.Millisecond
+
+// repairsRecentlyReviewed reports whether the next plan may skip that examination. If not, it counts as made.
+func (s *Shard) repairsRecentlyReviewed() bool {
+	a := &s.arranging
+	if a.nodes < a.reviewed && s.now.Mono < a.reviewed+core.Time(len(s.views))*reviewPause {
+		return true
+	}
+	a.reviewed = s.now.Mono
+	return false
+}
+
 // replaceable implements catalog.Planning.Replaceable.
 func (s *Shard) replaceable(st *core.Stream, id core.NodeID) bool {
 	return s.opt.Replaceable != nil && s.opt.Replaceable(st, id, s.machine.Document)

@@ -32,6 +32,8 @@ type arranging struct {
 	at     core.Time // when the next is made
 	nodes  core.Time // when nodes came or left last
 	absent map[core.NodeID]core.Time
+
+	reviewed core.Time // when pending and blocked repairs were last examined
 }
 
 // tendMembers has copies and votes follow the nodes that there are.
@@ -47,7 +49,9 @@ func (s *Shard) tendMembers() {
 		return
 	}
 	a.at = s.now.Mono + planIdle
-	plan, any := s.machine.Plan(s.planning())
+	with := s.planning()
+	with.RecentlyReviewed = s.repairsRecentlyReviewed()
+	plan, any := s.machine.Plan(with)
 	if !any {
 		return
 	}
