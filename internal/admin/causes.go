@@ -12,9 +12,10 @@ import (
 type SelfReport struct {
 	Disk             string        `json:"disk"` // healthy, slow, full or stalled
 	DiskSince        core.Stamp    `json:"disk_since,omitempty"`
-	FlushMs          *int64        `json:"flush_ms,omitempty"`         // of the last flush, while the disk is not healthy
-	FlushPendingMs   *int64        `json:"flush_pending_ms,omitempty"` // age of the oldest unfinished one, likewise
-	Unreachable      []core.NodeID `json:"unreachable,omitempty"`      // running nodes with which it lacks two-way contact
+	FlushMs          *int64        `json:"flush_ms,omitempty"`           // of the last flush, while the disk is not healthy
+	FlushPendingMs   *int64        `json:"flush_pending_ms,omitempty"`   // age of the oldest unfinished one, likewise
+	Unreachable      []core.NodeID `json:"unreachable,omitempty"`        // running nodes with which it lacks two-way contact
+	LargePacketsLost []core.NodeID `json:"large_packets_lost,omitempty"` // nodes whose link is down for that reason
 	Isolated         bool          `json:"isolated,omitempty"`
 	Demoted          bool          `json:"demoted,omitempty"` // it transfers its leaderships and stays out of in-sync sets
 	ProbationEnds    core.Stamp    `json:"probation_ends,omitempty"`
@@ -27,7 +28,7 @@ func selfReport(h *core.Health) *SelfReport {
 		return nil
 	}
 	r := &SelfReport{Disk: h.Disk.String(), DiskSince: h.DiskSince, Unreachable: h.Unreachable, Isolated: h.Isolated,
-		Demoted: h.Demoted, ProbationEnds: h.ProbationEnds, LeadershipsMoved: h.Moved}
+		Demoted: h.Demoted, ProbationEnds: h.ProbationEnds, LeadershipsMoved: h.Moved, LargePacketsLost: h.LargePacketsLost}
 	if h.Disk != core.DiskHealthy { // the measurements of a healthy node are not kept up to date
 		flush, pending := int64(h.Stats.Latency/core.Millisecond), int64(h.Stats.Pending/core.Millisecond)
 		r.FlushMs, r.FlushPendingMs = &flush, &pending
@@ -39,7 +40,7 @@ func selfReport(h *core.Health) *SelfReport {
 type Cause struct {
 	Node core.NodeID `json:"node"`
 	Kind string      `json:"kind"`
-	Peer core.NodeID `json:"peer,omitempty"` // unreachable: the node that Node cannot reach
+	Peer core.NodeID `json:"peer,omitempty"` // the other end of a link that is at fault
 	Text string      `json:"text"`           // node 2: disk stalled for 14 s; 31 leaderships transferred
 
 	// Zone and PeerZone are set if the cause stands for all links between two zones. Node and Peer are one of them.
@@ -54,10 +55,11 @@ const (
 	causeSlow        = "disk_slow"
 	causeIsolated    = "isolated"
 	causeUnreachable = "unreachable"
+	causePacketLoss  = "large_packets_lost"
 	causeProbation   = "probation" // the only one that is no degradation by itself
 )
 
-var causeKinds = []string{causeStalled, causeFull, causeSlow, causeIsolated, causeUnreachable, causeProbation}
+var causeKinds = []string{causeStalled, causeFull, causeSlow, causeIsolated, causeUnreachable, causePacketLoss, causeProbation}
 
 // causesOf returns the faults that the nodes report about themselves.
 func causesOf(nodes []core.NodeInfo, now time.Time) []Cause {
@@ -67,7 +69,23 @@ func causesOf(nodes []core.NodeInfo, now time.Time) []Cause {
 			all = append(all, ownCauses(n, now)...)
 		}
 	}
-	return append(all, brokenLinks(nodes)...)
+	return slices.Concat(all, lossyLinks(nodes), brokenLinks(nodes))
+}
+
+// lossyLinks returns the links that lose large packets, once each. One end may have been declared failed because of
+// them, so a report from either end is enough.
+func lossyLinks(nodes []core.NodeInfo) (all []Cause) {
+	for i := range nodes {
+		for k := range nodes {
+			a, b := &nodes[i], &nodes[k]
+			lossy := slices.Contains(a.Health.LargePacketsLost, b.Node) || slices.Contains(b.Health.LargePacketsLost, a.Node)
+			if lossy && a.Node < b.Node && !a.Removed && !b.Removed {
+				all = append(all, Cause{Node: a.Node, Kind: causePacketLoss, Peer: b.Node,
+					Text: fmt.Sprintf("large packets are lost between nodes %d and %d", a.Node, b.Node)})
+			}
+		}
+	}
+	return all
 }
 
 // ownCauses returns the faults that concern one node alone.
@@ -147,6 +165,8 @@ func (c *Cause) remedy() string {
 		return fmt.Sprintf("free up disk space on node %d", c.Node)
 	case causeIsolated:
 		return fmt.Sprintf("check the network between node %d and the other nodes", c.Node)
+	case causePacketLoss:
+		return fmt.Sprintf("check the MTU of the network between nodes %d and %d", c.Node, c.Peer)
 	case causeUnreachable:
 		if c.Zone != "" {
 			return fmt.Sprintf("check the network between zones %s and %s", c.Zone, c.PeerZone)

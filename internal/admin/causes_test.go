@@ -33,8 +33,9 @@ func TestCausesAreNamed(t *testing.T) {
 		"node 1: isolated from the majority of the metadata voters": {1: {Isolated: true}},
 		"node 2: recovered, but other nodes are preferred as leaders for another 20 s (until 10:00:20 UTC); 1 leadership transferred": {
 			2: {ProbationEnds: at(20), Moved: 1}},
-		"node 1 cannot reach node 3": {1: {Unreachable: ids(3)}, 3: {Unreachable: ids(1), Unheard: ids(1)}},
-		"node 3 cannot reach node 1": {1: {Unreachable: ids(3), Unheard: ids(3)}, 3: {}},
+		"large packets are lost between nodes 1 and 3": {1: {LargePacketsLost: ids(3)}, 3: {LargePacketsLost: ids(1)}},
+		"node 1 cannot reach node 3":                   {1: {Unreachable: ids(3)}, 3: {Unreachable: ids(1), Unheard: ids(1)}},
+		"node 3 cannot reach node 1":                   {1: {Unreachable: ids(3), Unheard: ids(3)}, 3: {}},
 		"node 1 cannot reach node 3|node 3 cannot reach node 1": {
 			1: {Unreachable: ids(3), Unheard: ids(3)}},
 	} {
@@ -53,6 +54,15 @@ func TestCausesAreNamed(t *testing.T) {
 		if h := looked(nodes, nil, nil); (h.Verdict == OK) != (want == "" || strings.Contains(want, "other nodes are preferred as leaders")) {
 			t.Errorf("%q: verdict %s", want, h.Verdict)
 		}
+	}
+}
+
+func TestNodeBehindALossyPathNeedsNoRestart(t *testing.T) {
+	nodes := three("alive", "alive", "dead")
+	nodes[0].Health = core.Health{Reported: true, LargePacketsLost: []core.NodeID{3}}
+	const want = "check the MTU of the network between nodes 1 and 3"
+	if h := looked(nodes, nil, nil); h.Verdict != Degraded || strings.Join(h.Next, "|") != want {
+		t.Errorf("%s with the advice %q, want %q", h.Verdict, h.Next, want)
 	}
 }
 

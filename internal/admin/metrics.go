@@ -60,8 +60,11 @@ func countNodes(h *metrics.Health, nodes []core.NodeInfo, self core.NodeID) {
 		}
 	}
 	for _, c := range causes {
-		if c.Kind == causeUnreachable {
+		switch c.Kind {
+		case causeUnreachable:
 			addSample(&h.Unreachable, 1, "node_id", fmt.Sprint(c.Node), "peer_id", fmt.Sprint(c.Peer))
+		case causePacketLoss:
+			addSample(&h.LargePacketsLost, 1, "node_id", fmt.Sprint(c.Node), "peer_id", fmt.Sprint(c.Peer))
 		}
 	}
 }

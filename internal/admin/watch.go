@@ -164,6 +164,11 @@ func (w *watcher) compareHealth(id core.NodeID, was, is *core.Health) {
 	if was.Disk != is.Disk {
 		w.add(id, front.EventNode, "the disk of node %d is %s", id, is.Disk)
 	}
+	for _, peer := range is.LargePacketsLost {
+		if !slices.Contains(was.LargePacketsLost, peer) {
+			w.add(min(id, peer), front.EventNode, "large packets are lost between nodes %d and %d", min(id, peer), max(id, peer))
+		}
+	}
 	for _, peer := range is.Unreachable {
 		if !slices.Contains(was.Unreachable, peer) {
 			w.add(min(id, peer), front.EventNode, "nodes %d and %d lost connectivity in at least one direction", min(id, peer), max(id, peer))

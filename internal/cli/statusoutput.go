@@ -89,7 +89,7 @@ func conditions(n *admin.Node) string {
 	var all []string
 	for _, c := range n.Causes {
 		text := strings.ReplaceAll(c.Kind, "_", " ")
-		if c.Peer != 0 {
+		if c.Kind == "unreachable" {
 			text = "partially connected"
 		}
 		if !slices.Contains(all, ", "+text) {

@@ -51,6 +51,10 @@ type Health struct {
 	// Unreachable lists the running nodes with which it lacks two-way contact while other nodes
 	// have it, sorted. The node is partially connected if the list is not empty.
 	Unreachable []NodeID
+	// Overdue lists the nodes that it hears, but from which a connection has made no progress lately, sorted.
+	Overdue []NodeID
+	// LargePacketsLost lists the nodes to which it has no link because the path loses large packets, sorted.
+	LargePacketsLost []NodeID
 	// Isolated is set while it lacks two-way contact with a majority of the metadata voters.
 	Isolated bool
 	// Reconnecting is set while it lacks contact with a node just after one of them has returned. It is

@@ -1,6 +1,6 @@
 package core
 
-// Message is what one node says to another: one of the types in this file.
+// Message is what one node says to another: one of the types in this file, or a Probe.
 // Package link gives each its bytes.
 type Message interface{ message() }
 
@@ -25,6 +25,9 @@ type Beat struct {
 
 	OffersRelay bool // the sender reaches the metadata leader, and can relay the metadata
 	WantsRelay  bool // the sender asks the receiver to do so
+
+	Written    []uint64 // bytes that the sender has written to each bulk connection to the receiver
+	WantsProbe bool     // the sender asks for a Probe
 }
 
 // BeatAnswer answers a Beat. A voter of the catalog that answers supports no

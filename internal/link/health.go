@@ -28,6 +28,10 @@ func beatFields(b *core.Beat, c *wire.Coder) {
 	wire.List(c, 18, &h.OneWay, nodeField)
 	c.Flag(19, &h.LoneMetadata)
 	c.Flag(20, &h.Reconnecting)
+	wire.Uints(c, 21, &b.Written)
+	c.Flag(22, &b.WantsProbe)
+	wire.List(c, 23, &h.Overdue, nodeField)
+	wire.List(c, 24, &h.LargePacketsLost, nodeField)
 }
 
 func nodeField(n *core.NodeID, c *wire.Coder) { wire.Int(c, 1, n) }

@@ -15,11 +15,12 @@ type Purpose uint8
 
 // The purposes of a connection.
 const (
-	ForControl Purpose = iota // the control lane of a link
-	ForBulk                   // one of its bulk lanes
-	ForJoin                   // a node without a cluster asks: one Join, one JoinAnswer
-	ForProbe                  // is anybody there, and which run: only the two Hellos
-	ForQueries                // HTTP follows: the caller's front ends ask this side's
+	ForControl   Purpose = iota // the control lane of a link
+	ForBulk                     // one of its bulk lanes
+	ForJoin                     // a node without a cluster asks: one Join, one JoinAnswer
+	ForProbe                    // is anybody there, and which run: only the two Hellos
+	ForQueries                  // HTTP follows: the caller's front ends ask this side's
+	ForPathCheck                // a probe follows, and the connection ends; the caller need not be a node
 )
 
 // Refusal says why a Hello is not accepted. The values are on the wire.
@@ -84,6 +85,8 @@ type Hello struct {
 	// answer has the agreed one, which is not higher. With ForBulk, the caller repeats the agreed number.
 	Bulk      int
 	BulkIndex int // with ForBulk: which of them this is, from 0
+
+	Probe ProbeMode
 }
 
 // BulkCount returns h.Bulk, or 1 if the sender's release does not know that field.
@@ -104,6 +107,7 @@ func (h *Hello) fields(c *wire.Coder) {
 	wire.Name(c, 4, &h.DiskRun)
 	wire.Int(c, 5, &h.Bulk)
 	wire.Int(c, 6, &h.BulkIndex)
+	wire.Uint(c, 7, &h.Probe)
 }
 
 // The lengths of a Hello, in bytes. HelloPrefix are enough to know the length.

@@ -25,6 +25,7 @@ const (
 	kindJoin
 	kindJoinAnswer
 	kindMeet
+	kindProbe
 )
 
 // MessageMax is the size limit of an encoded message that every release accepts. See also Hello.MessageLimit.
@@ -122,6 +123,8 @@ func messageKind(m core.Message) uint8 {
 		return kindJoinAnswer
 	case *core.Meet:
 		return kindMeet
+	case *core.Probe:
+		return kindProbe
 	}
 	return 0
 }
@@ -158,6 +161,8 @@ func newMessage(k uint8) core.Message {
 		return new(core.JoinAnswer)
 	case kindMeet:
 		return new(core.Meet)
+	case kindProbe:
+		return new(core.Probe)
 	}
 	return nil
 }
@@ -207,6 +212,8 @@ func (c *coder) message(m core.Message) {
 		c.join(m)
 	case *core.JoinAnswer:
 		c.joinAnswer(m)
+	case *core.Probe:
+		c.bytes(&m.Padding)
 	case *core.Meet:
 		c.peer(&m.Peer)
 		name(c, &m.Cluster)

@@ -1,11 +1,13 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"io"
 	"net"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"trine/internal/core"
@@ -44,12 +46,13 @@ var errPeerRestarted = errors.New("the peer restarted while its connections were
 func (p *peer) connect(address string) {
 	h := p.n.hello(wire.ForControl)
 	h.Calls, h.Link, h.Bulk = p.id, drawID(), p.n.bulkOffer()
+	h.Probe = p.probeMode()
 	control, answer, err := p.n.dialHello(address, h)
 	if err != nil {
 		p.failed(answer, err)
 		return
 	}
-	h.Purpose, h.Bulk = wire.ForBulk, min(h.Bulk, answer.BulkCount())
+	h.Purpose, h.Bulk, h.Probe = wire.ForBulk, min(h.Bulk, answer.BulkCount()), answer.Probe
 	conns := []net.Conn{control}
 	var failure *handshake
 	for _, s := range p.n.dialBulk(address, h) {
@@ -65,6 +68,9 @@ func (p *peer) connect(address string) {
 		p.failed(failure.answer, failure.err)
 		return
 	}
+	if answer.Probe == wire.ProbeRequired && !p.passesProbe(conns) {
+		return
+	}
 	version, _ := answer.Common()
 	for _, c := range conns {
 		c.Write(wire.AppendGo(nil, version)) // an error shows at once on reading
@@ -73,6 +79,16 @@ func (p *peer) connect(address string) {
 	if k := newLink(p.n, p, answer, h.Version, conns); !p.joined(k) {
 		k.end(errEnded)
 	}
+}
+
+// passesProbe reports whether all connections of a new link carry large packets. If not, it closes them.
+func (p *peer) passesProbe(conns []net.Conn) bool {
+	defer context.AfterFunc(p.n.ctx, func() { closeAll(conns) })()
+	err := sendProbes(conns)
+	if timedOut(err) {
+		p.probeFailed()
+	}
+	return err == nil
 }
 
 // dialBulk opens a link's bulk connections in parallel, so that their number does not prolong the handshake.
@@ -110,12 +126,24 @@ type partialLink struct {
 func (n *Node) acceptLane(c net.Conn, h, answer wire.Hello) {
 	b := make([]byte, wire.HeaderSize)
 	version, _ := h.Common()
-	_, err := io.ReadFull(c, b)
+	var err error
+	probes := answer.Probe == wire.ProbeRequired
+	if probes {
+		err = echoProbe(c)
+	}
+	echoed := probes && err == nil
+	if err == nil {
+		_, err = io.ReadFull(c, b)
+	}
 	var f wire.Frame
 	if err == nil {
 		f, _, _, err = wire.Cut(b, version, core.LaneControl)
 	}
 	p := n.peers.get(h.Peer.Node, h.Address, false)
+	// A caller that has given up its probe resets the connections.
+	if p != nil && probes && err != nil && (echoed || timedOut(err) || errors.Is(err, syscall.ECONNRESET)) {
+		p.probeFailed()
+	}
 	if err != nil || !f.Go() || p == nil {
 		c.Close()
 		return

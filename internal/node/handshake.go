@@ -160,7 +160,7 @@ func (n *Node) sayHello(address string, h wire.Hello, cfg *tls.Config) (net.Conn
 // probe asks whether the run last linked is still there, and to be called.
 func (p *peer) probe(address string) {
 	h := p.n.hello(wire.ForProbe)
-	h.Calls = p.id
+	h.Calls, h.Probe = p.id, p.probeMode()
 	c, back, err := p.n.dialHello(address, h)
 	if err == nil {
 		c.Close()
@@ -178,6 +178,12 @@ func (p *peer) failed(back wire.Hello, err error) {
 		p.gone()
 	case back.Peer.Node == p.id && back.Peer.Incarnation != last.Incarnation:
 		p.gone()
+	}
+	switch {
+	case back.Probe == wire.ProbeSuspended:
+		p.probeFailed()
+	case errors.Is(err, errTLSTimeout):
+		p.diagnoseTLSTimeout()
 	}
 	var r *refused
 	if !errors.As(err, &r) {
@@ -232,6 +238,10 @@ func (n *Node) greet(c net.Conn) {
 		}
 		return
 	}
+	if h.Purpose == wire.ForPathCheck {
+		n.answerPathCheck(c)
+		return
+	}
 	back := n.hello(h.Purpose)
 	if n.cfg.ServerTLS != nil && !secured && !n.cfg.PlainToo {
 		back = n.unproved(h)
@@ -246,6 +256,9 @@ func (n *Node) greet(c net.Conn) {
 	}
 	if back.Refusal == wire.Accepted && h.Purpose == wire.ForControl {
 		back.Bulk = min(h.BulkCount(), n.bulkOffer())
+	}
+	if back.Refusal == wire.Accepted {
+		n.answerProbeMode(h, &back)
 	}
 	if back.Cluster != 0 {
 		n.remind(&back, h.Peer.Node)

@@ -85,7 +85,10 @@ func (r *laneReader) read() (int, error) {
 	defer trace.StartRegion(context.Background(), r.readerRegion).End()
 	r.events = core.Emptied(r.events)
 	r.makeRoom()
+	r.reading.Store(true)
 	n, err := r.conn.Read(r.buffer[r.to:])
+	r.reading.Store(false)
+	r.bytesRead.Add(uint64(n))
 	if n == 0 && err != nil {
 		return 0, err
 	}

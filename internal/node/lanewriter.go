@@ -102,6 +102,11 @@ func (l *lane) take(limit int) bool {
 	l.taken()
 	l.mu.Unlock()
 	l.unwritten = l.sending.Seal(l.link.version, l.kind)
+	size := 0
+	for _, part := range l.unwritten {
+		size += len(part)
+	}
+	l.bytesWritten.Add(uint64(size))
 	return true
 }
 

@@ -24,14 +24,15 @@ type link struct {
 	n       *Node
 	of      *peer
 	peer    core.Peer
-	lanes   []*lane      // the control lane, and then the bulk lanes
-	window  int64        // of each bulk lane
-	version uint8        // of frames and messages, as agreed
-	limit   int          // of a message, in both directions
-	told    int          // the cluster's version, as this side's Hello said
-	heard   atomic.Int64 // core.Time at which the peer last said anything
-	pending atomic.Int64 // the sum of the lanes' weights
-	fullAt  atomic.Int64 // core.Time since which pending has exceeded pendingMax, or 0
+	lanes   []*lane                // the control lane, and then the bulk lanes
+	window  int64                  // of each bulk lane
+	version uint8                  // of frames and messages, as agreed
+	limit   int                    // of a message, in both directions
+	told    int                    // the cluster's version, as this side's Hello said
+	heard   atomic.Int64           // core.Time at which the peer last said anything
+	pending atomic.Int64           // the sum of the lanes' weights
+	fullAt  atomic.Int64           // core.Time since which pending has exceeded pendingMax, or 0
+	stats   []core.ConnectionStats // see measureNetwork
 	once    sync.Once
 	done    chan struct{}
 }
@@ -40,7 +41,7 @@ func newLink(n *Node, of *peer, remote wire.Hello, told int, conns []net.Conn) *
 	p := remote.Peer
 	version, _ := remote.Common()
 	k := &link{n: n, of: of, peer: p, version: version, limit: remote.MessageLimit(), told: told, done: make(chan struct{}),
-		window: int64(max(windowBytes/(len(conns)-1), windowMin))}
+		window: int64(max(windowBytes/(len(conns)-1), windowMin)), stats: make([]core.ConnectionStats, len(conns))}
 	for i, c := range conns {
 		l := &lane{link: k, kind: min(core.Lane(i), core.LaneBulk), conn: rawsys.Wrap(c),
 			wake: make(chan struct{}, 1), paid: make(chan struct{}, 1),
@@ -69,6 +70,9 @@ func (k *link) end(why error) {
 	k.once.Do(func() {
 		close(k.done)
 		for _, l := range k.lanes {
+			if why == errStalled {
+				abort(l.conn)
+			}
 			l.conn.Close()
 		}
 		k.of.lost(k, why)
@@ -98,6 +102,10 @@ type lane struct {
 
 	owed atomic.Int64 // bytes read that the loop has not worked off
 	paid chan struct{}
+
+	// See core.ConnectionStats.
+	bytesWritten, bytesRead atomic.Uint64
+	reading                 atomic.Bool
 }
 
 var (

@@ -173,7 +173,7 @@ func (l *loop) stepControl(now core.Now, es []shard.Event) {
 	}
 }
 
-// addTimerEvents returns es with a measurement of the disk and a Tick. The shard asks to be woken for
+// addTimerEvents returns es with measurements of the disk and the links, and a Tick. The shard asks to be woken for
 // every heartbeat, so measuring needs no timer of its own.
 func (s *loops) addTimerEvents(now core.Time, es []shard.Event) []shard.Event {
 	all := append(make([]shard.Event, 0, len(es)+2), es...)
@@ -183,7 +183,7 @@ func (s *loops) addTimerEvents(now core.Time, es []shard.Event) []shard.Event {
 		s.n.disks.wakeUnsynced() // a helper that is stuck in one writer does not get to the others
 		s.pressure.measure()
 		stats := s.n.monitor.Measure()
-		all = append(all, shard.Event{Kind: shard.Measured, Disk: &stats})
+		all = append(all, shard.Event{Kind: shard.Measured, Disk: &stats, Network: s.measureNetwork()})
 		if congested, changed := s.n.memory.checkCongestion(&stats); changed {
 			all = append(all, shard.Event{Kind: shard.Congested, Gone: congested})
 		}

@@ -69,6 +69,7 @@ type loops struct {
 	// Only the control loop changes these.
 	links     map[core.NodeID]*link // as the shards know them
 	measureAt core.Time             // the earliest time for the next Measured event
+	network   core.NetworkStats     // of the last one
 	ended     bool
 }
 

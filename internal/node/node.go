@@ -88,17 +88,18 @@ type Node struct {
 	done   atomic.Int64 // requests of clients and turns of the loop
 	memory memory
 
-	greeting  atomic.Int32 // callers that have not said who they are
-	refusals  repeats      // of calls, as the log has them
-	oversized repeats      // messages that were too large for a peer
-	queries   *queries
-	view      *view
-	forwards  handlers[forwarder]
-	answers   handlers[answerer]
-	peers     *peers
-	disks     *disks
-	loads     *loads
-	loops     *loops
+	greeting   atomic.Int32 // callers that have not said who they are
+	pathChecks atomic.Int32 // in progress
+	refusals   repeats      // of calls, as the log has them
+	oversized  repeats      // messages that were too large for a peer
+	queries    *queries
+	view       *view
+	forwards   handlers[forwarder]
+	answers    handlers[answerer]
+	peers      *peers
+	disks      *disks
+	loads      *loads
+	loops      *loops
 
 	cluster     atomic.Uint64                 // 0: none yet
 	bornVersion atomic.Int64                  // found.born
@@ -130,6 +131,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 		return nil, &core.Error{Op: "start node", Kind: core.Invalid, Detail: "node ID must be at least 1"}
 	}
 	cfg.EventLoops = min(max(cfg.EventLoops, 1), EventLoopsMax)
+	cfg.ServerTLS, cfg.ClientTLS = withFullRecords(cfg.ServerTLS), withFullRecords(cfg.ClientTLS)
 	n := &Node{cfg: cfg, log: cfg.Log, began: time.Now(), view: newView(), stop: make(chan struct{})}
 	if n.log == nil {
 		n.log = slog.New(slog.DiscardHandler)

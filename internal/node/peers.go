@@ -50,6 +50,9 @@ type peer struct {
 	fast    time.Time // until then it is called every redialFast
 	refusal refusal
 	removed bool // it is a member no longer: it is called only when it has called
+
+	needsProbe     bool      // the next link must pass a probe; see stall.go
+	suspendedUntil time.Time // no link is established before then
 }
 
 // get gives the peer id, which it makes where it is new and has an address.
@@ -220,7 +223,7 @@ func (p *peer) joined(k *link) bool {
 		p.tellGone()
 	}
 	p.link, p.last, p.told = k, k.peer, false
-	p.refusal = refusal{}
+	p.refusal, p.needsProbe = refusal{}, false
 	p.n.linked.Store(true)
 	p.n.loops.putLink(shard.Event{Kind: shard.LinkUp, Peer: k.peer}, k)
 	k.start()
@@ -235,7 +238,7 @@ func (p *peer) lost(k *link, why error) {
 		p.mu.Unlock()
 		return
 	}
-	p.link = nil
+	p.link, p.needsProbe = nil, k.mayHaveLostPackets(why)
 	p.n.loops.putLink(shard.Event{Kind: shard.LinkDown, Peer: k.peer}, k)
 	p.mu.Unlock()
 	p.hurry()
@@ -255,7 +258,7 @@ func (p *peer) tellGone() {
 	if p.link != nil || p.told || p.last.Incarnation == 0 {
 		return
 	}
-	p.told = true
+	p.told, p.suspendedUntil = true, time.Time{}
 	last := p.last
 	p.n.loops.putLink(shard.Event{Kind: shard.LinkDown, Peer: last, Gone: true}, nil)
 	p.n.log.Warn("peer process has exited", "peer", last.String())

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"os"
@@ -115,7 +116,7 @@ func (n *Node) reach(address string, id core.NodeID, cfg *tls.Config) (net.Conn,
 	untrusted := (*tls.CertificateVerificationError)(nil)
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return nil, err
+		return nil, fmt.Errorf("%w: %w", errTLSTimeout, err)
 	case errors.Is(err, secret.ErrOther):
 		return nil, &refused{by: id, text: err.Error(), hint: hintSecret}
 	case errors.As(err, &untrusted):

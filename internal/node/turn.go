@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"time"
 
 	"trine/internal/core/shard"
 )
@@ -41,6 +42,11 @@ func (l *loop) carryOut(r *runner, t *shard.Turn) {
 	}
 	for i := range t.Posts {
 		l.loops.queue(t.Posts[i])
+	}
+	for _, reset := range t.Resets {
+		if k := l.loops.links[reset.Node]; k != nil {
+			k.reset(time.Duration(reset.Pause))
+		}
 	}
 	for _, id := range t.Dials {
 		l.n.peers.dial(id)

@@ -28,7 +28,7 @@ func DoctorCommand() *cobra.Command {
 		Use:   "doctor",
 		Short: "Diagnose problems with a node's configuration and host",
 		Long: "Check a node's addresses, ports, certificates, OAuth keys, clocks, disk, resource limits and roles, and\n" +
-			"suggest a fix for each problem. The node does not have to be running.\n\n" +
+			"whether large packets reach the other nodes. Suggest a fix for each problem. The node does not have to be running.\n\n" +
 			"Run this command on the node's host, as the user that runs the node, with the same configuration file,\n" +
 			"environment variables and flags as trine serve. The command connects only to the nodes of this cluster.\n" +
 			"As in trine serve, --http specifies the local node's listen address; it cannot be used to check a remote node.\n\n" +

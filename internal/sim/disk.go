@@ -21,8 +21,9 @@ type diskMonitor struct {
 	flushed    core.Time // when it finished
 	probing    bool
 	probeBegun core.Time
-	cramped    bool // as last reported
-	congested  bool // likewise
+	cramped    bool              // as last reported
+	congested  bool              // likewise
+	network    core.NetworkStats // of the last measurement
 }
 
 // measureEvery is shorter than a heartbeat, so every heartbeat carries a new measurement.
@@ -139,5 +140,5 @@ func (n *Node) measure(in []shard.Event) []shard.Event {
 		in = append(in, shard.Event{Kind: shard.Congested, Gone: congested})
 	}
 	return append(in, shard.Event{Kind: shard.Measured, Disk: n.w.lies.disk(&core.DiskStats{Pending: n.flushAge(),
-		Latency: m.latency, Idle: n.w.now - m.flushed, Free: free, Full: free == 0})})
+		Latency: m.latency, Idle: n.w.now - m.flushed, Free: free, Full: free == 0}), Network: n.measureNetwork()})
 }

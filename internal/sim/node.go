@@ -24,6 +24,7 @@ type Node struct {
 	disk      core.DiskID
 	runsKnown core.DiskRuns // of the disk, as this run found them
 	run       int           // counts processes
+	knows     int           // the newest cluster version of its release
 	up        bool
 	paused    bool
 	held      bool      // a lasting fault keeps it paused or down
@@ -142,6 +143,7 @@ func (n *Node) Start() error {
 		opt.TailsBytes = tailsLittle
 	}
 	born, knows := n.release()
+	n.knows = knows
 	shards := n.w.drawShards()
 	n.sh, err = shard.New(shard.Config{Self: n.self, Peers: peers, Disk: *rep, Cluster: n.w.cluster(), Voters: n.w.voters(),
 		Rack: n.Rack, Born: born, Knows: knows, Witness: n.ID == n.w.witness || n.ID == n.w.spare,
@@ -302,6 +304,7 @@ func (n *Node) carryOut(events int, wake core.Time) {
 	for _, s := range t.Sends {
 		n.w.wire(n.ID, s.To).send(n, s.Lane, s.Msg)
 	}
+	n.resetLinks(t.Resets)
 	for _, d := range t.Dials {
 		n.redial(n.w.wire(n.ID, d), core.Millisecond)
 	}

@@ -142,6 +142,7 @@ func (l *wire) block(c *connection, sender *Node) {
 	l.w.After(sender.failureTimeout().Wait+writeGrace, func() {
 		if l.gen == gen && c.blocked && c.blockedAt == since {
 			l.w.Fired[writeTimedOut]++
+			l.needsProbe = true
 			l.end(writeTimedOut)
 		}
 	})

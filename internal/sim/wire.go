@@ -36,6 +36,8 @@ type wire struct {
 	latency       core.Time
 	handshakeEnds core.Time
 	handshakeRuns [2]int // of the nodes in that handshake
+
+	stallState
 }
 
 type parcel struct {
@@ -118,8 +120,11 @@ func (l *wire) dial(from *Node) {
 		from.redial(l, wait)
 		return
 	}
+	if l.failsProbe(from) {
+		return
+	}
 	l.resetConnections()
-	l.up, l.bulk = true, 1
+	l.up, l.bulk, l.stallState = true, 1, stallState{}
 	if l.w.bulkMax > 1 { // nodes may offer another number with every handshake
 		l.bulk += l.w.rng.IntN(l.w.bulkMax)
 	}
@@ -178,6 +183,7 @@ func (l *wire) send(from *Node, lane core.Lane, m core.Message) {
 func (l *wire) sendOn(from *Node, connection int, m core.Message) {
 	l.sent++
 	p := parcel{from: from, to: l.other(from), connection: connection, data: link.Append(nil, m), n: l.sent}
+	l.count(&p).written += uint64(len(p.data))
 	if l.physical {
 		l.write(&p)
 	}
@@ -256,6 +262,7 @@ func (l *wire) propagate(p parcel, departs core.Time) {
 }
 
 func (p *parcel) deliver() {
+	p.to.w.wire(p.from.ID, p.to.ID).count(p).delivered += uint64(len(p.data))
 	m, err := link.Decode(p.data, link.Version)
 	if err != nil {
 		panic(fmt.Sprintf("what link encoded it must decode: %v", err))

@@ -8,11 +8,12 @@ type Health struct {
 	Streams, Led, WithoutLeader, BelowMinimum       int
 	Down, AtRisk, Unknown, InOneZone, CopiesMissing int
 
-	ByState      []Sample // labels: protocol, state
-	Conditions   []Sample // condition, node_id
-	Unreachable  []Sample // node_id, peer_id
-	ZoneStreams  []Sample // rack
-	ZoneMetadata []Sample // rack
+	ByState          []Sample // labels: protocol, state
+	Conditions       []Sample // condition, node_id
+	Unreachable      []Sample // node_id, peer_id
+	LargePacketsLost []Sample // node_id, peer_id
+	ZoneStreams      []Sample // rack
+	ZoneMetadata     []Sample // rack
 
 	Repairs Repairs
 }
@@ -53,6 +54,8 @@ func (h *Health) AddTo(p *prom.Page) {
 	gauges("trine_streams_by_state", "Number of queues and partitions by protocol and state (ok, at_risk, down or unknown).", h.ByState...)
 	gauges("trine_node_condition", "Whether a running node reports the condition (1) or not (0), as seen by this node.", h.Conditions...)
 	gauges("trine_node_unreachable", "Whether a running node is unable to reach a running peer (1) or not (0).", h.Unreachable...)
+	gauges("trine_node_large_packets_lost", "Set to 1 while the link between two nodes is down because it loses large packets.",
+		h.LargePacketsLost...)
 	gauges("trine_zone_streams_at_risk", "Number of queues and partitions with automatic failover that would become unavailable "+
 		"or lose messages if the zone failed.", h.ZoneStreams...)
 	gauges("trine_zone_metadata_at_risk", "Whether the cluster metadata would lose quorum if the zone failed (1) or not (0).", h.ZoneMetadata...)

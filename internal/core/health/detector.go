@@ -147,6 +147,7 @@ func (d *Detector) doubtAfter() core.Time {
 // Evaluate renews this node's verdict on itself. Call it before each round of heartbeats.
 func (d *Detector) Evaluate(now core.Now, c Cluster) {
 	d.judgeConnections(now.Mono, c)
+	d.judgeTransport(now.Mono)
 	d.countOutages(now.Mono, c)
 	d.judgeDisk(now, c)
 	d.judgePenalty(now, c)

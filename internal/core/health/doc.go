@@ -22,6 +22,9 @@
 // A node is demoted only while a majority of the nodes is measurably faster, so disks that are
 // all equally slow move no leadership. The probation doubles with each relapse.
 //
+// A link whose heartbeats pass but whose data does not is closed (stall.go), and then counts like
+// any other broken link.
+//
 // The detector only proposes. Safety comes from epochs, logs and the lease, so a wrong verdict
 // costs a leadership transfer and never a message. The package is pure: the caller passes the time.
 package health

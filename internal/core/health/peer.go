@@ -32,6 +32,8 @@ type Peer struct {
 	report    core.Health
 	flushes   history
 	outages   outages
+	transport transport
+	stalls    stallHistory
 	suspicion map[core.NodeID]core.Incarnation // the run that each other node suspects
 
 	silent, gone, failed, introduced bool
@@ -78,7 +80,7 @@ var noReport core.Health
 func (p *Peer) Connected(now core.Time, run core.Incarnation) (withdrawn bool) {
 	withdrawn = p.Suspected()
 	p.Expect(now, run)
-	p.up = true
+	p.up, p.transport = true, transport{connectedAt: now}
 	return withdrawn
 }
 
@@ -95,7 +97,7 @@ func (p *Peer) Disconnected() { p.up = false }
 // Exited records that the peer's process has ended, and reports whether that is news.
 func (p *Peer) Exited() bool {
 	news := !p.gone
-	p.gone = true
+	p.gone, p.stalls = true, stallHistory{}
 	return news
 }
 

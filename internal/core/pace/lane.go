@@ -14,6 +14,8 @@ func LaneOf(m core.Message) core.Lane {
 		}
 	case *core.Filled, *core.Lends, *core.Holds, *core.Held: // claims in order with lends
 		return core.LaneBulk
+	case *core.Probe:
+		return core.LaneBulk
 	case *core.Request:
 		switch m.Body.(type) {
 		case *core.Enter, *core.AttachAsk, *core.SettleAsk, *core.CreditAsk, *core.DetachAsk, *core.Adoption,

@@ -29,6 +29,10 @@ func Route(lane core.Lane, m core.Message, bulk int, send func(connection int, m
 				send(1+i, &core.Held{Streams: streams})
 			}
 		}
+	case *core.Probe:
+		for i := range bulk {
+			send(1+i, m)
+		}
 	default:
 		send(1+Bucket(orderKey(m), bulk), m)
 	}

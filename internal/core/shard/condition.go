@@ -26,19 +26,20 @@ type verdict struct {
 	reported, isolated, demoted, lone, reconnecting bool
 	disk                                            core.DiskState
 	penalty                                         int
-	unreachable                                     []core.NodeID
+	unreachable, largePacketsLost                   []core.NodeID
 	cramped                                         bool // of a reachable peer
 }
 
 func verdictOf(h *core.Health) verdict {
 	return verdict{reported: h.Reported, isolated: h.Isolated, demoted: h.Demoted, disk: h.Disk, penalty: h.Penalty,
-		unreachable: h.Unreachable, lone: h.LoneMetadata, reconnecting: h.Reconnecting}
+		unreachable: h.Unreachable, lone: h.LoneMetadata, reconnecting: h.Reconnecting, largePacketsLost: h.LargePacketsLost}
 }
 
 func (v *verdict) equal(o *verdict) bool {
 	return v.reported == o.reported && v.isolated == o.isolated && v.demoted == o.demoted && v.disk == o.disk &&
 		v.penalty == o.penalty && v.cramped == o.cramped && v.lone == o.lone &&
-		v.reconnecting == o.reconnecting && slices.Equal(v.unreachable, o.unreachable)
+		v.reconnecting == o.reconnecting && slices.Equal(v.unreachable, o.unreachable) &&
+		slices.Equal(v.largePacketsLost, o.largePacketsLost)
 }
 
 // condition is what this node has last acted on and shown.
@@ -47,16 +48,21 @@ type condition struct {
 	penalized bool      // some node has a penalty, or a reachable peer is low on space
 	settledAt core.Time // see settleTime; 0 once the leaderships have been reviewed
 	shownAt   core.Time
-	woken     int // quiesced groups that were due for a transfer since the last beat
-	cutEpoch uint32 // counts the changes of own.unreachable
+	woken     int    // quiesced groups that were due for a transfer since the last beat
+	cutEpoch  uint32 // counts the changes of own.unreachable
 }
 
 // ownHealth returns this node's report.
 func (s *Shard) ownHealth() *core.Health { return s.detector.Of(s.cfg.Self.Node) }
 
+// membership returns the nodes and voters for the failure detector.
+func (s *Shard) membership() health.Cluster {
+	return health.Cluster{Voters: s.machine.Voters(), Nodes: s.machine.Nodes()}
+}
+
 // evaluateHealth renews this node's report before it is sent.
 func (s *Shard) evaluateHealth() {
-	s.detector.Evaluate(s.now, health.Cluster{Voters: s.machine.Voters(), Nodes: s.machine.Nodes()})
+	s.detector.Evaluate(s.now, s.membership())
 	s.out.ProbeDisk = s.out.ProbeDisk || s.detector.WantsProbe(s.now.Mono)
 	s.detector.SetLoneMetadata(s.agreed.leads && s.agreed.rep.Status().Lone)
 	for _, d := range s.shards {
@@ -142,6 +148,7 @@ func (s *Shard) logVerdict(was, now *verdict) {
 	if len(now.unreachable) > 0 && !slices.Equal(now.unreachable, was.unreachable) {
 		s.note(4, "node is partially connected", "unreachable", now.unreachable)
 	}
+	s.logPacketLoss(was.largePacketsLost, now.largePacketsLost)
 	if now.penalty == 0 && was.penalty > 0 && now.disk == core.DiskHealthy {
 		s.note(0, "node's probation period has ended")
 	}

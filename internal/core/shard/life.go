@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"slices"
 	"sort"
 
 	"trine/internal/core"
@@ -159,11 +160,16 @@ func (s *Shard) beat() {
 	s.chooseRelay()
 	b := core.Beat{Sent: s.now.Mono, Wall: s.now.Wall, Applied: s.agreed.done, Cramped: s.cramped,
 		Health: *s.ownHealth(), OffersRelay: s.followsLeader()}
+	probe := s.detector.LinksToProbe(s.now.Mono, s.membership())
 	for _, p := range s.order {
 		p.beats++
 		m := b
 		m.Seq, m.WantsRelay = p.beats, p.node == s.relay
+		m.Written, m.WantsProbe = p.Written(), slices.Contains(probe, p.node)
 		s.send(p.node, &m)
+		if m.WantsProbe {
+			s.sendProbe(p)
+		}
 		s.checkVerdict(p)
 	}
 	s.showDoubts()
@@ -214,6 +220,10 @@ func (s *Shard) beaten(p *peer, b *core.Beat) {
 		s.showNodes()
 	}
 	s.detector.Heartbeat(s.now.Mono, p.Peer, &b.Health)
+	p.Announced(b.Written)
+	if b.WantsProbe {
+		s.sendProbe(p)
+	}
 	if p.Supportable() {
 		s.answerBeat(p, b)
 	}

@@ -171,7 +171,9 @@ func (s *Shard) event(e *Event) {
 	case Congested:
 		s.congested = e.Gone
 	case Measured:
-		s.detector.Measured(*e.Disk)
+		s.measured(e)
+	case ProbeFailed:
+		s.peer(e.Peer.Node).ProbeFailed(s.now.Mono)
 	case Began:
 		s.began(core.StreamID(e.ID), e.Start)
 	case Harmed:

@@ -101,7 +101,7 @@ func orBarrier(shard int) int {
 // always correct and only costs parallelism.
 func (r Router) destination(e *Event) int {
 	switch e.Kind {
-	case Tick, Measured:
+	case Tick, Measured, ProbeFailed:
 		return Control
 	case Flushed, Loaded:
 		return r.issuer(e.ID)
@@ -122,7 +122,7 @@ func (r Router) destination(e *Event) int {
 
 func (r Router) messageDestination(m core.Message) int {
 	switch m := m.(type) {
-	case *core.Beat, *core.BeatAnswer:
+	case *core.Beat, *core.BeatAnswer, *core.Probe:
 		return Control
 	case *core.Replicate:
 		switch m.Type {

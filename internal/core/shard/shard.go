@@ -7,20 +7,21 @@ type Kind uint8
 
 // The kinds of Event.
 const (
-	Tick      Kind = iota // WakeAt has come
-	Message               // Peer said Msg
-	LinkUp                // all connections to Peer are established
-	LinkDown              // they ended; Gone says whether a redial was refused or met another run
-	Asked                 // a front end asks
-	Flushed               // write ID is complete, as its road says
-	Failed                // write or load ID failed: Err
-	Loaded                // load ID is complete: Found
-	Began                 // the disk let go what stream ID had below Start
-	Harmed                // the disk found that it lacks something of stream ID: Err
-	Room                  // the disk has hardly room for more (Gone), or room again
-	Measured              // the node measured its disk: Disk. It does so at least once per heartbeat
-	Congested             // the disk is stalled, and as much waits for it as memory allows (Gone); or that is over
-	Posted                // another shard has work for shard ID; see Turn.Posts
+	Tick        Kind = iota // WakeAt has come
+	Message                 // Peer said Msg
+	LinkUp                  // all connections to Peer are established
+	LinkDown                // they ended; Gone says whether a redial was refused or met another run
+	Asked                   // a front end asks
+	Flushed                 // write ID is complete, as its road says
+	Failed                  // write or load ID failed: Err
+	Loaded                  // load ID is complete: Found
+	Began                   // the disk let go what stream ID had below Start
+	Harmed                  // the disk found that it lacks something of stream ID: Err
+	Room                    // the disk has hardly room for more (Gone), or room again
+	Measured                // the node measured Disk and Network. It does so at least once per heartbeat
+	Congested               // the disk is stalled, and as much waits for it as memory allows (Gone); or that is over
+	Posted                  // another shard has work for shard ID; see Turn.Posts
+	ProbeFailed             // no link to Peer.Node can be established, because large packets are lost
 )
 
 // Event is one thing that happened. It is a value: logged, counted, replayed.
@@ -35,6 +36,8 @@ type Event struct {
 	Start core.Offset
 	Err   error
 	Disk  *core.DiskStats
+
+	Network *core.NetworkStats // valid only during the step
 
 	call func() // of Posted
 }
@@ -207,6 +210,8 @@ type Turn struct {
 	// ProbeDisk asks for a small write and a flush, so that the next DiskStats are fresh although
 	// the node is idle. It is ignored while an earlier probe is pending, and has no answer.
 	ProbeDisk bool
+
+	Resets []core.LinkReset // close these links
 
 	Dials  []core.NodeID // call these nodes at once, and again every few ms
 	Log    []Note        // what an operator should read

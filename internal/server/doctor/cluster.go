@@ -20,8 +20,10 @@ const (
 // clocksMax is how far the clocks of two nodes may be apart; Date, by which they are compared, has whole seconds.
 const clocksMax = 2 * time.Second
 
-// cluster looks at the other nodes: whether they answer, their clocks, and who votes.
+// cluster looks at the other nodes: whether they answer, the paths to them, their clocks, and who votes.
 func (e *examination) cluster() {
+	peers := map[int]string{}
+	defer e.largePackets(peers)
 	for _, n := range slices.Sorted(maps.Keys(e.Peers)) {
 		host, port, err := net.SplitHostPort(e.Peers[n])
 		if err == nil && n != e.Number {
@@ -31,6 +33,7 @@ func (e *examination) cluster() {
 				continue
 			}
 			e.ok(ofAddresses, "node %d is reachable at %s", n, e.Peers[n])
+			peers[n] = e.Peers[n]
 		}
 	}
 	if e.running == 0 || e.HTTP == nil {
@@ -44,6 +47,7 @@ func (e *examination) cluster() {
 	if h.Verdict != admin.OK {
 		e.warn(ofRoles, "run trine status for details", "the cluster is %s: %s", h.Verdict, summarize(h.Reasons))
 	}
+	e.peerAddresses(peers, h.Nodes)
 	e.clocks(h.Nodes)
 	e.roles(h.Nodes)
 }

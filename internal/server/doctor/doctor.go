@@ -24,7 +24,7 @@ const (
 // Finding is one thing that was looked at.
 type Finding struct {
 	Level Level  `json:"level"`
-	About string `json:"about"` // configuration, addresses, certificates, oauth, clocks, disk, limits, roles
+	About string `json:"about"` // configuration, addresses, network, certificates, oauth, clocks, disk, limits, roles
 	What  string `json:"what"`
 	Do    string `json:"do,omitempty"` // what to do about it
 }

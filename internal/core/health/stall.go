@@ -1,0 +1,183 @@
+package health
+
+import (
+	"slices"
+
+	"trine/internal/core"
+)
+
+// A path that drops large packets stalls the connections that carry data, while heartbeats still pass. Each heartbeat
+// therefore says how many bytes its sender has written to each bulk connection, and the receiver compares that with
+// what it has read. The node closes a link with a stalled connection, and connects again only when a probe passes.
+// Until then the link is down, and the rules for unreachable nodes apply.
+
+const (
+	// stallGrace is how much longer than the failure timeout a connection may be stalled. It allows for
+	// retransmissions on a congested link.
+	stallGrace = 500 * core.Millisecond
+	// pauseMax limits how long a link stays closed after it has stalled despite a successful probe.
+	pauseMax = core.Minute
+	// lossMemory is how long evidence of lost packets is reported. It exceeds the duration of two failed handshakes.
+	lossMemory = 12 * core.Second
+	// linkProbeGap is the shortest time between two probes of a working link.
+	linkProbeGap = 2 * core.Second
+)
+
+// transport is the state of the current connections to a peer.
+type transport struct {
+	connectedAt core.Time
+	connections []connection // as in core.LinkStats
+	written     []uint64     // by this node, to each bulk connection
+	announced   []uint64     // written by the peer, according to its last heartbeat; empty for an earlier release
+	closing     bool         // a reset has been requested
+	probed      bool         // the link was probed for the trouble that the peer has now
+	probedAt    core.Time
+}
+
+// connection tracks the progress of incoming data.
+type connection struct {
+	read      uint64
+	stalled   core.Time // for how long data has been due without progress, while other data arrived
+	checkedAt core.Time // when stalled was last updated
+}
+
+// stallHistory is the part of a peer's record that outlasts its connections.
+type stallHistory struct {
+	lossAt   core.Time // the last evidence that large packets are lost; 0: none
+	wasReset bool      // the previous link was closed because of a stall
+	pauses   probation
+}
+
+// Announced records the byte counts in a peer's heartbeat.
+func (p *Peer) Announced(written []uint64) {
+	p.transport.announced = append(p.transport.announced[:0], written...)
+}
+
+// Written returns the byte counts for the next heartbeat to the peer. They are valid until MeasuredLinks is called.
+func (p *Peer) Written() []uint64 { return p.transport.written }
+
+// ProbeFailed records that a handshake with the peer succeeded, but the probe after it did not.
+func (p *Peer) ProbeFailed(now core.Time) { p.stalls.lossAt = now }
+
+// MeasuredLinks records the progress of the node's connections, and returns the links that must be closed.
+func (d *Detector) MeasuredLinks(now core.Time, stats *core.NetworkStats) (resets []core.LinkReset) {
+	for _, l := range stats.Links {
+		p := d.lookup(l.Node)
+		if p == nil || !p.up || p.transport.closing {
+			continue
+		}
+		t := &p.transport
+		t.measure(now, l.Connections)
+		if t.longestStall() > d.timeout+stallGrace {
+			t.closing = true
+			resets = append(resets, core.LinkReset{Node: p.node, Pause: d.pauseAfterStall(now, p)})
+		}
+	}
+	return resets
+}
+
+// measure updates how long each connection has been stalled. Time counts only while another connection proves that
+// the peer is running: the control connection for a bulk connection, and the other way around. Thus a paused process
+// or a complete outage is no stall, and neither is a slow link on which any byte arrives.
+func (t *transport) measure(now core.Time, stats []core.ConnectionStats) {
+	if len(t.connections) != len(stats) {
+		t.connections, t.written = make([]connection, len(stats)), make([]uint64, len(stats)-1)
+	}
+	controlMoved, bulkMoved := stats[0].Read != t.connections[0].read, false
+	for i, s := range stats[1:] {
+		c := &t.connections[1+i]
+		t.written[i], bulkMoved = s.Written, bulkMoved || s.Read != c.read
+		c.update(now, s, i < len(t.announced) && t.announced[i] > s.Read, controlMoved)
+	}
+	t.connections[0].update(now, stats[0], len(t.announced) > 0, bulkMoved)
+}
+
+func (c *connection) update(now core.Time, s core.ConnectionStats, due, peerRuns bool) {
+	switch {
+	case s.Read != c.read || !s.Reading || !due:
+		*c = connection{read: s.Read, checkedAt: now}
+	case peerRuns:
+		c.stalled += min(now-c.checkedAt, doubtAfter) // a longer gap may be a pause of either process
+		c.checkedAt = now
+	}
+}
+
+func (t *transport) longestStall() (longest core.Time) {
+	for _, c := range t.connections {
+		longest = max(longest, c.stalled)
+	}
+	return longest
+}
+
+// pauseAfterStall returns how long a stalled link must stay closed. The first stall may be an accident, so the nodes
+// reconnect at once. If the new link stalls immediately too, probes do not reveal the fault, and without a pause the
+// peer would never become unreachable.
+func (d *Detector) pauseAfterStall(now core.Time, p *Peer) core.Time {
+	h := &p.stalls
+	relapse := h.wasReset && now-p.transport.connectedAt <= 3*d.timeout+stallGrace
+	if h.wasReset = true; !relapse {
+		return 0
+	}
+	h.pauses.begin(now)
+	pause := max(min(h.pauses.length, pauseMax), 3*d.timeout)
+	h.pauses.ends = now + pause
+	return pause
+}
+
+// judgeTransport fills in the peers whose data is overdue, and those that are cut off by the loss of large packets.
+func (d *Detector) judgeTransport(now core.Time) {
+	r := &d.report
+	r.Overdue, r.LargePacketsLost = nil, nil
+	for _, p := range d.peers {
+		h := &p.stalls
+		switch {
+		case p.up && p.transport.longestStall() > d.doubtAfter():
+			r.Overdue, h.lossAt = append(r.Overdue, p.node), now
+		case p.up && slices.Contains(p.report.Overdue, d.self):
+			h.lossAt = now
+		case p.up:
+			h.lossAt = 0
+			h.wasReset = h.wasReset && now-p.transport.connectedAt <= 3*d.timeout+stallGrace
+		case h.lossAt != 0 && now-h.lossAt < lossMemory && now-p.heard > d.doubtAfter():
+			r.LargePacketsLost = append(r.LargePacketsLost, p.node)
+		}
+	}
+}
+
+// LinksToProbe returns the peers whose links this node should probe in both directions now: both ends of a link between two
+// other nodes that has just become suspect. Their leaderships may move to this node, and a fault on its own idle
+// links would otherwise be found only then, and stop clients for a second time.
+func (d *Detector) LinksToProbe(now core.Time, c Cluster) (nodes []core.NodeID) {
+	var suspect []core.NodeID
+	for _, p := range d.peers {
+		for _, list := range [...][]core.NodeID{p.report.Overdue, p.report.Unheard} {
+			for _, other := range list {
+				if d.canProbe(now, p) && d.canProbe(now, d.lookup(other)) {
+					suspect = append(suspect, p.node, other)
+				}
+			}
+		}
+	}
+	for _, p := range d.peers {
+		switch t := &p.transport; {
+		case !slices.Contains(suspect, p.node):
+			t.probed = false
+		case !t.probed && now-t.probedAt >= linkProbeGap:
+			t.probed, t.probedAt = true, now
+			if !isWitness(c, d.self) && !isWitness(c, p.node) { // a witness carries no messages
+				nodes = append(nodes, p.node)
+			}
+		}
+	}
+	return nodes
+}
+
+// canProbe reports whether a peer understands probes, and has been connected for long enough that it should have its
+// other links too.
+func (d *Detector) canProbe(now core.Time, p *Peer) bool {
+	return d.inContact(now, p) && len(p.transport.announced) > 0 && now-p.transport.connectedAt > d.timeout
+}
+
+func isWitness(c Cluster, n core.NodeID) bool {
+	return slices.ContainsFunc(c.Nodes, func(i core.NodeInfo) bool { return i.Node == n && i.Witness })
+}
