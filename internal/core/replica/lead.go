@@ -342,8 +342,9 @@ func (c *following) tickPeer(p *peer) {
 	if p.state == install {
 		patience = installAfter
 	}
+	unconfirmed := p.state == flow && p.match+1 < p.next // also without flights, if a stale answer ended a probe
 	switch {
-	case (p.waiting || len(p.flights) > 0) && c.now-p.waitAt >= patience:
+	case (p.waiting || len(p.flights) > 0 || unconfirmed) && c.now-p.waitAt >= patience:
 		if p.tries++; p.tries > retries {
 			p.down = true
 			return
