@@ -50,7 +50,8 @@ func (o *Outlook) unknown(s *replicaSet) bool {
 	outdated := s.count(func(r *replicaView) bool {
 		return has(o.metadata.Lagging, r.id) && (r.id == s.Leader || r.inSync && !s.Policy.Raft()) && len(s.Members) > 1
 	}) > 0
-	return hidden || outdated || o.unheard || !o.Majority() || o.metadata.Unknown && s.NeedsLease() ||
+	needsMetadata := s.NeedsLease() || s.Policy.Commit == CommitInSync && len(s.Members) > 1
+	return hidden || outdated || o.unheard || !o.Majority() || o.metadata.Unknown && needsMetadata ||
 		len(s.Members) > 1 && (!s.reported || s.Changing)
 }
 

@@ -98,6 +98,7 @@ func TestRareCombinationsOfFaultsArePredicted(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	for seed, what := range map[uint64]string{
+		6:        "a synchronous pair whose leader has no report on the metadata",
 		29:       "the follower of an asynchronous leader that has lost power",
 		63756016: "a leader that cannot learn of changes to its in-sync set",
 	} {
