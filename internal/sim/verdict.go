@@ -35,11 +35,21 @@ func (n *Node) predict(s *subject, failed []core.NodeID) (verdict, string) {
 // surveyLeader returns the survey of a stream on its leader's node, or nil if this node cannot ask it.
 func (n *Node) surveyLeader(stream *core.Stream) *core.Survey {
 	i := n.info(stream.Leader)
-	if !i.Reachable() || !n.w.reaches(n, n.w.Nodes[i.Node-1]) {
+	if !i.Reachable() || !n.canQuery(n.w.Nodes[i.Node-1]) {
 		return nil
 	}
 	survey := n.w.Nodes[i.Node-1].survey(&subject{id: stream.ID})
 	return n.w.lies.progress(&survey)
+}
+
+// canQuery reports whether a node can send a query to another. Queries have a connection of their own, so a
+// stalled connection does not affect them.
+func (n *Node) canQuery(o *Node) bool {
+	if n == o || !n.runs() || !o.runs() {
+		return n.w.reaches(n, o)
+	}
+	l := n.w.wire(n.ID, o.ID)
+	return l.dropped == [2]bool{} && l.paths[0].largest == 0 && l.paths[1].largest == 0
 }
 
 func describeProgress(leader *core.Survey) string {
