@@ -50,3 +50,22 @@ func TestOnlyLeaderMessagesOfAFailedNodeAreIgnored(t *testing.T) {
 		t.Error("the metadata is ignored, although it is needed to fence the node")
 	}
 }
+
+func TestVoterCampaignsAtOnceIfTheCandidateLacksEntries(t *testing.T) {
+	for missing, want := range map[core.Index]bool{0: false, 1: true} {
+		c := newTestCluster(t, 3)
+		n, id := c.nodes[2], c.define("log", core.Majority(3), 1, 2, 3)
+		c.step(n, exited(1, 2)...)
+		replica := n.copies[id]
+		log := replica.rep.Tail()
+		turn := c.step(n, Event{Kind: Message, Peer: runOf(2), Msg: &core.Replicate{Stream: id, Gen: replica.gen, Type: core.RepPreVote,
+			From: diskID(2), To: diskID(3), Epoch: log.LastEpoch() + 1, Index: log.Last() - missing, LogEpoch: log.LastEpoch()}})
+		got := slices.ContainsFunc(turn.Sends, func(s Send) bool {
+			m, ok := s.Msg.(*core.Replicate)
+			return ok && m.Stream == id && m.Type == core.RepPreVote
+		})
+		if got != want {
+			t.Errorf("the candidate lacks %d entries: campaigned = %v, want %v", missing, got, want)
+		}
+	}
+}
