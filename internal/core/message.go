@@ -100,23 +100,39 @@ type Lead struct {
 // Leading announces leaderships, to every node.
 type Leading struct{ Leads []Lead }
 
-// Fill asks the leader for the committed entries from Index From on: a copy that
-// was given a checkpoint fetches what lies below it.
+// Fill requests committed entries for a replica that is catching up or being repaired. If Through is set, the peer
+// sends all entries up to that index, in as many pieces as necessary. Otherwise it sends one piece of up to BytesMax
+// bytes. Releases before 0.5.0 neither set nor read Through.
 type Fill struct {
 	Stream   StreamID
 	ID       uint64
 	From     Index
 	BytesMax int
+
+	Through Index
+	Window  int // see FillAck
 }
 
-// Filled answers a Fill. Next is where to go on.
+// Filled is a piece of the response to a Fill.
 type Filled struct {
 	Stream  StreamID
-	ID      uint64
+	ID      uint64 // of the Fill; 0 in an empty piece that only asks for an acknowledgment
 	Entries []Entry
-	Next    Index
-	Done    bool
+	Next    Index // the index at which the entries continue
+	Done    bool  // the sender has no further entries for this request
 	Kind    Kind
+
+	Piece   uint64 // if not 0, the receiver must respond with a FillAck
+	Partial bool   // the data of the only entry continues in the next piece
+}
+
+// FillAck acknowledges a piece.
+type FillAck struct {
+	Stream StreamID
+	Piece  uint64
+	Delay  Time   // how long the receiver has held back this acknowledgment
+	Window int    // how many unacknowledged bytes the receiver accepts
+	Cancel uint64 // the ID of a Fill whose remaining pieces are not needed, or 0
 }
 
 // Request carries an ask to the node that can answer it.
@@ -326,6 +342,7 @@ func (*Replicate) message()  {}
 func (*Leading) message()    {}
 func (*Fill) message()       {}
 func (*Filled) message()     {}
+func (*FillAck) message()    {}
 func (*Request) message()    {}
 func (*Response) message()   {}
 func (*Lends) message()      {}

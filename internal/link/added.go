@@ -16,6 +16,10 @@ func appendAdded(dst []byte, m core.Message) []byte {
 	if l, ok := m.(*core.Lends); ok && (len(l.Active) > 0 || len(trackedLendsOf(l)) > 0) {
 		return wire.Append(dst, added(m))
 	}
+	switch m.(type) {
+	case *core.Fill, *core.Filled:
+		return wire.Append(dst, added(m))
+	}
 	switch b := bodyOf(m).(type) {
 	case *core.Enter:
 		if b.Tried == 0 && b.Copied == nil {
@@ -54,6 +58,7 @@ func added(m core.Message) func(*wire.Coder) {
 		if l, ok := m.(*core.Lends); ok {
 			lendsFields(l, c)
 		}
+		catchUpFields(m, c)
 		switch b := bodyOf(m).(type) {
 		case *core.Enter:
 			wire.Int(c, 1, &b.Tried)
@@ -79,6 +84,17 @@ func added(m core.Message) func(*wire.Coder) {
 		default:
 			queueFields(b, c)
 		}
+	}
+}
+
+func catchUpFields(m core.Message, c *wire.Coder) {
+	switch m := m.(type) {
+	case *core.Fill:
+		wire.Int(c, 1, &m.Through)
+		wire.Int(c, 2, &m.Window)
+	case *core.Filled:
+		wire.Uint(c, 1, &m.Piece)
+		c.Flag(2, &m.Partial)
 	}
 }
 

@@ -109,7 +109,7 @@ func TestAssembledMessagesDoNotAliasTheirFrames(t *testing.T) {
 			t.Fatalf("%T changed when its frames were overwritten", m)
 		}
 	}
-	for kind := kindBeat; kind <= kindProbe; kind++ {
+	for kind := kindBeat; kind <= kindFillAck; kind++ {
 		t.Run(fmt.Sprintf("%T", newMessage(kind)), rapid.MakeCheck(func(t *rapid.T) { check(t, drawMessage(t, kind)) }))
 	}
 	check(t, appendOf(randomBytes(keptLeast), randomBytes(10)))

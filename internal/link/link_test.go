@@ -138,7 +138,7 @@ func drawMessage(t *rapid.T, kind uint8) core.Message {
 }
 
 func TestEveryMessageComesBackAsItWasSent(t *testing.T) {
-	for kind := kindBeat; kind <= kindProbe; kind++ {
+	for kind := kindBeat; kind <= kindFillAck; kind++ {
 		t.Run(fmt.Sprintf("%T", newMessage(kind)), rapid.MakeCheck(func(t *rapid.T) {
 			m := drawMessage(t, kind)
 			b := Append(nil, m)
@@ -188,7 +188,7 @@ func TestEveryBodyHasItsKind(t *testing.T) {
 			t.Errorf("%T is made for kind %d and has kind %d", bodies[k](), k, got)
 		}
 	}
-	for k := kindBeat; k <= kindProbe; k++ {
+	for k := kindBeat; k <= kindFillAck; k++ {
 		if got := messageKind(newMessage(k)); got != k {
 			t.Errorf("%T is made for kind %d and has kind %d", newMessage(k), k, got)
 		}

@@ -26,6 +26,7 @@ const (
 	kindJoinAnswer
 	kindMeet
 	kindProbe
+	kindFillAck
 )
 
 // MessageMax is the size limit of an encoded message that every release accepts. See also Hello.MessageLimit.
@@ -107,6 +108,8 @@ func messageKind(m core.Message) uint8 {
 		return kindFill
 	case *core.Filled:
 		return kindFilled
+	case *core.FillAck:
+		return kindFillAck
 	case *core.Request:
 		return kindRequest
 	case *core.Response:
@@ -145,6 +148,8 @@ func newMessage(k uint8) core.Message {
 		return new(core.Fill)
 	case kindFilled:
 		return new(core.Filled)
+	case kindFillAck:
+		return new(core.FillAck)
 	case kindRequest:
 		return new(core.Request)
 	case kindResponse:
@@ -195,6 +200,8 @@ func (c *coder) message(m core.Message) {
 		sig(c, &m.BytesMax)
 	case *core.Filled:
 		c.filled(m)
+	case *core.FillAck:
+		c.fillAck(m)
 	case *core.Request:
 		uns(c, &m.ID)
 		c.body(&m.Body)
@@ -288,6 +295,14 @@ func (c *coder) filled(m *core.Filled) {
 	sig(c, &m.Next)
 	c.flag(&m.Done)
 	c.outcome(&m.Kind)
+}
+
+func (c *coder) fillAck(m *core.FillAck) {
+	uns(c, &m.Stream)
+	uns(c, &m.Piece)
+	sig(c, &m.Delay)
+	sig(c, &m.Window)
+	uns(c, &m.Cancel)
 }
 
 func (c *coder) outcome(k *core.Kind) { enum(c, k, core.OK, core.NotWritable) }

@@ -145,6 +145,9 @@ type Status struct {
 	Level     bool      // follower: it has all that held when its leader last spoke; Raft: it is not in doubt
 	Removed   bool      // Raft: this disk is no member any more, as a leader said or the log does
 	Confirmed uint64    // Raft, leader: the last number under which its epoch was confirmed
+	// Repairing is the follower to which a Raft leader resends entries that it has lost. Each of its answers causes
+	// another append, so the caller must not divide these appends.
+	Repairing core.DiskID
 	// FewZones is set on a leader while the replicas that count are in fewer zones than Policy.MinZones.
 	FewZones bool
 	// Zoned is the leader's last committed index that replicas in Policy.MinZones zones have.

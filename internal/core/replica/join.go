@@ -21,6 +21,9 @@ type joining struct {
 
 // beginJoin starts to wait for p, which has just reached the end of the log as of p.markAt.
 func (c *following) beginJoin(p *peer) {
+	if lag, before := c.now-p.markAt, p.markAt-p.caughtAt; lag < before*3/4 {
+		return // p is still gaining on the leader, and writes would wait for the rest of its backlog
+	}
 	if !p.counts() && !c.unwanted(p) && p.state == flow && p.match >= c.start && c.now-p.markAt < joinWithin && c.now >= p.join.until {
 		p.join = joining{active: true, until: c.now + joinWithin}
 	}

@@ -164,7 +164,7 @@ func (c *group) Status() Status {
 	}
 	if c.leads {
 		s.InSync, s.MinOK, s.Caught = c.voters, true, c.committed >= c.start
-		s.Confirmed, s.Lone, s.Zoned = c.confirmed, c.fed.lone, c.committed
+		s.Confirmed, s.Lone, s.Zoned, s.Repairing = c.confirmed, c.fed.lone, c.committed, c.repairing
 		if c.asg.Policy.MinZones > 0 {
 			s.FewZones, s.Zoned = c.fewZones(), c.zoned()
 		}

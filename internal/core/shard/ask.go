@@ -49,7 +49,8 @@ func (s *Shard) asked(a *Ask) {
 	case a.Answered != nil:
 		s.answered(a.Answered)
 	case a.Copying != nil:
-		s.lane.Limit.BytesMax, s.giving.BytesMax = a.Copying.TakeBytesMax, a.Copying.GiveBytesMax
+		s.limitCatchUp(*a.Copying)
+		s.pollCatchUp()
 	case a.KeepSettled > 0:
 		s.keepsUntil = s.now.Mono + a.KeepSettled
 		s.answer(func() { a.Done(nil) })

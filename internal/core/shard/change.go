@@ -139,7 +139,7 @@ func (s *Shard) regenerate(c *copyOf, st *core.Stream) {
 	c.sealed, c.unwritten, c.alone = false, false, false
 	s.dropHeal(c)
 	c.raft, c.gen, c.road, c.def, c.making = st.Policy.Raft(), st.Gen, st.Policy.Flush, st, false
-	c.filling, c.paused = nil, nil
+	s.abandonCatchUp(c)
 	s.renew(c, rec)
 	c.rep.Applied(c.done) // what was applied under the old kind stays applied
 	s.mark(c)
@@ -192,9 +192,6 @@ func (s *Shard) forgetWrites(c *copyOf) {
 	for id, w := range s.writes {
 		if w.c == c {
 			delete(s.writes, id)
-			if w.part != nil {
-				s.lane.Done(s.now.Mono, w.id, 0, false)
-			}
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"sort"
 
 	"trine/internal/core"
+	"trine/internal/core/catchup"
 	"trine/internal/core/queue"
 	"trine/internal/core/replica"
 	"trine/internal/core/stream"
@@ -39,13 +40,12 @@ type copyOf struct {
 	bytesSince     int        // applied since
 	tailBytes      int        // as Shard.tails counts it
 	lastWork       core.Time
-	filling        *filling
-	paused         *filling  // what came of it is on disk
-	eldest         core.Time // as filling's, of the body that is here
+	filling        *catchUp
+	paused         *catchup.Transfer // an interrupted catch-up, whose entries are on disk
+	eldest         core.Time         // see catchup.Log.Since
 	hurtAt         core.Time
 	healing        *healing
-	healTries      int
-	healBackoff    uint8
+	repair         catchup.Repair
 	sealing        *sealing
 	sealAt         core.Time // when the last try to seal was refused: the next tick tries again
 	yielding       *yielding
@@ -73,6 +73,7 @@ type copyOf struct {
 	acks     []ack
 	lender   *lender
 	again    []core.OffsetRange // see repeated
+	pacedTo  []core.NodeID      // followers whose messages pass through the catch-up sender
 	ledBy    core.NodeID        // who sent this copy entries last, in this run
 
 	rising      []rising   // wait for its group to have a leader: see rise.go
@@ -102,9 +103,9 @@ type copyOf struct {
 
 type writeRef struct {
 	c          *copyOf
-	id         uint64 // the replica's own; 0: none. Of a part: which piece it is
+	id         uint64 // the replica's own; 0: none
 	checkpoint *core.Checkpoint
-	part       *fetching  // of a body that must be on disk before what follows
+	written    func()     // of a catch-up or repair; called in a control step
 	heals      bool       // it takes the place of all that was there
 	write      core.Write // as it was asked: it is asked again where it found no room
 }
@@ -261,7 +262,7 @@ func (s *Shard) work(c *copyOf) {
 			s.write(c, &rd.Writes[i])
 		}
 		for _, m := range rd.Sends {
-			s.send(s.nodeOf(m.To), m)
+			s.sendReplicate(c, m)
 		}
 		for _, w := range rd.InSync {
 			s.wish(c, w)
@@ -303,7 +304,7 @@ func (s *Shard) write(c *copyOf, w *core.Write) {
 		ref.write.Keep, c.unwritten = rulesOf(c.def), false
 	}
 	if w.Install != nil {
-		ref.write.Above = c.filledAbove(w.Install)
+		ref.write.Above = s.endCatchUp(c, w.Install)
 		ref.heals = ref.write.Above == 0
 		s.dropHeal(c)
 		if err := s.take(c, w.Install); err != nil {
@@ -331,7 +332,8 @@ func (s *Shard) submit(w writeRef) {
 func (s *Shard) rewind(c *copyOf, cut core.Index) {
 	s.note(8, "truncating applied entries to match the leader's shorter log", "stream", s.nameOf(c), "from", cut)
 	s.dropHeal(c)
-	c.filling, c.paused, c.reclaims = nil, nil, nil
+	s.abandonCatchUp(c)
+	c.reclaims = nil
 	cp := c.lastCheckpoint
 	c.mem, c.done, c.doneEpoch, c.next = stream.NewMemory(), 0, 0, 0
 	if c.q != nil {
@@ -354,8 +356,8 @@ func (s *Shard) flushed(id uint64, err error) {
 	if len(s.writes) == 0 && s.nextID-s.writesFrom > core.KeptMost {
 		s.writes, s.writesFrom = map[uint64]writeRef{}, s.nextID // a map keeps what it had at most
 	}
-	if w.part != nil {
-		s.pieceFlushed(w.c, w.part, w.id, sizeOf(w.write.Entries))
+	if w.written != nil {
+		s.exclusively(w.written)
 		return
 	}
 	if w.c == nil || !s.hosts(w.c) {
@@ -377,18 +379,6 @@ func (s *Shard) flushed(id uint64, err error) {
 		s.healed(w.c)
 	}
 	s.mark(w.c)
-}
-
-// pieceFlushed continues a catch-up or a repair after one of its pieces has been written.
-func (s *Shard) pieceFlushed(c *copyOf, f *fetching, piece uint64, bytes int) {
-	s.exclusively(func() {
-		f.left--
-		s.fetched(piece, bytes)
-		if s.hosts(c) {
-			s.goOn(c, f)
-			s.mark(c)
-		}
-	})
 }
 
 // failed is a write or load that did not succeed. A disk that refused a write is

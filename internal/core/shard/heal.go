@@ -2,7 +2,7 @@ package shard
 
 import (
 	"trine/internal/core"
-	"trine/internal/core/pace"
+	"trine/internal/core/catchup"
 )
 
 // A copy is hurt while its disk lacks something of it, or may: it was found when the disk
@@ -20,19 +20,21 @@ import (
 
 // healing is a hurt copy's body on its way here.
 type healing struct {
-	fetching
-	full bool             // what follows stands in the tail
-	cp   *core.Checkpoint // the whole is to be written, once left is 0; no other is made
+	transfer *catchup.Transfer // nil if the tail has all entries
+	from     core.NodeID
+	next     core.Index       // once full is set: the first entry that must be taken from the tail
+	left     int              // writes of such entries that are not complete
+	full     bool             // the remaining entries are in the tail
+	cp       *core.Checkpoint // the whole is to be written, once left is 0; no other is made
 }
 
 const (
-	healWait    = 5 * core.Second        // for one answer; then another is asked
 	healServe   = 30 * core.Second       // a leader that is hurt for longer serves what it has
 	hurtRetry   = 50 * core.Millisecond  // between two tries to read what is being fetched
 	hurtPatient = 3 * core.Second        // for which a reader waits for that
 	hurtLoads   = 100 * core.Millisecond // between two tries to lend what is being fetched
 
-	healBackoffMax = 7 // how often healWait is doubled after timeouts
+	healWriteMax = 1 << 20 // bytes of the tail in one write
 )
 
 // past says whether loads pass over what is damaged: no other copy has it.
@@ -71,7 +73,8 @@ func (s *Shard) hurt(c *copyOf) {
 
 // healed takes that all the copy has was written anew.
 func (s *Shard) healed(c *copyOf) {
-	c.healing, c.healBackoff = nil, 0
+	s.dropHeal(c)
+	c.repair = catchup.Repair{}
 	if !c.hurt {
 		return
 	}
@@ -83,16 +86,8 @@ func (s *Shard) healed(c *copyOf) {
 
 // tendHeal goes on with the filling of a hurt copy: once a beat.
 func (s *Shard) tendHeal(c *copyOf) {
-	if h := c.healing; h != nil && !h.full {
-		p := s.peers[h.from]
-		late := h.late(s.now.Mono, healWait<<c.healBackoff)
-		if late { // a large entry can take longer on a slow network, whoever sends it
-			c.healBackoff = min(c.healBackoff+1, healBackoffMax)
-		}
-		if p == nil || !p.up || p.id.Incarnation != h.run || late {
-			c.healing = nil
-			c.healTries++
-		}
+	if h := c.healing; h != nil && !h.full && c.repair.TimedOut(s.receiver.Silence(s.now.Mono, h.transfer)) {
+		s.repairFailed(c)
 	}
 	if !s.mayHeal(c) {
 		return
@@ -100,14 +95,16 @@ func (s *Shard) tendHeal(c *copyOf) {
 	switch {
 	case c.healing != nil:
 	case c == s.agreed || s.bare(c) || c.rep.Tail().First() == 1: // nothing is read of it below the tail
-		c.healing = &healing{fetching: fetching{next: c.rep.Tail().First()}, full: true}
+		c.healing = &healing{next: c.rep.Tail().First(), full: true}
 	default:
 		p := s.healer(c)
 		if p == nil {
 			return
 		}
-		c.healing = &healing{fetching: fetching{from: p.node, run: p.id.Incarnation, next: 1}}
-		s.fetchBody(c, &c.healing.fetching)
+		c.healing = &healing{transfer: catchup.NewTransfer(s.now.Mono, c.id), from: p.node}
+		s.fetchBelowTail(c)
+		s.pollCatchUpSoon()
+		return
 	}
 	if c.healing.full {
 		s.mark(c)
@@ -152,49 +149,35 @@ func (s *Shard) healer(c *copyOf) *peer {
 	if len(ps) == 0 {
 		return nil
 	}
-	return ps[c.healTries%len(ps)]
+	return ps[c.repair.Source(len(ps))]
 }
 
-// healedBy takes a piece of the body from a peer.
-func (s *Shard) healedBy(c *copyOf, m *core.Filled) {
-	h, below := c.healing, c.rep.Tail().First()-1
-	if m.Kind != core.OK || m.Next <= h.next || m.Done && m.Next <= below {
-		c.healing = nil // it is hurt itself, or behind: the next beat asks another
-		c.healTries++
-		s.fetched(m.ID, 0)
+// repairFailed ends an attempt whose source is corrupt too, lags or is silent. The next heartbeat tries another one.
+func (s *Shard) repairFailed(c *copyOf) {
+	s.dropHeal(c)
+	c.repair.Failed()
+}
+
+// fetchBelowTail fetches the entries that a repair cannot take from the tail. It is called again when they are on
+// disk, because the tail may have been trimmed in the meantime.
+func (s *Shard) fetchBelowTail(c *copyOf) {
+	h := c.healing
+	if below := c.rep.Tail().First() - 1; h.transfer.Next <= below {
+		s.receiver.Start(h.transfer, h.from, below)
 		return
 	}
-	h.full = m.Next > below // what follows is the tail's
-	h.aside = h.aside || !h.full
-	s.fillIn(c, m, below, &h.fetching)
-	if h.next = min(m.Next, below+1); h.full {
-		s.mark(c)
-	}
-	s.goOn(c, &h.fetching)
+	h.next, h.full = h.transfer.Next, true
+	s.mark(c)
 }
 
-// fillIn writes a piece, up to an index below a checkpoint that is to come. The first is
-// written though it has nothing: what was fetched before goes with it.
-func (s *Shard) fillIn(c *copyOf, m *core.Filled, through core.Index, f *fetching) []core.Entry {
-	es := m.Entries
-	for len(es) > 0 && es[len(es)-1].Index > through {
-		es = es[:len(es)-1]
-	}
-	if len(es) == 0 && f.begun {
-		s.fetched(m.ID, 0)
-		return nil
-	}
-	if !f.begun {
-		c.paused = nil
-	}
-	if c.unwritten {
-		s.writeRules(c, 0)
-	}
-	f.left++
-	s.submit(writeRef{c: c, id: m.ID, part: f, write: core.Write{Stream: c.id, Road: c.road,
-		Fill: true, Anew: !f.begun, Aside: f.aside, Entries: es}})
-	f.begun = true
-	return es
+// writeFromTail writes entries of the tail as the last part of a repair.
+func (s *Shard) writeFromTail(c *copyOf, h *healing, w catchup.Write) {
+	h.left++
+	s.writeFetched(c, w, func() {
+		if h.left--; s.hosts(c) {
+			s.mark(c)
+		}
+	})
 }
 
 // finishHeal writes what takes the place of all that was there, once all below it is on
@@ -221,12 +204,17 @@ func (s *Shard) endHeal(c *copyOf, h *healing) bool {
 	}
 	t := c.rep.Tail()
 	if h.next < t.First() && c != s.agreed {
-		c.healing = nil // the tail was given back meanwhile
+		if h.full = false; h.transfer == nil { // the tail was trimmed meanwhile
+			c.healing = nil
+			return false
+		}
+		s.fetchBelowTail(c)
+		s.pollCatchUpSoon()
 		return false
 	}
 	for from := max(h.next, t.First()); from <= c.done && c != s.agreed; {
-		es := t.Slice(from, c.done, pace.Window)
-		s.fillIn(c, &core.Filled{Entries: es}, c.done, &h.fetching)
+		es := t.Slice(from, c.done, healWriteMax)
+		s.writeFromTail(c, h, catchup.Write{Entries: es, First: h.transfer == nil && h.left == 0, Large: h.transfer != nil && h.transfer.Large()})
 		from += core.Index(len(es))
 	}
 	h.cp, c.making, c.bytesSince = s.checkpointOf(c), true, 0
@@ -235,8 +223,15 @@ func (s *Shard) endHeal(c *copyOf, h *healing) bool {
 
 // dropHeal gives up a filling: what it was to end with stands no longer.
 func (s *Shard) dropHeal(c *copyOf) {
-	if h := c.healing; h != nil && h.cp != nil {
+	h := c.healing
+	if h == nil {
+		return
+	}
+	if h.cp != nil {
 		c.making = false
+	}
+	if h.transfer != nil {
+		s.stopTransfer(h.transfer)
 	}
 	c.healing = nil
 }

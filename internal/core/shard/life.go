@@ -128,8 +128,9 @@ func (s *Shard) linkDown(id core.Peer, gone bool) {
 		p.Disconnected()
 		s.lease.Drop(p.node)
 		s.dropRequests(p, true)
-		s.lane.Lost(p.node)
-		s.runLane()
+		s.receiver.Disconnected(p.node)
+		s.sender.Disconnected(p.node)
+		s.pollCatchUp()
 		s.out.Dials = append(s.out.Dials, p.node)
 		run, lost := p.id.Incarnation, p.lost
 		s.timers.Add(lost+s.leaseGrace(), func() {

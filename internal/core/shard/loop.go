@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"trine/internal/core"
+	"trine/internal/core/catchup"
 	"trine/internal/core/health"
 	"trine/internal/core/lease"
 	"trine/internal/core/pace"
@@ -44,7 +45,8 @@ func New(cfg Config) (*Shard, error) {
 	if cfg.Witness {
 		s.opt.TailBytes = min(s.opt.TailBytes, witnessTail)
 	}
-	s.lane.Limit.BytesMax, s.giving.BytesMax = s.opt.Copying.TakeBytesMax, s.opt.Copying.GiveBytesMax
+	s.receiver, s.sender = catchup.NewReceiver(s.opt.TailsBytes/2), catchup.NewSender(s.opt.TailsBytes/2)
+	s.limitCatchUp(s.opt.Copying)
 	for i := range cfg.Disk.Streams {
 		r := &cfg.Disk.Streams[i]
 		s.recovered[r.Stream] = r
@@ -128,8 +130,15 @@ func (s *Shard) WakeAt() core.Time {
 	return at
 }
 
-// Held returns the memory that the shard uses for log tails, and for batches in flight that no caller waits for.
-func (s *Shard) Held() int { return s.tails.Bytes() + s.unasked }
+// Held returns the memory that the shard uses for log tails, for batches in flight that no caller waits for, and for
+// replicas that are catching up.
+func (s *Shard) Held() int {
+	held := s.tails.Bytes() + s.unasked
+	if s.index == Control {
+		held += s.receiver.Bytes() + s.sender.Bytes()
+	}
+	return held
+}
 
 // begin starts the clocks of the run.
 func (s *Shard) begin() {
@@ -242,9 +251,14 @@ func (s *Shard) message(from core.Peer, m core.Message) {
 		s.leading(m)
 		s.relayLeads(p, m.Leads)
 	case *core.Fill:
-		s.fill(p, m)
+		s.sender.Request(s.now.Mono, p.node, m)
+		s.pollCatchUp()
 	case *core.Filled:
-		s.filled(p, m)
+		s.receiver.Receive(s.now.Mono, p.node, m)
+		s.pollCatchUp()
+	case *core.FillAck:
+		s.sender.Acked(s.now.Mono, p.node, m, s.clientsWrote(linkBusyFor))
+		s.pollCatchUp()
 	case *core.Request:
 		s.requested(p, m)
 	case *core.Response:

@@ -3,10 +3,10 @@ package shard
 import (
 	"trine/internal/core"
 	"trine/internal/core/catalog"
+	"trine/internal/core/catchup"
 	"trine/internal/core/election"
 	"trine/internal/core/health"
 	"trine/internal/core/lease"
-	"trine/internal/core/pace"
 	"trine/internal/core/queue"
 	"trine/internal/core/record"
 	"trine/internal/core/replica"
@@ -139,11 +139,12 @@ type nodeState struct {
 	elections   election.Scheduler[*copyOf]
 	electionsAt core.Time // when they run next; 0: no group is leaderless
 
-	lane       pace.Lane // what this node fetches of streams' bodies
-	laneAt     core.Time // when it is looked at next; 0: not by time
+	receiver  *catchup.Receiver
+	sender    *catchup.Sender
+	catchUpAt core.Time // when they are polled next; 0: only after an event
+
 	keepsUntil core.Time // until then, the space of acknowledged messages is not freed
 	retention  retention
-	giving     pace.Limit // what others fetch of it
 
 	progress  progressLog
 	wishes    []catalog.InSyncChange

@@ -120,9 +120,6 @@ func (s *Shard) catalogLed() {
 // reconnect takes up again what the end of a link interrupted.
 func (s *Shard) reconnect(p *peer, before core.Peer) {
 	for _, c := range s.list {
-		if c.filling != nil && c.filling.from == p.node {
-			c.pauseFill() // what it was asked is lost
-		}
 		c.rep.Reconnected(s.now.Mono, p.id.Disk)
 		s.mark(c)
 		if c.raft && c.rep.Status().Leader == 0 {

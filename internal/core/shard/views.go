@@ -347,6 +347,8 @@ func (s *Shard) seesMade(st *core.Stream) bool {
 // dropCopy ends a copy whose stream is gone, or lives elsewhere now.
 func (s *Shard) dropCopy(c *copyOf) {
 	delete(s.copies, c.id)
+	s.abandonCatchUp(c)
+	s.dropHeal(c)
 	s.listed(c, false)
 	s.of(c.id).tails.Weigh(&c.tailBytes, 0)
 	if c.leads {
