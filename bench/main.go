@@ -157,7 +157,7 @@ func main() {
 	if other := map[string]func(context.Context, *options, []string) error{
 		"streams": streamsMain, "calm": calmMain, "declare": declareMain, "queues": queuesMain,
 		"backlog": backlogMain, "mirror": mirrorMain, "move": moveMain, "kafka-link": kafkaLinkMain, "standby": standbyMain,
-		"ceiling": ceilingMain, "table": tableMain, "nodes": nodesMain, "bytes": bytesMain}[flag.Arg(0)]; other != nil {
+		"catchup": catchUpMain, "ceiling": ceilingMain, "table": tableMain, "nodes": nodesMain, "bytes": bytesMain}[flag.Arg(0)]; other != nil {
 		if err := other(ctx, &o, flag.Args()[1:]); err != nil {
 			fmt.Fprintln(os.Stderr, "bench:", err)
 			os.Exit(1)
@@ -184,6 +184,7 @@ func usage() {
 		"       bench bytes [OPTION]...       disk and network bytes per message\n"+
 		"       bench streams [OPTION]...     cost of many idle streams, and their failover time\n"+
 		"       bench calm [OPTION]...        spurious elections while other processes saturate the CPUs\n"+
+		"       bench catchup [OPTION]...     bandwidth of a replica that catches up, and its effect on live writes\n"+
 		"       bench ceiling [OPTION]...     CPU time in serial sections, which limits the rate on many cores\n"+
 		"       bench declare [OPTION]...     queues declared per second\n"+
 		"       bench queues [OPTION]...      many queues with one message per second each\n"+
