@@ -16,7 +16,7 @@ type area struct {
 }
 
 var areas = []area{
-	{"replication", []string{"core/replica/*.go"}},
+	{"replication", []string{"core/replica/*.go", "core/shard/replicate.go"}},
 	{"elections", []string{"core/election/*.go", "core/shard/elect.go", "core/catalog/elect.go"}},
 	{"leases", []string{"core/lease/*.go", "core/shard/lease.go"}},
 	{"health", []string{"core/health/*.go", "core/shard/condition.go", "core/shard/demotion.go", "core/shard/cutoff.go", "core/shard/stall.go"}},

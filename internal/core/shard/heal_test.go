@@ -41,3 +41,35 @@ func TestRepairNeedsACorruptReplicaOnARegisteredNode(t *testing.T) {
 		t.Error("may repair a replica while the node's metadata can be out of date")
 	}
 }
+
+func TestRepairWaitsUntilNothingElseChangesTheReplica(t *testing.T) {
+	for name, busy := range map[string]func(*copyOf){
+		"catch-up":            func(c *copyOf) { c.filling = &catchUp{} },
+		"checkpoint":          func(c *copyOf) { c.making = true },
+		"leadership transfer": func(c *copyOf) { c.yielding = &yielding{} },
+		"sealed log":          func(c *copyOf) { c.sealed = true },
+		"change of mode":      func(c *copyOf) { c.def.Changing = true },
+	} {
+		c := newTestCluster(t, 3)
+		n := c.nodes[0]
+		replica := n.copies[c.define("log", core.Mirror(2, core.FlushEach), 1, 2)]
+		if replica.hurt = true; !n.mayHeal(replica) {
+			t.Fatal("may not repair an idle leader")
+		}
+		if busy(replica); n.mayHeal(replica) {
+			t.Errorf("may repair during a %s", name)
+		}
+	}
+}
+
+func TestRepairTriesTheLeaderFirstAndThenTheOtherRunningReplicas(t *testing.T) {
+	c := newTestCluster(t, 5)
+	n, id := c.nodes[0], c.define("log", core.Mirror(4, core.FlushEach), 4, 3, 2, 1)
+	n.peers[3].Disconnected()
+	for i, want := range []core.NodeID{4, 2, 4} {
+		if got := n.healer(n.copies[id]); got != n.peers[want] {
+			t.Errorf("attempt %d: chose %+v, want node %d", i+1, got, want)
+		}
+		n.repairFailed(n.copies[id])
+	}
+}
