@@ -224,8 +224,13 @@ func (k *txnLoad) transact(within context.Context, c *kgo.Client, i, n, dice int
 			errs <- err
 		})
 	}
-	var bad error
-	for range n { // each is answered at the latest when ctx ends
+	bad := c.Flush(ctx)
+	if bad != nil { // a context does not fail records that are in flight
+		c.Close()
+		k.ended(t, Refused, bad)
+		return false
+	}
+	for range n {
 		bad = cmp.Or(bad, <-errs)
 	}
 	if dice < 3 {
@@ -312,6 +317,9 @@ func (k *txnLoad) copy(s *kgo.GroupTransactSession, commit bool) error {
 	// The client can give up on a record without failing the transaction, so the caller has to abort.
 	produced := kgo.AbortingFirstErrPromise(s.Client())
 	fs.EachRecord(func(r *kgo.Record) { s.Produce(ctx, &kgo.Record{Topic: k.out, Value: r.Value}, produced.Promise()) })
+	if err := s.Client().Flush(ctx); err != nil {
+		return err
+	}
 	failed := produced.Err()
 	if failed != nil {
 		k.fed.Fail(failed)

@@ -18,6 +18,9 @@ const DefaultMaxStop = 5 * time.Second
 // soakTail is how long the load continues after the last fault.
 const soakTail = 3 * time.Second
 
+// interruptMax is how long an interrupted run waits for its clients.
+const interruptMax = 2 * time.Second
+
 // SoakOptions configure RunSoak.
 type SoakOptions struct {
 	Program  string
@@ -107,20 +110,33 @@ func (s *soak) runIn(ctx context.Context, dir string) (_ *SoakResult, err error)
 	if err != nil {
 		return nil, err
 	}
-	defer s.closeClients()
-	defer context.AfterFunc(ctx, s.cluster.local.Close)() // clients must not wait for a stalled node
-	if err = s.prepareClients(ctx); err == nil {
-		err = s.load(ctx, s.injectAll)
-	} else if ctx.Err() == nil {
-		return nil, err
-	}
-	if err == nil {
-		err = s.awaitRecovery(ctx)
+	var result *SoakResult
+	finished := make(chan error, 1)
+	go func() { // after an interruption, it ends when the clients have timed out
+		defer close(finished)
+		defer s.closeClients()
+		if err := s.prepareClients(ctx); err != nil {
+			finished <- err
+			return
+		}
+		err := s.load(ctx, s.injectAll)
+		if err == nil {
+			err = s.awaitRecovery(ctx)
+		}
+		result = s.judge(err)
+	}()
+	select {
+	case err = <-finished:
+	case <-ctx.Done():
+		select { // Kafka clients retry for a long time if a fault is still in place
+		case <-finished:
+		case <-time.After(interruptMax):
+		}
 	}
 	if ctx.Err() != nil {
 		return nil, errors.New("interrupted before the messages were checked")
 	}
-	return s.judge(err), nil
+	return result, err
 }
 
 // addTracks creates a track for each mode. The seed selects its leader, the nodes of its clients and its message size.

@@ -50,10 +50,10 @@ func TestInterruptedSoakLeavesNothingBehind(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
 	s := &soak{plan: &soakPlan{eventLoops: []int{1, 2, 3},
-		episodes: []episode{{faults: []soakFault{{kind: faultPause, nodes: []int{1}, length: time.Hour}}}}}}
+		episodes: []episode{{faults: []soakFault{{kind: faultUnplug, nodes: []int{1, 2}, length: time.Hour}}}}}}
 	s.options = SoakOptions{Program: program, MaxStop: time.Minute, Progress: func(string) {
 		if s.cluster != nil { // the fault begins
-			interrupt()
+			time.AfterFunc(2*time.Second, interrupt) // when transactions are stuck
 		}
 	}}
 	if _, err := s.runInDirectory(ctx); err == nil || !strings.Contains(err.Error(), "interrupted") {
