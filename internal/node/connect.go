@@ -73,8 +73,8 @@ func (p *peer) connect(address string) {
 	}
 	version, _ := answer.Common()
 	for _, c := range conns {
+		c.SetDeadline(time.Time{})           // that of the control connection may have passed during the other handshakes
 		c.Write(wire.AppendGo(nil, version)) // an error shows at once on reading
-		c.SetDeadline(time.Time{})
 	}
 	if k := newLink(p.n, p, answer, h.Version, conns); !p.joined(k) {
 		k.end(errEnded)
@@ -126,6 +126,7 @@ type partialLink struct {
 func (n *Node) acceptLane(c net.Conn, h, answer wire.Hello) {
 	b := make([]byte, wire.HeaderSize)
 	version, _ := h.Common()
+	c.SetDeadline(time.Now().Add(2 * n.handshakeTimeout())) // the caller first opens its other connections
 	var err error
 	probes := answer.Probe == wire.ProbeRequired
 	if probes {
