@@ -21,23 +21,21 @@ var (
 
 	// aims is indexed by seed. Its length is a prime, like that of topologies.
 	aims = []aim{
-		{(*liveness).raftStream, []string{faultStalled, faultCut}},
+		{(*liveness).smallestStream, diskKinds},
 		{(*liveness).metadata, diskKinds},
-		{(*liveness).anyStream, lastingKinds},
+		{(*liveness).anyStream, slices.Concat(lastingKinds, pathKinds, pathKinds)},
 		{(*liveness).smallestStream, []string{faultCut}},
 		{(*liveness).metadata, slices.Concat(diskKinds, []string{faultCut, faultCut})},
-		{(*liveness).anyStream, lastingKinds},
-		{(*liveness).anyStream, lastingKinds},
+		{(*liveness).anyStream, pathKinds},
+		{(*liveness).metadata, pathKinds},
 	}
 )
-
-func (l *liveness) raftStream() *core.Stream { return newestView(l.w.Nodes, l.subjects[0]) }
 
 func (l *liveness) anyStream() *core.Stream {
 	return newestView(l.w.Nodes, l.subjects[l.w.rng.IntN(meteredStreams)])
 }
 
-// smallestStream returns the replicated stream with an in-sync set that has the fewest replicas.
+// smallestStream returns a stream with an in-sync set, if possible one that can continue with one of its two replicas.
 func (l *liveness) smallestStream() *core.Stream {
 	s := l.subjects[1]
 	if p := l.subjects[2].policy; !p.Raft() && p.Copies == 2 && p.Commit != core.CommitLeader && p.MinInSync < 2 {
@@ -67,6 +65,22 @@ func (l *liveness) aimFaults() {
 		}
 		l.healthy, l.faults = rest, append(l.faults, f)
 	}
+}
+
+func (l *liveness) recordConnections() {
+	l.connections = map[*wire]int{}
+	l.w.eachWire(func(k *wire) { l.connections[k] = k.gen })
+}
+
+// addSparedLinks counts the links as working that have stayed up since the deadline, although they drop some packets.
+// Their traffic may avoid the fault, as that of a witness does. If it does not, the nodes have failed to notice the
+// fault, which excuses no outage.
+func (l *liveness) addSparedLinks() {
+	l.w.eachWire(func(k *wire) {
+		if k.up && k.gen == l.connections[k] && k.dropped == [2]bool{} && k.a.runs() && k.b.runs() && k.faulty() {
+			l.contact[[2]*Node{k.a, k.b}], l.contact[[2]*Node{k.b, k.a}] = true, true
+		}
+	})
 }
 
 // nearest returns all nodes in random order, but the replicas of a stream before the others.

@@ -73,6 +73,9 @@ type liveness struct {
 	contact   map[[2]*Node]bool // World.reaches while all faults are active
 	deadline  core.Time         // from then on clients must be served
 	leaders   map[string]*leadership
+
+	connections map[*wire]int  // wire.gen at the deadline
+	wasQuorate  map[*Node]bool // when the faults began; the voters may change later
 }
 
 // leadership is the history of one stream's leaders, as the healthy nodes know it.
@@ -180,7 +183,9 @@ func (l *liveness) check() {
 		l.promised = l.promisedStreams()
 	}
 	w.Fired[mustSurvive] += len(l.promised)
+	w.After(l.deadline-w.now, l.recordConnections)
 	l.observe()
+	l.addSparedLinks()
 	for _, s := range l.promised {
 		l.checkService(s)
 	}
@@ -211,11 +216,12 @@ func (l *liveness) begin() {
 		}
 		l.deadline += failoverTrips * w.network.latency
 	}
-	l.contact = map[[2]*Node]bool{}
+	l.contact, l.wasQuorate = map[[2]*Node]bool{}, map[*Node]bool{}
 	for _, a := range w.Nodes {
 		for _, b := range w.Nodes {
 			l.contact[[2]*Node{a, b}] = w.reaches(a, b)
 		}
+		l.wasQuorate[a] = l.quorate(l.contacts(a))
 	}
 	if slices.ContainsFunc(l.subjects, func(s *subject) bool { return s.rests }) {
 		idle := w.between(0, 3*core.Second)

@@ -49,5 +49,6 @@ func eachNetworkSeed(t *testing.T, count int, play func(uint64, Variant) *Report
 func TestSeedsStayAvailableUnderAimedFaults(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
-	eachNetworkSeed(t, len(aims)*len(topologies), RunLiveness, longLinks, lossyLinks, packetLost, faultStalled, faultCut)
+	eachNetworkSeed(t, len(aims)*len(topologies), RunLiveness, longLinks, lossyLinks, packetLost, faultStalled, faultCut,
+		faultLarge, faultConnection, faultLossy, linkStalled)
 }

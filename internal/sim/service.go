@@ -98,16 +98,15 @@ func (l *liveness) mustServe(s *subject) (nodes []*Node) {
 		leaders := l.leaders[s.name].since
 		reaches := !slices.ContainsFunc(leaders, func(id core.NodeID) bool { return !l.contact[[2]*Node{n, w.Nodes[id-1]}] })
 		flaps := slices.ContainsFunc(l.faults, func(f *lastingFault) bool { return f.node == n && f.flaps })
-		if l.isHealthy(n.ID) && (everywhere || reaches) || reaches && l.recovered && !flaps && l.quorate(l.contacts(n)) {
+		if l.isHealthy(n.ID) && (everywhere || reaches) || reaches && l.recovered && !flaps && l.wasQuorate[n] && l.quorate(l.contacts(n)) {
 			nodes = append(nodes, n)
 		}
 	}
-	if len(nodes) == 0 && slices.ContainsFunc(l.faults, (*lastingFault).dropsSome) && !l.isHealthy(v.Leader) {
-		// The leader may stay if its traffic avoids the fault.
-		return slices.DeleteFunc(slices.Clone(l.healthy), func(n *Node) bool { return n.ID == w.witness })
-	}
 	if len(nodes) == 0 && v.Leader != 0 && l.quorate(l.contacts(w.Nodes[v.Leader-1])) {
 		return []*Node{w.Nodes[v.Leader-1]} // of two nodes that only a witness connects, either may lead
+	}
+	if len(nodes) == 0 && l.lossy() { // a leader may stay if its links return after each stall
+		return slices.DeleteFunc(slices.Clone(l.healthy), func(n *Node) bool { return n.ID == w.witness })
 	}
 	return nodes
 }
@@ -153,7 +152,7 @@ func (l *liveness) answerLimit(v *core.Stream) core.Time {
 	}
 	for _, f := range l.faults {
 		switch {
-		case f.flaps && f.kind == faultSlow:
+		case f.flaps && f.kind == faultSlow, f.kind == faultLossy: // retransmissions can stall a link at any time
 			limit += resumeSlowWithin - answerWithin
 		case f.flaps:
 			limit += resumeWithin - answerWithin
@@ -187,7 +186,7 @@ func (l *liveness) checkService(s *subject) {
 				return
 			}
 		}
-		if took := s.meter.median(l.deadline, n); l.slowestNeeded(v) == 0 && took >= slowFlushMin+answerTrips*l.w.network.latency && !l.flapping() {
+		if took := s.meter.median(l.deadline, n); l.slowestNeeded(v) == 0 && took >= slowFlushMin+answerTrips*l.w.network.latency && !l.flapping() && !l.lossy() {
 			fail("the median publish on node %d takes %s", n.ID, seconds(took))
 			return
 		}
@@ -204,6 +203,10 @@ func (l *liveness) checkService(s *subject) {
 
 func (l *liveness) flapping() bool {
 	return slices.ContainsFunc(l.faults, func(f *lastingFault) bool { return f.flaps })
+}
+
+func (l *liveness) lossy() bool {
+	return slices.ContainsFunc(l.faults, func(f *lastingFault) bool { return f.kind == faultLossy })
 }
 
 // stuckMessage returns the oldest message that a queue's leader still has, if it was delivered longer ago than limit.
