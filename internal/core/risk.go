@@ -192,10 +192,12 @@ func (c scenario) loses(s *replicaSet) Loss {
 	return loss
 }
 
-// mayHaveShrunk reports whether there are signs that the in-sync set in the asked node's metadata is out of date.
+// mayHaveShrunk reports whether there are signs that the in-sync set or the leader in the asked node's metadata
+// is out of date.
 func (s *replicaSet) mayHaveShrunk() bool {
 	hidden := s.count(func(r *replicaView) bool { return r.hidden && !r.heard }) > 0
-	return s.Policy.Commit == CommitInSync && !s.reported && (s.deposed || hidden)
+	replicated := s.Policy.Commit == CommitInSync || s.Policy.Commit == CommitLeader && len(s.Members) > 1
+	return replicated && !s.reported && (s.deposed || hidden)
 }
 
 // spansMinZones reports whether the failed replicas alone satisfy the stream's minimum of zones.

@@ -145,6 +145,7 @@ func TestForecast(t *testing.T) {
 		{"asynchronous master has flushed", 3, Primary(2, FlushEach), changes{dead(1)}, nil, ids{2}, Stopped, LosesNothing, true},
 		{"asynchronous master is damaged", 3, Primary(3, FlushEach), nil, &Survey{Leads: true, Damaged: []DiskID{1}},
 			ids{2}, Serving, LosesLatest, false},
+		{"asynchronous master has moved", 3, Primary(3, FlushEach), nil, &Survey{}, ids{2}, Serving, LosesUnknown, true},
 		{"asynchronous slaves", 5, Primary(3, FlushLazy), nil, quiesced, ids{2, 3}, Serving, LosesNothing, false},
 	} {
 		w := world{nodes: cluster(c.nodes, 1)}

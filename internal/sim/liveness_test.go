@@ -99,6 +99,7 @@ func TestRareCombinationsOfFaultsArePredicted(t *testing.T) {
 	t.Parallel()
 	for seed, what := range map[uint64]string{
 		6:        "a synchronous pair whose leader has no report on the metadata",
+		28:       "an asynchronous leader that has moved without the asked node's knowledge",
 		29:       "the follower of an asynchronous leader that has lost power",
 		63756016: "a leader that cannot learn of changes to its in-sync set",
 	} {
