@@ -14,7 +14,7 @@ var ProbePadding = func() []byte {
 	return b
 }()
 
-// Probe gives every bulk connection to a peer a large message to carry. The receiver ignores it, but its failure
+// Probe is a large message that is sent on every bulk connection to a peer. The receiver ignores it, but its failure
 // detector notices if the bytes do not arrive. Send it only to a peer whose heartbeats have Beat.Written.
 type Probe struct{ Padding []byte }
 

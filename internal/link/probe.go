@@ -1,6 +1,6 @@
 package link
 
-// ProbeMode says whether the connections of a link carry a probe before they are used. The values are on the wire.
+// ProbeMode specifies whether the connections of a link carry a probe before they are used. The values are on the wire.
 //
 // A probe follows the Hellos and precedes the go frame: the caller sends core.ProbeBytes, and the other side then
 // sends as many.

@@ -26,6 +26,7 @@ const (
 // transport is the state of the current connections to a peer.
 type transport struct {
 	connectedAt core.Time
+	measuredAt  core.Time
 	connections []connection // as in core.LinkStats
 	written     []uint64     // by this node, to each bulk connection
 	announced   []uint64     // written by the peer, according to its last heartbeat; empty for an earlier release
@@ -67,7 +68,10 @@ func (d *Detector) MeasuredLinks(now core.Time, stats *core.NetworkStats) (reset
 			continue
 		}
 		t := &p.transport
-		t.measure(now, l.Connections)
+		if t.measure(now, l.Connections) {
+			p.Heard(t.measuredAt) // a part of a large message counts like a whole one
+		}
+		t.measuredAt = now
 		if t.longestStall() > d.timeout+stallGrace {
 			t.closing = true
 			resets = append(resets, core.LinkReset{Node: p.node, Pause: d.pauseAfterStall(now, p)})
@@ -78,18 +82,20 @@ func (d *Detector) MeasuredLinks(now core.Time, stats *core.NetworkStats) (reset
 
 // measure updates how long each connection has been stalled. Time counts only while another connection proves that
 // the peer is running: the control connection for a bulk connection, and the other way around. Thus a paused process
-// or a complete outage is no stall, and neither is a slow link on which any byte arrives.
-func (t *transport) measure(now core.Time, stats []core.ConnectionStats) {
+// or a complete outage does not count, and neither does a slow link on which any byte arrives. It reports whether
+// bulk data has arrived since the last measurement.
+func (t *transport) measure(now core.Time, stats []core.ConnectionStats) (bulkMoved bool) {
 	if len(t.connections) != len(stats) {
 		t.connections, t.written = make([]connection, len(stats)), make([]uint64, len(stats)-1)
 	}
-	controlMoved, bulkMoved := stats[0].Read != t.connections[0].read, false
+	controlMoved := stats[0].Read != t.connections[0].read
 	for i, s := range stats[1:] {
 		c := &t.connections[1+i]
 		t.written[i], bulkMoved = s.Written, bulkMoved || s.Read != c.read
 		c.update(now, s, i < len(t.announced) && t.announced[i] > s.Read, controlMoved)
 	}
 	t.connections[0].update(now, stats[0], len(t.announced) > 0, bulkMoved)
+	return bulkMoved
 }
 
 func (c *connection) update(now core.Time, s core.ConnectionStats, due, peerRuns bool) {

@@ -83,6 +83,18 @@ func TestStalledConnectionsAreToldFromSlowOnes(t *testing.T) {
 	}
 }
 
+func TestPartsOfALargeMessageReplaceLateHeartbeats(t *testing.T) {
+	l := newTestLink(core.Second)
+	l.run(beat, (*testLink).heartbeat)
+	l.run(1300*ms, func(l *testLink) { l.stats[2].Read++ })
+	if l.CheckSilence(l.now, l.peer) {
+		t.Fatal("the peer is silent while its bytes arrive")
+	}
+	if l.run(core.Second, func(*testLink) {}); !l.CheckSilence(l.now, l.peer) {
+		t.Error("the peer is not silent a failure timeout after its last byte")
+	}
+}
+
 func TestLinkThatStallsAgainAtOnceStaysClosedForLonger(t *testing.T) {
 	l := newTestLink(core.Second)
 	stall := func() core.Time {

@@ -26,7 +26,7 @@ func TestIdleLeaderProbesAgainAfterAStaleAnswer(t *testing.T) {
 		t.Fatal(err)
 	}
 	sends()
-	c.Tick(now + retryMost) // the follower is told what is committed, and does not answer
+	c.Tick(now + retryMost) // the leader sends its committed index, and gets no answer
 	sends()
 
 	now += retryMost
