@@ -42,7 +42,7 @@ func (k *kafkaLoad) options() []kgo.Opt {
 	if k.defaults {
 		return opts
 	}
-	return append(opts, kgo.DialTimeout(requestMax),
+	return append(opts, kgo.DialTimeout(cmp.Or(k.p.dialTimeout, requestMax)),
 		kgo.RetryBackoffFn(func(int) time.Duration { return backOffMax }),
 		kgo.RequestTimeoutOverhead(requestMax), kgo.MetadataMinAge(backOffMax))
 }

@@ -2,6 +2,7 @@ package drill
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"io"
@@ -23,14 +24,15 @@ const (
 // if a retry had overtaken them. Requests of transaction version 1 are left alone, since no broker can tell those from
 // the next transaction's.
 type replayer struct {
-	ctx      context.Context // ends what is under way
-	running  sync.WaitGroup
-	answered atomic.Int64
+	ctx         context.Context // ends what is under way
+	dialTimeout time.Duration   // 0: requestMax
+	running     sync.WaitGroup
+	answered    atomic.Int64
 }
 
 // dial is a client's dialer.
 func (r *replayer) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	c, err := (&net.Dialer{Timeout: requestMax}).DialContext(ctx, network, address)
+	c, err := (&net.Dialer{Timeout: cmp.Or(r.dialTimeout, requestMax)}).DialContext(ctx, network, address)
 	if err != nil {
 		return nil, err
 	}

@@ -54,7 +54,7 @@ const (
 
 func (k *txnLoad) prepare(ctx context.Context, p *plan) error {
 	k.acks, k.idempotent = "all", true
-	k.p, k.fed = p, NewLedger(p.id+"-in")
+	k.p, k.fed, k.replays.dialTimeout = p, NewLedger(p.id+"-in"), p.dialTimeout
 	if k.fed.log = p.ledger.log; p.consumers {
 		k.fed.Readers(liveConsumer)
 	}

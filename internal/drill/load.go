@@ -21,6 +21,7 @@ type plan struct {
 
 	flush        bool          // Kafka topics flush each batch
 	groupTimeout time.Duration // session and rebalance timeout of Kafka groups; 0: the workload's default
+	dialTimeout  time.Duration // of Kafka clients; 0: requestMax
 	copyInterval time.Duration // pause between the transactions of a group member
 }
 

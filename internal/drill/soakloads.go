@@ -13,6 +13,8 @@ const (
 	soakTxnRate      = 12 // one transaction every 1.5 s for each producer
 	soakCopyInterval = 750 * time.Millisecond
 	soakGroupTimeout = 6 * time.Second // the shortest session timeout that Kafka allows by default
+	// franz-go queues the requests for a broker, and waits for a separate dial for each of them.
+	soakDialTimeout = 200 * time.Millisecond
 )
 
 // soakMode is a mode with the clients whose stops are limited.
