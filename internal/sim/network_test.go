@@ -52,3 +52,9 @@ func TestSeedsStayAvailableUnderAimedFaults(t *testing.T) {
 	eachNetworkSeed(t, len(aims)*len(topologies), RunLiveness, longLinks, lossyLinks, packetLost, faultStalled, faultCut,
 		faultLarge, faultConnection, faultLossy, linkStalled)
 }
+
+func TestSeedsCatchUpOnSaturatedLinks(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	eachNetworkSeed(t, 30, RunSaturated, fullLink, longLinks, lossyLinks)
+}

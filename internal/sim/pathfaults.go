@@ -38,7 +38,7 @@ type network struct {
 	large   int       // the percentage of clients' messages that exceed a packet
 }
 
-// drawNetwork gives a world long links, lossy links, both or neither.
+// drawNetwork makes the links of a world long, lossy, both or neither.
 func (w *World) drawNetwork() {
 	w.varyConnections()
 	if w.chance(40) {

@@ -6,7 +6,7 @@ import (
 	"trine/internal/core"
 )
 
-// A leader can be cut off from its followers while it still reaches a majority of the metadata voters. Nobody declares
+// A leader can be cut off from its followers while it still reaches a majority of the metadata voters. No node declares
 // it failed, and it cannot do without the followers if that would leave fewer replicas than the stream's minimum. It
 // therefore passes the leadership to a follower that it cannot reach. An in-sync follower has every committed entry,
 // so this loses no more than a failover. Raft groups need no such rule, because their followers hold an election.
