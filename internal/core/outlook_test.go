@@ -192,3 +192,18 @@ func TestServiceWhileTheMetadataCannotChange(t *testing.T) {
 		}
 	}
 }
+
+func TestRaftGroupStopsOnlyIfAQuorumMakesNoProgress(t *testing.T) {
+	stuck := func(d DiskID) CopyState {
+		return CopyState{Disk: d, Last: 10, InSync: true, Lag: LagLimit, Stalled: StallLimit}
+	}
+	w := newWorld(3, Majority(3))
+	for want, leader := range map[Service]*Survey{
+		Serving: progress(voter(1), voter(2), stuck(3)),
+		Stopped: progress(voter(1), stuck(2), stuck(3)),
+	} {
+		if p := NewOutlook(w.nodes).Promise(w.s, leader); p.Now != want || p.Stalled != (want == Stopped) {
+			t.Errorf("with the replicas %+v: got %+v, want the service %d", leader.Copies, p, want)
+		}
+	}
+}

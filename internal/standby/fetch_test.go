@@ -35,3 +35,18 @@ func TestFetchResponseHasOneLargestBatchAtMost(t *testing.T) {
 		t.Errorf("%d parts have a batch and %d were skipped, want 1 and all others", statuses[fetchOK], statuses[fetchSkipped])
 	}
 }
+
+func TestFetchStartsNoReadOnceItsResponseIsFull(t *testing.T) {
+	c := largeBatches{newFakeCluster(Primary, nil, nil), make([]byte, 100)}
+	request := &fetchRequest{BytesMax: len(c.batch)}
+	for id := range core.StreamID(fetchReadsMax + 1) {
+		name := fmt.Sprint("stream-", id)
+		c.streams[name] = &core.Stream{ID: id, Leader: 2}
+		request.Parts = append(request.Parts, fetchPart{Name: name, Stream: id})
+	}
+	var parts []fetchResult
+	readParts(c, request, func(*core.Stream) bool { return true }, func(r *fetchResponse) { parts = r.Parts })
+	if c.run(core.Second); parts[0].Status != fetchOK || parts[fetchReadsMax].Status != fetchSkipped {
+		t.Errorf("the first part has the status %d and the last %d, want a batch and a skipped part", parts[0].Status, parts[fetchReadsMax].Status)
+	}
+}

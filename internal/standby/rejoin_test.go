@@ -81,3 +81,51 @@ func TestPrimarySendsItsReceiptsOnlyToAJoiningCluster(t *testing.T) {
 		}
 	}
 }
+
+func TestRejoinReusesOwnRecordsOnlyWhileTheyMatch(t *testing.T) {
+	for end, want := range map[core.Offset]bool{49: true, 50: false} {
+		s := &stream{end: end, seed: &Loss{Reusable: 60}, progress: core.Progress{TakenOverAt: 50}}
+		if s.seeded() != want {
+			t.Errorf("at offset %d with a takeover at 50: reuses = %v, want %v", end, s.seeded(), want)
+		}
+	}
+	batches := [][]byte{{1}}
+	for _, tt := range []struct {
+		name   string
+		result fetchResult
+		want   bool
+	}{
+		{"records", fetchResult{Status: fetchOK, Start: 10, Batches: batches}, true},
+		{"skipped", fetchResult{Status: fetchSkipped}, true},
+		{"failed", fetchResult{Status: fetchFailed}, false},
+		{"a gap that the primary has too", fetchResult{Status: fetchOK, Start: 20, Batches: batches}, true},
+		{"a gap that the primary can fill", fetchResult{Status: fetchOK, Start: 21, Batches: batches}, false},
+	} {
+		p := fetchedPart{stream: &stream{end: 10, seed: &Loss{}}, source: core.Progress{Start: 20}}
+		if p.fromSeed(&tt.result); (p.seed != nil) != tt.want {
+			t.Errorf("%s: continues to reuse = %v, want %v", tt.name, p.seed != nil, tt.want)
+		}
+	}
+}
+
+// trimmedLog is a cluster with a log that begins and ends at offset 10.
+type trimmedLog struct{ *fakeCluster }
+
+func (c trimmedLog) Read(r core.Read, done func([]core.ReadAnswer)) {
+	a := core.ReadAnswer{Start: 10, Committed: 10}
+	if r.Parts[0].From != 10 {
+		a.Err = core.Fail("read", core.OutOfRange, "no such offset")
+	}
+	c.soon(func() { done([]core.ReadAnswer{a}) })
+}
+
+func TestScanSkipsDeletedMessagesButNotMissingOnes(t *testing.T) {
+	for from, fails := range map[core.Offset]bool{5: false, 11: true} {
+		c := trimmedLog{newFakeCluster(Primary, nil, nil)}
+		var results []error
+		readBatches(c, 1, from, from+2, nil, func(err error) { results = append(results, err) })
+		if c.run(core.Second); len(results) != 1 || (results[0] != nil) != fails {
+			t.Errorf("from offset %d: got %v, want failure = %v", from, results, fails)
+		}
+	}
+}

@@ -73,3 +73,14 @@ func TestPromotedTermExceedsEveryTermOfThePeer(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAChangeOfWritabilityChangesTheReadOnlyKeys(t *testing.T) {
+	for _, tt := range []struct {
+		from, to Phase
+		changes  int
+	}{{Primary, Primary, 0}, {TakingOver, Primary, 1}, {Primary, Fenced, 2}, {Fenced, Joining, 0}} {
+		if got := readOnlyChanges(tt.from, tt.to, &fakeCluster{}); len(got) != tt.changes {
+			t.Errorf("from %s to %s: got %+v, want %d changes", tt.from, tt.to, got, tt.changes)
+		}
+	}
+}

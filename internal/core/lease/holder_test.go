@@ -116,3 +116,15 @@ func TestValidDoesNotAllocate(t *testing.T) {
 		t.Errorf("%v allocations", n)
 	}
 }
+
+func TestNoSynchronizationIsNeededForALeaseThatHasHadOne(t *testing.T) {
+	h := NewHolder(10)
+	h.Renew(second, voters(1, 2, 3), Answer{2, second, second})
+	number, needed := h.BeginSync()
+	if !needed || !h.EndSync(number, nil) {
+		t.Fatal("the first lease was not synchronized")
+	}
+	if _, needed := h.BeginSync(); needed {
+		t.Error("the lease needs a second synchronization")
+	}
+}

@@ -162,3 +162,47 @@ func TestVoterGivesAnElectionLimitedTimeToFinish(t *testing.T) {
 		}
 	}
 }
+
+func TestFollowerIsAddedOnlyWithTheLogOfEarlierEpochs(t *testing.T) {
+	members := []core.Member{{Node: 1, Disk: 1, InSync: true}, {Node: 2, Disk: 2}}
+	policy := core.Primary(2, core.FlushEach)
+	l := &scriptedLeader{t: t, now: core.Hour}
+	l.Copy = NewFollowing(Config{Stream: 5, Self: 1, Gen: 1, Policy: policy, Members: members},
+		&core.Recovered{Tail: []core.Entry{{Index: 1, Epoch: 1, Gen: 1, Kind: core.EntryEmpty}}})
+	l.Assign(l.now, Assignment{Gen: 1, Epoch: 3, Leader: 1, Members: members, Policy: policy})
+	l.collect()
+	for index, want := range []int{0, 1} {
+		if l.acknowledge(core.Index(index)); len(l.wishes) != want {
+			t.Errorf("with %d of one entry: got %+v, want %d requests to add the follower", index, l.wishes, want)
+		}
+	}
+}
+
+func TestCommitStallLastsUntilTheNextCommit(t *testing.T) {
+	l := newScriptedLeader(t, true, 0)
+	l.acknowledge(0)
+	l.write()
+	l.write()
+	l.wait(TickEvery)
+	if l.wait(core.Second); l.CommitStall(l.now) != core.Second {
+		t.Errorf("got a stall of %v, want one second", l.CommitStall(l.now))
+	}
+	if l.acknowledge(1); l.CommitStall(l.now) != 0 {
+		t.Errorf("got a stall of %v after a commit", l.CommitStall(l.now))
+	}
+}
+
+func TestFollowerWaitsForTheWholeFailureTimeoutBeforeItCampaigns(t *testing.T) {
+	const timeout = 10 * core.Second
+	follower := openRaft(t, Config{Self: 2, FailureTimeout: func() core.Time { return timeout }}, nil)
+	follower.Step(core.Hour, &core.Replicate{Stream: 5, Gen: 1, Type: core.RepHeartbeat, From: 1, To: 2, Epoch: 2})
+	flush(follower)
+	var silence core.Time
+	for sent := []*core.Replicate(nil); len(sent) == 0 && silence < 2*timeout; sent, _ = flush(follower) {
+		silence += TickEvery
+		follower.Tick(core.Hour + silence)
+	}
+	if silence < timeout || silence > timeout+electionTicks*TickEvery {
+		t.Errorf("campaigned after %v, want just after %v", silence, timeout)
+	}
+}

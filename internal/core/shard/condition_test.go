@@ -54,3 +54,12 @@ func TestMeasurementsAreRefreshedMoreOftenDuringTrouble(t *testing.T) {
 		}
 	}
 }
+
+func TestEveryPartOfAVerdictCountsAsAChange(t *testing.T) {
+	for _, v := range []verdict{{reported: true}, {isolated: true}, {demoted: true}, {lone: true}, {reconnecting: true},
+		{disk: core.DiskSlow}, {penalty: 1}, {unreachable: []core.NodeID{2}}, {cramped: true}} {
+		if same := v; v.equal(&verdict{}) || !v.equal(&same) {
+			t.Errorf("%+v equals the empty verdict, or differs from itself", v)
+		}
+	}
+}

@@ -82,3 +82,14 @@ func TestDemotedFollowerIsRemovedOnlyIfEnoughReplicasRemain(t *testing.T) {
 		}
 	}
 }
+
+// A follower with a full disk cannot vote. In other modes, it leaves the in-sync set only once it lags.
+func TestFullDiskHindersOnlyARaftLeader(t *testing.T) {
+	c := newTestCluster(t, 3)
+	n := c.nodes[0]
+	raft, mirror := c.define("raft", core.Majority(3), 1, 2, 3), c.define("mirror", core.Mirror(3, core.FlushEach), 1, 2, 3)
+	n.report(2, core.Health{Disk: core.DiskFull})
+	if !n.dispensable(n.copies[raft], 2) || n.dispensable(n.copies[raft], 3) || n.dispensable(n.copies[mirror], 2) {
+		t.Error("only the Raft leader must stop waiting, and only for the node with the full disk")
+	}
+}

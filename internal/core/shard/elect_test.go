@@ -69,3 +69,16 @@ func TestVoterCampaignsAtOnceIfTheCandidateLacksEntries(t *testing.T) {
 		}
 	}
 }
+
+func TestWitnessNeverSeeksALeader(t *testing.T) {
+	c := newTestCluster(t, 3)
+	n := c.nodes[2]
+	c.step(n, exited(1, 2)...)
+	host := electionHost{n.Shard}
+	if !host.Leaderless(n.agreed) {
+		t.Fatal("a voter does not seek a successor of the failed leader")
+	}
+	if n.cfg.Witness = true; host.Leaderless(n.agreed) {
+		t.Error("a witness seeks a leader")
+	}
+}

@@ -37,3 +37,66 @@ func TestVoterRenewsNoLeaseOnceItHasStoredAFence(t *testing.T) {
 		t.Error("renewed the lease of a fenced node")
 	}
 }
+
+func TestRestartedVoterAssumesThatItStillSupportsItsPeers(t *testing.T) {
+	c := newTestCluster(t, 3)
+	n := c.nodes[0]
+	n.grantor.Forget(2)
+	n.beginLease()
+	end := c.now + n.failureTimeout()
+	if n.grantor.MayFence(end-1, runOf(2)) || !n.grantor.MayFence(end, runOf(2)) {
+		t.Error("a fence must wait for exactly one failure timeout after the start")
+	}
+}
+
+func TestSupportEndsWhenThePeersProcessHasExited(t *testing.T) {
+	c := newTestCluster(t, 3)
+	n := c.nodes[1]
+	if !n.grantor.Supports(c.now, 3) {
+		t.Fatal("a healthy peer has no support")
+	}
+	if c.step(n, Event{Kind: LinkDown, Peer: runOf(3), Gone: true}); n.grantor.Supports(c.now, 3) {
+		t.Error("the support continues until a majority has confirmed the exit")
+	}
+}
+
+func TestRaftLeaderIsConfirmedOnceForEachNewLease(t *testing.T) {
+	c := newTestCluster(t, 3)
+	n, id := c.nodes[0], c.define("log", core.Majority(3), 1, 2, 3)
+	replica := n.copies[id]
+	c.run(3 * core.Second) // the group is quiesced
+	asked := map[core.StreamID]int{}
+	c.drop = func(_ core.NodeID, s Send) bool {
+		if m, ok := s.Msg.(*core.Replicate); ok && m.Type == core.RepReadIndex && m.From == diskID(1) && s.To == 2 {
+			asked[m.Stream]++
+		}
+		return false
+	}
+	n.lease.Release()
+	if c.run(core.Second / 2); !n.leased() || asked[core.CatalogStream] == 0 || asked[id] != 0 {
+		t.Fatalf("leased = %v after the requests %v, want a new lease and a confirmation only of the metadata", n.leased(), asked)
+	}
+	if n.certain(replica) {
+		t.Error("the leader serves under a new lease without a confirmation")
+	}
+	for range 2 {
+		if c.run(core.Second / 2); !n.certain(replica) || asked[id] != 1 {
+			t.Errorf("certain = %v after %d requests, want true after one", n.certain(replica), asked[id])
+		}
+	}
+}
+
+func TestLeaderElectedUnderTheCurrentLeaseNeedsNoConfirmation(t *testing.T) {
+	c := newTestCluster(t, 3)
+	n, id := c.nodes[1], c.define("log", core.Majority(3), 1, 2, 3)
+	old := c.nodes[0]
+	old.copies[id].rep.Yield(c.now, diskID(2))
+	old.mark(old.copies[id])
+	c.drop = func(_ core.NodeID, s Send) bool {
+		m, ok := s.Msg.(*core.Replicate)
+		return ok && m.Type == core.RepReadIndex
+	}
+	if c.run(core.Second / 2); !n.copies[id].leads || !n.certain(n.copies[id]) {
+		t.Errorf("leads = %v and certain = %v, want both", n.copies[id].leads, n.certain(n.copies[id]))
+	}
+}
