@@ -15,7 +15,7 @@ package core
 //	8  queues with strict priorities, tracked returns and retry delays; named producers and stored
 //	   offsets in streams; new record formats of the front ends
 //	9  the progress of forwarded messages in queues; larger entries; history marks for standby links
-//	10 automatic repair; probes of bulk connections
+//	10 automatic repair; paced appends to followers that catch up
 const ClusterVersion = 10
 
 // QueueTrackingVersion is the cluster version that the settings in QueueOptions require.

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/shard"
 )
 
 // cutOffLeader starts five nodes and a stream whose leader, node 5, then loses its links to both followers. It still
@@ -55,5 +56,49 @@ func TestLeadershipStaysWhenNoReplicasReachEachOther(t *testing.T) {
 	w.Run(30 * core.Second)
 	if v := w.Nodes[0].Streams["s"]; v.Epoch > st.Epoch+3 {
 		t.Errorf("the leadership moved %d times", v.Epoch-st.Epoch)
+	}
+}
+
+// A leader with failing links loses its followers one by one. If it removed them all from the in-sync set, no replica
+// could take over once it is declared failed.
+func TestLeaderWithFailingLinksDoesNotBecomeTheOnlyInSyncReplica(t *testing.T) {
+	t.Parallel()
+	for name, cut := range map[string]func(w *World){
+		"together": func(w *World) { w.Disconnect(5, 4); w.Disconnect(5, 3) },
+		"in turn": func(w *World) {
+			w.Disconnect(5, 4)
+			w.Disconnect(5, 1)
+			w.Run(100 * core.Millisecond)
+			w.Disconnect(5, 3)
+			w.Reconnect(5, 1)
+		},
+	} {
+		w := start(t, 1, 5)
+		w.Run(3 * core.Second)
+		st := define(t, w, w.Nodes[0], core.Definition{Name: "s", Policy: core.Mirror(3, core.FlushEach), At: []core.NodeID{5, 4, 3}})
+		if err := serves(w, w.Nodes[0], st, core.Second); err != nil {
+			t.Fatal(err)
+		}
+		cut(w)
+		if err := serves(w, w.Nodes[0], st, 4*core.Second); err != nil {
+			t.Errorf("%s: after the cut: %v", name, err)
+		}
+		w.Isolate(5)
+		if err := serves(w, w.Nodes[0], st, 4*core.Second); err != nil {
+			t.Errorf("%s: after the isolation: %v; the stream is %+v", name, err, w.Nodes[0].Streams["s"])
+		}
+	}
+}
+
+func TestLeaderWithFailingLinksKeepsWhatOnlyItHasAcknowledged(t *testing.T) {
+	t.Parallel()
+	w, st := cutOffLeader(t, core.InSync(3, 1, core.FlushEach), (*World).Disconnect)
+	var o outcome
+	w.Nodes[4].Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, Ack: core.AckLeader, To: &o, Records: []core.Record{{Stamp: -1}}}}})
+	if err := serves(w, w.Nodes[0], st, 4*core.Second); err != nil || len(o.errs) != 1 || o.errs[0] != nil {
+		t.Fatalf("writes after the cut: %v and %v", o.errs, err)
+	}
+	if leader := w.Nodes[0].Streams["s"].Leader; leader != 5 {
+		t.Errorf("node %d leads without the acknowledged message", leader)
 	}
 }

@@ -34,13 +34,25 @@ func (d *Detector) judgeConnections(now core.Time, c Cluster) {
 		case p.cutAt == 0:
 			p.cutAt = now
 		case now-p.cutAt >= cutConfirm:
-			r.Unreachable = append(r.Unreachable, p.node)
+			r.Unreachable, p.lostAt = append(r.Unreachable, p.node), now
 		}
 		returned := p.apartAt != now && p.apartAt != 0 && now-p.apartAt <= 2*d.timeout
 		if returned && !d.inContact(now, p) && !p.gone && !p.failed && !slices.Contains(r.Unreachable, p.node) {
 			r.Reconnecting = true
 		}
 	}
+}
+
+// LinksFailing reports whether this node has recently lost its links to several running nodes. The fault is then more
+// likely to be on its side than on theirs.
+func (d *Detector) LinksFailing(now core.Time) bool {
+	lost := 0
+	for _, p := range d.peers {
+		if p.lostAt != 0 && now-p.lostAt < probationFirst {
+			lost++
+		}
+	}
+	return lost > 1
 }
 
 // audible reports whether a peer has been heard lately.

@@ -29,6 +29,7 @@ type Peer struct {
 	oneWayAt  core.Time // since when its reports show that it cannot work with this node; 0: they do not
 	apartAt   core.Time // when it was last fenced, or this node isolated
 	cutAt     core.Time // since when the link to it looks cut; 0: it does not
+	lostAt    core.Time // when it was last listed in core.Health.Unreachable; 0: never
 	report    core.Health
 	flushes   history
 	outages   outages

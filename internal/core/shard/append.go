@@ -243,6 +243,9 @@ func (s *Shard) proposes(c *copyOf, es []core.Entry) error {
 
 func (s *Shard) await(c *copyOf, a ack) {
 	c.urgent = c.urgent || a.who.flight == nil || !a.who.flight.patient
+	if a.level != core.AckCommit {
+		c.ackedEarly = max(c.ackedEarly, a.index)
+	}
 	if a.level == core.AckNone {
 		s.reply(&a, a.done, nil)
 	} else {

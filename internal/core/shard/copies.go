@@ -49,19 +49,20 @@ type copyOf struct {
 	sealing        *sealing
 	sealAt         core.Time // when the last try to seal was refused: the next tick tries again
 	yielding       *yielding
-	yieldAt        core.Time // not handed over before; 0: there is no heir
-	gaveWayIn      uint32    // the condition.cutEpoch in which it last gave way to an unreachable follower
-	making         bool      // a checkpoint is being written
-	pausing        bool      // nothing is applied early, until a checkpoint is begun
-	hurt           bool      // this disk lacks something of it, or may
-	sealed         bool      // the seal of its generation is applied
-	unwritten      bool      // this disk has nothing of it, nor was told what to keep
-	rulesPending   bool      // its retention rules are written when this node is a member
-	ending         bool      // nobody uses it any more, and its removal is proposed
-	forgets        bool      // it is asked how far its copies are cleaned
-	released       bool      // it is to go once its group has removed it
-	alone          bool      // it goes on without its group, of which it hears nothing more: see alone.go
-	listedHeir     bool      // it is among Shard.heirs
+	yieldAt        core.Time  // not handed over before; 0: there is no heir
+	gaveWayIn      uint32     // the condition.cutEpoch in which it last gave way to an unreachable follower
+	ackedEarly     core.Index // the last entry whose writer did not wait for the followers
+	making         bool       // a checkpoint is being written
+	pausing        bool       // nothing is applied early, until a checkpoint is begun
+	hurt           bool       // this disk lacks something of it, or may
+	sealed         bool       // the seal of its generation is applied
+	unwritten      bool       // this disk has nothing of it, nor was told what to keep
+	rulesPending   bool       // its retention rules are written when this node is a member
+	ending         bool       // nobody uses it any more, and its removal is proposed
+	forgets        bool       // it is asked how far its copies are cleaned
+	released       bool       // it is to go once its group has removed it
+	alone          bool       // it goes on without its group, of which it hears nothing more: see alone.go
+	listedHeir     bool       // it is among Shard.heirs
 
 	// While it leads.
 	leads    bool

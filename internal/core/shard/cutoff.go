@@ -46,6 +46,19 @@ func (s *Shard) giveWay(c *copyOf, to core.DiskID) {
 	s.askYield(c, c.yielding)
 }
 
+// inSyncMinimum returns how many in-sync replicas a leader must keep, or else give way. A leader with failing links is
+// likely to be declared failed next, and nothing could replace it if it were the only one. It therefore keeps a
+// follower, unless giving way could lose acknowledged entries or has not helped.
+func (s *Shard) inSyncMinimum(c *copyOf) int {
+	policy := c.def.Policy
+	failed := c.gaveWayIn == s.condition.cutEpoch && c.yielding == nil
+	if !c.raft && !c.def.Changing && policy.Election != core.ElectNone && policy.Commit != core.CommitLeader &&
+		c.ackedEarly <= c.done && !failed && s.detector.LinksFailing(s.now.Mono) {
+		return max(policy.MinInSync, 2)
+	}
+	return policy.MinInSync
+}
+
 // meetsMinimum reports whether the selected members are as many replicas and zones as the stream requires.
 func (s *Shard) meetsMinimum(c *copyOf, selected func(core.Member) bool) bool {
 	count, policy := 0, c.def.Policy
@@ -54,5 +67,5 @@ func (s *Shard) meetsMinimum(c *copyOf, selected func(core.Member) bool) bool {
 			count++
 		}
 	}
-	return count >= min(policy.MinInSync, policy.Copies) && core.CountZones(c.def.Members, s.machine.Zone, selected) >= policy.MinZones
+	return count >= min(s.inSyncMinimum(c), policy.Copies) && core.CountZones(c.def.Members, s.machine.Zone, selected) >= policy.MinZones
 }

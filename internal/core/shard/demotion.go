@@ -206,6 +206,9 @@ func (s *Shard) dispensable(c *copyOf, n core.NodeID) bool {
 		policy = c.def.Policy
 	}
 	least := max(1, policy.MinInSync)
+	if c.def != nil && !s.living(n) {
+		least = max(least, s.inSyncMinimum(c))
+	}
 	if level == hindersSome {
 		least = max(2, least)
 	}
