@@ -9,7 +9,7 @@ import (
 func TestNodeRunsTheConfiguredNumberOfEventLoops(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
-	sixteenCores := []string{"env", "GOMAXPROCS=16"}
+	sixteenCores := []string{"env", "-u", "TRINE_EVENT_LOOPS", "GOMAXPROCS=16"}
 	for _, c := range []struct {
 		host, want string
 		flags      []string
