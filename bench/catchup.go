@@ -24,6 +24,7 @@ type catchUp struct {
 	bytes   int64
 	live    float64 // MB/s
 	growth  float64 // MB/s
+	tcp     string  // congestion control
 	noise   []byte
 
 	network *netns.Network
@@ -38,6 +39,7 @@ func catchUpMain(ctx context.Context, o *options, args []string) error {
 	f.Int64Var(&b.bytes, "bytes", 200e6, "initial size of the partition in bytes")
 	f.Float64Var(&b.live, "live", 4, "MB/s written to another partition, whose writes wait for node 3")
 	f.Float64Var(&b.growth, "growth", 1, "MB/s written to the partition that node 3 catches up with")
+	f.StringVar(&b.tcp, "tcp", "cubic", "TCP congestion control, such as cubic or bbr")
 	f.Usage = func() {
 		fmt.Fprintln(os.Stderr, "usage: bench/run catchup [OPTION]... [ROUND-TRIP]...   (default: 1ms 10ms 60ms)\n"+
 			"Adds a replica of a large partition on a node with a limited link. Reports the share of the free bandwidth\n"+
@@ -58,8 +60,8 @@ func catchUpMain(ctx context.Context, o *options, args []string) error {
 		return err
 	}
 	_, _ = rand.NewChaCha8([32]byte{1}).Read(b.noise) // never fails
-	fmt.Printf("%s, %s, load %.1f; %d MB over %d Mbit/s, with %.1f MB/s of live writes\n\n", machine(),
-		time.Now().UTC().Format(time.RFC3339), loadAverage(), b.bytes/1e6, b.megabit, b.live)
+	fmt.Printf("%s, %s, load %.1f; %d MB over %d Mbit/s and %s, with %.1f MB/s of live writes\n\n", machine(),
+		time.Now().UTC().Format(time.RFC3339), loadAverage(), b.bytes/1e6, b.megabit, b.tcp, b.live)
 	fmt.Println("| Round trip | Duration | Share of the free bandwidth | p99 before | p99 during |\n|---|---|---|---|---|")
 	for _, roundTrip := range roundTrips {
 		if err := b.run(ctx, roundTrip); err != nil {
@@ -97,6 +99,9 @@ func (b *catchUp) run(ctx context.Context, roundTrip time.Duration) (err error) 
 		return err
 	}
 	defer b.network.Close()
+	if err := b.network.SetCongestionControl(b.tcp); err != nil {
+		return err
+	}
 	if err := b.network.SetBandwidth(3, b.megabit*1e6, 200*time.Millisecond); err != nil {
 		return err
 	}
@@ -140,9 +145,11 @@ func (b *catchUp) measure(ctx context.Context, roundTrip time.Duration) error {
 	}
 	var before, during *used
 	var took, grown time.Duration
+	// Both periods are about equally long, so that periodic delays count equally in their percentiles.
+	baseline := time.Duration(float64(b.bytes) / (float64(b.megabit)/8 - b.live - b.growth) * float64(time.Microsecond))
 	began := time.Now()
 	_, err = large.load(ctx, b.cluster, func(ctx context.Context) (err error) {
-		if before, err = live.load(ctx, b.cluster, func(ctx context.Context) error { return pause(ctx, b.o.span) }); err != nil {
+		if before, err = live.load(ctx, b.cluster, func(ctx context.Context) error { return pause(ctx, baseline) }); err != nil {
 			return err
 		}
 		during, err = live.load(ctx, b.cluster, func(ctx context.Context) error {

@@ -90,6 +90,15 @@ func (n *Network) build() (err error) {
 	return nil
 }
 
+// SetCongestionControl selects a TCP congestion control algorithm of the kernel, such as cubic or bbr, for the new
+// connections of all hosts.
+func (n *Network) SetCongestionControl(algorithm string) (err error) {
+	for host, namespace := range n.hosts {
+		err = errors.Join(err, run(namespace, nil, "ip", fmt.Sprintf("route change %s dev %s congctl %s", n.Subnet(), n.device(host), algorithm)))
+	}
+	return err
+}
+
 // connectCaller reserves a subnet by creating the interface that is named after it.
 func (n *Network) connectCaller() error {
 	for subnet := 1; subnet < 256; subnet++ {
