@@ -159,7 +159,7 @@ func groupKey(name string) []byte {
 	return k.AppendTo(nil)
 }
 
-// groupRecord gives the record of a group as it stands, with these assignments. The caller must write it.
+// groupRecord returns the record of a group with the given assignments. The caller must write it.
 func (c *Coordinator) groupRecord(g *group, assignments map[string][]byte) core.Record {
 	v := kmsg.NewGroupMetadataValue()
 	v.Version, v.ProtocolType, v.Generation = groupValueVersion, g.protocolType, g.generation
