@@ -50,3 +50,16 @@ func TestFetchStartsNoReadOnceItsResponseIsFull(t *testing.T) {
 		t.Errorf("the first part has the status %d and the last %d, want a batch and a skipped part", parts[0].Status, parts[fetchReadsMax].Status)
 	}
 }
+
+func TestFetchDiscardsReadsOnceItsExcessReachesTheLimit(t *testing.T) {
+	for excess, want := range map[int]fetchStatus{fetchExcessMax - 1: fetchOK, fetchExcessMax: fetchSkipped} {
+		c := largeBatches{newFakeCluster(Primary, nil, nil), make([]byte, 1+excess)}
+		c.streams["log"] = &core.Stream{Leader: 2}
+		var parts []fetchResult
+		readParts(c, &fetchRequest{BytesMax: 1, Parts: []fetchPart{{Name: "log"}, {Name: "log"}}},
+			func(*core.Stream) bool { return true }, func(r *fetchResponse) { parts = r.Parts })
+		if c.run(core.Second); parts[1].Status != want {
+			t.Errorf("after an excess of %d bytes: got the status %d, want %d", excess, parts[1].Status, want)
+		}
+	}
+}

@@ -129,3 +129,27 @@ func TestScanSkipsDeletedMessagesButNotMissingOnes(t *testing.T) {
 		}
 	}
 }
+
+func TestReceiptsAreDeletedOnlyAfterTheOtherClusterHasRejoined(t *testing.T) {
+	for _, tt := range []struct {
+		phase Phase
+		term  int64 // relative to this cluster's
+		kept  bool
+	}{{Standby, 0, false}, {Standby, -1, true}, {Joining, 0, true}} {
+		c := newFakeCluster(Primary, nil, nil)
+		c.run(core.Second)
+		w := c.worker
+		c.Put(w.receiptChanges(map[uint64]receipt{1: {Origin: 1}}), func(error) {})
+		w.peerState, w.receiptsFinal = State{Phase: tt.phase, Term: w.state.Term + tt.term}, w.state.Term
+		if w.tendReceipts(func(error) {}); (len(c.Documents(receiptsPrefix)) > 0) != tt.kept {
+			t.Errorf("%+v: got the receipts %v", tt, c.Documents(receiptsPrefix))
+		}
+	}
+}
+
+func TestOnlyTransactionsWithCopiedMessagesCanCompleteOnTheNewPrimary(t *testing.T) {
+	s := lossScan{unresolved: []*scannedTransaction{{producer: 1, copied: Span{Count: 1}}, {producer: 2, lost: Span{Count: 1}}}}
+	if got := s.copiedProducers(); !got[1] || got[2] {
+		t.Errorf("got the producers %v, want only producer 1", got)
+	}
+}

@@ -46,3 +46,13 @@ func TestRetriesBackOffSoonerAndFurtherForManyGroups(t *testing.T) {
 		}
 	}
 }
+
+func TestAdvanceNeedsAMajorityAndAnEarlierCandidate(t *testing.T) {
+	for _, voters := range [][]Voter{{unable, unable, self}, {self, peer, unable}} {
+		var s Scheduler[int]
+		s.Add(1, OpenWait, false)
+		if _, advanced := s.Advance(1, 0, &host{voters: voters}); advanced {
+			t.Errorf("advanced the campaign with the voters %+v", voters)
+		}
+	}
+}

@@ -206,3 +206,18 @@ func TestFollowerWaitsForTheWholeFailureTimeoutBeforeItCampaigns(t *testing.T) {
 		t.Errorf("campaigned after %v, want just after %v", silence, timeout)
 	}
 }
+
+func TestRetryAsksWhereTheLogsAgreeOnceTheTailLacksTheNextEntry(t *testing.T) {
+	l := newScriptedLeader(t, false, 1)
+	l.write()
+	l.acknowledge(0) // entry 1 now fills the window
+	l.write()
+	l.write()
+	l.Applied(2)
+	cp := &core.Checkpoint{}
+	l.Checkpoint(cp)
+	l.Compact(cp, cp.Index)
+	if l.wait(retryAfter); len(l.sent) != 1 || l.sent[0].Index != 3 {
+		t.Errorf("sent %+v, want a probe at the end of the log", l.sent)
+	}
+}

@@ -63,3 +63,26 @@ func TestEveryPartOfAVerdictCountsAsAChange(t *testing.T) {
 		}
 	}
 }
+
+func TestLeaderContactsARemovedFollowerWhenItsDiskRecovers(t *testing.T) {
+	c := newTestCluster(t, 3)
+	n, id := c.nodes[0], c.define("log", core.Mirror(2, core.FlushEach), 1, 2)
+	c.drop = func(_ core.NodeID, s Send) bool {
+		m, ok := s.Msg.(*core.Replicate)
+		return ok && m.Stream == id
+	}
+	c.write(n, id)
+	if c.run(core.Minute); isInSync(n.copies[id].def, diskID(2)) {
+		t.Fatal("the follower is still in sync")
+	}
+	for _, tt := range []struct {
+		health core.Health
+		want   bool
+	}{{core.Health{Disk: core.DiskStalled}, false}, {core.Health{Disk: core.DiskStalled, Penalty: 1}, false}, {core.Health{}, true}} {
+		tt.health.Reported = true
+		turn := c.step(n, Event{Kind: Message, Peer: runOf(2), Msg: &core.Beat{Sent: c.now, Health: tt.health}})
+		if got := slices.ContainsFunc(turn.Sends, func(s Send) bool { return c.drop(1, s) }); got != tt.want {
+			t.Errorf("after the report %+v: contacted = %v, want %v", tt.health, got, tt.want)
+		}
+	}
+}
