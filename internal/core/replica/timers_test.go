@@ -164,8 +164,9 @@ func TestVoterGivesAnElectionLimitedTimeToFinish(t *testing.T) {
 }
 
 func TestFollowerIsAddedOnlyWithTheLogOfEarlierEpochs(t *testing.T) {
-	members := []core.Member{{Node: 1, Disk: 1, InSync: true}, {Node: 2, Disk: 2}}
-	policy := core.Primary(2, core.FlushEach)
+	// The third replica does not answer, so the leader does not know yet that the entry is committed.
+	members := []core.Member{{Node: 1, Disk: 1, InSync: true}, {Node: 2, Disk: 2}, {Node: 3, Disk: 3, InSync: true}}
+	policy := core.Mirror(3, core.FlushEach)
 	l := &scriptedLeader{t: t, now: core.Hour}
 	l.Copy = NewFollowing(Config{Stream: 5, Self: 1, Gen: 1, Policy: policy, Members: members},
 		&core.Recovered{Tail: []core.Entry{{Index: 1, Epoch: 1, Gen: 1, Kind: core.EntryEmpty}}})

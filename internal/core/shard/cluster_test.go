@@ -100,9 +100,13 @@ func (c *testCluster) perform(n *testNode, turn *Turn) {
 
 // define creates a stream with one record on some nodes. The first of them leads it.
 func (c *testCluster) define(name string, p core.Policy, at ...core.NodeID) core.StreamID {
+	return c.create(core.Definition{Name: name, Policy: p, At: at})
+}
+
+func (c *testCluster) create(d core.Definition) core.StreamID {
 	var id core.StreamID
-	n := c.nodes[at[0]-1]
-	n.inbox = append(n.inbox, Event{Kind: Asked, Ask: &Ask{Define: &core.Definition{Name: name, Policy: p, At: at},
+	n := c.nodes[d.At[0]-1]
+	n.inbox = append(n.inbox, Event{Kind: Asked, Ask: &Ask{Define: &d,
 		StreamDone: func(s *core.Stream, err error) {
 			if err != nil {
 				c.t.Fatal(err)
@@ -112,7 +116,7 @@ func (c *testCluster) define(name string, p core.Policy, at ...core.NodeID) core
 	c.run(200 * core.Millisecond)
 	c.write(n, id)
 	if replica := n.copies[id]; replica == nil || !replica.leads {
-		c.t.Fatalf("node %d does not lead %s", at[0], name)
+		c.t.Fatalf("node %d does not lead %s", d.At[0], d.Name)
 	}
 	return id
 }

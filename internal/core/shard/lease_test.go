@@ -100,3 +100,16 @@ func TestLeaderElectedUnderTheCurrentLeaseNeedsNoConfirmation(t *testing.T) {
 		t.Errorf("leads = %v and certain = %v, want both", n.copies[id].leads, n.certain(n.copies[id]))
 	}
 }
+
+// A queue with a waiting consumer must be able to deliver at once, so its leader does not wait to be asked.
+func TestNewLeaseConfirmsTheLeaderOfAnIdleQueue(t *testing.T) {
+	c := newTestCluster(t, 3)
+	n := c.nodes[0]
+	id := c.create(core.Definition{Name: "queue", Policy: core.Majority(3), At: []core.NodeID{1, 2, 3},
+		Queue: &core.QueueSettings{TTLMs: -1, DeliveryLimit: -1}})
+	c.run(3 * core.Second)
+	n.lease.Release()
+	if c.run(core.Second / 2); n.copies[id].rep.Status().Confirmed != n.lease.Number() {
+		t.Errorf("confirmed for lease %d, want %d", n.copies[id].rep.Status().Confirmed, n.lease.Number())
+	}
+}
