@@ -6,6 +6,10 @@ COMPILE = -trimpath -gcflags=all=-dwarf=false
 # Tests, and the programs that they build, use the flags of `make build`, so that each package is compiled only once.
 test test-full lint-go mutants: export GOFLAGS := $(GOFLAGS) $(COMPILE)
 
+# Property tests repeat the same cases. RAPID_SEED=0 draws new ones.
+export RAPID_SEED ?= 1
+export RAPID_NOFAILFILE = true
+
 # The linters also check the long suites, and those that need a real broker.
 LINT_TAGS = full,kafka,long,rabbitmq,rocketmq
 

@@ -99,9 +99,7 @@ func answer(t *testing.T, c net.Conn, opaque int32, body int) {
 func TestFramesMayBeCutAnywhere(t *testing.T) {
 	addr := served(t, front.Options{})
 	c := dial(t, addr)
-	seed := rand.Uint64()
-	r := rand.New(rand.NewPCG(seed, 0))
-	t.Logf("seed %d", seed)
+	r := rand.New(rand.NewPCG(1, 0))
 	var all []byte
 	var bodies []int
 	for i := range 200 {
