@@ -200,6 +200,10 @@ func (c *Catalog) namesOf(ids []core.StreamID) string {
 	return text
 }
 
+// electAfterRemovalFrom is the cluster version from which a stream gets a leader when the last replica whose report it
+// awaited is removed. All nodes must apply a command in the same way, so earlier versions wait for an operator.
+const electAfterRemovalFrom = 10
+
 // abandon takes a copy out of a stream for good, by force. What only it had is lost: the best copy
 // that is left goes on without it, or, where there is none, the stream begins anew, empty.
 func (c *Catalog) abandon(st *stream, id core.NodeID) {
@@ -234,7 +238,7 @@ func (c *Catalog) abandon(st *stream, id core.NodeID) {
 		c.changed.losses = append(c.changed.losses, Loss{Stream: st.ID, Disk: d,
 			Why: "the last in-sync replica was on a node that was forcibly removed"})
 	}
-	led := st.lead == gone.Disk
+	led, waited := st.lead == gone.Disk, len(st.doubt) > 0
 	if led {
 		c.leads(st, firstInSync(ms))
 		c.edit(st).Leader = 0
@@ -245,6 +249,9 @@ func (c *Catalog) abandon(st *stream, id core.NodeID) {
 		c.settle(st)
 	case led:
 		c.electAmongInSync(st)
+	case waited && c.version >= electAfterRemovalFrom: // only for the removed replica
+		st.told = nil
+		c.elect(st)
 	}
 	c.arrived(st)
 }

@@ -47,6 +47,8 @@ func TestRandomCommandsKeepTheRules(t *testing.T) {
 
 // world is two catalogs that get the same commands, and what was seen of them.
 type world struct {
+	mayLackLeader []core.StreamID // see electAfterRemovalFrom
+
 	a, b  *Catalog
 	runs  uint64
 	seen  map[core.StreamID]*core.Stream // as Changes told
@@ -123,7 +125,12 @@ func (w *world) step(t fataler, command []byte) {
 		if w.gone[id] {
 			t.Fatalf("stream %d came back", id)
 		}
-		check(t, w.a, w.a.streams[id])
+		if kind(command[1]) == kindRemove && len(before[id].doubt) > 0 && w.a.version < electAfterRemovalFrom {
+			w.mayLackLeader = append(w.mayLackLeader, id)
+		}
+		if w.a.streams[id].Leader != 0 || !slices.Contains(w.mayLackLeader, id) {
+			check(t, w.a, w.a.streams[id])
+		}
 		if was := before[id]; was.Stream != nil {
 			w.compare(t, kind(command[1]), &was, w.a.streams[id])
 		}
