@@ -32,8 +32,9 @@ type destination struct {
 	ranges   []*outgoing // the first one is being sent
 	byStream map[core.StreamID]*outgoing
 
-	appends []queuedAppend
-	queued  map[core.StreamID]int // the number of appends
+	appends     []queuedAppend
+	appendBytes int                   // of their entries
+	queued      map[core.StreamID]int // the number of appends
 }
 
 // flight is a piece that has not been acknowledged.
@@ -154,10 +155,10 @@ func (d *destination) nextAppend() *core.Replicate {
 		part, rest := *m, *m
 		part.Entries, rest.Entries = m.Entries[:n:n], m.Entries[n:]
 		rest.Index, rest.LogEpoch = m.Entries[n-1].Index, m.Entries[n-1].Epoch
-		first.message = &rest
+		first.message, d.appendBytes = &rest, d.appendBytes-sizeOf(part.Entries)
 		return &part
 	}
-	first.message, d.appends = nil, d.appends[1:]
+	first.message, d.appends, d.appendBytes = nil, d.appends[1:], d.appendBytes-sizeOf(m.Entries)
 	if d.queued[m.Stream]--; d.queued[m.Stream] == 0 {
 		delete(d.queued, m.Stream)
 	}

@@ -110,6 +110,11 @@ func (s *Sender) Append(now core.Time, to core.NodeID, m *core.Replicate, divisi
 	d := s.activate(now, to)
 	d.appends = append(d.appends, queuedAppend{m, divisible})
 	d.queued[m.Stream]++
+	// The entries share their memory with the leaders' tails, whose limit is twice the budget. A longer queue would keep
+	// entries that the tails have dropped, so its excess goes to the connection, which has a limit of its own.
+	for d.appendBytes += sizeOf(m.Entries); d.appendBytes > 2*s.budget; {
+		s.out.send(to, d.nextAppend())
+	}
 }
 
 // Queued reports whether messages of a stream are waiting to be sent to a peer. If so, the stream's later appends and

@@ -257,6 +257,15 @@ func TestAppendsAreDividedAndKeepTheirOrder(t *testing.T) {
 	expect(t, "queued", []any{s.Queued(1, 9), len(s.peers[0].queued)}, []any{false, 0})
 }
 
+func TestQueuedAppendsAreBounded(t *testing.T) {
+	s := NewSender(mib)
+	for i := range core.Index(9) {
+		s.Append(t0, 1, appendOf(i+1, i+1, 256*kib), true)
+	}
+	expect(t, "excess", sent[*core.Replicate](s.out), []*core.Replicate{appendOf(1, 1, 256*kib)})
+	expect(t, "queued", []int{s.peers[0].appendBytes, s.peers[0].queued[9]}, []int{2 * mib, 8})
+}
+
 func TestAppendsPassPiecesThatTheReceiverHoldsBack(t *testing.T) {
 	s := serve(t, 1000, piece(1, 100, pieceMin))
 	s.Poll(t0)
