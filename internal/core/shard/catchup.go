@@ -83,6 +83,9 @@ func (s *Shard) beginCatchUp(p *peer, c *copyOf, m *core.Replicate) {
 		s.mark(c)
 		return
 	}
+	if !c.raft && m.Epoch > c.rep.Status().Epoch {
+		return // the replica would install it later, when another transfer may have discarded the fetched entries
+	}
 	mem, err := stream.DecodeMemory(cp.Memory)
 	if err != nil {
 		s.note(8, "failed to read checkpoint", "stream", s.nameOf(c), "err", err)
@@ -133,7 +136,7 @@ func (s *Shard) transferEnded(t *catchup.Transfer, finished bool) {
 // own entries.
 func (s *Shard) endCatchUp(c *copyOf, cp *core.Checkpoint) (kept core.Index) {
 	t := c.paused
-	if c.filling != nil { // the replica had deferred the checkpoint until it knew its leader
+	if c.filling != nil {
 		t = c.filling.transfer
 	}
 	if t != nil && t.Reaches(cp.Index) {
