@@ -90,6 +90,21 @@ func TestLeaderWithFailingLinksDoesNotBecomeTheOnlyInSyncReplica(t *testing.T) {
 	}
 }
 
+func TestLeaderWithFailingLinksGivesWayToItsOnlyFollower(t *testing.T) {
+	t.Parallel()
+	w := start(t, 1, 5)
+	w.Run(3 * core.Second)
+	st := define(t, w, w.Nodes[0], core.Definition{Name: "s", Policy: core.Mirror(2, core.FlushEach), At: []core.NodeID{5, 4}})
+	if err := serves(w, w.Nodes[0], st, core.Second); err != nil {
+		t.Fatal(err)
+	}
+	w.Disconnect(5, 4)
+	w.Disconnect(5, 3)
+	if err := serves(w, w.Nodes[0], st, 4*core.Second); err != nil {
+		t.Fatalf("%v; the stream is %+v", err, w.Nodes[0].Streams["s"])
+	}
+}
+
 func TestLeaderWithFailingLinksKeepsWhatOnlyItHasAcknowledged(t *testing.T) {
 	t.Parallel()
 	w, st := cutOffLeader(t, core.InSync(3, 1, core.FlushEach), (*World).Disconnect)

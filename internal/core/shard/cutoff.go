@@ -21,7 +21,7 @@ func (s *Shard) cutOffSuccessor(c *copyOf) core.DiskID {
 		c.gaveWayIn == s.condition.cutEpoch || s.now.Mono < s.condition.settledAt {
 		return 0
 	}
-	if s.meetsMinimum(c, func(m core.Member) bool { return s.living(m.Node) }) {
+	if s.meetsMinimum(c, s.inSyncMinimum(c), func(m core.Member) bool { return s.living(m.Node) }) {
 		return 0
 	}
 	members := c.def.Members
@@ -32,7 +32,8 @@ func (s *Shard) cutOffSuccessor(c *copyOf) core.DiskID {
 			return slices.Contains(unreachable, m.Node) ||
 				s.living(m.Node) && !slices.Contains(s.detector.Of(m.Node).Unreachable, next.Node)
 		}
-		if next.InSync && slices.Contains(unreachable, next.Node) && s.meetsMinimum(c, mayFollow) {
+		eligible := next.InSync && s.stands(next.Disk) && !s.isDraining(next.Node)
+		if eligible && slices.Contains(unreachable, next.Node) && s.meetsMinimum(c, policy.MinInSync, mayFollow) {
 			return next.Disk
 		}
 	}
@@ -59,13 +60,13 @@ func (s *Shard) inSyncMinimum(c *copyOf) int {
 	return policy.MinInSync
 }
 
-// meetsMinimum reports whether the selected members are as many replicas and zones as the stream requires.
-func (s *Shard) meetsMinimum(c *copyOf, selected func(core.Member) bool) bool {
+// meetsMinimum reports whether the selected members are at least so many replicas, in as many zones as the stream requires.
+func (s *Shard) meetsMinimum(c *copyOf, replicas int, selected func(core.Member) bool) bool {
 	count, policy := 0, c.def.Policy
 	for _, m := range c.def.Members {
 		if selected(m) {
 			count++
 		}
 	}
-	return count >= min(s.inSyncMinimum(c), policy.Copies) && core.CountZones(c.def.Members, s.machine.Zone, selected) >= policy.MinZones
+	return count >= min(replicas, policy.Copies) && core.CountZones(c.def.Members, s.machine.Zone, selected) >= policy.MinZones
 }
