@@ -167,7 +167,7 @@ func (c *client) untilOK(most time.Duration, o *statusOptions) (*clusterStatus, 
 		}
 		late := !time.Now().Before(end)
 		switch {
-		case err == nil && s.OKExceptLinks():
+		case err == nil && s.OKExceptLinks() && !s.lacksReport():
 			return s, nil
 		case late && err != nil:
 			return nil, fmt.Errorf("timed out after %v: %w", most, err)
@@ -176,6 +176,13 @@ func (c *client) untilOK(most time.Duration, o *statusOptions) (*clusterStatus, 
 		}
 		c.Anew()
 	}
+}
+
+// lacksReport reports whether a running node has not answered, as while it starts. The first release never answers.
+func (s *clusterStatus) lacksReport() bool {
+	return slices.ContainsFunc(s.Nodes, func(n admin.NodeHealth) bool {
+		return n.Release != "" && slices.Contains(s.Unanswered, n.Node.Node)
+	})
 }
 
 // status asks one node, and through it every living one for what its copies hold.
