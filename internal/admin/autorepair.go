@@ -49,7 +49,7 @@ var repairReasons = map[core.RepairReason]string{
 	core.RepairPinned:      "the placement is manual or fixed; use trine stream move or trine node remove {node}",
 	core.RepairModeChange:  "a replication mode change is in progress",
 	core.RepairNoLeader:    "no replica can lead, and node {node} may have the only copy of acknowledged messages",
-	core.RepairNoTarget:    "no other node can take a replica; add a node, or free up disk space",
+	core.RepairNoTarget:    "no other node can take a replica; restart node {node}, add a node, or free up disk space",
 	core.RepairZoneSpread:  "the replicas would be spread less evenly over zones; add a node in the zone of node {node}, or free up disk space there",
 }
 

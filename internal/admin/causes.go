@@ -88,6 +88,11 @@ func lossyLinks(nodes []core.NodeInfo) (all []Cause) {
 	return all
 }
 
+// losesLargePackets reports whether causes name that fault for the link between two nodes.
+func losesLargePackets(causes []Cause, a, b core.NodeID) bool {
+	return slices.ContainsFunc(causes, func(c Cause) bool { return c.Kind == causePacketLoss && c.Node == min(a, b) && c.Peer == max(a, b) })
+}
+
 // ownCauses returns the faults that concern one node alone.
 func ownCauses(n *core.NodeInfo, now time.Time) (all []Cause) {
 	h := &n.Health

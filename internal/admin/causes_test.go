@@ -66,6 +66,15 @@ func TestNodeBehindALossyPathNeedsNoRestart(t *testing.T) {
 	}
 }
 
+func TestNodeBehindOneLossyLinkIsNotCalledDown(t *testing.T) {
+	nodes := three("alive", "alive", "silent")
+	nodes[0].Health = core.Health{Reported: true, LargePacketsLost: []core.NodeID{3}, Unreachable: []core.NodeID{3}, Unheard: []core.NodeID{3}}
+	h := looked(nodes, []*core.Stream{on("amqp/q/%2F/orders", core.Majority(3), true, 1, 2, 3)}, answering(nodes))
+	if len(h.Look) != 1 || h.Look[0].Why != "node 3 is unreachable" || len(h.Next) != 1 {
+		t.Errorf("got %+v with the advice %q", h.Look, h.Next)
+	}
+}
+
 func TestStalledReplicaBesideAWitnessLeavesOneCopy(t *testing.T) {
 	nodes := three("alive", "alive", "alive")
 	nodes[1].Health, nodes[2].Witness = core.Health{Reported: true, Disk: core.DiskStalled}, true

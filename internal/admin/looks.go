@@ -44,6 +44,7 @@ type looks struct {
 
 	unable   map[core.NodeID]string // running nodes that cannot store messages, and why
 	links    []Cause                // broken ones
+	cutOff   map[core.NodeID]bool   // running nodes at either end of a broken or lossy link
 	awaited  map[core.NodeID]bool   // by streams that are down
 	replaced map[core.NodeID]bool   // these lack a replica that was on their former disk
 }
@@ -57,7 +58,11 @@ type object struct {
 
 func newLooks(o *core.Outlook, nodes []core.NodeInfo) *looks {
 	l := &looks{o: o, objects: map[sharing.Object]*object{}, unable: map[core.NodeID]string{},
-		links: joinZoneCuts(brokenLinks(nodes), nodes), awaited: map[core.NodeID]bool{}, replaced: map[core.NodeID]bool{}}
+		links: joinZoneCuts(brokenLinks(nodes), nodes), awaited: map[core.NodeID]bool{}, replaced: map[core.NodeID]bool{},
+		cutOff: map[core.NodeID]bool{}}
+	for _, link := range append(lossyLinks(nodes), brokenLinks(nodes)...) {
+		l.cutOff[link.Node], l.cutOff[link.Peer] = true, true
+	}
 	for i := range nodes {
 		switch n := &nodes[i]; {
 		case n.Health.Disk == core.DiskStalled:
@@ -149,10 +154,12 @@ func (l *looks) await(st *core.Stream, p *core.Promise) {
 
 // short says which replicas do not count, and why.
 func (l *looks) short(s *Stream) string {
-	var away, stalled, behind []core.NodeID
+	var away, unreachable, stalled, behind []core.NodeID
 	var all []string
 	for i := range s.Members {
 		switch m := &s.Members[i]; {
+		case !m.Alive && l.cutOff[m.Node]:
+			unreachable = append(unreachable, m.Node)
 		case !m.Alive:
 			away = append(away, m.Node)
 		case l.unable[m.Node] != "":
@@ -163,9 +170,12 @@ func (l *looks) short(s *Stream) string {
 			behind = append(behind, m.Node)
 		}
 	}
-	missing := s.verdict.Short - len(away) - len(stalled) - len(behind) - len(all)
+	missing := s.verdict.Short - len(away) - len(unreachable) - len(stalled) - len(behind) - len(all)
 	if len(away) > 0 {
 		all = append(all, listed("node", away)+" "+isAre(len(away))+" down")
+	}
+	if len(unreachable) > 0 {
+		all = append(all, listed("node", unreachable)+" "+isAre(len(unreachable))+" unreachable")
 	}
 	if len(stalled) > 0 {
 		all = append(all, noProgressOn(stalled))

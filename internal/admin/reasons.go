@@ -140,7 +140,7 @@ func (h *Health) steps(nodes []core.NodeInfo) {
 		// Nodes whose peers have died report isolation too, so that remedy follows the one for the peers.
 		if c := &h.Causes[i]; c.Kind == causeIsolated && needs > 0 && len(down) > 0 {
 			isolated = true
-		} else {
+		} else if c.Kind != causeUnreachable || !losesLargePackets(h.Causes, c.Node, c.Peer) {
 			add(c.remedy())
 		}
 	}

@@ -53,9 +53,12 @@ func (c *client) repairAfter(args []string) (r admin.RepairAfter, err error) {
 	if len(args) > 0 && args[0] != "off" {
 		d, err := time.ParseDuration(args[0])
 		if err != nil || d == 0 || d%time.Millisecond != 0 {
-			return r, fmt.Errorf("invalid duration %q (use a positive number with a unit, such as 30m or 2h, or off)", args[0])
+			return r, fmt.Errorf("invalid duration %q (use seconds, minutes or hours, such as 90s, 30m or 48h, or off)", args[0])
 		}
-		*ask.AfterMs = d.Milliseconds()
+		if *ask.AfterMs = d.Milliseconds(); core.CheckRepairDelay(*ask.AfterMs) != nil {
+			return r, fmt.Errorf("duration %q is out of range (use %s to %s, or off)", args[0],
+				shortDuration(core.RepairDelayMin), shortDuration(core.RepairDelayMax))
+		}
 	}
 	var v admin.Cluster
 	if err := c.call("GET", "cluster", nil, nil, &v); err != nil {

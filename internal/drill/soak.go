@@ -87,6 +87,9 @@ func (s *soak) runInDirectory(ctx context.Context) (r *SoakResult, err error) {
 		o.Progress(line)
 	}
 	r, err = s.runIn(ctx, dir)
+	if err != nil && ctx.Err() != nil {
+		err = errors.New("interrupted before the messages were checked")
+	}
 	switch {
 	case o.Keep == "" && (ctx.Err() != nil || err == nil && len(r.Violations) == 0):
 		os.RemoveAll(dir)
@@ -134,7 +137,7 @@ func (s *soak) runIn(ctx context.Context, dir string) (_ *SoakResult, err error)
 		}
 	}
 	if ctx.Err() != nil {
-		return nil, errors.New("interrupted before the messages were checked")
+		return nil, ctx.Err()
 	}
 	return result, err
 }

@@ -32,7 +32,7 @@ func Available() error {
 		}
 	}
 	if len(missing) > 0 {
-		return fmt.Errorf("test networks require %s: %w", strings.Join(missing, " and "), errors.ErrUnsupported)
+		return fmt.Errorf("test networks require %s", strings.Join(missing, " and "))
 	}
 	return nil
 }

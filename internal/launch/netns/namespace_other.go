@@ -4,12 +4,11 @@ package netns
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"time"
 )
 
-var errNotLinux = fmt.Errorf("test networks require Linux: %w", errors.ErrUnsupported)
+var errNotLinux = errors.New("test networks require Linux")
 
 // Available returns an error, because only Linux has network namespaces.
 func Available() error { return errNotLinux }
