@@ -314,3 +314,22 @@ func TestProbationDoublesWithEachRelapseAndEndsWhenAnnounced(t *testing.T) {
 		}
 	}
 }
+
+func TestLinksAreFailingOnlyAfterSeveralRecentLosses(t *testing.T) {
+	const lost = core.Second
+	for _, tt := range []struct {
+		second, third, now core.Time // 0: that link was never lost
+		want               bool
+	}{
+		{0, 0, lost, false},
+		{lost, 0, lost, false},
+		{lost, lost, lost + probationFirst - 1, true},
+		{lost, lost, lost + probationFirst, false},
+	} {
+		d := New(1, core.Second)
+		d.Peer(0, 2).lostAt, d.Peer(0, 3).lostAt = tt.second, tt.third
+		if got := d.LinksFailing(tt.now); got != tt.want {
+			t.Errorf("%+v: got %v", tt, got)
+		}
+	}
+}
