@@ -21,6 +21,10 @@ const (
 	lossMemory = 12 * core.Second
 	// linkProbeGap is the shortest time between two probes of a working link.
 	linkProbeGap = 2 * core.Second
+	// busyLinkProbeGap replaces it after busyLinkProbes consecutive probes of a link that carries other data.
+	// Congestion makes links suspect again and again, and probes must not take the bandwidth that is left.
+	busyLinkProbeGap = core.Minute
+	busyLinkProbes   = 4
 )
 
 // transport is the state of the current connections to a peer.
@@ -33,6 +37,8 @@ type transport struct {
 	closing     bool         // a reset has been requested
 	probed      bool         // the link was probed for the trouble that the peer has now
 	probedAt    core.Time
+	probedBytes uint64 // bulkBytes at that time
+	probes      int    // since the link was last idle, or needed no probe for twice busyLinkProbeGap
 }
 
 // connection tracks the progress of incoming data.
@@ -168,14 +174,40 @@ func (d *Detector) LinksToProbe(now core.Time, c Cluster) (nodes []core.NodeID) 
 		switch t := &p.transport; {
 		case !slices.Contains(suspect, p.node):
 			t.probed = false
-		case !t.probed && now-t.probedAt >= linkProbeGap:
-			t.probed, t.probedAt = true, now
+		case !t.probed && t.beginProbe(now):
+			t.probed = true
 			if !isWitness(c, d.self) && !isWitness(c, p.node) { // a witness carries no messages
 				nodes = append(nodes, p.node)
 			}
 		}
 	}
 	return nodes
+}
+
+// beginProbe records a probe and returns true, unless the previous one is too recent. The link counts as idle if it
+// has since carried no more than that probe, its answer, and the size of one probe message per second.
+func (t *transport) beginProbe(now core.Time) bool {
+	elapsed, bytes := now-t.probedAt, t.bulkBytes()
+	if elapsed < linkProbeGap {
+		return false
+	}
+	idleBytes := (2*uint64(len(t.written)) + uint64(elapsed/core.Second)) * uint64(len(core.ProbePadding))
+	if bytes-t.probedBytes <= idleBytes || elapsed >= 2*busyLinkProbeGap {
+		t.probes = 0
+	}
+	if t.probes >= busyLinkProbes && elapsed < busyLinkProbeGap {
+		return false
+	}
+	t.probedAt, t.probedBytes, t.probes = now, bytes, t.probes+1
+	return true
+}
+
+// bulkBytes returns how much the bulk connections have carried in both directions.
+func (t *transport) bulkBytes() (bytes uint64) {
+	for i, written := range t.written {
+		bytes += written + t.connections[1+i].read
+	}
+	return bytes
 }
 
 // canProbe reports whether a peer understands probes, and has been connected for long enough that it should have its

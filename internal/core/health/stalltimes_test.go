@@ -97,3 +97,42 @@ func TestLinkIsProbedNeitherTooSoonAfterConnectingNorTooOften(t *testing.T) {
 		}
 	}
 }
+
+func TestRepeatedProbesOfABusyLinkAreLimited(t *testing.T) {
+	const start = core.Hour
+	size := uint64(len(core.ProbePadding))
+	for _, c := range []struct {
+		name          string
+		read, written uint64 // per second, without probes
+		probes        int
+	}{
+		{"idle", 0, 0, 60},
+		{"little traffic", size / 2, size / 2, 60},
+		{"receiving", size + 1, 0, busyLinkProbes + 1},
+		{"sending", 0, size + 1, busyLinkProbes + 1},
+	} {
+		d := New(1, core.Second)
+		for _, id := range []core.NodeID{2, 3} {
+			d.Peer(start, id).Connected(start, 1)
+			d.lookup(id).Announced([]uint64{0})
+		}
+		stats, probes := make([]core.ConnectionStats, 2), 0
+		for second := range core.Time(120) { // the link between nodes 2 and 3 is suspect in every other second
+			now, report := start+(2+second)*core.Second, core.Health{}
+			if second%2 == 0 {
+				report.Overdue = []core.NodeID{3}
+			}
+			stats[1].Read, stats[1].Written = stats[1].Read+c.read, stats[1].Written+c.written
+			d.MeasuredLinks(now, &core.NetworkStats{Links: []core.LinkStats{{Node: 2, Connections: stats}}})
+			d.lookup(3).Heard(now)
+			d.Heartbeat(now, d.lookup(2), &report)
+			if slices.Contains(d.LinksToProbe(now, Cluster{}), 2) {
+				probes++
+				stats[1].Read, stats[1].Written = stats[1].Read+size, stats[1].Written+size
+			}
+		}
+		if probes != c.probes {
+			t.Errorf("%s: %d probes in two minutes, want %d", c.name, probes, c.probes)
+		}
+	}
+}
