@@ -11,9 +11,6 @@ import (
 // The load and the bounds of the saturation check.
 const (
 	loadPercent = 90
-	// Catch-up keeps the queue of a link short. On a long link with bursts of live traffic, that can leave more than a
-	// tenth of the bandwidth unused, so the load is lower there while a follower restarts.
-	longLinkPercent = 70
 
 	steadyFor     = 6 * core.Second
 	recordFraming = 120 // about the bytes that replication adds to a record
@@ -27,7 +24,6 @@ const (
 type saturation struct {
 	*runner
 	bandwidth int
-	percent   int // of the bandwidth that the load uses
 	size      int // of a record
 	sent      int
 	answered  int
@@ -52,7 +48,6 @@ func (s *saturation) setUp() bool {
 	w.light, w.ampleMemory = true, true
 	w.drawNetwork()
 	s.bandwidth = 100_000 << w.rng.IntN(3)
-	s.percent = loadPercent
 	s.size = s.bandwidth / (8 << w.rng.IntN(3))
 	if w.chance(50) { // what a follower misses leaves the leader's memory
 		w.opt.TailBytes = s.bandwidth
@@ -90,7 +85,7 @@ func (s *saturation) produce(overhead int) {
 	s.w.Nodes[0].Ask(&shard.Ask{Appends: []core.Append{{Stream: s.subjects[s.sent%len(s.subjects)].id, To: s,
 		Records: []core.Record{{Stamp: -1, Value: make([]byte, s.size)}}}}})
 	s.sent++
-	pause := core.Time(s.size+recordFraming) * core.Second / core.Time(s.bandwidth*s.percent/100-overhead)
+	pause := core.Time(s.size+recordFraming) * core.Second / core.Time(s.bandwidth*loadPercent/100-overhead)
 	s.w.After(pause, func() { s.produce(overhead) })
 }
 
@@ -142,9 +137,6 @@ func (s *saturation) restartFollower() bool {
 	if n.info(n.ID).Leads { // its restart would need an election
 		n = w.Nodes[1]
 	}
-	if w.network.latency > 0 {
-		s.percent = longLinkPercent
-	}
 	before, killed := s.epochs(), w.now
 	n.Kill("fault")
 	w.Run(w.between(500*core.Millisecond, 2*core.Second))
@@ -154,7 +146,7 @@ func (s *saturation) restartFollower() bool {
 	missed := w.now - killed + (handshakeTrips+failoverTrips)*w.network.latency
 	// It also fetches again what it had since its last checkpoints, which follow each other after four tails.
 	missed += core.Time(4*w.opt.TailBytes*len(s.subjects)) * core.Second / core.Time(s.bandwidth)
-	limit := rejoinWithin + missed*core.Time(s.percent)/core.Time(100-s.percent)*100/catchUpPercent
+	limit := rejoinWithin + missed*loadPercent/(100-loadPercent)*100/catchUpPercent
 	for began := w.now; !s.caughtUp(n); w.Run(250 * core.Millisecond) {
 		if w.now-began > limit {
 			return s.failf(Stuck, "node %d missed %s of the load, and has not caught up after %s", n.ID, seconds(missed), seconds(limit))

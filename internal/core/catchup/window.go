@@ -16,6 +16,9 @@ const (
 	targetBusy = 500 * core.Microsecond
 	targetIdle = 5 * core.Millisecond
 
+	// On a long link, the target leaves room for this many pieces of the smallest size, at the window's own rate.
+	targetPieces = 2
+
 	// The base delay is measured again after probeEvery, or after probeRounds round trips if that is longer.
 	probeEvery   = 3 * core.Second
 	probeRounds  = 40
@@ -70,7 +73,13 @@ func (w *window) target(live bool) core.Time {
 	if live {
 		least = targetBusy
 	}
-	return max(least, w.base/4, w.jitter+w.swing)
+	// On a long, slow link, the transmission of a single piece can take longer than the target. The window would
+	// mistake that for a queue, and shrink until the link is idle between the bursts of live traffic.
+	var pieces core.Time
+	if w.base > periodMin {
+		pieces = w.base * targetPieces * pieceMin / core.Time(w.size)
+	}
+	return max(least, w.base/4, w.jitter+w.swing+pieces)
 }
 
 func (w *window) probing(now core.Time) bool { return w.count > 0 && now >= w.probeAt }

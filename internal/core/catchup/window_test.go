@@ -66,6 +66,22 @@ func TestJitterRaisesTheTargetInsteadOfShrinkingTheWindow(t *testing.T) {
 	}
 }
 
+func TestTargetLeavesRoomForTwoPiecesOnALongLink(t *testing.T) {
+	for _, c := range []struct {
+		base core.Time
+		size int
+		want core.Time
+	}{
+		{120 * ms, 4 * pieceMin, 70 * ms},
+		{120 * ms, 8 * pieceMin, 40 * ms},
+		{120 * ms, mib, 30 * ms},
+		{periodMin, 4 * pieceMin, 10 * ms},
+	} {
+		w := &window{base: c.base, size: c.size, jitter: 10 * ms}
+		expect(t, "target", w.target(true), c.want)
+	}
+}
+
 func TestChangesBetweenPeriodsRaiseTheTarget(t *testing.T) {
 	for _, periods := range [][2]core.Time{{ms, 81 * ms}, {81 * ms, ms}} {
 		w := settled(ms, ms)
