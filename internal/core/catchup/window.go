@@ -28,9 +28,11 @@ const (
 	periodMin     = 20 * core.Millisecond
 
 	// The first pieces leave together, so the spacing of their acknowledgments shows the bandwidth. A busy receiver
-	// can shorten that spacing, so an estimate is limited to estimateMax bytes per second.
-	estimateSamples = 6
-	estimateMax     = 16_000_000
+	// can shorten that spacing, and so can a retransmission, so an estimate is limited to estimateMax bytes per second,
+	// and the resulting window to estimatedWindowMax bytes.
+	estimateSamples    = 6
+	estimateMax        = 16_000_000
+	estimatedWindowMax = 1 << 20
 )
 
 // window is a delay-based congestion window, like those of TCP Vegas and LEDBAT. The lowest round-trip time is the
@@ -140,7 +142,7 @@ func (w *window) update(now core.Time, s sample, live bool, sizeMax int) {
 	}
 	if w.count == estimateSamples { // on a long link, this saves several round trips of growth
 		perSecond := min(core.Time(w.estimated)*core.Second/max(now-w.firstAckAt, 1), estimateMax)
-		change = max(change, int(perSecond*w.base/core.Second/2)-w.size)
+		change = max(change, min(int(perSecond*w.base/core.Second/2), estimatedWindowMax)-w.size)
 	}
 	w.size = max(min(w.size+change, sizeMax), windowMin)
 }

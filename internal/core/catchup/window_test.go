@@ -127,6 +127,14 @@ func TestFirstAcknowledgmentsEstimateTheBandwidth(t *testing.T) {
 	}
 }
 
+func TestEstimateCannotFloodASlowLink(t *testing.T) {
+	w := newWindow()
+	for range estimateSamples { // one retransmission has delayed them all
+		w.update(t0, sample{t0, 700 * ms, 8000, false}, true, 8*mib)
+	}
+	expect(t, "size", w.size, estimatedWindowMax)
+}
+
 func TestTrendOfTheDelayCounts(t *testing.T) {
 	for name, c := range map[string]struct{ before, now, want core.Time }{
 		"rising":                {41 * ms, 43 * ms, 7 * ms},
