@@ -14,7 +14,7 @@ import (
 // TestShortSoakFindsNoViolation uses a generous limit for stops, because it also runs against a broker with the race
 // detector on a loaded machine. `make soak` measures the stops.
 func TestShortSoakFindsNoViolation(t *testing.T) {
-	s := &soak{options: SoakOptions{Program: broker(t), Seed: 1, MaxStop: time.Minute, Progress: func(line string) { t.Log(line) }},
+	s := &soak{options: SoakOptions{Program: broker(t), Seed: 1, MaxStop: 3 * time.Minute, Progress: func(line string) { t.Log(line) }},
 		plan: &soakPlan{eventLoops: []int{2, 3, 4}}}
 	const length = 4 * time.Second
 	for _, faults := range [][]soakFault{
