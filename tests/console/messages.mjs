@@ -43,6 +43,8 @@ await run(page, {
     await go(page, `${haystack}&key=customer-7&order=newest`);
     await page.getByRole('progressbar', { name: 'Search progress' }).waitFor();
     await checkView(page, 'search running');
+    await page.reload(); // on a busy machine, that check can outlast the request's timeout
+    await page.getByRole('progressbar', { name: 'Search progress' }).waitFor();
     const aborted = page.waitForEvent('requestfailed', request => request.url().endsWith('/search'));
     await button('Cancel').press('Enter');
     await aborted;
