@@ -16,8 +16,12 @@ func TestBugsInTransactionsAreCaught(t *testing.T) {
 	for _, bug := range slices.Sorted(maps.Keys(bugs)) {
 		caught, lies := uint64(0), 0
 		var first Finding
-		for seed := uint64(1); seed <= n; seed++ {
+		for seed, runs := uint64(1), uint64(0); runs < n && seed <= 4*n; seed++ {
 			r := RunTransactions(seed, nil, bug)
+			if r.Lies == 0 {
+				continue // the run never reached the bug
+			}
+			runs++
 			lies += r.Lies
 			if i := slices.IndexFunc(r.Broken, func(f Finding) bool { return slices.Contains(bugs[bug], f.Class) }); i >= 0 {
 				if caught++; caught == 1 {
