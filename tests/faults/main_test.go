@@ -31,6 +31,10 @@ func devOn(t *testing.T, data string, n int) *nodes.Cluster {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
+		if t.Failed() {
+			status, err := nodes.Trine("status", "--all", "--http", c.Addresses("15672", 0))
+			t.Logf("status (error: %v):\n%s", err, status)
+		}
 		c.Stop()
 		if t.Failed() {
 			tell(t, c)
