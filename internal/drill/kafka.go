@@ -151,6 +151,9 @@ func (k *kafkaLoad) load(ctx, within context.Context) {
 		wait.Add(1)
 		k.c.Produce(within, &kgo.Record{Value: body}, func(_ *kgo.Record, err error) {
 			err, refused := k.told(err)
+			if k.once && err != nil && !refused {
+				k.c.ForceMetadataRefresh() // without retries, the client would keep dialing a dead leader
+			}
 			k.p.ledger.Told(0, seq, err, refused)
 			wait.Done()
 		})

@@ -33,6 +33,8 @@ func kafkaWriter(c *nodes.Cluster, topic string, acks kgo.Acks) func(context.Con
 			r, err := cl.ProduceSync(ctx, kgo.StringRecord(fmt.Sprintf("message %06d", i))).First()
 			if err == nil {
 				to.add(string(r.Value), r.Offset)
+			} else {
+				cl.ForceMetadataRefresh() // without retries, the client would keep dialing a dead leader
 			}
 			time.Sleep(writeEvery)
 		}
