@@ -11,24 +11,18 @@ import (
 	"time"
 )
 
-// TestShortSoakFindsNoViolation uses a generous limit for stops, because it also runs against a broker with the race
-// detector on a loaded machine. `make soak` measures the stops.
-func TestShortSoakFindsNoViolation(t *testing.T) {
-	s := &soak{options: SoakOptions{Program: broker(t), Seed: 1, MaxStop: 3 * time.Minute, Progress: func(line string) { t.Log(line) }},
+// runShortSoak injects each group of faults for the given time, and fails the test on any violation.
+func runShortSoak(t *testing.T, length, maxStop time.Duration, groups [][]soakFault) *SoakResult {
+	t.Helper()
+	s := &soak{options: SoakOptions{Program: broker(t), Seed: 1, MaxStop: maxStop, Progress: func(line string) { t.Log(line) }},
 		plan: &soakPlan{eventLoops: []int{2, 3, 4}}}
-	const length = 4 * time.Second
-	for _, faults := range [][]soakFault{
-		{{kind: faultKill, nodes: []int{1}}, {kind: faultPoorNetwork, delay: 5 * time.Millisecond, loss: 0.005}},
-		{{kind: faultPause, nodes: []int{2}}},
-		{{kind: faultDiskStall, nodes: []int{3}}},
-		{{kind: faultCutInbound, nodes: []int{1}}},
-		{{kind: faultPower, nodes: []int{2}}},
-		{{kind: faultLargePackets, nodes: []int{3}, maxPacket: 1000, direction: bothDirections}},
-	} {
+	planned := 0
+	for _, faults := range groups {
 		for i := range faults {
 			faults[i].length = length
 		}
-		s.plan.episodes = append(s.plan.episodes, episode{pause: length, faults: faults})
+		planned += len(faults)
+		s.plan.episodes = append(s.plan.episodes, episode{pause: 4 * time.Second, faults: faults})
 	}
 	alone(t)
 	r, err := s.runInDirectory(t.Context())
@@ -36,10 +30,34 @@ func TestShortSoakFindsNoViolation(t *testing.T) {
 		t.Fatal(err)
 	}
 	var report strings.Builder
-	if err := r.Print(&report); err != nil || len(r.Violations) > 0 || r.Faults != 7 {
+	if err := r.Print(&report); err != nil || len(r.Violations) > 0 || r.Faults != planned {
 		t.Fail()
 	}
 	t.Log(report.String())
+	return r
+}
+
+// TestShortSoakFindsNoViolation checks messages but not stops, because the race detector slows its brokers down.
+func TestShortSoakFindsNoViolation(t *testing.T) {
+	runShortSoak(t, 4*time.Second, 3*time.Minute, [][]soakFault{
+		{{kind: faultKill, nodes: []int{1}}, {kind: faultPoorNetwork, delay: 5 * time.Millisecond, loss: 0.005}},
+		{{kind: faultPause, nodes: []int{2}}},
+		{{kind: faultDiskStall, nodes: []int{3}}},
+		{{kind: faultCutInbound, nodes: []int{1}}},
+		{{kind: faultPower, nodes: []int{2}}},
+		{{kind: faultLargePackets, nodes: []int{3}, maxPacket: 1000, direction: bothDirections}},
+	})
+}
+
+// TestClientsResumeWhileSilentFaultsLast has faults that last longer than clients may stop, so only a failover passes.
+func TestClientsResumeWhileSilentFaultsLast(t *testing.T) {
+	r := runShortSoak(t, 20*time.Second, 2*DefaultMaxStop, [][]soakFault{
+		{{kind: faultPause, nodes: []int{2}}},
+		{{kind: faultLargePackets, nodes: []int{3}, maxPacket: 1000, direction: bothDirections}},
+	})
+	if r.StatusCompared == 0 {
+		t.Error("no status was compared with a fault")
+	}
 }
 
 func TestInterruptedSoakLeavesNothingBehind(t *testing.T) {
