@@ -54,6 +54,14 @@ func TestLeaderFindsWhereAFollowersLogDiverges(t *testing.T) {
 	}
 }
 
+func TestAppendNamesTheEpochOfThePrecedingEntry(t *testing.T) {
+	s := newProbingLeader(t, Config{}, 0)
+	s.reject(4, 2, 1)
+	if s.drain(); len(s.sent) != 1 || s.sent[0].Index != 2 || s.sent[0].LogEpoch != 1 {
+		t.Errorf("sent %+v, want an append after entry 2 of epoch 1", s.sent)
+	}
+}
+
 func TestRejectionOfARepeatedProbeDoesNotResendEntries(t *testing.T) {
 	s := newProbingLeader(t, Config{}, 0)
 	s.tickAfter(retryAfter)
@@ -160,6 +168,13 @@ func TestRetryTimerRunsFromTheOldestUnacknowledgedAppend(t *testing.T) {
 	s.expect("empty after 2")
 }
 
+func TestRetryAsksOnlyAboutEntriesThatWereSent(t *testing.T) {
+	s := newLeader(t, oneEntryAtATime, true)
+	s.propose(2)
+	s.tickAfter(retryAfter)
+	s.expect("append 1-1", "empty after 1")
+}
+
 func TestAcknowledgmentFreesOnlyItsPartOfTheWindow(t *testing.T) {
 	s := newLeader(t, Config{InflightBytesMax: 2 * core.EntryOverhead, MessageBytesMax: 1}, true)
 	s.propose(4)
@@ -187,6 +202,7 @@ func TestLeaderAnnouncesNothingToAFollowerThatCannotAppend(t *testing.T) {
 	s.Announce(s.now)
 	s.expect()
 	s.reject(4, 1, 1)
+	s.propose(1)
 	s.expect("append 2-2")
 	s.ack(2)
 	s.compactTo(3, 3)
