@@ -20,10 +20,43 @@ type testNode struct {
 	*Shard
 	inbox []Event
 	log   []string
+	disk  map[core.StreamID]storedLog
+}
+
+// storedLog is what a disk has of one stream.
+type storedLog struct {
+	entries []core.Entry
+	fetched []core.Entry // these take effect when a checkpoint is installed
+}
+
+func (l storedLog) after(w core.Write) storedLog {
+	upTo := func(last core.Index) []core.Entry {
+		return slices.DeleteFunc(l.entries, func(e core.Entry) bool { return e.Index > last })
+	}
+	switch {
+	case w.Fill && w.Anew:
+		return storedLog{l.entries, slices.Clone(w.Entries)}
+	case w.Fill:
+		return storedLog{l.entries, append(l.fetched, w.Entries...)}
+	case w.Install != nil:
+		l = storedLog{entries: append(upTo(w.Above), l.fetched...)}
+	case w.Cut != 0:
+		l.entries = upTo(w.Cut - 1)
+	}
+	return storedLog{append(l.entries, w.Entries...), l.fetched}
+}
+
+// indexes returns the indexes of a stream's entries on the node's disk.
+func (n *testNode) indexes(id core.StreamID) (list []core.Index) {
+	for _, e := range n.disk[id].entries {
+		list = append(list, e.Index)
+	}
+	return list
 }
 
 // newTestCluster returns a running cluster in which all nodes vote. Node n has the disk 10n.
-func newTestCluster(t *testing.T, size int) *testCluster {
+// zones is empty, or has the zone of each node.
+func newTestCluster(t *testing.T, size int, zones ...string) *testCluster {
 	c := &testCluster{t: t, now: core.Second}
 	var voters []core.Member
 	for id := core.NodeID(1); int(id) <= size; id++ {
@@ -31,7 +64,10 @@ func newTestCluster(t *testing.T, size int) *testCluster {
 	}
 	for _, v := range voters {
 		cfg := Config{Self: runOf(v.Node), Cluster: 1, Voters: voters, Born: core.ClusterVersion, Seed: uint64(v.Disk)}
-		n := &testNode{}
+		if len(zones) > 0 {
+			cfg.Rack = zones[v.Node-1]
+		}
+		n := &testNode{disk: map[core.StreamID]storedLog{}}
 		for _, other := range voters {
 			if other != v {
 				cfg.Peers, n.inbox = append(cfg.Peers, other.Node), append(n.inbox, Event{Kind: LinkUp, Peer: runOf(other.Node)})
@@ -79,10 +115,18 @@ func (c *testCluster) run(d core.Time) {
 }
 
 func (c *testCluster) perform(n *testNode, turn *Turn) {
-	if turn.Stop != nil || len(turn.Loads) > 0 {
-		c.t.Fatalf("node %d stopped (%v) or reads from its disk", n.cfg.Self.Node, turn.Stop)
+	if turn.Stop != nil {
+		c.t.Fatalf("node %d stopped: %v", n.cfg.Self.Node, turn.Stop)
+	}
+	for _, l := range turn.Loads {
+		if !l.ByIndex {
+			c.t.Fatalf("node %d reads by offset, which the test disk does not support", n.cfg.Self.Node)
+		}
+		found := slices.DeleteFunc(slices.Clone(n.disk[l.Stream].entries), func(e core.Entry) bool { return e.Index < l.Index })
+		n.inbox = append(n.inbox, Event{Kind: Loaded, ID: l.ID, Found: found})
 	}
 	for _, w := range turn.Writes {
+		n.disk[w.Stream] = n.disk[w.Stream].after(w)
 		n.inbox = append(n.inbox, Event{Kind: Flushed, ID: w.ID})
 	}
 	for _, s := range turn.Sends {
@@ -121,8 +165,9 @@ func (c *testCluster) create(d core.Definition) core.StreamID {
 	return id
 }
 
-func (c *testCluster) write(n *testNode, id core.StreamID) {
-	n.inbox = append(n.inbox, Event{Kind: Asked, Ask: &Ask{Appends: []core.Append{{Stream: id, Records: []core.Record{{Stamp: -1}}}}}})
+func (c *testCluster) write(n *testNode, id core.StreamID, value ...byte) {
+	records := []core.Record{{Stamp: -1, Value: value}}
+	n.inbox = append(n.inbox, Event{Kind: Asked, Ask: &Ask{Appends: []core.Append{{Stream: id, Records: records}}}})
 	c.run(50 * core.Millisecond)
 }
 
@@ -137,4 +182,24 @@ func (n *testNode) report(peer core.NodeID, h core.Health) {
 func exited(peer, third core.NodeID) []Event {
 	return []Event{{Kind: LinkDown, Peer: runOf(peer), Gone: true},
 		{Kind: Message, Peer: runOf(third), Msg: &core.Suspect{Peer: runOf(peer), Evidence: true}}}
+}
+
+// info returns what the node's metadata says about a node, for a test to modify.
+func (n *testNode) info(id core.NodeID) *core.NodeInfo { return &n.machine.Nodes()[id-1] }
+
+// dropTail removes all applied entries of a replica from memory, as a checkpoint does.
+func (n *testNode) dropTail(c *copyOf) {
+	cp := n.checkpointOf(c)
+	c.checkpoint, c.lastCheckpoint = cp.Index, cp
+	c.rep.Compact(cp, cp.Index)
+}
+
+// sentBy returns the messages of one type in a turn.
+func sentBy[M core.Message](turn *Turn) (list []M) {
+	for _, s := range turn.Sends {
+		if m, ok := s.Msg.(M); ok {
+			list = append(list, m)
+		}
+	}
+	return list
 }

@@ -52,20 +52,24 @@ func TestOnlyLeaderMessagesOfAFailedNodeAreIgnored(t *testing.T) {
 }
 
 func TestVoterCampaignsAtOnceIfTheCandidateLacksEntries(t *testing.T) {
-	for missing, want := range map[core.Index]bool{0: false, 1: true} {
+	for _, tt := range []struct {
+		kind    core.ReplicateType
+		missing core.Index
+		want    bool
+	}{{core.RepPreVote, 0, false}, {core.RepPreVote, 1, true}, {core.RepVoteAnswer, 1, false}} {
 		c := newTestCluster(t, 3)
 		n, id := c.nodes[2], c.define("log", core.Majority(3), 1, 2, 3)
 		c.step(n, exited(1, 2)...)
 		replica := n.copies[id]
 		log := replica.rep.Tail()
-		turn := c.step(n, Event{Kind: Message, Peer: runOf(2), Msg: &core.Replicate{Stream: id, Gen: replica.gen, Type: core.RepPreVote,
-			From: diskID(2), To: diskID(3), Epoch: log.LastEpoch() + 1, Index: log.Last() - missing, LogEpoch: log.LastEpoch()}})
+		turn := c.step(n, Event{Kind: Message, Peer: runOf(2), Msg: &core.Replicate{Stream: id, Gen: replica.gen, Type: tt.kind,
+			From: diskID(2), To: diskID(3), Epoch: log.LastEpoch() + 1, Index: log.Last() - tt.missing, LogEpoch: log.LastEpoch()}})
 		got := slices.ContainsFunc(turn.Sends, func(s Send) bool {
 			m, ok := s.Msg.(*core.Replicate)
 			return ok && m.Stream == id && m.Type == core.RepPreVote
 		})
-		if got != want {
-			t.Errorf("the candidate lacks %d entries: campaigned = %v, want %v", missing, got, want)
+		if got != tt.want {
+			t.Errorf("%+v: campaigned = %v", tt, got)
 		}
 	}
 }
@@ -80,5 +84,37 @@ func TestWitnessNeverSeeksALeader(t *testing.T) {
 	}
 	if n.cfg.Witness = true; host.Leaderless(n.agreed) {
 		t.Error("a witness seeks a leader")
+	}
+}
+
+func TestOpenedGroupsCampaignAfterTheirDelayWithTheMetadataFirst(t *testing.T) {
+	c := newTestCluster(t, 3)
+	n, id := c.nodes[0], c.define("log", core.Majority(3), 1, 2, 3)
+	c.run(core.Second)
+	var campaigns []core.StreamID
+	for _, replica := range []*copyOf{n.agreed, n.copies[id]} {
+		group := spyOn(replica, c.now)
+		group.status.Leader, group.onCampaign = 0, func() { campaigns = append(campaigns, replica.id) }
+		n.seek(replica, openWait)
+	}
+	n.now.Mono += openWait - 1
+	n.leaderLost(diskID(3)) // it led neither group
+	if n.runElections(); len(campaigns) > 0 {
+		t.Fatalf("campaigned early in the streams %v", campaigns)
+	}
+	n.now.Mono++
+	if n.runElections(); !slices.Equal(campaigns, []core.StreamID{core.CatalogStream, id}) {
+		t.Errorf("campaigned in the streams %v, want the metadata and then %d", campaigns, id)
+	}
+}
+
+func TestUnregisteredNodeDoesNotVoteWithAnEmptyReplica(t *testing.T) {
+	n := newTestCluster(t, 1).nodes[0]
+	n.member = false
+	for kind, want := range map[core.ReplicateType]bool{core.RepVote: true, core.RepPreVote: true, core.RepAppend: false} {
+		m := &core.Replicate{Type: kind}
+		if empty, written := n.abstains(&copyOf{unwritten: true}, m), n.abstains(&copyOf{}, m); empty != want || written {
+			t.Errorf("message type %v: ignored = %v by an empty replica and %v by another, want %v and false", kind, empty, written, want)
+		}
 	}
 }

@@ -36,6 +36,9 @@ func TestVoterRenewsNoLeaseOnceItHasStoredAFence(t *testing.T) {
 	if renews() {
 		t.Error("renewed the lease of a fenced node")
 	}
+	if n.fenced(core.Peer{Node: 3, Disk: diskID(3), Incarnation: 99}) {
+		t.Error("the fence also applies to the node's next process")
+	}
 }
 
 func TestRestartedVoterAssumesThatItStillSupportsItsPeers(t *testing.T) {
@@ -111,5 +114,63 @@ func TestNewLeaseConfirmsTheLeaderOfAnIdleQueue(t *testing.T) {
 	n.lease.Release()
 	if c.run(core.Second / 2); n.copies[id].rep.Status().Confirmed != n.lease.Number() {
 		t.Errorf("confirmed for lease %d, want %d", n.copies[id].rep.Status().Confirmed, n.lease.Number())
+	}
+}
+
+// After a restart, the voter would not know that it had promised anything to that process.
+func TestVoterThatCannotWriteSupportsOnlyRegistrationsOnItsDisk(t *testing.T) {
+	n := newTestCluster(t, 3).nodes[0]
+	stored := core.Revision(n.agreed.rep.Status().Persisted)
+	for _, tt := range []struct {
+		disk       core.DiskState
+		registered core.Revision
+		answers    int
+	}{{core.DiskSlow, stored + 1, 1}, {core.DiskFull, stored, 1}, {core.DiskFull, stored + 1, 0}, {core.DiskStalled, stored + 1, 0}} {
+		n.out, n.ownHealth().Disk, n.peers[3].stood = &Turn{}, tt.disk, tt.registered
+		if n.answerBeat(n.peers[3], &core.Beat{}); len(n.out.Sends) != tt.answers {
+			t.Errorf("%+v with the metadata stored up to %d: sent %d answers", tt, stored, len(n.out.Sends))
+		}
+	}
+}
+
+func TestUnansweredConfirmationIsRepeatedOncePerHeartbeat(t *testing.T) {
+	c := newTestCluster(t, 3)
+	n := c.nodes[0]
+	replica := n.copies[c.define("log", core.Majority(3), 1, 2, 3)]
+	group := spyOn(replica, c.now)
+	group.status.Confirmed, replica.electedIn, replica.confirmAt = 0, n.lease.Number(), 0
+	if !n.confirmed(replica) {
+		t.Error("an election under the current lease does not count as a confirmation")
+	}
+	replica.electedIn--
+	for _, step := range []struct {
+		after    core.Time
+		requests int
+	}{{0, 1}, {n.opt.Beat - 1, 1}, {n.opt.Beat, 2}} {
+		if n.now.Mono = c.now + step.after; n.confirmed(replica) || group.confirms != step.requests {
+			t.Errorf("after %v: %d requests, want %d and no confirmation", step.after, group.confirms, step.requests)
+		}
+	}
+}
+
+func TestNewLeaseConfirmsOnlyRaftLeadersThatAreInUse(t *testing.T) {
+	c := newTestCluster(t, 3)
+	n := c.nodes[0]
+	for _, tt := range []struct {
+		replica  *copyOf
+		quiesced bool
+		confirms int
+	}{
+		{n.agreed, true, 1},
+		{n.copies[c.define("busy", core.Majority(3), 1, 2, 3)], false, 1},
+		{n.copies[c.define("idle", core.Majority(3), 1, 2, 3)], true, 0},
+		{n.copies[c.define("follower", core.Majority(3), 2, 1, 3)], false, 0},
+		{n.copies[c.define("mirror", core.Mirror(2, core.FlushEach), 1, 2)], false, 0},
+	} {
+		group := spyOn(tt.replica, c.now)
+		group.status.Quiet = tt.quiesced
+		if n.leaseAcquired(); group.confirms != tt.confirms {
+			t.Errorf("%s: %d confirmations, want %d", n.nameOf(tt.replica), group.confirms, tt.confirms)
+		}
 	}
 }

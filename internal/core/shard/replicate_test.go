@@ -1,0 +1,87 @@
+package shard
+
+import (
+	"testing"
+
+	"trine/internal/core"
+)
+
+func TestFollowerProcessesOnlyAdmissibleMessages(t *testing.T) {
+	c := newTestCluster(t, 3)
+	n := c.nodes[1]
+	raft := n.copies[c.define("raft", core.Majority(3), 1, 2, 3)]
+	mirror := n.copies[c.define("mirror", core.Mirror(3, core.FlushEach), 1, 2, 3)]
+	checkpoint := &core.Checkpoint{Index: 1000, Memory: raft.mem.Encode()}
+	type message = core.Replicate
+	for _, tt := range []struct {
+		name    string
+		replica *copyOf
+		from    core.NodeID
+		m       message
+		flag    *bool // set during the test
+		want    bool
+	}{
+		{"append", raft, 1, message{Type: core.RepAppend}, nil, true},
+		{"append to a congested disk", raft, 1, message{Type: core.RepAppend}, &n.congested, false},
+		{"heartbeat to a congested disk", raft, 1, message{Type: core.RepHeartbeat}, &n.congested, true},
+		{"mirror on a congested disk", mirror, 1, message{Type: core.RepAppend}, &n.congested, true},
+		{"metadata on a congested disk", n.agreed, 1, message{Type: core.RepAppend}, &n.congested, true},
+		{"replica has left its group", raft, 1, message{Type: core.RepAppend}, &raft.alone, false},
+		{"later generation", raft, 1, message{Type: core.RepAppend, Gen: raft.gen + 1}, nil, false},
+		{"the leader asks for a vote", raft, 1, message{Type: core.RepVote}, nil, true},
+		{"vote during the leader's lease", raft, 3, message{Type: core.RepVote}, nil, false},
+		{"pre-vote during the leader's lease", raft, 3, message{Type: core.RepPreVote}, nil, false},
+		{"append of a new leader", raft, 3, message{Type: core.RepAppend}, nil, true},
+		{"checkpoint of the metadata", n.agreed, 1, message{Type: core.RepCheckpoint, Checkpoint: checkpoint}, nil, true},
+		{"checkpoint that needs a catch-up", raft, 1, message{Type: core.RepCheckpoint, Checkpoint: checkpoint}, nil, false},
+	} {
+		group := spyOn(tt.replica, c.now)
+		if tt.flag == nil {
+			tt.flag = new(bool)
+		}
+		tt.m.Stream, tt.m.From, tt.m.Epoch = tt.replica.id, diskID(tt.from), group.status.Epoch
+		*tt.flag = true
+		n.replicate(n.peers[tt.from], &tt.m)
+		if *tt.flag = false; (group.steps == 1) != tt.want {
+			t.Errorf("%s: processed %d times, want processed = %v", tt.name, group.steps, tt.want)
+		}
+	}
+}
+
+func TestEarlyMessageIsDeliveredWhenItsStreamIsCreated(t *testing.T) {
+	for _, tt := range []struct {
+		name   string
+		wait   core.Time
+		change func(sender *peer)
+		want   int
+	}{
+		{"in time", core.Second - 1, func(*peer) {}, 1},
+		{"too late", core.Second, func(*peer) {}, 0},
+		{"sender is disconnected", 0, func(p *peer) { p.up = false }, 0},
+		{"sender has restarted", 0, func(p *peer) { p.id.Incarnation++ }, 0},
+	} {
+		c := newTestCluster(t, 3)
+		n, id := c.nodes[1], c.define("log", core.Majority(3), 1, 2, 3)
+		replica := n.copies[id]
+		group := spyOn(replica, c.now)
+		delete(n.copies, id)
+		n.replicate(n.peers[1], &core.Replicate{Stream: id, Gen: replica.gen, Type: core.RepAppend, From: diskID(1)})
+		n.now.Mono += tt.wait
+		n.lateDelivery()
+		n.copies[id] = replica
+		tt.change(n.peers[1])
+		if n.lateDelivery(); group.steps != tt.want || len(n.earlies) > 0 {
+			t.Errorf("%s: delivered %d messages and kept %d, want %d and 0", tt.name, group.steps, len(n.earlies), tt.want)
+		}
+	}
+}
+
+func TestOldestEarlyMessageIsDroppedAtTheLimit(t *testing.T) {
+	n := newTestCluster(t, 3).nodes[0]
+	for i := range core.Index(earliesMax + 1) {
+		n.replicate(n.peers[2], &core.Replicate{Stream: 99, Index: i})
+	}
+	if len(n.earlies) != earliesMax || n.earlies[0].m.Index != 1 {
+		t.Errorf("kept %d messages from number %d on, want %d from number 1 on", len(n.earlies), n.earlies[0].m.Index, earliesMax)
+	}
+}
