@@ -6,7 +6,6 @@ import (
 )
 
 func TestMetadataProgressComesFromItsLeadersSurvey(t *testing.T) {
-	stuck := func(d DiskID) CopyState { return CopyState{Disk: d, InSync: true, Lag: LagLimit, Stalled: StallLimit} }
 	for _, tt := range []struct {
 		name   string
 		voters int
@@ -49,6 +48,11 @@ func TestForecastDoesNotRelyOnMetadataThatLagsOrStalls(t *testing.T) {
 		{"stalled", newWorld(3, Mirror(2, FlushEach)), &Survey{Leads: true, Stalled: StallLimit}, []NodeID{3}, Stopped, false},
 		{"no survey", newWorld(3, Mirror(2, FlushEach)), nil, []NodeID{3}, Serving, true},
 		{"no survey, one replica", newWorld(3, Single(FlushEach)), nil, []NodeID{3}, Serving, false},
+		{"no survey, Raft", newWorld(3, Majority(3)), nil, []NodeID{3}, Serving, true},
+		{"no survey, synchronous pair", newWorld(3, Pair(2, 1, FlushEach)), nil, []NodeID{3}, Serving, true},
+		{"no survey, asynchronous pair", newWorld(3, Primary(2, FlushEach)), nil, []NodeID{3}, Serving, false},
+		{"no survey, in-sync set of one", newWorld(3, InSync(1, 1, FlushEach)), nil, []NodeID{3}, Serving, false},
+		{"a sole replica lags", newWorld(3, Single(FlushEach), elsewhere), thirdLags, nil, Serving, false},
 		{"an in-sync follower lags", newWorld(3, Mirror(3, FlushEach)), thirdLags, nil, Serving, true},
 		{"an out-of-sync follower lags", newWorld(3, Mirror(3, FlushEach), outOfSync(3)), thirdLags, nil, Serving, false},
 		{"a Raft follower lags", newWorld(3, Majority(3)), thirdLags, nil, Serving, false},

@@ -23,6 +23,13 @@ func diskReplaced(n NodeID) change { return func(w *world) { w.nodes[n-1].Disk +
 func leaderOn(n NodeID) change     { return func(w *world) { w.s.Leader = n } }
 func minZones(n int) change        { return func(w *world) { w.s.Policy.MinZones = n } }
 
+// elsewhere moves the stream to the nodes from 3 on, of which only the first is a metadata voter by default.
+func elsewhere(w *world) { w.s = kept(w.s.Policy, w.nodes, 2) }
+
+func stuck(d DiskID) CopyState {
+	return CopyState{Disk: d, Last: 10, InSync: true, Lag: LagLimit, Stalled: StallLimit}
+}
+
 func TestOutlookDescribesNodesAndZones(t *testing.T) {
 	w := newWorld(5, Majority(3), allVote, racks("abaab"), dead(2), dead(3), dead(4), dead(5), diskReplaced(2))
 	w.nodes[3].Rack = ""
@@ -102,6 +109,7 @@ func TestPromiseSaysWhichNodesMustReturn(t *testing.T) {
 		{"metadata lacks one voter", newWorld(5, Majority(3), allVote, dead(3), dead(4), dead(5)), "1 of [3 4 5]"},
 		{"metadata lacks two voters", newWorld(5, Majority(3), allVote, dead(2), dead(3), dead(4), dead(5)), "2 of [2 3 4 5]"},
 		{"one more in-sync replica", newWorld(5, InSync(5, 4, FlushEach), dead(4), dead(5)), "1 of [4 5]"},
+		{"two replicas that are still in sync", newWorld(5, InSync(5, 5, FlushEach), dead(4), dead(5)), "2 of [4 5]"},
 		{"two more in-sync replicas", newWorld(5, InSync(5, 5, FlushEach), dead(4), dead(5), outOfSync(4), outOfSync(5)), "2 of [4 5]"},
 	} {
 		p := NewOutlook(tt.world.nodes).Promise(tt.world.s, quiesced)
@@ -128,6 +136,7 @@ func TestForecastAdmitsWhatTheAskedNodeCannotKnow(t *testing.T) {
 		{"only others reach a replica", newWorld(3, mirror, cut(1, 3), unheard(3)), quiesced, true, LosesNothing},
 		{"no node reaches a replica", newWorld(3, mirror, unheard(3)), quiesced, false, LosesNothing},
 		{"the leader is not asked", newWorld(3, mirror), nil, true, LosesNothing},
+		{"a sole replica cannot have been replaced", newWorld(3, Single(FlushEach)), &Survey{}, false, LosesNothing},
 		{"only others reach the leader", newWorld(3, mirror, leaderOn(3), cut(1, 3), unheard(3)), nil, true, LosesUnknown},
 		{"only others reach a Raft leader", newWorld(3, quorum, leaderOn(3), cut(1, 3), unheard(3)), nil, true, LosesNothing},
 	} {
@@ -158,6 +167,16 @@ func TestLossDependsOnTheRemainingReplicas(t *testing.T) {
 		{"a stale replica cannot be elected", newWorld(5, InSync(3, 2, FlushEach), outOfSync(3)), secondLags, []NodeID{1}, LosesNothing},
 		{"a stale replica can be elected", newWorld(5, InSync(3, 2, FlushEach), outOfSync(3), unclean), secondLags, []NodeID{1}, LosesLatest},
 		{"no replica is stale", newWorld(5, InSync(2, 2, FlushEach), unclean), progress(voter(1), lagging(2)), []NodeID{1}, LosesNothing},
+		{"a stale replica does not commit", newWorld(5, InSync(3, 2, FlushEach), outOfSync(3)), secondLags, []NodeID{1, 3}, LosesNothing},
+		{"a lagging voter does not commit", newWorld(5, Majority(3)), secondLags, []NodeID{1, 2}, LosesNothing},
+		{"the last voter is down", newWorld(5, Majority(3), allVote, dead(2), dead(3)), quiesced, []NodeID{1, 2}, LosesLatest},
+		{"the same without a survey", newWorld(5, Majority(3), allVote, dead(2), dead(3)), nil, []NodeID{1, 2}, LosesLatest},
+		{"a removed replica does not count", newWorld(5, Mirror(2, FlushEach)), progress(voter(1), voter(2), voter(3)), []NodeID{1, 2}, LosesAll},
+		{"an asynchronous follower is stale", newWorld(3, Primary(3, FlushEach), outOfSync(3)), quiesced, []NodeID{2}, LosesNothing},
+		{"a node without a replica fails", newWorld(5, Primary(2, FlushLazy), allVote, dead(1)), quiesced, []NodeID{5}, LosesNothing},
+		{"every quorum includes another replica", newWorld(5, Majority(4), witnessed),
+			progress(voter(1), inFlight(2), inFlight(3), inFlight(4), voter(5)), []NodeID{1}, LosesNothing},
+		{"that needs no survey", newWorld(5, Majority(4), witnessed), nil, []NodeID{1}, LosesNothing},
 		{"only the witness remains", newWorld(3, Majority(2), witnessed), quiesced, []NodeID{1, 2}, LosesAll},
 		{"the other disk is gone", newWorld(3, Mirror(2, FlushEach), diskReplaced(2)), quiesced, []NodeID{1}, LosesAll},
 		{"the other voter lacks entries", newWorld(3, Majority(2), witnessed), progress(voter(1), inFlight(2), voter(3)), []NodeID{1}, LosesLatest},
@@ -173,7 +192,6 @@ func TestLossDependsOnTheRemainingReplicas(t *testing.T) {
 func TestServiceWhileTheMetadataCannotChange(t *testing.T) {
 	// The voters still grant leases, because that needs no disk.
 	stalled := func(w *world) { disk(1, DiskStalled)(w); disk(2, DiskStalled)(w) }
-	elsewhere := func(w *world) { w.s = kept(w.s.Policy, w.nodes, 2) }
 	for _, tt := range []struct {
 		name   string
 		world  world
@@ -183,6 +201,8 @@ func TestServiceWhileTheMetadataCannotChange(t *testing.T) {
 		{"the leader continues", newWorld(6, Majority(3), elsewhere, stalled), nil, Serving},
 		{"a forecast does not rely on it", newWorld(6, Majority(3), elsewhere, stalled), []NodeID{6}, Stopped},
 		{"no leader can be elected", newWorld(6, Mirror(3, FlushEach), elsewhere, stalled, leaderOn(0)), nil, Stopped},
+		{"a full leader cannot be replaced", newWorld(6, Majority(3), elsewhere, stalled, disk(3, DiskFull)), nil, ReadOnly},
+		{"a pair needs no lease", newWorld(6, Pair(2, 2, FlushEach), elsewhere), []NodeID{1, 2}, Serving},
 		{"a follower cannot be removed", newWorld(6, Pair(2, 1, FlushEach), elsewhere, stalled, dead(4)), nil, ReadOnly},
 		{"an asynchronous leader needs no follower", newWorld(6, Primary(2, FlushEach), elsewhere, stalled, dead(4)), nil, Serving},
 		{"otherwise, the follower is removed", newWorld(6, Pair(2, 1, FlushEach), elsewhere, dead(4)), nil, Serving},
@@ -193,17 +213,61 @@ func TestServiceWhileTheMetadataCannotChange(t *testing.T) {
 	}
 }
 
-func TestRaftGroupStopsOnlyIfAQuorumMakesNoProgress(t *testing.T) {
-	stuck := func(d DiskID) CopyState {
-		return CopyState{Disk: d, Last: 10, InSync: true, Lag: LagLimit, Stalled: StallLimit}
-	}
-	w := newWorld(3, Majority(3))
-	for want, leader := range map[Service]*Survey{
-		Serving: progress(voter(1), voter(2), stuck(3)),
-		Stopped: progress(voter(1), stuck(2), stuck(3)),
+func TestStreamStopsOnlyIfAQuorumMakesNoProgress(t *testing.T) {
+	raft, zonal := newWorld(3, Majority(3)), newWorld(3, Majority(3), racks("aab"), minZones(2))
+	for _, tt := range []struct {
+		name   string
+		world  world
+		leader *Survey
+		want   Service
+	}{
+		{"one follower is stuck", raft, progress(voter(1), voter(2), stuck(3)), Serving},
+		{"both are stuck", raft, progress(voter(1), stuck(2), stuck(3)), Stopped},
+		{"only a learner makes progress", raft, progress(voter(1), stuck(2), learner(3)), Stopped},
+		{"two zones make progress", zonal, progress(voter(1), stuck(2), voter(3)), Serving},
+		{"the leader is slow", raft, &Survey{Leads: true, Stalled: StallLimit - 1}, Serving},
+		{"the leader commits nothing", raft, &Survey{Leads: true, Stalled: StallLimit}, Stopped},
+		{"mirrors leave the in-sync set", newWorld(3, Mirror(3, FlushEach)), progress(voter(1), stuck(2), stuck(3)), Serving},
 	} {
-		if p := NewOutlook(w.nodes).Promise(w.s, leader); p.Now != want || p.Stalled != (want == Stopped) {
-			t.Errorf("with the replicas %+v: got %+v, want the service %d", leader.Copies, p, want)
+		if p := NewOutlook(tt.world.nodes).Promise(tt.world.s, tt.leader); p.Now != tt.want || p.Stalled != (tt.want == Stopped) {
+			t.Errorf("%s: got %+v, want the service %d", tt.name, p, tt.want)
 		}
+	}
+}
+
+func TestStreamWithoutAWorkingLeaderElectsOneIfItCan(t *testing.T) {
+	for _, tt := range []struct {
+		name   string
+		world  world
+		leader *Survey
+		want   Service
+	}{
+		{"the preferred replica runs", newWorld(3, Primary(2, FlushEach), leaderOn(0)), nil, Electing},
+		{"the candidates cannot reach each other", newWorld(5, Mirror(3, FlushEach), allVote, dead(1), cut(3, 2)), nil, Electing},
+		{"the witness has not voted alone", newWorld(3, Majority(2), witnessed, disk(1, DiskStalled)),
+			progress(voter(1), inFlight(2), voter(3)), Electing},
+		{"replaced disks may still vote", newWorld(3, Majority(3), leaderOn(0), outOfSync(2), outOfSync(3)), nil, Stopped},
+		{"it has no replica", newWorld(3, Single(FlushEach), leaderOn(0), func(w *world) { w.s.Members = nil }), nil, Stopped},
+	} {
+		if got := NewOutlook(tt.world.nodes).Promise(tt.world.s, tt.leader).Now; got != tt.want {
+			t.Errorf("%s: got the service %d, want %d", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestMetadataNeedsALeaderThatIsNotAWitness(t *testing.T) {
+	cuts := []change{cut(1, 2, 3, 4), cut(2, 3, 4), cut(3, 4)} // only node 5 reaches a majority
+	if w := newWorld(5, Majority(4), append(cuts, allVote)...); !NewOutlook(w.nodes).MetadataCommits(nil) {
+		t.Error("an ordinary voter does not lead")
+	}
+	if w := newWorld(5, Majority(4), append(cuts, witnessed)...); NewOutlook(w.nodes).MetadataCommits(nil) {
+		t.Error("a witness leads")
+	}
+}
+
+func TestFormerReplicasVoteButCannotTakeOver(t *testing.T) {
+	w := newWorld(5, Majority(2), allVote)
+	if p := NewOutlook(w.nodes).Promise(w.s, progress(voter(1), voter(2), voter(3), voter(4), voter(5))); p.Survives != 1 {
+		t.Errorf("two replicas with five voters survive %d failures, want 1", p.Survives)
 	}
 }

@@ -254,7 +254,7 @@ func TestAppendsAreDividedAndKeepTheirOrder(t *testing.T) {
 		ack(s, t0, m)
 	}
 	expect(t, "the rest", sent[*core.Replicate](s.Poll(t0)), []*core.Replicate{appendOf(18, 18, 40*kib), appendOf(19, 18, 0)})
-	expect(t, "queued", []any{s.Queued(1, 9), len(s.peers[0].queued)}, []any{false, 0})
+	expect(t, "queued", []any{s.Queued(1, 9), len(s.peers[0].queued), s.peers[0].appendBytes}, []any{false, 0, 0})
 }
 
 func TestQueuedAppendsAreBounded(t *testing.T) {
@@ -289,5 +289,14 @@ func TestMeasurementsOfAnUnusedLinkExpire(t *testing.T) {
 		}
 		s.Append(t0+ms+c.pause, 1, appendOf(1, 1, 100), true)
 		expect(t, "kept", s.peers[0].window.base != 0, c.kept)
+	}
+}
+
+func TestMeasurementsAreKeptWhileAPeerHasWork(t *testing.T) {
+	s := serve(t, 1000, piece(1, 2, pieceMin))
+	for _, m := range sent[*core.Filled](s.Poll(t0)) { // first a piece is in flight, and then an append is queued
+		ack(s, t0+ms, m)
+		s.Append(t0+ms+forgetAfter+1, 1, appendOf(1, 1, 100), true)
+		expect(t, "base delay", s.peers[0].window.base, ms)
 	}
 }

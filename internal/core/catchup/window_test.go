@@ -163,7 +163,7 @@ func TestProbeWaitsUntilTheWindowHasShrunk(t *testing.T) {
 	for _, c := range []struct {
 		size       int
 		rtt, delay core.Time
-	}{{1e6, 60 * ms, 120 * ms}, {1e6, 50 * ms, 1}, {windowMin, 60 * ms, 1}} {
+	}{{1e6, 60 * ms, 120 * ms}, {1e6, 50 * ms, 1}, {windowMin, 200 * ms, 1}} {
 		w := settled(40*ms, c.rtt)
 		w.size, w.probeAt = c.size, t0+1
 		w.update(t0, sample{t0, c.rtt, 8000, true}, true, 8*mib)

@@ -140,8 +140,10 @@ func TestAdvanceShortensTheWaitForOnesTurn(t *testing.T) {
 		if due != tt.want {
 			t.Errorf("%s: due at %v, want %v", tt.name, due, tt.want)
 		}
-		if _, again := s.Advance(1, now+core.Millisecond, &tt.host); again {
-			t.Errorf("%s: a repeated request postponed the campaign", tt.name)
+		for _, later := range []core.Time{0, core.Millisecond} {
+			if _, again := s.Advance(1, now+later, &tt.host); again {
+				t.Errorf("%s: a repeated request after %v rescheduled the campaign", tt.name, later)
+			}
 		}
 		if s.Run(due, &tt.host); advanced && len(tt.host.started) != 1 {
 			t.Errorf("%s: %d campaigns when one is due", tt.name, len(tt.host.started))

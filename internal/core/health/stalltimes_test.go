@@ -136,3 +136,24 @@ func TestRepeatedProbesOfABusyLinkAreLimited(t *testing.T) {
 		}
 	}
 }
+
+func TestBusyLinkIsProbedAgainAfterALongGap(t *testing.T) {
+	for _, tt := range []struct {
+		gap           core.Time
+		first, second bool
+	}{
+		{busyLinkProbeGap - 1, false, true},
+		{busyLinkProbeGap, true, false},
+		{2*busyLinkProbeGap - 1, true, false},
+		{2 * busyLinkProbeGap, true, true},
+	} {
+		link := transport{written: make([]uint64, 2), connections: make([]connection, 3), probes: busyLinkProbes}
+		probe := func(now core.Time) bool {
+			link.connections[2].read += 1 << 30
+			return link.beginProbe(now)
+		}
+		if first, second := probe(tt.gap), probe(tt.gap+linkProbeGap); first != tt.first || second != tt.second {
+			t.Errorf("%+v: got %v and %v", tt, first, second)
+		}
+	}
+}

@@ -333,3 +333,57 @@ func TestLinksAreFailingOnlyAfterSeveralRecentLosses(t *testing.T) {
 		}
 	}
 }
+
+func TestDemotionNeedsAMajorityOfAllNodesThatAreNotFenced(t *testing.T) {
+	for _, fenced := range []bool{false, true} {
+		c := newTestCluster(5)
+		c.cluster.Voters = c.cluster.Voters[:3]
+		for i := 3; i < 5; i++ {
+			c.nodes[i].down, c.cluster.Nodes[i].Alive = true, !fenced
+		}
+		c.setFlushes(core.Hour)
+		if c.run(2 * core.Second); c.nodes[0].report.Demoted != fenced {
+			t.Errorf("two silent nodes, fenced = %v: demoted = %v", fenced, c.nodes[0].report.Demoted)
+		}
+	}
+}
+
+func TestDemotionNeedsAPendingFlushThatExceedsTheTimeout(t *testing.T) {
+	for pending, want := range map[core.Time]bool{core.Second: false, core.Second + 1: true} {
+		c := newTestCluster(3)
+		n := c.nodes[0]
+		n.report.Disk = core.DiskStalled
+		n.Measured(core.DiskStats{Pending: pending, Latency: core.Minute})
+		if n.Evaluate(core.Now{Mono: c.now}, c.cluster); n.report.Demoted != want {
+			t.Errorf("pending for %v: demoted = %v, want %v", pending, n.report.Demoted, want)
+		}
+	}
+}
+
+func TestDiskIsNoLongerSlowOnceItsPeersAreAsSlow(t *testing.T) {
+	c := newTestCluster(3)
+	for _, step := range []struct {
+		peers core.Time
+		want  core.DiskState
+	}{{ms, core.DiskSlow}, {300 * ms, core.DiskHealthy}} {
+		c.setFlushes(300*ms, step.peers, step.peers)
+		if c.run(4 * core.Second); c.nodes[0].report.Disk != step.want {
+			t.Errorf("peers flush in %v: got %v, want %v", step.peers, c.nodes[0].report.Disk, step.want)
+		}
+	}
+}
+
+func TestCutLinkDoesNotProlongADemotion(t *testing.T) {
+	c := newTestCluster(5)
+	n := c.nodes[0]
+	c.drop(1, 5)
+	c.setFlushes(core.Hour)
+	c.run(2 * core.Second)
+	c.setFlushes(ms)
+	if c.run(probationFirst); !n.report.Demoted {
+		t.Error("the demotion ended less than a probation after the stall")
+	}
+	if c.run(core.Second); n.report.Demoted || n.report.Penalty != PenaltyProbation+1 {
+		t.Errorf("got %+v, want only the penalty for one cut link", n.report)
+	}
+}

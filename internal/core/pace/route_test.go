@@ -82,3 +82,9 @@ func TestEvenlySpacedStreamsUseAllBuckets(t *testing.T) {
 		}
 	}
 }
+
+func TestProbeUsesEveryBulkConnection(t *testing.T) {
+	if got, want := connectionsOf(&core.Probe{}, 3), []int{1, 2, 3}; !slices.Equal(got, want) {
+		t.Errorf("got the connections %v, want %v", got, want)
+	}
+}
