@@ -58,6 +58,8 @@ func TestMessagesSurviveEncoding(t *testing.T) {
 				Mark: &mark{1 << 61, 6}, Failed: []StreamLag{{Name: "key", Problem: "too large"}}}},
 		&controlResponse{Heard: 2, Poll: &pollResponse{History: history{{1, 2}, {3, 4}}, Followed: &followed{2, history{{5, 6}}}}},
 		&controlRequest{Poll: &pollRequest{}},
+		&pollResponse{Progress: []core.Progress{{Stream: 2, Queue: &core.QueueState{}},
+			{Stream: 3, Queue: &core.QueueState{Known: 2, Unsettled: []core.OffsetRange{span(0, 0), span(1, 1)}}}}},
 		&fetchRequest{100, []fetchPart{{"log", 2, 3, 4}}, &mark{5, 6}},
 		&progressRequest{1 << 60, core.ProgressAsk{Since: 2, Retain: 3}},
 		&progressResponse{1 << 60, core.ProgressReport{Cursor: 2, Streams: samplePoll().Poll.Progress}},
@@ -84,16 +86,26 @@ func TestSampleHasEverySetting(t *testing.T) {
 
 func TestInvalidOffsetsAreRejected(t *testing.T) {
 	for name, corrupt := range map[string]func(*core.Progress){
-		"negative end":       func(p *core.Progress) { p.Committed = -1 },
-		"reversed range":     func(p *core.Progress) { p.Queue.Unsettled[0] = span(2, 1) },
-		"overlapping ranges": func(p *core.Progress) { p.Queue.Unsettled[1].From = 2 },
-		"range beyond Known": func(p *core.Progress) { p.Queue.Returned[0].To = 9 },
+		"negative end":          func(p *core.Progress) { p.Committed = -1 },
+		"negative start":        func(p *core.Progress) { p.Start = -1 },
+		"negative Known":        func(p *core.Progress) { p.Queue = &core.QueueState{Known: -1} },
+		"given up beyond Known": func(p *core.Progress) { p.Queue.GivenUp[0].To = 9 },
+		"reversed range":        func(p *core.Progress) { p.Queue.Unsettled[0] = span(2, 1) },
+		"overlapping ranges":    func(p *core.Progress) { p.Queue.Unsettled[1].From = 2 },
+		"range beyond Known":    func(p *core.Progress) { p.Queue.Returned[0].To = 9 },
 	} {
 		r := samplePoll()
 		corrupt(&r.Poll.Progress[0])
 		if err := wire.Decode(encode(r), new(controlResponse).fields); err == nil {
 			t.Errorf("%s was accepted", name)
 		}
+	}
+}
+
+func TestMalformedStateIsRejected(t *testing.T) {
+	state := []byte("{")
+	if _, err := ParseGreeting(wire.Append(nil, func(c *wire.Coder) { c.Bytes(1, &state) })); err == nil {
+		t.Error("a response with a truncated state was accepted")
 	}
 }
 

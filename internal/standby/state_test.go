@@ -1,6 +1,11 @@
 package standby
 
-import "testing"
+import (
+	"fmt"
+	"testing"
+
+	"trine/internal/core"
+)
 
 func TestReactFollowsThePeersState(t *testing.T) {
 	primary := State{Phase: Primary, Term: 3, PeerSequence: 4}
@@ -46,6 +51,9 @@ func TestReactFollowsThePeersState(t *testing.T) {
 			peer: State{Phase: Primary, Term: 6}, want: State{Phase: Fenced, Term: 3, PeerTerm: 6}},
 		{name: "a fenced cluster ignores a delayed message", own: State{Phase: Fenced, Term: 3, PeerTerm: 4},
 			peer: State{Phase: Standby, Term: 3, Sequence: 9}, unchanged: true},
+		{name: "a joining cluster remembers the highest term", own: State{Phase: Joining, Term: 3},
+			peer: State{Phase: Primary, Term: 6}, want: State{Phase: Joining, Term: 3, PeerTerm: 6}},
+		{name: "a standby adopts only the term of a primary", own: switching, peer: State{Phase: Fenced, Term: 5}, unchanged: true},
 		{name: "an unknown phase has no effect", own: yielding, peer: State{Phase: "new", Term: 3, Sequence: 9}, unchanged: true},
 	} {
 		if c.unchanged {
@@ -82,5 +90,22 @@ func TestOnlyAChangeOfWritabilityChangesTheReadOnlyKeys(t *testing.T) {
 		if got := readOnlyChanges(tt.from, tt.to, &fakeCluster{}); len(got) != tt.changes {
 			t.Errorf("from %s to %s: got %+v, want %d changes", tt.from, tt.to, got, tt.changes)
 		}
+		if got := readOnlyChanges(tt.from, tt.to, &scriptedCluster{partial: true}); got != nil {
+			t.Errorf("from %s to %s with a selection: got %+v, want no changes", tt.from, tt.to, got)
+		}
+	}
+}
+
+func TestFormerPrimaryAwaitsTheFenceOfItsSelectedStreams(t *testing.T) {
+	streamWith := func(name string, role core.Role) *core.Stream {
+		return &core.Stream{Definition: core.Definition{Name: name, Role: role}}
+	}
+	others, rules := []*core.Stream{streamWith("a", core.RoleFenced), streamWith("local", core.RoleOwn)}, &scriptedCluster{}
+	for phase, want := range map[Phase]bool{
+		Yielding: true, Fenced: true, Joining: true, Primary: false, TakingOver: false, Standby: false, Switching: false,
+	} {
+		s := State{Phase: phase}
+		expectEqual(t, fmt.Sprint(phase, " with a writable stream"), s.AwaitsFence(rules, append(others, streamWith("b", core.RoleOwn))), want)
+		expectEqual(t, fmt.Sprint(phase, " without one"), s.AwaitsFence(rules, others), false)
 	}
 }
