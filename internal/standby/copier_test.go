@@ -318,6 +318,7 @@ func TestStreamsAreSpreadOverFetches(t *testing.T) {
 		{0, 6, []int{2, 2, 2}}, // one fetch stays free for the streams that are nearly caught up
 		{0, 7, []int{3, 2, 2}},
 		{1, 4, []int{1, 2, 2}},
+		{2*fetchPartsMin + 1, 1, []int{fetchPartsMin, fetchPartsMin, 1}},
 	} {
 		c := newScriptedCluster(t, State{Phase: Standby})
 		c.failures["fetch"] = errTransient
@@ -375,6 +376,13 @@ func TestSeededStreamIsReadLocallyUpToTheTakeover(t *testing.T) {
 		parts = append(parts, r.Parts...)
 	}
 	expectList(t, "fetched from the primary", parts, fetchPart{"b", sourceID("b"), 0, 0}, fetchPart{"a", sourceID("a"), 3, 0})
+}
+
+func TestSeedThatStartsAtTheEndOfTheCopyIsUsed(t *testing.T) {
+	p := fetchedPart{stream: &stream{end: 10, seed: &Loss{}}}
+	r := fetchResult{Status: fetchOK, Start: 10, Batches: [][]byte{batchAt(10, 1, 0)}}
+	p.fromSeed(&r)
+	expectEqual(t, "batches", len(r.Batches), 1)
 }
 
 func TestFailedFetchIsReportedAndRetried(t *testing.T) {

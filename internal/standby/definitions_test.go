@@ -98,6 +98,10 @@ func TestDocumentFollowsTheStreamThatItRefersTo(t *testing.T) {
 	c.idle(1)
 	c.expect("with another copy of the stream", "create a", "write binding")
 	expectEqual(t, "binding", string(c.documents["binding"].Value), fmt.Sprint(c.streams["a"].ID))
+	c.failures["create a"] = errPermanent
+	c.apply(core.Change{Stream: "a"})
+	c.idle(1)
+	c.expect("without a copy of the stream", "create a", "delete binding")
 }
 
 // countingRules counts the conversions of documents.
@@ -171,11 +175,13 @@ func TestRejectedAlterationDoesNotStopTheCopy(t *testing.T) {
 
 func TestWriteIsRepeatedAfterATransientFailure(t *testing.T) {
 	c := newStandby(t)
-	c.failures["write user"], c.delays["write user"] = errTransient, pollInterval
+	c.failures["write user"], c.delays["write user"] = errTransient, 2*pollInterval
 	c.reportDocuments(documentAt("user", "1", 1))
 	clear(c.failures)
 	c.reportDocuments(documentAt("role", "1", 2))
-	c.expect("one write at a time", "write user", "write role", "write user")
+	c.expect("one write at a time", "write user")
+	c.idle(1)
+	c.expect("after the failure", "write role", "write user")
 	expectList(t, "changes in each write", c.putSizes(), 1, 2)
 }
 

@@ -120,6 +120,16 @@ func TestFetchReadsOnlySelectedStreamsWithALeader(t *testing.T) {
 	expectList(t, "statuses", r.statuses(), fetchFailed, fetchFailed, fetchFailed, fetchFailed, fetchOK)
 }
 
+func TestFetchReturnsManyEmptyBatches(t *testing.T) {
+	c := newScriptedCluster(t, State{Phase: Primary})
+	var a core.ReadAnswer
+	for offset := range core.Offset(100) {
+		a.Batches = append(a.Batches, blankAt(5+offset, 1, 2))
+	}
+	c.read = func(core.Read, core.ReadPart) core.ReadAnswer { return a }
+	expectEqual(t, "batches", len(c.serveFetch(FetchBytes, c.partAt("a", 1)).Parts[0].Batches), len(a.Batches))
+}
+
 func TestReadAnswerBecomesAFetchResult(t *testing.T) {
 	outOfRange, batches := core.Fail("read", core.OutOfRange, "no such offset"), [][]byte{{1}}
 	records := core.ReadAnswer{Start: 1, Committed: 9, Batches: batches}

@@ -22,6 +22,12 @@ func TestRoundDeletesACopyWhoseSuccessorWasRemovedAfterItsEnds(t *testing.T) {
 	}
 }
 
+func TestRoundIgnoresABlockedStreamThatWasRemovedMeanwhile(t *testing.T) {
+	r := &newScriptedCluster(t, State{Phase: Standby}).worker.follower.rounds
+	r.current = &round{ends: map[core.StreamID]core.Offset{5: 0}}
+	expectEqual(t, "released a deletion", r.releaseDeletions(), false)
+}
+
 // processedState returns a response with every kind of state that marks messages as processed.
 func processedState() pollResponse {
 	log, queue := endAt("a", 2), endAt("q", 2)

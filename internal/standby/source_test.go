@@ -123,6 +123,14 @@ func TestPrimaryRepeatsEachChangeUntilTheStandbyHasIt(t *testing.T) {
 	}
 }
 
+func TestPositionsAreNotRepeatedOnceTheStandbyHasThem(t *testing.T) {
+	c := newScriptedCluster(t, State{Phase: Primary})
+	c.positions = []byte("p1")
+	first := c.pollAfter(nil)
+	expectList(t, "first poll", changesIn(first), "positions p1")
+	expectList(t, "second poll", changesIn(c.pollAfter(first)))
+}
+
 func TestOnlyAFullListingSaysWhatThePrimaryHasFollowed(t *testing.T) {
 	c := newScriptedCluster(t, State{Phase: Primary})
 	full := c.pollAfter(nil)
