@@ -130,6 +130,9 @@ func TestRemovalsProlongARoundOnlyAFewTimes(t *testing.T) {
 	c.reportPositions("p1")
 	c.expect("documents", "write of a", "write of d")
 	c.reportRemoval("a", core.Document{Key: "of a"})
+	for range extensionsMax { // events between two polls use up no extensions
+		c.worker.follower.rounds.advance()
+	}
 	c.reportRemoval("b")
 	c.reportRemoval("c")
 	c.expect("during the extensions")

@@ -212,9 +212,10 @@ func TestTakeoverRecordsReceiptsFirstAndIsRetriedAfterAPause(t *testing.T) {
 
 func TestJoiningClusterBecomesTheStandby(t *testing.T) {
 	for _, forked := range []bool{false, true} {
-		c := newScriptedCluster(t, State{Phase: Joining, Forked: forked, Term: 2})
-		c.respond(controlResponse{State: State{Phase: Primary, Term: 2}, Poll: &pollResponse{Session: 1}})
-		if s := c.worker.State(); s.Phase != Standby || s.Forked {
+		c := newScriptedCluster(t, State{Phase: Joining, Forked: forked, Term: 2, PeerTerm: 2, PeerSequence: 4})
+		c.respond(controlResponse{State: State{Phase: Primary, Term: 2, Sequence: 5, Switched: 4}, Poll: &pollResponse{Session: 1}})
+		// The copy is complete after a switch, but not after a fork.
+		if s := c.worker.State(); s.Phase != Standby || s.Forked || s.Ready == forked {
 			t.Errorf("forked = %v: got the state %+v", forked, s)
 		}
 	}
