@@ -88,7 +88,8 @@ func (c *group) look() {
 	// A checkpoint may have been lost on the way, or given up by who got it.
 	if c.ticks%int(installAfter/TickEvery) == 0 {
 		c.eachPeer(func(p peerView) {
-			if p.behind && p.active {
+			// p.active is of no use here, because Raft's quorum check may have cleared it in this very tick.
+			if p.behind && c.now-c.account(p.disk).heardAt <= heardWithin {
 				c.node.ReportSnapshot(uint64(p.disk), raft.SnapshotFailure)
 			}
 		})

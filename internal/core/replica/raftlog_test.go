@@ -183,6 +183,18 @@ func TestRaftFollowerGetsTheNextCheckpointIfTheTailHasMovedOn(t *testing.T) {
 	raftEqual(t, "progress", c.progress(3), Progress{Disk: 3, Match: 5, InSync: true})
 }
 
+func TestRaftLeaderResendsALostCheckpointToAReachableFollower(t *testing.T) {
+	for _, reachable := range []bool{true, false} {
+		c, _ := raftRestoring(t)
+		c.cut[3] = !reachable
+		c.tick(int(installAfter/TickEvery) - 1)
+		raftEqual(t, "checkpoints sent early", len(c.take(core.RepCheckpoint, 3)), 0)
+		c.tick(1 + beatTicks)
+		raftEqual(t, fmt.Sprint("reachable ", reachable, ": restoring"), c.progress(3).Restoring, !reachable)
+		raftEqual(t, fmt.Sprint("reachable ", reachable, ": caught up"), c.progress(3).Match == 3, reachable)
+	}
+}
+
 // raftCompacted returns disk 2 with a checkpoint at index 5 and the entries 6 to 8, of which 7 is committed.
 func raftCompacted(t *testing.T) *group {
 	return openRaft(t, Config{Self: 2}, &core.Recovered{State: core.HardState{Epoch: 2, Commit: 7},
