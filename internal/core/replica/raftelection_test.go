@@ -61,6 +61,18 @@ func TestRaftOnlyASoleVoterTrustsItsDamagedLog(t *testing.T) {
 	}
 }
 
+func TestRaftSoleVoterIsElectedWithOneWrite(t *testing.T) {
+	c := raftOpen(t, 1, Config{})
+	c.leader.Campaign(c.now)
+	var rd Ready
+	if c.leader.Ready(&rd); len(rd.Writes) != 1 {
+		t.Fatalf("got %+v, want a write of the vote", rd)
+	}
+	c.leader.Persisted(rd.Writes[0].ID)
+	c.leader.Ready(&rd)
+	raftEqual(t, "leads", c.leader.Status().Leads, true)
+}
+
 func TestRaftFollowerDropsALeaderThatCampaignsForALaterEpoch(t *testing.T) {
 	for _, tt := range []struct {
 		from, leader core.DiskID
@@ -149,11 +161,12 @@ func TestRaftLeaderIsReelectedAboveTheMinimumEpoch(t *testing.T) {
 		prepare   func(*raftCluster)
 		min, want core.Epoch
 	}{
-		"at the minimum":   {func(*raftCluster) {}, 1, 1},
-		"below it":         {func(*raftCluster) {}, 5, 6},
-		"asleep":           {(*raftCluster).sleep, 5, 6},
-		"transferring":     {func(c *raftCluster) { c.cut[3] = true; c.leader.Yield(c.now, 3) }, 5, 1},
-		"changing members": {func(c *raftCluster) { c.paused[1] = true; c.assign(raftIDs{1, 2}); c.settle() }, 5, 1},
+		"at the minimum":        {func(*raftCluster) {}, 1, 1},
+		"below it":              {func(*raftCluster) {}, 5, 6},
+		"asleep":                {(*raftCluster).sleep, 5, 6},
+		"asleep at the minimum": {(*raftCluster).sleep, 1, 1},
+		"transferring":          {func(c *raftCluster) { c.cut[3] = true; c.leader.Yield(c.now, 3) }, 5, 1},
+		"changing members":      {func(c *raftCluster) { c.paused[1] = true; c.assign(raftIDs{1, 2}); c.settle() }, 5, 1},
 	} {
 		c := raftStart(t, 3, Config{QuietAfter: core.Minute})
 		tt.prepare(c)

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"fmt"
-	"slices"
 	"testing"
 
 	"go.etcd.io/raft/v3"
@@ -123,6 +122,16 @@ func TestRaftLeaderAppendsWithoutTruncating(t *testing.T) {
 	raftEqual(t, "kind of the first entry of the epoch", c.leader.Tail().Entry(1).Kind, core.EntryEmpty)
 }
 
+func TestRaftReplacedLeaderDropsAnEntryThatItHasNotWritten(t *testing.T) {
+	c := raftStart(t, 3, Config{})
+	if err := c.leader.Propose(c.now, []core.Entry{{Kind: core.EntryQueue}}); err != nil {
+		t.Fatal(err)
+	}
+	c.cut[1] = true
+	c.step(core.Replicate{Type: core.RepAppend, From: 2, Epoch: 2, Index: 1, LogEpoch: 1, Entries: raftLog(1, 2)})
+	raftEqual(t, "log", c.leader.Tail().entries, raftLog(0, 1, 2))
+}
+
 func TestRaftProposalIsRefusedWithTheReason(t *testing.T) {
 	c := raftOpen(t, 3, Config{})
 	raftEqual(t, "before the election", raftRefusal(t, c.leader).Kind, core.NoLeader)
@@ -184,14 +193,13 @@ func TestRaftFollowerGetsTheNextCheckpointIfTheTailHasMovedOn(t *testing.T) {
 }
 
 func TestRaftLeaderResendsALostCheckpointToAReachableFollower(t *testing.T) {
-	for _, reachable := range []bool{true, false} {
+	for silence, resent := range map[core.Time]bool{beatTicks * TickEvery: true, heardWithin: true, heardWithin + 1: false} {
 		c, _ := raftRestoring(t)
-		c.cut[3] = !reachable
 		c.tick(int(installAfter/TickEvery) - 1)
 		raftEqual(t, "checkpoints sent early", len(c.take(core.RepCheckpoint, 3)), 0)
+		c.now += silence - beatTicks*TickEvery
 		c.tick(1 + beatTicks)
-		raftEqual(t, fmt.Sprint("reachable ", reachable, ": restoring"), c.progress(3).Restoring, !reachable)
-		raftEqual(t, fmt.Sprint("reachable ", reachable, ": caught up"), c.progress(3).Match == 3, reachable)
+		raftEqual(t, fmt.Sprint("caught up after a silence of ", silence), c.progress(3).Match == 3, resent)
 	}
 }
 
@@ -277,12 +285,12 @@ func TestRaftAcknowledgmentsWaitForTheRequiredZones(t *testing.T) {
 
 func TestRaftAndLeaderFollowerCountZonesOfTheirReplicas(t *testing.T) {
 	zone := func(n core.NodeID) string { return fmt.Sprint(n) }
-	members := slices.Clone(threeMembers)
-	members[0].InSync, members[2].InSync = false, false // The leader counts even so.
+	// Only disks 1 and 2 count. The others are out of sync, or witnesses under Raft.
+	members := []core.Member{{Node: 1, Disk: 1}, {Node: 2, Disk: 2, InSync: true}, {Node: 3, Disk: 3}, {Node: 4, Disk: 4}}
 	for minZones, want := range map[int]bool{2: false, 3: true} {
 		policy := core.Mirror(3, core.FlushEach)
 		policy.MinZones = minZones
-		asg := Assignment{Gen: 1, Epoch: 3, Leader: 1, Members: members, Policy: policy, Zone: zone, Witnesses: raftIDs{3}}
+		asg := Assignment{Gen: 1, Epoch: 3, Leader: 1, Members: members, Policy: policy, Zone: zone, Witnesses: raftIDs{3, 4}}
 		for _, r := range []Copy{NewFollowing(Config{Self: 1, Gen: 1, Policy: policy, Members: members}, nil),
 			openRaft(t, Config{Self: 1, First: 1, Born: true}, nil)} {
 			r.Assign(core.Hour, asg)

@@ -81,6 +81,7 @@ func TestRaftVotersFollowTheChangesInTheLog(t *testing.T) {
 			tt.log[0].Gen != 1 || tt.log[0].Kind != core.EntryMembers)
 		r.Applied(rec.State.Commit)
 		raftEqual(t, name+": applied", r.Voters(), tt.want)
+		raftEqual(t, name+": campaigned after applying the log", raftCampaigns(r, core.Hour) || r.Status().Leads, true)
 	}
 }
 
@@ -102,6 +103,9 @@ func TestRaftLeaderAddsMembersBeforeItRemovesAny(t *testing.T) {
 	raftEqual(t, "votes of disks 3, 4 and 5", []bool{c.leader.Votes(3), c.leader.Votes(4), c.leader.Votes(5)}, []bool{false, true, false})
 	raftEqual(t, "in sync", c.leader.Status().InSync, 3)
 	raftEqual(t, "progress of the learner", c.progress(5), Progress{Disk: 5, Match: 5})
+	c.changed[1] = false
+	c.write(1)
+	raftEqual(t, "change reported for a later entry", c.changed[1], false)
 
 	c.assign(raftIDs{1}, 5)
 	c.settle()
@@ -313,4 +317,15 @@ func TestRaftProgressShowsLagAndCatchUp(t *testing.T) {
 	c.starved[2] = true
 	c.step(core.Replicate{Type: core.RepAppendAnswer, From: 2, Epoch: 1, Index: 3, Reject: true})
 	raftEqual(t, "after losing entries", c.progress(2), Progress{Disk: 2, Match: 3, InSync: true, CatchingUp: true})
+}
+
+func TestRaftLagCountsFromTheLastTimeAMemberHadEverything(t *testing.T) {
+	const interval = beatTicks * TickEvery
+	var a account
+	a.advance(core.Hour, 10, 10)
+	raftEqual(t, "right after it had everything", a.lag(core.Hour+TickEvery, 10), TickEvery)
+	a.advance(core.Hour+interval, 10, 20)
+	a.advance(core.Hour+2*interval, 20, 30)
+	raftEqual(t, "with the log of the second check", a.lag(core.Hour+3*interval, 29), 2*interval)
+	raftEqual(t, "with the log of the third check", a.lag(core.Hour+3*interval, 30), interval)
 }

@@ -145,6 +145,15 @@ func TestWitnessThatDoesNotAnswerGetsOnlyTheSameEntriesAgain(t *testing.T) {
 	c.checkAppends("after it has answered", 3, "(1, 3] 3", "(3, 4] 4")
 }
 
+func TestWitnessIsSentALostCommitIndexAgain(t *testing.T) {
+	c := raftWithWitness(t, 3, Config{})
+	c.failed[2], c.cut[2], c.cut[3] = true, true, true
+	c.write(1)
+	c.step(core.Replicate{Type: core.RepAppendAnswer, From: 3, Epoch: 1, Index: 2})
+	c.tick(int(witnessAgain / TickEvery))
+	c.checkAppends("without a second answer", 3, "(1, 2] 1", "(2, 2] 2", "(2, 2] 2")
+}
+
 func TestWitnessIsProbedFromTheEndOfTheLogAndCatchesUpInBatches(t *testing.T) {
 	c := raftStart(t, 2, Config{}, 3)
 	c.write(witnessMost)
