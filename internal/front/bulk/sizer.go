@@ -25,9 +25,15 @@ func (s *Sizer) Observe(size int, took time.Duration) {
 	switch {
 	case took >= shrinkAfter:
 		s.bytes = s.Bytes() / 2
-	case took >= growAfter && took < growUntil && size >= s.Bytes()/2:
+	case took >= growAfter && size >= s.Bytes()/2 && s.timeWhenFull(size, took) < growUntil:
 		s.bytes = min(2*s.Bytes(), LargeBatchBytes)
 	}
+}
+
+// timeWhenFull estimates how long a transfer would have taken if its batch had been full. Without this correction, a
+// partly filled batch would make a slow link look up to twice as fast as it is.
+func (s *Sizer) timeWhenFull(size int, took time.Duration) time.Duration {
+	return took * time.Duration(max(s.Bytes(), size)) / time.Duration(size)
 }
 
 // Reset returns to BatchBytes. Call it after a failure, or when memory is low.
