@@ -1,5 +1,5 @@
 // Command bench compares Trine's performance with that of RabbitMQ, Kafka and RocketMQ. Start it with bench/run,
-// which builds it and the broker, and ensures that only one benchmark runs on the machine. docs/BENCHMARKS.md has
+// which builds it and the broker, and ensures that only one benchmark runs on the machine. docs/reference/BENCHMARKS.md has
 // the results. Start reading at main.go.
 //
 // Each comparison uses the same client and options for both brokers. It runs Trine, the other broker (the "peer")

@@ -179,7 +179,7 @@ func main() {
 
 func usage() {
 	fmt.Fprintln(os.Stderr, "usage: bench [OPTION]... [ROW]...   (default: all rows)\n"+
-		"       bench table [ROW]...          the comparison table of docs/BENCHMARKS.md, in Markdown\n"+
+		"       bench table [ROW]...          the comparison table of docs/reference/BENCHMARKS.md, in Markdown\n"+
 		"       bench nodes [OPTION]...       idle cost of a node in clusters of different sizes\n"+
 		"       bench bytes [OPTION]...       disk and network bytes per message\n"+
 		"       bench streams [OPTION]...     cost of many idle streams, and their failover time\n"+

@@ -12,7 +12,7 @@ import (
 	"strings"
 )
 
-// tableRow is a row of the comparison table in docs/BENCHMARKS.md.
+// tableRow is a row of the comparison table in docs/reference/BENCHMARKS.md.
 type tableRow struct{ name, workload string }
 
 // tableRows lists the first row of each peer configuration before the others, because it gets the longest warm-up.
@@ -58,7 +58,7 @@ func tableMain(ctx context.Context, o *options, names []string) error {
 	}
 	for _, name := range names {
 		if !slices.ContainsFunc(tableRows, func(t tableRow) bool { return t.name == name }) {
-			return fmt.Errorf("the table has no row %q; see docs/BENCHMARKS.md for the names", name)
+			return fmt.Errorf("the table has no row %q; see docs/reference/BENCHMARKS.md for the names", name)
 		}
 	}
 	var pending []*row

@@ -15,7 +15,7 @@ import (
 	"trine/internal/server"
 )
 
-var update = flag.Bool("update", false, "regenerate docs/COMMANDS.md")
+var update = flag.Bool("update", false, "regenerate docs/reference/COMMANDS.md")
 
 const updateCommand = "go test ./cmd/trine -run CommandReference -update"
 
@@ -26,7 +26,7 @@ func TestCommandReferenceIsUpToDate(t *testing.T) {
 			os.Unsetenv(name)
 		}
 	}
-	const path = "../../docs/COMMANDS.md"
+	const path = "../../docs/reference/COMMANDS.md"
 	want := commandReference(program())
 	if *update {
 		if err := os.WriteFile(path, []byte(want), 0o644); err != nil {
@@ -36,11 +36,11 @@ func TestCommandReferenceIsUpToDate(t *testing.T) {
 	if got, err := os.ReadFile(path); err != nil {
 		t.Fatal(err)
 	} else if string(got) != want {
-		t.Error("docs/COMMANDS.md is out of date; run: " + updateCommand)
+		t.Error("docs/reference/COMMANDS.md is out of date; run: " + updateCommand)
 	}
 }
 
-// referencePage builds docs/COMMANDS.md. Flags that many commands share are described once.
+// referencePage builds docs/reference/COMMANDS.md. Flags that many commands share are described once.
 type referencePage struct {
 	strings.Builder
 	connection, settings *pflag.FlagSet

@@ -33,7 +33,7 @@ func TestEachReleaseNumberHasOneClusterVersion(t *testing.T) {
 		t.Errorf("release %s has cluster version %d, but core.ClusterVersion is %d; use a new release number",
 			release, want, core.ClusterVersion)
 	}
-	page, err := os.ReadFile("../../docs/UPGRADING.md")
+	page, err := os.ReadFile("../../docs/operate/UPGRADING.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-# Default values for Trine. docs/KUBERNETES.md explains the common tasks.
+# Default values for Trine. docs/operate/CONTAINERS.md explains the common tasks.
 # A parent chart can also set `enabled`, for a dependency with `condition: trine.enabled`.
 
 # Number of nodes. Node IDs equal the pod ordinals, which start at 1. Three nodes tolerate one failure.
@@ -8,7 +8,7 @@ scaleDown:
   # IDs of the nodes that you have removed with `trine node remove`. The chart refuses to drop any other node.
   removedNodes: []
 
-# Trine's configuration file as a map (see docs/CONFIGURATION.md). A change restarts the pods one at a time.
+# Trine's configuration file as a map (see docs/reference/CONFIGURATION.md). A change restarts the pods one at a time.
 # The chart sets the listeners, peers and credentials itself. For example:
 #   config:
 #     log-level: debug

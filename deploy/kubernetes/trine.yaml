@@ -7,7 +7,7 @@
 # The initial user is admin, and its password is the Secret's admin-password key. A new cluster does not start without that key.
 # All clients must authenticate; metrics require no authentication.
 # If the Secret of an existing cluster lacks the key, the cluster keeps its users and access rules. Any pod can then connect as
-# guest:guest, or anonymously over Kafka and RocketMQ. See docs/UPGRADING.md to restrict access.
+# guest:guest, or anonymously over Kafka and RocketMQ. See docs/operate/UPGRADING.md to restrict access.
 #
 # Clients connect to trine:5672, trine:5552, trine:9092, trine:9876 and trine:8081.
 # Push the image to a registry that the cluster can pull from, and set the image field below.

@@ -63,7 +63,7 @@ const (
 
 // Reason is one thing that is wrong.
 type Reason struct {
-	Kind    string `json:"kind"` // see docs/API.md
+	Kind    string `json:"kind"` // see docs/reference/API.md
 	Count   int    `json:"count"`
 	Because string `json:"because"`
 }

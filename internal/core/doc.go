@@ -1,7 +1,7 @@
 // Package core defines the types that all layers of the broker share: stream definitions, replication policies, log
 // entries, requests, messages between nodes, and errors. Start with [Policy], [Entry] and [Error].
 //
-// The code uses these terms (docs/ARCHITECTURE.md lists more):
+// The code uses these terms (docs/internals/ARCHITECTURE.md lists more):
 //
 //	stream        a replicated log; every queue and partition is one
 //	entry         the unit of replication: a record batch, or a control entry such as acknowledgements

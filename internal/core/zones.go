@@ -1,6 +1,6 @@
 package core
 
-// ZonesVersion is the cluster version that adds Policy.MinZones and the placement rules of docs/ZONES.md.
+// ZonesVersion is the cluster version that adds Policy.MinZones and the placement rules of docs/operate/ZONES.md.
 const ZonesVersion = 6
 
 // CountZones returns the number of zones among the members for which counts reports true. A zone is

@@ -1,5 +1,5 @@
 // Package journal is the storage engine. A [Journal] stores all streams on one node's data disk. Package node and
-// the simulator use it. Start with [Open], write.go and read.go; docs/FORMAT.md specifies the files.
+// the simulator use it. Start with [Open], write.go and read.go; docs/internals/FORMAT.md specifies the files.
 //
 // There are two write paths, which the code calls roads:
 //

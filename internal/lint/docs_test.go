@@ -10,10 +10,10 @@ import (
 	"testing"
 )
 
-// documents are the pages whose names of files, functions and tests must exist.
+// documents match the pages whose names of files, functions and tests must exist.
 var documents = []string{
-	"CONTRIBUTING.md", "docs/ARCHITECTURE.md", "docs/BENCHMARKS.md", "docs/COMPATIBILITY.md", "docs/INVARIANTS.md",
-	"docs/FORMAT.md", "docs/JOURNEY.md", "docs/LIMITS.md", "docs/REPLICATION.md", "docs/SIZING.md",
+	"CONTRIBUTING.md", "docs/COMPATIBILITY.md", "docs/*/COMPATIBILITY.md", "docs/operate/SIZING.md",
+	"docs/reference/BENCHMARKS.md", "docs/reference/LIMITS.md", "docs/internals/*.md", "docs/internals/decisions/*.md",
 }
 
 var (
@@ -89,8 +89,15 @@ func there(t *testing.T) *named {
 // TestDocumentsNameWhatIsThere holds the documents to the source.
 func TestDocumentsNameWhatIsThere(t *testing.T) {
 	n := there(t)
-	decisions, _ := fs.Glob(os.DirFS(root(t)), "docs/decisions/*.md")
-	for _, d := range append(decisions, documents...) {
+	var pages []string
+	for _, pattern := range documents {
+		found, _ := fs.Glob(os.DirFS(root(t)), pattern)
+		if len(found) == 0 {
+			t.Errorf("no page matches %s", pattern)
+		}
+		pages = append(pages, found...)
+	}
+	for _, d := range pages {
 		page, err := os.ReadFile(filepath.Join(root(t), d))
 		if err != nil {
 			t.Fatal(err)
@@ -101,9 +108,9 @@ func TestDocumentsNameWhatIsThere(t *testing.T) {
 	}
 }
 
-// TestArchitecturePageListsTheImportRules keeps the table in docs/ARCHITECTURE.md equal to importRules.
+// TestArchitecturePageListsTheImportRules keeps the table in docs/internals/ARCHITECTURE.md equal to importRules.
 func TestArchitecturePageListsTheImportRules(t *testing.T) {
-	page, err := os.ReadFile(filepath.Join(root(t), "docs/ARCHITECTURE.md"))
+	page, err := os.ReadFile(filepath.Join(root(t), "docs/internals/ARCHITECTURE.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -116,7 +123,7 @@ func TestArchitecturePageListsTheImportRules(t *testing.T) {
 		table.WriteString("| `" + r.folder + "` | " + may + " |\n")
 	}
 	if !strings.Contains(string(page), "|---|---|\n"+table.String()+"\n") {
-		t.Errorf("docs/ARCHITECTURE.md: the import rules are out of date; the rows should be:\n%s", table.String())
+		t.Errorf("docs/internals/ARCHITECTURE.md: the import rules are out of date; the rows should be:\n%s", table.String())
 	}
 }
 

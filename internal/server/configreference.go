@@ -104,7 +104,7 @@ UTF-16 or Windows-1252. A byte order mark and Windows line endings are accepted.
 |---|---|
 | 'trine config check FILE' | Validate a configuration without starting the node. |
 | 'trine config show' | Show the effective settings and where they come from. |
-| 'trine config import FILE' | [Convert](MIGRATION.md#import-a-configuration) a rabbitmq.conf, server.properties or broker.conf. |
+| 'trine config import FILE' | [Convert](../MIGRATION.md#import-a-configuration) a rabbitmq.conf, server.properties or broker.conf. |
 | 'trine config reference' | Generate this page. |
 
 `, "'", "`")

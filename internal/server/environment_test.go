@@ -99,12 +99,12 @@ func TestThePageOfSettingsIsComplete(t *testing.T) {
 	if err := writeReference(&now); err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile("../../docs/CONFIGURATION.md")
+	page, err := os.ReadFile("../../docs/reference/CONFIGURATION.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(page, now.Bytes()) {
-		t.Error("docs/CONFIGURATION.md is out of date: go run ./cmd/trine config reference > docs/CONFIGURATION.md")
+		t.Error("docs/reference/CONFIGURATION.md is out of date: go run ./cmd/trine config reference > docs/reference/CONFIGURATION.md")
 	}
 	c := preset()
 	for key := range c.fields() {

@@ -1,5 +1,5 @@
 // Package standby keeps one cluster, the standby, a consistent copy of another, the primary, and exchanges their
-// roles. Start with [Worker] and [State]; docs/decisions/032-standby-clusters.md explains the design.
+// roles. Start with [Worker] and [State]; docs/internals/decisions/032-standby-clusters.md explains the design.
 //
 // One node of each cluster runs a Worker. The standby's worker polls the primary's for what has changed, and fetches
 // batches from any of the primary's nodes:

@@ -9,7 +9,7 @@ import (
 	"trine/tests/secured"
 )
 
-// TestConsoleSetsUpLeastPrivilegeForEachProtocol follows the example in docs/ACCESS.md, but creates the resources and
+// TestConsoleSetsUpLeastPrivilegeForEachProtocol follows the example in docs/security/ACCESS.md, but creates the resources and
 // the user in the console.
 func TestConsoleSetsUpLeastPrivilegeForEachProtocol(t *testing.T) {
 	e := secured.Start(t, "127.0.42")

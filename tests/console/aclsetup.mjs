@@ -1,4 +1,4 @@
-// Creates the resources and the least-privilege user of the example in docs/ACCESS.md, with the console alone.
+// Creates the resources and the least-privilege user of the example in docs/security/ACCESS.md, with the console alone.
 import { checkPage, checkView, go, login, open, run } from './browser.mjs';
 
 const { page, dialog, heading } = await open();

@@ -135,7 +135,7 @@ func (l *ledger) verify(t *testing.T) {
 
 // documented returns the commands in the manual that start with prefix.
 func documented(t *testing.T, prefix string) (commands []string) {
-	page, err := os.ReadFile("../../docs/MIGRATION-RABBITMQ.md")
+	page, err := os.ReadFile("../../docs/rabbitmq/MIGRATION.md")
 	check(t, err)
 	for line := range strings.Lines(string(page)) {
 		if strings.HasPrefix(line, prefix) {

@@ -37,7 +37,7 @@ func TestTwoCommandsInstallFromARepository(t *testing.T) {
 		t.Errorf("the installed program does not print a release number and its commit %s:\n%s", commit, said)
 	}
 	for _, file := range []string{"man/man1/trine-status.1", "bash-completion/completions/trine",
-		"doc/trine/README.md", "doc/trine/docs/OPERATIONS.md"} {
+		"doc/trine/README.md", "doc/trine/docs/operate/INSTALL.md"} {
 		if _, err := os.Stat(filepath.Join(dir, "usr/share", file)); err != nil {
 			t.Error(err)
 		}

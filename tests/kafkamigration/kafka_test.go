@@ -62,10 +62,10 @@ func startKafka(t *testing.T) *cluster {
 	return newCluster(t, "127.0.0.1:9092,127.0.0.2:9092,127.0.0.3:9092", kgo.SASL(plain.Auth{User: "admin", Pass: "admin"}.AsMechanism()))
 }
 
-// manualCommand returns the command of docs/MIGRATION-KAFKA.md that contains text, adapted to the test's source.
+// manualCommand returns the command of docs/kafka/MIGRATION.md that contains text, adapted to the test's source.
 func manualCommand(t *testing.T, text string) string {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/MIGRATION-KAFKA.md")
+	page, err := os.ReadFile("../../docs/kafka/MIGRATION.md")
 	check(t, err)
 	file := filepath.Join(t.TempDir(), "password")
 	check(t, os.WriteFile(file, []byte(password), 0o600))

@@ -4,7 +4,7 @@ package manual
 
 import (
 	"os"
-	"path/filepath"
+	"strings"
 	"testing"
 
 	"trine/tests/nodes"
@@ -25,7 +25,7 @@ func TestTheManualsCommandsWork(t *testing.T) {
 		if len(blocks) == 0 {
 			continue
 		}
-		t.Run(filepath.Base(page), func(t *testing.T) {
+		t.Run(strings.TrimPrefix(page, "../../"), func(t *testing.T) {
 			c, err := nodes.Dev(t.TempDir(), 3)
 			if err != nil {
 				t.Fatal(err)

@@ -33,11 +33,15 @@ var (
 
 func pages(t *testing.T) []string {
 	t.Helper()
-	docs, err := filepath.Glob("../../docs/*.md")
-	if err != nil || len(docs) == 0 {
-		t.Fatalf("no pages: %v", err)
+	all := []string{"../../README.md", "../../CHANGELOG.md"}
+	for _, pattern := range []string{"../../docs/*.md", "../../docs/*/*.md"} {
+		found, err := filepath.Glob(pattern)
+		if err != nil || len(found) == 0 {
+			t.Fatalf("no pages match %s: %v", pattern, err)
+		}
+		all = append(all, found...)
 	}
-	return append([]string{"../../README.md"}, docs...)
+	return all
 }
 
 // paste runs a block as its reader does, and reports whether it works and prints what it says.
@@ -98,7 +102,7 @@ func TestTheManualNamesCommandsThatExist(t *testing.T) {
 			}
 			seen[line] = true
 			if err := exists(strings.Fields(strings.NewReplacer("'", "", `"`, "", "…", "", "$n", "1").Replace(line))); err != nil {
-				t.Errorf("%s: trine %s: %v", filepath.Base(page), line, err)
+				t.Errorf("%s: trine %s: %v", page, line, err)
 			}
 		}
 	}

@@ -1,4 +1,4 @@
-// Package rocketmqmigration tests the procedure in docs/MIGRATION-ROCKETMQ.md against Apache RocketMQ, while Java and
+// Package rocketmqmigration tests the procedure in docs/rocketmq/MIGRATION.md against Apache RocketMQ, while Java and
 // Go clients produce and consume.
 //
 // The tests are not part of any tier. The clients keep their default intervals, so a run takes about ten minutes:

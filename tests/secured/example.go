@@ -29,7 +29,7 @@ type Example struct {
 // the nodes' addresses, such as "127.0.5".
 func Start(t *testing.T, network string) *Example {
 	t.Helper()
-	manual, err := os.ReadFile("../../docs/ACCESS.md")
+	manual, err := os.ReadFile("../../docs/security/ACCESS.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,7 +83,7 @@ func (e *Example) script(t *testing.T, heading string, renames ...string) (scrip
 		}
 	}
 	if script == "" {
-		t.Fatalf("docs/ACCESS.md has no commands under the heading %q", heading)
+		t.Fatalf("docs/security/ACCESS.md has no commands under the heading %q", heading)
 	}
 	return script
 }

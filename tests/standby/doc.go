@@ -1,2 +1,2 @@
-// Package standby tests standby links with two clusters of real processes, and runs the procedures in docs/STANDBY.md.
+// Package standby tests standby links with two clusters of real processes, and runs the procedures in docs/operate/STANDBY.md.
 package standby

@@ -14,7 +14,7 @@ import (
 
 var manualPart = regexp.MustCompile("(?ms)^#+ ([^\n]+)$|^```bash\n(.*?)^```$")
 
-// TestManualProceduresWork runs every bash block of docs/STANDBY.md in order, and causes the disaster in between.
+// TestManualProceduresWork runs every bash block of docs/operate/STANDBY.md in order, and causes the disaster in between.
 func TestManualProceduresWork(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -40,7 +40,7 @@ func TestManualProceduresWork(t *testing.T) {
 			east.Feed(t, "paid\n", "produce", "payments-eu")
 		},
 	}
-	page, err := os.ReadFile("../../docs/STANDBY.md")
+	page, err := os.ReadFile("../../docs/operate/STANDBY.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,7 +53,7 @@ func TestManualProceduresWork(t *testing.T) {
 		}
 	}
 	for heading := range before {
-		t.Errorf("docs/STANDBY.md has no heading %q", heading)
+		t.Errorf("docs/operate/STANDBY.md has no heading %q", heading)
 	}
 	mustHave(t, east, "1 2 3 east", "orders", "--peek")
 	mustHave(t, west, "1 2 3 west", "orders", "--peek")

@@ -21,5 +21,5 @@
 //
 // A Copy withholds messages that depend on a write, such as votes and append responses, until Persisted is called
 // for that write. It is not safe for concurrent use, starts no goroutines, and takes the time as an argument. See
-// also docs/REPLICATION.md.
+// also docs/internals/REPLICATION.md.
 package replica

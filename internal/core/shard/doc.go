@@ -11,6 +11,6 @@
 // A Shard is not safe for concurrent use. It has no clock, I/O, goroutines or locks, and map iteration order never
 // affects a turn, so the same events always produce the same turns.
 //
-// Start with shard.go, loop.go and parallel.go. docs/REPLICATION.md explains the protocols, and names the file for
+// Start with shard.go, loop.go and parallel.go. docs/internals/REPLICATION.md explains the protocols, and names the file for
 // each.
 package shard

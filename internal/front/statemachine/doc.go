@@ -10,8 +10,8 @@
 //   - A write with an unknown outcome ends the leadership. The machine is then reloaded, up to a new barrier.
 //
 // A machine whose requests involve many keys may run ahead of its records, provided that its responses wait for them
-// (docs/decisions/028-lite-topics-are-an-index.md). So may a machine whose successor can reconstruct the missing
-// records (docs/decisions/027-transaction-coordinator.md).
+// (docs/internals/decisions/028-lite-topics-are-an-index.md). So may a machine whose successor can reconstruct the missing
+// records (docs/internals/decisions/027-transaction-coordinator.md).
 //
 // A Machine is pure, and so is the Runner, which manages ordering, timers and pending writes. Package host connects
 // a Runner to a stream, and package machinetest tests a machine with injected faults.

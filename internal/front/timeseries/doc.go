@@ -4,6 +4,6 @@
 // [Store.Query]. The store keeps averages at each of the [Resolutions]. It stores a point only when a value changes,
 // so an idle series needs almost no memory and causes no writes.
 //
-// [Store.Persist] saves the samples to a file, which docs/FORMAT.md describes. The file is disposable: if it is
+// [Store.Persist] saves the samples to a file, which docs/internals/FORMAT.md describes. The file is disposable: if it is
 // missing, corrupt or cannot be written, only the charts are affected. Start reading at store.go.
 package timeseries

@@ -2,7 +2,7 @@
 //
 // An ordinary call tells the scheduler that its processor may be given away. If all processors were
 // idle before, it also wakes the monitor, which then polls every 20 us. With one message at a time,
-// that is a fifth of the broker's CPU time (docs/decisions/021).
+// that is a fifth of the broker's CPU time (docs/internals/decisions/021).
 //
 // Calls on sockets never block, so Conn makes them as raw system calls, which the scheduler does not
 // see. Calls on files may block for as long as the disk hangs, and a raw call would then stop the whole

@@ -115,7 +115,7 @@ func (c *converter) classifyOAuth(pattern string, rules []rule) {
 		if i := slices.IndexFunc(rules, func(r rule) bool { return r.matches(withoutListener(l.key), l.value) }); i >= 0 {
 			l.note(rules[i].status, rules[i].why)
 		} else {
-			l.fail("Trine does not support this OAuth setting; see docs/OAUTH.md for the supported ones")
+			l.fail("Trine does not support this OAuth setting; see docs/security/OAUTH.md for the supported ones")
 		}
 	}
 }

@@ -41,7 +41,7 @@ func (c *converter) convertRocketMQ() {
 	c.warnAnonymous()
 }
 
-const setMode = "set each broker's replication and flush mode with trine broker alter (see MODES.md)"
+const setMode = "set each broker's replication and flush mode with trine broker alter (see docs/MODES.md)"
 
 // replicaGroup matches the settings that make a broker or controller one of several that replicate each other.
 var replicaGroup = whole(`(?i)brokerRole=SLAVE|brokerId=[1-9]\d*|` +
@@ -73,7 +73,7 @@ var rocketRules = []rule{
 	{`autoCreate(TopicEnable|SubscriptionGroup)`, "true", Skipped, sameBehavior},
 	{`autoCreate(TopicEnable|SubscriptionGroup)`, "", Unresolved,
 		"Trine cannot disable the automatic creation of topics and subscription groups; restrict clients with ACLs"},
-	{`tls\..*`, "", Unresolved, "Trine does not support this TLS setting; see SECURITY.md"},
+	{`tls\..*`, "", Unresolved, "Trine does not support this TLS setting; see docs/security/SECURITY.md"},
 }
 
 var (

@@ -1,6 +1,6 @@
 // Package archive implements the file format of backups, for package backup and the command line. An archive is a
 // sequence of blocks ("pieces"). [Writer] and [Reader] process it in one pass, so it can be piped, and [Verify]
-// checks it. docs/FORMAT.md specifies the bytes.
+// checks it. docs/internals/FORMAT.md specifies the bytes.
 //
 //	header, Begin, then in any order:
 //	  Stream      a stream's definition; repeated if it changed during the backup

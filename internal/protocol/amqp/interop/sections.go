@@ -7,7 +7,7 @@ import (
 	"trine/internal/protocol/amqp/amqp10/encoding"
 )
 
-// Versions of the record header that require cluster version 8. docs/FORMAT.md describes their layout.
+// Versions of the record header that require cluster version 8. docs/internals/FORMAT.md describes their layout.
 const (
 	// Sectioned is a message that was published with AMQP 1.0.
 	Sectioned = 3

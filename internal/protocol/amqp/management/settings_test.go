@@ -82,7 +82,7 @@ func behavior(t *testing.T, kind string, args, policy, operator object) string {
 }
 
 func TestEverySettingHasAnEffectOrIsDocumented(t *testing.T) {
-	manual, err := os.ReadFile("../../../../docs/RABBITMQ.md")
+	manual, err := os.ReadFile("../../../../docs/rabbitmq/COMPATIBILITY.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -96,7 +96,7 @@ func TestEverySettingHasAnEffectOrIsDocumented(t *testing.T) {
 				t.Errorf("%s: listed as without effect: %v; changes %s to %s", name, listed, before, after)
 			}
 		case listed == slices.Contains(testedWithClients, name):
-			t.Errorf("%s is accepted: implement and probe it, or list it in docs/RABBITMQ.md", name)
+			t.Errorf("%s is accepted: implement and probe it, or list it in docs/rabbitmq/COMPATIBILITY.md", name)
 		}
 	}
 	for key, setting := range settings {

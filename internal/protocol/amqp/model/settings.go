@@ -119,11 +119,11 @@ func (o *Options) Set(name, value string) error {
 	}
 	if name == "consumer_disconnected_timeout" {
 		return fmt.Errorf("setting %q is not supported; use the policy key consumer-disconnected-timeout instead "+
-			"(see docs/QUORUM-QUEUES.md#unreachable-consumers)", name)
+			"(see docs/rabbitmq/QUORUM-QUEUES.md#unreachable-consumers)", name)
 	}
 	if !ok {
 		accepted := slices.AppendSeq(slices.Collect(maps.Keys(settings)), maps.Keys(aliases))
-		return protocol.UnknownSetting(name, accepted, "docs/COMPATIBILITY.md#rabbitmq")
+		return protocol.UnknownSetting(name, accepted, "docs/rabbitmq/COMPATIBILITY.md")
 	}
 	if !s.set(o, strings.TrimSpace(value)) {
 		return fmt.Errorf("invalid %s %q: must be %s", name, value, s.valid)

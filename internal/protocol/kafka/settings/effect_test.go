@@ -12,7 +12,7 @@ import (
 
 // listedWithoutEffect returns the settings in the manual's section of that name.
 func listedWithoutEffect(t *testing.T) map[string]bool {
-	page, err := os.ReadFile("../../../../docs/KAFKA-SETTINGS.md")
+	page, err := os.ReadFile("../../../../docs/kafka/COMPATIBILITY.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +49,7 @@ func TestEveryAcceptedSettingIsImplementedOrListedInTheManual(t *testing.T) {
 	listed := listedWithoutEffect(t)
 	check := func(name string, implemented bool) {
 		if implemented == listed[name] {
-			t.Errorf("%s: implemented = %v, listed without effect in docs/KAFKA-SETTINGS.md = %v", name, implemented, listed[name])
+			t.Errorf("%s: implemented = %v, listed without effect in docs/kafka/COMPATIBILITY.md = %v", name, implemented, listed[name])
 		}
 	}
 	plain, err := NewBroker(nil, nil, nil)

@@ -42,7 +42,7 @@ type Setting struct {
 	Broker string // the broker's setting that it takes where it is not given; "": none
 	def    string
 	rule
-	set func(t *Topic, v string, n float64) // nil: no effect; docs/KAFKA-SETTINGS.md must list it
+	set func(t *Topic, v string, n float64) // nil: no effect; docs/kafka/COMPATIBILITY.md must list it
 }
 
 // Kind says what values it takes.

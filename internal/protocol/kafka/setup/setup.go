@@ -63,7 +63,7 @@ func (c *Settings) rules() (r rules, err error) {
 		}
 		err := r.groups.Set(name, value)
 		if errors.Is(err, group.ErrUnknownSetting) {
-			return protocol.UnknownSetting(name, r.names(), "docs/COMPATIBILITY.md#kafka")
+			return protocol.UnknownSetting(name, r.names(), "docs/kafka/COMPATIBILITY.md")
 		}
 		return err
 	})

@@ -21,7 +21,7 @@ var implemented = strings.Fields(`fileReservedTime maxMessageSize messageDelayLe
 	lite.sub.client.quota lite.sub.reset.offset.exclusive lite.sub.reset.offset.unsubscribe`)
 
 func TestEverySettingIsImplementedOrDocumentedAsWithoutEffect(t *testing.T) {
-	page, err := os.ReadFile("../../../../docs/ROCKETMQ-SETTINGS.md")
+	page, err := os.ReadFile("../../../../docs/rocketmq/COMPATIBILITY.md")
 	if err != nil {
 		t.Fatal(err)
 	}

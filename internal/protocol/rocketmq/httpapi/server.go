@@ -64,7 +64,7 @@ func invalid(format string, args ...any) error {
 
 // unknownSetting returns the error for a name that is not in known.
 func unknownSetting(name string, known []string) error {
-	return invalid("%v", protocol.UnknownSetting(name, known, "docs/ROCKETMQ-SETTINGS.md"))
+	return invalid("%v", protocol.UnknownSetting(name, known, "docs/rocketmq/COMPATIBILITY.md"))
 }
 
 // setAttribute adds a change to the attributes of a topic or group. A nil value removes the attribute.

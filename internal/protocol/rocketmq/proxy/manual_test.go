@@ -13,7 +13,7 @@ import (
 
 func TestEveryClientSettingIsImplementedOrDocumentedAsWithoutEffect(t *testing.T) {
 	implemented := []string{"client_type", "request_timeout", "user_agent", "publishing", "topics", "subscription", "group", "subscriptions"}
-	page, err := os.ReadFile("../../../../docs/ROCKETMQ-SETTINGS.md")
+	page, err := os.ReadFile("../../../../docs/rocketmq/COMPATIBILITY.md")
 	if err != nil {
 		t.Fatal(err)
 	}

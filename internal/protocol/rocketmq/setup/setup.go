@@ -114,7 +114,7 @@ func (c *Settings) Split() (names route.Settings, broker map[string]string, err 
 	accepted := slices.Concat(route.SettingNames(), topology.SettingNames(), tlsSettingNames)
 	err = c.Settings.Each("rocketmq", func(name, value string) error {
 		if !slices.Contains(accepted, name) {
-			return protocol.UnknownSetting(name, accepted, "docs/ROCKETMQ-SETTINGS.md")
+			return protocol.UnknownSetting(name, accepted, "docs/rocketmq/COMPATIBILITY.md")
 		}
 		if slices.Contains(tlsSettingNames, name) {
 			return checkTLSSetting(name, value)
