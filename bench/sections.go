@@ -51,7 +51,7 @@ var sectionFuncs = []stackRule{
 var sectionParts = []stackRule{
 	{"Step", []string{stepFunc}},
 	{"checksums", []string{"hash/crc32."}},
-	{"encoding", []string{"trine/internal/link.(*Buffer).Add", "trine/internal/link.(*Buffer).Seal"}},
+	{"encoding", []string{"trine/internal/peerwire.(*Buffer).Add", "trine/internal/peerwire.(*Buffer).Seal"}},
 	{"socket writes", []string{"trine/internal/node/rawsys.(*Conn).TryWrite", "net.(*conn).Write", "net.(*Buffers).WriteTo"}},
 	{"socket reads", []string{"trine/internal/node/rawsys.(*Conn).Read", "net.(*conn).Read"}},
 	{"callbacks", []string{"trine/internal/core/shard.(*Answer).Deliver", "trine/internal/core/shard.(*Lent).Deliver"}},

@@ -10,7 +10,7 @@ import (
 
 // TestANodeStartsWithDefinitions: what RabbitMQ exported is there once the node serves.
 func TestANodeStartsWithDefinitions(t *testing.T) {
-	const file = "../../internal/protocol/amqp/clienttest/testdata/definitions/rabbitmq-4.0.5.json"
+	const file = "../../internal/protocol/rabbitmq/clienttest/testdata/definitions/rabbitmq-4.0.5.json"
 	p := startOn(t, "127.0.65.1", "--definitions", file)
 	for end := time.Now().Add(scriptMax); !strings.Contains(p.log(), "imported definitions"); {
 		if time.Now().After(end) {

@@ -26,7 +26,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/launch"
-	"trine/internal/link"
+	"trine/internal/peerwire"
 	"trine/tests/tier"
 )
 
@@ -124,8 +124,8 @@ func attacks() []attack {
 	const notUnderstood = `msg="closing connection after invalid request.*(read|frame|header|request|unknown|protocol)`
 	tlsHello := join([]byte{22, 3, 1, 2, 0, 1, 0, 1, 0xfc, 3, 3}, noise(1, 507))
 	get := []byte("GET / HTTP/1.1\r\nHost: x\r\n\r\n")
-	hello := link.AppendHello(nil, link.Hello{Oldest: 200, Newest: 210,
-		Peer: core.Peer{Node: 9, Disk: 9, Incarnation: 9}, Purpose: link.ForControl})
+	hello := peerwire.AppendHello(nil, peerwire.Hello{Oldest: 200, Newest: 210,
+		Peer: core.Peer{Node: 9, Disk: 9, Incarnation: 9}, Purpose: peerwire.ForControl})
 	bent := bytes.Clone(hello)
 	bent[20] ^= 1
 	amqp := []byte("AMQP\x00\x00\x09\x01")
@@ -287,9 +287,9 @@ func TestMemoryDoesNotFollowAClaimedLength(t *testing.T) {
 func TestALinkThatSpeaksGarbageEnds(t *testing.T) {
 	tier.Slow(t)
 	p := startPrey(t)
-	h := link.Hello{Oldest: link.VersionMin, Newest: link.Version, Calls: 5, Link: 7,
+	h := peerwire.Hello{Oldest: peerwire.VersionMin, Newest: peerwire.Version, Calls: 5, Link: 7,
 		Address: "127.0.62.1:1", Peer: core.Peer{Node: 1, Disk: 1, Incarnation: 1}, Knows: core.ClusterVersion}
-	call := func(purpose link.Purpose) (net.Conn, link.Hello) {
+	call := func(purpose peerwire.Purpose) (net.Conn, peerwire.Hello) {
 		t.Helper()
 		c, err := net.Dial("tcp", p.at["listen"])
 		if err != nil {
@@ -298,28 +298,28 @@ func TestALinkThatSpeaksGarbageEnds(t *testing.T) {
 		t.Cleanup(func() { c.Close() })
 		c.SetDeadline(time.Now().Add(scriptMax))
 		h.Purpose = purpose
-		c.Write(link.AppendHello(nil, h)) // an error shows on reading
-		b := make([]byte, link.HelloMax)
-		n, err := io.ReadAtLeast(c, b, link.HelloMin)
+		c.Write(peerwire.AppendHello(nil, h)) // an error shows on reading
+		b := make([]byte, peerwire.HelloMax)
+		n, err := io.ReadAtLeast(c, b, peerwire.HelloMin)
 		if err != nil {
 			t.Fatal(err)
 		}
-		back, err := link.DecodeHello(b[:n])
-		if err != nil || back.Refusal != link.Accepted {
+		back, err := peerwire.DecodeHello(b[:n])
+		if err != nil || back.Refusal != peerwire.Accepted {
 			t.Fatalf("it answers %+v, %v", back, err)
 		}
 		return c, back
 	}
-	_, back := call(link.ForProbe)
+	_, back := call(peerwire.ForProbe)
 	h.Cluster = back.Cluster
 	for i, garbage := range [][]byte{noise(8, 1000), number(1<<32-1, noise(9, 100)...), number(0),
 		number(60, append([]byte{200, 1}, noise(10, 58)...)...)} {
 		h.Link++
 		h.Peer.Incarnation++
 		var lanes [2]net.Conn
-		for j, purpose := range []link.Purpose{link.ForControl, link.ForBulk} {
+		for j, purpose := range []peerwire.Purpose{peerwire.ForControl, peerwire.ForBulk} {
 			lanes[j], _ = call(purpose)
-			lanes[j].Write(link.AppendGo(nil, link.Version))
+			lanes[j].Write(peerwire.AppendGo(nil, peerwire.Version))
 		}
 		lanes[i%2].Write(garbage)
 		for _, c := range lanes {

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"trine/internal/protocol/amqp/stream/wire"
+	"trine/internal/protocol/rabbitmq/stream/wire"
 	"trine/internal/server/certtest"
 	"trine/tests/tier"
 )

@@ -13,7 +13,6 @@ import (
 
 	"trine/internal/admin/drills"
 	"trine/internal/admin/metrics"
-	"trine/internal/admin/sites"
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/auth"
@@ -22,6 +21,7 @@ import (
 	"trine/internal/front/interop/sharing"
 	"trine/internal/front/links"
 	"trine/internal/front/monitor"
+	"trine/internal/standby/driver"
 )
 
 // Name is the key of this listener's address in core.NodeInfo.Addresses.
@@ -51,8 +51,8 @@ type Admin struct {
 	pages   pages
 	guarded http.Handler // mux, but for what pages of other sites have browsers send
 
-	historyPath string        // see SaveHistory
-	sites       *sites.Driver // see ServeSites
+	historyPath string         // see SaveHistory
+	sites       *driver.Driver // see ServeSites
 }
 
 // New makes the handler.

@@ -4,25 +4,25 @@ import (
 	"errors"
 	"net/url"
 
-	"trine/internal/admin/sites"
 	"trine/internal/core"
 	"trine/internal/front/bulk"
 	"trine/internal/front/interop"
+	"trine/internal/standby/driver"
 )
 
 // ServeSites serves the routes of standby links, and applies the cluster's role to other routes. It must be called
 // before Begin.
-func (a *Admin) ServeSites(d *sites.Driver) {
+func (a *Admin) ServeSites(d *driver.Driver) {
 	a.sites = d
-	a.mux.Handle(sites.Path, d)
+	a.mux.Handle(driver.Path, d)
 }
 
 // BulkProtocol returns a protocol that was registered with ServeBulk, or nil.
 func (a *Admin) BulkProtocol(name interop.Protocol) bulk.Protocol { return a.bulk.protocols[name] }
 
-func (a *Admin) role() sites.Role {
+func (a *Admin) role() driver.Role {
 	if a.sites == nil {
-		return sites.Role{}
+		return driver.Role{}
 	}
 	return a.sites.Role()
 }

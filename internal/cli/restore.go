@@ -13,8 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"trine/internal/admin/backup"
-	"trine/internal/admin/backup/archive"
+	"trine/internal/backup"
+	"trine/internal/backup/archive"
 	"trine/internal/cli/term"
 )
 

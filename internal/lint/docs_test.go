@@ -114,13 +114,14 @@ func TestArchitecturePageListsTheImportRules(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	list := func(words string) string { return "`" + strings.Join(strings.Fields(words), "`, `") + "`" }
 	var table strings.Builder
 	for _, r := range importRules {
 		may := "nothing else"
 		if r.may != "" {
-			may = "`" + strings.Join(strings.Fields(r.may), "`, `") + "`"
+			may = list(r.may)
 		}
-		table.WriteString("| `" + r.folder + "` | " + may + " |\n")
+		table.WriteString("| " + list(r.folders) + " | " + may + " |\n")
 	}
 	if !strings.Contains(string(page), "|---|---|\n"+table.String()+"\n") {
 		t.Errorf("docs/internals/ARCHITECTURE.md: the import rules are out of date; the rows should be:\n%s", table.String())

@@ -8,28 +8,26 @@ import (
 )
 
 // coreTypes are the only packages of the core that code above the node may use.
-const coreTypes = "core core/record core/wire"
+const coreTypes = "core core/forecast core/record core/wire"
 
 // importRules lists what each folder of internal/ may import besides its own packages. The first row that matches a
 // package applies. Every row refers only to rows below it, so no import runs upward. Tests may import anything.
-var importRules = []struct{ folder, may string }{
-	{"lint", ""},
+var importRules = []struct{ folders, may string }{
 	{"drill", "admin journal/... node/secret launch/... rocketclient"},
-	{"sim", "standby journal/... link core/..."},
-	{"server", "cli/... admin/... protocol/... front/... standby node/... journal/... core/... launch"},
-	{"cli", "admin/... protocol/... front/... standby " + coreTypes},
-	{"admin", "protocol front/... standby " + coreTypes},
+	{"sim", "standby journal/... peerwire core/..."},
+	{"server", "cli/... admin/... standby/... backup/... protocol/... front/... node/... journal/... core/... launch"},
+	{"cli", "admin/... standby/... backup/... protocol/... front/... " + coreTypes},
+	{"admin", "standby/... protocol front/... " + coreTypes},
+	{"standby/driver", "backup standby front/... " + coreTypes},
+	{"backup", "standby protocol front/... " + coreTypes},
 	{"protocol/*", "protocol front/... " + coreTypes},
 	{"protocol", "front/... " + coreTypes},
 	{"front/fronttest", "front core/..."},
 	{"front", coreTypes},
 	{"standby", coreTypes},
-	{"node", "journal/... link core core/pace core/recovery core/shard"},
-	{"journal", "core/..."},
-	{"link", "core/..."},
-	{"core", ""},
-	{"launch", ""},
-	{"rocketclient", ""},
+	{"node", "journal/... peerwire core core/pace core/recovery core/shard"},
+	{"journal peerwire", "core/..."},
+	{"core launch lint rocketclient", ""},
 }
 
 // matches reports whether pkg matches one of the space-separated patterns. A pattern that ends in "/..." also
@@ -57,11 +55,14 @@ func folderOf(pkg, pattern string) string {
 // allowedImports returns the patterns of what pkg may import, or "" if no rule covers pkg.
 func allowedImports(pkg string) string {
 	for _, r := range importRules {
-		if own := folderOf(pkg, r.folder); own != "" {
-			if own == "protocol" { // The folders below it are the protocols, which it must not know.
+		for _, folder := range strings.Fields(r.folders) {
+			switch own := folderOf(pkg, folder); own {
+			case "":
+			case "protocol", "standby": // They must not know the packages below them, which have their own rows.
 				return r.may
+			default:
+				return own + "/... " + r.may
 			}
-			return own + "/... " + r.may
 		}
 	}
 	return ""

@@ -19,8 +19,8 @@ var rules = map[string]rule{
 func within(pkg, top string) bool { return pkg == top || strings.HasPrefix(pkg, top+"/") }
 
 // purePackages must give the same outputs for the same inputs.
-const purePackages = "core/... link/... standby front/statemachine protocol/*/wire/... protocol/amqp/route " +
-	"protocol/amqp/*/wire/... protocol/amqp/amqp10/encoding protocol/amqp/amqp10/filter " +
+const purePackages = "core/... peerwire standby front/statemachine protocol/*/wire/... protocol/rabbitmq/route " +
+	"protocol/rabbitmq/*/wire/... protocol/rabbitmq/amqp10/encoding protocol/rabbitmq/amqp10/filter " +
 	"protocol/kafka/group/... protocol/kafka/sharegroup/* protocol/kafka/txn protocol/rocketmq/filter " +
 	"protocol/rocketmq/lite/dispatch protocol/rocketmq/nameserver/route protocol/rocketmq/pop/ledger"
 
@@ -62,7 +62,7 @@ func words(files []*file) (bad []string) {
 	for _, f := range files {
 		p := f.pkg()
 		if f.test() || f.path == "internal/core/record/doc.go" || !strings.HasPrefix(f.path, "internal/") ||
-			!(within(p, "core") || within(p, "link") || within(p, "journal") || within(p, "node")) {
+			!(within(p, "core") || within(p, "peerwire") || within(p, "journal") || within(p, "node")) {
 			continue
 		}
 		for i, line := range strings.Split(f.src, "\n") {

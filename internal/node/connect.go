@@ -12,7 +12,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/pace"
-	wire "trine/internal/link"
+	wire "trine/internal/peerwire"
 )
 
 // The node with the lower ID establishes a link. It opens the control connection, on which both sides agree on the

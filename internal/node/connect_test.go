@@ -14,7 +14,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/pace"
 	"trine/internal/core/shard"
-	wire "trine/internal/link"
+	wire "trine/internal/peerwire"
 )
 
 // unusedShard is a data shard that owns no stream.

@@ -8,7 +8,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	wire "trine/internal/link"
+	wire "trine/internal/peerwire"
 )
 
 // ErrForgot ends a node whose data directory was put back from an older copy. The disk has lost what it

@@ -14,7 +14,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/pace"
-	wire "trine/internal/link"
+	wire "trine/internal/peerwire"
 )
 
 // heardMax is how long after the last message of a connected run another run of the same node or disk

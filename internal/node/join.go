@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"trine/internal/core"
-	wire "trine/internal/link"
+	wire "trine/internal/peerwire"
 )
 
 // How often a node without a cluster asks, and how often it says that it waits.

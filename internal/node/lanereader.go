@@ -8,7 +8,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	wire "trine/internal/link"
+	wire "trine/internal/peerwire"
 )
 
 // A lane reads into one buffer again and again, so that the buffer stays in the CPU cache. It starts small, and is

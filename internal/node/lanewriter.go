@@ -10,7 +10,7 @@ import (
 	"sync"
 
 	"trine/internal/core"
-	wire "trine/internal/link"
+	wire "trine/internal/peerwire"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 
 	"trine/internal/core"
-	wire "trine/internal/link"
 	"trine/internal/node/rawsys"
+	wire "trine/internal/peerwire"
 )
 
 // windowBytes is how much may wait for the event loops before a link is read no further. Its bulk lanes have equal

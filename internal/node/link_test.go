@@ -10,7 +10,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	wire "trine/internal/link"
+	wire "trine/internal/peerwire"
 	"trine/tests/tier"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/recovery"
-	wire "trine/internal/link"
+	wire "trine/internal/peerwire"
 )
 
 // Several survivors of a lost majority must agree on whose catalog is the newest, and on the longest copy

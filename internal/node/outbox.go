@@ -7,7 +7,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/pace"
 	"trine/internal/core/shard"
-	wire "trine/internal/link"
+	wire "trine/internal/peerwire"
 )
 
 // An outbox sends the messages of one event loop's turns. Several outboxes may use the same link at once.

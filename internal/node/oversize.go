@@ -6,7 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	wire "trine/internal/link"
+	wire "trine/internal/peerwire"
 )
 
 // refuseOversize handles a message that is too large for the peer, which normally runs an earlier release. Other

@@ -7,7 +7,7 @@ import (
 	"net"
 	"time"
 
-	wire "trine/internal/link"
+	wire "trine/internal/peerwire"
 )
 
 // A path check is a Hello with wire.ForPathCheck and then a probe, on a connection of its own. It uses no TLS, because

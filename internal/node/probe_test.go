@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"trine/internal/core"
-	wire "trine/internal/link"
+	wire "trine/internal/peerwire"
 )
 
 // The loss of real packets is tested in tests/faults.

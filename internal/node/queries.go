@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"trine/internal/core"
-	wire "trine/internal/link"
+	wire "trine/internal/peerwire"
 )
 
 // queries are the connections on which other nodes' front ends ask this one's. They come

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	wire "trine/internal/link"
+	wire "trine/internal/peerwire"
 )
 
 // askOver sends one HTTP request to a node's front ends.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"trine/internal/core"
-	wire "trine/internal/link"
+	wire "trine/internal/peerwire"
 )
 
 // A refusal that will not pass by itself is said again every refusalAgain; it ends

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"trine/internal/core"
-	wire "trine/internal/link"
+	wire "trine/internal/peerwire"
 )
 
 // TestRefusedCallsAreLoggedOnce: a node that does not fit calls many times a second.

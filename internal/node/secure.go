@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"trine/internal/core"
-	wire "trine/internal/link"
 	"trine/internal/node/secret"
+	wire "trine/internal/peerwire"
 )
 
 // A connection between nodes begins with a Hello, or with TLS and a Hello in it. Its first

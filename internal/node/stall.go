@@ -11,7 +11,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	wire "trine/internal/link"
+	wire "trine/internal/peerwire"
 )
 
 // The failure detector finds stalled connections in the byte counts of a link (core/health). After a stall or a

@@ -7,7 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	wire "trine/internal/link"
+	wire "trine/internal/peerwire"
 )
 
 func TestLinksFollowTheFailureTimeout(t *testing.T) {

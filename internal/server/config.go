@@ -19,7 +19,7 @@ import (
 	"trine/internal/front/textfile"
 	"trine/internal/node"
 	"trine/internal/protocol"
-	amqp "trine/internal/protocol/amqp/setup"
+	amqp "trine/internal/protocol/rabbitmq/setup"
 	"trine/internal/server/configimport"
 )
 

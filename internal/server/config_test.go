@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	amqp "trine/internal/protocol/amqp/setup"
 	kafka "trine/internal/protocol/kafka/setup"
+	amqp "trine/internal/protocol/rabbitmq/setup"
 )
 
 func TestSettingsOfAFileAndOfFlagsHoldTogether(t *testing.T) {

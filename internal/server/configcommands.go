@@ -17,7 +17,7 @@ import (
 	"trine/internal/cli/term"
 	"trine/internal/front/auth/oauth"
 	"trine/internal/protocol"
-	amqp "trine/internal/protocol/amqp/setup"
+	amqp "trine/internal/protocol/rabbitmq/setup"
 )
 
 // ConfigCommand returns trine config and its subcommands.

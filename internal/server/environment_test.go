@@ -12,8 +12,8 @@ import (
 	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/encoding/unicode"
 
-	amqp "trine/internal/protocol/amqp/setup"
 	kafka "trine/internal/protocol/kafka/setup"
+	amqp "trine/internal/protocol/rabbitmq/setup"
 )
 
 // TestFlagsStandAboveVariablesAndTheseAboveTheFile, for each type of setting.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"trine/internal/admin"
-	"trine/internal/admin/backup"
+	"trine/internal/backup"
 	"trine/internal/front"
 	"trine/internal/front/auth"
 	"trine/internal/front/auth/oauth"

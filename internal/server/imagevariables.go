@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"trine/internal/node"
-	amqp "trine/internal/protocol/amqp/setup"
+	amqp "trine/internal/protocol/rabbitmq/setup"
 	"trine/internal/server/configimport"
 )
 

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"trine/internal/protocol"
-	amqp "trine/internal/protocol/amqp/setup"
 	kafka "trine/internal/protocol/kafka/setup"
+	amqp "trine/internal/protocol/rabbitmq/setup"
 	"trine/internal/server/configimport"
 )
 

@@ -1,15 +1,15 @@
 package server
 
 import (
-	"trine/internal/admin/sites"
 	"trine/internal/front/links"
+	"trine/internal/standby/driver"
 )
 
 // serveStandby adds the driver of standby links. It must run before the protocols open their listeners, so that a
 // node that is not a primary never serves a client.
 func (s *server) serveStandby() {
 	h := s.host
-	d := sites.New(sites.Options{Core: seam{s.node}, Manager: h.Links, Gate: h.Gate, Budget: h.Budget,
+	d := driver.New(driver.Options{Core: seam{s.node}, Manager: h.Links, Gate: h.Gate, Budget: h.Budget,
 		Roster: s.admin.Roster(), Clock: h.Clock, Log: s.log, Survey: s.admin.Survey, Protocol: s.admin.BulkProtocol,
 		Resume: s.node.Resume})
 	h.Closing(d.Close)

@@ -10,7 +10,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/shard"
 	"trine/internal/front"
-	"trine/internal/protocol/amqp/stream/dedup"
+	"trine/internal/protocol/rabbitmq/stream/dedup"
 	"trine/tests/tier"
 )
 

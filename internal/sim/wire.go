@@ -7,7 +7,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/pace"
 	"trine/internal/core/shard"
-	"trine/internal/link"
+	"trine/internal/peerwire"
 )
 
 // wire is the network between two nodes: a control connection and bulk connections, in order within each.
@@ -182,12 +182,12 @@ func (l *wire) send(from *Node, lane core.Lane, m core.Message) {
 
 func (l *wire) sendOn(from *Node, connection int, m core.Message) {
 	l.sent++
-	p := parcel{from: from, to: l.other(from), connection: connection, data: link.Append(nil, m), n: l.sent}
+	p := parcel{from: from, to: l.other(from), connection: connection, data: peerwire.Append(nil, m), n: l.sent}
 	l.count(&p).written += uint64(len(p.data))
 	if l.physical {
 		l.write(&p)
 	}
-	if len(p.data) > link.MessageMax {
+	if len(p.data) > peerwire.MessageMax {
 		_, knows := p.to.release()
 		core.Assert(knows >= core.LargeEntriesVersion, "%T of %d bytes is too large for node %d", m, len(p.data), p.to.ID)
 	}
@@ -263,7 +263,7 @@ func (l *wire) propagate(p parcel, departs core.Time) {
 
 func (p *parcel) deliver() {
 	p.to.w.wire(p.from.ID, p.to.ID).count(p).delivered += uint64(len(p.data))
-	m, err := link.Decode(p.data, link.Version)
+	m, err := peerwire.Decode(p.data, peerwire.Version)
 	if err != nil {
 		panic(fmt.Sprintf("what link encoded it must decode: %v", err))
 	}

@@ -21,7 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"trine/internal/admin/backup/archive"
+	"trine/internal/backup/archive"
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/core/wire"
@@ -163,7 +163,7 @@ func farOffset(t *testing.T, c *nodes.Cluster) {
 // firstRelease restores a queue from a backup that the first release with backups took.
 func firstRelease(t *testing.T, c *nodes.Cluster) {
 	t.Helper()
-	out, err := nodes.Trine("backup", "restore", "../../internal/admin/backup/archive/testdata/version1.trinebackup",
+	out, err := nodes.Trine("backup", "restore", "../../internal/backup/archive/testdata/version1.trinebackup",
 		"--queue", "work", "--http", c.Hosts[0]+":15672")
 	if err != nil {
 		t.Fatal(out, err)

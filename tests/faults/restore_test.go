@@ -21,10 +21,10 @@ import (
 // earlierBackup was written by release eff709f. Its topic jobs has three records and is shared with AMQP and RocketMQ.
 // The consumer group billing is at offset 1, and the share group workers at 2. The exchange shop routes the key k to
 // the queue mail, which has one message.
-const earlierBackup = "../../internal/admin/backup/archive/testdata/eff709f.trinebackup"
+const earlierBackup = "../../internal/backup/archive/testdata/eff709f.trinebackup"
 
 // laterBackup has the same contents, and was written by release 66fddf6e.
-const laterBackup = "../../internal/admin/backup/archive/testdata/66fddf6e.trinebackup"
+const laterBackup = "../../internal/backup/archive/testdata/66fddf6e.trinebackup"
 
 func TestBackupOfEarlierReleaseRestoresWithEveryKindOfGroup(t *testing.T) {
 	c := dev(t, 1)

@@ -6,8 +6,8 @@ package protocols
 
 import (
 	"trine/internal/front/interop"
-	amqp "trine/internal/protocol/amqp/interop"
 	kafka "trine/internal/protocol/kafka/interop"
+	amqp "trine/internal/protocol/rabbitmq/interop"
 	rocketmq "trine/internal/protocol/rocketmq/interop"
 )
 

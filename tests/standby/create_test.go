@@ -14,8 +14,8 @@ import (
 	"strings"
 	"testing"
 
-	"trine/internal/admin/sites"
 	"trine/internal/server/certtest"
+	"trine/internal/standby/driver"
 	"trine/tests/standby/site"
 	"trine/tests/tier"
 )
@@ -148,7 +148,7 @@ func as(user string) func(*http.Request) {
 func checkRoutes(t *testing.T, s *site.Site) {
 	expect := func(route string, authorize func(*http.Request), want int) {
 		method, path, _ := strings.Cut(route, " ")
-		if status, body := call(t, s, method, sites.Path+path, authorize); status != want {
+		if status, body := call(t, s, method, driver.Path+path, authorize); status != want {
 			t.Errorf("%s: got status %d, want %d: %s", route, status, want, body)
 		}
 	}

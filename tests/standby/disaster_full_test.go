@@ -17,7 +17,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"trine/internal/admin/sites"
+	"trine/internal/standby/driver"
 	"trine/tests/standby/site"
 )
 
@@ -40,7 +40,7 @@ func TestSiteLossIsRecoverable(t *testing.T) {
 	west.Run(t, "link", "pause", site.Link)
 	writeLostData(t, east)
 	east.Kill()
-	var result sites.Result
+	var result driver.Result
 	if err := json.Unmarshal([]byte(west.Run(t, "link", "promote", site.Link, "--yes", "--json")), &result); err != nil ||
 		result.Report == nil || result.Report.CopiedAt == 0 || len(result.Report.Objects) != len(names) {
 		t.Errorf("unexpected result of the promotion: %+v, %v", result.Report, err)

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"trine/internal/admin/sites"
+	"trine/internal/standby/driver"
 	"trine/tests/standby/site"
 )
 
@@ -28,7 +28,7 @@ func TestIncidentsAreReportedWithoutUnderstatement(t *testing.T) {
 	east.Run(t, "topic", "create", "late", "--partitions", "3")
 	east.Run(t, "topic", "alter", "clicks", "--setting", "retention.ms=12345678")
 
-	var result sites.Result
+	var result driver.Result
 	out := west.Run(t, "link", "promote", site.Link, "--force", "--yes", "--json")
 	if err := json.Unmarshal([]byte(out), &result); err != nil || result.Report == nil || result.Report.EndsAt == 0 {
 		t.Errorf("the report does not say as of when the end offsets are known: %s", out)

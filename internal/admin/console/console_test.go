@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"trine/internal/protocol"
-	amqp "trine/internal/protocol/amqp/setup"
 	kafka "trine/internal/protocol/kafka/setup"
+	amqp "trine/internal/protocol/rabbitmq/setup"
 	rocketmq "trine/internal/protocol/rocketmq/setup"
 )
 

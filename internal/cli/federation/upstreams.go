@@ -12,8 +12,8 @@ import (
 
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
-	"trine/internal/protocol/amqp/client"
-	"trine/internal/protocol/amqp/federation"
+	"trine/internal/protocol/rabbitmq/client"
+	"trine/internal/protocol/rabbitmq/federation"
 )
 
 // parameter is an upstream or an upstream set.

@@ -14,11 +14,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"trine/internal/admin/sites"
 	"trine/internal/cli/term"
+	"trine/internal/standby/driver"
 )
 
-const lostPath = sites.Path + "lost"
+const lostPath = driver.Path + "lost"
 
 var errRejoinFirst = errors.New("the losses of the last promotion are not known until this cluster has rejoined; " +
 	"run trine link rejoin first, or wait for it to complete")
@@ -49,8 +49,8 @@ func (c *commands) lost() *cobra.Command {
 
 // getLost returns what was lost in the incidents that --term selects. It returns an incomplete result together with
 // errRejoinFirst, unless the user has selected an incident.
-func (c *commands) getLost(cmd *cobra.Command) (*sites.Lost, error) {
-	var lost sites.Lost
+func (c *commands) getLost(cmd *cobra.Command) (*driver.Lost, error) {
+	var lost driver.Lost
 	if err := c.Call(http.MethodGet, lostPath, nil, nil, &lost); err != nil {
 		return nil, err
 	}
@@ -61,8 +61,8 @@ func (c *commands) getLost(cmd *cobra.Command) (*sites.Lost, error) {
 		return &lost, nil
 	}
 	selected, _ := cmd.Flags().GetInt64("term") // the flag has this type
-	lost.Messages = slices.DeleteFunc(lost.Messages, func(m sites.LostMessages) bool { return m.Term != selected })
-	lost.Changes = slices.DeleteFunc(lost.Changes, func(l sites.LostChanges) bool { return l.Term != selected })
+	lost.Messages = slices.DeleteFunc(lost.Messages, func(m driver.LostMessages) bool { return m.Term != selected })
+	lost.Changes = slices.DeleteFunc(lost.Changes, func(l driver.LostChanges) bool { return l.Term != selected })
 	if lost.Incomplete {
 		term.Warn("%v", errRejoinFirst)
 	}
@@ -72,7 +72,7 @@ func (c *commands) getLost(cmd *cobra.Command) (*sites.Lost, error) {
 	return &lost, nil
 }
 
-func printLost(lost *sites.Lost) error {
+func printLost(lost *driver.Lost) error {
 	t := term.NewTable(term.Stdout, "QUEUE OR PARTITION", "MESSAGES", "OFFSETS", "TERM", "SET ASIDE")
 	for _, m := range lost.Messages {
 		t.Row(m.Description, countText(&m), fmt.Sprintf("%d-%d", m.From, m.End-1), fmt.Sprint(m.Term), timeText(m.At))
@@ -82,10 +82,10 @@ func printLost(lost *sites.Lost) error {
 		none = "This cluster has not set aside any messages."
 	}
 	err := t.End(none)
-	if slices.ContainsFunc(lost.Messages, func(m sites.LostMessages) bool { return m.Expired > 0 }) {
+	if slices.ContainsFunc(lost.Messages, func(m driver.LostMessages) bool { return m.Expired > 0 }) {
 		term.Println("\nExpired messages were deleted before this cluster was fenced, and cannot be exported.")
 	}
-	if slices.ContainsFunc(lost.Messages, func(m sites.LostMessages) bool { return m.Open > 0 }) {
+	if slices.ContainsFunc(lost.Messages, func(m driver.LostMessages) bool { return m.Open > 0 }) {
 		term.Println("\nTo export the messages of open transactions too, use --open-transactions.")
 	}
 	for _, changes := range lost.Changes {
@@ -104,7 +104,7 @@ func printLost(lost *sites.Lost) error {
 }
 
 // countText returns a text such as "12 (4 expired), and 2 in open transactions".
-func countText(m *sites.LostMessages) string {
+func countText(m *driver.LostMessages) string {
 	text := fmt.Sprint(m.Count)
 	if m.Estimated {
 		text = "up to " + text
@@ -118,7 +118,7 @@ func countText(m *sites.LostMessages) string {
 	return text
 }
 
-func printLostChange(change *sites.LostChange) {
+func printLostChange(change *driver.LostChange) {
 	verb := "created or changed"
 	if change.Deleted {
 		verb = "deleted"
@@ -140,8 +140,8 @@ func (f *lostFilter) flags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.vhost, "vhost", "", "virtual host of the queue, if the name is ambiguous")
 }
 
-func (f *lostFilter) find(lost *sites.Lost, name string) ([]sites.LostMessages, error) {
-	var found []sites.LostMessages
+func (f *lostFilter) find(lost *driver.Lost, name string) ([]driver.LostMessages, error) {
+	var found []driver.LostMessages
 	var names []string
 	for _, m := range lost.Messages {
 		names = append(names, m.Name)
@@ -163,7 +163,7 @@ func (f *lostFilter) find(lost *sites.Lost, name string) ([]sites.LostMessages, 
 	return found, nil
 }
 
-func lostMessagesPath(m *sites.LostMessages) string {
+func lostMessagesPath(m *driver.LostMessages) string {
 	return fmt.Sprintf("%s/messages/%d", lostPath, m.ID)
 }
 
@@ -203,7 +203,7 @@ func (c *commands) exportLost() *cobra.Command {
 	return cmd
 }
 
-func (c *commands) copyLost(m *sites.LostMessages, openTransactions bool) error {
+func (c *commands) copyLost(m *driver.LostMessages, openTransactions bool) error {
 	query := url.Values{"open_transactions": {fmt.Sprint(openTransactions)}}
 	response, err := c.Send(context.Background(), &http.Client{}, http.MethodGet, lostMessagesPath(m), query, nil)
 	if err != nil {
@@ -247,7 +247,7 @@ func (c *commands) discardLost() *cobra.Command {
 	return cmd
 }
 
-func (c *commands) discard(cmd *cobra.Command, lost *sites.Lost, yes bool) error {
+func (c *commands) discard(cmd *cobra.Command, lost *driver.Lost, yes bool) error {
 	var paths []string
 	var count int64
 	for i := range lost.Messages {

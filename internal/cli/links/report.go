@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"trine/internal/admin/sites"
 	"trine/internal/cli/term"
 	"trine/internal/core"
+	"trine/internal/standby/driver"
 )
 
 func (c *commands) report() *cobra.Command {
@@ -32,7 +32,7 @@ func (c *commands) report() *cobra.Command {
 		if c.asJSON {
 			return term.PrintJSON(response)
 		}
-		var r sites.Report
+		var r driver.Report
 		if err := json.Unmarshal(response, &r); err != nil {
 			return err
 		}
@@ -46,7 +46,7 @@ func timeText(at core.Stamp) string {
 	return time.UnixMilli(int64(at)).UTC().Format("2006-01-02 15:04:05.000 UTC")
 }
 
-func printReportSummary(r *sites.Report) {
+func printReportSummary(r *driver.Report) {
 	if r.ContactAt != 0 {
 		term.Printf("The last contact with the former primary was at %s.\n", timeText(r.ContactAt))
 	}
@@ -77,7 +77,7 @@ func printReportSummary(r *sites.Report) {
 	term.Println("For the exact loss, rejoin the former primary and run trine link lost there.")
 }
 
-func printReportDetails(r *sites.Report, all bool) error {
+func printReportDetails(r *driver.Report, all bool) error {
 	known := func(n int64) any {
 		if n < 0 {
 			return "unknown"

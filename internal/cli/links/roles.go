@@ -9,10 +9,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"trine/internal/admin"
-	"trine/internal/admin/sites"
 	"trine/internal/cli/term"
 	"trine/internal/front/links"
 	"trine/internal/standby"
+	"trine/internal/standby/driver"
 )
 
 // getStandby is get for a command that only standby links have.
@@ -30,7 +30,7 @@ func (c *commands) printResult(result json.RawMessage, summary string) error {
 	if c.asJSON {
 		return term.PrintJSON(result)
 	}
-	var r sites.Result
+	var r driver.Result
 	if err := json.Unmarshal(result, &r); err != nil {
 		return err
 	}

@@ -14,7 +14,7 @@ import (
 
 	"trine/internal/cli/term"
 	"trine/internal/front/monitor"
-	amqp "trine/internal/protocol/amqp/interop"
+	amqp "trine/internal/protocol/rabbitmq/interop"
 )
 
 func splitLines(s string) []string { return strings.Split(strings.ReplaceAll(s, "\t", "    "), "\n") }

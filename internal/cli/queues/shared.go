@@ -8,7 +8,7 @@ import (
 
 	"trine/internal/admin"
 	"trine/internal/cli/remote"
-	amqp "trine/internal/protocol/amqp/interop"
+	amqp "trine/internal/protocol/rabbitmq/interop"
 )
 
 // deleteError explains why a queue or exchange was not deleted. For one that is shared from another protocol,

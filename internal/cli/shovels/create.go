@@ -11,8 +11,8 @@ import (
 
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
-	"trine/internal/protocol/amqp/client"
-	"trine/internal/protocol/amqp/shovel"
+	"trine/internal/protocol/rabbitmq/client"
+	"trine/internal/protocol/rabbitmq/shovel"
 )
 
 // settingFlags are the flags that set one key of the definition.

@@ -15,7 +15,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/auth"
 	"trine/internal/front/fronttest"
-	"trine/internal/protocol/amqp/acl"
+	"trine/internal/protocol/rabbitmq/acl"
 )
 
 var _ acl.Gate = (*auth.Gate)(nil)

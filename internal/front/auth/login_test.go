@@ -12,7 +12,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/auth"
 	"trine/internal/front/fronttest"
-	"trine/internal/protocol/amqp"
+	amqp "trine/internal/protocol/rabbitmq/amqp091"
 	"trine/tests/tier"
 )
 

@@ -9,7 +9,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/front/interop/sharing"
-	letters "trine/internal/protocol/amqp/interop"
+	letters "trine/internal/protocol/rabbitmq/interop"
 	"trine/internal/protocol/rocketmq/interop"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"

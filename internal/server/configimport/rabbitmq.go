@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"trine/internal/protocol"
-	"trine/internal/protocol/amqp/setup"
+	"trine/internal/protocol/rabbitmq/setup"
 )
 
 func (c *converter) convertRabbitMQ() {

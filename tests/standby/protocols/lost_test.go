@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"trine/internal/admin/sites"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/standby/driver"
 	"trine/tests/standby/site"
 )
 
@@ -135,9 +135,9 @@ func runStages(t *testing.T, stages []func(), run func(t *testing.T, name string
 	}
 }
 
-func listLost(t *testing.T, s *site.Site) []sites.LostMessages {
+func listLost(t *testing.T, s *site.Site) []driver.LostMessages {
 	t.Helper()
-	var lost sites.Lost
+	var lost driver.Lost
 	check(t, json.Unmarshal([]byte(s.Run(t, "link", "lost", "--json")), &lost))
 	return lost.Messages
 }

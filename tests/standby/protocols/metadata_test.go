@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"trine/internal/admin/backup/archive"
-	"trine/internal/admin/sites/rules"
+	"trine/internal/backup/archive"
 	"trine/internal/core/wire"
+	"trine/internal/standby/driver/rules"
 	_ "trine/tests/protocols"
 	"trine/tests/standby/site"
 )

@@ -9,8 +9,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/interop"
-	letters "trine/internal/protocol/amqp/interop"
-	amqp "trine/internal/protocol/amqp/wire"
+	letters "trine/internal/protocol/rabbitmq/interop"
+	amqp "trine/internal/protocol/rabbitmq/wire"
 	sents "trine/internal/protocol/rocketmq/interop"
 	rocket "trine/internal/protocol/rocketmq/wire"
 )

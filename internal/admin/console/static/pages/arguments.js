@@ -1,5 +1,5 @@
 // The queue arguments that "Create queue" has a field for. `queues` has the initials of the queue types that
-// accept an argument: classic, quorum and stream. A test in protocol/amqp/declare compares this list with the broker's.
+// accept an argument: classic, quorum and stream. A test in protocol/rabbitmq/declare compares this list with the broker's.
 
 export const queueArguments = [
   { name: 'x-max-length', queues: 'cq', group: 'Limits', label: 'Maximum length', type: 'number', min: 0 },

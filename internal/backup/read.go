@@ -1,0 +1,243 @@
+package backup
+
+import (
+	"context"
+	"math"
+	"slices"
+	"time"
+
+	"trine/internal/backup/archive"
+	"trine/internal/core"
+	"trine/internal/core/record"
+	"trine/internal/front/interop/convert"
+)
+
+const (
+	readBytes  = 1 << 20
+	rangesMost = 1 << 14 // of messages that are not settled, asked for at a time
+	retryEvery = 200 * time.Millisecond
+	waitedMost = 30 * time.Second // for streams without a leader, in the whole backup
+)
+
+// reader reads one stream after another.
+type reader struct {
+	*writing
+	final       bool // no later pass reads these streams, so open transactions cannot be left to it
+	all         bool // what is settled too
+	uncommitted bool // reads continue behind open transactions
+	coder       record.Coder
+
+	remote bool // another node leads the stream, and there is memory to read ahead
+	ahead  *readAhead
+}
+
+// read continues reading a stream up to the end that it has at first. What cannot be read is noted in t.Lacks.
+// An error comes from the archive, or from the end of ctx.
+func (r *reader) read(ctx context.Context, t *taken) error {
+	t.Lacks, r.uncommitted = "", false
+	defer func() { t.Next, r.ahead = t.at, nil }()
+	if r.remote = t.Leader != r.s.c.Self().Node && r.remoteBytes > 0; r.remote {
+		r.remoteReaders.Add(1)
+		defer r.remoteReaders.Add(-1)
+	}
+	for end := core.Offset(-1); end < 0 || t.at < end; {
+		a, unsettled, known, err := r.some(ctx, t)
+		if err != nil {
+			return t.failed(ctx, err)
+		}
+		if end < 0 {
+			end = a.Committed
+		}
+		if r.uncommitted {
+			a.Batches = below(a.Batches, end)
+		} else if t.Keep.Compact { // a later record of a key may have taken the place of one below
+			end = max(end, a.Stable)
+		}
+		switch t.Start = a.Start; {
+		case t.at < a.Start:
+			t.at = a.Start
+		case len(a.Batches) > 0:
+			if err := r.take(t, &a, unsettled, known); err != nil {
+				return err
+			}
+		case r.uncommitted:
+			t.at = max(t.at, min(end, a.Committed))
+			return nil
+		default:
+			t.at = max(t.at, a.Stable) // nothing is left up to there
+			if t.at >= end || a.Stable == a.Committed || !r.final {
+				return nil
+			}
+			if r.awaitTransaction(ctx) {
+				continue
+			}
+			if err := r.passOpenTransactions(ctx, t, end); err != nil {
+				return t.failed(ctx, err)
+			}
+		}
+	}
+	return nil
+}
+
+// failed notes why a stream cannot be read. It returns an error only if the backup itself has ended.
+func (t *taken) failed(ctx context.Context, err error) error {
+	if ctx.Err() == nil && core.KindOf(err) != core.NotExist { // look finds that it was deleted
+		t.Lacks = err.Error()
+	}
+	return context.Cause(ctx)
+}
+
+// sleep waits for d, and reports whether ctx is still active.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+	return ctx.Err() == nil
+}
+
+// alive reports whether the cluster considers a node alive.
+func (s *Server) alive(id core.NodeID) bool {
+	return slices.ContainsFunc(s.c.Cluster().Nodes(), func(n core.NodeInfo) bool { return n.Node == id && n.Alive })
+}
+
+func (s *Server) leaderless(st *core.Stream) bool { return !s.alive(st.Leader) }
+
+// some reads some batches of a stream. Of a queue it also returns what is not settled below known.
+//
+// The leader is asked first. A replica is read once a stream has stayed without a leader for one attempt, or when
+// the backup has no time left to wait.
+func (r *reader) some(ctx context.Context, t *taken) (a core.ReadAnswer, rs []core.OffsetRange, known core.Offset,
+	err error) {
+	for retry := false; ; retry = true {
+		began, st := time.Now(), t.Stream
+		if now := r.s.c.Streams().Lookup(st.Name); now != nil && now.ID == st.ID {
+			st = now // it may have another leader by now
+		}
+		patient := r.waited.Load() <= int64(waitedMost)
+		replica := retry && !patient || r.s.leaderless(st) && (retry || t.fromReplica || !patient)
+		a, rs, known, err = r.attempt(ctx, t, st, replica)
+		switch {
+		case err == nil && replica && a.Leader != 0 && patient: // a leader was elected meanwhile
+		case err == nil:
+			if t.fromReplica = replica; replica {
+				t.Lacks = "the leader was unavailable; the backup was taken from a follower and may be missing the latest messages"
+			}
+			return a, rs, known, nil
+		case core.KindOf(err) == core.NotExist || replica && !patient:
+			return a, rs, known, err
+		}
+		if !sleep(ctx, retryEvery) {
+			return a, rs, known, context.Cause(ctx)
+		}
+		r.waited.Add(int64(time.Since(began)))
+	}
+}
+
+// attempt is one try of some. st is the stream as the catalog has it now.
+func (r *reader) attempt(ctx context.Context, t *taken, st *core.Stream, replica bool) (a core.ReadAnswer,
+	rs []core.OffsetRange, known core.Offset, err error) {
+	if !slices.ContainsFunc(st.Members, func(m core.Member) bool { return r.s.alive(m.Node) }) {
+		if r.s.c.Streams().Lookup(st.Name) == nil {
+			return a, nil, 0, core.Fail("read", core.NotExist, "deleted during the backup")
+		}
+		return a, nil, 0, core.Fail("read", core.NoLeader, "every node with a replica is down")
+	}
+	known = math.MaxInt64
+	if st.Queue != nil && !r.all {
+		v, err := r.s.unsettled(ctx, st, t.at)
+		if err != nil {
+			return a, nil, 0, err
+		}
+		t.TTLRules = v.TTLRules
+		if rs, known = v.Unsettled, v.Known; len(rs) > 0 {
+			t.at = max(t.at, rs[0].From)
+		} else {
+			t.at = max(t.at, known)
+		}
+	}
+	needed := func(o core.Offset) bool { return o >= known || within(rs, o) || st.Queue == nil || r.all }
+	a, err = r.readBatches(ctx, t, core.Read{Copy: replica, Stable: !r.uncommitted}, needed)
+	return a, rs, known, err
+}
+
+// take writes batches down, of a queue only what is not settled. What was rolled back stays out, and so do
+// the marks of transactions: restored messages belong to none.
+func (r *reader) take(t *taken, a *core.ReadAnswer, rs []core.OffsetRange, known core.Offset) error {
+	aborted := convert.Aborted(a.Aborted)
+	var some []byte
+	write := func() error {
+		if len(some) == 0 {
+			return nil
+		}
+		b := archive.Batches{Stream: t.Number, Data: some}
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		return r.out.Write(archive.KindBatches, b.Head(), some)
+	}
+	for i, b := range a.Batches {
+		h, err := record.Parse(b)
+		if err != nil {
+			t.Lacks = err.Error()
+			break
+		}
+		if h.Next() > known && i > 0 {
+			break // it is looked at again, with what is known by then
+		}
+		from := t.at
+		t.at = h.Next()
+		if omitted := t.omitted.omits(&h); aborted.Pass(&h, b) || omitted {
+			continue
+		}
+		if t.Stream.Queue != nil && !r.all {
+			if b, err = r.coder.Filter(b, record.UnpackedMax, func(o core.Offset, _ *core.Record) bool {
+				return o >= from && (o >= known || within(rs, o))
+			}); err != nil {
+				t.Lacks = err.Error()
+				break
+			}
+			if h, err = record.Parse(b); err != nil || h.Count == 0 {
+				continue
+			}
+		}
+		if positions(t.Stream.Name) && !r.choice.All() {
+			if b, err = r.coder.Filter(b, record.UnpackedMax, func(_ core.Offset, rec *core.Record) bool {
+				return r.choice.takesPosition(t.Stream.Name, rec.Key)
+			}); err != nil {
+				t.Lacks = err.Error()
+				break
+			}
+			if h, err = record.Parse(b); err != nil || h.Count == 0 {
+				continue
+			}
+		}
+		t.Records += int64(h.Count)
+		t.Bytes += int64(len(b))
+		if len(a.Batches) == 1 {
+			some = b // large ones are not copied
+			break
+		}
+		if len(some)+len(b) > readBytes { // a restore needs memory for a whole block
+			if err := write(); err != nil {
+				return err
+			}
+			some = some[:0]
+		}
+		some = append(some, b...)
+	}
+	return write()
+}
+
+// within says whether an offset is in one of some ranges.
+func within(rs []core.OffsetRange, o core.Offset) bool {
+	_, found := slices.BinarySearchFunc(rs, o, func(r core.OffsetRange, o core.Offset) int {
+		switch {
+		case r.To < o:
+			return -1
+		case r.From > o:
+			return 1
+		}
+		return 0
+	})
+	return found
+}

@@ -1,0 +1,90 @@
+package backup
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"trine/internal/backup/archive"
+)
+
+// Report describes a backup to its users.
+type Report struct {
+	Begun    time.Time `json:"begun"`
+	Ended    time.Time `json:"ended"`
+	Release  string    `json:"release"`
+	Only     []string  `json:"only,omitempty"` // the selection, unless the whole cluster was backed up
+	Contents []Summary `json:"contents"`
+	Messages int64     `json:"messages"`
+	Lacks    []string  `json:"lacks"`
+}
+
+// NewReport returns the Report for a backup's index.
+func NewReport(c *archive.Contents) *Report {
+	r := &Report{Begun: time.UnixMilli(int64(c.At)).UTC(), Ended: time.UnixMilli(int64(c.Ended)).UTC(),
+		Release: c.Release, Only: c.Only, Contents: Summarize(c), Lacks: append([]string{}, Lacks(c)...)}
+	for i := range r.Contents {
+		r.Messages += r.Contents[i].Messages
+	}
+	return r
+}
+
+// Summary is one topic or queue in a backup.
+type Summary struct {
+	Kind     string `json:"kind"` // topic or queue
+	Protocol string `json:"protocol"`
+	Host     string `json:"vhost,omitempty"`
+	Name     string `json:"name"`
+	Parts    int    `json:"parts"` // partitions or queues
+	Messages int64  `json:"messages"`
+	Bytes    int64  `json:"bytes"`
+}
+
+// Summarize gives what users know of a backup's contents, by kind and name. What brokers keep for
+// themselves is not among it.
+func Summarize(c *archive.Contents) []Summary {
+	all := []Summary{}
+	at := map[thing]int{}
+	for i := range c.Streams {
+		h := &c.Streams[i]
+		t := owner(h.Name)
+		if t.internal() || h.Gone || h.Name == t.companion() {
+			continue
+		}
+		k, known := at[t]
+		if !known {
+			k = len(all)
+			at[t] = k
+			all = append(all, Summary{Kind: t.kind, Protocol: string(t.protocol), Host: t.host, Name: t.name})
+		}
+		s := &all[k]
+		s.Parts++
+		s.Messages += h.Records
+		s.Bytes += h.Bytes
+	}
+	slices.SortFunc(all, func(a, b Summary) int {
+		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Host, b.Host), cmp.Compare(a.Name, b.Name))
+	})
+	return all
+}
+
+// Lacks gives what a backup lacks, a line for each topic, queue or part of one.
+func Lacks(c *archive.Contents) (lines []string) {
+	for i := range c.Streams {
+		h := &c.Streams[i]
+		what := h.Name
+		if t := owner(h.Name); t.prefix() == h.Name {
+			what = t.String()
+		} else if !t.internal() {
+			what = t.String() + ", " + strings.TrimPrefix(h.Name, t.prefix())
+		}
+		switch {
+		case h.Gone:
+			lines = append(lines, what+": deleted during the backup")
+		case h.Lacks != "":
+			lines = append(lines, what+": "+h.Lacks)
+		}
+	}
+	return lines
+}

@@ -1,0 +1,37 @@
+package peerwire
+
+import (
+	"trine/internal/core"
+	"trine/internal/core/wire"
+)
+
+// beatFields walks over the added fields of a heartbeat.
+func beatFields(b *core.Beat, c *wire.Coder) {
+	h := &b.Health
+	c.Flag(1, &h.Reported)
+	wire.Int(c, 2, &h.Stats.Pending)
+	wire.Int(c, 3, &h.Stats.Latency)
+	wire.Int(c, 4, &h.Stats.Idle)
+	wire.Int(c, 5, &h.Stats.Free)
+	c.Flag(6, &h.Stats.Full)
+	wire.Uint(c, 7, &h.Disk)
+	wire.Int(c, 8, &h.DiskSince)
+	wire.List(c, 9, &h.Unheard, nodeField)
+	wire.List(c, 10, &h.Unreachable, nodeField)
+	c.Flag(11, &h.Isolated)
+	c.Flag(12, &h.Demoted)
+	wire.Int(c, 13, &h.Penalty)
+	wire.Int(c, 14, &h.ProbationEnds)
+	wire.Int(c, 15, &h.Moved)
+	c.Flag(16, &b.OffersRelay)
+	c.Flag(17, &b.WantsRelay)
+	wire.List(c, 18, &h.OneWay, nodeField)
+	c.Flag(19, &h.LoneMetadata)
+	c.Flag(20, &h.Reconnecting)
+	wire.Uints(c, 21, &b.Written)
+	c.Flag(22, &b.WantsProbe)
+	wire.List(c, 23, &h.Overdue, nodeField)
+	wire.List(c, 24, &h.LargePacketsLost, nodeField)
+}
+
+func nodeField(n *core.NodeID, c *wire.Coder) { wire.Int(c, 1, n) }

@@ -1,0 +1,148 @@
+package peerwire
+
+import (
+	"errors"
+
+	"trine/internal/core"
+	"trine/internal/core/wire"
+)
+
+// The fields that were added to the messages about queues. Few items of a list have any, so they
+// are sent in a second list, with the index of their item.
+
+var errIndex = errors.New("added fields refer to an item that does not exist")
+
+// hasQueueFields reports whether queueFields would write anything for b.
+func hasQueueFields(b core.Body) bool {
+	switch b := b.(type) {
+	case *core.AttachAsk:
+		return b.WatchActive || b.Paused || b.Rank != 0 || b.WasActive
+	case *core.Attached:
+		return b.Rank != 0
+	case *core.CreditAsk:
+		return b.Pause || b.Resume
+	case *core.DetachAsk:
+		return b.Graceful
+	case *core.QueueInfo:
+		return b.Delayed != 0 || b.Forwarding != 0 || b.ForwardingBytes != 0
+	case *core.SettleAsk:
+		return len(modificationsOf(b)) > 0
+	}
+	return false
+}
+
+func queueFields(b core.Body, c *wire.Coder) {
+	switch b := b.(type) {
+	case *core.AttachAsk:
+		c.Flag(1, &b.WatchActive)
+		c.Flag(2, &b.Paused)
+		wire.Int(c, 3, &b.Rank)
+		c.Flag(4, &b.WasActive)
+	case *core.Attached:
+		wire.Int(c, 1, &b.Rank)
+	case *core.CreditAsk:
+		c.Flag(1, &b.Pause)
+		c.Flag(2, &b.Resume)
+	case *core.DetachAsk:
+		c.Flag(1, &b.Graceful)
+	case *core.QueueInfo:
+		wire.Int(c, 1, &b.Delayed)
+		wire.Int(c, 2, &b.Forwarding)
+		wire.Int(c, 3, &b.ForwardingBytes)
+	case *core.SettleAsk:
+		settleFields(b, c)
+	}
+}
+
+// modification is the core.Verdict.Modify of one verdict.
+type modification struct {
+	settle, verdict uint32
+	repeated        bool // it is the previous one: a verdict for a range may have been split into many
+	core.Modification
+}
+
+func (m *modification) fields(c *wire.Coder) {
+	wire.Uint(c, 1, &m.settle)
+	wire.Uint(c, 2, &m.verdict)
+	c.Flag(3, &m.repeated)
+	c.Bytes(4, &m.Annotations)
+	wire.Int(c, 5, &m.NotBefore)
+}
+
+func modificationsOf(a *core.SettleAsk) (all []modification) {
+	var previous *core.Modification
+	for i := range a.Settles {
+		for j, v := range a.Settles[i].Verdicts {
+			if v.Modify == nil {
+				continue
+			}
+			m := modification{settle: uint32(i), verdict: uint32(j), repeated: v.Modify == previous}
+			if !m.repeated {
+				m.Modification, previous = *v.Modify, v.Modify
+			}
+			all = append(all, m)
+		}
+	}
+	return all
+}
+
+func settleFields(a *core.SettleAsk, c *wire.Coder) {
+	all := modificationsOf(a)
+	if wire.List(c, 1, &all, (*modification).fields); !c.Reading() {
+		return
+	}
+	var current *core.Modification
+	for i := range all {
+		m := &all[i]
+		if uint64(m.settle) >= uint64(len(a.Settles)) || uint64(m.verdict) >= uint64(len(a.Settles[m.settle].Verdicts)) {
+			c.Fail(errIndex)
+			return
+		}
+		if !m.repeated {
+			current = &m.Modification
+		}
+		a.Settles[m.settle].Verdicts[m.verdict].Modify = current
+	}
+}
+
+// trackedLend has the added fields of one core.Lend.
+type trackedLend struct {
+	index       uint32
+	requeued    int32
+	annotations []byte
+}
+
+func (l *trackedLend) fields(c *wire.Coder) {
+	wire.Uint(c, 1, &l.index)
+	wire.Int(c, 2, &l.requeued)
+	c.Bytes(3, &l.annotations)
+}
+
+func trackedLendsOf(m *core.Lends) (all []trackedLend) {
+	for i := range m.Lends {
+		if l := &m.Lends[i]; l.Requeued != 0 || len(l.Annotations) > 0 {
+			all = append(all, trackedLend{uint32(i), l.Requeued, l.Annotations})
+		}
+	}
+	return all
+}
+
+func lendsFields(m *core.Lends, c *wire.Coder) {
+	all := trackedLendsOf(m)
+	wire.List(c, 1, &all, (*trackedLend).fields)
+	wire.List(c, 2, &m.Active, func(a *core.Activation, c *wire.Coder) {
+		wire.Uint(c, 1, &a.Consumer)
+		wire.Uint(c, 2, &a.Try)
+		c.Flag(3, &a.Active)
+	})
+	if !c.Reading() {
+		return
+	}
+	for _, l := range all {
+		if uint64(l.index) >= uint64(len(m.Lends)) {
+			c.Fail(errIndex)
+			return
+		}
+		m.Lends[l.index].Requeued, m.Lends[l.index].Annotations = l.requeued, l.annotations
+	}
+}

@@ -1,3 +1,0 @@
-package amqp
-
-import _ "trine/tests/protocols"

@@ -1,0 +1,187 @@
+package acl
+
+import (
+	"errors"
+	"strings"
+
+	"trine/internal/core"
+	"trine/internal/front/auth"
+	"trine/internal/protocol/rabbitmq/message"
+	"trine/internal/protocol/rabbitmq/route"
+	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/protocol/rabbitmq/wire"
+)
+
+// Access is what RabbitMQ's permissions are about.
+type Access uint8
+
+// The kinds of access.
+const (
+	Configure Access = iota // make and delete
+	Write                   // put into
+	Read                    // take out of
+)
+
+var accesses = [...]struct {
+	name string
+	op   auth.Op
+}{{"configure", auth.Create}, {"write", auth.Write}, {"read", auth.Read}}
+
+// Rights are those of a user in a virtual host.
+type Rights struct {
+	auth.Principal
+	Gate  Gate
+	VHost string
+}
+
+func (r *Rights) check(a Access, typ auth.Type, name string) error {
+	if typ == auth.Exchange && name == "" {
+		name = "amq.default"
+	}
+	return r.Gate.Check(r.Principal, auth.Need{Op: accesses[a].op,
+		Resource: auth.Resource{Type: typ, Tenant: r.VHost, Name: name}})
+}
+
+// May refuses what the user is not allowed to do with a queue or an exchange.
+func (r *Rights) May(a Access, typ auth.Type, name string) error {
+	err := r.check(a, typ, name)
+	switch core.KindOf(err) {
+	case core.OK:
+		return nil
+	case core.Denied:
+		if typ == auth.Exchange && name == "" {
+			name = "amq.default"
+		}
+		refusal := wire.Errorf(wire.AccessRefused, "%s access to %s '%s' in vhost '%s' refused for user '%s'",
+			accesses[a].name, typ, name, r.VHost, r.User)
+		refusal.Cause = err
+		return refusal
+	}
+	return wire.Errorf(wire.InternalError, "cluster is temporarily unavailable: %v", err)
+}
+
+// MayKnow refuses one who may do nothing with a queue or an exchange to find out whether
+// it is there.
+func (r *Rights) MayKnow(typ auth.Type, name string) error {
+	for a := range accesses {
+		if core.KindOf(r.check(Access(a), typ, name)) != core.Denied {
+			return nil
+		}
+	}
+	return r.May(Configure, typ, name)
+}
+
+// MayAlso asks for what a declaration's further exchange needs: to read the one that
+// gives messages on, and to write to the other.
+func (r *Rights) MayAlso(typ auth.Type, name string, args wire.Table, arg string) error {
+	v, ok := args.Get(arg)
+	if !ok {
+		return nil
+	}
+	to, _ := v.Text()
+	if err := r.May(Read, typ, name); err != nil {
+		return err
+	}
+	return r.May(Write, auth.Exchange, string(to))
+}
+
+// MayFeed asks for what it needs that messages come to an exchange by another way than being
+// published there, as dead letters do: where the user's rights to it go by topics, the key that
+// they all get, or every key where they keep their own. x is nil where it does not exist yet.
+func (r *Rights) MayFeed(x *topology.Exchange, name string, key *string) error {
+	t := r.Gate.TopicOf(r.Principal, r.VHost, name)
+	switch {
+	case t == nil || x != nil && x.Kind != route.TopicKind || t.MayWriteAll():
+		return nil
+	case key == nil:
+		return wire.Errorf(wire.AccessRefused, "write access to all topics in exchange '%s' in vhost '%s' refused "+
+			"for user '%s'", name, r.VHost, r.User)
+	case !t.MayWrite([]byte(*key)):
+		return r.noTopic(Write, name, *key)
+	}
+	return nil
+}
+
+// MayBind asks for what a binding's routing key needs where the user's rights to its
+// source go by topics.
+func (r *Rights) MayBind(x *topology.Exchange, key string) error {
+	if x.Kind != route.TopicKind {
+		return nil
+	}
+	if t := r.Gate.TopicOf(r.Principal, r.VHost, x.Name); t != nil && !t.MayRead(key) {
+		return r.noTopic(Read, x.Name, key)
+	}
+	return nil
+}
+
+func (r *Rights) noTopic(a Access, exchange, key string) error {
+	refusal := wire.Errorf(wire.AccessRefused, "%s access to topic '%s' in exchange '%s' in vhost '%s' "+
+		"refused for user '%s'", accesses[a].name, key, exchange, r.VHost, r.User)
+	refusal.Cause = auth.MissingRoutingKey(r.Principal, auth.Need{Op: accesses[a].op,
+		Resource: auth.Resource{Type: auth.Exchange, Tenant: r.VHost, Name: exchange}}, key)
+	return refusal
+}
+
+// IsDenial reports whether err is a refusal of Rights. Other errors also have the code wire.AccessRefused, for example
+// those for reserved names.
+func IsDenial(err error) bool {
+	e, ok := errors.AsType[*wire.Error](err)
+	return ok && e.Code == wire.AccessRefused && strings.Contains(e.Text, "' refused for user '")
+}
+
+// Writes are the exchanges that a channel is known to be allowed to write to.
+type Writes struct {
+	revision uint64
+	names    map[string]*auth.Topic // nil: whatever the key
+}
+
+// writesMax bounds what a channel remembers.
+const writesMax = 256
+
+// May is Rights.May(Write) to an exchange, remembered while the rules stay.
+func (w *Writes) May(r *Rights, exchange []byte) error {
+	if now := r.Gate.Revision(); w.revision != now || len(w.names) >= writesMax {
+		clear(w.names)
+		w.revision = now
+	}
+	if _, known := w.names[string(exchange)]; known {
+		return nil
+	}
+	name := string(exchange)
+	if err := r.May(Write, auth.Exchange, name); err != nil {
+		return err
+	}
+	if w.names == nil {
+		w.names = map[string]*auth.Topic{}
+	}
+	w.names[name] = r.Gate.TopicOf(r.Principal, r.VHost, name)
+	return nil
+}
+
+// MayKey asks for a message's routing keys, CC and BCC among them, once May has found the
+// exchange.
+func (w *Writes) MayKey(r *Rights, x *topology.Exchange, key []byte, f *wire.Fields) error {
+	if x.Kind != route.TopicKind {
+		return nil
+	}
+	t := w.names[x.Name]
+	if t == nil {
+		return nil
+	}
+	if !t.MayWrite(key) {
+		return r.noTopic(Write, x.Name, string(key))
+	}
+	if f.Flags&wire.HasHeaders == 0 {
+		return nil
+	}
+	more, err := message.Copies(f.Headers)
+	if err != nil {
+		return err
+	}
+	for _, key := range more {
+		if !t.MayWrite(key) {
+			return r.noTopic(Write, x.Name, string(key))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,22 @@
+package amqp091
+
+import (
+	"trine/internal/front"
+	"trine/internal/protocol/rabbitmq/model"
+)
+
+// Options configures the Broker that New creates.
+type Options = model.Options
+
+// Front serves AMQP 0-9-1 on one node.
+type Front struct{ *model.Broker }
+
+// New creates the node's Broker, and returns its AMQP 0-9-1 front end.
+func New(c front.Core, o Options) *Front { return &Front{model.NewBroker(c, o)} }
+
+// Open implements front.Options.Open.
+func (f *Front) Open(w front.Wire) front.Conn {
+	c := newConn(f, w)
+	c.Client = f.Connect(w, model.AMQP091, c)
+	return c
+}

@@ -1,0 +1,288 @@
+package amqp091
+
+import (
+	"slices"
+
+	"trine/internal/core"
+	"trine/internal/protocol/rabbitmq/declare"
+	"trine/internal/protocol/rabbitmq/message"
+	"trine/internal/protocol/rabbitmq/model"
+	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/protocol/rabbitmq/wire"
+)
+
+// consumer is one attachment to a queue: of basic.consume, or of basic.get.
+//
+//	attaching ──▶ attached ──▶ stopped (basic.cancel; it keeps what it holds)
+//	    │             │            │ settled all
+//	    └─────────────┴────────────┴──▶ detached, or ended by its queue
+type consumer struct {
+	*model.Consumer
+	ch                *channel
+	tag               string
+	noAck, rationed   bool // rationed: the channel's shared limit decides when what is delivered is accepted
+	attached, stopped bool
+	window            int32             // messages that it may hold
+	prefetch          int               // its own limit; 0: none
+	ownTimeout        core.Time         // from x-consumer-timeout; 0 if the queue's applies
+	held              int               // delivered or waiting, not settled
+	waiting           []core.Lend       // before consume-ok, or above the channel's shared limit
+	getting           func(then func()) // resumes the channel during a basic.get
+}
+
+// windowAll stands for no limit of messages: the bytes limit.
+const windowAll = 1 << 30
+
+// windowOf gives how many messages a consumer may hold under both limits.
+func windowOf(own, shared int) int32 {
+	w := int32(windowAll)
+	for _, n := range []int{own, shared} {
+		if n > 0 {
+			w = min(w, int32(n))
+		}
+	}
+	return w
+}
+
+func (ch *channel) qos(m *wire.BasicQos) error {
+	if m.PrefetchSize != 0 {
+		return wire.Errorf(wire.NotImplemented, "prefetch_size!=0 (%d)", m.PrefetchSize)
+	}
+	if !m.Global {
+		ch.prefetch = int(m.PrefetchCount)
+	} else {
+		ch.shared = int(m.PrefetchCount)
+		for _, cs := range ch.order {
+			if w := windowOf(cs.prefetch, ch.shared); w != cs.window && cs.holds() && !cs.readsStream() {
+				cs.AddCredit(w-cs.window, false)
+				cs.window = w
+			}
+		}
+		ch.deliverWaiting()
+	}
+	ch.c.send(ch.id, &wire.BasicQosOk{})
+	return nil
+}
+
+func (ch *channel) consume(m *wire.BasicConsume) error {
+	if m.Tag != "" && ch.consumers[m.Tag] != nil {
+		return wire.Errorf(wire.NotAllowed, "attempt to reuse consumer tag '%s'", m.Tag)
+	}
+	if m.Queue == model.ReplyQueue {
+		return ch.consumeReplies(m)
+	}
+	return ch.withReadableQueue(m.Queue, func(q *model.Queue) error {
+		if err := declare.Consumer(m.Arguments, q.Kind, declare.OfQueue(q)); err != nil {
+			return err
+		}
+		if q.Kind == topology.Stream {
+			return ch.consumeStream(m, q)
+		}
+		if m.Exclusive && declare.Flag(q.Arguments, "x-single-active-consumer") {
+			return declare.InExclusiveUse(q)
+		}
+		if q.Kind == topology.Quorum && ch.shared > 0 {
+			return wire.Errorf(wire.NotImplemented, "queue '%s' in vhost '%s' does not support global qos",
+				q.Name, q.VHost)
+		}
+		ch.attach(m, q)
+		return nil
+	})
+}
+
+// addConsumer adds a consumer to the channel. The caller must set its model.Consumer.
+func (ch *channel) addConsumer(m *wire.BasicConsume) *consumer {
+	cs := &consumer{ch: ch, tag: m.Tag, noAck: m.NoAck,
+		ownTimeout: core.Time(min(declare.Number(m.Arguments, "x-consumer-timeout", 0), message.ExpiryMsMax)) * core.Millisecond}
+	if cs.tag == "" {
+		cs.tag = ch.c.f.GenerateName("amq.ctag-")
+	}
+	if !m.NoAck {
+		cs.prefetch = ch.prefetch
+	}
+	ch.consumers[cs.tag] = cs
+	ch.order = append(ch.order, cs)
+	return cs
+}
+
+// options returns the options that all kinds of consumers share.
+func (cs *consumer) options() model.ConsumerOptions {
+	return model.ConsumerOptions{NoAck: cs.noAck, Prefetch: cs.prefetch, OnMessage: cs.receive, OnCancel: cs.canceled,
+		OnTimeoutChange: cs.ch.c.lookAtAcks,
+		Describe:        func(info *model.ConsumerInfo) { info.TimeoutMs = int64(cs.timeout() / core.Millisecond) }}
+}
+
+func (ch *channel) attach(m *wire.BasicConsume, q *model.Queue) *consumer {
+	cs := ch.addConsumer(m)
+	cs.rationed = m.NoAck && ch.shared > 0
+	if cs.window = windowOf(cs.prefetch, ch.shared); !cs.holds() {
+		cs.window = -1 // any number: no settlement gives credit back
+	}
+	options := cs.options()
+	options.Attach = core.Attach{Messages: cs.window, Renew: true, Settled: !cs.holds(), Exclusive: m.Exclusive,
+		Priority: int32(declare.Number(m.Arguments, "x-priority", 0)), Tag: cs.tag}
+	options.Arguments, options.CancelOnFailover = m.Arguments, declare.Flag(m.Arguments, "x-cancel-on-ha-failover")
+	cs.Consumer = ch.Consume(q, options, func(err error) {
+		if ch.consumeOk(cs, m.NoWait, err) {
+			ch.deliverWaiting()
+		}
+	})
+	return cs
+}
+
+// consumeOk completes basic.consume, and reports whether it has succeeded.
+func (ch *channel) consumeOk(cs *consumer, noWait bool, err error) bool {
+	cs.attached = err == nil
+	ch.answer(err, noWait, &wire.BasicConsumeOk{Tag: cs.tag})
+	return cs.attached
+}
+
+// holds says whether what the queue lends to a consumer is its own until it is settled.
+func (cs *consumer) holds() bool { return !cs.noAck || cs.rationed }
+
+// drop removes a consumer from the channel, which frees its tag.
+func (ch *channel) drop(cs *consumer) {
+	if ch.consumers[cs.tag] == cs {
+		delete(ch.consumers, cs.tag)
+	}
+	if i := slices.Index(ch.order, cs); i >= 0 {
+		ch.order = append(ch.order[:i:i], ch.order[i+1:]...)
+	}
+}
+
+// receive handles a message from the queue.
+func (cs *consumer) receive(l *core.Lend) {
+	ch := cs.ch
+	if cs.holds() {
+		cs.held++
+	}
+	if cs.getting != nil {
+		cs.waiting = append(cs.waiting, *l)
+		return
+	}
+	if !cs.attached || ch.full() || len(cs.waiting) > 0 {
+		cs.waiting = append(cs.waiting, *l)
+		ch.keeps = true
+		return
+	}
+	ch.deliver(cs, l)
+}
+
+// full says whether the client holds as many messages as the channel's shared limit allows. Then
+// none of its consumers gets another one, whether it acknowledges or not.
+func (ch *channel) full() bool { return ch.shared > 0 && ch.outstanding >= ch.shared }
+
+// deliverWaiting delivers what was kept back, as far as the shared limit lets it.
+func (ch *channel) deliverWaiting() {
+	if !ch.keeps { // there may be thousands of consumers, and this is asked with each settlement
+		return
+	}
+	ch.keeps = false
+	for _, cs := range ch.order {
+		for len(cs.waiting) > 0 {
+			if !cs.attached {
+				ch.keeps = true
+				break
+			}
+			if ch.full() {
+				ch.keeps = true
+				return
+			}
+			l := cs.waiting[0]
+			cs.waiting[0] = core.Lend{}
+			cs.waiting = cs.waiting[1:]
+			ch.deliver(cs, &l)
+		}
+	}
+}
+
+// deliver sends one message.
+func (ch *channel) deliver(cs *consumer, l *core.Lend) {
+	c := ch.c
+	m := c.queuedMessage(l, cs.Queue.Name)
+	ch.lastTag++
+	if !cs.noAck {
+		ch.handOut(delivery{Tag: ch.lastTag, By: cs, Offset: l.Offset, Counted: true})
+		ch.outstanding++
+	} else if cs.rationed {
+		cs.Settle(l.Offset, core.Accept)
+		cs.held--
+	}
+	o := c.w.Out()
+	o.B = wire.AppendDeliver(o.B, ch.id, cs.tag, ch.lastTag, l.Again, m.Exchange, m.Key)
+	c.content(ch.id, cs.withCounters(m.Props, l), m.Body)
+	cs.Delivered(l)
+}
+
+// withCounters adds the headers that tell how often a quorum queue's message came back.
+func (cs *consumer) withCounters(p wire.Properties, l *core.Lend) wire.Properties {
+	if l.Acquired() == 0 {
+		return p
+	}
+	tracked := cs.ch.c.f.TracksReturns(cs.Queue)
+	if tracked {
+		p = withNumber(p, "x-acquired-count", l.Acquired())
+	}
+	if l.Returned > 0 && (tracked || cs.Queue.Kind == topology.Quorum) {
+		p = withNumber(p, "x-delivery-count", l.Returned)
+	}
+	return p
+}
+
+func withNumber(p wire.Properties, header string, n int32) wire.Properties {
+	v, _ := wire.Table(nil).PutInt("n", int64(n)).Get("n")
+	return message.WithHeader(p, header, v)
+}
+
+// shareBytesMin is the size from which a body is sent without being copied.
+const shareBytesMin = 8 << 10
+
+// content appends header and body frames.
+func (c *conn) content(channel uint16, p wire.Properties, body []byte) {
+	o := c.w.Out()
+	if len(body) < shareBytesMin {
+		o.B = wire.AppendContent(o.B, channel, p, body, c.frameMax)
+		return
+	}
+	o.B = wire.AppendHeader(o.B, channel, len(body), p)
+	for part := c.frameMax - wire.FrameOverhead; len(body) > 0; {
+		n := min(part, len(body))
+		o.B = wire.AppendBodyHead(o.B, channel, n)
+		o.Share(body[:n])
+		o.B = append(o.B, wire.FrameEnd)
+		body = body[n:]
+	}
+}
+
+// canceled forgets a consumer that the broker has canceled, and tells the client.
+func (cs *consumer) canceled(err error) {
+	ch := cs.ch
+	named := ch.consumers[cs.tag] == cs
+	ch.drop(cs)
+	if key := (getterKey{cs.Queue.Stream.ID, cs.noAck}); ch.getters[key] == cs {
+		delete(ch.getters, key)
+	}
+	cs.waiting, cs.held = nil, 0
+	ch.outstanding -= ch.unacked.Orphan(cs) + ch.tx.orphan(cs)
+	if !ch.Active() {
+		return
+	}
+	if named && ch.c.clientCancel { // if consume-ok is pending, the notice follows it
+		ch.notices = append(ch.notices, cs.tag)
+		ch.tellCancelled()
+	}
+	ch.deliverWaiting()
+	cs.finishGet(func() { ch.abort(err) })
+}
+
+// tellCancelled tells the client which consumers are over; what the channel stands
+// still for is answered first, since it may be what ended them.
+func (ch *channel) tellCancelled() {
+	if ch.Busy() {
+		return
+	}
+	for _, tag := range ch.notices {
+		ch.c.send(ch.id, &wire.BasicCancel{Tag: tag, NoWait: true})
+	}
+	ch.notices = nil
+}

@@ -1,0 +1,119 @@
+package amqp091
+
+import (
+	"trine/internal/core"
+	"trine/internal/front/bulk"
+	"trine/internal/protocol/rabbitmq/acl"
+	"trine/internal/protocol/rabbitmq/declare"
+	"trine/internal/protocol/rabbitmq/model"
+	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/protocol/rabbitmq/wire"
+)
+
+// getterKey names the attachment that a channel's basic.get uses for a queue. It
+// stands aside: it counts as no consumer, and lasts as long as the channel.
+type getterKey struct {
+	stream core.StreamID
+	noAck  bool
+}
+
+func (ch *channel) get(m *wire.BasicGet) error {
+	return ch.withReadableQueue(m.Queue, func(q *model.Queue) error {
+		if q.Kind == topology.Stream {
+			return declare.NotOfStreams("basic.get", q)
+		}
+		if q.Kind == topology.Quorum && declare.Flag(q.Arguments, "x-single-active-consumer") {
+			return wire.Errorf(wire.ResourceLocked, "cannot obtain access to locked queue '%s' in vhost '%s'. "+
+				"basic.get operations are not supported by quorum queues with single active consumer",
+				q.Name, q.VHost)
+		}
+		ch.Barrier(func() { ch.getFrom(q, m.NoAck) })
+		return nil
+	})
+}
+
+// withReadableQueue calls then with the queue that a method names, if the client may consume from it.
+func (ch *channel) withReadableQueue(name string, then func(*model.Queue) error) error {
+	name, err := ch.queueName(name)
+	if err != nil {
+		return err
+	}
+	ch.FindQueue(name, acl.Read, func(q *model.Queue, err error) {
+		if err == nil {
+			err = then(q)
+		}
+		ch.abort(err)
+	})
+	return nil
+}
+
+func (ch *channel) getFrom(q *model.Queue, noAck bool) {
+	key := getterKey{q.Stream.ID, noAck}
+	if cs := ch.getters[key]; cs != nil {
+		cs.request()
+		return
+	}
+	cs := &consumer{ch: ch, noAck: noAck}
+	options := cs.options()
+	options.Attach = core.Attach{Settled: noAck, Aside: true}
+	if ch.c.getBatch > 0 {
+		options.Attach.Bytes = bulk.LargeBatchBytes
+	}
+	options.OnDrained = func(ready int64) { cs.finishGet(func() { ch.answerGet(cs, ready) }) }
+	cs.Consumer = ch.Consume(q, options, func(err error) {
+		if err == nil && cs.Detached() {
+			err = declare.NoQueue(q.Name, q.VHost)
+		}
+		if err != nil {
+			ch.abort(err)
+			return
+		}
+		if ch.getters == nil {
+			ch.getters = map[getterKey]*consumer{}
+		}
+		ch.getters[key] = cs
+		cs.request()
+	})
+}
+
+// request asks the queue for the messages of one basic.get, and suspends the channel until finishGet.
+func (cs *consumer) request() {
+	cs.getting = cs.ch.Suspend()
+	cs.Take(int32(max(cs.ch.c.getBatch, 1)))
+}
+
+// finishGet completes the consumer's basic.get with then, if one is in progress.
+func (cs *consumer) finishGet(then func()) {
+	if resume := cs.getting; resume != nil {
+		cs.getting = nil
+		resume(then)
+	}
+}
+
+func (ch *channel) answerGet(cs *consumer, ready int64) {
+	c := ch.c
+	taken := cs.waiting[:min(len(cs.waiting), max(c.getBatch, 1))]
+	cs.waiting = nil
+	if len(taken) == 0 {
+		cs.CountEmptyGet()
+	}
+	for i := range taken {
+		ch.sendGetOk(cs, &taken[i], ready)
+	}
+	if len(taken) == 0 || c.getBatch > 0 {
+		c.send(ch.id, &wire.BasicGetEmpty{})
+	}
+}
+
+func (ch *channel) sendGetOk(cs *consumer, l *core.Lend, ready int64) {
+	c := ch.c
+	m := c.queuedMessage(l, cs.Queue.Name)
+	ch.lastTag++
+	if !cs.noAck {
+		ch.handOut(delivery{Tag: ch.lastTag, By: cs, Offset: l.Offset})
+	}
+	c.send(ch.id, &wire.BasicGetOk{DeliveryTag: ch.lastTag, Redelivered: l.Again, Exchange: m.Exchange,
+		RoutingKey: m.Key, Messages: uint32(ready)})
+	c.content(ch.id, cs.withCounters(m.Props, l), m.Body)
+	cs.Delivered(l)
+}

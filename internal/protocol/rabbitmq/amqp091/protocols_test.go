@@ -1,0 +1,3 @@
+package amqp091
+
+import _ "trine/tests/protocols"

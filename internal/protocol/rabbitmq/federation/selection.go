@@ -1,0 +1,87 @@
+package federation
+
+import (
+	"bytes"
+	"encoding/json"
+	"maps"
+	"regexp"
+	"slices"
+
+	"trine/internal/protocol/rabbitmq/topology"
+)
+
+// allUpstreams is the predefined set that contains every upstream of a virtual host.
+const allUpstreams = "all"
+
+// member is an upstream that a policy selects.
+type member struct {
+	name       string
+	definition definition
+	parameters []topology.Parameter // the upstream's, followed by the set's if there is one
+	uriFrom    int                  // index of the parameter that supplies the URI
+}
+
+// selectUpstreams returns the upstreams that a policy's federation key selects. It omits names that are not defined.
+func selectUpstreams(view *topology.View, vhost, key, value string) []member {
+	if key == topology.UpstreamSetKey && value != allUpstreams {
+		return setMembers(view, vhost, value)
+	}
+	selected := func(name string) bool { return key == topology.UpstreamSetKey || name == value }
+	if key == topology.UpstreamPatternKey {
+		pattern, err := regexp.Compile(value)
+		if err != nil {
+			return nil // the management API refuses such a policy
+		}
+		selected = pattern.MatchString
+	}
+	var members []member
+	for _, p := range view.Parameters(vhost, UpstreamComponent) {
+		if selected(p.Name) {
+			members = append(members, member{name: p.Name, definition: decode[definition](p.Value),
+				parameters: []topology.Parameter{p}})
+		}
+	}
+	return members
+}
+
+func setMembers(view *topology.View, vhost, name string) []member {
+	var members []member
+	for _, set := range view.Parameters(vhost, SetComponent) {
+		if set.Name != name {
+			continue
+		}
+		for _, entry := range decode[[]any](set.Value) {
+			upstreamName, overrides := splitMember(entry)
+			for _, m := range selectUpstreams(view, vhost, topology.UpstreamKey, upstreamName) {
+				if m.definition != nil {
+					maps.Copy(m.definition, overrides)
+				}
+				if _, ok := overrides["uri"]; ok {
+					m.uriFrom = len(m.parameters)
+				}
+				m.parameters = append(m.parameters, set)
+				members = append(members, m)
+			}
+		}
+	}
+	return members
+}
+
+// setIsInvalid reports whether an upstream set exists and has an invalid value, which a definitions import can store.
+func setIsInvalid(view *topology.View, vhost, name string) bool {
+	return slices.ContainsFunc(view.Parameters(vhost, SetComponent), func(set topology.Parameter) bool {
+		members := decode[[]any](set.Value)
+		return set.Name == name && (members == nil || CheckUpstreamSet(name, members) != nil)
+	})
+}
+
+// decode returns a parameter's value, or nil if it has another type. Earlier releases stored values unchecked.
+func decode[T definition | []any](raw json.RawMessage) T {
+	d := json.NewDecoder(bytes.NewReader(raw))
+	d.UseNumber()
+	var value T
+	if d.Decode(&value) != nil {
+		return nil
+	}
+	return value
+}

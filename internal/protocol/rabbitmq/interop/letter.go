@@ -1,0 +1,259 @@
+package interop
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"strconv"
+	"time"
+
+	"trine/internal/core"
+	"trine/internal/front/interop"
+	"trine/internal/protocol/rabbitmq/wire"
+)
+
+// LetterHeader is the key of the header in which a Letter stands:
+//
+//	version u8 | exchange short string | routing key short string | properties
+//
+// The properties stand as they were received.
+const LetterHeader = "amqp"
+
+// The versions of a Letter.
+const (
+	Published = 1
+	Forwarded = 2 // it went through a queue's dead letters
+)
+
+// Letter is what AMQP says of a message beside its body.
+type Letter struct {
+	Exchange, Key []byte
+	Props         wire.Properties
+}
+
+// ReadLetter reads a header's value; false where it is no Letter.
+func ReadLetter(b []byte) (l Letter, ok bool) {
+	if len(b) < 3 || b[0] != Published && b[0] != Forwarded || int(b[1]) > len(b)-3 {
+		return l, false
+	}
+	n := 2 + int(b[1])
+	l.Exchange, b = b[2:n], b[n:]
+	if n = 1 + int(b[0]); n > len(b)-2 {
+		return l, false
+	}
+	l.Key, l.Props = b[1:n], wire.Properties(b[n:])
+	return l, true
+}
+
+// KeyOf gives the key that a message has among records: what its header says, else its
+// routing key. One that was published to a queue by the queue's name has none.
+func KeyOf(f *wire.Fields, exchange, routing []byte) []byte {
+	if f.Flags&wire.HasHeaders != 0 {
+		if v, ok := f.Headers.Get(interop.KeyHeader); ok {
+			return text(v)
+		}
+	}
+	if len(exchange) == 0 || len(routing) == 0 {
+		return nil
+	}
+	return routing
+}
+
+// plain gives the record of a Letter as others read it, and counts the first headers that are no headers of
+// the message.
+func plain(r *core.Record, header []byte) (p core.Record, said int, ok bool) {
+	l, ok := ReadLetter(header)
+	if !ok {
+		var m Message10
+		if ok = m.Read(header, r.Value); ok {
+			p, said = m.plain(r)
+		}
+		return p, said, ok
+	}
+	var f wire.Fields
+	if _, err := f.Read(l.Props); err != nil {
+		f = wire.Fields{}
+	}
+	p, said = plainFields(core.Record{Key: r.Key, Value: r.Value, Stamp: r.Stamp}, l.Exchange, l.Key, &f)
+	return p, said, true
+}
+
+// plainFields adds a message's exchange, routing key and properties to the plain record p.
+func plainFields(p core.Record, exchange, key []byte, f *wire.Fields) (_ core.Record, said int) {
+	p.Value = interop.Body(p.Value)
+	if p.Key == nil {
+		p.Key = KeyOf(f, exchange, key)
+	}
+	add := func(name string, v []byte) { p.Headers = append(p.Headers, core.Header{Key: name, Value: v}) }
+	if len(exchange) > 0 {
+		add("amqp.exchange", exchange)
+		add("amqp.routing_key", key)
+	}
+	for _, t := range names {
+		if f.Flags&t.flag != 0 {
+			add(t.name, *t.of(f))
+		}
+	}
+	if f.Flags&wire.HasUserID != 0 {
+		add("user_id", f.UserID)
+	}
+	if f.Flags&wire.HasPriority != 0 {
+		add("amqp.priority", strconv.AppendUint(nil, uint64(f.Priority), 10))
+	}
+	if f.Flags&wire.HasExpiration != 0 {
+		add("amqp.expiration", f.Expiration)
+	}
+	if f.Flags&wire.HasTimestamp != 0 {
+		p.Stamp = core.Stamp(f.Timestamp) * 1000
+	}
+	said = len(p.Headers)
+	for t := f.Headers; ; {
+		name, v, rest, ok := t.Next()
+		if !ok {
+			return p, said
+		}
+		t = rest
+		switch string(name) {
+		case interop.KeyHeader:
+		case interop.TombstoneHeader:
+			if yes, isBool := v.Bool(); isBool && yes || string(text(v)) == "true" {
+				p.Value = nil
+			}
+		case interop.StampHeader:
+			if ms, ok := v.Int(); ok {
+				p.Stamp = core.Stamp(ms)
+			}
+		default:
+			add(string(name), text(v))
+		}
+	}
+}
+
+// names are the properties that have a header of the same name.
+var names = []struct {
+	flag uint16
+	name string
+	of   func(*wire.Fields) *[]byte
+}{
+	{wire.HasContentType, "content_type", func(f *wire.Fields) *[]byte { return &f.ContentType }},
+	{wire.HasContentEncoding, "content_encoding", func(f *wire.Fields) *[]byte { return &f.ContentEncoding }},
+	{wire.HasCorrelationID, "correlation_id", func(f *wire.Fields) *[]byte { return &f.CorrelationID }},
+	{wire.HasReplyTo, "reply_to", func(f *wire.Fields) *[]byte { return &f.ReplyTo }},
+	{wire.HasMessageID, "message_id", func(f *wire.Fields) *[]byte { return &f.MessageID }},
+	{wire.HasType, "type", func(f *wire.Fields) *[]byte { return &f.Type }},
+	{wire.HasAppID, "app_id", func(f *wire.Fields) *[]byte { return &f.AppID }},
+}
+
+// text gives a value as text: strings as they are, nothing as null, what has parts as JSON.
+func text(v wire.Value) []byte {
+	switch v.Type {
+	case wire.TypeString, wire.TypeBytes:
+		return v.Raw
+	case wire.TypeVoid:
+		return nil
+	case wire.TypeTimestamp:
+		return time.Unix(int64(binary.BigEndian.Uint64(v.Raw)), 0).UTC().AppendFormat(nil, time.RFC3339)
+	case wire.TypeArray, wire.TypeTable:
+		b, err := json.Marshal(v.Any())
+		if err != nil { // a fraction that is no number
+			return []byte(v.String())
+		}
+		return b
+	}
+	return []byte(v.String())
+}
+
+// Properties gives the properties under which AMQP's clients are shown a plain record.
+func Properties(r *core.Record) wire.Properties {
+	f := PlainFields(r)
+	return f.Append(nil)
+}
+
+// PlainFields is like [Properties], but returns the properties in decoded form.
+func PlainFields(r *core.Record) wire.Fields {
+	f := wire.Fields{Flags: wire.HasDeliveryMode, DeliveryMode: wire.Persistent}
+	var long wire.Array
+	for _, h := range interop.ByName(r.Headers) {
+		switch {
+		case property(&f, &h):
+		case len(h.Name) > wire.ShortMax:
+			long = long.Put(wire.Value{Type: wire.TypeString, Raw: []byte(h.Name)}).Put(value(&h))
+		case reserved(h.Name, r):
+			f.Headers = f.Headers.Put(interop.ReservedPrefix+h.Name, value(&h))
+		default:
+			f.Headers = f.Headers.Put(h.Name, value(&h))
+		}
+	}
+	if long != nil {
+		f.Headers = f.Headers.Put(interop.LongHeaders, wire.Value{Type: wire.TypeArray, Raw: long})
+	}
+	if r.Key != nil {
+		f.Headers = f.Headers.Put(interop.KeyHeader, wire.Value{Type: wire.TypeString, Raw: r.Key})
+	}
+	if r.Value == nil {
+		f.Headers = f.Headers.PutBool(interop.TombstoneHeader, true)
+	}
+	if r.Stamp > 0 {
+		f.Flags |= wire.HasTimestamp
+		f.Timestamp = uint64(r.Stamp / 1000)
+		f.Headers = f.Headers.PutInt(interop.StampHeader, int64(r.Stamp))
+	}
+	if len(f.Headers) > 0 {
+		f.Flags |= wire.HasHeaders
+	}
+	return f
+}
+
+// reserved reports whether the broker sets a header of this name when it delivers r.
+func reserved(name string, r *core.Record) bool {
+	switch name {
+	case interop.KeyHeader:
+		return r.Key != nil
+	case interop.TombstoneHeader:
+		return r.Value == nil
+	case interop.StampHeader:
+		return r.Stamp > 0
+	}
+	return name == "x-stream-offset" || name == interop.LongHeaders
+}
+
+// property sets the property of a header's name; false where there is none or it cannot
+// hold that.
+func property(f *wire.Fields, h *interop.Named) bool {
+	name := h.Name
+	switch name { // as HTTP and CloudEvents write them
+	case "content-type":
+		name = "content_type"
+	case "content-encoding":
+		name = "content_encoding"
+	}
+	v := h.Values[0]
+	if len(h.Values) > 1 || v == nil || len(v) > wire.ShortMax {
+		return false
+	}
+	for _, t := range names {
+		if t.name == name && f.Flags&t.flag == 0 {
+			f.Flags |= t.flag
+			*t.of(f) = v
+			return true
+		}
+	}
+	return false
+}
+
+// value gives one value as a string, several as an array of them.
+func value(h *interop.Named) wire.Value {
+	one := func(b []byte) wire.Value {
+		if b == nil {
+			return wire.Value{Type: wire.TypeVoid}
+		}
+		return wire.Value{Type: wire.TypeString, Raw: b}
+	}
+	if len(h.Values) == 1 {
+		return one(h.Values[0])
+	}
+	var a wire.Array
+	for _, v := range h.Values {
+		a = a.Put(one(v))
+	}
+	return wire.Value{Type: wire.TypeArray, Raw: a}
+}

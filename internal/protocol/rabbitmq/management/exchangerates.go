@@ -1,0 +1,20 @@
+package management
+
+import (
+	"strings"
+	"time"
+
+	"trine/internal/front/monitor"
+	"trine/internal/protocol/rabbitmq/topology"
+)
+
+var _ monitor.ExchangeSource = (*server)(nil)
+
+// ExchangeRates implements monitor.ExchangeSource. It omits unused exchanges.
+func (s *server) ExchangeRates(now time.Time, visit func(vhost, name string, in, out float64)) {
+	s.sampler.take(now) // in case the sampler's own goroutine has not run yet
+	for key, st := range s.sampler.stats(s.f.View().EachExchange, false) {
+		vhost, name, _ := strings.Cut(key, "\x00")
+		visit(vhost, name, st.Rates[topology.Published], st.Rates[topology.Routed])
+	}
+}

@@ -1,0 +1,63 @@
+package management
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"trine/internal/protocol/rabbitmq/federation"
+	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/protocol/rabbitmq/transfer"
+)
+
+var federationRoutes = []route{
+	{"GET", "federation-links", observers, false, (*server).federationLinks},
+	{"GET", "federation-links/*", observers, true, (*server).federationLinks},
+	{"GET", "federation-links/state/down", observers, false, (*server).allLinksDown},
+	{"GET", "federation-links/*/state/down", observers, true, (*server).linksDown},
+	{"DELETE", "federation-links/vhost/*/*/*/restart", observers, false, (*server).restartLink},
+}
+
+func (s *server) listLinks(c *call, vhost string, onlyDown bool) []object {
+	links := s.transfers(c, federation.Kind, vhost)
+	links = slices.DeleteFunc(links, func(t transfer.Status) bool { return onlyDown && t.State == transfer.Running })
+	all := []object{}
+	for _, t := range links {
+		o := object{"id": t.Name, "vhost": t.VHost, "node": topology.NodeName(t.Node), "status": federation.StatusName(t.State),
+			"timestamp": t.Since.UTC().Format(time.DateTime), "forwarded": t.Forwarded, "pending": t.Pending}
+		maps.Copy(o, t.Info)
+		if t.Reason != "" {
+			o["error"] = t.Reason
+		}
+		if name, _ := o["local_connection"].(string); name != "" {
+			o["local_channel"] = object{"name": name + " (1)", "number": 1, "node": o["node"], "vhost": t.VHost,
+				"messages_unconfirmed": t.Pending, "connection_details": object{"name": name}}
+		}
+		all = append(all, o)
+	}
+	sortBy(all, "vhost", "type", "exchange", "queue", "upstream")
+	return all
+}
+
+func (s *server) federationLinks(c *call) (any, error) { return s.listLinks(c, c.arg(1), false), nil }
+
+func (s *server) allLinksDown(c *call) (any, error) { return s.listLinks(c, "", true), nil }
+
+func (s *server) linksDown(c *call) (any, error) { return s.listLinks(c, c.arg(1), true), nil }
+
+// restartLink ignores the node in the path, because the link may have moved since the caller listed it.
+func (s *server) restartLink(c *call) (any, error) {
+	if err := s.entered(c, c.arg(2)); err != nil {
+		return nil, err
+	}
+	if s.o.Transfers == nil {
+		return nil, errNone
+	}
+	ctx, cancel := context.WithTimeout(c.Context(), answerMax)
+	defer cancel()
+	if err := s.o.Transfers.Restart(ctx, federation.Kind, c.arg(2), c.arg(3)); err != nil {
+		return nil, unsure(err)
+	}
+	return nil, done
+}

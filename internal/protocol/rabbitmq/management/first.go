@@ -1,0 +1,40 @@
+package management
+
+import (
+	"context"
+	"crypto/rand"
+	"net/http"
+
+	"trine/internal/protocol/rabbitmq/model"
+)
+
+// First makes the first user and its virtual host, in a cluster that has no user but the installed one. It
+// reports whether it did.
+func (s *Server) First(ctx context.Context, u model.FirstUser) (bool, error) {
+	r, err := http.NewRequestWithContext(ctx, http.MethodPut, "/api/users", nil)
+	if err != nil {
+		return false, err
+	}
+	c := &call{Request: r}
+	if err := s.keeper().Await(ctx); err != nil {
+		return false, err
+	}
+	if err := s.do(c, s.f.Core().Cluster().Sync); err != nil {
+		return false, err
+	}
+	known, err := s.known()
+	if err != nil {
+		return false, err
+	}
+	cs, err := known.FirstUser(u.Name, u.Password, u.VHost, rand.Reader)
+	if err != nil || len(cs) == 0 {
+		return false, err
+	}
+	if !s.f.View().HasHost(u.VHost) {
+		if err := s.takeHosts(c, []object{{"name": u.VHost}}); err != nil {
+			return false, err
+		}
+	}
+	err = s.change(c, cs) // fails where another node did the same meanwhile: who asks again sees that
+	return err == nil, err
+}

@@ -1,0 +1,118 @@
+package management
+
+import (
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync"
+	"testing"
+
+	"trine/internal/core"
+	"trine/internal/front"
+	"trine/internal/front/auth"
+	"trine/internal/front/fronttest"
+	"trine/internal/protocol/rabbitmq/amqp091"
+)
+
+// together is a core that makes no stream before so many are asked for at once.
+type together struct {
+	*fronttest.Broker
+	mu      sync.Mutex
+	waiting []func()
+	of      int
+}
+
+func (b *together) Streams() front.Streams { return definesTogether{b.Broker.Streams(), b} }
+
+type definesTogether struct {
+	front.Streams
+	b *together
+}
+
+func (s definesTogether) Define(d core.Definition, done func(*core.Stream, error)) {
+	s.b.mu.Lock()
+	defer s.b.mu.Unlock()
+	s.b.waiting = append(s.b.waiting, func() { s.Streams.Define(d, done) })
+	if s.b.of--; s.b.of > 0 {
+		return
+	}
+	for _, define := range s.b.waiting {
+		define()
+	}
+	s.b.waiting = nil
+}
+
+func TestAnImportDeclaresManyQueuesAtOnce(t *testing.T) {
+	const atOnce, all = 100, 300
+	b := &together{Broker: fronttest.New(fronttest.RealTime()), of: atOnce}
+	t.Cleanup(b.Close)
+	quiet := slog.New(slog.DiscardHandler)
+	g, err := auth.New(b.Cluster(), auth.Options{Log: quiet})
+	if err == nil {
+		err = g.Await(t.Context())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &stage{t: t, api: New(amqp091.New(b, amqp091.Options{Log: quiet, Gate: g}), Options{Log: quiet, Dir: "data",
+		Disk: func() (int64, int64) { return 1 << 30, 1 << 20 }})}
+	t.Cleanup(s.api.Close)
+	var queues, bindings []object
+	for i := range all {
+		name := fmt.Sprintf("q%d", i)
+		queues = append(queues, object{"name": name, "vhost": "/", "durable": true})
+		bindings = append(bindings, object{"source": "amq.direct", "vhost": "/", "destination": name,
+			"destination_type": "queue", "routing_key": name})
+	}
+	code, v, _ := s.ask("POST", "definitions", object{"queues": queues, "bindings": bindings})
+	if code != 204 {
+		t.Fatalf("status %d, %v", code, v)
+	}
+	if n := len(s.get("bindings/%2F").([]any)); n != 2*all {
+		t.Fatalf("%d bindings, want each queue's two", n)
+	}
+}
+
+func TestFilesThatAreNotDefinitionsAreRejected(t *testing.T) {
+	s := newStageWithUsers(t)
+	const queue = `"queues":[{"name":"q","vhost":"/"}]`
+	for file, want := range map[string]string{
+		`{"error":"not_authorized","reason":"Not_Authorized"}`: "HTTP error response",
+		`{"name":"trine","version":"1.0"}`:                     "no definitions found",
+		"{\n" + queue + ",\n\"exchanges\":[{},]}":              "line 3, column 17",
+		`{` + queue:                                             "unexpected end of file",
+		`{` + queue + "}\n{}":                                   "line 2, column 1",
+		`{` + queue + ",\"x\":\"caf\xe9\"}":                     "UTF-8",
+		`{` + queue + `,"Policies":[]}`:                         "did you mean",
+		`{"queues":[{"name":"q","vhost":"/","durable":"yes"}]}`: "use true or false",
+		`{` + queue + `,"policies":[{"name":"p","vhost":"/","pattern":"","definition":{"max-lenght":1}}]}`:                "max-lenght",
+		`{` + queue + `,"parameters":[{"name":"limits","vhost":"/","component":"vhost-limits","value":{"max-queue":1}}]}`: "max-queue",
+	} {
+		if code, v := ask(t, s.api, "POST", "/api/definitions", file); code != 400 || !strings.Contains(fmt.Sprint(v), want) {
+			t.Errorf("POST %s: status %d, %v; want 400 and %q", file, code, v, want)
+		}
+		if err := CheckDefinitions([]byte(file)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("check of %s: %v; want %q", file, err, want)
+		}
+	}
+	if queues := s.get("queues").([]any); len(queues) > 0 {
+		t.Errorf("rejected files created %v", queues)
+	}
+	if code, v := ask(t, s.api, "POST", "/api/definitions", "\ufeff{"+queue+`,"a_later_section":[1]}`+"\r\n"); code != 204 {
+		t.Errorf("file with a byte order mark and an unknown key: status %d, %v", code, v)
+	}
+}
+
+func TestLimitsParameterIsEnforced(t *testing.T) {
+	s := newStage(t)
+	const path = "parameters/vhost-limits/%2F/limits"
+	s.want(201, "PUT", path, object{"value": object{"max-queues": 1}})
+	s.want(400, "PUT", path, object{"value": object{"max-queue": 1}})
+	s.want(201, "PUT", "queues/%2F/first", object{})
+	s.want(400, "PUT", "queues/%2F/second", object{})
+	if got := dotted(s.get(path).(object), "value.max-queues"); got != 1.0 {
+		t.Errorf("max-queues is %v, want 1", got)
+	}
+	s.want(204, "DELETE", path, nil)
+	s.want(201, "PUT", "queues/%2F/second", object{})
+}

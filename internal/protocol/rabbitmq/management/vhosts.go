@@ -1,0 +1,225 @@
+package management
+
+import (
+	"cmp"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"trine/internal/core"
+
+	"trine/internal/front/auth"
+	"trine/internal/protocol/rabbitmq/topology"
+)
+
+// hostRoutes are the paths of this file.
+var hostRoutes = []route{
+	{"GET", "vhosts", managers, false, (*server).vhosts},
+	{"GET", "vhosts/*", administrators, true, (*server).vhost},
+	{"PUT", "vhosts/*", administrators, false, (*server).putVHost},
+	{"DELETE", "vhosts/*", administrators, true, (*server).removeVHost},
+	{"POST", "vhosts/*/start/*", administrators, true, (*server).startVHost},
+}
+
+// queueType returns the type of a virtual host's queues that are declared without one.
+func (s *server) queueType(h topology.HostDoc) string {
+	return cmp.Or(h.QueueType, s.f.DefaultQueueType())
+}
+
+// protectedKey is the field of a virtual host that prevents its deletion.
+const protectedKey = "protected_from_deletion"
+
+// hostMetadata is what RabbitMQ keeps of a virtual host beside its name.
+func (s *server) hostMetadata(h topology.HostDoc) object {
+	o := object{"description": h.Description, "tags": List(h.Tags), "default_queue_type": s.queueType(h)}
+	if h.Protected {
+		o[protectedKey] = true
+	}
+	return o
+}
+
+func (s *server) hostObject(h topology.Host) object {
+	state := object{}
+	for _, n := range s.f.Core().Cluster().Nodes() {
+		if state[topology.NodeName(n.Node)] = "nodedown"; n.Reachable() {
+			state[topology.NodeName(n.Node)] = "running"
+		}
+	}
+	return object{"name": h.Name, "tracing": h.Tracing, "description": h.Description,
+		"tags": List(h.Tags), "default_queue_type": s.queueType(h.HostDoc),
+		"metadata": s.hostMetadata(h.HostDoc), "cluster_state": state}
+}
+
+func (s *server) vhosts(c *call) (any, error) {
+	all := []object{}
+	for _, h := range s.f.View().Hosts() {
+		if s.sees(c, h.Name) {
+			all = append(all, s.hostObject(h))
+		}
+	}
+	l, err := c.paged()
+	if err != nil {
+		return nil, err
+	}
+	rates, err := c.span("msg_rates")
+	if err != nil {
+		return nil, err
+	}
+	declared := []string{"name", "tracing", "description", "tags", "default_queue_type", "metadata", "cluster_state"}
+	return l.reply(all, declared, func(all []object) { s.hostFigures(c, all, rates) })
+}
+
+func (s *server) vhost(c *call) (any, error) {
+	h, ok := s.f.View().Host(c.arg(1))
+	if !ok {
+		return nil, errNone
+	}
+	rates, err := c.span("msg_rates")
+	if err != nil {
+		return nil, err
+	}
+	o := s.hostObject(h)
+	s.hostFigures(c, []object{o}, rates)
+	return o, nil
+}
+
+// hostFigures adds how many messages virtual hosts have, and what passed through their queues.
+func (s *server) hostFigures(c *call, hosts []object, rates span) {
+	passed := map[string]*stat{}
+	for _, p := range s.gather(c, "queues") {
+		for key, st := range p.Queues {
+			host, _, _ := strings.Cut(key, "\x00")
+			if passed[host] == nil {
+				passed[host] = &stat{}
+			}
+			passed[host].add(&st)
+		}
+	}
+	for _, o := range hosts {
+		name := o["name"].(string)
+		maps.Copy(o, s.totals(c, &name))
+		if st := passed[name]; st != nil {
+			if m := st.messages(rates, published, deliveries); m != nil {
+				o["message_stats"] = m
+			}
+		}
+	}
+}
+
+func (s *server) putVHost(c *call) (any, error) {
+	o, err := c.body()
+	if err != nil {
+		return nil, err
+	}
+	name := c.arg(1)
+	_, there := s.f.View().Host(name)
+	cs, err := s.hostChanges(name, o, c.Principal)
+	if err != nil {
+		return nil, err
+	}
+	if !there { // what was left of one of that name is not the new one's
+		err := s.wait(c, func(told func(error)) { s.f.View().SweepHost(s.f.Core(), name, told) }, done)
+		if err != done {
+			return nil, err
+		}
+	}
+	return s.put(c, madeOr(there), cs...)
+}
+
+// hostChanges returns the changes that create or update a virtual host. A local user who creates one gets all
+// permissions in it. A token does not, because that would grant them to the local user of the same name.
+func (s *server) hostChanges(name string, o object, by auth.Principal) ([]core.Change, error) {
+	before, there := s.f.View().Host(name)
+	d := topology.HostDoc{Description: text(o, "description"), Tracing: flag(o, "tracing"),
+		QueueType: before.QueueType, Protected: before.Protected}
+	if name == "" {
+		return nil, bad("virtual host name is required")
+	}
+	if _, says := o["tracing"]; !says {
+		d.Tracing = before.Tracing
+	}
+	if _, says := o[protectedKey]; says {
+		d.Protected = flag(o, protectedKey)
+	}
+	if v, says := o["tags"]; says {
+		tags, err := Tags(v)
+		if err != nil {
+			return nil, err
+		}
+		d.Tags = tags
+	}
+	kind, err := defaultQueueType(o)
+	if err != nil {
+		return nil, err
+	}
+	if kind != "" {
+		d.QueueType = kind
+	}
+	cs := []core.Change{topology.PutHost(name, d)}
+	if known, err := s.known(); err == nil && !there {
+		if _, is := known.Account(by.User); is && by.Token == nil {
+			ch, err := auth.Permit(by.User, name, auth.Permission{Configure: ".*", Write: ".*", Read: ".*"})
+			if err != nil {
+				return nil, err
+			}
+			cs = append(cs, ch)
+		}
+	}
+	return cs, nil
+}
+
+func (s *server) removeVHost(c *call) (any, error) {
+	if h, _ := s.f.View().Host(c.arg(1)); h.Protected {
+		return nil, called(http.StatusPreconditionFailed, "precondition_failed", "virtual host '"+h.Name+
+			"' is protected from deletion; set "+protectedKey+" to false first")
+	}
+	known, err := s.known()
+	if err != nil {
+		return nil, err
+	}
+	return nil, s.wait(c, func(told func(error)) {
+		s.f.View().EndHost(s.f.Core(), c.arg(1), known.RemoveTenant(c.arg(1)), told)
+	}, done)
+}
+
+// startVHost has nothing to do: a virtual host runs wherever its node does.
+func (s *server) startVHost(c *call) (any, error) {
+	for _, n := range s.f.Core().Cluster().Nodes() {
+		if topology.NodeName(n.Node) != c.arg(3) {
+			continue
+		}
+		if !n.Reachable() {
+			return nil, called(http.StatusServiceUnavailable, "service_unavailable", "node "+c.arg(3)+" is down or unreachable")
+		}
+		return nil, done
+	}
+	return nil, errNone
+}
+
+// queueTypes are the values of x-queue-type.
+var queueTypes = []string{topology.Classic, topology.Quorum, topology.Stream}
+
+// defaultQueueType returns the default queue type that a virtual host's definition sets, or "" if it sets none.
+func defaultQueueType(o object) (string, error) {
+	kind := text(o, "default_queue_type")
+	if kind == "" {
+		kind = text(o, "defaultqueuetype") // its first name
+	}
+	if kind == "" || kind == "undefined" {
+		return "", nil
+	}
+	if !slices.Contains(queueTypes, kind) {
+		return "", bad("invalid queue type: " + kind)
+	}
+	return kind, nil
+}
+
+// VHosts returns the names of all virtual hosts. It implements monitor.Queues.
+func (s *server) VHosts() []string {
+	var names []string
+	for _, h := range s.f.View().Hosts() {
+		names = append(names, h.Name)
+	}
+	return names
+}

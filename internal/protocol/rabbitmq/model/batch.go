@@ -1,0 +1,236 @@
+package model
+
+import (
+	"trine/internal/core"
+	"trine/internal/protocol/rabbitmq/topology"
+)
+
+// batch collects a connection's appends and settlements until Flush, and tracks their results.
+type batch struct {
+	appends  []core.Append
+	open     []*group    // of appends, in the same order
+	settling []*Consumer // consumers with verdicts
+
+	groups     []*group // indexed by token
+	freeTokens []uint64
+	lastNumber uint64
+	inFlight   int // groups without a result
+	barriers   []*barrier
+}
+
+// group waits for the result of one append or settlement.
+type group struct {
+	number    uint64 // in order of creation
+	token     uint64
+	inFlight  bool
+	queue     *Queue // nil for a settlement
+	bytes     int    // charged to the memory budget
+	messages  int
+	flushedAt core.Time
+	waiters   []waiter
+	overflow  *core.Record               // the only record, if a refusal may dead-letter it
+	done      func(core.Appended, error) // of Publisher.Append
+}
+
+// waiter is a message that needs an Outcome.
+type waiter struct {
+	publisher *Publisher
+	seq       uint64
+}
+
+// barrier waits for all groups up to a number.
+type barrier struct {
+	last uint64
+	left int
+	then func()
+}
+
+// The limits of one append, which becomes one record batch.
+const (
+	appendBytesMax   = 256 << 10
+	appendRecordsMax = 1024
+)
+
+func (b *batch) newGroup() *group {
+	var g *group
+	if n := len(b.freeTokens); n > 0 {
+		g = b.groups[b.freeTokens[n-1]]
+		b.freeTokens = b.freeTokens[:n-1]
+	} else {
+		g = &group{token: uint64(len(b.groups))}
+		b.groups = append(b.groups, g)
+	}
+	b.lastNumber++
+	b.inFlight++
+	g.number, g.inFlight = b.lastNumber, true
+	return g
+}
+
+func (b *batch) release(g *group) {
+	clear(g.waiters)
+	*g = group{token: g.token, waiters: g.waiters[:0]}
+	b.freeTokens = append(b.freeTokens, g.token)
+	b.inFlight--
+}
+
+// urgency says how long a record may wait for later ones.
+type urgency uint8
+
+const (
+	urgent    urgency = iota // its publisher waits for it
+	patient                  // it may be flushed to disk with later records; see core.Append.Patient
+	lingering                // it may also be replicated with them; see core.Append.Linger
+)
+
+// appendRecord adds a record to the batch, and returns its group. A queue that rejects messages at its length limit
+// gets one append per record, because each needs its own result.
+func (c *Client) appendRecord(q *Queue, r core.Record, u urgency) *group {
+	b, rejects := &c.batch, q.Refuses()
+	if q.Stream.Queue == nil { // a stream's consumers wait for the disk
+		u = urgent
+	}
+	for i := len(b.appends) - 1; i >= 0 && !rejects; i-- {
+		a, g := &b.appends[i], b.open[i]
+		if a.Stream != q.Stream.ID {
+			continue
+		}
+		if g.bytes+len(r.Value) > appendBytesMax || len(a.Records) >= appendRecordsMax || g.done != nil {
+			break
+		}
+		a.Records = append(a.Records, r)
+		a.Patient, a.Linger = a.Patient && u >= patient, a.Linger && u == lingering
+		c.addToGroup(g, 1, len(r.Value))
+		return g
+	}
+	g := c.startAppend(q, core.Append{Records: []core.Record{r}, Patient: u >= patient, Linger: u == lingering})
+	if rejects && q.Stream.Queue.ForwardTo != nil {
+		g.overflow = new(r)
+	}
+	c.addToGroup(g, 1, len(r.Value))
+	return g
+}
+
+func (c *Client) startAppend(q *Queue, a core.Append) *group {
+	b := &c.batch
+	g := b.newGroup()
+	g.queue = q
+	a.Stream, a.Ack, a.To, a.Token = q.Stream.ID, core.AckCommit, (*receiver)(c), g.token
+	b.appends, b.open = append(b.appends, a), append(b.open, g)
+	return g
+}
+
+func (c *Client) addToGroup(g *group, messages, size int) {
+	size += messages * core.EntryOverhead
+	g.messages += messages
+	g.bytes += size
+	c.wire.Owe(size)
+}
+
+// Flush submits the collected publishes and settlements.
+func (c *Client) Flush() {
+	b := &c.batch
+	if len(b.appends) > 0 {
+		now := c.wire.Now().Mono
+		for _, g := range b.open {
+			g.flushedAt = now
+			g.queue.Tally.Add(topology.Published, uint64(g.messages))
+			c.noteTarget(g.queue, now)
+		}
+		appends := b.appends
+		clear(b.open)
+		b.appends, b.open = nil, b.open[:0]
+		c.broker.core.Log().Append(appends)
+	}
+	if len(b.settling) > 0 {
+		settles := make([]core.Settle, len(b.settling))
+		for i, cs := range b.settling {
+			settles[i] = core.Settle{Stream: cs.Queue.Stream.ID, Consumer: cs.ID, Verdicts: cs.verdicts,
+				To: (*receiver)(c), Token: b.newGroup().token}
+			cs.verdicts = nil
+		}
+		clear(b.settling)
+		b.settling = b.settling[:0]
+		c.broker.core.Queue().Settle(settles)
+	}
+}
+
+// receiver implements core.Appender and core.Settler for a Client.
+type receiver Client
+
+func (r *receiver) Appended(token uint64, result core.Appended, err error) {
+	c, b := (*Client)(r), r.broker
+	c.wire.Lock()
+	defer c.wire.Unlock()
+	g := c.batch.groups[token]
+	core.Assert(g.inFlight, "append completed twice")
+	c.wire.Owe(-g.bytes)
+	if err == nil {
+		b.opts.Traffic.InUnsized(g.queue.Stream.ID, g.messages, g.bytes-g.messages*core.EntryOverhead)
+		b.opts.Traffic.Committed(c.wire.Now().Mono - g.flushedAt)
+	}
+	reported := g.done != nil || len(g.waiters) > 0 && c.active()
+	if g.done != nil {
+		g.done(result, err)
+	} else if reported {
+		g.answerWaiters(err)
+	}
+	if err != nil && g.overflow != nil {
+		b.forwarder.deadLetterOverflow(g.queue, *g.overflow, err)
+	}
+	if err == nil && g.queue.Store == topology.History {
+		b.forwarder.trimHistory(g.queue, result)
+	}
+	if c.finishGroup(g) || reported {
+		c.Flush()
+		c.wire.Wake()
+	}
+}
+
+// answerWaiters reports the outcomes once for each run of messages from the same publisher.
+func (g *group) answerWaiters(err error) {
+	for i, w := range g.waiters {
+		if w.publisher.closed {
+			continue
+		}
+		w.publisher.confirms.answer(w.seq, g.queue, err)
+		if i+1 == len(g.waiters) || g.waiters[i+1].publisher != w.publisher {
+			w.publisher.reportOutcomes()
+		}
+	}
+}
+
+func (r *receiver) Settled(token uint64, _ error) {
+	c := (*Client)(r)
+	c.wire.Lock()
+	defer c.wire.Unlock()
+	g := c.batch.groups[token]
+	core.Assert(g.inFlight, "settlement completed twice")
+	if c.finishGroup(g) {
+		c.Flush()
+		c.wire.Wake()
+	}
+}
+
+// finishGroup releases a group, and runs the barriers that have waited only for it. It reports whether there were any.
+func (c *Client) finishGroup(g *group) bool {
+	b, number := &c.batch, g.number
+	b.release(g)
+	waiting := b.barriers[:0]
+	var passed []*barrier
+	for _, barrier := range b.barriers {
+		if number <= barrier.last {
+			barrier.left--
+		}
+		if barrier.left == 0 {
+			passed = append(passed, barrier)
+		} else {
+			waiting = append(waiting, barrier)
+		}
+	}
+	clear(b.barriers[len(waiting):])
+	b.barriers = waiting
+	for _, barrier := range passed {
+		barrier.then()
+	}
+	return len(passed) > 0
+}

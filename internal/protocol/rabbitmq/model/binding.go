@@ -1,0 +1,234 @@
+package model
+
+import (
+	"bytes"
+	"encoding/json"
+
+	"trine/internal/core"
+	"trine/internal/front/auth"
+	"trine/internal/protocol/rabbitmq/acl"
+	"trine/internal/protocol/rabbitmq/declare"
+	"trine/internal/protocol/rabbitmq/route"
+	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/protocol/rabbitmq/wire"
+)
+
+// Binding connects an exchange to a queue or to another exchange.
+type Binding struct {
+	Source      string
+	Destination string
+	ToQueue     bool
+	Key         string
+	Arguments   wire.Table
+}
+
+// bindAttempts limits how often Bind starts again because one end was recreated.
+const bindAttempts = 4
+
+func (b *Binding) documentKey(vhost string) string {
+	return topology.BindingKey(vhost, b.Source, b.ToQueue, b.Destination, b.Key, b.Arguments)
+}
+
+// matchStoredOrder replaces b's arguments with those of an existing binding that differs only in their order. A
+// document's key depends on that order, but many clients send a table in a different order each time.
+func (c *Client) matchStoredOrder(b *Binding) {
+	view := c.broker.view
+	if b.Arguments.Count() < 2 || view.Bound(c.vhost, b.documentKey(c.vhost)) {
+		return
+	}
+	values := map[string]wire.Value{}
+	for name, v, rest, ok := b.Arguments.Next(); ok; name, v, rest, ok = rest.Next() {
+		values[string(name)] = v
+	}
+	for _, stored := range view.BindingArguments(c.vhost, b.Source, b.ToQueue, b.Destination, b.Key) {
+		if len(stored) == len(b.Arguments) && hasOnly(stored, values) {
+			b.Arguments = stored
+			return
+		}
+	}
+}
+
+// hasOnly reports whether each field of t is among values.
+func hasOnly(t wire.Table, values map[string]wire.Value) bool {
+	for name, v, rest, ok := t.Next(); ok; name, v, rest, ok = rest.Next() {
+		if want := values[string(name)]; want.Type != v.Type || !bytes.Equal(want.Raw, v.Raw) {
+			return false
+		}
+	}
+	return true
+}
+
+// checkBinding checks the permissions for adding or removing a binding. The default exchange can have none.
+func (c *Client) checkBinding(b *Binding) error {
+	typ := auth.Queue
+	if !b.ToQueue {
+		typ = auth.Exchange
+		if err := declare.NotDefault(b.Destination); err != nil {
+			return err
+		}
+	}
+	if err := declare.NotDefault(b.Source); err != nil {
+		return err
+	}
+	if err := c.rights.May(acl.Write, typ, b.Destination); err != nil {
+		return err
+	}
+	if err := c.rights.May(acl.Read, auth.Exchange, b.Source); err != nil {
+		return err
+	}
+	if x := c.broker.view.Exchange(c.vhost, b.Source); x != nil {
+		return c.rights.MayBind(x, b.Key)
+	}
+	return nil
+}
+
+// bindingEnds holds the source of a binding, and one of its two possible destinations.
+type bindingEnds struct {
+	source   *Exchange
+	queue    *Queue
+	exchange *Exchange
+}
+
+func (c *Client) findEnds(b *Binding) (ends bindingEnds, err error) {
+	view := c.broker.view
+	if b.ToQueue {
+		if ends.queue = view.Queue(c.vhost, b.Destination); ends.queue == nil {
+			return ends, declare.NoQueue(b.Destination, c.vhost)
+		}
+	} else if ends.exchange = view.Exchange(c.vhost, b.Destination); ends.exchange == nil {
+		return ends, declare.NoExchange(b.Destination, c.vhost)
+	}
+	if ends.source = view.Exchange(c.vhost, b.Source); ends.source == nil {
+		return ends, declare.NoExchange(b.Source, c.vhost)
+	}
+	return ends, nil
+}
+
+// Bind adds a binding. It succeeds if the binding exists.
+func (ch *Channel) Bind(b Binding, done func(error)) {
+	op, c := operation{ch, done}, ch.client
+	err := c.checkBinding(&b)
+	if err == nil && !b.ToQueue {
+		err = c.rights.MayFeed(c.broker.view.Exchange(c.vhost, b.Destination), b.Destination, nil)
+	}
+	if err != nil {
+		op.fail(err)
+	} else if _, err := c.findEnds(&b); err != nil {
+		op.check(op.afterSync(func() error { return op.bind(&b, 1) }))
+	} else {
+		op.check(op.bind(&b, 1))
+	}
+}
+
+func (op operation) bind(b *Binding, attempt int) error {
+	c, view := op.client, op.client.broker.view
+	ends, err := c.findEnds(b)
+	if err != nil {
+		return err
+	}
+	if err := c.rights.MayBind(ends.source, b.Key); err != nil { // the exchange may have been recreated
+		return err
+	}
+	doc := topology.BindingDoc{Source: b.Source, Destination: b.Destination, ToQueue: b.ToQueue, Key: b.Key,
+		Arguments: b.Arguments, SourceRevision: ends.source.Revision}
+	var owner core.Owner
+	if q := ends.queue; q != nil {
+		if err := c.CheckOwner(q); err != nil {
+			return err
+		}
+		doc.Stream, owner = q.Stream.ID, q.Stream.Owner
+	} else {
+		doc.DestRevision = ends.exchange.Revision
+	}
+	if err := declare.Binding(ends.source, ends.queue, b.Key, b.Arguments); err != nil {
+		return err
+	}
+	c.matchStoredOrder(b)
+	key := b.documentKey(c.vhost)
+	if view.Bound(c.vhost, key) {
+		return op.succeed()
+	}
+	value, err := json.Marshal(doc)
+	if err != nil {
+		return err
+	}
+	return op.put([]core.Change{{Key: key, Value: value, Expect: core.AnyRevision, Owner: owner}}, func(err error) error {
+		switch {
+		case err != nil:
+			return metadataError(err)
+		case attempt < bindAttempts && !view.Bound(c.vhost, key):
+			return op.afterSync(func() error { return op.bind(b, attempt+1) })
+		case ends.source.Kind == route.RecentHistory:
+			return op.replayHistory(ends)
+		}
+		return op.succeed()
+	})
+}
+
+// replayHistory sends an exchange's recent messages to its new binding, before Bind succeeds.
+func (op operation) replayHistory(ends bindingEnds) error {
+	c, resume := op.client, op.await()
+	c.broker.forwarder.replayHistory(c.vhost, ends, func(err error) {
+		resume(func() error {
+			if err != nil {
+				c.broker.log.Warn("failed to deliver recent history to new binding", "front", "amqp",
+					"vhost", c.vhost, "exchange", ends.source.Name, "err", err)
+			}
+			return op.succeed()
+		})
+	})
+	return nil
+}
+
+// Unbind removes a binding. It succeeds if the binding does not exist.
+func (ch *Channel) Unbind(b Binding, done func(error)) {
+	op := operation{ch, done}
+	op.check(op.unbind(&b, false))
+}
+
+func (op operation) unbind(b *Binding, synced bool) error {
+	c, view := op.client, op.client.broker.view
+	if err := c.checkBinding(b); err != nil {
+		return err
+	}
+	if q := view.Queue(c.vhost, b.Destination); b.ToQueue && q != nil {
+		if err := c.CheckOwner(q); err != nil {
+			return err
+		}
+	}
+	retry := func() error { return op.afterSync(func() error { return op.unbind(b, true) }) }
+	c.matchStoredOrder(b)
+	changes := view.RemoveBinding(c.vhost, b.documentKey(c.vhost))
+	switch {
+	case len(changes) == 0 && synced:
+		return op.succeed()
+	case len(changes) == 0:
+		return retry()
+	}
+	return op.put(changes, func(err error) error {
+		switch core.KindOf(err) {
+		case core.OK:
+			return op.succeed()
+		case core.Conflict, core.NotExist:
+			return retry()
+		}
+		return metadataError(err)
+	})
+}
+
+// FindBindings returns the bindings that have the ends and the key of b, with any arguments. It requires the same
+// permissions as Bind.
+func (ch *Channel) FindBindings(b Binding, done func([]Binding, error)) {
+	op, ok := newOperation(ch, done)
+	c := ch.client
+	op.check(op.afterSync(func() error {
+		if err := c.checkBinding(&b); err != nil {
+			return err
+		}
+		var found []Binding
+		for _, b.Arguments = range c.broker.view.BindingArguments(c.vhost, b.Source, b.ToQueue, b.Destination, b.Key) {
+			found = append(found, b)
+		}
+		return ok(found)
+	}))
+}

@@ -1,0 +1,206 @@
+package model
+
+import (
+	"cmp"
+	"crypto/rand"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"io"
+	"log/slog"
+	"sync/atomic"
+
+	"trine/internal/core"
+	"trine/internal/front"
+	"trine/internal/front/forward"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/protocol/rabbitmq/acl"
+	"trine/internal/protocol/rabbitmq/interop"
+	"trine/internal/protocol/rabbitmq/topology"
+)
+
+// Protocol identifies a wire protocol.
+type Protocol uint8
+
+// The wire protocols.
+const (
+	AMQP091 Protocol = iota
+	AMQP10
+	Stream
+)
+
+// Protocols lists the wire protocols.
+var Protocols = [...]Protocol{AMQP091, AMQP10, Stream}
+
+// String returns the protocol's name in RabbitMQ's management API.
+func (p Protocol) String() string { return [...]string{"AMQP 0-9-1", "AMQP 1-0", "stream"}[p] }
+
+// Label returns the protocol's name in RabbitMQ's metrics.
+func (p Protocol) Label() string { return [...]string{"amqp091", "amqp10", "stream"}[p] }
+
+// RabbitMQ4Version is the cluster version that enables AMQP 1.0 and the stream protocol.
+const RabbitMQ4Version = 8
+
+// AddressName is the key of the AMQP address in core.NodeInfo.Addresses.
+const AddressName = "amqp"
+
+// ClusterNameKey is the global parameter that holds the cluster's name.
+const ClusterNameKey = "cluster_name"
+
+const defaultClusterName = "trine"
+
+// Broker is the model on one node. It is safe for concurrent use.
+type Broker struct {
+	core front.Core
+	opts Options
+	view *topology.View
+	log  *slog.Logger
+
+	registry  registry
+	forwarder forwarder
+	counters  [len(Protocols)]protocolCounters
+	churn     topology.Churn
+	usage     *usageTracker
+	returning front.Returning // clients that were redirected to other nodes
+
+	limits          atomic.Pointer[Limits]
+	fullDisks       atomic.Pointer[fullDisks]
+	lastConsumerID  atomic.Uint64
+	failoverUsed    atomic.Bool   // a consumer has set CancelOnFailover
+	rightsChanges   atomic.Int64  // permission changes that were not applied to consumers yet
+	remoteReadBytes atomic.Int64  // of the large reads from other nodes that are in progress
+	keptBytes       atomic.Int64  // the sum of Client.keptBytes
+	decodeSlots     chan struct{} // limits concurrent decompression, which can need much memory
+
+	deferredPolicies map[string]bool // streams whose policy must wait for a leader; only the event loop uses it
+}
+
+// NewBroker returns a Broker that follows the cluster metadata. The node must be a member of its cluster.
+func NewBroker(c front.Core, o Options) *Broker {
+	o.setDefaults()
+	b := &Broker{core: c, opts: o, view: topology.NewView(), log: o.Log, decodeSlots: make(chan struct{}, 4),
+		usage: newUsageTracker(topology.CountKey(c.Self().Node)), deferredPolicies: map[string]bool{}}
+	b.SetLimits(o)
+	b.view.Here, b.view.Locator = c.Self().Node, o.Locator
+	b.forwarder = forwarder{core: c, view: b.view, clock: o.Clock, log: o.Log, traffic: o.Traffic}
+	b.forwarder.sender = forward.New(c.Log(), o.Log, b.forwarder.countStored)
+	o.Traffic.BeforeRead(func() { b.CollectCounters(nil) })
+	b.forwarder.random.seed(o.Rand)
+	o.Gate.OnUser(b.userChanged)
+	o.Gate.OnChange(b.rightsChanged)
+	b.view.SetClusterVersion(c.Cluster().Version())
+	c.Cluster().Watch(topology.DocumentPrefix, b.documentsChanged)
+	c.Streams().Watch(topology.DocumentPrefix, b.streamChanged)
+	c.OnVersion(b.versionChanged)
+	sharing.Follow(c, interop.Name, b.log, b.sharingChanged)
+	c.OnAsk(topology.StreamPrefix, b.answerSnapshot)
+	c.OnForward(topology.DocumentPrefix, b.forwarder.forward)
+	return b
+}
+
+func (o *Options) setDefaults() {
+	o.Cluster = cmp.Or(o.Cluster, defaultClusterName)
+	o.FrameMax = cmp.Or(o.FrameMax, 128<<10)
+	o.AckTimeout = cmp.Or(o.AckTimeout, defaultAckTimeout)
+	if o.Gate == nil {
+		o.Gate = acl.Guest{}
+	}
+	if o.Rand == nil {
+		o.Rand = rand.Reader
+	}
+	if o.Budget == nil {
+		o.Budget = front.NewBudget(front.NodeBytesMax)
+	}
+	if o.Clock == nil {
+		o.Clock = front.SystemClock()
+	}
+	if o.Log == nil {
+		o.Log = slog.Default()
+	}
+}
+
+// Core returns the node's broker API.
+func (b *Broker) Core() front.Core { return b.core }
+
+// View returns this node's view of the queues, exchanges and bindings.
+func (b *Broker) View() *topology.View { return b.view }
+
+// Gate returns the source of users and permissions.
+func (b *Broker) Gate() acl.Gate { return b.opts.Gate }
+
+// Budget returns the node's memory budget.
+func (b *Broker) Budget() *front.Budget { return b.opts.Budget }
+
+// Log returns the logger.
+func (b *Broker) Log() *slog.Logger { return b.log }
+
+// Clock returns the clock.
+func (b *Broker) Clock() func() core.Now { return b.opts.Clock }
+
+// FrameMax returns the size of the largest AMQP frame.
+func (b *Broker) FrameMax() int { return b.opts.FrameMax }
+
+// RabbitMQ4 reports whether the cluster has reached RabbitMQ4Version.
+func (b *Broker) RabbitMQ4() bool { return b.core.Cluster().Version() >= RabbitMQ4Version }
+
+// Version returns the RabbitMQ version that is announced to clients, which enable features by it.
+func (b *Broker) Version() string {
+	if b.RabbitMQ4() {
+		return cmp.Or(b.opts.Version, "4.3.0")
+	}
+	return cmp.Or(b.opts.Version, "4.0.5")
+}
+
+// Property is a server property.
+type Property struct{ Name, Value string }
+
+// ServerProperties returns the properties that every protocol sends in its handshake.
+func (b *Broker) ServerProperties(p Protocol) []Property {
+	information := "Trine " + [...]string{"AMQP 0-9-1", "AMQP 1.0", "stream"}[p] + " broker"
+	return []Property{{"cluster_name", b.UniqueName()}, {"copyright", "The Trine authors"},
+		{"information", information}, {"platform", "Trine"}, {"product", "RabbitMQ"}, {"version", b.Version()}}
+}
+
+// DefaultQueueType returns the type of queues for which neither the declaration nor the virtual host sets one.
+func (b *Broker) DefaultQueueType() string { return cmp.Or(b.opts.QueueType, topology.Classic) }
+
+// ClusterName returns the name in the global parameter ClusterNameKey, or else the configured one.
+func (b *Broker) ClusterName() string {
+	for _, p := range b.view.GlobalParameters() {
+		var name string
+		if p.Name == ClusterNameKey && json.Unmarshal(p.Value, &name) == nil {
+			return name
+		}
+	}
+	return b.opts.Cluster
+}
+
+// UniqueName returns the name by which federation tells this cluster from others: the cluster's name, followed by
+// a part of its ID if the name is the default. Clusters with equal names would share their queue on an upstream, and
+// drop each other's messages as loops. UniqueName returns the default name while a new cluster has no ID yet.
+func (b *Broker) UniqueName() string {
+	name := b.ClusterName()
+	if name != defaultClusterName || b.opts.ClusterID == nil {
+		return name
+	}
+	if id := b.opts.ClusterID(); id != "" {
+		return name + "-" + id[:min(len(id), 8)]
+	}
+	return name
+}
+
+// GenerateName returns prefix followed by 22 random characters.
+func (b *Broker) GenerateName(prefix string) string {
+	var random [16]byte
+	if _, err := io.ReadFull(b.opts.Rand, random[:]); err != nil {
+		panic(fmt.Sprintf("failed to generate a random name: %v", err)) // crypto/rand does not fail
+	}
+	return prefix + base64.RawURLEncoding.EncodeToString(random[:])
+}
+
+// consumerSpace, in the low four bits of an ID, separates the model's consumers from Kafka's and RocketMQ's.
+const consumerSpace = 1
+
+func (b *Broker) nextConsumerID() core.ConsumerID {
+	return core.ConsumerID(b.lastConsumerID.Add(1)<<4 | consumerSpace)
+}

@@ -1,0 +1,358 @@
+package model
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"slices"
+
+	"trine/internal/core"
+	"trine/internal/front/auth"
+	"trine/internal/front/counters"
+	"trine/internal/protocol/rabbitmq/acl"
+	"trine/internal/protocol/rabbitmq/message"
+	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/protocol/rabbitmq/wire"
+)
+
+// ConsumerOptions configures a Consumer. Its functions are called with the lock held.
+type ConsumerOptions struct {
+	// Attach holds the request to the queue: the initial credit, Renew, Settled, Exclusive, Priority, Aside and Tag.
+	// The model sets Stream and Consumer, and Bytes unless it limits a Take.
+	// Subscribe uses only Tag.
+	Attach core.Attach
+
+	NoAck            bool       // the client does not acknowledge deliveries; for counters and listings
+	Prefetch         int        // for listings
+	Arguments        wire.Table // for listings
+	CancelOnFailover bool       // cancel the consumer when the queue's leader changes
+
+	// OnMessage receives a message from a queue, possibly before Consume calls done. Copy *l to keep it. Call
+	// Delivered when the message is written to the output.
+	OnMessage func(l *core.Lend)
+	// OnDrained follows the last message after AddCredit with drain. The remaining credit is then zero.
+	OnDrained func(ready int64)
+	// OnActive reports whether the consumer is the single active one. It is optional, and not used for streams.
+	OnActive func(active bool)
+	// OnReadable tells the consumer of a stream to deliver what it can, and to call Read if it wants more.
+	OnReadable func()
+	// OnCancel reports that the broker has detached the consumer and requeued its messages. The error has the code
+	// wire.NotFound if the queue was deleted or is unavailable (ErrQueueUnavailable), or wire.AccessRefused.
+	OnCancel func(err error)
+	// OnTimeoutChange reports that a policy has changed Consumer.Timeout. It is optional.
+	OnTimeoutChange func()
+	// Describe sets the fields that only the protocol knows. It is optional.
+	Describe func(*ConsumerInfo)
+}
+
+// Consumer receives messages from a queue, or reads a stream.
+type Consumer struct {
+	ID      core.ConsumerID
+	Queue   *Queue
+	Timeout core.Time // limit for acknowledging a delivery; 0 for none
+
+	opts     ConsumerOptions
+	channel  *Channel
+	leader   core.NodeID // at the time of Consume
+	attached bool
+	stopped  bool
+	detached bool
+
+	subscribed bool    // it reads with a cursor, and its queue does not know it
+	cursor     *cursor // of a stream, after Seek
+	keptBytes  int     // its share of Client.keptBytes
+
+	verdicts  []core.Verdict // not flushed yet
+	mergeable bool           // the last verdict has nothing but an outcome
+	refund    refundState
+	counter   topology.Counter
+	traffic   counters.Sum // not collected yet
+}
+
+func (ch *Channel) newConsumer(q *Queue, o ConsumerOptions) *Consumer {
+	c, b := ch.client, ch.client.broker
+	o.Arguments = bytes.Clone(o.Arguments)
+	cs := &Consumer{ID: b.nextConsumerID(), Queue: q, Timeout: b.consumerTimeout(q), opts: o, channel: ch}
+	ch.consumers = append(ch.consumers, cs)
+	c.consumers[cs.ID] = cs
+	return cs
+}
+
+// Consume attaches a consumer to a queue that is not a stream. Get the queue from FindQueue with acl.Read, which
+// checks the permission, or from DeclareReplyQueue. done is called after Consume returns.
+func (ch *Channel) Consume(q *Queue, o ConsumerOptions, done func(error)) *Consumer {
+	c, b := ch.client, ch.client.broker
+	cs := ch.newConsumer(q, o)
+	if o.CancelOnFailover {
+		cs.leader = q.Stream.Leader
+		b.failoverUsed.Store(true)
+	}
+	attach := o.Attach
+	attach.Stream, attach.Consumer, attach.Bytes = q.Stream.ID, cs.ID, WindowBytes
+	attach.WatchActive = o.OnActive != nil
+	if attach.Aside { // it requests each delivery, so it needs no flow control
+		attach.Bytes = cmp.Or(o.Attach.Bytes, unlimitedBytes)
+	}
+	c.Flush()
+	resume := ch.Await()
+	b.core.Queue().Attach(attach, (*holder)(c), func(err error) {
+		resume(func() {
+			if err != nil {
+				cs.remove()
+				done(b.QueueError(q, err))
+				return
+			}
+			cs.attached = true
+			done(nil)
+		})
+	})
+	return cs
+}
+
+// Detached reports whether the consumer was detached or canceled.
+func (cs *Consumer) Detached() bool { return cs.detached }
+
+// AddCredit changes the number of messages that the queue may send; n may be negative. With drain, the queue sends
+// what it has, discards the remaining credit, and calls OnDrained.
+func (cs *Consumer) AddCredit(n int32, drain bool) {
+	cs.credit(core.Credit{Messages: n, Drain: drain})
+}
+
+const unlimitedBytes = 1 << 40
+
+// Take asks the queue for up to n messages that are ready, or fewer if they reach Attach.Bytes. OnDrained follows them.
+// The consumer must have Attach.Aside.
+func (cs *Consumer) Take(n int32) {
+	cs.credit(core.Credit{Messages: n, Bytes: unlimitedBytes, Drain: true}) // the queue caps the bytes
+}
+
+// Drain is AddCredit with drain. With refill, it first restores the consumer's window of bytes, so that the queue sends
+// at least one message if it has any for this consumer.
+func (cs *Consumer) Drain(n int32, refill bool) {
+	credit := core.Credit{Messages: n, Drain: true}
+	if refill {
+		credit.Bytes = cs.refund.bytes + WindowBytes
+	}
+	cs.credit(credit)
+}
+
+func (cs *Consumer) credit(credit core.Credit) {
+	credit.Stream, credit.Consumer = cs.Queue.Stream.ID, cs.ID
+	cs.channel.client.broker.core.Queue().Credit(credit)
+}
+
+// SetPaused stops or resumes deliveries. The consumer keeps its credit and its messages.
+func (cs *Consumer) SetPaused(paused bool) { cs.credit(core.Credit{Pause: paused, Resume: !paused}) }
+
+// Stop ends deliveries and takes back the given credit. The consumer keeps its unacknowledged messages until Detach.
+func (cs *Consumer) Stop(credit int32) {
+	cs.stopped = true
+	cs.credit(core.Credit{Messages: -credit, Stop: true})
+}
+
+// Delivered records that a message of OnMessage was written to the output. It updates the counters, traces the
+// message, and lets the queue send more bytes once the socket has accepted these.
+func (cs *Consumer) Delivered(l *core.Lend) {
+	cs.CountDelivered(1, len(l.Record.Value))
+	if l.Again {
+		cs.count(topology.Again, 1)
+	}
+	c := cs.channel.client
+	if c.traced() {
+		cs.channel.traceDelivery(message.Of(&l.Record, cs.Queue.Name), cs.Queue.Name, l.Again)
+	}
+	if !cs.opts.Attach.Aside {
+		c.scheduleRefund(cs, len(l.Record.Value))
+	}
+}
+
+// CountDelivered counts deliveries for which neither Delivered nor Advance is called.
+func (cs *Consumer) CountDelivered(messages, size int) {
+	cs.traffic.Messages += uint64(messages)
+	cs.traffic.Bytes += uint64(size)
+	count := topology.Delivered
+	if cs.opts.Attach.Aside {
+		count = topology.Got
+	}
+	if cs.opts.NoAck {
+		count++ // the same counter, without acknowledgment
+	}
+	cs.count(count, messages)
+}
+
+// CountEmptyGet counts a basic.get that found no message.
+func (cs *Consumer) CountEmptyGet() { cs.count(topology.GotNothing, 1) }
+
+func (cs *Consumer) count(c topology.Count, n int) {
+	cs.counter.Add(c, n)
+	cs.channel.counter.Add(c, n)
+}
+
+// Settle acknowledges, requeues or rejects a message of a queue with the next Flush.
+func (cs *Consumer) Settle(offset core.Offset, outcome core.Outcome) {
+	if outcome == core.Accept && !cs.opts.NoAck {
+		cs.count(topology.Acked, 1)
+	}
+	if n := len(cs.verdicts); n > 0 && cs.mergeable {
+		if last := &cs.verdicts[n-1]; last.Outcome == outcome && last.To+1 == offset {
+			last.To = offset
+			return
+		}
+	}
+	cs.SettleWith(core.Verdict{From: offset, To: offset, Outcome: outcome})
+	cs.mergeable = true
+}
+
+// SettleWith is like Settle, for a verdict with further details. It does not count an acknowledgment.
+func (cs *Consumer) SettleWith(v core.Verdict) {
+	if b := &cs.channel.client.batch; len(cs.verdicts) == 0 {
+		b.settling = append(b.settling, cs)
+	}
+	cs.verdicts, cs.mergeable = append(cs.verdicts, v), false
+}
+
+// Detach flushes the settlements and ends the consumer. The queue requeues its unacknowledged messages and counts a
+// failed delivery. done may be nil, and is called even if the channel is closed.
+func (cs *Consumer) Detach(done func()) { cs.detach(false, done) }
+
+// DetachGracefully is like Detach, but the requeued messages do not count toward the delivery limit.
+func (cs *Consumer) DetachGracefully(done func()) { cs.detach(true, done) }
+
+func (cs *Consumer) detach(graceful bool, done func()) {
+	finish := newCountdown(done).done
+	if cs.detached {
+		finish()
+		return
+	}
+	cs.remove()
+	if cs.subscribed {
+		finish()
+		return
+	}
+	cs.detachFromQueue(graceful, finish)
+}
+
+// DetachAfterDelivery is like Detach, but passes the messages in transit to OnMessage before it calls done. Use it
+// with Attach.Settled, because the queue has already removed those messages.
+func (cs *Consumer) DetachAfterDelivery(done func()) {
+	cs.detachFromQueue(false, func() {
+		done()
+		cs.remove()
+	})
+}
+
+func (cs *Consumer) detachFromQueue(graceful bool, done func()) {
+	c := cs.channel.client
+	c.Flush()
+	detach := c.broker.core.Queue().Detach
+	if graceful {
+		detach = c.broker.core.Queue().DetachGracefully
+	}
+	detach(cs.Queue.Stream.ID, cs.ID, func(error) { c.locked(done)() })
+}
+
+// remove forgets the consumer without telling its queue.
+func (cs *Consumer) remove() {
+	if cs.detached {
+		return
+	}
+	ch, c := cs.channel, cs.channel.client
+	isThis := func(other *Consumer) bool { return other == cs }
+	cs.detached, cs.cursor = true, nil
+	cs.setKeptBytes(0)
+	cs.collectCounters()
+	delete(c.consumers, cs.ID)
+	ch.consumers = slices.DeleteFunc(ch.consumers, isThis)
+	if cs.subscribed {
+		c.readers = slices.DeleteFunc(slices.Clone(c.readers), isThis) // notifyReaders may be iterating
+		c.broker.registry.unwatch(cs.Queue.Stream.ID, c)
+	}
+}
+
+// cancel detaches a consumer on the broker's initiative.
+func (cs *Consumer) cancel(err error) {
+	cs.Detach(nil)
+	cs.opts.OnCancel(err)
+}
+
+// cancelConsumers cancels each consumer for which reason returns an error.
+func (c *Client) cancelConsumers(reason func(*Consumer) error) {
+	for _, cs := range c.sortedConsumers() {
+		if err := reason(cs); err != nil && !cs.detached {
+			cs.cancel(err)
+		}
+	}
+}
+
+// lostReadAccess returns an error if the user may no longer read the consumer's queue.
+func lostReadAccess(cs *Consumer) error {
+	if cs.Queue.Reply || cs.opts.Attach.Aside { // basic.get checks the permission each time
+		return nil
+	}
+	err := cs.channel.client.rights.May(acl.Read, auth.Queue, cs.Queue.Name)
+	if e := (*wire.Error)(nil); errors.As(err, &e) && e.Code == wire.AccessRefused {
+		return err
+	}
+	return nil
+}
+
+// consumerTimeout returns the limit from a queue's policy and arguments, or else the node's. It is 0 for none.
+func (b *Broker) consumerTimeout(q *Queue) core.Time {
+	if q.Rules.AckMs > 0 {
+		return core.Time(q.Rules.AckMs) * core.Millisecond
+	}
+	return max(b.opts.AckTimeout, 0)
+}
+
+// holder implements core.Holder for a Client, whose own Drained method is the socket's.
+type holder Client
+
+func (h *holder) Lent(lends []core.Lend) {
+	c := (*Client)(h)
+	c.wire.Lock()
+	defer c.wire.Unlock()
+	c.eventTime = c.wire.Now().Mono
+	var cs *Consumer
+	for i := range lends {
+		l := &lends[i]
+		if cs == nil || cs.ID != l.Consumer {
+			cs = c.consumers[l.Consumer]
+		}
+		switch {
+		case cs == nil || cs.detached: // the queue requeues the message
+		case cs.stopped:
+			cs.Settle(l.Offset, core.Release)
+		default:
+			cs.opts.OnMessage(l)
+		}
+	}
+	c.Flush()
+	c.wire.Wake()
+}
+
+func (h *holder) Drained(id core.ConsumerID, ready int64) {
+	h.withConsumer(id, func(cs *Consumer) { cs.opts.OnDrained(ready) })
+}
+
+func (h *holder) Activated(id core.ConsumerID, active bool) {
+	h.withConsumer(id, func(cs *Consumer) { cs.opts.OnActive(active) })
+}
+
+func (h *holder) Ended(id core.ConsumerID, err error) {
+	h.withConsumer(id, func(cs *Consumer) {
+		cs.remove()
+		cs.opts.OnCancel(h.broker.QueueError(cs.Queue, err))
+	})
+}
+
+// withConsumer calls fn with the lock held, unless the consumer was detached.
+func (h *holder) withConsumer(id core.ConsumerID, fn func(*Consumer)) {
+	c := (*Client)(h)
+	c.wire.Lock()
+	defer c.wire.Unlock()
+	if cs := c.consumers[id]; cs != nil {
+		fn(cs)
+		c.Flush()
+		c.wire.Wake()
+	}
+}

@@ -1,0 +1,157 @@
+package model
+
+import (
+	"trine/internal/core"
+	"trine/internal/front/auth"
+	"trine/internal/protocol/rabbitmq/acl"
+	"trine/internal/protocol/rabbitmq/declare"
+	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/protocol/rabbitmq/wire"
+)
+
+// DeclareExchange creates an exchange, or checks that the existing one is equivalent. With m.Passive, it only checks
+// that the exchange exists. The model keeps m until done is called.
+func (ch *Channel) DeclareExchange(m *wire.ExchangeDeclare, done func(error)) {
+	op := operation{ch, done}
+	op.check(op.declareExchange(m))
+}
+
+func (op operation) declareExchange(m *wire.ExchangeDeclare) error {
+	c, view, name := op.client, op.client.broker.view, declare.Name(m.Exchange)
+	if err := declare.NotDefault(name); err != nil {
+		return err
+	}
+	if m.Passive {
+		if err := c.rights.MayKnow(auth.Exchange, name); err != nil {
+			return err
+		}
+		return op.lookupExchange(name, func(*Exchange) error { return op.succeed() })
+	}
+	if err := c.rights.May(acl.Configure, auth.Exchange, name); err != nil {
+		return err
+	}
+	if err := declare.Exchange(m.Type, m.Arguments); err != nil {
+		return err
+	}
+	if x := view.Exchange(c.vhost, name); x != nil {
+		if err := declare.SameExchange(x, m, c.vhost); err != nil {
+			return err
+		}
+		return op.succeed()
+	}
+	if err := declare.Reserved("exchange", name); err != nil {
+		return err
+	}
+	if err := c.checkForwarding(auth.Exchange, name, m.Arguments, "alternate-exchange"); err != nil {
+		return err
+	}
+	if err := declare.Alternate(m.Arguments, declare.Subject{Kind: "exchange", Name: name, VHost: c.vhost}); err != nil {
+		return err
+	}
+	changes, err := view.DeclareExchange(c.vhost, name, topology.ExchangeDoc{Type: m.Type,
+		Durable: m.Durable, AutoDelete: m.AutoDelete, Internal: m.Internal, Arguments: m.Arguments})
+	if err != nil {
+		return err
+	}
+	return op.put(changes, func(err error) error {
+		switch core.KindOf(err) {
+		case core.OK:
+			return op.succeed()
+		case core.Conflict, core.Exist: // it was declared concurrently
+			return op.afterSync(func() error { return op.declareExchange(m) })
+		}
+		return metadataError(err)
+	})
+}
+
+// lookupExchange passes an exchange to step. It synchronizes the metadata before it reports that there is none.
+func (op operation) lookupExchange(name string, step func(*Exchange) error) error {
+	view, vhost := op.client.broker.view, op.client.vhost
+	if x := view.Exchange(vhost, name); x != nil {
+		return step(x)
+	}
+	return op.afterSync(func() error {
+		if x := view.Exchange(vhost, name); x != nil {
+			return step(x)
+		}
+		return declare.NoExchange(name, vhost)
+	})
+}
+
+// FindTargetExchange returns an exchange that the client may publish to.
+func (ch *Channel) FindTargetExchange(name string, done func(*Exchange, error)) {
+	op, ok := newOperation(ch, done)
+	if err := ch.writes.May(&ch.client.rights, []byte(name)); err != nil {
+		op.fail(err)
+		return
+	}
+	op.check(op.lookupExchange(name, func(x *Exchange) error {
+		if x.Internal {
+			return internalExchangeError(x, ch.client.vhost)
+		}
+		return ok(x)
+	}))
+}
+
+func internalExchangeError(x *Exchange, vhost string) error {
+	return wire.Errorf(wire.AccessRefused, "cannot publish to internal exchange '%s' in vhost '%s'", x.Name, vhost)
+}
+
+// checkForwarding checks the permissions for the dead letter or alternate exchange that argument names.
+func (c *Client) checkForwarding(typ auth.Type, name string, args wire.Table, argument string) error {
+	if err := c.rights.MayAlso(typ, name, args, argument); err != nil {
+		return err
+	}
+	v, ok := args.Get(argument)
+	if !ok {
+		return nil
+	}
+	target, _ := v.Text()
+	var key *string
+	if v, ok := args.Get("x-dead-letter-routing-key"); ok && typ == auth.Queue {
+		text, _ := v.Text()
+		key = new(string(text))
+	}
+	return c.rights.MayFeed(c.broker.view.Exchange(c.vhost, string(target)), string(target), key)
+}
+
+// DeleteExchange deletes an exchange with its bindings. It succeeds if the exchange does not exist.
+func (ch *Channel) DeleteExchange(name string, ifUnused bool, done func(error)) {
+	op := operation{ch, done}
+	op.check(op.deleteExchange(declare.Name(name), ifUnused))
+}
+
+func (op operation) deleteExchange(name string, ifUnused bool) error {
+	c, view := op.client, op.client.broker.view
+	if err := declare.NotDefault(name); err != nil {
+		return err
+	}
+	if err := c.rights.May(acl.Configure, auth.Exchange, name); err != nil {
+		return err
+	}
+	x := view.Exchange(c.vhost, name)
+	switch {
+	case x == nil:
+		return op.afterSync(func() error {
+			if view.Exchange(c.vhost, name) != nil {
+				return op.deleteExchange(name, ifUnused)
+			}
+			return op.succeed()
+		})
+	case x.Shared != nil:
+		return wire.Errorf(wire.AccessRefused, "exchange %s", x.Shared.Refusal())
+	case x.Revision == 0:
+		return wire.Errorf(wire.AccessRefused, "deletion of system exchange '%s' in vhost '%s' not allowed", name, c.vhost)
+	case ifUnused && view.Used(x):
+		return wire.Errorf(wire.PreconditionFailed, "exchange '%s' in vhost '%s' in use", name, c.vhost)
+	}
+	return op.put(view.RemoveExchange(c.vhost, x), func(err error) error {
+		switch core.KindOf(err) {
+		case core.OK:
+			return op.succeed()
+		case core.Conflict, core.NotExist:
+			return op.afterSync(func() error { return op.deleteExchange(name, ifUnused) })
+		}
+		return metadataError(err)
+	})
+}

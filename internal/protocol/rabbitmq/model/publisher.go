@@ -1,0 +1,391 @@
+package model
+
+import (
+	"bytes"
+	"slices"
+
+	"trine/internal/core"
+	"trine/internal/front/auth"
+	"trine/internal/front/interop/convert"
+	"trine/internal/protocol/rabbitmq/acl"
+	"trine/internal/protocol/rabbitmq/declare"
+	"trine/internal/protocol/rabbitmq/message"
+	"trine/internal/protocol/rabbitmq/route"
+	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/protocol/rabbitmq/wire"
+)
+
+// Mode specifies whether the publisher of a message waits for its Outcome.
+type Mode uint8
+
+// The publishing modes.
+const (
+	Unconfirmed   Mode = iota // without an Outcome
+	Confirmed                 // with one Outcome
+	Transactional             // like Confirmed, but for a commit that waits for a Barrier
+)
+
+// Message is a message to publish. The model keeps only Record, Properties and the bytes that Fields refers to, so
+// reuse one Message per publisher to avoid an allocation.
+type Message struct {
+	Exchange, Key []byte
+	ExtraKeys     [][]byte // further routing keys; if Fields is set, its CC and BCC headers are used instead
+	OnlyKey       bool     // the message is not routed by ExtraKeys, CC or BCC
+	Mode          Mode
+	Mandatory     bool   // an unroutable message is counted as returned and passed to OnReturn
+	Tag           uint64 // the caller's identifier, repeated in the Outcome
+	Synced        bool   // a Sync has begun and finished since the message arrived, so routing needs no other
+	Now           core.Now
+	Record        core.Record // shared by all queues; Priority and Expires must be set
+
+	// Properties and Fields are those of an AMQP 0-9-1 message. Other protocols leave them nil. The model then
+	// converts Record if an exchange or tracing needs them.
+	Properties wire.Properties
+	Fields     *wire.Fields
+}
+
+// clone returns a copy that remains valid after the caller reuses m.
+func (m *Message) clone() *Message {
+	kept := *m
+	kept.Exchange, kept.Key, kept.ExtraKeys = bytes.Clone(m.Exchange), bytes.Clone(m.Key), nil
+	for _, key := range m.ExtraKeys {
+		kept.ExtraKeys = append(kept.ExtraKeys, bytes.Clone(key))
+	}
+	if m.Fields != nil {
+		kept.Fields = new(*m.Fields)
+	}
+	return &kept
+}
+
+// fields returns the message's AMQP 0-9-1 properties.
+func (m *Message) fields() *wire.Fields {
+	if m.Fields != nil {
+		return m.Fields
+	}
+	return message.RoutingFields(&m.Record)
+}
+
+// PublisherOptions configures a Publisher. Its functions are called with the lock held.
+type PublisherOptions struct {
+	// OnOutcomes receives the outcomes of messages, not necessarily in order. It must not keep the slice.
+	OnOutcomes func([]Outcome)
+	// OnError receives an error that prevented routing, such as a missing permission or exchange. The message with
+	// this tag has no Outcome.
+	OnError func(tag uint64, err error)
+	// OnReturn receives an unroutable mandatory message before its Outcome. It is optional.
+	OnReturn func(*Message)
+
+	// Queue is the publisher's fixed target, if it has one. If that queue is deleted, the publisher is closed and
+	// OnCancel is called.
+	Queue    *Queue
+	OnCancel func(err error)
+
+	// Describe sets the fields that only the protocol knows. It is optional.
+	Describe func(*PublisherInfo)
+}
+
+// Publisher publishes messages: it is an AMQP 0-9-1 channel, an AMQP 1.0 link or a stream publisher.
+type Publisher struct {
+	opts     PublisherOptions
+	channel  *Channel
+	closed   bool
+	confirms confirmTracker
+
+	transactional bool // its outcomes are not sent as confirmations
+
+	authorized   bool // to write to opts.Queue, as of authorizedAt
+	authorizedAt uint64
+
+	published, confirmed, refused uint64
+}
+
+// NewPublisher adds a publisher to the channel.
+func (ch *Channel) NewPublisher(o PublisherOptions) *Publisher {
+	p := &Publisher{opts: o, channel: ch}
+	ch.publishers = append(ch.publishers, p)
+	if o.Queue != nil {
+		ch.client.broker.registry.watch(o.Queue.Stream.ID, ch.client)
+	}
+	return p
+}
+
+// Close removes the publisher. Its pending messages are still stored, but their outcomes are not reported.
+func (p *Publisher) Close() {
+	if p.closed {
+		return
+	}
+	ch := p.channel
+	if p.closed = true; p.confirms.retrier != nil {
+		p.confirms.retrier.close()
+	}
+	ch.publishers = slices.DeleteFunc(ch.publishers, func(other *Publisher) bool { return other == p })
+	if q := p.opts.Queue; q != nil {
+		ch.client.broker.registry.unwatch(q.Stream.ID, ch.client)
+	}
+}
+
+// Publish authorizes and routes a message. If the exchange is unknown or the message is unroutable, the channel is
+// Busy until the metadata is synchronized. The caller checks the user-id property with Client.CheckUserID.
+func (p *Publisher) Publish(m *Message) {
+	switch known, err := p.Authorize(m); {
+	case err != nil:
+		p.opts.OnError(m.Tag, err)
+	case known:
+		p.Route(m)
+	case m.Synced:
+		p.opts.OnError(m.Tag, declare.NoExchange(string(m.Exchange), p.channel.client.vhost))
+	default:
+		kept := m.clone()
+		p.channel.FindTargetExchange(string(m.Exchange), func(_ *Exchange, err error) {
+			switch {
+			case p.closed:
+			case err != nil:
+				p.opts.OnError(kept.Tag, err)
+			default:
+				p.Publish(kept)
+			}
+		})
+	}
+}
+
+// Authorize is the first half of Publish, and does not use m.Record. If this node does not know the exchange, call
+// FindTargetExchange and then Authorize again.
+func (p *Publisher) Authorize(m *Message) (exchangeKnown bool, err error) {
+	ch, rights := p.channel, &p.channel.client.rights
+	if err := ch.writes.May(rights, m.Exchange); err != nil {
+		return false, err
+	}
+	x := ch.cachedExchange(m.Exchange)
+	switch {
+	case x == nil:
+		return false, nil
+	case x.Internal:
+		return true, internalExchangeError(x, rights.VHost)
+	case m.Fields != nil:
+		return true, ch.writes.MayKey(rights, x, m.Key, m.Fields)
+	}
+	var none wire.Fields
+	err = ch.writes.MayKey(rights, x, m.Key, &none)
+	for i := 0; err == nil && i < len(m.ExtraKeys); i++ {
+		err = ch.writes.MayKey(rights, x, m.ExtraKeys[i], &none)
+	}
+	return true, err
+}
+
+// MayPublish reports whether the client has the permissions to publish to an exchange, which need not exist.
+func (ch *Channel) MayPublish(exchange, key []byte) bool {
+	rights := &ch.client.rights
+	if ch.writes.May(rights, exchange) != nil {
+		return false
+	}
+	x := ch.cachedExchange(exchange)
+	return x == nil || ch.writes.MayKey(rights, x, key, &wire.Fields{}) == nil
+}
+
+// Route is the second half of Publish, for a message that Authorize has accepted.
+func (p *Publisher) Route(m *Message) {
+	if err := p.route(m, m.Synced); err != nil {
+		p.opts.OnError(m.Tag, err)
+	}
+}
+
+// route adds a message to the batch. It treats the message as unroutable only if the metadata was synchronized.
+func (p *Publisher) route(m *Message, synced bool) error {
+	ch, c := p.channel, p.channel.client
+	x := ch.cachedExchange(m.Exchange)
+	if x == nil {
+		return declare.NoExchange(string(m.Exchange), c.vhost)
+	}
+	to, err := ch.resolve(m, x)
+	if err != nil {
+		return err
+	}
+	if (!to.Routed() || to.Missing) && !synced {
+		p.routeAfterSync(m.clone())
+		return nil
+	}
+	if m.Mode == Unconfirmed { // only an error can tell this publisher
+		if q := firstReadOnly(to.Queues, to.Stores); q != nil {
+			return readOnlyError(q)
+		}
+	}
+	p.countRouted(m, len(to.Queues)+len(to.Stores))
+	if !to.Routed() && m.Mandatory && p.opts.OnReturn != nil {
+		p.opts.OnReturn(m)
+	}
+	if c.traced() {
+		ch.tracePublish(m, to.Queues)
+	}
+	p.enqueue(m, &to)
+	return nil
+}
+
+func (p *Publisher) routeAfterSync(m *Message) {
+	p.channel.Sync(func(err error) {
+		if p.closed {
+			return
+		}
+		if err == nil {
+			err = p.route(m, true)
+		}
+		if err != nil {
+			p.opts.OnError(m.Tag, err)
+		}
+	})
+}
+
+func firstReadOnly(targets ...[]*Queue) *Queue {
+	for _, queues := range targets {
+		for _, q := range queues {
+			if q.Stream.Role != core.RoleOwn {
+				return q
+			}
+		}
+	}
+	return nil
+}
+
+// Enqueue stores a message in a queue without routing or permission checks.
+func (p *Publisher) Enqueue(m *Message, q *Queue) {
+	p.enqueue(m, &topology.Resolved{Queues: []*Queue{q}})
+}
+
+func (p *Publisher) enqueue(m *Message, to *topology.Resolved) {
+	c := p.channel.client
+	c.checkClusterDisks(m.Now.Mono)
+	var seq uint64
+	if m.Mode != Unconfirmed {
+		seq, p.transactional = p.confirms.add(m, to), m.Mode == Transactional
+	}
+	for _, q := range to.Queues {
+		p.appendTo(q, m, m.Record, seq)
+	}
+	for _, q := range to.Stores {
+		p.appendTo(q, m, c.storeRecord(m, q.Store), seq)
+	}
+	if len(p.confirms.outcomes) > 0 {
+		p.reportOutcomes()
+	}
+}
+
+// appendTo adds a message's record for one queue to the batch.
+func (p *Publisher) appendTo(q *Queue, m *Message, r core.Record, seq uint64) {
+	if t := p.confirms.retrier; t == nil || m.Mode != Confirmed || len(m.Exchange) == 0 || !t.hold(q, r, seq) {
+		p.appendNow(q, m, r, seq)
+	}
+}
+
+func (p *Publisher) appendNow(q *Queue, m *Message, r core.Record, seq uint64) {
+	c := p.channel.client
+	if m.Mode == Confirmed && q.Homeless() { // fail now, so that the connection's other messages do not wait
+		p.confirms.answer(seq, q, errNoReplica)
+		return
+	}
+	if q.Shared != nil {
+		r = convert.Keyed(r)
+	}
+	r = q.Dated(r, m.Now.Wall)
+	if c.checkQueueDisk(m.Now.Mono, q) {
+		if m.Mode == Unconfirmed {
+			c.park(q, r)
+		} else {
+			p.confirms.answer(seq, q, errDiskFull)
+		}
+		return
+	}
+	g := c.appendRecord(q, r, p.urgency(m, seq))
+	if m.Mode != Unconfirmed {
+		g.waiters = append(g.waiters, waiter{p, seq})
+	}
+}
+
+// storeRecord returns the record for an exchange that stores messages and routes them later. It keeps the BCC header.
+func (c *Client) storeRecord(m *Message, kind topology.StoreKind) core.Record {
+	r := m.Record
+	if m.Fields != nil {
+		r = c.Slab.Record(m.Now.Wall, m.Exchange, m.Key, m.Properties, m.Fields, r.Value)
+	}
+	r.Expires, r.Priority = 0, 0
+	if kind == topology.Delays {
+		r.Expires = m.Now.Wall + core.Stamp(route.Delay(m.fields().Headers))
+	}
+	return r
+}
+
+var (
+	errNoReplica = core.Fail("publish", core.Unavailable, "the queue's node is down")
+	errDiskFull  = core.Fail("publish", core.Full, "the queue's disk is full")
+)
+
+// Append stores a batch directly in the publisher's Queue, with one result for all its messages. The caller sets
+// a.Records or a.Batch and any producer fields, and passes their size and number. The error is a *wire.Error if the
+// write permission is missing, and otherwise comes from the broker API. done is not called after Close.
+func (p *Publisher) Append(a core.Append, messages, size int, done func(core.Appended, error)) {
+	ch, c := p.channel, p.channel.client
+	q, err := p.writableQueue()
+	if err != nil {
+		p.refused += uint64(messages)
+		done(core.Appended{}, err)
+		return
+	}
+	for i := range a.Records {
+		if q.Shared != nil {
+			a.Records[i] = convert.Keyed(a.Records[i])
+		}
+		ch.published.sizes.One(len(a.Records[i].Value))
+	}
+	p.published += uint64(messages)
+	ch.counter.Add(topology.Published, messages)
+	ch.published.routed += uint64(messages)
+	ch.published.confirmable += uint64(messages)
+	g := c.startAppend(q, a)
+	c.addToGroup(g, messages, size)
+	g.done = func(result core.Appended, err error) {
+		if err == nil {
+			p.confirmed += uint64(messages)
+			ch.counter.Add(topology.Confirmed, messages)
+		} else {
+			p.refused += uint64(messages)
+		}
+		if !p.closed && c.active() {
+			done(result, err)
+		}
+	}
+}
+
+// writableQueue returns the current version of the publisher's queue, if the client can write to it now.
+func (p *Publisher) writableQueue() (*Queue, error) {
+	c, q := p.channel.client, p.opts.Queue
+	if revision := c.rights.Gate.Revision(); !p.authorized || p.authorizedAt != revision {
+		if err := c.rights.May(acl.Write, auth.Queue, q.Name); err != nil {
+			return nil, err
+		}
+		p.authorized, p.authorizedAt = true, revision
+	}
+	if current := c.broker.view.Queue(q.VHost, q.Name); current != nil && current.Stream.ID == q.Stream.ID {
+		q = current
+	}
+	now := c.wire.Now().Mono
+	c.checkClusterDisks(now)
+	switch {
+	case q.Homeless():
+		return nil, errNoReplica
+	case c.checkQueueDisk(now, q):
+		return nil, errDiskFull
+	}
+	return q, nil
+}
+
+// urgency returns how long a message may wait for later ones. Only publisher confirms show whether the client keeps
+// sending: without them, it might be waiting for a consumer's reply.
+func (p *Publisher) urgency(m *Message, seq uint64) urgency {
+	switch {
+	case m.Mode == Unconfirmed:
+		return patient
+	case m.Mode != Confirmed || !p.confirms.pipelined(seq):
+		return urgent
+	case p.confirms.windowOpen():
+		return lingering
+	}
+	return patient
+}

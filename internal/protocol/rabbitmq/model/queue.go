@@ -1,0 +1,280 @@
+package model
+
+import (
+	"strings"
+
+	"trine/internal/core"
+	"trine/internal/front"
+	"trine/internal/front/auth"
+	"trine/internal/protocol/rabbitmq/acl"
+	"trine/internal/protocol/rabbitmq/declare"
+	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/protocol/rabbitmq/wire"
+)
+
+// QueueStatus is the result of declaring or inspecting a queue.
+type QueueStatus struct {
+	Name      string
+	Queue     *Queue // nil for the pseudo-queue ReplyQueue
+	Created   bool   // the declaration has created the queue
+	Messages  int64  // ready messages
+	Consumers int
+}
+
+// FindQueue returns a queue on which the user has the given permission. It fails if the queue does not exist, is
+// exclusive to another connection, or is on a node that is down.
+func (ch *Channel) FindQueue(name string, access acl.Access, done func(*Queue, error)) {
+	op, ok := newOperation(ch, done)
+	if err := ch.client.rights.May(access, auth.Queue, name); err != nil {
+		op.fail(err)
+		return
+	}
+	op.check(op.withQueue(name, ok))
+}
+
+// FindTargetQueue returns a queue that the client wants to publish to through the default exchange. It requires
+// the permission to write to that exchange, and accepts exclusive and unavailable queues.
+func (ch *Channel) FindTargetQueue(name string, done func(*Queue, error)) {
+	op, ok := newOperation(ch, done)
+	if err := ch.writes.May(&ch.client.rights, nil); err != nil {
+		op.fail(err)
+		return
+	}
+	op.check(op.lookupQueue(name, ok))
+}
+
+// lookupQueue passes a queue to step. It synchronizes the metadata before it reports that there is none.
+func (op operation) lookupQueue(name string, step func(*Queue) error) error {
+	view, vhost := op.client.broker.view, op.client.vhost
+	if q := view.Queue(vhost, name); q != nil {
+		return step(q)
+	}
+	return op.afterSync(func() error {
+		if q := view.Queue(vhost, name); q != nil {
+			return step(q)
+		}
+		return declare.NoQueue(name, vhost)
+	})
+}
+
+// withQueue is like lookupQueue, but also requires that the connection can use the queue.
+func (op operation) withQueue(name string, step func(*Queue) error) error {
+	return op.lookupQueue(name, func(q *Queue) error {
+		if err := op.client.CheckOwner(q); err != nil {
+			return err
+		}
+		if op.client.broker.Down(q) {
+			return nodeDownError(q)
+		}
+		return step(q)
+	})
+}
+
+// InspectQueue returns the status of an existing queue, as a passive declaration does. The counts reflect everything
+// that the connection has published and settled. They are omitted if skipCounts is set.
+func (ch *Channel) InspectQueue(name string, skipCounts bool, done func(QueueStatus, error)) {
+	op, ok := newOperation(ch, done)
+	if strings.HasPrefix(name, ReplyQueue) {
+		op.check(op.inspectReplyQueue(name, ok))
+		return
+	}
+	if err := ch.client.rights.MayKnow(auth.Queue, name); err != nil {
+		op.fail(err)
+		return
+	}
+	op.check(op.withQueue(name, func(q *Queue) error { return op.reportStatus(q, skipCounts, nil, ok) }))
+}
+
+// DescribeQueue is like InspectQueue, but also accepts a queue that is exclusive to another connection. The result's
+// Queue is never nil.
+func (ch *Channel) DescribeQueue(name string, done func(QueueStatus, error)) {
+	op, ok := newOperation(ch, done)
+	if err := ch.client.rights.MayKnow(auth.Queue, name); err != nil {
+		op.fail(err)
+		return
+	}
+	op.check(op.lookupQueue(name, func(q *Queue) error {
+		if ch.client.broker.Down(q) {
+			return nodeDownError(q)
+		}
+		return op.reportStatus(q, false, nil, ok)
+	}))
+}
+
+// reportStatus renews a queue's lease and passes its status to ok. See readCounts for deleted.
+func (op operation) reportStatus(q *Queue, skipCounts bool, deleted func() error, ok func(QueueStatus) error) error {
+	op.client.renewLease(q)
+	if skipCounts {
+		return ok(QueueStatus{Name: q.Name, Queue: q})
+	}
+	return op.readCounts(q, deleted, func(info core.QueueInfo) error {
+		if info.Messages() == 0 && q.Dates() {
+			op.client.broker.applyTTLIfEmpty(q)
+		}
+		return ok(QueueStatus{Name: q.Name, Queue: q, Messages: info.Ready, Consumers: len(info.Consumers)})
+	})
+}
+
+// readCounts passes a queue's counts to step. If the queue was just deleted, for example with its last consumer, it
+// runs deleted instead, or fails if that is nil.
+func (op operation) readCounts(q *Queue, deleted func() error, step func(core.QueueInfo) error) error {
+	b := op.client.broker
+	return op.afterBarrier(func() error {
+		resume := op.await()
+		op.inspectedQueue = q
+		done := func(info core.QueueInfo, err error) {
+			resume(func() error {
+				switch {
+				case deleted != nil && core.KindOf(err) == core.NotExist && q.Kind != topology.Stream:
+					return deleted()
+				case err != nil:
+					return b.QueueError(q, err)
+				}
+				return step(info)
+			})
+		}
+		if q.Kind == topology.Stream {
+			streamLength(b.core.Log(), q.Stream.ID, func(n int64, err error) { done(core.QueueInfo{Ready: n}, err) })
+		} else {
+			b.core.Queue().Inspect(q.Stream.ID, done)
+		}
+		return nil
+	})
+}
+
+// streamLength counts the messages in a stream. It calls done on the event loop.
+func streamLength(log front.Log, id core.StreamID, done func(int64, error)) {
+	log.Find(core.Find{Stream: id, Kind: core.FindStart}, func(start core.Found, err error) {
+		if err != nil {
+			done(0, err)
+			return
+		}
+		log.Find(core.Find{Stream: id, Kind: core.FindEnd}, func(end core.Found, err error) {
+			done(int64(end.Offset-start.Offset), err)
+		})
+	})
+}
+
+// renewLease restarts a queue's x-expires period. A queue counts as used when a basic.get consumer asks for
+// messages, so renewLease attaches one that asks for none.
+func (c *Client) renewLease(q *Queue) {
+	if q.Stream.Queue == nil || q.Stream.Queue.IdleMs <= 0 {
+		return
+	}
+	queues, id, stream := c.broker.core.Queue(), c.broker.nextConsumerID(), q.Stream.ID
+	queues.Attach(core.Attach{Stream: stream, Consumer: id, Aside: true}, (*holder)(c), func(err error) {
+		if err == nil { // otherwise the queue has a consumer, or was deleted
+			queues.Credit(core.Credit{Stream: stream, Consumer: id})
+			queues.Detach(stream, id, func(error) {})
+		}
+	})
+}
+
+// PurgeQueue removes the ready messages of a queue, and returns their number.
+func (ch *Channel) PurgeQueue(name string, done func(int64, error)) {
+	op, ok := newOperation(ch, done)
+	b := ch.client.broker
+	purge := func(q *Queue) error {
+		resume := op.await()
+		b.core.Queue().Purge(q.Stream.ID, func(n int64, err error) {
+			resume(func() error {
+				if err != nil {
+					return b.QueueError(q, err)
+				}
+				return ok(n)
+			})
+		})
+		return nil
+	}
+	ch.FindQueue(name, acl.Read, func(q *Queue, err error) {
+		switch {
+		case err != nil:
+			op.fail(err)
+		case q.Kind == topology.Stream:
+			op.fail(declare.NotOfStreams("queue.purge", q))
+		default:
+			op.check(op.afterBarrier(func() error { return purge(q) }))
+		}
+	})
+}
+
+// QueueDeletion is a request to delete a queue.
+type QueueDeletion struct {
+	Name              string
+	IfUnused, IfEmpty bool
+}
+
+// DeleteQueue deletes a queue with its bindings, and returns the number of its ready messages. It succeeds if the
+// queue does not exist.
+func (ch *Channel) DeleteQueue(d QueueDeletion, done func(int64, error)) {
+	op, ok := newOperation(ch, done)
+	op.check(op.deleteQueue(d, ok))
+}
+
+func (op operation) deleteQueue(d QueueDeletion, ok func(int64) error) error {
+	c, b := op.client, op.client.broker
+	if err := c.rights.May(acl.Configure, auth.Queue, d.Name); err != nil {
+		return err
+	}
+	q := b.view.Queue(c.vhost, d.Name)
+	if q == nil {
+		return op.afterSync(func() error {
+			if b.view.Queue(c.vhost, d.Name) != nil {
+				return op.deleteQueue(d, ok)
+			}
+			return ok(0)
+		})
+	}
+	if err := c.checkDeletion(q, d); err != nil {
+		return err
+	}
+	if b.Down(q) || q.Kind == topology.Stream { // streams ignore both conditions
+		return op.removeQueue(q, d, 0, ok)
+	}
+	return op.readCounts(q, func() error { return ok(0) }, func(info core.QueueInfo) error {
+		switch {
+		case d.IfUnused && len(info.Consumers) > 0:
+			return wire.Errorf(wire.PreconditionFailed, "queue '%s' in vhost '%s' in use", q.Name, q.VHost)
+		case d.IfEmpty && info.Ready+info.Delayed+info.Forwarding > 0:
+			return wire.Errorf(wire.PreconditionFailed, "queue '%s' in vhost '%s' not empty", q.Name, q.VHost)
+		}
+		return op.removeQueue(q, d, info.Ready, ok)
+	})
+}
+
+func (c *Client) checkDeletion(q *Queue, d QueueDeletion) error {
+	if err := c.CheckOwner(q); err != nil {
+		return err
+	}
+	switch {
+	case q.Shared != nil:
+		return wire.Errorf(wire.AccessRefused, "queue %s", q.Shared.Refusal())
+	case !d.IfUnused && !d.IfEmpty:
+		return nil
+	case c.broker.Down(q):
+		return nodeDownError(q)
+	case q.Kind != topology.Quorum:
+		return nil
+	}
+	flag := "if-empty"
+	if d.IfUnused {
+		flag = "if-unused"
+	}
+	return wire.Errorf(wire.NotImplemented, "cannot delete queue '%s' in vhost '%s'. queue.delete "+
+		"operations with %s flag set are not supported by quorum queues", q.Name, q.VHost, flag)
+}
+
+// removeQueue removes a queue, its bindings, and the auto-delete exchanges that have no other bindings.
+func (op operation) removeQueue(q *Queue, d QueueDeletion, messages int64, ok func(int64) error) error {
+	b := op.client.broker
+	return op.put(b.view.RemoveQueue(q), func(err error) error {
+		switch core.KindOf(err) {
+		case core.OK, core.NotExist:
+			b.churn.QueuesDeleted.Add(1)
+			return ok(messages)
+		case core.Conflict: // the queue or one of the exchanges was recreated
+			return op.afterSync(func() error { return op.deleteQueue(d, ok) })
+		}
+		return metadataError(err)
+	})
+}

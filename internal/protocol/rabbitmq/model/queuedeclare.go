@@ -1,0 +1,161 @@
+package model
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"math/rand/v2"
+	"strings"
+
+	"trine/internal/core"
+	"trine/internal/front/auth"
+	"trine/internal/protocol/rabbitmq/acl"
+	"trine/internal/protocol/rabbitmq/declare"
+	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/protocol/rabbitmq/wire"
+)
+
+// ErrQueueLimit is the cause of an error of DeclareQueue if the virtual host may have no more queues.
+var ErrQueueLimit = errors.New("queue limit is reached")
+
+// DeclareQueue creates a queue, or checks that the existing one is equivalent. It generates a name if m.Queue is
+// empty, omits the counts if m.NoWait is set, and ignores m.Passive. The model keeps m until done is called.
+func (ch *Channel) DeclareQueue(m *wire.QueueDeclare, done func(QueueStatus, error)) {
+	op, ok := newOperation(ch, done)
+	d := &queueDeclaration{operation: op, request: m, name: declare.Name(m.Queue), ok: ok}
+	if strings.HasPrefix(d.name, ReplyQueue) {
+		op.check(op.inspectReplyQueue(d.name, ok))
+		return
+	}
+	op.check(d.start())
+}
+
+// queueDeclaration is a DeclareQueue in progress.
+type queueDeclaration struct {
+	operation
+	request   *wire.QueueDeclare
+	name      string
+	generated bool // the broker chose the name, which may therefore be a reserved one
+	kind      string
+	ok        func(QueueStatus) error
+}
+
+func (d *queueDeclaration) start() (err error) {
+	c, b, m := d.client, d.client.broker, d.request
+	subject := declare.Subject{Kind: "queue", Name: d.name, VHost: c.vhost}
+	m.Arguments = declare.WithKind(m, cmp.Or(b.view.QueueType(c.vhost), b.opts.QueueType))
+	if d.kind, err = declare.KindOf(m.Arguments, subject); err != nil {
+		return err
+	}
+	if err := declare.Queue(m, d.kind, subject); err != nil && !declare.Repeats(b.view.Queue(c.vhost, d.name), m, d.kind) {
+		return err
+	}
+	if d.name == "" {
+		d.name, d.generated = b.GenerateName("amq.gen-"), true
+	}
+	if !d.generated {
+		if err := declare.Reserved("queue", d.name); err != nil {
+			return err
+		}
+	}
+	if err := c.rights.May(acl.Configure, auth.Queue, d.name); err != nil {
+		return err
+	}
+	if q := b.view.Queue(c.vhost, d.name); q != nil {
+		return d.redeclare(q)
+	}
+	if err := c.checkForwarding(auth.Queue, d.name, m.Arguments, "x-dead-letter-exchange"); err != nil {
+		return err
+	}
+	if limit := b.view.Limit(c.vhost, topology.QueuesMax); limit >= 0 && b.view.QueueCount(c.vhost) >= limit {
+		e := wire.Errorf(wire.PreconditionFailed, "cannot declare queue '%s': queue limit in vhost '%s' (%d) is reached",
+			d.name, c.vhost, limit)
+		e.Cause = ErrQueueLimit
+		return e
+	}
+	return d.create()
+}
+
+func (d *queueDeclaration) redeclare(q *Queue) error {
+	c, b := d.client, d.client.broker
+	if q.Exclusive != d.request.Exclusive || c.CheckOwner(q) != nil {
+		if q.Exclusive && b.departed(q.Stream.Owner) {
+			return d.replaceAbandoned(q)
+		}
+		return declare.Locked(q.Name, q.VHost)
+	}
+	if q.Shared == nil || d.kind != topology.Stream { // the owner of a shared topic decides its retention
+		if err := declare.SameQueue(q, d.request, d.kind); err != nil {
+			return err
+		}
+	}
+	if b.Down(q) {
+		return nodeDownError(q)
+	}
+	b.churn.QueuesDeclared.Add(1)
+	return d.reportStatus(q, d.request.NoWait, d.create, d.ok)
+}
+
+// replaceAbandoned deletes the exclusive queue of a closed connection and starts again, so that a client that
+// reconnects immediately is not locked out by its own queue.
+func (d *queueDeclaration) replaceAbandoned(q *Queue) error {
+	return d.put(d.client.broker.view.RemoveQueue(q), func(err error) error {
+		if k := core.KindOf(err); k != core.OK && k != core.NotExist && k != core.Conflict {
+			return metadataError(err)
+		}
+		return d.afterSync(d.start)
+	})
+}
+
+func (d *queueDeclaration) create() error {
+	c, b, m := d.client, d.client.broker, d.request
+	label := topology.Label{Durable: m.Durable, Exclusive: m.Exclusive, AutoDelete: m.AutoDelete,
+		Arguments: m.Arguments, Kind: d.kind, Node: b.core.Self().Node}
+	label.Node = b.view.Locate(c.vhost, d.name, label, b.candidateNodes(), rand.IntN)
+	definition, err := b.streamDefinition(c.vhost, d.name, label)
+	if err != nil {
+		return err
+	}
+	switch {
+	case label.Exclusive:
+		definition.Owner = c.owner()
+	case !label.Durable && definition.Policy.Copies == 1:
+		definition.Owner = c.owner()
+		definition.Owner.Conn = 0 // it belongs to the process, not to the connection
+	}
+	resume := d.await()
+	b.core.Streams().Define(definition, func(s *core.Stream, err error) {
+		resume(func() error {
+			exists := core.KindOf(err) == core.Exist && s != nil
+			if err != nil && !exists {
+				return metadataError(err)
+			}
+			q := b.view.Saw(s)
+			if exists {
+				return d.redeclare(q)
+			}
+			b.churn.QueuesDeclared.Add(1)
+			b.churn.QueuesCreated.Add(1)
+			b.recheckPolicy(c.vhost, d.name)
+			return d.ok(QueueStatus{Name: d.name, Queue: q, Created: true})
+		})
+	})
+	return nil
+}
+
+// streamDefinition returns the stream that stores a queue, according to its label and the current policies.
+func (b *Broker) streamDefinition(vhost, name string, label topology.Label) (core.Definition, error) {
+	labels, err := json.Marshal(label)
+	if err != nil {
+		return core.Definition{}, err
+	}
+	effective := b.view.Effective(vhost, name, label)
+	d := core.Definition{Name: topology.StreamName(vhost, name), Labels: labels}
+	if d.Policy, d.At = effective.Copies(label); label.Kind == topology.Stream {
+		d.Keep = effective.Keep(label)
+		return d, nil
+	}
+	settings := effective.Settings(label)
+	d.Queue = &settings
+	return d, nil
+}

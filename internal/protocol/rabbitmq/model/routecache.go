@@ -1,0 +1,85 @@
+package model
+
+import (
+	"bytes"
+
+	"trine/internal/protocol/rabbitmq/message"
+	"trine/internal/protocol/rabbitmq/route"
+	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/protocol/rabbitmq/wire"
+)
+
+// exchangeCache holds the exchange that a channel last published to.
+type exchangeCache struct {
+	revision uint64
+	name     []byte
+	exchange *Exchange
+	in, out  uint64 // messages that were not added to its counters yet
+}
+
+// cachedExchange returns an exchange, or nil if this node does not know it.
+func (ch *Channel) cachedExchange(name []byte) *Exchange {
+	cache, view := &ch.exchange, ch.client.broker.view
+	if revision := view.Revision(); cache.exchange == nil || cache.revision != revision || !bytes.Equal(cache.name, name) {
+		cache.collectCounters()
+		cache.exchange = view.Exchange(ch.client.vhost, string(name))
+		cache.revision, cache.name = revision, append(cache.name[:0], name...)
+	}
+	return cache.exchange
+}
+
+// routeCache maps an exchange and a routing key to queues, until the metadata changes.
+type routeCache struct {
+	revision   uint64
+	queues     map[string][]*Queue
+	key        []byte // of the current lookup: the exchange, a zero byte and the routing key
+	lastKey    []byte
+	lastQueues []*Queue // nil if there is no last result
+
+	resolver topology.Resolver
+	message  route.Message
+}
+
+const routeCacheMax = 4096
+
+// resolve returns the destinations of a message.
+func (ch *Channel) resolve(m *Message, x *Exchange) (to topology.Resolved, err error) {
+	extraKeys := m.ExtraKeys
+	if m.Fields != nil && m.Fields.Flags&wire.HasHeaders != 0 {
+		if extraKeys, err = message.Copies(m.Fields.Headers); err != nil {
+			return to, err
+		}
+	}
+	if len(extraKeys) > 0 && !m.OnlyKey {
+		return ch.resolveUncached(m, x, extraKeys), nil
+	}
+	cache := &ch.routes
+	if revision := ch.client.broker.view.Revision(); revision != cache.revision {
+		clear(cache.queues)
+		cache.revision, cache.lastQueues = revision, nil
+	}
+	cache.key = append(append(append(cache.key[:0], m.Exchange...), 0), m.Key...)
+	if cache.lastQueues != nil && bytes.Equal(cache.key, cache.lastKey) {
+		return topology.Resolved{Queues: cache.lastQueues}, nil
+	}
+	if to.Queues = cache.queues[string(cache.key)]; to.Queues == nil {
+		if to = ch.resolveUncached(m, x, nil); !to.ByKey || len(to.Queues) == 0 {
+			return to, nil
+		}
+		if cache.queues == nil || len(cache.queues) >= routeCacheMax {
+			cache.queues = map[string][]*Queue{}
+		}
+		cache.queues[string(cache.key)] = to.Queues
+	}
+	cache.lastKey, cache.key, cache.lastQueues = cache.key, cache.lastKey, to.Queues
+	return to, nil
+}
+
+func (ch *Channel) resolveUncached(m *Message, x *Exchange, extraKeys [][]byte) topology.Resolved {
+	b, cache := ch.client.broker, &ch.routes
+	cache.message = route.Message{Key: m.Key, More: extraKeys, Draw: b.forwarder.random.next()}
+	if x.Name != "" { // the default exchange needs only the keys
+		cache.message.Fields = m.fields()
+	}
+	return b.view.Resolve(ch.client.vhost, x, &cache.message, &cache.resolver)
+}

@@ -1,0 +1,303 @@
+package model
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"trine/internal/core"
+	"trine/internal/core/record"
+	"trine/internal/front"
+	"trine/internal/front/interop/convert"
+	"trine/internal/protocol/rabbitmq/message"
+	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/protocol/rabbitmq/wire"
+)
+
+// StartKind specifies where a consumer starts to read a stream.
+type StartKind uint8
+
+// The kinds of start positions.
+const (
+	StartNext         StartKind = iota // after the last message
+	StartFirst                         // at the oldest message
+	StartLast                          // at the last batch
+	StartOffset                        // at Offset, even if that is beyond the end
+	StartOffsetOrNext                  // at Offset, or after the last message if that comes first
+	StartTime                          // at the first message that is not older than Time
+)
+
+// Start is a position in a stream.
+type Start struct {
+	Kind   StartKind
+	Offset core.Offset
+	Time   core.Stamp
+}
+
+// StartOf returns the position in a consumer's x-stream-offset argument, which has been validated.
+func StartOf(args wire.Table, now core.Stamp) Start {
+	v, ok := args.Get("x-stream-offset")
+	text, _ := v.Text()
+	offset, isOffset := v.Int()
+	switch {
+	case !ok || string(text) == "next":
+		return Start{Kind: StartNext}
+	case string(text) == "first":
+		return Start{Kind: StartFirst}
+	case string(text) == "last":
+		return Start{Kind: StartLast}
+	case isOffset:
+		return Start{Kind: StartOffset, Offset: core.Offset(offset)}
+	case v.Type == wire.TypeTimestamp:
+		return Start{Kind: StartTime, Time: core.Stamp(binary.BigEndian.Uint64(v.Raw)) * 1000}
+	}
+	ms, _ := topology.MaxAge(string(text))
+	return Start{Kind: StartTime, Time: now - core.Stamp(ms)}
+}
+
+// Entry is one record of a stream.
+type Entry struct {
+	Offset core.Offset
+	Batch  *record.Header
+	Record core.Record
+}
+
+// Batch is a stored batch of committed records.
+type Batch struct {
+	Header *record.Header
+	Data   []byte      // for record.Each
+	From   core.Offset // skip the records before this offset
+	End    core.Offset // the offset after the last message that could be read
+}
+
+// ReadOptions specifies what a consumer reads from a stream. Its functions run without the lock, possibly on another
+// goroutine, between Read and OnReadable.
+type ReadOptions struct {
+	Start Start
+	// Filter selects entries. It must not keep the entry, and is optional.
+	Filter func(*Entry) bool
+	// OnBatch, if set, receives whole batches, which it must not keep, and Entries stays empty. It returns the offset
+	// at which to continue and how much memory its result uses, or an error if the batch is corrupt. An offset within
+	// the batch ends the read, and so does a result of a few megabytes.
+	OnBatch func(Batch) (next core.Offset, size int, err error)
+	// Bytes is the size of a read. The default is 256 KiB.
+	Bytes int
+}
+
+// rereadDelay is the time before a failed read is repeated.
+const rereadDelay = 200 * core.Millisecond
+
+// Subscribe adds a consumer of a stream, which reads nothing until Seek. Get the stream from FindQueue with acl.Read.
+func (ch *Channel) Subscribe(q *Queue, o ConsumerOptions) *Consumer {
+	c, cs := ch.client, ch.newConsumer(q, o)
+	cs.attached, cs.subscribed = true, true
+	c.readers = append(c.readers, cs)
+	c.broker.registry.watch(q.Stream.ID, c)
+	return cs
+}
+
+// Seek positions the consumer of a stream, and discards what it has read. After done, call Read, or Detach on an
+// error. A read in progress may still call the functions of the previous options.
+func (cs *Consumer) Seek(o ReadOptions, done func(error)) {
+	b, resume := cs.channel.client.broker, cs.channel.Await()
+	cur := &cursor{ReadOptions: o, stream: cs.Queue.Stream.ID, busy: true}
+	cs.cursor = cur
+	cs.setKeptBytes(0)
+	cur.seek(b.core.Log(), func(err error) {
+		resume(func() {
+			if cur.busy = err != nil; err != nil {
+				err = b.QueueError(cs.Queue, err)
+			}
+			done(err)
+		})
+	})
+}
+
+// Entries returns the entries that were read but not delivered.
+func (cs *Consumer) Entries() []Entry {
+	if cs.cursor == nil {
+		return nil
+	}
+	return cs.cursor.entries
+}
+
+// Advance removes the first n Entries, and counts and traces them as delivered.
+func (cs *Consumer) Advance(n int) {
+	if n == 0 || cs.cursor == nil {
+		return
+	}
+	cur, traced, size := cs.cursor, cs.channel.client.traced(), 0
+	for i := range n {
+		e := &cur.entries[i]
+		if size += len(e.Record.Value); traced {
+			cs.channel.traceDelivery(message.In(e.Batch, &e.Record, cs.Queue.Name), cs.Queue.Name, false)
+		}
+	}
+	cs.CountDelivered(n, size)
+	clear(cur.entries[:n])
+	if cur.entries = cur.entries[n:]; len(cur.entries) == 0 {
+		cur.entries = nil
+		cs.setKeptBytes(0)
+	}
+}
+
+// Rewind makes the next Read start at an offset that was read before. No read may be in progress.
+func (cs *Consumer) Rewind(offset core.Offset) {
+	cs.cursor.position, cs.cursor.entries = position{next: offset}, nil
+	cs.setKeptBytes(0)
+}
+
+// Reading reports whether a Seek or a Read is in progress.
+func (cs *Consumer) Reading() bool { return cs.cursor != nil && cs.cursor.busy }
+
+// Position returns the offset from which the consumer of a stream continues. It is negative while that is unknown.
+func (cs *Consumer) Position() core.Offset {
+	switch cur := cs.cursor; {
+	case cur == nil:
+		return -1
+	case len(cur.entries) > 0:
+		return cur.entries[0].Offset
+	default:
+		return cur.position.next
+	}
+}
+
+// FindEnd returns the offset after the last message that the consumer of a stream can read now.
+func (cs *Consumer) FindEnd(done func(core.Offset, error)) {
+	b, resume := cs.channel.client.broker, cs.channel.Await()
+	b.core.Log().Find(core.Find{Stream: cs.Queue.Stream.ID, Kind: core.FindStable}, func(end core.Found, err error) {
+		if err != nil {
+			err = b.QueueError(cs.Queue, err)
+		}
+		resume(func() { done(end.Offset, err) })
+	})
+}
+
+// OutputFull reports whether stream consumers should stop delivering. OnReadable is called once the output has drained.
+func (c *Client) OutputFull() bool { return c.wire.Out().Len() >= WindowBytes }
+
+// Read waits for more of the stream, and then calls OnReadable. It does nothing while Entries is not empty, a read is
+// in progress or the output is full.
+func (cs *Consumer) Read() {
+	c, cur := cs.channel.client, cs.cursor
+	if cur == nil || cur.busy || len(cur.entries) > 0 || c.OutputFull() {
+		return
+	}
+	b := c.broker
+	local, extra := b.hasReplica(cs.Queue.Stream.Name), 0
+	if !local { // each read takes a round trip
+		extra = b.reserveRemoteRead(cur.backlogBytes - cur.usualBytes())
+	}
+	cur.read(b.core.Log(), local, extra, func(a core.ReadAnswer) {
+		defer front.CloseOnPanic(cs.channel.client.wire)
+		defer b.releaseRemoteRead(extra)
+		weight := convert.Weight(a.Batches)
+		if weight <= convert.InlineMax {
+			cs.finishRead(cur, cur.decode(a), weight)
+			return
+		}
+		go func() { // decompression must not delay the event loop
+			defer front.CloseOnPanic(cs.channel.client.wire)
+			b.decodeSlots <- struct{}{}
+			defer func() { <-b.decodeSlots }()
+			cs.finishRead(cur, cur.decode(a), weight)
+		}()
+	})
+}
+
+// reserveRemoteRead counts the bytes by which a read exceeds its usual size against the budget, and returns them. It
+// returns 0 if memory is low, or if such reads would take more than a sixteenth of the budget.
+func (b *Broker) reserveRemoteRead(extra int) int {
+	budget := b.opts.Budget
+	if extra <= 0 || budget.Near() {
+		return 0
+	}
+	if b.remoteReadBytes.Add(int64(extra)) > budget.Max()/16 {
+		b.remoteReadBytes.Add(-int64(extra))
+		return 0
+	}
+	budget.Keep(extra)
+	return extra
+}
+
+func (b *Broker) releaseRemoteRead(extra int) {
+	if extra > 0 {
+		b.remoteReadBytes.Add(-int64(extra))
+		b.opts.Budget.Keep(-extra)
+	}
+}
+
+// hasReplica reports whether this node has a replica of a stream, so that reads need not go to its leader.
+func (b *Broker) hasReplica(stream string) bool {
+	s := b.core.Streams().Lookup(stream)
+	return s != nil && slices.ContainsFunc(s.Members, func(m core.Member) bool { return m.Node == b.view.Here })
+}
+
+// finishRead passes on the result of a read. weight is the approximate size of its batches.
+func (cs *Consumer) finishRead(cur *cursor, result readResult, weight int) {
+	c := cs.channel.client
+	c.wire.Lock()
+	defer c.wire.Unlock()
+	c.eventTime = c.wire.Now().Mono
+	cur.apply(result)
+	if cs.cursor != cur || !cs.channel.Active() {
+		return
+	}
+	switch core.KindOf(result.err) {
+	case core.OK:
+		cs.opts.OnReadable()
+	case core.NotExist:
+		cs.cancel(c.broker.QueueError(cs.Queue, result.err))
+	default:
+		if result.corrupt {
+			c.broker.core.Streams().ReportUndecodable(cur.stream, result.next-1, result.err)
+		}
+		c.rereadAt = c.eventTime + rereadDelay
+		c.wire.TickAt(c.rereadAt)
+	}
+	// After a corrupt batch, another read would fail before the entries are delivered.
+	if cs.cursor == cur && len(cur.entries) > 0 && result.err == nil {
+		cs.keepEntries(max(result.size, weight)) // a few entries keep their whole batches in memory
+	}
+	c.Flush()
+	c.wire.Wake()
+}
+
+// keptBytesMax limits the entries that the stream consumers of one connection have read but cannot deliver yet.
+const keptBytesMax = 64 << 20
+
+// keepEntries charges the undelivered entries of a read to the memory budget. If the connection already keeps others
+// and a limit is reached, it drops them to be read again.
+func (cs *Consumer) keepEntries(size int) {
+	if c := cs.channel.client; c.keptBytes > 0 && !c.canKeep(size) {
+		cs.Rewind(cs.Position())
+		return
+	}
+	cs.setKeptBytes(size)
+}
+
+// canKeep reports whether the connection and the node may keep more undelivered entries. The node needs its own
+// limit, because kept bytes count for at most half of the budget, and so never make it Near by themselves.
+func (c *Client) canKeep(size int) bool {
+	budget := c.broker.opts.Budget
+	return c.keptBytes+size <= keptBytesMax && c.broker.keptBytes.Load()+int64(size) <= budget.Max()/4 && !budget.Near()
+}
+
+func (cs *Consumer) setKeptBytes(n int) {
+	c, change := cs.channel.client, n-cs.keptBytes
+	if change == 0 {
+		return
+	}
+	cs.keptBytes = n
+	c.keptBytes += change
+	c.broker.keptBytes.Add(int64(change))
+	c.broker.opts.Budget.Keep(change)
+}
+
+// notifyReaders lets the consumers of streams continue.
+func (c *Client) notifyReaders() {
+	for _, cs := range c.readers {
+		if cs.cursor != nil && !cs.cursor.busy && cs.channel.Active() {
+			cs.opts.OnReadable()
+		}
+	}
+}

@@ -1,0 +1,186 @@
+package model
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"trine/internal/core"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/protocol/rabbitmq/declare"
+	"trine/internal/protocol/rabbitmq/topology"
+)
+
+// The event loop calls the functions in this file when the cluster metadata changes.
+
+func (b *Broker) documentsChanged(docs []core.Document) {
+	policiesChanged, deletedVHosts := b.view.Documents(docs)
+	if policiesChanged {
+		if b.view.ApplyRules() {
+			b.updateConsumerTimeouts()
+		}
+		b.applyPolicies()
+	}
+	for _, name := range deletedVHosts {
+		b.vhostDeleted(name)
+	}
+	for _, d := range docs {
+		if strings.HasPrefix(d.Key, topology.CountPrefix) {
+			b.usage.setRemote(d)
+		}
+	}
+	b.publishUsage() // a limit may be new
+}
+
+func (b *Broker) updateConsumerTimeouts() {
+	b.eachClient(func(c *Client) {
+		for _, cs := range c.consumers {
+			q := b.view.Queue(c.vhost, cs.Queue.Name)
+			if q == nil || q.Stream.ID != cs.Queue.Stream.ID || cs.Timeout == b.consumerTimeout(q) {
+				continue
+			}
+			if cs.Timeout = b.consumerTimeout(q); cs.opts.OnTimeoutChange != nil {
+				cs.opts.OnTimeoutChange()
+			}
+		}
+	})
+}
+
+// vhostDeleted closes the connections to a virtual host. The node that deleted it also removes its contents; the
+// caretaker repeats that in case it was interrupted.
+func (b *Broker) vhostDeleted(name string) {
+	b.closeClients("virtual host was deleted", fmt.Sprintf("vhost '%s' is down", name),
+		func(c *Client) bool { return c.vhost == name })
+	if !b.isCaretaker() {
+		return
+	}
+	b.view.SweepHost(b.core, name, func(err error) {
+		if err != nil && core.KindOf(err) != core.NotWritable { // on a standby, the link cleans up
+			b.log.Warn("failed to clean up deleted virtual host", "front", "amqp", "vhost", name, "err", err)
+		}
+	})
+}
+
+// userChanged closes the connections of a user who was deleted or disabled.
+func (b *Broker) userChanged(name string, exists bool) {
+	ofUser := func(c *Client) bool { return c.localUser() == name }
+	if a, _ := b.opts.Gate.Account(name); a.Disabled {
+		b.closeClients("user was disabled", fmt.Sprintf("user '%s' is disabled", name), ofUser)
+	}
+	if exists {
+		b.publishUsage() // a limit may be new
+	} else {
+		b.closeClients("user was deleted", fmt.Sprintf("user '%s' is deleted", name), ofUser)
+	}
+}
+
+// rightsChanged cancels the consumers that have lost access. There may be many, so a goroutine checks them.
+func (b *Broker) rightsChanged() {
+	if b.rightsChanges.Add(1) > 1 {
+		return // the running goroutine starts again
+	}
+	go func() {
+		for seen := int64(-1); !b.rightsChanges.CompareAndSwap(seen, 0); {
+			seen = b.rightsChanges.Load()
+			b.cancelConsumers(lostReadAccess)
+		}
+	}()
+}
+
+func (b *Broker) streamChanged(s *core.Stream, deleted bool) {
+	known := b.view.StreamChanged(s, deleted)
+	vhost, name, _ := topology.CutName(s.Name, topology.StreamPrefix)
+	if !deleted {
+		b.upgradeQueue(s)
+	}
+	switch {
+	case deleted:
+		b.queueDeleted(s.ID)
+		if s.Role == core.RoleOwn { // otherwise the link removes the bindings
+			b.sweepBindings(s.Name, sweepAttempts, func() []core.Change { return b.view.Sweep(s) })
+		}
+	case known:
+		b.cancelAfterFailure(b.view.Queue(vhost, name), s)
+		if s.Leader != 0 && b.deferredPolicies[s.Name] {
+			delete(b.deferredPolicies, s.Name)
+			b.recheckPolicy(vhost, name)
+		}
+	case b.departed(s.Owner):
+		b.deleteAbandoned(s)
+	}
+}
+
+// queueDeleted cancels the publishers and stream consumers of a queue. The queue itself ends the others.
+func (b *Broker) queueDeleted(id core.StreamID) {
+	for _, c := range b.registry.watching(id) {
+		c.locked(func() {
+			c.cancelConsumers(func(cs *Consumer) error {
+				if q := cs.Queue; q.Stream.ID == id && cs.subscribed {
+					return declare.NoQueue(q.Name, q.VHost)
+				}
+				return nil
+			})
+			for _, ch := range c.sortedChannels() {
+				ch.cancelPublishers(id)
+			}
+		})()
+	}
+}
+
+func (ch *Channel) cancelPublishers(id core.StreamID) {
+	for _, p := range slices.Clone(ch.publishers) {
+		if q := p.opts.Queue; q != nil && q.Stream.ID == id && !p.closed {
+			p.Close()
+			p.opts.OnCancel(declare.NoQueue(q.Name, q.VHost))
+		}
+	}
+}
+
+// cancelAfterFailure cancels the consumers of a queue whose only replica is down, and those with CancelOnFailover
+// whose queue has a new leader. q is nil if the stream is not a queue.
+func (b *Broker) cancelAfterFailure(q *Queue, s *core.Stream) {
+	down := q != nil && b.Down(q)
+	if !down && (s.Leader == 0 || !b.failoverUsed.Load()) {
+		return
+	}
+	b.cancelConsumers(func(cs *Consumer) error {
+		failedOver := cs.leader != 0 && s.Leader != 0 && cs.leader != s.Leader
+		if cs.Queue.Stream.ID == s.ID && (down || failedOver) {
+			return nodeDownError(cs.Queue)
+		}
+		return nil
+	})
+}
+
+// sharingChanged handles a topic that another protocol starts or stops to share.
+func (b *Broker) sharingChanged(v *sharing.View, deleted bool) {
+	removed := b.view.Shared(v, deleted)
+	for _, q := range removed {
+		b.sweepBindings(q.Name, sweepAttempts, func() []core.Change { return b.view.SweepQueue(q.VHost, q.Name, q.Stream.ID) })
+	}
+	if deleted {
+		b.sweepBindings(v.Name, sweepAttempts, func() []core.Change { return b.view.SweepShared(v.Name) })
+	}
+	for _, q := range removed {
+		b.queueDeleted(q.Stream.ID) // a shared topic appears as streams
+	}
+}
+
+// sweepAttempts limits how often sweepBindings retries after concurrent changes.
+const sweepAttempts = 5
+
+// sweepBindings removes the bindings of an object that was deleted without them, if this node is the caretaker.
+func (b *Broker) sweepBindings(name string, attempts int, find func() []core.Change) {
+	changes := find()
+	if len(changes) == 0 || !b.isCaretaker() {
+		return
+	}
+	b.core.Cluster().Put(changes, func(_ core.Revision, err error) {
+		switch k := core.KindOf(err); {
+		case k == core.Conflict && attempts > 0: // some were recreated for a new object with the same name
+			b.core.Cluster().Sync(func(error) { b.sweepBindings(name, attempts-1, find) })
+		case k != core.OK && k != core.Conflict && k != core.NotExist && k != core.NotWritable:
+			b.log.Warn("failed to remove bindings of deleted queue or exchange", "front", "amqp", "name", name, "err", err)
+		}
+	})
+}

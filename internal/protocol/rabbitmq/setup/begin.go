@@ -1,0 +1,116 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"trine/internal/core"
+	"trine/internal/protocol"
+	"trine/internal/protocol/rabbitmq/management"
+	"trine/internal/protocol/rabbitmq/model"
+)
+
+// firstMax is how long clients wait for the first user of a cluster that has no majority.
+const firstMax = 3 * time.Second
+
+// begin makes what a new cluster is to have: its first user, then definitions. What the cluster does not take
+// yet is tried again until it does. What it can never take stops the node.
+func (c *Settings) begin(h *protocol.Host, tools *management.Server, first model.FirstUser) error {
+	log := h.Log
+	definitions, err := c.definitions()
+	if err != nil {
+		return err
+	}
+	if definitions == nil && h.Gate.LacksAdministrator() {
+		log.Warn("cluster has no administrator; to create one, restart a node with a --definitions file that contains it")
+	}
+	var steps []func(context.Context) error
+	if user := c.UserWithoutPassword(); user != "" {
+		log.Warn("default_user was not created because no password is set; existing users, including guest, are unchanged", "user", user)
+	} else if first != (model.FirstUser{}) {
+		first.Name, first.Password = cmp.Or(first.Name, "guest"), cmp.Or(first.Password, "guest")
+		first.VHost = cmp.Or(first.VHost, "/")
+		h.Gate.SetFirstUserPending(true)
+		create := func(ctx context.Context) error {
+			var err error
+			if !readOnly(h) { // a standby has the primary's users
+				err = makeFirst(ctx, tools, first, log)
+			}
+			h.Gate.SetFirstUserPending(err != nil)
+			return err
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), firstMax)
+		defer cancel()
+		if create(ctx) != nil {
+			steps = append(steps, create)
+		}
+	}
+	if definitions != nil {
+		steps = append(steps, func(ctx context.Context) error {
+			if readOnly(h) {
+				log.Info("--definitions ignored because this cluster is not the primary", "front", "amqp")
+				return nil
+			}
+			if err := tools.Import(ctx, definitions); err != nil {
+				return fmt.Errorf("--definitions %q: %w", c.Definitions, err)
+			}
+			log.Info("imported definitions", "front", "amqp")
+			return nil
+		})
+	}
+	if len(steps) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	ended := make(chan struct{})
+	go func() { // awaited by the closer below
+		defer close(ended)
+		for _, step := range steps {
+			if err := persist(ctx, step, log); err != nil {
+				h.Fail(err)
+				return
+			}
+		}
+	}()
+	h.Closing(func() { cancel(); <-ended })
+	return nil
+}
+
+// readOnly reports whether a link has made the cluster metadata read-only.
+func readOnly(h *protocol.Host) bool {
+	_, readOnly := h.Core.Cluster().Get(core.ReadOnlyKey)
+	return readOnly
+}
+
+// persist retries do until it succeeds or ctx ends. It returns an error only if retrying cannot help.
+func persist(ctx context.Context, do func(context.Context) error, log *slog.Logger) error {
+	for {
+		err := do(ctx)
+		if err == nil || core.KindOf(err) == core.Invalid {
+			return err
+		}
+		log.Warn("failed to create default user or import definitions; retrying", "front", "amqp", "err", err)
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(time.Second):
+		}
+	}
+}
+
+// makeFirst makes the first user of a new cluster, and says so. An older one keeps its users.
+func makeFirst(ctx context.Context, tools *management.Server, u model.FirstUser, log *slog.Logger) error {
+	made, err := tools.First(ctx, u)
+	switch {
+	case err != nil:
+		return err
+	case made:
+		log.Info("created default user, replacing guest", "user", u.Name, "vhost", u.VHost)
+	default:
+		log.Info("default_user ignored because the cluster already has users", "user", u.Name)
+	}
+	return nil
+}

@@ -1,0 +1,277 @@
+package setup
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"trine/internal/core"
+	"trine/internal/front"
+	"trine/internal/front/httpjson"
+	"trine/internal/front/links"
+	"trine/internal/front/textfile"
+	"trine/internal/protocol"
+	"trine/internal/protocol/rabbitmq/acl"
+	"trine/internal/protocol/rabbitmq/amqp091"
+	"trine/internal/protocol/rabbitmq/amqp10"
+	"trine/internal/protocol/rabbitmq/interop"
+	"trine/internal/protocol/rabbitmq/management"
+	"trine/internal/protocol/rabbitmq/metrics"
+	"trine/internal/protocol/rabbitmq/migration"
+	"trine/internal/protocol/rabbitmq/model"
+	"trine/internal/protocol/rabbitmq/transfer"
+	"trine/internal/protocol/rabbitmq/wire"
+)
+
+const port = 5672
+
+// Protocol is AMQP 0-9-1.
+var Protocol = protocol.Protocol{Idiom: &interop.AMQP, Settings: func(at func(port int) string) protocol.Settings {
+	c := &Settings{Listen: at(port), ListenTLS: protocol.Off, Loopback: []string{"guest"},
+		LoginFrom: string(acl.DistinguishedName)}
+	if address := at(streamPort); address != onHostOf(c.Listen, streamPort) { // several nodes share the host
+		c.Stream = address
+	}
+	return c
+}}
+
+// Settings are those of AMQP's front end.
+type Settings struct {
+	Listen    string   `toml:"listen"`
+	ListenTLS string   `toml:"listen-tls"`
+	Loopback  []string `toml:"loopback-users"` // who may come from this machine only
+	LoginFrom string   `toml:"login-from"`     // the name of a certificate that is the user's
+
+	Stream        string `toml:"stream-listen"`     // "": on the host of Listen, if the port is free
+	StreamTLS     string `toml:"stream-listen-tls"` // "": likewise on the host of ListenTLS
+	StreamHost    string `toml:"stream-advertised-host"`
+	StreamPort    int    `toml:"stream-advertised-port"`
+	StreamHostTLS string `toml:"stream-advertised-tls-host"`
+	StreamPortTLS int    `toml:"stream-advertised-tls-port"`
+
+	DefaultPassFile string `toml:"default-pass-file"` // its first line is default_pass
+
+	Definitions string            `toml:"definitions"` // RabbitMQ's definitions.json, imported at every start
+	Autostart   bool              `toml:"definitions-autostart"`
+	Settings    protocol.Borrowed `toml:"settings"` // of RabbitMQ, by their names in rabbitmq.conf
+}
+
+// Flags lets f change c.
+func (c *Settings) Flags(f *pflag.FlagSet) {
+	f.StringVar(&c.Listen, "amqp", c.Listen, "listen address (host:port) for AMQP 0-9-1 and 1.0 clients, or off")
+	f.StringVar(&c.ListenTLS, "amqps", c.ListenTLS,
+		"listen address (host:port) for AMQP 0-9-1 and 1.0 over TLS (conventionally port 5671), or off")
+	c.streamFlags(f)
+	f.StringSliceVar(&c.Loopback, "loopback-users", c.Loopback,
+		"users that can connect only from localhost, or none")
+	f.StringVar(&c.Definitions, "definitions", c.Definitions,
+		"RabbitMQ definitions file (JSON) to import at every startup")
+	f.BoolVar(&c.Autostart, "definitions-autostart", c.Autostart,
+		"start the shovels and federation upstreams in --definitions, with all permissions")
+	f.Var(&c.Settings, "amqp-settings",
+		"RabbitMQ settings as named in rabbitmq.conf, for example heartbeat=30,max_message_size=1MB")
+	f.StringVar(&c.LoginFrom, "login-from", c.LoginFrom, "client certificate field to use as the username: "+
+		"distinguished_name, common_name, subject_alternative_name, or none to disable certificate authentication")
+	f.StringVar(&c.DefaultPassFile, "default-pass-file", c.DefaultPassFile,
+		"file whose first line is the password of a new cluster's first administrator (default_user); overrides default_pass")
+}
+
+// options gives what the settings say of the front end.
+func (c *Settings) options() (o amqp091.Options, err error) {
+	if err := c.Settings.Each("amqp", o.Set); err != nil || c.DefaultPassFile == "" {
+		return o, err
+	}
+	text, err := textfile.Read(c.DefaultPassFile, textfile.SmallMax)
+	if err != nil {
+		return o, fmt.Errorf("read --default-pass-file: %w", err)
+	}
+	if o.First.Password, _, _ = strings.Cut(string(text), "\n"); o.First.Password == "" {
+		return o, fmt.Errorf("--default-pass-file %s: no password on the first line", c.DefaultPassFile)
+	}
+	return o, nil
+}
+
+// UserWithoutPassword returns default_user if it names a user other than guest and no password is configured.
+func (c *Settings) UserWithoutPassword() string {
+	if o, err := c.options(); err == nil && o.First.Password == "" && o.First.Name != "guest" {
+		return o.First.Name
+	}
+	return ""
+}
+
+// Check refuses what cannot work.
+func (c *Settings) Check(*protocol.Node) error {
+	if _, err := c.options(); err != nil {
+		return err
+	}
+	if err := c.checkStreams(); err != nil {
+		return err
+	}
+	switch acl.From(c.LoginFrom) {
+	case acl.DistinguishedName, acl.CommonName, acl.AlternativeName, acl.NoName:
+		return nil
+	}
+	return fmt.Errorf("invalid --login-from %q (use distinguished_name, common_name, "+
+		"subject_alternative_name or none)", c.LoginFrom)
+}
+
+// CheckFiles validates the definitions file and its entries, as far as that is possible without a cluster.
+func (c *Settings) CheckFiles() error {
+	file, err := c.definitions()
+	if err != nil || file == nil {
+		return err
+	}
+	if err := management.CheckEntries(file); err != nil {
+		return fmt.Errorf("--definitions %q: %w", c.Definitions, err)
+	}
+	return nil
+}
+
+// definitions reads and validates the definitions file. It returns nil if none is configured.
+func (c *Settings) definitions() ([]byte, error) {
+	if c.Definitions == "" {
+		return nil, nil
+	}
+	file, err := textfile.Read(c.Definitions, textfile.LargeMax)
+	if err == nil {
+		err = management.CheckDefinitions(file)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("--definitions %q: %w", c.Definitions, err)
+	}
+	return file, nil
+}
+
+// Listeners returns those of AMQP and of the stream protocol, each without and with TLS.
+func (c *Settings) Listeners(n *protocol.Node) []protocol.Listener {
+	return append([]protocol.Listener{{Flag: "amqp", At: &c.Listen, Title: "AMQP", Key: model.AddressName},
+		{Flag: "amqps", At: &c.ListenTLS, Title: "AMQP over TLS", Key: "amqps", Secured: true}},
+		c.streamListeners(n)...)
+}
+
+// Off turns all listeners off, and imports no definitions.
+func (c *Settings) Off() {
+	c.Listen, c.ListenTLS, c.Stream, c.StreamTLS, c.Definitions = protocol.Off, protocol.Off, protocol.Off, protocol.Off, ""
+}
+
+// LoopbackUsers are those who may come from this machine only, under every protocol.
+func (c *Settings) LoopbackUsers() []string {
+	if len(c.Loopback) == 1 && c.Loopback[0] == "none" {
+		return nil
+	}
+	return c.Loopback
+}
+
+// Serve opens AMQP's listeners. Without any its front end is there too: the node may lead queues,
+// whose dead letters it routes.
+func (c *Settings) Serve(h *protocol.Host) error {
+	o, err := c.options()
+	if err != nil {
+		return err
+	}
+	a, streams, err := c.front(h, o)
+	if err != nil {
+		return err
+	}
+	plain := front.Options{Open: openByHeader(a), Handshake: o.Handshake, TakeMax: model.SendTimeout}
+	secure := plain
+	secure.TLS = h.ClientTLS
+	return errors.Join(h.Open("amqp", c.Listen, plain), h.Open("amqps", c.ListenTLS, secure), c.serveStreams(h, streams, o))
+}
+
+// openByHeader serves AMQP 1.0 and AMQP 0-9-1 on one port. The latter also answers unknown protocol headers.
+func openByHeader(a *amqp091.Front) func(front.Wire) front.Conn {
+	return front.ByHeader(wire.ProtocolHeaderSize, func(w front.Wire, header []byte) front.Conn {
+		if amqp10.IsHeader(header) {
+			return amqp10.Open(a.Broker, w)
+		}
+		return a.Open(w)
+	})
+}
+
+// userRoutes are the parts of RabbitMQ's API with which trine user and the console manage users. A node without an
+// AMQP listener serves them too, because Kafka and RocketMQ clients log in as the same users.
+var userRoutes = []string{"/api/users", "/api/users/", "/api/permissions", "/api/permissions/", "/api/topic-permissions",
+	"/api/topic-permissions/", "GET /api/vhosts", "GET /api/definitions"}
+
+// disabled answers the other requests to RabbitMQ's API on such a node.
+func disabled(w http.ResponseWriter, r *http.Request) {
+	if strings.HasPrefix(r.URL.Path, "/api/trine/") {
+		http.NotFound(w, r)
+		return
+	}
+	httpjson.WriteProblem(w, http.StatusNotFound, core.NotExist,
+		errors.New("AMQP is disabled on this node; send the request to another node"))
+}
+
+// front makes the front end, with its HTTP API.
+func (c *Settings) front(h *protocol.Host, o amqp091.Options) (*amqp091.Front, *streamService, error) {
+	o.Gate, o.LoginFrom, o.Log, o.Traffic = h.Gate, acl.From(c.LoginFrom), h.Log, h.Traffic
+	o.ClusterID, o.Budget = h.ClusterID, h.Budget
+	a := amqp091.New(h.Core, o)
+	streams := newStreamService(h, a.Broker, o)
+	h.Names(a.ClusterName)
+	all := make([]management.Secured, len(h.Secured))
+	for i, l := range h.Secured {
+		if all[i] = management.Secured(l); l.At == *c.streamListeners(&h.Node)[1].At {
+			all[i].Protocol = "stream/ssl"
+		}
+	}
+	transfers := startTransfers(h, a, c.LoopbackUsers())
+	tools := management.New(a, management.Options{Dir: h.Data, TLS: all, Log: h.Log, Call: h.Call, Disk: h.Room, Short: h.Budget.Short,
+		Survey: h.HTTP.Survey, Transfers: transfers, Autostart: c.Autostart, StreamAddress: streams.listenAddress})
+	h.Closing(tools.Close)
+	h.Links.Register(links.RabbitMQ, &migration.Driver{Front: a, Management: tools, Transfers: transfers, Links: h.Links,
+		Budget: h.Budget, Log: h.Log})
+	if !slices.ContainsFunc(c.Listeners(&h.Node), func(l protocol.Listener) bool { return *l.At != protocol.Off }) {
+		h.HTTP.Handle("GET /api/whoami", h.HTTP.WhoAmI())
+		for _, pattern := range userRoutes {
+			h.HTTP.Handle(pattern, tools)
+		}
+		h.HTTP.Handle("/api/", http.HandlerFunc(disabled))
+	} else {
+		live(h, a)
+		expose(h, a, transfers, streams)
+		h.HTTP.Handle("/api/", tools)
+		h.HTTP.Operate(tools)
+		h.HTTP.ServeBulk(h.Protocol, management.Bulk{Front: a})
+	}
+	return a, streams, c.begin(h, tools, o.First) // users apply to all protocols, so also without an AMQP listener
+}
+
+// live lets the limits of clients change.
+func live(h *protocol.Host, a *amqp091.Front) {
+	for _, name := range model.LiveSettings() {
+		h.Live("settings."+name, func(now, next protocol.Settings) {
+			to, from := now.(*Settings), next.(*Settings)
+			if o, err := from.options(); err == nil { // it was checked
+				a.SetLimits(o)
+			}
+			changed := maps.Clone(to.Settings)
+			if changed == nil {
+				changed = protocol.Borrowed{}
+			}
+			delete(changed, name)
+			if v, ok := from.Settings[name]; ok {
+				changed[name] = v
+			}
+			to.Settings = changed
+		})
+	}
+}
+
+// expose shows RabbitMQ's users what their boards ask for.
+func expose(h *protocol.Host, a *amqp091.Front, transfers *transfer.Supervisor, streams *streamService) {
+	m := metrics.New(a, metrics.Options{Release: h.Release, Led: h.Led, Traffic: h.Traffic, Short: h.Budget.Short,
+		Cluster: h.ClusterID, Disk: h.Room, Transfers: transfers, StreamErrors: streams.Errors})
+	h.ClusterID() // drawn now, it is there for the first who asks
+	h.HTTP.Expose("/metrics", m.Sums)
+	h.HTTP.Expose("/metrics/per-object", m.PerObject)
+	h.HTTP.Expose("/metrics/detailed", m.Detailed)
+	h.HTTP.Expose("/metrics/memory-breakdown", m.Memory)
+}

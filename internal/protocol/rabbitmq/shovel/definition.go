@@ -1,0 +1,169 @@
+package shovel
+
+import (
+	"errors"
+	"math"
+	"time"
+
+	"trine/internal/protocol/rabbitmq/client"
+	"trine/internal/protocol/rabbitmq/transfer"
+	"trine/internal/protocol/rabbitmq/wire"
+)
+
+// Values of Definition.deleteAfter that are not a number of messages.
+const (
+	never       = -1
+	queueLength = -2
+)
+
+const (
+	defaultPrefetch       = 1000
+	defaultReconnectDelay = 5 * time.Second
+	reconnectDelayMin     = 100 * time.Millisecond
+)
+
+// ErrAMQP10 is returned for a shovel with an AMQP 1.0 source or destination.
+var ErrAMQP10 = errors.New("AMQP 1.0 is not supported: src-protocol and dest-protocol must be amqp091")
+
+// End is the source or the destination of a shovel. A nil field was not specified.
+type End struct {
+	URIs []client.URI
+
+	queue, exchange, key *string
+	queueArgs            wire.Table
+	predeclared          bool
+}
+
+// Definition is the validated value of a shovel's parameter.
+type Definition struct {
+	Source, Dest End
+
+	ackMode         transfer.AckMode
+	reconnectDelay  time.Duration
+	prefetch        int
+	consumerArgs    wire.Table
+	deleteAfter     int64
+	properties      []func(*wire.Fields) // each overwrites one property
+	forwardHeaders  bool
+	timestampHeader bool
+}
+
+// Parse validates a parameter's value, which must have been decoded with json.Number. Its errors have RabbitMQ's texts.
+func Parse(name string, value any) (*Definition, error) {
+	r := newReader(name, value)
+	for _, key := range []string{"src-protocol", "dest-protocol"} {
+		if r.enum(key, "amqp091", "amqp10", "amqp091") == "amqp10" {
+			return nil, ErrAMQP10
+		}
+	}
+	d := &Definition{Source: readEnd(r, "src-"), Dest: readEnd(r, "dest-")}
+	d.ackMode = transfer.AckMode(r.enum("ack-mode", "on-confirm", "no-ack", "on-publish", "on-confirm"))
+	d.reconnectDelay = r.seconds("reconnect-delay", defaultReconnectDelay)
+	if d.reconnectDelay != 0 {
+		d.reconnectDelay = max(d.reconnectDelay, reconnectDelayMin)
+	}
+	d.consumerArgs = r.table("src-consumer-args")
+
+	// The value of an old name is the default for the current name.
+	d.prefetch = int(r.integer("src-prefetch-count", r.integer("prefetch-count", defaultPrefetch, math.MaxUint16), math.MaxUint16))
+	d.deleteAfter = readDeleteAfter(r, "src-delete-after", readDeleteAfter(r, "delete-after", never))
+	d.properties = readProperties(r, "dest-publish-properties", readProperties(r, "publish-properties", nil))
+	d.forwardHeaders = r.boolean("dest-add-forward-headers", r.boolean("add-forward-headers", false))
+	d.timestampHeader = r.boolean("dest-add-timestamp-header", r.boolean("add-timestamp-header", false))
+
+	switch {
+	case d.Source.queue == nil && d.Source.exchange == nil:
+		r.fail("Must specify 'src-exchange' or 'src-queue'")
+	case d.Source.queue != nil && d.Source.exchange != nil:
+		r.fail("Cannot specify 'src-exchange' and 'src-queue'")
+	case d.Dest.queue != nil && d.Dest.exchange != nil:
+		r.fail("Cannot specify 'dest-exchange' and 'dest-queue'")
+	case d.deleteAfter >= 0 && d.ackMode == transfer.NoAck:
+		r.fail("Cannot specify 'no-ack' and numerical 'delete-after'")
+	}
+	if err := r.finish(); err != nil {
+		return nil, err
+	}
+	if d.Source.exchange != nil && d.Source.key == nil {
+		d.Source.key = new("")
+	}
+	return d, nil
+}
+
+func readEnd(r *reader, prefix string) End {
+	e := End{queue: r.text(prefix + "queue"), exchange: r.text(prefix + "exchange"), key: r.text(prefix + "exchange-key"),
+		queueArgs: r.table(prefix + "queue-args"), predeclared: r.boolean(prefix+"predeclared", false)}
+	if e.queue != nil && *e.queue == "" {
+		r.fail("%squeue must not be empty", prefix)
+	}
+	value, ok := r.take(prefix + "uri")
+	if !ok {
+		r.fail("Key %q not found in %s", prefix+"uri", r.name)
+		return e
+	}
+	var err error
+	if e.URIs, err = client.ParseURIs(value); err != nil {
+		r.fail("%suri: %v", prefix, err)
+	}
+	return e
+}
+
+func readDeleteAfter(r *reader, key string, otherwise int64) int64 {
+	value, ok := r.take(key)
+	switch n, isInteger := asInteger(value); {
+	case !ok:
+		return otherwise
+	case value == "never":
+		return never
+	case value == "queue-length":
+		return queueLength
+	case isInteger && n >= 0:
+		return n
+	}
+	r.fail(`%s should be a number greater than or equal to 0, "never" or "queue-length", actually was %s`, key, term(value))
+	return never
+}
+
+var textProperties = []struct {
+	name  string
+	flag  uint16
+	field func(*wire.Fields) *[]byte
+}{
+	{"content_type", wire.HasContentType, func(f *wire.Fields) *[]byte { return &f.ContentType }},
+	{"content_encoding", wire.HasContentEncoding, func(f *wire.Fields) *[]byte { return &f.ContentEncoding }},
+	{"correlation_id", wire.HasCorrelationID, func(f *wire.Fields) *[]byte { return &f.CorrelationID }},
+	{"reply_to", wire.HasReplyTo, func(f *wire.Fields) *[]byte { return &f.ReplyTo }},
+	{"expiration", wire.HasExpiration, func(f *wire.Fields) *[]byte { return &f.Expiration }},
+	{"message_id", wire.HasMessageID, func(f *wire.Fields) *[]byte { return &f.MessageID }},
+	{"type", wire.HasType, func(f *wire.Fields) *[]byte { return &f.Type }},
+	{"user_id", wire.HasUserID, func(f *wire.Fields) *[]byte { return &f.UserID }},
+	{"app_id", wire.HasAppID, func(f *wire.Fields) *[]byte { return &f.AppID }},
+	{"cluster_id", wire.HasClusterID, func(f *wire.Fields) *[]byte { return &f.ClusterID }},
+}
+
+func readProperties(outer *reader, key string, otherwise []func(*wire.Fields)) (setters []func(*wire.Fields)) {
+	value, ok := outer.take(key)
+	if !ok {
+		return otherwise
+	}
+	r := newReader(key, value)
+	for _, p := range textProperties {
+		if text := r.text(p.name); text != nil {
+			raw := []byte(*text)
+			setters = append(setters, func(f *wire.Fields) { f.Flags, *p.field(f) = f.Flags|p.flag, raw })
+		}
+	}
+	if n := r.integer("delivery_mode", -1, wire.Persistent); n >= 0 {
+		setters = append(setters, func(f *wire.Fields) { f.Flags, f.DeliveryMode = f.Flags|wire.HasDeliveryMode, uint8(n) })
+	}
+	if n := r.integer("priority", -1, math.MaxUint8); n >= 0 {
+		setters = append(setters, func(f *wire.Fields) { f.Flags, f.Priority = f.Flags|wire.HasPriority, uint8(n) })
+	}
+	if n := r.integer("timestamp", -1, math.MaxInt64); n >= 0 {
+		setters = append(setters, func(f *wire.Fields) { f.Flags, f.Timestamp = f.Flags|wire.HasTimestamp, uint64(n) })
+	}
+	if err := r.finish(); err != nil {
+		outer.fail("%v", err)
+	}
+	return setters
+}

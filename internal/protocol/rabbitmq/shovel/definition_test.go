@@ -1,0 +1,58 @@
+package shovel
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"trine/internal/protocol/rabbitmq/transfer"
+)
+
+func parse(t *testing.T, keys string) (*Definition, error) {
+	var value any
+	d := json.NewDecoder(strings.NewReader(`{"src-uri": "amqp://", "dest-uri": "amqp://", ` + keys + `}`))
+	d.UseNumber()
+	if err := d.Decode(&value); err != nil {
+		t.Fatal(err)
+	}
+	return Parse("s", value)
+}
+
+func TestDefaultsAndOldNames(t *testing.T) {
+	d, err := parse(t, `"src-queue": "q", "src-queue-args": []`)
+	if err != nil || d.ackMode != transfer.OnConfirm || d.prefetch != 1000 || d.reconnectDelay != 5*time.Second || d.deleteAfter != never {
+		t.Errorf("defaults: %+v, %v", d, err)
+	}
+	d, err = parse(t, `"src-queue": "q", "prefetch-count": 7, "delete-after": 1, "src-delete-after": 2, "add-timestamp-header": true`)
+	if err != nil || d.prefetch != 7 || d.deleteAfter != 2 || !d.timestampHeader {
+		t.Errorf("old names: %+v, %v", d, err)
+	}
+}
+
+func TestInvalidDefinitionsAreExplained(t *testing.T) {
+	const q = `"src-queue": "q", `
+	for keys, want := range map[string]string{
+		`"dest-queue": "q"`:                             "Must specify 'src-exchange' or 'src-queue'",
+		`"src-queue": ""`:                               "src-queue must not be empty",
+		`"src-queue": 1`:                                "src-queue should be binary, actually was 1",
+		`"src-qeue": "q"`:                               "terms [src-qeue] in s",
+		q + `"src-exchange": "x"`:                       "Cannot specify 'src-exchange' and 'src-queue'",
+		q + `"dest-exchange": "x", "dest-queue": "q"`:   "Cannot specify 'dest-exchange' and 'dest-queue'",
+		q + `"ack-mode": "no-ack", "delete-after": 1`:   "Cannot specify 'no-ack' and numerical 'delete-after'",
+		q + `"ack-mode": "never"`:                       `ack-mode should be one of [<<"no-ack">>,<<"on-publish">>,<<"on-confirm">>]`,
+		q + `"src-delete-after": -1`:                    "greater than or equal to 0",
+		q + `"src-prefetch-count": 70000`:               "from 0 to 65535",
+		q + `"reconnect-delay": "5"`:                    "reconnect-delay should be a number",
+		q + `"dest-predeclared": "yes"`:                 `should be boolean, actually was <<"yes">>`,
+		q + `"dest-queue-args": 1`:                      "dest-queue-args not a list 1",
+		q + `"dest-publish-properties": {"headers": 1}`: "terms [headers] in dest-publish-properties",
+		q + `"dest-uri": []`:                            "dest-uri: the list of URIs is empty",
+		q + `"dest-protocol": "amqp10"`:                 "AMQP 1.0 is not supported",
+	} {
+		if _, err := parse(t, keys); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: got %v, want %s", keys, err, want)
+		}
+	}
+}
