@@ -16,12 +16,12 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"trine/internal/admin"
-	"trine/internal/front"
+	"trine/internal/front/events"
 	"trine/tests/tier"
 )
 
 // events asks a node for what it remembers of one kind.
-func (w web) events(kind string) []front.Event {
+func (w web) events(kind string) []events.Event {
 	w.t.Helper()
 	var all admin.Events
 	if err := json.Unmarshal([]byte(w.ask("guest", "GET", "/api/trine/v1/events?kind="+kind, "", 200)), &all); err != nil {
@@ -83,7 +83,7 @@ func TestEventsListWhatEachProtocolRefuses(t *testing.T) {
 	sendTLS(t, p.at["kafka"])
 
 	got := w.events("refused")
-	for _, want := range []front.Event{
+	for _, want := range []events.Event{
 		{Protocol: "amqp", User: "eve", Asked: "login", Text: "invalid username or password"},
 		{Protocol: "amqp", User: "guest", Asked: "queue.declare", Text: "x-max-length"},
 		{Protocol: "kafka", User: "eve", Asked: "login", Text: "invalid username or password"},

@@ -17,10 +17,12 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/auth"
 	"trine/internal/front/counters"
+	"trine/internal/front/events"
 	"trine/internal/front/httpjson"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/front/links"
 	"trine/internal/front/monitor"
+	"trine/internal/front/socket"
 	"trine/internal/standby/driver"
 )
 
@@ -37,8 +39,8 @@ type Admin struct {
 	mux     *http.ServeMux
 	side    atomic.Pointer[side]
 	ending  atomic.Bool
-	events  *front.Events
-	roster  *front.Roster
+	events  *events.Events
+	roster  *socket.Roster
 	room    func() (total, free int64) // of the disk; nil: not known
 	loops   int                        // the number of event loops; 0 if unknown
 	parts   monitor.Kept[map[core.NodeID]nodePart]
@@ -57,8 +59,8 @@ type Admin struct {
 
 // New makes the handler.
 func New(log *slog.Logger) *Admin {
-	a := &Admin{log: log, mux: http.NewServeMux(), events: front.NewEvents(nil),
-		roster: front.NewRoster()}
+	a := &Admin{log: log, mux: http.NewServeMux(), events: events.NewEvents(nil),
+		roster: socket.NewRoster()}
 	a.events.Log = log
 	a.parts.Ask = a.askDetails
 	protection := http.NewCrossOriginProtection()
@@ -164,7 +166,7 @@ func (a *Admin) End() {
 }
 
 // Events is what this node remembers for operators: front ends add what they refuse.
-func (a *Admin) Events() *front.Events { return a.events }
+func (a *Admin) Events() *events.Events { return a.events }
 
 // Handle hangs another front end's handler beside these.
 func (a *Admin) Handle(pattern string, h http.Handler) { a.mux.Handle(pattern, h) }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/core/forecast"
 	"trine/internal/front"
 	"trine/internal/front/httpjson"
 	"trine/internal/front/interop/sharing"
@@ -64,7 +65,7 @@ type Stream struct {
 	Lent      *QueueState   `json:"queue_state,omitempty"`
 
 	leader  *core.Survey // nil if it did not answer
-	verdict core.Promise
+	verdict forecast.Promise
 	distant string // why the asked node cannot use it although its leader has not failed
 }
 
@@ -200,7 +201,7 @@ func (a *Admin) streams(c *side, r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if q.Get("name") != "" && all[0].Queue && all[0].verdict.Now != core.Stopped && all[0].distant == "" {
+	if q.Get("name") != "" && all[0].Queue && all[0].verdict.Now != forecast.Stopped && all[0].distant == "" {
 		i, err := front.Await(r.Context(), func(done func(core.QueueInfo, error)) {
 			c.Queue().Inspect(all[0].ID, done)
 		})
@@ -258,7 +259,7 @@ func (s *side) heard(said *told) []core.NodeInfo {
 
 // describe tells of streams what the catalog and their copies say.
 func (s *side) describe(found []*core.Stream, nodes []core.NodeInfo, said *told) []Stream {
-	o, all := core.NewSurveyedOutlook(nodes, said.leader), make([]Stream, len(found))
+	o, all := forecast.NewSurveyedOutlook(nodes, said.leader), make([]Stream, len(found))
 	for i, st := range found {
 		all[i] = describe(st, o, said.leader(st))
 		if said != nil {
@@ -291,7 +292,7 @@ func synced(ctx context.Context, c front.Cluster) error {
 }
 
 // describe tells of a stream what the catalog and who lives say of it: what counts is alive.
-func describe(s *core.Stream, o *core.Outlook, leader *core.Survey) Stream {
+func describe(s *core.Stream, o *forecast.Outlook, leader *core.Survey) Stream {
 	d := Stream{Name: s.Name, ID: s.ID, Mode: sharing.ModeOf(s), Copies: s.Policy.Copies,
 		MinInSync: s.Policy.MinInSync, MinZones: s.Policy.MinZones, Flush: flushName(s.Policy.Flush), Queue: s.Queue != nil,
 		Epoch: s.Epoch, Kind: int(s.Gen), Changing: s.Changing}

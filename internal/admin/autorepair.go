@@ -9,6 +9,7 @@ import (
 
 	"trine/internal/admin/metrics"
 	"trine/internal/core"
+	"trine/internal/core/forecast"
 	"trine/internal/front"
 )
 
@@ -83,7 +84,7 @@ func (a *Admin) setRepairAfter(c *side, r *http.Request) (any, error) {
 // repairsOf returns the repairs of the nodes that are down. Without a majority there are none, because the metadata
 // leader's records may be out of date.
 func repairsOf(c front.Cluster, nodes []core.NodeInfo, streams []*core.Stream, now time.Time) (all []Repair) {
-	if !slices.ContainsFunc(nodes, func(n core.NodeInfo) bool { return !n.Alive }) || !core.NewOutlook(nodes).Majority() {
+	if !slices.ContainsFunc(nodes, func(n core.NodeInfo) bool { return !n.Alive }) || !forecast.NewOutlook(nodes).Majority() {
 		return nil
 	}
 	enabled := repairAfterOf(c).Enabled

@@ -18,6 +18,7 @@ import (
 	"trine/internal/front/httpjson"
 	"trine/internal/front/interop"
 	"trine/internal/front/monitor"
+	"trine/internal/front/socket"
 )
 
 const (
@@ -32,7 +33,7 @@ const (
 // bulkAPI is the state of the routes that transfer messages in batches.
 type bulkAPI struct {
 	protocols  map[interop.Protocol]bulk.Protocol
-	budget     *front.Budget
+	budget     *socket.Budget
 	requestMax int
 	running    context.Context // ends when the node stops
 	stop       context.CancelFunc
@@ -47,14 +48,14 @@ type bulkAPI struct {
 func (a *Admin) ServeBulk(name interop.Protocol, p bulk.Protocol) { a.bulk.protocols[name] = p }
 
 // LimitBulk sets the memory budget and the request size limit of the bulk routes. It must be called before Begin.
-func (a *Admin) LimitBulk(budget *front.Budget, requestMax int) {
+func (a *Admin) LimitBulk(budget *socket.Budget, requestMax int) {
 	a.bulk.budget, a.bulk.requestMax = budget, min(requestMax, bulkRequestMax)
 }
 
 func (a *Admin) routeBulk() {
 	a.bulk.protocols = map[interop.Protocol]bulk.Protocol{}
 	a.bulk.running, a.bulk.stop = context.WithCancel(context.Background())
-	a.LimitBulk(front.NewBudget(front.NodeBytesMax), bulkRequestMax)
+	a.LimitBulk(socket.NewBudget(socket.NodeBytesMax), bulkRequestMax)
 	a.mux.HandleFunc("GET /api/trine/v1/bulk/target", a.view(a.describeTarget))
 	a.mux.HandleFunc("POST /api/trine/v1/bulk/produce", a.transfer(a.produce))
 	a.mux.HandleFunc("POST /api/trine/v1/bulk/seek", a.view(a.seek))

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"sync"
 
-	"trine/internal/front"
 	"trine/internal/front/bulk"
+	"trine/internal/front/socket"
 )
 
 // subscribers tracks the open subscriptions, so that operators can list and close them like connections.
@@ -26,7 +26,7 @@ func (s *subscribers) add(sub bulk.Subscription, cancel context.CancelCauseFunc)
 	return func() { s.open.Delete(id) }
 }
 
-func (s *subscribers) clients() (all []front.Client) {
+func (s *subscribers) clients() (all []socket.Client) {
 	for _, sub := range s.open.Range {
 		all = append(all, sub.(subscriber).Client())
 	}

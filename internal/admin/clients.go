@@ -8,16 +8,16 @@ import (
 	"strconv"
 
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/front/auth"
 	"trine/internal/front/monitor"
+	"trine/internal/front/socket"
 )
 
 // Roster is where the node's listeners tell of their clients.
-func (a *Admin) Roster() *front.Roster { return a.roster }
+func (a *Admin) Roster() *socket.Roster { return a.roster }
 
 // localClients returns this node's connections and the subscriptions of trine consume.
-func (a *Admin) localClients() []front.Client {
+func (a *Admin) localClients() []socket.Client {
 	return append(a.roster.Clients(), a.bulk.subscribers.clients()...)
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
+	"trine/internal/core/forecast"
 	"trine/internal/front/monitor"
 )
 
@@ -21,7 +22,7 @@ func markDistant(all []Stream, found []*core.Stream, nodes []core.NodeInfo, said
 		if slices.Contains(said.unanswered(), st.Leader) {
 			why = fmt.Sprintf("the leader, node %d, is not responding and has not been declared failed", st.Leader)
 		}
-		if atBest == core.ReadOnly {
+		if atBest == forecast.ReadOnly {
 			why += "; writes are rejected"
 		}
 		all[i].distant, all[i].Promise = why, Promise{State: stateUnknown, Next: stateUnknown, Short: all[i].Promise.Short}

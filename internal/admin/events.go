@@ -12,15 +12,15 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front"
+	"trine/internal/front/events"
 	"trine/internal/front/monitor"
 )
 
 // Events are what happened lately, the newest first, as the nodes remember it that answer.
 type Events struct {
-	Items   []front.Event `json:"items"`
-	More    bool          `json:"more,omitempty"`    // older ones were left out: there are more than asked for
-	Missing []core.NodeID `json:"missing,omitempty"` // nodes that did not answer
+	Items   []events.Event `json:"items"`
+	More    bool           `json:"more,omitempty"`    // older ones were left out: there are more than asked for
+	Missing []core.NodeID  `json:"missing,omitempty"` // nodes that did not answer
 }
 
 // eventsShown is how many events an answer has unless max= says another number.
@@ -55,8 +55,8 @@ func (a *Admin) recent(c *side, r *http.Request) (any, error) {
 // refusals counts the clients that were refused since a time, on all nodes that answer.
 func (a *Admin) refusals(ctx context.Context, c *side, since time.Time) (n int) {
 	at := core.Stamp(since.UnixMilli())
-	own := a.events.Since(at, front.EventRefused)
-	ask := url.Values{"here": {"1"}, "since": {strconv.FormatInt(int64(at), 10)}, "kind": {front.EventRefused}}
+	own := a.events.Since(at, events.EventRefused)
+	ask := url.Values{"here": {"1"}, "since": {strconv.FormatInt(int64(at), 10)}, "kind": {events.EventRefused}}
 	theirs, _ := monitor.Gather[Events](ctx, c.Cluster(), c.nodes, "/api/trine/v1/events?"+ask.Encode())
 	for _, t := range theirs {
 		own = append(own, t.V.Items...)
@@ -104,15 +104,15 @@ func eventKey(text string) string {
 }
 
 // merged sorts events, and leaves of those that several nodes saw the earliest.
-func merged(all []front.Event) []front.Event {
-	slices.SortStableFunc(all, func(a, b front.Event) int { return cmp.Compare(a.At, b.At) })
+func merged(all []events.Event) []events.Event {
+	slices.SortStableFunc(all, func(a, b events.Event) int { return cmp.Compare(a.At, b.At) })
 	type about struct {
 		node       core.NodeID
 		kind, text string
 	}
 	seen := map[about]core.Stamp{}
-	all = slices.DeleteFunc(all, func(e front.Event) bool {
-		if e.Kind == front.EventRefused {
+	all = slices.DeleteFunc(all, func(e events.Event) bool {
+		if e.Kind == events.EventRefused {
 			return false
 		}
 		key := about{e.Node, e.Kind, eventKey(e.Text)}

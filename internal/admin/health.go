@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/core/forecast"
 	"trine/internal/front"
 )
 
@@ -151,7 +152,7 @@ func (s *side) judge(said *told, names int) (*Health, []Stream) {
 
 // sum judges from what was gathered. said may be nil.
 func sum(nodes []core.NodeInfo, found []*core.Stream, all []Stream, said *told, names int) *Health {
-	o, now := core.NewSurveyedOutlook(nodes, said.leader), time.Now()
+	o, now := forecast.NewSurveyedOutlook(nodes, said.leader), time.Now()
 	h := &Health{Verdict: OK, Reasons: []Reason{}, At: core.Stamp(now.UnixMilli()), Old: !o.Majority(), Look: []Look{},
 		Next: []string{}, Causes: joinZoneCuts(causesOf(nodes, now), nodes), Unanswered: said.unanswered()}
 	for _, n := range describeNodes(nodes) {
@@ -166,8 +167,8 @@ func sum(nodes []core.NodeInfo, found []*core.Stream, all []Stream, said *told, 
 		h.pendingVotes += one(o.Alive(st.Witness.Disk) && !st.Witness.InSync)
 		h.damaged += one(is.damage() != "")
 		h.unknown += one(is.Promise.State == stateUnknown)
-		h.oneZone += one(is.verdict.OneZone && is.verdict.Now != core.Stopped && is.distant == "")
-		h.outOfSpace += one(is.verdict.Now == core.ReadOnly && o.OutOfSpace(st))
+		h.oneZone += one(is.verdict.OneZone && is.verdict.Now != forecast.Stopped && is.distant == "")
+		h.outOfSpace += one(is.verdict.Now == forecast.ReadOnly && o.OutOfSpace(st))
 	}
 	h.Look = l.lines(names)
 	h.Counts = l.counts
@@ -193,7 +194,7 @@ func (h *Health) count(s *Stream) {
 			alive++
 		}
 	}
-	alone := alive == 1 || s.verdict.Current == 1 && s.verdict.Loses == core.LosesLatest
+	alone := alive == 1 || s.verdict.Current == 1 && s.verdict.Loses == forecast.LosesLatest
 	if len(s.Members) > 1 && alone && s.Promise.State != stateDown && s.distant == "" {
 		h.lone++
 	}

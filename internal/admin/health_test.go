@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/forecast"
 	"trine/internal/front/fronttest"
 )
 
@@ -53,7 +54,7 @@ func answering(ns []core.NodeInfo, reports ...from) *told {
 
 // looked judges streams with what their nodes said.
 func looked(ns []core.NodeInfo, found []*core.Stream, said *told) *Health {
-	o, all := core.NewSurveyedOutlook(ns, said.leader), make([]Stream, len(found))
+	o, all := forecast.NewSurveyedOutlook(ns, said.leader), make([]Stream, len(found))
 	for i, s := range found {
 		all[i] = describe(s, o, said.leader(s))
 		if said != nil {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/core/forecast"
 	"trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
 )
@@ -36,7 +37,7 @@ var order = []string{stateDown, stateReadOnly, stateElecting, stateUnreachable, 
 
 // looks gathers streams into queues and topics.
 type looks struct {
-	o       *core.Outlook
+	o       *forecast.Outlook
 	objects map[sharing.Object]*object
 	list    []*object
 	broken  bool // something is down that is to survive a failure
@@ -56,7 +57,7 @@ type object struct {
 	parts, worst     int
 }
 
-func newLooks(o *core.Outlook, nodes []core.NodeInfo) *looks {
+func newLooks(o *forecast.Outlook, nodes []core.NodeInfo) *looks {
 	l := &looks{o: o, objects: map[sharing.Object]*object{}, unable: map[core.NodeID]string{},
 		links: joinZoneCuts(brokenLinks(nodes), nodes), awaited: map[core.NodeID]bool{}, replaced: map[core.NodeID]bool{},
 		cutOff: map[core.NodeID]bool{}}
@@ -83,7 +84,7 @@ func (l *looks) add(st *core.Stream, is *Stream) {
 	switch {
 	case is.distant != "":
 		state, why = stateUnreachable, is.distant
-	case is.damage() != "" && p.Now == core.Serving:
+	case is.damage() != "" && p.Now == forecast.Serving:
 		state, why = stateDamaged, is.damage()
 	case state == stateAtRisk && p.Short == 0 && p.Full == 0:
 		state, why = stateSingle, "configured without failover"
@@ -141,7 +142,7 @@ func (l *looks) whyUnknown(s *Stream) string {
 }
 
 // await records the nodes that a stream waits for.
-func (l *looks) await(st *core.Stream, p *core.Promise) {
+func (l *looks) await(st *core.Stream, p *forecast.Promise) {
 	for _, n := range p.WaitsFor {
 		l.awaited[n] = true
 	}
@@ -212,15 +213,15 @@ func (s *Stream) damage() string {
 }
 
 // why says for whom or what a stream waits.
-func (l *looks) why(s *core.Stream, p *core.Promise) string {
+func (l *looks) why(s *core.Stream, p *forecast.Promise) string {
 	switch {
-	case p.Now == core.Electing:
+	case p.Now == forecast.Electing:
 		return "a leader is being elected"
 	case s.NeedsLease() && !l.o.Majority():
 		return "the cluster has no quorum"
-	case p.Now == core.ReadOnly && l.o.OutOfSpace(s):
+	case p.Now == forecast.ReadOnly && l.o.OutOfSpace(s):
 		return l.unable[s.Leader]
-	case p.Now == core.ReadOnly && p.OneZone && s.Policy.MinZones > 1:
+	case p.Now == forecast.ReadOnly && p.OneZone && s.Policy.MinZones > 1:
 		return fmt.Sprintf("all in-sync replicas are in one zone, but writes require %d zones", s.Policy.MinZones)
 	case len(p.WaitsFor) == 0:
 		return "too few replicas"
@@ -237,19 +238,19 @@ func (l *looks) why(s *core.Stream, p *core.Promise) string {
 }
 
 // after says what another failure means, where that hurts most.
-func after(p *core.Promise) string {
+func after(p *forecast.Promise) string {
 	does := "stays available"
 	switch p.Next {
-	case core.Stopped:
+	case forecast.Stopped:
 		does = "becomes unavailable"
-	case core.Serving, core.Electing:
-	case core.ReadOnly:
+	case forecast.Serving, forecast.Electing:
+	case forecast.ReadOnly:
 		does = "stays readable, rejects replicated writes"
 	}
-	return does + [...]string{core.LosesNothing: "; no messages are lost",
-		core.LosesUnknown: "; risk of message loss is unknown",
-		core.LosesLatest:  "; the latest messages exist only on that node",
-		core.LosesAll:     "; that node has the only replica"}[p.Loses]
+	return does + [...]string{forecast.LosesNothing: "; no messages are lost",
+		forecast.LosesUnknown: "; risk of message loss is unknown",
+		forecast.LosesLatest:  "; the latest messages exist only on that node",
+		forecast.LosesAll:     "; that node has the only replica"}[p.Loses]
 }
 
 // lines gives one for all that are alike, with so many names at the most.

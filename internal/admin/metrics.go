@@ -10,6 +10,7 @@ import (
 
 	"trine/internal/admin/metrics"
 	"trine/internal/core"
+	"trine/internal/core/forecast"
 	"trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/front/prom"
@@ -21,7 +22,7 @@ func (a *Admin) healthMetrics(ctx context.Context, _ url.Values, p *prom.Page) e
 	if c, err := a.seam(); err == nil {
 		said := c.leaders(ctx) // ends within statusWait
 		nodes, streams := c.heard(said), c.Streams().List("")
-		o := core.NewSurveyedOutlook(nodes, said.leader)
+		o := forecast.NewSurveyedOutlook(nodes, said.leader)
 		h.Serving, h.Nodes, h.Streams = one(o.Majority()), len(nodes), len(streams)
 		countNodes(&h, nodes, c.Self().Node)
 		countLeaders(&h, o, streams, c.Self().Node)
@@ -69,7 +70,7 @@ func countNodes(h *metrics.Health, nodes []core.NodeInfo, self core.NodeID) {
 	}
 }
 
-func countLeaders(h *metrics.Health, o *core.Outlook, streams []*core.Stream, self core.NodeID) {
+func countLeaders(h *metrics.Health, o *forecast.Outlook, streams []*core.Stream, self core.NodeID) {
 	for _, s := range streams {
 		h.Led += one(s.Leader == self)
 		inSync, leads := 0, false
@@ -84,7 +85,7 @@ func countLeaders(h *metrics.Health, o *core.Outlook, streams []*core.Stream, se
 	}
 }
 
-func countPromises(h *metrics.Health, o *core.Outlook, streams []*core.Stream, said *told) {
+func countPromises(h *metrics.Health, o *forecast.Outlook, streams []*core.Stream, said *told) {
 	states := map[sharing.Protocol]*[len(stateNames)]int{}
 	for _, p := range interop.All() {
 		states[p.Protocol] = new([len(stateNames)]int)
@@ -93,7 +94,7 @@ func countPromises(h *metrics.Health, o *core.Outlook, streams []*core.Stream, s
 	for _, s := range streams {
 		p := o.Promise(s, said.leader(s))
 		h.CopiesMissing += p.Short
-		h.InOneZone += one(p.OneZone && p.Now != core.Stopped)
+		h.InOneZone += one(p.OneZone && p.Now != forecast.Stopped)
 		state := standing(&p)
 		all[state]++
 		if of := states[sharing.ObjectOf(s).Protocol]; of != nil {
@@ -108,13 +109,13 @@ func countPromises(h *metrics.Health, o *core.Outlook, streams []*core.Stream, s
 	h.Down, h.AtRisk, h.Unknown = all[down], all[atRisk], all[notKnown]
 }
 
-func countZones(h *metrics.Health, o *core.Outlook, streams []*core.Stream, said *told) {
+func countZones(h *metrics.Health, o *forecast.Outlook, streams []*core.Stream, said *told) {
 	for _, z := range failureZones(o) {
 		n := 0
 		for _, s := range streams {
 			if failsOver(s) {
 				f := o.Forecast(s, said.leader(s), z.Nodes)
-				n += one(f.Service < core.Serving || f.Loses >= core.LosesLatest)
+				n += one(f.Service < forecast.Serving || f.Loses >= forecast.LosesLatest)
 			}
 		}
 		name := strings.ToValidUTF8(z.Name, "?")
@@ -134,9 +135,9 @@ const (
 var stateNames = [...]string{stateOK, stateAtRisk, stateDown, stateUnknown}
 
 // standing tells how a stream is. One that is as safe as its mode allows is at no risk.
-func standing(p *core.Promise) int {
+func standing(p *forecast.Promise) int {
 	switch {
-	case p.Now != core.Serving:
+	case p.Now != forecast.Serving:
 		return down
 	case p.Survives == 0 && (p.Short > 0 || p.Full > 0):
 		return atRisk

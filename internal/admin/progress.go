@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/core/forecast"
 	"trine/internal/front"
 )
 
@@ -67,7 +68,7 @@ func metadataReport(led map[core.StreamID]*core.Survey, nodes []core.NodeInfo) c
 		}
 	}
 	if about := led[core.CatalogStream]; about != nil {
-		r.Progress = progressOf(core.MetadataStream(nodes), about)
+		r.Progress = progressOf(forecast.MetadataStream(nodes), about)
 	}
 	return r
 }
@@ -103,7 +104,7 @@ const wakeWait = 150 * time.Millisecond
 // itself if this node leads it.
 func surveyLed(ctx context.Context, c front.Core, found []*core.Stream) (map[core.StreamID]*core.Survey, error) {
 	var led []core.StreamID
-	if core.MetadataStream(c.Cluster().Nodes()).Leader == c.Self().Node {
+	if forecast.MetadataStream(c.Cluster().Nodes()).Leader == c.Self().Node {
 		led = append(led, core.CatalogStream)
 	}
 	for _, s := range found {

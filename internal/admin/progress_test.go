@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/forecast"
 )
 
 func TestLagReportedByAnEarlierReleaseIsNoProofOfSafety(t *testing.T) {
@@ -17,7 +18,7 @@ func TestLagReportedByAnEarlierReleaseIsNoProofOfSafety(t *testing.T) {
 		Witness: core.Member{Node: 3, Disk: 3, InSync: true}}
 	for lagMs, safe := range map[int64]bool{0: true, 1500: false, 5000: false} {
 		survey := surveyFromLags(st, []behind{{Disk: hex(core.DiskID(2)), Ms: lagMs}})
-		if f := core.NewOutlook(nodes).Forecast(st, survey, []core.NodeID{1}); (f.Loses == core.LosesNothing) != safe {
+		if f := forecast.NewOutlook(nodes).Forecast(st, survey, []core.NodeID{1}); (f.Loses == forecast.LosesNothing) != safe {
 			t.Errorf("lag of %d ms: the loss of the leader is forecast as %+v", lagMs, f)
 		}
 	}

@@ -1,6 +1,9 @@
 package admin
 
-import "trine/internal/core"
+import (
+	"trine/internal/core"
+	"trine/internal/core/forecast"
+)
 
 // Promise is what a stream does now and what one more failure means for it.
 type Promise struct {
@@ -22,11 +25,11 @@ const (
 	stateUnknown  = "unknown" // it seems to survive, but the asked node lacks the information to be sure
 )
 
-func promise(p core.Promise) Promise {
-	j := Promise{State: stateOf(p.Now), Survives: p.Survives, Next: stateOf(p.Next), LosesNothing: p.Loses == core.LosesNothing,
+func promise(p forecast.Promise) Promise {
+	j := Promise{State: stateOf(p.Now), Survives: p.Survives, Next: stateOf(p.Next), LosesNothing: p.Loses == forecast.LosesNothing,
 		Short: p.Short, WaitsFor: p.WaitsFor}
 	switch {
-	case p.Now != core.Serving:
+	case p.Now != forecast.Serving:
 	case p.Survives == 0:
 		j.State = stateAtRisk
 	case uncertain(&p):
@@ -35,10 +38,10 @@ func promise(p core.Promise) Promise {
 	return j
 }
 
-func stateOf(s core.Service) string {
-	return [...]string{core.Stopped: stateDown, core.ReadOnly: stateReadOnly, core.Electing: stateElecting,
-		core.Serving: stateOK}[s]
+func stateOf(s forecast.Service) string {
+	return [...]string{forecast.Stopped: stateDown, forecast.ReadOnly: stateReadOnly, forecast.Electing: stateElecting,
+		forecast.Serving: stateOK}[s]
 }
 
 // uncertain reports whether a promise rests on information that the asked node does not have.
-func uncertain(p *core.Promise) bool { return p.Unknown || p.Loses == core.LosesUnknown }
+func uncertain(p *forecast.Promise) bool { return p.Unknown || p.Loses == forecast.LosesUnknown }

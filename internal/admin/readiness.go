@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/core/forecast"
 	"trine/internal/front"
 )
 
@@ -159,7 +160,7 @@ func mustCatchUp(st *core.Stream, self core.Peer, nodes []core.NodeInfo, awaitEl
 	if slices.ContainsFunc(nodes, func(n core.NodeInfo) bool { return n.Node == st.Leader && n.Reachable() }) {
 		return true
 	}
-	return awaitElection && core.NewOutlook(nodes).Service(st) == core.Electing
+	return awaitElection && forecast.NewOutlook(nodes).Service(st) == forecast.Electing
 }
 
 // caughtUp reports whether the local replica is in sync and has everything that its leader reported as committed.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/core/forecast"
 )
 
 // Stranded is a stream that stays down until an operator acts, because the disks with its in-sync replicas
@@ -19,7 +20,7 @@ type Stranded struct {
 
 // stranded reports whether a stream is down for lack of disks that running nodes no longer have.
 func stranded(st *core.Stream, is *Stream, nodes []core.NodeInfo) (Stranded, bool) {
-	if is.verdict.Now == core.Serving || st.To != nil ||
+	if is.verdict.Now == forecast.Serving || st.To != nil ||
 		slices.ContainsFunc(is.Members, func(m Member) bool { return m.Node == st.Leader && m.InSync }) {
 		return Stranded{}, false
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/core/forecast"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/front/monitor"
 )
@@ -57,7 +58,7 @@ func (a *Admin) risk(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
 		return nil, err
 	}
 	said := c.leaders(r.Context())
-	risk := riskOf(core.NewSurveyedOutlook(c.heard(said), said.leader), failed, c.Streams().List(""), said, v.Sees)
+	risk := riskOf(forecast.NewSurveyedOutlook(c.heard(said), said.leader), failed, c.Streams().List(""), said, v.Sees)
 	risk.truncate(int(max(most, 0)))
 	risk.Unanswered = said.unanswered()
 	return risk, nil
@@ -72,9 +73,9 @@ func (r *Risk) truncate(most int) {
 
 // inZones returns the nodes of some zones.
 func inZones(nodes []core.NodeInfo, names []string) (ns []core.NodeID, err error) {
-	zones := core.NewOutlook(nodes).Zones()
+	zones := forecast.NewOutlook(nodes).Zones()
 	for _, name := range names {
-		i := slices.IndexFunc(zones, func(z core.Zone) bool { return z.Name == name })
+		i := slices.IndexFunc(zones, func(z forecast.Zone) bool { return z.Name == name })
 		if i < 0 {
 			return nil, &core.Error{Op: "parse parameter", Name: "zone", Kind: core.Invalid,
 				Detail: "no node is in zone " + strconv.Quote(name) + "; see the RACK column of trine node list for each node's zone"}
@@ -98,7 +99,7 @@ func named(nodes []core.NodeInfo, text string) (ns []core.NodeID, err error) {
 }
 
 // riskOf compares what streams do now with their forecast. said may be nil.
-func riskOf(o *core.Outlook, failed []core.NodeID, found []*core.Stream, said *told,
+func riskOf(o *forecast.Outlook, failed []core.NodeID, found []*core.Stream, said *told,
 	sees func(sharing.Protocol, string, string) bool) *Risk {
 	stops, loses, unknown := map[sharing.Object]*AtRisk{}, map[sharing.Object]*AtRisk{}, map[sharing.Object]*AtRisk{}
 	for _, s := range found {
@@ -109,20 +110,20 @@ func riskOf(o *core.Outlook, failed []core.NodeID, found []*core.Stream, said *t
 		is.Part = ""
 		leader := said.leader(s)
 		f := o.Forecast(s, leader, failed)
-		stopped := f.Service < core.Serving && o.Forecast(s, leader, nil).Service > f.Service
+		stopped := f.Service < forecast.Serving && o.Forecast(s, leader, nil).Service > f.Service
 		if stopped {
-			one := worst(stops, is, f.Service == core.Stopped && stops[is] != nil && stops[is].State != stateDown)
+			one := worst(stops, is, f.Service == forecast.Stopped && stops[is] != nil && stops[is].State != stateDown)
 			if one.State == "" {
 				one.State, one.WaitsFor = stateOf(f.Service), f.WaitsFor
 			}
 		}
-		if f.Loses >= core.LosesLatest {
-			one := worst(loses, is, f.Loses == core.LosesAll && loses[is] != nil && loses[is].What != "all")
+		if f.Loses >= forecast.LosesLatest {
+			one := worst(loses, is, f.Loses == forecast.LosesAll && loses[is] != nil && loses[is].What != "all")
 			if one.What == "" {
-				one.What = [...]string{core.LosesLatest: "latest", core.LosesAll: "all"}[f.Loses]
+				one.What = [...]string{forecast.LosesLatest: "latest", forecast.LosesAll: "all"}[f.Loses]
 			}
 		}
-		if f.Unknown && !stopped || f.Loses == core.LosesUnknown {
+		if f.Unknown && !stopped || f.Loses == forecast.LosesUnknown {
 			worst(unknown, is, false)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/forecast"
 	"trine/internal/front/interop/sharing"
 )
 
@@ -24,7 +25,7 @@ func TestFurtherFailuresNameWhatStopsAndWhatIsLost(t *testing.T) {
 			"stops [{amqp queue / orders down [2 3]  0} {kafka topic  clicks down [2 3]  2}] loses [{kafka topic  clicks  [] all 1}]"},
 	} {
 		nodes := three(c.nodes...)
-		r := riskOf(core.NewOutlook(nodes), c.failed, found, answering(nodes), sees)
+		r := riskOf(forecast.NewOutlook(nodes), c.failed, found, answering(nodes), sees)
 		if got := fmt.Sprintf("stops %v loses %v", r.Stops, r.Loses); got != c.want || r.StopsCount != len(r.Stops) {
 			t.Errorf("%v without %v:\n%s\nwant\n%s", c.nodes, c.failed, got, c.want)
 		}

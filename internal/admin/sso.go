@@ -15,10 +15,10 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/front/auth"
 	"trine/internal/front/auth/grant"
 	"trine/internal/front/auth/oauth"
+	"trine/internal/front/events"
 )
 
 // Single sign-on uses the authorization code flow with PKCE. The node exchanges the code, so scripts never see a token.
@@ -99,7 +99,7 @@ func (a *Admin) loginRedirect(console string, fn func(*side, http.ResponseWriter
 			fragment, err = fn(s, w, r.WithContext(ctx))
 		}
 		if err != nil {
-			reason := fmt.Sprintf("%.400s", front.Why(err))
+			reason := fmt.Sprintf("%.400s", events.Why(err))
 			auth.Refused(r, "", "single sign-on failed: "+reason)
 			http.SetCookie(w, &http.Cookie{Name: errorCookie, Value: url.PathEscape(reason), Path: "/", MaxAge: 60,
 				SameSite: http.SameSiteLaxMode})

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/core/forecast"
 )
 
 // takeProgress copies the leader's view of each replica into the members. st has the same members as s.
@@ -99,7 +100,7 @@ func (t *stalls) addStream(s *Stream) {
 	}
 }
 
-func (t *stalls) addMetadata(m core.MetadataProgress) {
+func (t *stalls) addMetadata(m forecast.MetadataProgress) {
 	for _, n := range m.Stuck {
 		t.addFollower(m.Leader, n)
 	}

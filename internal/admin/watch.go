@@ -9,6 +9,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/events"
 	"trine/internal/front/interop/sharing"
 )
 
@@ -22,7 +23,7 @@ const versionChanged = "cluster version changed from %d to %d"
 // leaders, other versions.
 type watcher struct {
 	core   front.Core
-	events *front.Events
+	events *events.Events
 	nodes  map[core.NodeID]core.NodeInfo // as they were
 	first  bool                          // nothing was seen before
 	is     int                           // the cluster's version
@@ -40,7 +41,7 @@ type takeover struct {
 	names []string // of the first ones
 }
 
-func watch(c front.Core, e *front.Events) *watcher {
+func watch(c front.Core, e *events.Events) *watcher {
 	w := &watcher{core: c, events: e, nodes: map[core.NodeID]core.NodeInfo{}, first: true, stop: make(chan struct{}),
 		led: map[core.StreamID]core.NodeID{}, taken: map[core.NodeID]*takeover{}}
 	c.Streams().Watch("", w.stream)
@@ -109,14 +110,14 @@ func (w *watcher) look(nodes []core.NodeInfo, version int) {
 		if known {
 			w.compare(&was, n)
 		} else {
-			w.add(n.Node, front.EventNode, "node %d joined the cluster", n.Node)
+			w.add(n.Node, events.EventNode, "node %d joined the cluster", n.Node)
 		}
 	}
 	for id := range gone {
-		w.add(id, front.EventNode, "node %d was removed", id)
+		w.add(id, events.EventNode, "node %d was removed", id)
 	}
 	if version != w.is {
-		w.add(0, front.EventVersion, versionChanged, w.is, version)
+		w.add(0, events.EventVersion, versionChanged, w.is, version)
 	}
 	w.is, w.first = version, false
 	w.tellTaken()
@@ -125,7 +126,7 @@ func (w *watcher) look(nodes []core.NodeInfo, version int) {
 // add has the node remember something that was not so from the start.
 func (w *watcher) add(node core.NodeID, kind, format string, args ...any) {
 	if !w.first {
-		w.events.Add(front.Event{Node: node, Kind: kind, Text: fmt.Sprintf(format, args...)})
+		w.events.Add(events.Event{Node: node, Kind: kind, Text: fmt.Sprintf(format, args...)})
 	}
 }
 
@@ -134,11 +135,11 @@ func (w *watcher) compare(was, is *core.NodeInfo) {
 	id, state := is.Node, nodeState(is)
 	switch {
 	case state != nodeState(was) && state == "silent":
-		w.add(id, front.EventNode, "node %d cannot reach node %d", w.core.Self().Node, id)
+		w.add(id, events.EventNode, "node %d cannot reach node %d", w.core.Self().Node, id)
 	case state != nodeState(was):
-		w.add(id, front.EventNode, "node %d %s", id, becomes[state])
+		w.add(id, events.EventNode, "node %d %s", id, becomes[state])
 	case was.Incarnation != is.Incarnation:
-		w.add(id, front.EventNode, "node %d restarted", id)
+		w.add(id, events.EventNode, "node %d restarted", id)
 	}
 	w.compareHealth(id, &was.Health, &is.Health)
 	if was.Cramped != is.Cramped {
@@ -146,13 +147,13 @@ func (w *watcher) compare(was, is *core.NodeInfo) {
 		if is.Cramped {
 			text = "node %d is low on disk space and is rejecting new messages"
 		}
-		w.add(id, front.EventNode, text, id)
+		w.add(id, events.EventNode, text, id)
 	}
 	if was.Release != is.Release && is.Release != "" {
-		w.add(id, front.EventVersion, "node %d is running release %s", id, is.Release)
+		w.add(id, events.EventVersion, "node %d is running release %s", id, is.Release)
 	}
 	if is.Leads && !was.Leads {
-		w.add(id, front.EventElection, "node %d became the metadata leader", id)
+		w.add(id, events.EventElection, "node %d became the metadata leader", id)
 	}
 }
 
@@ -162,16 +163,16 @@ func (w *watcher) compareHealth(id core.NodeID, was, is *core.Health) {
 		return
 	}
 	if was.Disk != is.Disk {
-		w.add(id, front.EventNode, "the disk of node %d is %s", id, is.Disk)
+		w.add(id, events.EventNode, "the disk of node %d is %s", id, is.Disk)
 	}
 	for _, peer := range is.LargePacketsLost {
 		if !slices.Contains(was.LargePacketsLost, peer) {
-			w.add(min(id, peer), front.EventNode, "large packets are lost between nodes %d and %d", min(id, peer), max(id, peer))
+			w.add(min(id, peer), events.EventNode, "large packets are lost between nodes %d and %d", min(id, peer), max(id, peer))
 		}
 	}
 	for _, peer := range is.Unreachable {
 		if !slices.Contains(was.Unreachable, peer) {
-			w.add(min(id, peer), front.EventNode, "nodes %d and %d lost connectivity in at least one direction", min(id, peer), max(id, peer))
+			w.add(min(id, peer), events.EventNode, "nodes %d and %d lost connectivity in at least one direction", min(id, peer), max(id, peer))
 		}
 	}
 }
@@ -192,6 +193,6 @@ func (w *watcher) tellTaken() {
 		if more := t.count - len(t.names); more > 0 {
 			text += fmt.Sprintf(" and %d more", more)
 		}
-		w.events.Add(front.Event{Node: self, Kind: front.EventElection, Text: text, Times: t.count})
+		w.events.Add(events.Event{Node: self, Kind: events.EventElection, Text: text, Times: t.count})
 	}
 }

@@ -6,14 +6,14 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front"
+	"trine/internal/front/events"
 	"trine/internal/front/fronttest"
 )
 
 func TestNodesThatDieReturnAndAreDrainedAreRemembered(t *testing.T) {
 	b := fronttest.New()
 	defer b.Close()
-	e := front.NewEvents(nil)
+	e := events.NewEvents(nil)
 	w := &watcher{core: b, events: e, first: true, led: map[core.StreamID]core.NodeID{}, taken: map[core.NodeID]*takeover{}}
 	two := core.NodeInfo{Peer: core.Peer{Node: 2, Incarnation: 7}, Alive: true}
 	w.look([]core.NodeInfo{two}, 1)
@@ -50,12 +50,12 @@ func TestNodesThatDieReturnAndAreDrainedAreRemembered(t *testing.T) {
 }
 
 func TestWhatSeveralNodesSawIsListedOnce(t *testing.T) {
-	dead := front.Event{At: 1000, Node: 2, Kind: front.EventNode, Text: "node 2 is down"}
+	dead := events.Event{At: 1000, Node: 2, Kind: events.EventNode, Text: "node 2 is down"}
 	later, again := dead, dead
 	later.At, again.At = 1900, 60_000
-	refused := front.Event{At: 1500, Node: 1, Kind: front.EventRefused, Text: "no"}
-	got := merged([]front.Event{later, refused, dead, again, refused})
-	if want := []front.Event{again, refused, refused, dead}; !slices.Equal(got, want) {
+	refused := events.Event{At: 1500, Node: 1, Kind: events.EventRefused, Text: "no"}
+	got := merged([]events.Event{later, refused, dead, again, refused})
+	if want := []events.Event{again, refused, refused, dead}; !slices.Equal(got, want) {
 		t.Errorf("%+v", got)
 	}
 }
@@ -69,11 +69,11 @@ func TestEventFromNodesOfDifferentReleasesIsListedOnce(t *testing.T) {
 		"node 2 leads the catalog":           "node 2 became the metadata leader",
 		"the cluster version is 3, it was 2": "cluster version changed from 2 to 3",
 	} {
-		first := front.Event{At: 1000, Node: 2, Kind: front.EventNode, Text: current}
+		first := events.Event{At: 1000, Node: 2, Kind: events.EventNode, Text: current}
 		repeated, other := first, first
 		repeated.At, repeated.Text = 1500, older
 		other.At, other.Text = 2000, "node 2 is stopping"
-		if got := merged([]front.Event{first, repeated, other}); !slices.Equal(got, []front.Event{other, first}) {
+		if got := merged([]events.Event{first, repeated, other}); !slices.Equal(got, []events.Event{other, first}) {
 			t.Errorf("%q and %q: got %+v", older, current, got)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/core/forecast"
 	"trine/internal/front/interop/sharing"
 )
 
@@ -25,7 +26,7 @@ type Warning struct {
 }
 
 // failureZones returns the zones of a cluster that has several. The loss of the only one needs no forecast.
-func failureZones(o *core.Outlook) []core.Zone {
+func failureZones(o *forecast.Outlook) []forecast.Zone {
 	if len(o.Zones()) < 2 {
 		return nil
 	}
@@ -43,10 +44,10 @@ func withoutRack(nodes []core.NodeInfo) (all []core.NodeID) {
 }
 
 // zoneRisks returns the forecast for each zone, with at most names queues and topics in each list.
-func zoneRisks(o *core.Outlook, nodes []core.NodeInfo, found []*core.Stream, said *told, names int) (all []ZoneRisk) {
+func zoneRisks(o *forecast.Outlook, nodes []core.NodeInfo, found []*core.Stream, said *told, names int) (all []ZoneRisk) {
 	zones := failureZones(o)
 	if rest := withoutRack(nodes); len(rest) > 0 && len(o.Zones()) > 0 { // placement counts them as one zone
-		zones = append(slices.Clone(o.Zones()), core.Zone{Nodes: rest})
+		zones = append(slices.Clone(o.Zones()), forecast.Zone{Nodes: rest})
 	}
 	for _, z := range zones {
 		r := riskOf(o, z.Nodes, found, said, func(sharing.Protocol, string, string) bool { return true })
@@ -63,13 +64,13 @@ func layoutWarnings(nodes []core.NodeInfo, found []*core.Stream) (all []Warning)
 		n := &nodes[i]
 		healthy[i] = core.NodeInfo{Peer: n.Peer, Alive: true, Voter: n.Voter, Witness: n.Witness, Rack: n.Rack}
 	}
-	o := core.NewOutlook(healthy)
+	o := forecast.NewOutlook(healthy)
 	if unassigned := withoutRack(nodes); len(o.Zones()) > 0 && len(unassigned) > 0 {
 		all = append(all, Warning{Kind: "no_rack", Text: "no zone is set for " + listed("node", unassigned) +
 			"; all nodes without a zone are treated as one zone; set --rack on every node"})
 	}
 	all = append(all, nameWarnings(o.Zones())...)
-	var survivable []core.Zone
+	var survivable []forecast.Zone
 	for _, z := range failureZones(o) {
 		if o.MetadataCommits(z.Nodes) {
 			survivable = append(survivable, z)
@@ -81,9 +82,9 @@ func layoutWarnings(nodes []core.NodeInfo, found []*core.Stream) (all []Warning)
 }
 
 // nameWarnings reports zones whose names differ only in case or in surrounding space.
-func nameWarnings(zones []core.Zone) (all []Warning) {
+func nameWarnings(zones []forecast.Zone) (all []Warning) {
 	for i, z := range zones {
-		alike := func(other core.Zone) bool {
+		alike := func(other forecast.Zone) bool {
 			return strings.EqualFold(strings.TrimSpace(other.Name), strings.TrimSpace(z.Name))
 		}
 		if k := slices.IndexFunc(zones[:i], alike); k >= 0 {
@@ -96,7 +97,7 @@ func nameWarnings(zones []core.Zone) (all []Warning) {
 }
 
 // voterWarning explains why the metadata does not survive a zone.
-func voterWarning(nodes []core.NodeInfo, z core.Zone, zones int) Warning {
+func voterWarning(nodes []core.NodeInfo, z forecast.Zone, zones int) Warning {
 	voters, inside := 0, 0
 	for i := range nodes {
 		voters += one(nodes[i].Voter)
@@ -110,7 +111,7 @@ func voterWarning(nodes []core.NodeInfo, z core.Zone, zones int) Warning {
 }
 
 // replicaWarnings names the replicated queues and topics that would not survive one of the zones.
-func replicaWarnings(o *core.Outlook, zones []core.Zone, found []*core.Stream, sites int) (all []Warning) {
+func replicaWarnings(o *forecast.Outlook, zones []forecast.Zone, found []*core.Stream, sites int) (all []Warning) {
 	var misplaced, limited []string
 	seen := map[sharing.Object]bool{}
 	for _, st := range found {
@@ -154,14 +155,14 @@ func failsOver(st *core.Stream) bool {
 }
 
 // survivesZones reports whether a stream with all its replicas in sync survives each of the zones.
-func survivesZones(o *core.Outlook, st *core.Stream, zones []core.Zone) bool {
+func survivesZones(o *forecast.Outlook, st *core.Stream, zones []forecast.Zone) bool {
 	synced := *st
 	synced.Changing, synced.Members, synced.Witness.InSync = false, slices.Clone(st.Members), st.Witness.Disk != 0
 	for i := range synced.Members {
 		synced.Members[i].InSync = true
 	}
-	return !slices.ContainsFunc(zones, func(z core.Zone) bool {
+	return !slices.ContainsFunc(zones, func(z forecast.Zone) bool {
 		f := o.Forecast(&synced, &core.Survey{Leads: true}, z.Nodes)
-		return f.Service < core.Serving || f.Loses > core.LosesNothing
+		return f.Service < forecast.Serving || f.Loses > forecast.LosesNothing
 	})
 }

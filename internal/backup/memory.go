@@ -3,12 +3,12 @@ package backup
 import (
 	"sync"
 
-	"trine/internal/front"
+	"trine/internal/front/socket"
 )
 
 // memory is the part of the node's budget that backups and restores use to keep distant nodes busy.
 type memory struct {
-	budget *front.Budget
+	budget *socket.Budget
 
 	mu       sync.Mutex
 	reserved int

@@ -14,6 +14,7 @@ import (
 	"trine/internal/core/record"
 	"trine/internal/front"
 	"trine/internal/front/fronttest"
+	"trine/internal/front/socket"
 )
 
 const (
@@ -83,7 +84,7 @@ func (l distantLog) Append(as []core.Append) {
 	})
 }
 
-func newDistantCluster(t *testing.T, budget *front.Budget) (*distantCluster, *Server) {
+func newDistantCluster(t *testing.T, budget *socket.Budget) (*distantCluster, *Server) {
 	c := &distantCluster{Broker: fronttest.New()}
 	s := New(c, Options{Log: slog.New(slog.DiscardHandler), Budget: budget})
 	t.Cleanup(func() {
@@ -161,13 +162,13 @@ func TestBackupAndRestoreFillALongLink(t *testing.T) {
 		backupMin, restoreMin int // percent of the link
 		inFlightMax           int
 	}{
-		{name: "one topic", topics: 1, batches: 1024, budget: front.NodeBytesMax, backupMin: 75, restoreMin: 75, inFlightMax: 8 << 20},
-		{name: "small topics", topics: 128, batches: 2, budget: front.NodeBytesMax, restoreMin: 75, inFlightMax: 16 << 20},
+		{name: "one topic", topics: 1, batches: 1024, budget: socket.NodeBytesMax, backupMin: 75, restoreMin: 75, inFlightMax: 8 << 20},
+		{name: "small topics", topics: 128, batches: 2, budget: socket.NodeBytesMax, restoreMin: 75, inFlightMax: 16 << 20},
 		{name: "little memory", topics: 1, batches: 128, budget: 16 << 20, inFlightMax: 2 << 20},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				budget := front.NewBudget(c.budget)
+				budget := socket.NewBudget(c.budget)
 				cluster, s := newDistantCluster(t, budget)
 				cluster.fill(t, c.topics, c.batches)
 				check := func(op string, percentMin int, transfer func() error) {
@@ -212,7 +213,7 @@ func TestRestoreKeepsTheFirstBatchWhenItsStreamHasNoLeaderYet(t *testing.T) {
 
 func TestRestoreThatCannotWriteLeavesNothingBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		budget := front.NewBudget(16 << 20)
+		budget := socket.NewBudget(16 << 20)
 		cluster, s := newDistantCluster(t, budget)
 		cluster.fill(t, 2, 64)
 		var file bytes.Buffer

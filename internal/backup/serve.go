@@ -20,6 +20,7 @@ import (
 	"trine/internal/front/httpjson"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/front/monitor"
+	"trine/internal/front/socket"
 )
 
 // Core is the seam, with what only backups need of a node.
@@ -37,7 +38,7 @@ type Options struct {
 	Gate    *auth.Gate
 	Call    auth.Call // how other nodes are asked
 	Offsets Offsets
-	Budget  *front.Budget // the node's memory budget; the default is a separate one
+	Budget  *socket.Budget // the node's memory budget; the default is a separate one
 	Log     *slog.Logger
 }
 
@@ -75,7 +76,7 @@ const Path = "/api/trine/v1/backup"
 func New(c Core, o Options) *Server {
 	s := &Server{c: c, o: o, nodes: auth.NewNodes(c.Cluster(), o.Call), mux: http.NewServeMux(),
 		transactionWait: transactionWait, resumed: make(chan struct{})}
-	s.memory.budget = cmp.Or(o.Budget, front.NewBudget(front.NodeBytesMax))
+	s.memory.budget = cmp.Or(o.Budget, socket.NewBudget(socket.NodeBytesMax))
 	s.open, s.stop = context.WithCancelCause(context.Background())
 	s.mux.HandleFunc("GET "+Path, s.forAdministrators(s.create))
 	s.mux.HandleFunc("POST "+Path, s.forAdministrators(s.restore))

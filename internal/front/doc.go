@@ -1,5 +1,5 @@
-// Package front defines the broker API that the protocol front ends use, and provides the connection handling that
-// they share. The code calls this API the "seam".
+// Package front defines the broker API that the protocol front ends use, and functions that wait for it. The code
+// calls this API the "seam". Its subpackages contain what the front ends share, such as client connections (socket).
 //
 // Start with front.go. [Core] gives access to four protocol-neutral interfaces, each with at most eight methods:
 // [Streams], [Log], [Queue] and [Cluster]. Every call works on every node. No call blocks, or invokes its callback
@@ -23,9 +23,4 @@
 //     a request in them, wait for its callback first. Their own callbacks run while no other callback does.
 //   - All other requests are ordered with every request. Their callbacks, and those of Watch and OnVersion, run while
 //     no other callback does. They pause all loops, so avoid making one for each message.
-//
-// # Connections
-//
-// A [Server] accepts client sockets and feeds their bytes to a protocol's [Conn], which responds through a [Wire].
-// All listeners of a node share one memory [Budget].
 package front

@@ -68,3 +68,12 @@ func (t *Timers) Close() {
 		t.none.Wait()
 	}
 }
+
+// SystemClock gives a clock whose monotonic time begins now.
+func SystemClock() func() core.Now {
+	start := time.Now()
+	return func() core.Now {
+		t := time.Now()
+		return core.Now{Mono: core.Time(t.Sub(start)) + core.Second, Wall: core.Stamp(t.UnixMilli())}
+	}
+}

@@ -14,11 +14,13 @@ import (
 	"trine/internal/front/auth"
 	"trine/internal/front/bulk"
 	"trine/internal/front/counters"
+	"trine/internal/front/events"
 	"trine/internal/front/interop"
 	"trine/internal/front/links"
 	"trine/internal/front/monitor"
 	"trine/internal/front/outbound"
 	"trine/internal/front/prom"
+	"trine/internal/front/socket"
 )
 
 // Host is what a node offers to its protocols. All fields are set. Protocol, Traffic and Live are specific to the
@@ -36,7 +38,7 @@ type Host struct {
 	Unflushed  func() int64                        // bytes that are written and not yet flushed
 	Gate       *auth.Gate                          // the users of all protocols
 	Traffic    *counters.Meter
-	Budget     *front.Budget
+	Budget     *socket.Budget
 	Outbound   *outbound.Policy // for connections to other brokers
 	Links      *links.Manager   // runs the links to other clusters
 	RequestMax int              // bytes that one request may have
@@ -84,8 +86,8 @@ type HTTP interface {
 	Operate(q monitor.Queues)          // queues that operators change by their protocol's rules
 	WhoAmI() http.Handler              // GET /api/whoami, where no protocol answers it
 	Survey() (*monitor.Survey, error)  // of all nodes, once this one serves
-	Events() *front.Events             // what clients are refused
-	Roster() *front.Roster             // who is connected
+	Events() *events.Events            // what clients are refused
+	Roster() *socket.Roster            // who is connected
 
 	// ServeBulk registers a protocol for trine produce and trine consume.
 	ServeBulk(name interop.Protocol, p bulk.Protocol)
@@ -98,7 +100,7 @@ type Server interface {
 
 // Open serves a protocol's connections at an address, unless that is off. name is the listener's, which begins with
 // the flag of its address.
-func (h *Host) Open(name, at string, o front.Options) error {
+func (h *Host) Open(name, at string, o socket.Options) error {
 	if at == Off {
 		return nil
 	}
@@ -108,7 +110,7 @@ func (h *Host) Open(name, at string, o front.Options) error {
 	}
 	o.Name, o.Protocol, o.Budget, o.Work, o.Clock, o.Log = name, string(h.Protocol), h.Budget, h.Work, h.Clock, h.Log
 	o.Events, o.Roster = h.HTTP.Events(), h.HTTP.Roster()
-	h.Serving(front.Serve(l, o))
+	h.Serving(socket.Serve(l, o))
 	return nil
 }
 

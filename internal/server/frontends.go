@@ -16,6 +16,7 @@ import (
 	"trine/internal/front/counters"
 	"trine/internal/front/links"
 	"trine/internal/front/monitor"
+	"trine/internal/front/socket"
 	"trine/internal/protocol"
 )
 
@@ -75,7 +76,7 @@ func (s *server) serveProtocols(l *live, memory *limits, forClients *tls.Config)
 	s.admin.Count(traffic)
 	s.admin.LimitBulk(s.budget, memory.request)
 	h.Closing(traffic.Follow(seam.Streams()))
-	h.Closing(front.RedirectStranded(seam.Cluster(), s.admin.Roster(), h.Clock, s.log))
+	h.Closing(socket.RedirectStranded(seam.Cluster(), s.admin.Roster(), h.Clock, s.log))
 	s.exposeMetrics(traffic)
 	s.serveStandby()
 	for i, p := range c.protocols {

@@ -14,7 +14,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	"trine/internal/front"
+	"trine/internal/front/socket"
 )
 
 const (
@@ -89,7 +89,7 @@ func (c *config) limitMemory(log *slog.Logger) limits {
 	} else if most > 0 {
 		debug.SetMemoryLimit(most - min(most/5, memoryOutsideGo))
 	}
-	l := limits{process: most, budget: front.NodeBytesMax, tails: shard.TailsBytes, request: core.RequestBytesMax}
+	l := limits{process: most, budget: socket.NodeBytesMax, tails: shard.TailsBytes, request: core.RequestBytesMax}
 	if most > 0 {
 		l.budget = min(l.budget, most/4) // a message on its way to disk is there up to three times
 		l.tails = min(l.tails, int(most/16))

@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 
 	"trine/internal/admin/metrics"
-	"trine/internal/front"
 	"trine/internal/front/prom"
+	"trine/internal/front/socket"
 	"trine/internal/journal/vfs"
 	"trine/internal/protocol/rocketmq/nameserver"
 	rocketmq "trine/internal/protocol/rocketmq/setup"
@@ -61,10 +61,10 @@ func serveNames(ctx context.Context, c *config, l *live) error {
 	if err != nil {
 		return err
 	}
-	files, budget := limitFiles(log), front.NewBudget(c.limitMemory(log).budget)
+	files, budget := limitFiles(log), socket.NewBudget(c.limitMemory(log).budget)
 	budget.Limit(files.clients)
 	l.limits(budget)
-	server := front.Serve(at, front.Options{Name: "nameserver", Open: names.Open, TLS: own.ServerTLS(forClients),
+	server := socket.Serve(at, socket.Options{Name: "nameserver", Open: names.Open, TLS: own.ServerTLS(forClients),
 		Either: !own.RequiresTLS(), Budget: budget, Log: log})
 	tools, err := serveHTTP(c, namesTools(names), forClients, files.http, log)
 	if err == nil {

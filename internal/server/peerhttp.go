@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"time"
 
-	"trine/internal/front"
+	"trine/internal/front/panics"
 )
 
 // nodesConnsMax is how many connections other nodes may have open to ask this one.
@@ -15,7 +15,7 @@ const nodesConnsMax = 64
 // serveNodes answers other nodes on the port where nodes call each other.
 func serveNodes(l net.Listener, answers http.Handler, log *slog.Logger) *http.Server {
 	places := &visitors{max: nodesConnsMax}
-	h := &http.Server{Handler: front.ReportHTTPPanics(answers), ReadHeaderTimeout: 10 * time.Second, IdleTimeout: httpIdle,
+	h := &http.Server{Handler: panics.ReportHTTP(answers), ReadHeaderTimeout: 10 * time.Second, IdleTimeout: httpIdle,
 		ConnState: places.state, ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug)}
 	go h.Serve(l) // ends with endHTTP
 	return h

@@ -13,7 +13,7 @@ import (
 
 	"github.com/pelletier/go-toml/v2"
 
-	"trine/internal/front"
+	"trine/internal/front/socket"
 	"trine/internal/protocol"
 )
 
@@ -44,7 +44,7 @@ func newLive(c config, read func() (config, error), level *slog.LevelVar, log *s
 }
 
 // limits lets the memory that clients' requests may take change.
-func (l *live) limits(b *front.Budget) {
+func (l *live) limits(b *socket.Budget) {
 	l.takers["memory-max"] = func(next *config) {
 		b.Resize(next.limitMemory(l.log).budget)
 		l.config.MemoryMax = next.MemoryMax

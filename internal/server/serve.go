@@ -21,8 +21,9 @@ import (
 	"trine/internal/cli/term"
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	"trine/internal/front"
 	"trine/internal/front/auth/oauth"
+	"trine/internal/front/panics"
+	"trine/internal/front/socket"
 	"trine/internal/journal"
 	"trine/internal/journal/vfs"
 	"trine/internal/node"
@@ -106,7 +107,7 @@ func newLog(level string, output io.Writer) (*slog.Logger, *slog.LevelVar, error
 	}
 	log := slog.New(slog.NewTextHandler(output, &slog.HandlerOptions{Level: l}))
 	slog.SetDefault(log)
-	front.ContainPanics(os.Getenv("GOTRACEBACK") != "crash")
+	panics.Contain(os.Getenv("GOTRACEBACK") != "crash")
 	return log, l, nil
 }
 
@@ -126,7 +127,7 @@ type server struct {
 	admin   *admin.Admin
 	http    []*http.Server
 	pprof   *http.Server   // nil: not asked for
-	budget  *front.Budget  // of clients' requests
+	budget  *socket.Budget // of clients' requests
 	fail    func(error)    // stops the node with an error
 	host    *protocol.Host // nil: no protocol is served yet
 }
@@ -200,7 +201,7 @@ func (s *server) start(ctx context.Context, l *live) error {
 	if err := s.node.Err(); err != nil {
 		return err
 	}
-	s.budget = front.NewBudget(memory.budget)
+	s.budget = socket.NewBudget(memory.budget)
 	s.budget.Count(s.node.Memory)
 	s.budget.Limit(files.clients)
 	l.limits(s.budget)

@@ -97,12 +97,12 @@ type statusRun struct {
 	async, strict *subject          // see openExtremes
 	laggard       *Node             // see planLag; nil: none
 	acked         []map[string]bool // by subject, at the moment
-	forecasts     []forecast
+	forecasts     []recordedForecast
 	outcomes      []outcomeOfStream // by subject
 }
 
-// forecast is what one node predicted for one stream.
-type forecast struct {
+// recordedForecast is what one node predicted for one stream.
+type recordedForecast struct {
 	node    core.NodeID
 	subject int
 	failure int // an index of statusRun.failures, or noFailure
@@ -246,7 +246,7 @@ func (c *statusRun) record() {
 			}
 			for k, failed := range append([][]core.NodeID{nil}, c.failures...) {
 				v, inputs := n.predict(s, failed)
-				c.forecasts = append(c.forecasts, forecast{n.ID, i, noFailure + k, v, inputs})
+				c.forecasts = append(c.forecasts, recordedForecast{n.ID, i, noFailure + k, v, inputs})
 			}
 		}
 	}

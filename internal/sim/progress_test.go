@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/forecast"
 	"trine/internal/core/pace"
 	"trine/internal/core/shard"
 	"trine/tests/tier"
@@ -26,12 +27,14 @@ func withStream(t *testing.T, p core.Policy) (*World, *core.Stream) {
 }
 
 // promiseAt returns what status on a node says of the stream "s".
-func promiseAt(n *Node) core.Promise {
+func promiseAt(n *Node) forecast.Promise {
 	st := n.Streams["s"]
-	return core.NewSurveyedOutlook(n.Infos, n.surveyLeader).Promise(st, n.surveyLeader(st))
+	return forecast.NewSurveyedOutlook(n.Infos, n.surveyLeader).Promise(st, n.surveyLeader(st))
 }
 
-func isHealthy(p core.Promise) bool { return p.Now == core.Serving && p.Short == 0 && !p.Unknown }
+func isHealthy(p forecast.Promise) bool {
+	return p.Now == forecast.Serving && p.Short == 0 && !p.Unknown
+}
 
 // restartThrottled starts node 3 on links that carry a limited number of bytes per second.
 func restartThrottled(t *testing.T, w *World, bandwidth int) {
@@ -102,7 +105,7 @@ func TestRestartedMetadataVoterCountsOnlyAfterCatchingUp(t *testing.T) {
 	restartThrottled(t, w, documents*size/3)
 	n, lagged := w.Nodes[0], false
 	survives := func() bool {
-		o := core.NewSurveyedOutlook(n.Infos, n.surveyLeader)
+		o := forecast.NewSurveyedOutlook(n.Infos, n.surveyLeader)
 		lagged = lagged || slices.Contains(o.Metadata().Lagging, 3)
 		return o.MetadataCommits([]core.NodeID{2})
 	}
@@ -162,7 +165,7 @@ func TestStreamThatCommitsNothingIsReportedAsStopped(t *testing.T) {
 				}
 				accepts := slices.Contains(results.errs, nil)
 				for _, n := range w.Nodes {
-					if got := promiseAt(n); got.Now == core.Serving && !accepts || got.Current > 1 && !got.Unknown {
+					if got := promiseAt(n); got.Now == forecast.Serving && !accepts || got.Current > 1 && !got.Unknown {
 						t.Fatalf("at %s, node %d reports %+v; writes succeed: %v", seconds(w.now), n.ID, got, accepts)
 					}
 				}

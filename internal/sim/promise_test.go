@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/forecast"
 	"trine/internal/core/shard"
 	"trine/tests/tier"
 )
@@ -20,8 +21,8 @@ var promised = []core.Policy{core.Single(core.FlushEach), core.Mirror(2, core.Fl
 func TestStreamsDoWhatIsPromised(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
-	next := map[string]core.Service{}  // by the dead and the stream: what was said of one more failure
-	worst := map[string]core.Service{} // and what came of it
+	next := map[string]forecast.Service{}  // by the dead and the stream: what was said of one more failure
+	worst := map[string]forecast.Service{} // and what came of it
 	for _, dead := range [][]core.NodeID{nil, {1}, {2}, {3}, {1, 2}, {1, 3}, {2, 3}} {
 		w := start(t, 1, 3)
 		var sts []*core.Stream
@@ -42,13 +43,13 @@ func TestStreamsDoWhatIsPromised(t *testing.T) {
 			if slices.Contains(dead, n.ID) {
 				continue
 			}
-			o := core.NewOutlook(n.Infos)
+			o := forecast.NewOutlook(n.Infos)
 			if got, want := o.Majority(), len(dead) < 2; got != want {
 				t.Errorf("without %v node %d says that there is a majority: %v", dead, n.ID, got)
 			}
 			for _, st := range sts {
 				said := o.Promise(n.Streams[st.Name], nil)
-				if did := does(t, w, n, st, said.Now == core.ReadOnly); did != said.Now {
+				if did := does(t, w, n, st, said.Now == forecast.ReadOnly); did != said.Now {
 					t.Errorf("without %v node %d says of %s %+v, and it does %d", dead, n.ID, st.Name, said, did)
 				}
 				next[fmt.Sprint(dead, st.Name)] = said.Next
@@ -70,7 +71,7 @@ func TestStreamsDoWhatIsPromised(t *testing.T) {
 
 // does finds out what a stream does for clients of a node. Where a stream elects its leaders, they send him finished
 // batches: he takes none without his lease.
-func does(t *testing.T, w *World, n *Node, st *core.Stream, read bool) core.Service {
+func does(t *testing.T, w *World, n *Node, st *core.Stream, read bool) forecast.Service {
 	var o outcome
 	a := core.Append{Stream: st.ID, WaitMax: 2 * core.Second, To: &o}
 	if now := n.Streams[st.Name]; st.Policy.Election == core.ElectNone {
@@ -81,16 +82,16 @@ func does(t *testing.T, w *World, n *Node, st *core.Stream, read bool) core.Serv
 	n.Ask(&shard.Ask{Appends: []core.Append{a}})
 	w.Until(3*core.Second, func() bool { return len(o.errs) == 1 })
 	if len(o.errs) == 1 && o.errs[0] == nil {
-		return core.Serving
+		return forecast.Serving
 	}
 	if !read {
-		return core.Stopped
+		return forecast.Stopped
 	}
-	did := core.Stopped
+	did := forecast.Stopped
 	n.Ask(&shard.Ask{Read: &core.Read{Parts: []core.ReadPart{{Stream: st.ID, BytesMax: 1000}}, BytesMax: 1000, Copy: true},
 		ReadDone: func(as []core.ReadAnswer) {
 			if as[0].Err == nil {
-				did = core.ReadOnly
+				did = forecast.ReadOnly
 			}
 		}})
 	w.Run(core.Second)

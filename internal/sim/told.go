@@ -3,6 +3,7 @@ package sim
 import (
 	"slices"
 	"trine/internal/core"
+	"trine/internal/core/forecast"
 )
 
 // What the nodes say of the cluster is what operators go by: who lives, and what each stream does.
@@ -48,13 +49,13 @@ func (r *runner) honest() {
 				r.fail(Misled, "node %d shows node %d, which runs: %v, as %+v", n.ID, o.ID, o.runs(), i)
 			}
 		}
-		judge := core.NewOutlook(n.Infos)
+		judge := forecast.NewOutlook(n.Infos)
 		for _, s := range r.subjects {
 			st := n.Streams[s.name]
 			if st == nil || away > 0 {
 				continue
 			}
-			if p := judge.Promise(st, nil); p.Now != core.Serving || p.Short > 0 {
+			if p := judge.Promise(st, nil); p.Now != forecast.Serving || p.Short > 0 {
 				r.fail(Misled, "node %d says of %s, with all nodes well: %+v of %+v", n.ID, s.name, p, st)
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/core/forecast"
 )
 
 // verdict is what status and the risk report say of a stream.
@@ -18,14 +19,14 @@ type verdict struct {
 // about the failure of any one node. An assurance from either counts.
 func (n *Node) predict(s *subject, failed []core.NodeID) (verdict, string) {
 	nodes, stream := n.w.lies.health(n.Infos), n.Streams[s.name]
-	leader, outlook := n.surveyLeader(stream), core.NewSurveyedOutlook(nodes, n.surveyLeader)
+	leader, outlook := n.surveyLeader(stream), forecast.NewSurveyedOutlook(nodes, n.surveyLeader)
 	f, p := outlook.Forecast(stream, leader, failed), outlook.Promise(stream, leader)
-	v := verdict{knowsService: !f.Unknown, serves: f.Service == core.Serving,
-		knowsLoss: f.Loses != core.LosesUnknown, loses: f.Loses > core.LosesUnknown}
+	v := verdict{knowsService: !f.Unknown, serves: f.Service == forecast.Serving,
+		knowsLoss: f.Loses != forecast.LosesUnknown, loses: f.Loses > forecast.LosesUnknown}
 	if len(failed) == 1 && !p.Unknown && p.Survives > 0 {
 		v.knowsService, v.serves = true, true
 	}
-	if len(failed) == 1 && p.Loses == core.LosesNothing {
+	if len(failed) == 1 && p.Loses == forecast.LosesNothing {
 		v.knowsLoss, v.loses = true, false
 	}
 	return v, fmt.Sprintf("forecast %+v; replicas %v, leader %d; %s; metadata %+v; nodes %s", f, placement(stream), stream.Leader,

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/forecast"
 	"trine/internal/core/shard"
 	"trine/tests/tier"
 )
@@ -86,14 +87,14 @@ func TestStreamsWithAWitnessDoWhatIsPromised(t *testing.T) {
 			if slices.Contains(dead, n.ID) {
 				continue
 			}
-			o := core.NewOutlook(n.Infos)
+			o := forecast.NewOutlook(n.Infos)
 			for _, st := range sts {
 				said := o.Promise(n.Streams[st.Name], nil)
-				if did := does(t, w, n, st, said.Now == core.ReadOnly); did != said.Now {
+				if did := does(t, w, n, st, said.Now == forecast.ReadOnly); did != said.Now {
 					t.Errorf("without %v node %d says of %s %+v, and it does %d", dead, n.ID, st.Name, said, did)
 				}
 				data := !slices.Contains(dead, 1) && !slices.Contains(dead, 2)
-				if want := !data; st.Policy.Raft() && want != (said.Loses == core.LosesLatest) {
+				if want := !data; st.Policy.Raft() && want != (said.Loses == forecast.LosesLatest) {
 					t.Errorf("without %v node %d says that %s loses %d", dead, n.ID, st.Name, said.Loses)
 				}
 				if whole := len(dead) == 0; st.Policy.Raft() && whole != (said.Survives == 1) {

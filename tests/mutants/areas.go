@@ -21,7 +21,7 @@ var areas = []area{
 	{"leases", []string{"core/lease/*.go", "core/shard/lease.go"}},
 	{"health", []string{"core/health/*.go", "core/shard/condition.go", "core/shard/demotion.go", "core/shard/cutoff.go", "core/shard/stall.go"}},
 	{"catch-up", []string{"core/catchup/*.go", "core/pace/*.go", "core/shard/catchup*.go", "core/shard/heal.go"}},
-	{"status", []string{"core/risk.go", "core/outlook.go", "core/replicaset.go", "core/promise.go", "core/metadataprogress.go"}},
+	{"status", []string{"core/forecast/*.go", "core/progress.go"}},
 	{"standby", []string{"standby/*.go"}},
 }
 

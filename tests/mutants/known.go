@@ -31,17 +31,17 @@ var knownBugs = []knownBug{
 	},
 	{
 		"status says that the failure of an asynchronous leader loses nothing",
-		"internal/core/risk.go", "scenario.inSyncLoss",
-		"s.Policy.Commit == CommitLeader && has(c.failed, s.home())", "false",
+		"internal/core/forecast/risk.go", "scenario.inSyncLoss",
+		"s.Policy.Commit == core.CommitLeader && has(c.failed, homeOf(s.Stream))", "false",
 	},
 	{
 		"status counts a lagging replica in a forecast",
-		"internal/core/risk.go", "scenario.stores",
+		"internal/core/forecast/risk.go", "scenario.stores",
 		"r.lagging || r.damaged", "r.damaged",
 	},
 	{
 		"status ignores the minimum of in-sync replicas",
-		"internal/core/risk.go", "scenario.ledBy",
+		"internal/core/forecast/risk.go", "scenario.ledBy",
 		"s.count(follows) >= s.quorum", "s.count(follows) >= s.quorum || !s.Policy.Raft()",
 	},
 }

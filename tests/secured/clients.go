@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"trine/internal/front"
+	"trine/internal/front/events"
 )
 
 // Client is one of the example's client programs.
@@ -66,7 +66,7 @@ func (e *Example) UseOther(t *testing.T, c Client) (output string, ok bool) {
 // Remedies returns the commands that the events suggest for a client's protocol, the newest last.
 func (e *Example) Remedies(t *testing.T, c Client) (commands []string) {
 	t.Helper()
-	var events []front.Event
+	var events []events.Event
 	out := e.Shell(t, "trine events --kind refused --json --protocol "+c.Protocol)
 	if err := json.Unmarshal([]byte(out), &events); err != nil {
 		t.Fatalf("%v: %s", err, out)

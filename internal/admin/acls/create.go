@@ -11,6 +11,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/auth"
+	"trine/internal/front/events"
 )
 
 // rulesMax bounds the rules that one request creates, and the permissions that one request checks.
@@ -46,7 +47,7 @@ func Create(ctx context.Context, c front.Cluster, rules *auth.Snapshot, s *Selec
 		}
 		change, err := auth.PutACL(rule)
 		if err != nil {
-			return nil, invalid("%s", front.Why(err))
+			return nil, invalid("%s", events.Why(err))
 		}
 		changes = append(changes, change)
 	}

@@ -9,10 +9,13 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/counters"
+	"trine/internal/front/events"
 	"trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/front/monitor"
+	"trine/internal/front/panics"
 	"trine/internal/front/prom"
+	"trine/internal/front/socket"
 )
 
 // Options are where a node's figures are. All must be set.
@@ -24,9 +27,9 @@ type Options struct {
 	Led     *monitor.Led
 	Survey  func() (*monitor.Survey, error)
 	Traffic *counters.Tally
-	Budget  *front.Budget
-	Events  *front.Events
-	Roster  *front.Roster
+	Budget  *socket.Budget
+	Events  *events.Events
+	Roster  *socket.Roster
 }
 
 // Metrics are one node's.
@@ -79,7 +82,7 @@ func (m *Metrics) clients(p *prom.Page) {
 		func(of interop.Protocol) uint64 { return refused[string(of)] })
 	p.Add(`protocol="http"`, float64(refused["http"]))
 	p.Family("trine_handler_panics_total", prom.Counter, "Total number of panics that the node survived while it served a request.")
-	p.Add("", float64(front.Panics()))
+	p.Add("", float64(panics.Count()))
 }
 
 // traffic adds what came and went, and how long it took.

@@ -20,8 +20,8 @@ import (
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/front/auth"
+	"trine/internal/front/events"
 	"trine/internal/front/interop"
 	"trine/internal/front/links"
 	"trine/internal/front/outbound"
@@ -49,7 +49,7 @@ func Events() *cobra.Command {
 	c := &command{}
 	var follow bool
 	var since string
-	kinds := []string{front.EventRefused, front.EventNode, front.EventElection, front.EventVersion, outbound.EventKind, links.EventKind}
+	kinds := []string{events.EventRefused, events.EventNode, events.EventElection, events.EventVersion, outbound.EventKind, links.EventKind}
 	protocols := append(interop.Names(), proxy.Name, auth.HTTPName)
 	cmd := &cobra.Command{
 		Use:        "events [FILTER]",
@@ -129,7 +129,7 @@ func (c *command) begin() core.Stamp {
 }
 
 // find returns the wanted events after a time, the newest last.
-func (c *command) find(after core.Stamp, problems io.Writer) ([]front.Event, error) {
+func (c *command) find(after core.Stamp, problems io.Writer) ([]events.Event, error) {
 	q := url.Values{"since": {strconv.FormatInt(int64(after), 10)}, "max": {strconv.Itoa(everyEvent)}}
 	if c.kind != "" {
 		q.Set("kind", c.kind)
@@ -141,17 +141,17 @@ func (c *command) find(after core.Stamp, problems io.Writer) ([]front.Event, err
 	for _, n := range got.Missing {
 		fmt.Fprintf(problems, "Node %d did not respond; its events are not shown.\n", n)
 	}
-	all := slices.DeleteFunc(got.Items, func(e front.Event) bool { return !c.wants(&e) })
+	all := slices.DeleteFunc(got.Items, func(e events.Event) bool { return !c.wants(&e) })
 	slices.Reverse(all)
 	return all[max(0, len(all)-c.count):], nil
 }
 
-func (c *command) wants(e *front.Event) bool {
+func (c *command) wants(e *events.Event) bool {
 	return (c.protocol == "" || strings.EqualFold(c.protocol, e.Protocol)) &&
 		strings.Contains(strings.ToLower(strings.Join([]string{e.Client, e.User, e.Asked, e.Text}, "\n")), c.text)
 }
 
-func (c *command) show(w io.Writer, all []front.Event) error {
+func (c *command) show(w io.Writer, all []events.Event) error {
 	if c.asJSON {
 		return term.JSON(w, all)
 	}
@@ -164,7 +164,7 @@ func (c *command) show(w io.Writer, all []front.Event) error {
 }
 
 // moment writes when something happened, with its day where that is not today.
-func moment(e *front.Event) string {
+func moment(e *events.Event) string {
 	at := time.UnixMilli(int64(e.At))
 	if at.Format(time.DateOnly) == time.Now().Format(time.DateOnly) {
 		return at.Format(time.TimeOnly)
@@ -203,14 +203,14 @@ func (c *command) follow(w, problems io.Writer) error {
 }
 
 // line prints one event while others may follow.
-func (c *command) line(w io.Writer, e *front.Event) error {
+func (c *command) line(w io.Writer, e *events.Event) error {
 	if c.asJSON {
 		return term.Line(w, e)
 	}
 	who := ""
 	if e.Combined {
 		who = e.Client + ": "
-	} else if e.Kind == front.EventRefused {
+	} else if e.Kind == events.EventRefused {
 		who = fmt.Sprintf("%s %s as %s, %s: ", e.Protocol, e.Client, cmp.Or(e.User, "anonymous"), cmp.Or(e.Asked, "connection"))
 	}
 	_, err := fmt.Fprintf(w, "%s  node %d  %-8s  %s\n", moment(e), e.Node, e.Kind, term.Text(who+e.Remedy.Append(e.Text)))

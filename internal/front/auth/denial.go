@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front"
+	"trine/internal/front/events"
 )
 
 // Denial is the error for a permission that a principal lacks. It wraps a core.Error of kind Denied. Creating one is
@@ -159,14 +159,14 @@ func (d *Denial) scope() string {
 }
 
 // Refusal returns the denial as a refusal of a request.
-func (d *Denial) Refusal(request string) front.Refusal {
-	return front.Refusal{User: d.Who.User, Asked: request, Text: d.Reason(), Remedy: d.Remedy()}
+func (d *Denial) Refusal(request string) events.Refusal {
+	return events.Refusal{User: d.Who.User, Asked: request, Text: d.Reason(), Remedy: d.Remedy()}
 }
 
 // Remedy returns how to allow the denied operation. Its command is empty if no command can do that.
-func (d *Denial) Remedy() *front.Remedy {
+func (d *Denial) Remedy() *events.Remedy {
 	r := d.Need.Resource
-	remedy := &front.Remedy{}
+	remedy := &events.Remedy{}
 	switch {
 	case d.Why != NothingSaid && d.Why != DeniedBy, d.Need.Op == Admin:
 	case (d.tag != "" || r.Tenant != "") && (d.Who.Token != nil || d.Why == DeniedBy):
@@ -202,13 +202,13 @@ func (d *Denial) grantCommand() commandLine {
 }
 
 // aclRemedy deletes the rules that deny the operation, and adds one that allows it if that is still required.
-func (d *Denial) aclRemedy() *front.Remedy {
+func (d *Denial) aclRemedy() *events.Remedy {
 	denying, allowed := d.DenyRules()
 	var commands []string
 	for i := range denying {
 		commands = append(commands, deleteCommand(&denying[i]).String())
 	}
-	remedy := &front.Remedy{}
+	remedy := &events.Remedy{}
 	if !allowed {
 		grant, ok := d.grant()
 		if !ok {
@@ -216,12 +216,12 @@ func (d *Denial) aclRemedy() *front.Remedy {
 		}
 		commands = append(commands, allowCommand(&grant).String())
 		if len(denying) == 0 {
-			*remedy = front.Remedy{User: grant.User, ResourceType: grant.ResourceType, Name: grant.Name,
+			*remedy = events.Remedy{User: grant.User, ResourceType: grant.ResourceType, Name: grant.Name,
 				Operation: grant.Operation}
 		}
 	}
 	if slices.Contains(commands, "") {
-		return &front.Remedy{}
+		return &events.Remedy{}
 	}
 	remedy.Command = strings.Join(commands, " && ")
 	return remedy

@@ -21,6 +21,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/auth/oauth"
+	"trine/internal/front/socket"
 )
 
 // Options are what a gate is told. Zero fields take the defaults.
@@ -212,7 +213,7 @@ func (g *Gate) waits(op string) error {
 
 // Login checks a name and a password: Denied where they are not right, or where the
 // user may not come from there.
-func (g *Gate) Login(user, password string, i front.Info) error {
+func (g *Gate) Login(user, password string, i socket.Info) error {
 	if err := g.waits("log in"); err != nil {
 		return err
 	}
@@ -227,7 +228,7 @@ func (g *Gate) Login(user, password string, i front.Info) error {
 
 // Admit lets in a user whom something else than a password has shown, a certificate:
 // Denied where there is none of that name, or where the user may not come from there.
-func (g *Gate) Admit(user string, i front.Info) error {
+func (g *Gate) Admit(user string, i socket.Info) error {
 	if err := g.waits("log in"); err != nil {
 		return err
 	}
@@ -308,7 +309,7 @@ func (g *Gate) mark(user, password string, a *account) (m [sha256.Size]byte) {
 
 // Anonymous gives the principal for one who gives no name: Denied where a name is
 // needed.
-func (g *Gate) Anonymous(i front.Info) (Principal, error) {
+func (g *Gate) Anonymous(i socket.Info) (Principal, error) {
 	if err := g.waits("log in"); err != nil {
 		return Principal{}, err
 	}
@@ -325,7 +326,7 @@ func (g *Gate) Account(name string) (Account, bool) { return g.Snapshot().Accoun
 
 // Addr gives the client's address; the zero Addr, which no host fits, where it has
 // none.
-func Addr(i front.Info) netip.Addr {
+func Addr(i socket.Info) netip.Addr {
 	if t, ok := i.Remote.(*net.TCPAddr); ok {
 		return t.AddrPort().Addr().Unmap()
 	}

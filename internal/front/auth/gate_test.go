@@ -15,13 +15,14 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/auth"
 	"trine/internal/front/fronttest"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/acl"
 )
 
 var _ acl.Gate = (*auth.Gate)(nil)
 
-func from(addr string) front.Info {
-	return front.Info{ID: 1, Local: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 5672},
+func from(addr string) socket.Info {
+	return socket.Info{ID: 1, Local: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 5672},
 		Remote: net.TCPAddrFromAddrPort(netip.MustParseAddrPort(addr))}
 }
 
@@ -65,14 +66,14 @@ func TestGuestMayComeFromThisMachineOnly(t *testing.T) {
 	g, _ := opened(t, auth.Options{})
 	for _, c := range []struct {
 		user, password string
-		info           front.Info
+		info           socket.Info
 		kind           core.Kind
 	}{
 		{"guest", "guest", near, core.OK},
 		{"guest", "guest", from("[::1]:1"), core.OK},
 		{"guest", "guest", from("[::ffff:127.0.0.1]:1"), core.OK},
 		{"guest", "guest", far, core.Denied}, // although it called 127.0.0.1
-		{"guest", "guest", front.Info{Remote: &net.UnixAddr{Name: "x"}}, core.Denied},
+		{"guest", "guest", socket.Info{Remote: &net.UnixAddr{Name: "x"}}, core.Denied},
 		{"guest", "Guest", near, core.Denied},
 		{"guest", "", near, core.Denied},
 		{"", "", near, core.Denied},
@@ -187,7 +188,7 @@ func TestSCRAMConversations(t *testing.T) {
 	put(t, b, user(t, "ann", "one"))
 	for _, c := range []struct {
 		user, password, for_ string
-		info                 front.Info
+		info                 socket.Info
 		ok                   bool
 	}{
 		{"ann", "one", "", far, true}, {"ann", "one", "ann", far, true}, {"ann", "two", "", far, false},

@@ -10,6 +10,8 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/auth/oauth"
+	"trine/internal/front/events"
+	"trine/internal/front/socket"
 )
 
 // ErrNoLogin says that a request bears no login.
@@ -20,8 +22,8 @@ var ErrPasswordsDisabled = failure("log in", "", core.Denied,
 	"passwords are disabled by --oauth-disable-basic-auth; log in with a token")
 
 // InfoOf gives what is known of the connection that a request came on.
-func InfoOf(r *http.Request) front.Info {
-	i := front.Info{Local: &net.TCPAddr{}, Remote: &net.TCPAddr{}, TLS: r.TLS}
+func InfoOf(r *http.Request) socket.Info {
+	i := socket.Info{Local: &net.TCPAddr{}, Remote: &net.TCPAddr{}, TLS: r.TLS}
 	if a, err := netip.ParseAddrPort(r.RemoteAddr); err == nil {
 		i.Remote = net.TCPAddrFromAddrPort(a)
 	}
@@ -32,20 +34,20 @@ func InfoOf(r *http.Request) front.Info {
 type eventsKey struct{}
 
 // Remembered gives a request whose refusals are remembered.
-func Remembered(r *http.Request, e *front.Events) *http.Request {
+func Remembered(r *http.Request, e *events.Events) *http.Request {
 	return r.WithContext(context.WithValue(r.Context(), eventsKey{}, e))
 }
 
 // Refused remembers why a request was refused to a user, where Remembered gave it.
 func Refused(r *http.Request, user, why string) {
-	if e, ok := r.Context().Value(eventsKey{}).(*front.Events); ok {
-		e.Refuse(front.Event{Protocol: HTTPName, Client: r.RemoteAddr, User: user, Asked: r.Method + " " + r.URL.EscapedPath(), Text: why})
+	if e, ok := r.Context().Value(eventsKey{}).(*events.Events); ok {
+		e.Refuse(events.Event{Protocol: HTTPName, Client: r.RemoteAddr, User: user, Asked: r.Method + " " + r.URL.EscapedPath(), Text: why})
 	}
 }
 
 // logins is the part of a Gate that Caller needs.
 type logins interface {
-	Login(user, password string, i front.Info) error
+	Login(user, password string, i socket.Info) error
 	Revision() uint64
 }
 
@@ -76,7 +78,7 @@ func Caller(r *http.Request, g logins, c front.Cluster) (Principal, error) {
 func (g *Gate) byToken(r *http.Request, token string) (Principal, error) {
 	p, err := g.LoginToken(r.Context(), token, InfoOf(r))
 	if err != nil {
-		Refused(r, "", front.Why(err))
+		Refused(r, "", events.Why(err))
 	}
 	return p, err
 }
@@ -91,14 +93,14 @@ func (g *Gate) byTokenAsPassword(r *http.Request, user, password string) (Princi
 	if !g.OAuthSettings().DisableBasicAuth && g.Login(user, password, i) == nil {
 		return Principal{User: user, Addr: Addr(i)}, nil
 	}
-	Refused(r, user, front.Why(err))
+	Refused(r, user, events.Why(err))
 	return p, err
 }
 
 // LogIn authenticates a local user by a password. It does not accept tokens.
 func LogIn(r *http.Request, user, password string, g logins, c front.Cluster) (Principal, error) {
 	if gate, ok := g.(*Gate); ok && gate.OAuthSettings().DisableBasicAuth {
-		Refused(r, user, front.Why(ErrPasswordsDisabled))
+		Refused(r, user, events.Why(ErrPasswordsDisabled))
 		return Principal{}, ErrPasswordsDisabled
 	}
 	i, known := InfoOf(r), g.Revision()
@@ -107,7 +109,7 @@ func LogIn(r *http.Request, user, password string, g logins, c front.Cluster) (P
 		err = g.Login(user, password, i)
 	}
 	if core.KindOf(err) == core.Denied {
-		Refused(r, user, front.Why(err))
+		Refused(r, user, events.Why(err))
 	}
 	return Principal{User: user, Addr: Addr(i)}, err
 }

@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/http"
 
-	"trine/internal/front"
+	"trine/internal/front/events"
 )
 
 // ManagementTag is the least that a user needs for the HTTP API. PolicymakerTag also allows changing policies.
@@ -47,8 +47,8 @@ func RecordDenial(r *http.Request, err error) {
 }
 
 // RecordRefusal adds an event if ctx belongs to a request from [Remembered].
-func RecordRefusal(ctx context.Context, client string, refusal front.Refusal) {
-	if events, ok := ctx.Value(eventsKey{}).(*front.Events); ok {
+func RecordRefusal(ctx context.Context, client string, refusal events.Refusal) {
+	if events, ok := ctx.Value(eventsKey{}).(*events.Events); ok {
 		events.Refuse(refusal.Event(HTTPName, client))
 	}
 }

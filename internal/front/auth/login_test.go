@@ -12,6 +12,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/auth"
 	"trine/internal/front/fronttest"
+	"trine/internal/front/socket"
 	amqp "trine/internal/protocol/rabbitmq/amqp091"
 	"trine/tests/tier"
 )
@@ -38,8 +39,8 @@ func TestAClientLogsInThroughTheGate(t *testing.T) {
 		t.Fatal(err)
 	}
 	a := amqp.New(b, amqp.Options{Gate: g, Log: slog.New(slog.DiscardHandler)})
-	s := front.Serve(l, front.Options{Name: "amqp", Open: a.Open, Clock: front.SystemClock(),
-		Budget: front.NewBudget(front.NodeBytesMax)})
+	s := socket.Serve(l, socket.Options{Name: "amqp", Open: a.Open, Clock: front.SystemClock(),
+		Budget: socket.NewBudget(socket.NodeBytesMax)})
 	defer func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 		defer cancel()

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front"
+	"trine/internal/front/socket"
 )
 
 // iterationsMin is what tools of protocols that know SCRAM use where nobody says.
@@ -28,7 +28,7 @@ var Mechanisms = []string{"SCRAM-SHA-256", "SCRAM-SHA-512"}
 // in front of the whole one, which libraries refuse.
 type Conversation struct {
 	gate      *Gate
-	info      front.Info
+	info      socket.Info
 	mechanism string
 
 	step  int
@@ -43,7 +43,7 @@ type Conversation struct {
 }
 
 // Conversation begins a login by a mechanism of Mechanisms.
-func (g *Gate) Conversation(mechanism string, i front.Info) (*Conversation, error) {
+func (g *Gate) Conversation(mechanism string, i socket.Info) (*Conversation, error) {
 	if err := g.waits("log in"); err != nil {
 		return nil, err
 	}

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front"
+	"trine/internal/front/socket"
 )
 
 // SessionMax is how long a session lasts.
@@ -51,7 +51,7 @@ func (g *Gate) NewSession(ctx context.Context, user string, now time.Time) (stri
 }
 
 // resume returns whose session a token is: Denied where it is none, or none any more.
-func (g *Gate) resume(ctx context.Context, token string, i front.Info, now time.Time) (Principal, error) {
+func (g *Gate) resume(ctx context.Context, token string, i socket.Info, now time.Time) (Principal, error) {
 	if err := g.waits("log in"); err != nil {
 		return Principal{}, err
 	}

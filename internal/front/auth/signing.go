@@ -7,7 +7,7 @@ import (
 	"hash"
 
 	"trine/internal/core"
-	"trine/internal/front"
+	"trine/internal/front/socket"
 )
 
 // signing is what HMAC-SHA1 makes of a password before it sees a text: the states of its
@@ -75,7 +75,7 @@ func (s *signing) sign(text [][]byte) []byte {
 // Signed lets in a user who has signed a text by HMAC-SHA1, the password being the key:
 // Denied where it is not signed so, or where the user may not come from there. Of a user
 // whose password was never known here nothing can be checked.
-func (g *Gate) Signed(user string, signature []byte, i front.Info, text ...[]byte) (Principal, error) {
+func (g *Gate) Signed(user string, signature []byte, i socket.Info, text ...[]byte) (Principal, error) {
 	if err := g.waits("log in"); err != nil {
 		return Principal{}, err
 	}

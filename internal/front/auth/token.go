@@ -5,8 +5,8 @@ import (
 	"errors"
 
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/front/auth/oauth"
+	"trine/internal/front/socket"
 )
 
 // OAuth returns the verifier of OAuth tokens, or nil if token logins are disabled.
@@ -17,7 +17,7 @@ func (g *Gate) OAuth() *oauth.Verifier { return g.verifier }
 //
 // LoginToken may wait a few seconds for the provider's keys, so do not call it on the event loop or with a
 // connection's lock held.
-func (g *Gate) LoginToken(ctx context.Context, token string, i front.Info) (Principal, error) {
+func (g *Gate) LoginToken(ctx context.Context, token string, i socket.Info) (Principal, error) {
 	if g.verifier == nil {
 		return Principal{}, failure("log in", "", core.Denied, "OAuth tokens are not accepted: --oauth-issuer is not set")
 	}

@@ -7,15 +7,15 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front"
 	"trine/internal/front/auth"
 	"trine/internal/front/httpjson"
+	"trine/internal/front/socket"
 )
 
 // Caller is the authenticated sender of a request.
 type Caller struct {
 	Principal auth.Principal
-	Client    front.Info
+	Client    socket.Info
 }
 
 // Protocol produces and presents messages as the clients of one protocol do.
@@ -57,7 +57,7 @@ type Subscription interface {
 	// Step performs s and adds the received messages to b.
 	Step(ctx context.Context, s Step, b *Batch) (Delivered, error)
 	// Client describes the subscription for the list of clients.
-	Client() front.Client
+	Client() socket.Client
 	// Close requeues the unacknowledged messages without counting a delivery attempt.
 	Close()
 }

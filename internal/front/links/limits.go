@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"trine/internal/front"
+	"trine/internal/front/socket"
 )
 
 // memoryRetryInterval is how often Acquire checks whether memory has become available.
@@ -13,7 +13,7 @@ const memoryRetryInterval = 5 * time.Millisecond
 
 // memory tracks what the links on this node have taken from the memory budget.
 type memory struct {
-	budget *front.Budget
+	budget *socket.Budget
 
 	mu   sync.Mutex
 	used int

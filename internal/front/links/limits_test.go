@@ -6,13 +6,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"trine/internal/front"
 	"trine/internal/front/outbound"
+	"trine/internal/front/socket"
 )
 
 func TestAcquireStaysWithinAQuarterOfTheBudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		budget := front.NewBudget(400)
+		budget := socket.NewBudget(400)
 		m := &Manager{memory: memory{budget: budget}}
 		acquire := func(bytes int) (func(), error) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)

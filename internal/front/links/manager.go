@@ -14,8 +14,10 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/auth"
+	"trine/internal/front/events"
 	"trine/internal/front/httpjson"
 	"trine/internal/front/outbound"
+	"trine/internal/front/socket"
 )
 
 // Limits of a Spec and of a Status.
@@ -33,8 +35,8 @@ type Options struct {
 	Core   front.Core
 	Call   auth.Call
 	Policy *outbound.Policy
-	Budget *front.Budget
-	Events *front.Events
+	Budget *socket.Budget
+	Events *events.Events
 	Log    *slog.Logger
 }
 

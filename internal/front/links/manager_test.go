@@ -19,6 +19,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/auth"
 	"trine/internal/front/auth/oauth"
+	"trine/internal/front/events"
 	"trine/internal/front/fronttest"
 	"trine/internal/front/prom"
 )
@@ -27,7 +28,7 @@ import (
 type testCluster struct {
 	t        *testing.T
 	broker   *fronttest.Broker
-	events   *front.Events
+	events   *events.Events
 	managers map[core.NodeID]*Manager
 	servers  map[core.NodeID]*httptest.Server
 
@@ -71,7 +72,7 @@ func newTestCluster(t *testing.T) *testCluster {
 	t.Parallel()
 	b := fronttest.New(fronttest.Nodes(3), fronttest.RealTime())
 	t.Cleanup(b.Close)
-	c := &testCluster{t: t, broker: b, events: front.NewEvents(nil), nodes: slices.Clone(b.Cluster().Nodes()),
+	c := &testCluster{t: t, broker: b, events: events.NewEvents(nil), nodes: slices.Clone(b.Cluster().Nodes()),
 		managers: map[core.NodeID]*Manager{}, servers: map[core.NodeID]*httptest.Server{},
 		entered: make(chan struct{}, 1), status: Status{Phase: "following", Connected: true}}
 	c.nodes[2].Witness = true

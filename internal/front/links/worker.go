@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front"
+	"trine/internal/front/events"
 )
 
 // EventKind is the kind of the events about links.
@@ -136,5 +136,5 @@ func (m *Manager) record(link Link, message, text string, attrs ...any) {
 
 func (m *Manager) recordAt(level slog.Level, link Link, message, text string, attrs ...any) {
 	m.o.Log.Log(context.Background(), level, message, append([]any{"link", link.Name, "kind", link.Kind}, attrs...)...)
-	m.o.Events.Add(front.Event{Kind: EventKind, Node: m.o.Core.Self().Node, Text: fmt.Sprintf("link %q %s", link.Name, text)})
+	m.o.Events.Add(events.Event{Kind: EventKind, Node: m.o.Core.Self().Node, Text: fmt.Sprintf("link %q %s", link.Name, text)})
 }

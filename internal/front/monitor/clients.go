@@ -9,14 +9,14 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/front/interop/sharing"
+	"trine/internal/front/socket"
 )
 
 // Connected is the Source of the clients of all protocols: their sockets know them.
 type Connected struct {
 	Node core.NodeID
-	List func() []front.Client
+	List func() []socket.Client
 
 	mu     sync.Mutex
 	at     time.Time // of what follows
@@ -62,7 +62,7 @@ func (c *Connected) Clients(context.Context) ([]Client, error) {
 }
 
 // trace compares what connections have received and sent with what that was.
-func (c *Connected) trace(here []front.Client, now time.Time) map[uint64]traffic {
+func (c *Connected) trace(here []socket.Client, now time.Time) map[uint64]traffic {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	past := now.Sub(c.at)

@@ -6,11 +6,11 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/front/auth"
 	"trine/internal/front/counters"
 	"trine/internal/front/fronttest"
 	"trine/internal/front/interop/sharing"
+	"trine/internal/front/socket"
 )
 
 // pullers is a source of a group whose partitions only connections tell of.
@@ -22,8 +22,8 @@ type pullers struct {
 func (pullers) Protocol() sharing.Protocol                  { return "rocketmq" }
 func (c pullers) Groups(context.Context) ([]Group, error)   { return c.groups, nil }
 func (c pullers) Clients(context.Context) ([]Client, error) { return c.clients, nil }
-func readsOf(group string, partition int) front.Reading {
-	return front.Reading{Name: "clicks", Group: group, Broker: "broker-1", Partition: partition}
+func readsOf(group string, partition int) socket.Reading {
+	return socket.Reading{Name: "clicks", Group: group, Broker: "broker-1", Partition: partition}
 }
 
 func TestAGroupTellsWhichMemberReadsEachPartition(t *testing.T) {
@@ -33,8 +33,8 @@ func TestAGroupTellsWhichMemberReadsEachPartition(t *testing.T) {
 	s := New(b, auth.NewNodes(b.Cluster(), nil), []Source{pullers{
 		groups: []Group{{Protocol: "rocketmq", Name: "billing", Members: []Member{{ID: "x"}, {ID: "y"}},
 			Partitions: []Progress{part(0), part(1), part(2), part(3)}}},
-		clients: []Client{{Name: "x", Reads: []front.Reading{readsOf("billing", 0), readsOf("other", 1)}},
-			{Name: "y", Reads: []front.Reading{readsOf("billing", 1), readsOf("billing", 2)}}},
+		clients: []Client{{Name: "x", Reads: []socket.Reading{readsOf("billing", 0), readsOf("other", 1)}},
+			{Name: "y", Reads: []socket.Reading{readsOf("billing", 1), readsOf("billing", 2)}}},
 	}}, nil)
 	t.Cleanup(s.Close)
 	all, err := s.Groups(t.Context())

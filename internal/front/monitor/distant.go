@@ -4,13 +4,14 @@ import (
 	"slices"
 
 	"trine/internal/core"
+	"trine/internal/core/forecast"
 )
 
 // Distant judges streams whose leader the asked node does not hear, although it has not failed: other
 // nodes reach it, or it has been quiet for less than the failure timeout. A nil Distant knows no such leader.
 type Distant struct {
 	nodes   []core.NodeID
-	outlook *core.Outlook // as if these nodes were heard
+	outlook *forecast.Outlook // as if these nodes were heard
 }
 
 // NewDistant returns the judge for a view of the nodes, or nil if it has no distant node. unanswered lists
@@ -29,10 +30,10 @@ func NewDistant(nodes []core.NodeInfo, unanswered []core.NodeID) *Distant {
 			d.nodes, n.Silent = append(d.nodes, n.Node), false
 		}
 	}
-	if len(d.nodes) == 0 || !core.NewOutlook(nodes).Majority() {
+	if len(d.nodes) == 0 || !forecast.NewOutlook(nodes).Majority() {
 		return nil
 	}
-	d.outlook = core.NewOutlook(assumed)
+	d.outlook = forecast.NewOutlook(assumed)
 	return d
 }
 
@@ -41,10 +42,10 @@ func (d *Distant) Has(n core.NodeID) bool { return d != nil && slices.Contains(d
 
 // Leads reports whether a distant node leads a stream and may be serving it, and what it offers at best.
 // It is false for a stream that would be down even if the node were heard.
-func (d *Distant) Leads(s *core.Stream) (atBest core.Service, ok bool) {
+func (d *Distant) Leads(s *core.Stream) (atBest forecast.Service, ok bool) {
 	if !d.Has(s.Leader) {
-		return core.Stopped, false
+		return forecast.Stopped, false
 	}
 	atBest = d.outlook.Service(s)
-	return atBest, atBest == core.Serving || atBest == core.ReadOnly
+	return atBest, atBest == forecast.Serving || atBest == forecast.ReadOnly
 }

@@ -14,6 +14,7 @@ import (
 	"trine/internal/front/interop"
 	"trine/internal/front/interop/convert"
 	"trine/internal/front/interop/sharing"
+	"trine/internal/front/socket"
 )
 
 // Queues is what AMQP's front end does with its queues for operators, as the user's own clients would do
@@ -34,7 +35,7 @@ type Queues interface {
 // User is the caller on whose behalf an operation runs, and the caller's connection.
 type User struct {
 	auth.Principal
-	From front.Info
+	From socket.Info
 }
 
 // Publishing is a message to be published.

@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"trine/internal/core"
+	"trine/internal/core/forecast"
 	"trine/internal/front"
 )
 
@@ -108,7 +109,7 @@ func (s *Survey) tellQueue(ctx context.Context, q url.Values) (any, error) {
 // checkReadable returns an error if a read of st would only time out.
 func (s *Survey) checkReadable(st *core.Stream) error {
 	servesHere := st.Leader == s.core.Self().Node && !st.Policy.Raft() // such a leader still serves reads without a majority
-	if !servesHere && core.NewOutlook(s.core.Cluster().Nodes()).Service(st) == core.Stopped {
+	if !servesHere && forecast.NewOutlook(s.core.Cluster().Nodes()).Service(st) == forecast.Stopped {
 		return &core.Error{Op: "read", Name: st.Name, Kind: core.NoLeader, Detail: "too many replicas are offline"}
 	}
 	return nil

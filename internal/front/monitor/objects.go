@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/core/forecast"
 	"trine/internal/front/interop/sharing"
 )
 
@@ -189,7 +190,7 @@ func (s *Survey) readers(ctx context.Context) map[topic]int {
 // list gives the objects with what their leaders say and what they promise.
 func list(shapes []shape, of *figures, readers map[topic]int, nodes []core.NodeInfo,
 	leader func(*core.Stream) *core.Survey) []*Object {
-	seen, distant := core.NewSurveyedOutlook(nodes, leader), NewDistant(nodes, nil)
+	seen, distant := forecast.NewSurveyedOutlook(nodes, leader), NewDistant(nodes, nil)
 	all, found := make([]counted, len(shapes)), make([]*Object, len(shapes))
 	for i := range shapes {
 		from, o := &shapes[i], &all[i]
@@ -276,25 +277,25 @@ const (
 	unknown = "unknown" // it seems to survive, but its leader did not report on its replicas
 )
 
-func promiseOf(s *core.Stream, seen *core.Outlook, distant *Distant, leader *core.Survey) Promise {
-	if atBest, ok := distant.Leads(s); ok && atBest == core.ReadOnly {
+func promiseOf(s *core.Stream, seen *forecast.Outlook, distant *Distant, leader *core.Survey) Promise {
+	if atBest, ok := distant.Leads(s); ok && atBest == forecast.ReadOnly {
 		return Promise{State: down, ReadOnly: true, UnreachableLeader: s.Leader}
 	} else if ok {
 		return Promise{State: unknown, UnreachableLeader: s.Leader}
 	}
 	is := seen.Promise(s, leader)
-	p := Promise{State: ok, Survives: is.Survives, LosesNothing: is.Loses == core.LosesNothing,
+	p := Promise{State: ok, Survives: is.Survives, LosesNothing: is.Loses == forecast.LosesNothing,
 		WaitsFor: is.WaitsFor}
 	switch {
-	case is.Now == core.ReadOnly && seen.OutOfSpace(s): // operators need its figures to make room
+	case is.Now == forecast.ReadOnly && seen.OutOfSpace(s): // operators need its figures to make room
 		p.State = atRisk
-	case is.Now != core.Serving:
-		p.State, p.ReadOnly = down, is.Now == core.ReadOnly
+	case is.Now != forecast.Serving:
+		p.State, p.ReadOnly = down, is.Now == forecast.ReadOnly
 	case is.Survives == 0 && is.Short == 0 && is.Full == 0:
 		p.State = single
 	case is.Survives == 0:
 		p.State = atRisk
-	case is.Unknown || is.Loses == core.LosesUnknown:
+	case is.Unknown || is.Loses == forecast.LosesUnknown:
 		p.State, p.Survives = unknown, 0
 	}
 	return p

@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/front/interop/sharing"
+	"trine/internal/front/socket"
 )
 
 // Object is a queue, a stream queue or a topic. Numbers that are nil are not known.
@@ -146,7 +146,7 @@ type Client struct {
 	Group    string           `json:"group,omitempty"`
 	VHost    string           `json:"vhost,omitempty"`
 	Server   string           `json:"server"`          // the node's address that it called
-	Reads    []front.Reading  `json:"reads,omitempty"` // the first hundred
+	Reads    []socket.Reading `json:"reads,omitempty"` // the first hundred
 
 	Connections []Connection `json:"connections,omitempty"` // if several were merged; Address is then the host
 }

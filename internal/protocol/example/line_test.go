@@ -16,8 +16,10 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/auth"
 	"trine/internal/front/counters"
+	"trine/internal/front/events"
 	"trine/internal/front/interop"
 	"trine/internal/front/interop/convert"
+	"trine/internal/front/socket"
 	"trine/internal/protocol"
 )
 
@@ -64,7 +66,7 @@ func (s *settings) Off() { s.Listen = protocol.Off }
 
 func (s *settings) Serve(h *protocol.Host) error {
 	traffic := h.Traffic // the host has this protocol's meter only during Serve
-	return h.Open("line", s.Listen, front.Options{Open: func(w front.Wire) front.Conn {
+	return h.Open("line", s.Listen, socket.Options{Open: func(w socket.Wire) socket.Conn {
 		return &conn{w: w, broker: h.Core, gate: h.Gate, traffic: traffic}
 	}})
 }
@@ -73,7 +75,7 @@ const lineMax = 4096
 
 // conn is one client's connection. The lock of w guards its fields.
 type conn struct {
-	w       front.Wire
+	w       socket.Wire
 	broker  front.Core
 	gate    *auth.Gate
 	traffic *counters.Meter
@@ -102,7 +104,7 @@ func (c *conn) Tick(core.Now) core.Time { return 0 }
 func (c *conn) Drained(core.Now)        {}
 func (c *conn) Shut(core.Now)           { c.w.End(nil) }
 func (c *conn) Closed(core.Now, error)  {}
-func (c *conn) Tell(to *front.Client)   { to.User = c.user }
+func (c *conn) Tell(to *socket.Client)  { to.User = c.user }
 
 func (c *conn) reply(result string, err error) {
 	out := c.w.Out()
@@ -136,7 +138,7 @@ func (c *conn) handle(line string) error {
 	}
 	client := auth.Principal{User: c.user, Addr: auth.Addr(c.w.Info())}
 	if err := c.gate.Check(client, auth.Need{Resource: auth.Resource{Type: auth.Queue, Name: name}, Op: op}); err != nil {
-		front.Refuse(c.w, front.Refusal{User: c.user, Asked: command, Text: front.Why(err)})
+		socket.Refuse(c.w, events.Refusal{User: c.user, Asked: command, Text: events.Why(err)})
 		return err
 	}
 	partition := idiom.Logs + name + "/0"
@@ -161,7 +163,7 @@ func (c *conn) handle(line string) error {
 
 func (c *conn) login(user, password string) error {
 	if err := c.gate.Login(user, password, c.w.Info()); err != nil {
-		front.RefuseLogin(c.w, user, err)
+		socket.RefuseLogin(c.w, user, err)
 		return err
 	}
 	c.user = user

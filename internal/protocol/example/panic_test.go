@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front"
+	"trine/internal/front/socket"
 	"trine/internal/protocol"
 )
 
@@ -21,7 +21,7 @@ type buggySettings struct {
 
 func (s *buggySettings) Serve(h *protocol.Host) error {
 	traffic := h.Traffic
-	return h.Open("line", s.Listen, front.Options{Open: func(w front.Wire) front.Conn {
+	return h.Open("line", s.Listen, socket.Options{Open: func(w socket.Wire) socket.Conn {
 		return buggyConn{&conn{w: w, broker: h.Core, gate: h.Gate, traffic: traffic}}
 	}})
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/front/auth"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/sasl"
 	"trine/internal/protocol/kafka/wire"
@@ -37,7 +37,7 @@ const (
 // lock held; outcomes come in through later, which takes it.
 type Conn struct {
 	f    *Front
-	w    front.Wire
+	w    socket.Wire
 	host string // by which the client knows this node
 
 	listener string // the one that it came to, as core.NodeInfo.Addresses names it
@@ -100,10 +100,10 @@ type answer interface{ AppendTo(b []byte) []byte }
 
 // sharer is an answer parts of which are sent without being copied.
 type sharer interface {
-	share(o *front.Output, header []byte)
+	share(o *socket.Output, header []byte)
 }
 
-func newConn(f *Front, w front.Wire) *Conn {
+func newConn(f *Front, w socket.Wire) *Conn {
 	c := &Conn{f: f, w: w, session: sasl.NewSession(f.cfg.Gate, w.Info(), f.cfg.LoginMax)}
 	if a := w.Info().Local; a != nil {
 		if host, _, err := net.SplitHostPort(a.String()); err == nil {
@@ -150,7 +150,7 @@ func (c *Conn) cut(now core.Time, b []byte) error {
 			continue
 		}
 		if c.frame == nil {
-			c.frame = front.UnclearedBuffer(min(c.size, max(frameFirst, 2*len(b))))
+			c.frame = socket.UnclearedBuffer(min(c.size, max(frameFirst, 2*len(b))))
 		}
 		n := min(len(b), c.size-len(c.frame))
 		if free := cap(c.frame) - len(c.frame); free < n {
@@ -175,7 +175,7 @@ func (c *Conn) cut(now core.Time, b []byte) error {
 
 // growFrame makes room for at least n more bytes of the frame.
 func (c *Conn) growFrame(n int) {
-	c.frame = append(front.UnclearedBuffer(min(c.size, max(frameStep, 2*cap(c.frame)+n))), c.frame...)
+	c.frame = append(socket.UnclearedBuffer(min(c.size, max(frameStep, 2*cap(c.frame)+n))), c.frame...)
 }
 
 // ReceiveBuffer implements front.Receiver. A frame with more memory than frameFirst is counted in the node's budget,
@@ -376,7 +376,7 @@ func (c *Conn) endIfIdle() {
 	if !c.shut || len(c.pending) > 0 && c.pending[0].key == kmsg.Produce {
 		return
 	}
-	if w, ok := c.w.(front.Cutter); ok && !c.served {
+	if w, ok := c.w.(socket.Cutter); ok && !c.served {
 		w.Cut()
 		return
 	}

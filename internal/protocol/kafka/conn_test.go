@@ -17,8 +17,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front"
 	"trine/internal/front/fronttest"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/fetchsession"
 )
@@ -26,7 +26,7 @@ import (
 // wire is a front.Wire without a socket.
 type testWire struct {
 	sync.Mutex
-	out      front.Output
+	out      socket.Output
 	owed     int
 	gathered int
 	err      error
@@ -36,23 +36,23 @@ type testWire struct {
 	late     core.Time
 }
 
-func (w *testWire) Out() *front.Output { return &w.out }
-func (w *testWire) Wake()              {}
-func (w *testWire) TickAt(core.Time)   {}
-func (w *testWire) Owe(n int)          { w.owed += n }
-func (w *testWire) Gathered(n, _ int)  { w.gathered = n }
-func (w *testWire) Hold(bool)          {}
-func (w *testWire) Ready()             {}
-func (w *testWire) End(err error)      { w.ended, w.err = true, err }
+func (w *testWire) Out() *socket.Output { return &w.out }
+func (w *testWire) Wake()               {}
+func (w *testWire) TickAt(core.Time)    {}
+func (w *testWire) Owe(n int)           { w.owed += n }
+func (w *testWire) Gathered(n, _ int)   { w.gathered = n }
+func (w *testWire) Hold(bool)           {}
+func (w *testWire) Ready()              {}
+func (w *testWire) End(err error)       { w.ended, w.err = true, err }
 func (w *testWire) Now() core.Now {
 	now := w.b.Now()
 	w.late += w.slow
 	now.Mono += w.late
 	return now
 }
-func (w *testWire) Info() front.Info {
+func (w *testWire) Info() socket.Info {
 	a := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 9092}
-	return front.Info{ID: 1, Local: a, Remote: a}
+	return socket.Info{ID: 1, Local: a, Remote: a}
 }
 
 // peer drives a Conn as a client does.

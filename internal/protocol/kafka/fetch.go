@@ -4,8 +4,8 @@ import (
 	"sync"
 
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/front/auth"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/fetchsession"
 	"trine/internal/protocol/kafka/recordbatch"
@@ -170,7 +170,7 @@ func (f *fetching) begin(unsure error) {
 	c.f.core.Log().Read(read, func(as []core.ReadAnswer) {
 		if f.r.version < batchesFrom || recordbatch.Foreign(as) {
 			c.f.cfg.Later(0, func() { // it may take long, and the node's loop waits for nobody
-				defer front.CloseOnPanic(c.w)
+				defer socket.CloseOnPanic(c.w)
 				f.convert(&read, as)
 				c.later(func() { f.end(as) })
 			})

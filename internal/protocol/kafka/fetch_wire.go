@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 
 	"trine/internal/core"
-	"trine/internal/front"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/fetchsession"
 	"trine/internal/protocol/kafka/wire"
@@ -44,7 +44,7 @@ const copyBelow = 1 << 10
 
 // share writes the answer: its own bytes, and the batches as they lie in memory.
 // The length stands first, so the own bytes are made apart and counted.
-func (f *fetching) share(o *front.Output, header []byte) {
+func (f *fetching) share(o *socket.Output, header []byte) {
 	c := f.r.c
 	w := wire.Writer{B: append(c.scratch[:0], header...), Flexible: f.r.flexible}
 	type cut struct {

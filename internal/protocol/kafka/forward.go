@@ -3,7 +3,7 @@ package kafka
 import (
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/kafka/errcode"
 )
 
@@ -50,7 +50,7 @@ func (p *producing) forward(unsure error) bool {
 	p.forwarded, c.held = true, true
 	c.w.Hold(true)
 	go func() { // ends within the request's timeout
-		defer front.CloseOnPanic(c.w)
+		defer socket.CloseOnPanic(c.w)
 		c.f.migration.Forward(batches, p.acks, p.timeoutMs)
 		c.later(func() {
 			for i, b := range batches {

@@ -8,6 +8,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/auth"
+	"trine/internal/front/socket"
 
 	"trine/internal/protocol/kafka/group"
 
@@ -33,7 +34,7 @@ const (
 
 // Config is what a Front starts with. Zero fields take the defaults.
 type Config struct {
-	Roster *front.Roster // of the node, for referrals to the primary; nil: there are none
+	Roster *socket.Roster // of the node, for referrals to the primary; nil: there are none
 
 	DefaultCopies     int  // 1: copies of topics that do not say
 	MinInSync         int  // 1: min.insync.replicas of topics that do not say
@@ -128,7 +129,7 @@ type Front struct {
 	later     front.Timers
 
 	sessions  sessions
-	returning front.Returning // clients that got no answer to Metadata: see awaitLeaders
+	returning socket.Returning // clients that got no answer to Metadata: see awaitLeaders
 }
 
 // New makes the front end over a node, and begins to watch what it needs.
@@ -187,7 +188,7 @@ func (f *Front) Close() {
 }
 
 // Open makes the protocol's side of a new connection, for front.Options.
-func (f *Front) Open(w front.Wire) front.Conn {
+func (f *Front) Open(w socket.Wire) socket.Conn {
 	if w.Info().TLS != nil {
 		return f.OpenOn(NameTLS, w)
 	}
@@ -196,14 +197,14 @@ func (f *Front) Open(w front.Wire) front.Conn {
 
 // OpenOn makes the same on a listener with a name of its own. Its clients are told where other nodes
 // have a listener of that name in core.NodeInfo.Addresses.
-func (f *Front) OpenOn(listener string, w front.Wire) front.Conn {
+func (f *Front) OpenOn(listener string, w socket.Wire) socket.Conn {
 	c := newConn(f, w)
 	c.listener, c.referred = listener, f.cfg.Roster.Suspended() != ""
 	return c
 }
 
 // Enter makes a connection for a user whom another front end let in, for front.Socketless.
-func (f *Front) Enter(w front.Wire, who auth.Principal) front.Conn {
+func (f *Front) Enter(w socket.Wire, who auth.Principal) socket.Conn {
 	c := newConn(f, w)
 	c.listener = Name
 	c.session.Enter(who)

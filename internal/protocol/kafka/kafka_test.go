@@ -19,9 +19,10 @@ import (
 	"go.uber.org/goleak"
 
 	"trine/internal/core"
-	"trine/internal/front"
+	"trine/internal/front/events"
 	"trine/internal/front/fronttest"
 	"trine/internal/front/fronttest/leaks"
+	"trine/internal/front/socket"
 )
 
 // server is the front end over a broker in memory, on a real socket.
@@ -29,10 +30,10 @@ type server struct {
 	addr  string
 	core  *fronttest.Broker
 	front *Front
-	wires *front.Server
+	wires *socket.Server
 	ahead *atomic.Int64 // of the broker's clock: how far connections' time is, in nanoseconds
 
-	events *front.Events
+	events *events.Events
 }
 
 // pass lets time pass for connections, and for what they are bound to.
@@ -69,8 +70,8 @@ func serveOver(t *testing.T, cfg Config, prepare func(*fronttest.Broker, *Config
 		prepare(b, &cfg)
 	}
 	f := New(b, cfg)
-	events := front.NewEvents(func() core.Stamp { return cfg.Now().Wall })
-	s := front.Serve(l, front.Options{Name: Name, Open: f.Open, Clock: cfg.Now, Log: cfg.Log, Events: events})
+	events := events.NewEvents(func() core.Stamp { return cfg.Now().Wall })
+	s := socket.Serve(l, socket.Options{Name: Name, Open: f.Open, Clock: cfg.Now, Log: cfg.Log, Events: events})
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 		defer cancel()

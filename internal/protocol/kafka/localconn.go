@@ -7,27 +7,28 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"trine/internal/front"
 	"trine/internal/front/auth"
+	"trine/internal/front/events"
+	"trine/internal/front/socket"
 )
 
 // localWire is the connection of a request that came through the HTTP API.
 type localWire struct {
-	*front.Socketless
+	*socket.Socketless
 	ctx context.Context
 }
 
 // Refused records a missing permission. It skips DescribeConfigs, which the console sends for everyone who views a topic.
-func (w localWire) Refused(r front.Refusal) {
+func (w localWire) Refused(r events.Refusal) {
 	if r.Remedy != nil && r.Remedy.Operation != auth.DescribeConfigs.ACLName() {
 		auth.RecordRefusal(w.ctx, w.Info().Remote.String(), r)
 	}
 }
 
 // AskLocal carries out one request for somebody who has logged in elsewhere. The request's version must be set.
-func AskLocal(ctx context.Context, f *Front, who auth.Principal, client front.Info, q kmsg.Request) (
+func AskLocal(ctx context.Context, f *Front, who auth.Principal, client socket.Info, q kmsg.Request) (
 	kmsg.Response, error) {
-	w := front.NewSocketless(client, f.Clock())
+	w := socket.NewSocketless(client, f.Clock())
 	c := f.Enter(localWire{w, ctx}, who)
 	defer w.Close(c)
 	w.Feed(c, kmsg.NewRequestFormatter(kmsg.FormatterClientID("trine")).AppendRequest(nil, q, 1))

@@ -6,12 +6,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front"
+	"trine/internal/front/socket"
 )
 
 // tightWire is a wire on a node whose memory is about to become short.
 type tightWire struct {
-	front.Wire
+	socket.Wire
 	held bool
 }
 

@@ -5,9 +5,10 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/socket"
 )
 
-var _ front.Redirectable = (*Conn)(nil)
+var _ socket.Redirectable = (*Conn)(nil)
 
 // Stranded reports whether the client needs a majority that this node lacks. Unreachable leaders do not count,
 // because Kafka's clients connect to each leader themselves.
@@ -20,7 +21,7 @@ func (c *Conn) Stranded(now core.Now, r *front.Reach) bool {
 	}
 	first := c.pending[0]
 	mayWaitLocally := (first.key == kmsg.Produce || first.key == kmsg.Fetch) && c.syncing == 0
-	return !mayWaitLocally && now.Mono-first.began >= front.StrandedWait
+	return !mayWaitLocally && now.Mono-first.began >= socket.StrandedWait
 }
 
 // Redirect closes the connection, which also ends the requests that wait on it. An error code is not enough:

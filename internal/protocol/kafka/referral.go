@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	corewire "trine/internal/core/wire"
-	"trine/internal/front"
 	"trine/internal/front/auth"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/settings"
 	"trine/internal/protocol/kafka/wire"
@@ -22,7 +22,7 @@ import (
 // locally: the standby's leader epochs are unrelated to the primary's, and a client that has seen a higher epoch
 // ignores the real leader.
 
-var _ front.Referrer = (*Conn)(nil)
+var _ socket.Referrer = (*Conn)(nil)
 
 // referredRequest is a Metadata request on its way to the primary.
 type referredRequest struct {

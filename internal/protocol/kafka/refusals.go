@@ -8,8 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/front/auth"
+	"trine/internal/front/events"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/kafka/errcode"
 )
 
@@ -112,14 +113,14 @@ func (r *request) report(what Refusal) {
 	if what.Text == "" {
 		return
 	}
-	refusal := front.Refusal{User: r.c.session.Who.User, Asked: strings.TrimSpace(r.key.Name() + " " + what.Of), Text: what.Text}
+	refusal := events.Refusal{User: r.c.session.Who.User, Asked: strings.TrimSpace(r.key.Name() + " " + what.Of), Text: what.Text}
 	if d := r.denial(what.missing); d != nil {
 		refusal.Text, refusal.Remedy = refusalName(what.code)+": "+d.Reason(), d.Remedy()
 		if what.setMessage != nil && len(what.missing.Resource.Name) <= explainedNameMax {
 			what.setMessage(refusal.Remedy.Append(d.Reason()))
 		}
 	}
-	front.Refuse(r.c.w, refusal)
+	socket.Refuse(r.c.w, refusal)
 }
 
 // explainedNameMax keeps an explanation within the length that the protocol allows for a string.
@@ -144,7 +145,7 @@ func (r *request) denial(missing auth.Need) *auth.Denial {
 
 // misunderstood has the node remember a request that cannot be read, or that came too early.
 func (c *Conn) misunderstood(err *core.Error) {
-	front.Refuse(c.w, front.Refusal{User: c.session.Who.User, Asked: err.Op, Text: err.Detail})
+	socket.Refuse(c.w, events.Refusal{User: c.session.Who.User, Asked: err.Op, Text: err.Detail})
 }
 
 // loginRefused has the node remember why a client was not let in.
@@ -153,5 +154,5 @@ func (c *Conn) loginRefused(err error) {
 	if why != nil {
 		err = why
 	}
-	front.RefuseLogin(c.w, user, err)
+	socket.RefuseLogin(c.w, user, err)
 }

@@ -12,14 +12,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
-	"trine/internal/front"
 	"trine/internal/front/auth"
+	"trine/internal/front/events"
 )
 
-func (s *server) wantRefusal(t *testing.T, asked, text string) front.Event {
+func (s *server) wantRefusal(t *testing.T, asked, text string) events.Event {
 	t.Helper()
-	got := s.events.Since(0, front.EventRefused)
-	i := slices.IndexFunc(got, func(e front.Event) bool { return e.Asked == asked && e.Text == text })
+	got := s.events.Since(0, events.EventRefused)
+	i := slices.IndexFunc(got, func(e events.Event) bool { return e.Asked == asked && e.Text == text })
 	if i < 0 {
 		t.Fatalf("no refusal of %s with the text %q in %+v", asked, text, got)
 	}

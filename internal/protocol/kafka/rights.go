@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/front/auth"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/kafka/acl"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/quota"
@@ -192,7 +192,7 @@ func (c *Conn) pressure(r *request) core.Time {
 
 // near says whether the node's memory is about to become short.
 func (c *Conn) near() bool {
-	t, ok := c.w.(front.Thrifty)
+	t, ok := c.w.(socket.Thrifty)
 	return ok && t.Near()
 }
 

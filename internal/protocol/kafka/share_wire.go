@@ -4,12 +4,12 @@ import (
 	"encoding/binary"
 
 	"trine/internal/core"
-	"trine/internal/front"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/kafka/wire"
 )
 
 // share writes the answer, and the batches as they lie in memory.
-func (a *shareAnswer) share(o *front.Output, header []byte) {
+func (a *shareAnswer) share(o *socket.Output, header []byte) {
 	w := wire.Writer{B: append([]byte(nil), header...), Flexible: true}
 	type cut struct {
 		at    int

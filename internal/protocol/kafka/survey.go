@@ -8,9 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/front/monitor"
+	"trine/internal/front/socket"
 	"trine/internal/front/statemachine/host"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/group"
@@ -23,7 +23,7 @@ import (
 func (f *Front) Protocol() sharing.Protocol { return interop.Name }
 
 // Tell tells operators of the client.
-func (c *Conn) Tell(one *front.Client) {
+func (c *Conn) Tell(one *socket.Client) {
 	one.Name, one.User, one.Software, one.Group = c.client, c.session.Who.User, c.software, c.group
 	one.OAuth = c.session.Who.Token != nil
 	one.Paused = one.Paused || c.muted != 0

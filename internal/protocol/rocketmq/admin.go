@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/front/monitor"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/admin"
 	"trine/internal/protocol/rocketmq/remoting"
 )
@@ -16,7 +16,7 @@ import (
 func (f *Front) Survey() monitor.Keeper { return surveyed{admin.Survey{Service: f.admin}, f} }
 
 // Tell tells operators of the client.
-func (c *Conn) Tell(one *front.Client) {
+func (c *Conn) Tell(one *socket.Client) {
 	one.Name, one.User, one.Software = c.client, c.guard.User(), c.lang
 	groups := slices.AppendSeq(slices.Collect(maps.Keys(c.reg)), maps.Keys(c.producers))
 	if len(groups) > 0 {
@@ -28,7 +28,7 @@ func (c *Conn) Tell(one *front.Client) {
 			delete(c.reads, q)
 			continue
 		}
-		one.Reads = append(one.Reads, front.Reading{Name: q.Topic, Group: r.group, Broker: q.Group, Partition: q.ID})
+		one.Reads = append(one.Reads, socket.Reading{Name: q.Topic, Group: r.group, Broker: q.Group, Partition: q.ID})
 	}
 }
 

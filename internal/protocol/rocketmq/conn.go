@@ -5,7 +5,8 @@ import (
 	"sync/atomic"
 
 	"trine/internal/core"
-	"trine/internal/front"
+	"trine/internal/front/events"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/acl"
 	"trine/internal/protocol/rocketmq/admin"
 
@@ -61,11 +62,11 @@ type Conn struct {
 }
 
 // Open makes connections that came by the port of a group; "" is this node's own.
-func (f *Front) Open(group string) func(w front.Wire) front.Conn {
+func (f *Front) Open(group string) func(w socket.Wire) socket.Conn {
 	if group == "" {
 		group = topology.HomeGroup(f.core.Self().Node)
 	}
-	return func(w front.Wire) front.Conn {
+	return func(w socket.Wire) socket.Conn {
 		c := &Conn{f: f, id: w.Info().ID, group: group, ahead: readAhead{Budget: &f.ahead}}
 		c.Begin(w, c, f.core.Cluster().Sync)
 		c.Answered = f.answered
@@ -81,7 +82,7 @@ func (f *Front) Open(group string) func(w front.Wire) front.Conn {
 // meet says whether the client has yet to prove who it is.
 func (c *Conn) meet(stranger bool) {
 	c.Stranger = stranger
-	if t, ok := c.W.(front.Thrifty); ok {
+	if t, ok := c.W.(socket.Thrifty); ok {
 		t.Stranger(stranger)
 	}
 }
@@ -93,7 +94,7 @@ func (c *Conn) Feed(now core.Now, b []byte) error {
 	if err != nil {
 		c.f.o.Log.Warn("closing connection after invalid request", "front", "rocket",
 			"client", c.W.Info().Remote, "err", err)
-		front.Refuse(c.W, front.Refusal{Asked: "connection", Text: err.Error()})
+		socket.Refuse(c.W, events.Refusal{Asked: "connection", Text: err.Error()})
 	}
 	return err
 }

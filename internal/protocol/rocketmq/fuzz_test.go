@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/front/fronttest"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/wire"
 	"trine/tests/tier"
 )
@@ -20,23 +20,23 @@ import (
 // deaf is a Wire that nobody listens at.
 type deaf struct {
 	sync.Mutex
-	out  front.Output
+	out  socket.Output
 	owed int
 	b    *fronttest.Broker
 }
 
-func (d *deaf) Out() *front.Output { return &d.out }
-func (d *deaf) Wake()              { d.out.Take(nil, nil) }
-func (d *deaf) TickAt(core.Time)   {}
-func (d *deaf) Owe(n int)          { d.owed += n }
-func (d *deaf) Gathered(int, int)  {}
-func (d *deaf) Hold(bool)          {}
-func (d *deaf) Ready()             {}
-func (d *deaf) End(error)          {}
-func (d *deaf) Now() core.Now      { return d.b.Now() }
-func (d *deaf) Info() front.Info {
+func (d *deaf) Out() *socket.Output { return &d.out }
+func (d *deaf) Wake()               { d.out.Take(nil, nil) }
+func (d *deaf) TickAt(core.Time)    {}
+func (d *deaf) Owe(n int)           { d.owed += n }
+func (d *deaf) Gathered(int, int)   {}
+func (d *deaf) Hold(bool)           {}
+func (d *deaf) Ready()              {}
+func (d *deaf) End(error)           {}
+func (d *deaf) Now() core.Now       { return d.b.Now() }
+func (d *deaf) Info() socket.Info {
 	at := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 10911}
-	return front.Info{ID: 1, Local: at, Remote: at}
+	return socket.Info{ID: 1, Local: at, Remote: at}
 }
 
 // FuzzRequests sends requests of every code with whatever fields and body: none ends the process,

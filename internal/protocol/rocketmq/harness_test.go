@@ -14,8 +14,8 @@ import (
 	"github.com/apache/rocketmq-client-go/v2/rlog"
 
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/front/fronttest"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/topology"
 	testnodes "trine/tests/nodes"
 )
@@ -29,13 +29,13 @@ func TestMain(m *testing.M) {
 type served struct {
 	*Front
 	broker *fronttest.Broker
-	server *front.Server
+	server *socket.Server
 	addr   string
 	last   atomic.Pointer[Conn] // the newest connection
 }
 
 // open is Open, and remembers what it gave.
-func (s *served) open(w front.Wire) front.Conn {
+func (s *served) open(w socket.Wire) socket.Conn {
 	c := s.Open("")(w)
 	s.last.Store(c.(*Conn))
 	return c
@@ -80,7 +80,7 @@ func (s *served) beside(t *testing.T, o Options) *served {
 
 // run serves until the test ends.
 func (s *served) run(t *testing.T, l net.Listener) {
-	s.server = front.Serve(l, front.Options{Name: "rocket", Open: s.open, Clock: s.broker.Now})
+	s.server = socket.Serve(l, socket.Options{Name: "rocket", Open: s.open, Clock: s.broker.Now})
 	stop := make(chan struct{})
 	var ticking sync.WaitGroup
 	ticking.Go(func() {

@@ -6,8 +6,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front"
 	"trine/internal/front/interop/convert"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/filter"
 	"trine/internal/protocol/rocketmq/remoting"
 	"trine/internal/protocol/rocketmq/topology"
@@ -124,7 +124,7 @@ const readsFor = pullWaitMax + 10*core.Second
 func (c *Conn) reading(pl *pull, now core.Time) {
 	r := c.reads[pl.queue]
 	if r == nil {
-		if len(c.reads) >= front.ReadsMax {
+		if len(c.reads) >= socket.ReadsMax {
 			return
 		}
 		if c.reads == nil {

@@ -5,11 +5,12 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
 )
 
-var _ front.Redirectable = (*Conn)(nil)
+var _ socket.Redirectable = (*Conn)(nil)
 
 // Stranded reports whether the client uses an isolated node as its NameServer, or waits for a queue that this
 // node cannot serve.
@@ -55,7 +56,7 @@ func (s *send) stranded(r *front.Reach) bool {
 
 func (c *Conn) strandedPulls(now core.Now, r *front.Reach) (stranded []*pull) {
 	for _, p := range c.pulls {
-		if now.Mono-p.began.Mono >= front.StrandedWait && !r.Serves(p.queue.Stream.Load()) {
+		if now.Mono-p.began.Mono >= socket.StrandedWait && !r.Serves(p.queue.Stream.Load()) {
 			stranded = append(stranded, p)
 		}
 	}

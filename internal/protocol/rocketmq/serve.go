@@ -12,6 +12,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/events"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/interop"
 	"trine/internal/protocol/rocketmq/nameserver"
 )
@@ -24,12 +26,12 @@ type Listen struct {
 	TLS          *tls.Config                 // for clients that begin with it; nil: none may
 	RequireTLS   bool                        // reject plaintext connections
 	ElsewhereTLS func() (*tls.Config, error) // for each connection to Elsewhere; nil: plaintext
-	Budget       *front.Budget
+	Budget       *socket.Budget
 	Work         front.Work // nil: connections take no part in it
 	Clock        func() core.Now
 	Log          *slog.Logger
-	Events       *front.Events // what clients are refused
-	Roster       *front.Roster // who is connected
+	Events       *events.Events // what clients are refused
+	Roster       *socket.Roster // who is connected
 }
 
 // Service is a Front with its listeners: NameServer, broker, and the ports of groups for
@@ -43,7 +45,7 @@ type Service struct {
 	tells *nameserver.Herald // nil: nobody
 
 	mu      sync.Mutex
-	servers []*front.Server
+	servers []*socket.Server
 	open    map[int]bool // ports above the broker's that are open
 	failed  map[int]bool // those that could not be opened, which was said
 }
@@ -87,7 +89,7 @@ func (f *Front) Serve(l Listen) *Service {
 }
 
 func (s *Service) serve(l net.Listener, group string) {
-	server := front.Serve(l, front.Options{Name: "rocket", Protocol: string(interop.Name), Open: s.Open(group), TLS: s.l.TLS,
+	server := socket.Serve(l, socket.Options{Name: "rocket", Protocol: string(interop.Name), Open: s.Open(group), TLS: s.l.TLS,
 		Either: !s.l.RequireTLS, Budget: s.l.Budget, Work: s.l.Work, Clock: s.l.Clock, Log: s.l.Log, Events: s.l.Events, Roster: s.l.Roster})
 	s.mu.Lock()
 	s.servers = append(s.servers, server)

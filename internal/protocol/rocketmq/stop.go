@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/front"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/wire"
 )
 
@@ -48,7 +48,7 @@ func (c *Conn) leaveIfIdle() {
 		}
 		return
 	}
-	w, ok := c.W.(front.Cutter)
+	w, ok := c.W.(socket.Cutter)
 	switch {
 	case !ok:
 		c.W.End(nil)

@@ -4,7 +4,7 @@ import (
 	"net"
 
 	"trine/internal/core"
-	"trine/internal/front"
+	"trine/internal/front/socket"
 )
 
 // toolsGroup is the consumer group of RocketMQ's own tools (mqadmin's printMsg, the dashboard's search by
@@ -46,7 +46,7 @@ func (f *Front) leaderless(s *core.Stream) bool {
 }
 
 // toolAt reports whether one of RocketMQ's tools runs where a connection comes from. It may use several.
-func (f *Front) toolAt(from front.Info) bool {
+func (f *Front) toolAt(from socket.Info) bool {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 	for c := range f.members.consumers[toolsGroup] {

@@ -18,6 +18,7 @@ import (
 	"trine/internal/front/interop"
 	"trine/internal/front/links"
 	"trine/internal/front/monitor"
+	"trine/internal/front/socket"
 	"trine/internal/standby"
 )
 
@@ -29,8 +30,8 @@ type Options struct {
 	Core    backup.Core
 	Manager *links.Manager
 	Gate    *auth.Gate
-	Budget  *front.Budget
-	Roster  *front.Roster
+	Budget  *socket.Budget
+	Roster  *socket.Roster
 	Clock   func() core.Now
 	Log     *slog.Logger
 

@@ -10,10 +10,11 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front"
+	"trine/internal/front/events"
 	"trine/internal/front/fronttest"
 	"trine/internal/front/links"
 	"trine/internal/front/outbound"
+	"trine/internal/front/socket"
 	"trine/internal/standby"
 )
 
@@ -30,9 +31,9 @@ func newOptions(t *testing.T) Options {
 	policy, err := settings.Policy(nil)
 	succeed(t, err)
 	log := slog.New(slog.DiscardHandler)
-	manager := links.NewManager(links.Options{Core: b, Policy: policy, Events: front.NewEvents(nil), Log: log})
-	return Options{Core: testNode{b}, Manager: manager, Roster: new(front.Roster), Clock: b.Now, Log: log,
-		Resume: func() {}, Budget: front.NewBudget(front.NodeBytesMax)}
+	manager := links.NewManager(links.Options{Core: b, Policy: policy, Events: events.NewEvents(nil), Log: log})
+	return Options{Core: testNode{b}, Manager: manager, Roster: new(socket.Roster), Clock: b.Now, Log: log,
+		Resume: func() {}, Budget: socket.NewBudget(socket.NodeBytesMax)}
 }
 
 func succeed(t *testing.T, err error) {

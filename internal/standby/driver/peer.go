@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/front/httpjson"
 	"trine/internal/front/links"
+	"trine/internal/front/socket"
 	"trine/internal/standby"
 )
 
@@ -221,7 +221,7 @@ func explain(base string, err error) error {
 type peer struct {
 	running context.Context
 	manager *links.Manager
-	budget  *front.Budget
+	budget  *socket.Budget
 	post    func(func())
 
 	control, fetch caller
@@ -253,12 +253,12 @@ func (p *peer) Fetch(request []byte, done func([]byte, func(), error)) {
 }
 
 // fetchBytesMax returns the size of the largest fetch for a budget. It leaves half of the links' share to other fetches.
-func fetchBytesMax(budget *front.Budget) int {
+func fetchBytesMax(budget *socket.Budget) int {
 	return int(min(max(budget.Max()/8, standby.FetchBytes), standby.LargeFetchBytes))
 }
 
 // countExcess counts the memory that a fetch uses beyond what it has acquired.
-func countExcess(budget *front.Budget, used, acquired int) (release func()) {
+func countExcess(budget *socket.Budget, used, acquired int) (release func()) {
 	excess := max(used-acquired, 0)
 	budget.Keep(excess)
 	return func() { budget.Keep(-excess) }

@@ -8,7 +8,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front"
+	"trine/internal/front/panics"
 	"trine/internal/front/statemachine"
 )
 
@@ -161,7 +161,7 @@ func (c *Leader) work(brief bool) {
 
 // take passes one happening to the runner. After an error, the machine's state may differ from its records.
 func (c *Leader) take(now core.Now, h *happening) (err error) {
-	defer front.RecoverPanic(func() { err = errPanicked }, "protocol", "coordinator")
+	defer panics.Recover(func() { err = errPanicked }, "protocol", "coordinator")
 	switch {
 	case h.tick:
 		c.runner.Tick(now)

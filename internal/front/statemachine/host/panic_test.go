@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/front/fronttest"
+	"trine/internal/front/panics"
 	"trine/internal/front/statemachine"
 )
 
@@ -23,8 +23,8 @@ func (m *fragile) Step(now core.Now, e *statemachine.Event, out *statemachine.Ef
 }
 
 func TestCoordinatorReloadsAfterAPanic(t *testing.T) {
-	front.ContainPanics(true)
-	defer front.ContainPanics(false)
+	panics.Contain(true)
+	defer panics.Contain(false)
 	b := fronttest.New(fronttest.RealTime())
 	defer b.Close()
 	hosts := New(Config{Log: b.Log, Self: func() core.NodeID { return b.Self().Node }, Now: b.Now, Logger: slog.Default(),

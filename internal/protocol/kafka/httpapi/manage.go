@@ -18,6 +18,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/auth"
 	"trine/internal/front/httpjson"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/kafka"
 )
 
@@ -132,7 +133,7 @@ type asker struct {
 	ctx    context.Context
 	f      *kafka.Front
 	who    auth.Principal
-	client front.Info
+	client socket.Info
 }
 
 // ask carries out a request of Kafka's protocol, in the version that Trine serves and this package reads.

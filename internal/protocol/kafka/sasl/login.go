@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/front/auth"
+	"trine/internal/front/socket"
 )
 
 const plain = "PLAIN"
@@ -36,7 +36,7 @@ type Exchange struct {
 	Mechanism string
 
 	gate   *auth.Gate
-	info   front.Info
+	info   socket.Info
 	scram  *auth.Conversation
 	bearer bearerLogin
 	who    auth.Principal
@@ -54,7 +54,7 @@ func (e *Exchange) Tried() (user string, why error) {
 }
 
 // Begin begins a login by one of the Enabled mechanisms.
-func Begin(g *auth.Gate, mechanism string, i front.Info) (*Exchange, error) {
+func Begin(g *auth.Gate, mechanism string, i socket.Info) (*Exchange, error) {
 	e := &Exchange{Mechanism: mechanism, gate: g, info: i}
 	if mechanism == plain || mechanism == oauthBearer {
 		return e, nil
@@ -126,7 +126,7 @@ func (e *Exchange) Principal() (who auth.Principal, over bool) { return e.who, e
 
 // Shown gives whom a client's certificate names, by its distinguished name as RFC 2253
 // writes it. Whoever listens has had it verified.
-func Shown(i front.Info) (auth.Principal, bool) {
+func Shown(i socket.Info) (auth.Principal, bool) {
 	var s *tls.ConnectionState
 	if s = i.TLS; s == nil || len(s.VerifiedChains) == 0 || len(s.VerifiedChains[0]) == 0 {
 		return auth.Principal{}, false

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/front/auth"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/kafka/errcode"
 )
 
@@ -19,7 +19,7 @@ type Session struct {
 	Who auth.Principal
 
 	gate     *auth.Gate // nil: everybody may do everything
-	info     front.Info
+	info     socket.Info
 	max      core.Time // how long a login is good; 0: for ever
 	by       string    // the mechanism that the client logged in with
 	known    bool      // by a login or a certificate
@@ -33,7 +33,7 @@ type Session struct {
 }
 
 // NewSession begins with what the connection itself says.
-func NewSession(g *auth.Gate, i front.Info, max core.Time) *Session {
+func NewSession(g *auth.Gate, i socket.Info, max core.Time) *Session {
 	s := &Session{Who: auth.Principal{Addr: auth.Addr(i)}, gate: g, info: i, max: max}
 	if who, ok := Shown(i); ok && g != nil {
 		s.Who, s.known = who, true

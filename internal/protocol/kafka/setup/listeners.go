@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front"
+	"trine/internal/front/socket"
 	"trine/internal/protocol"
 	"trine/internal/protocol/kafka"
 	"trine/internal/protocol/kafka/httpapi"
@@ -165,7 +165,7 @@ func (c *Settings) Serve(h *protocol.Host) error {
 		return err
 	}
 	for _, d := range all {
-		o := front.Options{Open: func(w front.Wire) front.Conn { return k.OpenOn(d.key, w) }, Refers: true}
+		o := socket.Options{Open: func(w socket.Wire) socket.Conn { return k.OpenOn(d.key, w) }, Refers: true}
 		if d.secured() {
 			o.TLS = h.ClientTLS
 		}

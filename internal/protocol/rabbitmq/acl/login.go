@@ -5,20 +5,20 @@ import (
 	"context"
 	"crypto/tls"
 
-	"trine/internal/front"
 	"trine/internal/front/auth"
 	"trine/internal/front/auth/oauth"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/wire"
 )
 
 // Gate says who may do what.
 type Gate interface {
 	// Login checks a name and a password.
-	Login(user, password string, i front.Info) error
+	Login(user, password string, i socket.Info) error
 	// Admit lets in a user whom something else than a password has shown.
-	Admit(user string, i front.Info) error
+	Admit(user string, i socket.Info) error
 	// LoginToken verifies an OAuth token. It may block.
-	LoginToken(ctx context.Context, token string, i front.Info) (auth.Principal, error)
+	LoginToken(ctx context.Context, token string, i socket.Info) (auth.Principal, error)
 	// OAuth returns the verifier of tokens, or nil if they are not accepted.
 	OAuth() *oauth.Verifier
 	// MayEnter reports whether a principal may use a virtual host.
@@ -46,7 +46,7 @@ type refusal string
 
 func (r refusal) Error() string { return string(r) }
 
-func (Guest) Login(user, password string, i front.Info) error {
+func (Guest) Login(user, password string, i socket.Info) error {
 	if user != "guest" || password != "guest" {
 		return refusal("invalid credentials")
 	}
@@ -56,9 +56,9 @@ func (Guest) Login(user, password string, i front.Info) error {
 	return nil
 }
 
-func (Guest) Admit(user string, i front.Info) error { return Guest{}.Login(user, "guest", i) }
+func (Guest) Admit(user string, i socket.Info) error { return Guest{}.Login(user, "guest", i) }
 
-func (Guest) LoginToken(context.Context, string, front.Info) (auth.Principal, error) {
+func (Guest) LoginToken(context.Context, string, socket.Info) (auth.Principal, error) {
 	return auth.Principal{}, refusal("invalid credentials")
 }
 
@@ -98,7 +98,7 @@ func Mechanisms(s *tls.ConnectionState, from From) string {
 
 // Login finds out by a mechanism who a client is. Its error is a reply where the client
 // has said something that cannot be; else the login is refused.
-func Login(g Gate, mechanism string, response []byte, i front.Info, from From) (user string, err error) {
+func Login(g Gate, mechanism string, response []byte, i socket.Info, from From) (user string, err error) {
 	cert := certificate(i.TLS)
 	switch {
 	case mechanism == "PLAIN" || mechanism == "AMQPLAIN":

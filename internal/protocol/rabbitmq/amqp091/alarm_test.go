@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/wire"
 )
 
@@ -47,7 +47,7 @@ func TestAPublisherWithoutConfirmsWaitsForRoom(t *testing.T) {
 		t.Fatalf("%s, held %v", got, h.held)
 	}
 	h.Lock()
-	h.conn.(*conn).SetPace(h.b.Now(), front.Paused) // as the socket says that holds it
+	h.conn.(*conn).SetPace(h.b.Now(), socket.Paused) // as the socket says that holds it
 	h.Unlock()
 	for range 10 { // nobody hears the client meanwhile
 		h.b.Advance(5e9)
@@ -152,28 +152,28 @@ func TestAClientIsToldWhenTheNodeKeepsItWaiting(t *testing.T) {
 	h := newHand(t)
 	h.feed(helloBlocked())
 	h.said()
-	pace := func(p front.Pace) {
+	pace := func(p socket.Pace) {
 		h.Lock()
 		h.conn.(*conn).SetPace(h.b.Now(), p)
 		h.Unlock()
 		h.rest()
 	}
-	pace(front.Short)
+	pace(socket.Short)
 	h.b.Advance(5e8)
 	h.rest()
-	pace(front.Flowing) // soon over: nobody is troubled
+	pace(socket.Flowing) // soon over: nobody is troubled
 	h.b.Advance(2e9)
 	h.rest()
 	if got := methods(t, h.said()); got != "" {
 		t.Fatal(got)
 	}
-	pace(front.Short)
+	pace(socket.Short)
 	h.b.Advance(15e8)
 	h.rest()
 	if got := methods(t, h.said()); got != "ConnectionBlocked" {
 		t.Fatal(got)
 	}
-	pace(front.Flowing)
+	pace(socket.Flowing)
 	if got := methods(t, h.said()); got != "ConnectionUnblocked" {
 		t.Fatal(got)
 	}

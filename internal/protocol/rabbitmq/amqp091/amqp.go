@@ -2,6 +2,7 @@ package amqp091
 
 import (
 	"trine/internal/front"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/model"
 )
 
@@ -15,7 +16,7 @@ type Front struct{ *model.Broker }
 func New(c front.Core, o Options) *Front { return &Front{model.NewBroker(c, o)} }
 
 // Open implements front.Options.Open.
-func (f *Front) Open(w front.Wire) front.Conn {
+func (f *Front) Open(w socket.Wire) socket.Conn {
 	c := newConn(f, w)
 	c.Client = f.Connect(w, model.AMQP091, c)
 	return c

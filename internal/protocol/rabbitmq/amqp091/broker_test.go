@@ -5,14 +5,14 @@ import (
 	"testing"
 	"time"
 
-	"trine/internal/front"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/wire"
 )
 
 // another opens a second connection to the same node.
 func (c *client) another() *client {
-	h := &hand{b: c.b, id: c.Info().ID + front.NextID()}
+	h := &hand{b: c.b, id: c.Info().ID + socket.NextID()}
 	h.conn = c.conn.(*conn).f.Open(h)
 	return &client{h, c.t}
 }

@@ -4,9 +4,10 @@ import (
 	"errors"
 
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/front/auth"
 	"trine/internal/front/auth/oauth"
+	"trine/internal/front/events"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/wire"
 )
@@ -54,7 +55,7 @@ const partialBytesMax = 64 << 20
 type conn struct {
 	*model.Client
 	f *Front
-	w front.Wire
+	w socket.Wire
 
 	stage     stage
 	in        []byte // the beginning of a frame whose end has not arrived
@@ -88,7 +89,7 @@ type conn struct {
 }
 
 // newConn returns a connection whose Client the caller must set.
-func newConn(f *Front, w front.Wire) *conn {
+func newConn(f *Front, w socket.Wire) *conn {
 	c := &conn{f: f, w: w, frameMax: frameMaxFirst, channels: map[uint16]*channel{}, refused: map[uint16]struct{}{}}
 	if f.Gate().OAuth() != nil { // connection.start-ok may contain a token
 		c.frameMax += oauth.TokenBytesMax
@@ -138,7 +139,7 @@ func (c *conn) frames(now core.Now, b []byte) (rest []byte, err error) {
 		}
 		if !wire.SpokenHeader(b) {
 			c.w.Out().B = append(c.w.Out().B, wire.ProtocolHeader[:]...)
-			front.Refuse(c.w, front.Refusal{Asked: "connection", Text: "unsupported protocol header; expected AMQP 0-9-1 or 1.0"})
+			socket.Refuse(c.w, events.Refusal{Asked: "connection", Text: "unsupported protocol header; expected AMQP 0-9-1 or 1.0"})
 			return nil, errProtocol
 		}
 		b = b[wire.ProtocolHeaderSize:]
@@ -384,7 +385,7 @@ func (c *conn) Drained(now core.Now) {
 }
 
 // SetPace implements front.Paced. A client does not miss heartbeats while its socket is not read.
-func (c *conn) SetPace(now core.Now, p front.Pace) {
+func (c *conn) SetPace(now core.Now, p socket.Pace) {
 	c.heard = now.Mono
 	c.Client.SetPace(now, p)
 }

@@ -12,9 +12,9 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/front/fronttest"
 	"trine/internal/front/fronttest/leaks"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/wire"
 )
@@ -24,8 +24,8 @@ type hand struct {
 	sync.Mutex
 	b     *fronttest.Broker
 	id    uint64 // 0: 1
-	conn  front.Conn
-	out   front.Output
+	conn  socket.Conn
+	out   socket.Output
 	owed  int
 	held  bool
 	ended bool
@@ -33,18 +33,18 @@ type hand struct {
 	tick  core.Time
 }
 
-func (h *hand) Out() *front.Output { return &h.out }
-func (h *hand) Wake()              {}
-func (h *hand) TickAt(t core.Time) { h.tick = model.Earlier(h.tick, t) }
-func (h *hand) Owe(n int)          { h.owed += n }
-func (h *hand) Gathered(int, int)  {}
-func (h *hand) Hold(on bool)       { h.held = on }
-func (h *hand) Ready()             {}
-func (h *hand) End(err error)      { h.ended, h.err = true, err }
-func (h *hand) Now() core.Now      { return h.b.Now() }
-func (h *hand) Info() front.Info {
+func (h *hand) Out() *socket.Output { return &h.out }
+func (h *hand) Wake()               {}
+func (h *hand) TickAt(t core.Time)  { h.tick = model.Earlier(h.tick, t) }
+func (h *hand) Owe(n int)           { h.owed += n }
+func (h *hand) Gathered(int, int)   {}
+func (h *hand) Hold(on bool)        { h.held = on }
+func (h *hand) Ready()              {}
+func (h *hand) End(err error)       { h.ended, h.err = true, err }
+func (h *hand) Now() core.Now       { return h.b.Now() }
+func (h *hand) Info() socket.Info {
 	a := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 1}
-	return front.Info{ID: max(1, h.id), Local: a, Remote: a}
+	return socket.Info{ID: max(1, h.id), Local: a, Remote: a}
 }
 
 // feed hands bytes over and lets everything that follows from them happen.

@@ -7,6 +7,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/auth"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/wire"
 )
@@ -19,8 +20,8 @@ import (
 // LocalConn is one connection in a virtual host. It has one channel, is listed nowhere, and
 // is used by one goroutine at a time.
 type LocalConn struct {
-	c        front.Conn
-	wire     *front.Socketless
+	c        socket.Conn
+	wire     *socket.Socketless
 	frameMax int
 	in       []byte // the beginning of a frame whose end has not been taken
 	replies  []reply
@@ -41,10 +42,10 @@ var open atomic.Uint64
 
 // OpenLocal makes a connection for a user who was let in already, in a virtual host that
 // he may enter.
-func OpenLocal(f *Front, who auth.Principal, vhost string, client front.Info) *LocalConn {
+func OpenLocal(f *Front, who auth.Principal, vhost string, client socket.Info) *LocalConn {
 	d := &LocalConn{frameMax: f.FrameMax()}
 	client.ID = model.LocalSpace | open.Add(1)
-	d.wire = front.NewSocketless(client, f.Clock())
+	d.wire = socket.NewSocketless(client, f.Clock())
 	c := newConn(f, d.wire)
 	c.Client = f.ConnectLocal(d.wire, c, who, vhost)
 	c.stage, c.frameMax, c.chanMax, c.local = running, d.frameMax, 1, true
@@ -70,9 +71,9 @@ func (d *LocalConn) releaseUnacked() {
 }
 
 // Client describes the connection for the list of clients. It is safe for concurrent use.
-func (d *LocalConn) Client() front.Client {
+func (d *LocalConn) Client() socket.Client {
 	info := d.wire.Info()
-	client := front.Client{ID: info.ID, Protocol: "amqp", Address: info.Remote.String(), Server: info.Local.String(), TLS: info.TLS != nil}
+	client := socket.Client{ID: info.ID, Protocol: "amqp", Address: info.Remote.String(), Server: info.Local.String(), TLS: info.TLS != nil}
 	d.wire.Lock()
 	defer d.wire.Unlock()
 	d.c.(*conn).Tell(&client)

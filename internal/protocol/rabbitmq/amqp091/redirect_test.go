@@ -11,6 +11,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/fronttest"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/wire"
 )
 
@@ -29,7 +30,7 @@ func threeNodes(t *testing.T) (*Front, *fronttest.Broker) {
 }
 
 func connect(f *Front, b *fronttest.Broker) *hand {
-	h := &hand{b: b, id: front.NextID()}
+	h := &hand{b: b, id: socket.NextID()}
 	h.conn = f.Open(h)
 	h.feed(hello())
 	return h

@@ -13,6 +13,7 @@ import (
 	"trine/internal/front/auth"
 	"trine/internal/front/bulk"
 	"trine/internal/front/fronttest"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/wire"
 )
 
@@ -40,7 +41,7 @@ type backlog struct {
 	t      *testing.T
 	ctx    context.Context
 	core   *remoteCore
-	budget *front.Budget
+	budget *socket.Budget
 }
 
 func newBacklog(t *testing.T, budget int64) *backlog {
@@ -48,10 +49,10 @@ func newBacklog(t *testing.T, budget int64) *backlog {
 	t.Cleanup(cancel)
 	c := &remoteCore{Broker: fronttest.New(fronttest.RealTime(), fronttest.Nodes(2))}
 	t.Cleanup(c.Close)
-	b := &backlog{t: t, ctx: ctx, core: c, budget: front.NewBudget(budget)}
+	b := &backlog{t: t, ctx: ctx, core: c, budget: socket.NewBudget(budget)}
 	f := New(c, Options{Log: slog.New(slog.DiscardHandler), Budget: b.budget})
 	c.Idle()
-	b.LocalConn = OpenLocal(f, auth.Principal{User: "guest"}, "/", front.Info{})
+	b.LocalConn = OpenLocal(f, auth.Principal{User: "guest"}, "/", socket.Info{})
 	t.Cleanup(b.Close)
 	return b
 }
@@ -67,7 +68,7 @@ func (b *backlog) call(m wire.Method) {
 func (b *backlog) fill(queue string, arguments wire.Table, count int, size func(i int) int) {
 	b.t.Helper()
 	b.call(&wire.QueueDeclare{Queue: queue, Durable: true, Arguments: arguments})
-	publisher := OpenLocal(b.c.(*conn).f, auth.Principal{User: "guest"}, "/", front.Info{})
+	publisher := OpenLocal(b.c.(*conn).f, auth.Principal{User: "guest"}, "/", socket.Info{})
 	defer publisher.Close()
 	if _, err := publisher.Call(b.ctx, &wire.ConfirmSelect{}); err != nil {
 		b.t.Fatal(err)
@@ -98,7 +99,7 @@ func (b *backlog) expectInOrder(queue string, arguments wire.Table, count int) {
 
 func TestMoveTakesManyMessagesPerRoundTrip(t *testing.T) {
 	const count = 2000
-	b := newBacklog(t, front.NodeBytesMax)
+	b := newBacklog(t, socket.NodeBytesMax)
 	b.fill("from", nil, count, func(int) int { return 100 })
 	b.fill("to", nil, 0, nil)
 	if moved, err := b.Move(b.ctx, "from", "to", count-1, time.Now().Add(time.Minute)); moved != count-1 || err != nil {
@@ -111,7 +112,7 @@ func TestMoveTakesManyMessagesPerRoundTrip(t *testing.T) {
 }
 
 func TestBatchOfAMoveIsLimitedInBytes(t *testing.T) {
-	b := newBacklog(t, front.NodeBytesMax)
+	b := newBacklog(t, socket.NodeBytesMax)
 	b.fill("from", nil, 5, func(int) int { return bulk.LargeBatchBytes / 2 })
 	for _, want := range []int{2, 2, 1, 0} {
 		if ms, err := b.getBatch(b.ctx, "from", moveMax); len(ms) != want || err != nil {
@@ -128,9 +129,9 @@ func TestStreamBacklogOnAnotherNodeIsReadInLargeParts(t *testing.T) {
 		budget             int64
 		readsMin, readsMax int64
 	}{
-		{"remote", 2, front.NodeBytesMax, 5, 8},
+		{"remote", 2, socket.NodeBytesMax, 5, 8},
 		{"remote with little memory", 2, 16 << 20, 60, 70},
-		{"local", 1, front.NodeBytesMax, 60, 70},
+		{"local", 1, socket.NodeBytesMax, 60, 70},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			b := newBacklog(t, c.budget)

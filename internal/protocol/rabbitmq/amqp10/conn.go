@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/front"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/amqp10/encoding"
 	"trine/internal/protocol/rabbitmq/amqp10/wire"
 	"trine/internal/protocol/rabbitmq/message"
@@ -37,7 +37,7 @@ const (
 // conn is a client's connection. It implements front.Conn.
 type conn struct {
 	*model.Client
-	wire  front.Wire
+	wire  socket.Wire
 	state connState
 	now   core.Now // when the frames that are being processed were read
 
@@ -76,7 +76,7 @@ func IsHeader(header []byte) bool {
 }
 
 // Open returns the server's side of a new connection.
-func Open(b *model.Broker, w front.Wire) front.Conn {
+func Open(b *model.Broker, w socket.Wire) socket.Conn {
 	c := &conn{wire: w, frameMax: handshakeFrameMax(b), sessions: map[uint16]*session{}}
 	c.Client = b.Connect(w, model.AMQP10, c)
 	return c
@@ -263,7 +263,7 @@ func (c *conn) checkHeartbeats(now core.Time) (next core.Time) {
 }
 
 // SetPace implements front.Paced.
-func (c *conn) SetPace(now core.Now, p front.Pace) {
+func (c *conn) SetPace(now core.Now, p socket.Pace) {
 	c.lastReceived = now.Mono
 	c.Client.SetPace(now, p)
 }

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/front/fronttest"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/amqp10/encoding"
 	"trine/internal/protocol/rabbitmq/amqp10/wire"
 	"trine/internal/protocol/rabbitmq/model"
@@ -21,9 +21,9 @@ type driver struct {
 	core   *fronttest.Broker
 	broker *model.Broker
 	conn   *conn
-	info   front.Info
+	info   socket.Info
 
-	out            front.Output
+	out            socket.Output
 	tickAt         core.Time
 	owed, gathered int
 	ended, closed  bool
@@ -31,7 +31,7 @@ type driver struct {
 
 func newDriver(t testing.TB, o model.Options) *driver {
 	addr := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}
-	d := &driver{core: fronttest.New(), info: front.Info{ID: 1, Local: addr, Remote: addr}}
+	d := &driver{core: fronttest.New(), info: socket.Info{ID: 1, Local: addr, Remote: addr}}
 	o.Log, o.Clock = discard, d.core.Now
 	d.broker = model.NewBroker(d.core, o)
 	d.core.Idle()
@@ -43,17 +43,17 @@ func newDriver(t testing.TB, o model.Options) *driver {
 	return d
 }
 
-func (d *driver) Out() *front.Output { return &d.out }
-func (d *driver) Wake()              {}
-func (d *driver) TickAt(t core.Time) { d.tickAt = model.Earlier(d.tickAt, t) }
-func (d *driver) Owe(n int)          { d.owed += n }
-func (d *driver) Gathered(n, _ int)  { d.gathered = n }
-func (d *driver) Hold(bool)          {}
-func (d *driver) Ready()             {}
-func (d *driver) End(error)          { d.ended = true }
-func (d *driver) Now() core.Now      { return d.core.Now() }
+func (d *driver) Out() *socket.Output { return &d.out }
+func (d *driver) Wake()               {}
+func (d *driver) TickAt(t core.Time)  { d.tickAt = model.Earlier(d.tickAt, t) }
+func (d *driver) Owe(n int)           { d.owed += n }
+func (d *driver) Gathered(n, _ int)   { d.gathered = n }
+func (d *driver) Hold(bool)           {}
+func (d *driver) Ready()              {}
+func (d *driver) End(error)           { d.ended = true }
+func (d *driver) Now() core.Now       { return d.core.Now() }
 
-func (d *driver) Info() front.Info { return d.info }
+func (d *driver) Info() socket.Info { return d.info }
 
 // do calls fn with the lock held unless the connection has ended, and then runs everything that is due.
 func (d *driver) do(fn func(now core.Now)) {

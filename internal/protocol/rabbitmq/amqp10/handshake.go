@@ -5,8 +5,9 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/front/auth/oauth"
+	"trine/internal/front/events"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/amqp10/encoding"
 	"trine/internal/protocol/rabbitmq/amqp10/wire"
 	"trine/internal/protocol/rabbitmq/model"
@@ -35,7 +36,7 @@ func (c *conn) onHeader(header []byte) {
 	out := c.wire.Out()
 	out.B = append(out.B, expected...)
 	if string(header) != expected {
-		front.Refuse(c.wire, front.Refusal{User: c.User(), Asked: "connection", Text: problem})
+		socket.Refuse(c.wire, events.Refusal{User: c.User(), Asked: "connection", Text: problem})
 		c.disconnect(wire.Errorf(wire.NotAllowed, "%s", problem))
 		return
 	}

@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"trine/internal/front"
 	"trine/internal/front/fronttest"
 	"trine/internal/front/fronttest/leaks"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/amqp10/encoding"
 	"trine/internal/protocol/rabbitmq/amqp10/management"
 	"trine/internal/protocol/rabbitmq/amqp10/wire"
@@ -44,16 +44,16 @@ type server struct {
 }
 
 func newServer(t *testing.T, o model.Options) *server {
-	return serve(t, fronttest.New(fronttest.RealTime()), o, front.Options{})
+	return serve(t, fronttest.New(fronttest.RealTime()), o, socket.Options{})
 }
 
-func serve(t *testing.T, b *fronttest.Broker, o model.Options, listen front.Options) *server {
+func serve(t *testing.T, b *fronttest.Broker, o model.Options, listen socket.Options) *server {
 	o.Log, listen.Log, listen.Name = discard, discard, "amqp"
 	s := &server{t: t, core: b, broker: model.NewBroker(b, o)}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
-	listen.Open = func(w front.Wire) front.Conn { return Open(s.broker, w) }
-	listener := front.Serve(l, listen)
+	listen.Open = func(w socket.Wire) socket.Conn { return Open(s.broker, w) }
+	listener := socket.Serve(l, listen)
 	s.addr = listener.Addr().String()
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), testTimeout)

@@ -8,7 +8,7 @@ import (
 	"unicode/utf8"
 
 	"trine/internal/core"
-	"trine/internal/front"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/amqp10/wire"
 	"trine/internal/protocol/rabbitmq/model"
 )
@@ -81,16 +81,16 @@ func TestDynamicQueueNameHasNoLineBreak(t *testing.T) {
 }
 
 func TestStreamLinksWithoutCreditKeepLimitedEntries(t *testing.T) {
-	t.Run("per connection", func(t *testing.T) { testKeptEntries(t, 700, front.NewBudget(front.NodeBytesMax), 64<<20) })
-	t.Run("per node", func(t *testing.T) { testKeptEntries(t, 20, front.NewBudget(4<<20), 1<<20) })
+	t.Run("per connection", func(t *testing.T) { testKeptEntries(t, 700, socket.NewBudget(socket.NodeBytesMax), 64<<20) })
+	t.Run("per node", func(t *testing.T) { testKeptEntries(t, 20, socket.NewBudget(4<<20), 1<<20) })
 }
 
-func testKeptEntries(t *testing.T, links uint32, budget *front.Budget, limit int) {
+func testKeptEntries(t *testing.T, links uint32, budget *socket.Budget, limit int) {
 	const size = 120 << 10
 	s := newServer(t, model.Options{LinkMax: 1000, Budget: budget})
 	s.declare("log", "stream", "small", strings.Repeat("x", size))
 	loopback := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}
-	d := &driver{core: s.core, info: front.Info{ID: 1 << 20, Local: loopback, Remote: loopback}}
+	d := &driver{core: s.core, info: socket.Info{ID: 1 << 20, Local: loopback, Remote: loopback}}
 	d.conn = Open(s.broker, d).(*conn)
 	defer d.close()
 	d.feed(append(handshake(plain("guest", "guest"), wire.Open{}), frames(&wire.Begin{HandleMax: links})...))
@@ -100,7 +100,7 @@ func testKeptEntries(t *testing.T, links uint32, budget *front.Budget, limit int
 		}
 		s.eventually("every link has used its credit", func() (done bool) {
 			d.do(func(core.Now) {
-				d.out = front.Output{}
+				d.out = socket.Output{}
 				done = d.conn.sessions[0].deliveries == uint64(links*credit)
 			})
 			d.do(d.conn.Drained)

@@ -16,6 +16,7 @@ import (
 	"trine/internal/front/auth"
 	"trine/internal/front/auth/oauth/oauthtest"
 	"trine/internal/front/fronttest"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/amqp10/wire"
 	"trine/internal/protocol/rabbitmq/model"
@@ -87,7 +88,7 @@ func TestTokens(t *testing.T) {
 	gate, err := auth.New(b.Cluster(), auth.Options{OAuth: issuer.Verifier()})
 	must(t, err)
 	must(t, gate.Await(t.Context()))
-	s := serve(t, b, model.Options{Gate: gate}, front.Options{})
+	s := serve(t, b, model.Options{Gate: gate}, socket.Options{})
 	s.declare("q", "classic")
 	connect := func(scopes ...string) *peer {
 		return s.dial().open("", issuer.Token("app", time.Hour, scopes...), wire.Open{}).begin()

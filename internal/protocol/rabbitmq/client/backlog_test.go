@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"trine/internal/front"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/wire"
 )
 
@@ -45,7 +45,7 @@ func deliverNumbered(server net.Conn, channel uint16, count int) int {
 func TestWaitingMessagesAreSpooledInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const count = 60
-		budget := front.NewBudget(1 << 30)
+		budget := socket.NewBudget(1 << 30)
 		ch, server := openChannel(t, budget)
 		spool := withSpool(t, ch, 1<<40)
 		if n := deliverNumbered(server, 1, count); n != count || ch.Spooled() != count-15 {
@@ -80,7 +80,7 @@ func TestWaitingMessagesAreSpooledInOrder(t *testing.T) {
 
 func TestSlowDestinationDoesNotSlowReading(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ch, server := openChannel(t, front.NewBudget(1<<30))
+		ch, server := openChannel(t, socket.NewBudget(1<<30))
 		withSpool(t, ch, 1<<40)
 		go func() {
 			for ch.Err() == nil {
@@ -105,7 +105,7 @@ func TestSlowDestinationDoesNotSlowReading(t *testing.T) {
 
 func TestBlockedChannelDoesNotBlockOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		blocked, server := openChannel(t, front.NewBudget(1<<30))
+		blocked, server := openChannel(t, socket.NewBudget(1<<30))
 		withSpool(t, blocked, 1<<40)
 		time.AfterFunc(time.Second, func() { _, _ = server.Write(wire.AppendMethod(nil, 2, &wire.ChannelOpenOk{})) })
 		other, err := blocked.Conn.Channel(t.Context())
@@ -130,7 +130,7 @@ func TestReadingStopsIfMessagesCannotBeSpooled(t *testing.T) {
 		noAck bool
 	}{"near the disk alarm": {free: 5 << 19}, "without acknowledgments": {free: 1 << 40, noAck: true}} {
 		synctest.Test(t, func(t *testing.T) {
-			ch, server := openChannel(t, front.NewBudget(1<<30))
+			ch, server := openChannel(t, socket.NewBudget(1<<30))
 			withSpool(t, ch, c.free)
 			time.AfterFunc(time.Second, func() { _, _ = server.Write(wire.AppendMethod(nil, 1, &wire.BasicConsumeOk{})) })
 			if _, err := ch.Call(t.Context(), &wire.BasicConsume{NoAck: c.noAck}); err != nil {
@@ -148,7 +148,7 @@ func TestReadingStopsIfMessagesCannotBeSpooled(t *testing.T) {
 
 func TestOversizedMessageKeepsTheConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ch, server := openChannel(t, front.NewBudget(1<<30))
+		ch, server := openChannel(t, socket.NewBudget(1<<30))
 		deliver := wire.AppendDeliver(nil, 1, "consumer", 1, false, "", "key")
 		const part, size = 1 << 16, MessageSizeMax + 1<<16
 		_, _ = server.Write(wire.AppendHeader(deliver, 1, size, wire.NoProperties))
@@ -166,7 +166,7 @@ func TestOversizedMessageKeepsTheConnection(t *testing.T) {
 
 func TestOversizedPropertiesEndOnlyTheChannel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ch, _ := openChannel(t, front.NewBudget(1<<30))
+		ch, _ := openChannel(t, socket.NewBudget(1<<30))
 		f := wire.Fields{Flags: wire.HasHeaders, Headers: wire.Table(nil).PutString("h", strings.Repeat("x", defaultFrameMax))}
 		if ch.Publish(&Message{Properties: f.Append(nil)}, false); !IsCode(ch.Err(), wire.PreconditionFailed) || ch.Conn.Err() != nil {
 			t.Errorf("channel: %v; connection: %v", ch.Err(), ch.Conn.Err())

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"trine/internal/front"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/wire"
 )
 
@@ -32,7 +32,7 @@ type Conn struct {
 	socket     net.Conn
 	in         *bufio.Reader
 	frame      []byte // the reader's buffer for one frame
-	budget     *front.Budget
+	budget     *socket.Budget
 	spool      *Spool
 	frameMax   int
 	channelMax int

@@ -9,12 +9,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"trine/internal/front"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/wire"
 )
 
 // openChannel returns a channel to a scripted server, which discards what it receives. Call it in a synctest bubble.
-func openChannel(t *testing.T, budget *front.Budget) (ch *Channel, server net.Conn) {
+func openChannel(t *testing.T, budget *socket.Budget) (ch *Channel, server net.Conn) {
 	socket, server := net.Pipe()
 	t.Cleanup(func() { _ = server.Close() })
 	go func() {
@@ -44,7 +44,7 @@ func delivery(p wire.Properties, size int) []byte {
 
 func TestPropertiesAreKeptByteForByte(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ch, server := openChannel(t, front.NewBudget(1<<30))
+		ch, server := openChannel(t, socket.NewBudget(1<<30))
 		// Libraries that decode properties lose empty strings, the order of headers, and repeated headers.
 		f := wire.Fields{Flags: wire.HasContentType | wire.HasHeaders, Headers: wire.Table(nil).PutInt("z", 1).PutInt32("a", 2).PutBool("z", true)}
 		_, _ = server.Write(delivery(f.Append(nil), 0))
@@ -58,7 +58,7 @@ func TestPropertiesAreKeptByteForByte(t *testing.T) {
 func TestReadingStopsAtTheMemoryLimit(t *testing.T) {
 	for budgetSize, want := range map[int64]int{1 << 30: 15, 4 << 20: 3} {
 		synctest.Test(t, func(t *testing.T) {
-			budget := front.NewBudget(budgetSize)
+			budget := socket.NewBudget(budgetSize)
 			ch, server := openChannel(t, budget)
 			budget.Count(func() (int64, bool) { return 0, budgetSize < 1<<30 && ch.Conn.retained > 3<<20 })
 			go func() { _, _ = server.Write(bytes.Repeat(delivery(wire.NoProperties, 1<<20), 20)) }()
@@ -93,7 +93,7 @@ func TestMisbehavingServerEndsTheConnection(t *testing.T) {
 		{wire.AppendHeader(bytes.Clone(deliver), 1, 1<<40, wire.NoProperties), "malformed"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			ch, server := openChannel(t, front.NewBudget(1<<30))
+			ch, server := openChannel(t, socket.NewBudget(1<<30))
 			_, _ = server.Write(c.sent)
 			if <-ch.Done(); !strings.Contains(ch.Err().Error(), c.want) {
 				t.Errorf("got %q, want %q", ch.Err(), c.want)
@@ -104,7 +104,7 @@ func TestMisbehavingServerEndsTheConnection(t *testing.T) {
 
 func TestCallWaitsWhileReadingIsPaused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ch, server := openChannel(t, front.NewBudget(1<<30))
+		ch, server := openChannel(t, socket.NewBudget(1<<30))
 		deliveries := bytes.Repeat(delivery(wire.NoProperties, retainedMax/2), 2)
 		go func() { _, _ = server.Write(wire.AppendMethod(deliveries, 1, &wire.QueueBindOk{})) }()
 		release := time.AfterFunc(callTimeout*3/2, func() { ch.Release(ch.Messages()[0]) })

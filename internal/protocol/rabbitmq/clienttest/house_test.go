@@ -13,6 +13,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/fronttest"
 	"trine/internal/front/fronttest/leaks"
+	"trine/internal/front/socket"
 	amqp "trine/internal/protocol/rabbitmq/amqp091"
 )
 
@@ -23,7 +24,7 @@ type house struct {
 	t      *testing.T
 	broker *fronttest.Broker
 	front  *amqp.Front
-	server *front.Server
+	server *socket.Server
 }
 
 func newHouse(t *testing.T, o amqp.Options, with ...fronttest.Option) *house {
@@ -47,7 +48,7 @@ func houseOnSeam(t *testing.T, seam front.Core, b *fronttest.Broker, o amqp.Opti
 	if err != nil {
 		t.Fatal(err)
 	}
-	h.server = front.Serve(l, front.Options{Name: "amqp", Open: h.front.Open, Log: o.Log})
+	h.server = socket.Serve(l, socket.Options{Name: "amqp", Open: h.front.Open, Log: o.Log})
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 		defer cancel()

@@ -13,6 +13,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/auth"
 	"trine/internal/front/fronttest"
+	"trine/internal/front/socket"
 	amqp "trine/internal/protocol/rabbitmq/amqp091"
 )
 
@@ -39,7 +40,7 @@ func TestLimitsCountOverAllNodes(t *testing.T) {
 		f := amqp.New(seat{b, n.Peer}, amqp.Options{Gate: g, Log: slog.New(slog.DiscardHandler)})
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		ok(t, err)
-		s := front.Serve(l, front.Options{Name: "amqp", Open: f.Open})
+		s := socket.Serve(l, socket.Options{Name: "amqp", Open: f.Open})
 		defer func() { ok(t, s.Shutdown(ctx)) }()
 		at = append(at, l.Addr().String())
 		if n.Self {

@@ -9,8 +9,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front"
 	"trine/internal/front/bulk"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/amqp091"
 	"trine/internal/protocol/rabbitmq/message"
 	"trine/internal/protocol/rabbitmq/topology"
@@ -118,7 +118,7 @@ func (s *subscription) Close() {
 	s.conn.Close()
 }
 
-func (s *subscription) Client() front.Client {
+func (s *subscription) Client() socket.Client {
 	client := s.conn.Client()
 	client.Software, client.Sent = "trine consume", s.sent.Load()
 	return client

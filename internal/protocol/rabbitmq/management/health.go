@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/core/forecast"
 	"trine/internal/front"
 	"trine/internal/protocol/rabbitmq/amqp091"
 	"trine/internal/protocol/rabbitmq/topology"
@@ -189,9 +190,9 @@ func (s *server) surveys(c *call) func(*core.Stream) *core.Survey {
 
 // critical returns the queues of some kinds that have a replica here, and for which the forecast
 // without this node is bad.
-func (s *server) critical(c *call, bad func(core.Forecast) bool, kinds ...string) []object {
+func (s *server) critical(c *call, bad func(forecast.Forecast) bool, kinds ...string) []object {
 	leader := s.surveys(c)
-	self, seen := []core.NodeID{s.f.Core().Self().Node}, core.NewSurveyedOutlook(s.f.Core().Cluster().Nodes(), leader)
+	self, seen := []core.NodeID{s.f.Core().Self().Node}, forecast.NewSurveyedOutlook(s.f.Core().Cluster().Nodes(), leader)
 	all := []object{}
 	for _, q := range s.f.View().Queues("") {
 		here := slices.ContainsFunc(q.Stream.Members, func(m core.Member) bool { return m.Node == self[0] })
@@ -207,7 +208,7 @@ func (s *server) quorumCritical(c *call) (any, error) {
 	if len(s.f.Core().Cluster().Nodes()) == 1 {
 		return object{"status": "ok", "reason": "single node cluster"}, nil
 	}
-	qs := s.critical(c, func(f core.Forecast) bool { return f.Service < core.Serving || f.Unknown }, topology.Quorum, topology.Stream)
+	qs := s.critical(c, func(f forecast.Forecast) bool { return f.Service < forecast.Serving || f.Unknown }, topology.Quorum, topology.Stream)
 	if s.criticalForMetadata(c) {
 		qs = append(qs, object{"name": "rabbitmq_metadata", "virtual_host": "(not applicable)", "type": "process",
 			"readable_name": "cluster metadata"})
@@ -225,7 +226,7 @@ func (s *server) criticalForMetadata(c *call) bool {
 	nodes := s.f.Core().Cluster().Nodes()
 	for _, n := range nodes {
 		if n.Self && n.Voter {
-			o := core.NewSurveyedOutlook(nodes, surveys)
+			o := forecast.NewSurveyedOutlook(nodes, surveys)
 			return o.Metadata().Unknown || !o.MetadataCommits([]core.NodeID{n.Node})
 		}
 	}
@@ -236,7 +237,7 @@ func (s *server) mirrorCritical(c *call) (any, error) {
 	if len(s.f.Core().Cluster().Nodes()) == 1 {
 		return object{"status": "ok", "reason": "single node cluster"}, nil
 	}
-	qs := s.critical(c, func(f core.Forecast) bool { return f.Loses > core.LosesNothing }, "mirrored")
+	qs := s.critical(c, func(f forecast.Forecast) bool { return f.Loses > forecast.LosesNothing }, "mirrored")
 	if len(qs) == 0 {
 		return well()
 	}
@@ -292,7 +293,7 @@ func (s *server) leaderless(c *call) (any, error) {
 	}
 	seen, qs := s.outlook(), []object{}
 	for _, q := range s.f.View().Queues(host) {
-		if q.Kind == topology.Quorum && re.MatchString(q.Name) && seen.Service(q.Stream) != core.Serving {
+		if q.Kind == topology.Quorum && re.MatchString(q.Name) && seen.Service(q.Stream) != forecast.Serving {
 			qs = append(qs, object{"name": q.Name, "virtual_host": q.VHost, "type": "quorum",
 				"readable_name": "queue '" + q.Name + "' in vhost '" + q.VHost + "'"})
 		}

@@ -9,10 +9,10 @@ import (
 	"sync"
 
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/protocol/rabbitmq/amqp091"
 
 	"trine/internal/front/auth"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
 )
@@ -283,7 +283,7 @@ func (s *server) each(c *call, list []object, host string,
 // they are about the same virtual host. After an error it is of no more use.
 type declarer struct {
 	f      *amqp091.Front
-	client front.Info
+	client socket.Info
 	host   string
 	conn   *amqp091.LocalConn
 }

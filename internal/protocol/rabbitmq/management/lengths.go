@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/core/forecast"
 	"trine/internal/front/counters"
 	"trine/internal/protocol/rabbitmq/topology"
 )
@@ -92,7 +93,7 @@ func (s *server) totals(c *call, host *string) object {
 		of := map[core.StreamID]string{}
 		seen := s.outlook()
 		for _, q := range s.f.View().Queues("") {
-			if seen.Service(q.Stream) == core.Stopped { // it would not answer
+			if seen.Service(q.Stream) == forecast.Stopped { // it would not answer
 				continue
 			}
 			all = append(all, q.Stream)

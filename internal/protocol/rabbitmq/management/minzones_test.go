@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/forecast"
 	"trine/internal/protocol/rabbitmq/declare"
 	"trine/internal/protocol/rabbitmq/wire"
 )
@@ -16,7 +17,7 @@ func TestQueueBelowItsMinimumOfZonesIsNotDown(t *testing.T) {
 		nodes = append(nodes, core.NodeInfo{Peer: core.Peer{Node: id, Disk: disk}, Rack: rack, Alive: rack == "west", Voter: true})
 		st.Members = append(st.Members, core.Member{Node: id, Disk: disk, InSync: true})
 	}
-	if got := stateOf(st, core.NewOutlook(nodes)); got != "read_only" {
+	if got := stateOf(st, forecast.NewOutlook(nodes)); got != "read_only" {
 		t.Errorf("got state %q", got)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/core/forecast"
 	"trine/internal/protocol/rabbitmq/amqp091"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
@@ -30,7 +31,7 @@ var early = []string{"name", "vhost", "type", "durable", "auto_delete", "exclusi
 	"online", "slave_nodes", "synchronised_slave_nodes"}
 
 // basic is a queue as the catalog has it.
-func (s *server) basic(q *topology.QueueInfo, seen *core.Outlook) object {
+func (s *server) basic(q *topology.QueueInfo, seen *forecast.Outlook) object {
 	kind := q.Kind
 	if kind == "mirrored" {
 		kind = topology.Classic
@@ -74,13 +75,13 @@ func (s *server) basic(q *topology.QueueInfo, seen *core.Outlook) object {
 }
 
 // stateOf says how a queue is, in RabbitMQ's words.
-func stateOf(s *core.Stream, seen *core.Outlook) string {
+func stateOf(s *core.Stream, seen *forecast.Outlook) string {
 	switch is := seen.Service(s); {
-	case is == core.Stopped && s.Policy.Raft():
+	case is == forecast.Stopped && s.Policy.Raft():
 		return "minority"
-	case is == core.ReadOnly && s.Policy.MinZones > 1 && !seen.OutOfSpace(s): // RabbitMQ has no such state
+	case is == forecast.ReadOnly && s.Policy.MinZones > 1 && !seen.OutOfSpace(s): // RabbitMQ has no such state
 		return "read_only"
-	case is != core.Serving && !(is == core.ReadOnly && seen.OutOfSpace(s)): // a disk alarm leaves queues running
+	case is != forecast.Serving && !(is == forecast.ReadOnly && seen.OutOfSpace(s)): // a disk alarm leaves queues running
 		return "down"
 	case s.Changing:
 		return "syncing"
@@ -89,7 +90,9 @@ func stateOf(s *core.Stream, seen *core.Outlook) string {
 }
 
 // outlook judges queues by the nodes as they are now.
-func (s *server) outlook() *core.Outlook { return core.NewOutlook(s.f.Core().Cluster().Nodes()) }
+func (s *server) outlook() *forecast.Outlook {
+	return forecast.NewOutlook(s.f.Core().Cluster().Nodes())
+}
 
 // known are the queues that a request is about, and their counts once filled.
 type known struct {

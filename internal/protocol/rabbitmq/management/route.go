@@ -11,6 +11,8 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/auth"
+	"trine/internal/front/events"
+	"trine/internal/front/socket"
 )
 
 // who says whom a route is for, by the tags that a user has.
@@ -50,7 +52,7 @@ type call struct {
 	silent    []core.NodeID // running nodes whose part the last gather lacks
 }
 
-func (c *call) info() front.Info { return auth.InfoOf(c.Request) }
+func (c *call) info() socket.Info { return auth.InfoOf(c.Request) }
 
 // arg gives a part of the path, or "".
 func (c *call) arg(i int) string {
@@ -105,9 +107,9 @@ func (s *server) loginFailure(c *call, err error) error {
 	case g == nil || g.OAuth() == nil || basic && err != auth.ErrPasswordsDisabled:
 		return called(http.StatusUnauthorized, "not_authorized", "Not_Authorized")
 	case core.KindOf(err) != core.Denied:
-		return called(http.StatusServiceUnavailable, "service_unavailable", front.Why(err))
+		return called(http.StatusServiceUnavailable, "service_unavailable", events.Why(err))
 	}
-	return called(http.StatusUnauthorized, "not_authorized", front.Why(err))
+	return called(http.StatusUnauthorized, "not_authorized", events.Why(err))
 }
 
 // login finds out who asks.

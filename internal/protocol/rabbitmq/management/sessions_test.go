@@ -10,7 +10,7 @@ import (
 
 	goamqp "github.com/Azure/go-amqp"
 
-	"trine/internal/front"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/amqp10"
 	"trine/internal/protocol/rabbitmq/metrics"
 )
@@ -22,7 +22,7 @@ func TestAMQP10ConnectionsAreListedAndClosed(t *testing.T) {
 	s.want(201, "PUT", "queues/%2F/jobs", object{"durable": true, "arguments": object{"x-single-active-consumer": true}})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	address := s.listen(front.Options{Open: func(w front.Wire) front.Conn { return amqp10.Open(s.api.f.Broker, w) }})
+	address := s.listen(socket.Options{Open: func(w socket.Wire) socket.Conn { return amqp10.Open(s.api.f.Broker, w) }})
 	conn, err := goamqp.Dial(ctx, "amqp://app:app@"+address, &goamqp.ConnOptions{ContainerID: "worker-1"})
 	s.must(err)
 	defer conn.Close()

@@ -13,10 +13,10 @@ import (
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
-	"trine/internal/front"
 	"trine/internal/front/auth"
 	"trine/internal/front/counters"
 	"trine/internal/front/fronttest"
+	"trine/internal/front/socket"
 	amqp "trine/internal/protocol/rabbitmq/amqp091"
 )
 
@@ -60,7 +60,7 @@ func stageOn(t *testing.T, b *fronttest.Broker, o amqp.Options) *stage {
 	if err != nil {
 		t.Fatal(err)
 	}
-	server := front.Serve(l, front.Options{Name: "amqp", Open: f.Open, Log: quiet})
+	server := socket.Serve(l, socket.Options{Name: "amqp", Open: f.Open, Log: quiet})
 	s := &stage{t: t, core: b, at: server.Addr().String(), time: time.Now().Truncate(counters.Interval).Add(time.Hour)}
 	s.api = New(f, Options{Log: quiet, Dir: "data", Disk: func() (int64, int64) { return 1 << 30, 1 << 20 }})
 	s.api.sampler.stop() // samples are taken by the test

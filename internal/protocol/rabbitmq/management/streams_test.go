@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"trine/internal/front"
 	"trine/internal/front/counters"
 	"trine/internal/front/monitor"
 	"trine/internal/front/prom"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/metrics"
 	"trine/internal/protocol/rabbitmq/stream"
 	"trine/internal/protocol/rabbitmq/stream/coordinator"
@@ -23,11 +23,11 @@ import (
 )
 
 // listen starts another listener of the stage, and returns its address.
-func (s *stage) listen(o front.Options) string {
+func (s *stage) listen(o socket.Options) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	s.must(err)
 	o.Name, o.Log = "amqp", slog.New(slog.DiscardHandler)
-	server := front.Serve(l, o)
+	server := socket.Serve(l, o)
 	s.t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 		defer cancel()
@@ -39,7 +39,7 @@ func (s *stage) listen(o front.Options) string {
 func (s *stage) listenForStreams() (string, *stream.Server) {
 	groups := coordinator.New(s.core, slog.New(slog.DiscardHandler))
 	s.t.Cleanup(groups.Close)
-	server := stream.NewServer(s.api.f.Broker, stream.Options{Coordinator: groups, Budget: front.NewBudget(1 << 30)})
+	server := stream.NewServer(s.api.f.Broker, stream.Options{Coordinator: groups, Budget: socket.NewBudget(1 << 30)})
 	return s.listen(server.ListenerOptions()), server
 }
 

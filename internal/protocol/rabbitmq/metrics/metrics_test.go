@@ -13,8 +13,8 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 	"trine/internal/core"
 
-	"trine/internal/front"
 	"trine/internal/front/auth"
+	"trine/internal/front/socket"
 	amqp "trine/internal/protocol/rabbitmq/amqp091"
 
 	"trine/internal/front/counters"
@@ -35,7 +35,7 @@ func stage(t *testing.T) *Metrics {
 	m := New(f, Options{Release: "1.2.3", Cluster: func() string { return "id" }, Led: monitor.NewLed(b.Log()), Traffic: n,
 		Disk: func() (free, least int64) { return 5, 1 }})
 	ctx := t.Context()
-	d := amqp.OpenLocal(f, auth.Principal{}, "/", front.Info{})
+	d := amqp.OpenLocal(f, auth.Principal{}, "/", socket.Info{})
 	defer d.Close()
 	for _, kind := range []string{"classic", "quorum", "stream"} {
 		_, err := d.Call(ctx, &wire.QueueDeclare{Queue: kind, Durable: true,
@@ -140,7 +140,7 @@ func TestStreamConsumersAndGetsAreCounted(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	server := front.Serve(l, front.Options{Name: "amqp", Open: m.f.Open, Log: slog.New(slog.DiscardHandler)})
+	server := socket.Serve(l, socket.Options{Name: "amqp", Open: m.f.Open, Log: slog.New(slog.DiscardHandler)})
 	defer server.Shutdown(t.Context())
 	conn, err := amqp091.Dial("amqp://guest:guest@" + l.Addr().String())
 	if err != nil {

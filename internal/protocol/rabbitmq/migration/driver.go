@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/front/auth"
 	"trine/internal/front/links"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/amqp091"
 	"trine/internal/protocol/rabbitmq/management"
 	"trine/internal/protocol/rabbitmq/transfer"
@@ -24,7 +24,7 @@ type Driver struct {
 	Management *management.Server
 	Transfers  *transfer.Supervisor
 	Links      *links.Manager
-	Budget     *front.Budget
+	Budget     *socket.Budget
 	Log        *slog.Logger
 }
 

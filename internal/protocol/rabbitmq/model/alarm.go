@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/front"
+	"trine/internal/front/socket"
 )
 
 // alarm tracks why a connection is blocked: the node is low on memory, every disk is full, or the only disk of a
@@ -16,7 +16,7 @@ type alarm struct {
 	allFull   bool          // it has published while every disk was full
 	lowMemory bool
 	parked    []parkedRecord
-	pace      front.Pace
+	pace      socket.Pace
 
 	lowMemoryAt core.Time // when lowMemory becomes true, or 0
 	recheckAt   core.Time // when the disks are checked again, or 0
@@ -134,10 +134,10 @@ func (c *Client) checkAlarms(now core.Time) core.Time {
 }
 
 // SetPace implements front.Paced. A protocol with heartbeats wraps it to restart its idle timer.
-func (c *Client) SetPace(now core.Now, p front.Pace) {
+func (c *Client) SetPace(now core.Now, p socket.Pace) {
 	a := &c.alarm
-	a.pace, a.lowMemoryAt, a.lowMemory = p, 0, a.lowMemory && p == front.Short
-	if p == front.Short && !a.lowMemory {
+	a.pace, a.lowMemoryAt, a.lowMemory = p, 0, a.lowMemory && p == socket.Short
+	if p == socket.Short && !a.lowMemory {
 		a.lowMemoryAt = now.Mono + lowMemoryDelay
 		c.wire.TickAt(a.lowMemoryAt)
 	}
@@ -145,4 +145,4 @@ func (c *Client) SetPace(now core.Now, p front.Pace) {
 }
 
 // Throttled reports whether the node has stopped reading the socket. Missing heartbeats are then not the peer's fault.
-func (c *Client) Throttled() bool { return c.alarm.pace != front.Flowing }
+func (c *Client) Throttled() bool { return c.alarm.pace != socket.Flowing }

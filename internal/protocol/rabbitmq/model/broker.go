@@ -14,6 +14,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/forward"
 	"trine/internal/front/interop/sharing"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/interop"
 	"trine/internal/protocol/rabbitmq/topology"
@@ -61,7 +62,7 @@ type Broker struct {
 	counters  [len(Protocols)]protocolCounters
 	churn     topology.Churn
 	usage     *usageTracker
-	returning front.Returning // clients that were redirected to other nodes
+	returning socket.Returning // clients that were redirected to other nodes
 
 	limits          atomic.Pointer[Limits]
 	fullDisks       atomic.Pointer[fullDisks]
@@ -109,7 +110,7 @@ func (o *Options) setDefaults() {
 		o.Rand = rand.Reader
 	}
 	if o.Budget == nil {
-		o.Budget = front.NewBudget(front.NodeBytesMax)
+		o.Budget = socket.NewBudget(socket.NodeBytesMax)
 	}
 	if o.Clock == nil {
 		o.Clock = front.SystemClock()
@@ -129,7 +130,7 @@ func (b *Broker) View() *topology.View { return b.view }
 func (b *Broker) Gate() acl.Gate { return b.opts.Gate }
 
 // Budget returns the node's memory budget.
-func (b *Broker) Budget() *front.Budget { return b.opts.Budget }
+func (b *Broker) Budget() *socket.Budget { return b.opts.Budget }
 
 // Log returns the logger.
 func (b *Broker) Log() *slog.Logger { return b.log }

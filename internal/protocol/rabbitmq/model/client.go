@@ -10,9 +10,10 @@ import (
 	"sync/atomic"
 
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/front/auth"
 	"trine/internal/front/auth/oauth"
+	"trine/internal/front/events"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/message"
 	"trine/internal/protocol/rabbitmq/wire"
@@ -50,7 +51,7 @@ type Client struct {
 	Slab message.Slab
 
 	broker   *Broker
-	wire     front.Wire
+	wire     socket.Wire
 	protocol Protocol
 	handler  ClientHandler
 	state    clientState
@@ -83,7 +84,7 @@ type Client struct {
 }
 
 // Connect registers a new connection. The Client stays registered until its Closed method is called.
-func (b *Broker) Connect(w front.Wire, p Protocol, h ClientHandler) *Client {
+func (b *Broker) Connect(w socket.Wire, p Protocol, h ClientHandler) *Client {
 	c := b.newClient(w, p, h)
 	b.registry.add(c)
 	return c
@@ -94,7 +95,7 @@ const LocalSpace = 1 << 63
 
 // ConnectLocal returns an open Client for a principal that was already admitted to the virtual host. It is neither
 // listed nor counted. A principal without a name has every permission. The ID of w must contain LocalSpace.
-func (b *Broker) ConnectLocal(w front.Wire, h ClientHandler, p auth.Principal, vhost string) *Client {
+func (b *Broker) ConnectLocal(w socket.Wire, h ClientHandler, p auth.Principal, vhost string) *Client {
 	c := b.newClient(w, AMQP091, h)
 	c.user, c.token = p.User, p.Token
 	c.enter(vhost)
@@ -104,7 +105,7 @@ func (b *Broker) ConnectLocal(w front.Wire, h ClientHandler, p auth.Principal, v
 	return c
 }
 
-func (b *Broker) newClient(w front.Wire, p Protocol, h ClientHandler) *Client {
+func (b *Broker) newClient(w socket.Wire, p Protocol, h ClientHandler) *Client {
 	return &Client{broker: b, wire: w, protocol: p, handler: h, Limits: b.limits.Load(),
 		channels: map[uint16]*Channel{}, consumers: map[core.ConsumerID]*Consumer{}}
 }
@@ -240,13 +241,13 @@ func (c *Client) Closed(_ core.Now, err error) {
 
 // RecordRefusal adds a failed request to the node's list of refusals, with the remedy for a missing permission.
 func (c *Client) RecordRefusal(request string, err error) {
-	refusal := front.Refusal{User: c.user, Asked: cmp.Or(request, "connection"), Text: err.Error()}
+	refusal := events.Refusal{User: c.user, Asked: cmp.Or(request, "connection"), Text: err.Error()}
 	if d := auth.DenialIn(err); d != nil {
 		if refusal.Remedy = d.Remedy(); refusal.Remedy.Command == "" {
 			refusal.Text += "; " + d.Reason() // it names the missing scope of a token
 		}
 	}
-	front.Refuse(c.wire, refusal)
+	socket.Refuse(c.wire, refusal)
 }
 
 func (c *Client) sortedChannels() []*Channel {

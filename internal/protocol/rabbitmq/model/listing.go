@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/topology"
 )
 
@@ -233,7 +233,7 @@ func hostPort(a net.Addr) (string, int) {
 }
 
 func (c *Client) traffic() (received, sent uint64) {
-	if m, ok := c.wire.(front.Metered); ok {
+	if m, ok := c.wire.(socket.Metered); ok {
 		return m.Traffic()
 	}
 	return 0, 0
@@ -258,7 +258,7 @@ func (c *Client) property(name string) string {
 }
 
 // Tell implements front.Teller.
-func (c *Client) Tell(info *front.Client) {
+func (c *Client) Tell(info *socket.Client) {
 	info.User, info.OAuth, info.VHost, info.Since = c.user, c.token != nil, c.vhost, c.since
 	info.Name = cmp.Or(c.property("connection_name"), c.ContainerID)
 	info.Software = strings.TrimSpace(c.property("product") + " " + c.property("version"))
@@ -268,8 +268,8 @@ func (c *Client) Tell(info *front.Client) {
 		info.Unacked = c.unacked()
 	}
 	for id, cs := range c.consumers {
-		if len(info.Reads) < front.ReadsMax {
-			info.Reads = append(info.Reads, front.Reading{Name: cs.Queue.Name, Tag: cs.opts.Attach.Tag, ConsumerID: id})
+		if len(info.Reads) < socket.ReadsMax {
+			info.Reads = append(info.Reads, socket.Reading{Name: cs.Queue.Name, Tag: cs.opts.Attach.Tag, ConsumerID: id})
 		}
 	}
 }

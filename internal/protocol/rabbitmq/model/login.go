@@ -8,8 +8,9 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/front/auth"
+	"trine/internal/front/events"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
@@ -78,7 +79,7 @@ func (c *Client) loginWithToken(token string, response []byte, done func(error))
 }
 
 func (c *Client) refuseLogin(user string, reason error) error {
-	front.RefuseLogin(c.wire, user, reason)
+	socket.RefuseLogin(c.wire, user, reason)
 	e := wire.Errorf(wire.AccessRefused, "Login was refused using authentication mechanism %s. "+
 		"For details see the broker logfile.", c.mechanism)
 	e.Cause = reason
@@ -116,7 +117,7 @@ func (c *Client) afterSync(then func()) {
 func (c *Client) verifyToken(token string, done func(auth.Principal, error)) {
 	resume, info := c.suspend(), c.wire.Info()
 	go func() {
-		defer front.CloseOnPanic(c.wire)
+		defer socket.CloseOnPanic(c.wire)
 		p, err := c.broker.opts.Gate.LoginToken(context.Background(), token, info)
 		resume(func() { done(p, err) })
 	}()
@@ -256,8 +257,8 @@ func (c *Client) replaceSecret(p auth.Principal, err error) error {
 	}
 	if err != nil {
 		c.broker.log.Info("new secret refused", "front", "amqp", "client", c.wire.Info().Remote, "user", c.user,
-			"reason", front.Why(err))
-		front.RefuseLogin(c.wire, c.user, err)
+			"reason", events.Why(err))
+		socket.RefuseLogin(c.wire, c.user, err)
 		return e
 	}
 	c.token, c.rights.Token = p.Token, p.Token
@@ -283,7 +284,7 @@ func (c *Client) closeIfExpired(now core.Time) core.Time {
 		return now + core.Time(min(left, expiryCheckMax))
 	}
 	request := [...]string{"connection.update-secret", "PUT /auth/tokens", "SaslAuthenticate"}[c.protocol]
-	front.Refuse(c.wire, front.Refusal{User: c.user, Asked: "connection",
+	socket.Refuse(c.wire, events.Refusal{User: c.user, Asked: "connection",
 		Text: "OAuth token has expired; send a new one with " + request + " before that"})
 	c.forceClose("OAuth token expired", "credential expired")
 	return 0

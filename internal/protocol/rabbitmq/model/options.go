@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/front/counters"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/acl"
 )
 
@@ -38,7 +38,7 @@ type Options struct {
 	First      FirstUser       // administrator of a new cluster; default guest
 	Rand       io.Reader       // source of generated names; default crypto/rand
 	Clock      func() core.Now // default is the system clock
-	Budget     *front.Budget   // the node's memory budget; the default is a separate one
+	Budget     *socket.Budget  // the node's memory budget; the default is a separate one
 	Traffic    *counters.Meter // optional
 	Log        *slog.Logger
 

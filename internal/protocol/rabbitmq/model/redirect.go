@@ -6,10 +6,11 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/auth"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/wire"
 )
 
-var _ front.Redirectable = (*Client)(nil)
+var _ socket.Redirectable = (*Client)(nil)
 
 // Stranded reports whether the client publishes to or consumes from a queue that this node cannot serve, or waits
 // for an answer that needs other nodes.
@@ -32,7 +33,7 @@ func (c *Client) Stranded(now core.Now, r *front.Reach) bool {
 		}
 	}
 	for _, ch := range c.channels {
-		if ch.remoteCalls > 0 && now.Mono-ch.lastCallAt >= front.StrandedWait && (r.Isolated || unserved(ch.inspectedQueue)) {
+		if ch.remoteCalls > 0 && now.Mono-ch.lastCallAt >= socket.StrandedWait && (r.Isolated || unserved(ch.inspectedQueue)) {
 			return true
 		}
 	}

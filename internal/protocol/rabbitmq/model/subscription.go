@@ -6,8 +6,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front"
 	"trine/internal/front/interop/convert"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/message"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
@@ -188,7 +188,7 @@ func (cs *Consumer) Read() {
 		extra = b.reserveRemoteRead(cur.backlogBytes - cur.usualBytes())
 	}
 	cur.read(b.core.Log(), local, extra, func(a core.ReadAnswer) {
-		defer front.CloseOnPanic(cs.channel.client.wire)
+		defer socket.CloseOnPanic(cs.channel.client.wire)
 		defer b.releaseRemoteRead(extra)
 		weight := convert.Weight(a.Batches)
 		if weight <= convert.InlineMax {
@@ -196,7 +196,7 @@ func (cs *Consumer) Read() {
 			return
 		}
 		go func() { // decompression must not delay the event loop
-			defer front.CloseOnPanic(cs.channel.client.wire)
+			defer socket.CloseOnPanic(cs.channel.client.wire)
 			b.decodeSlots <- struct{}{}
 			defer func() { <-b.decodeSlots }()
 			cs.finishRead(cur, cur.decode(a), weight)

@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/front/httpjson"
 	"trine/internal/front/links"
+	"trine/internal/front/socket"
 	"trine/internal/front/textfile"
 	"trine/internal/protocol"
 	"trine/internal/protocol/rabbitmq/acl"
@@ -178,15 +178,15 @@ func (c *Settings) Serve(h *protocol.Host) error {
 	if err != nil {
 		return err
 	}
-	plain := front.Options{Open: openByHeader(a), Handshake: o.Handshake, TakeMax: model.SendTimeout}
+	plain := socket.Options{Open: openByHeader(a), Handshake: o.Handshake, TakeMax: model.SendTimeout}
 	secure := plain
 	secure.TLS = h.ClientTLS
 	return errors.Join(h.Open("amqp", c.Listen, plain), h.Open("amqps", c.ListenTLS, secure), c.serveStreams(h, streams, o))
 }
 
 // openByHeader serves AMQP 1.0 and AMQP 0-9-1 on one port. The latter also answers unknown protocol headers.
-func openByHeader(a *amqp091.Front) func(front.Wire) front.Conn {
-	return front.ByHeader(wire.ProtocolHeaderSize, func(w front.Wire, header []byte) front.Conn {
+func openByHeader(a *amqp091.Front) func(socket.Wire) socket.Conn {
+	return socket.ByHeader(wire.ProtocolHeaderSize, func(w socket.Wire, header []byte) socket.Conn {
 		if amqp10.IsHeader(header) {
 			return amqp10.Open(a.Broker, w)
 		}

@@ -17,10 +17,10 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/front/auth"
 	"trine/internal/front/auth/oauth"
 	"trine/internal/front/fronttest"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/stream/coordinator"
@@ -56,7 +56,7 @@ func (g *gate) Check(_ auth.Principal, needs ...auth.Need) error {
 	return nil
 }
 
-func (g *gate) LoginToken(_ context.Context, token string, _ front.Info) (auth.Principal, error) {
+func (g *gate) LoginToken(_ context.Context, token string, _ socket.Info) (auth.Principal, error) {
 	parts := strings.Split(token, ".")
 	lifetime, err := time.ParseDuration(parts[2])
 	return auth.Principal{User: parts[1], Token: &oauth.Token{Name: parts[1], Expires: time.Now().Add(lifetime)}}, err
@@ -68,13 +68,13 @@ type node struct {
 	core     *fronttest.Broker
 	gate     *gate
 	server   *Server
-	listener *front.Server
-	budget   *front.Budget
+	listener *socket.Server
+	budget   *socket.Budget
 }
 
 func newNode(t testing.TB, options ...fronttest.Option) *node {
 	n := &node{t: t, core: fronttest.New(append(options, fronttest.RealTime())...), gate: &gate{},
-		budget: front.NewBudget(64 << 20)}
+		budget: socket.NewBudget(64 << 20)}
 	log := slog.New(slog.DiscardHandler)
 	groups := coordinator.New(n.core, log)
 	n.server = NewServer(model.NewBroker(n.core, model.Options{Gate: n.gate, Log: log}),
@@ -96,7 +96,7 @@ func startNode(t testing.TB, options ...fronttest.Option) *node {
 	}
 	o := n.server.ListenerOptions()
 	o.Budget, o.Log, o.Handshake = n.budget, slog.New(slog.DiscardHandler), patience
-	n.listener = front.Serve(l, o)
+	n.listener = socket.Serve(l, o)
 	t.Cleanup(func() {
 		n.listener.Shutdown(context.Background())
 		n.eventually("all memory is released", func() bool { return n.budget.Used() == 0 && n.server.unconfirmed.Load() == 0 })

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"trine/internal/core"
-	"trine/internal/front"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/stream/wire"
 	amqpwire "trine/internal/protocol/rabbitmq/wire"
@@ -37,7 +37,7 @@ const (
 type conn struct {
 	*model.Client
 	server  *Server
-	w       front.Wire
+	w       socket.Wire
 	channel *model.Channel // set when the connection is open
 
 	stage          stage
@@ -69,7 +69,7 @@ type timer struct {
 	fn func()
 }
 
-func (s *Server) open(w front.Wire) front.Conn {
+func (s *Server) open(w socket.Wire) socket.Conn {
 	c := &conn{server: s, w: w, frameMax: s.handshakeFrameMax(), deliverVersion: 1,
 		publishers: map[uint8]*publisher{}, subscriptions: map[uint8]*subscription{}}
 	c.Client = s.broker.Connect(w, model.Stream, c)
@@ -250,7 +250,7 @@ func (c *conn) checkHeartbeats(now core.Time) core.Time {
 }
 
 // SetPace implements front.Paced.
-func (c *conn) SetPace(now core.Now, p front.Pace) {
+func (c *conn) SetPace(now core.Now, p socket.Pace) {
 	c.heardAt = now.Mono
 	c.Client.SetPace(now, p)
 }

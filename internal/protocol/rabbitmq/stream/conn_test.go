@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/front/auth"
 	"trine/internal/front/fronttest"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/stream/wire"
 )
 
@@ -113,14 +113,14 @@ func TestInvalidFrameClosesOnlyItsConnection(t *testing.T) {
 
 // manualConn is an open connection whose clock the test advances.
 type manualConn struct {
-	*front.Socketless
-	conn front.Conn
+	*socket.Socketless
+	conn socket.Conn
 	now  atomic.Int64
 }
 
 func newManualConn(t *testing.T, n *node, heartbeat uint32) *manualConn {
 	m := &manualConn{}
-	m.Socketless = front.NewSocketless(loopback, func() core.Now { return core.Now{Mono: core.Time(m.now.Load())} })
+	m.Socketless = socket.NewSocketless(loopback, func() core.Now { return core.Now{Mono: core.Time(m.now.Load())} })
 	m.conn = n.server.open(m.Socketless)
 	t.Cleanup(func() { m.Close(m.conn) })
 	m.advance(core.Second)

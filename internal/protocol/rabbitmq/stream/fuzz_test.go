@@ -6,11 +6,11 @@ import (
 	"testing"
 
 	"trine/internal/core/record"
-	"trine/internal/front"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/stream/wire"
 )
 
-var loopback = front.Info{ID: 1, Local: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 5552},
+var loopback = socket.Info{ID: 1, Local: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 5552},
 	Remote: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 40000}}
 
 func join(frames ...wire.Writer) (b []byte) {
@@ -41,7 +41,7 @@ func FuzzConnection(f *testing.F) {
 		command(wire.DeleteSuperStream).Text("x")), uint8(20))
 	f.Fuzz(func(t *testing.T, input []byte, piece uint8) {
 		n := newNode(t)
-		w := front.NewSocketless(loopback, n.core.Now)
+		w := socket.NewSocketless(loopback, n.core.Now)
 		c := n.server.open(w)
 		w.Feed(c, handshake(0))
 		var out []byte

@@ -3,10 +3,11 @@ package stream
 import (
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/socket"
 	amqpwire "trine/internal/protocol/rabbitmq/wire"
 )
 
-var _ front.Redirectable = (*conn)(nil)
+var _ socket.Redirectable = (*conn)(nil)
 
 // cutOff reports whether the other nodes may be serving clients without this one.
 func cutOff(r *front.Reach) bool { return r.Isolated && !r.QuorumLost }

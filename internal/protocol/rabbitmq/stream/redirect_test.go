@@ -9,6 +9,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/stream/wire"
 )
 
@@ -20,12 +21,12 @@ func TestIsolatedNodeClosesConnectionsAndRefusesNewOnes(t *testing.T) {
 	}
 	conns, o := make(chan *conn, 10), n.server.ListenerOptions()
 	o.Budget, o.Log, o.Handshake = n.budget, slog.New(slog.DiscardHandler), patience
-	o.Open = func(w front.Wire) front.Conn {
+	o.Open = func(w socket.Wire) socket.Conn {
 		c := n.server.open(w)
 		conns <- c.(*conn)
 		return c
 	}
-	n.listener = front.Serve(l, o)
+	n.listener = socket.Serve(l, o)
 	defer n.listener.Shutdown(context.Background())
 	setNodes := func(isolated, peerStopped bool) {
 		n.core.SetNodes([]core.NodeInfo{

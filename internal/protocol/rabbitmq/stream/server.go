@@ -7,6 +7,7 @@ import (
 
 	"trine/internal/core/record"
 	"trine/internal/front"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/stream/coordinator"
 	"trine/internal/protocol/rabbitmq/stream/wire"
@@ -21,9 +22,9 @@ const (
 // Options configures a Server.
 type Options struct {
 	Coordinator *coordinator.Coordinator
-	Budget      *front.Budget // the node's
-	FrameMax    int           // largest frame from a client; default 1 MiB
-	Heartbeat   int           // proposed interval in seconds; default 60, negative for none
+	Budget      *socket.Budget // the node's
+	FrameMax    int            // largest frame from a client; default 1 MiB
+	Heartbeat   int            // proposed interval in seconds; default 60, negative for none
 }
 
 // Server is the stream protocol's front end on one node.
@@ -44,8 +45,8 @@ func NewServer(b *model.Broker, o Options) *Server {
 }
 
 // ListenerOptions returns the options for a listener without TLS.
-func (s *Server) ListenerOptions() front.Options {
-	return front.Options{Open: s.open, BytesMax: unconfirmedBytesMax, TakeMax: model.SendTimeout}
+func (s *Server) ListenerOptions() socket.Options {
+	return socket.Options{Open: s.open, BytesMax: unconfirmedBytesMax, TakeMax: model.SendTimeout}
 }
 
 // Errors returns how often an error code was sent to clients.

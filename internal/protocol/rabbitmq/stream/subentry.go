@@ -5,7 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/stream/wire"
 )
 
@@ -63,7 +63,7 @@ func (c *conn) unpackInBackground(p *publisher, e *wire.Entry) {
 	c.w.Owe(e.Size)
 	s.unconfirmed.Add(int64(e.Size))
 	go func() {
-		defer front.CloseOnPanic(c.w)
+		defer socket.CloseOnPanic(c.w)
 		defer s.unconfirmed.Add(int64(-e.Size))
 		s.unpackSlots <- struct{}{}
 		defer func() { <-s.unpackSlots }()

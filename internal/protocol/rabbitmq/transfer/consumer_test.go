@@ -12,9 +12,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"trine/internal/front"
 	"trine/internal/front/fronttest"
 	"trine/internal/front/outbound"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/client"
 	"trine/internal/protocol/rabbitmq/wire"
 )
@@ -89,7 +89,7 @@ func moveToFullQueue(t *testing.T, r *Run, prefetch, messageSize int) (source, d
 		go b.serve()
 		t.Cleanup(func() { _ = far.Close(); time.Sleep(time.Hour) })
 		u, _ := client.ParseURI(uri)
-		conn, err := client.Open(ctx, near, u, "test", front.NewBudget(1<<30), nil)
+		conn, err := client.Open(ctx, near, u, "test", socket.NewBudget(1<<30), nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -14,8 +14,10 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/events"
 	"trine/internal/front/interop"
 	"trine/internal/front/outbound"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/client"
 	"trine/internal/protocol/rabbitmq/topology"
@@ -50,15 +52,15 @@ type Options struct {
 	View   *topology.View
 	Gate   acl.Gate
 	Policy *outbound.Policy
-	Budget *front.Budget
+	Budget *socket.Budget
 	Spool  *client.Spool
-	Events *front.Events
+	Events *events.Events
 	Log    *slog.Logger
 
 	LoopbackUsers []string // users who can log in only from this machine
 
 	// Serve serves the connections of a listener with the AMQP front end.
-	Serve func(net.Listener) *front.Server
+	Serve func(net.Listener) *socket.Server
 }
 
 // Supervisor runs this node's share of the cluster's transfers.
@@ -66,7 +68,7 @@ type Supervisor struct {
 	o        Options
 	cluster  front.Cluster
 	listener *pipeListener
-	server   *front.Server
+	server   *socket.Server
 	wake     chan struct{}
 	stop     context.CancelFunc
 	stopped  chan struct{}

@@ -6,6 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/events"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
 )
@@ -77,7 +78,7 @@ func (s *Service) PutGroup(ctx context.Context, g *Group) error {
 func (s *Service) ConfigureBroker(ctx context.Context, name string, lines []string) error {
 	x, err := s.parseConfig(name, lines, nil)
 	if err != nil {
-		return &core.Error{Op: "configure broker", Name: name, Kind: core.Invalid, Detail: front.Why(err)}
+		return &core.Error{Op: "configure broker", Name: name, Kind: core.Invalid, Detail: events.Why(err)}
 	}
 	return wait(ctx, func(done func(error)) { s.applyConfig(name, x, core.Stamp(time.Now().UnixMilli()), done) })
 }

@@ -8,10 +8,10 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/front/auth"
 	"trine/internal/front/bulk"
 	"trine/internal/front/interop/convert"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq"
 	"trine/internal/protocol/rocketmq/proxy"
 	"trine/internal/protocol/rocketmq/topology"
@@ -210,22 +210,22 @@ func (q *queue) add(index int, body, props []byte, batchable bool, limit int) {
 
 // session is a connection to the broker for a user who is already authenticated.
 type session struct {
-	wire  *front.Socketless
-	conn  front.Conn
+	wire  *socket.Socketless
+	conn  socket.Conn
 	topic string
 }
 
 // authenticatedWire implements acl.Known.
 type authenticatedWire struct {
-	*front.Socketless
+	*socket.Socketless
 	principal auth.Principal
 }
 
 func (w authenticatedWire) Principal() (auth.Principal, error) { return w.principal, nil }
 
 func (p *Protocol) open(by bulk.Caller, topic string) *session {
-	by.Client.ID = front.NextID()
-	w := front.NewSocketless(by.Client, p.Clock)
+	by.Client.ID = socket.NextID()
+	w := socket.NewSocketless(by.Client, p.Clock)
 	return &session{wire: w, conn: p.Front.Open("")(authenticatedWire{w, by.Principal}), topic: topic}
 }
 

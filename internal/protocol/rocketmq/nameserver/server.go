@@ -4,7 +4,7 @@ import (
 	"sync"
 
 	"trine/internal/core"
-	"trine/internal/front"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/nameserver/route"
 	"trine/internal/protocol/rocketmq/remoting"
 	"trine/internal/protocol/rocketmq/wire"
@@ -54,7 +54,7 @@ func (s *Server) with(now core.Now, do func(t *route.Table)) {
 }
 
 // Open serves a client of a NameServer that stands alone.
-func (s *Server) Open(w front.Wire) front.Conn {
+func (s *Server) Open(w socket.Wire) socket.Conn {
 	c := &conn{s: s}
 	c.Again = true // there is no catalog to wait for
 	c.Begin(w, c, nil)

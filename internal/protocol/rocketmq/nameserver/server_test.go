@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/front/fronttest"
 	"trine/internal/front/fronttest/leaks"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/nameserver/route"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
@@ -25,7 +25,7 @@ func TestMain(m *testing.M) { leaks.Main(m) }
 
 // serving is a NameServer that stands alone.
 type serving struct {
-	*front.Server
+	*socket.Server
 	t  *testing.T
 	at string
 }
@@ -37,7 +37,7 @@ func serve(t *testing.T, at string, keys Keys) *serving {
 		t.Fatal(err)
 	}
 	names := NewAlone(keys, route.Settings{})
-	return &serving{front.Serve(l, front.Options{Name: "nameserver", Open: names.Open}), t, l.Addr().String()}
+	return &serving{socket.Serve(l, socket.Options{Name: "nameserver", Open: names.Open}), t, l.Addr().String()}
 }
 
 func (s *serving) end() {

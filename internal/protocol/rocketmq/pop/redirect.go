@@ -5,6 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/remoting"
 )
 
@@ -32,7 +33,7 @@ func (s *Service) stranded(c *remoting.Conn, now core.Now, r *front.Reach) (all 
 	served := func(d *counter) bool { return r.Serves(d.q.Load().Stream.Load()) }
 	for p := range a.pops {
 		// The ledger is replicated by majority, so an isolated node delivers nothing.
-		if now.Mono-p.began >= front.StrandedWait && (r.Isolated || !slices.ContainsFunc(p.counters, served)) {
+		if now.Mono-p.began >= socket.StrandedWait && (r.Isolated || !slices.ContainsFunc(p.counters, served)) {
 			all = append(all, p)
 		}
 	}

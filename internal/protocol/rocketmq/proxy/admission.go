@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"trine/internal/core"
-	"trine/internal/front"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/proxy/v2"
 )
 
@@ -78,7 +78,7 @@ func (s *Server) service() *grpc.ServiceDesc {
 	add := func(desc grpc.StreamDesc, handle func(*serverCall) error) {
 		m := describe(desc)
 		desc.Handler = func(_ any, stream grpc.ServerStream) error {
-			defer front.CloseOnPanic(linkOf(stream.Context()).wire)
+			defer socket.CloseOnPanic(linkOf(stream.Context()).wire)
 			return s.serve(m, stream, handle)
 		}
 		d.Streams = append(d.Streams, desc)

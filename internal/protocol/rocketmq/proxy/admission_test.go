@@ -17,9 +17,9 @@ import (
 	grpcstatus "google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"trine/internal/front"
 	"trine/internal/front/auth"
 	"trine/internal/front/fronttest"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/proxy/v2"
 	"trine/internal/protocol/rocketmq/topology"
 )
@@ -47,7 +47,7 @@ func serveWithLogin(t *testing.T) *served {
 }
 
 // awaitUsed waits until the memory in use satisfies ok.
-func awaitUsed(t *testing.T, budget *front.Budget, what string, ok func(used int64) bool) {
+func awaitUsed(t *testing.T, budget *socket.Budget, what string, ok func(used int64) bool) {
 	t.Helper()
 	for end := time.Now().Add(30 * time.Second); !ok(budget.Used()); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
@@ -86,7 +86,7 @@ func TestUnauthenticatedConnectionGetsALimitedNumberOfStreams(t *testing.T) {
 }
 
 func TestRequestsThatWouldTakeTooMuchMemoryAreRefused(t *testing.T) {
-	budget := front.NewBudget(64 << 20)
+	budget := socket.NewBudget(64 << 20)
 	s := serve(t, Options{Budget: budget})
 	s.makeTopic("topic", "NORMAL", 1)
 	c := s.dial("client")
@@ -147,7 +147,7 @@ func TestCompressedBodiesOfOneRequestAreLimitedTogether(t *testing.T) {
 }
 
 func TestLargeRequestsOfOneConnectionWaitForMemoryOrAreToldToRetry(t *testing.T) {
-	budget := front.NewBudget(64 << 20)
+	budget := socket.NewBudget(64 << 20)
 	s := serve(t, Options{Budget: budget})
 	s.makeTopic("topic", "NORMAL", 1)
 	c := s.dial("client")
@@ -175,7 +175,7 @@ func TestLargeRequestsOfOneConnectionWaitForMemoryOrAreToldToRetry(t *testing.T)
 }
 
 func TestDecodedRequestCountsInTheBudgetUntilItsCallEnds(t *testing.T) {
-	budget := front.NewBudget(64 << 20)
+	budget := socket.NewBudget(64 << 20)
 	c := serve(t, Options{Budget: budget}).dial("client")
 	c.makeTopic("topic", "NORMAL", 1)
 	ctx, cancel := context.WithCancel(c.ctx)

@@ -13,8 +13,9 @@ import (
 	"google.golang.org/grpc/peer"
 
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/front/auth"
+	"trine/internal/front/events"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/proxy/v2"
 )
 
@@ -29,7 +30,7 @@ type identity struct {
 type client struct {
 	s *Server
 	identity
-	info     front.Info // of the connection by which it came first
+	info     socket.Info // of the connection by which it came first
 	language atomic.Pointer[language]
 
 	mu        sync.Mutex
@@ -114,7 +115,7 @@ func (s *Server) caller(ctx context.Context) (*client, *v2.Status) {
 	user, err := s.logIn(info, signed, header(ctx, keyTime))
 	if err != nil {
 		l.wire.Lock()
-		front.RefuseLogin(l.wire, user, err)
+		socket.RefuseLogin(l.wire, user, err)
 		l.wire.Unlock()
 		if core.KindOf(err) == core.Unavailable {
 			return nil, status(v2.Code_INTERNAL_SERVER_ERROR, err.Error())
@@ -139,7 +140,7 @@ func (s *Server) lives(c *client) bool {
 }
 
 // client returns the client with an identity, and registers it if it is new. The status says why it cannot.
-func (s *Server) client(who identity, info front.Info, lang string) (*client, *v2.Status) {
+func (s *Server) client(who identity, info socket.Info, lang string) (*client, *v2.Status) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.clients == nil {
@@ -148,7 +149,7 @@ func (s *Server) client(who identity, info front.Info, lang string) (*client, *v
 	c := s.clients[who]
 	if c == nil {
 		if err := s.clientQuota.add(who); err != nil {
-			s.o.Events.Refuse(front.Event{Protocol: Name, Client: info.Remote.String(), User: who.user, Asked: "new client ID",
+			s.o.Events.Refuse(events.Event{Protocol: Name, Client: info.Remote.String(), User: who.user, Asked: "new client ID",
 				Text: err.Error()})
 			return nil, status(v2.Code_TOO_MANY_REQUESTS, err.Error())
 		}
@@ -167,7 +168,7 @@ const (
 )
 
 // logIn gives the user who has signed a call's time; "" for one who gives no name, where none is needed.
-func (s *Server) logIn(info front.Info, signed, time string) (user string, err error) {
+func (s *Server) logIn(info socket.Info, signed, time string) (user string, err error) {
 	if s.o.Gate == nil {
 		return "", nil
 	}
@@ -190,7 +191,7 @@ func (s *Server) logIn(info front.Info, signed, time string) (user string, err e
 }
 
 // principal gives who the client is towards the rules, and refuses users that are gone.
-func (c *client) principal(info front.Info) (auth.Principal, error) {
+func (c *client) principal(info socket.Info) (auth.Principal, error) {
 	if c.user == "" {
 		return c.s.o.Gate.Anonymous(info)
 	}
@@ -227,13 +228,13 @@ func (c *client) close() {
 }
 
 // tell tells operators of the client.
-func (c *client) tell(one *front.Client) {
+func (c *client) tell(one *socket.Client) {
 	c.mu.Lock()
 	s := c.session
 	c.mu.Unlock()
 	if s != nil {
 		s.Lock()
-		if t, is := s.conn.(front.Teller); is && !s.over {
+		if t, is := s.conn.(socket.Teller); is && !s.over {
 			t.Tell(one)
 		}
 		s.Unlock()

@@ -6,14 +6,14 @@ import (
 
 	"google.golang.org/grpc/metadata"
 
-	"trine/internal/front"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/proxy/v2"
 )
 
 func TestClientIDsOfOneUserAreLimited(t *testing.T) {
 	const budget, idBytes = 1 << 20, 4
 	const limit = budget / 4 / (clientBytes + idBytes)
-	c := serve(t, Options{Budget: front.NewBudget(budget)}).dial("unused")
+	c := serve(t, Options{Budget: socket.NewBudget(budget)}).dial("unused")
 	as := func(n int) *calls {
 		other := *c
 		other.ctx = metadata.AppendToOutgoingContext(t.Context(), keyClient, fmt.Sprintf("%0*d", idBytes, n))

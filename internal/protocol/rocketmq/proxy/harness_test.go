@@ -15,8 +15,8 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"trine/internal/front"
 	"trine/internal/front/fronttest"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq"
 	"trine/internal/protocol/rocketmq/proxy/v2"
 	"trine/internal/protocol/rocketmq/topology"
@@ -53,7 +53,7 @@ func serveBroker(t *testing.T, b *fronttest.Broker, o Options, broker rocketmq.O
 		t.Fatal(err)
 	}
 	if o.Clock = b.Now; o.Budget == nil {
-		o.Budget = front.NewBudget(64 << 20)
+		o.Budget = socket.NewBudget(64 << 20)
 	}
 	s, err := Serve(f, l, o)
 	if err != nil {
@@ -117,7 +117,7 @@ func (s *served) remoting(code int, fields func(w *wire.Writer), body []byte) wi
 	if s.o.Gate != nil {
 		who.user, who.from = "guest", netip.MustParseAddr("127.0.0.1")
 	}
-	c, refused := s.client(who, front.Info{Local: s.Addr(), Remote: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}}, "JAVA")
+	c, refused := s.client(who, socket.Info{Local: s.Addr(), Remote: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}}, "JAVA")
 	if refused != nil {
 		s.t.Fatal(refused)
 	}

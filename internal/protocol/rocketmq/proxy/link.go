@@ -19,13 +19,13 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"trine/internal/core"
-	"trine/internal/front"
+	"trine/internal/front/socket"
 )
 
 // link is one connection of a client: the front's side of its socket, which gRPC speaks with.
 type link struct {
 	s    *Server
-	wire front.Wire
+	wire socket.Wire
 
 	authenticated atomic.Bool  // a call was; see screen
 	refusedCalls  int          // before that; only the connection's reader uses it
@@ -49,7 +49,7 @@ type link struct {
 	consumes bool
 }
 
-func (s *Server) open(w front.Wire) front.Conn {
+func (s *Server) open(w socket.Wire) socket.Conn {
 	return &link{s: s, wire: w, transit: newQuota(connWindow)}
 }
 
@@ -125,7 +125,7 @@ func (l *link) Drained(core.Now)            {}
 func (l *link) Closed(core.Now, error)      {}
 
 // Tell tells operators of the client.
-func (l *link) Tell(one *front.Client) {
+func (l *link) Tell(one *socket.Client) {
 	l.mu.Lock()
 	c := l.last
 	l.mu.Unlock()

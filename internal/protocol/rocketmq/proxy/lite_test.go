@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/front/fronttest"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/proxy/v2"
 	"trine/internal/protocol/rocketmq/wire"
 	"trine/tests/tier"
@@ -156,7 +156,7 @@ func TestOperatorsSeeLiteTopicsAndDeleteAGroupsPositions(t *testing.T) {
 func TestAClientsOpenPollsAreLimited(t *testing.T) {
 	c := serveLite(t)
 	c.subscribe(v2.Code_OK, "a")
-	known, refused := c.client(identity{id: c.id, from: c.clientFrom()}, front.Info{}, "")
+	known, refused := c.client(identity{id: c.id, from: c.clientFrom()}, socket.Info{}, "")
 	if refused != nil {
 		t.Fatal(refused)
 	}

@@ -7,10 +7,11 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/auth"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/topology"
 )
 
-var _ front.Redirectable = (*link)(nil)
+var _ socket.Redirectable = (*link)(nil)
 
 // linkTopicsMax bounds the topics that are remembered for a connection.
 const linkTopicsMax = 64

@@ -10,8 +10,8 @@ import (
 	"google.golang.org/grpc/peer"
 
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/front/fronttest"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/proxy/v2"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/tests/tier"
@@ -23,7 +23,7 @@ func TestConnectionDoesNotRememberTopicsThatDoNotExist(t *testing.T) {
 	l := &link{s: s.Server}
 	c := s.dial("c")
 	c.send(message("known", "1", "m"))
-	who, refused := s.client(identity{id: "c", from: s.clientFrom()}, front.Info{}, "GO")
+	who, refused := s.client(identity{id: "c", from: s.clientFrom()}, socket.Info{}, "GO")
 	if refused != nil {
 		t.Fatal(refused)
 	}
@@ -41,7 +41,7 @@ func TestConnectionDoesNotRememberTopicsThatDoNotExist(t *testing.T) {
 func TestIsolatedNodeClosesOnlyClientsThatItCannotServe(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
-	roster := front.NewRoster()
+	roster := socket.NewRoster()
 	s := serveOn(t, fronttest.New(fronttest.RealTime(), fronttest.Nodes(3)), Options{Roster: roster})
 	s.makeTopic("both", "NORMAL", 1)
 	s.makeTopicAt(topology.HomeGroup(2), "both", "NORMAL", 1)
@@ -50,7 +50,7 @@ func TestIsolatedNodeClosesOnlyClientsThatItCannotServe(t *testing.T) {
 	local.send(message("both", "1", "m"))
 	s.dial("remote").send(message("remote", "2", "m"))
 	s.dial("consumer").receive("g", "both", nil)
-	defer front.RedirectStranded(s.broker.Cluster(), roster, s.broker.Now, slog.New(slog.DiscardHandler))()
+	defer socket.RedirectStranded(s.broker.Cluster(), roster, s.broker.Now, slog.New(slog.DiscardHandler))()
 
 	nodes := s.broker.Cluster().Nodes()
 	nodes[0].Health = core.Health{Isolated: true}

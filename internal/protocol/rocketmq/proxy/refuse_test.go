@@ -14,15 +14,15 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"trine/internal/front"
 	"trine/internal/front/auth"
 	"trine/internal/front/fronttest"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/proxy/v2"
 	"trine/internal/protocol/rocketmq/wire"
 )
 
 func TestLargeMessagesAtOnceAllArriveInLittleMemory(t *testing.T) {
-	budget := front.NewBudget(4 << 20)
+	budget := socket.NewBudget(4 << 20)
 	s := serve(t, Options{Budget: budget})
 	s.makeTopic("topic", "NORMAL", 1)
 	body := strings.Repeat("x", 1<<20)

@@ -14,6 +14,8 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/auth"
+	"trine/internal/front/events"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq"
 	"trine/internal/protocol/rocketmq/interop"
 	"trine/internal/protocol/rocketmq/proxy/v2"
@@ -24,14 +26,14 @@ const Name = "rocketmq-grpc"
 
 // Options are what a Server needs to know.
 type Options struct {
-	Gate   *auth.Gate    // nil: everybody may do everything
-	TLS    *tls.Config   // nil: with a certificate that nobody signed, as RocketMQ's proxy
-	Budget *front.Budget // the node's
-	Work   front.Work    // nil: calls take no part in it
+	Gate   *auth.Gate     // nil: everybody may do everything
+	TLS    *tls.Config    // nil: with a certificate that nobody signed, as RocketMQ's proxy
+	Budget *socket.Budget // the node's
+	Work   front.Work     // nil: calls take no part in it
 	Clock  func() core.Now
 	Log    *slog.Logger
-	Events *front.Events
-	Roster *front.Roster
+	Events *events.Events
+	Roster *socket.Roster
 
 	RequireTLS bool // reject plaintext connections
 	DisableTLS bool // accept only plaintext connections
@@ -42,14 +44,14 @@ type Server struct {
 	v2.UnimplementedMessagingServiceServer
 	front    *rocketmq.Front
 	o        Options
-	sockets  *front.Server
+	sockets  *socket.Server
 	accepted *accepted
 	grpc     *grpc.Server
 	memory   memory
 	served   sync.WaitGroup
 	stopping chan struct{} // closed when clients are to go elsewhere
 
-	returning front.Returning // clients that were sent to other nodes
+	returning socket.Returning // clients that were sent to other nodes
 
 	mu          sync.Mutex
 	clients     map[identity]*client
@@ -87,7 +89,7 @@ func Serve(f *rocketmq.Front, l net.Listener, o Options) (*Server, error) {
 		o.Clock = front.SystemClock()
 	}
 	if o.Budget == nil {
-		o.Budget = front.NewBudget(front.NodeBytesMax)
+		o.Budget = socket.NewBudget(socket.NodeBytesMax)
 	}
 	secure, err := secured(o.TLS)
 	if err != nil {
@@ -109,7 +111,7 @@ func Serve(f *rocketmq.Front, l net.Listener, o Options) (*Server, error) {
 	s.grpc.RegisterService(s.service(), s)
 	s.served.Go(func() { _ = s.grpc.Serve(s.accepted) }) // Shutdown waits for its end
 	s.served.Go(s.look)
-	s.sockets = front.Serve(l, front.Options{Name: Name, Protocol: string(interop.Name), Open: s.open, TLS: secure, Either: !o.RequireTLS,
+	s.sockets = socket.Serve(l, socket.Options{Name: Name, Protocol: string(interop.Name), Open: s.open, TLS: secure, Either: !o.RequireTLS,
 		Budget: o.Budget, Clock: o.Clock, Log: o.Log, Events: o.Events, Roster: o.Roster})
 	return s, nil
 }

@@ -10,8 +10,9 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/front/auth"
+	"trine/internal/front/events"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/wire"
 )
 
@@ -20,11 +21,11 @@ import (
 type session struct {
 	sync.Mutex
 	c    *client
-	info front.Info
-	conn front.Conn
+	info socket.Info
+	conn socket.Conn
 	last atomic.Int32 // the number of the last request
 
-	out     front.Output
+	out     socket.Output
 	memory  []byte
 	parts   [][]byte
 	calls   map[int32]*request
@@ -37,8 +38,8 @@ type session struct {
 // errOver says that the node stops, or that the session was idle for long.
 var errOver = errors.New("session is closed")
 
-func newSession(c *client, info front.Info) *session {
-	info.ID = front.NextID()
+func newSession(c *client, info socket.Info) *session {
+	info.ID = socket.NextID()
 	s := &session{c: c, info: info, calls: map[int32]*request{}}
 	s.Lock()
 	defer s.Unlock()
@@ -247,15 +248,15 @@ func (s *session) timed() {
 
 // What follows is front.Wire. Memory that a client owes is counted by its calls.
 
-func (s *session) Out() *front.Output { return &s.out }
-func (s *session) Wake()              { s.deliver() }
-func (s *session) Owe(int)            {}
-func (s *session) Gathered(int, int)  {}
-func (s *session) Hold(bool)          {}
-func (s *session) Ready()             {}
-func (s *session) End(error)          { s.end() }
-func (s *session) Now() core.Now      { return s.c.s.o.Clock() }
-func (s *session) Info() front.Info   { return s.info }
+func (s *session) Out() *socket.Output { return &s.out }
+func (s *session) Wake()               { s.deliver() }
+func (s *session) Owe(int)             {}
+func (s *session) Gathered(int, int)   {}
+func (s *session) Hold(bool)           {}
+func (s *session) Ready()              {}
+func (s *session) End(error)           { s.end() }
+func (s *session) Now() core.Now       { return s.c.s.o.Clock() }
+func (s *session) Info() socket.Info   { return s.info }
 
 func (s *session) TickAt(t core.Time) {
 	if s.over || s.tickAt != 0 && s.tickAt <= t {
@@ -271,7 +272,7 @@ func (s *session) TickAt(t core.Time) {
 }
 
 // Refused has the node remember what the client was refused.
-func (s *session) Refused(r front.Refusal) {
+func (s *session) Refused(r events.Refusal) {
 	r.User = s.c.user
 	s.c.s.o.Events.Refuse(r.Event(Name, s.info.Remote.String()))
 }

@@ -2,7 +2,8 @@ package remoting
 
 import (
 	"trine/internal/core"
-	"trine/internal/front"
+	"trine/internal/front/events"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/wire"
 )
 
@@ -78,16 +79,16 @@ func (c *Conn) Fail(code int, remark string) { c.FailTo(c.Ask(), code, remark) }
 // FailTo answers a with a code and its reason.
 func (c *Conn) FailTo(a Ask, code int, remark string) {
 	if wire.Refuses(code) {
-		c.Refuse(a, code, remark, front.Refusal{Text: remark})
+		c.Refuse(a, code, remark, events.Refusal{Text: remark})
 		return
 	}
 	c.answerCode(a, code, remark)
 }
 
 // Refuse answers a with a code and its reason, and records r as a refusal of that request.
-func (c *Conn) Refuse(a Ask, code int, remark string, r front.Refusal) {
+func (c *Conn) Refuse(a Ask, code int, remark string, r events.Refusal) {
 	r.Asked, r.User = wire.RequestName(a.code), a.user
-	front.Refuse(c.W, r)
+	socket.Refuse(c.W, r)
 	c.answerCode(a, code, remark)
 }
 

@@ -4,7 +4,7 @@ import (
 	"bytes"
 
 	"trine/internal/core"
-	"trine/internal/front"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/wire"
 )
 
@@ -21,7 +21,7 @@ type Server interface {
 
 // Conn is one client's connection. All its state is guarded by its Wire's lock.
 type Conn struct {
-	W     front.Wire
+	W     socket.Wire
 	Local wire.Host // what messages name as their broker's address: at first where the client dialled
 	Peer  wire.Host
 	Cmd   wire.Command // the request that is being served; its bytes are the socket's
@@ -60,7 +60,7 @@ type later struct {
 
 // Begin makes c the connection of w. sync calls done once this node's copy of the
 // catalog has all that was agreed before.
-func (c *Conn) Begin(w front.Wire, s Server, sync func(done func(error))) {
+func (c *Conn) Begin(w socket.Wire, s Server, sync func(done func(error))) {
 	info := w.Info()
 	c.W, c.server, c.sync = w, s, sync
 	c.Local, c.Peer, c.heard = hostOf(info.Local), hostOf(info.Remote), w.Now().Mono

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/wire"
 	"trine/tests/tier"
 )
@@ -32,14 +32,14 @@ func (p *polite) Shut(core.Now)          { p.W.End(nil) }
 func (p *polite) Closed(core.Now, error) { p.Over() }
 
 // served is a listener of such connections.
-func served(t *testing.T, o front.Options, begin ...func(*polite)) string {
+func served(t *testing.T, o socket.Options, begin ...func(*polite)) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	o.Name = "rocket"
-	o.Open = func(w front.Wire) front.Conn {
+	o.Open = func(w socket.Wire) socket.Conn {
 		p := &polite{}
 		p.Begin(w, p, func(done func(error)) { done(nil) })
 		for _, f := range begin {
@@ -47,7 +47,7 @@ func served(t *testing.T, o front.Options, begin ...func(*polite)) string {
 		}
 		return p
 	}
-	s := front.Serve(l, o)
+	s := socket.Serve(l, o)
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 		defer cancel()
@@ -97,7 +97,7 @@ func answer(t *testing.T, c net.Conn, opaque int32, body int) {
 }
 
 func TestFramesMayBeCutAnywhere(t *testing.T) {
-	addr := served(t, front.Options{})
+	addr := served(t, socket.Options{})
 	c := dial(t, addr)
 	r := rand.New(rand.NewPCG(1, 0))
 	var all []byte
@@ -142,7 +142,7 @@ func heap() int64 {
 func TestHalfFramesTakeNoMoreThanTheNodeMayKeep(t *testing.T) {
 	tier.Slow(t)
 	const budget = 16 << 20
-	addr := served(t, front.Options{Budget: front.NewBudget(budget)})
+	addr := served(t, socket.Options{Budget: socket.NewBudget(budget)})
 	before := heap()
 	half := request(1, wire.FrameBytesMax-1000)[:wire.FrameBytesMax/2]
 	kept := int64(len(half))
@@ -175,7 +175,7 @@ func headerFrame(n, size int) []byte {
 }
 
 func TestHeaderWithTooManyFieldsClosesTheConnection(t *testing.T) {
-	c := dial(t, served(t, front.Options{}))
+	c := dial(t, served(t, socket.Options{}))
 	if _, err := c.Write(headerFrame(257, 0)); err != nil {
 		t.Fatal(err)
 	}
@@ -187,7 +187,7 @@ func TestHeaderWithTooManyFieldsClosesTheConnection(t *testing.T) {
 
 // TestNothingIsKeptOfALargeRequestThatIsAnswered sends headers with the most fields and nearly the most bytes allowed.
 func TestNothingIsKeptOfALargeRequestThatIsAnswered(t *testing.T) {
-	addr := served(t, front.Options{})
+	addr := served(t, socket.Options{})
 	frame := headerFrame(256, 4000)
 	before := heap()
 	for range 20 {
@@ -210,9 +210,9 @@ func TestNothingIsKeptOfALargeRequestThatIsAnswered(t *testing.T) {
 func TestALargeRequestThatWaitsIsToBeSentAgain(t *testing.T) {
 	tier.Slow(t)
 	var behind atomic.Bool // the disk
-	budget := front.NewBudget(4 << 20)
+	budget := socket.NewBudget(4 << 20)
 	budget.Count(func() (int64, bool) { return 0, behind.Load() })
-	addr := served(t, front.Options{Budget: budget})
+	addr := served(t, socket.Options{Budget: budget})
 	first := dial(t, addr)
 	if _, err := first.Write(request(1, 1<<20)[:100<<10]); err != nil { // the one that may be read
 		t.Fatal(err)
@@ -253,10 +253,10 @@ func heardOn(t *testing.T, c net.Conn) (cmd wire.Command) {
 // those with one only the first is read on.
 func TestWhoIsNotKnownIsNotReadFar(t *testing.T) {
 	tier.Slow(t)
-	budget := front.NewBudget(64 << 20)
-	addr := served(t, front.Options{Budget: budget}, func(p *polite) {
+	budget := socket.NewBudget(64 << 20)
+	addr := served(t, socket.Options{Budget: budget}, func(p *polite) {
 		p.Stranger = true
-		p.W.(front.Thrifty).Stranger(true)
+		p.W.(socket.Thrifty).Stranger(true)
 	})
 	c := dial(t, addr)
 	go c.Write(request(7, 15<<20)) // ends with c

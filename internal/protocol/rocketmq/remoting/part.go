@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"trine/internal/core"
-	"trine/internal/front"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/wire"
 )
 
@@ -79,8 +79,8 @@ const (
 
 // SetPace is front.Paced: a client whose request waits because memory is short is told to try again,
 // as long as it listens.
-func (c *Conn) SetPace(now core.Now, p front.Pace) {
-	if c.short = p == front.Short; c.short && c.part.began != 0 {
+func (c *Conn) SetPace(now core.Now, p socket.Pace) {
+	if c.short = p == socket.Short; c.short && c.part.began != 0 {
 		c.W.TickAt(c.part.began + lateMax)
 	}
 }

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"trine/internal/front"
 	"trine/internal/front/auth"
 	"trine/internal/front/fronttest"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/amqp10/encoding"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/wire"
@@ -20,7 +20,7 @@ type object = map[string]any
 type session struct {
 	t       *testing.T
 	broker  *fronttest.Broker
-	wire    front.Wire
+	wire    socket.Wire
 	channel *model.Channel
 }
 
@@ -34,7 +34,7 @@ func newSession(t *testing.T) *session {
 	t.Cleanup(s.broker.Close)
 	b := model.NewBroker(s.broker, model.Options{Log: slog.New(slog.DiscardHandler)})
 	s.broker.Idle()
-	s.wire = front.NewSocketless(front.Info{ID: model.LocalSpace | 1}, s.broker.Now)
+	s.wire = socket.NewSocketless(socket.Info{ID: model.LocalSpace | 1}, s.broker.Now)
 	s.wire.Lock()
 	defer s.wire.Unlock()
 	var err error

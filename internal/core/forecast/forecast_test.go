@@ -1,0 +1,51 @@
+package forecast
+
+import (
+	"slices"
+	"testing"
+	"trine/internal/core"
+)
+
+func TestForecastNamesTheNodesThatAStreamWaitsFor(t *testing.T) {
+	for _, tt := range []struct {
+		name         string
+		policy       core.Policy
+		failed, want []core.NodeID
+	}{
+		{"still serving", core.Majority(3), []core.NodeID{4}, nil},
+		{"no quorum", core.Majority(3), []core.NodeID{4, 5}, []core.NodeID{4, 5}},
+		{"no metadata quorum", core.Majority(3), []core.NodeID{1, 2}, []core.NodeID{1, 2}},
+		{"too few in-sync replicas", core.InSync(3, 3, core.FlushEach), []core.NodeID{5}, []core.NodeID{5}},
+		{"no automatic failover", core.Primary(3, core.FlushEach), []core.NodeID{3, 5}, []core.NodeID{3}},
+	} {
+		nodes := cluster(5, 1)
+		if f := NewOutlook(nodes).Forecast(kept(tt.policy, nodes, 2), quiesced, tt.failed); !slices.Equal(f.WaitsFor, tt.want) {
+			t.Errorf("%s: waits for %v, want %v", tt.name, f.WaitsFor, tt.want)
+		}
+	}
+}
+
+func TestAsynchronousLossDependsOnTheCurrentLeader(t *testing.T) {
+	nodes := cluster(3, 1)
+	s := kept(core.Primary(3, core.FlushEach), nodes, 0)
+	for leader, losesWith := range map[core.NodeID]core.NodeID{1: 1, 2: 2, 0: 1} { // without a leader, the preferred one counts
+		s.Leader = leader
+		for failed := core.NodeID(1); failed <= 3; failed++ {
+			if got := NewOutlook(nodes).Forecast(s, quiesced, []core.NodeID{failed}).Loses; (got == LosesLatest) != (failed == losesWith) {
+				t.Errorf("leader %d, failure of node %d: got the loss %d", leader, failed, got)
+			}
+		}
+	}
+}
+
+func TestStreamServesWhileItSpansItsMinimumOfZones(t *testing.T) {
+	w := world{nodes: cluster(3, 1)}
+	racks("aab")(&w)
+	policy := core.Majority(3)
+	policy.MinZones = 2
+	for failed, want := range map[core.NodeID]Service{1: Serving, 2: Serving, 3: ReadOnly} {
+		if got := NewOutlook(w.nodes).Forecast(kept(policy, w.nodes, 0), quiesced, []core.NodeID{failed}).Service; got != want {
+			t.Errorf("failure of node %d: got the service %d, want %d", failed, got, want)
+		}
+	}
+}

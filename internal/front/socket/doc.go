@@ -1,0 +1,6 @@
+// Package socket handles the client connections of all protocols. A [Server] accepts sockets and feeds their bytes to
+// a protocol's [Conn], which responds through a [Wire]. Start with conn.go, then listen.go and socket.go.
+//
+// All listeners of a node share one memory [Budget], which slows clients down before the node runs out of memory, and
+// one [Roster], which lists their connections. [Socketless] is a Wire for a client within the process.
+package socket

@@ -1,0 +1,208 @@
+package socket
+
+import (
+	"container/list"
+	"sync"
+	"time"
+
+	"trine/internal/core"
+)
+
+const (
+	// gatherFree is what a connection may keep without being counted: no more than its
+	// read buffer. So nobody waits who sends nothing large.
+	gatherFree = readBytesMax
+	// modestMax is the size up to which requests are read side by side while there is room.
+	modestMax = 1 << 20
+	// storingMax is how much of large requests is being stored when the next one is read, while they
+	// are read one at a time.
+	storingMax = 32 << 20
+	// gatherPatience is how long who keeps memory may sleep while others wait for it, and gatherLeast
+	// what has to arrive within that time.
+	gatherPatience = 10 * time.Second
+	gatherLeast    = 64 << 10
+)
+
+// gathering admits what a node's connections keep of requests that have not arrived whole. A large one
+// is admitted with all its bytes, so that it completes: in order, and one at a time near the budget's
+// end. Who is not admitted keeps little more than gatherFree.
+//
+//	counted ──▶ waits in line ──▶ admitted ──▶ whole, or ended where nothing comes and others wait
+type gathering struct {
+	b        *Budget
+	patience time.Duration
+
+	mu               sync.Mutex
+	window           window
+	known, strangers queue
+	read             list.List // of *socket that are counted and not in a line
+}
+
+// queue is those who wait, of one sort.
+type queue struct {
+	line list.List // of *socket, who has waited for longest in front
+	open int       // admitted, and not whole yet
+}
+
+// arriving is what a socket keeps of requests that have not arrived whole. Its lock guards it, and
+// gathering.mu too where it is changed with place.
+type arriving struct {
+	has      int           // bytes kept, 0 where they are few
+	size     int           // that they will be
+	counted  int           // in the node's budget
+	admitted *queue        // by which it was; nil: it was not
+	let      int           // size when it was
+	stranger bool          // it has yet to prove who it is
+	place    *list.Element // in one of the lists; nil: none
+	in       *list.List
+	came     time.Time // when it began to wait; it keeps that until it is admitted, whatever it hears meanwhile
+	since    time.Time // when it was looked at last whether something comes
+	had      uint64    // what had come by then
+}
+
+// set takes that c keeps n bytes now of requests that will have size bytes. c's lock is held.
+func (g *gathering) set(c *socket, n, size int) {
+	if n <= gatherFree {
+		n = 0
+	}
+	a := &c.arriving
+	if n == 0 && a.has == 0 {
+		return
+	}
+	if n < a.has { // something arrived whole: what is left is another request
+		g.move(c, nil)
+	}
+	if a.has, a.size = n, max(n, size); n > 0 && a.in == nil {
+		a.since, a.had = time.Now(), c.received
+		g.move(c, &g.read)
+	}
+	g.count(c)
+}
+
+// count has the budget know what c keeps, or will.
+func (g *gathering) count(c *socket) {
+	a := &c.arriving
+	n := a.has
+	if a.admitted != nil {
+		n = max(n, min(a.size, int(g.b.share(2)))) // others have the rest
+	} else if a.stranger && !c.ready {
+		// The limit on logins in progress already covers gatherFree for each. If it counted here too, clients that
+		// never log in could use up the whole budget.
+		n = max(n-gatherFree, 0)
+	}
+	g.b.used.Add(int64(n - a.counted))
+	a.counted = n
+}
+
+func (g *gathering) queue(a *arriving) *queue {
+	if a.stranger {
+		return &g.strangers
+	}
+	return &g.known
+}
+
+// move puts c into a list instead of the one in which it is; nil: into none.
+func (g *gathering) move(c *socket, to *list.List) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.put(c, to)
+}
+
+// put is move with mu held.
+func (g *gathering) put(c *socket, to *list.List) {
+	a := &c.arriving
+	if a.in != nil {
+		a.in.Remove(a.place)
+	}
+	if a.admitted != nil && to == nil {
+		a.admitted.open--
+		g.window.used -= int64(a.let)
+		a.admitted = nil
+	}
+	if a.in = to; to == nil {
+		a.place = nil
+		return
+	}
+	before := to.Back()
+	for to != &g.read && before != nil && before.Value.(*socket).came.After(a.came) {
+		before = before.Prev()
+	}
+	if before == nil {
+		a.place = to.PushFront(c)
+	} else {
+		a.place = to.InsertAfter(c, before)
+	}
+}
+
+// stops says whether c may not be read at present. It admits a large request where it may. c's lock is held.
+func (g *gathering) stops(c *socket) bool {
+	a := &c.arriving
+	if a.has == 0 || a.admitted != nil {
+		return false
+	}
+	used, _ := g.b.level()
+	modest := int(min(modestMax, g.b.share(4)/64))
+	if a.size <= modest && !a.stranger && used < g.b.share(4) {
+		if a.in != &g.read {
+			g.move(c, &g.read)
+		}
+		return false
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	q := g.queue(a)
+	if a.in == &g.read {
+		if a.came.IsZero() {
+			a.came = time.Now()
+		}
+		g.put(c, &q.line)
+	}
+	if q.line.Front() != a.place || a.stranger && q.open > 0 {
+		return true
+	}
+	used, behind := g.b.level() // others were admitted while this one waited for the lock
+	room := !behind && used+int64(a.size-a.has) <= g.b.share(3) && g.window.fits(a.size)
+	// A client that has logged in does not wait for an unauthenticated request, which may never be completed.
+	alone := g.known.open == 0 && g.b.large.Load() <= min(storingMax, g.b.share(4)/8)
+	if !room && !alone {
+		return true
+	}
+	g.put(c, &g.read)
+	q.open++
+	g.window.used += int64(a.size)
+	a.admitted, a.let, a.came = q, a.size, time.Time{}
+	a.since, a.had = time.Now(), c.received
+	g.count(c)
+	return false
+}
+
+// endSleepers ends connections that keep memory though nothing comes.
+func (g *gathering) endSleepers(now time.Time) {
+	g.mu.Lock()
+	read := make([]*socket, 0, g.read.Len())
+	for e := g.read.Front(); e != nil; e = e.Next() {
+		read = append(read, e.Value.(*socket))
+	}
+	g.mu.Unlock()
+	for _, c := range read {
+		c.endIfAsleep(now, g.patience)
+	}
+}
+
+// endIfAsleep ends the connection if it was read for long and little came.
+func (c *socket) endIfAsleep(now time.Time, patience time.Duration) {
+	c.Lock()
+	defer c.Unlock()
+	if c.has == 0 || c.ending || c.pace != Flowing || now.Sub(c.since) < patience {
+		return
+	}
+	came := c.received - c.had
+	c.since, c.had = now, c.received
+	if came >= gatherLeast {
+		return
+	}
+	err := &core.Error{Op: "read request", Name: c.info.Remote.String(), Kind: core.Unavailable,
+		Detail: "request arrived too slowly while other connections were waiting for memory"}
+	c.s.o.Log.Warn("closed connection with an incomplete request", "front", c.s.o.Name, "bytes", c.has, "err", err)
+	c.end(err)
+}

@@ -1,0 +1,147 @@
+package socket
+
+import (
+	"hash/maphash"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"trine/internal/core"
+	"trine/internal/front"
+)
+
+// Redirectable is a Conn that can send its client to another node. Its methods are called with the Wire's lock held.
+type Redirectable interface {
+	// Stranded reports whether the client depends on something that this node cannot serve.
+	Stranded(now core.Now, r *front.Reach) bool
+	// Redirect makes a stranded client try another node, usually by closing the connection.
+	Redirect(now core.Now, r *front.Reach)
+}
+
+// StrandedWait is how long a request may wait on an isolated node before it counts as waiting for other nodes.
+const StrandedWait = 500 * core.Millisecond
+
+const (
+	redirectEvery = 100 * time.Millisecond
+
+	// After redirectBurst, a new connection stays open for redirectMinAge. This limits the rate at which
+	// clients reconnect when they find no better node.
+	redirectBurst  = 3 * core.Second
+	redirectMinAge = core.Second
+
+	// quorumLostWait replaces both when no majority is known to exist. Clients are still redirected in the end,
+	// because a firewall that rejects packets makes running nodes look stopped.
+	quorumLostWait = 60 * core.Second
+)
+
+// RedirectStranded sends clients to other nodes while this one cannot serve them. It runs until stop is called.
+func RedirectStranded(c front.Cluster, roster *Roster, clock func() core.Now, log *slog.Logger) (stop func()) {
+	done := make(chan struct{})
+	var running sync.WaitGroup
+	running.Go(func() {
+		tick := time.NewTicker(redirectEvery)
+		defer tick.Stop()
+		var tracker front.ReachTracker
+		var logged core.Time
+		for {
+			select {
+			case <-done:
+				return
+			case <-tick.C:
+			}
+			r := tracker.Observe(clock().Mono, c.Nodes(), front.FailureTimeout(c).Wait)
+			if r != nil && roster.redirect(r) > 0 && logged != r.Since {
+				logged = r.Since
+				log.Warn("redirecting clients to other nodes", "isolated", r.Isolated, "unreachable", r.Unreachable)
+			}
+		}
+	})
+	return func() {
+		close(done)
+		running.Wait()
+	}
+}
+
+// redirect redirects the stranded connections that are due, and returns their number.
+func (r *Roster) redirect(reach *front.Reach) (n int) {
+	r.mu.Lock()
+	conns := slices.Collect(maps.Values(r.conns))
+	r.mu.Unlock()
+	for _, c := range conns {
+		c.Lock()
+		now := c.Now()
+		conn, ok := c.conn.(Redirectable)
+		if ok && !c.ending && redirectDue(reach, now.Mono, core.Time(time.Since(c.began))) && conn.Stranded(now, reach) {
+			conn.Redirect(now, reach)
+			c.Wake()
+			n++
+		}
+		c.Unlock()
+	}
+	return n
+}
+
+// redirectDue reports whether a stranded connection of the given age may be redirected now.
+func redirectDue(r *front.Reach, now, age core.Time) bool {
+	lasted := now - r.Since
+	if r.QuorumLost {
+		return min(lasted, age) >= quorumLostWait
+	}
+	return lasted < redirectBurst || age >= redirectMinAge
+}
+
+// Returning recognizes clients that come back after they were redirected. Many clients always try their addresses
+// in the same order, and move on to the next one only if a connection is refused. It is safe for concurrent use.
+type Returning struct {
+	mu       sync.Mutex
+	expected map[uint64]expectedClient // by a hash, because clients choose the length of their names
+}
+
+type expectedClient struct {
+	connections int
+	until       core.Time
+	reason      string
+}
+
+const (
+	returningWait = 15 * core.Second // longer than the reconnect delay of common clients
+	returningMax  = 10_000
+)
+
+var returningSeed = maphash.MakeSeed()
+
+// Expect records that one connection of a client was redirected.
+func (g *Returning) Expect(now core.Time, client, reason string) {
+	key := maphash.String(returningSeed, client)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.expected == nil || len(g.expected) >= returningMax {
+		g.expected = map[uint64]expectedClient{}
+	}
+	e := g.expected[key]
+	if e.until <= now {
+		e.connections = 0
+	}
+	g.expected[key] = expectedClient{e.connections + 1, now + returningWait, reason}
+}
+
+// Take reports whether the client was redirected recently, and why. It returns true once for each call of Expect,
+// and never after the node has regained contact.
+func (g *Returning) Take(now core.Time, client string, c front.Cluster) (reason string, returned bool) {
+	key := maphash.String(returningSeed, client)
+	g.mu.Lock()
+	e, expected := g.expected[key]
+	if e.connections--; e.connections > 0 {
+		g.expected[key] = e
+	} else {
+		delete(g.expected, key)
+	}
+	g.mu.Unlock()
+	if !expected || e.until <= now {
+		return "", false
+	}
+	self := front.SelfIn(c.Nodes())
+	return e.reason, front.LacksMajority(self) || len(self.Health.Unreachable) > 0
+}

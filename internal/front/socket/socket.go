@@ -1,0 +1,374 @@
+package socket
+
+import (
+	"container/list"
+	"crypto/tls"
+	"errors"
+	"net"
+	"sync"
+	"time"
+
+	"trine/internal/core"
+)
+
+// Sizes of a connection's read buffer: small while idle or before the login, large while busy.
+const (
+	readBytesMin = 4 << 10
+	readBytesMax = 64 << 10
+)
+
+// unsentBeforeLoginMax replaces Options.OutMax until the client has logged in.
+const unsentBeforeLoginMax = 16 << 10
+
+// socket joins a net.Conn and a Conn. Its lock guards all fields below it and the
+// Conn's own state. The goroutine that writes (run) owns the end: it waits for the
+// reader, then tells the Conn.
+type socket struct {
+	s    *Server
+	as   net.Conn // as it was accepted
+	nc   net.Conn // as it is spoken by
+	info Info
+
+	began time.Time
+	fresh *list.Element // among those that have not logged in; the places' own
+
+	sync.Mutex
+	conn     Conn
+	out      Output
+	writable sync.Cond // Out has grown, or ending
+	readable sync.Cond // less is owed or unsent, or ending
+	owed     int
+	storing  storing // where it is much
+	held     bool    // by Wire.Hold
+	pace     Pace    // as the Conn was told
+	arriving
+	sending  int       // of an answer, as far as it counts for the node
+	turning  bool      // the reader takes part in the node's work, and then sends what there is
+	now      tryWriter // nil: he does not send himself
+	writing  int       // bytes in the hands of who writes: the writer or the reader
+	rest     bool      // the socket has not accepted all of them from the reader; the writer sends what is left in parts
+	parts    [][]byte  // of who writes, as memory is
+	memory   []byte
+	received uint64
+	shown    uint64 // of received, when the handshake's time was last set
+	sent     uint64
+	ready    bool
+	heard    bool          // the client has said something
+	alien    bool          // and that was TLS, which is not spoken here
+	later    func()        // sendLater, for Work.Later
+	takeOver func()        // resumeReading, for Work.End
+	readDone chan struct{} // closed when reading has ended
+	promised bool          // it will be called
+	cutting  bool          // the reader is to see whether it can be cut
+	ending   bool
+	closed   bool  // Closed was called: what is answered later is owed no more
+	gone     bool  // the writer has ended, or the socket failed: nothing is sent any more
+	unsent   error // why writing failed: the client is away, its last words may be unread
+	err      error
+	timer    *time.Timer
+	tickAt   core.Time
+}
+
+func newSocket(s *Server, nc net.Conn) *socket {
+	c := &socket{s: s, as: nc, nc: nc, began: time.Now()}
+	c.info = Info{ID: lastConnID.Add(1), Local: nc.LocalAddr(), Remote: nc.RemoteAddr()}
+	c.writable.L, c.readable.L = &c.Mutex, &c.Mutex
+	c.later, c.takeOver = c.sendLater, c.resumeReading
+	return c
+}
+
+// run is the connection's life.
+func (c *socket) run() {
+	defer c.s.forget(c)
+	deadline := time.Now().Add(c.s.o.Handshake)
+	if c.s.o.TLS != nil && c.s.o.Either && beginsTLS(c.nc, deadline) {
+		c.Lock()
+		c.nc = tls.Server(c.nc, c.s.o.TLS)
+		c.Unlock()
+	}
+	if t, ok := c.nc.(*tls.Conn); ok {
+		_ = t.SetDeadline(deadline)
+		if err := t.Handshake(); err != nil {
+			c.refuseTLS(err)
+			_ = c.nc.Close()
+			return
+		}
+		_ = t.SetDeadline(time.Time{})
+		state := t.ConnectionState()
+		c.info.TLS = &state
+	}
+	if c.open(deadline); c.conn == nil { // Open panicked
+		return
+	}
+	c.s.o.Roster.enter(c)
+	if reason := c.s.o.Roster.Suspended(); reason != "" && !c.refers() { // since it was accepted
+		c.evict(reason)
+	}
+
+	if d, is := c.conn.(Direct); is {
+		c.serveDirect(d)
+	} else {
+		c.serve()
+	}
+	c.closeConn()
+	c.Lock()
+	c.closed = true
+	c.s.o.Budget.owes(c.owed, 0)
+	c.s.o.Budget.gather.owes(&c.storing, c.owed, 0)
+	c.owed = 0
+	c.s.o.Budget.gather.set(c, 0, 0)
+	c.sends(0)
+	c.Unlock()
+	c.s.o.Budget.leave(c)
+}
+
+// open creates the protocol's side of the connection.
+func (c *socket) open(loginDeadline time.Time) {
+	c.Lock()
+	defer c.Unlock()
+	if c.s.o.Work != nil {
+		c.now, _ = c.nc.(tryWriter)
+	}
+	c.conn = c.s.o.Open(c)
+	if !c.ready {
+		_ = c.nc.SetReadDeadline(loginDeadline)
+	}
+	c.tick()
+}
+
+// closeConn makes the last call to the protocol's side.
+func (c *socket) closeConn() {
+	c.Lock()
+	defer c.Unlock()
+	if c.timer != nil {
+		c.timer.Stop()
+	}
+	c.conn.Closed(c.Now(), c.err)
+}
+
+// serve reads and writes until the connection has ended.
+func (c *socket) serve() {
+	c.readDone = make(chan struct{})
+	go c.readToEnd()
+	c.write()
+	<-c.readDone
+	_ = c.nc.Close()
+}
+
+// write sends what appears in out until the connection is ending and all is sent.
+func (c *socket) write() {
+	c.Lock()
+	defer c.Unlock()
+	for {
+		for (c.out.Len()+c.writing == 0 && !c.ending || c.writing > 0 && !c.rest) && !c.gone {
+			c.writable.Wait() // while there is nothing, or the reader writes
+		}
+		if c.gone || c.out.Len()+c.writing == 0 {
+			break
+		}
+		if c.writing == 0 {
+			c.take()
+		}
+		c.rest = false
+		c.patient()
+		c.Unlock()
+		err := c.send(c.parts)
+		c.Lock()
+		if errors.Is(err, errUntaken) {
+			c.end(err)
+			reset(c.nc)
+		}
+		if err != nil {
+			c.unsent, c.writing = err, 0 // a deadline bounds how long the reader goes on
+			c.sends(0)
+			break
+		}
+		c.written(c.writing)
+	}
+	c.gone = true
+	c.readable.Broadcast()
+	c.linger()
+}
+
+// take has the caller write all that waits. Lock held.
+func (c *socket) take() {
+	c.writing = c.out.Len()
+	c.parts, c.memory = c.out.Take(c.parts[:0], c.memory)
+	if c.writing > sendNowMax {
+		c.sends(c.writing)
+	}
+}
+
+// written says that so much was sent. Lock held.
+func (c *socket) written(n int) {
+	c.sent += uint64(n)
+	if c.writing -= n; c.writing > 0 {
+		return
+	}
+	c.out.Sent(c.parts)
+	c.sends(0)
+	c.readable.Signal()
+	if !c.ending {
+		c.conn.Drained(c.Now())
+	}
+}
+
+// tryWriter is a connection that can be given what it takes at once, and says how much that was.
+type tryWriter interface{ TryWrite(parts ...[]byte) int }
+
+const (
+	// sendNowMax is the most that a goroutine other than the writer sends. A socket usually accepts that at once.
+	sendNowMax = 64 << 10
+	// sendIdleMax replaces it for the reader while no request is pending, because the reader then has nothing else to
+	// do. It covers a typical fetch response, whose data the reader has just loaded into its CPU's cache.
+	sendIdleMax = 2 << 20
+)
+
+// sendNow is called by the reader, and by who takes part in the node's work. It sends a little
+// without waiting: the client may not read before it has written all, so what the socket does not
+// take is the writer's. Lock held.
+func (c *socket) sendNow() {
+	limit := sendNowMax
+	if c.owed == 0 {
+		limit = sendIdleMax
+	}
+	if c.now == nil || c.out.Len() == 0 || c.out.Len() > limit || c.writing > 0 || c.ending || c.gone {
+		return
+	}
+	c.take()
+	c.Unlock()
+	n := c.now.TryWrite(c.parts...) // an error comes again, to the writer
+	c.Lock()
+	if n < c.writing {
+		c.rest = true
+		for i, sent := 0, n; sent > 0; i++ {
+			k := min(sent, len(c.parts[i]))
+			c.parts[i], sent = c.parts[i][k:], sent-k
+		}
+	}
+	c.written(n)
+	if c.writing > 0 || c.ending {
+		c.writable.Signal() // it waited for the end of this
+	}
+}
+
+// sendLater is sendNow for who brought the answer, and holds nothing any more.
+func (c *socket) sendLater() {
+	c.Lock()
+	defer c.Unlock()
+	if c.promised = false; c.out.Len() <= sendNowMax {
+		c.sendNow()
+	}
+	if c.out.Len() > 0 {
+		c.writable.Signal()
+	}
+}
+
+// end makes the connection end; the first reason stands. Lock held.
+func (c *socket) end(err error) {
+	if c.ending {
+		return
+	}
+	c.ending, c.err = true, err
+	_ = c.nc.SetWriteDeadline(time.Now().Add(5 * lingerMax))
+	c.writable.Broadcast()
+	c.readable.Broadcast()
+}
+
+// sayGoodbye tells the Conn that the node stops. A client that was not heard yet finds its
+// connection reset, as if it had come a moment later: to have it end in order after its
+// first request looks to clients as if they spoke the wrong protocol.
+func (c *socket) sayGoodbye() {
+	c.Lock()
+	defer c.Unlock()
+	switch {
+	case c.conn == nil && !c.s.o.Either:
+		_ = c.nc.Close()
+	case !c.heard:
+		reset(c.nc)
+	case !c.ending:
+		c.conn.Shut(c.Now())
+		c.Wake()
+	}
+}
+
+// tick calls Tick and sets the timer for the next. Lock held.
+func (c *socket) tick() {
+	if c.ending {
+		return
+	}
+	c.tickAt = 0
+	if next := c.conn.Tick(c.Now()); next != 0 {
+		c.TickAt(next)
+	}
+	c.Wake()
+}
+
+func (c *socket) timed() {
+	c.Lock()
+	defer c.Unlock()
+	if now := c.Now().Mono; c.tickAt != 0 && now < c.tickAt {
+		c.timer.Reset(time.Duration(c.tickAt - now))
+		return
+	}
+	c.tick()
+}
+
+// Out, Wake, TickAt, Owe, Gathered, Hold, Ready, End, Now and Info are the Wire.
+
+func (c *socket) Out() *Output { return &c.out }
+
+func (c *socket) Wake() {
+	switch {
+	case c.out.Len() == 0 || c.turning || c.promised:
+	case c.now != nil && c.s.o.Work.Later(c.later):
+		c.promised = true
+	default:
+		c.writable.Signal()
+	}
+}
+
+func (c *socket) TickAt(t core.Time) {
+	if c.tickAt != 0 && c.tickAt <= t {
+		return
+	}
+	c.tickAt = t
+	d := max(time.Duration(t-c.Now().Mono), 0)
+	if c.timer == nil {
+		c.timer = time.AfterFunc(d, c.timed) // ends by itself; stopped by run
+		return
+	}
+	c.timer.Reset(d)
+}
+
+func (c *socket) Owe(n int) {
+	if c.closed {
+		return
+	}
+	c.s.o.Budget.owes(c.owed, c.owed+n)
+	c.s.o.Budget.gather.owes(&c.storing, c.owed, c.owed+n)
+	c.owed += n
+	if n < 0 {
+		c.readable.Signal()
+	}
+}
+
+func (c *socket) Gathered(n, size int) {
+	if !c.closed {
+		c.s.o.Budget.gather.set(c, n, size)
+	}
+}
+
+func (c *socket) Traffic() (received, sent uint64) { return c.received, c.sent }
+
+func (c *socket) Hold(on bool) {
+	if c.held = on; !on {
+		c.readable.Signal()
+	}
+}
+
+func (c *socket) End(err error) { c.end(err) }
+
+func (c *socket) Now() core.Now { return c.s.o.Clock() }
+
+func (c *socket) Info() Info { return c.info }

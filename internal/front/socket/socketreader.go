@@ -1,0 +1,203 @@
+package socket
+
+import (
+	"errors"
+	"io"
+	"net"
+	"os"
+	"time"
+
+	"trine/internal/core"
+	"trine/internal/front/events"
+)
+
+// errReplaced ends a reader whose job another goroutine has taken over.
+var errReplaced = errors.New("connection reader was replaced")
+
+// readToEnd reads, and then ends the connection.
+func (c *socket) readToEnd() {
+	err := c.read()
+	if err == errReplaced {
+		return
+	}
+	c.Lock()
+	if c.unsent != nil {
+		err = c.unsent
+	}
+	c.end(err)
+	c.Unlock()
+	close(c.readDone)
+}
+
+// resumeReading continues for a reader that waits for the disk in Work.End.
+func (c *socket) resumeReading() {
+	c.endFeed()
+	c.readToEnd()
+}
+
+// read feeds the Conn until the socket ends. Once the connection is ending it
+// drops what arrives.
+func (c *socket) read() error {
+	buf := make([]byte, readBytesMin)
+	small := 0
+	var offered []byte // by a Receiver
+	for {
+		into := buf
+		if len(offered) > 0 {
+			into = offered
+		}
+		n, err := c.nc.Read(into)
+		var ready, replaced bool
+		if n > 0 {
+			if offered, ready, replaced = c.feed(into[:n]); replaced {
+				return errReplaced
+			}
+		}
+		if err != nil && (c.cut() || c.late(err)) {
+			continue
+		}
+		if err != nil {
+			return c.ended(err)
+		}
+		switch {
+		case ready && n == len(buf) && n < readBytesMax:
+			buf, small = make([]byte, readBytesMax), 0
+		case n >= readBytesMin || len(buf) == readBytesMin:
+			small = 0
+		default:
+			if small++; small > 256 {
+				buf, small = make([]byte, readBytesMin), 0
+			}
+		}
+	}
+}
+
+// feed hands bytes over, then waits while more is owed or unsent than may be. What a
+// client said before it left is taken in too, as far as there is room for it: it may
+// have settled or committed something and closed without awaiting an answer.
+// It returns the memory that a Receiver offers for the next read, whether the client has logged in, and whether
+// another goroutine reads from now on.
+func (c *socket) feed(b []byte) (offered []byte, ready, replaced bool) {
+	// The reader takes part in the node's work. It does so outside of any deferred Unlock, because a panic in the core
+	// must end the process.
+	if c.beginFeed(b) && c.s.o.Work.End(c.takeOver) {
+		return nil, false, true
+	}
+	offered, ready = c.endFeed()
+	return offered, ready, false
+}
+
+// beginFeed passes bytes to the Conn. It reports whether it has called Work.Begin.
+func (c *socket) beginFeed(b []byte) (working bool) {
+	c.Lock()
+	defer c.Unlock()
+	if c.ending {
+		return false
+	}
+	if !c.heard {
+		c.heard = true
+		c.greet(b)
+	}
+	if c.cutting {
+		c.spare()
+	}
+	c.received += uint64(len(b))
+	if w := c.s.o.Work; w != nil {
+		w.Begin()
+		c.turning, working = true, true
+	}
+	if err := c.conn.Feed(c.Now(), b); err != nil {
+		c.end(err)
+	}
+	return working
+}
+
+// endFeed waits until more may be read. It returns the first two results of feed.
+func (c *socket) endFeed() (offered []byte, ready bool) {
+	c.Lock()
+	defer c.Unlock()
+	c.finishFeed()
+	if co, ok := c.conn.(Coalescer); ok && !c.ending && co.Coalesce() {
+		c.Unlock()
+		c.coalesce()
+		c.Lock()
+	}
+	return c.receiveBuffer(), c.ready
+}
+
+// finishFeed sends what the reader's work has brought, and waits until more may be read. Lock held.
+func (c *socket) finishFeed() {
+	if c.turning {
+		c.turning = false
+		c.sendNow()
+	}
+	c.Wake()
+	if !c.ready && !c.gone && !c.ending && !c.cutting && c.received-c.shown >= gatherLeast { // its first request is large
+		c.shown = c.received
+		_ = c.nc.SetReadDeadline(time.Now().Add(c.s.o.Handshake))
+	}
+	c.await()
+}
+
+// await waits while more is owed or unsent than may be. Lock held.
+func (c *socket) await() {
+	for !c.ending {
+		if c.gone {
+			c.takeLast()
+			return
+		}
+		p := c.paceNow()
+		if p != c.pace {
+			if c.pace == Short {
+				c.s.o.Budget.leave(c)
+			}
+			c.pace = p
+			c.since, c.had = time.Now(), c.received
+			if t, ok := c.conn.(Paced); ok {
+				t.SetPace(c.Now(), p)
+				c.Wake()
+			}
+			if p == Short {
+				c.s.o.Budget.wait(c)
+			} else if !c.ready { // the client was kept from saying more
+				_ = c.nc.SetReadDeadline(time.Now().Add(c.s.o.Handshake))
+			}
+			continue // it may have changed something
+		}
+		if p == Flowing {
+			return
+		}
+		c.readable.Wait()
+	}
+}
+
+// paceNow reports whether more may be read now. Lock held.
+func (c *socket) paceNow() Pace {
+	switch {
+	case c.owed > 0 && c.s.o.Budget.stops(c):
+		return Short
+	case c.s.o.Budget.gather.stops(c):
+		return Short
+	case c.held || c.owed >= c.s.o.BytesMax || c.out.Len()+c.writing >= c.s.o.OutMax:
+		return Paused
+	case !c.ready && c.out.Len()+c.writing >= unsentBeforeLoginMax:
+		return Paused
+	}
+	return Flowing
+}
+
+// ended returns why the connection ended, given the error from reading it.
+func (c *socket) ended(err error) error {
+	c.Lock()
+	defer c.Unlock()
+	c.gone = c.gone || !errors.Is(err, io.EOF) && !c.ending
+	switch {
+	case errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed):
+		return io.ErrUnexpectedEOF
+	case errors.Is(err, os.ErrDeadlineExceeded) && !c.ready:
+		c.refuse(events.Refusal{Asked: "connection", Text: "timed out waiting for the client to log in"})
+		return &core.Error{Op: "handshake", Name: c.info.Remote.String(), Kind: core.Unavailable,
+			Detail: "timed out"}
+	}
+	return err
+}

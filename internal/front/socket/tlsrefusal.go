@@ -1,0 +1,52 @@
+package socket
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"log/slog"
+	"net"
+	"strings"
+	"time"
+	"trine/internal/front/events"
+)
+
+// tlsLogInterval is the minimum time between two failed handshakes that a listener logs at level info.
+const tlsLogInterval = 10 * time.Second
+
+// refuseTLS records why a TLS handshake failed. A client that only checks whether the port is open is ignored.
+func (c *socket) refuseTLS(err error) {
+	level, reason := slog.LevelDebug, explainHandshake(err)
+	if !errors.Is(err, io.EOF) {
+		c.refuse(events.Refusal{Asked: "TLS", Text: reason})
+		last, now := c.s.tlsLogged.Load(), time.Now()
+		if (last == nil || now.Sub(*last) >= tlsLogInterval) && c.s.tlsLogged.CompareAndSwap(last, &now) {
+			level = slog.LevelInfo
+		}
+	}
+	c.s.o.Log.Log(context.Background(), level, "TLS handshake failed", "front", c.s.o.Name, "client", c.info.Remote, "err", reason)
+}
+
+// explainHandshake describes the common causes of a failed handshake, and what to do about them.
+func explainHandshake(err error) string {
+	const advice = "check that the client trusts the certificate's CA and connects to a name in the certificate"
+	var header tls.RecordHeaderError
+	var alert *net.OpError
+	switch text := err.Error(); {
+	case errors.As(err, &header) && header.Conn != nil: // Conn is set only for the first record
+		return "client sent plaintext to a port that requires TLS; enable TLS in the client"
+	case !errors.As(err, &alert):
+		return text
+	case alert.Op == "remote error" && strings.Contains(text, "certificate"):
+		return "client rejected the server certificate; " + advice + " (" + text + ")"
+	case alert.Op == "local error" && strings.Contains(text, "bad record MAC"):
+		// In TLS 1.3, OpenSSL does not encrypt the alert with which it rejects a certificate.
+		return "client probably rejected the server certificate; " + advice + " (" + text + ")"
+	case alert.Op == "read" || alert.Op == "write":
+		// The addresses in the error would make each connection a separate event.
+		return "TLS handshake was not completed: " + alert.Err.Error()
+	default:
+		return text
+	}
+}
