@@ -4,11 +4,13 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/tests/tier"
 )
@@ -60,6 +62,7 @@ func TestAnOpenTransactionOutlivesItsCoordinator(t *testing.T) {
 		commit(cl, begin(cl, fmt.Sprint("second ", commits)))
 		open := begin(cl, fmt.Sprint("open ", commits))
 		if b.do("kill", int(coordinator.NodeID)); commits {
+			awaitOtherCoordinator(t, b, "x", coordinator.NodeID)
 			commit(cl, open)
 			b.do("start", int(coordinator.NodeID))
 		}
@@ -75,5 +78,26 @@ func TestAnOpenTransactionOutlivesItsCoordinator(t *testing.T) {
 	slices.Sort(got)
 	if slices.Sort(want); !slices.Equal(got, want) {
 		t.Errorf("read %q, committed %q", got, want)
+	}
+}
+
+// awaitOtherCoordinator waits until no running broker names a killed one as the coordinator of a transactional ID.
+// franz-go does not retry a request if the lookup that follows a refused connection returns the same broker.
+func awaitOtherCoordinator(t *testing.T, b brokers, id string, killed int32) {
+	t.Helper()
+	for i, address := range strings.Split(b.seeds, ",") {
+		if int32(i+1) == killed {
+			continue
+		}
+		broker := kafka(t, address).SeedBrokers()[0]
+		await(t, "a new coordinator on "+address, func() error {
+			request := kmsg.NewPtrFindCoordinatorRequest()
+			request.CoordinatorType, request.CoordinatorKeys = 1, []string{id}
+			response, err := request.RequestWith(t.Context(), broker)
+			if err == nil && response.Coordinators[0].NodeID == killed {
+				return fmt.Errorf("the coordinator is still node %d", killed)
+			}
+			return err
+		})
 	}
 }
