@@ -106,13 +106,16 @@ public class KafkaClient {
                     got++;
                 }
             }
+            // commitSync omits a partition whose position awaits validation after a leader change.
+            c.assignment().forEach(c::position);
             c.commitSync();
+            var committed = c.committed(c.assignment());
             long sum = 0;
-            for (var o : c.committed(c.assignment()).values()) {
-                sum += o.offset();
+            for (var o : committed.values()) {
+                sum += o == null ? 0 : o.offset();
             }
-            if (sum != n) {
-                throw new Exception(sum + " messages committed, not " + n);
+            if (sum != n || committed.containsValue(null)) {
+                throw new Exception(sum + " messages committed, not " + n + ": " + committed);
             }
         }
         out.flush();
