@@ -6,4 +6,54 @@
 // twice, and Trine again, with only one broker running at a time (comparison.go). The main result is the broker's CPU
 // time per message: the user and system time of all its processes, from /proc/PID/stat, divided by the messages
 // acknowledged in the same period.
+//
+// # Serial sections
+//
+// A serial section is work that only one goroutine can run at a time. The ceiling command finds the busiest one:
+//
+//	bench/run ceiling                                          # all workloads, 20 s each
+//	bench/run -profile /tmp/profiles ceiling -for 60s kafka    # one workload; keep the profiles and traces
+//
+// A node divides its work according to its number of cores, so the benchmark configures the nodes for 16 cores, or for
+// the number in -cores. It records a CPU profile and an execution trace of each node at the same time, so that each
+// sample has a stack, a goroutine and trace regions. It counts each sample toward every section that it occupies
+// (sections.go):
+//
+//   - Each event loop, each disk writer, and the reader and the writer of each connection between nodes is a section.
+//     The node marks these sections with trace regions, so a sample counts toward the right one, whichever goroutine
+//     runs it.
+//   - Each of these sections has a goroutine of its own. All work of that goroutine, and of any goroutine that replaces
+//     it, counts toward the section.
+//   - The exclusive step stops all event loops, so it counts toward every loop.
+//   - Every other goroutine is a section too, and is named after its entry function. A new goroutine appears without a
+//     change to the benchmark.
+//   - If a goroutine runs another section, the time counts toward both. The shares can therefore add up to more than
+//     100%.
+//   - Samples in the Go scheduler and in the garbage collector's workers count only toward the node's total, because
+//     that work runs on all cores. Samples in the tracer are discarded.
+//
+// Before its summary, the benchmark prints one table for each workload, with these columns:
+//
+//   - "instances" is the number of sections of this kind that had samples, and their combined share. The other columns
+//     describe the busiest one.
+//   - "node 1" to "node 3" are the section's share of that node's CPU time.
+//   - "per message" is the section's CPU time on the node where it is highest, divided by the messages of the whole
+//     cluster.
+//   - "allows" is the cluster's rate at which the section would occupy one core.
+//   - "main parts" is what the section spends its time on, such as Step, encoding, socket writes and checksums.
+//
+// A final line lists the CPU time spent holding other mutexes, which the table also includes. The benchmark finds these
+// mutexes from the Lock and Unlock calls in the checkout's source code, so the binary must match the checkout. It adds
+// up all instances of a mutex. The figure is therefore a limit for a mutex that exists once per node, such as
+// "journal j.mu", but not for one that exists once per connection.
+//
+// The result is an estimate, for the following reasons:
+//
+//   - The profiler takes 100 samples per second of CPU time. The output gives the 95% confidence interval of the
+//     highest share; four times the duration halves it.
+//   - Only CPU time counts. A writer that waits for the disk reaches its limit earlier.
+//   - Batch sizes and lock contention change with the rate and the number of cores.
+//   - The benchmark reports the busiest of several instances, so random variation makes a short run's share too high.
+//   - Nodes that are configured for more cores than the machine has spend more time in the scheduler, and process
+//     smaller batches.
 package main
