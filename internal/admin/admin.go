@@ -6,12 +6,12 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
-	"net/url"
 	"strings"
 	"sync/atomic"
-	"time"
 
+	"trine/internal/admin/await"
 	"trine/internal/admin/drills"
+	"trine/internal/admin/health"
 	"trine/internal/admin/metrics"
 	"trine/internal/core"
 	"trine/internal/front"
@@ -29,9 +29,6 @@ import (
 // Name is the key of this listener's address in core.NodeInfo.Addresses.
 const Name = auth.HTTPName
 
-// answerMax is how long a request waits for the cluster.
-const answerMax = 10 * time.Second
-
 // Admin is the handler of a node's HTTP port. It answers from the start; what needs
 // the node is answered with 503 until Begin.
 type Admin struct {
@@ -43,7 +40,6 @@ type Admin struct {
 	roster  *socket.Roster
 	room    func() (total, free int64) // of the disk; nil: not known
 	loops   int                        // the number of event loops; 0 if unknown
-	parts   monitor.Kept[map[core.NodeID]nodePart]
 	watcher atomic.Pointer[watcher]
 	sources []monitor.Source // since before Begin, as what follows
 	queues  monitor.Queues   // nil: no AMQP here
@@ -62,7 +58,6 @@ func New(log *slog.Logger) *Admin {
 	a := &Admin{log: log, mux: http.NewServeMux(), events: events.NewEvents(nil),
 		roster: socket.NewRoster()}
 	a.events.Log = log
-	a.parts.Ask = a.askDetails
 	protection := http.NewCrossOriginProtection()
 	protection.AddInsecureBypassPattern(portalRoute) // its handler checks the origin
 	a.guarded = protection.Handler(forBrowsers(a.mux))
@@ -85,7 +80,7 @@ func New(log *slog.Logger) *Admin {
 	a.mux.HandleFunc("PUT /api/trine/v1/cluster/failure-timeout", a.serve(auth.Alter, a.setFailureTimeout))
 	a.mux.HandleFunc("PUT /api/trine/v1/cluster/repair-after", a.serve(auth.Alter, a.setRepairAfter))
 	a.mux.HandleFunc("GET /api/trine/v1/health", a.serve(auth.Describe, a.health))
-	a.mux.HandleFunc("GET "+nodePartPath, a.answer(a.nodePart))
+	a.mux.HandleFunc("GET "+health.NodePartPath, a.answer(a.nodePart))
 	a.mux.HandleFunc("GET /api/trine/v1/nodes/leaving", a.serve(auth.Describe, a.leaving))
 	a.mux.HandleFunc("POST /api/trine/v1/nodes/drain", a.serve(auth.Alter, a.drain))
 	a.mux.HandleFunc("POST /api/trine/v1/nodes/remove", a.serve(auth.Alter, a.remove))
@@ -124,21 +119,10 @@ func (a *Admin) Begin(c front.Core, g *auth.Gate, call auth.Call) {
 	s := &side{Core: c, gate: g, nodes: nodes, shared: sharing.Open(c, a.log), survey: monitor.New(c, nodes,
 		append(a.sources, &monitor.Connected{Node: c.Self().Node, List: a.localClients}), a.traffic), drills: drills.New(c),
 		links: a.links}
-	s.transfers.watch(c.Cluster())
-	s.initialSync = &initialSync{graceStart: time.Now(), synced: map[core.StreamID]bool{}}
-	s.progress.For, s.progress.Ask = progressAge, func(ctx context.Context) (*told, error) {
-		// The result is shared, so it must not depend on the patience of one caller.
-		return s.gather(context.WithoutCancel(ctx), url.Values{"progress": {"1"}}, c.Streams().List("")), nil
-	}
-	s.judged.For, s.judged.Ask = progressAge, func(ctx context.Context) (*Health, error) {
-		statuses := s.startLinkStatuses(ctx)
-		h, _ := s.judge(s.leaders(ctx), 1)
-		h.addLinks(statuses())
-		return h, ctx.Err()
-	}
+	s.health = health.NewChecker(health.Options{Core: c, Nodes: nodes, Links: a.links, DiskSpace: a.room, EventLoops: a.loops})
 	a.recordHistory(s.survey)
 	s.survey.SetShares(s.shared)
-	s.survey.JudgeBy(func(ctx context.Context) func(*core.Stream) *core.Survey { return s.leaders(ctx).leader })
+	s.survey.JudgeBy(s.health.LeaderSurveys)
 	ctx, cancel := context.WithCancel(context.Background())
 	s.cancel = cancel
 	go func() { // ends with the metadata's answer, or with End
@@ -229,7 +213,7 @@ func (a *Admin) serve(op auth.Op, fn func(*side, *http.Request) (any, error)) ht
 // answer answers with what fn gives, as JSON. fn looks who asks.
 func (a *Admin) answer(fn func(*side, *http.Request) (any, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		ctx, cancel := context.WithTimeout(r.Context(), answerMax)
+		ctx, cancel := context.WithTimeout(r.Context(), await.Timeout)
 		defer cancel()
 		r.Body = http.MaxBytesReader(w, r.Body, 1<<20)
 		r = r.WithContext(ctx)
@@ -249,7 +233,7 @@ func (a *Admin) answer(fn func(*side, *http.Request) (any, error)) http.HandlerF
 				w.Header().Set("WWW-Authenticate", `Basic realm="Trine"`)
 			}
 			w.WriteHeader(status(err))
-			v = httpjson.Problem{Error: explain(err), Kind: core.KindOf(err).String()}
+			v = httpjson.Problem{Error: await.Explain(err), Kind: core.KindOf(err).String()}
 		}
 		e := json.NewEncoder(w)
 		e.SetIndent("", "  ")
@@ -257,15 +241,6 @@ func (a *Admin) answer(fn func(*side, *http.Request) (any, error)) http.HandlerF
 			a.log.Debug("failed to write HTTP response", "err", err)
 		}
 	}
-}
-
-// explain adds to an error what the one who asked can do about it.
-func explain(err error) string {
-	if errors.Is(err, context.DeadlineExceeded) {
-		return "no response from the cluster within " + answerMax.String() +
-			"; the request may still take effect; run trine status to check that a majority of the nodes is up"
-	}
-	return httpjson.Message(err)
 }
 
 func status(err error) int {

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"trine/internal/admin/health"
 	"trine/internal/core"
 	"trine/internal/front/auth"
 	"trine/internal/front/fronttest"
@@ -120,7 +121,7 @@ func TestStreamsAreListedDescribedAndAltered(t *testing.T) {
 		}
 	}
 	_, text := ask(t, at, "GET", "/api/trine/v1/streams?name=x/1", "")
-	var got []Stream
+	var got []health.Stream
 	if err := json.Unmarshal([]byte(text), &got); err != nil || got[0].Mode != "insync" {
 		t.Errorf("%v, %s", err, text)
 	}

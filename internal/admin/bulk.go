@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"trine/internal/admin/await"
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/auth"
@@ -97,7 +98,7 @@ func (b *bulkAPI) protocol(t *bulk.Target) (bulk.Protocol, error) {
 // All batches together take at most a quarter of the budget, but a single one is admitted whatever its size.
 func (b *bulkAPI) reserve(ctx context.Context, n int) (release func(), err error) {
 	n *= batchCopies
-	ctx, cancel := context.WithTimeout(ctx, answerMax)
+	ctx, cancel := context.WithTimeout(ctx, await.Timeout)
 	defer cancel()
 	for !b.tryReserve(n) {
 		select {
@@ -279,7 +280,7 @@ func (a *Admin) fetch(c *side, v *monitor.Viewer, w http.ResponseWriter, r *http
 		return core.Fail("fetch", core.Invalid, "bytes must be a non-negative 32-bit integer")
 	}
 	fetcher.BytesMax = a.bulk.batchSize(int(size))
-	ctx, cancel := context.WithTimeout(r.Context(), answerMax)
+	ctx, cancel := context.WithTimeout(r.Context(), await.Timeout)
 	defer cancel()
 	release, err := fetcher.ReadReserved(ctx, func() (func(), error) { return a.bulk.reserve(ctx, fetcher.BytesMax) })
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"trine/internal/admin/await"
 	"trine/internal/core"
 	"trine/internal/front/auth"
 	"trine/internal/front/bulk"
@@ -61,7 +62,7 @@ func (a *Admin) subscribe(c *side, v *monitor.Viewer, w http.ResponseWriter, r *
 		}
 	}
 	if cause := context.Cause(authorized); cause != nil && cause != context.Canceled {
-		_ = writeFrame(w, bulk.Delivered{Error: explain(cause)}, &bulk.Batch{})
+		_ = writeFrame(w, bulk.Delivered{Error: await.Explain(cause)}, &bulk.Batch{})
 	}
 	return nil
 }
@@ -131,7 +132,7 @@ func (a *Admin) openSubscription(c *side, v *monitor.Viewer, r *http.Request) (b
 			return nil, core.Fail("subscribe", core.Invalid, "max %q is not a positive integer", q.Get("max"))
 		}
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), answerMax)
+	ctx, cancel := context.WithTimeout(r.Context(), await.Timeout)
 	defer cancel()
 	client := auth.InfoOf(r)
 	if local, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr); ok {
@@ -147,7 +148,7 @@ func (a *Admin) serveStep(w http.ResponseWriter, r *http.Request, sub bulk.Subsc
 	defer putBatch(batch)
 	header, err := a.step(r, sub, line, batch)
 	if err != nil {
-		_ = writeFrame(w, bulk.Delivered{Error: explain(err), Retry: bulk.Temporary(err)}, &bulk.Batch{})
+		_ = writeFrame(w, bulk.Delivered{Error: await.Explain(err), Retry: bulk.Temporary(err)}, &bulk.Batch{})
 		return 0, false
 	}
 	// The batch is sent even if memory is short, because the client's acknowledgments free memory.
@@ -164,7 +165,7 @@ func (a *Admin) step(r *http.Request, sub bulk.Subscription, line []byte, batch 
 	if err := a.reauthorize(r); err != nil {
 		return bulk.Delivered{}, err
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), answerMax)
+	ctx, cancel := context.WithTimeout(r.Context(), await.Timeout)
 	defer cancel()
 	header, err := sub.Step(ctx, step, batch)
 	if err != nil { // if the user or the queue was deleted during the step, that is the better explanation

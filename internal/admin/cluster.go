@@ -3,6 +3,7 @@ package admin
 import (
 	"net/http"
 
+	"trine/internal/admin/health"
 	"trine/internal/core"
 	"trine/internal/front"
 )
@@ -13,8 +14,8 @@ type Cluster struct {
 	Next    int     `json:"next,omitempty"` // a newer one that the asked node knows
 	Nodes   []Knows `json:"nodes"`
 
-	FailureTimeout FailureTimeout `json:"failure_timeout"`
-	RepairAfter    *RepairAfter   `json:"repair_after,omitempty"` // releases before 0.5.0 omit it
+	FailureTimeout health.FailureTimeout `json:"failure_timeout"`
+	RepairAfter    *health.RepairAfter   `json:"repair_after,omitempty"` // releases before 0.5.0 omit it
 }
 
 // Knows is what a node's last run said of its program.
@@ -32,8 +33,8 @@ type Raise struct {
 }
 
 func (a *Admin) cluster(c *side, _ *http.Request) (any, error) {
-	v := Cluster{Version: c.Cluster().Version(), Nodes: []Knows{}, FailureTimeout: failureTimeoutOf(c.Cluster()),
-		RepairAfter: new(repairAfterOf(c.Cluster()))}
+	v := Cluster{Version: c.Cluster().Version(), Nodes: []Knows{}, FailureTimeout: health.FailureTimeoutOf(c.Cluster()),
+		RepairAfter: new(health.RepairAfterOf(c.Cluster()))}
 	if v.Version < core.ClusterVersion {
 		v.Next = core.ClusterVersion
 	}
@@ -59,4 +60,53 @@ func (a *Admin) raise(c *side, r *http.Request) (any, error) {
 		return nil, err
 	}
 	return a.cluster(c, r)
+}
+
+// SetFailureTimeout is a request to change the failure timeout.
+type SetFailureTimeout struct {
+	TimeoutMs int64 `json:"timeout_ms"`
+}
+
+// setFailureTimeout answers once the change is committed. The cluster completes it in the background.
+func (a *Admin) setFailureTimeout(c *side, r *http.Request) (any, error) {
+	var ask SetFailureTimeout
+	if err := decode(r, &ask); err != nil {
+		return nil, err
+	}
+	if err := core.CheckFailureTimeout(ask.TimeoutMs); err != nil {
+		return nil, err
+	}
+	err := awaitDone(r.Context(), func(done func(error)) {
+		c.Cluster().Operate(core.Operation{FailureTimeoutMs: ask.TimeoutMs}, done)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return health.FailureTimeoutOf(c.Cluster()), nil
+}
+
+// SetRepairAfter is a request to change the repair delay.
+type SetRepairAfter struct {
+	AfterMs *int64 `json:"after_ms"` // required; 0 turns automatic repair off
+}
+
+// setRepairAfter answers once the change is committed.
+func (a *Admin) setRepairAfter(c *side, r *http.Request) (any, error) {
+	var ask SetRepairAfter
+	if err := decode(r, &ask); err != nil {
+		return nil, err
+	}
+	if ask.AfterMs == nil {
+		return nil, core.Fail("set repair delay", core.Invalid, "after_ms is required (use 0 to turn automatic repair off)")
+	}
+	if err := core.CheckRepairDelay(*ask.AfterMs); err != nil {
+		return nil, err
+	}
+	err := awaitDone(r.Context(), func(done func(error)) {
+		c.Cluster().Operate(core.Operation{RepairAfterMs: ask.AfterMs}, done)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return health.RepairAfterOf(c.Cluster()), nil
 }

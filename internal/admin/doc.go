@@ -1,6 +1,6 @@
 // Package admin implements a node's HTTP server: the health probes, the metrics endpoint and Trine's own API, which
 // the console and the command line use. docs/reference/API.md documents the endpoints. Start with [Admin] and the routes in
-// admin.go; health.go computes the [Health] that `trine status` shows.
+// admin.go. Package health computes what `trine status` shows.
 //
 //	/livez            200 while the process responds
 //	/readyz           200 while the node serves clients, otherwise 503 with the reason

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"trine/internal/admin/health"
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/httpjson"
@@ -27,7 +28,7 @@ type Elect struct {
 
 // Elected is a stream that an operator gave a leader.
 type Elected struct {
-	Stream
+	health.Stream
 	Remains *Remains `json:"remains,omitempty"` // of mode majority: with what it goes on
 }
 
@@ -71,7 +72,7 @@ func (a *Admin) elect(c *side, r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	out.Stream = c.describeOne(r.Context(), s)
+	out.Stream = c.health.DescribeStream(r.Context(), s)
 	return out, nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"trine/internal/admin/health"
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/events"
@@ -132,11 +133,11 @@ func (w *watcher) add(node core.NodeID, kind, format string, args ...any) {
 
 // compare tells what has become of a node.
 func (w *watcher) compare(was, is *core.NodeInfo) {
-	id, state := is.Node, nodeState(is)
+	id, state := is.Node, health.NodeState(is)
 	switch {
-	case state != nodeState(was) && state == "silent":
+	case state != health.NodeState(was) && state == "silent":
 		w.add(id, events.EventNode, "node %d cannot reach node %d", w.core.Self().Node, id)
-	case state != nodeState(was):
+	case state != health.NodeState(was):
 		w.add(id, events.EventNode, "node %d %s", id, becomes[state])
 	case was.Incarnation != is.Incarnation:
 		w.add(id, events.EventNode, "node %d restarted", id)

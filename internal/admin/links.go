@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"time"
 
+	"trine/internal/admin/await"
+	"trine/internal/admin/health"
 	"trine/internal/core"
 	"trine/internal/front/auth"
 	"trine/internal/front/httpjson"
@@ -24,7 +26,7 @@ const linkChangeTimeout = 2 * time.Minute
 
 // LinkList is the response to GET /links.
 type LinkList struct {
-	Items []LinkStatus `json:"items"`
+	Items []health.LinkStatus `json:"items"`
 }
 
 // NewLink is the body of POST /links.
@@ -48,17 +50,17 @@ func (a *Admin) ServeLinks(m *links.Manager) {
 }
 
 func listLinks(s *side, r *http.Request) (any, error) {
-	s.syncMetadata(r.Context())
-	return LinkList{append([]LinkStatus{}, s.linkStatuses(r.Context())...)}, nil
+	await.SyncMetadata(r.Context(), s.Cluster())
+	return LinkList{append([]health.LinkStatus{}, s.health.LinkStatuses(r.Context())...)}, nil
 }
 
 func getLink(s *side, r *http.Request) (any, error) {
 	status, err := s.links.Status(r.Context(), r.PathValue("name"))
-	return assessLink(status), err
+	return health.AssessLink(status), err
 }
 
 func getRole(s *side, _ *monitor.Viewer, _ *http.Request) (any, error) {
-	if role := roleAmong(s.storedLinks()); role != nil {
+	if role := s.health.Role(); role != nil {
 		return role, nil
 	}
 	return struct{}{}, nil
@@ -110,7 +112,7 @@ func createLink(s *side, r *http.Request, caller auth.Principal) (any, error) {
 		return nil, err
 	}
 	status, err := s.links.Status(ctx, link.Name)
-	return assessLink(status), err
+	return health.AssessLink(status), err
 }
 
 func updateLink(s *side, r *http.Request, _ auth.Principal) (any, error) {

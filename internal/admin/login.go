@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"trine/internal/admin/drills"
+	"trine/internal/admin/health"
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/auth"
@@ -21,17 +22,13 @@ type side struct {
 	nodes  *auth.Nodes
 	shared *sharing.Book
 	survey *monitor.Survey
-	judged monitor.Kept[*Health] // without names
+	health *health.Checker
 	drills *drills.Drills
 	links  *links.Manager // may be nil
 
 	singlePageClient atomic.Bool // see grant.Client.SinglePage
 
-	progress monitor.Kept[*told] // of all replicas, without offsets
-	cancel   context.CancelFunc  // ends what Begin started
-
-	initialSync *initialSync
-	transfers   transferFailures
+	cancel context.CancelFunc // ends what Begin started
 }
 
 // stranger is the error that somebody has not shown who it is.

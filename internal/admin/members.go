@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strconv"
 
+	"trine/internal/admin/health"
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/monitor"
@@ -109,7 +110,7 @@ func (s *side) leaving(ctx context.Context, id core.NodeID, here bool) (*Leaving
 	if err != nil {
 		return nil, err
 	}
-	out := &Leaving{Node: id, State: nodeState(&n), Copies: l.Copies, Leads: l.Leads, Moving: l.Moving, Held: l.Held,
+	out := &Leaving{Node: id, State: health.NodeState(&n), Copies: l.Copies, Leads: l.Leads, Moving: l.Moving, Held: l.Held,
 		Votes: l.Counts, Bytes: l.Bytes, Stuck: []Stuck{}}
 	for _, k := range l.Stuck {
 		out.Stuck = append(out.Stuck, Stuck(k))

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"trine/internal/core"
+	"trine/internal/admin/await"
 	"trine/internal/front"
 	"trine/internal/front/auth"
 	"trine/internal/front/fronttest"
@@ -42,17 +42,8 @@ func TestReadsAreAnsweredAtOnceWithoutAMajority(t *testing.T) {
 		"groups": `"missing"`, "objects": `"items"`, "clients": `"items"`, "nodes": `"alone"`, "events": `"missing"`,
 		"nodes/leaving?node=1": "majority", "streams?name=other": "majority"} {
 		began := time.Now()
-		if _, body := ask(t, s.URL, "GET", "/api/trine/v1/"+path, ""); !strings.Contains(body, want) || time.Since(began) >= answerMax {
+		if _, body := ask(t, s.URL, "GET", "/api/trine/v1/"+path, ""); !strings.Contains(body, want) || time.Since(began) >= await.Timeout {
 			t.Errorf("%s: after %v: %s; want %s", path, time.Since(began), body, want)
 		}
-	}
-}
-
-func TestLagOfAReplicaThatNeverAnsweredIsUnknown(t *testing.T) {
-	if got := lacking(305, core.CopyState{Last: 300}); got != 5 {
-		t.Errorf("replica at 300 of 305 lacks %d", got)
-	}
-	if got := lacking(305, core.CopyState{}); got != 0 {
-		t.Errorf("replica at an unknown position lacks %d", got)
 	}
 }

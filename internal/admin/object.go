@@ -57,26 +57,8 @@ func (s *side) copies(ctx context.Context, d *monitor.Detail, parts []*core.Stre
 	if len(parts) == 0 { // it was removed meanwhile
 		return
 	}
-	asked := url.Values{"name": {parts[0].Name}}
-	if len(parts) > 1 {
-		protocol, rest, _ := strings.Cut(parts[0].Name, "/")
-		topic, _, _ := strings.Cut(rest, "/")
-		asked = url.Values{"prefix": {protocol + "/" + topic + "/"}}
-	}
-	said := s.gather(ctx, asked, parts)
-	all := s.describe(parts, s.heard(said), said)
-	for i := range all {
-		st := &all[i]
-		p := monitor.Partition{Partition: i, Stream: st.Name, Leader: st.Leader, Copies: copiesOf(st)}
-		if d.Protocol == "rocketmq" {
-			_, p.Name, _ = strings.Cut(st.Display, "/")
-		}
-		for _, told := range said.by[st.ID] {
-			if told.Local != nil && (p.End == nil || told.Local.Committed > *p.End) {
-				p.First, p.End = &told.Local.Start, &told.Local.Committed
-			}
-		}
-		p.Bytes = s.survey.Bytes(ctx, st.ID)
+	for i, p := range s.health.DescribePartitions(ctx, d.Protocol, parts) {
+		p.Bytes = s.survey.Bytes(ctx, parts[i].ID)
 		d.Parts = append(d.Parts, p)
 	}
 	if d.Kind != "queue" && d.Stored != nil {
@@ -88,33 +70,7 @@ func (s *side) copies(ctx context.Context, d *monitor.Detail, parts []*core.Stre
 		}
 		d.Stored = &now
 	}
-	if len(all) == 1 {
+	if len(parts) == 1 {
 		d.Copies = d.Parts[0].Copies
 	}
-}
-
-// copiesOf says how each copy is.
-func copiesOf(st *Stream) []monitor.Copy {
-	most := core.Offset(-1)
-	for i := range st.Members {
-		if c := st.Members[i].Committed; c != nil {
-			most = max(most, *c)
-		}
-	}
-	all := make([]monitor.Copy, len(st.Members))
-	for i := range st.Members {
-		m := &st.Members[i]
-		c := monitor.Copy{Node: m.Node, Leads: m.Node == st.Leader, State: "in_sync", Damage: m.Damage}
-		if !m.Alive {
-			c.State = "dead"
-		} else if m.late() {
-			c.State = "behind"
-		}
-		if m.Alive && m.Committed != nil {
-			behind := most - *m.Committed
-			c.Behind, c.BehindMs = &behind, &m.BehindMs
-		}
-		all[i] = c
-	}
-	return all
 }

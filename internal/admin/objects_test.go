@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/forecast"
 	"trine/internal/front/auth"
 	"trine/internal/front/fronttest"
 	"trine/internal/front/interop/sharing"
@@ -219,15 +218,6 @@ func TestSharedTopicIsFoundUnderEachOfItsNames(t *testing.T) {
 			t.Errorf("%s: %s %s: got %d %s, want %d with %s", c.user, c.method, c.path, code, text, c.code, c.want)
 		}
 		b.Idle()
-	}
-}
-
-func TestKafkaPartitionIsNotReportedAsAMirror(t *testing.T) {
-	for name, want := range map[string]string{"kafka/clicks/0": "insync", "amqp/q/%2F/jobs": "mirror"} {
-		st := &core.Stream{Definition: core.Definition{Name: name, Policy: core.InSync(1, 1, core.FlushLazy)}}
-		if got := describe(st, forecast.NewOutlook(nil), nil).Mode; got != want {
-			t.Errorf("%s has the mode %q, want %q", name, got, want)
-		}
 	}
 }
 

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"time"
 
+	"trine/internal/admin/await"
+	"trine/internal/admin/health"
 	"trine/internal/core"
 	"trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
@@ -25,7 +27,7 @@ type Overview struct {
 	At      int64                          `json:"at"`
 	Verdict string                         `json:"verdict"`
 	Old     bool                           `json:"old,omitempty"` // the node cannot reach a majority: the figures are what it knew last
-	Reasons []Reason                       `json:"reasons"`
+	Reasons []health.Reason                `json:"reasons"`
 	Nodes   []NodeState                    `json:"nodes"`
 	Counts  map[string]int                 `json:"counts"` // objects by the state of their promise
 	Totals  map[sharing.Protocol]*OneTotal `json:"totals"`
@@ -34,12 +36,12 @@ type Overview struct {
 	Outages []monitor.Look                 `json:"outages,omitempty"`     // the first queues and topics that are down
 	Refused *int                           `json:"refused_10m,omitempty"` // clients, within ten minutes
 
-	Causes     []Cause       `json:"causes,omitempty"`
-	Repairs    []Repair      `json:"repairs,omitempty"`
-	Zones      []string      `json:"zones,omitempty"` // if there are several
-	Warnings   []Warning     `json:"warnings,omitempty"`
-	Unanswered []core.NodeID `json:"unanswered,omitempty"` // running nodes whose figures are missing
-	Missing    []string      `json:"missing,omitempty"`    // parts that were not ready in time: objects, clients, look, history, refused_10m
+	Causes     []health.Cause   `json:"causes,omitempty"`
+	Repairs    []health.Repair  `json:"repairs,omitempty"`
+	Zones      []string         `json:"zones,omitempty"` // if there are several
+	Warnings   []health.Warning `json:"warnings,omitempty"`
+	Unanswered []core.NodeID    `json:"unanswered,omitempty"` // running nodes whose figures are missing
+	Missing    []string         `json:"missing,omitempty"`    // parts that were not ready in time: objects, clients, look, history, refused_10m
 }
 
 // NodeState is one node in short.
@@ -66,25 +68,24 @@ const (
 	unsure     = "unknown"
 )
 
-// overviewGrace is the time that the overview has after statusWait, to sum up what arrived.
+// overviewGrace is the time that the overview has after health.StatusWait, to sum up what arrived.
 const overviewGrace = 400 * time.Millisecond
 
 // overview answers GET /overview. Its parts are gathered concurrently; one that is late is named in Missing,
 // and continues in the background so that the next request finds it cached.
 func (a *Admin) overview(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
-	ctx, cancel := context.WithTimeout(r.Context(), statusWait(len(c.Streams().List("")))+overviewGrace)
+	ctx, cancel := context.WithTimeout(r.Context(), health.StatusWait(len(c.Streams().List("")))+overviewGrace)
 	defer cancel()
-	synced := c.syncMetadata(ctx)
-	objects, clients, health := detached(c.survey.Objects), detached(c.survey.Clients), detached(c.currentHealth)
-	looks := detached(func(ctx context.Context) ([]monitor.Look, error) { return c.survey.Look(ctx, v, a.queues) })
-	said := detached(func(ctx context.Context) (*told, error) { return c.leaders(ctx), nil })
-	var history *pending[[]monitor.Moment]
-	var refused *pending[int]
+	synced := await.SyncMetadata(ctx, c.Cluster())
+	objects, clients, summary := await.Detach(c.survey.Objects), await.Detach(c.survey.Clients), c.health.StartSummary()
+	looks := await.Detach(func(ctx context.Context) ([]monitor.Look, error) { return c.survey.Look(ctx, v, a.queues) })
+	var history *await.Call[[]monitor.Moment]
+	var refused *await.Call[int]
 	if v.Monitors() {
-		history = detached(c.survey.History)
-		refused = detached(func(ctx context.Context) (int, error) { return a.refusals(ctx, c, time.Now().Add(-refusedFor)), nil })
+		history = await.Detach(c.survey.History)
+		refused = await.Detach(func(ctx context.Context) (int, error) { return a.refusals(ctx, c, time.Now().Add(-refusedFor)), nil })
 	}
-	o := &Overview{Version: c.Cluster().Version(), Node: c.Self().Node, At: time.Now().UnixMilli(), Reasons: []Reason{},
+	o := &Overview{Version: c.Cluster().Version(), Node: c.Self().Node, At: time.Now().UnixMilli(), Reasons: []health.Reason{},
 		Counts: map[string]int{"ok": 0, "single": 0, "at_risk": 0, "down": 0, "unknown": 0}, Totals: map[sharing.Protocol]*OneTotal{}}
 	if a.queues != nil {
 		o.Cluster = a.queues.ClusterName()
@@ -92,14 +93,9 @@ func (a *Admin) overview(c *side, v *monitor.Viewer, r *http.Request) (any, erro
 	o.total(part(ctx, o, "objects", objects), v)
 	o.clients(part(ctx, o, "clients", clients).Items, v)
 	o.Look = append([]monitor.Look{}, part(ctx, o, "look", looks)...)
-	_, alone := synced.await(ctx)
-	h, err := health.await(ctx)
-	if err != nil || h.Old != (alone != nil) { // the majority was lost or regained since the cached verdict
-		known, _ := said.await(ctx) // nil if it is late: the risks are then unknown
-		h, _ = c.judge(known, 1)
-		h.addLinks(c.storedLinks())
-	}
-	if o.Verdict, o.Old = h.Verdict, alone != nil; o.Old && o.Verdict != Critical {
+	_, alone := synced.Result(ctx)
+	h := summary(ctx, alone == nil)
+	if o.Verdict, o.Old = h.Verdict, alone != nil; o.Old && o.Verdict != health.Critical {
 		o.Verdict = unsure
 	}
 	o.nodes(c.Cluster().Nodes())
@@ -113,7 +109,7 @@ func (a *Admin) overview(c *side, v *monitor.Viewer, r *http.Request) (any, erro
 	}
 	o.Reasons, o.Causes, o.Warnings, o.Repairs = h.Reasons, h.Causes, h.Warnings, h.Repairs
 	for _, cause := range slices.Backward(h.Causes) {
-		if remedy, name := cause.remedy(), fmt.Sprint(cause.Node); remedy != "" &&
+		if remedy, name := cause.Remedy(), fmt.Sprint(cause.Node); remedy != "" &&
 			!slices.ContainsFunc(o.Look, func(l monitor.Look) bool { return l.Kind == "node" && l.Name == name }) {
 			o.Look = slices.Insert(o.Look, 0, monitor.Look{Kind: "node", Name: name, Why: remedy})
 		}
@@ -126,18 +122,12 @@ func (a *Admin) overview(c *side, v *monitor.Viewer, r *http.Request) (any, erro
 }
 
 // part returns one part of the overview, or its zero value after adding its name to Missing.
-func part[T any](ctx context.Context, o *Overview, name string, p *pending[T]) T {
-	v, err := p.await(ctx)
+func part[T any](ctx context.Context, o *Overview, name string, p *await.Call[T]) T {
+	v, err := p.Result(ctx)
 	if err != nil {
 		o.Missing = append(o.Missing, name)
 	}
 	return v
-}
-
-// currentHealth returns the shared verdict, which names one object per line.
-func (s *side) currentHealth(ctx context.Context) (*Health, error) {
-	h, _, err := s.judged.Get(ctx)
-	return h, err
 }
 
 // total counts the objects that a user sees.
@@ -198,7 +188,7 @@ func (o *Overview) clients(all []monitor.Client, v *monitor.Viewer) {
 func (o *Overview) nodes(all []core.NodeInfo) {
 	for i := range all {
 		n := &all[i]
-		s := NodeState{n.Node, nodeState(n), n.Since}
+		s := NodeState{n.Node, health.NodeState(n), n.Since}
 		o.Nodes = append(o.Nodes, s)
 		if n.Self {
 			o.Release = n.Release
@@ -208,7 +198,7 @@ func (o *Overview) nodes(all []core.NodeInfo) {
 		case n.Cramped:
 			why = "low disk space: writes that would be stored only on this node are rejected"
 		case s.State == "dead" || s.State == "silent":
-			why = "the node is " + StateLabel(s.State)
+			why = "the node is " + health.StateLabel(s.State)
 		default:
 			continue
 		}

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"trine/internal/admin/await"
+	"trine/internal/admin/health"
 	"trine/internal/core"
 	"trine/internal/front/auth"
 )
@@ -65,7 +67,7 @@ func (a *Admin) logIn(w http.ResponseWriter, r *http.Request) {
 	}
 	var value string
 	if err == nil {
-		ctx, cancel := context.WithTimeout(r.Context(), statusWait(0))
+		ctx, cancel := context.WithTimeout(r.Context(), health.StatusWait(0))
 		defer cancel()
 		value, err = s.gate.NewSession(ctx, p.User, time.Now())
 	}
@@ -131,7 +133,7 @@ func (s *side) managing(p auth.Principal) (user, error) {
 // notLoggedIn answers in RabbitMQ's form, with the reason where who asks may know it.
 func notLoggedIn(w http.ResponseWriter, err error) {
 	if core.KindOf(err) != core.Denied {
-		refuse(w, http.StatusServiceUnavailable, "service_unavailable", explain(err))
+		refuse(w, http.StatusServiceUnavailable, "service_unavailable", await.Explain(err))
 		return
 	}
 	reason := "Not_Authorized"

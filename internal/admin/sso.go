@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"trine/internal/admin/await"
 	"trine/internal/core"
 	"trine/internal/front/auth"
 	"trine/internal/front/auth/grant"
@@ -69,7 +70,7 @@ func providerFailure(err error) error {
 // loginEndpoint responds with the result of fn as JSON. It requires no login.
 func (a *Admin) loginEndpoint(fn func(*side, http.ResponseWriter, *http.Request) (any, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		ctx, cancel := context.WithTimeout(r.Context(), answerMax)
+		ctx, cancel := context.WithTimeout(r.Context(), await.Timeout)
 		defer cancel()
 		s, err := a.seam()
 		if err == nil && r.Method == http.MethodPost && r.Header.Get(auth.ConsoleHeader) == "" {
@@ -91,7 +92,7 @@ func (a *Admin) loginEndpoint(fn func(*side, http.ResponseWriter, *http.Request)
 // The location is relative, so it works behind a path prefix and cannot lead to another site.
 func (a *Admin) loginRedirect(console string, fn func(*side, http.ResponseWriter, *http.Request) (string, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		ctx, cancel := context.WithTimeout(r.Context(), answerMax)
+		ctx, cancel := context.WithTimeout(r.Context(), await.Timeout)
 		defer cancel()
 		s, err := a.seam()
 		var fragment string

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"trine/internal/admin"
+	"trine/internal/admin/health"
 	"trine/internal/cli/term"
 	"trine/internal/core"
 )
@@ -48,7 +49,7 @@ func (c *client) repairAfterCommand() *cobra.Command {
 }
 
 // repairAfter returns the repair delay, after setting it if args has a value.
-func (c *client) repairAfter(args []string) (r admin.RepairAfter, err error) {
+func (c *client) repairAfter(args []string) (r health.RepairAfter, err error) {
 	ask := admin.SetRepairAfter{AfterMs: new(int64)}
 	if len(args) > 0 && args[0] != "off" {
 		d, err := time.ParseDuration(args[0])

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"trine/internal/admin"
+	"trine/internal/admin/health"
 	"trine/internal/cli/term"
 )
 
@@ -35,14 +35,14 @@ func CheckCommand() *cobra.Command {
 				return err
 			}
 			if asJSON {
-				err = term.PrintJSON(s.Health)
+				err = term.PrintJSON(s.Report)
 			} else {
 				_, err = fmt.Fprintln(term.Stdout, term.Text(s.line()))
 			}
 			if err != nil {
 				return err
 			}
-			return term.ExitCode(map[string]int{admin.OK: term.ExitOK, admin.Degraded: term.ExitDegraded, admin.Critical: term.ExitCritical,
+			return term.ExitCode(map[string]int{health.OK: term.ExitOK, health.Degraded: term.ExitDegraded, health.Critical: term.ExitCritical,
 				unknown: term.ExitUnknown}[s.Verdict])
 		},
 	}
@@ -54,7 +54,7 @@ func CheckCommand() *cobra.Command {
 }
 
 // describeReason returns a reason as a phrase, with the number of affected objects where that is not evident.
-func describeReason(r admin.Reason) string {
+func describeReason(r health.Reason) string {
 	objects := count(r.Count, "queue or topic", "queues and topics")
 	partitions := count(r.Count, "queue or partition", "queues and partitions")
 	subject := map[string]string{

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"trine/internal/admin"
+	"trine/internal/admin/health"
 	"trine/internal/cli/term"
 	"trine/internal/core"
 )
@@ -69,7 +70,7 @@ func (c *client) electCommand() *cobra.Command {
 
 // electStranded brings back every stream that waits for a replaced disk, after the operator has confirmed the loss.
 func (e *electing) electStranded(in io.Reader, out io.Writer) error {
-	var h admin.Health
+	var h health.Report
 	if err := e.client.call("GET", "health", nil, nil, &h); err != nil {
 		return err
 	}
@@ -102,7 +103,7 @@ func (e *electing) electStranded(in io.Reader, out io.Writer) error {
 }
 
 func (e *electing) run(name string, in io.Reader, out io.Writer) error {
-	var known []admin.Stream
+	var known []health.Stream
 	if err := e.client.call("GET", "streams", url.Values{"name": {name}}, nil, &known); err != nil {
 		return err
 	}

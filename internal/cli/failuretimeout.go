@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"trine/internal/admin"
+	"trine/internal/admin/health"
 	"trine/internal/cli/term"
 	"trine/internal/core"
 )
@@ -42,7 +43,7 @@ func (c *client) failureTimeoutCommand() *cobra.Command {
 }
 
 // failureTimeout returns the failure timeout, after setting it if args has a duration.
-func (c *client) failureTimeout(args []string) (t admin.FailureTimeout, err error) {
+func (c *client) failureTimeout(args []string) (t health.FailureTimeout, err error) {
 	var ask admin.SetFailureTimeout
 	if len(args) > 0 {
 		d, err := time.ParseDuration(args[0])
@@ -65,7 +66,7 @@ func (c *client) failureTimeout(args []string) (t admin.FailureTimeout, err erro
 	return t, err
 }
 
-func printFailureTimeout(t admin.FailureTimeout) {
+func printFailureTimeout(t health.FailureTimeout) {
 	ms := func(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
 	term.Printf("The failure timeout is %v.\n", ms(t.TimeoutMs))
 	if t.LeaseMs < t.TimeoutMs {

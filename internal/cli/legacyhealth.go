@@ -3,7 +3,7 @@ package cli
 import (
 	"slices"
 
-	"trine/internal/admin"
+	"trine/internal/admin/health"
 	"trine/internal/core"
 )
 
@@ -22,15 +22,15 @@ func (s *clusterStatus) inSyncSince(previous *clusterStatus) bool {
 		disks[n.Node.Node] = n.Disk
 	}
 	targets := map[core.StreamID]core.Offset{}
-	for _, st := range previous.Health.Streams {
+	for _, st := range previous.Report.Streams {
 		for _, m := range st.Members {
 			if m.Committed != nil {
 				targets[st.ID] = max(targets[st.ID], *m.Committed)
 			}
 		}
 	}
-	return !slices.ContainsFunc(s.Health.Streams, func(st admin.Stream) bool {
-		return st.Leader == 0 || slices.ContainsFunc(st.Members, func(m admin.Member) bool {
+	return !slices.ContainsFunc(s.Report.Streams, func(st health.Stream) bool {
+		return st.Leader == 0 || slices.ContainsFunc(st.Members, func(m health.Member) bool {
 			return !m.InSync || m.Disk != disks[m.Node] || m.Committed == nil || *m.Committed < targets[st.ID]
 		})
 	})
@@ -38,5 +38,5 @@ func (s *clusterStatus) inSyncSince(previous *clusterStatus) bool {
 
 // markHealthy gives the answer of a node of the first release the verdict that inSyncSince found.
 func (s *clusterStatus) markHealthy() {
-	s.Verdict, s.Next, s.inferred = admin.OK, []string{}, true
+	s.Verdict, s.Next, s.inferred = health.OK, []string{}, true
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"trine/internal/admin"
+	"trine/internal/admin/health"
 	"trine/internal/cli/term"
 	"trine/internal/core"
 )
@@ -55,7 +56,7 @@ func nodeListCommand() *cobra.Command {
 				if n.Voter {
 					votes = "yes"
 				}
-				state, disk := admin.StateLabel(n.State), n.Disk
+				state, disk := health.StateLabel(n.State), n.Disk
 				if n.Since > 0 && n.State == "dead" {
 					state += " since " + time.UnixMilli(int64(n.Since)).Format("15:04:05")
 				}
@@ -86,7 +87,7 @@ func nodeListCommand() *cobra.Command {
 }
 
 // members gives all nodes, also those that were removed, with what each has.
-func (c *client) members() (all []admin.Node, err error) {
+func (c *client) members() (all []health.Node, err error) {
 	err = c.call("GET", "nodes", url.Values{"all": {"1"}}, nil, &all)
 	return all, err
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"trine/internal/admin"
+	"trine/internal/admin/health"
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
 	"trine/internal/core"
@@ -25,7 +26,7 @@ import (
 
 // clusterStatus is what trine status prints with --json.
 type clusterStatus struct {
-	admin.Health
+	health.Report
 	Streams []streamStatus `json:"streams"`
 	Warning string         `json:"warning,omitempty"` // why this may not be how it is now
 	Growing []monitor.Look `json:"falling_behind"`
@@ -39,7 +40,7 @@ type clusterStatus struct {
 // streamStatus adds to a stream what each copy lacks, by node; a node that could
 // not be asked is missing.
 type streamStatus struct {
-	admin.Stream
+	health.Stream
 	Lag map[core.NodeID]core.Offset `json:"lag"`
 }
 
@@ -180,7 +181,7 @@ func (c *client) untilOK(most time.Duration, o *statusOptions) (*clusterStatus, 
 
 // lacksReport reports whether a running node has not answered, as while it starts. The first release never answers.
 func (s *clusterStatus) lacksReport() bool {
-	return slices.ContainsFunc(s.Nodes, func(n admin.NodeHealth) bool {
+	return slices.ContainsFunc(s.Nodes, func(n health.NodeHealth) bool {
 		return n.Release != "" && slices.Contains(s.Unanswered, n.Node.Node)
 	})
 }
@@ -198,18 +199,18 @@ func (c *client) status(o *statusOptions) (*clusterStatus, error) {
 		q.Set("names", strconv.Itoa(1_000_000))
 	}
 	s := &clusterStatus{Streams: []streamStatus{}, Growing: []monitor.Look{}}
-	err := c.call(http.MethodGet, "health", q, nil, &s.Health)
+	err := c.call(http.MethodGet, "health", q, nil, &s.Report)
 	if older := (*remote.Refusal)(nil); errors.As(err, &older) && older.Code == http.StatusNotFound {
 		err = c.olderStatus(o.prefix, s)
-	} else if err == nil && !q.Has("streams") && len(s.Health.Streams) < s.Counts.Streams && s.Counts.Streams <= o.fits {
+	} else if err == nil && !q.Has("streams") && len(s.Report.Streams) < s.Counts.Streams && s.Counts.Streams <= o.fits {
 		q.Set("streams", "") // earlier releases ignore streams_up_to
-		s.Health = admin.Health{}
-		err = c.call(http.MethodGet, "health", q, nil, &s.Health)
+		s.Report = health.Report{}
+		err = c.call(http.MethodGet, "health", q, nil, &s.Report)
 	}
 	if err != nil {
 		return nil, err
 	}
-	for _, one := range s.Health.Streams {
+	for _, one := range s.Report.Streams {
 		s.Streams = append(s.Streams, streamStatus{one, lags(one.Members)})
 	}
 	if s.Old {
@@ -243,7 +244,7 @@ func (c *client) statusWithConsumers(o *statusOptions) (*clusterStatus, error) {
 
 // olderStatus asks a node whose release says nothing of the cluster's health.
 func (c *client) olderStatus(prefix string, s *clusterStatus) error {
-	var nodes []admin.Node
+	var nodes []health.Node
 	if err := c.call(http.MethodGet, "nodes", nil, nil, &nodes); err != nil {
 		return err
 	}
@@ -255,14 +256,14 @@ func (c *client) olderStatus(prefix string, s *clusterStatus) error {
 		if n.Self {
 			s.Asked = n.Node
 		}
-		s.Nodes = append(s.Nodes, admin.NodeHealth{Node: n})
+		s.Nodes = append(s.Nodes, health.NodeHealth{Node: n})
 	}
 	s.Verdict, s.At = unknown, core.Stamp(time.Now().UnixMilli())
 	s.Next = []string{"this node runs an older release that does not report cluster health; query an upgraded node with --http"}
-	err := c.call(http.MethodGet, "streams", url.Values{"prefix": {prefix}, "ends": {"all"}}, nil, &s.Health.Streams)
+	err := c.call(http.MethodGet, "streams", url.Values{"prefix": {prefix}, "ends": {"all"}}, nil, &s.Report.Streams)
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
-		for _, st := range s.Health.Streams {
+		for _, st := range s.Report.Streams {
 			if st.Leader == n.Node.Node {
 				n.Led++
 			}
@@ -277,7 +278,7 @@ func (c *client) olderStatus(prefix string, s *clusterStatus) error {
 }
 
 // lags gives how many records each copy's committed end is behind the furthest.
-func lags(ms []admin.Member) map[core.NodeID]core.Offset {
+func lags(ms []health.Member) map[core.NodeID]core.Offset {
 	lag, most := map[core.NodeID]core.Offset{}, core.Offset(0)
 	for _, m := range ms {
 		if m.Committed != nil {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"trine/internal/admin"
+	"trine/internal/admin/health"
 	"trine/internal/cli/links"
 	"trine/internal/cli/term"
 	"trine/internal/core"
@@ -85,7 +86,7 @@ func nodeList(ns []core.NodeID) string {
 }
 
 // conditions returns what is wrong with a running node, to follow its state: ", disk stalled".
-func conditions(n *admin.Node) string {
+func conditions(n *health.Node) string {
 	var all []string
 	for _, c := range n.Causes {
 		text := strings.ReplaceAll(c.Kind, "_", " ")
@@ -101,7 +102,7 @@ func conditions(n *admin.Node) string {
 
 // zones prints what the failure of each zone would do, and the warnings about the layout.
 func (s *clusterStatus) zones(b *bytes.Buffer) {
-	names := func(n int, list []admin.AtRisk) string {
+	names := func(n int, list []health.AtRisk) string {
 		if n == 0 {
 			return "nothing"
 		}
@@ -196,8 +197,8 @@ func plural(n int, one, many string) string {
 }
 
 // node prints one row.
-func (s *clusterStatus) node(w io.Writer, n *admin.NodeHealth) {
-	role, state, late := "-", admin.StateLabel(n.State), "-"
+func (s *clusterStatus) node(w io.Writer, n *health.NodeHealth) {
+	role, state, late := "-", health.StateLabel(n.State), "-"
 	if n.Voter {
 		role = "voter"
 	}
@@ -208,7 +209,7 @@ func (s *clusterStatus) node(w io.Writer, n *admin.NodeHealth) {
 		role += ", witness"
 	}
 	if since := time.Duration(s.At-n.Since) * time.Millisecond; n.Since > 0 && n.State != "alive" && since >= time.Second {
-		state += " for " + admin.Lasting(since)
+		state += " for " + health.Lasting(since)
 	}
 	if state += conditions(&n.Node); n.DiskShort && !strings.Contains(state, "disk full") {
 		state += ", disk full"
@@ -219,7 +220,7 @@ func (s *clusterStatus) node(w io.Writer, n *admin.NodeHealth) {
 			late += ", " + count(int(n.BehindRecords), "record")
 		}
 		if n.BehindMs > 0 {
-			late += ", " + admin.Lasting(time.Duration(n.BehindMs)*time.Millisecond)
+			late += ", " + health.Lasting(time.Duration(n.BehindMs)*time.Millisecond)
 		}
 	}
 	fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%d\t%d\t%s\t%s\n", n.Node.Node, state, role, cmp.Or(n.Rack, "-"), n.Led,

@@ -6,13 +6,13 @@ import (
 	"strings"
 	"testing"
 
-	"trine/internal/admin"
+	"trine/internal/admin/health"
 )
 
 func TestStatusWrapsLongListsOfNames(t *testing.T) {
 	const then = "becomes unavailable"
 	var s clusterStatus
-	s.Look = []admin.Look{
+	s.Look = []health.Look{
 		{State: "at_risk", Kind: "topic", Count: 9, Why: "node 3 is down", Then: then,
 			Names: []string{"orders (3 partitions)", "payments", "__consumer_offsets (16 partitions)"}},
 		{State: "at_risk", Kind: "queue", VHost: "/", Count: 1, Why: "lagging", Then: then, Names: []string{"jobs"}},
@@ -34,7 +34,7 @@ queue /  jobs                                lagging         becomes unavailable
 func TestKafkaPartitionIsNotShownAsAMirror(t *testing.T) {
 	for name, want := range map[string]string{"kafka/clicks/0": "\tinsync (min 1)\t", "amqp/q/%2F/jobs": "\tmirror\t"} {
 		var line strings.Builder
-		s := streamStatus{Stream: admin.Stream{Name: name, Mode: "mirror"}}
+		s := streamStatus{Stream: health.Stream{Name: name, Mode: "mirror"}}
 		if s.print(&line); !strings.Contains(line.String(), want) {
 			t.Errorf("got %q, want %q", line.String(), want)
 		}

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"trine/internal/admin"
+	"trine/internal/admin/health"
 	"trine/internal/core"
 )
 
@@ -16,7 +16,7 @@ func TestWaitNeedsAReportFromEveryNode(t *testing.T) {
 	for release, want := range map[string]int32{"0.5.0": 2, "": 1} {
 		var requests atomic.Int32
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			h := admin.Health{Verdict: admin.OK, Nodes: []admin.NodeHealth{{Node: admin.Node{Node: 5, Alive: true, Release: release}}}}
+			h := health.Report{Verdict: health.OK, Nodes: []health.NodeHealth{{Node: health.Node{Node: 5, Alive: true, Release: release}}}}
 			if r.URL.Path == "/api/trine/v1/health" && requests.Add(1) == 1 {
 				h.Unanswered = []core.NodeID{5}
 			}

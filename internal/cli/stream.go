@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"trine/internal/admin"
+	"trine/internal/admin/health"
 	"trine/internal/cli/term"
 	"trine/internal/core"
 )
@@ -37,7 +38,7 @@ func (c *client) listCommand() *cobra.Command {
 			if len(args) > 0 {
 				prefix = args[0]
 			}
-			var all []admin.Stream
+			var all []health.Stream
 			if err := c.call("GET", "streams", url.Values{"prefix": {prefix}}, nil, &all); err != nil {
 				return err
 			}
@@ -59,7 +60,7 @@ func (c *client) listCommand() *cobra.Command {
 }
 
 // list prints streams, one a line.
-func list(all []admin.Stream) error {
+func list(all []health.Stream) error {
 	t := tabwriter.NewWriter(term.Stdout, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(t, "STREAM\tMODE\tFLUSH\tLEADER\tIN SYNC\tMIN IN SYNC\tREPLICAS")
 	for _, s := range all {
@@ -86,11 +87,11 @@ func list(all []admin.Stream) error {
 }
 
 // shown prints a stream that was just changed: as it is now, which may be on its way.
-func shown(s *admin.Stream, asJSON bool) error {
+func shown(s *health.Stream, asJSON bool) error {
 	if asJSON {
 		return term.PrintJSON(s)
 	}
-	return list([]admin.Stream{*s})
+	return list([]health.Stream{*s})
 }
 
 func (c *client) describeCommand() *cobra.Command {
@@ -99,7 +100,7 @@ func (c *client) describeCommand() *cobra.Command {
 		Short: "Show the replicas and offsets of a queue or partition as JSON",
 		Args:  term.OneArg("a name from trine stream list", "kafka/greetings/0"),
 		RunE: func(_ *cobra.Command, args []string) error {
-			var one []admin.Stream
+			var one []health.Stream
 			q := url.Values{"name": {args[0]}, "ends": {"all"}}
 			if err := c.call("GET", "streams", q, nil, &one); err != nil {
 				return err
@@ -128,7 +129,7 @@ func (c *client) alterCommand() *cobra.Command {
 			if ch == (admin.Change{}) {
 				return errors.New("no changes specified; use --mode, --replicas, --min-in-sync, --min-zones or --flush")
 			}
-			var s admin.Stream
+			var s health.Stream
 			if err := c.call("PATCH", "streams", url.Values{"name": {args[0]}}, ch, &s); err != nil {
 				return err
 			}
@@ -161,7 +162,7 @@ func (c *client) moveCommand() *cobra.Command {
 			for _, n := range nodes {
 				m.Nodes = append(m.Nodes, core.NodeID(n))
 			}
-			var s admin.Stream
+			var s health.Stream
 			if err := c.call("POST", "move", url.Values{"name": {args[0]}}, m, &s); err != nil {
 				return err
 			}

@@ -5,26 +5,26 @@ import (
 	"syscall"
 	"time"
 
-	"trine/internal/admin"
+	"trine/internal/admin/health"
 )
 
 // Cluster is what a drill breaks: nodes numbered from 1.
 type Cluster interface {
-	Address(node int, service string) string                    // host:port of one of the services below
-	Signal(node int, s syscall.Signal)                          // to its process
-	End(node int, s syscall.Signal)                             // signals, and waits for the process to end
-	Gone(node int) bool                                         // its process does not run
-	Start(node int) error                                       // again, after End
-	Program(node int) string                                    // that it runs
-	Use(node int, program string)                               // from its next start on
-	Link(node int, s State) error                               // all its connections to the others
-	Hold(node int, d time.Duration)                             // delays what it sends to the others
-	Block(from, to int, blocked bool)                           // drops what one node sends to another
-	SetDisk(node int, state string) error                       // see vfs.ControlledFS
-	Grow() error                                                // starts the nodes that have not run yet
-	Status(ctx context.Context, node int) (admin.Health, error) // Trine only
-	Streams(ctx context.Context, node int) ([]Stream, error)    // Trine only
-	Place(ctx context.Context, part string, nodes []int) error  // Trine only: moves a stream's replicas
+	Address(node int, service string) string                     // host:port of one of the services below
+	Signal(node int, s syscall.Signal)                           // to its process
+	End(node int, s syscall.Signal)                              // signals, and waits for the process to end
+	Gone(node int) bool                                          // its process does not run
+	Start(node int) error                                        // again, after End
+	Program(node int) string                                     // that it runs
+	Use(node int, program string)                                // from its next start on
+	Link(node int, s State) error                                // all its connections to the others
+	Hold(node int, d time.Duration)                              // delays what it sends to the others
+	Block(from, to int, blocked bool)                            // drops what one node sends to another
+	SetDisk(node int, state string) error                        // see vfs.ControlledFS
+	Grow() error                                                 // starts the nodes that have not run yet
+	Status(ctx context.Context, node int) (health.Report, error) // Trine only
+	Streams(ctx context.Context, node int) ([]Stream, error)     // Trine only
+	Place(ctx context.Context, part string, nodes []int) error   // Trine only: moves a stream's replicas
 	CatalogLeader(ctx context.Context) (int, error)
 	Find(ctx context.Context, part string) (Stream, error)          // the stream with part in its name
 	Lead(ctx context.Context, part string, node int) error          // moves its leadership

@@ -18,7 +18,7 @@ import (
 	"syscall"
 	"time"
 
-	"trine/internal/admin"
+	"trine/internal/admin/health"
 	"trine/internal/launch"
 	"trine/internal/node/secret"
 )
@@ -295,7 +295,7 @@ func (c *local) CatalogLeader(ctx context.Context) (int, error) {
 	end := time.Now().Add(healthyMax)
 	for time.Now().Before(end) && ctx.Err() == nil {
 		for n := 1; n <= c.joined; n++ {
-			var all []admin.Node
+			var all []health.Node
 			if c.call(ctx, n, "GET", "/api/trine/v1/nodes", nil, nil, &all) != nil {
 				continue
 			}
@@ -323,7 +323,7 @@ func (c *local) Find(ctx context.Context, part string) (Stream, error) {
 
 // streams lists those with part in their names, as one node, or any, sees them.
 func (c *local) streams(ctx context.Context, node int, part string) (found []Stream, err error) {
-	var all []admin.Stream
+	var all []health.Stream
 	if node > 0 {
 		err = c.call(ctx, node, "GET", "/api/trine/v1/streams", nil, nil, &all)
 	} else {

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"trine/internal/admin"
+	"trine/internal/admin/health"
 )
 
 // Block drops or restores everything that one node sends to another, on the connections that
@@ -48,7 +48,7 @@ func (c *local) Grow() error {
 }
 
 // Status returns what trine status shows when it asks one node.
-func (c *local) Status(ctx context.Context, node int) (h admin.Health, err error) {
+func (c *local) Status(ctx context.Context, node int) (h health.Report, err error) {
 	err = c.call(ctx, node, "GET", "/api/trine/v1/health", nil, nil, &h)
 	return h, err
 }

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"trine/internal/admin"
+	"trine/internal/admin/health"
 	"trine/internal/journal/vfs"
 )
 
@@ -220,7 +220,7 @@ func (s *series) awaitStatusOK(ctx context.Context) error {
 	last := errors.New("no status received")
 	for ; ctx.Err() == nil; sleep(ctx, statusPollGap) {
 		switch h, err := s.c.Status(ctx, s.seats.client); {
-		case err == nil && h.Verdict == admin.OK:
+		case err == nil && h.Verdict == health.OK:
 			return nil
 		case err == nil:
 			last = fmt.Errorf("status is %s: %v", h.Verdict, h.Reasons)

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"trine/internal/admin"
+	"trine/internal/admin/health"
 )
 
 // sampleInterval is the resolution of the measured lag, which is therefore an upper bound.
@@ -42,7 +42,7 @@ type lagSample struct {
 
 // sampleLag samples for a given duration, and then until the standby claims to have the messages of that period.
 func (s *Sites) sampleLag(ctx context.Context, l *SiteLoad, duration time.Duration) (samples []lagSample, err error) {
-	var streams []admin.Stream
+	var streams []health.Stream
 	if err := s.standby.call(ctx, 1, "GET", "/api/trine/v1/streams", nil, nil, &streams); err != nil {
 		return nil, err
 	}
@@ -77,7 +77,7 @@ func (s *Sites) sample(ctx context.Context, l *SiteLoad, parts map[uint64]string
 	for _, n := range firstNodes(s.o.Nodes) {
 		var replicas []struct {
 			ID    uint64
-			Local admin.Ends
+			Local health.Ends
 		}
 		if err := s.standby.call(ctx, n, "GET", "/api/trine/v1/streams", url.Values{"brief": {"1"}}, nil, &replicas); err != nil {
 			return sample, err

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"trine/internal/admin"
+	"trine/internal/admin/health"
 )
 
 // SiteOptions describes two sites and their load.
@@ -181,7 +181,7 @@ func (s *Sites) AwaitCopy(ctx context.Context) (time.Duration, error) {
 
 // linkStatus is a site's status of the link, with the time at which it was requested.
 type linkStatus struct {
-	admin.LinkStatus
+	health.LinkStatus
 	asked time.Time
 }
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"trine/internal/admin"
+	"trine/internal/admin/health"
 )
 
 func seconds(from, to time.Duration) interval { return interval{from * time.Second, to * time.Second} }
@@ -177,18 +177,18 @@ func TestDeadLettersMayRepeatOnlyAroundFaults(t *testing.T) {
 }
 
 func TestStatusThatContradictsAFaultIsReported(t *testing.T) {
-	for want, falsify := range map[string]func(*admin.Health){
-		"":                              func(*admin.Health) {},
-		"reported as healthy":           func(h *admin.Health) { h.Verdict = admin.OK },
-		"node 3 is reported as running": func(h *admin.Health) { h.Nodes[0].Alive = true },
-		"survive 1 more failures":       func(h *admin.Health) { h.Streams[0].Promise = admin.Promise{State: "ok", Survives: 1} },
-		"it has -1 spare replicas":      func(h *admin.Health) { h.Streams[0].Mode, h.Streams[0].MinInSync = "insync", 3 },
-		"no reason names the fault":     func(h *admin.Health) { h.Reasons[0].Because = "node 2 is down" },
+	for want, falsify := range map[string]func(*health.Report){
+		"":                              func(*health.Report) {},
+		"reported as healthy":           func(h *health.Report) { h.Verdict = health.OK },
+		"node 3 is reported as running": func(h *health.Report) { h.Nodes[0].Alive = true },
+		"survive 1 more failures":       func(h *health.Report) { h.Streams[0].Promise = health.Promise{State: "ok", Survives: 1} },
+		"it has -1 spare replicas":      func(h *health.Report) { h.Streams[0].Mode, h.Streams[0].MinInSync = "insync", 3 },
+		"no reason names the fault":     func(h *health.Report) { h.Reasons[0].Because = "node 2 is down" },
 	} {
-		h := &admin.Health{Verdict: admin.Degraded, Asked: 1, Reasons: []admin.Reason{{Because: "node 3 is down"}},
-			Nodes: []admin.NodeHealth{{Node: admin.Node{Node: 3}}},
-			Streams: []admin.Stream{{Mode: "majority", Copies: 3, Promise: admin.Promise{State: "at_risk"},
-				Members: []admin.Member{{Node: 1}, {Node: 2}, {Node: 3}}}}}
+		h := &health.Report{Verdict: health.Degraded, Asked: 1, Reasons: []health.Reason{{Because: "node 3 is down"}},
+			Nodes: []health.NodeHealth{{Node: health.Node{Node: 3}}},
+			Streams: []health.Stream{{Mode: "majority", Copies: 3, Promise: health.Promise{State: "at_risk"},
+				Members: []health.Member{{Node: 1}, {Node: 2}, {Node: 3}}}}}
 		falsify(h)
 		a := newStatusAuditor(Topology{}, time.Hour)
 		ending := a.track(&soakFault{kind: faultKill, nodes: []int{3}})
@@ -211,7 +211,7 @@ func TestRecentFaultMayHideTheCauseInStatus(t *testing.T) {
 	stall := &soakFault{kind: faultDiskStall, nodes: []int{2}}
 	a.active[stall] = time.Now().Add(-2 * time.Hour)
 	a.track(&soakFault{kind: faultCut, nodes: []int{3}})()
-	isolated := &admin.Health{Verdict: admin.Critical, Asked: 3, Old: true}
+	isolated := &health.Report{Verdict: health.Critical, Asked: 3, Old: true}
 	if a.audit(isolated, time.Now()); len(a.wrong) > 0 {
 		t.Errorf("got %q just after node 3 was reconnected", a.wrong)
 	}

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"trine/internal/admin"
+	"trine/internal/admin/health"
 )
 
 // soakStatusInterval is the pause between two status requests to one node.
@@ -47,7 +47,7 @@ func (a *statusAuditor) track(f *soakFault) (ending func()) {
 // poll checks one node's status until ctx ends.
 func (a *statusAuditor) poll(ctx context.Context, c *local, node int) {
 	for sleep(ctx, soakStatusInterval*time.Duration(node)/time.Duration(c.joined)); ctx.Err() == nil; sleep(ctx, soakStatusInterval) {
-		var h admin.Health
+		var h health.Report
 		if asked := time.Now(); c.call(ctx, node, "GET", "/api/trine/v1/health?streams=", nil, nil, &h) == nil {
 			a.audit(&h, asked)
 		}
@@ -55,7 +55,7 @@ func (a *statusAuditor) poll(ctx context.Context, c *local, node int) {
 }
 
 // audit checks an answer that has just arrived.
-func (a *statusAuditor) audit(h *admin.Health, asked time.Time) {
+func (a *statusAuditor) audit(h *health.Report, asked time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.answers++
@@ -90,8 +90,8 @@ func (f *soakFault) disables() bool {
 }
 
 // falseClaim returns a statement of h that the faults contradict, or "".
-func falseClaim(h *admin.Health, faults []*soakFault) string {
-	if h.Verdict == admin.OK {
+func falseClaim(h *health.Report, faults []*soakFault) string {
+	if h.Verdict == health.OK {
 		return "the cluster is reported as healthy"
 	}
 	disabled, stopped := map[int]bool{}, map[int]bool{}
@@ -127,9 +127,9 @@ func falseClaim(h *admin.Health, faults []*soakFault) string {
 }
 
 // missingCause returns a complaint if a healthy node's status does not name the only fault, or "".
-func missingCause(h *admin.Health, f *soakFault, t Topology) string {
+func missingCause(h *health.Report, f *soakFault, t Topology) string {
 	cause := causePattern(f.kind, f.nodes[0], t)
-	if slices.Contains(f.nodes, int(h.Asked)) || slices.ContainsFunc(h.Reasons, func(r admin.Reason) bool { return cause.MatchString(r.Because) }) {
+	if slices.Contains(f.nodes, int(h.Asked)) || slices.ContainsFunc(h.Reasons, func(r health.Reason) bool { return cause.MatchString(r.Because) }) {
 		return ""
 	}
 	return fmt.Sprintf("no reason names the fault: %v", h.Reasons)

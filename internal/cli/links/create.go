@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"trine/internal/admin"
+	"trine/internal/admin/health"
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
 	"trine/internal/front/links"
@@ -184,7 +185,7 @@ func (c *commands) store(method, path string, definition any, past string) error
 	if end(); err != nil {
 		return err
 	}
-	var s admin.LinkStatus
+	var s health.LinkStatus
 	if err := json.Unmarshal(response, &s); err != nil {
 		return err
 	}

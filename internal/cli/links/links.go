@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"trine/internal/admin"
+	"trine/internal/admin/health"
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
 	"trine/internal/front/links"
@@ -58,8 +58,8 @@ func (c *commands) named(cmd *cobra.Command, run func(name string) error) *cobra
 }
 
 // get returns the status of a link.
-func (c *commands) get(name string) (*admin.LinkStatus, error) {
-	var s admin.LinkStatus
+func (c *commands) get(name string) (*health.LinkStatus, error) {
+	var s health.LinkStatus
 	if err := c.Call(http.MethodGet, path(name), nil, nil, &s); err != nil {
 		if isMissing(err) {
 			return nil, term.MissingName(fmt.Sprintf("link %q", name), name, c.Names("links", ""))
@@ -142,7 +142,7 @@ func (c *commands) delete() *cobra.Command {
 	})
 }
 
-func describeDeletion(s *admin.LinkStatus) string {
+func describeDeletion(s *health.LinkStatus) string {
 	text := fmt.Sprintf("This deletes the %s link %q, whose phase is %s.", s.Kind, s.Name, s.Phase)
 	switch {
 	case s.Kind == links.Standby && s.Phase == string(standby.Primary):

@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"time"
 
-	"trine/internal/admin"
+	"trine/internal/admin/health"
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
 	"trine/internal/front/links"
@@ -147,11 +147,11 @@ func isMissing(err error) bool {
 }
 
 // awaitRecovery waits until a node runs the link, and the command is no longer underway.
-func (c *commands) awaitRecovery(r *request) (*admin.LinkStatus, error) {
+func (c *commands) awaitRecovery(r *request) (*health.LinkStatus, error) {
 	for seen := time.Now(); ; {
 		time.Sleep(pollInterval)
 		c.Anew()
-		var s admin.LinkStatus
+		var s health.LinkStatus
 		err := c.Call(http.MethodGet, path(r.link), nil, nil, &s)
 		if err == nil && s.Stale {
 			err = errors.New(s.Error)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"trine/internal/admin"
+	"trine/internal/admin/health"
 	"trine/internal/cli/term"
 	"trine/internal/front/links"
 	"trine/internal/standby"
@@ -16,7 +16,7 @@ import (
 )
 
 // getStandby is get for a command that only standby links have.
-func (c *commands) getStandby(name, verb string) (*admin.LinkStatus, error) {
+func (c *commands) getStandby(name, verb string) (*health.LinkStatus, error) {
 	s, err := c.get(name)
 	if err == nil && s.Kind != links.Standby {
 		return nil, fmt.Errorf("%s applies only to standby links, but %q is a %s link; see trine link cutover --help",
@@ -104,9 +104,9 @@ func (c *commands) promote() *cobra.Command {
 	})
 }
 
-func describePromotion(s *admin.LinkStatus) string {
+func describePromotion(s *health.LinkStatus) string {
 	text := fmt.Sprintf("This makes this cluster the primary of link %q. Whatever it has not copied will be missing.\n"+
-		"Last contact with the primary: %s. Lag: %s.", s.Name, contactText(s), admin.LagText(s.LagMs))
+		"Last contact with the primary: %s. Lag: %s.", s.Name, contactText(s), health.LagText(s.LagMs))
 	if s.Connected {
 		text += "\nThe other cluster is reachable, so consider trine link switch, which loses nothing."
 	}

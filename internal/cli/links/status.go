@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"trine/internal/admin"
+	"trine/internal/admin/health"
 	"trine/internal/cli/term"
 	"trine/internal/front/links"
 )
@@ -35,7 +36,7 @@ func (c *commands) list() *cobra.Command {
 }
 
 // PrintTable prints one row for each link, and what the loss of this site would lose.
-func PrintTable(w io.Writer, all []admin.LinkStatus) error {
+func PrintTable(w io.Writer, all []health.LinkStatus) error {
 	t := term.NewTable(w, "LINK", "KIND", "PHASE", "STATE", "LAG", "BACKLOG", "NODE", "PEER")
 	for i := range all {
 		s := &all[i]
@@ -46,7 +47,7 @@ func PrintTable(w io.Writer, all []admin.LinkStatus) error {
 		if len(s.Peer) > 1 {
 			peer += fmt.Sprintf(" and %d more", len(s.Peer)-1)
 		}
-		t.Row(s.Name, s.Kind, s.Phase, s.State, admin.LagText(s.LagMs), backlogText(s.Backlog), nodeText(s), peer)
+		t.Row(s.Name, s.Kind, s.Phase, s.State, health.LagText(s.LagMs), backlogText(s.Backlog), nodeText(s), peer)
 	}
 	err := t.End("No links.")
 	for i := range all {
@@ -55,7 +56,7 @@ func PrintTable(w io.Writer, all []admin.LinkStatus) error {
 	return err
 }
 
-func printLoss(w io.Writer, s *admin.LinkStatus) {
+func printLoss(w io.Writer, s *health.LinkStatus) {
 	if s.IfLost != nil {
 		fmt.Fprintf(w, "If this site is lost now: %s.\n", term.Text(s.IfLost.Text))
 	}
@@ -68,7 +69,7 @@ func backlogText(n int64) string {
 	return term.Number(n)
 }
 
-func nodeText(s *admin.LinkStatus) string {
+func nodeText(s *health.LinkStatus) string {
 	if s.Node == 0 {
 		return "none"
 	}
@@ -103,10 +104,10 @@ func (c *commands) status() *cobra.Command {
 }
 
 // awaitCaughtUp returns the last status that it got, also with an error.
-func (c *commands) awaitCaughtUp(s *admin.LinkStatus, timeout time.Duration) (*admin.LinkStatus, error) {
+func (c *commands) awaitCaughtUp(s *health.LinkStatus, timeout time.Duration) (*health.LinkStatus, error) {
 	defer term.Waiting(fmt.Sprintf("waiting for link %q to catch up", s.Name))()
 	for start := time.Now(); ; time.Sleep(pollInterval) {
-		var next admin.LinkStatus
+		var next health.LinkStatus
 		waited := time.Since(start)
 		err := c.Call(http.MethodGet, path(s.Name), nil, nil, &next)
 		if err == nil {
@@ -126,7 +127,7 @@ func (c *commands) awaitCaughtUp(s *admin.LinkStatus, timeout time.Duration) (*a
 }
 
 // caughtUp reports whether a link works, and has copied what was written more than age ago.
-func caughtUp(s *admin.LinkStatus, age time.Duration) bool {
+func caughtUp(s *health.LinkStatus, age time.Duration) bool {
 	switch {
 	case s.Finding != nil:
 		return false
@@ -140,7 +141,7 @@ func caughtUp(s *admin.LinkStatus, age time.Duration) bool {
 	return s.LagMs <= age.Milliseconds()
 }
 
-func printStatus(w io.Writer, s *admin.LinkStatus, all bool) error {
+func printStatus(w io.Writer, s *health.LinkStatus, all bool) error {
 	t := term.NewTable(w)
 	t.Row("Link:", fmt.Sprintf("%s (%s)", s.Name, s.Kind))
 	if s.Term > 0 {
@@ -158,7 +159,7 @@ func printStatus(w io.Writer, s *admin.LinkStatus, all bool) error {
 	}
 	t.Row("Selection:", cmp.Or(term.List(s.Selection), "everything"))
 	t.Row("Last contact:", contactText(s))
-	t.Row("Lag:", admin.LagText(s.LagMs))
+	t.Row("Lag:", health.LagText(s.LagMs))
 	t.Row("Backlog:", backlogText(s.Backlog))
 	if s.Total > 0 {
 		t.Row("Objects:", term.Number(int64(s.Total)))
@@ -186,7 +187,7 @@ func printStatus(w io.Writer, s *admin.LinkStatus, all bool) error {
 	return err
 }
 
-func contactText(s *admin.LinkStatus) string {
+func contactText(s *health.LinkStatus) string {
 	switch {
 	case s.ContactAt > 0:
 		return time.UnixMilli(int64(s.ContactAt)).Format(time.RFC3339)

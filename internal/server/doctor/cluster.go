@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"trine/internal/admin"
+	"trine/internal/admin/health"
 	"trine/internal/cli/term"
 )
 
@@ -39,12 +40,12 @@ func (e *examination) cluster() {
 	if e.running == 0 || e.HTTP == nil {
 		return
 	}
-	var h admin.Health
+	var h health.Report
 	if err := e.HTTP.Call(http.MethodGet, "health", nil, nil, &h); err != nil {
 		e.warn(ofRoles, "specify an administrator with --user", "failed to get the cluster status from the node: %v", err)
 		return
 	}
-	if h.Verdict != admin.OK {
+	if h.Verdict != health.OK {
 		e.warn(ofRoles, "run trine status for details", "the cluster is %s: %s", h.Verdict, summarize(h.Reasons))
 	}
 	e.peerAddresses(peers, h.Nodes)
@@ -64,7 +65,7 @@ var objectStates = map[string]string{
 }
 
 // summarize joins the reasons for a verdict into one line.
-func summarize(reasons []admin.Reason) string {
+func summarize(reasons []health.Reason) string {
 	var parts []string
 	for _, r := range reasons {
 		text := r.Because
@@ -77,7 +78,7 @@ func summarize(reasons []admin.Reason) string {
 }
 
 // clocks compares this machine's with those of all nodes.
-func (e *examination) clocks(nodes []admin.NodeHealth) {
+func (e *examination) clocks(nodes []health.NodeHealth) {
 	for i := range nodes {
 		n := &nodes[i]
 		at := n.Addresses[admin.Name]
@@ -124,7 +125,7 @@ func (e *examination) apart(from string) (time.Duration, error) {
 }
 
 // roles looks at who votes.
-func (e *examination) roles(nodes []admin.NodeHealth) {
+func (e *examination) roles(nodes []health.NodeHealth) {
 	voters, data, releases := 0, 0, map[string]bool{}
 	for i := range nodes {
 		n := &nodes[i]

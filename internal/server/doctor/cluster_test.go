@@ -3,11 +3,11 @@ package doctor
 import (
 	"testing"
 
-	"trine/internal/admin"
+	"trine/internal/admin/health"
 )
 
 func TestReasonsAreSummarizedWithoutRepetition(t *testing.T) {
-	got := summarize([]admin.Reason{
+	got := summarize([]health.Reason{
 		{Kind: "down", Count: 1, Because: "node 1 is down"},
 		{Kind: "dead", Count: 1, Because: "node 1 is down"},
 		{Kind: "at_risk", Count: 3, Because: "another node failure would make them unavailable"},

@@ -6,14 +6,14 @@ import (
 	"slices"
 	"sync"
 
-	"trine/internal/admin"
+	"trine/internal/admin/health"
 	"trine/internal/node"
 )
 
 const ofNetwork = "network"
 
 // peerAddresses adds the cluster addresses of the other nodes to known, which may lack nodes that joined later.
-func (e *examination) peerAddresses(known map[int]string, nodes []admin.NodeHealth) {
+func (e *examination) peerAddresses(known map[int]string, nodes []health.NodeHealth) {
 	for i := range nodes {
 		n := &nodes[i]
 		id, address := int(n.Node.Node), n.Addresses[node.LinkAddress]

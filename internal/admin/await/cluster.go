@@ -1,0 +1,35 @@
+package await
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"trine/internal/front"
+	"trine/internal/front/httpjson"
+)
+
+// Timeout is how long a request waits for the cluster.
+const Timeout = 10 * time.Second
+
+// Explain returns the message of an error for a response. After a timeout, it tells the caller what to do.
+func Explain(err error) string {
+	if errors.Is(err, context.DeadlineExceeded) {
+		return "no response from the cluster within " + Timeout.String() +
+			"; the request may still take effect; run trine status to check that a majority of the nodes is up"
+	}
+	return httpjson.Message(err)
+}
+
+// syncWait is how long a status request waits for the latest metadata before it asks the other nodes.
+const syncWait = 200 * time.Millisecond
+
+// SyncMetadata starts to fetch the latest metadata, and gives that a head start. With a healthy quorum, the
+// answer to a request thus reflects all earlier changes.
+func SyncMetadata(ctx context.Context, c front.Cluster) *Call[struct{}] {
+	synced := Start(ctx, func(ctx context.Context) (struct{}, error) { return struct{}{}, front.Agreed(ctx, c) })
+	headStart, cancel := context.WithTimeout(ctx, syncWait)
+	defer cancel()
+	_, _ = synced.Result(headStart) // the caller looks at the result
+	return synced
+}

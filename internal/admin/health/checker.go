@@ -1,0 +1,112 @@
+package health
+
+import (
+	"context"
+	"net/url"
+	"time"
+
+	"trine/internal/admin/await"
+	"trine/internal/core"
+	"trine/internal/front"
+	"trine/internal/front/auth"
+	"trine/internal/front/links"
+	"trine/internal/front/monitor"
+)
+
+// Options are the dependencies of a Checker.
+type Options struct {
+	Core  front.Core
+	Nodes *auth.Nodes    // sends requests to the other nodes
+	Links *links.Manager // nil on a node without links
+
+	DiskSpace  func() (total, free int64) // in bytes; nil if unknown
+	EventLoops int                        // 0 if unknown
+}
+
+// Checker describes the cluster as one node sees it. It is safe for concurrent use.
+type Checker struct {
+	core       front.Core
+	nodes      *auth.Nodes
+	links      *links.Manager
+	diskSpace  func() (total, free int64)
+	eventLoops int
+
+	// Concurrent requests share these results.
+	progress monitor.Kept[*told]   // of all replicas, without offsets
+	summary  monitor.Kept[*Report] // with one name in each list
+	parts    monitor.Kept[map[core.NodeID]NodePart]
+
+	initialSync initialSync
+	transfers   transferFailures
+}
+
+// NewChecker returns the Checker of a node that has just started to serve.
+func NewChecker(o Options) *Checker {
+	c := &Checker{core: o.Core, nodes: o.Nodes, links: o.Links, diskSpace: o.DiskSpace, eventLoops: o.EventLoops,
+		initialSync: initialSync{graceStart: time.Now(), synced: map[core.StreamID]bool{}}}
+	c.transfers.watch(c.core.Cluster())
+	c.parts.Ask = c.askDetails
+	c.progress.For, c.progress.Ask = progressAge, func(ctx context.Context) (*told, error) {
+		// The result is shared, so it must not depend on the patience of one caller.
+		return c.gather(context.WithoutCancel(ctx), url.Values{"progress": {"1"}}, c.core.Streams().List("")), nil
+	}
+	c.summary.For, c.summary.Ask = progressAge, func(ctx context.Context) (*Report, error) {
+		statuses := c.startLinkStatuses(ctx)
+		h, _ := c.assess(c.leaders(ctx), 1)
+		h.addLinks(statuses())
+		return h, ctx.Err()
+	}
+	return c
+}
+
+// Check asks all nodes, and returns the cluster's health and a description of every stream. Each list of queues and
+// topics in the report has at most the given number of names.
+func (c *Checker) Check(ctx context.Context, names int) (*Report, []Stream) {
+	details := c.startDetails(ctx)
+	synced := await.SyncMetadata(ctx, c.core.Cluster())
+	statuses := c.startLinkStatuses(ctx)
+	said := c.gather(ctx, url.Values{}, c.core.Streams().List(""))
+	_, syncErr := synced.Result(ctx)
+	h, all := c.assess(said, names)
+	if syncErr != nil && !h.Old && !hasMetadataLeader(c.heard(said), said) {
+		h.noMetadataLeader()
+	}
+	h.addLinks(statuses())
+	parts := details()
+	for i := range h.Nodes {
+		h.Nodes[i].takeRoom(parts)
+	}
+	return h, all
+}
+
+// StartSummary starts to get a recent report with one name in each list, and returns a function that waits for it.
+// If the report is late, or contradicts what the caller has found out about the quorum, the function builds one from
+// what this node knows. The report is shared and must not be modified.
+func (c *Checker) StartSummary() func(ctx context.Context, hasQuorum bool) *Report {
+	shared := await.Detach(func(ctx context.Context) (*Report, error) {
+		h, _, err := c.summary.Get(ctx)
+		return h, err
+	})
+	progress := await.Detach(func(ctx context.Context) (*told, error) { return c.leaders(ctx), nil })
+	return func(ctx context.Context, hasQuorum bool) *Report {
+		if h, err := shared.Result(ctx); err == nil && h.Old != hasQuorum {
+			return h
+		}
+		said, _ := progress.Result(ctx) // nil if it is late: the risks are then unknown
+		h, _ := c.assess(said, 1)
+		h.addLinks(c.storedLinks())
+		return h
+	}
+}
+
+// assess builds a report from the current metadata and from what the nodes reported on their replicas.
+func (c *Checker) assess(said *told, names int) (*Report, []Stream) {
+	cluster := c.core.Cluster()
+	found, nodes := c.core.Streams().List(""), c.heard(said)
+	all := c.describe(found, nodes, said)
+	h := sum(nodes, found, all, said, names)
+	h.Asked, h.FailureTimeout = c.core.Self().Node, FailureTimeoutOf(cluster)
+	h.Repairs = repairsOf(cluster, nodes, found, time.Now())
+	h.Warnings = append(h.Warnings, c.transfers.warnings()...)
+	return h, all
+}

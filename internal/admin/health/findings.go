@@ -1,0 +1,332 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"trine/internal/core"
+	"trine/internal/core/forecast"
+	"trine/internal/front/interop"
+	"trine/internal/front/interop/sharing"
+)
+
+// Look is a line about queues or topics of one kind that are alike.
+type Look struct {
+	State    string   `json:"state"` // down, read_only, electing, unreachable, at_risk, unknown, single or damaged
+	Protocol string   `json:"protocol"`
+	Kind     string   `json:"kind"`
+	VHost    string   `json:"vhost,omitempty"`
+	Count    int      `json:"count"`
+	Names    []string `json:"names"` // the first of them; of a topic with how many of its parts
+	Why      string   `json:"why"`
+	Then     string   `json:"then,omitempty"` // what the failure of another node means, where that hurts most
+}
+
+// stateSingle is that of what serves, and by its mode does not survive the failure of some node.
+const (
+	stateSingle      = "single"
+	stateDamaged     = "damaged"
+	stateUnreachable = "unreachable" // see markDistant
+)
+
+// order is that of the lines.
+var order = []string{stateDown, stateReadOnly, stateElecting, stateUnreachable, stateDamaged, stateAtRisk, stateUnknown,
+	stateSingle, stateOK}
+
+// looks gathers streams into queues and topics.
+type looks struct {
+	o       *forecast.Outlook
+	objects map[sharing.Object]*object
+	list    []*object
+	broken  bool // something is down that is to survive a failure
+	counts  Counts
+
+	unable   map[core.NodeID]string // running nodes that cannot store messages, and why
+	links    []Cause                // broken ones
+	cutOff   map[core.NodeID]bool   // running nodes at either end of a broken or lossy link
+	awaited  map[core.NodeID]bool   // by streams that are down
+	replaced map[core.NodeID]bool   // these lack a replica that was on their former disk
+}
+
+// object is a queue or topic, as its worst part is.
+type object struct {
+	sharing.Object
+	state, why, then string
+	parts, worst     int
+}
+
+func newLooks(o *forecast.Outlook, nodes []core.NodeInfo) *looks {
+	l := &looks{o: o, objects: map[sharing.Object]*object{}, unable: map[core.NodeID]string{},
+		links: joinZoneCuts(brokenLinks(nodes), nodes), awaited: map[core.NodeID]bool{}, replaced: map[core.NodeID]bool{},
+		cutOff: map[core.NodeID]bool{}}
+	for _, link := range append(lossyLinks(nodes), brokenLinks(nodes)...) {
+		l.cutOff[link.Node], l.cutOff[link.Peer] = true, true
+	}
+	for i := range nodes {
+		switch n := &nodes[i]; {
+		case n.Health.Disk == core.DiskStalled:
+			l.unable[n.Node] = fmt.Sprintf("the disk of node %d is stalled", n.Node)
+		case n.Health.Disk == core.DiskFull || n.Cramped:
+			l.unable[n.Node] = fmt.Sprintf("the disk of node %d is full", n.Node)
+		case n.Health.Isolated:
+			l.unable[n.Node] = fmt.Sprintf("node %d is isolated", n.Node)
+		}
+	}
+	return l
+}
+
+// add takes one stream.
+func (l *looks) add(st *core.Stream, is *Stream) {
+	p := is.verdict
+	state, why, then := is.Promise.State, "", ""
+	switch {
+	case is.distant != "":
+		state, why = stateUnreachable, is.distant
+	case is.damage() != "" && p.Now == forecast.Serving:
+		state, why = stateDamaged, is.damage()
+	case state == stateAtRisk && p.Short == 0 && p.Full == 0:
+		state, why = stateSingle, "configured without failover"
+		if failsOver(st) {
+			why = "too few replicas or nodes to tolerate a failure in this mode"
+		}
+	case state == stateAtRisk:
+		why = l.short(is)
+	case state == stateUnknown:
+		why = l.whyUnknown(is)
+	case p.Stalled:
+		why = whyStalled(is)
+	case state != stateOK:
+		why = l.why(st, &p)
+	}
+	if state == stateAtRisk || state == stateSingle {
+		then = after(&p)
+	}
+	if state == stateDown {
+		l.addAwaited(st, &p)
+	}
+	l.broken = l.broken || state == stateDown && p.Full > 0
+	key := sharing.ObjectOf(st)
+	key.Part = ""
+	o := l.objects[key]
+	if o == nil {
+		o = &object{Object: key, state: stateOK}
+		l.objects[key] = o
+		l.list = append(l.list, o)
+	}
+	o.parts++
+	switch d := cmp.Compare(slices.Index(order, state), slices.Index(order, o.state)); {
+	case d < 0:
+		o.state, o.why, o.then, o.worst = state, why, then, 1
+	case d == 0:
+		o.worst++
+	}
+}
+
+// whyUnknown says which information about a stream is missing.
+func (l *looks) whyUnknown(s *Stream) string {
+	switch {
+	case s.Changing:
+		return "a replication mode change is in progress"
+	case s.leader == nil || !s.leader.Leads:
+		return fmt.Sprintf("the leader, node %d, did not report replica status", s.Leader)
+	}
+	switch metadata := l.o.Metadata(); {
+	case metadata.Unknown:
+		return fmt.Sprintf("the metadata leader, node %d, did not report the status of its voters", metadata.Leader)
+	case len(metadata.Lagging) > 0:
+		return metadataLagsOn(metadata.Lagging)
+	}
+	return "the health of another node is unknown"
+}
+
+// addAwaited records the nodes that a stream waits for.
+func (l *looks) addAwaited(st *core.Stream, p *forecast.Promise) {
+	for _, n := range p.WaitsFor {
+		l.awaited[n] = true
+	}
+	for _, m := range st.Members {
+		if l.o.Replaced(m.Disk) || st.Policy.Raft() && !m.InSync && l.o.Alive(m.Disk) && len(p.WaitsFor) == 0 {
+			l.awaited[m.Node], l.replaced[m.Node] = true, true
+		}
+	}
+}
+
+// short says which replicas do not count, and why.
+func (l *looks) short(s *Stream) string {
+	var away, unreachable, stalled, behind []core.NodeID
+	var all []string
+	for i := range s.Members {
+		switch m := &s.Members[i]; {
+		case !m.Alive && l.cutOff[m.Node]:
+			unreachable = append(unreachable, m.Node)
+		case !m.Alive:
+			away = append(away, m.Node)
+		case l.unable[m.Node] != "":
+			all = append(all, l.unable[m.Node])
+		case m.StalledMs > 0:
+			stalled = append(stalled, m.Node)
+		case m.Damage != "" || m.late():
+			behind = append(behind, m.Node)
+		}
+	}
+	missing := s.verdict.Short - len(away) - len(unreachable) - len(stalled) - len(behind) - len(all)
+	if len(away) > 0 {
+		all = append(all, listed("node", away)+" "+isAre(len(away))+" down")
+	}
+	if len(unreachable) > 0 {
+		all = append(all, listed("node", unreachable)+" "+isAre(len(unreachable))+" unreachable")
+	}
+	if len(stalled) > 0 {
+		all = append(all, noProgressOn(stalled))
+	}
+	if len(behind) > 0 {
+		all = append(all, replicasOn(behind, "is lagging", "are lagging"))
+	}
+	if missing > 0 {
+		all = append(all, fmt.Sprintf("replicas not created yet: %d", missing))
+	}
+	if s.verdict.OneZone {
+		all = append(all, "all in-sync replicas are in one zone")
+	}
+	switch {
+	case len(all) > 0:
+	case len(l.links) > 0:
+		return l.links[0].Text
+	case len(l.o.Metadata().Lagging) > 0:
+		return metadataLagsOn(l.o.Metadata().Lagging)
+	default:
+		return "a metadata voter or a witness is unavailable"
+	}
+	return strings.Join(all, ", ")
+}
+
+// damage is what a copy lacks for good, as far as no other has it.
+func (s *Stream) damage() string {
+	for _, m := range s.Members {
+		if m.Damage != "" {
+			return fmt.Sprintf("node %d: %s", m.Node, m.Damage)
+		}
+	}
+	return ""
+}
+
+// why says for whom or what a stream waits.
+func (l *looks) why(s *core.Stream, p *forecast.Promise) string {
+	switch {
+	case p.Now == forecast.Electing:
+		return "a leader is being elected"
+	case s.NeedsLease() && !l.o.Majority():
+		return "the cluster has no quorum"
+	case p.Now == forecast.ReadOnly && l.o.OutOfSpace(s):
+		return l.unable[s.Leader]
+	case p.Now == forecast.ReadOnly && p.OneZone && s.Policy.MinZones > 1:
+		return fmt.Sprintf("all in-sync replicas are in one zone, but writes require %d zones", s.Policy.MinZones)
+	case len(p.WaitsFor) == 0:
+		return "too few replicas"
+	case len(s.Members) == 1 && l.o.Replaced(s.Members[0].Disk):
+		return fmt.Sprintf("the only replica was on the replaced disk of node %d", s.Members[0].Node)
+	case len(p.WaitsFor) == 1 && l.unable[p.WaitsFor[0]] != "":
+		return l.unable[p.WaitsFor[0]]
+	case len(s.Members) == 1:
+		return fmt.Sprintf("the only replica is on node %d", p.WaitsFor[0])
+	case len(p.WaitsFor) > p.Needs:
+		return fmt.Sprintf("waiting for %d of %s", p.Needs, listed("node", p.WaitsFor))
+	}
+	return "waiting for " + listed("node", p.WaitsFor)
+}
+
+// after says what another failure means, where that hurts most.
+func after(p *forecast.Promise) string {
+	does := "stays available"
+	switch p.Next {
+	case forecast.Stopped:
+		does = "becomes unavailable"
+	case forecast.Serving, forecast.Electing:
+	case forecast.ReadOnly:
+		does = "stays readable, rejects replicated writes"
+	}
+	return does + [...]string{forecast.LosesNothing: "; no messages are lost",
+		forecast.LosesUnknown: "; risk of message loss is unknown",
+		forecast.LosesLatest:  "; the latest messages exist only on that node",
+		forecast.LosesAll:     "; that node has the only replica"}[p.Loses]
+}
+
+// lines gives one for all that are alike, with so many names at the most.
+func (l *looks) lines(names int) []Look {
+	type alike struct{ state, kind, host, why, then string }
+	all, at := []Look{}, map[alike]int{}
+	// Only the first names are shown, and users care about their own topics more than about internal ones.
+	slices.SortStableFunc(l.list, func(a, b *object) int {
+		switch {
+		case a.Internal == b.Internal:
+			return 0
+		case a.Internal:
+			return 1
+		}
+		return -1
+	})
+	for _, o := range l.list {
+		l.counts.take(o)
+		if o.state == stateOK || o.state == stateSingle && o.Internal {
+			continue
+		}
+		key := alike{o.state, string(o.Protocol) + o.Kind, o.VHost, o.why, o.then}
+		i, known := at[key]
+		if !known {
+			i = len(all)
+			at[key] = i
+			all = append(all, Look{State: o.state, Protocol: string(o.Protocol), Kind: o.Kind, VHost: o.VHost,
+				Names: []string{}, Why: o.why, Then: o.then})
+		}
+		if all[i].Count++; len(all[i].Names) < names {
+			all[i].Names = append(all[i].Names, o.named())
+		}
+	}
+	slices.SortStableFunc(all, func(a, b Look) int {
+		return cmp.Or(cmp.Compare(slices.Index(order, a.State), slices.Index(order, b.State)), cmp.Compare(b.Count, a.Count))
+	})
+	return all
+}
+
+// named gives an object's name, and which share of it is meant.
+func (o *object) named() string {
+	parts := "parts"
+	if i := interop.Find(o.Protocol); i != nil {
+		parts = i.Part + "s"
+	}
+	switch {
+	case o.parts == 1:
+		return o.Name
+	case o.parts == o.worst:
+		return fmt.Sprintf("%s (%d %s)", o.Name, o.parts, parts)
+	}
+	return fmt.Sprintf("%s (%d of %d %s)", o.Name, o.worst, o.parts, parts)
+}
+
+// take counts an object that clients made.
+func (c *Counts) take(o *object) {
+	if o.Internal {
+		return
+	}
+	c.All++
+	switch o.state {
+	case stateOK:
+		c.Survive++
+	case stateSingle:
+		c.Single++
+	case stateAtRisk:
+		c.AtRisk++
+	case stateReadOnly:
+		c.ReadOnly++
+	case stateDown, stateElecting:
+		c.Down++
+	case stateUnreachable:
+		c.Unreachable++
+	case stateDamaged:
+		c.Damaged++
+	case stateUnknown:
+		c.Unknown++
+	}
+}

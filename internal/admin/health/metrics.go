@@ -1,0 +1,143 @@
+package health
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"trine/internal/admin/metrics"
+	"trine/internal/core"
+	"trine/internal/core/forecast"
+	"trine/internal/front/interop"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/front/prom"
+)
+
+// Metrics returns the metrics about the cluster's health. It takes at most StatusWait.
+func (c *Checker) Metrics(ctx context.Context) metrics.Health {
+	said, self := c.leaders(ctx), c.core.Self().Node
+	nodes, streams := c.heard(said), c.core.Streams().List("")
+	o := forecast.NewSurveyedOutlook(nodes, said.leader)
+	h := metrics.Health{Serving: one(o.Majority()), Nodes: len(nodes), Streams: len(streams)}
+	countNodes(&h, nodes, self)
+	countLeaders(&h, o, streams, self)
+	countPromises(&h, o, streams, said)
+	countRepairs(&h.Repairs, c.core.Cluster(), nodes, streams)
+	if o.Majority() { // otherwise every forecast is unknown
+		countZones(&h, o, streams, said)
+	}
+	return h
+}
+
+func addSample(to *[]metrics.Sample, v int, labels ...string) {
+	*to = append(*to, metrics.Sample{Labels: prom.Labels(labels...), Value: v})
+}
+
+func countNodes(h *metrics.Health, nodes []core.NodeInfo, self core.NodeID) {
+	causes := causesOf(nodes, time.Now())
+	for i := range nodes {
+		n := &nodes[i]
+		h.NodesAlive += one(n.Reachable())
+		if !n.Health.Reported {
+			continue
+		}
+		own := causesAt(causes, n.Node)
+		for _, kind := range causeKinds {
+			addSample(&h.Conditions, one(slices.ContainsFunc(own, func(c Cause) bool { return c.Kind == kind })),
+				"condition", kind, "node_id", fmt.Sprint(n.Node))
+		}
+	}
+	for i := range nodes { // links from other nodes appear only while they are broken, to keep the series few
+		if id := nodes[i].Node; id != self && !slices.ContainsFunc(causes, func(c Cause) bool { return c.Node == self && c.Peer == id }) &&
+			nodes[i].Reachable() {
+			addSample(&h.Unreachable, 0, "node_id", fmt.Sprint(self), "peer_id", fmt.Sprint(id))
+		}
+	}
+	for _, c := range causes {
+		switch c.Kind {
+		case causeUnreachable:
+			addSample(&h.Unreachable, 1, "node_id", fmt.Sprint(c.Node), "peer_id", fmt.Sprint(c.Peer))
+		case causePacketLoss:
+			addSample(&h.LargePacketsLost, 1, "node_id", fmt.Sprint(c.Node), "peer_id", fmt.Sprint(c.Peer))
+		}
+	}
+}
+
+func countLeaders(h *metrics.Health, o *forecast.Outlook, streams []*core.Stream, self core.NodeID) {
+	for _, s := range streams {
+		h.Led += one(s.Leader == self)
+		inSync, leads := 0, false
+		for _, copied := range s.Members {
+			if o.Alive(copied.Disk) {
+				inSync += one(copied.InSync)
+				leads = leads || copied.Node == s.Leader
+			}
+		}
+		h.WithoutLeader += one(!leads)
+		h.BelowMinimum += one(inSync < s.Policy.MinInSync)
+	}
+}
+
+func countPromises(h *metrics.Health, o *forecast.Outlook, streams []*core.Stream, said *told) {
+	states := map[sharing.Protocol]*[len(stateNames)]int{}
+	for _, p := range interop.All() {
+		states[p.Protocol] = new([len(stateNames)]int)
+	}
+	var all [len(stateNames)]int
+	for _, s := range streams {
+		p := o.Promise(s, said.leader(s))
+		h.CopiesMissing += p.Short
+		h.InOneZone += one(p.OneZone && p.Now != forecast.Stopped)
+		state := standing(&p)
+		all[state]++
+		if of := states[sharing.ObjectOf(s).Protocol]; of != nil {
+			of[state]++
+		}
+	}
+	for _, p := range interop.All() {
+		for state, n := range states[p.Protocol] {
+			addSample(&h.ByState, n, "protocol", string(p.Protocol), "state", stateNames[state])
+		}
+	}
+	h.Down, h.AtRisk, h.Unknown = all[down], all[atRisk], all[notKnown]
+}
+
+func countZones(h *metrics.Health, o *forecast.Outlook, streams []*core.Stream, said *told) {
+	for _, z := range failureZones(o) {
+		n := 0
+		for _, s := range streams {
+			if failsOver(s) {
+				f := o.Forecast(s, said.leader(s), z.Nodes)
+				n += one(f.Service < forecast.Serving || f.Loses >= forecast.LosesLatest)
+			}
+		}
+		name := strings.ToValidUTF8(z.Name, "?")
+		addSample(&h.ZoneStreams, n, "rack", name)
+		addSample(&h.ZoneMetadata, one(!o.MetadataCommits(z.Nodes)), "rack", name)
+	}
+}
+
+// The states of streams that are counted.
+const (
+	fine = iota
+	atRisk
+	down
+	notKnown
+)
+
+var stateNames = [...]string{stateOK, stateAtRisk, stateDown, stateUnknown}
+
+// standing tells how a stream is. One that is as safe as its mode allows is at no risk.
+func standing(p *forecast.Promise) int {
+	switch {
+	case p.Now != forecast.Serving:
+		return down
+	case p.Survives == 0 && (p.Short > 0 || p.Full > 0):
+		return atRisk
+	case p.Survives > 0 && uncertain(p):
+		return notKnown
+	}
+	return fine
+}

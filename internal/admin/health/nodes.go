@@ -1,0 +1,100 @@
+package health
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"trine/internal/core"
+	"trine/internal/front"
+)
+
+// Node is one node of the cluster. Disk and Run are in hexadecimal.
+type Node struct {
+	Node      core.NodeID       `json:"node"`
+	Disk      string            `json:"disk"`
+	Run       string            `json:"run"`
+	Alive     bool              `json:"alive"`           // and heard by the node that answers
+	State     string            `json:"state"`           // see NodeState
+	Since     core.Stamp        `json:"since,omitempty"` // in ms; 0: longer than the asked node knows
+	DiskShort bool              `json:"disk_short,omitempty"`
+	Self      bool              `json:"self"`              // it answers this request
+	Voter     bool              `json:"voter"`             // votes in the catalog
+	Witness   bool              `json:"witness,omitempty"` // it votes, and keeps no messages
+	Leads     bool              `json:"leads"`             // leads the catalog
+	Release   string            `json:"release,omitempty"` // of its program, if it says so
+	Rack      string            `json:"rack,omitempty"`
+	Addresses map[string]string `json:"addresses"`
+	Streams   *int              `json:"streams_led,omitempty"`
+	Copies    *int              `json:"copies,omitempty"`
+	Health    *SelfReport       `json:"health,omitempty"` // omitted without a recent report
+	Causes    []Cause           `json:"causes,omitempty"`
+	NodeDetails
+}
+
+// DescribeNodes describes the nodes that list returns. It calls list after it has fetched the latest metadata.
+func (c *Checker) DescribeNodes(ctx context.Context, list func() []core.NodeInfo) []Node {
+	details := c.startDetails(ctx)
+	front.Agreed(ctx, c.core.Cluster()) // without a quorum, the last known metadata is used
+	all := describeNodes(list())
+	c.countReplicas(all)
+	detail(all, details())
+	return all
+}
+
+func describeNodes(ns []core.NodeInfo) []Node {
+	all, causes := []Node{}, causesOf(ns, time.Now())
+	for i := range ns {
+		n := &ns[i]
+		all = append(all, Node{Node: n.Node, Disk: hex(n.Disk), Run: hex(n.Incarnation), Alive: n.Reachable(),
+			State: NodeState(n), Since: n.Since, DiskShort: n.Cramped, Release: n.Release,
+			Self: n.Self, Voter: n.Voter, Witness: n.Witness, Leads: n.Leads, Rack: n.Rack, Addresses: n.Addresses,
+			Health: selfReport(&n.Health), Causes: causesAt(causes, n.Node)})
+	}
+	return all
+}
+
+// NodeState returns the value of Node.State: alive, leaving, draining, removed, silent (unreachable from this node,
+// but not declared failed), dead, or alone (this node cannot reach a majority).
+func NodeState(n *core.NodeInfo) string {
+	switch {
+	case n.Removed:
+		return "removed"
+	case !n.Alive:
+		return "dead"
+	case n.Silent:
+		return "silent"
+	case n.Self && n.Doubted:
+		return "alone"
+	case n.Leaving:
+		return "leaving"
+	case n.Draining:
+		return "draining"
+	}
+	return "alive"
+}
+
+// StateLabel returns the word that messages and tables use for a value of Node.State.
+func StateLabel(state string) string {
+	return cmp.Or(stateLabels[state], state)
+}
+
+var stateLabels = map[string]string{"dead": "down", "silent": "unreachable", "alone": "no quorum", "leaving": "stopping"}
+
+// countReplicas sets how many streams each node leads, and how many replicas it has.
+func (c *Checker) countReplicas(all []Node) {
+	led, copies := map[core.NodeID]int{}, map[core.NodeID]int{}
+	for _, st := range c.core.Streams().List("") {
+		led[st.Leader]++
+		for _, m := range st.Members {
+			copies[m.Node]++
+		}
+	}
+	for i := range all {
+		l, c := led[all[i].Node], copies[all[i].Node]
+		all[i].Streams, all[i].Copies = &l, &c
+	}
+}
+
+func hex[T ~uint64](v T) string { return fmt.Sprintf("%016x", uint64(v)) }

@@ -1,0 +1,209 @@
+package health
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"trine/internal/core"
+	"trine/internal/core/forecast"
+	"trine/internal/front"
+)
+
+// progress is what a leader reports on its replicas. To keep answers small, it is sent only if it adds
+// something to the metadata: a replica lacks entries, or the voters differ.
+type progress struct {
+	Committed core.Index        `json:"committed"`
+	Lone      bool              `json:"lone,omitempty"`
+	Stalled   core.Time         `json:"stalled,omitempty"`
+	Replicas  []replicaProgress `json:"replicas"`
+}
+
+type replicaProgress struct {
+	Disk   core.DiskID `json:"disk"`
+	Last   core.Index  `json:"last"`
+	InSync bool        `json:"in_sync"`
+	Lag    core.Time   `json:"lag,omitempty"`
+
+	CatchingUp bool      `json:"catching_up,omitempty"`
+	Restoring  bool      `json:"restoring,omitempty"`
+	Stalled    core.Time `json:"stalled,omitempty"`
+}
+
+// progressOf returns the report on a stream that this node leads, or nil if the metadata says it all.
+func progressOf(st *core.Stream, about *core.Survey) *progress {
+	p := &progress{Committed: about.Held, Lone: about.Lone, Stalled: about.Stalled}
+	regular, voters := !about.Lone && about.Stalled < core.StallLimit, st.InSyncCount()
+	if st.Witness.InSync {
+		voters++
+	}
+	for _, c := range about.Copies {
+		p.Replicas = append(p.Replicas, replicaProgress(c))
+		m, known := roleIn(st, c.Disk)
+		regular = regular && known && m.InSync == c.InSync && c.Lag == 0 && !c.CatchingUp && c.Last >= about.Held
+		if c.InSync {
+			voters--
+		}
+	}
+	if len(about.Copies) == 0 || regular && voters == 0 {
+		return nil
+	}
+	return p
+}
+
+func (p *progress) survey() *core.Survey {
+	s := &core.Survey{Leads: true, Held: p.Committed, Lone: p.Lone, Stalled: p.Stalled}
+	for _, r := range p.Replicas {
+		s.Copies = append(s.Copies, core.CopyState(r))
+	}
+	return s
+}
+
+// metadataReport returns a node's report on the cluster metadata, given the result of surveyLed.
+func metadataReport(led map[core.StreamID]*core.Survey, nodes []core.NodeInfo) ReplicaReport {
+	r := ReplicaReport{ID: core.CatalogStream}
+	for id, about := range led {
+		if about.Leads {
+			r.Led = append(r.Led, id)
+		}
+	}
+	if about := led[core.CatalogStream]; about != nil {
+		r.Progress = progressOf(forecast.MetadataStream(nodes), about)
+	}
+	return r
+}
+
+// addLed records the streams that a node leads.
+func (t *told) addLed(n core.NodeID, ids []core.StreamID) {
+	if t.led == nil {
+		t.led = make(map[core.StreamID]bool, len(ids))
+	}
+	t.listers = append(t.listers, n)
+	for _, id := range ids {
+		t.led[id] = true
+	}
+}
+
+// missed reports whether no node led a stream when it was asked, because the leadership was moving. The absence of
+// a report then says nothing about the replicas. A stream in its first epoch may simply be newer than the reports.
+func (t *told) missed(st *core.Stream) bool {
+	return len(st.Members) > 1 && (st.Epoch > 1 || st.ID == core.CatalogStream) && !t.led[st.ID] && slices.Contains(t.listers, st.Leader)
+}
+
+// settling reports whether a survey was taken during an election, or before a new leader's followers had answered.
+func settling(about *core.Survey) bool {
+	return !about.Leads || slices.ContainsFunc(about.Copies, func(c core.CopyState) bool {
+		return c.InSync && c.CatchingUp && c.Last == 0 && c.Lag < core.LagLimit
+	})
+}
+
+// wakeWait is how long a new leader, or a quiesced Raft leader that wakes, may take to hear from its followers.
+const wakeWait = 150 * time.Millisecond
+
+// surveyLed surveys the replicated streams that this node leads according to the metadata, and the metadata
+// itself if this node leads it.
+func surveyLed(ctx context.Context, c front.Core, found []*core.Stream) (map[core.StreamID]*core.Survey, error) {
+	var led []core.StreamID
+	if forecast.MetadataStream(c.Cluster().Nodes()).Leader == c.Self().Node {
+		led = append(led, core.CatalogStream)
+	}
+	for _, s := range found {
+		if s.Leader == c.Self().Node && len(s.Members) > 1 {
+			led = append(led, s.ID)
+		}
+	}
+	all := make(map[core.StreamID]*core.Survey, len(led))
+	if err := surveyInto(ctx, c, led, all); err != nil {
+		return nil, err
+	}
+	if led = slices.DeleteFunc(led, func(id core.StreamID) bool { return !settling(all[id]) }); len(led) == 0 {
+		return all, nil
+	}
+	time.Sleep(wakeWait)
+	return all, surveyInto(ctx, c, led, all)
+}
+
+func surveyInto(ctx context.Context, c front.Core, ids []core.StreamID, all map[core.StreamID]*core.Survey) error {
+	type outcome struct {
+		id core.StreamID
+		*core.Survey
+	}
+	told := make(chan outcome, len(ids))
+	for _, id := range ids {
+		c.Log().Survey(core.SurveyAsk{Stream: id, Here: true}, func(about core.Survey, _ error) {
+			told <- outcome{id, &about} // after an error, Leads is false
+		})
+	}
+	for range ids {
+		select {
+		case o := <-told:
+			all[o.id] = o.Survey
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// leader returns the survey of a stream's leader for core.Outlook, or nil if the leader did not answer.
+// The receiver may be nil.
+func (t *told) leader(st *core.Stream) *core.Survey {
+	if t == nil || !slices.Contains(t.answered, st.Leader) {
+		return nil
+	}
+	about := &core.Survey{Leads: true}
+	var damaged []core.DiskID
+	for _, r := range t.by[st.ID] {
+		switch {
+		case r.Progress != nil && (r.node == st.Leader || about.Leads && about.Copies == nil):
+			about = r.Progress.survey() // of another node, if the leadership moved meanwhile
+		case r.node == st.Leader && r.NotLeader:
+			about = &core.Survey{}
+		case r.node == st.Leader && r.Behind != nil:
+			about = surveyFromLags(st, r.Behind)
+		}
+		for _, m := range st.Members {
+			if m.Node == r.node && r.Local != nil && r.Local.Damage != "" {
+				damaged = append(damaged, m.Disk)
+			}
+		}
+	}
+	if about.Leads && about.Copies == nil && t.missed(st) {
+		return nil
+	}
+	about.Damaged = damaged
+	return about
+}
+
+// surveyFromLags returns the survey of a leader of an earlier release, which reports only how long replicas lag.
+func surveyFromLags(st *core.Stream, lags []behind) *core.Survey {
+	about := &core.Survey{Leads: true, Held: 2} // 0 is an unknown position, 1 is behind
+	for _, m := range append(slices.Clone(st.Members), st.Witness) {
+		c := core.CopyState{Disk: m.Disk, Last: about.Held, InSync: m.InSync}
+		if i := slices.IndexFunc(lags, func(b behind) bool { return b.Disk == hex(m.Disk) }); i >= 0 {
+			if c.Lag = core.Time(lags[i].Ms) * core.Millisecond; c.Lag >= core.LagLimit {
+				c.Last = 1
+			} else if c.Lag > 0 && st.Witness.Disk != 0 {
+				c.Last = 0 // the leader may have committed with the witness what this replica lacks
+			}
+		}
+		if m.Disk != 0 {
+			about.Copies = append(about.Copies, c)
+		}
+	}
+	return about
+}
+
+// progressAge is how old the shared report on all replicas may be.
+const progressAge = 500 * time.Millisecond
+
+// leaders returns the recent progress of all replicas, or nil if ctx ends first.
+func (c *Checker) leaders(ctx context.Context) *told {
+	all, _, _ := c.progress.Get(ctx)
+	return all
+}
+
+// LeaderSurveys returns a function that gives the recent survey of a stream's leader, or nil if the leader did not answer.
+func (c *Checker) LeaderSurveys(ctx context.Context) func(*core.Stream) *core.Survey {
+	return c.leaders(ctx).leader
+}

@@ -1,0 +1,173 @@
+package health
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"slices"
+	"sync"
+	"time"
+
+	"trine/internal/admin/await"
+	"trine/internal/core"
+	"trine/internal/core/forecast"
+)
+
+const (
+	probeWait     = 700 * time.Millisecond // below the default timeout of a Kubernetes probe
+	catchUpWait   = time.Second            // for a replica to reach an offset that its leader reported
+	catchUpPoll   = 50 * time.Millisecond
+	electionGrace = 15 * time.Second // for streams to elect their leaders
+)
+
+// initialSync tracks whether this node's replicas have caught up since it started. Once they have, the result
+// stays: a replica that falls behind later must not take a serving node out of its load balancer.
+type initialSync struct {
+	mu       sync.Mutex
+	complete bool
+	err      error         // of the last check
+	running  chan struct{} // closed when the current check ends; nil if there is none
+
+	// Only the running check uses these fields.
+	synced     map[core.StreamID]bool
+	graceStart time.Time // the node's start, or the last time that a pending replica had a leader
+}
+
+// AwaitInitialSync returns nil if this node's replicas have caught up since it started. All probes share one check,
+// which continues in the background if it takes longer than a probe may.
+func (c *Checker) AwaitInitialSync() error {
+	y := &c.initialSync
+	y.mu.Lock()
+	defer y.mu.Unlock()
+	if y.complete {
+		return nil
+	}
+	if y.running == nil {
+		y.running = make(chan struct{})
+		go y.run(c) // ends within await.Timeout
+	}
+	running := y.running
+	y.mu.Unlock()
+	select {
+	case <-running:
+	case <-time.After(probeWait):
+	}
+	y.mu.Lock()
+	if !y.complete && y.err == nil {
+		return fmt.Errorf("the replicas on node %d have not been confirmed in sync yet", c.core.Self().Node)
+	}
+	return y.err
+}
+
+func (y *initialSync) run(c *Checker) {
+	ctx, cancel := context.WithTimeout(context.Background(), await.Timeout)
+	defer cancel()
+	err := y.check(ctx, c)
+	y.mu.Lock()
+	defer y.mu.Unlock()
+	y.complete, y.err = err == nil, err
+	close(y.running)
+	y.running = nil
+}
+
+// check returns an error while a replica that can catch up has not. The in-sync flag alone is not enough,
+// because a Raft voter keeps it during a restart; the replica must also reach its leader's committed offset.
+func (y *initialSync) check(ctx context.Context, c *Checker) error {
+	self, nodes := c.core.Self(), c.core.Cluster().Nodes()
+	if slices.Contains(pendingVoters(nodes), self.Node) {
+		return fmt.Errorf("node %d is not a metadata voter yet", self.Node)
+	}
+	pending := y.pending(c.core.Streams().List(""), self, nodes, time.Now())
+	if len(pending) == 0 {
+		return nil
+	}
+	all := c.core.Streams().List("")
+	reports := c.gatherWithin(ctx, max(2*time.Second, StatusWait(len(all))), url.Values{}, all)
+	for deadline := time.Now().Add(catchUpWait); ; time.Sleep(catchUpPoll) {
+		local, err := c.ends(ctx, pending)
+		if err != nil {
+			return err
+		}
+		pending = slices.DeleteFunc(pending, func(st *core.Stream) bool {
+			y.synced[st.ID] = caughtUp(st, self, nodes, local[st.ID], reports.by[st.ID])
+			return y.synced[st.ID]
+		})
+		if len(pending) == 0 {
+			return nil
+		}
+		if time.Now().After(deadline) {
+			// The probe needs no login, so the answer names no queue or topic.
+			return fmt.Errorf("node %d has replicas that are still catching up (%d); see trine status", self.Node, len(pending))
+		}
+	}
+}
+
+// pending returns the streams whose local replicas have yet to catch up. If a leader fails during a long catch-up,
+// its streams stay pending while they elect another one.
+func (y *initialSync) pending(all []*core.Stream, self core.Peer, nodes []core.NodeInfo, now time.Time) []*core.Stream {
+	pending := slices.DeleteFunc(slices.Clone(all), func(st *core.Stream) bool {
+		return y.synced[st.ID] || !mustCatchUp(st, self, nodes, now.Sub(y.graceStart) < electionGrace)
+	})
+	if slices.ContainsFunc(pending, func(st *core.Stream) bool { return mustCatchUp(st, self, nodes, false) }) {
+		y.graceStart = now
+	}
+	return pending
+}
+
+// roleIn returns a disk's replica of a stream, or its vote as the stream's witness.
+func roleIn(st *core.Stream, disk core.DiskID) (core.Member, bool) {
+	if i := slices.IndexFunc(st.Members, func(m core.Member) bool { return m.Disk == disk }); i >= 0 {
+		return st.Members[i], true
+	}
+	return st.Witness, st.Witness.Disk == disk
+}
+
+// mustCatchUp reports whether this node follows a stream that has a leader to catch up with, or is about to.
+func mustCatchUp(st *core.Stream, self core.Peer, nodes []core.NodeInfo, awaitElection bool) bool {
+	if _, ok := roleIn(st, self.Disk); !ok || st.Leader == self.Node {
+		return false
+	}
+	if slices.ContainsFunc(nodes, func(n core.NodeInfo) bool { return n.Node == st.Leader && n.Reachable() }) {
+		return true
+	}
+	return awaitElection && forecast.NewOutlook(nodes).Service(st) == forecast.Electing
+}
+
+// caughtUp reports whether the local replica is in sync and has everything that its leader reported as committed.
+func caughtUp(st *core.Stream, self core.Peer, nodes []core.NodeInfo, local *Ends, reports []from) bool {
+	for _, r := range reports {
+		if r.Progress == nil {
+			continue
+		}
+		if own := r.Progress.survey().Replica(self.Disk); own != nil && own.CatchingUp {
+			return false // it may lack entries that have no offsets, such as acknowledgments
+		}
+	}
+	if m, _ := roleIn(st, self.Disk); !m.InSync || st.Witness.Disk == self.Disk {
+		return m.InSync
+	}
+	for _, r := range reports {
+		if r.node == st.Leader && r.Local != nil {
+			return local != nil && local.Committed >= r.Local.Committed
+		}
+	}
+	// The first release answers only on its HTTP port, which may be closed to other nodes.
+	return slices.ContainsFunc(nodes, func(n core.NodeInfo) bool { return n.Node == st.Leader && n.Release == "" })
+}
+
+// pendingVoters returns the running nodes that do not vote although the metadata lacks one of its first three voters.
+func pendingVoters(nodes []core.NodeInfo) (pending []core.NodeID) {
+	voters := 0
+	for i := range nodes {
+		if n := &nodes[i]; n.Voter {
+			voters++
+		} else if n.Reachable() && !n.Draining {
+			pending = append(pending, n.Node)
+		}
+	}
+	staying := len(slices.DeleteFunc(slices.Clone(nodes), func(n core.NodeInfo) bool { return !n.Reachable() || n.Draining }))
+	if voters >= 3 || staying < 3 {
+		return nil
+	}
+	return pending
+}

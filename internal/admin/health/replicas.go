@@ -1,0 +1,214 @@
+package health
+
+import (
+	"context"
+	"net/url"
+	"slices"
+	"time"
+
+	"trine/internal/core"
+	"trine/internal/front"
+	"trine/internal/front/monitor"
+)
+
+// farAway is above every offset: a Read from there is answered with where the copy
+// begins and ends, and reads nothing.
+const farAway = core.Offset(1) << 60
+
+// ends asks what this node's copies hold, and what its disk lost of them, where the core can say it.
+func (c *Checker) ends(ctx context.Context, found []*core.Stream) (map[core.StreamID]*Ends, error) {
+	read := core.Read{Copy: true, Here: true}
+	self := c.core.Self().Node
+	for _, st := range found {
+		if slices.ContainsFunc(st.Members, func(m core.Member) bool { return m.Node == self }) {
+			read.Parts = append(read.Parts, core.ReadPart{Stream: st.ID, From: farAway})
+		}
+	}
+	all := make(map[core.StreamID]*Ends, len(read.Parts))
+	if len(read.Parts) == 0 {
+		return all, nil
+	}
+	answers, err := front.Await(ctx, func(done func([]core.ReadAnswer, error)) {
+		c.core.Log().Read(read, func(as []core.ReadAnswer) { done(as, nil) })
+	})
+	if err != nil {
+		return nil, err
+	}
+	disk, knows := c.core.(interface{ Damage(core.StreamID) string })
+	for i, a := range answers {
+		if core.KindOf(a.Err) != core.OutOfRange {
+			continue
+		}
+		e := &Ends{Start: a.Start, Committed: a.Committed}
+		if knows {
+			e.Damage = disk.Damage(read.Parts[i].Stream)
+		}
+		all[read.Parts[i].Stream] = e
+	}
+	return all, nil
+}
+
+// behindFrom is how long a replica must have lacked entries to be called behind.
+const behindFrom = time.Duration(core.LagLimit/core.Millisecond) * time.Millisecond
+
+// ReplicaReport is what a node tells another of one stream: what its own copy holds and, where it leads,
+// which others lack something. Nodes of older releases tell the first within a whole Stream.
+type ReplicaReport struct {
+	ID     core.StreamID `json:"id"`
+	Local  *Ends         `json:"local,omitempty"`
+	Behind []behind      `json:"behind,omitempty"`
+
+	Progress  *progress `json:"progress,omitempty"`
+	NotLeader bool      `json:"not_leader,omitempty"` // it knows of no leader, or does not lead although the metadata says so
+
+	// Led lists the replicated streams that the node leads. Only the report on core.CatalogStream has it, which
+	// releases before 0.5.0 do not send.
+	Led []core.StreamID `json:"led,omitempty"`
+}
+
+type behind struct {
+	Disk    string `json:"disk"`
+	Ms      int64  `json:"ms"`                // since it last had everything
+	Entries int64  `json:"entries,omitempty"` // that it lacks; 0: not known
+}
+
+// behinds returns the replicas that lack entries according to their leader's survey, and for how long.
+func behinds(about *core.Survey) (all []behind) {
+	for _, copied := range about.Copies {
+		if copied.Lag > 0 {
+			all = append(all, behind{hex(copied.Disk), int64(copied.Lag / core.Millisecond), lacking(about.Held, copied)})
+		}
+	}
+	return all
+}
+
+// lacking returns how many entries a replica lacks, or 0 if that is not known: a leader learns a replica's
+// position only from its answers, so it has none for a replica that has been down since the election.
+func lacking(committed core.Index, replica core.CopyState) int64 {
+	if replica.Last == 0 {
+		return 0
+	}
+	return max(0, int64(committed)-int64(replica.Last))
+}
+
+// LocalReplicas returns what this node knows of the replicas of streams. Without offsets, it includes the offsets
+// of damaged replicas only, so that the answer of a healthy node is nearly empty.
+func (c *Checker) LocalReplicas(ctx context.Context, found []*core.Stream, offsets bool) ([]ReplicaReport, error) {
+	wanted := found
+	if !offsets {
+		disk, knows := c.core.(interface{ Damage(core.StreamID) string })
+		wanted = slices.DeleteFunc(slices.Clone(found), func(st *core.Stream) bool { return !knows || disk.Damage(st.ID) == "" })
+	}
+	local, err := c.ends(ctx, wanted)
+	if err != nil {
+		return nil, err
+	}
+	led, err := surveyLed(ctx, c.core, found)
+	if err != nil {
+		return nil, err
+	}
+	rs := []ReplicaReport{metadataReport(led, c.core.Cluster().Nodes())}
+	for _, st := range found {
+		r := ReplicaReport{ID: st.ID, Local: local[st.ID], NotLeader: st.Leader == 0 && len(st.Members) > 1}
+		if about := led[st.ID]; about != nil {
+			r.Behind, r.Progress, r.NotLeader = behinds(about), progressOf(st, about), !about.Leads
+		}
+		if r.Local != nil || r.Progress != nil || r.NotLeader {
+			rs = append(rs, r)
+		}
+	}
+	return rs, nil
+}
+
+// told is what nodes said of streams' copies, and which of them did not answer.
+type told struct {
+	by       map[core.StreamID][]from
+	answered []core.NodeID
+	mute     []core.NodeID // they seemed to run
+
+	listers []core.NodeID          // nodes that listed the streams that they lead
+	led     map[core.StreamID]bool // by any of them
+}
+
+// unanswered returns the nodes that seemed to run and did not answer. The receiver may be nil.
+func (t *told) unanswered() []core.NodeID {
+	if t == nil {
+		return nil
+	}
+	return t.mute
+}
+
+type from struct {
+	node core.NodeID
+	ReplicaReport
+}
+
+func (t *told) add(n core.NodeID, rs []ReplicaReport) {
+	for _, r := range rs {
+		t.by[r.ID] = append(t.by[r.ID], from{n, r})
+		if r.ID == core.CatalogStream {
+			t.addLed(n, r.Led)
+		}
+	}
+}
+
+// StatusWait returns how long a status request waits for other nodes. It leaves time to answer within two
+// seconds, and grows with the number of streams, whose reports take time to produce.
+func StatusWait(streams int) time.Duration {
+	return 1200*time.Millisecond + time.Duration(streams)*20*time.Microsecond
+}
+
+// gather asks all nodes, this one included, about their replicas of the streams found, which the parameters
+// prefix and name select. With the parameter progress it omits their offsets. A node that does not answer
+// within StatusWait is listed as mute.
+func (c *Checker) gather(ctx context.Context, asked url.Values, found []*core.Stream) *told {
+	return c.gatherWithin(ctx, StatusWait(len(found)), asked, found)
+}
+
+// gatherWithin is gather with another time limit.
+func (c *Checker) gatherWithin(ctx context.Context, wait time.Duration, asked url.Values, found []*core.Stream) *told {
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	q := url.Values{"prefix": asked["prefix"], "name": asked["name"], "progress": asked["progress"], "ends": {"1"}, "brief": {"1"}}
+	all := &told{by: map[core.StreamID][]from{}}
+	for _, p := range monitor.FanOut(ctx, c.core.Cluster(), func(n *core.NodeInfo) bool { return n.Self || n.Reachable() },
+		func(n core.NodeInfo) ([]ReplicaReport, error) {
+			if n.Self {
+				return c.LocalReplicas(ctx, found, !asked.Has("progress"))
+			}
+			return monitor.Decode[[]ReplicaReport](c.nodes.Poll(ctx, n, "/api/trine/v1/streams?"+q.Encode()))
+		}) {
+		if all.add(p.Node, p.V); p.Err != nil {
+			all.mute = append(all.mute, p.Node)
+		}
+		// The first release answers only on its HTTP port, which may be closed; the metadata has to do then.
+		if p.Err == nil || !p.Self && p.Release == "" {
+			all.answered = append(all.answered, p.Node)
+		}
+	}
+	slices.Sort(all.mute)
+	return all
+}
+
+// take notes what nodes said of a stream: of their own copies, and of those that they lead.
+func (s *Stream) take(all *told, self core.NodeID) {
+	for _, r := range all.by[s.ID] {
+		if r.node == self {
+			s.Local = r.Local
+		}
+		for i := range s.Members {
+			m := &s.Members[i]
+			if m.Node == r.node && r.Local != nil {
+				m.Committed, m.Damage = &r.Local.Committed, r.Local.Damage
+			}
+			if k := slices.IndexFunc(r.Behind, func(b behind) bool { return b.Disk == m.Disk }); k >= 0 {
+				m.BehindMs = r.Behind[k].Ms
+			}
+		}
+	}
+}
+
+// late reports whether a copy that lives still has to catch up.
+func (m *Member) late() bool {
+	return m.Alive && (!m.InSync || m.CatchingUp || m.BehindMs >= behindFrom.Milliseconds())
+}

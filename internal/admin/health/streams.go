@@ -1,0 +1,181 @@
+package health
+
+import (
+	"context"
+	"net/url"
+	"slices"
+
+	"trine/internal/core"
+	"trine/internal/core/forecast"
+	"trine/internal/front"
+	"trine/internal/front/interop/sharing"
+)
+
+// Stream describes a stream and its replicas.
+type Stream struct {
+	Name      string        `json:"name"`
+	ID        core.StreamID `json:"id"`
+	Mode      string        `json:"mode"`
+	Copies    int           `json:"copies"` // asked for
+	MinInSync int           `json:"min_in_sync"`
+	MinZones  int           `json:"min_zones,omitempty"`
+	Flush     string        `json:"flush"` // each or lazy
+	Queue     bool          `json:"queue"`
+	Leader    core.NodeID   `json:"leader"` // 0: none
+	Epoch     core.Epoch    `json:"epoch"`
+	Kind      int           `json:"generation"`
+	InSync    int           `json:"in_sync"`
+	Changing  bool          `json:"changing,omitempty"`
+	Members   []Member      `json:"members"`
+	Witness   core.NodeID   `json:"witness,omitempty"` // votes with the copies, and has no messages
+	Protocol  string        `json:"protocol,omitempty"`
+	Object    string        `json:"kind,omitempty"` // queue, stream, topic or exchange
+	VHost     string        `json:"vhost,omitempty"`
+	Display   string        `json:"display_name"`
+	Promise   Promise       `json:"promise"`
+	Local     *Ends         `json:"local,omitempty"` // what this node's copy holds
+	Lent      *QueueState   `json:"queue_state,omitempty"`
+
+	leader  *core.Survey // nil if it did not answer
+	verdict forecast.Promise
+	distant string // why the asked node cannot use it although its leader has not failed
+}
+
+// Member is one replica of a stream.
+type Member struct {
+	Node      core.NodeID  `json:"node"`
+	Disk      string       `json:"disk"`
+	Alive     bool         `json:"alive"`
+	InSync    bool         `json:"in_sync"`             // and alive
+	BehindMs  int64        `json:"behind_ms,omitempty"` // since it last had everything, likewise
+	Committed *core.Offset `json:"committed,omitempty"` // its end, if that was asked for and it said
+	Damage    string       `json:"damage,omitempty"`    // what it lacks, likewise
+
+	CatchingUp bool  `json:"catching_up,omitempty"` // see core.CopyState.Lagging
+	StalledMs  int64 `json:"stalled_ms,omitempty"`  // see core.CopyState.Stuck
+}
+
+// Ends is the range of offsets that can be read from a replica.
+type Ends struct {
+	Start     core.Offset `json:"start"`
+	Committed core.Offset `json:"committed"`
+	Damage    string      `json:"damage,omitempty"` // what of it the disk lost
+}
+
+// QueueState counts a queue's messages and consumers.
+type QueueState struct {
+	Ready     int64 `json:"ready"`
+	Lent      int64 `json:"lent"`
+	Bytes     int64 `json:"bytes"`
+	Consumers int   `json:"consumers"`
+}
+
+// DescribeStreams describes the streams that the parameters prefix and name of q have selected. The parameter ends
+// adds offsets. A queue that was selected by name also reports its backlog, if it is available.
+func (c *Checker) DescribeStreams(ctx context.Context, q url.Values, found []*core.Stream) ([]Stream, error) {
+	all, err := c.withOffsets(ctx, q, found)
+	if err != nil {
+		return nil, err
+	}
+	if q.Get("name") != "" && all[0].Queue && all[0].verdict.Now != forecast.Stopped && all[0].distant == "" {
+		i, err := front.Await(ctx, func(done func(core.QueueInfo, error)) {
+			c.core.Queue().Inspect(all[0].ID, done)
+		})
+		if err == nil {
+			all[0].Lent = &QueueState{i.Ready, i.Lent, i.Bytes, len(i.Consumers)}
+		}
+	}
+	return all, nil
+}
+
+// withOffsets describes streams with the offsets that the parameter ends selects: of no replicas, of all,
+// or of this node's.
+func (c *Checker) withOffsets(ctx context.Context, q url.Values, found []*core.Stream) ([]Stream, error) {
+	if q.Get("ends") == "all" {
+		said := c.gather(ctx, url.Values{"prefix": q["prefix"], "name": q["name"]}, found)
+		return c.describe(found, c.heard(said), said), nil
+	}
+	var said *told
+	if q.Get("name") != "" {
+		said = c.gather(ctx, url.Values{"name": q["name"], "progress": {"1"}}, found)
+	} else {
+		said = c.leaders(ctx)
+	}
+	all := c.describe(found, c.heard(said), said)
+	if q.Get("ends") == "" {
+		return all, nil
+	}
+	reports, err := c.LocalReplicas(ctx, found, true)
+	own := &told{by: map[core.StreamID][]from{}}
+	own.add(c.core.Self().Node, reports)
+	for i := range all {
+		all[i].take(own, c.core.Self().Node)
+	}
+	return all, err
+}
+
+// DescribeStream describes a stream that a request has just changed, without using cached reports.
+func (c *Checker) DescribeStream(ctx context.Context, st *core.Stream) Stream {
+	found := []*core.Stream{st}
+	said := c.gather(ctx, url.Values{"name": {st.Name}, "progress": {"1"}}, found)
+	return c.describe(found, c.heard(said), said)[0]
+}
+
+// heard returns the current state of the nodes. A suspected node that has just failed to answer is marked as silent,
+// because the failure detector takes a little longer to do so.
+func (c *Checker) heard(said *told) []core.NodeInfo {
+	nodes := c.core.Cluster().Nodes()
+	for i := range nodes {
+		if n := &nodes[i]; said != nil && !n.Self && n.Doubted && slices.Contains(said.mute, n.Node) {
+			n.Silent = true
+		}
+	}
+	return nodes
+}
+
+// describe combines the metadata of streams with the reports on their replicas.
+func (c *Checker) describe(found []*core.Stream, nodes []core.NodeInfo, said *told) []Stream {
+	o, all := forecast.NewSurveyedOutlook(nodes, said.leader), make([]Stream, len(found))
+	for i, st := range found {
+		all[i] = describe(st, o, said.leader(st))
+		if said != nil {
+			all[i].take(said, c.core.Self().Node)
+		}
+	}
+	markDistant(all, found, nodes, said)
+	return all
+}
+
+// describe describes a stream from its metadata and its leader's survey. Only replicas on running nodes count.
+func describe(s *core.Stream, o *forecast.Outlook, leader *core.Survey) Stream {
+	d := Stream{Name: s.Name, ID: s.ID, Mode: sharing.ModeOf(s), Copies: s.Policy.Copies,
+		MinInSync: s.Policy.MinInSync, MinZones: s.Policy.MinZones, Flush: flushName(s.Policy.Flush), Queue: s.Queue != nil,
+		Epoch: s.Epoch, Kind: int(s.Gen), Changing: s.Changing}
+	for _, m := range s.Members {
+		alive := o.Alive(m.Disk)
+		if alive && m.InSync {
+			d.InSync++
+		}
+		if alive && m.Node == s.Leader {
+			d.Leader = s.Leader
+		}
+		d.Members = append(d.Members, Member{Node: m.Node, Disk: hex(m.Disk), Alive: alive, InSync: alive && m.InSync})
+	}
+	d.Witness = s.Witness.Node
+	is := sharing.ObjectOf(s)
+	d.Protocol, d.Object, d.VHost, d.Display = string(is.Protocol), is.Kind, is.VHost, is.Name
+	if is.Part != "" {
+		d.Display += "/" + is.Part
+	}
+	d.leader, d.verdict = leader, o.Promise(s, leader)
+	d.Promise = promise(d.verdict)
+	d.takeProgress(s)
+	return d
+}
+
+func flushName(f core.Flush) string {
+	if f == core.FlushEach {
+		return "each"
+	}
+	return "lazy"
+}
