@@ -4,7 +4,6 @@ import (
 	"context"
 	"sync/atomic"
 
-	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/auth"
 	"trine/internal/front/socket"
@@ -17,8 +16,8 @@ import (
 //
 //	caller ──▶ Feed ──▶ front.Conn ──▶ Out ──▶ frames ──▶ caller
 
-// LocalConn is one connection in a virtual host. It has one channel, is listed nowhere, and
-// is used by one goroutine at a time.
+// LocalConn is one connection in a virtual host. It has one channel, which is in confirm mode. It is
+// not listed, and is not safe for concurrent use.
 type LocalConn struct {
 	c        socket.Conn
 	wire     *socket.Socketless
@@ -26,7 +25,7 @@ type LocalConn struct {
 	in       []byte // the beginning of a frame whose end has not been taken
 	replies  []reply
 
-	published uint64 // by PublishAll
+	published uint64 // the delivery tag of the last published message
 }
 
 // reply is one method that came back, with its content.
@@ -50,6 +49,7 @@ func OpenLocal(f *Front, who auth.Principal, vhost string, client socket.Info) *
 	c.Client = f.ConnectLocal(d.wire, c, who, vhost)
 	c.stage, c.frameMax, c.chanMax, c.local = running, d.frameMax, 1, true
 	_ = c.openChannel(1) // no limit applies to a local connection
+	c.channels[1].mode = model.Confirmed
 	d.c = c
 	return d
 }
@@ -98,32 +98,6 @@ func (d *LocalConn) Run(ctx context.Context, start func(ch *model.Channel, done 
 		start(d.c.(*conn).channels[1].Channel, func(err error) { done(struct{}{}, err) })
 	})
 	return err
-}
-
-// Publish sends one message and waits until it is confirmed. routed is false where
-// no queue was found for it; the error is Refused where a queue refused it.
-func (d *LocalConn) Publish(ctx context.Context, exchange, key string, props wire.Properties,
-	body []byte) (routed bool, err error) {
-	if _, err := d.Call(ctx, &wire.ConfirmSelect{}); err != nil {
-		return false, err
-	}
-	b := wire.AppendMethod(nil, 1, &wire.BasicPublish{Exchange: []byte(exchange),
-		RoutingKey: []byte(key), Mandatory: true})
-	b = wire.AppendContent(b, 1, props, body, d.frameMax)
-	for routed = true; ; b = nil {
-		r, err := d.await(ctx, b)
-		if err != nil {
-			return false, err
-		}
-		switch r.method.(type) {
-		case *wire.BasicReturn:
-			routed = false
-		case *wire.BasicAck:
-			return routed, nil
-		case *wire.BasicNack:
-			return routed, &core.Error{Op: "publish", Name: exchange, Kind: core.Refused}
-		}
-	}
 }
 
 // LocalMessage is one message taken out of a queue.

@@ -2,6 +2,7 @@ package amqp091
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"trine/internal/core"
@@ -29,9 +30,6 @@ func (d *LocalConn) Move(ctx context.Context, from, to string, most int, until t
 	c.envelopes, c.moving = true, true
 	budget := c.f.Budget()
 	d.wire.Unlock()
-	if _, err := d.Call(ctx, &wire.ConfirmSelect{}); err != nil {
-		return 0, err
-	}
 	var sizer bulk.Sizer
 	for n := moveFirst; moved < most && time.Now().Before(until); {
 		began := time.Now()
@@ -44,7 +42,7 @@ func (d *LocalConn) Move(ctx context.Context, from, to string, most int, until t
 			size += len(ms[i].Properties) + len(ms[i].Body)
 		}
 		budget.Keep(moveCopies * size)
-		done, err := d.moveBatch(ctx, from, to, ms, uint64(moved))
+		done, err := d.moveBatch(ctx, from, to, ms)
 		budget.Keep(-moveCopies * size)
 		if moved += done; err != nil {
 			return moved, err
@@ -58,13 +56,20 @@ func (d *LocalConn) Move(ctx context.Context, from, to string, most int, until t
 	return moved, nil
 }
 
-// moveBatch publishes and settles messages that follow the given number of published ones. It returns how many it moved.
-func (d *LocalConn) moveBatch(ctx context.Context, from, to string, ms []LocalMessage, published uint64) (int, error) {
-	took, err := d.pass(ctx, to, ms, published)
+// moveBatch publishes messages to a queue, and then settles them. It returns how many it moved.
+func (d *LocalConn) moveBatch(ctx context.Context, from, to string, ms []LocalMessage) (int, error) {
+	for i := range ms {
+		ms[i].Key = to
+		ms[i].Properties, ms[i].Body = unsigned(ms[i].Properties, ms[i].Body)
+	}
+	confirmations, err := d.publish(ctx, "", ms)
 	if err != nil {
 		return 0, err
 	}
-	done, err := d.settle(ctx, from, ms, took)
+	if slices.ContainsFunc(confirmations, func(c confirmation) bool { return c.returned }) {
+		clear(confirmations) // the destination was deleted, together with the messages that it had accepted
+	}
+	done, err := d.settle(ctx, from, ms, confirmations)
 	if err == nil && done < len(ms) {
 		err = &core.Error{Op: "move messages", Name: to, Kind: core.Refused, Detail: "the destination queue rejected a message"}
 	}
@@ -89,50 +94,11 @@ func (d *LocalConn) getBatch(ctx context.Context, queue string, n int) (ms []Loc
 	}
 }
 
-// pass publishes messages to a queue, after so many others, and says which of them it took.
-func (d *LocalConn) pass(ctx context.Context, to string, ms []LocalMessage, after uint64) ([]bool, error) {
-	var b []byte
-	for i := range ms {
-		b = append(b, wire.AppendMethod(nil, 1, &wire.BasicPublish{RoutingKey: []byte(to), Mandatory: true})...)
-		props, body := unsigned(ms[i].Properties, ms[i].Body)
-		b = wire.AppendContent(b, 1, props, body, d.frameMax)
-	}
-	took, answered, gone := make([]bool, len(ms)), make([]bool, len(ms)), false
-	for left := len(ms); left > 0; b = nil {
-		r, err := d.await(ctx, b)
-		if err != nil {
-			return nil, err
-		}
-		tag, several, ok := uint64(0), false, false
-		switch m := r.method.(type) {
-		case *wire.BasicReturn: // the queue was deleted meanwhile
-			gone = true
-			continue
-		case *wire.BasicAck:
-			tag, several, ok = m.DeliveryTag, m.Multiple, true
-		case *wire.BasicNack:
-			tag, several = m.DeliveryTag, m.Multiple
-		default:
-			continue
-		}
-		for i := int(tag - after - 1); i >= 0 && !answered[i]; i-- {
-			took[i], answered[i] = ok, true
-			if left--; !several {
-				break
-			}
-		}
-	}
-	if gone { // which came back is not said: all stay where they were
-		clear(took)
-	}
-	return took, nil
-}
-
 // settle acknowledges what was taken elsewhere, and counts it; the rest goes back. It waits until that is so.
-func (d *LocalConn) settle(ctx context.Context, queue string, ms []LocalMessage, took []bool) (done int, err error) {
+func (d *LocalConn) settle(ctx context.Context, queue string, ms []LocalMessage, confirmations []confirmation) (done int, err error) {
 	var b []byte
 	for i := range ms {
-		if took[i] {
+		if confirmations[i].acked {
 			done++
 			b = append(b, wire.AppendMethod(nil, 1, &wire.BasicAck{DeliveryTag: ms[i].Tag})...)
 		} else {

@@ -48,98 +48,131 @@ func (c *conn) nextOrigin(t *content) (exchange, key []byte) {
 	return []byte(o.Exchange), []byte(o.Key)
 }
 
-// PublishAll publishes messages in order with the mandatory flag, and waits for their confirmations. The channel must
-// be in confirm mode. It reports the outcomes to results from index first on, and returns whether all were acknowledged.
-func (d *LocalConn) PublishAll(ctx context.Context, exchange string, messages []LocalMessage, first int, results *bulk.Results) bool {
-	size := 0
-	for i := range messages {
-		size += 64 + len(exchange) + len(messages[i].Key) + len(messages[i].Properties) + len(messages[i].Body)
-	}
-	frames, outcomes := make([]byte, 0, size), results.Outcomes[first:first+len(messages)]
-	publish := wire.BasicPublish{Exchange: []byte(exchange), Mandatory: true}
-	for i := range messages {
-		publish.RoutingKey = append(publish.RoutingKey[:0], messages[i].Key...)
-		frames = wire.AppendMethod(frames, 1, &publish)
-		frames = wire.AppendContent(frames, 1, messages[i].Properties, messages[i].Body, d.frameMax)
-		outcomes[i] = bulk.Unknown
-	}
-	d.expectOrigins(messages)
-	c := confirmations{messages: messages, outcomes: outcomes, answered: make([]bool, len(messages)), base: d.published}
+// confirmation is the broker's answer to a published message.
+type confirmation struct {
+	answered bool // by basic.ack or basic.nack
+	acked    bool
+	returned bool // it matched no queue
+}
+
+// publish publishes messages in order with the mandatory flag, and returns the confirmation of each. After an error,
+// at least one message is not answered.
+func (d *LocalConn) publish(ctx context.Context, exchange string, messages []LocalMessage) ([]confirmation, error) {
+	frames, base := d.publishFrames(exchange, messages), d.published
 	d.published += uint64(len(messages))
-	ok := true
+	d.expectOrigins(messages)
+	c := confirmTracker{messages: messages, confirmations: make([]confirmation, len(messages))}
 	for ; c.oldest < len(messages); frames = nil {
 		r, err := d.await(ctx, frames)
 		if err != nil {
-			if refusal, is := err.(*wire.Error); is && len(messages) == 1 && refusal.Code != wire.InternalError {
-				outcomes[0] = bulk.NotStored
-			}
-			results.Fail(first+c.oldest, err)
-			return false
+			return c.confirmations, err
 		}
-		if i, err := c.handle(&r); err != nil {
-			results.Fail(first+i, err)
-			ok = false
+		switch m := r.method.(type) {
+		case *wire.BasicAck:
+			c.answer(int(m.DeliveryTag-base-1), m.Multiple, true)
+		case *wire.BasicNack:
+			c.answer(int(m.DeliveryTag-base-1), m.Multiple, false)
+		case *wire.BasicReturn:
+			i := c.findReturned(string(m.RoutingKey), &r)
+			c.confirmations[i].returned, c.returned = true, i+1
 		}
 	}
-	return ok
+	return c.confirmations, nil
 }
 
-// confirmations matches the broker's replies to published messages.
-type confirmations struct {
-	messages []LocalMessage
-	outcomes []bulk.Outcome
-	answered []bool
-	base     uint64 // the delivery tag before that of the first message
-	oldest   int    // the first message without an answer
-	returned int    // the message after the last returned one
+// confirmTracker matches the broker's replies to published messages.
+type confirmTracker struct {
+	messages      []LocalMessage
+	confirmations []confirmation
+	oldest        int // the first message without an answer
+	returned      int // the message after the last returned one
 }
 
-// handle records a reply. If the reply reports a failure, handle returns it with the index of its message.
-func (c *confirmations) handle(r *reply) (int, error) {
-	switch m := r.method.(type) {
-	case *wire.BasicAck:
-		c.answer(m.DeliveryTag, m.Multiple, true)
-	case *wire.BasicNack:
-		return c.answer(m.DeliveryTag, m.Multiple, false), core.Fail("publish", core.Unavailable,
-			"a queue rejected the message (basic.nack); it may be at its length limit, out of disk space, unavailable, "+
-				"or a read-only copy on a standby (see trine link list)")
-	case *wire.BasicReturn:
-		i := c.findReturned(string(m.RoutingKey), r)
-		c.outcomes[i], c.returned = bulk.NotStored, i+1
-		return i, fmt.Errorf("exchange %q did not route the message to any queue (routing key %q)", m.Exchange, m.RoutingKey)
+// answer records a basic.ack or basic.nack for the message at the index last.
+func (c *confirmTracker) answer(last int, multiple, acked bool) {
+	first := last
+	if multiple {
+		first = c.oldest
 	}
-	return 0, nil
+	for i := first; i <= last; i++ {
+		if m := &c.confirmations[i]; !m.answered {
+			m.answered, m.acked = true, acked
+		}
+	}
+	for c.oldest < len(c.messages) && c.confirmations[c.oldest].answered {
+		c.oldest++
+	}
 }
 
 // findReturned returns the index of the message in a basic.return. It has no delivery tag, but returns arrive in order
 // and before their confirmations. The properties must match too, because headers can affect the routing.
-func (c *confirmations) findReturned(key string, r *reply) int {
+func (c *confirmTracker) findReturned(key string, r *reply) int {
 	for i := max(c.returned, c.oldest); i < len(c.messages); i++ {
 		sent := &c.messages[i]
-		if !c.answered[i] && sent.Key == key && bytes.Equal(sent.Body, r.body) && bytes.Equal(sent.Properties, r.props) {
+		if !c.confirmations[i].answered && sent.Key == key && bytes.Equal(sent.Body, r.body) && bytes.Equal(sent.Properties, r.props) {
 			return i
 		}
 	}
 	return c.oldest // a return must fail the batch even if it matches no message
 }
 
-// answer records a confirmation, and returns the first message that it covers.
-func (c *confirmations) answer(tag uint64, multiple, acked bool) int {
-	last := int(tag - c.base - 1)
-	first := last
-	if multiple {
-		first = c.oldest
+func (d *LocalConn) publishFrames(exchange string, messages []LocalMessage) []byte {
+	size := 0
+	for i := range messages {
+		size += 64 + len(exchange) + len(messages[i].Key) + len(messages[i].Properties) + len(messages[i].Body)
 	}
-	for i := first; i <= last; i++ {
-		if acked && !c.answered[i] && c.outcomes[i] == bulk.Unknown {
-			c.outcomes[i] = bulk.Acknowledged
+	frames := make([]byte, 0, size)
+	publish := wire.BasicPublish{Exchange: []byte(exchange), Mandatory: true}
+	for i := range messages {
+		publish.RoutingKey = append(publish.RoutingKey[:0], messages[i].Key...)
+		frames = wire.AppendMethod(frames, 1, &publish)
+		frames = wire.AppendContent(frames, 1, messages[i].Properties, messages[i].Body, d.frameMax)
+	}
+	return frames
+}
+
+// Publish publishes one message, waits for its confirmation, and reports whether it matched a queue. The error is of
+// the kind core.Refused if a queue has rejected it.
+func (d *LocalConn) Publish(ctx context.Context, exchange, key string, props wire.Properties, body []byte) (routed bool, err error) {
+	confirmations, err := d.publish(ctx, exchange, []LocalMessage{{Key: key, Properties: props, Body: body}})
+	if err != nil {
+		return false, err
+	}
+	if !confirmations[0].acked {
+		err = &core.Error{Op: "publish", Name: exchange, Kind: core.Refused}
+	}
+	return !confirmations[0].returned, err
+}
+
+// PublishAll publishes messages in order, and waits for their confirmations. It reports the outcomes to results from
+// index first on, and returns whether all were acknowledged.
+func (d *LocalConn) PublishAll(ctx context.Context, exchange string, messages []LocalMessage, first int, results *bulk.Results) bool {
+	confirmations, err := d.publish(ctx, exchange, messages)
+	ok := true
+	for i, c := range confirmations {
+		outcome, failure := bulk.Unknown, error(nil)
+		switch {
+		case c.returned:
+			outcome = bulk.NotStored
+			failure = fmt.Errorf("exchange %q did not route the message to any queue (routing key %q)", exchange, messages[i].Key)
+		case !c.answered:
+			failure = err
+			if refusal, is := err.(*wire.Error); is && len(messages) == 1 && refusal.Code != wire.InternalError {
+				outcome = bulk.NotStored
+			}
+		case c.acked:
+			outcome = bulk.Acknowledged
+		default:
+			failure = core.Fail("publish", core.Unavailable,
+				"a queue rejected the message (basic.nack); it may be at its length limit, out of disk space, unavailable, "+
+					"or a read-only copy on a standby (see trine link list)")
 		}
-		c.answered[i] = true
+		if results.Outcomes[first+i] = outcome; failure != nil {
+			results.Fail(first+i, failure)
+			ok = false
+		}
 	}
-	for c.oldest < len(c.answered) && c.answered[c.oldest] {
-		c.oldest++
-	}
-	return first
+	return ok
 }
 
 // IgnoreCC makes the connection route messages only by their routing key, and not by their CC and BCC headers.

@@ -70,9 +70,6 @@ func (b *backlog) fill(queue string, arguments wire.Table, count int, size func(
 	b.call(&wire.QueueDeclare{Queue: queue, Durable: true, Arguments: arguments})
 	publisher := OpenLocal(b.c.(*conn).f, auth.Principal{User: "guest"}, "/", socket.Info{})
 	defer publisher.Close()
-	if _, err := publisher.Call(b.ctx, &wire.ConfirmSelect{}); err != nil {
-		b.t.Fatal(err)
-	}
 	for i := range count {
 		m := LocalMessage{Key: queue, Properties: new(wire.Fields).Append(nil), Body: make([]byte, size(i))}
 		binary.BigEndian.PutUint32(m.Body, uint32(i))

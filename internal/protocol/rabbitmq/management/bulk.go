@@ -42,10 +42,6 @@ func (Bulk) Reschedule(stream *core.Stream, r *core.Record, now core.Stamp, a *b
 func (b Bulk) Produce(ctx context.Context, by bulk.Caller, t *bulk.Target, messages []bulk.Message, results *bulk.Results) {
 	conn := b.open(by, t)
 	defer conn.Close()
-	if _, err := conn.Call(ctx, &wire.ConfirmSelect{}); err != nil {
-		results.Fail(0, said(err))
-		return
-	}
 	exchange := ""
 	if t.Kind == bulk.Exchange {
 		exchange = t.Name
