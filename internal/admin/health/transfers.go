@@ -9,7 +9,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/outbound"
+	"trine/internal/front/jobs"
 )
 
 // transferWarningsMax is how many shovels and federation links the cluster's health names.
@@ -18,16 +18,16 @@ const transferWarningsMax = 5
 // transferFailures tracks the shovels and federation links that move no messages.
 type transferFailures struct {
 	mu    sync.Mutex
-	byKey map[string]outbound.Failure
+	byKey map[string]jobs.Failure
 }
 
 func (t *transferFailures) watch(c front.Cluster) {
-	t.byKey = map[string]outbound.Failure{}
-	c.Watch(outbound.FailurePrefix, func(documents []core.Document) {
+	t.byKey = map[string]jobs.Failure{}
+	c.Watch(jobs.FailurePrefix, func(documents []core.Document) {
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		for _, d := range documents {
-			var f outbound.Failure
+			var f jobs.Failure
 			if delete(t.byKey, d.Key); json.Unmarshal(d.Value, &f) == nil {
 				t.byKey[d.Key] = f
 			}

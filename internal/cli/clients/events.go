@@ -23,8 +23,8 @@ import (
 	"trine/internal/front/auth"
 	"trine/internal/front/events"
 	"trine/internal/front/interop"
+	"trine/internal/front/jobs"
 	"trine/internal/front/links"
-	"trine/internal/front/outbound"
 	"trine/internal/protocol/rocketmq/proxy"
 )
 
@@ -49,7 +49,7 @@ func Events() *cobra.Command {
 	c := &command{}
 	var follow bool
 	var since string
-	kinds := []string{events.EventRefused, events.EventNode, events.EventElection, events.EventVersion, outbound.EventKind, links.EventKind}
+	kinds := []string{events.EventRefused, events.EventNode, events.EventElection, events.EventVersion, jobs.EventKind, links.EventKind}
 	protocols := append(interop.Names(), proxy.Name, auth.HTTPName)
 	cmd := &cobra.Command{
 		Use:        "events [FILTER]",

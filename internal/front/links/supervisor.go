@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/outbound"
+	"trine/internal/front/jobs"
 )
 
 // reconcileInterval is how often a node checks which links it should run, if the cluster has any.
@@ -80,7 +80,7 @@ func (m *Manager) loop(ctx context.Context) {
 		}
 		all, nodes := m.List(""), m.cluster.Nodes()
 		for _, w := range m.allWorkers() {
-			if !m.current(w) || !outbound.MayRun(nodes) {
+			if !m.current(w) || !jobs.MayRun(nodes) {
 				w.cancel()
 			}
 		}
@@ -101,7 +101,7 @@ func (m *Manager) acquire(ctx context.Context, link Link, nodes []core.NodeInfo,
 	self := m.o.Core.Self()
 	owner := core.Owner{Node: self.Node, Incarnation: self.Incarnation}
 	driver, _ := m.driver(link.Kind)
-	mayRun := driver != nil && outbound.MayRun(nodes)
+	mayRun := driver != nil && jobs.MayRun(nodes)
 	claim, claimed := m.cluster.Get(claimPrefix + link.Name)
 	if claimed || !mayRun {
 		delete(unclaimed, link.Name)
@@ -113,7 +113,7 @@ func (m *Manager) acquire(ctx context.Context, link Link, nodes []core.NodeInfo,
 		m.startWorker(ctx, driver, link, core.Change{Key: claim.Key, Expect: claim.Revision, Check: true})
 	case claim.Owner == owner:
 		m.changeClaim(core.Change{Key: claim.Key, Expect: claim.Revision})
-	case !claimed && mayRun && time.Since(unclaimed[link.Name]) >= outbound.ClaimDelay(link.Name, 0, nodes):
+	case !claimed && mayRun && time.Since(unclaimed[link.Name]) >= jobs.ClaimDelay(link.Name, 0, nodes):
 		m.changeClaim(core.Change{Key: Prefix + link.Name, Expect: link.Revision, Check: true},
 			core.Change{Key: claimPrefix + link.Name, Value: []byte("{}"), Owner: owner, Expect: core.NoRevision})
 	}

@@ -11,7 +11,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/outbound"
+	"trine/internal/front/jobs"
 )
 
 var claimValue = []byte("{}")
@@ -29,9 +29,9 @@ func (s *Supervisor) claimedBy(id string) core.NodeID {
 // acquire claims a transfer that has no node, and starts a transfer that this node has claimed.
 func (s *Supervisor) acquire(ctx context.Context, id string, spec *Spec, nodes []core.NodeInfo) {
 	claim, claimed := s.cluster.Get(claimPrefix + id)
-	if claimed || !outbound.MayRun(nodes) {
+	if claimed || !jobs.MayRun(nodes) {
 		delete(s.unclaimed, id)
-		if claim.Owner == s.owner() && outbound.MayRun(nodes) {
+		if claim.Owner == s.owner() && jobs.MayRun(nodes) {
 			s.workers[id] = s.startWorker(ctx, spec, claim.Revision)
 		}
 		return
@@ -39,16 +39,16 @@ func (s *Supervisor) acquire(ctx context.Context, id string, spec *Spec, nodes [
 	if s.unclaimed[id].IsZero() {
 		s.unclaimed[id] = time.Now()
 	}
-	if time.Since(s.unclaimed[id]) >= outbound.ClaimDelay(id, spec.Node, nodes) {
+	if time.Since(s.unclaimed[id]) >= jobs.ClaimDelay(id, spec.Node, nodes) {
 		s.put(core.Change{Key: claimPrefix + id, Value: claimValue, Owner: s.owner(), Expect: core.NoRevision})
 	}
 }
 
 // releaseUnused deletes this node's documents about transfers that it does not run.
 func (s *Supervisor) releaseUnused(documents map[string]core.Document, nodes []core.NodeInfo) {
-	owner, idle := s.owner(), !outbound.MayRun(nodes) || s.onStandby()
+	owner, idle := s.owner(), !jobs.MayRun(nodes) || s.onStandby()
 	for key, d := range documents {
-		id := strings.TrimPrefix(strings.TrimPrefix(key, claimPrefix), outbound.FailurePrefix)
+		id := strings.TrimPrefix(strings.TrimPrefix(key, claimPrefix), jobs.FailurePrefix)
 		if d.Owner != owner || s.workers[id] != nil {
 			continue
 		}
@@ -72,23 +72,23 @@ func (s *Supervisor) publishFailure(id string, w *worker) {
 	if reason := w.lastingFailure(); reason != "" {
 		value = w.spec.failure(reason)
 	}
-	if stored, _ := s.cluster.Get(outbound.FailurePrefix + id); !bytes.Equal(stored.Value, value) {
-		s.put(core.Change{Key: outbound.FailurePrefix + id, Value: value, Owner: s.owner()})
+	if stored, _ := s.cluster.Get(jobs.FailurePrefix + id); !bytes.Equal(stored.Value, value) {
+		s.put(core.Change{Key: jobs.FailurePrefix + id, Value: value, Owner: s.owner()})
 	}
 }
 
 // publishStopped reports a stopped transfer in the same way, unless another node has done so.
 func (s *Supervisor) publishStopped(id string, spec *Spec) {
 	value := spec.failure(spec.Stopped)
-	stored, exists := s.cluster.Get(outbound.FailurePrefix + id)
+	stored, exists := s.cluster.Get(jobs.FailurePrefix + id)
 	if !exists || stored.Owner == s.owner() && !bytes.Equal(stored.Value, value) {
-		s.put(core.Change{Key: outbound.FailurePrefix + id, Value: value, Owner: s.owner(),
+		s.put(core.Change{Key: jobs.FailurePrefix + id, Value: value, Owner: s.owner(),
 			Expect: cmp.Or(stored.Revision, core.NoRevision)})
 	}
 }
 
 func (spec *Spec) failure(reason string) []byte {
-	value, _ := json.Marshal(outbound.Failure{Kind: spec.Kind, VHost: spec.VHost, Name: spec.Name, Reason: reason,
+	value, _ := json.Marshal(jobs.Failure{Kind: spec.Kind, VHost: spec.VHost, Name: spec.Name, Reason: reason,
 		Stopped: spec.Stopped != ""}) // these types always encode
 	return value
 }

@@ -16,6 +16,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/events"
 	"trine/internal/front/interop"
+	"trine/internal/front/jobs"
 	"trine/internal/front/outbound"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/acl"
@@ -218,7 +219,7 @@ func (s *Supervisor) reconcile(ctx context.Context) bool {
 	for id, spec := range s.specs {
 		if s.workers[id] == nil && spec.Stopped == "" {
 			s.acquire(ctx, id, spec, nodes)
-		} else if s.workers[id] == nil && outbound.MayRun(nodes) && !s.onStandby() {
+		} else if s.workers[id] == nil && jobs.MayRun(nodes) && !s.onStandby() {
 			s.publishStopped(id, spec)
 		}
 	}
@@ -255,7 +256,7 @@ func (s *Supervisor) superviseWorker(id string, w *worker, nodes []core.NodeInfo
 	switch {
 	case spec == nil:
 		w.cancel(errRemoved)
-	case spec.Stopped != "" || spec.Version != w.spec.Version || claim.Revision != w.claim || !outbound.MayRun(nodes):
+	case spec.Stopped != "" || spec.Version != w.spec.Version || claim.Revision != w.claim || !jobs.MayRun(nodes):
 		w.cancel(nil)
 	default:
 		s.publishFailure(id, w)
@@ -325,7 +326,7 @@ func (s *Supervisor) Counts(kind string) map[State]int {
 	defer s.mu.Unlock()
 	counts := map[State]int{}
 	for id, spec := range s.specs {
-		report, _ := s.cluster.Get(outbound.FailurePrefix + id)
+		report, _ := s.cluster.Get(jobs.FailurePrefix + id)
 		switch w := s.workers[id]; {
 		case spec.Kind != kind:
 		case spec.Stopped != "" && report.Owner == s.owner():

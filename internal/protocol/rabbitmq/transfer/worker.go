@@ -15,7 +15,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/events"
-	"trine/internal/front/outbound"
+	"trine/internal/front/jobs"
 	"trine/internal/protocol/rabbitmq/client"
 )
 
@@ -160,7 +160,7 @@ func (w *worker) suspend(err error) (resume func(dest *client.Conn)) {
 }
 
 func (w *worker) addEvent(what string) {
-	w.s.o.Events.Add(events.Event{Kind: outbound.EventKind, Node: w.s.o.Core.Self().Node,
+	w.s.o.Events.Add(events.Event{Kind: jobs.EventKind, Node: w.s.o.Core.Self().Node,
 		Text: fmt.Sprintf("%s %q in virtual host %q %s", w.spec.Kind, w.spec.Name, w.spec.VHost, what)})
 }
 

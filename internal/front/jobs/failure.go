@@ -1,4 +1,4 @@
-package outbound
+package jobs
 
 // FailurePrefix is the prefix of the metadata documents that contain a Failure. Each belongs to the node that reported
 // it, and is deleted when the transfer recovers or that node fails.

@@ -1,4 +1,4 @@
-package outbound
+package jobs
 
 import (
 	"crypto/sha256"
@@ -10,9 +10,6 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 )
-
-// A node runs a shovel, a federation link or a link to another cluster while it owns the claim, a document in the
-// cluster metadata. The cluster deletes the claims of a node that it declares failed.
 
 // claimStep is how long a node leaves an unclaimed job to each node that ranks higher. Nodes of an earlier release
 // never claim.
