@@ -23,9 +23,25 @@ func eligible(n core.NodeInfo) bool {
 // the others are about to take its jobs over.
 func MayRun(nodes []core.NodeInfo) bool { return eligible(*front.SelfIn(nodes)) }
 
-// ClaimDelay returns how long this node must wait before it claims a job that has no node. preferred may be 0.
-// Hashing spreads the other jobs over the nodes.
-func ClaimDelay(id string, preferred core.NodeID, nodes []core.NodeInfo) (delay time.Duration) {
+// Unclaimed records since when each job has had no node. Delete the entry of a job that is removed.
+type Unclaimed map[string]time.Time
+
+// Due reports whether it is this node's turn to claim a job. Call it regularly for each job that the node does not
+// run. available means that the job has no claim and that this node may run it. preferred may be 0.
+func (u Unclaimed) Due(id string, available bool, preferred core.NodeID, nodes []core.NodeInfo) bool {
+	if !available {
+		delete(u, id)
+		return false
+	}
+	if u[id].IsZero() {
+		u[id] = time.Now()
+	}
+	return time.Since(u[id]) >= claimDelay(id, preferred, nodes)
+}
+
+// claimDelay returns how long this node must wait before it claims a job that has no node. Hashing spreads the jobs
+// without a preferred node over the nodes.
+func claimDelay(id string, preferred core.NodeID, nodes []core.NodeInfo) (delay time.Duration) {
 	weight := func(n core.NodeID) uint64 {
 		if n == preferred {
 			return math.MaxUint64

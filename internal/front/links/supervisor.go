@@ -66,7 +66,7 @@ func (m *Manager) current(w *worker) bool {
 
 func (m *Manager) loop(ctx context.Context) {
 	defer close(m.stopped)
-	unclaimed := map[string]time.Time{} // since when a link has had no node
+	unclaimed := jobs.Unclaimed{}
 	var tick <-chan time.Time
 	for {
 		select {
@@ -97,23 +97,18 @@ func (m *Manager) loop(ctx context.Context) {
 }
 
 // acquire claims and starts a link that has no node, when it is this node's turn.
-func (m *Manager) acquire(ctx context.Context, link Link, nodes []core.NodeInfo, unclaimed map[string]time.Time) {
+func (m *Manager) acquire(ctx context.Context, link Link, nodes []core.NodeInfo, unclaimed jobs.Unclaimed) {
 	self := m.o.Core.Self()
 	owner := core.Owner{Node: self.Node, Incarnation: self.Incarnation}
 	driver, _ := m.driver(link.Kind)
 	mayRun := driver != nil && jobs.MayRun(nodes)
 	claim, claimed := m.cluster.Get(claimPrefix + link.Name)
-	if claimed || !mayRun {
-		delete(unclaimed, link.Name)
-	} else if unclaimed[link.Name].IsZero() {
-		unclaimed[link.Name] = time.Now()
-	}
-	switch {
+	switch due := unclaimed.Due(link.Name, !claimed && mayRun, 0, nodes); {
 	case claim.Owner == owner && mayRun:
 		m.startWorker(ctx, driver, link, core.Change{Key: claim.Key, Expect: claim.Revision, Check: true})
 	case claim.Owner == owner:
 		m.changeClaim(core.Change{Key: claim.Key, Expect: claim.Revision})
-	case !claimed && mayRun && time.Since(unclaimed[link.Name]) >= jobs.ClaimDelay(link.Name, 0, nodes):
+	case due:
 		m.changeClaim(core.Change{Key: Prefix + link.Name, Expect: link.Revision, Check: true},
 			core.Change{Key: claimPrefix + link.Name, Value: []byte("{}"), Owner: owner, Expect: core.NoRevision})
 	}

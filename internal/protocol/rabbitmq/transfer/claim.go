@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"slices"
 	"strings"
-	"time"
 
 	"trine/internal/core"
 	"trine/internal/front"
@@ -29,17 +28,11 @@ func (s *Supervisor) claimedBy(id string) core.NodeID {
 // acquire claims a transfer that has no node, and starts a transfer that this node has claimed.
 func (s *Supervisor) acquire(ctx context.Context, id string, spec *Spec, nodes []core.NodeInfo) {
 	claim, claimed := s.cluster.Get(claimPrefix + id)
-	if claimed || !jobs.MayRun(nodes) {
-		delete(s.unclaimed, id)
-		if claim.Owner == s.owner() && jobs.MayRun(nodes) {
-			s.workers[id] = s.startWorker(ctx, spec, claim.Revision)
-		}
-		return
-	}
-	if s.unclaimed[id].IsZero() {
-		s.unclaimed[id] = time.Now()
-	}
-	if time.Since(s.unclaimed[id]) >= jobs.ClaimDelay(id, spec.Node, nodes) {
+	mayRun := jobs.MayRun(nodes)
+	switch due := s.unclaimed.Due(id, !claimed && mayRun, spec.Node, nodes); {
+	case claim.Owner == s.owner() && mayRun:
+		s.workers[id] = s.startWorker(ctx, spec, claim.Revision)
+	case due:
 		s.put(core.Change{Key: claimPrefix + id, Value: claimValue, Owner: s.owner(), Expect: core.NoRevision})
 	}
 }

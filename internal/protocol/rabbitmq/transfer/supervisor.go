@@ -79,8 +79,8 @@ type Supervisor struct {
 	forwarded map[string]*atomic.Int64
 
 	// Only the loop uses these.
-	revision  uint64               // of the view from which specs were derived
-	unclaimed map[string]time.Time // since when a transfer has had no node
+	revision  uint64 // of the view from which specs were derived
+	unclaimed jobs.Unclaimed
 
 	// The node's event loop takes documentsMu, so nothing else may be called while it is held.
 	documentsMu sync.Mutex
@@ -97,7 +97,7 @@ type Supervisor struct {
 func NewSupervisor(o Options) *Supervisor {
 	return &Supervisor{o: o, cluster: o.Core.Cluster(), wake: make(chan struct{}, 1), stopped: make(chan struct{}),
 		listener:  &pipeListener{conns: make(chan net.Conn), closed: make(chan struct{})},
-		unclaimed: map[string]time.Time{}, documents: map[string]core.Document{}, writing: map[string]bool{},
+		unclaimed: jobs.Unclaimed{}, documents: map[string]core.Document{}, writing: map[string]bool{},
 		sources: map[string]func() []Spec{}, forwarded: map[string]*atomic.Int64{}, workers: map[string]*worker{}}
 }
 
