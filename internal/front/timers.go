@@ -69,7 +69,7 @@ func (t *Timers) Close() {
 	}
 }
 
-// SystemClock gives a clock whose monotonic time begins now.
+// SystemClock returns a clock whose monotonic time begins now.
 func SystemClock() func() core.Now {
 	start := time.Now()
 	return func() core.Now {

@@ -74,7 +74,7 @@ func parseSize(s string) (int64, error) {
 // limits are what a node makes of the memory that it may use.
 type limits struct {
 	process int64 // 0: not known
-	budget  int64 // for what is under way: front.Budget
+	budget  int64 // for what is under way: socket.Budget
 	tails   int   // shard.Options.TailsBytes
 	request int   // the longest request of a Kafka client
 }

@@ -15,7 +15,7 @@ type Refusal struct {
 	Remedy *Remedy // set if a permission was missing
 }
 
-// Why gives the reason in an error, without what was tried with whom where it says that apart.
+// Why returns the detail of a core.Error without its operation and object, or the whole text of any other error.
 func Why(err error) string {
 	if e := (*core.Error)(nil); errors.As(err, &e) && e.Detail != "" {
 		return e.Detail

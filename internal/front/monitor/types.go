@@ -128,7 +128,7 @@ type Progress struct {
 // Client is a connection.
 type Client struct {
 	Protocol sharing.Protocol `json:"protocol"`
-	Variant  string           `json:"variant,omitempty"` // see front.Client
+	Variant  string           `json:"variant,omitempty"` // see socket.Client
 	ID       string           `json:"id"`                // on its node, to close it by
 	Name     string           `json:"name,omitempty"`    // that it gave itself
 	Address  string           `json:"address"`

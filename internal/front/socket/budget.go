@@ -171,7 +171,7 @@ func (c *socket) sends(n int) {
 	}
 }
 
-// Near and Stranger are front.Thrifty.
+// Near and Stranger are socket.Thrifty.
 
 func (c *socket) Near() bool { return c.s.o.Budget.Near() }
 

@@ -178,7 +178,7 @@ func (c *Conn) growFrame(n int) {
 	c.frame = append(socket.UnclearedBuffer(min(c.size, max(frameStep, 2*cap(c.frame)+n))), c.frame...)
 }
 
-// ReceiveBuffer implements front.Receiver. A frame with more memory than frameFirst is counted in the node's budget,
+// ReceiveBuffer implements socket.Receiver. A frame with more memory than frameFirst is counted in the node's budget,
 // which has admitted it by the time of this call.
 func (c *Conn) ReceiveBuffer() []byte {
 	if cap(c.frame) <= frameFirst {

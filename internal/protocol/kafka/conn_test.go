@@ -23,7 +23,7 @@ import (
 	"trine/internal/protocol/kafka/fetchsession"
 )
 
-// wire is a front.Wire without a socket.
+// wire is a socket.Wire without a socket.
 type testWire struct {
 	sync.Mutex
 	out      socket.Output

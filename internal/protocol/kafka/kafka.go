@@ -187,7 +187,7 @@ func (f *Front) Close() {
 	f.later.Close()
 }
 
-// Open makes the protocol's side of a new connection, for front.Options.
+// Open makes the protocol's side of a new connection, for socket.Options.
 func (f *Front) Open(w socket.Wire) socket.Conn {
 	if w.Info().TLS != nil {
 		return f.OpenOn(NameTLS, w)
@@ -203,7 +203,7 @@ func (f *Front) OpenOn(listener string, w socket.Wire) socket.Conn {
 	return c
 }
 
-// Enter makes a connection for a user whom another front end let in, for front.Socketless.
+// Enter makes a connection for a user whom another front end let in, for socket.Socketless.
 func (f *Front) Enter(w socket.Wire, who auth.Principal) socket.Conn {
 	c := newConn(f, w)
 	c.listener = Name

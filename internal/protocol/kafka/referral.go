@@ -37,7 +37,7 @@ func (r *referredRequest) fields(c *corewire.Coder) {
 	c.Bytes(3, &r.Body)
 }
 
-// Refers implements front.Referrer.
+// Refers implements socket.Referrer.
 func (c *Conn) Refers() bool { return c.referred && c.f.cfg.Roster.Suspended() != "" }
 
 // servedInReferral reports whether a cluster that refers its clients answers a request.

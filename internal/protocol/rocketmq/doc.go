@@ -14,7 +14,7 @@
 //	document rocket/kv/NAMESPACE/KEY           the NameServers' key-value table
 //	stream   rocket/offsets                    consumer offsets, compacted by queue
 //
-// Lock order: a connection's lock (front.Wire), then Front.mu, then the locks of topology and nameserver. Do not
+// Lock order: a connection's lock (socket.Wire), then Front.mu, then the locks of topology and nameserver. Do not
 // call the broker API or lock a connection while holding Front.mu. The last two packages make no outside calls while
 // holding their locks.
 package rocketmq

@@ -80,7 +80,7 @@ type referrer struct {
 	slots chan struct{}
 }
 
-// refer implements front.Referral.
+// refer implements socket.Referral.
 func (r *referrer) refer(ctx context.Context, protocol string, request []byte) (answer []byte, host string, err error) {
 	select {
 	case r.slots <- struct{}{}:

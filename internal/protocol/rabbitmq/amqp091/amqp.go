@@ -15,7 +15,7 @@ type Front struct{ *model.Broker }
 // New creates the node's Broker, and returns its AMQP 0-9-1 front end.
 func New(c front.Core, o Options) *Front { return &Front{model.NewBroker(c, o)} }
 
-// Open implements front.Options.Open.
+// Open implements socket.Options.Open.
 func (f *Front) Open(w socket.Wire) socket.Conn {
 	c := newConn(f, w)
 	c.Client = f.Connect(w, model.AMQP091, c)

@@ -384,7 +384,7 @@ func (c *conn) Drained(now core.Now) {
 	c.Client.Drained(now)
 }
 
-// SetPace implements front.Paced. A client does not miss heartbeats while its socket is not read.
+// SetPace implements socket.Paced. A client does not miss heartbeats while its socket is not read.
 func (c *conn) SetPace(now core.Now, p socket.Pace) {
 	c.heard = now.Mono
 	c.Client.SetPace(now, p)
@@ -406,7 +406,7 @@ func (c *conn) Describe(info *model.ConnectionInfo) {
 	info.ChannelMax, info.FrameMax, info.HeartbeatS = c.chanMax, c.frameMax, int(c.heartbeat/core.Second)
 }
 
-// Shut implements front.Conn.
+// Shut implements socket.Conn.
 func (c *conn) Shut(now core.Now) {
 	if c.stage < running {
 		c.stage = over

@@ -2,7 +2,7 @@
 // and transactions, and leaves everything that the other RabbitMQ protocols share to package model. Package setup
 // creates one [Front] per node. Start with conn.go and channel.go, then publish.go and consume.go.
 //
-// A connection is a front.Conn, and has no goroutine of its own. All publishes and acknowledgements from one read of
+// A connection is a socket.Conn, and has no goroutine of its own. All publishes and acknowledgements from one read of
 // the socket are passed to the broker API together. While a channel waits for a result, it buffers its later frames,
 // and the other channels continue.
 package amqp091

@@ -14,7 +14,7 @@ import (
 // A local connection has no socket. The HTTP API uses one to run AMQP methods with the same checks and replies
 // that a client gets.
 //
-//	caller ──▶ Feed ──▶ front.Conn ──▶ Out ──▶ frames ──▶ caller
+//	caller ──▶ Feed ──▶ socket.Conn ──▶ Out ──▶ frames ──▶ caller
 
 // LocalConn is one connection in a virtual host. It has one channel, which is in confirm mode. It is
 // not listed, and is not safe for concurrent use.

@@ -31,5 +31,5 @@ func (co *coalescer) observe(now, gap core.Time, size int) {
 // sawPipeline records that the client keeps many messages in flight.
 func (c *conn) sawPipeline() { c.coalescer.pipelinedUntil = c.now.Mono + pipelinedFor }
 
-// Coalesce implements front.Coalescer.
+// Coalesce implements socket.Coalescer.
 func (c *conn) Coalesce() bool { return c.coalescer.active }

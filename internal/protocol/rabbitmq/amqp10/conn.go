@@ -34,7 +34,7 @@ const (
 	partialBytesMax = 64 << 20
 )
 
-// conn is a client's connection. It implements front.Conn.
+// conn is a client's connection. It implements socket.Conn.
 type conn struct {
 	*model.Client
 	wire  socket.Wire
@@ -82,7 +82,7 @@ func Open(b *model.Broker, w socket.Wire) socket.Conn {
 	return c
 }
 
-// Feed implements front.Conn.
+// Feed implements socket.Conn.
 func (c *conn) Feed(now core.Now, b []byte) error {
 	gap := now.Mono - c.lastReceived
 	c.now, c.lastReceived = now, now.Mono
@@ -214,7 +214,7 @@ func (c *conn) sortedSessions() []*session {
 	return slices.SortedFunc(maps.Values(c.sessions), func(a, b *session) int { return int(a.channel) - int(b.channel) })
 }
 
-// Tick implements front.Conn.
+// Tick implements socket.Conn.
 func (c *conn) Tick(now core.Now) core.Time {
 	c.now = now
 	next := c.Client.Tick(now)
@@ -262,13 +262,13 @@ func (c *conn) checkHeartbeats(now core.Time) (next core.Time) {
 	return model.Earlier(next, c.lastSent+c.keepAlive)
 }
 
-// SetPace implements front.Paced.
+// SetPace implements socket.Paced.
 func (c *conn) SetPace(now core.Now, p socket.Pace) {
 	c.lastReceived = now.Mono
 	c.Client.SetPace(now, p)
 }
 
-// Drained implements front.Conn.
+// Drained implements socket.Conn.
 func (c *conn) Drained(now core.Now) {
 	c.lastSent = now.Mono
 	c.encoder.Release()
@@ -380,7 +380,7 @@ func (c *conn) disconnect(err error) {
 	c.End(err)
 }
 
-// Closed implements front.Conn.
+// Closed implements socket.Conn.
 func (c *conn) Closed(now core.Now, err error) {
 	c.state = ended
 	for _, s := range c.sortedSessions() {

@@ -6,6 +6,6 @@
 //	                 └─ outgoingLink ── source: queueSource, streamSource, managementSource
 //
 // Links are named from the server's point of view: a client sends on an incoming link. Everything is guarded by the
-// lock of the connection's front.Wire, and nothing blocks. While a session waits for the broker, its frames are kept
+// lock of the connection's socket.Wire, and nothing blocks. While a session waits for the broker, its frames are kept
 // in a backlog, so that they take effect in order and other sessions continue.
 package amqp10

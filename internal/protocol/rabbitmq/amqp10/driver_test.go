@@ -15,7 +15,7 @@ import (
 	"trine/internal/protocol/rabbitmq/model"
 )
 
-// driver is a front.Wire without a socket, on a broker whose clock moves only with advance.
+// driver is a socket.Wire without a socket, on a broker whose clock moves only with advance.
 type driver struct {
 	sync.Mutex
 	core   *fronttest.Broker

@@ -133,7 +133,7 @@ func (c *Client) checkAlarms(now core.Time) core.Time {
 	return Earlier(a.lowMemoryAt, a.recheckAt)
 }
 
-// SetPace implements front.Paced. A protocol with heartbeats wraps it to restart its idle timer.
+// SetPace implements socket.Paced. A protocol with heartbeats wraps it to restart its idle timer.
 func (c *Client) SetPace(now core.Now, p socket.Pace) {
 	a := &c.alarm
 	a.pace, a.lowMemoryAt, a.lowMemory = p, 0, a.lowMemory && p == socket.Short

@@ -38,7 +38,7 @@ const (
 	closed
 )
 
-// Client is one connection. A protocol's front.Conn should embed it, which implements front.Teller, Dismissed, Paced,
+// Client is one connection. A protocol's socket.Conn should embed it, which implements socket.Teller, Dismissed, Paced,
 // Holder and Redirectable, and the methods Drained, Shut and Closed. Its own Feed must end with Flush, and its own
 // Tick must call the Client's.
 type Client struct {
@@ -164,7 +164,7 @@ func Earlier(a, b core.Time) core.Time {
 	return a
 }
 
-// Drained implements front.Conn. It lets consumers continue after the output was written to the socket.
+// Drained implements socket.Conn. It lets consumers continue after the output was written to the socket.
 func (c *Client) Drained(now core.Now) {
 	c.eventTime = now.Mono
 	c.refund(false)
@@ -172,7 +172,7 @@ func (c *Client) Drained(now core.Now) {
 	c.Flush()
 }
 
-// Shut implements front.Conn. It closes the connection because the node is shutting down.
+// Shut implements socket.Conn. It closes the connection because the node is shutting down.
 func (c *Client) Shut(core.Now) {
 	if c.state == handshaking {
 		c.End(nil)
@@ -181,7 +181,7 @@ func (c *Client) Shut(core.Now) {
 	c.forceClose("node is shutting down", "broker forced connection closure with reason 'shutdown'")
 }
 
-// Dismiss implements front.Dismissed.
+// Dismiss implements socket.Dismissed.
 func (c *Client) Dismiss(reason string) { c.forceClose("closed by an operator", reason) }
 
 // forceClose logs reason, and closes the connection with text.
@@ -227,7 +227,7 @@ func (c *Client) End(err error) {
 	c.wire.End(err)
 }
 
-// Closed implements front.Conn. It calls Close if necessary, and unregisters the connection.
+// Closed implements socket.Conn. It calls Close if necessary, and unregisters the connection.
 func (c *Client) Closed(_ core.Now, err error) {
 	if c.state == open && err != nil && !errors.Is(err, io.ErrUnexpectedEOF) {
 		c.broker.log.Info("connection lost", "front", "amqp", "client", c.wire.Info().Remote, "user", c.user, "err", err)

@@ -5,7 +5,7 @@
 //	Broker ── Client ── Channel ─┬─ Publisher
 //	(node)    (connection)       └─ Consumer
 //
-// A Client and everything that belongs to it is guarded by the lock of its front.Wire. Nothing blocks. An operation
+// A Client and everything that belongs to it is guarded by the lock of its socket.Wire. Nothing blocks. An operation
 // passes its result to a done function, which runs with the lock held, either before the operation returns or later.
 // It does not run once the channel is closed.
 //

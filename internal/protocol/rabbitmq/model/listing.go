@@ -257,7 +257,7 @@ func (c *Client) property(name string) string {
 	return string(text)
 }
 
-// Tell implements front.Teller.
+// Tell implements socket.Teller.
 func (c *Client) Tell(info *socket.Client) {
 	info.User, info.OAuth, info.VHost, info.Since = c.user, c.token != nil, c.vhost, c.since
 	info.Name = cmp.Or(c.property("connection_name"), c.ContainerID)
@@ -274,7 +274,7 @@ func (c *Client) Tell(info *socket.Client) {
 	}
 }
 
-// Holds implements front.Holder. It reports whether the client has unacknowledged messages.
+// Holds implements socket.Holder. It reports whether the client has unacknowledged messages.
 func (c *Client) Holds() bool { return c.unacked() > 0 }
 
 func (c *Client) unacked() (n int) {

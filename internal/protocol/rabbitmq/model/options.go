@@ -12,7 +12,7 @@ import (
 	"trine/internal/protocol/rabbitmq/acl"
 )
 
-// SendTimeout is how long a client may leave its socket unread, as in RabbitMQ. Use it for front.Options.TakeMax.
+// SendTimeout is how long a client may leave its socket unread, as in RabbitMQ. Use it for socket.Options.TakeMax.
 const SendTimeout = 30 * time.Second
 
 const defaultAckTimeout = 30 * 60 * core.Second

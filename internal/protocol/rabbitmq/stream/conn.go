@@ -76,7 +76,7 @@ func (s *Server) open(w socket.Wire) socket.Conn {
 	return c
 }
 
-// Feed implements front.Conn.
+// Feed implements socket.Conn.
 func (c *conn) Feed(now core.Now, b []byte) error {
 	c.heardAt = now.Mono
 	c.SetEventTime(now.Mono)
@@ -214,7 +214,7 @@ func (c *conn) after(delay core.Time, fn func()) {
 	c.w.TickAt(c.timer.at)
 }
 
-// Tick implements front.Conn.
+// Tick implements socket.Conn.
 func (c *conn) Tick(now core.Now) core.Time {
 	next := c.Client.Tick(now)
 	for len(c.deferred) > 0 {
@@ -249,13 +249,13 @@ func (c *conn) checkHeartbeats(now core.Time) core.Time {
 	return now + c.heartbeat/2
 }
 
-// SetPace implements front.Paced.
+// SetPace implements socket.Paced.
 func (c *conn) SetPace(now core.Now, p socket.Pace) {
 	c.heardAt = now.Mono
 	c.Client.SetPace(now, p)
 }
 
-// Drained implements front.Conn.
+// Drained implements socket.Conn.
 func (c *conn) Drained(now core.Now) {
 	if c.sentAt = now.Mono; !c.waiting() {
 		c.resume()
@@ -346,7 +346,7 @@ func (c *conn) release() {
 	c.Client.Close(nil)
 }
 
-// Closed implements front.Conn.
+// Closed implements socket.Conn.
 func (c *conn) Closed(now core.Now, err error) {
 	c.stage = ended
 	c.flushPublishers()

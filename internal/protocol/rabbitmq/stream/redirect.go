@@ -12,13 +12,13 @@ var _ socket.Redirectable = (*conn)(nil)
 // cutOff reports whether the other nodes may be serving clients without this one.
 func cutOff(r *front.Reach) bool { return r.Isolated && !r.QuorumLost }
 
-// Stranded implements front.Redirectable. Clients also keep a connection only for Metadata requests, which an isolated
+// Stranded implements socket.Redirectable. Clients also keep a connection only for Metadata requests, which an isolated
 // node cannot answer correctly.
 func (c *conn) Stranded(now core.Now, r *front.Reach) bool {
 	return c.stage == running && (cutOff(r) || c.Client.Stranded(now, r))
 }
 
-// Redirect implements front.Redirectable. Unlike ForceClose, it does not wait for confirmations, because this node
+// Redirect implements socket.Redirectable. Unlike ForceClose, it does not wait for confirmations, because this node
 // cannot get them.
 func (c *conn) Redirect(now core.Now, r *front.Reach) {
 	if cutOff(r) {

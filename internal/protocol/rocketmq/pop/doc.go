@@ -12,6 +12,6 @@
 // count. It is not copied to a retry topic. The node that finds a message over the retry limit moves it to the
 // group's dead-letter topic.
 //
-// Lock order: a connection's lock (front.Wire), then Service.mu. Do not call the broker API while holding
+// Lock order: a connection's lock (socket.Wire), then Service.mu. Do not call the broker API while holding
 // Service.mu.
 package pop

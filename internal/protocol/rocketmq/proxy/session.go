@@ -246,7 +246,7 @@ func (s *session) timed() {
 	s.tick()
 }
 
-// What follows is front.Wire. Memory that a client owes is counted by its calls.
+// What follows is socket.Wire. Memory that a client owes is counted by its calls.
 
 func (s *session) Out() *socket.Output { return &s.out }
 func (s *session) Wake()               { s.deliver() }

@@ -77,7 +77,7 @@ const (
 	lateRest = core.Second
 )
 
-// SetPace is front.Paced: a client whose request waits because memory is short is told to try again,
+// SetPace is socket.Paced: a client whose request waits because memory is short is told to try again,
 // as long as it listens.
 func (c *Conn) SetPace(now core.Now, p socket.Pace) {
 	if c.short = p == socket.Short; c.short && c.part.began != 0 {
