@@ -4,15 +4,24 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/journal/vfs"
 	"trine/internal/node/diskmon"
 	"trine/internal/node/rawsys"
 )
+
+// osFiles returns the machine's file system.
+func (n *Node) osFiles() vfs.FS {
+	if n.cfg.NoPlaceholder {
+		return vfs.OSFS()
+	}
+	return rawsys.Files(n.done.Load)
+}
 
 // monitorDisk puts the disk monitor between the node and its file system.
 func (n *Node) monitorDisk() {
 	fs, own := n.cfg.FS, n.cfg.FS == nil
 	if own {
-		fs = rawsys.Files(n.done.Load)
+		fs = n.osFiles()
 	}
 	n.monitor = diskmon.New(fs, n.cfg.Dir, n.mono)
 	if n.cfg.FS = n.monitor.FS(); own {

@@ -42,3 +42,12 @@ func TestShardLearnsOfStalledDiskThroughItsProbe(t *testing.T) {
 	resume()
 	eventually(t, "its latency", measured(func() bool { return last.Pending == 0 && last.Latency >= stall }), m)
 }
+
+func TestFileCallsBypassThePlaceholderIfItIsTurnedOff(t *testing.T) {
+	for _, off := range []bool{false, true} {
+		n := &Node{cfg: Config{NoPlaceholder: off}}
+		if bypassed := n.osFiles() == vfs.OSFS(); bypassed != off {
+			t.Errorf("NoPlaceholder = %t, but bypassed = %t", off, bypassed)
+		}
+	}
+}

@@ -47,6 +47,9 @@ type Config struct {
 	// EventLoopsMax. 0 means 1. It may differ between nodes, and change with every start.
 	EventLoops int
 
+	// NoPlaceholder turns off the scheduler placeholder of package rawsys.
+	NoPlaceholder bool
+
 	// Tests stand in for the shard, the disk and the name server.
 	lookup   func(ctx context.Context, network, host string) ([]netip.Addr, error)
 	newShard func(shard.Config) (shards, error)

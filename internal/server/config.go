@@ -38,6 +38,8 @@ type config struct {
 
 	EventLoops int `toml:"event-loops"` // 0: by the number of cores
 
+	SchedulerPlaceholder bool `toml:"scheduler-placeholder"` // see package rawsys
+
 	AnonymousFrom []string `toml:"anonymous-from"` // where clients of Kafka and RocketMQ need no name
 
 	SecretFile     string `toml:"secret-file"`     // by which the nodes know each other
@@ -102,6 +104,7 @@ func standard(host string, shift int) config {
 		Outbound:      outbound.DefaultSettings(),
 		AnonymousFrom: []string{"127.0.0.0/8", "::1/128"},
 		HTTP:          httpConfig{Listen: at(portHTTP), ListenTLS: off, Metrics: off, Kafka: off, RocketMQ: off}}
+	c.SchedulerPlaceholder = true
 	for _, p := range protocol.All() {
 		c.protocols = append(c.protocols, p.Settings(at))
 	}
@@ -127,6 +130,9 @@ func (c *config) flags(f *pflag.FlagSet) {
 	f.StringVar(&c.Pprof, "pprof", c.Pprof, "loopback address (host:port) for Go's pprof profiler (default: disabled)")
 	c.memoryFlag(f)
 	c.eventLoopsFlag(f)
+	f.BoolVar(&c.SchedulerPlaceholder, "scheduler-placeholder", c.SchedulerPlaceholder,
+		"save CPU time on small, frequent disk operations by keeping a processor of the Go scheduler occupied; "+
+			"turn it off only to diagnose latency")
 	f.StringSliceVar(&c.AnonymousFrom, "anonymous-from", c.AnonymousFrom,
 		"networks (CIDR) from which Kafka and RocketMQ clients may connect without authentication, or none")
 	f.StringSliceVar(&c.IgnoreVariables, "ignore-variables", c.IgnoreVariables,

@@ -187,7 +187,7 @@ func (s *server) start(ctx context.Context, l *live) error {
 	err = s.startNode(ctx, node.Config{FS: disk, Journal: journal.Options{FilesMax: files.idle},
 		Node: core.NodeID(c.Node), Witness: c.witness(), Dir: c.Data, Listen: c.Listen,
 		Advertise: c.linkAddress(), Peers: peers, Rack: c.Rack, Release: s.release, Addresses: c.addresses(), Log: s.log,
-		ServerTLS: guard.server, ClientTLS: guard.client, Roots: guard.roots,
+		ServerTLS: guard.server, ClientTLS: guard.client, Roots: guard.roots, NoPlaceholder: !c.SchedulerPlaceholder,
 		PlainToo: guard.plain, NoCluster: guard.noCluster, EventLoops: c.eventLoops(runtime.GOMAXPROCS(0)),
 		Options: shard.Options{Return: c.returns(), Replaceable: c.replaceable(), TailsBytes: memory.tails, PauseKey: standby.StateKey}})
 	if err == nil {
