@@ -83,6 +83,8 @@ type Front struct {
 
 	searches   atomic.Int64               // for messages by key, at present
 	advertised atomic.Pointer[advertised] // nil: no host name was looked up
+
+	undecodable sync.Map // from undecodableLocks to the core.Stamp at which they were first seen
 }
 
 // New makes the front end of the node that c is. The node must be a member of a

@@ -2,6 +2,7 @@ package rocketmq
 
 import (
 	"encoding/json"
+	"fmt"
 	"net/url"
 	"sort"
 
@@ -44,6 +45,34 @@ type lockQueue struct {
 
 func (q *lockQueue) key() string { return string(appendQueueKey(nil, q.Topic, q.Broker, q.ID)) }
 
+// undecodableLocks identifies a lock document that could not be decoded.
+type undecodableLocks struct {
+	group    string
+	revision core.Revision
+}
+
+// readLocks returns a group's locks and their revision. If they cannot be decoded, any queue may be locked, so it logs
+// that once and fails. Once the same revision has been seen for lockMs, all its locks have expired, and it returns none.
+func (f *Front) readLocks(group string, now core.Stamp) (d lockDoc, _ core.Revision, _ error) {
+	doc, ok := f.core.Cluster().Get(lockPrefix + url.PathEscape(group))
+	if !ok {
+		return d, core.NoRevision, nil
+	}
+	err := json.Unmarshal(doc.Value, &d)
+	if err == nil {
+		return d, doc.Revision, nil
+	}
+	since, seen := f.undecodable.LoadOrStore(undecodableLocks{group, doc.Revision}, now)
+	if !seen {
+		f.o.Log.Error("failed to decode queue locks; granting none until they have expired", "group", group,
+			"revision", doc.Revision, "err", err)
+	}
+	if since.(core.Stamp)+lockMs > now {
+		return lockDoc{}, doc.Revision, fmt.Errorf("failed to decode the queue locks of group %q: %w", group, err)
+	}
+	return lockDoc{}, doc.Revision, nil
+}
+
 // lockQueues takes code 41: it answers with those of the queues that the client
 // holds from now on.
 func (c *Conn) lockQueues(core.Now) {
@@ -66,10 +95,7 @@ func (c *Conn) lockQueues(core.Now) {
 
 // inOrder reports whether a group consumes in order now: one of its clients holds a queue.
 func (f *Front) inOrder(group string, now core.Stamp) bool {
-	var d lockDoc
-	if doc, ok := f.core.Cluster().Get(lockPrefix + url.PathEscape(group)); ok {
-		_ = json.Unmarshal(doc.Value, &d) // what cannot be read locks nothing
-	}
+	d, _, _ := f.readLocks(group, now) // if the locks are unknown, a message is retried instead of dead-lettered
 	for _, l := range d.Locks {
 		if l.At+lockMs > now {
 			return true
@@ -112,15 +138,15 @@ func (c *Conn) changeLocks(change func(*lockDoc, *lockBody, core.Stamp) ([]lockQ
 			reply(nil, err)
 			return
 		}
-		d, expect := lockDoc{}, core.NoRevision
-		if old, ok := cluster.Get(key); ok {
-			expect = old.Revision
-			_ = json.Unmarshal(old.Value, &d) // what cannot be read locks nothing
+		now := c.W.Now().Wall
+		d, expect, err := c.f.readLocks(b.Group, now)
+		if err != nil {
+			reply(nil, err)
+			return
 		}
 		if d.Locks == nil {
 			d.Locks = map[string]lock{}
 		}
-		now := c.W.Now().Wall
 		got, write := change(&d, b, now)
 		if !write {
 			reply(got, nil)
