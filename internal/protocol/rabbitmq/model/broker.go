@@ -82,7 +82,7 @@ func NewBroker(c front.Core, o Options) *Broker {
 	b := &Broker{core: c, opts: o, view: topology.NewView(), log: o.Log, decodeSlots: make(chan struct{}, 4),
 		usage: newUsageTracker(topology.CountKey(c.Self().Node)), deferredPolicies: map[string]bool{}}
 	b.SetLimits(o)
-	b.view.Here, b.view.Locator = c.Self().Node, o.Locator
+	b.view.Here, b.view.Locator, b.view.Log = c.Self().Node, o.Locator, o.Log
 	b.forwarder = forwarder{core: c, view: b.view, clock: o.Clock, log: o.Log, traffic: o.Traffic}
 	b.forwarder.sender = forward.New(c.Log(), o.Log, b.forwarder.countStored)
 	o.Traffic.BeforeRead(func() { b.CollectCounters(nil) })

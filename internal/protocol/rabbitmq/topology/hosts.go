@@ -206,7 +206,7 @@ func (v *View) QueueType(host string) string {
 // setHost takes a virtual host's document, and says whether it went by it.
 func (v *View) setHost(name string, d core.Document) (gone bool) {
 	var doc HostDoc
-	there := d.Value != nil && json.Unmarshal(d.Value, &doc) == nil && !doc.Removed
+	there := d.Value != nil && v.decode(d, &doc) && !doc.Removed
 	h := v.vhosts[name]
 	if h == nil && !there {
 		return false
@@ -225,7 +225,18 @@ func (v *View) setLimits(name string, d core.Document) {
 		h.limitRevision = 0
 		return
 	}
-	_ = json.Unmarshal(d.Value, &h.limits) // of a newer version: no limits
+	if !v.decode(d, &h.limits) {
+		h.limits = nil // a value of the wrong type would remain as a limit of 0
+	}
+}
+
+// decode reports whether a document could be decoded, and logs why not. A newer release may have written it.
+func (v *View) decode(d core.Document, to any) bool {
+	err := json.Unmarshal(d.Value, to)
+	if err != nil {
+		v.Log.Error("failed to decode virtual host metadata; ignoring it", "key", d.Key, "revision", d.Revision, "err", err)
+	}
+	return err == nil
 }
 
 // hostOf gives the virtual host that a document describes or limits.

@@ -2,6 +2,7 @@ package topology
 
 import (
 	"encoding/json"
+	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -18,6 +19,7 @@ import (
 type View struct {
 	Here    core.NodeID // this node; set before anything is watched, as what follows
 	Locator string      // where queues begin of which nobody says it
+	Log     *slog.Logger
 
 	revision atomic.Uint64
 
@@ -132,7 +134,7 @@ type BindingDoc struct {
 
 // NewView gives a view of nothing but the virtual host / and what every one has.
 func NewView() *View {
-	v := &View{vhosts: map[string]*vhost{}, sweeps: map[string][]func(error){}}
+	v := &View{Log: slog.Default(), vhosts: map[string]*vhost{}, sweeps: map[string][]func(error){}}
 	h := v.host(FirstHost)
 	h.declared, h.doc = true, HostDoc{Description: "Default virtual host"}
 	return v
