@@ -41,6 +41,7 @@ type peerClient struct {
 	urls          []string
 	authorization string
 	manager       *links.Manager
+	budget        *socket.Budget
 	http          *http.Client
 
 	preferred atomic.Int32 // the index of the URL that answered last
@@ -73,7 +74,8 @@ func (d *Driver) newPeerClient(e endpoint, authorization string) (*peerClient, e
 	if err != nil {
 		return nil, err
 	}
-	return &peerClient{urls: e.URLs, authorization: authorization, manager: d.o.Manager, http: dialer.HTTPClient()}, nil
+	return &peerClient{urls: e.URLs, authorization: authorization, manager: d.o.Manager, budget: d.o.Budget,
+		http: dialer.HTTPClient()}, nil
 }
 
 // linkClient returns a client that authenticates with the link's secret.
@@ -148,7 +150,8 @@ func (r *caller) callAt(ctx context.Context, base string, body []byte) ([]byte, 
 	return nil, explain(base, err)
 }
 
-// exchange sends a request and reads the response. It calls progress whenever data has arrived.
+// exchange sends a request and reads the response. It calls progress whenever data has arrived. The response counts
+// against the memory budget until exchange returns.
 func (r *caller) exchange(ctx context.Context, base string, body []byte, progress func(received int) error) ([]byte, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, base+Path+r.route, bytes.NewReader(body))
 	if err != nil {
@@ -168,10 +171,20 @@ func (r *caller) exchange(ctx context.Context, base string, body []byte, progres
 	if r.route == controlRoute || r.route == fetchRoute || r.route == referralRoute {
 		limit = responseBytesMax
 	}
+	acquired := 0
+	if r.route == fetchRoute {
+		acquired = standby.FetchSize(body) // by peer.Fetch
+	}
+	counted := 0
+	defer func() { r.client.budget.Keep(-counted) }()
 	var data bytes.Buffer
 	data.Grow(int(min(max(response.ContentLength, 0), limit, 16<<20)) + bytes.MinRead)
 	for int64(data.Len()) <= limit && response.ContentLength <= limit {
 		n, err := io.CopyN(&data, response.Body, chunkBytes)
+		if more := data.Cap() - acquired - counted; more > 0 {
+			r.client.budget.Keep(more)
+			counted += more
+		}
 		if stopped := progress(int(n)); stopped != nil {
 			return nil, stopped
 		}
@@ -235,7 +248,8 @@ func (d *Driver) newPeer(running context.Context, client *peerClient) *peer {
 func (p *peer) Control(request []byte, done func([]byte, error)) {
 	go func() {
 		response, err := p.control.call(p.running, request)
-		p.post(func() { done(response, err) })
+		release := countExcess(p.budget, len(response), 0)
+		p.post(func() { done(response, err); release() })
 	}()
 }
 
@@ -257,7 +271,7 @@ func fetchBytesMax(budget *socket.Budget) int {
 	return int(min(max(budget.Max()/8, standby.FetchBytes), standby.LargeFetchBytes))
 }
 
-// countExcess counts the memory that a fetch uses beyond what it has acquired.
+// countExcess counts the memory that a request uses beyond what it has acquired.
 func countExcess(budget *socket.Budget, used, acquired int) (release func()) {
 	excess := max(used-acquired, 0)
 	budget.Keep(excess)

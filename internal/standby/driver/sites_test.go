@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front/socket"
 	"trine/internal/standby"
 )
 
@@ -68,7 +69,7 @@ func TestCredentialIsBoundToBothClustersAndTheDirection(t *testing.T) {
 }
 
 func newCaller(t *testing.T, handlers ...http.HandlerFunc) *caller {
-	client := &peerClient{http: &http.Client{}}
+	client := &peerClient{http: &http.Client{}, budget: socket.NewBudget(socket.NodeBytesMax)}
 	for _, handler := range handlers {
 		server := httptest.NewServer(handler)
 		t.Cleanup(server.Close)
