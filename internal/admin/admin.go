@@ -114,9 +114,9 @@ func New(log *slog.Logger) *Admin {
 
 // Begin says that the node serves, through which seam, who may do what, and how other
 // nodes are called.
-func (a *Admin) Begin(c front.Core, g *auth.Gate, call auth.Call) {
+func (a *Admin) Begin(c front.Broker, g *auth.Gate, call auth.Call) {
 	nodes := auth.NewNodes(c.Cluster(), call)
-	s := &side{Core: c, gate: g, nodes: nodes, shared: sharing.Open(c, a.log), survey: monitor.New(c, nodes,
+	s := &side{Broker: c, gate: g, nodes: nodes, shared: sharing.Open(c, a.log), survey: monitor.New(c, nodes,
 		append(a.sources, &monitor.Connected{Node: c.Self().Node, List: a.localClients}), a.traffic), drills: drills.New(c),
 		links: a.links}
 	s.health = health.NewChecker(health.Options{Core: c, Nodes: nodes, Links: a.links, DiskSpace: a.room, EventLoops: a.loops})

@@ -153,11 +153,7 @@ func electQuery(name string, force bool) string {
 const electPath = "/api/trine/v1/elect/copy"
 
 func (s *side) remainsHere(ctx context.Context, name string, force bool) (*Remains, error) {
-	ms, err := s.members()
-	if err != nil {
-		return nil, err
-	}
-	r, err := front.Await(ctx, func(done func(core.Remains, error)) { ms.Remains(name, done) })
+	r, err := front.Await(ctx, func(done func(core.Remains, error)) { s.Members().Remains(name, done) })
 	if err != nil {
 		return nil, err
 	}

@@ -17,7 +17,7 @@ import (
 
 // side is what the node gives once it serves.
 type side struct {
-	front.Core
+	front.Broker
 	gate   *auth.Gate
 	nodes  *auth.Nodes
 	shared *sharing.Book

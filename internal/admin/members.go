@@ -46,20 +46,9 @@ type Stuck struct {
 	Why    string `json:"why"`
 }
 
-// members gives the part of the seam that knows who belongs to the cluster.
-func (s *side) members() (front.Members, error) {
-	if m, ok := s.Core.(interface{ Members() front.Members }); ok {
-		return m.Members(), nil
-	}
-	return nil, &core.Error{Op: "change membership", Kind: core.Unavailable, Detail: "not supported by this node"}
-}
-
 // member gives a node that was asked about; one that was removed, too.
 func (s *side) member(id core.NodeID) (core.NodeInfo, front.Members, error) {
-	ms, err := s.members()
-	if err != nil {
-		return core.NodeInfo{}, nil, err
-	}
+	ms := s.Members()
 	for _, n := range ms.All() {
 		if n.Node == id {
 			return n, ms, nil

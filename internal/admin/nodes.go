@@ -15,8 +15,8 @@ func (a *Admin) SetEventLoops(n int) { a.loops = n }
 // nodes answers GET /nodes. With ?all=1, it includes the nodes that were removed.
 func (a *Admin) nodes(c *side, r *http.Request) (any, error) {
 	list := c.Cluster().Nodes
-	if ms, err := c.members(); err == nil && r.URL.Query().Get("all") != "" {
-		list = ms.All
+	if r.URL.Query().Get("all") != "" {
+		list = c.Members().All
 	}
 	return c.health.DescribeNodes(r.Context(), list), nil
 }

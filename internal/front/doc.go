@@ -2,9 +2,9 @@
 // calls this API the "seam". Its subpackages contain what the front ends share, such as client connections (socket).
 //
 // Start with front.go. [Core] gives access to four protocol-neutral interfaces, each with at most eight methods:
-// [Streams], [Log], [Queue] and [Cluster]. Every call works on every node. No call blocks, or invokes its callback
-// before it returns. The argument types are in package core, so package node provides the API without importing this
-// package. Package fronttest provides it in memory.
+// [Streams], [Log], [Queue] and [Cluster]. [Broker] adds the node's own disk and the cluster's membership. Every call
+// works on every node. No call blocks, or invokes its callback before it returns. The argument types are in package
+// core, so package node provides the API without importing this package. Package fronttest provides it in memory.
 //
 // # Callbacks
 //

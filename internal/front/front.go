@@ -96,7 +96,23 @@ type Members interface {
 	Remains(stream string, done func(core.Remains, error))
 }
 
-// Core is the whole broker API. The package comment describes the order and concurrency of its callbacks.
+// LocalStore is this node's disk. Its methods do not block.
+type LocalStore interface {
+	// Damage describes what this node's replica of a stream has lost, or returns "" if it is intact.
+	Damage(core.StreamID) string
+	// SetLocalRules replaces the rules for this node's replica of a stream; the zero value removes
+	// them. The node need not have a replica yet.
+	SetLocalRules(core.StreamID, core.LocalRules)
+}
+
+// Broker is the whole broker API. Most callers need only its Core.
+type Broker interface {
+	Core
+	LocalStore
+	Members() Members
+}
+
+// Core is the main part of the broker API. The package comment describes the order and concurrency of its callbacks.
 type Core interface {
 	Streams() Streams
 	Log() Log

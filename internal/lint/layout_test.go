@@ -104,6 +104,9 @@ var plants = []planted{
 	{"seam", "internal/front/front.go", `type S interface { A(); B(); C(); D(); E(); F(); G(); H(); I() }`, "S has 9 methods"},
 	{"seam", "internal/front/front.go", `type S interface { A(); B(); C(); D(); E(); F(); G(); H(); error }`, "S has 9 methods"},
 
+	{"assertions", "internal/admin/a.go", `var _, ok = s.Core.(interface{ A() })`, "type assertion on the broker API"},
+	{"assertions", "internal/admin/a.go", `var _, ok = s.err.(interface{ A() })`, ""},
+
 	{"clients", "internal/node/a.go", `import "github.com/twmb/franz-go/pkg/kgo"`, "client of the drill's"},
 	{"clients", "cmd/trine/a.go", `import "github.com/rabbitmq/amqp091-go"`, "client of the drill's"},
 	{"clients", "internal/protocol/rabbitmq/amqp091/a.go", `import "github.com/Azure/go-amqp"`, "client of"},

@@ -12,7 +12,7 @@ type rule func(files []*file) []string
 
 var rules = map[string]rule{
 	"imports": imports, "pure": pure, "words": words, "raft": raftInOneFile,
-	"seam": seam, "clients": clients, "comments": packageComments,
+	"seam": seam, "assertions": brokerAssertions, "clients": clients, "comments": packageComments,
 }
 
 // within reports whether pkg is top or a package below it.
@@ -90,6 +90,26 @@ func raftInOneFile(files []*file) (bad []string) {
 	}
 	if len(in) > 1 {
 		bad = append(bad, "raftpb is named in more than one file: "+strings.Join(in, ", "))
+	}
+	return bad
+}
+
+// brokerAssertions finds type assertions on the broker API. They fail silently if a method is renamed, or if the
+// value is wrapped.
+func brokerAssertions(files []*file) (bad []string) {
+	for _, f := range files {
+		if f.test() {
+			continue
+		}
+		ast.Inspect(f.ast, func(n ast.Node) bool {
+			if assertion, ok := n.(*ast.TypeAssertExpr); ok {
+				if field, ok := assertion.X.(*ast.SelectorExpr); ok && strings.EqualFold(field.Sel.Name, "core") {
+					bad = append(bad, fmt.Sprintf("%s: type assertion on the broker API; add the method to front.Broker",
+						f.set.Position(n.Pos())))
+				}
+			}
+			return true
+		})
 	}
 	return bad
 }

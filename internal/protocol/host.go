@@ -29,7 +29,7 @@ type Host struct {
 	Node
 	Protocol   interop.Protocol // that is being served
 	Release    string           // of this program
-	Core       front.Core
+	Core       front.Broker
 	Work       front.Work
 	Copying    func(core.Copying)                  // how fast copies may be filled
 	Call       func(core.NodeID) (net.Conn, error) // the front ends of another node

@@ -9,7 +9,7 @@ import (
 // here alone the node's views are given the names of the seam.
 type seam struct{ *node.Node }
 
-var _ front.Core = seam{}
+var _ front.Broker = seam{}
 
 func (s seam) Streams() front.Streams { return s.Node.Streams() }
 func (s seam) Log() front.Log         { return s.Node.Log() }

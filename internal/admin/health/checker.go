@@ -15,7 +15,7 @@ import (
 
 // Options are the dependencies of a Checker.
 type Options struct {
-	Core  front.Core
+	Core  front.Broker
 	Nodes *auth.Nodes    // sends requests to the other nodes
 	Links *links.Manager // nil on a node without links
 
@@ -25,7 +25,7 @@ type Options struct {
 
 // Checker describes the cluster as one node sees it. It is safe for concurrent use.
 type Checker struct {
-	core       front.Core
+	core       front.Broker
 	nodes      *auth.Nodes
 	links      *links.Manager
 	diskSpace  func() (total, free int64)

@@ -34,16 +34,12 @@ func (c *Checker) ends(ctx context.Context, found []*core.Stream) (map[core.Stre
 	if err != nil {
 		return nil, err
 	}
-	disk, knows := c.core.(interface{ Damage(core.StreamID) string })
 	for i, a := range answers {
 		if core.KindOf(a.Err) != core.OutOfRange {
 			continue
 		}
-		e := &Ends{Start: a.Start, Committed: a.Committed}
-		if knows {
-			e.Damage = disk.Damage(read.Parts[i].Stream)
-		}
-		all[read.Parts[i].Stream] = e
+		id := read.Parts[i].Stream
+		all[id] = &Ends{Start: a.Start, Committed: a.Committed, Damage: c.core.Damage(id)}
 	}
 	return all, nil
 }
@@ -96,8 +92,7 @@ func lacking(committed core.Index, replica core.CopyState) int64 {
 func (c *Checker) LocalReplicas(ctx context.Context, found []*core.Stream, offsets bool) ([]ReplicaReport, error) {
 	wanted := found
 	if !offsets {
-		disk, knows := c.core.(interface{ Damage(core.StreamID) string })
-		wanted = slices.DeleteFunc(slices.Clone(found), func(st *core.Stream) bool { return !knows || disk.Damage(st.ID) == "" })
+		wanted = slices.DeleteFunc(slices.Clone(found), func(st *core.Stream) bool { return c.core.Damage(st.ID) == "" })
 	}
 	local, err := c.ends(ctx, wanted)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"trine/internal/front"
 )
 
-var _ front.Core = (*Broker)(nil)
+var _ front.Broker = (*Broker)(nil)
 
 // Broker is the seam. Its methods may be called by any goroutine, but those that
 // wait, Advance, Idle and Close, not from a call back.

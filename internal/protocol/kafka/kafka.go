@@ -107,7 +107,7 @@ func (c *Config) setDefaults() {
 // Front is the front end of one node. Its Conns may be used from any goroutine,
 // each under its own Wire's lock.
 type Front struct {
-	core    front.Core
+	core    front.Broker
 	cfg     Config
 	log     *slog.Logger
 	apis    []api
@@ -133,7 +133,7 @@ type Front struct {
 }
 
 // New makes the front end over a node, and begins to watch what it needs.
-func New(c front.Core, cfg Config) *Front {
+func New(c front.Broker, cfg Config) *Front {
 	f := &Front{core: c, cfg: cfg}
 	if f.cfg.Later == nil {
 		f.cfg.Later = func(at core.Time, do func()) { f.later.At(f.cfg.Now().Mono, at, do) }

@@ -9,9 +9,9 @@ import (
 	"trine/internal/protocol/kafka/settings"
 )
 
-// ruleRecorder is a Core that only records local rules.
+// ruleRecorder is a Broker that only records local rules.
 type ruleRecorder struct {
-	front.Core
+	front.Broker
 	rules map[core.StreamID]core.LocalRules
 }
 

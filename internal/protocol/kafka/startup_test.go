@@ -16,7 +16,7 @@ type askHandler = func(*core.Stream, []byte, func([]byte, error))
 
 // startingCore calls ask as soon as New registers the handler for partition requests, before New can continue.
 type startingCore struct {
-	front.Core
+	front.Broker
 	ask func(askHandler)
 }
 
@@ -40,7 +40,7 @@ func TestStartingNodeDoesNotReportExistingTopicAsUnknown(t *testing.T) {
 
 	var body []byte
 	var err error
-	starting := &startingCore{Core: p.b, ask: func(answer askHandler) {
+	starting := &startingCore{Broker: p.b, ask: func(answer askHandler) {
 		body, err = front.Await(t.Context(), func(done func([]byte, error)) {
 			p.b.Cluster().Sync(func(error) { answer(stream, q.AppendTo(header), done) }) // runs on the loop
 		})

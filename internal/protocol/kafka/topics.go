@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/settings"
@@ -233,14 +232,8 @@ func (ts *topics) document(d core.Document) {
 func (ts *topics) applyLocalRules(t *topic) {
 	for _, p := range t.parts {
 		if s := p.stream.Load(); s != nil {
-			ts.setLocalRules(s.ID, t.settings.Local)
+			ts.f.core.SetLocalRules(s.ID, t.settings.Local)
 		}
-	}
-}
-
-func (ts *topics) setLocalRules(id core.StreamID, rules core.LocalRules) {
-	if store, ok := ts.f.core.(front.LocalStore); ok {
-		store.SetLocalRules(id, rules)
 	}
 }
 
@@ -252,7 +245,7 @@ func (ts *topics) stream(s *core.Stream, gone bool) {
 	}
 	ts.mu.Lock()
 	if gone {
-		ts.setLocalRules(s.ID, core.LocalRules{})
+		ts.f.core.SetLocalRules(s.ID, core.LocalRules{})
 	}
 	known := ts.streams[s.Name]
 	if gone && known != nil && known.ID != s.ID {
@@ -270,7 +263,7 @@ func (ts *topics) stream(s *core.Stream, gone bool) {
 	if p != nil {
 		p.stream.Store(now)
 		if !gone {
-			ts.setLocalRules(s.ID, ts.byName[name].settings.Local)
+			ts.f.core.SetLocalRules(s.ID, ts.byName[name].settings.Local)
 		}
 	}
 	ts.mu.Unlock()

@@ -1,0 +1,29 @@
+package fronttest
+
+import (
+	"trine/internal/core"
+	"trine/internal/front"
+)
+
+// Damage reports no damage, because the broker has no disk.
+func (*Broker) Damage(core.StreamID) string { return "" }
+
+// SetLocalRules does nothing, because the broker has no disk.
+func (*Broker) SetLocalRules(core.StreamID, core.LocalRules) {}
+
+// Members lists the broker's nodes. Its other methods fail, because the broker has no replicas.
+func (b *Broker) Members() front.Members { return members{b} }
+
+type members struct{ b *Broker }
+
+var errNoReplicas = core.Fail("inspect replicas", core.Unavailable, "not supported by the in-memory broker")
+
+func (m members) All() []core.NodeInfo { return m.b.Cluster().Nodes() }
+
+func (m members) Leaving(_ core.NodeID, done func(core.Leaving, error)) {
+	m.b.Cluster().Sync(func(error) { done(core.Leaving{}, errNoReplicas) })
+}
+
+func (m members) Remains(_ string, done func(core.Remains, error)) {
+	m.b.Cluster().Sync(func(error) { done(core.Remains{}, errNoReplicas) })
+}
