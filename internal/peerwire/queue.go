@@ -10,7 +10,7 @@ import (
 // The fields that were added to the messages about queues. Few items of a list have any, so they
 // are sent in a second list, with the index of their item.
 
-var errIndex = errors.New("added fields refer to an item that does not exist")
+var errIndex = errors.New("malformed queue message: item index out of range")
 
 // hasQueueFields reports whether queueFields would write anything for b.
 func hasQueueFields(b core.Body) bool {

@@ -125,7 +125,7 @@ func TestCommands(t *testing.T) {
 		"export before a rejoin":  {"lost export q", []exchange{fenced}, "rejoin first"},
 		"discard before a rejoin": {"lost discard --all --yes", []exchange{fenced}, "rejoin first"},
 		"ambiguous export":        {"lost export q", []exchange{incidents}, "select one with --term"},
-		"unknown incident":        {"lost --term 3", []exchange{incidents}, "nothing is set aside for term 3"},
+		"unknown incident":        {"lost --term 3", []exchange{incidents}, "no lost messages or changes found for term 3"},
 		"export of one incident":  {"lost export q --term 4", []exchange{incidents, {"GET standby/lost/messages/9", 200, ""}}, "<nil>"},
 		"discard of one incident": {"lost discard --all --term 2 --yes", []exchange{incidents,
 			{"DELETE standby/lost/messages/7", 204, ""}}, "Discarded"},

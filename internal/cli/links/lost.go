@@ -67,7 +67,7 @@ func (c *commands) getLost(cmd *cobra.Command) (*driver.Lost, error) {
 		term.Warn("%v", errRejoinFirst)
 	}
 	if len(lost.Messages)+len(lost.Changes) == 0 {
-		return nil, fmt.Errorf("nothing is set aside for term %d; to list the terms, run trine link lost", selected)
+		return nil, fmt.Errorf("no lost messages or changes found for term %d; to list the terms, run trine link lost", selected)
 	}
 	return &lost, nil
 }
@@ -79,7 +79,7 @@ func printLost(lost *driver.Lost) error {
 	}
 	none := "No lost messages."
 	if lost.Incomplete || lost.Promoted {
-		none = "This cluster has not set aside any messages."
+		none = "No lost messages are stored on this cluster."
 	}
 	err := t.End(none)
 	if slices.ContainsFunc(lost.Messages, func(m driver.LostMessages) bool { return m.Expired > 0 }) {

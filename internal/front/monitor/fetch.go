@@ -141,8 +141,11 @@ type Fetcher struct {
 
 // NewFetcher validates a request. The Fetcher advances the request's cursors.
 func (s *Survey) NewFetcher(t *bulk.Target, p bulk.Protocol, req *bulk.Fetch) (*Fetcher, error) {
-	if len(req.Cursors) == 0 || len(req.Cursors) > t.Partitions || req.Max < 1 {
-		return nil, core.Fail("fetch", core.Invalid, "a positive max and 1 to %d cursors are required", t.Partitions)
+	if n := len(req.Cursors); n == 0 || n > t.Partitions {
+		return nil, core.Fail("fetch", core.Invalid, "expected 1 to %d cursors, got %d", t.Partitions, n)
+	}
+	if req.Max < 1 {
+		return nil, core.Fail("fetch", core.Invalid, "max must be at least 1, got %d", req.Max)
 	}
 	if err := checkCursors(t, req.Cursors); err != nil {
 		return nil, err

@@ -185,7 +185,7 @@ func (c *converter) kafkaOAuthSettings() {
 func (c *converter) setDuration(l *Line, key string, unit time.Duration) {
 	n, err := strconv.ParseUint(l.value, 10, 32)
 	if err != nil {
-		l.fail("invalid value: expected an integer that is not negative")
+		l.fail("invalid value: expected an integer from 0 to 4294967295")
 		return
 	}
 	c.setString(l, key, (time.Duration(n) * unit).String())

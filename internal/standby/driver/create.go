@@ -93,7 +93,7 @@ func configOf(spec links.Spec) (c config, advertised endpoint, err error) {
 	case spec.Mechanism != "" || spec.Management != "":
 		err = errors.New("a standby link has no SASL mechanism and no management URL")
 	case spec.User == "" && spec.Password == "":
-		err = errors.New("the login of an administrator of the primary is required")
+		err = errors.New("administrator credentials for the primary are required; specify --from-user")
 	case spec.VHost != "" && len(spec.Queues) == 0:
 		err = errors.New("--vhost requires --queue; to select all queues of the virtual host, add --queue '*'")
 	case spec.ServeReads && !c.whole():
