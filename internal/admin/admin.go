@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"trine/internal/admin/await"
+	"trine/internal/admin/bulkapi"
 	"trine/internal/admin/drills"
 	"trine/internal/admin/health"
 	"trine/internal/admin/metrics"
@@ -44,8 +45,8 @@ type Admin struct {
 	sources []monitor.Source // since before Begin, as what follows
 	queues  monitor.Queues   // nil: no AMQP here
 	traffic *counters.Tally
-	bulk    bulkAPI
-	links   *links.Manager // nil on a node without links
+	bulk    bulkapi.Options // completed in Begin
+	links   *links.Manager  // nil on a node without links
 	pages   pages
 	guarded http.Handler // mux, but for what pages of other sites have browsers send
 
@@ -124,7 +125,7 @@ func (a *Admin) Begin(c front.Broker, g *auth.Gate, call auth.Call) {
 	s.survey.SetShares(s.shared)
 	s.survey.JudgeBy(s.health.LeaderSurveys)
 	ctx, cancel := context.WithCancel(context.Background())
-	s.cancel = cancel
+	s.cancel, s.bulk = cancel, a.newBulkAPI(ctx, s)
 	go func() { // ends with the metadata's answer, or with End
 		if err := nodes.Prepare(ctx); err != nil && ctx.Err() == nil {
 			a.log.Debug("failed to create the secret for requests between nodes; the first request will retry", "err", err)
@@ -137,7 +138,6 @@ func (a *Admin) Begin(c front.Broker, g *auth.Gate, call auth.Call) {
 // End says that the node is stopping: it is ready no longer.
 func (a *Admin) End() {
 	a.ending.Store(true)
-	a.bulk.stop()
 	if w := a.watcher.Swap(nil); w != nil {
 		w.close()
 	}

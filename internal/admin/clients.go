@@ -18,7 +18,7 @@ func (a *Admin) Roster() *socket.Roster { return a.roster }
 
 // localClients returns this node's connections and the subscriptions of trine consume.
 func (a *Admin) localClients() []socket.Client {
-	return append(a.roster.Clients(), a.bulk.subscribers.clients()...)
+	return append(a.roster.Clients(), a.bulk.Subscribers.Clients()...)
 }
 
 func (a *Admin) clients(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
@@ -72,7 +72,7 @@ func (a *Admin) end(c *side, r *http.Request, one *monitor.Client, reason string
 
 func (a *Admin) endHere(q url.Values) error {
 	id, err := strconv.ParseUint(q.Get("id"), 10, 64)
-	if err != nil || !a.roster.End(id, q.Get("reason")) && !a.bulk.subscribers.end(id, q.Get("reason")) {
+	if err != nil || !a.roster.End(id, q.Get("reason")) && !a.bulk.Subscribers.End(id, q.Get("reason")) {
 		return &core.Error{Op: "close connection", Name: q.Get("id"), Kind: core.NotExist}
 	}
 	return nil

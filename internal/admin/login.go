@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"sync/atomic"
 
+	"trine/internal/admin/bulkapi"
 	"trine/internal/admin/drills"
 	"trine/internal/admin/health"
 	"trine/internal/core"
@@ -23,6 +24,7 @@ type side struct {
 	shared *sharing.Book
 	survey *monitor.Survey
 	health *health.Checker
+	bulk   *bulkapi.API
 	drills *drills.Drills
 	links  *links.Manager // may be nil
 

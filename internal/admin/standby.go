@@ -5,8 +5,6 @@ import (
 	"net/url"
 
 	"trine/internal/core"
-	"trine/internal/front/bulk"
-	"trine/internal/front/interop"
 	"trine/internal/standby/driver"
 )
 
@@ -16,9 +14,6 @@ func (a *Admin) ServeSites(d *driver.Driver) {
 	a.sites = d
 	a.mux.Handle(driver.Path, d)
 }
-
-// BulkProtocol returns a protocol that was registered with ServeBulk, or nil.
-func (a *Admin) BulkProtocol(name interop.Protocol) bulk.Protocol { return a.bulk.protocols[name] }
 
 func (a *Admin) role() driver.Role {
 	if a.sites == nil {

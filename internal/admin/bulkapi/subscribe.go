@@ -1,4 +1,4 @@
-package admin
+package bulkapi
 
 import (
 	"bufio"
@@ -21,8 +21,8 @@ import (
 // stepBytesMax is the length limit of a line in the request body of a subscription.
 const stepBytesMax = 1 << 10
 
-// fullDuplex lets a handler respond while the client is still sending the request body.
-func fullDuplex(h http.HandlerFunc) http.HandlerFunc {
+// FullDuplex lets a handler respond while the client is still sending the request body.
+func FullDuplex(h http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		control := http.NewResponseController(w)
 		_ = control.EnableFullDuplex() // all of the node's HTTP servers support it
@@ -34,20 +34,20 @@ func fullDuplex(h http.HandlerFunc) http.HandlerFunc {
 	}
 }
 
-// subscribe consumes from a queue for as long as the request lasts. When it ends, unacknowledged messages are requeued.
-func (a *Admin) subscribe(c *side, v *monitor.Viewer, w http.ResponseWriter, r *http.Request) error {
-	if err := a.checkWritable("consume from queue"); err != nil {
+// Subscribe consumes from a queue for as long as the request lasts. When it ends, unacknowledged messages are requeued.
+func (a *API) Subscribe(v *monitor.Viewer, w http.ResponseWriter, r *http.Request) error {
+	if err := a.o.CheckWritable("consume from queue"); err != nil {
 		return err
 	}
-	sub, err := a.openSubscription(c, v, r)
+	sub, err := a.openSubscription(v, r)
 	if err != nil {
 		return err
 	}
 	defer sub.Close()
 	// Neither a stopping node nor a loss of access waits for the client's next step.
-	authorized, revoke := context.WithCancelCause(a.bulk.running)
+	authorized, revoke := context.WithCancelCause(a.running)
 	defer revoke(nil)
-	defer a.bulk.subscribers.add(sub, revoke)()
+	defer a.o.Subscribers.add(sub, revoke)()
 	go a.watchAccess(r.Clone(authorized), revoke)
 	defer interruptReads(authorized, w)()
 	lines := bufio.NewScanner(r.Body)
@@ -57,7 +57,7 @@ func (a *Admin) subscribe(c *side, v *monitor.Viewer, w http.ResponseWriter, r *
 		sizer.Observe(sent, time.Since(began)) // the next step shows that the client has received the batch
 		began = time.Now()
 		var ok bool
-		if sent, ok = a.serveStep(w, r, sub, lines.Bytes(), a.bulk.batchSize(sizer.Bytes())); !ok {
+		if sent, ok = a.serveStep(w, r, sub, lines.Bytes(), a.memory.batchSize(sizer.Bytes())); !ok {
 			return nil
 		}
 	}
@@ -71,7 +71,7 @@ func (a *Admin) subscribe(c *side, v *monitor.Viewer, w http.ResponseWriter, r *
 const accessCheckInterval = 2 * time.Second
 
 // watchAccess calls revoke when the subscriber may no longer consume. It returns when the request's context ends.
-func (a *Admin) watchAccess(r *http.Request, revoke context.CancelCauseFunc) {
+func (a *API) watchAccess(r *http.Request, revoke context.CancelCauseFunc) {
 	for {
 		select {
 		case <-r.Context().Done():
@@ -86,10 +86,10 @@ func (a *Admin) watchAccess(r *http.Request, revoke context.CancelCauseFunc) {
 }
 
 // reauthorize returns an error if the subscriber was deleted or has lost its permission, or if its token has expired.
-func (a *Admin) reauthorize(r *http.Request) error {
-	c, v, err := a.authenticate(r)
+func (a *API) reauthorize(r *http.Request) error {
+	v, err := a.o.Authenticate(r)
 	if err == nil {
-		_, err = c.authorizedTarget(r, v, auth.Read)
+		_, err = a.authorizedTarget(r, v, auth.Read)
 	}
 	return err
 }
@@ -108,12 +108,12 @@ func interruptReads(ctx context.Context, w http.ResponseWriter) (stop func()) {
 	}
 }
 
-func (a *Admin) openSubscription(c *side, v *monitor.Viewer, r *http.Request) (bulk.Subscription, error) {
-	t, err := c.authorizedTarget(r, v, auth.Read)
+func (a *API) openSubscription(v *monitor.Viewer, r *http.Request) (bulk.Subscription, error) {
+	t, err := a.authorizedTarget(r, v, auth.Read)
 	if err != nil {
 		return nil, err
 	}
-	p, err := a.bulk.protocol(t)
+	p, err := a.protocol(t)
 	if err != nil {
 		return nil, err
 	}
@@ -143,7 +143,7 @@ func (a *Admin) openSubscription(c *side, v *monitor.Viewer, r *http.Request) (b
 
 // serveStep responds to one line of the request body. It returns the size of the batch, and whether the subscription
 // continues.
-func (a *Admin) serveStep(w http.ResponseWriter, r *http.Request, sub bulk.Subscription, line []byte, bytesMax int) (int, bool) {
+func (a *API) serveStep(w http.ResponseWriter, r *http.Request, sub bulk.Subscription, line []byte, bytesMax int) (int, bool) {
 	batch := takeBatch(bytesMax)
 	defer putBatch(batch)
 	header, err := a.step(r, sub, line, batch)
@@ -152,12 +152,12 @@ func (a *Admin) serveStep(w http.ResponseWriter, r *http.Request, sub bulk.Subsc
 		return 0, false
 	}
 	// The batch is sent even if memory is short, because the client's acknowledgments free memory.
-	a.bulk.budget.Keep(len(batch.Data))
-	defer a.bulk.budget.Keep(-len(batch.Data))
+	a.memory.budget.Keep(len(batch.Data))
+	defer a.memory.budget.Keep(-len(batch.Data))
 	return len(batch.Data), writeFrame(w, header, batch) == nil
 }
 
-func (a *Admin) step(r *http.Request, sub bulk.Subscription, line []byte, batch *bulk.Batch) (bulk.Delivered, error) {
+func (a *API) step(r *http.Request, sub bulk.Subscription, line []byte, batch *bulk.Batch) (bulk.Delivered, error) {
 	var step bulk.Step
 	if err := httpjson.Decode(bytes.NewReader(line), &step); err != nil {
 		return bulk.Delivered{}, err

@@ -1,4 +1,4 @@
-package admin
+package bulkapi
 
 import (
 	"cmp"
@@ -16,9 +16,9 @@ import (
 // targetNotFound returns the error for a name that the caller does not see in any of the protocols. It has one line
 // for each likely cause. The error and the recorded refusals depend only on the access rules and on what the caller
 // sees, so they do not reveal whether a hidden queue or topic exists.
-func (s *side) targetNotFound(r *http.Request, v *monitor.Viewer, op auth.Op, protocols []string) error {
+func (a *API) targetNotFound(r *http.Request, v *monitor.Viewer, op auth.Op, protocols []string) error {
 	name, vhost := r.URL.Query().Get("name"), r.URL.Query().Get("vhost")
-	hints := s.otherNames(v, protocols, vhost, name)
+	hints := a.otherNames(v, protocols, vhost, name)
 	for _, text := range protocols {
 		p, kind := interop.Protocol(text), "topic"
 		if p.HasVHosts() {
@@ -26,7 +26,7 @@ func (s *side) targetNotFound(r *http.Request, v *monitor.Viewer, op auth.Op, pr
 		} else if vhost != "" {
 			continue
 		}
-		d := s.visibilityDenial(v, op, p, cmp.Or(vhost, "/"), name)
+		d := a.visibilityDenial(v, op, p, cmp.Or(vhost, "/"), name)
 		if d == nil {
 			continue
 		}
@@ -43,11 +43,11 @@ func (s *side) targetNotFound(r *http.Request, v *monitor.Viewer, op auth.Op, pr
 }
 
 // visibilityDenial returns why a name is hidden from a caller who wants to perform op, or nil if it is not hidden.
-func (s *side) visibilityDenial(v *monitor.Viewer, op auth.Op, p interop.Protocol, vhost, name string) *auth.Denial {
+func (a *API) visibilityDenial(v *monitor.Viewer, op auth.Op, p interop.Protocol, vhost, name string) *auth.Denial {
 	if v.Sees(p, vhost, name) {
 		return nil
 	}
-	rules := s.gate.Snapshot()
+	rules := a.o.Gate.Snapshot()
 	if p.HasVHosts() {
 		return rules.Denial(v.Principal, auth.VHostAccess(vhost))
 	}
@@ -58,8 +58,8 @@ func (s *side) visibilityDenial(v *monitor.Viewer, op auth.Op, p interop.Protoco
 }
 
 // otherNames returns hints about visible objects that have the name in another protocol, or that are its shared partitions.
-func (s *side) otherNames(v *monitor.Viewer, protocols []string, vhost, name string) (hints []string) {
-	for _, view := range s.shared.All() {
+func (a *API) otherNames(v *monitor.Viewer, protocols []string, vhost, name string) (hints []string) {
+	for _, view := range a.o.Shares.All() {
 		if view.Name != name || !view.With.HasVHosts() || view.One || len(view.Logs) == 0 ||
 			!slices.Contains(protocols, string(view.With)) || !v.Sees(view.With, "/", view.Queue(0)) {
 			continue
@@ -67,7 +67,7 @@ func (s *side) otherNames(v *monitor.Viewer, protocols []string, vhost, name str
 		hints = append(hints, fmt.Sprintf("in protocol %s, each partition of this shared topic is a stream queue: use %q to %q",
 			view.With, view.Queue(0), view.Queue(len(view.Logs)-1)))
 	}
-	for _, t := range s.findTargets(v, interop.Names(), vhost, name) {
+	for _, t := range a.findTargets(v, interop.Names(), vhost, name) {
 		hints = append(hints, fmt.Sprintf("a %s with this name exists in protocol %s", t.Kind, t.Protocol))
 	}
 	return hints
