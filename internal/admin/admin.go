@@ -13,6 +13,7 @@ import (
 	"trine/internal/admin/bulkapi"
 	"trine/internal/admin/drills"
 	"trine/internal/admin/health"
+	"trine/internal/admin/login"
 	"trine/internal/admin/metrics"
 	"trine/internal/core"
 	"trine/internal/front"
@@ -47,6 +48,7 @@ type Admin struct {
 	traffic *counters.Tally
 	bulk    bulkapi.Options // completed in Begin
 	links   *links.Manager  // nil on a node without links
+	login   login.Handler
 	pages   pages
 	guarded http.Handler // mux, but for what pages of other sites have browsers send
 
@@ -60,7 +62,7 @@ func New(log *slog.Logger) *Admin {
 		roster: socket.NewRoster()}
 	a.events.Log = log
 	protection := http.NewCrossOriginProtection()
-	protection.AddInsecureBypassPattern(portalRoute) // its handler checks the origin
+	protection.AddInsecureBypassPattern(login.PortalRoute) // its handler checks the origin
 	a.guarded = protection.Handler(forBrowsers(a.mux))
 	a.mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) {
 		w.Write([]byte("alive\n"))
@@ -70,9 +72,8 @@ func New(log *slog.Logger) *Admin {
 	a.Expose(MetricsPath, a.healthMetrics)
 	a.mux.HandleFunc("GET "+MetricsPath, a.metrics)
 	a.mux.HandleFunc("GET "+MetricsPath+"/", a.metrics)
-	a.mux.HandleFunc("POST /api/login", a.logIn)
-	a.mux.HandleFunc("DELETE /api/login", a.logOut)
-	a.routeSingleSignOn()
+	a.login = login.Handler{Sessions: a.sessions}
+	a.login.AddRoutes(a.mux)
 	a.mux.HandleFunc("GET /api/trine/v1/nodes", a.serve(auth.Describe, a.nodes))
 	a.mux.HandleFunc("GET /api/trine/v1/events", a.serve(auth.Describe, a.recent))
 	a.mux.HandleFunc("GET /api/trine/v1/oauth/keys", a.serve(auth.Describe, a.oauthKeys))
@@ -119,7 +120,7 @@ func (a *Admin) Begin(c front.Broker, g *auth.Gate, call auth.Call) {
 	nodes := auth.NewNodes(c.Cluster(), call)
 	s := &side{Broker: c, gate: g, nodes: nodes, shared: sharing.Open(c, a.log), survey: monitor.New(c, nodes,
 		append(a.sources, &monitor.Connected{Node: c.Self().Node, List: a.localClients}), a.traffic), drills: drills.New(c),
-		links: a.links}
+		links: a.links, sessions: login.NewSessions(g, c.Cluster(), a.log)}
 	s.health = health.NewChecker(health.Options{Core: c, Nodes: nodes, Links: a.links, DiskSpace: a.room, EventLoops: a.loops})
 	a.recordHistory(s.survey)
 	s.survey.SetShares(s.shared)

@@ -3,11 +3,11 @@ package admin
 import (
 	"context"
 	"net/http"
-	"sync/atomic"
 
 	"trine/internal/admin/bulkapi"
 	"trine/internal/admin/drills"
 	"trine/internal/admin/health"
+	"trine/internal/admin/login"
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/auth"
@@ -28,7 +28,7 @@ type side struct {
 	drills *drills.Drills
 	links  *links.Manager // may be nil
 
-	singlePageClient atomic.Bool // see grant.Client.SinglePage
+	sessions *login.Sessions
 
 	cancel context.CancelFunc // ends what Begin started
 }
@@ -60,4 +60,16 @@ func (s *side) caller(r *http.Request) (auth.Principal, error) {
 		err = stranger{err}
 	}
 	return p, err
+}
+
+// WhoAmI answers GET /api/whoami where RabbitMQ's API, which has it too, is not served.
+func (a *Admin) WhoAmI() http.Handler { return http.HandlerFunc(a.login.WhoAmI) }
+
+// sessions returns what the login routes need, or an error unless the node serves.
+func (a *Admin) sessions() (*login.Sessions, error) {
+	s, err := a.seam()
+	if err != nil {
+		return nil, err
+	}
+	return s.sessions, nil
 }

@@ -36,11 +36,16 @@ func request(t *testing.T, method, at, body string, headers ...string) *http.Res
 
 const formType = "application/x-www-form-urlencoded"
 
-func logInAs(t *testing.T, at, name, password string, headers ...string) (*http.Response, login) {
+type loginResponse struct {
+	User  struct{ Name string }
+	Token *struct{ Type, Value string }
+}
+
+func logInAs(t *testing.T, at, name, password string, headers ...string) (*http.Response, loginResponse) {
 	t.Helper()
 	form := url.Values{"username": {name}, "password": {password}}.Encode()
 	resp := request(t, "POST", at+"/api/login", form, append(headers, "Content-Type", formType)...)
-	var l login
+	var l loginResponse
 	_ = json.NewDecoder(resp.Body).Decode(&l) // a refusal has another form
 	return resp, l
 }

@@ -1,4 +1,4 @@
-package admin
+package login
 
 import (
 	"cmp"
@@ -15,7 +15,7 @@ import (
 )
 
 // consoleClient returns the console's OAuth client and the provider's endpoints.
-func (s *side) consoleClient(ctx context.Context, consoleURL string) (grant.Client, oauth.Metadata, error) {
+func (s *Sessions) consoleClient(ctx context.Context, consoleURL string) (grant.Client, oauth.Metadata, error) {
 	o := s.gate.OAuthSettings()
 	secret, err := o.ConsoleSecret()
 	if err != nil {
@@ -30,7 +30,7 @@ func (s *side) consoleClient(ctx context.Context, consoleURL string) (grant.Clie
 }
 
 // requestTokens exchanges a code or a refresh token.
-func (s *side) requestTokens(ctx context.Context, consoleURL string, form url.Values) (tokens grant.Response, err error) {
+func (s *Sessions) requestTokens(ctx context.Context, consoleURL string, form url.Values) (tokens grant.Response, err error) {
 	client, provider, err := s.consoleClient(ctx, consoleURL)
 	if err == nil {
 		tokens, err = client.Request(ctx, provider.TokenEndpoint, oauth.WithParams(form, s.gate.OAuthSettings().ConsoleTokenParams))
@@ -43,7 +43,7 @@ func (s *side) requestTokens(ctx context.Context, consoleURL string, form url.Va
 
 // storeSession verifies the access token, adds the tokens to the session, and sets its cookies.
 // For a renewal, name is the user that the token must belong to.
-func (s *side) storeSession(w http.ResponseWriter, r *http.Request, session *auth.TokenSession, tokens grant.Response,
+func (s *Sessions) storeSession(w http.ResponseWriter, r *http.Request, session *auth.TokenSession, tokens grant.Response,
 	name string) (*oauth.Token, error) {
 	p, err := s.gate.LoginToken(r.Context(), tokens.AccessToken, auth.InfoOf(r))
 	if err != nil {
@@ -78,7 +78,7 @@ type renewal struct {
 
 // renewSession replaces the session's token if it is due. The console requests this explicitly and one at a time,
 // because many providers revoke a refresh token that is used twice.
-func renewSession(s *side, w http.ResponseWriter, r *http.Request) (any, error) {
+func renewSession(s *Sessions, w http.ResponseWriter, r *http.Request) (any, error) {
 	session, t, err := s.gate.SessionOf(r)
 	if err != nil {
 		return nil, err
@@ -109,7 +109,7 @@ const revokeTimeout = 3 * time.Second
 
 // endTokenSession revokes the refresh token of a single sign-on session. It returns the URL at which the user also
 // logs out of the provider, or "" if there is none.
-func (a *Admin) endTokenSession(s *side, r *http.Request) string {
+func (s *Sessions) endTokenSession(r *http.Request) string {
 	session, _, err := s.gate.SessionOf(r)
 	if err != nil || session.ConsoleURL == "" {
 		return ""
@@ -121,7 +121,7 @@ func (a *Admin) endTokenSession(s *side, r *http.Request) string {
 		_, err = client.Post(ctx, provider.RevocationEndpoint, url.Values{"token": {session.RefreshToken}, "token_type_hint": {"refresh_token"}})
 	}
 	if err != nil {
-		a.log.Warn("failed to revoke a refresh token at logout", "err", err)
+		s.log.Warn("failed to revoke a refresh token at logout", "err", err)
 		if _, refused := errors.AsType[*grant.Error](err); !refused {
 			return "" // the provider is unavailable
 		}

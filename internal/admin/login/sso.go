@@ -1,4 +1,4 @@
-package admin
+package login
 
 import (
 	"context"
@@ -32,7 +32,6 @@ import (
 const (
 	// callbackPath is the redirect path of RabbitMQ's management UI, which users have registered with their providers.
 	callbackPath = "js/oidc-oauth/login-callback.html"
-	portalRoute  = "POST /login"
 
 	attemptCookie  = "trine-login"
 	attemptTimeout = 15 * time.Minute
@@ -45,14 +44,6 @@ type loginAttempt struct {
 	State, Verifier      string
 	ConsoleURL, Fragment string
 	Expires              time.Time
-}
-
-func (a *Admin) routeSingleSignOn() {
-	a.mux.HandleFunc("GET /api/login", a.loginEndpoint(describeLogins))
-	a.mux.HandleFunc("POST /api/login/sso", a.loginEndpoint(beginCodeFlow))
-	a.mux.HandleFunc("POST /api/login/renew", a.loginEndpoint(renewSession))
-	a.mux.HandleFunc("GET /"+callbackPath, a.loginRedirect("../../", finishCodeFlow))
-	a.mux.HandleFunc(portalRoute, a.loginRedirect("./", acceptPortalToken))
 }
 
 func loginRefused(format string, args ...any) error {
@@ -68,11 +59,11 @@ func providerFailure(err error) error {
 }
 
 // loginEndpoint responds with the result of fn as JSON. It requires no login.
-func (a *Admin) loginEndpoint(fn func(*side, http.ResponseWriter, *http.Request) (any, error)) http.HandlerFunc {
+func (h Handler) loginEndpoint(fn func(*Sessions, http.ResponseWriter, *http.Request) (any, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), await.Timeout)
 		defer cancel()
-		s, err := a.seam()
+		s, err := h.Sessions()
 		if err == nil && r.Method == http.MethodPost && r.Header.Get(auth.ConsoleHeader) == "" {
 			err = auth.ErrNoHeader
 		}
@@ -90,11 +81,11 @@ func (a *Admin) loginEndpoint(fn func(*side, http.ResponseWriter, *http.Request)
 
 // loginRedirect runs the last step of a login, and redirects to the console with the fragment that fn returns.
 // The location is relative, so it works behind a path prefix and cannot lead to another site.
-func (a *Admin) loginRedirect(console string, fn func(*side, http.ResponseWriter, *http.Request) (string, error)) http.HandlerFunc {
+func (h Handler) loginRedirect(console string, fn func(*Sessions, http.ResponseWriter, *http.Request) (string, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), await.Timeout)
 		defer cancel()
-		s, err := a.seam()
+		s, err := h.Sessions()
 		var fragment string
 		if err == nil {
 			fragment, err = fn(s, w, r.WithContext(ctx))
@@ -113,12 +104,12 @@ func (a *Admin) loginRedirect(console string, fn func(*side, http.ResponseWriter
 }
 
 // describeLogins tells the login page what to offer. GET /api/auth has the same response, but requires AMQP.
-func describeLogins(s *side, _ http.ResponseWriter, _ *http.Request) (any, error) {
+func describeLogins(s *Sessions, _ http.ResponseWriter, _ *http.Request) (any, error) {
 	return s.gate.OAuthSettings().DescribeLogins(), nil
 }
 
 // beginCodeFlow returns the URL at which the user logs in.
-func beginCodeFlow(s *side, w http.ResponseWriter, r *http.Request) (any, error) {
+func beginCodeFlow(s *Sessions, w http.ResponseWriter, r *http.Request) (any, error) {
 	o := s.gate.OAuthSettings()
 	if o.ConsoleClientID == "" {
 		return nil, loginRefused("single sign-on is not enabled: --oauth-console-client-id is not set")
@@ -195,7 +186,7 @@ func providerURL(o *oauth.Settings, endpoint string, query url.Values) (string, 
 }
 
 // finishCodeFlow handles the browser's return from the provider.
-func finishCodeFlow(s *side, w http.ResponseWriter, r *http.Request) (fragment string, err error) {
+func finishCodeFlow(s *Sessions, w http.ResponseWriter, r *http.Request) (fragment string, err error) {
 	o, query := s.gate.OAuthSettings(), r.URL.Query()
 	var attempt loginAttempt
 	cookie, err := r.Cookie(attemptCookie)
@@ -221,7 +212,7 @@ func finishCodeFlow(s *side, w http.ResponseWriter, r *http.Request) (fragment s
 
 // acceptPortalToken starts a session with the token that a portal posts. This is the only request that may come from
 // another site, so the portal's origin is checked here.
-func acceptPortalToken(s *side, w http.ResponseWriter, r *http.Request) (fragment string, err error) {
+func acceptPortalToken(s *Sessions, w http.ResponseWriter, r *http.Request) (fragment string, err error) {
 	portal, _ := url.Parse(s.gate.OAuthSettings().ConsolePortalURL) // checked at startup
 	if portal.Host == "" {
 		return "", loginRefused("IdP-initiated logon is not enabled: --oauth-console-portal-url is not set")

@@ -1,0 +1,112 @@
+package login
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"time"
+
+	"trine/internal/core"
+	"trine/internal/front/auth"
+)
+
+// newSessionTimeout limits how long a login waits for the cluster metadata.
+const newSessionTimeout = 1200 * time.Millisecond
+
+// response is the body of a successful login, in RabbitMQ's format.
+type response struct {
+	User  user   `json:"user"`
+	Token *token `json:"token,omitempty"` // for "Authorization: Bearer"; the console has the cookie alone
+}
+
+type user struct {
+	Name     string   `json:"name"`
+	Tags     []string `json:"tags"`
+	Internal bool     `json:"is_internal_user"`
+	Minutes  int      `json:"login_session_timeout,omitempty"`
+}
+
+type token struct {
+	Type  string `json:"type"`
+	Value string `json:"value"`
+}
+
+func (h Handler) logIn(w http.ResponseWriter, r *http.Request) {
+	if err := parseLoginForm(w, r, formMax); err != nil {
+		refuse(w, http.StatusBadRequest, "bad_request", err.Error())
+		return
+	}
+	s, err := h.Sessions()
+	var p auth.Principal
+	if err == nil {
+		p, err = auth.LogIn(r, r.PostForm.Get("username"), r.PostForm.Get("password"), s.gate, s.cluster)
+	}
+	var u user
+	if err == nil {
+		u, err = s.managing(p)
+	}
+	var value string
+	if err == nil {
+		ctx, cancel := context.WithTimeout(r.Context(), newSessionTimeout)
+		defer cancel()
+		value, err = s.gate.NewSession(ctx, p.User, time.Now())
+	}
+	if err != nil {
+		notLoggedIn(w, err)
+		return
+	}
+	auth.SetSessionCookies(w, r, r.TLS != nil, value)
+	u.Minutes = int(auth.SessionMax / time.Minute)
+	answer := response{User: u}
+	if r.Header.Get(auth.ConsoleHeader) == "" {
+		answer.Token = &token{"bearer", value}
+	}
+	write(w, http.StatusOK, answer)
+}
+
+func (h Handler) logOut(w http.ResponseWriter, r *http.Request) {
+	auth.SetSessionCookies(w, r, r.TLS != nil)
+	if s, err := h.Sessions(); err == nil {
+		if location := s.endTokenSession(r); location != "" {
+			write(w, http.StatusOK, redirect{location})
+			return
+		}
+	}
+	w.WriteHeader(http.StatusNoContent)
+}
+
+// WhoAmI answers GET /api/whoami with the name and the tags of the caller.
+func (h Handler) WhoAmI(w http.ResponseWriter, r *http.Request) {
+	s, err := h.Sessions()
+	var p auth.Principal
+	if err == nil {
+		p, err = auth.Caller(r, s.gate, s.cluster)
+	}
+	var u user
+	if err == nil {
+		u, err = s.managing(p)
+	}
+	if err != nil {
+		if err == auth.ErrNoLogin {
+			w.Header().Set("WWW-Authenticate", `Basic realm="RabbitMQ Management"`)
+		}
+		notLoggedIn(w, err)
+		return
+	}
+	write(w, http.StatusOK, u)
+}
+
+// management are the tags that let a user see the console and RabbitMQ's API.
+var management = []string{"management", "policymaker", auth.MonitoringTag, auth.AdministratorTag}
+
+// managing returns what is said of a user who may look at the broker: Denied for others.
+func (s *Sessions) managing(p auth.Principal) (user, error) {
+	a, _ := s.gate.AccountOf(p)
+	if !a.Super && !slices.ContainsFunc(a.Tags, func(t string) bool { return slices.Contains(management, t) }) {
+		return user{}, &core.Error{Op: "log in", Name: p.User, Kind: core.Denied, Detail: "Not management user"}
+	}
+	if a.Tags == nil {
+		a.Tags = []string{}
+	}
+	return user{Name: p.User, Tags: a.Tags, Internal: p.Token == nil}, nil
+}
