@@ -2,14 +2,11 @@ package admin
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"log/slog"
 	"net/http"
 	"strings"
 	"sync/atomic"
 
-	"trine/internal/admin/await"
 	"trine/internal/admin/bulkapi"
 	"trine/internal/admin/drills"
 	"trine/internal/admin/health"
@@ -54,6 +51,23 @@ type Admin struct {
 
 	historyPath string         // see SaveHistory
 	sites       *driver.Driver // see ServeSites
+}
+
+// side is what the node gives once it serves.
+type side struct {
+	front.Broker
+	gate   *auth.Gate
+	nodes  *auth.Nodes
+	shared *sharing.Book
+	survey *monitor.Survey
+	health *health.Checker
+	bulk   *bulkapi.API
+	drills *drills.Drills
+	links  *links.Manager // may be nil
+
+	sessions *login.Sessions
+
+	cancel context.CancelFunc // ends what Begin started
 }
 
 // New makes the handler.
@@ -199,54 +213,4 @@ func (a *Admin) seam() (*side, error) {
 			Detail: "this node is starting and is waiting for its peers"}
 	}
 	return s, nil
-}
-
-// serve answers with what fn gives, as JSON, to those who may do op with the cluster.
-func (a *Admin) serve(op auth.Op, fn func(*side, *http.Request) (any, error)) http.HandlerFunc {
-	return a.answer(func(c *side, r *http.Request) (any, error) {
-		if err := c.admit(r, op); err != nil {
-			return nil, err
-		}
-		return fn(c, r)
-	})
-}
-
-// answer answers with what fn gives, as JSON. fn looks who asks.
-func (a *Admin) answer(fn func(*side, *http.Request) (any, error)) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		ctx, cancel := context.WithTimeout(r.Context(), await.Timeout)
-		defer cancel()
-		r.Body = http.MaxBytesReader(w, r.Body, 1<<20)
-		r = r.WithContext(ctx)
-		c, err := a.seam()
-		var v any
-		if err == nil {
-			v, err = fn(c, r)
-		}
-		if _, none := v.(done); none && err == nil {
-			w.WriteHeader(http.StatusNoContent)
-			return
-		}
-		w.Header().Set("Content-Type", "application/json")
-		if err != nil {
-			auth.RecordDenial(r, err)
-			if errors.As(err, &stranger{}) {
-				w.Header().Set("WWW-Authenticate", `Basic realm="Trine"`)
-			}
-			w.WriteHeader(status(err))
-			v = httpjson.Problem{Error: await.Explain(err), Kind: core.KindOf(err).String()}
-		}
-		e := json.NewEncoder(w)
-		e.SetIndent("", "  ")
-		if err := e.Encode(v); err != nil {
-			a.log.Debug("failed to write HTTP response", "err", err)
-		}
-	}
-}
-
-func status(err error) int {
-	if errors.As(err, &stranger{}) {
-		return http.StatusUnauthorized
-	}
-	return httpjson.Status(err)
 }

@@ -59,12 +59,3 @@ func (a *Admin) transfer(fn func(*bulkapi.API, *monitor.Viewer, http.ResponseWri
 		}
 	}
 }
-
-// authenticate returns the sender of a request. It fails unless the node serves.
-func (a *Admin) authenticate(r *http.Request) (*monitor.Viewer, error) {
-	c, err := a.seam()
-	if err != nil {
-		return nil, err
-	}
-	return c.viewer(r)
-}

@@ -67,18 +67,6 @@ func (a *Admin) refusals(ctx context.Context, c *side, since time.Time) (n int) 
 	return n
 }
 
-// number reads a parameter that is one.
-func number(q url.Values, name string, none int64) (int64, error) {
-	if q.Get(name) == "" {
-		return none, nil
-	}
-	n, err := strconv.ParseInt(q.Get(name), 10, 64)
-	if err != nil {
-		return 0, &core.Error{Op: "parse parameter", Name: name, Kind: core.Invalid, Detail: strconv.Quote(q.Get(name)) + " is not an integer"}
-	}
-	return n, nil
-}
-
 // sameMs is within what time several nodes tell of the same.
 const sameMs = 5000
 

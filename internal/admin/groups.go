@@ -10,9 +10,6 @@ import (
 	"trine/internal/front/monitor"
 )
 
-// done is an answer without a body.
-type done struct{}
-
 func (a *Admin) groups(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
 	all, err := c.survey.Groups(r.Context())
 	if err != nil {
@@ -82,13 +79,6 @@ func (a *Admin) changeGroup(c *side, r *http.Request) (any, error) {
 		return nil, stranger{auth.ErrNoLogin}
 	}
 	return done{}, c.survey.Change(r.Context(), r.URL.Query())
-}
-
-// allows refuses a user who may not do all of something, and remembers that.
-func (s *side) allows(r *http.Request, v *monitor.Viewer, needs ...auth.Need) error {
-	err := s.gate.Check(v.Principal, needs...)
-	auth.RecordDenial(r, err)
-	return err
 }
 
 // RestoreOffsets has a consumer group go on from there: see survey.Restorer.

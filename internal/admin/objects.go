@@ -20,26 +20,6 @@ func (a *Admin) Survey() (*monitor.Survey, error) {
 	return c.survey, nil
 }
 
-// view serves who may see a part of what there is.
-func (a *Admin) view(fn func(*side, *monitor.Viewer, *http.Request) (any, error)) http.HandlerFunc {
-	return a.answer(func(c *side, r *http.Request) (any, error) {
-		v, err := c.viewer(r)
-		if err != nil {
-			return nil, err
-		}
-		return fn(c, v, r)
-	})
-}
-
-// viewer authenticates the caller, who must have one of the management tags.
-func (s *side) viewer(r *http.Request) (*monitor.Viewer, error) {
-	p, err := s.caller(r)
-	if err != nil {
-		return nil, err
-	}
-	return monitor.NewViewer(s.gate, p)
-}
-
 // part answers other nodes alone.
 func (a *Admin) part(c *side, r *http.Request) (any, error) {
 	if !c.nodes.Signed(r) {

@@ -8,7 +8,6 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/httpjson"
 )
 
 // Change asks for another mode; zero fields stay as they are.
@@ -86,8 +85,6 @@ func (a *Admin) alter(c *side, r *http.Request) (any, error) {
 	}
 	return c.health.DescribeStream(r.Context(), s), nil
 }
-
-func decode(r *http.Request, v any) error { return httpjson.Decode(r.Body, v) }
 
 // apply gives the policy p with the change made to it.
 func (ch Change) apply(p core.Policy) (core.Policy, error) {

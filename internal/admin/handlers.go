@@ -1,0 +1,94 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"net/url"
+	"strconv"
+
+	"trine/internal/admin/await"
+	"trine/internal/core"
+	"trine/internal/front/auth"
+	"trine/internal/front/httpjson"
+	"trine/internal/front/monitor"
+)
+
+// done is an answer without a body.
+type done struct{}
+
+// serve answers with what fn gives, as JSON, to those who may do op with the cluster.
+func (a *Admin) serve(op auth.Op, fn func(*side, *http.Request) (any, error)) http.HandlerFunc {
+	return a.answer(func(c *side, r *http.Request) (any, error) {
+		if err := c.admit(r, op); err != nil {
+			return nil, err
+		}
+		return fn(c, r)
+	})
+}
+
+// view serves who may see a part of what there is.
+func (a *Admin) view(fn func(*side, *monitor.Viewer, *http.Request) (any, error)) http.HandlerFunc {
+	return a.answer(func(c *side, r *http.Request) (any, error) {
+		v, err := c.viewer(r)
+		if err != nil {
+			return nil, err
+		}
+		return fn(c, v, r)
+	})
+}
+
+// answer answers with what fn gives, as JSON. fn looks who asks.
+func (a *Admin) answer(fn func(*side, *http.Request) (any, error)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		ctx, cancel := context.WithTimeout(r.Context(), await.Timeout)
+		defer cancel()
+		r.Body = http.MaxBytesReader(w, r.Body, 1<<20)
+		r = r.WithContext(ctx)
+		c, err := a.seam()
+		var v any
+		if err == nil {
+			v, err = fn(c, r)
+		}
+		if _, none := v.(done); none && err == nil {
+			w.WriteHeader(http.StatusNoContent)
+			return
+		}
+		w.Header().Set("Content-Type", "application/json")
+		if err != nil {
+			auth.RecordDenial(r, err)
+			if errors.As(err, &stranger{}) {
+				w.Header().Set("WWW-Authenticate", `Basic realm="Trine"`)
+			}
+			w.WriteHeader(status(err))
+			v = httpjson.Problem{Error: await.Explain(err), Kind: core.KindOf(err).String()}
+		}
+		e := json.NewEncoder(w)
+		e.SetIndent("", "  ")
+		if err := e.Encode(v); err != nil {
+			a.log.Debug("failed to write HTTP response", "err", err)
+		}
+	}
+}
+
+func status(err error) int {
+	if errors.As(err, &stranger{}) {
+		return http.StatusUnauthorized
+	}
+	return httpjson.Status(err)
+}
+
+func decode(r *http.Request, v any) error { return httpjson.Decode(r.Body, v) }
+
+// number reads a parameter that is one.
+func number(q url.Values, name string, none int64) (int64, error) {
+	if q.Get(name) == "" {
+		return none, nil
+	}
+	n, err := strconv.ParseInt(q.Get(name), 10, 64)
+	if err != nil {
+		return 0, &core.Error{Op: "parse parameter", Name: name, Kind: core.Invalid, Detail: strconv.Quote(q.Get(name)) + " is not an integer"}
+	}
+	return n, nil
+}
