@@ -1,6 +1,9 @@
 package rocketclient
 
-import "strconv"
+import (
+	"strconv"
+	"time"
+)
 
 // Request codes.
 const (
@@ -26,4 +29,20 @@ func TopicFields(topic string, queues int) Fields {
 	n := strconv.Itoa(queues)
 	return Fields{"topic": topic, "defaultTopic": "TBW102", "readQueueNums": n, "writeQueueNums": n, "perm": "6",
 		"topicFilterType": "SINGLE_TAG", "topicSysFlag": "0", "order": "false"}
+}
+
+// SendFields returns the fields of a SendMessage request that waits until the message is stored.
+func SendFields(group, topic string, queue int) Fields {
+	return Fields{"producerGroup": group, "topic": topic, "defaultTopic": "TBW102", "defaultTopicQueueNums": "1",
+		"queueId": strconv.Itoa(queue), "sysFlag": "0", "flag": "0",
+		"bornTimestamp": strconv.FormatInt(time.Now().UnixMilli(), 10), "properties": "WAIT\x01true\x02"}
+}
+
+// PullFields returns the fields of a PullMessage request that commits offset, and waits up to suspend for messages.
+func PullFields(group, topic string, queue int, offset int64, suspend time.Duration) Fields {
+	at := strconv.FormatInt(offset, 10)
+	return Fields{"consumerGroup": group, "topic": topic, "queueId": strconv.Itoa(queue), "queueOffset": at, "commitOffset": at,
+		"maxMsgNums": strconv.Itoa(pullBatch), "suspendTimeoutMillis": strconv.FormatInt(suspend.Milliseconds(), 10),
+		"sysFlag":      "7", // commit the offset, wait for messages, and use the subscription in this request
+		"subscription": "*", "expressionType": "TAG", "subVersion": "0"}
 }

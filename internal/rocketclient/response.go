@@ -15,6 +15,17 @@ const (
 	PullOffsetMoved      = 21
 )
 
+// Response codes that a Producer handles.
+const (
+	systemError         = 1
+	flushDiskTimeout    = 10
+	slaveNotAvailable   = 11
+	flushSlaveTimeout   = 12
+	serviceNotAvailable = 14
+	noPermission        = 16
+	topicNotExist       = 17
+)
+
 // Response is a server's response to a request.
 type Response struct {
 	Code   int
