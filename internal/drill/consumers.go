@@ -5,10 +5,9 @@ import (
 	"fmt"
 	"time"
 
-	rocketmq "github.com/apache/rocketmq-client-go/v2"
-	"github.com/apache/rocketmq-client-go/v2/consumer"
-	"github.com/apache/rocketmq-client-go/v2/primitive"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"trine/internal/rocketclient"
 )
 
 // fetchMaxWait is the default of Kafka's Java consumer. With requestMax, a fetch times out after 1.5 s.
@@ -60,38 +59,19 @@ func (k *kafkaLoad) groupTimeouts() []kgo.Opt {
 	return []kgo.Opt{kgo.SessionTimeout(k.p.groupTimeout), kgo.RebalanceTimeout(k.p.groupTimeout), kgo.HeartbeatInterval(time.Second)}
 }
 
-// subscribe starts a push consumer that passes the topic's messages to handle, from the first one on.
-func (r *rocketLoad) subscribe(group string, handle func(*primitive.MessageExt), opts ...consumer.Option) (rocketmq.PushConsumer, error) {
-	c, err := rocketmq.NewPushConsumer(append(opts, consumer.WithNameServer(r.servers()), consumer.WithGroupName(group),
-		consumer.WithInstance(group), consumer.WithConsumeFromWhere(consumer.ConsumeFromFirstOffset))...)
-	if err != nil {
-		return nil, err
-	}
-	err = c.Subscribe(r.topic, consumer.MessageSelector{},
-		func(_ context.Context, ms ...*primitive.MessageExt) (consumer.ConsumeResult, error) {
-			for _, m := range ms {
-				handle(m)
-			}
-			return consumer.ConsumeSuccess, nil
-		})
-	if err != nil {
-		return nil, err
-	}
-	return c, c.Start()
-}
-
-// startConsumer starts a push consumer that reads during the load, and waits for its first message.
+// startConsumer starts a consumer that reads during the load, and waits for its first message.
 func (r *rocketLoad) startConsumer(ctx context.Context) error {
 	waiting, received := context.WithCancel(ctx)
 	defer received()
-	c, err := r.subscribe("live"+r.p.id, func(m *primitive.MessageExt) {
+	config := rocketclient.ConsumerConfig{Config: r.config("live" + r.p.id)}
+	stop, err := r.library().subscribe(config, func(m rocketclient.Message) {
 		received()
 		r.p.ledger.Came(liveConsumer, m.Body)
 	})
 	if err != nil {
 		return err
 	}
-	r.consumer = c
+	r.stopConsumer = stop
 	if <-waiting.Done(); ctx.Err() != nil {
 		return fmt.Errorf("wait for the consumer's first message: %w", ctx.Err())
 	}

@@ -32,7 +32,8 @@ type Options struct {
 	Topology       Topology      // for partial faults
 	MetadataLeader bool          // partial faults break the node that leads the metadata
 
-	broker string // the peer's name
+	broker string        // the peer's name
+	rocket rocketLibrary // set by tests
 }
 
 // Run carries out all series, one after the other. A cluster is used for several, and

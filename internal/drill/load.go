@@ -18,6 +18,7 @@ type plan struct {
 	consumers bool // a consumer reads during the load, as the ledger's reader liveConsumer
 	cluster   Cluster
 	ledger    *Ledger
+	rocket    rocketLibrary // nil: builtinRocket
 
 	flush        bool          // Kafka topics flush each batch
 	groupTimeout time.Duration // session and rebalance timeout of Kafka groups; 0: the workload's default

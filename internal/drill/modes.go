@@ -166,7 +166,7 @@ var Modes = []Mode{
 	{Name: "amqp-defaults", Says: "like amqp-quorum, with the default settings of amqp091-go", Copies: 3, Queue: true,
 		Patient: true,
 		open:    func() workload { return &amqpLoad{kind: "quorum", defaults: true} }},
-	{Name: "rocket-defaults", Says: "like rocket-dledger, with the default settings of rocketmq-client-go", Copies: 3,
+	{Name: "rocket-defaults", Says: "like rocket-dledger, with the default timeouts of rocketmq-client-go", Copies: 3,
 		MayRepeat: true, MayReorder: true, Patient: true, groups: clientGroup,
 		open: func() workload { return &rocketLoad{mode: "dledger", defaults: true} }},
 	{Name: "amqp-quorum-dead", Says: "like amqp-quorum, with clients connected to the failing node", Copies: 3, Queue: true,

@@ -17,8 +17,8 @@ func TestClientsContinueDuringPartialFaults(t *testing.T) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	for i, o := range []Options{
-		{Faults: []string{"disk-stall"}, MetadataLeader: true, Modes: []string{"kafka-insync", "kafka-acks0", "amqp-mirrored"}},
-		{Faults: []string{"cut-one-way"}, Modes: []string{"kafka-insync", "amqp-mirrored", "rocket-dledger"}},
+		{Faults: []string{"disk-stall"}, MetadataLeader: true, Modes: []string{"kafka-insync", "kafka-acks0", "amqp-mirrored", "rocket-dledger"}},
+		{Faults: []string{"cut-one-way"}, Modes: []string{"kafka-insync", "amqp-mirrored", "rocket-dledger"}, rocket: apacheRocket{}},
 		{Faults: []string{"zone-loss"}, Topology: Topology{Nodes: 6, Zones: 3}, Modes: []string{"amqp-quorum"}},
 	} {
 		o.Program, o.Rate, o.Runs = program, 20*len(o.Modes), 1

@@ -32,7 +32,7 @@ func TestABrokerIsDrilledThroughItsProgram(t *testing.T) {
 		t.Fatal(err)
 	}
 	alone(t)
-	o := Options{Peer: peer, Faults: []string{"kill"}, Rate: 300, Runs: 1,
+	o := Options{Peer: peer, Faults: []string{"kill"}, Rate: 300, Runs: 1, rocket: apacheRocket{},
 		Keep: t.TempDir(), Said: func(line string) { t.Log(line) },
 		Address: fmt.Sprintf("127.%d.%d.100", 100+os.Getpid()/250%100, 1+os.Getpid()%250)}
 	for _, mode := range []string{"kafka-insync", "rocket-masters"} {

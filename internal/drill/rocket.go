@@ -5,29 +5,22 @@ import (
 	"errors"
 	"fmt"
 	"sync"
-	"sync/atomic"
 	"time"
-
-	rocketmq "github.com/apache/rocketmq-client-go/v2"
-	"github.com/apache/rocketmq-client-go/v2/primitive"
-	"github.com/apache/rocketmq-client-go/v2/producer"
-	"github.com/apache/rocketmq-client-go/v2/rlog"
 
 	"trine/internal/rocketclient"
 )
 
-// rocketLoad is a producer used by many senders, each waiting for its answer, and a
-// push consumer that reads back.
+// rocketLoad is a producer that many senders share, each waiting for its response, and a consumer that reads back.
 type rocketLoad struct {
 	mode     string
-	defaults bool // the client's own
+	defaults bool // sends have the client's default timeout instead of requestMax
 
-	p        *plan
-	topic    string
-	consumer rocketmq.PushConsumer // nil unless one reads during the load
+	p            *plan
+	topic        string
+	stopConsumer func() // nil unless one reads during the load
 
 	mu       sync.RWMutex
-	producer rocketmq.Producer
+	producer rocketProducer
 	made     int   // producers
 	at       []int // the nodes whose NameServers new clients use; nil: those of the plan
 }
@@ -39,26 +32,7 @@ const (
 	sendersMax = 512
 )
 
-// onward gives each try of a message another broker than the last. The client's own
-// selectors do not: it forgets which broker failed, so that among many senders all tries
-// of a message may meet the one that is away.
-type onward struct{ turn atomic.Uint32 }
-
-func (o *onward) Select(m *primitive.Message, queues []*primitive.MessageQueue, _ string) *primitive.MessageQueue {
-	last, turn := m.Queue, int(o.turn.Add(1))
-	for i := range queues {
-		m.Queue = queues[(turn+i)%len(queues)]
-		if last == nil || m.Queue.BrokerName != last.BrokerName {
-			break
-		}
-	}
-	return m.Queue
-}
-
-var quietLog = sync.OnceFunc(func() { rlog.SetLogLevel("fatal") })
-
 func (r *rocketLoad) prepare(ctx context.Context, p *plan) error {
-	quietLog()
 	if err := r.arrange(ctx, p); err != nil {
 		return err
 	}
@@ -108,27 +82,18 @@ func createTopic(ctx context.Context, at, name string) error {
 // connect makes a producer that has sent something.
 func (r *rocketLoad) connect(ctx context.Context) error {
 	r.made++
-	name := fmt.Sprintf("p%s-%d", r.p.id, r.made)
-	opts := []producer.Option{producer.WithNameServer(r.servers()), producer.WithGroupName(name),
-		producer.WithInstanceName(name)}
-	if !r.defaults {
-		opts = append(opts, producer.WithSendMsgTimeout(requestMax), producer.WithQueueSelector(&onward{}))
-	}
-	p, err := rocketmq.NewProducer(opts...)
+	p, err := r.library().newProducer(r.config(fmt.Sprintf("p%s-%d", r.p.id, r.made)), r.defaults)
 	if err != nil {
 		return err
 	}
 	r.producer = p
-	if err := r.producer.Start(); err != nil {
-		return err
-	}
 	for {
-		res, err := r.producer.SendSync(ctx, primitive.NewMessage(r.topic, []byte("warm up")))
-		if err == nil && res.Status == primitive.SendOK {
+		res, err := r.producer.Send(ctx, []byte("warm up"))
+		if err == nil && res.Status == "" {
 			return nil
 		}
 		if ctx.Err() != nil {
-			return fmt.Errorf("send the first message (result %v): %w", res, errors.Join(err, ctx.Err()))
+			return fmt.Errorf("send the first message (status %q): %w", res.Status, errors.Join(err, ctx.Err()))
 		}
 		sleep(ctx, 100*time.Millisecond)
 	}
@@ -152,11 +117,11 @@ func (r *rocketLoad) home(ctx context.Context) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	_ = r.producer.Shutdown() // it is not used again
+	r.producer.Close()
 	return r.connect(ctx)
 }
 
-func (r *rocketLoad) servers() (at primitive.NamesrvAddr) {
+func (r *rocketLoad) servers() (at []string) {
 	nodes := r.at
 	if nodes == nil {
 		nodes = r.p.at
@@ -189,24 +154,20 @@ func (r *rocketLoad) load(ctx, within context.Context) {
 
 func (r *rocketLoad) send(ctx context.Context, sender int) {
 	seq, body := r.p.ledger.Next(sender)
-	if !r.defaults { // the client itself has no setting for it: it waits 3 s
+	if !r.defaults { // by default, each attempt can take 3 s
 		short, cancel := context.WithTimeout(ctx, requestMax)
 		defer cancel()
 		ctx = short
 	}
 	r.mu.RLock()
-	res, err := r.producer.SendSync(ctx, primitive.NewMessage(r.topic, body))
+	res, err := r.producer.Send(ctx, body)
 	r.mu.RUnlock()
-	if err == nil && res.Status != primitive.SendOK {
-		if soft := statuses[res.Status]; soft != "" {
-			r.p.ledger.Soft(sender, seq, soft)
-			return
-		}
-		err = fmt.Errorf("send failed with status %d", res.Status)
+	if err == nil && res.Status != "" {
+		r.p.ledger.Soft(sender, seq, res.Status)
+		return
 	}
 	if err == nil {
-		q := res.MessageQueue
-		r.p.ledger.Place(sender, seq, fmt.Sprint(r.topic, "/", q.BrokerName, "/", q.QueueId), res.QueueOffset)
+		r.p.ledger.Place(sender, seq, r.topic+"/"+res.Queue.String(), res.Offset)
 	}
 	r.p.ledger.Told(sender, seq, err, false)
 	if err != nil {
@@ -214,26 +175,23 @@ func (r *rocketLoad) send(ctx context.Context, sender int) {
 	}
 }
 
-// statuses are RocketMQ's soft answers: the master has the message.
-var statuses = map[primitive.SendStatus]string{primitive.SendFlushDiskTimeout: "FLUSH_DISK_TIMEOUT",
-	primitive.SendFlushSlaveTimeout: "FLUSH_SLAVE_TIMEOUT", primitive.SendSlaveNotAvailable: "SLAVE_NOT_AVAILABLE"}
-
 func (r *rocketLoad) drain(ctx context.Context) error {
-	c, err := r.subscribe("c"+r.p.id, func(m *primitive.MessageExt) {
-		r.p.ledger.Read(m.Body, fmt.Sprint(m.Queue.BrokerName, "/", m.Queue.QueueId), m.QueueOffset, false)
+	stop, err := r.library().subscribe(r.readBackConfig("c"+r.p.id), func(m rocketclient.Message) {
+		r.p.ledger.Read(m.Body, m.Queue.String(), m.Offset, false)
 	})
 	if err != nil {
 		return err
 	}
+	defer stop()
 	quiet(ctx, r.p.ledger, 1500*time.Millisecond)
-	return c.Shutdown()
+	return nil
 }
 
 func (r *rocketLoad) close() {
-	if r.consumer != nil {
-		_ = r.consumer.Shutdown() // it is not used again
+	if r.stopConsumer != nil {
+		r.stopConsumer()
 	}
 	if r.producer != nil {
-		_ = r.producer.Shutdown() // it is not used again
+		r.producer.Close()
 	}
 }

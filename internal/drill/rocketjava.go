@@ -177,7 +177,6 @@ func (j *javaLoad) drain(ctx context.Context) error {
 	if j.p.ledger.Missing() == 0 {
 		return nil
 	}
-	quietLog()
 	return j.rocketLoad.drain(ctx)
 }
 

@@ -2,7 +2,6 @@ package drill
 
 import (
 	"context"
-	"encoding/binary"
 	"fmt"
 	"regexp"
 	"sync/atomic"
@@ -14,8 +13,8 @@ import (
 // masterAddress finds the master in a route, whose numeric keys may lack quotes.
 var masterAddress = regexp.MustCompile(`[{,]"?0"?:"([^"]+)"`)
 
-// rocketPullLoad is a synchronous producer and a pull consumer of one queue in a DLedger group. They use rocketclient,
-// and look up the route again after each error or empty pull. The producer does not resend messages.
+// rocketPullLoad is a synchronous producer and a pull consumer of one queue in a DLedger group. Unlike the clients
+// of rocketLoad, they look up the route again after each error or empty pull. The producer does not resend messages.
 type rocketPullLoad struct {
 	p            *plan
 	topic        string
@@ -99,9 +98,7 @@ func (r *rocketPullLoad) load(ctx, _ context.Context) {
 		defer stop()
 		paced(sending, r.p.rate, func() {
 			seq, body := r.p.ledger.Next(0)
-			_, err = call(requestMax, rocketclient.SendMessage, rocketclient.Fields{"producerGroup": "drill", "topic": r.topic,
-				"defaultTopic": "TBW102", "defaultTopicQueueNums": "1", "queueId": "0", "sysFlag": "0", "flag": "0",
-				"bornTimestamp": fmt.Sprint(time.Now().UnixMilli()), "properties": "WAIT\x01true\x02"}, body)
+			_, err = call(requestMax, rocketclient.SendMessage, rocketclient.SendFields("drill", r.topic, 0), body)
 			if err != nil { // the outcome stays unknown
 				stop()
 				return
@@ -117,17 +114,14 @@ func (r *rocketPullLoad) startReader(group string, handle func(body []byte, offs
 	var next int64
 	pull := func(ctx context.Context, master string, call rocketCall) error {
 		for {
-			response, err := call(fetchMaxWait+requestMax, rocketclient.PullMessage, rocketclient.Fields{"consumerGroup": group,
-				"topic": r.topic, "queueId": "0", "queueOffset": fmt.Sprint(next), "commitOffset": fmt.Sprint(next),
-				"maxMsgNums": "32", "suspendTimeoutMillis": fmt.Sprint(fetchMaxWait.Milliseconds()),
-				"sysFlag":      "7", // commit the offset, wait for messages, and use the subscription in this request
-				"subscription": "*", "expressionType": "TAG", "subVersion": "0"}, nil)
+			response, err := call(fetchMaxWait+requestMax, rocketclient.PullMessage,
+				rocketclient.PullFields(group, r.topic, 0, next, fetchMaxWait), nil)
 			switch response.Code {
 			case rocketclient.PullNotFound, rocketclient.PullRetryImmediately, rocketclient.PullOffsetMoved:
 				response.Body, err = nil, nil
 			}
 			if err == nil {
-				err = eachRocketMessage(response.Body, handle)
+				err = rocketclient.EachMessage(response.Body, handle)
 			}
 			if err != nil {
 				return err
@@ -145,23 +139,6 @@ func (r *rocketPullLoad) startReader(group string, handle func(body []byte, offs
 	return background(func(ctx context.Context) {
 		r.each(ctx, func(master string, call rocketCall) error { return pull(ctx, master, call) })
 	})
-}
-
-// eachRocketMessage decodes the messages of a pull response. Their hosts must have IPv4 addresses.
-func eachRocketMessage(b []byte, handle func(body []byte, offset int64)) error {
-	const offsetAt, bodyAt = 20, 88
-	for len(b) > 0 {
-		if len(b) < bodyAt {
-			return fmt.Errorf("invalid pull response: message of %d bytes", len(b))
-		}
-		size, bodySize := int(binary.BigEndian.Uint32(b)), int(binary.BigEndian.Uint32(b[bodyAt-4:]))
-		if size > len(b) || bodyAt+bodySize > size {
-			return fmt.Errorf("invalid pull response: message of %d bytes with a body of %d bytes in %d bytes", size, bodySize, len(b))
-		}
-		handle(b[bodyAt:bodyAt+bodySize], int64(binary.BigEndian.Uint64(b[offsetAt:])))
-		b = b[size:]
-	}
-	return nil
 }
 
 func (r *rocketPullLoad) drain(ctx context.Context) error {

@@ -122,7 +122,7 @@ func (s *series) prepare(ctx context.Context, id string) error {
 		t := &track{m: m, w: m.open(), res: Result{Broker: s.o.broker, Mode: m.Name, Fault: s.fault,
 			Rate: rate, Layout: s.f.layout(s.o, s.fault)}}
 		t.p = &plan{id: fmt.Sprintf("%s-%02d", id, i+1), leader: s.seats.leader, target: s.seats.target,
-			at: s.seats.at(m.Dead), groups: s.f.groups(m, s.seats, s.o.Topology), rate: rate, cluster: s.c,
+			at: s.seats.at(m.Dead), groups: s.f.groups(m, s.seats, s.o.Topology), rate: rate, cluster: s.c, rocket: s.o.rocket,
 			topology: s.o.Topology, replicas: s.o.Topology.replicas(), consumers: faultNamed(s.fault).Partial}
 		t.p.ledger = NewLedger(t.p.id)
 		if t.p.consumers {

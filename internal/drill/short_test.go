@@ -30,7 +30,8 @@ func alone(t *testing.T) {
 }
 
 // TestShortSelectionKeepsItsPromises breaks real processes: each protocol, both kinds
-// of replication, and what the power cut leaves.
+// of replication, and what the power cut leaves. The quick tier uses the built-in RocketMQ client,
+// and the full tier uses Apache's.
 func TestShortSelectionKeepsItsPromises(t *testing.T) {
 	tier.Slow(t)
 	program := broker(t)
@@ -47,6 +48,7 @@ func TestShortSelectionKeepsItsPromises(t *testing.T) {
 	}) {
 		rs, err := Run(t.Context(), Options{Program: program, Modes: strings.Split(c.modes, ","),
 			Faults: strings.Split(c.faults, ","), Rate: 1000, Runs: 1, Keep: t.TempDir(),
+			rocket:  tier.Pick[rocketLibrary](builtinRocket{}, apacheRocket{}),
 			Address: fmt.Sprintf("127.%d.%d.0", 100+os.Getpid()/250%100, 1+os.Getpid()%250),
 			Said:    func(line string) { t.Log(line) }})
 		if err != nil {

@@ -60,7 +60,7 @@ func (s *Sites) addProtocol(l *SiteLoad, name string, streams, rate int, clients
 	ledger := NewLedger(name)
 	ledger.start, ledger.size = l.start, siteMessageBytes
 	p := &plan{id: fmt.Sprint(name, l.start.UnixNano()), at: firstNodes(2 * s.o.Nodes), rate: rate,
-		cluster: bothSites{s.primary.local, s.standby.local}, ledger: ledger}
+		cluster: bothSites{s.primary.local, s.standby.local}, ledger: ledger, rocket: s.o.rocket}
 	l.protocols = append(l.protocols, &protocolLoad{clients(p), name, streams, ledger})
 }
 

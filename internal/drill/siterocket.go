@@ -4,11 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
-
-	"github.com/apache/rocketmq-client-go/v2/consumer"
-	"github.com/apache/rocketmq-client-go/v2/primitive"
 
 	"trine/internal/rocketclient"
 )
@@ -28,7 +24,6 @@ type siteRocket struct {
 }
 
 func newSiteRocket(p *plan, sites bothSites, queues int) *siteRocket {
-	quietLog()
 	return &siteRocket{rocketLoad: rocketLoad{p: p, topic: sitePrefix + "rocketmq"}, sites: sites, queues: queues}
 }
 
@@ -43,7 +38,7 @@ func (r *siteRocket) create(ctx context.Context, primary *site) error {
 }
 
 // connect creates a producer that uses the NameServers of the primary. It selects them by their health checks, as a
-// load balancer would, because the Go client waits 6 s for each NameServer that resets its connection.
+// load balancer would, because Apache's Go client waits 6 s for each NameServer that resets its connection.
 func (r *siteRocket) connect(ctx context.Context) error {
 	return poll(ctx, "connect to the primary", func() error {
 		attempt, cancel := context.WithTimeout(ctx, requestMax)
@@ -53,7 +48,7 @@ func (r *siteRocket) connect(ctx context.Context) error {
 		}
 		err := r.rocketLoad.connect(attempt)
 		if err != nil && r.producer != nil {
-			_ = r.producer.Shutdown() // it is not used again
+			r.producer.Close()
 		}
 		return err
 	})
@@ -64,7 +59,7 @@ func (r *siteRocket) load(ctx, within context.Context) {
 	r.rocketLoad.load(ctx, within)
 }
 
-// followPrimary replaces the producer when all its sends fail. The Go client would otherwise keep the routes of the
+// followPrimary replaces the producer when all its sends fail. It would otherwise keep the routes of the
 // former primary until its next refresh, up to 30 s later.
 func (r *siteRocket) followPrimary(ctx context.Context) {
 	const failingMax = 100 * time.Millisecond
@@ -73,8 +68,8 @@ func (r *siteRocket) followPrimary(ctx context.Context) {
 			continue
 		}
 		r.mu.Lock()
-		_ = r.producer.Shutdown() // it is not used again
-		_ = r.connect(ctx)        // after an error, sends fail and cause another attempt
+		r.producer.Close()
+		_ = r.connect(ctx) // after an error, sends fail and cause another attempt
 		r.mu.Unlock()
 		sleep(ctx, requestMax) // the sends that waited for the lock can still time out
 	}
@@ -83,14 +78,8 @@ func (r *siteRocket) followPrimary(ctx context.Context) {
 func (r *siteRocket) readBack(from *site) (*receipts, func(), error) {
 	r.readers++
 	read, reader := newReceipts(r.p.ledger), rocketLoad{p: r.p.only(from), topic: r.topic}
-	var seen sync.Map // the client can deliver an offset twice while it assigns the queues
-	c, err := reader.subscribe(fmt.Sprint("reader-", r.p.id, "-", r.readers), func(m *primitive.MessageExt) {
-		if _, again := seen.LoadOrStore(fmt.Sprint(m.Queue, m.QueueOffset), true); !again {
-			read.add(m.Body)
-		}
-	}, consumer.WithPullBatchSize(readBatch), consumer.WithConsumeMessageBatchMaxSize(readBatch), consumer.WithPullInterval(readInterval))
-	if err != nil {
-		return nil, nil, err
-	}
-	return read, func() { _ = c.Shutdown() }, nil // it is not used again
+	config := reader.readBackConfig(fmt.Sprint("reader-", r.p.id, "-", r.readers))
+	config.Batch, config.PullInterval = readBatch, readInterval
+	stop, err := r.library().subscribe(config, func(m rocketclient.Message) { read.add(m.Body) })
+	return read, stop, err
 }

@@ -24,6 +24,8 @@ type SiteOptions struct {
 	Streams   int           `json:"streams"` // queues and partitions of all protocols together
 	Rate      int           `json:"rate"`    // messages per second, spread evenly over the streams
 	RoundTrip time.Duration `json:"round_trip_ns"`
+
+	rocket rocketLibrary // set by tests
 }
 
 const (

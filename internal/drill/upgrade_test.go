@@ -74,7 +74,7 @@ func upgraded(t *testing.T, commit string, knows int) {
 	older, program := release(t, commit), broker(t)
 	alone(t)
 	t.Setenv("GOMAXPROCS", "8") // upgraded nodes have several bulk connections to each other, but one to older nodes
-	rs, err := Run(t.Context(), Options{Program: program, Older: older,
+	rs, err := Run(t.Context(), Options{Program: program, Older: older, rocket: apacheRocket{},
 		Modes:  []string{"kafka-insync", "kafka-majority", "amqp-quorum", "amqp-mirrored", "rocket-sync"},
 		Faults: []string{"upgrade", "upgrade", "downgrade", "upgrade", "upgrade"}, Rate: 600, Runs: 1, Keep: t.TempDir(),
 		Address: fmt.Sprintf("127.%d.%d.0", 100+os.Getpid()/250%100, 1+os.Getpid()%250),

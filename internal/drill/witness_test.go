@@ -84,7 +84,7 @@ func TestTwoNodesAndAWitnessGoOnWithoutAnyOne(t *testing.T) {
 	for name, w := range modes {
 		id := fmt.Sprintf("%s-%d", name, os.Getpid())
 		p := &plan{id: id, leader: 1, target: 1, at: []int{2, 1}, groups: []int{1, 2}, rate: 150,
-			replicas: 2, cluster: c, ledger: NewLedger(id)}
+			replicas: 2, cluster: c, ledger: NewLedger(id), rocket: apacheRocket{}}
 		plans[name] = p
 		ready, cancel := context.WithTimeout(t.Context(), readyMax)
 		if err := w.prepare(ready, p); err != nil {
