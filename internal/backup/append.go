@@ -28,7 +28,7 @@ func (r *restoring) batches(ctx context.Context, st *staged, data []byte) error 
 		if err != nil {
 			return err
 		}
-		if b, err = r.convert(st, b); err != nil {
+		if b, err = r.renewOffsets(st, b); err != nil {
 			return err
 		}
 		producer := convert.RestoredPlain + r.producer

@@ -9,43 +9,13 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"trine/internal/core"
-	"trine/internal/core/record"
 	"trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
 )
 
-// Some documents and records name what is another in this cluster: streams by their ids, nodes,
+// Some documents name what is another in this cluster: streams by their ids, nodes,
 // revisions. Here they are changed; fields that are not looked at stay as they are.
-
-const unpackedMost = record.UnpackedMax
-
-// convert changes a batch of Kafka's consumers' offsets: who the members of groups are is not known
-// here, and epochs of leaders count anew.
-func (r *restoring) convert(st *staged, b []byte) ([]byte, error) {
-	if !strings.HasPrefix(st.to, consumerOffsets) {
-		return b, nil
-	}
-	b, err := r.coder.Filter(b, unpackedMost, func(_ core.Offset, rec *core.Record) bool {
-		return len(rec.Key) >= 2 && rec.Key[0] == 0 && rec.Key[1] <= 1 // an offset
-	})
-	if err != nil {
-		return nil, err
-	}
-	now := int64(stamp())
-	b, _, err = r.coder.Rewrite(b, unpackedMost, 0, unpackedMost, func(rec *core.Record) bool {
-		var v kmsg.OffsetCommitValue
-		if v.ReadFrom(rec.Value) != nil {
-			return false
-		}
-		v.LeaderEpoch, v.CommitTimestamp = -1, now // it is kept for as long as if it were committed now
-		rec.Value = v.AppendTo(nil)
-		return true
-	})
-	return b, err
-}
 
 // documents converts an archive's documents to changes of the catalog.
 type documents struct {

@@ -4,45 +4,41 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/binary"
 	"maps"
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"trine/internal/core"
 	"trine/internal/core/record"
+	"trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
 )
 
 // The offsets of consumer groups are stored in streams that cover all topics. An empty cluster gets Kafka's streams
 // as they were. In every other case, the offsets in the restored topics are picked out and become pending with the
-// commit: see pending.go.
+// commit: see pending.go. Each protocol decodes and converts its own records: see interop.Backup.
 
 // positions reports whether a stream has those of consumer groups.
 func positions(stream string) bool {
 	return strings.HasPrefix(stream, consumerOffsets) || strings.HasPrefix(stream, shareStates) || stream == rocketOffsets
 }
 
-// rocketEnd stands behind each part of a key of rocketOffsets: group, topic, broker group, queue.
-const rocketEnd = "\x00"
-
-// readBy gives the topic that a record of positions is about, and the group; false: it is about something else.
-func readBy(stream string, key []byte) (topic thing, group string, ok bool) {
+// topicOf returns the topic of an offset in consumerOffsets or rocketOffsets. It reports false for other records.
+func topicOf(stream string, key []byte) (thing, bool) {
+	p := kafka
 	if stream == rocketOffsets {
-		if parts := strings.SplitN(string(key), rocketEnd, 3); len(parts) == 3 {
-			return thing{rocketMQ, "topic", "", parts[1]}, parts[0], true
-		}
-		return topic, "", false
+		p = rocketMQ
 	}
-	k, ok := kafkaKey(key)
-	return thing{kafka, "topic", "", k.Topic}, k.Group, ok
+	o, ok := interop.Find(p).Backup.DecodeOffset(stream, key, nil)
+	return thing{p, "topic", "", o.Topic}, ok
 }
 
-func kafkaKey(key []byte) (k kmsg.OffsetCommitKey, ok bool) {
-	ok = len(key) >= 2 && binary.BigEndian.Uint16(key) <= 1 && k.ReadFrom(key) == nil // else a group's members
-	return k, ok
+// renewOffsets adapts a batch to this cluster if its stream has the offsets of Kafka's consumer groups.
+func (r *restoring) renewOffsets(st *staged, batch []byte) ([]byte, error) {
+	if !strings.HasPrefix(st.to, consumerOffsets) {
+		return batch, nil
+	}
+	return interop.Find(kafka).Backup.RenewOffsets(&r.coder, batch, stamp())
 }
 
 // takesPosition reports whether a record of positions is wanted.
@@ -50,28 +46,28 @@ func (c *Choice) takesPosition(stream string, key []byte) bool {
 	if c.All() || strings.HasPrefix(stream, shareStates) { // which topic it is about is known at the end
 		return true
 	}
-	topic, _, ok := readBy(stream, key)
+	topic, ok := topicOf(stream, key)
 	return ok && c.takes(topic)
 }
 
 // gathered are the positions that are restored one by one.
 type gathered struct {
-	rocket   map[string][]byte                    // the last value of each key
-	kafka    map[string]map[kafkaPart]groupOffset // by group
-	shares   map[string]map[sharePart]core.Offset // of share groups
-	restored map[thing]bool                       // the topics; true if one replaces an existing topic
-	obsolete []string                             // the keys that rocketOffsets now has in replaced topics
+	rocket   map[string][]byte              // the last value of each key
+	kafka    map[groupPartition]groupOffset // of consumer groups and share groups
+	restored map[thing]bool                 // the topics; true if one replaces an existing topic
+	obsolete []string                       // the keys that rocketOffsets now has in replaced topics
 }
 
-type kafkaPart struct {
-	topic string
-	part  int32
+// groupPartition identifies the offset of a Kafka group. That of a share group has a topicID instead of a topic.
+type groupPartition struct {
+	group, topic, topicID string
+	partition             int32
 }
 
 // gather takes in batches of positions.
 func (r *restoring) gather(stream string, batches [][]byte) error {
 	for _, b := range batches {
-		if err := r.coder.Each(b, unpackedMost, func(_ core.Offset, rec *core.Record) bool {
+		if err := r.coder.Each(b, record.UnpackedMax, func(_ core.Offset, rec *core.Record) bool {
 			if r.wish.takesPosition(stream, rec.Key) {
 				r.position(stream, rec)
 			}
@@ -83,39 +79,26 @@ func (r *restoring) gather(stream string, batches [][]byte) error {
 	return nil
 }
 
+// position applies one record to the gathered offsets.
 func (r *restoring) position(stream string, rec *core.Record) {
-	if strings.HasPrefix(stream, shareStates) {
-		r.at.share(rec)
-		return
-	}
 	if stream == rocketOffsets {
-		key := string(rec.Key)
-		if topic, group, ok := readBy(stream, rec.Key); ok && r.wish.As != "" {
-			key = group + rocketEnd + r.wish.As + strings.TrimPrefix(key, group+rocketEnd+topic.name)
-		}
+		key := interop.Find(rocketMQ).Backup.RekeyOffset(string(rec.Key), r.wish.As, nil) // logs are numbered in the commit
 		if delete(r.at.rocket, key); len(rec.Value) > 0 {
 			r.at.rocket[key] = bytes.Clone(rec.Value)
 		}
 		return
 	}
-	k, ok := kafkaKey(rec.Key)
+	o, ok := interop.Find(kafka).Backup.DecodeOffset(stream, rec.Key, rec.Value)
 	if !ok {
 		return
 	}
-	at := kafkaPart{cmp.Or(r.wish.As, k.Topic), k.Partition}
-	var v kmsg.OffsetCommitValue
-	if len(rec.Value) == 0 || v.ReadFrom(rec.Value) != nil {
-		delete(r.at.kafka[k.Group], at)
-		return
+	if o.TopicID == "" {
+		o.Topic = cmp.Or(r.wish.As, o.Topic)
 	}
-	r.at.set(k.Group, groupOffset{Topic: at.topic, Partition: at.part, Offset: core.Offset(v.Offset), Metadata: v.Metadata})
-}
-
-func (at *gathered) set(group string, o groupOffset) {
-	if at.kafka[group] == nil {
-		at.kafka[group] = map[kafkaPart]groupOffset{}
+	at := groupPartition{o.Group, o.Topic, o.TopicID, o.Partition}
+	if delete(r.at.kafka, at); !o.Deleted {
+		r.at.kafka[at] = groupOffset{Topic: o.Topic, Partition: o.Partition, Offset: o.Offset, Metadata: o.Metadata}
 	}
-	at.kafka[group][kafkaPart{o.Topic, o.Partition}] = o
 }
 
 // findReplaced determines which topics the restore replaces, and which offsets groups have in them. These offsets
@@ -144,9 +127,10 @@ func (r *restoring) findReplaced(ctx context.Context) error {
 	}
 	keys, err := r.replacedKeys(ctx, consumerOffsets)
 	for _, key := range keys {
-		k, _ := kafkaKey([]byte(key))
-		if _, known := r.at.kafka[k.Group][kafkaPart{k.Topic, k.Partition}]; !known {
-			r.at.set(k.Group, groupOffset{Topic: k.Topic, Partition: k.Partition, Offset: noOffset})
+		o, _ := interop.Find(kafka).Backup.DecodeOffset(consumerOffsets, []byte(key), nil)
+		at := groupPartition{group: o.Group, topic: o.Topic, partition: o.Partition}
+		if _, known := r.at.kafka[at]; !known {
+			r.at.kafka[at] = groupOffset{Topic: o.Topic, Partition: o.Partition, Offset: noOffset}
 		}
 	}
 	return err
@@ -169,7 +153,7 @@ func (r *restoring) replacedKeys(ctx context.Context, prefix string) ([]string, 
 			continue
 		}
 		if err := r.eachRecord(ctx, st.ID, func(rec *core.Record) {
-			if topic, _, ok := readBy(st.Name, rec.Key); ok && r.at.restored[topic] && len(rec.Value) > 0 {
+			if topic, ok := topicOf(st.Name, rec.Key); ok && r.at.restored[topic] && len(rec.Value) > 0 {
 				keys[string(rec.Key)] = true
 			} else {
 				delete(keys, string(rec.Key))
@@ -201,7 +185,7 @@ func (r *restoring) eachRecord(ctx context.Context, id core.StreamID, visit func
 		for _, b := range a.Batches {
 			h, err := record.Parse(b)
 			if err == nil && !h.Control() {
-				err = r.coder.Each(b, unpackedMost, func(_ core.Offset, rec *core.Record) bool { visit(rec); return true })
+				err = r.coder.Each(b, record.UnpackedMax, func(_ core.Offset, rec *core.Record) bool { visit(rec); return true })
 			}
 			if err != nil {
 				return err
@@ -215,25 +199,19 @@ func (r *restoring) eachRecord(ctx context.Context, id core.StreamID, visit func
 // pendingOffsets returns the changes that record the offsets to apply after the commit. Call it after convert.
 func (d *documents) pendingOffsets() (cs []core.Change) {
 	groups := map[string]*pending{}
-	add := func(group string, o groupOffset) {
-		if groups[group] == nil {
-			groups[group] = &pending{}
+	for at, o := range d.at.kafka {
+		_, restored := d.at.restored[thing{kafka, "topic", "", at.topic}]
+		if at.topicID != "" { // a restored topic has a new ID
+			t, known := d.topics[at.topicID]
+			o.Topic, o.TopicID, restored = t.name, t.id, known && o.Offset >= 0
 		}
-		groups[group].Offsets = append(groups[group].Offsets, o)
-	}
-	for group, offsets := range d.at.kafka {
-		for _, o := range offsets {
-			if _, restored := d.at.restored[thing{kafka, "topic", "", o.Topic}]; restored {
-				add(group, o)
-			}
+		if !restored {
+			continue
 		}
-	}
-	for group, starts := range d.at.shares {
-		for p, start := range starts {
-			if t, restored := d.topics[p.topic]; restored && start >= 0 {
-				add(group, groupOffset{Topic: t.name, TopicID: t.id, Partition: p.part, Offset: start})
-			}
+		if groups[at.group] == nil {
+			groups[at.group] = &pending{}
 		}
+		groups[at.group].Offsets = append(groups[at.group].Offsets, o)
 	}
 	for _, group := range slices.Sorted(maps.Keys(groups)) {
 		slices.SortFunc(groups[group].Offsets, func(a, b groupOffset) int {
@@ -250,9 +228,10 @@ func (d *documents) pendingRocketOffsets() []core.Change {
 		p.Records = append(p.Records, offsetRecord{Key: []byte(key)})
 	}
 	for _, key := range slices.Sorted(maps.Keys(d.at.rocket)) {
-		topic, _, _ := readBy(rocketOffsets, []byte(key))
+		topic, _ := topicOf(rocketOffsets, []byte(key))
 		if _, restored := d.at.restored[topic]; restored || !d.gathers() {
-			p.Records = append(p.Records, offsetRecord{[]byte(d.renumbered(key)), d.at.rocket[key]})
+			renumbered := interop.Find(rocketMQ).Backup.RekeyOffset(key, "", d.numbers.shared)
+			p.Records = append(p.Records, offsetRecord{[]byte(renumbered), d.at.rocket[key]})
 		}
 	}
 	if len(p.Records) == 0 {
@@ -266,16 +245,4 @@ func (d *documents) pendingRocketOffsets() []core.Change {
 		cs = append(cs, core.Change{Define: &def})
 	}
 	return cs
-}
-
-// sharedBroker is the broker at which RocketMQ's clients find the topics of other protocols.
-const sharedBroker = "shared"
-
-// renumbered returns a key of rocketOffsets for this cluster: the queues of shared topics are identified by numbers.
-func (d *documents) renumbered(key string) string {
-	parts := strings.Split(key, rocketEnd)
-	if len(parts) == 4 && parts[2] == sharedBroker {
-		parts[3] = cmp.Or(d.numbers.shared[parts[3]], parts[3])
-	}
-	return strings.Join(parts, rocketEnd)
 }

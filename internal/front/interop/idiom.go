@@ -4,6 +4,7 @@ import (
 	"regexp"
 
 	"trine/internal/core"
+	"trine/internal/core/record"
 )
 
 // Protocol is the name of a protocol for operators, in documents and in answers: "kafka".
@@ -103,4 +104,24 @@ type Backup struct {
 	// PlaceBroker adapts the document of a broker to this cluster's nodes, and returns the broker's own node if the
 	// other cluster lacked it.
 	PlaceBroker func(f Fields, name string, policy core.Policy, here Placement) core.NodeID
+
+	// DecodeOffset decodes a record of a stream with the offsets of consumer groups. It reports false if the record is
+	// not an offset, which depends on the key alone.
+	DecodeOffset func(stream string, key, value []byte) (o GroupOffset, ok bool)
+	// RenewOffsets adapts a batch of such a stream to this cluster, if the stream is restored as a whole.
+	RenewOffsets func(c *record.Coder, batch []byte, now core.Stamp) ([]byte, error)
+	// RekeyOffset returns the key of an offset for a renamed topic, unless topic is "", and for renumbered logs.
+	// numbers maps the old numbers to the new ones.
+	RekeyOffset func(key, topic string, numbers map[string]string) string
+}
+
+// GroupOffset is the position of a consumer group in one partition.
+type GroupOffset struct {
+	Group     string
+	Topic     string
+	TopicID   string // set instead of Topic for a share group
+	Partition int32
+	Offset    core.Offset
+	Metadata  string
+	Deleted   bool // the record deletes the offset
 }

@@ -25,7 +25,9 @@ var Kafka = interop.Idiom{
 		// Producers of transactions have ids that others have in another cluster.
 		Local: []string{"kafka/cluster", "kafka/__transaction_state/", "kafka/topic/__transaction_state",
 			"kafka/topic/__share_group_state", "kafka/started/"},
-		Settled: []string{"kafka/__consumer_offsets/", "kafka/__share_group_state/"},
+		Settled:      []string{consumerOffsets, shareStates},
+		DecodeOffset: decodeOffset,
+		RenewOffsets: renewOffsets,
 	},
 	Standby: standby,
 

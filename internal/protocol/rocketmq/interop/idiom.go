@@ -34,11 +34,13 @@ var RocketMQ = interop.Idiom{
 	Object:   object,
 	Mixed:    mixed,
 	Backup: interop.Backup{
-		Local:       []string{"rocket/pop", "rocket/lock/", "rocket/member/"}, // who takes what at present
-		Settled:     []string{"rocket/offsets", "rocket/RMQ_SYS_TRANS_OP_HALF_TOPIC/", LiteState},
-		Companions:  LiteState,
-		Internal:    notChosen,
-		PlaceBroker: PlaceBroker,
+		Local:        []string{"rocket/pop", "rocket/lock/", "rocket/member/"}, // who takes what at present
+		Settled:      []string{offsetsStream, "rocket/RMQ_SYS_TRANS_OP_HALF_TOPIC/", LiteState},
+		Companions:   LiteState,
+		Internal:     notChosen,
+		PlaceBroker:  PlaceBroker,
+		DecodeOffset: decodeOffset,
+		RekeyOffset:  rekeyOffset,
 	},
 	Standby: standby,
 	Header:  SentHeader,

@@ -16,8 +16,6 @@ const (
 	RecallGroup    = "\x01recall"   // a recalled message, by message ID and topic
 )
 
-const offsetsStream = "rocket/offsets"
-
 // inspect implements Standby.Inspect.
 func inspect(stream string, ordered bool) interop.Inspection {
 	topic, queue, _ := strings.Cut(strings.TrimPrefix(stream, "rocket/"), "/")

@@ -3,13 +3,14 @@ package topology
 import (
 	"trine/internal/core"
 	"trine/internal/front/interop/sharing"
+	"trine/internal/protocol/rocketmq/interop"
 	"trine/internal/protocol/rocketmq/wire"
 )
 
 // SharedGroup has the queues of topics that other protocols share. Any living node speaks for
 // it, since their logs are kept as their owners say. It is there while such a topic is, and has
 // the port that no other group has: that of index 0.
-const SharedGroup = "shared"
+const SharedGroup = interop.SharedGroup
 
 // Shared takes a change of another protocol's logs that clients may use: a topic with a queue
 // for each.
