@@ -461,14 +461,4 @@ func TestASharedTopicIsItsOwners(t *testing.T) {
 	})
 }
 
-// eventually waits until what is asked has no fault.
-func eventually(t *testing.T, ask func() error) {
-	t.Helper()
-	err := ask()
-	for end := time.Now().Add(45 * time.Second); err != nil; err = ask() {
-		if time.Now().After(end) {
-			t.Fatal(err)
-		}
-		time.Sleep(50 * time.Millisecond)
-	}
-}
+var eventually = nodes.Poller{Timeout: 45 * time.Second, Interval: 50 * time.Millisecond}.Eventually

@@ -8,6 +8,7 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
+	"trine/tests/nodes"
 	"trine/tests/standby/site"
 )
 
@@ -47,15 +48,15 @@ func (c *cell) declare(ch *amqp.Channel, queue string, arguments amqp.Table) {
 	for name, value := range arguments {
 		all[name] = value
 	}
-	must(ch.QueueDeclare(queue, true, false, false, false, all))(c)
+	nodes.Must(ch.QueueDeclare(queue, true, false, false, false, all))(c)
 }
 
 // tryPublish reports whether a persistent message is confirmed.
 func (c *cell) tryPublish(ch *amqp.Channel, exchange, key, body string, message amqp.Publishing) bool {
 	c.Helper()
 	message.Body, message.DeliveryMode = []byte(body), amqp.Persistent
-	confirmation := must(ch.PublishWithDeferredConfirm(exchange, key, false, false, message))(c)
-	return must(confirmation.WaitContext(c.timeout()))(c)
+	confirmation := nodes.Must(ch.PublishWithDeferredConfirm(exchange, key, false, false, message))(c)
+	return nodes.Must(confirmation.WaitContext(c.timeout()))(c)
 }
 
 func (c *cell) publishWith(ch *amqp.Channel, exchange, key, body string, message amqp.Publishing) {
@@ -132,7 +133,7 @@ func (c *cell) readStream() (all []string) {
 	c.Helper()
 	ch := c.channel()
 	check(c, ch.Qos(100, 0, false))
-	for d := range must(ch.ConsumeWithContext(c.timeout(), c.name, "", false, false, false, false, amqp.Table{"x-stream-offset": "first"}))(c) {
+	for d := range nodes.Must(ch.ConsumeWithContext(c.timeout(), c.name, "", false, false, false, false, amqp.Table{"x-stream-offset": "first"}))(c) {
 		if string(d.Body) == end {
 			return all
 		}

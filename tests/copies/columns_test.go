@@ -133,7 +133,7 @@ func replaceDisk(node int) step {
 // changeModes changes every queue and partition of the rows from Raft to in-sync replicas, or the other way around.
 func changeModes(r *run) {
 	wanted := map[string]string{}
-	for _, s := range must(r.streams())(r).Streams {
+	for _, s := range nodes.Must(r.streams())(r).Streams {
 		if strings.Contains(s.Name, prefix) {
 			if wanted[s.Name] = "majority"; s.Mode == "majority" {
 				wanted[s.Name] = "insync"

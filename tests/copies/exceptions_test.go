@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"trine/tests/nodes"
 )
 
 // results maps the name of a row's result to the value that a cell has instead. A "|" separates alternatives.
@@ -52,7 +54,7 @@ func exceptedResults(r row, col column) results {
 func TestExceptionsAreDocumented(t *testing.T) {
 	for _, e := range exceptions {
 		name := e.rows + " in " + e.columns
-		if page := must(os.ReadFile("../../docs/" + e.page))(t); e.line == "" || !strings.Contains(string(page), e.line) {
+		if page := nodes.Must(os.ReadFile("../../docs/" + e.page))(t); e.line == "" || !strings.Contains(string(page), e.line) {
 			t.Errorf("%s: docs/%s does not contain %q", name, e.page, e.line)
 		}
 		if e.reason == "" {

@@ -14,13 +14,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"trine/tests/nodes"
 	"trine/tests/standby/site"
 )
 
 // kafka returns a client that follows the state to another cluster. It produces to the row's topic.
 func (c *cell) kafka(options ...kgo.Opt) *kgo.Client {
 	c.Helper()
-	client := must(kgo.NewClient(append([]kgo.Opt{
+	client := nodes.Must(kgo.NewClient(append([]kgo.Opt{
 		kgo.SeedBrokers(strings.Split(c.run.cluster().Addresses("9092", 0), ",")...), kgo.Dialer(c.run.dial),
 		kgo.DefaultProduceTopic(c.name), kgo.DisableClientMetrics(), kgo.MetadataMinAge(250 * time.Millisecond),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 250 * time.Millisecond }), kgo.RequestRetries(1000),
@@ -40,7 +41,7 @@ func (c *cell) createTopic(settings ...string) {
 		name, value, _ := strings.Cut(setting, "=")
 		configs[name] = &value
 	}
-	must(c.admin().CreateTopic(c.timeout(), 1, 3, configs, c.name))(c)
+	nodes.Must(c.admin().CreateTopic(c.timeout(), 1, 3, configs, c.name))(c)
 }
 
 // tryProduce sends each value in its own batch.
@@ -120,7 +121,7 @@ func (c *cell) listed(offsets kadm.ListedOffsets, err error) kadm.ListedOffset {
 // newProducerID returns a producer ID from one node.
 func (c *cell) newProducerID(host string) (id int64) {
 	c.Helper()
-	client := must(kgo.NewClient(kgo.SeedBrokers(host + ":9092")))(c)
+	client := nodes.Must(kgo.NewClient(kgo.SeedBrokers(host + ":9092")))(c)
 	defer client.Close()
 	site.Eventually(c.T, func() error {
 		response, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(c.timeout(), client.SeedBrokers()[0])
@@ -149,7 +150,7 @@ func (c *cell) sendBatch(producer int64, sequence int32, value string) (offset i
 	client := c.kafka()
 	defer client.Close()
 	site.Eventually(c.T, func() error {
-		topic := must(kadm.NewClient(client).Metadata(c.timeout(), c.name))(c).Topics[c.name]
+		topic := nodes.Must(kadm.NewClient(client).Metadata(c.timeout(), c.name))(c).Topics[c.name]
 		if topic.Err != nil {
 			return topic.Err
 		}

@@ -22,7 +22,7 @@ const sampleSize = 3
 func TestSampleOfCopiesKeepsState(t *testing.T) {
 	seed := uint64(94)
 	if text := os.Getenv("COPIES_SEED"); text != "" {
-		seed = must(strconv.ParseUint(text, 10, 64))(t)
+		seed = nodes.Must(strconv.ParseUint(text, 10, 64))(t)
 	}
 	t.Logf("COPIES_SEED=%d", seed)
 	sample := slices.Clone(columns)
@@ -49,17 +49,4 @@ func runColumns(t *testing.T, selected []column) {
 	running.Wait()
 }
 
-func check(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-func must[T any](value T, err error) func(testing.TB) T {
-	return func(t testing.TB) T {
-		t.Helper()
-		check(t, err)
-		return value
-	}
-}
+var check = nodes.Check

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"trine/tests/nodes"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -17,11 +19,11 @@ func idempotentRetry(c *cell) {
 	c.createTopic()
 	producer := c.newProducerID(c.run.source.Hosts[0])
 	for sequence, value := range []string{"first", "second", "third"} {
-		must(c.sendBatch(producer, int32(sequence), value))(c)
+		nodes.Must(c.sendBatch(producer, int32(sequence), value))(c)
 	}
 	c.copy()
-	c.expect("offset of the retry", must(c.sendBatch(producer, 2, "third"))(c), "2")
-	must(c.sendBatch(producer, 3, "fourth"))(c)
+	c.expect("offset of the retry", nodes.Must(c.sendBatch(producer, 2, "third"))(c), "2")
+	nodes.Must(c.sendBatch(producer, 3, "fourth"))(c)
 	c.produce(end)
 	c.expect("records", values(c.read()), "first, second, third, fourth")
 }
@@ -51,7 +53,7 @@ func producerOfTarget(c *cell) {
 		ids = append(ids, c.newProducerID(host))
 	}
 	theirs := slices.Min(ids)
-	must(c.sendBatch(theirs, 0, "theirs"))(c)
+	nodes.Must(c.sendBatch(theirs, 0, "theirs"))(c)
 
 	home := c.run.source
 	if c.run.target != nil && c.run.target.Ready(1, "?role=primary") == nil {
@@ -133,12 +135,12 @@ func (c *cell) commitInTransaction(producer *kgo.Client, offset int64) {
 	id, epoch, err := producer.ProducerID(c.timeout())
 	check(c, err)
 	add := kmsg.AddOffsetsToTxnRequest{TransactionalID: c.name, ProducerID: id, ProducerEpoch: epoch, Group: c.name}
-	check(c, kerr.ErrorForCode(must(add.RequestWith(c.timeout(), producer))(c).ErrorCode))
-	topicID := must(c.admin().Metadata(c.timeout(), c.name))(c).Topics[c.name].ID
+	check(c, kerr.ErrorForCode(nodes.Must(add.RequestWith(c.timeout(), producer))(c).ErrorCode))
+	topicID := nodes.Must(c.admin().Metadata(c.timeout(), c.name))(c).Topics[c.name].ID
 	commit := kmsg.TxnOffsetCommitRequest{TransactionalID: c.name, ProducerID: id, ProducerEpoch: epoch, Group: c.name, Generation: -1,
 		Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: c.name, TopicID: topicID,
 			Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}}}}}
-	check(c, kerr.ErrorForCode(must(commit.RequestWith(c.timeout(), producer))(c).Topics[0].Partitions[0].ErrorCode))
+	check(c, kerr.ErrorForCode(nodes.Must(commit.RequestWith(c.timeout(), producer))(c).Topics[0].Partitions[0].ErrorCode))
 }
 
 // fencedProducer lets a producer continue after another one has taken its transactional ID.

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"trine/tests/nodes"
+
 	amqp10 "github.com/Azure/go-amqp"
 	amqp "github.com/rabbitmq/amqp091-go"
 )
@@ -142,7 +144,9 @@ func lengthLimit(c *cell) {
 	ch = c.channel()
 	c.awaitCount(c.name, "messages_ready", "3")
 	c.publish(ch, c.name, "eeee")
-	c.await("messages after another one", func() any { return must(ch.QueueDeclarePassive(c.name, true, false, false, false, nil))(c).Messages }, "3")
+	c.await("messages after another one", func() any {
+		return nodes.Must(ch.QueueDeclarePassive(c.name, true, false, false, false, nil))(c).Messages
+	}, "3")
 	c.expect("messages", bodies(c.drain(ch, c.name)), "cccc, dddd, eeee")
 }
 
@@ -157,7 +161,7 @@ func singleActiveConsumer(c *cell) {
 		for i, queue := range queues {
 			c.declare(channels[i], queue, amqp.Table{"x-single-active-consumer": true})
 			for n, role := range []string{"first", "second"} {
-				deliveries := must(channels[(i+n)%2].Consume(queue, "", false, false, false, false, nil))(c)
+				deliveries := nodes.Must(channels[(i+n)%2].Consume(queue, "", false, false, false, false, nil))(c)
 				go func() { // ends with the connection
 					for d := range deliveries {
 						if d.Ack(false) == nil && !d.Redelivered {
@@ -233,12 +237,13 @@ func returnedMessages(c *cell) {
 	ch := c.channel()
 	c.declare(ch, c.name, nil)
 	c.publish(ch, c.name, "first", "second")
-	conn := must(amqp10.Dial(c.timeout(), "amqp://"+c.run.source.Hosts[0], &amqp10.ConnOptions{SASLType: amqp10.SASLTypePlain("guest", "guest")}))(c)
+	conn := nodes.Must(amqp10.Dial(c.timeout(), "amqp://"+c.run.source.Hosts[0],
+		&amqp10.ConnOptions{SASLType: amqp10.SASLTypePlain("guest", "guest")}))(c)
 	defer conn.Close()
-	session := must(conn.NewSession(c.timeout(), nil))(c)
-	receiver := must(session.NewReceiver(c.timeout(), "/queues/"+c.name, &amqp10.ReceiverOptions{Credit: -1}))(c)
+	session := nodes.Must(conn.NewSession(c.timeout(), nil))(c)
+	receiver := nodes.Must(session.NewReceiver(c.timeout(), "/queues/"+c.name, &amqp10.ReceiverOptions{Credit: -1}))(c)
 	check(c, receiver.IssueCredit(2))
-	messages := []*amqp10.Message{must(receiver.Receive(c.timeout(), nil))(c), must(receiver.Receive(c.timeout(), nil))(c)}
+	messages := []*amqp10.Message{nodes.Must(receiver.Receive(c.timeout(), nil))(c), nodes.Must(receiver.Receive(c.timeout(), nil))(c)}
 	for i, m := range slices.Backward(messages) {
 		check(c, receiver.ModifyMessage(c.timeout(), m, &amqp10.ModifyMessageOptions{Annotations: amqp10.Annotations{"x-note": fmt.Sprint("note-", i)}}))
 		c.awaitCount(c.name, "messages_ready", fmt.Sprint(len(messages)-i))

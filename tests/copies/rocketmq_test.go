@@ -94,12 +94,12 @@ func (o outcomes) CheckLocalTransaction(m *primitive.MessageExt) primitive.Local
 func (c *cell) sendInTransactions(listener outcomes, bodies ...string) rocketmq.TransactionProducer {
 	c.Helper()
 	c.awaitRoute()
-	p := must(rocketmq.NewTransactionProducer(listener, producer.WithNameServer(c.run.cluster().NameServers(0)),
+	p := nodes.Must(rocketmq.NewTransactionProducer(listener, producer.WithNameServer(c.run.cluster().NameServers(0)),
 		producer.WithGroupName(c.name), producer.WithInstanceName(newInstance()), producer.WithSendMsgTimeout(site.Timeout)))(c)
 	check(c, p.Start())
 	c.Cleanup(func() { _ = p.Shutdown() }) // the row may have stopped it
 	for _, message := range nodes.RocketMessages(c.name, bodies...) {
-		must(p.SendMessageInTransaction(c.timeout(), message))(c)
+		nodes.Must(p.SendMessageInTransaction(c.timeout(), message))(c)
 	}
 	return p
 }
@@ -168,11 +168,11 @@ func liteTopics(c *cell) {
 	}
 	lite := subscribe()
 	check(c, lite.Send("chat", "consumed"))
-	must(lite.Take(1))(c)
+	nodes.Must(lite.Take(1))(c)
 	check(c, lite.Send("other", "not subscribed"))
 	check(c, lite.Send("chat", "unread"))
 	c.copy()
 	lite = subscribe()
 	check(c, lite.Send("chat", "after"))
-	c.expect("messages", must(lite.Take(2))(c), "unread, after")
+	c.expect("messages", nodes.Must(lite.Take(2))(c), "unread, after")
 }

@@ -9,6 +9,7 @@ import (
 	streamamqp "github.com/rabbitmq/rabbitmq-stream-go-client/pkg/amqp"
 	"github.com/rabbitmq/rabbitmq-stream-go-client/pkg/stream"
 
+	"trine/tests/nodes"
 	"trine/tests/standby/site"
 )
 
@@ -16,7 +17,7 @@ import (
 func (c *cell) withStreams(use func(*stream.Environment)) {
 	c.Helper()
 	hosts := c.run.cluster().Hosts
-	env := must(stream.NewEnvironment(stream.NewEnvironmentOptions().SetHost(hosts[len(hosts)-1]).SetRPCTimeout(site.Timeout)))(c)
+	env := nodes.Must(stream.NewEnvironment(stream.NewEnvironmentOptions().SetHost(hosts[len(hosts)-1]).SetRPCTimeout(site.Timeout)))(c)
 	defer env.Close()
 	use(env)
 }
@@ -24,7 +25,7 @@ func (c *cell) withStreams(use func(*stream.Environment)) {
 // sendNumbered sends messages whose bodies are their publishing IDs.
 func (c *cell) sendNumbered(env *stream.Environment, ids ...int64) {
 	c.Helper()
-	producer := must(env.NewProducer(c.name, stream.NewProducerOptions().SetProducerName("writer").SetConfirmationTimeOut(site.Timeout)))(c)
+	producer := nodes.Must(env.NewProducer(c.name, stream.NewProducerOptions().SetProducerName("writer").SetConfirmationTimeOut(site.Timeout)))(c)
 	defer producer.Close()
 	confirmations := producer.NotifyPublishConfirmation()
 	for _, id := range ids {
@@ -43,7 +44,7 @@ func streamOffsets(c *cell) {
 		if errors.Is(err, stream.OffsetNotFoundError) {
 			return "none"
 		}
-		return must(offset, err)(c)
+		return nodes.Must(offset, err)(c)
 	}
 	c.withStreams(func(env *stream.Environment) {
 		check(c, env.DeclareStream(c.name, nil))
@@ -64,7 +65,7 @@ func streamDeduplication(c *cell) {
 	})
 	c.copy()
 	c.withStreams(func(env *stream.Environment) {
-		c.expect("last publishing ID", must(env.QuerySequence("writer", c.name))(c), "20")
+		c.expect("last publishing ID", nodes.Must(env.QuerySequence("writer", c.name))(c), "20")
 		c.sendNumbered(env, 15, 20, 30)
 	})
 	c.publish(c.channel(), c.name, end)

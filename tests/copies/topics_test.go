@@ -36,7 +36,7 @@ func compaction(c *cell) {
 	c.await("records", read, compacted) // each replica compacts on its own
 	c.awaitEndOffset("7")
 	settings := map[string]string{}
-	for _, setting := range must(c.admin().DescribeTopicConfigs(c.timeout(), c.name))(c)[0].Configs {
+	for _, setting := range nodes.Must(c.admin().DescribeTopicConfigs(c.timeout(), c.name))(c)[0].Configs {
 		settings[setting.Key] = setting.MaybeValue()
 	}
 	c.expect("settings", []string{settings["cleanup.policy"], settings["max.compaction.lag.ms"]}, "compact, 1000")
@@ -51,7 +51,7 @@ func deletedRecords(c *cell) {
 		batch = append(batch, &kgo.Record{Value: fmt.Append(nil, "minute-", i), Timestamp: first.Add(time.Duration(i) * time.Minute)})
 	}
 	check(c, c.kafka(kgo.ProducerLinger(time.Second)).ProduceSync(c.timeout(), batch...).FirstErr())
-	check(c, must(c.admin().DeleteRecords(c.timeout(), kadm.Offsets{c.name: {0: {Topic: c.name, At: 2}}}))(c).Error())
+	check(c, nodes.Must(c.admin().DeleteRecords(c.timeout(), kadm.Offsets{c.name: {0: {Topic: c.name, At: 2}}}))(c).Error())
 	c.copy()
 	c.produce(end)
 	admin := c.admin()
@@ -67,7 +67,7 @@ func quietPartition(c *cell) {
 	c.produce("old", "old")
 	admin := c.admin()
 	leader := func() int {
-		return int(must(admin.Metadata(c.timeout(), c.name))(c).Topics[c.name].Partitions[0].Leader)
+		return int(nodes.Must(admin.Metadata(c.timeout(), c.name))(c).Topics[c.name].Partitions[0].Leader)
 	}
 	next := leader()%3 + 1
 	check(c, c.run.source.Move("kafka/"+c.name+"/0", next, next%3+1, (next+1)%3+1))
@@ -82,7 +82,7 @@ func quietPartition(c *cell) {
 	})
 	c.copy()
 
-	epochs := must(c.admin().OffsetForLeaderEpoch(c.timeout(), kadm.OffsetForLeaderEpochRequest{c.name: {0: position.LeaderEpoch}}))(c)
+	epochs := nodes.Must(c.admin().OffsetForLeaderEpoch(c.timeout(), kadm.OffsetForLeaderEpochRequest{c.name: {0: position.LeaderEpoch}}))(c)
 	c.expect("end of the epoch", epochs[c.name][0].EndOffset, "2")
 	c.produce("new", end)
 	consumer := c.kafka(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{

@@ -126,19 +126,7 @@ func mustStore(t *testing.T, p rocketmq.Producer, topic string, node int, text s
 	}
 }
 
-// await waits until ok has nothing to say.
-func await(t *testing.T, what string, ok func() error) {
-	t.Helper()
-	for end := time.Now().Add(30 * time.Second); ; time.Sleep(20 * time.Millisecond) {
-		err := ok()
-		if err == nil {
-			return
-		}
-		if time.Now().After(end) {
-			t.Fatalf("waited in vain for %s: %v", what, err)
-		}
-	}
-}
+var await = nodes.Poller{Timeout: 30 * time.Second, Interval: 20 * time.Millisecond}.Await
 
 // has says what is missing in an inbox.
 func has(b *nodes.Inbox, want ...string) error {

@@ -43,24 +43,12 @@ type groupMember struct {
 	start  int64 // the offset at which it was last activated
 }
 
-// eventually repeats try until it succeeds.
-func (a *streamApp) eventually(try func() error) {
-	a.t.Helper()
-	for end := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
-		err := try()
-		if err == nil {
-			return
-		}
-		if time.Now().After(end) {
-			a.t.Fatal(err)
-		}
-	}
-}
+var eventually = nodes.Poller{Timeout: time.Minute, Interval: 20 * time.Millisecond}.Eventually
 
 // await waits until check, which runs with the lock held, returns what is wanted.
 func (a *streamApp) await(what string, want any, check func() any) {
 	a.t.Helper()
-	a.eventually(func() error {
+	eventually(a.t, func() error {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		if got := check(); fmt.Sprint(got) != fmt.Sprint(want) {
@@ -72,7 +60,7 @@ func (a *streamApp) await(what string, want any, check func() any) {
 
 func (a *streamApp) connect(node int) (env *stream.Environment) {
 	a.t.Helper()
-	a.eventually(func() (err error) {
+	eventually(a.t, func() (err error) {
 		env, err = stream.NewEnvironment(stream.NewEnvironmentOptions().SetHost(a.c.Hosts[node-1]).SetRPCTimeout(time.Minute))
 		return err
 	})
@@ -85,7 +73,7 @@ func (a *streamApp) connect(node int) (env *stream.Environment) {
 func (a *streamApp) publish(env *stream.Environment, first, last int64, fault func()) {
 	a.t.Helper()
 	var p *stream.Producer
-	a.eventually(func() (err error) {
+	eventually(a.t, func() (err error) {
 		p, err = env.NewProducer(eventStream, stream.NewProducerOptions().SetProducerName(publisherName).SetConfirmationTimeOut(time.Minute))
 		return err
 	})
@@ -164,7 +152,7 @@ func (a *streamApp) join(env *stream.Environment, name string) *groupMember {
 			a.wrong = fmt.Sprintf("%s received %q at offset %d; the group needed offset %d", name, got.GetData(), offset, a.next)
 		}
 	}
-	a.eventually(func() (err error) {
+	eventually(a.t, func() (err error) {
 		m.Consumer, err = env.NewConsumer(eventStream, handle, stream.NewConsumerOptions().SetConsumerName(groupName).
 			SetClientProvidedName(name).SetManualCommit().SetSingleActiveConsumer(stream.NewSingleActiveConsumer(update)))
 		return err
@@ -182,7 +170,7 @@ func (a *streamApp) joinFollowers(env *stream.Environment) (kept []*groupMember)
 			candidates[name] = a.join(env, name)
 		}
 		var clients struct{ Items []monitor.Client }
-		a.eventually(func() error {
+		eventually(a.t, func() error {
 			err := a.c.API("GET", "guest:guest", fmt.Sprintf("trine/v1/clients?name=member-%d-", round), "", &clients)
 			if err == nil && len(clients.Items) != len(candidates) {
 				err = fmt.Errorf("%d of %d connections are listed", len(clients.Items), len(candidates))
@@ -206,7 +194,7 @@ func (a *streamApp) joinFollowers(env *stream.Environment) (kept []*groupMember)
 func (a *streamApp) complete(env *stream.Environment, last int64) {
 	a.t.Helper()
 	var sent time.Time
-	a.eventually(func() error {
+	eventually(a.t, func() error {
 		if time.Since(sent) > 10*time.Second { // the server may have ended the publisher
 			a.publish(env, 1, last, func() {})
 			sent = time.Now()
@@ -228,7 +216,7 @@ func TestStreamDeduplicationOffsetsAndGroupsSurviveFailures(t *testing.T) {
 	c.SetFailureTimeout(t, 8*time.Second) // outlasts a stall of the machine; the last step waits this long
 	a := &streamApp{t: t, c: c}
 	env := a.connect(1)
-	a.eventually(func() error { return env.DeclareStream(eventStream, nil) })
+	eventually(a.t, func() error { return env.DeclareStream(eventStream, nil) })
 	c.Until(t, 1, c.Whole)
 	members := a.joinFollowers(env)
 	leader := 1 + 2 + 3 - members[0].node - members[1].node

@@ -3,7 +3,6 @@
 package federation
 
 import (
-	"encoding/json"
 	"fmt"
 	"net/url"
 	"os"
@@ -18,6 +17,11 @@ import (
 )
 
 const patience = 60 * time.Second
+
+var (
+	check      = nodes.Check
+	eventually = nodes.Poller{Timeout: patience, Interval: 100 * time.Millisecond}.Eventually
+)
 
 // Both clusters have the default cluster name.
 var small, large *nodes.Cluster
@@ -66,28 +70,9 @@ func newSite(t *testing.T, hosts []string) *site {
 }
 
 func (s *site) create() {
-	s.must(s.api("PUT", "vhosts/"+s.vhost, object{}, nil))
-	s.must(s.api("PUT", "permissions/"+s.vhost+"/guest", object{"configure": ".*", "write": ".*", "read": ".*"}, nil))
-	s.t.Cleanup(func() { s.must(s.api("DELETE", "vhosts/"+s.vhost, nil, nil)) })
-}
-
-func (s *site) must(err error) {
-	s.t.Helper()
-	if err != nil {
-		s.t.Fatal(err)
-	}
-}
-
-// eventually waits until check succeeds.
-func (s *site) eventually(check func() error) {
-	s.t.Helper()
-	deadline := time.Now().Add(patience)
-	for err := check(); err != nil; err = check() {
-		if time.Now().After(deadline) {
-			s.t.Fatal(err)
-		}
-		time.Sleep(100 * time.Millisecond)
-	}
+	check(s.t, s.api("PUT", "vhosts/"+s.vhost, object{}, nil))
+	check(s.t, s.api("PUT", "permissions/"+s.vhost+"/guest", object{"configure": ".*", "write": ".*", "read": ".*"}, nil))
+	s.t.Cleanup(func() { check(s.t, s.api("DELETE", "vhosts/"+s.vhost, nil, nil)) })
 }
 
 func (s *site) api(method, path string, body, answer any) error {
@@ -95,11 +80,7 @@ func (s *site) api(method, path string, body, answer any) error {
 }
 
 func (s *site) apiAs(login, method, path string, body, answer any) error {
-	var encoded []byte
-	if body != nil {
-		encoded, _ = json.Marshal(body)
-	}
-	return (&nodes.Cluster{Hosts: s.hosts}).API(method, login, path, string(encoded), answer)
+	return nodes.API(s.hosts[0], method, login, path, body, answer)
 }
 
 func (s *site) uris() (uris []string) {
@@ -112,11 +93,11 @@ func (s *site) uris() (uris []string) {
 func (s *site) channel() *amqp.Channel {
 	s.t.Helper()
 	conn, err := amqp.Dial(s.uris()[0])
-	s.must(err)
+	check(s.t, err)
 	s.t.Cleanup(func() { conn.Close() })
 	ch, err := conn.Channel()
-	s.must(err)
-	s.must(ch.Confirm(false))
+	check(s.t, err)
+	check(s.t, ch.Confirm(false))
 	return ch
 }
 
@@ -126,13 +107,13 @@ func (s *site) setUpstream(name string, upstream *site, keys object) {
 	for key, v := range keys {
 		value[key] = v
 	}
-	s.must(s.api("PUT", "parameters/federation-upstream/"+s.vhost+"/"+name, object{"value": value}, nil))
+	check(s.t, s.api("PUT", "parameters/federation-upstream/"+s.vhost+"/"+name, object{"value": value}, nil))
 }
 
 // setPolicy applies a policy to the exchanges and queues whose names start with "fed".
 func (s *site) setPolicy(applyTo string, definition object) {
 	s.t.Helper()
-	s.must(s.api("PUT", "policies/"+s.vhost+"/"+applyTo, object{"pattern": "^fed", "apply-to": applyTo, "definition": definition}, nil))
+	check(s.t, s.api("PUT", "policies/"+s.vhost+"/"+applyTo, object{"pattern": "^fed", "apply-to": applyTo, "definition": definition}, nil))
 }
 
 func (s *site) federate(applyTo string, upstream *site, keys object) {
@@ -149,7 +130,7 @@ type link struct {
 // awaitLinks waits until the site has exactly n links, all with the given status.
 func (s *site) awaitLinks(n int, status string) (links []link) {
 	s.t.Helper()
-	s.eventually(func() error {
+	eventually(s.t, func() error {
 		links = nil
 		err := s.api("GET", "federation-links/"+s.vhost, nil, &links)
 		if err != nil || len(links) != n || slices.ContainsFunc(links, func(l link) bool { return l.Status != status }) {
@@ -163,7 +144,7 @@ func (s *site) awaitLinks(n int, status string) (links []link) {
 // awaitMirrored waits until the bindings that links have made on an exchange have exactly these sorted keys.
 func (s *site) awaitMirrored(exchange string, want ...string) {
 	s.t.Helper()
-	s.eventually(func() error {
+	eventually(s.t, func() error {
 		var bindings []struct {
 			Key       string `json:"routing_key"`
 			Arguments object
@@ -186,7 +167,7 @@ func (s *site) awaitMirrored(exchange string, want ...string) {
 func (s *site) names(kind string) (names []string) {
 	s.t.Helper()
 	var all []struct{ Name string }
-	s.must(s.api("GET", kind+"/"+s.vhost, nil, &all))
+	check(s.t, s.api("GET", kind+"/"+s.vhost, nil, &all))
 	for _, o := range all {
 		names = append(names, o.Name)
 	}
@@ -196,25 +177,25 @@ func (s *site) names(kind string) (names []string) {
 func (s *site) declareQueue(ch *amqp.Channel, name, queueType string) {
 	s.t.Helper()
 	_, err := ch.QueueDeclare(name, true, false, false, false, amqp.Table{"x-queue-type": queueType})
-	s.must(err)
+	check(s.t, err)
 }
 
 // subscribe binds the queue "inbox" to the topic exchange "fed", and consumes from it.
 func (s *site) subscribe(key string) (*amqp.Channel, <-chan amqp.Delivery) {
 	s.t.Helper()
 	ch := s.channel()
-	s.must(ch.ExchangeDeclare("fed", "topic", true, false, false, false, nil))
+	check(s.t, ch.ExchangeDeclare("fed", "topic", true, false, false, false, nil))
 	s.declareQueue(ch, "inbox", "quorum")
-	s.must(ch.QueueBind("inbox", key, "fed", false, nil))
+	check(s.t, ch.QueueBind("inbox", key, "fed", false, nil))
 	deliveries, err := ch.Consume("inbox", "", true, false, false, false, nil)
-	s.must(err)
+	check(s.t, err)
 	return ch, deliveries
 }
 
 func (s *site) publish(ch *amqp.Channel, exchange, key string, m amqp.Publishing) {
 	s.t.Helper()
 	confirmation, err := ch.PublishWithDeferredConfirm(exchange, key, false, false, m)
-	s.must(err)
+	check(s.t, err)
 	if !confirmation.Wait() {
 		s.t.Fatalf("message %q was not confirmed", m.Body)
 	}
@@ -238,7 +219,7 @@ func (s *site) expect(deliveries <-chan amqp.Delivery, want string) (d amqp.Deli
 func (s *site) ready(ch *amqp.Channel, queue string) int {
 	s.t.Helper()
 	q, err := ch.QueueDeclarePassive(queue, true, false, false, false, nil)
-	s.must(err)
+	check(s.t, err)
 	return q.Messages
 }
 

@@ -19,7 +19,7 @@ func failover(t *testing.T, upstreamHosts []string) {
 			down.federate(c.applyTo, up, nil)
 			var node int
 			_, err := fmt.Sscanf(down.awaitLinks(1, "running")[0].Node, "trine@node%d", &node)
-			down.must(err)
+			check(down.t, err)
 			var l ledger
 			defer l.consume(down, c.queue)()
 			stopPublisher := l.publish(up, c.exchange, "fed")
@@ -48,7 +48,7 @@ func upstreamFailover(t *testing.T, downstreamHosts []string) {
 	down.awaitLinks(1, "running")
 	up.awaitMirrored("fed", "#")
 	var node int
-	up.eventually(func() error {
+	eventually(up.t, func() error {
 		var connections []struct{ Node string }
 		if err := up.api("GET", "vhosts/"+up.vhost+"/connections", nil, &connections); err != nil || len(connections) != 1 {
 			return fmt.Errorf("connections: %v, %v", connections, err)
@@ -72,9 +72,9 @@ func upstreamFailover(t *testing.T, downstreamHosts []string) {
 // prepare declares the exchange "fed" and a quorum queue that receives all of its messages.
 func prepare(s *site, queue string) {
 	ch := s.channel()
-	s.must(ch.ExchangeDeclare("fed", "topic", true, false, false, false, nil))
+	check(s.t, ch.ExchangeDeclare("fed", "topic", true, false, false, false, nil))
 	s.declareQueue(ch, queue, "quorum")
-	s.must(ch.QueueBind(queue, "#", "fed", false, nil))
+	check(s.t, ch.QueueBind(queue, "#", "fed", false, nil))
 }
 
 func restart(t *testing.T, node int) {

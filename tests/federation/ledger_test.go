@@ -103,7 +103,7 @@ func (l *ledger) awaitProgress(s *site) {
 	s.t.Helper()
 	count := func() int { l.mu.Lock(); defer l.mu.Unlock(); return len(l.received) }
 	want := count() + 2000
-	s.eventually(func() error {
+	eventually(s.t, func() error {
 		if n := count(); n < want {
 			return fmt.Errorf("received %d messages, want %d", n, want)
 		}
@@ -114,7 +114,7 @@ func (l *ledger) awaitProgress(s *site) {
 // awaitAll waits until every confirmed message has been received.
 func (l *ledger) awaitAll(s *site) {
 	s.t.Helper()
-	s.eventually(func() error {
+	eventually(s.t, func() error {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		for _, id := range l.confirmed {

@@ -25,14 +25,14 @@ func wantError(t *testing.T, err error, want string) {
 func (s *site) addUser(tags, write string) (login string) {
 	s.t.Helper()
 	name := s.vhost + "-" + tags
-	s.must(s.api("PUT", "users/"+name, object{"password": "pw", "tags": tags}, nil))
-	s.must(s.api("PUT", "permissions/"+s.vhost+"/"+name, object{"configure": ".*", "write": write, "read": ".*"}, nil))
+	check(s.t, s.api("PUT", "users/"+name, object{"password": "pw", "tags": tags}, nil))
+	check(s.t, s.api("PUT", "permissions/"+s.vhost+"/"+name, object{"configure": ".*", "write": write, "read": ".*"}, nil))
 	return name + ":pw"
 }
 
 func (s *site) awaitError(want string) {
 	s.t.Helper()
-	s.eventually(func() error {
+	eventually(s.t, func() error {
 		if l := s.awaitLinks(1, "error")[0]; !strings.Contains(l.Error, want) {
 			return fmt.Errorf("got error %q, want %q", l.Error, want)
 		}
@@ -69,10 +69,10 @@ func TestLinkErrorsAreReportedWithoutCredentials(t *testing.T) {
 	down.federate("exchanges", up, object{"uri": "amqp://guest:hunter2@" + up.hosts[0]})
 	down.awaitError("ACCESS_REFUSED")
 	var links []object
-	down.must(down.api("GET", "federation-links/"+down.vhost+"/state/down", nil, &links))
+	check(down.t, down.api("GET", "federation-links/"+down.vhost+"/state/down", nil, &links))
 	out, err := nodes.Shell(fmt.Sprintf(`export TRINE_HTTP=%s:15672; $0 federation links -p %s; $0 federation upstreams -p %[2]s;
 		$0 federation upstreams --json -p %[2]s; curl -s $TRINE_HTTP/metrics -u guest:guest | grep federation`, down.hosts[0], down.vhost))
-	down.must(err)
+	check(down.t, err)
 	if all := fmt.Sprint(links, out, small.Complaints()); len(links) != 1 || strings.Contains(all, "hunter2") ||
 		!strings.Contains(out, "ACCESS_REFUSED") || !strings.Contains(out, `rabbitmq_federation_links{status="error"}`) {
 		t.Errorf("links that are down, commands, metrics and log: %s", all)
@@ -96,7 +96,7 @@ func TestLinkUsesPermissionsOfUpstreamAuthor(t *testing.T) {
 	account := "amqp://" + up.addUser("management", ".*") + "@" + up.hosts[0] + "/" + up.vhost
 	setAs := func(login string, value object) {
 		value["reconnect-delay"] = 1
-		down.must(down.apiAs(login, "PUT", "parameters/federation-upstream/"+down.vhost+"/up", object{"value": value}, nil))
+		check(down.t, down.apiAs(login, "PUT", "parameters/federation-upstream/"+down.vhost+"/up", object{"value": value}, nil))
 	}
 	limited := down.addUser("policymaker", "^$")
 	setAs(limited, object{"uri": up.uris()})
@@ -153,8 +153,8 @@ func TestChangedUpstreamKeepsOrReplacesItsQueue(t *testing.T) {
 	up.publish(remote, "fed", "k", body("new queue"))
 	down.expect(inbox, "new queue")
 
-	down.must(down.api("DELETE", "parameters/federation-upstream/"+down.vhost+"/up", nil, nil))
-	up.eventually(func() error {
+	check(down.t, down.api("DELETE", "parameters/federation-upstream/"+down.vhost+"/up", nil, nil))
+	eventually(up.t, func() error {
 		var connections []object
 		if err := up.api("GET", "vhosts/"+up.vhost+"/connections", nil, &connections); err != nil || len(connections) != 1 {
 			return fmt.Errorf("the link is still connected: %v", err)
@@ -172,7 +172,7 @@ func TestInvalidImportStopsLinkAndKeepsItsMessages(t *testing.T) {
 	_, inbox := down.subscribe("#")
 	down.federate("exchanges", up, object{"expires": 600000})
 	down.awaitLinks(1, "running")
-	down.must(down.api("POST", "definitions", object{"parameters": []object{{"vhost": down.vhost, "name": "up",
+	check(down.t, down.api("POST", "definitions", object{"parameters": []object{{"vhost": down.vhost, "name": "up",
 		"component": "federation-upstream", "value": object{"uri": up.uris(), "expires": "soon"}}}}, nil))
 	if l := down.awaitLinks(1, "shutdown")[0]; !strings.Contains(l.Error, "expires must be an integer") {
 		t.Errorf("status: %+v", l)
@@ -190,12 +190,12 @@ func TestOnlyEligibleObjectsAreFederated(t *testing.T) {
 	down.declareQueue(ch, "plain", "classic")
 	down.declareQueue(ch, "stream", "stream")
 	_, err := ch.QueueDeclare("", false, true, true, false, nil)
-	down.must(err)
+	check(down.t, err)
 	_, err = ch.QueueDeclare("internal", true, false, false, false, amqp.Table{"x-internal-purpose": "federation"})
-	down.must(err)
-	down.must(ch.ExchangeDeclare("internal", "fanout", true, false, true, false, nil))
+	check(down.t, err)
+	check(down.t, ch.ExchangeDeclare("internal", "fanout", true, false, true, false, nil))
 	down.setUpstream("up", up, nil)
-	down.must(down.api("PUT", "policies/"+down.vhost+"/all",
+	check(down.t, down.api("PUT", "policies/"+down.vhost+"/all",
 		object{"pattern": "", "apply-to": "all", "definition": object{"federation-upstream-set": "all"}}, nil))
 	var names []string
 	for _, l := range down.awaitLinks(6, "running") {
@@ -222,7 +222,7 @@ func TestFederationCommands(t *testing.T) {
 	run("set east", "specify either --uri")
 	run("set east -d max-hops=0 --uri "+up.uris()[0], "max-hops must be an integer from 1")
 	file := filepath.Join(t.TempDir(), "uris")
-	down.must(os.WriteFile(file, []byte(strings.Join(up.uris(), "\n")), 0o600))
+	check(down.t, os.WriteFile(file, []byte(strings.Join(up.uris(), "\n")), 0o600))
 	run("set east -d max-hops=2 --uri-file "+file, `Set upstream "east".`)
 	run("set some --members east -d exchange=7", `Set upstream set "some".`)
 	run("upstreams", "exchange=7 upstream=east")

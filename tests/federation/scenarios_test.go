@@ -58,16 +58,16 @@ func exchangeLink(t *testing.T, up, down *site) {
 		t.Errorf("x-received-from: %v", hop)
 	}
 
-	down.must(local.QueueBind("inbox", "b.*", "fed", false, nil))
+	check(down.t, local.QueueBind("inbox", "b.*", "fed", false, nil))
 	up.awaitMirrored("fed", "a.*", "b.*")
-	down.must(local.QueueUnbind("inbox", "a.*", "fed", nil))
+	check(down.t, local.QueueUnbind("inbox", "a.*", "fed", nil))
 	up.awaitMirrored("fed", "b.*")
 	up.publish(remote, "fed", "b.1", body("second"))
 	down.expect(inbox, "second")
 
 	before := slices.DeleteFunc(up.names("exchanges"), func(name string) bool { return !isInternal(name) })
-	down.must(down.api("DELETE", "federation-links/vhost/"+down.vhost+"/"+l.ID+"/"+l.Node+"/restart", nil, nil))
-	up.eventually(func() error {
+	check(down.t, down.api("DELETE", "federation-links/vhost/"+down.vhost+"/"+l.ID+"/"+l.Node+"/restart", nil, nil))
+	eventually(up.t, func() error {
 		after := slices.DeleteFunc(up.names("exchanges"), func(name string) bool { return !isInternal(name) })
 		if len(after) != 1 || slices.Equal(before, after) {
 			return fmt.Errorf("internal exchanges before the restart: %q, after it: %q", before, after)
@@ -78,9 +78,9 @@ func exchangeLink(t *testing.T, up, down *site) {
 	up.publish(remote, "fed", "b.1", body("third"))
 	down.expect(inbox, "third")
 
-	down.must(down.api("DELETE", "policies/"+down.vhost+"/exchanges", nil, nil))
+	check(down.t, down.api("DELETE", "policies/"+down.vhost+"/exchanges", nil, nil))
 	down.awaitLinks(0, "")
-	up.eventually(func() error {
+	eventually(up.t, func() error {
 		if names := append(up.names("queues"), up.names("exchanges")...); slices.ContainsFunc(names, isInternal) {
 			return fmt.Errorf("left on the upstream: %q", names)
 		}
@@ -141,7 +141,7 @@ func upstreamSettings(t *testing.T, up, down *site) {
 	down.setUpstream("east", up, object{"expires": 600000, "message-ttl": 300000, "queue-type": "quorum",
 		"bind-nowait": true, "channel-use-mode": "single", "ack-mode": "on-publish", "prefetch-count": 7})
 	down.setUpstream("unused", up, nil)
-	down.must(down.api("PUT", "parameters/federation-upstream-set/"+down.vhost+"/some",
+	check(down.t, down.api("PUT", "parameters/federation-upstream-set/"+down.vhost+"/some",
 		object{"value": []object{{"upstream": "east", "exchange": "source"}}}, nil))
 	down.setPolicy("exchanges", object{"federation-upstream-set": "some"})
 	down.awaitLinks(1, "running")
@@ -150,7 +150,7 @@ func upstreamSettings(t *testing.T, up, down *site) {
 		Name      string
 		Arguments object
 	}
-	up.must(up.api("GET", "queues/"+up.vhost, nil, &queues))
+	check(up.t, up.api("GET", "queues/"+up.vhost, nil, &queues))
 	want := "map[x-expires:600000 x-internal-purpose:federation x-message-ttl:300000 x-queue-type:quorum]"
 	if q := queues[0]; fmt.Sprint(q.Arguments) != want || !strings.HasPrefix(q.Name, "federation: source -> ") ||
 		!strings.HasSuffix(q.Name, ":"+down.vhost+":fed") {
@@ -170,10 +170,10 @@ func queueLink(t *testing.T, up, down *site) {
 		t.Errorf("status: %+v", l)
 	}
 	const total = 2000
-	up.must(remote.QueueBind("fed", "key", "amq.direct", false, nil)) // the link has declared the queue
+	check(up.t, remote.QueueBind("fed", "key", "amq.direct", false, nil)) // the link has declared the queue
 	up.publish(remote, "amq.direct", "key", amqp.Publishing{Body: []byte("0"), Headers: amqp.Table{"CC": []any{"other"}}})
 	for i := 1; i < total-1; i++ {
-		up.must(remote.Publish("", "fed", false, false, body(fmt.Sprint(i))))
+		check(up.t, remote.Publish("", "fed", false, false, body(fmt.Sprint(i))))
 	}
 	up.publish(remote, "", "fed", body(fmt.Sprint(total-1)))
 	time.Sleep(time.Second)
@@ -181,9 +181,9 @@ func queueLink(t *testing.T, up, down *site) {
 		t.Fatalf("without a consumer, %d of %d messages stayed on the upstream", n, total)
 	}
 
-	down.must(local.Qos(1, 0, false))
+	check(down.t, local.Qos(1, 0, false))
 	deliveries, err := local.Consume("fed", "", false, false, false, false, nil)
-	down.must(err)
+	check(down.t, err)
 	d := down.expect(deliveries, "0")
 	if h := d.Headers; h["x-original-exchange"] != "amq.direct" || h["x-original-routing-key"] != "key" || h["CC"] != nil ||
 		h["x-original-cc"] == nil || len(path(d)) != 1 || path(d)[0]["queue"] != "fed" || path(d)[0]["visit-count"] != int64(1) {
@@ -194,20 +194,20 @@ func queueLink(t *testing.T, up, down *site) {
 		t.Fatalf("with a busy consumer, only %d of %d messages stayed on the upstream", n, total)
 	}
 	_, err = remote.QueuePurge("fed", false)
-	up.must(err)
+	check(up.t, err)
 	_, err = local.QueuePurge("fed", false)
-	down.must(err)
-	down.must(d.Ack(false))
+	check(down.t, err)
+	check(down.t, d.Ack(false))
 
 	// The upstream's own consumer takes precedence over the link.
-	up.eventually(func() error {
+	eventually(up.t, func() error {
 		if q, err := remote.QueueDeclarePassive("fed", true, false, false, false, nil); err != nil || q.Consumers != 1 {
 			return fmt.Errorf("the link does not consume: %+v, %v", q, err)
 		}
 		return nil
 	})
 	own, err := remote.Consume("fed", "", true, false, false, false, nil)
-	up.must(err)
+	check(up.t, err)
 	for i := range 10 {
 		up.publish(remote, "", "fed", body(fmt.Sprint("own ", i)))
 		up.expect(own, fmt.Sprint("own ", i))
@@ -234,6 +234,6 @@ func blueGreen(_ *testing.T, blue, green *site) {
 	l.awaitProgress(green)
 	stopGreenPublisher()
 	l.awaitAll(green)
-	green.must(green.api("DELETE", "parameters/federation-upstream/"+green.vhost+"/up", nil, nil))
+	check(green.t, green.api("DELETE", "parameters/federation-upstream/"+green.vhost+"/up", nil, nil))
 	green.awaitLinks(0, "")
 }

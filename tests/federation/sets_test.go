@@ -17,7 +17,7 @@ func TestUpstreamSetDoesNotExtendPermissions(t *testing.T) {
 	down.setPolicy("exchanges", object{"federation-upstream-set": "some"})
 	admin, limited := "guest:guest", down.addUser("policymaker", ".*")
 	setAs := func(login, component, name string, value any) {
-		down.must(down.apiAs(login, "PUT", "parameters/"+component+"/"+down.vhost+"/"+name, object{"value": value}, nil))
+		check(down.t, down.apiAs(login, "PUT", "parameters/"+component+"/"+down.vhost+"/"+name, object{"value": value}, nil))
 	}
 	uri := "amqp:///" + private.vhost
 
@@ -39,7 +39,7 @@ func TestReplacedLinkKeepsQueueForItsSuccessor(t *testing.T) {
 	_, inbox := down.subscribe("#")
 	remote := up.channel()
 	importSet := func(value any) {
-		down.must(down.api("POST", "definitions", object{"parameters": []object{{"vhost": down.vhost, "name": "some",
+		check(down.t, down.api("POST", "definitions", object{"parameters": []object{{"vhost": down.vhost, "name": "some",
 			"component": "federation-upstream-set", "value": value}}}, nil))
 	}
 	setMembers := func(member object) { importSet([]object{member}) }
@@ -78,7 +78,7 @@ func TestTwoUpstreamsOnOneBrokerKeepEachOthersBindings(t *testing.T) {
 	local, inbox := down.subscribe("a")
 	remote := up.channel()
 	awaitInternalExchanges := func(want int) {
-		up.eventually(func() error {
+		eventually(up.t, func() error {
 			names := slices.DeleteFunc(up.names("exchanges"), func(n string) bool { return !strings.HasPrefix(n, "federation: ") })
 			if len(names) != want {
 				return fmt.Errorf("internal exchanges: %q, want %d", names, want)
@@ -91,7 +91,7 @@ func TestTwoUpstreamsOnOneBrokerKeepEachOthersBindings(t *testing.T) {
 	up.awaitMirrored("fed", "a")
 	down.setUpstream("second", up, object{"uri": up.uris()[1]})
 	down.awaitLinks(2, "running")
-	down.must(local.QueueBind("inbox", "b", "fed", false, nil))
+	check(down.t, local.QueueBind("inbox", "b", "fed", false, nil))
 	up.awaitMirrored("fed", "a", "a", "b", "b")
 	awaitInternalExchanges(2)
 	for _, key := range []string{"a", "b"} { // each arrives once, because the links share their queue
@@ -99,7 +99,7 @@ func TestTwoUpstreamsOnOneBrokerKeepEachOthersBindings(t *testing.T) {
 		down.expect(inbox, key)
 	}
 
-	down.must(down.api("DELETE", "parameters/federation-upstream/"+down.vhost+"/first", nil, nil))
+	check(down.t, down.api("DELETE", "parameters/federation-upstream/"+down.vhost+"/first", nil, nil))
 	awaitInternalExchanges(1)
 	up.awaitMirrored("fed", "a", "b")
 	up.publish(remote, "fed", "b", body("last"))

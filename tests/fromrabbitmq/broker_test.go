@@ -4,10 +4,8 @@ package fromrabbitmq
 
 import (
 	"crypto/x509/pkix"
-	"encoding/json"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -16,7 +14,6 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"trine/internal/front/links"
-	"trine/internal/launch"
 	"trine/internal/server/certtest"
 	"trine/tests/nodes"
 )
@@ -27,29 +24,6 @@ const patience = 2 * time.Minute
 
 type object = map[string]any
 
-// startCluster starts a node on each host.
-func startCluster(t *testing.T, hosts []string, flags ...string) (cluster launch.Cluster) {
-	t.Helper()
-	program, err := nodes.Program()
-	check(t, err)
-	for i, host := range hosts {
-		peers := launch.Peers(i+1, len(hosts), func(n int) string { return launch.Address(hosts[n-1], "listen") })
-		node := launch.Node{ID: i + 1, Host: host, Data: filepath.Join(t.TempDir(), "data"), Peers: peers}
-		cluster = append(cluster, node.Process(program, flags...))
-	}
-	t.Cleanup(func() {
-		cluster.Kill()
-		for i, p := range cluster {
-			if log := p.Output(); t.Failed() {
-				t.Logf("%s:\n%s", hosts[i], log[max(0, len(log)-3000):])
-			}
-		}
-	})
-	check(t, cluster.Start())
-	check(t, cluster.WaitReady(t.Context(), patience))
-	return cluster
-}
-
 // certificate returns a certificate for host, which the nodes that the test starts afterwards trust.
 func certificate(t *testing.T, host string) (cert, key string) {
 	ca := certtest.NewAuthority(t, "test")
@@ -57,21 +31,10 @@ func certificate(t *testing.T, host string) (cert, key string) {
 	return ca.Sign(2, pkix.Name{CommonName: "source"}, host)
 }
 
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-func eventually(t *testing.T, condition func() error) {
-	t.Helper()
-	err := condition()
-	for end := time.Now().Add(patience); err != nil && time.Now().Before(end); err = condition() {
-		time.Sleep(200 * time.Millisecond)
-	}
-	check(t, err)
-}
+var (
+	check      = nodes.Check
+	eventually = nodes.Poller{Timeout: patience, Interval: 200 * time.Millisecond}.Eventually
+)
 
 func contains(value any, want ...string) error {
 	text := fmt.Sprintf("%+v", value)
@@ -100,11 +63,7 @@ func newSites(t *testing.T, source, dest, vhost string) (from, to site) {
 var allPermissions = object{"configure": ".*", "write": ".*", "read": ".*"}
 
 func (s site) apiAs(login, method, path string, body, answer any) error {
-	var encoded []byte
-	if body != nil {
-		encoded, _ = json.Marshal(body)
-	}
-	return (&nodes.Cluster{Hosts: []string{s.host}}).API(method, login, strings.ReplaceAll(path, "VHOST", s.vhost), string(encoded), answer)
+	return nodes.API(s.host, method, login, strings.ReplaceAll(path, "VHOST", s.vhost), body, answer)
 }
 
 func (s site) api(method, path string, body, answer any) error {

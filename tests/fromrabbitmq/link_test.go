@@ -11,13 +11,15 @@ import (
 	"testing"
 	"time"
 
+	"trine/tests/nodes"
+
 	amqp "github.com/rabbitmq/amqp091-go"
 )
 
 func TestMigrationFromTrine(t *testing.T) {
 	const source = "127.0.81.1"
 	cert, key := certificate(t, source)
-	startCluster(t, []string{source}, "--amqps", source+":5671", "--https", source+":15671", "--tls-cert", cert, "--tls-key", key)
+	nodes.Serve(t, patience, []string{source}, "--amqps", source+":5671", "--https", source+":15671", "--tls-cert", cert, "--tls-key", key)
 	testFeatures(t, source, 250)
 	t.Run("procedure under load", func(t *testing.T) { testProcedure(t, source, 1000, nil) })
 }
@@ -25,7 +27,7 @@ func TestMigrationFromTrine(t *testing.T) {
 // testFeatures runs the tests that need one node on each side.
 func testFeatures(t *testing.T, source string, queues int) {
 	const dest = "127.0.82.1"
-	startCluster(t, []string{dest}, "--amqp-settings", "max_message_size=1MB")
+	nodes.Serve(t, patience, []string{dest}, "--amqp-settings", "max_message_size=1MB")
 	var running sync.WaitGroup // the tests mostly wait for statistics, so they all run at once
 	for name, test := range map[string]func(t *testing.T, from, to site){
 		"refusals":    testRefusals,

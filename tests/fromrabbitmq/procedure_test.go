@@ -149,7 +149,7 @@ func documented(t *testing.T, prefix string) (commands []string) {
 // rabbitmqctl commands; if it is nil, the test uses the HTTP API instead.
 func testProcedure(t *testing.T, source string, rate int, createUser func(commands []string, dir string)) {
 	hosts := []string{"127.0.83.1", "127.0.83.2", "127.0.83.3"}
-	cluster, dir := startCluster(t, hosts), t.TempDir()
+	cluster, dir := nodes.Serve(t, patience, hosts), t.TempDir()
 	from, to := newSites(t, source, hosts[0], "shop")
 	from.put("users/shopper", object{"password": "secret", "tags": ""})
 	from.put("permissions/VHOST/shopper", allPermissions)

@@ -63,7 +63,7 @@ func underLoad(t *testing.T, clients []client, change func()) {
 	for i, c := range clients {
 		var received sync.Map
 		c.read(func(body string) { received.Store(strings.TrimSuffix(body, padding), true) })
-		eventually(t, "the messages of "+c.name, func() error {
+		await(t, "the messages of "+c.name, func() error {
 			for n := range max(written[i], 1) {
 				if _, ok := received.Load(fmt.Sprint(n)); !ok {
 					return fmt.Errorf("message %d of %d is missing", n, written[i])

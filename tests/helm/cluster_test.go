@@ -69,7 +69,7 @@ func (c *cluster) install(t *testing.T) {
 	check(t, err)
 	c.password = string(admin["password"])
 	c.run("helm", "test", "trine")
-	eventually(t, "the disruption budget", func() error {
+	await(t, "the disruption budget", func() error {
 		if got := c.run("kubectl", "get", "pdb/trine", "--output", "jsonpath={.status.expectedPods} {.status.disruptionsAllowed}"); got != "3 1" {
 			return fmt.Errorf("expected pods and allowed disruptions are %s", got)
 		}
@@ -167,7 +167,7 @@ func (c *cluster) requireTLS(t *testing.T) {
 	}
 	c.trine("stream", "share", "kafka/secure", "--with", "rocketmq") // opens ports 10916 and 10914
 	for _, port := range rocketPorts {
-		eventually(t, "port "+port+" to refuse plaintext", func() error { return refusesPlaintext(podIP(1) + ":" + port) })
+		await(t, "port "+port+" to refuse plaintext", func() error { return refusesPlaintext(podIP(1) + ":" + port) })
 	}
 	if status := c.trine("status"); !strings.Contains(status, "https://trine-2.") {
 		t.Errorf("trine status does not show the HTTPS addresses:\n%s", status)
@@ -213,7 +213,7 @@ func (c *cluster) scale(t *testing.T) {
 func (c *cluster) renewCertificate(t *testing.T) {
 	c.issueCertificate(t, 3)
 	for _, port := range append([]string{"5671", "9093", "9094", "15671"}, rocketPorts...) {
-		eventually(t, "the new certificate on port "+port, func() error {
+		await(t, "the new certificate on port "+port, func() error {
 			conn, err := tls.Dial("tcp", "trine-1."+externalDomain+":"+port, c.trust)
 			if err != nil {
 				return err

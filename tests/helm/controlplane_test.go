@@ -50,17 +50,7 @@ func TestChart(t *testing.T) {
 	}
 }
 
-// eventually polls until try returns nil.
-func eventually(t *testing.T, what string, try func() error) {
-	t.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
-		if err := try(); err == nil {
-			return
-		} else if time.Now().After(deadline) {
-			t.Fatalf("timed out waiting for %s: %v", what, err)
-		}
-	}
-}
+var await = nodes.Poller{Timeout: patience, Interval: 100 * time.Millisecond}.Await
 
 // tool runs a program that tests/install downloaded, and returns its standard output.
 func tool(input, name string, args ...string) (string, error) {
@@ -111,7 +101,7 @@ func startControlPlane(t *testing.T) *controlPlane {
 		"--service-account-key-file", cert, "--service-account-signing-key-file", key, "--service-account-issuer", "https://trine.invalid",
 		"--service-cluster-ip-range", "10.96.0.0/24", "--feature-gates", "PodTopologyLabelsAdmission=true",
 		"--disable-admission-plugins", "StorageObjectInUseProtection")
-	eventually(t, "kube-apiserver", func() error { return c.call(t.Context(), "GET", "/readyz", "", nil) })
+	await(t, "kube-apiserver", func() error { return c.call(t.Context(), "GET", "/readyz", "", nil) })
 	c.start(t, "kube-controller-manager", "--kubeconfig", kubeconfig, "--leader-elect=false", "--secure-port", "0",
 		"--controllers", "statefulset,disruption,garbagecollector,serviceaccount")
 	_, err = tool("", "kubectl", "apply", "-f", "testdata/cluster.yaml")
@@ -221,7 +211,7 @@ func (r *release) secret(name string) (map[string][]byte, error) {
 // awaitPods waits until exactly n pods and their claims exist.
 func (r *release) awaitPods(n int) {
 	r.t.Helper()
-	eventually(r.t, fmt.Sprint(n, " pods"), func() error {
+	await(r.t, fmt.Sprint(n, " pods"), func() error {
 		var list struct{ Items []pod }
 		err := r.call(r.t.Context(), "GET", r.path("pods?labelSelector=app.kubernetes.io/component=node"), "", &list)
 		if err == nil && len(list.Items) != n {

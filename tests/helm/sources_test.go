@@ -6,17 +6,14 @@ import (
 	"regexp"
 	"testing"
 
+	"trine/tests/nodes"
+
 	"go.yaml.in/yaml/v3"
 )
 
 const chart = "../../deploy/helm"
 
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var check = nodes.Check
 
 func readFile(t *testing.T, name string) []byte {
 	t.Helper()

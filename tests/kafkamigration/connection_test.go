@@ -5,7 +5,6 @@ package kafkamigration
 import (
 	"crypto/x509/pkix"
 	"errors"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -13,19 +12,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"trine/internal/launch"
 	"trine/internal/server/certtest"
 	"trine/tests/nodes"
 )
 
 func startNode(t *testing.T, host string, flags ...string) *cluster {
-	program, err := nodes.Program()
-	check(t, err)
-	node := launch.Node{ID: 1, Host: host, Data: filepath.Join(t.TempDir(), "data")}
-	processes := launch.Cluster{node.Process(program, flags...)}
-	check(t, processes.Start())
-	t.Cleanup(func() { processes.Kill() })
-	check(t, processes.WaitReady(t.Context(), patience))
+	nodes.Serve(t, patience, []string{host}, flags...)
 	return newCluster(t, host+":9092", guest())
 }
 

@@ -75,9 +75,4 @@ func await(t *testing.T, node int, pattern string, args ...string) string {
 
 func matches(pattern, out string) bool { return regexp.MustCompile("(?m)" + pattern).MatchString(out) }
 
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var check = nodes.Check

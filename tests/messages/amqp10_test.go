@@ -25,23 +25,23 @@ func newAMQP10Client(t *testing.T) amqp10Client {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	t.Cleanup(cancel)
 	conn, err := amqp10.Dial(ctx, "amqp://guest:guest@"+cluster.Hosts[1]+":5672", nil)
-	must(t, err)
+	check(t, err)
 	t.Cleanup(func() { _ = conn.Close() })
 	session, err := conn.NewSession(ctx, nil)
-	must(t, err)
+	check(t, err)
 	return amqp10Client{t, ctx, session}
 }
 
 func (c amqp10Client) api(method, path, body string) {
 	c.Helper()
-	must(c.T, cluster.API(method, "guest:guest", path, body, nil))
+	check(c.T, cluster.API(method, "guest:guest", path, body, nil))
 }
 
 // query sends a POST request to the HTTP API, and returns the response.
 func (c amqp10Client) query(path, body string) string {
 	c.Helper()
 	var response json.RawMessage
-	must(c.T, cluster.API("POST", "guest:guest", path, body, &response))
+	check(c.T, cluster.API("POST", "guest:guest", path, body, &response))
 	return string(response)
 }
 
@@ -53,16 +53,16 @@ func (c amqp10Client) declare(queue, arguments string) {
 func (c amqp10Client) send(address string, m *amqp10.Message) {
 	c.Helper()
 	sender, err := c.session.NewSender(c.ctx, address, nil)
-	must(c.T, err)
-	must(c.T, sender.Send(c.ctx, m, nil))
+	check(c.T, err)
+	check(c.T, sender.Send(c.ctx, m, nil))
 }
 
 func (c amqp10Client) receive(queue string, filters ...amqp10.LinkFilter) *amqp10.Message {
 	c.Helper()
 	receiver, err := c.session.NewReceiver(c.ctx, "/queues/"+queue, &amqp10.ReceiverOptions{Filters: filters})
-	must(c.T, err)
+	check(c.T, err)
 	m, err := receiver.Receive(c.ctx, nil)
-	must(c.T, err)
+	check(c.T, err)
 	return m
 }
 
@@ -72,7 +72,7 @@ func (c amqp10Client) expectIntact(queue string) {
 	m := c.receive(queue)
 	got, err := (&amqp10.Message{Properties: m.Properties, ApplicationProperties: m.ApplicationProperties, Data: m.Data,
 		Value: m.Value, Footer: m.Footer}).MarshalBinary()
-	must(c.T, err)
+	check(c.T, err)
 	if want, _ := unconvertible().MarshalBinary(); !bytes.Equal(got, want) {
 		c.Errorf("queue %s:\n got %q\nwant %q", queue, got, want)
 	}
@@ -169,7 +169,7 @@ func TestKafkaAndAMQP10ShareATopic(t *testing.T) {
 	run(t, "", "topic create mixed10 --partitions 1")
 	run(t, "", "stream share kafka/mixed10 --with amqp=mixed10-stream")
 	k := kafkaClient(t, "mixed10", kgo.ConsumeTopics("mixed10"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-	must(t, k.ProduceSync(c.ctx, &kgo.Record{Key: []byte("k"), Value: []byte("from Kafka"),
+	check(t, k.ProduceSync(c.ctx, &kgo.Record{Key: []byte("k"), Value: []byte("from Kafka"),
 		Headers: []kgo.RecordHeader{{Key: "region", Value: []byte("eu")}}}).FirstErr())
 	m := c.receive("mixed10-stream", amqp10.NewLinkFilter("rabbitmq:stream-offset-spec", 0, "first"))
 	if string(m.GetData()) != "from Kafka" || m.ApplicationProperties["region"] != "eu" || m.Annotations["x-trine-key"] != "k" {
@@ -180,7 +180,7 @@ func TestKafkaAndAMQP10ShareATopic(t *testing.T) {
 	var records []*kgo.Record
 	for len(records) < 2 {
 		fetches := k.PollFetches(c.ctx)
-		must(t, fetches.Err())
+		check(t, fetches.Err())
 		records = append(records, fetches.Records()...)
 	}
 	if r := records[1]; string(r.Key) != "k2" || string(r.Value) != "text" || len(r.Headers) != 0 {

@@ -19,7 +19,7 @@ import (
 func kafkaClient(t *testing.T, topic string, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
 	k, err := kgo.NewClient(append(opts, kgo.SeedBrokers(cluster.Hosts[0]+":9092"), kgo.DefaultProduceTopic(topic))...)
-	must(t, err)
+	check(t, err)
 	t.Cleanup(k.Close)
 	return k
 }
@@ -33,7 +33,7 @@ func TestKafkaClientAgreesOnPartitionsHeadersAndOffsets(t *testing.T) {
 	for i := range 20 {
 		r := &kgo.Record{Key: fmt.Append(nil, "key", i), Value: []byte(strings.Repeat("client", 50)),
 			Headers: []kgo.RecordHeader{{Key: "from", Value: []byte("client")}}}
-		must(t, k.ProduceSync(t.Context(), r).FirstErr())
+		check(t, k.ProduceSync(t.Context(), r).FirstErr())
 		partitions[string(r.Key)] = r.Partition
 		fmt.Fprintf(&lines, "%s=cli\n", r.Key)
 	}
@@ -46,7 +46,7 @@ func TestKafkaClientAgreesOnPartitionsHeadersAndOffsets(t *testing.T) {
 	member := kafkaClient(t, "interop", kgo.ConsumerGroup("mixed"), kgo.ConsumeTopics("interop"), kgo.DisableAutoCommit())
 	for received := 0; received < 20; {
 		fetches := member.PollFetches(t.Context())
-		must(t, fetches.Err())
+		check(t, fetches.Err())
 		for _, r := range fetches.Records() { // the member starts at the offsets that the command committed
 			if received++; string(r.Value) != "cli" || r.Partition != partitions[string(r.Key)] || string(r.Headers[0].Value) != "cli" {
 				t.Fatalf("unexpected record %s=%s in partition %d with headers %v", r.Key, r.Value, r.Partition, r.Headers)
@@ -54,7 +54,7 @@ func TestKafkaClientAgreesOnPartitionsHeadersAndOffsets(t *testing.T) {
 		}
 	}
 	refused(t, "consume interop --group mixed", "the group has active members")
-	must(t, member.CommitUncommittedOffsets(t.Context()))
+	check(t, member.CommitUncommittedOffsets(t.Context()))
 	member.Close()
 	if out := run(t, "", "consume interop --group mixed"); out != "" {
 		t.Errorf("the command ignored the member's offsets: %q", out)
@@ -66,16 +66,16 @@ func TestConsumeStopsCommittingWhenAMemberJoins(t *testing.T) {
 	run(t, "", "topic create contested --partitions 1")
 	run(t, "a\n", "produce contested")
 	p := command(t, "consume contested --group contested --follow")
-	must(t, p.Start())
+	check(t, p.Start())
 	admin := kadm.NewClient(kafkaClient(t, ""))
 	committed := func() int64 {
 		offsets, _ := admin.FetchOffsets(t.Context(), "contested")
 		o, _ := offsets.Lookup("contested", 0)
 		return o.At
 	}
-	eventually(t, "the offset is committed", func() bool { return committed() == 1 })
+	waitUntil(t, "the offset is committed", func() bool { return committed() == 1 })
 	kafkaClient(t, "", kgo.ConsumerGroup("contested"), kgo.ConsumeTopics("contested"), kgo.DisableAutoCommit())
-	eventually(t, "the member has joined", func() bool {
+	waitUntil(t, "the member has joined", func() bool {
 		groups, _ := admin.DescribeGroups(t.Context(), "contested")
 		return groups["contested"].State == "Stable"
 	})
@@ -91,17 +91,17 @@ func TestConsumeHonorsTransactions(t *testing.T) {
 	run(t, "", "topic create ledger --partitions 1")
 	k := kafkaClient(t, "ledger", kgo.TransactionalID("ledger"))
 	begin := func(body string) {
-		must(t, k.BeginTransaction())
-		must(t, k.ProduceSync(t.Context(), kgo.StringRecord(body)).FirstErr())
+		check(t, k.BeginTransaction())
+		check(t, k.ProduceSync(t.Context(), kgo.StringRecord(body)).FirstErr())
 	}
 	begin("aborted")
-	must(t, k.EndTransaction(t.Context(), kgo.TryAbort))
+	check(t, k.EndTransaction(t.Context(), kgo.TryAbort))
 	begin("committed")
-	must(t, k.EndTransaction(t.Context(), kgo.TryCommit))
+	check(t, k.EndTransaction(t.Context(), kgo.TryCommit))
 	begin("open")
 	run(t, "plain\n", "produce ledger")
 	p := command(t, "consume ledger")
-	must(t, p.Run())
+	check(t, p.Run())
 	if p.out.String() != "committed\n" {
 		t.Errorf("read_committed printed %q", &p.out)
 	}
@@ -109,7 +109,7 @@ func TestConsumeHonorsTransactions(t *testing.T) {
 	if out := run(t, "", "consume ledger --isolation read_uncommitted"); out != "aborted\ncommitted\nopen\nplain\n" {
 		t.Errorf("read_uncommitted printed %q", out)
 	}
-	must(t, k.EndTransaction(t.Context(), kgo.TryCommit))
+	check(t, k.EndTransaction(t.Context(), kgo.TryCommit))
 	if out := run(t, "", "consume ledger --follow --count 3"); out != "committed\nopen\nplain\n" {
 		t.Errorf("after the commit, got %q", out)
 	}
@@ -119,17 +119,17 @@ func TestAMQPClientExchangesTypedHeadersAndProperties(t *testing.T) {
 	t.Parallel()
 	run(t, "", "queue create typed")
 	conn, err := amqp.Dial("amqp://guest:guest@" + cluster.Hosts[1] + ":5672/")
-	must(t, err)
+	check(t, err)
 	defer conn.Close()
 	ch, err := conn.Channel()
-	must(t, err)
+	check(t, err)
 	run(t, "from-cli\n", "produce typed -H tries=2 --property content_type=text/plain --property priority=4")
 	d, ok, err := ch.Get("typed", true)
 	if err != nil || !ok || string(d.Body) != "from-cli" || d.Headers["tries"] != int64(2) || d.ContentType != "text/plain" ||
 		d.Priority != 4 || d.DeliveryMode != amqp.Persistent {
 		t.Errorf("got %+v, %v", d, err)
 	}
-	must(t, ch.Publish("", "typed", false, false, amqp.Publishing{Body: []byte{0xff}, MessageId: "m1",
+	check(t, ch.Publish("", "typed", false, false, amqp.Publishing{Body: []byte{0xff}, MessageId: "m1",
 		Headers: amqp.Table{"n": int32(7), "raw": []byte{0xfe}}}))
 	const want = `"headers":{"n":7,"raw":{"base64":"/g=="}},"properties":{"message_id":"m1"},"body_base64":"/w=="}`
 	contains(t, run(t, "", "consume typed --peek --follow --count 1 --format json"), want)

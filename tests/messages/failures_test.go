@@ -27,11 +27,11 @@ var sources = map[string]struct{ create, consume string }{
 func startPiped(t *testing.T, args string) (*process, *os.File) {
 	t.Helper()
 	r, w, err := os.Pipe()
-	must(t, err)
+	check(t, err)
 	p := command(t, args)
 	p.Stdout = w
-	must(t, p.Start())
-	must(t, w.Close())
+	check(t, p.Start())
+	check(t, w.Close())
 	t.Cleanup(func() { r.Close() })
 	return p, r
 }
@@ -51,21 +51,21 @@ func TestInterruptedConsumerLosesNothing(t *testing.T) {
 			p, out := startPiped(t, consume+" --count 10")
 			line := make([]byte, len(numbers(0, 1)))
 			_, err := io.ReadFull(out, line)
-			must(t, err)
-			must(t, out.Close())
-			must(t, p.Wait())
+			check(t, err)
+			check(t, out.Close())
+			check(t, p.Wait())
 			got := string(line)
 
 			// The process is killed while the pipe is full. What remains in the pipe is discarded.
 			p, out = startPiped(t, consume)
 			part := make([]byte, 9000*len(line))
 			_, err = io.ReadFull(out, part)
-			must(t, err)
-			must(t, p.Process.Kill())
+			check(t, err)
+			check(t, p.Process.Kill())
 			_ = p.Wait()
 			got += string(part)
 
-			eventually(t, "all messages are consumed", func() bool { // requeuing takes a moment
+			waitUntil(t, "all messages are consumed", func() bool { // requeuing takes a moment
 				got += run(t, "", consume)
 				return missing(got, all) == 0
 			})
@@ -80,13 +80,13 @@ func TestClosedPipeReportsTheRemovedMessages(t *testing.T) {
 	run(t, numbers(0, total), "produce closed-pipe")
 	p, out := startPiped(t, "consume closed-pipe")
 	_, err := io.ReadFull(out, make([]byte, len(numbers(0, total/2))))
-	must(t, errors.Join(err, out.Close(), p.Wait()))
+	check(t, errors.Join(err, out.Close(), p.Wait()))
 	match := regexp.MustCompile(`read ([0-9,]+) messages? before it exited`).FindStringSubmatch(p.log.String())
 	if match == nil {
 		t.Fatalf("no count in %q", &p.log)
 	}
 	removed, _ := strconv.Atoi(strings.ReplaceAll(match[1], ",", ""))
-	eventually(t, "the other messages remain", func() bool { return run(t, "", "consume closed-pipe --peek") == numbers(removed, total) })
+	waitUntil(t, "the other messages remain", func() bool { return run(t, "", "consume closed-pipe --peek") == numbers(removed, total) })
 }
 
 func TestClosedPipeDoesNotCountTowardTheDeliveryLimit(t *testing.T) {
@@ -97,7 +97,7 @@ func TestClosedPipeDoesNotCountTowardTheDeliveryLimit(t *testing.T) {
 	for _, host := range cluster.Hosts { // the leader's node and the others
 		p, out := startPiped(t, "consume limited --http "+host)
 		_, err := io.ReadFull(out, make([]byte, 1))
-		must(t, errors.Join(err, out.Close(), p.Wait()))
+		check(t, errors.Join(err, out.Close(), p.Wait()))
 		contains(t, p.log.String(), "will return to", "--peek")
 	}
 	if got := run(t, "", "consume limited"); got != all {
@@ -123,11 +123,11 @@ func TestFollowEndsWithTheCause(t *testing.T) {
 			}
 			run(t, "a\n", "produce "+name)
 			p := command(t, fmt.Sprintf("consume %[1]s --follow --user %[1]s:secret %[2]s", name, c.flags))
-			must(t, p.Start())
-			eventually(t, "the message is printed", func() bool { return p.out.String() != "" })
+			check(t, p.Start())
+			waitUntil(t, "the message is printed", func() bool { return p.out.String() != "" })
 			if strings.Contains(c.cause, "ADDRESS") {
 				row := regexp.MustCompile(`amqp +(\S+) .*trine consume`)
-				eventually(t, "the subscription is listed", func() bool {
+				waitUntil(t, "the subscription is listed", func() bool {
 					match := row.FindStringSubmatch(run(t, "", "client list "+name))
 					if match != nil {
 						c.cause = strings.Replace(c.cause, "ADDRESS", match[1], 1)
@@ -156,22 +156,22 @@ func TestFollowAcknowledgesWhatItPrintedOnInterrupt(t *testing.T) {
 			follower, out := startPiped(t, consume+" --follow")
 			producer := command(t, "produce "+name)
 			in, err := producer.StdinPipe()
-			must(t, err)
-			must(t, producer.Start())
+			check(t, err)
+			check(t, producer.Start())
 			lines := bufio.NewReader(out)
 			for _, line := range []string{"a\n", "b\n"} { // each arrives although the input stays open
 				_, err := io.WriteString(in, line)
-				must(t, err)
+				check(t, err)
 				if got, err := lines.ReadString('\n'); got != line {
 					t.Fatalf("got %q, %v; want %q: %s", got, err, line, &follower.log)
 				}
 			}
-			must(t, follower.Process.Signal(os.Interrupt))
-			must(t, follower.Wait())
+			check(t, follower.Process.Signal(os.Interrupt))
+			check(t, follower.Wait())
 			if rest := run(t, "", consume); rest != "" {
 				t.Errorf("%q was printed but not acknowledged", rest)
 			}
-			must(t, producer.Process.Signal(os.Interrupt))
+			check(t, producer.Process.Signal(os.Interrupt))
 			if _ = producer.Wait(); producer.ProcessState.ExitCode() != 130 {
 				t.Errorf("the producer ended with %v", producer.ProcessState)
 			}
@@ -185,11 +185,11 @@ func TestInterruptedProducerReportsTheExactCount(t *testing.T) {
 	run(t, "", "topic create counted --partitions 1")
 	p := command(t, "produce counted")
 	in, err := p.StdinPipe()
-	must(t, err)
-	must(t, p.Start())
+	check(t, err)
+	check(t, p.Start())
 	_, err = io.WriteString(in, numbers(0, 100_000)) // more than the command buffers
-	must(t, err)
-	must(t, p.Process.Signal(os.Interrupt))
+	check(t, err)
+	check(t, p.Process.Signal(os.Interrupt))
 	_ = p.Wait()
 	match := regexp.MustCompile(`([0-9,]+) messages? acknowledged\n`).FindStringSubmatch(p.log.String())
 	if match == nil {
@@ -224,11 +224,11 @@ func TestFollowReadsNewPartitions(t *testing.T) {
 	run(t, "", "topic create growing --partitions 1")
 	run(t, "old\n", "produce growing")
 	p := command(t, "consume growing --follow --count 2")
-	must(t, p.Start())
-	eventually(t, "the first message is printed", func() bool { return p.out.String() != "" })
+	check(t, p.Start())
+	waitUntil(t, "the first message is printed", func() bool { return p.out.String() != "" })
 	run(t, "", "topic alter growing --partitions 2")
 	run(t, "new\n", "produce growing --partition 1")
-	if must(t, p.Wait()); p.out.String() != "old\nnew\n" {
+	if check(t, p.Wait()); p.out.String() != "old\nnew\n" {
 		t.Errorf("got %q", &p.out)
 	}
 }
@@ -239,8 +239,8 @@ func TestRevokedPermissionEndsASubscription(t *testing.T) {
 	run(t, "", "user create revoked --password secret --tags management --grant /")
 	run(t, "a\n", "produce revoked")
 	p := command(t, "consume revoked --follow --user revoked:secret")
-	must(t, p.Start())
-	eventually(t, "the message is printed", func() bool { return p.out.String() != "" })
+	check(t, p.Start())
+	waitUntil(t, "the message is printed", func() bool { return p.out.String() != "" })
 	run(t, "", "user grant revoked --read ^$")
 	if err := p.Wait(); err == nil {
 		t.Errorf("the command succeeded: %s", &p.log)
@@ -252,9 +252,9 @@ func startProducer(t *testing.T, queue, flags string) (*process, io.WriteCloser)
 	t.Helper()
 	p := command(t, "produce "+queue+" "+flags)
 	in, err := p.StdinPipe()
-	must(t, errors.Join(err, p.Start()))
+	check(t, errors.Join(err, p.Start()))
 	_, err = io.WriteString(in, "first\n")
-	must(t, err)
+	check(t, err)
 	run(t, "", "consume "+queue+" --follow --count 1")
 	return p, in
 }
@@ -264,7 +264,7 @@ func prepareSingleReplicas(t *testing.T) {
 	run(t, "", "queue create single-queue --http "+cluster.Hosts[0])
 	run(t, "", "topic create single-topic --partitions 3 --replicas 1")
 	for i := range 3 {
-		must(t, cluster.Move(fmt.Sprintf("kafka/single-topic/%d", i), i+1))
+		check(t, cluster.Move(fmt.Sprintf("kafka/single-topic/%d", i), i+1))
 		run(t, numbers(i, i+1), fmt.Sprintf("produce single-topic --partition %d", i))
 	}
 }
@@ -279,8 +279,8 @@ func checkSingleReplicas(t *testing.T) (checkRecovery func()) {
 
 	consumer, producer := command(t, "consume single-topic"), command(t, "produce single-queue")
 	producer.Stdin = strings.NewReader("late\n")
-	must(t, errors.Join(consumer.Start(), producer.Start()))
-	eventually(t, "both commands retry", func() bool {
+	check(t, errors.Join(consumer.Start(), producer.Start()))
+	waitUntil(t, "both commands retry", func() bool {
 		return strings.Contains(consumer.log.String(), "retrying") && strings.Contains(producer.log.String(), "node 1, which is down")
 	})
 	return func() {
@@ -301,8 +301,8 @@ func TestCommandsSurviveTheLossOfTheirNode(t *testing.T) {
 		run(t, "", fmt.Sprintf(sources[kind].create, name))
 		run(t, numbers(0, 1000), "produce "+name)
 		p := command(t, fmt.Sprintf(sources[kind].consume, name)+" --follow")
-		must(t, p.Start())
-		eventually(t, "the first messages are printed", func() bool { return missing(p.out.String(), numbers(0, 1000)) == 0 })
+		check(t, p.Start())
+		waitUntil(t, "the first messages are printed", func() bool { return missing(p.out.String(), numbers(0, 1000)) == 0 })
 		followers[name] = p
 	}
 	prepareSingleReplicas(t)
@@ -312,12 +312,12 @@ func TestCommandsSurviveTheLossOfTheirNode(t *testing.T) {
 	cluster.Do(t, "pause", 1)
 	for i, in := range []io.WriteCloser{carefulInput, persistentInput} {
 		_, err := io.WriteString(in, numbers(i, i+1))
-		must(t, errors.Join(err, in.Close()))
+		check(t, errors.Join(err, in.Close()))
 	}
 	time.Sleep(300 * time.Millisecond) // so that the node probably dies during both requests
 	cluster.Do(t, "kill", 1)
 
-	must(t, persistent.Wait())
+	check(t, persistent.Wait())
 	want := numbers(0, 2)
 	if careful.Wait() != nil {
 		contains(t, careful.log.String(), "1 message not acknowledged but possibly stored")
@@ -327,14 +327,14 @@ func TestCommandsSurviveTheLossOfTheirNode(t *testing.T) {
 		t.Errorf("got %q, want it to include %q", got, want)
 	}
 	for name, p := range followers {
-		eventually(t, "the cluster accepts messages", func() bool {
+		waitUntil(t, "the cluster accepts messages", func() bool {
 			producer := command(t, "produce "+name)
 			producer.Stdin = strings.NewReader(numbers(1000, 2000))
 			return producer.Run() == nil
 		})
-		eventually(t, name+" is printed completely", func() bool { return missing(p.out.String(), numbers(0, 2000)) == 0 })
-		must(t, p.Process.Signal(os.Interrupt))
-		must(t, p.Wait())
+		waitUntil(t, name+" is printed completely", func() bool { return missing(p.out.String(), numbers(0, 2000)) == 0 })
+		check(t, p.Process.Signal(os.Interrupt))
+		check(t, p.Wait())
 		contains(t, p.log.String(), "retrying", "continuing on the node at")
 	}
 	checkRecovery := checkSingleReplicas(t)

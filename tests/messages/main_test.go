@@ -39,22 +39,10 @@ func TestMain(m *testing.M) {
 
 const patience = time.Minute
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-// eventually polls until done returns true.
-func eventually(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	for end := time.Now().Add(patience); !done(); time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("timed out waiting until %s", what)
-		}
-	}
-}
+var (
+	check     = nodes.Check
+	waitUntil = nodes.Poller{Timeout: patience, Interval: 50 * time.Millisecond}.Until
+)
 
 // buffer collects the output of a running process.
 type buffer struct {
@@ -84,7 +72,7 @@ type process struct {
 func command(t *testing.T, args string) *process {
 	t.Helper()
 	program, err := nodes.Program()
-	must(t, err)
+	check(t, err)
 	p := &process{Cmd: exec.CommandContext(t.Context(), program, strings.Fields(args)...)}
 	p.Env = append(p.Environ(), "TRINE_HTTP="+cluster.Addresses("15672", 0))
 	p.Stdout, p.Stderr = &p.out, &p.log

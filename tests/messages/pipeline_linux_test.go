@@ -26,12 +26,12 @@ func TestPipeToProduceConsumesNothing(t *testing.T) {
 			// The producer starts only after the consumer has written the messages.
 			late := command(t, "produce copy-"+name)
 			consumer, out := startPiped(t, consume)
-			eventually(t, "the pipe has data", func() bool {
+			waitUntil(t, "the pipe has data", func() bool {
 				n, _ := unix.Poll([]unix.PollFd{{Fd: int32(out.Fd()), Events: unix.POLLIN}}, 0)
 				return n > 0
 			})
 			late.Stdin = out
-			must(t, late.Run())
+			check(t, late.Run())
 			if consumer.Wait() == nil {
 				t.Error("the consumer succeeded")
 			}
@@ -40,11 +40,11 @@ func TestPipeToProduceConsumesNothing(t *testing.T) {
 			// The producer is already reading when the consumer starts.
 			early := command(t, "produce copy-"+name)
 			read, in, err := os.Pipe()
-			must(t, err)
+			check(t, err)
 			early.Stdin = read
 			_, err = in.WriteString("first\n")
-			must(t, errors.Join(err, early.Start(), read.Close()))
-			eventually(t, "the producer has started", func() bool {
+			check(t, errors.Join(err, early.Start(), read.Close()))
+			waitUntil(t, "the producer has started", func() bool {
 				return missing(run(t, "", "consume --peek copy-"+name), "first\n") == 0
 			})
 			consumer = command(t, consume)
@@ -52,7 +52,7 @@ func TestPipeToProduceConsumesNothing(t *testing.T) {
 			if consumer.Run() == nil {
 				t.Error("the consumer succeeded")
 			}
-			must(t, errors.Join(in.Close(), early.Wait()))
+			check(t, errors.Join(in.Close(), early.Wait()))
 			contains(t, consumer.log.String(), "Nothing was consumed", "write them to a file")
 			contains(t, early.out.String(), "Produced 1 message ")
 

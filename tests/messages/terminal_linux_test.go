@@ -20,17 +20,17 @@ func TestControlCharactersAreEscapedOnlyOnATerminal(t *testing.T) {
 		t.Errorf("a pipe received %q", got)
 	}
 	controller, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
-	must(t, err)
+	check(t, err)
 	defer controller.Close()
-	must(t, unix.IoctlSetPointerInt(int(controller.Fd()), unix.TIOCSPTLCK, 0))
+	check(t, unix.IoctlSetPointerInt(int(controller.Fd()), unix.TIOCSPTLCK, 0))
 	number, err := unix.IoctlGetUint32(int(controller.Fd()), unix.TIOCGPTN)
-	must(t, err)
+	check(t, err)
 	terminal, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
-	must(t, err)
+	check(t, err)
 	defer terminal.Close()
 	p := command(t, "consume controls")
 	p.Stdout = terminal
-	must(t, p.Run())
+	check(t, p.Run())
 	if got, err := bufio.NewReader(controller).ReadString('\r'); got != `\u001b[2J\xff`+"\r" {
 		t.Errorf("a terminal received %q, %v", got, err)
 	}

@@ -9,9 +9,23 @@ import (
 	"strings"
 )
 
-// API asks the first node by RabbitMQ's HTTP API, as a user (NAME:PASSWORD); answer may be nil.
-func (c *Cluster) API(method, user, path, body string, answer any) error {
-	r, err := http.NewRequest(method, "http://"+c.Hosts[0]+":15672/api/"+path, strings.NewReader(body))
+// API calls the HTTP API of the first node. See the function [API].
+func (c *Cluster) API(method, user, path string, body, answer any) error {
+	return API(c.Hosts[0], method, user, path, body, answer)
+}
+
+// API calls the HTTP API of Trine or RabbitMQ at host, as a user (NAME:PASSWORD). It sends a string body unchanged,
+// and any other body as JSON. The body and the answer may be nil.
+func API(host, method, user, path string, body, answer any) error {
+	text, isText := body.(string)
+	if !isText && body != nil {
+		encoded, err := json.Marshal(body)
+		if err != nil {
+			return err
+		}
+		text = string(encoded)
+	}
+	r, err := http.NewRequest(method, "http://"+host+":15672/api/"+path, strings.NewReader(text))
 	if err != nil {
 		return err
 	}

@@ -235,22 +235,15 @@ func (c *Cluster) Status(node int) (*Status, error) {
 }
 
 // Until waits until a node's status is as ok says; its error is what is missing.
-func (c *Cluster) Until(t *testing.T, node int, ok func(*Status) error) *Status {
+func (c *Cluster) Until(t *testing.T, node int, ok func(*Status) error) (s *Status) {
 	t.Helper()
-	end := time.Now().Add(30 * time.Second)
-	for {
-		s, err := c.Status(node)
-		if err == nil {
-			err = ok(s)
+	Poller{Timeout: 30 * time.Second, Interval: 50 * time.Millisecond}.Await(t, fmt.Sprint("node ", node), func() (err error) {
+		if s, err = c.Status(node); err != nil {
+			return err
 		}
-		if err == nil {
-			return s
-		}
-		if time.Now().After(end) {
-			t.Fatalf("node %d: %v", node, err)
-		}
-		time.Sleep(50 * time.Millisecond)
-	}
+		return ok(s)
+	})
+	return s
 }
 
 // Whole is nil once all nodes live and vote and every copy of every stream is in sync and

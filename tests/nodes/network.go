@@ -20,30 +20,24 @@ type Networked struct {
 // nodes and the network end with the test, which must be in the full tier.
 func StartNetworked(t *testing.T, config netns.Config, flags ...string) *Networked {
 	t.Helper()
-	check := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	program, err := Program()
-	check(err)
+	Check(t, err)
 	c := &Networked{Cluster: &Cluster{Data: t.TempDir()}}
 	c.Network, err = netns.New(config)
-	check(err)
+	Check(t, err)
 	t.Cleanup(c.Network.Close)
 	for _, host := range c.Network.Others() {
 		c.Hosts = append(c.Hosts, c.Network.IP(host))
 	}
 	c.Nodes, err = c.Network.Cluster(program, c.Data, flags...)
-	check(err)
+	Check(t, err)
 	t.Cleanup(func() {
 		c.Nodes.Kill()
 		if t.Failed() {
 			t.Log(c.Complaints())
 		}
 	})
-	check(c.Nodes.Start())
-	check(c.Nodes.WaitReady(t.Context(), time.Minute))
+	Check(t, c.Nodes.Start())
+	Check(t, c.Nodes.WaitReady(t.Context(), time.Minute))
 	return c
 }

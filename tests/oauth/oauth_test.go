@@ -30,21 +30,10 @@ const (
 
 var allScopes = []string{"rabbitmq.configure:*/*", "rabbitmq.read:*/*", "rabbitmq.write:*/*"}
 
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-func eventually(t *testing.T, try func() error) {
-	t.Helper()
-	err := try()
-	for end := time.Now().Add(2 * time.Minute); err != nil && time.Now().Before(end); err = try() {
-		time.Sleep(100 * time.Millisecond)
-	}
-	check(t, err)
-}
+var (
+	check      = nodes.Check
+	eventually = nodes.Poller{Timeout: 2 * time.Minute, Interval: 100 * time.Millisecond}.Eventually
+)
 
 // startCluster starts three nodes that accept the tokens of an issuer. They inherit other settings from the environment.
 func startCluster(t *testing.T, issuer, audience string) *nodes.Cluster {

@@ -3,27 +3,16 @@
 package rabbitmqclients
 
 import (
+	"fmt"
 	"reflect"
 	"strconv"
 	"testing"
 	"time"
+
+	"trine/tests/nodes"
 )
 
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-// must returns a function that returns the value, or fails the test with the error: must(open())(t).
-func must[T any](value T, err error) func(*testing.T) T {
-	return func(t *testing.T) T {
-		t.Helper()
-		check(t, err)
-		return value
-	}
-}
+var check = nodes.Check
 
 func equal[T any](t *testing.T, want, got T) {
 	t.Helper()
@@ -32,14 +21,15 @@ func equal[T any](t *testing.T, want, got T) {
 	}
 }
 
-// eventually polls until a value is as expected.
-func eventually[T comparable](t *testing.T, want T, value func() T) {
+// awaitValue polls until a value is as expected.
+func awaitValue[T comparable](t *testing.T, want T, value func() T) {
 	t.Helper()
-	got := value()
-	for deadline := time.Now().Add(timeout); got != want && time.Now().Before(deadline); got = value() {
-		time.Sleep(50 * time.Millisecond)
-	}
-	equal(t, want, got)
+	nodes.Poller{Timeout: timeout, Interval: 50 * time.Millisecond}.Eventually(t, func() error {
+		if got := value(); got != want {
+			return fmt.Errorf("got %+v, want %+v", got, want)
+		}
+		return nil
+	})
 }
 
 func take[T any](t *testing.T, from <-chan T, count int) (taken []T) {

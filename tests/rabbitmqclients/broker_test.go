@@ -3,7 +3,6 @@
 package rabbitmqclients
 
 import (
-	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -20,7 +19,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -50,7 +48,7 @@ func newBroker(t *testing.T, dir string, hosts []string, lifetime, skew time.Dur
 	b.provider.SetClient("app", provider.Identity{Lifetime: lifetime,
 		Scopes: []string{"rabbitmq.configure:*/*", "rabbitmq.read:*/*", "rabbitmq.write:*/*"}})
 
-	key := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))(t)
+	key := nodes.Must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))(t)
 	template := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "broker"},
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour)}
 	for _, host := range hosts {
@@ -62,8 +60,8 @@ func newBroker(t *testing.T, dir string, hosts []string, lifetime, skew time.Dur
 		check(t, os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: blockType, Bytes: der}), 0o600))
 		return file
 	}
-	b.certFile = write("cert.pem", "CERTIFICATE", must(x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key))(t))
-	b.keyFile = write("key.pem", "PRIVATE KEY", must(x509.MarshalPKCS8PrivateKey(key))(t))
+	b.certFile = write("cert.pem", "CERTIFICATE", nodes.Must(x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key))(t))
+	b.keyFile = write("key.pem", "PRIVATE KEY", nodes.Must(x509.MarshalPKCS8PrivateKey(key))(t))
 	return b
 }
 
@@ -73,27 +71,16 @@ func startTrine(t *testing.T, offset, size int) *broker {
 	for address := netip.MustParseAddr(nodes.Host()); len(hosts) < offset+size; address = address.Next() {
 		hosts = append(hosts, address.String())
 	}
-	dir := t.TempDir()
-	b := newBroker(t, dir, hosts[offset:], tokenLifetime, clockSkew)
-	for i, host := range b.hosts {
-		peers := launch.Peers(i+1, size, func(n int) string { return launch.Address(b.hosts[n-1], "listen") })
-		node := launch.Node{ID: i + 1, Host: host, Data: filepath.Join(dir, host), Peers: peers}
-		process := node.Process(must(nodes.Program())(t), "--log-level", "warn",
-			"--amqp-settings", fmt.Sprint("handshake_timeout=", timeout.Milliseconds()),
-			"--amqps", host+":5671", "--tls-cert", b.certFile, "--tls-key", b.keyFile, "--oauth-issuer", b.provider.Issuer,
-			"--oauth-resource-server-id", provider.Audience, "--oauth-clock-skew", clockSkew.String())
-		check(t, process.Start())
-		b.processes = append(b.processes, process)
-		t.Cleanup(func() {
-			process.Signal(syscall.SIGKILL)
-			process.Wait(context.Background())
-			if t.Failed() {
-				t.Logf("log of %s:\n%s", host, tail(process.Output()))
-			}
-		})
-	}
+	b := newBroker(t, t.TempDir(), hosts[offset:], tokenLifetime, clockSkew)
+	servers := nodes.NewServers(t, b.hosts, func(node *launch.Node) []string {
+		return []string{"--log-level", "warn", "--amqp-settings", fmt.Sprint("handshake_timeout=", timeout.Milliseconds()),
+			"--amqps", node.Host + ":5671", "--tls-cert", b.certFile, "--tls-key", b.keyFile, "--oauth-issuer", b.provider.Issuer,
+			"--oauth-resource-server-id", provider.Audience, "--oauth-clock-skew", clockSkew.String()}
+	})
+	b.processes = servers.Nodes
+	check(t, servers.Nodes.Start())
 	check(t, b.awaitHealthy())
-	(&nodes.Cluster{Hosts: b.hosts}).SetFailureTimeout(t, nodes.LongFailureTimeout)
+	servers.SetFailureTimeout(t, nodes.LongFailureTimeout)
 	return b
 }
 
@@ -119,16 +106,12 @@ func (b *broker) awaitHealthy() error {
 func (b *broker) host(node int) string { return b.hosts[node%len(b.hosts)] }
 
 func (b *broker) api(method, path, body string, answer any) error {
-	return apiAt(b.hosts[0], method, path, body, answer)
-}
-
-func apiAt(host, method, path, body string, answer any) error {
-	return (&nodes.Cluster{Hosts: []string{host}}).API(method, "guest:guest", path, body, answer)
+	return nodes.API(b.hosts[0], method, "guest:guest", path, body, answer)
 }
 
 func (b *broker) tlsConfig(t *testing.T) *tls.Config {
 	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(must(os.ReadFile(b.certFile))(t))
+	roots.AppendCertsFromPEM(nodes.Must(os.ReadFile(b.certFile))(t))
 	return &tls.Config{RootCAs: roots}
 }
 
@@ -163,7 +146,7 @@ type connection struct{ host, name string }
 func (v vhost) connections() (open []connection, err error) {
 	for _, host := range v.hosts {
 		var listed []struct{ Name, User string }
-		if err := apiAt(host, "GET", "connections", "", &listed); err != nil {
+		if err := nodes.API(host, "GET", "guest:guest", "connections", "", &listed); err != nil {
 			return nil, err
 		}
 		for _, c := range listed {
@@ -187,7 +170,7 @@ func (v vhost) closeConnections(count int) error {
 		case closed == nil && len(open) >= count:
 			closed = open
 			for _, c := range closed {
-				err := apiAt(c.host, "DELETE", "connections/"+url.PathEscape(c.name), "", nil)
+				err := nodes.API(c.host, "DELETE", "guest:guest", "connections/"+url.PathEscape(c.name), "", nil)
 				// A client may close its other connections when it loses the first one.
 				if err != nil && (c == closed[0] || !strings.Contains(err.Error(), "404")) {
 					return err

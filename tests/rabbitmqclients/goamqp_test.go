@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"trine/tests/nodes"
+
 	"github.com/Azure/go-amqp"
 )
 
@@ -41,7 +43,7 @@ func bounded(t *testing.T) context.Context {
 func (c goAMQP) dial(t *testing.T, url, user, password string) *amqp.Conn {
 	config := c.tlsConfig(t)
 	config.ServerName = c.host(0) // The client would otherwise expect a certificate for the virtual host.
-	conn := must(amqp.Dial(bounded(t), url, &amqp.ConnOptions{HostName: "vhost:" + c.name, MaxFrameSize: 4096,
+	conn := nodes.Must(amqp.Dial(bounded(t), url, &amqp.ConnOptions{HostName: "vhost:" + c.name, MaxFrameSize: 4096,
 		SASLType: amqp.SASLTypePlain(user, password), TLSConfig: config}))(t)
 	t.Cleanup(func() { _ = conn.Close() })
 	return conn
@@ -52,15 +54,15 @@ func (c goAMQP) connect(t *testing.T, node int) *amqp.Conn {
 }
 
 func (c goAMQP) session(t *testing.T, node int) *amqp.Session {
-	return must(c.connect(t, node).NewSession(bounded(t), nil))(t)
+	return nodes.Must(c.connect(t, node).NewSession(bounded(t), nil))(t)
 }
 
 func (c goAMQP) receiver(t *testing.T, address string, options *amqp.ReceiverOptions) *amqp.Receiver {
-	return must(c.session(t, 2).NewReceiver(bounded(t), address, options))(t)
+	return nodes.Must(c.session(t, 2).NewReceiver(bounded(t), address, options))(t)
 }
 
 func (c goAMQP) send(t *testing.T, address string, options *amqp.SenderOptions, bodies ...string) {
-	sender := must(c.session(t, 1).NewSender(bounded(t), address, options))(t)
+	sender := nodes.Must(c.session(t, 1).NewSender(bounded(t), address, options))(t)
 	for _, body := range bodies {
 		check(t, sender.Send(bounded(t), amqp.NewMessage([]byte(body)), nil))
 	}
@@ -68,7 +70,7 @@ func (c goAMQP) send(t *testing.T, address string, options *amqp.SenderOptions, 
 
 func receive(t *testing.T, r *amqp.Receiver) *amqp.Message {
 	t.Helper()
-	return must(r.Receive(bounded(t), nil))(t)
+	return nodes.Must(r.Receive(bounded(t), nil))(t)
 }
 
 func acceptBodies(t *testing.T, r *amqp.Receiver, count int) (bodies []string) {
@@ -93,7 +95,7 @@ func condition(t *testing.T, err error) amqp.ErrCond {
 
 func (c goAMQP) sections(t *testing.T, name string) {
 	c.declare(t, "quorum", name)
-	sender := must(c.session(t, 1).NewSender(bounded(t), "/queues/"+name, nil))(t)
+	sender := nodes.Must(c.session(t, 1).NewSender(bounded(t), "/queues/"+name, nil))(t)
 	receiver := c.receiver(t, "/queues/"+name, nil)
 	bare := func(m *amqp.Message) []any {
 		return []any{m.Properties, m.ApplicationProperties, m.Data, m.Value, m.Sequence, m.Footer}
@@ -139,7 +141,7 @@ func (c goAMQP) lostReceiver(t *testing.T, name string) {
 	c.declare(t, "quorum", name)
 	c.send(t, "/queues/"+name, nil, "body")
 	conn := c.connect(t, 0)
-	receive(t, must(must(conn.NewSession(bounded(t), nil))(t).NewReceiver(bounded(t), "/queues/"+name, nil))(t))
+	receive(t, nodes.Must(nodes.Must(conn.NewSession(bounded(t), nil))(t).NewReceiver(bounded(t), "/queues/"+name, nil))(t))
 	check(t, conn.Close())
 	again := receive(t, c.receiver(t, "/queues/"+name, nil))
 	equal(t, "body", string(again.GetData()))
@@ -152,7 +154,7 @@ func (c goAMQP) dynamicQueue(t *testing.T, _ string) {
 	equal(t, []string{"body"}, acceptBodies(t, receiver, 1))
 	check(t, receiver.Close(bounded(t)))
 	session := c.session(t, 1)
-	eventually(t, true, func() bool {
+	awaitValue(t, true, func() bool {
 		_, err := session.NewSender(bounded(t), receiver.Address(), nil)
 		return err != nil
 	})
@@ -197,7 +199,7 @@ func (c goAMQP) expiredToken(t *testing.T, _ string) {
 
 func (c goAMQP) tls(t *testing.T, name string) {
 	c.declare(t, "classic", name)
-	session := must(c.dial(t, "amqps://"+c.host(0), "guest", "guest").NewSession(bounded(t), nil))(t)
+	session := nodes.Must(c.dial(t, "amqps://"+c.host(0), "guest", "guest").NewSession(bounded(t), nil))(t)
 	c.send(t, "/queues/"+name, nil, "body")
-	equal(t, []string{"body"}, acceptBodies(t, must(session.NewReceiver(bounded(t), "/queues/"+name, nil))(t), 1))
+	equal(t, []string{"body"}, acceptBodies(t, nodes.Must(session.NewReceiver(bounded(t), "/queues/"+name, nil))(t), 1))
 }

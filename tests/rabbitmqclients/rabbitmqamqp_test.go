@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"trine/tests/nodes"
+
 	"github.com/Azure/go-amqp"
 	rmq "github.com/rabbitmq/rabbitmq-amqp-go-client/pkg/rabbitmqamqp"
 )
@@ -36,7 +38,7 @@ func testRabbitMQAMQPGo(t *testing.T, v vhost) {
 
 // dial opens a connection. The credentials are the part of the URL before the host.
 func (c rabbitMQAMQP) dial(t *testing.T, credentials string, node int, options *rmq.AmqpConnOptions) *rmq.AmqpConnection {
-	conn := must(rmq.Dial(bounded(t), "amqp://"+credentials+c.host(node)+"/"+c.name, options))(t)
+	conn := nodes.Must(rmq.Dial(bounded(t), "amqp://"+credentials+c.host(node)+"/"+c.name, options))(t)
 	t.Cleanup(func() { _ = conn.Close(bounded(t)) })
 	return conn
 }
@@ -46,21 +48,21 @@ func (c rabbitMQAMQP) connect(t *testing.T, node int) *rmq.AmqpConnection {
 }
 
 func (c rabbitMQAMQP) declareQueue(t *testing.T, queue rmq.IQueueSpecification) {
-	must(c.connect(t, 0).Management().DeclareQueue(bounded(t), queue))(t)
+	nodes.Must(c.connect(t, 0).Management().DeclareQueue(bounded(t), queue))(t)
 }
 
 func (c rabbitMQAMQP) publisher(t *testing.T, queue string) *rmq.Publisher {
-	return must(c.connect(t, 1).NewPublisher(bounded(t), &rmq.QueueAddress{Queue: queue}, nil))(t)
+	return nodes.Must(c.connect(t, 1).NewPublisher(bounded(t), &rmq.QueueAddress{Queue: queue}, nil))(t)
 }
 
 func (c rabbitMQAMQP) consumer(t *testing.T, queue string, options rmq.IConsumerOptions) *rmq.Consumer {
-	return must(c.connect(t, 2).NewConsumer(bounded(t), queue, options))(t)
+	return nodes.Must(c.connect(t, 2).NewConsumer(bounded(t), queue, options))(t)
 }
 
 // wantOutcome publishes a message and checks the type of its outcome.
 func wantOutcome[Outcome any](t *testing.T, p *rmq.Publisher, message *amqp.Message) {
 	t.Helper()
-	outcome := must(p.Publish(bounded(t), message))(t).Outcome
+	outcome := nodes.Must(p.Publish(bounded(t), message))(t).Outcome
 	if _, ok := any(outcome).(*Outcome); !ok {
 		t.Fatalf("got outcome %T %[1]v, want %T", outcome, new(Outcome))
 	}
@@ -76,7 +78,7 @@ func publish(t *testing.T, p *rmq.Publisher, bodies ...string) {
 func consume(t *testing.T, consumer *rmq.Consumer, count int) (bodies []string) {
 	t.Helper()
 	for range count {
-		delivery := must(consumer.Receive(bounded(t)))(t)
+		delivery := nodes.Must(consumer.Receive(bounded(t)))(t)
 		check(t, delivery.Accept(bounded(t)))
 		bodies = append(bodies, string(delivery.Message().GetData()))
 	}
@@ -86,19 +88,19 @@ func consume(t *testing.T, consumer *rmq.Consumer, count int) (bodies []string) 
 func (c rabbitMQAMQP) management(t *testing.T, name string) {
 	conn := c.connect(t, 0)
 	m := conn.Management()
-	equal(t, rmq.Quorum, must(m.DeclareQueue(bounded(t), &rmq.QuorumQueueSpecification{Name: name, MaxLength: 100}))(t).Type())
+	equal(t, rmq.Quorum, nodes.Must(m.DeclareQueue(bounded(t), &rmq.QuorumQueueSpecification{Name: name, MaxLength: 100}))(t).Type())
 	if _, err := m.DeclareQueue(bounded(t), &rmq.QuorumQueueSpecification{Name: name}); !errors.Is(err, rmq.ErrPreconditionFailed) {
 		t.Errorf("declaring the queue with other arguments: got %v", err)
 	}
-	must(m.DeclareExchange(bounded(t), &rmq.TopicExchangeSpecification{Name: name}))(t)
-	binding := must(m.Bind(bounded(t),
+	nodes.Must(m.DeclareExchange(bounded(t), &rmq.TopicExchangeSpecification{Name: name}))(t)
+	binding := nodes.Must(m.Bind(bounded(t),
 		&rmq.ExchangeToQueueBindingSpecification{SourceExchange: name, DestinationQueue: name, BindingKey: "eu.#"}))(t)
-	publisher := must(conn.NewPublisher(bounded(t), &rmq.ExchangeAddress{Exchange: name, Key: "eu.a b"}, nil))(t)
+	publisher := nodes.Must(conn.NewPublisher(bounded(t), &rmq.ExchangeAddress{Exchange: name, Key: "eu.a b"}, nil))(t)
 	publish(t, publisher, numbers(0, 3)...)
 	check(t, m.Unbind(bounded(t), binding))
 	wantOutcome[rmq.StateReleased](t, publisher, rmq.NewMessage([]byte("unroutable")))
-	eventually(t, 3, func() uint64 { return must(m.QueueInfo(bounded(t), name))(t).MessageCount() })
-	equal(t, 3, must(m.PurgeQueue(bounded(t), name))(t))
+	awaitValue(t, 3, func() uint64 { return nodes.Must(m.QueueInfo(bounded(t), name))(t).MessageCount() })
+	equal(t, 3, nodes.Must(m.PurgeQueue(bounded(t), name))(t))
 	check(t, m.DeleteExchange(bounded(t), name))
 	check(t, m.DeleteQueue(bounded(t), name))
 	if _, err := m.QueueInfo(bounded(t), name); !errors.Is(err, rmq.ErrDoesNotExist) {
@@ -108,9 +110,9 @@ func (c rabbitMQAMQP) management(t *testing.T, name string) {
 
 func (c rabbitMQAMQP) outcomes(t *testing.T, name string) {
 	c.declareQueue(t, &rmq.ClassicQueueSpecification{Name: name, MaxLength: 1, OverflowStrategy: &rmq.RejectPublishOverflowStrategy{}})
-	publisher := must(c.connect(t, 1).NewPublisher(bounded(t), nil, nil))(t)
+	publisher := nodes.Must(c.connect(t, 1).NewPublisher(bounded(t), nil, nil))(t)
 	to := func(queue string) *amqp.Message {
-		return must(rmq.NewMessageWithAddress([]byte("body"), &rmq.QueueAddress{Queue: queue}))(t)
+		return nodes.Must(rmq.NewMessageWithAddress([]byte("body"), &rmq.QueueAddress{Queue: queue}))(t)
 	}
 	wantOutcome[rmq.StateAccepted](t, publisher, to(name))
 	wantOutcome[rmq.StateRejected](t, publisher, to(name))
@@ -124,9 +126,9 @@ func (c rabbitMQAMQP) deadLetter(t *testing.T, name string) {
 		Arguments: map[string]any{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": dead}})
 	publish(t, c.publisher(t, name), "body")
 	consumer := c.consumer(t, name, nil)
-	check(t, must(consumer.Receive(bounded(t)))(t).RequeueWithAnnotations(bounded(t), amqp.Annotations{"x-opt-step": "retry"}))
-	check(t, must(consumer.Receive(bounded(t)))(t).DiscardWithAnnotations(bounded(t), amqp.Annotations{"x-opt-cause": "invalid"}))
-	got := must(c.consumer(t, dead, nil).Receive(bounded(t)))(t).Message().Annotations
+	check(t, nodes.Must(consumer.Receive(bounded(t)))(t).RequeueWithAnnotations(bounded(t), amqp.Annotations{"x-opt-step": "retry"}))
+	check(t, nodes.Must(consumer.Receive(bounded(t)))(t).DiscardWithAnnotations(bounded(t), amqp.Annotations{"x-opt-cause": "invalid"}))
+	got := nodes.Must(c.consumer(t, dead, nil).Receive(bounded(t)))(t).Message().Annotations
 	equal(t, []any{"retry", "invalid", "rejected"}, []any{got["x-opt-step"], got["x-opt-cause"], got["x-first-death-reason"]})
 }
 
@@ -134,16 +136,16 @@ func (c rabbitMQAMQP) rpc(t *testing.T, name string) {
 	c.declareQueue(t, &rmq.QuorumQueueSpecification{Name: name})
 	// The requester discards a reply that arrives before Publish has returned.
 	published := make(chan struct{}, 1)
-	responder := must(c.connect(t, 2).NewResponder(bounded(t), rmq.ResponderOptions{RequestQueue: name,
+	responder := nodes.Must(c.connect(t, 2).NewResponder(bounded(t), rmq.ResponderOptions{RequestQueue: name,
 		Handler: func(_ context.Context, request *amqp.Message) (*amqp.Message, error) {
 			<-published
 			return amqp.NewMessage([]byte(strings.ToUpper(string(request.GetData())))), nil
 		}}))(t)
 	defer responder.Close(bounded(t))
 	for _, strategy := range []rmq.ConsumerSettleStrategy{rmq.DirectReplyTo, rmq.ExplicitSettle} {
-		requester := must(c.connect(t, 1).NewRequester(bounded(t),
+		requester := nodes.Must(c.connect(t, 1).NewRequester(bounded(t),
 			&rmq.RequesterOptions{RequestQueueName: name, SettleStrategy: strategy, RequestTimeout: timeout}))(t)
-		replies := must(requester.Publish(bounded(t), requester.Message([]byte("ping"))))(t)
+		replies := nodes.Must(requester.Publish(bounded(t), requester.Message([]byte("ping"))))(t)
 		published <- struct{}{}
 		equal(t, "PING", string(take(t, replies, 1)[0].GetData()))
 		check(t, requester.Close(bounded(t)))
@@ -189,9 +191,9 @@ func (c rabbitMQAMQP) recovery(t *testing.T, name string) {
 	const backOff = 2 * time.Second
 	conn := c.dial(t, c.name+":guest@", 1, &rmq.AmqpConnOptions{RecoveryConfiguration: &rmq.RecoveryConfiguration{
 		ActiveRecovery: true, BackOffReconnectInterval: backOff, MaxReconnectAttempts: 5}})
-	must(conn.Management().DeclareQueue(bounded(t), &rmq.ClassicQueueSpecification{Name: name, IsExclusive: true}))(t)
-	publisher := must(conn.NewPublisher(bounded(t), &rmq.QueueAddress{Queue: name}, nil))(t)
-	consumer := must(conn.NewConsumer(bounded(t), name, nil))(t)
+	nodes.Must(conn.Management().DeclareQueue(bounded(t), &rmq.ClassicQueueSpecification{Name: name, IsExclusive: true}))(t)
+	publisher := nodes.Must(conn.NewPublisher(bounded(t), &rmq.QueueAddress{Queue: name}, nil))(t)
+	consumer := nodes.Must(conn.NewConsumer(bounded(t), name, nil))(t)
 	changes := make(chan *rmq.StateChanged, 10)
 	conn.NotifyStatusChange(changes)
 	// The client allows 3 seconds to reattach a link, and reports success even if a stall of the machine took longer.
@@ -211,7 +213,7 @@ func (c rabbitMQAMQP) tokenRenewal(t *testing.T, name string) {
 	c.declareQueue(t, &rmq.QuorumQueueSpecification{Name: name})
 	conn := c.dial(t, "", 1, &rmq.AmqpConnOptions{OAuth2Options: &rmq.OAuth2Options{Token: c.provider.Token("app")},
 		RecoveryConfiguration: &rmq.RecoveryConfiguration{ActiveRecovery: false}})
-	consumer := must(conn.NewConsumer(bounded(t), name, nil))(t)
+	consumer := nodes.Must(conn.NewConsumer(bounded(t), name, nil))(t)
 	for end := time.Now().Add(c.tokenValidity); time.Now().Before(end); time.Sleep(time.Second) {
 		check(t, conn.RefreshToken(bounded(t), c.provider.Token("app")))
 	}

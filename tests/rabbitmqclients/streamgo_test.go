@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"trine/tests/nodes"
+
 	"github.com/rabbitmq/rabbitmq-stream-go-client/pkg/amqp"
 	"github.com/rabbitmq/rabbitmq-stream-go-client/pkg/ha"
 	"github.com/rabbitmq/rabbitmq-stream-go-client/pkg/message"
@@ -39,7 +41,7 @@ func (c streamGo) options(node int) *stream.EnvironmentOptions {
 }
 
 func newEnvironment(t *testing.T, options *stream.EnvironmentOptions) *stream.Environment {
-	env := must(stream.NewEnvironment(options))(t)
+	env := nodes.Must(stream.NewEnvironment(options))(t)
 	t.Cleanup(func() { _ = env.Close() })
 	return env
 }
@@ -66,7 +68,7 @@ func streamBody(m message.StreamMessage) string { return string(m.GetData()[0]) 
 // sendBatch sends messages with a new producer, and waits until all of them are confirmed.
 func sendBatch(t *testing.T, env *stream.Environment, name string, options *stream.ProducerOptions, messages []message.StreamMessage) {
 	t.Helper()
-	producer := must(env.NewProducer(name, options.SetConfirmationTimeOut(timeout)))(t)
+	producer := nodes.Must(env.NewProducer(name, options.SetConfirmationTimeOut(timeout)))(t)
 	confirmations := producer.NotifyPublishConfirmation()
 	check(t, producer.BatchSend(messages))
 	for confirmed := 0; confirmed < len(messages); {
@@ -95,7 +97,7 @@ func collect() (stream.MessagesHandler, <-chan string) {
 
 func subscribe(t *testing.T, env *stream.Environment, name string, options *stream.ConsumerOptions) (*stream.Consumer, <-chan string) {
 	handler, bodies := collect()
-	return must(env.NewConsumer(name, handler, options))(t), bodies
+	return nodes.Must(env.NewConsumer(name, handler, options))(t), bodies
 }
 
 func read(t *testing.T, env *stream.Environment, name string, options *stream.ConsumerOptions, count int) []string {
@@ -110,11 +112,11 @@ func (c streamGo) management(t *testing.T, name string) {
 		t.Errorf("declaring the stream with other arguments: got %v", err)
 	}
 	other := c.connect(t, 1)
-	eventually(t, len(c.hosts)-1, func() int { return len(must(other.StreamMetaData(name))(t).Replicas) })
+	awaitValue(t, len(c.hosts)-1, func() int { return len(nodes.Must(other.StreamMetaData(name))(t).Replicas) })
 	sendBodies(t, other, name, "body")
-	equal(t, 0, must(must(other.StreamStats(name))(t).FirstOffset())(t))
+	equal(t, 0, nodes.Must(nodes.Must(other.StreamStats(name))(t).FirstOffset())(t))
 	check(t, other.DeleteStream(name))
-	eventually(t, false, func() bool { return must(env.StreamExists(name))(t) })
+	awaitValue(t, false, func() bool { return nodes.Must(env.StreamExists(name))(t) })
 }
 
 func (c streamGo) deduplication(t *testing.T, name string) {
@@ -122,11 +124,11 @@ func (c streamGo) deduplication(t *testing.T, name string) {
 	for node, bodies := range [][]string{numbers(1, 100), numbers(50, 150)} {
 		messages := streamMessages(bodies...)
 		for _, m := range messages {
-			m.SetPublishingId(must(strconv.ParseInt(streamBody(m), 10, 64))(t))
+			m.SetPublishingId(nodes.Must(strconv.ParseInt(streamBody(m), 10, 64))(t))
 		}
 		sendBatch(t, c.connect(t, node), name, stream.NewProducerOptions().SetProducerName("orders"), messages)
 	}
-	equal(t, 149, must(env.QuerySequence("orders", name))(t))
+	equal(t, 149, nodes.Must(env.QuerySequence("orders", name))(t))
 	equal(t, numbers(1, 150), read(t, env, name, fromFirst(), 149))
 }
 
@@ -148,7 +150,7 @@ func (c streamGo) offsetTracking(t *testing.T, name string) {
 	}
 	consumer, _ := subscribe(t, env, name, fromFirst().SetConsumerName("billing"))
 	check(t, consumer.StoreCustomOffset(41))
-	eventually(t, 41, func() int64 {
+	awaitValue(t, 41, func() int64 {
 		offset, _ := other.QueryOffset("billing", name)
 		return offset
 	})
@@ -186,14 +188,14 @@ func (c streamGo) superStream(t *testing.T, name string) {
 	env := c.connect(t, 0)
 	check(t, env.DeclareSuperStream(name, stream.NewPartitionsOptions(3)))
 	other := c.connect(t, 1)
-	equal(t, []string{name + "-0", name + "-1", name + "-2"}, must(other.QueryPartitions(name))(t))
-	equal(t, []string{name + "-1"}, must(other.QueryRoute(name, "1"))(t))
-	producer := must(env.NewSuperStreamProducer(name, stream.NewSuperStreamProducerOptions(stream.NewHashRoutingStrategy(streamBody))))(t)
+	equal(t, []string{name + "-0", name + "-1", name + "-2"}, nodes.Must(other.QueryPartitions(name))(t))
+	equal(t, []string{name + "-1"}, nodes.Must(other.QueryRoute(name, "1"))(t))
+	producer := nodes.Must(env.NewSuperStreamProducer(name, stream.NewSuperStreamProducerOptions(stream.NewHashRoutingStrategy(streamBody))))(t)
 	for _, m := range streamMessages(numbers(10, 100)...) {
 		check(t, producer.Send(m))
 	}
 	handler, bodies := collect()
-	consumer := must(other.NewSuperStreamConsumer(name, handler,
+	consumer := nodes.Must(other.NewSuperStreamConsumer(name, handler,
 		stream.NewSuperStreamConsumerOptions().SetOffset(stream.OffsetSpecification{}.First())))(t)
 	equal(t, numbers(10, 100), slices.Sorted(slices.Values(take(t, bodies, 90))))
 	check(t, errors.Join(consumer.Close(), producer.Close(), env.DeleteSuperStream(name)))
@@ -213,7 +215,7 @@ func (c streamGo) amqp10(t *testing.T, name string) {
 func (c streamGo) recovery(t *testing.T, name string) {
 	writer := c.create(t, name)
 	handler, bodies := collect()
-	consumer := must(ha.NewReliableConsumer(newEnvironment(t, c.options(1).SetUser(c.name)), name, fromFirst(), handler))(t)
+	consumer := nodes.Must(ha.NewReliableConsumer(newEnvironment(t, c.options(1).SetUser(c.name)), name, fromFirst(), handler))(t)
 	defer consumer.Close()
 	sendBodies(t, writer, name, "before")
 	equal(t, []string{"before"}, take(t, bodies, 1))

@@ -39,21 +39,10 @@ var (
 	libraries  = filepath.Join(cmp.Or(os.Getenv("PEERS_DIR"), "/tmp/trine-peers"), "rocketmq", "lib")
 )
 
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-func eventually(t *testing.T, condition func() error) {
-	t.Helper()
-	err := condition()
-	for end := time.Now().Add(patience); err != nil && time.Now().Before(end); err = condition() {
-		time.Sleep(3 * time.Second)
-	}
-	check(t, err)
-}
+var (
+	check      = nodes.Check
+	eventually = nodes.Poller{Timeout: patience, Interval: 3 * time.Second}.Eventually
+)
 
 // peer runs a command of the script that manages RocketMQ.
 func peer(t *testing.T, args ...string) string {
@@ -111,25 +100,15 @@ func trineHost(node int) string { return fmt.Sprint("127.0.1.", node) }
 // startTrine starts nodes that register with the old NameServer, and returns them with their NameServers' addresses.
 // They avoid the standard ports, on which RocketMQ 4 listens at every address.
 func startTrine(t *testing.T, size int) (cluster launch.Cluster, nameServers []string) {
-	program, err := nodes.Program()
-	check(t, err)
+	var hosts []string
 	for id := 1; id <= size; id++ {
-		host := trineHost(id)
-		node := launch.Node{ID: id, Host: host, Data: filepath.Join(t.TempDir(), "data"),
-			Peers:     launch.Peers(id, size, func(n int) string { return launch.Address(trineHost(n), "listen") }),
-			Overrides: map[string]string{"nameserver": host + ":19876", "broker": host + ":20911"}}
-		cluster = append(cluster, node.Process(program, "--rocketmq-nameservers", oldNameServer,
-			"--rocketmq-settings", checkInterval))
-		nameServers = append(nameServers, node.Overrides["nameserver"])
+		hosts = append(hosts, trineHost(id))
 	}
-	t.Cleanup(func() {
-		cluster.Kill()
-		for _, p := range cluster {
-			if log := p.Output(); t.Failed() {
-				t.Logf("%s:\n%s", p.Name, log[max(0, len(log)-2000):])
-			}
-		}
-	})
+	cluster = nodes.NewServers(t, hosts, func(node *launch.Node) []string {
+		node.Overrides = map[string]string{"nameserver": node.Host + ":19876", "broker": node.Host + ":20911"}
+		nameServers = append(nameServers, node.Overrides["nameserver"])
+		return []string{"--rocketmq-nameservers", oldNameServer, "--rocketmq-settings", checkInterval}
+	}).Nodes
 	check(t, cluster.Start())
 	check(t, cluster.WaitReady(t.Context(), patience))
 	return cluster, nameServers

@@ -3,10 +3,8 @@
 package shovels
 
 import (
-	"encoding/json"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -39,24 +37,9 @@ type broker struct {
 // startCluster starts a node on each host.
 func startCluster(t *testing.T, hosts []string, flags ...string) (all []broker) {
 	t.Helper()
-	program, err := nodes.Program()
-	check(t, err)
-	var cluster launch.Cluster
-	for i, host := range hosts {
-		peers := launch.Peers(i+1, len(hosts), func(n int) string { return launch.Address(hosts[n-1], "listen") })
-		p := launch.Node{ID: i + 1, Host: host, Data: filepath.Join(t.TempDir(), "data"), Peers: peers}.Process(program, flags...)
-		cluster, all = append(cluster, p), append(all, broker{p, host})
+	for i, p := range nodes.Serve(t, patience, hosts, flags...) {
+		all = append(all, broker{p, hosts[i]})
 	}
-	t.Cleanup(func() {
-		cluster.Kill()
-		for _, b := range all {
-			if log := b.Output(); t.Failed() {
-				t.Logf("%s:\n%s", b.host, log[max(0, len(log)-4000):])
-			}
-		}
-	})
-	check(t, cluster.Start())
-	check(t, cluster.WaitReady(t.Context(), patience))
 	return all
 }
 
@@ -71,21 +54,10 @@ func (b broker) start(t *testing.T) {
 	check(t, launch.Cluster{b.Process}.WaitReady(t.Context(), patience))
 }
 
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-func eventually(t *testing.T, condition func() error) {
-	t.Helper()
-	err := condition()
-	for end := time.Now().Add(patience); err != nil && time.Now().Before(end); err = condition() {
-		time.Sleep(50 * time.Millisecond)
-	}
-	check(t, err)
-}
+var (
+	check      = nodes.Check
+	eventually = nodes.Poller{Timeout: patience, Interval: 50 * time.Millisecond}.Eventually
+)
 
 // expect returns an error that says what was expected, unless ok is true.
 func expect(ok bool, what string) error {
@@ -107,11 +79,7 @@ func contains(text string, want ...string) error {
 func (b broker) uri() string { return "amqp://" + guest + "@" + b.host }
 
 func (b broker) api(user, method, path string, body, answer any) error {
-	encoded, _ := json.Marshal(body)
-	if body == nil {
-		encoded = nil
-	}
-	return (&nodes.Cluster{Hosts: []string{b.host}}).API(method, user, path, string(encoded), answer)
+	return nodes.API(b.host, method, user, path, body, answer)
 }
 
 // trine runs a command against the node, and returns its output even if it fails.

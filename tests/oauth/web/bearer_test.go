@@ -150,7 +150,7 @@ func checkConnections(t *testing.T, p *provider.Provider, c *nodes.Cluster) {
 	var page struct {
 		Items []struct{ ID, Address, Server string }
 	}
-	eventually(t, "the connection is listed", func() bool {
+	waitUntil(t, "the connection is listed", func() bool {
 		return json.Unmarshal([]byte(basic(t, c.Hosts[0], "guest", "guest").must("GET /api/trine/v1/clients?user=ops")), &page) == nil && len(page.Items) > 0
 	})
 	local := page.Items[0]
@@ -188,7 +188,7 @@ func checkRefusals(t *testing.T, p *provider.Provider, node string) {
 		for _, path := range []string{"users", "trine/v1/nodes", "trine/v1/backup", "trine/v1/rocketmq/brokers"} {
 			bearer(t, node, text).expect("GET /api/"+path, http.StatusUnauthorized, reason)
 		}
-		eventually(t, "the refusal is an event", func() bool {
+		waitUntil(t, "the refusal is an event", func() bool {
 			return strings.Contains(basic(t, node, "guest", "guest").must("GET /api/trine/v1/events"), reason)
 		})
 	}
@@ -253,13 +253,13 @@ func checkConsumers(t *testing.T, p *provider.Provider, node string) {
 		guest.must(`POST /api/trine/v1/messages {"protocol":"amqp","name":"own-renewing","body":"` + line + `"}`)
 		want.WriteString(line + "\n")
 	}
-	eventually(t, "the consumer with a fixed token stops", func() bool { publish(); return fixed.PID() == 0 })
+	waitUntil(t, "the consumer with a fixed token stops", func() bool { publish(); return fixed.PID() == 0 })
 	if !strings.Contains(fixed.Output(), "expired") {
 		t.Errorf("the consumer with a fixed token printed %q", fixed.Output())
 	}
 	time.Sleep(time.Second) // the other consumer's first token may be a little newer
 	publish()
-	eventually(t, "all messages are printed", func() bool { return len(renewing.Output()) >= want.Len() || renewing.PID() == 0 })
+	waitUntil(t, "all messages are printed", func() bool { return len(renewing.Output()) >= want.Len() || renewing.PID() == 0 })
 	if renewing.Output() != want.String() {
 		t.Errorf("got %q, want each message once", renewing.Output())
 	}

@@ -126,11 +126,4 @@ func (c *client) expect(request string, status int, text string) {
 	}
 }
 
-func eventually(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !done(); time.Sleep(100 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out waiting until %s", what)
-		}
-	}
-}
+var waitUntil = nodes.Poller{Timeout: time.Minute, Interval: 100 * time.Millisecond}.Until

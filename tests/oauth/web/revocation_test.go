@@ -32,7 +32,7 @@ func checkIdleSubscriptions(t *testing.T, p *provider.Provider, node string) {
 		if _, err := bulk.ReadFrame(frames, &last); err != nil || !strings.Contains(last.Error, reason) {
 			t.Fatalf("got %+v and %v, want the subscription to end with %q", last, err, reason)
 		}
-		eventually(t, "the message is requeued", func() bool {
+		waitUntil(t, "the message is requeued", func() bool {
 			return strings.Contains(guest.must(`POST /api/queues/%2F/jobs/get {"count":1,"ackmode":"ack_requeue_false","encoding":"auto"}`), `"job"`)
 		})
 	}

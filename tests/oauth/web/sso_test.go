@@ -188,7 +188,7 @@ func TestCodeFlow(t *testing.T) {
 		if location := sessions["left"].location("DELETE /api/login"); !strings.HasPrefix(location, p.Issuer+"/session/end?") {
 			t.Errorf("the logout leads to %s", location)
 		}
-		eventually(t, "the last token expires", func() bool { return sessions["once"].do("GET /api/whoami").refused() })
+		waitUntil(t, "the last token expires", func() bool { return sessions["once"].do("GET /api/whoami").refused() })
 
 		const renew = "POST /api/login/renew"
 		p.SetOutage(provider.Unavailable)

@@ -8,32 +8,33 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
+	"trine/tests/nodes"
 	"trine/tests/standby/site"
 )
 
 func connect(t *testing.T, s *site.Site, vhost string) *amqp.Connection {
 	t.Helper()
-	conn := must(amqp.Dial("amqp://guest:guest@" + s.Hosts[len(s.Hosts)-1] + "/" + vhost))(t)
+	conn := nodes.Must(amqp.Dial("amqp://guest:guest@" + s.Hosts[len(s.Hosts)-1] + "/" + vhost))(t)
 	t.Cleanup(func() { _ = conn.Close() })
 	return conn
 }
 
 func channel(t *testing.T, s *site.Site, vhost string) *amqp.Channel {
 	t.Helper()
-	ch := must(connect(t, s, vhost).Channel())(t)
+	ch := nodes.Must(connect(t, s, vhost).Channel())(t)
 	check(t, ch.Confirm(false))
 	return ch
 }
 
 func declare(t *testing.T, ch *amqp.Channel, queue string, arguments amqp.Table) {
 	t.Helper()
-	must(ch.QueueDeclare(queue, true, false, false, false, arguments))(t)
+	nodes.Must(ch.QueueDeclare(queue, true, false, false, false, arguments))(t)
 }
 
 func publish(t *testing.T, ch *amqp.Channel, exchange, key, body string, headers amqp.Table) {
 	t.Helper()
 	message := amqp.Publishing{Body: []byte(body), Headers: headers, DeliveryMode: amqp.Persistent}
-	if !must(ch.PublishWithDeferredConfirm(exchange, key, false, false, message))(t).Wait() {
+	if !nodes.Must(ch.PublishWithDeferredConfirm(exchange, key, false, false, message))(t).Wait() {
 		t.Fatalf("the message %q was rejected", body)
 	}
 }
@@ -41,7 +42,7 @@ func publish(t *testing.T, ch *amqp.Channel, exchange, key, body string, headers
 func consume(t *testing.T, ch *amqp.Channel, queue string, n int, arguments amqp.Table) (bodies []string) {
 	t.Helper()
 	check(t, ch.Qos(n, 0, false))
-	deliveries, ctx := must(ch.Consume(queue, queue, false, false, false, false, arguments))(t), timeout(t)
+	deliveries, ctx := nodes.Must(ch.Consume(queue, queue, false, false, false, false, arguments))(t), timeout(t)
 	for len(bodies) < n {
 		select {
 		case d := <-deliveries:
@@ -68,7 +69,7 @@ func bindings(t *testing.T, o *takeover) func(*testing.T) {
 	check(t, ch.ExchangeBind(o.name, "", outer, false, nil))
 	check(t, ch.QueueBind(o.name, "a.*", o.name, false, nil))
 	check(t, ch.QueueBind(o.name, o.name, "amq.direct", false, nil))
-	exclusive := must(ch.QueueDeclare("", false, true, true, false, nil))(t)
+	exclusive := nodes.Must(ch.QueueDeclare("", false, true, true, false, nil))(t)
 	check(t, ch.QueueBind(exclusive.Name, "b.*", o.name, false, nil))
 	publish(t, ch, outer, "a.b", "before", nil)
 	return func(t *testing.T) {

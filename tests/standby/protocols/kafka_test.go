@@ -32,7 +32,7 @@ func kafka(t *testing.T, s *site.Site, options ...kgo.Opt) *kgo.Client {
 	t.Helper()
 	defaults := []kgo.Opt{kgo.SeedBrokers(strings.Split(s.Addresses("9092", 0), ",")...), kgo.MetadataMinAge(100 * time.Millisecond),
 		kgo.FetchMaxWait(time.Second), kgo.RetryBackoffFn(func(int) time.Duration { return 200 * time.Millisecond })}
-	client := must(kgo.NewClient(append(defaults, options...)...))(t)
+	client := nodes.Must(kgo.NewClient(append(defaults, options...)...))(t)
 	t.Cleanup(client.Close)
 	return client
 }
@@ -62,7 +62,7 @@ func produce(t *testing.T, client *kgo.Client, topic string, values ...string) {
 func createTopic(t *testing.T, s *site.Site, topic string, n int) *kgo.Client {
 	t.Helper()
 	client := kafka(t, s)
-	must(kadm.NewClient(client).CreateTopic(timeout(t), 1, int16(len(s.Hosts)), nil, topic))(t)
+	nodes.Must(kadm.NewClient(client).CreateTopic(timeout(t), 1, int16(len(s.Hosts)), nil, topic))(t)
 	for i := range n {
 		produce(t, client, topic, fmt.Sprint(i))
 	}
@@ -84,7 +84,7 @@ func poll(t *testing.T, client *kgo.Client, n int) (records []*kgo.Record, value
 
 func identity(t *testing.T, s *site.Site, topic string) string {
 	t.Helper()
-	m := must(kadm.NewClient(kafka(t, s)).Metadata(timeout(t), topic))(t)
+	m := nodes.Must(kadm.NewClient(kafka(t, s)).Metadata(timeout(t), topic))(t)
 	check(t, m.Topics.Error())
 	return m.Topics[topic].ID.String()
 }
@@ -144,7 +144,7 @@ func transaction(t *testing.T, o *takeover) func(*testing.T) {
 			want = []string{"committed", "open", "continued", "next"}
 		} else {
 			admin := kadm.NewClient(kafka(t, o.to))
-			stable, end := must(admin.ListCommittedOffsets(timeout(t), o.name))(t), must(admin.ListEndOffsets(timeout(t), o.name))(t)
+			stable, end := nodes.Must(admin.ListCommittedOffsets(timeout(t), o.name))(t), nodes.Must(admin.ListEndOffsets(timeout(t), o.name))(t)
 			equal(t, "last stable offset", stable[o.name][0].Offset, end[o.name][0].Offset)
 		}
 		commit(kafka(t, o.to, options...), "next")
@@ -165,7 +165,7 @@ func send(t *testing.T, s *site.Site, topic string, producer int64) kmsg.Produce
 	client := kafka(t, s)
 	var response kmsg.ProduceResponseTopicPartition
 	site.Eventually(t, func() error {
-		known := must(kadm.NewClient(client).Metadata(timeout(t), topic))(t).Topics[topic]
+		known := nodes.Must(kadm.NewClient(client).Metadata(timeout(t), topic))(t).Topics[topic]
 		request := kmsg.NewPtrProduceRequest()
 		request.Topics = []kmsg.ProduceRequestTopic{{Topic: topic, TopicID: known.ID,
 			Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch.AppendTo(nil)}}}}
@@ -189,7 +189,7 @@ func idempotentProducer(t *testing.T, o *takeover) func(*testing.T) {
 		return id
 	}
 	cluster := func(s *site.Site) string {
-		return must(kadm.NewClient(kafka(t, s)).BrokerMetadata(timeout(t)))(t).Cluster
+		return nodes.Must(kadm.NewClient(kafka(t, s)).BrokerMetadata(timeout(t)))(t).Cluster
 	}
 	id, clusterID := newID(o.from), cluster(o.from)
 	equal(t, "offset", send(t, o.from, o.name, id).BaseOffset, 1)
@@ -221,12 +221,12 @@ func usersAndQuotas(t *testing.T, o *takeover) func(*testing.T) {
 	admin := kadm.NewClient(createTopic(t, o.from, o.name, 0))
 	o.from.Feed(t, "secret\n", "user", "create", o.name)
 	o.from.Run(t, "acl", "allow", o.name, "--producer", "--topic", o.name)
-	must(admin.AlterClientQuotas(timeout(t), []kadm.AlterClientQuotaEntry{{Entity: kadm.ClientQuotaEntity{{Type: "user", Name: &o.name}},
+	nodes.Must(admin.AlterClientQuotas(timeout(t), []kadm.AlterClientQuotaEntry{{Entity: kadm.ClientQuotaEntity{{Type: "user", Name: &o.name}},
 		Ops: []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 1e6}}}}))(t)
 	return func(t *testing.T) {
 		user := kafka(t, o.to, kgo.SASL(scram.Auth{User: o.name, Pass: "secret"}.AsSha256Mechanism()))
 		produce(t, user, o.name, "allowed")
-		quotas := must(kadm.NewClient(kafka(t, o.to)).DescribeClientQuotas(timeout(t), true,
+		quotas := nodes.Must(kadm.NewClient(kafka(t, o.to)).DescribeClientQuotas(timeout(t), true,
 			[]kadm.DescribeClientQuotaComponent{{Type: "user", MatchName: &o.name}}))(t)
 		equal(t, "quotas", len(quotas), 1)
 	}

@@ -17,6 +17,7 @@ import (
 
 	"trine/internal/protocol/rocketmq/wire"
 	"trine/internal/standby/driver"
+	"trine/tests/nodes"
 	"trine/tests/standby/site"
 )
 
@@ -185,7 +186,7 @@ func lossOfDeletedQueue(t *testing.T, o *incident) {
 	publish(t, ch, "", o.name, "lost", nil)
 	o.promoted()
 	for _, queue := range []string{o.name, drained} {
-		must(channel(t, o.west, "").QueueDelete(queue, false, false, false))(t)
+		nodes.Must(channel(t, o.west, "").QueueDelete(queue, false, false, false))(t)
 	}
 	o.rejoined()
 	o.expectListed(t, o.name, 1, 0, 0)
@@ -221,7 +222,7 @@ func lossWithRoutingKey(t *testing.T, o *incident) {
 			}
 		}
 	}
-	equal(t, "messages in the other queue", must(ch.QueueDeclarePassive(other, true, false, false, false, nil))(t).Messages, 0)
+	equal(t, "messages in the other queue", nodes.Must(ch.QueueDeclarePassive(other, true, false, false, false, nil))(t).Messages, 0)
 }
 
 // lossOfExpiringMessages checks that the returning primary leaves alone what has become due while it was down.
@@ -230,7 +231,7 @@ func lossOfExpiringMessages(t *testing.T, o *incident) {
 	declare(t, ch, dead, nil)
 	declare(t, ch, o.name, amqp.Table{"x-message-ttl": shortLife.Milliseconds(), "x-dead-letter-exchange": "", "x-dead-letter-routing-key": dead})
 	client := kafka(t, o.east)
-	must(kadm.NewClient(client).CreateTopic(timeout(t), 1, 1, map[string]*string{"retention.ms": new(fmt.Sprint(shortLife.Milliseconds())),
+	nodes.Must(kadm.NewClient(client).CreateTopic(timeout(t), 1, 1, map[string]*string{"retention.ms": new(fmt.Sprint(shortLife.Milliseconds())),
 		"segment.ms": new("1000")}, topic))(t)
 	o.east.RocketTopic(t, o.name+"_timer", 1, 1)
 	o.cut()
@@ -303,7 +304,7 @@ func lossOfTransactions(t *testing.T, o *incident) {
 
 func lossInCompactedTopic(t *testing.T, o *incident) {
 	client := kafka(t, o.east)
-	must(kadm.NewClient(client).CreateTopic(timeout(t), 1, 1, map[string]*string{"cleanup.policy": new("compact")}, o.name))(t)
+	nodes.Must(kadm.NewClient(client).CreateTopic(timeout(t), 1, 1, map[string]*string{"cleanup.policy": new("compact")}, o.name))(t)
 	put := func(key string, value []byte) {
 		check(t, client.ProduceSync(timeout(t), &kgo.Record{Topic: o.name, Key: []byte(key), Value: value}).FirstErr())
 	}
@@ -325,7 +326,7 @@ func lossOfTrimmedRecords(t *testing.T, o *incident) {
 	produce(t, client, o.name, "deleted", "deleted", "deleted", "kept")
 	var before kadm.Offsets
 	before.AddOffset(o.name, 0, 5, -1)
-	check(t, must(kadm.NewClient(client).DeleteRecords(timeout(t), before))(t).Error())
+	check(t, nodes.Must(kadm.NewClient(client).DeleteRecords(timeout(t), before))(t).Error())
 	o.promoted()
 	o.rejoined()
 	o.expectListed(t, o.name, 4, 0, 3)

@@ -12,6 +12,7 @@ import (
 	"trine/internal/backup/archive"
 	"trine/internal/core/wire"
 	"trine/internal/standby/driver/rules"
+	"trine/tests/nodes"
 	_ "trine/tests/protocols"
 	"trine/tests/standby/site"
 )
@@ -21,10 +22,10 @@ func metadata(t *testing.T, s *site.Site) map[string]string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "backup")
 	s.Run(t, "backup", "create", path)
-	file := must(os.Open(path))(t)
+	file := nodes.Must(os.Open(path))(t)
 	defer file.Close()
 	all := map[string]string{}
-	must(archive.Verify(file, func(_ *archive.Reader, kind archive.Kind, data []byte) (err error) {
+	nodes.Must(archive.Verify(file, func(_ *archive.Reader, kind archive.Kind, data []byte) (err error) {
 		switch kind {
 		case archive.KindStream:
 			var s archive.Stream

@@ -197,12 +197,12 @@ func liteTopic(t *testing.T, o *takeover) func(*testing.T) {
 	lite := nodes.Lite{Host: o.from.Hosts[0], Topic: o.name, Group: o.name}
 	check(t, lite.Subscribe("chat"))
 	check(t, lite.Send("chat", "consumed"))
-	must(lite.Take(1))(t)
+	nodes.Must(lite.Take(1))(t)
 	check(t, lite.Send("chat", "before"))
 	return func(t *testing.T) {
 		lite.Host = o.to.Hosts[0]
 		check(t, lite.Subscribe("chat"))
 		check(t, lite.Send("chat", "after"))
-		equal(t, "messages", must(lite.Take(2))(t), []string{"before", "after"})
+		equal(t, "messages", nodes.Must(lite.Take(2))(t), []string{"before", "after"})
 	}
 }

@@ -17,6 +17,7 @@ import (
 
 	"trine/internal/protocol/rocketmq/wire"
 	"trine/internal/rocketclient"
+	"trine/tests/nodes"
 	"trine/tests/standby/site"
 )
 
@@ -126,14 +127,14 @@ func refusesWrites(t *testing.T, primary, standby *site.Site) {
 	}
 
 	ch := channel(t, standby, "")
-	if must(ch.PublishWithDeferredConfirm("", name, false, false, amqp.Publishing{}))(t).Wait() {
+	if nodes.Must(ch.PublishWithDeferredConfirm("", name, false, false, amqp.Publishing{}))(t).Wait() {
 		t.Error("the standby has confirmed a message for a copied queue")
 	}
 	var refusal *amqp.Error
 	if _, _, err := ch.Get(name, true); !errors.As(err, &refusal) || refusal.Code != amqp.ResourceLocked {
 		t.Errorf("basic.get: got %v, want RESOURCE_LOCKED", err)
 	}
-	ch = must(connect(t, standby, "").Channel())(t)
+	ch = nodes.Must(connect(t, standby, "").Channel())(t)
 	closed := ch.NotifyClose(make(chan *amqp.Error, 1))
 	check(t, ch.Publish("", name, false, false, amqp.Publishing{}))
 	select {
@@ -174,5 +175,5 @@ func keepsActiveGroups(t *testing.T, primary, standby *site.Site) {
 		}
 		return nil
 	})
-	equal(t, "offset of the active group", must(copied.FetchOffsets(timeout(t), "active"))(t)[topic][0].At, 5)
+	equal(t, "offset of the active group", nodes.Must(copied.FetchOffsets(timeout(t), "active"))(t)[topic][0].At, 5)
 }

@@ -86,20 +86,7 @@ func (o *takeover) promote(t *testing.T) {
 	o.to.Run(t, "link", "promote", site.Link, "--yes", "--force", "--skip", fmt.Sprint(o.skip))
 }
 
-func must[T any](v T, err error) func(*testing.T) T {
-	return func(t *testing.T) T {
-		t.Helper()
-		check(t, err)
-		return v
-	}
-}
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var check = nodes.Check
 
 func equal[T any](t *testing.T, what string, got, want T) {
 	t.Helper()

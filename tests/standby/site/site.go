@@ -34,12 +34,10 @@ const nodesMax = 3
 
 var started atomic.Int32
 
-// Site is a cluster whose nodes use the standard ports on their own loopback addresses. Of the embedded Cluster, only
-// the methods for clients work, because no trine dev is running.
+// Site is a cluster whose nodes use the standard ports on their own loopback addresses.
 type Site struct {
-	*nodes.Cluster
-	Nodes launch.Cluster
-	CA    string // the file with the CA of the HTTPS listeners; empty without TLS
+	*nodes.Servers
+	CA string // the file with the CA of the HTTPS listeners; empty without TLS
 }
 
 // Options configure a Site.
@@ -52,33 +50,23 @@ type Options struct {
 // Start starts a site, and kills it when the test ends.
 func Start(t *testing.T, o Options) *Site {
 	t.Helper()
-	program, err := nodes.Program()
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := &Site{Cluster: &nodes.Cluster{Data: t.TempDir()}}
+	var hosts []string
 	network, first := strings.TrimSuffix(nodes.Host(), "1"), 10+nodesMax*int(started.Add(1)%80)
 	for i := range o.Nodes {
-		s.Hosts = append(s.Hosts, fmt.Sprint(network, first+i))
+		hosts = append(hosts, fmt.Sprint(network, first+i))
 	}
+	s := &Site{}
 	var cert, key string
 	if o.TLS {
 		authority := certtest.NewAuthority(t, "site")
 		s.CA = authority.File
-		cert, key = authority.Sign(1, pkix.Name{CommonName: "node"}, s.Hosts...)
+		cert, key = authority.Sign(1, pkix.Name{CommonName: "node"}, hosts...)
 	}
-	for i, host := range s.Hosts {
-		flags := o.Flags
-		if o.TLS {
-			flags = append([]string{"--https", host + ":15671", "--tls-cert", cert, "--tls-key", key}, flags...)
+	s.Servers = nodes.NewServers(t, hosts, func(node *launch.Node) []string {
+		if !o.TLS {
+			return o.Flags
 		}
-		peers := launch.Peers(i+1, o.Nodes, func(n int) string { return launch.Address(s.Hosts[n-1], "listen") })
-		s.Nodes = append(s.Nodes, launch.Node{ID: i + 1, Host: host, Data: s.Node(i + 1), Peers: peers}.Process(program, flags...))
-	}
-	t.Cleanup(func() {
-		if s.Kill(); t.Failed() {
-			t.Logf("site %s:\n%s", s.Hosts[0], s.Complaints())
-		}
+		return append([]string{"--https", node.Host + ":15671", "--tls-cert", cert, "--tls-key", key}, o.Flags...)
 	})
 	s.Restart(t)
 	return s
@@ -220,16 +208,5 @@ func (s *Site) Logs() string {
 	return string(all)
 }
 
-// Eventually waits until check succeeds.
-func Eventually(t *testing.T, check func() error) {
-	t.Helper()
-	for deadline := time.Now().Add(Timeout); ; time.Sleep(100 * time.Millisecond) {
-		err := check()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatal(err)
-		}
-	}
-}
+// Eventually waits until an attempt succeeds.
+var Eventually = nodes.Poller{Timeout: Timeout, Interval: 100 * time.Millisecond}.Eventually
