@@ -220,9 +220,9 @@ func isFoot(b []byte) bool {
 
 func (j *Journal) showPack(p *pack, dir []byte, seq uint64) error {
 	d := varint.Decode(dir)
-	for n := d.Count(1); n > 0 && d.Good(); n-- {
+	for n := d.Count(1); n > 0 && !d.Failed(); n-- {
 		s := getMention(d)
-		if !d.Good() {
+		if d.Failed() {
 			break
 		}
 		if was := j.streams[s.id]; was != nil && s.removed {

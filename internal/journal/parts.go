@@ -32,7 +32,7 @@ func getPart(d *varint.Decoder) part {
 	p.stamp, p.oldest = core.Stamp(d.Int()), core.Stamp(d.Int())
 	p.held = core.Offset(d.Int())
 	if p.kind < inLog || p.kind > inSegment || p.pos < 0 || p.end < p.pos {
-		d.Fail()
+		d.Fail("invalid kind or position")
 	}
 	return p
 }
@@ -50,7 +50,7 @@ func getParts(d *varint.Decoder) []part {
 		return nil
 	}
 	ps := make([]part, 0, n)
-	for i := 0; i < n && d.Good(); i++ {
+	for i := 0; i < n && !d.Failed(); i++ {
 		ps = append(ps, getPart(d))
 	}
 	return ps

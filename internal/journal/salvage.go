@@ -132,13 +132,13 @@ func (s *stream) splice(p part) {
 // is the beginning of the second.
 func wholeDirectory(b []byte) []byte {
 	d := varint.Decode(b)
-	for n := d.Count(1); n > 0 && d.Good(); n-- {
+	for n := d.Count(1); n > 0 && !d.Failed(); n-- {
 		getMention(d)
 	}
-	if !d.Good() || d.Left() == len(b)-2 { // it says nothing
+	if d.Failed() || d.Len() == len(b)-2 { // it says nothing
 		return nil
 	}
-	dir, rest := b[:len(b)-d.Left()], b[len(b)-d.Left():]
+	dir, rest := b[:len(b)-d.Len()], b[len(b)-d.Len():]
 	if n := min(len(dir), len(rest)); string(dir[:n]) != string(rest[:n]) {
 		return nil
 	}

@@ -403,7 +403,7 @@ func (s *stream) segment(h *Head, data []byte, gone func([]part)) error {
 	case NoteParts:
 		n := d.Count(1)
 		old := make([]uint64, 0, n)
-		for i := 0; i < n && d.Good(); i++ {
+		for i := 0; i < n && !d.Failed(); i++ {
 			old = append(old, d.Uint())
 		}
 		ps := getParts(d)

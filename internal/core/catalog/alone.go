@@ -33,9 +33,9 @@ func (a *Alone) fields(w *wire.Coder) {
 	wire.Name(w, 2, &a.Disk)
 	wire.Uint(w, 3, &a.Gen)
 	if w.Bytes(4, &policy); w.Reading() {
-		r := &reader{b: policy}
+		r := newReader(policy)
 		if a.Policy = r.policy(); r.bad() {
-			w.Fail(fmt.Errorf("invalid replication policy: %s", r.why))
+			w.Fail(fmt.Errorf("invalid replication policy: %s", r.Reason()))
 		}
 	}
 }

@@ -86,8 +86,8 @@ func (c *Catalog) sweep(st *stream) {
 }
 
 func (c *Catalog) applyChanged(r *reader) Result {
-	k := KindChange{Stream: core.StreamID(r.uint()), Gen: core.Generation(r.uint32()),
-		Seal: core.Index(r.int()), Floor: core.Epoch(r.int32()), Members: r.members()}
+	k := KindChange{Stream: core.StreamID(r.Uint()), Gen: core.Generation(r.uint32()),
+		Seal: core.Index(r.Int()), Floor: core.Epoch(r.int32()), Members: r.members()}
 	if r.bad() {
 		return r.invalid()
 	}

@@ -11,7 +11,7 @@ import (
 func (c *Catalog) Apply(index core.Index, command []byte) []byte {
 	core.Assert(index > c.applied, "metadata entry %d applied after entry %d", index, c.applied)
 	c.applied, c.minted = index, 0
-	res := c.apply(&reader{b: command})
+	res := c.apply(newReader(command))
 	if res.Revision == 0 {
 		res.Revision = c.revision()
 	}
@@ -23,10 +23,10 @@ func (c *Catalog) revision() core.Revision { return core.Revision(c.applied) }
 
 // apply reads the whole command before it changes anything.
 func (c *Catalog) apply(r *reader) Result {
-	if v := r.byte(); r.why == "" && v != version {
-		r.fail(fmt.Sprintf("unsupported version %d", v))
+	if v := r.Byte(); !r.Failed() && v != version {
+		r.Fail(fmt.Sprintf("unsupported version %d", v))
 	}
-	switch k := kind(r.byte()); k {
+	switch k := kind(r.Byte()); k {
 	case kindPut:
 		return c.applyPut(r)
 	case kindRegister:
@@ -43,14 +43,14 @@ func (c *Catalog) apply(r *reader) Result {
 	case kindInSync:
 		return c.applyInSync(r)
 	case kindMove:
-		name, to := r.string(), r.nodes()
+		name, to := r.Text(), r.nodes()
 		if !r.bad() {
 			return c.applyMove(name, to)
 		}
 	case kindReport:
 		return c.applyReport(r)
 	case kindDecide:
-		name, disk := r.string(), core.DiskID(r.uint())
+		name, disk := r.Text(), core.DiskID(r.Uint())
 		if !r.bad() {
 			return c.decide(name, disk)
 		}
@@ -67,7 +67,7 @@ func (c *Catalog) apply(r *reader) Result {
 			return c.vote(nodes)
 		}
 	default:
-		if r.why == "" {
+		if !r.Failed() {
 			return c.applyLater(k, r)
 		}
 	}
@@ -78,7 +78,7 @@ func (c *Catalog) apply(r *reader) Result {
 func (r *reader) bad() bool { return r.end("") != nil }
 
 func (r *reader) invalid() Result {
-	return Result{Kind: core.Invalid, Detail: "malformed command: " + r.why}
+	return Result{Kind: core.Invalid, Detail: "malformed command: " + r.Reason()}
 }
 
 // refused is a Result that says why nothing was done.

@@ -116,42 +116,42 @@ func (w *writer) stream(st *stream) {
 
 // Decode reads what Encode gave. Everything in it counts as changed.
 func Decode(b []byte) (*Catalog, error) {
-	r := &reader{b: b}
-	version := r.byte()
+	r := newReader(b)
+	version := r.Byte()
 	if version < 1 || version > checkpointFields {
-		r.fail("unsupported version")
+		r.Fail("unsupported version")
 	}
-	c := empty(r.uint())
-	c.applied, c.unfinished = core.Index(r.int()), r.bool()
-	for i := r.count(7); i > 0 && r.why == ""; i-- {
+	c := empty(r.Uint())
+	c.applied, c.unfinished = core.Index(r.Int()), r.bool()
+	for i := r.Count(7); i > 0 && !r.Failed(); i-- {
 		c.readNode(r)
 	}
-	for i := r.count(2); i > 0 && r.why == ""; i-- {
-		d, of := core.DiskID(r.uint()), core.NodeID(r.int32())
+	for i := r.Count(2); i > 0 && !r.Failed(); i-- {
+		d, of := core.DiskID(r.Uint()), core.NodeID(r.int32())
 		if _, twice := c.disks[d]; twice || c.nodes[of] == nil {
-			r.fail("duplicate disk, or disk of an unknown node")
+			r.Fail("duplicate disk, or disk of an unknown node")
 		}
 		c.disks[d] = of
 	}
 	for _, id := range c.nodeIDs {
-		if n := c.nodes[id]; r.why == "" && c.disks[n.Disk] != id {
-			r.fail("node refers to a disk that it does not own")
+		if n := c.nodes[id]; !r.Failed() && c.disks[n.Disk] != id {
+			r.Fail("node refers to a disk that it does not own")
 		}
 	}
-	for i := r.count(20); i > 0 && r.why == ""; i-- {
+	for i := r.Count(20); i > 0 && !r.Failed(); i-- {
 		c.readStream(r, version)
 	}
 	if c.streams[core.CatalogStream] == nil {
-		r.fail("missing metadata stream")
+		r.Fail("missing metadata stream")
 	}
-	for i := r.count(5); i > 0 && r.why == ""; i-- {
+	for i := r.Count(5); i > 0 && !r.Failed(); i-- {
 		c.readDocument(r)
 	}
 	if version >= checkpointFields {
-		if err := wire.Decode(r.bytes(), c.fields); err != nil {
-			r.fail(err.Error())
+		if err := wire.Decode(r.Bytes(), c.fields); err != nil {
+			r.Fail(err.Error())
 		} else if c.version < 2 {
-			r.fail("missing cluster version")
+			r.Fail("missing cluster version")
 		}
 	}
 	if err := r.end("decode cluster metadata"); err != nil {
@@ -162,26 +162,26 @@ func Decode(b []byte) (*Catalog, error) {
 
 func (c *Catalog) readNode(r *reader) {
 	p := r.peer()
-	if r.why != "" || c.nodes[p.Node] != nil || p.Node < 1 {
-		r.fail("duplicate or invalid node ID")
+	if r.Failed() || c.nodes[p.Node] != nil || p.Node < 1 {
+		r.Fail("duplicate or invalid node ID")
 		return
 	}
 	n := c.addNode(p.Node)
 	n.Peer, n.alive, n.leaving = p, r.bool(), r.bool()
-	n.rack, n.addresses, n.revision = r.string(), r.addresses(), core.Revision(r.int())
+	n.rack, n.addresses, n.revision = r.Text(), r.addresses(), core.Revision(r.Int())
 	if n.alive {
 		c.alive++
 	}
 }
 
 func (c *Catalog) readStream(r *reader, version byte) {
-	s := &core.Stream{ID: core.StreamID(r.uint())}
+	s := &core.Stream{ID: core.StreamID(r.Uint())}
 	s.Definition = r.definition()
-	s.Created, s.Revision = core.Revision(r.int()), core.Revision(r.int())
+	s.Created, s.Revision = core.Revision(r.Int()), core.Revision(r.Int())
 	s.RoleRevision = s.Created // unless roleFields has another
 	s.Gen, s.Epoch = core.Generation(r.uint32()), core.Epoch(r.int32())
 	s.Leader, s.Members = core.NodeID(r.int32()), r.members()
-	st := &stream{Stream: s, lead: core.DiskID(r.uint()), first: r.members(), to: r.nodes()}
+	st := &stream{Stream: s, lead: core.DiskID(r.Uint()), first: r.members(), to: r.nodes()}
 	switch {
 	case version > 1:
 		s.From = r.nodes()
@@ -192,17 +192,17 @@ func (c *Catalog) readStream(r *reader, version byte) {
 	if s.Changing = r.bool(); s.Changing {
 		st.want = r.policy()
 	}
-	st.seal, st.seen = core.Index(r.int()), core.Epoch(r.int32())
-	for i := r.count(1); i > 0; i-- {
-		st.doubt = append(st.doubt, core.DiskID(r.uint()))
+	st.seal, st.seen = core.Index(r.Int()), core.Epoch(r.int32())
+	for i := r.Count(1); i > 0; i-- {
+		st.doubt = append(st.doubt, core.DiskID(r.Uint()))
 	}
-	for i := r.count(3); i > 0; i-- {
+	for i := r.Count(3); i > 0; i-- {
 		st.told = append(st.told,
-			told{core.DiskID(r.uint()), core.Epoch(r.int32()), core.Index(r.int())})
+			told{core.DiskID(r.Uint()), core.Epoch(r.int32()), core.Index(r.Int())})
 	}
-	if r.why == "" {
+	if !r.Failed() {
 		if why := c.wrong(st); why != "" {
-			r.fail(fmt.Sprintf("stream %q (ID %d): %s", st.Name, st.ID, why))
+			r.Fail(fmt.Sprintf("stream %q (ID %d): %s", st.Name, st.ID, why))
 			return
 		}
 		c.addStream(st)
@@ -252,13 +252,13 @@ func (c *Catalog) wrong(st *stream) string {
 }
 
 func (c *Catalog) readDocument(r *reader) {
-	d := &core.Document{Key: r.string(), Value: r.bytes()}
-	d.Revision, d.Owner = core.Revision(r.int()), r.owner()
+	d := &core.Document{Key: r.Text(), Value: r.Bytes()}
+	d.Revision, d.Owner = core.Revision(r.Int()), r.owner()
 	if d.Value == nil {
 		d.Value = []byte{}
 	}
 	if _, twice := c.documents.get(d.Key); twice || d.Key == "" {
-		r.fail("duplicate or empty metadata key")
+		r.Fail("duplicate or empty metadata key")
 		return
 	}
 	c.documents.put(d.Key, d)

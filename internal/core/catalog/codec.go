@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"trine/internal/core"
+	"trine/internal/core/wire"
 )
 
 // writer appends to a slice what reader reads back: unsigned and zigzag varints,
@@ -43,129 +44,59 @@ func (w *writer) string(v string) {
 	w.b = append(w.b, v...)
 }
 
-// reader reads what writer wrote. The first thing that is not as it must be ends
-// it: from then on it gives zeros, and why says what was wrong.
-type reader struct {
-	b   []byte
-	why string
-}
+// reader reads what writer wrote.
+type reader struct{ wire.Reader }
 
-func (r *reader) fail(why string) {
-	if r.why == "" {
-		r.why = why
-	}
-	r.b = nil
-}
-
-func (r *reader) byte() byte {
-	if len(r.b) == 0 {
-		r.fail("unexpected end of data")
-		return 0
-	}
-	v := r.b[0]
-	r.b = r.b[1:]
-	return v
-}
+func newReader(b []byte) *reader { return &reader{wire.NewReader(b)} }
 
 func (r *reader) bool() bool {
-	v := r.byte()
+	v := r.Byte()
 	if v > 1 {
-		r.fail("invalid boolean value")
+		r.Fail("invalid boolean value")
 	}
 	return v == 1
 }
 
-func (r *reader) uint() uint64 {
-	v, n := binary.Uvarint(r.b)
-	if n <= 0 {
-		r.fail("truncated or oversized varint")
-		return 0
-	}
-	r.b = r.b[n:]
-	return v
-}
-
-func (r *reader) int() int64 {
-	v, n := binary.Varint(r.b)
-	if n <= 0 {
-		r.fail("truncated or oversized varint")
-		return 0
-	}
-	r.b = r.b[n:]
-	return v
-}
-
 // int32 and uint32 refuse what does not fit.
 func (r *reader) int32() int32 {
-	v := r.int()
+	v := r.Int()
 	if v < math.MinInt32 || v > math.MaxInt32 {
-		r.fail("value overflows 32 bits")
+		r.Fail("value overflows 32 bits")
 		return 0
 	}
 	return int32(v)
 }
 
 func (r *reader) uint32() uint32 {
-	v := r.uint()
+	v := r.Uint()
 	if v > math.MaxUint32 {
-		r.fail("value overflows 32 bits")
+		r.Fail("value overflows 32 bits")
 		return 0
 	}
 	return uint32(v)
 }
 
-// count reads how many things follow, each of sizeMin bytes at least: what does
-// not fit in the rest is refused before anything is allocated by it.
-func (r *reader) count(sizeMin int) int {
-	v := r.uint()
-	if v > uint64(len(r.b)/sizeMin) {
-		r.fail("element count exceeds the remaining data")
-		return 0
-	}
-	return int(v)
-}
-
-// bytes gives a copy: what a catalog keeps must not hold on to whole commands.
-func (r *reader) bytes() []byte {
-	n := r.count(1)
-	if n == 0 {
-		return nil
-	}
-	v := append([]byte(nil), r.b[:n]...)
-	r.b = r.b[n:]
-	return v
-}
-
 func (r *reader) optional() []byte {
-	v := r.uint()
+	v := r.Uint()
 	if v == 0 {
 		return nil
 	}
-	if v-1 > uint64(len(r.b)) {
-		r.fail("length exceeds the remaining data")
+	b := r.Take(v - 1)
+	if r.Failed() {
 		return nil
 	}
-	n := int(v - 1)
-	out := make([]byte, n)
-	copy(out, r.b)
-	r.b = r.b[n:]
+	out := make([]byte, len(b))
+	copy(out, b)
 	return out
-}
-
-func (r *reader) string() string {
-	n := r.count(1)
-	v := string(r.b[:n])
-	r.b = r.b[n:]
-	return v
 }
 
 // end refuses what is left over, and gives the whole as an error.
 func (r *reader) end(op string) error {
-	if r.why == "" && len(r.b) > 0 {
-		r.fail("unexpected trailing data")
+	if r.Len() > 0 {
+		r.Fail("unexpected trailing data")
 	}
-	if r.why == "" {
+	if !r.Failed() {
 		return nil
 	}
-	return &core.Error{Op: op, Kind: core.Invalid, Detail: r.why}
+	return &core.Error{Op: op, Kind: core.Invalid, Detail: r.Reason()}
 }

@@ -101,7 +101,7 @@ func registers(e *core.Entry) (core.Peer, bool) {
 		return core.Peer{}, false
 	}
 	var x registering
-	whole := (&reader{b: command[2:]}).fields(x.fields)
+	whole := newReader(command[2:]).fields(x.fields)
 	return x.Peer, whole
 }
 
@@ -120,14 +120,14 @@ func about(k kind, e *core.Entry) (core.Peer, bool) {
 	if !ok || e.Kind != core.EntryCatalog || len(command) < 2 || command[0] != version || kind(command[1]) != k {
 		return core.Peer{}, false
 	}
-	r := &reader{b: command[2:]}
+	r := newReader(command[2:])
 	if k == kindRemove {
 		var m removal
 		ok := r.fields(m.fields)
 		return m.Run, ok
 	}
 	p := r.peer()
-	return p, r.why == ""
+	return p, !r.Failed()
 }
 
 // Fence says that a run of a node is dead.
@@ -300,20 +300,20 @@ func (w *writer) change(c *core.Change) {
 }
 
 func (r *reader) change() (c core.Change) {
-	switch r.byte() {
+	switch r.Byte() {
 	case changeDefine:
 		d := r.definition()
 		c.Define = &d
 	case changeAlter:
-		c.Stream, c.IfID = r.string(), core.StreamID(r.uint())
+		c.Stream, c.IfID = r.Text(), core.StreamID(r.Uint())
 		c.Alter = r.alteration()
 	case changeRemove:
-		c.Stream, c.IfID = r.string(), core.StreamID(r.uint())
+		c.Stream, c.IfID = r.Text(), core.StreamID(r.Uint())
 	case changeDocument:
-		c.Key, c.Value = r.string(), r.optional()
-		c.Expect, c.Owner = core.Revision(r.int()), r.owner()
+		c.Key, c.Value = r.Text(), r.optional()
+		c.Expect, c.Owner = core.Revision(r.Int()), r.owner()
 	default:
-		r.fail("unknown change type")
+		r.Fail("unknown change type")
 	}
 	return c
 }

@@ -113,10 +113,10 @@ func (c *Catalog) crown(st *stream, d core.DiskID, note Loss) {
 
 func (c *Catalog) applyReport(r *reader) Result {
 	by := r.peer()
-	ends := make([]LogEnd, r.count(3))
+	ends := make([]LogEnd, r.Count(3))
 	for i := range ends {
-		ends[i] = LogEnd{Stream: core.StreamID(r.uint()), Epoch: core.Epoch(r.int32()),
-			Index: core.Index(r.int())}
+		ends[i] = LogEnd{Stream: core.StreamID(r.Uint()), Epoch: core.Epoch(r.int32()),
+			Index: core.Index(r.Int())}
 	}
 	if r.bad() {
 		return r.invalid()

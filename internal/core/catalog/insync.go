@@ -3,10 +3,10 @@ package catalog
 import "trine/internal/core"
 
 func (c *Catalog) applyInSync(r *reader) Result {
-	cs := make([]InSyncChange, r.count(5))
+	cs := make([]InSyncChange, r.Count(5))
 	for i := range cs {
-		cs[i] = InSyncChange{Stream: core.StreamID(r.uint()), Gen: core.Generation(r.uint32()),
-			Epoch: core.Epoch(r.int32()), Disk: core.DiskID(r.uint()), Add: r.bool()}
+		cs[i] = InSyncChange{Stream: core.StreamID(r.Uint()), Gen: core.Generation(r.uint32()),
+			Epoch: core.Epoch(r.int32()), Disk: core.DiskID(r.Uint()), Add: r.bool()}
 	}
 	if r.bad() {
 		return r.invalid()

@@ -55,14 +55,14 @@ func later(k kind, fields func(*wire.Coder)) []byte {
 
 // fields reads what later wrote, to the end, and reports whether it is whole.
 func (r *reader) fields(fields func(*wire.Coder)) bool {
-	b := r.bytes()
+	b := r.Bytes()
 	if r.bad() {
 		return false
 	}
 	if err := wire.Decode(b, fields); err != nil {
-		r.fail(err.Error())
+		r.Fail(err.Error())
 	}
-	return r.why == ""
+	return !r.Failed()
 }
 
 // laters has what carries out each command that came with cluster version 2. It reads the whole
@@ -87,7 +87,7 @@ func (c *Catalog) Knows(version int) { c.knows = version }
 func (c *Catalog) applyLater(k kind, r *reader) Result {
 	apply := laters[k]
 	if apply == nil || c.knows == 1 {
-		r.fail(fmt.Sprintf("unknown command type %d", k))
+		r.Fail(fmt.Sprintf("unknown command type %d", k))
 		return r.invalid()
 	}
 	if k != kindRaise && c.version < 2 {

@@ -18,7 +18,7 @@ func (c *Catalog) addNode(id core.NodeID) *node {
 
 func (c *Catalog) applyRegister(r *reader) Result {
 	p := r.peer()
-	reg := Registration{Rack: r.string(), Addresses: r.addresses(), Clean: r.bool(),
+	reg := Registration{Rack: r.Text(), Addresses: r.addresses(), Clean: r.bool(),
 		SameBoot: r.bool(), Damaged: r.streams()}
 	if r.bad() {
 		return r.invalid()

@@ -16,8 +16,8 @@ func (w *writer) peer(p core.Peer) {
 }
 
 func (r *reader) peer() core.Peer {
-	return core.Peer{Node: core.NodeID(r.int32()), Disk: core.DiskID(r.uint()),
-		Incarnation: core.Incarnation(r.uint())}
+	return core.Peer{Node: core.NodeID(r.int32()), Disk: core.DiskID(r.Uint()),
+		Incarnation: core.Incarnation(r.Uint())}
 }
 
 func (w *writer) owner(o core.Owner) {
@@ -27,8 +27,8 @@ func (w *writer) owner(o core.Owner) {
 }
 
 func (r *reader) owner() core.Owner {
-	return core.Owner{Node: core.NodeID(r.int32()), Incarnation: core.Incarnation(r.uint()),
-		Conn: r.uint()}
+	return core.Owner{Node: core.NodeID(r.int32()), Incarnation: core.Incarnation(r.Uint()),
+		Conn: r.Uint()}
 }
 
 // hasMinZones is a bit in a policy's flush byte. It announces a varint with the minimum number of
@@ -50,8 +50,8 @@ func (w *writer) policy(p core.Policy) {
 
 func (r *reader) policy() core.Policy {
 	p := core.Policy{Copies: int(r.int32()), MinInSync: int(r.int32()),
-		Commit: core.Commit(r.byte()), Election: core.Election(r.byte()),
-		Flush: core.Flush(r.byte())}
+		Commit: core.Commit(r.Byte()), Election: core.Election(r.Byte()),
+		Flush: core.Flush(r.Byte())}
 	if p.Flush&hasMinZones != 0 {
 		p.Flush &^= hasMinZones
 		p.MinZones = int(r.int32())
@@ -71,8 +71,8 @@ func (w *writer) keep(k core.Keep) {
 }
 
 func (r *reader) keep() core.Keep {
-	return core.Keep{MsMax: r.int(), BytesMax: r.int(), SegmentBytes: r.int(), SegmentMs: r.int(),
-		Compact: r.bool(), TombstoneMs: r.int(), CompactLagMs: r.int(),
+	return core.Keep{MsMax: r.Int(), BytesMax: r.Int(), SegmentBytes: r.Int(), SegmentMs: r.Int(),
+		Compact: r.bool(), TombstoneMs: r.Int(), CompactLagMs: r.Int(),
 		DirtyRatio: math.Float32frombits(r.uint32())}
 }
 
@@ -107,16 +107,16 @@ func (w *writer) queue(q *core.QueueSettings) {
 }
 
 func (r *reader) queue() *core.QueueSettings {
-	q := &core.QueueSettings{Priorities: r.byte(), TTLMs: r.int(), LengthMax: r.int(),
-		BytesMax: r.int(), DropHead: r.bool(), DeliveryLimit: r.int32(), SingleActive: r.bool(),
-		IdleMs: r.int(), AutoDelete: r.bool(), ForwardTo: r.optional(), ForwardRetry: r.bool()}
-	last := r.byte()
+	q := &core.QueueSettings{Priorities: r.Byte(), TTLMs: r.Int(), LengthMax: r.Int(),
+		BytesMax: r.Int(), DropHead: r.bool(), DeliveryLimit: r.int32(), SingleActive: r.bool(),
+		IdleMs: r.Int(), AutoDelete: r.bool(), ForwardTo: r.optional(), ForwardRetry: r.bool()}
+	last := r.Byte()
 	if q.ReturnToBack = last&1 != 0; last&^hasQueueOptions > 1 {
-		r.fail("invalid boolean value")
+		r.Fail("invalid boolean value")
 	}
 	if last&hasQueueOptions != 0 {
-		if err := wire.Decode(r.bytes(), q.QueueOptions.Fields); err != nil {
-			r.fail(err.Error())
+		if err := wire.Decode(r.Bytes(), q.QueueOptions.Fields); err != nil {
+			r.Fail(err.Error())
 		}
 	}
 	return q
@@ -130,7 +130,7 @@ func (w *writer) nodes(ns []core.NodeID) {
 }
 
 func (r *reader) nodes() []core.NodeID {
-	n := r.count(1)
+	n := r.Count(1)
 	if n == 0 {
 		return nil
 	}
@@ -151,13 +151,13 @@ func (w *writer) members(ms []core.Member) {
 }
 
 func (r *reader) members() []core.Member {
-	n := r.count(3)
+	n := r.Count(3)
 	if n == 0 {
 		return nil
 	}
 	ms := make([]core.Member, n)
 	for i := range ms {
-		ms[i] = core.Member{Node: core.NodeID(r.int32()), Disk: core.DiskID(r.uint()),
+		ms[i] = core.Member{Node: core.NodeID(r.int32()), Disk: core.DiskID(r.Uint()),
 			InSync: r.bool()}
 	}
 	return ms
@@ -177,7 +177,7 @@ func (w *writer) definition(d *core.Definition) {
 }
 
 func (r *reader) definition() core.Definition {
-	d := core.Definition{Name: r.string(), Policy: r.policy(), Keep: r.keep()}
+	d := core.Definition{Name: r.Text(), Policy: r.policy(), Keep: r.keep()}
 	if r.bool() {
 		d.Queue = r.queue()
 	}
@@ -214,9 +214,9 @@ func (w *writer) alteration(a *core.Alteration) {
 
 func (r *reader) alteration() *core.Alteration {
 	a := &core.Alteration{}
-	set := r.byte()
+	set := r.Byte()
 	if set > 31 {
-		r.fail("update sets an unknown field")
+		r.Fail("update sets an unknown field")
 	}
 	if set&1 != 0 {
 		p := r.policy()
@@ -253,14 +253,14 @@ func (w *writer) addresses(m map[string]string) {
 }
 
 func (r *reader) addresses() map[string]string {
-	n := r.count(2)
+	n := r.Count(2)
 	if n == 0 {
 		return nil
 	}
 	m := make(map[string]string, n)
 	for i := 0; i < n; i++ {
-		name := r.string()
-		m[name] = r.string()
+		name := r.Text()
+		m[name] = r.Text()
 	}
 	return m
 }

@@ -15,13 +15,13 @@ func (c *Catalog) applyPut(r *reader) Result { return c.applyChanges(r, nil) }
 // applyChanges carries out the changes that r has, with the fields that later commands add to them.
 func (c *Catalog) applyChanges(r *reader, additions []addition) Result {
 	by := r.peer()
-	cs := make([]core.Change, r.count(3))
+	cs := make([]core.Change, r.Count(3))
 	for i := range cs {
 		cs[i] = r.change()
 	}
 	for _, a := range additions {
 		if int(a.at) >= len(cs) || !a.addTo(&cs[a.at]) {
-			r.fail("a rename, role or condition does not fit its change")
+			r.Fail("a rename, role or condition does not fit its change")
 			break
 		}
 	}

@@ -46,7 +46,7 @@ func Raises(e *core.Entry) int {
 		return 0
 	}
 	var r raising
-	if in := (&reader{b: command[2:]}); !in.fields(r.fields) {
+	if in := newReader(command[2:]); !in.fields(r.fields) {
 		return 0
 	}
 	return r.To

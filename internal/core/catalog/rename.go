@@ -48,10 +48,10 @@ func (c *Catalog) applyRename(in *reader) Result {
 // applyEnclosed carries out the Put that is inside the command in.
 func (c *Catalog) applyEnclosed(in *reader, put []byte, additions []addition) Result {
 	if len(put) < 2 || put[0] != version || kind(put[1]) != kindPut {
-		in.fail("command contains no changes")
+		in.Fail("command contains no changes")
 		return in.invalid()
 	}
-	return c.applyChanges(&reader{b: put[2:]}, additions)
+	return c.applyChanges(newReader(put[2:]), additions)
 }
 
 // renameStream gives a stream another name. Nobody owns it from then on.

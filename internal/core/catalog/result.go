@@ -31,12 +31,12 @@ func (res Result) Encode() []byte {
 
 // DecodeResult reads what Apply gave.
 func DecodeResult(b []byte) (Result, error) {
-	r := &reader{b: b}
-	if r.byte() != version {
-		r.fail("unsupported version")
+	r := newReader(b)
+	if r.Byte() != version {
+		r.Fail("unsupported version")
 	}
-	res := Result{Kind: core.Kind(r.byte()), Name: r.string(), Detail: r.string(),
-		Revision: core.Revision(r.int())}
+	res := Result{Kind: core.Kind(r.Byte()), Name: r.Text(), Detail: r.Text(),
+		Revision: core.Revision(r.Int())}
 	res.IDs = r.streams()
 	return res, r.end("decode result")
 }
@@ -50,13 +50,13 @@ func (res Result) Err(op string) error {
 }
 
 func (r *reader) streams() []core.StreamID {
-	n := r.count(1)
+	n := r.Count(1)
 	if n == 0 {
 		return nil
 	}
 	ids := make([]core.StreamID, n)
 	for i := range ids {
-		ids[i] = core.StreamID(r.uint())
+		ids[i] = core.StreamID(r.Uint())
 	}
 	return ids
 }

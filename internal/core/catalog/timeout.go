@@ -84,7 +84,7 @@ func (c *Catalog) LongestTimeout(log *replica.Tail) core.Time {
 			continue
 		}
 		var change timeoutChange
-		if in := (&reader{b: command[2:]}); in.fields(change.fields) && core.CheckFailureTimeout(change.targetMs) == nil {
+		if in := newReader(command[2:]); in.fields(change.fields) && core.CheckFailureTimeout(change.targetMs) == nil {
 			t.Wait = max(t.Wait, core.Time(change.targetMs)*core.Millisecond)
 		}
 	}

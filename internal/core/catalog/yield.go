@@ -44,10 +44,10 @@ func (c *Catalog) mayTake(st *stream, d core.DiskID) bool {
 }
 
 func (c *Catalog) applyYield(r *reader) Result {
-	ys := make([]Yielding, r.count(5))
+	ys := make([]Yielding, r.Count(5))
 	for i := range ys {
-		ys[i] = Yielding{Stream: core.StreamID(r.uint()), Gen: core.Generation(r.uint32()),
-			Epoch: core.Epoch(r.int32()), To: core.DiskID(r.uint()), Out: r.bool()}
+		ys[i] = Yielding{Stream: core.StreamID(r.Uint()), Gen: core.Generation(r.uint32()),
+			Epoch: core.Epoch(r.int32()), To: core.DiskID(r.Uint()), Out: r.bool()}
 	}
 	if r.bad() {
 		return r.invalid()

@@ -138,18 +138,18 @@ func Decode(b []byte, set core.QueueSettings) (*Queue, error) {
 	}
 	q := New(set)
 	s := &q.state
-	in := &input{b: b[1:]}
-	s.next = core.Offset(in.int())
-	s.ceiling = core.Offset(in.int())
+	in := newInput(b[1:])
+	s.next = core.Offset(in.nonNegative())
+	s.ceiling = core.Offset(in.nonNegative())
 	in.set(&s.live)
-	for range in.count(2) {
+	for range in.Count(2) {
 		in.set(s.withPriority(in.priority(b[0])))
 	}
 	in.spans(&s.spans)
 	readMap(in, &s.expires)
 	readMap(in, &s.notBefore)
 	readMap(in, &s.returns)
-	for i := range in.count(1) {
+	for i := range in.Count(1) {
 		if i+1 >= int(reasons) {
 			in.fail()
 			break
@@ -159,31 +159,33 @@ func Decode(b []byte, set core.QueueSettings) (*Queue, error) {
 			*s.gives(core.ForwardReason(i + 1)) = set
 		}
 	}
-	for range in.count(2) {
+	for range in.Count(2) {
 		if s.sessions == nil {
 			s.sessions = make(map[core.Session]int64)
 		}
-		k := core.Session(in.varint())
-		s.sessions[k] = in.int()
+		k := core.Session(in.Int())
+		s.sessions[k] = in.nonNegative()
 	}
-	for i := range in.count(1) {
+	for i := range in.Count(1) {
 		if i+1 >= int(fates) {
 			in.fail()
 			break
 		}
-		s.gone[i+1] = in.int()
+		s.gone[i+1] = in.nonNegative()
 	}
 	if b[0] >= stateVersionProgress {
-		progress := input{b: in.take(in.uvarint())}
+		progress := newInput(in.Take(in.Uint()))
 		for _, r := range progress.progress() {
 			s.applyProgress(r)
 		}
-		in.bad = in.bad || progress.bad
+		if progress.Failed() {
+			in.fail()
+		}
 	}
 	for last := core.Offset(0); b[0] >= stateVersionTracked && in.more(); {
 		s.applyTracked(in.tracked(&last))
 	}
-	if in.bad || len(in.b) != 0 {
+	if in.Failed() || in.more() {
 		return nil, fmt.Errorf("read queue checkpoint: malformed data (%d bytes)", len(b))
 	}
 	s.sumBytes()
@@ -194,9 +196,9 @@ func Decode(b []byte, set core.QueueSettings) (*Queue, error) {
 func (in *input) priority(version byte) priority {
 	var p uint64
 	if version == stateVersion {
-		p = uint64(in.byte())
+		p = uint64(in.Byte())
 	} else {
-		p = in.uvarint()
+		p = in.Uint()
 	}
 	if p == 0 || p >= 2*uint64(explicit) {
 		in.fail()
@@ -204,22 +206,12 @@ func (in *input) priority(version byte) priority {
 	return priority(p)
 }
 
-// count reads how many things of at least bytesMin bytes follow.
-func (in *input) count(bytesMin int) int {
-	n := in.uvarint()
-	if n > uint64(len(in.b)/bytesMin) {
-		in.fail()
-		return 0
-	}
-	return int(n)
-}
-
 func (in *input) set(s *ranges) {
 	last := core.Offset(0)
 	end := core.Offset(-1)
-	for range in.count(2) {
+	for range in.Count(2) {
 		r := in.offsets(&last)
-		if in.bad || r.From <= end {
+		if in.Failed() || r.From <= end {
 			in.fail()
 			return
 		}
@@ -230,12 +222,12 @@ func (in *input) set(s *ranges) {
 
 func (in *input) spans(s *spans) {
 	last, end, stamp := core.Offset(0), core.Offset(-1), core.Stamp(0)
-	for range in.count(4) {
+	for range in.Count(4) {
 		r := in.offsets(&last)
-		n := span{from: r.From, to: r.To, sum: in.int()}
-		stamp += core.Stamp(in.varint())
+		n := span{from: r.From, to: r.To, sum: in.nonNegative()}
+		stamp += core.Stamp(in.Int())
 		n.stamp = stamp
-		if in.bad || r.From <= end {
+		if in.Failed() || r.From <= end {
 			in.fail()
 			return
 		}
@@ -246,8 +238,8 @@ func (in *input) spans(s *spans) {
 
 func readMap[V int32 | core.Stamp](in *input, m *map[core.Offset]V) {
 	last := core.Offset(0)
-	for range in.count(2) {
-		last += core.Offset(in.varint())
-		put(m, last, V(in.int()))
+	for range in.Count(2) {
+		last += core.Offset(in.Int())
+		put(m, last, V(in.nonNegative()))
 	}
 }

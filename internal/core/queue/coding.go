@@ -6,55 +6,23 @@ import (
 	"slices"
 
 	"trine/internal/core"
+	"trine/internal/core/wire"
 )
 
-// input reads what this package wrote. The first fault makes bad true; all that is
-// read afterwards is zero.
-type input struct {
-	b   []byte
-	bad bool
-}
+// input reads what this package wrote.
+type input struct{ wire.Reader }
 
-func (in *input) fail() {
-	in.bad, in.b = true, nil
-}
+func newInput(b []byte) *input { return &input{wire.NewReader(b)} }
 
-// more says whether there is more to read, of a section that is read to its end.
-func (in *input) more() bool { return len(in.b) > 0 && !in.bad }
+// fail rejects a value that could be read but is invalid.
+func (in *input) fail() { in.Fail("invalid value") }
 
-func (in *input) byte() byte {
-	if len(in.b) == 0 {
-		in.fail()
-		return 0
-	}
-	v := in.b[0]
-	in.b = in.b[1:]
-	return v
-}
+// more reports whether a section that is read to its end has more data.
+func (in *input) more() bool { return in.Len() > 0 }
 
-func (in *input) uvarint() uint64 {
-	v, n := binary.Uvarint(in.b)
-	if n <= 0 {
-		in.fail()
-		return 0
-	}
-	in.b = in.b[n:]
-	return v
-}
-
-func (in *input) varint() int64 {
-	v, n := binary.Varint(in.b)
-	if n <= 0 {
-		in.fail()
-		return 0
-	}
-	in.b = in.b[n:]
-	return v
-}
-
-// int reads a number that is not negative.
-func (in *input) int() int64 {
-	v := in.uvarint()
+// nonNegative reads an unsigned varint of at most 62 bits.
+func (in *input) nonNegative() int64 {
+	v := in.Uint()
 	if v > math.MaxInt64>>1 {
 		in.fail()
 		return 0
@@ -63,7 +31,7 @@ func (in *input) int() int64 {
 }
 
 func (in *input) int32() int32 {
-	v := in.int()
+	v := in.nonNegative()
 	if v > math.MaxInt32 {
 		in.fail()
 		return 0
@@ -71,20 +39,10 @@ func (in *input) int32() int32 {
 	return int32(v)
 }
 
-func (in *input) take(n uint64) []byte {
-	if n > uint64(len(in.b)) {
-		in.fail()
-		return nil
-	}
-	v := in.b[:n]
-	in.b = in.b[n:]
-	return v
-}
-
 // offsets reads a range that was written after one that ended at last.
 func (in *input) offsets(last *core.Offset) core.OffsetRange {
-	from := *last + core.Offset(in.varint())
-	to := from + core.Offset(in.int())
+	from := *last + core.Offset(in.Int())
+	to := from + core.Offset(in.nonNegative())
 	if from < 0 || to < from || to > offsetMax>>1 {
 		in.fail()
 		return core.OffsetRange{}
@@ -124,10 +82,11 @@ func appendTracked(b []byte, all []core.TrackedMessage) []byte {
 
 // tracked reads one message that appendTracked wrote. The result does not alias the input.
 func (in *input) tracked(last *core.Offset) core.TrackedMessage {
-	*last += core.Offset(in.varint())
-	t := core.TrackedMessage{Offset: *last, Order: in.int(), Requeued: in.int32(), NotBefore: core.Stamp(in.int())}
-	if n := in.uvarint(); n > 0 {
-		t.Annotations = slices.Clone(in.take(n))
+	*last += core.Offset(in.Int())
+	t := core.TrackedMessage{Offset: *last, Order: in.nonNegative(), Requeued: in.int32(),
+		NotBefore: core.Stamp(in.nonNegative())}
+	if n := in.Uint(); n > 0 {
+		t.Annotations = slices.Clone(in.Take(n))
 	}
 	return t
 }

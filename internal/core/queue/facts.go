@@ -366,18 +366,18 @@ func (f *facts) parse(b []byte) error {
 	if len(b) == 0 || b[0] != factsVersion {
 		return fmt.Errorf("read queue entry: data is truncated or has an unsupported version (length %d)", len(b))
 	}
-	in := input{b: b[1:]}
-	for len(in.b) > 0 && !in.bad {
-		tag := in.byte()
-		body := input{b: in.take(in.uvarint())}
-		if err := f.section(tag, &body); err != nil {
+	in := newInput(b[1:])
+	for in.more() {
+		tag := in.Byte()
+		body := newInput(in.Take(in.Uint()))
+		if err := f.section(tag, body); err != nil {
 			return err
 		}
-		if body.bad {
+		if body.Failed() {
 			return fmt.Errorf("read queue entry: section %d is malformed", tag)
 		}
 	}
-	if in.bad {
+	if in.Failed() {
 		return fmt.Errorf("read queue entry: malformed section list")
 	}
 	return nil
@@ -388,10 +388,10 @@ func (f *facts) section(tag byte, in *input) error {
 	switch tag {
 	case tagExtended:
 		for in.more() {
-			f.extended = append(f.extended, extended{in.offsets(&last), in.int(), core.Stamp(in.varint())})
+			f.extended = append(f.extended, extended{in.offsets(&last), in.nonNegative(), core.Stamp(in.Int())})
 		}
 	case tagCeiling:
-		f.ceiling = max(f.ceiling, core.Offset(in.int()))
+		f.ceiling = max(f.ceiling, core.Offset(in.nonNegative()))
 	case tagReturned:
 		for in.more() {
 			f.returned = append(f.returned, returned{in.offsets(&last), in.int32()})
@@ -402,18 +402,20 @@ func (f *facts) section(tag byte, in *input) error {
 		}
 	case tagDelayed:
 		for in.more() {
-			f.delayed = append(f.delayed, delayed{in.offsets(&last), core.Stamp(in.int())})
+			f.delayed = append(f.delayed, delayed{in.offsets(&last), core.Stamp(in.nonNegative())})
 		}
 	case tagGiven:
 		for in.more() {
-			g := given{in.offsets(&last), core.ForwardReason(in.byte())}
-			in.bad = in.bad || g.why == 0 || g.why >= reasons
+			g := given{in.offsets(&last), core.ForwardReason(in.Byte())}
+			if g.why == 0 || g.why >= reasons {
+				in.fail()
+			}
 			f.given = append(f.given, g)
 		}
 	case tagProgress:
 		f.progress = append(f.progress, in.progress()...)
 	case tagSettled:
-		fate := Fate(in.byte())
+		fate := Fate(in.Byte())
 		if fate == 0 || fate >= fates {
 			return fmt.Errorf("read queue entry: unknown settlement outcome %d", fate)
 		}
@@ -422,11 +424,11 @@ func (f *facts) section(tag byte, in *input) error {
 		}
 	case tagSessions:
 		for in.more() {
-			f.contribute(core.Session(in.varint()), in.int())
+			f.contribute(core.Session(in.Int()), in.nonNegative())
 		}
 	case tagOver:
 		for in.more() {
-			f.over = append(f.over, core.Session(in.varint()))
+			f.over = append(f.over, core.Session(in.Int()))
 		}
 	default:
 		if tag < tagSkip {

@@ -223,7 +223,7 @@ func TestProgressMapMatchesAPlainMap(t *testing.T) {
 			}
 		}
 		encoded := appendProgress(nil, m.list())
-		if !bytes.Equal(encoded, appendProgress(nil, runs.progress)) || !reflect.DeepEqual((&input{b: encoded}).progress(), runs.progress) {
+		if !bytes.Equal(encoded, appendProgress(nil, runs.progress)) || !reflect.DeepEqual(newInput(encoded).progress(), runs.progress) {
 			t.Fatalf("got the runs %v, want %v", m.list(), runs.progress)
 		}
 	})

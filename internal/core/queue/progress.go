@@ -137,9 +137,9 @@ func appendProgress(b []byte, runs []progressRun) []byte {
 func (in *input) progress() (runs []progressRun) {
 	var known []unique.Handle[string]
 	for last := core.Offset(0); in.more(); {
-		r, n := in.offsets(&last), in.uvarint()
+		r, n := in.offsets(&last), in.Uint()
 		if n == 0 {
-			known = append(known, unique.Make(string(in.take(in.uvarint()))))
+			known = append(known, unique.Make(string(in.Take(in.Uint()))))
 			n = uint64(len(known))
 		}
 		if n > uint64(len(known)) {

@@ -50,24 +50,21 @@ func (m *Memory) Encode() []byte {
 	return wire.Append(b, m.added(&endings))
 }
 
-// decoder reads varints; the first that is out of bounds makes bad true.
-type decoder struct {
-	b   []byte
-	bad bool
-}
+// decoder reads what Encode wrote.
+type decoder struct{ wire.Reader }
 
+// get reads a varint that must be between low and high.
 func (d *decoder) get(low, high int64) int64 {
-	v, n := binary.Varint(d.b)
-	if n <= 0 || v < low || v > high {
-		d.bad, d.b = true, nil
+	v := d.Int()
+	if v < low || v > high {
+		d.Fail("value out of range")
 		return 0
 	}
-	d.b = d.b[n:]
 	return v
 }
 
 // count reads how many items of at least three bytes follow.
-func (d *decoder) count() int { return int(d.get(0, int64(len(d.b)/3))) }
+func (d *decoder) count() int { return int(d.get(0, int64(d.Len()/3))) }
 
 // DecodeMemory reads what Encode wrote.
 func DecodeMemory(b []byte) (*Memory, error) {
@@ -76,16 +73,16 @@ func DecodeMemory(b []byte) (*Memory, error) {
 			Detail: fmt.Sprintf("unsupported version (%d bytes, expected version %d)", len(b), version)}
 	}
 	const most = math.MaxInt64
-	d := decoder{b: b[1:]}
+	d := decoder{wire.NewReader(b[1:])}
 	m := NewMemory()
 	for range d.count() {
 		e := core.EpochStart{Epoch: core.Epoch(d.get(math.MinInt32, math.MaxInt32)),
 			Index: core.Index(d.get(0, most)), Base: core.Offset(d.get(0, most))}
 		if n := len(m.epochs); n > 0 && (e.Epoch <= m.epochs[n-1].Epoch ||
 			e.Index <= m.epochs[n-1].Index) {
-			d.bad = true
+			d.Fail("epochs out of order")
 		}
-		if d.bad {
+		if d.Failed() {
 			break
 		}
 		m.epochs = append(m.epochs, e)
@@ -100,8 +97,8 @@ func DecodeMemory(b []byte) (*Memory, error) {
 			p.push(span{int32(d.get(0, math.MaxInt32)), int32(d.get(0, math.MaxInt32)),
 				core.Offset(d.get(0, most))})
 		}
-		if d.bad || m.producers[id] != nil {
-			d.bad = true
+		if d.Failed() || m.producers[id] != nil {
+			d.Fail("duplicate producer")
 			break
 		}
 		*m.producer(id) = p
@@ -109,14 +106,14 @@ func DecodeMemory(b []byte) (*Memory, error) {
 	for range d.count() {
 		a := aborted{producer: d.get(math.MinInt64, most), first: core.Offset(d.get(0, most)),
 			last: core.Offset(d.get(0, most))}
-		if n := len(m.aborted); d.bad || n > 0 && a.last < m.aborted[n-1].last {
-			d.bad = true
+		if n := len(m.aborted); d.Failed() || n > 0 && a.last < m.aborted[n-1].last {
+			d.Fail("aborted transactions out of order")
 			break
 		}
 		m.aborted = append(m.aborted, a)
 	}
 	var endings []ending
-	if d.bad || wire.Decode(d.b, m.added(&endings)) != nil || !m.restoreEndings(endings) {
+	if d.Failed() || wire.Decode(d.Rest(), m.added(&endings)) != nil || !m.restoreEndings(endings) {
 		return nil, &core.Error{Op: "decode producer state", Kind: core.Invalid, Detail: "malformed"}
 	}
 	m.restoreOpen()

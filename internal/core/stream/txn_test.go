@@ -8,6 +8,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
+	"trine/internal/core/wire"
 )
 
 // Releases before transactions refuse a checkpoint with anything behind the aborted spans.
@@ -17,7 +18,7 @@ func TestCheckpointsOfStreamsWithoutTransactionsAreAsBefore(t *testing.T) {
 		l.append(1, batch(i-20, 0, 0, 3, false, 9))
 	}
 	before := l.m.Encode()
-	d := decoder{b: before[1:]}
+	d := decoder{wire.NewReader(before[1:])}
 	for range d.count() {
 		d.get(0, 9)
 		d.get(0, 9)
@@ -34,8 +35,8 @@ func TestCheckpointsOfStreamsWithoutTransactionsAreAsBefore(t *testing.T) {
 			d.get(0, any)
 		}
 	}
-	if n := d.count(); n != 0 || d.bad || len(d.b) != 0 {
-		t.Fatalf("%d aborted spans, and %d bytes behind them", n, len(d.b))
+	if n := d.count(); n != 0 || d.Failed() || d.Len() != 0 {
+		t.Fatalf("%d aborted spans, and %d bytes behind them", n, d.Len())
 	}
 	l.append(1, record.NewMarker(record.Commit, 2, 0, 7, 0))
 	if m, err := DecodeMemory(l.m.Encode()); err != nil || m.producers[2].coordinator != 7 {

@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"trine/internal/core"
+	"trine/internal/core/wire"
 )
 
 const codecVersion = 1
@@ -29,18 +30,14 @@ func (e *Encoder) Bool(v bool) {
 	}
 }
 
-// Decoder takes values in the order in which they were put. After something that is
-// not there it gives zeros, and End says so.
-type Decoder struct {
-	b   []byte
-	bad bool
-}
+// Decoder reads values in the order in which an Encoder wrote them.
+type Decoder struct{ wire.Reader }
 
-// Decode begins to read what an Encoder gave.
+// Decode checks the version of an Encoder's data, and returns a Decoder for the values.
 func Decode(b []byte) *Decoder {
-	d := &Decoder{b: b}
+	d := &Decoder{wire.NewReader(b)}
 	if d.Byte() != codecVersion {
-		d.bad = true
+		d.Fail("unsupported version")
 	}
 	return d
 }
@@ -58,75 +55,12 @@ func Of(f func(e *Encoder)) []byte {
 	return e.b
 }
 
-// Byte takes one byte.
-func (d *Decoder) Byte() byte {
-	if d.bad || len(d.b) == 0 {
-		d.bad = true
-		return 0
-	}
-	v := d.b[0]
-	d.b = d.b[1:]
-	return v
-}
-
 // Bool takes one byte.
 func (d *Decoder) Bool() bool { return d.Byte() != 0 }
 
-// Int takes a zigzag varint.
-func (d *Decoder) Int() int64 {
-	v, n := binary.Varint(d.b)
-	return take(d, v, n)
-}
-
-// Uint takes a varint.
-func (d *Decoder) Uint() uint64 {
-	v, n := binary.Uvarint(d.b)
-	return take(d, v, n)
-}
-
-func take[T any](d *Decoder, v T, n int) T {
-	var zero T
-	if d.bad || n <= 0 {
-		d.bad = true
-		return zero
-	}
-	d.b = d.b[n:]
-	return v
-}
-
-// Count reads how many items follow, each at least so many bytes long.
-func (d *Decoder) Count(bytesMin int) int {
-	n := d.Uint()
-	if n > uint64(len(d.b)/bytesMin) {
-		d.bad = true
-		return 0
-	}
-	return int(n)
-}
-
-// Fail says that what was read cannot be.
-func (d *Decoder) Fail() { d.bad = true }
-
-// Good says whether all that was asked for was there so far.
-func (d *Decoder) Good() bool { return !d.bad }
-
-// Bytes takes what Encoder.Bytes put, and copies, so that nothing holds on to what was read whole.
-func (d *Decoder) Bytes() []byte {
-	n := d.Count(1)
-	if d.bad || n == 0 {
-		return nil
-	}
-	v := append([]byte(nil), d.b[:n]...)
-	d.b = d.b[n:]
-	return v
-}
-
-// Left counts the bytes that were not taken.
-func (d *Decoder) Left() int { return len(d.b) }
-
 // End says whether all was there, and nothing more.
 func (d *Decoder) End() error {
-	if d.bad || len(d.b) != 0 {
+	if d.Failed() || d.Len() != 0 {
 		return errCodec
 	}
 	return nil
@@ -191,7 +125,7 @@ func (d *Decoder) Reclaim() *core.Reclaim {
 	r := &core.Reclaim{Below: core.Offset(d.Int())}
 	n := d.Count(2)
 	at := core.Offset(0)
-	for i := 0; i < n && !d.bad; i++ {
+	for i := 0; i < n && !d.Failed(); i++ {
 		from := at + core.Offset(d.Int())
 		at = from + core.Offset(d.Int())
 		r.Keep = append(r.Keep, core.OffsetRange{From: from, To: at})

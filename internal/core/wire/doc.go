@@ -15,4 +15,6 @@
 //		c.Text(2, &n.Rack)
 //		wire.List(c, 5, &n.Disks, (*Disk).fields)
 //	}
+//
+// Formats whose values have a fixed order instead of numbers are read with a [Reader].
 package wire

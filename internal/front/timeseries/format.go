@@ -8,6 +8,8 @@ import (
 	"hash/crc32"
 	"math"
 	"time"
+
+	"trine/internal/core/wire"
 )
 
 // fileHeader is the magic number, followed by the format version.
@@ -76,10 +78,10 @@ func decodeFile(file []byte) (map[Key]*series, error) {
 		return all, errors.New("unknown file header or format version")
 	}
 	for len(rest) > 0 {
-		position, r := len(file)-len(rest), reader{rest: rest}
-		size, checksum := r.uint(4), r.uint(4)
-		payload := r.bytes(size)
-		if r.short {
+		position, r := len(file)-len(rest), wire.NewReader(rest)
+		size, checksum := r.BigEndian(4), r.BigEndian(4)
+		payload := r.Take(size)
+		if r.Failed() {
 			return all, fmt.Errorf("truncated block at byte %d", position)
 		}
 		if uint64(crc32.Checksum(payload, castagnoli)) != checksum {
@@ -88,26 +90,26 @@ func decodeFile(file []byte) (map[Key]*series, error) {
 		if err := applyBlock(all, payload); err != nil {
 			return map[Key]*series{}, fmt.Errorf("%w at byte %d", err, position)
 		}
-		rest = r.rest
+		rest = r.Rest()
 	}
 	return all, nil
 }
 
 // applyBlock replaces the points of the block's series from the block's start time on.
 func applyBlock(all map[Key]*series, payload []byte) error {
-	r := reader{rest: payload}
-	from := time.Unix(int64(r.uint(8)), 0)
-	for len(r.rest) > 0 && !r.short {
-		key := Key{Kind: uint8(r.uint(1)), ID: r.uint(8), Name: string(r.bytes(r.uint(2)))}
+	r := wire.NewReader(payload)
+	from := time.Unix(int64(r.BigEndian(8)), 0)
+	for r.Len() > 0 {
+		key := Key{Kind: r.Byte(), ID: r.BigEndian(8), Name: string(r.Take(r.BigEndian(2)))}
 		if all[key] == nil {
 			all[key] = &series{}
 		}
 		for i, resolution := range Resolutions {
 			t := &all[key].tracks[i]
-			t.points, t.since = t.points[:t.search(resolution.Interval(from))], uint32(r.uint(4))
-			points := reader{rest: r.bytes(r.uint(2) * uint64(pointSize))}
-			for len(points.rest) > 0 {
-				p, finite := points.point()
+			t.points, t.since = t.points[:t.search(resolution.Interval(from))], uint32(r.BigEndian(4))
+			points := wire.NewReader(r.Take(r.BigEndian(2) * uint64(pointSize)))
+			for points.Len() > 0 {
+				p, finite := readPoint(&points)
 				if !finite || t.search(p.interval) < len(t.points) {
 					return errMalformed
 				}
@@ -115,38 +117,16 @@ func applyBlock(all map[Key]*series, payload []byte) error {
 			}
 		}
 	}
-	if r.short {
+	if r.Failed() {
 		return errMalformed
 	}
 	return nil
 }
 
-// reader consumes big-endian fields. After the end of the input, it sets short and returns zero values.
-type reader struct {
-	rest  []byte
-	short bool
-}
-
-func (r *reader) bytes(n uint64) (b []byte) {
-	if n > uint64(len(r.rest)) {
-		r.short = true
-		return nil
-	}
-	b, r.rest = r.rest[:n], r.rest[n:]
-	return b
-}
-
-func (r *reader) uint(size uint64) (n uint64) {
-	for _, b := range r.bytes(size) {
-		n = n<<8 | uint64(b)
-	}
-	return n
-}
-
-func (r *reader) point() (p point, finite bool) {
-	p.interval, finite = uint32(r.uint(4)), true
+func readPoint(r *wire.Reader) (p point, finite bool) {
+	p.interval, finite = uint32(r.BigEndian(4)), true
 	for i := range p.values {
-		p.values[i] = math.Float32frombits(uint32(r.uint(4)))
+		p.values[i] = math.Float32frombits(uint32(r.BigEndian(4)))
 		finite = finite && math.Abs(float64(p.values[i])) <= math.MaxFloat32
 	}
 	return p, finite

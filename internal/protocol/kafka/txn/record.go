@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"trine/internal/core"
+	"trine/internal/core/wire"
 )
 
 // State is where a transactional id stands. The numbers are those of Kafka's records.
@@ -147,50 +148,29 @@ func (s *status) appendTags(b []byte) []byte {
 	return b
 }
 
-// reader reads a value's fields. After an error all are zero.
+// reader reads a value's fields.
 type reader struct {
-	b        []byte
+	wire.Reader
 	flexible bool
-	bad      bool
 }
 
-func (r *reader) take(n uint64) []byte {
-	if n > uint64(len(r.b)) {
-		r.b, r.bad = nil, true
-		return make([]byte, min(n, 8))
-	}
-	out := r.b[:n]
-	r.b = r.b[n:]
-	return out
-}
-
-func (r *reader) int8() int8   { return int8(r.take(1)[0]) }
-func (r *reader) int16() int16 { return int16(binary.BigEndian.Uint16(r.take(2))) }
-func (r *reader) int32() int32 { return int32(binary.BigEndian.Uint32(r.take(4))) }
-func (r *reader) int64() int64 { return int64(binary.BigEndian.Uint64(r.take(8))) }
-
-func (r *reader) uvarint() uint64 {
-	v, n := binary.Uvarint(r.b)
-	if n <= 0 {
-		r.b, r.bad = nil, true
-		return 0
-	}
-	r.b = r.b[n:]
-	return v
-}
+func (r *reader) int8() int8   { return int8(r.Byte()) }
+func (r *reader) int16() int16 { return int16(r.BigEndian(2)) }
+func (r *reader) int32() int32 { return int32(r.BigEndian(4)) }
+func (r *reader) int64() int64 { return int64(r.BigEndian(8)) }
 
 // count reads the length of a list whose elements have at least so many bytes; 0 for null.
 func (r *reader) count(least int) int {
 	var n int64
 	if r.flexible {
-		n = int64(r.uvarint()) - 1
+		n = int64(r.Uint()) - 1
 	} else {
 		n = int64(r.int32())
 	}
-	if n > int64(len(r.b)/least) {
-		r.b, r.bad = nil, true
+	if n > int64(r.Len()/least) {
+		r.Fail("element count exceeds the remaining data")
 	}
-	if r.bad || n < 0 {
+	if r.Failed() || n < 0 {
 		return 0
 	}
 	return int(n)
@@ -198,9 +178,9 @@ func (r *reader) count(least int) int {
 
 func (r *reader) text() string {
 	if r.flexible {
-		return string(r.take(max(r.uvarint(), 1) - 1))
+		return string(r.Take(max(r.Uint(), 1) - 1))
 	}
-	return string(r.take(uint64(uint16(r.int16()))))
+	return string(r.Take(uint64(uint16(r.int16()))))
 }
 
 // skipTags passes over the tags of a value, and hands each to see, which may be nil.
@@ -208,19 +188,20 @@ func (r *reader) tags(see func(tag uint64, v *reader)) {
 	if !r.flexible {
 		return
 	}
-	for n := r.uvarint(); n > 0 && !r.bad; n-- {
-		tag := r.uvarint()
-		v := reader{b: r.take(r.uvarint()), flexible: true}
-		if see != nil && !r.bad {
-			see(tag, &v)
-			r.bad = r.bad || v.bad
+	for n := r.Uint(); n > 0 && !r.Failed(); n-- {
+		tag := r.Uint()
+		v := reader{Reader: wire.NewReader(r.Take(r.Uint())), flexible: true}
+		if see != nil && !r.Failed() {
+			if see(tag, &v); v.Failed() {
+				r.Fail(v.Reason())
+			}
 		}
 	}
 }
 
 // read reads a value of any version that Kafka has.
 func (s *status) read(b []byte) error {
-	r := reader{b: b}
+	r := reader{Reader: wire.NewReader(b)}
 	version := r.int16()
 	if version != plainVersion && version != valueVersion {
 		return fmt.Errorf("%w: unsupported version %d", errRecord, version)
@@ -250,7 +231,7 @@ func (s *status) read(b []byte) error {
 			s.last = v.int16()
 		}
 	})
-	if r.bad || s.state < Empty || s.state > CompleteAbort {
+	if r.Failed() || s.state < Empty || s.state > CompleteAbort {
 		return errRecord
 	}
 	s.partitions = sorted(s.partitions)

@@ -20,7 +20,7 @@ func (l *Ledger) Export(k Key) []byte {
 // Import returns the entry that gives a queue a state from Export, without the offsets from end on. It returns nil
 // for an invalid state.
 func Import(k Key, state []byte, end core.Offset) []byte {
-	_, q := readQueue(&input{b: state})
+	_, q := readQueue(newInput(state))
 	if q == nil {
 		return nil
 	}
@@ -34,7 +34,7 @@ func Import(k Key, state []byte, end core.Offset) []byte {
 // readQueue decodes the result of appendQueue. The queue is nil if that fails.
 func readQueue(in *input) (Key, *queue) {
 	p := partial{queue: map[Key]*queue{}}
-	if p.read(in, true); in.bad {
+	if p.read(in, true); in.Failed() {
 		return Key{}, nil
 	}
 	return p.order[0], p.queue[p.order[0]]

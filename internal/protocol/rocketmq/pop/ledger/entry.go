@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"trine/internal/core"
+	"trine/internal/core/wire"
 )
 
 const version = 1
@@ -138,85 +139,35 @@ func (s *Seek) Encode() []byte {
 // half of k is empty.
 func Forget(k Key) []byte { return k.append(begin(kindForget)) }
 
-// input reads an entry. The first fault makes bad true; all read afterwards is zero.
-type input struct {
-	b   []byte
-	bad bool
-}
+// input reads an entry.
+type input struct{ wire.Reader }
 
-func (in *input) fail() { in.bad, in.b = true, nil }
-
-func (in *input) byte() byte {
-	if len(in.b) == 0 {
-		in.fail()
-		return 0
-	}
-	v := in.b[0]
-	in.b = in.b[1:]
-	return v
-}
-
-func (in *input) unsigned() uint64 {
-	v, n := binary.Uvarint(in.b)
-	if n <= 0 {
-		in.fail()
-		return 0
-	}
-	in.b = in.b[n:]
-	return v
-}
-
-func (in *input) signed() int64 {
-	v, n := binary.Varint(in.b)
-	if n <= 0 {
-		in.fail()
-		return 0
-	}
-	in.b = in.b[n:]
-	return v
-}
-
-// count reads how many things follow, of at least least bytes each.
-func (in *input) count(least int) int {
-	n := in.unsigned()
-	if n > uint64(len(in.b)/least) {
-		in.fail()
-		return 0
-	}
-	return int(n)
-}
-
-func (in *input) text() string {
-	n := in.count(1)
-	s := string(in.b[:n])
-	in.b = in.b[n:]
-	return s
-}
+func newInput(b []byte) *input { return &input{wire.NewReader(b)} }
 
 func (in *input) key() Key {
-	g := in.text()
-	return Key{g, core.StreamID(in.unsigned())}
+	g := in.Text()
+	return Key{g, core.StreamID(in.Uint())}
 }
 
 func (in *input) held() []Held {
-	hs := make([]Held, in.count(2))
+	hs := make([]Held, in.Count(2))
 	last := Held{}
 	for i := range hs {
-		last.Offset += core.Offset(in.signed())
-		last.At += core.Stamp(in.signed())
+		last.Offset += core.Offset(in.Int())
+		last.At += core.Stamp(in.Int())
 		hs[i] = last
 	}
 	return hs
 }
 
 func (in *input) take() *Take {
-	t := &Take{ID: in.unsigned(), Key: in.key(), From: core.Offset(in.signed()),
-		Next: core.Offset(in.signed()), Epoch: core.Epoch(in.signed()), At: core.Stamp(in.signed()),
-		Until: core.Stamp(in.signed()), Same: in.byte() == 1, Attempt: in.text()}
-	t.New = make([]core.Offset, in.count(1))
+	t := &Take{ID: in.Uint(), Key: in.key(), From: core.Offset(in.Int()),
+		Next: core.Offset(in.Int()), Epoch: core.Epoch(in.Int()), At: core.Stamp(in.Int()),
+		Until: core.Stamp(in.Int()), Same: in.Byte() == 1, Attempt: in.Text()}
+	t.New = make([]core.Offset, in.Count(1))
 	last := core.Offset(0)
 	for i := range t.New {
-		last += core.Offset(in.signed())
+		last += core.Offset(in.Int())
 		t.New[i] = last
 	}
 	t.Again = in.held()

@@ -68,10 +68,10 @@ func (l *Ledger) Apply(at core.Offset, entry []byte) (out Outcome, ok bool) {
 		return out, true
 	}
 	l.at = at + 1
-	in := &input{b: entry}
-	v, kind := in.byte(), in.byte()
+	in := newInput(entry)
+	v, kind := in.Byte(), in.Byte()
 	switch {
-	case v != version || in.bad:
+	case v != version || in.Failed():
 		return out, false
 	case kind == kindSum:
 		return out, l.sum(in)
@@ -87,7 +87,7 @@ func (l *Ledger) apply(kind byte, in *input) (out Outcome, ok bool) {
 	case kindTake:
 		t := in.take()
 		out = Outcome{Key: t.Key, ID: t.ID}
-		out.Taken = !in.bad && l.take(t)
+		out.Taken = !in.Failed() && l.take(t)
 	case kindSettle:
 		out.Key = in.key()
 		for _, h := range in.held() {
@@ -96,10 +96,10 @@ func (l *Ledger) apply(kind byte, in *input) (out Outcome, ok bool) {
 	case kindExtend:
 		out.Key = in.key()
 		hs := in.held()
-		now, until := core.Stamp(in.signed()), core.Stamp(in.signed())
-		if h := l.queues[out.Key].find(hs); h != nil && !in.bad {
+		now, until := core.Stamp(in.Int()), core.Stamp(in.Int())
+		if h := l.queues[out.Key].find(hs); h != nil && !in.Failed() {
 			h.At, h.Until = now, max(until, 0)
-			if len(in.b) > 0 && in.byte() == 1 {
+			if in.Len() > 0 && in.Byte() == 1 {
 				h.Count = max(h.Count-1, -1)
 			}
 			q := l.queues[out.Key]
@@ -107,8 +107,8 @@ func (l *Ledger) apply(kind byte, in *input) (out Outcome, ok bool) {
 		}
 	case kindSeek:
 		out.Key = in.key()
-		s := Seek{out.Key, core.Offset(in.signed()), core.Offset(in.signed()), core.Epoch(in.signed())}
-		if !in.bad && s.Next >= 0 && (s.From == Anywhere || s.From == l.Next(s.Key)) {
+		s := Seek{out.Key, core.Offset(in.Int()), core.Offset(in.Int()), core.Epoch(in.Int())}
+		if !in.Failed() && s.Next >= 0 && (s.From == Anywhere || s.From == l.Next(s.Key)) {
 			l.queue(s.Key).seek(&s)
 		}
 	case kindImport:
@@ -116,13 +116,13 @@ func (l *Ledger) apply(kind byte, in *input) (out Outcome, ok bool) {
 			out.Key, *l.queue(k) = k, *q
 		}
 	case kindForget:
-		if k := in.key(); !in.bad {
+		if k := in.key(); !in.Failed() {
 			l.forget(k)
 		}
 	default:
 		return out, false
 	}
-	return out, !in.bad
+	return out, !in.Failed()
 }
 
 // queue gives a queue, a new one where there is none.

@@ -87,8 +87,8 @@ func appendQueue(b []byte, k Key, q *queue, hs []Hold) []byte {
 
 // sum takes a part of a sum. Who knows all already only notes that it is there.
 func (l *Ledger) sum(in *input) bool {
-	id, below, part := in.unsigned(), core.Offset(in.unsigned()), in.unsigned()
-	if in.bad {
+	id, below, part := in.Uint(), core.Offset(in.Uint()), in.Uint()
+	if in.Failed() {
 		return false
 	}
 	p := &partial{}
@@ -97,11 +97,11 @@ func (l *Ledger) sum(in *input) bool {
 			return true // its beginning was trimmed, or it is older than that
 		}
 	}
-	for in.byte() == 1 && !in.bad {
+	for in.Byte() == 1 && !in.Failed() {
 		p.read(in, l.load != nil)
 	}
-	last := in.byte() == 1
-	if in.bad {
+	last := in.Byte() == 1
+	if in.Failed() {
 		return false
 	}
 	p.parts++
@@ -134,18 +134,18 @@ func (d *load) partial(id uint64, below core.Offset, part uint64) *partial {
 
 // read takes one queue, or some more of what is held of it.
 func (p *partial) read(in *input, keep bool) {
-	k, next := in.key(), core.Offset(in.signed())
-	epoch, attempt := core.Epoch(in.signed()), in.text()
-	hs := make([]Hold, in.count(4))
+	k, next := in.key(), core.Offset(in.Int())
+	epoch, attempt := core.Epoch(in.Int()), in.Text()
+	hs := make([]Hold, in.Count(4))
 	last := Hold{}
 	for i := range hs {
-		last.Offset += core.Offset(in.signed())
-		last.At += core.Stamp(in.signed())
-		last.Until = last.At + core.Stamp(in.signed())
-		last.Count = int32(uint32(in.unsigned()))
+		last.Offset += core.Offset(in.Int())
+		last.At += core.Stamp(in.Int())
+		last.Until = last.At + core.Stamp(in.Int())
+		last.Count = int32(uint32(in.Uint()))
 		hs[i] = last
 	}
-	if in.bad || !keep {
+	if in.Failed() || !keep {
 		return
 	}
 	q := p.queue[k]
@@ -168,7 +168,7 @@ func (l *Ledger) begin(p *partial) {
 	l.queues, l.keys = p.queue, p.order
 	for _, e := range early {
 		if e.at >= p.below {
-			l.apply(e.entry[1], &input{b: e.entry[2:]})
+			l.apply(e.entry[1], newInput(e.entry[2:]))
 		}
 	}
 }
