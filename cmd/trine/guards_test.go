@@ -140,7 +140,7 @@ func TestUsersAcrossProtocols(t *testing.T) {
 		}
 		for _, code := range []string{`3001,"extFields":{"username":"eve"}`,
 			`50,"extFields":{"accessKey":"eve-1234","secretKey":"eve-1234","admin":"true"}`} {
-			got := throw(t, p.at["broker"], remoting(`{"code":`+code+`,"flag":0,"opaque":5,"language":"GO","version":1}`,
+			got := remotingCall(t, p.at["broker"], remoting(`{"code":`+code+`,"flag":0,"opaque":5,"language":"GO","version":1}`,
 				[]byte(`{"username":"eve","password":"eve","userType":"Super"}`)...))
 			if !regexp.MustCompile(`"code":16\b`).Match(got) {
 				t.Errorf("over RocketMQ: %s", got)

@@ -181,10 +181,6 @@ func attacks() []attack {
 			{flag, "deep JSON", remoting(`{"code":` + strings.Repeat("[", 20000)), "", notUnderstood},
 			{flag, "binary header with a length of 2 GiB", join(number(4+21), number(1<<24|21),
 				[]byte{0, 10, 0, 1, 1}, number(1), number(0), number(1<<31-1), number(1<<31-1)), "", notUnderstood},
-			{flag, "unknown code", remoting(`{"code":9999,"flag":0,"opaque":5,"language":"GO","version":1}`),
-				`"code":3\b`, ""},
-			{flag, "send without fields", remoting(`{"code":310,"flag":0,"opaque":5,"language":"GO","version":1}`),
-				`"code":1\b`, ""},
 			{flag, "an HTTP request", get, "", notUnderstood},
 			{flag, "truncated", remoting(`{"code":105}`)[:10], "^$", ""},
 		}...)
@@ -215,6 +211,30 @@ func throw(t *testing.T, at string, b []byte) []byte {
 	return got
 }
 
+// remotingCall sends a RocketMQ request and returns the response frame. Unlike throw, it keeps its side of the
+// connection open: like RocketMQ, a broker drops the pending responses of a client that has closed its side.
+func remotingCall(t *testing.T, address string, request []byte) []byte {
+	t.Helper()
+	c, err := net.Dial("tcp", address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	c.SetDeadline(time.Now().Add(scriptMax))
+	if _, err := c.Write(request); err != nil {
+		t.Fatal(err)
+	}
+	var size uint32
+	if err := binary.Read(c, binary.BigEndian, &size); err != nil {
+		t.Fatalf("no response: %v", err)
+	}
+	response := make([]byte, size)
+	if _, err := io.ReadFull(c, response); err != nil {
+		t.Fatalf("incomplete response: %v", err)
+	}
+	return response
+}
+
 // TestStrangersAreToldWhatIsWrong: oversize, truncated, of unknown versions, garbage,
 // on every listener: the answer or the log says what is wrong, nothing panics, and
 // clients are served on.
@@ -238,6 +258,17 @@ func TestStrangersAreToldWhatIsWrong(t *testing.T) {
 				}
 			}
 		})
+	}
+	for _, flag := range []string{"nameserver", "broker"} {
+		for name, c := range map[string]struct{ request, response string }{
+			"unknown code":        {"9999", `"code":3\b`},
+			"send without fields": {"310", `"code":1\b`},
+		} {
+			got := remotingCall(t, p.at[flag], remoting(`{"code":`+c.request+`,"flag":0,"opaque":5,"language":"GO","version":1}`))
+			if !regexp.MustCompile(c.response).Match(got) {
+				t.Errorf("%s, %s: the response %q does not match %s", flag, name, got, c.response)
+			}
+		}
 	}
 	for _, flag := range []string{"listen", "amqp", "kafka", "nameserver", "broker", "http"} {
 		for seed := range uint64(20) { // whatever is said to these, it lives on
@@ -383,7 +414,7 @@ func (p *prey) serves(t *testing.T) {
 		t.Errorf("amqp: %v", err)
 	}
 	for _, flag := range []string{"nameserver", "broker"} {
-		got := throw(t, p.at[flag], remoting(`{"code":206,"flag":0,"opaque":5,"language":"GO","version":1}`))
+		got := remotingCall(t, p.at[flag], remoting(`{"code":206,"flag":0,"opaque":5,"language":"GO","version":1}`))
 		if !bytes.Contains(got, []byte("topicList")) {
 			t.Errorf("%s answers %q", flag, got)
 		}
