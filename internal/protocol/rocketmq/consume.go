@@ -192,7 +192,7 @@ func (c *Conn) queryOffset(core.Now) {
 		c.FailTo(a, wire.QueryNotFound,
 			"offset not found; the group may be consuming for the first time")
 	}
-	c.f.offsets.current(func(err error) {
+	answer := func(err error) {
 		v, known := c.f.offsets.get(group, q)
 		c.Locked(func(core.Now) {
 			switch {
@@ -214,7 +214,8 @@ func (c *Conn) queryOffset(core.Now) {
 				})
 			}
 		})
-	})
+	}
+	c.f.offsets.afterPendingCommits(func() { c.f.offsets.current(answer) })
 }
 
 // updateOffset takes code 15. Some clients send -1 for queues that they have not

@@ -28,7 +28,8 @@ import (
 type offsets struct {
 	f *Front
 
-	stream atomic.Pointer[front.LazyStream] // see reset
+	stream  atomic.Pointer[front.LazyStream] // see reset
+	pending pendingCommits
 
 	mu    sync.Mutex
 	next  core.Offset                 // of the stream: at has all below
@@ -336,10 +337,7 @@ func (u *updates) flush(f *Front) {
 	if len(u.records) == 0 {
 		return
 	}
-	a := core.Append{Records: u.records}
-	if len(u.wait) > 0 {
-		a.To = told(u.wait)
-	}
+	a := core.Append{Records: u.records, To: told(append(u.wait, f.offsets.pending.begin()))}
 	*u = updates{}
 	f.offsets.append(a)
 }

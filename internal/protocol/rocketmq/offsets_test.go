@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"trine/internal/core"
@@ -38,6 +39,45 @@ func TestOffsetsAreKeptByGroupAndQueue(t *testing.T) {
 	q["queueId"] = 1
 	if c := other.ask(wire.QueryConsumerOffset, q, ""); c.Int("offset", -1) != 0 {
 		t.Fatalf("the other queue's offset is %s", c.Get("offset"))
+	}
+}
+
+// A consumer commits one-way when it shuts down, and its successor queries the offset at once.
+func TestOffsetQuerySeesEarlierOneWayCommit(t *testing.T) {
+	s := serve(t, Options{})
+	s.makeTopic(t, "topic", 1)
+	// The first commit creates the stream of offsets. A failed attempt delays it until after the query has arrived.
+	var delayed atomic.Bool
+	s.broker.Fail(func(verb, name string) error {
+		if verb == "define" && name == offsetsName && !delayed.Swap(true) {
+			return &core.Error{Kind: core.Unavailable, Op: verb, Name: name}
+		}
+		return nil
+	})
+	queue := fields{"consumerGroup": "cg", "topic": "topic", "queueId": 0, "commitOffset": 7}
+	first, second := s.raw(t), s.raw(t)
+	first.send(wire.UpdateConsumerOffset, wire.FlagOneway, queue, "")
+	wantCode(t, first.ask(wire.MaxOffset, queue, ""), wire.Success)
+	if got := second.ask(wire.QueryConsumerOffset, queue, ""); got.Int("offset", -1) != 7 {
+		t.Fatalf("the query returned code %d and offset %s, want offset 7", got.Code, got.Get("offset"))
+	}
+}
+
+func TestOffsetQueryIsAnsweredWhileCommitIsStuck(t *testing.T) {
+	s := serve(t, Options{})
+	s.makeTopic(t, "topic", 1)
+	s.broker.Fail(func(verb, name string) error {
+		if verb == "define" && name == offsetsName {
+			return &core.Error{Kind: core.Unavailable, Op: verb, Name: name}
+		}
+		return nil
+	})
+	queue := fields{"consumerGroup": "cg", "topic": "topic", "queueId": 0, "commitOffset": 7}
+	r := s.raw(t)
+	r.send(wire.UpdateConsumerOffset, wire.FlagOneway, queue, "")
+	wantCode(t, r.ask(wire.MaxOffset, queue, ""), wire.Success)
+	if got := r.ask(wire.QueryConsumerOffset, queue, ""); got.Int("offset", -1) != 0 {
+		t.Fatalf("the query returned code %d and offset %s, want offset 0", got.Code, got.Get("offset"))
 	}
 }
 
