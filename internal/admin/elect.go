@@ -13,6 +13,7 @@ import (
 	"trine/internal/admin/health"
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/ctxtime"
 	"trine/internal/front/httpjson"
 	"trine/internal/front/monitor"
 )
@@ -111,10 +112,8 @@ func (s *side) electAlone(ctx context.Context, st *core.Stream, ask *Elect) (*Re
 		if err != nil || now.Gen > st.Gen && now.Leader != 0 && !now.Changing && now.Policy.Raft() {
 			return r, err
 		}
-		select {
-		case <-ctx.Done():
+		if ctxtime.Sleep(ctx, 20*time.Millisecond) != nil {
 			return nil, ctx.Err()
-		case <-time.After(20 * time.Millisecond):
 		}
 	}
 }

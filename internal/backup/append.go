@@ -10,6 +10,7 @@ import (
 	"trine/internal/backup/archive"
 	"trine/internal/core"
 	"trine/internal/core/record"
+	"trine/internal/front/ctxtime"
 	"trine/internal/front/interop/convert"
 )
 
@@ -115,10 +116,8 @@ func (r *restoring) append(ctx context.Context, name string, as []core.Append) e
 		if time.Now().After(until) {
 			return core.Fail("restore", core.Unavailable, "failed to write messages to %s within %v: %v", name, appendFor, err)
 		}
-		select {
-		case <-ctx.Done():
+		if ctxtime.Sleep(ctx, retryEvery) != nil {
 			return context.Cause(ctx)
-		case <-time.After(retryEvery):
 		}
 	}
 	return nil

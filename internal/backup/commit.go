@@ -9,6 +9,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/ctxtime"
 )
 
 // lockKey is the document that allows one node at a time to commit a restore or apply pending offsets. It is owned by
@@ -88,7 +89,7 @@ func (r *restoring) prepare(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, changeMax)
 	defer cancel()
 	_, err := r.s.lock(ctx)
-	for core.KindOf(err) == core.Locked && sleep(ctx, retryEvery) {
+	for core.KindOf(err) == core.Locked && ctxtime.Sleep(ctx, retryEvery) == nil {
 		_, err = r.s.lock(ctx)
 	}
 	if err != nil {
@@ -151,7 +152,7 @@ func (r *restoring) resolve(lock core.Revision, cause error) error {
 	s := r.s
 	ctx, cancel := context.WithTimeout(s.open, changeMax)
 	defer cancel()
-	for pause := time.Duration(0); sleep(ctx, pause); pause = retryEvery {
+	for pause := time.Duration(0); ctxtime.Sleep(ctx, pause) == nil; pause = retryEvery {
 		_, _ = s.put(ctx, core.Change{Key: lockKey, Value: unused, Owner: s.self(), Expect: lock}) // the lock tells
 		if s.sync(ctx) != nil {
 			continue

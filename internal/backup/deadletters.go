@@ -6,6 +6,7 @@ import (
 
 	"trine/internal/backup/archive"
 	"trine/internal/core"
+	"trine/internal/front/ctxtime"
 )
 
 // writeDeadLetters records which messages of each queue wait to be dead-lettered, and which targets have them
@@ -72,7 +73,7 @@ func (r *restoring) adoptState(ctx context.Context, a core.Adoption) error {
 			r.s.c.Queue().Adopt(a, func(err error) { done(struct{}{}, err) })
 		})
 		retry := core.LeaderUnavailable(err) || core.KindOf(err) == core.OutOfRange
-		if !retry || time.Now().After(until) || !sleep(ctx, retryEvery) {
+		if !retry || time.Now().After(until) || ctxtime.Sleep(ctx, retryEvery) != nil {
 			return err
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/ctxtime"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/front/monitor"
 )
@@ -180,7 +181,7 @@ func (s *Server) resume() {
 		}
 		for pause := retryEvery; ; pause = min(2*pause, resumeRetryMax) {
 			err := s.resumeOnce()
-			if err == nil || !sleep(s.open, pause) {
+			if err == nil || ctxtime.Sleep(s.open, pause) != nil {
 				break
 			}
 			if pause == resumeRetryMax && !errors.Is(err, monitor.ErrNotServed) {

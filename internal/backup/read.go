@@ -9,6 +9,7 @@ import (
 	"trine/internal/backup/archive"
 	"trine/internal/core"
 	"trine/internal/core/record"
+	"trine/internal/front/ctxtime"
 	"trine/internal/front/interop/convert"
 )
 
@@ -87,15 +88,6 @@ func (t *taken) failed(ctx context.Context, err error) error {
 	return context.Cause(ctx)
 }
 
-// sleep waits for d, and reports whether ctx is still active.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err() == nil
-}
-
 // alive reports whether the cluster considers a node alive.
 func (s *Server) alive(id core.NodeID) bool {
 	return slices.ContainsFunc(s.c.Cluster().Nodes(), func(n core.NodeInfo) bool { return n.Node == id && n.Alive })
@@ -127,7 +119,7 @@ func (r *reader) some(ctx context.Context, t *taken) (a core.ReadAnswer, rs []co
 		case core.KindOf(err) == core.NotExist || replica && !patient:
 			return a, rs, known, err
 		}
-		if !sleep(ctx, retryEvery) {
+		if ctxtime.Sleep(ctx, retryEvery) != nil {
 			return a, rs, known, context.Cause(ctx)
 		}
 		r.waited.Add(int64(time.Since(began)))

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front/ctxtime"
 )
 
 // How long a node's disk keeps what is settled, and how often that request is renewed.
@@ -67,7 +68,7 @@ func (s *Server) checkNodes(ctx context.Context) error {
 		if err == nil || core.KindOf(err) == core.Invalid || try > keepTries {
 			return err
 		}
-		if !sleep(ctx, retryEvery) {
+		if ctxtime.Sleep(ctx, retryEvery) != nil {
 			return context.Cause(ctx)
 		}
 	}
@@ -80,7 +81,7 @@ func (s *Server) keepSettled(ctx context.Context) (stop func(), err error) {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	go func() { // ends with stop
-		for sleep(ctx, keepAgain) {
+		for ctxtime.Sleep(ctx, keepAgain) == nil {
 			_ = s.keepOnAll(ctx) // a node that does not answer is not read from either
 		}
 	}()

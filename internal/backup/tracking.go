@@ -6,6 +6,7 @@ import (
 
 	"trine/internal/backup/archive"
 	"trine/internal/core"
+	"trine/internal/front/ctxtime"
 )
 
 // writeTracking records the stored offsets and the IDs of named producers. The messages that they refer to are copied
@@ -44,7 +45,7 @@ func (b *writing) readTracking(ctx context.Context, t *taken) (core.Tracking, er
 		}
 		began := time.Now()
 		tracking, err := b.s.track(ctx, core.TrackRequest{Stream: t.ID, All: true})
-		if !core.LeaderUnavailable(err) || !patient || !sleep(ctx, retryEvery) {
+		if !core.LeaderUnavailable(err) || !patient || ctxtime.Sleep(ctx, retryEvery) != nil {
 			return tracking, err
 		}
 		b.waited.Add(int64(time.Since(began)))

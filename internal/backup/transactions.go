@@ -7,6 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
+	"trine/internal/front/ctxtime"
 )
 
 // transactionWait is how long a backup waits for open transactions, in total. A commit is acknowledged before its
@@ -43,7 +44,7 @@ func (o *omissions) omits(h *record.Header) bool {
 // awaitTransaction pauses briefly. It returns false once the backup has waited for transactionWait.
 func (b *writing) awaitTransaction(ctx context.Context) bool {
 	b.firstTransaction.Do(func() { b.transactionDeadline = time.Now().Add(b.s.transactionWait) })
-	return time.Now().Before(b.transactionDeadline) && sleep(ctx, retryEvery)
+	return time.Now().Before(b.transactionDeadline) && ctxtime.Sleep(ctx, retryEvery) == nil
 }
 
 // passOpenTransactions prepares the reader to continue behind the first open transaction, up to end. Reads list

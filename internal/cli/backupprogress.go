@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"trine/internal/cli/term"
+	"trine/internal/front/ctxtime"
 )
 
 // progress says on a terminal how far a transfer is, and keeps it below a rate.
@@ -52,10 +53,7 @@ func (p *progress) at(ctx context.Context, bytes int64) {
 	}
 	due := time.Duration(float64(bytes) / float64(p.rate) * float64(time.Second))
 	if early := due - time.Since(p.began); early > 5*time.Millisecond {
-		select {
-		case <-ctx.Done():
-		case <-time.After(early):
-		}
+		_ = ctxtime.Sleep(ctx, early)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"trine/internal/admin/await"
 	"trine/internal/core"
 	"trine/internal/front/bulk"
+	"trine/internal/front/ctxtime"
 	"trine/internal/front/socket"
 )
 
@@ -29,9 +30,7 @@ func (m *memory) reserve(ctx context.Context, n int) (release func(), err error)
 	ctx, cancel := context.WithTimeout(ctx, await.Timeout)
 	defer cancel()
 	for !m.tryReserve(n) {
-		select {
-		case <-time.After(10 * time.Millisecond):
-		case <-ctx.Done():
+		if ctxtime.Sleep(ctx, 10*time.Millisecond) != nil {
 			return nil, core.Fail("transfer messages", core.Unavailable, "the node is low on memory (--memory-max); retry later")
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front/auth"
 	"trine/internal/front/bulk"
+	"trine/internal/front/ctxtime"
 	"trine/internal/front/httpjson"
 	"trine/internal/front/monitor"
 )
@@ -72,12 +73,7 @@ const accessCheckInterval = 2 * time.Second
 
 // watchAccess calls revoke when the subscriber may no longer consume. It returns when the request's context ends.
 func (a *API) watchAccess(r *http.Request, revoke context.CancelCauseFunc) {
-	for {
-		select {
-		case <-r.Context().Done():
-			return
-		case <-time.After(accessCheckInterval):
-		}
+	for ctxtime.Sleep(r.Context(), accessCheckInterval) == nil {
 		if err := a.reauthorize(r); core.KindOf(err) == core.Denied || core.KindOf(err) == core.NotExist {
 			revoke(err) // NotExist: the queue is no longer visible to the user
 			return

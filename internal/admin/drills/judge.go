@@ -13,6 +13,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/front"
+	"trine/internal/front/ctxtime"
 )
 
 const readBytes = 1 << 20
@@ -124,10 +125,7 @@ func (r *run) goesOn() bool {
 // until the nodes agree: a majority may be away.
 func (r *run) settle() {
 	for r.end.Err() == nil && !r.settled() {
-		select {
-		case <-r.end.Done():
-		case <-time.After(time.Second):
-		}
+		_ = ctxtime.Sleep(r.end, time.Second)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/ctxtime"
 )
 
 // pace is how fast and for how long the test stream is loaded.
@@ -145,10 +146,8 @@ func (r *run) carryOut() {
 // until looks again and again, at most for so long.
 func (r *run) until(most time.Duration, is func() bool) bool {
 	for end := time.Now().Add(most); !is(); {
-		select {
-		case <-r.ctx.Done():
+		if ctxtime.Sleep(r.ctx, stepFor) != nil {
 			return false
-		case <-time.After(stepFor):
 		}
 		if time.Now().After(end) {
 			return false

@@ -21,6 +21,7 @@ import (
 	"trine/internal/cli/term"
 	"trine/internal/core"
 	"trine/internal/front/auth"
+	"trine/internal/front/ctxtime"
 	"trine/internal/front/events"
 	"trine/internal/front/interop"
 	"trine/internal/front/jobs"
@@ -194,10 +195,8 @@ func (c *command) follow(w, problems io.Writer) error {
 				return err
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if ctxtime.Sleep(ctx, followEvery) != nil {
 			return nil
-		case <-time.After(followEvery):
 		}
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"io"
 	"os"
 	"time"
+
+	"trine/internal/front/ctxtime"
 )
 
 // interruptGrace is how long a signal may take to arrive after the end of the input.
@@ -34,11 +36,7 @@ func (g *eofGuard) Read(p []byte) (int, error) {
 	if err != io.EOF || g.delimiter != "" && g.tail == g.delimiter {
 		return n, err
 	}
-	select {
-	case <-g.interrupted.Done():
-	case <-time.After(interruptGrace):
-	}
-	if g.interrupted.Err() != nil {
+	if ctxtime.Sleep(g.interrupted, interruptGrace) != nil {
 		return n, g.interrupted.Err()
 	}
 	return n, io.EOF

@@ -15,6 +15,7 @@ import (
 	"trine/internal/cli/term"
 	"trine/internal/core"
 	"trine/internal/front/bulk"
+	"trine/internal/front/ctxtime"
 )
 
 const (
@@ -134,7 +135,7 @@ func (r *logReader) read() error {
 			break
 		}
 		if len(active) == 0 {
-			sleep(r.interrupted, retryDelay)
+			_ = ctxtime.Sleep(r.interrupted, retryDelay)
 			continue
 		}
 		fetched, messages, err := r.fetch(active)
@@ -222,7 +223,7 @@ func (r *logReader) advance(fetched *bulk.Fetched, empty bool) error {
 		r.cursors[index[c.Stream]] = c
 	}
 	if empty && !moved && (len(r.failing) > 0 || !r.follow) {
-		sleep(r.interrupted, retryDelay)
+		_ = ctxtime.Sleep(r.interrupted, retryDelay)
 	}
 	if r.follow && len(r.seek.Partitions) == 0 && r.unpositioned == 0 && fetched.Partitions > len(r.cursors) {
 		return r.addCursors(&bulk.Seek{Uncommitted: r.seek.Uncommitted}) // new partitions are read from their start

@@ -11,6 +11,7 @@ import (
 
 	"trine/internal/cli/term"
 	"trine/internal/front/bulk"
+	"trine/internal/front/ctxtime"
 )
 
 // errOutputClosed reports that the program that read standard output has exited.
@@ -113,7 +114,7 @@ func (o *output) awaitDrained(ctx context.Context) error {
 		if unread == 0 {
 			break
 		}
-		if !sleep(ctx, delay) {
+		if ctxtime.Sleep(ctx, delay) != nil {
 			return ctx.Err()
 		}
 	}

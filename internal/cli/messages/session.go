@@ -25,6 +25,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front/auth"
 	"trine/internal/front/bulk"
+	"trine/internal/front/ctxtime"
 	"trine/internal/front/interop"
 )
 
@@ -218,17 +219,7 @@ func (s *session) backOff(ctx context.Context, err error) bool {
 		term.Warn("%v; retrying for up to %s", err, s.retryTimeout)
 	}
 	s.Anew()
-	return sleep(ctx, retryDelay)
-}
-
-// sleep waits for d, and reports whether ctx is still active.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
+	return ctxtime.Sleep(ctx, retryDelay) == nil
 }
 
 // interrupts returns a context that ends with the first SIGINT or SIGTERM, and one that ends with the second.

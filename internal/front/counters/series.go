@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sort"
 	"time"
+
+	"trine/internal/front/ctxtime"
 )
 
 // Interval is the time between two samples, as in RabbitMQ.
@@ -20,10 +22,7 @@ func StartSampler(sample func(ctx context.Context, now time.Time)) (stop func())
 		for now := time.Now(); ctx.Err() == nil; {
 			sample(ctx, now)
 			now = time.Now().Truncate(Interval).Add(Interval)
-			select {
-			case <-time.After(time.Until(now)):
-			case <-ctx.Done():
-			}
+			_ = ctxtime.Sleep(ctx, time.Until(now))
 		}
 	}()
 	return func() { cancel(); <-done }

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"trine/internal/front/ctxtime"
 	"trine/internal/front/socket"
 )
 
@@ -43,7 +44,7 @@ func (m *memory) release(bytes int) {
 // holding memory that only the caller can release. release may be called more than once.
 func (m *Manager) Acquire(ctx context.Context, bytes int) (release func(), err error) {
 	for !m.memory.take(bytes) {
-		if err := sleep(ctx, memoryRetryInterval); err != nil {
+		if err := ctxtime.Sleep(ctx, memoryRetryInterval); err != nil {
 			return func() {}, err
 		}
 	}
@@ -53,7 +54,7 @@ func (m *Manager) Acquire(ctx context.Context, bytes int) (release func(), err e
 // Throttle counts bytes against --outbound-rate-max, and waits until the transfers before them are within that limit.
 func (m *Manager) Throttle(ctx context.Context, bytes int) error {
 	if wait := m.o.Policy.Reserve(bytes); wait > 0 {
-		return sleep(ctx, wait)
+		return ctxtime.Sleep(ctx, wait)
 	}
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front/auth"
 	"trine/internal/front/auth/oauth"
+	"trine/internal/front/ctxtime"
 	"trine/internal/front/httpjson"
 )
 
@@ -97,7 +98,7 @@ func (m *Manager) route(ctx context.Context, c call) ([]byte, error) {
 				return response, err
 			}
 		}
-		if sleep(ctx, retryInterval) != nil {
+		if ctxtime.Sleep(ctx, retryInterval) != nil {
 			break
 		}
 	}
@@ -156,7 +157,7 @@ func post(ctx context.Context, client *auth.Nodes, to core.NodeInfo, c call) (st
 // cancelIfFailed calls cancel when the cluster declares a node failed. A node that hangs closes no connections.
 func (m *Manager) cancelIfFailed(ctx context.Context, node core.Peer, cancel func()) {
 	alive := func(n core.NodeInfo) bool { return n.Peer == node && n.Alive }
-	for sleep(ctx, reconcileInterval) == nil {
+	for ctxtime.Sleep(ctx, reconcileInterval) == nil {
 		if !slices.ContainsFunc(m.cluster.Nodes(), alive) {
 			cancel()
 		}
@@ -201,15 +202,4 @@ func (m *Manager) serve(ctx context.Context, c call) ([]byte, error) {
 		return nil, errNotHere
 	}
 	return w.serve(ctx, c)
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front/ctxtime"
 	"trine/internal/front/events"
 )
 
@@ -41,7 +42,7 @@ type worker struct {
 
 func (w *worker) run() {
 	w.m.record(w.link, "link started", fmt.Sprintf("runs on node %d", w.m.o.Core.Self().Node))
-	for delay := reconcileInterval; sleep(w.ctx, delay) == nil; delay = observeInterval {
+	for delay := reconcileInterval; ctxtime.Sleep(w.ctx, delay) == nil; delay = observeInterval {
 		w.observe()
 	}
 	w.runner.Stop()

@@ -11,6 +11,7 @@ import (
 	"trine/internal/core/record"
 	"trine/internal/front"
 	"trine/internal/front/bulk"
+	"trine/internal/front/ctxtime"
 	"trine/internal/front/httpjson"
 	"trine/internal/front/interop/convert"
 	"trine/internal/front/interop/sharing"
@@ -226,12 +227,7 @@ func (f *Fetcher) awaitRecords(ctx context.Context, deadline time.Time) error {
 		}
 		pause = min(pause, time.Until(deadline))
 	}
-	select {
-	case <-time.After(pause):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return ctxtime.Sleep(ctx, pause)
 }
 
 // readPartitions reads the partitions in order until it has enough for a batch. It reports whether it found any records.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front/ctxtime"
 	"trine/internal/front/interop/sharing"
 )
 
@@ -56,9 +57,7 @@ func (s *Survey) RestoreOffsets(ctx context.Context, p sharing.Protocol, group s
 			at = at[n:]
 			continue
 		}
-		select {
-		case <-time.After(restoreRetry):
-		case <-ctx.Done():
+		if ctxtime.Sleep(ctx, restoreRetry) != nil {
 			return err
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
+	"trine/internal/front/ctxtime"
 	"trine/internal/front/interop/convert"
 )
 
@@ -118,10 +119,7 @@ func (s *scanner) fetchStates(ctx context.Context, w *window) (err error) {
 		return err
 	}
 	if w.states.Known <= w.next { // a new leader has not applied these messages yet
-		select {
-		case <-ctx.Done():
-		case <-time.After(20 * time.Millisecond):
-		}
+		_ = ctxtime.Sleep(ctx, 20*time.Millisecond)
 	} else if !s.Settled {
 		w.next = max(w.next, w.states.first())
 	}

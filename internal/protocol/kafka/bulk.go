@@ -15,6 +15,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/front/bulk"
+	"trine/internal/front/ctxtime"
 	"trine/internal/front/interop/convert"
 	"trine/internal/protocol/kafka/errcode"
 )
@@ -170,10 +171,8 @@ func (b Bulk) produceRound(ctx context.Context, by bulk.Caller, topic string, pa
 			ok = false
 		}
 	}
-	select { // the user's quota
-	case <-time.After(time.Duration(resp.ThrottleMillis) * time.Millisecond):
-	case <-ctx.Done():
-	}
+	// Apply the user's quota.
+	_ = ctxtime.Sleep(ctx, time.Duration(resp.ThrottleMillis)*time.Millisecond)
 	return ok
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/ctxtime"
 	"trine/internal/front/monitor"
 )
 
@@ -95,9 +96,7 @@ func (s surveyed) Abort(ctx context.Context, id string, started int64, _ bool) e
 			}
 			abandoned = true
 		}
-		select {
-		case <-time.After(abortPoll):
-		case <-ctx.Done():
+		if ctxtime.Sleep(ctx, abortPoll) != nil {
 			return ctx.Err()
 		}
 	}

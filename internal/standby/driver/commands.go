@@ -11,6 +11,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/auth"
+	"trine/internal/front/ctxtime"
 	"trine/internal/front/httpjson"
 	"trine/internal/standby"
 )
@@ -104,7 +105,7 @@ func (r *runner) begin(ctx context.Context, command func(*standby.Worker, func(e
 		_, err := withWorker(ctx, r, func(w *standby.Worker, done func(struct{}, error)) {
 			command(w, func(err error) { done(struct{}{}, err) })
 		})
-		if core.KindOf(err) != core.Conflict || time.Now().After(deadline) || sleep(ctx, 5*commandInterval) != nil {
+		if core.KindOf(err) != core.Conflict || time.Now().After(deadline) || ctxtime.Sleep(ctx, 5*commandInterval) != nil {
 			return err
 		}
 	}
@@ -125,8 +126,8 @@ func (r *runner) awaitPhase(ctx context.Context, op string, timeout time.Duratio
 			return state, core.Fail(op, core.Unavailable, "the link is still in phase %q after %v%s; it continues in the background",
 				state.Phase, timeout, cause)
 		}
-		if err := sleep(ctx, commandInterval); err != nil {
-			return state, err
+		if ctxtime.Sleep(ctx, commandInterval) != nil {
+			return state, context.Cause(ctx)
 		}
 	}
 }
@@ -192,7 +193,7 @@ func (r *runner) awaitFollower(ctx context.Context, term int64) bool {
 		if err == nil && s.Peer.Phase == standby.Standby && s.Peer.Term == term {
 			return true
 		}
-		if err != nil || sleep(ctx, 5*commandInterval) != nil {
+		if err != nil || ctxtime.Sleep(ctx, 5*commandInterval) != nil {
 			return false
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"trine/internal/backup"
 	"trine/internal/core"
@@ -141,19 +140,6 @@ func (d *Driver) forAdministrators(handle func(*http.Request) (any, error)) http
 
 // administration is what a user needs to receive all messages and password hashes.
 var administration = []auth.Need{{Resource: auth.Resource{Type: auth.Cluster}, Op: auth.Alter}}
-
-// sleep waits for the duration, or returns the reason why ctx has ended.
-func sleep(ctx context.Context, duration time.Duration) error {
-	if duration > 0 {
-		timer := time.NewTimer(duration)
-		defer timer.Stop()
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-		}
-	}
-	return context.Cause(ctx)
-}
 
 func marshal(v any) []byte {
 	b, err := json.Marshal(v)

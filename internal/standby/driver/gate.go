@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front/ctxtime"
 	"trine/internal/standby"
 	"trine/internal/standby/driver/rules"
 )
@@ -71,7 +72,7 @@ func (d *Driver) resumeWhenFenced() {
 			d.o.Resume()
 			return
 		}
-		if sleep(d.running, fencePoll) != nil {
+		if ctxtime.Sleep(d.running, fencePoll) != nil {
 			return
 		}
 	}
@@ -134,7 +135,7 @@ func (d *Driver) announce(checked *localLink, peer standby.State) {
 		ctx, cancel := context.WithTimeout(d.running, catalogTimeout)
 		_, _ = d.o.Manager.Send(ctx, checked.Name, standby.Greeting(peer)) // the link's state shows the result
 		cancel()
-		if sleep(d.running, announceRetry) != nil {
+		if ctxtime.Sleep(d.running, announceRetry) != nil {
 			return
 		}
 	}

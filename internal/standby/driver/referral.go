@@ -11,6 +11,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/wire"
 	"trine/internal/front"
+	"trine/internal/front/ctxtime"
 	"trine/internal/standby"
 )
 
@@ -44,7 +45,7 @@ func (d *Driver) refersClients(l *localLink) bool {
 // tendReferrals runs until the driver is closed. It enables referrals only while the primary answers them. At other
 // times, clients must see a broker that is down, so that they try their other addresses.
 func (d *Driver) tendReferrals() {
-	for sleep(d.running, referralProbeInterval) == nil {
+	for ctxtime.Sleep(d.running, referralProbeInterval) == nil {
 		if l := d.link.Load(); d.refersClients(l) {
 			if client, err := d.linkClient(&l.config); err == nil { // the link's status reports the error
 				d.referWith(client, l.Config)
@@ -68,7 +69,7 @@ func (d *Driver) referWith(client *peerClient, config []byte) {
 		} else {
 			disable()
 		}
-		if sleep(d.running, referralProbeInterval) != nil {
+		if ctxtime.Sleep(d.running, referralProbeInterval) != nil {
 			return
 		}
 	}

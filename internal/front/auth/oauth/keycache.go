@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"trine/internal/front/ctxtime"
 )
 
 const (
@@ -49,10 +51,8 @@ func (c *keyCache) run(ctx context.Context, refresh time.Duration) {
 			retry = fetchInterval
 		}
 		scheduled := time.After(pause)
-		select {
-		case <-ctx.Done():
+		if ctxtime.Sleep(ctx, fetchInterval) != nil {
 			return
-		case <-time.After(fetchInterval):
 		}
 		select {
 		case <-ctx.Done():

@@ -10,6 +10,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/ctxtime"
 	"trine/internal/front/links"
 )
 
@@ -186,7 +187,7 @@ func (r *runner) checkSilence(ctx context.Context, plan *cutoverPlan) error {
 	partitions := keysOf(r.partitionsOf(plan.topics))
 	var ends [2]map[topicPartition]core.Offset
 	for i, wait := range []time.Duration{settleTime, silenceTime} {
-		err := cmp.Or(sleep(ctx, wait), retry(ctx, func() (err error) {
+		err := cmp.Or(ctxtime.Sleep(ctx, wait), retry(ctx, func() (err error) {
 			ends[i], err = r.source.listOffsets(ctx, writtenOffset, partitions)
 			return err
 		}))
@@ -212,7 +213,7 @@ func (r *runner) checkSilence(ctx context.Context, plan *cutoverPlan) error {
 func (r *runner) checkCopiedToEnd(ctx context.Context, topics []topicState) (map[topicPartition]core.Offset, error) {
 	partitions := r.partitionsOf(topics)
 	stable, err := r.source.listOffsets(ctx, stableOffset, keysOf(partitions))
-	if err = cmp.Or(err, sleep(ctx, settleTime)); err != nil {
+	if err = cmp.Or(err, ctxtime.Sleep(ctx, settleTime)); err != nil {
 		return nil, err
 	}
 	// With acks=1, a record is acknowledged before it is replicated and can be fetched.

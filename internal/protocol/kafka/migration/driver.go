@@ -12,6 +12,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/auth"
+	"trine/internal/front/ctxtime"
 	"trine/internal/front/links"
 	"trine/internal/protocol/kafka"
 	"trine/internal/protocol/kafka/interop"
@@ -151,18 +152,6 @@ func (d *Driver) login(ctx context.Context, c *config) error {
 	return nil
 }
 
-// sleep returns after the duration, or with an error when ctx ends.
-func sleep(ctx context.Context, duration time.Duration) error {
-	timer := time.NewTimer(duration)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
 // retry calls try until it succeeds. When ctx ends, it returns the last error that was not caused by that.
 func retry(ctx context.Context, try func() error) error {
 	var last error
@@ -174,7 +163,7 @@ func retry(ctx context.Context, try func() error) error {
 		if last == nil || ctx.Err() == nil {
 			last = err
 		}
-		if sleep(ctx, 100*time.Millisecond) != nil {
+		if ctxtime.Sleep(ctx, 100*time.Millisecond) != nil {
 			return last
 		}
 	}

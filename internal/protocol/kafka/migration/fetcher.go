@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
+	"trine/internal/front/ctxtime"
 	"trine/internal/protocol/kafka/errcode"
 )
 
@@ -143,7 +144,7 @@ func (f *fetcher) handle(ctx context.Context, response *kmsg.FetchResponse, bega
 		return err
 	}
 	if wait := fetchLinger - time.Since(began); wait > 0 && size < lingerBytes {
-		_ = sleep(ctx, wait)
+		_ = ctxtime.Sleep(ctx, wait)
 	}
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
+	"trine/internal/front/ctxtime"
 	"trine/internal/front/links"
 	"trine/internal/protocol/kafka"
 	"trine/internal/protocol/kafka/errcode"
@@ -65,7 +66,7 @@ func (d *Driver) Forward(batches []*kafka.ForwardedBatch, acks int16, timeoutMs 
 		pending = slices.DeleteFunc(pending, func(b *pendingBatch) bool {
 			return b.done || !b.giveUp.IsZero() && now.After(b.giveUp)
 		})
-		if len(pending) == 0 || now.After(deadline) || sleep(d.ctx, forwardRetryInterval) != nil {
+		if len(pending) == 0 || now.After(deadline) || ctxtime.Sleep(d.ctx, forwardRetryInterval) != nil {
 			return
 		}
 	}
@@ -132,7 +133,7 @@ func (d *Driver) drain(ctx context.Context, topics []string) error {
 		if !busy {
 			return nil
 		}
-		if err := sleep(ctx, forwardRetryInterval); err != nil {
+		if err := ctxtime.Sleep(ctx, forwardRetryInterval); err != nil {
 			return err
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"trine/internal/front/ctxtime"
 )
 
 const (
@@ -52,7 +54,7 @@ func (d *Driver) announce(link, group string) {
 		ctx, cancel := context.WithTimeout(d.ctx, requestTimeout)
 		defer cancel()
 		_, _ = d.Links.Send(ctx, link, []byte(group))
-		_ = sleep(ctx, announceInterval)
+		_ = ctxtime.Sleep(ctx, announceInterval)
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		delete(d.announcing, key)

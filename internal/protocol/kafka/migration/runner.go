@@ -9,6 +9,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/auth"
+	"trine/internal/front/ctxtime"
 	"trine/internal/front/links"
 )
 
@@ -74,7 +75,7 @@ func (r *runner) run() {
 			break
 		}
 		r.setError(topicsTask, err)
-		if sleep(r.ctx, topicsInterval) != nil {
+		if ctxtime.Sleep(r.ctx, topicsInterval) != nil {
 			return
 		}
 	}
@@ -92,7 +93,7 @@ func (r *runner) repeat(name task, interval time.Duration, wake chan struct{}, r
 	for r.ctx.Err() == nil {
 		err := run(r.ctx)
 		r.setError(name, err)
-		_ = sleep(r.ctx, repeatInterval)
+		_ = ctxtime.Sleep(r.ctx, repeatInterval)
 		if err != nil {
 			waitFor(r.ctx, wake, time.Second)
 		} else {

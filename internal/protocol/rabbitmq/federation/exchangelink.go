@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"trine/internal/front/ctxtime"
 	"trine/internal/protocol/rabbitmq/client"
 	"trine/internal/protocol/rabbitmq/route"
 	"trine/internal/protocol/rabbitmq/topology"
@@ -143,7 +144,7 @@ func (l *exchangeLink) forwarder(uri client.URI, upstreamCluster string) func(*c
 // cleanup deletes the queue and the internal exchanges of a link that was removed.
 func (l *exchangeLink) cleanup(ctx context.Context, run *transfer.Run) {
 	// Wait until the upstream has removed this link's consumer, and a new link has added its own.
-	if !sleep(ctx, time.Second) {
+	if ctxtime.Sleep(ctx, time.Second) != nil {
 		return
 	}
 	keepQueue := l.queueIsNeeded()
@@ -209,14 +210,4 @@ func (l *exchangeLink) deleteUnused(ctx context.Context, conn *client.Conn, keep
 		return nil
 	}
 	return err
-}
-
-// sleep waits for d, and returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

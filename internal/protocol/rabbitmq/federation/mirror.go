@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"trine/internal/front/ctxtime"
 	"trine/internal/protocol/rabbitmq/client"
 	"trine/internal/protocol/rabbitmq/route"
 	"trine/internal/protocol/rabbitmq/topology"
@@ -132,7 +133,7 @@ func (m *mirror) follow(ctx context.Context) error {
 		if err := m.sync(ctx, false); err != nil {
 			return err
 		}
-		if !sleep(ctx, syncPause) {
+		if ctxtime.Sleep(ctx, syncPause) != nil {
 			return ctx.Err()
 		}
 		select {

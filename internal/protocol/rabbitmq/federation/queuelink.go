@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front/ctxtime"
 	"trine/internal/protocol/rabbitmq/client"
 	"trine/internal/protocol/rabbitmq/route"
 	"trine/internal/protocol/rabbitmq/topology"
@@ -107,7 +108,7 @@ func (l *queueLink) consumeOnDemand(ctx context.Context, s *session, delivered <
 			}
 		}
 		consuming, lastReady = demand, info.Ready
-		if !sleep(ctx, pollMin) {
+		if ctxtime.Sleep(ctx, pollMin) != nil {
 			return ctx.Err()
 		}
 		select {

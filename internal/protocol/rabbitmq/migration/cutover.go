@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front/ctxtime"
 	"trine/internal/front/links"
 	"trine/internal/protocol/rabbitmq/topology"
 )
@@ -84,7 +85,7 @@ func (r *runner) awaitComplete(ctx context.Context, timeout time.Duration) error
 		case time.Now().After(deadline):
 			return links.Errorf(core.Conflict, "the cutover of link %q is not complete after %s, and continues in the "+
 				"background: %s", r.link.Name, timeout, v.drainStatus())
-		case !sleep(ctx, cutoverPoll):
+		case ctxtime.Sleep(ctx, cutoverPoll) != nil:
 			return ctx.Err()
 		}
 	}

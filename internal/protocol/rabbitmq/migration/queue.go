@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front/ctxtime"
 	"trine/internal/protocol/rabbitmq/client"
 	"trine/internal/protocol/rabbitmq/federation"
 	"trine/internal/protocol/rabbitmq/transfer"
@@ -67,7 +68,7 @@ func (r *runner) startMover(name string) *queueMover {
 				q.failure.Store(&err)
 				delay = retryDelay
 			}
-			sleep(ctx, delay)
+			_ = ctxtime.Sleep(ctx, delay)
 		}
 	}()
 	return q
@@ -269,7 +270,7 @@ func (q *queueMover) finish(ctx context.Context, m *transfer.Mover) {
 		_ = q.cancel(ctx, m) // closing the channel also ends the consumer
 		q.consuming.Store(false)
 	}
-	for !m.Source.Idle() && sleep(ctx, pollMin) {
+	for !m.Source.Idle() && ctxtime.Sleep(ctx, pollMin) == nil {
 	}
 }
 
@@ -288,14 +289,4 @@ func (q *queueMover) problem() (reason string, normal bool) {
 		return "the local queue is full or rejects messages", false
 	}
 	return "", false
-}
-
-// sleep waits for d, and returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

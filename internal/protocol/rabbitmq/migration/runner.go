@@ -12,6 +12,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/auth"
+	"trine/internal/front/ctxtime"
 	"trine/internal/front/links"
 	"trine/internal/protocol/rabbitmq/client"
 	"trine/internal/protocol/rabbitmq/topology"
@@ -111,7 +112,7 @@ func (r *runner) consumerTagPrefix() string { return tagPrefix + r.link.Name + "
 func (r *runner) run(ctx context.Context) {
 	defer close(r.done)
 	for err := r.load(ctx); err != nil; err = r.load(ctx) {
-		if r.publish(func(v *view) { v.err = err }); !sleep(ctx, retryDelay) {
+		if r.publish(func(v *view) { v.err = err }); ctxtime.Sleep(ctx, retryDelay) != nil {
 			return
 		}
 	}

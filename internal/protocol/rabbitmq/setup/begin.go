@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front/ctxtime"
 	"trine/internal/protocol"
 	"trine/internal/protocol/rabbitmq/management"
 	"trine/internal/protocol/rabbitmq/model"
@@ -93,10 +94,8 @@ func persist(ctx context.Context, do func(context.Context) error, log *slog.Logg
 			return err
 		}
 		log.Warn("failed to create default user or import definitions; retrying", "front", "amqp", "err", err)
-		select {
-		case <-ctx.Done():
+		if ctxtime.Sleep(ctx, time.Second) != nil {
 			return nil
-		case <-time.After(time.Second):
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/auth"
+	"trine/internal/front/ctxtime"
 	"trine/internal/protocol/rabbitmq/amqp091"
 	"trine/internal/protocol/rabbitmq/client"
 	"trine/internal/protocol/rabbitmq/topology"
@@ -172,10 +173,8 @@ func (s *shovel) deleteParameter(ctx context.Context) error {
 		if _, err := front.Await(ctx, func(done func(core.Revision, error)) { cluster.Put(changes, done) }); err == nil {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if ctxtime.Sleep(ctx, time.Second) != nil {
 			return ctx.Err()
-		case <-time.After(time.Second):
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front/ctxtime"
 	"trine/internal/front/events"
 	"trine/internal/front/jobs"
 	"trine/internal/protocol/rabbitmq/client"
@@ -119,10 +120,8 @@ func (w *worker) retry(ctx context.Context) {
 		if err == nil || w.spec.ReconnectDelay == 0 {
 			return
 		}
-		select {
-		case <-ctx.Done():
+		if ctxtime.Sleep(ctx, w.spec.ReconnectDelay) != nil {
 			return
-		case <-time.After(w.spec.ReconnectDelay):
 		}
 	}
 }

@@ -1,0 +1,15 @@
+package ctxtime
+
+import (
+	"context"
+	"time"
+)
+
+// Sleep waits until d has passed or ctx ends, and returns ctx.Err().
+func Sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+	return ctx.Err()
+}
