@@ -8,6 +8,7 @@ import (
 
 	"trine/internal/backup/archive"
 	"trine/internal/core"
+	"trine/internal/front/english"
 )
 
 // finish completes the staged streams and commits the restore.
@@ -129,17 +130,10 @@ func (r *restoring) notes(done *Restored) {
 		if n := st.Policy.MinInSync; !st.Policy.Raft() && n > len(r.here) && !short[owner(st.to).String()] {
 			short[owner(st.to).String()] = true
 			done.Notes = append(done.Notes, fmt.Sprintf("%s requires %d in-sync replicas, but this cluster has %s; %s are rejected "+
-				"until you add nodes", owner(st.to), n, counted(len(r.here), "node"), replicatedWrites))
+				"until you add nodes", owner(st.to), n, english.Count(len(r.here), "node"), replicatedWrites))
 		}
 	}
 	slices.Sort(done.Notes)
-}
-
-func counted(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
 }
 
 // renamedKey gives the key of a document that describes a thing with another name.

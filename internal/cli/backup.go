@@ -22,6 +22,7 @@ import (
 	"trine/internal/backup"
 	"trine/internal/backup/archive"
 	"trine/internal/cli/term"
+	"trine/internal/front/english"
 )
 
 // BackupCommand returns trine backup and its subcommands.
@@ -221,18 +222,11 @@ func (w *wrote) line() string {
 			topics++
 		}
 	}
-	s := fmt.Sprintf("%s, %s, %s", counted(topics, "topic"), counted(queues, "queue"), counted(int(w.Messages), "message"))
+	s := fmt.Sprintf("%s, %s, %s", english.Count(topics, "topic"), english.Count(queues, "queue"), english.Count(w.Messages, "message"))
 	if len(w.Only) > 0 {
 		s += "; only " + strings.Join(w.Only, ", ")
 	}
 	return s
-}
-
-func counted(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
 }
 
 // reported says what was written; an error if it lacks something. quiet: the standard output has other uses.

@@ -10,6 +10,7 @@ import (
 
 	"trine/internal/admin/health"
 	"trine/internal/cli/term"
+	"trine/internal/front/english"
 )
 
 // CheckCommand returns trine check.
@@ -55,8 +56,8 @@ func CheckCommand() *cobra.Command {
 
 // describeReason returns a reason as a phrase, with the number of affected objects where that is not evident.
 func describeReason(r health.Reason) string {
-	objects := count(r.Count, "queue or topic", "queues and topics")
-	partitions := count(r.Count, "queue or partition", "queues and partitions")
+	objects := english.Count(r.Count, "queue or topic", "queues and topics")
+	partitions := english.Count(r.Count, "queue or partition", "queues and partitions")
 	subject := map[string]string{
 		"down":               objects + " unavailable",
 		"leader_unreachable": objects + " unreachable",
@@ -69,9 +70,9 @@ func describeReason(r health.Reason) string {
 	}[r.Kind]
 	switch {
 	case r.Kind == "behind":
-		return count(r.Count, "replica", "replicas") + " catching up"
+		return english.Count(r.Count, "replica", "replicas") + " catching up"
 	case r.Kind == "disk_short":
-		return count(r.Count, "node") + " low on disk space and rejecting new messages"
+		return english.Count(r.Count, "node") + " low on disk space and rejecting new messages"
 	case subject == "":
 		return r.Because
 	}
@@ -88,7 +89,7 @@ func (s *clusterStatus) line() string {
 		why = s.Next
 	}
 	if len(why) == 0 {
-		why = []string{count(len(s.Nodes), "node") + ", " + count(s.Counts.All, "queue or topic", "queues and topics")}
+		why = []string{english.Count(len(s.Nodes), "node") + ", " + english.Count(s.Counts.All, "queue or topic", "queues and topics")}
 	}
 	for _, c := range s.Causes {
 		if !slices.Contains(why, c.Text) { // a probation is no reason for the verdict
@@ -104,10 +105,10 @@ func (s *clusterStatus) line() string {
 		}
 	}
 	if zones > 0 {
-		why = append(slices.Clip(why), count(zones, "zone warning")+" (see trine status)")
+		why = append(slices.Clip(why), english.Count(zones, "zone warning")+" (see trine status)")
 	}
 	if transfers > 0 {
-		why = append(slices.Clip(why), count(transfers, "shovel or federation warning")+" (see trine status)")
+		why = append(slices.Clip(why), english.Count(transfers, "shovel or federation warning")+" (see trine status)")
 	}
 	return strings.ToUpper(s.Verdict) + "  " + strings.Join(why, "; ")
 }

@@ -12,6 +12,7 @@ import (
 	"trine/internal/admin/health"
 	"trine/internal/cli/term"
 	"trine/internal/core"
+	"trine/internal/front/english"
 )
 
 // electing is `trine stream elect`.
@@ -98,7 +99,7 @@ func (e *electing) electStranded(in io.Reader, out io.Writer) error {
 			return fmt.Errorf("failed to elect a leader for %q; run the command again to continue: %w", s.Stream, err)
 		}
 	}
-	fmt.Fprintf(out, "Elected a leader for %s.\n", count(len(h.Stranded), "queue or partition", "queues and partitions"))
+	fmt.Fprintf(out, "Elected a leader for %s.\n", english.Count(len(h.Stranded), "queue or partition", "queues and partitions"))
 	return nil
 }
 

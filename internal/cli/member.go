@@ -19,6 +19,7 @@ import (
 	"trine/internal/admin/health"
 	"trine/internal/cli/term"
 	"trine/internal/core"
+	"trine/internal/front/english"
 )
 
 // How often a node that is drained is looked at, and for how long nothing of it may move before the
@@ -248,9 +249,9 @@ func (l *leave) say(left *admin.Leaving) {
 	case left.Empty:
 		text = fmt.Sprintf("node %d: drained", left.Node)
 	case left.Copies == 0:
-		text = fmt.Sprintf("node %d: no replicas remaining; still a voter in %s", left.Node, count(left.Votes, "replication group"))
+		text = fmt.Sprintf("node %d: no replicas remaining; still a voter in %s", left.Node, english.Count(left.Votes, "replication group"))
 	default:
-		text = fmt.Sprintf("node %d: %s remaining (%d leading, %d moving", left.Node, count(left.Copies, "replica"),
+		text = fmt.Sprintf("node %d: %s remaining (%d leading, %d moving", left.Node, english.Count(left.Copies, "replica"),
 			left.Leads, left.Moving)
 		if left.Held > 0 {
 			text += fmt.Sprintf(", %d blocked", left.Held)
@@ -285,7 +286,7 @@ func (l *leave) stuck(left *admin.Leaving) error {
 		gone = gone || strings.HasPrefix(s.Why, "waiting for node ") || strings.HasPrefix(s.Why, "it waits for node ")
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "cannot move %s off node %d:", count(left.Held, "replica"), left.Node)
+	fmt.Fprintf(&b, "cannot move %s off node %d:", english.Count(left.Held, "replica"), left.Node)
 	for _, w := range order {
 		names := why[w]
 		text := strings.Join(names[:min(len(names), 5)], ", ")

@@ -15,6 +15,7 @@ import (
 	"trine/internal/cli/links"
 	"trine/internal/cli/term"
 	"trine/internal/core"
+	"trine/internal/front/english"
 )
 
 // screen is what trine status prints: what is wrong first, and in the words of who runs the cluster.
@@ -61,9 +62,10 @@ func (s *clusterStatus) causes(w io.Writer) {
 	for _, r := range s.Reasons {
 		switch r.Kind {
 		case "one_copy":
-			fmt.Fprintf(w, "In %s, %s.\n", count(r.Count, "queue or partition", "queues and partitions"), r.Because)
+			fmt.Fprintf(w, "In %s, %s.\n", english.Count(r.Count, "queue or partition", "queues and partitions"), r.Because)
 		case "one_zone":
-			fmt.Fprintf(w, "The in-sync replicas of %s are all in one zone.\n", count(r.Count, "queue or partition", "queues and partitions"))
+			fmt.Fprintf(w, "The in-sync replicas of %s are all in one zone.\n",
+				english.Count(r.Count, "queue or partition", "queues and partitions"))
 		case "metadata_stalled":
 			fmt.Fprintf(w, "The cluster metadata cannot be updated: %s.\n", r.Because)
 		}
@@ -74,7 +76,8 @@ func (s *clusterStatus) causes(w io.Writer) {
 		}
 	}
 	if n := len(s.Unanswered); n > 0 {
-		fmt.Fprintf(w, "Incomplete status: %s %s did not report replica status in time.\n", plural(n, "node", "nodes"), nodeList(s.Unanswered))
+		fmt.Fprintf(w, "Incomplete status: %s %s did not report replica status in time.\n",
+			english.Plural(n, "node", "nodes"), nodeList(s.Unanswered))
 	}
 	if s.NoConsumers {
 		fmt.Fprintln(w, "Incomplete status: consumer lag and rejected requests were not reported in time.")
@@ -148,7 +151,7 @@ func (s *clusterStatus) headline(w io.Writer) {
 			alive++
 		}
 	}
-	nodes, c := count(len(s.Nodes), "node"), s.Counts
+	nodes, c := english.Count(len(s.Nodes), "node"), s.Counts
 	if alive < len(s.Nodes) {
 		nodes = fmt.Sprintf("%d of %s alive", alive, nodes)
 	}
@@ -159,18 +162,18 @@ func (s *clusterStatus) headline(w io.Writer) {
 	case c.All == 0:
 		fmt.Fprint(w, ". No queues or topics yet.")
 	case bad+c.AtRisk+c.Damaged+c.Unknown == 0:
-		fmt.Fprintf(w, ", %s.", count(c.All, "queue or topic", "queues and topics"))
+		fmt.Fprintf(w, ", %s.", english.Count(c.All, "queue or topic", "queues and topics"))
 		if c.Survive > 0 {
 			fmt.Fprintf(w, " %d can survive the failure of any node.", c.Survive)
 		}
 		if c.Single > 0 {
-			fmt.Fprintf(w, " %d %s on a single node (see trine status --at-risk).", c.Single, plural(c.Single, "depends", "depend"))
+			fmt.Fprintf(w, " %d %s on a single node (see trine status --at-risk).", c.Single, english.Plural(c.Single, "depends", "depend"))
 		}
 	default:
 		var parts []string
 		add := func(n int, is, are string) {
 			if n > 0 {
-				parts = append(parts, fmt.Sprintf("%d %s", n, plural(n, is, are)))
+				parts = append(parts, english.Count(n, is, are))
 			}
 		}
 		add(c.Down, "is down", "are down")
@@ -179,21 +182,9 @@ func (s *clusterStatus) headline(w io.Writer) {
 		add(c.Damaged, "has lost data", "have lost data")
 		add(c.AtRisk, "would not survive another node failure", "would not survive another node failure")
 		add(c.Unknown, "is in an unknown state", "are in an unknown state")
-		fmt.Fprintf(w, ". Of %s, %s.", count(c.All, "queue or topic", "queues and topics"), strings.Join(parts, ", "))
+		fmt.Fprintf(w, ". Of %s, %s.", english.Count(c.All, "queue or topic", "queues and topics"), strings.Join(parts, ", "))
 	}
 	fmt.Fprintf(w, "  (node %d, %s)\n", s.Asked, time.UnixMilli(int64(s.At)).Format(time.TimeOnly))
-}
-
-// count writes a number and of what.
-func count(n int, one string, many ...string) string {
-	return fmt.Sprintf("%d %s", n, plural(n, one, append(many, one+"s")[0]))
-}
-
-func plural(n int, one, many string) string {
-	if n == 1 {
-		return one
-	}
-	return many
 }
 
 // node prints one row.
@@ -215,9 +206,9 @@ func (s *clusterStatus) node(w io.Writer, n *health.NodeHealth) {
 		state += ", disk full"
 	}
 	if n.Behind > 0 {
-		late = count(n.Behind, "replica")
+		late = english.Count(n.Behind, "replica")
 		if n.BehindRecords > 0 {
-			late += ", " + count(int(n.BehindRecords), "record")
+			late += ", " + english.Count(int(n.BehindRecords), "record")
 		}
 		if n.BehindMs > 0 {
 			late += ", " + health.Lasting(time.Duration(n.BehindMs)*time.Millisecond)

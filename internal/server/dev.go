@@ -246,7 +246,7 @@ func (d *devCluster) process(program string, i int) *launch.Process {
 }
 
 func (d *devCluster) greet(took time.Duration) {
-	term.Printf("Started %s in %.1f s. Clients can connect to any node:\n\n", term.Count(int64(d.n), "node", "nodes"), took.Seconds())
+	term.Printf("Started %s in %.1f s. Clients can connect to any node:\n\n", term.Count(d.n, "node"), took.Seconds())
 	term.Println(d.table())
 	data := ""
 	if rel := d.data; !strings.HasSuffix(rel, devData) {

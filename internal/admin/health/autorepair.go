@@ -10,6 +10,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/forecast"
 	"trine/internal/front"
+	"trine/internal/front/english"
 )
 
 // RepairAfter is how long a node must be down before the cluster replaces its replicas.
@@ -103,12 +104,7 @@ func describeRepair(r *core.Repair, now time.Time) Repair {
 		}
 		out.Obstacles = append(out.Obstacles, RepairObstacle{o.Reason, o.Replicas, o.Example, "cannot repair " + which + ": " + text})
 	}
-	replicas := func(n int) string {
-		if n == 1 {
-			return fmt.Sprintf("1 replica on node %d", r.Node)
-		}
-		return fmt.Sprintf("%d replicas on node %d", n, r.Node)
-	}
+	replicas := func(n int) string { return fmt.Sprintf("%s on node %d", english.Count(n, "replica"), r.Node) }
 	switch r.State {
 	case core.RepairOff:
 		out.Text = "automatic repair is off, so " + replicas(r.Replicas) + " will not be replaced (see trine cluster repair-after)"

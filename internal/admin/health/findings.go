@@ -8,6 +8,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/forecast"
+	"trine/internal/front/english"
 	"trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
 )
@@ -173,10 +174,10 @@ func (l *looks) short(s *Stream) string {
 	}
 	missing := s.verdict.Short - len(away) - len(unreachable) - len(stalled) - len(behind) - len(all)
 	if len(away) > 0 {
-		all = append(all, listed("node", away)+" "+isAre(len(away))+" down")
+		all = append(all, nodesAre(away, "down"))
 	}
 	if len(unreachable) > 0 {
-		all = append(all, listed("node", unreachable)+" "+isAre(len(unreachable))+" unreachable")
+		all = append(all, nodesAre(unreachable, "unreachable"))
 	}
 	if len(stalled) > 0 {
 		all = append(all, noProgressOn(stalled))
@@ -232,9 +233,9 @@ func (l *looks) why(s *core.Stream, p *forecast.Promise) string {
 	case len(s.Members) == 1:
 		return fmt.Sprintf("the only replica is on node %d", p.WaitsFor[0])
 	case len(p.WaitsFor) > p.Needs:
-		return fmt.Sprintf("waiting for %d of %s", p.Needs, listed("node", p.WaitsFor))
+		return fmt.Sprintf("waiting for %d of %s", p.Needs, english.Nodes(p.WaitsFor))
 	}
-	return "waiting for " + listed("node", p.WaitsFor)
+	return "waiting for " + english.Nodes(p.WaitsFor)
 }
 
 // after says what another failure means, where that hurts most.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"trine/internal/front/english"
 	"trine/internal/front/links"
 	"trine/internal/standby"
 )
@@ -144,11 +145,9 @@ func siteLoss(s *links.Status) *SiteLoss {
 }
 
 func (l *SiteLoss) describe() string {
-	messages := fmt.Sprintf("%d messages", l.Messages)
+	messages := english.Count(l.Messages, "message")
 	if l.Messages < 0 {
 		messages = "an unknown number of messages"
-	} else if l.Messages == 1 {
-		messages = "1 message"
 	}
 	if l.LagMs < 0 {
 		return messages + ", and the changes of an unknown period"

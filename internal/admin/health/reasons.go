@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/front/english"
 )
 
 // addReason records one thing that is wrong, unless count is 0, and worsens the verdict.
@@ -40,7 +41,7 @@ func (h *Report) reasons(l *looks) {
 		h.addReason(Degraded, c.Kind, one(c.Kind != causeProbation), "%s", c.Text)
 	}
 	if stalled := h.stalls.nodes(); len(stalled) > 0 {
-		h.addReason(Degraded, "no_progress", h.stalls.replicas, "replicas on %s make no progress", listed("node", stalled))
+		h.addReason(Degraded, "no_progress", h.stalls.replicas, "replicas on %s make no progress", english.Nodes(stalled))
 	}
 	if h.outOfSpace > 0 {
 		h.addReason(Degraded, "read_only", h.Counts.ReadOnly, "disks are full, or too few replicas are in sync")
@@ -49,12 +50,12 @@ func (h *Report) reasons(l *looks) {
 	}
 	for _, kind := range []string{"dead", "silent"} {
 		if ns := h.away(kind); len(ns) > 0 {
-			h.addReason(Degraded, kind, len(ns), "%s %s %s", listed("node", ns), isAre(len(ns)), StateLabel(kind))
+			h.addReason(Degraded, kind, len(ns), "%s", nodesAre(ns, StateLabel(kind)))
 		}
 	}
 	until := "until the other replicas are in sync"
 	if away := h.away("dead", "silent"); len(away) > 0 {
-		until = "while " + listed("node", away) + " " + isAre(len(away)) + " down"
+		until = "while " + nodesAre(away, "down")
 	}
 	h.addReason(Degraded, "one_copy", h.lone, "new messages are stored on only one replica %s", until)
 	h.addReason(Degraded, "one_zone", h.oneZone, "their in-sync replicas are all in one zone")
@@ -91,19 +92,19 @@ func (h *Report) whyDown(l *looks) string {
 	}
 	var why []string
 	if len(away) > 0 {
-		why = append(why, listed("node", away)+" "+isAre(len(away))+" down")
+		why = append(why, nodesAre(away, "down"))
 	}
 	if len(unreachable) > 0 {
-		why = append(why, listed("node", unreachable)+" "+isAre(len(unreachable))+" unreachable")
+		why = append(why, nodesAre(unreachable, "unreachable"))
 	}
 	if len(sick) > 0 {
-		why = append(why, listed("node", sick)+" cannot write to disk")
+		why = append(why, english.Nodes(sick)+" cannot write to disk")
 	}
 	if len(replaced) > 0 {
-		why = append(why, "replicas were lost when a disk was replaced on "+listed("node", replaced))
+		why = append(why, "replicas were lost when a disk was replaced on "+english.Nodes(replaced))
 	}
 	if len(h.stalls.leaders) > 0 {
-		why = append(why, "leaders on "+listed("node", h.stalls.leaders)+" cannot commit writes")
+		why = append(why, "leaders on "+english.Nodes(h.stalls.leaders)+" cannot commit writes")
 	}
 	if len(why) == 0 {
 		return "they have no leader"
@@ -145,7 +146,7 @@ func (h *Report) steps(nodes []core.NodeInfo) {
 		}
 	}
 	if len(down) > 0 {
-		step := "restart " + listed("node", down)
+		step := "restart " + english.Nodes(down)
 		if needs > 0 && needs < len(down) {
 			step += fmt.Sprintf(" (quorum requires %d of them)", needs)
 		}
@@ -165,7 +166,7 @@ func (h *Report) steps(nodes []core.NodeInfo) {
 		add(step)
 	}
 	if len(h.Next) == 0 && h.unknown > 0 && len(h.Unanswered) > 0 {
-		add("retry, or run trine status on " + listed("node", h.Unanswered))
+		add("retry, or run trine status on " + english.Nodes(h.Unanswered))
 	}
 	if len(h.Next) == 0 && h.Verdict != OK && h.Counts.Damaged == 0 {
 		add("wait for all replicas to catch up")

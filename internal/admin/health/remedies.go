@@ -7,6 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/forecast"
+	"trine/internal/front/english"
 )
 
 // Stranded is a stream that stays down until an operator acts, because the disks with its in-sync replicas
@@ -75,6 +76,6 @@ func (h *Report) noMetadataLeader() {
 	}
 	if away := h.away("dead", "silent"); witness && len(away) > 0 {
 		h.Next = append(h.Next, fmt.Sprintf("the cluster metadata has no leader, and a witness cannot lead: to continue "+
-			"permanently without %s, see trine node recover --help and use --lost %s", listed("node", away), strings.Join(lost, ",")))
+			"permanently without %s, see trine node recover --help and use --lost %s", english.Nodes(away), strings.Join(lost, ",")))
 	}
 }

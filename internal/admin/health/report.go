@@ -2,12 +2,11 @@ package health
 
 import (
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"trine/internal/core"
 	"trine/internal/core/forecast"
+	"trine/internal/front/english"
 )
 
 // Report is the cluster's health: what is wrong and where, what one more failure would stop or lose, and what to
@@ -177,24 +176,9 @@ func (h *Report) away(states ...string) (ns []core.NodeID) {
 	return ns
 }
 
-func isAre(n int) string {
-	if n == 1 {
-		return "is"
-	}
-	return "are"
-}
-
-// listed writes "node 2", or "nodes 2, 3 and 5".
-func listed(what string, ns []core.NodeID) string {
-	texts := make([]string, len(ns))
-	for i, n := range ns {
-		texts[i] = strconv.Itoa(int(n))
-	}
-	if len(texts) == 1 {
-		return what + " " + texts[0]
-	}
-	last := len(texts) - 1
-	return what + "s " + strings.Join(texts[:last], ", ") + " and " + texts[last]
+// nodesAre returns a text such as "node 2 is down" or "nodes 2 and 3 are down".
+func nodesAre(ids []core.NodeID, state string) string {
+	return english.Nodes(ids) + english.Plural(len(ids), " is ", " are ") + state
 }
 
 func one(is bool) int {

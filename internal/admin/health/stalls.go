@@ -8,6 +8,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/forecast"
+	"trine/internal/front/english"
 )
 
 // takeProgress copies the leader's view of each replica into the members. st has the same members as s.
@@ -44,9 +45,9 @@ func (s *Stream) followers() (stalled, catchingUp []core.NodeID) {
 // replicasOn describes the replicas on some nodes, with the singular or the plural form of a predicate.
 func replicasOn(nodes []core.NodeID, singular, plural string) string {
 	if len(nodes) == 1 {
-		return "the replica on " + listed("node", nodes) + " " + singular
+		return "the replica on " + english.Nodes(nodes) + " " + singular
 	}
-	return "the replicas on " + listed("node", nodes) + " " + plural
+	return "the replicas on " + english.Nodes(nodes) + " " + plural
 }
 
 func noProgressOn(nodes []core.NodeID) string {
@@ -54,7 +55,7 @@ func noProgressOn(nodes []core.NodeID) string {
 }
 
 func metadataLagsOn(nodes []core.NodeID) string {
-	return "the cluster metadata is lagging on " + listed("node", nodes)
+	return "the cluster metadata is lagging on " + english.Nodes(nodes)
 }
 
 // whyStalled explains why the running leader of a stream commits nothing.
@@ -124,7 +125,7 @@ func (t *stalls) remedies(causes []Cause) (steps []string) {
 		})
 		if len(unexplained) > 0 {
 			steps = append(steps, fmt.Sprintf("check the network between node %d and %s, and run trine doctor on these nodes",
-				leader, listed("node", unexplained)))
+				leader, english.Nodes(unexplained)))
 		}
 	}
 	return steps

@@ -7,6 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/forecast"
+	"trine/internal/front/english"
 	"trine/internal/front/interop/sharing"
 )
 
@@ -66,7 +67,7 @@ func layoutWarnings(nodes []core.NodeInfo, found []*core.Stream) (all []Warning)
 	}
 	o := forecast.NewOutlook(healthy)
 	if unassigned := withoutRack(nodes); len(o.Zones()) > 0 && len(unassigned) > 0 {
-		all = append(all, Warning{Kind: "no_rack", Text: "no zone is set for " + listed("node", unassigned) +
+		all = append(all, Warning{Kind: "no_rack", Text: "no zone is set for " + english.Nodes(unassigned) +
 			"; all nodes without a zone are treated as one zone; set --rack on every node"})
 	}
 	all = append(all, nameWarnings(o.Zones())...)
@@ -90,7 +91,7 @@ func nameWarnings(zones []forecast.Zone) (all []Warning) {
 		if k := slices.IndexFunc(zones[:i], alike); k >= 0 {
 			all = append(all, Warning{Kind: "zone_names", Text: fmt.Sprintf("zones %q (%s) and %q (%s) differ only in case or "+
 				"whitespace but count as separate zones; if they are the same site, use the same --rack for all of its nodes",
-				zones[k].Name, listed("node", zones[k].Nodes), z.Name, listed("node", z.Nodes))})
+				zones[k].Name, english.Nodes(zones[k].Nodes), z.Name, english.Nodes(z.Nodes))})
 		}
 	}
 	return all

@@ -213,7 +213,7 @@ func (c *commands) deleteRules() *cobra.Command {
 	return cmd
 }
 
-func countRules(n int) string { return term.Count(int64(n), "access rule", "access rules") }
+func countRules(n int) string { return term.Count(n, "access rule") }
 
 func warn(warnings []string) {
 	for _, text := range warnings {

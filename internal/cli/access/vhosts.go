@@ -96,7 +96,7 @@ func (c *commands) deleteHost() *cobra.Command {
 					messages += q.Messages
 				}
 				if err := term.Confirm(false, fmt.Sprintf("This will delete virtual host %q, including %s and %s.", args[0],
-					term.Count(int64(len(queues)), "queue", "queues"), term.Count(messages, "message", "messages"))); err != nil {
+					term.Count(len(queues), "queue"), term.Count(messages, "message"))); err != nil {
 					return err
 				}
 			}

@@ -114,7 +114,7 @@ func (c *commands) restart() *cobra.Command {
 					return err
 				}
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "Restarted %s.\n", term.Count(int64(len(links)), "link", "links"))
+			fmt.Fprintf(cmd.OutOrStdout(), "Restarted %s.\n", term.Count(len(links), "link"))
 			return nil
 		},
 	}

@@ -64,7 +64,7 @@ func print(w io.Writer, g *description, allSettings bool) error {
 		kind = "share group"
 	}
 	fmt.Fprintf(w, "%s %s %s: %s, %s\n\n", g.Protocol, kind, term.Text(g.Name), stateOf(&g.Group),
-		term.Count(int64(len(g.Members)), "member", "members"))
+		term.Count(len(g.Members), "member"))
 	printDiagnosis(w, &g.Group)
 	if len(g.Settings) > 0 {
 		t := term.NewTable(w)

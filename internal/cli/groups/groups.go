@@ -149,7 +149,7 @@ func (c *commands) delete() *cobra.Command {
 				return err
 			}
 			if err := term.Confirm(yes, fmt.Sprintf("This will delete group %q and its offsets in %s.", g.Name,
-				term.Count(int64(len(g.Topics)), "topic", "topics"))); err != nil {
+				term.Count(len(g.Topics), "topic"))); err != nil {
 				return err
 			}
 			if err := c.Call(http.MethodDelete, "group", about(g), nil, nil); err != nil {

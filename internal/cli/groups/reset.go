@@ -11,6 +11,7 @@ import (
 
 	"trine/internal/cli/term"
 	"trine/internal/core"
+	"trine/internal/front/english"
 	"trine/internal/front/monitor"
 )
 
@@ -116,7 +117,7 @@ func (c *commands) reset() *cobra.Command {
 func moves(w io.Writer, m *monitor.Moved) error {
 	t := term.NewTable(w, "TOPIC", "PARTITION", "FROM", "TO", "REPLAYED", "SKIPPED")
 	for _, p := range m.Partitions {
-		t.Row(p.Topic, numbered(p.Broker, p.Partition), term.Offset(p.From), int64(p.To), term.Number(p.Again), term.Number(p.Skipped))
+		t.Row(p.Topic, numbered(p.Broker, p.Partition), term.Offset(p.From), int64(p.To), english.Number(p.Again), english.Number(p.Skipped))
 	}
 	return t.End("The topic has no partitions.")
 }

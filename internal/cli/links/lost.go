@@ -192,7 +192,7 @@ func (c *commands) exportLost() *cobra.Command {
 				}
 				if m := &found[i]; m.Expired > 0 {
 					term.Warn("%s: %s expired before this cluster was fenced, and cannot be exported", m.Description,
-						term.Count(m.Expired, "message", "messages"))
+						term.Count(m.Expired, "message"))
 				}
 			}
 			return nil
@@ -256,7 +256,7 @@ func (c *commands) discard(cmd *cobra.Command, lost *driver.Lost, yes bool) erro
 	for _, changes := range lost.Changes {
 		paths = append(paths, fmt.Sprintf("%s/changes/%d", lostPath, changes.Term))
 	}
-	what := term.Count(count, "lost message", "lost messages")
+	what := term.Count(count, "lost message")
 	if len(lost.Changes) > 0 {
 		what += " and the list of lost changes"
 	}

@@ -56,7 +56,7 @@ func printReportSummary(r *driver.Report) {
 		term.Printf("Messages that it confirmed before %s are present. Later ones may be missing.\n", timeText(r.CopiedAt))
 	}
 	if r.Missing > 0 {
-		term.Printf("Missing: at least %s.\n", term.Count(r.Missing, "message", "messages"))
+		term.Printf("Missing: at least %s.\n", term.Count(r.Missing, "message"))
 	}
 	if r.EndsAt == 0 {
 		term.Println("Its end offsets are not known, so the number of missing messages is unknown.")
@@ -72,7 +72,7 @@ func printReportSummary(r *driver.Report) {
 	if n := int64(len(r.Transactions)); r.TransactionsUnknown {
 		term.Println("Kafka transactions from after that time may be incomplete.")
 	} else if n > 0 {
-		term.Printf("%s may be incomplete in other partitions.\n", term.Count(n, "transaction commit", "transaction commits"))
+		term.Printf("%s may be incomplete in other partitions.\n", term.Count(n, "transaction commit"))
 	}
 	term.Println("For the exact loss, rejoin the former primary and run trine link lost there.")
 }

@@ -13,6 +13,7 @@ import (
 	"trine/internal/admin"
 	"trine/internal/admin/health"
 	"trine/internal/cli/term"
+	"trine/internal/front/english"
 	"trine/internal/front/links"
 )
 
@@ -66,7 +67,7 @@ func backlogText(n int64) string {
 	if n < 0 {
 		return "unknown"
 	}
-	return term.Number(n)
+	return english.Number(n)
 }
 
 func nodeText(s *health.LinkStatus) string {
@@ -162,7 +163,7 @@ func printStatus(w io.Writer, s *health.LinkStatus, all bool) error {
 	t.Row("Lag:", health.LagText(s.LagMs))
 	t.Row("Backlog:", backlogText(s.Backlog))
 	if s.Total > 0 {
-		t.Row("Objects:", term.Number(int64(s.Total)))
+		t.Row("Objects:", english.Number(int64(s.Total)))
 	}
 	if s.Error != "" {
 		t.Row("Error:", s.Error)

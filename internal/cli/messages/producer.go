@@ -18,6 +18,7 @@ import (
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
 	"trine/internal/front/bulk"
+	"trine/internal/front/english"
 )
 
 // After a batch of lingerAfter messages, the next one may fill for the duration linger. Small batches cost the
@@ -237,7 +238,7 @@ func (p *producer) report(err error, interrupted bool) error {
 		text += "; the first unacknowledged message is " + p.input.place(p.firstFailed)
 	}
 	if p.acknowledgedLater > 0 {
-		text += fmt.Sprintf(", and the acknowledged messages include %s after it", term.Number(int64(p.acknowledgedLater)))
+		text += fmt.Sprintf(", and the acknowledged messages include %s after it", english.Number(int64(p.acknowledgedLater)))
 	}
 	fmt.Fprintf(term.Stderr, "trine: %v\ntrine: %s\n", err, text)
 	if interrupted {

@@ -289,4 +289,4 @@ func (f *formatFlags) parse(cmd *cobra.Command) (err error) {
 	return err
 }
 
-func countMessages(n int) string { return term.Count(int64(n), "message", "messages") }
+func countMessages(n int) string { return term.Count(n, "message") }

@@ -74,10 +74,10 @@ func (c *commands) ask(yes bool, does string, args []string) error {
 		}
 		text := term.Text(name)
 		if q.Messages != nil {
-			text += " with " + term.Count(*q.Messages, "message", "messages")
+			text += " with " + term.Count(*q.Messages, "message")
 		}
 		if q.Consumers != nil && *q.Consumers > 0 {
-			text += " and " + term.Count(*q.Consumers, "consumer", "consumers")
+			text += " and " + term.Count(*q.Consumers, "consumer")
 		}
 		what = append(what, text)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"trine/internal/cli/term"
+	"trine/internal/front/english"
 	"trine/internal/front/monitor"
 	amqp "trine/internal/protocol/rabbitmq/interop"
 )
@@ -96,10 +97,10 @@ func (d *detail) print(w io.Writer, bound []binding) error {
 	t.Row("State", d.State)
 	messages := fmt.Sprintf("%v ready, %v unacknowledged", known(d.Ready), known(d.Unacked))
 	if d.Delayed > 0 {
-		messages += fmt.Sprintf(", %s delayed", term.Number(d.Delayed))
+		messages += fmt.Sprintf(", %s delayed", english.Number(d.Delayed))
 	}
 	if d.Dead > 0 {
-		messages += ", " + term.Count(d.Dead, "waiting dead letter", "waiting dead letters")
+		messages += ", " + term.Count(d.Dead, "waiting dead letter")
 	}
 	t.Row("Messages", messages)
 	t.Row("Messages/s", fmt.Sprintf("%v in, %v out, %v acknowledged", d.Stats.In, d.Stats.Out, d.Stats.Ack))
@@ -125,7 +126,7 @@ func (d *detail) print(w io.Writer, bound []binding) error {
 		text := fmt.Sprintf("%s from %s, prefetch %d", term.Text(who.Tag), term.Text(who.Channel.Connection), who.Prefetch)
 		for i := range d.is.Consuming {
 			if one := &d.is.Consuming[i]; one.Tag == who.Tag {
-				text += fmt.Sprintf(", %s unacknowledged", term.Number(one.Unacked))
+				text += fmt.Sprintf(", %s unacknowledged", english.Number(one.Unacked))
 			}
 		}
 		if who.Active != nil && !*who.Active {
@@ -135,14 +136,14 @@ func (d *detail) print(w io.Writer, bound []binding) error {
 	}
 	for _, one := range d.is.Consuming { // RabbitMQ's API omits consumers without a connection, such as trine consume
 		if !listed[one.Tag] {
-			t.Row("Consumer", fmt.Sprintf("%s on node %d, %s unacknowledged", term.Text(one.Tag), one.Node, term.Number(one.Unacked)))
+			t.Row("Consumer", fmt.Sprintf("%s on node %d, %s unacknowledged", term.Text(one.Tag), one.Node, english.Number(one.Unacked)))
 		}
 	}
 	if len(d.Who) == 0 && len(d.is.Consuming) == 0 {
 		t.Row("Consumer", "none")
 	}
 	for _, o := range d.is.StoredOffsets {
-		t.Row("Stored offset", fmt.Sprintf("%s at %d, lag %s", term.Text(o.Name), o.Offset, term.Number(o.Lag)))
+		t.Row("Stored offset", fmt.Sprintf("%s at %d, lag %s", term.Text(o.Name), o.Offset, english.Number(o.Lag)))
 	}
 	return t.End("")
 }
@@ -152,5 +153,5 @@ func known(n *int64) string {
 	if n == nil {
 		return "?"
 	}
-	return term.Number(*n)
+	return english.Number(*n)
 }

@@ -102,7 +102,7 @@ func (c *commands) deleteExchange() *cobra.Command {
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := term.Confirm(yes, fmt.Sprintf("This will delete %s, including all bindings. Publishers will get errors.",
-				term.Count(int64(len(args)), "exchange", "exchanges"))); err != nil {
+				term.Count(len(args), "exchange"))); err != nil {
 				return err
 			}
 			q := url.Values{}

@@ -192,7 +192,7 @@ func (m *message) print(w io.Writer, plain bool) error {
 	if m.Redelivered {
 		from += ", redelivered"
 	}
-	fmt.Fprintf(w, "%s; %s remaining\n", from, term.Count(m.Remaining, "message", "messages"))
+	fmt.Fprintf(w, "%s; %s remaining\n", from, term.Count(m.Remaining, "message"))
 	for _, name := range slices.Sorted(maps.Keys(m.Properties)) {
 		fmt.Fprintf(w, "  %s: %s\n", term.Text(name), term.Value(m.Properties[name]))
 	}

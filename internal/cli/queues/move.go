@@ -24,7 +24,7 @@ func (c *commands) move() *cobra.Command {
 				}
 			}
 			moved, err := c.moveMessages(args[0], args[1])
-			count := term.Count(moved, "message", "messages")
+			count := term.Count(moved, "message")
 			if err != nil && moved > 0 {
 				return fmt.Errorf("%w; earlier requests moved %s", err, count)
 			} else if err != nil {
@@ -35,11 +35,11 @@ func (c *commands) move() *cobra.Command {
 			_ = c.Call(http.MethodGet, c.queuePath(args[0]), nil, nil, &source) // only for the notes below
 			if source.Dead > 0 {
 				fmt.Fprintf(cmd.OutOrStdout(), "Queue %q still has %s. Dead letters can only go to its dead-letter exchange.\n",
-					args[0], term.Count(source.Dead, "waiting dead letter", "waiting dead letters"))
+					args[0], term.Count(source.Dead, "waiting dead letter"))
 			}
 			if source.Delayed > 0 {
 				fmt.Fprintf(cmd.OutOrStdout(), "Queue %q still has %s. Run the command again after the retry delay.\n",
-					args[0], term.Count(source.Delayed, "delayed message", "delayed messages"))
+					args[0], term.Count(source.Delayed, "delayed message"))
 			}
 			return nil
 		},
@@ -63,7 +63,7 @@ func (c *commands) moveMessages(from, to string) (moved int64, err error) {
 			return moved, nil
 		}
 		if result.Moved == 0 {
-			return moved, fmt.Errorf("queue %q still has %s but delivered none; retry later", from, term.Count(result.Left, "message", "messages"))
+			return moved, fmt.Errorf("queue %q still has %s but delivered none; retry later", from, term.Count(result.Left, "message"))
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
+	"trine/internal/front/english"
 )
 
 // commands ask about what is in one virtual host.
@@ -184,7 +185,7 @@ func printQueues(w io.Writer, all []queue, more int) error {
 	if err := t.End("No queues."); err != nil || more == 0 {
 		return err
 	}
-	_, err := fmt.Fprintf(w, "and %s more\n", term.Number(int64(more)))
+	_, err := fmt.Fprintf(w, "and %s more\n", english.Number(int64(more)))
 	return err
 }
 
@@ -193,7 +194,7 @@ func number(n *int64) any {
 	if n == nil {
 		return nil
 	}
-	return term.Number(*n)
+	return english.Number(*n)
 }
 
 // one accepts exactly one name.

@@ -13,6 +13,7 @@ import (
 
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
+	"trine/internal/front/english"
 )
 
 type commands struct {
@@ -182,8 +183,8 @@ func printDetails(w io.Writer, s status) {
 	if s.text("state") != "stopped" {
 		line("Since:", s.text("timestamp")+" UTC")
 		line("Node:", s.text("node"))
-		line("Forwarded:", term.Number(s.count("forwarded")))
-		line("Pending:", term.Number(s.count("pending")))
+		line("Forwarded:", english.Number(s.count("forwarded")))
+		line("Pending:", english.Number(s.count("pending")))
 	}
 	line("Source:", s.end("src_"))
 	line("Destination:", s.end("dest_"))

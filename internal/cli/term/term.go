@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/term"
 
+	"trine/internal/front/english"
 	"trine/internal/front/textfile"
 )
 
@@ -104,21 +105,9 @@ func (t *Table) End(none string) error {
 	return t.w.Flush()
 }
 
-// Count writes a number and of what: 1 message, 3,118 messages.
-func Count(n int64, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return Number(n) + " " + many
-}
-
-// Number writes a number with commas.
-func Number(n int64) string {
-	s := strconv.FormatInt(n, 10)
-	for i := len(s) - 3; i > 0 && s[i-1] != '-'; i -= 3 {
-		s = s[:i] + "," + s[i:]
-	}
-	return s
+// Count is like [english.Count], but with thousands separators: "1 message", "3,118 messages".
+func Count[N int | int64](n N, noun string, plural ...string) string {
+	return english.Number(int64(n)) + " " + english.Plural(n, noun, append(plural, noun+"s")[0])
 }
 
 // Asked reports whether somebody sits at the terminal who can answer.
@@ -220,7 +209,7 @@ func Known[T int | int64 | float64](n *T) any {
 	if f, ok := any(*n).(float64); ok {
 		return strconv.FormatFloat(math.Round(f*10)/10, 'f', -1, 64)
 	}
-	return Number(int64(*n))
+	return english.Number(int64(*n))
 }
 
 // Size writes a number of bytes in a unit that people read.

@@ -135,7 +135,7 @@ func (c *commands) show(w io.Writer, o *monitor.Object, q url.Values) error {
 		if m.Key != nil {
 			key = *m.Key
 		}
-		size := term.Count(int64(m.Bytes), "byte", "bytes")
+		size := term.Count(int64(m.Bytes), "byte")
 		body := "(" + size + ", binary)"
 		switch {
 		case m.Body == nil && m.BodyBase64 == "":

@@ -158,10 +158,10 @@ func (c *commands) ask(yes bool, does string, args []string) error {
 		}
 		text := interop.Find(o.Protocol).Product + " topic " + term.Text(name)
 		if o.Stored != nil {
-			text += " with " + term.Count(*o.Stored, "message", "messages")
+			text += " with " + term.Count(*o.Stored, "message")
 		}
 		if o.Groups != nil && *o.Groups > 0 {
-			text += ", read by " + term.Count(int64(*o.Groups), "consumer group", "consumer groups")
+			text += ", read by " + term.Count(int64(*o.Groups), "consumer group")
 		}
 		what = append(what, text)
 	}

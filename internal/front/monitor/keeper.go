@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front/english"
 	"trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
 )
@@ -55,7 +56,7 @@ func (s *Survey) Group(ctx context.Context, p sharing.Protocol, name string) (*G
 	}
 	if len(all.Silent) > 0 {
 		return nil, &core.Error{Op: "find group", Name: name, Kind: core.Unavailable,
-			Detail: fmt.Sprintf("no response from %s, which may host the group's coordinator", nodes(all.Silent))}
+			Detail: fmt.Sprintf("no response from %s, which may host the group's coordinator", english.Nodes(all.Silent))}
 	}
 	return nil, &core.Error{Op: "find group", Name: name, Kind: core.NotExist}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"trine/internal/front/english"
 	"trine/internal/front/interop"
 )
 
@@ -46,7 +47,7 @@ func (o *Object) outage() string {
 		text = "Unavailable."
 	}
 	if len(p.WaitsFor) > 0 {
-		text += " Waiting for " + nodes(p.WaitsFor) + "."
+		text += " Waiting for " + english.Nodes(p.WaitsFor) + "."
 	}
 	return text
 }

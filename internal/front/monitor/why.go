@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front/english"
 )
 
 // evidence is all by which it is judged why messages wait.
@@ -71,7 +72,7 @@ func (e *evidence) reason() string {
 	case full == active && held == 0: // that is nothing to hold
 		return its + " " + are + " not accepting deliveries"
 	case full == active:
-		return fmt.Sprintf("%s %s slow: %s unacknowledged, which is the prefetch limit", its, are, count(held))
+		return fmt.Sprintf("%s %s slow: %s unacknowledged, which is the prefetch limit", its, are, english.Number(held))
 	case full > 0:
 		return fmt.Sprintf("%d of %d consumers are slow: they have reached their prefetch limit", full, active)
 	}
@@ -85,16 +86,7 @@ func rate(r float64) string {
 	if r < 10 {
 		return strconv.FormatFloat(math.Round(r*10)/10, 'f', -1, 64)
 	}
-	return count(int64(math.Round(r)))
-}
-
-// count writes 3,118.
-func count(n int64) string {
-	s := strconv.FormatInt(n, 10)
-	for i := len(s) - 3; i > 0 && s[i-1] != '-'; i -= 3 {
-		s = s[:i] + "," + s[i:]
-	}
-	return s
+	return english.Number(int64(math.Round(r)))
 }
 
 // span writes about how long something takes.
@@ -104,21 +96,8 @@ func span(seconds float64) string {
 		of   time.Duration
 	}{{"day", 24 * time.Hour}, {"hour", time.Hour}, {"minute", time.Minute}} {
 		if n := int64(math.Round(seconds / unit.of.Seconds())); n > 1 {
-			return count(n) + " " + unit.name + "s"
+			return english.Number(n) + " " + unit.name + "s"
 		}
 	}
-	return count(max(1, int64(math.Ceil(seconds)))) + " s"
-}
-
-// nodes writes "node 2", or "nodes 2 and 3".
-func nodes(ns []core.NodeID) string {
-	texts := make([]string, len(ns))
-	for i, n := range ns {
-		texts[i] = strconv.Itoa(int(n))
-	}
-	if len(texts) == 1 {
-		return "node " + texts[0]
-	}
-	last := len(texts) - 1
-	return "nodes " + strings.Join(texts[:last], ", ") + " and " + texts[last]
+	return english.Number(max(1, int64(math.Ceil(seconds)))) + " s"
 }

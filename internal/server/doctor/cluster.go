@@ -70,7 +70,7 @@ func summarize(reasons []health.Reason) string {
 	for _, r := range reasons {
 		text := r.Because
 		if state, ok := objectStates[r.Kind]; ok {
-			text = term.Count(int64(r.Count), "queue or topic is", "queues and topics are") + " " + state
+			text = term.Count(r.Count, "queue or topic is", "queues and topics are") + " " + state
 		}
 		parts = append(parts, text)
 	}

@@ -118,9 +118,9 @@ func Print(w io.Writer, all []Finding, everything bool) {
 	}
 	switch {
 	case well == len(all):
-		fmt.Fprintf(w, "No problems found: %s passed.\n", term.Count(int64(well), "check", "checks"))
+		fmt.Fprintf(w, "No problems found: %s passed.\n", term.Count(well, "check"))
 	case !everything && well > 0:
-		fmt.Fprintf(w, "%s passed; use --all to list every check.\n", term.Count(int64(well), "other check", "other checks"))
+		fmt.Fprintf(w, "%s passed; use --all to list every check.\n", term.Count(well, "other check"))
 	}
 }
 

@@ -26,11 +26,11 @@ func (e *examination) oauthKeys() {
 
 func (e *examination) judgeKeys(s oauth.KeyStatus) {
 	const advice = "make sure that the node can reach the provider, and check --oauth-issuer, --oauth-jwks-uri and --oauth-ca-file"
-	keys := term.Count(int64(s.Keys), "signing key", "signing keys")
+	keys := term.Count(s.Keys, "signing key")
 	age := time.Duration(s.AgeSeconds) * time.Second
 	switch {
 	case !s.UsesKeySet:
-		e.ok(ofOAuth, "tokens of %s are verified with %s", s.Issuer, term.Count(int64(s.StaticKeys), "static key", "static keys"))
+		e.ok(ofOAuth, "tokens of %s are verified with %s", s.Issuer, term.Count(s.StaticKeys, "static key"))
 	case s.Keys == 0 && s.Error == "":
 		e.problem(ofOAuth, advice, "the node is still waiting for the key set of %s, and cannot verify its tokens", s.Issuer)
 	case s.Keys == 0:

@@ -10,6 +10,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/ctxtime"
+	"trine/internal/front/english"
 	"trine/internal/front/links"
 	"trine/internal/protocol/rabbitmq/topology"
 )
@@ -116,7 +117,7 @@ func (r *runner) obstacles(s *snapshot, counts map[string]queueCount) (obstacles
 		q := s.queues[name]
 		clients := q.clients()
 		if n := counts[name].consumers; n > 0 && clients == "" { // they are not in the statistics yet
-			clients = plural(n, "consumer")
+			clients = english.Count(n, "consumer")
 		}
 		if clients != "" {
 			obstacles = append(obstacles, fmt.Sprintf("queue %q has %s on the source", name, clients))
@@ -166,7 +167,7 @@ func (r *runner) Delete(ctx context.Context, force bool) ([]core.Change, error) 
 	}
 	if total > 0 {
 		return nil, links.Errorf(core.Conflict, "the source still has %s in %s; run trine link cutover to move them, "+
-			"or use --force to leave them there", plural(total, "message"), summarize("queue", queues))
+			"or use --force to leave them there", english.Count(total, "message"), summarize("queue", queues))
 	}
 	return deleteState(r.link.Name), nil
 }

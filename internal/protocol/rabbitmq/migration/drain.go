@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"trine/internal/front/english"
 	"trine/internal/front/links"
 	"trine/internal/protocol/rabbitmq/client"
 	"trine/internal/protocol/rabbitmq/topology"
@@ -124,10 +125,10 @@ func remainingWork(v *view, counts map[string]queueCount) string {
 		case uncounted != "":
 			return fmt.Sprintf("queue %q %s", name, uncounted)
 		case consumers > 0:
-			return fmt.Sprintf("queue %q has %s on the source", name, plural(consumers, "consumer"))
+			return fmt.Sprintf("queue %q has %s on the source", name, english.Count(consumers, "consumer"))
 		case v.snapshot.queues[name].messages > 0: // AMQP does not count unacknowledged messages
 			return fmt.Sprintf("the source's statistics show %s in queue %q, which a client may not have acknowledged",
-				plural(v.snapshot.queues[name].messages, "message"), name)
+				english.Count(v.snapshot.queues[name].messages, "message"), name)
 		}
 	}
 	return ""
@@ -158,7 +159,7 @@ func (p *drainProgress) remainingForcedWork(v *view, counts map[string]queueCoun
 }
 
 func describeBacklog(name string, left int64, mover *queueMover) string {
-	description := fmt.Sprintf("queue %q has %s left", name, plural(left, "message"))
+	description := fmt.Sprintf("queue %q has %s left", name, english.Count(left, "message"))
 	if mover == nil {
 		return description + ": it is not linked"
 	}

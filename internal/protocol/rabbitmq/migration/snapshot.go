@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"trine/internal/front/english"
 	"trine/internal/protocol/rabbitmq/topology"
 )
 
@@ -197,12 +198,5 @@ func summarize(noun string, items []string) string {
 	if len(distinct) > listedMax {
 		distinct = append(distinct[:listedMax], "...")
 	}
-	return fmt.Sprintf("%s (%s)", plural(int64(len(items)), noun), strings.Join(distinct, ", "))
-}
-
-func plural(n int64, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
+	return fmt.Sprintf("%s (%s)", english.Count(len(items), noun), strings.Join(distinct, ", "))
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/front/english"
 	"trine/internal/front/links"
 )
 
@@ -23,7 +24,7 @@ func (r *runner) Status(context.Context) (links.Status, error) {
 		status.Warnings = append(status.Warnings, "the cutover is not complete: "+v.drainStatus())
 	}
 	if v.state.Late > 0 {
-		status.Warnings = append(status.Warnings, "moved "+plural(v.state.Late, "message")+" that arrived on the source after the cutover")
+		status.Warnings = append(status.Warnings, "moved "+english.Count(v.state.Late, "message")+" that arrived on the source after the cutover")
 	}
 	s := v.snapshot
 	if s == nil {

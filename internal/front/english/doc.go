@@ -1,0 +1,2 @@
+// Package english formats numbers, plurals and lists for messages that people read.
+package english

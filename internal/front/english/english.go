@@ -1,0 +1,44 @@
+package english
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"trine/internal/core"
+)
+
+// Plural returns one if n is 1, and many otherwise.
+func Plural[N int | int64](n N, one, many string) string {
+	if n == 1 {
+		return one
+	}
+	return many
+}
+
+// Count returns a text such as "1 queue" or "3118 queues". Pass the plural of noun unless it only adds an "s".
+func Count[N int | int64](n N, noun string, plural ...string) string {
+	return fmt.Sprintf("%d %s", n, Plural(n, noun, append(plural, noun+"s")[0]))
+}
+
+// Number returns n with thousands separators, such as "3,118".
+func Number(n int64) string {
+	s := strconv.FormatInt(n, 10)
+	for i := len(s) - 3; i > 0 && s[i-1] != '-'; i -= 3 {
+		s = s[:i] + "," + s[i:]
+	}
+	return s
+}
+
+// Nodes returns a text such as "node 2" or "nodes 1, 2 and 3". ids must not be empty.
+func Nodes(ids []core.NodeID) string {
+	texts := make([]string, len(ids))
+	for i, id := range ids {
+		texts[i] = strconv.Itoa(int(id))
+	}
+	last := len(texts) - 1
+	if last == 0 {
+		return "node " + texts[0]
+	}
+	return "nodes " + strings.Join(texts[:last], ", ") + " and " + texts[last]
+}
