@@ -65,7 +65,7 @@ func (s *Snapshot) Credit(user string, cs ...Credential) ([]core.Change, error) 
 	case old != nil && old.revision != 0:
 		expect = old.revision
 	}
-	known := next.SHA256 != nil || next.SHA512 != nil || next.Hash != nil || next.Super ||
+	known := next.hasPassword() || next.Super ||
 		len(next.Tags) > 0 || len(next.Limits) > 0 ||
 		len(s.RemoveUsers(user)) > 1 // something else is said of it
 	if !known {

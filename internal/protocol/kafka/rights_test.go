@@ -119,6 +119,45 @@ func TestOnlyAdministratorsChangeAdministrators(t *testing.T) {
 	}
 }
 
+func TestLastAdministratorKeepsAPassword(t *testing.T) {
+	s := guardedServer(t, Config{}, auth.Options{})
+	ctx := within(t)
+	guest := kadm.NewClient(s.client(t, asGuest))
+	remove := func(users ...string) kadm.AlteredUserSCRAMs {
+		t.Helper()
+		var all []kadm.DeleteSCRAM
+		for _, user := range users {
+			all = append(all, kadm.DeleteSCRAM{User: user, Mechanism: kadm.ScramSha256},
+				kadm.DeleteSCRAM{User: user, Mechanism: kadm.ScramSha512})
+		}
+		r, err := guest.AlterUserSCRAMs(ctx, all, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return r
+	}
+	if err := remove("guest")["guest"].Err; !errors.Is(err, kerr.PolicyViolation) {
+		t.Errorf("delete both credentials of the only administrator: got %v, want POLICY_VIOLATION", err)
+	}
+	if err := s.client(t, asGuest).Ping(ctx); err != nil {
+		t.Fatalf("the only administrator cannot log in: %v", err)
+	}
+
+	s.user(t, "admin", "secret", auth.AdministratorTag)
+	if r := remove("admin", "guest"); r["admin"].Err != nil || !errors.Is(r["guest"].Err, kerr.PolicyViolation) {
+		t.Errorf("delete the credentials of two administrators: got %+v, want only the second refused", r)
+	}
+	for _, c := range []struct {
+		mechanism kadm.ScramMechanism
+		want      error
+	}{{kadm.ScramSha256, nil}, {kadm.ScramSha512, kerr.PolicyViolation}} {
+		r, err := guest.AlterUserSCRAMs(ctx, []kadm.DeleteSCRAM{{User: "guest", Mechanism: c.mechanism}}, nil)
+		if err = cmp.Or(err, r["guest"].Err); !errors.Is(err, c.want) {
+			t.Errorf("delete the credential for %v: got %v, want %v", c.mechanism, err, c.want)
+		}
+	}
+}
+
 // TestATopicFoundByItsIDIsJudgedByItsName: whatever name a request puts beside the id.
 func TestATopicFoundByItsIDIsJudgedByItsName(t *testing.T) {
 	s := guardedServer(t, Config{}, auth.Options{})

@@ -162,6 +162,10 @@ func (o *order) proceed() {
 			w.refuse(errcode.ResourceNotFound, "Attempt to delete a user credential that does not exist")
 			continue
 		}
+		if err := o.gate.KeepAdministratorPassword(changes); err != nil {
+			w.refuse(errcode.PolicyViolation, err.Error())
+			continue
+		}
 		o.cluster.Put(changes, func(_ core.Revision, err error) {
 			if o.attempts++; core.KindOf(err) == core.Conflict && o.attempts < attemptsMax {
 				o.cluster.Sync(func(error) { o.proceed() })
