@@ -19,16 +19,11 @@ type alteration struct {
 
 // alter changes settings, each resource by itself.
 func (c *Conn) alter(as []alteration, validateOnly bool, ended func(i int, err error), all func()) {
-	open := len(as)
-	if open == 0 {
-		all()
-		return
-	}
+	parts := newCountdown(all)
+	parts.add(len(as))
 	end := func(i int, err error) {
 		ended(i, err)
-		if open--; open == 0 {
-			all()
-		}
+		parts.done()
 	}
 	type resource struct {
 		kind kmsg.ConfigResourceType
@@ -38,7 +33,7 @@ func (c *Conn) alter(as []alteration, validateOnly bool, ended func(i int, err e
 	for i := range as {
 		times[resource{as[i].kind, as[i].name}]++
 	}
-	c.certain(false, func(unsure error) {
+	c.certain(len(as) == 0, func(unsure error) {
 		for i := range as {
 			var cs []core.Change
 			err := faultf(errcode.InvalidRequest, "Each resource must appear at most once.")
@@ -51,6 +46,7 @@ func (c *Conn) alter(as []alteration, validateOnly bool, ended func(i int, err e
 			}
 			c.f.core.Cluster().Put(cs, func(_ core.Revision, err error) { c.later(func() { end(i, err) }) })
 		}
+		parts.done()
 	})
 }
 

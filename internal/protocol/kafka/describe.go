@@ -119,12 +119,7 @@ func (c *Conn) listConfigResources(r *request, q *kmsg.ListConfigResourcesReques
 // describeProducers says who writes to partitions that this node leads.
 func (c *Conn) describeProducers(r *request, q *kmsg.DescribeProducersRequest) {
 	a := answerTo[*kmsg.DescribeProducersResponse](q)
-	open := 1
-	end := func() {
-		if open--; open == 0 {
-			r.reply(a)
-		}
-	}
+	parts := newCountdown(func() { r.reply(a) })
 	sure := true
 	for i := range q.Topics {
 		t := kmsg.NewDescribeProducersResponseTopic()
@@ -151,17 +146,17 @@ func (c *Conn) describeProducers(r *request, q *kmsg.DescribeProducersRequest) {
 				if p.ErrorCode = code; code != errcode.None {
 					continue
 				}
-				open++
+				parts.add(1)
 				c.f.core.Log().Survey(core.SurveyAsk{Stream: s.ID, Producers: true}, func(about core.Survey, err error) {
 					c.later(func() {
 						p.ErrorCode = dataCode(err, 0)
 						p.ActiveProducers = activeProducers(about.Producers, expired)
-						end()
+						parts.done()
 					})
 				})
 			}
 		}
-		end()
+		parts.done()
 	})
 }
 

@@ -15,22 +15,12 @@ func refusal(q kmsg.Request, code int16) kmsg.Response {
 		r := answerTo[*kmsg.JoinGroupResponse](q)
 		r.ErrorCode, r.Generation, r.MemberID = code, -1, q.MemberID
 		return r
-	case *kmsg.SyncGroupRequest:
-		r := answerTo[*kmsg.SyncGroupResponse](q)
-		r.ErrorCode = code
-		return r
 	case *kmsg.HeartbeatRequest:
 		r := answerTo[*kmsg.HeartbeatResponse](q)
 		if code != errcode.CoordinatorLoadInProgress { // a member is not to be upset while nobody can judge
 			r.ErrorCode = code
 		}
 		return r
-	case *kmsg.LeaveGroupRequest:
-		r := answerTo[*kmsg.LeaveGroupResponse](q)
-		r.ErrorCode = code
-		return r
-	case *kmsg.OffsetCommitRequest:
-		return commitRefusal(q, code)
 	case *kmsg.OffsetFetchRequest:
 		return offsetFetchRefusal(q, code)
 	case *kmsg.DescribeGroupsRequest:
@@ -40,10 +30,6 @@ func refusal(q kmsg.Request, code int16) kmsg.Response {
 			g.Group, g.ErrorCode = name, code
 			r.Groups = append(r.Groups, g)
 		}
-		return r
-	case *kmsg.ListGroupsRequest:
-		r := answerTo[*kmsg.ListGroupsResponse](q)
-		r.ErrorCode = code
 		return r
 	case *kmsg.DeleteGroupsRequest:
 		r := answerTo[*kmsg.DeleteGroupsResponse](q)
@@ -65,33 +51,32 @@ func refusal(q kmsg.Request, code int16) kmsg.Response {
 			r.Groups = append(r.Groups, g)
 		}
 		return r
-	case *kmsg.OffsetDeleteRequest:
-		r := answerTo[*kmsg.OffsetDeleteResponse](q)
+	case *kmsg.SyncGroupRequest, *kmsg.LeaveGroupRequest, *kmsg.ListGroupsRequest, *kmsg.OffsetDeleteRequest,
+		*kmsg.OffsetCommitRequest, *kmsg.TxnOffsetCommitRequest:
+		return acl.Refuse(q, code)
+	case *kmsg.ShareGroupHeartbeatRequest:
+		r := answerTo[*kmsg.ShareGroupHeartbeatResponse](q)
 		r.ErrorCode = code
 		return r
-	case *kmsg.TxnOffsetCommitRequest:
-		return acl.Refuse(q, code)
-	}
-	if r := shareRefusal(q, code); r != nil {
+	case *kmsg.ShareGroupDescribeRequest:
+		r := answerTo[*kmsg.ShareGroupDescribeResponse](q)
+		for _, name := range q.GroupIDs {
+			g := kmsg.NewShareGroupDescribeResponseGroup()
+			g.GroupID, g.ErrorCode = name, code
+			r.Groups = append(r.Groups, g)
+		}
+		return r
+	case *kmsg.AlterShareGroupOffsetsRequest:
+		r := answerTo[*kmsg.AlterShareGroupOffsetsResponse](q)
+		r.ErrorCode = code
+		return r
+	case *kmsg.DeleteShareGroupOffsetsRequest:
+		r := answerTo[*kmsg.DeleteShareGroupOffsetsResponse](q)
+		r.ErrorCode = code
 		return r
 	}
 	core.Assert(false, "unexpected group request type %T", q)
 	return nil
-}
-
-func commitRefusal(q *kmsg.OffsetCommitRequest, code int16) kmsg.Response {
-	r := answerTo[*kmsg.OffsetCommitResponse](q)
-	for i := range q.Topics {
-		t := kmsg.NewOffsetCommitResponseTopic()
-		t.Topic = q.Topics[i].Topic
-		for j := range q.Topics[i].Partitions {
-			p := kmsg.NewOffsetCommitResponseTopicPartition()
-			p.Partition, p.ErrorCode = q.Topics[i].Partitions[j].Partition, code
-			t.Partitions = append(t.Partitions, p)
-		}
-		r.Topics = append(r.Topics, t)
-	}
-	return r
 }
 
 func offsetFetchRefusal(q *kmsg.OffsetFetchRequest, code int16) kmsg.Response {

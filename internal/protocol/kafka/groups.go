@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"trine/internal/protocol/kafka/acl"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/group"
 )
@@ -160,10 +161,10 @@ func (c *Conn) offsetCommit(r *request, q *kmsg.OffsetCommitRequest) {
 	}
 	c.certain(false, func(unsure error) {
 		if unsure != nil {
-			r.reply(commitRefusal(q, errcode.CoordinatorNotAvailable))
+			r.reply(acl.Refuse(q, errcode.CoordinatorNotAvailable))
 			return
 		}
-		a := commitRefusal(q, errcode.UnknownTopicOrPartition).(*kmsg.OffsetCommitResponse)
+		a := acl.Refuse(q, errcode.UnknownTopicOrPartition).(*kmsg.OffsetCommitResponse)
 		known := *q
 		known.Topics = nil
 		for i := range q.Topics {
@@ -187,20 +188,16 @@ func (c *Conn) offsetCommit(r *request, q *kmsg.OffsetCommitRequest) {
 
 // mergeCommitted puts the codes of part into a, which has every partition.
 func mergeCommitted(a, part *kmsg.OffsetCommitResponse) {
-	type place struct {
-		topic string
-		index int32
-	}
-	codes := map[place]int16{}
+	codes := map[partitionName]int16{}
 	for _, t := range part.Topics {
 		for _, p := range t.Partitions {
-			codes[place{t.Topic, p.Partition}] = p.ErrorCode
+			codes[partitionName{t.Topic, p.Partition}] = p.ErrorCode
 		}
 	}
 	for i := range a.Topics {
 		for j := range a.Topics[i].Partitions {
 			p := &a.Topics[i].Partitions[j]
-			if code, ok := codes[place{a.Topics[i].Topic, p.Partition}]; ok {
+			if code, ok := codes[partitionName{a.Topics[i].Topic, p.Partition}]; ok {
 				p.ErrorCode = code
 			}
 		}
@@ -227,20 +224,16 @@ func (c *Conn) offsetFetch(r *request, q *kmsg.OffsetFetchRequest) {
 // each asks n coordinators, takes in their answers, and calls all at the end.
 func (c *Conn) each(r *request, n int, ask func(i int) (string, kmsg.Request),
 	take func(i int, a kmsg.Response), all func()) {
-	open := n + 1
-	end := func() {
-		if open--; open == 0 {
-			all()
-		}
-	}
+	parts := newCountdown(all)
+	parts.add(n)
 	for i := range n {
 		name, q := ask(i)
 		c.askGroup(r, name, q, func(a kmsg.Response) {
 			take(i, a)
-			end()
+			parts.done()
 		})
 	}
-	end()
+	parts.done()
 }
 
 func (c *Conn) describeGroups(r *request, q *kmsg.DescribeGroupsRequest) {
@@ -277,12 +270,8 @@ func (c *Conn) listGroups(r *request, q *kmsg.ListGroupsRequest) {
 		a.ErrorCode = errcode.CoordinatorNotAvailable
 	}
 	cos := c.f.groups.All()
-	open := len(cos) + 1
-	end := func() {
-		if open--; open == 0 {
-			r.reply(a)
-		}
-	}
+	parts := newCountdown(func() { r.reply(a) })
+	parts.add(len(cos))
 	for _, co := range cos {
 		askCoordinator(co, "", group.Request{Request: q}, func(part kmsg.Response) {
 			c.later(func() {
@@ -291,11 +280,11 @@ func (c *Conn) listGroups(r *request, q *kmsg.ListGroupsRequest) {
 					a.ErrorCode = p.ErrorCode
 				}
 				a.Groups = append(a.Groups, p.Groups...)
-				end()
+				parts.done()
 			})
 		})
 	}
-	end()
+	parts.done()
 }
 
 // offsetsCopies is how many copies the offsets topic asks for: as in Kafka, more
@@ -373,11 +362,7 @@ func (c *Conn) coordinatorOf(key string, kind int8,
 	case name == "":
 		return fail(errcode.InvalidRequest, "Unsupported coordinator type; only group and transaction coordinators are available.")
 	}
-	t := c.f.topics.get(name)
-	if t == nil {
-		return fail(errcode.CoordinatorNotAvailable, "The coordinator is not available.")
-	}
-	if s := t.part(group.Partition(key, len(t.parts))).stream.Load(); s != nil && leads(ns, s) {
+	if s := c.f.topics.get(name).coordinatorStream(key); s != nil && leads(ns, s) {
 		for _, n := range ns {
 			if n.id == s.Leader {
 				k.NodeID, k.Host, k.Port = int32(n.id), n.host, n.port

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"crypto/rand"
 	"log/slog"
 	"sync"
@@ -72,23 +73,14 @@ type Config struct {
 }
 
 func (c *Config) setDefaults() {
-	def := func(v *int, d int) {
-		if *v == 0 {
-			*v = d
-		}
-	}
-	def(&c.DefaultCopies, 1)
-	def(&c.MinInSync, 1)
-	def(&c.Partitions, 1)
-	def(&c.OffsetsPartitions, 16)
-	def(&c.TxnPartitions, 16)
-	def(&c.RequestBytesMax, core.RequestBytesMax)
-	if c.Dir == "" {
-		c.Dir = "trine"
-	}
-	if c.RetentionEach == 0 {
-		c.RetentionEach = retentionEvery
-	}
+	c.DefaultCopies = cmp.Or(c.DefaultCopies, 1)
+	c.MinInSync = cmp.Or(c.MinInSync, 1)
+	c.Partitions = cmp.Or(c.Partitions, 1)
+	c.OffsetsPartitions = cmp.Or(c.OffsetsPartitions, 16)
+	c.TxnPartitions = cmp.Or(c.TxnPartitions, 16)
+	c.RequestBytesMax = cmp.Or(c.RequestBytesMax, core.RequestBytesMax)
+	c.Dir = cmp.Or(c.Dir, "trine")
+	c.RetentionEach = cmp.Or(c.RetentionEach, retentionEvery)
 	if c.Log == nil {
 		c.Log = slog.Default()
 	}
@@ -164,9 +156,7 @@ func New(c front.Broker, cfg Config) *Front {
 	c.Cluster().Watch(quota.Prefix, func(ds []core.Document) { f.complain(f.quotas.Documents(ds)) })
 	c.Cluster().Watch(settings.GroupPrefix, func(ds []core.Document) { f.complain(f.groupBook.Take(ds)) })
 	f.transactions.Watch()
-	keeper := retentionKeeper{Core: c, Prefix: streamPrefix, Each: f.cfg.RetentionEach,
-		Now: f.cfg.Now, Later: f.cfg.Later}
-	keeper.Begin()
+	f.scheduleRetention()
 	f.applyStartedDefaults()
 	return f
 }

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"net"
 	"strconv"
 
@@ -52,10 +53,7 @@ func (c *Conn) reach(address string) (host string, port int32, ok bool) {
 	if err != nil {
 		return "", 0, false
 	}
-	if host == "" {
-		host = c.host
-	}
-	return host, int32(n), true
+	return cmp.Or(host, c.host), int32(n), true
 }
 
 // controller gives the node that a client shall ask to change topics: any can.
@@ -108,19 +106,14 @@ func (c *Conn) metadata(r *request, q *kmsg.MetadataRequest) {
 // then gets the codes of those that could not be made, under the lock.
 func (c *Conn) createMissing(names []string, then func(codes map[string]int16)) {
 	codes := map[string]int16{}
-	open := len(names)
-	if open == 0 {
-		then(codes)
-		return
-	}
+	parts := newCountdown(func() { then(codes) })
+	parts.add(len(names))
 	for _, name := range names {
 		end := func(err error) {
 			if err != nil && core.KindOf(err) != core.Exist {
 				codes[name], _ = adminFault(err)
 			}
-			if open--; open == 0 {
-				then(codes)
-			}
+			parts.done()
 		}
 		plan, err := c.f.planTopic(newTopic{name: name, partitions: -1, copies: -1})
 		if err != nil {
@@ -129,6 +122,7 @@ func (c *Conn) createMissing(names []string, then func(codes map[string]int16)) 
 		}
 		c.f.putTopic(plan, func(err error) { c.later(func() { end(err) }) })
 	}
+	parts.done()
 }
 
 // asked gives the topic that a client asks about by name or id, or nil.

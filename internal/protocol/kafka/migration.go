@@ -10,7 +10,6 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/interop/sharing"
-	"trine/internal/protocol/kafka/group"
 	"trine/internal/protocol/kafka/interop"
 	"trine/internal/protocol/kafka/settings"
 )
@@ -175,13 +174,11 @@ func (f *Front) defineFollowing(changes []core.Change, name string, from, to, re
 func (f *Front) GroupCoordinator(ctx context.Context, name string) core.NodeID {
 	if f.topics.get(offsetsTopic) == nil {
 		_, _ = front.Await(ctx, func(done func(struct{}, error)) { // a failure leaves the group without a coordinator
-			f.makeOffsetsTopic(func(err error) { done(struct{}{}, err) })
+			f.makeOwnTopic(offsetsTopic, func(err error) { done(struct{}{}, err) })
 		})
 	}
-	if t := f.topics.get(offsetsTopic); t != nil {
-		if s := t.part(group.Partition(name, len(t.parts))).stream.Load(); s != nil {
-			return s.Leader
-		}
+	if s := f.topics.get(offsetsTopic).coordinatorStream(name); s != nil {
+		return s.Leader
 	}
 	return 0
 }

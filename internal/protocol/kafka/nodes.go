@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"slices"
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -32,13 +33,11 @@ func (c *Conn) describeLogDirs(r *request, q *kmsg.DescribeLogDirsRequest) {
 			wanted[t.Topic][p] = true
 		}
 	}
-	open := 1
-	end := func() {
-		if open--; open == 0 {
-			a.Dirs = append(a.Dirs, withCopies(dir))
-			r.reply(a)
-		}
-	}
+	parts := newCountdown(func() {
+		dir.Topics = slices.DeleteFunc(dir.Topics, func(t kmsg.DescribeLogDirsResponseDirTopic) bool { return len(t.Partitions) == 0 })
+		a.Dirs = append(a.Dirs, dir)
+		r.reply(a)
+	})
 	for _, t := range c.f.topics.all() {
 		i := len(dir.Topics)
 		out := kmsg.NewDescribeLogDirsResponseDirTopic()
@@ -49,7 +48,7 @@ func (c *Conn) describeLogDirs(r *request, q *kmsg.DescribeLogDirsRequest) {
 			if q.Topics != nil && !wanted[t.name][p.index] || s == nil || !isMember(s, c.f.self()) {
 				continue
 			}
-			open++
+			parts.add(1)
 			c.f.core.Log().Survey(core.SurveyAsk{Stream: s.ID}, func(about core.Survey, err error) {
 				c.later(func() {
 					if err == nil {
@@ -58,33 +57,16 @@ func (c *Conn) describeLogDirs(r *request, q *kmsg.DescribeLogDirsRequest) {
 						one.OffsetLag = max(0, int64(about.Committed-about.End))
 						dir.Topics[i].Partitions = append(dir.Topics[i].Partitions, one)
 					}
-					end()
+					parts.done()
 				})
 			})
 		}
 	}
-	end()
-}
-
-// withCopies leaves out the topics of which there is nothing.
-func withCopies(d kmsg.DescribeLogDirsResponseDir) kmsg.DescribeLogDirsResponseDir {
-	all := d.Topics
-	d.Topics = []kmsg.DescribeLogDirsResponseDirTopic{}
-	for _, t := range all {
-		if len(t.Partitions) > 0 {
-			d.Topics = append(d.Topics, t)
-		}
-	}
-	return d
+	parts.done()
 }
 
 func isMember(s *core.Stream, n core.NodeID) bool {
-	for _, m := range s.Members {
-		if m.Node == n {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(s.Members, func(m core.Member) bool { return m.Node == n })
 }
 
 // alterReplicaLogDirs refuses: a node has one directory, where everything is already.
@@ -97,11 +79,10 @@ func (c *Conn) alterReplicaLogDirs(r *request, q *kmsg.AlterReplicaLogDirsReques
 			for _, index := range t.Partitions {
 				p := kmsg.NewAlterReplicaLogDirsResponseTopicPartition()
 				p.Partition = index
-				part := c.f.topics.get(t.Topic).part(index)
-				switch {
+				switch s := c.f.topics.get(t.Topic).stream(index); {
 				case d.Dir != c.f.cfg.Dir:
 					p.ErrorCode = errcode.LogDirNotFound
-				case part == nil || part.stream.Load() == nil || !isMember(part.stream.Load(), c.f.self()):
+				case s == nil || !isMember(s, c.f.self()):
 					p.ErrorCode = errcode.ReplicaNotAvailable
 				}
 				out.Partitions = append(out.Partitions, p)

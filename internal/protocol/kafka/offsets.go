@@ -33,12 +33,7 @@ func (c *Conn) listOffsets(r *request, q *kmsg.ListOffsetsRequest) {
 		}
 		a.Topics = append(a.Topics, t)
 	}
-	open := 1
-	end := func() {
-		if open--; open == 0 {
-			r.reply(a)
-		}
-	}
+	parts := newCountdown(func() { r.reply(a) })
 	c.certain(sure, func(unsure error) {
 		for i := range q.Topics {
 			known := c.f.topics.get(q.Topics[i].Topic)
@@ -54,19 +49,19 @@ func (c *Conn) listOffsets(r *request, q *kmsg.ListOffsetsRequest) {
 					continue
 				}
 				find.Stream, find.Here, find.IfEpoch = s.ID, true, core.Epoch(max(asked.CurrentLeaderEpoch, 0))
-				open++
+				parts.add(1)
 				c.find(find, q.IsolationLevel == 1, func(found core.Found, err error) {
 					c.later(func() {
 						listed(p, find.Kind, found, err, find.IfEpoch)
 						if q.Version == 0 && p.Offset >= 0 { // a list then
 							p.OldStyleOffsets = []int64{p.Offset}
 						}
-						end()
+						parts.done()
 					})
 				})
 			}
 		}
-		end()
+		parts.done()
 	})
 }
 
@@ -138,12 +133,7 @@ func (c *Conn) offsetForLeaderEpoch(r *request, q *kmsg.OffsetForLeaderEpochRequ
 		}
 		a.Topics = append(a.Topics, t)
 	}
-	open := 1
-	end := func() {
-		if open--; open == 0 {
-			r.reply(a)
-		}
-	}
+	parts := newCountdown(func() { r.reply(a) })
 	c.certain(sure, func(unsure error) {
 		for i := range q.Topics {
 			known := c.f.topics.get(q.Topics[i].Topic)
@@ -157,7 +147,7 @@ func (c *Conn) offsetForLeaderEpoch(r *request, q *kmsg.OffsetForLeaderEpochRequ
 					p.LeaderEpoch, p.EndOffset = asked.LeaderEpoch, math.MaxInt64
 					continue
 				}
-				open++
+				parts.add(1)
 				c.f.core.Log().Find(core.Find{Stream: s.ID, Kind: core.FindEpochEnd, Here: true,
 					Epoch: core.Epoch(asked.LeaderEpoch), IfEpoch: core.Epoch(max(asked.CurrentLeaderEpoch, 0))},
 					func(found core.Found, err error) {
@@ -166,11 +156,11 @@ func (c *Conn) offsetForLeaderEpoch(r *request, q *kmsg.OffsetForLeaderEpochRequ
 							if err == nil && found.Offset >= 0 {
 								p.LeaderEpoch, p.EndOffset = int32(found.Epoch), int64(found.Offset)
 							}
-							end()
+							parts.done()
 						})
 					})
 			}
 		}
-		end()
+		parts.done()
 	})
 }

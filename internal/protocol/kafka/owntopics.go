@@ -12,8 +12,6 @@ import (
 var ownSettings = map[string]string{"cleanup.policy": "compact", "trine.mode": "majority",
 	"segment.bytes": "16777216", "delete.retention.ms": "3600000"}
 
-func (f *Front) makeOffsetsTopic(done func(error)) { f.makeOwnTopic(offsetsTopic, done) }
-
 // makeOwnTopic makes such a topic.
 func (f *Front) makeOwnTopic(name string, done func(error)) {
 	n := f.cfg.OffsetsPartitions

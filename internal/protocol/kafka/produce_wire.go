@@ -156,11 +156,7 @@ func (p *producing) appendPart(w *wire.Writer, part *produced, v int16) {
 			w.Str(f.Why)
 			w.Tags()
 		}
-		if part.why == "" {
-			w.Null()
-		} else {
-			w.Str(part.why)
-		}
+		w.StrOrNull(part.why)
 	}
 	if v >= 10 && part.code == errcode.NotLeaderForPartition && part.leader != 0 {
 		w.Leader(0, part.leader, part.epoch)

@@ -1,8 +1,6 @@
 package kafka
 
 import (
-	"errors"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
@@ -12,25 +10,21 @@ import (
 // electionStep is how often an election looks whether its leader is there.
 const electionStep = 10 * core.Millisecond
 
-// moveFault gives the code and text for an error about a partition's place or leader.
+// moveFault is like adminFault, but returns no message for an error without a text.
 func moveFault(err error) (int16, *string) {
-	var r *moveRefusal
-	if !errors.As(err, &r) {
-		return adminFault(err)
+	code, message := adminFault(err)
+	if text(message) == "" {
+		return code, nil
 	}
-	if r.Text == "" {
-		return r.Code, nil
-	}
-	return r.Code, &r.Text
+	return code, message
 }
 
 // streamAt gives a partition's stream, or why a client is told that there is none.
 func (c *Conn) streamAt(topic string, partition int32, unsure error) (*core.Stream, *topic, error) {
 	t := c.f.topics.get(topic)
-	p := t.part(partition)
-	switch {
-	case p != nil && p.stream.Load() != nil:
-		return p.stream.Load(), t, nil
+	switch s := t.stream(partition); {
+	case s != nil:
+		return s, t, nil
 	case unsure != nil:
 		return nil, nil, unsure
 	case t == nil:
@@ -43,12 +37,7 @@ func (c *Conn) streamAt(topic string, partition int32, unsure error) (*core.Stre
 func (c *Conn) alterReassignments(r *request, q *kmsg.AlterPartitionAssignmentsRequest) {
 	a := answerTo[*kmsg.AlterPartitionAssignmentsResponse](q)
 	a.AllowReplicationFactorChange = q.AllowReplicationFactorChange
-	open := 1
-	end := func() {
-		if open--; open == 0 {
-			r.reply(a)
-		}
-	}
+	parts := newCountdown(func() { r.reply(a) })
 	c.certain(false, func(unsure error) {
 		for i := range q.Topics {
 			t := kmsg.NewAlterPartitionAssignmentsResponseTopic()
@@ -64,16 +53,16 @@ func (c *Conn) alterReassignments(r *request, q *kmsg.AlterPartitionAssignmentsR
 					p.ErrorCode, p.ErrorMessage = moveFault(err)
 					continue
 				}
-				open++
+				parts.add(1)
 				c.f.core.Cluster().Put([]core.Change{change}, func(_ core.Revision, err error) {
 					c.later(func() {
 						p.ErrorCode, p.ErrorMessage = moveFault(err)
-						end()
+						parts.done()
 					})
 				})
 			}
 		}
-		end()
+		parts.done()
 	})
 }
 
@@ -105,11 +94,7 @@ func (c *Conn) listReassignments(r *request, q *kmsg.ListPartitionReassignmentsR
 		out := kmsg.NewListPartitionReassignmentsResponseTopic()
 		out.Topic = t.name
 		for _, i := range asked {
-			p := t.part(i)
-			if p == nil {
-				continue
-			}
-			if o := movesOf(p.stream.Load()); o != nil {
+			if o := movesOf(t.stream(i)); o != nil {
 				m := kmsg.NewListPartitionReassignmentsResponseTopicPartition()
 				m.Partition, m.Replicas = i, o.Replicas
 				m.AddingReplicas, m.RemovingReplicas = o.Adding, o.Removing
@@ -153,12 +138,7 @@ func (c *Conn) electLeaders(r *request, q *kmsg.ElectLeadersRequest) {
 	a := answerTo[*kmsg.ElectLeadersResponse](q)
 	until := c.f.cfg.Now().Mono + core.Time(q.TimeoutMillis)*core.Millisecond
 	all := q.Topics == nil
-	open := 1
-	end := func() {
-		if open--; open == 0 {
-			r.reply(a)
-		}
-	}
+	parts := newCountdown(func() { r.reply(a) })
 	c.certain(false, func(unsure error) {
 		if all {
 			for _, t := range c.f.topics.all() {
@@ -196,14 +176,14 @@ func (c *Conn) electLeaders(r *request, q *kmsg.ElectLeadersRequest) {
 					p.ErrorCode, p.ErrorMessage = moveFault(err)
 					continue
 				}
-				open++
+				parts.add(1)
 				c.elect(known.part(index), cs, until, func(err error) {
 					p.ErrorCode, p.ErrorMessage = moveFault(err)
-					end()
+					parts.done()
 				})
 			}
 		}
-		end()
+		parts.done()
 	})
 }
 

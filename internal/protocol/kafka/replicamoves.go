@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"fmt"
 	"slices"
 
 	"trine/internal/core"
@@ -16,25 +15,10 @@ import (
 //	                            │ cancelled
 //	                            └──────────▶ replicas
 
-// moveCopiesMax is the most copies that a stream may have.
-const moveCopiesMax = 7
-
-// moveRefusal is the error that a client receives instead.
-type moveRefusal struct {
-	Code int16
-	Text string // "": the code says all
-}
-
-func (r *moveRefusal) Error() string { return r.Text }
-
 // Needless says that an election was refused because its outcome is there.
 func Needless(err error) bool {
-	r, ok := err.(*moveRefusal)
-	return ok && r.Code == errcode.ElectionNotNeeded
-}
-
-func refuse(code int16, text string, args ...any) error {
-	return &moveRefusal{code, fmt.Sprintf(text, args...)}
+	r, ok := err.(*fault)
+	return ok && r.code == errcode.ElectionNotNeeded
 }
 
 // Ongoing is a reassignment on its way.
@@ -73,7 +57,7 @@ func Target(s *core.Stream, ns []core.NodeInfo, to []int32, resize bool) ([]core
 	}
 	if to == nil {
 		if movesOf(s) == nil {
-			return nil, 0, refuse(errcode.NoReassignmentInProgress, "")
+			return nil, 0, faultf(errcode.NoReassignmentInProgress, "")
 		}
 		return s.From, copies(s, had, len(s.From)), nil
 	}
@@ -81,14 +65,10 @@ func Target(s *core.Stream, ns []core.NodeInfo, to []int32, resize bool) ([]core
 		return nil, 0, err
 	}
 	if now := replicas(s); !resize && now != len(to) {
-		return nil, 0, refuse(errcode.InvalidReplicationFactor, "The replication factor is changed from %d to %d",
+		return nil, 0, faultf(errcode.InvalidReplicationFactor, "The replication factor is changed from %d to %d",
 			now, len(to))
 	}
-	out := make([]core.NodeID, len(to))
-	for i, id := range to {
-		out[i] = core.NodeID(id)
-	}
-	return out, copies(s, had, len(to)), nil
+	return nodeIDs(to), copies(s, had, len(to)), nil
 }
 
 // replicas counts those of a partition before any reassignment.
@@ -111,23 +91,21 @@ func copies(s *core.Stream, had, gets int) int {
 func known(ns []core.NodeInfo, s *core.Stream, to []int32) error {
 	const what = "The manual partition assignment includes "
 	if len(to) == 0 {
-		return refuse(errcode.InvalidReplicaAssignment, what+"an empty replica list.")
+		return faultf(errcode.InvalidReplicaAssignment, what+"an empty replica list.")
 	}
-	if len(to) > moveCopiesMax {
-		return refuse(errcode.InvalidReplicaAssignment, what+"%d replicas, but the maximum is %d.", len(to), moveCopiesMax)
+	if len(to) > copiesMax {
+		return faultf(errcode.InvalidReplicaAssignment, what+"%d replicas, but the maximum is %d.", len(to), copiesMax)
 	}
 	ids := slices.Sorted(slices.Values(to))
 	for i, id := range ids {
 		at := slices.IndexFunc(ns, func(n core.NodeInfo) bool { return int32(n.Node) == id })
-		member := slices.ContainsFunc(s.Members,
-			func(m core.Member) bool { return int32(m.Node) == id })
 		switch {
 		case at < 0 || ns[at].Witness:
-			return refuse(errcode.InvalidReplicaAssignment, what+"broker %d, but no such broker is registered.", id)
+			return faultf(errcode.InvalidReplicaAssignment, what+"broker %d, but no such broker is registered.", id)
 		case i > 0 && ids[i-1] == id:
-			return refuse(errcode.InvalidReplicaAssignment, what+"the broker %d more than once.", id)
-		case !ns[at].Alive && !member:
-			return refuse(errcode.InvalidReplicaAssignment, what+"broker %d, which is not alive.", id)
+			return faultf(errcode.InvalidReplicaAssignment, what+"the broker %d more than once.", id)
+		case !ns[at].Alive && !isMember(s, core.NodeID(id)):
+			return faultf(errcode.InvalidReplicaAssignment, what+"broker %d, which is not alive.", id)
 		}
 	}
 	return nil
@@ -137,10 +115,10 @@ func known(ns []core.NodeInfo, s *core.Stream, to []int32) error {
 func Preferred(s *core.Stream, ns []core.NodeInfo) ([]core.NodeID, error) {
 	first := s.Members[0]
 	if s.Leader == first.Node {
-		return nil, refuse(errcode.ElectionNotNeeded, "Leader election not needed for topic partition.")
+		return nil, faultf(errcode.ElectionNotNeeded, "Leader election not needed for topic partition.")
 	}
 	if !first.InSync || !serves(ns, first.Node) {
-		return nil, refuse(errcode.PreferredLeaderNotAvailable, "The preferred leader was not available.")
+		return nil, faultf(errcode.PreferredLeaderNotAvailable, "The preferred leader was not available.")
 	}
 	if s.From != nil {
 		return s.To, nil
@@ -156,11 +134,11 @@ func Preferred(s *core.Stream, ns []core.NodeInfo) ([]core.NodeID, error) {
 // that is there, whatever it lacks: its topic's own rule holds again after them.
 func Unclean(s *core.Stream, ns []core.NodeInfo) ([]core.Change, error) {
 	if s.Leader != 0 && serves(ns, s.Leader) {
-		return nil, refuse(errcode.ElectionNotNeeded, "Leader election not needed for topic partition.")
+		return nil, faultf(errcode.ElectionNotNeeded, "Leader election not needed for topic partition.")
 	}
 	there := func(m core.Member) bool { return serves(ns, m.Node) }
 	if s.Policy.Raft() || !slices.ContainsFunc(s.Members, there) {
-		return nil, refuse(errcode.EligibleLeadersNotAvailable, "Eligible topic partition leaders are not available.")
+		return nil, faultf(errcode.EligibleLeadersNotAvailable, "Eligible topic partition leaders are not available.")
 	}
 	anyone, own := s.Policy, s.Policy
 	anyone.Election = core.ElectAny

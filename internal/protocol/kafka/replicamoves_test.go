@@ -82,8 +82,8 @@ func TestATargetIsCheckedAsKafkaChecksIt(t *testing.T) {
 	} {
 		to, copies, err := Target(c.s, nodes(), c.to, c.resize)
 		got := fmt.Sprint(to, copies)
-		if r, ok := err.(*moveRefusal); ok {
-			got = fmt.Sprint(r.Code, " ", r.Text)
+		if r, ok := err.(*fault); ok {
+			got = fmt.Sprint(r.code, " ", r.text)
 		}
 		if got != c.want {
 			t.Errorf("%s: %s, not %s", name, got, c.want)
@@ -105,8 +105,8 @@ func TestElectionsAreRefusedAsKafkaRefusesThem(t *testing.T) {
 		"the dead is held to lead":  {stream(2, 5, -2), errcode.ElectionNotNeeded, 0},
 	} {
 		code := func(err error) int16 {
-			if r, ok := err.(*moveRefusal); ok {
-				return r.Code
+			if r, ok := err.(*fault); ok {
+				return r.code
 			}
 			return 0
 		}

@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"trine/internal/core"
-	"trine/internal/front"
 )
 
 // The retention keeper empties partitions whose records are all older than retention.ms.
@@ -14,39 +13,32 @@ import (
 // retentionEvery is log.retention.check.interval.ms.
 const retentionEvery = 300 * core.Second
 
-// retentionKeeper looks through the partitions that this node leads.
-type retentionKeeper struct {
-	Core   front.Core
-	Prefix string // of the streams' names
-	Each   core.Time
-	Now    func() core.Now
-	Later  func(at core.Time, do func())
+// scheduleRetention schedules the next check of the partitions that this node leads.
+func (f *Front) scheduleRetention() {
+	f.cfg.Later(f.cfg.Now().Mono+f.cfg.RetentionEach, f.checkRetention)
 }
 
-// Begin has the Keeper look for the first time after a while, and from then on.
-func (k *retentionKeeper) Begin() { k.Later(k.Now().Mono+k.Each, k.look) }
-
-func (k *retentionKeeper) look() {
+func (f *Front) checkRetention() {
 	var led []*core.Stream
-	for _, s := range k.Core.Streams().List(k.Prefix) {
-		if s.Leader == k.Core.Self().Node && s.Keep.MsMax > 0 && s.Role == core.RoleOwn {
+	for _, s := range f.core.Streams().List(streamPrefix) {
+		if s.Leader == f.core.Self().Node && s.Keep.MsMax > 0 && s.Role == core.RoleOwn {
 			led = append(led, s)
 		}
 	}
-	k.next(led)
+	f.emptyExpired(led)
 }
 
-// next looks at one partition after another, so that many cost no burst.
-func (k *retentionKeeper) next(led []*core.Stream) {
+// emptyExpired looks at one partition after another, so that many cost no burst.
+func (f *Front) emptyExpired(led []*core.Stream) {
 	if len(led) == 0 {
-		k.Begin()
+		f.scheduleRetention()
 		return
 	}
 	s := led[0]
-	done := func() { k.next(led[1:]) }
+	done := func() { f.emptyExpired(led[1:]) }
 	find := func(kind core.FindKind, at core.Stamp, then func(core.Offset)) {
-		f := core.Find{Stream: s.ID, Kind: kind, Stamp: at, Here: true}
-		k.Core.Log().Find(f, func(found core.Found, err error) {
+		q := core.Find{Stream: s.ID, Kind: kind, Stamp: at, Here: true}
+		f.core.Log().Find(q, func(found core.Found, err error) {
 			if err != nil {
 				done()
 				return
@@ -55,7 +47,7 @@ func (k *retentionKeeper) next(led []*core.Stream) {
 		})
 	}
 	find(core.FindEnd, 0, func(end core.Offset) {
-		find(core.FindStamp, k.Now().Wall-core.Stamp(s.Keep.MsMax), func(young core.Offset) {
+		find(core.FindStamp, f.cfg.Now().Wall-core.Stamp(s.Keep.MsMax), func(young core.Offset) {
 			if young >= 0 {
 				done()
 				return
@@ -65,7 +57,7 @@ func (k *retentionKeeper) next(led []*core.Stream) {
 					done()
 					return
 				}
-				k.Core.Log().Trim(core.Trim{Stream: s.ID, Before: end, Here: true},
+				f.core.Log().Trim(core.Trim{Stream: s.ID, Before: end, Here: true},
 					func(core.Offset, error) { done() })
 			})
 		})

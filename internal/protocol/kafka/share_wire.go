@@ -49,11 +49,7 @@ func (a *shareAnswer) AppendTo(b []byte) []byte {
 func (a *shareAnswer) append(w *wire.Writer, put func([]byte)) {
 	w.Int32(a.throttleMs)
 	w.Int16(a.code)
-	if a.message == "" {
-		w.Null()
-	} else {
-		w.Str(a.message)
-	}
+	w.StrOrNull(a.message)
 	if a.fetches || a.r.version >= 2 {
 		w.Int32(a.lockMs)
 	}
@@ -81,7 +77,7 @@ func (a *shareAnswer) append(w *wire.Writer, put func([]byte)) {
 		w.Tags()
 		parts = parts[n:]
 	}
-	a.appendNodes(w, named)
+	w.NodeList(a.r.c.nodesOf(named))
 	w.Tags()
 }
 
@@ -114,23 +110,6 @@ func (a *shareAnswer) appendPart(w *wire.Writer, p *sharedPart, put func([]byte)
 		}
 	}
 	w.Tags()
-}
-
-// appendNodes writes where the nodes are that lead partitions of which this node knows no more.
-func (a *shareAnswer) appendNodes(w *wire.Writer, ids []core.NodeID) {
-	known := a.r.c.nodesOf(ids)
-	w.Count(len(known))
-	for _, n := range known {
-		w.Int32(int32(n.ID))
-		w.Str(n.Host)
-		w.Int32(n.Port)
-		if n.Rack == "" {
-			w.Null()
-		} else {
-			w.Str(n.Rack)
-		}
-		w.Tags()
-	}
 }
 
 // recordBytes counts the records of an answer.

@@ -47,25 +47,21 @@ func (c *Conn) shareAcknowledge(r *request, q *kmsg.ShareAcknowledgeRequest) {
 
 // shareAcknowledged hands over acknowledgements; then gets each partition's code, under the connection's lock.
 func (c *Conn) shareAcknowledged(group, id string, acks []shareAcks, renews bool, then func(map[sharegroup.Place]int16)) {
-	codes, open := map[sharegroup.Place]int16{}, 1
-	end := func() {
-		if open--; open == 0 {
-			then(codes)
-		}
-	}
+	codes := map[sharegroup.Place]int16{}
+	parts := newCountdown(func() { then(codes) })
 	for _, x := range acks {
 		_, _, code := c.sharePart(x.Place)
 		if code != errcode.None {
 			codes[x.Place] = code
 			continue
 		}
-		open++
+		parts.add(1)
 		c.f.shares.Acknowledge(group, id, x.Place, x.batches, renews, func(code int16) {
 			c.later(func() {
 				codes[x.Place] = code
-				end()
+				parts.done()
 			})
 		})
 	}
-	end()
+	parts.done()
 }

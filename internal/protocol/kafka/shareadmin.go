@@ -56,12 +56,8 @@ func (c *Conn) deleteShareOffsets(r *request, q *kmsg.DeleteShareGroupOffsetsReq
 func (c *Conn) describeShareOffsets(r *request, q *kmsg.DescribeShareGroupOffsetsRequest) {
 	a := answerTo[*kmsg.DescribeShareGroupOffsetsResponse](q)
 	a.Groups = make([]kmsg.DescribeShareGroupOffsetsResponseGroup, len(q.Groups))
-	open := len(q.Groups) + 1
-	end := func() {
-		if open--; open == 0 {
-			r.reply(a)
-		}
-	}
+	parts := newCountdown(func() { r.reply(a) })
+	parts.add(len(q.Groups))
 	for i := range q.Groups {
 		g, o := &q.Groups[i], &a.Groups[i]
 		*o = kmsg.NewDescribeShareGroupOffsetsResponseGroup()
@@ -69,7 +65,7 @@ func (c *Conn) describeShareOffsets(r *request, q *kmsg.DescribeShareGroupOffset
 		co, code := c.f.coordinator(g.GroupID)
 		if code != errcode.None {
 			o.ErrorCode = code
-			end()
+			parts.done()
 			continue
 		}
 		var wanted []shareOffset
@@ -79,20 +75,20 @@ func (c *Conn) describeShareOffsets(r *request, q *kmsg.DescribeShareGroupOffset
 				wanted = append(wanted, shareOffset{name: t.Topic, topic: topic, partition: p})
 			}
 		}
-		answer := func(found []shareOffset) { c.later(func() { o.Topics = shownOffsets(found); end() }) }
+		answer := func(found []shareOffset) { c.later(func() { o.Topics = shownOffsets(found); parts.done() }) }
 		if g.Topics != nil { // nothing may be answered while the connection's lock is held
 			c.f.cfg.Later(0, func() { c.f.shareOffsets(g.GroupID, wanted, answer) })
 			continue
 		}
 		c.f.readsOf(co, g.GroupID, func(found []shareOffset, code int16) {
 			if code != errcode.None {
-				c.later(func() { o.ErrorCode = code; end() })
+				c.later(func() { o.ErrorCode = code; parts.done() })
 				return
 			}
 			answer(found)
 		})
 	}
-	end()
+	parts.done()
 }
 
 // readsOf finds how far a group is in all that it reads; done is called under no lock.
@@ -251,10 +247,10 @@ func (f *Front) shareStates(q group.States, done func([]int16)) {
 // reads it from its beginning: with "latest", it would skip what is written before its first fetch (KAFKA-20742).
 func (f *Front) addedPartition(p group.StatePart, reads assign.Set) bool {
 	read, t := reads.Of(p.Topic), f.topics.getID(p.Topic)
-	if len(read) == 0 || t.part(p.Partition) == nil || t.part(read[len(read)-1]) == nil {
+	if len(read) == 0 {
 		return false
 	}
-	added, last := t.part(p.Partition).stream.Load(), t.part(read[len(read)-1]).stream.Load()
+	added, last := t.stream(p.Partition), t.stream(read[len(read)-1])
 	return added != nil && last != nil && added.Created > last.Created
 }
 
@@ -289,31 +285,4 @@ func (f *Front) shareState(q *group.States, p group.StatePart, done func(store.F
 			done(a.Fault)
 		})
 	})
-}
-
-// shareRefusal is refusal for requests about share groups; nil: it is none.
-func shareRefusal(q kmsg.Request, code int16) kmsg.Response {
-	switch q := q.(type) {
-	case *kmsg.ShareGroupHeartbeatRequest:
-		r := answerTo[*kmsg.ShareGroupHeartbeatResponse](q)
-		r.ErrorCode = code
-		return r
-	case *kmsg.ShareGroupDescribeRequest:
-		r := answerTo[*kmsg.ShareGroupDescribeResponse](q)
-		for _, name := range q.GroupIDs {
-			g := kmsg.NewShareGroupDescribeResponseGroup()
-			g.GroupID, g.ErrorCode = name, code
-			r.Groups = append(r.Groups, g)
-		}
-		return r
-	case *kmsg.AlterShareGroupOffsetsRequest:
-		r := answerTo[*kmsg.AlterShareGroupOffsetsResponse](q)
-		r.ErrorCode = code
-		return r
-	case *kmsg.DeleteShareGroupOffsetsRequest:
-		r := answerTo[*kmsg.DeleteShareGroupOffsetsResponse](q)
-		r.ErrorCode = code
-		return r
-	}
-	return nil
 }

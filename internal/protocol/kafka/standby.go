@@ -194,12 +194,8 @@ func (f *Front) differences(ctx context.Context, l monitor.Link, g *copiedGroup,
 		}
 	}
 	for _, p := range g.Partitions {
-		part := f.topics.get(p.Topic).part(int32(p.Partition))
-		if part == nil || p.Offset == nil || !l.Selects(p.Topic) {
-			continue
-		}
-		s := part.stream.Load()
-		if s == nil || s.Role != core.RoleFollowing {
+		s := f.topics.get(p.Topic).stream(int32(p.Partition))
+		if s == nil || p.Offset == nil || !l.Selects(p.Topic) || s.Role != core.RoleFollowing {
 			continue
 		}
 		if old := has[s.ID]; old.Offset != nil && *old.Offset == *p.Offset && old.Metadata == p.Metadata {

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -8,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/front/monitor"
 	"trine/internal/front/socket"
@@ -50,15 +52,10 @@ func (f *Front) Groups(ctx context.Context) ([]monitor.Group, error) {
 }
 
 // askWait asks a coordinator and waits for its answer.
-func askWait[R kmsg.Response](ctx context.Context, co *host.Leader, name string, q group.Request) (r R, err error) {
-	told := make(chan kmsg.Response, 1)
-	askCoordinator(co, name, q, func(a kmsg.Response) { told <- a })
-	select {
-	case a := <-told:
-		return a.(R), nil
-	case <-ctx.Done():
-		return r, ctx.Err()
-	}
+func askWait[R kmsg.Response](ctx context.Context, co *host.Leader, name string, q group.Request) (R, error) {
+	return front.Await(ctx, func(done func(R, error)) {
+		askCoordinator(co, name, q, func(a kmsg.Response) { done(a.(R), nil) })
+	})
 }
 
 // groupsOf gives the groups of one partition of the offsets topic; none while they are being loaded.
@@ -169,21 +166,14 @@ var states = map[string]string{"PreparingRebalance": "rebalancing", "CompletingR
 
 // survey gives a group as operators see it.
 func (f *Front) survey(d *described, read []kmsg.OffsetFetchResponseGroupTopic) monitor.Group {
-	g := monitor.Group{Protocol: interop.Name, Name: d.name, Type: d.kind, State: states[d.state], MemberCount: len(d.members),
-		Topics: []string{}}
-	if g.State == "" {
-		g.State = strings.ToLower(d.state)
-	}
-	type place struct {
-		topic     string
-		partition int32
-	}
-	at := map[place]int{}
+	g := monitor.Group{Protocol: interop.Name, Name: d.name, Type: d.kind, State: cmp.Or(states[d.state], strings.ToLower(d.state)),
+		MemberCount: len(d.members), Topics: []string{}}
+	at := map[partitionName]int{}
 	progress := func(topic string, i int32) *monitor.Progress {
-		k, known := at[place{topic, i}]
+		k, known := at[partitionName{topic, i}]
 		if !known {
 			k = len(g.Partitions)
-			at[place{topic, i}] = k
+			at[partitionName{topic, i}] = k
 			g.Partitions = append(g.Partitions, monitor.Progress{Topic: topic, Partition: int(i), Stream: f.streamID(topic, i)})
 		}
 		return &g.Partitions[k]
@@ -213,21 +203,15 @@ func (f *Front) survey(d *described, read []kmsg.OffsetFetchResponseGroupTopic) 
 
 // streamID gives the stream of a partition; 0: there is none.
 func (f *Front) streamID(topic string, i int32) core.StreamID {
-	if p := f.topics.get(topic).part(i); p != nil {
-		if s := p.stream.Load(); s != nil {
-			return s.ID
-		}
+	if s := f.topics.get(topic).stream(i); s != nil {
+		return s.ID
 	}
 	return 0
 }
 
 // Homes gives the group's coordinator.
 func (f *Front) Homes(name string) []core.NodeID {
-	t := f.topics.get(offsetsTopic)
-	if t == nil {
-		return nil
-	}
-	if s := t.part(group.Partition(name, len(t.parts))).stream.Load(); s != nil && s.Leader != 0 {
+	if s := f.topics.get(offsetsTopic).coordinatorStream(name); s != nil && s.Leader != 0 {
 		return []core.NodeID{s.Leader}
 	}
 	return nil
@@ -282,25 +266,21 @@ func (f *Front) Prepare(ctx context.Context) error {
 	if f.topics.get(offsetsTopic) != nil {
 		return nil
 	}
-	told := make(chan error, 1)
-	f.core.Cluster().Sync(func(err error) {
-		if err != nil || f.topics.get(offsetsTopic) != nil {
-			told <- err
-			return
-		}
-		f.makeOffsetsTopic(func(err error) {
-			if core.KindOf(err) == core.Exist || core.KindOf(err) == core.Conflict {
-				err = nil // another node made it
+	_, err := front.Await(ctx, func(done func(struct{}, error)) {
+		f.core.Cluster().Sync(func(err error) {
+			if err != nil || f.topics.get(offsetsTopic) != nil {
+				done(struct{}{}, err)
+				return
 			}
-			told <- err
+			f.makeOwnTopic(offsetsTopic, func(err error) {
+				if core.KindOf(err) == core.Exist || core.KindOf(err) == core.Conflict {
+					err = nil // another node made it
+				}
+				done(struct{}{}, err)
+			})
 		})
 	})
-	select {
-	case err := <-told:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return err
 }
 
 func (f *Front) commitFor(ctx context.Context, op string, e group.Request, name string, at []monitor.Progress) error {

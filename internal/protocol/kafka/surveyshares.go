@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/front/monitor"
 	"trine/internal/front/statemachine/host"
 	"trine/internal/protocol/kafka/errcode"
@@ -45,31 +47,22 @@ func (f *Front) surveyShares(ctx context.Context, co *host.Leader, names []strin
 
 // readBy returns how far a share group is in what it reads.
 func (f *Front) readBy(ctx context.Context, co *host.Leader, name string) ([]shareOffset, error) {
-	told := make(chan []shareOffset, 1)
-	f.readsOf(co, name, func(found []shareOffset, _ int16) { told <- found })
-	select {
-	case found := <-told:
-		return found, nil
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
+	return front.Await(ctx, func(done func([]shareOffset, error)) {
+		f.readsOf(co, name, func(found []shareOffset, _ int16) { done(found, nil) })
+	})
 }
 
 func (f *Front) surveyShare(d *kmsg.ShareGroupDescribeResponseGroup, read []shareOffset) monitor.Group {
 	g := monitor.Group{Protocol: interop.Name, Name: d.GroupID, State: strings.ToLower(d.GroupState), MemberCount: len(d.Members),
 		Type: monitor.ShareGroup, ReadCommitted: f.shareGroup(d.GroupID).Stable, Topics: []string{}}
-	type place struct {
-		topic     string
-		partition int32
-	}
-	members := map[place][]string{}
+	members := map[partitionName][]string{}
 	for i := range d.Members {
 		m := &d.Members[i]
 		one := monitor.Member{ID: m.MemberID, Client: m.ClientID, Host: strings.TrimPrefix(m.ClientHost, "/")}
 		for _, t := range m.Assignment.TopicPartitions {
 			one.Partitions += len(t.Partitions)
 			for _, p := range t.Partitions {
-				members[place{t.Topic, p}] = append(members[place{t.Topic, p}], m.MemberID)
+				members[partitionName{t.Topic, p}] = append(members[partitionName{t.Topic, p}], m.MemberID)
 			}
 		}
 		g.Members = append(g.Members, one)
@@ -81,7 +74,7 @@ func (f *Front) surveyShare(d *kmsg.ShareGroupDescribeResponseGroup, read []shar
 			start := at.start
 			p.Offset = &start
 		}
-		switch who := members[place{at.name, at.partition}]; len(who) {
+		switch who := members[partitionName{at.name, at.partition}]; len(who) {
 		case 0:
 		case 1:
 			p.Member = who[0]
@@ -162,17 +155,11 @@ func (f *Front) restoreShares(ctx context.Context, name string, at []monitor.Pro
 		}
 		q.Parts = append(q.Parts, group.StatePart{Topic: [16]byte(id), Partition: int32(p.Partition), Start: *p.Offset})
 	}
-	told := make(chan []int16, 1)
-	f.shareStates(q, func(codes []int16) { told <- codes })
-	select {
-	case codes := <-told:
-		for _, code := range codes {
-			if code != errcode.None {
-				return refusedBy(op, name, code)
-			}
-		}
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
+	codes, err := front.Await(ctx, func(done func([]int16, error)) {
+		f.shareStates(q, func(codes []int16) { done(codes, nil) })
+	})
+	if err != nil {
+		return err
 	}
+	return refusedBy(op, name, cmp.Or(codes...))
 }

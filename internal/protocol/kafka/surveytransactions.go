@@ -79,10 +79,8 @@ func (f *Front) Abort(ctx context.Context, id string, started int64, hanging boo
 	indexText, producerText, _ := strings.Cut(rest, "/")
 	index, badIndex := strconv.ParseInt(indexText, 10, 32)
 	producer, badProducer := strconv.ParseInt(producerText, 10, 64)
-	if part := f.topics.get(topic).part(int32(index)); part != nil && badIndex == nil && badProducer == nil {
-		if s := part.stream.Load(); s != nil {
-			return f.transactions.AbortHanging(ctx, s, producer, core.Stamp(started))
-		}
+	if s := f.topics.get(topic).stream(int32(index)); s != nil && badIndex == nil && badProducer == nil {
+		return f.transactions.AbortHanging(ctx, s, producer, core.Stamp(started))
 	}
 	return &core.Error{Op: "abort transaction", Name: id, Kind: core.NotExist}
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/protocol/kafka/errcode"
+	"trine/internal/protocol/kafka/group"
 	"trine/internal/protocol/kafka/settings"
 )
 
@@ -31,6 +33,12 @@ func topicKey(name string) string { return topicPrefix + name }
 
 func streamName(topic string, partition int32) string {
 	return streamPrefix + topic + "/" + strconv.Itoa(int(partition))
+}
+
+// partitionName identifies a partition in maps.
+type partitionName struct {
+	topic string
+	index int32
 }
 
 // topic is a topic as the catalog has it: immutable, but for the streams below it.
@@ -56,6 +64,22 @@ func (t *topic) part(i int32) *partition {
 		return nil
 	}
 	return t.parts[i]
+}
+
+// stream returns the stream of a partition, or nil if this node does not know the topic, the partition or its stream.
+func (t *topic) stream(i int32) *core.Stream {
+	if p := t.part(i); p != nil {
+		return p.stream.Load()
+	}
+	return nil
+}
+
+// coordinatorStream returns the stream of an internal topic whose leader coordinates key, or nil if it is unknown.
+func (t *topic) coordinatorStream(key string) *core.Stream {
+	if t == nil {
+		return nil
+	}
+	return t.stream(group.Partition(key, len(t.parts)))
 }
 
 func (t *topic) internal() bool { return ownTopic(t.name) }
@@ -153,12 +177,7 @@ func (ts *topics) getID(id [16]byte) *topic {
 func (ts *topics) all() []*topic {
 	ts.mu.RLock()
 	defer ts.mu.RUnlock()
-	out := make([]*topic, 0, len(ts.byName))
-	for _, t := range ts.byName {
-		out = append(out, t)
-	}
-	slices.SortFunc(out, func(a, b *topic) int { return strings.Compare(a.name, b.name) })
-	return out
+	return slices.SortedFunc(maps.Values(ts.byName), func(a, b *topic) int { return strings.Compare(a.name, b.name) })
 }
 
 // reread takes in what topics take from their brokers from now on.

@@ -17,7 +17,8 @@ func (c *Conn) createTopics(r *request, q *kmsg.CreateTopicsRequest) {
 	for i := range q.Topics {
 		times[q.Topics[i].Topic]++
 	}
-	open := len(q.Topics)
+	parts := newCountdown(func() { r.reply(a) })
+	parts.add(len(q.Topics))
 	end := func(i int, p *topicPlan, err error) {
 		t := &a.Topics[i]
 		t.NumPartitions, t.ReplicationFactor, t.ConfigErrorCode = -1, -1, 0
@@ -26,15 +27,9 @@ func (c *Conn) createTopics(r *request, q *kmsg.CreateTopicsRequest) {
 			t.TopicID, t.NumPartitions, t.ReplicationFactor = p.id, int32(p.partitions), int16(p.copies)
 			t.Configs = c.f.brokers.Now().Created(p.written)
 		}
-		if open--; open == 0 {
-			r.reply(a)
-		}
+		parts.done()
 	}
-	if open == 0 {
-		r.reply(a)
-		return
-	}
-	c.certain(false, func(unsure error) {
+	c.certain(len(q.Topics) == 0, func(unsure error) {
 		for i := range q.Topics {
 			t := &q.Topics[i]
 			a.Topics[i] = kmsg.NewCreateTopicsResponseTopic()
@@ -57,6 +52,7 @@ func (c *Conn) createTopics(r *request, q *kmsg.CreateTopicsRequest) {
 			}
 			c.f.putTopic(p, func(err error) { c.later(func() { end(i, p, err) }) })
 		}
+		parts.done()
 	})
 }
 
@@ -90,18 +86,13 @@ func (c *Conn) deleteTopics(r *request, q *kmsg.DeleteTopicsRequest) {
 	}
 	a := answerTo[*kmsg.DeleteTopicsResponse](q)
 	a.Topics = make([]kmsg.DeleteTopicsResponseTopic, len(asked))
-	open := len(asked)
-	if open == 0 {
-		r.reply(a)
-		return
-	}
+	parts := newCountdown(func() { r.reply(a) })
+	parts.add(len(asked))
 	end := func(i int, err error) {
 		a.Topics[i].ErrorCode, a.Topics[i].ErrorMessage = adminFault(err)
-		if open--; open == 0 {
-			r.reply(a)
-		}
+		parts.done()
 	}
-	c.certain(false, func(unsure error) {
+	c.certain(len(asked) == 0, func(unsure error) {
 		for i := range asked {
 			t := &a.Topics[i]
 			*t = kmsg.NewDeleteTopicsResponseTopic()
@@ -128,6 +119,7 @@ func (c *Conn) deleteTopics(r *request, q *kmsg.DeleteTopicsRequest) {
 			}
 			c.f.removeTopic(found, func(err error) { c.later(func() { end(i, err) }) })
 		}
+		parts.done()
 	})
 }
 
@@ -146,18 +138,13 @@ func (f *Front) removeTopic(t *topic, done func(error)) {
 func (c *Conn) createPartitions(r *request, q *kmsg.CreatePartitionsRequest) {
 	a := answerTo[*kmsg.CreatePartitionsResponse](q)
 	a.Topics = make([]kmsg.CreatePartitionsResponseTopic, len(q.Topics))
-	open := len(q.Topics)
-	if open == 0 {
-		r.reply(a)
-		return
-	}
+	parts := newCountdown(func() { r.reply(a) })
+	parts.add(len(q.Topics))
 	end := func(i int, err error) {
 		a.Topics[i].ErrorCode, a.Topics[i].ErrorMessage = adminFault(err)
-		if open--; open == 0 {
-			r.reply(a)
-		}
+		parts.done()
 	}
-	c.certain(false, func(unsure error) {
+	c.certain(len(q.Topics) == 0, func(unsure error) {
 		for i := range q.Topics {
 			t := &q.Topics[i]
 			a.Topics[i] = kmsg.NewCreatePartitionsResponseTopic()
@@ -176,6 +163,7 @@ func (c *Conn) createPartitions(r *request, q *kmsg.CreatePartitionsRequest) {
 			}
 			c.f.core.Cluster().Put(cs, func(_ core.Revision, err error) { c.later(func() { end(i, err) }) })
 		}
+		parts.done()
 	})
 }
 
@@ -226,12 +214,7 @@ func (f *Front) planPartitions(q *kmsg.CreatePartitionsRequestTopic) ([]core.Cha
 // deleteRecords moves the first offsets of partitions on.
 func (c *Conn) deleteRecords(r *request, q *kmsg.DeleteRecordsRequest) {
 	a := answerTo[*kmsg.DeleteRecordsResponse](q)
-	open := 1
-	end := func() {
-		if open--; open == 0 {
-			r.reply(a)
-		}
-	}
+	parts := newCountdown(func() { r.reply(a) })
 	for i := range q.Topics {
 		t := kmsg.NewDeleteRecordsResponseTopic()
 		t.Topic = q.Topics[i].Topic
@@ -266,33 +249,29 @@ func (c *Conn) deleteRecords(r *request, q *kmsg.DeleteRecordsRequest) {
 				if p.ErrorCode = code; code != errcode.None {
 					continue
 				}
-				open++
+				parts.add(1)
 				c.f.core.Log().Trim(core.Trim{Stream: s.ID, Before: core.Offset(asked.Offset), Here: true},
 					func(start core.Offset, err error) {
 						c.later(func() {
 							if p.ErrorCode = dataCode(err, 0); err == nil {
 								p.LowWatermark = int64(start)
 							}
-							end()
+							parts.done()
 						})
 					})
 			}
 		}
-		end()
+		parts.done()
 	})
 }
 
 // streamOf gives a partition's stream, or the code that says why there is none.
 func (c *Conn) streamOf(t *topic, index int32, unsure error) (*core.Stream, int16) {
-	p := t.part(index)
-	switch {
-	case p == nil && unsure != nil:
-		return nil, errcode.LeaderNotAvailable
-	case p == nil:
-		return nil, errcode.UnknownTopicOrPartition
-	}
-	if s := p.stream.Load(); s != nil {
+	if s := t.stream(index); s != nil {
 		return s, errcode.None
+	}
+	if t.part(index) == nil && unsure == nil {
+		return nil, errcode.UnknownTopicOrPartition
 	}
 	return nil, errcode.LeaderNotAvailable
 }

@@ -66,12 +66,7 @@ func newTransactions(f *Front) *driver.Desk {
 			}
 			return part.stream.Load(), true
 		},
-		State: func(i int32) *core.Stream {
-			if part := f.topics.get(transactionsTopic).part(i); part != nil {
-				return part.stream.Load()
-			}
-			return nil
-		},
+		State:    func(i int32) *core.Stream { return f.topics.get(transactionsTopic).stream(i) },
 		Verifies: func() bool { return f.brokers.Now().Bool(settings.VerifyPartitions) },
 		Name:     f.partitionOf, HangingAfter: f.cfg.HangingAfter, Groups: f.endForGroups, Draw: f.ids.Take,
 		Now: f.cfg.Now, Later: f.cfg.Later, Work: f.cfg.Work, Logger: f.log})
@@ -254,12 +249,8 @@ func (c *Conn) writeMarkers(r *request, q *kmsg.WriteTxnMarkersRequest) {
 func (c *Conn) describeTransactions(r *request, q *kmsg.DescribeTransactionsRequest) {
 	a := answerTo[*kmsg.DescribeTransactionsResponse](q)
 	a.TransactionStates = make([]kmsg.DescribeTransactionsResponseTransactionState, len(q.TransactionalIDs))
-	open := len(q.TransactionalIDs) + 1
-	end := func() {
-		if open--; open == 0 {
-			r.reply(a)
-		}
-	}
+	parts := newCountdown(func() { r.reply(a) })
+	parts.add(len(q.TransactionalIDs))
 	for i, id := range q.TransactionalIDs {
 		s := &a.TransactionStates[i]
 		s.TransactionalID, s.ProducerID, s.ProducerEpoch = id, -1, -1
@@ -269,16 +260,16 @@ func (c *Conn) describeTransactions(r *request, q *kmsg.DescribeTransactionsRequ
 		case !c.f.transactions.Ask(id, &txn.Describe{}, func(what any) {
 			c.later(func() {
 				describeTransaction(s, what)
-				end()
+				parts.done()
 			})
 		}):
 			s.ErrorCode = errcode.NotCoordinator
 		default:
 			continue
 		}
-		end()
+		parts.done()
 	}
-	end()
+	parts.done()
 }
 
 func describeTransaction(s *kmsg.DescribeTransactionsResponseTransactionState, what any) {
@@ -323,13 +314,8 @@ func (c *Conn) listTransactions(r *request, q *kmsg.ListTransactionsRequest) {
 		}
 		list.Fits = fits.MatchString
 	}
-	open := 1
-	end := func() {
-		if open--; open == 0 {
-			r.reply(a)
-		}
-	}
-	open += c.f.transactions.All(list, func(what any) {
+	parts := newCountdown(func() { r.reply(a) })
+	parts.add(c.f.transactions.All(list, func(what any) {
 		c.later(func() {
 			ds, ok := what.([]txn.Description)
 			if !ok {
@@ -339,8 +325,8 @@ func (c *Conn) listTransactions(r *request, q *kmsg.ListTransactionsRequest) {
 				a.TransactionStates = append(a.TransactionStates, kmsg.ListTransactionsResponseTransactionState{
 					TransactionalID: d.ID, ProducerID: d.Producer, TransactionState: d.State.String()})
 			}
-			end()
+			parts.done()
 		})
-	})
-	end()
+	}))
+	parts.done()
 }

@@ -81,15 +81,19 @@ func (a *Asker) commits(q *kmsg.OffsetCommitRequest) amend {
 	})
 	return func(r kmsg.Response) {
 		m := r.(*kmsg.OffsetCommitResponse)
-		for i := range denied {
-			t := kmsg.OffsetCommitResponseTopic{Topic: denied[i].Topic}
-			for _, p := range denied[i].Partitions {
-				t.Partitions = append(t.Partitions, kmsg.OffsetCommitResponseTopicPartition{
-					Partition: p.Partition, ErrorCode: code})
-			}
-			m.Topics = append(m.Topics, t)
-		}
+		m.Topics = append(m.Topics, refuseCommits(denied, code)...)
 	}
+}
+
+func refuseCommits(topics []kmsg.OffsetCommitRequestTopic, code int16) (refused []kmsg.OffsetCommitResponseTopic) {
+	for i := range topics {
+		t := kmsg.OffsetCommitResponseTopic{Topic: topics[i].Topic}
+		for _, p := range topics[i].Partitions {
+			t.Partitions = append(t.Partitions, kmsg.OffsetCommitResponseTopicPartition{Partition: p.Partition, ErrorCode: code})
+		}
+		refused = append(refused, t)
+	}
+	return refused
 }
 
 func (a *Asker) forgets(q *kmsg.OffsetDeleteRequest) amend {

@@ -148,6 +148,8 @@ func Refuse(q kmsg.Request, code int16) kmsg.Response {
 		for i := range q.Upsertions {
 			add(q.Upsertions[i].Name)
 		}
+	case *kmsg.OffsetCommitRequest:
+		r.(*kmsg.OffsetCommitResponse).Topics = refuseCommits(q.Topics, code)
 	case *kmsg.AlterClientQuotasRequest:
 		a := r.(*kmsg.AlterClientQuotasResponse)
 		for i := range q.Entries {

@@ -66,15 +66,9 @@ func (a *Asker) sends(q *kmsg.TxnOffsetCommitRequest) amend {
 		return a.May(auth.Read, auth.Queue, t.Topic)
 	})
 	return func(r kmsg.Response) {
+		refused := Refuse(&kmsg.TxnOffsetCommitRequest{Topics: denied}, errcode.TopicAuthorizationFailed)
 		m := r.(*kmsg.TxnOffsetCommitResponse)
-		for i := range denied {
-			t := kmsg.TxnOffsetCommitResponseTopic{Topic: denied[i].Topic}
-			for _, p := range denied[i].Partitions {
-				t.Partitions = append(t.Partitions, kmsg.TxnOffsetCommitResponseTopicPartition{
-					Partition: p.Partition, ErrorCode: errcode.TopicAuthorizationFailed})
-			}
-			m.Topics = append(m.Topics, t)
-		}
+		m.Topics = append(m.Topics, refused.(*kmsg.TxnOffsetCommitResponse).Topics...)
 	}
 }
 

@@ -66,87 +66,49 @@ func (c ShareConfig) WithDefaults() ShareConfig {
 
 func (c *Config) setDefaults() {
 	c.Shares, c.Assignors = c.Shares.WithDefaults(), c.AssignorNames()
-	if c.SessionMsMin == 0 {
-		c.SessionMsMin = 6000
-	}
-	if c.SessionMsMax == 0 {
-		c.SessionMsMax = 30 * 60 * 1000
-	}
-	if c.MetadataMax == 0 {
-		c.MetadataMax = 4096
-	}
-	if c.Consumers.SessionMs == 0 {
-		c.Consumers.SessionMs = 45000
-	}
-	if c.Consumers.HeartbeatMs == 0 {
-		c.Consumers.HeartbeatMs = 5000
-	}
-	if c.RetentionMs == 0 {
-		c.RetentionMs = 7 * 24 * 3600 * 1000
-	}
+	c.SessionMsMin = cmp.Or(c.SessionMsMin, 6000)
+	c.SessionMsMax = cmp.Or(c.SessionMsMax, 30*60*1000)
+	c.MetadataMax = cmp.Or(c.MetadataMax, 4096)
+	c.Consumers.SessionMs = cmp.Or(c.Consumers.SessionMs, 45000)
+	c.Consumers.HeartbeatMs = cmp.Or(c.Consumers.HeartbeatMs, 5000)
+	c.RetentionMs = cmp.Or(c.RetentionMs, 7*24*3600*1000)
 }
 
-// settings are the rules by the names that Kafka's brokers give them.
-var settings = map[string]struct {
+// setting is a numeric setting: its range, and how it is stored in a Config.
+type setting struct {
 	least, most int64
 	set         func(c *Config, v int64)
 	get         func(c *Config) int64
-}{
-	"group.min.session.timeout.ms": {1, 1<<31 - 1,
-		func(c *Config, v int64) { c.SessionMsMin = int32(v) },
-		func(c *Config) int64 { return int64(c.SessionMsMin) }},
-	"group.max.session.timeout.ms": {1, 1<<31 - 1,
-		func(c *Config, v int64) { c.SessionMsMax = int32(v) },
-		func(c *Config) int64 { return int64(c.SessionMsMax) }},
+}
+
+// integer returns a setting that is stored unchanged in a field.
+func integer[T int | int32](least, most int64, field func(*Config) *T) setting {
+	return setting{least, most, func(c *Config, v int64) { *field(c) = T(v) }, func(c *Config) int64 { return int64(*field(c)) }}
+}
+
+// settings are the rules by the names that Kafka's brokers give them.
+var settings = map[string]setting{
+	"group.min.session.timeout.ms": integer(1, 1<<31-1, func(c *Config) *int32 { return &c.SessionMsMin }),
+	"group.max.session.timeout.ms": integer(1, 1<<31-1, func(c *Config) *int32 { return &c.SessionMsMax }),
 	"group.max.size": {1, 1<<31 - 1,
 		func(c *Config, v int64) { c.SizeMax = int(v) },
-		func(c *Config) int64 {
-			if c.SizeMax == 0 {
-				return 1<<31 - 1
-			}
-			return int64(c.SizeMax)
-		}},
-	"group.consumer.session.timeout.ms": {1, 1<<31 - 1,
-		func(c *Config, v int64) { c.Consumers.SessionMs = int32(v) },
-		func(c *Config) int64 { return int64(c.Consumers.SessionMs) }},
-	"group.consumer.heartbeat.interval.ms": {1, 1<<31 - 1,
-		func(c *Config, v int64) { c.Consumers.HeartbeatMs = int32(v) },
-		func(c *Config) int64 { return int64(c.Consumers.HeartbeatMs) }},
+		func(c *Config) int64 { return int64(cmp.Or(c.SizeMax, 1<<31-1)) }},
+	"group.consumer.session.timeout.ms":    integer(1, 1<<31-1, func(c *Config) *int32 { return &c.Consumers.SessionMs }),
+	"group.consumer.heartbeat.interval.ms": integer(1, 1<<31-1, func(c *Config) *int32 { return &c.Consumers.HeartbeatMs }),
 	"group.consumer.max.size": {1, 1<<31 - 1,
 		func(c *Config, v int64) { c.Consumers.SizeMax = int(v) },
-		func(c *Config) int64 {
-			if c.Consumers.SizeMax == 0 {
-				return 1<<31 - 1
-			}
-			return int64(c.Consumers.SizeMax)
-		}},
-	"group.share.session.timeout.ms": {1, 1<<31 - 1,
-		func(c *Config, v int64) { c.Shares.SessionMs = int32(v) },
-		func(c *Config) int64 { return int64(c.Shares.SessionMs) }},
-	"group.share.heartbeat.interval.ms": {1, 1<<31 - 1,
-		func(c *Config, v int64) { c.Shares.HeartbeatMs = int32(v) },
-		func(c *Config) int64 { return int64(c.Shares.HeartbeatMs) }},
-	"group.share.max.size": {1, 1000,
-		func(c *Config, v int64) { c.Shares.SizeMax = int(v) },
-		func(c *Config) int64 { return int64(c.Shares.SizeMax) }},
-	"group.share.record.lock.duration.ms": {1000, 3600000,
-		func(c *Config, v int64) { c.Shares.LockMs = int(v) },
-		func(c *Config) int64 { return int64(c.Shares.LockMs) }},
-	"group.share.delivery.count.limit": {2, 10,
-		func(c *Config, v int64) { c.Shares.Deliveries = int(v) },
-		func(c *Config) int64 { return int64(c.Shares.Deliveries) }},
-	"group.share.partition.max.record.locks": {100, 10000,
-		func(c *Config, v int64) { c.Shares.InFlight = int(v) },
-		func(c *Config) int64 { return int64(c.Shares.InFlight) }},
-	"group.share.max.share.sessions": {1, 1<<31 - 1,
-		func(c *Config, v int64) { c.Shares.Sessions = int(v) },
-		func(c *Config) int64 { return int64(c.Shares.Sessions) }},
+		func(c *Config) int64 { return int64(cmp.Or(c.Consumers.SizeMax, 1<<31-1)) }},
+	"group.share.session.timeout.ms":         integer(1, 1<<31-1, func(c *Config) *int32 { return &c.Shares.SessionMs }),
+	"group.share.heartbeat.interval.ms":      integer(1, 1<<31-1, func(c *Config) *int32 { return &c.Shares.HeartbeatMs }),
+	"group.share.max.size":                   integer(1, 1000, func(c *Config) *int { return &c.Shares.SizeMax }),
+	"group.share.record.lock.duration.ms":    integer(1000, 3600000, func(c *Config) *int { return &c.Shares.LockMs }),
+	"group.share.delivery.count.limit":       integer(2, 10, func(c *Config) *int { return &c.Shares.Deliveries }),
+	"group.share.partition.max.record.locks": integer(100, 10000, func(c *Config) *int { return &c.Shares.InFlight }),
+	"group.share.max.share.sessions":         integer(1, 1<<31-1, func(c *Config) *int { return &c.Shares.Sessions }),
 	"group.initial.rebalance.delay.ms": {0, 1<<31 - 1,
 		func(c *Config, v int64) { c.InitialDelay = core.Time(v) * core.Millisecond },
 		func(c *Config) int64 { return int64(c.InitialDelay / core.Millisecond) }},
-	"offset.metadata.max.bytes": {1, 1<<31 - 1,
-		func(c *Config, v int64) { c.MetadataMax = int(v) },
-		func(c *Config) int64 { return int64(c.MetadataMax) }},
+	"offset.metadata.max.bytes": integer(1, 1<<31-1, func(c *Config) *int { return &c.MetadataMax }),
 	"offsets.retention.minutes": {1, 1<<31 - 1,
 		func(c *Config, v int64) { c.RetentionMs = v * 60_000 },
 		func(c *Config) int64 { return c.RetentionMs / 60_000 }},

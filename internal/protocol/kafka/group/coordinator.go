@@ -1,6 +1,7 @@
 package group
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -162,7 +163,7 @@ func (c *Coordinator) timer(key string) {
 // groupTimers does what is due in one group.
 func (c *Coordinator) groupTimers(g *group) {
 	now := c.now.Mono
-	for _, id := range g.pendingIDs() {
+	for _, id := range slices.Sorted(maps.Keys(g.pending)) {
 		if g.pending[id] <= now {
 			delete(g.pending, id)
 			c.tryCompleteJoin(g)
@@ -203,14 +204,7 @@ func (c *Coordinator) drop(g *group) {
 }
 
 // names gives the groups' names in order.
-func (c *Coordinator) names() []string {
-	out := make([]string, 0, len(c.groups))
-	for n := range c.groups {
-		out = append(out, n)
-	}
-	slices.Sort(out)
-	return out
-}
+func (c *Coordinator) names() []string { return slices.Sorted(maps.Keys(c.groups)) }
 
 // Resign forgets the groups: another node coordinates them now.
 func (c *Coordinator) Resign() { clear(c.groups) }

@@ -142,15 +142,6 @@ func (g *group) joining() (n int) {
 	return n
 }
 
-func (g *group) pendingIDs() []string {
-	ids := make([]string, 0, len(g.pending))
-	for id := range g.pending {
-		ids = append(ids, id)
-	}
-	slices.Sort(ids)
-	return ids
-}
-
 func (g *group) set(c *Coordinator, s State) {
 	g.state, g.since = s, c.now.Wall
 }

@@ -2,6 +2,7 @@ package group
 
 import (
 	"cmp"
+	"maps"
 	"math"
 	"slices"
 	"unicode/utf16"
@@ -30,12 +31,7 @@ type offset struct {
 
 // places gives the places of the committed offsets in order.
 func (g *group) places() []place {
-	out := make([]place, 0, len(g.offsets))
-	for p := range g.offsets {
-		out = append(out, p)
-	}
-	slices.SortFunc(out, comparePlaces)
-	return out
+	return slices.SortedFunc(maps.Keys(g.offsets), comparePlaces)
 }
 
 func comparePlaces(a, b place) int {

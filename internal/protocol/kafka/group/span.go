@@ -2,6 +2,7 @@ package group
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"trine/internal/front/statemachine"
@@ -68,11 +69,7 @@ func (c *Coordinator) End(e statemachine.Ending) {
 		return
 	}
 	delete(c.spans, e.Producer)
-	all := make([]committed, 0, len(u.offsets))
-	for at := range u.offsets {
-		all = append(all, at)
-	}
-	slices.SortFunc(all, func(a, b committed) int {
+	all := slices.SortedFunc(maps.Keys(u.offsets), func(a, b committed) int {
 		return cmp.Or(cmp.Compare(a.group, b.group), comparePlaces(a.place, b.place))
 	})
 	for _, at := range all {

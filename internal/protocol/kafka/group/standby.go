@@ -14,12 +14,8 @@ type Position struct {
 // needs only the applied records, so the coordinator does not have to lead.
 func (c *Coordinator) Positions(visit func(name, kind string, committed []Position)) {
 	for _, name := range c.names() {
-		g, kind := c.groups[name], "classic"
-		if g.shares() != nil {
-			kind = "share"
-		} else if g.consumers() != nil {
-			kind = "consumer"
-		}
+		g := c.groups[name]
+		kind, _, _ := g.shown()
 		var committed []Position
 		for _, p := range g.places() {
 			o := g.offsets[p]

@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"strconv"
@@ -20,15 +21,9 @@ type Config struct {
 }
 
 func (c *Config) setDefaults() {
-	if c.TimeoutMsMax == 0 {
-		c.TimeoutMsMax = 15 * 60 * 1000
-	}
-	if c.ExpirationMs == 0 {
-		c.ExpirationMs = 7 * 24 * 3600 * 1000
-	}
-	if c.ProducerExpirationMs == 0 {
-		c.ProducerExpirationMs = 24 * 3600 * 1000
-	}
+	c.TimeoutMsMax = cmp.Or(c.TimeoutMsMax, 15*60*1000)
+	c.ExpirationMs = cmp.Or(c.ExpirationMs, 7*24*3600*1000)
+	c.ProducerExpirationMs = cmp.Or(c.ProducerExpirationMs, 24*3600*1000)
 }
 
 // Timeout returns the longest that a transaction may take.

@@ -91,6 +91,15 @@ func (w *Writer) Str(s string) {
 	w.B = append(w.B, s...)
 }
 
+// StrOrNull writes a nullable string, which is null if s is empty.
+func (w *Writer) StrOrNull(s string) {
+	if s == "" {
+		w.Null()
+		return
+	}
+	w.Str(s)
+}
+
 func (w *Writer) Null() {
 	if w.Flexible {
 		w.Uvarint(0)
@@ -130,20 +139,21 @@ func (w *Writer) Nodes(tag int, ns []Node) {
 		return
 	}
 	in := Writer{Flexible: true}
-	in.Count(len(ns))
-	for _, n := range ns {
-		in.Int32(int32(n.ID))
-		in.Str(n.Host)
-		in.Int32(n.Port)
-		if n.Rack == "" {
-			in.Null()
-		} else {
-			in.Str(n.Rack)
-		}
-		in.Tags()
-	}
+	in.NodeList(ns)
 	w.Uvarint(1)
 	w.Uvarint(tag)
 	w.Uvarint(len(in.B))
 	w.B = append(w.B, in.B...)
+}
+
+// NodeList writes the addresses of nodes as an array.
+func (w *Writer) NodeList(ns []Node) {
+	w.Count(len(ns))
+	for _, n := range ns {
+		w.Int32(int32(n.ID))
+		w.Str(n.Host)
+		w.Int32(n.Port)
+		w.StrOrNull(n.Rack)
+		w.Tags()
+	}
 }
