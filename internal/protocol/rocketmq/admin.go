@@ -108,12 +108,8 @@ func (h adminHost) Members(group string) (all []admin.Member) {
 	for _, id := range slices.Sorted(maps.Keys(g.clients)) {
 		at := g.clients[id]
 		c := at[slices.Min(slices.Collect(maps.Keys(at)))]
-		m := admin.Member{Client: id, Addr: c.Addr, Language: c.Lang, Version: c.Ver, Type: c.Type, Model: c.Model,
-			From: c.From}
-		for _, s := range c.Subs {
-			m.Subs = append(m.Subs, admin.Subscription(s))
-		}
-		all = append(all, m)
+		all = append(all, admin.Member{Client: id, Addr: c.Addr, Language: c.Lang, Version: c.Ver, Type: c.Type, Model: c.Model,
+			From: c.From, Subs: c.Subs})
 	}
 	return all
 }

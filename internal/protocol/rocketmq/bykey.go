@@ -54,9 +54,7 @@ const (
 func (c *Conn) queryMessage(now core.Now) {
 	t := c.f.view.Topic(c.Cmd.Get("topic"))
 	if t == nil {
-		if !c.AfterSync() {
-			c.Fail(wire.QueryNotFound, "topic "+c.Cmd.Str("topic")+" does not exist")
-		}
+		c.FailAfterSync(wire.QueryNotFound, "topic "+c.Cmd.Str("topic")+" does not exist")
 		return
 	}
 	if c.f.searches.Add(1) > searchesMax {

@@ -2,6 +2,7 @@ package rocketmq
 
 import (
 	"fmt"
+	"maps"
 	"sync/atomic"
 
 	"trine/internal/core"
@@ -144,11 +145,8 @@ func init() {
 	for code, h := range admin.Handlers {
 		handlers[code] = func(c *Conn, now core.Now) { h(c.f.admin, &c.Conn, c.group, now) }
 	}
-	for _, some := range []map[int]func(*Conn, core.Now){clientHandlers, consumerHandlers} {
-		for code, h := range some {
-			handlers[code] = h
-		}
-	}
+	maps.Copy(handlers, clientHandlers)
+	maps.Copy(handlers, consumerHandlers)
 	for _, code := range acl.Codes() {
 		handlers[code] = func(c *Conn, _ core.Now) { c.f.acl.Serve(&c.Conn, c.group) }
 	}

@@ -50,13 +50,10 @@ func (c *Conn) asked() *topology.Queue {
 			return p.Queues[id]
 		}
 	}
-	if c.AfterSync() {
-		return nil
-	}
 	if t == nil {
-		c.Fail(wire.TopicNotExist, "topic "+c.Cmd.Str("topic")+" does not exist")
+		c.FailAfterSync(wire.TopicNotExist, "topic "+c.Cmd.Str("topic")+" does not exist")
 	} else {
-		c.Fail(wire.SystemError, fmt.Sprintf("invalid queueId %d: topic %s has no such queue on broker %s", id, t.Name,
+		c.FailAfterSync(wire.SystemError, fmt.Sprintf("invalid queueId %d: topic %s has no such queue on broker %s", id, t.Name,
 			c.brokerName(c.Cmd.Get("bname"))))
 	}
 	return nil
@@ -120,21 +117,22 @@ func (c *Conn) replyOffset(a remoting.Ask, v int64) {
 	c.End()
 }
 
+// replyBoundary answers with the start or the end of a queue.
+func (c *Conn) replyBoundary(a remoting.Ask, q *topology.Queue, kind core.FindKind) {
+	c.findFor(a, q, core.Find{Kind: kind}, func(a remoting.Ask, found core.Found) { c.replyOffset(a, int64(found.Offset)) })
+}
+
 // maxOffset takes code 30: the offset that the next message gets.
 func (c *Conn) maxOffset(core.Now) {
 	if q := c.asked(); q != nil {
-		c.find(q, core.Find{Kind: core.FindEnd}, func(a remoting.Ask, found core.Found) {
-			c.replyOffset(a, int64(found.Offset))
-		})
+		c.replyBoundary(c.Ask(), q, core.FindEnd)
 	}
 }
 
 // minOffset takes code 31.
 func (c *Conn) minOffset(core.Now) {
 	if q := c.asked(); q != nil {
-		c.find(q, core.Find{Kind: core.FindStart}, func(a remoting.Ask, found core.Found) {
-			c.replyOffset(a, int64(found.Offset))
-		})
+		c.replyBoundary(c.Ask(), q, core.FindStart)
 	}
 }
 
@@ -145,13 +143,8 @@ func (c *Conn) searchOffset(core.Now) {
 		return
 	}
 	stamp := core.Stamp(c.Cmd.Int("timestamp", 0))
-	end := func(a remoting.Ask) {
-		c.findFor(a, q, core.Find{Kind: core.FindEnd}, func(a remoting.Ask, found core.Found) {
-			c.replyOffset(a, int64(found.Offset))
-		})
-	}
 	if stamp < 0 { // "latest"
-		end(c.Ask())
+		c.replyBoundary(c.Ask(), q, core.FindEnd)
 		return
 	}
 	c.find(q, core.Find{Kind: core.FindStamp, Stamp: stamp}, func(a remoting.Ask, found core.Found) {
@@ -159,7 +152,7 @@ func (c *Conn) searchOffset(core.Now) {
 			c.replyOffset(a, int64(found.Offset))
 			return
 		}
-		end(a)
+		c.replyBoundary(a, q, core.FindEnd)
 	})
 }
 
@@ -240,9 +233,7 @@ func (c *Conn) updateOffset(core.Now) {
 		c.updates.add(group, q, at, nil)
 		return
 	}
-	c.updates.add(group, q, at, func(err error) {
-		c.Locked(func(core.Now) { c.Outcome(a, err) })
-	})
+	c.updates.add(group, q, at, func(err error) { c.Finish(a, err) })
 }
 
 // checkClient takes code 46: whether a subscription can be understood.

@@ -153,9 +153,7 @@ func (c *Conn) sendBack(now core.Now) {
 	q := c.f.view.Queue(number)
 	group := c.Cmd.Str("group")
 	if q == nil || q.Stream.Load() == nil {
-		if !c.AfterSync() {
-			c.Fail(wire.SystemError, "look message by offset failed, "+c.Cmd.Str("offset"))
-		}
+		c.FailAfterSync(wire.SystemError, "look message by offset failed, "+c.Cmd.Str("offset"))
 		return
 	}
 	if err := topology.CheckName(topology.RetryPrefix + group); err != nil || group == "" {

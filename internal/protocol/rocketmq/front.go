@@ -1,6 +1,7 @@
 package rocketmq
 
 import (
+	"cmp"
 	"log/slog"
 	"slices"
 	"strings"
@@ -90,27 +91,13 @@ type Front struct {
 // New makes the front end of the node that c is. The node must be a member of a
 // cluster. Tick must be called regularly.
 func New(c front.Core, o Options) *Front {
-	if o.Cluster == "" {
-		o.Cluster = "DefaultCluster"
-	}
-	if o.Default.Mode == "" {
-		o.Default.Mode = topology.ModeSingle
-	}
-	if o.PortStep == 0 {
-		o.PortStep = 10
-	}
-	if o.PullBytes == 0 {
-		o.PullBytes = 256 << 10
-	}
-	if o.HoldMax == 0 {
-		o.HoldMax = 3 * core.Second
-	}
-	if o.SendWaitMax == 0 {
-		o.SendWaitMax = 2500 * core.Millisecond
-	}
-	if o.Region == "" {
-		o.Region = "DefaultRegion"
-	}
+	o.Cluster = cmp.Or(o.Cluster, "DefaultCluster")
+	o.Default.Mode = cmp.Or(o.Default.Mode, topology.ModeSingle)
+	o.PortStep = cmp.Or(o.PortStep, 10)
+	o.PullBytes = cmp.Or(o.PullBytes, 256<<10)
+	o.HoldMax = cmp.Or(o.HoldMax, 3*core.Second)
+	o.SendWaitMax = cmp.Or(o.SendWaitMax, 2500*core.Millisecond)
+	o.Region = cmp.Or(o.Region, "DefaultRegion")
 	if o.Log == nil {
 		o.Log = slog.Default()
 	}

@@ -3,6 +3,7 @@ package rocketmq
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/url"
 	"sort"
 
@@ -152,11 +153,7 @@ func (c *Conn) changeLocks(change func(*lockDoc, *lockBody, core.Stamp) ([]lockQ
 			reply(got, nil)
 			return
 		}
-		for k, l := range d.Locks {
-			if l.At+10*lockMs < now {
-				delete(d.Locks, k)
-			}
-		}
+		maps.DeleteFunc(d.Locks, func(_ string, l lock) bool { return l.At+10*lockMs < now })
 		put := core.Change{Key: key, Value: wire.Encode(&d), Expect: expect}
 		if len(d.Locks) == 0 {
 			put.Value = nil

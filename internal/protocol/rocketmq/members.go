@@ -4,13 +4,14 @@ import (
 	"cmp"
 	"encoding/json"
 	"hash/maphash"
+	"maps"
 	"net/url"
 	"slices"
-	"sort"
 	"strconv"
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/protocol/rocketmq/admin"
 	"trine/internal/protocol/rocketmq/filter"
 	"trine/internal/protocol/rocketmq/remoting"
 	"trine/internal/protocol/rocketmq/topology"
@@ -20,21 +21,13 @@ import (
 // consumer is what one client says of one consumer group, and what its member
 // document says: "rocket/member/GROUP/CLIENT/NODE", owned by the node.
 type consumer struct {
-	Type  string         `json:"type"`
-	Model string         `json:"model"`
-	From  string         `json:"from"`
-	Subs  []subscription `json:"subs"`
-	Addr  string         `json:"addr"`
-	Lang  string         `json:"lang"`
-	Ver   int            `json:"ver"`
-}
-
-type subscription struct {
-	Topic      string   `json:"topic"`
-	Expression string   `json:"expr"`
-	Kind       string   `json:"kind,omitempty"`
-	Version    int64    `json:"version"`
-	Tags       []string `json:"tags,omitempty"`
+	Type  string               `json:"type"`
+	Model string               `json:"model"`
+	From  string               `json:"from"`
+	Subs  []admin.Subscription `json:"subs"`
+	Addr  string               `json:"addr"`
+	Lang  string               `json:"lang"`
+	Ver   int                  `json:"ver"`
 }
 
 // members is who consumes and produces: in the cluster, as the member documents
@@ -42,25 +35,30 @@ type subscription struct {
 type members struct {
 	groups    map[string]*consumerGroup // guarded by Front.mu
 	conns     map[*Conn]struct{}
-	byID      map[string]*Conn                  // the last connection of a client
-	producers map[string]map[*Conn]producerInfo // by producer group
-	consumers connsIn                           // by consumer group
+	byID      map[string]*Conn      // the last connection of a client
+	producers connsIn[producerInfo] // by producer group
+	consumers connsIn[struct{}]     // by consumer group
 
 	puts    []memberPut // waiting for the Put that is on its way
 	putting bool
 }
 
 // connsIn is the connections of this node that belong to each group.
-type connsIn map[string]map[*Conn]struct{}
+type connsIn[T any] map[string]map[*Conn]T
 
-func (in connsIn) add(group string, c *Conn) {
+func (in connsIn[T]) add(group string, c *Conn, info T) {
 	if in[group] == nil {
-		in[group] = map[*Conn]struct{}{}
+		in[group] = map[*Conn]T{}
 	}
-	in[group][c] = struct{}{}
+	in[group][c] = info
 }
 
-func (in connsIn) remove(group string, c *Conn) {
+// sorted returns the connections of a group, ordered by ID.
+func (in connsIn[T]) sorted(group string) []*Conn {
+	return slices.SortedFunc(maps.Keys(in[group]), func(a, b *Conn) int { return cmp.Compare(a.id, b.id) })
+}
+
+func (in connsIn[T]) remove(group string, c *Conn) {
 	delete(in[group], c)
 	if len(in[group]) == 0 {
 		delete(in, group)
@@ -92,7 +90,7 @@ type memberPut struct {
 
 func newMembers() members {
 	return members{groups: map[string]*consumerGroup{}, conns: map[*Conn]struct{}{},
-		byID: map[string]*Conn{}, producers: map[string]map[*Conn]producerInfo{}, consumers: connsIn{}}
+		byID: map[string]*Conn{}, producers: connsIn[producerInfo]{}, consumers: connsIn[struct{}]{}}
 }
 
 // memberKey escapes what clients may put into names.
@@ -184,14 +182,10 @@ func (f *Front) subscription(group, topic string) (flt *filter.Filter, known boo
 func (f *Front) clients(group string) []string {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
-	var ids []string
 	if g := f.members.groups[group]; g != nil {
-		for id := range g.clients {
-			ids = append(ids, id)
-		}
+		return slices.Sorted(maps.Keys(g.clients))
 	}
-	sort.Strings(ids)
-	return ids
+	return nil
 }
 
 // notifyMembers tells this node's members of a group that its members changed.
@@ -212,13 +206,8 @@ func (f *Front) notifyMembers(group string) {
 // in which they came.
 func (f *Front) consumersOf(group string) []*Conn {
 	f.mu.RLock()
-	cs := make([]*Conn, 0, len(f.members.consumers[group]))
-	for c := range f.members.consumers[group] {
-		cs = append(cs, c)
-	}
-	f.mu.RUnlock()
-	slices.SortFunc(cs, func(a, b *Conn) int { return cmp.Compare(a.id, b.id) })
-	return cs
+	defer f.mu.RUnlock()
+	return f.members.consumers.sorted(group)
 }
 
 // announced notes a connection's client.
@@ -234,7 +223,7 @@ func (f *Front) closed(c *Conn) {
 	f.mu.Lock()
 	delete(f.members.conns, c)
 	for group := range c.producers {
-		f.produceNoMore(c, group)
+		f.members.producers.remove(group, c)
 	}
 	for group := range c.reg {
 		f.members.consumers.remove(group, c)
@@ -255,7 +244,7 @@ func (f *Front) closed(c *Conn) {
 // consumes notes a connection's consumer group, before its member document is put.
 func (f *Front) consumes(c *Conn, group string) {
 	f.mu.Lock()
-	f.members.consumers.add(group, c)
+	f.members.consumers.add(group, c, struct{}{})
 	f.mu.Unlock()
 }
 
@@ -263,31 +252,15 @@ func (f *Front) consumes(c *Conn, group string) {
 func (f *Front) produces(c *Conn, group string, info producerInfo) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.members.producers[group] == nil {
-		f.members.producers[group] = map[*Conn]producerInfo{}
-	}
-	f.members.producers[group][c] = info
-}
-
-// produceNoMore undoes produces. Front.mu held.
-func (f *Front) produceNoMore(c *Conn, group string) {
-	delete(f.members.producers[group], c)
-	if len(f.members.producers[group]) == 0 {
-		delete(f.members.producers, group)
-	}
+	f.members.producers.add(group, c, info)
 }
 
 // producersOf gives the connections of a producer group on this node, in the order
 // in which they came.
 func (f *Front) producersOf(group string) []*Conn {
 	f.mu.RLock()
-	cs := make([]*Conn, 0, len(f.members.producers[group]))
-	for c := range f.members.producers[group] {
-		cs = append(cs, c)
-	}
-	f.mu.RUnlock()
-	slices.SortFunc(cs, func(a, b *Conn) int { return cmp.Compare(a.id, b.id) })
-	return cs
+	defer f.mu.RUnlock()
+	return f.members.producers.sorted(group)
 }
 
 // leave takes a client's member document of this node away.
@@ -346,9 +319,6 @@ func (f *Front) putMembers() {
 	})
 }
 
-// tick puts what could not be put before.
-func (m *members) tick(f *Front, _ core.Now) { f.putMembers() }
-
 var beatSeed = maphash.MakeSeed()
 
 // heartbeat takes code 34: who the client is, and what it consumes and produces.
@@ -392,7 +362,8 @@ func (c *Conn) heartbeat(now core.Now) {
 		m := &consumer{Type: string(g.Type), Model: string(g.Model), From: string(g.From),
 			Addr: c.W.Info().Remote.String(), Lang: lang, Ver: c.Cmd.Version}
 		for _, s := range g.Subs {
-			m.Subs = append(m.Subs, subscription{s.Topic, s.Sub, cmp.Or(s.Kind, filter.Tag), int64(s.Version), s.Tags})
+			m.Subs = append(m.Subs, admin.Subscription{Topic: s.Topic, Expression: s.Sub, Kind: cmp.Or(s.Kind, filter.Tag),
+				Version: int64(s.Version), Tags: s.Tags})
 		}
 		if !topology.NamesGroup([]byte(g.Group)) || h.WithoutSub && c.reg[g.Group] != nil {
 			continue
@@ -436,7 +407,7 @@ func (c *Conn) unregister(core.Now) {
 	if p := c.Cmd.Str("producerGroup"); c.producers[p] {
 		delete(c.producers, p)
 		c.f.mu.Lock()
-		c.f.produceNoMore(c, p)
+		c.f.members.producers.remove(p, c)
 		c.f.mu.Unlock()
 	}
 	a := c.Ask()
@@ -463,13 +434,8 @@ func (c *Conn) consumerList(core.Now) {
 	}
 	ids := c.f.clients(group)
 	if len(ids) == 0 {
-		if !c.AfterSync() {
-			c.Fail(wire.SystemError, "no consumer for this group, "+group)
-		}
+		c.FailAfterSync(wire.SystemError, "no consumer for this group, "+group)
 		return
 	}
-	c.Answer(wire.Success, "")
-	body := append([]byte(nil), `{"consumerIdList":`...)
-	body = append(wire.AppendStringList(body, ids), '}')
-	c.EndBody(body)
+	c.ReplyTo(c.Ask(), append(wire.AppendStringList([]byte(`{"consumerIdList":`), ids), '}'))
 }

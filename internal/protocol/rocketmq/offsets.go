@@ -77,6 +77,11 @@ func offsetKey(b []byte, group []byte, q *topology.Queue) []byte {
 	return appendPlace(append(append(b, group...), offsetSeparator), q)
 }
 
+// offsetRecord returns the record that commits a group's offset in a queue.
+func offsetRecord(group []byte, q *topology.Queue, at core.Offset) core.Record {
+	return core.Record{Stamp: -1, Key: offsetKey(nil, group, q), Value: binary.BigEndian.AppendUint64(nil, uint64(at))}
+}
+
 // appendPlace appends what a queue is known by. One of a shared topic has its number for its id: the
 // topic may be followed by another of its name at any time, and nobody here is asked.
 func appendPlace(b []byte, q *topology.Queue) []byte {
@@ -315,17 +320,11 @@ func (c *Conn) carried(now core.Now, group []byte, q *topology.Queue, offset int
 // add notes that group has consumed q up to offset; done may be nil.
 func (u *updates) add(group []byte, q *topology.Queue, offset int64, done func(err error)) {
 	u.prompt = true
-	key := offsetKey(nil, group, q)
-	value := binary.BigEndian.AppendUint64(nil, uint64(offset))
-	for i := range u.records {
-		if bytes.Equal(u.records[i].Key, key) {
-			u.records[i].Value = value
-			key = nil
-			break
-		}
-	}
-	if key != nil {
-		u.records = append(u.records, core.Record{Stamp: -1, Key: key, Value: value})
+	r := offsetRecord(group, q, core.Offset(offset))
+	if i := slices.IndexFunc(u.records, func(old core.Record) bool { return bytes.Equal(old.Key, r.Key) }); i >= 0 {
+		u.records[i] = r
+	} else {
+		u.records = append(u.records, r)
 	}
 	if done != nil {
 		u.wait = append(u.wait, done)

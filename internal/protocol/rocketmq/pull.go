@@ -52,17 +52,13 @@ func (c *Conn) pull(now core.Now) {
 	groupName, id := cmd.Get("consumerGroup"), int(cmd.Int("queueId", -1))
 	t := c.f.view.Topic(cmd.Get("topic"))
 	if t == nil {
-		if !c.AfterSync() {
-			c.Fail(wire.TopicNotExist, "topic "+cmd.Str("topic")+" does not exist")
-		}
+		c.FailAfterSync(wire.TopicNotExist, "topic "+cmd.Str("topic")+" does not exist")
 		return
 	}
 	p := c.partOf(t, cmd.Get("bname"), id)
 	if p == nil || id < 0 || id >= len(p.Queues) {
-		if !c.AfterSync() {
-			c.Fail(wire.SystemError, fmt.Sprintf("invalid queueId %d: topic %s has no such queue on broker %s", id, t.Name,
-				c.brokerName(cmd.Get("bname"))))
-		}
+		c.FailAfterSync(wire.SystemError, fmt.Sprintf("invalid queueId %d: topic %s has no such queue on broker %s", id, t.Name,
+			c.brokerName(cmd.Get("bname"))))
 		return
 	}
 	if p.Perm&wire.PermRead == 0 {

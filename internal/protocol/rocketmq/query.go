@@ -14,9 +14,7 @@ func (c *Conn) viewMessage(core.Now) {
 	number, offset := wire.PhysicalParts(c.Cmd.Int("offset", -1))
 	q := c.f.view.Queue(number)
 	if q == nil || q.Stream.Load() == nil {
-		if !c.AfterSync() {
-			c.Fail(wire.SystemError, "can not find message by the offset, "+c.Cmd.Str("offset"))
-		}
+		c.FailAfterSync(wire.SystemError, "can not find message by the offset, "+c.Cmd.Str("offset"))
 		return
 	}
 	a := c.Ask()
@@ -27,8 +25,7 @@ func (c *Conn) viewMessage(core.Now) {
 				return
 			}
 			s := c.f.stored(m, q, core.Offset(offset), stamp, c.Local)
-			c.AnswerTo(a, wire.Success, "")
-			c.EndBody(wire.AppendMessage(nil, &s))
+			c.ReplyTo(a, wire.AppendMessage(nil, &s))
 		})
 	})
 }

@@ -1,7 +1,6 @@
 package rocketmq
 
 import (
-	"encoding/binary"
 	"maps"
 	"strings"
 	"sync"
@@ -300,9 +299,7 @@ func (m *moved) stored() {
 // placed notes the level's position and goes on.
 func (s *schedule) placed(l *level, next core.Offset) {
 	if next != l.next {
-		key := offsetKey(nil, []byte(topology.ScheduleReader), l.q)
-		value := binary.BigEndian.AppendUint64(nil, uint64(next))
-		s.f.offsets.append(core.Append{Records: []core.Record{{Stamp: -1, Key: key, Value: value}}})
+		s.f.offsets.append(core.Append{Records: []core.Record{offsetRecord([]byte(topology.ScheduleReader), l.q, next)}})
 	}
 	s.mu.Lock()
 	l.next = next

@@ -120,7 +120,8 @@ func (c *Conn) send(now core.Now) {
 	}
 	p := c.partOf(t, h.broker, int(h.queue))
 	if p == nil {
-		c.sendElsewhere(t, &h)
+		c.FailAfterSync(wire.TopicNotExist, fmt.Sprintf("topic %s has no queue %d on broker %s",
+			t.Name, h.queue, c.brokerName(h.broker)))
 		return
 	}
 	g := c.f.view.Group(p.Group)
@@ -200,15 +201,6 @@ func (c *Conn) sendUnknown(h *sendHeader) {
 		c.f.view.Ensure(&topology.Change{Topic: name, Grow: true, Flags: flags,
 			Wishes: c.f.view.Everywhere(queues, queues, wire.PermRead|wire.PermWrite)}, done)
 	})
-}
-
-// sendElsewhere answers a send to a broker that has no such queue of the topic.
-func (c *Conn) sendElsewhere(t *topology.Topic, h *sendHeader) {
-	if c.AfterSync() {
-		return
-	}
-	c.Fail(wire.TopicNotExist, fmt.Sprintf("topic %s has no queue %d on broker %s",
-		t.Name, h.queue, c.brokerName(h.broker)))
 }
 
 func (c *Conn) brokerName(broker []byte) string {

@@ -3,7 +3,6 @@ package rocketmq
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"encoding/json"
 	"maps"
 	"math"
@@ -162,8 +161,7 @@ func (r surveyed) commit(ctx context.Context, queues map[core.StreamID]*topology
 	var records []core.Record
 	for k, offset := range offsets {
 		if offset, ok := adjust(k, offset); ok {
-			records = append(records, core.Record{Stamp: -1, Key: offsetKey(nil, []byte(k.Group), queues[k.Stream]),
-				Value: binary.BigEndian.AppendUint64(nil, uint64(offset))})
+			records = append(records, offsetRecord([]byte(k.Group), queues[k.Stream], offset))
 		}
 	}
 	const recordsMax = 1000

@@ -191,9 +191,7 @@ func (c *Conn) recall(now core.Now) {
 	topic := c.Cmd.Str("topic")
 	t := c.f.view.Topic([]byte(topic))
 	if t == nil {
-		if !c.AfterSync() {
-			c.Fail(wire.TopicNotExist, "recall failed, the topic["+topic+"] not exist")
-		}
+		c.FailAfterSync(wire.TopicNotExist, "recall failed, the topic["+topic+"] not exist")
 		return
 	}
 	raw, err := base64.URLEncoding.DecodeString(c.Cmd.Str("recallHandle"))

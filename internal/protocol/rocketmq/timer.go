@@ -77,7 +77,7 @@ func (f *Front) Tick(now core.Now) {
 	}
 	f.back.tick(now)
 	f.trans.tick(now)
-	f.members.tick(f, now)
+	f.putMembers() // retries what could not be stored before
 	f.pops.Tick(now)
 	f.figures.Tick(now, func(queue uint32) bool { return f.view.Queue(queue) != nil })
 }

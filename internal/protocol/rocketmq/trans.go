@@ -1,7 +1,6 @@
 package rocketmq
 
 import (
-	"encoding/binary"
 	"math"
 	"strconv"
 	"sync"
@@ -67,9 +66,7 @@ func (c *Conn) endTransaction(core.Now) {
 		return
 	}
 	if q == nil || q.Topic != topology.HalfTopic || q.Stream.Load() == nil {
-		if !c.AfterSync() {
-			c.Fail(wire.SystemError, "find prepared transaction message failed")
-		}
+		c.FailAfterSync(wire.SystemError, "find prepared transaction message failed")
 		return
 	}
 	group := c.Cmd.Str("producerGroup")
@@ -91,7 +88,7 @@ func (c *Conn) endTransaction(core.Now) {
 		default:
 			now := c.W.Now().Wall
 			end := func(err error) {
-				answer := func(err error) { c.Locked(func(core.Now) { c.Outcome(a, err) }) }
+				answer := func(err error) { c.Finish(a, err) }
 				if err != nil {
 					answer(err)
 					return
@@ -273,14 +270,7 @@ func (t *transactions) save(h *halves) {
 		return
 	}
 	h.savedHalf = h.nextHalf
-	var rs []core.Record
-	for _, p := range []struct {
-		q  *topology.Queue
-		at core.Offset
-	}{{h.op, h.nextOp}, {h.half, h.nextHalf}} {
-		rs = append(rs, core.Record{Stamp: -1, Key: offsetKey(nil, []byte(halfGroup), p.q),
-			Value: binary.BigEndian.AppendUint64(nil, uint64(p.at))})
-	}
+	rs := []core.Record{offsetRecord([]byte(halfGroup), h.op, h.nextOp), offsetRecord([]byte(halfGroup), h.half, h.nextHalf)}
 	t.f.after(0, func(core.Now) { t.f.offsets.append(core.Append{Records: rs}) })
 }
 
@@ -297,7 +287,7 @@ func (c *Conn) resumeCheck(core.Now) {
 		return
 	}
 	c.f.fetch(q.Stream.Load(), core.Offset(offset), func(m *content, _ core.Stamp, err error) {
-		answer := func(err error) { c.Locked(func(core.Now) { c.Outcome(a, err) }) }
+		answer := func(err error) { c.Finish(a, err) }
 		if err != nil {
 			answer(err)
 			return

@@ -107,8 +107,7 @@ func (s *Service) haStatus(c *remoting.Conn, group string, _ core.Now) {
 				}
 			}
 		}
-		c.AnswerTo(a, wire.Success, "")
-		c.EndBody(wire.Encode(map[string]any{"master": true, "masterCommitLogMaxOffset": end,
+		c.ReplyTo(a, wire.Encode(map[string]any{"master": true, "masterCommitLogMaxOffset": end,
 			"inSyncSlaveNums": in, "haConnectionInfo": list}))
 	}
 	for _, st := range sts {

@@ -130,9 +130,7 @@ func (s *Service) consumerConns(c *remoting.Conn, _ string, _ core.Now) {
 		}
 	}
 	if len(body.Conns) == 0 {
-		if !c.AfterSync() {
-			c.Fail(wire.ConsumerNotOnline, "the consumer group["+group+"] not online")
-		}
+		c.FailAfterSync(wire.ConsumerNotOnline, "the consumer group["+group+"] not online")
 		return
 	}
 	c.Reply(body)
@@ -167,8 +165,7 @@ func (s *Service) consumerStatus(c *remoting.Conn, _ string, _ core.Now) {
 				c.FailTo(a, wire.SystemError, "No Any Consumer online in the consumer group: ["+group+"]")
 				return
 			}
-			c.AnswerTo(a, wire.Success, "")
-			c.EndBody(append(body, '}', '}'))
+			c.ReplyTo(a, append(body, '}', '}'))
 		})
 	}
 	s.host.After(0, func(now core.Now) {

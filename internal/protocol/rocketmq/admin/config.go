@@ -86,7 +86,7 @@ func (s *Service) updateConfig(c *remoting.Conn, group string, now core.Now) {
 		c.Fail(wire.InvalidParameter, err.Error())
 		return
 	}
-	s.applyConfig(group, x, now.Wall, func(err error) { c.Locked(func(core.Now) { c.Outcome(a, err) }) })
+	s.applyConfig(group, x, now.Wall, func(err error) { c.Finish(a, err) })
 }
 
 // parseConfig validates KEY=VALUE lines. A read-only setting is accepted only if its line is in current.

@@ -184,20 +184,16 @@ func (s *Service) deleteGroup(c *remoting.Conn, _ string, _ core.Now) {
 	a := c.Ask()
 	s.host.Forget(name, func(err error) {
 		if err != nil {
-			c.Locked(func(core.Now) { c.Outcome(a, err) })
+			c.Finish(a, err)
 			return
 		}
-		s.core.Cluster().Put([]core.Change{gone}, func(_ core.Revision, err error) {
-			c.Locked(func(core.Now) { c.Outcome(a, err) })
-		})
+		s.core.Cluster().Put([]core.Change{gone}, func(_ core.Revision, err error) { c.Finish(a, err) })
 	})
 }
 
 func (s *Service) put(c *remoting.Conn, changes ...core.Change) {
 	a := c.Ask()
-	s.core.Cluster().Put(changes, func(_ core.Revision, err error) {
-		c.Locked(func(core.Now) { c.Outcome(a, err) })
-	})
+	s.core.Cluster().Put(changes, func(_ core.Revision, err error) { c.Finish(a, err) })
 }
 
 // exists says whether a group was told settings, consumes, or ever did. Ask after Host.Current.

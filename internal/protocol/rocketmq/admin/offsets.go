@@ -76,23 +76,25 @@ func (s *Service) asked(c *remoting.Conn, group string) []*topology.Queue {
 // replyTable answers with a table by queues, which is JSON for fastjson alone: its
 // keys are objects.
 func replyTable(c *remoting.Conn, a remoting.Ask, es []ends, value func(b []byte, e *ends) []byte) {
-	c.Locked(func(core.Now) {
-		body := []byte(`{"offsetTable":{`)
-		n := 0
-		for i := range es {
-			e := &es[i]
-			if e.err != nil {
-				continue
-			}
-			if n++; n > 1 {
-				body = append(body, ',')
-			}
-			body = wire.AppendQueue(body, e.queue.Group, e.queue.ID, e.queue.Topic)
-			body = value(append(body, ':'), e)
+	c.Locked(func(core.Now) { c.ReplyTo(a, offsetTable(es, value)) })
+}
+
+// offsetTable encodes a table with a value for each queue that has no error.
+func offsetTable(es []ends, value func(b []byte, e *ends) []byte) []byte {
+	body := []byte(`{"offsetTable":{`)
+	n := 0
+	for i := range es {
+		e := &es[i]
+		if e.err != nil {
+			continue
 		}
-		c.AnswerTo(a, wire.Success, "")
-		c.EndBody(append(body, '}', '}'))
-	})
+		if n++; n > 1 {
+			body = append(body, ',')
+		}
+		body = wire.AppendQueue(body, e.queue.Group, e.queue.ID, e.queue.Topic)
+		body = value(append(body, ':'), e)
+	}
+	return append(body, '}', '}')
 }
 
 func appendField(b []byte, name string, v int64) []byte {
@@ -177,13 +179,11 @@ func (s *Service) resetOffsets(c *remoting.Conn, broker string, _ core.Now) {
 			}
 			s.host.Seek(group, ps, func(err error) {
 				if err != nil {
-					c.Locked(func(core.Now) { c.Outcome(a, err) })
+					c.Finish(a, err)
 					return
 				}
 				s.tellReset(topic, group, es, false)
-				replyTable(c, a, es, func(b []byte, e *ends) []byte {
-					return strconv.AppendInt(b, int64(e.at), 10)
-				})
+				replyTable(c, a, es, appendOffset)
 			})
 		})
 	})
@@ -195,7 +195,7 @@ func (s *Service) resetOffsets(c *remoting.Conn, broker string, _ core.Now) {
 // If everyNode is set, all nodes perform the same reset. A C++ client then gets it from only one of them, because
 // each reset blocks one of its network threads, and it deadlocks if none is left.
 func (s *Service) tellReset(topic, group string, es []ends, everyNode bool) {
-	table, list := resetTable(topic, es), resetList(topic, es)
+	table, list := offsetTable(es, appendOffset), resetList(topic, es)
 	s.host.Tell(group, func(client string, m *remoting.Conn) {
 		body := table
 		if m.Language == wire.LanguageCPP {
@@ -213,18 +213,9 @@ func (s *Service) tellReset(topic, group string, es []ends, everyNode bool) {
 	})
 }
 
-// resetTable returns the body of code 220 for the Java and Go clients, in which the queues are the keys of a map.
-func resetTable(topic string, es []ends) []byte {
-	body := []byte(`{"offsetTable":{`)
-	for i := range es {
-		if i > 0 {
-			body = append(body, ',')
-		}
-		body = wire.AppendQueue(body, es[i].queue.Group, es[i].queue.ID, topic)
-		body = strconv.AppendInt(append(body, ':'), int64(es[i].at), 10)
-	}
-	return append(body, '}', '}')
-}
+// appendOffset encodes the offset to which a queue is reset. A table of these is also the body of code 220 for the Java
+// and Go clients.
+func appendOffset(b []byte, e *ends) []byte { return strconv.AppendInt(b, int64(e.at), 10) }
 
 // resetList returns the body of code 220 for the C++ client, which parses only standard JSON.
 func resetList(topic string, es []ends) []byte {
@@ -263,9 +254,9 @@ func (s *Service) cloneOffsets(c *remoting.Conn, broker string, _ core.Now) {
 			}
 		}
 		if len(ps) == 0 || err != nil {
-			c.Locked(func(core.Now) { c.Outcome(a, err) })
+			c.Finish(a, err)
 			return
 		}
-		s.host.Commit(to, ps, func(err error) { c.Locked(func(core.Now) { c.Outcome(a, err) }) })
+		s.host.Commit(to, ps, func(err error) { c.Finish(a, err) })
 	})
 }

@@ -69,9 +69,12 @@ func (s *Service) PutGroup(ctx context.Context, g *Group) error {
 	if err != nil {
 		return &core.Error{Op: "configure group", Name: g.Name, Kind: core.Invalid, Detail: err.Error()}
 	}
-	return wait(ctx, func(done func(error)) {
-		s.core.Cluster().Put([]core.Change{put}, func(_ core.Revision, err error) { done(err) })
-	})
+	return s.putAndWait(ctx, put)
+}
+
+func (s *Service) putAndWait(ctx context.Context, changes ...core.Change) error {
+	_, err := front.Await(ctx, func(done func(core.Revision, error)) { s.core.Cluster().Put(changes, done) })
+	return err
 }
 
 // ConfigureBroker applies KEY=VALUE lines to a broker, in order.

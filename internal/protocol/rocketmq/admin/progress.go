@@ -99,10 +99,7 @@ func (s *Service) consumeStats(c *remoting.Conn, group string, _ core.Now) {
 			qs = append(qs, s.queues(t, group)...)
 		}
 		s.progress(name, qs, func(ps []place) {
-			c.Locked(func(core.Now) {
-				c.AnswerTo(a, wire.Success, "")
-				c.EndBody(s.appendStats(nil, name, qs, ps))
-			})
+			c.Locked(func(core.Now) { c.ReplyTo(a, s.appendStats(nil, name, qs, ps)) })
 		})
 	})
 }
@@ -122,10 +119,7 @@ func (s *Service) brokerConsumeStats(c *remoting.Conn, group string, _ core.Now)
 				body = strconv.AppendInt(append(body, `,"totalDiff":`...), diff, 10)
 				body = strconv.AppendInt(append(body, `,"totalInflightDiff":`...), inflight, 10)
 				body = append(body, '}')
-				c.Locked(func(core.Now) {
-					c.AnswerTo(a, wire.Success, "")
-					c.EndBody(body)
-				})
+				c.Locked(func(core.Now) { c.ReplyTo(a, body) })
 				return
 			}
 			name := names[0]
@@ -167,8 +161,7 @@ func (s *Service) consumedByWho(c *remoting.Conn, _ string, _ core.Now) {
 		}
 	}
 	slices.Sort(groups)
-	c.Answer(wire.Success, "")
-	c.EndBody(append(wire.AppendStringList([]byte(`{"groupList":`), slices.Compact(groups)), '}'))
+	c.ReplyTo(c.Ask(), append(wire.AppendStringList([]byte(`{"groupList":`), slices.Compact(groups)), '}'))
 }
 
 // topicsByConsumer takes code 343: the topics of which a group has consumed.
@@ -205,8 +198,7 @@ func (s *Service) timeSpans(c *remoting.Conn, broker string, _ core.Now) {
 							spans = append(spans, spanOf(&es[i], &ps[i], now.Wall))
 						}
 					}
-					c.AnswerTo(a, wire.Success, "")
-					c.EndBody(wire.Encode(map[string]any{"consumeTimeSpanSet": spans}))
+					c.ReplyTo(a, wire.Encode(map[string]any{"consumeTimeSpanSet": spans}))
 				})
 			})
 		})

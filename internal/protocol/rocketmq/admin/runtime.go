@@ -2,6 +2,7 @@ package admin
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"sync"
@@ -36,10 +37,7 @@ func (s *Service) runtimeInfo(c *remoting.Conn, group string, now core.Now) {
 	s.survey(s.queuesOf(group), 0, false, func(es []ends) {
 		s.logInfo(table, es)
 		s.timerInfo(table, group, es, now, func() {
-			c.Locked(func(core.Now) {
-				c.AnswerTo(a, wire.Success, "")
-				c.EndBody(wire.Encode(map[string]any{"table": table}))
-			})
+			c.Locked(func(core.Now) { c.ReplyTo(a, wire.Encode(map[string]any{"table": table})) })
 		})
 	})
 }
@@ -48,9 +46,7 @@ func (s *Service) runtimeInfo(c *remoting.Conn, group string, now core.Now) {
 func (s *Service) runtime(group string) map[string]string {
 	conns, groups := s.host.Counts()
 	table := s.figures.Table(group)
-	for name, v := range idle {
-		table[name] = v
-	}
+	maps.Copy(table, idle)
 	for name, v := range map[string]any{"brokerVersion": wire.ProtocolVersion, "brokerVersionDesc": "V5_3_3",
 		"brokerActive": s.active(group), "clientConnections": conns, "consumerGroups": groups, "topics": len(s.view.Topics()),
 		"trineMode": s.view.Group(group).Mode} {

@@ -71,11 +71,13 @@ type Member struct {
 	Subs              []Subscription
 }
 
-// Subscription is what a consumer wants of a topic.
+// Subscription is what a consumer wants of a topic. It is stored in the cluster metadata as JSON.
 type Subscription struct {
-	Topic, Expression, Kind string
-	Version                 int64
-	Tags                    []string
+	Topic      string   `json:"topic"`
+	Expression string   `json:"expr"`
+	Kind       string   `json:"kind,omitempty"`
+	Version    int64    `json:"version"`
+	Tags       []string `json:"tags,omitempty"`
 }
 
 // Place is an offset in a queue.
@@ -231,9 +233,7 @@ func (s *Service) queryQueue(c *remoting.Conn, group string, _ core.Now) {
 	topic, id := c.Cmd.Str("topic"), c.Cmd.Int("queueId", -1)
 	qs := s.queues(topic, brokerName(c, group))
 	if id < 0 || id >= int64(len(qs)) {
-		if !c.AfterSync() {
-			c.Fail(wire.SystemError, strconv.FormatInt(id, 10)+"@"+topic+" is not exist!")
-		}
+		c.FailAfterSync(wire.SystemError, strconv.FormatInt(id, 10)+"@"+topic+" is not exist!")
 		return
 	}
 	type data struct {
@@ -255,8 +255,7 @@ func (s *Service) queryQueue(c *remoting.Conn, group string, _ core.Now) {
 				c.Outcome(a, f.err)
 				return
 			}
-			c.AnswerTo(a, wire.Success, "")
-			c.EndBody(wire.Encode(map[string]any{"maxQueueIndex": f.end, "minQueueIndex": f.start,
+			c.ReplyTo(a, wire.Encode(map[string]any{"maxQueueIndex": f.end, "minQueueIndex": f.start,
 				"queueData": all}))
 		})
 	})

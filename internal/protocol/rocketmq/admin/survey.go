@@ -26,25 +26,9 @@ func (s Survey) Everywhere() bool { return true }
 // Clients are told by their sockets.
 func (s Survey) Clients(context.Context) ([]monitor.Client, error) { return nil, nil }
 
-// current waits until all is known that was acknowledged before.
-func (s Survey) current(ctx context.Context) error {
-	told := make(chan error, 1)
-	s.host.Current(func(err error) { told <- err })
-	return awaits(ctx, told)
-}
-
-func awaits(ctx context.Context, told <-chan error) error {
-	select {
-	case err := <-told:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
 // Groups gives those of the cluster.
 func (s Survey) Groups(ctx context.Context) ([]monitor.Group, error) {
-	_ = s.current(ctx) // else what this node knew last
+	_ = wait(ctx, s.host.Current) // else what this node knew last
 	return s.KnownGroups(), nil
 }
 
@@ -148,9 +132,7 @@ func (s Survey) SetOffsets(ctx context.Context, name string, at []monitor.Progre
 		ps = append(ps, Place{q, *at[i].Offset})
 		told[q.Topic] = append(told[q.Topic], ends{queue: q, at: *at[i].Offset})
 	}
-	done := make(chan error, 1)
-	s.host.Seek(name, ps, func(err error) { done <- err })
-	if err := awaits(ctx, done); err != nil {
+	if err := wait(ctx, func(done func(error)) { s.host.Seek(name, ps, done) }); err != nil {
 		return err
 	}
 	for topic, es := range told {
@@ -170,15 +152,11 @@ func (s Survey) DeleteGroup(ctx context.Context, name string) error {
 	if n := len(s.host.Members(name)); n > 0 {
 		return fail(core.Conflict, fmt.Sprintf("the group has active members (%d); stop them first", n))
 	}
-	if err := s.current(ctx); err != nil {
+	if err := wait(ctx, s.host.Current); err != nil {
 		return err
 	}
-	done := make(chan error, 1)
-	s.host.Forget(name, func(err error) { done <- err })
-	if err := awaits(ctx, done); err != nil {
+	if err := wait(ctx, func(done func(error)) { s.host.Forget(name, done) }); err != nil {
 		return err
 	}
-	s.core.Cluster().Put([]core.Change{{Key: groupPrefix + url.PathEscape(name)}},
-		func(_ core.Revision, err error) { done <- err })
-	return awaits(ctx, done)
+	return s.putAndWait(ctx, core.Change{Key: groupPrefix + url.PathEscape(name)})
 }

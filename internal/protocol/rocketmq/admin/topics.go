@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -89,7 +90,7 @@ func (s *Service) create(c *remoting.Conn, a remoting.Ask, group string, ts []se
 	var next func(err error)
 	next = func(err error) {
 		if err != nil || len(ts) == 0 {
-			c.Locked(func(core.Now) { c.Outcome(a, err) })
+			c.Finish(a, err)
 			return
 		}
 		t := ts[0]
@@ -127,7 +128,7 @@ func (s *Service) deleteTopic(c *remoting.Conn, group string, _ core.Now) {
 	if s.view.Topic([]byte(name)) == nil && c.AfterSync() {
 		return
 	}
-	s.removeTopic(name, brokerName(c, group), func(err error) { c.Locked(func(core.Now) { c.Outcome(a, err) }) })
+	s.removeTopic(name, brokerName(c, group), func(err error) { c.Finish(a, err) })
 }
 
 func (s *Service) removeTopic(name, broker string, done func(error)) {
@@ -142,10 +143,7 @@ func (s *Service) removeTopic(name, broker string, done func(error)) {
 
 func (s *Service) configOf(t *topology.Topic, p *topology.Part) route.Topic {
 	b := route.Topic{Attributes: t.Doc.Attributes, Order: t.Doc.Order || s.host.Ordered(t.Name), Perm: p.Perm,
-		Read: p.Read, Filter: t.Doc.FilterType, Name: t.Name, SysFlag: t.Doc.SysFlag, Write: p.Write}
-	if b.Filter == "" {
-		b.Filter = "SINGLE_TAG"
-	}
+		Read: p.Read, Filter: cmp.Or(t.Doc.FilterType, "SINGLE_TAG"), Name: t.Name, SysFlag: t.Doc.SysFlag, Write: p.Write}
 	if b.Attributes == nil {
 		b.Attributes = map[string]string{}
 	}
@@ -179,9 +177,7 @@ func (s *Service) topicConfig(c *remoting.Conn, group string, _ core.Now) {
 		p = &topology.Part{PartDoc: topology.PartDoc{Read: n, Write: n, Perm: wire.PermRead | wire.PermWrite | wire.PermInherit}}
 	}
 	if p == nil {
-		if !c.AfterSync() {
-			c.Fail(wire.TopicNotExist, "No topic in this broker. topic: "+c.Cmd.Str("topic"))
-		}
+		c.FailAfterSync(wire.TopicNotExist, "No topic in this broker. topic: "+c.Cmd.Str("topic"))
 		return
 	}
 	c.Reply(s.configOf(t, p))

@@ -2,6 +2,7 @@ package filter
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"trine/internal/protocol/rocketmq/wire"
@@ -71,10 +72,5 @@ func (f *Filter) Matches(props []byte) bool {
 		return false
 	}
 	h := wire.TagHash(tags)
-	for _, want := range f.tags {
-		if h == want {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(f.tags, h)
 }

@@ -84,9 +84,7 @@ func (s *Service) clientInfo(c *remoting.Conn, broker string) {
 func (s *Service) groupInfo(c *remoting.Conn, broker string) {
 	g, name := s.o.Groups.Of(c.Cmd.Str("group")), c.Cmd.Str("liteTopic")
 	if g.LiteParent() == "" {
-		if !c.AfterSync() {
-			c.Fail(wire.InvalidParameter, "the group does not have the lite.bind.topic attribute")
-		}
+		c.FailAfterSync(wire.InvalidParameter, "the group does not have the lite.bind.topic attribute")
 		return
 	}
 	q := dispatch.Request{Client: dispatch.Client{Group: g.Name}, Rules: g.LiteRules(), Max: int(c.Cmd.Int("topK", topMax))}

@@ -115,9 +115,7 @@ func (s *Service) consumer(c *remoting.Conn) (*topology.Topic, *dispatch.Request
 	g, id := s.o.Groups.Of(c.Cmd.Str("consumerGroup")), c.Cmd.Str("clientId")
 	switch {
 	case g.LiteParent() != t.Name:
-		if !c.AfterSync() {
-			c.Fail(wire.InvalidParameter, fmt.Sprintf("group %.255s requires the attribute lite.bind.topic=%s", g.Name, t.Name))
-		}
+		c.FailAfterSync(wire.InvalidParameter, fmt.Sprintf("group %.255s requires the attribute lite.bind.topic=%s", g.Name, t.Name))
 	case id == "" || max(len(id), len(c.Cmd.Get("attemptId"))) > idMax:
 		c.Fail(wire.InvalidParameter, fmt.Sprintf("client ID must be 1 to %d bytes long, and attempt ID must be at most %[1]d bytes", idMax))
 	default:

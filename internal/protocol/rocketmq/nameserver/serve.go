@@ -71,8 +71,7 @@ func (s *Server) topicRoute(c *remoting.Conn, now core.Now) {
 		c.Fail(wire.TopicNotExist, "No live broker for the topic: "+topic)
 	default:
 		r.OrderConf = string(s.keys.Get(orders, topic))
-		c.Answer(wire.Success, "")
-		c.EndBody(wire.AppendRoute(nil, &r))
+		c.ReplyTo(c.Ask(), wire.AppendRoute(nil, &r))
 	}
 }
 
@@ -87,15 +86,13 @@ func (s *Server) brokers(c *remoting.Conn, now core.Now) (all []wire.RouteBroker
 
 // brokerCluster takes code 106.
 func (s *Server) brokerCluster(c *remoting.Conn, now core.Now) {
-	c.Answer(wire.Success, "")
-	c.EndBody(wire.AppendClusterInfo(nil, s.brokers(c, now)))
+	c.ReplyTo(c.Ask(), wire.AppendClusterInfo(nil, s.brokers(c, now)))
 }
 
 // TopicList answers with names, each once.
 func TopicList(c *remoting.Conn, names []string) {
 	slices.Sort(names)
-	c.Answer(wire.Success, "")
-	c.EndBody(wire.AppendTopicList(nil, slices.Compact(names)))
+	c.ReplyTo(c.Ask(), wire.AppendTopicList(nil, slices.Compact(names)))
 }
 
 // topics gives the topics of a cluster, or of all with "".
@@ -160,7 +157,7 @@ func key(c *remoting.Conn) (namespace, key string, ok bool) {
 func (s *Server) put(c *remoting.Conn, value []byte) {
 	if namespace, key, ok := key(c); ok {
 		a := c.Ask()
-		s.keys.Put(namespace, key, value, func(err error) { c.Locked(func(core.Now) { c.Outcome(a, err) }) })
+		s.keys.Put(namespace, key, value, func(err error) { c.Finish(a, err) })
 	}
 }
 
@@ -203,8 +200,7 @@ func (s *Server) listKV(c *remoting.Conn, _ core.Now) {
 	body := s.tableOf(namespace)
 	switch {
 	case body != nil:
-		c.Answer(wire.Success, "")
-		c.EndBody(body)
+		c.ReplyTo(c.Ask(), body)
 	case !c.AfterSync():
 		c.Fail(wire.QueryNotFound, "No config item, Namespace: "+namespace)
 	}
@@ -296,6 +292,5 @@ func (s *Server) conf(c *remoting.Conn, now core.Now) {
 	_, port, _ := net.SplitHostPort(dialled(c))
 	lines := []string{"listenPort=" + port}
 	s.with(now, func(t *route.Table) { lines = append(lines, t.Settings.Lines()...) })
-	c.Answer(wire.Success, "")
-	c.EndBody([]byte(strings.Join(lines, "\n") + "\n"))
+	c.ReplyTo(c.Ask(), []byte(strings.Join(lines, "\n")+"\n"))
 }

@@ -23,17 +23,13 @@ func (s *Service) settling(c *remoting.Conn, home string) (*topology.Queue, wire
 	topic, id := cmd.Str("topic"), cmd.Int("queueId", -1)
 	t := s.view.Topic([]byte(topic))
 	if t == nil {
-		if !c.AfterSync() {
-			c.Fail(wire.TopicNotExist, fmt.Sprintf("topic[%s] not exist, apply first please!", topic))
-		}
+		c.FailAfterSync(wire.TopicNotExist, fmt.Sprintf("topic[%s] not exist, apply first please!", topic))
 		return nil, r
 	}
 	part := partOf(t, string(r.Broker), home)
 	if part == nil || id < 0 || id >= int64(len(part.Queues)) || part.Queues[id].Stream.Load() == nil {
-		if !c.AfterSync() {
-			c.Fail(wire.MessageIllegal, fmt.Sprintf("queueId[%d] is illegal, topic:[%s] at %s consumer:[%s]", id,
-				topic, r.Broker, c.W.Info().Remote))
-		}
+		c.FailAfterSync(wire.MessageIllegal, fmt.Sprintf("queueId[%d] is illegal, topic:[%s] at %s consumer:[%s]", id,
+			topic, r.Broker, c.W.Info().Remote))
 		return nil, r
 	}
 	if part.Queues[id].ReadOnly() { // the link would overwrite the acknowledgment
@@ -84,9 +80,7 @@ func (s *Service) ack(c *remoting.Conn, home string, _ core.Now) {
 	offset, k := core.Offset(c.Cmd.Int("offset", -1)), s.key(c.Cmd.Str("consumerGroup"), q)
 	s.within(c, k, offset, func(a remoting.Ask) {
 		hs := []ledger.Held{{Offset: offset, At: core.Stamp(r.PopMs)}}
-		s.clerk.Write(s.settled(k, hs, r.Revive), func(err error) {
-			c.Locked(func(core.Now) { c.Outcome(a, err) })
-		})
+		s.clerk.Write(s.settled(k, hs, r.Revive), func(err error) { c.Finish(a, err) })
 	})
 }
 
@@ -170,9 +164,7 @@ func (s *Service) ackBatch(c *remoting.Conn, home string, _ core.Now) {
 		return
 	}
 	a := c.Ask()
-	s.clerk.Write(entries, func(err error) {
-		c.Locked(func(core.Now) { c.Outcome(a, err) })
-	})
+	s.clerk.Write(entries, func(err error) { c.Finish(a, err) })
 }
 
 // change takes code 200053: a message comes back at another time.

@@ -45,9 +45,7 @@ func (s *Service) setMode(c *remoting.Conn, _ string, _ core.Now) {
 		c.Fail(wire.NoPermission, "retry topic is not allowed to set mode")
 		return
 	case s.view.Topic([]byte(m.Topic)) == nil:
-		if !c.AfterSync() {
-			c.Fail(wire.TopicNotExist, "topic["+m.Topic+"] not exist")
-		}
+		c.FailAfterSync(wire.TopicNotExist, "topic["+m.Topic+"] not exist")
 		return
 	case m.Group == "":
 		c.Fail(wire.GroupNotExist, "subscription group does not exist")
@@ -55,9 +53,7 @@ func (s *Service) setMode(c *remoting.Conn, _ string, _ core.Now) {
 	}
 	a := c.Ask()
 	put := core.Change{Key: modeKey(m.Group, m.Topic), Value: wire.Encode(&m)}
-	s.core.Cluster().Put([]core.Change{put}, func(_ core.Revision, err error) {
-		c.Locked(func(core.Now) { c.Outcome(a, err) })
-	})
+	s.core.Cluster().Put([]core.Change{put}, func(_ core.Revision, err error) { c.Finish(a, err) })
 }
 
 // place is one queue in an assignment; ID -1: all that the broker name has.

@@ -87,9 +87,7 @@ func (s *Service) request(c *remoting.Conn, home string, kind purpose) *pop {
 		most: int(cmd.Int("maxMsgNums", mostMax)), attempt: cmd.Str("attemptId")}
 	t := s.view.Topic([]byte(p.topic))
 	if t == nil {
-		if !c.AfterSync() {
-			c.Fail(wire.TopicNotExist, fmt.Sprintf("topic[%s] not exist, apply first please!", p.topic))
-		}
+		c.FailAfterSync(wire.TopicNotExist, fmt.Sprintf("topic[%s] not exist, apply first please!", p.topic))
 		return nil
 	}
 	part, everywhere := partOf(t, cmd.Str("bname"), home), cmd.Bool(Everywhere) && p.queue < 0
@@ -97,9 +95,7 @@ func (s *Service) request(c *remoting.Conn, home string, kind purpose) *pop {
 		part = t.Parts[0]
 	}
 	if part == nil {
-		if !c.AfterSync() {
-			c.Fail(wire.TopicNotExist, fmt.Sprintf("topic %s has no queues on broker %s", p.topic, home))
-		}
+		c.FailAfterSync(wire.TopicNotExist, fmt.Sprintf("topic %s has no queues on broker %s", p.topic, home))
 		return nil
 	}
 	consumes, _ := s.host.Group(p.group)

@@ -68,13 +68,24 @@ func (c *Conn) EndBody(body []byte) {
 }
 
 // Reply answers the present request with a body of JSON.
-func (c *Conn) Reply(body any) {
-	c.Answer(wire.Success, "")
-	c.EndBody(wire.Encode(body))
+func (c *Conn) Reply(body any) { c.ReplyTo(c.Ask(), wire.Encode(body)) }
+
+// ReplyTo answers a request with success and an encoded body.
+func (c *Conn) ReplyTo(a Ask, body []byte) {
+	c.AnswerTo(a, wire.Success, "")
+	c.EndBody(body)
 }
 
 // Fail answers the present request with a code and its reason.
 func (c *Conn) Fail(code int, remark string) { c.FailTo(c.Ask(), code, remark) }
+
+// FailAfterSync fails a request that names something unknown to this node. The first time, it instead serves the
+// request again once the node's metadata is current.
+func (c *Conn) FailAfterSync(code int, remark string) {
+	if !c.AfterSync() {
+		c.Fail(code, remark)
+	}
+}
 
 // FailTo answers a with a code and its reason.
 func (c *Conn) FailTo(a Ask, code int, remark string) {
@@ -110,6 +121,9 @@ func (c *Conn) Outcome(a Ask, err error) {
 	}
 	c.FailTo(a, CodeOf(err), err.Error())
 }
+
+// Finish is like Outcome, for callers that do not hold the connection's lock.
+func (c *Conn) Finish(a Ask, err error) { c.Locked(func(core.Now) { c.Outcome(a, err) }) }
 
 // CodeOf gives the code of an error that is no send's.
 func CodeOf(err error) int {

@@ -2,7 +2,6 @@ package topology
 
 import (
 	"encoding/json"
-	"slices"
 
 	"trine/internal/core"
 	"trine/internal/front"
@@ -12,7 +11,7 @@ import (
 // mode specifies: those that are being converted, and those that are not, such as topics restored from a backup.
 func (v *View) TopicsInOtherMode(g *Group) (converting, unconverted []string) {
 	policy := g.Policy()
-	for _, name := range slices.Sorted(slices.Values(v.Topics())) {
+	for _, name := range v.Topics() {
 		t := v.Topic([]byte(name))
 		if t == nil || name == TimerTopic || t.Part(g.Name) == nil {
 			continue

@@ -296,13 +296,7 @@ func (v *View) alterSettings(group string, now core.Stamp, alter func(d *setting
 	v.core.Cluster().Put([]core.Change{{Key: key, Value: after, Expect: expect}}, func(_ core.Revision, err error) {
 		switch {
 		case core.KindOf(err) == core.Conflict:
-			v.core.Cluster().Sync(func(err error) {
-				if err != nil {
-					done(err)
-					return
-				}
-				v.alterSettings(group, now, alter, done)
-			})
+			v.retryAfterSync(func() { v.alterSettings(group, now, alter, done) }, done)
 		case err != nil:
 			done(err)
 		default:

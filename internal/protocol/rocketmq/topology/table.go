@@ -299,12 +299,7 @@ func (v *View) Queue(number uint32) *Queue {
 func (v *View) Topics() []string {
 	v.mu.RLock()
 	defer v.mu.RUnlock()
-	names := make([]string, 0, len(v.topics))
-	for n := range v.topics {
-		names = append(names, n)
-	}
-	sort.Strings(names)
-	return names
+	return slices.Sorted(maps.Keys(v.topics))
 }
 
 // Groups gives all broker groups, in order of their names: one for every node

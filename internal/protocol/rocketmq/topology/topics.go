@@ -171,13 +171,7 @@ func (v *View) putTopic(c *Change) {
 			return
 		}
 		c.tries++ // another node was faster: see what it made
-		v.core.Cluster().Sync(func(err error) {
-			if err != nil {
-				v.changed(c, err)
-				return
-			}
-			v.putTopic(c)
-		})
+		v.retryAfterSync(func() { v.putTopic(c) }, func(err error) { v.changed(c, err) })
 	})
 }
 
@@ -245,12 +239,7 @@ func (v *View) apply(d *TopicDoc, c *Change, w Wish, next *uint32) ([]core.Chang
 	}
 	if p == nil {
 		d.Parts = append(d.Parts, PartDoc{Group: w.Group})
-		slices.SortFunc(d.Parts, func(a, b PartDoc) int {
-			if a.Group < b.Group {
-				return -1
-			}
-			return 1
-		})
+		slices.SortFunc(d.Parts, func(a, b PartDoc) int { return strings.Compare(a.Group, b.Group) })
 		p = d.Part(w.Group)
 	}
 	p.Read, p.Write, p.Perm = w.Read, w.Write, w.Perm
@@ -296,15 +285,9 @@ func (v *View) Everywhere(read, write, perm int) []Wish {
 // writable says whether a group's master lives, or somebody who may take its place.
 func (g *Group) writable(nodes []core.NodeInfo) bool {
 	at := g.Places(nodes)
-	if at == nil {
-		return true
-	}
-	for _, n := range nodes {
-		if n.Alive && (n.Node == at[0] || g.Elects() && slices.Contains(at, n.Node)) {
-			return true
-		}
-	}
-	return false
+	return at == nil || slices.ContainsFunc(nodes, func(n core.NodeInfo) bool {
+		return n.Alive && (n.Node == at[0] || g.Elects() && slices.Contains(at, n.Node))
+	})
 }
 
 // SetGroup makes a broker group or changes how it keeps its queues: those that are
@@ -464,15 +447,21 @@ func (v *View) RemovePart(name, group string, done func(error)) {
 	}
 	v.core.Cluster().Put(append(puts, put), func(_ core.Revision, err error) {
 		if core.KindOf(err) == core.Conflict {
-			v.core.Cluster().Sync(func(err error) {
-				if err != nil {
-					done(err)
-					return
-				}
-				v.RemovePart(name, group, done)
-			})
+			v.retryAfterSync(func() { v.RemovePart(name, group, done) }, done)
 			return
 		}
 		done(err)
+	})
+}
+
+// retryAfterSync calls retry once this node has the change with which a Put conflicted. It calls failed instead if the
+// node cannot catch up.
+func (v *View) retryAfterSync(retry func(), failed func(error)) {
+	v.core.Cluster().Sync(func(err error) {
+		if err != nil {
+			failed(err)
+			return
+		}
+		retry()
 	})
 }

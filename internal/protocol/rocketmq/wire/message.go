@@ -15,8 +15,6 @@ const (
 // Bounds of what a message may be.
 const (
 	TopicBytesMax = 127       // as created by users; retry topics are longer
-	GroupBytesMax = 120       //
-	BodyBytesMax  = 4 << 20   //
 	PropsBytesMax = 1<<15 - 1 // two signed bytes
 )
 
