@@ -131,30 +131,21 @@ func (c *commands) addRules(w io.Writer, s *acls.Selector, asJSON bool) error {
 
 func (c *commands) listRules() *cobra.Command {
 	s := &acls.Selector{}
-	var asJSON bool
 	cmd := &cobra.Command{
 		Use:     "list [USER...]",
 		Aliases: []string{"ls"},
 		Short:   "List access rules",
 		Long: "List all access rules, or those that apply to the given users and resources. The list includes the rules\n" +
 			"for everyone, and the rules whose prefix or wildcard matches a given name.",
-		Example: "  trine acl list\n  trine acl list app\n  trine acl list --topic orders --effect deny",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			s.Users = args
-			rules, err := c.effectiveRules(s)
-			if err != nil {
-				return err
-			}
-			if asJSON {
-				return term.JSON(cmd.OutOrStdout(), rules)
-			}
-			return printRules(cmd.OutOrStdout(), rules)
-		},
+		Example:           "  trine acl list\n  trine acl list app\n  trine acl list --topic orders --effect deny",
 		ValidArgsFunction: c.complete("users", 100),
 	}
 	filterFlags(cmd, s)
-	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
-	return cmd
+	fetch := func(args []string) ([]auth.ACL, error) {
+		s.Users = args
+		return c.effectiveRules(s)
+	}
+	return term.Show(cmd, fetch, printRules)
 }
 
 func (c *commands) effectiveRules(s *acls.Selector) ([]auth.ACL, error) {

@@ -23,7 +23,6 @@ func (c *commands) setPermission(user, vhost string, p permission) error {
 }
 
 func (c *commands) permissions() *cobra.Command {
-	var asJSON bool
 	cmd := &cobra.Command{
 		Use:     "permissions [NAME]",
 		Aliases: []string{"list-permissions"},
@@ -35,36 +34,30 @@ func (c *commands) permissions() *cobra.Command {
 			"  READ       consume; bind (checked on the source exchange)\n\n" +
 			"Access rules apply to Kafka and RocketMQ clients. --json prints only the AMQP permissions; for the access\n" +
 			"rules, use trine acl list --json.",
-		Example: "  trine user permissions shop",
-		Args:    cobra.MaximumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			path := remote.Rabbit("permissions")
-			if len(args) == 1 {
-				if _, err := c.there(args[0]); err != nil {
-					return err
-				}
-				path = remote.Rabbit("users", args[0], "permissions")
-			}
-			all := []permission{}
-			if err := c.Call(http.MethodGet, path, nil, nil, &all); err != nil {
-				return err
-			}
-			if asJSON {
-				return term.JSON(cmd.OutOrStdout(), all)
-			}
-			t := term.NewTable(cmd.OutOrStdout(), "USER", "VIRTUAL HOST", "CONFIGURE", "WRITE", "READ")
-			for _, p := range all {
-				t.Row(p.User, p.VHost, p.Configure, p.Write, p.Read)
-			}
-			if err := t.End("No permissions."); err != nil {
-				return err
-			}
-			return c.showRulesOf(cmd.OutOrStdout(), args)
-		},
+		Example:           "  trine user permissions shop",
+		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: c.complete("users", 1),
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
-	return cmd
+	fetch := func(args []string) ([]permission, error) {
+		path := remote.Rabbit("permissions")
+		if len(args) == 1 {
+			if _, err := c.there(args[0]); err != nil {
+				return nil, err
+			}
+			path = remote.Rabbit("users", args[0], "permissions")
+		}
+		return remote.List[permission](&c.Client, path)
+	}
+	return term.Show(cmd, fetch, func(w io.Writer, all []permission) error {
+		t := term.NewTable(w, "USER", "VIRTUAL HOST", "CONFIGURE", "WRITE", "READ")
+		for _, p := range all {
+			t.Row(p.User, p.VHost, p.Configure, p.Write, p.Read)
+		}
+		if err := t.End("No permissions."); err != nil {
+			return err
+		}
+		return c.showRulesOf(w, cmd.Flags().Args())
+	})
 }
 
 // showRulesOf prints the access rules of some users, or of all, if there are any.

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"net/http"
 	"slices"
@@ -54,7 +55,6 @@ type policy struct {
 }
 
 func (c *policies) list() *cobra.Command {
-	var asJSON bool
 	cmd := &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
@@ -62,27 +62,19 @@ func (c *policies) list() *cobra.Command {
 		Long:    "List policies. If several policies match a queue or exchange, the one with the highest priority applies.",
 		Example: "  trine policy list --vhost shop",
 		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			all := []policy{}
-			if err := c.Call(http.MethodGet, c.path(), nil, nil, &all); err != nil {
-				return err
-			}
-			if asJSON {
-				return term.JSON(cmd.OutOrStdout(), all)
-			}
-			t := term.NewTable(cmd.OutOrStdout(), "NAME", "PATTERN", "APPLIES TO", "PRIORITY", "DEFINITION")
-			for _, p := range all {
-				var says []string
-				for _, key := range slices.Sorted(maps.Keys(p.Definition)) {
-					says = append(says, key+"="+term.Value(p.Definition[key]))
-				}
-				t.Row(p.Name, p.Pattern, p.ApplyTo, p.Priority, strings.Join(says, " "))
-			}
-			return t.End("No policies.")
-		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
-	return cmd
+	fetch := func([]string) ([]policy, error) { return remote.List[policy](&c.Client, c.path()) }
+	return term.Show(cmd, fetch, func(w io.Writer, all []policy) error {
+		t := term.NewTable(w, "NAME", "PATTERN", "APPLIES TO", "PRIORITY", "DEFINITION")
+		for _, p := range all {
+			var says []string
+			for _, key := range slices.Sorted(maps.Keys(p.Definition)) {
+				says = append(says, key+"="+term.Value(p.Definition[key]))
+			}
+			t.Row(p.Name, p.Pattern, p.ApplyTo, p.Priority, strings.Join(says, " "))
+		}
+		return t.End("No policies.")
+	})
 }
 
 func (c *policies) set() *cobra.Command {

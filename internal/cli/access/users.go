@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
 
@@ -71,38 +72,29 @@ type permission struct {
 }
 
 func (c *commands) listUsers() *cobra.Command {
-	var asJSON bool
 	cmd := &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
 		Short:   "List users with their tags and virtual hosts",
 		Example: "  trine user list",
 		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			all := []user{}
-			if err := c.Call(http.MethodGet, remote.Rabbit("users"), nil, nil, &all); err != nil {
-				return err
-			}
-			if asJSON {
-				return term.JSON(cmd.OutOrStdout(), all)
-			}
-			var may []permission
-			if err := c.Call(http.MethodGet, remote.Rabbit("permissions"), nil, nil, &may); err != nil {
-				return err
-			}
-			hosts := map[string][]string{}
-			for _, p := range may {
-				hosts[p.User] = append(hosts[p.User], p.VHost)
-			}
-			t := term.NewTable(cmd.OutOrStdout(), "USER", "TAGS", "VIRTUAL HOSTS")
-			for _, u := range all {
-				t.Row(u.Name, strings.Join(u.Tags, ", "), strings.Join(hosts[u.Name], ", "))
-			}
-			return t.End("No users.")
-		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
-	return cmd
+	fetch := func([]string) ([]user, error) { return remote.List[user](&c.Client, remote.Rabbit("users")) }
+	return term.Show(cmd, fetch, func(w io.Writer, all []user) error {
+		var may []permission
+		if err := c.Call(http.MethodGet, remote.Rabbit("permissions"), nil, nil, &may); err != nil {
+			return err
+		}
+		hosts := map[string][]string{}
+		for _, p := range may {
+			hosts[p.User] = append(hosts[p.User], p.VHost)
+		}
+		t := term.NewTable(w, "USER", "TAGS", "VIRTUAL HOSTS")
+		for _, u := range all {
+			t.Row(u.Name, strings.Join(u.Tags, ", "), strings.Join(hosts[u.Name], ", "))
+		}
+		return t.End("No users.")
+	})
 }
 
 const tagsHelp = "tags that grant access to the HTTP API and the console: administrator, monitoring, policymaker or management"

@@ -3,6 +3,7 @@ package brokers
 import (
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"slices"
@@ -83,7 +84,6 @@ func warn(brokers []httpapi.Broker) {
 }
 
 func (c *commands) list() *cobra.Command {
-	var asJSON bool
 	cmd := &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
@@ -95,24 +95,16 @@ func (c *commands) list() *cobra.Command {
 			"  WRITABLE  whether new topics get queues on this broker",
 		Example: "  trine broker list",
 		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			all, err := c.find()
-			if err != nil {
-				return err
-			}
-			if asJSON {
-				return term.JSON(cmd.OutOrStdout(), all)
-			}
-			t := term.NewTable(cmd.OutOrStdout(), "NAME", "MODE", "REPLICAS", "FLUSH", "FAILOVER", "NODES", "WRITABLE")
-			for _, b := range all {
-				t.Row(b.Name, string(b.Mode), b.Replicas, yesNo(b.Flush), yesNo(b.Failover), nodes(&b), yesNo(b.Writable))
-			}
-			defer warn(all)
-			return t.End("No RocketMQ brokers.")
-		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
-	return cmd
+	fetch := func([]string) ([]httpapi.Broker, error) { return c.find() }
+	return term.Show(cmd, fetch, func(w io.Writer, all []httpapi.Broker) error {
+		t := term.NewTable(w, "NAME", "MODE", "REPLICAS", "FLUSH", "FAILOVER", "NODES", "WRITABLE")
+		for _, b := range all {
+			t.Row(b.Name, string(b.Mode), b.Replicas, yesNo(b.Flush), yesNo(b.Failover), nodes(&b), yesNo(b.Writable))
+		}
+		defer warn(all)
+		return t.End("No RocketMQ brokers.")
+	})
 }
 
 func (c *commands) describe() *cobra.Command {

@@ -2,6 +2,7 @@ package clients
 
 import (
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"slices"
@@ -31,7 +32,6 @@ func Client() *cobra.Command {
 }
 
 func (c *commands) list() *cobra.Command {
-	var asJSON bool
 	var protocol, sort string
 	cmd := &cobra.Command{
 		Use:     "list [FILTER]",
@@ -45,45 +45,39 @@ func (c *commands) list() *cobra.Command {
 			"  STATE      \"blocked\" means that the client is throttled because it publishes faster than messages are stored",
 		Example: "  trine client list --protocol amqp --sort unacked",
 		Args:    cobra.MaximumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			q := url.Values{"sort": {remote.Sort(sort, "name", "user", "protocol", "software", "group", "node")}}
-			if protocol != "" {
-				if !slices.Contains(protocols(), protocol) {
-					return fmt.Errorf("unknown protocol %q (use %s)", protocol, interop.Words(protocols(), "or"))
-				}
-				q.Set("protocol", protocol)
-			}
-			if len(args) > 0 {
-				q.Set("name", args[0])
-			}
-			all, err := remote.All[monitor.Client](&c.Client, "clients", q)
-			if err != nil {
-				return err
-			}
-			if asJSON {
-				return term.JSON(cmd.OutOrStdout(), all)
-			}
-			t := term.NewTable(cmd.OutOrStdout(), "PROTOCOL", "ADDRESS", "NODE", "USER", "NAME", "SOFTWARE", "GROUP", "AGE", "IN",
-				"OUT", "UNACKED", "STATE")
-			for i := range all {
-				one := &all[i]
-				state := one.State
-				if one.Blocked {
-					state = "blocked"
-				}
-				t.Row(one.FullProtocol(), one.Address, one.Node, one.User, one.Name, one.Software, one.Group, since(one.Since),
-					term.Rate(one.In), term.Rate(one.Out), term.Known(one.Unacked), state)
-			}
-			if protocol != "" || len(args) > 0 {
-				return t.End("No clients match the filter.")
-			}
-			return t.End("No clients are connected.")
-		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	cmd.Flags().StringVar(&protocol, "protocol", "", "filter by protocol: "+interop.Words(protocols(), "or"))
 	cmd.Flags().StringVar(&sort, "sort", "name", "sort field: name, user, protocol, software, group, node (ascending) or in, out, unacked, since (descending)")
-	return cmd
+	fetch := func(args []string) ([]monitor.Client, error) {
+		q := url.Values{"sort": {remote.Sort(sort, "name", "user", "protocol", "software", "group", "node")}}
+		if protocol != "" {
+			if !slices.Contains(protocols(), protocol) {
+				return nil, fmt.Errorf("unknown protocol %q (use %s)", protocol, interop.Words(protocols(), "or"))
+			}
+			q.Set("protocol", protocol)
+		}
+		if len(args) > 0 {
+			q.Set("name", args[0])
+		}
+		return remote.All[monitor.Client](&c.Client, "clients", q)
+	}
+	return term.Show(cmd, fetch, func(w io.Writer, all []monitor.Client) error {
+		t := term.NewTable(w, "PROTOCOL", "ADDRESS", "NODE", "USER", "NAME", "SOFTWARE", "GROUP", "AGE", "IN",
+			"OUT", "UNACKED", "STATE")
+		for i := range all {
+			one := &all[i]
+			state := one.State
+			if one.Blocked {
+				state = "blocked"
+			}
+			t.Row(one.FullProtocol(), one.Address, one.Node, one.User, one.Name, one.Software, one.Group, since(one.Since),
+				term.Rate(one.In), term.Rate(one.Out), term.Known(one.Unacked), state)
+		}
+		if protocol != "" || cmd.Flags().NArg() > 0 {
+			return t.End("No clients match the filter.")
+		}
+		return t.End("No clients are connected.")
+	})
 }
 
 // protocols returns the values of --protocol. A protocol without a variant includes all its variants.

@@ -3,6 +3,7 @@ package contexts
 import (
 	"cmp"
 	"fmt"
+	"io"
 	"os"
 	"strings"
 
@@ -92,47 +93,43 @@ func describe(f *remote.Contexts, name string) (description, error) {
 }
 
 func listCommand() *cobra.Command {
-	var asJSON bool
 	cmd := &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
 		Short:   "List contexts",
 		Example: "  trine context list",
 		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			f, err := remote.LoadContexts()
-			if err != nil {
-				return err
-			}
-			if _, err := f.Get(f.Active()); err != nil {
-				term.Warn("the current %v", err)
-			}
-			var all []description
-			for _, name := range f.Names() {
-				d, _ := describe(f, name) // it exists
-				all = append(all, d)
-			}
-			if asJSON {
-				return term.JSON(cmd.OutOrStdout(), all)
-			}
-			t := term.NewTable(cmd.OutOrStdout(), "CURRENT", "NAME", "ADDRESSES", "LOGIN")
-			for _, d := range all {
-				mark := " "
-				if d.Current {
-					mark = "*"
-				}
-				t.Row(mark, d.Name, strings.Join(d.HTTP, ","), d.Login)
-			}
-			defer warnAboutVariables()
-			return t.End("")
-		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
-	return cmd
+	fetch := func([]string) ([]description, error) {
+		f, err := remote.LoadContexts()
+		if err != nil {
+			return nil, err
+		}
+		if _, err := f.Get(f.Active()); err != nil {
+			term.Warn("the current %v", err)
+		}
+		var all []description
+		for _, name := range f.Names() {
+			d, _ := describe(f, name) // it exists
+			all = append(all, d)
+		}
+		return all, nil
+	}
+	return term.Show(cmd, fetch, func(w io.Writer, all []description) error {
+		t := term.NewTable(w, "CURRENT", "NAME", "ADDRESSES", "LOGIN")
+		for _, d := range all {
+			mark := " "
+			if d.Current {
+				mark = "*"
+			}
+			t.Row(mark, d.Name, strings.Join(d.HTTP, ","), d.Login)
+		}
+		defer warnAboutVariables()
+		return t.End("")
+	})
 }
 
 func showCommand() *cobra.Command {
-	var asJSON bool
 	cmd := &cobra.Command{
 		Use:               "show [NAME]",
 		Aliases:           []string{"describe", "current"},
@@ -140,35 +137,29 @@ func showCommand() *cobra.Command {
 		Example:           "  trine context show         # the current context\n  trine context show prod",
 		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: remote.CompleteContexts,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			f, err := remote.LoadContexts()
-			if err != nil {
-				return err
-			}
-			d, err := describe(f, append(args, f.Active())[0])
-			if err != nil {
-				return err
-			}
-			if asJSON {
-				return term.JSON(cmd.OutOrStdout(), d)
-			}
-			path := "built in"
-			if d.Name != remote.LocalContext {
-				path, _ = remote.ContextsPath() // the context was read from it
-			}
-			t := term.NewTable(cmd.OutOrStdout())
-			for _, row := range [][2]string{{"Name:", d.Name}, {"Addresses:", strings.Join(d.HTTP, ",")}, {"CA:", d.CA},
-				{"Certificate:", d.Cert}, {"Key:", d.Key}, {"Login:", cmp.Or(d.Login, "not set (the default is guest)")},
-				{"Token URL:", d.TokenURL}, {"Scope:", d.Scope}, {"Token parameters:", strings.Join(d.TokenParams, ", ")}, {"Source:", path}} {
-				if row[1] != "" {
-					t.Row(row[0], row[1])
-				}
-			}
-			return t.End("")
-		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
-	return cmd
+	fetch := func(args []string) (description, error) {
+		f, err := remote.LoadContexts()
+		if err != nil {
+			return description{}, err
+		}
+		return describe(f, append(args, f.Active())[0])
+	}
+	return term.Show(cmd, fetch, func(w io.Writer, d description) error {
+		path := "built in"
+		if d.Name != remote.LocalContext {
+			path, _ = remote.ContextsPath() // the context was read from it
+		}
+		t := term.NewTable(w)
+		for _, row := range [][2]string{{"Name:", d.Name}, {"Addresses:", strings.Join(d.HTTP, ",")}, {"CA:", d.CA},
+			{"Certificate:", d.Cert}, {"Key:", d.Key}, {"Login:", cmp.Or(d.Login, "not set (the default is guest)")},
+			{"Token URL:", d.TokenURL}, {"Scope:", d.Scope}, {"Token parameters:", strings.Join(d.TokenParams, ", ")}, {"Source:", path}} {
+			if row[1] != "" {
+				t.Row(row[0], row[1])
+			}
+		}
+		return t.End("")
+	})
 }
 
 func deleteCommand() *cobra.Command {

@@ -3,6 +3,7 @@ package federation
 import (
 	"cmp"
 	"fmt"
+	"io"
 	"net/http"
 	"slices"
 
@@ -41,41 +42,30 @@ type link map[string]any
 func (l link) text(field string) string { s, _ := l[field].(string); return s }
 
 func (c *commands) fetchLinks() ([]link, error) {
-	links := []link{}
-	err := c.Call(http.MethodGet, remote.Rabbit("federation-links", c.vhost), nil, nil, &links)
-	return links, err
+	return remote.List[link](&c.Client, remote.Rabbit("federation-links", c.vhost))
 }
 
 func (c *commands) links() *cobra.Command {
-	var asJSON bool
 	cmd := &cobra.Command{
 		Use:     "links",
 		Aliases: []string{"status"},
 		Short:   "List federation links and their status",
 		Example: "  trine federation links --vhost shop",
 		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			links, err := c.fetchLinks()
-			if err != nil {
-				return err
-			}
-			if asJSON {
-				return term.JSON(cmd.OutOrStdout(), links)
-			}
-			if len(links) == 0 {
-				fmt.Fprintf(cmd.OutOrStdout(), "No federation links in virtual host %q. %s\n", c.vhost, c.adviceWithoutLinks())
-				return nil
-			}
-			t := term.NewTable(cmd.OutOrStdout(), "ID", "TYPE", "NAME", "UPSTREAM", "NODE", "STATUS", "ERROR")
-			for _, l := range links {
-				t.Row(l.text("id"), l.text("type"), cmp.Or(l.text("exchange"), l.text("queue")), l.text("upstream"),
-					l.text("node"), l.text("status"), l.text("error"))
-			}
-			return t.End("")
-		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
-	return cmd
+	fetch := func([]string) ([]link, error) { return c.fetchLinks() }
+	return term.Show(cmd, fetch, func(w io.Writer, links []link) error {
+		if len(links) == 0 {
+			fmt.Fprintf(w, "No federation links in virtual host %q. %s\n", c.vhost, c.adviceWithoutLinks())
+			return nil
+		}
+		t := term.NewTable(w, "ID", "TYPE", "NAME", "UPSTREAM", "NODE", "STATUS", "ERROR")
+		for _, l := range links {
+			t.Row(l.text("id"), l.text("type"), cmp.Or(l.text("exchange"), l.text("queue")), l.text("upstream"),
+				l.text("node"), l.text("status"), l.text("error"))
+		}
+		return t.End("")
+	})
 }
 
 // adviceWithoutLinks names the other virtual hosts that have links, or else explains how to get a link.

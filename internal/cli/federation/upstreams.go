@@ -3,6 +3,7 @@ package federation
 import (
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"net/http"
 	"slices"
@@ -32,7 +33,6 @@ func component(isSet bool) (name, noun string) {
 }
 
 func (c *commands) upstreams() *cobra.Command {
-	var asJSON bool
 	cmd := &cobra.Command{
 		Use:     "upstreams",
 		Aliases: []string{"list", "ls"},
@@ -40,31 +40,29 @@ func (c *commands) upstreams() *cobra.Command {
 		Long:    "List upstreams and upstream sets. The URIs are shown without credentials.",
 		Example: "  trine federation upstreams --vhost shop",
 		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			all := []parameter{}
-			for _, name := range []string{federation.UpstreamComponent, federation.SetComponent} {
-				var found []parameter
-				if err := c.Call(http.MethodGet, remote.Rabbit("parameters", name, c.vhost), nil, nil, &found); err != nil {
-					return err
-				}
-				all = append(all, found...)
-			}
-			for _, p := range all {
-				removeCredentials(p.Value)
-			}
-			if asJSON {
-				return term.JSON(cmd.OutOrStdout(), all)
-			}
-			t := term.NewTable(cmd.OutOrStdout(), "NAME", "TYPE", "DEFINITION")
-			for _, p := range all {
-				_, noun := component(p.Component == federation.SetComponent)
-				t.Row(p.Name, noun, describe(p.Value))
-			}
-			return t.End("No upstreams.")
-		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
-	return cmd
+	fetch := func([]string) ([]parameter, error) {
+		all := []parameter{}
+		for _, name := range []string{federation.UpstreamComponent, federation.SetComponent} {
+			var found []parameter
+			if err := c.Call(http.MethodGet, remote.Rabbit("parameters", name, c.vhost), nil, nil, &found); err != nil {
+				return nil, err
+			}
+			all = append(all, found...)
+		}
+		for _, p := range all {
+			removeCredentials(p.Value)
+		}
+		return all, nil
+	}
+	return term.Show(cmd, fetch, func(w io.Writer, all []parameter) error {
+		t := term.NewTable(w, "NAME", "TYPE", "DEFINITION")
+		for _, p := range all {
+			_, noun := component(p.Component == federation.SetComponent)
+			t.Row(p.Name, noun, describe(p.Value))
+		}
+		return t.End("No upstreams.")
+	})
 }
 
 // removeCredentials edits the value of an upstream or an upstream set in place.

@@ -23,39 +23,35 @@ type description struct {
 }
 
 func (c *commands) describe() *cobra.Command {
-	var asJSON, allSettings bool
+	var allSettings bool
 	cmd := &cobra.Command{
-		Use:     "describe NAME",
-		Aliases: []string{"show"},
-		Short:   "Show a consumer group's members, offsets and lag, and why it lags",
-		Example: "  trine group describe billing",
-		Args:    exact("billing"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			g, err := c.one(args[0])
-			if err != nil {
-				return err
-			}
-			var d description
-			if err := c.Call(http.MethodGet, "group", about(g), nil, &d.Group); err != nil {
-				return err
-			}
-			if g.Protocol == rocketmq.Name {
-				var config httpapi.GroupDescription
-				if err := c.Call(http.MethodGet, rocketRoute, url.Values{"name": args}, nil, &config); err != nil {
-					term.Warn("failed to read the group's settings: %v", err)
-				}
-				d.Settings = config.Settings
-			}
-			if asJSON {
-				return term.JSON(cmd.OutOrStdout(), d)
-			}
-			return print(cmd.OutOrStdout(), &d, allSettings)
-		},
+		Use:               "describe NAME",
+		Aliases:           []string{"show"},
+		Short:             "Show a consumer group's members, offsets and lag, and why it lags",
+		Example:           "  trine group describe billing",
+		Args:              exact("billing"),
 		ValidArgsFunction: c.complete(),
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	cmd.Flags().BoolVar(&allSettings, "all-settings", false, "include all settings of a RocketMQ group that have their default value")
-	return cmd
+	fetch := func(args []string) (*description, error) {
+		g, err := c.one(args[0])
+		if err != nil {
+			return nil, err
+		}
+		var d description
+		if err := c.Call(http.MethodGet, "group", about(g), nil, &d.Group); err != nil {
+			return nil, err
+		}
+		if g.Protocol == rocketmq.Name {
+			var config httpapi.GroupDescription
+			if err := c.Call(http.MethodGet, rocketRoute, url.Values{"name": args}, nil, &config); err != nil {
+				term.Warn("failed to read the group's settings: %v", err)
+			}
+			d.Settings = config.Settings
+		}
+		return &d, nil
+	}
+	return term.Show(cmd, fetch, func(w io.Writer, d *description) error { return print(w, d, allSettings) })
 }
 
 func print(w io.Writer, g *description, allSettings bool) error {

@@ -2,6 +2,7 @@ package groups
 
 import (
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -85,7 +86,6 @@ func (c *commands) complete() cobra.CompletionFunc {
 func exact(example string) cobra.PositionalArgs { return term.OneArg("a group name", example) }
 
 func (c *commands) list() *cobra.Command {
-	var asJSON bool
 	var sort string
 	cmd := &cobra.Command{
 		Use:     "list [FILTER]",
@@ -98,25 +98,19 @@ func (c *commands) list() *cobra.Command {
 			"  TYPE     Kafka's group type: classic, consumer or share",
 		Example: "  trine group list\n  trine group list --sort name --json",
 		Args:    cobra.MaximumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			all, err := c.find(strings.Join(args, ""), remote.Sort(sort, "name", "protocol", "state"))
-			if err != nil {
-				return err
-			}
-			if asJSON {
-				return term.JSON(cmd.OutOrStdout(), all)
-			}
-			t := term.NewTable(cmd.OutOrStdout(), "PROTOCOL", "NAME", "STATE", "MEMBERS", "LAG", "GROWTH", "LAG AGE", "TYPE", "TOPICS")
-			for _, g := range all {
-				t.Row(g.Protocol, g.Name, stateOf(&g), g.MemberCount, term.Known(g.Lag), term.Known(g.Change), term.Age(g.LagMs),
-					g.Type, strings.Join(g.Topics, ", "))
-			}
-			return t.End("No groups.")
-		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	cmd.Flags().StringVar(&sort, "sort", "lag", "sort field: name, protocol, state (ascending) or lag, lag_ms, change, members (descending)")
-	return cmd
+	fetch := func(args []string) ([]monitor.Group, error) {
+		return c.find(strings.Join(args, ""), remote.Sort(sort, "name", "protocol", "state"))
+	}
+	return term.Show(cmd, fetch, func(w io.Writer, all []monitor.Group) error {
+		t := term.NewTable(w, "PROTOCOL", "NAME", "STATE", "MEMBERS", "LAG", "GROWTH", "LAG AGE", "TYPE", "TOPICS")
+		for _, g := range all {
+			t.Row(g.Protocol, g.Name, stateOf(&g), g.MemberCount, term.Known(g.Lag), term.Known(g.Change), term.Age(g.LagMs),
+				g.Type, strings.Join(g.Topics, ", "))
+		}
+		return t.End("No groups.")
+	})
 }
 
 // stateOf returns a group's state as the console shows it.

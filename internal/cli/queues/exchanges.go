@@ -2,6 +2,7 @@ package queues
 
 import (
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 
@@ -135,31 +136,24 @@ type binding struct {
 }
 
 func (c *commands) bindings() *cobra.Command {
-	var asJSON bool
 	cmd := &cobra.Command{
 		Use:     "bindings",
 		Short:   "List bindings",
 		Example: "  trine exchange bindings --vhost shop",
 		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			all := []binding{}
-			if err := c.Call(http.MethodGet, remote.Rabbit("bindings", c.vhost), nil, nil, &all); err != nil {
-				return err
-			}
-			if asJSON {
-				return term.JSON(cmd.OutOrStdout(), all)
-			}
-			t := term.NewTable(cmd.OutOrStdout(), "EXCHANGE", "ROUTING KEY", "DESTINATION TYPE", "DESTINATION")
-			for _, b := range all {
-				if b.Source != "" { // every queue is bound to the default exchange
-					t.Row(b.Source, b.Key, b.Kind, b.To)
-				}
-			}
-			return t.End("No bindings.")
-		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
-	return cmd
+	fetch := func([]string) ([]binding, error) {
+		return remote.List[binding](&c.Client, remote.Rabbit("bindings", c.vhost))
+	}
+	return term.Show(cmd, fetch, func(w io.Writer, all []binding) error {
+		t := term.NewTable(w, "EXCHANGE", "ROUTING KEY", "DESTINATION TYPE", "DESTINATION")
+		for _, b := range all {
+			if b.Source != "" { // every queue is bound to the default exchange
+				t.Row(b.Source, b.Key, b.Kind, b.To)
+			}
+		}
+		return t.End("No bindings.")
+	})
 }
 
 // bind returns `trine exchange bind`, or unbind.

@@ -10,6 +10,13 @@ import (
 	"trine/internal/cli/term"
 )
 
+// List returns a list that the node sends in one response.
+func List[T any](c *Client, path string) ([]T, error) {
+	all := []T{}
+	err := c.Call(http.MethodGet, path, nil, nil, &all)
+	return all, err
+}
+
 // All returns everything in a list that the node gives in pages.
 func All[T any](c *Client, path string, q url.Values) ([]T, error) {
 	all := []T{}

@@ -81,31 +81,23 @@ func (s status) end(prefix string) string {
 }
 
 func (c *commands) list() *cobra.Command {
-	var all, asJSON bool
+	var all bool
 	cmd := &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
 		Short:   "List shovels and their status",
 		Example: "  trine shovel list --all",
 		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			path := remote.Rabbit("shovels", c.vhost)
-			if all {
-				path = remote.Rabbit("shovels")
-			}
-			shovels := []status{}
-			if err := c.Call(http.MethodGet, path, nil, nil, &shovels); err != nil {
-				return err
-			}
-			if asJSON {
-				return term.JSON(cmd.OutOrStdout(), shovels)
-			}
-			return printList(cmd.OutOrStdout(), shovels)
-		},
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "list the shovels of all virtual hosts")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
-	return cmd
+	fetch := func([]string) ([]status, error) {
+		path := remote.Rabbit("shovels", c.vhost)
+		if all {
+			path = remote.Rabbit("shovels")
+		}
+		return remote.List[status](&c.Client, path)
+	}
+	return term.Show(cmd, fetch, printList)
 }
 
 func printList(w io.Writer, shovels []status) error {
@@ -125,29 +117,20 @@ func printList(w io.Writer, shovels []status) error {
 }
 
 func (c *commands) describe() *cobra.Command {
-	var asJSON bool
 	cmd := &cobra.Command{
-		Use:     "describe NAME",
-		Aliases: []string{"show"},
-		Short:   "Show a shovel's status and settings",
-		Long:    "Show a shovel's status and settings. URIs are shown without their credentials.",
-		Example: "  trine shovel describe orders",
-		Args:    term.OneArg("NAME", "orders"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			s, err := c.fetch(args[0])
-			if err != nil {
-				return c.explain(err, args[0])
-			}
-			if asJSON {
-				return term.JSON(cmd.OutOrStdout(), s)
-			}
-			printDetails(cmd.OutOrStdout(), s)
-			return nil
-		},
+		Use:               "describe NAME",
+		Aliases:           []string{"show"},
+		Short:             "Show a shovel's status and settings",
+		Long:              "Show a shovel's status and settings. URIs are shown without their credentials.",
+		Example:           "  trine shovel describe orders",
+		Args:              term.OneArg("NAME", "orders"),
 		ValidArgsFunction: c.completeName(),
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
-	return cmd
+	fetch := func(args []string) (status, error) {
+		s, err := c.fetch(args[0])
+		return s, c.explain(err, args[0])
+	}
+	return term.Show(cmd, fetch, printDetails)
 }
 
 // fetch returns a shovel's status, with its definition under the key "settings".
@@ -170,7 +153,7 @@ func (c *commands) fetch(name string) (status, error) {
 	return shovels[i], nil
 }
 
-func printDetails(w io.Writer, s status) {
+func printDetails(w io.Writer, s status) error {
 	line := func(label, value string) {
 		if value != "" {
 			fmt.Fprintf(w, "%-14s%s\n", label, term.Text(value))
@@ -195,6 +178,7 @@ func printDetails(w io.Writer, s status) {
 		line(label, key+"="+term.Value(settings[key]))
 		label = ""
 	}
+	return nil
 }
 
 // action completes a command that sends one request about a shovel, and prints result.

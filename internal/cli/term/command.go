@@ -34,6 +34,23 @@ func FlagAlias(cmd *cobra.Command, name, alias string) {
 	flag.Usage += " (alias: --" + alias + ")"
 }
 
+// Show completes a command that prints one result, and returns it. The command passes what fetch returns to print, or
+// writes it as JSON if the user specifies --json.
+func Show[T any](cmd *cobra.Command, fetch func(args []string) (T, error), print func(io.Writer, T) error) *cobra.Command {
+	asJSON := cmd.Flags().Bool("json", false, "output as JSON")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		result, err := fetch(args)
+		if err != nil {
+			return err
+		}
+		if *asJSON {
+			return JSON(cmd.OutOrStdout(), result)
+		}
+		return print(cmd.OutOrStdout(), result)
+	}
+	return cmd
+}
+
 // PrintJSON writes v to standard output as indented JSON.
 func PrintJSON(v any) error {
 	e := json.NewEncoder(Stdout)

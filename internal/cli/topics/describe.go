@@ -31,38 +31,36 @@ type config struct {
 var mainSettings = []string{"cleanup.policy", "min.insync.replicas", "retention.ms", "reserve.time"}
 
 func (c *commands) describe() *cobra.Command {
-	var asJSON, allSettings bool
+	var allSettings bool
 	cmd := &cobra.Command{
-		Use:     "describe NAME",
-		Aliases: []string{"show"},
-		Short:   "Show a topic's settings, partitions, replicas and consumer groups",
-		Example: "  trine topic describe clicks\n  trine topic describe clicks --all-settings",
-		Args:    exact("clicks"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			o, err := c.one(args[0])
-			if err != nil {
-				return err
-			}
-			var d description
-			if err := c.Call(http.MethodGet, "object", about(o), nil, &d.Detail); err != nil {
-				return err
-			}
-			if err := c.Call(http.MethodGet, routes[o.Protocol], url.Values{"name": args}, nil, &d.Config); err != nil {
-				term.Warn("failed to read the topic's settings: %v", err)
-			}
-			if asJSON {
-				return term.JSON(cmd.OutOrStdout(), d)
-			}
-			if d.Config != nil {
-				defer printWarnings(d.Config.Settings)
-			}
-			return print(cmd.OutOrStdout(), &d, allSettings)
-		},
+		Use:               "describe NAME",
+		Aliases:           []string{"show"},
+		Short:             "Show a topic's settings, partitions, replicas and consumer groups",
+		Example:           "  trine topic describe clicks\n  trine topic describe clicks --all-settings",
+		Args:              exact("clicks"),
 		ValidArgsFunction: c.complete(1),
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	cmd.Flags().BoolVar(&allSettings, "all-settings", false, "include all settings that have their default value")
-	return cmd
+	fetch := func(args []string) (*description, error) {
+		o, err := c.one(args[0])
+		if err != nil {
+			return nil, err
+		}
+		var d description
+		if err := c.Call(http.MethodGet, "object", about(o), nil, &d.Detail); err != nil {
+			return nil, err
+		}
+		if err := c.Call(http.MethodGet, routes[o.Protocol], url.Values{"name": args}, nil, &d.Config); err != nil {
+			term.Warn("failed to read the topic's settings: %v", err)
+		}
+		return &d, nil
+	}
+	return term.Show(cmd, fetch, func(w io.Writer, d *description) error {
+		if d.Config != nil {
+			defer printWarnings(d.Config.Settings)
+		}
+		return print(w, d, allSettings)
+	})
 }
 
 func print(w io.Writer, d *description, allSettings bool) error {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"os"
 	"strconv"
 	"strings"
@@ -99,14 +98,14 @@ func (c *commands) read() *cobra.Command {
 			if partition != -1 {
 				q.Set("partition", strconv.Itoa(partition))
 			}
+			var all monitor.Browsed
+			if err := c.Call(http.MethodGet, "messages", q, nil, &all); err != nil {
+				return err
+			}
 			if asJSON {
-				var all monitor.Browsed
-				if err := c.Call(http.MethodGet, "messages", q, nil, &all); err != nil {
-					return err
-				}
 				return term.JSON(cmd.OutOrStdout(), all)
 			}
-			return c.show(cmd.OutOrStdout(), o, q)
+			return printMessages(cmd.OutOrStdout(), o.Name, &all)
 		},
 		ValidArgsFunction: c.complete(1),
 	}
@@ -117,11 +116,7 @@ func (c *commands) read() *cobra.Command {
 	return cmd
 }
 
-func (c *commands) show(w io.Writer, o *monitor.Object, q url.Values) error {
-	var all monitor.Browsed
-	if err := c.Call(http.MethodGet, "messages", q, nil, &all); err != nil {
-		return err
-	}
+func printMessages(w io.Writer, topic string, all *monitor.Browsed) error {
 	for _, p := range all.Missing {
 		term.Warn("partition %d is unavailable; its messages are not shown", p)
 	}
@@ -147,5 +142,5 @@ func (c *commands) show(w io.Writer, o *monitor.Object, q url.Values) error {
 		}
 		t.Row(m.Partition, m.Offset, time.UnixMilli(m.At).Format(time.DateTime), key, body)
 	}
-	return t.End(fmt.Sprintf("No messages found in topic %q.", o.Name))
+	return t.End(fmt.Sprintf("No messages found in topic %q.", topic))
 }

@@ -3,6 +3,7 @@ package topics
 import (
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"strings"
@@ -88,7 +89,7 @@ func (c *commands) complete(most int) cobra.CompletionFunc {
 }
 
 func (c *commands) list() *cobra.Command {
-	var asJSON, internal bool
+	var internal bool
 	var sort string
 	cmd := &cobra.Command{
 		Use:     "list [FILTER]",
@@ -97,32 +98,26 @@ func (c *commands) list() *cobra.Command {
 		Long:    "List topics. FILTER selects topics whose name contains it.",
 		Example: "  trine topic list --sort bytes",
 		Args:    cobra.MaximumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			text := strings.Join(args, "")
-			all, err := c.find(text, remote.Sort(sort, "name", "protocol"), internal)
-			if err != nil {
-				return err
-			}
-			if asJSON {
-				return term.JSON(cmd.OutOrStdout(), all)
-			}
-			t := term.NewTable(cmd.OutOrStdout(), "PROTOCOL", "NAME", "PARTITIONS", "MESSAGES", "SIZE", "IN", "OUT", "GROUPS",
-				"STATE", "DURABILITY")
-			for _, o := range all {
-				stored, size := term.Known(o.Stored), term.Size(o.Bytes)
-				if o.Partial {
-					stored, size = fmt.Sprint(">=", stored), fmt.Sprint(">=", size)
-				}
-				t.Row(o.Protocol, o.Name, o.Partitions, stored, size, term.Known(o.In),
-					term.Known(o.Out), term.Known(o.Groups), o.Promise.Label(), o.Promise.Text)
-			}
-			return t.End("No topics.")
-		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	cmd.Flags().BoolVar(&internal, "internal", false, "include internal topics")
 	cmd.Flags().StringVar(&sort, "sort", "name", "sort field: name, protocol (ascending) or stored, bytes, in, out, groups (descending)")
-	return cmd
+	fetch := func(args []string) ([]monitor.Object, error) {
+		text := strings.Join(args, "")
+		return c.find(text, remote.Sort(sort, "name", "protocol"), internal)
+	}
+	return term.Show(cmd, fetch, func(w io.Writer, all []monitor.Object) error {
+		t := term.NewTable(w, "PROTOCOL", "NAME", "PARTITIONS", "MESSAGES", "SIZE", "IN", "OUT", "GROUPS",
+			"STATE", "DURABILITY")
+		for _, o := range all {
+			stored, size := term.Known(o.Stored), term.Size(o.Bytes)
+			if o.Partial {
+				stored, size = fmt.Sprint(">=", stored), fmt.Sprint(">=", size)
+			}
+			t.Row(o.Protocol, o.Name, o.Partitions, stored, size, term.Known(o.In),
+				term.Known(o.Out), term.Known(o.Groups), o.Promise.Label(), o.Promise.Text)
+		}
+		return t.End("No topics.")
+	})
 }
 
 // exact accepts exactly one name.

@@ -105,7 +105,6 @@ func blocked(t *monitor.Transaction) string {
 var states = []string{monitor.TransactionOpen, monitor.TransactionCommitting, monitor.TransactionAborting, monitor.TransactionHanging}
 
 func (c *commands) list() *cobra.Command {
-	var asJSON bool
 	var state string
 	cmd := &cobra.Command{
 		Use:     "list [FILTER]",
@@ -120,53 +119,36 @@ func (c *commands) list() *cobra.Command {
 			"BLOCKS lists the groups that wait for a transaction that is at least 10 seconds old.",
 		Example: "  trine transaction list\n  trine transaction list --state hanging",
 		Args:    cobra.MaximumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if state != "" && !slices.Contains(states, state) {
-				return fmt.Errorf("invalid --state %q (use %s)", state, interop.Words(states, "or"))
-			}
-			all, err := c.find(url.Values{"name": args, "state": {state}})
-			if err != nil {
-				return err
-			}
-			if asJSON {
-				return term.JSON(cmd.OutOrStdout(), all)
-			}
-			table := term.NewTable(cmd.OutOrStdout(), "PROTOCOL", "ID", "STATE", "AGE", "TIMEOUT", "PARTITIONS", "TOPICS", "BLOCKS")
-			for _, t := range all {
-				table.Row(t.Protocol, t.ID, t.State, term.Age(&t.AgeMs), timeout(&t), len(t.Partitions), topics(&t), blocked(&t))
-			}
-			if len(all) == 0 && remote.Forbidden(c.Call(http.MethodGet, "cluster", nil, nil, nil)) {
-				return table.End("No open transactions that this user may see. The monitoring tag shows all of them.")
-			}
-			return table.End("No open transactions.")
-		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	cmd.Flags().StringVar(&state, "state", "", "state of the transactions to list: "+interop.Words(states, "or"))
-	return cmd
+	fetch := func(args []string) ([]monitor.Transaction, error) {
+		if state != "" && !slices.Contains(states, state) {
+			return nil, fmt.Errorf("invalid --state %q (use %s)", state, interop.Words(states, "or"))
+		}
+		return c.find(url.Values{"name": args, "state": {state}})
+	}
+	return term.Show(cmd, fetch, func(w io.Writer, all []monitor.Transaction) error {
+		table := term.NewTable(w, "PROTOCOL", "ID", "STATE", "AGE", "TIMEOUT", "PARTITIONS", "TOPICS", "BLOCKS")
+		for _, t := range all {
+			table.Row(t.Protocol, t.ID, t.State, term.Age(&t.AgeMs), timeout(&t), len(t.Partitions), topics(&t), blocked(&t))
+		}
+		if len(all) == 0 && remote.Forbidden(c.Call(http.MethodGet, "cluster", nil, nil, nil)) {
+			return table.End("No open transactions that this user may see. The monitoring tag shows all of them.")
+		}
+		return table.End("No open transactions.")
+	})
 }
 
 func (c *commands) describe() *cobra.Command {
-	var asJSON bool
 	cmd := &cobra.Command{
 		Use:     "describe ID",
 		Aliases: []string{"show"},
 		Short:   "Show an open transaction's producer and partitions",
 		Example: "  trine transaction describe payments-1",
 		Args:    term.OneArg("a transaction ID", "payments-1"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			t, err := c.one(args[0])
-			if err != nil {
-				return err
-			}
-			if asJSON {
-				return term.JSON(cmd.OutOrStdout(), t)
-			}
-			return print(cmd.OutOrStdout(), t)
-		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
-	return cmd
+	fetch := func(args []string) (*monitor.Transaction, error) { return c.one(args[0]) }
+	return term.Show(cmd, fetch, print)
 }
 
 func print(w io.Writer, t *monitor.Transaction) error {
