@@ -3,13 +3,10 @@
 package main
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/signal"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -131,7 +128,7 @@ func runDrill(o *drill.Options) ([]drill.Result, error) {
 	if o.Program, err = os.Executable(); err != nil {
 		return nil, fmt.Errorf("locate the trine executable: %w", err)
 	}
-	ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
+	ctx, cancel := term.UntilInterrupted()
 	defer cancel()
 	o.Said = func(line string) { fmt.Fprintln(term.Stderr, line) }
 	return drill.Run(ctx, *o)

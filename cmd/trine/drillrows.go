@@ -3,12 +3,9 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"os"
-	"os/signal"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -38,7 +35,7 @@ func rowsCommand() *cobra.Command {
 			"Faults: " + strings.Join(rows.Faults, ", "),
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
+			ctx, cancel := term.UntilInterrupted()
 			defer cancel()
 			var err error
 			if o.Program, err = os.Executable(); err != nil {

@@ -3,11 +3,8 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"os"
-	"os/signal"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -46,7 +43,7 @@ func siteLossCommand() *cobra.Command {
 			if o.Program, err = os.Executable(); err != nil {
 				return fmt.Errorf("locate the trine executable: %w", err)
 			}
-			ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
+			ctx, cancel := term.UntilInterrupted()
 			defer cancel()
 			o.Progress = func(line string) { fmt.Fprintln(term.Stderr, line) }
 			result, err := drill.RunSiteLoss(ctx, o)

@@ -3,12 +3,9 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"os/signal"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -50,7 +47,7 @@ func soakCommand() *cobra.Command {
 			if o.Seed == 0 {
 				o.Seed = 1 + rand.Uint64N(999_999)
 			}
-			ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
+			ctx, cancel := term.UntilInterrupted()
 			defer cancel()
 			o.Progress = func(line string) { fmt.Fprintln(term.Stderr, line) }
 			result, err := drill.RunSoak(ctx, o)

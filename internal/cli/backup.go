@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -58,11 +57,6 @@ func (c *chosen) query() url.Values {
 	return q
 }
 
-// untilInterrupted gives a context that ends with SIGINT or SIGTERM.
-func untilInterrupted() (context.Context, context.CancelFunc) {
-	return signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
-}
-
 func backupCreateCommand() *cobra.Command {
 	var c client
 	var only chosen
@@ -79,7 +73,7 @@ func backupCreateCommand() *cobra.Command {
 			"  trine backup create - | ssh backups 'cat > today.trinebackup'",
 		Args: term.OneArg("the destination", "/var/backups/trine/"),
 		RunE: func(_ *cobra.Command, args []string) error {
-			ctx, stop := untilInterrupted()
+			ctx, stop := term.UntilInterrupted()
 			defer stop()
 			out, err := openBackup(args[0], time.Now())
 			if err != nil {

@@ -5,11 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"os"
-	"os/signal"
 	"strconv"
 	"strings"
-	"syscall"
 	"text/tabwriter"
 	"time"
 
@@ -19,6 +16,7 @@ import (
 	"trine/internal/admin/health"
 	"trine/internal/cli/term"
 	"trine/internal/core"
+	"trine/internal/front/ctxtime"
 	"trine/internal/front/english"
 )
 
@@ -202,9 +200,8 @@ func (l *leave) drain() error {
 	if err := l.call("POST", "nodes/drain", nil, ask, &left); err != nil {
 		return err
 	}
-	stop := make(chan os.Signal, 1)
-	signal.Notify(stop, syscall.SIGINT, syscall.SIGTERM)
-	defer signal.Stop(stop)
+	ctx, stop := term.UntilInterrupted()
+	defer stop()
 	moved, answered := time.Now(), time.Now()
 	for {
 		l.say(&left)
@@ -214,11 +211,9 @@ func (l *leave) drain() error {
 		case left.Copies > 0 && left.Held == left.Copies && time.Since(moved) > drainStill:
 			return l.stuck(&left)
 		}
-		select {
-		case <-stop:
+		if ctxtime.Sleep(ctx, drainLook) != nil {
 			return fmt.Errorf("node %d is still draining; run this command again to watch, or trine node undrain %d to cancel",
 				l.node, l.node)
-		case <-time.After(drainLook):
 		}
 		next := admin.Leaving{}
 		if err := l.call("GET", "nodes/leaving", url.Values{"node": {fmt.Sprint(l.node)}}, nil, &next); err != nil {

@@ -42,7 +42,7 @@ func backupRestoreCommand() *cobra.Command {
 			"--as orders-old\n  ssh backups 'cat today.trinebackup' | trine backup restore -",
 		Args: term.OneArg("a backup file or directory", "/var/backups/trine/"),
 		RunE: func(_ *cobra.Command, args []string) error {
-			ctx, stop := untilInterrupted()
+			ctx, stop := term.UntilInterrupted()
 			defer stop()
 			f, err := readBackup(args[0])
 			if err != nil {

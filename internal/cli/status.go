@@ -8,10 +8,8 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"os/signal"
 	"slices"
 	"strconv"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -21,6 +19,7 @@ import (
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
 	"trine/internal/core"
+	"trine/internal/front/ctxtime"
 	"trine/internal/front/monitor"
 )
 
@@ -123,17 +122,14 @@ func StatusCommand() *cobra.Command {
 // every calls show until a signal comes. An error is shown and tried again: the
 // node that is asked may be the one that was just killed.
 func every(d time.Duration, show func() error) error {
-	stop := make(chan os.Signal, 1)
-	signal.Notify(stop, syscall.SIGINT, syscall.SIGTERM)
-	defer signal.Stop(stop)
+	ctx, stop := term.UntilInterrupted()
+	defer stop()
 	for {
 		if err := show(); err != nil {
 			fmt.Fprintln(term.Stderr, "trine:", err)
 		}
-		select {
-		case <-stop:
+		if ctxtime.Sleep(ctx, d) != nil {
 			return nil
-		case <-time.After(d):
 		}
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"net"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -107,7 +106,7 @@ func (d *devCluster) run() error {
 	if err != nil {
 		return fmt.Errorf("locate the trine executable: %w", err)
 	}
-	ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
+	ctx, cancel := term.UntilInterrupted()
 	defer cancel()
 	d.crashes = make(chan string, 16)
 	for i := range d.configs {

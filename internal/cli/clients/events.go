@@ -2,16 +2,13 @@ package clients
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"io"
 	"net/http"
 	"net/url"
-	"os/signal"
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -175,7 +172,7 @@ func moment(e *events.Event) string {
 
 // follow shows events as they happen, after the last ones, until a signal comes.
 func (c *command) follow(w, problems io.Writer) error {
-	ctx, end := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
+	ctx, end := term.UntilInterrupted()
 	defer end()
 	last, first := c.begin(), true
 	for {

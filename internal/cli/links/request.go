@@ -10,10 +10,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"os"
-	"os/signal"
 	"slices"
-	"syscall"
 	"time"
 
 	"trine/internal/admin/health"
@@ -47,7 +44,7 @@ type request struct {
 
 // run sends a request and waits for its result, however long that takes, or until the user interrupts it.
 func (c *commands) run(r *request) (json.RawMessage, error) {
-	interrupt, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	interrupt, stop := term.UntilInterrupted()
 	defer stop()
 	defer term.Waiting(fmt.Sprintf("waiting for link %q", r.link))()
 	var result json.RawMessage

@@ -1,12 +1,15 @@
 package term
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"os/signal"
 	"strings"
+	"syscall"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
@@ -49,6 +52,11 @@ func Show[T any](cmd *cobra.Command, fetch func(args []string) (T, error), print
 		return print(cmd.OutOrStdout(), result)
 	}
 	return cmd
+}
+
+// UntilInterrupted returns a context that ends with SIGINT or SIGTERM.
+func UntilInterrupted() (context.Context, context.CancelFunc) {
+	return signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 }
 
 // PrintJSON writes v to standard output as indented JSON.
