@@ -62,7 +62,7 @@ func (c *client) repairAfter(args []string) (r health.RepairAfter, err error) {
 		}
 	}
 	var v admin.Cluster
-	if err := c.call("GET", "cluster", nil, nil, &v); err != nil {
+	if err := c.Call("GET", "cluster", nil, nil, &v); err != nil {
 		return r, err
 	}
 	if v.RepairAfter == nil {
@@ -71,7 +71,7 @@ func (c *client) repairAfter(args []string) (r health.RepairAfter, err error) {
 	if len(args) == 0 {
 		return *v.RepairAfter, nil
 	}
-	err = c.call("PUT", "cluster/repair-after", nil, ask, &r)
+	err = c.Call("PUT", "cluster/repair-after", nil, ask, &r)
 	return r, err
 }
 

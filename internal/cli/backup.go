@@ -95,7 +95,7 @@ func backupCreateCommand() *cobra.Command {
 			return reported(&wrote{File: out.path, Report: backup.NewReport(contents), Bytes: out.size}, asJSON, out.path == "-")
 		},
 	}
-	c.flags(cmd)
+	c.Flags(cmd)
 	only.flags(cmd, "back up")
 	cmd.Flags().BoolVar(&plain, "uncompressed", false, "disable zstd compression")
 	cmd.Flags().IntVar(&rate, "rate", backup.DefaultRate, "maximum transfer rate in MB/s, to limit the impact on clients (0: unlimited)")
@@ -106,7 +106,7 @@ func backupCreateCommand() *cobra.Command {
 // backUp writes what a node sends, once each piece is checked.
 func (c *client) backUp(ctx context.Context, q url.Values, out io.Writer, compress bool, p *progress) (
 	*archive.Contents, error) {
-	resp, err := c.send(ctx, &http.Client{}, http.MethodGet, "backup", q, nil)
+	resp, err := c.Send(ctx, &http.Client{}, http.MethodGet, "backup", q, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -47,7 +47,7 @@ func CheckCommand() *cobra.Command {
 				unknown: term.ExitUnknown}[s.Verdict])
 		},
 	}
-	c.flags(cmd)
+	c.Flags(cmd)
 	cmd.Flags().DurationVar(&c.HTTP.Timeout, "timeout", 10*time.Second, "request timeout")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	cmd.Flags().BoolVar(&ready, "ready", false, "check only that the node is serving clients (for container probes)")

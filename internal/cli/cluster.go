@@ -16,7 +16,7 @@ import (
 func ClusterCommand() *cobra.Command {
 	var c client
 	cmd := &cobra.Command{Use: "cluster", Short: "Manage the cluster version, the failure timeout and automatic repair"}
-	c.flags(cmd)
+	c.Flags(cmd)
 	cmd.AddCommand(c.versionCommand(), c.raiseCommand(), c.failureTimeoutCommand(), c.repairAfterCommand())
 	return cmd
 }
@@ -29,7 +29,7 @@ func (c *client) versionCommand() *cobra.Command {
 		Args:  cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			var v admin.Cluster
-			if err := c.call("GET", "cluster", nil, nil, &v); err != nil {
+			if err := c.Call("GET", "cluster", nil, nil, &v); err != nil {
 				return err
 			}
 			return printCluster(&v, asJSON)
@@ -57,7 +57,7 @@ func (c *client) raiseCommand() *cobra.Command {
 				ask.Without = append(ask.Without, core.NodeID(n))
 			}
 			var v admin.Cluster
-			if err := c.call("POST", "cluster/version", nil, ask, &v); err != nil {
+			if err := c.Call("POST", "cluster/version", nil, ask, &v); err != nil {
 				return err
 			}
 			return printCluster(&v, asJSON)

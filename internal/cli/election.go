@@ -72,7 +72,7 @@ func (c *client) electCommand() *cobra.Command {
 // electStranded brings back every stream that waits for a replaced disk, after the operator has confirmed the loss.
 func (e *electing) electStranded(in io.Reader, out io.Writer) error {
 	var h health.Report
-	if err := e.client.call("GET", "health", nil, nil, &h); err != nil {
+	if err := e.client.Call("GET", "health", nil, nil, &h); err != nil {
 		return err
 	}
 	if len(h.Stranded) == 0 {
@@ -95,7 +95,7 @@ func (e *electing) electStranded(in io.Reader, out io.Writer) error {
 	}
 	for _, s := range h.Stranded {
 		ask := admin.Elect{Node: s.Node, Force: s.Node == 0}
-		if err := e.client.call("POST", "elect", url.Values{"name": {s.Stream}}, ask, &admin.Elected{}); err != nil {
+		if err := e.client.Call("POST", "elect", url.Values{"name": {s.Stream}}, ask, &admin.Elected{}); err != nil {
 			return fmt.Errorf("failed to elect a leader for %q; run the command again to continue: %w", s.Stream, err)
 		}
 	}
@@ -105,7 +105,7 @@ func (e *electing) electStranded(in io.Reader, out io.Writer) error {
 
 func (e *electing) run(name string, in io.Reader, out io.Writer) error {
 	var known []health.Stream
-	if err := e.client.call("GET", "streams", url.Values{"name": {name}}, nil, &known); err != nil {
+	if err := e.client.Call("GET", "streams", url.Values{"name": {name}}, nil, &known); err != nil {
 		return err
 	}
 	majority := len(known) == 1 && known[0].Mode == core.Majority(1).Mode()
@@ -120,7 +120,7 @@ func (e *electing) run(name string, in io.Reader, out io.Writer) error {
 		}
 	}
 	var s admin.Elected
-	if err := e.client.call("POST", "elect", url.Values{"name": {name}}, e.ask, &s); err != nil {
+	if err := e.client.Call("POST", "elect", url.Values{"name": {name}}, e.ask, &s); err != nil {
 		return err
 	}
 	if e.json {
@@ -134,7 +134,7 @@ func (e *electing) plan(name string, in io.Reader, out io.Writer) error {
 	var s admin.Elected
 	ask := e.ask
 	ask.DryRun = true
-	if err := e.client.call("POST", "elect", url.Values{"name": {name}}, ask, &s); err != nil {
+	if err := e.client.Call("POST", "elect", url.Values{"name": {name}}, ask, &s); err != nil {
 		return err
 	}
 	r := s.Remains

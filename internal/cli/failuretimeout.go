@@ -53,7 +53,7 @@ func (c *client) failureTimeout(args []string) (t health.FailureTimeout, err err
 		ask.TimeoutMs = d.Milliseconds()
 	}
 	var v admin.Cluster
-	if err := c.call("GET", "cluster", nil, nil, &v); err != nil {
+	if err := c.Call("GET", "cluster", nil, nil, &v); err != nil {
 		return t, err
 	}
 	if v.FailureTimeout.TimeoutMs == 0 {
@@ -62,7 +62,7 @@ func (c *client) failureTimeout(args []string) (t health.FailureTimeout, err err
 	if len(args) == 0 {
 		return v.FailureTimeout, nil
 	}
-	err = c.call("PUT", "cluster/failure-timeout", nil, ask, &t)
+	err = c.Call("PUT", "cluster/failure-timeout", nil, ask, &t)
 	return t, err
 }
 

@@ -27,12 +27,6 @@ const (
 	drainStill = 6 * time.Second
 )
 
-// memberCommands are those that say who belongs to the cluster.
-func memberCommands() []*cobra.Command {
-	all := []*cobra.Command{nodeListCommand(), nodeDrainCommand(), nodeUndrainCommand(), nodeRemoveCommand()}
-	return all
-}
-
 func nodeListCommand() *cobra.Command {
 	var c client
 	var asJSON bool
@@ -80,14 +74,14 @@ func nodeListCommand() *cobra.Command {
 			return t.Flush()
 		},
 	}
-	c.flags(cmd)
+	c.Flags(cmd)
 	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	return cmd
 }
 
 // members gives all nodes, also those that were removed, with what each has.
 func (c *client) members() (all []health.Node, err error) {
-	err = c.call("GET", "nodes", url.Values{"all": {"1"}}, nil, &all)
+	err = c.Call("GET", "nodes", url.Values{"all": {"1"}}, nil, &all)
 	return all, err
 }
 
@@ -112,19 +106,11 @@ func nodeDrainCommand() *cobra.Command {
 			"drain continues; run the command again to watch its progress, or run trine node undrain N to cancel it.\n\n" +
 			"If some replicas cannot be moved to another node, the command lists them and exits with code 1.",
 		Example: "  trine node drain 3 && trine node remove 3",
-		Args:    term.OneArg("a node ID from trine node list", "3"),
-		RunE: func(_ *cobra.Command, args []string) error {
-			if err := l.named(args[0]); err != nil {
-				return err
-			}
-			return l.drain()
-		},
 	}
-	l.flags(cmd)
 	cmd.Flags().BoolVar(&l.fewer, "fewer-replicas", false, fewerHelp)
 	term.FlagAlias(cmd, "fewer-replicas", "fewer-copies")
 	cmd.Flags().BoolVar(&l.asJSON, "json", false, "output progress as JSON, one object per line")
-	return cmd
+	return l.command(cmd, l.drain)
 }
 
 func nodeUndrainCommand() *cobra.Command {
@@ -134,25 +120,19 @@ func nodeUndrainCommand() *cobra.Command {
 		Short: "Return a drained node to service",
 		Long: "Return node N to service. The cluster then rebalances replicas and leaders onto the node, as it does\n" +
 			"for a new node. The node may not receive the same replicas that it had before the drain.",
-		Args: term.OneArg("a node ID from trine node list", "3"),
-		RunE: func(_ *cobra.Command, args []string) error {
-			if err := l.named(args[0]); err != nil {
-				return err
-			}
-			var left admin.Leaving
-			if err := l.call("POST", "nodes/drain", nil, admin.Drain{Node: l.node, Back: true}, &left); err != nil {
-				return err
-			}
-			if l.asJSON {
-				return term.PrintJSON(left)
-			}
-			term.Printf("Returned node %d to service.\n", l.node)
-			return nil
-		},
 	}
-	l.flags(cmd)
 	cmd.Flags().BoolVar(&l.asJSON, "json", false, "output as JSON")
-	return cmd
+	return l.command(cmd, func() error {
+		var left admin.Leaving
+		if err := l.Call("POST", "nodes/drain", nil, admin.Drain{Node: l.node, Back: true}, &left); err != nil {
+			return err
+		}
+		if l.asJSON {
+			return term.PrintJSON(left)
+		}
+		term.Printf("Returned node %d to service.\n", l.node)
+		return nil
+	})
 }
 
 func nodeRemoveCommand() *cobra.Command {
@@ -167,37 +147,35 @@ func nodeRemoveCommand() *cobra.Command {
 			"The command fails if removing the node would lose data or leave too few nodes for the replication factor\n" +
 			"of a queue or topic.",
 		Example: "  trine node remove 3",
-		Args:    term.OneArg("a node ID from trine node list", "3"),
-		RunE: func(_ *cobra.Command, args []string) error {
-			if err := l.named(args[0]); err != nil {
-				return err
-			}
-			return l.remove()
-		},
 	}
-	l.flags(cmd)
 	cmd.Flags().BoolVar(&l.fewer, "fewer-replicas", false, fewerHelp)
 	term.FlagAlias(cmd, "fewer-replicas", "fewer-copies")
 	cmd.Flags().BoolVar(&l.force, "force", false, "remove the node even if data is lost; queues and partitions "+
 		"whose only replica was on it are recreated empty")
 	cmd.Flags().BoolVar(&l.asJSON, "json", false, "output progress as JSON, one object per line")
-	return cmd
+	return l.command(cmd, l.remove)
 }
 
-func (l *leave) named(arg string) error {
-	n, err := strconv.ParseInt(arg, 10, 32)
-	if err != nil || n < 1 {
-		return fmt.Errorf("invalid node ID %q; run trine node list to see the IDs", arg)
+// command completes a command whose only argument is a node ID. The command sets l.node, and calls run.
+func (l *leave) command(cmd *cobra.Command, run func() error) *cobra.Command {
+	l.Flags(cmd)
+	cmd.Args = term.OneArg("a node ID from trine node list", "3")
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		n, err := strconv.ParseInt(args[0], 10, 32)
+		if err != nil || n < 1 {
+			return fmt.Errorf("invalid node ID %q; run trine node list to see the IDs", args[0])
+		}
+		l.node = core.NodeID(n)
+		return run()
 	}
-	l.node = core.NodeID(n)
-	return nil
+	return cmd
 }
 
 // drain has everything leave the node, and watches until nothing is left there.
 func (l *leave) drain() error {
 	var left admin.Leaving
 	ask := admin.Drain{Node: l.node, FewerCopies: l.fewer || l.force}
-	if err := l.call("POST", "nodes/drain", nil, ask, &left); err != nil {
+	if err := l.Call("POST", "nodes/drain", nil, ask, &left); err != nil {
 		return err
 	}
 	ctx, stop := term.UntilInterrupted()
@@ -216,7 +194,7 @@ func (l *leave) drain() error {
 				l.node, l.node)
 		}
 		next := admin.Leaving{}
-		if err := l.call("GET", "nodes/leaving", url.Values{"node": {fmt.Sprint(l.node)}}, nil, &next); err != nil {
+		if err := l.Call("GET", "nodes/leaving", url.Values{"node": {fmt.Sprint(l.node)}}, nil, &next); err != nil {
 			if time.Since(answered) > time.Minute {
 				return err
 			}
@@ -318,7 +296,7 @@ func (l *leave) remove() error {
 		return err
 	}
 	var left admin.Leaving
-	if err := l.call("POST", "nodes/remove", nil, admin.Remove{Node: l.node, Force: l.force}, &left); err != nil {
+	if err := l.Call("POST", "nodes/remove", nil, admin.Remove{Node: l.node, Force: l.force}, &left); err != nil {
 		return err
 	}
 	if l.asJSON {

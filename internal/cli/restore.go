@@ -65,7 +65,7 @@ func backupRestoreCommand() *cobra.Command {
 				q.Set("force", "1")
 			}
 			p := newProgress("restored", rate).of(f)
-			resp, err := c.send(ctx, c.Uploader(0), http.MethodPost, "backup", q, &sending{f, ctx, p, 0})
+			resp, err := c.Send(ctx, c.Uploader(0), http.MethodPost, "backup", q, &sending{f, ctx, p, 0})
 			p.end()
 			if err != nil {
 				if ctx.Err() != nil {
@@ -83,7 +83,7 @@ func backupRestoreCommand() *cobra.Command {
 			return restored(&r, asJSON)
 		},
 	}
-	c.flags(cmd)
+	c.Flags(cmd)
 	only.flags(cmd, "restore")
 	cmd.Flags().StringVar(&as, "as", "", "new name for the restored topic or queue (select exactly one)")
 	cmd.Flags().BoolVar(&force, "force", false, "overwrite existing topics and queues")

@@ -40,7 +40,7 @@ func (c *client) shareCommand() *cobra.Command {
 				ask.With = append(ask.With, strings.Replace(w, "=", "/", 1))
 			}
 			var all []admin.Shared
-			if err := c.call("POST", "shared", url.Values{"name": {args[0]}}, ask, &all); err != nil {
+			if err := c.Call("POST", "shared", url.Values{"name": {args[0]}}, ask, &all); err != nil {
 				return err
 			}
 			return listShared(all)
@@ -70,10 +70,10 @@ func (c *client) unshareCommand() *cobra.Command {
 		Args:    term.OneArg(ownedName, "kafka/orders"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			var before, after []admin.Shared
-			if err := c.call("GET", "shared", url.Values{"name": {args[0]}}, nil, &before); err != nil {
+			if err := c.Call("GET", "shared", url.Values{"name": {args[0]}}, nil, &before); err != nil {
 				return err
 			}
-			if err := c.call("DELETE", "shared", url.Values{"name": {args[0]}, "with": with}, nil, &after); err != nil {
+			if err := c.Call("DELETE", "shared", url.Values{"name": {args[0]}, "with": with}, nil, &after); err != nil {
 				return err
 			}
 			var stopped []string
@@ -99,7 +99,7 @@ func (c *client) sharedCommand() *cobra.Command {
 		Args:  cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			var all []admin.Shared
-			if err := c.call("GET", "shared", nil, nil, &all); err != nil {
+			if err := c.Call("GET", "shared", nil, nil, &all); err != nil {
 				return err
 			}
 			if asJSON {

@@ -108,7 +108,7 @@ func StatusCommand() *cobra.Command {
 			})
 		},
 	}
-	c.flags(cmd)
+	c.Flags(cmd)
 	cmd.Flags().BoolVar(&o.watch, "watch", false, "refresh every second")
 	cmd.Flags().BoolVar(&o.asJSON, "json", false, "output as JSON, including all queues and partitions")
 	cmd.Flags().BoolVar(&o.all, "all", false, "list all queues and partitions")
@@ -195,13 +195,13 @@ func (c *client) status(o *statusOptions) (*clusterStatus, error) {
 		q.Set("names", strconv.Itoa(1_000_000))
 	}
 	s := &clusterStatus{Streams: []streamStatus{}, Growing: []monitor.Look{}}
-	err := c.call(http.MethodGet, "health", q, nil, &s.Report)
-	if older := (*remote.Refusal)(nil); errors.As(err, &older) && older.Code == http.StatusNotFound {
+	err := c.Call(http.MethodGet, "health", q, nil, &s.Report)
+	if remote.NotFound(err) {
 		err = c.olderStatus(o.prefix, s)
 	} else if err == nil && !q.Has("streams") && len(s.Report.Streams) < s.Counts.Streams && s.Counts.Streams <= o.fits {
 		q.Set("streams", "") // earlier releases ignore streams_up_to
 		s.Report = health.Report{}
-		err = c.call(http.MethodGet, "health", q, nil, &s.Report)
+		err = c.Call(http.MethodGet, "health", q, nil, &s.Report)
 	}
 	if err != nil {
 		return nil, err
@@ -224,7 +224,7 @@ func (c *client) statusWithConsumers(o *statusOptions) (*clusterStatus, error) {
 	}
 	var all admin.Overview
 	second, asked := *c, make(chan error, 1)
-	go func() { asked <- second.call(http.MethodGet, "overview", nil, nil, &all) }() // ends with the client's timeout
+	go func() { asked <- second.Call(http.MethodGet, "overview", nil, nil, &all) }() // ends with the client's timeout
 	s, err := c.status(o)
 	if err != nil || s.Verdict == unknown {
 		return s, err
@@ -241,7 +241,7 @@ func (c *client) statusWithConsumers(o *statusOptions) (*clusterStatus, error) {
 // olderStatus asks a node whose release says nothing of the cluster's health.
 func (c *client) olderStatus(prefix string, s *clusterStatus) error {
 	var nodes []health.Node
-	if err := c.call(http.MethodGet, "nodes", nil, nil, &nodes); err != nil {
+	if err := c.Call(http.MethodGet, "nodes", nil, nil, &nodes); err != nil {
 		return err
 	}
 	for _, n := range nodes {
@@ -256,7 +256,7 @@ func (c *client) olderStatus(prefix string, s *clusterStatus) error {
 	}
 	s.Verdict, s.At = unknown, core.Stamp(time.Now().UnixMilli())
 	s.Next = []string{"this node runs an older release that does not report cluster health; query an upgraded node with --http"}
-	err := c.call(http.MethodGet, "streams", url.Values{"prefix": {prefix}, "ends": {"all"}}, nil, &s.Report.Streams)
+	err := c.Call(http.MethodGet, "streams", url.Values{"prefix": {prefix}, "ends": {"all"}}, nil, &s.Report.Streams)
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
 		for _, st := range s.Report.Streams {

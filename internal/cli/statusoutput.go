@@ -14,7 +14,6 @@ import (
 	"trine/internal/admin/health"
 	"trine/internal/cli/links"
 	"trine/internal/cli/term"
-	"trine/internal/core"
 	"trine/internal/front/english"
 )
 
@@ -77,15 +76,11 @@ func (s *clusterStatus) causes(w io.Writer) {
 	}
 	if n := len(s.Unanswered); n > 0 {
 		fmt.Fprintf(w, "Incomplete status: %s %s did not report replica status in time.\n",
-			english.Plural(n, "node", "nodes"), nodeList(s.Unanswered))
+			english.Plural(n, "node", "nodes"), term.NodeIDs(s.Unanswered))
 	}
 	if s.NoConsumers {
 		fmt.Fprintln(w, "Incomplete status: consumer lag and rejected requests were not reported in time.")
 	}
-}
-
-func nodeList(ns []core.NodeID) string {
-	return strings.ReplaceAll(strings.Trim(fmt.Sprint(ns), "[]"), " ", ", ")
 }
 
 // conditions returns what is wrong with a running node, to follow its state: ", disk stalled".
@@ -132,7 +127,7 @@ func (s *clusterStatus) zones(b *bytes.Buffer) {
 		if z.MetadataStops {
 			stops = strings.TrimSuffix("the cluster metadata; "+stops, "; nothing")
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", term.Text(cmp.Or(z.Zone, "(no rack)")), nodeList(z.Nodes), stops, loses)
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", term.Text(cmp.Or(z.Zone, "(no rack)")), term.NodeIDs(z.Nodes), stops, loses)
 	}
 	t.Flush()
 	for i, w := range s.Warnings {

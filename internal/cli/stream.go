@@ -21,7 +21,7 @@ func StreamCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "stream", Short: "Manage the replication and sharing of queues and partitions",
 		Long: "Manage the replication and sharing of queues and partitions. Each queue or partition is stored in a\n" +
 			"replicated log, which these commands call a stream."}
-	c.flags(cmd)
+	c.Flags(cmd)
 	cmd.AddCommand(c.listCommand(), c.describeCommand(), c.alterCommand(), c.moveCommand(),
 		c.electCommand(), c.shareCommand(), c.unshareCommand(), c.sharedCommand())
 	return cmd
@@ -34,12 +34,9 @@ func (c *client) listCommand() *cobra.Command {
 		Short: "List queues and partitions with their replication state",
 		Args:  cobra.MaximumNArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
-			prefix := ""
-			if len(args) > 0 {
-				prefix = args[0]
-			}
+			prefix := strings.Join(args, "")
 			var all []health.Stream
-			if err := c.call("GET", "streams", url.Values{"prefix": {prefix}}, nil, &all); err != nil {
+			if err := c.Call("GET", "streams", url.Values{"prefix": {prefix}}, nil, &all); err != nil {
 				return err
 			}
 			if asJSON {
@@ -102,7 +99,7 @@ func (c *client) describeCommand() *cobra.Command {
 		RunE: func(_ *cobra.Command, args []string) error {
 			var one []health.Stream
 			q := url.Values{"name": {args[0]}, "ends": {"all"}}
-			if err := c.call("GET", "streams", q, nil, &one); err != nil {
+			if err := c.Call("GET", "streams", q, nil, &one); err != nil {
 				return err
 			}
 			return term.PrintJSON(streamStatus{one[0], lags(one[0].Members)})
@@ -130,7 +127,7 @@ func (c *client) alterCommand() *cobra.Command {
 				return errors.New("no changes specified; use --mode, --replicas, --min-in-sync, --min-zones or --flush")
 			}
 			var s health.Stream
-			if err := c.call("PATCH", "streams", url.Values{"name": {args[0]}}, ch, &s); err != nil {
+			if err := c.Call("PATCH", "streams", url.Values{"name": {args[0]}}, ch, &s); err != nil {
 				return err
 			}
 			return shown(&s, asJSON)
@@ -163,7 +160,7 @@ func (c *client) moveCommand() *cobra.Command {
 				m.Nodes = append(m.Nodes, core.NodeID(n))
 			}
 			var s health.Stream
-			if err := c.call("POST", "move", url.Values{"name": {args[0]}}, m, &s); err != nil {
+			if err := c.Call("POST", "move", url.Values{"name": {args[0]}}, m, &s); err != nil {
 				return err
 			}
 			return shown(&s, asJSON)

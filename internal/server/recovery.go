@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -12,6 +11,7 @@ import (
 	"trine/internal/cli/term"
 	"trine/internal/core"
 	"trine/internal/core/recovery"
+	"trine/internal/front/english"
 	"trine/internal/journal/vfs"
 	"trine/internal/node"
 )
@@ -166,11 +166,7 @@ func (r *recovering) explain(in io.Reader, out io.Writer, s *node.Survivor, plan
 	return term.RequireYes(in, out)
 }
 
-// named gives "node 2", or "nodes 2, 3".
+// named returns "node 2", or "nodes 2, 3".
 func named(ids []core.NodeID) string {
-	s := "node "
-	if len(ids) > 1 {
-		s = "nodes "
-	}
-	return s + strings.Trim(strings.ReplaceAll(fmt.Sprint(ids), " ", ", "), "[]")
+	return english.Plural(len(ids), "node ", "nodes ") + term.NodeIDs(ids)
 }

@@ -290,10 +290,9 @@ func (c *commands) authenticate() *cobra.Command {
 				return err
 			}
 			if err := c.As(args[0], word).Call(http.MethodGet, remote.Rabbit("whoami"), nil, nil, nil); err != nil {
-				var refused *remote.Refusal
 				switch {
 				case remote.RefusedWith(err, remote.NotManagementUser): // without a tag it has logged in, too
-				case errors.As(err, &refused) && refused.Code == http.StatusUnauthorized:
+				case remote.Status(err) == http.StatusUnauthorized:
 					return fmt.Errorf("authentication failed for user %q", args[0])
 				default:
 					return err

@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -66,14 +65,6 @@ func yesNo(b bool) string {
 	return "no"
 }
 
-func nodes(b *httpapi.Broker) string {
-	var ids []string
-	for _, id := range b.Nodes {
-		ids = append(ids, fmt.Sprint(id))
-	}
-	return strings.Join(ids, ", ")
-}
-
 // warn prints why the brokers' queues are less safe than their modes suggest.
 func warn(brokers []httpapi.Broker) {
 	for _, b := range brokers {
@@ -100,7 +91,7 @@ func (c *commands) list() *cobra.Command {
 	return term.Show(cmd, fetch, func(w io.Writer, all []httpapi.Broker) error {
 		t := term.NewTable(w, "NAME", "MODE", "REPLICAS", "FLUSH", "FAILOVER", "NODES", "WRITABLE")
 		for _, b := range all {
-			t.Row(b.Name, string(b.Mode), b.Replicas, yesNo(b.Flush), yesNo(b.Failover), nodes(&b), yesNo(b.Writable))
+			t.Row(b.Name, string(b.Mode), b.Replicas, yesNo(b.Flush), yesNo(b.Failover), term.NodeIDs(b.Nodes), yesNo(b.Writable))
 		}
 		defer warn(all)
 		return t.End("No RocketMQ brokers.")
@@ -131,7 +122,7 @@ func (c *commands) describe() *cobra.Command {
 			t.Row("Flush", yesNo(b.Flush))
 			t.Row("Failover", yesNo(b.Failover))
 			t.Row("Minimum zones", b.MinZones)
-			t.Row("Nodes", nodes(b))
+			t.Row("Nodes", term.NodeIDs(b.Nodes))
 			t.Row("Writable", yesNo(b.Writable))
 			t.SettingRows(b.Settings, true)
 			defer warn(found)

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -52,12 +53,7 @@ func (c *commands) one(name string) (*monitor.Group, error) {
 	if err != nil {
 		return nil, err
 	}
-	var found []*monitor.Group
-	for i := range all {
-		if all[i].Name == name {
-			found = append(found, &all[i])
-		}
-	}
+	found := slices.DeleteFunc(all, func(g monitor.Group) bool { return g.Name != name })
 	switch len(found) {
 	case 0:
 		if all, err = c.find("", "name"); err != nil {
@@ -69,7 +65,7 @@ func (c *commands) one(name string) (*monitor.Group, error) {
 		}
 		return nil, term.MissingName(fmt.Sprintf("group %q", name), name, known)
 	case 1:
-		return found[0], nil
+		return &found[0], nil
 	}
 	return nil, fmt.Errorf("group %q exists in both Kafka and RocketMQ; select one with --protocol", name)
 }

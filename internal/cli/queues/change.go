@@ -3,6 +3,7 @@ package queues
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"strings"
@@ -179,8 +180,6 @@ func (a *arguments) values() map[string]any {
 		name, value, _ := strings.Cut(one, "=")
 		all[strings.TrimSpace(name)] = remote.Value(value)
 	}
-	for name, v := range a.more {
-		all[name] = v
-	}
+	maps.Copy(all, a.more)
 	return all
 }

@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -17,8 +16,6 @@ import (
 	"trine/internal/front/monitor"
 	amqp "trine/internal/protocol/rabbitmq/interop"
 )
-
-func splitLines(s string) []string { return strings.Split(strings.ReplaceAll(s, "\t", "    "), "\n") }
 
 // detail is all about one queue.
 type detail struct {

@@ -43,7 +43,7 @@ func (c *commands) listExchanges() *cobra.Command {
 		Example: "  trine exchange list --vhost shop",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			all, _, err := pages[map[string]any](&c.Client, remote.Rabbit("exchanges", c.vhost), url.Values{}, 0)
+			all, err := remote.All[map[string]any](&c.Client, remote.Rabbit("exchanges", c.vhost), url.Values{})
 			if err != nil {
 				return err
 			}

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
@@ -202,12 +203,9 @@ func (m *message) print(w io.Writer, plain bool) error {
 
 // shown gives a body for a terminal: text with its lines, anything else escaped.
 func shown(body []byte) string {
-	out := ""
-	for i, line := range splitLines(string(body)) {
-		if i > 0 {
-			out += "\n"
-		}
-		out += term.Text(line)
+	lines := strings.Split(strings.ReplaceAll(string(body), "\t", "    "), "\n")
+	for i, line := range lines {
+		lines[i] = term.Text(line)
 	}
-	return out
+	return strings.Join(lines, "\n")
 }

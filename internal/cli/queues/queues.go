@@ -3,7 +3,6 @@ package queues
 import (
 	"fmt"
 	"io"
-	"net/http"
 	"net/url"
 	"os"
 	"slices"
@@ -72,15 +71,6 @@ func (r *rate) String() string {
 	return strconv.FormatFloat(r.Rate, 'f', -1, 64)
 }
 
-// page is one of a list.
-type page[T any] struct {
-	Items []T `json:"items"`
-	Pages int `json:"page_count"`
-	Found int `json:"filtered_count"`
-}
-
-const pageSize = 500
-
 // sorts are the columns that the API sorts by, as the table calls them.
 var sorts = map[string]string{"name": "name", "ready": "messages_ready", "waiting": "messages_ready",
 	"unacked":   "messages_unacknowledged",
@@ -119,13 +109,13 @@ func (c *commands) list() *cobra.Command {
 				path = remote.Rabbit("queues")
 			}
 			if asJSON {
-				found, _, err := pages[any](&c.Client, path, q, limit)
+				found, _, err := remote.First[any](&c.Client, path, q, limit)
 				if err != nil {
 					return err
 				}
 				return term.JSON(cmd.OutOrStdout(), found)
 			}
-			found, more, err := pages[queue](&c.Client, path, q, limit)
+			found, more, err := remote.First[queue](&c.Client, path, q, limit)
 			if err != nil {
 				return err
 			}
@@ -137,26 +127,6 @@ func (c *commands) list() *cobra.Command {
 	cmd.Flags().StringVar(&sort, "sort", "name", "sort field: name (ascending) or ready, unacked, consumers, in, out (descending)")
 	cmd.Flags().IntVar(&limit, "limit", 0, "maximum number of queues to list (default: all)")
 	return cmd
-}
-
-// pages gathers a list that comes in pages. more is how many were left out.
-func pages[T any](c *remote.Client, path string, q url.Values, limit int) (all []T, more int, err error) {
-	all = []T{}
-	for n := 1; ; n++ {
-		q.Set("page", strconv.Itoa(n))
-		q.Set("page_size", strconv.Itoa(pageSize))
-		var p page[T]
-		if err := c.Call(http.MethodGet, path, q, nil, &p); err != nil {
-			return nil, 0, err
-		}
-		all = append(all, p.Items...)
-		if limit > 0 && len(all) >= limit {
-			return all[:limit], p.Found - limit, nil
-		}
-		if n >= p.Pages {
-			return all, 0, nil
-		}
-	}
 }
 
 func printQueues(w io.Writer, all []queue, more int) error {
@@ -172,13 +142,13 @@ func printQueues(w io.Writer, all []queue, more int) error {
 	}
 	t := term.NewTable(w, columns...)
 	for _, q := range all {
-		row := []any{q.VHost, q.Name, q.Type, number(q.Ready), number(q.Unacked), number(q.Consumers), q.Stats.In,
+		row := []any{q.VHost, q.Name, q.Type, term.Known(q.Ready), term.Known(q.Unacked), term.Known(q.Consumers), q.Stats.In,
 			q.Stats.Out, q.State}
 		if anyDead {
-			row = slices.Insert(row, delayedColumn, number(&q.Dead))
+			row = slices.Insert(row, delayedColumn, term.Known(&q.Dead))
 		}
 		if anyDelayed {
-			row = slices.Insert(row, delayedColumn, number(&q.Delayed))
+			row = slices.Insert(row, delayedColumn, term.Known(&q.Delayed))
 		}
 		t.Row(row...)
 	}
@@ -187,14 +157,6 @@ func printQueues(w io.Writer, all []queue, more int) error {
 	}
 	_, err := fmt.Fprintf(w, "and %s more\n", english.Number(int64(more)))
 	return err
-}
-
-// number gives a number that may be unknown.
-func number(n *int64) any {
-	if n == nil {
-		return nil
-	}
-	return english.Number(*n)
 }
 
 // one accepts exactly one name.

@@ -17,26 +17,36 @@ func List[T any](c *Client, path string) ([]T, error) {
 	return all, err
 }
 
-// All returns everything in a list that the node gives in pages.
+// All returns everything in a list that the node sends in pages.
 func All[T any](c *Client, path string, q url.Values) ([]T, error) {
-	all := []T{}
+	all, _, err := First[T](c, path, q, 0)
+	return all, err
+}
+
+// First is like All, but a positive limit restricts the number of items. more is the number of those that it omits.
+func First[T any](c *Client, path string, q url.Values, limit int) (all []T, more int, err error) {
+	all = []T{}
 	q.Set("page_size", "500")
 	for n := 1; ; n++ {
 		q.Set("page", strconv.Itoa(n))
 		var p struct {
 			Items   []T   `json:"items"`
 			Pages   int   `json:"page_count"`
+			Found   int   `json:"filtered_count"`
 			Missing []int `json:"missing"`
 		}
 		if err := c.Call(http.MethodGet, path, q, nil, &p); err != nil {
-			return nil, err
+			return nil, 0, err
 		}
 		all = append(all, p.Items...)
+		if limit > 0 && len(all) >= limit {
+			return all[:limit], p.Found - limit, nil
+		}
 		if n >= p.Pages {
 			if len(p.Missing) > 0 {
 				term.Warn("the list of %s may be incomplete: no response from nodes %v", path, p.Missing)
 			}
-			return all, nil
+			return all, 0, nil
 		}
 	}
 }

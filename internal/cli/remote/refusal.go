@@ -27,23 +27,22 @@ type Refusal struct {
 
 func (r *Refusal) Error() string { return r.text }
 
-// NotFound reports whether a node responded that an object does not exist.
-func NotFound(err error) bool {
-	var r *Refusal
-	return errors.As(err, &r) && r.Code == http.StatusNotFound
+// Status returns the HTTP status of a node's error response, or 0 if err is not one.
+func Status(err error) int {
+	if r, ok := errors.AsType[*Refusal](err); ok {
+		return r.Code
+	}
+	return 0
 }
+
+// NotFound reports whether a node responded that an object does not exist.
+func NotFound(err error) bool { return Status(err) == http.StatusNotFound }
 
 // Forbidden reports whether a node responded that the user lacks a permission.
-func Forbidden(err error) bool {
-	var r *Refusal
-	return errors.As(err, &r) && r.Code == http.StatusForbidden
-}
+func Forbidden(err error) bool { return Status(err) == http.StatusForbidden }
 
 // AccessDenied reports whether a node refused the login, or responded that the user lacks a permission.
-func AccessDenied(err error) bool {
-	r, ok := errors.AsType[*Refusal](err)
-	return ok && r.Code == http.StatusUnauthorized || Forbidden(err)
-}
+func AccessDenied(err error) bool { return Status(err) == http.StatusUnauthorized || Forbidden(err) }
 
 // RefusedWith reports whether a node responded with the given reason.
 func RefusedWith(err error, reason string) bool {

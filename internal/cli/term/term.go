@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/term"
 
+	"trine/internal/core"
 	"trine/internal/front/english"
 	"trine/internal/front/textfile"
 )
@@ -51,6 +52,11 @@ func List(values []string) string {
 		quoted[i] = Text(v)
 	}
 	return strings.Join(quoted, ", ")
+}
+
+// NodeIDs joins node IDs with commas.
+func NodeIDs(ids []core.NodeID) string {
+	return strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", ", ")
 }
 
 // Value returns a value of JSON on one line, text as it is.

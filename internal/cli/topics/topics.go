@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -58,12 +59,7 @@ func (c *commands) one(name string) (*monitor.Object, error) {
 	if err != nil {
 		return nil, err
 	}
-	var found []*monitor.Object
-	for i := range all {
-		if all[i].Name == name {
-			found = append(found, &all[i])
-		}
-	}
+	found := slices.DeleteFunc(all, func(o monitor.Object) bool { return o.Name != name })
 	switch len(found) {
 	case 0:
 		if err := c.rocketHint(name); err != nil {
@@ -78,7 +74,7 @@ func (c *commands) one(name string) (*monitor.Object, error) {
 		}
 		return nil, term.MissingName(fmt.Sprintf("topic %q", name), name, known)
 	case 1:
-		return found[0], nil
+		return &found[0], nil
 	}
 	return nil, fmt.Errorf("topic %q exists in both Kafka and RocketMQ; select one with --protocol", name)
 }
