@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"trine/internal/admin/acls"
+	"trine/internal/admin/await"
 	"trine/internal/front"
 	"trine/internal/front/auth"
 )
@@ -20,7 +21,7 @@ func (a *Admin) routeAccessRules() {
 	a.mux.HandleFunc("GET "+path+"/check", a.serve(auth.Describe, readRules(func(g *auth.Gate, s *acls.Selector) (any, error) {
 		return acls.Check(g.Snapshot(), s, g.OAuth() != nil)
 	})))
-	a.mux.HandleFunc("POST "+path, a.serve(auth.Alter, createRules))
+	a.mux.HandleFunc("POST "+path, a.serve(auth.Alter, withBody(createRules)))
 	a.mux.HandleFunc("DELETE "+path, a.serve(auth.Alter, deleteRules))
 }
 
@@ -36,11 +37,7 @@ func readRules(read func(*auth.Gate, *acls.Selector) (any, error)) func(*side, *
 	}
 }
 
-func createRules(c *side, r *http.Request) (any, error) {
-	var s acls.Selector
-	if err := decode(r, &s); err != nil {
-		return nil, err
-	}
+func createRules(c *side, r *http.Request, s acls.Selector) (any, error) {
 	rules, err := c.latestRules(r)
 	if err != nil {
 		return nil, err
@@ -62,8 +59,6 @@ func deleteRules(c *side, r *http.Request) (any, error) {
 
 // latestRules returns the rules after this node has applied all committed changes.
 func (s *side) latestRules(r *http.Request) (*auth.Snapshot, error) {
-	_, err := front.Await(r.Context(), func(done func(struct{}, error)) {
-		s.Cluster().Sync(func(err error) { done(struct{}{}, err) })
-	})
+	err := await.Done(r.Context(), s.Cluster().Sync)
 	return s.gate.Snapshot(), err
 }

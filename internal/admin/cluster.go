@@ -1,11 +1,12 @@
 package admin
 
 import (
+	"cmp"
 	"net/http"
 
+	"trine/internal/admin/await"
 	"trine/internal/admin/health"
 	"trine/internal/core"
-	"trine/internal/front"
 )
 
 // Cluster is which formats and rules the nodes use together, and which each could.
@@ -44,19 +45,9 @@ func (a *Admin) cluster(c *side, _ *http.Request) (any, error) {
 	return v, nil
 }
 
-func (a *Admin) raise(c *side, r *http.Request) (any, error) {
-	var ask Raise
-	if err := decode(r, &ask); err != nil {
-		return nil, err
-	}
-	if ask.Version == 0 {
-		ask.Version = core.ClusterVersion
-	}
-	_, err := front.Await(r.Context(), func(done func(struct{}, error)) {
-		raise := core.Raise{To: ask.Version, Without: ask.Without}
-		c.Cluster().Operate(core.Operation{Raise: &raise}, func(err error) { done(struct{}{}, err) })
-	})
-	if err != nil {
+func (a *Admin) raise(c *side, r *http.Request, ask Raise) (any, error) {
+	raise := &core.Raise{To: cmp.Or(ask.Version, core.ClusterVersion), Without: ask.Without}
+	if err := await.Operate(r.Context(), c.Cluster(), core.Operation{Raise: raise}); err != nil {
 		return nil, err
 	}
 	return a.cluster(c, r)
@@ -68,18 +59,11 @@ type SetFailureTimeout struct {
 }
 
 // setFailureTimeout answers once the change is committed. The cluster completes it in the background.
-func (a *Admin) setFailureTimeout(c *side, r *http.Request) (any, error) {
-	var ask SetFailureTimeout
-	if err := decode(r, &ask); err != nil {
-		return nil, err
-	}
+func (a *Admin) setFailureTimeout(c *side, r *http.Request, ask SetFailureTimeout) (any, error) {
 	if err := core.CheckFailureTimeout(ask.TimeoutMs); err != nil {
 		return nil, err
 	}
-	err := awaitDone(r.Context(), func(done func(error)) {
-		c.Cluster().Operate(core.Operation{FailureTimeoutMs: ask.TimeoutMs}, done)
-	})
-	if err != nil {
+	if err := await.Operate(r.Context(), c.Cluster(), core.Operation{FailureTimeoutMs: ask.TimeoutMs}); err != nil {
 		return nil, err
 	}
 	return health.FailureTimeoutOf(c.Cluster()), nil
@@ -91,21 +75,14 @@ type SetRepairAfter struct {
 }
 
 // setRepairAfter answers once the change is committed.
-func (a *Admin) setRepairAfter(c *side, r *http.Request) (any, error) {
-	var ask SetRepairAfter
-	if err := decode(r, &ask); err != nil {
-		return nil, err
-	}
+func (a *Admin) setRepairAfter(c *side, r *http.Request, ask SetRepairAfter) (any, error) {
 	if ask.AfterMs == nil {
 		return nil, core.Fail("set repair delay", core.Invalid, "after_ms is required (use 0 to turn automatic repair off)")
 	}
 	if err := core.CheckRepairDelay(*ask.AfterMs); err != nil {
 		return nil, err
 	}
-	err := awaitDone(r.Context(), func(done func(error)) {
-		c.Cluster().Operate(core.Operation{RepairAfterMs: ask.AfterMs}, done)
-	})
-	if err != nil {
+	if err := await.Operate(r.Context(), c.Cluster(), core.Operation{RepairAfterMs: ask.AfterMs}); err != nil {
 		return nil, err
 	}
 	return health.RepairAfterOf(c.Cluster()), nil

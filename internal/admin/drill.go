@@ -22,8 +22,8 @@ func (a *Admin) routeDrills() {
 	a.mux.HandleFunc("GET "+drillsPath, a.view(a.drills))
 	a.mux.HandleFunc("POST "+drillsPath, a.view(a.startDrill))
 	a.mux.HandleFunc("DELETE "+drillsPath+"/{id}", a.view(a.endDrill))
-	a.mux.HandleFunc("GET "+drillHerePath, a.answer(a.drillHere))
-	a.mux.HandleFunc("DELETE "+drillHerePath, a.answer(a.endDrillHere))
+	a.mux.HandleFunc("GET "+drillHerePath, a.servePeers(a.drillHere))
+	a.mux.HandleFunc("DELETE "+drillHerePath, a.servePeers(a.endDrillHere))
 }
 
 // Drills are those that run, and then those that have ended, the last first.
@@ -126,9 +126,6 @@ func (s *side) askDrill(r *http.Request, node core.NodeID, method, id string) ([
 }
 
 func (a *Admin) drillHere(c *side, r *http.Request) (any, error) {
-	if !c.nodes.Signed(r) {
-		return nil, stranger{auth.ErrNoLogin}
-	}
 	if one := c.drills.Here(); one != nil {
 		return one, nil
 	}
@@ -136,9 +133,6 @@ func (a *Admin) drillHere(c *side, r *http.Request) (any, error) {
 }
 
 func (a *Admin) endDrillHere(c *side, r *http.Request) (any, error) {
-	if !c.nodes.Signed(r) {
-		return nil, stranger{auth.ErrNoLogin}
-	}
 	id := r.URL.Query().Get("id")
 	if !c.drills.Stop(r.Context(), id) {
 		return nil, &core.Error{Op: "stop drill", Name: id, Kind: core.NotExist}

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"trine/internal/admin/await"
 	"trine/internal/admin/health"
 	"trine/internal/core"
 	"trine/internal/front"
@@ -49,11 +50,7 @@ type Remains struct {
 	Part  bool       `json:"partly,omitempty"` // it has not got all of the stream yet
 }
 
-func (a *Admin) elect(c *side, r *http.Request) (any, error) {
-	var ask Elect
-	if err := decode(r, &ask); err != nil {
-		return nil, err
-	}
+func (a *Admin) elect(c *side, r *http.Request, ask Elect) (any, error) {
 	s, err := lookup(r.Context(), c, r.URL.Query().Get("name"))
 	if err != nil {
 		return nil, err
@@ -62,10 +59,7 @@ func (a *Admin) elect(c *side, r *http.Request) (any, error) {
 	if s.Policy.Raft() {
 		out.Remains, err = c.electAlone(r.Context(), s, &ask)
 	} else if !ask.DryRun {
-		err = awaitDone(r.Context(), func(done func(error)) {
-			elect := core.Elect{Stream: s.Name, Node: ask.Node}
-			c.Cluster().Operate(core.Operation{Elect: &elect}, done)
-		})
+		err = await.Operate(r.Context(), c.Cluster(), core.Operation{Elect: &core.Elect{Stream: s.Name, Node: ask.Node}})
 	}
 	if err == nil {
 		s, err = lookup(r.Context(), c, s.Name)
@@ -164,9 +158,7 @@ func (s *side) remainsHere(ctx context.Context, name string, force bool) (*Remai
 // electThere has a node's own copy go on.
 func (s *side) electThere(ctx context.Context, id core.NodeID, name string, force bool) error {
 	if id == s.Self().Node {
-		return awaitDone(ctx, func(done func(error)) {
-			s.Cluster().Operate(core.Operation{Elect: &core.Elect{Stream: name, Node: id, Force: force}}, done)
-		})
+		return await.Operate(ctx, s.Cluster(), core.Operation{Elect: &core.Elect{Stream: name, Node: id, Force: force}})
 	}
 	for _, n := range s.Cluster().Nodes() {
 		if n.Node != id {

@@ -28,6 +28,16 @@ func (a *Admin) serve(op auth.Op, fn func(*side, *http.Request) (any, error)) ht
 	})
 }
 
+// servePeers is like serve, but only for requests from other nodes. Those have checked the user's permissions.
+func (a *Admin) servePeers(fn func(*side, *http.Request) (any, error)) http.HandlerFunc {
+	return a.answer(func(c *side, r *http.Request) (any, error) {
+		if !c.nodes.Signed(r) {
+			return nil, stranger{auth.ErrNoLogin}
+		}
+		return fn(c, r)
+	})
+}
+
 // view serves who may see a part of what there is.
 func (a *Admin) view(fn func(*side, *monitor.Viewer, *http.Request) (any, error)) http.HandlerFunc {
 	return a.answer(func(c *side, r *http.Request) (any, error) {
@@ -58,10 +68,7 @@ func (a *Admin) answer(fn func(*side, *http.Request) (any, error)) http.HandlerF
 		w.Header().Set("Content-Type", "application/json")
 		if err != nil {
 			auth.RecordDenial(r, err)
-			if errors.As(err, &stranger{}) {
-				w.Header().Set("WWW-Authenticate", `Basic realm="Trine"`)
-			}
-			w.WriteHeader(status(err))
+			w.WriteHeader(prepareError(w, err))
 			v = httpjson.Problem{Error: await.Explain(err), Kind: core.KindOf(err).String()}
 		}
 		e := json.NewEncoder(w)
@@ -72,11 +79,24 @@ func (a *Admin) answer(fn func(*side, *http.Request) (any, error)) http.HandlerF
 	}
 }
 
-func status(err error) int {
+// prepareError returns the HTTP status for err. If the caller must log in, it also sets the header that asks for that.
+func prepareError(w http.ResponseWriter, err error) (status int) {
 	if errors.As(err, &stranger{}) {
+		w.Header().Set("WWW-Authenticate", `Basic realm="Trine"`)
 		return http.StatusUnauthorized
 	}
 	return httpjson.Status(err)
+}
+
+// withBody returns a handler that decodes the request's JSON body, and passes it to fn.
+func withBody[T any](fn func(*side, *http.Request, T) (any, error)) func(*side, *http.Request) (any, error) {
+	return func(c *side, r *http.Request) (any, error) {
+		var body T
+		if err := decode(r, &body); err != nil {
+			return nil, err
+		}
+		return fn(c, r, body)
+	}
 }
 
 func decode(r *http.Request, v any) error { return httpjson.Decode(r.Body, v) }

@@ -84,11 +84,8 @@ func (a *Admin) changeLink(success int, handle func(*side, *http.Request, auth.P
 			result, err = handle(s, r, caller)
 		}
 		switch {
-		case errors.As(err, &stranger{}):
-			w.Header().Set("WWW-Authenticate", `Basic realm="Trine"`)
-			fallthrough
-		case err != nil && !links.Interrupted(err):
-			httpjson.WriteProblem(w, status(err), core.KindOf(err), err)
+		case errors.As(err, &stranger{}), err != nil && !links.Interrupted(err):
+			httpjson.WriteProblem(w, prepareError(w, err), core.KindOf(err), err)
 		case err != nil:
 			httpjson.WriteProblem(w, http.StatusBadGateway, core.KindOf(err), err)
 		case success == http.StatusNoContent:

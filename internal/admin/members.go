@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strconv"
 
+	"trine/internal/admin/await"
 	"trine/internal/admin/health"
 	"trine/internal/core"
 	"trine/internal/front"
@@ -57,25 +58,12 @@ func (s *side) member(id core.NodeID) (core.NodeInfo, front.Members, error) {
 	return core.NodeInfo{}, nil, &core.Error{Op: "find node", Name: fmt.Sprint(id), Kind: core.NotExist}
 }
 
-func (a *Admin) drain(c *side, r *http.Request) (any, error) {
-	var d Drain
-	if err := decode(r, &d); err != nil {
-		return nil, err
-	}
-	err := awaitDone(r.Context(), func(done func(error)) {
-		c.Cluster().Operate(core.Operation{Drain: &core.Draining{Node: d.Node, Back: d.Back, Fewer: d.FewerCopies}}, done)
-	})
+func (a *Admin) drain(c *side, r *http.Request, d Drain) (any, error) {
+	err := await.Operate(r.Context(), c.Cluster(), core.Operation{Drain: &core.Draining{Node: d.Node, Back: d.Back, Fewer: d.FewerCopies}})
 	if err != nil {
 		return nil, err
 	}
 	return c.leaving(r.Context(), d.Node, false)
-}
-
-func awaitDone(ctx context.Context, ask func(done func(error))) error {
-	_, err := front.Await(ctx, func(done func(struct{}, error)) {
-		ask(func(err error) { done(struct{}{}, err) })
-	})
-	return err
 }
 
 func (a *Admin) leaving(c *side, r *http.Request) (any, error) {
@@ -128,11 +116,7 @@ func (s *side) askLeaving(ctx context.Context, id core.NodeID, out *Leaving) boo
 	return all
 }
 
-func (a *Admin) remove(c *side, r *http.Request) (any, error) {
-	var m Remove
-	if err := decode(r, &m); err != nil {
-		return nil, err
-	}
+func (a *Admin) remove(c *side, r *http.Request, m Remove) (any, error) {
 	l, err := c.leaving(r.Context(), m.Node, false)
 	if err != nil {
 		return nil, err
@@ -141,9 +125,7 @@ func (a *Admin) remove(c *side, r *http.Request) (any, error) {
 		return nil, &core.Error{Op: "remove node", Name: fmt.Sprint(m.Node), Kind: core.Unavailable, Err: l.needed()}
 	}
 	if l.State != "removed" {
-		err = awaitDone(r.Context(), func(done func(error)) {
-			c.Cluster().Operate(core.Operation{Remove: &core.Removal{Node: m.Node, Force: m.Force}}, done)
-		})
+		err = await.Operate(r.Context(), c.Cluster(), core.Operation{Remove: &core.Removal{Node: m.Node, Force: m.Force}})
 	}
 	if err != nil {
 		return nil, err

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"net/http"
@@ -150,12 +151,8 @@ func (a *Admin) moveMessages(c *side, v *monitor.Viewer, r *http.Request) (any, 
 	}
 	var of [2]*monitor.Object
 	for i, q := range []*aQueue{&ask.From, &ask.To} {
-		if q.Protocol == "" {
-			q.Protocol = "amqp" // the API's default
-		}
-		if q.VHost == "" {
-			q.VHost = ask.VHost
-		}
+		q.Protocol = cmp.Or(q.Protocol, "amqp") // the API's default
+		q.VHost = cmp.Or(q.VHost, ask.VHost)
 		o, err := c.named(r, v, q.query())
 		if err != nil {
 			return nil, err

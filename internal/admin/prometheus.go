@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"errors"
 	"net/http"
 	"slices"
 	"strings"
@@ -79,10 +78,7 @@ func (a *Admin) metrics(w http.ResponseWriter, r *http.Request) {
 			err = c.admit(r, auth.Describe)
 		}
 		if err != nil {
-			if errors.As(err, &stranger{}) {
-				w.Header().Set("WWW-Authenticate", `Basic realm="Trine"`)
-			}
-			http.Error(w, err.Error(), status(err))
+			http.Error(w, err.Error(), prepareError(w, err))
 			return
 		}
 	}

@@ -4,8 +4,8 @@ import (
 	"net/http"
 	"strings"
 
+	"trine/internal/admin/await"
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/front/interop/sharing"
 )
 
@@ -34,11 +34,7 @@ func (a *Admin) shared(c *side, r *http.Request) (any, error) {
 	return all, nil
 }
 
-func (a *Admin) share(c *side, r *http.Request) (any, error) {
-	var ask Share
-	if err := decode(r, &ask); err != nil {
-		return nil, err
-	}
+func (a *Admin) share(c *side, r *http.Request, ask Share) (any, error) {
 	owner, name, err := owned(r)
 	if err != nil {
 		return nil, err
@@ -65,10 +61,7 @@ func (a *Admin) unshare(c *side, r *http.Request) (any, error) {
 
 // changeShared answers with what is shared once that changed.
 func (a *Admin) changeShared(c *side, r *http.Request, change func(done func(error))) (any, error) {
-	_, err := front.Await(r.Context(), func(done func(struct{}, error)) {
-		change(func(err error) { done(struct{}{}, err) })
-	})
-	if err != nil {
+	if err := await.Done(r.Context(), change); err != nil {
 		return nil, err
 	}
 	return a.shared(c, r)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 
+	"trine/internal/admin/await"
 	"trine/internal/core"
 	"trine/internal/front"
 )
@@ -60,15 +61,11 @@ func lookup(ctx context.Context, c front.Core, name string) (*core.Stream, error
 
 // synced waits until this node knows all that was agreed. It fails at once on a node without a majority.
 func synced(ctx context.Context, c front.Cluster) error {
-	_, err := front.WithMajority(ctx, c, func(ctx context.Context) (struct{}, error) { return struct{}{}, awaitDone(ctx, c.Sync) })
+	_, err := front.WithMajority(ctx, c, func(ctx context.Context) (struct{}, error) { return struct{}{}, await.Done(ctx, c.Sync) })
 	return err
 }
 
-func (a *Admin) alter(c *side, r *http.Request) (any, error) {
-	var ch Change
-	if err := decode(r, &ch); err != nil {
-		return nil, err
-	}
+func (a *Admin) alter(c *side, r *http.Request, ch Change) (any, error) {
 	s, err := lookup(r.Context(), c, r.URL.Query().Get("name"))
 	if err != nil {
 		return nil, err
@@ -88,10 +85,7 @@ func (a *Admin) alter(c *side, r *http.Request) (any, error) {
 
 // apply gives the policy p with the change made to it.
 func (ch Change) apply(p core.Policy) (core.Policy, error) {
-	copies, minimum, flush := p.Copies, p.MinInSync, p.Flush
-	if ch.Copies != 0 {
-		copies = ch.Copies
-	}
+	copies, minimum, flush := cmp.Or(ch.Copies, p.Copies), p.MinInSync, p.Flush
 	switch ch.Flush {
 	case "":
 	case "each":
@@ -102,10 +96,7 @@ func (ch Change) apply(p core.Policy) (core.Policy, error) {
 		return p, &core.Error{Op: "change replication settings", Kind: core.Invalid,
 			Detail: fmt.Sprintf("unknown flush policy %q (use each or lazy)", ch.Flush)}
 	}
-	mode := ch.Mode
-	if mode == "" {
-		mode = p.Mode()
-	}
+	mode := cmp.Or(ch.Mode, p.Mode())
 	if ch.MinInSync != 0 {
 		minimum = ch.MinInSync
 	} else if ch.Mode == "insync" {
@@ -136,11 +127,7 @@ func (ch Change) apply(p core.Policy) (core.Policy, error) {
 	return next, next.Check()
 }
 
-func (a *Admin) move(c *side, r *http.Request) (any, error) {
-	var m Move
-	if err := decode(r, &m); err != nil {
-		return nil, err
-	}
+func (a *Admin) move(c *side, r *http.Request, m Move) (any, error) {
 	s, err := lookup(r.Context(), c, r.URL.Query().Get("name"))
 	if err != nil {
 		return nil, err
@@ -149,9 +136,7 @@ func (a *Admin) move(c *side, r *http.Request) (any, error) {
 		return nil, &core.Error{Op: "move replicas of", Name: s.Name, Kind: core.Invalid,
 			Detail: "at least one target node is required"}
 	}
-	_, err = front.Await(r.Context(), func(done func(struct{}, error)) {
-		c.Cluster().Move(s.Name, m.Nodes, func(err error) { done(struct{}{}, err) })
-	})
+	err = await.Done(r.Context(), func(done func(error)) { c.Cluster().Move(s.Name, m.Nodes, done) })
 	if err != nil {
 		return nil, err
 	}

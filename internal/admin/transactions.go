@@ -5,7 +5,6 @@ import (
 	"strconv"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/front/monitor"
 )
@@ -13,7 +12,7 @@ import (
 func (a *Admin) routeTransactions() {
 	a.mux.HandleFunc("GET /api/trine/v1/transactions", a.view(a.transactions))
 	a.mux.HandleFunc("DELETE /api/trine/v1/transaction", a.view(a.abortTransaction))
-	a.mux.HandleFunc("POST "+monitor.AbortPath, a.answer(a.abortForNode))
+	a.mux.HandleFunc("POST "+monitor.AbortPath, a.servePeers(a.abortForNode))
 }
 
 func (a *Admin) transactions(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
@@ -38,10 +37,7 @@ func (a *Admin) abortTransaction(c *side, v *monitor.Viewer, r *http.Request) (a
 	return done{}, c.survey.Abort(r.Context(), t)
 }
 
-// abortForNode serves only other nodes, which have checked the user's permission.
+// abortForNode aborts a transaction at the request of another node.
 func (a *Admin) abortForNode(c *side, r *http.Request) (any, error) {
-	if !c.nodes.Signed(r) {
-		return nil, stranger{auth.ErrNoLogin}
-	}
 	return done{}, c.survey.AbortHere(r.Context(), r.URL.Query())
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/httpjson"
 )
@@ -19,6 +20,19 @@ func Explain(err error) string {
 			"; the request may still take effect; run trine status to check that a majority of the nodes is up"
 	}
 	return httpjson.Message(err)
+}
+
+// Done is front.Await for a request whose only result is an error.
+func Done(ctx context.Context, ask func(done func(error))) error {
+	_, err := front.Await(ctx, func(done func(struct{}, error)) {
+		ask(func(err error) { done(struct{}{}, err) })
+	})
+	return err
+}
+
+// Operate performs an operation on the cluster, and waits until it is committed.
+func Operate(ctx context.Context, c front.Cluster, op core.Operation) error {
+	return Done(ctx, func(done func(error)) { c.Operate(op, done) })
 }
 
 // syncWait is how long a status request waits for the latest metadata before it asks the other nodes.

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"trine/internal/admin/await"
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/front/ctxtime"
 )
 
@@ -146,10 +146,7 @@ func (r *run) carryOut() {
 // until looks again and again, at most for so long.
 func (r *run) until(most time.Duration, is func() bool) bool {
 	for end := time.Now().Add(most); !is(); {
-		if ctxtime.Sleep(r.ctx, stepFor) != nil {
-			return false
-		}
-		if time.Now().After(end) {
+		if ctxtime.Sleep(r.ctx, stepFor) != nil || time.Now().After(end) {
 			return false
 		}
 	}
@@ -239,9 +236,7 @@ func (r *run) fault() error {
 		mark()
 		ctx, cancel := context.WithTimeout(r.ctx, askMax)
 		defer cancel()
-		if _, err := front.Await(ctx, func(done func(struct{}, error)) {
-			r.core.Cluster().Move(prefix+r.id, to, func(err error) { done(struct{}{}, err) })
-		}); err != nil {
+		if err := await.Done(ctx, func(done func(error)) { r.core.Cluster().Move(prefix+r.id, to, done) }); err != nil {
 			return fmt.Errorf("transfer leadership to node %d: %w", to[0], err)
 		}
 		if !r.until(r.pace.ready, func() bool { return r.stream().Leader == to[0] }) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front/english"
 )
 
 // SelfReport is what a node last reported about its disk and its connections.
@@ -119,12 +120,8 @@ func ownCauses(n *core.NodeInfo, now time.Time) (all []Cause) {
 		add(causeProbation, "recovered, but other nodes are preferred as leaders for another %s (until %s)", Lasting(max(0, ends.Sub(now))),
 			ends.UTC().Format("15:04:05 UTC"))
 	}
-	switch {
-	case len(all) == 0 || h.Moved == 0:
-	case h.Moved == 1:
-		all[0].Text += "; 1 leadership transferred"
-	default:
-		all[0].Text += fmt.Sprintf("; %d leaderships transferred", h.Moved)
+	if len(all) > 0 && h.Moved != 0 {
+		all[0].Text += "; " + english.Count(h.Moved, "leadership") + " transferred"
 	}
 	return all
 }

@@ -259,15 +259,7 @@ func (l *looks) lines(names int) []Look {
 	type alike struct{ state, kind, host, why, then string }
 	all, at := []Look{}, map[alike]int{}
 	// Only the first names are shown, and users care about their own topics more than about internal ones.
-	slices.SortStableFunc(l.list, func(a, b *object) int {
-		switch {
-		case a.Internal == b.Internal:
-			return 0
-		case a.Internal:
-			return 1
-		}
-		return -1
-	})
+	slices.SortStableFunc(l.list, func(a, b *object) int { return one(a.Internal) - one(b.Internal) })
 	for _, o := range l.list {
 		l.counts.take(o)
 		if o.state == stateOK || o.state == stateSingle && o.Internal {
