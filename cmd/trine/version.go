@@ -53,7 +53,10 @@ func versionCommand() *cobra.Command {
 func buildOf(info *debug.BuildInfo, ok bool) build {
 	b := build{Release: version, Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 	b.Commit, b.Date = commit, date
-	for _, s := range settingsOf(info, ok && commit == "") {
+	if !ok || commit != "" {
+		return b
+	}
+	for _, s := range info.Settings {
 		switch s.Key {
 		case "vcs.revision":
 			b.Commit = s.Value
@@ -64,14 +67,6 @@ func buildOf(info *debug.BuildInfo, ok bool) build {
 		}
 	}
 	return b
-}
-
-// settingsOf returns what the compiler noted.
-func settingsOf(info *debug.BuildInfo, wanted bool) []debug.BuildSetting {
-	if !wanted {
-		return nil
-	}
-	return info.Settings
 }
 
 func (b build) String() string {

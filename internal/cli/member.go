@@ -108,7 +108,7 @@ func nodeDrainCommand() *cobra.Command {
 		Example: "  trine node drain 3 && trine node remove 3",
 	}
 	cmd.Flags().BoolVar(&l.fewer, "fewer-replicas", false, fewerHelp)
-	term.FlagAlias(cmd, "fewer-replicas", "fewer-copies")
+	term.FlagAlias(cmd.Flags(), "fewer-replicas", "fewer-copies")
 	cmd.Flags().BoolVar(&l.asJSON, "json", false, "output progress as JSON, one object per line")
 	return l.command(cmd, l.drain)
 }
@@ -149,7 +149,7 @@ func nodeRemoveCommand() *cobra.Command {
 		Example: "  trine node remove 3",
 	}
 	cmd.Flags().BoolVar(&l.fewer, "fewer-replicas", false, fewerHelp)
-	term.FlagAlias(cmd, "fewer-replicas", "fewer-copies")
+	term.FlagAlias(cmd.Flags(), "fewer-replicas", "fewer-copies")
 	cmd.Flags().BoolVar(&l.force, "force", false, "remove the node even if data is lost; queues and partitions "+
 		"whose only replica was on it are recreated empty")
 	cmd.Flags().BoolVar(&l.asJSON, "json", false, "output progress as JSON, one object per line")

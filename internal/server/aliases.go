@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
+
+	"trine/internal/cli/term"
 )
 
 // aliases maps the configuration keys of earlier releases to the current ones. The earlier flag and environment
@@ -22,11 +24,7 @@ var aliases = map[string]string{
 func addAliasFlags(f *pflag.FlagSet) {
 	name := func(key string) string { return strings.ReplaceAll(key, ".", "-") }
 	for alias, key := range aliases {
-		current := f.Lookup(name(key))
-		hidden := *current
-		hidden.Name, hidden.Hidden = name(alias), true
-		f.AddFlag(&hidden)
-		current.Usage += " (alias: --" + hidden.Name + ")"
+		term.FlagAlias(f, name(key), name(alias))
 	}
 }
 

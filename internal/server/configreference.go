@@ -1,6 +1,8 @@
 package server
 
 import (
+	"bytes"
+	"cmp"
 	"fmt"
 	"io"
 	"maps"
@@ -50,10 +52,7 @@ func allSettings() ([]setting, error) {
 		all = append(all, setting{key, f.Name, value, f.Usage})
 	})
 	slices.SortFunc(all, func(a, b setting) int {
-		if deep := strings.Count(a.key, ".") - strings.Count(b.key, "."); deep != 0 {
-			return deep
-		}
-		return strings.Compare(a.key, b.key)
+		return cmp.Or(strings.Count(a.key, ".")-strings.Count(b.key, "."), strings.Compare(a.key, b.key))
 	})
 	return all, failed
 }
@@ -115,9 +114,8 @@ func writeReference(to io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if _, err := io.WriteString(to, referenceHead); err != nil {
-		return err
-	}
+	var b bytes.Buffer
+	b.WriteString(referenceHead)
 	parts := map[string][]setting{}
 	for _, s := range all {
 		part, _, deep := strings.Cut(s.key, ".")
@@ -129,32 +127,27 @@ func writeReference(to io.Writer) error {
 	for i, part := range slices.Sorted(maps.Keys(parts)) {
 		title := "General settings"
 		if i > 0 {
-			fmt.Fprintln(to)
+			fmt.Fprintln(&b)
 		}
 		if part != "" {
 			title = "[" + part + "]"
 		}
-		if _, err := fmt.Fprintf(to, "## %s\n\n| key | environment variable | flag | default | description |\n|---|---|---|---|---|\n", title); err != nil {
-			return err
-		}
+		fmt.Fprintf(&b, "## %s\n\n| key | environment variable | flag | default | description |\n|---|---|---|---|---|\n", title)
 		for _, s := range parts[part] {
-			_, err := fmt.Fprintf(to, "| `%s` | `%s` | `--%s` | `%s` | %s |\n", s.key, variable(s.key), s.flag, s.fallback,
+			fmt.Fprintf(&b, "| `%s` | `%s` | `--%s` | `%s` | %s |\n", s.key, variable(s.key), s.flag, s.fallback,
 				strings.ReplaceAll(strings.ReplaceAll(s.means, "\n", " "), "|", "\\|"))
-			if err != nil {
-				return err
-			}
 		}
 	}
-	return writeAliases(to)
+	writeAliases(&b)
+	_, err = b.WriteTo(to)
+	return err
 }
 
-func writeAliases(to io.Writer) error {
-	text := "\n## Aliases\n\nThe following legacy keys and their environment variables and flags are also accepted.\n" +
+func writeAliases(b *bytes.Buffer) {
+	b.WriteString("\n## Aliases\n\nThe following legacy keys and their environment variables and flags are also accepted.\n" +
 		"Releases before 0.3.0 recognize only these names, so use them if you may need to roll back.\n\n" +
-		"| alias | key |\n|---|---|\n"
+		"| alias | key |\n|---|---|\n")
 	for _, alias := range slices.Sorted(maps.Keys(aliases)) {
-		text += fmt.Sprintf("| `%s` | `%s` |\n", alias, aliases[alias])
+		fmt.Fprintf(b, "| `%s` | `%s` |\n", alias, aliases[alias])
 	}
-	_, err := io.WriteString(to, text)
-	return err
 }

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"net"
 	"os"
@@ -66,8 +67,7 @@ func openDesk(d *devCluster) (*desk, error) {
 		l.Close()
 		return nil, err
 	}
-	k.wait.Add(1)
-	go k.accept() // close waits
+	k.wait.Go(k.accept) // close waits
 	return k, nil
 }
 
@@ -78,7 +78,6 @@ func (k *desk) close() {
 }
 
 func (k *desk) accept() {
-	defer k.wait.Done()
 	for {
 		c, err := k.l.Accept()
 		if err != nil {
@@ -91,7 +90,7 @@ func (k *desk) accept() {
 func (k *desk) serve(c net.Conn) {
 	defer c.Close()
 	c.SetReadDeadline(time.Now().Add(5 * time.Second))
-	line, err := bufio.NewReader(&limited{c, 4096}).ReadString('\n')
+	line, err := bufio.NewReader(io.LimitReader(c, 4096)).ReadString('\n')
 	if err != nil {
 		return
 	}
@@ -106,21 +105,6 @@ func (k *desk) serve(c net.Conn) {
 		return
 	}
 	fmt.Fprintf(c, "ok %s\n", out)
-}
-
-// limited reads at most n bytes.
-type limited struct {
-	c net.Conn
-	n int
-}
-
-func (l *limited) Read(b []byte) (int, error) {
-	if l.n <= 0 {
-		return 0, errors.New("control request too long")
-	}
-	n, err := l.c.Read(b[:min(len(b), l.n)])
-	l.n -= n
-	return n, err
 }
 
 // order carries out one verb on one node and says what it did.

@@ -108,10 +108,7 @@ func misspelled(variables []string) map[string]string {
 }
 
 // anyConfig returns a configuration that has all settings.
-func anyConfig() *config {
-	c := preset()
-	return &c
-}
+func anyConfig() *config { return new(preset()) }
 
 // ofFlag returns the variable of the setting whose flag is named so; none: "".
 func ofFlag(name string) string {

@@ -81,12 +81,10 @@ func (w *logWriter) flush(limit time.Duration) {
 
 // awaitClosed reports whether done is closed within limit.
 func awaitClosed(done <-chan struct{}, limit time.Duration) bool {
-	timer := time.NewTimer(limit)
-	defer timer.Stop()
 	select {
 	case <-done:
 		return true
-	case <-timer.C:
+	case <-time.After(limit):
 		return false
 	}
 }

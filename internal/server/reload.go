@@ -119,7 +119,9 @@ func (l *live) reload() error {
 // compare returns what has changed: settings that are taken over, with their values, and others.
 func (l *live) compare(next *config) (changed, restart []string) {
 	before, after := l.config.values(), next.values()
-	for _, key := range slices.Sorted(maps.Keys(union(before, after))) {
+	both := maps.Clone(before)
+	maps.Copy(both, after)
+	for _, key := range slices.Sorted(maps.Keys(both)) {
 		switch {
 		case before[key] == after[key]:
 		case l.takers[key] != nil:
@@ -129,12 +131,6 @@ func (l *live) compare(next *config) (changed, restart []string) {
 		}
 	}
 	return changed, restart
-}
-
-func union(a, b map[string]string) map[string]string {
-	all := maps.Clone(a)
-	maps.Copy(all, b)
-	return all
 }
 
 // values returns all settings by their keys in the configuration file, as kafka.replicas.

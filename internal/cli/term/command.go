@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"golang.org/x/term"
 
 	"trine/internal/front/textfile"
@@ -28,12 +29,12 @@ func OneArg(what, example string) cobra.PositionalArgs {
 	}
 }
 
-// FlagAlias makes alias another name for the command's flag name. Help mentions the alias in that flag's description.
-func FlagAlias(cmd *cobra.Command, name, alias string) {
-	flag := cmd.Flags().Lookup(name)
+// FlagAlias makes alias another name for the flag name. Help mentions the alias in that flag's description.
+func FlagAlias(flags *pflag.FlagSet, name, alias string) {
+	flag := flags.Lookup(name)
 	hidden := *flag
 	hidden.Name, hidden.Shorthand, hidden.Hidden = alias, "", true
-	cmd.Flags().AddFlag(&hidden)
+	flags.AddFlag(&hidden)
 	flag.Usage += " (alias: --" + alias + ")"
 }
 
