@@ -24,7 +24,6 @@ import (
 	"trine/internal/front/auth/oauth"
 	"trine/internal/front/panics"
 	"trine/internal/front/socket"
-	"trine/internal/journal"
 	"trine/internal/journal/vfs"
 	"trine/internal/node"
 	"trine/internal/protocol"
@@ -184,13 +183,9 @@ func (s *server) start(ctx context.Context, l *live) error {
 	if err != nil {
 		return err
 	}
-	err = s.startNode(ctx, node.Config{FS: disk, Journal: journal.Options{FilesMax: files.idle},
-		Node: core.NodeID(c.Node), Witness: c.witness(), Dir: c.Data, Listen: c.Listen,
-		Advertise: c.linkAddress(), Peers: peers, Rack: c.Rack, Release: s.release, Addresses: c.addresses(), Log: s.log,
-		ServerTLS: guard.server, ClientTLS: guard.client, Roots: guard.roots, NoPlaceholder: !c.SchedulerPlaceholder,
-		PlainToo: guard.plain, NoCluster: guard.noCluster, EventLoops: c.eventLoops(runtime.GOMAXPROCS(0)),
-		Options: shard.Options{Return: c.returns(), Replaceable: c.replaceable(), TailsBytes: memory.tails, PauseKey: standby.StateKey}})
-	if err == nil {
+	cfg := s.nodeConfig(guard)
+	cfg.FS, cfg.Peers, cfg.Journal.FilesMax, cfg.Options.TailsBytes = disk, peers, files.idle, memory.tails
+	if err = s.startNode(ctx, cfg); err == nil {
 		err = guard.keep(c.Data)
 	}
 	if err != nil {
@@ -217,6 +212,16 @@ func (s *server) start(ctx context.Context, l *live) error {
 	s.http = append(s.http, serveNodes(s.node.Queries(), s.admin.ForNodes(), s.log))
 	c.logServing(s.log)
 	return nil
+}
+
+// nodeConfig returns the node's configuration, except for its disk, its peers and its resource limits.
+func (s *server) nodeConfig(g guard) node.Config {
+	c := &s.config
+	return node.Config{Node: core.NodeID(c.Node), Witness: c.witness(), Dir: c.Data, Listen: c.Listen,
+		Advertise: c.linkAddress(), Rack: c.Rack, Release: s.release, Addresses: c.addresses(), Log: s.log,
+		ServerTLS: g.server, ClientTLS: g.client, Roots: g.roots, PlainToo: g.plain, NoCluster: g.noCluster,
+		EventLoops: c.eventLoops(runtime.GOMAXPROCS(0)), NoPlaceholder: !c.SchedulerPlaceholder,
+		Options: shard.Options{Return: c.returns(), Replaceable: c.replaceable(), PauseKey: standby.StateKey}}
 }
 
 // fileSystem returns a disk with the faults that a drill has requested. Without any it returns nil,
