@@ -133,18 +133,24 @@ func (c *Coordinator) reply(id uint64, r kmsg.Response) { c.out.Reply(id, r) }
 func (c *Coordinator) write(g *group, rs []core.Record, then func(code int16)) {
 	g.writes++
 	c.out.Write(statemachine.Write{Records: rs, Then: func(now core.Now, err error, out *statemachine.Effects) {
-		c.now, c.out = now, out
-		g.writes--
-		then(Code(err))
-		if g.writes == 0 {
-			waited := g.idle
-			g.idle = nil
-			for _, do := range waited {
-				do()
-			}
-		}
-		c.out = nil
+		c.endWrite(g, now, out, func() { then(Code(err)) })
 	}})
+}
+
+// endWrite completes an operation that g.writes counts. It calls then, and after the last such operation, the
+// functions that waited for the group to be idle.
+func (c *Coordinator) endWrite(g *group, now core.Now, out *statemachine.Effects, then func()) {
+	c.now, c.out = now, out
+	g.writes--
+	then()
+	if g.writes == 0 {
+		waited := g.idle
+		g.idle = nil
+		for _, do := range waited {
+			do()
+		}
+	}
+	c.out = nil
 }
 
 // timer does what is due in a group, or for all of them.

@@ -101,10 +101,7 @@ func (c *Coordinator) finish(g *group, rs []core.Record, id uint64, r kmsg.Respo
 	}
 	g.writes++
 	w.Then = func(now core.Now, err error, out *statemachine.Effects) {
-		c.now, c.out = now, out
-		g.writes--
-		end(Code(err))
-		c.out = nil
+		c.endWrite(g, now, out, func() { end(Code(err)) })
 	}
 	c.out.Write(w)
 }

@@ -124,8 +124,6 @@ func (c *Coordinator) askStates(g *group, q States, then func(codes []int16)) {
 	}
 	g.writes++
 	c.out.Ask(statemachine.Ask{Key: g.name, What: q, Then: func(now core.Now, answer any, out *statemachine.Effects) {
-		c.now, c.out = now, out
-		g.writes--
 		codes, ok := answer.([]int16)
 		if !ok || len(codes) != len(q.Parts) {
 			codes = make([]int16, len(q.Parts))
@@ -133,8 +131,7 @@ func (c *Coordinator) askStates(g *group, q States, then func(codes []int16)) {
 				codes[i] = errcode.CoordinatorNotAvailable
 			}
 		}
-		then(codes)
-		c.out = nil
+		c.endWrite(g, now, out, func() { then(codes) })
 	}})
 }
 

@@ -64,10 +64,7 @@ func (c *Coordinator) txnCommit(e *Request, q *kmsg.TxnOffsetCommitRequest) {
 		Span: &statemachine.Span{Producer: q.ProducerID, Epoch: q.ProducerEpoch, Append: e.Append},
 		Then: func(now core.Now, err error, out *statemachine.Effects) {
 			if g != nil {
-				c.now, c.out = now, out
-				g.writes--
-				c.forgetIfUnused(g)
-				c.out = nil
+				c.endWrite(g, now, out, func() { c.forgetIfUnused(g) })
 			}
 		}})
 }
