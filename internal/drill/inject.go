@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"syscall"
 	"time"
 )
@@ -182,20 +181,14 @@ const settleMax = 12 * time.Second
 
 // moveLeaders moves all leaderships and clients to their seats.
 func (s *series) moveLeaders(ctx context.Context) error {
-	errs := make([]error, len(s.track))
-	var wait sync.WaitGroup
-	for i, t := range s.track {
-		wait.Go(func() { // ends with ctx at the latest; waited for below
-			for _, w := range t.w.wants() {
-				if w.Leader > 0 && errs[i] == nil {
-					errs[i] = s.lead(ctx, w)
-				}
+	return concurrently(s.track, func(t *track) (err error) {
+		for _, w := range t.w.wants() {
+			if w.Leader > 0 && err == nil {
+				err = s.lead(ctx, w)
 			}
-			errs[i] = errors.Join(errs[i], t.w.home(ctx))
-		})
-	}
-	wait.Wait()
-	return errors.Join(errs...)
+		}
+		return errors.Join(err, t.w.home(ctx))
+	})
 }
 
 // lead moves a stream's leadership. In a large cluster without shared zones it first moves the
@@ -283,16 +276,18 @@ func (s *series) damage() (heal func() error) {
 	for _, n := range all {
 		c.Signal(n, syscall.SIGKILL)
 	}
-	return func() error {
-		var errs []error
-		for _, n := range all {
-			c.End(n, syscall.SIGKILL)
-		}
-		for _, n := range all {
-			errs = append(errs, c.Start(n))
-		}
-		return errors.Join(errs...)
+	return func() error { return s.killAndRestart(all) }
+}
+
+// killAndRestart waits until the processes of all given nodes have ended before it starts any of them again.
+func (s *series) killAndRestart(all []int) (err error) {
+	for _, n := range all {
+		s.c.End(n, syscall.SIGKILL)
 	}
+	for _, n := range all {
+		err = errors.Join(err, s.c.Start(n))
+	}
+	return err
 }
 
 // away waits for the end of a node that was asked to stop: until then it serves, and its

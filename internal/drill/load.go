@@ -73,10 +73,8 @@ func paced(ctx context.Context, rate int, send func()) {
 func quiet(ctx context.Context, l *Ledger, still time.Duration) {
 	last, since := l.Count(), time.Now()
 	for {
-		select {
-		case <-ctx.Done():
+		if sleep(ctx, 50*time.Millisecond); ctx.Err() != nil {
 			return
-		case <-time.After(50 * time.Millisecond):
 		}
 		if n := l.Count(); n != last {
 			last, since = n, time.Now()
@@ -91,10 +89,3 @@ func quiet(ctx context.Context, l *Ledger, still time.Duration) {
 // silentMax is how long what is missing is waited for: clients find a node again, and
 // nodes give back what was lent, in less.
 const silentMax = 10 * time.Second
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-}

@@ -425,10 +425,8 @@ func (c *local) Healthy(ctx context.Context, wants []Want) error {
 		if why == nil || ctx.Err() == nil { // a check that the deadline interrupted explains nothing
 			why = err
 		}
-		select {
-		case <-ctx.Done():
+		if sleep(ctx, time.Duration(10*c.joined)*time.Millisecond); ctx.Err() != nil {
 			return why
-		case <-time.After(time.Duration(10*c.joined) * time.Millisecond):
 		}
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"syscall"
 	"time"
 
@@ -150,10 +149,8 @@ func (s *series) damageDisks(affected []int, state string) (repair func() error)
 }
 
 func (s *series) alternateDisk(node int) (repair func() error) {
-	ctx, stop := context.WithCancel(context.Background())
-	var running sync.WaitGroup
 	var err error
-	running.Go(func() {
+	stop := background(func(ctx context.Context) {
 		for i := 0; ctx.Err() == nil && err == nil; i++ {
 			err = s.c.SetDisk(node, []string{vfs.StalledDisk, ""}[i%2])
 			sleep(ctx, flapInterval)
@@ -161,7 +158,6 @@ func (s *series) alternateDisk(node int) (repair func() error) {
 	})
 	return func() error {
 		stop()
-		running.Wait()
 		return errors.Join(err, s.c.SetDisk(node, ""))
 	}
 }
@@ -172,15 +168,7 @@ func (s *series) powerOff(affected []int) (repair func() error) {
 	for _, n := range affected {
 		s.c.Signal(n, syscall.SIGSTOP)
 	}
-	return func() (err error) {
-		for _, n := range affected {
-			s.c.End(n, syscall.SIGKILL)
-		}
-		for _, n := range affected {
-			err = errors.Join(err, s.c.Start(n))
-		}
-		return err
-	}
+	return func() error { return s.killAndRestart(affected) }
 }
 
 // grow creates the series' queues and topics while only the first zone runs, adds the other zones,

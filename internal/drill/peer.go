@@ -1,6 +1,7 @@
 package drill
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -230,23 +231,16 @@ func (c *peer) Lead(ctx context.Context, part string, node int) error {
 
 // Healthy waits until all nodes are in the cluster and the topics as they are wanted.
 func (c *peer) Healthy(ctx context.Context, wants []Want) error {
-	for {
+	return retry(ctx, 100*time.Millisecond, func() error {
 		all, serve, err := c.topics(ctx, "")
 		if err == nil && serve < nodes {
 			err = fmt.Errorf("only %d of %d nodes are serving", serve, nodes)
 		}
 		for _, w := range wants {
-			if err == nil {
-				err = w.met(all)
-			}
+			err = cmp.Or(err, w.met(all))
 		}
-		if err == nil {
-			return nil
-		}
-		if sleep(ctx, 100*time.Millisecond); ctx.Err() != nil {
-			return errors.Join(err, ctx.Err())
-		}
-	}
+		return err
+	})
 }
 
 func (c *peer) Alter(context.Context, int, string, Change) error {

@@ -1,8 +1,8 @@
 package drill
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"time"
@@ -43,18 +43,12 @@ func (c rabbitPeer) Lead(ctx context.Context, part string, node int) error {
 
 // Healthy waits until every node sees all nodes running, and the queues as wanted.
 func (c rabbitPeer) Healthy(ctx context.Context, wants []Want) error {
-	for {
-		var err error
+	return retry(ctx, rabbitPollInterval, func() (err error) {
 		for n := 1; n <= nodes && err == nil; n++ {
 			err = c.checkNode(ctx, n, wants)
 		}
-		if err == nil {
-			return nil
-		}
-		if sleep(ctx, rabbitPollInterval); ctx.Err() != nil {
-			return errors.Join(err, ctx.Err())
-		}
-	}
+		return err
+	})
 }
 
 func (c rabbitPeer) checkNode(ctx context.Context, node int, wants []Want) error {
@@ -76,9 +70,7 @@ func (c rabbitPeer) checkNode(ctx context.Context, node int, wants []Want) error
 	}
 	queues, err := c.queues(ctx, node)
 	for _, w := range wants {
-		if err == nil {
-			err = w.met(queues)
-		}
+		err = cmp.Or(err, w.met(queues))
 	}
 	return err
 }

@@ -211,15 +211,7 @@ func (c *rocketPeer) Healthy(ctx context.Context, wants []Want) error {
 	if len(wants) == 0 {
 		wants = []Want{{Part: everywhere, Copies: copies}}
 	}
-	for {
-		err := c.healthy(ctx, groups, wants)
-		if err == nil {
-			return nil
-		}
-		if sleep(ctx, 100*time.Millisecond); ctx.Err() != nil {
-			return errors.Join(err, ctx.Err())
-		}
-	}
+	return retry(ctx, 100*time.Millisecond, func() error { return c.healthy(ctx, groups, wants) })
 }
 
 func (c *rocketPeer) healthy(ctx context.Context, groups int, wants []Want) error {

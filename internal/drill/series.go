@@ -141,19 +141,14 @@ func (s *series) prepare(ctx context.Context, id string) error {
 
 // prepareClients creates the queues and topics of all tracks, and connects their clients.
 func (s *series) prepareClients(ctx context.Context) error {
-	errs := make([]error, len(s.track))
-	ready, cancel := context.WithTimeout(ctx, s.o.patience(readyMax))
+	ctx, cancel := context.WithTimeout(ctx, s.o.patience(readyMax))
 	defer cancel()
-	var wait sync.WaitGroup
-	for i, t := range s.track {
-		wait.Go(func() { // ends with ready at the latest; waited for below
-			if err := t.w.prepare(ready, t.p); err != nil {
-				errs[i] = fmt.Errorf("prepare %s: %w", t.m.Name, err)
-			}
-		})
-	}
-	wait.Wait()
-	return errors.Join(errs...)
+	return concurrently(s.track, func(t *track) error {
+		if err := t.w.prepare(ctx, t.p); err != nil {
+			return fmt.Errorf("prepare %s: %w", t.m.Name, err)
+		}
+		return nil
+	})
 }
 
 // load runs all clients, injects the faults, and reads everything back.
@@ -184,15 +179,9 @@ func (s *series) load(ctx context.Context, inject func(context.Context) error) e
 }
 
 func (s *series) drain(ctx context.Context) error {
-	drained, enough := context.WithTimeout(ctx, drainMax)
-	defer enough()
-	errs := make([]error, len(s.track))
-	var wait sync.WaitGroup
-	for i, t := range s.track {
-		wait.Go(func() { errs[i] = t.w.drain(drained) }) // ends with drained at the latest
-	}
-	wait.Wait()
-	return errors.Join(errs...)
+	ctx, cancel := context.WithTimeout(ctx, drainMax)
+	defer cancel()
+	return concurrently(s.track, func(t *track) error { return t.w.drain(ctx) })
 }
 
 func (s *series) now() time.Duration { return time.Since(s.start) }

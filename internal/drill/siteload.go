@@ -203,17 +203,6 @@ func (r *receipts) await(ctx context.Context, expected []message) (received map[
 	}
 }
 
-// background runs f in a goroutine. The function that it returns cancels f's context and waits for f to return.
-func background(f func(context.Context)) (stop func()) {
-	ctx, cancel := context.WithCancel(context.Background())
-	var running sync.WaitGroup
-	running.Go(func() { f(ctx) })
-	return func() {
-		cancel()
-		running.Wait()
-	}
-}
-
 // only returns a plan for clients that connect to one site.
 func (p *plan) only(s *site) *plan {
 	narrowed := *p

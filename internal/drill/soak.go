@@ -193,13 +193,8 @@ func (s *soak) injectAll(ctx context.Context) error {
 	}
 	for _, e := range s.plan.episodes {
 		sleep(ctx, e.pause)
-		errs := make([]error, len(e.faults))
-		var running sync.WaitGroup
-		for i := range e.faults {
-			running.Go(func() { errs[i] = s.injectOne(ctx, &e.faults[i]) })
-		}
-		running.Wait()
-		if err := cmp.Or(ctx.Err(), errors.Join(errs...)); err != nil {
+		err := concurrently(e.faults, func(f soakFault) error { return s.injectOne(ctx, &f) })
+		if err := cmp.Or(ctx.Err(), err); err != nil {
 			return err
 		}
 		for _, node := range firstNodes(s.plan.topology.size()) {
