@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"strings"
 	"sync"
 	"time"
@@ -24,8 +23,8 @@ type amqpLoad struct {
 	queue string
 	route func(producer int, seq int64) (queue string) // nil: all messages go to queue
 
-	sessions     sessions
-	stopConsumer func()
+	sessions sessions
+	closers
 
 	mu    sync.Mutex
 	again context.CancelFunc // ends the consumer's session, after which it reconnects
@@ -56,8 +55,7 @@ func (e amqpError) code() string {
 
 // said gives an error of the client as what the server said, where it did.
 func said(err error) error {
-	var e *amqp.Error
-	if errors.As(err, &e) && e.Server {
+	if e, ok := errors.AsType[*amqp.Error](err); ok && e.Server {
 		return amqpError{e}
 	}
 	return err
@@ -65,9 +63,7 @@ func said(err error) error {
 
 func (a *amqpLoad) dial(node int) (*amqp.Connection, *amqp.Channel, error) {
 	url := "amqp://guest:guest@" + a.p.cluster.Address(node, AMQP) + "/"
-	config := amqp.Config{Heartbeat: heartbeat, Dial: func(network, addr string) (net.Conn, error) {
-		return amqp.DefaultDial(requestMax)(network, addr)
-	}}
+	config := amqp.Config{Heartbeat: heartbeat, Dial: amqp.DefaultDial(requestMax)}
 	if a.defaults {
 		config = amqp.Config{Locale: "en_US", Heartbeat: 10 * time.Second} // those of amqp.Dial
 	}
@@ -87,7 +83,7 @@ func (a *amqpLoad) prepare(ctx context.Context, p *plan) error {
 	if err := a.declare(ctx, p); err != nil {
 		return err
 	}
-	a.stopConsumer = background(a.consume)
+	a.onClose(background(a.consume))
 	return nil
 }
 
@@ -103,20 +99,29 @@ func (a *amqpLoad) declare(ctx context.Context, p *plan) error {
 			return err
 		}
 	}
-	declarer := amqpLoad{p: p, defaults: true} // the first login can take longer than requestMax
-	c, ch, err := declarer.dial(cmp.Or(p.leader, p.at[0]))
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	_, err = ch.QueueDeclare(a.queue, true, false, false, false, amqp.Table{"x-queue-type": a.kind})
-	if err != nil {
+	if err := declareQueues(p, cmp.Or(p.leader, p.at[0]), amqp.Table{"x-queue-type": a.kind}, a.queue); err != nil {
 		return err
 	}
 	if err := p.cluster.Lead(ctx, a.queue, p.leader); err != nil {
 		return err
 	}
 	return p.cluster.Healthy(ctx, a.wants())
+}
+
+// declareQueues declares durable queues on a node.
+func declareQueues(p *plan, node int, arguments amqp.Table, queues ...string) error {
+	declarer := amqpLoad{p: p, defaults: true} // the first login can take longer than requestMax
+	c, ch, err := declarer.dial(node)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	for _, queue := range queues {
+		if _, err := ch.QueueDeclare(queue, true, false, false, false, arguments); err != nil {
+			return fmt.Errorf("declare queue %q: %w", queue, err)
+		}
+	}
+	return nil
 }
 
 func (a *amqpLoad) wants() []Want {
@@ -194,11 +199,16 @@ func (a *amqpLoad) consume(ctx context.Context) {
 }
 
 func (a *amqpLoad) load(ctx, within context.Context) {
-	var wait sync.WaitGroup
-	for p := range amqpPublishers {
-		wait.Go(func() { a.publish(ctx, within, p) }) // ends with within at the latest
+	runPublishers(func(producer int) { a.publish(ctx, within, producer) })
+}
+
+// runPublishers calls publish concurrently for each publisher of a RabbitMQ mode, and waits for all of them.
+func runPublishers(publish func(producer int)) {
+	var running sync.WaitGroup
+	for producer := range amqpPublishers {
+		running.Go(func() { publish(producer) })
 	}
-	wait.Wait()
+	running.Wait()
 }
 
 func (a *amqpLoad) publish(ctx, within context.Context, producer int) {
@@ -256,12 +266,10 @@ func (a *amqpLoad) publish(ctx, within context.Context, producer int) {
 type confirms struct {
 	ledger   *Ledger
 	producer int
-	room     chan struct{}
+	room     chan struct{} // has one element for each message without an outcome
 
-	mu       sync.Mutex
-	seqs     []int64 // by delivery tag, from 1
-	open     int
-	returned map[string]bool
+	mu   sync.Mutex
+	seqs []int64 // by delivery tag, from 1
 }
 
 func (o *confirms) next() (int64, []byte) {
@@ -269,53 +277,28 @@ func (o *confirms) next() (int64, []byte) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.seqs = append(o.seqs, seq)
-	o.open++
 	return seq, body
 }
 
 // take notes every outcome until the channel ends; what is open then is unknown.
 func (o *confirms) take(answers chan amqp.Confirmation, returns chan amqp.Return) {
-	told := map[uint64]bool{}
-	o.returned = map[string]bool{}
-	note := func(r amqp.Return) { o.returned[r.MessageId] = true }
-	for answers != nil {
-		select {
-		case r, ok := <-returns:
-			if !ok {
-				returns = nil
-				continue
-			}
-			note(r)
-		case c, ok := <-answers:
-			if !ok {
-				answers = nil
-				continue
-			}
-			// A return goes out before its confirm, on a channel of its own here.
-			for more := returns != nil; more; {
-				select {
-				case r, ok := <-returns:
-					if more = ok; ok {
-						note(r)
-					}
-				default:
-					more = false
-				}
-			}
-			o.mu.Lock()
-			seq := o.seqs[c.DeliveryTag-1]
-			o.open--
-			o.mu.Unlock()
-			told[c.DeliveryTag] = true
-			<-o.room
-			switch {
-			case o.returned[fmt.Sprint(seq)]:
-				o.ledger.Told(o.producer, seq, errReturned, true)
-			case !c.Ack:
-				o.ledger.Told(o.producer, seq, errNacked, false)
-			default:
-				o.ledger.Told(o.producer, seq, nil, false)
-			}
+	told, returned := map[uint64]bool{}, map[string]bool{}
+	for c := range answers {
+		for len(returns) > 0 { // a return arrives before its confirm, and the channel has room for the whole window
+			returned[(<-returns).MessageId] = true
+		}
+		o.mu.Lock()
+		seq := o.seqs[c.DeliveryTag-1]
+		o.mu.Unlock()
+		told[c.DeliveryTag] = true
+		<-o.room
+		switch {
+		case returned[fmt.Sprint(seq)]:
+			o.ledger.Told(o.producer, seq, errReturned, true)
+		case !c.Ack:
+			o.ledger.Told(o.producer, seq, errNacked, false)
+		default:
+			o.ledger.Told(o.producer, seq, nil, false)
 		}
 	}
 	o.mu.Lock()
@@ -329,13 +312,7 @@ func (o *confirms) take(answers chan amqp.Confirmation, returns chan amqp.Return
 
 // await waits until all is confirmed.
 func (o *confirms) await(ctx context.Context, done chan struct{}) {
-	for {
-		o.mu.Lock()
-		open := o.open
-		o.mu.Unlock()
-		if open == 0 {
-			return
-		}
+	for len(o.room) > 0 {
 		select {
 		case <-ctx.Done():
 			return
@@ -362,10 +339,4 @@ func (a *amqpLoad) drain(ctx context.Context) error {
 	quiet(ctx, a.p.ledger, time.Second)
 	a.p.ledger.Stalled(still - a.p.ledger.Missing())
 	return nil
-}
-
-func (a *amqpLoad) close() {
-	if a.stopConsumer != nil {
-		a.stopConsumer()
-	}
 }

@@ -17,7 +17,7 @@ func (a *amqp10Load) prepare(ctx context.Context, p *plan) error {
 	if err := a.declare(ctx, p); err != nil {
 		return err
 	}
-	a.stopConsumer = background(func(ctx context.Context) { a.each(ctx, a.consume) })
+	a.onClose(background(func(ctx context.Context) { a.each(ctx, a.consume) }))
 	return nil
 }
 
@@ -79,11 +79,7 @@ func (a *amqp10Load) consume(ctx context.Context, s *amqp10.Session) error {
 }
 
 func (a *amqp10Load) load(ctx, within context.Context) {
-	var wait sync.WaitGroup
-	for producer := range amqpPublishers {
-		wait.Go(func() { a.publish(ctx, within, producer, a.queue) })
-	}
-	wait.Wait()
+	runPublishers(func(producer int) { a.publish(ctx, within, producer, a.queue) })
 }
 
 // pendingTransfer is a message whose outcome is not known yet.

@@ -71,5 +71,13 @@ const (
 	HTTP         = "http"
 )
 
+// addresses returns the addresses of a service on the given nodes.
+func addresses(c Cluster, service string, on []int) (all []string) {
+	for _, n := range on {
+		all = append(all, c.Address(n, service))
+	}
+	return all
+}
+
 // nodes is the default size of a cluster, and the default replication factor.
 const nodes = 3

@@ -35,20 +35,18 @@ func (k *kafkaLoad) startConsumer(ctx context.Context) error {
 			return fmt.Errorf("join group %q: %w", group, ctx.Err())
 		}
 	}
-	polling, stop := context.WithCancel(context.Background())
-	stopped := make(chan struct{})
-	go func() {
-		defer close(stopped)
-		for polling.Err() == nil {
-			c.PollFetches(polling).EachRecord(func(r *kgo.Record) { k.p.ledger.Came(liveConsumer, r.Value) })
-		}
-	}()
-	k.stopConsumer = func() {
-		stop()
-		<-stopped
-		c.Close()
-	}
+	k.onClose(c.Close)
+	k.onClose(pollRecords(c, func(r *kgo.Record) { k.p.ledger.Came(liveConsumer, r.Value) }))
 	return nil
+}
+
+// pollRecords passes a client's records to handle until stop is called.
+func pollRecords(c *kgo.Client, handle func(*kgo.Record)) (stop func()) {
+	return background(func(ctx context.Context) {
+		for ctx.Err() == nil {
+			c.PollFetches(ctx).EachRecord(handle)
+		}
+	})
 }
 
 // groupTimeouts returns the options for plan.groupTimeout.

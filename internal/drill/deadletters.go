@@ -15,8 +15,7 @@ const deadLetterTTL = 2000
 // the target of the dead letters, which is another quorum queue.
 type deadLetterLoad struct {
 	amqpLoad
-	source       string
-	stopRejecter func()
+	source string
 }
 
 func (d *deadLetterLoad) prepare(ctx context.Context, p *plan) error {
@@ -25,19 +24,13 @@ func (d *deadLetterLoad) prepare(ctx context.Context, p *plan) error {
 	if err := d.amqpLoad.prepare(ctx, p); err != nil {
 		return err
 	}
-	declarer := amqpLoad{p: p, defaults: true}
-	c, ch, err := declarer.dial(p.at[0])
+	err := declareQueues(p, p.at[0], amqp.Table{"x-queue-type": "quorum",
+		"x-message-ttl": int32(deadLetterTTL), "x-dead-letter-exchange": "", "x-dead-letter-routing-key": d.queue,
+		"x-dead-letter-strategy": "at-least-once", "x-overflow": "reject-publish"}, d.source)
 	if err != nil {
 		return err
 	}
-	defer c.Close()
-	_, err = ch.QueueDeclare(d.source, true, false, false, false, amqp.Table{"x-queue-type": "quorum",
-		"x-message-ttl": int32(deadLetterTTL), "x-dead-letter-exchange": "", "x-dead-letter-routing-key": d.queue,
-		"x-dead-letter-strategy": "at-least-once", "x-overflow": "reject-publish"})
-	if err != nil {
-		return fmt.Errorf("declare queue %q: %w", d.source, err)
-	}
-	d.stopRejecter = background(func(ctx context.Context) { d.each(ctx, d.reject) })
+	d.onClose(background(func(ctx context.Context) { d.each(ctx, d.reject) }))
 	return p.cluster.Healthy(ctx, d.wants())
 }
 
@@ -62,11 +55,4 @@ func (d *deadLetterLoad) reject(ctx context.Context, ch *amqp.Channel) error {
 		}
 	}
 	return fmt.Errorf("reject: %w", err)
-}
-
-func (d *deadLetterLoad) close() {
-	if d.stopRejecter != nil {
-		d.stopRejecter()
-	}
-	d.amqpLoad.close()
 }

@@ -25,17 +25,13 @@ type kafkaLoad struct {
 
 	p     *plan
 	topic string
+	route func(seq int64) (topic string, partition int32) // nil: all records go to topic
 	c     *kgo.Client
-
-	stopConsumer func() // nil unless a consumer reads during the load
+	closers
 }
 
 func (k *kafkaLoad) options() []kgo.Opt {
-	var seeds []string
-	for _, n := range k.p.at {
-		seeds = append(seeds, k.p.cluster.Address(n, Kafka))
-	}
-	opts := []kgo.Opt{kgo.SeedBrokers(seeds...)}
+	opts := []kgo.Opt{kgo.SeedBrokers(addresses(k.p.cluster, Kafka, k.p.at)...)}
 	if k.p.ledger != nil && k.p.ledger.log != nil {
 		opts = append(opts, kgo.WithLogger(kgo.BasicLogger(k.p.ledger.log, kgo.LogLevelInfo, func() string { return logTime() + " " })))
 	}
@@ -69,13 +65,18 @@ func (k *kafkaLoad) producer() []kgo.Opt {
 	return opts
 }
 
+func (k *kafkaLoad) startProducer() (err error) {
+	if k.c, err = kgo.NewClient(k.producer()...); err == nil {
+		k.onClose(k.c.Close)
+	}
+	return err
+}
+
 func (k *kafkaLoad) prepare(ctx context.Context, p *plan) error {
 	k.p, k.topic = p, "drill-"+p.id
-	c, err := kgo.NewClient(k.producer()...)
-	if err != nil {
+	if err := k.startProducer(); err != nil {
 		return err
 	}
-	k.c = c
 	if err := k.create(ctx, k.topic, p.leader); err != nil {
 		return err
 	}
@@ -85,7 +86,7 @@ func (k *kafkaLoad) prepare(ctx context.Context, p *plan) error {
 	if err := p.cluster.Healthy(ctx, k.wants()); err != nil {
 		return err
 	}
-	if err := c.ProduceSync(ctx, &kgo.Record{Value: []byte("warm up")}).FirstErr(); err != nil || !p.consumers {
+	if err := k.c.ProduceSync(ctx, &kgo.Record{Value: []byte("warm up")}).FirstErr(); err != nil || !p.consumers {
 		return err
 	}
 	return k.startConsumer(ctx)
@@ -144,24 +145,34 @@ func (k *kafkaLoad) told(err error) (error, bool) {
 	return err, errors.Is(err, kgo.ErrMaxBuffered)
 }
 
-func (k *kafkaLoad) load(ctx, within context.Context) {
-	var wait sync.WaitGroup
-	paced(ctx, k.p.rate, func() {
-		seq, body := k.p.ledger.Next(0)
-		wait.Add(1)
-		k.c.Produce(within, &kgo.Record{Value: body}, func(_ *kgo.Record, err error) {
+func (k *kafkaLoad) load(ctx, within context.Context) { k.produce(ctx, within, k.p.ledger, k.p.rate) }
+
+// produce sends a ledger's messages until ctx ends, then waits for their outcomes until within ends.
+func (k *kafkaLoad) produce(ctx, within context.Context, ledger *Ledger, rate int) {
+	var pending sync.WaitGroup
+	paced(ctx, rate, func() {
+		seq, body := ledger.Next(0)
+		record := &kgo.Record{Value: body}
+		if k.route != nil {
+			record.Topic, record.Partition = k.route(seq)
+		}
+		pending.Add(1)
+		k.c.Produce(within, record, func(r *kgo.Record, err error) {
+			defer pending.Done()
+			if k.route != nil {
+				ledger.Place(0, seq, fmt.Sprint(r.Topic, "/", r.Partition), r.Offset)
+			}
 			err, refused := k.told(err)
 			if k.once && err != nil && !refused {
 				k.c.ForceMetadataRefresh() // without retries, the client would keep dialing a dead leader
 			}
-			k.p.ledger.Told(0, seq, err, refused)
-			wait.Done()
+			ledger.Told(0, seq, err, refused)
 		})
 	})
 	if k.c.Flush(within) != nil {
-		k.c.Close() // fails what still waits
+		k.c.Close() // fails the remaining records
 	}
-	wait.Wait()
+	pending.Wait()
 }
 
 func (k *kafkaLoad) drain(ctx context.Context) error {
@@ -189,13 +200,4 @@ func (k *kafkaLoad) drain(ctx context.Context) error {
 		})
 	}
 	return nil
-}
-
-func (k *kafkaLoad) close() {
-	if k.stopConsumer != nil {
-		k.stopConsumer()
-	}
-	if k.c != nil {
-		k.c.Close()
-	}
 }

@@ -62,16 +62,16 @@ func (k *txnLoad) prepare(ctx context.Context, p *plan) error {
 	k.in, k.out, k.group = name+"-in", name+"-out", name
 	k.topics = []string{name + "-a", name + "-b", name + "-c"}
 	k.topic = k.in
-	c, err := kgo.NewClient(k.producer()...)
-	if err != nil {
+	if err := k.startProducer(); err != nil {
 		return err
 	}
-	k.c = c
 	asking, err := kgo.NewClient(k.options()...)
 	if err != nil {
 		return err
 	}
 	k.admin = kadm.NewClient(asking)
+	k.onClose(k.admin.Close)
+	k.onClose(k.halt)
 	for _, w := range k.streams() {
 		if err := k.create(ctx, w.Part, w.Leader); err != nil {
 			return err
@@ -91,7 +91,7 @@ func (k *txnLoad) prepare(ctx context.Context, p *plan) error {
 	if err := p.cluster.Healthy(ctx, k.wants()); err != nil {
 		return err
 	}
-	return c.ProduceSync(ctx, &kgo.Record{Value: []byte("warm up")}).FirstErr()
+	return k.c.ProduceSync(ctx, &kgo.Record{Value: []byte("warm up")}).FirstErr()
 }
 
 // streams gives the topics: what is written to a transaction's first topic, and the group's, is led by the node
@@ -159,18 +159,7 @@ func (k *txnLoad) load(ctx, within context.Context) {
 	for i := range txnProducers {
 		wait.Go(func() { k.transacts(ctx, within, i) }) // ends after ctx
 	}
-	paced(ctx, max(1, k.p.rate/2), func() {
-		seq, body := k.fed.Next(0)
-		wait.Add(1)
-		k.c.Produce(within, &kgo.Record{Value: body}, func(_ *kgo.Record, err error) {
-			err, refused := k.told(err)
-			k.fed.Told(0, seq, err, refused)
-			wait.Done()
-		})
-	})
-	if k.c.Flush(within) != nil {
-		k.c.Close() // fails what still waits
-	}
+	k.produce(ctx, within, k.fed, max(1, k.p.rate/2))
 	wait.Wait()
 }
 
@@ -418,17 +407,15 @@ func (k *txnLoad) settled(ctx context.Context) error {
 		}
 		sleep(wait, 100*time.Millisecond)
 	}
-	for {
-		os, err := k.admin.FetchOffsets(ctx, k.group)
-		if err == nil && os.Error() == nil {
-			k.committed = map[string]int64{}
-			os.Each(func(o kadm.OffsetResponse) { k.committed[o.Topic] = o.At })
-			return nil
+	return retry(ctx, 100*time.Millisecond, func() error {
+		offsets, err := k.admin.FetchOffsets(ctx, k.group)
+		if err = errors.Join(err, offsets.Error()); err != nil {
+			return fmt.Errorf("fetch group offsets: %w", err)
 		}
-		if sleep(ctx, 100*time.Millisecond); ctx.Err() != nil {
-			return fmt.Errorf("fetch group offsets: %w", errors.Join(err, os.Error(), ctx.Err()))
-		}
-	}
+		k.committed = map[string]int64{}
+		offsets.Each(func(o kadm.OffsetResponse) { k.committed[o.Topic] = o.At })
+		return nil
+	})
 }
 
 // check adds what the ledger of the transactions does not know.
@@ -456,12 +443,4 @@ func (k *txnLoad) halt() {
 	}
 	k.running.Wait()
 	k.replays.running.Wait()
-}
-
-func (k *txnLoad) close() {
-	k.halt()
-	if k.admin != nil {
-		k.admin.Close()
-	}
-	k.kafkaLoad.close()
 }

@@ -2,6 +2,7 @@ package drill
 
 import (
 	"context"
+	"slices"
 	"time"
 )
 
@@ -40,6 +41,18 @@ type workload interface {
 	// drain reads everything back; it gives up when ctx ends.
 	drain(ctx context.Context) error
 	close()
+}
+
+// closers implements workload.close for the workloads that embed it.
+type closers struct{ stack []func() }
+
+// onClose adds a function that stops a client. They are called in reverse order.
+func (c *closers) onClose(stop func()) { c.stack = append(c.stack, stop) }
+
+func (c *closers) close() {
+	for _, stop := range slices.Backward(c.stack) {
+		stop()
+	}
 }
 
 // patience of the clients in judged runs.

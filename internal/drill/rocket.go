@@ -121,15 +121,11 @@ func (r *rocketLoad) home(ctx context.Context) error {
 	return r.connect(ctx)
 }
 
-func (r *rocketLoad) servers() (at []string) {
-	nodes := r.at
-	if nodes == nil {
-		nodes = r.p.at
+func (r *rocketLoad) servers() []string {
+	if r.at != nil {
+		return addresses(r.p.cluster, NameServer, r.at)
 	}
-	for _, n := range nodes {
-		at = append(at, r.p.cluster.Address(n, NameServer))
-	}
-	return at
+	return addresses(r.p.cluster, NameServer, r.p.at)
 }
 
 func (r *rocketLoad) load(ctx, within context.Context) {

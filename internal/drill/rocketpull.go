@@ -16,10 +16,10 @@ var masterAddress = regexp.MustCompile(`[{,]"?0"?:"([^"]+)"`)
 // rocketPullLoad is a synchronous producer and a pull consumer of one queue in a DLedger group. Unlike the clients
 // of rocketLoad, they look up the route again after each error or empty pull. The producer does not resend messages.
 type rocketPullLoad struct {
-	p            *plan
-	topic        string
-	lookups      atomic.Int64 // that have failed; selects the NameServer
-	stopConsumer func()
+	p       *plan
+	topic   string
+	lookups atomic.Int64 // that have failed; selects the NameServer
+	closers
 }
 
 // rocketCall sends a request to the master. It fails if there is no response within the timeout.
@@ -33,7 +33,7 @@ func (r *rocketPullLoad) prepare(ctx context.Context, p *plan) error {
 	if err := p.cluster.Healthy(ctx, r.wants()); err != nil {
 		return err
 	}
-	r.stopConsumer = r.startReader("live", func(body []byte, _ int64) { p.ledger.Came(liveConsumer, body) })
+	r.onClose(r.startReader("live", func(body []byte, _ int64) { p.ledger.Came(liveConsumer, body) }))
 	return nil
 }
 
@@ -145,10 +145,4 @@ func (r *rocketPullLoad) drain(ctx context.Context) error {
 	defer r.startReader("final", func(body []byte, offset int64) { r.p.ledger.Read(body, r.topic, offset, false) })()
 	quiet(ctx, r.p.ledger, time.Second)
 	return nil
-}
-
-func (r *rocketPullLoad) close() {
-	if r.stopConsumer != nil {
-		r.stopConsumer()
-	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 )
@@ -34,32 +33,15 @@ func newSiteAMQP(p *plan, name string, queuesEach int) *siteAMQP {
 }
 
 func (a *siteAMQP) create(_ context.Context, primary *site) error {
-	declarer := amqpLoad{p: a.p.only(primary), defaults: true}
 	var errs [amqpPublishers]error
-	var declaring sync.WaitGroup
-	for publisher, queues := range a.queues {
-		declaring.Go(func() { errs[publisher] = declareQueues(&declarer, 1+publisher%primary.joined, queues) })
-	}
-	declaring.Wait()
+	runPublishers(func(i int) {
+		errs[i] = declareQueues(a.p.only(primary), 1+i%primary.joined, amqp.Table{"x-queue-type": "quorum"}, a.queues[i]...)
+	})
 	return errors.Join(errs[:]...)
 }
 
-func declareQueues(a *amqpLoad, node int, queues []string) error {
-	c, ch, err := a.dial(node)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	for _, queue := range queues {
-		if _, err := ch.QueueDeclare(queue, true, false, false, false, amqp.Table{"x-queue-type": "quorum"}); err != nil {
-			return fmt.Errorf("declare queue %q: %w", queue, err)
-		}
-	}
-	return nil
-}
-
 func (a *siteAMQP) connect(context.Context) error {
-	a.stopConsumer = a.startConsumer(&a.amqpLoad, a.queues[0])
+	a.onClose(a.startConsumer(&a.amqpLoad, a.queues[0]))
 	return nil
 }
 

@@ -26,7 +26,7 @@ type siteKafka struct {
 	partitions int       // of each topic
 	delivered  *receipts // to either group
 
-	stopRunning, stopRestarted func()
+	stopRestarted func()
 
 	mu        sync.Mutex
 	committed map[int32]int64 // the acknowledged commits in restartedTopic
@@ -36,8 +36,11 @@ type siteKafka struct {
 }
 
 func newSiteKafka(p *plan, partitions int) *siteKafka {
-	return &siteKafka{kafkaLoad: kafkaLoad{p: p, idempotent: true}, partitions: partitions, delivered: newReceipts(p.ledger),
-		stopRunning: func() {}, stopRestarted: func() {}, committed: map[int32]int64{}, attempted: map[int32]int64{}}
+	route := func(seq int64) (string, int32) {
+		return []string{runningTopic, restartedTopic}[seq%2], int32(seq / 2 % int64(partitions))
+	}
+	return &siteKafka{kafkaLoad: kafkaLoad{p: p, idempotent: true, route: route}, partitions: partitions,
+		delivered: newReceipts(p.ledger), stopRestarted: func() {}, committed: map[int32]int64{}, attempted: map[int32]int64{}}
 }
 
 func (k *siteKafka) create(ctx context.Context, primary *site) error {
@@ -64,15 +67,16 @@ func (k *siteKafka) create(ctx context.Context, primary *site) error {
 	return nil
 }
 
-func (k *siteKafka) connect(context.Context) (err error) {
-	if k.c, err = kgo.NewClient(k.producer()...); err != nil {
+func (k *siteKafka) connect(context.Context) error {
+	if err := k.startProducer(); err != nil {
 		return err
 	}
+	k.onClose(func() { k.stopRestarted() }) // restartConsumer replaces the function
 	stop, err := k.consume(k.groupOptions(runningTopic), func(r *kgo.Record) { k.delivered.add(r.Value) })
 	if err != nil {
 		return err
 	}
-	k.stopRunning = stop
+	k.onClose(stop)
 	return k.restartConsumer(nil)
 }
 
@@ -91,11 +95,7 @@ func (k *siteKafka) consume(opts []kgo.Opt, handle func(*kgo.Record)) (stop func
 		kill()
 		return nil, err
 	}
-	stopPolling := background(func(ctx context.Context) {
-		for ctx.Err() == nil {
-			c.PollFetches(ctx).EachRecord(handle)
-		}
-	})
+	stopPolling := pollRecords(c, handle)
 	return sync.OnceFunc(func() {
 		stopPolling()
 		kill()
@@ -173,37 +173,9 @@ func (k *siteKafka) misplacedStarts() int {
 	return k.misplaced
 }
 
-func (k *siteKafka) load(ctx, within context.Context) {
-	var pending sync.WaitGroup
-	paced(ctx, k.p.rate, func() {
-		seq, body := k.p.ledger.Next(0)
-		record := &kgo.Record{Topic: runningTopic, Partition: int32(seq / 2 % int64(k.partitions)), Value: body}
-		if seq%2 == 1 {
-			record.Topic = restartedTopic
-		}
-		pending.Add(1)
-		k.c.Produce(within, record, func(r *kgo.Record, err error) {
-			k.p.ledger.Place(0, seq, fmt.Sprint(r.Topic, "/", r.Partition), r.Offset)
-			err, refused := k.told(err)
-			k.p.ledger.Told(0, seq, err, refused)
-			pending.Done()
-		})
-	})
-	if k.c.Flush(within) != nil {
-		k.c.Close() // fails the remaining records
-	}
-	pending.Wait()
-}
-
 func (k *siteKafka) readBack(from *site) (*receipts, func(), error) {
 	read, reader := newReceipts(k.p.ledger), kafkaLoad{p: k.p.only(from)}
 	stop, err := k.consume(append(reader.options(), kgo.ConsumeTopics(runningTopic, restartedTopic)),
 		func(r *kgo.Record) { read.add(r.Value) })
 	return read, stop, err
-}
-
-func (k *siteKafka) close() {
-	k.stopRunning()
-	k.stopRestarted()
-	k.kafkaLoad.close()
 }

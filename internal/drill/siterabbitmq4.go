@@ -2,7 +2,6 @@ package drill
 
 import (
 	"context"
-	"sync"
 )
 
 // addRabbitMQ4 adds two queues with AMQP 1.0 publishers, and a stream with deduplicating producers. They do not count
@@ -25,11 +24,7 @@ type siteAMQP10 struct{ *siteAMQP }
 
 func (a *siteAMQP10) load(ctx, within context.Context) {
 	client := &amqp10Load{amqpLoad{p: a.p}}
-	var wait sync.WaitGroup
-	for producer, queues := range a.queues {
-		wait.Go(func() { client.publish(ctx, within, producer, queues[0]) })
-	}
-	wait.Wait()
+	runPublishers(func(producer int) { client.publish(ctx, within, producer, a.queues[producer][0]) })
 }
 
 // siteStream has the producers of streamLoad, without its consumer.

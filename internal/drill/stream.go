@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"trine/internal/drill/streamclient"
@@ -15,12 +14,12 @@ import (
 type streamLoad struct {
 	followsLeader bool // clients ask a node for the stream's leader, and connect to that
 
-	p            *plan
-	name         string
-	sessions     sessions
-	producers    [amqpPublishers]streamProducer
-	consumer     *streamConsumer
-	stopConsumer func()
+	p         *plan
+	name      string
+	sessions  sessions
+	producers [amqpPublishers]streamProducer
+	consumer  *streamConsumer
+	closers
 }
 
 var streamOptions = streamclient.Options{Request: requestMax, Heartbeat: heartbeat}
@@ -37,7 +36,7 @@ func (l *streamLoad) prepare(ctx context.Context, p *plan) error {
 		return err
 	}
 	l.consumer = newStreamConsumer(l.name, p.ledger)
-	l.stopConsumer = background(func(ctx context.Context) { l.each(ctx, l.consumer.run) })
+	l.onClose(background(func(ctx context.Context) { l.each(ctx, l.consumer.run) }))
 	return nil
 }
 
@@ -107,23 +106,19 @@ func (l *streamLoad) home(ctx context.Context) error {
 }
 
 func (l *streamLoad) load(ctx, within context.Context) {
-	var wait sync.WaitGroup
-	for id := range l.producers {
+	runPublishers(func(id int) {
 		producer := &l.producers[id]
 		producer.id, producer.stream, producer.plan = id, l.name, l.p
-		wait.Go(func() {
-			running, finish := context.WithCancel(within)
-			defer finish()
-			l.each(running, func(session context.Context, c *streamclient.Conn) error {
-				err := producer.run(ctx, session, c)
-				if ctx.Err() != nil && producer.unconfirmed() == 0 {
-					finish()
-				}
-				return err
-			})
+		running, finish := context.WithCancel(within)
+		defer finish()
+		l.each(running, func(session context.Context, c *streamclient.Conn) error {
+			err := producer.run(ctx, session, c)
+			if ctx.Err() != nil && producer.unconfirmed() == 0 {
+				finish()
+			}
+			return err
 		})
-	}
-	wait.Wait()
+	})
 }
 
 // startReader passes each message of the stream to handle once, from the first one on.
@@ -164,11 +159,5 @@ func (l *streamLoad) drain(ctx context.Context) error {
 func (l *streamLoad) check(v *Verdict) {
 	if l.consumer != nil {
 		v.Returned += int(l.consumer.rewound.Load())
-	}
-}
-
-func (l *streamLoad) close() {
-	if l.stopConsumer != nil {
-		l.stopConsumer()
 	}
 }
