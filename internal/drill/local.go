@@ -54,10 +54,9 @@ type setup struct {
 }
 
 // StartLocal starts three nodes on base+1 .. base+3, the proxies on base+10*from+to,
-// with data and logs below dir, and waits until all serve. volatile makes the end
-// of a node's process a power cut.
-func StartLocal(ctx context.Context, program, dir, base string, volatile bool) (Cluster, error) {
-	return startLocal(ctx, program, dir, base, setup{volatile: volatile})
+// with data and logs below dir, and waits until all serve.
+func StartLocal(ctx context.Context, program, dir, base string) (Cluster, error) {
+	return startLocal(ctx, program, dir, base, setup{})
 }
 
 func startLocal(ctx context.Context, program, dir, base string, s setup) (Cluster, error) {
@@ -136,14 +135,15 @@ func (c *local) launch(program, dir string, between int, own ...string) error {
 		peers := launch.Peers(from, c.joined, func(to int) string { return c.proxies[from][to][0].Addr() })
 		c.procs[from] = c.process(program, dir, from, peers, own)
 	}
-	for n := 1; n <= c.joined; n++ {
-		if err := c.Start(n); err != nil {
-			c.Close()
-			return err
-		}
+	if err := c.processes().Start(); err != nil {
+		c.Close()
+		return err
 	}
 	return nil
 }
+
+// processes returns the processes of the nodes that have joined.
+func (c *local) processes() launch.Cluster { return c.procs[1 : c.joined+1] }
 
 func (c *local) process(program, dir string, node int, peers, own []string) *launch.Process {
 	var args []string

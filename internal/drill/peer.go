@@ -112,28 +112,26 @@ func (o *Options) parts(f fleet, fault string) []fleet {
 	return all
 }
 
-// startPeer starts three nodes as StartLocal does, of the program that the user named, for a
-// fleet's modes.
+// peerStartMax is how long a peer's cluster may take to start.
+const peerStartMax = 2 * peerPatience * readyMax
+
+// startPeer starts three nodes of the program that the user named, for a fleet's modes.
 func startPeer(ctx context.Context, program, dir, base string, f fleet, s setup) (Cluster, error) {
-	if r, ok := f.modes[0].open().(interface{ layout() string }); ok {
-		return startRocketPeer(ctx, program, dir, base, r.layout(), s)
-	}
-	if f.modes[0].Queue {
-		return startRabbitPeer(ctx, program, dir, base, s)
-	}
 	l, err := newLocal(base, s)
 	if err != nil {
 		return nil, err
 	}
+	if r, ok := f.modes[0].open().(interface{ layout() string }); ok {
+		return startRocketPeer(ctx, l, program, dir, r.layout())
+	}
+	if f.modes[0].Queue {
+		return startRabbitPeer(ctx, l, program, dir)
+	}
 	if err := l.launch(program, dir, portsBetween); err != nil {
 		return nil, err
 	}
-	var seeds []string
-	for n := 1; n <= nodes; n++ {
-		seeds = append(seeds, l.Address(n, Kafka))
-	}
 	c := &peer{local: l}
-	c.c, err = kgo.NewClient(kgo.SeedBrokers(seeds...), kgo.DialTimeout(requestMax),
+	c.c, err = kgo.NewClient(kgo.SeedBrokers(addresses(l, Kafka, firstNodes(nodes))...), kgo.DialTimeout(requestMax),
 		kgo.RequestTimeoutOverhead(requestMax), kgo.RetryTimeout(3*requestMax),
 		kgo.MetadataMinAge(backOffMax))
 	if err != nil {
@@ -141,7 +139,7 @@ func startPeer(ctx context.Context, program, dir, base string, f fleet, s setup)
 		return nil, err
 	}
 	c.admin = kadm.NewClient(c.c)
-	return serving(ctx, c, 2*peerPatience*readyMax)
+	return serving(ctx, c, peerStartMax)
 }
 
 func (c *peer) Close() {
@@ -241,12 +239,4 @@ func (c *peer) Healthy(ctx context.Context, wants []Want) error {
 		}
 		return err
 	})
-}
-
-func (c *peer) Alter(context.Context, int, string, Change) error {
-	return errors.New("changing the replication mode is not supported with --peer")
-}
-
-func (c *peer) Policy(context.Context, string, string, map[string]any) error {
-	return errors.New("policies are not supported with --peer")
 }

@@ -15,15 +15,11 @@ type rabbitPeer struct{ *local }
 // rabbitPollInterval is long because the API's statistics change only every 5 s.
 const rabbitPollInterval = time.Second
 
-func startRabbitPeer(ctx context.Context, program, dir, base string, s setup) (Cluster, error) {
-	l, err := newLocal(base, s)
-	if err != nil {
-		return nil, err
-	}
+func startRabbitPeer(ctx context.Context, l *local, program, dir string) (Cluster, error) {
 	if err := l.launch(program, dir, 1); err != nil {
 		return nil, err
 	}
-	return serving(ctx, rabbitPeer{l}, 2*peerPatience*readyMax)
+	return serving(ctx, rabbitPeer{l}, peerStartMax)
 }
 
 // CatalogLeader always returns node 1, because the API does not name the metadata leader.

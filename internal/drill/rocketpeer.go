@@ -27,21 +27,14 @@ type rocketPeer struct {
 const portsApart = 10
 
 // startRocketPeer starts three nodes of the program that the user named.
-func startRocketPeer(ctx context.Context, program, dir, base, layout string, s setup) (Cluster, error) {
-	l, err := newLocal(base, s)
-	if err != nil {
-		return nil, err
-	}
+func startRocketPeer(ctx context.Context, l *local, program, dir, layout string) (Cluster, error) {
 	l.apart = portsApart
-	var servers []string
-	for n := 1; n <= nodes; n++ {
-		servers = append(servers, l.Address(n, NameServer))
-	}
+	servers := addresses(l, NameServer, firstNodes(nodes))
 	if err := l.launch(program, dir, portsBetween, "--layout", layout,
 		"--nameservers", strings.Join(servers, ",")); err != nil {
 		return nil, err
 	}
-	return serving(ctx, &rocketPeer{local: l, layout: layout}, 2*peerPatience*readyMax)
+	return serving(ctx, &rocketPeer{local: l, layout: layout}, peerStartMax)
 }
 
 // CatalogLeader gives a node that is not broken, for RocketMQ has no catalog: the one after
@@ -230,12 +223,4 @@ func (c *rocketPeer) healthy(ctx context.Context, groups int, wants []Want) erro
 		}
 	}
 	return nil
-}
-
-func (c *rocketPeer) Alter(context.Context, int, string, Change) error {
-	return errors.New("changing the replication mode is not supported with --peer")
-}
-
-func (c *rocketPeer) Policy(context.Context, string, string, map[string]any) error {
-	return errors.New("policies are not supported with --peer")
 }

@@ -8,7 +8,6 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"syscall"
 	"time"
 
 	"trine/internal/admin/health"
@@ -210,21 +209,12 @@ func (s *site) command(ctx context.Context, verb string, result any) error {
 }
 
 // kill kills all nodes at once.
-func (s *site) kill() {
-	for _, n := range firstNodes(s.joined) {
-		s.Signal(n, syscall.SIGKILL)
-	}
-	for _, n := range firstNodes(s.joined) {
-		s.End(n, syscall.SIGKILL)
-	}
-}
+func (s *site) kill() { s.processes().Kill() }
 
 // restart starts all nodes, and waits until the site has found out that the other one was promoted.
 func (s *site) restart(ctx context.Context) error {
-	for _, n := range firstNodes(s.joined) {
-		if err := s.Start(n); err != nil {
-			return err
-		}
+	if err := s.processes().Start(); err != nil {
+		return err
 	}
 	return poll(ctx, "wait for site "+s.name+" to fence itself", func() error {
 		status, err := s.linkStatus(ctx)

@@ -74,7 +74,7 @@ func (o *Options) one(ctx context.Context, fault string) (rows []Row, err error)
 		return nil, err
 	}
 	s := &scene{o: o, fault: fault}
-	if s.c, err = drill.StartLocal(ctx, o.Program, dir, o.Base, false); err != nil {
+	if s.c, err = drill.StartLocal(ctx, o.Program, dir, o.Base); err != nil {
 		return nil, err
 	}
 	defer s.c.Close()
