@@ -69,8 +69,8 @@ func (c *rocketPeer) Topic(ctx context.Context, name, _ string, _ []int) error {
 		return err
 	}
 	for _, g := range groups {
-		if err := createTopic(ctx, g["0"], name); err != nil {
-			return fmt.Errorf("create topic at %q: %w", g["0"], err)
+		if err := createTopic(ctx, g[rocketclient.MasterID], name); err != nil {
+			return fmt.Errorf("create topic at %q: %w", g[rocketclient.MasterID], err)
 		}
 		for _, at := range g {
 			for c.layout == "dledger" {
@@ -88,24 +88,10 @@ func (c *rocketPeer) Topic(ctx context.Context, name, _ string, _ []int) error {
 }
 
 // route asks a node's NameServer for the addresses of a topic's brokers: by group, then by id.
-func (c *rocketPeer) route(ctx context.Context, node int, topic string) (map[string]map[string]string, error) {
-	resp, err := rocketclient.Call(ctx, c.Address(node, NameServer), rocketclient.GetRoute,
-		rocketclient.Fields{"topic": topic, "acceptStandardJsonOnly": "true"}, "")
+func (c *rocketPeer) route(ctx context.Context, node int, topic string) (map[string]map[int64]string, error) {
+	groups, err := rocketclient.LookUpBrokers(ctx, c.Address(node, NameServer), topic)
 	if err != nil {
 		return nil, fmt.Errorf("query NameServer %d for topic %q: %w", node, topic, err)
-	}
-	var told struct {
-		BrokerDatas []struct {
-			BrokerName  string
-			BrokerAddrs map[string]string
-		}
-	}
-	if err := json.Unmarshal(resp.Body, &told); err != nil {
-		return nil, fmt.Errorf("parse route of topic %q: %w", topic, err)
-	}
-	groups := map[string]map[string]string{}
-	for _, d := range told.BrokerDatas {
-		groups[d.BrokerName] = d.BrokerAddrs
 	}
 	return groups, nil
 }
@@ -118,7 +104,7 @@ func (c *rocketPeer) streams(ctx context.Context, node int, topic string) ([]Str
 	}
 	var all []Stream
 	for _, name := range slices.Sorted(maps.Keys(groups)) {
-		master := groups[name]["0"]
+		master := groups[name][rocketclient.MasterID]
 		s := Stream{Name: topic + " at " + name, Leader: c.nodeAt(master)}
 		for _, at := range groups[name] {
 			s.Nodes = append(s.Nodes, c.nodeAt(at))
@@ -132,7 +118,7 @@ func (c *rocketPeer) streams(ctx context.Context, node int, topic string) ([]Str
 }
 
 // inSync counts the brokers of a group that have what its master had, a moment earlier.
-func inSync(ctx context.Context, master string, group map[string]string) (n int, err error) {
+func inSync(ctx context.Context, master string, group map[int64]string) (n int, err error) {
 	if master == "" {
 		return 0, nil
 	}

@@ -3,15 +3,11 @@ package drill
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"sync/atomic"
 	"time"
 
 	"trine/internal/rocketclient"
 )
-
-// masterAddress finds the master in a route, whose numeric keys may lack quotes.
-var masterAddress = regexp.MustCompile(`[{,]"?0"?:"([^"]+)"`)
 
 // rocketPullLoad is a synchronous producer and a pull consumer of one queue in a DLedger group. Unlike the clients
 // of rocketLoad, they look up the route again after each error or empty pull. The producer does not resend messages.
@@ -80,16 +76,17 @@ func (r *rocketPullLoad) master(ctx context.Context) (string, error) {
 	defer cancel()
 	failed := r.lookups.Load()
 	server := r.p.cluster.Address(r.p.at[int(failed)%len(r.p.at)], NameServer)
-	route, err := rocketclient.Call(ctx, server, rocketclient.GetRoute, rocketclient.Fields{"topic": r.topic}, "")
+	groups, err := rocketclient.LookUpBrokers(ctx, server, r.topic)
 	if err != nil {
 		r.lookups.CompareAndSwap(failed, failed+1)
 		return "", err
 	}
-	master := masterAddress.FindSubmatch(route.Body)
-	if master == nil {
-		return "", fmt.Errorf("the route from %s has no master", server)
+	for _, brokers := range groups { // the topic has one
+		if master := brokers[rocketclient.MasterID]; master != "" {
+			return master, nil
+		}
 	}
-	return string(master[1]), nil
+	return "", fmt.Errorf("the route from %s has no master", server)
 }
 
 func (r *rocketPullLoad) load(ctx, _ context.Context) {

@@ -177,7 +177,7 @@ func TestRouteWithoutMasterIsOnlyReadable(t *testing.T) {
 	if got := fmt.Sprint(r.readable, r.writable); got != "[a/0] [b/0 b/1]" {
 		t.Errorf("readable and writable queues: %s", got)
 	}
-	got := []string{r.pullAddress("a", masterID), r.pullAddress("b", 1), r.pullAddress("b", -1), r.pullAddress("c", masterID)}
+	got := []string{r.pullAddress("a", MasterID), r.pullAddress("b", 1), r.pullAddress("b", -1), r.pullAddress("c", MasterID)}
 	if !slices.Equal(got, []string{"h:1", "h:4", "h:3", ""}) {
 		t.Errorf("addresses for pulls: %q", got)
 	}

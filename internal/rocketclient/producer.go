@@ -95,5 +95,5 @@ func (p *Producer) selectQueue(ctx context.Context, failed string) (queue Queue,
 			break
 		}
 	}
-	return queue, r.addresses[queue.Broker][masterID], nil
+	return queue, r.addresses[queue.Broker][MasterID], nil
 }

@@ -19,9 +19,10 @@ const (
 	routeTimeout  = 6 * time.Second
 )
 
-const (
-	masterID = 0
+// MasterID is the broker ID of a group's master.
+const MasterID = 0
 
+const (
 	permWrite = 2
 	permRead  = 4
 )
@@ -39,6 +40,20 @@ func (q Queue) String() string { return fmt.Sprint(q.Broker, "/", q.ID) }
 type route struct {
 	writable, readable []Queue
 	addresses          map[string]map[int64]string // by broker group and broker ID
+}
+
+// LookUpBrokers asks a NameServer, on a new connection, for the addresses of a topic's brokers. It returns them by
+// broker group and broker ID.
+func LookUpBrokers(ctx context.Context, nameServer, topic string) (map[string]map[int64]string, error) {
+	response, err := Call(ctx, nameServer, GetRoute, Fields{"topic": topic}, "")
+	if err != nil {
+		return nil, err
+	}
+	r, err := parseRoute(response.Body)
+	if err != nil {
+		return nil, err
+	}
+	return r.addresses, nil
 }
 
 // numericKey matches the keys that RocketMQ writes without quotes.
@@ -63,7 +78,7 @@ func parseRoute(body []byte) (*route, error) {
 		r.addresses[b.BrokerName] = b.BrokerAddrs
 	}
 	for _, q := range data.QueueDatas {
-		if q.Perm&permWrite != 0 && r.addresses[q.BrokerName][masterID] != "" {
+		if q.Perm&permWrite != 0 && r.addresses[q.BrokerName][MasterID] != "" {
 			r.writable = appendQueues(r.writable, q.BrokerName, q.WriteQueueNums)
 		}
 		if q.Perm&permRead != 0 {
