@@ -2,6 +2,7 @@ package drill
 
 import (
 	"errors"
+	"slices"
 	"testing"
 	"time"
 )
@@ -208,7 +209,7 @@ func TestAPlantedLossBreaksThePromise(t *testing.T) {
 				l.Read(body, "p", seq, false)
 			}
 			if drop {
-				l.drop = func(s Send) bool { return s.Seq == 42 }
+				l.gots = slices.DeleteFunc(l.gots, func(g Got) bool { return g.Seq == 42 })
 			}
 			in := Injection{Window: Window{End: time.Minute}}
 			tr := &track{m: &m, p: &plan{ledger: l, rate: 1}, res: Result{Mode: m.Name, Fault: "none"}}

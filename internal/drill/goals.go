@@ -2,6 +2,7 @@ package drill
 
 import (
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -84,10 +85,5 @@ func (r *Row) goalWord() string {
 
 // GoalsMet says whether every row that has a goal meets it.
 func GoalsMet(rows []Row) bool {
-	for _, r := range rows {
-		if r.missed() != "" {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(rows, func(r Row) bool { return r.missed() != "" })
 }

@@ -30,15 +30,11 @@ const liveConsumer = "default"
 func (l *Ledger) Impact(w Window) *Impact {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	var sends []Send
-	for _, ss := range l.sends {
-		sends = append(sends, ss...)
-	}
 	var deliveries []time.Duration
 	if r := l.readers[liveConsumer]; r != nil {
 		deliveries = r.deliveries
 	}
-	return measureImpact(sends, deliveries, w)
+	return measureImpact(l.allSends(), deliveries, w)
 }
 
 // measureImpact requires sorted deliveries.

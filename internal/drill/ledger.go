@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -66,7 +67,6 @@ type Ledger struct {
 	errors  map[string]int
 	stalled int // messages that a consumer was not given, another was
 	readers map[string]*reader
-	drop    func(Send) bool // tests plant a loss with it
 
 	partAcks map[string]time.Duration // the last acknowledgment of each queue or partition
 }
@@ -307,18 +307,14 @@ type Evidence struct {
 	Sends   []Send
 	Gots    []Got
 	Errors  map[string]int
-	Fails   []time.Duration // when a client's API gave an error
-	Stalled int             // messages that a consumer waited for in vain, and another was given
+	Stalled int // messages that a consumer waited for in vain, and another was given
 }
 
 // Evidence gives a copy of what is known.
 func (l *Ledger) Evidence() Evidence {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	e := Evidence{Errors: map[string]int{}, Fails: slices.Clone(l.fails), Stalled: l.stalled}
-	for p := 0; len(e.Sends) < l.total(); p++ {
-		e.Sends = append(e.Sends, l.sends[p]...)
-	}
+	e := Evidence{Sends: l.allSends(), Errors: maps.Clone(l.errors), Stalled: l.stalled}
 	type place struct {
 		part   string
 		offset int64
@@ -327,24 +323,19 @@ func (l *Ledger) Evidence() Evidence {
 	}
 	seen := map[place]bool{}
 	for _, g := range l.gots {
-		if l.drop != nil && l.drop(Send{Producer: g.Producer, Seq: g.Seq}) {
-			continue
-		}
 		// The same offset twice is one message that a client read twice.
 		if at := (place{g.Part, g.Offset, g.Producer, g.Seq}); g.Offset < 0 || !seen[at] {
 			seen[at] = true
 			e.Gots = append(e.Gots, g)
 		}
 	}
-	for k, v := range l.errors {
-		e.Errors[k] = v
-	}
 	return e
 }
 
-func (l *Ledger) total() (n int) {
-	for _, ss := range l.sends {
-		n += len(ss)
+// allSends returns a copy of all messages, ordered by producer. The caller must hold mu.
+func (l *Ledger) allSends() (all []Send) {
+	for _, producer := range slices.Sorted(maps.Keys(l.sends)) {
+		all = append(all, l.sends[producer]...)
 	}
-	return n
+	return all
 }

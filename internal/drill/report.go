@@ -138,12 +138,8 @@ func middle(ds []time.Duration) (median, most time.Duration) {
 
 // Kept says whether every run counts and every promise was kept.
 func Kept(rows []Row) bool {
-	for _, r := range rows {
-		if len(r.Why) > 0 || len(r.Broken) > 0 || r.Valid == 0 {
-			return false
-		}
-	}
-	return len(rows) > 0
+	failed := func(r Row) bool { return len(r.Why) > 0 || len(r.Broken) > 0 || r.Valid == 0 }
+	return len(rows) > 0 && !slices.ContainsFunc(rows, failed)
 }
 
 // word is what a row comes to.

@@ -16,7 +16,6 @@ const heldFor = 20 * time.Millisecond
 func (q *queue) begin(s *scene) {
 	for n := 1; n <= nodes; n++ {
 		p := &publisher{q: q, home: n}
-		q.publishers = append(q.publishers, p)
 		s.wait.Go(func() { // ends with s.publish
 			s.anywhere(s.publish, n, func(ctx context.Context, conn *amqp.Connection, at int) error {
 				return p.run(ctx, s, conn, at)

@@ -22,9 +22,8 @@ const (
 
 // queue is what is known of one queue's messages. Its clients write into it.
 type queue struct {
-	kind       string
-	run        string // begins every message: a directory that was kept may hold those of another run
-	publishers []*publisher
+	kind string
+	run  string // begins every message: a directory that was kept may hold those of another run
 
 	mu       sync.Mutex
 	sent     map[string]outcome

@@ -81,13 +81,6 @@ func (n *Network) Inject(paths []Path, f Fault) (heal func() error, err error) {
 	}, nil
 }
 
-// Heal removes all faults. Bandwidth limits stay.
-func (n *Network) Heal() error {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.apply(nil)
-}
-
 // apply atomically replaces the bridge's rules. The caller must hold n.mu.
 func (n *Network) apply(faults []*injected) error {
 	incoming := make([][]string, len(n.hosts)) // rules by sender

@@ -207,29 +207,6 @@ func (n *Network) SetBandwidth(host int, bitsPerSecond int64, queue time.Duratio
 		run(n.hosts[host], nil, "tc", "qdisc replace dev "+n.device(host)+" root "+discipline))
 }
 
-// Traffic counts the bytes on a host's link, including headers. Sent includes packets that a fault then dropped.
-type Traffic struct{ Sent, Received int64 }
-
-// Traffic returns the counters of a host.
-func (n *Network) Traffic(host int) (t Traffic, err error) {
-	var table []byte
-	err = within(n.bridge, func() (err error) {
-		table, err = os.ReadFile("/proc/thread-self/net/dev")
-		return err
-	})
-	if err != nil {
-		return t, err
-	}
-	for line := range strings.Lines(string(table)) {
-		name, counters, _ := strings.Cut(strings.TrimSpace(line), ":")
-		if fields := strings.Fields(counters); name == port(host) && len(fields) > 8 {
-			_, err = fmt.Sscan(fields[0]+" "+fields[8], &t.Sent, &t.Received) // the port receives what the host sends
-			return t, err
-		}
-	}
-	return t, fmt.Errorf("host %d not found in the test network", host)
-}
-
 // run passes commands to ip, tc or nft in a namespace, or in the caller's if it is nil. The optional file becomes
 // descriptor 3.
 func run(namespace, file *os.File, tool string, commands ...string) error {

@@ -71,7 +71,7 @@ func TestFaultsDropOnlyTheirPackets(t *testing.T) {
 	}
 	healPartition, err := n.Inject([]Path{{1, 2}}, Fault{Partition: true})
 	check(t, err)
-	_, err = n.Inject(n.Around(3), Fault{MaxPacket: 2000})
+	healLargePackets, err := n.Inject(n.Around(3), Fault{MaxPacket: 2000})
 	check(t, err)
 	expect(Path{1, 2}, 10, 0)
 	expect(Path{2, 1}, 8000, 1)
@@ -82,7 +82,7 @@ func TestFaultsDropOnlyTheirPackets(t *testing.T) {
 	check(t, healPartition())
 	expect(Path{1, 2}, 10, 1)
 	expect(Path{3, 2}, 8000, 0)
-	check(t, n.Heal())
+	check(t, healLargePackets())
 	expect(Path{3, 2}, 8000, 1)
 
 	_, err = n.Inject([]Path{{2, Caller}}, Fault{Loss: 0.5})
@@ -124,11 +124,6 @@ func TestDelayAndBandwidthSlowATransfer(t *testing.T) {
 		t.Errorf("1 MB took %v at 16 Mbit/s", took)
 	}
 	check(t, n.SetBandwidth(2, 0, 0))
-	traffic, err := n.Traffic(2)
-	check(t, err)
-	if traffic.Received < 1e6 || traffic.Sent > 2e5 {
-		t.Errorf("the receiver of 1 MB counted %+v", traffic)
-	}
 }
 
 func TestNetworksHaveSeparateSubnetsAndLeaveNoInterface(t *testing.T) {
