@@ -132,7 +132,7 @@ func TestConsumersEndWithTheRightToRead(t *testing.T) {
 	if e := receive(t, gone); e == nil || !strings.Contains(e.Reason, "user 'ann' is disabled") {
 		t.Errorf("the connection of a disabled user: %v", e)
 	}
-	for _, o := range []management.Object{{"password": "secret", "tags": ""}, {"password_hash": "", "tags": ""}} {
+	for _, o := range []map[string]any{{"password": "secret", "tags": ""}, {"password_hash": "", "tags": ""}} {
 		for _, imported := range []bool{false, true} {
 			put(management.User(g.Snapshot(), "ann", o, imported))
 			if a, there := g.Account("ann"); !there || !a.Disabled {

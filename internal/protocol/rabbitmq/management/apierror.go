@@ -8,91 +8,93 @@ import (
 	"net/http"
 	"strings"
 
+	"trine/internal/core"
+	"trine/internal/front/httpjson"
 	"trine/internal/protocol/rabbitmq/wire"
 )
 
-// Object is one in JSON.
-type Object = map[string]any
+// object is a JSON object.
+type object = map[string]any
 
-// Trouble is an answer other than 200 whose body is given: RabbitMQ's names of errors
+// trouble is an answer other than 200 whose body is given: RabbitMQ's names of errors
 // do not follow from the status.
-type Trouble struct {
+type trouble struct {
 	Status int
 	Body   any
 	Cause  error // for operators; it is not sent to the client
 }
 
 // Unwrap returns the cause, if there is one.
-func (t *Trouble) Unwrap() error { return t.Cause }
+func (t *trouble) Unwrap() error { return t.Cause }
 
-func (t *Trouble) Error() string { return fmt.Sprint(t.Status, " ", t.Body) }
+func (t *trouble) Error() string { return fmt.Sprint(t.Status, " ", t.Body) }
 
 // Reason gives what the body says of it.
-func (t *Trouble) Reason() string {
-	if o, ok := t.Body.(Object); ok {
+func (t *trouble) Reason() string {
+	if o, ok := t.Body.(object); ok {
 		return fmt.Sprint(o["reason"])
 	}
 	return http.StatusText(t.Status)
 }
 
-// Called gives a failure with its own name.
-func Called(status int, name string, reason any) *Trouble {
-	return &Trouble{Status: status, Body: Object{"error": name, "reason": reason}}
+// called gives a failure with its own name.
+func called(status int, name string, reason any) *trouble {
+	return &trouble{Status: status, Body: object{"error": name, "reason": reason}}
 }
 
-// NotFound is for what a request names beside its own path.
-func NotFound(reason string) *Trouble { return Called(http.StatusNotFound, "not_found", reason) }
+// notFound is for what a request names beside its own path.
+func notFound(reason string) *trouble { return called(http.StatusNotFound, "not_found", reason) }
 
-// Bad is for what a request says wrongly.
-func Bad(reason any) *Trouble { return Called(http.StatusBadRequest, "bad_request", reason) }
+// bad is for what a request says wrongly.
+func bad(reason any) *trouble { return called(http.StatusBadRequest, "bad_request", reason) }
 
-// FromBroker gives the answer for what the broker replied to a method.
-func FromBroker(err error) error {
+// fromBroker gives the answer for what the broker replied to a method.
+func fromBroker(err error) error {
 	var e *wire.Error
 	if !errors.As(err, &e) {
 		return err
 	}
 	switch e.Code {
 	case wire.NotFound:
-		return NotFound(e.Text)
+		return notFound(e.Text)
 	case wire.AccessRefused, wire.NotAllowed:
 		return mayNot("Access refused.", e.Cause)
 	}
-	return Bad(e.Text)
+	return bad(e.Text)
 }
 
-// FromChannel is the same where a message was published or asked for: RabbitMQ gives
+// fromChannel is the same where a message was published or asked for: RabbitMQ gives
 // the reply whole.
-func FromChannel(err error) error {
+func fromChannel(err error) error {
 	var e *wire.Error
 	if errors.As(err, &e) && e.Code != wire.NotFound && e.Code != wire.AccessRefused {
-		return Bad(fmt.Sprintf("%d %s", e.Code, e.Error()))
+		return bad(fmt.Sprintf("%d %s", e.Code, e.Error()))
 	}
-	return FromBroker(err)
+	return fromBroker(err)
 }
 
 // Read reads what a request sends: a JSON object, or nothing. All keys must be there.
-func Read(r io.Reader, keys ...string) (Object, error) {
+func Read(r io.Reader, keys ...string) (object, error) {
 	b, err := io.ReadAll(r)
 	if err != nil {
-		return nil, Bad("Exceeded HTTP request body size limit")
+		return nil, bad("Exceeded HTTP request body size limit")
 	}
-	o := Object{}
+	o := object{}
 	if text := strings.TrimSpace(string(b)); text != "" && text != "null" && text != "undefined" {
 		d := json.NewDecoder(strings.NewReader(text))
 		d.UseNumber()
 		var v any
 		if d.Decode(&v) != nil {
-			return nil, Bad("not_json")
+			return nil, bad("not_json")
 		}
 		switch v := v.(type) {
-		case Object:
+		case object:
 			o = v
 		case string:
-			return nil, Bad("invalid payload: the request body JSON-decoded to a string. " +
+			return nil, bad("invalid payload: the request body JSON-decoded to a string. " +
 				"Is the input doubly-JSON-encoded?")
 		default:
-			return nil, Bad("not_json")
+			return nil, bad("not_json")
 		}
 	}
 	var missing []string
@@ -102,18 +104,18 @@ func Read(r io.Reader, keys ...string) (Object, error) {
 		}
 	}
 	if len(missing) > 0 {
-		return nil, Bad("[" + strings.Join(missing, ",\n ") + "]")
+		return nil, bad("[" + strings.Join(missing, ",\n ") + "]")
 	}
 	return o, nil
 }
 
-// Text, Flag and Number read one field of a body.
-func Text(o Object, key string) string {
+// text, flag and number read one field of a body.
+func text(o object, key string) string {
 	s, _ := o[key].(string)
 	return s
 }
 
-func Flag(o Object, key string) bool {
+func flag(o object, key string) bool {
 	switch v := o[key].(type) {
 	case bool:
 		return v
@@ -123,7 +125,7 @@ func Flag(o Object, key string) bool {
 	return false
 }
 
-func Number(o Object, key string) (int, bool) {
+func number(o object, key string) (int, bool) {
 	switch v := o[key].(type) {
 	case json.Number:
 		n, err := v.Int64()
@@ -134,4 +136,15 @@ func Number(o Object, key string) (int, bool) {
 		return n, err == nil
 	}
 	return 0, false
+}
+
+// unsure is the answer where the cluster could not be asked.
+func unsure(err error) error {
+	switch core.KindOf(err) {
+	case core.NotExist:
+		return errNone
+	case core.Invalid:
+		return bad(err.Error())
+	}
+	return called(http.StatusServiceUnavailable, "service_unavailable", httpjson.Message(err))
 }

@@ -70,7 +70,7 @@ func (e *publishEncoder) parse(attributes []byte) error {
 	if err != nil {
 		return err
 	}
-	o := Object{"delivery_mode": json.Number("2")}
+	o := object{"delivery_mode": json.Number("2")}
 	for name, value := range a.Properties {
 		text := string(bulk.ValueBytes(value))
 		if most, numeric := numericProperties[name]; numeric {
@@ -83,7 +83,7 @@ func (e *publishEncoder) parse(attributes []byte) error {
 	if len(a.Headers) > 0 {
 		o["headers"] = decodeBinary(a.Headers)
 	}
-	if e.properties, err = FieldsOf(o); err != nil {
+	if e.properties, err = fieldsOf(o); err != nil {
 		var t *trouble
 		if errors.As(err, &t) {
 			err = errors.New("invalid headers or properties: " + t.Reason())
@@ -115,7 +115,7 @@ func decodeBinary(value any) any {
 		return string(b)
 	}
 	switch value := value.(type) {
-	case Object:
+	case object:
 		for name, v := range value {
 			value[name] = decodeBinary(v)
 		}
@@ -136,7 +136,7 @@ func encodeBinary(value any) any {
 		if math.IsNaN(value) || math.IsInf(value, 0) {
 			return fmt.Sprint(value)
 		}
-	case Object:
+	case object:
 		for name, v := range value {
 			value[name] = encodeBinary(v)
 		}
@@ -168,8 +168,8 @@ func present(from *amqp091.LocalMessage, m *bulk.Message, a *bulk.Attributes) {
 	if a.Redelivered = from.Redelivered; from.Exchange != "" {
 		a.Exchange, a.RoutingKey = from.Exchange, from.Key
 	}
-	a.Properties, _ = encodeBinary(PropertiesOf(from.Properties)).(Object)
-	a.Headers, _ = a.Properties["headers"].(Object)
+	a.Properties, _ = encodeBinary(propertiesOf(from.Properties)).(object)
+	a.Headers, _ = a.Properties["headers"].(object)
 	delete(a.Properties, "headers")
 	maps.DeleteFunc(a.Headers, func(name string, _ any) bool { return slices.Contains(converted, name) })
 }

@@ -35,7 +35,7 @@ func (e *SyntaxError) Error() string {
 
 // Definitions parses a definitions file. It rejects JSON that would import as nothing or only in part:
 // a saved error response, another kind of document, a misspelled section, or several documents in one file.
-func Definitions(file []byte) (Object, error) {
+func Definitions(file []byte) (object, error) {
 	file, err := io.ReadAll(textfile.NewReader(bytes.NewReader(file)))
 	if err != nil {
 		return nil, err
@@ -50,7 +50,7 @@ func Definitions(file []byte) (Object, error) {
 		}
 		at += size
 	}
-	var o Object
+	var o object
 	var syntax *json.SyntaxError
 	d := json.NewDecoder(bytes.NewReader(file))
 	d.UseNumber()
@@ -75,7 +75,7 @@ func syntaxError(file []byte, offset int, cause string) error {
 }
 
 // checkSections allows unknown keys beside the sections, because each RabbitMQ release adds some.
-func checkSections(o Object) error {
+func checkSections(o object) error {
 	keys := slices.Sorted(maps.Keys(o))
 	for _, key := range keys {
 		if _, isList := o[key].([]any); !isList || slices.Contains(Sections, key) {
@@ -93,9 +93,9 @@ func checkSections(o Object) error {
 	switch {
 	case len(keys) == 0 || slices.ContainsFunc(keys, known):
 		return nil
-	case Text(o, "error") != "":
+	case text(o, "error") != "":
 		return fmt.Errorf("the file contains an HTTP error response (%q, %q) instead of definitions; export them again",
-			Text(o, "error"), Text(o, "reason"))
+			text(o, "error"), text(o, "reason"))
 	}
 	return fmt.Errorf("no definitions found: expected at least one of the keys %s", strings.Join(Sections, ", "))
 }

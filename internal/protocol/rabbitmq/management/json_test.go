@@ -16,7 +16,7 @@ func TestTablesComeBackAsTheyWere(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	table, err := Table(o)
+	table, err := table(o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -24,7 +24,7 @@ func TestTablesComeBackAsTheyWere(t *testing.T) {
 		t.Errorf("%s, %v", b, err)
 	}
 	if _, err := Read(bytes.NewReader([]byte(text)), "a", "e"); err == nil ||
-		err.(*Trouble).Status != http.StatusBadRequest {
+		err.(*trouble).Status != http.StatusBadRequest {
 		t.Errorf("a key is missing: %v", err)
 	}
 }
@@ -39,7 +39,7 @@ func FuzzRequest(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		o, err := Read(bytes.NewReader(b))
 		check := func(err error) {
-			if e, is := err.(*Trouble); err != nil && (!is || e.Status != http.StatusBadRequest) {
+			if e, is := err.(*trouble); err != nil && (!is || e.Status != http.StatusBadRequest) {
 				t.Fatalf("%v", err)
 			}
 		}
@@ -56,9 +56,9 @@ func FuzzRequest(f *testing.F) {
 		check(err)
 		_, err = Topic("ann", "/", o)
 		check(err)
-		_, err = Table(o)
+		_, err = table(o)
 		check(err)
-		_, _ = FieldsOf(o)
-		_ = Erlang(o)
+		_, _ = fieldsOf(o)
+		_ = erlang(o)
 	})
 }

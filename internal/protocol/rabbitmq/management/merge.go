@@ -25,7 +25,7 @@ type Merged struct {
 }
 
 // CreateHostChanges returns the changes that create a virtual host from its definition, or none if it exists.
-func (s *Server) CreateHostChanges(name string, definition Object, by auth.Principal) ([]core.Change, error) {
+func (s *Server) CreateHostChanges(name string, definition object, by auth.Principal) ([]core.Change, error) {
 	if s.f.View().HasHost(name) {
 		return nil, nil
 	}
@@ -41,7 +41,7 @@ func (s *Server) CreateHostChanges(name string, definition Object, by auth.Princ
 //
 // imported is from the previous result. Those entries stay deleted if an operator has deleted them here, except for
 // queues and exchanges, which return together with their bindings.
-func (s *Server) Merge(ctx context.Context, vhost string, lists map[string][]Object, imported map[uint64]bool) (Merged, error) {
+func (s *Server) Merge(ctx context.Context, vhost string, lists map[string][]object, imported map[uint64]bool) (Merged, error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "/api/definitions", nil)
 	if err != nil {
 		return Merged{}, err

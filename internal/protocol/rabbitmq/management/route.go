@@ -54,6 +54,9 @@ type call struct {
 
 func (c *call) info() socket.Info { return auth.InfoOf(c.Request) }
 
+// body reads what a request sends: a JSON object, or nothing. All keys must be there.
+func (c *call) body(keys ...string) (object, error) { return Read(c.Body, keys...) }
+
 // arg gives a part of the path, or "".
 func (c *call) arg(i int) string {
 	if i < len(c.path) {

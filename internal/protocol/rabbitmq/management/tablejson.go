@@ -11,19 +11,19 @@ import (
 	"trine/internal/protocol/rabbitmq/wire"
 )
 
-// Table makes a field table of a JSON object: whole numbers are 64 bits wide, as
+// table makes a field table of a JSON object: whole numbers are 64 bits wide, as
 // RabbitMQ makes them.
-func Table(v any) (wire.Table, error) {
+func table(v any) (wire.Table, error) {
 	if v == nil {
 		return nil, nil
 	}
-	o, ok := v.(Object)
+	o, ok := v.(object)
 	if !ok {
-		return nil, Bad("arguments must be an object")
+		return nil, bad("arguments must be an object")
 	}
 	t, err := wire.TableOf(o)
 	if err != nil {
-		return nil, Bad(err.Error())
+		return nil, bad(err.Error())
 	}
 	return t, nil
 }
@@ -49,8 +49,8 @@ var properties = []property{
 	{"cluster_id", wire.HasClusterID, func(f *wire.Fields) *[]byte { return &f.ClusterID }},
 }
 
-// FieldsOf reads a message's properties from JSON.
-func FieldsOf(o Object) (wire.Properties, error) {
+// fieldsOf reads a message's properties from JSON.
+func fieldsOf(o object) (wire.Properties, error) {
 	var f wire.Fields
 	for _, p := range properties {
 		v, ok := o[p.name]
@@ -59,37 +59,37 @@ func FieldsOf(o Object) (wire.Properties, error) {
 		}
 		s := fmt.Sprint(v)
 		if len(s) > wire.ShortMax {
-			return nil, Bad(p.name + " is too long")
+			return nil, bad(p.name + " is too long")
 		}
 		f.Flags |= p.flag
 		*p.text(&f) = []byte(s)
 	}
 	if h, ok := o["headers"]; ok {
-		t, err := Table(h)
+		t, err := table(h)
 		if err != nil {
 			return nil, err
 		}
 		f.Flags, f.Headers = f.Flags|wire.HasHeaders, t
 	}
-	if n, ok := Number(o, "delivery_mode"); ok {
+	if n, ok := number(o, "delivery_mode"); ok {
 		f.Flags, f.DeliveryMode = f.Flags|wire.HasDeliveryMode, uint8(n)
 	}
-	if n, ok := Number(o, "priority"); ok {
+	if n, ok := number(o, "priority"); ok {
 		f.Flags, f.Priority = f.Flags|wire.HasPriority, uint8(n)
 	}
-	if n, ok := Number(o, "timestamp"); ok {
+	if n, ok := number(o, "timestamp"); ok {
 		f.Flags, f.Timestamp = f.Flags|wire.HasTimestamp, uint64(n)
 	}
 	return f.Append(nil), nil
 }
 
-// PropertiesOf gives a message's properties for JSON.
-func PropertiesOf(p wire.Properties) any {
+// propertiesOf gives a message's properties for JSON.
+func propertiesOf(p wire.Properties) any {
 	var f wire.Fields
 	if _, err := f.Read(p); err != nil || f.Flags == 0 {
 		return []any{} // RabbitMQ's empty list of pairs
 	}
-	o := Object{}
+	o := object{}
 	for _, p := range properties {
 		if f.Flags&p.flag != 0 {
 			o[p.name] = string(*p.text(&f))
@@ -110,8 +110,8 @@ func PropertiesOf(p wire.Properties) any {
 	return o
 }
 
-// Erlang shows a value as RabbitMQ's errors do.
-func Erlang(v any) string {
+// erlang shows a value as RabbitMQ's errors do.
+func erlang(v any) string {
 	switch v := v.(type) {
 	case nil:
 		return "null"
@@ -122,13 +122,13 @@ func Erlang(v any) string {
 	case []any:
 		parts := make([]string, len(v))
 		for i, e := range v {
-			parts[i] = Erlang(e)
+			parts[i] = erlang(e)
 		}
 		return "[" + strings.Join(parts, ",") + "]"
-	case Object:
+	case object:
 		parts := []string{}
 		for _, k := range slices.Sorted(maps.Keys(v)) {
-			parts = append(parts, fmt.Sprintf("{<<%q>>,%s}", k, Erlang(v[k])))
+			parts = append(parts, fmt.Sprintf("{<<%q>>,%s}", k, erlang(v[k])))
 		}
 		return "[" + strings.Join(parts, ",") + "]"
 	}

@@ -22,35 +22,35 @@ func List(s []string) []string {
 }
 
 // OfUser shows a user.
-func OfUser(a auth.Account) Object {
+func OfUser(a auth.Account) object {
 	algorithm := a.Hash.Algorithm
 	if algorithm == "" {
 		algorithm = auth.Algorithms[0]
 	}
-	limits := Object{}
+	limits := object{}
 	for name, n := range a.Limits {
 		limits[name] = n
 	}
-	return Object{"name": a.Name, "tags": List(a.Tags), "limits": limits,
+	return object{"name": a.Name, "tags": List(a.Tags), "limits": limits,
 		"hashing_algorithm": algorithm, "password_hash": base64.StdEncoding.EncodeToString(a.Hash.Salted)}
 }
 
 // User makes a user of what JSON says of it. Limits that it does not speak of stay, and who is
 // disabled stays so. A user without a hash is exported with an empty one: where it comes from an
 // import, that changes nothing.
-func User(known *auth.Snapshot, name string, o Object, imported bool) (core.Change, error) {
+func User(known *auth.Snapshot, name string, o object, imported bool) (core.Change, error) {
 	before, _ := known.Account(name)
 	a := auth.Account{Name: name, Limits: before.Limits, Disabled: before.Disabled}
 	var err error
 	if a.Tags, err = Tags(o["tags"]); err != nil {
 		return core.Change{}, err
 	}
-	if limits, ok := o["limits"].(Object); ok {
+	if limits, ok := o["limits"].(object); ok {
 		a.Limits = map[string]int{}
 		for k := range limits {
-			n, ok := Number(limits, k)
+			n, ok := number(limits, k)
 			if !ok || !slices.Contains(UserLimits, k) {
-				return core.Change{}, Bad("invalid limit '" + k + "' for user '" + name + "': expected " +
+				return core.Change{}, bad("invalid limit '" + k + "' for user '" + name + "': expected " +
 					strings.Join(UserLimits, " or ") + " with an integer value")
 			}
 			a.Limits[k] = n
@@ -59,11 +59,11 @@ func User(known *auth.Snapshot, name string, o Object, imported bool) (core.Chan
 	password, named := o["password"]
 	hash, hashed := o["password_hash"]
 	if named && hashed {
-		return core.Change{}, Bad("both_password_and_password_hash_are_provided")
+		return core.Change{}, bad("both_password_and_password_hash_are_provided")
 	}
 	word, isText := password.(string)
 	if named && !isText {
-		return core.Change{}, Bad("password must be a string")
+		return core.Change{}, bad("password must be a string")
 	}
 	if word != "" {
 		return invalid(auth.PutUser(a, word, rand.Reader))
@@ -72,11 +72,11 @@ func User(known *auth.Snapshot, name string, o Object, imported bool) (core.Chan
 		text, isText := hash.(string)
 		a.Hash.Salted, err = base64.StdEncoding.DecodeString(text)
 		if !isText || err != nil {
-			return core.Change{}, Bad([]any{"not_base64", hash})
+			return core.Change{}, bad([]any{"not_base64", hash})
 		}
 	}
 	if len(a.Hash.Salted) > 0 {
-		if a.Hash.Algorithm = Text(o, "hashing_algorithm"); a.Hash.Algorithm == "" {
+		if a.Hash.Algorithm = text(o, "hashing_algorithm"); a.Hash.Algorithm == "" {
 			a.Hash.Algorithm = auth.Algorithms[0]
 		}
 	}
@@ -89,7 +89,7 @@ func User(known *auth.Snapshot, name string, o Object, imported bool) (core.Chan
 // invalid gives an error that says what is wrong with a request.
 func invalid(ch core.Change, err error) (core.Change, error) {
 	if core.KindOf(err) == core.Invalid {
-		return ch, Bad(err.Error())
+		return ch, bad(err.Error())
 	}
 	return ch, err
 }
@@ -99,7 +99,7 @@ func Tags(v any) ([]string, error) {
 	tags := []string{}
 	switch v := v.(type) {
 	case nil:
-		return nil, Bad("tags_not_present")
+		return nil, bad("tags_not_present")
 	case string:
 		for t := range strings.SplitSeq(v, ",") {
 			if t = strings.TrimSpace(t); t != "" {
@@ -110,24 +110,24 @@ func Tags(v any) ([]string, error) {
 		for _, e := range v {
 			t, ok := e.(string)
 			if !ok {
-				return nil, Bad("each tag must be a string")
+				return nil, bad("each tag must be a string")
 			}
 			tags = append(tags, t)
 		}
 	default:
-		return nil, Bad("tags must be a string or a list of strings")
+		return nil, bad("tags must be a string or a list of strings")
 	}
 	return tags, nil
 }
 
 // OfPermission shows a permission.
-func OfPermission(g auth.Grant) Object {
-	return Object{"user": g.User, "vhost": g.Tenant, "configure": g.Configure, "write": g.Write,
+func OfPermission(g auth.Grant) object {
+	return object{"user": g.User, "vhost": g.Tenant, "configure": g.Configure, "write": g.Write,
 		"read": g.Read}
 }
 
 // Permission makes a permission of what JSON says of it.
-func Permission(user, vhost string, o Object) (core.Change, error) {
+func Permission(user, vhost string, o object) (core.Change, error) {
 	var p auth.Permission
 	err := texts(o, field{"configure", &p.Configure}, field{"write", &p.Write}, field{"read", &p.Read})
 	if err != nil {
@@ -137,13 +137,13 @@ func Permission(user, vhost string, o Object) (core.Change, error) {
 }
 
 // OfTopic shows a topic permission.
-func OfTopic(t auth.Topic) Object {
-	return Object{"user": t.User, "vhost": t.Tenant, "exchange": t.Exchange, "write": t.Write,
+func OfTopic(t auth.Topic) object {
+	return object{"user": t.User, "vhost": t.Tenant, "exchange": t.Exchange, "write": t.Write,
 		"read": t.Read}
 }
 
 // Topic makes a topic permission of what JSON says of it.
-func Topic(user, vhost string, o Object) (core.Change, error) {
+func Topic(user, vhost string, o object) (core.Change, error) {
 	t := auth.Topic{User: user, Tenant: vhost}
 	err := texts(o, field{"exchange", &t.Exchange}, field{"write", &t.Write}, field{"read", &t.Read})
 	if err != nil {
@@ -158,11 +158,11 @@ type field struct {
 }
 
 // texts reads fields that must be there, as strings.
-func texts(o Object, fields ...field) error {
+func texts(o object, fields ...field) error {
 	for _, f := range fields {
 		text, ok := o[f.name].(string)
 		if !ok {
-			return Bad(f.name + " must be a string")
+			return bad(f.name + " must be a string")
 		}
 		*f.to = text
 	}

@@ -17,7 +17,6 @@ import (
 	"trine/internal/core"
 	"trine/internal/front/links"
 	"trine/internal/protocol/rabbitmq/client"
-	"trine/internal/protocol/rabbitmq/management"
 )
 
 const (
@@ -25,7 +24,7 @@ const (
 	responseBytesMax = 64 << 20
 )
 
-type object = management.Object
+type object = map[string]any
 
 // source connects to the broker from which a link migrates.
 type source struct {
