@@ -1,7 +1,6 @@
 package management
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"log/slog"
@@ -58,22 +57,19 @@ type server struct {
 	build   string
 }
 
-// failure is an answer other than 200.
-type failure struct {
-	status int
-	reason string
+// emptyResponse is a handler's result for a response without a body. The result nil means 204 No Content.
+type emptyResponse struct {
+	status   int
+	location string // optional
 }
 
-func (f *failure) Error() string { return f.reason }
-
-var (
-	errNone = &failure{http.StatusNotFound, "Not Found"}
-	created = &failure{status: http.StatusCreated}
-	done    = &failure{status: http.StatusNoContent}
-)
-
-// refused says that a request cannot be what was meant.
-func refused(reason string) *failure { return &failure{http.StatusBadRequest, reason} }
+// putResult returns the result of a PUT request: err, or 201 for a new object and 204 for one that existed.
+func putResult(existed bool, err error) (any, error) {
+	if err != nil || existed {
+		return nil, err
+	}
+	return emptyResponse{status: http.StatusCreated}, nil
+}
 
 // New makes the handler; it wants the paths below /api/.
 func New(f *amqp091.Front, o Options) *Server {
@@ -109,49 +105,44 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	r.Body = http.MaxBytesReader(w, r.Body, bodyMaxOf(r))
 	v, err := s.serve(r)
-	var f *failure
-	var t *trouble
-	var l *located
-	var m *moved
-	switch {
-	case err == nil:
-		if d, ok := v.(*download); ok {
-			w.Header().Set("Content-Disposition", "attachment; filename="+d.name)
-			v = d.v
+	if err != nil {
+		writeError(w, err)
+		return
+	}
+	switch v := v.(type) {
+	case nil:
+		w.WriteHeader(http.StatusNoContent)
+	case emptyResponse:
+		if v.location != "" {
+			w.Header().Set("Location", v.location)
 		}
-		answer(w, http.StatusOK, v)
-	case errors.As(err, &t):
-		auth.ExplainTokenDenial(w.Header(), err)
-		answer(w, t.Status, t.Body)
-	case errors.As(err, &m):
-		w.Header().Set("Location", m.to)
-		w.WriteHeader(http.StatusSeeOther)
-	case errors.As(err, &l):
-		w.Header().Set("Location", l.at)
-		w.WriteHeader(http.StatusCreated)
-	case errors.As(err, &f) && f.reason == "":
-		if f.status == http.StatusUnauthorized {
-			w.Header().Set("WWW-Authenticate", `Basic realm="RabbitMQ Management"`)
-		}
-		w.WriteHeader(f.status)
-	case errors.As(err, &f):
-		answer(w, f.status, problem(f.status, f.reason))
-	case core.KindOf(err) == core.NotWritable:
-		answer(w, http.StatusConflict, problem(http.StatusConflict, err.Error()))
+		w.WriteHeader(v.status)
+	case *download:
+		w.Header().Set("Content-Disposition", "attachment; filename="+v.name)
+		answer(w, http.StatusOK, v.v)
 	default:
-		answer(w, http.StatusInternalServerError, problem(http.StatusInternalServerError, err.Error()))
+		answer(w, http.StatusOK, v)
 	}
 }
 
-// problems are the names of what may go wrong, as RabbitMQ has them.
-var problems = map[int]string{http.StatusBadRequest: "bad_request",
-	http.StatusNotFound:         "Object Not Found",
-	http.StatusMethodNotAllowed: "method_not_allowed", http.StatusConflict: "conflict",
-	http.StatusInternalServerError: "internal_server_error",
-	http.StatusServiceUnavailable:  "service_unavailable"}
-
-func problem(status int, reason string) map[string]string {
-	return map[string]string{"error": problems[status], "reason": reason}
+func writeError(w http.ResponseWriter, err error) {
+	var t *trouble
+	switch {
+	case errors.As(err, &t):
+		auth.ExplainTokenDenial(w.Header(), err)
+	case core.KindOf(err) == core.NotWritable:
+		t = called(http.StatusConflict, "conflict", err.Error())
+	default:
+		t = called(http.StatusInternalServerError, "internal_server_error", err.Error())
+	}
+	if t.Body != nil {
+		answer(w, t.Status, t.Body)
+		return
+	}
+	if t.Status == http.StatusUnauthorized {
+		w.Header().Set("WWW-Authenticate", `Basic realm="RabbitMQ Management"`)
+	}
+	w.WriteHeader(t.Status)
 }
 
 func answer(w http.ResponseWriter, status int, v any) {
@@ -159,28 +150,4 @@ func answer(w http.ResponseWriter, status int, v any) {
 	w.Header().Set("Cache-Control", "no-cache")
 	w.WriteHeader(status)
 	_ = json.NewEncoder(w).Encode(v) // a client that is gone is nobody's trouble
-}
-
-// wait asks the cluster for something and answers with success.
-func (s *server) wait(c *call, ask func(func(error)), success *failure) error {
-	ctx, cancel := context.WithTimeout(c.Context(), answerMax)
-	defer cancel()
-	told := make(chan error, 1)
-	ask(func(err error) { told <- err })
-	select {
-	case err := <-told:
-		switch core.KindOf(err) {
-		case core.OK:
-			return success
-		case core.NotExist:
-			return errNone
-		case core.Invalid:
-			return refused(err.Error())
-		case core.Conflict:
-			return &failure{http.StatusConflict, "concurrent modification; retry"}
-		}
-		return err
-	case <-ctx.Done():
-		return &failure{http.StatusServiceUnavailable, "timed out waiting for the cluster"}
-	}
 }

@@ -20,7 +20,7 @@ type object = map[string]any
 // do not follow from the status.
 type trouble struct {
 	Status int
-	Body   any
+	Body   any   // nil for a response without a body
 	Cause  error // for operators; it is not sent to the client
 }
 
@@ -40,6 +40,14 @@ func (t *trouble) Reason() string {
 // called gives a failure with its own name.
 func called(status int, name string, reason any) *trouble {
 	return &trouble{Status: status, Body: object{"error": name, "reason": reason}}
+}
+
+// errNone is the error for a path that names nothing.
+var errNone = called(http.StatusNotFound, "Object Not Found", "Not Found")
+
+// unavailable returns the error for a request that may succeed later.
+func unavailable(reason string) *trouble {
+	return called(http.StatusServiceUnavailable, "service_unavailable", reason)
 }
 
 // notFound is for what a request names beside its own path.
@@ -146,5 +154,5 @@ func unsure(err error) error {
 	case core.Invalid:
 		return bad(err.Error())
 	}
-	return called(http.StatusServiceUnavailable, "service_unavailable", httpjson.Message(err))
+	return unavailable(httpjson.Message(err))
 }

@@ -167,13 +167,8 @@ func (s *server) bind(c *call) (any, error) {
 	if err := s.direct(c, m); err != nil {
 		return nil, err
 	}
-	return nil, &located{url.PathEscape(c.arg(5)) + "/" + url.QueryEscape(propertiesKey(key, args))}
+	return emptyResponse{http.StatusCreated, url.PathEscape(c.arg(5)) + "/" + url.QueryEscape(propertiesKey(key, args))}, nil
 }
-
-// located answers 201 with the place of what was made, beside the request's path.
-type located struct{ at string }
-
-func (l *located) Error() string { return "created at " + l.at }
 
 func (s *server) unbind(c *call) (any, error) {
 	b, err := s.named(c)
@@ -186,8 +181,5 @@ func (s *server) unbind(c *call) (any, error) {
 		m = &wire.QueueUnbind{Queue: b.Destination, Exchange: b.Source, RoutingKey: b.Key,
 			Arguments: b.Table}
 	}
-	if err := s.direct(c, m); err != nil {
-		return nil, err
-	}
-	return nil, &failure{status: http.StatusNoContent}
+	return nil, s.direct(c, m)
 }

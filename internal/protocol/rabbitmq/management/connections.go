@@ -1,7 +1,6 @@
 package management
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"net/http"
@@ -232,10 +231,10 @@ func (s *server) closeConnection(c *call) (any, error) {
 }
 
 func (s *server) closeConnectionsOf(c *call) (any, error) {
-	if err := s.close(c, with(s.allConnections(c), "user", c.arg(2))); err != done {
+	if err := s.close(c, with(s.allConnections(c), "user", c.arg(2))); err != nil {
 		return nil, err
 	}
-	return nil, cmp.Or[error](c.incomplete(), done)
+	return nil, c.incomplete()
 }
 
 // close ends connections, each on its node. Who does not administer may end their own.
@@ -254,21 +253,18 @@ func (s *server) close(c *call, all []object) error {
 			return err
 		}
 	}
-	return done
+	return nil
 }
 
 func (s *server) closeOn(ctx context.Context, node, name, reason string) error {
-	for _, n := range s.f.Core().Cluster().Nodes() {
-		if topology.NodeName(n.Node) != node {
-			continue
-		}
-		if n.Self {
-			s.f.CloseConnection(name, reason)
-			return nil
-		}
+	switch n := s.nodeNamed(node); {
+	case n == nil:
+	case n.Self:
+		s.f.CloseConnection(name, reason)
+	default:
 		q := url.Values{"name": {name}, "reason": {reason}}
-		if _, err := s.others.Ask(ctx, n, http.MethodPost, closePath+"?"+q.Encode()); err != nil {
-			return called(http.StatusServiceUnavailable, "service_unavailable", err.Error())
+		if _, err := s.others.Ask(ctx, *n, http.MethodPost, closePath+"?"+q.Encode()); err != nil {
+			return unavailable(err.Error())
 		}
 	}
 	return nil

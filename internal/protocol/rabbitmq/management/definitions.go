@@ -227,11 +227,6 @@ func formFile(r *multipart.Reader) (file []byte, back string, err error) {
 	}
 }
 
-// moved sends a browser on.
-type moved struct{ to string }
-
-func (m *moved) Error() string { return "redirect to " + m.to }
-
 func (s *server) importAll(c *call) (any, error) { return s.bringIn(c, "") }
 
 func (s *server) importHost(c *call) (any, error) {
@@ -250,9 +245,9 @@ func (s *server) bringIn(c *call, host string) (any, error) {
 		return nil, err
 	}
 	if strings.HasPrefix(back, "/") && !strings.HasPrefix(back, "//") {
-		return nil, &moved{back}
+		return emptyResponse{http.StatusSeeOther, back}, nil
 	}
-	return nil, done
+	return nil, nil
 }
 
 // CheckDefinitions returns the first error for which every cluster rejects a definitions file. See also CheckEntries.
@@ -279,7 +274,7 @@ func (s *Server) Import(ctx context.Context, file []byte) error {
 		return &core.Error{Op: "import definitions", Kind: core.Invalid, Err: err}
 	}
 	c := &call{Request: r, atStartup: true}
-	if err = s.do(c, s.f.Core().Cluster().Sync); err == nil { // stale metadata would make valid definitions fail
+	if err = s.sync(c); err == nil { // stale metadata would make valid definitions fail
 		err = s.take(c, o, "")
 	}
 	var t *trouble

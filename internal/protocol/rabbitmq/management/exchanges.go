@@ -121,20 +121,17 @@ func (s *server) putExchange(c *call) (any, error) {
 		return nil, bad("invalid exchange type '" + typ + "'")
 	}
 	there := s.f.View().Exchange(c.arg(1), c.arg(2)) != nil
-	return nil, s.declare(c, there, &wire.ExchangeDeclare{Exchange: c.arg(2), Type: typ,
+	return putResult(there, s.direct(c, &wire.ExchangeDeclare{Exchange: c.arg(2), Type: typ,
 		Durable: flag(b, "durable"), AutoDelete: flag(b, "auto_delete"), Internal: flag(b, "internal"),
-		Arguments: args})
+		Arguments: args}))
 }
 
 func (s *server) removeExchange(c *call) (any, error) {
 	if s.f.View().Exchange(c.arg(1), exchangeName(c.arg(2))) == nil {
 		return nil, errNone
 	}
-	if err := s.direct(c, &wire.ExchangeDelete{Exchange: exchangeName(c.arg(2)),
-		IfUnused: c.URL.Query().Get("if-unused") == "true"}); err != nil {
-		return nil, err
-	}
-	return nil, done
+	return nil, s.direct(c, &wire.ExchangeDelete{Exchange: exchangeName(c.arg(2)),
+		IfUnused: c.URL.Query().Get("if-unused") == "true"})
 }
 
 // publish puts one message in, and says whether it found a queue.

@@ -69,7 +69,7 @@ func (s *server) enableFeature(c *call) (any, error) {
 	}
 	for _, f := range s.enabledFlags() {
 		if f.name == c.arg(1) || c.arg(1) == "all" {
-			return nil, done
+			return nil, nil
 		}
 	}
 	return nil, bad("unsupported")

@@ -1,7 +1,6 @@
 package management
 
 import (
-	"context"
 	"maps"
 	"slices"
 	"time"
@@ -47,17 +46,4 @@ func (s *server) allLinksDown(c *call) (any, error) { return s.listLinks(c, "", 
 func (s *server) linksDown(c *call) (any, error) { return s.listLinks(c, c.arg(1), true), nil }
 
 // restartLink ignores the node in the path, because the link may have moved since the caller listed it.
-func (s *server) restartLink(c *call) (any, error) {
-	if err := s.entered(c, c.arg(2)); err != nil {
-		return nil, err
-	}
-	if s.o.Transfers == nil {
-		return nil, errNone
-	}
-	ctx, cancel := context.WithTimeout(c.Context(), answerMax)
-	defer cancel()
-	if err := s.o.Transfers.Restart(ctx, federation.Kind, c.arg(2), c.arg(3)); err != nil {
-		return nil, unsure(err)
-	}
-	return nil, done
-}
+func (s *server) restartLink(c *call) (any, error) { return nil, s.restartTransfer(c, federation.Kind) }

@@ -19,7 +19,7 @@ func (s *Server) First(ctx context.Context, u model.FirstUser) (bool, error) {
 	if err := s.keeper().Await(ctx); err != nil {
 		return false, err
 	}
-	if err := s.do(c, s.f.Core().Cluster().Sync); err != nil {
+	if err := s.sync(c); err != nil {
 		return false, err
 	}
 	known, err := s.known()

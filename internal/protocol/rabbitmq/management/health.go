@@ -125,16 +125,13 @@ func (s *server) hasData(c *call) (any, error) {
 }
 
 func (s *server) namedNode(c *call) (any, error) {
-	for _, n := range s.f.Core().Cluster().Nodes() {
-		if topology.NodeName(n.Node) != c.arg(2) {
-			continue
-		}
-		if !n.Reachable() {
-			return ill("node "+c.arg(2)+" is down or unreachable", nil)
-		}
-		return s.hasMajority(c)
+	switch n := s.nodeNamed(c.arg(2)); {
+	case n == nil:
+		return nil, errNone
+	case !n.Reachable():
+		return ill("node "+c.arg(2)+" is down or unreachable", nil)
 	}
-	return nil, errNone
+	return s.hasMajority(c)
 }
 
 func (s *server) own() []listener {

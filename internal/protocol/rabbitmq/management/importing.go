@@ -51,19 +51,6 @@ func (s *server) take(c *call, o object, host string) error {
 	return nil
 }
 
-// change puts changes, and waits until this node sees them.
-func (s *server) change(c *call, cs []core.Change) error {
-	if len(cs) == 0 {
-		return nil
-	}
-	if err := s.do(c, func(told func(error)) {
-		s.f.Core().Cluster().Put(cs, func(_ core.Revision, err error) { told(err) })
-	}); err != nil {
-		return err
-	}
-	return s.do(c, s.f.Core().Cluster().Sync)
-}
-
 func (s *server) takeUsers(c *call, list []object, algorithm string) error {
 	known, err := s.known()
 	if err != nil {
@@ -204,7 +191,7 @@ func (s *server) takeParameters(c *call, list []object, host string) error {
 			return err
 		}
 	}
-	return s.do(c, s.f.Core().Cluster().Sync)
+	return s.sync(c)
 }
 
 func (s *server) takePolicies(c *call, list []object, host string) error {
@@ -237,7 +224,7 @@ func (s *server) takePolicy(c *call, host, name string, o object, operator bool)
 	if operator {
 		set = topology.SetOperatorPolicy
 	}
-	return s.do(c, func(told func(error)) { set(s.f.Core(), p, told) })
+	return c.do(func(told func(error)) { set(s.f.Core(), p, told) })
 }
 
 // each makes what a list names, some at a time.
@@ -276,7 +263,7 @@ func (s *server) each(c *call, list []object, host string,
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	return s.do(c, s.f.Core().Cluster().Sync)
+	return s.sync(c)
 }
 
 // declarer carries out methods with nobody's permissions asked, on one connection for as long as

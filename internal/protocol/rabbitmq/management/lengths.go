@@ -1,8 +1,6 @@
 package management
 
 import (
-	"context"
-	"net/http"
 	"slices"
 	"sync"
 	"time"
@@ -129,22 +127,4 @@ func summed(all map[string]length, host *string) (t length) {
 		}
 	}
 	return t
-}
-
-// do asks the cluster for something and waits: nil where it is done.
-func (s *server) do(c *call, ask func(func(error))) error {
-	ctx, cancel := context.WithTimeout(c.Context(), answerMax)
-	defer cancel()
-	told := make(chan error, 1)
-	ask(func(err error) { told <- err })
-	select {
-	case err := <-told:
-		if err != nil {
-			return unsure(err)
-		}
-		return nil
-	case <-ctx.Done():
-		return called(http.StatusServiceUnavailable, "service_unavailable",
-			"timed out waiting for the cluster")
-	}
 }

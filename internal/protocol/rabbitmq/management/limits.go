@@ -110,7 +110,7 @@ func (s *server) limitHost(c *call) (any, error) {
 	if o != nil && n == nil {
 		return nil, invalidLimit(name, o["value"])
 	}
-	return s.put(c, done, s.f.View().LimitHost(vhost, name, n))
+	return nil, c.update(s.put(s.f.View().LimitHost(vhost, name, n)))
 }
 
 func (s *server) userLimitsAll(c *call) (any, error) {
@@ -156,5 +156,5 @@ func (s *server) limitUser(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.put(c, done, ch)
+	return nil, c.update(s.put(ch))
 }

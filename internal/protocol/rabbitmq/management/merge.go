@@ -48,7 +48,7 @@ func (s *Server) Merge(ctx context.Context, vhost string, lists map[string][]obj
 	}
 	m := &merger{server: s, call: &call{Request: r}, vhost: vhost, before: imported, trusted: map[string]bool{},
 		result: Merged{Imported: map[uint64]bool{}}}
-	if err := m.sync(); err != nil {
+	if err := m.sync(m.call); err != nil {
 		return Merged{}, errors.New(reason(err))
 	}
 	if !s.f.View().HasHost(vhost) {
@@ -88,8 +88,6 @@ type merger struct {
 	trusted map[string]bool // users who are the same on both brokers, and whose permissions can thus be imported
 	result  Merged
 }
-
-func (m *merger) sync() error { return m.do(m.call, m.f.Core().Cluster().Sync) }
 
 func (m *merger) warn(subject string, err error) {
 	m.result.Warnings = append(m.result.Warnings, subject+" was not imported: "+reason(err))
@@ -178,7 +176,7 @@ func (m *merger) policy(name string, o object, operator bool) {
 		if err := m.takePolicy(m.call, m.vhost, name, o, operator); err != nil {
 			return err
 		}
-		return m.sync()
+		return m.sync(m.call)
 	})
 }
 

@@ -185,9 +185,7 @@ func (s *server) putClusterName(c *call) (any, error) {
 		return nil, err
 	}
 	value, _ := json.Marshal(text(b, "name"))
-	return nil, s.wait(c, func(told func(error)) {
-		topology.SetParameter(s.f.Core(), topology.Parameter{Name: model.ClusterNameKey, Value: value}, told)
-	}, done)
+	return nil, c.update(s.put(core.Change{Key: topology.GlobalKey(model.ClusterNameKey), Value: value}))
 }
 
 func (s *server) extensions(*call) (any, error) { return []object{}, nil }
@@ -197,12 +195,12 @@ func (s *server) extensions(*call) (any, error) { return []object{}, nil }
 func (s *server) rebalance(c *call) (any, error) {
 	moves := balance(s.f.View().Queues(""), s.f.Core().Cluster().Nodes())
 	for _, m := range moves {
-		err := s.do(c, func(told func(error)) { s.f.Core().Cluster().Move(m.stream, m.to, told) })
+		err := c.do(func(told func(error)) { s.f.Core().Cluster().Move(m.stream, m.to, told) })
 		if err != nil {
 			return nil, err
 		}
 	}
-	return nil, done
+	return nil, nil
 }
 
 // move puts a stream's leadership on the first of its nodes.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/transfer"
 )
@@ -127,7 +128,7 @@ func (s *server) putParameter(c *call) (any, error) {
 	case "policy", "operator_policy":
 		return nil, bad("Validation failed\n\npolicies may not be set using this method\n")
 	case limitsComponent:
-		return nil, s.changeLimitsParameter(c)
+		return s.changeLimitsParameter(c)
 	}
 	b, err := c.body("value")
 	if err != nil {
@@ -145,16 +146,13 @@ func (s *server) putParameter(c *call) (any, error) {
 	}
 	existed := len(with(s.listParameters(c, c.arg(2), c.arg(1)), "name", c.arg(3))) > 0
 	p := topology.Parameter{VHost: c.arg(2), Component: c.arg(1), Name: c.arg(3), Value: value}
-	if err := s.storeParameter(c, p, new(c.author())); err != nil {
-		return nil, err
-	}
-	return nil, madeOr(existed)
+	return putResult(existed, s.storeParameter(c, p, new(c.author())))
 }
 
 // changeLimitsParameter replaces (PUT) or removes (DELETE) all limits of a virtual host.
-func (s *server) changeLimitsParameter(c *call) error {
+func (s *server) changeLimitsParameter(c *call) (any, error) {
 	if !c.is(administrators) {
-		return c.missingTag(administrators)
+		return nil, c.missingTag(administrators)
 	}
 	var limits object
 	if c.Method == http.MethodPut {
@@ -163,25 +161,12 @@ func (s *server) changeLimitsParameter(c *call) error {
 			err = checkHostLimits(b["value"])
 		}
 		if err != nil {
-			return err
+			return nil, err
 		}
 		limits, _ = b["value"].(object)
 	}
 	existed := len(s.listParameters(c, c.arg(2), limitsComponent)) > 0
-	if err := s.setHostLimits(c, c.arg(2), limits, true); err != nil {
-		return err
-	}
-	return madeOr(existed)
-}
-
-func (s *server) setParameter(c *call, p topology.Parameter, there bool) error {
-	if err := s.do(c, func(told func(error)) { topology.SetParameter(s.f.Core(), p, told) }); err != nil {
-		return err
-	}
-	if there {
-		return done
-	}
-	return created
+	return putResult(existed, s.setHostLimits(c, c.arg(2), limits, true))
 }
 
 func (s *server) clearParameter(c *call) (any, error) {
@@ -189,23 +174,9 @@ func (s *server) clearParameter(c *call) (any, error) {
 		return nil, err
 	}
 	if c.arg(1) == limitsComponent {
-		return nil, s.changeLimitsParameter(c)
+		return s.changeLimitsParameter(c)
 	}
-	return nil, s.removeHostParameter(c, topology.Parameter{VHost: c.arg(2), Component: c.arg(1), Name: c.arg(3)})
-}
-
-func (s *server) removeHostParameter(c *call, p topology.Parameter) error {
-	if err := s.change(c, transfer.Remove(p)); err != nil {
-		return err
-	}
-	return done
-}
-
-func (s *server) removeParameter(c *call, p topology.Parameter) error {
-	if err := s.do(c, func(told func(error)) { topology.ClearParameter(s.f.Core(), p, told) }); err != nil {
-		return err
-	}
-	return done
+	return nil, s.change(c, transfer.Remove(topology.Parameter{VHost: c.arg(2), Component: c.arg(1), Name: c.arg(3)}))
 }
 
 func (s *server) listGlobals() []object {
@@ -233,13 +204,13 @@ func (s *server) putGlobal(c *call) (any, error) {
 	if err != nil {
 		return nil, bad(err.Error())
 	}
-	return nil, s.setParameter(c, topology.Parameter{Name: c.arg(1), Value: value},
-		len(with(s.listGlobals(), "name", c.arg(1))) > 0)
+	existed := len(with(s.listGlobals(), "name", c.arg(1))) > 0
+	return putResult(existed, c.do(s.put(core.Change{Key: topology.GlobalKey(c.arg(1)), Value: value})))
 }
 
 func (s *server) clearGlobal(c *call) (any, error) {
 	if _, err := s.global(c); err != nil {
 		return nil, err
 	}
-	return nil, s.removeParameter(c, topology.Parameter{Name: c.arg(1)})
+	return nil, c.do(s.put(core.Change{Key: topology.GlobalKey(c.arg(1))}))
 }

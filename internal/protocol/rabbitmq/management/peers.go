@@ -77,8 +77,7 @@ func (c *call) incomplete() error {
 	if len(c.silent) == 0 {
 		return nil
 	}
-	return called(http.StatusServiceUnavailable, "service_unavailable",
-		fmt.Sprintf("node %s did not respond, so its connections are unknown; retry", topology.NodeName(c.silent[0])))
+	return unavailable(fmt.Sprintf("node %s did not respond, so its connections are unknown; retry", topology.NodeName(c.silent[0])))
 }
 
 // notFound returns the error for a connection or channel that the last gather did not find.
@@ -122,7 +121,7 @@ func (s *server) peer(w http.ResponseWriter, r *http.Request) bool {
 		return false
 	}
 	if !s.others.Signed(r) {
-		answer(w, http.StatusUnauthorized, problem(http.StatusUnauthorized, "Not_Authorized"))
+		answer(w, http.StatusUnauthorized, object{"error": "", "reason": "Not_Authorized"})
 		return true
 	}
 	q := r.URL.Query()

@@ -105,7 +105,7 @@ func (s *server) putPermission(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.put(c, madeOr(there), ch)
+	return putResult(there, c.update(s.put(ch)))
 }
 
 func (s *server) removePermission(c *call) (any, error) {
@@ -116,7 +116,7 @@ func (s *server) removePermission(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.put(c, done, auth.Forbid(c.arg(2), c.arg(1)))
+	return nil, c.update(s.put(auth.Forbid(c.arg(2), c.arg(1))))
 }
 
 // topicsOf lists the topic permissions that pick names.
@@ -179,7 +179,7 @@ func (s *server) putTopic(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.put(c, madeOr(len(there) > 0), ch)
+	return putResult(len(there) > 0, c.update(s.put(ch)))
 }
 
 // removeTopic takes away what a user was permitted with one exchange, or with all.
@@ -198,7 +198,7 @@ func (s *server) removeTopic(c *call) (any, error) {
 		}
 	}
 	if len(cs) == 0 {
-		return nil, done
+		return nil, nil
 	}
-	return s.put(c, done, cs...)
+	return nil, c.update(s.put(cs...))
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/topology"
 )
 
@@ -76,44 +77,19 @@ func (s *server) putPolicy(c *call) (any, error) {
 		}
 		return nil, bad(why)
 	}
-	p := topology.Policy{VHost: c.arg(1), Name: c.arg(2), Pattern: text(b, "pattern"), ApplyTo: "all"}
-	if to := text(b, "apply-to"); to != "" {
-		p.ApplyTo = to
-	}
-	p.Priority, _ = number(b, "priority")
-	raw, err := json.Marshal(b["definition"])
-	if err == nil {
-		err = json.Unmarshal(raw, &p.Definition)
-	}
-	if err != nil {
-		return nil, bad(err.Error())
-	}
-	there := len(with(s.listPolicies(c, c.arg(1)), "name", c.arg(2))) > 0
-	set := topology.SetPolicy
-	if c.ofOperator() {
-		set = topology.SetOperatorPolicy
-	}
-	if err := s.do(c, func(told func(error)) { set(s.f.Core(), p, told) }); err != nil {
-		return nil, err
-	}
-	if there {
-		return nil, done
-	}
-	return nil, created
+	existed := len(with(s.listPolicies(c, c.arg(1)), "name", c.arg(2))) > 0
+	return putResult(existed, s.takePolicy(c, c.arg(1), c.arg(2), b, c.ofOperator()))
 }
 
 func (s *server) clearPolicy(c *call) (any, error) {
 	if _, err := s.policy(c); err != nil {
 		return nil, err
 	}
-	clear := topology.ClearPolicy
+	key := topology.PolicyKey(c.arg(1), c.arg(2))
 	if c.ofOperator() {
-		clear = topology.ClearOperatorPolicy
+		key = topology.OperatorKey(c.arg(1), c.arg(2))
 	}
-	if err := s.do(c, func(told func(error)) { clear(s.f.Core(), c.arg(1), c.arg(2), told) }); err != nil {
-		return nil, err
-	}
-	return nil, done
+	return nil, c.do(s.put(core.Change{Key: key}))
 }
 
 // setting is a key that a policy may have: how RabbitMQ calls its value where the

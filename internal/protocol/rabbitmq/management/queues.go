@@ -2,7 +2,6 @@ package management
 
 import (
 	"context"
-	"net/http"
 	"slices"
 	"time"
 
@@ -315,48 +314,31 @@ func (s *server) putQueue(c *call) (any, error) {
 		return nil, bad("queue name is too long")
 	}
 	there := s.f.View().Queue(c.arg(1), c.arg(2)) != nil
-	err = s.declare(c, there, &wire.QueueDeclare{Queue: c.arg(2), Durable: flag(b, "durable"),
+	err = s.direct(c, &wire.QueueDeclare{Queue: c.arg(2), Durable: flag(b, "durable"),
 		AutoDelete: flag(b, "auto_delete"), Arguments: args})
-	if q := s.f.View().Queue(c.arg(1), c.arg(2)); err == error(created) && q != nil {
-		if err := s.place(c, q.Stream, text(b, "node")); err != nil {
-			return nil, err
-		}
+	if q := s.f.View().Queue(c.arg(1), c.arg(2)); err == nil && !there && q != nil {
+		err = s.place(c, q.Stream, text(b, "node"))
 	}
-	return nil, err
+	return putResult(there, err)
 }
 
 // place makes the named node the leader of a new queue. Names of other clusters' nodes, which scripts written
 // for RabbitMQ send, leave the queue where it is.
 func (s *server) place(c *call, q *core.Stream, node string) error {
-	for _, n := range s.f.Core().Cluster().Nodes() {
-		if topology.NodeName(n.Node) != node || n.Node == q.Leader {
-			continue
+	n := s.nodeNamed(node)
+	if n == nil || n.Node == q.Leader {
+		return nil
+	}
+	to := []core.NodeID{n.Node}
+	for _, m := range q.Members {
+		if m.Node != n.Node && len(to) < len(q.Members) {
+			to = append(to, m.Node)
 		}
-		to := []core.NodeID{n.Node}
-		for _, m := range q.Members {
-			if m.Node != n.Node && len(to) < len(q.Members) {
-				to = append(to, m.Node)
-			}
-		}
-		// Listing the followers too would fix their nodes, and exclude the queue from automatic repair. Without the
-		// policy, a shorter list would lower the replication factor.
-		change := core.Change{Stream: q.Name, IfID: q.ID, Alter: &core.Alteration{Policy: &q.Policy, At: to[:min(len(to), max(1, len(q.At)))]}}
-		return s.do(c, func(told func(error)) {
-			s.f.Core().Cluster().Put([]core.Change{change}, func(_ core.Revision, err error) { told(err) })
-		})
 	}
-	return nil
-}
-
-// declare carries out a method that makes something.
-func (s *server) declare(c *call, there bool, m wire.Method) error {
-	if err := s.direct(c, m); err != nil {
-		return err
-	}
-	if there {
-		return done
-	}
-	return created
+	// Listing the followers too would fix their nodes, and exclude the queue from automatic repair. Without the
+	// policy, a shorter list would lower the replication factor.
+	change := core.Change{Stream: q.Name, IfID: q.ID, Alter: &core.Alteration{Policy: &q.Policy, At: to[:min(len(to), max(1, len(q.At)))]}}
+	return c.do(s.put(change))
 }
 
 // direct carries out one method for the user.
@@ -374,21 +356,15 @@ func (s *server) removeQueue(c *call) (any, error) {
 		return nil, errNone
 	}
 	q := c.URL.Query()
-	if err := s.direct(c, &wire.QueueDelete{Queue: c.arg(2), IfUnused: q.Get("if-unused") == "true",
-		IfEmpty: q.Get("if-empty") == "true"}); err != nil {
-		return nil, err
-	}
-	return nil, done
+	return nil, s.direct(c, &wire.QueueDelete{Queue: c.arg(2), IfUnused: q.Get("if-unused") == "true",
+		IfEmpty: q.Get("if-empty") == "true"})
 }
 
 func (s *server) purgeQueue(c *call) (any, error) {
 	if s.f.View().Queue(c.arg(1), c.arg(2)) == nil {
 		return nil, errNone
 	}
-	if err := s.direct(c, &wire.QueuePurge{Queue: c.arg(2)}); err != nil {
-		return nil, err
-	}
-	return nil, done
+	return nil, s.direct(c, &wire.QueuePurge{Queue: c.arg(2)})
 }
 
 // queueAction refuses: mirrors fill by themselves, so that sync and cancel_sync have
@@ -403,7 +379,7 @@ func (s *server) queueAction(c *call) (any, error) {
 	}
 	switch a := text(b, "action"); a {
 	case "sync", "cancel_sync":
-		return nil, &failure{status: http.StatusNoContent}
+		return nil, nil
 	default:
 		return nil, bad([]string{"unknown", a})
 	}

@@ -33,6 +33,7 @@ type route struct {
 	path   string // below /api/; "*" is any one part, and a route without one goes first
 	who    who
 	inHost bool // the path's second part is a virtual host: it is there, and the user may enter it
+	// answer returns a value to encode as JSON, an emptyResponse, a *download, or nil for 204 No Content.
 	answer func(s *server, c *call) (any, error)
 }
 
@@ -96,7 +97,7 @@ func parse(r *http.Request) (*call, error) {
 	for part := range strings.SplitSeq(rest, "/") {
 		p, err := url.PathUnescape(part)
 		if err != nil {
-			return nil, refused("malformed path")
+			return nil, bad("malformed path")
 		}
 		c.path = append(c.path, p)
 	}
@@ -110,7 +111,7 @@ func (s *server) loginFailure(c *call, err error) error {
 	case g == nil || g.OAuth() == nil || basic && err != auth.ErrPasswordsDisabled:
 		return called(http.StatusUnauthorized, "not_authorized", "Not_Authorized")
 	case core.KindOf(err) != core.Denied:
-		return called(http.StatusServiceUnavailable, "service_unavailable", events.Why(err))
+		return unavailable(events.Why(err))
 	}
 	return called(http.StatusUnauthorized, "not_authorized", events.Why(err))
 }
@@ -119,7 +120,7 @@ func (s *server) loginFailure(c *call, err error) error {
 func (s *server) login(c *call) error {
 	p, err := auth.Caller(c.Request, s.f.Gate(), s.f.Core().Cluster())
 	if err == auth.ErrNoLogin {
-		return &failure{status: http.StatusUnauthorized}
+		return &trouble{Status: http.StatusUnauthorized}
 	}
 	if err != nil {
 		return s.loginFailure(c, err)
@@ -170,7 +171,7 @@ func (s *server) serve(r *http.Request) (any, error) {
 		}
 	}
 	if c.Method != http.MethodGet && c.Method != http.MethodHead {
-		if err := s.do(c, s.f.Core().Cluster().Sync); err != nil {
+		if err := s.sync(c); err != nil {
 			return nil, err
 		}
 		return s.answer(c, found, others)
@@ -208,7 +209,7 @@ func (s *server) answer(c *call, found *route, others bool) (any, error) {
 func (s *server) answerAllowed(c *call, found *route, others bool) (any, error) {
 	switch {
 	case found == nil && others:
-		return nil, &failure{status: http.StatusMethodNotAllowed}
+		return nil, &trouble{Status: http.StatusMethodNotAllowed}
 	case found == nil:
 		return nil, errNone
 	case !c.is(found.who):

@@ -1,7 +1,6 @@
 package management
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -62,20 +61,7 @@ func (s *server) shovelParameter(c *call) (any, error) { return s.parameter(asPa
 
 func (s *server) deleteShovel(c *call) (any, error) { return s.clearParameter(asParameterCall(c)) }
 
-func (s *server) restartShovel(c *call) (any, error) {
-	if err := s.entered(c, c.arg(2)); err != nil {
-		return nil, err
-	}
-	if s.o.Transfers == nil {
-		return nil, errNone
-	}
-	ctx, cancel := context.WithTimeout(c.Context(), answerMax)
-	defer cancel()
-	if err := s.o.Transfers.Restart(ctx, shovel.Kind, c.arg(2), c.arg(3)); err != nil {
-		return nil, unsure(err)
-	}
-	return nil, done
-}
+func (s *server) restartShovel(c *call) (any, error) { return nil, s.restartTransfer(c, shovel.Kind) }
 
 // checkShovel validates a shovel that the caller sets or starts, including the caller's access to its local ends.
 func (s *server) checkShovel(c *call, name string, value any) error {

@@ -2,7 +2,6 @@ package management
 
 import (
 	"context"
-	"net/http"
 	"slices"
 
 	"trine/internal/core"
@@ -157,7 +156,7 @@ func (s *server) streamTracking(c *call) (any, error) {
 	}
 	tracking, err := s.readTracking(c.Context(), q)
 	if err != nil {
-		return nil, called(http.StatusServiceUnavailable, "service_unavailable", "The stream leader is not available")
+		return nil, unavailable("The stream leader is not available")
 	}
 	o := object{"offsets": trackedValues(tracking.Offsets), "writers": trackedValues(tracking.Producers)}
 	switch c.URL.Query().Get("type") {

@@ -48,7 +48,7 @@ func (s *server) putSuperStream(c *call) (any, error) {
 	})
 	switch {
 	case err == nil:
-		return nil, done
+		return nil, nil
 	case errors.As(err, new(*wire.Error)):
 		return nil, fromBroker(err)
 	case ctx.Err() != nil:

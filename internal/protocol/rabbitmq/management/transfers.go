@@ -2,6 +2,7 @@ package management
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"slices"
 
@@ -46,6 +47,22 @@ func (s *server) transfers(c *call, kind, vhost string) []transfer.Status {
 	return slices.DeleteFunc(s.o.Transfers.Merge(kind, reported), func(t transfer.Status) bool {
 		return vhost != "" && t.VHost != vhost || !s.sees(c, t.VHost)
 	})
+}
+
+// restartTransfer restarts the transfer whose virtual host and name are the third and fourth part of the path.
+func (s *server) restartTransfer(c *call, kind string) error {
+	if err := s.entered(c, c.arg(2)); err != nil {
+		return err
+	}
+	if s.o.Transfers == nil {
+		return errNone
+	}
+	ctx, cancel := context.WithTimeout(c.Context(), answerMax)
+	defer cancel()
+	if err := s.o.Transfers.Restart(ctx, kind, c.arg(2), c.arg(3)); err != nil {
+		return unsure(err)
+	}
+	return nil
 }
 
 // ownTransfers returns the transfers that this node runs.
@@ -99,10 +116,7 @@ func (s *server) startParameter(c *call) (any, error) {
 	if err := s.checkTransfer(c, p.Component, p.Name, decodeValue(p.Value)); err != nil {
 		return nil, err
 	}
-	if err := s.change(c, []core.Change{transfer.GiveConsent(p, c.author())}); err != nil {
-		return nil, err
-	}
-	return nil, done
+	return nil, s.change(c, []core.Change{transfer.GiveConsent(p, c.author())})
 }
 
 // checkTransfer validates a parameter that the caller sets or starts.

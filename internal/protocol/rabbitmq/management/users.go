@@ -1,7 +1,6 @@
 package management
 
 import (
-	"net/http"
 	"slices"
 
 	"trine/internal/core"
@@ -32,32 +31,17 @@ func (s *server) keeper() *auth.Gate {
 func (s *server) known() (*auth.Snapshot, error) {
 	g := s.keeper()
 	if g == nil {
-		return nil, called(http.StatusServiceUnavailable, "service_unavailable", "user management is not available on this node")
+		return nil, unavailable("user management is not available on this node")
 	}
 	return g.Snapshot(), nil
 }
 
-// put makes changes and answers with success.
-func (s *server) put(c *call, success *failure, cs ...core.Change) (any, error) {
-	return nil, s.wait(c, func(told func(error)) {
-		s.f.Core().Cluster().Put(cs, func(_ core.Revision, err error) { told(err) })
-	}, success)
-}
-
-// changeUsers is like put, but refuses to remove the last administrator.
-func (s *server) changeUsers(c *call, success *failure, cs ...core.Change) (any, error) {
+// changeUsers applies changes, unless they remove the last administrator.
+func (s *server) changeUsers(c *call, cs ...core.Change) error {
 	if err := s.keeper().KeepAdministrator(cs); err != nil {
-		return nil, bad(err.Error())
+		return bad(err.Error())
 	}
-	return s.put(c, success, cs...)
-}
-
-// madeOr gives 201 for what is new and 204 for what was there.
-func madeOr(there bool) *failure {
-	if there {
-		return done
-	}
-	return created
+	return c.update(s.put(cs...))
 }
 
 func (s *server) whoami(c *call) (any, error) {
@@ -133,7 +117,7 @@ func (s *server) putUser(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.changeUsers(c, madeOr(there), ch)
+	return putResult(there, s.changeUsers(c, ch))
 }
 
 func (s *server) removeUser(c *call) (any, error) {
@@ -141,7 +125,7 @@ func (s *server) removeUser(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.changeUsers(c, done, known.RemoveUsers(c.arg(1))...)
+	return nil, s.changeUsers(c, known.RemoveUsers(c.arg(1))...)
 }
 
 func (s *server) removeUsers(c *call) (any, error) {
@@ -165,7 +149,7 @@ func (s *server) removeUsers(c *call) (any, error) {
 		}
 	}
 	if len(gone) == 0 {
-		return nil, done
+		return nil, nil
 	}
-	return s.changeUsers(c, done, known.RemoveUsers(gone...)...)
+	return nil, s.changeUsers(c, known.RemoveUsers(gone...)...)
 }

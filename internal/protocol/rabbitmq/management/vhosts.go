@@ -119,12 +119,11 @@ func (s *server) putVHost(c *call) (any, error) {
 		return nil, err
 	}
 	if !there { // what was left of one of that name is not the new one's
-		err := s.wait(c, func(told func(error)) { s.f.View().SweepHost(s.f.Core(), name, told) }, done)
-		if err != done {
+		if err := c.update(func(told func(error)) { s.f.View().SweepHost(s.f.Core(), name, told) }); err != nil {
 			return nil, err
 		}
 	}
-	return s.put(c, madeOr(there), cs...)
+	return putResult(there, c.update(s.put(cs...)))
 }
 
 // hostChanges returns the changes that create or update a virtual host. A local user who creates one gets all
@@ -178,23 +177,20 @@ func (s *server) removeVHost(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return nil, s.wait(c, func(told func(error)) {
+	return nil, c.update(func(told func(error)) {
 		s.f.View().EndHost(s.f.Core(), c.arg(1), known.RemoveTenant(c.arg(1)), told)
-	}, done)
+	})
 }
 
 // startVHost has nothing to do: a virtual host runs wherever its node does.
 func (s *server) startVHost(c *call) (any, error) {
-	for _, n := range s.f.Core().Cluster().Nodes() {
-		if topology.NodeName(n.Node) != c.arg(3) {
-			continue
-		}
-		if !n.Reachable() {
-			return nil, called(http.StatusServiceUnavailable, "service_unavailable", "node "+c.arg(3)+" is down or unreachable")
-		}
-		return nil, done
+	switch n := s.nodeNamed(c.arg(3)); {
+	case n == nil:
+		return nil, errNone
+	case !n.Reachable():
+		return nil, unavailable("node " + c.arg(3) + " is down or unreachable")
 	}
-	return nil, errNone
+	return nil, nil
 }
 
 // queueTypes are the values of x-queue-type.

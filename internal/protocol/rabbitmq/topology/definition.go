@@ -181,34 +181,19 @@ func SetPolicy(c front.Core, p Policy, done func(error)) {
 		done(&core.Error{Op: "set policy", Name: p.Name, Kind: core.Invalid, Detail: "trine-min-zones: " + problem})
 		return
 	}
-	value, err := json.Marshal(p)
-	if err != nil {
-		done(&core.Error{Op: "set policy", Name: p.Name, Kind: core.Invalid, Err: err})
-		return
-	}
-	put(c, core.Change{Key: PolicyKey(p.VHost, p.Name), Value: value}, done)
-}
-
-// ClearPolicy removes a policy.
-func ClearPolicy(c front.Core, vhost, name string, done func(error)) {
-	put(c, core.Change{Key: PolicyKey(vhost, name)}, done)
+	putPolicy(c, "set policy", PolicyKey(p.VHost, p.Name), p, done)
 }
 
 // SetOperatorPolicy puts a policy that bounds the others.
 func SetOperatorPolicy(c front.Core, p Policy, done func(error)) {
+	putPolicy(c, "set operator policy", OperatorKey(p.VHost, p.Name), p, done)
+}
+
+func putPolicy(c front.Core, op, key string, p Policy, done func(error)) {
 	value, err := json.Marshal(p)
 	if err != nil {
-		done(&core.Error{Op: "set operator policy", Name: p.Name, Kind: core.Invalid, Err: err})
+		done(&core.Error{Op: op, Name: p.Name, Kind: core.Invalid, Err: err})
 		return
 	}
-	put(c, core.Change{Key: OperatorKey(p.VHost, p.Name), Value: value}, done)
-}
-
-// ClearOperatorPolicy removes one.
-func ClearOperatorPolicy(c front.Core, vhost, name string, done func(error)) {
-	put(c, core.Change{Key: OperatorKey(vhost, name)}, done)
-}
-
-func put(c front.Core, ch core.Change, done func(error)) {
-	c.Cluster().Put([]core.Change{ch}, func(_ core.Revision, err error) { done(err) })
+	c.Cluster().Put([]core.Change{{Key: key, Value: value}}, func(_ core.Revision, err error) { done(err) })
 }

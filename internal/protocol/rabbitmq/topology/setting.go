@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front"
 )
 
 // Parameter is a value that an operator gave to a component, for one virtual host or,
@@ -65,21 +64,4 @@ func (v *View) GlobalParameters() []Parameter {
 	v.mu.RLock()
 	defer v.mu.RUnlock()
 	return v.settings.global
-}
-
-func (p *Parameter) document() string {
-	if p.Component == "" {
-		return GlobalKey(p.Name)
-	}
-	return p.key()
-}
-
-// SetParameter puts a parameter.
-func SetParameter(c front.Core, p Parameter, done func(error)) {
-	put(c, core.Change{Key: p.document(), Value: p.Value}, done)
-}
-
-// ClearParameter removes one.
-func ClearParameter(c front.Core, p Parameter, done func(error)) {
-	put(c, core.Change{Key: p.document()}, done)
 }

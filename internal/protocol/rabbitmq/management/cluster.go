@@ -1,0 +1,80 @@
+package management
+
+import (
+	"context"
+	"net/http"
+
+	"trine/internal/core"
+	"trine/internal/protocol/rabbitmq/topology"
+)
+
+// operation starts a request to the cluster, and passes its result to done.
+type operation func(done func(error))
+
+var errTimeout = unavailable("timed out waiting for the cluster")
+
+// await returns the result of op, or errTimeout.
+func (c *call) await(op operation) error {
+	ctx, cancel := context.WithTimeout(c.Context(), answerMax)
+	defer cancel()
+	result := make(chan error, 1)
+	op(func(err error) { result <- err })
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		return errTimeout
+	}
+}
+
+// do runs op, and converts its error with unsure.
+func (c *call) do(op operation) error {
+	err := c.await(op)
+	if err == nil || err == errTimeout {
+		return err
+	}
+	return unsure(err)
+}
+
+// update is like do, but a conflict gets the status 409, and an unexpected error is not reported as temporary.
+func (c *call) update(op operation) error {
+	err := c.await(op)
+	switch core.KindOf(err) {
+	case core.NotExist, core.Invalid:
+		return unsure(err)
+	case core.Conflict:
+		return called(http.StatusConflict, "conflict", "concurrent modification; retry")
+	}
+	return err
+}
+
+// put returns the operation that applies changes to the cluster metadata.
+func (s *server) put(changes ...core.Change) operation {
+	return func(done func(error)) {
+		s.f.Core().Cluster().Put(changes, func(_ core.Revision, err error) { done(err) })
+	}
+}
+
+// sync waits until this node's metadata includes every earlier change.
+func (s *server) sync(c *call) error { return c.do(s.f.Core().Cluster().Sync) }
+
+// change applies changes, and waits until this node sees them.
+func (s *server) change(c *call, changes []core.Change) error {
+	if len(changes) == 0 {
+		return nil
+	}
+	if err := c.do(s.put(changes...)); err != nil {
+		return err
+	}
+	return s.sync(c)
+}
+
+// nodeNamed returns the node that clients know by a name, or nil.
+func (s *server) nodeNamed(name string) *core.NodeInfo {
+	for _, n := range s.f.Core().Cluster().Nodes() {
+		if topology.NodeName(n.Node) == name {
+			return &n
+		}
+	}
+	return nil
+}
