@@ -1,6 +1,7 @@
 package management
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"net/http"
@@ -89,9 +90,7 @@ func (s *server) ownChannels(samples bool) []object {
 		if i.Connection.State != "running" { // channels are slowed down together with their connection
 			o["state"] = "flow"
 		}
-		if m := st.messages(span{}, published, outcomes, deliveries); m != nil {
-			o["message_stats"] = m
-		}
+		st.addMessageStats(o, span{}, published, outcomes, deliveries)
 		all = append(all, o)
 	}
 	return all
@@ -239,10 +238,7 @@ func (s *server) closeConnectionsOf(c *call) (any, error) {
 
 // close ends connections, each on its node. Who does not administer may end their own.
 func (s *server) close(c *call, all []object) error {
-	reason := c.Header.Get("X-Reason")
-	if reason == "" {
-		reason = "Closed via management plugin"
-	}
+	reason := cmp.Or(c.Header.Get("X-Reason"), "Closed via management plugin")
 	for _, o := range all {
 		if !c.is(administrators) && !c.owns(o) {
 			return called(http.StatusUnauthorized, "not_authorised", "User not authorised to access object")

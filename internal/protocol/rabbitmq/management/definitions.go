@@ -2,6 +2,7 @@ package management
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -12,6 +13,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/front/auth"
 )
 
 // definitionRoutes are the paths of this file.
@@ -64,10 +66,7 @@ func plain(r rune) rune {
 // definitions gives all that is declared, in RabbitMQ's form: it is taken here again, and
 // by RabbitMQ.
 func (s *server) definitions(c *call) (any, error) {
-	known, err := s.known()
-	if err != nil {
-		return nil, err
-	}
+	known := s.known()
 	o := s.product("cluster")
 	o["original_cluster_name"] = s.f.ClusterName()
 	o["explanation"] = "Definitions of cluster '" + s.f.ClusterName() + "'"
@@ -87,9 +86,7 @@ func (s *server) definitions(c *call) (any, error) {
 		}
 	}
 	o["permissions"] = grants
-	if o["topic_permissions"], err = s.topics(c); err != nil {
-		return nil, err
-	}
+	o["topic_permissions"] = s.topicsOf(func(auth.Topic) bool { return true })
 	o["global_parameters"] = s.listGlobals()
 	s.contents(o, "", func(o object) object { return o })
 	return c.downloaded(o)
@@ -265,15 +262,12 @@ func CheckDefinitions(file []byte) error {
 // Import imports the definitions that a node is started with. An error of kind core.Invalid means that
 // retrying will not help.
 func (s *Server) Import(ctx context.Context, file []byte) error {
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "/api/definitions", nil)
-	if err != nil {
-		return err
-	}
 	o, err := Definitions(file)
 	if err != nil {
 		return &core.Error{Op: "import definitions", Kind: core.Invalid, Err: err}
 	}
-	c := &call{Request: r, atStartup: true}
+	c := internalCall(ctx)
+	c.atStartup = true
 	if err = s.sync(c); err == nil { // stale metadata would make valid definitions fail
 		err = s.take(c, o, "")
 	}
@@ -287,12 +281,7 @@ func (s *Server) Import(ctx context.Context, file []byte) error {
 func oneLine(s string) string { return strings.Join(strings.Fields(s), " ") }
 
 // hostOf gives the virtual host that something brought in belongs to.
-func hostOf(o object, host string) string {
-	if host != "" {
-		return host
-	}
-	return text(o, "vhost")
-}
+func hostOf(o object, host string) string { return cmp.Or(host, text(o, "vhost")) }
 
 // systemName says whether a name is one of the broker's own.
 func systemName(name string) bool { return name == "" || strings.HasPrefix(name, "amq.") }

@@ -1,6 +1,7 @@
 package management
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -38,14 +39,10 @@ func (s *server) listExchanges(c *call, host string) ([]object, error) {
 	if err != nil {
 		return nil, err
 	}
-	stats := map[string]*stat{}
+	stats := statSums{}
 	for _, p := range s.gather(c, "exchanges") {
 		for name, st := range p.Exchanges {
-			if have := stats[name]; have != nil {
-				have.add(&st)
-			} else {
-				stats[name] = &st
-			}
+			stats.add(name, st)
 		}
 	}
 	all := []object{}
@@ -61,11 +58,7 @@ func (s *server) listExchanges(c *call, host string) ([]object, error) {
 		if x.Policy != "" {
 			o["policy"] = x.Policy
 		}
-		if st := stats[x.VHost+"\x00"+x.Name]; st != nil {
-			if m := st.messages(rates, passed); m != nil {
-				o["message_stats"] = m
-			}
-		}
+		stats[x.VHost+"\x00"+x.Name].addMessageStats(o, rates, passed)
 		all = append(all, o)
 	}
 	return all, nil
@@ -110,10 +103,7 @@ func (s *server) putExchange(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	typ := text(b, "type")
-	if typ == "" {
-		typ = "direct"
-	}
+	typ := cmp.Or(text(b, "type"), "direct")
 	if len(c.arg(2)) > wire.ShortMax || len(typ) > wire.ShortMax {
 		return nil, bad("exchange name or type is too long")
 	}

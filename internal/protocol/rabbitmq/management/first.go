@@ -3,7 +3,6 @@ package management
 import (
 	"context"
 	"crypto/rand"
-	"net/http"
 
 	"trine/internal/protocol/rabbitmq/model"
 )
@@ -11,22 +10,14 @@ import (
 // First makes the first user and its virtual host, in a cluster that has no user but the installed one. It
 // reports whether it did.
 func (s *Server) First(ctx context.Context, u model.FirstUser) (bool, error) {
-	r, err := http.NewRequestWithContext(ctx, http.MethodPut, "/api/users", nil)
-	if err != nil {
-		return false, err
-	}
-	c := &call{Request: r}
+	c := internalCall(ctx)
 	if err := s.keeper().Await(ctx); err != nil {
 		return false, err
 	}
 	if err := s.sync(c); err != nil {
 		return false, err
 	}
-	known, err := s.known()
-	if err != nil {
-		return false, err
-	}
-	cs, err := known.FirstUser(u.Name, u.Password, u.VHost, rand.Reader)
+	cs, err := s.known().FirstUser(u.Name, u.Password, u.VHost, rand.Reader)
 	if err != nil || len(cs) == 0 {
 		return false, err
 	}

@@ -1,9 +1,11 @@
 package management
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"regexp"
 	"slices"
@@ -53,9 +55,7 @@ func well() (any, error) { return object{"status": "ok"}, nil }
 // ill answers 503, as load balancers expect it.
 func ill(reason string, more object) (any, error) {
 	o := object{"status": "failed", "reason": reason}
-	for k, v := range more {
-		o[k] = v
-	}
+	maps.Copy(o, more)
 	return nil, &trouble{Status: http.StatusServiceUnavailable, Body: o}
 }
 
@@ -165,10 +165,7 @@ func (s *server) protocolListener(c *call) (any, error) {
 		have = append(have, l.protocol)
 	}
 	for p := range strings.SplitSeq(strings.ToLower(c.arg(3)), ",") {
-		if same := sameProtocol[p]; same != "" {
-			p = same
-		}
-		if !slices.Contains(have, p) {
+		if !slices.Contains(have, cmp.Or(sameProtocol[p], p)) {
 			return ill("No active listener", object{"missing": c.arg(3), "protocols": have})
 		}
 	}

@@ -1,6 +1,7 @@
 package management
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -117,10 +118,7 @@ func named(lists map[string][]object) error {
 // hashedBy gives the algorithm of password hashes that name none, by the release of RabbitMQ that
 // exported them.
 func hashedBy(o object) string {
-	version := text(o, "rabbitmq_version")
-	if version == "" {
-		version = text(o, "rabbit_version")
-	}
+	version := cmp.Or(text(o, "rabbitmq_version"), text(o, "rabbit_version"))
 	if minor, ok := strings.CutPrefix(version, "3."); ok && len(minor) > 1 && minor[0] <= '5' && minor[1] == '.' {
 		return auth.Algorithms[2]
 	}

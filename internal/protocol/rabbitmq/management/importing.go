@@ -1,6 +1,7 @@
 package management
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -52,10 +53,7 @@ func (s *server) take(c *call, o object, host string) error {
 }
 
 func (s *server) takeUsers(c *call, list []object, algorithm string) error {
-	known, err := s.known()
-	if err != nil {
-		return err
-	}
+	known := s.known()
 	var cs []core.Change
 	for _, u := range list {
 		ch, err := importedUser(known, u, algorithm)
@@ -108,10 +106,7 @@ func missingHost(name string) error {
 
 func (s *server) takePermissions(c *call, list []object,
 	change func(user, vhost string, o object) (core.Change, error)) error {
-	known, err := s.known()
-	if err != nil {
-		return err
-	}
+	known := s.known()
 	var cs []core.Change
 	for _, p := range list {
 		user, vhost := text(p, "user"), text(p, "vhost")
@@ -208,10 +203,7 @@ func (s *server) takePolicies(c *call, list []object, host string) error {
 }
 
 func (s *server) takePolicy(c *call, host, name string, o object, operator bool) error {
-	p := topology.Policy{VHost: host, Name: name, Pattern: text(o, "pattern"), ApplyTo: "all"}
-	if to := text(o, "apply-to"); to != "" {
-		p.ApplyTo = to
-	}
+	p := topology.Policy{VHost: host, Name: name, Pattern: text(o, "pattern"), ApplyTo: cmp.Or(text(o, "apply-to"), "all")}
 	p.Priority, _ = number(o, "priority")
 	raw, err := json.Marshal(o["definition"])
 	if err == nil {

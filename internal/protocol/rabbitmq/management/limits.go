@@ -114,10 +114,7 @@ func (s *server) limitHost(c *call) (any, error) {
 }
 
 func (s *server) userLimitsAll(c *call) (any, error) {
-	known, err := s.known()
-	if err != nil {
-		return nil, err
-	}
+	known := s.known()
 	if _, there := known.Account(c.arg(1)); len(c.path) > 1 && !there {
 		return nil, errNone
 	}
@@ -132,10 +129,7 @@ func (s *server) userLimitsAll(c *call) (any, error) {
 
 func (s *server) limitUser(c *call) (any, error) {
 	user, name := c.arg(1), c.arg(2)
-	known, err := s.known()
-	if err != nil {
-		return nil, err
-	}
+	known := s.known()
 	n, o, err := c.limitOf()
 	if err != nil {
 		return nil, err

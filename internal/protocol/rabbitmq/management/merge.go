@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"sync"
 
@@ -42,11 +41,7 @@ func (s *Server) CreateHostChanges(name string, definition object, by auth.Princ
 // imported is from the previous result. Those entries stay deleted if an operator has deleted them here, except for
 // queues and exchanges, which return together with their bindings.
 func (s *Server) Merge(ctx context.Context, vhost string, lists map[string][]object, imported map[uint64]bool) (Merged, error) {
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "/api/definitions", nil)
-	if err != nil {
-		return Merged{}, err
-	}
-	m := &merger{server: s, call: &call{Request: r}, vhost: vhost, before: imported, trusted: map[string]bool{},
+	m := &merger{server: s, call: internalCall(ctx), vhost: vhost, before: imported, trusted: map[string]bool{},
 		result: Merged{Imported: map[uint64]bool{}}}
 	if err := m.sync(m.call); err != nil {
 		return Merged{}, errors.New(reason(err))
@@ -54,9 +49,7 @@ func (s *Server) Merge(ctx context.Context, vhost string, lists map[string][]obj
 	if !s.f.View().HasHost(vhost) {
 		return Merged{}, fmt.Errorf("virtual host %q was deleted on this cluster", vhost)
 	}
-	if m.known, err = s.known(); err != nil {
-		return Merged{}, errors.New(reason(err))
-	}
+	m.known = s.known()
 	for _, step := range []struct {
 		section string
 		merge   func(object)

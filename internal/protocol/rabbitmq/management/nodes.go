@@ -1,6 +1,7 @@
 package management
 
 import (
+	"maps"
 	"os"
 	"runtime"
 	"slices"
@@ -38,20 +39,11 @@ func (s *server) allNodes(c *call) []object {
 }
 
 func (s *server) nodes(c *call) (any, error) {
-	l, err := c.paged()
-	if err != nil {
-		return nil, err
-	}
-	return l.reply(s.allNodes(c), nil, nil)
+	return c.list(s.allNodes(c))
 }
 
 func (s *server) node(c *call) (any, error) {
-	for _, o := range s.allNodes(c) {
-		if o["name"] == c.arg(1) {
-			return o, nil
-		}
-	}
-	return nil, errNone
+	return one(with(s.allNodes(c), "name", c.arg(1)))
 }
 
 // memory breaks a node's memory down as far as this runtime knows it.
@@ -87,9 +79,7 @@ func (s *server) nodeInfo() object {
 	connections, _, _ := s.f.Sizes()
 	o["sockets_used"] = connections
 	_, churn := s.sampler.node(false)
-	for k, v := range churnObject(&churn) {
-		o[k] = v
-	}
+	maps.Copy(o, churnObject(&churn))
 	if s.o.Disk != nil {
 		o["disk_free"], o["disk_free_limit"] = s.o.Disk()
 	}

@@ -43,13 +43,9 @@ func (s *server) overview(c *call) (any, error) {
 	queues, exchanges := s.f.View().Sizes()
 	o := object{"object_totals": object{"connections": connections, "channels": channels,
 		"consumers": consumers, "queues": queues, "exchanges": exchanges},
-		"queue_totals": s.totals(c, nil), "churn_rates": churnObject(&churn)}
+		"queue_totals": s.totals(c, nil), "churn_rates": churnObject(&churn), "message_stats": object{}}
 	s.identity(o)
-	if m := total.messages(rates, published, outcomes, deliveries); m != nil {
-		o["message_stats"] = m
-	} else {
-		o["message_stats"] = object{}
-	}
+	total.addMessageStats(o, rates, published, outcomes, deliveries)
 	if !c.is(monitors) {
 		return o, nil
 	}
@@ -129,15 +125,8 @@ func (s *server) allListeners() []listener {
 			if err != nil {
 				continue
 			}
-			if host == "" {
-				host = "::"
-			}
-			p := protocols[name]
-			if p == "" {
-				p = name
-			}
 			number, _ := strconv.Atoi(port)
-			all = append(all, listener{n.Node, p, host, number})
+			all = append(all, listener{n.Node, cmp.Or(protocols[name], name), cmp.Or(host, "::"), number})
 		}
 	}
 	self := s.f.Core().Self().Node

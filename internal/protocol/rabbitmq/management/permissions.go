@@ -25,12 +25,8 @@ var permissionRoutes = []route{
 
 // grants lists the permissions that pick names.
 func (s *server) grants(c *call, pick func(auth.Grant) bool) (any, error) {
-	known, err := s.known()
-	if err != nil {
-		return nil, err
-	}
 	all := []object{}
-	for _, g := range known.Grants() {
+	for _, g := range s.known().Grants() {
 		if pick(g) && s.f.View().HasHost(g.Tenant) {
 			all = append(all, OfPermission(g))
 		}
@@ -47,7 +43,7 @@ func (s *server) permissionsOfHost(c *call) (any, error) {
 }
 
 func (s *server) permissionsOfUser(c *call) (any, error) {
-	if _, _, err := s.account(c.arg(1)); err != nil {
+	if err := s.checkUser(c.arg(1)); err != nil {
 		return nil, err
 	}
 	return s.grants(c, func(g auth.Grant) bool { return g.User == c.arg(1) })
@@ -56,14 +52,10 @@ func (s *server) permissionsOfUser(c *call) (any, error) {
 // granted gives the user, the virtual host and the permission that a path names:
 // errNone where one of the first two is not there.
 func (s *server) granted(c *call) (g auth.Grant, there bool, err error) {
-	known, _, err := s.account(c.arg(2))
-	if err != nil {
-		return g, false, err
-	}
-	if !s.f.View().HasHost(c.arg(1)) {
+	if s.checkUser(c.arg(2)) != nil || !s.f.View().HasHost(c.arg(1)) {
 		return g, false, errNone
 	}
-	all := known.Grants()
+	all := s.known().Grants()
 	i := slices.IndexFunc(all, func(g auth.Grant) bool {
 		return g.Tenant == c.arg(1) && g.User == c.arg(2)
 	})
@@ -74,28 +66,20 @@ func (s *server) granted(c *call) (g auth.Grant, there bool, err error) {
 }
 
 func (s *server) permission(c *call) (any, error) {
-	g, there, err := s.granted(c)
-	if err == nil && !there {
-		err = errNone
-	}
-	if err != nil {
-		return nil, err
+	g, there, _ := s.granted(c)
+	if !there {
+		return nil, errNone
 	}
 	return OfPermission(g), nil
 }
 
-// noneOf is the answer where the user or the virtual host of a permission is not there.
-func noneOf(err error) error {
-	if err == errNone {
-		return bad("vhost_or_user_not_found")
-	}
-	return err
-}
+// errNoGrantee is the error for setting a permission whose user or virtual host does not exist.
+var errNoGrantee = bad("vhost_or_user_not_found")
 
 func (s *server) putPermission(c *call) (any, error) {
 	_, there, err := s.granted(c)
 	if err != nil {
-		return nil, noneOf(err)
+		return nil, errNoGrantee
 	}
 	o, err := c.body("configure", "write", "read")
 	if err != nil {
@@ -109,44 +93,36 @@ func (s *server) putPermission(c *call) (any, error) {
 }
 
 func (s *server) removePermission(c *call) (any, error) {
-	_, there, err := s.granted(c)
-	if err == nil && !there {
-		err = errNone
-	}
-	if err != nil {
+	if _, err := s.permission(c); err != nil {
 		return nil, err
 	}
 	return nil, c.update(s.put(auth.Forbid(c.arg(2), c.arg(1))))
 }
 
 // topicsOf lists the topic permissions that pick names.
-func (s *server) topicsOf(pick func(auth.Topic) bool) ([]object, error) {
-	known, err := s.known()
-	if err != nil {
-		return nil, err
-	}
+func (s *server) topicsOf(pick func(auth.Topic) bool) []object {
 	all := []object{}
-	for _, t := range known.Topics() {
+	for _, t := range s.known().Topics() {
 		if pick(t) && s.f.View().HasHost(t.Tenant) {
 			all = append(all, OfTopic(t))
 		}
 	}
-	return all, nil
+	return all
 }
 
 func (s *server) topics(*call) (any, error) {
-	return s.topicsOf(func(auth.Topic) bool { return true })
+	return s.topicsOf(func(auth.Topic) bool { return true }), nil
 }
 
 func (s *server) topicsOfHost(c *call) (any, error) {
-	return s.topicsOf(func(t auth.Topic) bool { return t.Tenant == c.arg(1) })
+	return s.topicsOf(func(t auth.Topic) bool { return t.Tenant == c.arg(1) }), nil
 }
 
 func (s *server) topicsOfUser(c *call) (any, error) {
-	if _, _, err := s.account(c.arg(1)); err != nil {
+	if err := s.checkUser(c.arg(1)); err != nil {
 		return nil, err
 	}
-	return s.topicsOf(func(t auth.Topic) bool { return t.User == c.arg(1) })
+	return s.topicsOf(func(t auth.Topic) bool { return t.User == c.arg(1) }), nil
 }
 
 // topicsAt lists those of one user in one virtual host: errNone where one of them is not
@@ -155,7 +131,7 @@ func (s *server) topicsAt(c *call) ([]object, error) {
 	if _, _, err := s.granted(c); err != nil {
 		return nil, err
 	}
-	return s.topicsOf(func(t auth.Topic) bool { return t.Tenant == c.arg(1) && t.User == c.arg(2) })
+	return s.topicsOf(func(t auth.Topic) bool { return t.Tenant == c.arg(1) && t.User == c.arg(2) }), nil
 }
 
 func (s *server) topic(c *call) (any, error) {
@@ -169,7 +145,7 @@ func (s *server) topic(c *call) (any, error) {
 func (s *server) putTopic(c *call) (any, error) {
 	there, err := s.topicsAt(c)
 	if err != nil {
-		return nil, noneOf(err)
+		return nil, errNoGrantee
 	}
 	o, err := c.body("exchange", "write", "read")
 	if err != nil {

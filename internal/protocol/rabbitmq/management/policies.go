@@ -1,6 +1,7 @@
 package management
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"regexp"
@@ -29,11 +30,7 @@ var policyRoutes = []route{
 func (c *call) ofOperator() bool { return c.path[0] == "operator-policies" }
 
 func policyObject(p *topology.Policy) object {
-	to := p.ApplyTo
-	if to == "" {
-		to = "all"
-	}
-	return object{"vhost": p.VHost, "name": p.Name, "pattern": p.Pattern, "apply-to": to,
+	return object{"vhost": p.VHost, "name": p.Name, "pattern": p.Pattern, "apply-to": cmp.Or(p.ApplyTo, "all"),
 		"priority": p.Priority, "definition": p.Definition}
 }
 
@@ -53,11 +50,7 @@ func (s *server) listPolicies(c *call, host string) []object {
 }
 
 func (s *server) policies(c *call) (any, error) {
-	l, err := c.paged()
-	if err != nil {
-		return nil, err
-	}
-	return l.reply(s.listPolicies(c, c.arg(1)), nil, nil)
+	return c.list(s.listPolicies(c, c.arg(1)))
 }
 
 func (s *server) policy(c *call) (any, error) {

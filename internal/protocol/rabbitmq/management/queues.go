@@ -184,14 +184,10 @@ func (k *known) inspect(all []object) {
 // fill adds what queues know and what passed through them.
 func (k *known) fill(all []object) {
 	k.inspect(all)
-	stats := map[string]*stat{}
+	stats := statSums{}
 	for _, p := range k.s.gather(k.c, "queues") {
 		for name, st := range p.Queues {
-			if have := stats[name]; have != nil {
-				have.add(&st)
-			} else {
-				stats[name] = &st
-			}
+			stats.add(name, st)
 		}
 	}
 	k.countReaders(all)
@@ -201,11 +197,7 @@ func (k *known) fill(all []object) {
 		if i, ok := k.infos[id]; ok {
 			k.s.counts(o, id, &i, k.single[id], k.lengths)
 		}
-		if st := stats[key]; st != nil {
-			if m := st.messages(k.rates, published, deliveries); m != nil {
-				o["message_stats"] = m
-			}
-		}
+		stats[key].addMessageStats(o, k.rates, published, deliveries)
 	}
 }
 

@@ -1,7 +1,7 @@
 package management
 
 import (
-	"net/http"
+	"slices"
 	"strconv"
 
 	"trine/internal/protocol/rabbitmq/topology"
@@ -25,8 +25,7 @@ func (c *call) span(name string) (span, error) {
 	a, err1 := strconv.ParseInt(age, 10, 64)
 	e, err2 := strconv.ParseInt(every, 10, 64)
 	if err1 != nil || err2 != nil || e <= 0 || a <= 0 || a > spanMax || a/e > 1000 {
-		return span{}, called(http.StatusBadRequest, "bad_request",
-			"Invalid range parameters: age "+age+", incr "+every)
+		return span{}, bad("Invalid range parameters: age " + age + ", incr " + every)
 	}
 	return span{a, e}, nil
 }
@@ -54,20 +53,16 @@ var (
 		{"publish_out", []topology.Count{topology.Routed}}}
 )
 
-// messages gives what is shown as message_stats, or nil where nothing happened yet.
-// Of several groups of figures those are shown in which something happened.
-func (st *stat) messages(s span, groups ...[]figure) object {
-	var o object
+// addMessageStats sets the field message_stats to the groups of figures in which something was counted. It does
+// nothing if there is no such group, or if st is nil.
+func (st *stat) addMessageStats(to object, s span, groups ...[]figure) {
+	if st == nil {
+		return
+	}
+	o := object{}
 	for _, figures := range groups {
-		any := false
-		for _, f := range figures {
-			any = any || sum(st.Counted, f.of) > 0
-		}
-		if !any {
+		if !slices.ContainsFunc(figures, func(f figure) bool { return sum(st.Counted, f.of) > 0 }) {
 			continue
-		}
-		if o == nil {
-			o = object{}
 		}
 		for _, f := range figures {
 			rate := 0.0
@@ -77,8 +72,8 @@ func (st *stat) messages(s span, groups ...[]figure) object {
 			o[f.name] = sum(st.Counted, f.of)
 			o[f.name+"_details"] = details(rate, s, st.Samples, f.of)
 		}
+		to["message_stats"] = o
 	}
-	return o
 }
 
 func sum(t topology.Tallied, of []topology.Count) (n uint64) {

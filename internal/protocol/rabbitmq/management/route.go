@@ -53,6 +53,11 @@ type call struct {
 	silent    []core.NodeID // running nodes whose part the last gather lacks
 }
 
+// internalCall returns a call that the node makes itself. It has no user, path or body.
+func internalCall(ctx context.Context) *call {
+	return &call{Request: new(http.Request).WithContext(ctx)}
+}
+
 func (c *call) info() socket.Info { return auth.InfoOf(c.Request) }
 
 // body reads what a request sends: a JSON object, or nothing. All keys must be there.

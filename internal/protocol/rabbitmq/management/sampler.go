@@ -146,6 +146,16 @@ func churnOf(c *topology.Churn) [churns]uint64 {
 		c.QueuesCreated.Load(), c.QueuesDeleted.Load()}
 }
 
+// statSums adds up the statistics of several nodes by key.
+type statSums map[string]*stat
+
+func (m statSums) add(key string, st stat) {
+	if m[key] == nil {
+		m[key] = &stat{}
+	}
+	m[key].add(&st)
+}
+
 // add adds another node's.
 func (st *stat) add(o *stat) {
 	st.Counted.Add(&o.Counted)

@@ -1,6 +1,7 @@
 package management
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/base64"
 	"slices"
@@ -23,10 +24,7 @@ func List(s []string) []string {
 
 // OfUser shows a user.
 func OfUser(a auth.Account) object {
-	algorithm := a.Hash.Algorithm
-	if algorithm == "" {
-		algorithm = auth.Algorithms[0]
-	}
+	algorithm := cmp.Or(a.Hash.Algorithm, auth.Algorithms[0])
 	limits := object{}
 	for name, n := range a.Limits {
 		limits[name] = n
@@ -76,9 +74,7 @@ func User(known *auth.Snapshot, name string, o object, imported bool) (core.Chan
 		}
 	}
 	if len(a.Hash.Salted) > 0 {
-		if a.Hash.Algorithm = text(o, "hashing_algorithm"); a.Hash.Algorithm == "" {
-			a.Hash.Algorithm = auth.Algorithms[0]
-		}
+		a.Hash.Algorithm = cmp.Or(text(o, "hashing_algorithm"), auth.Algorithms[0])
 	}
 	if len(a.Hash.Salted) == 0 && !imported {
 		return invalid(auth.PutHashed(a)) // from here on there is no password

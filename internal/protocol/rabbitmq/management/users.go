@@ -27,13 +27,12 @@ func (s *server) keeper() *auth.Gate {
 	return g
 }
 
-// known gives the users and what they may do.
-func (s *server) known() (*auth.Snapshot, error) {
-	g := s.keeper()
-	if g == nil {
-		return nil, unavailable("user management is not available on this node")
+// known returns the users and their permissions. It is empty if there is no keeper.
+func (s *server) known() *auth.Snapshot {
+	if g := s.keeper(); g != nil {
+		return g.Snapshot()
 	}
-	return g.Snapshot(), nil
+	return &auth.Snapshot{}
 }
 
 // changeUsers applies changes, unless they remove the last administrator.
@@ -56,12 +55,8 @@ func (s *server) authSettings(*call) (any, error) {
 }
 
 func (s *server) users(c *call) (any, error) {
-	known, err := s.known()
-	if err != nil {
-		return nil, err
-	}
 	all := []object{}
-	for _, a := range known.Accounts() {
+	for _, a := range s.known().Accounts() {
 		all = append(all, OfUser(a))
 	}
 	return c.list(all)
@@ -69,10 +64,7 @@ func (s *server) users(c *call) (any, error) {
 
 // usersWithout lists the users who may enter no virtual host.
 func (s *server) usersWithout(c *call) (any, error) {
-	known, err := s.known()
-	if err != nil {
-		return nil, err
-	}
+	known := s.known()
 	all := []object{}
 	for _, a := range known.Accounts() {
 		if !slices.ContainsFunc(known.Grants(), func(g auth.Grant) bool { return g.User == a.Name }) {
@@ -82,23 +74,18 @@ func (s *server) usersWithout(c *call) (any, error) {
 	return c.list(all)
 }
 
-// account gives the user that a path names.
-func (s *server) account(name string) (*auth.Snapshot, auth.Account, error) {
-	known, err := s.known()
-	if err != nil {
-		return nil, auth.Account{}, err
+// checkUser returns errNone unless a user exists.
+func (s *server) checkUser(name string) error {
+	if _, ok := s.known().Account(name); !ok {
+		return errNone
 	}
-	a, ok := known.Account(name)
-	if !ok {
-		return known, a, errNone
-	}
-	return known, a, nil
+	return nil
 }
 
 func (s *server) user(c *call) (any, error) {
-	_, a, err := s.account(c.arg(1))
-	if err != nil {
-		return nil, err
+	a, ok := s.known().Account(c.arg(1))
+	if !ok {
+		return nil, errNone
 	}
 	return OfUser(a), nil
 }
@@ -108,10 +95,7 @@ func (s *server) putUser(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	known, err := s.known()
-	if err != nil {
-		return nil, err
-	}
+	known := s.known()
 	_, there := known.Account(c.arg(1))
 	ch, err := User(known, c.arg(1), o, false)
 	if err != nil {
@@ -121,11 +105,10 @@ func (s *server) putUser(c *call) (any, error) {
 }
 
 func (s *server) removeUser(c *call) (any, error) {
-	known, _, err := s.account(c.arg(1))
-	if err != nil {
+	if err := s.checkUser(c.arg(1)); err != nil {
 		return nil, err
 	}
-	return nil, s.changeUsers(c, known.RemoveUsers(c.arg(1))...)
+	return nil, s.changeUsers(c, s.known().RemoveUsers(c.arg(1))...)
 }
 
 func (s *server) removeUsers(c *call) (any, error) {
@@ -133,10 +116,7 @@ func (s *server) removeUsers(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	known, err := s.known()
-	if err != nil {
-		return nil, err
-	}
+	known := s.known()
 	names, ok := o["users"].([]any)
 	if !ok {
 		return nil, bad("users must be a list")

@@ -86,24 +86,17 @@ func (s *server) vhost(c *call) (any, error) {
 
 // hostFigures adds how many messages virtual hosts have, and what passed through their queues.
 func (s *server) hostFigures(c *call, hosts []object, rates span) {
-	passed := map[string]*stat{}
+	passed := statSums{}
 	for _, p := range s.gather(c, "queues") {
 		for key, st := range p.Queues {
 			host, _, _ := strings.Cut(key, "\x00")
-			if passed[host] == nil {
-				passed[host] = &stat{}
-			}
-			passed[host].add(&st)
+			passed.add(host, st)
 		}
 	}
 	for _, o := range hosts {
 		name := o["name"].(string)
 		maps.Copy(o, s.totals(c, &name))
-		if st := passed[name]; st != nil {
-			if m := st.messages(rates, published, deliveries); m != nil {
-				o["message_stats"] = m
-			}
-		}
+		passed[name].addMessageStats(o, rates, published, deliveries)
 	}
 }
 
@@ -131,7 +124,7 @@ func (s *server) putVHost(c *call) (any, error) {
 func (s *server) hostChanges(name string, o object, by auth.Principal) ([]core.Change, error) {
 	before, there := s.f.View().Host(name)
 	d := topology.HostDoc{Description: text(o, "description"), Tracing: flag(o, "tracing"),
-		QueueType: before.QueueType, Protected: before.Protected}
+		Protected: before.Protected}
 	if name == "" {
 		return nil, bad("virtual host name is required")
 	}
@@ -152,18 +145,14 @@ func (s *server) hostChanges(name string, o object, by auth.Principal) ([]core.C
 	if err != nil {
 		return nil, err
 	}
-	if kind != "" {
-		d.QueueType = kind
-	}
+	d.QueueType = cmp.Or(kind, before.QueueType)
 	cs := []core.Change{topology.PutHost(name, d)}
-	if known, err := s.known(); err == nil && !there {
-		if _, is := known.Account(by.User); is && by.Token == nil {
-			ch, err := auth.Permit(by.User, name, auth.Permission{Configure: ".*", Write: ".*", Read: ".*"})
-			if err != nil {
-				return nil, err
-			}
-			cs = append(cs, ch)
+	if _, isLocal := s.known().Account(by.User); isLocal && by.Token == nil && !there {
+		ch, err := auth.Permit(by.User, name, auth.Permission{Configure: ".*", Write: ".*", Read: ".*"})
+		if err != nil {
+			return nil, err
 		}
+		cs = append(cs, ch)
 	}
 	return cs, nil
 }
@@ -173,12 +162,8 @@ func (s *server) removeVHost(c *call) (any, error) {
 		return nil, called(http.StatusPreconditionFailed, "precondition_failed", "virtual host '"+h.Name+
 			"' is protected from deletion; set "+protectedKey+" to false first")
 	}
-	known, err := s.known()
-	if err != nil {
-		return nil, err
-	}
 	return nil, c.update(func(told func(error)) {
-		s.f.View().EndHost(s.f.Core(), c.arg(1), known.RemoveTenant(c.arg(1)), told)
+		s.f.View().EndHost(s.f.Core(), c.arg(1), s.known().RemoveTenant(c.arg(1)), told)
 	})
 }
 
@@ -198,10 +183,7 @@ var queueTypes = []string{topology.Classic, topology.Quorum, topology.Stream}
 
 // defaultQueueType returns the default queue type that a virtual host's definition sets, or "" if it sets none.
 func defaultQueueType(o object) (string, error) {
-	kind := text(o, "default_queue_type")
-	if kind == "" {
-		kind = text(o, "defaultqueuetype") // its first name
-	}
+	kind := cmp.Or(text(o, "default_queue_type"), text(o, "defaultqueuetype")) // the latter is its first name
 	if kind == "" || kind == "undefined" {
 		return "", nil
 	}
