@@ -280,7 +280,9 @@ func draining(f *wire.Flow) *wire.Flow { f.Drain = true; return f }
 
 func echoing(f *wire.Flow) *wire.Flow { f.Echo = true; return f }
 
-func data(body string) []byte { return append(encoding.AppendDataPrefix(nil, len(body)), body...) }
+func data(body string) []byte {
+	return encoding.AppendBinary(encoding.AppendDescriptor(nil, encoding.SectionData), body)
+}
 
 func appendTransfer(b []byte, channel uint16, t wire.Transfer, payload []byte) []byte {
 	b, start := wire.BeginFrame(b, wire.FrameAMQP, channel)

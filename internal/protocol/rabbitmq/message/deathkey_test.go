@@ -12,7 +12,7 @@ import (
 func TestLongDeadLetterKeyKeepsMessageIntact(t *testing.T) {
 	var slab Slab
 	var in Incoming
-	if err := in.Parse(append(encoding.AppendDataPrefix(nil, 4), "body"...)); err != nil {
+	if err := in.Parse(encoding.AppendBinary(encoding.AppendDescriptor(nil, encoding.SectionData), "body")); err != nil {
 		t.Fatal(err)
 	}
 	key := strings.Repeat("k", 300)

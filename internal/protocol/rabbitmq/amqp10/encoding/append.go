@@ -101,22 +101,12 @@ func AppendSymbol[T ~string | ~[]byte](b []byte, v T) []byte {
 // AppendStringPrefix appends the start of a string of size bytes. The caller appends those bytes.
 func AppendStringPrefix(b []byte, size int) []byte { return appendSize(b, codeString8, size) }
 
-// AppendDataPrefix appends the start of a data section with size bytes of data. The caller appends those bytes.
-func AppendDataPrefix(b []byte, size int) []byte {
-	return appendSize(AppendDescriptor(b, SectionData), codeBinary8, size)
-}
-
 // AppendDescriptor appends a numeric descriptor. The caller appends the value that it describes.
 func AppendDescriptor(b []byte, d Descriptor) []byte {
 	if d <= math.MaxUint8 {
 		return append(b, codeDescribed, codeSmallUlong, byte(d))
 	}
 	return append64(append(b, codeDescribed), codeUlong, uint64(d))
-}
-
-// AppendSymbolicDescriptor appends a symbolic descriptor. The caller appends the value that it describes.
-func AppendSymbolicDescriptor(b []byte, name string) []byte {
-	return AppendSymbol(append(b, codeDescribed), name)
 }
 
 // AppendValue appends v with its descriptors, in the encoding in which it was read.

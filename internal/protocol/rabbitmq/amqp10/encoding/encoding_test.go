@@ -153,7 +153,7 @@ func TestReaderAppliesDefaultsAndKeepsTheFirstError(t *testing.T) {
 }
 
 func TestDescriptorsAreRecognizedInEveryForm(t *testing.T) {
-	for _, b := range [][]byte{AppendDescriptor(nil, Attach), AppendSymbolicDescriptor(nil, "amqp:attach:list"),
+	for _, b := range [][]byte{AppendDescriptor(nil, Attach), AppendSymbol([]byte{codeDescribed}, "amqp:attach:list"),
 		fromHex(t, "00 80 0000000000000012")} {
 		if v, _, err := Cut(AppendNull(b)); err != nil || v.Descriptor() != Attach {
 			t.Errorf("%x: descriptor 0x%x, %v", b, v.Descriptor(), err)
