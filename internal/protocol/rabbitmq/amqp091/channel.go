@@ -1,6 +1,7 @@
 package amqp091
 
 import (
+	"maps"
 	"slices"
 
 	"trine/internal/core"
@@ -362,10 +363,5 @@ func (ch *channel) Describe(info *model.ChannelInfo) {
 }
 
 func (c *conn) sortedChannels() []*channel {
-	all := make([]*channel, 0, len(c.channels))
-	for _, ch := range c.channels {
-		all = append(all, ch)
-	}
-	slices.SortFunc(all, func(a, b *channel) int { return int(a.id) - int(b.id) })
-	return all
+	return slices.SortedFunc(maps.Values(c.channels), func(a, b *channel) int { return int(a.id) - int(b.id) })
 }

@@ -78,7 +78,7 @@ func (ch *channel) consume(m *wire.BasicConsume) error {
 		if q.Kind == topology.Stream {
 			return ch.consumeStream(m, q)
 		}
-		if m.Exclusive && declare.Flag(q.Arguments, "x-single-active-consumer") {
+		if m.Exclusive && q.Arguments.Bool("x-single-active-consumer") {
 			return declare.InExclusiveUse(q)
 		}
 		if q.Kind == topology.Quorum && ch.shared > 0 {
@@ -93,7 +93,7 @@ func (ch *channel) consume(m *wire.BasicConsume) error {
 // addConsumer adds a consumer to the channel. The caller must set its model.Consumer.
 func (ch *channel) addConsumer(m *wire.BasicConsume) *consumer {
 	cs := &consumer{ch: ch, tag: m.Tag, noAck: m.NoAck,
-		ownTimeout: core.Time(min(declare.Number(m.Arguments, "x-consumer-timeout", 0), message.ExpiryMsMax)) * core.Millisecond}
+		ownTimeout: core.Time(min(m.Arguments.Int("x-consumer-timeout", 0), message.ExpiryMsMax)) * core.Millisecond}
 	if cs.tag == "" {
 		cs.tag = ch.c.f.GenerateName("amq.ctag-")
 	}
@@ -120,8 +120,8 @@ func (ch *channel) attach(m *wire.BasicConsume, q *model.Queue) *consumer {
 	}
 	options := cs.options()
 	options.Attach = core.Attach{Messages: cs.window, Renew: true, Settled: !cs.holds(), Exclusive: m.Exclusive,
-		Priority: int32(declare.Number(m.Arguments, "x-priority", 0)), Tag: cs.tag}
-	options.Arguments, options.CancelOnFailover = m.Arguments, declare.Flag(m.Arguments, "x-cancel-on-ha-failover")
+		Priority: int32(m.Arguments.Int("x-priority", 0)), Tag: cs.tag}
+	options.Arguments, options.CancelOnFailover = m.Arguments, m.Arguments.Bool("x-cancel-on-ha-failover")
 	cs.Consumer = ch.Consume(q, options, func(err error) {
 		if ch.consumeOk(cs, m.NoWait, err) {
 			ch.deliverWaiting()

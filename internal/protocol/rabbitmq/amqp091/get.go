@@ -22,7 +22,7 @@ func (ch *channel) get(m *wire.BasicGet) error {
 		if q.Kind == topology.Stream {
 			return declare.NotOfStreams("basic.get", q)
 		}
-		if q.Kind == topology.Quorum && declare.Flag(q.Arguments, "x-single-active-consumer") {
+		if q.Kind == topology.Quorum && q.Arguments.Bool("x-single-active-consumer") {
 			return wire.Errorf(wire.ResourceLocked, "cannot obtain access to locked queue '%s' in vhost '%s'. "+
 				"basic.get operations are not supported by quorum queues with single active consumer",
 				q.Name, q.VHost)

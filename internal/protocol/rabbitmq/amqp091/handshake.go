@@ -29,14 +29,9 @@ func (c *conn) start() {
 func (c *conn) startOk(m *wire.ConnectionStartOk) {
 	if v, ok := m.ClientProperties.Get("capabilities"); ok {
 		caps, _ := v.Table()
-		has := func(name string) bool {
-			v, _ := caps.Get(name)
-			b, _ := v.Bool()
-			return b
-		}
-		c.clientCloses = has("authentication_failure_close")
-		c.clientCancel = has("consumer_cancel_notify")
-		c.clientBlock = has("connection.blocked")
+		c.clientCloses = caps.Bool("authentication_failure_close")
+		c.clientCancel = caps.Bool("consumer_cancel_notify")
+		c.clientBlock = caps.Bool("connection.blocked")
 	}
 	c.Properties = slices.Clone(m.ClientProperties)
 	a, inProcess := c.w.Info().Local.(*InProcessAddr)

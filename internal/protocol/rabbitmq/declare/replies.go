@@ -1,6 +1,7 @@
 package declare
 
 import (
+	"strconv"
 	"strings"
 
 	"trine/internal/protocol/rabbitmq/topology"
@@ -97,9 +98,4 @@ func inequivalent(arg string, of Subject, received, current string) error {
 
 func quoted(s string) string { return "'" + s + "'" }
 
-func truth(b bool) string {
-	if b {
-		return "'true'"
-	}
-	return "'false'"
-}
+func truth(b bool) string { return quoted(strconv.FormatBool(b)) }

@@ -2,6 +2,7 @@ package declare
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"trine/internal/protocol/rabbitmq/message"
@@ -92,12 +93,7 @@ func follows(rs []rule, args wire.Table, kind string, of Subject) error {
 			return invalidArg(r.name, of, why)
 		}
 	}
-	for {
-		name, _, rest, ok := args.Next()
-		if !ok {
-			return nil
-		}
-		args = rest
+	for name, _, rest, ok := args.Next(); ok; name, _, rest, ok = rest.Next() {
 		for i := range rs {
 			if rs[i].name == string(name) && !takes(&rs[i]) && !rs[i].ignoredBy(kind) {
 				return wire.Errorf(wire.PreconditionFailed,
@@ -105,6 +101,7 @@ func follows(rs []rule, args wire.Table, kind string, of Subject) error {
 			}
 		}
 	}
+	return nil
 }
 
 func anything(wire.Value) string { return "" }
@@ -214,13 +211,11 @@ func boolean(v wire.Value) string {
 func oneOf(why string, names ...string) func(wire.Value) string {
 	return func(v wire.Value) string {
 		b, ok := v.Text()
-		if !ok {
-			return fmt.Sprintf("{unacceptable_type,%s}", v.TypeName())
-		}
-		for _, n := range names {
-			if string(b) == n {
-				return ""
-			}
+		switch {
+		case !ok:
+			return text(v)
+		case slices.Contains(names, string(b)):
+			return ""
 		}
 		return why
 	}

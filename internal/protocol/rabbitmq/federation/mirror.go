@@ -208,8 +208,7 @@ func (m *mirror) propagate(args wire.Table) (wire.Table, bool) {
 	if latest, _, ok := earlier.Next(); ok {
 		var left int64
 		if hop, ok := latest.Table(); ok {
-			v, _ := hop.Get("hops")
-			left, _ = v.Int()
+			left = hop.Int("hops", 0)
 		}
 		if left <= 1 || route.Visited(earlier, m.upstreamCluster, m.session.upstream.URI.VHost) {
 			return nil, false

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/front/ctxtime"
 	"trine/internal/protocol/rabbitmq/client"
 	"trine/internal/protocol/rabbitmq/route"
@@ -77,12 +78,7 @@ func (l *queueLink) run(ctx context.Context, run *transfer.Run) error {
 func hasConsumerPriorities(serverProperties wire.Table) bool {
 	v, _ := serverProperties.Get("capabilities")
 	capabilities, ok := v.Table()
-	if !ok {
-		return false
-	}
-	v, _ = capabilities.Get("consumer_priorities")
-	supported, _ := v.Bool()
-	return supported
+	return ok && capabilities.Bool("consumer_priorities")
 }
 
 // consumeOnDemand starts and cancels the upstream consumer as the local queue's demand changes. A signal on
@@ -123,18 +119,7 @@ func (l *queueLink) consumeOnDemand(ctx context.Context, s *session, delivered <
 }
 
 func (l *queueLink) inspect(ctx context.Context) (core.QueueInfo, error) {
-	type result struct {
-		info core.QueueInfo
-		err  error
-	}
-	done := make(chan result, 1)
-	l.front.Core().Queue().Inspect(l.target.Stream.ID, func(info core.QueueInfo, err error) { done <- result{info, err} })
-	select {
-	case r := <-done:
-		return r.info, r.err
-	case <-ctx.Done():
-		return core.QueueInfo{}, ctx.Err()
-	}
+	return front.Await(ctx, func(done func(core.QueueInfo, error)) { l.front.Core().Queue().Inspect(l.target.Stream.ID, done) })
 }
 
 // HasDemand reports whether a queue is empty and has a consumer that can take a message. Consumers with a negative
@@ -160,8 +145,7 @@ func recordVisit(headers wire.Table, m *client.Message, uri, queue string) wire.
 	var visits int64
 	for v, rest, ok := path.Next(); ok; v, rest, ok = rest.Next() {
 		if hop, isTable := v.Table(); isTable && hasText(hop, "uri", uri) && hasText(hop, "queue", queue) {
-			count, _ := hop.Get("visit-count")
-			visits, _ = count.Int()
+			visits = hop.Int("visit-count", 0)
 		} else {
 			others = others.Put(v)
 		}

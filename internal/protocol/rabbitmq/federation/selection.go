@@ -1,8 +1,6 @@
 package federation
 
 import (
-	"bytes"
-	"encoding/json"
 	"maps"
 	"regexp"
 	"slices"
@@ -37,8 +35,8 @@ func selectUpstreams(view *topology.View, vhost, key, value string) []member {
 	var members []member
 	for _, p := range view.Parameters(vhost, UpstreamComponent) {
 		if selected(p.Name) {
-			members = append(members, member{name: p.Name, definition: decode[definition](p.Value),
-				parameters: []topology.Parameter{p}})
+			def, _ := p.Decode().(definition)
+			members = append(members, member{name: p.Name, definition: def, parameters: []topology.Parameter{p}})
 		}
 	}
 	return members
@@ -50,7 +48,8 @@ func setMembers(view *topology.View, vhost, name string) []member {
 		if set.Name != name {
 			continue
 		}
-		for _, entry := range decode[[]any](set.Value) {
+		entries, _ := set.Decode().([]any)
+		for _, entry := range entries {
 			upstreamName, overrides := splitMember(entry)
 			for _, m := range selectUpstreams(view, vhost, topology.UpstreamKey, upstreamName) {
 				if m.definition != nil {
@@ -70,18 +69,6 @@ func setMembers(view *topology.View, vhost, name string) []member {
 // setIsInvalid reports whether an upstream set exists and has an invalid value, which a definitions import can store.
 func setIsInvalid(view *topology.View, vhost, name string) bool {
 	return slices.ContainsFunc(view.Parameters(vhost, SetComponent), func(set topology.Parameter) bool {
-		members := decode[[]any](set.Value)
-		return set.Name == name && (members == nil || CheckUpstreamSet(name, members) != nil)
+		return set.Name == name && CheckUpstreamSet(name, set.Decode()) != nil
 	})
-}
-
-// decode returns a parameter's value, or nil if it has another type. Earlier releases stored values unchecked.
-func decode[T definition | []any](raw json.RawMessage) T {
-	d := json.NewDecoder(bytes.NewReader(raw))
-	d.UseNumber()
-	var value T
-	if d.Decode(&value) != nil {
-		return nil
-	}
-	return value
 }

@@ -107,10 +107,9 @@ func parseUpstream(def definition) (*upstream, error) {
 	}
 	// Unlike a shovel, a link with a delay of 0 reconnects too.
 	u.reconnectDelay = time.Duration(max(r.integer("reconnect-delay", 5, 0, math.MaxInt32), 1)) * time.Second
-	var err error
-	u.ackMode, err = transfer.ParseAckMode(r.choice("ack-mode", "on-confirm", "on-publish", "no-ack"))
-	r.fail(err)
+	u.ackMode = transfer.AckMode(r.choice("ack-mode", "on-confirm", "on-publish", "no-ack"))
 	if v, ok := r.take("uri"); ok {
+		var err error
 		u.uris, err = client.ParseURIs(v)
 		r.fail(err)
 	}

@@ -106,12 +106,7 @@ func plainFields(p core.Record, exchange, key []byte, f *wire.Fields) (_ core.Re
 		p.Stamp = core.Stamp(f.Timestamp) * 1000
 	}
 	said = len(p.Headers)
-	for t := f.Headers; ; {
-		name, v, rest, ok := t.Next()
-		if !ok {
-			return p, said
-		}
-		t = rest
+	for name, v, rest, ok := f.Headers.Next(); ok; name, v, rest, ok = rest.Next() {
 		switch string(name) {
 		case interop.KeyHeader:
 		case interop.TombstoneHeader:
@@ -126,6 +121,7 @@ func plainFields(p core.Record, exchange, key []byte, f *wire.Fields) (_ core.Re
 			add(string(name), text(v))
 		}
 	}
+	return p, said
 }
 
 // names are the properties that have a header of the same name.

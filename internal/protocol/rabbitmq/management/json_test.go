@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"trine/internal/front/auth"
-	"trine/internal/protocol/rabbitmq/topology"
 )
 
 func TestTablesComeBackAsTheyWere(t *testing.T) {
@@ -20,7 +19,7 @@ func TestTablesComeBackAsTheyWere(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if b, err := json.Marshal(topology.TableInfo(table)); err != nil || string(b) != text {
+	if b, err := json.Marshal(table.Any()); err != nil || string(b) != text {
 		t.Errorf("%s, %v", b, err)
 	}
 	if _, err := Read(bytes.NewReader([]byte(text)), "a", "e"); err == nil ||

@@ -77,7 +77,7 @@ func (s *server) listParameters(c *call, host, component string) []object {
 		if p.Component != limitsComponent && (host != "" || s.sees(c, p.VHost)) { // older releases stored those without effect
 			o := parameterObject(&p)
 			if !c.is(administrators) {
-				o["value"] = withoutCredentials(decodeValue(p.Value), false)
+				o["value"] = withoutCredentials(p.Decode(), false)
 			}
 			all = append(all, o)
 		}

@@ -64,7 +64,9 @@ func (s *sampler) take(now time.Time) {
 		s.f.CollectCounters(func(conn uint64, number int, all *topology.Tallied) { add(channelKey{conn, number}, *all) })
 	})
 	s.tallies.Sample(at, objectHistory, func(add func(*topology.Tally, topology.Tallied)) {
-		s.f.View().Tallies(func(t *topology.Tally) { add(t, t.Read()) })
+		read := func(_, _ string, t *topology.Tally) { add(t, t.Read()) }
+		s.f.View().EachQueue(read)
+		s.f.View().EachExchange(read)
 	})
 	s.traffic.Sample(at, objectHistory, func(add func(uint64, topology.Tallied)) {
 		s.f.Traffic(func(conn, received, sent uint64) { add(conn, topology.Tallied{received, sent}) })

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
 )
 
@@ -28,41 +27,20 @@ func table(v any) (wire.Table, error) {
 	return t, nil
 }
 
-// property is one of a message's properties, by its name in JSON.
-type property struct {
-	name string
-	flag uint16
-	text func(f *wire.Fields) *[]byte
-}
-
-var properties = []property{
-	{"content_type", wire.HasContentType, func(f *wire.Fields) *[]byte { return &f.ContentType }},
-	{"content_encoding", wire.HasContentEncoding,
-		func(f *wire.Fields) *[]byte { return &f.ContentEncoding }},
-	{"correlation_id", wire.HasCorrelationID, func(f *wire.Fields) *[]byte { return &f.CorrelationID }},
-	{"reply_to", wire.HasReplyTo, func(f *wire.Fields) *[]byte { return &f.ReplyTo }},
-	{"expiration", wire.HasExpiration, func(f *wire.Fields) *[]byte { return &f.Expiration }},
-	{"message_id", wire.HasMessageID, func(f *wire.Fields) *[]byte { return &f.MessageID }},
-	{"type", wire.HasType, func(f *wire.Fields) *[]byte { return &f.Type }},
-	{"user_id", wire.HasUserID, func(f *wire.Fields) *[]byte { return &f.UserID }},
-	{"app_id", wire.HasAppID, func(f *wire.Fields) *[]byte { return &f.AppID }},
-	{"cluster_id", wire.HasClusterID, func(f *wire.Fields) *[]byte { return &f.ClusterID }},
-}
-
 // fieldsOf reads a message's properties from JSON.
 func fieldsOf(o object) (wire.Properties, error) {
 	var f wire.Fields
-	for _, p := range properties {
-		v, ok := o[p.name]
+	for _, p := range wire.TextProperties {
+		v, ok := o[p.Name]
 		if !ok {
 			continue
 		}
 		s := fmt.Sprint(v)
 		if len(s) > wire.ShortMax {
-			return nil, bad(p.name + " is too long")
+			return nil, bad(p.Name + " is too long")
 		}
-		f.Flags |= p.flag
-		*p.text(&f) = []byte(s)
+		f.Flags |= p.Flag
+		*p.Field(&f) = []byte(s)
 	}
 	if h, ok := o["headers"]; ok {
 		t, err := table(h)
@@ -90,13 +68,13 @@ func propertiesOf(p wire.Properties) any {
 		return []any{} // RabbitMQ's empty list of pairs
 	}
 	o := object{}
-	for _, p := range properties {
-		if f.Flags&p.flag != 0 {
-			o[p.name] = string(*p.text(&f))
+	for _, p := range wire.TextProperties {
+		if f.Flags&p.Flag != 0 {
+			o[p.Name] = string(*p.Field(&f))
 		}
 	}
 	if f.Flags&wire.HasHeaders != 0 {
-		o["headers"] = topology.TableInfo(f.Headers)
+		o["headers"] = f.Headers.Any()
 	}
 	if f.Flags&wire.HasDeliveryMode != 0 {
 		o["delivery_mode"] = f.DeliveryMode

@@ -3,7 +3,6 @@ package management
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"slices"
 
 	"trine/internal/core"
@@ -113,7 +112,7 @@ func (s *server) startParameter(c *call) (any, error) {
 		return nil, errNone
 	}
 	p.Value = stored.Value
-	if err := s.checkTransfer(c, p.Component, p.Name, decodeValue(p.Value)); err != nil {
+	if err := s.checkTransfer(c, p.Component, p.Name, p.Decode()); err != nil {
 		return nil, err
 	}
 	return nil, s.change(c, []core.Change{transfer.GiveConsent(p, c.author())})
@@ -130,14 +129,6 @@ func (s *server) checkTransfer(c *call, component, name string, value any) error
 		}
 	}
 	return nil
-}
-
-// decodeValue returns a stored parameter's value, or nil if it is not JSON.
-func decodeValue(raw []byte) (value any) {
-	d := json.NewDecoder(bytes.NewReader(raw))
-	d.UseNumber()
-	_ = d.Decode(&value)
-	return value
 }
 
 // withoutCredentials removes the credentials from every URI in a decoded parameter value.

@@ -116,16 +116,12 @@ func deathsOf(headers wire.Table) []death {
 	v, _ := headers.Get("x-death")
 	a, _ := v.Array()
 	var ds []death
-	for {
-		e, rest, ok := a.Next()
-		if !ok {
-			return ds
-		}
-		a = rest
+	for e, rest, ok := a.Next(); ok; e, rest, ok = rest.Next() {
 		if t, ok := e.Table(); ok {
-			ds = append(ds, death{text(t, "queue"), text(t, "reason"), t})
+			ds = append(ds, death{t.Text("queue"), t.Text("reason"), t})
 		}
 	}
+	return ds
 }
 
 // die puts the message's death in front: a new element, or the one of the same
@@ -135,7 +131,7 @@ func (b *Buried) die(now core.Stamp, m *Message, f *wire.Fields, queue, reason s
 		if d.queue != queue || d.reason != reason {
 			continue
 		}
-		n := count(d.table)
+		n := d.table.Int("count", 0)
 		t := wire.Table(nil).PutInt("count", n+1)
 		t = append(t, d.table.Without("count")...)
 		b.deaths = append(append([]death{{queue, reason, t}}, b.deaths[:i]...), b.deaths[i+1:]...)
@@ -154,16 +150,4 @@ func (b *Buried) die(now core.Stamp, m *Message, f *wire.Fields, queue, reason s
 		t = t.PutString("original-expiration", string(f.Expiration))
 	}
 	b.deaths = append([]death{{queue, reason, t}}, b.deaths...)
-}
-
-func count(t wire.Table) int64 {
-	v, _ := t.Get("count")
-	n, _ := v.Int()
-	return n
-}
-
-func text(t wire.Table, name string) string {
-	v, _ := t.Get(name)
-	b, _ := v.Text()
-	return string(b)
 }

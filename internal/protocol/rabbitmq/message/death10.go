@@ -118,12 +118,12 @@ func appendDeaths(b []byte, deaths []interop.Death) []byte {
 func convertDeaths(headers wire.Table) (deaths []interop.Death) {
 	for _, element := range deathsOf(headers) {
 		t := element.table
-		d := interop.Death{Queue: element.queue, Reason: element.reason, Exchange: text(t, "exchange"), Count: count(t)}
+		d := interop.Death{Queue: element.queue, Reason: element.reason, Exchange: t.Text("exchange"), Count: t.Int("count", 0)}
 		if v, _ := t.Get("time"); v.Type == wire.TypeTimestamp {
 			d.FirstTime = int64(min(binary.BigEndian.Uint64(v.Raw), maxSeconds)) * 1000
 			d.LastTime = d.FirstTime
 		}
-		d.TTL, d.HasTTL = parseTTL([]byte(text(t, "original-expiration")))
+		d.TTL, d.HasTTL = parseTTL([]byte(t.Text("original-expiration")))
 		if v, _ := t.Get("routing-keys"); v.Type == wire.TypeArray {
 			for key, rest, ok := wire.Array(v.Raw).Next(); ok; key, rest, ok = rest.Next() {
 				d.RoutingKeys = append(d.RoutingKeys, key.String())

@@ -39,18 +39,12 @@ func FilterOf(args wire.Table) *Filter {
 		f.values[string(b)] = true
 	}
 	a, _ := v.Array()
-	for {
-		e, rest, ok := a.Next()
-		if !ok {
-			break
-		}
+	for e, rest, ok := a.Next(); ok; e, rest, ok = rest.Next() {
 		if b, ok := e.Text(); ok {
 			f.values[string(b)] = true
 		}
-		a = rest
 	}
-	u, _ := args.Get("x-stream-match-unfiltered")
-	f.unfiltered, _ = u.Bool()
+	f.unfiltered = args.Bool("x-stream-match-unfiltered")
 	return f
 }
 

@@ -192,15 +192,10 @@ func Copies(headers wire.Table) (keys [][]byte, err error) {
 			return nil, wire.Errorf(wire.PreconditionFailed,
 				"invalid message: {unacceptable_type_in_header,\"%s\",%s}", name, v.TypeName())
 		}
-		for {
-			e, rest, ok := a.Next()
-			if !ok {
-				break
-			}
+		for e, rest, ok := a.Next(); ok; e, rest, ok = rest.Next() {
 			if text, ok := e.Text(); ok {
 				keys = append(keys, text)
 			}
-			a = rest
 		}
 	}
 	return keys, nil

@@ -62,9 +62,9 @@ func TestADeathIsCountedAndPutFirst(t *testing.T) {
 		t.Fatal("expiration is left", err)
 	}
 	deaths := deathsOf(got.Headers)
-	if len(deaths) != 2 || deaths[0].queue != "a" || count(deaths[0].table) != 2 ||
-		text(deaths[0].table, "original-expiration") != "5" || count(deaths[1].table) != 1 ||
-		text(got.Headers, "x-first-death-queue") != "a" || text(got.Headers, "x-last-death-queue") != "a" {
+	if len(deaths) != 2 || deaths[0].queue != "a" || deaths[0].table.Int("count", 0) != 2 ||
+		deaths[0].table.Text("original-expiration") != "5" || deaths[1].table.Int("count", 0) != 1 ||
+		got.Headers.Text("x-first-death-queue") != "a" || got.Headers.Text("x-last-death-queue") != "a" {
 		t.Errorf("%v", deaths)
 	}
 }

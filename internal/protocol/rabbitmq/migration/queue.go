@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/front/ctxtime"
 	"trine/internal/protocol/rabbitmq/client"
 	"trine/internal/protocol/rabbitmq/federation"
@@ -90,22 +91,11 @@ func (q *queueMover) demand(ctx context.Context) (d demand) {
 	if local == nil || local.Stream.Queue == nil {
 		return demand{}
 	}
-	inspected := make(chan *core.QueueInfo, 1)
-	q.r.Front.Core().Queue().Inspect(local.Stream.ID, func(info core.QueueInfo, err error) {
-		if err == nil {
-			inspected <- &info
-		}
-		close(inspected)
-	})
-	var info *core.QueueInfo
-	select {
-	case info = <-inspected:
-	case <-ctx.Done():
-	}
-	if info == nil { // a queue without a leader has no demand
+	info, err := front.Await(ctx, func(done func(core.QueueInfo, error)) { q.r.Front.Core().Queue().Inspect(local.Stream.ID, done) })
+	if err != nil { // a queue without a leader has no demand
 		return demand{}
 	}
-	limits, idleConsumer := local.Stream.Queue, federation.HasDemand(*info)
+	limits, idleConsumer := local.Stream.Queue, federation.HasDemand(info)
 	d = demand{available: true, hasConsumers: len(info.Consumers) > 0, expires: limits.IdleMs > 0, ready: info.Ready,
 		messages: room(limits.LengthMax, info.Messages()-info.Lent), bytes: room(limits.BytesMax, info.Bytes+info.ForwardingBytes)}
 	if idleConsumer { // it takes one message at once, whatever the limits are

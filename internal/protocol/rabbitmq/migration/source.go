@@ -119,19 +119,12 @@ func (s *source) dialEndpoint(ctx context.Context, e endpoint) (*client.Conn, er
 	if err != nil {
 		return nil, fmt.Errorf("failed to connect to %s as user %q: %w", e.address, s.config.User, err)
 	}
-	name, _ := conn.ServerProperties.Get("cluster_name")
-	if text, _ := name.Text(); string(text) == s.Front.UniqueName() && isTrine(conn) {
+	// The name is not enough: a cluster may have taken over the name of the RabbitMQ that it replaces.
+	if p := conn.ServerProperties; p.Text("cluster_name") == s.Front.UniqueName() && p.Text("platform") == "Trine" {
 		conn.Close()
 		return nil, fmt.Errorf("%s is a node of this cluster, or of one with the same cluster name", e.address)
 	}
 	return conn, nil
-}
-
-// isTrine reports whether the server is Trine. A cluster may have taken over the name of the RabbitMQ that it replaces.
-func isTrine(conn *client.Conn) bool {
-	platform, _ := conn.ServerProperties.Get("platform")
-	text, _ := platform.Text()
-	return string(text) == "Trine"
 }
 
 // statusError is an HTTP status other than 200.

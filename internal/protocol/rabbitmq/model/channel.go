@@ -2,6 +2,7 @@ package model
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"trine/internal/core"
@@ -231,10 +232,5 @@ func (op operation) put(changes []core.Change, step func(error) error) error {
 }
 
 func (c *Client) sortedConsumers() []*Consumer {
-	all := make([]*Consumer, 0, len(c.consumers))
-	for _, cs := range c.consumers {
-		all = append(all, cs)
-	}
-	slices.SortFunc(all, func(a, b *Consumer) int { return cmp.Compare(a.ID, b.ID) })
-	return all
+	return slices.SortedFunc(maps.Values(c.consumers), func(a, b *Consumer) int { return cmp.Compare(a.ID, b.ID) })
 }

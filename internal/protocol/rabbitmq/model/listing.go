@@ -208,7 +208,7 @@ func (c *Client) info() *ConnectionInfo {
 	socket := c.wire.Info()
 	info := &ConnectionInfo{Name: c.Name(), Protocol: c.protocol, ContainerID: c.ContainerID, ID: socket.ID,
 		Mechanism: c.mechanism, User: c.user, OAuth: c.token != nil, VHost: c.vhost, Client: socket.Remote.String(),
-		Properties: topology.TableInfo(c.Properties), State: "running", TLS: socket.TLS, Since: c.since,
+		Properties: c.Properties.Any(), State: "running", TLS: socket.TLS, Since: c.since,
 		Pending: c.wire.Out().Len()}
 	info.Host, info.Port = hostPort(socket.Local)
 	info.PeerHost, info.PeerPort = hostPort(socket.Remote)
@@ -243,7 +243,7 @@ func (cs *Consumer) info(channel *ChannelInfo) ConsumerInfo {
 	q, o := cs.Queue, &cs.opts
 	info := ConsumerInfo{Channel: channel, ID: cs.ID, Tag: o.Attach.Tag, VHost: q.VHost, Queue: q.Name, Stream: q.Stream.ID,
 		Single: q.Stream.Queue != nil && q.Stream.Queue.SingleActive, Acks: !o.NoAck, Exclusive: o.Attach.Exclusive,
-		Prefetch: o.Prefetch, TimeoutMs: int64(cs.Timeout / core.Millisecond), Arguments: topology.TableInfo(o.Arguments),
+		Prefetch: o.Prefetch, TimeoutMs: int64(cs.Timeout / core.Millisecond), Arguments: o.Arguments.Any(),
 		Counted: cs.counter.All}
 	if o.Describe != nil {
 		o.Describe(&info)
@@ -251,17 +251,11 @@ func (cs *Consumer) info(channel *ChannelInfo) ConsumerInfo {
 	return info
 }
 
-func (c *Client) property(name string) string {
-	v, _ := c.Properties.Get(name)
-	text, _ := v.Text()
-	return string(text)
-}
-
 // Tell implements socket.Teller.
 func (c *Client) Tell(info *socket.Client) {
 	info.User, info.OAuth, info.VHost, info.Since = c.user, c.token != nil, c.vhost, c.since
-	info.Name = cmp.Or(c.property("connection_name"), c.ContainerID)
-	info.Software = strings.TrimSpace(c.property("product") + " " + c.property("version"))
+	info.Name = cmp.Or(c.Properties.Text("connection_name"), c.ContainerID)
+	info.Software = strings.TrimSpace(c.Properties.Text("product") + " " + c.Properties.Text("version"))
 	info.Paused = info.Paused || c.alarm.blocked
 	info.Variant = [...]string{AMQP10: "1.0", Stream: "stream"}[c.protocol]
 	if c.protocol != Stream {

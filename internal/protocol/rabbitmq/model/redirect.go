@@ -58,8 +58,8 @@ func (c *Client) refuseReturning(vhost string) error {
 
 // identity identifies a client across its connections.
 func (c *Client) identity(vhost string) string {
-	return fmt.Sprintf("%s %q %q %q %q", auth.Addr(c.wire.Info()), c.user, vhost, c.property("product"),
-		c.property("connection_name"))
+	return fmt.Sprintf("%s %q %q %q %q", auth.Addr(c.wire.Info()), c.user, vhost, c.Properties.Text("product"),
+		c.Properties.Text("connection_name"))
 }
 
 // noteTarget records a queue that depends on other nodes: see redirectsIdle.

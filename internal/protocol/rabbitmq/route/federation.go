@@ -23,10 +23,8 @@ type HopLimit struct {
 
 // HopLimitOf returns the limit that the arguments of an x-federation-upstream exchange describe.
 func HopLimitOf(args wire.Table) HopLimit {
-	hops, _ := args.Get(MaxHopsArgument)
-	limit := HopLimit{Cluster: string(text(args, DownstreamNameArgument)), VHost: string(text(args, DownstreamVHostArgument))}
-	limit.MaxHops, _ = hops.Int()
-	return limit
+	return HopLimit{MaxHops: args.Int(MaxHopsArgument, 0), Cluster: string(text(args, DownstreamNameArgument)),
+		VHost: string(text(args, DownstreamVHostArgument))}
 }
 
 // Allows reports whether a message with these headers has hops left and did not come from the downstream.

@@ -43,12 +43,7 @@ func MatchKindOf(args wire.Table) (k MatchKind, text string, ok bool) {
 func MatchHeaders(k MatchKind, args, headers wire.Table) bool {
 	any := k == MatchAny || k == MatchAnyWithX
 	withX := k == MatchAllWithX || k == MatchAnyWithX
-	for {
-		name, want, rest, ok := args.Next()
-		if !ok {
-			return !any
-		}
-		args = rest
+	for name, want, rest, ok := args.Next(); ok; name, want, rest, ok = rest.Next() {
 		if !withX && bytes.HasPrefix(name, []byte("x-")) || string(name) == "x-match" {
 			continue
 		}
@@ -57,6 +52,7 @@ func MatchHeaders(k MatchKind, args, headers wire.Table) bool {
 			return any
 		}
 	}
+	return !any
 }
 
 // Same says whether two values are equal. Integers are, whatever their sizes;

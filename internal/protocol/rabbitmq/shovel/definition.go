@@ -124,33 +124,16 @@ func readDeleteAfter(r *reader, key string, otherwise int64) int64 {
 	return never
 }
 
-var textProperties = []struct {
-	name  string
-	flag  uint16
-	field func(*wire.Fields) *[]byte
-}{
-	{"content_type", wire.HasContentType, func(f *wire.Fields) *[]byte { return &f.ContentType }},
-	{"content_encoding", wire.HasContentEncoding, func(f *wire.Fields) *[]byte { return &f.ContentEncoding }},
-	{"correlation_id", wire.HasCorrelationID, func(f *wire.Fields) *[]byte { return &f.CorrelationID }},
-	{"reply_to", wire.HasReplyTo, func(f *wire.Fields) *[]byte { return &f.ReplyTo }},
-	{"expiration", wire.HasExpiration, func(f *wire.Fields) *[]byte { return &f.Expiration }},
-	{"message_id", wire.HasMessageID, func(f *wire.Fields) *[]byte { return &f.MessageID }},
-	{"type", wire.HasType, func(f *wire.Fields) *[]byte { return &f.Type }},
-	{"user_id", wire.HasUserID, func(f *wire.Fields) *[]byte { return &f.UserID }},
-	{"app_id", wire.HasAppID, func(f *wire.Fields) *[]byte { return &f.AppID }},
-	{"cluster_id", wire.HasClusterID, func(f *wire.Fields) *[]byte { return &f.ClusterID }},
-}
-
 func readProperties(outer *reader, key string, otherwise []func(*wire.Fields)) (setters []func(*wire.Fields)) {
 	value, ok := outer.take(key)
 	if !ok {
 		return otherwise
 	}
 	r := newReader(key, value)
-	for _, p := range textProperties {
-		if text := r.text(p.name); text != nil {
+	for _, p := range wire.TextProperties {
+		if text := r.text(p.Name); text != nil {
 			raw := []byte(*text)
-			setters = append(setters, func(f *wire.Fields) { f.Flags, *p.field(f) = f.Flags|p.flag, raw })
+			setters = append(setters, func(f *wire.Fields) { f.Flags, *p.Field(f) = f.Flags|p.Flag, raw })
 		}
 	}
 	if n := r.integer("delivery_mode", -1, wire.Persistent); n >= 0 {

@@ -3,7 +3,6 @@ package shovel
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"fmt"
 	"time"
 
@@ -35,11 +34,7 @@ func (s Shovels) Specs() (specs []transfer.Spec) {
 func (s Shovels) spec(p topology.Parameter) transfer.Spec {
 	consent := transfer.ConsentOf(s.Front.Core().Cluster(), p)
 	spec := transfer.Spec{Kind: Kind, VHost: p.VHost, Name: p.Name, Version: consent.Version, Author: consent.Author}
-	var value any
-	decoder := json.NewDecoder(bytes.NewReader(p.Value))
-	decoder.UseNumber()
-	_ = decoder.Decode(&value) // Parse refuses nil
-	d, err := Parse(p.Name, value)
+	d, err := Parse(p.Name, p.Decode())
 	if err != nil {
 		spec.Stopped = "invalid definition: " + err.Error()
 		return spec

@@ -53,7 +53,7 @@ func (v *View) Queues(host string) []QueueInfo {
 			}
 			e := v.policies.effective(h.name, name, q.Label)
 			all = append(all, QueueInfo{VHost: h.name, Name: name, Durable: q.Durable,
-				Exclusive: q.Exclusive, AutoDelete: q.AutoDelete, Arguments: TableInfo(q.Arguments),
+				Exclusive: q.Exclusive, AutoDelete: q.AutoDelete, Arguments: q.Arguments.Any(),
 				Declared: q.Kind, Kind: kindOfStream(q.Label, q.Stream), Policy: e.user.named(),
 				Operator: e.operator.named(), Definition: e.Definition(), Stream: q.Stream, Tally: q.Tally,
 				Shared: q.Shared != nil})
@@ -84,7 +84,7 @@ func (v *View) Exchanges(host string) []ExchangeInfo {
 		for _, name := range sortedKeys(h.exchanges) {
 			x := h.exchanges[name]
 			all = append(all, ExchangeInfo{VHost: h.name, Name: name, Type: x.Type, Durable: x.Durable,
-				AutoDelete: x.AutoDelete, Internal: x.Internal, Arguments: TableInfo(x.Arguments),
+				AutoDelete: x.AutoDelete, Internal: x.Internal, Arguments: x.Arguments.Any(),
 				Policy: strongest(v.policies.list, h.name, name, exchanges).named(), Predeclared: x.Revision == 0,
 				Tally: x.Tally})
 		}
@@ -101,7 +101,7 @@ func (v *View) Bindings(host string) []BindingInfo {
 		for _, key := range sortedKeys(h.bindings) {
 			if b := h.bindings[key]; b.linked {
 				all = append(all, BindingInfo{VHost: h.name, Source: b.Source, Destination: b.Destination,
-					Key: b.Key, ToQueue: b.ToQueue, Arguments: TableInfo(b.Arguments), Table: b.Arguments})
+					Key: b.Key, ToQueue: b.ToQueue, Arguments: b.Arguments.Any(), Table: b.Arguments})
 			}
 		}
 	})
@@ -132,21 +132,18 @@ func (v *View) BindingArguments(host, source string, toQueue bool, destination, 
 func (v *View) Policies(vhost string) []Policy {
 	v.mu.RLock()
 	defer v.mu.RUnlock()
-	var all []Policy
-	for _, p := range v.policies.list {
-		if vhost == "" || p.VHost == vhost {
-			all = append(all, *p)
-		}
-	}
-	return all
+	return policiesOf(vhost, v.policies.list)
 }
 
 // OperatorPolicies gives those of the operators, in the same order.
 func (v *View) OperatorPolicies(vhost string) []Policy {
 	v.mu.RLock()
 	defer v.mu.RUnlock()
-	var all []Policy
-	for _, p := range v.policies.operators {
+	return policiesOf(vhost, v.policies.operators)
+}
+
+func policiesOf(vhost string, list []*Policy) (all []Policy) {
+	for _, p := range list {
 		if vhost == "" || p.VHost == vhost {
 			all = append(all, *p)
 		}
@@ -162,21 +159,6 @@ func (p *Policy) named() string {
 	return p.Name
 }
 
-// Tallies calls fn for every queue's and every exchange's tally, in no order, with
-// the view locked.
-func (v *View) Tallies(fn func(*Tally)) {
-	v.mu.RLock()
-	defer v.mu.RUnlock()
-	for _, h := range v.vhosts {
-		for _, q := range h.queues {
-			fn(q.Tally)
-		}
-		for _, x := range h.exchanges {
-			fn(x.Tally)
-		}
-	}
-}
-
 // Each calls fn for every queue, in no order, with the view locked.
 func (v *View) Each(fn func(q *Queue)) {
 	v.mu.RLock()
@@ -190,13 +172,7 @@ func (v *View) Each(fn func(q *Queue)) {
 
 // EachQueue calls fn for every queue, with the view locked.
 func (v *View) EachQueue(fn func(vhost, name string, t *Tally)) {
-	v.mu.RLock()
-	defer v.mu.RUnlock()
-	for _, h := range v.vhosts {
-		for name, q := range h.queues {
-			fn(h.name, name, q.Tally)
-		}
-	}
+	v.Each(func(q *Queue) { fn(q.VHost, q.Name, q.Tally) })
 }
 
 // EachExchange calls fn for every exchange, with the view locked.
@@ -228,6 +204,3 @@ func (v *View) each(name string, fn func(*vhost)) {
 		}
 	}
 }
-
-// TableInfo gives a table as JSON would have it.
-func TableInfo(t wire.Table) map[string]any { return t.Any() }

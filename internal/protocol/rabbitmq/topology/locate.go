@@ -47,10 +47,7 @@ func (e *Effective) locator(l Label) string {
 			return s
 		}
 	}
-	if e.LeaderLocator != "" {
-		return e.LeaderLocator
-	}
-	return e.MasterLocator
+	return cmp.Or(e.LeaderLocator, e.MasterLocator)
 }
 
 // leastLed gives the node that leads the fewest queues; of equals first, else the earliest.

@@ -33,24 +33,10 @@ const (
 // NodeName is a node's name as clients see it.
 func NodeName(n core.NodeID) string { return fmt.Sprintf("trine@node%d", n) }
 
-func intOf(args wire.Table, name string, otherwise int64) int64 {
-	v, _ := args.Get(name)
-	if n, ok := v.Int(); ok {
-		return n
-	}
-	return otherwise
-}
-
 func textOf(args wire.Table, name string) (string, bool) {
 	v, ok := args.Get(name)
 	b, _ := v.Text()
 	return string(b), ok
-}
-
-func boolOf(args wire.Table, name string) bool {
-	v, _ := args.Get(name)
-	b, _ := v.Bool()
-	return b
 }
 
 // Effective is what arguments and the policy in force say together.
@@ -93,8 +79,8 @@ func (e *Effective) Copies(l Label) (core.Policy, []core.NodeID) {
 		return e.streamPolicy(l), home
 	}
 	if e.kind(l) == Quorum {
-		n := int(intOf(l.Arguments, "x-quorum-initial-group-size", quorumCopies))
-		n = int(max(int64(n), intOf(l.Arguments, "x-quorum-target-group-size", 0), first(e.TargetSize, 0)))
+		n := int(l.Arguments.Int("x-quorum-initial-group-size", quorumCopies))
+		n = int(max(int64(n), l.Arguments.Int("x-quorum-target-group-size", 0), first(e.TargetSize, 0)))
 		if e.TrineCopies > 0 {
 			n = e.TrineCopies
 		}
@@ -195,7 +181,7 @@ func (e *Effective) deliveryLimit(args wire.Table) int64 {
 	if _, ok := args.Get("x-delivery-limit"); !ok && e.DeliveryLimit != nil {
 		return *e.DeliveryLimit
 	}
-	return stricter(intOf(args, "x-delivery-limit", deliveryLimit), e.DeliveryLimit)
+	return stricter(args.Int("x-delivery-limit", deliveryLimit), e.DeliveryLimit)
 }
 
 // stricter returns the lower of two delivery limits, where negative or nil means unlimited.
@@ -209,13 +195,13 @@ func stricter(limit int64, other *int64) int64 {
 // Settings are the rules of a queue's machine.
 func (e *Effective) Settings(l Label) core.QueueSettings {
 	a := l.Arguments
-	s := core.QueueSettings{TTLMs: least(intOf(a, "x-message-ttl", -1), e.MessageTTL),
-		LengthMax: limitOf(least(intOf(a, "x-max-length", -1), e.MaxLength)),
-		BytesMax:  limitOf(least(intOf(a, "x-max-length-bytes", -1), e.MaxBytes)),
-		IdleMs:    max(least(intOf(a, "x-expires", -1), e.Expires), 0), DropHead: true,
+	s := core.QueueSettings{TTLMs: least(a.Int("x-message-ttl", -1), e.MessageTTL),
+		LengthMax: limitOf(least(a.Int("x-max-length", -1), e.MaxLength)),
+		BytesMax:  limitOf(least(a.Int("x-max-length-bytes", -1), e.MaxBytes)),
+		IdleMs:    max(least(a.Int("x-expires", -1), e.Expires), 0), DropHead: true,
 		DeliveryLimit: -1, AutoDelete: l.AutoDelete,
-		SingleActive: boolOf(a, "x-single-active-consumer")}
-	overflow, _ := textOf(a, "x-overflow")
+		SingleActive: a.Bool("x-single-active-consumer")}
+	overflow := a.Text("x-overflow")
 	if e.Overflow != nil && (overflow == "" || e.kind(l) == Quorum) {
 		overflow = *e.Overflow
 	}
@@ -226,7 +212,7 @@ func (e *Effective) Settings(l Label) core.QueueSettings {
 		s.DeliveryLimit = int32(min(max(e.deliveryLimit(a), -1), math.MaxInt32))
 		s.QueueOptions = e.quorumOptions(a)
 	} else {
-		s.Priorities = uint8(intOf(a, "x-max-priority", 0))
+		s.Priorities = uint8(a.Int("x-max-priority", 0))
 	}
 	var dead DeadLetter
 	exchange, set := textOf(a, "x-dead-letter-exchange")

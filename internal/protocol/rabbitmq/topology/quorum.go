@@ -15,18 +15,18 @@ func (e *Effective) quorumOptions(args wire.Table) core.QueueOptions {
 		return core.QueueOptions{}
 	}
 	return core.QueueOptions{StrictPriorities: true, TrackReturns: true, Retry: e.retryDelay(args),
-		DisconnectedMs: max(least(intOf(args, "x-consumer-disconnected-timeout", -1), e.DisconnectedTimeout), 0)}
+		DisconnectedMs: max(least(args.Int("x-consumer-disconnected-timeout", -1), e.DisconnectedTimeout), 0)}
 }
 
 // retryDelay combines arguments and policy as RabbitMQ does: the policy's type wins, and so does the shorter delay.
 func (e *Effective) retryDelay(args wire.Table) core.RetryDelay {
-	kind, _ := textOf(args, "x-delayed-retry-type")
+	kind := args.Text("x-delayed-retry-type")
 	if e.RetryType != nil {
 		kind = *e.RetryType
 	}
 	r := core.RetryDelay{Failed: kind == "all" || kind == "failed", Requeued: kind == "all" || kind == "returned",
-		MinMs: least(intOf(args, "x-delayed-retry-min", -1), e.RetryMin),
-		MaxMs: least(intOf(args, "x-delayed-retry-max", -1), e.RetryMax)}
+		MinMs: least(args.Int("x-delayed-retry-min", -1), e.RetryMin),
+		MaxMs: least(args.Int("x-delayed-retry-max", -1), e.RetryMax)}
 	if r.MinMs <= 0 || !r.Failed && !r.Requeued {
 		return core.RetryDelay{}
 	}

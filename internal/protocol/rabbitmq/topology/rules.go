@@ -13,7 +13,7 @@ func (e *Effective) rules(l Label) Rules {
 	if l.Reply {
 		return Rules{TTLMs: -1}
 	}
-	r := Rules{TTLMs: -1, AckMs: max(least(intOf(l.Arguments, "x-consumer-timeout", -1), e.AckTimeout), 0)}
+	r := Rules{TTLMs: -1, AckMs: max(least(l.Arguments.Int("x-consumer-timeout", -1), e.AckTimeout), 0)}
 	if e.MessageTTL != nil {
 		r.TTLMs = *e.MessageTTL
 	}

@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"bytes"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -13,6 +14,15 @@ import (
 type Parameter struct {
 	VHost, Component, Name string
 	Value                  json.RawMessage
+}
+
+// Decode returns the value with its numbers as json.Number, or nil if it is not JSON. Its type may be unexpected,
+// because imports and earlier releases store values unchecked.
+func (p *Parameter) Decode() (value any) {
+	d := json.NewDecoder(bytes.NewReader(p.Value))
+	d.UseNumber()
+	_ = d.Decode(&value)
+	return value
 }
 
 // settings are all parameters, in the order of their keys.

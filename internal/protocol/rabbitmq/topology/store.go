@@ -60,13 +60,13 @@ func storeName(kind StoreKind, vhost, exchange string) string {
 func (x *Exchange) compile(here core.NodeID) bool {
 	typ := x.Type
 	if x.Delays = typ == route.Delayed; x.Delays {
-		typ, _ = textOf(x.Arguments, "x-delayed-type")
+		typ = x.Arguments.Text("x-delayed-type")
 	}
 	x.Kind = route.KindOf(typ)
 	x.out = route.Bindings[*Binding]{Kind: x.Kind, Order: byAge, Target: target,
 		Near: func(b *Binding) bool { return b.queue != nil && b.queue.Stream.Leader == here }}
-	x.out.HashOn.Header, _ = textOf(x.Arguments, "hash-header")
-	x.out.HashOn.Property, _ = textOf(x.Arguments, "hash-property")
+	x.out.HashOn.Header = x.Arguments.Text("hash-header")
+	x.out.HashOn.Property = x.Arguments.Text("hash-property")
 	x.out.Hops = route.HopLimitOf(x.Arguments)
 	return x.Kind != 0
 }
@@ -86,12 +86,12 @@ func target(b *Binding) string {
 
 // forgettable says that a message is not to be kept among the recent ones.
 func forgettable(m *route.Message) bool {
-	return boolOf(m.Headers(), "x-recent-history-no-store")
+	return m.Headers().Bool("x-recent-history-no-store")
 }
 
 // HistoryLength is how many messages an exchange keeps for those who come later.
 func (x *Exchange) HistoryLength() int64 {
-	return max(intOf(x.Arguments, "x-recent-history-length", historyLength), 1)
+	return max(x.Arguments.Int("x-recent-history-length", historyLength), 1)
 }
 
 const historyLength = 20

@@ -41,20 +41,20 @@ func first(policy *int64, arg int64) int64 {
 
 // Keep says what a stream keeps.
 func (e *Effective) Keep(l Label) core.Keep {
-	age, _ := textOf(l.Arguments, "x-max-age")
+	age := l.Arguments.Text("x-max-age")
 	if e.MaxAge != nil {
 		age = *e.MaxAge
 	}
 	ms, _ := MaxAge(age)
-	return core.Keep{MsMax: ms, BytesMax: max(first(e.MaxBytes, intOf(l.Arguments, "x-max-length-bytes", 0)), 0),
-		SegmentBytes: max(first(e.SegmentBytes, intOf(l.Arguments, "x-stream-max-segment-size-bytes", 0)), 0)}
+	return core.Keep{MsMax: ms, BytesMax: max(first(e.MaxBytes, l.Arguments.Int("x-max-length-bytes", 0)), 0),
+		SegmentBytes: max(first(e.SegmentBytes, l.Arguments.Int("x-stream-max-segment-size-bytes", 0)), 0)}
 }
 
 // streamCopies is how many copies a stream has where nobody says.
 const streamCopies = 3
 
 func (e *Effective) streamPolicy(l Label) core.Policy {
-	n := first(e.ClusterSize, intOf(l.Arguments, "x-initial-cluster-size", streamCopies))
+	n := first(e.ClusterSize, l.Arguments.Int("x-initial-cluster-size", streamCopies))
 	if e.TrineCopies > 0 {
 		n = int64(e.TrineCopies)
 	}

@@ -229,11 +229,13 @@ func TestAQueueThatWasRemovedIsNotBroughtBackByAnAnswer(t *testing.T) {
 func TestWhatSharedQueuesDeliverIsCounted(t *testing.T) {
 	v := NewView()
 	v.Shared(superStream(100, 101), false)
-	v.Tallies(func(all *Tally) {
+	check := func(_, _ string, all *Tally) {
 		if all == nil {
 			t.Fatal("a queue has no counters")
 		}
-	})
+	}
+	v.EachQueue(check)
+	v.EachExchange(check)
 	if q := v.Queue("/", "k-1"); q == nil || q.Tally == nil {
 		t.Errorf("the second queue is %+v", q)
 	}

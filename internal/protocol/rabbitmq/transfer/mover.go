@@ -23,14 +23,6 @@ const (
 	NoAck     AckMode = "no-ack"     // when the source delivers it
 )
 
-// ParseAckMode returns the mode with the given name.
-func ParseAckMode(name string) (AckMode, error) {
-	if m := AckMode(name); m == OnConfirm || m == OnPublish || m == NoAck {
-		return m, nil
-	}
-	return "", fmt.Errorf("invalid ack-mode %q (use on-confirm, on-publish or no-ack)", name)
-}
-
 const (
 	batchBytesMax = 128 << 10 // sent before confirms are read again
 

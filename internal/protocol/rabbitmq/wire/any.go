@@ -8,14 +8,10 @@ import (
 // Any gives a table as JSON would have it.
 func (t Table) Any() map[string]any {
 	m := map[string]any{}
-	for {
-		name, v, rest, ok := t.Next()
-		if !ok {
-			return m
-		}
+	for name, v, rest, ok := t.Next(); ok; name, v, rest, ok = rest.Next() {
 		m[string(name)] = v.Any()
-		t = rest
 	}
+	return m
 }
 
 // Any gives a value as JSON would have it.
@@ -31,13 +27,10 @@ func (v Value) Any() any {
 	}
 	if a, ok := v.Array(); ok {
 		list := []any{}
-		for {
-			e, rest, ok := a.Next()
-			if !ok {
-				return list
-			}
-			list, a = append(list, e.Any()), rest
+		for e, rest, ok := a.Next(); ok; e, rest, ok = rest.Next() {
+			list = append(list, e.Any())
 		}
+		return list
 	}
 	switch v.Type {
 	case TypeVoid:

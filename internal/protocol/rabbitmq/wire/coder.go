@@ -24,7 +24,7 @@ func (c *coder) flushBits() {
 func (c *coder) take(n int) []byte {
 	if c.err != nil || n > len(c.b) {
 		if c.err == nil {
-			c.err = errorf(FrameError, "field extends past the end of the frame")
+			c.err = Errorf(FrameError, "field extends past the end of the frame")
 		}
 		c.b = nil
 		return nil

@@ -65,12 +65,12 @@ func (f Frame) Check() *Error {
 // wrong and Unexpected are RabbitMQ's replies to frames that are none, and to those at the
 // wrong time.
 func (f Frame) wrong(why string) *Error {
-	return errorf(FrameError, "type %d, %s: %s", f.Type, snippet(f.Payload), why)
+	return Errorf(FrameError, "type %d, %s: %s", f.Type, snippet(f.Payload), why)
 }
 
 // Unexpected is the reply to a frame that may not come now.
 func (f Frame) Unexpected() *Error {
-	return errorf(UnexpectedFrame, "type %d, %s", f.Type, snippet(f.Payload))
+	return Errorf(UnexpectedFrame, "type %d, %s", f.Type, snippet(f.Payload))
 }
 
 // snippet shows a payload's beginning as Erlang would.

@@ -269,21 +269,13 @@ func ParseMethod(payload []byte) (Method, error) {
 		return nil, &Error{Code: NotImplemented, ID: id,
 			Text: fmt.Sprintf("unknown method %d.%d", id.Class(), id.Method())}
 	}
-	if err := decode(m, payload); err != nil {
-		return nil, err
-	}
-	return m, nil
-}
-
-// decode reads a method whose number is known.
-func decode(m Method, payload []byte) error {
 	c := coder{b: payload[4:]}
 	m.code(&c)
 	if c.err != nil {
-		c.err.ID = m.ID()
-		return c.err
+		c.err.ID = id
+		return nil, c.err
 	}
-	return nil
+	return m, nil
 }
 
 // AppendMethod appends a method as a whole frame.

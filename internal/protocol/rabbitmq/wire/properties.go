@@ -47,6 +47,24 @@ type Fields struct {
 	ClusterID       []byte
 }
 
+// TextProperties lists the properties that are short strings, with their names in RabbitMQ's management API.
+var TextProperties = []struct {
+	Name  string
+	Flag  uint16
+	Field func(*Fields) *[]byte
+}{
+	{"content_type", HasContentType, func(f *Fields) *[]byte { return &f.ContentType }},
+	{"content_encoding", HasContentEncoding, func(f *Fields) *[]byte { return &f.ContentEncoding }},
+	{"correlation_id", HasCorrelationID, func(f *Fields) *[]byte { return &f.CorrelationID }},
+	{"reply_to", HasReplyTo, func(f *Fields) *[]byte { return &f.ReplyTo }},
+	{"expiration", HasExpiration, func(f *Fields) *[]byte { return &f.Expiration }},
+	{"message_id", HasMessageID, func(f *Fields) *[]byte { return &f.MessageID }},
+	{"type", HasType, func(f *Fields) *[]byte { return &f.Type }},
+	{"user_id", HasUserID, func(f *Fields) *[]byte { return &f.UserID }},
+	{"app_id", HasAppID, func(f *Fields) *[]byte { return &f.AppID }},
+	{"cluster_id", HasClusterID, func(f *Fields) *[]byte { return &f.ClusterID }},
+}
+
 // Persistent is the delivery mode of messages that outlive a restart.
 const Persistent = 2
 
@@ -100,11 +118,11 @@ func (f *Fields) code(c *coder) {
 func (f *Fields) Read(p Properties) (int, error) {
 	*f = Fields{}
 	if len(p) < 2 {
-		return 0, errorf(FrameError, "truncated property flags")
+		return 0, Errorf(FrameError, "truncated property flags")
 	}
 	f.Flags = binary.BigEndian.Uint16(p)
 	if f.Flags&(propertiesMore|propertiesUnknown) != 0 {
-		return 0, errorf(SyntaxError, "unknown property flags %#x", f.Flags)
+		return 0, Errorf(SyntaxError, "unknown property flags %#x", f.Flags)
 	}
 	c := coder{b: p[2:]}
 	f.code(&c)
@@ -132,7 +150,7 @@ type Header struct {
 // ParseHeader reads the payload of a header frame, its properties into f.
 func ParseHeader(payload []byte, f *Fields) (Header, error) {
 	if len(payload) < 14 {
-		return Header{}, errorf(FrameError, "content header is too short (%d bytes)", len(payload))
+		return Header{}, Errorf(FrameError, "content header is too short (%d bytes)", len(payload))
 	}
 	h := Header{Class: binary.BigEndian.Uint16(payload), Weight: binary.BigEndian.Uint16(payload[2:]),
 		BodySize: binary.BigEndian.Uint64(payload[4:])}

@@ -49,13 +49,9 @@ type Error struct {
 // Unwrap returns the cause, if there is one.
 func (e *Error) Unwrap() error { return e.Cause }
 
-func errorf(code uint16, format string, args ...any) *Error {
-	return &Error{Code: code, Text: fmt.Sprintf(format, args...)}
-}
-
 // Errorf gives an Error.
 func Errorf(code uint16, format string, args ...any) *Error {
-	return errorf(code, format, args...)
+	return &Error{Code: code, Text: fmt.Sprintf(format, args...)}
 }
 
 // Error gives the reply's text as it is sent: `NOT_FOUND - no queue 'q' in vhost '/'`.

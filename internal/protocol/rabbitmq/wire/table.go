@@ -100,7 +100,7 @@ func (t Table) Check() *Error { return check(t, true, 1) }
 
 func check(b []byte, named bool, depth int) *Error {
 	if depth > TableDepthMax {
-		return errorf(SyntaxError, "field tables are nested more than %d levels deep", TableDepthMax)
+		return Errorf(SyntaxError, "field tables are nested more than %d levels deep", TableDepthMax)
 	}
 	for len(b) > 0 {
 		var v Value
@@ -111,7 +111,7 @@ func check(b []byte, named bool, depth int) *Error {
 			v, b, ok = cutValue(b)
 		}
 		if !ok {
-			return errorf(SyntaxError, "malformed field table")
+			return Errorf(SyntaxError, "malformed field table")
 		}
 		if v.Type == TypeTable || v.Type == TypeArray {
 			if err := check(v.Raw, v.Type == TypeTable, depth+1); err != nil {
@@ -142,16 +142,35 @@ func (t Table) Get(name string) (Value, bool) {
 	}
 }
 
+// Int returns an integer field, or otherwise if there is none with that name.
+func (t Table) Int(name string, otherwise int64) int64 {
+	v, _ := t.Get(name)
+	if n, ok := v.Int(); ok {
+		return n
+	}
+	return otherwise
+}
+
+// Bool reports whether a field has the boolean value true.
+func (t Table) Bool(name string) bool {
+	v, _ := t.Get(name)
+	b, _ := v.Bool()
+	return b
+}
+
+// Text returns the content of a field as a string, or "" if there is none. It does not check the field's type.
+func (t Table) Text(name string) string {
+	v, _ := t.Get(name)
+	return string(v.Raw)
+}
+
 // Count counts the fields.
 func (t Table) Count() int {
 	n := 0
-	for {
-		_, _, rest, ok := t.Next()
-		if !ok {
-			return n
-		}
-		n, t = n+1, rest
+	for _, _, rest, ok := t.Next(); ok; _, _, rest, ok = rest.Next() {
+		n++
 	}
+	return n
 }
 
 // Without gives the table without the fields of these names. It is t itself where
