@@ -4,16 +4,15 @@ import (
 	"cmp"
 	"context"
 	"encoding/base64"
+	"math"
 	"net/url"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 	"unicode/utf8"
 
 	"trine/internal/core"
-	"trine/internal/core/record"
 	"trine/internal/front"
 	"trine/internal/front/interop/convert"
 )
@@ -91,10 +90,8 @@ type shelf struct {
 	number  int
 	stream  *core.Stream
 	at, end core.Offset
-	from    core.Offset // where it began
 	logEnd  core.Offset // above end while a transaction is open
 	found   []Message
-	weight  int // bytes that are shown
 	err     error
 }
 
@@ -112,19 +109,11 @@ func (s *Survey) Browse(ctx context.Context, o *Object, w Want) (*Browsed, error
 
 // together does something with all shelves at once, but for those that failed before. It fails where all did.
 func together(shelves []*shelf, do func(*shelf) error) error {
-	var wait sync.WaitGroup
-	room := make(chan struct{}, 16)
-	for _, sh := range shelves {
-		if sh.err != nil {
-			continue
-		}
-		room <- struct{}{}
-		wait.Go(func() { // ends with its context; waited for below
+	inParallel(len(shelves), 16, func(i int) {
+		if sh := shelves[i]; sh.err == nil {
 			sh.err = do(sh)
-			<-room
-		})
-	}
-	wait.Wait()
+		}
+	})
 	for _, sh := range shelves {
 		if sh.err == nil {
 			return nil
@@ -206,7 +195,6 @@ func (s *Survey) shelves(ctx context.Context, o *Object, w Want) (all []*shelf, 
 			at, _ := timeOf(w.From)
 			sh.at, err = s.since(ctx, sh, at)
 		}
-		sh.from = sh.at
 		return err
 	})
 }
@@ -282,85 +270,14 @@ func (s *Survey) last(ctx context.Context, sh *shelf, w Want) (core.Offset, erro
 	}
 }
 
-// look reads a shelf until it has enough.
+// look reads the next page of a partition. It is a search without conditions.
 func (s *Survey) look(ctx context.Context, sh *shelf, w Want) error {
-	var c record.Coder
-	defer c.Close()
-	var aborted convert.Aborted
-	for len(sh.found) < w.Max && sh.at < sh.end && sh.weight < browseBytesMax {
-		var in *inQueue
-		if sh.stream.Queue != nil {
-			var err error
-			if in, err = s.inQueue(ctx, sh.stream, sh.at); err != nil {
-				return err
-			}
-			if !w.Settled {
-				if sh.at = max(sh.at, in.first()); sh.at >= sh.end {
-					return nil
-				}
-			}
-		}
-		a, err := s.read(ctx, sh.stream, sh.at)
-		if err != nil {
-			return err
-		}
-		if a.Start > sh.at {
-			sh.at = a.Start
-			continue
-		}
-		if len(a.Batches) == 0 {
-			sh.at = max(sh.at, a.Stable)
-			return nil
-		}
-		if sh.stream.Queue == nil {
-			aborted = a.Aborted
-		}
-		for _, b := range a.Batches {
-			h, err := record.Parse(b)
-			if err != nil {
-				return err
-			}
-			if in != nil && !w.Settled && h.Base >= in.Known {
-				break // it is asked about next
-			}
-			if aborted.Pass(&h, b) {
-				sh.at = max(sh.at, h.Next())
-				continue
-			}
-			if err := sh.take(&c, &h, b, in, w); err != nil {
-				return err
-			}
-			if len(sh.found) >= w.Max || sh.weight >= browseBytesMax {
-				return nil
-			}
-		}
-	}
-	return nil
-}
-
-// take adds the messages of a batch.
-func (sh *shelf) take(c *record.Coder, h *record.Header, b []byte, in *inQueue, w Want) error {
-	full := false
-	err := c.EachFrom(sh.at, b, record.UnpackedMax, func(o core.Offset, r *core.Record) bool {
-		if o < sh.at {
-			return true
-		}
-		if full = len(sh.found) >= w.Max || sh.weight >= browseBytesMax; full {
-			return false
-		}
-		sh.at = o + 1
-		state := in.state(o)
-		if state == settled && !w.Settled {
-			return true
-		}
-		m := shown(r, convert.Gathered(h))
-		m.Partition, m.Offset, m.State = sh.number, o, state
-		sh.found, sh.weight = append(sh.found, m), sh.weight+min(m.Bytes, bodyShownMax)
-		return true
-	})
-	if !full {
-		sh.at = max(sh.at, h.Next())
-	}
+	all := scanner{survey: s, matcher: newMatcher(&Query{Max: w.Max, Settled: w.Settled}, false)}
+	defer all.coder.Close()
+	page := &window{number: sh.number, stream: sh.stream, next: sh.at, end: sh.end, bytesMax: math.MaxInt,
+		matchBytesMax: browseBytesMax, size: (*Message).bodySize}
+	err := all.scan(ctx, page)
+	sh.at, sh.found = page.next, page.matches
 	return err
 }
 

@@ -1,12 +1,14 @@
 package monitor
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/record"
 	"trine/internal/front"
 	"trine/internal/front/auth"
 	"trine/internal/front/fronttest"
@@ -114,6 +116,66 @@ func TestAQueueIsBrowsedWithoutTaking(t *testing.T) {
 	i, err := front.Await(t.Context(), func(done func(core.QueueInfo, error)) { s.Queue().Inspect(q.ID, done) })
 	if err != nil || i.Ready != 3 || i.Lent != 2 {
 		t.Errorf("afterwards %d wait and %d are unacked, %v", i.Ready, i.Lent, err)
+	}
+}
+
+func TestBrowseLabelsAQueueWithMoreRangesThanOneQueryReturns(t *testing.T) {
+	const messages = 2*rangesMost + 200
+	s := newShop(t)
+	q := s.define("amqp/q/%2F/q", &core.QueueSettings{TTLMs: -1, DeliveryLimit: -1})
+	appendBatch(t, s.Log(), q.ID, record.None, make([]core.Record, messages))
+	s.Queue().Attach(core.Attach{Stream: q.ID, Consumer: 1, Messages: messages}, hands{}, func(error) {})
+	s.Idle()
+	var odd []core.Verdict
+	for o := core.Offset(1); o < messages; o += 2 {
+		odd = append(odd, core.Verdict{From: o, To: o, Outcome: core.Accept})
+	}
+	s.Queue().Settle([]core.Settle{{Stream: q.ID, Consumer: 1, Verdicts: odd}})
+	s.Idle()
+	o, w := s.object("amqp", "/", "q"), Want{Partition: -1, Max: browseMax, Settled: true}
+	for next := core.Offset(0); next < messages; {
+		page, err := s.survey.Browse(t.Context(), o, w)
+		if err != nil || len(page.Items) == 0 {
+			t.Fatalf("no messages from offset %d: %v", next, err)
+		}
+		for _, m := range page.Items {
+			if want := []string{unacked, settled}[next%2]; m.Offset != next || m.State != want {
+				t.Fatalf("got offset %d in state %s, want offset %d in state %s", m.Offset, m.State, next, want)
+			}
+			next++
+		}
+		w.From = page.Next
+	}
+}
+
+// busyQueue is a broker that calls publish after it has determined a queue's state, before it returns that state.
+type busyQueue struct {
+	front.Core
+	publish func()
+}
+
+type busyLog struct {
+	front.Log
+	publish func()
+}
+
+func (b busyQueue) Log() front.Log { return busyLog{b.Core.Log(), b.publish} }
+
+func (l busyLog) Survey(a core.SurveyAsk, done func(core.Survey, error)) {
+	state, err := front.Await(context.Background(), func(done func(core.Survey, error)) { l.Log.Survey(a, done) })
+	l.publish()
+	done(state, err)
+}
+
+func TestBrowseDoesNotLabelNewMessagesAsSettled(t *testing.T) {
+	s := newShop(t)
+	q := s.define("amqp/q/%2F/q", &core.QueueSettings{TTLMs: -1, DeliveryLimit: -1})
+	s.publish(q, core.Record{Stamp: 1, Value: []byte("old")})
+	s.survey = New(busyQueue{s.Broker, func() { s.publish(q, core.Record{Stamp: 2, Value: []byte("new")}) }}, nil, nil, nil)
+	defer s.survey.Close()
+	o := &Object{Protocol: "amqp", VHost: "/", Name: "q"}
+	if got, want := s.browse(o, Want{Partition: -1, Max: 9, Settled: true}), "0:0=old/waiting next 1"; got != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }
 

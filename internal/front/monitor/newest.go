@@ -26,15 +26,12 @@ func (s *Survey) newestOfTopic(ctx context.Context, sh *shelf, w Want) (core.Off
 
 // lastOffsets returns the offsets of the last n readable messages in a window, in ascending order.
 func (s *Survey) lastOffsets(ctx context.Context, window *shelf, n int) (offsets []core.Offset, err error) {
-	for before := core.Offset(-1); before < window.at && window.at < window.end; {
-		before, window.found, window.weight = window.at, window.found[:0], 0
+	for window.at < window.end {
 		if err := s.look(ctx, window, Want{Max: n}); err != nil {
 			return nil, err
 		}
 		for i := range window.found {
-			if at := window.found[i].Offset; at < window.end {
-				offsets = append(offsets, at)
-			}
+			offsets = append(offsets, window.found[i].Offset)
 		}
 		offsets = offsets[max(0, len(offsets)-n):]
 	}

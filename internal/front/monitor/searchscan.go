@@ -29,10 +29,14 @@ type scanner struct {
 
 // window is one pass over a range of offsets, in ascending order.
 type window struct {
-	partition   *searchPartition
-	next, end   core.Offset
-	bytesMax    int  // the pass stops after the batch that reaches this
-	keepLast    bool // when there are too many matches, drop the earliest instead of stopping
+	number        int // of the partition
+	stream        *core.Stream
+	next, end     core.Offset
+	bytesMax      int // the pass stops after the batch that reaches this
+	size          func(*Message) int
+	matchBytesMax int  // limits the sum of the matches' sizes
+	keepLast      bool // when there are too many matches, drop the earliest instead of stopping
+
 	stopped     bool
 	dropped     bool
 	bytes       int
@@ -44,7 +48,8 @@ type window struct {
 
 // forward searches the beginning of a partition's range.
 func (s *scanner) forward(ctx context.Context, p *searchPartition) error {
-	w := &window{partition: p, next: p.From, end: p.To, bytesMax: stepBytes}
+	w := &window{number: p.number, stream: p.stream, next: p.From, end: p.To, bytesMax: stepBytes,
+		matchBytesMax: stepMatchBytes, size: (*Message).size}
 	if err := s.scan(ctx, w); err != nil {
 		return err
 	}
@@ -62,7 +67,8 @@ func (s *scanner) backward(ctx context.Context, p *searchPartition) error {
 		p.Width = core.Offset(s.Max)
 	}
 	from := max(p.From, p.To-p.Width)
-	w := &window{partition: p, next: from, end: p.To, bytesMax: 4 * stepBytes, keepLast: true}
+	w := &window{number: p.number, stream: p.stream, next: from, end: p.To, bytesMax: 4 * stepBytes,
+		matchBytesMax: stepMatchBytes, size: (*Message).size, keepLast: true}
 	if err := s.scan(ctx, w); err != nil {
 		return err
 	}
@@ -88,15 +94,14 @@ func (s *scanner) backward(ctx context.Context, p *searchPartition) error {
 // scan reads a window until it ends or reaches a limit.
 func (s *scanner) scan(ctx context.Context, w *window) error {
 	defer func() { s.scanned += w.bytes }()
-	stream := w.partition.stream
 	for !w.done() {
-		if stream.Queue != nil && (w.states == nil || w.next >= w.states.Known) {
+		if w.stream.Queue != nil && (w.states == nil || w.next >= w.states.Known) {
 			if err := s.fetchStates(ctx, w); err != nil {
 				return err
 			}
 			continue
 		}
-		a, err := s.survey.read(ctx, stream, w.next)
+		a, err := s.survey.read(ctx, w.stream, w.next)
 		switch {
 		case err != nil:
 			return err
@@ -108,6 +113,9 @@ func (s *scanner) scan(ctx context.Context, w *window) error {
 			if err := s.scanBatches(ctx, w, &a); err != nil {
 				return err
 			}
+			if !s.Settled {
+				w.states = nil // fetchStates skips the acknowledged messages that follow
+			}
 		}
 	}
 	return nil
@@ -115,7 +123,7 @@ func (s *scanner) scan(ctx context.Context, w *window) error {
 
 // fetchStates asks a queue's leader for the states of the next messages, and skips those that are acknowledged.
 func (s *scanner) fetchStates(ctx context.Context, w *window) (err error) {
-	if w.states, err = s.survey.inQueue(ctx, w.partition.stream, w.next); err != nil {
+	if w.states, err = s.survey.inQueue(ctx, w.stream, w.next); err != nil {
 		return err
 	}
 	if w.states.Known <= w.next { // a new leader has not applied these messages yet
@@ -182,7 +190,7 @@ func (s *scanner) scanBatch(w *window, h *record.Header, batch []byte) (complete
 		}
 		if state := w.states.state(offset); state != settled || s.Settled {
 			m := shown(r, gathered)
-			m.Partition, m.Offset, m.State = w.partition.number, offset, state
+			m.Partition, m.Offset, m.State = w.number, offset, state
 			w.add(m, s.Max)
 		}
 		return true
@@ -192,21 +200,23 @@ func (s *scanner) scanBatch(w *window, h *record.Header, batch []byte) (complete
 
 // add records a match, and enforces the limits on their number and size.
 func (w *window) add(m Message, limit int) {
-	w.matches, w.matchBytes = append(w.matches, m), w.matchBytes+m.size()
+	w.matches, w.matchBytes = append(w.matches, m), w.matchBytes+w.size(&m)
 	if !w.keepLast {
-		w.stopped = len(w.matches) >= limit || w.matchBytes >= stepMatchBytes
+		w.stopped = len(w.matches) >= limit || w.matchBytes >= w.matchBytesMax
 		return
 	}
-	for len(w.matches) > limit || len(w.matches) > 1 && w.matchBytes > stepMatchBytes {
-		w.matchBytes -= w.matches[0].size()
+	for len(w.matches) > limit || len(w.matches) > 1 && w.matchBytes > w.matchBytesMax {
+		w.matchBytes -= w.size(&w.matches[0])
 		w.matches[0] = Message{}
 		w.matches, w.dropped = w.matches[1:], true
 	}
 }
 
+func (m *Message) bodySize() int { return min(m.Bytes, bodyShownMax) }
+
 // size estimates the bytes that a message adds to a response.
 func (m *Message) size() int {
-	n := recordOverhead + min(m.Bytes, bodyShownMax) + len(m.KeyBase64) + valueSize(m.Headers) + valueSize(m.Properties)
+	n := recordOverhead + m.bodySize() + len(m.KeyBase64) + valueSize(m.Headers) + valueSize(m.Properties)
 	if m.Key != nil {
 		n += len(*m.Key)
 	}
