@@ -26,7 +26,7 @@ func (a *Admin) messages(c *side, v *monitor.Viewer, r *http.Request) (any, erro
 	if err := v.Check(auth.Read, o); err != nil {
 		return nil, err
 	}
-	return c.survey.Browse(r.Context(), o, w)
+	return c.survey.Messages.Browse(r.Context(), c.survey.Target(o), w)
 }
 
 // Named is the queue or topic that a request is about.

@@ -26,5 +26,5 @@ func (a *Admin) searchMessages(c *side, v *monitor.Viewer, r *http.Request) (any
 	if err := v.Check(auth.Read, o); err != nil {
 		return nil, err
 	}
-	return c.survey.Search(r.Context(), o, &request.Query)
+	return c.survey.Messages.Search(r.Context(), c.survey.Target(o), &request.Query)
 }

@@ -39,7 +39,7 @@ func (a *API) Produce(v *monitor.Viewer, w http.ResponseWriter, r *http.Request)
 		return core.Fail("produce", core.Invalid, "sticky must be a non-negative 32-bit integer")
 	}
 	t.Sticky = int(sticky)
-	if err := a.o.Survey.CheckAvailable(t); err != nil { // unlike a basic.nack, this shows that nothing was stored
+	if err := a.o.Survey.Messages.CheckAvailable(t); err != nil { // unlike a basic.nack, this shows that nothing was stored
 		return err
 	}
 	release, err := a.memory.reserve(r.Context(), int(r.ContentLength))
@@ -85,7 +85,7 @@ func (a *API) Seek(v *monitor.Viewer, r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return a.o.Survey.Seek(r.Context(), t, &req)
+	return a.o.Survey.Messages.Seek(r.Context(), t, &req, a.o.Survey.CommittedOffsets)
 }
 
 // Commit stores a consumer group's offsets.
@@ -124,7 +124,7 @@ func (a *API) Fetch(v *monitor.Viewer, w http.ResponseWriter, r *http.Request) e
 	if err != nil {
 		return err
 	}
-	fetcher, err := a.o.Survey.NewFetcher(t, p, &req)
+	fetcher, err := a.o.Survey.Messages.NewFetcher(t, p, &req)
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"io"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 
 	"trine/internal/core"
@@ -36,6 +37,12 @@ func Decode(body io.Reader, v any) error {
 		err = errors.New(strings.TrimPrefix(err.Error(), "json: "))
 	}
 	return &core.Error{Op: "parse request", Kind: core.Invalid, Err: err}
+}
+
+// InvalidParameter returns the error for a request parameter whose value is not acceptable. why follows the value in
+// its text, as in "is not an integer".
+func InvalidParameter(name, value, why string) error {
+	return &core.Error{Op: "parse parameter", Name: name, Kind: core.Invalid, Detail: strconv.Quote(value) + " " + why}
 }
 
 // location names the value in a request that has the wrong type.

@@ -13,7 +13,8 @@ import (
 	"unicode/utf8"
 
 	"trine/internal/core"
-	"trine/internal/front"
+	"trine/internal/front/bulk"
+	"trine/internal/front/httpjson"
 	"trine/internal/front/interop/convert"
 )
 
@@ -70,19 +71,15 @@ func WantOf(q url.Values) (w Want, err error) {
 	w = Want{Partition: -1, From: q.Get("from"), Max: 50, Settled: q.Get("settled") == "1"}
 	if q.Has("partition") {
 		if w.Partition, err = strconv.Atoi(q.Get("partition")); err != nil || w.Partition < 0 {
-			return w, wrong("partition", q.Get("partition"), "is not a partition number")
+			return w, httpjson.InvalidParameter("partition", q.Get("partition"), "is not a partition number")
 		}
 	}
 	if q.Has("max") {
 		if w.Max, err = strconv.Atoi(q.Get("max")); err != nil || w.Max < 1 || w.Max > browseMax {
-			return w, wrong("max", q.Get("max"), "is not an integer between 1 and "+strconv.Itoa(browseMax))
+			return w, httpjson.InvalidParameter("max", q.Get("max"), "is not an integer between 1 and "+strconv.Itoa(browseMax))
 		}
 	}
 	return w, nil
-}
-
-func wrong(field, value, why string) error {
-	return &core.Error{Op: "parse parameter", Name: field, Kind: core.Invalid, Detail: strconv.Quote(value) + " " + why}
 }
 
 // shelf is one partition, and from where to where it is looked through.
@@ -96,12 +93,12 @@ type shelf struct {
 }
 
 // Browse shows messages and takes none: neither queues nor consumers notice.
-func (s *Survey) Browse(ctx context.Context, o *Object, w Want) (*Browsed, error) {
-	shelves, err := s.shelves(ctx, o, w)
+func (br *Browser) Browse(ctx context.Context, t *bulk.Target, w Want) (*Browsed, error) {
+	shelves, err := br.shelves(ctx, t, w)
 	if err != nil {
 		return nil, err
 	}
-	if err := together(shelves, func(sh *shelf) error { return s.look(ctx, sh, w) }); err != nil {
+	if err := together(shelves, func(sh *shelf) error { return br.look(ctx, sh, w) }); err != nil {
 		return nil, err
 	}
 	return pick(shelves, w), nil
@@ -164,14 +161,14 @@ func pick(shelves []*shelf, w Want) *Browsed {
 }
 
 // shelves finds where to begin in each partition that is wanted.
-func (s *Survey) shelves(ctx context.Context, o *Object, w Want) (all []*shelf, err error) {
-	for i, st := range s.Parts(o) {
+func (br *Browser) shelves(ctx context.Context, t *bulk.Target, w Want) (all []*shelf, err error) {
+	for i, st := range t.Streams {
 		if w.Partition < 0 || w.Partition == i {
 			all = append(all, &shelf{number: i, stream: st})
 		}
 	}
 	if len(all) == 0 {
-		return nil, &core.Error{Op: "browse", Name: o.Name, Kind: core.NotExist, Detail: "no such partition"}
+		return nil, &core.Error{Op: "browse", Name: t.Name, Kind: core.NotExist, Detail: "no such partition"}
 	}
 	starts, err := startsOf(w.From, all)
 	if err != nil {
@@ -179,7 +176,7 @@ func (s *Survey) shelves(ctx context.Context, o *Object, w Want) (all []*shelf, 
 	}
 	return all, together(all, func(sh *shelf) error {
 		sh.at = starts[sh.number] // where it cannot be read, the next answer begins there
-		a, err := s.read(ctx, sh.stream, farAway)
+		a, err := br.Bounds(ctx, sh.stream)
 		if err != nil {
 			return err
 		}
@@ -188,12 +185,12 @@ func (s *Survey) shelves(ctx context.Context, o *Object, w Want) (all []*shelf, 
 		case named:
 			sh.at = max(sh.at, at)
 		case w.From == "last" && sh.stream.Queue == nil:
-			sh.at, err = s.newestOfTopic(ctx, sh, w)
+			sh.at, err = br.newestOfTopic(ctx, sh, w)
 		case w.From == "last":
-			sh.at, err = s.last(ctx, sh, w)
+			sh.at, err = br.last(ctx, sh, w)
 		case w.From != "first" && w.From != "":
 			at, _ := timeOf(w.From)
-			sh.at, err = s.since(ctx, sh, at)
+			sh.at, err = br.since(ctx, sh, at)
 		}
 		return err
 	})
@@ -204,13 +201,13 @@ func startsOf(from string, all []*shelf) (map[int]core.Offset, error) {
 	if _, timed := timeOf(from); timed || from == "" || from == "first" || from == "last" {
 		return nil, nil
 	}
-	bad := wrong("from", from, "is not an offset, first, last, or a time such as 2026-01-31T12:00:00Z")
+	bad := httpjson.InvalidParameter("from", from, "is not an offset, first, last, or a time such as 2026-01-31T12:00:00Z")
 	starts := map[int]core.Offset{}
 	for one := range strings.SplitSeq(from, ",") {
 		number, offset, several := strings.Cut(one, ":")
 		if !several {
 			if number, offset = strconv.Itoa(all[0].number), one; len(all) > 1 {
-				return nil, wrong("from", from, "is an offset, which requires a partition")
+				return nil, httpjson.InvalidParameter("from", from, "is an offset, which requires a partition")
 			}
 		}
 		n, err1 := strconv.Atoi(number)
@@ -236,24 +233,22 @@ func timeOf(from string) (core.Stamp, bool) {
 }
 
 // since finds the first message at or after a time.
-func (s *Survey) since(ctx context.Context, sh *shelf, at core.Stamp) (core.Offset, error) {
-	f, err := front.Await(ctx, func(done func(core.Found, error)) {
-		s.core.Log().Find(core.Find{Stream: sh.stream.ID, Kind: core.FindStamp, Stamp: at}, done)
-	})
-	if err != nil || f.Offset < 0 {
+func (br *Browser) since(ctx context.Context, sh *shelf, at core.Stamp) (core.Offset, error) {
+	first, err := br.Find(ctx, core.Find{Stream: sh.stream.ID, Kind: core.FindStamp, Stamp: at})
+	if err != nil || first < 0 {
 		return sh.end, err
 	}
-	return max(sh.at, f.Offset), nil
+	return max(sh.at, first), nil
 }
 
 // last returns the offset at which a queue's last messages begin. Settled ones count only with w.Settled.
-func (s *Survey) last(ctx context.Context, sh *shelf, w Want) (core.Offset, error) {
+func (br *Browser) last(ctx context.Context, sh *shelf, w Want) (core.Offset, error) {
 	for back := core.Offset(w.Max); ; back *= 8 {
 		at := max(sh.at, sh.end-back)
 		if w.Settled || at == sh.at {
 			return at, nil
 		}
-		in, err := s.inQueue(ctx, sh.stream, at)
+		in, err := br.queueState(ctx, sh.stream, at)
 		if err != nil {
 			return at, err
 		}
@@ -271,8 +266,8 @@ func (s *Survey) last(ctx context.Context, sh *shelf, w Want) (core.Offset, erro
 }
 
 // look reads the next page of a partition. It is a search without conditions.
-func (s *Survey) look(ctx context.Context, sh *shelf, w Want) error {
-	all := scanner{survey: s, matcher: newMatcher(&Query{Max: w.Max, Settled: w.Settled}, false)}
+func (br *Browser) look(ctx context.Context, sh *shelf, w Want) error {
+	all := scanner{browser: br, matcher: newMatcher(&Query{Max: w.Max, Settled: w.Settled}, false)}
 	defer all.coder.Close()
 	page := &window{number: sh.number, stream: sh.stream, next: sh.at, end: sh.end, bytesMax: math.MaxInt,
 		matchBytesMax: browseBytesMax, size: (*Message).bodySize}

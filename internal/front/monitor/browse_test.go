@@ -69,7 +69,7 @@ func (s *shop) object(p sharing.Protocol, vhost, name string) *Object {
 // browse gives partition:offset=body and state of each message, and next.
 func (s *shop) browse(o *Object, w Want) string {
 	s.Helper()
-	b, err := s.survey.Browse(s.Context(), o, w)
+	b, err := s.survey.Messages.Browse(s.Context(), s.survey.Target(o), w)
 	if err != nil {
 		return err.Error()
 	}
@@ -120,7 +120,7 @@ func TestAQueueIsBrowsedWithoutTaking(t *testing.T) {
 }
 
 func TestBrowseLabelsAQueueWithMoreRangesThanOneQueryReturns(t *testing.T) {
-	const messages = 2*rangesMost + 200
+	const messages = 2*rangesMax + 200
 	s := newShop(t)
 	q := s.define("amqp/q/%2F/q", &core.QueueSettings{TTLMs: -1, DeliveryLimit: -1})
 	appendBatch(t, s.Log(), q.ID, record.None, make([]core.Record, messages))
@@ -134,7 +134,7 @@ func TestBrowseLabelsAQueueWithMoreRangesThanOneQueryReturns(t *testing.T) {
 	s.Idle()
 	o, w := s.object("amqp", "/", "q"), Want{Partition: -1, Max: browseMax, Settled: true}
 	for next := core.Offset(0); next < messages; {
-		page, err := s.survey.Browse(t.Context(), o, w)
+		page, err := s.survey.Messages.Browse(t.Context(), s.survey.Target(o), w)
 		if err != nil || len(page.Items) == 0 {
 			t.Fatalf("no messages from offset %d: %v", next, err)
 		}
@@ -223,12 +223,12 @@ func TestATopicIsBrowsedAsFarAsItsPartitionsAnswer(t *testing.T) {
 		return nil
 	})
 	o := s.object("kafka", "", "clicks")
-	got, err := s.survey.Browse(t.Context(), o, Want{Partition: -1, Max: 9})
+	got, err := s.survey.Messages.Browse(t.Context(), s.survey.Target(o), Want{Partition: -1, Max: 9})
 	if err != nil || len(got.Items) != 1 || len(got.Missing) != 1 || got.Missing[0] != 1 || got.Next != "0:1,1:0" {
 		t.Errorf("%+v, %v", got, err)
 	}
 	down[a.Name] = true
-	if _, err := s.survey.Browse(t.Context(), o, Want{Partition: -1, Max: 9}); core.KindOf(err) != core.NoLeader {
+	if _, err := s.survey.Messages.Browse(t.Context(), s.survey.Target(o), Want{Partition: -1, Max: 9}); core.KindOf(err) != core.NoLeader {
 		t.Errorf("nothing can be read: %v", err)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front/httpjson"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/front/timeseries"
 )
@@ -49,15 +50,15 @@ func ParseChartQuery(q url.Values) (ChartQuery, error) {
 	c := ChartQuery{Of: q.Get("of"), Protocol: sharing.Protocol(q.Get("protocol")), VHost: q.Get("vhost"), Name: q.Get("name"),
 		Range: cmp.Or(q.Get("range"), "10m")}
 	if chartFields[c.Of] == nil {
-		return c, wrong("of", c.Of, "is not cluster, object, group, exchange or node")
+		return c, httpjson.InvalidParameter("of", c.Of, "is not cluster, object, group, exchange or node")
 	}
 	if _, known := chartRanges[c.Range]; !known {
-		return c, wrong("range", c.Range, "is not 10m, 1h, 6h or 24h")
+		return c, httpjson.InvalidParameter("range", c.Range, "is not 10m, 1h, 6h or 24h")
 	}
 	if c.Of == "node" {
 		n, err := strconv.ParseUint(q.Get("node"), 10, 16)
 		if err != nil {
-			return c, wrong("node", q.Get("node"), "is not a node number")
+			return c, httpjson.InvalidParameter("node", q.Get("node"), "is not a node number")
 		}
 		c.Node = core.NodeID(n)
 	}

@@ -119,7 +119,7 @@ func (s *Survey) Describe(ctx context.Context, o *Object, queues Queues) *Detail
 		if len(s.Parts(o)) > 64 || o.Promise.unavailable() {
 			return
 		}
-		b, err := s.Browse(ctx, o, Want{Partition: -1, From: "first", Max: 1})
+		b, err := s.Messages.Browse(ctx, s.Target(o), Want{Partition: -1, From: "first", Max: 1})
 		if err == nil && len(b.Items) > 0 && b.Items[0].At > 0 {
 			old := max(0, time.Now().UnixMilli()-b.Items[0].At)
 			d.OldestMs = &old

@@ -14,7 +14,6 @@ import (
 	"trine/internal/front/ctxtime"
 	"trine/internal/front/httpjson"
 	"trine/internal/front/interop/convert"
-	"trine/internal/front/interop/sharing"
 )
 
 const (
@@ -23,22 +22,9 @@ const (
 	readsAtOnce  = 8
 )
 
-// Locate returns a queue or topic from this node's metadata, or nil. Unlike Get, it does not query other nodes.
-func (s *Survey) Locate(p sharing.Protocol, vhost, name string) *bulk.Target {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	streams := s.partsLocked(&Object{Protocol: p, VHost: vhost, Name: name})
-	if len(streams) == 0 {
-		return nil
-	}
-	o := sharing.ObjectOf(streams[0])
-	return &bulk.Target{Protocol: p, Kind: o.Kind, VHost: vhost, Name: name, Partitions: len(streams), Streams: streams,
-		Internal: o.Internal}
-}
-
 // CheckAvailable returns an error if t is a queue or stream queue that is known to be unavailable.
-func (s *Survey) CheckAvailable(t *bulk.Target) error {
-	if t.Kind != bulk.Queue && t.Kind != bulk.Stream || s.checkReadable(t.Streams[0]) == nil {
+func (br *Browser) CheckAvailable(t *bulk.Target) error {
+	if t.Kind != bulk.Queue && t.Kind != bulk.Stream || br.checkReadable(t.Streams[0]) == nil {
 		return nil
 	}
 	detail := "too many of its replicas are offline"
@@ -48,8 +34,11 @@ func (s *Survey) CheckAvailable(t *bulk.Target) error {
 	return &core.Error{Op: "access queue", Name: t.Name, Kind: core.Unavailable, Detail: detail + "; see trine status"}
 }
 
-// Seek returns the cursors at which a reader of t starts.
-func (s *Survey) Seek(ctx context.Context, t *bulk.Target, req *bulk.Seek) ([]bulk.Cursor, error) {
+// GroupOffsets returns the offsets that a consumer group has committed in the partitions of t.
+type GroupOffsets func(ctx context.Context, t *bulk.Target, group string) (map[core.StreamID]core.Offset, error)
+
+// Seek returns the cursors at which a reader of t starts. It calls offsets if the request names a group.
+func (br *Browser) Seek(ctx context.Context, t *bulk.Target, req *bulk.Seek, offsets GroupOffsets) ([]bulk.Cursor, error) {
 	for _, p := range req.Partitions {
 		if p < 0 || p >= t.Partitions {
 			return nil, core.Fail("seek", core.Invalid, "partition %d does not exist (%q has partitions 0 to %d)",
@@ -59,7 +48,7 @@ func (s *Survey) Seek(ctx context.Context, t *bulk.Target, req *bulk.Seek) ([]bu
 	var committed map[core.StreamID]core.Offset
 	if req.Group != "" {
 		var err error
-		if committed, err = s.committedOffsets(ctx, t, req.Group); err != nil {
+		if committed, err = offsets(ctx, t, req.Group); err != nil {
 			return nil, err
 		}
 	}
@@ -75,7 +64,7 @@ func (s *Survey) Seek(ctx context.Context, t *bulk.Target, req *bulk.Seek) ([]bu
 		if offset, ok := committed[p.stream.ID]; ok {
 			from = bulk.Position{Offset: &offset}
 		}
-		all[p.number], err = s.seekPartition(ctx, p, from, req)
+		all[p.number], err = br.seekPartition(ctx, p, from, req)
 		return err
 	})
 	var cursors []bulk.Cursor
@@ -90,8 +79,8 @@ func (s *Survey) Seek(ctx context.Context, t *bulk.Target, req *bulk.Seek) ([]bu
 	return cursors, nil
 }
 
-func (s *Survey) seekPartition(ctx context.Context, p *shelf, from bulk.Position, req *bulk.Seek) (bulk.Cursor, error) {
-	a, err := s.read(ctx, p.stream, farAway)
+func (br *Browser) seekPartition(ctx context.Context, p *shelf, from bulk.Position, req *bulk.Seek) (bulk.Cursor, error) {
+	a, err := br.Bounds(ctx, p.stream)
 	if err != nil {
 		return bulk.Cursor{}, err
 	}
@@ -106,7 +95,7 @@ func (s *Survey) seekPartition(ctx context.Context, p *shelf, from bulk.Position
 		case pos.FromEnd != nil:
 			return max(p.end-max(*pos.FromEnd, 0), a.Start), nil
 		case pos.Time != nil:
-			return s.since(ctx, p, *pos.Time)
+			return br.since(ctx, p, *pos.Time)
 		}
 		return a.Start, nil
 	}
@@ -129,34 +118,34 @@ func (s *Survey) seekPartition(ctx context.Context, p *shelf, from bulk.Position
 type Fetcher struct {
 	BytesMax int // to read; may be raised before the first call
 
-	survey   *Survey
+	browser  *Browser
 	target   *bulk.Target
 	protocol bulk.Protocol
 	request  *bulk.Fetch
 
 	answers []core.ReadAnswer // for the first cursors
-	queue   *inQueue          // nil unless the target is a queue
+	queue   *QueueState       // nil unless the target is a queue
 	coder   record.Coder
 	batch   *bulk.Batch
 }
 
 // NewFetcher validates a request. The Fetcher advances the request's cursors.
-func (s *Survey) NewFetcher(t *bulk.Target, p bulk.Protocol, req *bulk.Fetch) (*Fetcher, error) {
+func (br *Browser) NewFetcher(t *bulk.Target, p bulk.Protocol, req *bulk.Fetch) (*Fetcher, error) {
 	if n := len(req.Cursors); n == 0 || n > t.Partitions {
 		return nil, core.Fail("fetch", core.Invalid, "expected 1 to %d cursors, got %d", t.Partitions, n)
 	}
 	if req.Max < 1 {
 		return nil, core.Fail("fetch", core.Invalid, "max must be at least 1, got %d", req.Max)
 	}
-	if err := checkCursors(t, req.Cursors); err != nil {
+	if err := CheckCursors(t, req.Cursors); err != nil {
 		return nil, err
 	}
-	return &Fetcher{BytesMax: readBytes, survey: s, target: t, protocol: p, request: req}, nil
+	return &Fetcher{BytesMax: readBytes, browser: br, target: t, protocol: p, request: req}, nil
 }
 
-// checkCursors verifies that the cursors belong to t, which is what the caller is authorized for. It updates their
+// CheckCursors verifies that the cursors belong to t, which is what the caller is authorized for. It updates their
 // partition numbers, because those of a RocketMQ topic shift when a broker gains queues.
-func checkCursors(t *bulk.Target, cursors []bulk.Cursor) error {
+func CheckCursors(t *bulk.Target, cursors []bulk.Cursor) error {
 	numbers := make(map[core.StreamID]int, len(t.Streams))
 	for i, st := range t.Streams {
 		numbers[st.ID] = i
@@ -208,10 +197,10 @@ func (f *Fetcher) ReadReserved(ctx context.Context, reserve func() (func(), erro
 func (f *Fetcher) read(ctx context.Context) (found bool, err error) {
 	if f.target.Kind == bulk.Queue { // skip the acknowledged messages that are still stored
 		c := &f.request.Cursors[0]
-		if f.queue, err = f.survey.inQueue(ctx, f.target.Streams[0], c.Offset); err != nil {
+		if f.queue, err = f.browser.queueState(ctx, f.target.Streams[0], c.Offset); err != nil {
 			return false, err
 		}
-		c.Offset = max(c.Offset, f.queue.first())
+		c.Offset = max(c.Offset, f.queue.First())
 	}
 	return f.readPartitions(ctx), nil
 }
@@ -253,7 +242,7 @@ func (f *Fetcher) readPartitions(ctx context.Context) bool {
 }
 
 func (f *Fetcher) readPartition(ctx context.Context, c *bulk.Cursor, bytesMax int, wait time.Duration) core.ReadAnswer {
-	if err := f.survey.checkReadable(f.target.Streams[c.Partition]); err != nil {
+	if err := f.browser.checkReadable(f.target.Streams[c.Partition]); err != nil {
 		return core.ReadAnswer{Err: err}
 	}
 	read := core.Read{Parts: []core.ReadPart{{Stream: c.Stream, From: c.Offset, BytesMax: bytesMax}}, BytesMax: bytesMax,
@@ -262,7 +251,7 @@ func (f *Fetcher) readPartition(ctx context.Context, c *bulk.Cursor, bytesMax in
 		read.BytesMin, read.Wait = 1, core.Time(wait)
 	}
 	a, err := front.Await(ctx, func(done func(core.ReadAnswer, error)) {
-		f.survey.core.Log().Read(read, func(answers []core.ReadAnswer) { done(answers[0], nil) })
+		f.browser.core.Log().Read(read, func(answers []core.ReadAnswer) { done(answers[0], nil) })
 	})
 	if err != nil {
 		a.Err = core.Fail("read", core.Unavailable, "no response from the partition's leader")
@@ -330,7 +319,7 @@ func (f *Fetcher) encodeRecords(c *bulk.Cursor, h *record.Header, stored []byte,
 	var m bulk.Message
 	var encodeErr error
 	err := f.coder.EachFrom(c.Offset, stored, record.UnpackedMax, func(offset core.Offset, r *core.Record) bool {
-		if offset < c.Offset || f.queue.state(offset) == settled {
+		if offset < c.Offset || f.queue.Settled(offset) {
 			return true
 		}
 		if offset >= end || f.full() {

@@ -9,8 +9,8 @@ import (
 	"trine/internal/front/bulk"
 )
 
-// committedOffsets returns a group's offsets in the partitions of t. It refuses a group that has members.
-func (s *Survey) committedOffsets(ctx context.Context, t *bulk.Target, group string) (map[core.StreamID]core.Offset, error) {
+// CommittedOffsets returns a group's offsets in the partitions of t. It refuses a group that has members.
+func (s *Survey) CommittedOffsets(ctx context.Context, t *bulk.Target, group string) (map[core.StreamID]core.Offset, error) {
 	k, err := s.keeper(t.Protocol)
 	if err != nil {
 		return nil, err
@@ -81,7 +81,7 @@ func (s *Survey) Commit(ctx context.Context, t *bulk.Target, req *bulk.Commit) e
 	if err != nil {
 		return err
 	}
-	if err := checkCursors(t, req.Cursors); err != nil {
+	if err := CheckCursors(t, req.Cursors); err != nil {
 		return err
 	}
 	offsets := map[core.StreamID]*core.Offset{}

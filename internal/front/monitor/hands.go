@@ -11,6 +11,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/auth"
+	"trine/internal/front/httpjson"
 	"trine/internal/front/interop"
 	"trine/internal/front/interop/convert"
 	"trine/internal/front/interop/sharing"
@@ -64,7 +65,7 @@ func (s *Survey) Publish(ctx context.Context, v *Viewer, o *Object, m *Publishin
 		return nil, &core.Error{Op: "publish", Name: o.Name, Kind: core.NotExist}
 	case m.Partition != nil:
 		if at = *m.Partition; at < 0 || at >= len(parts) {
-			return nil, wrong("partition", fmt.Sprint(at), fmt.Sprintf("is out of range (0 to %d)", len(parts)-1))
+			return nil, httpjson.InvalidParameter("partition", fmt.Sprint(at), fmt.Sprintf("is out of range (0 to %d)", len(parts)-1))
 		}
 	case m.Key != nil:
 		at = convert.Partition(m.Key, len(parts))
@@ -136,7 +137,7 @@ func (s *Survey) Purge(ctx context.Context, v *Viewer, o *Object) (int64, error)
 			return 0, &core.Error{Op: "purge", Name: o.Name, Kind: core.Denied,
 				Detail: "a compacted topic without a retention limit cannot be purged"}
 		}
-		before, err := s.read(ctx, st, farAway)
+		before, err := s.Messages.Bounds(ctx, st)
 		if err != nil {
 			return purged, err
 		}

@@ -2,6 +2,7 @@ package monitor
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -9,8 +10,9 @@ import (
 	"strconv"
 
 	"trine/internal/core"
-	"trine/internal/core/forecast"
 	"trine/internal/front"
+	"trine/internal/front/auth"
+	"trine/internal/front/httpjson"
 )
 
 // The states of a queue's messages.
@@ -20,38 +22,42 @@ const (
 	settled = "settled"
 )
 
-// rangesMost is how much of a queue is asked about at a time.
-const rangesMost = 1000
-
-// farAway is above every offset: a read from there says where the stream begins and ends.
-const farAway = core.Offset(1) << 60
-
-// inQueue is what a queue's leader says of its messages from an offset on.
-type inQueue struct {
-	Unsettled []core.OffsetRange `json:"unsettled"` // all below Known
-	Lent      []core.OffsetRange `json:"lent"`      // those of them that consumers have
+// QueueState is what a replica of a queue knows about its messages from some offset on. Nodes of different releases
+// exchange its JSON form.
+type QueueState struct {
+	Unsettled []core.OffsetRange `json:"unsettled,omitempty"` // all below Known
+	Lent      []core.OffsetRange `json:"lent,omitempty"`      // those of them that consumers have
 	Known     core.Offset        `json:"known"`
+
+	Forwards core.Forwards    `json:"forwards,omitzero"`
+	TTLRules []core.TTLRule   `json:"ttl_rules,omitempty"`
+	Pairs    [][2]core.Offset `json:"ranges,omitempty"` // replaces Unsettled in the responses for backups
 }
 
-// first gives the first offset that is not settled, or from where on to ask.
-func (in *inQueue) first() core.Offset {
-	if len(in.Unsettled) > 0 {
-		return in.Unsettled[0].From
+// First returns the first offset that is not known to be settled.
+func (q *QueueState) First() core.Offset {
+	if len(q.Unsettled) > 0 {
+		return q.Unsettled[0].From
 	}
-	return in.Known
+	return q.Known
 }
 
-// state says how a message is; "" where no queue lends it.
-func (in *inQueue) state(o core.Offset) string {
+// Settled reports whether a message is known to be settled. q is nil for a stream that is not a queue.
+func (q *QueueState) Settled(o core.Offset) bool {
+	return q != nil && o < q.Known && !within(q.Unsettled, o)
+}
+
+// state returns the state of a message, or "" if q is nil.
+func (q *QueueState) state(o core.Offset) string {
 	switch {
-	case in == nil:
+	case q == nil:
 		return ""
-	case within(in.Lent, o):
+	case within(q.Lent, o):
 		return unacked
-	case within(in.Unsettled, o):
-		return waiting
+	case q.Settled(o):
+		return settled
 	}
-	return settled
+	return waiting
 }
 
 // within reports whether an offset is in one of some ranges, which are in order.
@@ -65,67 +71,58 @@ func within(rs []core.OffsetRange, o core.Offset) bool {
 	return i < len(rs) && rs[i].From <= o
 }
 
-// inQueue asks a queue's leader.
-func (s *Survey) inQueue(ctx context.Context, st *core.Stream, from core.Offset) (*inQueue, error) {
-	if now := s.core.Streams().Lookup(st.Name); now != nil && now.ID == st.ID {
-		st = now
-	}
-	if st.Leader == s.core.Self().Node {
-		return s.ownQueue(ctx, st.ID, from)
-	}
-	for _, n := range s.core.Cluster().Nodes() {
-		if n.Node != st.Leader || !n.Reachable() {
-			continue
-		}
-		in, err := Decode[inQueue](s.nodes.Ask(ctx, n, http.MethodGet, fmt.Sprintf("%s?of=%s&stream=%d&from=%d", PartPath, ofQueue, st.ID, from)))
-		if err != nil {
-			return nil, core.Fail("inspect queue", core.Unavailable, "%v", err)
-		}
-		return &in, nil
-	}
-	return nil, &core.Error{Op: "inspect queue", Name: st.Name, Kind: core.NoLeader}
+// QueueQuery asks nodes for the QueueState of their replicas, and answers that question on this node.
+type QueueQuery struct {
+	Core      front.Core
+	Nodes     *auth.Nodes
+	Route     string // at which nodes call Answer; it ends with ? or &
+	RangesMax int    // in one QueueState
+	Backup    bool   // Answer uses the format for backups
 }
 
-func (s *Survey) ownQueue(ctx context.Context, id core.StreamID, from core.Offset) (*inQueue, error) {
+// Ask returns the state of a queue on one node, which may be this one.
+func (q *QueueQuery) Ask(ctx context.Context, n core.NodeInfo, id core.StreamID, from core.Offset) (*QueueState, error) {
+	if n.Self {
+		return q.local(ctx, id, from)
+	}
+	body, err := q.Nodes.Ask(ctx, n, http.MethodGet, fmt.Sprintf("%sstream=%d&from=%d", q.Route, id, from))
+	if err != nil {
+		return nil, core.Fail("inspect queue", core.Unavailable, "%v", err)
+	}
+	var state QueueState
+	if err := json.Unmarshal(body, &state); err != nil {
+		return nil, core.Fail("inspect queue", core.Unavailable, "unexpected response from node %d: %v", n.Node, err)
+	}
+	for _, pair := range state.Pairs {
+		state.Unsettled = append(state.Unsettled, core.OffsetRange{From: pair[0], To: pair[1]})
+	}
+	return &state, nil
+}
+
+func (q *QueueQuery) local(ctx context.Context, id core.StreamID, from core.Offset) (*QueueState, error) {
 	v, err := front.Await(ctx, func(done func(core.Survey, error)) {
-		s.core.Log().Survey(core.SurveyAsk{Stream: id, Here: true, From: from, Unsettled: rangesMost}, done)
+		q.Core.Log().Survey(core.SurveyAsk{Stream: id, Here: true, From: from, Unsettled: q.RangesMax}, done)
 	})
-	return &inQueue{v.Unsettled, v.Lent, v.Known}, err
+	return &QueueState{Unsettled: v.Unsettled, Lent: v.Lent, Known: v.Known, Forwards: v.Forwards, TTLRules: v.TTLRules}, err
 }
 
-// tellQueue answers another node.
-func (s *Survey) tellQueue(ctx context.Context, q url.Values) (any, error) {
-	id, err := strconv.ParseUint(q.Get("stream"), 10, 64)
+// Answer returns the response to another node's Ask.
+func (q *QueueQuery) Answer(ctx context.Context, params url.Values) (*QueueState, error) {
+	id, err := strconv.ParseUint(params.Get("stream"), 10, 64)
 	if err != nil {
-		return nil, wrong("stream", q.Get("stream"), "is not a stream ID")
+		return nil, httpjson.InvalidParameter("stream", params.Get("stream"), "is not a stream ID")
 	}
-	from, err := strconv.ParseInt(q.Get("from"), 10, 64)
+	from, err := strconv.ParseInt(params.Get("from"), 10, 64)
 	if err != nil {
-		return nil, wrong("from", q.Get("from"), "is not an integer")
+		return nil, httpjson.InvalidParameter("from", params.Get("from"), "is not an integer")
 	}
-	return s.ownQueue(ctx, core.StreamID(id), core.Offset(from))
-}
-
-// checkReadable returns an error if a read of st would only time out.
-func (s *Survey) checkReadable(st *core.Stream) error {
-	servesHere := st.Leader == s.core.Self().Node && !st.Policy.Raft() // such a leader still serves reads without a majority
-	if !servesHere && forecast.NewOutlook(s.core.Cluster().Nodes()).Service(st) == forecast.Stopped {
-		return &core.Error{Op: "read", Name: st.Name, Kind: core.NoLeader, Detail: "too many replicas are offline"}
+	state, err := q.local(ctx, core.StreamID(id), core.Offset(from))
+	if !q.Backup {
+		return &QueueState{Unsettled: state.Unsettled, Lent: state.Lent, Known: state.Known}, err
 	}
-	return nil
-}
-
-// read reads what a stream has from an offset on, wherever it is led.
-func (s *Survey) read(ctx context.Context, st *core.Stream, from core.Offset) (core.ReadAnswer, error) {
-	if err := s.checkReadable(st); err != nil {
-		return core.ReadAnswer{}, err
+	response := &QueueState{Known: state.Known, Forwards: state.Forwards, TTLRules: state.TTLRules}
+	for _, r := range state.Unsettled {
+		response.Pairs = append(response.Pairs, [2]core.Offset{r.From, r.To})
 	}
-	r := core.Read{Parts: []core.ReadPart{{Stream: st.ID, From: from, BytesMax: readBytes}}, BytesMax: readBytes, Stable: true}
-	a, err := front.Await(ctx, func(done func(core.ReadAnswer, error)) {
-		s.core.Log().Read(r, func(as []core.ReadAnswer) { done(as[0], as[0].Err) })
-	})
-	if core.KindOf(err) == core.OutOfRange {
-		err = nil
-	}
-	return a, err
+	return response, err
 }

@@ -188,37 +188,22 @@ func (r *Reset) places(g *Group, k Keeper) ([]Progress, error) {
 
 // target finds the offset that is meant in a stream, and where that begins.
 func (s *Survey) target(ctx context.Context, r *Reset, id core.StreamID) (to, start core.Offset, err error) {
-	start, err = s.find(ctx, core.Find{Stream: id, Kind: core.FindStart})
+	start, err = s.Messages.Find(ctx, core.Find{Stream: id, Kind: core.FindStart})
 	if err != nil || r.To == "first" {
 		return start, start, err
 	}
-	end, err := s.find(ctx, core.Find{Stream: id, Kind: core.FindEnd})
+	end, err := s.Messages.Find(ctx, core.Find{Stream: id, Kind: core.FindEnd})
 	switch {
 	case err != nil || r.To == "last":
 		return end, start, err
 	case r.To == "offset":
 		return min(max(r.Offset, start), end), start, nil
 	}
-	to, err = s.find(ctx, core.Find{Stream: id, Kind: core.FindStamp, Stamp: core.Stamp(r.Time)})
+	to, err = s.Messages.Find(ctx, core.Find{Stream: id, Kind: core.FindStamp, Stamp: core.Stamp(r.Time)})
 	if to < 0 { // nothing is as young
 		to = end
 	}
 	return to, start, err
-}
-
-func (s *Survey) find(ctx context.Context, f core.Find) (core.Offset, error) {
-	type outcome struct {
-		at  core.Offset
-		err error
-	}
-	told := make(chan outcome, 1)
-	s.core.Log().Find(f, func(found core.Found, err error) { told <- outcome{found.Offset, err} })
-	select {
-	case o := <-told:
-		return o.at, o.err
-	case <-ctx.Done():
-		return 0, ctx.Err()
-	}
 }
 
 // ChangePath is where nodes ask each other to change groups that they coordinate.

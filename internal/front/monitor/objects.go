@@ -12,6 +12,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/forecast"
+	"trine/internal/front/bulk"
 	"trine/internal/front/interop/sharing"
 )
 
@@ -84,6 +85,25 @@ func (s *Survey) Parts(of *Object) []*core.Stream {
 		_, streams = s.lookupShared(of)
 	}
 	return streams
+}
+
+// Locate returns a queue or topic from this node's metadata, or nil. Unlike Get, it does not query other nodes.
+func (s *Survey) Locate(p sharing.Protocol, vhost, name string) *bulk.Target {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	streams := s.partsLocked(&Object{Protocol: p, VHost: vhost, Name: name})
+	if len(streams) == 0 {
+		return nil
+	}
+	o := sharing.ObjectOf(streams[0])
+	return &bulk.Target{Protocol: p, Kind: o.Kind, VHost: vhost, Name: name, Partitions: len(streams), Streams: streams,
+		Internal: o.Internal}
+}
+
+// Target returns an object as Survey.Messages takes it.
+func (s *Survey) Target(o *Object) *bulk.Target {
+	streams := s.Parts(o)
+	return &bulk.Target{Protocol: o.Protocol, Kind: o.Kind, VHost: o.VHost, Name: o.Name, Partitions: len(streams), Streams: streams}
 }
 
 func (s *Survey) partsLocked(of *Object) []*core.Stream {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front/bulk"
 )
 
 // Limits of the work for searches. A request stops at the end of the round in which it reaches one.
@@ -38,7 +39,7 @@ type SearchResult struct {
 // search is the state of one request. It merges the partitions by timestamp: it always scans those that are furthest
 // behind, and returns a match once no other partition can precede it.
 type search struct {
-	survey   *Survey
+	browser  *Browser
 	query    *Query
 	newest   bool
 	parts    []*searchPartition
@@ -58,24 +59,24 @@ type searchPartition struct {
 
 // Search returns the next messages of a queue or topic that match a query, without consuming them. It does a bounded
 // amount of work, so a result may have no items but a cursor. The caller must check the permission to read.
-func (s *Survey) Search(ctx context.Context, o *Object, q *Query) (*SearchResult, error) {
+func (br *Browser) Search(ctx context.Context, t *bulk.Target, q *Query) (*SearchResult, error) {
 	if err := q.validate(); err != nil {
 		return nil, err
 	}
 	select {
-	case s.searches <- struct{}{}:
-		defer func() { <-s.searches }()
+	case br.searches <- struct{}{}:
+		defer func() { <-br.searches }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	case <-time.After(searchQueueTime):
 		return nil, core.Fail("search messages", core.Unavailable, "this node is already running %d searches; retry shortly", searchesMax)
 	}
-	x := &search{survey: s, query: q, newest: q.Order == "newest", result: SearchResult{Items: []Message{}}}
+	x := &search{browser: br, query: q, newest: q.Order == "newest", result: SearchResult{Items: []Message{}}}
 	for i := range x.scanners {
-		x.scanners[i] = scanner{survey: s, matcher: newMatcher(q, o.Protocol == "rocketmq")}
+		x.scanners[i] = scanner{browser: br, matcher: newMatcher(q, t.Protocol == "rocketmq")}
 		defer x.scanners[i].coder.Close()
 	}
-	if err := x.open(ctx, o); err != nil {
+	if err := x.open(ctx, t); err != nil {
 		return nil, err
 	}
 	for began := time.Now(); ctx.Err() == nil && x.scanRound(ctx); {
@@ -90,8 +91,8 @@ func (s *Survey) Search(ctx context.Context, o *Object, q *Query) (*SearchResult
 }
 
 // open determines the range of each partition, from the cursor if there is one.
-func (x *search) open(ctx context.Context, o *Object) error {
-	q, streams := x.query, x.survey.Parts(o)
+func (x *search) open(ctx context.Context, t *bulk.Target) error {
+	q, streams := x.query, t.Streams
 	cursor, err := decodeRanges("cursor", q.Cursor, streams)
 	if err != nil {
 		return err
@@ -107,7 +108,7 @@ func (x *search) open(ctx context.Context, o *Object) error {
 		}
 	}
 	if len(x.parts) == 0 {
-		return &core.Error{Op: "search messages", Name: o.Name, Kind: core.NotExist, Detail: "no such partition"}
+		return &core.Error{Op: "search messages", Name: t.Name, Kind: core.NotExist, Detail: "no such partition"}
 	}
 	if cursor != nil {
 		return nil
@@ -145,7 +146,7 @@ func (x *search) open(ctx context.Context, o *Object) error {
 // locate sets a partition's range to the stored offsets that can match, and returns the bounds of its log.
 func (x *search) locate(ctx context.Context, p *searchPartition, after core.Offset) (core.ReadAnswer, error) {
 	q := x.query
-	bounds, err := x.survey.read(ctx, p.stream, farAway)
+	bounds, err := x.browser.Bounds(ctx, p.stream)
 	if err != nil {
 		return bounds, err
 	}
@@ -155,7 +156,7 @@ func (x *search) locate(ctx context.Context, p *searchPartition, after core.Offs
 	}
 	// Timestamps need not increase with offsets, so Until cannot narrow the range in the same way.
 	if q.Since != nil && from < to {
-		first, err := x.survey.find(ctx, core.Find{Stream: p.Stream, Kind: core.FindStamp, Stamp: *q.Since})
+		first, err := x.browser.Find(ctx, core.Find{Stream: p.Stream, Kind: core.FindStamp, Stamp: *q.Since})
 		if err != nil {
 			return bounds, err
 		}
@@ -164,11 +165,11 @@ func (x *search) locate(ctx context.Context, p *searchPartition, after core.Offs
 		}
 	}
 	if p.stream.Queue != nil && !q.Settled && from < to {
-		states, err := x.survey.inQueue(ctx, p.stream, from)
+		states, err := x.browser.queueState(ctx, p.stream, from)
 		if err != nil {
 			return bounds, err
 		}
-		from = max(from, states.first())
+		from = max(from, states.First())
 	}
 	p.From, p.To = min(from, to), to
 	p.Total = int64(p.To - p.From)

@@ -40,7 +40,7 @@ func appendBatch(tb testing.TB, log front.Log, id core.StreamID, codec record.Co
 func searchAll(tb testing.TB, s *Survey, o *Object, q Query) (all []Message, last *SearchResult) {
 	tb.Helper()
 	for range 10_000 {
-		r, err := s.Search(tb.Context(), o, &q)
+		r, err := s.Messages.Search(tb.Context(), s.Target(o), &q)
 		if err != nil {
 			tb.Fatal(err)
 		}
@@ -128,7 +128,7 @@ func TestSearchBoundsResponsesOfLargeMessages(t *testing.T) {
 	o := s.object("kafka", "", "t")
 	for _, order := range []string{"oldest", "newest"} {
 		q := Query{Order: order, Max: 500}
-		if r, err := s.survey.Search(t.Context(), o, &q); err != nil || len(r.Items) > browseBytesMax/bodyShownMax || r.Cursor == "" {
+		if r, err := s.survey.Messages.Search(t.Context(), s.survey.Target(o), &q); err != nil || len(r.Items) > browseBytesMax/bodyShownMax || r.Cursor == "" {
 			t.Fatalf("%s first: got %d items, %v", order, len(r.Items), err)
 		}
 		got, _ := searchAll(t, s.survey, o, q)
@@ -179,7 +179,7 @@ func TestSearchAfterAnEndReturnsOnlyNewMessages(t *testing.T) {
 	})
 	expect := func(want string) {
 		t.Helper()
-		r, err := s.survey.Search(t.Context(), o, &q)
+		r, err := s.survey.Messages.Search(t.Context(), s.survey.Target(o), &q)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -212,7 +212,7 @@ func TestSearchRefusesInvalidQueriesAndForeignCursors(t *testing.T) {
 		"longer than 1024": {Text: strings.Repeat("x", 1025)}, "no such partition": {Partition: new(1)},
 		"earlier response": {Cursor: "?"}, "cursor refers to": {Cursor: foreign}, "after refers to": {After: foreign},
 	} {
-		if _, err := s.survey.Search(t.Context(), s.object("kafka", "", "t"), &q); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := s.survey.Messages.Search(t.Context(), s.survey.Target(s.object("kafka", "", "t")), &q); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}
@@ -224,14 +224,14 @@ func TestSearchStopsWhenCanceledAndWaitsForAFreeSlot(t *testing.T) {
 	o := s.object("kafka", "", "t")
 	ctx, cancel := context.WithCancel(t.Context())
 	s.Fail(func(string, string) error { cancel(); return nil })
-	if _, err := s.survey.Search(ctx, o, &Query{}); !errors.Is(err, context.Canceled) || len(s.survey.searches) != 0 {
-		t.Errorf("got %v with %d searches running", err, len(s.survey.searches))
+	if _, err := s.survey.Messages.Search(ctx, s.survey.Target(o), &Query{}); !errors.Is(err, context.Canceled) || len(s.survey.Messages.searches) != 0 {
+		t.Errorf("got %v with %d searches running", err, len(s.survey.Messages.searches))
 	}
 	tier.Slow(t)
 	for range searchesMax {
-		s.survey.searches <- struct{}{}
+		s.survey.Messages.searches <- struct{}{}
 	}
-	if _, err := s.survey.Search(t.Context(), o, &Query{}); core.KindOf(err) != core.Unavailable {
+	if _, err := s.survey.Messages.Search(t.Context(), s.survey.Target(o), &Query{}); core.KindOf(err) != core.Unavailable {
 		t.Errorf("got %v while all slots are taken", err)
 	}
 }

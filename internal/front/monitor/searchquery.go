@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"trine/internal/core"
+	"trine/internal/front/httpjson"
 )
 
 // Limits of a Query.
@@ -50,11 +51,11 @@ func (q *Query) validate() error {
 	}
 	switch {
 	case q.Max < 1 || q.Max > browseMax:
-		return wrong("max", strconv.Itoa(q.Max), "is not an integer between 1 and "+strconv.Itoa(browseMax))
+		return httpjson.InvalidParameter("max", strconv.Itoa(q.Max), "is not an integer between 1 and "+strconv.Itoa(browseMax))
 	case q.Order != "" && q.Order != "oldest" && q.Order != "newest":
-		return wrong("order", q.Order, "is not oldest or newest")
+		return httpjson.InvalidParameter("order", q.Order, "is not oldest or newest")
 	case q.FromOffset < 0 || q.FromOffset >= farAway:
-		return wrong("from_offset", strconv.FormatInt(int64(q.FromOffset), 10), "is not a valid offset")
+		return httpjson.InvalidParameter("from_offset", strconv.FormatInt(int64(q.FromOffset), 10), "is not a valid offset")
 	case q.ToOffset != nil && *q.ToOffset < q.FromOffset:
 		return invalidSearch("to_offset must not be less than from_offset")
 	case q.Since != nil && q.Until != nil && *q.Until < *q.Since:

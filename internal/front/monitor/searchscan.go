@@ -21,7 +21,7 @@ const (
 
 // scanner reads partitions and applies a query to their records. It is not safe for concurrent use.
 type scanner struct {
-	survey *Survey
+	browser *Browser
 	matcher
 	coder   record.Coder
 	scanned int // bytes
@@ -43,7 +43,7 @@ type window struct {
 	first, last *core.Stamp // of the records that were seen
 	matches     []Message
 	matchBytes  int
-	states      *inQueue // nil for a topic
+	states      *QueueState // nil for a topic
 }
 
 // forward searches the beginning of a partition's range.
@@ -101,7 +101,7 @@ func (s *scanner) scan(ctx context.Context, w *window) error {
 			}
 			continue
 		}
-		a, err := s.survey.read(ctx, w.stream, w.next)
+		a, err := s.browser.read(ctx, w.stream, w.next)
 		switch {
 		case err != nil:
 			return err
@@ -123,13 +123,13 @@ func (s *scanner) scan(ctx context.Context, w *window) error {
 
 // fetchStates asks a queue's leader for the states of the next messages, and skips those that are acknowledged.
 func (s *scanner) fetchStates(ctx context.Context, w *window) (err error) {
-	if w.states, err = s.survey.inQueue(ctx, w.stream, w.next); err != nil {
+	if w.states, err = s.browser.queueState(ctx, w.stream, w.next); err != nil {
 		return err
 	}
 	if w.states.Known <= w.next { // a new leader has not applied these messages yet
 		_ = ctxtime.Sleep(ctx, 20*time.Millisecond)
 	} else if !s.Settled {
-		w.next = max(w.next, w.states.first())
+		w.next = max(w.next, w.states.First())
 	}
 	return ctx.Err()
 }

@@ -28,17 +28,11 @@ func (s *Survey) storedOffsets(ctx context.Context, o *Object) (all []StoredOffs
 	if err != nil || len(t.Offsets) == 0 {
 		return nil
 	}
-	var bounds [2]core.Offset
-	for i, kind := range []core.FindKind{core.FindStart, core.FindEnd} {
-		found, err := front.Await(ctx, func(done func(core.Found, error)) {
-			s.core.Log().Find(core.Find{Stream: parts[0].ID, Kind: kind}, done)
-		})
-		if err != nil {
-			return nil
-		}
-		bounds[i] = found.Offset
+	start, startErr := s.Messages.Find(ctx, core.Find{Stream: parts[0].ID, Kind: core.FindStart})
+	end, endErr := s.Messages.Find(ctx, core.Find{Stream: parts[0].ID, Kind: core.FindEnd})
+	if startErr != nil || endErr != nil {
+		return nil
 	}
-	start, end := bounds[0], bounds[1]
 	for _, stored := range t.Offsets {
 		one := StoredOffset{Name: stored.Name, Offset: stored.Value}
 		if stored.Value < uint64(end) {

@@ -41,6 +41,8 @@ const (
 
 // Survey answers for the whole cluster. Safe for any goroutine.
 type Survey struct {
+	Messages *Browser
+
 	core         front.Core
 	nodes        *auth.Nodes
 	sources      []Source
@@ -60,7 +62,6 @@ type Survey struct {
 
 	recorder atomic.Pointer[recorder] // nil until Record
 	charts   charts
-	searches chan struct{} // has a token for each running search
 
 	mu        sync.Mutex // guards objects and histories
 	objects   objects
@@ -79,7 +80,7 @@ func New(c front.Core, nodes *auth.Nodes, sources []Source, traffic *counters.Ta
 	s := &Survey{core: c, nodes: nodes, sources: sources, traffic: traffic, histories: map[core.StreamID]*historyCache{}}
 	s.sampler = &sampler{core: c, given: traffic, led: map[core.StreamID]*track{}}
 	s.charts.store, s.charts.answers = timeseries.New(), map[ChartQuery]map[core.NodeID][]timeseries.Average{}
-	s.searches = make(chan struct{}, searchesMax)
+	s.Messages = NewBrowser(c, nodes, PartPath+"?of="+ofQueue+"&")
 	c.Streams().Watch("", func(*core.Stream, bool) { s.changes.Add(1) })
 	s.figures.Ask = s.askFigures
 	s.groups.Ask = s.askGroups
@@ -162,7 +163,7 @@ func (s *Survey) Here(ctx context.Context, q url.Values) (any, error) {
 	case ofTransactions:
 		return s.ownTransactions(ctx)
 	case ofQueue:
-		return s.tellQueue(ctx, q)
+		return s.Messages.Queues.Answer(ctx, q)
 	case ofHistory:
 		return s.ownHistory(&Object{Protocol: sharing.Protocol(q.Get("protocol")), VHost: q.Get("vhost"), Name: q.Get("name")}), nil
 	}

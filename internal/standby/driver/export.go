@@ -135,7 +135,7 @@ func (e *export) next(ctx context.Context, lines []byte) ([]byte, error) {
 	defer cancel()
 	e.cursor.Offset = max(e.cursor.Offset, e.wanted[0].From)
 	request := bulk.Fetch{Cursors: []bulk.Cursor{e.cursor}, Max: bulk.BatchMessages, Attributes: true, Uncommitted: true}
-	fetcher, err := e.survey.NewFetcher(e.target, e.protocol, &request)
+	fetcher, err := e.survey.Messages.NewFetcher(e.target, e.protocol, &request)
 	if err == nil {
 		err = fetcher.Read(ctx)
 	}
