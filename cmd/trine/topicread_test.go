@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"trine/internal/front/monitor"
+	"trine/internal/front/messages"
 )
 
 func TestTopicReadShowsTheNewestReadableMessages(t *testing.T) {
@@ -39,7 +39,7 @@ func TestTopicReadShowsTheNewestReadableMessages(t *testing.T) {
 			}
 			out, err := p.command(append([]string{"topic", "read", "clicks", "--json", "--count", "3"}, args...)...)
 			must(err)
-			var b monitor.Browsed
+			var b messages.Browsed
 			must(json.Unmarshal([]byte(out), &b))
 			got = ""
 			for _, m := range b.Items {

@@ -11,11 +11,12 @@ import (
 	"trine/internal/core"
 	"trine/internal/front/auth"
 	"trine/internal/front/interop/sharing"
+	"trine/internal/front/messages"
 	"trine/internal/front/monitor"
 )
 
 func (a *Admin) messages(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
-	w, err := monitor.WantOf(r.URL.Query())
+	w, err := messages.WantOf(r.URL.Query())
 	if err != nil {
 		return nil, err
 	}

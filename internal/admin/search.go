@@ -4,13 +4,14 @@ import (
 	"net/http"
 
 	"trine/internal/front/auth"
+	"trine/internal/front/messages"
 	"trine/internal/front/monitor"
 )
 
 // SearchRequest is the body of POST /messages/search.
 type SearchRequest struct {
 	Named
-	monitor.Query
+	messages.Query
 }
 
 // searchMessages answers POST /messages/search. It changes nothing, but its cursor can be too long for a URL.

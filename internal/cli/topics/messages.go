@@ -14,6 +14,7 @@ import (
 
 	"trine/internal/admin"
 	"trine/internal/cli/term"
+	"trine/internal/front/messages"
 	"trine/internal/front/monitor"
 )
 
@@ -98,7 +99,7 @@ func (c *commands) read() *cobra.Command {
 			if partition != -1 {
 				q.Set("partition", strconv.Itoa(partition))
 			}
-			var all monitor.Browsed
+			var all messages.Browsed
 			if err := c.Call(http.MethodGet, "messages", q, nil, &all); err != nil {
 				return err
 			}
@@ -116,7 +117,7 @@ func (c *commands) read() *cobra.Command {
 	return cmd
 }
 
-func printMessages(w io.Writer, topic string, all *monitor.Browsed) error {
+func printMessages(w io.Writer, topic string, all *messages.Browsed) error {
 	for _, p := range all.Missing {
 		term.Warn("partition %d is unavailable; its messages are not shown", p)
 	}

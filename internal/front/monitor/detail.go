@@ -11,6 +11,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/interop/sharing"
+	"trine/internal/front/messages"
 )
 
 // Detail is all that is shown of one object.
@@ -119,7 +120,7 @@ func (s *Survey) Describe(ctx context.Context, o *Object, queues Queues) *Detail
 		if len(s.Parts(o)) > 64 || o.Promise.unavailable() {
 			return
 		}
-		b, err := s.Messages.Browse(ctx, s.Target(o), Want{Partition: -1, From: "first", Max: 1})
+		b, err := s.Messages.Browse(ctx, s.Target(o), messages.Want{Partition: -1, From: "first", Max: 1})
 		if err == nil && len(b.Items) > 0 && b.Items[0].At > 0 {
 			old := max(0, time.Now().UnixMilli()-b.Items[0].At)
 			d.OldestMs = &old

@@ -17,10 +17,10 @@
 //   - set only the fields that it knows (nil numbers, zero times and empty strings are omitted from responses);
 //   - be safe for concurrent use, because its groups are also sampled in the background, at most every 5 s.
 //
-// # Search and charts
+// # Messages and charts
 //
-// [Survey.Search] finds messages in bounded steps (search.go). [Survey.Record] keeps a day of samples in package
-// timeseries (recorder.go), and [Survey.Chart] combines those of all nodes (chart.go).
+// Survey.Messages reads the messages of a queue or topic (package messages). [Survey.Record] keeps a day of samples
+// in package timeseries (recorder.go), and [Survey.Chart] combines those of all nodes (chart.go).
 //
 // # Writing a handler
 //

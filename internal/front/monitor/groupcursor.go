@@ -7,6 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/bulk"
+	"trine/internal/front/messages"
 )
 
 // CommittedOffsets returns a group's offsets in the partitions of t. It refuses a group that has members.
@@ -81,7 +82,7 @@ func (s *Survey) Commit(ctx context.Context, t *bulk.Target, req *bulk.Commit) e
 	if err != nil {
 		return err
 	}
-	if err := CheckCursors(t, req.Cursors); err != nil {
+	if err := messages.CheckCursors(t, req.Cursors); err != nil {
 		return err
 	}
 	offsets := map[core.StreamID]*core.Offset{}

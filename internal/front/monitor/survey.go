@@ -11,6 +11,7 @@ import (
 	"trine/internal/front/auth"
 	"trine/internal/front/counters"
 	"trine/internal/front/interop/sharing"
+	"trine/internal/front/messages"
 	"trine/internal/front/timeseries"
 )
 
@@ -41,7 +42,7 @@ const (
 
 // Survey answers for the whole cluster. Safe for any goroutine.
 type Survey struct {
-	Messages *Browser
+	Messages *messages.Browser
 
 	core         front.Core
 	nodes        *auth.Nodes
@@ -80,7 +81,7 @@ func New(c front.Core, nodes *auth.Nodes, sources []Source, traffic *counters.Ta
 	s := &Survey{core: c, nodes: nodes, sources: sources, traffic: traffic, histories: map[core.StreamID]*historyCache{}}
 	s.sampler = &sampler{core: c, given: traffic, led: map[core.StreamID]*track{}}
 	s.charts.store, s.charts.answers = timeseries.New(), map[ChartQuery]map[core.NodeID][]timeseries.Average{}
-	s.Messages = NewBrowser(c, nodes, PartPath+"?of="+ofQueue+"&")
+	s.Messages = messages.NewBrowser(c, nodes, PartPath+"?of="+ofQueue+"&")
 	c.Streams().Watch("", func(*core.Stream, bool) { s.changes.Add(1) })
 	s.figures.Ask = s.askFigures
 	s.groups.Ask = s.askGroups

@@ -1,4 +1,4 @@
-package monitor
+package messages
 
 import (
 	"context"
@@ -10,7 +10,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/front"
-	"trine/internal/front/auth"
+	"trine/internal/front/bulk"
 	"trine/internal/front/fronttest"
 	"trine/internal/front/interop/sharing"
 )
@@ -19,15 +19,13 @@ import (
 type shop struct {
 	*testing.T
 	*fronttest.Broker
-	survey *Survey
+	browser *Browser
 }
 
 func newShop(t *testing.T) *shop {
 	b := fronttest.New()
 	t.Cleanup(b.Close)
-	s := &shop{t, b, New(b, auth.NewNodes(b.Cluster(), nil), nil, nil)}
-	t.Cleanup(s.survey.Close)
-	return s
+	return &shop{t, b, NewBrowser(b, nil, "")}
 }
 
 func (s *shop) define(name string, queue *core.QueueSettings) *core.Stream {
@@ -53,23 +51,23 @@ func (s *shop) publish(st *core.Stream, rs ...core.Record) {
 	}
 }
 
-func (s *shop) object(p sharing.Protocol, vhost, name string) *Object {
-	s.Helper()
-	all, err := s.survey.Objects(s.Context())
-	if err != nil {
-		s.Fatal(err)
-	}
-	i, found := find(all, p, vhost, name)
-	if !found {
-		s.Fatalf("there is no %s", name)
-	}
-	return all[i]
+type appender func(core.Appended, error)
+
+func (a appender) Appended(_ uint64, at core.Appended, err error) { a(at, err) }
+
+// targetOf returns the queue or topic that has the given streams.
+func targetOf(streams []*core.Stream) *bulk.Target {
+	o := sharing.ObjectOf(streams[0])
+	return &bulk.Target{Protocol: o.Protocol, Kind: o.Kind, Name: o.Name, Partitions: len(streams), Streams: streams}
 }
 
+// target returns the queue or topic whose streams begin with prefix.
+func (s *shop) target(prefix string) *bulk.Target { return targetOf(s.Streams().List(prefix)) }
+
 // browse gives partition:offset=body and state of each message, and next.
-func (s *shop) browse(o *Object, w Want) string {
+func (s *shop) browse(o *bulk.Target, w Want) string {
 	s.Helper()
-	b, err := s.survey.Messages.Browse(s.Context(), s.survey.Target(o), w)
+	b, err := s.browser.Browse(s.Context(), o, w)
 	if err != nil {
 		return err.Error()
 	}
@@ -95,7 +93,7 @@ func TestAQueueIsBrowsedWithoutTaking(t *testing.T) {
 	s.Idle()
 	s.Queue().Settle([]core.Settle{{Stream: q.ID, Consumer: 1, Verdicts: []core.Verdict{{From: 1, To: 1, Outcome: core.Accept}}}})
 	s.Idle()
-	o := s.object("amqp", "/", "q")
+	o := s.target("amqp/q/%2F/q")
 	for _, c := range []struct {
 		w    Want
 		want string
@@ -132,9 +130,9 @@ func TestBrowseLabelsAQueueWithMoreRangesThanOneQueryReturns(t *testing.T) {
 	}
 	s.Queue().Settle([]core.Settle{{Stream: q.ID, Consumer: 1, Verdicts: odd}})
 	s.Idle()
-	o, w := s.object("amqp", "/", "q"), Want{Partition: -1, Max: browseMax, Settled: true}
+	o, w := s.target("amqp/q/%2F/q"), Want{Partition: -1, Max: browseMax, Settled: true}
 	for next := core.Offset(0); next < messages; {
-		page, err := s.survey.Messages.Browse(t.Context(), s.survey.Target(o), w)
+		page, err := s.browser.Browse(t.Context(), o, w)
 		if err != nil || len(page.Items) == 0 {
 			t.Fatalf("no messages from offset %d: %v", next, err)
 		}
@@ -171,9 +169,8 @@ func TestBrowseDoesNotLabelNewMessagesAsSettled(t *testing.T) {
 	s := newShop(t)
 	q := s.define("amqp/q/%2F/q", &core.QueueSettings{TTLMs: -1, DeliveryLimit: -1})
 	s.publish(q, core.Record{Stamp: 1, Value: []byte("old")})
-	s.survey = New(busyQueue{s.Broker, func() { s.publish(q, core.Record{Stamp: 2, Value: []byte("new")}) }}, nil, nil, nil)
-	defer s.survey.Close()
-	o := &Object{Protocol: "amqp", VHost: "/", Name: "q"}
+	s.browser = NewBrowser(busyQueue{s.Broker, func() { s.publish(q, core.Record{Stamp: 2, Value: []byte("new")}) }}, nil, "")
+	o := s.target(q.Name)
 	if got, want := s.browse(o, Want{Partition: -1, Max: 9, Settled: true}), "0:0=old/waiting next 1"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
@@ -186,7 +183,7 @@ func TestATopicIsBrowsedByPartitionOffsetAndTime(t *testing.T) {
 		s.publish(a, core.Record{Stamp: core.Stamp(2000 * (i + 1)), Value: fmt.Append(nil, "a", i)})
 		s.publish(b, core.Record{Stamp: core.Stamp(2000*(i+1) + 1000), Value: fmt.Append(nil, "b", i)})
 	}
-	o := s.object("kafka", "", "clicks")
+	o := s.target("kafka/clicks/")
 	for _, c := range []struct {
 		w    Want
 		want string
@@ -222,13 +219,13 @@ func TestATopicIsBrowsedAsFarAsItsPartitionsAnswer(t *testing.T) {
 		}
 		return nil
 	})
-	o := s.object("kafka", "", "clicks")
-	got, err := s.survey.Messages.Browse(t.Context(), s.survey.Target(o), Want{Partition: -1, Max: 9})
+	o := s.target("kafka/clicks/")
+	got, err := s.browser.Browse(t.Context(), o, Want{Partition: -1, Max: 9})
 	if err != nil || len(got.Items) != 1 || len(got.Missing) != 1 || got.Missing[0] != 1 || got.Next != "0:1,1:0" {
 		t.Errorf("%+v, %v", got, err)
 	}
 	down[a.Name] = true
-	if _, err := s.survey.Messages.Browse(t.Context(), s.survey.Target(o), Want{Partition: -1, Max: 9}); core.KindOf(err) != core.NoLeader {
+	if _, err := s.browser.Browse(t.Context(), o, Want{Partition: -1, Max: 9}); core.KindOf(err) != core.NoLeader {
 		t.Errorf("nothing can be read: %v", err)
 	}
 }

@@ -1,4 +1,4 @@
-package monitor
+package messages
 
 import (
 	"bytes"
@@ -12,7 +12,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/front"
-	"trine/internal/front/auth"
+	"trine/internal/front/bulk"
 	"trine/internal/front/fronttest"
 	"trine/tests/tier"
 )
@@ -37,10 +37,10 @@ func appendBatch(tb testing.TB, log front.Log, id core.StreamID, codec record.Co
 }
 
 // searchAll follows the cursor to the end. It returns all matches, and the last result.
-func searchAll(tb testing.TB, s *Survey, o *Object, q Query) (all []Message, last *SearchResult) {
+func searchAll(tb testing.TB, s *Browser, o *bulk.Target, q Query) (all []Message, last *SearchResult) {
 	tb.Helper()
 	for range 10_000 {
-		r, err := s.Messages.Search(tb.Context(), s.Target(o), &q)
+		r, err := s.Search(tb.Context(), o, &q)
 		if err != nil {
 			tb.Fatal(err)
 		}
@@ -76,7 +76,7 @@ func TestSearchReturnsEachMatchOnceInOrder(t *testing.T) {
 			appendBatch(t, s.Log(), st.ID, record.Codec(p%5), batch)
 		}
 	}
-	o := s.object("kafka", "", "orders")
+	o := s.target("kafka/orders/")
 	for name, c := range map[string]struct {
 		query   Query
 		matches func(n int64) bool
@@ -101,7 +101,7 @@ func TestSearchReturnsEachMatchOnceInOrder(t *testing.T) {
 		}
 		for _, order := range []string{"oldest", "newest"} {
 			c.query.Order, c.query.Max = order, 17
-			got, last := searchAll(t, s.survey, o, c.query)
+			got, last := searchAll(t, s.browser, o, c.query)
 			if !slices.Equal(timestamps(got), want) || last.Scanned != last.Total {
 				t.Errorf("%s, %s first: got %v, want %v; scanned %d of %d", name, order, timestamps(got), want, last.Scanned, last.Total)
 			}
@@ -113,7 +113,7 @@ func TestSearchReturnsEachMatchOnceInOrder(t *testing.T) {
 func TestSearchFindsTimestampsThatAreOutOfOrder(t *testing.T) {
 	s := newShop(t)
 	s.publish(s.define("kafka/t/0", nil), core.Record{Stamp: 900}, core.Record{Stamp: 5}, core.Record{Stamp: 20})
-	got, _ := searchAll(t, s.survey, s.object("kafka", "", "t"), Query{Since: new(core.Stamp(10)), Until: new(core.Stamp(30))})
+	got, _ := searchAll(t, s.browser, s.target("kafka/t/"), Query{Since: new(core.Stamp(10)), Until: new(core.Stamp(30))})
 	if !slices.Equal(timestamps(got), []int64{20}) {
 		t.Errorf("got %v", timestamps(got))
 	}
@@ -125,13 +125,13 @@ func TestSearchBoundsResponsesOfLargeMessages(t *testing.T) {
 	for i := range 100 {
 		appendBatch(t, s.Log(), st.ID, record.LZ4, []core.Record{{Stamp: core.Stamp(i), Value: body}})
 	}
-	o := s.object("kafka", "", "t")
+	o := s.target("kafka/t/")
 	for _, order := range []string{"oldest", "newest"} {
 		q := Query{Order: order, Max: 500}
-		if r, err := s.survey.Messages.Search(t.Context(), s.survey.Target(o), &q); err != nil || len(r.Items) > browseBytesMax/bodyShownMax || r.Cursor == "" {
+		if r, err := s.browser.Search(t.Context(), o, &q); err != nil || len(r.Items) > browseBytesMax/bodyShownMax || r.Cursor == "" {
 			t.Fatalf("%s first: got %d items, %v", order, len(r.Items), err)
 		}
-		got, _ := searchAll(t, s.survey, o, q)
+		got, _ := searchAll(t, s.browser, o, q)
 		if times := timestamps(got); len(slices.Compact(times)) != 100 || len(got) != 100 {
 			t.Errorf("%s first: got %v", order, times)
 		}
@@ -152,7 +152,7 @@ func TestSearchLeavesAQueueUnchanged(t *testing.T) {
 		"0 unacked 2 waiting 3 waiting ":           {Text: "x", Max: 1},
 		"3 waiting 2 waiting 1 settled 0 unacked ": {Order: "newest", Settled: true},
 	} {
-		found, _ := searchAll(t, s.survey, s.object("amqp", "/", "q"), query)
+		found, _ := searchAll(t, s.browser, s.target("amqp/q/%2F/q"), query)
 		got := ""
 		for _, m := range found {
 			got += fmt.Sprintf("%d %s ", m.Offset, m.State)
@@ -170,7 +170,7 @@ func TestSearchLeavesAQueueUnchanged(t *testing.T) {
 func TestSearchAfterAnEndReturnsOnlyNewMessages(t *testing.T) {
 	s := newShop(t)
 	a, b := s.define("kafka/t/0", nil), s.define("kafka/t/1", nil)
-	o, q, down := s.object("kafka", "", "t"), Query{Order: "newest"}, false
+	o, q, down := s.target("kafka/t/"), Query{Order: "newest"}, false
 	s.Fail(func(verb, name string) error {
 		if verb == "read" && down && name == b.Name {
 			return &core.Error{Op: verb, Name: name, Kind: core.NoLeader}
@@ -179,7 +179,7 @@ func TestSearchAfterAnEndReturnsOnlyNewMessages(t *testing.T) {
 	})
 	expect := func(want string) {
 		t.Helper()
-		r, err := s.survey.Messages.Search(t.Context(), s.survey.Target(o), &q)
+		r, err := s.browser.Search(t.Context(), o, &q)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -212,7 +212,7 @@ func TestSearchRefusesInvalidQueriesAndForeignCursors(t *testing.T) {
 		"longer than 1024": {Text: strings.Repeat("x", 1025)}, "no such partition": {Partition: new(1)},
 		"earlier response": {Cursor: "?"}, "cursor refers to": {Cursor: foreign}, "after refers to": {After: foreign},
 	} {
-		if _, err := s.survey.Messages.Search(t.Context(), s.survey.Target(s.object("kafka", "", "t")), &q); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := s.browser.Search(t.Context(), s.target("kafka/t/"), &q); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}
@@ -221,17 +221,17 @@ func TestSearchRefusesInvalidQueriesAndForeignCursors(t *testing.T) {
 func TestSearchStopsWhenCanceledAndWaitsForAFreeSlot(t *testing.T) {
 	s := newShop(t)
 	s.publish(s.define("kafka/t/0", nil), core.Record{Stamp: 1})
-	o := s.object("kafka", "", "t")
+	o := s.target("kafka/t/")
 	ctx, cancel := context.WithCancel(t.Context())
 	s.Fail(func(string, string) error { cancel(); return nil })
-	if _, err := s.survey.Messages.Search(ctx, s.survey.Target(o), &Query{}); !errors.Is(err, context.Canceled) || len(s.survey.Messages.searches) != 0 {
-		t.Errorf("got %v with %d searches running", err, len(s.survey.Messages.searches))
+	if _, err := s.browser.Search(ctx, o, &Query{}); !errors.Is(err, context.Canceled) || len(s.browser.searches) != 0 {
+		t.Errorf("got %v with %d searches running", err, len(s.browser.searches))
 	}
 	tier.Slow(t)
 	for range searchesMax {
-		s.survey.Messages.searches <- struct{}{}
+		s.browser.searches <- struct{}{}
 	}
-	if _, err := s.survey.Messages.Search(t.Context(), s.survey.Target(o), &Query{}); core.KindOf(err) != core.Unavailable {
+	if _, err := s.browser.Search(t.Context(), o, &Query{}); core.KindOf(err) != core.Unavailable {
 		t.Errorf("got %v while all slots are taken", err)
 	}
 }
@@ -254,8 +254,7 @@ func BenchmarkSearchMillion(b *testing.B) {
 		b.Run(codec.String(), func(b *testing.B) {
 			broker := fronttest.New()
 			defer broker.Close()
-			survey := New(broker, auth.NewNodes(broker.Cluster(), nil), nil, nil)
-			defer survey.Close()
+			browser := NewBrowser(broker, nil, "")
 			for p := range 6 {
 				broker.Streams().Define(core.Definition{Name: fmt.Sprint("kafka/t/", p), Policy: core.Single(core.FlushLazy)}, func(*core.Stream, error) {})
 			}
@@ -271,7 +270,7 @@ func BenchmarkSearchMillion(b *testing.B) {
 			for _, order := range []string{"oldest", "newest"} {
 				b.Run(order, func(b *testing.B) {
 					for b.Loop() {
-						if got, _ := searchAll(b, survey, &Object{Protocol: "kafka", Name: "t"}, Query{Text: "a-0500000", Order: order}); len(got) != 1 {
+						if got, _ := searchAll(b, browser, targetOf(streams), Query{Text: "a-0500000", Order: order}); len(got) != 1 {
 							b.Fatalf("got %d matches", len(got))
 						}
 					}

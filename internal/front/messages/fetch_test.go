@@ -1,4 +1,4 @@
-package monitor
+package messages
 
 import (
 	"errors"
@@ -9,7 +9,7 @@ import (
 )
 
 func newTestFetcher(s *shop, st *core.Stream) *Fetcher {
-	f, err := s.survey.Messages.NewFetcher(&bulk.Target{Kind: bulk.Topic, Partitions: 1, Streams: []*core.Stream{st}}, nil,
+	f, err := s.browser.NewFetcher(&bulk.Target{Kind: bulk.Topic, Partitions: 1, Streams: []*core.Stream{st}}, nil,
 		&bulk.Fetch{Cursors: []bulk.Cursor{{Stream: st.ID, End: 1}}, Max: 1, Wait: true})
 	if err != nil {
 		s.Fatal(err)

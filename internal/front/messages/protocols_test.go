@@ -1,0 +1,3 @@
+package messages
+
+import _ "trine/tests/protocols"
