@@ -80,7 +80,7 @@ func (b *writing) run(ctx context.Context) error {
 	if _, err := b.look(ctx); err != nil {
 		return err
 	}
-	if err := b.pass(ctx, messages, reader{}); err != nil {
+	if err := b.pass(ctx, hasMessages, reader{}); err != nil {
 		return err
 	}
 	for try := 1; ; try++ {
@@ -99,7 +99,7 @@ func (b *writing) run(ctx context.Context) error {
 // not told to keep what was settled.
 const lastTries = 3
 
-func messages(t *taken) bool { return !settles(t.Stream.Name) }
+func hasMessages(t *taken) bool { return !settles(t.Stream.Name) }
 
 // last reads what came since the first pass, and gives the documents as they were at the end.
 func (b *writing) last(ctx context.Context) ([]core.Document, error) {
@@ -111,10 +111,10 @@ func (b *writing) last(ctx context.Context) ([]core.Document, error) {
 	if _, err := b.look(ctx); err != nil {
 		return nil, err
 	}
-	if err := b.pass(ctx, messages, reader{}); err != nil {
+	if err := b.pass(ctx, hasMessages, reader{}); err != nil {
 		return nil, err
 	}
-	if err := b.pass(ctx, func(t *taken) bool { return !messages(t) }, reader{final: true}); err != nil {
+	if err := b.pass(ctx, func(t *taken) bool { return !hasMessages(t) }, reader{final: true}); err != nil {
 		return nil, err
 	}
 	if err := b.writeTracking(ctx); err != nil {
@@ -127,7 +127,7 @@ func (b *writing) last(ctx context.Context) ([]core.Document, error) {
 	if err != nil {
 		return nil, err
 	}
-	return documents, b.pass(ctx, messages, reader{final: true, all: true})
+	return documents, b.pass(ctx, hasMessages, reader{final: true, all: true})
 }
 
 // runs are those of the nodes that live.

@@ -28,7 +28,7 @@ func (b *writing) writeDeadLetters(ctx context.Context) error {
 			if err != nil || v.Known <= from {
 				break
 			}
-			if from = v.Known; len(v.GivenUp) == 0 {
+			if from = v.Known; len(v.Forwards.GivenUp) == 0 {
 				continue
 			}
 			block := archive.DeadLetters{Stream: t.Number, Forwards: v.Forwards}

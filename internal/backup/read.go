@@ -2,7 +2,6 @@ package backup
 
 import (
 	"context"
-	"math"
 	"slices"
 	"time"
 
@@ -11,6 +10,7 @@ import (
 	"trine/internal/core/record"
 	"trine/internal/front/ctxtime"
 	"trine/internal/front/interop/convert"
+	"trine/internal/front/messages"
 )
 
 const (
@@ -42,7 +42,7 @@ func (r *reader) read(ctx context.Context, t *taken) error {
 		defer r.remoteReaders.Add(-1)
 	}
 	for end := core.Offset(-1); end < 0 || t.at < end; {
-		a, unsettled, known, err := r.some(ctx, t)
+		a, queue, err := r.some(ctx, t)
 		if err != nil {
 			return t.failed(ctx, err)
 		}
@@ -58,7 +58,7 @@ func (r *reader) read(ctx context.Context, t *taken) error {
 		case t.at < a.Start:
 			t.at = a.Start
 		case len(a.Batches) > 0:
-			if err := r.take(t, &a, unsettled, known); err != nil {
+			if err := r.take(t, &a, queue); err != nil {
 				return err
 			}
 		case r.uncommitted:
@@ -95,12 +95,11 @@ func (s *Server) alive(id core.NodeID) bool {
 
 func (s *Server) leaderless(st *core.Stream) bool { return !s.alive(st.Leader) }
 
-// some reads some batches of a stream. Of a queue it also returns what is not settled below known.
+// some reads some batches of a stream. It also returns the state of a queue whose settled messages are omitted.
 //
 // The leader is asked first. A replica is read once a stream has stayed without a leader for one attempt, or when
 // the backup has no time left to wait.
-func (r *reader) some(ctx context.Context, t *taken) (a core.ReadAnswer, rs []core.OffsetRange, known core.Offset,
-	err error) {
+func (r *reader) some(ctx context.Context, t *taken) (a core.ReadAnswer, queue *messages.QueueState, err error) {
 	for retry := false; ; retry = true {
 		began, st := time.Now(), t.Stream
 		if now := r.s.c.Streams().Lookup(st.Name); now != nil && now.ID == st.ID {
@@ -108,19 +107,19 @@ func (r *reader) some(ctx context.Context, t *taken) (a core.ReadAnswer, rs []co
 		}
 		patient := r.waited.Load() <= int64(waitedMost)
 		replica := retry && !patient || r.s.leaderless(st) && (retry || t.fromReplica || !patient)
-		a, rs, known, err = r.attempt(ctx, t, st, replica)
+		a, queue, err = r.attempt(ctx, t, st, replica)
 		switch {
 		case err == nil && replica && a.Leader != 0 && patient: // a leader was elected meanwhile
 		case err == nil:
 			if t.fromReplica = replica; replica {
 				t.Lacks = "the leader was unavailable; the backup was taken from a follower and may be missing the latest messages"
 			}
-			return a, rs, known, nil
+			return a, queue, nil
 		case core.KindOf(err) == core.NotExist || replica && !patient:
-			return a, rs, known, err
+			return a, queue, err
 		}
 		if ctxtime.Sleep(ctx, retryEvery) != nil {
-			return a, rs, known, context.Cause(ctx)
+			return a, queue, context.Cause(ctx)
 		}
 		r.waited.Add(int64(time.Since(began)))
 	}
@@ -128,34 +127,27 @@ func (r *reader) some(ctx context.Context, t *taken) (a core.ReadAnswer, rs []co
 
 // attempt is one try of some. st is the stream as the catalog has it now.
 func (r *reader) attempt(ctx context.Context, t *taken, st *core.Stream, replica bool) (a core.ReadAnswer,
-	rs []core.OffsetRange, known core.Offset, err error) {
+	queue *messages.QueueState, err error) {
 	if !slices.ContainsFunc(st.Members, func(m core.Member) bool { return r.s.alive(m.Node) }) {
 		if r.s.c.Streams().Lookup(st.Name) == nil {
-			return a, nil, 0, core.Fail("read", core.NotExist, "deleted during the backup")
+			return a, nil, core.Fail("read", core.NotExist, "deleted during the backup")
 		}
-		return a, nil, 0, core.Fail("read", core.NoLeader, "every node with a replica is down")
+		return a, nil, core.Fail("read", core.NoLeader, "every node with a replica is down")
 	}
-	known = math.MaxInt64
 	if st.Queue != nil && !r.all {
-		v, err := r.s.unsettled(ctx, st, t.at)
-		if err != nil {
-			return a, nil, 0, err
+		if queue, err = r.s.unsettled(ctx, st, t.at); err != nil {
+			return a, nil, err
 		}
-		t.TTLRules = v.TTLRules
-		if rs, known = v.Unsettled, v.Known; len(rs) > 0 {
-			t.at = max(t.at, rs[0].From)
-		} else {
-			t.at = max(t.at, known)
-		}
+		t.TTLRules, t.at = queue.TTLRules, max(t.at, queue.First())
 	}
-	needed := func(o core.Offset) bool { return o >= known || within(rs, o) || st.Queue == nil || r.all }
+	needed := func(o core.Offset) bool { return !queue.Settled(o) }
 	a, err = r.readBatches(ctx, t, core.Read{Copy: replica, Stable: !r.uncommitted}, needed)
-	return a, rs, known, err
+	return a, queue, err
 }
 
 // take writes batches down, of a queue only what is not settled. What was rolled back stays out, and so do
 // the marks of transactions: restored messages belong to none.
-func (r *reader) take(t *taken, a *core.ReadAnswer, rs []core.OffsetRange, known core.Offset) error {
+func (r *reader) take(t *taken, a *core.ReadAnswer, queue *messages.QueueState) error {
 	aborted := convert.Aborted(a.Aborted)
 	var some []byte
 	write := func() error {
@@ -173,7 +165,7 @@ func (r *reader) take(t *taken, a *core.ReadAnswer, rs []core.OffsetRange, known
 			t.Lacks = err.Error()
 			break
 		}
-		if h.Next() > known && i > 0 {
+		if queue != nil && h.Next() > queue.Known && i > 0 {
 			break // it is looked at again, with what is known by then
 		}
 		from := t.at
@@ -181,20 +173,12 @@ func (r *reader) take(t *taken, a *core.ReadAnswer, rs []core.OffsetRange, known
 		if omitted := t.omitted.omits(&h); aborted.Pass(&h, b) || omitted {
 			continue
 		}
-		if t.Stream.Queue != nil && !r.all {
-			if b, err = r.coder.Filter(b, record.UnpackedMax, func(o core.Offset, _ *core.Record) bool {
-				return o >= from && (o >= known || within(rs, o))
-			}); err != nil {
-				t.Lacks = err.Error()
-				break
-			}
-			if h, err = record.Parse(b); err != nil || h.Count == 0 {
-				continue
-			}
-		}
-		if positions(t.Stream.Name) && !r.choice.All() {
-			if b, err = r.coder.Filter(b, record.UnpackedMax, func(_ core.Offset, rec *core.Record) bool {
-				return r.choice.takesPosition(t.Stream.Name, rec.Key)
+		if selects := positions(t.Stream.Name) && !r.choice.All(); selects || queue != nil {
+			if b, err = r.coder.Filter(b, record.UnpackedMax, func(o core.Offset, rec *core.Record) bool {
+				if selects {
+					return r.choice.takesPosition(t.Stream.Name, rec.Key)
+				}
+				return o >= from && !queue.Settled(o)
 			}); err != nil {
 				t.Lacks = err.Error()
 				break
@@ -218,18 +202,4 @@ func (r *reader) take(t *taken, a *core.ReadAnswer, rs []core.OffsetRange, known
 		some = append(some, b...)
 	}
 	return write()
-}
-
-// within says whether an offset is in one of some ranges.
-func within(rs []core.OffsetRange, o core.Offset) bool {
-	_, found := slices.BinarySearchFunc(rs, o, func(r core.OffsetRange, o core.Offset) int {
-		switch {
-		case r.To < o:
-			return -1
-		case r.From > o:
-			return 1
-		}
-		return 0
-	})
-	return found
 }

@@ -5,11 +5,9 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -19,6 +17,7 @@ import (
 	"trine/internal/front/auth"
 	"trine/internal/front/httpjson"
 	"trine/internal/front/interop/sharing"
+	"trine/internal/front/messages"
 	"trine/internal/front/monitor"
 	"trine/internal/front/socket"
 )
@@ -52,15 +51,16 @@ type Offsets func(ctx context.Context, p sharing.Protocol, group string, at []mo
 //
 // the console (see transfer.go and inspect.go), and other nodes' Servers:
 //
-//	GET  /api/trine/v1/backup/unsettled?stream=ID&from=OFFSET   Unsettled, of this node's copy
+//	GET  /api/trine/v1/backup/unsettled?stream=ID&from=OFFSET   messages.QueueState, of this node's copy
 //	POST /api/trine/v1/backup/keep                              its disk keeps what is settled, for keepFor
 type Server struct {
-	c     Core
-	o     Options
-	nodes *auth.Nodes
-	mux   *http.ServeMux
-	open  context.Context
-	stop  context.CancelCauseFunc
+	c      Core
+	o      Options
+	nodes  *auth.Nodes
+	queues messages.QueueQuery
+	mux    *http.ServeMux
+	open   context.Context
+	stop   context.CancelCauseFunc
 
 	memory          memory
 	transfers       transfers
@@ -76,6 +76,7 @@ const Path = "/api/trine/v1/backup"
 func New(c Core, o Options) *Server {
 	s := &Server{c: c, o: o, nodes: auth.NewNodes(c.Cluster(), o.Call), mux: http.NewServeMux(),
 		transactionWait: transactionWait, resumed: make(chan struct{})}
+	s.queues = messages.QueueQuery{Core: c, Nodes: s.nodes, Route: Path + "/unsettled?", RangesMax: rangesMost, Backup: true}
 	s.memory.budget = cmp.Or(o.Budget, socket.NewBudget(socket.NodeBytesMax))
 	s.open, s.stop = context.WithCancelCause(context.Background())
 	s.mux.HandleFunc("GET "+Path, s.forAdministrators(s.create))
@@ -219,9 +220,14 @@ func await[T any](ctx context.Context, ask func(done func(T, error))) (T, error)
 }
 
 func awaitFor[T any](ctx context.Context, most time.Duration, ask func(done func(T, error))) (T, error) {
+	return limited(ctx, most, func(ctx context.Context) (T, error) { return front.Await(ctx, ask) })
+}
+
+// limited calls ask with a timeout, which it reports as an unavailable cluster.
+func limited[T any](ctx context.Context, most time.Duration, ask func(context.Context) (T, error)) (T, error) {
 	ctx, cancel := context.WithTimeout(ctx, most)
 	defer cancel()
-	v, err := front.Await(ctx, ask)
+	v, err := ask(ctx)
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = core.Fail("contact cluster", core.Unavailable, "no response within %v", most)
 	}
@@ -249,17 +255,8 @@ func (s *Server) read(ctx context.Context, id core.StreamID, from core.Offset, r
 	return a, err
 }
 
-// Unsettled is what of a queue is not settled, as pairs of first and last offset, and up to where that is all.
-type Unsettled struct {
-	Ranges [][2]core.Offset `json:"ranges"`
-	Known  core.Offset      `json:"known"`
-
-	Forwards core.Forwards  `json:"forwards,omitzero"`
-	TTLRules []core.TTLRule `json:"ttl_rules,omitempty"`
-}
-
 // unsettled asks a node with a copy of a queue, its leader before others.
-func (s *Server) unsettled(ctx context.Context, q *core.Stream, from core.Offset) (core.Survey, error) {
+func (s *Server) unsettled(ctx context.Context, q *core.Stream, from core.Offset) (*messages.QueueState, error) {
 	at := []core.NodeID{q.Leader}
 	for _, m := range q.Members {
 		if m.Node != q.Leader {
@@ -272,52 +269,17 @@ func (s *Server) unsettled(ctx context.Context, q *core.Stream, from core.Offset
 			if n.Node != id || !n.Alive {
 				continue
 			}
-			var v core.Survey
-			if v, err = s.unsettledAt(ctx, n, q.ID, from); err == nil {
-				return v, nil
+			var state *messages.QueueState
+			if state, err = limited(ctx, answerMax, func(ctx context.Context) (*messages.QueueState, error) {
+				return s.queues.Ask(ctx, n, q.ID, from)
+			}); err == nil {
+				return state, nil
 			}
 		}
 	}
-	return core.Survey{}, err
-}
-
-func (s *Server) unsettledAt(ctx context.Context, n core.NodeInfo, id core.StreamID, from core.Offset) (v core.Survey,
-	err error) {
-	if n.Self {
-		return s.survey(ctx, id, from)
-	}
-	b, err := s.nodes.Ask(ctx, n, http.MethodGet, fmt.Sprintf("%s/unsettled?stream=%d&from=%d", Path, id, from))
-	if err != nil {
-		return v, core.Fail("inspect queue", core.Unavailable, "%v", err)
-	}
-	var u Unsettled
-	if err := json.Unmarshal(b, &u); err != nil {
-		return v, core.Fail("inspect queue", core.Unavailable, "unexpected response from node %d: %v", n.Node, err)
-	}
-	v.Known, v.Forwards, v.TTLRules = u.Known, u.Forwards, u.TTLRules
-	for _, r := range u.Ranges {
-		v.Unsettled = append(v.Unsettled, core.OffsetRange{From: r[0], To: r[1]})
-	}
-	return v, nil
-}
-
-func (s *Server) survey(ctx context.Context, id core.StreamID, from core.Offset) (core.Survey, error) {
-	return await(ctx, func(done func(core.Survey, error)) {
-		s.c.Log().Survey(core.SurveyAsk{Stream: id, Here: true, From: from, Unsettled: rangesMost}, done)
-	})
+	return nil, err
 }
 
 func (s *Server) tellUnsettled(r *http.Request) (any, error) {
-	q := r.URL.Query()
-	id, err := strconv.ParseUint(q.Get("stream"), 10, 64)
-	from, err2 := strconv.ParseInt(q.Get("from"), 10, 64)
-	if err := errors.Join(err, err2); err != nil {
-		return nil, err
-	}
-	v, err := s.survey(r.Context(), core.StreamID(id), core.Offset(from))
-	u := Unsettled{Known: v.Known, Forwards: v.Forwards, TTLRules: v.TTLRules}
-	for _, x := range v.Unsettled {
-		u.Ranges = append(u.Ranges, [2]core.Offset{x.From, x.To})
-	}
-	return u, err
+	return s.queues.Answer(r.Context(), r.URL.Query())
 }

@@ -54,7 +54,7 @@ func (r *reader) passOpenTransactions(ctx context.Context, t *taken, end core.Of
 	open := map[int64]core.Offset{} // by producer: the first batch of its transaction
 	t.omitted.starts = map[core.Offset]bool{}
 	for scan := *t; scan.at < end; {
-		a, _, _, err := r.some(ctx, &scan)
+		a, _, err := r.some(ctx, &scan)
 		if err != nil {
 			return err
 		}
