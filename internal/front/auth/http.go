@@ -68,7 +68,7 @@ func Caller(r *http.Request, g logins, c front.Cluster) (Principal, error) {
 	}
 	known := g.Revision()
 	p, err := bySession(r, g)
-	if err != nil && err != ErrNoLogin && synced(r.Context(), c) && g.Revision() != known {
+	if err != nil && err != ErrNoLogin && syncMetadata(r.Context(), c, loginSyncMax) == nil && g.Revision() != known {
 		p, err = bySession(r, g)
 	}
 	return p, err
@@ -105,7 +105,7 @@ func LogIn(r *http.Request, user, password string, g logins, c front.Cluster) (P
 	}
 	i, known := InfoOf(r), g.Revision()
 	err := g.Login(user, password, i)
-	if err != nil && synced(r.Context(), c) && g.Revision() != known {
+	if err != nil && syncMetadata(r.Context(), c, loginSyncMax) == nil && g.Revision() != known {
 		err = g.Login(user, password, i)
 	}
 	if core.KindOf(err) == core.Denied {
@@ -117,16 +117,10 @@ func LogIn(r *http.Request, user, password string, g logins, c front.Cluster) (P
 // loginSyncMax is how long a failed login waits for newer metadata, which may have its user.
 const loginSyncMax = time.Second
 
-// synced waits until this node knows all that was agreed, but for loginSyncMax at most.
-func synced(ctx context.Context, c front.Cluster) bool {
-	ctx, cancel := context.WithTimeout(ctx, loginSyncMax)
+// syncMetadata waits until this node has the latest metadata.
+func syncMetadata(ctx context.Context, c front.Cluster, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	told := make(chan error, 1)
-	c.Sync(func(err error) { told <- err })
-	select {
-	case err := <-told:
-		return core.KindOf(err) == core.OK
-	case <-ctx.Done():
-		return false
-	}
+	_, err := front.Await(ctx, func(done func(struct{}, error)) { c.Sync(func(err error) { done(struct{}{}, err) }) })
+	return err
 }

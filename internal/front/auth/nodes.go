@@ -113,21 +113,9 @@ func (n *Nodes) published(to core.NodeInfo) (string, error) {
 
 // Ask sends a signed request to another node and gives what it answers with success.
 func (n *Nodes) Ask(ctx context.Context, to core.NodeInfo, method, path string) ([]byte, error) {
-	if self := front.SelfIn(n.cluster.Nodes()); slices.Contains(self.Health.Unreachable, to.Node) {
-		return nil, fmt.Errorf("node %d cannot reach node %d", self.Node, to.Node)
-	}
-	ctx, cancel := context.WithTimeout(context.WithValue(ctx, calledKey{}, to), nodeAnswerMax)
+	ctx, cancel := context.WithTimeout(ctx, nodeAnswerMax)
 	defer cancel()
-	r, err := http.NewRequestWithContext(ctx, method, fmt.Sprintf("http://node-%d%s", to.Node, path), nil)
-	if err != nil {
-		return nil, err
-	}
-	secret, err := n.secret(ctx)
-	if err != nil {
-		return nil, err
-	}
-	r.Header.Set(signedHeader, sign(secret, time.Now().Unix(), r))
-	a, err := n.client.Do(r)
+	a, err := n.send(ctx, to, method, path, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -137,6 +125,24 @@ func (n *Nodes) Ask(ctx context.Context, to core.NodeInfo, method, path string) 
 		err = &StatusError{to.Node, a.StatusCode}
 	}
 	return b, err
+}
+
+// send signs a request and sends it to another node.
+func (n *Nodes) send(ctx context.Context, to core.NodeInfo, method, path string, body io.Reader) (*http.Response, error) {
+	if self := front.SelfIn(n.cluster.Nodes()); slices.Contains(self.Health.Unreachable, to.Node) {
+		return nil, fmt.Errorf("node %d cannot reach node %d", self.Node, to.Node)
+	}
+	ctx = context.WithValue(ctx, calledKey{}, to)
+	r, err := http.NewRequestWithContext(ctx, method, fmt.Sprintf("http://node-%d%s", to.Node, path), body)
+	if err != nil {
+		return nil, err
+	}
+	secret, err := n.secret(ctx)
+	if err != nil {
+		return nil, err
+	}
+	r.Header.Set(signedHeader, sign(secret, time.Now().Unix(), r))
+	return n.client.Do(r)
 }
 
 // StatusError is the error of Ask for a response that does not report success.
@@ -172,17 +178,8 @@ func (n *Nodes) drawn(ctx context.Context) ([]byte, error) {
 	if d, ok := n.cluster.Get(secretKey); ok {
 		return d.Value, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, nodeAnswerMax)
-	defer cancel()
-	synced := make(chan error, 1)
-	n.cluster.Sync(func(err error) { synced <- err })
-	select {
-	case err := <-synced:
-		if err != nil {
-			return nil, err
-		}
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	if err := syncMetadata(ctx, n.cluster, nodeAnswerMax); err != nil {
+		return nil, err
 	}
 	if d, ok := n.cluster.Get(secretKey); ok {
 		return d.Value, nil
@@ -200,16 +197,11 @@ func (n *Nodes) secret(ctx context.Context) ([]byte, error) {
 	if _, err := rand.Read(fresh); err != nil {
 		return nil, err
 	}
-	told := make(chan error, 1)
-	n.cluster.Put([]core.Change{{Key: secretKey, Value: fresh, Expect: core.NoRevision}},
-		func(_ core.Revision, err error) { told <- err })
-	select {
-	case err := <-told:
-		if core.KindOf(err) == core.Conflict {
-			return n.drawn(ctx) // by another
-		}
-		return fresh, err
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	_, err := front.Await(ctx, func(done func(core.Revision, error)) {
+		n.cluster.Put([]core.Change{{Key: secretKey, Value: fresh, Expect: core.NoRevision}}, done)
+	})
+	if core.KindOf(err) == core.Conflict {
+		return n.drawn(ctx) // by another
 	}
+	return fresh, err
 }

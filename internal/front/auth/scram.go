@@ -114,9 +114,7 @@ func (g *Gate) keysOf(user, mechanism string) *keys {
 	}
 	k, _ := g.nobody.kept(mechanism)
 	no := **k
-	h := hmac.New(sha256.New, g.secret[:])
-	h.Write([]byte(mechanism + " " + user))
-	sum := h.Sum(nil)
+	sum := mac(sha256.New, g.secret[:], mechanism+" "+user)
 	no.Salt = sum[:saltBytes]
 	if sum[saltBytes]&1 == 0 { // as of those whom protocols' own tools made
 		no.Iterations = iterationsMin

@@ -63,10 +63,6 @@ func (s *Snapshot) IsAdministrator(p Principal) bool {
 	return a != nil && (a.Super || a.administers())
 }
 
-// Admits returns Denied if a principal that logged in earlier has no access now: its user was deleted or disabled, it
-// may not connect from its address, or its token has expired.
-func (s *Snapshot) Admits(p Principal) error { return s.comes(p) }
-
 // scopeAllows reports whether a token's scopes allow a need. t may be nil.
 func scopeAllows(t *oauth.Token, n Need) bool {
 	return t != nil && scopeGrants(t, n, func(p oauth.Permission) bool { return t.Allows(p, n.Resource.Tenant, n.Resource.Name) })

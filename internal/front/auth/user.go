@@ -49,10 +49,7 @@ func (a *account) administers() bool { return a != nil && slices.Contains(a.Tags
 func (a *account) monitors() bool    { return a != nil && slices.Contains(a.Tags, MonitoringTag) }
 
 // Administers reports whether a local user is an administrator. For the caller of a request, use IsAdministrator.
-func (s *Snapshot) Administers(user string) bool {
-	a := s.users[user]
-	return a != nil && (a.Super || a.administers())
-}
+func (s *Snapshot) Administers(user string) bool { return s.IsAdministrator(Principal{User: user}) }
 
 // Keeps says whether who may change users may change this one: administrators are changed by
 // administrators alone, under every protocol.
