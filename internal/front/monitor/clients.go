@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"cmp"
 	"context"
 	"net/url"
 	"strconv"
@@ -50,8 +51,7 @@ func (c *Connected) Clients(context.Context) ([]Client, error) {
 			User: x.User, OAuth: x.OAuth, Software: x.Software, Node: c.Node, TLS: x.TLS, Since: int64(x.Since), Blocked: x.Paused, State: "running",
 			Group: x.Group, VHost: x.VHost, Server: x.Server, Reads: x.Reads, Variant: x.Variant}
 		if x.Unacked >= 0 {
-			unacked := int64(x.Unacked)
-			one.Unacked = &unacked
+			one.Unacked = new(int64(x.Unacked))
 		}
 		if t := rates[x.ID]; t.known {
 			one.In, one.Out = &t.inRate, &t.outRate
@@ -116,9 +116,7 @@ func FindClients(all []Client, v *Viewer, q url.Values) (*Page[*Client], error) 
 		}
 		visible = append(visible, c)
 		if p := q.Get("protocol"); p != "" && p != string(c.Protocol) && p != c.FullProtocol() ||
-			q.Get("user") != "" && q.Get("user") != c.User ||
-			q.Get("group") != "" && q.Get("group") != c.Group ||
-			q.Get("node") != "" && q.Get("node") != strconv.Itoa(int(c.Node)) ||
+			differs(q, "user", c.User) || differs(q, "group", c.Group) || differs(q, "node", strconv.Itoa(int(c.Node))) ||
 			!strings.Contains(strings.ToLower(strings.Join([]string{c.Name, c.Address + " -> " + c.Server, c.User}, "\n")), name) {
 			continue
 		}
@@ -128,11 +126,7 @@ func FindClients(all []Client, v *Viewer, q url.Values) (*Page[*Client], error) 
 	if q.Get("merge") != "" {
 		found, total = MergeConnections(found), len(MergeConnections(visible))
 	}
-	by := q.Get("sort")
-	if by == "" {
-		by = "name"
-	}
-	if err := sortBy(found, by, clientTexts, clientNumbers); err != nil {
+	if err := sortBy(found, cmp.Or(q.Get("sort"), "name"), clientTexts, clientNumbers); err != nil {
 		return nil, err
 	}
 	return Cut(q, found, total)

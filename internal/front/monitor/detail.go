@@ -219,11 +219,7 @@ func (s *Survey) readingOf(ctx context.Context, o *Object) []Reader {
 			if p.Topic != o.Name || p.Lag == nil {
 				continue
 			}
-			lag := *p.Lag
-			if r.Lag != nil {
-				lag += *r.Lag
-			}
-			r.Lag = &lag
+			r.Lag = sumKnown(r.Lag, p.Lag)
 			if p.LagMs != nil && (r.LagMs == nil || *p.LagMs > *r.LagMs) {
 				r.LagMs = p.LagMs
 			}

@@ -11,6 +11,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
+	"trine/internal/front"
 	"trine/internal/front/interop/sharing"
 )
 
@@ -226,26 +227,20 @@ const agePatience = time.Second
 func (s *Survey) storedAt(ctx context.Context, m message) (core.Stamp, bool) {
 	ctx, cancel := context.WithTimeout(ctx, agePatience)
 	defer cancel()
-	told := make(chan core.Stamp, 1)
-	s.core.Log().Read(core.Read{Parts: []core.ReadPart{{Stream: m.stream, From: m.at, BytesMax: 1}}, BytesMax: 1, Copy: true},
-		func(as []core.ReadAnswer) {
-			found := core.Stamp(-1)
-			for _, b := range as[0].Batches {
-				_ = record.Each(b, record.UnpackedMax, func(at core.Offset, r *core.Record) bool { // else it is not known
-					if at >= m.at && found < 0 {
-						found = r.Stamp
-					}
-					return found < 0
-				})
+	read := core.Read{Parts: []core.ReadPart{{Stream: m.stream, From: m.at, BytesMax: 1}}, BytesMax: 1, Copy: true}
+	batches, _ := front.Await(ctx, func(done func([][]byte, error)) { // without batches, the time is not known
+		s.core.Log().Read(read, func(as []core.ReadAnswer) { done(as[0].Batches, nil) })
+	})
+	found := core.Stamp(-1)
+	for _, b := range batches {
+		_ = record.Each(b, record.UnpackedMax, func(at core.Offset, r *core.Record) bool { // likewise
+			if at >= m.at && found < 0 {
+				found = r.Stamp
 			}
-			told <- found
+			return found < 0
 		})
-	select {
-	case at := <-told:
-		return at, at >= 0
-	case <-ctx.Done():
-		return 0, false
 	}
+	return found, found >= 0
 }
 
 // groupNumbers are those by which groups are sorted; false: it is not known.
@@ -270,8 +265,7 @@ func FindGroups(all []Group, v *Viewer, q url.Values) (*Page[*Group], error) {
 			continue
 		}
 		total++
-		if p := q.Get("protocol"); p != "" && p != string(g.Protocol) ||
-			q.Get("state") != "" && !strings.EqualFold(q.Get("state"), g.State) ||
+		if differs(q, "protocol", string(g.Protocol)) || q.Get("state") != "" && !strings.EqualFold(q.Get("state"), g.State) ||
 			differs(q, "type", g.Type) || q.Get("topic") != "" && !slices.Contains(g.Topics, q.Get("topic")) ||
 			!strings.Contains(strings.ToLower(g.Name), strings.ToLower(q.Get("name"))) {
 			continue

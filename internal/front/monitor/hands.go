@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	mathrand "math/rand/v2"
 	"slices"
 	"time"
@@ -96,12 +97,7 @@ func (a appender) Appended(_ uint64, at core.Appended, err error) { a(at, err) }
 // record gives the message as its protocol's clients would have written it.
 func (m *Publishing) record(p sharing.Protocol) core.Record {
 	r := core.Record{Stamp: -1, Key: m.Key, Value: m.Body}
-	names := make([]string, 0, len(m.Headers))
-	for name := range m.Headers {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	for _, name := range names {
+	for _, name := range slices.Sorted(maps.Keys(m.Headers)) {
 		r.Headers = append(r.Headers, core.Header{Key: name, Value: textOf(m.Headers[name])})
 	}
 	if i := interop.Find(p); i != nil && i.Write != nil {

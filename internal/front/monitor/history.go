@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -73,11 +74,7 @@ func total(byNode, reports map[core.NodeID][]Moment, now time.Time) []Moment {
 			complete = min(complete, ms[n-1].At)
 		}
 	}
-	var all [][]Moment
-	for _, ms := range byNode {
-		all = append(all, ms)
-	}
-	return sum(all, func(at int64, _ int) bool { return at <= complete })
+	return sum(slices.Collect(maps.Values(byNode)), func(at int64, _ int) bool { return at <= complete })
 }
 
 // markPartial marks the sums that lack the sample of a node, unless that node is known to have been down then.

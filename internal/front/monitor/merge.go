@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"cmp"
 	"net"
 
 	"trine/internal/core"
@@ -54,12 +55,7 @@ func (c *Client) addConnection(other *Client) {
 	c.In, c.Out, c.Unacked = sumKnown(c.In, other.In), sumKnown(c.Out, other.Out), sumKnown(c.Unacked, other.Unacked)
 	c.Since = min(c.Since, other.Since)
 	c.Blocked = c.Blocked || other.Blocked
-	if c.Software == "" {
-		c.Software = other.Software
-	}
-	if c.Group == "" {
-		c.Group = other.Group
-	}
+	c.Software, c.Group = cmp.Or(c.Software, other.Software), cmp.Or(c.Group, other.Group)
 }
 
 // sumKnown adds two numbers, where nil means unknown.

@@ -1,11 +1,11 @@
 package monitor
 
 import (
-	"fmt"
 	"net/url"
 	"strconv"
 
 	"trine/internal/core"
+	"trine/internal/front/httpjson"
 )
 
 // The sizes of pages.
@@ -39,8 +39,7 @@ func Cut[T any](q url.Values, list []T, total int) (*Page[T], error) {
 		}
 		n, err := strconv.Atoi(q.Get(one.name))
 		if err != nil || n < 1 || n > one.most {
-			return nil, &core.Error{Op: "parse parameter", Name: one.name, Kind: core.Invalid,
-				Detail: fmt.Sprintf("%q is not an integer between 1 and %d", q.Get(one.name), one.most)}
+			return nil, httpjson.InvalidParameter(one.name, q.Get(one.name), "is not an integer between 1 and "+strconv.Itoa(one.most))
 		}
 		*one.to = n
 	}

@@ -62,7 +62,7 @@ func Find(all []*Object, v *Viewer, q url.Values) (*Page[*Object], error) {
 			found = append(found, o)
 		}
 	}
-	if err := order(found, q.Get("sort")); err != nil {
+	if err := sortBy(found, q.Get("sort"), textsOf, fieldsOf); err != nil {
 		return nil, err
 	}
 	return Cut(q, found, total)
@@ -112,9 +112,6 @@ func holds(n float64, op string, than float64) bool {
 	}
 	return n == than
 }
-
-// order sorts objects by a field.
-func order(os []*Object, by string) error { return sortBy(os, by, textsOf, fieldsOf) }
 
 // sortBy sorts by a field, with - before it the greatest first. What is not known comes last.
 func sortBy[T any](os []*T, by string, texts map[string]func(*T) string, numbers map[string]func(*T) (float64, bool)) error {
