@@ -36,17 +36,15 @@ func (c *Choice) Check() error {
 }
 
 // words says what was chosen.
-func (c *Choice) words() (ws []string) {
-	for _, t := range c.Topics {
-		ws = append(ws, "topic "+t)
+func (c *Choice) words() []string {
+	if c.All() {
+		return nil
 	}
-	for _, q := range c.Queues {
-		if c.Host != "" {
-			q += " in virtual host " + c.Host
-		}
-		ws = append(ws, "queue "+q)
-	}
-	return ws
+	return c.selection().Strings()
+}
+
+func (c *Choice) selection() links.Selection {
+	return links.Selection{Topics: c.Topics, Queues: c.Queues, VHost: c.Host}
 }
 
 // thing is what clients know by a name: a topic or a queue. The zero thing is none of theirs.
@@ -157,11 +155,10 @@ func (c *Choice) takes(t thing) bool {
 	if c.All() {
 		return true
 	}
-	selection := links.Selection{Topics: c.Topics, Queues: c.Queues, VHost: c.Host}
 	if t.kind == "queue" {
-		return selection.HasQueue(t.host, t.name)
+		return c.selection().HasQueue(t.host, t.name)
 	}
-	return t.kind == "topic" && selection.HasTopic(string(t.protocol), t.name) && !t.internal()
+	return t.kind == "topic" && c.selection().HasTopic(string(t.protocol), t.name) && !t.internal()
 }
 
 // listed reports whether a name is on the list of any protocol: see idiom.Backup.

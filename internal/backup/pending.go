@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -70,9 +71,7 @@ func (s *Server) applyPending(ctx context.Context, discard bool) (notes []string
 				if note != "" {
 					notes = append(notes, note)
 				}
-				if err == nil {
-					err = failed
-				}
+				err = cmp.Or(err, failed)
 				mu.Unlock()
 			}
 		})

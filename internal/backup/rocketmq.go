@@ -2,6 +2,7 @@ package backup
 
 import (
 	"encoding/json"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -97,30 +98,19 @@ func groupOf(stream string) string {
 // groups gives the broker groups that queues need, on nodes that there are.
 func (d *documents) groups() (cs []core.Change) {
 	policies := map[string]core.Policy{}
-	var names []string
-	add := func(name string, p *core.Policy) {
-		if _, known := policies[name]; !known {
-			names = append(names, name)
-			policies[name] = core.Policy{}
-		}
-		if p != nil {
-			policies[name] = *p
-		}
-	}
-	for _, st := range d.order {
-		if g := groupOf(st.Name); g != "" && st.Definition.Queue == nil {
-			add(g, &st.Policy)
-		}
-	}
 	docs := map[string][]byte{}
 	for _, doc := range d.docs {
 		if name, ok := strings.CutPrefix(doc.Key, groupPrefix); ok {
 			docs[name] = doc.Value
-			add(name, nil)
+			policies[name] = core.Policy{}
 		}
 	}
-	slices.Sort(names)
-	for _, name := range names {
+	for _, st := range d.order {
+		if g := groupOf(st.Name); g != "" && st.Definition.Queue == nil {
+			policies[g] = st.Policy
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(policies)) {
 		old, known := docs[name]
 		if _, there := d.s.c.Cluster().Get(groupPrefix + name); there && !d.wish.All() {
 			continue

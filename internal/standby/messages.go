@@ -53,13 +53,6 @@ func stateField(c *wire.Coder, n wire.Number, s *State) {
 // Greeting returns a request for [Worker.Serve] that only exchanges states. Any node can send it.
 func Greeting(s State) []byte { return wire.Append(nil, (&controlRequest{State: s}).fields) }
 
-// ParseGreeting returns the state in the response to a Greeting.
-func ParseGreeting(response []byte) (State, error) {
-	var r controlResponse
-	err := wire.Decode(response, r.fields)
-	return r.State, err
-}
-
 // pollRequest asks for the changes since the response that had Session and Cursor.
 type pollRequest struct {
 	Session  uint64

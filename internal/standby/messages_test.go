@@ -104,7 +104,7 @@ func TestInvalidOffsetsAreRejected(t *testing.T) {
 
 func TestMalformedStateIsRejected(t *testing.T) {
 	state := []byte("{")
-	if _, err := ParseGreeting(wire.Append(nil, func(c *wire.Coder) { c.Bytes(1, &state) })); err == nil {
+	if err := wire.Decode(wire.Append(nil, func(c *wire.Coder) { c.Bytes(1, &state) }), new(controlResponse).fields); err == nil {
 		t.Error("a response with a truncated state was accepted")
 	}
 }

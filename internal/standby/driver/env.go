@@ -2,6 +2,7 @@ package driver
 
 import (
 	"bytes"
+	"cmp"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -98,9 +99,7 @@ type appendResults struct {
 func (r *appendResults) Appended(_ uint64, _ core.Appended, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.err == nil {
-		r.err = err
-	}
+	r.err = cmp.Or(r.err, err)
 	if r.pending--; r.pending == 0 {
 		r.done(r.err)
 	}

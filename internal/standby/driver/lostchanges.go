@@ -106,11 +106,9 @@ func describeSettings(o interop.Object, value []byte) map[string]any {
 	if s.Compact {
 		settings["compact"] = true
 	}
-	for _, i := range interop.All() {
-		if i.Protocol == o.Protocol && i.Standby.Declaration != nil {
-			i.Standby.Declaration(s.Labels, settings)
-			return settings
-		}
+	if i := interop.Find(o.Protocol); i != nil && i.Standby.Declaration != nil {
+		i.Standby.Declaration(s.Labels, settings)
+		return settings
 	}
 	settings["mode"] = sharing.ModeName(o.Protocol, s.Policy)
 	return settings
