@@ -1,5 +1,10 @@
 package core
 
+import (
+	"cmp"
+	"slices"
+)
+
 // Message is what one node says to another: one of the types in this file, or a Probe.
 // Package link gives each its bytes.
 type Message interface{ message() }
@@ -194,6 +199,12 @@ type AttachAsk struct {
 
 // OffsetRange is the offsets From to To, both included.
 type OffsetRange struct{ From, To Offset }
+
+// InRanges reports whether one of some ascending ranges contains an offset.
+func InRanges(ranges []OffsetRange, o Offset) bool {
+	i, _ := slices.BinarySearchFunc(ranges, o, func(r OffsetRange, o Offset) int { return cmp.Compare(r.To, o) })
+	return i < len(ranges) && ranges[i].From <= o
+}
 
 // Attached answers an AttachAsk.
 type Attached struct {

@@ -2,6 +2,23 @@ package core
 
 import "trine/internal/core/wire"
 
+// Fields encodes or decodes q, on links between clusters and in backups.
+func (q *QueueSettings) Fields(c *wire.Coder) {
+	wire.Int(c, 1, &q.TTLMs)
+	wire.Int(c, 2, &q.LengthMax)
+	wire.Int(c, 3, &q.BytesMax)
+	wire.Int(c, 4, &q.IdleMs)
+	c.Bytes(5, &q.ForwardTo)
+	wire.Int(c, 6, &q.DeliveryLimit)
+	wire.Uint(c, 7, &q.Priorities)
+	c.Flag(8, &q.DropHead)
+	c.Flag(9, &q.SingleActive)
+	c.Flag(10, &q.AutoDelete)
+	c.Flag(11, &q.ForwardRetry)
+	c.Flag(12, &q.ReturnToBack)
+	q.QueueOptions.Field(c, 13)
+}
+
 // Fields encodes or decodes o, in the cluster metadata, on links between clusters and in backups.
 func (o *QueueOptions) Fields(c *wire.Coder) {
 	c.Flag(1, &o.StrictPriorities)
@@ -37,4 +54,16 @@ func (t *TrackedMessage) Fields(c *wire.Coder) {
 func (r *TTLRule) Fields(c *wire.Coder) {
 	wire.Int(c, 1, &r.From)
 	wire.Int(c, 2, &r.Ms)
+}
+
+// Fields encodes or decodes r.
+func (r *OffsetRange) Fields(c *wire.Coder) {
+	wire.Int(c, 1, &r.From)
+	wire.Int(c, 2, &r.To)
+}
+
+// Fields encodes or decodes r.
+func (r *CountedRange) Fields(c *wire.Coder) {
+	r.OffsetRange.Fields(c)
+	wire.Int(c, 3, &r.Count)
 }

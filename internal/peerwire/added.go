@@ -108,9 +108,9 @@ func adoptionFields(a *core.Adoption, c *wire.Coder) {
 	wire.Int(c, 3, &a.RoleRevision)
 	wire.Int(c, 4, &a.State.Known)
 	wire.Int(c, 5, &a.State.Delivered)
-	wire.List(c, 6, &a.State.Unsettled, rangeFields)
-	wire.List(c, 7, &a.State.Returned, countedRangeFields)
-	wire.List(c, 8, &a.State.GivenUp, countedRangeFields)
+	wire.List(c, 6, &a.State.Unsettled, (*core.OffsetRange).Fields)
+	wire.List(c, 7, &a.State.Returned, (*core.CountedRange).Fields)
+	wire.List(c, 8, &a.State.GivenUp, (*core.CountedRange).Fields)
 	wire.List(c, 9, &a.State.Tracked, (*core.TrackedMessage).Fields)
 	wire.List(c, 10, &a.State.Progress, (*core.ForwardProgress).Fields)
 	c.Flag(11, &a.Restore)
@@ -124,16 +124,6 @@ func trackRequestFields(r *core.TrackRequest, c *wire.Coder) {
 	c.Text(12, &r.Name)
 	c.Flag(13, &r.All)
 	c.Flag(14, &r.Acknowledges)
-}
-
-func rangeFields(r *core.OffsetRange, c *wire.Coder) {
-	wire.Int(c, 1, &r.From)
-	wire.Int(c, 2, &r.To)
-}
-
-func countedRangeFields(r *core.CountedRange, c *wire.Coder) {
-	rangeFields(&r.OffsetRange, c)
-	wire.Int(c, 3, &r.Count)
 }
 
 // bodyOf returns what a message carries, nil where that is nothing.

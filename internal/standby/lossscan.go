@@ -42,12 +42,6 @@ func (s *Span) sort() {
 	slices.SortFunc(s.Ranges, func(a, b core.OffsetRange) int { return cmp.Compare(a.From, b.From) })
 }
 
-// covers reports whether one of some ascending ranges contains an offset.
-func covers(ranges []core.OffsetRange, offset core.Offset) bool {
-	i, _ := slices.BinarySearchFunc(ranges, offset, func(r core.OffsetRange, o core.Offset) int { return cmp.Compare(r.To, o) })
-	return i < len(ranges) && ranges[i].From <= offset
-}
-
 // Missing is the lost messages for one queue or topic.
 type Missing struct {
 	Confirmed Span
@@ -155,7 +149,7 @@ func (s *lossScan) visit(h *record.Header, batch []byte, from core.Offset) error
 
 // route adds a record of a stream in which messages wait for other topics.
 func (s *lossScan) route(offset core.Offset, r *core.Record) {
-	if q := s.queue; q != nil && offset < q.Known && !covers(q.Unsettled, offset) || covers(s.loss.Omitted, offset) {
+	if q := s.queue; q != nil && offset < q.Known && !core.InRanges(q.Unsettled, offset) || core.InRanges(s.loss.Omitted, offset) {
 		return
 	}
 	topic, missing := s.inspection.Destination(offset, r)

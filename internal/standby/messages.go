@@ -155,25 +155,9 @@ func (s *sourceStream) fields(c *wire.Coder) {
 	ratio := math.Float32bits(k.DirtyRatio)
 	wire.Uint(c, 17, &ratio)
 	k.DirtyRatio = math.Float32frombits(ratio)
-	wire.Value(c, 18, &s.Queue, queueSettingsFields)
+	wire.Value(c, 18, &s.Queue, (*core.QueueSettings).Fields)
 	wire.List(c, 19, &s.At, func(n *core.NodeID, c *wire.Coder) { wire.Int(c, 1, n) })
 	c.Bytes(20, &s.Labels)
-}
-
-func queueSettingsFields(q *core.QueueSettings, c *wire.Coder) {
-	wire.Int(c, 1, &q.TTLMs)
-	wire.Int(c, 2, &q.LengthMax)
-	wire.Int(c, 3, &q.BytesMax)
-	wire.Int(c, 4, &q.IdleMs)
-	c.Bytes(5, &q.ForwardTo)
-	wire.Int(c, 6, &q.DeliveryLimit)
-	wire.Uint(c, 7, &q.Priorities)
-	c.Flag(8, &q.DropHead)
-	c.Flag(9, &q.SingleActive)
-	c.Flag(10, &q.AutoDelete)
-	c.Flag(11, &q.ForwardRetry)
-	c.Flag(12, &q.ReturnToBack)
-	q.QueueOptions.Field(c, 13)
 }
 
 func documentFields(d *core.Document, c *wire.Coder) {
@@ -234,22 +218,12 @@ func ascending[T any](list []T, end core.Offset, offsets func(T) core.OffsetRang
 func queueStateFields(q *core.QueueState, c *wire.Coder) {
 	wire.Int(c, 1, &q.Known)
 	wire.Int(c, 2, &q.Delivered)
-	wire.List(c, 3, &q.Unsettled, rangeFields)
-	wire.List(c, 4, &q.Returned, countedRangeFields)
-	wire.List(c, 5, &q.GivenUp, countedRangeFields)
+	wire.List(c, 3, &q.Unsettled, (*core.OffsetRange).Fields)
+	wire.List(c, 4, &q.Returned, (*core.CountedRange).Fields)
+	wire.List(c, 5, &q.GivenUp, (*core.CountedRange).Fields)
 	wire.List(c, 6, &q.Tracked, (*core.TrackedMessage).Fields)
 	wire.List(c, 7, &q.Progress, (*core.ForwardProgress).Fields)
 	wire.List(c, 8, &q.TTLRules, (*core.TTLRule).Fields)
-}
-
-func rangeFields(r *core.OffsetRange, c *wire.Coder) {
-	wire.Int(c, 1, &r.From)
-	wire.Int(c, 2, &r.To)
-}
-
-func countedRangeFields(r *core.CountedRange, c *wire.Coder) {
-	rangeFields(&r.OffsetRange, c)
-	wire.Int(c, 3, &r.Count)
 }
 
 type fetchRequest struct {

@@ -51,26 +51,10 @@ func (s *Stream) Fields(c *wire.Coder) {
 	ratio := math.Float32bits(k.DirtyRatio)
 	wire.Uint(c, 16, &ratio)
 	k.DirtyRatio = math.Float32frombits(ratio)
-	wire.Value(c, 17, &s.Queue, queueFields)
+	wire.Value(c, 17, &s.Queue, (*core.QueueSettings).Fields)
 	wire.List(c, 18, &s.At, func(n *core.NodeID, c *wire.Coder) { wire.Int(c, 1, n) })
 	c.Bytes(19, &s.Labels)
 	wire.Int(c, 20, &p.MinZones)
-}
-
-func queueFields(q *core.QueueSettings, c *wire.Coder) {
-	wire.Int(c, 1, &q.TTLMs)
-	wire.Int(c, 2, &q.LengthMax)
-	wire.Int(c, 3, &q.BytesMax)
-	wire.Int(c, 4, &q.IdleMs)
-	c.Bytes(5, &q.ForwardTo)
-	wire.Int(c, 6, &q.DeliveryLimit)
-	wire.Uint(c, 7, &q.Priorities)
-	c.Flag(8, &q.DropHead)
-	c.Flag(9, &q.SingleActive)
-	c.Flag(10, &q.AutoDelete)
-	c.Flag(11, &q.ForwardRetry)
-	c.Flag(12, &q.ReturnToBack)
-	q.QueueOptions.Field(c, 13)
 }
 
 // Batches is records of one stream: whole batches behind each other.
@@ -112,11 +96,7 @@ type DeadLetters struct {
 // Fields encodes or decodes d.
 func (d *DeadLetters) Fields(c *wire.Coder) {
 	wire.Uint(c, 1, &d.Stream)
-	wire.List(c, 2, &d.GivenUp, func(r *core.CountedRange, c *wire.Coder) {
-		wire.Int(c, 1, &r.From)
-		wire.Int(c, 2, &r.To)
-		wire.Int(c, 3, &r.Count)
-	})
+	wire.List(c, 2, &d.GivenUp, (*core.CountedRange).Fields)
 	wire.List(c, 3, &d.Progress, (*core.ForwardProgress).Fields)
 }
 

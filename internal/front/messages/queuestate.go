@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 
 	"trine/internal/core"
@@ -44,7 +43,7 @@ func (q *QueueState) First() core.Offset {
 
 // Settled reports whether a message is known to be settled. q is nil for a stream that is not a queue.
 func (q *QueueState) Settled(o core.Offset) bool {
-	return q != nil && o < q.Known && !within(q.Unsettled, o)
+	return q != nil && o < q.Known && !core.InRanges(q.Unsettled, o)
 }
 
 // state returns the state of a message, or "" if q is nil.
@@ -52,23 +51,12 @@ func (q *QueueState) state(o core.Offset) string {
 	switch {
 	case q == nil:
 		return ""
-	case within(q.Lent, o):
+	case core.InRanges(q.Lent, o):
 		return unacked
 	case q.Settled(o):
 		return settled
 	}
 	return waiting
-}
-
-// within reports whether an offset is in one of some ranges, which are in order.
-func within(rs []core.OffsetRange, o core.Offset) bool {
-	i, _ := slices.BinarySearchFunc(rs, o, func(r core.OffsetRange, o core.Offset) int {
-		if r.To < o {
-			return -1
-		}
-		return 1
-	})
-	return i < len(rs) && rs[i].From <= o
 }
 
 // QueueQuery asks nodes for the QueueState of their replicas, and answers that question on this node.

@@ -21,12 +21,7 @@ type snapshot struct {
 }
 
 func (s *snapshot) ready(e *Entry) bool {
-	return inRanges(s.Unsettled, e.Offset) && !inRanges(s.Delivered, e.Offset)
-}
-
-func inRanges(ranges []core.OffsetRange, offset core.Offset) bool {
-	i, _ := slices.BinarySearchFunc(ranges, offset, func(r core.OffsetRange, o core.Offset) int { return int(r.To - o) })
-	return i < len(ranges) && ranges[i].From <= offset
+	return core.InRanges(s.Unsettled, e.Offset) && !core.InRanges(s.Delivered, e.Offset)
 }
 
 // Browse is like Seek, for a consumer that Subscribe has added to a queue. The consumer reads the messages that are
