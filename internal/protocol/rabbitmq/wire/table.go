@@ -90,7 +90,8 @@ func cutField(b []byte) (name []byte, v Value, rest []byte, ok bool) {
 	if len(b) == 0 || int(b[0]) > len(b)-1 {
 		return nil, v, nil, false
 	}
-	name, b = b[1:1+b[0]], b[1+b[0]:]
+	end := 1 + int(b[0])
+	name, b = b[1:end], b[end:]
 	v, rest, ok = cutValue(b)
 	return name, v, rest, ok
 }

@@ -179,6 +179,17 @@ func TestTablesDeeperThanTheLimitAreRefused(t *testing.T) {
 	}
 }
 
+func TestFieldNameOfMaximumLengthIsRead(t *testing.T) {
+	name := strings.Repeat("n", 255)
+	table := Table(nil).PutString(name, "value").PutBool("next", true)
+	if err := table.Check(); err != nil {
+		t.Fatal(err)
+	}
+	if table.Text(name) != "value" || !table.Bool("next") {
+		t.Errorf("the fields of %q were not found", table)
+	}
+}
+
 func TestAFieldIsFoundAndTakenOut(t *testing.T) {
 	tab := Table(nil).PutString("a", "x").PutInt32("b", -5).PutBool("c", true).PutInt("b", 9)
 	if v, ok := tab.Get("b"); !ok || v.String() != "-5" || v.TypeName() != "signedint" {
