@@ -78,8 +78,8 @@ func drillCommand() *cobra.Command {
 }
 
 func drillRunHelp() string {
-	return "Start a three-node test cluster and inject faults under load. The load uses the standard Go client of\n" +
-		"each protocol, and covers all selected replication modes at once. For each fault, the drill:\n\n" +
+	return "Start a three-node test cluster and inject faults under load. The load uses each protocol over real\n" +
+		"connections, and covers all selected replication modes at once. For each fault, the drill:\n\n" +
 		"  1. Injects the fault into one node.\n" +
 		"  2. Measures the interruption: the longest time during which clients receive no acknowledgment.\n" +
 		"  3. Restores the node and waits until all replicas are in sync.\n" +

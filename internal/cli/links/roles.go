@@ -117,7 +117,8 @@ func (c *commands) rejoin() *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{Use: "rejoin NAME", Short: "Make the former primary the standby after a promotion",
 		Long: "Make the former primary the standby after the other cluster was promoted. Run this command on the\n" +
-			"former primary, whose phase is fenced.\n\n" +
+			"former primary, whose phase is fenced. On a standby that has stopped because its primary was started\n" +
+			"from a disk snapshot, it resumes copying from that primary.\n\n" +
 			"Messages that only this cluster has are set aside, not deleted. Its consumer positions, users and\n" +
 			"topology are replaced by those of the new primary.",
 		Example: "  trine link rejoin dr"}
