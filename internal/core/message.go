@@ -1,10 +1,5 @@
 package core
 
-import (
-	"cmp"
-	"slices"
-)
-
 // Message is what one node says to another: one of the types in this file, or a Probe.
 // Package link gives each its bytes.
 type Message interface{ message() }
@@ -202,8 +197,17 @@ type OffsetRange struct{ From, To Offset }
 
 // InRanges reports whether one of some ascending ranges contains an offset.
 func InRanges(ranges []OffsetRange, o Offset) bool {
-	i, _ := slices.BinarySearchFunc(ranges, o, func(r OffsetRange, o Offset) int { return cmp.Compare(r.To, o) })
-	return i < len(ranges) && ranges[i].From <= o
+	for len(ranges) > 0 {
+		switch i := len(ranges) / 2; {
+		case o < ranges[i].From:
+			ranges = ranges[:i]
+		case o > ranges[i].To:
+			ranges = ranges[i+1:]
+		default:
+			return true
+		}
+	}
+	return false
 }
 
 // Attached answers an AttachAsk.
