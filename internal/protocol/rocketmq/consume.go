@@ -208,6 +208,9 @@ func (c *Conn) queryOffset(core.Now) {
 			}
 		})
 	}
+	if c.updates.prompt { // a commit arrived together with this query
+		c.commit()
+	}
 	c.f.offsets.afterPendingCommits(func() { c.f.offsets.current(answer) })
 }
 
