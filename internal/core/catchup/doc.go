@@ -15,7 +15,7 @@
 // leaves at least half of the disk's time to clients.
 //
 // Releases before 0.5.0 send one piece of whole entries for each request, and no acknowledgments. Both types
-// recognize such a peer by its messages.
+// recognize such a peer by its messages. The receiver then limits the requests in flight itself (receiver.go).
 //
 // Start reading at [Transfer], which decides what a replica keeps and what it fetches.
 package catchup

@@ -3,4 +3,7 @@
 //
 // All listeners of a node share one memory [Budget], which slows clients down before the node runs out of memory, and
 // one [Roster], which lists their connections. [Socketless] is a Wire for a client within the process.
+//
+// connectionlimits.go enforces the node's connection limit, which server/descriptors.go derives from the open file
+// limit. listen.go sets the limit of each listener.
 package socket

@@ -4,6 +4,7 @@
 //
 //	the topic ──▶ the dynamic default for all brokers ──▶ the node's configuration ──▶ Kafka's default
 //
+// Kafka's defaults are in the tables of topic.go and broker.go, and nodeconfig.go holds the node's configuration.
 // [BrokerStore] and [GroupStore] hold a node's copy of the dynamic settings in the cluster metadata. The Kafka front
 // end decides when a change takes effect.
 package settings
