@@ -22,4 +22,6 @@
 // A Copy withholds messages that depend on a write, such as votes and append responses, until Persisted is called
 // for that write. It is not safe for concurrent use, starts no goroutines, and takes the time as an argument. See
 // also docs/internals/REPLICATION.md.
+//
+// A vote request must pass lease.Grantor.MayVote and the checks in raft.go before Raft decides on it.
 package replica

@@ -17,4 +17,6 @@
 // Lock order: a connection's lock (socket.Wire), then Front.mu, then the locks of topology and nameserver. Do not
 // call the broker API or lock a connection while holding Front.mu. The last two packages make no outside calls while
 // holding their locks.
+//
+// The default broker settings, such as the delay levels, are in topology/settings.go.
 package rocketmq

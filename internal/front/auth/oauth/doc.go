@@ -6,4 +6,6 @@
 //
 // The result of a verification is a [Token], which has a username, an expiry, and the tags and permissions that its
 // scopes grant in RabbitMQ's syntax.
+//
+// claims.go extracts the scopes from a token, and token.go maps them to permissions.
 package oauth

@@ -19,4 +19,6 @@
 // While a record is being written, Kafka responds with CONCURRENT_TRANSACTIONS; this coordinator queues the request
 // instead. Partitions that are added while the previous transaction's markers are in flight also wait, for a limited
 // time.
+//
+// The producer sets the transaction timeout, coordinator.go enforces it, and config.go defines its maximum.
 package txn
