@@ -46,4 +46,6 @@
 // of a program that the user specifies, with the same proxies and clients. RocketMQ's Java client runs in its own
 // process, which receives commands as lines of text (rocketjava.go). Its consumers read during the load, so the
 // delivery latency of acknowledged messages is measured too (readers.go).
+//
+// To add a fault, list it in Faults (modes.go) and implement it in inject.go or partial.go.
 package drill

@@ -51,4 +51,6 @@
 // For a Raft stream, including the catalog itself, the member list is only the desired configuration. The Raft
 // leader applies it to its group, and reports the actual voters with an InSync command. The catalog does not record
 // the leader of such a stream; the first member is the preferred leader.
+//
+// Automatic repair (autorepairplan.go) chooses the replacement node with the planner of plan.go.
 package catalog
