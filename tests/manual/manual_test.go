@@ -115,15 +115,16 @@ var usage = regexp.MustCompile(`(?m)^Usage:\n +trine ?(.*)`)
 
 // exists fails unless trine knows a command and its flags.
 func exists(args []string) error {
-	last := args[len(args)-1] // a flag that is named without its value
-	if strings.HasPrefix(last, "--") {
+	last := args[len(args)-1]
+	withoutValue := strings.HasPrefix(last, "--") && !strings.Contains(last, "=")
+	if withoutValue {
 		args = args[:len(args)-1]
 	}
 	out, err := nodes.Trine(append(args, "--help")...)
 	if err != nil {
 		return err
 	}
-	if strings.HasPrefix(last, "--") && !strings.Contains(out, last) {
+	if withoutValue && !strings.Contains(out, last) {
 		return fmt.Errorf("there is no %s", last)
 	}
 	m := usage.FindStringSubmatch(out)
