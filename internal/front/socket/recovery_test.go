@@ -83,6 +83,8 @@ func TestPanicClosesOnlyItsConnection(t *testing.T) {
 		h, conns := serveFaulty(t, idle{})
 		victim, f := h.dial(t), <-conns
 		other := h.dial(t)
+		say(t, other, "hello")
+		hear(t, other, "hello")
 		say(t, victim, "hello")
 		hear(t, victim, "hello")
 		before := panics.Count()
