@@ -37,6 +37,9 @@ func (s *server) known() *auth.Snapshot {
 
 // changeUsers applies changes, unless they remove the last administrator.
 func (s *server) changeUsers(c *call, cs ...core.Change) error {
+	if s.keeper() == nil {
+		return unavailable("user management is not available on this node")
+	}
 	if err := s.keeper().KeepAdministrator(cs); err != nil {
 		return bad(err.Error())
 	}
