@@ -49,7 +49,7 @@ func (a *Admin) view(fn func(*side, *monitor.Viewer, *http.Request) (any, error)
 	})
 }
 
-// answer answers with what fn gives, as JSON. fn looks who asks.
+// answer responds with the result of fn as JSON. fn must authorize the caller.
 func (a *Admin) answer(fn func(*side, *http.Request) (any, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), await.Timeout)

@@ -37,7 +37,7 @@ func (t *trouble) Reason() string {
 	return http.StatusText(t.Status)
 }
 
-// called gives a failure with its own name.
+// called returns an API error with the given status and error name.
 func called(status int, name string, reason any) *trouble {
 	return &trouble{Status: status, Body: object{"error": name, "reason": reason}}
 }
@@ -50,13 +50,13 @@ func unavailable(reason string) *trouble {
 	return called(http.StatusServiceUnavailable, "service_unavailable", reason)
 }
 
-// notFound is for what a request names beside its own path.
+// notFound returns the error for a missing object other than the one in the request path.
 func notFound(reason string) *trouble { return called(http.StatusNotFound, "not_found", reason) }
 
-// bad is for what a request says wrongly.
+// bad returns the error for an invalid request.
 func bad(reason any) *trouble { return called(http.StatusBadRequest, "bad_request", reason) }
 
-// fromBroker gives the answer for what the broker replied to a method.
+// fromBroker converts an AMQP error from the broker into an API error.
 func fromBroker(err error) error {
 	var e *wire.Error
 	if !errors.As(err, &e) {

@@ -61,7 +61,7 @@ func fieldsOf(o object) (wire.Properties, error) {
 	return f.Append(nil), nil
 }
 
-// propertiesOf gives a message's properties for JSON.
+// propertiesOf returns a message's properties for JSON.
 func propertiesOf(p wire.Properties) any {
 	var f wire.Fields
 	if _, err := f.Read(p); err != nil || f.Flags == 0 {

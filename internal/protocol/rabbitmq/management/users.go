@@ -27,7 +27,7 @@ func (s *server) keeper() *auth.Gate {
 	return g
 }
 
-// known returns the users and their permissions. It is empty if there is no keeper.
+// known returns the users and their permissions. It is empty without a user store.
 func (s *server) known() *auth.Snapshot {
 	if g := s.keeper(); g != nil {
 		return g.Snapshot()
