@@ -32,7 +32,7 @@ func readRules(read func(*auth.Gate, *acls.Selector) (any, error)) func(*side, *
 		if err != nil {
 			return nil, err
 		}
-		_ = front.Agreed(r.Context(), c.Cluster()) // without a quorum, this node enforces the rules that it has
+		_ = front.Refresh(r.Context(), c.Cluster()) // without a quorum, this node enforces the rules that it has
 		return read(c.gate, s)
 	}
 }

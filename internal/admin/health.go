@@ -33,7 +33,7 @@ func (a *Admin) ready(w http.ResponseWriter, r *http.Request) {
 	}
 	c, err := a.seam()
 	if err == nil {
-		err = front.Agreed(r.Context(), c.Cluster())
+		err = front.Refresh(r.Context(), c.Cluster())
 	}
 	if err == nil {
 		err = a.checkRole(query)

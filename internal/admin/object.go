@@ -33,7 +33,7 @@ func (a *Admin) Count(t *counters.Tally) { a.traffic = t }
 
 // named finds the object that a request names.
 func (s *side) named(r *http.Request, v *monitor.Viewer, q url.Values) (*monitor.Object, error) {
-	front.Agreed(r.Context(), s.Cluster()) // else what it knew last
+	front.Refresh(r.Context(), s.Cluster()) // else what it knew last
 	return s.survey.Get(r.Context(), v, q)
 }
 

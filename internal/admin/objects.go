@@ -25,7 +25,7 @@ func (a *Admin) part(c *side, r *http.Request) (any, error) {
 }
 
 func (a *Admin) objects(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
-	front.Agreed(r.Context(), c.Cluster()) // else what it knew last
+	front.Refresh(r.Context(), c.Cluster()) // else what it knew last
 	all, err := c.survey.Objects(r.Context())
 	if err != nil {
 		return nil, err

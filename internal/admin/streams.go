@@ -28,7 +28,7 @@ type Move struct {
 func (a *Admin) streams(c *side, r *http.Request) (any, error) {
 	q := r.URL.Query()
 	if !q.Has("brief") {
-		front.Agreed(r.Context(), c.Cluster()) // else what it knew last
+		front.Refresh(r.Context(), c.Cluster()) // else what it knew last
 	}
 	found := c.Streams().List(q.Get("prefix"))
 	if name := q.Get("name"); name != "" {

@@ -8,43 +8,58 @@ import (
 	"trine/internal/core"
 )
 
-// How long who asks for what is agreed waits, and how long a node must have heard no majority for it
-// to say so at once: a node that was stopped for a moment is back soon.
 const (
-	agreedMax  = time.Second
+	agreedWait  = 10 * time.Second
+	refreshWait = time.Second
+	// aloneFirst is how long a node must have had no majority before requests fail immediately. A node that was only
+	// paused regains it sooner.
 	aloneFirst = 2 * time.Second
 	agreedLook = 20 * time.Millisecond
 )
 
-// Agreed waits until this node knows all that was agreed before the call. It takes a second at most:
-// a node that hears no majority answers Unavailable, and what it knows may be old.
-func Agreed(ctx context.Context, c Cluster) error {
-	ctx, cancel := context.WithTimeout(ctx, agreedMax)
+// Agreed waits until this node has applied all metadata changes that were committed before the call. Use it when a
+// request cannot continue with outdated metadata. It outlasts a busy cluster or an election, but returns Unavailable
+// after ten seconds, or as soon as this node has had no majority for two.
+func Agreed(ctx context.Context, c Cluster) error { return syncWithin(ctx, c, agreedWait) }
+
+// Refresh is like [Agreed], but waits for at most a second. Use it for probes, and for reads that can continue with
+// the metadata that this node has.
+func Refresh(ctx context.Context, c Cluster) error { return syncWithin(ctx, c, refreshWait) }
+
+func syncWithin(ctx context.Context, c Cluster, limit time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+	poll := time.NewTicker(agreedLook)
+	defer poll.Stop()
+	synced, waiting := make(chan error, 1), false
 	for {
 		alone, since := Alone(c)
 		if alone && time.Since(time.UnixMilli(int64(since))) > aloneFirst {
 			return errAlone
 		}
-		if !alone {
-			synced := make(chan error, 1)
+		if !alone && !waiting {
+			waiting = true
 			c.Sync(func(err error) { synced <- err })
-			select {
-			case err := <-synced:
-				if err == nil {
-					return nil
-				}
-			case <-ctx.Done():
-				return errAlone
-			}
 		}
 		select {
-		case <-time.After(agreedLook):
+		case err := <-synced:
+			if err == nil {
+				return nil
+			}
+			waiting = false
+			<-poll.C
+		case <-poll.C:
 		case <-ctx.Done():
-			return errAlone
+			if alone {
+				return errAlone
+			}
+			return errSyncTimeout
 		}
 	}
 }
+
+var errSyncTimeout = &core.Error{Op: "read cluster metadata", Kind: core.Unavailable,
+	Detail: "timed out waiting for a majority of the cluster"}
 
 var errAlone = &core.Error{Op: "read cluster metadata", Kind: core.Unavailable,
 	Detail: "this node cannot reach a majority of the cluster"}

@@ -41,7 +41,7 @@ const syncWait = 200 * time.Millisecond
 // SyncMetadata starts to fetch the latest metadata, and gives that a head start. With a healthy quorum, the
 // answer to a request thus reflects all earlier changes.
 func SyncMetadata(ctx context.Context, c front.Cluster) *Call[struct{}] {
-	synced := Start(ctx, func(ctx context.Context) (struct{}, error) { return struct{}{}, front.Agreed(ctx, c) })
+	synced := Start(ctx, func(ctx context.Context) (struct{}, error) { return struct{}{}, front.Refresh(ctx, c) })
 	headStart, cancel := context.WithTimeout(ctx, syncWait)
 	defer cancel()
 	_, _ = synced.Result(headStart) // the caller looks at the result

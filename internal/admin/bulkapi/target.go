@@ -116,7 +116,7 @@ func (a *API) authorizeGroup(r *http.Request, v *monitor.Viewer, t *bulk.Target,
 
 // DescribeTarget returns the queue, topic or exchange that the request names, with the size limit of a produce request.
 func (a *API) DescribeTarget(v *monitor.Viewer, r *http.Request) (any, error) {
-	front.Agreed(r.Context(), a.o.Cluster) // without a quorum, the last known metadata is used
+	front.Refresh(r.Context(), a.o.Cluster) // without a quorum, the last known metadata is used
 	op := auth.Op(cmp.Or(r.URL.Query().Get("operation"), string(auth.Read)))
 	if op != auth.Read && op != auth.Write {
 		return nil, core.Fail("find queue or topic", core.Invalid, "invalid operation %q (use read or write)", op)

@@ -36,7 +36,7 @@ type Node struct {
 // DescribeNodes describes the nodes that list returns. It calls list after it has fetched the latest metadata.
 func (c *Checker) DescribeNodes(ctx context.Context, list func() []core.NodeInfo) []Node {
 	details := c.startDetails(ctx)
-	front.Agreed(ctx, c.core.Cluster()) // without a quorum, the last known metadata is used
+	front.Refresh(ctx, c.core.Cluster()) // without a quorum, the last known metadata is used
 	all := describeNodes(list())
 	c.countReplicas(all)
 	detail(all, details())

@@ -89,7 +89,7 @@ func (s *Survey) sample(ctx context.Context, now time.Time) {
 	}
 	r.store.Record(now, r.values)
 	// Outdated metadata, as after a restart, would lack streams that exist.
-	if now.Equal(now.Truncate(pruneEvery)) && front.Agreed(ctx, s.core.Cluster()) == nil {
+	if now.Equal(now.Truncate(pruneEvery)) && front.Refresh(ctx, s.core.Cluster()) == nil {
 		exists := map[core.StreamID]bool{}
 		for _, st := range s.core.Streams().List("") {
 			exists[st.ID] = true

@@ -89,7 +89,7 @@ func (s *server) alarms(c *call) (any, error) {
 
 // hasMajority fails on a node that cannot reach a majority, which serves little.
 func (s *server) hasMajority(c *call) (any, error) {
-	if err := front.Agreed(c.Context(), s.f.Core().Cluster()); err != nil {
+	if err := front.Refresh(c.Context(), s.f.Core().Cluster()); err != nil {
 		return ill("this node cannot reach a majority of the cluster", nil)
 	}
 	return well()
