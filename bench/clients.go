@@ -128,6 +128,12 @@ func kafkaFetch(setup context.Context, c *cluster) (*load, error) {
 // the home node. A message is done when its delivery is acknowledged. A mirrored queue is a
 // classic one that a policy gives a copy on every node.
 func amqpLoad(kind string) func(context.Context, *cluster) (*load, error) {
+	return amqpWindowLoad(kind, amqpWindow, amqpAcks)
+}
+
+// amqpWindowLoad is amqpLoad with a limit on the publisher's unconfirmed messages, and with a consumer that sends one
+// acknowledgment for every ackEvery deliveries.
+func amqpWindowLoad(kind string, unconfirmed, ackEvery int) func(context.Context, *cluster) (*load, error) {
 	return func(setup context.Context, c *cluster) (*load, error) {
 		kind := kind
 		if kind == "mirrored" {
@@ -166,16 +172,16 @@ func amqpLoad(kind string) func(context.Context, *cluster) (*load, error) {
 			l.end()
 			return nil, err
 		}
-		window := make(chan struct{}, amqpWindow)
-		confirms := pub.NotifyPublish(make(chan amqp.Confirmation, amqpWindow))
+		window := make(chan struct{}, unconfirmed)
+		confirms := pub.NotifyPublish(make(chan amqp.Confirmation, unconfirmed))
 		l.wait.Go(func() { // ends when the connection closes
 			n := 0
 			for d := range ds {
-				if n++; n%amqpAcks == 0 {
-					if err := d.Ack(true); err != nil {
+				if n++; n%ackEvery == 0 {
+					if err := d.Ack(ackEvery > 1); err != nil {
 						return
 					}
-					l.done.Add(amqpAcks)
+					l.done.Add(int64(ackEvery))
 				}
 			}
 		})

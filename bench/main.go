@@ -47,7 +47,7 @@ type row struct {
 var defaultVersions = map[string]string{"kafka": "4.1.0", "rabbitmq": "4.2"}
 
 func rows() []*row {
-	all := slices.Concat(kafkaAndAMQPRows(), rabbitMQ4Rows(), rocketRows())
+	all := slices.Concat(kafkaAndAMQPRows(), confirmRows("amqp", "rabbitmq"), rabbitMQ4Rows(), rocketRows())
 	for _, r := range all {
 		r.version = cmp.Or(r.version, defaultVersions[r.peer])
 	}
@@ -109,6 +109,20 @@ func kafkaAndAMQPRows() []*row {
 		{name: "restart-amqp", what: "restart after SIGKILL, many classic queues", peer: "rabbitmq",
 			nodes: 1, run: restart},
 	}
+}
+
+// confirmRows returns the rows for a classic queue whose publisher allows few unconfirmed messages.
+func confirmRows(prefix, peer string) []*row {
+	rs := []*row{
+		{name: "window100-1", what: "100 unconfirmed, one ack for 100", load: amqpWindowLoad("classic", 100, 100)},
+		{name: "ackeach-1", what: "100 unconfirmed, one ack for each", load: amqpWindowLoad("classic", 100, 1)},
+		{name: "confirmeach-1", what: "waiting for each confirm", load: amqpWindowLoad("classic", 1, 1)},
+	}
+	for _, r := range rs {
+		r.name, r.peer, r.nodes = prefix+"-"+r.name, peer, 1
+		r.what = "AMQP 100 B persistent, " + r.what + ", classic, one node, compared with " + peerNames[peer]
+	}
+	return rs
 }
 
 // rabbitMQ4Rows returns the rows for AMQP 1.0 and the stream protocol.
