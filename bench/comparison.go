@@ -16,26 +16,24 @@ import (
 // sampler runs a workload on a running cluster for the warm-up time, and then measures it for c.o.span.
 type sampler func(ctx context.Context, c *cluster, warm time.Duration) (measured, error)
 
-// Warm-up times of a peer, which compiles its code while it runs.
-const (
-	jvmWarmUp    = 30 * time.Second
-	erlangWarmUp = 5 * time.Second
-	slowWarmUp   = 100 * time.Second // for workloads with few requests per second and long code paths
-	noWarmUp     = -1
-	// laterWarmUp is the limit for a row that follows others on the same peer, because rows share most of its code.
-	laterWarmUp = 10 * time.Second
-	warmUpPart  = 20 * time.Second
-)
-
 // runTimeout is how much longer than planned a run may take before it is abandoned.
 const runTimeout = 3 * time.Minute
 
-// measure runs the rows, and records each result as soon as it is known. A failed row does not stop the others.
+// measure runs the rows in as many rounds as -comparisons specifies.
 func (r *report) measure(ctx context.Context, o *options, rs []*row) {
+	for round := range max(o.comparisons, 1) {
+		r.measureRound(ctx, o, rs, round)
+	}
+}
+
+// measureRound makes one comparison for each row, and records each result as soon as it is known. A failed row does
+// not stop the others.
+func (r *report) measureRound(ctx context.Context, o *options, rs []*row, round int) {
 	record := func(out outcome) {
 		if ctx.Err() != nil {
 			return // the interruption is not the row's result
 		}
+		out.Round = round
 		r.put(out, o.json)
 		if out.Done {
 			fmt.Fprintln(os.Stderr, time.Now().Format(time.TimeOnly), out.line())
@@ -137,11 +135,7 @@ func (p *comparison) measurePeer(ctx context.Context) {
 	for i, r := range p.rows {
 		c.warmUpPeer(ctx, r, cmp.Or(p.o.warmPeer, r.warmUp(i == 0)))
 	}
-	for range 2 {
-		for i := range p.rows {
-			p.measureRow(ctx, c, i)
-		}
-	}
+	p.repeatUntilWarm(func(i int) { p.measureRow(ctx, c, i) })
 }
 
 func (p *comparison) measureRow(ctx context.Context, c *cluster, i int) {
@@ -155,27 +149,6 @@ func (p *comparison) measureRow(ctx context.Context, c *cluster, i int) {
 		out.add(c.trine, m)
 	}
 	p.record(*out)
-}
-
-// warmUp returns how long the peer runs the row's workload before it is measured. first means that it just started.
-func (r *row) warmUp(first bool) time.Duration {
-	warm := cmp.Or(r.warm, jvmWarmUp)
-	if r.warm == 0 && r.peer == "rabbitmq" {
-		warm = erlangWarmUp
-	}
-	if first || r.warm == slowWarmUp && r.peer == "kafka" { // transactions share little code with other rows
-		return warm
-	}
-	return min(warm, laterWarmUp)
-}
-
-// warmUpPeer runs the row's workload in parts, because a cold broker may reject requests, which ends the workload.
-func (c *cluster) warmUpPeer(ctx context.Context, r *row, total time.Duration) {
-	for left := total; left > 0 && ctx.Err() == nil; left -= warmUpPart {
-		if _, err := c.runRow(ctx, r, 0, min(left, warmUpPart)); err != nil {
-			fmt.Fprintf(os.Stderr, "bench: %s: error during warm-up: %v\n", r.name, err)
-		}
-	}
 }
 
 // runRow makes one measurement. It gives up on a client that hangs; stopping the cluster then ends that client.

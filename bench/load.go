@@ -7,6 +7,7 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 )
 
@@ -18,6 +19,8 @@ type load struct {
 	mu     sync.Mutex
 	failed error
 	close  func()
+	// once is optional. It does a fixed amount of work, which is measured from start to end, without a warm-up.
+	once func(context.Context) error
 }
 
 // newLoad gives a load and the context in which its goroutines run until end.
@@ -52,6 +55,7 @@ func (l *load) end() {
 // measured is what one measurement of one broker gave.
 type measured struct {
 	CPU      float64 `json:"cpu_us_per_message,omitempty"`
+	Machine  float64 `json:"machine_cpu_us_per_message,omitempty"` // of the whole machine, less the client's
 	Client   float64 `json:"client_cpu_us_per_message,omitempty"`
 	Rate     float64 `json:"messages_per_second,omitempty"` // in rows about a restart: streams made
 	RSS      float64 `json:"rss_mib,omitempty"`
@@ -76,37 +80,60 @@ func sampleLoad(ctx context.Context, c *cluster, warm time.Duration) (m measured
 		return m, fmt.Errorf("start load: %w", err)
 	}
 	defer cancel()
-	defer l.end()
-	if err := pause(ctx, warm); err != nil {
-		return m, err
+	end := sync.OnceFunc(l.end)
+	defer end()
+	work := l.once
+	if work == nil {
+		work = func(ctx context.Context) error { return pause(ctx, c.o.span) }
+		if err := pause(ctx, warm); err != nil {
+			return m, err
+		}
 	}
 	pids := c.pids()
 	profiled := c.profiles(c.o.span)
 	defer profiled()
-	used, n := spending(pids), l.done.Load()
-	if err := pause(ctx, c.o.span); err != nil {
+	dirty, used, n := dirtyKiB(), spending(pids), l.done.Load()
+	if err := work(ctx); err != nil {
 		return m, err
 	}
 	n = l.done.Load() - n
+	dirtied := dirtyKiB() - dirty
 	if used.until(&m, n); n < 10 {
 		err = fmt.Errorf("only %d messages were acknowledged in %v", n, time.Since(used.began))
 	}
 	if err := errors.Join(l.err(), err); err != nil {
 		return m, err
 	}
+	profiled()
+	end()
+	m.Machine += float64(writebackCPU(dirtied).Microseconds()) / float64(n)
 	return m, nil
+}
+
+// writebackCPU flushes the page cache, and returns the part of the flush's CPU time that is due to the given amount of
+// data. A broker that leaves writing to the kernel would otherwise have that work done after the measurement.
+func writebackCPU(kib float64) time.Duration {
+	if kib < 1024 { // too little to measure
+		return 0
+	}
+	all, before := dirtyKiB(), machineCPU()
+	syscall.Sync()
+	return time.Duration(float64(machineCPU()-before) * kib / max(all, kib))
 }
 
 // spent is what the broker, this program and all processes have used of the processors at a time.
 type spent struct {
 	pids              []int
 	broker, own, busy time.Duration
+	machine           time.Duration
 	began             time.Time
 }
 
 var self = []int{os.Getpid()}
 
-func spending(pids []int) *spent { return &spent{pids, cpu(pids), cpu(self), busy(), time.Now()} }
+func spending(pids []int) *spent {
+	return &spent{pids: pids, broker: cpu(pids), own: cpu(self), machine: machineCPU(), busy: busy(), began: time.Now()}
+}
 
 // until notes what was used since then for so many messages.
 func (s *spent) until(m *measured, messages int64) {
@@ -117,6 +144,7 @@ func (s *spent) until(m *measured, messages int64) {
 	m.RSS, m.Peak = memory(s.pids)
 	m.Messages = messages
 	m.CPU = float64(broker.Microseconds()) / float64(max(messages, 1))
+	m.Machine = float64((now.machine - s.machine - own).Microseconds()) / float64(max(messages, 1))
 	m.Client = float64(own.Microseconds()) / float64(max(messages, 1))
 	m.Rate = float64(messages) / took
 }

@@ -22,7 +22,7 @@ type options struct {
 	profile, json        string
 	span, warm, warmPeer time.Duration
 	only                 string
-	streams              int
+	streams, comparisons int
 }
 
 // row is a benchmark that compares Trine with another broker, the peer. It has one of load, sample and run.
@@ -159,12 +159,17 @@ func main() {
 	flag.StringVar(&o.profile, "profile", "", "directory for CPU profiles of Trine's nodes")
 	flag.DurationVar(&o.span, "span", 4*time.Second, "duration of each measurement")
 	flag.DurationVar(&o.warm, "warm", 2*time.Second, "time for which the load runs before each measurement")
-	flag.DurationVar(&o.warmPeer, "warm-peer", 0, "additional warm-up time for the other broker in each row (default: depends on the row)")
+	flag.DurationVar(&o.warmPeer, "warm-peer", 0, "fixed warm-up time for the other broker in each row (default: until its result stops improving)")
+	flag.IntVar(&o.comparisons, "comparisons", 1, "number of comparisons for each row, of which the median is reported")
 	flag.StringVar(&o.only, "only", "", "run only one side: trine or peer")
 	flag.IntVar(&o.streams, "streams", 5000, "number of queues or partitions in the restart benchmarks")
 	flag.StringVar(&o.json, "json", "", "file for the results in JSON format, updated after each measurement")
 	flag.Usage = usage
 	flag.Parse()
+	if o.comparisons < 1 {
+		fmt.Fprintf(os.Stderr, "bench: invalid -comparisons %d: the minimum is 1\n", o.comparisons)
+		os.Exit(2)
+	}
 	rlog.SetLogLevel("fatal")
 	ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer cancel()

@@ -41,9 +41,13 @@ func cpu(pids []int) (sum time.Duration) {
 	return sum
 }
 
-// busy returns the CPU time of all processes so far. It excludes steal time, and kernel threads, which write the
-// measured broker's files to disk.
-func busy() time.Duration {
+// busy returns the CPU time of all processes so far. It excludes kernel threads, which write the measured broker's
+// files to disk.
+func busy() time.Duration { return machineCPU() - cpu(kernelThreads()) }
+
+// machineCPU returns the CPU time of the whole machine so far, including kernel threads and interrupts. It excludes
+// steal time.
+func machineCPU() time.Duration {
 	b, _ := os.ReadFile("/proc/stat")
 	line, _, _ := strings.Cut(string(b), "\n")
 	sum := 0
@@ -52,7 +56,15 @@ func busy() time.Duration {
 			sum += n
 		}
 	}
-	return time.Duration(sum)*tick - cpu(kernelThreads())
+	return time.Duration(sum) * tick
+}
+
+// dirtyKiB returns the amount of data in the page cache that has not been written to disk.
+func dirtyKiB() (kib float64) {
+	b, _ := os.ReadFile("/proc/meminfo")
+	_, rest, _ := strings.Cut(string(b), "\nDirty:")
+	fmt.Sscan(rest, &kib)
+	return kib
 }
 
 // kernelThreads returns the IDs of the kernel's threads. None are visible in a container.

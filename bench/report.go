@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -29,14 +30,19 @@ func newReport(o *options) *report {
 	return &report{Machine: machine(), Version: version, Began: time.Now().UTC().Format(time.RFC3339)}
 }
 
-// index returns the position of a row's outcome, or -1.
+// index returns the position of a row's first outcome, or -1.
 func (r *report) index(name string) int {
 	return slices.IndexFunc(r.Rows, func(o outcome) bool { return o.Row == name })
 }
 
+// indexInRound returns the position of a row's outcome in a round, or -1.
+func (r *report) indexInRound(name string, round int) int {
+	return slices.IndexFunc(r.Rows, func(o outcome) bool { return o.Row == name && o.Round == round })
+}
+
 // put adds or replaces an outcome, and saves the report to path unless that is empty.
 func (r *report) put(out outcome, path string) {
-	if i := r.index(out.Row); i >= 0 {
+	if i := r.indexInRound(out.Row, out.Round); i >= 0 {
 		r.Rows[i] = out
 	} else {
 		r.Rows = append(r.Rows, out)
@@ -66,17 +72,22 @@ func (r *report) err() (all error) {
 	return all
 }
 
-// outcome is one row: the measurements of both sides, in the order they were made.
+// outcome is one comparison of a row: the measurements of both sides, in the order they were made.
 type outcome struct {
 	Row     string     `json:"row"`
+	Round   int        `json:"round,omitempty"` // counts the comparisons of the row from 0
 	What    string     `json:"what"`
 	Peer    string     `json:"peer"`
 	Measure string     `json:"measure,omitempty"` // what the ratio compares; "": CPU
 	Trine   []measured `json:"trine"`
 	Other   []measured `json:"other"`
+	Cold    bool       `json:"peer_still_improving,omitempty"` // see repeatUntilWarm
 	Error   string     `json:"error,omitempty"`
 	Done    bool       `json:"done"` // false if the run was interrupted
 }
+
+// complete reports whether all runs of the comparison have succeeded.
+func (o *outcome) complete() bool { return o.Done && o.Error == "" }
 
 // fail records err unless it is nil or the row has already failed.
 func (o *outcome) fail(err error) {
@@ -118,6 +129,7 @@ type metric struct {
 
 var (
 	cpuMetric     = metric{name: "CPU time", unit: "µs", of: func(m measured) float64 { return m.CPU }}
+	machineMetric = metric{name: "machine's CPU time", unit: "µs", of: func(m measured) float64 { return m.Machine }}
 	rateMetric    = metric{name: "rate", of: func(m measured) float64 { return m.Rate }, higherIsBetter: true}
 	p99Metric     = metric{name: "p99 latency", unit: "ms", of: func(m measured) float64 { return m.P99 }}
 	memoryMetric  = metric{name: "memory", unit: "MiB", of: func(m measured) float64 { return m.RSS }}
@@ -137,16 +149,21 @@ func (o *outcome) main() metric {
 	return cpuMetric
 }
 
-// compare returns three cells: the mean of Trine's runs, the peer's better run, and their ratio. A missing figure is
-// a dash. The ratio is in parentheses if other processes disturbed one of these runs.
-func (o *outcome) compare(m metric) []string {
-	cells := []string{"-", "-", "-"}
-	trine, best := mean(o.Trine, m.of), measured{}
+// bestPeerRun returns the peer's better run, or the zero value if there is none.
+func (o *outcome) bestPeerRun(m metric) (best measured) {
 	for i, run := range o.Other {
 		if i == 0 || m.of(run) > m.of(best) == m.higherIsBetter {
 			best = run
 		}
 	}
+	return best
+}
+
+// compare returns three cells: the mean of Trine's runs, the peer's better run, and their ratio. A missing figure is
+// a dash. The ratio is in parentheses if other processes disturbed one of these runs, or if the peer was not warm.
+func (o *outcome) compare(m metric) []string {
+	cells := []string{"-", "-", "-"}
+	trine, best := mean(o.Trine, m.of), o.bestPeerRun(m)
 	peer := m.of(best)
 	for i, value := range []float64{trine, peer} {
 		if value > 0 {
@@ -155,7 +172,7 @@ func (o *outcome) compare(m metric) []string {
 	}
 	if trine > 0 && peer > 0 {
 		cells[2] = significant(trine/peer, 2)
-		if best.disturbed() || slices.ContainsFunc(o.Trine, measured.disturbed) {
+		if o.Cold || best.disturbed() || slices.ContainsFunc(o.Trine, measured.disturbed) {
 			cells[2] = "(" + cells[2] + ")"
 		}
 	}
@@ -175,16 +192,20 @@ func significant(value float64, digits int) string {
 	return s
 }
 
-// cells returns the row's line in the summary.
-func (o *outcome) cells() []string {
-	load, others := 0.0, 0.0
-	for _, m := range slices.Concat(o.Trine, o.Other) {
-		load, others = max(load, m.LoadAvg), max(others, m.Others)
+// cells returns a row's line in the summary.
+func (s series) cells() []string {
+	load, others, failure := 0.0, 0.0, ""
+	for _, o := range s {
+		for _, m := range slices.Concat(o.Trine, o.Other) {
+			load, others = max(load, m.LoadAvg), max(others, m.Others)
+		}
+		failure = cmp.Or(failure, o.Error)
 	}
-	cells := slices.Concat([]string{o.What}, o.compare(o.main()), o.compare(rateMetric)[:2], o.compare(memoryMetric)[:2],
+	cells := slices.Concat([]string{s[0].What}, s.compare(s[0].main()), s.compare(machineMetric),
+		s.compare(rateMetric)[:2], s.compare(memoryMetric)[:2],
 		[]string{fmt.Sprintf("%.1f", load), fmt.Sprintf("%.0f %%", 100*others)})
-	if o.Error != "" {
-		cells = append(cells, "FAILED: "+o.Error)
+	if failure != "" {
+		cells = append(cells, "FAILED: "+failure)
 	}
 	return cells
 }
@@ -219,18 +240,24 @@ func (o *outcome) line() string {
 func (r *report) print(w io.Writer) {
 	fmt.Fprintf(w, "%s, %s\n", r.Machine, r.Began)
 	t := tabwriter.NewWriter(w, 0, 4, 1, ' ', 0)
-	fmt.Fprintln(t, "| row\t| Trine\t| peer\t| ratio\t| Trine rate\t| peer rate\t| Trine memory\t| peer memory\t| load\t| others\t|")
-	fmt.Fprintln(t, "|---\t|---\t|---\t|---\t|---\t|---\t|---\t|---\t|---\t|---\t|")
-	for _, o := range r.Rows {
-		for _, c := range o.cells() {
+	columns := []string{"row", "Trine", "peer", "ratio", "Trine machine", "peer machine", "machine ratio",
+		"Trine rate", "peer rate", "Trine memory", "peer memory", "load", "others"}
+	fmt.Fprintf(t, "| %s\t|\n%s|\n", strings.Join(columns, "\t| "), strings.Repeat("|---\t", len(columns)))
+	for i, o := range r.Rows {
+		if r.index(o.Row) != i {
+			continue
+		}
+		for _, c := range r.series(o.Row).cells() {
 			fmt.Fprintf(t, "| %s\t", c)
 		}
 		fmt.Fprintln(t, "|")
 	}
 	t.Flush()
-	fmt.Fprintf(w, "Trine: the mean of its runs. peer: its better run. load: the highest load average.\n"+
+	fmt.Fprintf(w, "Trine: the mean of its runs. peer: its better run. %s\n"+
+		"machine: the CPU time of the whole machine, less the client's. load: the highest load average.\n"+
 		"others: the highest CPU share of processes other than the broker and the client.\n"+
-		"A ratio in parentheses is unreliable because other processes used more than %.0f %%.\n", 100*othersMax)
+		"A ratio in parentheses is unreliable: other processes used more than %.0f %%, or the peer was still improving.\n",
+		r.describeComparisons(), 100*othersMax)
 }
 
 // othersMax is how much of the processors others may use while something is compared.

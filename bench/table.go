@@ -49,8 +49,8 @@ func (t tableRow) row() *row {
 	return all[slices.IndexFunc(all, func(r *row) bool { return r.name == t.name })]
 }
 
-// tableMain is bench/run table. If the -json file exists, it keeps the results in it, and measures only the rows that
-// are missing or have failed. Rows that are named are always measured, and no others.
+// tableMain is bench/run table. If the -json file exists, it keeps the results in it, and makes only the comparisons
+// that are missing or have failed. Rows that are named lose their earlier results, and no others are measured.
 func tableMain(ctx context.Context, o *options, names []string) error {
 	rep, err := loadReport(o)
 	if err != nil {
@@ -61,17 +61,27 @@ func tableMain(ctx context.Context, o *options, names []string) error {
 			return fmt.Errorf("the table has no row %q; see docs/reference/BENCHMARKS.md for the names", name)
 		}
 	}
-	var pending []*row
+	rep.Rows = slices.DeleteFunc(rep.Rows, func(out outcome) bool { return slices.Contains(names, out.Row) })
+	var selected []*row
 	for _, t := range tableRows {
-		i := rep.index(t.name)
-		complete := i >= 0 && rep.Rows[i].Done && rep.Rows[i].Error == ""
-		if slices.Contains(names, t.name) || len(names) == 0 && !complete {
-			pending = append(pending, t.row())
+		if len(names) == 0 || slices.Contains(names, t.name) {
+			selected = append(selected, t.row())
 		}
 	}
-	rep.measure(ctx, o, pending)
+	rep.resume(ctx, o, selected)
 	rep.printTable(os.Stdout)
 	return errors.Join(ctx.Err(), rep.err())
+}
+
+// resume is like measure, but omits the comparisons that are already complete.
+func (r *report) resume(ctx context.Context, o *options, rs []*row) {
+	for round := range o.comparisons {
+		pending := slices.DeleteFunc(slices.Clone(rs), func(row *row) bool {
+			i := r.indexInRound(row.name, round)
+			return i >= 0 && r.Rows[i].complete()
+		})
+		r.measureRound(ctx, o, pending, round)
+	}
 }
 
 // loadReport returns the report in the -json file, or a new one if there is no such file.
@@ -97,27 +107,30 @@ func loadReport(o *options) (*report, error) {
 
 // printTable writes the measured rows of the table in Markdown.
 func (r *report) printTable(w io.Writer) {
-	fmt.Fprintf(w, "Measured with Trine %s on %s.\n\n", r.Version, r.Machine)
-	printMarkdownHeader(w, "Compared with", "Workload", "Measurement", "Trine", "Other broker", "Ratio",
+	fmt.Fprintf(w, "Measured with Trine %s on %s. %s\n\n", r.Version, r.Machine, r.describeComparisons())
+	printMarkdownHeader(w, "Compared with", "Workload", "Measurement", "Trine", "Other broker", "Ratio", "Whole-machine ratio",
 		"Trine's rate", "Other broker's rate", "Rate ratio", "Benchmark")
 	for _, t := range tableRows {
-		i := r.index(t.name)
-		if i < 0 {
+		row, s := t.row(), r.series(t.name)
+		if len(s) == 0 {
 			continue
 		}
-		row, out := t.row(), &r.Rows[i]
-		metrics, rates := []metric{out.main()}, []string{"", "", ""}
+		metrics, rates := []metric{s[0].main()}, []string{"", "", ""}
 		switch {
 		case row.load != nil:
-			rates = out.compare(rateMetric)
+			rates = s.compare(rateMetric)
 		case row.cpu:
 			metrics = append(metrics, cpuMetric)
-		case out.Measure == "rss":
+		case s[0].Measure == "rss":
 			metrics = append(metrics, metric{name: "startup time", unit: "s", of: secondsMetric.of})
 		}
 		for _, m := range metrics {
+			wholeMachine := ""
+			if m.name == cpuMetric.name {
+				wholeMachine = s.compare(machineMetric)[2]
+			}
 			printMarkdownRow(w, slices.Concat([]string{peerNames[row.peer] + " " + row.version, t.workload, m.name},
-				out.compare(m), rates, []string{"`" + t.name + "`"})...)
+				s.compare(m), []string{wholeMachine}, rates, []string{"`" + t.name + "`"})...)
 		}
 	}
 }

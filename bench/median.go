@@ -1,0 +1,57 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
+
+// series holds the comparisons of one row.
+type series []*outcome
+
+// series returns all comparisons of a row, including those that have failed or were interrupted.
+func (r *report) series(name string) (s series) {
+	for i := range r.Rows {
+		if r.Rows[i].Row == name {
+			s = append(s, &r.Rows[i])
+		}
+	}
+	return s
+}
+
+func (s series) complete() series {
+	return slices.DeleteFunc(slices.Clone(s), func(o *outcome) bool { return !o.complete() })
+}
+
+// compare returns the cells of the comparison that has the median ratio, so that the ratio matches the figures beside
+// it. Of two in the middle, it selects the one that is worse for Trine. If none is complete, it selects the first.
+func (s series) compare(m metric) []string {
+	sorted := s.complete()
+	if len(sorted) == 0 {
+		return s[0].compare(m)
+	}
+	ratio := func(o *outcome) float64 { // with -only, the comparisons are ordered by the side that has run
+		return cmp.Or(mean(o.Trine, m.of), 1) / cmp.Or(m.of(o.bestPeerRun(m)), 1)
+	}
+	slices.SortFunc(sorted, func(a, b *outcome) int { return cmp.Compare(ratio(a), ratio(b)) })
+	if m.higherIsBetter {
+		slices.Reverse(sorted)
+	}
+	return sorted[len(sorted)/2].compare(m)
+}
+
+// describeComparisons returns a sentence that states how many comparisons the rows are based on.
+func (r *report) describeComparisons() string {
+	fewest, most := len(r.Rows), 0
+	for _, o := range r.Rows {
+		n := len(r.series(o.Row).complete())
+		fewest, most = min(fewest, n), max(most, n)
+	}
+	switch {
+	case most <= 1:
+		return "Each row is from one comparison."
+	case fewest == most:
+		return fmt.Sprintf("Each row is the median of %d comparisons.", most)
+	}
+	return fmt.Sprintf("Each row is the median of %d to %d comparisons.", fewest, most)
+}
