@@ -17,7 +17,6 @@ import (
 // The loads' shapes.
 const (
 	kafkaBytes   = 1024
-	kafkaFetched = 256 << 10 // records that a consumer reads again and again
 	amqpBytes    = 100
 	amqpWindow   = 1000 // published and not confirmed
 	amqpAcks     = 100  // deliveries that one ack settles
@@ -45,9 +44,9 @@ func mebibyteBatch() []kgo.Opt {
 // kafkaTopic makes a topic with one partition and a copy on every node, and its producer.
 func kafkaTopic(ctx context.Context, c *cluster, shape []kgo.Opt) (*kgo.Client, string, error) {
 	topic := fresh("kafka")
-	opts := append(shape, kgo.SeedBrokers(c.kafka...), kgo.DefaultProduceTopic(topic),
+	opts := append(shape, kgo.DefaultProduceTopic(topic),
 		kgo.RequiredAcks(kgo.AllISRAcks()), kgo.ProducerBatchCompression(kgo.NoCompression()))
-	cl, err := kgo.NewClient(opts...)
+	cl, err := c.kafkaClient(opts...)
 	if err != nil {
 		return nil, "", err
 	}
@@ -84,46 +83,6 @@ func kafkaLoad(shape func() []kgo.Opt) func(context.Context, *cluster) (*load, e
 	}
 }
 
-// kafkaFetch is one consumer that reads a partition of 16 KiB batches from its start to its
-// end, again and again.
-func kafkaFetch(setup context.Context, c *cluster) (*load, error) {
-	cl, topic, err := kafkaTopic(setup, c, fullBatch())
-	if err != nil {
-		return nil, err
-	}
-	defer cl.Close()
-	rs, body := make([]*kgo.Record, kafkaFetched), make([]byte, kafkaBytes)
-	for i := range rs {
-		rs[i] = &kgo.Record{Value: body}
-	}
-	if err := cl.ProduceSync(setup, rs...).FirstErr(); err != nil {
-		return nil, fmt.Errorf("fill the topic: %w", err)
-	}
-	// At the end a fetch waits for more: shortly, for there will be none.
-	con, err := kgo.NewClient(kgo.SeedBrokers(c.kafka...), kgo.FetchMaxWait(10*time.Millisecond),
-		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().AtStart()}}))
-	if err != nil {
-		return nil, err
-	}
-	l, ctx := newLoad(context.WithoutCancel(setup))
-	l.close = con.Close
-	l.wait.Go(func() { // ends with l.end
-		for left := kafkaFetched; ctx.Err() == nil; {
-			fs := con.PollFetches(ctx)
-			if err := fs.Err(); err != nil && ctx.Err() == nil {
-				l.fail(err)
-				return
-			}
-			l.done.Add(int64(fs.NumRecords()))
-			if left -= fs.NumRecords(); left == 0 {
-				con.SetOffsets(map[string]map[int32]kgo.EpochOffset{topic: {0: {Epoch: -1}}})
-				left = kafkaFetched
-			}
-		}
-	})
-	return l, nil
-}
-
 // amqpLoad is a publisher and a consumer of one queue, each with its connection to
 // the home node. A message is done when its delivery is acknowledged. A mirrored queue is a
 // classic one that a policy gives a copy on every node.
@@ -154,10 +113,7 @@ func amqpWindowLoad(kind string, unconfirmed, ackEvery int) func(context.Context
 		var chans [2]*amqp.Channel
 		var err error
 		for i := range conns {
-			if conns[i], err = amqp.Dial("amqp://guest:guest@" + c.amqp[c.home] + "/"); err == nil {
-				chans[i], err = conns[i].Channel()
-			}
-			if err != nil {
+			if conns[i], chans[i], err = c.dial(c.home); err != nil {
 				l.end()
 				return nil, err
 			}

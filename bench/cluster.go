@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"fmt"
 	"io"
 	"net"
@@ -30,6 +31,8 @@ type cluster struct {
 	pprof bool   // its profiles are to be had, though none is asked for
 	cores int    // GOMAXPROCS of Trine's nodes; 0 leaves the default
 	home  int    // index of the node on which a load creates its queue or RocketMQ topic
+
+	tls *tls.Config // for clients; nil unless the cluster was started for a row with TLS
 
 	kafka, amqp, rocket []string  // where clients connect first
 	at                  time.Time // when first had its acknowledgement
@@ -62,10 +65,17 @@ func (c *cluster) start(ctx context.Context) (*cluster, error) {
 		if err := c.empty(ctx); err != nil {
 			return nil, err
 		}
-		return c, c.startPeer(ctx)
 	}
 	if err := os.RemoveAll(c.dir); err != nil {
 		return nil, err
+	}
+	if c.row.tls {
+		if err := c.prepareTLS(); err != nil {
+			return nil, fmt.Errorf("set up TLS: %w", err)
+		}
+	}
+	if !c.trine {
+		return c, c.startPeer(ctx)
 	}
 	err := c.startTrine(ctx)
 	if l := c.row.layout; err == nil && l != nil && l.trine != "" {
@@ -118,6 +128,9 @@ func (c *cluster) startTrine(ctx context.Context) error {
 		if c.o.profile != "" || c.pprof {
 			flags = append(flags, "--pprof", host+":6060")
 		}
+		if c.tls != nil {
+			flags = append(flags, c.trineTLSFlags(host)...)
+		}
 		peers := launch.Peers(i+1, n, func(id int) string { return launch.Address(trineHost(id-1), "listen") })
 		node := launch.Node{ID: i + 1, Host: host, Data: filepath.Join(c.dir, host), Peers: peers}
 		p := node.Process(c.o.trine, flags...)
@@ -138,6 +151,9 @@ func (c *cluster) script(ctx context.Context, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, path, args...)
 	if c.row.peer == "kafka" && c.row.version != "" {
 		cmd.Env = append(os.Environ(), "KAFKA_VERSION="+c.row.version)
+	}
+	if c.row.peer == "rabbitmq" && c.tls != nil {
+		cmd.Env = append(os.Environ(), "RABBITMQ_EXTRA_CONF="+c.rabbitMQTLSFile())
 	}
 	// A file and no pipe: the peer's processes keep it open.
 	f, err := os.CreateTemp("", "trine-bench-*")
@@ -172,6 +188,9 @@ func (c *cluster) startPeer(ctx context.Context) error {
 	args := []string{"start", "-n", strconv.Itoa(c.row.nodes)}
 	if c.row.peer == "kafka" { // so that reset frees the disk space and page cache of deleted topics
 		args = append(args, "-c", "log.segment.delete.delay.ms=100", "-c", "log.initial.task.delay.ms=1000")
+		if c.tls != nil {
+			args = append(args, c.kafkaTLSOptions()...)
+		}
 	}
 	if c.row.layout != nil {
 		args = append([]string{"start"}, c.row.layout.peer...)
@@ -223,6 +242,7 @@ func (c *cluster) pids() (all []int) {
 
 // stop ends the cluster and what it stored.
 func (c *cluster) stop() {
+	defer os.RemoveAll(c.dir)
 	if !c.trine {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 		defer cancel()
@@ -237,7 +257,6 @@ func (c *cluster) stop() {
 		return
 	}
 	c.kill()
-	os.RemoveAll(c.dir)
 }
 
 // kill ends all processes of the cluster at once, and waits for it.

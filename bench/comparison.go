@@ -123,6 +123,7 @@ func (p *comparison) measurePeer(ctx context.Context) {
 	shared := *p.rows[0]
 	for _, r := range p.rows {
 		shared.plugins = cmp.Or(shared.plugins, r.plugins)
+		shared.tls = shared.tls || r.tls
 	}
 	c, err := start(ctx, p.o, &shared, false)
 	if err != nil {

@@ -55,7 +55,6 @@ func kafkaLinkMain(ctx context.Context, o *options, args []string) error {
 		return err
 	}
 	defer c.kafka.stop()
-	defer os.RemoveAll(c.kafka.dir)
 	producer, err := kgo.NewClient(kgo.SeedBrokers(c.kafka.kafka...), kgo.DefaultProduceTopic(linkTopic),
 		kgo.ProducerBatchMaxBytes(16<<10), kgo.ProducerLinger(5*time.Millisecond), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	if err != nil {

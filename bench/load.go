@@ -45,6 +45,18 @@ func (l *load) err() error {
 	return l.failed
 }
 
+// repeat runs work in the background, again and again, until it fails or the load ends.
+func (l *load) repeat(ctx context.Context, work func(context.Context) error) {
+	l.wait.Go(func() {
+		for ctx.Err() == nil {
+			if err := work(ctx); err != nil && ctx.Err() == nil {
+				l.fail(err)
+				return
+			}
+		}
+	})
+}
+
 // end stops the client and waits for its goroutines.
 func (l *load) end() {
 	l.cancel()

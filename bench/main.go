@@ -32,6 +32,7 @@ type row struct {
 	plugins          string // of RabbitMQ, comma-separated
 	nodes            int
 	layout           *layout // of a RocketMQ broker group
+	tls              bool    // the Kafka or AMQP 0-9-1 clients use TLS; only on one node
 
 	load   func(ctx context.Context, c *cluster) (*load, error)           // measures CPU time and rate
 	sample sampler                                                        // measures latency
@@ -47,7 +48,7 @@ type row struct {
 var defaultVersions = map[string]string{"kafka": "4.1.0", "rabbitmq": "4.2"}
 
 func rows() []*row {
-	all := slices.Concat(kafkaAndAMQPRows(), confirmRows("amqp", "rabbitmq"), rabbitMQ4Rows(), rocketRows())
+	all := slices.Concat(kafkaAndAMQPRows(), confirmRows("amqp", "rabbitmq"), rabbitMQ4Rows(), lavinMQRows(), rocketRows())
 	for _, r := range all {
 		r.version = cmp.Or(r.version, defaultVersions[r.peer])
 	}
@@ -69,7 +70,15 @@ func kafkaAndAMQPRows() []*row {
 		{name: "kafka-mebibyte-3", what: "Kafka 1 KiB, 1 MiB batches, three nodes, acks=all",
 			peer: "kafka", nodes: 3, load: kafkaLoad(mebibyteBatch)},
 		{name: "kafka-fetch-1", what: "Kafka 1 KiB consumed, 16 KiB batches, one node",
-			peer: "kafka", nodes: 1, load: kafkaFetch},
+			peer: "kafka", nodes: 1, load: kafkaFetch(fullBatch)},
+		{name: "kafka-fetch-first-1", what: "Kafka 1 KiB consumed for the first time, 16 KiB batches, one node",
+			peer: "kafka", nodes: 1, load: kafkaFirstRead},
+		{name: "kafka-fetch-mebibyte-1", what: "Kafka 1 KiB consumed, 1 MiB batches, one node",
+			peer: "kafka", nodes: 1, load: kafkaFetch(mebibyteBatch)},
+		{name: "kafka-tls-batch-1", what: "same as kafka-batch-1, with TLS",
+			peer: "kafka", nodes: 1, tls: true, load: kafkaLoad(fullBatch)},
+		{name: "kafka-tls-fetch-1", what: "same as kafka-fetch-1, with TLS",
+			peer: "kafka", nodes: 1, tls: true, load: kafkaFetch(fullBatch)},
 		{name: "kafka-share-1", what: "Kafka 1 KiB produced, then acknowledged by a share group of ten, 16 KiB batches, one node",
 			peer: "kafka", version: "4.2.0", nodes: 1, load: kafkaShare},
 		{name: "kafka-paced1000-3", what: "Kafka end to end at 1,000/s, acks=all, three nodes, p99",
@@ -84,6 +93,8 @@ func kafkaAndAMQPRows() []*row {
 			nodes: 1, version: "4.2.0", sample: kafkaRebalance, measure: "seconds", warm: noWarmUp},
 		{name: "amqp-classic-1", what: "AMQP 100 B persistent, confirms and acks, classic, one node",
 			peer: "rabbitmq", nodes: 1, load: amqpLoad("classic")},
+		{name: "amqp-tls-classic-1", what: "same as amqp-classic-1, with TLS",
+			peer: "rabbitmq", nodes: 1, tls: true, load: amqpLoad("classic")},
 		{name: "amqp-quorum-3", what: "AMQP 100 B persistent, confirms and acks, quorum, three nodes",
 			peer: "rabbitmq", nodes: 3, load: amqpLoad("quorum")},
 		{name: "amqp310-classic-1", what: "same as amqp-classic-1, compared with RabbitMQ 3.10",
@@ -140,6 +151,8 @@ func rabbitMQ4Rows() []*row {
 			plugins: "stream", nodes: 1, load: streamLoad(false)},
 		{name: "stream-replay-1", what: "Stream protocol, 100 B, consumed from the start, one node",
 			plugins: "stream", nodes: 1, load: streamReplay},
+		{name: "stream-first-1", what: "Stream protocol, 100 B, consumed for the first time, one node",
+			plugins: "stream", nodes: 1, load: streamFirstRead},
 	}
 	for _, r := range rs {
 		r.peer = "rabbitmq"
@@ -223,7 +236,7 @@ func usage() {
 func choose(names []string) ([]*row, error) {
 	all := rows()
 	if len(names) == 0 {
-		return all, nil
+		return withoutAbsentPeers(all), nil
 	}
 	var chosen []*row
 	for _, n := range names {

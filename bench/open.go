@@ -104,7 +104,7 @@ func (d *delays) String() string {
 
 // dial connects to the nth node.
 func (c *cluster) dial(n int) (*amqp.Connection, *amqp.Channel, error) {
-	conn, err := amqp.Dial("amqp://guest:guest@" + c.amqp[n] + "/")
+	conn, err := c.amqpConnection(n)
 	if err != nil {
 		return nil, nil, err
 	}

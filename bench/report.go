@@ -20,6 +20,7 @@ import (
 type report struct {
 	Machine string    `json:"machine"`
 	Version string    `json:"version"` // of Trine
+	LavinMQ string    `json:"lavinmq_version,omitempty"`
 	Began   string    `json:"began"`
 	Rows    []outcome `json:"rows"`
 }
@@ -27,7 +28,7 @@ type report struct {
 func newReport(o *options) *report {
 	out, _ := exec.Command(o.trine, "version").Output() // starting the nodes reports a missing binary
 	version, _, _ := strings.Cut(strings.TrimPrefix(string(out), "trine "), "\n")
-	return &report{Machine: machine(), Version: version, Began: time.Now().UTC().Format(time.RFC3339)}
+	return &report{Machine: machine(), Version: version, LavinMQ: lavinMQVersion(), Began: time.Now().UTC().Format(time.RFC3339)}
 }
 
 // index returns the position of a row's first outcome, or -1.

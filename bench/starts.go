@@ -185,7 +185,7 @@ func (c *cluster) once(ctx context.Context, name string) error {
 		}
 		defer cl.Close()
 		return cl.ProduceSync(ctx, &kgo.Record{Value: []byte("x")}).FirstErr()
-	case "rabbitmq":
+	case "rabbitmq", "lavinmq":
 		conn, err := amqp.Dial("amqp://guest:guest@" + c.amqp[0] + "/")
 		if err != nil {
 			return err

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"sync/atomic"
+	"syscall"
 
 	streamamqp "github.com/rabbitmq/rabbitmq-stream-go-client/pkg/amqp"
 	"github.com/rabbitmq/rabbitmq-stream-go-client/pkg/message"
@@ -16,6 +17,7 @@ const (
 	streamBatch    = 100       // messages in one frame
 	streamWindow   = 10_000    // published and not confirmed
 	streamReplayed = 1_000_000 // messages that streamReplay reads repeatedly
+	streamBacklog  = 3_000_000 // messages that streamFirstRead reads once
 )
 
 // streamClient uses one new stream through RabbitMQ's stream protocol.
@@ -116,35 +118,57 @@ func streamLoad(withConsumer bool) func(context.Context, *cluster) (*load, error
 	}
 }
 
-// streamReplay is a load with one consumer that reads a stream from start to end repeatedly.
-func streamReplay(setup context.Context, c *cluster) (*load, error) {
-	l, ctx := newLoad(context.WithoutCancel(setup))
+// fillStream creates a stream with that many messages. Its connections are closed when l ends.
+func fillStream(ctx context.Context, c *cluster, l *load, messages int64) (*streamClient, error) {
 	s, err := newStreamClient(c, l)
 	if err == nil {
-		err = s.publish(setup, new(atomic.Int64), streamReplayed)
+		err = s.publish(ctx, new(atomic.Int64), messages)
 	}
 	if err != nil {
 		l.end()
 		return nil, err
 	}
-	l.wait.Go(func() {
-		for ctx.Err() == nil {
-			finished := make(chan struct{})
-			consumer, err := s.consume(func() {
-				if l.done.Add(1)%streamReplayed == 0 {
-					close(finished)
-				}
-			})
-			if err != nil {
-				l.fail(err)
-				return
-			}
-			select {
-			case <-finished:
-				l.fail(consumer.Close())
-			case <-ctx.Done():
-			}
+	syscall.Sync() // so that the writes are not counted as part of reading
+	return s, nil
+}
+
+// readAll consumes a stream that has that many messages from start to end, and counts them in l.
+func (s *streamClient) readAll(ctx context.Context, l *load, messages int64) error {
+	finished := make(chan struct{})
+	consumer, err := s.consume(func() {
+		if l.done.Add(1)%messages == 0 {
+			close(finished)
 		}
 	})
+	if err != nil {
+		return err
+	}
+	select {
+	case <-finished:
+		return consumer.Close()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// streamReplay is a load with one consumer that reads a stream from start to end repeatedly.
+func streamReplay(setup context.Context, c *cluster) (*load, error) {
+	l, ctx := newLoad(context.WithoutCancel(setup))
+	s, err := fillStream(setup, c, l, streamReplayed)
+	if err != nil {
+		return nil, err
+	}
+	l.repeat(ctx, func(ctx context.Context) error { return s.readAll(ctx, l, streamReplayed) })
+	return l, nil
+}
+
+// streamFirstRead is a load with one consumer that reads a backlog that no consumer has read before.
+func streamFirstRead(setup context.Context, c *cluster) (*load, error) {
+	l, _ := newLoad(setup)
+	s, err := fillStream(setup, c, l, streamBacklog)
+	if err != nil {
+		return nil, err
+	}
+	l.once = func(ctx context.Context) error { return s.readAll(ctx, l, streamBacklog) }
 	return l, nil
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -21,10 +22,16 @@ var tableRows = []tableRow{
 	{"kafka-batch-1", "Produce, 16 KiB batches"},
 	{"kafka-mebibyte-1", "Produce, 1 MiB batches"},
 	{"kafka-fetch-1", "Consume, 16 KiB batches"},
+	{"kafka-fetch-first-1", "Consume, 16 KiB batches, first read"},
+	{"kafka-fetch-mebibyte-1", "Consume, 1 MiB batches"},
+	{"kafka-tls-batch-1", "Produce, 16 KiB batches, TLS"},
+	{"kafka-tls-fetch-1", "Consume, 16 KiB batches, TLS"},
 	{"kafka-batch-3", "Produce, 16 KiB batches, three nodes"},
 	{"kafka-paced1000-3", "1,000 records per second, three nodes"},
 	{"idle-kafka", "Empty node"},
 	{"amqp-classic-1", "Classic queue"},
+	{"amqp-confirmeach-1", "Classic queue, waiting for each confirm"},
+	{"amqp-tls-classic-1", "Classic queue, TLS"},
 	{"amqp-paced-1", "Classic queue, 3,000 messages per second"},
 	{"amqp-quorum-3", "Quorum queue, three nodes"},
 	{"amqp-paced-3", "Quorum queue, 3,000 messages per second, three nodes"},
@@ -32,7 +39,12 @@ var tableRows = []tableRow{
 	{"stream-both-1", "Stream, publish and consume"},
 	{"stream-both-3", "Stream, publish and consume, three nodes"},
 	{"stream-replay-1", "Stream, consume a backlog"},
+	{"stream-first-1", "Stream, consume a backlog, first read"},
 	{"idle-amqp", "Empty node"},
+	{"lavinmq-window100-1", "Classic queue, 100 unconfirmed messages"},
+	{"lavinmq-ackeach-1", "Classic queue, 100 unconfirmed messages, each acknowledged separately"},
+	{"lavinmq-confirmeach-1", "Classic queue, waiting for each confirm"},
+	{"lavinmq-idle", "Empty node"},
 	{"rocket-grpc-5.3.3-saturated", "gRPC at saturation"},
 	{"rocket-grpc-5.3.3-push", "gRPC, 1,000 messages per second"},
 	{"rocket-dledger-5.3.3-64x128", "Send from 64 threads, DLedger on three nodes"},
@@ -42,7 +54,7 @@ var tableRows = []tableRow{
 	{"rocket-one-4.9.7-idle", "Empty node"},
 }
 
-var peerNames = map[string]string{"kafka": "Kafka", "rabbitmq": "RabbitMQ", "rocketmq": "RocketMQ"}
+var peerNames = map[string]string{"kafka": "Kafka", "rabbitmq": "RabbitMQ", "rocketmq": "RocketMQ", "lavinmq": "LavinMQ"}
 
 func (t tableRow) row() *row {
 	all := rows()
@@ -67,6 +79,9 @@ func tableMain(ctx context.Context, o *options, names []string) error {
 		if len(names) == 0 || slices.Contains(names, t.name) {
 			selected = append(selected, t.row())
 		}
+	}
+	if len(names) == 0 {
+		selected = withoutAbsentPeers(selected)
 	}
 	rep.resume(ctx, o, selected)
 	rep.printTable(os.Stdout)
@@ -102,6 +117,10 @@ func loadReport(o *options) (*report, error) {
 		return nil, fmt.Errorf("%s has results for Trine %s on %s; delete it or specify another -json file",
 			o.json, saved.Version, saved.Machine)
 	}
+	saved.LavinMQ = cmp.Or(saved.LavinMQ, now.LavinMQ)
+	if now.LavinMQ != "" && now.LavinMQ != saved.LavinMQ {
+		return nil, fmt.Errorf("%s has results for LavinMQ %s; delete it or specify another -json file", o.json, saved.LavinMQ)
+	}
 	return &saved, nil
 }
 
@@ -114,6 +133,9 @@ func (r *report) printTable(w io.Writer) {
 		row, s := t.row(), r.series(t.name)
 		if len(s) == 0 {
 			continue
+		}
+		if row.peer == "lavinmq" {
+			row.version = r.LavinMQ
 		}
 		metrics, rates := []metric{s[0].main()}, []string{"", "", ""}
 		switch {
