@@ -310,7 +310,7 @@ func (c *cluster) profiles(span time.Duration) (wait func()) {
 
 // saveProfile writes a CPU profile of the node on host to a file.
 func saveProfile(host string, span time.Duration, file string) {
-	r, err := http.Get(fmt.Sprintf("http://%s:6060/debug/pprof/profile?seconds=%d", host, int(span.Seconds())))
+	r, err := http.Get(fmt.Sprintf("http://%s:6060/debug/pprof/profile?seconds=%d", host, max(int(span.Seconds()), 1)))
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "bench: profile:", err)
 		return

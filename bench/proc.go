@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // tick is the unit of times in /proc: 1/100 s on every Linux that Go runs on.
@@ -29,13 +31,13 @@ func gone(pid int) bool {
 	return f == nil || f[0] == "Z"
 }
 
-// cpu is the user and system time of processes so far.
+// cpu returns the user and system time of processes so far. It reads their CPU clocks, because the 10 ms steps of
+// /proc/PID/stat are too coarse for short measurements.
 func cpu(pids []int) (sum time.Duration) {
 	for _, p := range pids {
-		if f := statOf(p); f != nil {
-			u, _ := strconv.Atoi(f[11])
-			s, _ := strconv.Atoi(f[12])
-			sum += time.Duration(u+s) * tick
+		var t unix.Timespec
+		if unix.ClockGettime(int32(^p<<3|2), &t) == nil { // the clock ID that clock_getcpuclockid(3) returns on Linux
+			sum += time.Duration(t.Nano())
 		}
 	}
 	return sum
