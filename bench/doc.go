@@ -4,7 +4,7 @@
 //
 // Each comparison uses the same client and options for both brokers. It runs Trine, the other broker (the "peer")
 // twice, and Trine again, with only one broker running at a time (comparison.go). The main result is the broker's CPU
-// time per message: the user and system time of all its processes, from /proc/PID/stat, divided by the messages
+// time per message: the user and system time of all its processes, divided by the messages
 // acknowledged in the same period. The CPU time of the whole machine, less the client's, is reported next to it, because
 // a broker can leave work to kernel threads (load.go).
 //
@@ -14,6 +14,11 @@
 // Most loads run until the measurement ends. A first read of a backlog is instead measured from its first message to
 // its last (load.once). Rows with TLS use a self-signed certificate and the same cipher for both brokers (tls.go).
 // LavinMQ is an optional peer, whose binary the environment variable LAVINMQ specifies (lavinmq.go).
+//
+// # Features
+//
+// The features command compares the CPU time of one feature at a time, at its usual size and at ten times that size.
+// features.go lists the workloads. Each consists of rounds that fail unless the feature took effect.
 //
 // # Serial sections
 //

@@ -187,7 +187,7 @@ func main() {
 	ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer cancel()
 	if other := map[string]func(context.Context, *options, []string) error{
-		"streams": streamsMain, "calm": calmMain, "declare": declareMain, "queues": queuesMain,
+		"streams": streamsMain, "calm": calmMain, "declare": declareMain, "queues": queuesMain, "features": featuresMain,
 		"backlog": backlogMain, "mirror": mirrorMain, "move": moveMain, "kafka-link": kafkaLinkMain, "standby": standbyMain,
 		"catchup": catchUpMain, "ceiling": ceilingMain, "table": tableMain, "nodes": nodesMain, "bytes": bytesMain}[flag.Arg(0)]; other != nil {
 		if err := other(ctx, &o, flag.Args()[1:]); err != nil {
@@ -212,6 +212,7 @@ func main() {
 func usage() {
 	fmt.Fprintln(os.Stderr, "usage: bench [OPTION]... [ROW]...   (default: all rows)\n"+
 		"       bench table [ROW]...          the comparison table of docs/reference/BENCHMARKS.md, in Markdown\n"+
+		"       bench features [FEATURE]...   CPU time of each feature, at its usual size and at ten times that\n"+
 		"       bench nodes [OPTION]...       idle cost of a node in clusters of different sizes\n"+
 		"       bench bytes [OPTION]...       disk and network bytes per message\n"+
 		"       bench streams [OPTION]...     cost of many idle streams, and their failover time\n"+

@@ -23,12 +23,15 @@ func (s series) complete() series {
 	return slices.DeleteFunc(slices.Clone(s), func(o *outcome) bool { return !o.complete() })
 }
 
-// compare returns the cells of the comparison that has the median ratio, so that the ratio matches the figures beside
-// it. Of two in the middle, it selects the one that is worse for Trine. If none is complete, it selects the first.
-func (s series) compare(m metric) []string {
+// compare returns the cells of the comparison that has the median ratio, so that the ratio matches the figures beside it.
+func (s series) compare(m metric) []string { return s.median(m).compare(m) }
+
+// median returns the comparison that has the median ratio. Of two in the middle, it selects the one that is worse for
+// Trine. If none is complete, it selects the first.
+func (s series) median(m metric) *outcome {
 	sorted := s.complete()
 	if len(sorted) == 0 {
-		return s[0].compare(m)
+		return s[0]
 	}
 	ratio := func(o *outcome) float64 { // with -only, the comparisons are ordered by the side that has run
 		return cmp.Or(mean(o.Trine, m.of), 1) / cmp.Or(m.of(o.bestPeerRun(m)), 1)
@@ -37,7 +40,7 @@ func (s series) compare(m metric) []string {
 	if m.higherIsBetter {
 		slices.Reverse(sorted)
 	}
-	return sorted[len(sorted)/2].compare(m)
+	return sorted[len(sorted)/2]
 }
 
 // describeComparisons returns a sentence that states how many comparisons the rows are based on.

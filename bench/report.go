@@ -222,7 +222,7 @@ func (o *outcome) line() string {
 		s += " " + side.name
 		for _, m := range side.ms {
 			s += fmt.Sprintf(" %.3g %s", main.of(m), main.unit)
-			if o.Measure == "" {
+			if main.name == cpuMetric.name {
 				s += fmt.Sprintf(" (%.0f/s)", m.Rate)
 			} else if m.CPU > 0 {
 				s += fmt.Sprintf(" (p50 %.3g ms, CPU %.3g us)", m.P50, m.CPU)

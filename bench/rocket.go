@@ -174,11 +174,15 @@ func (t *topic) send(by *rocketclient.Caller, n int, body []byte) error {
 		t.name, n%rocketQueues, time.Now().UnixMilli(), by.ID, n, false, t.broker)
 }
 
-// sendBatch sends so many messages to one queue, in one request.
-func (t *topic) sendBatch(by *rocketclient.Caller, queue, count, bytes int) error {
+// sendBatch sends so many messages to one queue, in one request. If extra is not nil, it returns a further property
+// for each message.
+func (t *topic) sendBatch(by *rocketclient.Caller, queue, count, bytes int, extra func(n int) string) error {
 	var b []byte
 	for n := range count {
 		props := fmt.Sprintf("UNIQ_KEY\x01%016X%016X\x02WAIT\x01true", queue, n)
+		if extra != nil {
+			props += "\x02" + extra(n)
+		}
 		b = binary.BigEndian.AppendUint32(b, uint32(22+bytes+len(props)))
 		b = append(b, make([]byte, 12)...) // no magic, checksum and flag
 		b = binary.BigEndian.AppendUint32(b, uint32(bytes))
@@ -269,7 +273,7 @@ func rocketPush(setup context.Context, c *cluster) (*load, error) {
 	}
 	const batch = 128
 	for i := range rocketFetched / batch * rocketQueues {
-		if err := t.sendBatch(r.Callers[0], i%rocketQueues, batch, rocketBytes); err != nil {
+		if err := t.sendBatch(r.Callers[0], i%rocketQueues, batch, rocketBytes, nil); err != nil {
 			r.Close()
 			return nil, fmt.Errorf("fill the topic: %w", err)
 		}
