@@ -70,18 +70,24 @@ type chunker struct {
 	encoder *message.Encoder // for records of other protocols; created when needed
 }
 
+// idleScanners holds pairs of scanners, which would otherwise be allocated for each batch.
+var idleScanners = sync.Pool{New: func() any { return new([2]record.Scanner) }}
+
 // addBatch implements model.ReadOptions.OnBatch.
 func (k *chunker) addBatch(b model.Batch) (next core.Offset, size int, err error) {
 	coder := coders.Get().(*record.Coder)
 	defer coders.Put(coder)
-	var s record.Scanner
-	if err := coder.Scan(&s, b.Data, record.UnpackedMax); err != nil {
+	scanners := idleScanners.Get().(*[2]record.Scanner)
+	defer idleScanners.Put(scanners)
+	s, ahead := &scanners[0], &scanners[1]
+	if err := coder.Scan(s, b.Data, record.UnpackedMax); err != nil {
 		return 0, 0, err
 	}
 	k.end = b.End
 	from, to := b.From, b.Header.Next()
 	if k.filter != nil {
-		if from, to, err = k.matchingRange(s, b); from >= to {
+		*ahead = *s
+		if from, to, err = k.matchingRange(ahead, b); from >= to {
 			return b.Header.Next(), 0, err
 		}
 	}
@@ -93,18 +99,29 @@ func (k *chunker) addBatch(b model.Batch) (next core.Offset, size int, err error
 	if span := int64(b.Header.Max) - k.open.Timestamp; span > chunkSpanMax || span < 0 {
 		k.seal()
 	}
-	next = k.addRecords(&s, b.Header, from, to)
+	next = k.addRecords(s, b.Header, from, to)
 	return next, len(k.out.buf) - before, cmp.Or(err, s.Err())
 }
 
 // matchingRange returns the offsets from the first to the last message that passes the filter. The messages between
 // them are delivered too, because every gap would start a new chunk, and clients filter again.
-func (k *chunker) matchingRange(s record.Scanner, b model.Batch) (from, to core.Offset, err error) {
+func (k *chunker) matchingRange(s *record.Scanner, b model.Batch) (from, to core.Offset, err error) {
+	var judged []byte // the encoded headers that determined matches; nil if the record's value may have done so too
+	var matches bool
 	for s.Next() {
 		if s.Offset < b.From {
 			continue
 		}
-		if r := s.Record(); r != nil && k.filter.Matches(b.Header, r) {
+		if !bytes.Equal(s.Headers, judged) {
+			r := s.Record()
+			if r == nil {
+				break
+			}
+			if matches, judged = k.filter.Matches(b.Header, r), nil; message.IsOpaque(b.Header, r) {
+				judged = s.Headers
+			}
+		}
+		if matches {
 			if to == 0 {
 				from = s.Offset
 			}

@@ -63,3 +63,26 @@ func BenchmarkChunker(b *testing.B) {
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/200, "ns/message")
 }
+
+func TestChunkerFiltersRunsOfEqualFilterValues(t *testing.T) {
+	for values, want := range map[string][]int{"aabbaa": {2, 2}, "bbaabb": {0, 6}, "aaab": {3, 1}, "baaa": {0, 1}, "aaaa": nil} {
+		var builder record.Builder
+		var slab message.Slab
+		builder.Reset(core.Session(-2), 0, 1000)
+		for _, v := range []byte(values) {
+			builder.Add(new(slab.OpaqueRecord([]byte("body"), []byte{v})))
+		}
+		data := builder.Finish()
+		h, _ := record.Parse(data)
+		k := newChunker()
+		k.filter = message.NewFilter([]string{"b"}, false)
+		if _, _, err := k.addBatch(model.Batch{Header: &h, Data: data, End: h.Next()}); err != nil {
+			t.Fatal(err)
+		}
+		var got []int
+		if f := k.take(); f != nil {
+			got = []int{int(f.chunks[0].first), f.chunks[0].messages}
+		}
+		equal(t, "first offset and messages of "+values, got, want)
+	}
+}
