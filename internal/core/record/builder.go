@@ -189,10 +189,15 @@ func (c *Coder) pack(h Header, codec Codec, body []byte) ([]byte, error) {
 	out := make([]byte, HeaderSize+len(packed))
 	copy(out[HeaderSize:], packed)
 	h.Attributes = h.Attributes&^codecMask | int16(codec)
-	h.Length = int32(len(out) - atEpoch)
-	putHeader(out, h)
-	sum(out)
-	return out, nil
+	return seal(out, h), nil
+}
+
+// seal writes h, the length and the checksum into the first HeaderSize bytes of a batch, and returns the batch.
+func seal(batch []byte, h Header) []byte {
+	h.Length = int32(len(batch) - atEpoch)
+	putHeader(batch, h)
+	sum(batch)
+	return batch
 }
 
 // Filter gives a batch with those records only that keep says, under the same
@@ -240,17 +245,18 @@ func (c *Coder) Rewrite(batch []byte, bytesMax int, from core.Offset, most int,
 		return nil, false, err
 	}
 	w.pass(from - w.h.Base)
-	var body []byte
+	out = make([]byte, HeaderSize, HeaderSize+min(len(w.rest), max(most, 0)))
+	var r core.Record // declared once, because it escapes to change
 	h, changed := w.h, false
 	h.Max, h.Count = -1, 0
 	for whole = true; w.next(true); h.Count++ {
-		if whole = h.Count == 0 || len(body) < most; !whole {
+		if whole = h.Count == 0 || len(out)-HeaderSize < most; !whole {
 			break
 		}
-		r := w.r
+		r = w.r
 		changed = change(&r) || changed
 		h.Max, h.LastDelta = max(h.Max, r.Stamp), w.delta
-		body = appendRecord(body, &r, int64(r.Stamp-h.First), w.delta, r.HasPriority)
+		out = appendRecord(out, &r, int64(r.Stamp-h.First), w.delta, r.HasPriority)
 	}
 	if err := w.err(op); err != nil {
 		return nil, false, err
@@ -264,7 +270,10 @@ func (c *Coder) Rewrite(batch []byte, bytesMax int, from core.Offset, most int,
 		h.Max = w.h.Max
 	}
 	h.Producer, h.ProducerEpoch, h.Sequence, h.Attributes = -1, -1, -1, h.Attributes&^bitNamed
-	out, err = c.pack(h, h.Codec(), body)
+	if h.Codec() == None {
+		return seal(out, h), whole, nil
+	}
+	out, err = c.pack(h, h.Codec(), out[HeaderSize:])
 	return out, whole, err
 }
 

@@ -241,3 +241,31 @@ func TestWhatWasRolledBackIsNoMessage(t *testing.T) {
 		t.Error("what was read is changed")
 	}
 }
+
+// amqpBatch returns a batch of n AMQP messages that each have one header.
+func amqpBatch(n int) []byte {
+	var b record.Builder
+	b.Reset(-2, 0, 0)
+	for range n {
+		b.Add(letter("", "queue", amqp.Table(nil).PutString("trace", "4bf92f3577b34da6"), make([]byte, 100)))
+	}
+	return b.Finish()
+}
+
+func TestBatchAllocatesOnlyTheHeaderListOfEachMessage(t *testing.T) {
+	const messages = 100
+	var c record.Coder
+	batch := amqpBatch(messages)
+	if n := testing.AllocsPerRun(5, func() { Batch(&c, batch, 0, 1<<20) }); n > messages+5 {
+		t.Errorf("%v allocations for %d messages", n, messages)
+	}
+}
+
+func BenchmarkBatch(b *testing.B) {
+	var c record.Coder
+	batch := amqpBatch(100)
+	b.ReportAllocs()
+	for b.Loop() {
+		Batch(&c, batch, 0, 1<<20)
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"strconv"
 	"time"
+	"unsafe"
 
 	"trine/internal/core"
 	"trine/internal/front/interop"
@@ -88,9 +89,9 @@ func plainFields(p core.Record, exchange, key []byte, f *wire.Fields) (_ core.Re
 		add("amqp.exchange", exchange)
 		add("amqp.routing_key", key)
 	}
-	for _, t := range names {
-		if f.Flags&t.flag != 0 {
-			add(t.name, *t.of(f))
+	for i, v := range namedValues(f) {
+		if f.Flags&names[i].flag != 0 {
+			add(names[i].name, *v)
 		}
 	}
 	if f.Flags&wire.HasUserID != 0 {
@@ -118,25 +119,29 @@ func plainFields(p core.Record, exchange, key []byte, f *wire.Fields) (_ core.Re
 				p.Stamp = core.Stamp(ms)
 			}
 		default:
-			add(string(name), text(v))
+			add(unsafe.String(unsafe.SliceData(name), len(name)), text(v)) // aliases the record, as its own keys do
 		}
 	}
 	return p, said
 }
 
 // names are the properties that have a header of the same name.
-var names = []struct {
+var names = [...]struct {
 	flag uint16
 	name string
-	of   func(*wire.Fields) *[]byte
 }{
-	{wire.HasContentType, "content_type", func(f *wire.Fields) *[]byte { return &f.ContentType }},
-	{wire.HasContentEncoding, "content_encoding", func(f *wire.Fields) *[]byte { return &f.ContentEncoding }},
-	{wire.HasCorrelationID, "correlation_id", func(f *wire.Fields) *[]byte { return &f.CorrelationID }},
-	{wire.HasReplyTo, "reply_to", func(f *wire.Fields) *[]byte { return &f.ReplyTo }},
-	{wire.HasMessageID, "message_id", func(f *wire.Fields) *[]byte { return &f.MessageID }},
-	{wire.HasType, "type", func(f *wire.Fields) *[]byte { return &f.Type }},
-	{wire.HasAppID, "app_id", func(f *wire.Fields) *[]byte { return &f.AppID }},
+	{wire.HasContentType, "content_type"},
+	{wire.HasContentEncoding, "content_encoding"},
+	{wire.HasCorrelationID, "correlation_id"},
+	{wire.HasReplyTo, "reply_to"},
+	{wire.HasMessageID, "message_id"},
+	{wire.HasType, "type"},
+	{wire.HasAppID, "app_id"},
+}
+
+// namedValues returns the fields of f in the order of names. Accessor functions in that table would move f to the heap.
+func namedValues(f *wire.Fields) [len(names)]*[]byte {
+	return [...]*[]byte{&f.ContentType, &f.ContentEncoding, &f.CorrelationID, &f.ReplyTo, &f.MessageID, &f.Type, &f.AppID}
 }
 
 // text gives a value as text: strings as they are, nothing as null, what has parts as JSON.
@@ -226,10 +231,10 @@ func property(f *wire.Fields, h *interop.Named) bool {
 	if len(h.Values) > 1 || v == nil || len(v) > wire.ShortMax {
 		return false
 	}
-	for _, t := range names {
+	for i, t := range names {
 		if t.name == name && f.Flags&t.flag == 0 {
 			f.Flags |= t.flag
-			*t.of(f) = v
+			*namedValues(f)[i] = v
 			return true
 		}
 	}
