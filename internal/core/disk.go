@@ -43,7 +43,25 @@ type Load struct {
 	Cleaned  bool   // nothing is read: one entry comes, before whose Base no aborted transaction has records
 	Past     bool   // what is damaged is passed over: nobody has it any more
 	Lent     *Lent  // takes the memory of the data; nil: it is nobody's
+
+	// Positions, if it is not nil, receives the position of each entry's data in its file.
+	Positions *[]int64
+
+	// Records, if it is not empty, selects single records instead of entries. Its offsets ascend. The result has an
+	// entry for each record that is still at its position and matches its checksum, with the offset as Base.
+	Records []StoredRecord
 }
+
+// StoredRecord locates one record of a batch that an earlier Load has returned. The disk may have moved it since.
+type StoredRecord struct {
+	Offset   Offset
+	Position int64 // in the file that contains the offset
+	Length   uint32
+	Checksum uint32 // CRC-32C
+}
+
+// End returns the position that follows the record.
+func (r StoredRecord) End() int64 { return r.Position + int64(r.Length) }
 
 // Lent is memory that a disk lent for what it read. Who is done with all of it may say so, and it
 // is used again: new memory costs more than reading into it. Who does not leaves it as any other.

@@ -37,6 +37,9 @@ func (j *Journal) Load(l core.Load) (es []core.Entry, err error) {
 	if l.Cleaned {
 		return []core.Entry{{Base: j.cleanedTo(l.Stream)}}, nil
 	}
+	if len(l.Records) > 0 {
+		return j.loadRecords(l.Stream, l.Records), nil
+	}
 	if l.ByStamp {
 		if l.From, _, err = j.findPast(l.Stream, l.Stamp, l.Past); err != nil || l.From < 0 {
 			return nil, err
@@ -182,7 +185,7 @@ type reader struct {
 	lent     *core.Lent // as core.Load's
 	sound    sound
 	exact    bool // the current part is read from the first entry that is wanted
-	next     mark // if full is set, the frame that did not fit
+	next     mark // the current frame; if full is set, the one that did not fit
 
 	firstMax int         // as core.Load's
 	from     core.Offset // of the first record that is wanted
@@ -203,6 +206,9 @@ func (r *reader) take(h *Head, data []byte, l *core.Load, from core.Offset) bool
 		return false
 	}
 	r.bytes += size
+	if l.Positions != nil {
+		*l.Positions = append((*l.Positions)[:len(r.es)], r.next.pos+HeadBytes)
+	}
 	r.es = append(r.es, h.ToEntry(data))
 	return true
 }

@@ -68,8 +68,10 @@ type Node struct {
 	restAt  core.Time // no write ended since restAfter before
 	// What the disk was found to lack in this run, as an operator reads it.
 	complaints []string
-	done       map[core.StreamID]core.Index // what each copy of this run has applied
-	answers    func(shard.Question) ([]byte, error)
+
+	loads, loadedBytes int                          // successful reads from the disk, over all runs
+	done               map[core.StreamID]core.Index // what each copy of this run has applied
+	answers            func(shard.Question) ([]byte, error)
 }
 
 // lane is one road to disk: everything queued while the last write ran goes in one.
@@ -474,6 +476,10 @@ func (n *Node) load(l core.Load) {
 			n.complaints = append(n.complaints, err.Error())
 			n.push(shard.Event{Kind: shard.Failed, ID: l.ID, Err: err})
 			return
+		}
+		n.loads++
+		for i := range es {
+			n.loadedBytes += len(es[i].Data)
 		}
 		done := shard.Event{Kind: shard.Loaded, ID: l.ID, Found: es}
 		if n.late == 0 {

@@ -151,6 +151,7 @@
 //	detach.go         canceled and disconnected consumers, on both nodes
 //	activation.go     single active consumers, on both nodes
 //	records.go        loading the records for deliveries
+//	recordindex.go    loading single records, for deliveries out of order
 //	early.go          delivery before the flush
 //	lost.go           skipping messages that the disk has lost
 //	purge.go          purging a queue

@@ -5,24 +5,22 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/queue"
-	"trine/internal/core/record"
 )
 
 // lender is what a queue's leader is about to hand out, in the order it decided:
 // what waits for bytes from the disk holds back what comes after it.
 type lender struct {
-	out     []handing
-	late    late
-	loading bool
-	batches []record.Unpacked // lately read, newest last
-	loaded  []core.Entry      // what the disk gave last, in order
-	waits   []settleWait
-	acks    ackBatching
-	purges  []purgeWait
-	wakeAt  core.Time
-	claim   map[core.NodeID]struct{} // who has not yet said what its consumers hold
-	tries   map[core.Consumer]uint32 // the present attachment of each consumer
-	agreed  core.Index               // of the catalog: what those who wrote and settled knew
+	out    []handing
+	late   late
+	waits  []settleWait
+	acks   ackBatching
+	purges []purgeWait
+	wakeAt core.Time
+	claim  map[core.NodeID]struct{} // who has not yet said what its consumers hold
+	tries  map[core.Consumer]uint32 // the present attachment of each consumer
+	agreed core.Index               // of the catalog: what those who wrote and settled knew
+
+	recordSource
 
 	unapplied unapplied // only with a byte limit: see limit.go
 	warnedAt  core.Time // of discarded annotations
@@ -60,9 +58,6 @@ type settleWait struct {
 	done    func(*core.Error)
 	applied core.Index // with this entry, once it is known
 }
-
-// unpackedMax is how many batches are kept for the lends that follow.
-const unpackedMax = 4
 
 // decide lets the queue of a leading copy decide what follows from the turn.
 func (s *Shard) decide(c *copyOf) {
@@ -340,6 +335,9 @@ func (s *Shard) tellSettled(c *copyOf) {
 func (s *Shard) pump(c *copyOf) {
 	l, held := c.lender, c.held()
 	l.late.ceil(c.q, c.done, held)
+	if l.loading {
+		return
+	}
 	s.releaseLate(c, held)
 	n := 0
 	for n < len(l.out) && !l.loading &&
@@ -347,36 +345,36 @@ func (s *Shard) pump(c *copyOf) {
 		n++
 	}
 	l.out = slices.Delete(l.out, 0, n)
+	if l.loading {
+		s.loadRecords(c)
+	}
 }
 
-// release hands one thing out; it reports false where the disk is asked for the bytes first.
+// release hands one thing out; it reports false if its record must be loaded first.
 func (s *Shard) release(c *copyOf, h *handing) bool {
 	l := c.lender
 	if l.loading {
 		return false
 	}
+	var r core.Record
 	switch h.what {
 	case handLend:
 		if h.try != l.tries[h.lend.Consumer] {
 			return true // it went back when its consumer was attached again, or left
 		}
-		r, ok := s.recordAt(c, h.lend.Offset)
-		if !ok {
-			s.loadRecords(c, h.lend.Offset)
+		if !s.takeRecord(c, h.lend.Offset, &r) {
 			return false
 		}
-		s.handOut(c, h, r)
+		s.handOut(c, h, &r)
 	case handForward:
 		if !c.q.Attempting(h.forward.Offset) {
 			return true
 		}
-		r, ok := s.recordAt(c, h.forward.Offset)
-		if !ok {
-			s.loadRecords(c, h.forward.Offset)
+		if !s.takeRecord(c, h.forward.Offset, &r) {
 			return false
 		}
 		s.out.Forwards = append(s.out.Forwards, core.Forward{Stream: s.views[c.id], Offset: h.forward.Offset,
-			Why: h.forward.Why, Count: h.forward.Count, Record: *r, Annotations: h.forward.Annotations,
+			Why: h.forward.Why, Count: h.forward.Count, Record: r, Annotations: h.forward.Annotations,
 			ForwardState: h.forward.ForwardState, Sure: l.agreed > 0 && l.agreed <= s.agreed.done})
 	case handActivation:
 		s.sendActivation(c, &h.activation, h.try)

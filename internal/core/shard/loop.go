@@ -130,10 +130,10 @@ func (s *Shard) WakeAt() core.Time {
 	return at
 }
 
-// Held returns the memory that the shard uses for log tails, for batches in flight that no caller waits for, and for
-// replicas that are catching up.
+// Held returns the memory that the shard uses for log tails, for record indexes, for batches in flight that no caller
+// waits for, and for replicas that are catching up.
 func (s *Shard) Held() int {
-	held := s.tails.Bytes() + s.unasked
+	held := s.tails.Bytes() + s.indexBytes + s.unasked
 	if s.index == Control {
 		held += s.receiver.Bytes() + s.sender.Bytes()
 	}

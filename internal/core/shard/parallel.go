@@ -93,12 +93,13 @@ func (s *Shard) endControlStep() {
 	}
 	core.Assert(len(s.dirty)+len(s.touched) == 0, "a control step left work that data shards cannot see")
 	s.machine.Nodes() // fills its cache, which a data step must not do
-	var all replica.Tails
+	all, indexBytes := replica.Tails{}, 0
 	for _, d := range s.shards {
-		all = all.Plus(d.tails)
+		all, indexBytes = all.Plus(d.tails), indexBytes+d.indexBytes
 	}
 	for _, d := range s.shards {
 		d.otherTails, d.stepState = all.Minus(d.tails), &d.ownStep
+		d.otherIndexBytes = indexBytes - d.indexBytes
 	}
 }
 

@@ -101,7 +101,7 @@ func (c *copyOf) rests() {
 		c.q.Rest()
 	}
 	if l := c.lender; l != nil && len(l.out) == 0 {
-		l.out, l.batches, l.loaded = nil, nil, nil
+		l.out, l.readers, l.loaded, l.positions, l.unread = nil, nil, nil, nil, 0
 		if len(l.tries) == 0 {
 			l.tries = nil // a map keeps the room that it had
 		}

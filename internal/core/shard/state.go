@@ -35,6 +35,10 @@ type Shard struct {
 	liveAt     core.Time                                          // when an entry was last written that is no part of a body
 	excludes   func(core.StreamID, core.DiskID) replica.Exclusion // exclusion, shared by all copies
 
+	// The memory of record indexes: see recordindex.go.
+	indexBytes      int
+	otherIndexBytes int // of the other shards, as of the last control step
+
 	// Writes and loads under way.
 	nextID      uint64
 	writes      map[uint64]writeRef
