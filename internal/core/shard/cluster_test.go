@@ -2,6 +2,7 @@ package shard
 
 import (
 	"slices"
+	"sort"
 	"testing"
 
 	"trine/internal/core"
@@ -10,7 +11,7 @@ import (
 // testCluster connects shards whose messages and writes take no time. It is for tests of single decisions that
 // clients can hardly observe. Tests of what clients observe belong in the simulator.
 type testCluster struct {
-	t     *testing.T
+	t     testing.TB
 	now   core.Time
 	nodes []*testNode // by ID - 1
 	drop  func(from core.NodeID, s Send) bool
@@ -46,6 +47,17 @@ func (l storedLog) after(w core.Write) storedLog {
 	return storedLog{append(l.entries, w.Entries...), l.fetched}
 }
 
+// batches returns the result of a load by offset.
+func (l storedLog) batches(from core.Offset, bytesMax int) (found []core.Entry) {
+	i := sort.Search(len(l.entries), func(i int) bool { return l.entries[i].Next() > from })
+	for ; i < len(l.entries) && bytesMax > 0; i++ {
+		if e := l.entries[i]; e.Kind == core.EntryBatch {
+			found, bytesMax = append(found, e), bytesMax-e.Size()
+		}
+	}
+	return found
+}
+
 // indexes returns the indexes of a stream's entries on the node's disk.
 func (n *testNode) indexes(id core.StreamID) (list []core.Index) {
 	for _, e := range n.disk[id].entries {
@@ -56,7 +68,7 @@ func (n *testNode) indexes(id core.StreamID) (list []core.Index) {
 
 // newTestCluster returns a running cluster in which all nodes vote. Node n has the disk 10n.
 // zones is empty, or has the zone of each node.
-func newTestCluster(t *testing.T, size int, zones ...string) *testCluster {
+func newTestCluster(t testing.TB, size int, zones ...string) *testCluster {
 	c := &testCluster{t: t, now: core.Second}
 	var voters []core.Member
 	for id := core.NodeID(1); int(id) <= size; id++ {
@@ -120,7 +132,8 @@ func (c *testCluster) perform(n *testNode, turn *Turn) {
 	}
 	for _, l := range turn.Loads {
 		if !l.ByIndex {
-			c.t.Fatalf("node %d reads by offset, which the test disk does not support", n.cfg.Self.Node)
+			n.inbox = append(n.inbox, Event{Kind: Loaded, ID: l.ID, Found: n.disk[l.Stream].batches(l.From, l.BytesMax)})
+			continue
 		}
 		found := slices.DeleteFunc(slices.Clone(n.disk[l.Stream].entries), func(e core.Entry) bool { return e.Index < l.Index })
 		n.inbox = append(n.inbox, Event{Kind: Loaded, ID: l.ID, Found: found})
