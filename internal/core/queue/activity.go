@@ -63,7 +63,7 @@ func (l *leader) reportActivity(q *Queue, out *Effects) {
 func (l *leader) disconnect(q *Queue, c *consumer) {
 	switch {
 	case c.disconnected:
-	case q.set.DisconnectedMs <= 0 || c.held.len() == 0:
+	case q.set.DisconnectedMs <= 0 || c.held.empty():
 		l.detach(q, c, core.Requeue)
 	default:
 		c.disconnected, c.disconnectedAt = true, 0

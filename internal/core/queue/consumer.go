@@ -18,7 +18,7 @@ type consumer struct {
 	node    core.NodeID
 	credit  int64 // messages; noLimit: any number
 	bytes   int64
-	held    held
+	held    ranges
 	queued  bool // it stands in its group
 	drain   bool
 	after   core.Offset // with drain: what lies below it comes first; -1: all that is coming
@@ -95,7 +95,7 @@ func (q *Queue) Attach(
 	if a.Messages >= 0 {
 		c.credit = int64(a.Messages)
 		if a.Renew {
-			c.credit -= int64(c.held.len())
+			c.credit -= c.held.n
 		}
 	}
 	if c.bytes = a.Bytes; c.bytes <= 0 {
@@ -158,7 +158,7 @@ func (l *leader) keep(q *Queue, c *consumer, r core.OffsetRange) {
 				continue
 			}
 			l.again.add(o, o)
-			c.held.add(s.loan(o))
+			c.held.add(o, o)
 			l.lent++
 		}
 	}
@@ -170,32 +170,31 @@ func (l *leader) reconcile(q *Queue, c *consumer, claims []core.OffsetRange) {
 	for _, r := range claims {
 		has.add(r.From, r.To)
 	}
-	c.held.compact()
-	kept := held{}
-	for _, h := range c.held.items() {
-		if has.has(h.offset) {
-			kept.add(h)
+	var kept ranges
+	c.held.eachOffset(0, offsetMax, func(o core.Offset) {
+		if has.has(o) {
+			kept.add(o, o)
 		} else {
-			l.release(q, h)
+			l.release(q, o)
 		}
-	}
+	})
 	c.held = kept
 }
 
 // release puts a message that was lent back into its old place, uncounted.
-func (l *leader) release(q *Queue, h loan) {
+func (l *leader) release(q *Queue, o core.Offset) {
 	l.lent--
-	l.again.add(h.offset, h.offset)
-	l.restore(q, h)
+	l.again.add(o, o)
+	l.restore(q, o)
 }
 
 // restore makes a message ready again in its old place.
-func (l *leader) restore(q *Queue, h loan) {
-	if q.state.expires[h.offset] == core.ExpiresAtOnce {
-		l.fleeting.add(h.offset, h.offset)
+func (l *leader) restore(q *Queue, o core.Offset) {
+	if q.state.expires[o] == core.ExpiresAtOnce {
+		l.fleeting.add(o, o)
 	}
-	l.dueAgain(q, h.offset)
-	l.enterOne(q, h.offset, int64(h.size))
+	l.dueAgain(q, o)
+	l.enterOne(q, o, q.state.spans.bytes(o, o))
 }
 
 // dueAgain sees to it that a message expires whose time ended where it could not.
@@ -296,7 +295,7 @@ func (l *leader) elect(q *Queue) {
 	}
 	l.first = l.best()
 	stays := l.active != nil && l.active.counted && !l.active.Paused
-	if l.hold || stays && (!l.yields() || l.active.held.len() > 0) {
+	if l.hold || stays && (!l.yields() || !l.active.held.empty()) {
 		return
 	}
 	l.activityChanged = true
@@ -311,8 +310,7 @@ func (l *leader) elect(q *Queue) {
 func (l *leader) oldest() *consumer {
 	var oldest *consumer
 	for _, c := range l.consumers {
-		if c.counted && !c.Paused && c.held.len() > 0 &&
-			(oldest == nil || c.held.items()[0].offset < oldest.held.items()[0].offset) {
+		if c.counted && !c.Paused && !c.held.empty() && (oldest == nil || c.held.first() < oldest.held.first()) {
 			oldest = c
 		}
 	}
@@ -416,11 +414,7 @@ func (q *Queue) End(why core.Kind) {
 
 // detach removes a consumer. Its messages go back with the given outcome.
 func (l *leader) detach(q *Queue, c *consumer, outcome core.Outcome) {
-	for _, h := range c.held.items() {
-		if !h.gap {
-			l.giveBack(q, h, outcome, nil, false)
-		}
-	}
+	c.held.eachOffset(0, offsetMax, func(o core.Offset) { l.giveBack(q, o, outcome, nil, false) })
 	l.reconnect(c)
 	l.unqueue(c)
 	delete(l.byName, c.id)

@@ -193,9 +193,7 @@ func BenchmarkBacklog(b *testing.B) {
 		}
 	}
 	for _, c := range q.lead.consumers {
-		for _, h := range c.held.items() {
-			lent[c.id.ID] = append(lent[c.id.ID], h.offset)
-		}
+		c.held.eachOffset(0, offsetMax, func(o core.Offset) { lent[c.id.ID] = append(lent[c.id.ID], o) })
 	}
 	e = batch(&builder, 100, 100, e.Base, 1)
 	ss := make([]core.Settle, 100)

@@ -14,7 +14,7 @@ func (l *leader) ripen(q *Queue, now core.Now) {
 		if l.mine(o, s.notBefore[o]) != at || !s.live.has(o) {
 			continue
 		}
-		l.restore(q, s.loan(o))
+		l.restore(q, o)
 	}
 }
 

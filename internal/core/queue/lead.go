@@ -293,12 +293,6 @@ func (l *leader) weigh(s *state) {
 			l.bytes += b.list[j].size
 		}
 	}
-	for _, c := range l.consumers {
-		for i := range c.held.items() {
-			h := &c.held.items()[i]
-			h.size = int32(s.spans.bytes(h.offset, h.offset))
-		}
-	}
 }
 
 // landed says whether an applied entry is this leader's oldest in flight. One that
@@ -332,8 +326,7 @@ func (l *leader) forget(q *Queue, from, to core.Offset) {
 		l.pull(&q.state, o)
 	}
 	for _, c := range l.consumers {
-		i, j := c.held.find(from, to)
-		n := int64(c.held.cut(i, j))
+		n := c.held.remove(from, to)
 		l.lent -= n
 		if c.Renew && c.credit != noLimit {
 			c.credit += n

@@ -409,8 +409,7 @@ func (q *Queue) Rest() {
 		l.forwards = deque[forward]{}
 	}
 	for _, c := range l.consumers {
-		c.held.compact()
-		c.held.list = slices.Clone(c.held.list)
+		c.held.rest()
 	}
 	if l.ready == 0 {
 		l.lanes, l.top = nil, 0

@@ -118,7 +118,7 @@ func (s *ranges) insert(c, i int, r core.OffsetRange) {
 func (s *ranges) drop(c, i int) {
 	chunk := s.chunks[c]
 	switch {
-	case len(chunk) > 1 && i == 0:
+	case len(chunk) > 16 && i == 0: // a short chunk keeps its capacity instead
 		s.chunks[c] = chunk[1:]
 	case len(chunk) > 1:
 		s.chunks[c] = slices.Delete(chunk, i, i+1)
@@ -165,7 +165,7 @@ func (s *ranges) remove(from, to core.Offset) int64 {
 // ascending order, until it returns false. fn may not change the set.
 func (s *ranges) each(from, to core.Offset, fn func(from, to core.Offset) bool) {
 	c, i, ok := s.at(from)
-	if !ok {
+	if !ok || from > to {
 		return
 	}
 	for ; c < len(s.chunks); c, i = c+1, 0 {
@@ -175,6 +175,16 @@ func (s *ranges) each(from, to core.Offset, fn func(from, to core.Offset) bool) 
 			}
 		}
 	}
+}
+
+// eachOffset calls fn for each offset of the set between from and to, in ascending order. fn may not change the set.
+func (s *ranges) eachOffset(from, to core.Offset, fn func(core.Offset)) {
+	s.each(from, to, func(from, to core.Offset) bool {
+		for o := from; o <= to; o++ {
+			fn(o)
+		}
+		return true
+	})
 }
 
 // rest lets go of the memory of a set that is empty.

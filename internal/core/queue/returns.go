@@ -129,7 +129,7 @@ func (l *leader) retryDue(q *Queue, now core.Now) {
 			return
 		}
 		if o := l.retryTimes.pop().offset; l.tracked[o].NotBefore == at && l.undelay(&q.state, o, o) {
-			l.restore(q, q.state.loan(o))
+			l.restore(q, o)
 		}
 	}
 }

@@ -34,12 +34,12 @@ func (q *Queue) Settle(
 		if c == nil {
 			continue
 		}
-		before := c.held.len()
+		before := c.held.n
 		for _, v := range ss[n].Verdicts {
 			l.verdict(q, c, v)
 		}
 		if c.Renew && c.credit != noLimit {
-			c.credit += int64(before - c.held.len())
+			c.credit += before - c.held.n
 		}
 		l.enqueue(q, c)
 		if l.active == c && l.yields() {
@@ -51,20 +51,18 @@ func (q *Queue) Settle(
 
 // verdict settles what a consumer holds between two offsets.
 func (l *leader) verdict(q *Queue, c *consumer, v core.Verdict) {
-	i, j := c.held.find(v.From, v.To)
-	for _, h := range c.held.items()[i:j] {
+	c.held.eachOffset(v.From, v.To, func(o core.Offset) {
 		switch {
-		case h.gap:
 		case v.Outcome == core.Accept:
 			l.lent--
-			l.says().settle(Accepted, h.offset, h.offset)
+			l.says().settle(Accepted, o, o)
 		case v.Outcome.Final():
-			l.reject(q, h.offset, v)
+			l.reject(q, o, v)
 		default:
-			l.giveBack(q, h, v.Outcome, v.Modify, q.set.ReturnToBack)
+			l.giveBack(q, o, v.Outcome, v.Modify, q.set.ReturnToBack)
 		}
-	}
-	c.held.cut(i, j)
+	})
+	c.held.remove(v.From, v.To)
 }
 
 // reject dead-letters or drops a delivered message.
@@ -91,10 +89,10 @@ func (l *leader) countFailure(s *state, o core.Offset) int32 {
 
 // giveBack takes back a delivered message, with the outcome Return, Requeue or Release. The message becomes ready,
 // waits for its retry, or is given up. With back, it goes behind the ready messages unless returns are tracked.
-func (l *leader) giveBack(q *Queue, h loan, outcome core.Outcome, m *core.Modification, back bool) {
-	s, o, failed := &q.state, h.offset, outcome == core.Return
+func (l *leader) giveBack(q *Queue, o core.Offset, outcome core.Outcome, m *core.Modification, back bool) {
+	s, failed := &q.state, outcome == core.Return
 	if outcome == core.Release || !failed && !q.set.TrackReturns {
-		l.release(q, h)
+		l.release(q, o)
 		return
 	}
 	l.lent--
@@ -121,14 +119,14 @@ func (l *leader) giveBack(q *Queue, h loan, outcome core.Outcome, m *core.Modifi
 			l.retryTimes.push(timed{retry, o})
 		}
 	case !back || q.set.TrackReturns:
-		l.restore(q, h)
+		l.restore(q, o)
 	default:
 		l.dueAgain(q, o)
-		lane := q.lane(s.priority(o))
-		l.laneAt(lane).back.push(behind{o, s.next, int64(h.size)})
+		lane, size := q.lane(s.priority(o)), s.spans.bytes(o, o)
+		l.laneAt(lane).back.push(behind{o, s.next, size})
 		l.top = max(l.top, lane)
 		l.ready++
-		l.bytes += int64(h.size)
+		l.bytes += size
 	}
 }
 

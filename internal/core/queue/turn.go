@@ -134,7 +134,7 @@ func (l *leader) lendAll(q *Queue, now core.Now, out *Effects) {
 			l.blocked = true
 			return
 		}
-		h := l.take(s, ln, o, back)
+		size := l.take(s, ln, o, back)
 		if back && q.overdue(o, now) {
 			l.giveUp(q, core.ForwardExpired, o, o)
 			continue
@@ -146,14 +146,14 @@ func (l *leader) lendAll(q *Queue, now core.Now, out *Effects) {
 			lend.Requeued, lend.Annotations = t.Requeued, t.Annotations
 		}
 		out.Lends = append(out.Lends, lend)
-		c.bytes -= int64(h.size)
+		c.bytes -= size
 		if c.credit != noLimit {
 			c.credit--
 		}
 		if c.Settled { // attached by a node of an earlier release, which accepts nothing for it
 			l.says().settle(Accepted, o, o)
 		} else {
-			c.held.add(h)
+			c.held.add(o, o)
 			l.lent++
 		}
 		l.rotate(q, c)
@@ -178,8 +178,8 @@ func (l *leader) head(q *Queue) (lane int, o core.Offset, back bool) {
 	}
 }
 
-// take takes the head out.
-func (l *leader) take(s *state, lane int, o core.Offset, back bool) loan {
+// take removes the head, and returns its size.
+func (l *leader) take(s *state, lane int, o core.Offset, back bool) int64 {
 	ln := &l.lanes[lane]
 	l.ready--
 	size := int64(0)
@@ -194,7 +194,7 @@ func (l *leader) take(s *state, lane int, o core.Offset, back bool) loan {
 		l.returnOrder.pop()
 	}
 	l.bytes -= size
-	return loan{offset: o, size: int32(min(size, 1<<31-1))}
+	return size
 }
 
 // raise asks for a higher ceiling in good time, where there is somebody to lend to.
@@ -323,7 +323,7 @@ func (q *Queue) Inspect() core.QueueInfo {
 		info.Consumers = append(info.Consumers, core.ConsumerInfo{
 			Consumer: c.id, Node: c.node, Tag: c.Tag, Credit: credit, Settled: c.Settled,
 			Active: l.isActive(q, c) && !c.Paused,
-			Lent:   int64(c.held.len()), Priority: c.Priority})
+			Lent:   c.held.n, Priority: c.Priority})
 	}
 	return info
 }

@@ -9,11 +9,8 @@ func (q *Queue) Unacked(from, to core.Offset) []core.OffsetRange {
 	}
 	var all ranges
 	for _, c := range q.lead.consumers {
-		i, j := c.held.find(from, to)
-		for _, l := range c.held.items()[i:j] {
-			if !l.gap {
-				all.add(l.offset, l.offset)
-			}
+		for _, r := range c.held.list(from, to) {
+			all.add(r.From, r.To)
 		}
 	}
 	return all.list(from, to)

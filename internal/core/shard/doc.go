@@ -143,7 +143,6 @@
 //
 //	hold.go           consumers, their credit and their acknowledgments
 //	handed.go         deliveries that arrive from the leader
-//	unsettled.go      the set of a consumer's unacknowledged offsets
 //
 // Queues on the leader:
 //

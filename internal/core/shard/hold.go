@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
+	"trine/internal/core/queue"
 )
 
 // holding is one consumer of this node: what it asked for, and what it was lent and
@@ -13,7 +14,7 @@ type holding struct {
 	stream  core.StreamID
 	attach  core.Attach // Messages and Bytes as they would be asked for now
 	holder  core.Holder
-	held    Hand
+	held    queue.Deliveries
 	done    func(error) // of the first attachment
 	asked   core.NodeID // whom it was attached to, or is being
 	epoch   core.Epoch  // of the leadership asked: what an earlier one lent comes again
@@ -202,7 +203,7 @@ func (s *Shard) attachFailed(hd *holding, err *core.Error) {
 // heldBy gives what a consumer holds, with what it settled where the settlement is
 // not known to hold: the new leader must take it as lent, to take the settlement.
 func (t *target) heldBy(hd *holding) []core.OffsetRange {
-	all := slices.Clone(hd.held)
+	all := hd.held.Clone()
 	for _, f := range t.settles {
 		for i := range f.settles {
 			if f.settles[i].Consumer != hd.id {
@@ -293,7 +294,7 @@ func (s *Shard) detachAsked(a *core.DetachAsk, done func(error)) {
 	}
 	if t.settling(hd) {
 		// What it settled is not known to hold: a new leader must still know of it.
-		hd.gone, hd.held = true, nil
+		hd.gone, hd.held = true, queue.Deliveries{}
 		hd.attach.Messages, hd.attach.Renew, hd.attach.Aside, hd.attach.Exclusive = 0, false, true, false
 	} else {
 		s.drop(hd)
