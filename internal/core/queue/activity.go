@@ -85,10 +85,8 @@ func (l *leader) expireDisconnected(q *Queue, now core.Now) core.Time {
 	if len(l.disconnected) == 0 {
 		return 0
 	}
-	for _, c := range l.disconnected {
-		if c.disconnectedAt == 0 {
-			c.disconnectedAt = now.Mono
-		}
+	for i := len(l.disconnected) - 1; i >= 0 && l.disconnected[i].disconnectedAt == 0; i-- {
+		l.disconnected[i].disconnectedAt = now.Mono
 	}
 	for len(l.disconnected) > 0 {
 		c := l.disconnected[0]

@@ -209,15 +209,7 @@ func (l *leader) enqueue(q *Queue, c *consumer) {
 	if c.queued || !l.served(q, c) {
 		return
 	}
-	i, ok := slices.BinarySearchFunc(l.groups, c.Priority, func(g *group, p int32) int {
-		switch {
-		case g.priority > p:
-			return -1
-		case g.priority < p:
-			return 1
-		}
-		return 0
-	})
+	i, ok := slices.BinarySearchFunc(l.groups, c.Priority, func(g *group, p int32) int { return cmp.Compare(g.priority, p) })
 	if !ok {
 		l.groups = slices.Insert(l.groups, i, &group{priority: c.Priority})
 	}
@@ -244,7 +236,8 @@ func (l *leader) unqueue(c *consumer) {
 
 // pick gives the consumer whose turn it is; nil where nobody can be lent anything.
 func (l *leader) pick(q *Queue) *consumer {
-	for _, g := range l.groups {
+	for i := len(l.groups) - 1; i >= 0; i-- {
+		g := l.groups[i]
 		for g.ring.len() > 0 {
 			c := *g.ring.front()
 			if l.served(q, c) {
@@ -253,20 +246,18 @@ func (l *leader) pick(q *Queue) *consumer {
 			g.ring.pop()
 			c.queued = false
 		}
+		if i > 0 { // most queues have one group, which is reused
+			l.groups = slices.Delete(l.groups, i, i+1)
+		}
 	}
 	return nil
 }
 
-// rotate lets the next of a group have its turn.
+// rotate moves the consumer that pick has returned to the end of its group.
 func (l *leader) rotate(q *Queue, c *consumer) {
-	for _, g := range l.groups {
-		if g.priority == c.Priority {
-			g.ring.pop()
-			c.queued = false
-			l.enqueue(q, c)
-			return
-		}
-	}
+	l.groups[len(l.groups)-1].ring.pop()
+	c.queued = false
+	l.enqueue(q, c)
 }
 
 // best gives who should be the active one: of the highest priority, the first that came.

@@ -44,7 +44,7 @@ type leader struct {
 
 	consumers []*consumer // as they came
 	byName    map[core.Consumer]*consumer
-	groups    []*group
+	groups    []*group  // by ascending priority; pick removes empty ones
 	counting  int       // of them, those that the rules for consumers see
 	exclusive *consumer // who has the queue alone
 	active    *consumer // of a queue with one active consumer

@@ -287,12 +287,7 @@ func (q *Queue) Count() (ready, lent, bytes int64, consumers int) {
 		}
 		return n, 0, q.state.bytes, 0
 	}
-	for _, c := range l.consumers {
-		if c.counted {
-			consumers++
-		}
-	}
-	return l.ready, l.lent, l.bytes + l.retryBytes, consumers
+	return l.ready, l.lent, l.bytes + l.retryBytes, l.counting
 }
 
 // Delayed returns the number of returned messages that wait for their retry. Only the leader knows it.

@@ -31,7 +31,12 @@ type target struct {
 	settleTo  []settler
 	settles   []*settleFlight
 	holdings  []*holding // this node's consumers, in the order they came
+	gone      []*holding // those of holdings that are detached
 	detaches  []*detaching
+
+	// verified is how many leading holdings stand has found attached. Whatever invalidates that makes the target
+	// stale or calls attach, and nothing is sent to a stale target before reattach.
+	verified int
 
 	touched bool
 	pending bool // in Shard.pending

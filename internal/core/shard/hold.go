@@ -60,8 +60,8 @@ func (f *settleFlight) keepFinal(id core.ConsumerID) {
 // stand says whether the leader has attached every consumer: a settlement of one that
 // it does not know would settle nothing.
 func (t *target) stand() bool {
-	for _, hd := range t.holdings {
-		if !hd.stands || hd.asked != t.leader || hd.epoch != t.epoch {
+	for ; t.verified < len(t.holdings); t.verified++ {
+		if hd := t.holdings[t.verified]; !hd.stands || hd.asked != t.leader || hd.epoch != t.epoch {
 			return false
 		}
 	}
@@ -97,6 +97,9 @@ func (s *Shard) attachAsked(a *core.Attach, h core.Holder, done func(error)) {
 // attach sends one consumer's attachment to the queue's leader.
 func (s *Shard) attach(t *target, hd *holding) {
 	s.closeSettles(t) // what was settled this turn is still held, in the new leader's eyes
+	if hd.stands {
+		t.verified = 0
+	}
 	hd.asked, hd.epoch, hd.stands, hd.late = t.leader, t.epoch, false, false
 	hd.try++
 	for _, f := range t.settles { // sent or not
@@ -225,6 +228,7 @@ func (t *target) heldBy(hd *holding) []core.OffsetRange {
 // reattach attaches all consumers of a stream to its leader, if it is another than
 // they were attached to, and has the settlements under way sent after that.
 func (s *Shard) reattach(t *target) {
+	t.verified = 0
 	for _, hd := range append([]*holding(nil), t.holdings...) {
 		if hd.asked != t.leader {
 			s.attach(t, hd)
@@ -242,7 +246,12 @@ func (s *Shard) drop(hd *holding) {
 		return
 	}
 	if i := slices.Index(t.holdings, hd); i >= 0 {
-		t.holdings = slices.Delete(t.holdings, i, i+1)
+		if t.holdings = slices.Delete(t.holdings, i, i+1); i < t.verified {
+			t.verified--
+		}
+	}
+	if hd.gone {
+		t.gone = slices.DeleteFunc(t.gone, func(other *holding) bool { return other == hd })
 	}
 }
 
@@ -294,6 +303,9 @@ func (s *Shard) detachAsked(a *core.DetachAsk, done func(error)) {
 	}
 	if t.settling(hd) {
 		// What it settled is not known to hold: a new leader must still know of it.
+		if !hd.gone {
+			t.gone = append(t.gone, hd)
+		}
 		hd.gone, hd.held = true, queue.Deliveries{}
 		hd.attach.Messages, hd.attach.Renew, hd.attach.Aside, hd.attach.Exclusive = 0, false, true, false
 	} else {
@@ -409,8 +421,8 @@ func (f *settleFlight) of(id core.ConsumerID) bool {
 
 // dropGone forgets the detached consumers whose settlements hold.
 func (s *Shard) dropGone(t *target) {
-	for _, hd := range append([]*holding(nil), t.holdings...) {
-		if !hd.gone || t.settling(hd) {
+	for _, hd := range slices.Clone(t.gone) {
+		if t.settling(hd) {
 			continue
 		}
 		s.drop(hd)
