@@ -3,6 +3,7 @@ package queue
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"trine/internal/core"
@@ -11,7 +12,7 @@ import (
 
 // workload keeps a queue in a steady state, in which one message is settled for each one that is published.
 type workload struct {
-	b       *testing.B
+	t       testing.TB
 	q       *Queue
 	prepare func(*core.Record) // sets the options of a new message
 	random  *rand.Rand
@@ -19,8 +20,16 @@ type workload struct {
 	builder record.Builder
 	out     Effects
 	unacked []Lending
+	stalled bool // dead letters are never stored
 	seq     int64
 	ids     core.ConsumerID
+}
+
+func newWorkload(t testing.TB) *workload {
+	w := &workload{t: t, q: New(quorumSettings), now: core.Now{Mono: 1, Wall: 1},
+		random: rand.New(rand.NewPCG(1, 1)), prepare: func(*core.Record) {}}
+	w.q.Lead(w.now)
+	return w
 }
 
 var workloadValue = make([]byte, 64)
@@ -52,7 +61,7 @@ func (w *workload) publish(n int) {
 
 func (w *workload) apply(e *core.Entry) {
 	if err := w.q.Apply(e); err != nil {
-		w.b.Fatal(err)
+		w.t.Fatal(err)
 	}
 }
 
@@ -61,7 +70,9 @@ func (w *workload) turn() {
 		w.q.Turn(w.now, &w.out)
 		w.unacked = append(w.unacked, w.out.Lends...)
 		for _, f := range w.out.Forwards {
-			w.q.Forwarded(f.Offset, nil, core.ClusterVersion)
+			if !w.stalled {
+				w.q.Forwarded(f.Offset, nil, core.ClusterVersion)
+			}
 		}
 		if w.out.Propose != nil {
 			w.apply(&core.Entry{Kind: core.EntryQueue, Data: w.out.Propose})
@@ -93,6 +104,30 @@ func (w *workload) settle(n int, outcome core.Outcome) {
 	w.seq++
 	w.q.Settle(core.SessionOf(1), w.seq, 1, ss)
 	w.turn()
+}
+
+func TestByteCountsStayConsistentWhenSpansMerge(t *testing.T) {
+	w := newWorkload(t)
+	w.set(func(s *core.QueueSettings) {
+		s.ForwardTo, s.Retry = []byte("x"), core.RetryDelay{Failed: true, MinMs: 1 << 30, MaxMs: 1 << 30}
+	})
+	w.prepare, w.stalled = w.randomPriority, true
+	w.attach(1, 3, 100, 0)
+	for round := range 30 {
+		w.publish(1000)
+		for _, outcome := range []core.Outcome{core.Accept, core.Reject, core.Return, core.Requeue} {
+			w.settle(50, outcome)
+		}
+		s, l, ready := w.q.state, w.q.lead, int64(0)
+		for i := range l.lanes {
+			ready += s.bytesIn(&l.lanes[i].ranges, 0, offsetMax)
+		}
+		s.sumBytes()
+		got := [...]int64{w.q.state.bytes, w.q.state.givenBytes, l.bytes, l.retryBytes}
+		if want := [...]int64{s.bytes, s.givenBytes, ready, s.bytesIn(&l.retrying, 0, offsetMax)}; got != want || slices.Contains(want[:], 0) {
+			t.Fatalf("round %d: live, given up, ready and retrying bytes are %d, want %d", round, got, want)
+		}
+	}
 }
 
 // growthCases are workloads whose cost per message must not grow with their size.
@@ -169,9 +204,7 @@ func BenchmarkGrowth(b *testing.B) {
 	for _, c := range growthCases {
 		for _, size := range []int{c.small, 10 * c.small} {
 			b.Run(fmt.Sprintf("%s/%d", c.name, size), func(b *testing.B) {
-				w := &workload{b: b, q: New(quorumSettings), now: core.Now{Mono: 1, Wall: 1},
-					random: rand.New(rand.NewPCG(1, 1)), prepare: func(*core.Record) {}}
-				w.q.Lead(w.now)
+				w := newWorkload(b)
 				c.setUp(w, size)
 				for n := 0; b.Loop(); n++ {
 					if n%4 == 0 {

@@ -279,18 +279,15 @@ func (l *leader) pull(s *state, o core.Offset) bool {
 	return false
 }
 
-// weigh sums the ready messages' bytes anew.
-func (l *leader) weigh(s *state) {
-	l.bytes, l.retryBytes = 0, s.bytesIn(&l.retrying, 0, offsetMax)
+// weigh corrects the sizes of the ready and the retrying messages after a merge.
+func (l *leader) weigh(s *state, r *resizing) {
+	l.retryBytes += r.growth(&l.retrying)
 	for i := range l.lanes {
-		l.lanes[i].each(0, offsetMax, func(from, to core.Offset) bool {
-			l.bytes += s.spans.bytes(from, to)
-			return true
-		})
+		l.bytes += r.growth(&l.lanes[i].ranges)
 		b := &l.lanes[i].back
 		for j := b.head; j < len(b.list); j++ {
-			b.list[j].size = s.spans.bytes(b.list[j].offset, b.list[j].offset)
-			l.bytes += b.list[j].size
+			size := s.spans.bytes(b.list[j].offset, b.list[j].offset)
+			l.bytes, b.list[j].size = l.bytes+size-b.list[j].size, size
 		}
 	}
 }

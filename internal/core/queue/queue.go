@@ -193,14 +193,16 @@ func (q *Queue) extend(x extended) {
 	}
 }
 
-// merge makes the memory of sizes coarser. Sums are made anew, since the sizes of
-// messages change with it.
+// merge makes the memory of sizes coarser. That changes the sizes of some messages, so it corrects the sums.
 func (q *Queue) merge() {
 	s := &q.state
-	s.spans.merge(&s.live)
-	s.sumBytes()
+	r := s.spans.merge(&s.live)
+	s.bytes += r.growth(&s.live)
+	for i := range s.given {
+		s.givenBytes += r.growth(&s.given[i])
+	}
 	if q.lead != nil {
-		q.lead.weigh(s)
+		q.lead.weigh(s, &r)
 	}
 }
 
@@ -305,8 +307,8 @@ func (q *Queue) settle(fate Fate, from, to core.Offset) {
 		return
 	}
 	s.gone[fate] += n
-	for i := range s.raised {
-		s.raised[i].live.remove(from, to)
+	for i := len(s.raised) - 1; i >= 0 && n > 0; i-- { // the highest priority is the most likely
+		n -= s.raised[i].live.remove(from, to)
 	}
 	if s.removeGiven(from, to) {
 		s.progress.set(from, to, "")
@@ -334,8 +336,11 @@ func (q *Queue) settle(fate Fate, from, to core.Offset) {
 	}
 }
 
-// erase takes the offsets from to to out of a map, walking whichever is shorter. An
-// empty map is let go, since maps never shrink.
+// eraseByKeyMin is the length up to which erase looks up each offset of a range, even in a map with few elements.
+// Maps never shrink, so iterating over one costs as much as it did at its largest.
+const eraseByKeyMin = 1 << 14
+
+// erase removes the offsets from to to from a map, and frees the map if it is then empty.
 func erase[V any](p *map[core.Offset]V, from, to core.Offset) {
 	if len(*p) > 0 {
 		eraseEach(p, from, to, func(V) {})
@@ -345,8 +350,8 @@ func erase[V any](p *map[core.Offset]V, from, to core.Offset) {
 // eraseEach is erase, and calls erased with each value that it removes.
 func eraseEach[V any](p *map[core.Offset]V, from, to core.Offset, erased func(V)) {
 	m := *p
-	if int64(to-from) < int64(len(m)) {
-		for o := from; o <= to; o++ {
+	if int64(to-from) < int64(max(len(m), eraseByKeyMin)) {
+		for o := from; o <= to && len(m) > 0; o++ {
 			if v, ok := m[o]; ok {
 				erased(v)
 				delete(m, o)

@@ -2,7 +2,6 @@ package queue
 
 import (
 	"math/bits"
-	"slices"
 	"sort"
 
 	"trine/internal/core"
@@ -63,8 +62,25 @@ func (n *span) alike(o *span) bool {
 	return n.sum%a == 0 && o.sum%b == 0 && n.sum/a == o.sum/b
 }
 
+// resizing describes how a merge has changed the sizes of messages.
+type resizing struct {
+	before, after *spans
+	changed       []core.OffsetRange
+}
+
+// growth returns by how many bytes the messages of a set have grown. It visits only those in the changed ranges.
+func (r *resizing) growth(set *ranges) (n int64) {
+	for i := 0; i < len(r.changed) && !set.empty(); i++ {
+		set.each(r.changed[i].From, r.changed[i].To, func(from, to core.Offset) bool {
+			n += r.after.bytes(from, to) - r.before.bytes(from, to)
+			return true
+		})
+	}
+	return n
+}
+
 // merge drops spans of which nothing is live and joins neighbours.
-func (s *spans) merge(live *ranges) {
+func (s *spans) merge(live *ranges) resizing {
 	s.hint = 0
 	kept := s.list[:0]
 	for _, n := range s.list {
@@ -74,14 +90,15 @@ func (s *spans) merge(live *ranges) {
 	}
 	s.list = kept
 	if len(s.list) <= spansMax/2 {
-		return
+		return resizing{}
 	}
 	lo, hi := s.list[0].stamp, s.list[0].stamp
 	for _, n := range s.list {
 		lo, hi = min(lo, n.stamp), max(hi, n.stamp)
 	}
 	near := (hi - lo) / (spansMax / 4)
-	joined := s.list[:1]
+	r := resizing{before: &spans{list: s.list}, after: s}
+	joined := append(make([]span, 0, spansMax/2), s.list[0])
 	since := s.list[0].stamp
 	for _, n := range s.list[1:] {
 		l := &joined[len(joined)-1]
@@ -90,8 +107,14 @@ func (s *spans) merge(live *ranges) {
 			continue
 		}
 		l.to, l.stamp, l.sum = n.to, max(l.stamp, n.stamp), l.sum+n.sum
+		if last := len(r.changed) - 1; last >= 0 && r.changed[last].To >= l.from-1 {
+			r.changed[last].To = l.to
+		} else {
+			r.changed = append(r.changed, core.OffsetRange{From: l.from, To: l.to})
+		}
 	}
-	s.list = slices.Clip(joined)
+	s.list = joined
+	return r
 }
 
 // trim forgets what lies below o.
