@@ -4,7 +4,7 @@ import "trine/internal/core"
 
 // Tails are bounded each, and together:
 //
-//	one above TailBytes         its copy makes a checkpoint, and lets go of it
+//	one above TailBytes         its copy makes a checkpoint, and lets go of it (but see checkpointInterval)
 //	all above TailsBytes        so does each at work above its share, once a second at most
 //	all above 4 x TailsBytes    and waits for no copy that lags by more: it is filled from disk
 //
@@ -16,12 +16,26 @@ func (s *Shard) checkpointIfDue(c *copyOf) {
 	if c.tailSince == 0 && c.done > c.checkpoint && !c.making {
 		c.tailSince = s.now.Mono
 	}
-	if c.bytesSince > s.opt.TailBytes || s.crowded(c) || s.tailOlderThan(c, 0) {
+	if c.bytesSince > s.checkpointInterval(c) || s.crowded(c) || s.tailOlderThan(c, 0) {
 		s.makeCheckpoint(c)
 	} else {
 		c.pausing = false
 	}
 }
+
+// checkpointInterval returns the bytes of entries after which a checkpoint is due. A queue's checkpoint lists each
+// message that has its own TTL, delay or priority, so with a fixed interval, the cost of a message would grow with the
+// backlog. The tail can therefore reach half of the limit for all tails.
+func (s *Shard) checkpointInterval(c *copyOf) int {
+	if c.q == nil || c.lastCheckpoint == nil {
+		return s.opt.TailBytes
+	}
+	factor := len(c.lastCheckpoint.Machine) / queueStatePerInterval
+	return max(s.opt.TailBytes, min(factor*s.opt.TailBytes, s.opt.TailsBytes/2))
+}
+
+// queueStatePerInterval is the size of a queue's encoded state for each Options.TailBytes between its checkpoints.
+const queueStatePerInterval = 512 << 10
 
 const (
 	crowdedAfter = core.Second // from one checkpoint to the next that is made for others' sake
@@ -128,7 +142,7 @@ func (s *Shard) checkpointOf(c *copyOf) *core.Checkpoint {
 // behind says whether a follower still needs what a checkpoint would let go, and the
 // tail is not yet so long or so old that it must go all the same.
 func (s *Shard) behind(c *copyOf) bool {
-	if !c.leads || c.rep.Tail().Bytes() > 4*s.opt.TailBytes || s.tailOlderThan(c, followerWait) {
+	if !c.leads || c.rep.Tail().Bytes() > 3*s.opt.TailBytes+s.checkpointInterval(c) || s.tailOlderThan(c, followerWait) {
 		return false
 	}
 	for _, p := range c.rep.Progress(s.now.Mono) {

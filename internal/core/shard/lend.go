@@ -344,7 +344,12 @@ func (s *Shard) pump(c *copyOf) {
 		(l.late.keeps(&l.out[n], s.cfg.Self.Incarnation, held) || s.release(c, &l.out[n])) {
 		n++
 	}
-	l.out = slices.Delete(l.out, 0, n)
+	if n < len(l.out)/2 { // moving a long list for each load would take quadratic time
+		clear(l.out[:n])
+		l.out = l.out[n:]
+	} else {
+		l.out = slices.Delete(l.out, 0, n)
+	}
 	if l.loading {
 		s.loadRecords(c)
 	}

@@ -63,6 +63,25 @@ func (q *queueClient) attach(consumers, prefetch int) {
 	q.ask(asks...)
 }
 
+func TestCheckpointIntervalOfAQueueGrowsWithItsState(t *testing.T) {
+	q := newQueueClient(t)
+	c := q.node.copies[q.stream]
+	q.node.opt.TailBytes, q.node.opt.TailsBytes = 10_000, 100_000
+	for _, tt := range []struct{ state, want int }{{0, 10_000}, {1 << 19, 10_000}, {2 << 20, 40_000}, {8 << 20, 50_000}} {
+		q.node.makeCheckpoint(c)
+		q.perform(q.node, q.node.out)
+		q.ask()
+		c.lastCheckpoint.Machine = make([]byte, tt.state)
+		published := 0
+		for previous := c.checkpoint; c.checkpoint == previous; published += 5000 {
+			q.publish(1, core.Record{Value: make([]byte, 5000)})
+		}
+		if published != tt.want {
+			t.Errorf("with a state of %d bytes, a checkpoint followed %d bytes, want %d", tt.state, published, tt.want)
+		}
+	}
+}
+
 // BenchmarkQueueGrowth measures the cost of publishing, delivering and acknowledging one message, at two sizes.
 func BenchmarkQueueGrowth(b *testing.B) {
 	for _, c := range []struct{ consumers, prefetch, backlog int }{
