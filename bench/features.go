@@ -58,7 +58,7 @@ var features = []feature{
 	{"stream-filter", "rabbitmq", 10, "filter values", "read the batches with one filter value", streamFilter},
 	{"amqp-headers", "rabbitmq", 100, "bindings", "route through a headers exchange", amqpBindings("headers")},
 	{"amqp-topic", "rabbitmq", 1000, "bindings", "route through a topic exchange", amqpBindings("topic")},
-	{"kafka-transaction", "kafka", 100, "records per transaction", "commit nine of ten transactions", kafkaCommits},
+	{"kafka-transaction", "kafka", 100, "records per transaction", "20 producers commit nine of ten transactions", kafkaCommits},
 	{"kafka-compaction", "kafka", 10_000, "keys", "produce and compact", kafkaCompaction},
 	{"kafka-shared", "kafka", 20_000, "messages", "read a shared RabbitMQ stream; Kafka reads a topic", kafkaShared},
 	{"rocket-delay-level", "rocketmq", 2000, "messages", "delay level 1", rocketDelay("DELAY", "1")},

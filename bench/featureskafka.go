@@ -52,30 +52,51 @@ func consumeRecords(ctx context.Context, consumer *kgo.Client, n int, check func
 	return nil
 }
 
+// kafkaCommits needs several producers to saturate a broker, because a client often waits 20 ms between transactions.
 func kafkaCommits(ctx context.Context, f *featureRun) (round, error) {
-	producer, topic, err := kafkaTopic(ctx, f.cluster, append(fullBatch(), kgo.TransactionalID(fresh("txn"))))
+	const transactions = abortEvery // of each producer in a round
+	creator, topic, err := kafkaTopic(ctx, f.cluster, nil)
 	if err != nil {
 		return nil, err
 	}
-	f.cleanup(producer.Close)
+	creator.Close()
+	producers := make([]*kgo.Client, 20)
+	for i := range producers {
+		producers[i], err = f.kafkaClient(append(fullBatch(), kgo.DefaultProduceTopic(topic),
+			kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.TransactionalID(fmt.Sprint(topic, "-", i)))...)
+		if err != nil {
+			return nil, err
+		}
+		f.cleanup(producers[i].Close)
+	}
 	consumer, err := f.kafkaConsumer(topic)
 	return func(ctx context.Context) (int, error) {
-		for i := range transactionsPerRound {
-			body, commit := transactionBody(i)
-			err := producer.BeginTransaction()
-			if err == nil {
-				err = produceRecords(ctx, producer, f.size, func(int) *kgo.Record { return &kgo.Record{Value: body} })
-			}
-			if err == nil {
-				err = producer.EndTransaction(ctx, kgo.TransactionEndTry(commit))
-			}
-			if err != nil {
-				return 0, err
-			}
+		var all load
+		for _, producer := range producers {
+			all.wait.Go(func() {
+				for i := 0; i < transactions && all.err() == nil; i++ {
+					all.fail(produceTransaction(ctx, producer, i, f.size))
+				}
+			})
 		}
-		return transactionsPerRound * f.size, consumeRecords(ctx, consumer, committedPerRound*f.size,
+		if all.wait.Wait(); all.err() != nil {
+			return 0, all.err()
+		}
+		return len(producers) * transactions * f.size, consumeRecords(ctx, consumer, len(producers)*(transactions-1)*f.size,
 			func(r *kgo.Record) error { return checkCommitted(r.Value) })
 	}, err
+}
+
+// produceTransaction sends the ith transaction of a producer, and commits or aborts it.
+func produceTransaction(ctx context.Context, producer *kgo.Client, i, records int) error {
+	body, commit := transactionBody(i)
+	if err := producer.BeginTransaction(); err != nil {
+		return err
+	}
+	if err := produceRecords(ctx, producer, records, func(int) *kgo.Record { return &kgo.Record{Value: body} }); err != nil {
+		return err
+	}
+	return producer.EndTransaction(ctx, kgo.TransactionEndTry(commit))
 }
 
 // kafkaCompaction overwrites the keys in turn, and waits until only the newest values and the last segments are left.
