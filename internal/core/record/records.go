@@ -19,57 +19,6 @@ const (
 	recordMin = 7 // length, attributes, two deltas, two lengths, count of headers
 )
 
-// cursor reads a record's parts. The first fault makes bad true; all that is read
-// afterwards is zero.
-type cursor struct {
-	b   []byte
-	bad bool
-}
-
-func (c *cursor) varint64() int64 {
-	v, n := binary.Varint(c.b)
-	if n <= 0 {
-		c.bad, c.b = true, nil
-		return 0
-	}
-	c.b = c.b[n:]
-	return v
-}
-
-func (c *cursor) varint() int32 {
-	v := c.varint64()
-	if v != int64(int32(v)) {
-		c.bad, c.b = true, nil
-		return 0
-	}
-	return int32(v)
-}
-
-func (c *cursor) int8() byte {
-	if len(c.b) == 0 {
-		c.bad = true
-		return 0
-	}
-	v := c.b[0]
-	c.b = c.b[1:]
-	return v
-}
-
-// bytes reads a length and so many bytes; nil for length -1 where null is allowed.
-func (c *cursor) bytes(null bool) []byte {
-	n := c.varint()
-	if n == -1 && null {
-		return nil
-	}
-	if n < 0 || int(n) > len(c.b) {
-		c.bad, c.b = true, nil
-		return nil
-	}
-	v := c.b[:n:n]
-	c.b = c.b[n:]
-	return v
-}
-
 // walk reads records one after another.
 type walk struct {
 	h      Header
@@ -93,29 +42,29 @@ func (w *walk) next(full bool) bool {
 		}
 		return false
 	}
-	size, n := binary.Varint(w.rest)
-	if n <= 0 || size < recordMin-1 || size > int64(len(w.rest)-n) {
+	size, i := varintAt(w.rest, 0)
+	if size < recordMin-1 || size > int64(len(w.rest)-i) {
 		w.failed = "invalid record length"
 		return false
 	}
-	w.raw = w.rest[: n+int(size) : n+int(size)]
-	w.rest = w.rest[n+int(size):]
-	c := cursor{b: w.raw[n:]}
-	c.int8()
-	w.stamp = c.varint64()
-	delta := c.varint()
+	end := i + int(size)
+	b := w.rest[:end:end]
+	w.raw, w.rest = b, w.rest[end:]
+	w.stamp, i = varintAt(b, i+1) // after the attributes
+	wide, i := varintAt(b, i)
+	delta := int32(wide)
 	switch {
-	case c.bad:
+	case i > len(b) || int64(delta) != wide:
+		delta, i = 0, len(b)+1
 	case !w.thin && delta != w.seen, delta < 0, w.seen > 0 && delta <= w.delta, delta > w.h.LastDelta:
 		w.failed = "invalid record offset"
 		return false
 	}
 	w.delta = delta
 	w.seen++
-	w.r.Key = c.bytes(true)
-	w.r.Value = c.bytes(true)
-	w.headers(&c, full)
-	if c.bad || len(c.b) != 0 {
+	w.r.Key, i = bytesAt(b, i)
+	w.r.Value, i = bytesAt(b, i)
+	if w.headers(b, i, full) != len(b) {
 		w.failed = "invalid record"
 		return false
 	}
@@ -129,38 +78,37 @@ func (w *walk) next(full bool) bool {
 // pass goes on behind the records below a delta, as long as their lengths and offsets can be read: what is wrong
 // with one is for next to find.
 func (w *walk) pass(delta core.Offset) {
-	for w.seen < w.h.Count {
-		size, n := binary.Varint(w.rest)
-		if n <= 0 || size < recordMin-1 || size > int64(len(w.rest)-n) {
-			return
+	rest, last, seen := w.rest, w.delta, w.seen
+	for ; seen < w.h.Count; seen++ {
+		size, i := varintAt(rest, 0)
+		if size < recordMin-1 || size > int64(len(rest)-i) {
+			break
 		}
-		c := cursor{b: w.rest[n : n+int(size)]}
-		c.int8()
-		c.varint64()
-		at := c.varint()
-		if c.bad || at < 0 || core.Offset(at) >= delta || w.seen > 0 && at <= w.delta {
-			return
+		b := rest[:i+int(size)]
+		_, i = varintAt(b, i+1) // the timestamp, after the attributes
+		at, i := varintAt(b, i)
+		if i > len(b) || at < 0 || at > math.MaxInt32 || core.Offset(at) >= delta || seen > 0 && int32(at) <= last {
+			break
 		}
-		w.rest = w.rest[n+int(size):]
-		w.delta = at
-		w.seen++
+		rest, last = rest[len(b):], int32(at)
 	}
+	w.rest, w.delta, w.seen = rest, last, seen
 }
 
-func (w *walk) headers(c *cursor, full bool) {
+// headers reads the headers at b[at:], and returns the index after them. That is beyond len(b) if they are malformed.
+func (w *walk) headers(b []byte, at int, full bool) int {
 	w.r.Headers = w.r.Headers[:0]
 	w.r.Priority, w.r.HasPriority, w.r.Expires, w.r.NotBefore = 0, false, 0, 0
 	w.queue = nil
-	n := c.varint()
-	if n < 0 || int(n) > len(c.b)/2 {
-		c.bad = true
-		return
+	n, at := varintAt(b, at)
+	if n < 0 || n > int64(len(b)-at)/2 {
+		return len(b) + 1
 	}
 	for i := range n {
-		key := c.bytes(false)
-		value := c.bytes(true)
-		if c.bad {
-			return
+		var key, value []byte
+		key, at = bytesAt(b, at)
+		if value, at = bytesAt(b, at); key == nil || at > len(b) {
+			return len(b) + 1
 		}
 		if i == 0 && string(key) == QueueHeader {
 			w.queue = value
@@ -175,6 +123,7 @@ func (w *walk) headers(c *cursor, full bool) {
 		w.r.Headers = append(w.r.Headers, core.Header{
 			Key: unsafe.String(unsafe.SliceData(key), len(key)), Value: value})
 	}
+	return at
 }
 
 // readQueue reads a queue header's value; false where it is none that is known.

@@ -64,44 +64,61 @@ func (s *Scanner) Next() bool {
 }
 
 // AppendSimilar is a fast path for runs of small records. It advances over up to limit records that have no key, the
-// next offset and the same headers as the current one, and appends their values to the spare capacity of dst, each
-// after a 32-bit big-endian length. It returns their number, and may stop early. Call Next before using s again.
+// next offset, the batch's first timestamp and the same headers as the current one, and appends their values to the
+// spare capacity of dst, each after a 32-bit big-endian length. It returns their number, and may stop early. Call Next
+// before using s again.
 func (s *Scanner) AppendSimilar(dst []byte, limit int) (_ []byte, n int) {
-	limit = min(limit, int(s.left))
 	if s.w.h.Count != s.w.h.Span() || s.Offset != s.w.h.Base+core.Offset(s.w.h.Count-s.left-1) { // gaps are possible
 		return dst, 0
 	}
-	const prefixMax = 16 // of the fields before the value
-	rest, headers, delta := s.body[s.to:], s.Headers, uint(s.Offset-s.w.h.Base)
-	for ; n < limit && len(rest) >= prefixMax; n++ {
-		b := (*[prefixMax]byte)(rest)
-		size, i := shortVarint(b, 0)
-		end := i + size
-		_, i = shortVarint(b, i+1) // the timestamp, after the attributes
-		offset, key := shortVarint(b, i)
-		length, start := shortVarint(b, key+1)
-		if b[key&15] != 1 || offset != delta+1 || end > uint(len(rest)) || start+length+uint(len(headers)) != end ||
-			int(length)+4 > cap(dst)-len(dst) || (size|length|offset) >= notShort || b[(i-1)&15] >= 0x80 ||
-			!equalShort(rest[start+length:end], headers) {
+	first := int(s.Offset-s.w.h.Base) + 1
+	last := min(first+min(limit, int(s.left)), shortVarintEnd)
+	from, to, delta := s.to, len(dst), first
+	for dst = dst[:cap(dst)]; delta < last; delta++ {
+		start, length, end := similarRecord(s.body, from, delta)
+		if start+length+len(s.Headers) != end || end > len(s.body) || length+4 > len(dst)-to ||
+			!equalShort(s.body[start+length:end], s.Headers) {
 			break
 		}
-		dst = append(binary.BigEndian.AppendUint32(dst, uint32(length)), rest[start:start+length]...)
-		rest, delta = rest[end:], offset
+		binary.BigEndian.PutUint32(dst[to:], uint32(length))
+		copy(dst[to+4:], s.body[start:start+length])
+		from, to = end, to+4+length
 	}
-	s.Offset, s.to, s.left = s.Offset+core.Offset(n), len(s.body)-len(rest), s.left-int32(n)
-	return dst, n
+	n = delta - first
+	s.Offset, s.to, s.left = s.Offset+core.Offset(n), from, s.left-int32(n)
+	return dst[:to], n
 }
 
-// notShort is a lower bound for the result of shortVarint if the varint is negative or has more than two bytes.
-const notShort = 1 << 13
+// shortVarintEnd is the lowest number whose varint has more than two bytes.
+const shortVarintEnd = 1 << 13
 
-// shortVarint decodes the varint at b[i:], and returns the index after its first or second byte.
-func shortVarint(b *[16]byte, i uint) (v, next uint) {
-	u := uint(b[i&15])
-	if i++; u >= 0x80 {
-		u, i = u&0x7f|uint(b[i&15])<<7, i+1
+// similarRecord locates the value and the end of the record at b[i:]. The end is -1 unless the record has no
+// attributes, no timestamp delta, the given offset delta, no key, and lengths below shortVarintEnd.
+func similarRecord(b []byte, i, delta int) (start, length, end int) {
+	if len(b)-i < 10 {
+		return 0, 0, -1
 	}
-	return u>>1 | u&1<<14, i
+	prefix := (*[10]byte)(b[i:])
+	size, word := uint64(prefix[0]), binary.LittleEndian.Uint64(prefix[1:])
+	if i++; size >= 0x80 {
+		size, word, i = size&0x7f|word&0xff<<7, binary.LittleEndian.Uint64(prefix[2:]), i+1
+	}
+	end = i + int(size>>1)
+	// The bytes up to the value's length are known, so they are compared instead of decoded.
+	var wrong uint64
+	if d := uint64(delta); d < 0x40 {
+		wrong, word, i = word&(1<<32-1)^(d<<17|1<<24), word>>32, i+4
+	} else {
+		wrong, word, i = word&(1<<40-1)^(d&0x3f<<17|0x80<<16|d>>6<<24|1<<32), word>>40, i+5
+	}
+	n := word & 0xff
+	if i++; n >= 0x80 {
+		n, i = n&0x7f|word>>8&0xff<<7, i+1
+	}
+	if wrong|(size|n)&(1<<14|1) != 0 { // a third byte, or a negative number
+		return 0, 0, -1
+	}
+	return i, int(n >> 1), end
 }
 
 // equalShort compares slices of equal length. It avoids a call for the eight bytes of one minimal header.
@@ -158,7 +175,12 @@ func varintAt(b []byte, i int) (v int64, next int) {
 
 // bytesAt is varintAt for a length and the bytes that follow it.
 func bytesAt(b []byte, i int) (v []byte, next int) {
-	n, i := varintAt(b, i)
+	var n int64
+	if uint(i) < uint(len(b)) && b[i] < 0x80 {
+		n, i = int64(b[i]>>1)^-int64(b[i]&1), i+1
+	} else {
+		n, i = varintAt(b, i)
+	}
 	switch {
 	case n == -1:
 		return nil, i

@@ -22,12 +22,18 @@ func FuzzScannerAgreesWithEach(f *testing.F) {
 	}
 	b.Add(&core.Record{Key: []byte("k"), Priority: 3, Headers: []core.Header{{Key: "h", Value: []byte("v")}}})
 	b.Add(&core.Record{Key: []byte{}, Value: make([]byte, 9000)})
-	batch := b.Finish()
-	f.Add(batch)
-	for i := HeaderSize; i < HeaderSize+40; i++ {
-		damaged := slices.Clone(batch)
-		damaged[i] ^= 0x83
-		f.Add(damaged)
+	mixed := b.Finish()
+	b.Reset(0, 0, 5)
+	for i := range 70 { // AppendSimilar requires equal timestamps
+		b.Add(&core.Record{Stamp: -1, Value: make([]byte, i%3*40)})
+	}
+	for _, batch := range [][]byte{mixed, b.Finish()} {
+		f.Add(batch)
+		for i := HeaderSize; i < HeaderSize+40; i++ {
+			damaged := slices.Clone(batch)
+			damaged[i] ^= 0x83
+			f.Add(damaged)
+		}
 	}
 	f.Fuzz(func(t *testing.T, batch []byte) {
 		var c Coder
@@ -65,7 +71,7 @@ func scanValues(batch []byte, limit int) (values []byte, last core.Offset) {
 	if c.Scan(&s, batch, 1<<20) != nil {
 		return nil, 0
 	}
-	for values = make([]byte, 0, 1000); s.Next(); {
+	for values = make([]byte, 0, 2000); s.Next(); {
 		values = append(binary.BigEndian.AppendUint32(values, uint32(len(s.Value))), s.Value...)
 		values, _ = s.AppendSimilar(values, limit)
 	}
@@ -76,7 +82,9 @@ func TestAppendSimilarStopsAtADifferentRecord(t *testing.T) {
 	header := func(value string) []core.Header { return []core.Header{{Key: "name", Value: []byte(value)}} }
 	same := core.Record{Value: make([]byte, 100), Headers: header("a")}
 	for name, other := range map[string]core.Record{"header": {Value: same.Value, Headers: header("b")},
-		"key": {Key: []byte{}, Value: same.Value, Headers: same.Headers}, "no header": {Value: same.Value}} {
+		"key": {Key: []byte{}, Value: same.Value, Headers: same.Headers}, "no header": {Value: same.Value},
+		"timestamp":  {Stamp: 1, Value: same.Value, Headers: same.Headers},
+		"long value": {Value: make([]byte, shortVarintEnd), Headers: same.Headers}} {
 		var b Builder
 		b.Reset(0, 0, 0)
 		for range 100 {

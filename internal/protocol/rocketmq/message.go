@@ -117,9 +117,11 @@ func (m *content) read(h *record.Header, r *core.Record, scratch []byte) []byte 
 		if r.Headers[i].Key != interop.SentHeader {
 			continue
 		}
-		if s, ok := interop.ReadSent(r.Headers[i].Value); ok {
-			*m = content{flag: s.Flag, sysFlag: s.SysFlag, bornMs: s.BornMs, born: s.Born,
-				reconsumed: s.Reconsumed, prepared: s.Prepared, props: s.Props, body: r.Value}
+		var s interop.Sent
+		if s.Read(r.Headers[i].Value) {
+			// A composite literal would be built on the stack and then copied, for every message.
+			m.flag, m.sysFlag, m.bornMs, m.reconsumed, m.prepared = s.Flag, s.SysFlag, s.BornMs, s.Reconsumed, s.Prepared
+			m.body, m.lasts, m.props, m.expires, m.born = r.Value, false, s.Props, 0, s.Born
 			if r.Value == nil { // a tombstone: its body was not stored
 				m.sysFlag &^= wire.SysCompressed
 			}
@@ -138,10 +140,10 @@ func (m *content) read(h *record.Header, r *core.Record, scratch []byte) []byte 
 
 // stored makes m a message at its place, as clients see it.
 func (f *Front) stored(m *content, q *topology.Queue, offset core.Offset, stamp core.Stamp,
-	store wire.Host) wire.Message {
-	return wire.Message{Queue: int32(q.ID), Flag: m.flag, QueueOffset: int64(offset),
-		Physical: wire.PhysicalOf(q.Number, int64(offset)), SysFlag: m.sysFlag,
-		BornMs: m.bornMs, Born: m.born, StoreMs: int64(stamp), Store: store,
-		Reconsumed: m.reconsumed, Prepared: m.prepared,
-		Body: m.body, Topic: q.TopicBytes, Props: m.props, More: f.signed}
+	store wire.Host) (s wire.Message) {
+	s.Queue, s.QueueOffset, s.Physical = int32(q.ID), int64(offset), wire.PhysicalOf(q.Number, int64(offset))
+	s.Flag, s.SysFlag, s.Reconsumed, s.Prepared = m.flag, m.sysFlag, m.reconsumed, m.prepared
+	s.BornMs, s.Born, s.StoreMs, s.Store = m.bornMs, m.born, int64(stamp), store
+	s.Body, s.Topic, s.Props, s.More = m.body, q.TopicBytes, m.props, f.signed
+	return s
 }

@@ -59,32 +59,58 @@ func (s *Sent) Append(b []byte) []byte {
 
 // ReadSent reads a header's value; false where it is no Sent.
 func ReadSent(b []byte) (s Sent, ok bool) {
-	if len(b) == 0 || b[0] != sentVersion {
-		return s, false
-	}
-	ok = true
-	signed := func() int64 { v, n := binary.Varint(b); ok = ok && n > 0; b = b[max(n, 0):]; return v }
-	unsigned := func() uint64 { v, n := binary.Uvarint(b); ok = ok && n > 0; b = b[max(n, 0):]; return v }
-	b = b[1:]
-	s.Flag = int32(signed())
-	s.SysFlag = int32(uint32(unsigned()))
-	s.BornMs = signed()
-	s.Reconsumed = int32(uint32(unsigned()))
-	s.Prepared = signed()
-	if !ok || len(b) == 0 {
+	if !s.Read(b) {
 		return Sent{}, false
 	}
-	n := int(b[0])
-	if n != 0 && n != 4 && n != 16 || n >= len(b) {
-		return Sent{}, false
-	}
-	copy(s.Born.IP[:n], b[1:])
-	s.Born.V6 = n == 16
-	b = b[1+n:]
-	s.Born.Port = int32(uint32(unsigned()))
-	s.Props = b
-	return s, ok
+	return s, true
 }
+
+// Read is ReadSent without a copy of the result. If it returns false, the contents of s are undefined.
+func (s *Sent) Read(b []byte) bool {
+	if len(b) == 0 || b[0] != sentVersion {
+		return false
+	}
+	flag, i := uvarintAt(b, 1)
+	sysFlag, i := uvarintAt(b, i)
+	born, i := uvarintAt(b, i)
+	reconsumed, i := uvarintAt(b, i)
+	prepared, i := uvarintAt(b, i)
+	if i >= len(b) {
+		return false
+	}
+	s.Flag, s.SysFlag, s.BornMs = int32(signed(flag)), int32(sysFlag), signed(born)
+	s.Reconsumed, s.Prepared, s.Born = int32(reconsumed), signed(prepared), wire.Host{}
+	n, address := int(b[i]), b[i+1:]
+	switch {
+	case n == 4 && len(address) >= 4:
+		*(*[4]byte)(s.Born.IP[:]) = [4]byte(address)
+	case n == 16 && len(address) >= 16:
+		s.Born.IP, s.Born.V6 = [16]byte(address), true
+	case n != 0:
+		return false
+	}
+	port, i := uvarintAt(b, i+1+n)
+	if i > len(b) {
+		return false
+	}
+	s.Born.Port, s.Props = int32(port), b[i:]
+	return true
+}
+
+// uvarintAt decodes the unsigned varint at b[i:], and returns the index after it. That is beyond len(b) if there is none.
+func uvarintAt(b []byte, i int) (v uint64, next int) {
+	for shift := uint(0); i < len(b) && (shift < 63 || b[i] <= 1); shift += 7 {
+		c := b[i]
+		v |= uint64(c&0x7f) << (shift & 63)
+		if i++; c < 0x80 {
+			return v, i
+		}
+	}
+	return 0, len(b) + 1
+}
+
+// signed undoes the zigzag encoding of a varint.
+func signed(u uint64) int64 { return int64(u>>1) ^ -int64(u&1) }
 
 // plain gives the record of a Sent as others read it.
 func plain(r *core.Record, header []byte) (_ core.Record, said int, ok bool) {
