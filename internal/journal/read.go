@@ -183,6 +183,7 @@ type reader struct {
 	es       []core.Entry
 	full     bool
 	lent     *core.Lent // as core.Load's
+	unused   []byte     // the rest of the last borrowed buffer
 	sound    sound
 	exact    bool // the current part is read from the first entry that is wanted
 	next     mark // the current frame; if full is set, the one that did not fit

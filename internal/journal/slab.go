@@ -23,6 +23,16 @@ func (r *reader) memory(n int64) []byte {
 	if r.lent == nil || n > readBytesMax {
 		return make([]byte, n)
 	}
+	if n > int64(len(r.unused)) {
+		r.unused = r.borrow(n)
+	}
+	b := r.unused[:n:n]
+	r.unused = r.unused[n:]
+	return b
+}
+
+// borrow returns a pooled buffer of at least n bytes, which r.lent returns to its pool.
+func (r *reader) borrow(n int64) []byte {
 	class := 0
 	for slabBytes[class] < n {
 		class++
@@ -34,5 +44,5 @@ func (r *reader) memory(n int64) []byte {
 		b = &fresh
 	}
 	r.lent.Back = append(r.lent.Back, func() { pool.Put(b) })
-	return (*b)[:n]
+	return *b
 }

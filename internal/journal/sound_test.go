@@ -79,3 +79,28 @@ func TestLentMemoryIsUsedAgain(t *testing.T) {
 		t.Errorf("%.0f allocations a read", n)
 	}
 }
+
+func TestSmallPartsShareBorrowedMemory(t *testing.T) {
+	j, _ := open(t, vfs.NewMemFS(), tiny())
+	var want []core.Entry
+	for i := range 8 { // the larger entries of another stream split the log into parts
+		e := batchEntry(core.Index(i+1), core.Offset(i), 1, 1, 100+i)
+		other := batchEntry(core.Index(i+1), core.Offset(i), 1, 1, 500)
+		r, err := j.WriteEach([]core.Write{{Stream: 3, Entries: []core.Entry{e}}, {Stream: 4, Entries: []core.Entry{other}}})
+		must(t, r, err)
+		want = append(want, e)
+	}
+	l := &core.Lent{}
+	es, err := j.Load(core.Load{Stream: 3, BytesMax: 1 << 20, Lent: l})
+	if err != nil || len(es) != len(want) {
+		t.Fatalf("read %d of %d entries: %v", len(es), len(want), err)
+	}
+	for i := range es {
+		if !sameEntry(&es[i], &want[i]) {
+			t.Errorf("entry %d differs", i+1)
+		}
+	}
+	if len(l.Back) != 1 {
+		t.Errorf("the read borrowed %d buffers, want 1", len(l.Back))
+	}
+}
