@@ -235,6 +235,9 @@ func (b *Broker) answer(r *core.Read) (answers []core.ReadAnswer, ready bool) {
 		a, n := b.part(r, &r.Parts[i], left, got == 0)
 		left, got = left-n, got+n
 		ready = ready || a.Err != nil || a.Diverging != nil
+		if r.Borrow && n > 0 {
+			a.Lent = &core.Lent{}
+		}
 		answers = append(answers, a)
 	}
 	return answers, ready || got >= r.BytesMin

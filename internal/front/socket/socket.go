@@ -328,6 +328,14 @@ func (c *socket) Wake() {
 	}
 }
 
+// Later schedules do on a goroutine that runs an event loop, for when it has released the loop. In a callback, that
+// avoids waking another goroutine. do must be short, and must recover from its own panics. If Later returns false, do
+// is not called.
+func Later(w Wire, do func()) bool {
+	c, ok := w.(*socket)
+	return ok && c.s.o.Work != nil && c.s.o.Work.Later(do)
+}
+
 func (c *socket) TickAt(t core.Time) {
 	if c.tickAt != 0 && c.tickAt <= t {
 		return

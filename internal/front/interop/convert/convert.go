@@ -76,6 +76,14 @@ func Weight(batches [][]byte) (n int) {
 	return n
 }
 
+// Compressed reports whether any of the batches is compressed.
+func Compressed(batches [][]byte) bool {
+	return slices.ContainsFunc(batches, func(b []byte) bool {
+		h, err := record.Parse(b)
+		return err == nil && h.Codec() != record.None
+	})
+}
+
 // Gathered says whether a batch was made here, of records that clients sent one by one.
 func Gathered(h *record.Header) bool {
 	return (h.Producer < -1 || h.Producer/RestoredGathered == 1) && !h.Control()

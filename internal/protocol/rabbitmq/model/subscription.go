@@ -195,11 +195,18 @@ func (cs *Consumer) Read() {
 			cs.finishRead(cur, cur.decode(a), weight)
 			return
 		}
+		finish := func() {
+			defer socket.CloseOnPanic(c.wire)
+			cs.finishRead(cur, cur.decode(a), weight)
+		}
+		// A borrowed buffer was just filled from the disk, usually by this goroutine.
+		if a.Lent != nil && !convert.Compressed(a.Batches) && socket.Later(c.wire, finish) {
+			return
+		}
 		go func() { // decompression must not delay the event loop
-			defer socket.CloseOnPanic(cs.channel.client.wire)
 			b.decodeSlots <- struct{}{}
 			defer func() { <-b.decodeSlots }()
-			cs.finishRead(cur, cur.decode(a), weight)
+			finish()
 		}()
 	})
 }

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/front/auth"
 	"trine/internal/front/auth/oauth"
 	"trine/internal/front/fronttest"
@@ -89,13 +90,19 @@ func newNode(t testing.TB, options ...fronttest.Option) *node {
 // startNode returns a node that listens. When the test ends, all memory must have been returned to the budget.
 func startNode(t testing.TB, options ...fronttest.Option) *node {
 	t.Helper()
-	n := newNode(t, options...)
+	return newNode(t, options...).listen(nil)
+}
+
+// listen starts the node's listener. work is optional.
+func (n *node) listen(work front.Work) *node {
+	t := n.t
+	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	o := n.server.ListenerOptions()
-	o.Budget, o.Log, o.Handshake = n.budget, slog.New(slog.DiscardHandler), patience
+	o.Budget, o.Log, o.Handshake, o.Work = n.budget, slog.New(slog.DiscardHandler), patience, work
 	n.listener = socket.Serve(l, o)
 	t.Cleanup(func() {
 		n.listener.Shutdown(context.Background())

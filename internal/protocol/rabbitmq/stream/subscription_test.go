@@ -3,10 +3,12 @@ package stream
 import (
 	"math"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/core/record"
 	"trine/internal/protocol/rabbitmq/stream/wire"
 )
 
@@ -203,4 +205,34 @@ func TestSingleActiveConsumerHandsOver(t *testing.T) {
 	b.socket.Close()
 	a.send(withSpec(a.expectUpdate(1), wire.OffsetSpec{}))
 	equal(t, "messages from the subscription's own start", a.receive(0, 4), []string{"x", "y", "z", "new"})
+}
+
+// countingWork is a front.Work that counts the calls that it accepts.
+type countingWork struct{ calls atomic.Int32 }
+
+func (*countingWork) Begin()          {}
+func (*countingWork) End(func()) bool { return false }
+
+func (w *countingWork) Later(do func()) bool {
+	w.calls.Add(1)
+	go do()
+	return true
+}
+
+func TestReadingGoroutineDecodesOnlyUncompressedBatches(t *testing.T) {
+	t.Parallel()
+	for codec, want := range map[record.Codec]int32{record.None: 1, record.Snappy: 0} {
+		work, messages := new(countingWork), numbered(50, 1000)
+		n := newNode(t).listen(work)
+		c := n.connect("s")
+		batch, err := record.Recompress(storedBatch(t, messages).Data, codec)
+		if err != nil {
+			t.Fatal(err)
+		}
+		n.core.Log().Append([]core.Append{{Stream: n.server.broker.View().Queue("/", "s").Stream.ID, Batch: batch}})
+		n.core.Idle()
+		c.call(wire.OK, subscribe(0, "s", first, 1))
+		equal(t, "messages", c.receive(0, len(messages)), messages)
+		equal(t, codec.String()+": reads that were decoded without a new goroutine", work.calls.Load(), want)
+	}
 }
