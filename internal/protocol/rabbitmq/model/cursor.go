@@ -18,6 +18,7 @@ type cursor struct {
 	position     position
 	minimum      core.Offset // records before this offset are skipped
 	entries      []Entry     // read but not delivered
+	bytes        int         // the size of a read; 0: readBytes
 	backlogBytes int         // see readResult
 }
 
@@ -84,7 +85,7 @@ func (cur *cursor) read(log front.Log, local bool, extra int, done func(core.Rea
 		func(answers []core.ReadAnswer) { done(answers[0]) })
 }
 
-func (cur *cursor) usualBytes() int { return cmp.Or(cur.Bytes, readBytes) }
+func (cur *cursor) usualBytes() int { return cmp.Or(cur.bytes, readBytes) }
 
 // readResult is a decoded core.ReadAnswer.
 type readResult struct {

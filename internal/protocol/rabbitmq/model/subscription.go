@@ -79,8 +79,6 @@ type ReadOptions struct {
 	// at which to continue and how much memory its result uses, or an error if the batch is corrupt. An offset within
 	// the batch ends the read, and so does a result of a few megabytes.
 	OnBatch func(Batch) (next core.Offset, size int, err error)
-	// Bytes is the size of a read. The default is 256 KiB.
-	Bytes int
 }
 
 // rereadDelay is the time before a failed read is repeated.
@@ -145,6 +143,10 @@ func (cs *Consumer) Rewind(offset core.Offset) {
 	cs.cursor.position, cs.cursor.entries = position{next: offset}, nil
 	cs.setKeptBytes(0)
 }
+
+// SetReadBytes sets the size of the following reads, until the next Seek. The default is 256 KiB. No read may be
+// in progress.
+func (cs *Consumer) SetReadBytes(n int) { cs.cursor.bytes = n }
 
 // Reading reports whether a Seek or a Read is in progress.
 func (cs *Consumer) Reading() bool { return cs.cursor != nil && cs.cursor.busy }

@@ -15,6 +15,12 @@ const (
 	// backlogReadsMax limits concurrent reads of subscriptions that are behind the end of their stream.
 	backlogReadsMax = 8
 
+	// readBytes is how much of a stream is read at once. It yields about one full chunk.
+	readBytes = 512 << 10
+	// largeReadBytes replaces it while a connection has no other backlog in memory. Larger reads cost less per message,
+	// but their second chunk may have to wait for credit.
+	largeReadBytes = 1 << 20
+
 	// copyBytesMax is the size up to which frames are copied to the output, so that their buffer is free at once.
 	copyBytesMax = 32 << 10
 )
@@ -72,10 +78,15 @@ func (c *conn) serveSubscriptions() {
 }
 
 func (s *subscription) read() {
+	o, size := &s.conn.outflow, readBytes
 	if !s.catching && s.chunker.end > s.consumer.Position() {
+		if o.pendingBytes == 0 && o.backlogReads == 0 && !s.conn.server.opts.Budget.Near() {
+			size = largeReadBytes
+		}
 		s.catching = true
-		s.conn.outflow.backlogReads++
+		o.backlogReads++
 	}
+	s.consumer.SetReadBytes(size)
 	s.consumer.Read()
 }
 

@@ -14,8 +14,6 @@ import (
 const (
 	// propertiesBytesMax limits the properties of a subscription, which include its filter values.
 	propertiesBytesMax = 64 << 10
-	// readBytes is how much of a stream is read at once.
-	readBytes = 512 << 10
 	// creditMax keeps the sum of a subscription's credit from overflowing.
 	creditMax = 1 << 30
 )
@@ -92,7 +90,7 @@ func (s *subscription) seek(spec wire.OffsetSpec, done func(error)) {
 	k := &chunker{stream: s.consumer.Queue.Name, filter: s.filter, frameMax: min(c.frameMax, chunkBytesMax),
 		open: wire.Chunk{Version: c.deliverVersion, Subscription: s.id}}
 	s.chunker = k
-	s.consumer.Seek(model.ReadOptions{Start: startOf(spec), OnBatch: k.addBatch, Bytes: readBytes}, func(err error) {
+	s.consumer.Seek(model.ReadOptions{Start: startOf(spec), OnBatch: k.addBatch}, func(err error) {
 		if done(err); s.chunker == k {
 			s.delivered = max(s.consumer.Position()-1, -1)
 			s.readable()

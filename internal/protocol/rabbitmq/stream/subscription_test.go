@@ -236,3 +236,17 @@ func TestReadingGoroutineDecodesOnlyUncompressedBatches(t *testing.T) {
 		equal(t, codec.String()+": reads that were decoded without a new goroutine", work.calls.Load(), want)
 	}
 }
+
+func TestSingleSubscriptionReadsItsBacklogInLargeSteps(t *testing.T) {
+	t.Parallel()
+	work := new(countingWork)
+	n := newNode(t).listen(work)
+	c := n.connect("s")
+	const messages = 25 // five fit into the first read, which finds the backlog, and ten into each further one
+	for range messages {
+		n.appendRecords("s", core.Record{Value: make([]byte, 100_000)})
+	}
+	c.call(wire.OK, subscribe(0, "s", first, messages))
+	c.receive(0, messages)
+	equal(t, "reads", work.calls.Load(), 3)
+}
