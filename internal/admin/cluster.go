@@ -47,7 +47,7 @@ func (a *Admin) cluster(c *side, _ *http.Request) (any, error) {
 
 func (a *Admin) raise(c *side, r *http.Request, ask Raise) (any, error) {
 	raise := &core.Raise{To: cmp.Or(ask.Version, core.ClusterVersion), Without: ask.Without}
-	if err := await.Operate(r.Context(), c.Cluster(), core.Operation{Raise: raise}); err != nil {
+	if err := await.Operate(r.Context(), c.Members(), core.Operation{Raise: raise}); err != nil {
 		return nil, err
 	}
 	return a.cluster(c, r)
@@ -63,7 +63,7 @@ func (a *Admin) setFailureTimeout(c *side, r *http.Request, ask SetFailureTimeou
 	if err := core.CheckFailureTimeout(ask.TimeoutMs); err != nil {
 		return nil, err
 	}
-	if err := await.Operate(r.Context(), c.Cluster(), core.Operation{FailureTimeoutMs: ask.TimeoutMs}); err != nil {
+	if err := await.Operate(r.Context(), c.Members(), core.Operation{FailureTimeoutMs: ask.TimeoutMs}); err != nil {
 		return nil, err
 	}
 	return health.FailureTimeoutOf(c.Cluster()), nil
@@ -82,7 +82,7 @@ func (a *Admin) setRepairAfter(c *side, r *http.Request, ask SetRepairAfter) (an
 	if err := core.CheckRepairDelay(*ask.AfterMs); err != nil {
 		return nil, err
 	}
-	if err := await.Operate(r.Context(), c.Cluster(), core.Operation{RepairAfterMs: ask.AfterMs}); err != nil {
+	if err := await.Operate(r.Context(), c.Members(), core.Operation{RepairAfterMs: ask.AfterMs}); err != nil {
 		return nil, err
 	}
 	return health.RepairAfterOf(c.Cluster()), nil

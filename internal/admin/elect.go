@@ -59,7 +59,7 @@ func (a *Admin) elect(c *side, r *http.Request, ask Elect) (any, error) {
 	if s.Policy.Raft() {
 		out.Remains, err = c.electAlone(r.Context(), s, &ask)
 	} else if !ask.DryRun {
-		err = await.Operate(r.Context(), c.Cluster(), core.Operation{Elect: &core.Elect{Stream: s.Name, Node: ask.Node}})
+		err = await.Operate(r.Context(), c.Members(), core.Operation{Elect: &core.Elect{Stream: s.Name, Node: ask.Node}})
 	}
 	if err == nil {
 		s, err = lookup(r.Context(), c, s.Name)
@@ -158,7 +158,7 @@ func (s *side) remainsHere(ctx context.Context, name string, force bool) (*Remai
 // electThere has a node's own copy go on.
 func (s *side) electThere(ctx context.Context, id core.NodeID, name string, force bool) error {
 	if id == s.Self().Node {
-		return await.Operate(ctx, s.Cluster(), core.Operation{Elect: &core.Elect{Stream: name, Node: id, Force: force}})
+		return await.Operate(ctx, s.Members(), core.Operation{Elect: &core.Elect{Stream: name, Node: id, Force: force}})
 	}
 	for _, n := range s.Cluster().Nodes() {
 		if n.Node != id {

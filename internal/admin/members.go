@@ -59,7 +59,7 @@ func (s *side) member(id core.NodeID) (core.NodeInfo, front.Members, error) {
 }
 
 func (a *Admin) drain(c *side, r *http.Request, d Drain) (any, error) {
-	err := await.Operate(r.Context(), c.Cluster(), core.Operation{Drain: &core.Draining{Node: d.Node, Back: d.Back, Fewer: d.FewerCopies}})
+	err := await.Operate(r.Context(), c.Members(), core.Operation{Drain: &core.Draining{Node: d.Node, Back: d.Back, Fewer: d.FewerCopies}})
 	if err != nil {
 		return nil, err
 	}
@@ -125,7 +125,7 @@ func (a *Admin) remove(c *side, r *http.Request, m Remove) (any, error) {
 		return nil, &core.Error{Op: "remove node", Name: fmt.Sprint(m.Node), Kind: core.Unavailable, Err: l.needed()}
 	}
 	if l.State != "removed" {
-		err = await.Operate(r.Context(), c.Cluster(), core.Operation{Remove: &core.Removal{Node: m.Node, Force: m.Force}})
+		err = await.Operate(r.Context(), c.Members(), core.Operation{Remove: &core.Removal{Node: m.Node, Force: m.Force}})
 	}
 	if err != nil {
 		return nil, err

@@ -9,7 +9,7 @@ type Streams interface {
 	Define(d core.Definition, done func(*core.Stream, error))
 	Alter(name string, a core.Alteration, done func(*core.Stream, error))
 	// Lookup asks this node's copy of the catalog, at once. That a stream is not
-	// there may be answered to a client only after Cluster.Sync.
+	// there may be answered to a client only after Cluster.Sync or Cluster.SyncFor.
 	Lookup(name string) *core.Stream
 	// Remove ends a stream. ifID is 0 or the id that it must have.
 	Remove(name string, ifID core.StreamID, done func(error))
@@ -80,11 +80,13 @@ type Cluster interface {
 	// Move puts a stream's copies on other nodes, the preferred leader first; with
 	// the same nodes in another order it only moves the leadership.
 	Move(name string, to []core.NodeID, done func(error))
-	// Operate carries out what an operator asked of the cluster.
-	Operate(o core.Operation, done func(error))
 	// Sync calls done once this node's copy of the catalog has all that was agreed
 	// before the call: only then may "there is no such thing" be answered.
 	Sync(done func(error))
+	// SyncFor is like Sync, but is cheap enough for each message: it normally pauses no event loop, and
+	// concurrent calls share their requests to the metadata leader. For the order of callbacks, it is a request for
+	// the stream s. Callers without a stream pass 0, and their callbacks run one at a time, in the order of the calls.
+	SyncFor(s core.StreamID, done func(error))
 }
 
 // Members is who belongs to the cluster: for operators alone.
@@ -94,6 +96,8 @@ type Members interface {
 	Leaving(id core.NodeID, done func(core.Leaving, error))
 	// Remains says what this node's copy has of a stream under Raft.
 	Remains(stream string, done func(core.Remains, error))
+	// Operate carries out what an operator asked of the cluster.
+	Operate(o core.Operation, done func(error))
 }
 
 // LocalStore is this node's disk. Its methods do not block.

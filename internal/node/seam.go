@@ -193,14 +193,14 @@ func (c Cluster) Move(name string, to []core.NodeID, done func(error)) {
 	c.n.ask(&shard.Ask{Name: name, Move: to, Done: done})
 }
 
-// Operate carries out what an operator asked of the cluster.
-func (c Cluster) Operate(o core.Operation, done func(error)) {
-	c.n.ask(&shard.Ask{Operate: &o, Done: done})
-}
-
 // Sync calls done once this node's copy of the catalog has all that was agreed
 // before the call.
 func (c Cluster) Sync(done func(error)) { c.n.ask(&shard.Ask{Sync: true, Done: done}) }
+
+// SyncFor is like Sync, but is a request for one stream, so it does not pause the other loops.
+func (c Cluster) SyncFor(id core.StreamID, done func(error)) {
+	c.n.ask(&shard.Ask{SyncFor: max(id, core.CatalogStream+1), Done: done}) // lower IDs have no data shard
+}
 
 // Members is who belongs to the cluster, for front ends.
 type Members struct{ n *Node }
@@ -210,6 +210,11 @@ func (n *Node) Members() Members { return Members{n} }
 
 // All gives the nodes, also those that were removed.
 func (m Members) All() []core.NodeInfo { return m.n.view.allNodes(true) }
+
+// Operate carries out what an operator asked of the cluster.
+func (m Members) Operate(o core.Operation, done func(error)) {
+	m.n.ask(&shard.Ask{Operate: &o, Done: done})
+}
 
 // Leaving says what is left on a node.
 func (m Members) Leaving(id core.NodeID, done func(core.Leaving, error)) {

@@ -45,8 +45,9 @@ type Node struct {
 	without map[core.NodeID]core.Time
 	lost    bool // its disk was deleted: nothing links to it before its last run is fenced
 
-	loops   []*dataLoop
-	barrier bool // n.in has an event of the class shard.Barrier
+	loops        []*dataLoop
+	barrier      bool // n.in has an event of the class shard.Barrier
+	controlSteps int
 
 	in     []shard.Event // for the control shard
 	turn   shard.Turn
@@ -263,6 +264,7 @@ func (n *Node) step() {
 	if !n.runs() {
 		return
 	}
+	n.controlSteps++
 	in := n.measure(n.takeControlEvents())
 	n.turn.Reset()
 	n.sh.Step(n.now(), in, &n.turn)

@@ -31,8 +31,8 @@ func Done(ctx context.Context, ask func(done func(error))) error {
 }
 
 // Operate performs an operation on the cluster, and waits until it is committed.
-func Operate(ctx context.Context, c front.Cluster, op core.Operation) error {
-	return Done(ctx, func(done func(error)) { c.Operate(op, done) })
+func Operate(ctx context.Context, m front.Members, op core.Operation) error {
+	return Done(ctx, func(done func(error)) { m.Operate(op, done) })
 }
 
 // syncWait is how long a status request waits for the latest metadata before it asks the other nodes.

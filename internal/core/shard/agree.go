@@ -185,7 +185,7 @@ func (s *Shard) sync(done func(error)) {
 	s.askSync()
 }
 
-// timeSyncs has one timer for all that waits: every dead letter asks.
+// timeSyncs has one timer for all that waits, because there can be a call for each message.
 func (s *Shard) timeSyncs() {
 	if !s.syncTimed {
 		s.syncTimed = true
@@ -248,7 +248,8 @@ func (s *Shard) syncsReached(index core.Index) {
 // the catalog, has applied what it found when it began to, and holds its lease.
 func (s *Shard) readIndex() (core.Index, bool) {
 	a := s.agreed
-	if !a.leads || a.done < a.leadFrom || !s.certain(a) {
+	// A data step must not ask the voters for a confirmation, as certain would.
+	if !a.leads || a.done < a.leadFrom || !s.exclusive && !s.hasConfirmation(a) || !s.certain(a) {
 		return 0, false
 	}
 	return a.rep.Status().Committed, true

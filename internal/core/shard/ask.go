@@ -84,6 +84,8 @@ func (s *Shard) askedAboutState(a *Ask) {
 		s.track(a.Track, func(t core.Tracking, err error) { s.answer(func() { a.TrackDone(t, err) }) })
 	case a.Progress != nil:
 		s.reportProgress(a.Progress, a.ProgressDone)
+	case a.SyncFor != 0:
+		s.syncFor(func(err error) { s.answer(func() { a.Done(err) }) })
 	case a.Resume:
 		s.resume()
 	case a.Adopt != nil:

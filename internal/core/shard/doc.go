@@ -160,6 +160,7 @@
 // Cluster metadata and membership:
 //
 //	agree.go          proposing commands, and waiting for the latest metadata (Ask.Sync)
+//	datasync.go       waiting for the latest metadata without a control step (Ask.SyncFor)
 //	views.go          following the metadata: creating and removing replicas, and Turn.View
 //	relay.go          receiving the metadata through another peer
 //	register.go       registering this process with the cluster

@@ -85,13 +85,18 @@ func (s *Shard) certain(c *copyOf) bool {
 // confirmed says whether a group is still led here as of the present lease; if that is
 // not known it is asked.
 func (s *Shard) confirmed(c *copyOf) bool {
-	if c.electedIn == s.lease.Number() || s.lease.SoleVoter(s.machine.Voters()) || c.rep.Status().Confirmed == s.lease.Number() {
+	if s.hasConfirmation(c) {
 		return true
 	}
 	if c.confirmAt <= s.now.Mono {
 		s.confirm(c)
 	}
 	return c.rep.Status().Confirmed == s.lease.Number()
+}
+
+// hasConfirmation is like confirmed, but changes nothing.
+func (s *Shard) hasConfirmation(c *copyOf) bool {
+	return c.electedIn == s.lease.Number() || s.lease.SoleVoter(s.machine.Voters()) || c.rep.Status().Confirmed == s.lease.Number()
 }
 
 // confirm asks a group's voters, at most once a beat.

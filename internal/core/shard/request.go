@@ -145,12 +145,6 @@ func (s *Shard) requested(p *peer, m *core.Request) {
 	case *core.Propose:
 		s.proposed(p, id, b)
 	case *core.ReadIndex:
-		if index, ok := s.readIndex(); ok {
-			s.respond(p, id, nil, &core.ReadIndexDone{Index: index})
-			return
-		}
-		if !s.forwardToLeader(p, id, b) {
-			s.respond(p, id, &core.Error{Op: "read cluster metadata", Kind: core.NotLeader}, nil)
-		}
+		s.answerReadIndex(p, id, b)
 	}
 }

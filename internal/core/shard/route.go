@@ -131,6 +131,9 @@ func (r Router) messageDestination(m core.Message) int {
 		}
 		return r.Of(m.Stream)
 	case *core.Request:
+		if _, ok := m.Body.(*core.ReadIndex); ok { // any data shard can respond
+			return 1 + int(m.ID%r.data)
+		}
 		return r.streamDestination(requestStream(m.Body))
 	case *core.Response:
 		return orBarrier(r.issuer(m.ID))
@@ -185,5 +188,5 @@ func (a *Ask) stream() core.StreamID {
 	case a.ForwardDone != nil:
 		return a.ForwardDone.Stream
 	}
-	return 0
+	return a.SyncFor
 }

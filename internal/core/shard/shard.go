@@ -103,8 +103,9 @@ type Ask struct {
 
 	Copying *core.Copying
 
-	Sync bool
-	Runs *core.DiskRuns // the disk began another run
+	Sync    bool
+	SyncFor core.StreamID  // like Sync, but a request for this stream, which need not exist
+	Runs    *core.DiskRuns // the disk began another run
 
 	Stop bool // hand over what is led, then say Done
 
@@ -114,7 +115,7 @@ type Ask struct {
 	ForwardDone *ForwardDone // the front end has routed what a queue gave up
 	Answered    *Answered    // the front end has answered one of Turn.Questions
 
-	Done func(error) // of Attach, Detach, Adopt, Remove, Move, Operate, Sync, Stop
+	Done func(error) // of Attach, Detach, Adopt, Remove, Move, Operate, Sync, SyncFor, Stop
 }
 
 // ForwardDone says that a Forward was routed, or why not.

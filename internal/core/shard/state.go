@@ -47,11 +47,12 @@ type Shard struct {
 	clientLoads []clientLoad // to redirect if the disk stalls
 
 	// What this shard asked of other nodes, and entered for this node's clients.
-	requests map[uint64]*request
-	targets  map[core.StreamID]*target
-	pending  []*target // which every beat looks at: with something under way, or owed
-	holdings map[core.ConsumerID]*holding
-	unasked  int // bytes of batches in flight that no caller waits for, as of the last heartbeat
+	requests  map[uint64]*request
+	dataSyncs syncs
+	targets   map[core.StreamID]*target
+	pending   []*target // which every beat looks at: with something under way, or owed
+	holdings  map[core.ConsumerID]*holding
+	unasked   int // bytes of batches in flight that no caller waits for, as of the last heartbeat
 }
 
 func newShard(n *nodeState, index int) *Shard {

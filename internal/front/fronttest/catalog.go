@@ -170,16 +170,13 @@ func (c cluster) Move(name string, to []core.NodeID, done func(error)) {
 	})
 }
 
-func (c cluster) Operate(o core.Operation, done func(error)) {
-	b := c.b
-	b.post(func() {
-		err := b.judge("operate", "")
-		b.call(func() { done(err) })
-	})
-}
-
 func (c cluster) Sync(done func(error)) {
 	c.b.post(func() { c.b.call(func() { done(nil) }) })
+}
+
+// SyncFor always succeeds. As in a real node, its callback counts as concurrent with those of other streams.
+func (c cluster) SyncFor(id core.StreamID, done func(error)) {
+	c.b.post(func() { c.b.callFor(max(id, core.CatalogStream+1), func() { done(nil) }) })
 }
 
 // put carries out changes, all or none.

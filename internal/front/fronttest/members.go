@@ -11,7 +11,7 @@ func (*Broker) Damage(core.StreamID) string { return "" }
 // SetLocalRules does nothing, because the broker has no disk.
 func (*Broker) SetLocalRules(core.StreamID, core.LocalRules) {}
 
-// Members lists the broker's nodes. Its other methods fail, because the broker has no replicas.
+// Members lists the broker's nodes. Leaving and Remains fail, because the broker has no replicas.
 func (b *Broker) Members() front.Members { return members{b} }
 
 type members struct{ b *Broker }
@@ -26,4 +26,12 @@ func (m members) Leaving(_ core.NodeID, done func(core.Leaving, error)) {
 
 func (m members) Remains(_ string, done func(core.Remains, error)) {
 	m.b.Cluster().Sync(func(error) { done(core.Remains{}, errNoReplicas) })
+}
+
+func (m members) Operate(o core.Operation, done func(error)) {
+	b := m.b
+	b.post(func() {
+		err := b.judge("operate", "")
+		b.call(func() { done(err) })
+	})
 }
