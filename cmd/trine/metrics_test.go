@@ -70,6 +70,7 @@ func TestMetricsAreTheSameForAllProtocols(t *testing.T) {
 		{":9308", "/metrics", `kafka_consumergroup_lag_sum{consumergroup="readers",topic="crowd"} 1`},
 		{":5557", "/metrics", `rocketmq_producer_offset{cluster="DefaultCluster",broker="broker-5",topic="crowd"} 2`},
 		{":15672", "/metrics", `trine_node_serving 1`},
+		{":15692", "/metrics", `# TYPE trine_control_steps_total counter`},
 	} {
 		for {
 			status, text := page(t, host+want.at, want.path)

@@ -361,3 +361,18 @@ func TestAFourthNodeJoinsAndIsGivenCopies(t *testing.T) {
 		return up == 3
 	})
 }
+
+func TestControlStepsCountsEachBarrier(t *testing.T) {
+	c := newCluster(t, 1)
+	n := c.nodes[1]
+	before := n.ControlSteps()
+	for range 20 {
+		c.sync(1)
+		answer(t, "sync without a stream", func(done func(bool, error)) {
+			n.Cluster().SyncFor(0, func(err error) { done(true, err) })
+		})
+	}
+	if steps := n.ControlSteps() - before; steps < 20 {
+		t.Errorf("20 barriers on a node with %d event loops counted as %d control steps", n.EventLoops(), steps)
+	}
+}

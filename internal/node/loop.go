@@ -167,6 +167,9 @@ func (l *loop) stepControl(now core.Now, es []shard.Event) {
 	if due || l.wakeAt != l.turn.WakeAt {
 		l.n.monitor.ExpectTurn(l.turn.WakeAt)
 	}
+	if len(s.data) > 0 {
+		s.controlSteps.Add(1)
+	}
 	for i, d := range s.data {
 		d.setWakeAt(s.shards[i].WakeAt())
 		d.setHeld(s.shards[i].Held())

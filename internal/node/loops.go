@@ -59,8 +59,9 @@ type loops struct {
 	router  router                 // nil before start, and without data shards
 	addFunc func(int, shard.Event) // add, which would be allocated at each use
 
-	barrier  atomic.Bool // see dispatch.go; changed only with the control loop's inbox locked
-	pressure pressure
+	barrier      atomic.Bool // see dispatch.go; changed only with the control loop's inbox locked
+	pressure     pressure
+	controlSteps atomic.Int64 // see Node.ControlSteps
 
 	// Data loops hold gate for reading, and the control loop for writing. A waiting writer blocks new
 	// readers, so busy data loops cannot starve heartbeats.
@@ -181,3 +182,6 @@ func (l *loop) release() {
 
 // EventLoops returns the number of event loops that share the node's streams.
 func (n *Node) EventLoops() int { return n.cfg.EventLoops }
+
+// ControlSteps returns the number of steps that have paused the data loops. It is 0 for a node with one loop.
+func (n *Node) ControlSteps() int64 { return n.loops.controlSteps.Load() }

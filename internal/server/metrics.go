@@ -58,6 +58,12 @@ func (s *server) exposeMetrics(traffic *counters.Tally) {
 	s.admin.Expose(admin.StreamsPath, m.Streams)
 }
 
+// exposeNodeMetrics shows the metrics that need no front end.
+func (s *server) exposeNodeMetrics() {
+	s.admin.Expose(admin.MetricsPath, s.storageMetrics)
+	s.admin.Expose(admin.MetricsPath, metrics.EventLoops(s.node.ControlSteps))
+}
+
 // storageMetrics is the source of the journal's metrics.
 func (s *server) storageMetrics(_ context.Context, _ url.Values, p *prom.Page) error {
 	d := s.node.Disk()

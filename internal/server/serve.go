@@ -192,7 +192,7 @@ func (s *server) start(ctx context.Context, l *live) error {
 		return err
 	}
 	diskRoom(c.Data) // so that there is a value to report if the disk hangs later
-	s.admin.Expose(admin.MetricsPath, s.storageMetrics)
+	s.exposeNodeMetrics()
 	if err := s.node.Err(); err != nil {
 		return err
 	}
