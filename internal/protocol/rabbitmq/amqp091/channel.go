@@ -26,6 +26,10 @@ type channel struct {
 	backlog []byte       // whole frames that came meanwhile
 	queued  bool         // in conn.due
 
+	// Messages that arrived before the last synchronization of the metadata began do not need another one.
+	syncedBytes int    // the length of their frames at the front of the backlog
+	syncedRead  uint64 // conn.reads when it began; the frames of that read that are not parsed yet count too
+
 	lastQueue        string // what "" means in most methods
 	mode             model.Mode
 	content          content
@@ -134,6 +138,9 @@ func (ch *channel) keep(f wire.Frame) {
 	before := len(ch.backlog)
 	ch.backlog = wire.AppendFrame(ch.backlog, f.Type, f.Channel, f.Payload)
 	ch.c.w.Owe(len(ch.backlog) - before)
+	if ch.syncedRead == ch.c.reads {
+		ch.syncedBytes = len(ch.backlog)
+	}
 }
 
 // workOff takes the frames that were put off, until one makes the channel wait.
@@ -147,9 +154,15 @@ func (ch *channel) workOff(now core.Now) error {
 			return err // what was kept was whole
 		}
 		done += n
-		if err := ch.settle(ch.frame(now, f)); err != nil {
+		ch.message.Synced = ch.syncedBytes > 0
+		ch.syncedBytes = max(ch.syncedBytes-n, 0)
+		err = ch.settle(ch.frame(now, f))
+		if ch.message.Synced = false; err != nil {
 			return err
 		}
+	}
+	if ch.syncedRead == ch.c.reads {
+		ch.syncedBytes = len(b) - done
 	}
 	ch.c.w.Owe(-done)
 	if ch.dead || ch.closing {

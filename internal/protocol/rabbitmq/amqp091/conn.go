@@ -59,6 +59,7 @@ type conn struct {
 
 	stage     stage
 	in        []byte // the beginning of a frame whose end has not arrived
+	reads     uint64 // number of calls of Feed
 	frameMax  int
 	chanMax   int
 	heartbeat core.Time // 0: none
@@ -100,6 +101,7 @@ func newConn(f *Front, w socket.Wire) *conn {
 // Feed takes what arrived.
 func (c *conn) Feed(now core.Now, b []byte) error {
 	c.heard = now.Mono
+	c.reads++
 	c.SetEventTime(now.Mono)
 	if len(c.in) > 0 {
 		c.in = append(c.in, b...)

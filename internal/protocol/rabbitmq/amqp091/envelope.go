@@ -46,6 +46,7 @@ func (ch *channel) publishEnvelope(now core.Now) error {
 	in.Owned, t.body, t.props = true, nil, nil
 	ch.publisher.Publish(&model.Message{Exchange: t.exchange, Key: t.key, ExtraKeys: in.CC, Mode: ch.mode,
 		OnlyKey: c.moving, Mandatory: t.mandatory, Now: now, Record: c.Slab.Record10(now.Wall, t.exchange, t.key, &in),
-		Properties: wire.NoProperties}) // for basic.return
+		Synced: ch.message.Synced, Properties: wire.NoProperties}) // for basic.return
+	ch.shareSync()
 	return nil
 }

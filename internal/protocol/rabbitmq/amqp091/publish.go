@@ -194,7 +194,16 @@ func (ch *channel) checkProperties() error {
 // route publishes a message that has passed all checks.
 func (ch *channel) route(t *content, now core.Now) {
 	ch.publisher.Route(ch.buildMessage(t, now))
+	ch.shareSync()
 	ch.message.Record.Value = nil // an idle channel must not keep a large body
+}
+
+// shareSync must be called after routing a message. Routing makes the channel busy only to synchronize the metadata,
+// and that synchronization also covers all frames that have arrived so far.
+func (ch *channel) shareSync() {
+	if ch.Busy() {
+		ch.syncedRead, ch.syncedBytes = ch.c.reads, len(ch.backlog)
+	}
 }
 
 // buildMessage moves the properties and the body of t into the channel's model.Message.

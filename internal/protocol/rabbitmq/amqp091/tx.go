@@ -94,7 +94,11 @@ func (ch *channel) commitMessages(messages []*content) error {
 		}
 		if ch.Busy() {
 			rest := messages[i+1:]
-			ch.then = func() error { return ch.commitMessages(rest) }
+			ch.then = func() error {
+				ch.message.Synced = true // the whole transaction had arrived before the pause
+				defer func() { ch.message.Synced = false }()
+				return ch.commitMessages(rest)
+			}
 			return nil
 		}
 	}

@@ -28,6 +28,8 @@ type behindCluster struct {
 
 func (b *behind) Cluster() front.Cluster { return behindCluster{b.Broker.Cluster(), b} }
 
+func (c behindCluster) SyncFor(_ core.StreamID, done func(error)) { c.Sync(done) }
+
 func (c behindCluster) Put(changes []core.Change, done func(core.Revision, error)) {
 	c.b.mu.Lock()
 	defer c.b.mu.Unlock()
@@ -84,4 +86,23 @@ func TestADeadLetterIsNotDroppedByANodeThatLags(t *testing.T) {
 	ok(t, ch.QueueBind("grave", "", "dlx", false, nil))
 	ok(t, d.Reject(false))
 	ok(t, mustGet(t, ch, "grave").Ack(false))
+}
+
+func TestPipelinedMessagesFollowABindingThatTheNodeHasNotApplied(t *testing.T) {
+	b := &behind{Broker: fronttest.New(fronttest.RealTime())}
+	ch := houseOnSeam(t, b, b.Broker, amqp091.Options{}).channel()
+	declare(t, ch, "q", nil)
+	for _, key := range []string{"first", "second"} { // the first synchronization must not count for the second key
+		b.set(true, false)
+		ok(t, ch.QueueBind("q", key, "amq.direct", false, nil))
+		for range 20 {
+			publish(t, ch, "amq.direct", key, key)
+			publish(t, ch, "amq.direct", "unbound", "dropped")
+		}
+		for range 20 {
+			if d := mustGet(t, ch, "q"); string(d.Body) != key {
+				t.Fatalf("got message %q, want %q", d.Body, key)
+			}
+		}
+	}
 }

@@ -45,7 +45,7 @@ func (f *forwarder) forward(fw core.Forward, done func(error)) {
 			return
 		}
 	}
-	f.core.Cluster().Sync(func(err error) {
+	f.core.Cluster().SyncFor(fw.Stream.ID, func(err error) {
 		if err != nil { // nothing was sent, so even at-most-once dead lettering can retry
 			done(&core.Error{Op: "forward", Name: fw.Stream.Name, Kind: core.Unavailable, Err: err})
 		} else if vhost, exchange, ok := topology.DelayedFrom(fw.Stream); ok {
@@ -109,7 +109,7 @@ func (f *forwarder) deadLetterOverflow(q *Queue, r core.Record, err error) {
 	if target, ok := topology.DeadLetterOf(q.Stream); !ok || !target.Refused || !atLengthLimit(err) {
 		return
 	}
-	f.core.Cluster().Sync(func(error) { // outdated bindings are better than none
+	f.core.Cluster().SyncFor(q.Stream.ID, func(error) { // outdated bindings are better than none
 		fw := &core.Forward{Stream: q.Stream, Why: core.ForwardOverLength, Record: r}
 		targets, _ := f.routeDeadLetter(fw, f.random.next())
 		f.publishOnce(targets, func(error) {})

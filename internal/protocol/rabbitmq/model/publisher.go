@@ -220,17 +220,20 @@ func (p *Publisher) route(m *Message, synced bool) error {
 	return nil
 }
 
+// routeAfterSync routes m again once this node knows every binding that was confirmed before m arrived.
 func (p *Publisher) routeAfterSync(m *Message) {
-	p.channel.Sync(func(err error) {
-		if p.closed {
-			return
-		}
-		if err == nil {
-			err = p.route(m, true)
-		}
-		if err != nil {
-			p.opts.OnError(m.Tag, err)
-		}
+	resume := p.channel.Await()
+	p.channel.client.broker.core.Cluster().SyncFor(0, func(err error) {
+		resume(func() {
+			if p.closed {
+				return
+			}
+			if err != nil {
+				p.opts.OnError(m.Tag, metadataError(err))
+			} else if err := p.route(m, true); err != nil {
+				p.opts.OnError(m.Tag, err)
+			}
+		})
 	})
 }
 
