@@ -401,7 +401,7 @@ func (c *Conn) certain(sure bool, then func(err error)) {
 		return
 	}
 	c.syncing++
-	c.f.core.Cluster().Sync(func(err error) {
+	c.f.core.Cluster().SyncFor(0, func(err error) {
 		c.later(func() {
 			c.syncing--
 			then(err)

@@ -161,13 +161,13 @@ func (c *Conn) changeLocks(change func(*lockDoc, *lockBody, core.Stamp) ([]lockQ
 		cluster.Put([]core.Change{put}, func(_ core.Revision, err error) {
 			if core.KindOf(err) == core.Conflict && tries < topology.ChangeTriesMax {
 				tries++
-				cluster.Sync(try)
+				cluster.SyncFor(0, try)
 				return
 			}
 			reply(got, err)
 		})
 	}
-	cluster.Sync(try)
+	cluster.SyncFor(0, try)
 }
 
 func (c *Conn) replyLocks(a remoting.Ask, got []lockQueue, list bool, err error) {
