@@ -37,6 +37,7 @@ func ceilingWorkloads() []ceilingWorkload {
 		{"kafka", "Kafka 1 KiB, 16 KiB batches, three replicas, acks=all", ceilingStreams, kafkaLoad(batches), ""},
 		{"amqp-classic", "AMQP 100 B persistent, confirms and acks, classic", ceilingStreams, amqpLoad("classic"), ""},
 		{"amqp-quorum", "AMQP 100 B persistent, confirms and acks, quorum", ceilingStreams, amqpLoad("quorum"), ""},
+		{"amqp-retry", "AMQP 100 B persistent, half unroutable, half through a TTL retry queue", ceilingStreams / 2, retryLoad, ""},
 		{"rocket-slave", "RocketMQ sync send 128 B, synchronous slaves", ceilingStreams / rocketQueues, sends,
 			"brokerRole=SYNC_MASTER"},
 		{"rocket-dledger", "RocketMQ sync send 128 B, DLedger", ceilingStreams / rocketQueues, sends,
