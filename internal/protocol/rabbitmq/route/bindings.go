@@ -16,7 +16,7 @@ type Bindings[D comparable] struct {
 	byKey   map[string][]D
 	all     []D
 	topic   Topic[D]
-	headers []headersBinding[D]
+	headers headerIndex[D]
 	ring    ring[D]
 }
 
@@ -29,12 +29,6 @@ func (b *Bindings[D]) ByKey() bool {
 		return b.HashOn == HashOn{}
 	}
 	return false
-}
-
-type headersBinding[D comparable] struct {
-	kind MatchKind
-	args wire.Table
-	dest D
 }
 
 // Add adds a binding.
@@ -56,8 +50,7 @@ func (b *Bindings[D]) Add(key string, args wire.Table, d D) {
 	case TopicKind:
 		b.topic.Add(key, d)
 	case Headers:
-		kind, _, _ := MatchKindOf(args)
-		b.headers = append(b.headers, headersBinding[D]{kind, args, d})
+		b.headers.add(args, d)
 	}
 }
 
@@ -80,12 +73,7 @@ func (b *Bindings[D]) Remove(key string, args wire.Table, d D) {
 	case TopicKind:
 		b.topic.Remove(key, d)
 	case Headers:
-		for i, h := range b.headers {
-			if h.dest == d && string(h.args) == string(args) {
-				b.headers = append(b.headers[:i], b.headers[i+1:]...)
-				return
-			}
-		}
+		b.headers.remove(args, d)
 	}
 }
 
@@ -106,12 +94,7 @@ func (b *Bindings[D]) Match(m *Message, s *Scratch, into []D) []D {
 			into = b.topic.Match(key, s, into)
 		}
 	case Headers:
-		headers := m.Headers()
-		for i := range b.headers {
-			if h := &b.headers[i]; MatchHeaders(h.kind, h.args, headers) {
-				into = append(into, h.dest)
-			}
-		}
+		into = b.headers.match(m.Headers(), s, into)
 	case FederationUpstream:
 		if b.Hops.Allows(m.Headers()) {
 			into = append(into, b.all...)

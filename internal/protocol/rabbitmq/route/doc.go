@@ -10,4 +10,6 @@
 //	tree      root ─ a ─ b●                {root #} → {a #} → {b● *● #}
 //	             │    └ *●                 ● reached at the end: a match
 //	             └ # ─ c●
+//
+// A headers exchange has a trie too (headerindex.go). In both, a message visits only the branches that match it so far.
 package route

@@ -38,23 +38,6 @@ func MatchKindOf(args wire.Table) (k MatchKind, text string, ok bool) {
 	return MatchAll, v.String(), false
 }
 
-// MatchHeaders says whether a binding's arguments match a message's headers. A
-// void value in the arguments asks only that the header is there.
-func MatchHeaders(k MatchKind, args, headers wire.Table) bool {
-	any := k == MatchAny || k == MatchAnyWithX
-	withX := k == MatchAllWithX || k == MatchAnyWithX
-	for name, want, rest, ok := args.Next(); ok; name, want, rest, ok = rest.Next() {
-		if !withX && bytes.HasPrefix(name, []byte("x-")) || string(name) == "x-match" {
-			continue
-		}
-		got, there := headers.Get(string(name))
-		if matches := there && (want.Type == wire.TypeVoid || Same(want, got)); matches == any {
-			return any
-		}
-	}
-	return !any
-}
-
 // Same says whether two values are equal. Integers are, whatever their sizes;
 // so are strings of both types.
 func Same(a, b wire.Value) bool {

@@ -127,8 +127,10 @@ func TestHeadersMatch(t *testing.T) {
 		{table("any-with-x", "a", "2", "x-y", "z"), true},
 		{table("any", "a", "2", "x-y", "z"), false},
 	} {
-		k, _, ok := MatchKindOf(c.args)
-		if got := MatchHeaders(k, c.args, headers); !ok || got != c.want {
+		_, _, ok := MatchKindOf(c.args)
+		var index headerIndex[int]
+		index.add(c.args, 1)
+		if got := len(index.match(headers, &Scratch{}, nil)) > 0; !ok || got != c.want {
 			t.Errorf("%q: %v", c.args, got)
 		}
 	}

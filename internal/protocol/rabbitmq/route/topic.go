@@ -20,6 +20,9 @@ type node[D comparable] struct {
 type Scratch struct {
 	seen []uint32
 	turn uint32
+
+	key       []byte // of a condition on a header
+	satisfied []conditionID
 }
 
 func (s *Scratch) begin(n int) {
