@@ -11,6 +11,8 @@ type batch struct {
 	open     []*group    // of appends, in the same order
 	settling []*Consumer // consumers with verdicts
 
+	latest map[core.StreamID]int // the index of each stream's last append; nil up to appendsScannedMax appends
+
 	groups     []*group // indexed by token
 	freeTokens []uint64
 	lastNumber uint64
@@ -51,6 +53,39 @@ const (
 	appendRecordsMax = 1024
 )
 
+// appendsScannedMax is the number of appends up to which a scan is cheaper than a map. Without the map, a message for
+// many queues would take quadratic time.
+const appendsScannedMax = 32
+
+// lastAppend returns the index of the last append to a stream, or -1 if there is none.
+func (b *batch) lastAppend(s core.StreamID) int {
+	if b.latest == nil {
+		i := len(b.appends) - 1
+		for i >= 0 && b.appends[i].Stream != s {
+			i--
+		}
+		return i
+	}
+	if i, ok := b.latest[s]; ok {
+		return i
+	}
+	return -1
+}
+
+// indexLastAppend must be called after an append was added.
+func (b *batch) indexLastAppend() {
+	from := len(b.appends) - 1
+	if from < appendsScannedMax {
+		return
+	}
+	if b.latest == nil {
+		b.latest, from = map[core.StreamID]int{}, 0
+	}
+	for i := from; i < len(b.appends); i++ {
+		b.latest[b.appends[i].Stream] = i
+	}
+}
+
 func (b *batch) newGroup() *group {
 	var g *group
 	if n := len(b.freeTokens); n > 0 {
@@ -89,18 +124,14 @@ func (c *Client) appendRecord(q *Queue, r core.Record, u urgency) *group {
 	if q.Stream.Queue == nil { // a stream's consumers wait for the disk
 		u = urgent
 	}
-	for i := len(b.appends) - 1; i >= 0 && !rejects; i-- {
+	if i := b.lastAppend(q.Stream.ID); i >= 0 && !rejects {
 		a, g := &b.appends[i], b.open[i]
-		if a.Stream != q.Stream.ID {
-			continue
+		if g.bytes+len(r.Value) <= appendBytesMax && len(a.Records) < appendRecordsMax && g.done == nil {
+			a.Records = append(a.Records, r)
+			a.Patient, a.Linger = a.Patient && u >= patient, a.Linger && u == lingering
+			c.addToGroup(g, 1, len(r.Value))
+			return g
 		}
-		if g.bytes+len(r.Value) > appendBytesMax || len(a.Records) >= appendRecordsMax || g.done != nil {
-			break
-		}
-		a.Records = append(a.Records, r)
-		a.Patient, a.Linger = a.Patient && u >= patient, a.Linger && u == lingering
-		c.addToGroup(g, 1, len(r.Value))
-		return g
 	}
 	g := c.startAppend(q, core.Append{Records: []core.Record{r}, Patient: u >= patient, Linger: u == lingering})
 	if rejects && q.Stream.Queue.ForwardTo != nil {
@@ -116,6 +147,7 @@ func (c *Client) startAppend(q *Queue, a core.Append) *group {
 	g.queue = q
 	a.Stream, a.Ack, a.To, a.Token = q.Stream.ID, core.AckCommit, (*receiver)(c), g.token
 	b.appends, b.open = append(b.appends, a), append(b.open, g)
+	b.indexLastAppend()
 	return g
 }
 
@@ -138,7 +170,7 @@ func (c *Client) Flush() {
 		}
 		appends := b.appends
 		clear(b.open)
-		b.appends, b.open = nil, b.open[:0]
+		b.appends, b.open, b.latest = nil, b.open[:0], nil
 		c.broker.core.Log().Append(appends)
 	}
 	if len(b.settling) > 0 {
