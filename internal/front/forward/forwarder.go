@@ -103,12 +103,13 @@ func (f *Forwarder) Send(fw *core.Forward, targets []Target, done func(error)) {
 		}
 	}
 	appends := make([]core.Append, 0, len(a.writes))
+	patient := fw.Why == core.ForwardExpired // no client waits for an expiry, so it can share a flush with later writes
 	f.mu.Lock()
 	for i := range a.writes {
 		if w := &a.writes[i]; f.admit(w, &fw.ForwardState) {
 			f.active[w] = struct{}{}
 			appends = append(appends, core.Append{Stream: w.target.ID, Ack: core.AckCommit, Records: w.record[:],
-				WaitMax: writeTimeout, To: w})
+				WaitMax: writeTimeout, Patient: patient, To: w})
 		}
 	}
 	a.left = len(appends)
