@@ -10,6 +10,10 @@ var deathReasons = map[core.ForwardReason]string{core.ForwardRejected: "rejected
 	core.ForwardExpired: "expired", core.ForwardOverLength: "maxlen",
 	core.ForwardDeliveryLimit: "delivery_limit"}
 
+// deathFieldsBytes is enough room for an element of x-death, or for the x-first-death and x-last-death headers,
+// without the names of queues, exchanges and keys. It only saves allocations.
+const deathFieldsBytes = 200
+
 // Buried is a dead letter with what it says of its deaths.
 type Buried struct {
 	Key    []byte
@@ -89,15 +93,15 @@ func Bury(now core.Stamp, fw *core.Forward, m *Message, queue string, key *strin
 		b.Key, more = []byte(*key), nil
 		headers = headers.Without("CC", "BCC")
 	}
-	headers = append(wire.Table(nil), headers...)
 	var all wire.Array
 	for _, d := range b.deaths {
 		all = all.PutTable(d.table)
 	}
+	added := len(all) + deathFieldsBytes + 2*(len(m.Exchange)+len(queue))
+	headers = append(make(wire.Table, 0, len(headers)+added), headers...)
 	headers = headers.PutArray("x-death", all)
 	if _, ok := headers.Get("x-first-death-reason"); !ok || !ours(&fw.Record) {
-		headers = append(wire.Table(nil), headers.Without("x-first-death-reason", "x-first-death-queue",
-			"x-first-death-exchange")...)
+		headers = headers.Without("x-first-death-reason", "x-first-death-queue", "x-first-death-exchange")
 		headers = headers.PutString("x-first-death-exchange", string(m.Exchange)).
 			PutString("x-first-death-queue", queue).PutString("x-first-death-reason", reason)
 	}
@@ -105,7 +109,7 @@ func Bury(now core.Stamp, fw *core.Forward, m *Message, queue string, key *strin
 		PutString("x-last-death-queue", queue).PutString("x-last-death-reason", reason)
 	f.Headers = headers
 	f.Flags = f.Flags&^wire.HasExpiration | wire.HasHeaders
-	b.Props, b.Fields, b.More = f.Append(nil), f, more
+	b.Props, b.Fields, b.More = f.Append(make([]byte, 0, len(m.Props)+added)), f, more
 	return b
 }
 
@@ -143,7 +147,8 @@ func (b *Buried) die(now core.Stamp, m *Message, f *wire.Fields, queue, reason s
 		a, _ := v.Array()
 		keys = append(keys, a...)
 	}
-	t := wire.Table(nil).PutInt("count", 1).PutString("reason", reason).PutString("queue", queue).
+	t := make(wire.Table, 0, deathFieldsBytes+len(queue)+len(m.Exchange)+len(keys))
+	t = t.PutInt("count", 1).PutString("reason", reason).PutString("queue", queue).
 		PutTime("time", int64(now/1000)).PutString("exchange", string(m.Exchange)).
 		PutArray("routing-keys", keys)
 	if f.Flags&wire.HasExpiration != 0 {
