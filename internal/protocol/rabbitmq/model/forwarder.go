@@ -66,7 +66,7 @@ func stableDraw(fw *core.Forward) uint64 {
 func (f *forwarder) deadLetter(fw *core.Forward, done func(error)) {
 	targets, complete := f.routeDeadLetter(fw, stableDraw(fw))
 	if fw.Stream.Queue.ForwardRetry && (!complete || len(targets) == 0) {
-		if to, configured := topology.DeadLetterOf(fw.Stream); configured {
+		if to, configured := f.view.DeadLetter(fw.Stream); configured {
 			done(f.sender.Unroutable(fw, "exchange "+strconv.Quote(to.Exchange), errNoRoute))
 			return
 		}
@@ -77,7 +77,7 @@ func (f *forwarder) deadLetter(fw *core.Forward, done func(error)) {
 // routeDeadLetter returns the targets of a dead letter, and whether this node knows all of them.
 func (f *forwarder) routeDeadLetter(fw *core.Forward, draw uint64) (targets []forward.Target, complete bool) {
 	vhost, name, _ := topology.CutName(fw.Stream.Name, topology.StreamPrefix)
-	target, ok := topology.DeadLetterOf(fw.Stream)
+	target, ok := f.view.DeadLetter(fw.Stream)
 	if !ok {
 		return nil, true
 	}
@@ -87,7 +87,7 @@ func (f *forwarder) routeDeadLetter(fw *core.Forward, draw uint64) (targets []fo
 	}
 	now, m := f.clock().Wall, message.Of(&fw.Record, name)
 	d := message.Bury(now, fw, &m, name, target.Key)
-	to := f.resolve(vhost, x, &route.Message{Key: d.Key, More: d.More, Fields: &d.Fields, Draw: draw})
+	to := f.view.Resolve(vhost, x, &route.Message{Key: d.Key, More: d.More, Fields: &d.Fields, Draw: draw})
 	r := d.Record(&fw.Record, target.Exchange)
 	for _, q := range to.Queues {
 		if !d.Cycles(q.Name) {
@@ -106,7 +106,7 @@ func (f *forwarder) routeDeadLetter(fw *core.Forward, draw uint64) (targets []fo
 // deadLetterOverflow dead-letters a message that a queue with reject-publish-dlx has refused. The message was not
 // confirmed and has no queue to wait in, so there is only one attempt.
 func (f *forwarder) deadLetterOverflow(q *Queue, r core.Record, err error) {
-	if target, ok := topology.DeadLetterOf(q.Stream); !ok || !target.Refused || !atLengthLimit(err) {
+	if target, ok := f.view.DeadLetter(q.Stream); !ok || !target.Refused || !atLengthLimit(err) {
 		return
 	}
 	f.core.Cluster().SyncFor(q.Stream.ID, func(error) { // outdated bindings are better than none
@@ -132,7 +132,7 @@ func (f *forwarder) routeDelayed(vhost, exchange string, fw *core.Forward, done 
 		return
 	}
 	m.EndDelay()
-	to := f.resolve(vhost, x, &route.Message{Key: m.Key, More: m.More, Fields: &m.Fields, Draw: stableDraw(fw)})
+	to := f.view.Resolve(vhost, x, &route.Message{Key: m.Key, More: m.More, Fields: &m.Fields, Draw: stableDraw(fw)})
 	if to.Missing {
 		done(f.sender.Unroutable(fw, "exchange "+strconv.Quote(exchange), errNoStore))
 		return
@@ -147,10 +147,6 @@ func (f *forwarder) routeDelayed(vhost, exchange string, fw *core.Forward, done 
 		targets = append(targets, targetOf(q, m.RetainedRecord(slab), now))
 	}
 	f.sender.Send(fw, targets, done)
-}
-
-func (f *forwarder) resolve(vhost string, x *Exchange, m *route.Message) topology.Resolved {
-	return f.view.Resolve(vhost, x, m, &topology.Resolver{})
 }
 
 // targetOf returns a record in the form in which a queue stores it.

@@ -85,7 +85,7 @@ func (h *historyReplay) deliver() {
 		}
 		queues := []*Queue{h.ends.queue}
 		if x := h.ends.exchange; x != nil {
-			queues = h.resolve(h.vhost, x, &route.Message{Key: m.Key, More: m.More, Fields: &m.Fields, Draw: h.random.next()}).Queues
+			queues = h.view.Resolve(h.vhost, x, &route.Message{Key: m.Key, More: m.More, Fields: &m.Fields, Draw: h.random.next()}).Queues
 		}
 		r := m.Record(slab, now)
 		for _, q := range queues {

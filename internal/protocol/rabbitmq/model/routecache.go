@@ -32,15 +32,35 @@ func (ch *Channel) cachedExchange(name []byte) *Exchange {
 type routeCache struct {
 	revision   uint64
 	queues     map[string][]*Queue
+	size       int    // total length of the values of queues
 	key        []byte // of the current lookup: the exchange, a zero byte and the routing key
 	lastKey    []byte
 	lastQueues []*Queue // nil if there is no last result
 
-	resolver topology.Resolver
-	message  route.Message
+	message route.Message
 }
 
-const routeCacheMax = 4096
+// A route cache is emptied when it exceeds one of these limits.
+const (
+	routeCacheKeysMax = 4096
+	routeCacheSizeMax = 32 << 10
+)
+
+func (c *routeCache) clear() {
+	clear(c.queues)
+	c.size, c.lastQueues = 0, nil
+}
+
+// add stores the queues for the key of the current lookup.
+func (c *routeCache) add(queues []*Queue) {
+	if c.queues == nil {
+		c.queues = map[string][]*Queue{}
+	} else if len(c.queues) >= routeCacheKeysMax || c.size+len(queues) > routeCacheSizeMax {
+		c.clear()
+	}
+	c.queues[string(c.key)] = queues
+	c.size += len(queues)
+}
 
 // resolve returns the destinations of a message.
 func (ch *Channel) resolve(m *Message, x *Exchange) (to topology.Resolved, err error) {
@@ -55,8 +75,8 @@ func (ch *Channel) resolve(m *Message, x *Exchange) (to topology.Resolved, err e
 	}
 	cache := &ch.routes
 	if revision := ch.client.broker.view.Revision(); revision != cache.revision {
-		clear(cache.queues)
-		cache.revision, cache.lastQueues = revision, nil
+		cache.clear()
+		cache.revision = revision
 	}
 	cache.key = append(append(append(cache.key[:0], m.Exchange...), 0), m.Key...)
 	if cache.lastQueues != nil && bytes.Equal(cache.key, cache.lastKey) {
@@ -66,10 +86,7 @@ func (ch *Channel) resolve(m *Message, x *Exchange) (to topology.Resolved, err e
 		if to = ch.resolveUncached(m, x, nil); !to.ByKey || len(to.Queues) == 0 {
 			return to, nil
 		}
-		if cache.queues == nil || len(cache.queues) >= routeCacheMax {
-			cache.queues = map[string][]*Queue{}
-		}
-		cache.queues[string(cache.key)] = to.Queues
+		cache.add(to.Queues)
 	}
 	cache.lastKey, cache.key, cache.lastQueues = cache.key, cache.lastKey, to.Queues
 	return to, nil
@@ -81,5 +98,5 @@ func (ch *Channel) resolveUncached(m *Message, x *Exchange, extraKeys [][]byte) 
 	if x.Name != "" { // the default exchange needs only the keys
 		cache.message.Fields = m.fields()
 	}
-	return b.view.Resolve(ch.client.vhost, x, &cache.message, &cache.resolver)
+	return b.view.Resolve(ch.client.vhost, x, &cache.message)
 }

@@ -51,7 +51,7 @@ func (ch *Channel) trace(m message.Message, key string, before, after wire.Table
 	if x == nil || string(m.Exchange) == traceExchange {
 		return
 	}
-	to := view.Resolve(c.vhost, x, &route.Message{Key: []byte(key)}, &topology.Resolver{})
+	to := view.Resolve(c.vhost, x, &route.Message{Key: []byte(key)})
 	if len(to.Queues) == 0 {
 		return
 	}

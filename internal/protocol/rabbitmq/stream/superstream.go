@@ -192,7 +192,7 @@ func (r *request) partitions() {
 func (r *request) route() {
 	c := r.conn
 	r.withSuperStream(func(x *model.Exchange) {
-		to := c.server.broker.View().Resolve(c.VHost(), x, &route.Message{Key: []byte(r.Text)}, &topology.Resolver{})
+		to := c.server.broker.View().Resolve(c.VHost(), x, &route.Message{Key: []byte(r.Text)})
 		c.send(r.response(wire.OK).Texts(streamNames(to.Queues)))
 	})
 }

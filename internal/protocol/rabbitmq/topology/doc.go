@@ -1,6 +1,6 @@
 // Package topology stores AMQP's virtual hosts, exchanges, queues, bindings and policies in the cluster metadata,
 // and compiles them into routing tables. The AMQP front end and the management API use it. Start with [View], which
-// is a node's compiled copy, and [Resolver], which finds the queues for a message.
+// is a node's compiled copy, and [View.Resolve], which finds the queues for a message.
 //
 //	stream    amqp/q/VHOST/QUEUE           a queue; its labels record the declaration
 //	document  amqp/x/VHOST/EXCHANGE        an exchange: type, flags, arguments

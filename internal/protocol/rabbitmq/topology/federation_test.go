@@ -47,7 +47,7 @@ func TestFederationUpstreamExchangeFiltersByPath(t *testing.T) {
 		"invalid entry":        {path(wire.Array{}.PutString("down")), 1},
 	} {
 		m := &route.Message{Fields: &wire.Fields{Flags: wire.HasHeaders, Headers: c.headers}}
-		if r := v.Resolve("/", x, m, &Resolver{}); len(r.Queues) != c.queues || r.ByKey {
+		if r := v.Resolve("/", x, m); len(r.Queues) != c.queues || r.ByKey {
 			t.Errorf("%s: routed to %d queues (cacheable: %t), want %d", name, len(r.Queues), r.ByKey, c.queues)
 		}
 	}

@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"math"
@@ -148,6 +149,16 @@ type DeadLetter struct {
 func DeadLetterOf(s *core.Stream) (d DeadLetter, ok bool) {
 	ok = s.Queue != nil && json.Unmarshal(s.Queue.ForwardTo, &d) == nil
 	return d, ok
+}
+
+// DeadLetter is like DeadLetterOf, but normally need not decode the settings.
+func (v *View) DeadLetter(s *core.Stream) (DeadLetter, bool) {
+	vhost, name, _ := CutName(s.Name, StreamPrefix)
+	q := v.Queue(vhost, name)
+	if q != nil && q.deadLetter != nil && s.Queue != nil && bytes.Equal(q.Stream.Queue.ForwardTo, s.Queue.ForwardTo) {
+		return *q.deadLetter, true
+	}
+	return DeadLetterOf(s)
 }
 
 // deliveryLimit is that of quorum queues where nobody says.

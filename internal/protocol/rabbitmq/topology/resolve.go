@@ -1,7 +1,7 @@
 package topology
 
 import (
-	"slices"
+	"sync"
 
 	"trine/internal/protocol/rabbitmq/route"
 )
@@ -18,17 +18,20 @@ type Resolved struct {
 // Routed says whether anybody gets the message.
 func (r *Resolved) Routed() bool { return len(r.Queues) > 0 || r.Delayed }
 
-// Resolver finds where messages go; it is memory that one channel keeps.
-type Resolver struct {
-	scratch route.Scratch
-	found   []*Binding
-	visited []*Exchange
-	pending []*Exchange
+// resolver is the working memory of Resolve.
+type resolver struct {
+	scratch   route.Scratch
+	found     []*Binding
+	exchanges orderedSet[*Exchange] // in the order in which they are followed
+	queues    orderedSet[*Queue]
 }
+
+// resolvers are shared, because their size depends on the number of bindings.
+var resolvers = sync.Pool{New: func() any { return new(resolver) }}
 
 // Resolve follows the bindings from x on: each exchange at most once, each queue at
 // most once; an exchange that has no match hands on to its alternate.
-func (v *View) Resolve(vhost string, x *Exchange, m *route.Message, s *Resolver) Resolved {
+func (v *View) Resolve(vhost string, x *Exchange, m *route.Message) Resolved {
 	v.mu.RLock()
 	defer v.mu.RUnlock()
 	r := Resolved{ByKey: len(m.More) == 0}
@@ -36,21 +39,21 @@ func (v *View) Resolve(vhost string, x *Exchange, m *route.Message, s *Resolver)
 	if h == nil {
 		return r
 	}
-	s.visited, s.pending = s.visited[:0], append(s.pending[:0], x)
-	for len(s.pending) > 0 {
-		x := s.pending[0]
-		s.pending = s.pending[1:]
-		if slices.Contains(s.visited, x) {
-			continue
-		}
-		s.visited = append(s.visited, x)
+	s := resolvers.Get().(*resolver)
+	s.exchanges.add(x)
+	for i := 0; i < len(s.exchanges.items); i++ {
+		x := s.exchanges.items[i]
 		r.ByKey = r.ByKey && x.out.ByKey() && !x.Delays && x.parts == nil
 		if !h.follow(x, m, s, &r) {
 			if alt := v.alternate(h, x); alt != nil {
-				s.pending = append(s.pending, alt)
+				s.exchanges.add(alt)
 			}
 		}
 	}
+	r.Queues = append(r.Queues, s.queues.items...)
+	s.exchanges.reset()
+	s.queues.reset()
+	resolvers.Put(s)
 	return r
 }
 
@@ -70,9 +73,9 @@ func (v *View) alternate(h *vhost, x *Exchange) *Exchange {
 }
 
 // follow takes one exchange's bindings; false where none matched.
-func (h *vhost) follow(x *Exchange, m *route.Message, s *Resolver, r *Resolved) bool {
+func (h *vhost) follow(x *Exchange, m *route.Message, s *resolver, r *Resolved) bool {
 	if x.Name == "" {
-		return h.byName(m, r)
+		return h.byName(m, &s.queues)
 	}
 	if x.Delays && route.Delay(m.Headers()) > 0 {
 		h.store(x, Delays, r)
@@ -81,25 +84,26 @@ func (h *vhost) follow(x *Exchange, m *route.Message, s *Resolver, r *Resolved) 
 	if x.Kind == route.RecentHistory && !forgettable(m) {
 		h.store(x, History, r)
 	}
-	spread := x.parts != nil && x.spread(m, r)
+	spread := x.parts != nil && x.spread(m, &s.queues)
 	s.found = x.out.Match(m, &s.scratch, s.found[:0])
 	for _, b := range s.found {
 		if b.exchange != nil {
-			s.pending = append(s.pending, b.exchange)
-		} else if len(s.found) == 1 && len(r.Queues) == 0 || !slices.Contains(r.Queues, b.queue) {
-			r.Queues = append(r.Queues, b.queue)
+			s.exchanges.add(b.exchange)
+		} else {
+			s.queues.add(b.queue)
 		}
 	}
+	clear(s.found) // a pooled resolver must not keep deleted queues in memory
 	return len(s.found) > 0 || spread
 }
 
 // byName is the default exchange: a message goes to the queue that its key names.
-func (h *vhost) byName(m *route.Message, r *Resolved) bool {
+func (h *vhost) byName(m *route.Message, queues *orderedSet[*Queue]) bool {
 	found := false
 	add := func(key []byte) {
 		q := h.queues[string(key)]
-		if q != nil && !slices.Contains(r.Queues, q) {
-			r.Queues = append(r.Queues, q)
+		if q != nil {
+			queues.add(q)
 		}
 		found = found || q != nil
 	}

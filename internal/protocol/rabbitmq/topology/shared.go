@@ -1,8 +1,6 @@
 package topology
 
 import (
-	"slices"
-
 	"trine/internal/core"
 	"trine/internal/front/interop/convert"
 	"trine/internal/front/interop/sharing"
@@ -86,7 +84,7 @@ func (v *View) SweepShared(name string) []core.Change {
 // spread puts a message into the queue of its key, of those of a super stream, as Kafka's
 // producers choose a partition; one without a key into any. Where that queue is gone, the next
 // has its place. Lock held.
-func (x *Exchange) spread(m *route.Message, r *Resolved) bool {
+func (x *Exchange) spread(m *route.Message, queues *orderedSet[*Queue]) bool {
 	f := m.Fields
 	if f == nil {
 		f = &wire.Fields{}
@@ -98,9 +96,7 @@ func (x *Exchange) spread(m *route.Message, r *Resolved) bool {
 	}
 	for i := range n {
 		if q := x.parts[(at+i)%n]; q != nil {
-			if !slices.Contains(r.Queues, q) {
-				r.Queues = append(r.Queues, q)
-			}
+			queues.add(q)
 			return true
 		}
 	}

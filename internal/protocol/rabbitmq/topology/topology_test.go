@@ -12,7 +12,7 @@ import (
 	"trine/internal/protocol/rabbitmq/wire"
 )
 
-func document(t *testing.T, key string, v any, revision core.Revision) core.Document {
+func document(t testing.TB, key string, v any, revision core.Revision) core.Document {
 	t.Helper()
 	b, err := json.Marshal(v)
 	if err != nil {
@@ -35,8 +35,7 @@ func bind(t *testing.T, v *View, source, queue string, sourceRevision core.Revis
 }
 
 func queues(v *View, exchange, key string) int {
-	var s Resolver
-	return len(v.Resolve("/", v.Exchange("/", exchange), &route.Message{Key: []byte(key)}, &s).Queues)
+	return len(v.Resolve("/", v.Exchange("/", exchange), &route.Message{Key: []byte(key)}).Queues)
 }
 
 func TestABindingLeftBehindBindsNothingOfTheSameName(t *testing.T) {
@@ -270,4 +269,17 @@ func TestAConnectionOwnsItsExclusiveQueues(t *testing.T) {
 	v.StreamChanged(exclusive("b", 5, other), false) // another one has its name now
 	owns(mine)
 	owns(other, 5, 3)
+}
+
+func TestDeadLetterFollowsTheGivenVersionOfAQueue(t *testing.T) {
+	v, known := NewView(), stream("q", 7)
+	known.Queue.ForwardTo = []byte(`{"exchange":"known"}`)
+	v.StreamChanged(known, false)
+	for settings, want := range map[string]string{`{"exchange":"known"}`: "known", `{"exchange":"other"}`: "other", "": ""} {
+		s := stream("q", 7)
+		s.Queue.ForwardTo = []byte(settings)
+		if d, ok := v.DeadLetter(s); d.Exchange != want || ok != (want != "") {
+			t.Errorf("settings %q: got exchange %q, %v; want %q", settings, d.Exchange, ok, want)
+		}
+	}
 }

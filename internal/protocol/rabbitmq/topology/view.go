@@ -82,6 +82,8 @@ type Queue struct {
 	Tally  *Tally        // what this node's connections do with it
 	Shared *sharing.View // nil: it is AMQP's own
 	Rules  Rules
+
+	deadLetter *DeadLetter // the decoded Stream.Queue.ForwardTo, or nil
 }
 
 // Homeless says that the catalog knows nobody who leads the queue, and that nobody
@@ -325,6 +327,11 @@ func (h *vhost) queueOf(name string, s *core.Stream, p *policies) *Queue {
 		q.Label = Label{Durable: true, Kind: "classic"}
 	}
 	q.Rules = p.effective(h.name, name, q.Label).rules(q.Label)
+	if s.Queue != nil && len(s.Queue.ForwardTo) > 0 {
+		if d, ok := DeadLetterOf(s); ok {
+			q.deadLetter = &d
+		}
+	}
 	return q
 }
 
