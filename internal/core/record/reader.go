@@ -25,6 +25,7 @@ func (r *Reader) Reset(batch []byte) error {
 	w, err := c.records("read records", batch, UnpackedMax, true)
 	w.r.Headers = r.walk.r.Headers[:0]
 	r.walk, r.body = w, w.rest
+	r.headers = nil // the used part of that memory refers to the previous batch
 	return err
 }
 

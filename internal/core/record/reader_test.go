@@ -3,7 +3,9 @@ package record
 import (
 	"fmt"
 	"reflect"
+	"runtime"
 	"testing"
+	"weak"
 
 	"trine/internal/core"
 )
@@ -40,6 +42,27 @@ func TestReaderFindsRecordsInAnyOrder(t *testing.T) {
 			t.Errorf("record %d is %+v", i, got[k])
 		}
 	}
+}
+
+func TestReaderDoesNotRetainEarlierBatches(t *testing.T) {
+	var r Reader
+	readFirstRecord := func() weak.Pointer[byte] {
+		batch, _ := numberedBatch(0, 8)
+		if err := r.Reset(batch); err != nil {
+			t.Fatal(err)
+		}
+		if ok, err := r.At(0, new(core.Record)); !ok || err != nil {
+			t.Fatalf("found %v, error %v", ok, err)
+		}
+		return weak.Make(&batch[0])
+	}
+	earlier := readFirstRecord()
+	readFirstRecord()
+	runtime.GC()
+	if earlier.Value() != nil {
+		t.Error("the reader keeps an earlier batch in memory")
+	}
+	runtime.KeepAlive(&r)
 }
 
 func TestReaderReportsAMalformedRecord(t *testing.T) {
