@@ -25,7 +25,7 @@ var importRules = []struct{ folders, may string }{
 	{"front/fronttest", "front core/..."},
 	{"front", coreTypes},
 	{"standby", coreTypes},
-	{"node", "journal/... peerwire core core/pace core/recovery core/shard"},
+	{"node", "journal/... peerwire core core/ordered core/pace core/recovery core/shard"},
 	{"journal peerwire", "core/..."},
 	{"core launch lint rocketclient", ""},
 }

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"trine/internal/core"
+	"trine/internal/core/ordered"
 	"trine/internal/core/shard"
 )
 
@@ -16,9 +17,8 @@ type view struct {
 	version atomic.Int64 // of the cluster
 
 	mu        sync.RWMutex
-	streams   map[string]*core.Stream
-	names     []string // of streams, sorted
-	documents map[string]core.Document
+	streams   *ordered.Map[*core.Stream]
+	documents *ordered.Map[core.Document]
 	nodes     []core.NodeInfo
 
 	streamWatchers   []streamWatcher
@@ -37,7 +37,7 @@ type documentWatcher struct {
 }
 
 func newView() *view {
-	return &view{streams: map[string]*core.Stream{}, documents: map[string]core.Document{}}
+	return &view{streams: ordered.NewMap[*core.Stream](), documents: ordered.NewMap[core.Document]()}
 }
 
 // publish takes over what changed and tells the watchers. Only turns of the control loop have changes.
@@ -53,18 +53,18 @@ func (v *view) publish(c *shard.View) {
 	}
 	v.mu.Lock()
 	for _, s := range c.Gone {
-		if at := v.streams[s.Name]; at != nil && at.ID == s.ID {
-			v.remove(s.Name)
+		if at, ok := v.streams.Get(s.Name); ok && at.ID == s.ID {
+			v.streams.Delete(s.Name)
 		}
 	}
 	for _, s := range c.Streams {
-		v.insert(s)
+		v.streams.Put(s.Name, s)
 	}
 	for _, d := range c.Documents {
 		if d.Value == nil {
-			delete(v.documents, d.Key)
+			v.documents.Delete(d.Key)
 		} else {
-			v.documents[d.Key] = d
+			v.documents.Put(d.Key, d)
 		}
 	}
 	if c.Nodes != nil {
@@ -105,21 +105,6 @@ func (v *view) tell(c *shard.View) {
 	}
 }
 
-func (v *view) insert(s *core.Stream) {
-	if _, there := v.streams[s.Name]; !there {
-		i, _ := slices.BinarySearch(v.names, s.Name)
-		v.names = slices.Insert(v.names, i, s.Name)
-	}
-	v.streams[s.Name] = s
-}
-
-func (v *view) remove(name string) {
-	delete(v.streams, name)
-	if i, there := slices.BinarySearch(v.names, name); there {
-		v.names = slices.Delete(v.names, i, i+1)
-	}
-}
-
 // registered says whether the cluster took up this run of a node.
 func (v *view) registered(run core.Peer) bool {
 	v.mu.RLock()
@@ -132,42 +117,27 @@ func (v *view) registered(run core.Peer) bool {
 func (v *view) lookup(name string) *core.Stream {
 	v.mu.RLock()
 	defer v.mu.RUnlock()
-	return v.streams[name]
+	s, _ := v.streams.Get(name)
+	return s
 }
 
 func (v *view) list(prefix string) []*core.Stream {
 	v.mu.RLock()
 	defer v.mu.RUnlock()
-	var found []*core.Stream
-	from, _ := slices.BinarySearch(v.names, prefix)
-	for _, name := range v.names[from:] {
-		if !strings.HasPrefix(name, prefix) {
-			break
-		}
-		found = append(found, v.streams[name])
-	}
-	return found
+	return v.streams.Values(prefix)
 }
 
 func (v *view) document(key string) (core.Document, bool) {
 	v.mu.RLock()
 	defer v.mu.RUnlock()
-	d, there := v.documents[key]
-	return d, there
+	return v.documents.Get(key)
 }
 
 // documentsBelow gives them in the order of their keys.
 func (v *view) documentsBelow(prefix string) []core.Document {
 	v.mu.RLock()
 	defer v.mu.RUnlock()
-	var found []core.Document
-	for key, d := range v.documents {
-		if strings.HasPrefix(key, prefix) {
-			found = append(found, d)
-		}
-	}
-	slices.SortFunc(found, func(a, b core.Document) int { return strings.Compare(a.Key, b.Key) })
-	return found
+	return v.documents.Values(prefix)
 }
 
 // node gives one node; the zero NodeInfo where it is not known.

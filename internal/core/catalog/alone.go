@@ -63,7 +63,7 @@ func (a *Alone) Ended(st *core.Stream) []core.Change {
 
 // Alones gives the streams of which that is not done yet.
 func (c *Catalog) Alones() (as []Alone) {
-	c.documents.each(alonePrefix, func(key string, d *core.Document) {
+	c.documents.Each(alonePrefix, func(key string, d *core.Document) {
 		a := Alone{key: key, at: d.Revision}
 		if wire.Decode(d.Value, a.fields) == nil {
 			as = append(as, a)

@@ -20,7 +20,7 @@ func (p *planner) repairNodes() (changed []core.Repair) {
 	if p.version < core.RepairVersion {
 		return nil
 	}
-	p.documents.each(core.RepairPrefix, func(_ string, d *core.Document) {
+	p.documents.Each(core.RepairPrefix, func(_ string, d *core.Document) {
 		if r := core.DecodeRepair(d.Value); r.Node != 0 && !p.needsRepair(r.Node) {
 			changed = append(changed, core.Repair{Node: r.Node})
 		}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
+	"trine/internal/core/ordered"
 )
 
 // Catalog is one copy of what the cluster agrees on. It has one caller at a time.
@@ -24,7 +25,7 @@ type Catalog struct {
 
 	streams    map[core.StreamID]*stream
 	ids        idSet // all of streams
-	names      *ordered[*stream]
+	names      *ordered.Map[*stream]
 	on         map[core.DiskID]*idSet // whose copies live there
 	short      idSet                  // have fewer copies than they asked for
 	unfinished bool                   // growStreams stopped at its bound
@@ -33,7 +34,7 @@ type Catalog struct {
 	waiting    idSet                  // wait for reports of doubtful copies
 	witnesses  []core.DiskID          // of nodes that vote and keep no messages; sorted
 
-	documents *ordered[*core.Document]
+	documents *ordered.Map[*core.Document]
 	owned     map[run]*belongings
 
 	changed changed
@@ -130,7 +131,7 @@ func (c *Catalog) Stream(id core.StreamID) *core.Stream {
 
 // ByName gives a stream by its name, nil where there is none.
 func (c *Catalog) ByName(name string) *core.Stream {
-	if st, ok := c.names.get(name); ok {
+	if st, ok := c.names.Get(name); ok {
 		return st.Stream
 	}
 	return nil
@@ -139,7 +140,7 @@ func (c *Catalog) ByName(name string) *core.Stream {
 // List gives the streams whose names begin with prefix, in order of their names.
 func (c *Catalog) List(prefix string) []*core.Stream {
 	var out []*core.Stream
-	c.names.each(prefix, func(_ string, st *stream) { out = append(out, st.Stream) })
+	c.names.Each(prefix, func(_ string, st *stream) { out = append(out, st.Stream) })
 	return out
 }
 
@@ -224,7 +225,7 @@ func (c *Catalog) Asked(disk core.DiskID) []core.StreamID {
 
 // Document gives a document by its key.
 func (c *Catalog) Document(key string) (core.Document, bool) {
-	if d, ok := c.documents.get(key); ok {
+	if d, ok := c.documents.Get(key); ok {
 		return *d, true
 	}
 	return core.Document{}, false
@@ -233,7 +234,7 @@ func (c *Catalog) Document(key string) (core.Document, bool) {
 // Documents gives the documents whose keys begin with prefix, in order of their keys.
 func (c *Catalog) Documents(prefix string) []core.Document {
 	var out []core.Document
-	c.documents.each(prefix, func(_ string, d *core.Document) { out = append(out, *d) })
+	c.documents.Each(prefix, func(_ string, d *core.Document) { out = append(out, *d) })
 	return out
 }
 

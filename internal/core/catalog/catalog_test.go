@@ -1,51 +1,10 @@
 package catalog
 
 import (
-	"fmt"
-	"slices"
-	"strings"
 	"testing"
 
-	"pgregory.net/rapid"
-
 	"trine/internal/core"
-	"trine/tests/tier"
 )
-
-// TestNamesStayInOrder holds the ordered map against a sorted list.
-func TestNamesStayInOrder(t *testing.T) {
-	tier.Slow(t)
-	rapid.Check(t, func(t *rapid.T) {
-		o, is := newOrdered[int](), map[string]int{}
-		step := uniform(t, 1, 3, "step")
-		for i := range uniform(t, 0, 4000, "keys") {
-			key := fmt.Sprintf("%c%d", 'a'+i*step%3, i*7919%5003)
-			o.put(key, i)
-			is[key] = i
-			if i%5 == 0 {
-				gone := fmt.Sprintf("%c%d", 'a'+i%3, i*31%5003)
-				o.remove(gone)
-				delete(is, gone)
-			}
-		}
-		for _, prefix := range []string{"", "a", "b1", "c99", "d", "A"} {
-			var want, got []string
-			for key, v := range is {
-				if strings.HasPrefix(key, prefix) {
-					want = append(want, fmt.Sprint(key, " ", v))
-				}
-			}
-			slices.Sort(want)
-			o.each(prefix, func(key string, v int) { got = append(got, fmt.Sprint(key, " ", v)) })
-			slices.SortFunc(want, func(a, b string) int {
-				return strings.Compare(strings.Fields(a)[0], strings.Fields(b)[0])
-			})
-			if !slices.Equal(got, want) {
-				t.Fatalf("below %q: %d keys, should be %d: %v\n%v", prefix, len(got), len(want), got, want)
-			}
-		}
-	})
-}
 
 // TestGrowthIsBoundedPerEntry: a node that joins gets a thousand copies at once, the
 // rest with Grow.
@@ -126,7 +85,7 @@ func TestWhatTheCatalogAnswers(t *testing.T) {
 // TestTheLastEpochHasNoSuccessor: epochs end before they would begin anew.
 func TestTheLastEpochHasNoSuccessor(t *testing.T) {
 	w := furnished()
-	st, _ := w.a.names.get("q0")
+	st, _ := w.a.names.Get("q0")
 	w.a.edit(st).Epoch = epochMax
 	w.a.Apply(60, Fence(core.Peer{Node: 1, Disk: 16, Incarnation: 1}))
 	if st.Leader != 0 || st.Epoch != epochMax {

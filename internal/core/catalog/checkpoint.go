@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
+	"trine/internal/core/ordered"
 	"trine/internal/core/wire"
 )
 
@@ -24,9 +25,9 @@ func empty(cluster uint64) *Catalog {
 		disks:     make(map[core.DiskID]core.NodeID),
 		diskRuns:  make(map[core.DiskID]core.DiskRun),
 		streams:   make(map[core.StreamID]*stream),
-		names:     newOrdered[*stream](),
+		names:     ordered.NewMap[*stream](),
 		on:        make(map[core.DiskID]*idSet),
-		documents: newOrdered[*core.Document](),
+		documents: ordered.NewMap[*core.Document](),
 		owned:     make(map[run]*belongings),
 		changed:   changed{documents: make(map[string]core.Document), nodes: true},
 	}
@@ -34,7 +35,7 @@ func empty(cluster uint64) *Catalog {
 
 // Encode gives the whole catalog: equal catalogs give equal bytes.
 func (c *Catalog) Encode() []byte {
-	w := &writer{b: make([]byte, 0, 256+96*len(c.streams)+64*c.documents.size())}
+	w := &writer{b: make([]byte, 0, 256+96*len(c.streams)+64*c.documents.Len())}
 	if c.version > 1 {
 		w.byte(checkpointFields)
 	} else {
@@ -61,8 +62,8 @@ func (c *Catalog) Encode() []byte {
 	for _, id := range c.ids.list() {
 		w.stream(c.streams[id])
 	}
-	w.uint(uint64(c.documents.size()))
-	c.documents.each("", func(key string, d *core.Document) {
+	w.uint(uint64(c.documents.Len()))
+	c.documents.Each("", func(key string, d *core.Document) {
 		w.string(key)
 		w.bytes(d.Value)
 		w.int(int64(d.Revision))
@@ -211,7 +212,7 @@ func (c *Catalog) readStream(r *reader, version byte) {
 
 // wrong says what about a decoded stream cannot be; "" where it can.
 func (c *Catalog) wrong(st *stream) string {
-	_, named := c.names.get(st.Name)
+	_, named := c.names.Get(st.Name)
 	switch {
 	case c.streams[st.ID] != nil || st.ID != core.CatalogStream && (named || st.Name == ""):
 		return "duplicate or unnamed stream"
@@ -257,11 +258,11 @@ func (c *Catalog) readDocument(r *reader) {
 	if d.Value == nil {
 		d.Value = []byte{}
 	}
-	if _, twice := c.documents.get(d.Key); twice || d.Key == "" {
+	if _, twice := c.documents.Get(d.Key); twice || d.Key == "" {
 		r.Fail("duplicate or empty metadata key")
 		return
 	}
-	c.documents.put(d.Key, d)
+	c.documents.Put(d.Key, d)
 	c.changed.documents[d.Key] = *d
 	if d.Owner != (core.Owner{}) {
 		c.belongings(d.Owner).documents[d.Key] = struct{}{}
@@ -277,8 +278,8 @@ func (c *Catalog) Replace(old *Catalog) {
 			c.changed.gone = append(c.changed.gone, old.streams[id].Stream)
 		}
 	}
-	old.documents.each("", func(key string, d *core.Document) {
-		if _, there := c.documents.get(key); !there {
+	old.documents.Each("", func(key string, d *core.Document) {
+		if _, there := c.documents.Get(key); !there {
 			c.changed.documents[key] = core.Document{Key: key, Revision: core.Revision(c.applied)}
 		}
 	})

@@ -32,7 +32,7 @@ func (c *Catalog) addStream(st *stream) {
 	c.streams[st.ID] = st
 	c.ids.add(st.ID)
 	if st.ID != core.CatalogStream {
-		c.names.put(st.Name, st)
+		c.names.Put(st.Name, st)
 	}
 	for _, m := range st.Members {
 		c.diskSet(m.Disk).add(st.ID)
@@ -61,7 +61,7 @@ func (c *Catalog) removeStream(st *stream) {
 	if o := c.owned[runOf(st.Owner)]; o != nil {
 		o.streams.remove(st.ID)
 	}
-	c.names.remove(st.Name)
+	c.names.Delete(st.Name)
 	c.ids.remove(st.ID)
 	delete(c.streams, st.ID)
 	c.changed.gone = append(c.changed.gone, st.Stream)

@@ -60,8 +60,8 @@ func (c *Catalog) Describe() string {
 	voters := &strings.Builder{}
 	c.describeMembers(voters, c.streams[core.CatalogStream])
 	fmt.Fprintf(&b, "voters%s\n", voters)
-	c.names.each("", func(_ string, st *stream) { fmt.Fprintln(&b, c.DescribeStream(st.ID)) })
-	c.documents.each("", func(key string, d *core.Document) {
+	c.names.Each("", func(_ string, st *stream) { fmt.Fprintln(&b, c.DescribeStream(st.ID)) })
+	c.documents.Each("", func(key string, d *core.Document) {
 		fmt.Fprintf(&b, "document %s = %q, revision %d%s\n",
 			key, d.Value, d.Revision, describeOwner(d.Owner))
 	})

@@ -141,7 +141,7 @@ func (c *Catalog) applyReport(r *reader) Result {
 // decide carries out an operator's word. The copy may be one on the present disk of
 // a member's node: then the stream begins anew there.
 func (c *Catalog) decide(name string, d core.DiskID) Result {
-	st, ok := c.names.get(name)
+	st, ok := c.names.Get(name)
 	switch {
 	case !ok:
 		return refused(core.NotExist, name, "")

@@ -25,7 +25,7 @@ func (d *draft) stream(name string) drafted {
 	if s, ok := d.streams[name]; ok {
 		return s
 	}
-	if st, ok := d.c.names.get(name); ok {
+	if st, ok := d.c.names.Get(name); ok {
 		return drafted{there: true, id: st.ID, policy: st.Policy, changing: st.Changing,
 			owned: st.Owner != core.Owner{}, role: st.Role}
 	}
@@ -63,7 +63,7 @@ func (d *draft) document(ch *core.Change) Result {
 	have, ok := d.documents[ch.Key]
 	if !ok {
 		have = core.NoRevision
-		if doc, there := d.c.documents.get(ch.Key); there {
+		if doc, there := d.c.documents.Get(ch.Key); there {
 			have = doc.Revision
 		}
 	}

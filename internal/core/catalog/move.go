@@ -34,7 +34,7 @@ func (c *Catalog) checkMove(name string, to []core.NodeID) Result {
 	if res := c.checkNodes(name, to); res.Kind != core.OK {
 		return res
 	}
-	st, ok := c.names.get(name)
+	st, ok := c.names.Get(name)
 	for _, id := range to {
 		switch {
 		case ok && st.memberOn(id) >= 0:
@@ -48,7 +48,7 @@ func (c *Catalog) checkMove(name string, to []core.NodeID) Result {
 }
 
 func (c *Catalog) applyMove(name string, to []core.NodeID) Result {
-	st, ok := c.names.get(name)
+	st, ok := c.names.Get(name)
 	if !ok {
 		return refused(core.NotExist, name, "")
 	}

@@ -17,14 +17,14 @@ import (
 func (c *Catalog) Strands(cs []core.Change, living func(core.NodeID) bool) error {
 	var tried *Catalog
 	for i := range cs {
-		st, ok := c.names.get(cs[i].Stream)
+		st, ok := c.names.Get(cs[i].Stream)
 		if !ok || cs[i].Alter == nil || len(c.away(st, living)) == 0 {
 			continue
 		}
 		if tried == nil {
 			tried = c.without()
 		}
-		if _, there := tried.names.get(st.Name); !there {
+		if _, there := tried.names.Get(st.Name); !there {
 			tried.addStream(st.alone())
 		}
 	}
@@ -33,7 +33,7 @@ func (c *Catalog) Strands(cs []core.Change, living func(core.NodeID) bool) error
 	}
 	var alters []core.Change
 	for i := range cs {
-		if _, there := tried.names.get(cs[i].Stream); there && cs[i].Alter != nil {
+		if _, there := tried.names.Get(cs[i].Stream); there && cs[i].Alter != nil {
 			alters = append(alters, cs[i])
 		}
 	}
@@ -42,7 +42,7 @@ func (c *Catalog) Strands(cs []core.Change, living func(core.NodeID) bool) error
 
 // StrandsByMove is Strands for a Move.
 func (c *Catalog) StrandsByMove(name string, to []core.NodeID, living func(core.NodeID) bool) error {
-	st, ok := c.names.get(name)
+	st, ok := c.names.Get(name)
 	if !ok || len(c.away(st, living)) == 0 {
 		return nil
 	}

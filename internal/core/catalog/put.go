@@ -73,7 +73,7 @@ func (c *Catalog) change(ch *core.Change, topics spreads) core.StreamID {
 		return 0
 	}
 	clear(topics) // the change may move or remove a partition
-	st, _ := c.names.get(ch.Stream)
+	st, _ := c.names.Get(ch.Stream)
 	if ch.Alter != nil {
 		if ch.To != "" {
 			c.renameStream(st, ch.To)
@@ -118,14 +118,14 @@ func (c *Catalog) putDocument(ch *core.Change) {
 	if strings.HasPrefix(ch.Key, supportPrefix) {
 		c.changedNodes()
 	}
-	old, there := c.documents.get(ch.Key)
+	old, there := c.documents.Get(ch.Key)
 	if there && old.Owner != (core.Owner{}) {
 		delete(c.belongings(old.Owner).documents, ch.Key)
 	}
 	doc := core.Document{Key: ch.Key, Value: ch.Value, Revision: c.revision()}
 	if ch.Value == nil {
 		if there {
-			c.documents.remove(ch.Key)
+			c.documents.Delete(ch.Key)
 			c.changed.documents[ch.Key] = doc
 		}
 		return
@@ -134,7 +134,7 @@ func (c *Catalog) putDocument(ch *core.Change) {
 	if ch.Owner != (core.Owner{}) {
 		c.belongings(ch.Owner).documents[ch.Key] = struct{}{}
 	}
-	c.documents.put(ch.Key, &doc)
+	c.documents.Put(ch.Key, &doc)
 	c.changed.documents[ch.Key] = doc
 }
 

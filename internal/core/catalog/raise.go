@@ -127,7 +127,7 @@ func (s *support) fields(w *wire.Coder) {
 func (c *Catalog) supports(n *core.NodeInfo) {
 	n.Newest = 1
 	var s support
-	d, ok := c.documents.get(fmt.Sprint(supportPrefix, n.Node))
+	d, ok := c.documents.Get(fmt.Sprint(supportPrefix, n.Node))
 	if ok && wire.Decode(d.Value, s.fields) == nil && s.run == n.Incarnation && s.newest > 1 {
 		n.Newest, n.Release = s.newest, s.release
 	}

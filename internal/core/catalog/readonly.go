@@ -15,7 +15,7 @@ func (d *draft) protects(ch *core.Change) Result {
 	if ch.Stream != "" && (ch.Alter == nil || ch.To != "") && d.stream(ch.Stream).role != core.RoleOwn {
 		return refused(core.NotWritable, ch.Stream, "it belongs to a link and cannot be deleted or renamed")
 	}
-	readOnly, found := d.c.documents.get(core.ReadOnlyKey)
+	readOnly, found := d.c.documents.Get(core.ReadOnlyKey)
 	if !found {
 		return Result{}
 	}
@@ -35,7 +35,7 @@ func (d *draft) subject(ch *core.Change) (name string, owned bool) {
 	case ch.Stream != "":
 		return ch.Stream, d.stream(ch.Stream).owned
 	}
-	old, exists := d.c.documents.get(ch.Key)
+	old, exists := d.c.documents.Get(ch.Key)
 	return ch.Key, (!exists || old.Owner != none) && (ch.Value == nil || ch.Owner != none)
 }
 

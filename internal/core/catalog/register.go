@@ -116,7 +116,7 @@ func runKey(id core.NodeID) string { return fmt.Sprint(supportPrefix, id, "/run"
 func (c *Catalog) runOf(n *node) core.DiskRun {
 	last := c.lastRun(n.Disk)
 	var r laterRun
-	if d, ok := c.documents.get(runKey(n.Node)); ok && wire.Decode(d.Value, r.fields) == nil && r.disk == n.Disk &&
+	if d, ok := c.documents.Get(runKey(n.Node)); ok && wire.Decode(d.Value, r.fields) == nil && r.disk == n.Disk &&
 		r.registered == last && last != 0 {
 		return r.run
 	}

@@ -59,10 +59,10 @@ func (c *Catalog) renameStream(st *stream, to string) {
 	if o := c.owned[runOf(st.Owner)]; o != nil {
 		o.streams.remove(st.ID)
 	}
-	c.names.remove(st.Name)
+	c.names.Delete(st.Name)
 	s := c.edit(st)
 	s.Name, s.Owner = to, core.Owner{}
-	c.names.put(to, st)
+	c.names.Put(to, st)
 }
 
 // renamed checks that a stream may have another name, as a draft has it.

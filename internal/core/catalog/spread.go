@@ -46,7 +46,7 @@ func (all spreads) of(c *Catalog, d *core.Definition) spread {
 		return s
 	}
 	s = spread{map[core.NodeID]int{}, map[core.NodeID]int{}}
-	c.names.each(topic, func(_ string, st *stream) {
+	c.names.Each(topic, func(_ string, st *stream) {
 		if topicOf(&st.Definition) != topic {
 			return
 		}

@@ -63,7 +63,7 @@ func (l *loadedCluster) balance() {
 // perNode returns the topic's preferred leaders and replicas on each node.
 func (l *loadedCluster) perNode() (leaders, replicas []int) {
 	leaders, replicas = make([]int, len(l.c.nodeIDs)), make([]int, len(l.c.nodeIDs))
-	l.c.names.each("p/clicks/", func(_ string, st *stream) {
+	l.c.names.Each("p/clicks/", func(_ string, st *stream) {
 		leaders[st.Members[0].Node-1]++
 		for _, m := range st.Members {
 			replicas[m.Node-1]++

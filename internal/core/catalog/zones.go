@@ -159,7 +159,7 @@ func (c *Catalog) checkAlteration(ch *core.Change, was core.Policy) Result {
 
 // forcedElection reports whether a stream has one replica until its policy is restored; see GoesAlone.
 func (c *Catalog) forcedElection(id core.StreamID) bool {
-	_, ok := c.documents.get(fmt.Sprint(alonePrefix, id))
+	_, ok := c.documents.Get(fmt.Sprint(alonePrefix, id))
 	return ok
 }
 

@@ -128,7 +128,7 @@ func (z *zonedCluster) spreadOf(st *stream) string {
 func (z *zonedCluster) want(when, prefix string, oneOf ...string) {
 	z.t.Helper()
 	found := false
-	z.c.names.each(prefix, func(name string, st *stream) {
+	z.c.names.Each(prefix, func(name string, st *stream) {
 		if found = true; !slices.Contains(oneOf, z.spreadOf(st)) {
 			z.t.Errorf("%s, %s: %s is in zones %s, want one of %v", z.zones, when, name, z.spreadOf(st), oneOf)
 		}
