@@ -18,6 +18,7 @@ const (
 	campaignsMax = 512                    // concurrent
 	campaignCost = 300 * core.Microsecond // the delay that one campaign can cause for the next
 	runInterval  = 5 * core.Millisecond   // minimum time between two runs
+	sweepCost    = 20 * core.Microsecond  // what one queued group adds to the time between two checks of all groups
 )
 
 // Host is the interface through which a Scheduler uses the Raft groups of its node. G identifies a group.
@@ -38,6 +39,7 @@ type Host[G any] interface {
 type Scheduler[G comparable] struct {
 	queue   []*attempt[G]
 	byGroup map[G]*attempt[G]
+	sweepAt core.Time // when Run next checks the groups that only wait
 }
 
 // attempt is the search for a leader of one group.
@@ -71,6 +73,9 @@ func (s *Scheduler[G]) Add(group G, from core.Time, urgent bool) (due core.Time)
 	return from
 }
 
+// Len returns the number of groups for which campaigns are scheduled.
+func (s *Scheduler[G]) Len() int { return len(s.queue) }
+
 // Advance shortens this node's wait for its turn. Call it when a candidate has a shorter log than this node, which
 // therefore refuses its vote. It returns when the next campaign is due, or false if nothing has changed.
 func (s *Scheduler[G]) Advance(group G, now core.Time, host Host[G]) (due core.Time, advanced bool) {
@@ -97,13 +102,19 @@ func (s *Scheduler[G]) Advance(group G, now core.Time, host Host[G]) (due core.T
 // Run starts the campaigns that are due. It returns when to call it again, or false if every group has a leader.
 func (s *Scheduler[G]) Run(now core.Time, host Host[G]) (next core.Time, pending bool) {
 	keep, running := s.queue[:0], 0
+	// In a long queue, most groups wait for their first campaign. Asking about each in every run would take quadratic time.
+	sweep := len(s.queue) <= campaignsMax || now >= s.sweepAt
+	if sweep {
+		s.sweepAt = now + core.Time(len(s.queue))*sweepCost
+	}
 	for _, a := range s.queue {
-		if !host.Leaderless(a.group) {
+		starts := a.due <= now && (running < campaignsMax || a.urgent)
+		if (sweep || starts || a.campaigns > 0) && !host.Leaderless(a.group) {
 			delete(s.byGroup, a.group)
 			continue
 		}
 		keep = append(keep, a)
-		if a.due <= now && (running < campaignsMax || a.urgent) {
+		if starts {
 			a.due = now + s.campaign(a, host, running)
 		}
 		if a.campaigns > 0 && a.due > now {

@@ -56,3 +56,28 @@ func TestAdvanceNeedsAMajorityAndAnEarlierCandidate(t *testing.T) {
 		}
 	}
 }
+
+// votingHost elects a leader for each group as soon as it campaigns, and counts the calls of Leaderless.
+type votingHost struct {
+	host
+	elected map[int]bool
+	checks  int
+}
+
+func (h *votingHost) Leaderless(group int) bool { h.checks++; return !h.elected[group] }
+func (h *votingHost) Campaign(group int)        { h.elected[group] = true }
+
+func TestChecksPerGroupDoNotGrowWithTheQueue(t *testing.T) {
+	const groups = 20_000
+	var s Scheduler[int]
+	for group := range groups {
+		s.Add(group, 0, false)
+	}
+	h := &votingHost{host: host{voters: []Voter{self, peer, peer}}, elected: map[int]bool{}}
+	for now, pending := core.Time(0), true; pending; {
+		now, pending = s.Run(now, h)
+	}
+	if len(h.elected) != groups || h.checks > 6*groups {
+		t.Errorf("elected %d of %d groups with %d checks, want at most %d", len(h.elected), groups, h.checks, 6*groups)
+	}
+}
