@@ -200,6 +200,8 @@ type Config struct {
 	// Born: this run of the node was there when the group was made, and has had no copy of
 	// it before, so that none has led it.
 	Born bool
+	// Dormant defers building the Raft state until the first tick, message or campaign.
+	Dormant bool
 	// Witness: this copy votes, never leads, and keeps no messages.
 	Witness bool
 	// Failed says whether a disk's node is declared failed; nil: none is.

@@ -121,7 +121,11 @@ func NewRaft(cfg Config, rec *core.Recovered) (Copy, error) {
 	if len(c.members.Voters) == 1 && c.members.Voters[0] == uint64(cfg.Self) {
 		c.doubtful = false // it alone decides what was committed
 	}
-	if rec != nil || !c.leadByRule() {
+	switch {
+	case rec == nil && c.leadByRule():
+	case cfg.Dormant:
+		c.changed = true
+	default:
 		c.build()
 	}
 	return c, nil
@@ -298,6 +302,9 @@ func (c *group) Applied(through core.Index) {
 	}
 	for i := c.applied + 1; i <= through; i++ {
 		if e := c.tail.Entry(i); e != nil && e.Kind == core.EntryMembers && e.Gen == c.cfg.Gen {
+			if c.node == nil { // see Config.Dormant
+				c.build()
+			}
 			c.apply(e)
 			c.left, c.changed = !isMember(c.members, uint64(c.cfg.Self)), true
 		}

@@ -175,6 +175,9 @@ func (c *group) Status() Status {
 // Tick counts raft's time.
 func (c *group) Tick(now core.Time) {
 	c.now = max(c.now, now)
+	if c.node == nil && !c.quiet { // see Config.Dormant
+		c.build()
+	}
 	switch {
 	case c.node == nil || c.removed:
 	case c.quiet:

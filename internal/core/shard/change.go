@@ -136,7 +136,7 @@ func (s *Shard) regenerate(c *copyOf, st *core.Stream) {
 	}
 	s.out.Writes = append(s.out.Writes, w)
 	s.of(c.id).forgetWrites(c)
-	c.sealed, c.unwritten, c.alone = false, false, false
+	c.sealed, c.unwritten, c.alone, c.dormant = false, false, false, false
 	s.dropHeal(c)
 	c.raft, c.gen, c.road, c.def, c.making = st.Policy.Raft(), st.Gen, st.Policy.Flush, st, false
 	s.abandonCatchUp(c)

@@ -25,8 +25,12 @@ func (s *Shard) checkpointIfDue(c *copyOf) {
 
 // checkpointInterval returns the bytes of entries after which a checkpoint is due. A queue's checkpoint lists each
 // message that has its own TTL, delay or priority, so with a fixed interval, the cost of a message would grow with the
-// backlog. The tail can therefore reach half of the limit for all tails.
+// backlog. The tail can therefore reach half of the limit for all tails. The interval of large metadata grows with its
+// checkpoint too, because creating many streams would otherwise take quadratic time.
 func (s *Shard) checkpointInterval(c *copyOf) int {
+	if cp := c.lastCheckpoint; c == s.agreed && cp != nil && len(cp.Machine) > tailBytesDefault {
+		return max(s.opt.TailBytes, len(cp.Machine))
+	}
 	if c.q == nil || c.lastCheckpoint == nil {
 		return s.opt.TailBytes
 	}

@@ -62,6 +62,8 @@ type copyOf struct {
 	forgets        bool       // it is asked how far its copies are cleaned
 	released       bool       // it is to go once its group has removed it
 	alone          bool       // it goes on without its group, of which it hears nothing more: see alone.go
+	dropped        bool       // it is no longer in nodeState.copies
+	dormant        bool       // it gets no ticks yet: see startup.go
 	listedHeir     bool       // it is among Shard.heirs
 
 	// While it leads.
@@ -112,7 +114,7 @@ type writeRef struct {
 }
 
 // hosts says whether c is still the copy of its stream on this disk.
-func (s *Shard) hosts(c *copyOf) bool { return c == s.agreed || s.copies[c.id] == c }
+func (s *Shard) hosts(c *copyOf) bool { return !c.dropped }
 
 // mark has the copy looked at before the turn ends.
 func (s *Shard) mark(c *copyOf) {
@@ -130,7 +132,7 @@ func (s *Shard) listed(c *copyOf, in bool) {
 	if in {
 		s.list = slices.Insert(s.list, i, c)
 	} else if i < len(s.list) && s.list[i] == c {
-		s.list = append(s.list[:i:i], s.list[i+1:]...)
+		s.list = slices.Delete(s.list, i, i+1)
 	}
 }
 
@@ -165,7 +167,7 @@ func (s *Shard) openCopy(id core.StreamID, def *core.Stream, rec *core.Recovered
 		cfg.Floor, cfg.First, cfg.Born = def.Epoch, s.machine.FirstLeader(def).Disk, s.seesMade(def)
 	}
 	c.hurt = rec != nil && rec.Damage != ""
-	c.hurtAt, cfg.Doubtful = s.now.Mono, c.hurt
+	c.hurtAt, cfg.Doubtful, cfg.Dormant = s.now.Mono, c.hurt, s.postpones(c)
 	if !c.raft {
 		c.rep = replica.NewFollowing(cfg, rec)
 		c.rep.Hurt(s.now.Mono, c.hurt)

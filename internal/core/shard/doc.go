@@ -185,6 +185,7 @@
 //
 //	leadership.go     what a replica does when it gains or loses leadership
 //	elect.go          elections in Raft groups
+//	startup.go        limiting the concurrent elections after a start
 //	yield.go          leadership transfer
 //	demotion.go       transfers away from a degraded node
 //	cutoff.go         transfers away from a leader that cannot reach its followers

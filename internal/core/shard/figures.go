@@ -1,21 +1,22 @@
 package shard
 
-import (
-	"cmp"
-	"slices"
-
-	"trine/internal/core"
-)
+import "trine/internal/core"
 
 // figures tells in short of all streams that this node leads. It wakes none of them.
 func (s *Shard) figures() []core.Figures {
-	all := make([]core.Figures, 0, len(s.copies))
-	for id, c := range s.copies {
+	leaders := 0
+	for _, c := range s.list {
+		if c.leads {
+			leaders++
+		}
+	}
+	all := make([]core.Figures, 0, leaders)
+	for _, c := range s.list {
 		if !c.leads || c.def == nil || c.ending {
 			continue
 		}
 		st := c.rep.Status()
-		f := core.Figures{Stream: id, Start: c.start, Committed: c.readable(), Epoch: st.Epoch, Held: st.Committed,
+		f := core.Figures{Stream: c.id, Start: c.start, Committed: c.readable(), Epoch: st.Epoch, Held: st.Committed,
 			Last: st.Last, Before: c.checkpoint}
 		if !st.Quiet {
 			for _, p := range c.rep.Progress(s.now.Mono) {
@@ -30,6 +31,5 @@ func (s *Shard) figures() []core.Figures {
 		}
 		all = append(all, f)
 	}
-	slices.SortFunc(all, func(a, b core.Figures) int { return cmp.Compare(a.Stream, b.Stream) })
 	return all
 }

@@ -46,10 +46,11 @@ func (s *Shard) beatAnswered(p *peer, b *core.BeatAnswer) {
 	}
 }
 
-// leaseAcquired verifies this node's leaderships for a new lease.
+// leaseAcquired verifies this node's leaderships for a new lease. Quiesced groups without consumers and messages
+// are verified when they are used next.
 func (s *Shard) leaseAcquired() {
 	for _, c := range s.list {
-		if c.raft && c.leads && (c == s.agreed || c.lender != nil || !c.rep.Status().Quiet) {
+		if c.raft && c.leads && (c == s.agreed || c.lender != nil && (len(c.lender.tries) > 0 || c.mustKeepEpoch()) || !c.rep.Status().Quiet) {
 			s.confirm(c)
 		}
 	}
@@ -99,9 +100,16 @@ func (s *Shard) hasConfirmation(c *copyOf) bool {
 	return c.electedIn == s.lease.Number() || s.lease.SoleVoter(s.machine.Voters()) || c.rep.Status().Confirmed == s.lease.Number()
 }
 
+// confirmsPerBeat is how many waiting groups add one heartbeat to the time before a confirmation is requested again.
+// Repeating requests that are only queued would delay the heartbeats until the lease expires.
+const confirmsPerBeat = 500
+
 // confirm asks a group's voters, at most once a beat.
 func (s *Shard) confirm(c *copyOf) {
 	c.confirmAt = s.now.Mono + s.opt.Beat
+	if c != s.agreed {
+		c.confirmAt += s.opt.Beat * core.Time(len(s.of(c.id).withheld)/confirmsPerBeat)
+	}
 	c.rep.Confirm(s.now.Mono, s.lease.Number())
 	s.mark(c)
 }

@@ -174,3 +174,31 @@ func TestNewLeaseConfirmsOnlyRaftLeadersThatAreInUse(t *testing.T) {
 		}
 	}
 }
+
+func TestNewLeaseDoesNotWakeEmptyQueuesWithoutConsumers(t *testing.T) {
+	c := newTestCluster(t, 3)
+	n := c.nodes[0]
+	queue := core.Definition{Name: "used", Policy: core.Majority(3), At: []core.NodeID{1, 2, 3},
+		Queue: &core.QueueSettings{TTLMs: -1, DeliveryLimit: -1}}
+	used := c.create(queue)
+	queue.Name = "empty"
+	n.inbox = append(n.inbox, Event{Kind: Asked, Ask: &Ask{Define: &queue, StreamDone: func(*core.Stream, error) {}}})
+	c.run(3 * core.Second)
+	if empty := n.copies[n.machine.ByName("empty").ID]; empty.lender == nil {
+		t.Fatal("the empty queue is not ready")
+	}
+	n.out = &Turn{}
+	n.leaseAcquired()
+	n.finish()
+	requests := 0
+	for _, m := range sentBy[*core.Replicate](n.out) {
+		if m.Type == core.RepReadIndex && m.Stream != core.CatalogStream {
+			if requests++; m.Stream != used {
+				t.Errorf("the empty queue asked disk %d to confirm its leader", m.To)
+			}
+		}
+	}
+	if requests == 0 {
+		t.Error("the queue with a message did not confirm its leader")
+	}
+}

@@ -175,6 +175,7 @@ func (s *Shard) beat() {
 	}
 	s.showDoubts()
 	s.showMeasurements()
+	s.startPostponed()
 	for _, d := range s.shards {
 		d.tickCopies()
 	}

@@ -16,6 +16,7 @@ func (s *Shard) replicate(p *peer, m *core.Replicate) {
 		s.of(m.Stream).early(p, m)
 		return
 	}
+	c.dormant = false
 	if c.alone || s.abstains(c, m) || s.obstructsElection(p, c, m) {
 		return
 	}
@@ -45,7 +46,7 @@ func (s *Shard) replicate(p *peer, m *core.Replicate) {
 // making, or its change of kind, is on its way.
 func (s *Shard) early(p *peer, m *core.Replicate) {
 	if len(s.earlies) >= earliesMax {
-		s.earlies = append(s.earlies[:0], s.earlies[1:]...)
+		s.earlies[0], s.earlies = earlyMessage{}, s.earlies[1:]
 	}
 	s.earlies = append(s.earlies, earlyMessage{p, p.id.Incarnation, m, s.now.Mono + core.Second})
 }

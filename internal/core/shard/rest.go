@@ -1,6 +1,10 @@
 package shard
 
-import "trine/internal/core"
+import (
+	"slices"
+
+	"trine/internal/core"
+)
 
 // A beat looks at nobody who rests, so that idle streams cost nothing but memory:
 //
@@ -10,6 +14,15 @@ import "trine/internal/core"
 
 // idleCheckpoint is how long a copy rests before its tail is given back to the disk.
 const idleCheckpoint = 5 * core.Second
+
+const (
+	// tickBatch is how many replicas are ticked before their results are processed, while they are in the CPU's cache.
+	tickBatch = 128
+	// ticksMax limits the replicas that a node ticks in one heartbeat. If more are awake, they take turns, so their
+	// Raft timers run slower. Otherwise the ticks would delay the node's heartbeats, and the resulting failover would
+	// wake even more replicas.
+	ticksMax = 5000
+)
 
 // rouse has every beat look at a copy until it rests.
 func (s *Shard) rouse(c *copyOf) {
@@ -25,16 +38,31 @@ func (s *Shard) rouse(c *copyOf) {
 func (s *Shard) tickCopies() {
 	cs := s.awake
 	s.awake = nil
-	keep := cs[:0]
-	for _, c := range cs {
+	kept, next := 0, 0
+	metadataWaits := s.index == Control && s.agreed.awake
+	for limit := ticksMax / max(1, len(s.shards)-1); next < len(cs) && kept < limit; next++ {
+		if next%tickBatch == tickBatch-1 {
+			s.control().finish()
+		}
+		c := cs[next]
+		metadataWaits = metadataWaits && c != s.agreed
 		if s.hosts(c) && s.tickCopy(c) {
-			keep = append(keep, c)
+			cs[kept] = c
+			kept++
 		} else {
 			c.awake = false
 		}
 	}
-	clear(cs[len(keep):])
-	s.awake = append(keep, s.awake...)
+	if metadataWaits {
+		s.tickCopy(s.agreed)
+	}
+	cs = slices.Delete(cs, kept, next)
+	if kept < len(cs) { // Those that were left out go first in the next heartbeat.
+		slices.Reverse(cs[:kept])
+		slices.Reverse(cs[kept:])
+		slices.Reverse(cs)
+	}
+	s.awake = append(cs, s.awake...)
 }
 
 // tickCopy says whether the next beat shall look at the copy again.
@@ -45,6 +73,9 @@ func (s *Shard) tickCopy(c *copyOf) bool {
 	st := c.rep.Status()
 	if c.mustKeepEpoch() {
 		st.TickAt = 0 // the tick of a quiet group frees its Raft state
+	}
+	if c.dormant {
+		st.Quiet = true
 	}
 	if st.Due(s.now.Mono) {
 		c.rep.Tick(s.now.Mono)

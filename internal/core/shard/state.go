@@ -142,6 +142,7 @@ type nodeState struct {
 	advancingTimeout bool // a proposal is in flight
 
 	elections   election.Scheduler[*copyOf]
+	postponed   []*copyOf // see startup.go
 	electionsAt core.Time // when they run next; 0: no group is leaderless
 
 	receiver  *catchup.Receiver

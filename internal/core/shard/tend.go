@@ -122,7 +122,7 @@ func (s *Shard) reconnect(p *peer, before core.Peer) {
 	for _, c := range s.list {
 		c.rep.Reconnected(s.now.Mono, p.id.Disk)
 		s.mark(c)
-		if c.raft && c.rep.Status().Leader == 0 {
+		if c.raft && !c.dormant && c.rep.Status().Leader == 0 {
 			s.seek(c, openWait)
 		}
 	}

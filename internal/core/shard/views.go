@@ -334,7 +334,7 @@ func (s *Shard) newCopy(st *core.Stream) *copyOf {
 	}
 	if led := c.rep.Status().Leader; c.raft && (led == 0 || !s.living(s.nodeOf(led))) {
 		c.rep.Forget(s.now.Mono, led)
-		s.seek(c, openWait)
+		s.seekAfterOpening(c)
 	}
 	return c
 }
@@ -347,6 +347,7 @@ func (s *Shard) seesMade(st *core.Stream) bool {
 // dropCopy ends a copy whose stream is gone, or lives elsewhere now.
 func (s *Shard) dropCopy(c *copyOf) {
 	delete(s.copies, c.id)
+	c.dropped = true
 	s.abandonCatchUp(c)
 	s.dropHeal(c)
 	s.listed(c, false)

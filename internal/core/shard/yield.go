@@ -144,7 +144,11 @@ func (s *Shard) tendHeirs() {
 	all := s.heirs
 	s.heirs, s.condition.woken = all[:0], 0
 	looked := 0
-	for _, c := range all {
+	for i, c := range all {
+		if looked > preferMost && s.condition.own.penalty == 0 { // The others get no turn in this heartbeat.
+			s.heirs = append(s.heirs, all[i:]...)
+			break
+		}
 		c.listedHeir = s.hosts(c) && c.leads && c.def != nil
 		due := c.yielding != nil || c.yieldAt <= s.now.Mono
 		if c.listedHeir && due && c.yielding == nil {
