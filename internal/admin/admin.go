@@ -199,7 +199,7 @@ func (a *Admin) ForNodes() http.Handler {
 			w.WriteHeader(http.StatusUnauthorized)
 			return
 		}
-		a.mux.ServeHTTP(w, r)
+		a.mux.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), fromNode{}, true)))
 	})
 }
 

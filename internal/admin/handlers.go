@@ -49,6 +49,9 @@ func (a *Admin) view(fn func(*side, *monitor.Viewer, *http.Request) (any, error)
 	})
 }
 
+// fromNode is the context key that marks a request of another node, whose response needs no indentation.
+type fromNode struct{}
+
 // answer responds with the result of fn as JSON. fn must authorize the caller.
 func (a *Admin) answer(fn func(*side, *http.Request) (any, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
@@ -72,7 +75,9 @@ func (a *Admin) answer(fn func(*side, *http.Request) (any, error)) http.HandlerF
 			v = httpjson.Problem{Error: await.Explain(err), Kind: core.KindOf(err).String()}
 		}
 		e := json.NewEncoder(w)
-		e.SetIndent("", "  ")
+		if ctx.Value(fromNode{}) == nil {
+			e.SetIndent("", "  ")
+		}
 		if err := e.Encode(v); err != nil {
 			a.log.Debug("failed to write HTTP response", "err", err)
 		}

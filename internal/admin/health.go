@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"net/http"
 	"net/url"
 	"slices"
@@ -60,10 +61,11 @@ func (a *Admin) health(c *side, r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	h, all := c.health.Check(r.Context(), names)
-	if q.Has("streams") || len(all) <= int(few) {
-		h.Streams = slices.DeleteFunc(all, func(s health.Stream) bool { return !strings.HasPrefix(s.Name, q.Get("streams")) })
+	if q.Has("streams") {
+		few = math.MaxInt
 	}
+	h, all := c.health.Check(r.Context(), names, int(few))
+	h.Streams = slices.DeleteFunc(all, func(s health.Stream) bool { return !strings.HasPrefix(s.Name, q.Get("streams")) })
 	return h, nil
 }
 

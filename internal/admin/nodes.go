@@ -21,5 +21,5 @@ func (a *Admin) nodes(c *side, r *http.Request) (any, error) {
 
 // nodePart describes this node to another node.
 func (a *Admin) nodePart(c *side, r *http.Request) (any, error) {
-	return c.health.LocalPart(r.Context()), nil
+	return c.health.LocalPart(r.Context(), r.URL.Query()), nil
 }

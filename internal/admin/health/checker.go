@@ -3,10 +3,12 @@ package health
 import (
 	"context"
 	"net/url"
+	"slices"
 	"time"
 
 	"trine/internal/admin/await"
 	"trine/internal/core"
+	"trine/internal/core/forecast"
 	"trine/internal/front"
 	"trine/internal/front/auth"
 	"trine/internal/front/links"
@@ -35,6 +37,7 @@ type Checker struct {
 	progress monitor.Kept[*told]   // of all replicas, without offsets
 	summary  monitor.Kept[*Report] // with one name in each list
 	parts    monitor.Kept[map[core.NodeID]NodePart]
+	disks    monitor.Kept[map[core.NodeID]NodePart] // without the replicas
 
 	initialSync initialSync
 	transfers   transferFailures
@@ -45,7 +48,7 @@ func NewChecker(o Options) *Checker {
 	c := &Checker{core: o.Core, nodes: o.Nodes, links: o.Links, diskSpace: o.DiskSpace, eventLoops: o.EventLoops,
 		initialSync: initialSync{graceStart: time.Now(), synced: map[core.StreamID]bool{}}}
 	c.transfers.watch(c.core.Cluster())
-	c.parts.Ask = c.askDetails
+	c.parts.Ask, c.disks.Ask = c.askParts(url.Values{}), c.askParts(url.Values{"replicas": {"0"}})
 	c.progress.For, c.progress.Ask = progressAge, func(ctx context.Context) (*told, error) {
 		// The result is shared, so it must not depend on the patience of one caller.
 		return c.gather(context.WithoutCancel(ctx), url.Values{"progress": {"1"}}, c.core.Streams().List("")), nil
@@ -59,15 +62,29 @@ func NewChecker(o Options) *Checker {
 	return c
 }
 
-// Check asks all nodes, and returns the cluster's health and a description of every stream. Each list of queues and
-// topics in the report has at most the given number of names.
-func (c *Checker) Check(ctx context.Context, names int) (*Report, []Stream) {
-	details := c.startDetails(ctx)
+// manyStreams is the number of streams from which Check asks for the offsets of replicas only if it needs them.
+const manyStreams = 5000
+
+// Check asks all nodes, and returns the cluster's health. If there are at most listUpTo streams, it also describes
+// each of them. Each list of queues and topics in the report has at most the given number of names.
+func (c *Checker) Check(ctx context.Context, names, listUpTo int) (*Report, []Stream) {
+	details := startParts(ctx, &c.disks)
 	synced := await.SyncMetadata(ctx, c.core.Cluster())
 	statuses := c.startLinkStatuses(ctx)
-	said := c.gather(ctx, url.Values{}, c.core.Streams().List(""))
+	found, query := c.core.Streams().List(""), url.Values{}
+	if len(found) >= manyStreams && len(found) > listUpTo && !anyOutOfSync(found, c.core.Cluster().Nodes()) {
+		query.Set("progress", "1")
+	}
+	said := c.gather(ctx, query, found)
 	_, syncErr := synced.Result(ctx)
 	h, all := c.assess(said, names)
+	if query.Has("progress") && (h.usesOffsets() || len(all) <= listUpTo) {
+		said = c.gather(ctx, url.Values{}, c.core.Streams().List(""))
+		h, all = c.assess(said, names)
+	}
+	if len(all) > listUpTo {
+		all = nil
+	}
 	if syncErr != nil && !h.Old && !hasMetadataLeader(c.heard(said), said) {
 		h.noMetadataLeader()
 	}
@@ -77,6 +94,20 @@ func (c *Checker) Check(ctx context.Context, names int) (*Report, []Stream) {
 		h.Nodes[i].takeRoom(parts)
 	}
 	return h, all
+}
+
+// anyOutOfSync reports whether the metadata shows a running node with a replica that is not in sync.
+func anyOutOfSync(streams []*core.Stream, nodes []core.NodeInfo) bool {
+	o := forecast.NewOutlook(nodes)
+	return slices.ContainsFunc(streams, func(st *core.Stream) bool {
+		return slices.ContainsFunc(st.Members, func(m core.Member) bool { return !m.InSync && o.Alive(m.Disk) })
+	})
+}
+
+// usesOffsets reports whether the report has a value that depends on the offsets of replicas: the records that
+// a node lacks, or the longest replica of a stranded stream.
+func (h *Report) usesOffsets() bool {
+	return len(h.Stranded) > 0 || slices.ContainsFunc(h.Nodes, func(n NodeHealth) bool { return n.Behind > 0 })
 }
 
 // StartSummary starts to get a recent report with one name in each list, and returns a function that waits for it.

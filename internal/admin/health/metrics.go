@@ -86,8 +86,9 @@ func countPromises(h *metrics.Health, o *forecast.Outlook, streams []*core.Strea
 		states[p.Protocol] = new([len(stateNames)]int)
 	}
 	var all [len(stateNames)]int
+	promises := forecast.NewPromiseCache(o)
 	for _, s := range streams {
-		p := o.Promise(s, said.leader(s))
+		p := promises.Promise(s, said.leader(s))
 		h.CopiesMissing += p.Short
 		h.InOneZone += one(p.OneZone && p.Now != forecast.Stopped)
 		state := standing(&p)

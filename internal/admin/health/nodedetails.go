@@ -3,7 +3,9 @@ package health
 import (
 	"cmp"
 	"context"
+	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"trine/internal/admin/await"
@@ -66,9 +68,13 @@ const NodePartPath = "/api/trine/v1/nodes/part"
 // detailsWait is how long an answer waits for what the other nodes say: who asks often gets it next time.
 const detailsWait = 500 * time.Millisecond
 
-// LocalPart returns this node's response to a request for NodePartPath.
-func (c *Checker) LocalPart(ctx context.Context) NodePart {
-	p := NodePart{Behind: lagging(ctx, c.core), EventLoops: c.eventLoops}
+// LocalPart returns this node's response to a request for NodePartPath. The parameter replicas=0 omits Behind, which
+// requires a survey of every stream that the node leads.
+func (c *Checker) LocalPart(ctx context.Context, q url.Values) NodePart {
+	p := NodePart{EventLoops: c.eventLoops}
+	if q.Get("replicas") != "0" {
+		p.Behind = lagging(ctx, c.core)
+	}
 	if c.diskSpace != nil {
 		p.DiskTotal, p.DiskFree = c.diskSpace()
 	}
@@ -96,22 +102,25 @@ func lagging(ctx context.Context, c front.Core) map[string]CatchingUp {
 	return all
 }
 
-// askDetails asks all nodes.
-func (c *Checker) askDetails(ctx context.Context) (map[core.NodeID]NodePart, error) {
-	parts, _ := monitor.Gather[NodePart](ctx, c.core.Cluster(), c.nodes, NodePartPath)
-	all := map[core.NodeID]NodePart{c.core.Self().Node: c.LocalPart(ctx)}
-	for _, p := range parts {
-		all[p.Node] = p.V
+// askParts returns a function that asks all nodes for their parts, with the parameters of LocalPart.
+func (c *Checker) askParts(q url.Values) func(context.Context) (map[core.NodeID]NodePart, error) {
+	path := strings.TrimSuffix(NodePartPath+"?"+q.Encode(), "?")
+	return func(ctx context.Context) (map[core.NodeID]NodePart, error) {
+		parts, _ := monitor.Gather[NodePart](ctx, c.core.Cluster(), c.nodes, path)
+		all := map[core.NodeID]NodePart{c.core.Self().Node: c.LocalPart(ctx, q)}
+		for _, p := range parts {
+			all[p.Node] = p.V
+		}
+		return all, nil
 	}
-	return all, nil
 }
 
-// startDetails starts to ask all nodes for their parts. The result waits until detailsWait after the start,
+// startParts starts to get the parts of all nodes. The result waits until detailsWait after the start,
 // and returns nil if they have not arrived.
-func (c *Checker) startDetails(ctx context.Context) func() map[core.NodeID]NodePart {
+func startParts(ctx context.Context, cached *monitor.Kept[map[core.NodeID]NodePart]) func() map[core.NodeID]NodePart {
 	deadline := time.Now().Add(detailsWait)
 	parts := await.Detach(func(ctx context.Context) (map[core.NodeID]NodePart, error) {
-		parts, _, err := c.parts.Get(ctx)
+		parts, _, err := cached.Get(ctx)
 		return parts, err
 	})
 	return func() map[core.NodeID]NodePart {

@@ -3,7 +3,6 @@ package health
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"time"
 
 	"trine/internal/core"
@@ -35,7 +34,7 @@ type Node struct {
 
 // DescribeNodes describes the nodes that list returns. It calls list after it has fetched the latest metadata.
 func (c *Checker) DescribeNodes(ctx context.Context, list func() []core.NodeInfo) []Node {
-	details := c.startDetails(ctx)
+	details := startParts(ctx, &c.parts)
 	front.Refresh(ctx, c.core.Cluster()) // without a quorum, the last known metadata is used
 	all := describeNodes(list())
 	c.countReplicas(all)
@@ -97,4 +96,10 @@ func (c *Checker) countReplicas(all []Node) {
 	}
 }
 
-func hex[T ~uint64](v T) string { return fmt.Sprintf("%016x", uint64(v)) }
+func hex[T ~uint64](v T) string {
+	var digits [16]byte
+	for i := range digits {
+		digits[i] = "0123456789abcdef"[v>>(60-4*i)&15]
+	}
+	return string(digits[:])
+}

@@ -3,6 +3,7 @@ package health
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"trine/internal/core"
@@ -123,23 +124,29 @@ func surveyLed(ctx context.Context, c front.Core, found []*core.Stream) (map[cor
 	return all, surveyInto(ctx, c, led, all)
 }
 
+// streamsPerBatch limits the streams that are queried at once, so that heartbeats do not wait behind all of them.
+const streamsPerBatch = 1000
+
 func surveyInto(ctx context.Context, c front.Core, ids []core.StreamID, all map[core.StreamID]*core.Survey) error {
-	type outcome struct {
-		id core.StreamID
-		*core.Survey
-	}
-	told := make(chan outcome, len(ids))
-	for _, id := range ids {
-		c.Log().Survey(core.SurveyAsk{Stream: id, Here: true}, func(about core.Survey, _ error) {
-			told <- outcome{id, &about} // after an error, Leads is false
-		})
-	}
-	for range ids {
+	for batch := range slices.Chunk(ids, streamsPerBatch) {
+		surveys, done := make([]core.Survey, len(batch)), make(chan struct{})
+		var pending atomic.Int32
+		pending.Store(int32(len(batch)))
+		for i, id := range batch {
+			c.Log().Survey(core.SurveyAsk{Stream: id, Here: true}, func(about core.Survey, _ error) {
+				surveys[i] = about // after an error, Leads is false
+				if pending.Add(-1) == 0 {
+					close(done)
+				}
+			})
+		}
 		select {
-		case o := <-told:
-			all[o.id] = o.Survey
+		case <-done:
 		case <-ctx.Done():
 			return ctx.Err()
+		}
+		for i, id := range batch {
+			all[id] = &surveys[i]
 		}
 	}
 	return nil

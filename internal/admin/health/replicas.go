@@ -17,29 +17,26 @@ const farAway = core.Offset(1) << 60
 
 // ends asks what this node's copies hold, and what its disk lost of them, where the core can say it.
 func (c *Checker) ends(ctx context.Context, found []*core.Stream) (map[core.StreamID]*Ends, error) {
-	read := core.Read{Copy: true, Here: true}
+	var parts []core.ReadPart
 	self := c.core.Self().Node
 	for _, st := range found {
 		if slices.ContainsFunc(st.Members, func(m core.Member) bool { return m.Node == self }) {
-			read.Parts = append(read.Parts, core.ReadPart{Stream: st.ID, From: farAway})
+			parts = append(parts, core.ReadPart{Stream: st.ID, From: farAway})
 		}
 	}
-	all := make(map[core.StreamID]*Ends, len(read.Parts))
-	if len(read.Parts) == 0 {
-		return all, nil
-	}
-	answers, err := front.Await(ctx, func(done func([]core.ReadAnswer, error)) {
-		c.core.Log().Read(read, func(as []core.ReadAnswer) { done(as, nil) })
-	})
-	if err != nil {
-		return nil, err
-	}
-	for i, a := range answers {
-		if core.KindOf(a.Err) != core.OutOfRange {
-			continue
+	all := make(map[core.StreamID]*Ends, len(parts))
+	for batch := range slices.Chunk(parts, streamsPerBatch) {
+		answers, err := front.Await(ctx, func(done func([]core.ReadAnswer, error)) {
+			c.core.Log().Read(core.Read{Copy: true, Here: true, Parts: batch}, func(as []core.ReadAnswer) { done(as, nil) })
+		})
+		if err != nil {
+			return nil, err
 		}
-		id := read.Parts[i].Stream
-		all[id] = &Ends{Start: a.Start, Committed: a.Committed, Damage: c.core.Damage(id)}
+		for i, a := range answers {
+			if id := batch[i].Stream; core.KindOf(a.Err) == core.OutOfRange {
+				all[id] = &Ends{Start: a.Start, Committed: a.Committed, Damage: c.core.Damage(id)}
+			}
+		}
 	}
 	return all, nil
 }

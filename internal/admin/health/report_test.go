@@ -54,7 +54,7 @@ func answering(ns []core.NodeInfo, reports ...from) *told {
 func looked(ns []core.NodeInfo, found []*core.Stream, said *told) *Report {
 	o, all := forecast.NewSurveyedOutlook(ns, said.leader), make([]Stream, len(found))
 	for i, s := range found {
-		all[i] = describe(s, o, said.leader(s))
+		all[i] = describe(s, forecast.NewPromiseCache(o), said.leader(s))
 		if said != nil {
 			all[i].take(said, 1)
 		}

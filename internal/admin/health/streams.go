@@ -135,7 +135,7 @@ func (c *Checker) heard(said *told) []core.NodeInfo {
 
 // describe combines the metadata of streams with the reports on their replicas.
 func (c *Checker) describe(found []*core.Stream, nodes []core.NodeInfo, said *told) []Stream {
-	o, all := forecast.NewSurveyedOutlook(nodes, said.leader), make([]Stream, len(found))
+	o, all := forecast.NewPromiseCache(forecast.NewSurveyedOutlook(nodes, said.leader)), make([]Stream, len(found))
 	for i, st := range found {
 		all[i] = describe(st, o, said.leader(st))
 		if said != nil {
@@ -147,10 +147,11 @@ func (c *Checker) describe(found []*core.Stream, nodes []core.NodeInfo, said *to
 }
 
 // describe describes a stream from its metadata and its leader's survey. Only replicas on running nodes count.
-func describe(s *core.Stream, o *forecast.Outlook, leader *core.Survey) Stream {
+func describe(s *core.Stream, o *forecast.PromiseCache, leader *core.Survey) Stream {
 	d := Stream{Name: s.Name, ID: s.ID, Mode: sharing.ModeOf(s), Copies: s.Policy.Copies,
 		MinInSync: s.Policy.MinInSync, MinZones: s.Policy.MinZones, Flush: flushName(s.Policy.Flush), Queue: s.Queue != nil,
 		Epoch: s.Epoch, Kind: int(s.Gen), Changing: s.Changing}
+	d.Members = slices.Grow(d.Members, len(s.Members))
 	for _, m := range s.Members {
 		alive := o.Alive(m.Disk)
 		if alive && m.InSync {

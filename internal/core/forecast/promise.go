@@ -28,15 +28,20 @@ func (o *Outlook) Service(s *core.Stream) Service {
 // Promise judges one stream. leader is as for Forecast.
 func (o *Outlook) Promise(s *core.Stream, leader *core.Survey) Promise {
 	var buf [8]replicaView
-	set, now := o.replicaSet(s, leader, buf[:0]), o.after(nil)
-	p := Promise{Now: now.service(&set), Unknown: o.unknown(&set)}
-	p.Next, p.Stalled = p.Now, p.Now == Stopped && now.serviceByHealth(&set) == Serving
+	set := o.replicaSet(s, leader, buf[:0])
+	return o.promise(&set)
+}
+
+func (o *Outlook) promise(set *replicaSet) Promise {
+	s, now := set.Stream, o.after(nil)
+	p := Promise{Now: now.service(set), Unknown: o.unknown(set)}
+	p.Next, p.Stalled = p.Now, p.Now == Stopped && now.serviceByHealth(set) == Serving
 	var one [1]core.NodeID
 	try := func(n core.NodeID, up bool) {
 		one[0] = n
 		c := o.after(one[:])
-		if p.Loses = max(p.Loses, c.loses(&set)); up {
-			p.Next = min(p.Next, c.settled(&set))
+		if p.Loses = max(p.Loses, c.loses(set)); up {
+			p.Next = min(p.Next, c.settled(set))
 		}
 	}
 	for i := range set.replicas {
@@ -58,7 +63,7 @@ func (o *Outlook) Promise(s *core.Stream, leader *core.Survey) Promise {
 	}
 	switch {
 	case p.Now < Serving:
-		p.WaitsFor, p.Needs = now.waitsFor(&set, p.Now)
+		p.WaitsFor, p.Needs = now.waitsFor(set, p.Now)
 	case p.Next == Serving && (o.cuts || s.Policy.MinZones > 1):
 		p.Survives = 1 // more may leave too few zones, or only nodes that cannot reach each other
 	case p.Next == Serving:

@@ -23,19 +23,25 @@ func (r *replicaView) current() bool {
 // replicaSet is a stream with the state of its replicas.
 type replicaSet struct {
 	*core.Stream
-	replicas   []replicaView // Members in their order, then the witness, then other Raft voters
-	quorum     int           // replicas and witnesses that an acknowledgement needs
-	dataVoters int           // Raft: replicas with messages that may vote, at most
-	witnessed  bool          // a witness votes
-	lone       bool          // see Survey.Lone
-	deposed    bool          // the node that the metadata names as the leader says that it is not
-	reported   bool          // the leader's progress is known
-	stalled    bool          // the leader has committed none of its pending entries for StallLimit
+	replicas []replicaView // Members in their order, then the witness, then other Raft voters
+	groupState
+}
+
+// groupState is what a replicaSet knows of its replicas as a whole.
+type groupState struct {
+	quorum     int  // replicas and witnesses that an acknowledgement needs
+	dataVoters int  // Raft: replicas with messages that may vote, at most
+	witnessed  bool // a witness votes
+	lone       bool // see Survey.Lone
+	deposed    bool // the node that the metadata names as the leader says that it is not
+	reported   bool // the leader's progress is known
+	stalled    bool // the leader has committed none of its pending entries for StallLimit
 }
 
 // replicaSet combines the metadata of a stream with its leader's survey. It appends to buf.
 func (o *Outlook) replicaSet(s *core.Stream, leader *core.Survey, buf []replicaView) replicaSet {
-	set := replicaSet{Stream: s, reported: leader != nil && leader.Leads, deposed: leader != nil && !leader.Leads}
+	set := replicaSet{Stream: s}
+	set.reported, set.deposed = leader != nil && leader.Leads, leader != nil && !leader.Leads
 	led := false
 	for _, m := range s.Members {
 		v := o.node(m.Disk)

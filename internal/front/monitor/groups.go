@@ -60,6 +60,9 @@ func (s *Survey) askGroups(ctx context.Context) (l groupList, err error) {
 		}
 	}
 	l.Items, l.Silent, l.behind = once(l.Items), reports.Silent, map[groupKey]bool{}
+	if len(l.Items) == 0 {
+		return l, nil // the figures of all streams are expensive
+	}
 	f, _, err := s.figures.Get(ctx)
 	if err != nil {
 		return l, err

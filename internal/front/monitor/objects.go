@@ -210,7 +210,7 @@ func (s *Survey) readers(ctx context.Context) map[topic]int {
 // list gives the objects with what their leaders say and what they promise.
 func list(shapes []shape, of *figures, readers map[topic]int, nodes []core.NodeInfo,
 	leader func(*core.Stream) *core.Survey) []*Object {
-	seen, distant := forecast.NewSurveyedOutlook(nodes, leader), NewDistant(nodes, nil)
+	seen, distant := forecast.NewPromiseCache(forecast.NewSurveyedOutlook(nodes, leader)), NewDistant(nodes, nil)
 	all, found := make([]counted, len(shapes)), make([]*Object, len(shapes))
 	for i := range shapes {
 		from, o := &shapes[i], &all[i]
@@ -297,7 +297,7 @@ const (
 	unknown = "unknown" // it seems to survive, but its leader did not report on its replicas
 )
 
-func promiseOf(s *core.Stream, seen *forecast.Outlook, distant *Distant, leader *core.Survey) Promise {
+func promiseOf(s *core.Stream, seen *forecast.PromiseCache, distant *Distant, leader *core.Survey) Promise {
 	if atBest, ok := distant.Leads(s); ok && atBest == forecast.ReadOnly {
 		return Promise{State: down, ReadOnly: true, UnreachableLeader: s.Leader}
 	} else if ok {

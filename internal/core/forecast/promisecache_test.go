@@ -1,0 +1,44 @@
+package forecast
+
+import (
+	"reflect"
+	"testing"
+
+	"trine/internal/core"
+)
+
+// Each variant directly follows the plain stream, so that a field that the cache ignores returns a stale promise.
+func TestCachedPromisesEqualComputedOnes(t *testing.T) {
+	lagging := &core.Survey{Leads: true, Held: 9, Copies: []core.CopyState{{Disk: 1, Last: 9, InSync: true},
+		{Disk: 2, Last: 1, InSync: true, Lag: core.Minute}, {Disk: 3, Last: 9, InSync: true}}}
+	surveys := []*core.Survey{quiesced, nil, {}, lagging, {Leads: true, Stalled: core.Minute}, {Leads: true, Damaged: []core.DiskID{2}}}
+	variants := []func(*core.Stream){
+		func(*core.Stream) {},
+		func(s *core.Stream) { s.Changing = true },
+		func(s *core.Stream) { s.Queue = &core.QueueSettings{} },
+		func(s *core.Stream) { s.Leader = 0 },
+		func(s *core.Stream) { s.Policy.MinZones = 2 },
+		func(s *core.Stream) { s.Policy.Copies = 5 },
+		func(s *core.Stream) { s.Members[len(s.Members)-1].InSync = false },
+		func(s *core.Stream) { s.Witness = core.Member{Node: 4, Disk: 4, InSync: true} },
+	}
+	policies := []core.Policy{core.Single(core.FlushEach), core.Majority(3), core.InSync(3, 2, core.FlushLazy), core.Primary(3, core.FlushEach)}
+	for _, nodes := range [][]core.NodeInfo{cluster(5, 2), cluster(5, 2, 1), cluster(5, 2, 1, 3)} {
+		cache := NewPromiseCache(NewOutlook(nodes))
+		check := func(s *core.Stream, leader *core.Survey) {
+			if got, want := cache.Promise(s, leader), cache.Outlook.Promise(s, leader); !reflect.DeepEqual(got, want) {
+				t.Fatalf("stream %+v with the survey %+v: got %+v, want %+v", s, leader, got, want)
+			}
+		}
+		for _, policy := range policies {
+			for _, change := range variants {
+				for _, survey := range surveys {
+					s := kept(policy, nodes, 0)
+					change(s)
+					check(kept(policy, nodes, 0), quiesced)
+					check(s, survey)
+				}
+			}
+		}
+	}
+}
