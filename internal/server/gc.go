@@ -28,6 +28,8 @@ const (
 	restEvery = 2 * time.Second // between two looks whether the node rests
 	restBytes = 3 << 19         // allocated between them at most, twice running
 	restBurst = 8 << 20         // less than this allocated since: nothing to give back
+	// A collection takes time in proportion to the live heap, so the garbage must also be this fraction of it.
+	restBurstDivisor = 4
 
 	startLooks = 4  // while a node starts, each look finds code that is not used again
 	codeLooks  = 30 // from one time to the next that a resting node's code is taken out of its memory
@@ -68,7 +70,7 @@ func paceCollector() (stop func()) {
 func giveBack(done <-chan struct{}) {
 	tick := time.NewTicker(restEvery)
 	defer tick.Stop()
-	sample := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}}
+	sample := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/live:bytes"}}
 	var r rest
 	for looks := 1; ; looks++ {
 		select {
@@ -77,7 +79,7 @@ func giveBack(done <-chan struct{}) {
 		case <-tick.C:
 		}
 		metrics.Read(sample)
-		burst := r.look(sample[0].Value.Uint64())
+		burst := r.look(sample[0].Value.Uint64(), sample[1].Value.Uint64())
 		if burst {
 			debug.FreeOSMemory()
 			metrics.Read(sample)
@@ -93,12 +95,12 @@ func giveBack(done <-chan struct{}) {
 type rest struct{ last, given, calm uint64 }
 
 // look says whether the node rests after a burst.
-func (r *rest) look(allocated uint64) bool {
+func (r *rest) look(allocated, live uint64) bool {
 	if r.calm++; allocated-r.last > restBytes {
 		r.calm = 0
 	}
 	r.last = allocated
-	return r.calm >= 2 && allocated-r.given > restBurst
+	return r.calm >= 2 && allocated-r.given > max(restBurst, live/restBurstDivisor)
 }
 
 func (r *rest) gave(allocated uint64) { r.last, r.given = allocated, allocated }

@@ -34,7 +34,7 @@ func TestMemoryIsGivenBackOnceAfterABurst(t *testing.T) {
 	at := uint64(0)
 	look := func(allocated uint64) bool {
 		at += allocated
-		return r.look(at)
+		return r.look(at, 4<<20)
 	}
 	for range 3 {
 		if look(50 << 20) {
@@ -55,5 +55,23 @@ func TestMemoryIsGivenBackOnceAfterABurst(t *testing.T) {
 	}
 	if look(1 << 20); !look(1 << 20) {
 		t.Fatal("not after what a light load has left behind")
+	}
+}
+
+func TestPeriodicSamplesDoNotForceCollectionsOfALargeHeap(t *testing.T) {
+	const live, sample = 400 << 20, 10 << 20
+	var r rest
+	allocated, collections := uint64(0), 0
+	for range 22 {
+		allocated += sample
+		for range 3 {
+			if r.look(allocated, live) {
+				collections++
+				r.gave(allocated)
+			}
+		}
+	}
+	if collections != 2 {
+		t.Errorf("22 samples forced %d collections, want 2", collections)
 	}
 }
