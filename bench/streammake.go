@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -18,7 +19,9 @@ import (
 )
 
 // streamKinds are what bench/run streams can make many of.
-func streamKinds() []string { return []string{"insync", "majority", "quorum", "mirror", "classic"} }
+func streamKinds() []string {
+	return []string{"insync", "majority", "quorum", "mirror", "classic", "mixed"}
+}
 
 // partitionsEach is how many partitions one topic has, and one request makes.
 const partitionsEach = 1000
@@ -29,6 +32,11 @@ func (c *cluster) makeStreams(ctx context.Context, kind string, from, to int, sp
 	switch kind {
 	case "insync", "majority":
 		return c.makeTopics(ctx, kind, from, to, spread)
+	case "mixed": // half quorum queues, half partitions
+		if err := c.makeTopics(ctx, "insync", from/2, to/2, spread); err != nil {
+			return err
+		}
+		return c.makeQueues(ctx, "quorum", from-from/2, to-to/2, spread)
 	case "mirror":
 		if err := c.mirrorAll(ctx); err != nil {
 			return err
@@ -151,31 +159,51 @@ func (o *counts) add(m map[string]float64) {
 	o.heap += m["go_memstats_heap_alloc_bytes"] / (1 << 20)
 }
 
-const ledMax = 5 * time.Minute
+const (
+	ledMax       = 5 * time.Minute
+	pollPauseMax = 100 * time.Millisecond
+)
 
-// awaitLed waits until the nodes from one number on lead that many streams together
-// and all know them; seen is told of each look.
+// awaitLed waits until the nodes from one index on lead that many streams together, and each of them knows it. It passes
+// each intermediate count to seen. It does not read the metrics, whose CPU time would delay the result.
 func (c *cluster) awaitLed(ctx context.Context, streams, from int, seen func(led int)) error {
 	ctx, cancel := context.WithTimeout(ctx, ledMax)
 	defer cancel()
-	for {
-		led, known := 0, true
-		for i := from; i < c.row.nodes; i++ {
-			m, err := metricsOf(ctx, trineHost(i))
-			if err != nil {
-				return fmt.Errorf("only %d of %d streams have a leader: %w", led, streams, err)
-			}
-			led += int(m["trine_streams_led"])
-			known = known && int(m["trine_streams"]) >= streams
+	for i := from; i < c.row.nodes; {
+		began := time.Now()
+		led, err := leadersKnown(ctx, trineHost(i), from)
+		if err != nil {
+			return fmt.Errorf("wait for the leaders of %d streams: %w", streams, err)
 		}
 		if seen != nil {
 			seen(led)
 		}
-		if known && led >= streams {
-			return nil
+		if led >= streams {
+			i++
+			continue
 		}
-		time.Sleep(5 * time.Millisecond)
+		time.Sleep(min(5*time.Millisecond+2*time.Since(began), pollPauseMax))
 	}
+	return nil
+}
+
+// leadersKnown returns how many streams the nodes from one index on lead, according to the node on host.
+func leadersKnown(ctx context.Context, host string, from int) (led int, err error) {
+	var body bytes.Buffer
+	if err := fetchInto(ctx, "http://"+host+":15672/api/trine/v1/nodes", &body); err != nil {
+		return 0, err
+	}
+	var nodes []struct {
+		Node int `json:"node"`
+		Led  int `json:"streams_led"`
+	}
+	err = json.Unmarshal(body.Bytes(), &nodes)
+	for _, n := range nodes {
+		if n.Node > from {
+			led += n.Led
+		}
+	}
+	return led, err
 }
 
 // metricsOf gives a node's metrics without labels.

@@ -1,11 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"os"
+	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -21,6 +24,8 @@ type scale struct {
 	rest    time.Duration // until streams that were made are at rest
 	span    time.Duration // in which the CPU is counted
 	spread  bool
+	timeout time.Duration // the cluster's failure timeout; 0 leaves the default
+	keep    string        // directory that keeps the data for the next run
 }
 
 // level is the cluster at rest with so many streams.
@@ -44,9 +49,12 @@ func streamsMain(ctx context.Context, o *options, args []string) error {
 	f.DurationVar(&s.rest, "rest", 40*time.Second, "time after which new streams are considered idle")
 	f.DurationVar(&s.span, "span", 20*time.Second, "duration of the CPU measurement")
 	f.BoolVar(&s.spread, "spread", false, "spread leaders across all nodes instead of placing them on the node that is killed")
+	f.StringVar(&s.keep, "keep", "", "directory that keeps the data, so that a later run with the same -n skips the creation")
+	f.DurationVar(&s.timeout, "failure-timeout", 0, "failure timeout of a new cluster, for a machine that three busy nodes overload")
 	f.Usage = func() {
 		fmt.Fprintln(os.Stderr, "usage: bench/run streams [OPTION]...\n"+
-			"Creates many streams on three nodes and measures their idle cost, then kills a leader node and times failover.")
+			"Creates many streams on three nodes and measures their idle cost and the time of status, metrics and console\n"+
+			"requests. Then kills a leader node, and times the failover and the node's restart.")
 		f.PrintDefaults()
 	}
 	if err := f.Parse(args); err != nil {
@@ -71,30 +79,83 @@ func streamsMain(ctx context.Context, o *options, args []string) error {
 }
 
 func (s *scale) measure(ctx context.Context, kind string) error {
-	c, err := start(ctx, s.o, &row{name: "streams-" + kind, nodes: 3}, true)
+	c := &cluster{o: s.o, row: &row{name: "streams-" + kind, nodes: 3}, trine: true, log: "warn"}
+	defer c.kill()
+	c.dir = filepath.Join(cmp.Or(s.keep, s.o.work), fmt.Sprintf("%s-%d", c.row.name, s.streams))
+	c.addresses()
+	if s.keep == "" {
+		defer c.stop()
+	}
+	setUp := s.create
+	if _, err := os.Stat(filepath.Join(c.dir, completeFile)); err == nil && s.keep != "" {
+		setUp = s.reopen
+	}
+	levels, err := setUp(ctx, c, kind)
 	if err != nil {
 		return err
 	}
-	defer c.stop()
-	var levels []level
+	s.print(kind, levels)
+	if err := c.timeRequests(ctx); err != nil {
+		return err
+	}
+	if kind == "classic" {
+		return nil // its one copy waits for its node
+	}
+	moved, err := s.kill(ctx, c)
+	if err != nil {
+		return err
+	}
+	fmt.Printf("%d leaders failed over after SIGKILL: first after %.0f ms, half after %.0f ms, all after %.0f ms\n",
+		moved.streams, ms(moved.first), ms(moved.half), ms(moved.all))
+	return c.timeRestart(ctx)
+}
+
+// completeFile marks a data directory in which all streams have been created.
+const completeFile = "complete"
+
+// create starts an empty cluster, and measures it without streams, with a tenth of them, and with all.
+func (s *scale) create(ctx context.Context, c *cluster, kind string) (levels []level, err error) {
+	if err := os.RemoveAll(c.dir); err != nil {
+		return nil, err
+	}
+	if err := c.startTrine(ctx); err != nil {
+		return nil, err
+	}
+	if s.timeout > 0 {
+		set := exec.CommandContext(ctx, s.o.trine, "cluster", "failure-timeout", s.timeout.String(), "--http", trineHost(0)+":15672")
+		if out, err := set.CombinedOutput(); err != nil {
+			return nil, fmt.Errorf("set the failure timeout: %w: %s", err, out)
+		}
+	}
 	for _, n := range []int{0, s.streams / 10, s.streams} {
 		l, err := s.fill(ctx, c, kind, levels, n)
 		if err != nil {
-			return fmt.Errorf("%d streams: %w", n, err)
+			return nil, fmt.Errorf("%d streams: %w", n, err)
 		}
 		levels = append(levels, l)
 		fmt.Fprintf(os.Stderr, "%s: %d streams: created in %.2f s, all leaders ready %.2f s later\n", kind, n,
 			l.created.Seconds(), l.led.Seconds())
 	}
-	if kind == "classic" {
-		s.print(kind, levels)
-		return nil // its one copy waits for its node
+	return levels, os.WriteFile(filepath.Join(c.dir, completeFile), nil, 0o600)
+}
+
+// reopen starts all nodes on the data of an earlier run, and measures the idle cluster.
+func (s *scale) reopen(ctx context.Context, c *cluster, _ string) ([]level, error) {
+	stopProfile := c.profilePhase("start")
+	defer stopProfile()
+	began := time.Now()
+	if err := c.startTrine(ctx); err != nil {
+		return nil, err
 	}
-	moved, err := s.kill(ctx, c)
-	s.print(kind, levels)
-	fmt.Printf("%d leaders failed over after SIGKILL: first after %.0f ms, half after %.0f ms, all after %.0f ms\n",
-		moved.streams, ms(moved.first), ms(moved.half), ms(moved.all))
-	return err
+	ready := time.Since(began)
+	if err := c.awaitLed(ctx, s.streams, 0, nil); err != nil {
+		return nil, err
+	}
+	l := level{streams: s.streams, led: time.Since(began)}
+	fmt.Printf("all nodes started: ready after %.1f s, all leaders ready after %.1f s\n", ready.Seconds(), l.led.Seconds())
+	stopProfile()
+	err := s.measureIdle(ctx, c, &l)
+	return []level{l}, err
 }
 
 // fill makes streams until there are n, waits until all are led and at rest, and
@@ -110,6 +171,8 @@ func (s *scale) fill(ctx context.Context, c *cluster, kind string, before []leve
 		if err != nil {
 			return l, err
 		}
+		stopProfile := c.profilePhase(fmt.Sprint("create", n))
+		defer stopProfile()
 		began := time.Now()
 		if err := c.makeStreams(ctx, kind, has, n, s.spread); err != nil {
 			return l, err
@@ -119,8 +182,19 @@ func (s *scale) fill(ctx context.Context, c *cluster, kind string, before []leve
 			return l, err
 		}
 		l.led = time.Since(began)
+		stopProfile()
 	}
+	err = s.measureIdle(ctx, c, &l)
+	if n > 0 && len(before) > 0 {
+		l.perStream = (l.rss - before[0].rss) * 1024 / float64(n)
+	}
+	return l, err
+}
+
+// measureIdle waits until the cluster is idle, and stores its CPU and memory usage in l.
+func (s *scale) measureIdle(ctx context.Context, c *cluster, l *level) error {
 	time.Sleep(s.rest)
+	defer c.profilePhase(fmt.Sprint("idle", l.streams))()
 	pids := c.pids()
 	cpuBefore, switched, began := cpu(pids), switches(pids), time.Now()
 	time.Sleep(s.span)
@@ -131,14 +205,11 @@ func (s *scale) fill(ctx context.Context, c *cluster, kind string, before []leve
 	l.rss = now / float64(len(pids))
 	at, err := c.counted(ctx)
 	if err != nil {
-		return l, err
+		return err
 	}
 	l.heap = at.heap / 3
 	l.load = loadAverage()
-	if n > 0 && len(before) > 0 {
-		l.perStream = (l.rss - before[0].rss) * 1024 / float64(n)
-	}
-	return l, nil
+	return nil
 }
 
 // moves is how long leaderships were on their way.
@@ -156,10 +227,14 @@ func (s *scale) kill(ctx context.Context, c *cluster) (m moves, err error) {
 	}
 	m.streams = at.ledBy[0]
 	kept := at.streams - m.streams
-	defer c.profiles(2 * time.Second)()
+	// The survivors cache most of their answers, so asking now keeps that work out of the failover.
+	if err := c.awaitLed(ctx, at.streams, 0, nil); err != nil {
+		return m, err
+	}
+	time.Sleep(time.Second)
 	began := time.Now()
 	c.nodes[:1].Kill()
-	c.nodes = c.nodes[1:]
+	defer c.profilePhase("failover")()
 	err = c.awaitLed(ctx, at.streams, 1, func(led int) {
 		if led > kept && m.first == 0 {
 			m.first = time.Since(began)
@@ -178,7 +253,7 @@ func (s *scale) print(kind string, ls []level) {
 	fmt.Fprintln(t, "|---\t|---\t|---\t|---\t|---\t|---\t|---\t|---\t|---\t|")
 	for _, l := range ls {
 		per := "-"
-		if l.streams > 0 {
+		if l.perStream > 0 {
 			per = fmt.Sprintf("%.2f KiB", l.perStream)
 		}
 		fmt.Fprintf(t, "| %d\t| %.2f s\t| %.2f s\t| %.1f MiB\t| %.1f MiB\t| %s\t| %.2f %%\t| %.0f/s\t| %.1f\t|\n", l.streams,
