@@ -92,10 +92,11 @@ func TestCampaignTimes(t *testing.T) {
 func TestCampaignsAreLimitedAndTheUrgentGroupGoesFirst(t *testing.T) {
 	var s Scheduler[int]
 	h := &host{voters: []Voter{self, peer, peer}}
-	for group := range 2000 {
-		s.Add(group, 0, group == 1999)
+	const last = 4 * campaignsMax
+	for group := range last + 1 {
+		s.Add(group, 0, group == last)
 	}
-	if s.Run(0, h); len(h.started) != campaignsMax || h.started[0] != 1999 {
+	if s.Run(0, h); len(h.started) != campaignsMax || h.started[0] != last {
 		t.Errorf("%d campaigns, beginning with group %d", len(h.started), h.started[0])
 	}
 }

@@ -15,7 +15,7 @@ const (
 	doublingsMax = 4                      // of retryDelay
 
 	fewGroups    = 64                     // below this number, retries are no significant load
-	campaignsMax = 512                    // concurrent
+	campaignsMax = 2048                   // concurrent
 	campaignCost = 300 * core.Microsecond // the delay that one campaign can cause for the next
 	runInterval  = 5 * core.Millisecond   // minimum time between two runs
 	sweepCost    = 20 * core.Microsecond  // what one queued group adds to the time between two checks of all groups
