@@ -218,7 +218,7 @@ func TestThePortOfNodesAnswersNodesAlone(t *testing.T) {
 	}
 	a.Begin(b, g, nil)
 	if got, err := nodes.Ask(t.Context(), core.NodeInfo{}, "GET", path); err != nil ||
-		!strings.Contains(string(got), `"self": true`) {
+		!strings.Contains(string(got), `"self":true`) {
 		t.Errorf("another node: %s, %v", got, err)
 	}
 	for _, at := range []string{path, "/metrics", "/livez"} {

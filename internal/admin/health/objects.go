@@ -110,12 +110,7 @@ func (l *looks) add(st *core.Stream, is *Stream) {
 	l.broken = l.broken || state == stateDown && p.Full > 0
 	key := sharing.ObjectOf(st)
 	key.Part = ""
-	o := l.objects[key]
-	if o == nil {
-		o = &object{Object: key, state: stateOK}
-		l.objects[key] = o
-		l.list = append(l.list, o)
-	}
+	o := l.object(key)
 	o.parts++
 	switch d := cmp.Compare(slices.Index(order, state), slices.Index(order, o.state)); {
 	case d < 0:
@@ -123,6 +118,20 @@ func (l *looks) add(st *core.Stream, is *Stream) {
 	case d == 0:
 		o.worst++
 	}
+}
+
+// object returns the entry of a queue or topic, and adds it if it is new.
+func (l *looks) object(key sharing.Object) *object {
+	if n := len(l.list); n > 0 && l.list[n-1].Object == key { // A topic's partitions usually follow each other.
+		return l.list[n-1]
+	}
+	o := l.objects[key]
+	if o == nil {
+		o = &object{Object: key, state: stateOK}
+		l.objects[key] = o
+		l.list = append(l.list, o)
+	}
+	return o
 }
 
 // whyUnknown says which information about a stream is missing.

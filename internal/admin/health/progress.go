@@ -33,13 +33,11 @@ type replicaProgress struct {
 
 // progressOf returns the report on a stream that this node leads, or nil if the metadata says it all.
 func progressOf(st *core.Stream, about *core.Survey) *progress {
-	p := &progress{Committed: about.Held, Lone: about.Lone, Stalled: about.Stalled}
 	regular, voters := !about.Lone && about.Stalled < core.StallLimit, st.InSyncCount()
 	if st.Witness.InSync {
 		voters++
 	}
 	for _, c := range about.Copies {
-		p.Replicas = append(p.Replicas, replicaProgress(c))
 		m, known := roleIn(st, c.Disk)
 		regular = regular && known && m.InSync == c.InSync && c.Lag == 0 && !c.CatchingUp && c.Last >= about.Held
 		if c.InSync {
@@ -48,6 +46,10 @@ func progressOf(st *core.Stream, about *core.Survey) *progress {
 	}
 	if len(about.Copies) == 0 || regular && voters == 0 {
 		return nil
+	}
+	p := &progress{Committed: about.Held, Lone: about.Lone, Stalled: about.Stalled}
+	for _, c := range about.Copies {
+		p.Replicas = append(p.Replicas, replicaProgress(c))
 	}
 	return p
 }
@@ -152,15 +154,22 @@ func surveyInto(ctx context.Context, c front.Core, ids []core.StreamID, all map[
 	return nil
 }
 
+// regularSurvey stands for every leader that has nothing to add to the metadata.
+var regularSurvey = &core.Survey{Leads: true}
+
 // leader returns the survey of a stream's leader for core.Outlook, or nil if the leader did not answer.
-// The receiver may be nil.
+// The receiver may be nil. The result must not be modified.
 func (t *told) leader(st *core.Stream) *core.Survey {
 	if t == nil || !slices.Contains(t.answered, st.Leader) {
 		return nil
 	}
+	reports := t.by[st.ID]
+	if len(reports) == 0 && !t.missed(st) {
+		return regularSurvey
+	}
 	about := &core.Survey{Leads: true}
 	var damaged []core.DiskID
-	for _, r := range t.by[st.ID] {
+	for _, r := range reports {
 		switch {
 		case r.Progress != nil && (r.node == st.Leader || about.Leads && about.Copies == nil):
 			about = r.Progress.survey() // of another node, if the leadership moved meanwhile
