@@ -29,7 +29,7 @@ const (
 	restBytes = 3 << 19         // allocated between them at most, twice running
 	restBurst = 8 << 20         // less than this allocated since: nothing to give back
 	// A collection takes time in proportion to the live heap, so the garbage must also be this fraction of it.
-	restBurstDivisor = 4
+	restBurstDivisor = 2
 
 	startLooks = 4  // while a node starts, each look finds code that is not used again
 	codeLooks  = 30 // from one time to the next that a resting node's code is taken out of its memory

@@ -71,7 +71,7 @@ func TestPeriodicSamplesDoNotForceCollectionsOfALargeHeap(t *testing.T) {
 			}
 		}
 	}
-	if collections != 2 {
-		t.Errorf("22 samples forced %d collections, want 2", collections)
+	if collections != 1 {
+		t.Errorf("22 samples forced %d collections, want 1", collections)
 	}
 }
