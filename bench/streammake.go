@@ -161,7 +161,7 @@ func (o *counts) add(m map[string]float64) {
 
 const (
 	ledMax       = 5 * time.Minute
-	pollPauseMax = 100 * time.Millisecond
+	pollPauseMax = 200 * time.Millisecond
 )
 
 // awaitLed waits until the nodes from one index on lead that many streams together, and each of them knows it. It passes
@@ -182,7 +182,7 @@ func (c *cluster) awaitLed(ctx context.Context, streams, from int, seen func(led
 			i++
 			continue
 		}
-		time.Sleep(min(5*time.Millisecond+2*time.Since(began), pollPauseMax))
+		time.Sleep(min(5*time.Millisecond+4*time.Since(began), pollPauseMax))
 	}
 	return nil
 }
