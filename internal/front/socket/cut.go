@@ -1,7 +1,6 @@
 package socket
 
 import (
-	"crypto/tls"
 	"errors"
 	"net"
 	"os"
@@ -115,9 +114,7 @@ func (c *socket) takeLast() {
 
 // reset ends a connection without an end that the client could take for an answer.
 func reset(nc net.Conn) {
-	if t, ok := nc.(*tls.Conn); ok {
-		nc = t.NetConn()
-	}
+	nc = withoutTLS(nc)
 	if t, ok := nc.(tcp); ok {
 		_ = t.SetLinger(0)
 	}

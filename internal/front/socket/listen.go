@@ -118,7 +118,7 @@ func (s *Server) take(nc net.Conn) {
 		nc = s.o.Wrap(nc)
 	}
 	if s.o.TLS != nil && !s.o.Either {
-		nc = tls.Server(nc, s.o.TLS)
+		nc = newTLSServer(nc, s.o.TLS)
 	}
 	c := newSocket(s, nc)
 	s.mu.Lock()

@@ -83,7 +83,7 @@ func (c *socket) run() {
 	deadline := time.Now().Add(c.s.o.Handshake)
 	if c.s.o.TLS != nil && c.s.o.Either && beginsTLS(c.nc, deadline) {
 		c.Lock()
-		c.nc = tls.Server(c.nc, c.s.o.TLS)
+		c.nc = newTLSServer(c.nc, c.s.o.TLS)
 		c.Unlock()
 	}
 	if t, ok := c.nc.(*tls.Conn); ok {

@@ -46,7 +46,7 @@ func (c *socket) read() error {
 		if len(offered) > 0 {
 			into = offered
 		}
-		n, err := c.nc.Read(into)
+		n, err := readAvailable(c.nc, into)
 		var ready, replaced bool
 		if n > 0 {
 			if offered, ready, replaced = c.feed(into[:n]); replaced {

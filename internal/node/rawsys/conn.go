@@ -18,6 +18,8 @@ type Conn struct {
 	in   attempt
 	out  attempt
 	vecs vector
+
+	tryRead func(fd uintptr) (done bool) // readOnce, allocated once
 }
 
 // attempt is one call of Read or TryWrite: kept with the connection, it needs no memory.
@@ -40,7 +42,7 @@ func Wrap(c net.Conn) net.Conn {
 		return c // it is closed
 	}
 	q := &Conn{TCPConn: t, raw: raw}
-	q.in.do, q.out.do = q.read, q.write
+	q.in.do, q.out.do, q.tryRead = q.read, q.write, q.readOnce
 	return q
 }
 
@@ -71,6 +73,19 @@ func (c *Conn) read(fd uintptr) bool {
 			return c.in.err != syscall.EAGAIN
 		}
 	}
+}
+
+// TryRead reads what has arrived without waiting, and returns its size. It leaves errors to the next Read.
+func (c *Conn) TryRead(b []byte) int {
+	c.in.b, c.in.n = b, 0
+	_ = c.raw.Read(c.tryRead)
+	c.in.b = nil
+	return max(c.in.n, 0)
+}
+
+func (c *Conn) readOnce(fd uintptr) bool {
+	c.read(fd)
+	return true
 }
 
 // TryWrite sends what the socket takes at once, and says how much that was. An error is left to
