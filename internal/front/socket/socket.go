@@ -67,6 +67,8 @@ type socket struct {
 	err      error
 	timer    *time.Timer
 	tickAt   core.Time
+
+	coalescing coalescing
 }
 
 func newSocket(s *Server, nc net.Conn) *socket {

@@ -106,7 +106,9 @@ func (c *socket) beginFeed(b []byte) (working bool) {
 		w.Begin()
 		c.turning, working = true, true
 	}
-	if err := c.conn.Feed(c.Now(), b); err != nil {
+	now := c.Now()
+	c.coalescing.observe(now.Mono, len(b))
+	if err := c.conn.Feed(now, b); err != nil {
 		c.end(err)
 	}
 	return working
@@ -117,11 +119,7 @@ func (c *socket) endFeed() (offered []byte, ready bool) {
 	c.Lock()
 	defer c.Unlock()
 	c.finishFeed()
-	if co, ok := c.conn.(Coalescer); ok && !c.ending && co.Coalesce() {
-		c.Unlock()
-		c.coalesce()
-		c.Lock()
-	}
+	c.coalesce()
 	return c.receiveBuffer(), c.ready
 }
 

@@ -44,6 +44,9 @@ func (ch *channel) settleNow(s wire.Settlement) error {
 	if !ch.unacked.Settle(s.Tag, s.Multiple, ch.lastTag, func(d delivery) { ch.settleOne(d, ch.outcome(s, d)) }) {
 		return unknownTag(s.Tag)
 	}
+	if !s.Multiple {
+		ch.c.CountSettlement(ch.unacked.Len())
+	}
 	ch.deliverWaiting()
 	return nil
 }

@@ -60,7 +60,6 @@ type conn struct {
 	attachBytes  int // see attachBytesMax
 	partialBytes int // of incomplete incoming messages
 	held         heldMessages
-	coalescer    coalescer
 	scheduled    []*outgoingLink // links that have something to send, or whose credit has changed
 
 	// These are reused for each message.
@@ -84,12 +83,10 @@ func Open(b *model.Broker, w socket.Wire) socket.Conn {
 
 // Feed implements socket.Conn.
 func (c *conn) Feed(now core.Now, b []byte) error {
-	gap := now.Mono - c.lastReceived
 	c.now, c.lastReceived = now, now.Mono
 	c.SetEventTime(now.Mono)
 	c.process(b)
 	c.finishTurn()
-	c.coalescer.observe(now.Mono, gap, len(b))
 	return nil
 }
 
@@ -106,7 +103,6 @@ func (c *conn) process(b []byte) {
 			break
 		}
 		rest = rest[n:]
-		c.coalescer.frames++
 	}
 	switch {
 	case c.state == ended || len(rest) == 0 && cap(c.input) > retainedBytesMax:

@@ -119,9 +119,6 @@ func (l *outgoingLink) onFlow(f wire.Flow) {
 	if f.LinkCredit.Set {
 		l.credit = remaining(f.LinkCredit.Value, f.DeliveryCount.Value, l.deliveryCount)
 	}
-	if s := l.session; l.queue != nil && int(l.credit)+s.unsettled.count >= pipelinedWindow {
-		s.conn.sawPipeline()
-	}
 	l.drain, l.echo, l.flowed = f.Drain, l.echo || f.Echo, true
 	l.requested = l.requested || f.Drain || f.Echo
 	l.schedule()

@@ -99,9 +99,6 @@ func (p *publisher) receive(d delivery, payload []byte) {
 	if p.model.Publish(m); s.ch.Busy() {
 		s.syncedBytes = len(s.backlog)
 	}
-	if p.pending() >= pipelinedUnconfirmed {
-		c.sawPipeline()
-	}
 	if len(payload) > retainedBytesMax {
 		*in, *m = message.Incoming{}, model.Message{} // an idle connection must not keep a large message alive
 	}

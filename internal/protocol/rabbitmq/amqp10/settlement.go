@@ -89,6 +89,9 @@ func (s *session) onDisposition(d *wire.Disposition) {
 			return
 		}
 	}
+	if d.Last == d.First {
+		s.conn.CountSettlement(s.unsettled.count)
+	}
 	if !d.Settled {
 		d.Role, d.Settled = wire.Sender, true
 		s.sendDisposition(d)

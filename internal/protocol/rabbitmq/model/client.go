@@ -76,6 +76,7 @@ type Client struct {
 	keptBytes int         // of the entries that readers have not delivered
 	refunds   refunds
 	batch     batch
+	pipeline  pipeline
 	alarm     alarm
 	tracing   tracing
 

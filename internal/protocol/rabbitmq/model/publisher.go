@@ -260,6 +260,7 @@ func (p *Publisher) enqueue(m *Message, to *topology.Resolved) {
 	if m.Mode != Unconfirmed {
 		seq, p.transactional = p.confirms.add(m, to), m.Mode == Transactional
 	}
+	c.pipeline = pipeline{received: c.pipeline.received + 1, publisher: p}
 	for _, q := range to.Queues {
 		p.appendTo(q, m, m.Record, seq)
 	}
