@@ -20,6 +20,7 @@ type Conn struct {
 	vecs vector
 
 	tryRead func(fd uintptr) (done bool) // readOnce, allocated once
+	readErr error                        // from TryRead; the kernel reports a reset only once
 }
 
 // attempt is one call of Read or TryWrite: kept with the connection, it needs no memory.
@@ -51,9 +52,12 @@ func (c *Conn) Read(b []byte) (int, error) {
 	if len(b) == 0 {
 		return 0, nil
 	}
-	c.in.b = b
-	err := c.raw.Read(c.in.do)
-	c.in.b = nil
+	var err error
+	if c.in.err, c.readErr = c.readErr, nil; c.in.err == nil {
+		c.in.b = b
+		err = c.raw.Read(c.in.do)
+		c.in.b = nil
+	}
 	switch {
 	case err != nil:
 		return 0, err
@@ -84,7 +88,9 @@ func (c *Conn) TryRead(b []byte) int {
 }
 
 func (c *Conn) readOnce(fd uintptr) bool {
-	c.read(fd)
+	if c.read(fd) && c.in.err != nil {
+		c.readErr = c.in.err
+	}
 	return true
 }
 
