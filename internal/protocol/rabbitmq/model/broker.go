@@ -72,6 +72,7 @@ type Broker struct {
 	remoteReadBytes atomic.Int64  // of the large reads from other nodes that are in progress
 	keptBytes       atomic.Int64  // the sum of Client.keptBytes
 	decodeSlots     chan struct{} // limits concurrent decompression, which can need much memory
+	decodePending   atomic.Bool   // see Client.decodeLater
 
 	deferredPolicies map[string]bool // streams whose policy must wait for a leader; only the event loop uses it
 }

@@ -202,7 +202,7 @@ func (cs *Consumer) Read() {
 			cs.finishRead(cur, cur.decode(a), weight)
 		}
 		// A borrowed buffer was just filled from the disk, usually by this goroutine.
-		if a.Lent != nil && !convert.Compressed(a.Batches) && socket.Later(c.wire, finish) {
+		if a.Lent != nil && !convert.Compressed(a.Batches) && c.decodeLater(finish) {
 			return
 		}
 		go func() { // decompression must not delay the event loop
@@ -309,4 +309,21 @@ func (c *Client) notifyReaders() {
 			cs.opts.OnReadable()
 		}
 	}
+}
+
+// decodeLater passes decode to socket.Later, and reports whether it will be called. The goroutine that calls it has
+// other duties, such as reading from another node, so a node has only one such call pending.
+func (c *Client) decodeLater(decode func()) bool {
+	pending := &c.broker.decodePending
+	if !pending.CompareAndSwap(false, true) {
+		return false
+	}
+	scheduled := socket.Later(c.wire, func() {
+		defer pending.Store(false)
+		decode()
+	})
+	if !scheduled {
+		pending.Store(false)
+	}
+	return scheduled
 }
