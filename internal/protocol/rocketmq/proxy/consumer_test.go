@@ -74,7 +74,7 @@ func TestPollWithoutTimeoutEndsHalfARequestTimeoutEarly(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	c := &client{settings: &v2.Settings{RequestTimeout: durationpb.New(30 * time.Second)}}
-	if wait := c.pollingTime(ctx, &v2.ReceiveMessageRequest{}); wait > 15*time.Second || wait < 10*time.Second {
+	if wait := c.pollingTime(ctx, &v2.ReceiveMessageRequest{}, pollLeast); wait > 15*time.Second || wait < 10*time.Second {
 		t.Errorf("polls for %v, want 15s", wait)
 	}
 }

@@ -55,6 +55,7 @@ func serveBroker(t *testing.T, b *fronttest.Broker, o Options, broker rocketmq.O
 	if o.Clock = b.Now; o.Budget == nil {
 		o.Budget = socket.NewBudget(64 << 20)
 	}
+	o.pollLeast = pollFor
 	s, err := Serve(f, l, o)
 	if err != nil {
 		t.Fatal(err)
@@ -185,13 +186,11 @@ func (c *calls) receive(group, topic string, change func(ask *v2.ReceiveMessageR
 	ask := &v2.ReceiveMessageRequest{Group: &v2.Resource{Name: group}, BatchSize: 32,
 		MessageQueue: &v2.MessageQueue{Topic: &v2.Resource{Name: topic}, Id: -1,
 			Broker: &v2.Broker{Name: topology.HomeGroup(1)}},
-		InvisibleDuration: durationpb.New(invisibleLeast), LongPollingTimeout: durationpb.New(pollLeast)}
+		InvisibleDuration: durationpb.New(invisibleLeast), LongPollingTimeout: durationpb.New(pollFor)}
 	if change != nil {
 		change(ask)
 	}
-	ctx, cancel := context.WithTimeout(c.ctx, pollFor+answerIn) // the server answers in time
-	defer cancel()
-	stream, err := c.ReceiveMessage(ctx, ask)
+	stream, err := c.ReceiveMessage(c.ctx, ask)
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -41,7 +41,7 @@ func (s *Server) ReceiveMessage(ask *v2.ReceiveMessageRequest, stream receiving)
 		return nothing(stream, status(v2.Code_ILLEGAL_INVISIBLE_TIME,
 			fmt.Sprintf("invisibleTime %v is out of range (%v to %v)", invisible, invisibleLeast, invisibleMost)))
 	}
-	wait := c.pollingTime(ctx, ask)
+	wait := c.pollingTime(ctx, ask, cmp.Or(s.o.pollLeast, pollLeast))
 	if wait <= 0 {
 		return nothing(stream, status(v2.Code_ILLEGAL_POLLING_TIME, "the deadline time remaining is not enough for polling"))
 	}
@@ -82,7 +82,7 @@ const defaultRequestTimeout = 3 * time.Second
 
 // pollingTime returns how long a call may wait for messages. Older clients send no long_polling_timeout; their
 // deadline is the sum of that and their request timeout.
-func (c *client) pollingTime(ctx context.Context, ask *v2.ReceiveMessageRequest) time.Duration {
+func (c *client) pollingTime(ctx context.Context, ask *v2.ReceiveMessageRequest, minimum time.Duration) time.Duration {
 	deadline, hasDeadline := ctx.Deadline()
 	wait := pollMax
 	if ask.LongPollingTimeout != nil {
@@ -90,7 +90,7 @@ func (c *client) pollingTime(ctx context.Context, ask *v2.ReceiveMessageRequest)
 	} else if hasDeadline {
 		wait = time.Until(deadline) - cmp.Or(c.currentSettings().GetRequestTimeout().AsDuration(), defaultRequestTimeout)/2
 	}
-	wait = min(max(wait, pollLeast), pollMax)
+	wait = min(max(wait, minimum), pollMax)
 	if hasDeadline {
 		wait = min(wait, time.Until(deadline)-answerIn)
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"trine/internal/core"
 	"trine/internal/front/fronttest"
@@ -34,7 +35,9 @@ func TestASimpleConsumerIsGivenMessagesOfEveryBroker(t *testing.T) {
 			for i := range 12 { // about two for each queue
 				got := make(chan []*v2.Message, 1)
 				go func() {
-					_, ms := c.receive(one.topic, one.topic, func(ask *v2.ReceiveMessageRequest) { ask.MessageQueue.Id = 1 })
+					_, ms := c.receive(one.topic, one.topic, func(ask *v2.ReceiveMessageRequest) {
+						ask.MessageQueue.Id, ask.LongPollingTimeout = 1, durationpb.New(pollMax)
+					})
 					got <- ms
 				}()
 				time.Sleep(10 * time.Millisecond) // it waits
@@ -45,7 +48,7 @@ func TestASimpleConsumerIsGivenMessagesOfEveryBroker(t *testing.T) {
 				c.send(m)
 				ms := <-got
 				if len(ms) != 1 {
-					t.Fatalf("message %d: %d came in %v", i, len(ms), pollFor)
+					t.Fatalf("message %d: %d came in %v", i, len(ms), pollMax)
 				}
 				if a := c.ack(one.topic, ms...); a.Status.Code != v2.Code_OK {
 					t.Errorf("it is acknowledged: %v", a)

@@ -37,6 +37,8 @@ type Options struct {
 
 	RequireTLS bool // reject plaintext connections
 	DisableTLS bool // accept only plaintext connections
+
+	pollLeast time.Duration // lets tests shorten the minimum polling time
 }
 
 // Server serves one listener.
