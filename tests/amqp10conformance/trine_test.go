@@ -17,7 +17,6 @@ func TestTrineMatchesTheRecording(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer dev.Stop()
-	dev.SetFailureTimeout(t, nodes.LongFailureTimeout)
 	dev.Until(t, 1, dev.Whole)
 	replay := func(t *testing.T, file *transcript, s *scenario) {
 		r := newRun(t, cluster{dev.Hosts, func(number int) { dev.Do(t, "kill", number) }}, s.name)

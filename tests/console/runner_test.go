@@ -58,7 +58,6 @@ func sharedCluster(t *testing.T) *nodes.Cluster {
 			t.Fatal(err)
 		}
 		shared = c
-		c.SetFailureTimeout(t, nodes.LongFailureTimeout)
 	}
 	return shared
 }

@@ -47,10 +47,10 @@ type run struct {
 }
 
 func (col column) test(t *testing.T) {
-	r := &run{T: t, column: col, source: site.Start(t, site.Options{Nodes: 3})}
+	r := &run{T: t, column: col, source: site.Start(t, site.Options{Nodes: 3, DefaultTimeout: true})}
 	r.configure(r.source)
 	if col.targetNodes > 0 {
-		r.target = site.Start(t, site.Options{Nodes: col.targetNodes, Flags: []string{"--event-loops", "2"}})
+		r.target = site.Start(t, site.Options{Nodes: col.targetNodes, DefaultTimeout: true, Flags: []string{"--event-loops", "2"}})
 	}
 	r.moveClients(r.source)
 	for p := range r.begun {

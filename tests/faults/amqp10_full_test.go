@@ -12,13 +12,10 @@ import (
 
 	goamqp "github.com/Azure/go-amqp"
 	amqp "github.com/rabbitmq/amqp091-go"
-
-	"trine/tests/nodes"
 )
 
 func TestAMQP10LinksOnAnotherNodeOutliveTheLeader(t *testing.T) {
 	c := dev(t, 3)
-	c.SetFailureTimeout(t, nodes.LongFailureTimeout)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	must := func(err error) {

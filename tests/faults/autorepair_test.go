@@ -71,7 +71,6 @@ func createRepairSubjects(t *testing.T, c *nodes.Cluster) map[string]func(contex
 
 func TestRepairedClusterSurvivesASecondFailure(t *testing.T) {
 	c := dev(t, 5)
-	c.SetFailureTimeout(t, nodes.LongFailureTimeout)
 	if _, err := nodes.Trine("cluster", "repair-after", "10s", "--http", c.Hosts[0]+":15672"); err != nil {
 		t.Fatal(err)
 	}

@@ -17,7 +17,7 @@ import (
 // Nodes 2 and 3 are paused, which node 1 cannot tell from being cut off.
 func TestIsolatedNodeClosesOnlyConnectionsThatNeedAMajority(t *testing.T) {
 	tier.Slow(t)
-	c := dev(t, 3)
+	c := devWithDefaultTimeout(t, 3)
 	host := c.Hosts[0]
 	topic(t, kafka(t, c.Addresses("9092", 0)), "votes", "majority")
 	channels, closed := map[string]*amqp.Channel{}, map[string]chan *amqp.Error{}

@@ -17,7 +17,7 @@ import (
 func TestASendWhoseSlaveIsLateSaysSo(t *testing.T) {
 	tier.Slow(t)
 	const topic = "late"
-	c := dev(t, 3)
+	c := devWithDefaultTimeout(t, 3)
 	c.SetBroker(t, 2, "brokerRole=SYNC_MASTER")
 	c.RocketTopic(t, topic, 1, 1, 2, 3)
 	c.Until(t, 1, c.Whole)

@@ -26,10 +26,17 @@ func dev(t *testing.T, n int) *nodes.Cluster {
 
 func devOn(t *testing.T, data string, n int) *nodes.Cluster {
 	t.Helper()
-	c, err := nodes.Dev(data, n)
-	if err != nil {
-		t.Fatal(err)
-	}
+	return stopAfterTest(t, nodes.Must(nodes.Dev(data, n))(t))
+}
+
+// devWithDefaultTimeout is like dev, for tests that wait for the failure timeout.
+func devWithDefaultTimeout(t *testing.T, n int) *nodes.Cluster {
+	t.Helper()
+	return stopAfterTest(t, nodes.Must(nodes.DevWithDefaultTimeout(nodes.Host(), t.TempDir(), n))(t))
+}
+
+// stopAfterTest stops c when the test ends, and logs its status if the test has failed.
+func stopAfterTest(t *testing.T, c *nodes.Cluster) *nodes.Cluster {
 	t.Cleanup(func() {
 		if t.Failed() {
 			status, err := nodes.Trine("status", "--all", "--http", c.Addresses("15672", 0))

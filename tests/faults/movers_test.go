@@ -47,7 +47,6 @@ func awaitPage(t *testing.T, host, path string, texts ...string) {
 func TestDeadLettersWaitForTheirTargetsWithoutDuplicates(t *testing.T) {
 	const n = 600
 	c := dev(t, 3)
-	c.SetFailureTimeout(t, nodes.LongFailureTimeout)
 	mustDeclare(t, channel(t, c.Hosts[2]), "down", nil)
 	mustDeclare(t, channel(t, c.Hosts[0]), "source", amqp.Table{"x-queue-type": "quorum", "x-message-ttl": 0,
 		"x-dead-letter-exchange": "amq.fanout", "x-dead-letter-strategy": "at-least-once", "x-overflow": "reject-publish"})

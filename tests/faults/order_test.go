@@ -165,7 +165,7 @@ func whole(t *testing.T, addr, topic string) *seen {
 }
 
 func oneLog(t *testing.T, down, up string) {
-	c := dev(t, 3)
+	c := devWithDefaultTimeout(t, 3)
 	if _, err := kadm.NewClient(kafka(t, c.Addresses("9092", 1))).CreateTopic(t.Context(), 2, 3, nil, "k"); err != nil {
 		t.Fatal(err)
 	}

@@ -57,7 +57,7 @@ func (w *writer) count() int {
 // TestARemovedNodeIsNotMissed: node 3 of 4 is drained and removed under load. Then node 2 is killed:
 // nothing stops, and nothing that was acknowledged is lost.
 func TestARemovedNodeIsNotMissed(t *testing.T) {
-	c := dev(t, 4)
+	c := devWithDefaultTimeout(t, 4)
 	cl := kafka(t, c.Addresses("9092", 2), kgo.MaxBufferedRecords(100))
 	ch := channel(t, c.Hosts[0])
 	if err := ch.Confirm(false); err != nil {

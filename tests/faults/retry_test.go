@@ -25,7 +25,6 @@ func TestDelayedRetrySurvivesFailover(t *testing.T) {
 		}
 	}
 	c := dev(t, 3)
-	c.SetFailureTimeout(t, nodes.LongFailureTimeout)
 	_, err := channel(t, c.Hosts[0]).QueueDeclare("jobs", true, false, false, false, amqp.Table{"x-queue-type": "quorum",
 		"x-delayed-retry-type": "all", "x-delayed-retry-min": delay.Milliseconds()})
 	must(err)

@@ -95,7 +95,7 @@ func answered(t *testing.T, host, path string) (int, string) {
 // RabbitMQ's API, Kafka's metadata, RocketMQ's NameServer and the metrics say must be what clients find.
 func TestEveryProtocolTellsOfTheSameFailures(t *testing.T) {
 	tier.Slow(t)
-	c := dev(t, 3)
+	c := devWithDefaultTimeout(t, 3)
 	cl := kafka(t, c.Addresses("9092", 0))
 	for name, mode := range map[string]string{"clicks": "in-sync", "votes": "majority"} {
 		topic(t, cl, name, mode)

@@ -212,7 +212,7 @@ func (a *streamApp) complete(env *stream.Environment, last int64) {
 }
 
 func TestStreamDeduplicationOffsetsAndGroupsSurviveFailures(t *testing.T) {
-	c := dev(t, 3)
+	c := devWithDefaultTimeout(t, 3)
 	c.SetFailureTimeout(t, 8*time.Second) // outlasts a stall of the machine; the last step waits this long
 	a := &streamApp{t: t, c: c}
 	env := a.connect(1)

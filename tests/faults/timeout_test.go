@@ -14,7 +14,7 @@ import (
 var modeTopics = []string{"in-sync", "majority"}
 
 func TestPauseCausesElectionsOnlyIfItExceedsTheFailureTimeout(t *testing.T) {
-	c := dev(t, 3)
+	c := devWithDefaultTimeout(t, 3)
 	cl := kafka(t, c.Addresses("9092", 0))
 	for _, mode := range modeTopics {
 		topic(t, cl, mode, mode)

@@ -115,7 +115,7 @@ func TestMigrationsRunSideBySide(t *testing.T) {
 }
 
 func TestLinkIsManagedWhileNodesFail(t *testing.T) {
-	primary, standby := site.Start(t, site.Options{Nodes: 1}), site.Start(t, site.Options{Nodes: 3})
+	primary, standby := site.Start(t, site.Options{Nodes: 1}), site.Start(t, site.Options{Nodes: 3, DefaultTimeout: true})
 	primary.Feed(t, password+"\n", "user", "create", "operator", "--tags", "administrator")
 	primary.Run(t, "queue", "create", "orders")
 	standby.Feed(t, password+"\n", standby.CreateArgs(primary, "--from-user", "operator")...)

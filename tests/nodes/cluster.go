@@ -135,8 +135,22 @@ type Cluster struct {
 // Dev starts n nodes with their data in a directory, and waits until all of them serve.
 func Dev(data string, n int) (*Cluster, error) { return DevAt(Host(), data, n) }
 
-// DevAt does so where the first node has another address, and the others those behind it.
+// DevAt is like Dev, but the nodes have consecutive addresses that start at first.
 func DevAt(first, data string, n int) (*Cluster, error) {
+	c, err := DevWithDefaultTimeout(first, data, n)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.tolerateStalls(); err != nil {
+		c.Stop()
+		return nil, err
+	}
+	return c, nil
+}
+
+// DevWithDefaultTimeout is like DevAt, but does not set LongFailureTimeout. It is for tests that wait for the failure
+// timeout, for example because they pause or drain a node.
+func DevWithDefaultTimeout(first, data string, n int) (*Cluster, error) {
 	c := &Cluster{Data: data}
 	at := netip.MustParseAddr(first)
 	for range n {

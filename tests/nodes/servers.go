@@ -42,8 +42,9 @@ func NewServers(t *testing.T, hosts []string, configure func(*launch.Node) (flag
 // Serve starts a node with the given flags on each host, and waits until all are ready. The nodes end with the test.
 func Serve(t *testing.T, timeout time.Duration, hosts []string, flags ...string) launch.Cluster {
 	t.Helper()
-	cluster := NewServers(t, hosts, func(*launch.Node) []string { return flags }).Nodes
-	Check(t, cluster.Start())
-	Check(t, cluster.WaitReady(t.Context(), timeout))
-	return cluster
+	s := NewServers(t, hosts, func(*launch.Node) []string { return flags })
+	Check(t, s.Nodes.Start())
+	Check(t, s.Nodes.WaitReady(t.Context(), timeout))
+	Check(t, s.tolerateStalls())
+	return s.Nodes
 }

@@ -49,7 +49,7 @@ func sorted(text string) string { return strings.Join(slices.Sorted(strings.Line
 
 func TestLinkSurvivesNodeFailures(t *testing.T) {
 	t.Parallel()
-	east, west := site.Start(t, site.Options{Nodes: 3}), site.Start(t, site.Options{Nodes: 3})
+	east, west := site.Start(t, site.Options{Nodes: 3, DefaultTimeout: true}), site.Start(t, site.Options{Nodes: 3})
 	east.Run(t, "queue", "create", "jobs", "--type", "quorum")
 	west.Follow(t, east)
 	var want []string

@@ -45,6 +45,9 @@ type Options struct {
 	Nodes int // 1 to 3
 	TLS   bool
 	Flags []string // for trine serve
+
+	// DefaultTimeout keeps the default failure timeout instead of setting nodes.LongFailureTimeout.
+	DefaultTimeout bool
 }
 
 // Start starts a site, and kills it when the test ends.
@@ -69,6 +72,9 @@ func Start(t *testing.T, o Options) *Site {
 		return append([]string{"--https", node.Host + ":15671", "--tls-cert", cert, "--tls-key", key}, o.Flags...)
 	})
 	s.Restart(t)
+	if o.Nodes > 1 && !o.DefaultTimeout {
+		s.SetFailureTimeout(t, nodes.LongFailureTimeout)
+	}
 	return s
 }
 
