@@ -130,18 +130,22 @@ func (x *headerIndex[D]) match(headers wire.Table, s *Scratch, into []D) []D {
 	if x.root == nil {
 		return into
 	}
-	s.satisfied = s.satisfied[:0]
+	s.checked, s.satisfied = s.checked[:0], s.satisfied[:0]
 	for name, v, rest, ok := headers.Next(); ok; name, v, rest, ok = rest.Next() {
 		for _, want := range [...]wire.Value{{Type: wire.TypeVoid}, v} {
 			s.key = appendCondition(s.key[:0], name, want)
 			c, known := x.conditions[string(s.key)]
-			if known && (want.Type == wire.TypeVoid || firstValueIs(headers, name, v)) {
+			if !known || slices.Contains(s.checked, c.id) { // a repeated header must not search the table again
+				continue
+			}
+			s.checked = append(s.checked, c.id)
+			if want.Type == wire.TypeVoid || firstValueIs(headers, name, v) {
 				s.satisfied = append(s.satisfied, c.id)
 			}
 		}
 	}
 	slices.Sort(s.satisfied)
-	return x.collect(x.root, slices.Compact(s.satisfied), into)
+	return x.collect(x.root, s.satisfied, into)
 }
 
 // firstValueIs reports whether v is the value that counts for a header name, which a table may contain several times.

@@ -68,3 +68,14 @@ func TestHeaderIndexFindsExactlyTheMatchingBindings(t *testing.T) {
 		}
 	})
 }
+
+func TestRepeatedHeaderIsCheckedOnce(t *testing.T) {
+	var index headerIndex[int]
+	var scratch Scratch
+	header := wire.Table(nil).PutString("a", "1")
+	index.add(header, 7)
+	got := index.match(bytes.Repeat(header, 100), &scratch, nil)
+	if !slices.Equal(got, []int{7}) || len(scratch.checked) != 1 {
+		t.Errorf("matched %v with %d searches of the table, want [7] with 1", got, len(scratch.checked))
+	}
+}

@@ -22,6 +22,7 @@ type Scratch struct {
 	turn uint32
 
 	key       []byte // of a condition on a header
+	checked   []conditionID
 	satisfied []conditionID
 }
 
