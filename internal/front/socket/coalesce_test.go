@@ -9,7 +9,7 @@ import (
 	"trine/internal/core"
 )
 
-// coalescingEcho reports a deep pipeline after every read.
+// coalescingEcho causes a delay after every read.
 type coalescingEcho struct {
 	echo
 	asked *atomic.Int32
@@ -17,6 +17,7 @@ type coalescingEcho struct {
 
 func (e *coalescingEcho) Pipeline() (received, inFlight int) {
 	e.asked.Add(1)
+	e.w.(*socket).coalescing = coalescing{trial: true}
 	return 1 << 20, 1 << 20
 }
 
@@ -40,49 +41,54 @@ func TestSmallRequestsAreReadAfterACoalescingDelay(t *testing.T) {
 }
 
 func TestOnlyFastPipeliningClientsAreReadInBatches(t *testing.T) {
-	const fast, delay = 20 * core.Microsecond, core.Time(coalesceDelay)
-	var co coalescing
+	const fast, delay = 20 * core.Microsecond, core.Time(coalesceDelayMax)
 	now := core.Second
+	co := coalescing{trial: true, began: now, lastRead: now}
 	for _, step := range []struct {
 		what                     string
 		after                    core.Time
 		received, inFlight, size int
 		want                     bool
 	}{
-		{"the first message", core.Second, 1, 1, 200, false},
 		{"a few messages in flight", fast, 1, coalesceInFlightMin - 1, 200, false},
 		{"a deep pipeline", fast, 1, coalesceInFlightMin, 200, true},
-		{"a delay that has collected many messages", delay, 50, 50, 10_000, true},
+		{"a delay that has collected many messages", delay, 20, 20, 4000, true},
 		{"a delay that has collected few", delay, 6, 50, 1200, false},
 		{"a request that is not a message", fast, 0, 50, 20, false},
 		{"a large read", fast, 100, 200, coalesceBytesMax, false},
+		{"an idle period", core.Second, 1, 1, 200, false},
+		{"the first burst after it", fast, 50, 50, 10_000, false},
 	} {
 		now += step.after
 		co.observe(now, step.size)
-		if got := co.decide(step.received, step.inFlight, func() bool { return true }); got != step.want {
+		if got := co.decide(step.received, step.inFlight); got != step.want {
 			t.Errorf("after %s, delayed = %v", step.what, got)
 		}
 	}
 }
 
-func TestClientThatWaitsForResponsesIsRarelyDelayed(t *testing.T) {
+func TestDelaysStopIfTheySlowTheClientDown(t *testing.T) {
+	const duration, interval, perInterval = 20 * core.Second, 200 * core.Microsecond, 10
+	const unlimited = int(duration/interval) * perInterval
 	var co coalescing
 	now := core.Second
-	countDelays := func(duration core.Time, sending bool) (delays int) {
-		for end := now + duration; now < end; now += 100 * core.Microsecond {
-			co.observe(now, 10_000)
-			if co.decide(50, 50, func() bool { return sending }) {
-				delays++
-				now += core.Time(coalesceDelay)
+	run := func(window int) (messages, reads int) {
+		for end := now + duration; now < end; reads++ {
+			gap := interval
+			if co.delayed {
+				gap = core.Time(co.delay())
 			}
+			received := min(window, int(gap/interval)*perInterval)
+			now, messages = now+gap, messages+received
+			co.observe(now, 100*received)
+			co.decide(received, window)
 		}
-		return delays
+		return messages, reads
 	}
-	countDelays(2*core.Second, false)
-	if n := countDelays(10*core.Second, false); n > 10 {
-		t.Errorf("a waiting client was delayed %d times in 10 s, want at most 10", n)
+	if messages, _ := run(35); messages < unlimited*97/100 {
+		t.Errorf("a client with a small window sent %d messages instead of %d", messages, unlimited)
 	}
-	if n := countDelays(2*core.Second, true); n < 400 {
-		t.Errorf("a client that has stopped waiting was delayed only %d times in 2 s", n)
+	if messages, reads := run(1000); reads > messages/perInterval/4 {
+		t.Errorf("a client with a large window needed %d reads for %d messages", reads, messages)
 	}
 }
