@@ -44,7 +44,19 @@ func (b *batch) add(e shard.Event) {
 		b.messages += len(e.Ask.Appends) + len(e.Ask.Settles)
 	case shard.Message, shard.Flushed:
 		b.messages++
+		if endsSync(e.Msg) { // any number of messages may wait for it
+			b.messages += inlineMessagesMax
+		}
 	}
+}
+
+// endsSync reports whether m is the response to a synchronization of the metadata.
+func endsSync(m core.Message) bool {
+	r, ok := m.(*core.Response)
+	if ok {
+		_, ok = r.Body.(*core.ReadIndexDone)
+	}
+	return ok
 }
 
 // owe records that the batch contains so many more bytes of a lane.

@@ -1,6 +1,11 @@
 package node
 
-import "testing"
+import (
+	"testing"
+
+	"trine/internal/core"
+	"trine/internal/core/shard"
+)
 
 func TestSharedGoroutinesHandOffWhileTheNodeIsBusy(t *testing.T) {
 	var p pressure
@@ -25,4 +30,17 @@ func TestSharedGoroutinesHandOffWhileTheNodeIsBusy(t *testing.T) {
 	expect("busy", 1, 0, false, true)
 	p.measure()
 	expect("calm again", 1, 0, false, false)
+}
+
+func TestHelperHandsOffTheEndOfASyncIfAnotherLoopHasWork(t *testing.T) {
+	for body, want := range map[core.Message]bool{&core.Response{}: false, &core.Response{Body: &core.ReadIndexDone{}}: true} {
+		var b batch
+		b.add(shard.Event{Kind: shard.Message, Msg: body})
+		data := []*loop{{}, {}}
+		data[0].inbox.messages.Store(int32(b.messages))
+		data[1].inbox.messages.Store(1)
+		if got := new(pressure).handOff(data, false); got != want {
+			t.Errorf("handOff after %+v = %t, want %t", body, got, want)
+		}
+	}
 }
