@@ -179,8 +179,8 @@ func main() {
 	flag.StringVar(&o.json, "json", "", "file for the results in JSON format, updated after each measurement")
 	flag.Usage = usage
 	flag.Parse()
-	if o.comparisons < 1 {
-		fmt.Fprintf(os.Stderr, "bench: invalid -comparisons %d: the minimum is 1\n", o.comparisons)
+	if err := o.validate(); err != nil {
+		fmt.Fprintln(os.Stderr, "bench:", err)
 		os.Exit(2)
 	}
 	rlog.SetLogLevel("fatal")
@@ -191,8 +191,7 @@ func main() {
 		"backlog": backlogMain, "mirror": mirrorMain, "move": moveMain, "kafka-link": kafkaLinkMain, "standby": standbyMain,
 		"catchup": catchUpMain, "ceiling": ceilingMain, "table": tableMain, "nodes": nodesMain, "bytes": bytesMain}[flag.Arg(0)]; other != nil {
 		if err := other(ctx, &o, flag.Args()[1:]); err != nil {
-			fmt.Fprintln(os.Stderr, "bench:", err)
-			os.Exit(1)
+			exit(ctx, err)
 		}
 		return
 	}
@@ -201,12 +200,43 @@ func main() {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 		os.Exit(2)
 	}
-	rep := newReport(&o)
+	rep, err := loadReport(&o)
+	if err != nil {
+		exit(ctx, err)
+	}
+	otherRow := func(out outcome) bool {
+		return !slices.ContainsFunc(chosen, func(r *row) bool { return r.name == out.Row })
+	}
+	rep.Rows = slices.DeleteFunc(rep.Rows, func(out outcome) bool { return !otherRow(out) })
 	rep.measure(ctx, &o, chosen)
+	rep.Rows = slices.DeleteFunc(rep.Rows, otherRow) // they stay in the file
 	rep.print(os.Stdout)
 	if err := rep.err(); err != nil {
 		os.Exit(1)
 	}
+}
+
+func (o *options) validate() error {
+	if o.comparisons < 1 {
+		return fmt.Errorf("invalid -comparisons %d: the minimum is 1", o.comparisons)
+	}
+	if o.only != "" && o.only != "trine" && o.only != "peer" {
+		return fmt.Errorf("invalid -only %q (use trine or peer)", o.only)
+	}
+	if _, err := os.Stat(filepath.Dir(o.json)); err != nil {
+		return fmt.Errorf("invalid -json %q: %w", o.json, err)
+	}
+	return nil
+}
+
+// exit ends the program after a failure or an interruption.
+func exit(ctx context.Context, err error) {
+	if ctx.Err() != nil {
+		fmt.Fprintln(os.Stderr, "bench: interrupted")
+	} else {
+		fmt.Fprintln(os.Stderr, "bench:", err)
+	}
+	os.Exit(1)
 }
 
 func usage() {
@@ -245,8 +275,11 @@ func choose(names []string) ([]*row, error) {
 		if i := slices.IndexFunc(found, func(r *row) bool { return r.name == n }); i >= 0 {
 			found = found[i : i+1]
 		}
+		if strings.HasPrefix(n, "-") {
+			return nil, fmt.Errorf("option %s must come before the names of rows", n)
+		}
 		if len(found) == 0 {
-			return nil, fmt.Errorf("unknown row %q; see bench -help", n)
+			return nil, fmt.Errorf("unknown row %q; see bench/run -help", n)
 		}
 		chosen = append(chosen, found...)
 	}

@@ -219,7 +219,9 @@ func (o *outcome) line() string {
 		name string
 		ms   []measured
 	}{{"trine", o.Trine}, {o.Peer, o.Other}} {
-		s += " " + side.name
+		if len(side.ms) > 0 {
+			s += " " + side.name
+		}
 		for _, m := range side.ms {
 			s += fmt.Sprintf(" %.3g %s", main.of(m), main.unit)
 			if main.name == cpuMetric.name {

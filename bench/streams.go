@@ -66,7 +66,7 @@ func streamsMain(ctx context.Context, o *options, args []string) error {
 		}
 		s.kinds = append(s.kinds, k)
 	}
-	fmt.Printf("%s, %s, three nodes, %d streams of each kind\n", machine(),
+	fmt.Printf("%s, %s, three nodes, %d streams in each run\n", machine(),
 		time.Now().UTC().Format(time.RFC3339), s.streams)
 	var failed error
 	for _, k := range s.kinds {
