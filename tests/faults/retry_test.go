@@ -10,8 +10,6 @@ import (
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
-
-	"trine/tests/nodes"
 )
 
 // TestDelayedRetrySurvivesFailover kills the leader of a quorum queue that has a delayed message and messages of
