@@ -82,7 +82,7 @@ var amqpRetry = withAMQP(func(_ context.Context, a *amqpClient) round {
 	})
 })
 
-// amqpDelay gives the messages different delays, so that they are not due in the order of their arrival. RabbitMQ does
+// amqpDelay uses a different delay for each message, so that they are not due in the order of their arrival. RabbitMQ does
 // not include the delayed exchange, so it runs the usual substitute: messages that expire into the target.
 var amqpDelay = withAMQP(func(_ context.Context, a *amqpClient) round {
 	target, exchange := a.queue(fresh("target"), "classic", nil), ""

@@ -103,7 +103,7 @@ func BenchmarkQueueGrowth(b *testing.B) {
 	}
 }
 
-// BenchmarkDeliveriesWaitingForTheDisk gives consumers credit for a whole backlog at once.
+// BenchmarkDeliveriesWaitingForTheDisk grants consumers credit for a whole backlog at once.
 func BenchmarkDeliveriesWaitingForTheDisk(b *testing.B) {
 	for _, messages := range []int{20_000, 200_000} {
 		b.Run(fmt.Sprint(messages), func(b *testing.B) {

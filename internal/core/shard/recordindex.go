@@ -49,7 +49,7 @@ type recordIndex struct {
 	usedAt core.Time
 
 	priorityMin uint8 // lower priorities did not fit
-	saturated   bool  // no room can be made until the next sweep or pass
+	saturated   bool  // no memory can be freed until the next sweep or pass
 
 	loaded      []loadedRecord // the result of the last load, sorted by offset
 	loadedBytes int
@@ -200,7 +200,7 @@ func (x *recordIndex) account(bytes int) {
 	*x.total += bytes
 }
 
-// searchPage returns the place of an offset in its page, and whether it is there. The place is below the slot by at most
+// searchPage returns the place of an offset in its page, and whether it exists. The place is below the slot by at most
 // the number of absent slots, so the search of a dense page touches little memory.
 func searchPage(page []indexedRecord, o core.Offset) (int, bool) {
 	slot := int(o % indexPageOffsets)
