@@ -58,7 +58,7 @@ func TestThreeNodesShareOneAddress(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	c := dev(t, 3)
+	c := devWithDefaultTimeout(t, 3) // setting the timeout requires an address for each node
 	for n, port := range []int{9092, 9192, 9292} {
 		address := fmt.Sprintf("127.0.0.1:%d", port)
 		if !strings.Contains(c.Output(), address) {
