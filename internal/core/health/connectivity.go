@@ -18,6 +18,7 @@ func (d *Detector) judgeConnections(now core.Time, c Cluster) {
 		return n == d.self || d.inContact(now, d.lookup(n))
 	})
 	r.Unheard, r.OneWay, r.Unreachable, r.Reconnecting = nil, nil, nil, false
+	d.newCut = false
 	for _, p := range d.peers {
 		i := slices.IndexFunc(c.Nodes, func(n core.NodeInfo) bool { return n.Node == p.node })
 		if !d.audible(now, p) && (i < 0 || !c.Nodes[i].Removed) {
@@ -35,7 +36,9 @@ func (d *Detector) judgeConnections(now core.Time, c Cluster) {
 			p.cutAt = now
 		case now-p.cutAt >= cutConfirm:
 			r.Unreachable, p.lostAt = append(r.Unreachable, p.node), now
+			d.newCut, p.stillLost = d.newCut || !p.stillLost, true
 		}
+		p.stillLost = p.stillLost && !d.inContact(now, p)
 		returned := p.apartAt != now && p.apartAt != 0 && now-p.apartAt <= 2*d.timeout
 		if returned && !d.inContact(now, p) && !p.gone && !p.failed && !slices.Contains(r.Unreachable, p.node) {
 			r.Reconnecting = true

@@ -47,3 +47,34 @@ func TestQuietPeersAreReportedUnlessTheyWereRemoved(t *testing.T) {
 		t.Errorf("unheard = %v and isolated = %v, want %v and false", d.report.Unheard, d.report.Isolated, want)
 	}
 }
+
+func TestOneCutIsNoRelapseIfItIsReportedRepeatedly(t *testing.T) {
+	c := newTestCluster(3)
+	n := c.nodes[0]
+	cut := func(a, b core.NodeID) {
+		c.drop(a, b)
+		c.drop(b, a)
+	}
+	runUntilReported := func(want bool) {
+		t.Helper()
+		if c.run(3 * core.Second); slices.Contains(n.report.Unreachable, 3) != want {
+			t.Fatalf("unreachable = %v, want %v for node 3", n.report.Unreachable, want)
+		}
+	}
+	for range 4 {
+		clear(c.dropped)
+		cut(1, 3)
+		runUntilReported(true)
+		cut(2, 3)
+		runUntilReported(false)
+	}
+	if n.probation.length != probationFirst {
+		t.Errorf("probation of %v after one cut, want %v", n.probation.length, probationFirst)
+	}
+	clear(c.dropped)
+	runUntilReported(false)
+	cut(1, 3)
+	if runUntilReported(true); n.probation.length != 2*probationFirst {
+		t.Errorf("probation of %v after a second cut, want %v", n.probation.length, 2*probationFirst)
+	}
+}

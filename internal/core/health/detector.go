@@ -25,6 +25,7 @@ type Detector struct {
 	probedAt  core.Time
 	faultyAt  core.Time // when the disk was last seen slow or stalled
 	unfit     bool      // something is wrong with this node now
+	newCut    bool      // core.Health.Unreachable lists a peer for the first time since the last contact with it
 	probation probation
 }
 

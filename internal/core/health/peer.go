@@ -30,6 +30,7 @@ type Peer struct {
 	apartAt   core.Time // when it was last fenced, or this node isolated
 	cutAt     core.Time // since when the link to it looks cut; 0: it does not
 	lostAt    core.Time // when it was last listed in core.Health.Unreachable; 0: never
+	stillLost bool      // there has been no contact with it since lostAt
 	report    core.Health
 	flushes   history
 	outages   outages

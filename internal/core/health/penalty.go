@@ -53,7 +53,10 @@ func (d *Detector) judgePenalty(now core.Now, c Cluster) {
 	d.unfit = r.Penalty > 0
 	switch p := &d.probation; {
 	case r.Penalty > 0:
-		if !wasUnfit {
+		// A cut is reported only while a third node reaches the peer, so one cut can be reported repeatedly.
+		if sameCut := r.Penalty < PenaltyRelapsed && !d.newCut; !wasUnfit && sameCut {
+			p.ends = 0
+		} else if !wasUnfit {
 			p.begin(now.Mono)
 		}
 		r.ProbationEnds = 0
