@@ -18,7 +18,11 @@ package core
 //	10 automatic repair; paced appends to followers that catch up
 //	11 tiered storage
 //	12 replicated sessions of the front ends
-const ClusterVersion = 12
+//	13 what a process's connections own outlives its short silence
+const ClusterVersion = 13
+
+// SuspendVersion is the cluster version from which a silent process is suspended before it is ended.
+const SuspendVersion = 13
 
 // QueueTrackingVersion is the cluster version that the settings in QueueOptions require.
 const QueueTrackingVersion = 8
